@@ -9,7 +9,7 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
 import {
-  CONSUMER,
+  CONSUMER_PROTOCOL_TYPE,
   encodeAssignment,
   encodeSubscription,
 } from '#ternmq/modules/kafka/gateway/groups/consumer-protocol.ts'
@@ -94,7 +94,7 @@ async function join(consumer: TestKafkaClient, groupId: string): Promise<void> {
     groupId,
     sessionTimeoutMs: 1_800_000,
     rebalanceTimeoutMs: 60_000,
-    protocolType: CONSUMER,
+    protocolType: CONSUMER_PROTOCOL_TYPE,
     protocols,
   }
   const { generation, memberId } = await consumer.ask(JoinGroup, request, JOIN_VERSION)

@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
-import { keyOf, type TrendBook } from '#ternmq/monitoring/trends/trend-book.ts'
+import { keyOf, type TrendStore } from '#ternmq/monitoring/trends/trend-book.ts'
 import { TrendRecorder } from '#ternmq/monitoring/trends/trend-recorder.ts'
 import { TRENDS_FOLDER, trendSettings } from '#ternmq/monitoring/trends/trend-settings.ts'
 
@@ -44,34 +44,34 @@ async function measure(busy: number): Promise<void> {
   }
   const before = usedBytes()
   const recorder = new TrendRecorder({ ...host, config, broker: () => broker }, clock.monoMs())
-  const { book } = recorder
-  fillWeek(book, busy)
+  const { trendStore } = recorder
+  fillWeek(trendStore, busy)
   let sampleMs = 0
   for (let count = 0; count < SAMPLES; count++) {
     for (const [index, topic] of topics.slice(0, busy).entries()) {
       topic.puts.add(300, 0)
       broker.offsets.of(groupOf(index), topic.name).gets.add(300, 0)
     }
-    await clock.advance(book.sampleSeconds * 1000)
+    await clock.advance(trendStore.sampleSeconds * 1000)
     sampleMs += (await cpuMsOf(() => recorder.sample())) / SAMPLES
   }
   const memoryMib = (usedBytes() - before) / MIB
   const leftOut = topics
     .slice(0, busy)
-    .filter(({ name }) => !book.all.has(keyOf({ kind: 'topic', name }))).length
+    .filter(({ name }) => !trendStore.all.has(keyOf({ kind: 'topic', name }))).length
   const saveMs = await cpuMsOf(() => recorder.save())
-  const percent = 100 * (sampleMs / (book.sampleSeconds * 1000) + saveMs / recorder.saveEveryMs)
+  const percent = 100 * (sampleMs / (trendStore.sampleSeconds * 1000) + saveMs / recorder.saveEveryMs)
   const file = host.disk.statSync(`${TRENDS_FOLDER.pathIn(config.storePathRootDir)}/figures`)
   const figures = [sampleMs, saveMs].map((ms) => ms.toFixed(0))
   const sizes = [memoryMib, (file?.sizeBytes ?? Number.NaN) / MIB].map((mib) => mib.toFixed(1))
   process.stdout.write(
-    `| ${[busy, `${book.sampleSeconds} s`, ...figures, percent.toFixed(2), ...sizes, leftOut].join(' | ')} |\n`,
+    `| ${[busy, `${trendStore.sampleSeconds} s`, ...figures, percent.toFixed(2), ...sizes, leftOut].join(' | ')} |\n`,
   )
   if (percent > 1 || memoryMib > 32 || leftOut > 0) process.exitCode = 1
 }
 
 /** Notes figures that change at each sample. Old times get fewer samples, but one for each step that is kept. */
-function fillWeek(book: TrendBook, busy: number): void {
+function fillWeek(book: TrendStore, busy: number): void {
   const now = Math.floor(clock.nowMs() / 60_000) * 60
   const topicKeys = topics.slice(0, busy).map(({ name }) => keyOf({ kind: 'topic', name }))
   const groupKeys = topicKeys

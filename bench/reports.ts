@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
-import type { Offer } from '#ternmq/admin/calls/offers.ts'
-import { mapTogether } from '#ternmq/admin/cluster/many-requests.ts'
+import type { ApiVerb } from '#ternmq/admin/calls/offers.ts'
+import { mapConcurrently } from '#ternmq/admin/cluster/many-requests.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
-import { offeredTools } from '#ternmq/server/offers.ts'
+import { loadModuleTools } from '#ternmq/server/offers.ts'
 import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { expectCount, GrownServer, topicOf } from './growth/grown-server.ts'
 import { runProgram } from './peer/server-processes.ts'
@@ -70,10 +70,10 @@ async function fill(server: GrownServer, used: number): Promise<void> {
   await server.growTopics(TOPICS, QUEUES)
   const groupOf = (index: number): string => `grown-group-${index % GROUPS}`
   const indexes = Array.from({ length: TOPICS }, (_, index) => index)
-  await mapTogether(indexes.slice(0, GROUPS), (index) =>
+  await mapConcurrently(indexes.slice(0, GROUPS), (index) =>
     server.ask(RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {}, { groupName: groupOf(index) }),
   )
-  await mapTogether(indexes, async (index) => {
+  await mapConcurrently(indexes, async (index) => {
     const [consumerGroup, topic] = [groupOf(index), topicOf(index)]
     for (let queue = 0; queue < QUEUES; queue++) {
       const queueId = String(queue)
@@ -95,12 +95,12 @@ async function run(client: Client, words: string, rowCount: number): Promise<voi
     client,
     user: undefined,
     dialects: DIALECTS,
-    modules: offeredTools,
+    modules: loadModuleTools,
     clock: new RealClock(),
     signal,
     reach: async () => undefined,
   }
-  const result = await callVerb(callOf(offerNamed(words) as Offer, {}), context)
+  const result = await callVerb(callOf(offerNamed(words) as ApiVerb, {}), context)
   const rows = (result.rows ?? []).filter(({ group, topic }) => String(group ?? topic).startsWith('grown-'))
   expectCount(`rows of ${words}`, rows.length, rowCount)
   JSON.stringify(result)

@@ -4,9 +4,9 @@
 import { fdatasync, openSync, writeSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { crc32 as crc32OfZlib } from 'node:zlib'
-import { LentReads } from '#ternmq/base/host/real/lent-reads.ts'
+import { SharedBufferReads } from '#ternmq/base/host/real/lent-reads.ts'
 import { nativeChecksums } from '#ternmq/base/host/real/native-checksums.ts'
-import { CHECKED_BYTES } from '#ternmq/store/files/read-check.ts'
+import { CHECKSUM_BLOCK_BYTES } from '#ternmq/store/files/read-check.ts'
 import { remotingFrame } from '../peer/remoting.ts'
 
 const FLUSH_BYTES = 16 * 1024 * 1024
@@ -23,7 +23,7 @@ let isSyncing = false
 createServer({ pauseOnConnect: true, noDelay: true }, serve).listen(Number(port), '127.0.0.1')
 
 function serve(accepted: Socket): void {
-  const reads = new LentReads()
+  const reads = new SharedBufferReads()
   const socket = reads.takeOver(accepted)
   const response = remotingFrame({ code: 0, opaque: 10 ** (OPAQUE_DIGITS - 1) }, Buffer.alloc(0))
   const opaqueAt = response.indexOf(OPAQUE)
@@ -48,8 +48,8 @@ function store(chunk: Buffer): void {
   if (tailAt + length > tail.length) tailAt = 0
   tailAt += chunk.copy(tail, tailAt)
   crc32(chunk)
-  for (let at = 0; at < length; at += CHECKED_BYTES)
-    crc32(new Uint8Array(buffer, byteOffset + at, Math.min(CHECKED_BYTES, length - at)))
+  for (let at = 0; at < length; at += CHECKSUM_BLOCK_BYTES)
+    crc32(new Uint8Array(buffer, byteOffset + at, Math.min(CHECKSUM_BLOCK_BYTES, length - at)))
   end += writeSync(file, chunk, 0, length, end)
   if (isSyncing || end - syncedEnd < FLUSH_BYTES) return
   isSyncing = true

@@ -1,5 +1,5 @@
 import rhea from 'rhea'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { AMQP_HEADER, SASL_HEADER } from '#ternmq/modules/amqp/amqp10/codec/protocol-headers.ts'
 import {
@@ -24,7 +24,7 @@ const AMQP10_HEAD_BYTES = 8
 
 function amqpStep(random: Random, change: Change): Buffer[] {
   const queue = SHARED_QUEUE
-  const kind = below(random, 8)
+  const kind = randomBelow(random, 8)
   if (kind < 3) {
     const content = { head: change(headWith(drawnProperties(random))), body: Buffer.from('body') }
     return [methodFrame(1, 'basic.publish', { routingKey: queue }), contentFrames(1, content)]
@@ -86,8 +86,8 @@ function amqp10Step(random: Random, change: Change, nextId: () => number): Buffe
       const id = nextId()
       return [transfer(id, message.subarray(0, 9), { hasMore: true }), transfer(id, message.subarray(9))]
     },
-    () => [flow(2, below(random, 20))],
-    () => [frame('disposition', [true, 0, below(random, 9), true, oneOf(random, OUTCOMES)])],
+    () => [flow(2, randomBelow(random, 20))],
+    () => [frame('disposition', [true, 0, randomBelow(random, 9), true, oneOf(random, OUTCOMES)])],
     () => [transfer(nextId(), change(valued(['discharge', transactionId(1), false])), { handle: 1 })],
     () => [
       frame('detach', [2, true]),

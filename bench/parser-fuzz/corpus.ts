@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { withBytesChanged, withTokensChanged } from '../../test/fuzz/mutation.ts'
 import type { AllPorts } from '../peer/all-protocols.ts'
@@ -25,11 +25,11 @@ export interface Corpus {
 /** Returns the frames of one connection, of which about two are changed, repeated or omitted. */
 export function changedFrames(corpus: Corpus, random: Random): Buffer[] {
   const change: Change = (bytes) =>
-    (below(random, 5) === 0 ? withTokensChanged : withBytesChanged)(random, bytes)
-  const valid = corpus.frames(random, (bytes) => (below(random, 4) === 0 ? change(bytes) : bytes))
+    (randomBelow(random, 5) === 0 ? withTokensChanged : withBytesChanged)(random, bytes)
+  const valid = corpus.frames(random, (bytes) => (randomBelow(random, 4) === 0 ? change(bytes) : bytes))
   const frames = valid.flatMap((frame) => {
-    if (below(random, valid.length) >= 2) return [frame]
-    const kind = below(random, 10)
+    if (randomBelow(random, valid.length) >= 2) return [frame]
+    const kind = randomBelow(random, 10)
     if (kind < 2) return kind === 0 ? [] : [frame, frame]
     return [kind === 2 ? change(frame) : corpus.reframed(frame, change)]
   })
@@ -45,5 +45,5 @@ export function lengthPrefixed(frame: Buffer, change: Change, keptBytes = 0): Bu
 
 /** Returns the results of up to `countMax` calls, and of at least one. */
 export function some<Item>(random: Random, countMax: number, draw: (index: number) => Item): Item[] {
-  return Array.from({ length: 1 + below(random, countMax) }, (_, index) => draw(index))
+  return Array.from({ length: 1 + randomBelow(random, countMax) }, (_, index) => draw(index))
 }

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { Load, LoadRun } from '../noisy-neighbour/load-run.ts'
@@ -85,7 +85,7 @@ async function untilAccepted(port: number): Promise<void> {
 
 /** Writes the bytes in two parts, and waits until the broker closes the connection or has no more to send. */
 async function visit(client: FuzzedSocket, random: Random, bytes: Buffer): Promise<void> {
-  const cut = below(random, bytes.length + 1)
+  const cut = randomBelow(random, bytes.length + 1)
   client.write(bytes.subarray(0, cut))
   await pause(SILENT_MS)
   client.write(bytes.subarray(cut))

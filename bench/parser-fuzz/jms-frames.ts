@@ -1,7 +1,7 @@
 import { deflateSync } from 'node:zlib'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import type { Typed } from '#ternmq/modules/amqp/model/jms-message/typed.ts'
+import type { JmsValue } from '#ternmq/modules/amqp/model/jms-message/typed.ts'
 import {
   CONNECTION_INFO,
   CONSUMER_INFO,
@@ -13,8 +13,8 @@ import {
   PRODUCER_INFO,
   REMOVE_INFO,
   REMOVE_SUBSCRIPTION,
-  STEPS,
   TRANSACTION_INFO,
+  TRANSACTION_STEPS,
   WIRE_FORMAT_INFO,
 } from '#ternmq/modules/amqp/openwire/codec/commands.ts'
 import { encodeMap } from '#ternmq/modules/amqp/openwire/codec/primitives.ts'
@@ -67,9 +67,9 @@ const SUBSCRIBE_HEADERS = Object.entries({
 
 function stompFrame(random: Random, id: number): Buffer {
   const drawn = (all: [string, string | number][]) =>
-    Object.fromEntries(all.filter(() => below(random, 4) === 0))
+    Object.fromEntries(all.filter(() => randomBelow(random, 4) === 0))
   const common = { destination: oneOf(random, DESTINATIONS), receipt: id }
-  if (below(random, 3) === 0)
+  if (randomBelow(random, 3) === 0)
     return frameBytes('1.2', 'SUBSCRIBE', { ...common, id, ...drawn(SUBSCRIBE_HEADERS) })
   return frameBytes('1.2', 'SEND', { ...common, ...drawn(SEND_HEADERS) }, 'body')
 }
@@ -79,7 +79,7 @@ export const stomp: Corpus = {
   frames: (random) => [
     frameBytes('1.2', 'CONNECT', {
       'accept-version': oneOf(random, ['1.0', '1.1', '1.2']),
-      'client-id': `fuzzer-${below(random, 200)}`,
+      'client-id': `fuzzer-${randomBelow(random, 200)}`,
       'heart-beat': '0,1000',
     }),
     frameBytes('1.2', 'BEGIN', { transaction: 't' }),
@@ -94,7 +94,7 @@ export const stomp: Corpus = {
 }
 
 const VALUES = encodeMap(
-  new Map<string, Typed>([
+  new Map<string, JmsValue>([
     ['text', 'größe'],
     ['n', 2.5],
     ['nested', [5n, null, new Map([['flag', true]]), Buffer.of(1)]],
@@ -112,7 +112,7 @@ function openWireFrame(random: Random, change: Change, id: Id, sequence: number)
     { kind: oneOf(random, ['queue', 'queue', 'topic', 'tempQueue'] as const), name: SHARED_QUEUE },
   ]
   const common = { destinations, needsResponse: true, ...oneOf(random, [{}, {}, IN_TRANSACTION]) }
-  const [messageId, isCompressed] = [{ producerId: id, sequence }, below(random, 4) === 0]
+  const [messageId, isCompressed] = [{ producerId: id, sequence }, randomBelow(random, 4) === 0]
   const send = (): Buffer =>
     frameOf(
       VERSION_MAX,
@@ -137,19 +137,19 @@ function openWireFrame(random: Random, change: Change, id: Id, sequence: number)
         ...common,
         ...consumer,
         consumerId: id,
-        prefetch: below(random, 4),
+        prefetch: randomBelow(random, 4),
       }),
     () =>
       frameOf(VERSION_MAX, MESSAGE_ACK, {
         ...common,
         consumerId: id,
-        kind: below(random, 7),
+        kind: randomBelow(random, 7),
         last: messageId,
       }),
     () =>
       frameOf(VERSION_MAX, TRANSACTION_INFO, {
         ...IN_TRANSACTION,
-        step: oneOf(random, Object.values(STEPS)),
+        step: oneOf(random, Object.values(TRANSACTION_STEPS)),
       }),
     () => frameOf(VERSION_MAX, MESSAGE_PULL, { consumerId: id, timeoutMs: 5 }),
     () => frameOf(VERSION_MAX, PRODUCER_INFO, { ...common, producerId: id, windowBytes: 1 }),
@@ -171,7 +171,7 @@ export const openwire: Corpus = {
         clientId: id.connection,
         needsResponse: true,
       }),
-      frameOf(VERSION_MAX, TRANSACTION_INFO, { ...IN_TRANSACTION, step: STEPS.begin }),
+      frameOf(VERSION_MAX, TRANSACTION_INFO, { ...IN_TRANSACTION, step: TRANSACTION_STEPS.begin }),
       ...some(random, 20, (index) => openWireFrame(random, change, id, index + 1)),
     ]
   },

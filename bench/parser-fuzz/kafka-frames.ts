@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { AnyApi } from '#ternmq/modules/kafka/gateway/codec/api.ts'
 import { WireReader } from '#ternmq/modules/kafka/gateway/codec/wire-reader.ts'
@@ -57,7 +57,7 @@ class DrawingReader extends WireReader {
   }
 
   override int8(): number {
-    return below(this.#random, 4)
+    return randomBelow(this.#random, 4)
   }
 
   override int16(): number {
@@ -98,7 +98,7 @@ const APIS = await allApis()
 
 function drawnRequest(random: Random): Buffer {
   const api = oneOf(random, APIS)
-  const version = api.versionMin + below(random, api.versionMax - api.versionMin + 1)
+  const version = api.versionMin + randomBelow(random, api.versionMax - api.versionMin + 1)
   return requestFrame(api, api.request.read(new DrawingReader(random), version) as object, { version })
 }
 
@@ -117,7 +117,9 @@ export const kafka: Corpus = {
   port: 'kafka',
   frames: (random, change) => [
     requestFrame(CreateTopics, { topics: [{ name: TOPIC, partitionCount: 2, replicationFactor: -1 }] }),
-    ...some(random, 12, () => (below(random, 4) === 0 ? produceFrame(random, change) : drawnRequest(random))),
+    ...some(random, 12, () =>
+      randomBelow(random, 4) === 0 ? produceFrame(random, change) : drawnRequest(random),
+    ),
     requestFrame(Fetch, fetchOf(TOPIC, [0], { partitionMaxBytes: 10_000 })),
   ],
   reframed: (frame, change) => lengthPrefixed(frame, change, KEPT_BYTES),

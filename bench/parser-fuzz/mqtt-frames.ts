@@ -1,5 +1,5 @@
 import { generate } from 'mqtt-packet'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { packet } from '#ternmq/modules/mqtt/gateway/codec/packets.ts'
 import { DrawnPackets } from '../../test/gateways/drawn-packets.ts'
 import { type Corpus, some } from './corpus.ts'
@@ -10,8 +10,8 @@ export const mqtt: Corpus = {
   frames(random) {
     const draw = new DrawnPackets(random)
     // connections with the same client id would end each other
-    const connect = { ...draw.connect(), clientId: `fuzzer-${below(random, 200)}` }
-    const packets = [connect, ...some(random, 20, () => draw.any(1 + below(random, 5)))]
+    const connect = { ...draw.connect(), clientId: `fuzzer-${randomBelow(random, 200)}` }
+    const packets = [connect, ...some(random, 20, () => draw.any(1 + randomBelow(random, 5)))]
     return packets.map((each) => generate(each, { protocolVersion: draw.level }))
   },
   reframed(frame, change) {

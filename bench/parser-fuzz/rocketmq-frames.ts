@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { MethodName } from '#ternmq/modules/rocketmq/grpc/methods.ts'
 import {
   callFrames,
@@ -35,7 +35,7 @@ export const rocketmq: Corpus = {
   frames: (random, change) =>
     some(random, 20, () => {
       const { body, decoded, frame } = oneOf(random, REQUESTS)
-      if (below(random, 2) === 0) return frame
+      if (randomBelow(random, 2) === 0) return frame
       const { code, flag, language, opaque, version } = decoded
       const extFields = withFieldsChanged(random, decoded.extFields ?? {})
       return remotingFrame({ code, flag, language, opaque, version, extFields }, change(body))

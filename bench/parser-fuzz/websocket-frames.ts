@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { withBytesChanged } from '../../test/fuzz/mutation.ts'
 
@@ -18,9 +18,11 @@ export function sometimesOverWebSocket(
     `Sec-WebSocket-Protocol: ${protocol}\r\n\r\n`,
   ].join('\r\n')
   return (random, frames) => {
-    if (below(random, 4) > 0) return frames
+    if (randomBelow(random, 4) > 0) return frames
     const all = [Buffer.from(upgrade), ...frames.map(binaryFrame)]
-    return all.map((frame) => (below(random, all.length) === 0 ? withBytesChanged(random, frame) : frame))
+    return all.map((frame) =>
+      randomBelow(random, all.length) === 0 ? withBytesChanged(random, frame) : frame,
+    )
   }
 }
 

@@ -1,6 +1,6 @@
 import { NEW_BUFFERS } from '#ternmq/base/buffers.ts'
-import { FieldReader, prefixed, uint16 } from '#ternmq/modules/mqtt/gateway/codec/fields.ts'
-import { FAILURE } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
+import { FieldReader, lengthPrefixed, uint16 } from '#ternmq/modules/mqtt/gateway/codec/fields.ts'
+import { FIRST_FAILURE_CODE } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
 import { headerOf, PacketSplitter, packet, SUBSCRIBE } from '#ternmq/modules/mqtt/gateway/codec/packets.ts'
 import {
   connectPacket,
@@ -27,7 +27,7 @@ export class RawMqtt extends RawSocket {
 
   /** Subscribes with QoS 1. */
   subscribe(filters: readonly string[]): Promise<void> {
-    const fields = filters.flatMap((filter) => [prefixed(filter), AT_LEAST_ONCE])
+    const fields = filters.flatMap((filter) => [lengthPrefixed(filter), AT_LEAST_ONCE])
     return this.ask([
       packet(headerOf(SUBSCRIBE), uint16(this.#nextId()), NO_PROPERTIES, Buffer.concat(fields)),
     ])
@@ -41,7 +41,7 @@ export class RawMqtt extends RawSocket {
   protected read(chunk: Buffer): void {
     for (this.#splitter.push(chunk); this.#splitter.next(); ) {
       const { codes, properties, type } = new TestPacket(this.#splitter.open(this.#reader), this.#reader, 5)
-      const code = codes.find((each) => each >= FAILURE)
+      const code = codes.find((each) => each >= FIRST_FAILURE_CODE)
       if (code !== undefined)
         this.refuse(`${type} 0x${code.toString(16)} ${properties.reasonString ?? ''}`.trim())
       else if (type === 'publish') this.deliveredCount++

@@ -2,7 +2,7 @@ import { type ErrorKind, errorKinds } from '#ternmq/base/errors.ts'
 import { responseCodeName } from '#ternmq/protocol/frame/response-code.ts'
 import { responseCodeOf } from '#ternmq/remoting/response-code-of.ts'
 import { environmentName, flagName } from '#ternmq/server/config/config.ts'
-import { foreignNames } from '#ternmq/server/config/foreign-settings.ts'
+import { unsupportedSettingNames } from '#ternmq/server/config/foreign-settings.ts'
 import {
   mainSettings,
   type SettingName,
@@ -62,7 +62,7 @@ export function settingsDoc(): string {
     '| a folder without the log, or with a part of it: a wrong path, a disk that is not mounted | refused. `acceptLostLog` starts without these messages |',
     '| fewer `--shards` than have messages | refused. `acceptFewerShards` leaves the others out; `--shards auto` uses all |',
     '| a path with a trailing comment, a variable, a placeholder, `~`, unusual quotes or a single backslash | refused. `acceptOddPaths` uses the path unchanged |',
-    `| ${foreignNames.map((name) => `\`${name}\``).join(', ')}, if they change the place or format of data or who is the master, and stores written with them | refused |`,
+    `| ${unsupportedSettingNames.map((name) => `\`${name}\``).join(', ')}, if they change the place or format of data or who is the master, and stores written with them | refused |`,
     '',
     'Before the first start on a RocketMQ store, check that all disks of its log are mounted: TernMQ cannot always detect that its oldest files are missing. A warning names folders without files.',
     ...otherSettings(),

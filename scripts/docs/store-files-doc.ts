@@ -1,7 +1,7 @@
 import { STATE_DIRS } from '#ternmq/base/file-catalogue.ts'
 import type {
-  BackupFate,
-  Detection,
+  BackupPolicy,
+  DamageDetection,
   LogRemoval,
   Protection,
   RepairSource,
@@ -9,17 +9,17 @@ import type {
 } from '#ternmq/base/store-file.ts'
 import { TABLE_PROTECTION } from '#ternmq/broker/tables/metadata/table-files.ts'
 import { modules } from '#ternmq/server/modules.ts'
-import { catalogueOf } from '#ternmq/server/system/catalogue.ts'
+import { fileCatalogueOf } from '#ternmq/server/system/catalogue.ts'
 import { declaredTables } from '#ternmq/server/test-kit/declared-tables.ts'
 
-const IN_BACKUP: Record<BackupFate, string> = {
+const IN_BACKUP: Record<BackupPolicy, string> = {
   copied: 'yes',
   restoredFirst: 'yes',
   log: 'yes',
   leftOut: 'no',
 }
 const REMOVED: Record<LogRemoval, string> = { truncation: 'truncation, reset', logReset: 'reset' }
-const DETECTED: Record<Detection, string> = {
+const DETECTED: Record<DamageDetection, string> = {
   checksums: 'checksums',
   twin: 'its twin',
   log: 'the log',
@@ -50,7 +50,7 @@ export function storeFilesDoc(): string {
     '',
     '| path | content | damage is found by | repaired from | in backups | removed by | copied to Raft followers |',
     '|---|---|---|---|---|---|---|',
-    ...catalogueOf(modules).all.map(rowOf).sort(),
+    ...fileCatalogueOf(modules).all.map(rowOf).sort(),
     '',
     `Unknown files in ${STATE_DIRS.map((dir) => `\`${dir}/\``).join(', ')} are in backups, and are neither removed nor copied. A file in a folder of the table shares the fate of that folder.`,
     '',

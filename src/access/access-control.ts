@@ -1,6 +1,6 @@
 import type { Authority } from '../auth/authority.ts'
 import type { Connection, Host, Logger } from '../base/host.ts'
-import { SparseLog } from '../base/sparse-log.ts'
+import { RateLimitedLog } from '../base/sparse-log.ts'
 import type { AuditLog } from '../broker/tables/audit/audit-log.ts'
 import type { Quotas } from '../broker/tables/quotas/quotas.ts'
 import { BarrierConnection, type CommitBarrier } from './commit-barrier.ts'
@@ -9,12 +9,12 @@ export interface AccessParts {
   /** Name of the gateway in the log and the audit log. */
   readonly protocol: string
   readonly host: Pick<Host, 'clock' | 'log'>
-  /** Undefined if clients need no user. */
+  /** The source of users and permissions. Undefined if clients need not log in. */
   readonly authority: Authority | undefined
   readonly auditLog: Pick<AuditLog, 'add' | 'page'>
-  /** Undefined at a NameServer. */
+  /** The rate limits of clients. Undefined on a NameServer. */
   readonly quotas: Quotas | undefined
-  /** Set at the leader of a Raft group. */
+  /** Delays responses until their changes are committed. Set only on a Raft leader. */
   readonly barrier?: CommitBarrier | undefined
 }
 
@@ -25,9 +25,9 @@ export class AccessControl implements AccessParts {
   readonly authority: Authority | undefined
   readonly auditLog: AccessParts['auditLog']
   readonly quotas: Quotas | undefined
-  /** The gateway of the main port outlasts a role, so it gets the barrier when its broker begins to lead. */
+  /** Mutable, because the main port's gateway outlives role changes. Set when the broker becomes leader. */
   barrier: CommitBarrier | undefined
-  /** Leaves out repeated lines, so each refusal may be logged. */
+  /** Logs refused requests. It suppresses repeated lines, so callers need no rate limit. */
   readonly refusals: Logger
 
   constructor({ auditLog, authority, barrier, host, protocol, quotas }: AccessParts) {
@@ -37,10 +37,10 @@ export class AccessControl implements AccessParts {
     this.auditLog = auditLog
     this.quotas = quotas
     this.barrier = barrier
-    this.refusals = new SparseLog(host.log, host.clock)
+    this.refusals = new RateLimitedLog(host.log, host.clock)
   }
 
-  /** Returns the connection with all its output held until the commit. */
+  /** Wraps a connection so that each write waits for the Raft commit, if there is a barrier. */
   behindBarrier(connection: Connection): Connection {
     if (!this.barrier) return connection
     const held = new BarrierConnection(connection)

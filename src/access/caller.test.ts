@@ -35,7 +35,7 @@ describe('Caller', () => {
     const { caller } = setUp()
     caller.admit({ permissions: 'none' }, undefined)
     for (const permissions of ['login', 'perItem', () => []] as const) {
-      assert.equal(caller.mayAsk({ permissions }), false)
+      assert.equal(caller.hasRequiredLogin({ permissions }), false)
       assert.throws(() => caller.admit({ permissions }, undefined), AccessDenied)
     }
   })

@@ -11,7 +11,7 @@ import type { AuditEvent } from '../protocol/body/audit-entries.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Operation } from './operation.ts'
 
-const CONSUMES = ['Sub'] as const
+const CONSUME_ACTIONS = ['Sub'] as const
 
 /** Where the requests of a caller come from. */
 export interface CallerSource {
@@ -21,34 +21,34 @@ export interface CallerSource {
   readonly ip: string
   /** An address that the client has stated without a valid proof. Policies must allow it too. */
   readonly claimed?: string | undefined
-  /** The program, for the audit log. Default: the protocol. */
+  /** The client program, for the audit log. Default: the protocol name. */
   readonly via?: string
-  /** The request's code for the log, in a protocol that signs each request. */
+  /** The request code to log with a refusal. Set by protocols that sign each request. */
   readonly code?: number
 }
 
-/** The topic and the group of a request, as far as they are known. */
+/** The topic and consumer group that a request is charged to, as far as they are known. */
 export type QuotaUse = Omit<QuotaSubject, 'client'>
 
 /** A request that waits for its quotas. */
 export interface QuotaWait {
   readonly direction: QuotaDirection
   readonly uses: readonly QuotaUse[]
-  /** The names for the error. Default: the first use. */
+  /** The topic and group that the quota error names. Default: the first of `uses`. */
   readonly shown?: QuotaUse
   /**
-   * Returns the time until the next check, or undefined to give up. Clients of each protocol have their own timeouts.
+   * Returns the time until the next quota check, or undefined to give up. Client timeouts differ by protocol.
    * @param waitMs time until the quotas allow the request
    */
   pauseMs(waitMs: number, nowMs: number): number | undefined
-  /** Called once, at once if no wait is needed. The error is `busy`. */
+  /** Called once when the wait ends; synchronously if none is needed. Gets a `busy` error after giving up. */
   ended(error?: MqError): void
 }
 
 /** An entry of the audit log, without its sender. */
 export type AuditedRequest = Omit<AuditEvent, 'user' | 'address' | 'via'>
 
-/** The refusal of a user. Other errors of the kind `noPermission` are about the settings of a topic or group. */
+/** Denies a user access. Other `noPermission` errors come from the settings of a topic or group. */
 export class AccessDenied extends MqError {
   constructor(reason: string) {
     super('noPermission', reason)
@@ -62,7 +62,7 @@ export class AccessDenied extends MqError {
 export class Caller implements ReadPermit {
   readonly #control: AccessControl
   readonly #source: CallerSource
-  /** The user as it was at the login. */
+  /** The user's name and secret at login time. */
   #principal: Pick<Principal, 'name' | 'secret'> | undefined
 
   /** @param principal a user whose credentials are checked elsewhere. Default: none until `logIn` */
@@ -72,7 +72,7 @@ export class Caller implements ReadPermit {
     this.#principal = principal
   }
 
-  /** Undefined before the login, and if clients need no user. */
+  /** The user name. Undefined before the login, and if clients need not log in. */
   get user(): string | undefined {
     return this.#principal?.name
   }
@@ -89,13 +89,13 @@ export class Caller implements ReadPermit {
    * @throws AccessDenied if the user is disabled, or not allowed from this address
    */
   logIn(principal: Principal): void {
-    const refusal = this.#refusalOf(principal)
+    const refusal = this.#loginRefusalOf(principal)
     if (refusal !== undefined) throw this.deny(refusal)
     this.#principal = principal
   }
 
-  /** Whether the client has the login that an operation needs, so that its request may be parsed. Logs a refusal. */
-  mayAsk({ permissions }: Operation<never>): boolean {
+  /** Whether the client is logged in as the operation requires. Checked before parsing. Logs a refusal. */
+  hasRequiredLogin({ permissions }: Operation<never>): boolean {
     if (!this.#control.authority || permissions === 'none') return true
     const user = this.#currentUser()
     if (typeof user === 'string') this.logRefusal(user)
@@ -110,7 +110,7 @@ export class Caller implements ReadPermit {
 
   /** @throws AccessDenied unless the client has a valid login and all these permissions */
   require(accesses: readonly Access[]): void {
-    const error = this.#errorOf(accesses)
+    const error = this.#accessErrorOf(accesses)
     if (error) throw error
   }
 
@@ -121,7 +121,7 @@ export class Caller implements ReadPermit {
     readonly topic: string
     readonly group: string
   }): AccessDenied | undefined {
-    return this.#control.authority && this.#errorOf(consumingAccess(topic, group, CONSUMES))
+    return this.#control.authority && this.#accessErrorOf(consumingAccess(topic, group, CONSUME_ACTIONS))
   }
 
   copyRights(use: ReadUse): CopyRights | undefined {
@@ -129,7 +129,7 @@ export class Caller implements ReadPermit {
     const user = this.#currentUser()
     if (typeof user !== 'string' && user.isSuper) return undefined
     const { ip, claimed = ip } = this.#source
-    const anyOf = use === 'consume' ? CONSUMES : READS
+    const anyOf = use === 'consume' ? CONSUME_ACTIONS : READS
     return {
       hasDeny: typeof user === 'string' || [ip, claimed].some((each) => user.deniesSomeTopic?.(READS, each)),
       isDenied: (topic) =>
@@ -148,7 +148,7 @@ export class Caller implements ReadPermit {
     return false
   }
 
-  /** Whether no permission is checked for it. */
+  /** Whether the client skips all permission checks, as a super user does. */
   get mayDoAll(): boolean {
     if (!this.#control.authority) return true
     const user = this.#currentUser()
@@ -166,7 +166,7 @@ export class Caller implements ReadPermit {
     )
   }
 
-  /** Logs a refusal, and returns its error. */
+  /** Logs a refusal, and returns the error to throw. */
   deny(reason: string): AccessDenied {
     this.logRefusal(reason)
     return new AccessDenied(reason)
@@ -178,8 +178,8 @@ export class Caller implements ReadPermit {
     refusals.warn({ peer, protocol, ...(code !== undefined && { code }), reason }, 'requests refused')
   }
 
-  /** Whether there are such quotas. Paths that run for each message ask this before they build a `QuotaUse`. */
-  isLimited(direction: QuotaDirection): boolean {
+  /** Whether any quota exists for this direction. Hot paths check this before they allocate a `QuotaUse`. */
+  hasQuota(direction: QuotaDirection): boolean {
     return this.#control.quotas?.has(direction) === true
   }
 
@@ -188,10 +188,13 @@ export class Caller implements ReadPermit {
     const { host, quotas } = this.#control
     if (!quotas?.has(direction)) return 0
     const nowMs = host.clock.monoMs()
-    return uses.reduce((ms, use) => Math.max(ms, quotas.waitMs(direction, this.#subjectOf(use), nowMs)), 0)
+    return uses.reduce(
+      (ms, use) => Math.max(ms, quotas.waitMs(direction, this.#quotaSubjectOf(use), nowMs)),
+      0,
+    )
   }
 
-  /** @returns a function that ends the wait at once, without an error */
+  /** Waits until the quotas allow a request. @returns a function that ends the wait early, without an error */
   awaitQuota({ direction, ended, pauseMs, uses, shown = uses[0] ?? {} }: QuotaWait): () => void {
     const { clock } = this.#control.host
     let timer: Timer | undefined
@@ -200,7 +203,7 @@ export class Caller implements ReadPermit {
       const nextMs = waitMs === 0 ? undefined : pauseMs(waitMs, clock.monoMs())
       timer = nextMs === undefined ? undefined : clock.after(nextMs, check)
       if (waitMs === 0) ended()
-      else if (!timer) ended(new MqError('busy', quotaExceeded(this.#subjectOf(shown))))
+      else if (!timer) ended(new MqError('busy', quotaExceeded(this.#quotaSubjectOf(shown))))
     }
     check()
     return () => {
@@ -217,26 +220,27 @@ export class Caller implements ReadPermit {
    */
   admitSend(use: QuotaUse, messages: number, bytes: number): void {
     const waitMs = this.quotaWaitMs('send', [use])
-    if (waitMs > 0) throw new MqError('busy', `${quotaExceeded(this.#subjectOf(use))}; retry in ${waitMs} ms`)
+    if (waitMs > 0)
+      throw new MqError('busy', `${quotaExceeded(this.#quotaSubjectOf(use))}; retry in ${waitMs} ms`)
     this.chargeSend(use, messages, bytes)
   }
 
   /** Charges a send that has waited for its quotas. */
   chargeSend(use: QuotaUse, messages: number, bytes: number): void {
     const { host, quotas } = this.#control
-    quotas?.charge('send', this.#subjectOf(use), { messages, bytes, nowMs: host.clock.monoMs() })
+    quotas?.charge('send', this.#quotaSubjectOf(use), { messages, bytes, nowMs: host.clock.monoMs() })
   }
 
   chargeRead(messages: number, bytes: number): void {
     const { host, quotas } = this.#control
     if (quotas?.has('pull'))
-      quotas.charge('pull', this.#subjectOf({}), { messages, bytes, nowMs: host.clock.monoMs() })
+      quotas.charge('pull', this.#quotaSubjectOf({}), { messages, bytes, nowMs: host.clock.monoMs() })
   }
 
   /**
-   * Writes an entry to the audit log. Call it before the response is sent.
-   * @param kind `messages`: repeats are counted in one entry. The `changes` of users also go to the process's log
-   * @param logged describes the request there
+   * Writes an audit log entry. Call this before sending the response.
+   * @param kind `messages` merges repeats into one entry. `changes` by a user also go to the process log
+   * @param logged the fields that describe the request in the process log
    */
   audit(
     entry: AuditedRequest,
@@ -254,18 +258,18 @@ export class Caller implements ReadPermit {
       host.log.info({ user, request, ...logged, peer, address, outcome }, 'audit')
   }
 
-  /** Whether `afterCommit` would wait. If not, a response needs no copy and no closure. */
+  /** Whether `afterCommit` would wait. If not, the caller need not copy the response or allocate a closure. */
   awaitsCommit({ skipsBarrier }: Operation<never>): boolean {
     return this.#control.barrier !== undefined && !skipsBarrier
   }
 
-  /** Calls back when the response to an operation may be sent. Never, if the leadership ends before the commit. */
+  /** Calls `respond` when the response may be sent. Never calls it if leadership is lost before the commit. */
   afterCommit(operation: Operation<never>, respond: () => void): void {
     if (this.awaitsCommit(operation)) this.#control.barrier?.(respond)
     else respond()
   }
 
-  #errorOf(accesses: readonly Access[]): AccessDenied | undefined {
+  #accessErrorOf(accesses: readonly Access[]): AccessDenied | undefined {
     if (!this.#control.authority) return undefined
     const user = this.#currentUser()
     if (typeof user === 'string') return this.deny(user)
@@ -276,17 +280,17 @@ export class Caller implements ReadPermit {
     return undefined
   }
 
-  /** Returns the user as it is now, or why the client may do nothing. */
+  /** Looks the user up again. Returns the user, or the reason why the login is not valid. */
   #currentUser(): Principal | string {
     const known = this.#principal
     if (!known) return 'the client has not logged in. Give it a user and a password, for example for SASL'
     const current = this.#control.authority?.principal(known.name)
     if (!current) return `User:${known.name} was deleted`
     if (current.secret !== known.secret) return `the password of User:${known.name} was changed`
-    return this.#refusalOf(current) ?? current
+    return this.#loginRefusalOf(current) ?? current
   }
 
-  #refusalOf(user: Principal): string | undefined {
+  #loginRefusalOf(user: Principal): string | undefined {
     const { claimed, ip } = this.#source
     return user.refusal(ip) ?? (claimed === undefined ? undefined : user.refusal(claimed))
   }
@@ -300,7 +304,7 @@ export class Caller implements ReadPermit {
     return `User:${user.name} has no permission to access ${type}:${name} from ${isAllowedHere ? claimed : ip}: it needs ${needed}`
   }
 
-  #subjectOf({ group, topic }: QuotaUse): QuotaSubject {
+  #quotaSubjectOf({ group, topic }: QuotaUse): QuotaSubject {
     return { client: this.user ?? this.#source.ip, group, topic }
   }
 }

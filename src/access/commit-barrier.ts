@@ -1,26 +1,23 @@
 import type { ConnectionEvents } from '../base/host.ts'
 import { WrappedConnection } from '../transport/wrapped-connection.ts'
 
-/** Calls back when the group has committed all that its leader has done so far. */
+/** Calls back when the Raft group has committed all changes that the leader has made so far. */
 export type CommitBarrier = (callback: () => void) => void
 
-interface Batch {
+interface HeldWrites {
   readonly parts: Buffer[]
   isCommitted: boolean
 }
 
-/**
- * Holds responses back until the group has committed the changes that they report. The order of the bytes
- * stays the same.
- */
+/** Delays responses until the Raft group has committed the changes that they report. Keeps the byte order. */
 export class BarrierConnection extends WrappedConnection {
-  /** Undefined unless this member is the leader. */
+  /** Undefined unless this broker is the Raft leader. */
   barrier: CommitBarrier | undefined
-  /** Whether the next write has to wait. */
+  /** Whether the next write must wait for the Raft commit. */
   isStrict = false
-  /** Whether all writes have to. */
+  /** Whether every write must wait for the Raft commit. */
   isAlwaysStrict = false
-  readonly #held: Batch[] = []
+  readonly #held: HeldWrites[] = []
   #heldBytes = 0
   #isEnding = false
   #events: ConnectionEvents | undefined
@@ -42,7 +39,7 @@ export class BarrierConnection extends WrappedConnection {
     const barrier = this.isStrict || this.isAlwaysStrict ? this.barrier : undefined
     this.isStrict = false
     if (barrier) {
-      const batch: Batch = { parts: [], isCommitted: false }
+      const batch: HeldWrites = { parts: [], isCommitted: false }
       this.#held.push(batch)
       barrier(() => this.#release(batch))
     }
@@ -58,7 +55,7 @@ export class BarrierConnection extends WrappedConnection {
     if (!this.isHolding) this.inner.end()
   }
 
-  #release(batch: Batch): void {
+  #release(batch: HeldWrites): void {
     batch.isCommitted = true
     while (this.#held[0]?.isCommitted) {
       for (const part of this.#held.shift()?.parts ?? []) {

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { AclTable } from '../auth/acl-table.ts'
 import { UserAuthority } from '../auth/authority.ts'
-import { fullPermission, type HostGrants, NO_GRANTS } from '../auth/host-grants.ts'
+import { fullPermission, NO_GRANTS, type VhostGrants } from '../auth/host-grants.ts'
 import { SALTED_ALGORITHMS, saltedHashOf } from '../auth/salted-hash.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
-import { HostPermit } from '../modules/amqp/model/access/host-permit.ts'
+import { VhostPermit } from '../modules/amqp/model/access/host-permit.ts'
 import { TestHosts } from '../modules/amqp/test-kit/test-hosts.ts'
-import { HostLogin } from './host-login.ts'
+import { VhostLogin } from './host-login.ts'
 import { testAccess } from './test-kit/test-access.ts'
 import { testHostAccounts, testUsers } from './test-kit/test-users.ts'
 
@@ -31,10 +31,10 @@ function setUp(given: Parameters<typeof testHostAccounts>[0] = {}) {
   return {
     accounts,
     users,
-    add: (name: string, grants: Partial<HostGrants> = {}) =>
+    add: (name: string, grants: Partial<VhostGrants> = {}) =>
       users.create(name, { hashes: hashesOf(name), grants: { ...NO_GRANTS, ...grants } }),
     logIn: (user: string, password = user, ip = '10.0.0.1') =>
-      HostLogin.open({ access, accounts }, { address: ip, ip }, { user, password }),
+      VhostLogin.open({ access, accounts }, { address: ip, ip }, { user, password }),
   }
 }
 
@@ -77,15 +77,15 @@ describe('HostLogin', () => {
     assert.ok(!login.may('write', '/', 'about') && !login.may('configure', '/', 'q') && !login.mayEnter('b'))
     assert.ok(login.mayRoute('write', '/', 'x', 'a.b-1') && login.mayRoute('read', '/', 'y', 'k'))
     assert.ok(!login.mayRoute('write', '/', 'x', 'axb-1') && !login.mayRoute('read', '/', 'x', 'k'))
-    accounts.forgetHost('/')
+    accounts.removeVhostPermissions('/')
     assert.ok(login.isValid && !login.may('write', '/', 'out1'))
   })
 
   it('needs permissions for the dead-letter queue that it names', async (t) => {
     const { add, logIn } = setUp()
     add('app', { permissions: [{ vhost: '/', configure: '^[qab]$', write: '^[ac]$', read: '^q$' }] })
-    const permit = new HostPermit(await logIn('app'), new TestHosts(t).host)
-    const declare = (name: string) => permit.toDeclare('queue', 'q', { 'x-jms-dead-letter-queue': name })
+    const permit = new VhostPermit(await logIn('app'), new TestHosts(t).host)
+    const declare = (name: string) => permit.checkDeclare('queue', 'q', { 'x-jms-dead-letter-queue': name })
     declare('a')
     assert.throws(() => declare('b'), /write access to queue 'b'/)
     assert.throws(() => declare('c'), /configure access to queue 'c'/)

@@ -1,6 +1,6 @@
 import type { Access } from '../auth/policy.ts'
 
-/** What a handler declares about its requests. Its dispatcher passes this to `Caller`. */
+/** The access rules that a request handler declares. The dispatcher passes them to `Caller`. */
 export interface Operation<Request> {
   /**
    * - A function returns all permissions that a request needs.
@@ -10,8 +10,8 @@ export interface Operation<Request> {
    */
   readonly permissions: ((request: Request) => readonly Access[]) | 'perItem' | 'login' | 'none'
   /**
-   * Whether a Raft leader responds without another commit. That is safe for sends and reads of messages, because
-   * the store confirms and returns only committed ones. Default: false.
+   * Whether a Raft leader responds without waiting for a commit. Safe for message sends and reads, because the store
+   * confirms and returns only committed messages. Default: false.
    */
   readonly skipsBarrier?: boolean
 }

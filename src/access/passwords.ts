@@ -16,7 +16,7 @@ export function userWithPassword(
   return isSameSecret(password, principal?.secret ?? '') ? principal : undefined
 }
 
-/** The time can show that a user with such hashes exists. So does the salt in SCRAM's challenge. */
+/** Checks a password against SCRAM hashes. The timing can reveal that the user exists, but so does SCRAM's salt. */
 export async function matchesScram(
   { isWanted, keys }: { readonly keys: ScramKeys; readonly isWanted: () => boolean },
   user: Principal | undefined,
@@ -31,7 +31,7 @@ export async function matchesScram(
   return false
 }
 
-/** Compares in a time that depends neither on where the secrets differ nor on whether their lengths do. */
+/** Compares two secrets in constant time, which reveals neither their content nor their length. */
 export function isSameSecret(one: Buffer | string, other: Buffer | string): boolean {
   return timingSafeEqual(digestOf(one), digestOf(other))
 }

@@ -6,7 +6,7 @@ import { done, NothingDeletedError, type Verb, verb } from './verb.ts'
 export const IF_EXISTS: Option<boolean> = flag('succeed also if there is nothing to delete')
 
 type DeletionParts<Options extends OptionTable> = Parameters<typeof verb<Options>>[2] & {
-  /** Recognizes the response of a server that does not have the name of `destroys`. Default: none. */
+  /** Recognizes a server error that means the item to delete does not exist. Default: no error does. */
   readonly isMissing?: (error: ClientError) => boolean
 }
 
@@ -30,9 +30,9 @@ export function deletion<Options extends OptionTable>(
       try {
         return await strict.run(context, input)
       } catch (error) {
-        // a broker that was not asked may have the name
+        // If a broker was skipped, the item may still exist there, so the error stands.
         if (!ifExists || !isMissing(error) || context.cluster.hasLeftOutBroker) throw error
-        // a server's own text names a response code, and reads like a failure
+        // Do not show the server's own text, which names a response code and reads like a failure.
         const reason =
           error instanceof NothingDeletedError ? error.message : `${strict.destroys?.(input)} does not exist`
         return done(nothingDeletedText(reason), { isMissing: true })

@@ -3,10 +3,10 @@ import { type AmountBounds, amountForm, amountOf, durationMsOf } from '../base/w
 import { booleanOf, wordOf } from '../base/written/values.ts'
 import { permissionOf } from '../protocol/model/permission.ts'
 
-/** An option of a verb. Command line, REST and docs are based on these. */
+/** An option of an admin command. The CLI, the REST API and the docs are all derived from these definitions. */
 export interface Option<Value> {
   readonly about: string
-  /** Form of a value: `<n>`, `<topic>`, `A|B`. Empty for a switch. */
+  /** The value placeholder in help: `<n>`, `<topic>`, `A|B`. Empty for a boolean flag. */
   readonly form: string
   readonly isRequired: boolean
   /** Default value. */
@@ -16,7 +16,7 @@ export interface Option<Value> {
    * @throws MqError invalidParameter with the name, what the value must be and what it is
    */
   readonly parse: (name: string, text: string) => Value
-  /** Joins the values of a flag that is given several times. Default: different ones are refused. */
+  /** The separator that joins the values of a repeated flag. Default: differing values are refused. */
   readonly joiner?: string
 }
 
@@ -48,32 +48,32 @@ export function inputOf(
   return input
 }
 
-/** A required text. */
+/** Defines a required string option. */
 export function required(form: string, about: string): Option<string> {
   return { about, form: `<${form}>`, isRequired: true, fallback: undefined, parse: (_, value) => value }
 }
 
-/** An optional text. */
+/** Defines an optional string option. */
 export function text(form: string, about: string): Option<string | undefined> {
   return { ...required(form, about), isRequired: false }
 }
 
-/** The same option, but it may be left out. */
+/** Returns an optional version of an option. */
 export function optional<Value>(option: Option<Value>): Option<Value | undefined> {
   return { ...option, isRequired: false }
 }
 
-/** An optional list of texts. Its flag can be given several times. */
-export function joined(joiner: string, form: string, about: string): Option<string | undefined> {
+/** Defines an optional list option, whose flag can be repeated. */
+export function listOption(joiner: string, form: string, about: string): Option<string | undefined> {
   return { ...text(form, `${about}. Can be repeated`), joiner }
 }
 
-/** The entries of a list with commas. */
-export function partsOf(list: string): string[] {
+/** Splits a comma-separated list. */
+export function splitCommaList(list: string): string[] {
   return list.split(',').flatMap((part) => (part.trim() === '' ? [] : [part.trim()]))
 }
 
-/** An optional text with a default. */
+/** Defines a string option with a default value. */
 export function textOr(fallback: string, form: string, about: string): Option<string> {
   return { ...required(form, about), isRequired: false, fallback }
 }
@@ -82,7 +82,7 @@ export function flag(about: string): Option<boolean> {
   const parse = (name: string, value: string): boolean => {
     const parsed = booleanOf(value)
     if (parsed !== undefined) return parsed
-    throw bad(name, 'true or false', value)
+    throw invalidValueError(name, 'true or false', value)
   }
   return { about, form: '', isRequired: false, fallback: false, parse }
 }
@@ -91,33 +91,31 @@ export function integer(fallback: number, bounds: AmountBounds, about: string): 
   return { ...integerOption(bounds, about), fallback, isRequired: false }
 }
 
-/** An optional integer. */
 export function optionalInteger(bounds: AmountBounds, about: string): Option<number | undefined> {
   return { ...integerOption(bounds, about), isRequired: false }
 }
 
-/** A required integer. */
 export function requiredInteger(bounds: AmountBounds, about: string): Option<number> {
   return integerOption(bounds, about)
 }
 
-/** An optional `true` or `false`, as text. */
+/** Defines an optional option that accepts `true` or `false`, and keeps it as a string. */
 export function optionalBoolean(about: string): Option<string | undefined> {
   const parse = (name: string, value: string): string => String(flag(about).parse(name, value))
   return { ...text('true|false', about), parse }
 }
 
-/** Permissions of a topic, as a number or as tables show them. */
+/** Defines an option for topic permissions, given as a number or as tables show them. */
 export function permission(about: string): Option<number> {
   const parse = (name: string, value: string): number => {
     const perm = permissionOf(value)
     if (perm !== undefined) return perm
-    throw bad(name, 'an integer from 0 to 7, or letters such as RW, R or W', value)
+    throw invalidValueError(name, 'an integer from 0 to 7, or letters such as RW, R or W', value)
   }
   return { about, form: '<n>', isRequired: true, fallback: undefined, parse }
 }
 
-/** One of several words, in capital or small letters. */
+/** Defines an option that accepts one of several words, ignoring case. */
 export function oneOf<const Word extends string>(
   fallback: Word,
   words: readonly Word[],
@@ -126,7 +124,7 @@ export function oneOf<const Word extends string>(
   const parse = (name: string, value: string): Word => {
     const found = wordOf(value, words)
     if (found !== undefined) return found
-    throw bad(name, `one of ${words.join(', ')}`, value)
+    throw invalidValueError(name, `one of ${words.join(', ')}`, value)
   }
   return { about, form: words.join('|'), isRequired: false, fallback, parse }
 }
@@ -143,10 +141,10 @@ const TIME_FORMS =
   'now, now-1h, -30m, seconds or milliseconds since 1970, or 2026-11-26 18:00, local unless it has a zone'
 
 /**
- * A time as the user has typed it, for `timeMs`.
+ * Defines a time option. The value stays a string, which `timeMs` converts.
  * @param words further values that are allowed, such as `earliest`
  */
-export function moment(about: string, words: readonly string[] = []): Option<string | undefined> {
+export function timeOption(about: string, words: readonly string[] = []): Option<string | undefined> {
   const parse = (name: string, value: string): string => {
     if (words.includes(value) || !Number.isNaN(timeMs(value, 0))) return value
     const examples = ['now-1d', '2026-12-18', ...words.slice(0, 1)].join(', ').replace(/, ([^,]*)$/, ' or $1')
@@ -156,26 +154,26 @@ export function moment(about: string, words: readonly string[] = []): Option<str
 }
 
 /**
- * Converts a value of `moment` to milliseconds since 1970.
+ * Converts the value of a time option to milliseconds since 1970.
  * @returns NaN for a text that is not a time
  */
 export function timeMs(value: string, nowMs: number): number {
-  // a date without dashes would be a time in 1970, or far ahead
+  // Reject a date without dashes, which would be read as a time in 1970 or far in the future.
   if (/^20\d\d(0[1-9]|1[0-2])[0-3]\d(\d\d){0,3}$/.test(value)) return Number.NaN
-  // a year or an offset would be a time in 1970
+  // Reject small numbers, such as a year or an offset, which would be read as a time in 1970.
   if (/^\d{1,9}$/.test(value) && Number(value) > 0) return Number.NaN
-  // as milliseconds, ten digits would be in 1970
+  // Ten digits are seconds, because as milliseconds they would be in 1970.
   if (/^\d{1,16}$/.test(value)) return Number(value) * (value.length === 10 ? 1000 : 1)
   if (value === 'now') return nowMs
   const [, ago] = /^(?:now)?-(.{1,12})$/.exec(value) ?? []
   if (ago !== undefined) return nowMs - Math.round(durationMsOf(ago) ?? Number.NaN)
-  // mqadmin uses 2026-11-26#18:00:00:000, and tables have a space
+  // Accept mqadmin's form 2026-11-26#18:00:00:000, and the form with a space that tables print.
   const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[T# ](.+))?$/.exec(value) ?? []
   const isoTime = time
     .replace(/^\d:/, '0$&')
     .replace(/:(\d{3})$/, '.$1')
     .replace(/ (?=[+Z-])/, '')
-  // with a time and without a zone, `Date.parse` uses that of this machine
+  // Given a time without a zone, `Date.parse` uses this machine's zone.
   return day && isDay(day) ? Date.parse(`${day}T${isoTime}`) : Number.NaN
 }
 
@@ -190,12 +188,12 @@ function integerOption(bounds: AmountBounds, about: string): Option<number> {
   const parse = (name: string, value: string): number => {
     const number = amountOf(value, bounds)
     if (number !== undefined) return number
-    throw bad(name, amountForm(value, bounds), value)
+    throw invalidValueError(name, amountForm(value, bounds), value)
   }
   return { about, form: '<n>', isRequired: true, fallback: undefined, parse }
 }
 
-function bad(name: string, expected: string, value: string): MqError {
+function invalidValueError(name: string, expected: string, value: string): MqError {
   return new MqError('invalidParameter', `${name} must be ${expected}, got "${value.slice(0, 100)}"`)
 }
 

@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import { MISREAD, SAVE_AS_UTF8, writtenText } from '../base/written/text.ts'
+import { decodeUserText, REPLACEMENT_CHAR, SAVE_AS_UTF8 } from '../base/written/text.ts'
 import type { VerbContext } from './verb.ts'
 
 const FILE_BYTES_MAX = 64 * 1024
@@ -16,40 +16,41 @@ export async function givenPassword(
   }: { readonly password: string | undefined; readonly passwordFile: string | undefined },
 ): Promise<string | undefined> {
   if (passwordFile === undefined) return password === undefined ? undefined : notEmpty(password)
-  if (password !== undefined) throw invalid('Give only one of --password and --password-file.')
+  if (password !== undefined) throw invalidParameterError('Give only one of --password and --password-file.')
   const typed = passwordFile === '-' ? await typedPassword(context) : undefined
   return typed ?? passwordIn(context, passwordFile)
 }
 
 /**
- * Asks twice, as the user cannot see a typing error. Undefined without a terminal.
+ * Prompts for a password twice, as the user cannot see a typo. Undefined without a terminal.
  * @throws MqError invalidParameter
  */
 export async function typedPassword({ askSecret }: VerbContext): Promise<string | undefined> {
   const password = await askSecret('Password: ')
   if (password === undefined) return undefined
   if (notEmpty(password) === (await askSecret('Repeat it: '))) return password
-  throw invalid('The passwords differ. Nothing was changed.')
+  throw invalidParameterError('The passwords differ. Nothing was changed.')
 }
 
 async function passwordIn({ readParts }: VerbContext, path: string): Promise<string> {
   let content = Buffer.alloc(0)
   for await (const part of readParts(path)) {
     content = Buffer.concat([content, part])
-    if (content.length > FILE_BYTES_MAX) throw invalid(`${path} is too large for a password: check the path`)
+    if (content.length > FILE_BYTES_MAX)
+      throw invalidParameterError(`${path} is too large for a password: check the path`)
   }
-  const text = writtenText({ path, content, kind: 'invalidParameter' })
+  const text = decodeUserText({ path, content, kind: 'invalidParameter' })
   const [password = '', ...others] = text.split('\n').filter((line) => line !== '')
-  if (others.length > 0) throw invalid(`${path} must have only one line, with the password`)
-  if (password.includes(MISREAD)) throw invalid(`${path}: ${SAVE_AS_UTF8}`)
+  if (others.length > 0) throw invalidParameterError(`${path} must have only one line, with the password`)
+  if (password.includes(REPLACEMENT_CHAR)) throw invalidParameterError(`${path}: ${SAVE_AS_UTF8}`)
   return notEmpty(password)
 }
 
 function notEmpty(password: string): string {
-  if (password === '') throw invalid('The password is empty. Nothing was changed.')
+  if (password === '') throw invalidParameterError('The password is empty. Nothing was changed.')
   return password
 }
 
-function invalid(message: string): MqError {
+function invalidParameterError(message: string): MqError {
   return new MqError('invalidParameter', message)
 }

@@ -2,8 +2,8 @@ import type { Connection } from '../base/host.ts'
 import type { InputOf, Option } from './option.ts'
 import { flag, text } from './option.ts'
 
-/** The credentials and certificate authorities of the source of an import are not those of its target. */
-export type Side = 'source' | 'target'
+/** The source or the target of an import. Each side has its own credentials and certificate authorities. */
+export type ImportSide = 'source' | 'target'
 
 export interface Login {
   readonly user: string
@@ -12,11 +12,11 @@ export interface Login {
 
 /** Clients for RabbitMQ's protocols. `server` implements them. */
 export interface RabbitmqLinks {
-  /** From the environment. */
-  loginOf(side: Side): Login | undefined
-  /** A GET, or with a body a POST. It follows no redirect. */
+  /** Returns one side's credentials, read from environment variables. */
+  loginOf(side: ImportSide): Login | undefined
+  /** Sends an HTTP GET, or a POST if there is a body. Follows no redirects. */
   request(
-    side: Side,
+    side: ImportSide,
     url: URL,
     login: Login,
     body?: Buffer,

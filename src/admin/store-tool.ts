@@ -5,9 +5,9 @@ import type { Report } from './doctor/report.ts'
 export interface StoreReport {
   readonly logFileBytes: number
   readonly records: number
-  /** Messages of batches after their first one, which `records` does not count. */
+  /** The number of messages in batches beyond each batch's first, which `records` does not count. */
   readonly batchedMessages: number
-  /** The segments. `messages` are those that the log no longer has. */
+  /** Statistics of the store's segments. `messages` counts the messages that are no longer in the log. */
   readonly sorted: {
     readonly files: number
     readonly hasRemote: boolean
@@ -27,7 +27,7 @@ export interface StoreReport {
   }[]
   readonly deletedMessages: number
   readonly wasKilled: boolean
-  /** Why a part of the log must be in other folders. Undefined if nothing is missing. */
+  /** The reason to believe that part of the log is in other folders. Undefined if nothing is missing. */
   readonly missing: string | undefined
   /** Errors of queues whose files cannot be read. */
   readonly unreadable: readonly string[]
@@ -44,10 +44,10 @@ export interface StoreReport {
   }[]
 }
 
-/** A complete message that a start or a rebuild has cut off the log. */
+/** A complete message that was truncated from the log at startup or by a rebuild, and saved. */
 export interface SetAsideMessage {
   readonly message: MessageExt
-  /** Whether it counts as committed without a marker: segments drop the markers of ended transactions. */
+  /** Whether the message counts as committed without a marker: segments drop the markers of ended transactions. */
   readonly isCommitted?: boolean
   /** Marks this message, and all before it in the same file, as restored. */
   restored(): void
@@ -55,20 +55,20 @@ export interface SetAsideMessage {
 
 /** Result of a rebuild. */
 export interface RebuildReport {
-  /** Messages in the log. */
+  /** The number of messages in the log. */
   readonly records: number
-  /** Damaged places of the log that were copied to `ternmq/cut`. */
+  /** The number of damaged log ranges that were copied to `ternmq/cut`. */
   readonly setAside: number
-  /** Delay levels with messages whose delay was not known, and is the default now. Absent if there are none. */
+  /** The delay levels that have messages but whose delay was unknown, so the default was assumed. Absent if none. */
   readonly assumedLevels?: readonly number[]
 }
 
 /** A store that RocketMQ has written with DLedger, and the new folder for its copy. */
-export interface Conversion extends StoreLocation {
-  /** storePathDLedgerCommitLog of the broker. Undefined if the log is in `dir`. */
+export interface DledgerConversion extends StoreLocation {
+  /** The broker's storePathDLedgerCommitLog setting. Undefined if the log is in `dir`. */
   readonly dledgerLog: string | undefined
   readonly target: string
-  /** messageDelayLevel of the broker. */
+  /** The broker's messageDelayLevel setting. */
   readonly delayLevels?: string | undefined
 }
 
@@ -78,12 +78,10 @@ export interface ConversionReport extends RebuildReport {
   readonly tornAt: number | undefined
 }
 
-/** Place of a store. */
+/** The folders of a broker's store. */
 export interface StoreLocation {
   readonly dir: string
-  /**
-   * storePathCommitLog of the broker: folders joined by commas. Undefined if the log is in `dir`.
-   */
+  /** The broker's storePathCommitLog setting: comma-separated folders. Undefined if the log is in `dir`. */
   readonly log?: string | undefined
 }
 
@@ -94,17 +92,16 @@ export interface StoreLocation {
  */
 export interface StoreTool {
   /**
-   * Locks the folder, also for brokers that this system cannot see (in containers, on other
-   * machines). `notify` gets the reason if that takes long.
+   * Locks the store folder, also against brokers in containers or on other machines. If that takes long, `notify` gets
+   * the reason.
    * @returns a function that releases the lock
    */
   take(place: StoreLocation, notify: (text: string) => void): Promise<() => void>
   /** Checks the store without changes. */
   check(dir: string): StoreReport
   /**
-   * Reads messages in the order of the log, starting at an offset of it, until `visit` returns
-   * false.
-   * @param onRemote gets the topics with messages that only the bucket has
+   * Reads messages in log order from a log offset, until `visit` returns false.
+   * @param onRemote gets the topics that have messages only in tiered storage
    */
   dump(
     dir: string,
@@ -112,9 +109,9 @@ export interface StoreTool {
     visit: (message: MessageExt) => boolean,
     onRemote?: (topics: ReadonlySet<string>) => void,
   ): void
-  /** Messages in `ternmq/cut`, or in the folder of `segmentsAside`. The store may be in use. */
+  /** Lists the messages saved in `ternmq/cut`, or in the folder from `segmentsAside`. The store may be in use. */
   setAside(dir: string): Iterable<SetAsideMessage>
-  /** The folder with the segments that `ternmq broker rebuild` has kept; undefined without them. */
+  /** Returns the folder with the segments that `ternmq broker rebuild` has saved. Undefined if there are none. */
   segmentsAside(dir: string): string | undefined
   /**
    * Deletes consume queues and key index, and builds them again from the log. All complete messages
@@ -123,11 +120,11 @@ export interface StoreTool {
    * @throws MqError notSupported for the store of a member of a Raft group
    */
   rebuild(dir: string, delayLevels?: string): Promise<RebuildReport>
-  /** Copies a DLedger store to a new one of a single broker. Takes both locks itself. */
-  convert(conversion: Conversion, notify: (text: string) => void): Promise<ConversionReport>
+  /** Copies a DLedger store to a new single-broker store. Locks both folders itself. */
+  convert(conversion: DledgerConversion, notify: (text: string) => void): Promise<ConversionReport>
   /**
-   * Adds the accounts of the files in a folder to a plain_acl.yml. The broker may be running.
-   * @returns the access keys of those that it did not have
+   * Adds the accounts from the files in a folder to a plain_acl.yml. The broker may be running.
+   * @returns the access keys of the added accounts
    */
   copyAccounts(dir: string, path: string): Promise<string[]>
   /** Writes a self-signed certificate for loopback and these hosts. Replaces no file. */
@@ -136,11 +133,11 @@ export interface StoreTool {
   examine(file: string, report: Report, notify: (text: string) => void): Promise<void>
 }
 
-/** The paths of a new certificate's files, and what it states. */
+/** The file paths and details of a newly created self-signed certificate. */
 export interface TrialCertificate {
   readonly certificate: string
   readonly key: string
-  /** The copy for clients. */
+  /** The path of the certificate copy that clients should trust. */
   readonly trusted: string
   readonly names: readonly string[]
   readonly untilMs: number

@@ -1,56 +1,56 @@
-/** How the HTTP API offers a command. Its route, its rules and its part of the OpenAPI document follow from this. */
-export interface ApiTerms {
+/** Declares how the HTTP API exposes a command. Its route, access rules and OpenAPI entry are derived from this. */
+export interface ApiSpec {
   readonly changes: boolean
-  /** The names of the shapes of its rows and of its record, also in its own preview. */
+  /** The names of the schemas for the command's rows and record, also in its own preview. */
   readonly rows?: string
   readonly record?: string
-  /** For a change whose preview is only a text. */
-  readonly present?: PresentReading
-  /** The verb only reads unless this option is given. */
+  /** For a change whose preview is only a text: the command that shows the current state. */
+  readonly present?: PresentStateQuery
+  /** The option that makes the command a change. Without that option, the command only reads. */
   readonly changesWith?: string
-  /** Options that callers cannot give, such as those with files. */
+  /** Options that API callers cannot use, such as file paths. */
   readonly without?: readonly string[]
-  /** Options that callers must give, although a terminal can do without, with their descriptions. */
+  /** Options that are required in the API although optional on the command line, with their descriptions. */
   readonly required?: Readonly<Record<string, string>>
-  /** What the change does, if the help of the verb names more than callers can do. */
+  /** Describes what the change does, if the command's help mentions more than API callers can do. */
   readonly does?: string
-  /** Options that always have this value. */
+  /** Options that always have these values in API calls. */
   readonly fixed?: Readonly<Record<string, string>>
-  /** Whether it follows new messages until it is aborted, unless `max` ends it. */
+  /** Whether the command follows new messages until it is aborted or reaches `max`. */
   readonly isEndless?: boolean
 }
 
-/** A verb that reads what a change is about. It gets the options of the change that it has too. */
-export interface PresentReading {
+/** A read-only command that shows the state before a change. It receives the options that it shares with the change. */
+export interface PresentStateQuery {
   readonly words: string
-  /** Names of its options, with those of the change, where they differ. */
+  /** Maps this command's option names to the change's, where they differ. */
   readonly renamed?: Readonly<Record<string, string>>
-  /** Keeps only the rows that have the value of this option. */
+  /** The name of an option. Only rows whose cell of that name equals the option's value are kept. */
   readonly by?: string
 }
 
-/** How a command appears as a tool of MCP. Each tool costs a model's attention, so commands that repeat others have none. */
-export interface ToolTerms {
-  /** For a model that chooses between tools: what it returns, when to use it, and what to do next. */
+/** Declares how a command appears as an MCP tool. Every tool uses model context, so redundant commands have none. */
+export interface McpToolSpec {
+  /** The tool description for the model: what the tool returns, when to use it, and what to do next. */
   readonly about: string
   /**
-   * How a caller gets more rows. `skip`: by the number of rows that it has. `cursor`: by the verb's own cursor.
-   * `own`: by the verb's own `skip`. Default: the result is not a list, or is that of a change.
+   * How a caller gets more rows. `skip`: by the number of rows already received. `cursor`: by the command's cursor.
+   * `own`: by the command's own `skip` option. Default: no paging, as for a single record or a change.
    */
   readonly paging?: 'skip' | 'cursor' | 'own'
-  /** The verb's own `max` has a small limit, so it keeps its default. */
+  /** Whether paging leaves the command's own `max` option at its default, because its upper limit is small. */
   readonly keepsMax?: boolean
-  /** Rows with a higher rank come first. Default: the order of the verb. */
+  /** Sorts the rows: a higher rank comes first. Default: the command's own order. */
   readonly rank?: (row: Readonly<Record<string, unknown>>) => number
   /** Whether the result is one message, whose body can be read in parts. */
   readonly isMessage?: boolean
   /** Whether a change only adds something, and replaces nothing. */
   readonly onlyAdds?: boolean
-  /** Whether the list of tools begins with it. */
+  /** Whether this tool comes first in the tool list. */
   readonly isFirst?: boolean
 }
 
-type Rank = NonNullable<ToolTerms['rank']>
+type Rank = NonNullable<McpToolSpec['rank']>
 
 export const byLag: Rank = ({ lag }) => Number(lag ?? 0)
 

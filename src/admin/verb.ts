@@ -1,11 +1,11 @@
 import type { ErrorKind } from '../base/errors.ts'
 import type { Clock, Endpoint } from '../base/host.ts'
-import type { WrittenFile } from '../base/written/text.ts'
+import type { UserFile } from '../base/written/text.ts'
 import { ClientError } from '../client/client-error.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import type { BrokerAddress } from './cluster/servers.ts'
 import type { Dialects } from './dialects/dialects.ts'
-import type { Spelling } from './dialects/spelling.ts'
+import type { NameTranslator } from './dialects/spelling.ts'
 import type { Report } from './doctor/report.ts'
 import type { BodySchemas } from './formats/schemas/body-schemas.ts'
 import type { InputOf, OptionTable } from './option.ts'
@@ -13,7 +13,7 @@ import type { RabbitmqLinks, UrlImport } from './rabbitmq-links.ts'
 import type { Machine } from './reports/capacity/machine.ts'
 import type { Problem } from './reports/problem.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
-import type { ApiTerms, ToolTerms } from './verb-terms.ts'
+import type { ApiSpec, McpToolSpec } from './verb-terms.ts'
 
 /** A cell of a result. */
 export type Value = string | number | boolean | undefined | JsonOnly
@@ -31,10 +31,10 @@ export class JsonOnly {
   }
 }
 
-/** One line, or several. A line break inside of a line is shown as an escape: it may come from a client. */
+/** One or several lines of output. A line break within a line is printed escaped, as it may come from a client. */
 export type Lines = string | readonly string[]
 
-/** A part of a file format. It is printed unchanged, unless standard output is a terminal. */
+/** Output in a file format, such as CSV. It is printed unescaped, unless standard output is a terminal. */
 export class Verbatim {
   readonly text: string
 
@@ -45,7 +45,7 @@ export class Verbatim {
 
 /** Result of a verb: a table, the fields of one record, a text or the state of a check. */
 export type Output = Result & {
-  /** What failed although there is a result. It is printed as an error, and sets the exit code. */
+  /** The error text of a partial failure that still produced a result. It is printed, and sets the exit code. */
   readonly failure?: string | undefined
 }
 
@@ -55,15 +55,15 @@ type Result =
       readonly columns: readonly string[]
       readonly rows: readonly Row[]
       readonly note?: Lines
-      /** Sentence for a table without rows, instead of that of the verb. */
+      /** The sentence to print if the table has no rows. Overrides the command's default sentence. */
       readonly empty?: string
-      /** Columns that people see differently from JSON. */
+      /** Display formats for columns that look different in a table than in JSON. */
       readonly shown?: Readonly<Record<string, ShownColumn>>
       /** Whether the cells are sentences. On a narrow terminal they are wrapped, not cut. */
       readonly isProse?: boolean
       /** Columns that are left out, in this order, until the table fits a terminal. */
       readonly spare?: readonly string[]
-      /** Rows for `--json`, if they are not those for people. */
+      /** The rows for `--json`, if they differ from the rows of the printed table. */
       readonly jsonRows?: readonly Row[]
       /** Facts about the whole table for the API, such as the cursor of the next page. */
       readonly record?: Row
@@ -85,7 +85,7 @@ export type CheckState = (typeof checkStates)[number]
 
 export type Row = Readonly<Record<string, Value>>
 
-/** What a verb would do, with figures for programs. */
+/** The preview of what a command would do: a text, and figures for programs. */
 export interface Preview {
   readonly text: string
   readonly record?: Row
@@ -93,17 +93,17 @@ export interface Preview {
 
 /** Everything that a verb needs to run. */
 export interface VerbContext {
-  /** Not available in local verbs. */
+  /** Access to the cluster. Not available in local commands, which use only files. */
   readonly cluster: Cluster
   readonly store: StoreTool
   readonly dialects: Dialects
   /** Loads what the modules add to the commands of the core. */
   readonly modules: () => Promise<readonly ModuleTools[]>
-  /** Options of the forms `<topic>` and `<group>`, and results, are translated for the verb. */
-  readonly spelling: Spelling
-  /** Loads what measures this machine. Only the command line has it. */
+  /** Translates `<topic>` and `<group>` options to stored names, and stored names in results back. */
+  readonly spelling: NameTranslator
+  /** Lazily loads the code that benchmarks this machine. Only available on the command line. */
   readonly machine?: (() => Promise<Machine>) | undefined
-  /** Only the command line has it. */
+  /** Lazily loads the clients for importing from RabbitMQ. Only available on the command line. */
   readonly rabbitmq?: (() => Promise<RabbitmqLinks>) | undefined
   /** Loads the schemas of bodies, if the operator has named any. */
   readonly schemas?: (() => Promise<BodySchemas>) | undefined
@@ -116,7 +116,7 @@ export interface VerbContext {
   readonly signal: AbortSignal
   /** Prints a row while the verb runs: `text`, or the row as JSON. */
   print(row: Row, text?: Lines | Verbatim): void
-  /** Waits until the reader has taken enough of the printed rows. */
+  /** Backpressure: resolves when the consumer of the output has read enough of the printed rows. */
   readonly whenRead?: (() => Promise<void>) | undefined
   /** Prints a result in place of the previous one. */
   redraw(output: Output): void
@@ -130,7 +130,7 @@ export interface VerbContext {
    * Reads a file.
    * @throws MqError notFound when it cannot be read
    */
-  readFile(path: string): WrittenFile
+  readFile(path: string): UserFile
   writeFile(path: string, content: string): void
   /**
    * Reads a file of any size in parts, until the user interrupts the verb.
@@ -143,26 +143,25 @@ export interface VerbContext {
   /** Lets the key `q` interrupt the verb, until the returned function is called. */
   listenForQuit(): () => void
   /**
-   * Opens a connection to an address, and closes it.
-   * @param greeting is sent first. The server gets some seconds to respond or to close the connection
+   * Tests whether an address is reachable: opens a connection and closes it.
+   * @param greeting bytes to send first. The server gets some seconds to respond or to close the connection
    * @throws MqError connectionLost, timeout
    */
   reach(to: Endpoint, greeting?: Buffer): Promise<void>
   /**
-   * Connects to a second cluster, with credentials of its own. The verb closes its client. Only the command line
-   * has this.
-   * @param name addresses of its NameServers, or a context
+   * Connects to a second cluster with separate credentials. The command must close the client. CLI only.
+   * @param name its NameServer addresses, or the name of a saved context
    */
   readonly connectSource?: (name: string) => Promise<Cluster>
 }
 
 /** What a module adds to the commands of the core. A module exports it from `admin/tools.ts`, where the build finds it. */
 export interface ModuleTools {
-  /** For `cluster problems`. Called for each broker that responds. */
+  /** Adds the module's problems to `cluster problems`. Called for each broker that responds. */
   problems?(cluster: Cluster, broker: BrokerAddress): Promise<Problem[]>
-  /** For `doctor`. Called for each master. */
+  /** Adds the module's checks to `doctor`. Called for each master. */
   checkMaster?(cluster: Cluster, broker: BrokerAddress, report: Report): Promise<void>
-  /** For `doctor`. Called once, with the masters that respond. */
+  /** Adds the module's cluster-wide checks to `doctor`. Called once, with the masters that respond. */
   checkCluster?(context: VerbContext, masters: readonly BrokerAddress[], report: Report): Promise<void>
   /** Runs `import` for a source that is a URL. At most one module has this. */
   importFromUrl?(context: VerbContext, input: UrlImport): Promise<Output>
@@ -171,13 +170,13 @@ export interface ModuleTools {
 /** The sub-command of RocketMQ's mqadmin for a verb, with the option for each of its flags. */
 export interface MqadminAlias<Name extends PropertyKey = string> {
   readonly name: string
-  /** By `short` or `short,long`. A flag with an empty name is accepted without effect. */
+  /** Maps each flag (`short` or `short,long`) to an option name. A flag mapped to '' is accepted and ignored. */
   readonly flags: Readonly<Record<string, Name | ''>>
 }
 
-/** A command for operators, as the command line, REST and the dashboard share it. */
+/** An admin command, shared by the command line, the REST API and the dashboard. */
 export interface Verb {
-  /** `topic`, `group`, `message`: verbs are grouped by it. Empty for shortcuts. */
+  /** The command group, such as `topic`, `group` or `message`. Empty for top-level shortcuts. */
   readonly noun: string
   readonly name: string
   readonly about: string
@@ -190,7 +189,7 @@ export interface Verb {
   readonly destroys?: (input: Readonly<Record<string, unknown>>) => string | undefined
   /** Sentence about what the verb will do, for the confirmation. */
   readonly effect?: (input: Readonly<Record<string, unknown>>) => string
-  /** The same with figures of the cluster, for the question on a terminal. */
+  /** Like `effect`, but with figures from the cluster. Used for the confirmation prompt on a terminal. */
   readonly question?: (context: VerbContext, input: Readonly<Record<string, unknown>>) => Promise<Preview>
   /** Whether no data is lost. The user then confirms with `y` instead of the name. */
   readonly isLossless: boolean
@@ -199,20 +198,20 @@ export interface Verb {
   /** The store folder that the verb works in. It is locked before the verb runs. */
   readonly opens?: (input: Readonly<Record<string, unknown>>) => StoreLocation
   /**
-   * Requirements of the server and what to do without them, printed after the errors of
-   * `needsCodes`. Undefined if all brokers support the verb.
+   * What the command requires of the server, and the alternative. Printed after an error in `needsCodes`. Undefined if
+   * all brokers support the command.
    */
   readonly needs: string | undefined
-  /** Errors of a server that does not meet `needs`. */
+  /** The error kinds that mean that the server does not meet `needs`. */
   readonly needsCodes: readonly ErrorKind[]
-  /** Whether it only uses files of this machine, and no cluster. */
+  /** Whether the command uses only local files, and no cluster. */
   readonly isLocal: boolean
   /** Whether a verb that is not local needs no cluster with these options. */
   readonly worksOffline?: (input: Readonly<Record<string, unknown>>) => boolean
-  /** Undefined if only the command line has it. */
-  readonly api: ApiTerms | undefined
-  /** Undefined if agents do not get it as a tool. It requires `api`. */
-  readonly mcp: ToolTerms | undefined
+  /** How the HTTP API exposes the command. Undefined if it is for the command line only. */
+  readonly api: ApiSpec | undefined
+  /** How the command appears as an MCP tool; requires `api`. Undefined if it is not a tool. */
+  readonly mcp: McpToolSpec | undefined
   readonly mqadmin: readonly MqadminAlias[]
   readonly run: (context: VerbContext, input: Readonly<Record<string, unknown>>) => Promise<Output>
 }
@@ -220,7 +219,7 @@ export interface Verb {
 /** Thrown when the topic, group or user to delete does not exist. Ends mqadmin with exit code 0. */
 export class NothingDeletedError extends ClientError {}
 
-/** Creates a verb. The input of its functions has the types of its options. */
+/** Defines an admin command. The input types of its functions are inferred from its options. */
 export function verb<Options extends OptionTable>(
   noun: string,
   name: string,
@@ -236,12 +235,12 @@ export function verb<Options extends OptionTable>(
     readonly isSureInScripts?: boolean
     readonly opens?: (input: InputOf<Options>) => StoreLocation
     readonly needs?: string
-    /** Default: only `notSupported`. */
+    /** The error kinds after which `needs` is printed. Default: only `notSupported`. */
     readonly needsCodes?: readonly ErrorKind[]
     readonly isLocal?: boolean
     readonly worksOffline?: (input: InputOf<Options>) => boolean
-    readonly api?: ApiTerms
-    readonly mcp?: ToolTerms
+    readonly api?: ApiSpec
+    readonly mcp?: McpToolSpec
     readonly mqadmin?: MqadminAlias<keyof Options> | readonly MqadminAlias<keyof Options>[]
     readonly run: (context: VerbContext, input: InputOf<Options>) => Promise<Output>
   },
@@ -295,7 +294,7 @@ export function verb<Options extends OptionTable>(
   }
 }
 
-/** A table. Default columns: those of the first row. */
+/** Builds a table result. Default columns: those of the first row. */
 export function table(
   rows: readonly Row[],
   columns?: readonly string[],
@@ -309,7 +308,7 @@ export function table(
   }
 }
 
-/** Names of the cells of a row that people see. */
+/** Returns the names of a row's cells that tables show, that is, all except JSON-only cells. */
 export function shownNames(row: Row): string[] {
   return Object.keys(row).filter((name) => !(row[name] instanceof JsonOnly))
 }

@@ -5,12 +5,12 @@ import { runToEnd } from '../base/steps.ts'
 import { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import type { AlertKind } from '../protocol/body/alerts.ts'
 import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
-import { AlertBook } from './alert-book.ts'
+import { AlertTracker } from './alert-book.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
-import type { Reading } from './reading.ts'
+import type { AlertReading } from './reading.ts'
 
 const START_MS = 1_800_000_000_000
-const STATES: Readonly<Record<string, Reading['state']>> = {
+const STATES: Readonly<Record<string, AlertReading['state']>> = {
   '!': { severity: 'warning', value: 7, finding: 'It is "bad".\n', command: 'ternmq doctor' },
   '?': 'undecided',
   '.': 'fine',
@@ -18,13 +18,13 @@ const STATES: Readonly<Record<string, Reading['state']>> = {
 
 /** A book that is checked every 30 s, with problems that must last for 2 minutes. */
 class Checks {
-  readonly book: AlertBook
+  readonly book: AlertTracker
   ignored = ''
   readonly #clock = new VirtualClock(START_MS)
   #change = ' '
 
   constructor(table = new AlertTable('shared')) {
-    this.book = new AlertBook(table, this.#clock, ({ end }) => {
+    this.book = new AlertTracker(table, this.#clock, ({ end }) => {
       this.#change = end?.[0] ?? 'F'
     })
   }
@@ -38,7 +38,7 @@ class Checks {
       const rules = { afterMs: 120_000, ignored: new IgnoredAlerts(this.ignored) }
       const state = STATES[letter]
       this.#change = ' '
-      if (state) this.book.take({ kind, subject: 'billing', state }, rules)
+      if (state) this.book.applyReading({ kind, subject: 'billing', state }, rules)
       Array.from(this.book.finish(rules))
       this.#clock.pass(30_000)
       return this.#change
@@ -67,7 +67,7 @@ describe('AlertBook', () => {
     const checks = new Checks()
     checks.run('!!!!!', 'disk')
     const state = { severity: 'warning', finding: 'Another topic holds it.', command: '' } as const
-    checks.book.take(
+    checks.book.applyReading(
       { kind: 'disk', subject: 'billing', state },
       { afterMs: 0, ignored: new IgnoredAlerts('') },
     )

@@ -2,9 +2,9 @@ import type { Clock } from '../base/host.ts'
 import type { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import type { Alert, AlertEnd, AlertKind } from '../protocol/body/alerts.ts'
 import type { IgnoredAlerts } from './ignored-alerts.ts'
-import type { Finding, Reading } from './reading.ts'
+import type { AlertReading, Finding } from './reading.ts'
 
-/** Producers fail during these problems, so they wait for at most `URGENT_MS`. */
+/** Problems that make producers fail. Their alerts are raised after at most `URGENT_MS`. */
 const URGENT_KINDS: readonly string[] = [
   'noMaster',
   'refusesMessages',
@@ -13,100 +13,101 @@ const URGENT_KINDS: readonly string[] = [
 ] satisfies AlertKind[]
 const URGENT_MS = 10_000
 
-/** Their findings have commands that delete messages, so they must not keep the names of former holders. */
+/** Alerts whose text is kept current, because it has commands that delete the messages that fill the disk. */
 const DISK_KINDS: readonly string[] = ['disk', 'refusesMessages'] satisfies AlertKind[]
 
-/** A problem must be absent for this time before its alert ends, or for `afterMs` if that is less. */
-const SOLVED_MS = 60_000
+/** A problem must be absent for this long, or for `afterMs` if that is less, before its alert ends. */
+const RESOLVE_AFTER_MS = 60_000
 
-/** What an alert says about its problem. */
+/** The settings that decide whether a problem raises an alert. */
 export interface AlertRules {
-  /** How long a problem must last. */
+  /** How long a problem must last before its alert is raised. */
   readonly afterMs: number
   readonly ignored: IgnoredAlerts
 }
 
-/** Decides from readings when alerts start and end, and keeps them in a table. */
-export class AlertBook {
+/** Decides from health readings when alerts start and end, and records the alerts in a table. */
+export class AlertTracker {
   readonly table: AlertTable
   readonly #clock: Clock
   readonly #onChange: (alert: Alert) => void
-  /** Numbers of the open alerts, by key. */
-  readonly #open = new Map<string, number>()
-  /** Monotonic time since which a problem without an alert is present, or one with an alert is absent. */
-  readonly #changing = new Map<string, number>()
-  /** Keys of those two maps that had a reading since the last `finish`. */
-  readonly #read = new Set<string>()
+  /** The table ids of the open alerts, by kind and subject. */
+  readonly #openAlertIds = new Map<string, number>()
+  /** By key, the monotonic time at which a problem without an alert appeared, or one with an alert disappeared. */
+  readonly #pendingSinceMs = new Map<string, number>()
+  /** The keys of the problems and alerts that had a reading since the last `finish`. */
+  readonly #checkedKeys = new Set<string>()
 
   /** @param onChange called once when an alert starts, and once when it ends */
   constructor(table: AlertTable, clock: Clock, onChange: (alert: Alert) => void) {
     this.table = table
     this.#clock = clock
     this.#onChange = onChange
-    for (const [number, alert] of table.all) if (!alert.end) this.#open.set(keyOf(alert), number)
+    for (const [number, alert] of table.all) if (!alert.end) this.#openAlertIds.set(keyOf(alert), number)
   }
 
-  take(reading: Reading, { afterMs, ignored }: AlertRules): void {
+  applyReading(reading: AlertReading, { afterMs, ignored }: AlertRules): void {
     const { kind, state, subject } = reading
     const key = keyOf(reading)
-    const isOpen = this.#open.has(key)
+    const isOpen = this.#openAlertIds.has(key)
     if (ignored.has(kind, subject) || (state === 'fine' && !isOpen)) {
       this.#end(key, 'ignored')
       return
     }
-    this.#read.add(key)
-    if (isOpen && state !== 'fine') this.#renew(key, state)
+    this.#checkedKeys.add(key)
+    if (isOpen && state !== 'fine') this.#refreshAlert(key, state)
     else if (state === 'fine') {
-      if (this.#lastedMs(key) >= Math.min(afterMs, SOLVED_MS)) this.#end(key, 'solved')
+      if (this.#pendingForMs(key) >= Math.min(afterMs, RESOLVE_AFTER_MS)) this.#end(key, 'solved')
     } else if (state !== 'undecided') {
-      const lastedMs = this.#lastedMs(key)
+      const lastedMs = this.#pendingForMs(key)
       if (lastedMs < (URGENT_KINDS.includes(kind) ? Math.min(afterMs, URGENT_MS) : afterMs)) return
       const sinceMs = this.#clock.nowMs() - Math.round(lastedMs)
       this.#raise(key, { kind, subject, ...state, sinceMs, isSent: false })
     }
   }
 
-  /** Called when all subjects were read. Each step ends the alert of one that had no reading. */
+  /** Completes a check: ends the open alerts whose subject had no reading, and yields after each. */
   *finish({ ignored }: AlertRules): Generator<void> {
-    for (const key of this.#changing.keys()) if (!this.#read.has(key)) this.#changing.delete(key)
-    for (const [key, number] of this.#open) {
-      const alert = this.#read.has(key) ? undefined : this.table.all.get(number)
+    for (const key of this.#pendingSinceMs.keys())
+      if (!this.#checkedKeys.has(key)) this.#pendingSinceMs.delete(key)
+    for (const [key, number] of this.#openAlertIds) {
+      const alert = this.#checkedKeys.has(key) ? undefined : this.table.all.get(number)
       if (!alert) continue
       this.#end(key, ignored.has(alert.kind, alert.subject) ? 'ignored' : 'gone')
       yield
     }
-    this.#read.clear()
+    this.#checkedKeys.clear()
   }
 
-  #renew(key: string, state: Finding | 'undecided'): void {
-    this.#changing.delete(key)
-    const number = this.#open.get(key) ?? 0
+  #refreshAlert(key: string, state: Finding | 'undecided'): void {
+    this.#pendingSinceMs.delete(key)
+    const number = this.#openAlertIds.get(key) ?? 0
     const alert = this.table.all.get(number)
     if (alert && DISK_KINDS.includes(alert.kind) && state !== 'undecided' && state.finding !== alert.finding)
       this.table.set(number, { ...alert, ...state })
   }
 
-  #lastedMs(key: string): number {
+  #pendingForMs(key: string): number {
     const monoMs = this.#clock.monoMs()
-    const sinceMs = this.#changing.get(key) ?? monoMs
-    this.#changing.set(key, sinceMs)
+    const sinceMs = this.#pendingSinceMs.get(key) ?? monoMs
+    this.#pendingSinceMs.set(key, sinceMs)
     return monoMs - sinceMs
   }
 
   #raise(key: string, alert: Alert): void {
-    this.#changing.delete(key)
-    this.#open.set(key, this.table.add(alert))
+    this.#pendingSinceMs.delete(key)
+    this.#openAlertIds.set(key, this.table.add(alert))
     this.#onChange(alert)
   }
 
-  /** Also forgets a problem that has no alert yet. */
+  /** Ends an open alert, or forgets a problem that has no alert yet. */
   #end(key: string, end: AlertEnd): void {
-    this.#changing.delete(key)
-    const number = this.#open.get(key)
+    this.#pendingSinceMs.delete(key)
+    const number = this.#openAlertIds.get(key)
     const alert = number === undefined ? undefined : this.table.all.get(number)
     if (number === undefined || !alert) return
     const ended = { ...alert, end, endedMs: Math.max(this.#clock.nowMs(), alert.sinceMs) }
-    this.#open.delete(key)
+    this.#openAlertIds.delete(key)
     this.table.set(number, ended)
     this.#onChange(ended)
   }

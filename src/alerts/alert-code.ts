@@ -1,3 +1,3 @@
-// What the first check needs. scripts/bundle.mjs puts it into a bundle of its own, so that a server starts
-// without it. Import it only with `import()`.
+// The entry of the alert bundle (scripts/bundle.mjs), which the first alert check loads. Import it only with
+// `import()`, so that a server starts without it.
 export { AlertWatch } from './alert-watch.ts'

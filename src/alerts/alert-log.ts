@@ -1,18 +1,18 @@
 import type { Logger } from '../base/host.ts'
-import { byKindAndStatus, type Notice } from './notice.ts'
+import { type AlertNotice, byKindAndStatus } from './notice.ts'
 
-/** Notices of one kind and status that get a line of their own in one check. */
+/** How many notices of the same kind and status get their own log line in one check. */
 const LINES_MAX = 20
 
 /** Notices beyond `LINES_MAX` are listed by their subjects, this many per line. */
 const SUBJECTS_PER_LINE = 100
 
-/** Logs the notices of one check. Ends have the level of their starts, so that `logLevel` keeps both or none. */
-export function logNotices(log: Logger, notices: readonly Notice[]): void {
+/** Logs the notices of one check. Firing and resolved share a log level, so that `logLevel` keeps both or neither. */
+export function logNotices(log: Logger, notices: readonly AlertNotice[]): void {
   for (const list of byKindAndStatus(notices).values()) {
     for (const notice of list.slice(0, LINES_MAX)) log.warn(notice, `alert ${notice.status}`)
     for (let at = LINES_MAX; at < list.length; at += SUBJECTS_PER_LINE) {
-      const { kind, status } = list[at] as Notice
+      const { kind, status } = list[at] as AlertNotice
       const subjects = list.slice(at, at + SUBJECTS_PER_LINE).map(({ subject }) => subject)
       log.warn({ kind, subjects }, `more alerts ${status}`)
     }

@@ -1,12 +1,12 @@
 import { MqError } from '../base/errors.ts'
 import { dynamic, integer, type Setting, secret, text, type ValuesOf, word } from '../base/setting.ts'
 import { UPLOAD_LAG_MS } from '../protocol/body/alerts.ts'
-import { IGNORED_FORM, IgnoredAlerts } from './ignored-alerts.ts'
+import { ALERT_IGNORE_SYNTAX, IgnoredAlerts } from './ignored-alerts.ts'
 
 const DAY_MS = 86_400_000
 const count = { min: 0, max: 1_000_000_000_000 }
 
-/** The settings of docs/tools/alerts.md. */
+/** The alert settings, as documented in docs/tools/alerts.md. */
 export const alertSettings = {
   alertWebhookUrl: webhookUrl('URL to which alerts are posted. Without it, they are only logged'),
   alertFormat: word(
@@ -71,5 +71,5 @@ function ignored(about: string): Setting<string> {
     new IgnoredAlerts(setting.parse(name, given))
     return given
   }
-  return { ...setting, bounds: IGNORED_FORM, parse }
+  return { ...setting, bounds: ALERT_IGNORE_SYNTAX, parse }
 }

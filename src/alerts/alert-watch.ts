@@ -2,8 +2,8 @@ import type { BrokerAddress } from '../admin/cluster/servers.ts'
 import { summariesSeenBy } from '../admin/reports/broker-summaries.ts'
 import { MqError } from '../base/errors.ts'
 import type { Clock, Logger } from '../base/host.ts'
-import type { Post } from '../base/http-client.ts'
-import { STEPS_PER_READING, WorkSlices } from '../base/work-slices.ts'
+import type { HttpPost } from '../base/http-client.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../base/work-slices.ts'
 import { endpointText } from '../base/written/address.ts'
 import { GroupReports } from '../broker/admin/reports/group-reports.ts'
 import { storeInfo } from '../broker/admin/runtime-info.ts'
@@ -11,48 +11,51 @@ import type { Broker } from '../broker/broker.ts'
 import type { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import type { AlertCounts } from '../broker/tables/alerts/alerting.ts'
 import type { AlertList } from '../protocol/body/alerts.ts'
-import { AlertBook, type AlertRules } from './alert-book.ts'
+import { type AlertRules, AlertTracker } from './alert-book.ts'
 import { logNotices } from './alert-log.ts'
 import type { AlertSettings } from './alert-settings.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
 import { catalogueReadings } from './catalogue-readings.ts'
 import { GROUP_KINDS, groupReadings } from './group-readings.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
-import { endOf, type Notice, type Origin, startOf } from './notice.ts'
+import { type AlertNotice, type AlertOrigin, firingNoticeOf, resolvedNoticeOf } from './notice.ts'
 import { Outbox } from './outbox.ts'
-import type { AlertFeature, Reading } from './reading.ts'
+import type { AlertFeature, AlertReading } from './reading.ts'
 import { Webhook } from './webhook.ts'
 import { formatOf } from './webhook-formats.ts'
 
-export interface WatchParts {
+export interface AlertWatchParts {
   readonly clock: Clock
   readonly log: Logger
-  readonly post: Post
-  /** Changes at run time are visible in it. */
+  readonly post: HttpPost
+  /** The live settings, which reflect changes made at run time. */
   readonly config: AlertSettings & { readonly brokerClusterName: string; readonly brokerName: string }
-  /** Undefined while the broker starts, or starts again. */
+  /** Returns the current broker. Undefined while the broker starts or restarts. */
   readonly broker: () => Broker | undefined
 }
 
 /**
- * Checks the broker of this process for problems, and reports them. Each broker watches its own store. Only a
- * master or leader watches groups, queues and replicas.
+ * Checks this process's broker for problems, and sends alerts. Every broker checks its own store. Only a master or
+ * leader checks groups, queues and replicas.
  */
 export class AlertWatch {
-  readonly #parts: WatchParts
-  readonly #origin: Origin
+  readonly #parts: AlertWatchParts
+  readonly #origin: AlertOrigin
   readonly #webhook: Webhook | undefined
   readonly #outbox: Outbox | undefined
-  /** A broker that starts again has new tables. A follower's tables change without its book, so it has none. */
-  readonly #books = new WeakMap<AlertTable, AlertBook>()
-  /** Tables with changes that their Raft group has not committed, and the latest wait for that. */
+  /**
+   * One tracker per alert table, which a restart replaces. A follower's replicated table changes on its own, so it has
+   * none.
+   */
+  readonly #trackers = new WeakMap<AlertTable, AlertTracker>()
+  /** The alert tables with changes that Raft has not committed yet, each with a token for its latest change. */
   readonly #uncommitted = new WeakMap<AlertTable, object>()
-  /** Of the check that is under way. */
-  readonly #notices: Notice[] = []
+  /** The notices that the running check has produced. */
+  readonly #notices: AlertNotice[] = []
   #isTesting = false
   #isStopped = false
 
-  constructor(parts: WatchParts) {
+  constructor(parts: AlertWatchParts) {
     const { clock, config, log, post } = parts
     this.#parts = parts
     this.#origin = { cluster: config.brokerClusterName, broker: config.brokerName }
@@ -61,7 +64,7 @@ export class AlertWatch {
     this.#webhook = new Webhook({ clock, url, format: formatOf(config.alertFormat, url), post })
     this.#outbox = new Outbox({
       ...{ clock, log, origin: this.#origin, webhook: this.#webhook },
-      tables: () => this.#tables,
+      tables: () => this.#writableTables,
       isCommitted: (table) => !this.#uncommitted.has(table),
     })
   }
@@ -72,12 +75,12 @@ export class AlertWatch {
   }
 
   list(countMax: number): AlertList {
-    const [open, webhook] = [this.#tables.flatMap((table) => table.open), this.#webhook]
+    const [open, webhook] = [this.#writableTables.flatMap((table) => table.open), this.#webhook]
     const alerts = open.slice(0, countMax)
     return { alerts, count: open.length, hasWebhook: webhook !== undefined, failure: webhook?.failure }
   }
 
-  /** See `Alerting`. */
+  /** Logs a test alert, and sends it to the webhook once (`Alerting.test`). */
   async test(): Promise<string | undefined> {
     const { clock, log } = this.#parts
     if (!this.#webhook)
@@ -91,7 +94,7 @@ export class AlertWatch {
     const subject = broker ? addressOf(broker).address : this.#origin.broker
     const finding = `This is a test alert from ${subject}. Nothing is wrong.`
     const about = { kind: 'test', subject, finding, command: 'ternmq broker alerts' }
-    const notice = startOf(
+    const notice = firingNoticeOf(
       { ...about, severity: 'warning', sinceMs: clock.nowMs(), isSent: false },
       this.#origin,
     )
@@ -102,7 +105,7 @@ export class AlertWatch {
     })
   }
 
-  /** Reads all subjects once. Only one check may run at a time. */
+  /** Runs one round of all alert checks. Only one round may run at a time. */
   async check(): Promise<void> {
     const { config, log } = this.#parts
     const broker = this.#parts.broker()
@@ -111,29 +114,29 @@ export class AlertWatch {
     const rules = { afterMs: config.alertAfterMs, ignored: new IgnoredAlerts(config.alertIgnore) }
     try {
       const { all, self } = summariesSeenBy({ ...addressOf(broker), status, failure: '' }, storeInfo(broker))
-      const own = this.#bookOf(broker.ownAlerts)
-      for (const reading of ownReadings(self, config, own.table.open)) own.take(reading, rules)
+      const own = this.#trackerOf(broker.ownAlerts)
+      for (const reading of ownReadings(self, config, own.table.open)) own.applyReading(reading, rules)
       Array.from(own.finish(rules))
       if (status.role === 'SLAVE') return
-      const shared = this.#bookOf(broker.alerts)
-      // a leader without a majority knows nothing about the others, and is about to step down
+      const shared = this.#trackerOf(broker.alerts)
+      // A leader without a majority knows nothing about its replicas, and is about to step down.
       if (!self.isMaster) return
-      for (const reading of replicaReadings(all, shared.table.open)) shared.take(reading, rules)
-      await this.#checkShared(broker, shared, rules)
+      for (const reading of replicaReadings(all, shared.table.open)) shared.applyReading(reading, rules)
+      await this.#checkGroupsAndCluster(broker, shared, rules)
     } finally {
       logNotices(log, this.#notices.splice(0))
       if (!this.#isStopped) this.#deliver()
     }
   }
 
-  /** Changes no table after it has resolved. */
+  /** Stops the checks and deliveries. After this resolves, no alert table is changed. */
   async stop(): Promise<void> {
     this.#isStopped = true
     await this.#outbox?.stop()
   }
 
-  /** The tables that this process may change now. */
-  get #tables(): AlertTable[] {
+  /** The alert tables that this broker may write: its own, and the replicated one unless it is a slave. */
+  get #writableTables(): AlertTable[] {
     const broker = this.#parts.broker()
     if (!broker) return []
     return broker.replication?.status().role === 'SLAVE'
@@ -141,35 +144,35 @@ export class AlertWatch {
       : [broker.ownAlerts, broker.alerts]
   }
 
-  #bookOf(table: AlertTable): AlertBook {
+  #trackerOf(table: AlertTable): AlertTracker {
     const book =
-      this.#books.get(table) ??
-      new AlertBook(table, this.#parts.clock, (alert) => {
-        this.#notices.push(endOf(alert, this.#origin) ?? startOf(alert, this.#origin))
+      this.#trackers.get(table) ??
+      new AlertTracker(table, this.#parts.clock, (alert) => {
+        this.#notices.push(resolvedNoticeOf(alert, this.#origin) ?? firingNoticeOf(alert, this.#origin))
         if (!table.isOwn) this.#uncommitted.set(table, {})
       })
-    this.#books.set(table, book)
+    this.#trackers.set(table, book)
     return book
   }
 
-  async #checkShared(broker: Broker, book: AlertBook, rules: AlertRules): Promise<void> {
+  async #checkGroupsAndCluster(broker: Broker, book: AlertTracker, rules: AlertRules): Promise<void> {
     const { clock, config } = this.#parts
     const slices = new WorkSlices(clock)
-    // a leader that steps down replaces its broker
+    // Stop if the broker object was replaced, as happens when a leader steps down.
     const isOver = (): boolean => this.#isStopped || this.#parts.broker() !== broker
-    for await (const readings of sharedReadings(broker, config, rules)) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    for await (const readings of groupAndClusterReadings(broker, config, rules)) {
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (isOver()) return
-      for (const reading of readings) book.take(reading, rules)
+      for (const reading of readings) book.applyReading(reading, rules)
     }
     const ending = book.finish(rules)
-    while (!isOver() && !ending.next().done) if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    while (!isOver() && !ending.next().done) if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
   }
 
   #deliver(): void {
     const outbox = this.#outbox
     if (!outbox) {
-      for (const table of this.#tables)
+      for (const table of this.#writableTables)
         for (const [number, { end }] of table.all) if (end) table.delete(number)
       return
     }
@@ -180,17 +183,17 @@ export class AlertWatch {
         if (this.#uncommitted.get(broker.alerts) === wait) this.#uncommitted.delete(broker.alerts)
         outbox.wake()
       })
-    // the own alerts must not wait for a group that commits nothing
+    // Deliver this broker's own alerts now, without waiting for a Raft group that may commit nothing.
     outbox.wake()
   }
 }
 
-/** The readings of one group or queue at a time, and then those of the cluster. */
-async function* sharedReadings(
+/** Yields the readings of one consumer group or queue at a time, and then those of the cluster. */
+async function* groupAndClusterReadings(
   broker: Broker,
   config: AlertSettings,
   { ignored }: AlertRules,
-): AsyncGenerator<readonly Reading[]> {
+): AsyncGenerator<readonly AlertReading[]> {
   const address = addressOf(broker)
   const isWatched = (group: string): boolean => GROUP_KINDS.some((kind) => !ignored.has(kind, group))
   for await (const report of GroupReports.of(broker).each(isWatched))

@@ -1,8 +1,8 @@
-import { hasLeader, withoutLeader } from '../admin/cluster/raft-leader.ts'
+import { hasLeader, noLeaderReason } from '../admin/cluster/raft-leader.ts'
 import {
-  copyProblems,
   downProblems,
   machineProblems,
+  replicaProblems,
   replicationOf,
   storeProblems,
   tierProblems,
@@ -13,12 +13,12 @@ import { hostOf } from '../admin/topology/replication/slave-entries.ts'
 import type { Alert, AlertKind } from '../protocol/body/alerts.ts'
 import { isMemberUp, type RaftStatus } from '../protocol/body/replication-status.ts'
 import type { AlertSettings } from './alert-settings.ts'
-import type { Finding, Reading } from './reading.ts'
+import type { AlertReading, Finding } from './reading.ts'
 
-/** A disk is fine again when it is more than so many percentage points below its limit. */
-const DISK_MARGIN = 3
+/** A disk alert ends when usage is more than this many percentage points below the limit. */
+const DISK_HYSTERESIS_PERCENT = 3
 
-const OWN_KINDS = [
+const LOCAL_ALERT_KINDS = [
   'damage',
   'memory',
   'slowDisk',
@@ -30,8 +30,8 @@ const OWN_KINDS = [
 const REPLICA_KINDS = ['brokerDown', 'replicaBehind'] as const
 
 /**
- * The readings of this broker itself, whatever its role is.
- * @param open its own alerts. They keep their subject if the broker starts with another address
+ * Returns the readings about this broker's own health, in any role.
+ * @param open its own open alerts, which keep their subject if the broker restarts at another address
  */
 export function ownReadings(
   self: BrokerSummary,
@@ -40,11 +40,11 @@ export function ownReadings(
     alertUploadLagMs,
   }: Pick<AlertSettings, 'alertDiskPercent' | 'alertUploadLagMs'>,
   open: readonly Alert[],
-): Reading[] {
+): AlertReading[] {
   const subjectFor = (kind: AlertKind): string =>
     open.find((alert) => alert.kind === kind)?.subject ?? subjectOf(self)
   const problems = [
-    ...storeProblems(self, diskLimit - DISK_MARGIN),
+    ...storeProblems(self, diskLimit - DISK_HYSTERESIS_PERCENT),
     ...machineProblems(self),
     ...tierProblems(self, alertUploadLagMs),
   ]
@@ -59,38 +59,38 @@ export function ownReadings(
       state: refusal ? findingOf(refusal) : 'fine',
     },
     { kind: 'disk', subject: subjectFor('disk'), state: diskState(disk, diskLimit) },
-    ...OWN_KINDS.map((kind): Reading => {
+    ...LOCAL_ALERT_KINDS.map((kind): AlertReading => {
       const problem = problems.find((each) => each.kind === kind)
       return { kind, subject: subjectFor(kind), state: problem ? findingOf(problem) : 'fine' }
     }),
   ]
 }
 
-function diskState(problem: Problem | undefined, limit: number): Reading['state'] {
+function diskState(problem: Problem | undefined, limit: number): AlertReading['state'] {
   if (!problem || limit === 0) return 'fine'
   const { count: value = 0 } = problem
   return value < limit ? 'undecided' : { ...findingOf(problem), value, limit, unit: 'percent' }
 }
 
-/** Of the members that reach each other, only the first one reports that they have no leader. */
-function leaderState(brokerName: string, raft: RaftStatus): Reading['state'] {
-  // a leader reports the members that it cannot reach
+/** Checks for a missing Raft leader. Of the members that reach each other, only the first one reports it. */
+function leaderState(brokerName: string, raft: RaftStatus): AlertReading['state'] {
+  // If a leader exists, that leader reports the members that it cannot reach.
   if (hasLeader(raft) || raft.unreachedLeader) return 'fine'
   if ((raft.members.find(isMemberUp)?.name ?? raft.name) !== raft.name) return 'undecided'
-  const finding = `Member ${raft.name} of ${brokerName} has ${withoutLeader(raft)}.`
+  const finding = `Member ${raft.name} of ${brokerName} has ${noLeaderReason(raft)}.`
   return { severity: 'critical', finding, command: replicationOf(brokerName) }
 }
 
 /**
- * The readings of a master or leader about its replicas.
+ * Returns the readings of a master or leader about its replicas.
  * @param all this broker and its replicas
- * @param open the shared alerts
+ * @param open the open alerts of the replicated table
  */
-export function replicaReadings(all: readonly BrokerSummary[], open: readonly Alert[]): Reading[] {
-  const readings = all.flatMap((replica): Reading[] => {
+export function replicaReadings(all: readonly BrokerSummary[], open: readonly Alert[]): AlertReading[] {
+  const readings = all.flatMap((replica): AlertReading[] => {
     const subject = subjectOf(replica)
     const slaveId = replica.member === undefined ? replica.id : undefined
-    const [[down], [behind]] = [downProblems(replica, true), copyProblems(replica)]
+    const [[down], [behind]] = [downProblems(replica, true), replicaProblems(replica)]
     const lag = behind?.count ? { value: behind.count, unit: 'bytes' } : {}
     const notBehind = down ? 'undecided' : 'fine'
     return [
@@ -102,7 +102,7 @@ export function replicaReadings(all: readonly BrokerSummary[], open: readonly Al
       },
     ]
   })
-  // after its restart, a master lists a slave only when that has connected again
+  // Keep the alerts of unlisted slaves open: a restarted master lists a slave only after it has reconnected.
   const awaited = open.filter(
     ({ slaveId, subject }) =>
       slaveId !== undefined && all.every((each) => each.id !== slaveId && subjectOf(each) !== subject),
@@ -110,12 +110,12 @@ export function replicaReadings(all: readonly BrokerSummary[], open: readonly Al
   return [
     ...readings,
     ...awaited.flatMap(({ subject }) =>
-      REPLICA_KINDS.map((kind): Reading => ({ kind, subject, state: 'undecided' })),
+      REPLICA_KINDS.map((kind): AlertReading => ({ kind, subject, state: 'undecided' })),
     ),
   ]
 }
 
-/** A connected RocketMQ slave is known by the port of its connection, which changes. */
+/** A replica's name in alerts. A connected RocketMQ slave is named by host only, as its connection's port changes. */
 function subjectOf({ address = '', id, isUp, member }: BrokerSummary): string {
   return member ?? (id === undefined && isUp ? hostOf(address) : address)
 }

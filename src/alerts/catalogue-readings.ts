@@ -1,31 +1,39 @@
-import { keeperDown, type TopologyProblem, topologyProblems } from '../admin/reports/topology-problems.ts'
+import {
+  keeperDownProblem,
+  type TopologyProblem,
+  topologyProblems,
+} from '../admin/reports/topology-problems.ts'
 import { groupedBy } from '../base/lists.ts'
 import type { Catalogue } from '../broker/tables/catalogue/catalogue.ts'
 import { type Alert, CATALOGUE_ALERT_KINDS } from '../protocol/body/alerts.ts'
 import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { GROUPS } from '../protocol/catalogue/groups.ts'
 import { MACHINES } from '../protocol/catalogue/machines.ts'
-import type { Reading } from './reading.ts'
+import type { AlertReading } from './reading.ts'
 
-/** So many groups report a missing keeper. Hundreds of equal alerts would hide the others. */
+/** How many broker groups report a missing catalogue keeper. Hundreds of equal alerts would hide the others. */
 const REPORTERS_MAX = 3
 
 /**
- * The readings of a master or leader about its cluster. The keeper watches all others, and a few of those watch the keeper.
- * @param open the shared alerts
+ * Returns a master's or leader's readings about its cluster. The catalogue keeper watches all other groups, and a few
+ * of them watch the keeper.
+ * @param open the open alerts of the replicated table
  */
-export async function catalogueReadings(catalogue: Catalogue, open: readonly Alert[]): Promise<Reading[]> {
+export async function catalogueReadings(
+  catalogue: Catalogue,
+  open: readonly Alert[],
+): Promise<AlertReading[]> {
   const found = (await problemsSeenBy(catalogue)).map(
-    ({ broker, command, finding, kind, machine, operation, severity }): Reading => ({
+    ({ broker, command, finding, kind, machine, operation, severity }): AlertReading => ({
       kind,
       subject: String(machine ?? operation ?? broker),
       state: { severity, finding, command },
     }),
   )
-  const solved = open.flatMap(({ kind: name, subject }): Reading[] => {
+  const solved = open.flatMap(({ kind: name, subject }): AlertReading[] => {
     const kind = CATALOGUE_ALERT_KINDS.find((each) => each === name)
     const lasts = kind && found.some((each) => each.kind === kind && each.subject === subject)
-    // after a hand-over, the next keeper has its own alerts
+    // A former keeper does not mark these alerts as solved: the new keeper raises its own.
     const isWatched = catalogue.isKeeper || kind === 'keeperDown'
     return kind && isWatched && !lasts ? [{ kind, subject, state: 'fine' }] : []
   })
@@ -40,10 +48,10 @@ async function problemsSeenBy(catalogue: Catalogue): Promise<TopologyProblem[]> 
     return topologyProblems({ overview: await observer.overview(), machines, operations, answers: new Map() })
   }
   const [keeper = '', reason] = [catalogue.get(CLUSTER, '')?.keeper, observer.keeperProblem()]
-  return reason && reportersOf(catalogue, keeper).includes(group) ? [keeperDown(keeper, reason)] : []
+  return reason && reportersOf(catalogue, keeper).includes(group) ? [keeperDownProblem(keeper, reason)] : []
 }
 
-/** They are on different machines, because the groups beside the keeper often fail with it. */
+/** Picks the groups that report a keeper outage, on different machines: groups beside the keeper often fail with it. */
 function reportersOf(catalogue: Catalogue, keeper: string): string[] {
   const others = [...catalogue.all(GROUPS)]
     .filter(([name, { state }]) => name !== keeper && state !== 'drained')

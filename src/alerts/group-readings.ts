@@ -1,40 +1,40 @@
 import type { BrokerAddress } from '../admin/cluster/servers.ts'
 import { ternmq } from '../admin/output/shell-words.ts'
-import { letterProblems, noMembersProblems, unreadText } from '../admin/reports/group-problems.ts'
+import { deadLetterProblems, noMembersProblems, unreadText } from '../admin/reports/group-problems.ts'
 import { type GroupSummary, summaryOf } from '../admin/reports/group-summaries.ts'
 import type { AlertKind } from '../protocol/body/alerts.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
 import type { AlertSettings } from './alert-settings.ts'
-import type { Reading } from './reading.ts'
-import { ratioOf, stateBelow } from './reading.ts'
+import type { AlertReading } from './reading.ts'
+import { ratioOf, stateBelowLimit } from './reading.ts'
 
 export const GROUP_KINDS: readonly AlertKind[] = ['noMembers', 'backlog', 'deadLetters']
 
 type Limits = Pick<AlertSettings, 'alertBacklogMessages' | 'alertBacklogAgeMs' | 'alertDeadLetters'>
 
-/** The readings of a group, from the report that `cluster problems` would get from this broker. */
-export function groupReadings(broker: BrokerAddress, report: GroupReport, limits: Limits): Reading[] {
+/** Returns a consumer group's readings, from the report that `cluster problems` would get from this broker. */
+export function groupReadings(broker: BrokerAddress, report: GroupReport, limits: Limits): AlertReading[] {
   const subject = report.group
   const summary = summaryOf(subject, [{ broker, report }])
   return [
     { kind: 'noMembers', subject, state: membersState(summary) },
     { kind: 'backlog', subject, state: backlogState(summary, limits) },
-    { kind: 'deadLetters', subject, state: lettersState(summary, limits.alertDeadLetters) },
+    { kind: 'deadLetters', subject, state: deadLetterState(summary, limits.alertDeadLetters) },
   ]
 }
 
-function membersState(summary: GroupSummary): Reading['state'] {
+function membersState(summary: GroupSummary): AlertReading['state'] {
   const [problem] = noMembersProblems(summary)
   if (!problem) return 'fine'
   const { command, count: value, finding, severity } = problem
   return { severity, value, limit: 1, unit: 'messages', finding, command }
 }
 
-function backlogState(summary: GroupSummary, limits: Limits): Reading['state'] {
+function backlogState(summary: GroupSummary, limits: Limits): AlertReading['state'] {
   const { ageMs = 0, group, lag = 0 } = summary
   const { alertBacklogAgeMs, alertBacklogMessages } = limits
   const [ofLag, ofAge] = [ratioOf(lag, alertBacklogMessages), ratioOf(ageMs, alertBacklogAgeMs)]
-  if (ofLag < 1 && ofAge < 1) return stateBelow(Math.max(ofLag, ofAge))
+  if (ofLag < 1 && ofAge < 1) return stateBelowLimit(Math.max(ofLag, ofAge))
   const figures =
     ofLag >= 1
       ? { value: lag, limit: alertBacklogMessages, unit: 'messages' }
@@ -43,10 +43,10 @@ function backlogState(summary: GroupSummary, limits: Limits): Reading['state'] {
   return { severity: 'warning', ...figures, finding, command: ternmq('group', 'queues', group) }
 }
 
-function lettersState(summary: GroupSummary, limit: number): Reading['state'] {
-  const [problem] = letterProblems(summary)
+function deadLetterState(summary: GroupSummary, limit: number): AlertReading['state'] {
+  const [problem] = deadLetterProblems(summary)
   const ratio = ratioOf(problem?.count ?? 0, limit)
-  if (!problem || ratio < 1) return stateBelow(ratio)
+  if (!problem || ratio < 1) return stateBelowLimit(ratio)
   const { command, count: value, finding, severity } = problem
   return { severity, value, limit, unit: 'messages', finding, command }
 }

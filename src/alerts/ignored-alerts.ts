@@ -1,17 +1,17 @@
 import { MqError } from '../base/errors.ts'
 import { ALERT_KINDS } from '../protocol/body/alerts.ts'
-import { meantGroupOf } from '../protocol/model/written-names.ts'
+import { storedGroupNameOf } from '../protocol/model/written-names.ts'
 
-export const IGNORED_FORM = 'entries such as disk, noMembers:nightly or *:test-*, joined by commas'
+export const ALERT_IGNORE_SYNTAX = 'entries such as disk, noMembers:nightly or *:test-*, joined by commas'
 
 interface Rule {
-  /** `*`: all kinds. */
+  /** The alert kind to ignore, or `*` for all kinds. */
   readonly kind: string
-  /** A `*` at its end stands for any text. */
+  /** The alert subject to ignore. A trailing `*` matches any text. */
   readonly subject: string
 }
 
-/** The setting `alertIgnore`. */
+/** The parsed setting `alertIgnore`, which lists the alerts to suppress. */
 export class IgnoredAlerts {
   readonly #rules: readonly Rule[]
 
@@ -21,7 +21,7 @@ export class IgnoredAlerts {
       .split(/[\s,;]+/)
       .filter((entry) => entry !== '')
       .map(ruleOf)
-      .flatMap(withAlias)
+      .flatMap(withKafkaGroupAlias)
   }
 
   has(kind: string, subject: string): boolean {
@@ -35,9 +35,9 @@ export class IgnoredAlerts {
   }
 }
 
-/** A subject is an address, or a group that may be written with its name in Kafka. */
-function withAlias(rule: Rule): Rule[] {
-  const subject = rule.subject.replace(/^[^*]+/, meantGroupOf)
+/** Adds a second rule with the stored group name, if the subject is a consumer group written with its Kafka name. */
+function withKafkaGroupAlias(rule: Rule): Rule[] {
+  const subject = rule.subject.replace(/^[^*]+/, storedGroupNameOf)
   return subject === rule.subject ? [rule] : [rule, { ...rule, subject }]
 }
 
@@ -46,7 +46,7 @@ function ruleOf(entry: string): Rule {
   if (kind === '*' || ALERT_KINDS.some((each) => each === kind)) return { kind, subject }
   throw new MqError(
     'badSetting',
-    `alertIgnore must be ${IGNORED_FORM}, got "${entry.slice(0, 100)}". The kinds are ${ALERT_KINDS.join(', ')}. ` +
+    `alertIgnore must be ${ALERT_IGNORE_SYNTAX}, got "${entry.slice(0, 100)}". The kinds are ${ALERT_KINDS.join(', ')}. ` +
       'Write *:NAME for all alerts of a group. A name may have a * only at its end',
   )
 }

@@ -2,18 +2,18 @@ import { messageOf } from '../base/errors.ts'
 import type { Timer } from '../base/host.ts'
 import type { AlertCounts, Alerting } from '../broker/tables/alerts/alerting.ts'
 import type { AlertList } from '../protocol/body/alerts.ts'
-import type { AlertWatch, WatchParts } from './alert-watch.ts'
+import type { AlertWatch, AlertWatchParts } from './alert-watch.ts'
 
-/** Runs the checks for alerts, and loads their code for the first one. It outlasts changes of the broker's role. */
+/** Runs the periodic alert checks, and loads their code on first use. Survives role changes of the broker. */
 export class LazyAlerts implements Alerting {
-  readonly #parts: WatchParts
+  readonly #parts: AlertWatchParts
   #watch: AlertWatch | undefined
   #timer: Timer | undefined
-  /** Of the last check. It is logged when it changes. */
-  #error: string | undefined
+  /** The last check's error, kept so that only a changed error is logged as a warning. */
+  #lastError: string | undefined
   #isStopped = false
 
-  constructor(parts: WatchParts) {
+  constructor(parts: AlertWatchParts) {
     this.#parts = parts
   }
 
@@ -26,14 +26,14 @@ export class LazyAlerts implements Alerting {
   }
 
   async list(countMax: number): Promise<AlertList> {
-    return (await this.#loaded()).list(countMax)
+    return (await this.#loadWatch()).list(countMax)
   }
 
   async test(): Promise<string | undefined> {
-    return (await this.#loaded()).test()
+    return (await this.#loadWatch()).test()
   }
 
-  /** Plans the next check. */
+  /** Schedules the next check. */
   start(): void {
     const { clock, config } = this.#parts
     if (!this.#isStopped) this.#timer = clock.after(config.alertCheckIntervalMs, () => void this.#check())
@@ -45,7 +45,7 @@ export class LazyAlerts implements Alerting {
     await this.#watch?.stop()
   }
 
-  async #loaded(): Promise<AlertWatch> {
+  async #loadWatch(): Promise<AlertWatch> {
     const { AlertWatch } = await import('./alert-code.ts')
     this.#watch ??= new AlertWatch(this.#parts)
     if (this.#isStopped) await this.#watch.stop()
@@ -55,14 +55,14 @@ export class LazyAlerts implements Alerting {
   async #check(): Promise<void> {
     const broker = this.#parts.broker()
     try {
-      await (await this.#loaded()).check()
-      this.#error = undefined
+      await (await this.#loadWatch()).check()
+      this.#lastError = undefined
     } catch (cause) {
       const error = messageOf(cause)
-      // a broker that is closed during a check makes it fail
-      const isNews = error !== this.#error && !this.#isStopped && this.#parts.broker() === broker
+      // Warn only about a new error, and not if the check failed because its broker was closed.
+      const isNews = error !== this.#lastError && !this.#isStopped && this.#parts.broker() === broker
       this.#parts.log[isNews ? 'warn' : 'debug']({ error }, 'could not check for alerts; retrying')
-      this.#error = error
+      this.#lastError = error
     }
     this.start()
   }

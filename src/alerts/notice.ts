@@ -1,15 +1,17 @@
 import { utcText } from '../base/host/utc-text.ts'
 import type { Alert, AlertEnd } from '../protocol/body/alerts.ts'
 
-/** The broker that has an alert. Its replicas have the same names. */
-export interface Origin {
+/** The cluster and broker name of an alert's sender. Replicas of one broker share both names. */
+export interface AlertOrigin {
   readonly cluster: string
   readonly broker: string
 }
 
-/** The start or the end of an alert, as the log and the webhook get it (docs/tools/alerts.md). */
-export interface Notice extends Origin, Omit<Alert, 'slaveId' | 'sinceMs' | 'isSent' | 'endedMs' | 'end'> {
-  /** The same for start and end, and for each occurrence of the problem. */
+/** A notification that an alert has started or ended, for the log and the webhook (docs/tools/alerts.md). */
+export interface AlertNotice
+  extends AlertOrigin,
+    Omit<Alert, 'slaveId' | 'sinceMs' | 'isSent' | 'endedMs' | 'end'> {
+  /** Identifies the problem. The id is the same when firing and resolved, and each time the problem recurs. */
   readonly id: string
   readonly status: 'firing' | 'resolved'
   readonly since: string
@@ -17,7 +19,7 @@ export interface Notice extends Origin, Omit<Alert, 'slaveId' | 'sinceMs' | 'isS
   readonly reason?: AlertEnd
 }
 
-export function startOf(alert: Alert, { broker, cluster }: Origin): Notice {
+export function firingNoticeOf(alert: Alert, { broker, cluster }: AlertOrigin): AlertNotice {
   const { command, finding, kind, limit, severity, sinceMs, subject, unit, value } = alert
   const id = [cluster, broker, kind, subject].join('/')
   const since = utcText(sinceMs)
@@ -27,12 +29,12 @@ export function startOf(alert: Alert, { broker, cluster }: Origin): Notice {
   }
 }
 
-/** @returns undefined while the alert is open */
-export function endOf(alert: Alert, origin: Origin): Notice | undefined {
+/** Returns the `resolved` notice of an alert, or undefined while the alert is open. */
+export function resolvedNoticeOf(alert: Alert, origin: AlertOrigin): AlertNotice | undefined {
   const { end: reason, endedMs = 0 } = alert
   return (
     reason && {
-      ...startOf(alert, origin),
+      ...firingNoticeOf(alert, origin),
       status: 'resolved',
       ended: utcText(endedMs),
       reason,
@@ -40,22 +42,22 @@ export function endOf(alert: Alert, origin: Origin): Notice | undefined {
   )
 }
 
-const ENDS: Readonly<Record<AlertEnd, string>> = {
+const END_REASON_TEXTS: Readonly<Record<AlertEnd, string>> = {
   solved: 'The problem is solved.',
   gone: 'It was deleted or replaced.',
   ignored: 'The setting alertIgnore now leaves it out.',
 }
 
-/** A notice in one line, for people. */
-export function sentenceOf({ command, finding, kind, reason, severity, subject }: Notice): string {
+/** Formats a notice as one human-readable line. */
+export function formatNotice({ command, finding, kind, reason, severity, subject }: AlertNotice): string {
   return reason
-    ? `RESOLVED ${kind} ${subject}: ${ENDS[reason]}`
+    ? `RESOLVED ${kind} ${subject}: ${END_REASON_TEXTS[reason]}`
     : `${severity.toUpperCase()} ${kind}: ${finding} Run: ${command}`
 }
 
-/** Notices by their kind and status, such as `backlog firing`. */
-export function byKindAndStatus(notices: readonly Notice[]): Map<string, Notice[]> {
-  const lists = new Map<string, Notice[]>()
+/** Groups notices by kind and status, under keys such as `backlog firing`. */
+export function byKindAndStatus(notices: readonly AlertNotice[]): Map<string, AlertNotice[]> {
+  const lists = new Map<string, AlertNotice[]>()
   for (const notice of notices) {
     const key = `${notice.kind} ${notice.status}`
     const list = lists.get(key) ?? []

@@ -2,19 +2,19 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import type { Logger } from '../base/host.ts'
-import type { Post, Posted } from '../base/http-client.ts'
+import type { HttpPost, PostResponse } from '../base/http-client.ts'
 import { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import type { Alert } from '../protocol/body/alerts.ts'
 import { logNotices } from './alert-log.ts'
 import type { AlertSettings } from './alert-settings.ts'
-import { type Notice, startOf } from './notice.ts'
+import { type AlertNotice, firingNoticeOf } from './notice.ts'
 import { Outbox } from './outbox.ts'
 import { Webhook } from './webhook.ts'
 import { formatOf } from './webhook-formats.ts'
 
 const origin = { cluster: 'shop', broker: 'broker-a' }
 const url = new URL('https://chat.invalid/hook/s3cret')
-const OK: Posted = { status: 200, text: '' }
+const OK: PostResponse = { status: 200, text: '' }
 
 function alertOf(subject: string, more: Partial<Alert> = {}): Alert {
   const texts = { finding: `Group ${subject} is late.`, command: 'ternmq doctor' }
@@ -34,7 +34,7 @@ class Delivery {
   readonly attemptsMs: number[] = []
   /** The accepted requests, each as `subject status` of its notices. */
   readonly accepted: string[][] = []
-  response: Posted | Error | 'none' = OK
+  response: PostResponse | Error | 'none' = OK
   isCommitted = true
   readonly webhook: Webhook
   readonly outbox: Outbox
@@ -56,13 +56,13 @@ class Delivery {
     await this.clock.settle()
   }
 
-  readonly #post: Post = async (_, json, signal) => {
+  readonly #post: HttpPost = async (_, json, signal) => {
     const { response } = this
     this.attemptsMs.push(this.clock.nowMs())
     if (response === 'none')
       return new Promise((_resolve, reject) => signal.addEventListener('abort', reject))
     if (response instanceof Error) throw response
-    const { alerts = [] }: { alerts?: Notice[] } = JSON.parse(json)
+    const { alerts = [] }: { alerts?: AlertNotice[] } = JSON.parse(json)
     if (response === OK) this.accepted.push(alerts.map(({ status, subject }) => `${subject} ${status}`))
     return response
   }
@@ -169,15 +169,15 @@ describe('Outbox', () => {
     for (const [format, response, failure] of cases) {
       const delivery = new Delivery(format)
       delivery.response = response
-      assert.equal(await delivery.webhook.send([startOf(alertOf('a'), origin)]), failure)
+      assert.equal(await delivery.webhook.send([firingNoticeOf(alertOf('a'), origin)]), failure)
     }
   })
 })
 
 describe('the texts of alerts', () => {
-  const notices = (subjects: readonly string[]): Notice[] =>
-    subjects.map((each) => startOf(alertOf(each), origin))
-  const bodyAt = (host: string, list: readonly Notice[]): object =>
+  const notices = (subjects: readonly string[]): AlertNotice[] =>
+    subjects.map((each) => firingNoticeOf(alertOf(each), origin))
+  const bodyAt = (host: string, list: readonly AlertNotice[]): object =>
     formatOf('auto', new URL(`https://${host}/x`)).body(list)
 
   it('have the form of the service in the URL', () => {

@@ -1,55 +1,54 @@
 import type { Clock, Logger, Timer } from '../base/host.ts'
 import type { AlertTable } from '../broker/tables/alerts/alert-table.ts'
-import { endOf, type Notice, type Origin, startOf } from './notice.ts'
+import { type AlertNotice, type AlertOrigin, firingNoticeOf, resolvedNoticeOf } from './notice.ts'
 import type { Webhook } from './webhook.ts'
 
 const RETRY_MS_MIN = 1000
 const RETRY_MS_MAX = 300_000
 
-/** Alerts of a table that have started and ended, and of which the webhook knows nothing. */
-const UNTOLD_MAX = 1000
+/** The limit, per table, of alerts that have already ended but were never sent to the webhook. */
+const UNSENT_ENDED_ALERTS_MAX = 1000
 
-/** How long a stop waits for a response. Without one, the next start sends these notices again. */
-const STOP_MS = 500
+/** How long shutdown waits for the webhook's response. Without one, the next start resends the notices. */
+const STOP_WAIT_MS = 500
 
-interface Parts {
+interface OutboxParts {
   readonly clock: Clock
   readonly log: Logger
-  readonly origin: Origin
+  readonly origin: AlertOrigin
   readonly webhook: Webhook
-  /** The tables that this process may change now. */
+  /** Returns the alert tables that this broker may write in its current role. */
   readonly tables: () => readonly AlertTable[]
-  /** Whether the changes of a table are safe, so that no other broker would raise its alerts again. */
+  /** Whether a table's changes are replicated, so that no other broker would raise the same alerts again. */
   readonly isCommitted: (table: AlertTable) => boolean
 }
 
 /** A notice, and the alert that it belongs to. */
-interface Letter {
+interface PendingNotice {
   readonly table: AlertTable
   readonly number: number
-  readonly notice: Notice
+  readonly notice: AlertNotice
 }
 
 /**
- * Delivers what the webhook has not accepted yet, one request at a time. The tables are its queue, so it
- * continues after a restart and at a new master. Their order puts each start before its end, and that before
- * the next start of the same problem.
+ * Delivers pending notices to the webhook, one request at a time. The alert tables are the queue, so delivery resumes
+ * after a restart or failover. The notices of each problem are sent in order.
  */
 export class Outbox {
   droppedCount = 0
-  readonly #parts: Parts
+  readonly #parts: OutboxParts
   #sending: Promise<void> | undefined
-  /** The letters of the request that is under way. */
-  #batch: readonly Letter[] = []
+  /** The notices in the running webhook request. */
+  #batch: readonly PendingNotice[] = []
   #retry: Timer | undefined
   #failures = 0
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: OutboxParts) {
     this.#parts = parts
   }
 
-  /** Number of notices that wait. */
+  /** The number of notices that wait for delivery. */
   get count(): number {
     let count = 0
     for (const table of this.#parts.tables())
@@ -57,10 +56,10 @@ export class Outbox {
     return count
   }
 
-  /** Called after changes of the tables. */
+  /** Starts a delivery if none is running or scheduled. Call this after an alert table has changed. */
   wake(): void {
     if (this.#isStopped) return
-    for (const table of this.#parts.tables()) this.#limit(table)
+    for (const table of this.#parts.tables()) this.#dropExcessAlerts(table)
     if (this.#sending || this.#retry) return
     this.#batch = this.#nextBatch()
     if (this.#batch.length > 0) this.#sending = this.#send()
@@ -70,19 +69,21 @@ export class Outbox {
     const { clock, webhook } = this.#parts
     this.#isStopped = true
     this.#retry?.cancel()
-    const timer = clock.after(STOP_MS, () => webhook.abort())
+    const timer = clock.after(STOP_WAIT_MS, () => webhook.abort())
     await this.#sending
     timer.cancel()
     webhook.abort()
   }
 
-  /** Drops starts together with their ends, so the receiver still learns which problems are open. */
-  #limit(table: AlertTable): void {
+  /**
+   * Drops the oldest unsent alerts that have ended. Open alerts stay, so the receiver still learns of current problems.
+   */
+  #dropExcessAlerts(table: AlertTable): void {
     const underWay = new Set(this.#batch.filter((each) => each.table === table).map(({ number }) => number))
     const untold = [...table.all].filter(
       ([number, { end, isSent }]) => end && !isSent && !underWay.has(number),
     )
-    const dropped = untold.slice(0, Math.max(untold.length - UNTOLD_MAX, 0))
+    const dropped = untold.slice(0, Math.max(untold.length - UNSENT_ENDED_ALERTS_MAX, 0))
     if (dropped.length === 0) return
     for (const [number] of dropped) table.delete(number)
     this.droppedCount += dropped.length
@@ -92,12 +93,15 @@ export class Outbox {
     )
   }
 
-  #nextBatch(): Letter[] {
+  #nextBatch(): PendingNotice[] {
     const { isCommitted, origin, tables, webhook } = this.#parts
-    const batch: Letter[] = []
+    const batch: PendingNotice[] = []
     for (const table of tables().filter(isCommitted))
       for (const [number, alert] of table.all)
-        for (const notice of [alert.isSent ? undefined : startOf(alert, origin), endOf(alert, origin)])
+        for (const notice of [
+          alert.isSent ? undefined : firingNoticeOf(alert, origin),
+          resolvedNoticeOf(alert, origin),
+        ])
           if (notice && batch.push({ table, number, notice }) === webhook.batchMax) return batch
     return batch
   }
@@ -107,11 +111,11 @@ export class Outbox {
     const failure = await this.#parts.webhook.send(batch.map(({ notice }) => notice))
     this.#sending = undefined
     this.#batch = []
-    if (failure === undefined) this.#accepted(batch)
-    else if (!this.#isStopped) this.#failed(failure)
+    if (failure === undefined) this.#markDelivered(batch)
+    else if (!this.#isStopped) this.#scheduleRetry(failure)
   }
 
-  #accepted(batch: readonly Letter[]): void {
+  #markDelivered(batch: readonly PendingNotice[]): void {
     const { log, tables } = this.#parts
     const changeable = tables()
     for (const { notice, number, table } of batch) {
@@ -124,7 +128,7 @@ export class Outbox {
     this.wake()
   }
 
-  #failed(failure: string): void {
+  #scheduleRetry(failure: string): void {
     const { clock, log, webhook } = this.#parts
     if (this.#failures === 0) log.warn({ failure }, 'could not deliver alerts to the webhook; retrying')
     const backoffMs = Math.min(RETRY_MS_MIN * 2 ** this.#failures++, RETRY_MS_MAX)

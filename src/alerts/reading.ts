@@ -2,42 +2,45 @@ import type { Problem } from '../admin/reports/problem.ts'
 import type { BrokerFeature } from '../broker/tables/lifecycle/broker-feature.ts'
 import type { Alert, AlertKind } from '../protocol/body/alerts.ts'
 
-/** A figure is fine again below this part of its limit. */
-const FINE_RATIO = 0.8
+/** An alert ends only when the value falls below this fraction of its limit, to avoid flapping. */
+const RECOVERY_RATIO = 0.8
 
 export type Finding = Pick<Alert, 'severity' | 'value' | 'limit' | 'unit' | 'finding' | 'command' | 'slaveId'>
 
-/** The result of one check of one subject. */
-export interface Reading {
+/** The result of one health check of one subject, such as a broker, a consumer group or a queue. */
+export interface AlertReading {
   readonly kind: AlertKind
   readonly subject: string
   /** `undecided` neither raises nor ends an alert: the value is just below its limit, or unknown. */
   readonly state: Finding | 'undecided' | 'fine'
 }
 
-/** A feature of a broker that has problems of its own. */
+/** A broker feature that contributes its own alert checks. */
 export interface AlertFeature extends BrokerFeature {
-  /** Called at a master or leader for each check. Other work can run between two of its lists. */
+  /**
+   * Yields the feature's readings in batches, between which other work can run. Called for each check at a master or
+   * leader.
+   */
   alertReadings?(limits: {
     readonly alertBacklogMessages: number
-  }): AsyncIterable<readonly Reading[]> | Iterable<readonly Reading[]>
+  }): AsyncIterable<readonly AlertReading[]> | Iterable<readonly AlertReading[]>
 }
 
-/** A limit of 0 is never reached. */
+/** Returns `value / limit`, or 0 if the limit is 0, which disables the alert. */
 export function ratioOf(value: number, limit: number): number {
   return limit === 0 ? 0 : value / limit
 }
 
-export function stateBelow(ratio: number): Reading['state'] {
-  return ratio < FINE_RATIO ? 'fine' : 'undecided'
+export function stateBelowLimit(ratio: number): AlertReading['state'] {
+  return ratio < RECOVERY_RATIO ? 'fine' : 'undecided'
 }
 
-/** Returns a reading for each kind, which is fine unless one of the problems has that kind. */
+/** Returns one reading per alert kind: the problem of that kind, or else `fine`. */
 export function readingsOf(
   kinds: readonly AlertKind[],
   subject: string,
   problems: readonly Problem[],
-): Reading[] {
+): AlertReading[] {
   return kinds.map((kind) => {
     const problem = problems.find((each) => each.kind === kind)
     if (!problem) return { kind, subject, state: 'fine' }

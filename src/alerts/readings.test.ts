@@ -12,14 +12,14 @@ import {
 import type { GroupReport } from '../protocol/body/reports.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
 import { groupReadings } from './group-readings.ts'
-import type { Reading } from './reading.ts'
+import type { AlertReading } from './reading.ts'
 
 const broker = { cluster: 'shop', brokerName: 'a', brokerId: 0, address: 'master:1' }
 
 const OWN_LIMITS = { alertDiskPercent: 80, alertUploadLagMs: 60_000 }
 
 /** The readings that are not fine. */
-function shown(readings: readonly Reading[]): string[] {
+function shown(readings: readonly AlertReading[]): string[] {
   return readings.flatMap(({ kind, state, subject }) => {
     if (typeof state === 'string') return state === 'fine' ? [] : `${kind} ${subject} ?`
     return [kind, subject, state.value, state.limit, state.unit]

@@ -1,39 +1,39 @@
 import { terminalText } from '../base/written/terminal-text.ts'
 import type { AlertSettings } from './alert-settings.ts'
-import { byKindAndStatus, type Notice, sentenceOf } from './notice.ts'
+import { type AlertNotice, byKindAndStatus, formatNotice } from './notice.ts'
 
-/** What a kind of receiver expects. */
+/** The request format that one kind of webhook receiver expects, such as Slack. */
 export interface WebhookFormat {
-  /** Notices in one request. */
+  /** The maximum number of notices in one request. */
   readonly batchMax: number
-  readonly body: (notices: readonly Notice[]) => object
-  /** Field of the response that is not 0 after a failure. These services respond with status 200 even then. */
+  readonly body: (notices: readonly AlertNotice[]) => object
+  /** The response field that is nonzero after a failure, for services that return HTTP 200 even then. */
   readonly errorField?: string
 }
 
 type FormatName = Exclude<AlertSettings['alertFormat'], 'auto'>
 
-/** Chats limit the messages per minute, so a storm becomes one message that counts most of it. */
+/** Chat services limit the message rate, so an alert storm becomes one message that only counts most notices. */
 const CHAT_BATCH_MAX = 1000
 
-/** WeCom accepts 2,048 bytes. The rest is for the counts. */
+/** The bytes for notice lines in a chat message. WeCom accepts 2,048 in total, and the summary needs the rest. */
 const LINES_BYTES_MAX = 1400
 const LINE_LENGTH_MAX = 450
 
-const textRobot: WebhookFormat = {
+const textBotFormat: WebhookFormat = {
   batchMax: CHAT_BATCH_MAX,
-  body: (notices) => ({ msgtype: 'text', text: { content: textOf(notices) } }),
+  body: (notices) => ({ msgtype: 'text', text: { content: chatTextOf(notices) } }),
   errorField: 'errcode',
 }
 
 const formats: Readonly<Record<FormatName, WebhookFormat>> = {
-  json: { batchMax: 100, body: (alerts) => ({ text: blockOf(alerts), alerts }) },
-  slack: { batchMax: CHAT_BATCH_MAX, body: (notices) => ({ text: blockOf(notices) }) },
-  dingtalk: textRobot,
-  wecom: textRobot,
+  json: { batchMax: 100, body: (alerts) => ({ text: codeBlockOf(alerts), alerts }) },
+  slack: { batchMax: CHAT_BATCH_MAX, body: (notices) => ({ text: codeBlockOf(notices) }) },
+  dingtalk: textBotFormat,
+  wecom: textBotFormat,
   feishu: {
     batchMax: CHAT_BATCH_MAX,
-    body: (notices) => ({ msg_type: 'text', content: { text: textOf(notices) } }),
+    body: (notices) => ({ msg_type: 'text', content: { text: chatTextOf(notices) } }),
     errorField: 'code',
   },
 }
@@ -50,17 +50,17 @@ export function formatOf(name: AlertSettings['alertFormat'], { hostname }: URL):
   return formats[name === 'auto' ? (FORMAT_BY_HOST.get(hostname) ?? 'json') : name]
 }
 
-/** In a block of code, `_` and `|` of names are no Markdown. */
-function blockOf(notices: readonly Notice[]): string {
-  return `\`\`\`\n${textOf(notices)}\n\`\`\``
+/** Wraps the text in a code block, so that `_` and `|` in names are not read as Markdown. */
+function codeBlockOf(notices: readonly AlertNotice[]): string {
+  return `\`\`\`\n${chatTextOf(notices)}\n\`\`\``
 }
 
-/** The text begins with "TernMQ", which DingTalk and Feishu robots can require as their keyword. */
-function textOf(notices: readonly Notice[]): string {
-  const lines = [inert(`TernMQ ${notices[0]?.cluster}/${notices[0]?.broker}`)]
+/** Formats notices as chat text. It begins with "TernMQ", which DingTalk and Feishu bots can require as a keyword. */
+function chatTextOf(notices: readonly AlertNotice[]): string {
+  const lines = [escapeChatMarkup(`TernMQ ${notices[0]?.cluster}/${notices[0]?.broker}`)]
   let bytes = Buffer.byteLength(lines.join())
   for (const notice of notices) {
-    const line = inert(sentenceOf(notice)).slice(0, LINE_LENGTH_MAX)
+    const line = escapeChatMarkup(formatNotice(notice)).slice(0, LINE_LENGTH_MAX)
     bytes += Buffer.byteLength(line) + 1
     if (bytes > LINES_BYTES_MAX && lines.length > 1) break
     lines.push(line)
@@ -72,11 +72,11 @@ function textOf(notices: readonly Notice[]): string {
   return lines.join('\n')
 }
 
-/** Distance from a character of ASCII to its full-width form. */
+/** The code point offset from an ASCII character to its full-width form. */
 const TO_FULL_WIDTH = 0xfee0
 
-/** Replaces the characters of mentions, links and tags by their full-width forms, which no chat interprets. */
-function inert(text: string): string {
+/** Replaces the characters of mentions, links and tags with full-width forms, which chat services do not interpret. */
+function escapeChatMarkup(text: string): string {
   return terminalText(text).replace(/[<>&@`]|(?<=\])\(/g, (character) =>
     String.fromCharCode(character.charCodeAt(0) + TO_FULL_WIDTH),
   )

@@ -1,28 +1,28 @@
 import type { Clock } from '../base/host.ts'
-import type { Post, Posted } from '../base/http-client.ts'
-import type { Notice } from './notice.ts'
+import type { HttpPost, PostResponse } from '../base/http-client.ts'
+import type { AlertNotice } from './notice.ts'
 import type { WebhookFormat } from './webhook-formats.ts'
 
 const TIMEOUT_MS = 10_000
 const PAUSE_MS_MAX = 3_600_000
 
-interface Parts {
+interface WebhookParts {
   readonly clock: Clock
   readonly url: URL
   readonly format: WebhookFormat
-  readonly post: Post
+  readonly post: HttpPost
 }
 
-/** Single attempts to deliver notices. The URL is a secret, so no result has a text of an error or a response. */
+/** Posts notices to the webhook, without retries. The URL is secret, so results never quote an error or a response. */
 export class Webhook {
   failedCount = 0
-  /** Why the last attempt has failed. Undefined if it has not. */
+  /** Why the last delivery failed. Undefined if it succeeded. */
   failure: string | undefined
-  readonly #parts: Parts
+  readonly #parts: WebhookParts
   readonly #attempts = new Set<AbortController>()
   #pauseEndMs = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: WebhookParts) {
     this.#parts = parts
   }
 
@@ -30,13 +30,16 @@ export class Webhook {
     return this.#parts.format.batchMax
   }
 
-  /** What is left of the pause that the receiver has asked for. */
+  /** The remaining time of the pause that the receiver requested with `Retry-After`. */
   get pauseMs(): number {
     return Math.max(Math.ceil(this.#pauseEndMs - this.#parts.clock.monoMs()), 0)
   }
 
-  /** @returns why the receiver has not accepted them; undefined if it has */
-  async send(notices: readonly Notice[]): Promise<string | undefined> {
+  /**
+   * Posts the notices once.
+   * @returns why the delivery failed, or undefined on success
+   */
+  async send(notices: readonly AlertNotice[]): Promise<string | undefined> {
     const { clock, format, post, url } = this.#parts
     if (this.pauseMs > 0)
       return `the receiver has asked for a pause, which ends in ${Math.ceil(this.pauseMs / 1000)} s`
@@ -45,7 +48,7 @@ export class Webhook {
     this.#attempts.add(attempt)
     const failure = await post(url, JSON.stringify(format.body(notices)), attempt.signal).then(
       (posted) => {
-        const refusal = refusalOf(posted, format)
+        const refusal = rejectionReasonOf(posted, format)
         if (refusal !== undefined && posted.retryAfter)
           this.#pauseEndMs = clock.monoMs() + pauseMsOf(posted.retryAfter, clock.nowMs())
         return refusal
@@ -59,13 +62,16 @@ export class Webhook {
     return failure
   }
 
-  /** Ends the attempts that are under way. */
+  /** Aborts all running deliveries. */
   abort(): void {
     for (const attempt of this.#attempts) attempt.abort('the broker stops')
   }
 }
 
-function refusalOf({ status, text }: Posted, { errorField }: WebhookFormat): string | undefined {
+function rejectionReasonOf(
+  { status, text }: PostResponse,
+  { errorField }: WebhookFormat,
+): string | undefined {
   if (status >= 300 && status < 400)
     return `HTTP status ${status}. Redirects are not followed: use the final URL`
   if (status < 200 || status >= 300) return `HTTP status ${status}`
@@ -75,13 +81,13 @@ function refusalOf({ status, text }: Posted, { errorField }: WebhookFormat): str
   return code !== '0' ? `the response has ${errorField} ${code}` : undefined
 }
 
-/** Retry-After has seconds or a date (RFC 9110, 10.2.3). */
+/** Converts a `Retry-After` value, in seconds or as a date, to milliseconds (RFC 9110, 10.2.3). */
 function pauseMsOf(retryAfter: string, nowMs: number): number {
   const ms = /^\d+(\.\d+)?$/.test(retryAfter) ? Number(retryAfter) * 1000 : Date.parse(retryAfter) - nowMs
   return Math.min(ms || 0, PAUSE_MS_MAX)
 }
 
-/** Messages of errors name the host. Their codes, such as ENOTFOUND or CERT_HAS_EXPIRED, do not. */
+/** Describes a network error only by its code, such as ENOTFOUND, because its message would reveal the host. */
 function failureOf(error: unknown): string {
   const code: unknown = Reflect.get(Object(error), 'code')
   return `the request failed${typeof code === 'string' ? ` with ${code}` : ''}`

@@ -1,26 +1,29 @@
 import { MqError } from '../base/errors.ts'
-import type { Feature } from '../base/release.ts'
+import type { FormatFeature } from '../base/release.ts'
 import type { AclTable } from './acl-table.ts'
 import type { Authority } from './authority.ts'
 import type { UserChange } from './user.ts'
-import type { UserCopies } from './user-copies.ts'
+import type { UserReplication } from './user-copies.ts'
 import type { UserDirectory } from './user-directory.ts'
 import type { UserTable } from './user-table.ts'
 
-/** Users are outside the broker's tables, so the caller must use this feature before it stores hashes. */
-export const HASHED_USERS: Feature = { name: 'hashed-users', level: 4 }
+/**
+ * Format feature to mark as used before password hashes are stored. Users are outside the broker's tables, so the
+ * caller must do that.
+ */
+export const HASHED_USERS: FormatFeature = { name: 'hashed-users', level: 4 }
 
 /** The users and policies of a process, for the gateways that manage them. */
 export interface AccountAdmin {
   readonly users: UserTable
   readonly acls: AclTable
   readonly directory: UserDirectory
-  /** Also has the ACL 1.0 accounts and the inner credentials. */
+  /** Finds users, and also ACL 1.0 accounts and the servers' own credentials. */
   readonly authority: Authority
-  /** Whether policies apply. */
+  /** Whether ACL policies are enforced. */
   readonly isAuthorizing: boolean
-  /** Set if replicas copy the tables. That requires `haSecret`. */
-  readonly copies: Pick<UserCopies, 'hold' | 'release'> | undefined
+  /** Set if the user tables are replicated, which requires `haSecret`. */
+  readonly copies: Pick<UserReplication, 'hold' | 'release'> | undefined
 }
 
 /** @throws MqError noPermission if a normal user changes or creates a super user */

@@ -1,9 +1,9 @@
 import { MqError } from '../base/errors.ts'
-import { WeighedMap } from '../base/weighed-map.ts'
+import { SizeTrackingMap } from '../base/weighed-map.ts'
 import { type FastJsonObject, readFastJson } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../protocol/json/lazy-json.ts'
+import { LazyList, mapLazily } from '../protocol/json/lazy-json.ts'
 import {
   type Acl,
   aclJson,
@@ -15,16 +15,16 @@ import {
 } from './policy.ts'
 import { type ResourcePattern, resourcePatternText } from './resource.ts'
 
-/** Limits what requests can add (R20). */
+/** Maximum number of ACL entries that requests can give one user (guarantee R20). */
 const ENTRIES_MAX = 1000
 
-/** An estimate for the memory budget. */
+/** Estimated heap size of one ACL entry, for the memory budget. */
 const ENTRY_BYTES = 768
 
-/** Prefix of subjects. RocketMQ has no other type. */
+/** Prefix of every ACL subject. RocketMQ has no subject type but users. */
 const USER_PREFIX = 'User:'
 
-/** Returns the subject of a user. */
+/** Returns a user's ACL subject, `User:name`. */
 export function subjectOf(username: string): string {
   return USER_PREFIX + username
 }
@@ -38,7 +38,7 @@ export function usernameOf(subject: string): string {
   )
 }
 
-/** @throws MqError busy if one user may not have so many entries */
+/** @throws MqError busy if `count` exceeds the limit of ACL entries per user */
 export function checkEntryCount(subject: string, count: number): void {
   if (count > ENTRIES_MAX)
     throw new MqError('busy', `${subject} would have ${count} policy entries, more than ${ENTRIES_MAX}`)
@@ -52,7 +52,7 @@ export class AclTable {
   readonly journalKind = 'a'
   readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
-  readonly #acls = new WeighedMap<string, Policies>(
+  readonly #acls = new SizeTrackingMap<string, Policies>(
     (policies) => ENTRY_BYTES * [...policies.values()].flat().length,
   )
 
@@ -89,7 +89,7 @@ export class AclTable {
   }
 
   /**
-   * Adds entries. They replace those of the same resource.
+   * Adds ACL entries, and replaces existing entries for the same resource.
    * @throws MqError invalidParameter, busy
    */
   put({ subject, policies }: Acl): void {
@@ -138,7 +138,7 @@ export class AclTable {
   }
 
   content(): FastJsonObject {
-    return { acls: new LazyList(mapped(this.list(), aclJson)) }
+    return { acls: new LazyList(mapLazily(this.list(), aclJson)) }
   }
 
   #put(username: string, policies: Policies): void {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '../base/host/simulated/random-range.ts'
+import { randomBelow } from '../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { isInRange } from './address-range.ts'
 
@@ -13,7 +13,10 @@ describe('isInRange', () => {
     for (let seed = 1; seed <= 2000; seed++) {
       const random = new SeededRandom(seed)
       const bytes = random.bytes(seed % 2 === 0 ? 4 : 16)
-      const [bits, changed] = [below(random, 8 * bytes.length + 1), below(random, 8 * bytes.length)]
+      const [bits, changed] = [
+        randomBelow(random, 8 * bytes.length + 1),
+        randomBelow(random, 8 * bytes.length),
+      ]
       const [start, range] = [textOf(bytes), `${textOf(bytes)}/${bits}`]
       bytes.writeUInt8(bytes.readUInt8(changed >> 3) ^ (0x80 >> (changed & 7)), changed >> 3)
       const ip = textOf(bytes)

@@ -3,12 +3,12 @@ import { ipBytesOf } from '../protocol/bytes/host-address.ts'
 
 interface AddressRange {
   readonly bytes: readonly number[]
-  /** Undefined for a single address. */
+  /** CIDR prefix length. Undefined for a single address. */
   readonly bits: number | undefined
 }
 
-/** Each request compares the same few texts, and parsing them costs more than storing a message. */
-const parsed = new Map<string, AddressRange>()
+/** Cache of parsed ranges. Every request checks the same few, and parsing costs more than storing a message. */
+const parsedRanges = new Map<string, AddressRange>()
 const PARSED_MAX = 16_384
 
 /** Whether a text is an IP address or a CIDR range. */
@@ -35,12 +35,12 @@ export function isInRange(ip: string, range: string): boolean {
 }
 
 function rangeOf(text: string): AddressRange | undefined {
-  const known = parsed.get(text)
+  const known = parsedRanges.get(text)
   if (known) return known
   const range = parseRange(text)
   if (!range) return undefined
-  if (parsed.size >= PARSED_MAX) parsed.clear()
-  parsed.set(copiedString(text), range)
+  if (parsedRanges.size >= PARSED_MAX) parsedRanges.clear()
+  parsedRanges.set(copiedString(text), range)
   return range
 }
 
@@ -54,7 +54,7 @@ function parseRange(text: string): AddressRange | undefined {
 }
 
 function bytesOf(ip: string): number[] | undefined {
-  // refuse ambiguous texts, such as 010.1.1.1 (octal or decimal)
+  // Refuse ambiguous addresses such as 010.1.1.1, which could be octal or decimal.
   if (!/^[\d.]{7,15}$|^[\da-fA-F:.]{2,45}$/.test(ip)) return undefined
   try {
     return [...ipBytesOf(ip)]

@@ -1,5 +1,5 @@
 import type { AclTable } from './acl-table.ts'
-import type { HostGrants } from './host-grants.ts'
+import type { VhostGrants } from './host-grants.ts'
 import {
   type Access,
   type Action,
@@ -11,14 +11,14 @@ import {
   policyText,
 } from './policy.ts'
 import type { PasswordHashes } from './scram-credentials.ts'
-import { isHostUser, UNREADABLE, type User } from './user.ts'
+import { isVhostUser, UNREADABLE, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
-/** A decision with its explanation. */
+/** An allow or deny decision with its reason. */
 export interface Verdict {
   readonly isAllowed: boolean
   readonly reason: string
-  /** The entry that has decided, if there is one. */
+  /** The policy entry that decided, if any. */
   readonly policy?: string
 }
 
@@ -26,26 +26,26 @@ export interface Verdict {
 export interface Principal {
   readonly name: string
   readonly secret: string
-  /** Set for a user with only password hashes. No client knows its `secret`. */
+  /** Set for a user who has only password hashes. No client knows such a user's `secret`. */
   readonly hashes?: PasswordHashes | undefined
   /** Whether everything is allowed, including changes of permissions. */
   readonly isSuper: boolean
-  /** Whether no policies apply, as without `authorizationEnabled`. Default: false. */
+  /** Whether ACL policies are ignored for this user, as without `authorizationEnabled`. Default: false. */
   readonly isUnrestricted?: boolean
-  readonly grants?: HostGrants | undefined
-  /** Whether it is the user of the servers themselves. Default: false. */
+  readonly grants?: VhostGrants | undefined
+  /** Whether this is the internal user with which servers call each other. Default: false. */
   readonly isInner?: boolean
-  /** Whether other addresses can have other rights. Default: false. */
+  /** Whether this user's permissions depend on the client's IP address. Default: false. */
   readonly dependsOnAddress?: boolean
   /** Whether the access is allowed from this address. */
   mayDo(access: Access, sourceIp: string): boolean
-  /** Whether one of the actions is denied explicitly, and not just without an Allow. Default: false. */
+  /** Whether one of the actions has an explicit Deny, as opposed to a missing Allow. Default: false. */
   denies?(access: Access, sourceIp: string): boolean
-  /** Whether `denies` can be true for some topic. Default: false. */
+  /** Whether any topic has an explicit Deny for one of these actions. Default: false. */
   deniesSomeTopic?(anyOf: readonly Action[], sourceIp: string): boolean
   /** Returns the result of `mayDo` with its reason. */
   verdict(access: Access, sourceIp: string): Verdict
-  /** Reason why no request from this address is accepted; undefined if they are. */
+  /** Returns why all requests from this IP address are refused, or undefined if they are not. */
   refusal(sourceIp: string): string | undefined
 }
 
@@ -60,7 +60,7 @@ export class UserAuthority implements Authority {
   readonly #users: UserTable
   readonly #acls: AclTable
   readonly #isAuthorizing: boolean
-  /** Cached principals. A changed user is a new object. */
+  /** Principals cached by user. Changing a user creates a new `User` object, so no entry is stale. */
   readonly #principals = new WeakMap<User, Principal>()
 
   /** @param isAuthorizing whether policies apply; otherwise every user may do everything */
@@ -81,15 +81,15 @@ export class UserAuthority implements Authority {
   }
 }
 
-/** The part of the users that exists without `authenticationEnabled`. */
-export class HostUserAuthority extends UserAuthority {
+/** Authority for the virtual host users only. They exist even without `authenticationEnabled`. */
+export class VhostUserAuthority extends UserAuthority {
   constructor(users: UserTable, acls: AclTable) {
     super(users, acls, true)
   }
 
   override principal(accessKey: string): Principal | undefined {
     const principal = super.principal(accessKey)
-    return principal && isHostUser(principal) ? principal : undefined
+    return principal && isVhostUser(principal) ? principal : undefined
   }
 }
 
@@ -114,7 +114,7 @@ class UserPrincipal implements Principal {
     return this.#user.hashes
   }
 
-  get grants(): HostGrants | undefined {
+  get grants(): VhostGrants | undefined {
     return this.#user.grants
   }
 
@@ -126,7 +126,7 @@ class UserPrincipal implements Principal {
     return this.#user.userType === 'Super'
   }
 
-  /** Undefined if none apply. */
+  /** The user's ACL policies. Undefined if none apply. */
   get #policies(): Policies | undefined {
     return this.isSuper ? undefined : this.#acls?.get(this.name)
   }
@@ -182,8 +182,8 @@ class UserPrincipal implements Principal {
   }
 }
 
-/** Combines several authorities. The first one with the access key applies. */
-export class Authorities implements Authority {
+/** Combines several authorities. The first one that knows the access key is used. */
+export class CombinedAuthority implements Authority {
   readonly #authorities: readonly Authority[]
 
   constructor(authorities: readonly Authority[]) {

@@ -1,15 +1,18 @@
 import type { Random } from '../base/host.ts'
-import type { Feature } from '../base/release.ts'
+import type { FormatFeature } from '../base/release.ts'
 import { isLoopback } from '../base/written/address.ts'
 import type { AccountAdmin } from './account-admin.ts'
-import { type Authority, HostUserAuthority, type Principal } from './authority.ts'
-import { HostRights } from './host-rights.ts'
+import { type Authority, type Principal, VhostUserAuthority } from './authority.ts'
+import { VhostRights } from './host-rights.ts'
 import { matchesHash } from './salted-hash.ts'
 import { ScramKeys } from './scram-keys.ts'
 import type { UserEdit } from './user-directory.ts'
 
-/** Users are outside the broker's tables, so the caller must use this feature before it stores grants. */
-export const HOST_USERS: Feature = { name: 'host-users', level: 6 }
+/**
+ * Format feature to mark as used before vhost grants are stored. Users are outside the broker's tables, so the caller
+ * must do that.
+ */
+export const VHOST_USERS: FormatFeature = { name: 'host-users', level: 6 }
 
 /** RabbitMQ's default user. It exists while the broker has neither authentication nor users. */
 export const GUEST: Principal = {
@@ -22,37 +25,37 @@ export const GUEST: Principal = {
   refusal: () => undefined,
 }
 
-interface Parts extends Pick<AccountAdmin, 'acls' | 'copies' | 'directory' | 'users'> {
-  /** Undefined if the clients of the other protocols need no user. */
+interface VhostAccountsParts extends Pick<AccountAdmin, 'acls' | 'copies' | 'directory' | 'users'> {
+  /** The broker-wide authority. Undefined if protocols without virtual hosts require no login. */
   readonly authority: Authority | undefined
   readonly random: Random
   readonly settings: { readonly amqpRemoteGuest: boolean }
 }
 
-/** The users who can log in to virtual hosts (docs/amqp/security.md). Their clients always name a user. */
-export class HostAccounts implements Authority {
-  /** Set if users are to be imported. Then `GUEST` exists neither before that nor after a failure. */
+/** The users who can log in to virtual hosts (docs/amqp/security.md). Such clients always send a username. */
+export class VhostAccounts implements Authority {
+  /** Set if users will be imported. `GUEST` then exists neither before the import nor after a failed one. */
   expectsUsers = false
-  readonly tables: Pick<Parts, 'acls' | 'copies' | 'directory' | 'users'>
-  readonly #parts: Parts
+  readonly tables: Pick<VhostAccountsParts, 'acls' | 'copies' | 'directory' | 'users'>
+  readonly #parts: VhostAccountsParts
   readonly #authority: Authority
-  readonly #rights = new WeakMap<Principal, HostRights>()
+  readonly #rights = new WeakMap<Principal, VhostRights>()
   #keys: ScramKeys | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: VhostAccountsParts) {
     this.tables = parts
     this.#parts = parts
-    this.#authority = parts.authority ?? new HostUserAuthority(parts.users, parts.acls)
+    this.#authority = parts.authority ?? new VhostUserAuthority(parts.users, parts.acls)
   }
 
   /** Whether `GUEST` is the only user. */
-  get isOpen(): boolean {
-    return !this.#parts.authority && !this.expectsUsers && !this.tables.users.hasHostUsers
+  get hasOnlyGuest(): boolean {
+    return !this.#parts.authority && !this.expectsUsers && !this.tables.users.hasVhostUsers
   }
 
-  /** Whether virtual hosts have users, although the other protocols need none. */
+  /** Whether virtual hosts require a login although the other protocols do not. */
   get isEnforced(): boolean {
-    return !this.#parts.authority && !this.isOpen
+    return !this.#parts.authority && !this.hasOnlyGuest
   }
 
   get isGuestLocal(): boolean {
@@ -65,25 +68,25 @@ export class HostAccounts implements Authority {
   }
 
   principal(name: string): Principal | undefined {
-    if (this.isOpen) return name === GUEST.name ? GUEST : undefined
+    if (this.hasOnlyGuest) return name === GUEST.name ? GUEST : undefined
     return this.#authority.principal(name)
   }
 
-  rightsOf(user: Principal): HostRights {
-    const rights = this.#rights.get(user) ?? new HostRights(user)
+  rightsOf(user: Principal): VhostRights {
+    const rights = this.#rights.get(user) ?? new VhostRights(user)
     this.#rights.set(user, rights)
     return rights
   }
 
-  /** Why a user cannot log in from this address. Most definitions have a guest, whom RabbitMQ accepts only locally. */
+  /** Returns why a user cannot log in from this address. As in RabbitMQ, an imported `guest` is local only. */
   refusalOf(user: Principal, ip: string): string | undefined {
     const isLocalOnly = user.name === GUEST.name && user !== GUEST && this.isGuestLocal
     if (!isLocalOnly || isLoopback(ip)) return user.refusal(ip)
     return "user 'guest' can only connect via localhost. Use another user, or set amqpRemoteGuest"
   }
 
-  /** Removes the permissions for a deleted virtual host. */
-  async forgetHost(vhost: string): Promise<void> {
+  /** Removes all users' permissions for a deleted virtual host. */
+  async removeVhostPermissions(vhost: string): Promise<void> {
     const isKept = (each: { readonly vhost: string }): boolean => each.vhost !== vhost
     const names = this.tables.users
       .list()
@@ -99,7 +102,7 @@ export class HostAccounts implements Authority {
     await this.tables.directory.change(names, forget, 'live')
   }
 
-  /** What is open although there are users. */
+  /** Returns security warnings: ports that need no login, and a remote `guest` with the default password. */
   warnings(): string[] {
     const warnings: string[] = []
     if (this.isEnforced)

@@ -1,25 +1,25 @@
 import { NamePattern } from '../base/name-pattern.ts'
 import type { JsonFields } from '../protocol/json/json-fields.ts'
 
-export const HOST_ACTIONS = ['configure', 'write', 'read'] as const
-export type HostAction = (typeof HOST_ACTIONS)[number]
+export const VHOST_ACTIONS = ['configure', 'write', 'read'] as const
+export type VhostAction = (typeof VHOST_ACTIONS)[number]
 
-/** Regular expressions for the names of queues and exchanges. */
-export type HostPermission = Readonly<Record<'vhost' | HostAction, string>>
+/** A user's permission in one virtual host: regular expressions for queue and exchange names. */
+export type VhostPermission = Readonly<Record<'vhost' | VhostAction, string>>
 
 /** Regular expressions for the routing keys of one topic exchange. */
 export type TopicPermission = Readonly<Record<'vhost' | 'exchange' | 'write' | 'read', string>>
 
 /** What a user may do in virtual hosts, in RabbitMQ's terms. */
-export type HostGrants = {
+export type VhostGrants = {
   readonly tags: readonly string[]
-  readonly permissions: readonly HostPermission[]
+  readonly permissions: readonly VhostPermission[]
   readonly topicPermissions: readonly TopicPermission[]
 }
 
-export const NO_GRANTS: HostGrants = { tags: [], permissions: [], topicPermissions: [] }
+export const NO_GRANTS: VhostGrants = { tags: [], permissions: [], topicPermissions: [] }
 
-export function fullPermission(vhost: string): HostPermission {
+export function fullPermission(vhost: string): VhostPermission {
   return { vhost, configure: '.*', write: '.*', read: '.*' }
 }
 
@@ -40,7 +40,7 @@ export function permissionPattern(
 }
 
 /** Reads the field `grants` of a stored user. */
-export function readGrants(user: JsonFields): { readonly grants?: HostGrants } {
+export function readGrants(user: JsonFields): { readonly grants?: VhostGrants } {
   const fields = user.optionalObject('grants')
   if (!fields) return {}
   const permissions = fields.objects('permissions', (each) => readPermission(each.text('vhost'), each))
@@ -50,7 +50,7 @@ export function readGrants(user: JsonFields): { readonly grants?: HostGrants } {
   return { grants: { tags: fields.texts('tags'), permissions, topicPermissions } }
 }
 
-export function readPermission(vhost: string, fields: Pick<JsonFields, 'text'>): HostPermission {
+export function readPermission(vhost: string, fields: Pick<JsonFields, 'text'>): VhostPermission {
   return {
     vhost,
     configure: fields.text('configure'),

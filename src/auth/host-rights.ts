@@ -1,26 +1,26 @@
 import type { NamePattern } from '../base/name-pattern.ts'
 import { copiedString } from '../base/own-memory.ts'
 import type { Principal } from './authority.ts'
-import { type HostAction, type HostGrants, NO_GRANTS, permissionPattern } from './host-grants.ts'
+import { NO_GRANTS, permissionPattern, type VhostAction, type VhostGrants } from './host-grants.ts'
 
-/** Results that one pattern remembers. Clients choose the names. */
-const RESULTS_MAX = 1024
+/** Maximum number of match results cached per pattern. The limit is needed because clients choose the names. */
+const CACHED_RESULTS_MAX = 1024
 
 type RouteRules = Readonly<Record<'write' | 'read', Rule>>
 
-interface HostRules extends Readonly<Record<HostAction, Rule>> {
+interface VhostRules extends Readonly<Record<VhostAction, Rule>> {
   readonly byExchange: ReadonlyMap<string, RouteRules>
 }
 
-/** The rights of one version of a user in virtual hosts. All its connections share the cached results. */
-export class HostRights {
+/** A user's virtual host permissions, until the user changes. The user's connections share the cached results. */
+export class VhostRights {
   readonly tags: readonly string[]
   readonly #username: string
-  readonly #grants: HostGrants
+  readonly #grants: VhostGrants
   readonly #hasAll: boolean
-  readonly #byHost = new Map<string, HostRules>()
+  readonly #byVhost = new Map<string, VhostRules>()
 
-  /** Grants apply also while `authorizationEnabled` is off, so that an import gives no user more rights. */
+  /** Grants apply even if `authorizationEnabled` is off, so that an import never widens a user's permissions. */
   constructor(user: Pick<Principal, 'grants' | 'isSuper' | 'isUnrestricted' | 'name'>) {
     this.#username = user.name
     this.#grants = user.grants ?? NO_GRANTS
@@ -32,22 +32,22 @@ export class HostRights {
     return this.#hasAll || this.#rulesOf(vhost) !== undefined
   }
 
-  may(action: HostAction, vhost: string, name: string): boolean {
+  may(action: VhostAction, vhost: string, name: string): boolean {
     return this.#hasAll || this.#rulesOf(vhost)?.[action].allows(name) === true
   }
 
-  /** An exchange without a topic permission allows all keys. */
+  /** Whether the user may use a routing key. An exchange without a topic permission allows all keys. */
   mayRoute(action: 'write' | 'read', vhost: string, exchange: string, key: string): boolean {
     if (this.#hasAll) return true
     const rules = this.#rulesOf(vhost)
     return rules !== undefined && rules.byExchange.get(exchange)?.[action].allows(key) !== false
   }
 
-  #rulesOf(vhost: string): HostRules | undefined {
-    return this.#byHost.get(vhost) ?? this.#compile(vhost)
+  #rulesOf(vhost: string): VhostRules | undefined {
+    return this.#byVhost.get(vhost) ?? this.#compile(vhost)
   }
 
-  #compile(vhost: string): HostRules | undefined {
+  #compile(vhost: string): VhostRules | undefined {
     const permission = this.#grants.permissions.find((each) => each.vhost === vhost)
     if (!permission) return undefined
     const variables = { username: this.#username, vhost }
@@ -58,15 +58,15 @@ export class HostRights {
       byExchange.set(exchange, { write: new Rule(write, variables), read: new Rule(read, variables) })
     const { configure, read, write } = permission
     const rules = { configure: new Rule(configure), write: new Rule(write), read: new Rule(read), byExchange }
-    this.#byHost.set(permission.vhost, rules)
+    this.#byVhost.set(permission.vhost, rules)
     return rules
   }
 }
 
 class Rule {
-  /** Undefined if it allows all names. */
+  /** Undefined if the rule allows all names. */
   readonly #pattern: NamePattern | undefined
-  /** A refusal is not remembered, because the pattern may only have exceeded its time limit. */
+  /** Cache of allowed names. Refusals are not cached, because the match may only have timed out. */
   readonly #allowed = new Set<string>()
 
   constructor(...[source, variables]: Parameters<typeof permissionPattern>) {
@@ -76,7 +76,7 @@ class Rule {
   allows(name: string): boolean {
     if (!this.#pattern || this.#allowed.has(name)) return true
     if (!this.#pattern.search(name)) return false
-    if (this.#allowed.size >= RESULTS_MAX) this.#allowed.clear()
+    if (this.#allowed.size >= CACHED_RESULTS_MAX) this.#allowed.clear()
     this.#allowed.add(copiedString(name))
     return true
   }

@@ -2,7 +2,7 @@ import { isInRange } from './address-range.ts'
 import type { Policies, PolicyEntry, TypedEntry } from './policy.ts'
 import { comparePrecedence, matchesResource, type ResourcePattern } from './resource.ts'
 
-/** Returns each Deny with each Allow that overlaps with it and takes precedence. */
+/** Returns each Deny entry together with each overlapping Allow entry that overrides it. */
 export function overriddenDenies(policies: Policies): { deny: TypedEntry; allow: TypedEntry }[] {
   const all = [...policies].flatMap(([type, entries]) => entries.map((entry) => ({ type, entry })))
   const allows = all.filter(({ entry }) => entry.decision === 'Allow')
@@ -36,7 +36,10 @@ function coversAction(wide: PolicyEntry, { actions }: PolicyEntry): boolean {
   return wide.actions.some((action) => action === 'All' || actions.includes(action))
 }
 
-/** If two ranges overlap, one contains the other. */
+/**
+ * Whether an address range of `wide` contains one of the other entry. Of two overlapping ranges, one contains the
+ * other.
+ */
 function coversAddress(wide: PolicyEntry, { sourceIps }: PolicyEntry): boolean {
   const contains = (range: string): boolean =>
     sourceIps.some((each) => isInRange(each.replace(/\/.*/, ''), range))

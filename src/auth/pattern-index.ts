@@ -1,11 +1,11 @@
 import type { ResourcePattern } from './resource.ts'
 
-/** Finds the entries for a resource without looking at the entries of other names. */
+/** Indexes ACL entries by resource name, so that a lookup skips the entries for other names. */
 export class PatternIndex<Entry extends { readonly resource: ResourcePattern }> {
   readonly #byName = new Map<string, Entry[]>()
   readonly #wildcards: Entry[] = []
 
-  /** @param entries in the order of precedence, in which names come before wildcards */
+  /** @param entries sorted by precedence: exact names come before wildcards */
   constructor(entries: readonly Entry[]) {
     for (const entry of entries) {
       const { alias, kind, name } = entry.resource
@@ -16,7 +16,7 @@ export class PatternIndex<Entry extends { readonly resource: ResourcePattern }> 
     }
   }
 
-  /** Returns the entries with exactly this name, of any type. They precede the wildcards. */
+  /** Returns the entries with exactly this name, of any resource type. They take precedence over wildcards. */
   named(name: string): readonly Entry[] | undefined {
     return this.#byName.get(name)
   }

@@ -2,7 +2,7 @@ import { MqError } from '../base/errors.ts'
 import type { Authority, Principal, Verdict } from './authority.ts'
 import type { Access, Action } from './policy.ts'
 import { RemotePattern } from './remote-pattern.ts'
-import { meantNameOf } from './resource.ts'
+import { canonicalNameOf } from './resource.ts'
 
 /** An ACL 1.0 account, as in plain_acl.yml (RocketMQ PlainAccessConfig). */
 export interface PlainAccount {
@@ -17,12 +17,12 @@ export interface PlainAccount {
   readonly admin: boolean
   readonly defaultTopicPerm: string
   readonly defaultGroupPerm: string
-  /** `name=PUB|SUB` */
+  /** Topic permissions, each in the form `name=PUB|SUB`. */
   readonly topicPerms: readonly string[]
   readonly groupPerms: readonly string[]
 }
 
-/** Keys must be longer than this (PlainPermissionManager). */
+/** Access keys and secret keys must be longer than this, as in RocketMQ's PlainPermissionManager. */
 const KEY_LENGTH_MIN = 6
 
 /** Allowed actions on one topic or group; empty: DENY. */
@@ -36,12 +36,12 @@ const perms: Readonly<Record<string, Perm>> = {
   'SUB|PUB': ['Pub', 'Sub'],
 }
 
-/** ACL 1.0 accounts. */
+/** The accounts of RocketMQ's ACL 1.0 (plain_acl.yml). */
 export class PlainAccounts implements Authority {
   #accounts: PlainAccount[] = []
   #principals = new Map<string, PlainPrincipal>()
 
-  /** @throws as `add` */
+  /** @throws MqError badSetting if an account is invalid */
   constructor(accounts: readonly PlainAccount[]) {
     for (const account of accounts) this.add(account)
   }
@@ -129,7 +129,7 @@ class PlainPrincipal implements Principal {
     )
   }
 
-  /** A default of DENY is only the lack of a permission. */
+  /** Whether the topic or group is explicitly listed as DENY. A default of DENY does not count. */
   denies({ resource: { type, name } }: Access): boolean {
     return (
       !this.isSuper && (type === 'Topic' || type === 'Group') && this.#perms[type].get(name)?.length === 0
@@ -179,11 +179,14 @@ function permTable(accessKey: string, lines: readonly string[]): Map<string, Per
   return table
 }
 
-/** Adds the aliases of Kafka's names. A name that is listed in both spellings gets what both allow. */
+/**
+ * Adds entries for the aliases under which Kafka names are stored. A name that is listed in both spellings gets only
+ * what both allow.
+ */
 function withAliases(type: 'Topic' | 'Group', written: ReadonlyMap<string, Perm>): Map<string, Perm> {
   const table = new Map(written)
   for (const [name, perm] of written) {
-    const alias = meantNameOf(type, name)
+    const alias = canonicalNameOf(type, name)
     table.set(alias, table.get(alias)?.filter((action) => perm.includes(action)) ?? perm)
   }
   return table

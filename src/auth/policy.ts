@@ -52,12 +52,12 @@ export interface TypedEntry {
   readonly entry: PolicyEntry
 }
 
-/** Whether policies allow one of the actions from an address. A Deny of another one does not matter. */
+/** Whether the policies allow at least one of the actions from an address, even if they deny the others. */
 export function isAllowed(policies: Policies, access: Access, sourceIp: string): boolean {
   return decidingEntry(policies, access, sourceIp)?.entry.decision === 'Allow'
 }
 
-/** Whether a Deny decides one of the actions. A missing Allow is no Deny. */
+/** Whether one of the actions is explicitly denied. A missing Allow does not count. */
 export function isDenied(policies: Policies, { anyOf, resource }: Access, sourceIp: string): boolean {
   return anyOf.some((action) => entryFor(policies, resource, action, sourceIp)?.entry.decision === 'Deny')
 }
@@ -116,7 +116,7 @@ function firstFor(
   return undefined
 }
 
-/** A change of policies makes a new list, so an index is never outdated. */
+/** Cached index per entry list. A policy change creates a new list, so an index is never stale. */
 const indexes = new WeakMap<readonly PolicyEntry[], PatternIndex<PolicyEntry>>()
 
 function indexOf(entries: readonly PolicyEntry[]): PatternIndex<PolicyEntry> {
@@ -127,7 +127,7 @@ function indexOf(entries: readonly PolicyEntry[]): PatternIndex<PolicyEntry> {
   return index
 }
 
-/** `Allow Pub,Sub on Topic:orders from 10.0.0.0/8` */
+/** Formats a policy entry, such as `Allow Pub,Sub on Topic:orders from 10.0.0.0/8`. */
 export function policyText(
   type: PolicyType,
   { actions, decision, resource, sourceIps }: PolicyEntry,
@@ -149,8 +149,8 @@ function compareEntries(one: PolicyEntry, other: PolicyEntry): number {
 }
 
 /**
- * Returns the policies with additional entries, which replace those of the same resource in any spelling. If the
- * additional ones have both spellings, both stay, so that no Deny of a stored table is lost.
+ * Returns the policies with `added`, whose entries replace those for the same resource, by name or by alias. If `added`
+ * has both spellings, both stay, so that no stored Deny is lost.
  */
 export function withEntries(policies: Policies, added: Policies): Policies {
   const merged = new Map(policies)
@@ -158,7 +158,7 @@ export function withEntries(policies: Policies, added: Policies): Policies {
     const byResource = new Map<string, PolicyEntry>()
     const spellings = new Set(entries.map(({ resource }) => resourcePatternText(resource)))
     const replaced = new Set(entries.map(({ resource }) => storedPatternText(resource)))
-    // an entry with the same spelling keeps its place in the list
+    // An entry with the same resource spelling keeps its position in the list.
     const kept = (policies.get(type) ?? []).filter(
       ({ resource }) =>
         spellings.has(resourcePatternText(resource)) || !replaced.has(storedPatternText(resource)),
@@ -169,7 +169,7 @@ export function withEntries(policies: Policies, added: Policies): Policies {
   return merged
 }
 
-/** Returns the policies without the entry of a resource: the one with this spelling, or else with the other. */
+/** Returns the policies without a resource's entry. Tries the exact spelling first, then its alias. */
 export function withoutEntry(policies: Policies, type: PolicyType, resource: ResourcePattern): Policies {
   const entries = policies.get(type) ?? []
   const others = (textOf: (pattern: ResourcePattern) => string): PolicyEntry[] => {
@@ -218,7 +218,7 @@ function readPolicy(fields: JsonFields): [PolicyType, readonly PolicyEntry[]] {
 function readEntry(fields: JsonFields): PolicyEntry {
   const texts = (name: string): string[] => {
     const value = fields.raw(name)
-    // some tools send a comma-separated text instead of a list
+    // Some tools send a comma-separated string instead of a list.
     return typeof value === 'string'
       ? value.split(',').map((text) => text.trim())
       : fields.list(name, readText)

@@ -1,18 +1,18 @@
 import { MqError } from '../base/errors.ts'
-import { meantGroupOf, meantTopicOf } from '../protocol/model/written-names.ts'
+import { storedGroupNameOf, storedTopicNameOf } from '../protocol/model/written-names.ts'
 
 /** Types of resources to which permissions apply (RocketMQ ResourceType). */
 export const RESOURCE_TYPES = ['Any', 'Cluster', 'Namespace', 'Topic', 'Group'] as const
 export type ResourceType = (typeof RESOURCE_TYPES)[number]
 
-/** How the name of a pattern is compared, in the order of precedence. */
+/** How a pattern's name is matched, in order of precedence. */
 export type PatternKind = 'literal' | 'prefixed' | 'any'
 
 /** Resources of a policy: `*`, `Topic:*`, `Topic:orders*`, `Topic:orders` (RocketMQ Resource). */
 export interface ResourcePattern {
   readonly type: ResourceType
   readonly kind: PatternKind
-  /** As it was written. '' for all names. */
+  /** The resource name as written in the policy. '' matches all names. */
   readonly name: string
   /** Only if `name` is a Kafka name that the broker stores under an alias. The pattern matches both. */
   readonly alias?: string
@@ -51,24 +51,24 @@ export function parseResourcePattern(text: string): ResourcePattern {
 }
 
 function patternOf(type: ResourceType, kind: PatternKind, name: string): ResourcePattern {
-  const alias = meantNameOf(type, name)
+  const alias = canonicalNameOf(type, name)
   return alias === name ? { type, kind, name } : { type, kind, name, alias }
 }
 
-/** The name with which requests for a resource are checked. */
-export function meantNameOf(type: ResourceType, written: string): string {
-  if (type === 'Topic') return meantTopicOf(written)
-  return type === 'Group' ? meantGroupOf(written) : written
+/** Returns the name against which requests for a resource are checked: the alias of a Kafka name, if it has one. */
+export function canonicalNameOf(type: ResourceType, written: string): string {
+  if (type === 'Topic') return storedTopicNameOf(written)
+  return type === 'Group' ? storedGroupNameOf(written) : written
 }
 
-/** The text with the stored name. It is the same for both spellings of a resource. */
+/** Formats a pattern with the stored name, so that a Kafka name and its alias give the same text. */
 export function storedPatternText(pattern: ResourcePattern): string {
   return resourcePatternText({ ...pattern, name: storedNameOf(pattern) })
 }
 
 /**
- * Whether two texts are spellings of one resource.
- * @param held by a broker. A RocketMQ broker may have texts that are not valid here
+ * Whether two texts name the same resource.
+ * @param held a text from a broker. A RocketMQ broker may have texts that are not valid here
  * @throws MqError invalidParameter if `written` is not valid
  */
 export function isSameResource(held: string, written: string): boolean {
@@ -77,7 +77,7 @@ export function isSameResource(held: string, written: string): boolean {
   if (type === 'Any' || !held.startsWith(`${type}:`)) return held === resourcePatternText(pattern)
   const isPrefix = held.endsWith('*')
   const name = held.slice(type.length + 1, isPrefix ? -1 : undefined)
-  return isPrefix === (kind !== 'literal') && meantNameOf(type, name) === storedNameOf(pattern)
+  return isPrefix === (kind !== 'literal') && canonicalNameOf(type, name) === storedNameOf(pattern)
 }
 
 function storedNameOf({ alias, name }: ResourcePattern): string {

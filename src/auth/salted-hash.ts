@@ -19,7 +19,7 @@ export function saltedHashOf(password: string, random: Random): SaltedHash {
   return { algorithm: 'sha256', text }
 }
 
-/** @throws MqError invalidParameter if no password can have this hash */
+/** @throws MqError invalidParameter if the hash is malformed */
 export function checkSaltedHash({ algorithm, text }: SaltedHash): void {
   const bytes = SALT_BYTES + DIGEST_BYTES[algorithm]
   if (text.length < 2 * bytes && Buffer.from(text, 'base64').length === bytes) return

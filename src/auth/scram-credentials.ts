@@ -12,13 +12,13 @@ export interface ScramCredential {
   readonly serverKey: Buffer
 }
 
-/** Each hash function can have another password. Without any, the user cannot log in. */
+/** A user's SCRAM credentials by hash function. Each can be for a different password. With none, login fails. */
 export type ScramCredentials = { readonly [Hash in ScramHash]?: ScramCredential | undefined }
 
-/** Only the logins to virtual hosts accept `salted`, so an imported user gains no other protocol. */
+/** Only virtual host logins accept the `salted` hash, so an imported user gains access to no other protocol. */
 export type PasswordHashes = ScramCredentials & { readonly salted?: SaltedHash }
 
-/** Equal credentials have equal texts. The text allows guessing of passwords, so it must be sealed. */
+/** Serializes credentials deterministically. The text allows password guessing, so it must be encrypted. */
 export function credentialsText(credentials: PasswordHashes): string {
   const hashes = SCRAM_HASHES.flatMap((hash) => {
     const one = credentials[hash]

@@ -10,7 +10,7 @@ export const SCRAM_ITERATIONS = 4096
 const KEY_BYTES: Readonly<Record<ScramHash, number>> = { sha256: 32, sha512: 64 }
 const SALT_BYTES = 24
 
-/** What a server needs of a password (RFC 5802, section 3). */
+/** The keys that a server needs to verify a password (RFC 5802, section 3). */
 export type ScramKey = Pick<ScramCredential, 'storedKey' | 'serverKey'>
 
 type Salting = Pick<ScramCredential, 'salt' | 'iterations'>
@@ -20,7 +20,7 @@ type Salting = Pick<ScramCredential, 'salt' | 'iterations'>
  * thread pool. Only one runs at a time, because the log needs the other threads.
  */
 export class ScramKeys {
-  /** Keys with which a user has logged in. A changed user is a new object. */
+  /** Cached keys from successful logins. Changing a user creates a new object, so no entry is stale. */
   readonly proven: Readonly<Record<ScramHash, WeakMap<Principal, ScramKey>>> = {
     sha256: new WeakMap(),
     sha512: new WeakMap(),
@@ -32,15 +32,18 @@ export class ScramKeys {
     this.#saltKey = random.bytes(32)
   }
 
-  /** Each name without a stored hash has a salt until the next start, so that it does not show whether the user exists. */
+  /**
+   * Returns a user's salt and iteration count. A name without a stored hash gets a salt that is stable until restart,
+   * to hide whether the user exists.
+   */
   saltingOf(hash: ScramHash, user: string, principal: Principal | undefined): Salting {
     const salt = hmac(hash, this.#saltKey, user).subarray(0, SALT_BYTES)
     return principal?.hashes?.[hash] ?? { salt, iterations: SCRAM_ITERATIONS }
   }
 
   /**
-   * @param isWanted asked when it is the turn of this derivation
-   * @returns undefined if it was no longer wanted
+   * @param isWanted called just before the queued derivation starts; false cancels it
+   * @returns undefined if the derivation was cancelled
    */
   derive(
     hash: ScramHash,
@@ -50,7 +53,7 @@ export class ScramKeys {
     return this.enqueue(() => keyOf(hash, password, salting), isWanted)
   }
 
-  /** Like `derive`, for any kind of key. */
+  /** Queues any key derivation, so that only one runs at a time. */
   enqueue<Key>(derive: () => Promise<Key>, isWanted: () => boolean): Promise<Key | undefined> {
     const derived = this.#last.then(() => (isWanted() ? derive() : undefined))
     this.#last = Promise.allSettled([derived]).then(() => undefined)
@@ -62,12 +65,12 @@ export function hmac(hash: ScramHash, key: Buffer, text: string): Buffer {
   return createHmac(hash, key).update(text).digest()
 }
 
-/** Kafka and its clients use the password as it is, without SASLprep. */
+/** Derives the SCRAM keys of a password. Like Kafka and its clients, does not apply SASLprep. */
 async function keyOf(hash: ScramHash, password: string, { iterations, salt }: Salting): Promise<ScramKey> {
   return keyOfSalted(hash, await promisify(pbkdf2)(password, salt, iterations, KEY_BYTES[hash], hash))
 }
 
-/** @param salted is enough to log in, so it must not be stored */
+/** @param salted the salted password. It is enough to log in, so it must not be stored */
 export function keyOfSalted(hash: ScramHash, salted: Buffer): ScramKey {
   const clientKey = hmac(hash, salted, 'Client Key')
   return {

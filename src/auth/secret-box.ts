@@ -47,7 +47,7 @@ export class SecretBox {
     reports: RepairReports = { log: SILENT_LOG },
   ): SecretBox {
     const file = new SavedState(disk, path, KEY_CODEC, {})
-    file.mend(reports)
+    file.repair(reports)
     const saved = file.read()
     const key = saved ?? random.bytes(KEY_BYTES)
     if (!saved) file.replaceSync(key)
@@ -55,8 +55,8 @@ export class SecretBox {
   }
 
   /** @throws MqError storeUnreadable if the content is not that of a key file */
-  static ofFile(content: Buffer): Pick<SecretBox, 'open' | 'sealStably'> {
-    // neither method takes random bytes
+  static ofFile(content: Buffer): Pick<SecretBox, 'open' | 'sealDeterministically'> {
+    // `open` and `sealStably` use no random bytes, so a stub is enough.
     return new SecretBox(KEY_CODEC.decode(content), { bytes: () => Buffer.alloc(0) })
   }
 
@@ -69,8 +69,8 @@ export class SecretBox {
     return this.#seal(secret, this.#random.bytes(NONCE_BYTES))
   }
 
-  /** Equal secrets give equal texts: the nonce is a keyed hash of the secret. */
-  sealStably(secret: string): string {
+  /** Encrypts deterministically: the nonce is a keyed hash of the secret. */
+  sealDeterministically(secret: string): string {
     return this.#seal(
       secret,
       createHmac('sha256', this.#key).update(secret).digest().subarray(0, NONCE_BYTES),

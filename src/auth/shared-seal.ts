@@ -9,16 +9,16 @@ type Secrets = Pick<UserChange, 'hashes' | 'password'>
 const [PASSWORD, HASHES] = ['p', 'h']
 
 /**
- * Encrypts the secrets of users for all servers with the same inner credentials. The nonce is a keyed hash of name
- * and secret. So servers can compare the texts of one user, but nobody sees that two users share a password.
+ * Encrypts user secrets with a key that all servers with the same inner credentials share. The nonce is a keyed hash of
+ * name and secret: servers can compare one user's ciphertexts, but equal passwords of two users do not show.
  */
-export class SharedSeal {
+export class SharedSecretBox {
   readonly #secret: string
   readonly #key: Buffer
-  /** Identifies the key. */
+  /** Prefix of every ciphertext. It identifies the key. */
   readonly prefix: string
-  /** Texts of an earlier key. */
-  readonly #remembered = new Map<string, Secrets>()
+  /** Decrypted secrets, by ciphertext, that were encrypted with an earlier key. */
+  readonly #secretsOfOldKeys = new Map<string, Secrets>()
 
   constructor(secret: string) {
     this.#secret = secret
@@ -30,9 +30,9 @@ export class SharedSeal {
     return sealed.startsWith(this.prefix)
   }
 
-  /** Lets `open` accept a text that this server has opened before its inner credentials were changed. */
+  /** Lets `open` accept a ciphertext that this server decrypted before its inner credentials changed. */
   remember(sealed: string, { hashes, password }: Secrets): void {
-    if (!this.isCurrent(sealed)) this.#remembered.set(sealed, hashes ? { hashes } : { password })
+    if (!this.isCurrent(sealed)) this.#secretsOfOldKeys.set(sealed, hashes ? { hashes } : { password })
   }
 
   seal(username: string, { hashes, password }: Secrets): string {
@@ -40,9 +40,9 @@ export class SharedSeal {
     return this.prefix + this.#boxFor(`${username}\n${text}`).seal(text)
   }
 
-  /** @returns undefined for a text of another key, or a damaged one */
+  /** @returns undefined if the ciphertext is damaged or was encrypted with another key */
   open(sealed: string): Secrets | undefined {
-    if (!this.isCurrent(sealed)) return this.#remembered.get(sealed)
+    if (!this.isCurrent(sealed)) return this.#secretsOfOldKeys.get(sealed)
     try {
       const text = this.#boxFor('').open(sealed.slice(this.prefix.length))
       return text.startsWith(PASSWORD)

@@ -7,7 +7,7 @@ import { AclTable } from './acl-table.ts'
 import { NO_GRANTS } from './host-grants.ts'
 import { saltedHashOf } from './salted-hash.ts'
 import { SecretBox } from './secret-box.ts'
-import { UserCopies } from './user-copies.ts'
+import { UserReplication } from './user-copies.ts'
 import { UserTable } from './user-table.ts'
 
 const random = new SeededRandom(3)
@@ -22,7 +22,7 @@ const hashesOf = () => ({
 
 function replica(isPartial = false) {
   const users = new UserTable(new SecretBox(random.bytes(32), random))
-  const copies = new UserCopies({
+  const copies = new UserReplication({
     users,
     acls: new AclTable(),
     secret: 'ha',

@@ -7,52 +7,51 @@ import { readGrants } from './host-grants.ts'
 import { aclJson, decodeAcl } from './policy.ts'
 import { credentialsText, parseCredentials } from './scram-credentials.ts'
 import { SecretBox } from './secret-box.ts'
-import { isHostUser, USER_STATUSES, USER_TYPES, type User } from './user.ts'
+import { isVhostUser, USER_STATUSES, USER_TYPES, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
-/** Changes that follow each other, as of a script, are sent together. */
-const COLLECT_MS = 100
+/** Delay for batching user changes, such as those of a script, before they are replicated. */
+const BATCH_DELAY_MS = 100
 
 type CopiedUser = Omit<User, 'password'> & { readonly password?: string }
 
-interface Parts {
+interface UserReplicationParts {
   readonly users: UserTable
   readonly acls: AclTable
   /** Secret that only the brokers of the cluster have. */
   readonly secret: string
   readonly clock: Clock
   readonly random: Random
-  /** Whether only the users of virtual hosts are copied. They have no passwords. Default: false. */
+  /** Whether only virtual host users are replicated. They have no stored passwords. Default: false. */
   readonly isPartial?: boolean
 }
 
 /**
- * Users and policies as the slaves of a broker copy them. Signatures can only be checked with the
- * original passwords, so everything is encrypted for the brokers that know the secret. This also
- * keeps others on the network from changing it.
+ * Replicates users and policies from a master to its slaves. Checking signatures needs the original passwords, so the
+ * data is encrypted with the brokers' shared secret. That also prevents tampering on the network.
  */
-export class UserCopies {
-  /** Whether they are those of the master: then only it can change them. */
+export class UserReplication {
+  /** Whether the users were copied from the master. Only the master can change them then. */
   isCopy = false
-  /** Whether each change is passed on at once, because its response waits until the group has it. */
+  /** Whether each change is replicated immediately, because its response waits until the group has it. */
   isAtOnce = false
-  /** Whether replicas get the changes from the catalogue. They still need a whole copy for the disputed users. */
+  /** Whether replicas get user changes from the catalogue. They still need a full copy for users in conflict. */
   isShared = false
-  /** Called after `take`. */
-  onTaken: () => void = () => undefined
-  readonly #parts: Parts
+  /** Called after the master's users and policies were applied. */
+  onApplied: () => void = () => undefined
+  readonly #parts: UserReplicationParts
   #onContent: ((content: Buffer) => void) | undefined
   #timer: Timer | undefined
-  #isHolding = false
-  #hasHeld = false
+  #isBatching = false
+  #hasBatchedChanges = false
 
-  constructor(parts: Parts) {
+  constructor(parts: UserReplicationParts) {
     this.#parts = parts
   }
 
-  /** Whether there is nothing to copy, as at most brokers without authentication. */
+  /** Whether there are no users to replicate, as on most brokers without authentication. */
   get isUnused(): boolean {
-    return this.#parts.isPartial === true && !this.#parts.users.hasHostUsers
+    return this.#parts.isPartial === true && !this.#parts.users.hasVhostUsers
   }
 
   get #box(): SecretBox {
@@ -60,41 +59,41 @@ export class UserCopies {
     return new SecretBox(createHmac('sha256', secret).update('users and policies').digest(), random)
   }
 
-  /** Must be called after each change. */
+  /** Schedules replication. Must be called after each change to users or policies. */
   changed(): void {
     if (this.isShared || this.isUnused) return
-    this.#hasHeld = this.#isHolding
-    if (this.#isHolding) return
+    this.#hasBatchedChanges = this.#isBatching
+    if (this.#isBatching) return
     if (this.isAtOnce) {
       this.#onContent?.(this.encode())
       return
     }
     if (!this.#onContent || this.#timer) return
-    this.#timer = this.#parts.clock.after(COLLECT_MS, () => {
+    this.#timer = this.#parts.clock.after(BATCH_DELAY_MS, () => {
       this.#timer = undefined
       this.#onContent?.(this.encode())
     })
   }
 
-  /** Makes one of many changes, without encoding all users. `release` must follow before the response. */
+  /** Makes a change but defers its replication, to batch many. Call `release` before sending the response. */
   hold<Result>(change: () => Result): Result {
-    const wasHolding = this.#isHolding
-    this.#isHolding = true
+    const wasHolding = this.#isBatching
+    this.#isBatching = true
     try {
       return change()
     } finally {
-      this.#isHolding = wasHolding
+      this.#isBatching = wasHolding
     }
   }
 
-  /** Passes on the changes of `hold`. */
+  /** Replicates the changes that `hold` has deferred. */
   release(): void {
-    if (this.#hasHeld) this.changed()
+    if (this.#hasBatchedChanges) this.changed()
   }
 
   /**
-   * Passes on the whole content after changes.
-   * @returns stops it
+   * Calls `onContent` with all encoded users and policies after changes.
+   * @returns a function that unsubscribes
    */
   follow(onContent: (content: Buffer) => void): () => void {
     this.#onContent = onContent
@@ -105,7 +104,7 @@ export class UserCopies {
     }
   }
 
-  /** Equal at brokers with the same secret, users and policies. It reveals nothing without the secret. */
+  /** Returns a keyed hash of all users and policies, for comparing brokers. It reveals nothing without the secret. */
   digest(): string {
     const { acls, secret, users } = this.#parts
     const lines = [...users.list().map(copyText), ...acls.list().map((acl) => writeFastJson(aclJson(acl)))]
@@ -118,7 +117,7 @@ export class UserCopies {
   encode(): Buffer {
     const { acls, isPartial, users } = this.#parts
     const content = isPartial
-      ? { users: users.list().filter(isHostUser).map(copyJson) }
+      ? { users: users.list().filter(isVhostUser).map(copyJson) }
       : { users: users.list().map(copyJson), acls: writeFastJson(acls.content()) }
     return Buffer.from(this.#box.seal(JSON.stringify(content)))
   }
@@ -128,24 +127,24 @@ export class UserCopies {
    * @throws MqError badBody
    */
   take(content: Buffer): void {
-    this.#take(content)
-    this.onTaken()
+    this.#applyCopy(content)
+    this.onApplied()
   }
 
-  #take(content: Buffer): void {
+  #applyCopy(content: Buffer): void {
     const fields = JsonFields.ofBody(Buffer.from(this.#box.open(content.toString())), 'users of the master')
     const users = fields.objects('users', readUser)
     if (this.#parts.isPartial || !fields.has('acls')) {
-      this.#takeUsers(users.filter(isHostUser), this.#parts.users.list().filter(isHostUser))
+      this.#applyUsers(users.filter(isVhostUser), this.#parts.users.list().filter(isVhostUser))
       return
     }
     const acls = JsonFields.ofBody(Buffer.from(fields.text('acls')), 'acls of the master')
     this.isCopy = true
-    this.#takeUsers(users, this.#parts.users.list())
-    this.#takeAcls(acls.list('acls', (item) => decodeAcl(item, '')))
+    this.#applyUsers(users, this.#parts.users.list())
+    this.#applyAcls(acls.list('acls', (item) => decodeAcl(item, '')))
   }
 
-  #takeUsers(given: readonly CopiedUser[], replaced: readonly CopiedUser[]): void {
+  #applyUsers(given: readonly CopiedUser[], replaced: readonly CopiedUser[]): void {
     const { acls, users } = this.#parts
     const names = new Set(given.map(({ username }) => username))
     for (const { username } of replaced) {
@@ -159,14 +158,14 @@ export class UserCopies {
     }
   }
 
-  #takeAcls(given: ReturnType<AclTable['list']>): void {
+  #applyAcls(given: ReturnType<AclTable['list']>): void {
     const { acls } = this.#parts
     const texts = new Map(acls.list().map((acl) => [acl.subject, writeFastJson(aclJson(acl))]))
     const subjects = new Set(given.map(({ subject }) => subject))
     for (const subject of texts.keys()) if (!subjects.has(subject)) acls.deleteUser(usernameOf(subject))
     for (const acl of given) {
       if (texts.get(acl.subject) === writeFastJson(aclJson(acl))) continue
-      // otherwise, entries that the master has deleted would stay
+      // Delete the old entries first, or those that the master has deleted would stay.
       acls.deleteUser(usernameOf(acl.subject))
       acls.put(acl)
     }

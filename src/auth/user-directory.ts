@@ -1,20 +1,23 @@
 import type { HeapBudget } from '../base/heap-budget.ts'
 import { USERS, type UserEntry } from '../protocol/catalogue/access-kinds.ts'
 import { AclTable } from './acl-table.ts'
-import { SharedSeal } from './shared-seal.ts'
+import { SharedSecretBox } from './shared-seal.ts'
 import { UNREADABLE } from './user.ts'
-import type { UserCopies } from './user-copies.ts'
+import type { UserReplication } from './user-copies.ts'
 import { UserEntries, type UserTables } from './user-entries.ts'
 import { USER_BYTES, UserTable } from './user-table.ts'
 
-/** A commit is prepared in one turn. */
+/** Maximum number of users per catalogue commit, because a commit is prepared in one turn. */
 export const USERS_PER_COMMIT = 100
 
-/** Changes one user or its policies, in tables that have no other user. It can run again, and an error changes nothing. */
+/**
+ * Edits one user or its policies in temporary tables that hold only this user. It may run again, and an error changes
+ * nothing.
+ */
 export type UserEdit = (tables: UserTables, username: string) => void
 
-/** `live` is for changes that revoke nothing. They succeed although a server is unreachable. */
-type Reach = 'all' | 'live'
+/** Which servers a change must reach. `live` tolerates unreachable ones, for changes that revoke nothing. */
+type RequiredServers = 'all' | 'live'
 
 interface UserDraft {
   get(kind: typeof USERS, key: string): UserEntry | undefined
@@ -24,34 +27,40 @@ interface UserDraft {
 
 interface UserCatalogue {
   readonly isJoined: boolean
-  change(edit: (draft: UserDraft) => undefined, options: { reach: Reach }): undefined | Promise<undefined>
+  change(
+    edit: (draft: UserDraft) => undefined,
+    options: { reach: RequiredServers },
+  ): undefined | Promise<undefined>
 }
 
-interface Parts extends UserTables {
-  readonly copies?: Pick<UserCopies, 'hold' | 'release'> | undefined
+interface UserDirectoryParts extends UserTables {
+  readonly copies?: Pick<UserReplication, 'hold' | 'release'> | undefined
   /** The secret of `innerClientAuthenticationCredentials`. */
   readonly secret?: string | undefined
 }
 
-/** The tables of an edit are not stored. */
-const NO_BOX = { newSecret: (): string => '', open: String, seal: String }
+/** An edit's temporary tables are never stored, so they need no encryption. */
+const NO_ENCRYPTION = { newSecret: (): string => '', open: String, seal: String }
 
-/** All protocols change users and policies here. They read them from the tables. */
+/** The single place where all protocols change users and policies. Reads go directly to the tables. */
 export class UserDirectory {
-  /** That of the broker. A NameServer without a broker has none. */
+  /** The broker's catalogue. Undefined on a NameServer without a broker. */
   catalogue: UserCatalogue | undefined
-  /** Asked for each new user, except those of the settings. Set with a broker. */
+  /** Heap budget that is checked for each new user, except users from the settings. Set only with a broker. */
   memory: HeapBudget | undefined
-  /** The users of the settings that wait for the catalogue. Those of a start outside a catalogue have no edit. */
+  /**
+   * Users from the settings that are still to be added to the catalogue. The edit is undefined after a start outside a
+   * catalogue.
+   */
   readonly seeds: Map<string, UserEdit | undefined> = new Map()
   onSeed: (usernames: readonly string[]) => void = () => undefined
   readonly tables: UserTables
   /** Whether the stored users came from a catalogue. They may have been revoked since. */
   readonly wasShared: boolean
-  readonly #parts: Parts
-  #seal: SharedSeal | undefined
+  readonly #parts: UserDirectoryParts
+  #seal: SharedSecretBox | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: UserDirectoryParts) {
     this.tables = parts
     this.#parts = parts
     const users = parts.users.list()
@@ -63,8 +72,8 @@ export class UserDirectory {
     return this.catalogue?.isJoined === true
   }
 
-  get seal(): SharedSeal {
-    this.#seal ??= new SharedSeal(this.#parts.secret ?? '')
+  get seal(): SharedSecretBox {
+    this.#seal ??= new SharedSecretBox(this.#parts.secret ?? '')
     return this.#seal
   }
 
@@ -73,11 +82,15 @@ export class UserDirectory {
   }
 
   /**
-   * Edits each of these users. Outside a catalogue, replicas get them together.
-   * @returns undefined if it is done already
+   * Applies an edit to each user. Without a catalogue, the changes are replicated as one batch.
+   * @returns undefined if the change has completed synchronously
    * @throws the error of the edit; as `Catalogue.change`
    */
-  change(usernames: readonly string[], edit: UserEdit, reach: Reach = 'all'): Promise<undefined> | undefined {
+  change(
+    usernames: readonly string[],
+    edit: UserEdit,
+    reach: RequiredServers = 'all',
+  ): Promise<undefined> | undefined {
     if (usernames.length === 0) return undefined
     const count = this.isShared ? USERS_PER_COMMIT : usernames.length
     const commit = (): Promise<undefined> | undefined => this.#commit(usernames.slice(0, count), edit, reach)
@@ -91,7 +104,7 @@ export class UserDirectory {
     }
   }
 
-  /** Like `change`, for users that the settings name at each start. A catalogue takes only names that it has never had. */
+  /** Like `change`, for users defined in the settings. A catalogue adds only names that it has never had. */
   seed(usernames: readonly string[], edit: UserEdit): Promise<undefined> | undefined {
     for (const name of usernames) this.seeds.set(name, this.wasShared || this.isShared ? edit : undefined)
     if (!this.isShared) return this.change(usernames, edit)
@@ -99,9 +112,9 @@ export class UserDirectory {
     return undefined
   }
 
-  /** Returns an entry after an edit. */
-  edited(username: string, before: UserEntry | undefined, edit: UserEdit): UserEntry | undefined {
-    const tables = { users: new UserTable(NO_BOX), acls: new AclTable() }
+  /** Returns a user's catalogue entry as it is after an edit. */
+  entryAfterEdit(username: string, before: UserEntry | undefined, edit: UserEdit): UserEntry | undefined {
+    const tables = { users: new UserTable(NO_ENCRYPTION), acls: new AclTable() }
     const entries = new UserEntries(tables, this.seal)
     entries.put(username, before, true)
     edit(tables, username)
@@ -110,7 +123,11 @@ export class UserDirectory {
     return before && isUnread ? { ...after, secret: before.secret } : after
   }
 
-  #commit(usernames: readonly string[], edit: UserEdit, reach: Reach): Promise<undefined> | undefined {
+  #commit(
+    usernames: readonly string[],
+    edit: UserEdit,
+    reach: RequiredServers,
+  ): Promise<undefined> | undefined {
     if (this.catalogue)
       return this.catalogue.change((draft) => this.#draft(draft, usernames, edit), { reach })
     for (const name of usernames) edit(this.tables, name)
@@ -121,10 +138,10 @@ export class UserDirectory {
     let newCount = 0
     for (const name of usernames) {
       const before = draft.get(USERS, name)
-      const after = this.edited(name, before, edit)
+      const after = this.entryAfterEdit(name, before, edit)
       if (after && !before) {
         this.tables.users.checkRoom(++newCount)
-        if (!this.seeds.has(name)) this.memory?.foresee('users', newCount * USER_BYTES)
+        if (!this.seeds.has(name)) this.memory?.checkRoomFor('users', newCount * USER_BYTES)
       }
       if (after) draft.set(USERS, name, after)
       else draft.delete(USERS, name)

@@ -4,7 +4,7 @@ import { JsonFields } from '../protocol/json/json-fields.ts'
 import type { AclTable } from './acl-table.ts'
 import { readGrants } from './host-grants.ts'
 import { aclJson, decodeAcl } from './policy.ts'
-import type { SharedSeal } from './shared-seal.ts'
+import type { SharedSecretBox } from './shared-seal.ts'
 import { UNREADABLE, USER_STATUSES, USER_TYPES, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
@@ -13,12 +13,12 @@ export interface UserTables {
   readonly acls: AclTable
 }
 
-/** Reads and writes the tables of users and policies as entries of the catalogue. */
+/** Converts between the local user and policy tables and the catalogue's user entries. */
 export class UserEntries {
   readonly #tables: UserTables
-  readonly #seal: SharedSeal
+  readonly #seal: SharedSecretBox
 
-  constructor(tables: UserTables, seal: SharedSeal) {
+  constructor(tables: UserTables, seal: SharedSecretBox) {
     this.#tables = tables
     this.#seal = seal
   }

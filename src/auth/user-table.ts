@@ -1,18 +1,18 @@
 import { MqError } from '../base/errors.ts'
-import { WeighedMap } from '../base/weighed-map.ts'
+import { SizeTrackingMap } from '../base/weighed-map.ts'
 import type { FastJson, FastJsonObject } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../protocol/json/lazy-json.ts'
+import { LazyList, mapLazily } from '../protocol/json/lazy-json.ts'
 import { readGrants } from './host-grants.ts'
 import { credentialsText, type PasswordHashes, parseCredentials } from './scram-credentials.ts'
 import type { SecretBox } from './secret-box.ts'
-import { checkUsername, isHostUser, USER_STATUSES, USER_TYPES, type User, type UserChange } from './user.ts'
+import { checkUsername, isVhostUser, USER_STATUSES, USER_TYPES, type User, type UserChange } from './user.ts'
 
 /** The default of the setting `usersMax`. */
 export const USERS_MAX = 10_000
 
-/** Estimates for the memory budget: a user without its permissions in virtual hosts, and one of those. */
+/** Estimated heap sizes for the memory budget: of a user, and of each of its virtual host permissions. */
 export const USER_BYTES = 1536
 
 export function permissionBytesOf(permission: object): number {
@@ -37,9 +37,9 @@ export class UserTable {
   onChange: (text: string) => void = () => undefined
   readonly countMax: number
   readonly #box: Box
-  readonly #users = new WeighedMap<string, User>(userBytesOf)
-  /** Undefined after a change. */
-  #hasHostUsers: boolean | undefined
+  readonly #users = new SizeTrackingMap<string, User>(userBytesOf)
+  /** Cached result of `hasVhostUsers`. Undefined after a change. */
+  #hasVhostUsers: boolean | undefined
 
   constructor(box: Box, countMax: number = USERS_MAX) {
     this.#box = box
@@ -50,7 +50,7 @@ export class UserTable {
     return this.#users.bytes
   }
 
-  /** @throws MqError invalidParameter unless there is room for so many new users */
+  /** @throws MqError invalidParameter if `newCount` more users would exceed the limit */
   checkRoom(newCount = 1): void {
     if (newCount === 0 || this.size + newCount <= this.countMax) return
     throw new MqError(
@@ -63,9 +63,9 @@ export class UserTable {
     return this.#users.size
   }
 
-  get hasHostUsers(): boolean {
-    this.#hasHostUsers ??= this.list().some(isHostUser)
-    return this.#hasHostUsers
+  get hasVhostUsers(): boolean {
+    this.#hasVhostUsers ??= this.list().some(isVhostUser)
+    return this.#hasVhostUsers
   }
 
   get(username: string): User | undefined {
@@ -116,21 +116,21 @@ export class UserTable {
   /** @returns whether the user existed */
   delete(username: string): boolean {
     if (!this.#users.delete(username)) return false
-    this.#hasHostUsers = undefined
+    this.#hasVhostUsers = undefined
     this.onChange(`-${username}`)
     return true
   }
 
   load(content: JsonBody): void {
     this.#users.clear()
-    this.#hasHostUsers = undefined
+    this.#hasVhostUsers = undefined
     for (const user of JsonFields.ofBody(content, 'users').objects('users', (fields) => this.#read(fields))) {
       this.#users.set(user.username, user)
     }
   }
 
   replay(text: string): void {
-    this.#hasHostUsers = undefined
+    this.#hasVhostUsers = undefined
     if (text.startsWith('-')) {
       this.#users.delete(text.slice(1))
       return
@@ -140,10 +140,13 @@ export class UserTable {
   }
 
   content(): FastJsonObject {
-    return { users: new LazyList(mapped([...this.#users.values()], (user) => this.#json(user))) }
+    return { users: new LazyList(mapLazily([...this.#users.values()], (user) => this.#json(user))) }
   }
 
-  /** Undefined if they stay. A new random password ends the logins of a user, so equal hashes keep theirs. */
+  /**
+   * Returns the new secrets, or undefined if unchanged. Equal hashes keep their random password, because a new one
+   * would end the user's sessions.
+   */
   #secretsOf({ hashes, password }: UserChange, before?: User): Secrets | undefined {
     if (!hashes) return password === undefined ? undefined : { password }
     const isSame = before?.hashes && credentialsText(before.hashes) === credentialsText(hashes)
@@ -155,10 +158,10 @@ export class UserTable {
   }
 
   #put(user: User): void {
-    // throws without a usable key
+    // Serialize before changing the table, because this throws without a usable key.
     const line = `+${writeFastJson(this.#json(user))}`
     this.#users.set(user.username, user)
-    this.#hasHostUsers = isHostUser(user) || undefined
+    this.#hasVhostUsers = isVhostUser(user) || undefined
     this.onChange(line)
   }
 

@@ -1,25 +1,25 @@
 import type { Logger } from '../base/host.ts'
 import { USERS } from '../protocol/catalogue/access-kinds.ts'
-import { DISPUTES, disputedBy, disputeKey } from '../protocol/catalogue/disputes.ts'
+import { DISPUTES, disputeKey, parseDisputeKey } from '../protocol/catalogue/disputes.ts'
 import { type EntryLog, valueIn } from '../protocol/catalogue/entry-log.ts'
 import { UNREADABLE } from './user.ts'
 import type { UserDirectory } from './user-directory.ts'
 
-/** What a view needs of the catalogue. */
+/** The kinds of catalogue entries that `UserView` reads. */
 export const USER_KINDS: readonly string[] = [USERS.name, DISPUTES.name]
 
 /**
- * Keeps the users of a process equal to those in its copy of the catalogue. It stores no position, and compares all
- * users with each new copy. So no crash, snapshot or undone entry can leave their files behind the copy.
+ * Keeps a process's users in sync with its copy of the catalogue. It stores no position and compares all users with
+ * each new copy, so no crash, snapshot or undone entry can leave the user files stale.
  */
 export class UserView {
   readonly #directory: UserDirectory
   readonly #log: Logger
   readonly #group: string | undefined
-  /** The copies with the revisions that the users have. */
-  #taken = new Map<EntryLog, number>()
+  /** For each catalogue copy, the revision that has been applied to the users. */
+  #appliedRevisions = new Map<EntryLog, number>()
 
-  /** @param group undefined at a NameServer, which keeps its own version of each disputed user */
+  /** @param group this broker's group. Undefined on a NameServer, which keeps its own version of users in conflict */
   constructor(directory: UserDirectory, log: Logger, group?: string) {
     this.#directory = directory
     this.#log = log
@@ -27,32 +27,38 @@ export class UserView {
   }
 
   get clusterIds(): string[] {
-    return [...this.#taken.keys()].map(({ position }) => position.clusterId)
+    return [...this.#appliedRevisions.keys()].map(({ position }) => position.clusterId)
   }
 
-  /** Whether a change of this user in the tables would be undone. */
-  decides(username: string): boolean {
+  /** Whether the catalogue controls this user, so that a local change would be undone. */
+  controlsUser(username: string): boolean {
     return (
-      [...this.#taken.keys()].some((copy) => copy.entry(USERS.name, username)) && !this.#isDisputed(username)
+      [...this.#appliedRevisions.keys()].some((copy) => copy.entry(USERS.name, username)) &&
+      !this.#isDisputed(username)
     )
   }
 
   /** Makes the next `follow` compare all users. */
   reset(): void {
-    this.#taken.clear()
+    this.#appliedRevisions.clear()
   }
 
-  /** @param copies several at a NameServer of several clusters. The first one that has a user applies */
+  /**
+   * Applies the catalogue's users to the local tables.
+   * @param copies one per cluster on a NameServer. The first copy that has a user wins
+   */
   follow(copies: readonly EntryLog[]): void {
-    if (!copies.every(({ isWhole }) => isWhole)) return
+    if (!copies.every(({ isConsistent }) => isConsistent)) return
     const { users } = this.#directory.tables
-    const names = new Set(copies.flatMap((copy) => [...changedUsers(copy, this.#taken.get(copy) ?? 0)]))
-    if (!copies.every((copy) => this.#taken.has(copy)))
+    const names = new Set(
+      copies.flatMap((copy) => [...changedUsers(copy, this.#appliedRevisions.get(copy) ?? 0)]),
+    )
+    if (!copies.every((copy) => this.#appliedRevisions.has(copy)))
       for (const { username } of users.list()) names.add(username)
-    // after an error, the next call begins again
-    this.#taken = new Map(copies.map((copy) => [copy, 0]))
-    for (const name of names) if (!this.#isDisputed(name)) this.#take(name, copies)
-    for (const copy of copies) this.#taken.set(copy, copy.position.revision)
+    // Reset the revisions first, so that the next call starts over after an error.
+    this.#appliedRevisions = new Map(copies.map((copy) => [copy, 0]))
+    for (const name of names) if (!this.#isDisputed(name)) this.#applyUser(name, copies)
+    for (const copy of copies) this.#appliedRevisions.set(copy, copy.position.revision)
     const unreadable = [...names].filter((name) => users.get(name)?.origin === UNREADABLE)
     if (unreadable.length > 0)
       this.#log.error(
@@ -61,24 +67,24 @@ export class UserView {
       )
   }
 
-  /** Makes the users this server's own again. */
+  /** Detaches the users from the catalogue, so that they are local users again. */
   leave(): void {
     const { users } = this.#directory.tables
     this.reset()
     for (const { origin, ...user } of users.list()) if (origin) users.replace(user, user)
   }
 
-  #take(username: string, copies: readonly EntryLog[]): void {
+  #applyUser(username: string, copies: readonly EntryLog[]): void {
     const { entries, tables } = this.#directory
     const recorded = copies.flatMap((copy) => copy.entry(USERS.name, username) ?? [])
     const present = recorded.find(({ text }) => text !== undefined)
-    // a user that never was in a catalogue belongs to this server
+    // A user who never was in a catalogue is local, and stays unchanged.
     if (recorded.length > 0 || tables.users.get(username)?.origin !== undefined)
       entries.put(username, valueIn(USERS, present), true)
   }
 
   #isDisputed(username: string): boolean {
-    return [...this.#taken.keys()].some((copy) =>
+    return [...this.#appliedRevisions.keys()].some((copy) =>
       copy
         .get(DISPUTES, disputeKey(USERS.name, username))
         ?.groups.some((each) => each === (this.#group ?? each)),
@@ -90,7 +96,7 @@ function* changedUsers(copy: EntryLog, since: number): Iterable<string> {
   for (let after = since; after < copy.position.revision; ) {
     const { entries, position } = copy.pageAfter(after, USER_KINDS)
     for (const entry of entries) {
-      const [kind, key] = entry.kind === DISPUTES.name ? disputedBy(entry.key) : [entry.kind, entry.key]
+      const [kind, key] = entry.kind === DISPUTES.name ? parseDisputeKey(entry.key) : [entry.kind, entry.key]
       if (kind === USERS.name) yield key
     }
     after = position.revision

@@ -1,7 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
 import { JsonFields, REQUEST_BODY } from '../protocol/json/json-fields.ts'
-import type { HostGrants } from './host-grants.ts'
+import type { VhostGrants } from './host-grants.ts'
 import type { PasswordHashes } from './scram-credentials.ts'
 
 export const USER_TYPES = ['Super', 'Normal'] as const
@@ -10,20 +10,20 @@ export const USER_STATUSES = ['enable', 'disable'] as const
 /** A user that can sign requests (RocketMQ User). The name is the access key. */
 export interface User {
   readonly username: string
-  /** With `hashes`: a random text that never leaves this process, so that no signature is right. */
+  /** If `hashes` is set, a random text that never leaves this process, so that no signature can match. */
   readonly password: string
   /** Set if the server does not know the password. Such a user can log in only with SASL. */
   readonly hashes?: PasswordHashes
-  /** Its rights in virtual hosts. */
-  readonly grants?: HostGrants
+  /** The user's permissions in virtual hosts. */
+  readonly grants?: VhostGrants
   /** Super users may do everything. */
   readonly userType: (typeof USER_TYPES)[number]
   readonly userStatus: (typeof USER_STATUSES)[number]
-  /** For a user of a catalogue: the sealed secret of its entry, or `UNREADABLE`. */
+  /** For a user from a catalogue: the encrypted secret in its catalogue entry, or `UNREADABLE`. */
   readonly origin?: string
 }
 
-/** The origin of a user whose secret this server cannot decrypt. It is refused. */
+/** Value of `User.origin` if this server cannot decrypt the user's secret. Such a user is refused. */
 export const UNREADABLE = ''
 
 /**
@@ -35,19 +35,19 @@ export type UserChange = {
 }
 
 /** Whether a user came from RabbitMQ's definitions or API. Only these exist without `authenticationEnabled`. */
-export function isHostUser({ grants, hashes }: Pick<UserChange, 'grants' | 'hashes'>): boolean {
+export function isVhostUser({ grants, hashes }: Pick<UserChange, 'grants' | 'hashes'>): boolean {
   return grants !== undefined && hashes !== undefined
 }
 
-/** The name appears in JSON, logs and access keys. */
-const NAME = /^[^\p{Cc}\s]{1,128}$/u
+/** Valid usernames. They appear in JSON, logs and access keys, so they have no spaces or control characters. */
+const USERNAME_PATTERN = /^[^\p{Cc}\s]{1,128}$/u
 
 /**
  * @param hasGrants allows inner spaces, which the distinguished name of a certificate can have
  * @throws MqError invalidParameter
  */
 export function checkUsername(username: string, hasGrants = false): void {
-  if (NAME.test(hasGrants ? username.replace(/(?<=.) (?=.)/g, '_') : username)) return
+  if (USERNAME_PATTERN.test(hasGrants ? username.replace(/(?<=.) (?=.)/g, '_') : username)) return
   throw new MqError('invalidParameter', 'a user name must have 1 to 128 characters without spaces')
 }
 
@@ -65,7 +65,7 @@ export function decodeUserChange(body: Buffer): UserChange {
   }
 }
 
-/** Returns a UserInfo body without the password (R25). */
+/** Returns a UserInfo body without the password (guarantee R25). */
 export function userInfoJson({ hashes, username, userType, userStatus }: User): FastJsonObject {
   return { ...(hashes && { isHashed: true }), userStatus, userType, username }
 }

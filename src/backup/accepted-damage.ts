@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 
-/** Collects what is wrong with the source of a restore. */
+/** Collects the damage found in a restore's source, or refuses it unless the operator accepts damage. */
 export class AcceptedDamage {
   readonly #problems = new Set<string>()
   readonly #isAccepted: boolean

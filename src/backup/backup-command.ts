@@ -1,13 +1,13 @@
-/** What all commands get that work without a broker. */
+/** Arguments shared by all commands that run without a broker. */
 export interface CommandBase {
-  /** The file of `-c`. */
+  /** The settings file given with `-c`. */
   readonly configFile: string | undefined
-  /** Settings by name. */
+  /** Settings given as command-line flags, by name. */
   readonly flags: Readonly<Record<string, string>>
   readonly bytesPerSecond: number | undefined
 }
 
-/** See `RunOrder`. */
+/** The options of a restore, as described in `RestoreRunOptions`. */
 export interface RestoreChoices {
   readonly acceptsDamage: boolean
   readonly leavesCatalogue: boolean
@@ -44,7 +44,7 @@ export interface BackupOutcome {
   readonly record: object
   /** Damage that the command has found. */
   readonly problems: readonly string[]
-  /** Damage that a backup has reported before. */
+  /** Damage that an earlier backup has already reported. */
   readonly knownProblems: readonly string[]
 }
 

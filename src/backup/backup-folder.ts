@@ -2,85 +2,87 @@ import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
 import { offsetName, writeAll } from '../store/files/file-sequence.ts'
-import { BucketShelf, type RemotePlace } from './bucket-shelf.ts'
-import { DiskShelf } from './disk-shelf.ts'
+import { type BucketLocation, BucketTarget } from './bucket-shelf.ts'
+import { DiskTarget } from './disk-shelf.ts'
 import type { Job } from './job.ts'
 import {
+  type BackupLogPiece,
+  blobsIn,
   decodeManifest,
+  encodeWithChecksum,
   type Manifest,
-  type Piece,
   type SegmentFile,
-  type Stored,
-  sealed,
-  storedIn,
-  unsealed,
+  type StoredBlob,
+  verifiedJsonOf,
 } from './manifest.ts'
-import { FILES, LOG, MANIFESTS, SCRATCH, type Shelf } from './shelf.ts'
+import { type BackupTarget, FILES_DIR, LOG_DIR, MANIFESTS_DIR, SCRATCH_FILE } from './shelf.ts'
 
 const NUMBER_DIGITS = 8
 const UNFINISHED = 'unfinished'
 
-export interface BackupPlace {
-  /** The folder of the backups. With `remote`, the folder of a `file://` URL, or else empty. */
+export interface BackupLocation {
+  /** The backup folder's path. With `remote`, the folder of a `file://` URL, or else empty. */
   readonly dir: string
-  readonly remote?: RemotePlace | undefined
+  readonly remote?: BucketLocation | undefined
 }
 
-/** What an unfinished backup has: pieces by `SavedStore.dir`, and segments by that with `/segments`. */
-export type Unfinished = Readonly<Record<string, readonly (Piece | SegmentFile)[]>>
+/** Progress of an unfinished backup: log pieces under the key `SavedStore.dir`, segments under `<dir>/segments`. */
+export type UnfinishedBackup = Readonly<Record<string, readonly (BackupLogPiece | SegmentFile)[]>>
 
-interface Pruned {
-  /** Of the deleted backups. */
+interface PruneResult {
+  /** Numbers of the deleted backups. */
   readonly numbers: number[]
-  /** What is free now. */
+  /** Number of bytes freed. */
   readonly bytes: number
   /** Numbers of the kept backups whose manifest is damaged. */
   readonly unreadable: number[]
 }
 
 /**
- * The folder with the backups of one store. Its files get their names when they are complete and
- * durable, and never change, so that copies of the folder are incremental too.
+ * The folder with the backups of one store. Its files get their names when they are complete and durable, and never
+ * change, so that copies of the folder are incremental too.
  *
  *     backups/NUMBER       a `Manifest`
- *     log/OFFSET-SHA256    a `Piece`
+ *     log/OFFSET-SHA256    a `BackupLogPiece`
  *     files/SHA256         any other file
- *     unfinished           `Unfinished`
+ *     unfinished           `UnfinishedBackup`
  *     leases/NUMBER        only in a bucket: see `BucketLease`
  */
 export class BackupFolder {
-  /** Its path or URL. */
+  /** The folder's path or URL. */
   readonly dir: string
-  readonly shelf: Shelf
+  readonly target: BackupTarget
 
-  constructor(shelf: Shelf) {
-    this.shelf = shelf
-    this.dir = shelf.place
+  constructor(backupTarget: BackupTarget) {
+    this.target = backupTarget
+    this.dir = backupTarget.place
   }
 
-  /** Opens it for reading. @throws BucketError */
-  static async open(host: Host, { dir, remote }: BackupPlace): Promise<BackupFolder> {
-    return new BackupFolder(remote ? await BucketShelf.open(host, remote) : new DiskShelf(host.disk, dir))
+  /** Opens a backup folder for reading. @throws BucketError */
+  static async open(host: Host, { dir, remote }: BackupLocation): Promise<BackupFolder> {
+    return new BackupFolder(remote ? await BucketTarget.open(host, remote) : new DiskTarget(host.disk, dir))
   }
 
-  /** Keeps other backups out while it is written. @throws MqError; the disk's error */
-  static async during<Result>(
+  /** Runs `write` while the folder is locked against other backups. @throws MqError; the disk's error */
+  static async withLock<Result>(
     host: Host,
-    { dir, remote }: BackupPlace,
+    { dir, remote }: BackupLocation,
     write: (folder: BackupFolder) => Promise<Result>,
   ): Promise<Result> {
-    const shelf = await (remote ? BucketShelf.take(host, remote) : DiskShelf.take(host, dir))
+    const backupTarget = await (remote
+      ? BucketTarget.openLocked(host, remote)
+      : DiskTarget.openLocked(host, dir))
     try {
-      await shelf.refresh()
-      return await write(new BackupFolder(shelf))
+      await backupTarget.refresh()
+      return await write(new BackupFolder(backupTarget))
     } finally {
-      await shelf.release()
+      await backupTarget.release()
     }
   }
 
   /** Numbers of the backups, ascending. */
   get numbers(): number[] {
-    const names = this.shelf.namesIn(MANIFESTS)
+    const names = this.target.namesIn(MANIFESTS_DIR)
     return names.filter((name) => /^\d{8}$/.test(name)).map(Number)
   }
 
@@ -98,106 +100,112 @@ export class BackupFolder {
     return `${this.dir}/${manifestKeyOf(number)}`
   }
 
-  /** @returns undefined if it is damaged */
+  /** @returns undefined if the manifest is damaged */
   async manifestOf(number: number): Promise<Manifest | undefined> {
     return decodeManifest(
-      (await this.shelf.read(manifestKeyOf(number))) ?? Buffer.alloc(0),
+      (await this.target.read(manifestKeyOf(number))) ?? Buffer.alloc(0),
       this.manifestPathOf(number),
     )
   }
 
-  pathOf(stored: Stored): string {
+  pathOf(stored: StoredBlob): string {
     return `${this.dir}/${keyOf(stored)}`
   }
 
-  /** Undefined if its file is missing. */
-  sizeOf(stored: Stored): number | undefined {
-    return this.shelf.sizeOf(keyOf(stored))
+  /** Returns the size of the stored file, or undefined if it is missing. */
+  sizeOf(stored: StoredBlob): number | undefined {
+    return this.target.sizeOf(keyOf(stored))
   }
 
-  /** Whether its file is there, with the right size. */
-  has(stored: Stored): boolean {
+  /** Whether the stored file exists and has the expected size. */
+  has(stored: StoredBlob): boolean {
     return this.sizeOf(stored) === stored.bytes
   }
 
-  /** See `Shelf.chunksOf`. */
-  chunksOf(stored: Stored, job: Job): AsyncIterable<Buffer> {
-    return this.shelf.chunksOf(keyOf(stored), stored.bytes, job)
+  /** Reads a stored file in chunks. Each chunk is valid until the next one. */
+  chunksOf(stored: StoredBlob, job: Job): AsyncIterable<Buffer> {
+    return this.target.chunksOf(keyOf(stored), stored.bytes, job)
   }
 
-  /** Begins a file. Only one can be written at a time. */
-  create(): NewFile {
-    return new NewFile(this.shelf)
+  /** Starts a new backup file. Only one can be written at a time. */
+  create(): BackupFileWriter {
+    return new BackupFileWriter(this.target)
   }
 
-  /** What the last backup has copied, if it was not finished. Damage only means that it is copied again. */
-  async readUnfinished(): Promise<Unfinished> {
-    return JSON.parse(unsealed((await this.shelf.read(UNFINISHED)) ?? Buffer.alloc(0)) ?? '{}')
+  /** Returns what an interrupted backup has already copied. If this list is damaged, the data is just copied again. */
+  async readUnfinished(): Promise<UnfinishedBackup> {
+    return JSON.parse(verifiedJsonOf((await this.target.read(UNFINISHED)) ?? Buffer.alloc(0)) ?? '{}')
   }
 
-  noteUnfinished(unfinished: Unfinished): Promise<void> {
-    return this.shelf.commit(UNFINISHED, sealed(unfinished))
+  saveUnfinished(unfinished: UnfinishedBackup): Promise<void> {
+    return this.target.commit(UNFINISHED, encodeWithChecksum(unfinished))
   }
 
-  /** Makes a backup exist, after all that it names is durable. @returns its number */
+  /** Completes a backup by writing its manifest, after all its files are durable. @returns the backup's number */
   async finish(manifest: Manifest): Promise<number> {
-    await this.shelf.refresh()
-    const lost = storedIn(manifest).find((stored) => !this.has(stored))
+    await this.target.refresh()
+    const lost = blobsIn(manifest).find((stored) => !this.has(stored))
     if (lost) throw new MqError('busy', `${this.pathOf(lost)} was deleted during the backup: back up again`)
     const number = (this.numbers.at(-1) ?? 0) + 1
-    await this.shelf.commit(manifestKeyOf(number), sealed(manifest))
+    await this.target.commit(manifestKeyOf(number), encodeWithChecksum(manifest))
     return number
   }
 
   /**
-   * Deletes all but the newest backups, and then the files that none of these needs.
-   * No file is deleted while a kept manifest is unreadable, because the next read may succeed.
-   * @param own a backup under way, whose files stay too, or the manifest that was just written
+   * Deletes all but the newest `keep` backups, and then the files that no backup needs. No file is deleted while a kept
+   * manifest is unreadable, because the next read may succeed.
+   * @param own the running backup, whose files stay too, or the manifest that was just written
    */
-  async prune(keep: number, own: { unfinished?: Unfinished; newest?: Manifest }): Promise<Pruned> {
+  async prune(keep: number, own: { unfinished?: UnfinishedBackup; newest?: Manifest }): Promise<PruneResult> {
     const { newest, unfinished } = own
-    const { shelf } = this
+    const { target: backupTarget } = this
     const numbers = this.numbers.slice(0, -keep)
-    const isDone = !unfinished && shelf.sizeOf(UNFINISHED) !== undefined
-    await shelf.delete([...numbers.map(manifestKeyOf), ...(isDone ? [UNFINISHED] : [])])
+    const isDone = !unfinished && backupTarget.sizeOf(UNFINISHED) !== undefined
+    await backupTarget.delete([...numbers.map(manifestKeyOf), ...(isDone ? [UNFINISHED] : [])])
     const needed = new Set(Object.values(unfinished ?? {}).flatMap((pieces) => pieces.map(keyOf)))
     const unreadable: number[] = []
     const kept = this.numbers
     for (const number of kept) {
       const manifest = newest && number === kept.at(-1) ? newest : await this.manifestOf(number)
-      if (manifest) for (const stored of storedIn(manifest)) needed.add(keyOf(stored))
+      if (manifest) for (const stored of blobsIn(manifest)) needed.add(keyOf(stored))
       else unreadable.push(number)
     }
     if (unreadable.length > 0) return { numbers, bytes: 0, unreadable }
-    const keys = [LOG, FILES].flatMap((dir) =>
-      shelf.namesIn(dir).flatMap((name) => (/^(\d{20}-)?[0-9a-f]{64}$/.test(name) ? `${dir}/${name}` : [])),
+    const keys = [LOG_DIR, FILES_DIR].flatMap((dir) =>
+      backupTarget
+        .namesIn(dir)
+        .flatMap((name) => (/^(\d{20}-)?[0-9a-f]{64}$/.test(name) ? `${dir}/${name}` : [])),
     )
-    const unneeded = [SCRATCH, ...keys].filter((key) => !needed.has(key) && shelf.sizeOf(key) !== undefined)
-    const bytes = unneeded.reduce((sum, key) => sum + (shelf.sizeOf(key) ?? 0), 0)
-    await shelf.delete(unneeded)
+    const unneeded = [SCRATCH_FILE, ...keys].filter(
+      (key) => !needed.has(key) && backupTarget.sizeOf(key) !== undefined,
+    )
+    const bytes = unneeded.reduce((sum, key) => sum + (backupTarget.sizeOf(key) ?? 0), 0)
+    await backupTarget.delete(unneeded)
     return { numbers, bytes, unreadable }
   }
 }
 
 function manifestKeyOf(number: number): string {
-  return `${MANIFESTS}/${String(number).padStart(NUMBER_DIGITS, '0')}`
+  return `${MANIFESTS_DIR}/${String(number).padStart(NUMBER_DIGITS, '0')}`
 }
 
-function keyOf(stored: Stored | Piece): string {
-  return 'from' in stored ? `${LOG}/${offsetName(stored.from)}-${stored.sha256}` : `${FILES}/${stored.sha256}`
+function keyOf(stored: StoredBlob | BackupLogPiece): string {
+  return 'from' in stored
+    ? `${LOG_DIR}/${offsetName(stored.from)}-${stored.sha256}`
+    : `${FILES_DIR}/${stored.sha256}`
 }
 
-/** A file of the backup whose name depends on its content. */
-export class NewFile {
+/** Writes one backup file, which is named after the hash of its content. */
+export class BackupFileWriter {
   bytes = 0
-  readonly #shelf: Shelf
+  readonly #target: BackupTarget
   readonly #hash = createHash('sha256')
   #file: File | undefined
 
-  constructor(shelf: Shelf) {
-    const { disk, path } = shelf.scratch
-    this.#shelf = shelf
-    // after a failed sync, the same file might never become durable
+  constructor(backupTarget: BackupTarget) {
+    const { disk, path } = backupTarget.scratch
+    this.#target = backupTarget
+    // Always start with a new file: after a failed sync, the old one might never become durable.
     if (disk.statSync(path)) disk.unlinkSync(path)
     this.#file = disk.openSync(path, 'create')
   }
@@ -208,16 +216,16 @@ export class NewFile {
     this.bytes += bytes.length
   }
 
-  /** Gives the file its name. @param describe can read it at `path` */
-  async keep<Kept extends Stored>(describe: (stored: Stored, path: string) => Kept): Promise<Kept> {
-    const kept = describe({ bytes: this.bytes, sha256: this.#hash.digest('hex') }, this.#shelf.scratch.path)
+  /** Stores the file under its final name. @param describe can still read the file at `path` */
+  async keep<Kept extends StoredBlob>(describe: (stored: StoredBlob, path: string) => Kept): Promise<Kept> {
+    const kept = describe({ bytes: this.bytes, sha256: this.#hash.digest('hex') }, this.#target.scratch.path)
     const file = this.#file
     this.#file = undefined
-    if (file) await this.#shelf.keep(keyOf(kept), file)
+    if (file) await this.#target.keep(keyOf(kept), file)
     return kept
   }
 
-  /** Must be called in any case. What was not kept stays until the next file begins. */
+  /** Must always be called. A file that was not kept stays on disk until the next file is started. */
   close(): void {
     this.#file?.closeSync()
     this.#file = undefined

@@ -4,16 +4,16 @@ import type { StoreSettings } from '../store/store-settings.ts'
 
 /** What a backup or a restore needs of a broker's settings. */
 export interface BackupSettings {
-  /** Whether the catalogue has put the store in a `SavedStore.dir` on this machine, or has taken it away. */
+  /** Whether the catalogue has assigned the store in `dir` to this machine, or has removed it from here. */
   fateOf?(dir: string): 'assigned' | 'removed' | undefined
-  /** Deletes the ids of catalogues from the restored keys of a NameServer. */
+  /** Deletes the catalogue ids from a NameServer's restored key-value config. */
   unmarkNamesrv?(disk: Disk, settingFiles: readonly { setting: string; path: string }[]): void
   readonly storePathRootDir: string
-  /** As the operator has written it. Empty if the log is in the store. */
+  /** The setting as the operator wrote it. Empty if the log is inside the store folder. */
   readonly storePathCommitLog: string
   /** Paths of the files that settings name, by setting. Empty for an unused setting. */
   readonly namedFiles: Readonly<Record<string, string | readonly string[]>>
   readonly files: FileCatalogue
-  /** The settings of the store in a `SavedStore.dir`. */
+  /** Returns the settings of the store in a subfolder (`SavedStore.dir`). */
   storeAt(dir: string): StoreSettings
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '../base/host/simulated/random-range.ts'
+import { randomBelow } from '../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import type { StoreSettings } from '../broker/test-kit/broker-fixture.ts'
 import { testSettings } from '../broker/test-kit/broker-fixture.ts'
@@ -40,7 +40,7 @@ class Load {
     this.test = machine.open('/store', { ...store, retention: this.#retention })
     this.test.topic(LATER, 1)
     for (const topic of TOPICS) this.#create(topic)
-    this.test.broker.groups.forUse('g')
+    this.test.broker.groups.getOrCreate('g')
   }
 
   get state(): QueueState[] {
@@ -52,21 +52,21 @@ class Load {
 
   async step(): Promise<void> {
     const { broker, clock } = this.test
-    const choice = below(this.#random, 100)
-    const [topic, queueId] = [TOPICS[below(this.#random, 2)] as string, below(this.#random, 2)]
+    const choice = randomBelow(this.#random, 100)
+    const [topic, queueId] = [TOPICS[randomBelow(this.#random, 2)] as string, randomBelow(this.#random, 2)]
     if (choice < 55) this.send(topic, queueId)
     else if (choice < 60) this.#sendDelayed()
     else if (choice < 80) this.commit(topic, queueId)
     else if (choice < 83) {
       broker.deletions.deleteTopic('recreated')
       this.#create('recreated')
-    } else if (choice < 96) await clock.advance(below(this.#random, 6000))
+    } else if (choice < 96) await clock.advance(randomBelow(this.#random, 6000))
     else await this.#expire()
     await clock.settle()
   }
 
   send(topic: string, queueId: number): void {
-    const body = `${this.#count++}`.padEnd(20 + below(this.#random, 900), '.')
+    const body = `${this.#count++}`.padEnd(20 + randomBelow(this.#random, 900), '.')
     const physicalOffset = this.test.put({ topic, queueId, body, properties: { KEYS: `k${this.#count}` } })
     this.#of(topic, queueId).sent.push({ body, physicalOffset })
   }
@@ -79,7 +79,7 @@ class Load {
 
   #sendDelayed(): void {
     const body = `delayed-${this.#count++}`
-    const properties = below(this.#random, 2) === 0 ? { DELAY: '3' } : { TIMER_DELAY_SEC: '12' }
+    const properties = randomBelow(this.#random, 2) === 0 ? { DELAY: '3' } : { TIMER_DELAY_SEC: '12' }
     this.delayed.push({ body, physicalOffset: this.test.put({ topic: LATER, body, properties }) })
   }
 
@@ -152,10 +152,10 @@ async function takeBackups(machine: TestMachine, random: SeededRandom, isSpread:
   const steps = async (count: number): Promise<void> => {
     for (let step = 0; step < count; step++) await load.step()
   }
-  machine.meanwhile = () => steps(below(random, 3))
+  machine.meanwhile = () => steps(randomBelow(random, 3))
   const taken: Taken[] = []
   for (let round = 0; round < 3; round++) {
-    await steps(1 + below(random, 80))
+    await steps(1 + randomBelow(random, 80))
     const [before, delayed] = [load.state, [...load.delayed]]
     const { manifest, number, problems } = await machine.backup({ config })
     assert.deepEqual(problems, [])

@@ -6,11 +6,11 @@ import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { StoreFile } from '../base/store-file.ts'
 import { testSettings } from '../broker/test-kit/broker-fixture.ts'
 import { RecordMagic } from '../protocol/message/record-draft.ts'
-import { noteExclusion } from '../replication/exclusion.ts'
+import { writeExclusion } from '../replication/exclusion.ts'
 import { deleteBelow } from '../store/files/delete-below.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
 import { Job } from './job.ts'
-import { type Manifest, type Piece, piecesIn, sealed } from './manifest.ts'
+import { type BackupLogPiece, encodeWithChecksum, type Manifest, piecesIn } from './manifest.ts'
 import { refuseUnfinishedRestore } from './restore-mark.ts'
 import { BACKUPS, configOf, sendSome, TestMachine } from './test-kit/test-backups.ts'
 
@@ -75,7 +75,7 @@ describe('a backup', () => {
   it('restores the id and the end of an expired topic whose folder is shortened', async () => {
     const machine = new TestMachine()
     const test = machine.broker({ retention: { ...testSettings().retention, fileReservedHours: 0 } })
-    const { groupName } = test.broker.groups.forUse('g'.repeat(255))
+    const { groupName } = test.broker.groups.getOrCreate('g'.repeat(255))
     const { name, storedId } = test.topic(`%DLQ%${groupName}`, 1)
     await test.send({ topic: name })
     await sendSome(test, 'm', 35)
@@ -244,9 +244,9 @@ describe('a backup', () => {
 
   it('reports a replica that does not copy its group, until it does again', async () => {
     const { machine } = await withMessages(1)
-    noteExclusion(machine.host, '/store', 'it has diverged')
+    writeExclusion(machine.host, '/store', 'it has diverged')
     assert.match((await machine.backup()).problems.join(), /does not copy its group.*it has diverged/)
-    noteExclusion(machine.host, '/store', undefined)
+    writeExclusion(machine.host, '/store', undefined)
     assert.deepEqual((await machine.backup()).problems, [])
   })
 
@@ -317,7 +317,7 @@ describe('a damaged backup', () => {
   it('is reported with the place, restored only on request, and repaired by the next one [sweep]', async () => {
     const { bodies, machine } = await withMessages(25)
     const [, piece] = piecesIn((await machine.backup()).manifest)
-    const path = machine.folder.pathOf(piece as Piece)
+    const path = machine.folder.pathOf(piece as BackupLogPiece)
     machine.disk.corrupt(path, 200, 1)
     const { backups, problems } = await machine.check()
     assert.deepEqual(backups, [{ number: 1, isIntact: false }])
@@ -347,7 +347,7 @@ describe('a damaged backup', () => {
     await assert.rejects(machine.restore('/new'), /00000002 is damaged.*--number/)
     const files = [{ path: '../outside', bytes: 0, sha256: '0'.repeat(64) }]
     const leaving: Manifest = { ...manifest, stores: [{ dir: '', brokerName: '', files }] }
-    replaceFileSync(disk, folder.manifestPathOf(2), sealed(leaving))
+    replaceFileSync(disk, folder.manifestPathOf(2), encodeWithChecksum(leaving))
     await assert.rejects(machine.restore('/new'), /00000002 is damaged/)
     assert.equal(disk.statSync('/new'), undefined)
   })

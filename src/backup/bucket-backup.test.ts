@@ -77,11 +77,11 @@ describe('a backup in a bucket', () => {
     machine.meanwhile = async () => {
       machine.meanwhile = () => Promise.resolve()
       await machine.clock.advance(200_000)
-      await assert.rejects(other.take(false), /another backup is writing/)
+      await assert.rejects(other.acquire(false), /another backup is writing/)
       server.fateOf = () => ({ fault: 'failed' })
       await machine.clock.advance(200_000)
       server.fateOf = () => undefined
-      await other.take(false)
+      await other.acquire(false)
       await other.release()
     }
     await assert.rejects(machine.backup({ ...place, keep: 1 }), /another backup has taken/)
@@ -100,7 +100,7 @@ describe('a backup in a bucket', () => {
         server.fateOf = () => ({ fault: 'failed' })
         await machine.clock.advance(200_000)
         server.fateOf = () => undefined
-        await other.take(false)
+        await other.acquire(false)
         await other.release()
         await beforeRepeat?.()
       }

@@ -1,18 +1,19 @@
 import { type Bucket, BucketError } from '../base/bucket.ts'
-import { createOwn, requireConditions } from '../base/conditional-writes.ts'
+import { checkConditionalWrites, createIdempotently } from '../base/conditional-writes.ts'
 import { MqError } from '../base/errors.ts'
 import type { Host, Timer } from '../base/host.ts'
-import { LEASES } from './shelf.ts'
+import { LEASES_DIR } from './shelf.ts'
 
 const LEASE_MS = 180_000
 const RENEW_MS = 30_000
-/** More than an attempt to change the bucket takes. */
+/** Lease time that must remain before a change. It is longer than one attempt to change the bucket. */
 const CHANGE_MS = 120_000
 const RENEWALS_MAX = 3
 
 /**
- * The right to write the backups in a bucket. The object with the highest number has its end and its holder. Each renewal
- * creates the next number, so it fails if another process has taken the lease, whatever the clocks say.
+ * The exclusive right to write backups to a bucket. The lease object with the highest number holds the expiry and the
+ * holder. Each renewal creates the next number, so it fails after another process took the lease, whatever the clocks
+ * say.
  */
 export class BucketLease {
   readonly #host: Pick<Host, 'clock' | 'random'>
@@ -21,7 +22,7 @@ export class BucketLease {
   #number = 0
   #untilMs = 0
   #timer: Timer | undefined
-  #last: Promise<unknown> = Promise.resolve()
+  #lastWrite: Promise<unknown> = Promise.resolve()
 
   constructor(host: Pick<Host, 'clock' | 'random'>, bucket: Bucket) {
     this.#host = host
@@ -33,7 +34,7 @@ export class BucketLease {
    * @param isSingleWriter whether the server may ignore conditional writes
    * @throws MqError storeLocked; BucketError
    */
-  async take(isSingleWriter: boolean): Promise<void> {
+  async acquire(isSingleWriter: boolean): Promise<void> {
     const bucket = this.#bucket
     this.#number = (await this.#numbers()).at(-1) ?? 0
     const leftMs =
@@ -44,51 +45,53 @@ export class BucketLease {
         `another backup is writing to ${bucket.url}: wait until it has ended. If it was killed, its lease ends in ${Math.ceil(leftMs / 1000)} s`,
       )
     await this.renew()
-    if (!isSingleWriter) await requireConditions(bucket, keyOf(this.#number), 'backup')
-    this.#arm()
+    if (!isSingleWriter) await checkConditionalWrites(bucket, keyOf(this.#number), 'backup')
+    this.#scheduleRenewal()
   }
 
-  /** Must precede each change that could harm another holder. @throws as `take` */
+  /** Renews the lease. Call it before each change that could harm another holder. @throws as `acquire` */
   async renew(): Promise<void> {
-    await this.#inTurn(LEASE_MS)
+    await this.#queueWrite(LEASE_MS)
     await this.hold()
   }
 
-  /** Must precede each repeated attempt of such a change, because an outage can outlast the lease. @throws as `take` */
+  /** Renews the lease if it ends soon. Call it before each retry, as an outage can outlast it. @throws as `acquire` */
   readonly hold = async (): Promise<void> => {
     for (let count = 0; this.#untilMs - this.#host.clock.nowMs() < CHANGE_MS; count++) {
       if (count === RENEWALS_MAX) throw new BucketError(`${this.#bucket.url} is too slow to renew the lease`)
-      await this.#inTurn(LEASE_MS)
+      await this.#queueWrite(LEASE_MS)
     }
   }
 
-  /** Never rejects: a lease also ends by itself. */
+  /** Gives up the lease. Never rejects, because a lease also expires by itself. */
   async release(): Promise<void> {
     this.#timer?.cancel()
     this.#timer = undefined
-    await Promise.allSettled([this.#inTurn(0)])
+    await Promise.allSettled([this.#queueWrite(0)])
   }
 
-  #arm(): void {
+  #scheduleRenewal(): void {
     this.#timer = this.#host.clock.after(RENEW_MS, () => {
-      // the renewal before the next change reports a lasting failure
-      void Promise.allSettled([this.#inTurn(LEASE_MS)]).then(() => this.#timer && this.#arm())
+      // Ignore a failure here: if it lasts, the renewal before the next change reports it.
+      void Promise.allSettled([this.#queueWrite(LEASE_MS)]).then(() => this.#timer && this.#scheduleRenewal())
     })
   }
 
-  #inTurn(lifeMs: number): Promise<void> {
-    const written = this.#last.then(() => this.#write(lifeMs && this.#host.clock.nowMs() + lifeMs))
-    this.#last = Promise.allSettled([written])
+  #queueWrite(lifeMs: number): Promise<void> {
+    const written = this.#lastWrite.then(() => this.#write(lifeMs && this.#host.clock.nowMs() + lifeMs))
+    this.#lastWrite = Promise.allSettled([written])
     return written
   }
 
   async #write(untilMs: number): Promise<void> {
     const [bucket, number] = [this.#bucket, this.#number + 1]
     const content = Buffer.from(`${untilMs} ${this.#id}`)
-    // a failed renewal may have written another time
-    const isOwn = await createOwn(bucket, keyOf(number), content, (found) => found.includes(this.#id))
+    // Compare only the holder id, because a failed renewal may have written a different expiry time.
+    const isOwn = await createIdempotently(bucket, keyOf(number), content, (found) =>
+      found.includes(this.#id),
+    )
     const numbers = await this.#numbers()
-    // the number may have been free only because a later holder has deleted it
+    // The number may have been free only because a later lease holder deleted it.
     if (!isOwn || numbers.at(-1) !== number)
       throw new MqError('storeLocked', `another backup has taken ${bucket.url}: wait until it has ended`)
     this.#number = number
@@ -97,11 +100,11 @@ export class BucketLease {
   }
 
   async #numbers(): Promise<number[]> {
-    const listed = await this.#bucket.list(`${LEASES}/`)
-    return listed.map(({ key }) => Number(key.slice(LEASES.length + 1))).filter(Number.isInteger)
+    const listed = await this.#bucket.list(`${LEASES_DIR}/`)
+    return listed.map(({ key }) => Number(key.slice(LEASES_DIR.length + 1))).filter(Number.isInteger)
   }
 }
 
 function keyOf(number: number): string {
-  return `${LEASES}/${String(number).padStart(16, '0')}`
+  return `${LEASES_DIR}/${String(number).padStart(16, '0')}`
 }

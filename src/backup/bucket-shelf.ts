@@ -1,37 +1,37 @@
 import { crc32 } from 'node:zlib'
 import { type Bucket, bodyOf } from '../base/bucket.ts'
-import { createOwn } from '../base/conditional-writes.ts'
+import { createIdempotently } from '../base/conditional-writes.ts'
 import { MqError } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
-import { sideBySide } from '../base/side-by-side.ts'
+import { mapConcurrently } from '../base/side-by-side.ts'
 import { BucketLease } from './bucket-lease.ts'
 import { CHUNK_BYTES, type Job } from './job.ts'
 import { DOWNLOADS, objectChunks } from './object-chunks.ts'
-import { LEASES, MANIFESTS, type Shelf } from './shelf.ts'
+import { type BackupTarget, LEASES_DIR, MANIFESTS_DIR } from './shelf.ts'
 
-/** Deletions after one renewal of the lease. */
-const DELETES = 16
+/** Number of objects that are deleted after each lease renewal. */
+const DELETES_PER_RENEWAL = 16
 
-export interface RemotePlace {
-  /** The caller closes it. */
+export interface BucketLocation {
+  /** The caller must close the bucket. */
   readonly bucket: Bucket
-  /** An existing folder for one file at a time. */
+  /** An existing local folder for temporary files, one at a time. */
   readonly scratchDir: string
   /** Whether the server may ignore conditional writes. */
   readonly isSingleWriter: boolean
 }
 
-/** Backups in a bucket. It lists the objects once, and then follows its own changes. */
-export class BucketShelf implements Shelf {
+/** Stores backups in a bucket. Lists the objects once, and then tracks its own changes in memory. */
+export class BucketTarget implements BackupTarget {
   readonly place: string
   readonly takesSecrets = false
   readonly streams: number = DOWNLOADS
-  readonly scratch: Shelf['scratch']
+  readonly scratch: BackupTarget['scratch']
   readonly #bucket: Bucket
   readonly #lease: BucketLease
   #sizes = new Map<string, number>()
 
-  private constructor(host: Host, { bucket, scratchDir }: RemotePlace) {
+  private constructor(host: Host, { bucket, scratchDir }: BucketLocation) {
     this.place = bucket.url
     this.scratch = {
       disk: host.disk,
@@ -41,25 +41,25 @@ export class BucketShelf implements Shelf {
     this.#lease = new BucketLease(host, bucket)
   }
 
-  /** Only for reading. @throws BucketError */
-  static async open(host: Host, place: RemotePlace): Promise<BucketShelf> {
-    const shelf = new BucketShelf(host, place)
-    await shelf.refresh()
-    return shelf
+  /** Opens the bucket for reading only. @throws BucketError */
+  static async open(host: Host, place: BucketLocation): Promise<BucketTarget> {
+    const backupTarget = new BucketTarget(host, place)
+    await backupTarget.refresh()
+    return backupTarget
   }
 
   /** @throws MqError invalidParameter, storeLocked; BucketError */
-  static async take(host: Host, place: RemotePlace): Promise<BucketShelf> {
-    const shelf = await BucketShelf.open(host, place)
-    const [first] = shelf.#sizes.keys()
-    // that includes the backups of a plain folder, which have secrets and another lock
-    if (first !== undefined && shelf.namesIn(LEASES).length === 0)
+  static async openLocked(host: Host, place: BucketLocation): Promise<BucketTarget> {
+    const backupTarget = await BucketTarget.open(host, place)
+    const [first] = backupTarget.#sizes.keys()
+    // Refuse foreign objects, including folder backups, which contain secrets and use a different lock.
+    if (first !== undefined && backupTarget.namesIn(LEASES_DIR).length === 0)
       throw new MqError(
         'invalidParameter',
-        `${shelf.place} has objects that no backup to a URL has written, such as ${first}: give a new or empty prefix`,
+        `${backupTarget.place} has objects that no backup to a URL has written, such as ${first}: give a new or empty prefix`,
       )
-    await shelf.#lease.take(place.isSingleWriter)
-    return shelf
+    await backupTarget.#lease.acquire(place.isSingleWriter)
+    return backupTarget
   }
 
   namesIn(dir: string): string[] {
@@ -98,9 +98,9 @@ export class BucketShelf implements Shelf {
 
   async commit(key: string, content: Buffer): Promise<void> {
     const bucket = this.#bucket
-    if (key.startsWith(MANIFESTS)) {
+    if (key.startsWith(MANIFESTS_DIR)) {
       await this.#lease.renew()
-      if (!(await createOwn(bucket, key, content, undefined, this.#lease.hold)))
+      if (!(await createIdempotently(bucket, key, content, undefined, this.#lease.hold)))
         throw new MqError(
           'storeLocked',
           `another backup has just written ${this.place}/${key}: back up again`,
@@ -110,9 +110,9 @@ export class BucketShelf implements Shelf {
   }
 
   async delete(keys: readonly string[]): Promise<void> {
-    for (let at = 0; at < keys.length; at += DELETES) {
+    for (let at = 0; at < keys.length; at += DELETES_PER_RENEWAL) {
       await this.#lease.renew()
-      await sideBySide(keys.slice(at, at + DELETES), DELETES, (key) => {
+      await mapConcurrently(keys.slice(at, at + DELETES_PER_RENEWAL), DELETES_PER_RENEWAL, (key) => {
         this.#sizes.delete(key)
         return this.#bucket.delete(key, this.#lease.hold)
       })

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto'
-import { sideBySide } from '../base/side-by-side.ts'
+import { mapConcurrently } from '../base/side-by-side.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
 import type { LogBytes } from '../store/commit-log/whole-records.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { Job } from './job.ts'
 import { damageIn } from './make-backup.ts'
-import { bytesIn, type Manifest, type Piece, type SavedFile } from './manifest.ts'
-import type { Take } from './restore-source.ts'
+import { type BackupLogPiece, bytesIn, type Manifest, type SavedFile } from './manifest.ts'
+import type { ChunkConsumer } from './restore-source.ts'
 
-/** Number of damaged places that are named for one piece. */
+/** Maximum number of damaged ranges that are reported per log piece. */
 const PLACES_MAX = 5
 
 export interface CheckResult {
@@ -16,15 +16,15 @@ export interface CheckResult {
   readonly backups: readonly { readonly number: number; readonly isIntact: boolean }[]
   readonly checkedBytes: number
   readonly problems: readonly string[]
-  /** Records that were damaged in the store already, according to the newest backup. */
+  /** Records that were already damaged in the store, according to the newest backup. */
   readonly knownProblems: readonly string[]
 }
 
-/** A file of the folder, and the backups that need it. */
-interface Use {
-  readonly stored: Piece | SavedFile
+/** A file in the backup folder, and the backups that need it. */
+interface FileUsage {
+  readonly stored: BackupLogPiece | SavedFile
   readonly numbers: number[]
-  /** Size of the log's files, for a piece. */
+  /** For a log piece: the size of each log file. */
   readonly fileBytes: number
 }
 
@@ -36,7 +36,7 @@ export async function checkBackups(folder: BackupFolder, job: Job): Promise<Chec
   const numbers = folder.requireNumbers()
   const problems: string[] = []
   const damaged = new Set<number>()
-  const uses = new Map<string, Use>()
+  const uses = new Map<string, FileUsage>()
   let newest: Manifest | undefined
   for (const number of numbers) {
     const manifest = await folder.manifestOf(number)
@@ -50,14 +50,14 @@ export async function checkBackups(folder: BackupFolder, job: Job): Promise<Chec
   }
   const checkedBytes = bytesIn([...uses.values()].map(({ stored }) => stored))
   job.begin('checking', checkedBytes)
-  const results = await sideBySide([...uses.values()], folder.shelf.streams, async (use) => ({
+  const results = await mapConcurrently([...uses.values()], folder.target.streams, async (use) => ({
     use,
     problem: await readStored({ folder, job }, use.stored, { fileBytes: use.fileBytes }),
   }))
-  await folder.shelf.refresh()
+  await folder.target.refresh()
   const left = folder.numbers
   for (const { problem, use } of results) {
-    // a backup that runs meanwhile deletes the oldest one
+    // Ignore backups that are gone: a concurrent backup deletes the oldest one.
     const users = problem === undefined ? [] : use.numbers.filter((each) => left.includes(each))
     if (problem !== undefined && users.length > 0) problems.push(problem)
     for (const number of users) damaged.add(number)
@@ -67,11 +67,11 @@ export async function checkBackups(folder: BackupFolder, job: Job): Promise<Chec
 }
 
 function addUses(
-  uses: Map<string, Use>,
+  uses: Map<string, FileUsage>,
   folder: BackupFolder,
   { manifest, number }: { readonly manifest: Manifest; readonly number: number },
 ): void {
-  const add = (stored: Piece | SavedFile, fileBytes: number): void => {
+  const add = (stored: BackupLogPiece | SavedFile, fileBytes: number): void => {
     const path = folder.pathOf(stored)
     const use = uses.get(path) ?? { stored, numbers: [], fileBytes }
     use.numbers.push(number)
@@ -85,14 +85,14 @@ function addUses(
 }
 
 /**
- * Reads a file of a backup, and compares it with its checksum. A lost page reads as zeros.
- * @param how `fileBytes`: size of the log's files, for a piece. `take` gets all bytes that there are
- * @returns what is wrong, and where; undefined if it is intact
+ * Reads a backup file and verifies its checksum. An unreadable disk page reads as zeros.
+ * @param how `fileBytes`: the log file size, for a log piece. `take` receives all bytes that exist
+ * @returns what is wrong, and where; undefined if the file is intact
  */
 export async function readStored(
   { folder, job }: { readonly folder: BackupFolder; readonly job: Job },
-  stored: Piece | SavedFile,
-  how: { readonly fileBytes?: number; readonly take?: Take | undefined },
+  stored: BackupLogPiece | SavedFile,
+  how: { readonly fileBytes?: number; readonly take?: ChunkConsumer | undefined },
 ): Promise<string | undefined> {
   const path = folder.pathOf(stored)
   const what = `${path} (${'from' in stored ? `log offsets ${stored.from} to ${stored.end}` : stored.path})`
@@ -108,15 +108,15 @@ export async function readStored(
   if (hash.digest('hex') === stored.sha256) return undefined
   const places =
     'from' in stored && how.fileBytes
-      ? await damagedPlaces(folder.chunksOf(stored, job), stored, how.fileBytes)
+      ? await findDamagedRanges(folder.chunksOf(stored, job), stored, how.fileBytes)
       : []
   return `${what} does not match its checksum${places.length > 0 ? `: ${places.join('; ')}` : ''}`
 }
 
-/** Finds the records of a piece that were whole when they were copied, and are not now. */
-async function damagedPlaces(
+/** Finds the records in a log piece that were intact when they were copied and are damaged now. */
+async function findDamagedRanges(
   chunks: AsyncIterable<Buffer>,
-  piece: Piece,
+  piece: BackupLogPiece,
   fileBytes: number,
 ): Promise<string[]> {
   const content = Buffer.alloc(piece.bytes)

@@ -1,24 +1,24 @@
 import { SLOTS } from '../protocol/catalogue/slots.ts'
 import { TOPICS } from '../protocol/catalogue/topics.ts'
 import { commonEndsOf } from './late-commits.ts'
-import { type LiveLog, StoreMoved } from './live-log.ts'
+import { type LiveLog, StoreChangedError } from './live-log.ts'
 import type { SavedCut, StoreBackup } from './store-backup.ts'
 
-/** In the order in which they were taken. */
+/** The saved state of each store, in the order in which the stores were backed up. */
 export type Cuts = ReadonlyMap<StoreBackup, SavedCut>
 
-/** If not, all stores have their commits across groups as they were at the last cut. */
+/** Whether the backup may contain only part of a Kafka transaction that was committed across broker groups. */
 export async function maySplitCommit(cuts: Cuts): Promise<boolean> {
   const logs = [...cuts].flatMap(([backup, { store }]) => (store.log ? { backup, end: store.log.end } : []))
   for (const { backup, end } of logs.slice(0, -1)) if (await backup.mayHaveCommittedAfter(end)) return true
   return false
 }
 
-/** Sums of revisions in the catalogues of all stores. */
+/** Sums of catalogue revisions over all stores, to detect changes during a backup. */
 interface Revisions {
-  /** A group that gets coordinator slots after its cut would own them without their state. */
+  /** Slot changes: a group that gets coordinator slots after its backup would be restored without their state. */
   slots: number
-  /** An extended log could have commits in queues that the tables lack. */
+  /** Topic changes: a log that is extended later could have commits in queues that the saved tables lack. */
   topics: number
 }
 
@@ -34,8 +34,8 @@ export async function revisionsOf(backups: readonly StoreBackup[]): Promise<Revi
 }
 
 /**
- * Extends the saved logs to one moment.
- * @returns undefined if the stores need new cuts
+ * Extends the saved logs of all stores to the same point in time.
+ * @returns undefined if the stores must be backed up again
  */
 export async function alignCuts(cuts: Cuts): Promise<Cuts | undefined> {
   const brokers = [...cuts].flatMap(([backup, { extend }]) => (extend ? { backup, extend } : []))
@@ -49,7 +49,7 @@ export async function alignCuts(cuts: Cuts): Promise<Cuts | undefined> {
       aligned.set(backup, { store: await extend(logs[at] as LiveLog, ends[at]) })
     return aligned
   } catch (error) {
-    if (error instanceof StoreMoved) return undefined
+    if (error instanceof StoreChangedError) return undefined
     throw error
   } finally {
     for (const log of logs) log.close()

@@ -4,8 +4,8 @@ import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { Disk } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import { StateFile } from '../base/store-file.ts'
-import { readWorn } from '../base/twin.ts'
-import { type Reading, TwinnedFile, twinOf } from '../base/twinned-file.ts'
+import { readOrEmptyIfDamaged } from '../base/twin.ts'
+import { TwinnedFile, type TwinnedRead, twinPathOf } from '../base/twinned-file.ts'
 import { longerTwins } from '../broker/tables/metadata/journal-twins.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { JOURNAL_FOLDER, TWINS_FOLDER } from '../store/files/store-layout.ts'
@@ -18,8 +18,8 @@ export interface Substitute {
 const FROM_TWIN = 'The backup has the intact content, from its twin'
 
 /**
- * The intact content of the files that a start would restore from their twins.
- * @param all all paths below the store, also those that backups leave out
+ * Returns the intact content of damaged files that a broker start would repair from their twins.
+ * @param all all paths below the store, including those that backups leave out
  */
 export function substitutesIn(
   disk: Disk,
@@ -30,7 +30,7 @@ export function substitutesIn(
   const substitutes = new Map<string, Substitute>()
   const check = (path: string, twin: string): void => {
     const file = new TwinnedFile(disk, `${rootDir}/${path}`, { twinPath: `${rootDir}/${twin}` })
-    if (catalogue.backupFateOf(path) === 'leftOut' || runToEnd(file.twin.matches(file.path))) return
+    if (catalogue.backupPolicyOf(path) === 'leftOut' || runToEnd(file.twin.matches(file.path))) return
     const declared = catalogue.find(path)
     try {
       const { found, verdict } =
@@ -39,16 +39,19 @@ export function substitutesIn(
         substitutes.set(path, { content: found.content, fault: `it ${verdict.reason}. ${FROM_TWIN}` })
     } catch (error) {
       if (!(error instanceof MqError)) throw error
-      substitutes.set(path, { content: readWorn(disk, file.path) ?? Buffer.alloc(0), fault: error.message })
+      substitutes.set(path, {
+        content: readOrEmptyIfDamaged(disk, file.path) ?? Buffer.alloc(0),
+        fault: error.message,
+      })
     }
   }
-  // the tables of users have their own root
+  // There can be several roots, because the user tables have their own.
   const roots = new Set<string>()
   for (const twin of all) {
     const at = twin.indexOf(TWINS_FOLDER.pattern)
     if (at >= 0) roots.add(twin.slice(0, at))
     if (at >= 0 && twin.endsWith('.json')) check(`${twin.slice(0, at)}config/${basename(twin)}`, twin)
-    if (twin.endsWith(twinOf(''))) check(twin.slice(0, -twinOf('').length), twin)
+    if (twin.endsWith(twinPathOf(''))) check(twin.slice(0, -twinPathOf('').length), twin)
   }
   for (const root of roots)
     for (const [name, content] of longerTwins(disk, `${rootDir}/${root}`.slice(0, -1)))
@@ -59,10 +62,10 @@ export function substitutesIn(
   return substitutes
 }
 
-function read(file: TwinnedFile): Reading<unknown> {
+function read(file: TwinnedFile): TwinnedRead<unknown> {
   return runToEnd(
-    file.reading(function* (content) {
-      if (file.path.endsWith('.json')) yield* JsonFields.readingFile(content, 'the table')
+    file.readInSteps(function* (content) {
+      if (file.path.endsWith('.json')) yield* JsonFields.ofFileInSteps(content, 'the table')
     }),
   )
 }

@@ -1,48 +1,49 @@
 import { dirname } from 'node:path'
 import { readFile } from '../base/atomic-file.ts'
 import { errnoOf, isDiskFull, MqError, messageOf } from '../base/errors.ts'
-import { WornDisk } from '../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, DiskLock, File, Host } from '../base/host.ts'
-import { replaceAloneSync } from '../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../base/lone-file.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
 import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
-import { FILES, LEASES, LOG, MANIFESTS, SCRATCH, type Shelf } from './shelf.ts'
+import { type BackupTarget, FILES_DIR, LEASES_DIR, LOG_DIR, MANIFESTS_DIR, SCRATCH_FILE } from './shelf.ts'
 
-/** Backups in a folder of this machine. */
-export class DiskShelf implements Shelf {
+/** Stores backups in a local folder. */
+export class DiskTarget implements BackupTarget {
   readonly place: string
   readonly takesSecrets = true
   readonly streams = 1
-  readonly scratch: Shelf['scratch']
+  readonly scratch: BackupTarget['scratch']
   readonly #disk: Disk
   readonly #lock: Pick<DiskLock, 'release'> | undefined
 
   constructor(disk: Disk, dir: string, lock?: Pick<DiskLock, 'release'>) {
     this.place = dir
-    this.scratch = { disk, path: `${dir}/${SCRATCH}` }
+    this.scratch = { disk, path: `${dir}/${SCRATCH_FILE}` }
     this.#disk = disk
     this.#lock = lock
   }
 
   /**
-   * Creates and locks the folder of the backups. Nothing may be deleted without the lock, so a lower `keep` does
-   * not help on a disk that has no room for it.
+   * Creates and locks the backup folder. Nothing may be deleted without the lock, so a lower `keep` does not help if
+   * the disk has no room for the lock.
    * @throws MqError; the disk's error
    */
-  static async take(host: Host, dir: string): Promise<DiskShelf> {
-    const shelf = new DiskShelf(host.disk, dir)
+  static async openLocked(host: Host, dir: string): Promise<DiskTarget> {
+    const backupTarget = new DiskTarget(host.disk, dir)
     try {
-      shelf.#prepare()
+      backupTarget.#prepare()
       const locked = await lockFolder(
         host,
         dir,
         `another backup is writing to ${dir}: wait until it has ended`,
       )
-      return new DiskShelf(locked, dir, locked)
+      return new DiskTarget(locked, dir, locked)
     } catch (cause) {
       if (!isDiskFull(cause)) throw cause
-      const rest = shelf.#backupCount > 1 ? '. With 64 KiB free, a lower --keep can delete old backups' : ''
+      const rest =
+        backupTarget.#backupCount > 1 ? '. With 64 KiB free, a lower --keep can delete old backups' : ''
       throw new MqError(
         'notWritable',
         `the disk of ${dir} has no space even for a lock (${messageOf(cause)}). Nothing was copied or deleted. Free space on that disk${rest}`,
@@ -67,11 +68,11 @@ export class DiskShelf implements Shelf {
     return readFile(this.#disk, this.#pathOf(key))
   }
 
-  /** A lost page reads as zeros. */
+  /** Reads a file in chunks. An unreadable disk page reads as zeros. */
   async *chunksOf(key: string, bytes: number, job: Job): AsyncIterable<Buffer> {
     let file: File | undefined
     try {
-      file = new WornDisk(this.#disk, SILENT_LOG).openSync(this.#pathOf(key), 'read')
+      file = new LossTolerantDisk(this.#disk, SILENT_LOG).openSync(this.#pathOf(key), 'read')
       yield* job.chunksOf(file, bytes)
     } catch (error) {
       if (errnoOf(error) !== 'ENOENT') throw error
@@ -90,13 +91,13 @@ export class DiskShelf implements Shelf {
   }
 
   async commit(key: string, content: Buffer): Promise<void> {
-    for (const name of [LOG, FILES]) this.#disk.syncDirSync(this.#pathOf(name))
-    replaceAloneSync(this.#disk, this.#pathOf(key), content)
+    for (const name of [LOG_DIR, FILES_DIR]) this.#disk.syncDirSync(this.#pathOf(name))
+    replaceWithoutBackupSync(this.#disk, this.#pathOf(key), content)
   }
 
   async delete(keys: readonly string[]): Promise<void> {
     for (const key of keys) this.#disk.unlinkSync(this.#pathOf(key))
-    this.#disk.syncDirSync(this.#pathOf(MANIFESTS))
+    this.#disk.syncDirSync(this.#pathOf(MANIFESTS_DIR))
   }
 
   async release(): Promise<void> {
@@ -104,8 +105,8 @@ export class DiskShelf implements Shelf {
   }
 
   /**
-   * Creates the folder, unless it has backups. Its parent must exist: it may be a disk that is not mounted.
-   * @throws MqError invalidParameter if it has something else
+   * Creates the folder unless it has backups. The parent must exist, as it may be an unmounted disk.
+   * @throws MqError invalidParameter if the folder has other content
    */
   #prepare(): void {
     const [dir, disk] = [this.place, this.#disk]
@@ -114,11 +115,15 @@ export class DiskShelf implements Shelf {
     if (disk.statSync(dir)?.isDirectory === false) throw refusal(`${dir} is a file: give a folder`)
     const isNew = !disk.statSync(dir)
     const names = disk.listSync(dir)
-    if (names.includes(LEASES))
+    if (names.includes(LEASES_DIR))
       throw refusal(`${dir} has backups that were written to a URL: give it as file://${dir}`)
-    if (names.length > 0 && !(names.includes(MANIFESTS) && names.every(isOwnName)) && this.#backupCount === 0)
+    if (
+      names.length > 0 &&
+      !(names.includes(MANIFESTS_DIR) && names.every(isOwnName)) &&
+      this.#backupCount === 0
+    )
       throw refusal(`${dir} has other files than backups, such as ${names[0]}: give a new or empty folder`)
-    for (const name of [MANIFESTS, LOG, FILES]) {
+    for (const name of [MANIFESTS_DIR, LOG_DIR, FILES_DIR]) {
       disk.mkdirSync(`${dir}/${name}`)
       disk.syncDirSync(dir)
     }
@@ -126,7 +131,7 @@ export class DiskShelf implements Shelf {
   }
 
   get #backupCount(): number {
-    return this.namesIn(MANIFESTS).filter((name) => /^\d{8}$/.test(name)).length
+    return this.namesIn(MANIFESTS_DIR).filter((name) => /^\d{8}$/.test(name)).length
   }
 
   #pathOf(key: string): string {
@@ -134,9 +139,12 @@ export class DiskShelf implements Shelf {
   }
 }
 
-/** The lock has a file and the folder `ternmq`. */
+/** Whether backups create this name in their folder. The lock creates a file and the folder `ternmq`. */
 function isOwnName(name: string): boolean {
-  return [MANIFESTS, LOG, FILES, 'ternmq'].includes(name) || /^(lock|unfinished|copy\.tmp|\.)/.test(name)
+  return (
+    [MANIFESTS_DIR, LOG_DIR, FILES_DIR, 'ternmq'].includes(name) ||
+    /^(lock|unfinished|copy\.tmp|\.)/.test(name)
+  )
 }
 
 function refusal(message: string): MqError {

@@ -3,8 +3,8 @@ import type { Host } from '../base/host.ts'
 import { LockedDisk } from '../base/locked-disk.ts'
 
 /**
- * Locks a folder as a broker locks its store, so that a kill leaves no lock behind.
- * @param refusal the message if another process has it
+ * Locks a folder the way a broker locks its store, so that a killed process leaves no lock behind.
+ * @param refusal the error message if another process holds the lock
  * @throws MqError storeLocked; the disk's error
  */
 export async function lockFolder(

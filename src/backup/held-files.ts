@@ -4,12 +4,12 @@ import { pressureOf } from '../store/retention/reclaim-plan.ts'
 import { logSpaceOf } from '../store/retention/retention-plan.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 
-/** Below the usual limit of a process. */
+/** Maximum number of files to hold open. It is below the usual file descriptor limit. */
 const FILES_MAX = 800
 
 /**
- * Keeps files readable after the broker has deleted them. Their space stays in use, so all are released when a
- * disk of the store fills.
+ * Holds files open, so that they stay readable after the broker deletes them. They still take up space, so all are
+ * closed when a store disk fills up.
  */
 export class HeldFiles {
   readonly #disk: Disk
@@ -22,7 +22,7 @@ export class HeldFiles {
     this.#settings = settings
   }
 
-  /** Leaves out missing files: their readers notice that. */
+  /** Opens these files and holds them open. Skips missing files, which their readers will notice. */
   hold(paths: readonly string[], logFileBytes = 0): void {
     this.#logFileBytes = logFileBytes
     for (const path of paths.slice(0, FILES_MAX - this.#files.size)) {
@@ -34,7 +34,7 @@ export class HeldFiles {
     }
   }
 
-  /** The result is valid until the next call. */
+  /** Returns a file that is held open. The handle is valid until the next call. */
   get(path: string): File | undefined {
     if (this.#files.size > 0 && this.#isDiskFilling) this.release()
     return this.#files.get(path)

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { crc32 } from 'node:zlib'
 import { SecretBox } from '../auth/secret-box.ts'
-import { SharedSeal } from '../auth/shared-seal.ts'
+import { SharedSecretBox } from '../auth/shared-seal.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { runToEnd } from '../base/steps.ts'
 import { CatalogueTable } from '../broker/tables/catalogue/catalogue-table.ts'
 import { textsOf } from '../broker/tables/metadata/journal-lines.ts'
 import { deviceHashOf } from '../modules/mqtt/model/devices/device-hash.ts'
-import { canHaveHashes, hidingHashes, keyFolderOf, showingHashes } from './hidden-hashes.ts'
+import { canHaveHashes, decryptingHashes, encryptingHashes, keyFolderOf } from './hidden-hashes.ts'
 import { fileWith } from './state-files.ts'
 
 it('hides the hashes of a file that ends at any byte, and shows them again', () => {
@@ -18,8 +18,8 @@ it('hides the hashes of a file that ends at any byte, and shows them again', () 
   const { fileName, journalKind } = new CatalogueTable(() => undefined)
   const secrets = [
     deviceHashOf('a', random),
-    new SharedSeal('').seal('u', { password: 'b' }),
-    `$key$${box.sealStably('c')}`,
+    new SharedSecretBox('').seal('u', { password: 'b' }),
+    `$key$${box.sealDeterministically('c')}`,
   ]
   const lines = secrets.flatMap((text) => [
     'oé',
@@ -38,10 +38,10 @@ it('hides the hashes of a file that ends at any byte, and shows them again', () 
     assert.ok(canHaveHashes(path))
     for (let end = 0; end <= whole.length; end++) {
       const plain = whole.subarray(0, end)
-      const { content } = runToEnd(hidingHashes(path, plain, all))
+      const { content } = runToEnd(encryptingHashes(path, plain, all))
       for (const secret of secrets) assert.ok(!content.includes(secret.slice(20, 32)))
       if (path.includes('journal')) assert.equal([...textsOf(content)].length, [...textsOf(plain)].length)
-      assert.deepEqual(runToEnd(showingHashes(path, content, (sealed) => box.open(sealed))), plain)
+      assert.deepEqual(runToEnd(decryptingHashes(path, content, (sealed) => box.open(sealed))), plain)
     }
   }
 })

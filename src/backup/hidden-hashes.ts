@@ -1,6 +1,7 @@
-// Some tables have password hashes in the clear, because brokers with different keys share them. A bucket gets them encrypted.
+// Some tables store password hashes unencrypted, because brokers with different keys share them. Backups to a bucket
+// encrypt them.
 import { SecretBox } from '../auth/secret-box.ts'
-import { SharedSeal } from '../auth/shared-seal.ts'
+import { SharedSecretBox } from '../auth/shared-seal.ts'
 import { MqError } from '../base/errors.ts'
 import type { Steps } from '../base/steps.ts'
 import { CRC_DIGITS, textsOf } from '../broker/tables/metadata/journal-lines.ts'
@@ -10,25 +11,25 @@ import { contentOf, fileWith, type OpenFile } from './state-files.ts'
 
 export const KEY_NAME = 'secret.key'
 /** Replaces a hash that a restore cannot decrypt. No password matches it. */
-export const LOST = 'lost'
-const MARK = '$key$'
-/** Follows `MARK` instead of a ciphertext if the store had no key. */
+export const LOST_HASH = 'lost'
+const CIPHERTEXT_PREFIX = '$key$'
+/** Written instead of a ciphertext if the store had no encryption key. */
 export const NO_CIPHERTEXT = 'encrypted_without_any_key'
-/** Without inner credentials, anybody can open the users of a catalogue. */
-const OPEN_SEAL = new SharedSeal('').prefix
-/** With `MARK`, so that a restore decrypts nothing that a client has written. */
-const STARTS = ['$6$', '$7$', OPEN_SEAL, MARK]
-const HASH = new RegExp(`(?:${STARTS.join('|').replaceAll('$', '\\$')})[\\w+/=$:]{20,}`, 'g')
-const HIDDEN = /\$key\$[\w+/=$:]{20,}/g
+/** Prefix of catalogue secrets that were encrypted without inner credentials, which anybody can decrypt. */
+const DEFAULT_KEY_PREFIX = new SharedSecretBox('').prefix
+/** Texts to encrypt. Includes `CIPHERTEXT_PREFIX`, so that a restore never decrypts what a client wrote. */
+const HASH_PREFIXES = ['$6$', '$7$', DEFAULT_KEY_PREFIX, CIPHERTEXT_PREFIX]
+const HASH = new RegExp(`(?:${HASH_PREFIXES.join('|').replaceAll('$', '\\$')})[\\w+/=$:]{20,}`, 'g')
+const ENCRYPTED_HASH = /\$key\$[\w+/=$:]{20,}/g
 
 const TABLES = /^config\/(deviceUsers|catalogue)\.json|^(namesrv\/)?auth\/config\//
 const JOURNALS = /^((namesrv\/)?auth\/)?ternmq\/journal\//
-/** Of those tables in the broker's journal. */
+/** The kinds of broker journal lines that can contain password hashes. */
 const JOURNAL_KINDS = ['D', 'k']
 
 type Replace = (text: string) => string
 
-/** @param path below the store */
+/** @param path relative to the store folder */
 export function canHaveHashes(path: string): boolean {
   return TABLES.test(path) || JOURNALS.test(path)
 }
@@ -38,54 +39,62 @@ export function keyFolderOf(path: string): string {
 }
 
 /**
- * Encrypts the hashes in a file. Equal lines stay equal, so the copy of a journal only grows.
- * @param all the files of its store, with the key
+ * Encrypts the password hashes in a file. Equal lines stay equal, so the copy of a journal only grows.
+ * @param all all files of the store, including the key file
  */
-export function* hidingHashes(
+export function* encryptingHashes(
   path: string,
   content: Buffer,
   all: readonly OpenFile[],
 ): Steps<{ readonly content: Buffer; readonly problem: string | undefined }> {
   const keyPath = keyFolderOf(path) + KEY_NAME
   let problem: string | undefined
-  if (!STARTS.some((start) => content.includes(start))) return { content, problem }
+  if (!HASH_PREFIXES.some((start) => content.includes(start))) return { content, problem }
   const box = boxOf(all.find((file) => file.path === keyPath))
   const hidden = yield* replacing(path, content, HASH, (hash) => {
-    if (box) return MARK + box.sealStably(hash)
+    if (box) return CIPHERTEXT_PREFIX + box.sealDeterministically(hash)
     problem = `${path} is copied without its password hashes, because ${keyPath} is missing or damaged. Put your copy of the key back, or start the broker again`
-    return MARK + NO_CIPHERTEXT
+    return CIPHERTEXT_PREFIX + NO_CIPHERTEXT
   })
   return { content: hidden, problem }
 }
 
-/** The reverse of `hidingHashes`. @param open returns undefined if it lacks the key */
-export function showingHashes(
+/** Decrypts the password hashes in a file. @param open returns undefined if it lacks the key */
+export function decryptingHashes(
   path: string,
   content: Buffer,
   open: (sealed: string) => string | undefined,
 ): Steps<Buffer> {
-  return replacing(path, content, HIDDEN, (text) => open(text.slice(MARK.length)) ?? LOST)
+  return replacing(
+    path,
+    content,
+    ENCRYPTED_HASH,
+    (text) => open(text.slice(CIPHERTEXT_PREFIX.length)) ?? LOST_HASH,
+  )
 }
 
-export function isHidden(text: string): boolean {
-  return text.includes(MARK)
+export function isEncryptedHash(text: string): boolean {
+  return text.includes(CIPHERTEXT_PREFIX)
 }
 
-/** @param lines texts of the broker's journals */
+/** Whether a table or its journal lines contain encrypted hashes. @param lines the broker's journal lines */
 export function hasHiddenHashes(
   { journalKind }: { readonly journalKind: string },
   content: Buffer | undefined,
   lines: readonly Buffer[],
 ): boolean {
   if (!JOURNAL_KINDS.includes(journalKind)) return false
-  return content?.includes(MARK) || lines.some((line) => isLineOf(journalKind, line) && line.includes(MARK))
+  return (
+    content?.includes(CIPHERTEXT_PREFIX) ||
+    lines.some((line) => isLineOf(journalKind, line) && line.includes(CIPHERTEXT_PREFIX))
+  )
 }
 
-/** Keeps the keys of a running broker in memory, because their files can be lost later. */
-export class KeptKeys {
+/** Keeps a running broker's encryption keys in memory, in case the key files are lost later. */
+export class KeyFileCache {
   readonly #keys = new Map<string, OpenFile>()
 
-  /** @returns the usable keys of these files and of earlier calls */
+  /** @returns the usable key files among `all` and from earlier calls */
   update(all: readonly OpenFile[]): OpenFile[] {
     for (const key of all.filter(({ path }) => path === keyFolderOf(path) + KEY_NAME)) {
       const kept = this.#keys.get(key.path)
@@ -97,7 +106,7 @@ export class KeptKeys {
   }
 }
 
-function boxOf(key: OpenFile | undefined): Pick<SecretBox, 'sealStably'> | undefined {
+function boxOf(key: OpenFile | undefined): Pick<SecretBox, 'sealDeterministically'> | undefined {
   try {
     return key && SecretBox.ofFile(contentOf(key))
   } catch (error) {
@@ -106,7 +115,7 @@ function boxOf(key: OpenFile | undefined): Pick<SecretBox, 'sealStably'> | undef
   }
 }
 
-/** Valid lines of a journal get a new checksum, and the others stay invalid. */
+/** Replaces a pattern in a file. Valid journal lines get a new checksum, and invalid ones stay invalid. */
 function* replacing(path: string, content: Buffer, pattern: RegExp, replace: Replace): Steps<Buffer> {
   const parts: Buffer[] = []
   let [at, copied] = [0, 0]

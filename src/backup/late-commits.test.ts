@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { PRODUCER_TRANSACTION_TOPIC } from '../protocol/model/names.ts'
 import { TestStore, testSettings } from '../store/test-kit/test-store.ts'
-import { StoreMoved } from './live-log.ts'
+import { StoreChangedError } from './live-log.ts'
 import { StoreBackup } from './store-backup.ts'
 import { shardsAt, TestMachine } from './test-kit/test-backups.ts'
 
@@ -46,7 +46,10 @@ describe('a backup of shards', () => {
       'run',
       async function (this: StoreBackup, ...given: Parameters<typeof run>) {
         const { extend, store } = await run.apply(this, given)
-        return { store, extend: extend && (() => Promise.reject(new StoreMoved('a topic was deleted'))) }
+        return {
+          store,
+          extend: extend && (() => Promise.reject(new StoreChangedError('a topic was deleted'))),
+        }
       },
     )
     const { problems } = await backUp(PRODUCER_TRANSACTION_TOPIC, VOTE, Number.POSITIVE_INFINITY)

@@ -6,14 +6,14 @@ import { CHUNK_BYTES, type Job } from './job.ts'
 import type { LiveLog } from './live-log.ts'
 import type { LogMark } from './manifest.ts'
 
-/** Small reads keep a pass over all logs shorter than the time between two steps. */
+/** Small reads keep one pass over all logs shorter than the time between two steps of a Kafka commit. */
 const PASS_READ_BYTES = 4096
 const PASSES_MAX = 10_000
 
 /**
- * Whether a log has a step of a Kafka commit across groups after its cut.
+ * Whether the log has a record of a cross-group Kafka commit after the offset `cutAt`.
  * @returns undefined if that part of the log is deleted or damaged
- * @throws StoreMoved
+ * @throws StoreChangedError
  */
 export async function hasLateCommit(log: LiveLog, cutAt: number, job: Job): Promise<boolean | undefined> {
   const lastAt = log.findLastRecord()
@@ -22,7 +22,7 @@ export async function hasLateCommit(log: LiveLog, cutAt: number, job: Job): Prom
   const { record } = walk
   job.begin('comparing cuts', Math.max(end - cutAt, 0))
   for (let countedEnd = cutAt; walk.end < end && walk.next(); ) {
-    if (isStep(record)) return true
+    if (isCrossGroupCommitRecord(record)) return true
     if (walk.end - countedEnd < CHUNK_BYTES) continue
     await job.advance(walk.end - countedEnd)
     countedEnd = walk.end
@@ -31,10 +31,10 @@ export async function hasLateCommit(log: LiveLog, cutAt: number, job: Job): Prom
 }
 
 /**
- * Follows all logs in turn, until one pass finds no step of a commit across groups. Each log then has the steps that it
- * had when that pass began, as after a kill of all groups.
- * @returns the last record of each log; undefined if each pass has found a step
- * @throws StoreMoved
+ * Reads the ends of all logs until one pass finds no new record of a cross-group Kafka commit. Each log then has the
+ * commit records that it had when that pass began, as if all groups had been killed together.
+ * @returns the last record of each log; undefined if every pass found such a record
+ * @throws StoreChangedError
  */
 export function commonEndsOf(logs: readonly LiveLog[]): (LogMark | undefined)[] | undefined {
   const tails = logs.map((log) => new LogTail(log))
@@ -58,12 +58,12 @@ class LogTail {
     return this.#end > this.#lastAt ? this.#log.markOf(this.#lastAt, this.#end) : undefined
   }
 
-  /** @returns whether one of the new records is a step */
+  /** Reads the new records. @returns whether one of them belongs to a cross-group Kafka commit */
   follow(): boolean {
     const walk = new LogWalk(this.#log, this.#end, undefined, PASS_READ_BYTES)
     let hasStep = false
     while (walk.next()) {
-      hasStep ||= isStep(walk.record)
+      hasStep ||= isCrossGroupCommitRecord(walk.record)
       this.#lastAt = walk.record.physicalOffset
       this.#end = walk.end
     }
@@ -71,6 +71,6 @@ class LogTail {
   }
 }
 
-function isStep({ bodyAt, bodyEnd, buffer, topic }: RecordScan): boolean {
+function isCrossGroupCommitRecord({ bodyAt, bodyEnd, buffer, topic }: RecordScan): boolean {
   return topic === PRODUCER_TRANSACTION_TOPIC && isSharedCommit(buffer.subarray(bodyAt, bodyEnd))
 }

@@ -6,23 +6,23 @@ import { MAGIC_AT } from '../protocol/message/record-draft.ts'
 import type { BlockCheck } from '../store/checksums/block-check.ts'
 import { savedChecksums } from '../store/checksums/saved-checksums.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
-import { type LogBytes, lastWhole } from '../store/commit-log/whole-records.ts'
+import { type LogBytes, lastValidRecord } from '../store/commit-log/whole-records.ts'
 import { filesIn } from '../store/files/file-folders.ts'
-import { summedPositions } from '../store/recovery/recovery-positions.ts'
+import { positionsWithChecksums } from '../store/recovery/recovery-positions.ts'
 import type { HeldFiles } from './held-files.ts'
 import { CHUNK_BYTES } from './job.ts'
 import type { LogMark, SavedLog } from './manifest.ts'
 
-/** The broker has changed what was being read, so that this step must begin again. */
-export class StoreMoved extends Error {}
+/** Thrown when the broker has changed the files being read, so that the backup step must be retried. */
+export class StoreChangedError extends Error {}
 
-/** Calls a function that reads files which the broker may delete. @throws StoreMoved */
-export function whileThere<Result>(read: () => Result): Result {
+/** Runs a read of files that the broker may delete. @throws StoreChangedError if a file is gone */
+export function readUnlessDeleted<Result>(read: () => Result): Result {
   try {
     return read()
   } catch (cause) {
     if (errnoOf(cause) !== 'ENOENT') throw cause
-    throw new StoreMoved('a file was deleted', { cause })
+    throw new StoreChangedError('a file was deleted', { cause })
   }
 }
 
@@ -33,13 +33,13 @@ interface Store {
 }
 
 /**
- * The files that a log has at one moment, read without a lock while its broker may write, cut and delete
- * them. Besides `HeldFiles`, only one is open at a time, because the disk does not get the space of an open file
- * back: the broker would delete further messages for it. All methods throw `StoreMoved` if a file is gone.
+ * A log's files at one moment, read without a lock while the broker may write, truncate and delete them. Apart from
+ * `HeldFiles`, only one is open at a time: an open file's space is not freed, so the broker would delete more messages.
+ * All methods throw `StoreChangedError` if a file is gone.
  */
 export class LiveLog implements LogBytes {
   readonly files: SavedLog['files']
-  /** 0 without files. */
+  /** Size of each log file. 0 if there are no files. */
   readonly fileBytes: number
   readonly #disk: Disk
   readonly #store: Store
@@ -55,13 +55,13 @@ export class LiveLog implements LogBytes {
     const paths = list()
     const found = paths.map((path) => {
       const stat = disk.statSync(path)
-      if (!stat) throw new StoreMoved('a file of the log was deleted')
+      if (!stat) throw new StoreChangedError('a file of the log was deleted')
       return { ...stat, path, start: Number(path.slice(path.lastIndexOf('/') + 1)) }
     })
-    // a file between two others could be missing only because their folders were read at different times
-    if (list().join() !== paths.join()) throw new StoreMoved('the log has other files')
+    // List again: a file could seem missing only because the log's folders were read at different times.
+    if (list().join() !== paths.join()) throw new StoreChangedError('the log has other files')
     found.sort((one, other) => one.start - other.start)
-    // a file gets its size after its name
+    // Ignore an empty last file: the broker creates a file before it sets the size.
     if (found.at(-1)?.sizeBytes === 0) found.pop()
     this.fileBytes = highestOf(
       found.map(({ sizeBytes }) => sizeBytes),
@@ -93,14 +93,14 @@ export class LiveLog implements LogBytes {
     return this.#paths.get(this.startOf(offset)) ?? ''
   }
 
-  /** Reads within one file. What a file lacks of its size reads as zeros. */
+  /** Reads within one file. Bytes beyond the end of a short file read as zeros. */
   readSync(target: Buffer, offset: number): number {
     const bytes = this.readRawSync(target, offset)
     if (bytes === 0) return 0
     this.#check ??= savedChecksums(this, {
       disk: this.#disk,
       ...this.#store,
-      summedEnd: () => summedPositions(this.#disk, this.#store.rootDir, this.#store.logger),
+      summedEnd: () => positionsWithChecksums(this.#disk, this.#store.rootDir, this.#store.logger),
     })
     this.#check.verify(target.subarray(0, bytes), offset)
     return bytes
@@ -110,12 +110,12 @@ export class LiveLog implements LogBytes {
     return this.#check?.isDamaged(from, end) ?? false
   }
 
-  /** Reads the checksums again, because the broker may have cut the log since. */
+  /** Reads the checksums again, because the broker may have truncated the log since. */
   reloadChecksums(): void {
     this.#check = undefined
   }
 
-  /** Like `readSync`, without the checksums. */
+  /** Like `readSync`, but does not verify checksums. */
   readRawSync(target: Buffer, offset: number): number {
     if (!this.has(offset)) return 0
     const start = this.startOf(offset)
@@ -125,7 +125,7 @@ export class LiveLog implements LogBytes {
     return part.length
   }
 
-  /** The bytes of the file that contains this offset, so that a walk ends with it. */
+  /** Returns a view of only the log file that contains this offset, so that a scan stops at its end. */
   fileAt(offset: number): LogBytes {
     const start = this.startOf(offset)
     return {
@@ -137,7 +137,7 @@ export class LiveLog implements LogBytes {
     }
   }
 
-  /** Offset before which all files are complete: the start of the last one that has begun. */
+  /** Offset before which all log files are complete: the start of the last file that has data. */
   get completeEnd(): number {
     const head = Buffer.alloc(8)
     const begun = this.files.findLast(({ start }) => this.readSync(head, start) > 0 && head.some(Boolean))
@@ -145,25 +145,25 @@ export class LiveLog implements LogBytes {
   }
 
   /**
-   * Searches backwards for the last whole record, so that no damage hides it.
-   * @returns its offset; the start of the log if it has none
+   * Searches backwards for the last intact record, so that earlier damage cannot hide it.
+   * @returns its offset, or the start of the log if there is no record
    */
   findLastRecord(): number {
     for (const { start } of this.files.toReversed()) {
-      const dataEnd = whileThere(() => this.#disk.dataEndSync(this.pathOf(start), 0))
+      const dataEnd = readUnlessDeleted(() => this.#disk.dataEndSync(this.pathOf(start), 0))
       const before = start + Math.min(dataEnd, this.fileBytes - 1)
-      let last = lastWhole(this, before, Number.POSITIVE_INFINITY)
-      // a walk also notices records that are torn
+      let last = lastValidRecord(this, before, Number.POSITIVE_INFINITY)
+      // Verify the record with a `LogWalk`, which also detects torn records.
       while (last && !new LogWalk(this, last.at, undefined, last.bytes).next())
-        last = lastWhole(this, last.at, Number.POSITIVE_INFINITY)
+        last = lastValidRecord(this, last.at, Number.POSITIVE_INFINITY)
       if (last) return last.at
     }
     return this.firstOffset
   }
 
   /**
-   * Follows the records that were written since `findLastRecord`.
-   * @returns the last one; undefined if there is none at this offset
+   * Scans the records written since `findLastRecord`.
+   * @returns the last record; undefined if there is no record at this offset
    */
   lastRecordFrom(offset: number): LogMark | undefined {
     const walk = new LogWalk(this, offset, undefined, CHUNK_BYTES)
@@ -176,23 +176,23 @@ export class LiveLog implements LogBytes {
     return { from, end, crc: this.#crcOf(from, end) }
   }
 
-  /** The last record of each file that ends before an offset. A cut of the log within a file changes it. */
+  /** Returns the last record of each file that ends before an offset. Truncating a file changes its last record. */
   fileTailsBefore(offset: number): LogMark[] {
     return this.files.flatMap(({ start }) => {
       const fileEnd = start + this.fileBytes
-      const last = fileEnd <= offset && lastWhole(this, fileEnd - 1, Number.POSITIVE_INFINITY)
+      const last = fileEnd <= offset && lastValidRecord(this, fileEnd - 1, Number.POSITIVE_INFINITY)
       return last ? this.markOf(last.at, last.at + last.bytes) : []
     })
   }
 
-  /** Whether the log has the bytes of a mark. */
-  holds({ crc, end, from }: LogMark): boolean {
+  /** Whether the log still has the bytes that a mark's CRC describes. */
+  matchesMark({ crc, end, from }: LogMark): boolean {
     return this.has(from) && this.startOf(end - 1) === this.startOf(from) && this.#crcOf(from, end) === crc
   }
 
   /**
-   * Reads a part of one file. A chunk is valid until the next one. A record that only the checksums show to be damaged
-   * loses its magic, because a backup does not have them.
+   * Reads a range of one file in chunks, each valid until the next. Backups do not store the log's checksums, so a
+   * record that fails only those loses its magic number.
    */
   *chunksOf(from: number, end: number): Generator<Buffer> {
     const buffer = Buffer.allocUnsafe(Math.min(end - from, CHUNK_BYTES))
@@ -216,7 +216,7 @@ export class LiveLog implements LogBytes {
   #opened(start: number): File {
     if (this.#open?.start !== start) {
       this.close()
-      this.#open = { start, file: whileThere(() => this.#disk.openSync(this.pathOf(start), 'read')) }
+      this.#open = { start, file: readUnlessDeleted(() => this.#disk.openSync(this.pathOf(start), 'read')) }
     }
     return this.#open.file
   }

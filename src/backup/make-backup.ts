@@ -5,50 +5,50 @@ import { pushAll } from '../base/lists.ts'
 import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
 import { logEndOf } from '../store/segments/segment-files.ts'
-import { BackupFolder, type BackupPlace } from './backup-folder.ts'
+import { BackupFolder, type BackupLocation } from './backup-folder.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import { alignCuts, type Cuts, maySplitCommit, revisionsOf } from './common-cut.ts'
 import type { Job } from './job.ts'
 import {
+  type BackupLogPiece,
+  blobsIn,
   bytesIn,
   formatOf,
   type Manifest,
-  type Piece,
   piecesIn,
   type SavedStore,
   type SegmentFile,
   type SettingFile,
-  type Stored,
+  type StoredBlob,
   segmentFilesIn,
-  storedIn,
 } from './manifest.ts'
 import { refuseUnfinishedRestore } from './restore-mark.ts'
 import { saveFile } from './state-files.ts'
 import { type SavedCut, StoreBackup } from './store-backup.ts'
-import { isIncomplete, refuseNested, type Source, sourcesOf } from './store-layout.ts'
+import { type BackupSource, isIncomplete, refuseNested, sourcesOf } from './store-layout.ts'
 
-/** How often all stores get a cut, while the cuts do not fit together. */
+/** Maximum number of attempts to get a state that is consistent across all stores. */
 const ROUNDS_MAX = 10
 
-/** The settings whose files have no secret. A file of certificates can have their key. */
+/** Settings whose files contain no secret. Certificate files are not listed, as they can contain the key. */
 const PUBLIC_FILES = ['kvConfigPath']
 
-const SPLIT_COMMIT =
+const SPLIT_COMMIT_WARNING =
   'a restore can have a part of a Kafka transaction: the shards changed too fast for a common cut. Stop the transactional producers, and back up again'
 
-export interface BackupOrder extends BackupPlace {
+export interface BackupOptions extends BackupLocation {
   /** Settings of the broker. */
   readonly config: BackupSettings
-  /** The file that they come from. */
+  /** The broker's settings file. */
   readonly configFile: string | undefined
-  /** Number of backups that stay, with the new one. */
+  /** Number of backups to keep, including the new one. */
   readonly keep: number
 }
 
 export interface BackupResult {
   readonly number: number
   readonly manifest: Manifest
-  /** Bytes that this run has written, and bytes of this backup that the folder had before. */
+  /** Bytes that this run has written. `keptBytes` are those reused from earlier backups. */
   readonly copiedBytes: number
   readonly keptBytes: number
   readonly deleted: { readonly numbers: readonly number[]; readonly bytes: number }
@@ -62,7 +62,7 @@ export interface BackupResult {
  * Adds a backup of a store to a folder. The broker may be running.
  * @throws MqError; the disk's error. Earlier backups are intact then
  */
-export async function makeBackup(host: Host, job: Job, order: BackupOrder): Promise<BackupResult> {
+export async function makeBackup(host: Host, job: Job, order: BackupOptions): Promise<BackupResult> {
   const { disk } = host
   const { config, dir } = order
   const beganMs = host.clock.nowMs()
@@ -74,23 +74,23 @@ export async function makeBackup(host: Host, job: Job, order: BackupOrder): Prom
       'notFound',
       `there is no store in ${resolve(config.storePathRootDir)}: give the settings of the broker with -c, or --store-path-root-dir`,
     )
-  return BackupFolder.during(host, order, (folder) => new BackupRun(host, job, order, folder).run(beganMs))
+  return BackupFolder.withLock(host, order, (folder) => new BackupRun(host, job, order, folder).run(beganMs))
 }
 
-/** One backup, from the lock of its folder on. */
+/** One backup run, from the moment when the backup folder is locked. */
 class BackupRun {
   readonly #host: Host
   readonly #job: Job
-  readonly #order: BackupOrder
+  readonly #order: BackupOptions
   readonly #folder: BackupFolder
   readonly #problems: string[] = []
   /** Paths of the files that this run has written. */
   readonly #copied = new Set<string>()
-  /** See `Manifest.leftOut`. */
+  /** Paths of the files with secrets that a backup to a bucket leaves out. */
   readonly #leftOut = new Set<string>()
-  #unfinished: Record<string, readonly (Piece | SegmentFile)[]> = {}
+  #unfinished: Record<string, readonly (BackupLogPiece | SegmentFile)[]> = {}
 
-  constructor(host: Host, job: Job, order: BackupOrder, folder: BackupFolder) {
+  constructor(host: Host, job: Job, order: BackupOptions, folder: BackupFolder) {
     this.#host = host
     this.#job = job
     this.#order = order
@@ -101,9 +101,10 @@ class BackupRun {
     const { config, keep } = this.#order
     const folder = this.#folder
     this.#unfinished = { ...(await folder.readUnfinished()) }
-    const previous = await this.#previous()
+    const previous = await this.#previousManifest()
     const backups = await this.#checkedStores(previous)
-    // a lower `keep` is how an operator makes room on a full disk. A damaged backup must not count
+    // Prune first, because operators lower `keep` to free a full disk. Not if a manifest is damaged: it would count as
+    // kept.
     const isOverfull = folder.numbers.length > keep && this.#problems.length === 0
     const early = isOverfull
       ? await folder.prune(keep, { unfinished: this.#unfinished })
@@ -112,19 +113,19 @@ class BackupRun {
     for (const { problems } of backups.values()) pushAll(this.#problems, problems)
     const manifest: Manifest = {
       ...{
-        format: formatOf(stores, folder.shelf.takesSecrets),
+        format: formatOf(stores, folder.target.takesSecrets),
         beganMs,
         storePathCommitLog: config.storePathCommitLog,
       },
       ...{ storePathRootDir: resolve(config.storePathRootDir), stores },
       settingFiles: await this.#saveSettingFiles(),
-      ...(!folder.shelf.takesSecrets && { leftOut: [...this.#leftOut] }),
+      ...(!folder.target.takesSecrets && { leftOut: [...this.#leftOut] }),
     }
     const number = await folder.finish(manifest)
     const late = await folder.prune(keep, { newest: manifest })
-    for (const each of late.unreadable) this.#noteUnreadable(each)
+    for (const each of late.unreadable) this.#reportUnreadableManifest(each)
     const deleted = { numbers: [...early.numbers, ...late.numbers], bytes: early.bytes + late.bytes }
-    const all = new Map(storedIn(manifest).map((stored) => [folder.pathOf(stored), stored]))
+    const all = new Map(blobsIn(manifest).map((stored) => [folder.pathOf(stored), stored]))
     const copiedBytes = bytesIn(
       [...all].flatMap(([path, stored]) => (this.#copied.has(path) ? [stored] : [])),
     )
@@ -140,7 +141,7 @@ class BackupRun {
     }
   }
 
-  /** A further round copies little, so its cuts are closer together. */
+  /** Backs up all stores, in rounds until they are consistent. A later round copies little, so it takes less time. */
   async #saveStores(
     backups: ReadonlyMap<string, StoreBackup>,
     previous: Manifest | undefined,
@@ -150,12 +151,12 @@ class BackupRun {
       const before = await revisionsOf(all)
       const cuts = await this.#cutAll(backups, previous)
       let common: Cuts | undefined = cuts
-      // the tables of the first round can be hours older than the ends of the logs
+      // Do not align after the first round: its tables can be hours older than the ends of the logs.
       if (await maySplitCommit(cuts)) common = round > 1 ? await alignCuts(cuts) : undefined
       const { slots, topics } = await revisionsOf(all)
       if (!common || slots !== before.slots || (common !== cuts && topics !== before.topics)) {
         if (round < ROUNDS_MAX) continue
-        this.#problems.push(SPLIT_COMMIT)
+        this.#problems.push(SPLIT_COMMIT_WARNING)
       }
       return all.flatMap((backup) => (common ?? cuts).get(backup)?.store ?? [])
     }
@@ -163,7 +164,7 @@ class BackupRun {
 
   async #cutAll(backups: ReadonlyMap<string, StoreBackup>, previous: Manifest | undefined): Promise<Cuts> {
     const cuts = new Map<StoreBackup, SavedCut>()
-    for (const [dir, backup] of await keeperLast(backups)) {
+    for (const [dir, backup] of await catalogueKeeperLast(backups)) {
       const saved = previous?.stores.find((each) => each.dir === dir)
       const pieces = this.#unfinished[dir]?.filter((each) => 'from' in each) ?? saved?.log?.pieces
       const segments =
@@ -174,23 +175,23 @@ class BackupRun {
   }
 
   /** The newest backup that can be read. */
-  async #previous(): Promise<Manifest | undefined> {
+  async #previousManifest(): Promise<Manifest | undefined> {
     for (const number of this.#folder.numbers.toReversed()) {
       const manifest = await this.#folder.manifestOf(number)
       if (manifest) return manifest
-      this.#noteUnreadable(number)
+      this.#reportUnreadableManifest(number)
     }
     return undefined
   }
 
-  #noteUnreadable(number: number): void {
+  #reportUnreadableManifest(number: number): void {
     const problem = `${this.#folder.manifestPathOf(number)} is damaged: that backup cannot be restored, and no space is freed while it is kept`
     if (!this.#problems.includes(problem)) this.#problems.push(problem)
   }
 
   /**
-   * Refuses another store: its backups would replace the older ones in turn. That includes the empty store
-   * with which a broker starts after it has lost its disk.
+   * Refuses a different store, whose backups would gradually replace the older ones. That includes the empty store of a
+   * broker that has lost its disk.
    * @returns the stores by `SavedStore.dir`
    */
   async #checkedStores(previous: Manifest | undefined): Promise<Map<string, StoreBackup>> {
@@ -198,12 +199,15 @@ class BackupRun {
     const { config } = this.#order
     const backups = new Map<string, StoreBackup>()
     for (const source of sourcesOf(disk, config)) {
-      if (this.#isArriving(source, previous)) continue
-      const onCopied = async (stored: Stored, all?: readonly (Piece | SegmentFile)[]): Promise<void> => {
+      if (this.#isStillMovingHere(source, previous)) continue
+      const onCopied = async (
+        stored: StoredBlob,
+        all?: readonly (BackupLogPiece | SegmentFile)[],
+      ): Promise<void> => {
         this.#copied.add(this.#folder.pathOf(stored))
         if (!all) return
         this.#unfinished['from' in stored ? source.dir : `${source.dir}/segments`] = all
-        await this.#folder.noteUnfinished(this.#unfinished)
+        await this.#folder.saveUnfinished(this.#unfinished)
       }
       const backup = new StoreBackup(
         { disk, folder: this.#folder, job: this.#job, files: config.files, leftOut: this.#leftOut, onCopied },
@@ -228,8 +232,8 @@ class BackupRun {
     return backups
   }
 
-  /** A move to this machine can take hours, and must not prevent the backups of its other stores. */
-  #isArriving({ dir, settings: { rootDir } }: Source, previous: Manifest | undefined): boolean {
+  /** Whether a Raft member is still moving to this machine. That can take hours, and must not block other backups. */
+  #isStillMovingHere({ dir, settings: { rootDir } }: BackupSource, previous: Manifest | undefined): boolean {
     const isNew = !previous?.stores.some((saved) => saved.dir === dir && saved.raftTerm !== undefined)
     const isArriving =
       isNew && this.#order.config.fateOf?.(dir) === 'assigned' && isIncomplete(this.#host.disk, rootDir)
@@ -245,11 +249,11 @@ class BackupRun {
       [paths].flat().map((path) => ({ setting, path })),
     )
     for (const { path, setting } of named.filter((each) => each.path !== '')) {
-      if (!this.#folder.shelf.takesSecrets && !PUBLIC_FILES.includes(setting)) {
+      if (!this.#folder.target.takesSecrets && !PUBLIC_FILES.includes(setting)) {
         this.#leftOut.add(resolve(path))
         continue
       }
-      const file = this.#open(setting, path)
+      const file = this.#openSettingFile(setting, path)
       if (!file) continue
       try {
         const source = { path, file, bytes: file.sizeSync() }
@@ -263,7 +267,7 @@ class BackupRun {
     return saved
   }
 
-  #open(setting: string, path: string): File | undefined {
+  #openSettingFile(setting: string, path: string): File | undefined {
     try {
       return this.#host.disk.openSync(path, 'read')
     } catch (error) {
@@ -274,8 +278,13 @@ class BackupRun {
   }
 }
 
-/** A restored shard catches up with a newer catalogue, but refuses a keeper that is behind it. */
-async function keeperLast(backups: ReadonlyMap<string, StoreBackup>): Promise<[string, StoreBackup][]> {
+/**
+ * Sorts the catalogue keeper's store last. A restored shard can catch up with a newer catalogue, but refuses an older
+ * one.
+ */
+async function catalogueKeeperLast(
+  backups: ReadonlyMap<string, StoreBackup>,
+): Promise<[string, StoreBackup][]> {
   const all = [...backups]
   if (all.length === 1) return all
   for (const each of all)
@@ -284,13 +293,16 @@ async function keeperLast(backups: ReadonlyMap<string, StoreBackup>): Promise<[s
   return all
 }
 
-/** All missing segments have the same content. */
-function keyOf(copy: Piece | SegmentFile): string {
+/** Identifies a copied file. Segments include their path, because all missing ones have the same content. */
+function keyOf(copy: BackupLogPiece | SegmentFile): string {
   return 'path' in copy ? `${copy.path} ${copy.sha256}` : copy.sha256
 }
 
 /** Describes the records that were damaged in the store when they were copied. */
-export function damageIn(manifest: Manifest, isChosen: (copy: Piece | SegmentFile) => boolean): string[] {
+export function damageIn(
+  manifest: Manifest,
+  isChosen: (copy: BackupLogPiece | SegmentFile) => boolean,
+): string[] {
   const inSegments = manifest.stores.flatMap(({ dir, segments }) =>
     (segments?.files ?? [])
       .filter((file) => file.fault !== undefined && isChosen(file))
@@ -307,7 +319,7 @@ export function shortLogsIn({ stores }: Manifest): string[] {
   return stores.flatMap(({ dir, log, segments }) => {
     if (!log || !segments) return []
     const { end, fileBytes } = log
-    // the blank at the end of a file has no record
+    // A segment may refer to the end of the file, where there is only padding and no record.
     const fileEnd = end - (end % fileBytes) + fileBytes
     const isShort = segments.list.segments
       .map(({ name }) => logEndOf(name))
@@ -318,7 +330,7 @@ export function shortLogsIn({ stores }: Manifest): string[] {
   })
 }
 
-function logDamageIn(manifest: Manifest, isChosen: (piece: Piece) => boolean): string[] {
+function logDamageIn(manifest: Manifest, isChosen: (piece: BackupLogPiece) => boolean): string[] {
   return manifest.stores.flatMap(({ dir, log }) =>
     (log?.pieces ?? [])
       .filter(isChosen)

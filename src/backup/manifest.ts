@@ -1,61 +1,61 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
-import { SEAT_FILE } from '../broker/tables/tier/tier-state.ts'
+import { TIER_IDENTITY_FILE } from '../broker/tables/tier/tier-state.ts'
 import type { Manifest as SegmentList } from '../store/segments/manifest.ts'
 import { isSegmentName } from '../store/segments/segment-files.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 
-/** Increases with each change of a backup's folder that an earlier version would misread. */
+/** Backup format version. Increase it for each change that an earlier version would misread. */
 const BACKUP_FORMAT = 4
 
-/** Bytes in a file of the backup. */
-export interface Stored {
+/** Size and hash of one file in the backup folder. */
+export interface StoredBlob {
   readonly bytes: number
   readonly sha256: string
 }
 
-/** A file of a store besides its log. */
-export interface SavedFile extends Stored {
-  /** Below the folder of its store. */
+/** A backed-up store file other than the log. */
+export interface SavedFile extends StoredBlob {
+  /** Path relative to the store folder. */
   readonly path: string
-  /** See `hidingHashes`. */
+  /** Set if the password hashes in this copy are encrypted. */
   readonly hasHiddenHashes?: true
 }
 
-/** A file outside of the store. */
-export interface SettingFile extends Stored {
-  /** The setting that names it; `configFile` for that of `-c`. */
+/** A backed-up file from outside the store, such as the settings file. */
+export interface SettingFile extends StoredBlob {
+  /** The setting that names the file, or `configFile` for the file given with `-c`. */
   readonly setting: string
-  /** Where it was. */
+  /** The file's original path. */
   readonly path: string
 }
 
-/** A part of a log without whole records. */
-export interface Damage {
+/** A range of a log that has no intact records. */
+export interface DamagedRange {
   readonly from: number
   readonly end: number
   readonly reason: string
 }
 
-/** CRC-32 of some bytes of a log, which shows whether the log still has them. */
+/** CRC-32 of a byte range of a log, used to check that the log still has those bytes. */
 export interface LogMark {
   readonly from: number
   readonly end: number
   readonly crc: number
 }
 
-/** Consecutive bytes of one file of a log. A piece never changes, so backups share it. */
-export interface Piece extends Stored {
+/** A copy of consecutive bytes from one log file. A piece never changes, so backups share it. */
+export interface BackupLogPiece extends StoredBlob {
   readonly from: number
-  /** Where the next piece begins. After a blank, that is more than `from + bytes`. */
+  /** Log offset of the next piece. After end-of-file padding, it is greater than `from + bytes`. */
   readonly end: number
   readonly records: number
-  /** Messages of batches after their first one, which `records` does not count. Undefined without batches. */
+  /** Extra messages in batch records, which `records` counts as one each. Undefined without batches. */
   readonly batchedMessages?: number | undefined
-  readonly damage: readonly Damage[]
-  /** Its first record. Undefined without records. */
+  readonly damage: readonly DamagedRange[]
+  /** The piece's first record. Undefined without records. */
   readonly head?: LogMark | undefined
-  /** Its last record, and all that follows in the piece. Undefined without records. */
+  /** The piece's last record and any bytes after it. Undefined without records. */
   readonly tail?: LogMark | undefined
 }
 
@@ -63,66 +63,66 @@ export interface Piece extends Stored {
 export type QueueStart = readonly [topic: string, queueId: number, offset: number]
 
 /** The settings on which queues and key index depend. */
-export type QueueShape = Pick<StoreSettings, 'consumeQueueFileBytes' | 'delayLevels' | 'index'>
+export type QueueLayoutSettings = Pick<StoreSettings, 'consumeQueueFileBytes' | 'delayLevels' | 'index'>
 
-/** A log, with what it does not show about its queues. */
+/** A backed-up log, with the queue state that cannot be rebuilt from its records. */
 export interface SavedLog {
-  /** 0 if it has no file. */
+  /** Size of each log file. 0 if the log has no file. */
   readonly fileBytes: number
   readonly files: readonly { readonly start: number; readonly modifiedMs: number }[]
   readonly end: number
-  readonly pieces: readonly Piece[]
-  /** See `QueueInventory.deletedTopics`. */
+  readonly pieces: readonly BackupLogPiece[]
+  /** Deleted topics, each with the log end at the time of its deletion. */
   readonly deletedTopics: readonly (readonly [topic: string, logEnd: number])[]
   /** Queues that do not begin at 0. */
   readonly queueStarts: readonly QueueStart[]
-  readonly shape: QueueShape
+  readonly shape: QueueLayoutSettings
 }
 
-/** A segment, or the copy of its directory. See `pathsOf`. */
+/** A backed-up segment, or the copy of a segment's directory. */
 export interface SegmentFile extends SavedFile {
-  /** What was wrong with it in the store. */
+  /** The damage that the file already had in the store. */
   readonly fault?: string | undefined
 }
 
-/** The sorted records of a store. They depend on nothing after the end of the saved log. */
+/** A store's backed-up segments. They depend on nothing after the end of the saved log. */
 export interface SavedSegments {
   readonly list: SegmentList
   readonly files: readonly SegmentFile[]
 }
 
-/** The store of one broker, or the folder above those of `--shards` and `--replicas`. */
+/** One backed-up store: that of a broker, or the parent folder of the `--shards` and `--replicas` stores. */
 export interface SavedStore {
-  /** Below `storePathRootDir`: empty, `shard-1`, `replica-0` or `shard-1/replica-0`. */
+  /** Path relative to `storePathRootDir`: empty, `shard-1`, `replica-0` or `shard-1/replica-0`. */
   readonly dir: string
-  /** Empty if the store has none. */
+  /** Empty if the store has no broker name. */
   readonly brokerName: string
   /** For a member of a Raft group, the term of its last entry. */
   readonly raftTerm?: number | undefined
-  /** Id of that group. A group that begins from a restore has another one, and its own terms. */
+  /** Id of the member's Raft group. A group that starts from a restore gets a new id and its own terms. */
   readonly raftGroup?: string | undefined
   readonly files: readonly SavedFile[]
-  /** Undefined without a broker. */
+  /** Undefined if the folder holds no broker's store. */
   readonly log?: SavedLog | undefined
-  /** Undefined if the store has never sorted. */
+  /** Undefined if the store has never sorted its log into segments. */
   readonly segments?: SavedSegments | undefined
 }
 
-/** All that one backup consists of. */
+/** Lists everything that belongs to one backup. */
 export interface Manifest {
   readonly format: number
   /** Wall clock time at which the backup began. */
   readonly beganMs: number
-  /** Settings of the broker, for operators. */
+  /** The broker's path settings, recorded as information for operators. */
   readonly storePathRootDir: string
   readonly storePathCommitLog: string
   readonly stores: readonly SavedStore[]
   readonly settingFiles: readonly SettingFile[]
-  /** Only in a bucket: where the files are that can have secrets. */
+  /** Only for a backup to a bucket: paths of the files that were left out because they can contain secrets. */
   readonly leftOut?: readonly string[]
 }
 
-/** The lowest format that has all of these stores, so that older programs restore what they can. */
+/** Returns the lowest backup format that can hold these stores, so that older versions can restore them. */
 export function formatOf(stores: readonly SavedStore[], hasSecrets: boolean): number {
   const isNew = ({ log, segments }: SavedStore): boolean =>
     segments !== undefined || (log?.pieces ?? []).some(({ batchedMessages }) => batchedMessages !== undefined)
@@ -135,7 +135,7 @@ export function formatOf(stores: readonly SavedStore[], hasSecrets: boolean): nu
 export function isTiered({ stores }: Pick<Manifest, 'stores'>): boolean {
   return stores.some(
     ({ files, segments }) =>
-      files.some(({ path }) => path === SEAT_FILE.path) ||
+      files.some(({ path }) => path === TIER_IDENTITY_FILE.path) ||
       segments?.list.segments.some(({ object }) => object !== undefined),
   )
 }
@@ -144,24 +144,24 @@ export function sha256Of(bytes: Buffer): string {
   return createHash('sha256').update(bytes).digest('hex')
 }
 
-/** A line of JSON, and a line with its SHA-256. */
-export function sealed(value: object): Buffer {
+/** Encodes a value as a line of JSON, followed by a line with its SHA-256. */
+export function encodeWithChecksum(value: object): Buffer {
   const json = Buffer.from(JSON.stringify(value))
   return Buffer.concat([json, Buffer.from(`\n${sha256Of(json)}\n`)])
 }
 
-/** @returns the JSON of `sealed`; undefined if it does not match its checksum */
-export function unsealed(content: Buffer): string | undefined {
+/** @returns the JSON from `encodeWithChecksum`; undefined if the checksum does not match */
+export function verifiedJsonOf(content: Buffer): string | undefined {
   const json = content.subarray(0, Math.max(content.indexOf('\n'), 0))
   return content.toString('latin1', json.length).trim() === sha256Of(json) ? json.toString() : undefined
 }
 
 /**
- * @returns undefined if it is damaged, or if a restore would leave its folders
+ * @returns undefined if the manifest is damaged, or has paths that lead outside the restore's folders
  * @throws MqError storeTooNew
  */
 export function decodeManifest(content: Buffer, path: string): Manifest | undefined {
-  const json = unsealed(content)
+  const json = verifiedJsonOf(content)
   if (json === undefined) return undefined
   const manifest: Manifest = JSON.parse(json)
   if (manifest.format > BACKUP_FORMAT)
@@ -171,7 +171,7 @@ export function decodeManifest(content: Buffer, path: string): Manifest | undefi
     segmentFilesIn(manifest).every(isBelow) &&
     segmentsIn(manifest).every(({ name }) => isSegmentName(name)) &&
     manifest.settingFiles.every(({ setting }) => /^\w+$/.test(setting)) &&
-    storedIn(manifest).every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256))
+    blobsIn(manifest).every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256))
   return isSafe ? manifest : undefined
 }
 
@@ -181,7 +181,7 @@ export function isBelow({ path }: Pick<SavedFile, 'path'>): boolean {
   return path.split(/[\\/]/).every((name) => name !== '' && name !== '..')
 }
 
-export function piecesIn({ stores }: Manifest): Piece[] {
+export function piecesIn({ stores }: Manifest): BackupLogPiece[] {
   return stores.flatMap(({ log }) => log?.pieces ?? [])
 }
 
@@ -194,7 +194,7 @@ export function segmentFilesIn({ stores }: Manifest): SegmentFile[] {
 }
 
 /** Everything that a backup needs besides its manifest. */
-export function storedIn(manifest: Manifest): (Piece | SavedFile | SettingFile)[] {
+export function blobsIn(manifest: Manifest): (BackupLogPiece | SavedFile | SettingFile)[] {
   return [
     ...manifest.settingFiles,
     ...manifest.stores.flatMap(({ files }) => files),
@@ -203,10 +203,10 @@ export function storedIn(manifest: Manifest): (Piece | SavedFile | SettingFile)[
   ]
 }
 
-export function bytesIn(all: readonly Pick<Stored, 'bytes'>[]): number {
+export function bytesIn(all: readonly Pick<StoredBlob, 'bytes'>[]): number {
   return all.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-export function messagesIn(pieces: readonly Piece[]): number {
+export function messagesIn(pieces: readonly BackupLogPiece[]): number {
   return pieces.reduce((sum, { batchedMessages = 0, records }) => sum + records + batchedMessages, 0)
 }

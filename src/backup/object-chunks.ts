@@ -1,12 +1,12 @@
 import type { Bucket, ByteRange } from '../base/bucket.ts'
 import type { Job } from './job.ts'
 
-/** Objects that are read at a time. Each has up to two ranges in memory. */
+/** Number of objects that are downloaded in parallel. Each has up to two ranges in memory. */
 export const DOWNLOADS = 8
 const RANGE_BYTES = 4 * 1024 * 1024
 
 /**
- * Reads a part of an object at the pace of a job. Ends early if the object is short or missing.
+ * Reads a range of an object at the job's rate. Ends early if the object is short or missing.
  * @throws BucketError
  */
 export async function* objectChunks(
@@ -15,7 +15,7 @@ export async function* objectChunks(
   range: ByteRange,
 ): AsyncGenerator<Buffer> {
   const end = range.at + range.bytes
-  // settled, because nobody may wait for the last request
+  // Use allSettled, because the last request may never be awaited and must not reject unhandled.
   const request = (at: number): Promise<PromiseSettledResult<Buffer | undefined>[]> =>
     Promise.allSettled(at < end ? [bucket.get(key, { at, bytes: Math.min(RANGE_BYTES, end - at) })] : [])
   let next = request(range.at)

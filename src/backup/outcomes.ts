@@ -1,12 +1,12 @@
-import { counted, isoText, localText } from '../admin/output/rows.ts'
+import { countText, isoText, localText } from '../admin/output/rows.ts'
 import type { Clock } from '../base/host.ts'
 import { sizeText } from '../base/written/amounts.ts'
 import type { BackupOutcome } from './backup-command.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { CheckResult } from './check-backup.ts'
 import type { BackupResult } from './make-backup.ts'
-import { bytesIn, isTiered, type Manifest, messagesIn, piecesIn, segmentsIn, storedIn } from './manifest.ts'
-import type { RestoreOrder, RestoreResult } from './restore-backup.ts'
+import { blobsIn, bytesIn, isTiered, type Manifest, messagesIn, piecesIn, segmentsIn } from './manifest.ts'
+import type { RestoreOptions, RestoreResult } from './restore-backup.ts'
 
 export function backupOutcome(clock: Clock, dir: string, result: BackupResult): BackupOutcome {
   const { copiedBytes, deleted, keptBytes, knownProblems, manifest, number, problems } = result
@@ -71,7 +71,11 @@ export function checkOutcome({ backups, checkedBytes, knownProblems, problems }:
   return { lines, record: { checkedBytes, intact, damaged }, problems, knownProblems }
 }
 
-export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: RestoreResult): BackupOutcome {
+export function restoreOutcome(
+  clock: Clock,
+  { config }: RestoreOptions,
+  result: RestoreResult,
+): BackupOutcome {
   const { knownProblems, manifest, number, problems, records, settingFiles, warnings } = result
   const { storePathCommitLog, storePathRootDir } = config
   const time = localText(clock.localTime(manifest.beganMs))
@@ -110,7 +114,7 @@ interface RestoredStore {
   readonly isRaftMember: boolean
 }
 
-export function startAdvice(stores: readonly RestoredStore[], config: RestoreOrder['config']): string[] {
+export function startAdvice(stores: readonly RestoredStore[], config: RestoreOptions['config']): string[] {
   const setFileBytes = config.storeAt('').commitLogFileBytes
   const shards = new Set(stores.flatMap(({ dir }) => /^shard-\d+/.exec(dir)?.[0] ?? [])).size
   const hasGaps = stores.some(({ dir }) => Number(/^shard-(\d+)/.exec(dir)?.[1]) >= shards)
@@ -132,7 +136,7 @@ function summaryOf(clock: Clock, number: number, manifest: Manifest): object {
   const { beganMs, settingFiles, storePathCommitLog, storePathRootDir } = manifest
   return {
     ...{ number, began: isoText(clock.localTime(beganMs), beganMs), beganMs },
-    ...{ messages: messagesIn(piecesIn(manifest)), bytes: bytesIn(storedIn(manifest)) },
+    ...{ messages: messagesIn(piecesIn(manifest)), bytes: bytesIn(blobsIn(manifest)) },
     ...{ storePathRootDir, storePathCommitLog, settingFiles: settingFiles.map(({ path }) => path) },
     leftOut: manifest.leftOut,
     segments: segmentsIn(manifest).length,
@@ -147,15 +151,17 @@ function summaryOf(clock: Clock, number: number, manifest: Manifest): object {
 function contentText(manifest: Manifest): string {
   const names = manifest.stores.map(({ brokerName }) => brokerName).filter((name) => name !== '')
   const messages = messagesText(messagesIn(piecesIn(manifest)), manifest)
-  return `${messages}${names.length > 0 ? ` of ${names.join(', ')}` : ''}, ${sizeText(bytesIn(storedIn(manifest)))}`
+  return `${messages}${names.length > 0 ? ` of ${names.join(', ')}` : ''}, ${sizeText(bytesIn(blobsIn(manifest)))}`
 }
 
 function messagesText(logMessages: number, manifest: Manifest): string {
   const { length } = segmentsIn(manifest)
-  return counted(logMessages, 'message') + (length > 0 ? ` in the log and ${counted(length, 'segment')}` : '')
+  return (
+    countText(logMessages, 'message') + (length > 0 ? ` in the log and ${countText(length, 'segment')}` : '')
+  )
 }
 
-/** What decides between the backups of the members of a Raft group. */
+/** Formats the Raft group, term and log end, by which an operator chooses among the members' backups. */
 function memberText({ stores }: Manifest): string {
   const own = stores.find(({ dir }) => dir === '')
   if (own?.raftGroup === undefined) return ''

@@ -2,29 +2,29 @@ import { SecretBox } from '../auth/secret-box.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
-import { sideBySide } from '../base/side-by-side.ts'
+import { mapConcurrently } from '../base/side-by-side.ts'
 import { runToEnd } from '../base/steps.ts'
-import { canHaveHashes, KEY_NAME, keyFolderOf, NO_CIPHERTEXT, showingHashes } from './hidden-hashes.ts'
+import { canHaveHashes, decryptingHashes, KEY_NAME, keyFolderOf, NO_CIPHERTEXT } from './hidden-hashes.ts'
 import type { SourceFile, SourceStore } from './restore-source.ts'
 
 const USER_FOLDERS = ['auth/', 'namesrv/auth/']
-/** In tables and journals, as `UserTable` writes it. */
-const SEALED = /"sealed(?:Password|Hashes)":\s*"([^"]+)"/g
+/** Matches the encrypted passwords and hashes that `UserTable` writes to tables and journals. */
+const SEALED_SECRET_PATTERN = /"sealed(?:Password|Hashes)":\s*"([^"]+)"/g
 
 type Box = Pick<SecretBox, 'open'>
 
-/** A file that was read. The restore itself reports its problem. */
-interface Loaded {
+/** A backup file with its content. If it is damaged, the restore reports that elsewhere. */
+interface LoadedFile {
   readonly file: SourceFile
   readonly content: Buffer
   readonly problem: string | undefined
 }
 
-/** What to do with users whose key is not in the source of a restore. */
-export interface KeyOrder {
+/** How a restore treats users whose encryption key is not in the backup. */
+export interface PasswordKeyOptions {
   /** Paths of copies of `secret.key`. Each shard and each member of a group has its own. */
   readonly passwordKeys?: readonly string[]
-  /** Whether users are left out if no key fits. */
+  /** Whether to restore without the users if no key decrypts their passwords. */
   readonly leavesUsers?: boolean
 }
 
@@ -34,23 +34,27 @@ export interface KeyedStore {
 }
 
 /**
- * Adds the keys that decrypt the passwords of a store, and decrypts its password hashes.
- * @throws MqError badSetting if one is missing
+ * Adds the keys that decrypt a store's passwords, and decrypts its password hashes.
+ * @throws MqError badSetting if a key is missing
  */
-export async function withKeys(host: Host, store: SourceStore, order: KeyOrder): Promise<KeyedStore> {
+export async function withKeys(
+  host: Host,
+  store: SourceStore,
+  order: PasswordKeyOptions,
+): Promise<KeyedStore> {
   const keys = (order.passwordKeys ?? []).map((path) => keyAt(host, path))
   const warnings: string[] = []
   let { files } = store
   for (const folder of USER_FOLDERS) {
     const own = files.filter(({ path }) => path.startsWith(folder))
     if (own.some(({ path }) => path === folder + KEY_NAME)) continue
-    const loaded = await sideBySide(
+    const loaded = await mapConcurrently(
       files.filter(({ path }) => canHaveHashes(path) && keyFolderOf(path) === folder),
       1,
       load,
     )
     const sealed = loaded.flatMap(sealedIn)
-    const key = keys.find(({ box }) => sealed.some((text) => opened(box, text) !== undefined))
+    const key = keys.find(({ box }) => sealed.some((text) => tryDecrypt(box, text) !== undefined))
     const place = `${store.dir && `${store.dir}/`}${folder}`
     const lacksKey = !key && sealed.some((text) => text !== NO_CIPHERTEXT)
     if (lacksKey && !order.leavesUsers) throw refusalFor(place, keys.length > 0)
@@ -62,7 +66,7 @@ export async function withKeys(host: Host, store: SourceStore, order: KeyOrder):
       )
     }
     const lost = new Set<string>()
-    const shown = new Map(loaded.map((each) => [each.file, withHashes(each, key?.box, lost)]))
+    const shown = new Map(loaded.map((each) => [each.file, withDecryptedHashes(each, key?.box, lost)]))
     if (lost.size > 0) warnings.push(lossWarningFor(place, lost))
     files = files.map((file) => shown.get(file) ?? file)
   }
@@ -92,31 +96,37 @@ function keyAt({ disk }: Host, path: string): { box: Box; content: Buffer } {
   }
 }
 
-async function load(file: SourceFile): Promise<Loaded> {
+async function load(file: SourceFile): Promise<LoadedFile> {
   const chunks: Buffer[] = []
   const problem = await file.read((chunk) => chunks.push(Buffer.from(chunk)))
   return { file, problem, content: Buffer.concat(chunks) }
 }
 
-function sealedIn({ content, file: { path } }: Loaded): string[] {
-  const passwords = path.startsWith(keyFolderOf(path)) ? [...content.toString('latin1').matchAll(SEALED)] : []
+function sealedIn({ content, file: { path } }: LoadedFile): string[] {
+  const passwords = path.startsWith(keyFolderOf(path))
+    ? [...content.toString('latin1').matchAll(SEALED_SECRET_PATTERN)]
+    : []
   const all = passwords.flatMap(([, sealed]) => sealed ?? [])
-  runToEnd(showingHashes(path, content, (sealed) => void all.push(sealed)))
+  runToEnd(decryptingHashes(path, content, (sealed) => void all.push(sealed)))
   return all
 }
 
-/** @param lost gets the path if a hash cannot be decrypted */
-function withHashes({ content, file, problem }: Loaded, box: Box | undefined, lost: Set<string>): SourceFile {
+/** @param lost receives the file's path if a hash cannot be decrypted */
+function withDecryptedHashes(
+  { content, file, problem }: LoadedFile,
+  box: Box | undefined,
+  lost: Set<string>,
+): SourceFile {
   const open = (sealed: string): string | undefined => {
-    const hash = box && opened(box, sealed)
+    const hash = box && tryDecrypt(box, sealed)
     if (hash === undefined) lost.add(file.path)
     return hash
   }
-  const shown = runToEnd(showingHashes(file.path, content, open))
+  const shown = runToEnd(decryptingHashes(file.path, content, open))
   return shown.equals(content) ? file : fileWith(file.path, shown, problem)
 }
 
-function opened(box: Box, sealed: string): string | undefined {
+function tryDecrypt(box: Box, sealed: string): string | undefined {
   try {
     return box.open(sealed)
   } catch (error) {

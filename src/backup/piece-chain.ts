@@ -1,56 +1,55 @@
-import { passAll } from '../store/commit-log/log-gap.ts'
+import { skipAllGaps } from '../store/commit-log/log-gap.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
-import { isBlankFile, nextWhole } from '../store/commit-log/whole-records.ts'
+import { isBlankFile, nextValidRecordOffset } from '../store/commit-log/whole-records.ts'
 import { RangeSet } from '../store/files/range-set.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import { CHUNK_BYTES, type Job } from './job.ts'
 import type { LiveLog } from './live-log.ts'
-import type { Piece } from './manifest.ts'
+import type { BackupLogPiece } from './manifest.ts'
 import { PieceCopy } from './piece-copy.ts'
 
-interface Parts {
+interface PieceChainParts {
   readonly folder: BackupFolder
   readonly job: Job
-  /** Called after each new piece, with all pieces. */
-  readonly onCopied: (pieces: readonly Piece[], piece: Piece) => Promise<void>
+  /** Called after each log piece is copied, with all pieces so far. */
+  readonly onCopied: (pieces: readonly BackupLogPiece[], piece: BackupLogPiece) => Promise<void>
 }
 
-/** The pieces of one log that a backup has so far, ascending. */
+/** The pieces of one log that a backup has copied so far, sorted by offset. */
 export class PieceChain {
-  pieces: readonly Piece[]
-  readonly #parts: Parts
+  pieces: readonly BackupLogPiece[]
+  readonly #parts: PieceChainParts
 
-  /** @param known those of an earlier backup of this log */
-  constructor(parts: Parts, known: readonly Piece[]) {
+  /** @param known the pieces from an earlier backup of this log */
+  constructor(parts: PieceChainParts, known: readonly BackupLogPiece[]) {
     this.#parts = parts
     this.pieces = known.filter((piece) => parts.folder.has(piece))
   }
 
   /**
-   * Drops the pieces that have expired, and those after a cut of the log. Two logs with the same record at the
-   * same offset are equal before it, as for slaves. So older pieces are not compared, and stay intact if
-   * the disk of the broker damages its own copy.
+   * Drops the pieces that have expired or were truncated from the log. As in replication, two logs with the same record
+   * at the same offset are equal before it. So older pieces are not compared, and survive damage on the broker's disk.
    */
   follow(log: LiveLog): void {
-    const last = this.pieces.findLastIndex(({ tail }) => tail && log.holds(tail))
+    const last = this.pieces.findLastIndex(({ tail }) => tail && log.matchesMark(tail))
     this.pieces = this.pieces.slice(0, last + 1).filter(({ from }) => from >= log.firstOffset)
   }
 
   /**
    * Drops the pieces that the broker has repaired since, so that they are copied again.
-   * @throws StoreMoved; the disk's error
+   * @throws StoreChangedError; the disk's error
    */
   dropRepaired(log: LiveLog): void {
     this.pieces = this.pieces.filter((piece) => !isRepaired(log, piece))
   }
 
   /**
-   * Copies all that is missing before an offset.
-   * @throws StoreMoved; the disk's error. Complete pieces stay
+   * Copies all missing log ranges before an offset.
+   * @throws StoreChangedError; the disk's error. Completed pieces are kept
    */
   async extend(log: LiveLog, end: number): Promise<void> {
     const { job, onCopied } = this.#parts
-    const ranges = this.#missing(log, end)
+    const ranges = this.#missingRanges(log, end)
     job.begin(
       'copying the log',
       ranges.reduce((sum, range) => sum + range.end - range.from, 0),
@@ -58,7 +57,7 @@ export class PieceChain {
     for (const range of ranges) {
       for (let at = range.from; at < range.end; ) {
         const before = this.pieces.findLast(({ from, tail }) => tail && from < at)
-        // the record before a piece that was deleted from the backup may be damaged in the log by now
+        // Skip the check when refilling a gap: the record before the gap may be damaged in the log by now.
         const guard = this.pieces.some(({ from }) => from > at) ? undefined : before?.tail
         const piece = await new PieceCopy({ ...this.#parts, log }, at, guard).run(range.end)
         this.pieces = [...this.pieces, piece].sort((one, other) => one.from - other.from)
@@ -68,8 +67,8 @@ export class PieceChain {
     }
   }
 
-  /** No range has more than one file. */
-  #missing(log: LiveLog, end: number): { from: number; end: number }[] {
+  /** Returns the log ranges before `end` that no piece covers. Each range lies within one file. */
+  #missingRanges(log: LiveLog, end: number): { from: number; end: number }[] {
     const ranges: { from: number; end: number }[] = []
     let next = 0
     for (const { start } of log.files) {
@@ -87,13 +86,14 @@ export class PieceChain {
   }
 }
 
-/** Whether the log has records that a piece lacks, and all that it has. */
-function isRepaired(log: LiveLog, { damage, end, from, records }: Piece): boolean {
+/** Whether the log now has all of a piece's records, and also some that the piece lacks. */
+function isRepaired(log: LiveLog, { damage, end, from, records }: BackupLogPiece): boolean {
   if (!log.has(from)) return false
-  if (damage.length === 0) return records === 0 && !isBlankFile(log, from) && nextWhole(log, from, end) < end
-  if (damage.every((gap) => nextWhole(log, gap.from, gap.end) === gap.end)) return false
+  if (damage.length === 0)
+    return records === 0 && !isBlankFile(log, from) && nextValidRecordOffset(log, from, end) < end
+  if (damage.every((gap) => nextValidRecordOffset(log, gap.from, gap.end) === gap.end)) return false
   const known = new RangeSet(damage)
-  const walk = new LogWalk(log.fileAt(from), from, { ...passAll(end), knownEnd: end }, CHUNK_BYTES)
+  const walk = new LogWalk(log.fileAt(from), from, { ...skipAllGaps(end), knownEnd: end }, CHUNK_BYTES)
   let [keptCount, newCount] = [0, 0]
   while (walk.next() && walk.end <= end) {
     if (known.overlaps(walk.record.physicalOffset, walk.end)) newCount++
@@ -106,7 +106,7 @@ function isRepaired(log: LiveLog, { damage, end, from, records }: Piece): boolea
  * Whether a log can be the continuation of saved pieces: it has one of their records, or begins after
  * all of them.
  */
-export function continues(log: LiveLog, pieces: readonly Piece[]): boolean {
+export function continuesPieces(log: LiveLog, pieces: readonly BackupLogPiece[]): boolean {
   const marks = pieces.flatMap(({ head, tail }) => (head && tail ? [head, tail] : []))
-  return marks.every(({ from }) => from < log.firstOffset) || marks.some((mark) => log.holds(mark))
+  return marks.every(({ from }) => from < log.firstOffset) || marks.some((mark) => log.matchesMark(mark))
 }

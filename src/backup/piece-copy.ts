@@ -2,40 +2,40 @@ import { crc32OfAll } from '../protocol/bytes/crc32.ts'
 import { BLANK_BYTES } from '../protocol/message/record-draft.ts'
 import type { RecordScan } from '../protocol/message/record-scan.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
-import type { BackupFolder, NewFile } from './backup-folder.ts'
+import type { BackupFileWriter, BackupFolder } from './backup-folder.ts'
 import { CHUNK_BYTES, type Job } from './job.ts'
-import { type LiveLog, StoreMoved } from './live-log.ts'
-import type { Damage, LogMark, Piece } from './manifest.ts'
+import { type LiveLog, StoreChangedError } from './live-log.ts'
+import type { BackupLogPiece, DamagedRange, LogMark } from './manifest.ts'
 
-/** A piece ends after this size. An interrupted backup has to copy no more than that again. */
+/** Target size of a log piece. An interrupted backup has to copy at most this much again. */
 const PIECE_BYTES = 256 * 1024 * 1024
 
-interface Parts {
+interface PieceCopyParts {
   readonly log: LiveLog
   readonly folder: BackupFolder
   readonly job: Job
 }
 
-/** Copies one piece of a log. It writes the very bytes that it has checked, record by record. */
+/** Copies one log piece. It checks each record and writes exactly the bytes that it has checked. */
 export class PieceCopy {
-  readonly #parts: Parts
+  readonly #parts: PieceCopyParts
   readonly #from: number
-  readonly #damage: Damage[] = []
-  /** Bytes that are not written yet. */
+  readonly #damage: DamagedRange[] = []
+  /** Buffer for bytes that are not written yet. */
   readonly #chunk: Buffer
   #chunkBytes = 0
-  /** Offset after the bytes that were taken. */
+  /** Log offset after the last byte that was copied. */
   #at: number
   #records = 0
   #batchedMessages: number | undefined
   #lastRecordAt = -1
   #head: LogMark | undefined
   #tail: LogMark | undefined
-  /** Bytes that the log must still have, or else it was cut, and what was read since does not follow them. */
+  /** Bytes that the log must still have. Otherwise it was truncated, and later reads do not continue this piece. */
   #guard: LogMark | undefined
 
-  /** @param before the tail of the piece that this one continues */
-  constructor(parts: Parts, from: number, before: LogMark | undefined) {
+  /** @param before the last record of the previous piece */
+  constructor(parts: PieceCopyParts, from: number, before: LogMark | undefined) {
     this.#parts = parts
     this.#from = from
     this.#at = from
@@ -44,14 +44,14 @@ export class PieceCopy {
   }
 
   /**
-   * @param limit offset in the same file, or its end, up to which the log is known to be written
-   * @throws StoreMoved; the disk's error
+   * @param limit end of the data known to be written, within the same log file
+   * @throws StoreChangedError; the disk's error
    */
-  async run(limit: number): Promise<Piece> {
+  async run(limit: number): Promise<BackupLogPiece> {
     const { folder } = this.#parts
     const file = folder.create()
     try {
-      const end = await this.#walk(file, limit)
+      const end = await this.#copyRecords(file, limit)
       await this.#write(file)
       return await file.keep((stored) => ({
         ...{ from: this.#from, end, ...stored, records: this.#records, damage: this.#damage },
@@ -64,19 +64,19 @@ export class PieceCopy {
   }
 
   /** @returns the end of the piece */
-  async #walk(file: NewFile, limit: number): Promise<number> {
+  async #copyRecords(file: BackupFileWriter, limit: number): Promise<number> {
     const bytes = this.#parts.log.fileAt(this.#from)
-    const gaps: Damage[] = []
-    const passes = ({ end, from, reason }: Damage): boolean =>
+    const gaps: DamagedRange[] = []
+    const passes = ({ end, from, reason }: DamagedRange): boolean =>
       gaps.push({ from, end: Math.min(end, limit), reason }) > 0
     const walk = new LogWalk(bytes, this.#from, { end: limit, knownEnd: limit, passes }, CHUNK_BYTES)
     const { record } = walk
     while (this.#at < limit && this.#at - this.#from < PIECE_BYTES) {
       const isRecord = walk.next() && record.physicalOffset < limit
-      if (gaps.length > 0) for (const gap of gaps.splice(0)) await this.#takeGap(file, gap)
+      if (gaps.length > 0) for (const gap of gaps.splice(0)) await this.#copyDamagedRange(file, gap)
       if (!isRecord) {
-        // the blank at the end of the file: what follows its head has no meaning
-        await this.#takeRaw(file, Math.min(this.#at + BLANK_BYTES, limit))
+        // The rest of the file is padding, so copy only the padding's header.
+        await this.#copyRaw(file, Math.min(this.#at + BLANK_BYTES, limit))
         return limit
       }
       if (this.#chunkBytes + record.bytes > this.#chunk.length) await this.#write(file)
@@ -97,15 +97,15 @@ export class PieceCopy {
   }
 
   /** Damaged bytes are copied too: the records after them keep their offsets, and a restore sets them aside. */
-  async #takeGap(file: NewFile, gap: Damage): Promise<void> {
+  async #copyDamagedRange(file: BackupFileWriter, gap: DamagedRange): Promise<void> {
     this.#parts.log.reloadChecksums()
     const again = new LogWalk(this.#parts.log.fileAt(gap.from), gap.from, undefined, CHUNK_BYTES)
-    if (again.next() || again.end > gap.from) throw new StoreMoved('the log was written again')
+    if (again.next() || again.end > gap.from) throw new StoreChangedError('the log was written again')
     this.#damage.push(gap)
-    await this.#takeRaw(file, gap.end)
+    await this.#copyRaw(file, gap.end)
   }
 
-  async #takeRaw(file: NewFile, end: number): Promise<void> {
+  async #copyRaw(file: BackupFileWriter, end: number): Promise<void> {
     await this.#write(file)
     for (const chunk of this.#parts.log.chunksOf(this.#at, end)) {
       this.#at += chunk.length
@@ -113,11 +113,14 @@ export class PieceCopy {
     }
   }
 
-  /** @param bytes those that end at `#at` */
-  async #write(file: NewFile, bytes: Buffer = this.#chunk.subarray(0, this.#chunkBytes)): Promise<void> {
+  /** @param bytes the bytes to write, which end at log offset `#at` */
+  async #write(
+    file: BackupFileWriter,
+    bytes: Buffer = this.#chunk.subarray(0, this.#chunkBytes),
+  ): Promise<void> {
     if (bytes.length === 0) return
     const { job, log } = this.#parts
-    if (this.#guard && !log.holds(this.#guard)) throw new StoreMoved('the log was cut')
+    if (this.#guard && !log.matchesMark(this.#guard)) throw new StoreChangedError('the log was cut')
     const [from, end, tail] = [this.#lastRecordAt, this.#at, this.#tail]
     const skipped = from - (end - bytes.length)
     if (from >= 0 && skipped >= 0) {
@@ -126,7 +129,7 @@ export class PieceCopy {
     } else if (tail) this.#tail = { from, end, crc: crc32OfAll([bytes], tail.crc) }
     file.add(bytes)
     this.#chunkBytes = 0
-    // a deleted file must not keep its space during a wait
+    // Close the log before waiting, so that a deleted file does not keep its disk space.
     log.close()
     await job.advance(bytes.length)
   }

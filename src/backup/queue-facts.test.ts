@@ -3,13 +3,13 @@ import { describe, it } from 'node:test'
 import { BatchStore } from '../store/test-kit/test-batches.ts'
 import { testHost } from '../store/test-kit/test-store.ts'
 import { Job } from './job.ts'
-import { QueueFacts } from './queue-facts.ts'
+import { QueueStateReader } from './queue-facts.ts'
 
 describe('QueueFacts', () => {
   it('finds the offset after the expired batches of a queue', async () => {
     const { disk, stored } = await BatchStore.stopped()
-    const job = new Job({ clock: testHost().clock, breathe: () => Promise.resolve() })
-    const facts = new QueueFacts(disk, '/store')
+    const job = new Job({ clock: testHost().clock, yieldToEventLoop: () => Promise.resolve() })
+    const facts = new QueueStateReader(disk, '/store')
     for (const { physicalOffset, queueOffset } of stored.slice(1))
       assert.deepEqual(await facts.starts(job, physicalOffset, new Map()), [['T', 0, queueOffset]])
   })

@@ -14,8 +14,8 @@ import type { Job } from './job.ts'
 import type { LiveLog } from './live-log.ts'
 import type { QueueStart } from './manifest.ts'
 
-/** Reads what the files of queues show, and the log does not. The broker may be running. */
-export class QueueFacts {
+/** Reads the queue state that cannot be rebuilt from the log. The broker may be running. */
+export class QueueStateReader {
   /** Queues that could not be read, with the reason. */
   readonly unreadable: string[] = []
   readonly #disk: Disk
@@ -29,10 +29,10 @@ export class QueueFacts {
   }
 
   /**
-   * Finds the offsets at which queues continue after their expired messages. The files have the entries of
-   * all these: retention deletes only messages before a checkpoint.
+   * Finds the offset at which each queue continues after its expired messages. The queue files have entries for all of
+   * them, because retention deletes only messages before a checkpoint.
    * @param logFrom start of the log
-   * @param deletedTopics one that was deleted after that start has begun again at 0
+   * @param deletedTopics a topic deleted after `logFrom` has restarted at offset 0
    */
   async starts(job: Job, logFrom: number, deletedTopics: ReadonlyMap<string, number>): Promise<QueueStart[]> {
     const starts: QueueStart[] = []
@@ -44,25 +44,24 @@ export class QueueFacts {
       if (topic === undefined || (deletedTopics.get(topic) ?? -1) >= logFrom) continue
       for (const queueId of this.#idsIn(`${this.#dir}/${name}`)) {
         const dir = `${this.#dir}/${name}/${queueId}`
-        const offset = this.#tried(dir, () => this.#lastBefore(dir, logFrom))?.end ?? 0
+        const offset = this.#readWithRetry(dir, () => this.#lastBefore(dir, logFrom))?.end ?? 0
         if (offset > 0) starts.push([topic, queueId, offset])
       }
-      await job.breathe()
+      await job.yieldToEventLoop()
     }
     return starts
   }
 
   /**
-   * The delay levels with which the broker has computed due times. They count, because it may have got
-   * `messageDelayLevel` as a flag.
-   * @param set the levels of the settings
+   * Infers the delay levels that the broker really used, because it may have got `messageDelayLevel` as a flag.
+   * @param set the levels in the settings
    */
   delayLevels(log: LiveLog, set: string): string {
     const delays = new Map<number, number | undefined>()
     const topicDir = `${this.#dir}/${SystemTopic.SCHEDULE}`
     for (const queueId of this.#idsIn(topicDir)) {
       const dir = `${topicDir}/${queueId}`
-      const entry = this.#tried(dir, () => this.#lastBefore(dir, Number.POSITIVE_INFINITY))?.entry
+      const entry = this.#readWithRetry(dir, () => this.#lastBefore(dir, Number.POSITIVE_INFINITY))?.entry
       if (!entry || !log.has(entry.physicalOffset)) continue
       const walk = new LogWalk(log, entry.physicalOffset, undefined, entry.bytes)
       if (!walk.next() || walk.record.topic !== SystemTopic.SCHEDULE) continue
@@ -73,10 +72,10 @@ export class QueueFacts {
 
   #idsIn(dir: string): number[] {
     const list = (): string[] => (this.#disk.statSync(dir)?.isDirectory ? this.#disk.listSync(dir) : [])
-    return (this.#tried(dir, list) ?? []).filter((name) => /^\d+$/.test(name)).map(Number)
+    return (this.#readWithRetry(dir, list) ?? []).filter((name) => /^\d+$/.test(name)).map(Number)
   }
 
-  /** The last entry whose record is before a log offset, and the queue offset after it. */
+  /** Returns the last queue entry whose record is before a log offset, and the queue offset after that entry. */
   #lastBefore(dir: string, logOffset: number): { end: number; entry?: QueueEntry } {
     const buffer = Buffer.alloc(CQ_ENTRY_BYTES)
     let first = 0
@@ -101,8 +100,8 @@ export class QueueFacts {
     return { end: first }
   }
 
-  /** Reads again if retention or the deletion of a topic has taken a file. */
-  #tried<Result>(dir: string, read: () => Result): Result | undefined {
+  /** Retries a read if retention or a topic deletion has removed a file. */
+  #readWithRetry<Result>(dir: string, read: () => Result): Result | undefined {
     for (let attempt = 1; ; attempt++) {
       try {
         return read()

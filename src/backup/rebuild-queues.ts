@@ -2,7 +2,7 @@ import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import type { Steps } from '../base/steps.ts'
 import { Turn } from '../base/turn.ts'
-import { noteRestoredMarks } from '../broker/topics/producers/restored-marks.ts'
+import { recordRestoredMarks } from '../broker/topics/producers/restored-marks.ts'
 import { INVENTORY_FILE } from '../store/consume-queue/queue-inventory.ts'
 import { logScrub } from '../store/damage/scrub/log-scrub.ts'
 import { MessageStore } from '../store/message-store.ts'
@@ -11,10 +11,13 @@ import type { StoreSettings } from '../store/store-settings.ts'
 import type { Job } from './job.ts'
 import type { SourceLog } from './restore-source.ts'
 
-/** Steps of the rebuild between two looks at the signal. */
-const STEPS_PER_BREATH = 256
+/** Number of rebuild steps between two checks of the abort signal. */
+const STEPS_PER_YIELD = 256
 
-/** Builds queues, key index and checksums as `ternmq store rebuild` does. That checks each record again. @returns the number of records */
+/**
+ * Builds queues, key index and checksums like `ternmq store rebuild`, and so checks each record again. @returns the
+ * number of records
+ */
 export async function rebuildQueues(
   host: Host,
   job: Job,
@@ -28,14 +31,14 @@ export async function rebuildQueues(
   const store = new MessageStore(host, new Turn(host.clock), {
     ...{ ...settings, ...log.shape, index: log.shape.index, commitLogFileBytes: log.fileBytes },
     ...{ isRebuild: true, acceptsHole: true, acceptsLostLog: false },
-    // only the broker deletes messages
+    // Turn retention off: a restore must not delete messages.
     retention: {
       ...settings.retention,
       fileReservedHours: Number.MAX_SAFE_INTEGER,
       isCleanForciblyEnabled: false,
     },
   })
-  const marks = noteRestoredMarks(disk, store)
+  const marks = recordRestoredMarks(disk, store)
   const from = log.files[0]?.start ?? 0
   job.begin('building queues and key index', log.end - from)
   const doneBytes = (): number => Math.max((store.index?.nextOffset ?? 0) - from, 0)
@@ -43,12 +46,12 @@ export async function rebuildQueues(
   try {
     marks.save()
     const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
-    await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
-    // the bytes are proven now. The scrubber would also take over damage that comes before its first pass
+    await store.expiredQueues.applyEnds(Buffer.from(JSON.stringify({ ends })))
+    // Write checksums while the bytes are verified. The scrubber would accept damage from before its first pass.
     job.begin('writing checksums', log.end - from)
     for await (const { position } of logScrub(store.log, store.checksums).check()) {
-      job.reach(Number(position) - from)
-      await job.breathe()
+      job.reportProgress(Number(position) - from)
+      await job.yieldToEventLoop()
     }
   } finally {
     await store.close({ isPatient: true })
@@ -66,9 +69,9 @@ async function runSteps<Result>(
     for (let count = 1; ; count++) {
       const next = steps.next()
       if (next.done) return next.value as Result
-      if (count % STEPS_PER_BREATH !== 0) continue
-      job.reach(doneBytes())
-      await job.breathe()
+      if (count % STEPS_PER_YIELD !== 0) continue
+      job.reportProgress(doneBytes())
+      await job.yieldToEventLoop()
     }
   } finally {
     steps.return(undefined)

@@ -2,42 +2,42 @@ import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { firstFew } from '../base/written/first-few.ts'
 import { AcceptedDamage } from './accepted-damage.ts'
-import { BackupFolder, type BackupPlace } from './backup-folder.ts'
+import { BackupFolder, type BackupLocation } from './backup-folder.ts'
 import { readStored } from './check-backup.ts'
 import type { Job } from './job.ts'
 import { damageIn, shortLogsIn } from './make-backup.ts'
-import type { Manifest, Piece, SavedFile } from './manifest.ts'
-import { type Restored, RestoreRun, type RunOrder } from './restore-run.ts'
-import { type Content, presenceOf, type RestoreSource } from './restore-source.ts'
+import type { BackupLogPiece, Manifest, SavedFile } from './manifest.ts'
+import { RestoreRun, type RestoreRunOptions, type RestoreSummary } from './restore-run.ts'
+import { presenceOf, type RestoreSource, type SourceContent } from './restore-source.ts'
 import { RestoreTarget } from './restore-target.ts'
 import { refuseNested } from './store-layout.ts'
 
-export interface RestoreOrder extends RunOrder, BackupPlace {
-  /** Undefined for the newest. */
+export interface RestoreOptions extends RestoreRunOptions, BackupLocation {
+  /** Number of the backup to restore. Undefined for the newest. */
   readonly number: number | undefined
 }
 
-export interface RestoreResult extends Restored {
+export interface RestoreResult extends RestoreSummary {
   readonly number: number
   readonly manifest: Manifest
-  /** Records that were damaged in the store already. */
+  /** Records that were already damaged in the store when they were backed up. */
   readonly knownProblems: readonly string[]
 }
 
 /**
- * Restores a backup into an empty store, and builds its queues and key index. No broker starts there before
- * that is complete.
+ * Restores a backup into an empty store, and builds its queues and key index. No broker can start on the store until
+ * the restore is complete.
  * @throws MqError; the disk's error
  */
-export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): Promise<RestoreResult> {
+export async function restoreBackup(host: Host, job: Job, order: RestoreOptions): Promise<RestoreResult> {
   const { config, configFile, dir } = order
   const folder = await BackupFolder.open(host, order)
-  const { manifest, number } = await chosen(folder, order.number)
+  const { manifest, number } = await chooseBackup(folder, order.number)
   refuseNested(host.disk, config, dir)
   const dirs = manifest.stores.map((store) => store.dir)
   const target = new RestoreTarget(config, dirs, configFile)
   target.checkEmpty(host.disk)
-  const run = await RestoreRun.checked(host, job, order, sourceOf(folder, job, manifest, order))
+  const run = await RestoreRun.createChecked(host, job, order, sourceOf(folder, job, manifest, order))
   const restored = await target.fill(host, (disk) => run.write(disk))
   return {
     number,
@@ -51,20 +51,20 @@ function sourceOf(
   folder: BackupFolder,
   job: Job,
   { settingFiles, stores }: Manifest,
-  order: RunOrder,
+  order: RestoreRunOptions,
 ): RestoreSource {
-  const readable = <Saved extends Piece | SavedFile>(
+  const readable = <Saved extends BackupLogPiece | SavedFile>(
     all: readonly Saved[],
     fileBytes = 0,
-  ): (Saved & Content)[] =>
-    all.map((saved): Saved & Content => ({
+  ): (Saved & SourceContent)[] =>
+    all.map((saved): Saved & SourceContent => ({
       ...saved,
       bytes: saved.bytes,
       presence: presenceOf(folder.sizeOf(saved), saved.bytes),
       read: (take) => readStored({ folder, job }, saved, { fileBytes, take }),
     }))
   return {
-    streams: folder.shelf.streams,
+    streams: folder.target.streams,
     settingFiles: readable(settingFiles),
     stores: stores.map(({ dir, files, log, segments }) => ({
       dir,
@@ -81,7 +81,7 @@ function sourceOf(
 }
 
 /** @throws MqError notFound, storeUnreadable */
-async function chosen(
+async function chooseBackup(
   folder: BackupFolder,
   wanted: number | undefined,
 ): Promise<{ number: number; manifest: Manifest }> {

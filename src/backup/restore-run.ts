@@ -1,7 +1,7 @@
 import { basename, dirname, resolve } from 'node:path'
-import { backupOf } from '../base/atomic-file.ts'
+import { backupPathOf } from '../base/atomic-file.ts'
 import type { Disk, File, Host } from '../base/host.ts'
-import { sideBySide } from '../base/side-by-side.ts'
+import { mapConcurrently } from '../base/side-by-side.ts'
 import { TwinnedFile } from '../base/twinned-file.ts'
 import { CLAIM_KEY, newClaimTable } from '../broker/tables/tier/tier-state.ts'
 import { RESTORED_FILE } from '../broker/topics/replication/log-takeover.ts'
@@ -18,27 +18,27 @@ import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-
 import type { BackupSettings } from './backup-settings.ts'
 import type { Job } from './job.ts'
 import { bytesIn } from './manifest.ts'
-import { type KeyedStore, type KeyOrder, withKeys } from './password-keys.ts'
+import { type KeyedStore, type PasswordKeyOptions, withKeys } from './password-keys.ts'
 import { rebuildQueues } from './rebuild-queues.ts'
 import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 import {
-  bulkOf,
-  type Content,
+  type ChunkConsumer,
+  messageContentsOf,
   type RestoreSource,
+  type SourceContent,
   type SourceFile,
   type SourceLog,
   type SourcePiece,
   type SourceSegments,
   type SourceStore,
-  type Take,
 } from './restore-source.ts'
 import { dropCatalogue, markRestored } from './saved-catalogue.ts'
 import { readTable } from './saved-table.ts'
 
 const SMALL_FILE_BYTES = 16 * 1024 * 1024
 
-export interface RunOrder extends KeyOrder {
-  /** Says where the store goes. */
+export interface RestoreRunOptions extends PasswordKeyOptions {
+  /** The broker's settings, which determine where the store is restored. */
   readonly config: BackupSettings
   readonly configFile: string | undefined
   /** Whether the restore continues if files of the source are damaged or missing. */
@@ -47,18 +47,18 @@ export interface RunOrder extends KeyOrder {
   readonly leavesCatalogue?: boolean
 }
 
-export interface Restored {
-  /** Messages in the restored logs. A batch counts as one, unless an intact piece says more. */
+export interface RestoreSummary {
+  /** Number of messages in the restored logs. A batch counts as one, unless an intact piece has its exact count. */
   readonly records: number
-  /** Files that were outside of the store. */
+  /** Restored files that came from outside the store, such as the settings file. */
   readonly settingFiles: readonly { readonly setting: string; readonly was: string; readonly path: string }[]
-  /** Damage of the source that was accepted. */
+  /** Damage in the backup that the operator has accepted. */
   readonly problems: readonly string[]
-  /** What was left out, and what a start would do to the restored messages. */
+  /** What was left out, and what starting the broker would do to the restored messages. */
   readonly warnings: readonly string[]
 }
 
-/** A broker that deletes for space and has no bucket does so within seconds of its start if their disk is too full. */
+/** Warns if the disk is so full that a broker without a bucket would delete messages seconds after its start. */
 function spaceWarnings(host: Host, config: BackupSettings, { stores }: RestoreSource): string[] {
   const { disk } = host
   const percent = (ratio: number): string => `${Math.round(ratio * 100)} %`
@@ -83,15 +83,15 @@ function spaceWarnings(host: Host, config: BackupSettings, { stores }: RestoreSo
 export class RestoreRun {
   readonly #host: Host
   readonly #job: Job
-  readonly #order: RunOrder
+  readonly #order: RestoreRunOptions
   readonly #source: RestoreSource
-  /** Those of the source, with their password keys. */
+  /** The stores to restore, with their password keys. */
   readonly #stores: KeyedStore[] = []
-  readonly #damaged = new Set<Content>()
-  /** Folders whose names are not durable yet. */
+  readonly #damaged = new Set<SourceContent>()
+  /** New folders that have not been synced yet. */
   readonly #dirs = new Set<string>()
 
-  private constructor(host: Host, job: Job, order: RunOrder, source: RestoreSource) {
+  private constructor(host: Host, job: Job, order: RestoreRunOptions, source: RestoreSource) {
     this.#host = host
     this.#job = job
     this.#order = order
@@ -99,38 +99,43 @@ export class RestoreRun {
   }
 
   /**
-   * Finds what can be found quickly, and writes nothing.
+   * Runs the quick checks on the source and prepares a restore. Writes nothing.
    * @throws MqError storeUnreadable, badSetting
    */
-  static async checked(host: Host, job: Job, order: RunOrder, source: RestoreSource): Promise<RestoreRun> {
+  static async createChecked(
+    host: Host,
+    job: Job,
+    order: RestoreRunOptions,
+    source: RestoreSource,
+  ): Promise<RestoreRun> {
     const run = new RestoreRun(host, job, order, source)
     const { settingFiles, stores, streams } = source
     const all = [
       ...settingFiles,
       ...stores.flatMap(({ files }) => files),
-      ...stores.flatMap(bulkOf).filter(({ presence }) => presence !== 'whole'),
+      ...stores.flatMap(messageContentsOf).filter(({ presence }) => presence !== 'whole'),
     ]
     job.begin('checking tables', bytesIn(all))
-    await sideBySide(all, streams, (content) => run.#read(content))
+    await mapConcurrently(all, streams, (content) => run.#read(content))
     for (const store of stores) {
       const keyed = await withKeys(host, store, order)
-      // a decrypted file has the damage of its original
+      // Check the decrypted files too, because they inherit the damage of their originals.
       for (const file of keyed.store.files) if (!store.files.includes(file)) await run.#read(file)
       run.#stores.push(keyed)
     }
     return run
   }
 
-  /** What is known so far. */
-  get findings(): Pick<Restored, 'problems' | 'warnings'> {
+  /** The problems and warnings found so far. */
+  get findings(): Pick<RestoreSummary, 'problems' | 'warnings'> {
     return {
       problems: this.#source.damage.problems,
       warnings: this.#stores.flatMap(({ warnings }) => warnings),
     }
   }
 
-  /** Call it within `RestoreTarget.fill`. */
-  async write(disk: Disk): Promise<Restored> {
+  /** Writes all stores. Must be called inside `RestoreTarget.fill`. */
+  async write(disk: Disk): Promise<RestoreSummary> {
     const { config } = this.#order
     let records = 0
     for (const { store } of this.#stores) records += await this.#writeStore(disk, store)
@@ -156,14 +161,14 @@ export class RestoreRun {
     const { config } = this.#order
     const settings = config.storeAt(dir)
     const paths = new Set(files.map(({ path }) => path))
-    // a start falls back to the previous version of a file, but might not notice damage of the newest
-    const usable = files.filter((saved) => !this.#damaged.has(saved) || !paths.has(backupOf(saved.path)))
+    // Skip a damaged file that has a previous version: a broker falls back to that, but might not notice the damage.
+    const usable = files.filter((saved) => !this.#damaged.has(saved) || !paths.has(backupPathOf(saved.path)))
     const writeFiles = async (isForRebuild: boolean): Promise<void> => {
       const some = usable.filter(
-        ({ path }) => (config.files.backupFateOf(path) === 'restoredFirst') === isForRebuild,
+        ({ path }) => (config.files.backupPolicyOf(path) === 'restoredFirst') === isForRebuild,
       )
       this.#job.begin('restoring tables', bytesIn(some))
-      await sideBySide(some, this.#source.streams, (saved) =>
+      await mapConcurrently(some, this.#source.streams, (saved) =>
         this.#writeFile(disk, saved, `${settings.rootDir}/${saved.path}`),
       )
     }
@@ -176,7 +181,7 @@ export class RestoreRun {
     if (log) {
       const sign = RESTORED_FILE.pathIn(settings.rootDir)
       this.#makeDir(disk, dirname(sign))
-      await writing(disk, sign, () => Promise.resolve())
+      await writeAndSync(disk, sign, () => Promise.resolve())
     }
     return records
   }
@@ -187,17 +192,17 @@ export class RestoreRun {
     const emptier = (one: string, other: string): string =>
       disk.space(other).freeBytes > disk.space(one).freeBytes ? other : one
     this.#job.begin('restoring segments', bytesIn(files))
-    await sideBySide(files, this.#source.streams, async (saved) => {
+    await mapConcurrently(files, this.#source.streams, async (saved) => {
       const dir = saved.path.startsWith(RUNS_FOLDER.pattern) ? settings.rootDir : dirs.reduce(emptier)
       await this.#writeFile(disk, saved, `${dir}/${saved.path}`)
     })
-    // a start would report a missing copy of a directory as damage
+    // Copy each segment's directory, because a starting broker reports a missing copy as damage.
     const handles = new HandlePool(disk, 1)
     try {
       const folder = new SegmentFolder({ disk, log: this.#host.log }, settings, handles)
       for (const entry of list.segments) {
         folder.copyDirectory(entry)
-        await this.#job.breathe()
+        await this.#job.yieldToEventLoop()
       }
     } finally {
       handles.closeAll()
@@ -206,7 +211,7 @@ export class RestoreRun {
     written.close()
     const file = new ManifestFile(disk, settings.rootDir)
     this.#makeDir(disk, file.dir)
-    // their loss was reported, and no broker would start with them
+    // Unlist the unreadable segments. Their loss was reported, and no broker would start with them.
     file.writeSync({ ...list, segments: list.segments.filter(({ name }) => !written.unreadable.has(name)) })
   }
 
@@ -225,12 +230,12 @@ export class RestoreRun {
     this.#job.begin('restoring the log', bytesIn(pieces))
     let batchedMessages = 0
     const { streams } = this.#source
-    // small log files have one piece each
+    // Write small log files in parallel, because each has only one piece.
     const fileStreams = fileBytes > SMALL_FILE_BYTES ? 1 : streams
-    await sideBySide([...byFile], fileStreams, ([start, own]) =>
-      writing(disk, pathOf(start), async (file) => {
+    await mapConcurrently([...byFile], fileStreams, ([start, own]) =>
+      writeAndSync(disk, pathOf(start), async (file) => {
         file.truncateSync(fileBytes)
-        await sideBySide(own, streams, async (piece) => {
+        await mapConcurrently(own, streams, async (piece) => {
           const take = (chunk: Buffer, at: number): void => writeAll(file, chunk, piece.from - start + at)
           if (await this.#read(piece, take)) batchedMessages += piece.batchedMessages ?? 0
         })
@@ -238,29 +243,29 @@ export class RestoreRun {
     )
     this.#makeDir(disk, `${settings.rootDir}/ternmq`)
     const records = await rebuildQueues({ ...this.#host, disk }, this.#job, settings, log)
-    // retention counts from these times
+    // Restore the modification times, because retention is based on them.
     for (const { modifiedMs, start } of log.files)
       if (disk.statSync(pathOf(start))) this.#host.disk.setModifiedSync?.(pathOf(start), modifiedMs)
     return records + batchedMessages
   }
 
-  /** @returns false if the source lacks it */
+  /** @returns false if the file is missing from the backup */
   async #writeFile(disk: Disk, saved: SourceFile, path: string): Promise<boolean> {
     if (saved.presence === 'missing') return this.#read(saved)
-    // the rebuild of the queues may have written this file
+    // Delete the stale twin, because the queue rebuild may already have written this file.
     new TwinnedFile(disk, path).twin.delete()
     this.#makeDir(disk, dirname(path))
-    await writing(disk, path, async (file) => {
+    await writeAndSync(disk, path, async (file) => {
       await this.#read(saved, (chunk, at) => writeAll(file, chunk, at))
     })
     return true
   }
 
   /**
-   * @returns whether it is intact
-   * @throws MqError storeUnreadable if it is not, unless that is accepted
+   * @returns whether the content is intact
+   * @throws MqError storeUnreadable if it is damaged, unless the operator accepts damage
    */
-  async #read(content: Content, take?: Take): Promise<boolean> {
+  async #read(content: SourceContent, take?: ChunkConsumer): Promise<boolean> {
     const problem = await content.read(take)
     if (problem === undefined) return true
     this.#source.damage.add(problem)
@@ -268,7 +273,7 @@ export class RestoreRun {
     return false
   }
 
-  /** Also notes the folders above it, up to the one that has the store or its log. */
+  /** Creates a folder, and records it and its parents up to the store or log root for a later sync. */
   #makeDir(disk: Disk, dir: string): void {
     const { config } = this.#order
     disk.mkdirSync(dir)
@@ -283,7 +288,7 @@ export class RestoreRun {
 }
 
 /** Writes a new file, or replaces the content of one, and syncs it. */
-async function writing(disk: Disk, path: string, write: (file: File) => Promise<void>): Promise<void> {
+async function writeAndSync(disk: Disk, path: string, write: (file: File) => Promise<void>): Promise<void> {
   const file = disk.openSync(path, 'create')
   try {
     file.truncateSync(0)

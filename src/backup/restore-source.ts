@@ -2,28 +2,28 @@ import type { Manifest as SegmentList } from '../store/segments/manifest.ts'
 import type { AcceptedDamage } from './accepted-damage.ts'
 import type { SavedLog } from './manifest.ts'
 
-/** Gets bytes in order. A chunk is valid during the call. */
-export type Take = (chunk: Buffer, at: number) => void
+/** Receives chunks in order. A chunk is valid only during the call. */
+export type ChunkConsumer = (chunk: Buffer, at: number) => void
 
-/** Bytes with a checksum. */
-export interface Content {
+/** Checksummed bytes that a restore reads, such as a file or a log piece. */
+export interface SourceContent {
   readonly bytes: number
-  /** What their place has, according to its size. */
+  /** Whether the source has all, some or none of the bytes, judging by the file size. */
   readonly presence: 'whole' | 'partial' | 'missing'
   /**
-   * @param take gets all bytes that there are
-   * @returns what is wrong, and where; undefined if they are intact
+   * @param take receives all bytes that exist
+   * @returns what is wrong, and where; undefined if the bytes are intact
    */
-  read(take?: Take): Promise<string | undefined>
+  read(take?: ChunkConsumer): Promise<string | undefined>
 }
 
-export interface SourceFile extends Content {
+export interface SourceFile extends SourceContent {
   readonly path: string
 }
 
-export interface SourcePiece extends Content {
+export interface SourcePiece extends SourceContent {
   readonly from: number
-  /** See `Piece`. */
+  /** Extra messages in batch records, which count as one record each. */
   readonly batchedMessages?: number | undefined
 }
 
@@ -33,11 +33,11 @@ export interface SourceLog extends Omit<SavedLog, 'pieces'> {
 
 export interface SourceSegments {
   readonly list: SegmentList
-  /** See `pathsOf`. */
+  /** The segment files and the copies of their directories. */
   readonly files: readonly SourceFile[]
 }
 
-/** See `SavedStore`. */
+/** One store to restore. The fields mean the same as in `SavedStore`. */
 export interface SourceStore {
   readonly dir: string
   readonly files: readonly SourceFile[]
@@ -49,18 +49,18 @@ export interface SourceStore {
 export interface RestoreSource {
   readonly stores: readonly SourceStore[]
   readonly settingFiles: readonly (SourceFile & { readonly setting: string })[]
-  /** Number of contents to read at a time. */
+  /** Number of files to read in parallel. */
   readonly streams: number
   readonly damage: AcceptedDamage
 }
 
-/** The contents with messages. */
-export function bulkOf({ log, segments }: SourceStore): Content[] {
+/** Returns the parts of a store that hold messages: log pieces and segments. */
+export function messageContentsOf({ log, segments }: SourceStore): SourceContent[] {
   return [...(segments?.files ?? []), ...(log?.pieces ?? [])]
 }
 
 /** @param foundBytes undefined if the file or object is missing */
-export function presenceOf(foundBytes: number | undefined, bytes: number): Content['presence'] {
+export function presenceOf(foundBytes: number | undefined, bytes: number): SourceContent['presence'] {
   if (foundBytes === undefined) return 'missing'
   return foundBytes < bytes ? 'partial' : 'whole'
 }

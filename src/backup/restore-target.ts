@@ -4,7 +4,7 @@ import { MqError } from '../base/errors.ts'
 import { STATE_DIRS } from '../base/file-catalogue.ts'
 import type { Disk, Host } from '../base/host.ts'
 import { deleteBelow } from '../store/files/delete-below.ts'
-import { filesIn, isInSequence } from '../store/files/file-folders.ts'
+import { filesIn, isSequenceFileName } from '../store/files/file-folders.ts'
 import { syncOuterDir } from '../store/files/store-dirs.ts'
 import { INDEX_FOLDER, LOG_FOLDER, QUEUES_FOLDER } from '../store/files/store-layout.ts'
 import { ABORT_FILE } from '../store/recovery/abort-file.ts'
@@ -17,8 +17,8 @@ import { RESTORE_MARK_FILE, RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 
 const BUILT = [RESTORED_SETTINGS_FOLDER, LOG_FOLDER, QUEUES_FOLDER, INDEX_FOLDER, ABORT_FILE, CHECKPOINT_FILE]
 
-/** What a restore writes into `storePathRootDir`. */
-const WRITTEN = new RegExp(
+/** Matches the paths that a restore writes into `storePathRootDir`. */
+const RESTORED_PATHS = new RegExp(
   `^(${[...STATE_DIRS, ...BUILT.map(({ path }) => path)].join('|')}|(shard|replica)-\\d+)$`,
 )
 
@@ -30,8 +30,8 @@ export class RestoreTarget {
   readonly #configFile: string | undefined
 
   /**
-   * @param dirs see `SavedStore.dir`
-   * @param configFile it may be in the store
+   * @param dirs the stores' folders, relative to `storePathRootDir`
+   * @param configFile the settings file, which may be inside the store
    */
   constructor(config: BackupSettings, dirs: readonly string[], configFile: string | undefined) {
     const places = ['', ...dirs].map((dir) => config.storeAt(dir))
@@ -59,7 +59,7 @@ export class RestoreTarget {
   }
 
   /**
-   * Locks the folders while they are written. No broker starts there unless that has succeeded.
+   * Locks the folders and runs `write`. No broker can start on them unless `write` has succeeded.
    * @throws MqError; the disk's error
    */
   async fill<Result>(host: Host, write: (disk: Disk) => Promise<Result>): Promise<Result> {
@@ -80,7 +80,7 @@ export class RestoreTarget {
   }
 
   /** Whether the folders have an unfinished restore, which `fill` deletes. */
-  isBegun(disk: Disk): boolean {
+  hasUnfinishedRestore(disk: Disk): boolean {
     return this.#begunLogDirs(disk) !== undefined
   }
 
@@ -88,11 +88,11 @@ export class RestoreTarget {
   #begin({ disk, log }: Pick<Host, 'disk' | 'log'>): void {
     const begun = this.#begunLogDirs(disk)
     for (const dir of begun ?? []) this.#emptyLog(disk, dir)
-    for (const name of begun ? disk.listSync(this.#rootDir).filter((each) => WRITTEN.test(each)) : [])
+    for (const name of begun ? disk.listSync(this.#rootDir).filter((each) => RESTORED_PATHS.test(each)) : [])
       this.#remove(disk, `${this.#rootDir}/${name}`)
     for (const dir of this.#storeDirs) {
       disk.mkdirSync(dir)
-      // in place: a temporary file that a kill leaves would make the folder count as used
+      // Write the marker in place: a temporary file left by a kill would make the folder count as used.
       const file = disk.openSync(RESTORE_MARK_FILE.pathIn(dir), 'create')
       try {
         file.truncateSync(0)
@@ -102,12 +102,12 @@ export class RestoreTarget {
         file.closeSync()
       }
       disk.syncDirSync(dir)
-      // otherwise a power loss can take the mark, and leave the log in its other folders
+      // Sync the parent too, or a power loss could lose the marker but keep the log in its other folders.
       syncOuterDir({ disk, log }, dirname(dir))
     }
   }
 
-  /** Called when all files are durable. */
+  /** Marks the restore as complete. Called when all files are durable. */
   #finish(disk: Disk): void {
     for (const dir of this.#storeDirs.toReversed()) {
       disk.syncDirSync(dir)
@@ -116,22 +116,22 @@ export class RestoreTarget {
     }
   }
 
-  /** @returns undefined if no restore has begun here */
+  /** Returns the log folders of an unfinished restore, or undefined if no restore has begun here. */
   #begunLogDirs(disk: Disk): string[] | undefined {
     return readFile(disk, RESTORE_MARK_FILE.pathIn(this.#rootDir))?.toString().split('\n').slice(0, -1)
   }
 
-  /** Folders of other settings may belong to another store by now. */
+  /** Empties a log folder, but only one in the current settings. Others may belong to another store by now. */
   #emptyLog(disk: Disk, dir: string): void {
     if (!this.#logDirs.includes(dir) || !disk.statSync(dir)) return
     for (const path of segmentsIn(disk, dir)) this.#remove(disk, path)
-    for (const name of disk.listSync(dir).filter(isInSequence)) disk.unlinkSync(`${dir}/${name}`)
+    for (const name of disk.listSync(dir).filter(isSequenceFileName)) disk.unlinkSync(`${dir}/${name}`)
     disk.syncDirSync(dir)
   }
 
-  /** Leaves the folders of the first level, which may be mount points. */
+  /** Deletes the files below a path. Keeps the top-level folders, which may be mount points. */
   #remove(disk: Disk, path: string): void {
-    if (this.#isSpared(path)) return
+    if (this.#mustKeep(path)) return
     if (!disk.statSync(path)?.isDirectory) disk.unlinkSync(path)
     else if (path.endsWith('/consumequeue')) deleteBelow(disk, path)
     else for (const name of disk.listSync(path)) this.#remove(disk, `${path}/${name}`)
@@ -141,15 +141,15 @@ export class RestoreTarget {
   #firstFile(disk: Disk, dir: string): string | undefined {
     for (const name of disk.listSync(dir)) {
       const path = `${dir}/${name}`
-      if (this.#isSpared(path)) continue
+      if (this.#mustKeep(path)) continue
       const found = disk.statSync(path)?.isDirectory ? this.#firstFile(disk, path) : path
       if (found !== undefined) return found
     }
     return undefined
   }
 
-  /** The lock of the store, and the settings. */
-  #isSpared(path: string): boolean {
+  /** Whether a path must not be deleted: the store's lock files and the settings file. */
+  #mustKeep(path: string): boolean {
     const below = path.slice(this.#rootDir.length + 1)
     return /^(lock|\.gitignore|ternmq\/lock-owner.*)$/.test(below) || resolve(path) === this.#configFile
   }

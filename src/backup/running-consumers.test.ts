@@ -38,7 +38,7 @@ async function pull(
 ): Promise<string> {
   let result = ''
   const waiter: PullWaiter = {
-    peer: { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
+    peer: { id: 1, address: '10.0.0.1:1', isClosed: false, onWaitStart() {}, onWaitEnd() {} },
     permit: undefined,
     pulled: (_, status, { nextBeginOffset }) => {
       result = `${status} ${nextBeginOffset}`
@@ -85,7 +85,7 @@ describe('a consumer that has read beyond a restored backup', () => {
     const second = machine.open('/new')
     assert.equal(await pull(second, 'billing', AHEAD), `OFFSET_RESET ${COMMITTED}`)
     assert.equal(await pull(second, 'own', AHEAD), FOUND)
-    second.broker.lateReaders.told(1, { topic: 't', queueId: 0 }, AHEAD)
+    second.broker.lateReaders.recordLookup(1, { topic: 't', queueId: 0 }, AHEAD)
     assert.equal(await pull(second, 'new', AHEAD), FOUND, 'it has looked up its offset in this log')
   })
 

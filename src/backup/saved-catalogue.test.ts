@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MemoryObjects } from '../base/host/simulated/memory-bucket.ts'
-import { replaceAloneSync } from '../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../base/lone-file.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
-import { Keeper } from '../broker/tables/catalogue/keeper.ts'
+import { CatalogueServer } from '../broker/tables/catalogue/keeper.ts'
 import { TestCatalogue } from '../broker/tables/catalogue/test-kit/test-catalogue.ts'
 import { mqttModel } from '../modules/mqtt/model/mqtt-model.ts'
 import { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
@@ -16,7 +16,7 @@ function shard(machine: TestMachine, root: string, index: number): ModuleFixture
   const [rootDir, brokerName] = [`${root}/shard-${index}`, `group-${index}`]
   const store = { rootDir, commitLogDir: `${rootDir}/commitlog` }
   const { broker } = ModuleFixture.open({ host: machine.host, store, settings: { brokerName } })
-  replaceAloneSync(machine.disk, BROKER_NAME_FILE.pathIn(rootDir), Buffer.from(brokerName))
+  replaceWithoutBackupSync(machine.disk, BROKER_NAME_FILE.pathIn(rootDir), Buffer.from(brokerName))
   return broker
 }
 
@@ -31,7 +31,11 @@ describe('a backup with a catalogue', () => {
     await test.stop('b')
     machine.disk = disk.copy({ clock: machine.clock })
     machine.disk.mkdirSync('/store/auth')
-    replaceAloneSync(machine.disk, '/store/auth/secret.key', Buffer.from(Buffer.alloc(32).toString('base64')))
+    replaceWithoutBackupSync(
+      machine.disk,
+      '/store/auth/secret.key',
+      Buffer.from(Buffer.alloc(32).toString('base64')),
+    )
     const bucket = new MemoryObjects(machine.clock).open('saved')
     machine.disk.mkdirSync('/scratch')
     const place = { dir: '', remote: { bucket, scratchDir: '/scratch', isSingleWriter: false } }
@@ -49,7 +53,7 @@ describe('a backup with a catalogue', () => {
   for (const keeping of [0, 1])
     it(`has no shard that is ahead of the keeper, if shard ${keeping} keeps it`, async () => {
       const machine = new TestMachine()
-      const keeper = new Keeper(shard(machine, '/store', keeping))
+      const keeper = new CatalogueServer(shard(machine, '/store', keeping))
       const { catalogue } = shard(machine, '/store', 1 - keeping)
       const change = async (): Promise<void> => {
         await keeper.commit({
@@ -57,15 +61,15 @@ describe('a backup with a catalogue', () => {
           reads: [],
           writes: [{ kind: 'note', key: '', text: '{}' }],
         })
-        catalogue.table.take(await keeper.page(catalogue.position))
+        catalogue.table.addPage(await keeper.page(catalogue.position))
       }
-      await machine.clock.advanceUntilSettled(keeper.found().then(change), 10_000)
+      await machine.clock.advanceUntilSettled(keeper.createCatalogue().then(change), 10_000)
       machine.meanwhile = () => machine.clock.advanceUntilSettled(change(), 10_000)
       await machine.backup({ config: shardsAt('/store') })
       await machine.restore('/copy', { config: shardsAt('/copy') })
       const { position } = shard(machine, '/copy', 1 - keeping).catalogue
       assert.ok(position.revision > 0)
-      assert.equal(new Keeper(shard(machine, '/copy', keeping)).conflictWith(position), undefined)
+      assert.equal(new CatalogueServer(shard(machine, '/copy', keeping)).conflictWith(position), undefined)
     })
 
   for (const [kind, key, value, hasCommits] of [
@@ -75,14 +79,14 @@ describe('a backup with a catalogue', () => {
     it(`takes new cuts while a ${kind} entry changes, and reports changes that do not end [sweep]`, async (t) => {
       t.mock.method(StoreBackup.prototype, 'mayHaveCommittedAfter', async () => hasCommits)
       const machine = new TestMachine()
-      const keeper = new Keeper(shard(machine, '/store', 0))
+      const keeper = new CatalogueServer(shard(machine, '/store', 0))
       const { catalogue } = shard(machine, '/store', 1)
       let serial = 0
       const change = async (): Promise<void> => {
         const text = JSON.stringify({ ...value, serial: ++serial })
         const writes = [{ kind, key, text }]
         await keeper.commit({ position: catalogue.position, reads: [], writes })
-        catalogue.table.take(await keeper.page(catalogue.position))
+        catalogue.table.addPage(await keeper.page(catalogue.position))
       }
       const backUp = async (serialMax: number): Promise<string> => {
         machine.meanwhile = async () => {
@@ -90,7 +94,7 @@ describe('a backup with a catalogue', () => {
         }
         return (await machine.backup({ config: shardsAt('/store') })).problems.join()
       }
-      await machine.clock.advanceUntilSettled(keeper.found().then(change), 10_000)
+      await machine.clock.advanceUntilSettled(keeper.createCatalogue().then(change), 10_000)
       assert.equal(await backUp(50), '')
       await machine.restore('/copy', { config: shardsAt('/copy') })
       for (const index of [0, 1])
@@ -102,7 +106,7 @@ describe('a backup with a catalogue', () => {
     it(`of a ${isStopped ? 'stopped' : 'running'} broker is restored with or without it`, async () => {
       const machine = new TestMachine()
       const test = machine.broker()
-      await machine.clock.advanceUntilSettled(new Keeper(test.broker).found(), 10_000)
+      await machine.clock.advanceUntilSettled(new CatalogueServer(test.broker).createCatalogue(), 10_000)
       test.topic('later', 1)
       await (isStopped
         ? test.close()

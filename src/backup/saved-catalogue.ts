@@ -2,7 +2,7 @@ import type { Disk } from '../base/host.ts'
 import { CatalogueTable } from '../broker/tables/catalogue/catalogue-table.ts'
 import { DEVICE_USERS, USERS } from '../protocol/catalogue/access-kinds.ts'
 import type { EntryLog } from '../protocol/catalogue/entry-log.ts'
-import { LOST } from './hidden-hashes.ts'
+import { LOST_HASH } from './hidden-hashes.ts'
 import { dropTable, readTable, replaceTable, tableIn } from './saved-table.ts'
 import type { OpenFile } from './state-files.ts'
 
@@ -11,18 +11,18 @@ export function catalogueIn(files: readonly OpenFile[]): EntryLog | undefined {
   return tableIn(files, newTable())?.log
 }
 
-/** Makes the brokers of a restored store wait until they have found their cluster. Replicas copy the mark. */
+/** Marks a store as restored, so that its brokers wait until they find their cluster. Replicas copy the mark. */
 export function markRestored(disk: Disk, rootDir: string): void {
   const table = readTable(disk, rootDir, newTable)
   if (!table || table.log.position.revision === 0) return
   table.isRestored = true
   table.lacksSecrets =
-    [...table.log.all(USERS)].some(([, { secret }]) => secret === LOST) ||
-    [...table.log.all(DEVICE_USERS)].some(([, { text }]) => text === LOST)
+    [...table.log.all(USERS)].some(([, { secret }]) => secret === LOST_HASH) ||
+    [...table.log.all(DEVICE_USERS)].some(([, { text }]) => text === LOST_HASH)
   replaceTable(disk, rootDir, table)
 }
 
-/** Takes the copy of the catalogue out of a restored store. The other tables keep what they have applied. */
+/** Deletes the catalogue copy from a restored store. The other tables keep what they have applied from it. */
 export function dropCatalogue(disk: Disk, rootDir: string): void {
   dropTable(disk, rootDir, newTable())
 }

@@ -1,8 +1,8 @@
-// One table of a store whose broker does not run.
-import { backupOf, readFile } from '../base/atomic-file.ts'
+// Reads and writes single metadata tables of a store whose broker is not running.
+import { backupPathOf, readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Disk } from '../base/host.ts'
-import { replaceAloneSync } from '../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../base/lone-file.ts'
 import { runToEnd } from '../base/steps.ts'
 import { CRC_DIGITS, journalsIn, textsOf } from '../broker/tables/metadata/journal-lines.ts'
 import type { KeyedTable } from '../broker/tables/metadata/keyed-table.ts'
@@ -13,7 +13,7 @@ import { contentOf, type OpenFile } from './state-files.ts'
 
 type SavedTable = Pick<KeyedTable<unknown>, 'fileName' | 'journalKind' | 'prepare' | 'replay' | 'content'>
 
-/** Fills an empty table. @returns undefined if it cannot be read */
+/** Loads an empty table object from a store's files. @returns undefined if the table cannot be read */
 export function tableIn<Table extends SavedTable>(
   files: readonly OpenFile[],
   table: Table,
@@ -35,15 +35,16 @@ export function readTable<Table extends SavedTable>(
   const journals = journalsIn(disk, dir).flatMap((name) => readFile(disk, `${dir}/${name}`) ?? [])
   const saved = readFile(disk, path)
   return (
-    (saved && filled(create(), saved, journals)) ?? filled(create(), readFile(disk, backupOf(path)), journals)
+    (saved && filled(create(), saved, journals)) ??
+    filled(create(), readFile(disk, backupPathOf(path)), journals)
   )
 }
 
-/** Only during a restore: it is not atomic, and ignores twins. */
+/** Overwrites a table file. Use it only during a restore: it is not atomic, and ignores twins. */
 export function replaceTable(disk: Disk, rootDir: string, table: SavedTable): void {
   dropTable(disk, rootDir, table)
   disk.mkdirSync(`${rootDir}/config`)
-  replaceAloneSync(disk, `${rootDir}/${pathOf(table)}`, fastJsonBytes(table.content()))
+  replaceWithoutBackupSync(disk, `${rootDir}/${pathOf(table)}`, fastJsonBytes(table.content()))
 }
 
 function pathOf({ fileName }: SavedTable): string {
@@ -67,15 +68,15 @@ function filled<Table extends SavedTable>(
       else load(line.subarray(2))
     return table
   } catch (error) {
-    // the backup reports the damage when it copies the file
+    // Ignore the damage here: the backup reports it when it copies the file.
     if (error instanceof MqError || error instanceof SyntaxError) return undefined
     throw error
   }
 }
 
-/** See `replaceTable`. */
+/** Deletes a table's files. Use it only during a restore. */
 export function dropTable(disk: Disk, rootDir: string, table: SavedTable): void {
-  for (const path of [pathOf(table), backupOf(pathOf(table))])
+  for (const path of [pathOf(table), backupPathOf(pathOf(table))])
     if (disk.statSync(`${rootDir}/${path}`)) disk.unlinkSync(`${rootDir}/${path}`)
   const dir = JOURNAL_FOLDER.pathIn(rootDir)
   for (const name of journalsIn(disk, dir)) {
@@ -87,6 +88,6 @@ export function dropTable(disk: Disk, rootDir: string, table: SavedTable): void 
       if (!isLineOf(table.journalKind, text)) kept.push(content.subarray(at, end))
       at = end
     }
-    replaceAloneSync(disk, `${dir}/${name}`, Buffer.concat(kept))
+    replaceWithoutBackupSync(disk, `${dir}/${name}`, Buffer.concat(kept))
   }
 }

@@ -3,44 +3,51 @@ import type { Disk, File } from '../base/host.ts'
 import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
 import type { ManifestEntry, Manifest as SegmentList } from '../store/segments/manifest.ts'
 import { manifestIn, OfflineSegments } from '../store/segments/offline-segments.ts'
-import { isSealed } from '../store/segments/sealed-json.ts'
-import { RUNS_FOLDER, runsPath, secondRunsPath, segmentDirs } from '../store/segments/segment-files.ts'
-import type { StorePlace } from '../store/store-settings.ts'
+import { isIntactFrame } from '../store/segments/sealed-json.ts'
+import {
+  directoryCopyPath,
+  RUNS_FOLDER,
+  secondDirectoryCopyPath,
+  segmentDirs,
+} from '../store/segments/segment-files.ts'
+import type { StoreDirs } from '../store/store-settings.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { HeldFiles } from './held-files.ts'
 import type { Job } from './job.ts'
-import { StoreMoved } from './live-log.ts'
+import { StoreChangedError } from './live-log.ts'
 import type { SavedSegments, SegmentFile } from './manifest.ts'
 import { fileWith, saveFile } from './state-files.ts'
 
-/** The broker overwrites both copies of its list in place, so a read can find both torn. */
+/** Attempts to read the segment list. The broker overwrites both copies in place, so a read can find both torn. */
 const READS_MAX = 5
 
-interface Parts {
+interface SegmentCopiesParts {
   readonly disk: Disk
-  readonly place: StorePlace
+  readonly place: StoreDirs
   readonly held: HeldFiles
   readonly folder: BackupFolder
   readonly job: Job
-  /** Called after each new file, with all files if an unfinished backup needs their list. */
+  /** Called after each copied file. `files` lists all files so far, if resuming the backup needs that list. */
   readonly onCopied: (files: readonly SegmentFile[] | undefined, file: SegmentFile) => Promise<void>
 }
 
 /** The segments of one store that a backup has so far. A segment never changes, so its name identifies it. */
 export class SegmentCopies {
-  readonly #parts: Parts
-  /** By `pathsOf`. */
+  readonly #parts: SegmentCopiesParts
+  /** The copied files, by their path from `pathsOf`. */
   readonly #files = new Map<string, SegmentFile>()
 
-  /** @param known those of earlier backups. Damaged ones are copied again: an operator may have replaced them */
-  constructor(parts: Parts, known: readonly SegmentFile[]) {
+  /**
+   * @param known segments from earlier backups. Damaged ones are copied again, as an operator may have replaced them
+   */
+  constructor(parts: SegmentCopiesParts, known: readonly SegmentFile[]) {
     this.#parts = parts
     for (const file of known)
       if (file.fault === undefined && parts.folder.has(file)) this.#files.set(file.path, file)
   }
 
   /**
-   * The store's manifest as it is now; undefined if it has none.
+   * Reads the store's current segment list. Undefined if there is none.
    * @throws MqError storeUnreadable
    */
   list(): SegmentList | undefined {
@@ -53,10 +60,12 @@ export class SegmentCopies {
     }
   }
 
-  /** The files that `save` has to read. */
+  /** Returns the paths of the segment files that are not copied yet. */
   missingPaths(list: SegmentList | undefined): string[] {
     return this.#missing(list).map((entry) =>
-      entry.object === undefined ? this.#find(entry) : runsPath(this.#parts.place.rootDir, entry.name),
+      entry.object === undefined
+        ? this.#findSegmentPath(entry)
+        : directoryCopyPath(this.#parts.place.rootDir, entry.name),
     )
   }
 
@@ -65,10 +74,10 @@ export class SegmentCopies {
     for (const entry of this.#begin(this.list())) await this.#copy(entry)
   }
 
-  /** @throws StoreMoved; the disk's error */
+  /** @throws StoreChangedError; the disk's error */
   async save(list: SegmentList): Promise<SavedSegments> {
     for (const entry of this.#begin(list))
-      if (!(await this.#copy(entry))) throw new StoreMoved('a segment was replaced')
+      if (!(await this.#copy(entry))) throw new StoreChangedError('a segment was replaced')
     return { list, files: list.segments.flatMap(pathsOf).flatMap((path) => this.#files.get(path) ?? []) }
   }
 
@@ -86,30 +95,30 @@ export class SegmentCopies {
     return missing
   }
 
-  /** @returns false if the broker has dropped it */
+  /** @returns false if the broker has dropped the segment */
   async #copy(entry: ManifestEntry): Promise<boolean> {
     const [path, directoryPath] = pathsOf(entry)
     if (directoryPath === undefined) return this.#copyRemote(entry, path)
     if (!this.#files.has(path)) {
-      const file = await this.#copyFile(this.#find(entry), path, entry.bytes, entry)
-      if (file.bytes < entry.bytes && !this.#isNamed(entry)) return false
+      const file = await this.#copyFile(this.#findSegmentPath(entry), path, entry.bytes, entry)
+      if (file.bytes < entry.bytes && !this.#isStillListed(entry)) return false
       await this.#add(file)
     }
-    const original = runsPath(this.#parts.place.rootDir, entry.name)
-    // it needs no check: a start replaces a bad one from its segment
+    const original = directoryCopyPath(this.#parts.place.rootDir, entry.name)
+    // The directory copy needs no check: a starting broker rebuilds a bad one from its segment.
     if (!this.#files.has(directoryPath))
       await this.#add(await this.#copyFile(original, directoryPath, entry.directoryBytes))
     return true
   }
 
-  /** The list of an unfinished backup does not get these files: they are many, and found by their content. */
+  /** Copies the directory of a segment in the bucket. The resume list omits these: they are many, and found by hash. */
   async #copyRemote(entry: ManifestEntry, path: string): Promise<boolean> {
     const sealed = Buffer.alloc(entry.directoryBytes)
-    const isIntact = [runsPath, secondRunsPath].some(
+    const isIntact = [directoryCopyPath, secondDirectoryCopyPath].some(
       (pathIn) =>
-        this.#read(pathIn(this.#parts.place.rootDir, entry.name), sealed, 0) > 0 && isSealed(sealed),
+        this.#read(pathIn(this.#parts.place.rootDir, entry.name), sealed, 0) > 0 && isIntactFrame(sealed),
     )
-    if (!isIntact && !this.#isNamed(entry)) return false
+    if (!isIntact && !this.#isStillListed(entry)) return false
     const { isNew, stored } = await saveFile(this.#parts, {
       path,
       file: fileWith(sealed),
@@ -121,16 +130,16 @@ export class SegmentCopies {
     return true
   }
 
-  /** A segment that has got an `object` may have lost its file. */
-  #isNamed(entry: ManifestEntry): boolean {
+  /** Whether the segment list still has this entry unchanged. An uploaded segment may have lost its local file. */
+  #isStillListed(entry: ManifestEntry): boolean {
     return (
       this.list()?.segments.some(({ name, object }) => name === entry.name && object === entry.object) ??
       false
     )
   }
 
-  /** Any of its possible paths if it is missing. */
-  #find({ name }: ManifestEntry): string {
+  /** Returns the path of a segment's file, or any of its possible paths if the file is missing. */
+  #findSegmentPath({ name }: ManifestEntry): string {
     const { disk, held, place } = this.#parts
     const paths = segmentDirs(place).map((dir) => `${dir}/${name}`)
     return paths.find((path) => held.get(path) ?? disk.statSync(path)) ?? (paths[0] as string)
@@ -141,7 +150,7 @@ export class SegmentCopies {
     return this.#parts.onCopied([...this.#files.values()], file)
   }
 
-  /** The copy is short if the file is missing, or is deleted meanwhile. */
+  /** Copies a file. The copy is truncated if the file is missing or is deleted meanwhile. */
   async #copyFile(
     original: string,
     path: string,
@@ -163,7 +172,7 @@ export class SegmentCopies {
     }
   }
 
-  /** Leaves no file open, because a deleted one must not keep its space during a wait. */
+  /** Reads without leaving the file open, because a deleted file must not keep its space during a wait. */
   #read(path: string, target: Buffer, at: number): number {
     const held = this.#parts.held.get(path)
     if (held) return held.readSync(target, at)
@@ -196,12 +205,15 @@ export class SegmentCopies {
   }
 }
 
-/** A segment is below any folder of the log, a directory below the store. Of a segment in the bucket, only the directory is saved. */
+/**
+ * Returns a segment's paths in a backup: its file (relative to a log folder) and its directory copy (relative to the
+ * store). For a segment in the bucket, only the directory is saved.
+ */
 export function pathsOf({
   name,
   object,
 }: ManifestEntry): [segment: string, directory: string] | [directory: string] {
   return object === undefined
     ? [`segments/${name}`, RUNS_FOLDER.pattern + name]
-    : [secondRunsPath('', name).slice(1)]
+    : [secondDirectoryCopyPath('', name).slice(1)]
 }

@@ -1,36 +1,36 @@
 import type { Disk, File } from '../base/host.ts'
 import type { Job } from './job.ts'
 
-export const MANIFESTS = 'backups'
-export const LOG = 'log'
-export const FILES = 'files'
-export const LEASES = 'leases'
-export const SCRATCH = 'copy.tmp'
+export const MANIFESTS_DIR = 'backups'
+export const LOG_DIR = 'log'
+export const FILES_DIR = 'files'
+export const LEASES_DIR = 'leases'
+export const SCRATCH_FILE = 'copy.tmp'
 
-/** The storage of a `BackupFolder`: a folder of this machine, or a bucket. Keys are paths below it. */
-export interface Shelf {
-  /** Its path or URL. */
+/** Where a `BackupFolder` stores its files: a local folder or a bucket. Keys are relative paths. */
+export interface BackupTarget {
+  /** The target's path or URL. */
   readonly place: string
   readonly takesSecrets: boolean
-  /** Number of files to read at a time. */
+  /** Number of files to read in parallel. */
   readonly streams: number
-  /** Where a new file is written, before `keep`. */
+  /** The temporary file to which new content is written before `keep` stores it. */
   readonly scratch: { readonly disk: Disk; readonly path: string }
-  /** Ascending. */
+  /** Returns the file names in a folder, sorted ascending. */
   namesIn(dir: string): string[]
-  /** Undefined if it is missing. */
+  /** Returns a file's size, or undefined if it is missing. */
   sizeOf(key: string): number | undefined
-  /** Makes these two show what other processes have changed. */
+  /** Updates `namesIn` and `sizeOf` with the changes of other processes. */
   refresh(): Promise<void>
   read(key: string): Promise<Buffer | undefined>
-  /** Ends early if the file is short or missing. A chunk is valid until the next one. */
+  /** Reads a file in chunks, each valid until the next. Ends early if the file is short or missing. */
   chunksOf(key: string, bytes: number, job: Job): AsyncIterable<Buffer>
-  /** Takes the scratch file, and closes it. */
+  /** Stores the scratch file under a key, and closes it. */
   keep(key: string, file: File): Promise<void>
-  /** Writes a small file durably, after all that was kept. */
+  /** Writes a small file durably, after all files stored by `keep` are durable. */
   commit(key: string, content: Buffer): Promise<void>
-  /** Deletes existing files. For manifests, that is durable. */
+  /** Deletes existing files. The deletion of a manifest is durable. */
   delete(keys: readonly string[]): Promise<void>
-  /** Ends the right to write. */
+  /** Releases the write lock or lease. */
   release(): Promise<void>
 }

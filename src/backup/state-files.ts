@@ -12,38 +12,38 @@ import { FORMAT_FILE } from '../store/store-format.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import { substitutesIn } from './damaged-files.ts'
 import type { Job } from './job.ts'
-import { StoreMoved, whileThere } from './live-log.ts'
-import type { Stored } from './manifest.ts'
+import { readUnlessDeleted, StoreChangedError } from './live-log.ts'
+import type { StoredBlob } from './manifest.ts'
 
 /** A file with the size that it had at one moment. */
 export interface OpenFile {
   readonly path: string
   readonly file: Pick<File, 'readSync' | 'sizeSync' | 'closeSync'>
   readonly bytes: number
-  /** Set for a `Substitute`. */
+  /** Set if the content is a substitute for a damaged file. Describes the damage. */
   readonly fault?: string
 }
 
 /**
- * Opens the tables, journals, users, timers and so on of a store as they are at one moment. The broker
- * only appends to these files, or replaces and deletes them, which an open file does not notice. If no
- * journal has begun or ended meanwhile, the journals have all changes since any version of a table that was
- * opened. Their sizes are taken last, so none ends before such a version.
- * @returns files that the caller must close, with paths below the store
- * @throws StoreMoved
+ * Opens a store's tables, journals, users, timers and other state files as they are at one moment. The broker only
+ * appends to, replaces or deletes them, which does not affect an open file. Unless a journal began or ended meanwhile,
+ * the journals have all changes since any opened table version. Their sizes are read last, so none ends before such a
+ * version.
+ * @returns files that the caller must close, with paths relative to the store
+ * @throws StoreChangedError
  */
 export function openStateFiles(disk: Disk, rootDir: string, catalogue: FileCatalogue): OpenFile[] {
   const listAll = (): string[] => STATE_DIRS.flatMap((dir) => pathsBelow(disk, rootDir, dir))
-  const list = (): string[] => listAll().filter((path) => catalogue.backupFateOf(path) !== 'leftOut')
+  const list = (): string[] => listAll().filter((path) => catalogue.backupPolicyOf(path) !== 'leftOut')
   const paths = list()
   const substitutes = substitutesIn(disk, rootDir, catalogue, listAll())
   const opened: Omit<OpenFile, 'bytes'>[] = []
   for (const [path, { content, fault }] of substitutes) opened.push({ path, fault, file: fileWith(content) })
   try {
     for (const path of paths.filter((each) => !substitutes.has(each)))
-      opened.push({ path, file: whileThere(() => disk.openSync(`${rootDir}/${path}`, 'read')) })
+      opened.push({ path, file: readUnlessDeleted(() => disk.openSync(`${rootDir}/${path}`, 'read')) })
     const files = opened.map((each) => ({ ...each, bytes: each.file.sizeSync() }))
-    if (list().join() !== paths.join()) throw new StoreMoved('the tables have other files')
+    if (list().join() !== paths.join()) throw new StoreChangedError('the tables have other files')
     return files
   } catch (error) {
     for (const { file } of opened) file.closeSync()
@@ -67,10 +67,10 @@ function pathsBelow(disk: Disk, rootDir: string, dir: string): string[] {
 }
 
 /**
- * A hash of the state that must be as new as the log. Without its settings, a compacted topic would lose its records with
- * their files. Without the format, an older program would misread the newest records.
+ * Hashes the topic settings and store format, which must be as new as the log. Otherwise a compacted topic would lose
+ * its records to retention, or an older version would misread the newest records.
  */
-export function policyMarkOf(files: readonly OpenFile[]): string {
+export function topicPolicyHashOf(files: readonly OpenFile[]): string {
   const { fileName, journalKind } = new TopicPolicies().table
   const hash = createHash('sha256')
   for (const each of files) {
@@ -107,7 +107,7 @@ function faultOfTable(content: Buffer): string | undefined {
   }
 }
 
-/** The last line may be incomplete, because it is being written. */
+/** Returns what is wrong with a journal. An incomplete last line is accepted, because it may still be written. */
 function faultOfJournal(content: Buffer): string | undefined {
   const end = validPartOf(content).length
   return content.includes('\n', end) ? `the line at byte ${end} does not match its checksum` : undefined
@@ -117,7 +117,7 @@ function faultOfJournal(content: Buffer): string | undefined {
 export async function saveFile(
   { folder, job }: { readonly folder: BackupFolder; readonly job: Job },
   { bytes, file }: OpenFile,
-): Promise<{ readonly stored: Stored; readonly isNew: boolean }> {
+): Promise<{ readonly stored: StoredBlob; readonly isNew: boolean }> {
   const hash = createHash('sha256')
   for await (const chunk of job.chunksOf(file, bytes)) hash.update(chunk)
   const known = { bytes, sha256: hash.digest('hex') }

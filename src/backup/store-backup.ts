@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
-import { WornDisk } from '../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk } from '../base/host.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
 import { runToEnd } from '../base/steps.ts'
@@ -25,13 +25,21 @@ import { checkStoreFormat } from '../store/store-format.ts'
 import { allLogDirs, type StoreSettings } from '../store/store-settings.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import { HeldFiles } from './held-files.ts'
-import { canHaveHashes, hidingHashes } from './hidden-hashes.ts'
+import { canHaveHashes, encryptingHashes } from './hidden-hashes.ts'
 import type { Job } from './job.ts'
 import { hasLateCommit } from './late-commits.ts'
-import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
-import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, SegmentFile, Stored } from './manifest.ts'
-import { continues, PieceChain } from './piece-chain.ts'
-import { QueueFacts } from './queue-facts.ts'
+import { LiveLog, readUnlessDeleted, StoreChangedError } from './live-log.ts'
+import type {
+  BackupLogPiece,
+  LogMark,
+  SavedFile,
+  SavedLog,
+  SavedStore,
+  SegmentFile,
+  StoredBlob,
+} from './manifest.ts'
+import { continuesPieces, PieceChain } from './piece-chain.ts'
+import { QueueStateReader } from './queue-facts.ts'
 import { catalogueIn } from './saved-catalogue.ts'
 import { SegmentCopies } from './segment-copies.ts'
 import {
@@ -40,15 +48,15 @@ import {
   fileWith,
   type OpenFile,
   openStateFiles,
-  policyMarkOf,
   saveFile,
+  topicPolicyHashOf,
 } from './state-files.ts'
-import { raftPlaceOf, refuseIncomplete, type Source } from './store-layout.ts'
+import { type BackupSource, raftPositionOf, refuseIncomplete } from './store-layout.ts'
 
-/** How often a step begins again because the broker has changed its files. */
+/** Maximum number of attempts at a backup step while the broker keeps changing its files. */
 const ATTEMPTS_MAX = 100
 
-/** After this many, a store that sorts is copied from `HeldFiles`: its files may go faster than they are copied. */
+/** After this many attempts, a store with segments is copied from `HeldFiles`, as its files may vanish too fast. */
 const UNHELD_ATTEMPTS = 2
 
 export interface StoreBackupParts {
@@ -56,65 +64,64 @@ export interface StoreBackupParts {
   readonly folder: BackupFolder
   readonly job: Job
   readonly files: FileCatalogue
-  /** Gets the paths of the secrets that the folder does not take. */
+  /** Receives the paths of the secret files that the backup target does not accept. */
   readonly leftOut: Set<string>
-  /** Called with each file that is new in the backup. For a piece or a segment, `all` has those of its kind so far. */
-  readonly onCopied: (stored: Stored, all?: readonly (Piece | SegmentFile)[]) => Promise<void>
+  /** Called for each newly copied file. For a log piece or segment, `all` lists all of that kind so far. */
+  readonly onCopied: (stored: StoredBlob, all?: readonly (BackupLogPiece | SegmentFile)[]) => Promise<void>
 }
 
-/** A store at one moment. */
-interface Cut {
+/** A consistent view of a store's files, log and segments at one moment. */
+interface ConsistentCut {
   readonly files: readonly OpenFile[]
   readonly log: LiveLog
   readonly segments: SegmentList | undefined
   /** The last record of the log. */
   readonly last: LogMark | undefined
-  /** Further records that the log has unless it is cut. */
+  /** More records to check later. The log still has them unless it was truncated. */
   readonly tails: readonly LogMark[]
   readonly facts: Pick<SavedLog, 'deletedTopics' | 'queueStarts' | 'shape'>
-  /** Offset that the log had reached at a checkpoint before. */
-  readonly notedEnd: number
-  /** @throws StoreMoved unless the tables of the cut fit a log that was read later */
+  /** Log offset that an earlier checkpoint recorded. */
+  readonly savedEnd: number
+  /** @throws StoreChangedError if the captured tables are inconsistent with a log that was read later */
   checkFit(later: LiveLog): void
 }
 
-/** A store in the backup. */
+/** A store as saved in the backup, with a way to extend its log. */
 export interface SavedCut {
   readonly store: SavedStore
   /**
-   * Adds the log up to a later record. Undefined without a broker.
-   * @throws StoreMoved
+   * Copies more of the log, up to a later record. Undefined if the store has no broker.
+   * @throws StoreChangedError
    */
   readonly extend?: (log: LiveLog, last: LogMark | undefined) => Promise<SavedStore>
 }
 
-interface Copying {
+interface CopyProgress {
   readonly chain: PieceChain
   readonly copies: SegmentCopies
   readonly isHolding: boolean
 }
 
 /**
- * Backs up one store without the help of its broker, and changes nothing in it. The result is a state that a
- * kill could have left, because the end of the log is read after the tables and the list of segments
- * (docs/operations/backup.md#the-cut).
+ * Backs up one store read-only, without its broker's help. The result is a state that a kill could have left, because
+ * the log end is read after the tables and the segment list (docs/operations/backup.md#the-cut).
  */
 export class StoreBackup {
   /** What is wrong with the store, besides damaged records. */
   problems: string[] = []
   readonly #parts: StoreBackupParts
-  readonly #source: Source
+  readonly #source: BackupSource
   readonly #settings: StoreSettings
-  /** Reads a lost page as zeros, so that only its messages are lost. */
-  readonly #worn: WornDisk
+  /** Reads an unreadable disk page as zeros, so that only the messages on that page are lost. */
+  readonly #tolerantDisk: LossTolerantDisk
   readonly #held: HeldFiles
 
-  constructor(parts: StoreBackupParts, source: Source) {
+  constructor(parts: StoreBackupParts, source: BackupSource) {
     this.#parts = parts
     this.#source = source
     this.#settings = source.settings
-    this.#worn = new WornDisk(parts.disk, SILENT_LOG)
-    this.#held = new HeldFiles(this.#worn, source.settings)
+    this.#tolerantDisk = new LossTolerantDisk(parts.disk, SILENT_LOG)
+    this.#held = new HeldFiles(this.#tolerantDisk, source.settings)
   }
 
   get brokerName(): string {
@@ -134,13 +141,13 @@ export class StoreBackup {
     if (!this.#source.hasBroker) return
     refuseIncomplete(disk, rootDir)
     const find = (): string | undefined =>
-      whileThere(() => {
-        const notedEnd = this.#notedEnd
-        refuseForeignStore(this.#worn, this.#settings, notedEnd !== undefined)
-        return findLostLog({ disk, worn: this.#worn }, this.#settings, notedEnd)?.sign
+      readUnlessDeleted(() => {
+        const savedEnd = this.#checkpointedLogEnd
+        refuseForeignStore(this.#tolerantDisk, this.#settings, savedEnd !== undefined)
+        return findLostLog({ disk, worn: this.#tolerantDisk }, this.#settings, savedEnd)?.sign
       })
-    // a log that grows during the search can look incomplete once
-    const sign = await this.#repeat(async () => find() && find())
+    // Search twice, because a log that grows during the search can look incomplete once.
+    const sign = await this.#retryOnStoreChange(async () => find() && find())
     if (sign === undefined) return
     throw new MqError(
       'badSetting',
@@ -149,20 +156,20 @@ export class StoreBackup {
   }
 
   async readCatalogue(): Promise<EntryLog | undefined> {
-    return this.#repeat(async () => this.#withFiles(catalogueIn))
+    return this.#retryOnStoreChange(async () => this.#withFiles(catalogueIn))
   }
 
-  /** See `hasLateCommit`. If the log cannot show it, any store that has had Kafka transactions counts. */
+  /** Whether a cross-group Kafka commit may follow `cutAt`. If the log cannot tell, any past transaction counts. */
   async mayHaveCommittedAfter(cutAt: number): Promise<boolean> {
     const { disk, job } = this.#parts
     const queueDir = `${QUEUES_FOLDER.pathIn(this.#settings.rootDir)}/${PRODUCER_TRANSACTION_TOPIC}`
-    const found = await this.#repeat(() => this.#withLog((log) => hasLateCommit(log, cutAt, job)))
+    const found = await this.#retryOnStoreChange(() => this.#withLog((log) => hasLateCommit(log, cutAt, job)))
     return found ?? disk.statSync(queueDir) !== undefined
   }
 
-  /** The caller closes it. @throws StoreMoved */
+  /** Opens the store's log. The caller must close it. @throws StoreChangedError */
   openLog(): LiveLog {
-    return new LiveLog(this.#worn, allLogDirs(this.#settings), {
+    return new LiveLog(this.#tolerantDisk, allLogDirs(this.#settings), {
       rootDir: this.#settings.rootDir,
       logger: SILENT_LOG,
       held: this.#held,
@@ -172,29 +179,31 @@ export class StoreBackup {
   /** Whether this is the store of an earlier backup, or a copy of it. */
   async isSameAs({ brokerName, log: saved }: SavedStore): Promise<boolean> {
     if (brokerName !== '' && brokerName !== this.brokerName) return false
-    return this.#repeat(() => this.#withLog(async (log) => continues(log, saved?.pieces ?? [])))
+    return this.#retryOnStoreChange(() =>
+      this.#withLog(async (log) => continuesPieces(log, saved?.pieces ?? [])),
+    )
   }
 
   /**
-   * @param known pieces of this log that the folder has
-   * @param knownSegments the same for segments
+   * @param known log pieces that the backup folder already has
+   * @param knownSegments segments that it already has
    * @throws MqError busy; the disk's error
    */
-  async run(known: readonly Piece[], knownSegments: readonly SegmentFile[]): Promise<SavedCut> {
+  async run(known: readonly BackupLogPiece[], knownSegments: readonly SegmentFile[]): Promise<SavedCut> {
     const { disk, folder, job, onCopied } = this.#parts
     const { dir, hasBroker } = this.#source
     const chain = new PieceChain({ folder, job, onCopied: (pieces, piece) => onCopied(piece, pieces) }, known)
     const store = { dir, brokerName: this.brokerName }
-    const source = { disk: this.#worn, place: this.#settings, held: this.#held }
+    const source = { disk: this.#tolerantDisk, place: this.#settings, held: this.#held }
     const copies = new SegmentCopies(
       { ...source, folder, job, onCopied: (files, file) => onCopied(file, files) },
       knownSegments,
     )
-    return this.#repeat<SavedCut>(async (attempt) => {
+    return this.#retryOnStoreChange<SavedCut>(async (attempt) => {
       this.problems = []
       if (!hasBroker) return { store: { ...store, files: await this.#save(this.#openFiles()) } }
       const isHolding = attempt > UNHELD_ATTEMPTS && copies.list() !== undefined
-      // the bulk comes before the cut, so that retention has little time to delete what the cut needs
+      // Copy most data before the consistent cut, so that retention has little time to delete what the cut needs.
       await copies.copyAhead()
       const lastAt = await this.#withLog(async (log) => {
         chain.follow(log)
@@ -202,10 +211,10 @@ export class StoreBackup {
         if (!isHolding) await chain.extend(log, log.completeEnd)
         return log.findLastRecord()
       })
-      // after the bulk, which can take long, and before the end of the log, which must reach this term
-      const place = raftPlaceOf(disk, this.#settings.rootDir)
+      // Read the Raft term after the slow bulk copy, but before the log end, which must reach this term.
+      const place = raftPositionOf(disk, this.#settings.rootDir)
       const copying = { chain, copies, isHolding }
-      const cut = await this.#cut(lastAt, copying)
+      const cut = await this.#takeConsistentCut(lastAt, copying)
       try {
         const saved = { ...store, ...place, ...(await this.#saveCut(cut, copying)) }
         refuseIncomplete(disk, this.#settings.rootDir)
@@ -227,50 +236,53 @@ export class StoreBackup {
 
   /**
    * @param lastAt offset of a record near the end of the log
-   * @throws StoreMoved
+   * @throws StoreChangedError
    */
-  async #cut(lastAt: number, { copies, isHolding }: Copying): Promise<Cut> {
+  async #takeConsistentCut(lastAt: number, { copies, isHolding }: CopyProgress): Promise<ConsistentCut> {
     const { disk, job } = this.#parts
     const deletions = (): ReadonlyMap<string, number> => deletedTopicsIn(disk, this.#settings.rootDir)
-    const notedEnd = this.#notedEnd ?? 0
+    const savedEnd = this.#checkpointedLogEnd ?? 0
     const before = await this.#withLog(async (log) => ({
       firstOffset: log.firstOffset,
       lastAt: log.lastRecordFrom(lastAt)?.from ?? lastAt,
     }))
     const deletedTopics = deletions()
-    await job.breathe()
+    await job.yieldToEventLoop()
     refuseIncomplete(disk, this.#settings.rootDir)
-    // after the start of the log and before its end: it has all that was sorted, and nothing that later records caused
+    // Read the segment list after the log start and before the log end: it then has all sorted records, and nothing
+    // caused by later ones.
     const segments = copies.list()
     const files = this.#openFiles()
     try {
       if (isHolding) this.#held.hold(copies.missingPaths(segments))
-      // tables forget aborts and carried parts that newer segments have made obsolete
+      // Retry if the segments changed: tables drop aborts and carried records that newer segments make obsolete.
       if (JSON.stringify(copies.list()) !== JSON.stringify(segments))
-        throw new StoreMoved('the segments have changed')
-      const policyMark = policyMarkOf(files)
+        throw new StoreChangedError('the segments have changed')
+      const policyMark = topicPolicyHashOf(files)
       const checkFit = (log: LiveLog): void => {
-        // otherwise old offsets could belong to a new topic of the same name
-        if ([...deletions()].join() !== [...deletedTopics].join()) throw new StoreMoved('a topic was deleted')
-        // deletions and timers that refer to expired files are forgotten
-        if (log.firstOffset !== before.firstOffset) throw new StoreMoved('a file of the log has expired')
-        if (policyMark !== this.#withFiles(policyMarkOf))
-          throw new StoreMoved('topic settings or the format have changed')
+        // Retry after a topic deletion, or old offsets could be applied to a new topic with the same name.
+        if ([...deletions()].join() !== [...deletedTopics].join())
+          throw new StoreChangedError('a topic was deleted')
+        // Retry if a log file expired, because the broker drops deletions and timers that refer to it.
+        if (log.firstOffset !== before.firstOffset)
+          throw new StoreChangedError('a file of the log has expired')
+        if (policyMark !== this.#withFiles(topicPolicyHashOf))
+          throw new StoreChangedError('topic settings or the format have changed')
       }
-      await job.breathe()
+      await job.yieldToEventLoop()
       return await this.#withLog(async (log) => {
         const last = log.lastRecordFrom(before.lastAt)
-        if (!last && before.lastAt !== log.firstOffset) throw new StoreMoved('the log was cut')
+        if (!last && before.lastAt !== log.firstOffset) throw new StoreChangedError('the log was cut')
         checkFit(log)
         if (isHolding)
           this.#held.hold(
             log.files.map(({ start }) => log.pathOf(start)),
             log.fileBytes,
           )
-        // a held file keeps its records although a cut of the log has deleted it
+        // A file that is held open keeps its records after a log truncation, so remember records to check later.
         const tails = isHolding ? log.fileTailsBefore(last?.from ?? 0) : []
-        const facts = await this.#factsOf(log, last, deletedTopics)
-        return { files, log, segments, last, tails, facts, notedEnd, checkFit }
+        const facts = await this.#queueStateOf(log, last, deletedTopics)
+        return { files, log, segments, last, tails, facts, savedEnd, checkFit }
       })
     } catch (error) {
       for (const { file } of files) file.closeSync()
@@ -279,7 +291,7 @@ export class StoreBackup {
     }
   }
 
-  /** @throws StoreMoved */
+  /** @throws StoreChangedError */
   #withFiles<Result>(read: (files: readonly OpenFile[]) => Result): Result {
     const files = this.#openFiles()
     try {
@@ -291,19 +303,19 @@ export class StoreBackup {
 
   #leavesOut(path: string): boolean {
     const { files, folder, leftOut } = this.#parts
-    const isLeftOut = !folder.shelf.takesSecrets && files.isSecret(path)
-    // a start creates some of them again, so an operator need not keep those
+    const isLeftOut = !folder.target.takesSecrets && files.isSecret(path)
+    // Do not list the secrets that a starting broker creates again. The operator need not keep those.
     if (isLeftOut && files.find(path)?.rules.repairedFrom !== 'scratch')
       leftOut.add(resolve(this.#settings.rootDir, path))
     return isLeftOut
   }
 
-  /** @returns undefined if there is nothing to hide */
-  #withoutHashes(open: OpenFile, all: readonly OpenFile[]): OpenFile | undefined {
+  /** @returns undefined if the file has no hashes to encrypt */
+  #withEncryptedHashes(open: OpenFile, all: readonly OpenFile[]): OpenFile | undefined {
     const { path } = open
-    if (this.#parts.folder.shelf.takesSecrets || !canHaveHashes(path)) return undefined
+    if (this.#parts.folder.target.takesSecrets || !canHaveHashes(path)) return undefined
     const plain = contentOf(open)
-    const { content, problem } = runToEnd(hidingHashes(path, plain, all))
+    const { content, problem } = runToEnd(encryptingHashes(path, plain, all))
     if (problem) this.problems.push(`${this.#settings.rootDir}/${problem}`)
     return content.equals(plain) ? undefined : { path, bytes: content.length, file: fileWith(content) }
   }
@@ -316,16 +328,16 @@ export class StoreBackup {
       for (const each of files.filter(({ path }) => !this.#leavesOut(path))) {
         const path = `${this.#settings.rootDir}/${each.path}`
         const check = this.#parts.files.find(each.path)?.rules.check
-        if (check && !runToEnd(check(this.#worn, path)) && this.#worn.statSync(path)) {
+        if (check && !runToEnd(check(this.#tolerantDisk, path)) && this.#tolerantDisk.statSync(path)) {
           this.problems.push(
             `${path} is damaged, and not in the backup. A restored broker builds it from the log`,
           )
           continue
         }
         const fault = faultOf(each)
-        const hidden = this.#withoutHashes(each, files)
+        const hidden = this.#withEncryptedHashes(each, files)
         const { isNew, stored } = await saveFile(this.#parts, hidden ?? each)
-        if (each.fault === undefined && this.#worn.hasLost(path, 0, each.bytes))
+        if (each.fault === undefined && this.#tolerantDisk.hasLost(path, 0, each.bytes))
           this.problems.push(`${path} has a page that the disk cannot read. The backup has zeros there`)
         else if (fault) this.problems.push(`${path} is damaged: ${fault}`)
         if (isNew) await this.#parts.onCopied(stored)
@@ -337,10 +349,10 @@ export class StoreBackup {
     }
   }
 
-  /** @throws StoreMoved */
+  /** @throws StoreChangedError */
   async #saveCut(
-    cut: Cut,
-    { chain, copies }: Copying,
+    cut: ConsistentCut,
+    { chain, copies }: CopyProgress,
   ): Promise<Pick<SavedStore, 'files' | 'log' | 'segments'>> {
     const files = await this.#save(cut.files)
     const segments = cut.segments && (await copies.save(cut.segments))
@@ -349,41 +361,45 @@ export class StoreBackup {
     return { files, segments, log }
   }
 
-  /** @throws StoreMoved */
-  async #extend(cut: Cut, chain: PieceChain, later: Pick<Cut, 'last' | 'log'>): Promise<SavedLog> {
+  /** @throws StoreChangedError */
+  async #extend(
+    cut: ConsistentCut,
+    chain: PieceChain,
+    later: Pick<ConsistentCut, 'last' | 'log'>,
+  ): Promise<SavedLog> {
     await this.#withLog(async (present) => {
       cut.checkFit(present)
-      // the search for the end could not follow the broker into a new file
+      // The broker has started a new log file, which the search for the log end did not see.
       if (!later.log.has(present.completeEnd) && present.files.length > 0)
-        throw new StoreMoved('the log has other files')
+        throw new StoreChangedError('the log has other files')
     })
     return saveLog({ ...cut, ...later, tails: cut.last ? [cut.last] : [] }, chain)
   }
 
-  /** @throws StoreMoved */
-  async #factsOf(
+  /** @throws StoreChangedError */
+  async #queueStateOf(
     log: LiveLog,
     last: LogMark | undefined,
     deletedTopics: ReadonlyMap<string, number>,
-  ): Promise<Cut['facts']> {
+  ): Promise<ConsistentCut['facts']> {
     const { consumeQueueFileBytes, delayLevels, index, rootDir } = this.#settings
-    const facts = new QueueFacts(this.#worn, rootDir)
+    const facts = new QueueStateReader(this.#tolerantDisk, rootDir)
     const shape = { consumeQueueFileBytes, index, delayLevels: facts.delayLevels(log, delayLevels) }
     log.close()
     const queueStarts = await facts.starts(this.#parts.job, log.firstOffset, deletedTopics)
-    // entries of queues go with their log file
-    if (last && !this.#worn.statSync(log.pathOf(last.from)))
-      throw new StoreMoved('the end of the log was deleted')
+    // Retry if the last log file is gone, because its queue entries were deleted with it.
+    if (last && !this.#tolerantDisk.statSync(log.pathOf(last.from)))
+      throw new StoreChangedError('the end of the log was deleted')
     this.problems = [...this.problems, ...facts.unreadable]
     return { deletedTopics: [...deletedTopics], queueStarts, shape }
   }
 
-  /** Signs of messages that the store had, and that the backup does not have. */
-  #lossesOf({ last, log, notedEnd }: Cut, pieces: readonly Piece[]): string[] {
+  /** Describes the messages that the store once had and that are missing from the backup. */
+  #lossesOf({ last, log, savedEnd }: ConsistentCut, pieces: readonly BackupLogPiece[]): string[] {
     const { rootDir } = this.#settings
     const end = last?.end ?? log.firstOffset
     const losses: string[] = []
-    // only a replica replaces a missing file without an operator's consent
+    // A blank file counts as lost only on a replica, which replaces missing files without an operator's consent.
     const isReplica = DAMAGE_FILE.existsIn(this.#parts.disk, rootDir)
     for (let start = log.firstOffset; start < end; start += log.fileBytes)
       if (!log.has(start) || (isReplica && isBlankFile(log, start))) {
@@ -392,10 +408,10 @@ export class StoreBackup {
           `the file ${offsetName(start)} of the log of ${rootDir} is missing. The backup has ${isSaved ? 'an earlier copy' : 'none of its messages'}`,
         )
       }
-    // a checkpoint can be after the blank at the end of a file
-    if (notedEnd > end && notedEnd !== log.startOf(end) + log.fileBytes)
+    // It is no loss if the checkpoint is just past the padding at the end of a file.
+    if (savedEnd > end && savedEnd !== log.startOf(end) + log.fileBytes)
       losses.push(
-        `the log of ${rootDir} has no whole message from offset ${end} on, although it reached ${notedEnd}`,
+        `the log of ${rootDir} has no whole message from offset ${end} on, although it reached ${savedEnd}`,
       )
     if (
       [SYNC_FAILED_FILE, UNSAVED_FILE].some((file) => file.existsIn(this.#parts.disk, this.#settings.rootDir))
@@ -406,13 +422,13 @@ export class StoreBackup {
     return losses
   }
 
-  get #notedEnd(): number | undefined {
+  get #checkpointedLogEnd(): number | undefined {
     return usablePositions(POSITIONS_FILE.in(this.#parts.disk, this.#settings.rootDir), SILENT_LOG)
       ?.dispatched
   }
 
   #openFiles(): OpenFile[] {
-    return openStateFiles(this.#worn, this.#settings.rootDir, this.#parts.files)
+    return openStateFiles(this.#tolerantDisk, this.#settings.rootDir, this.#parts.files)
   }
 
   async #withLog<Result>(use: (log: LiveLog) => Promise<Result>): Promise<Result> {
@@ -424,31 +440,32 @@ export class StoreBackup {
     }
   }
 
-  async #repeat<Result>(step: (attempt: number) => Promise<Result>): Promise<Result> {
+  async #retryOnStoreChange<Result>(step: (attempt: number) => Promise<Result>): Promise<Result> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await step(attempt)
       } catch (cause) {
-        if (!(cause instanceof StoreMoved)) throw cause
+        if (!(cause instanceof StoreChangedError)) throw cause
         if (attempt === ATTEMPTS_MAX)
           throw new MqError(
             'busy',
             `${this.#settings.rootDir} changes faster than it can be copied (${cause.message}). Use a higher --rate or a faster disk`,
             { cause },
           )
-        await this.#parts.job.breathe()
+        await this.#parts.job.yieldToEventLoop()
       }
     }
   }
 }
 
-/** @throws StoreMoved */
-async function saveLog({ facts, last, log, tails }: Cut, chain: PieceChain): Promise<SavedLog> {
+/** @throws StoreChangedError */
+async function saveLog({ facts, last, log, tails }: ConsistentCut, chain: PieceChain): Promise<SavedLog> {
   const end = last?.end ?? log.firstOffset
   chain.follow(log)
   await chain.extend(log, end)
   log.close()
-  if (![...tails, last].every((mark) => !mark || log.holds(mark))) throw new StoreMoved('the log was cut')
+  if (![...tails, last].every((mark) => !mark || log.matchesMark(mark)))
+    throw new StoreChangedError('the log was cut')
   const files = log.files.filter(({ start }, at) => at === 0 || start < end)
   return { fileBytes: log.fileBytes, files, end, pieces: chain.pieces, ...facts }
 }

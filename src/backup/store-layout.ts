@@ -3,32 +3,32 @@ import { errnoOf, MqError } from '../base/errors.ts'
 import type { Disk } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import { hasMetadata } from '../broker/tables/metadata/metadata.ts'
-import { type Found, RaftFolder } from '../replication/raft/log/raft-folder.ts'
+import { RaftFolder, type RaftFolderContent } from '../replication/raft/log/raft-folder.ts'
 import { isMemberStore, replicasIn } from '../replication/replica-folder.ts'
 import { TRUNCATION_FILE } from '../store/copy/log-truncation.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
 import { hasMessageFiles } from '../store/message-files.ts'
 import { POSITIONS_FILE } from '../store/recovery/recovery-positions.ts'
 import { lacksSorted } from '../store/sorted-inspection.ts'
-import { allLogDirs, type StorePlace, type StoreSettings } from '../store/store-settings.ts'
+import { allLogDirs, type StoreDirs, type StoreSettings } from '../store/store-settings.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import type { SavedStore } from './manifest.ts'
 
 const READS_MAX = 5
 
 /** A store to back up. */
-export interface Source {
-  /** See `SavedStore.dir`. */
+export interface BackupSource {
+  /** The store's folder, relative to `storePathRootDir`. */
   readonly dir: string
   readonly settings: StoreSettings
   readonly hasBroker: boolean
 }
 
 /**
- * The stores below `storePathRootDir`: its own, those of its shards, and one of each group of `--replicas`.
- * That one is restored as the first member, which begins the group again.
+ * Returns the stores to back up: the root store, its shards, and the best member of each `--replicas` group. That
+ * member is restored as the first member, which restarts the group.
  */
-export function sourcesOf(disk: Disk, config: BackupSettings): Source[] {
+export function sourcesOf(disk: Disk, config: BackupSettings): BackupSource[] {
   const shards = disk.listSync(config.storePathRootDir).filter((name) => /^shard-\d{1,6}$/.test(name))
   return ['', ...shards].flatMap((dir) => {
     const group = config.storeAt(dir)
@@ -48,20 +48,20 @@ export function sourcesOf(disk: Disk, config: BackupSettings): Source[] {
   })
 }
 
-function hasBroker(disk: Disk, place: StorePlace): boolean {
+function hasBroker(disk: Disk, place: StoreDirs): boolean {
   const { rootDir } = place
   const signs = [POSITIONS_FILE.path, JOURNAL_FOLDER.path, 'config/topics.json']
   return hasMessageFiles(disk, place) || signs.some((path) => disk.statSync(`${rootDir}/${path}`))
 }
 
 /**
- * Orders members: by the term of their last entry, then the leader of that term, whose tables are the newest,
- * then by the index of that entry. The first has all that is committed.
+ * Returns a Raft member's sort key: the term of its last entry, whether it led that term (the leader has the newest
+ * tables), and the entry's index. The best member has all committed data.
  * @returns an empty list if the member is damaged, or has not copied its group yet
  */
 function rankOf(disk: Disk, rootDir: string): number[] {
   const found = raftStateOf(disk, rootDir)
-  // a restored store before its group has begun
+  // Metadata without Raft state means a restored store whose group has not started yet.
   if (found.kind === 'nothing') return hasMetadata(disk, rootDir) ? [0] : []
   if (found.kind === 'damaged' || found.journaled.snapshot.index === 0) return []
   const { entries, snapshot, state } = found.journaled
@@ -69,8 +69,8 @@ function rankOf(disk: Disk, rootDir: string): number[] {
   return [term, Number(state.term === term && state.vote === state.node), index]
 }
 
-/** Reads again if the member has begun a new journal, and deleted the old one. */
-function raftStateOf(disk: Disk, rootDir: string): Found {
+/** Reads a member's Raft state. Retries if the member has just replaced its journal. */
+function raftStateOf(disk: Disk, rootDir: string): RaftFolderContent {
   for (let attempt = 1; ; attempt++) {
     try {
       return runToEnd(new RaftFolder(disk, rootDir).read())
@@ -80,8 +80,8 @@ function raftStateOf(disk: Disk, rootDir: string): Found {
   }
 }
 
-/** The place of a member's store in the history of its group. Empty for other stores. */
-export function raftPlaceOf(disk: Disk, rootDir: string): Pick<SavedStore, 'raftGroup' | 'raftTerm'> {
+/** Returns the Raft group id and last term of a member's store. Empty for other stores. */
+export function raftPositionOf(disk: Disk, rootDir: string): Pick<SavedStore, 'raftGroup' | 'raftTerm'> {
   const found = raftStateOf(disk, rootDir)
   if (found.kind !== 'journal') return {}
   const { entries, snapshot, state } = found.journaled
@@ -112,8 +112,8 @@ export function refuseIncomplete(disk: Disk, rootDir: string): void {
 }
 
 /**
- * Refuses a folder of backups that is in a folder of the store, or contains one.
- * @param backupDir see `BackupPlace.dir`
+ * Refuses a backup folder that is inside a store folder, or contains one.
+ * @param backupDir as in `BackupLocation.dir`
  * @throws MqError invalidParameter
  */
 export function refuseNested(disk: Disk, config: BackupSettings, backupDir: string): void {

@@ -28,12 +28,12 @@ export async function replaceFileWithPieces(
     }
     await file.datasync()
   } catch (error) {
-    freeIfFull(file, error)
+    truncateIfDiskFull(file, error)
     throw error
   } finally {
     file.closeSync()
   }
-  await disk.syncDir(putInPlace(disk, path))
+  await disk.syncDir(renameTemporary(disk, path))
 }
 
 /** Like `replaceFile`, but blocks the event loop. For start and stop only. */
@@ -42,15 +42,15 @@ export function replaceFileSync(disk: Disk, path: string, content: Buffer): void
   try {
     file.datasyncSync()
   } catch (error) {
-    freeIfFull(file, error)
+    truncateIfDiskFull(file, error)
     throw error
   } finally {
     file.closeSync()
   }
-  disk.syncDirSync(putInPlace(disk, path))
+  disk.syncDirSync(renameTemporary(disk, path))
 }
 
-/** Writes all bytes, also if the disk takes less at a time. */
+/** Writes all bytes, and repeats the call after a partial write. */
 export function writeWhole(file: File, content: Buffer, at = 0): void {
   let done = 0
   while (done < content.length) done += file.writeSync([content.subarray(done)], at + done)
@@ -69,21 +69,21 @@ export function readNewest<Value>(
   accept: (content: Buffer) => Value,
 ): { value: Value; isBackup: boolean } | undefined {
   return runToEnd(
-    readingNewest(disk, path, function* (content) {
+    readNewestInSteps(disk, path, function* (content) {
       yield
       return accept(content)
     }),
   )
 }
 
-/** Like `readNewest`, in steps. */
-export function* readingNewest<Value>(
+/** Like `readNewest`, as a generator that the caller can pause between steps. */
+export function* readNewestInSteps<Value>(
   disk: Disk,
   path: string,
   accept: (content: Buffer) => Steps<Value>,
 ): Steps<{ value: Value; isBackup: boolean } | undefined> {
   let failure: unknown
-  for (const name of [path, backupOf(path)]) {
+  for (const name of [path, backupPathOf(path)]) {
     const content = readFile(disk, name)
     if (content === undefined) continue
     try {
@@ -103,7 +103,7 @@ export function* readingNewest<Value>(
  * cause this.
  */
 export function isBlank(disk: Disk, path: string): boolean {
-  const sizes = [path, backupOf(path)].map((name) => disk.statSync(name)?.sizeBytes)
+  const sizes = [path, backupPathOf(path)].map((name) => disk.statSync(name)?.sizeBytes)
   return sizes.includes(0) && sizes.every((size) => (size ?? 0) === 0)
 }
 
@@ -128,45 +128,45 @@ export function freeBytesIn(disk: Disk, dir: string): number {
   try {
     return disk.space(dir).freeBytes
   } catch {
-    // the store logs that it cannot measure the disk, and the write shows whether there is space
+    // Assume enough space: the write fails if there is none, and the store logs the failed measurement.
     return Number.POSITIVE_INFINITY
   }
 }
 
-export function backupOf(path: string): string {
+export function backupPathOf(path: string): string {
   return `${path}.bak`
 }
 
-export function temporaryOf(path: string): string {
+export function temporaryPathOf(path: string): string {
   return `${path}.tmp`
 }
 
-/** Writes new content next to a file. It is not durable yet. */
+/** Writes new content to the temporary file beside `path`, and returns it open and not yet synced. */
 export function openTemporary(disk: Disk, path: string, content: Buffer): File {
-  const file = disk.openSync(temporaryOf(path), 'create')
+  const file = disk.openSync(temporaryPathOf(path), 'create')
   try {
     file.truncateSync(0)
     writeWhole(file, content)
     return file
   } catch (error) {
-    freeIfFull(file, error)
+    truncateIfDiskFull(file, error)
     file.closeSync()
     throw error
   }
 }
 
 /** Empties a temporary file that has filled the disk, so that other files can have the space. */
-function freeIfFull(file: File, error: unknown): void {
+function truncateIfDiskFull(file: File, error: unknown): void {
   try {
     if (isDiskFull(error)) file.truncateSync(0)
   } catch {
-    // the caller throws the first error, and its next attempt empties the file
+    // Ignore this error: the caller throws the first one, and its next attempt empties the file.
   }
 }
 
-/** @returns the directory, which the caller must sync */
-function putInPlace(disk: Disk, path: string): string {
-  if (disk.statSync(path)) disk.renameSync(path, backupOf(path))
-  disk.renameSync(temporaryOf(path), path)
+/** Renames the temporary file to `path`. @returns the directory, which the caller must sync */
+function renameTemporary(disk: Disk, path: string): string {
+  if (disk.statSync(path)) disk.renameSync(path, backupPathOf(path))
+  disk.renameSync(temporaryPathOf(path), path)
   return dirname(path)
 }

@@ -2,38 +2,38 @@ import { crc32 } from 'node:zlib'
 import { MqError } from './errors.ts'
 
 /**
- * Objects below one prefix of an object store or a shared folder. Keys consist of letters, digits, `_`, `-`, `.` and `/`.
- * Each call repeats what can help, ends in a bounded time, and rejects with `BucketError`.
+ * Objects below one prefix of an object store or a shared folder. Keys consist of letters, digits, `_`, `-`, `.` and
+ * `/`. Each call retries transient errors, ends in a bounded time, and rejects with `BucketError`.
  */
 export interface Bucket {
-  /** For messages. It has no secret. */
+  /** The bucket's URL for logs and errors. It contains no secret. */
   readonly url: string
-  /** Requests so far, with repeated ones. */
+  /** Request counters by kind, including retries. */
   readonly requests: Readonly<Record<RequestKind, RequestCount>>
-  /** Stores an object durably, and never a part of it. After an error, it can still appear at any later time. */
-  put(key: string, body: Body): Promise<void>
+  /** Stores an object atomically and durably. After an error, the object can still appear at any later time. */
+  put(key: string, body: ObjectBody): Promise<void>
   /**
-   * Like `put`, unless the key exists.
-   * @returns false if it does, which an earlier attempt of this call may have caused
+   * Like `put`, but never overwrites.
+   * @returns false if the key exists, which an earlier attempt of this call may have caused
    */
-  create(key: string, body: Body, beforeRepeat?: BeforeRepeat): Promise<boolean>
+  create(key: string, body: ObjectBody, beforeRepeat?: BeforeRetry): Promise<boolean>
   /** @returns undefined if the object is missing; fewer bytes than asked if it is too short */
   get(key: string, range?: ByteRange): Promise<Buffer | undefined>
   /** All objects whose keys begin with a prefix and follow `after`, in ascending order. */
   list(prefix: string, after?: string): Promise<ListedObject[]>
-  /** The names of the folders at the top. */
+  /** Returns the names of the top-level folders. */
   folders(): Promise<string[]>
   /** Deletes durably. A missing object is no error. */
-  delete(key: string, beforeRepeat?: BeforeRepeat): Promise<void>
-  /** Rejects the calls under way, and all later ones. */
+  delete(key: string, beforeRepeat?: BeforeRetry): Promise<void>
+  /** Rejects all pending and later calls. */
   close(): void
 }
 
-/** Runs before each repeated attempt, which can be minutes after the first. An error ends the call. */
-export type BeforeRepeat = () => Promise<void>
+/** Callback that runs before each retry, possibly minutes after the first attempt. An error ends the call. */
+export type BeforeRetry = () => Promise<void>
 
 /** The content of an object. It is read again for each attempt, so it need not fit into memory. */
-export interface Body {
+export interface ObjectBody {
   readonly bytes: number
   /** Unsigned CRC-32. */
   readonly crc: number
@@ -41,7 +41,7 @@ export interface Body {
   chunks(): AsyncIterable<Buffer> | Iterable<Buffer>
 }
 
-export function bodyOf(content: Buffer): Body {
+export function bodyOf(content: Buffer): ObjectBody {
   return { bytes: content.length, crc: crc32(content), chunks: () => [content] }
 }
 
@@ -60,38 +60,38 @@ export type RequestKind = 'put' | 'get' | 'list' | 'delete'
 export interface RequestCount {
   count: number
   failures: number
-  /** Of objects, without headers and listings. */
+  /** Object bytes transferred, without headers and listings. */
   bytes: number
 }
 
-export function noRequests(): Record<RequestKind, RequestCount> {
+export function zeroRequestCounts(): Record<RequestKind, RequestCount> {
   const none = (): RequestCount => ({ count: 0, failures: 0, bytes: 0 })
   return { put: none(), get: none(), list: none(), delete: none() }
 }
 
-/** Its kind makes the clients of all protocols try again. The message names the cause. */
+/** A failed bucket call. Its kind is `busy`, so the clients of all protocols retry. The message names the cause. */
 export class BucketError extends MqError {
   constructor(message: string, options?: ErrorOptions) {
     super('busy', message, options)
   }
 }
 
-/** Empty texts stand for AWS's environment variables and defaults. */
+/** How to reach a bucket. For an empty string, AWS's environment variables and defaults apply. */
 export interface BucketSettings {
   /** `s3://bucket/prefix` or `file:///folder` */
   readonly url: string
   readonly endpoint: string
   readonly region: string
-  /** `auto`: `path` with an endpoint, else `host`. */
+  /** Where the URL has the bucket name. `auto` means `path` if an endpoint is set, else `host`. */
   readonly addressing: 'auto' | 'path' | 'host'
-  /** `AES256`, `aws:kms` or `aws:kms:dsse` */
+  /** Server-side encryption: `AES256`, `aws:kms` or `aws:kms:dsse`. */
   readonly encryption: string
   readonly kmsKeyId: string
 }
 
 /**
- * Makes no request.
- * @param folder continues the prefix of the URL
+ * Creates a bucket client without sending a request.
+ * @param folder appended to the URL's prefix
  * @throws MqError badSetting
  */
 export type OpenBucket = (settings: BucketSettings, folder?: string) => Bucket

@@ -1,10 +1,10 @@
-/** Lends buffers with undefined content. */
+/** A buffer allocator. New buffers are not zeroed. */
 export interface Buffers {
   /** @returns a buffer of at least this size */
   take(bytes: number): Buffer
-  /** Takes back what `take` has returned, once. Its bytes must not be used afterwards. */
+  /** Gives back a buffer from `take`, at most once. Its bytes must not be used afterwards. */
   release(buffer: Buffer): void
-  /** Whether a pool must not keep this buffer, because that would keep much more memory. Default: false. */
+  /** Whether a pool must not cache this buffer, because it would pin a much larger allocation. Default: false. */
   isFleeting?(buffer: Buffer): boolean
 }
 

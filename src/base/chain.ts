@@ -1,9 +1,9 @@
-/** The place of a value in a `Chain`. */
-export class Link<Value> {
+/** A node of a `LinkedList`. */
+export class ListNode<Value> {
   readonly value: Value
-  chain: Chain<Value> | undefined
-  before: Link<Value> | undefined
-  after: Link<Value> | undefined
+  chain: LinkedList<Value> | undefined
+  before: ListNode<Value> | undefined
+  after: ListNode<Value> | undefined
 
   constructor(value: Value) {
     this.value = value
@@ -15,33 +15,33 @@ export class Link<Value> {
 }
 
 /**
- * A doubly linked list, for values that come and go with each message. A `Set` would hash them, and
- * allocate its table again and again.
+ * A doubly linked list, for values that are added and removed with each message. A `Set` would hash them, and
+ * reallocate its table often.
  */
-export class Chain<Value> {
+export class LinkedList<Value> {
   size = 0
-  #first: Link<Value> | undefined
-  #last: Link<Value> | undefined
+  #first: ListNode<Value> | undefined
+  #last: ListNode<Value> | undefined
 
   get first(): Value | undefined {
     return this.#first?.value
   }
 
-  get firstLink(): Link<Value> | undefined {
+  get firstNode(): ListNode<Value> | undefined {
     return this.#first
   }
 
-  get lastLink(): Link<Value> | undefined {
+  get lastNode(): ListNode<Value> | undefined {
     return this.#last
   }
 
-  /** Appends a link that is in no chain. */
-  add(link: Link<Value>): void {
+  /** Appends a node that is in no list. */
+  add(link: ListNode<Value>): void {
     this.insert(link, this.#last)
   }
 
-  /** Puts a link that is in no chain after one of this chain, or else first. */
-  insert(link: Link<Value>, before: Link<Value> | undefined): void {
+  /** Inserts a node that is in no list after `before`, or at the head if `before` is undefined. */
+  insert(link: ListNode<Value>, before: ListNode<Value> | undefined): void {
     const after = before ? before.after : this.#first
     link.chain = this
     link.before = before
@@ -53,8 +53,8 @@ export class Chain<Value> {
     this.size++
   }
 
-  /** Removes a link of this chain. */
-  remove(link: Link<Value>): void {
+  /** Removes a node, which must be in this list. */
+  remove(link: ListNode<Value>): void {
     const { after, before } = link
     if (before) before.after = after
     else this.#first = after

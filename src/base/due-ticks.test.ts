@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { DueTicks } from './due-ticks.ts'
+import { DeadlineBuckets } from './due-ticks.ts'
 
 describe('DueTicks', () => {
   it('returns more items of one tick than a call can have arguments', () => {
-    const ticks = new DueTicks<number>(10)
+    const ticks = new DeadlineBuckets<number>(10)
     for (let item = 0; item < 200_000; item++) ticks.add(item, 50)
-    assert.equal(ticks.due(100).length, 200_000)
+    assert.equal(ticks.takeDueItems(100).length, 200_000)
   })
 
   it('returns each item once, never early and at most one tick late, even if the clock is set', () => {
@@ -21,7 +21,7 @@ describe('DueTicks', () => {
     )
     fc.assert(
       fc.property(steps, (all) => {
-        const ticks = new DueTicks<number>(10)
+        const ticks = new DeadlineBuckets<number>(10)
         const expected = new Map<number, number>()
         let nowMs = 100_000
         for (const { inMs, isTaken, item, passMs } of all) {
@@ -33,7 +33,7 @@ describe('DueTicks', () => {
             expected.set(item, nowMs + Math.max(inMs, 0))
           }
           nowMs += passMs
-          for (const due of ticks.due(nowMs)) {
+          for (const due of ticks.takeDueItems(nowMs)) {
             assert.ok((expected.get(due) ?? Number.POSITIVE_INFINITY) <= nowMs)
             expected.delete(due)
           }

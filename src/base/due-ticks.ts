@@ -1,9 +1,8 @@
 /**
- * Items by the tick in which they are due. The cost of adding and deleting does not depend on the
- * number of items. Items are never due early, and at most one tick late. Has no clock: callers pass
- * the time.
+ * Groups items by the tick of their deadline, so adding and deleting take constant time. Items are never due early, and
+ * at most one tick late. Has no clock: callers pass the time.
  */
-export class DueTicks<Item> {
+export class DeadlineBuckets<Item> {
   readonly #tickMs: number
   readonly #byTick = new Map<number, Set<Item>>()
   readonly #ticks = new Map<Item, number>()
@@ -49,7 +48,7 @@ export class DueTicks<Item> {
     return this.#byTick.size > 0 ? next * this.#tickMs : undefined
   }
 
-  /** Called when the clock was set. Keeps the remaining times. */
+  /** Shifts all deadlines after the clock was set by `byMs`, so that the remaining times stay the same. */
   clockSet(byMs: number): void {
     const ticks = [...this.#ticks]
     this.#byTick.clear()
@@ -58,13 +57,13 @@ export class DueTicks<Item> {
   }
 
   /** Removes and returns the due items. */
-  due(nowMs: number): Item[] {
+  takeDueItems(nowMs: number): Item[] {
     const tick = Math.floor(nowMs / this.#tickMs)
     const due: Item[] = []
     const take = (each: number): void => {
       for (const item of this.#byTick.get(each) ?? []) due.push(item)
     }
-    // after a long pause, fewer ticks have items than have passed
+    // After a long pause it is cheaper to scan the ticks that have items than all elapsed ticks.
     if (tick - this.#lastTick > this.#byTick.size) {
       for (const each of this.#byTick.keys()) if (each <= tick) take(each)
     } else {

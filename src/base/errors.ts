@@ -92,24 +92,18 @@ export function isDiskFull(error: unknown): boolean {
   return errno === 'ENOSPC' || errno === 'EDQUOT'
 }
 
-/**
- * Whether a call failed because too many files are open, also in the check of the store's lock before it. That
- * passes, and damages nothing.
- */
+/** Whether a call, or the store lock check before it, hit the limit of open files. That is transient and harmless. */
 export function isOutOfFiles(error: unknown): boolean {
   const errno = errnoOf(error instanceof MqError ? error.cause : error)
   return errno === 'EMFILE' || errno === 'ENFILE'
 }
 
-/**
- * Also accepts errors of another JavaScript realm. jest runs tests in a realm of its own, but the
- * errors of Node.js come from outside it.
- */
+/** Like `instanceof Error`, but across JavaScript realms: under jest, Node.js errors come from another realm. */
 function isError(error: unknown): error is Error {
   return error instanceof Error || Object.prototype.toString.call(error) === '[object Error]'
 }
 
-/** Whether an operation has failed only because it must wait. */
+/** Whether the error has the kind `busy`, so the operation can be retried later. */
 export function isBusy(error: unknown): boolean {
   return error instanceof MqError && error.kind === 'busy'
 }

@@ -1,37 +1,37 @@
-import type { BackupFate, LogRemoval, StoreFile } from './store-file.ts'
+import type { BackupPolicy, LogRemoval, StoreFile } from './store-file.ts'
 
-/** The folders of a store with all that does not follow from its log. Backups look for files only there. */
+/** Store folders with the state that cannot be rebuilt from the log. Backups look for files only there. */
 export const STATE_DIRS: readonly string[] = ['config', 'auth', 'namesrv', 'tls', 'ternmq']
 
-/** The end of the name of a file that belongs to another one: it is being written, a twin, or was rejected. */
-const SIDE_FILE = /(\.(tmp|part|twin|rejected))+$/
+/** Suffixes of auxiliary files: a temporary file, a twin, or rejected content. */
+const AUXILIARY_SUFFIX = /(\.(tmp|part|twin|rejected))+$/
 
-/** The tables of users have such a folder too. */
+/** Path part of a folder with twins. It can be nested, because the user tables have such a folder too. */
 const TWINS_DIR = '/ternmq/twins/'
 
-/** The declared files of a store. Backups, truncations and Raft followers ask it what to do with a file. */
+/** Registry of a store's files. Backups, truncations and Raft followers look up here how to treat a file. */
 export class FileCatalogue {
   readonly all: readonly StoreFile[]
 
-  /** @throws Error if two declarations overlap, or if rules could not be followed */
+  /** @throws Error if two declarations overlap, or if a file's rules cannot be applied to it */
   constructor(files: readonly StoreFile[]) {
     this.all = files
     for (const file of files) {
       const isTwice = files.filter((other) => other.covers(file.path)).length > 1
-      const problem = isTwice ? 'is declared twice' : problemOf(file)
+      const problem = isTwice ? 'is declared twice' : declarationErrorOf(file)
       if (problem) throw new Error(`the store file ${file.pattern} ${problem}`)
     }
   }
 
-  /** The declaration for a path below the store, also for its side files. */
+  /** Returns the declaration for a store-relative path. Temporary, twin and rejected files match their main file. */
   find(path: string): StoreFile | undefined {
-    const finished = path.replace(SIDE_FILE, '')
+    const finished = path.replace(AUXILIARY_SUFFIX, '')
     return this.all.find((file) => file.covers(finished))
   }
 
-  /** For a path in `STATE_DIRS`. An unknown file is copied, because a later version may have written it. */
-  backupFateOf(path: string): BackupFate {
-    if (SIDE_FILE.test(path) || path.includes(TWINS_DIR)) return 'leftOut'
+  /** How backups treat a path in `STATE_DIRS`. Unknown files are copied: a later version may have written them. */
+  backupPolicyOf(path: string): BackupPolicy {
+    if (AUXILIARY_SUFFIX.test(path) || path.includes(TWINS_DIR)) return 'leftOut'
     return this.find(path)?.rules.backup ?? 'copied'
   }
 
@@ -44,12 +44,12 @@ export class FileCatalogue {
   }
 
   /** Paths of the folders that Raft followers copy. */
-  get toFollowers(): string[] {
+  get foldersForFollowers(): string[] {
     return this.all.filter(({ rules }) => rules.toFollowers).map(({ path }) => path)
   }
 }
 
-function problemOf({ isFolder, pattern, rules }: StoreFile): string | undefined {
+function declarationErrorOf({ isFolder, pattern, rules }: StoreFile): string | undefined {
   const isCopied = rules.backup !== 'leftOut' && rules.backup !== 'log'
   if (isCopied && !STATE_DIRS.some((dir) => pattern.startsWith(`${dir}/`)))
     return `must be in one of ${STATE_DIRS.join(', ')} to be backed up`

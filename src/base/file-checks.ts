@@ -3,21 +3,21 @@ import type { Host } from './host.ts'
 import type { ReadSteps } from './steps.ts'
 import { StateFile } from './store-file.ts'
 
-type Parts = Pick<Host, 'disk' | 'fileRepairs' | 'log'>
+type RepairHost = Pick<Host, 'disk' | 'fileRepairs' | 'log'>
 
-/** A NameServer repairs its own files: it can be another process in the same folder. */
+/** The broker's repairs skip this folder: the NameServer, possibly another process, repairs its own files. */
 const NAMESRV_DIR = 'namesrv/'
 
-/** Repairs the state files of a store from their twins, and the reverse. The caller must own the store. */
-export function* mendStateFiles(host: Parts, rootDir: string, files: FileCatalogue): ReadSteps {
+/** Repairs a store's state files from their twins, and twins from their files. The caller must own the store. */
+export function* repairStateFiles(host: RepairHost, rootDir: string, files: FileCatalogue): ReadSteps {
   for (const file of files.all)
     if (file instanceof StateFile && !file.path.startsWith(NAMESRV_DIR))
-      yield { bytes: file.in(host.disk, rootDir).mend(host) }
+      yield { bytes: file.in(host.disk, rootDir).repair(host) }
 }
 
 /** Deletes a file that fails the `check` of its folder. Its owner builds it again, or a follower copies it. */
-export function* dropIfDamaged(
-  { disk, log }: Parts,
+export function* deleteIfDamaged(
+  { disk, log }: RepairHost,
   rootDir: string,
   files: FileCatalogue,
   name: string,
@@ -29,22 +29,22 @@ export function* dropIfDamaged(
   disk.unlinkSync(path)
 }
 
-/** The scrubber's check of the state files, and of the folders that have a `check`. */
+/** Returns the background scrub task for the state files, and for the folders that have a `check`. */
 export function fileScrub(
-  host: Parts,
+  host: RepairHost,
   rootDir: string,
   files: FileCatalogue,
 ): { name: string; check(): ReadSteps } {
   return {
     name: 'files',
     *check() {
-      yield* mendStateFiles(host, rootDir, files)
+      yield* repairStateFiles(host, rootDir, files)
       for (const file of files.all)
         if (file instanceof StateFile && file.rules.repairedFrom === 'log')
           file.in(host.disk, rootDir).dropIfDamaged(host.log)
       for (const folder of files.all.filter(({ rules }) => rules.check))
         for (const name of host.disk.listSync(folder.pathIn(rootDir)))
-          yield* dropIfDamaged(host, rootDir, files, folder.pattern + name)
+          yield* deleteIfDamaged(host, rootDir, files, folder.pattern + name)
     },
   }
 }

@@ -1,11 +1,11 @@
-/** What a server has repaired since its start. This outlasts its store, which opens again in each new role. */
+/** Repair counters of a server since its start. They outlive the store, which is reopened at each role change. */
 export class FileRepairs {
-  /** Bytes of the log that were replaced, and that other replicas have sent for it. */
+  /** Damaged log bytes that were replaced. `fetchedBytes` is what other replicas sent for these repairs. */
   logBytes = 0
   fetchedBytes = 0
-  /** Bytes that were written into segments instead of damaged ones. Optional for hosts of older programs. */
+  /** Damaged segment bytes that were replaced. Optional, because a `Host` of an older version lacks it. */
   segmentBytes?: number = 0
-  /** Tables and state files. */
+  /** Number of repaired tables and state files. */
   count = 0
   newest: { readonly path: string; readonly atMs: number } | undefined
   readonly #clock: { nowMs(): number }

@@ -1,6 +1,6 @@
 /**
- * Returns the first index in [from, end) that fulfils a condition which changes from false to true
- * once; `end` when none does.
+ * Binary search: the first index in [from, end) whose condition is true, or `end`. The condition must change from false
+ * to true only once.
  */
 export function firstIndex(from: number, end: number, fulfils: (index: number) => boolean): number {
   let low = from

@@ -4,71 +4,74 @@ import { WatchedClock } from './watched-clock.ts'
 /** Clocks agree if they differ by no more than this. */
 export const CLOCK_TOLERANCE_MS = 2000
 
-/** A smaller change of the difference is the noise of its measurement. */
+/** Smaller changes of the clock offset are ignored as measurement noise. */
 const NOISE_MS = 100
 
 /** The clock of another machine, read over the network. */
 export interface ClockReading {
-  /** Its time minus the monotonic time of this process. */
+  /** The other machine's time minus the monotonic time of this process. */
   readonly offsetMs: number
-  /** Half of the round trip. */
+  /** Uncertainty of the reading: half of the round trip. */
   readonly errorMs: number
 }
 
-/** For a time that another machine has read between two monotonic times of this process. */
-export function readingOf(timeMs: number, { fromMs, toMs }: { fromMs: number; toMs: number }): ClockReading {
+/** Estimates another machine's clock from a time that it read between the local monotonic `fromMs` and `toMs`. */
+export function clockReadingOf(
+  timeMs: number,
+  { fromMs, toMs }: { fromMs: number; toMs: number },
+): ClockReading {
   return { offsetMs: timeMs - (fromMs + toMs) / 2, errorMs: (toMs - fromMs) / 2 }
 }
 
 /**
- * The time of a group of replicas (decision 0040). It is that of the machine while the two agree. Otherwise it
- * continues at the pace of the monotonic clock, so a wrong machine clock never reaches the store.
+ * The common clock of a replica group (decision 0040). It equals the machine's clock while the two agree. Otherwise it
+ * advances with the monotonic clock, so a wrong machine clock never reaches the store.
  */
 export class GroupClock implements Clock {
-  /** Whether a step of the machine's clock needs the consent of other replicas. */
+  /** Whether other replicas share this time, so that a jump of the machine's clock is not simply adopted. */
   isShared = false
-  /** How far the machine's clock was ahead of the group at the start. Infinite while that is being found out. */
+  /** How far the machine's clock was ahead of the group's at startup. Infinite until that is measured. */
   startedAheadMs = 0
   readonly machine: WatchedClock
   #aheadMs = 0
-  /** Sum of the steps of the machine's clock. */
-  #setMs = 0
+  /** Sum of all jumps of the machine's clock. */
+  #jumpsMs = 0
   #isSettled = false
 
   constructor(machine: Clock) {
     this.machine = new WatchedClock(machine)
     this.machine.onSet((byMs) => {
-      this.#setMs += byMs
-      if (this.isShared || this.#aheadMs !== 0) this.#aheadMs = beyondTolerance(this.#aheadMs + byMs)
+      this.#jumpsMs += byMs
+      if (this.isShared || this.#aheadMs !== 0) this.#aheadMs = zeroIfWithinTolerance(this.#aheadMs + byMs)
     })
   }
 
   /** How far the machine's clock is ahead of this one. Negative if it is behind, and 0 if they agree. */
   get aheadMs(): number {
-    // a reading notices a step
+    // Reading the machine's clock detects a jump, which updates `#aheadMs`.
     this.machine.nowMs()
     return this.#aheadMs
   }
 
-  /** Whether this time comes from a leader or master, and is no guess. */
+  /** Whether the group's time is confirmed by a leader or master, and not just assumed. */
   get isSettled(): boolean {
     return this.#isSettled
   }
 
-  /** Sets this clock to another one. */
+  /** Synchronizes this clock with a reading of another machine's clock. */
   follow({ errorMs, offsetMs }: ClockReading): void {
     const aheadMs = Math.round(this.machine.nowMs() - this.monoMs() - offsetMs)
-    if (Math.abs(aheadMs - this.#aheadMs) > errorMs + NOISE_MS) this.#aheadMs = beyondTolerance(aheadMs)
+    if (Math.abs(aheadMs - this.#aheadMs) > errorMs + NOISE_MS) this.#aheadMs = zeroIfWithinTolerance(aheadMs)
   }
 
-  settle(): void {
-    if (!this.#isSettled) this.startedAheadMs = this.aheadMs - this.#setMs
+  markSettled(): void {
+    if (!this.#isSettled) this.startedAheadMs = this.aheadMs - this.#jumpsMs
     this.#isSettled = true
   }
 
-  /** Takes the time of a slave. Either clock may be wrong, so the earliest counts, and only for `startedAheadMs`. */
+  /** Updates only `startedAheadMs` from a slave's time. Either clock may be wrong, so the earliest time counts. */
   compareStart(otherMs: number): void {
-    const aheadMs = beyondTolerance(this.machine.nowMs() - this.#setMs - otherMs)
+    const aheadMs = zeroIfWithinTolerance(this.machine.nowMs() - this.#jumpsMs - otherMs)
     this.startedAheadMs = Math.max(this.startedAheadMs, aheadMs)
   }
 
@@ -97,11 +100,11 @@ export class GroupClock implements Clock {
   }
 }
 
-/** For example "90 s ahead of". */
-export function differenceText(aheadMs: number): string {
+/** Formats a clock offset, for example "90 s ahead of". */
+export function clockOffsetText(aheadMs: number): string {
   return `${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'}`
 }
 
-function beyondTolerance(aheadMs: number): number {
+function zeroIfWithinTolerance(aheadMs: number): number {
   return Math.abs(aheadMs) > CLOCK_TOLERANCE_MS ? aheadMs : 0
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Charge, HeapBudget, type MemoryKind, type Requester } from './heap-budget.ts'
+import { ConnectionCharge, HeapBudget, type MemoryKind, type MemoryRequester } from './heap-budget.ts'
 
 const MIB = 2 ** 20
 const LIMIT = 100 * MIB
@@ -9,15 +9,15 @@ function setUp(loadedBytes = 0) {
   const budget = new HeapBudget(LIMIT)
   const state: Partial<Record<MemoryKind, number>> = { sessions: loadedBytes }
   budget.track({ sessions: () => state.sessions ?? 0, topics: () => state.topics ?? 0 })
-  budget.loaded()
+  budget.markLoaded()
   /** Adds items until one is refused, and returns their size. */
-  const fill = (kind: MemoryKind, requester?: Requester) => {
+  const fill = (kind: MemoryKind, requester?: MemoryRequester) => {
     let bytes = 0
     for (; budget.admits(kind, 4096, requester); bytes += 4096) state[kind] = (state[kind] ?? 0) + 4096
     return bytes
   }
   const hold = (kind: MemoryKind) => {
-    const charge = new Charge(budget, kind)
+    const charge = new ConnectionCharge(budget, kind)
     while (charge.hasRoom) charge.count(4096)
     return charge
   }
@@ -41,8 +41,10 @@ describe('HeapBudget', () => {
     const sizes = Array.from({ length: 2000 }, () => hold('deliveries').bytes)
     assert.ok((sizes[0] ?? 0) > 0.85 * LIMIT && (sizes[1] ?? 0) > MIB)
     assert.ok(sizes.every((bytes) => bytes >= 4096))
-    assert.throws(() => new Charge(budget, 'deliveries').take(MIB), { kind: 'outOfMemory' })
-    assert.throws(() => new Charge(budget, 'transactions').take(4 * MIB), { kind: 'outOfMemory' })
+    assert.throws(() => new ConnectionCharge(budget, 'deliveries').reserve(MIB), { kind: 'outOfMemory' })
+    assert.throws(() => new ConnectionCharge(budget, 'transactions').reserve(4 * MIB), {
+      kind: 'outOfMemory',
+    })
   })
 
   it('serves a store above its limit, and refuses only what would be stored', () => {
@@ -72,26 +74,26 @@ describe('HeapBudget', () => {
 
   it('grants transient state if the heap of a large store is measured after it has loaded', () => {
     const { budget, fill } = setUp(1.4 * LIMIT)
-    for (const _ of [1, 2]) budget.measured(2 * LIMIT)
+    for (const _ of [1, 2]) budget.recordHeapSize(2 * LIMIT)
     assert.ok(fill('sessions', { isTransient: true }) > 0.04 * LIMIT)
   })
 
   it('counts the heap that no estimate explains', () => {
     const { budget, fill } = setUp(10 * MIB)
-    for (const _ of [1, 2]) budget.measured(122 * MIB)
+    for (const _ of [1, 2]) budget.recordHeapSize(122 * MIB)
     assert.equal(budget.usage().other, 80 * MIB)
     assert.equal(fill('topics'), 0)
-    budget.measured(20 * MIB)
+    budget.recordHeapSize(20 * MIB)
     assert.equal(budget.usage().other, 0)
   })
 
   it('does not count what has survived a single collection', () => {
     const { budget } = setUp()
     for (const mib of [30, 122, 30, 122]) {
-      budget.measured(mib * MIB)
+      budget.recordHeapSize(mib * MIB)
       assert.equal(budget.usage().other, 0)
     }
-    budget.measured(132 * MIB)
+    budget.recordHeapSize(132 * MIB)
     assert.equal(budget.usage().other, 90 * MIB)
   })
 

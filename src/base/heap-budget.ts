@@ -1,6 +1,6 @@
 import { MqError } from './errors.ts'
 
-/** What clients can make a broker keep. `other` is the part of the measured heap that no estimate explains. */
+/** Categories of heap use that clients cause. `other` is the measured heap that no estimate explains. */
 export const MEMORY_KINDS = [
   'topics',
   'groups',
@@ -21,47 +21,47 @@ export const MEMORY_KINDS = [
 
 export type MemoryKind = (typeof MEMORY_KINDS)[number]
 
-/** The functions are called for each new item of any kind, so they must be cheap. */
-export type Estimates = Readonly<Partial<Record<MemoryKind, () => number>>>
+/** Heap estimators in bytes, by category. They run for each new item of any category, so they must be cheap. */
+export type HeapEstimators = Readonly<Partial<Record<MemoryKind, () => number>>>
 
-/** An estimate of one unacknowledged delivery. */
+/** Estimated heap bytes of one unacknowledged delivery. */
 export const DELIVERY_BYTES = 192
 
-/** Parts of the limit: for stored state, beyond that for state that ends with its connection, and for one cache. */
+/** Fractions of the limit: for stored state, extra for per-connection state, and for one cache. */
 const [STORED_PART, TRANSIENT_PART, CACHE_PART] = [0.8, 0.1, 1 / 8]
 
-/** The most that one kind, and one user or connection, must leave free for the others. */
-const RESERVE_PART = 1 / 16
+/** Maximum fraction of the limit that one memory category, user or connection must leave free for others. */
+const RESERVE_FRACTION = 1 / 16
 
 /** The heap of a broker without clients, with the code of all protocols. */
 const PROGRAM_BYTES = 32 * 1024 * 1024
 
-/** Who asks for new state. */
-export interface Requester {
-  /** Clients without a user count as one. */
+/** Describes the client that requests memory for new state. */
+export interface MemoryRequester {
+  /** The user to charge. All anonymous clients count as one user. */
   readonly user?: string | undefined
-  /** Whether the state ends with its connection. It is still granted when stored state has used up its part. */
+  /** Whether the state ends with its connection. Such state is granted even if stored state has used up its quota. */
   readonly isTransient?: boolean
 }
 
 /**
- * The part of the memory budget for the objects that clients make a broker keep (docs/operations/memory.md).
+ * Limits the heap for objects that a broker keeps for its clients (docs/operations/memory.md).
  *
- * - **State** is estimated by its owners: `track`. They ask `admit` before a client adds to it, but never for what
- *   they load or replicate.
- * - **Traffic**, such as unacknowledged messages, is reported with `count`. It gets what the state leaves, and a fifth of
- *   the limit in any case, so that a store above the limit is still served. Beyond that, each of its kinds gets a little.
- * - The more a kind, a user or a connection has, the more it must leave free. So none of them can take all.
+ * - **State**: its owners register estimates with `track`. They call `admit` before a client adds state, but never for
+ *   what they load or replicate.
+ * - **Traffic**, such as unacknowledged messages, is reported with `count`. It gets what the state leaves, and at least
+ *   a fifth of the limit, so that a store above the limit is still served. Beyond that, each category gets a little.
+ * - The more a category, user or connection has, the more it must leave free, so none can take all.
  */
 export class HeapBudget {
   readonly limitBytes: number
   refusedCount = 0
-  /** The part of the last measurement that no estimate explains. The lower of two in a row counts as `other`. */
+  /** Bytes of the last heap measurement that no estimate explains. The lower of the last two counts as `other`. */
   unexplainedBytes = 0
   readonly #estimates = new Set<{ readonly kind: MemoryKind; readonly bytes: () => number }>()
-  readonly #traffic = zeros()
-  /** What each user has added of each kind since less than half of the limit was used. */
-  readonly #added = new Map<string, number>()
+  readonly #traffic = zeroUsage()
+  /** Bytes added per user and category since usage was last below half of the limit. */
+  readonly #addedBytesByUser = new Map<string, number>()
   #trafficBytes = 0
   #otherBytes = 0
   #loadedBytes: number | undefined
@@ -71,19 +71,19 @@ export class HeapBudget {
     this.limitBytes = limitBytes
   }
 
-  /** For state whose oldest items are dropped instead of refusing new ones. */
+  /** Size limit of one cache: state that evicts its oldest items instead of refusing new ones. */
   get cacheBytesMax(): number {
     return this.limitBytes * CACHE_PART
   }
 
-  /** How full it is. A user who has added most of the state, or of the traffic, is refused from about 87 on. */
+  /** Budget usage in percent. A user who has added most of the state or traffic is refused from about 87. */
   get percent(): number {
     const stateBytes = this.#stateBytes()
     const usedBytes = Math.max(stateBytes / STORED_PART, stateBytes + this.#trafficBytes)
     return Math.round((100 * usedBytes) / this.limitBytes)
   }
 
-  /** Whether state that nobody asks for item by item should stop growing. */
+  /** Whether the budget is nearly full, so that state which grows without calling `admit` should stop growing. */
   get isScarce(): boolean {
     return this.percent >= 85
   }
@@ -98,8 +98,8 @@ export class HeapBudget {
     return usage
   }
 
-  /** @returns a function that ends the calls */
-  track(estimates: Estimates): () => void {
+  /** Registers heap estimators. @returns a function that unregisters them */
+  track(estimates: HeapEstimators): () => void {
     const added = Object.entries(estimates).map(([kind, bytes]) => ({ kind: kind as MemoryKind, bytes }))
     for (const each of added) this.#estimates.add(each)
     return () => {
@@ -108,38 +108,44 @@ export class HeapBudget {
   }
 
   /** Called when a broker has loaded its state, and has no clients yet. */
-  loaded(): void {
+  markLoaded(): void {
     this.#loadedBytes = this.#stateBytes() - this.#otherBytes
   }
 
   /** Called with the size of the heap after a full garbage collection. */
-  measured(heapBytes: number): void {
+  recordHeapSize(heapBytes: number): void {
     const estimatedBytes = this.#stateBytes() - this.#otherBytes + this.#trafficBytes
     const unexplainedBytes = Math.max(heapBytes - PROGRAM_BYTES - estimatedBytes, 0)
     this.#otherBytes = Math.min(unexplainedBytes, this.unexplainedBytes)
     this.unexplainedBytes = unexplainedBytes
   }
 
-  /** Whether the state may grow by this much. If so, that counts for the user. */
-  admits(kind: MemoryKind, bytes: number, requester: Requester = {}): boolean {
-    const addedBytes = this.#addedWith(kind, bytes, requester)
-    if (addedBytes) this.#added.set(keyOf(kind, requester), addedBytes)
+  /** Whether state may grow by `bytes`. If so, the bytes are charged to the requesting user. */
+  admits(kind: MemoryKind, bytes: number, requester: MemoryRequester = {}): boolean {
+    const addedBytes = this.#userBytesAfter(kind, bytes, requester)
+    if (addedBytes) this.#addedBytesByUser.set(keyOf(kind, requester), addedBytes)
     return addedBytes !== undefined
   }
 
   /** Like `admits`. @throws MqError outOfMemory */
-  admit(kind: MemoryKind, bytes: number, requester?: Requester): void {
+  admit(kind: MemoryKind, bytes: number, requester?: MemoryRequester): void {
     if (!this.admits(kind, bytes, requester)) throw outOfMemory(kind)
   }
 
-  /** Asks for the sum of several later calls of `admit`, and counts nothing. @throws MqError outOfMemory */
-  foresee(kind: MemoryKind, bytes: number, requester: Requester = {}): void {
-    // the reserve of the kind grows with it
-    if (this.#addedWith(kind, bytes * (1 + RESERVE_PART), requester) === undefined) throw outOfMemory(kind)
+  /** Checks room for the sum of several later `admit` calls, and charges nothing. @throws MqError outOfMemory */
+  checkRoomFor(kind: MemoryKind, bytes: number, requester: MemoryRequester = {}): void {
+    // Include the reserve of the category, which grows with the added bytes.
+    if (this.#userBytesAfter(kind, bytes * (1 + RESERVE_FRACTION), requester) === undefined)
+      throw outOfMemory(kind)
   }
 
-  /** Asks once for a change of several steps, so that none of them is refused. @throws MqError outOfMemory */
-  granting<Result>(kind: MemoryKind, bytes: number, requester: Requester, change: () => Result): Result {
+  /** Admits `bytes` once, then runs `change` with all its `admit` calls granted. @throws MqError outOfMemory */
+  runAdmitted<Result>(
+    kind: MemoryKind,
+    bytes: number,
+    requester: MemoryRequester,
+    change: () => Result,
+  ): Result {
     this.admit(kind, bytes, requester)
     this.#isGranting = true
     try {
@@ -149,51 +155,52 @@ export class HeapBudget {
     }
   }
 
-  /** Counts traffic that was added, or with a negative number, has ended. */
+  /** Adds bytes of traffic, such as unacknowledged messages, to the usage. Negative bytes release them. */
   count(kind: MemoryKind, bytes: number): void {
     this.#traffic[kind] += bytes
     this.#trafficBytes += bytes
   }
 
-  /** Whether there is room for more traffic. @param ownBytes what the connection or queue would have of this kind */
+  /** Whether more traffic fits. @param ownBytes the total of the connection or queue in this category */
   hasRoom(kind: MemoryKind, ownBytes: number, addedBytes = 0): boolean {
     const { limitBytes } = this
     const trafficBytes = this.#trafficBytes + addedBytes
-    // the part for traffic, less the largest reserves
+    // A tenth of the limit always fits: that is the minimum for traffic, less the largest reserves.
     if (trafficBytes * 10 <= limitBytes) return true
-    // no kind of traffic locks out another
-    if (this.#traffic[kind] + addedBytes + this.#reserveOf(ownBytes) <= limitBytes * RESERVE_PART) return true
-    // the backlog must leave room for the consumers that drain it, so for them it is stored state
+    // Each traffic category gets a small minimum, so that one cannot starve another.
+    if (this.#traffic[kind] + addedBytes + this.#reserveOf(ownBytes) <= limitBytes * RESERVE_FRACTION)
+      return true
+    // For other traffic, the backlog counts as stored state, so it leaves room for the consumers that drain it.
     const backlogBytes = kind === 'backlog' ? 0 : this.#traffic.backlog
     const stateBytes = Math.min(this.#stateBytes() + backlogBytes, limitBytes * STORED_PART) - backlogBytes
-    const reserveBytes = this.#traffic[kind] * RESERVE_PART + this.#reserveOf(ownBytes)
+    const reserveBytes = this.#traffic[kind] * RESERVE_FRACTION + this.#reserveOf(ownBytes)
     return stateBytes + trafficBytes + reserveBytes <= limitBytes
   }
 
-  /** @returns what the user would have added; 0 while there is much room, undefined for a refusal */
-  #addedWith(kind: MemoryKind, bytes: number, requester: Requester): number | undefined {
+  /** @returns the user's added bytes including `bytes`; 0 if memory is plentiful, undefined to refuse */
+  #userBytesAfter(kind: MemoryKind, bytes: number, requester: MemoryRequester): number | undefined {
     if (this.#isGranting) return 0
     const { limitBytes } = this
     const stateBytes = this.#stateBytes() + bytes
     if (2 * (stateBytes + this.#trafficBytes) <= limitBytes) {
-      if (this.#added.size > 0) this.#added.clear()
+      if (this.#addedBytesByUser.size > 0) this.#addedBytesByUser.clear()
       return 0
     }
     const kindBytes = this.usage()[kind]
     const storedMax = Math.min(limitBytes * STORED_PART, limitBytes - this.#trafficBytes)
     const bytesMax = requester.isTransient
       ? Math.max(storedMax, (this.#loadedBytes ?? 0) + this.#otherBytes) + limitBytes * TRANSIENT_PART
-      : storedMax - kindBytes * RESERVE_PART
-    // what has been deleted since no longer counts
-    const addedBytes = Math.min(this.#added.get(keyOf(kind, requester)) ?? 0, kindBytes) + bytes
+      : storedMax - kindBytes * RESERVE_FRACTION
+    // Cap the user's bytes at the category's current total, so that deleted state no longer counts.
+    const addedBytes = Math.min(this.#addedBytesByUser.get(keyOf(kind, requester)) ?? 0, kindBytes) + bytes
     if (stateBytes + this.#reserveOf(addedBytes) <= bytesMax) return addedBytes
     this.refusedCount++
     return undefined
   }
 
-  /** It rises quickly at first, so that a client with a hundred items gets room that one with thousands does not. */
+  /** Bytes that a client must leave free. Rises steeply at first, so small clients get room that large ones do not. */
   #reserveOf(ownBytes: number): number {
-    return this.limitBytes * RESERVE_PART * Math.sqrt(Math.sqrt(Math.min(ownBytes / this.limitBytes, 1)))
+    return this.limitBytes * RESERVE_FRACTION * Math.sqrt(Math.sqrt(Math.min(ownBytes / this.limitBytes, 1)))
   }
 
   #stateBytes(): number {
@@ -203,8 +210,8 @@ export class HeapBudget {
   }
 }
 
-/** The traffic of one kind that one connection has. */
-export class Charge {
+/** Accounts one connection's traffic of one category against the `HeapBudget`. */
+export class ConnectionCharge {
   bytes = 0
   readonly #budget: HeapBudget
   readonly #kind: MemoryKind
@@ -227,8 +234,8 @@ export class Charge {
     throw outOfMemory(this.#kind)
   }
 
-  /** Like `count`. @throws as `check` */
-  take(bytes: number): void {
+  /** Checks for room, then counts the bytes. @throws as `check` */
+  reserve(bytes: number): void {
     this.check(bytes)
     this.count(bytes)
   }
@@ -240,7 +247,7 @@ export class Charge {
     this.#budget.count(this.#kind, bytes)
   }
 
-  /** Nothing is counted from now on. */
+  /** Releases all counted bytes, and ignores later counts. */
   close(): void {
     this.count(-this.bytes)
     this.#isClosed = true
@@ -248,18 +255,18 @@ export class Charge {
 }
 
 export function outOfMemory(kind: MemoryKind): MqError {
-  return new MqError('outOfMemory', lackOfMemory(kind))
+  return new MqError('outOfMemory', outOfMemoryText(kind))
 }
 
-export function lackOfMemory(kind: MemoryKind): string {
+export function outOfMemoryText(kind: MemoryKind): string {
   const what = { backlog: 'waiting messages', retained: 'retained messages' }[kind as string] ?? kind
   return `the broker has no memory for more ${what} (setting memoryBytesMax). ternmq broker summary shows what uses it`
 }
 
-function keyOf(kind: MemoryKind, { user = '' }: Requester): string {
+function keyOf(kind: MemoryKind, { user = '' }: MemoryRequester): string {
   return `${kind} ${user}`
 }
 
-function zeros(): Record<MemoryKind, number> {
+function zeroUsage(): Record<MemoryKind, number> {
   return Object.fromEntries(MEMORY_KINDS.map((kind) => [kind, 0])) as Record<MemoryKind, number>
 }

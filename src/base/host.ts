@@ -12,8 +12,8 @@ import type { Release } from './release.ts'
 export interface Host {
   readonly clock: Clock
   /**
-   * Clock for the ticks of a Raft group, if `clock` is moved forward by hours: each tick causes traffic
-   * between the members. Default: `clock`.
+   * Separate clock for Raft ticks, for tests that advance `clock` by hours: each tick causes traffic between the
+   * members. Default: `clock`.
    */
   readonly tickClock?: Clock
   readonly random: Random
@@ -21,14 +21,14 @@ export interface Host {
   readonly net: Net
   /** Returns the IP addresses of a host name. Omitted if the network has no names. */
   readonly lookup?: (name: string) => Promise<readonly string[]>
-  /** Default: real buckets, whose code is loaded on demand. */
+  /** Creates object store clients. Default: real buckets, whose code is loaded on demand. */
   readonly openBucket?: OpenBucket
   readonly log: Logger
-  /** Omitted outside of a server, where nothing reports them. */
+  /** Repair counters for metrics. Omitted outside of a server, where nothing reports them. */
   readonly fileRepairs?: FileRepairs
   /** Memory of the machine. RocketMQ's "40 % of memory" rules are based on it. */
   readonly memoryBytes: number
-  /** The part of it that a broker's process may use. Default: all. */
+  /** The part of `memoryBytes` that the broker's process may use. Default: all. */
   readonly processBytes?: number
   /** The limit of open files that restricts the connections of `net`. Default: that of the process. */
   readonly socketFilesMax?: number
@@ -41,14 +41,14 @@ export interface Host {
    * after use. Default: `NEW_BUFFERS`.
    */
   readonly largeBuffers?: () => Buffers
-  /** Called when much memory may wait for a garbage collection, which an idle process does not run. */
+  /** Requests a garbage collection after much memory was dropped, because an idle process runs none. */
   readonly trimMemory?: (droppedBytes?: number) => void
   /**
    * Identifies the current boot of the machine. Files written since that boot are complete, even if
    * the process that wrote them was killed. Omitted if the system does not provide it.
    */
   readonly bootId?: string | undefined
-  /** The name of the machine, and the wall clock minus its uptime. See `bootMarkOf`. */
+  /** Returns the machine's name and its boot time: the wall clock minus the uptime. Used by `bootMarkOf`. */
   readonly bootTime?: () => { readonly machine: string; readonly atMs: number }
 }
 
@@ -113,7 +113,7 @@ export interface FileStat {
   /** Time of the last change of the content, wall clock. */
   readonly modifiedMs: number
   readonly isDirectory: boolean
-  /** For a folder: differs from that of its copies. Omitted by disks that cannot tell. */
+  /** Identity of a folder, which differs from that of its copies. Omitted by disks that cannot provide it. */
   readonly id?: string
 }
 
@@ -144,7 +144,7 @@ export interface Disk {
   listSync(path: string): string[]
   list(path: string): Promise<string[]>
   statSync(path: string): FileStat | undefined
-  /** Sets `FileStat.modifiedMs` of a file. Omitted by views of a disk that only a broker uses. */
+  /** Sets a file's modification time. Omitted by the disk wrappers that only a broker uses. */
   setModifiedSync?(path: string, modifiedMs: number): void
   /**
    * Offset after the last non-zero byte of a file at or after `position`; `position` if only zeros
@@ -183,7 +183,7 @@ export interface Disk {
   unlinkSync(path: string): void
   /** Like `unlinkSync`, without blocking the event loop: deleting a large file may take long. */
   unlink(path: string): Promise<void>
-  /** Whether names cannot contain `|`, as on Windows. Default: false. */
+  /** Whether file names cannot contain `|`, as on Windows. Default: false. */
   readonly refusesPipes?: boolean
   /** Removes an empty directory. */
   rmdirSync(path: string): void
@@ -226,10 +226,7 @@ export interface Disk {
 /** A folder with commit log files. */
 export interface LogFolder {
   readonly dir: string
-  /**
-   * Whether other stores may use it too, because it is outside the store directory or a mount
-   * inside it.
-   */
+  /** Whether other stores may use the folder too, because it is outside the store directory or a mount inside it. */
   readonly isApart: boolean
 }
 
@@ -278,9 +275,9 @@ export interface File {
   readPageSync?(position: number): Buffer | undefined
   readPage?(position: number): Promise<Buffer | undefined>
   /**
-   * Makes all bytes written so far durable. After a failure, do not retry with this handle: it is
-   * unknown which bytes are durable.
-   * @param isUrgent whether messages wait for it. Other syncs take turns, to leave threads for reads
+   * Makes all bytes written so far durable. After a failure, do not retry with this handle: it is unknown which bytes
+   * are durable.
+   * @param isUrgent whether messages wait for the sync. Other syncs are queued, to leave threads for reads
    */
   datasync(isUrgent?: boolean): Promise<void>
   datasyncSync(): void
@@ -308,17 +305,17 @@ export interface TlsCredentials {
    * of Node.js.
    */
   readonly trusted?: string | undefined
-  /** Default: no certificate is revoked. */
+  /** Checks for revoked certificates. Default: no certificate is revoked. */
   readonly revocations?: Revocations | undefined
 }
 
 /** The revocation lists of the trusted authorities. They change while connections are open. */
 export interface Revocations {
-  /** Whether clients are checked with the certificates that they send, which a resumed session lacks. */
+  /** Whether the check needs the certificate chain that a client sends, which a resumed TLS session lacks. */
   readonly needsSentChain: boolean
   /**
-   * Calls `refuse` at once if the verified certificate of a peer is not accepted, or later when it is revoked.
-   * @param certificates that of the peer, and the others that it has sent
+   * Calls `refuse` at once if a peer's verified certificate is not accepted, or later when it is revoked.
+   * @param certificates the peer's own, and the others that it has sent
    * @returns a function to call when the connection has closed
    */
   watch(
@@ -333,9 +330,9 @@ export interface Revocations {
  * (docs/protocol/remoting.md#tls).
  */
 export interface ServerTls {
-  /** Connections without TLS are served (`permissive`), or closed unless this network has opened them. */
+  /** `permissive` serves plain connections too. `enforcing` closes them, unless this `Net` opened them itself. */
   readonly mode: 'permissive' | 'enforcing'
-  /** The reason for `enforcing` in the log. Default: tlsServerMode. */
+  /** The setting that logs name as the reason for `enforcing`. Default: tlsServerMode. */
   readonly enforcedBy?: string
   /**
    * Whether clients may or must send a certificate. A certificate that is sent is always verified.
@@ -344,13 +341,13 @@ export interface ServerTls {
   /** Read for every new connection, so a replaced object takes effect without a restart. */
   readonly credentials: TlsCredentials
   /**
-   * Whether `credentials` is first read for the first handshake. If that throws, the connection is closed,
-   * and the log has the reason. Default: it is checked at once.
+   * Whether `credentials` is read only at the first handshake. If that throws, the connection is closed and the reason
+   * is logged. Default: it is checked at once.
    */
   readonly isOnDemand?: boolean
   /** Protocols that are offered by ALPN. A client that names none is served too. Default: none. */
   readonly protocols?: readonly string[]
-  /** Processes whose plain connections are served too. */
+  /** Local processes that may connect without TLS even in `enforcing` mode. */
   readonly siblings?: Siblings | undefined
 }
 
@@ -363,8 +360,8 @@ export interface ClientTls {
   /** Name that the certificate must match. Default: the host that was connected to. */
   readonly serverName?: string | undefined
   /**
-   * Certificate with which this process serves its own clients, as PEM text. A server on this machine
-   * that has it may have any name: certificates contain the address for other machines only.
+   * This process's own server certificate, as PEM text. A local server that presents it skips the host name check,
+   * because certificates contain only the address for other machines.
    */
   readonly ownCertificate?: string | undefined
   /** Read for every new connection. */
@@ -373,19 +370,19 @@ export interface ClientTls {
 
 /** The processes that one command has started on this machine. They need no TLS among each other. */
 export interface Siblings {
-  /** Only they know it. */
+  /** Shared secret with which the sibling processes authenticate plain connections. */
   readonly secret: string
-  /** The ports on which the others listen. */
+  /** The ports on which the other sibling processes listen. */
   readonly ports: readonly number[]
 }
 
-/** Whom a network trusts. A direction without TLS settings uses plain connections. */
+/** TLS and proxy settings of a `Net`. A direction without TLS settings uses plain connections. */
 export interface NetSecurity {
-  /** Whether a load balancer has this address. At ports for clients, it may use the PROXY protocol. */
+  /** Whether the address is a trusted load balancer, which may use the PROXY protocol on client ports. */
   readonly isProxy?: ((host: string) => boolean) | undefined
   readonly server?: ServerTls | undefined
   readonly client?: ClientTls | undefined
-  /** Processes to which plain connections begin with a pass. Default: those of `server`. */
+  /** Local processes to which plain connections begin with an authentication token. Default: those of `server`. */
   readonly siblings?: Siblings | undefined
 }
 
@@ -432,24 +429,24 @@ export const LINGER_MS = 1000
 
 /** A byte stream between two hosts. A half-closed connection counts as closed. */
 export interface Connection {
-  /** With the PROXY protocol, the client of the load balancer. That is never a loopback address. */
+  /** The peer's address. With the PROXY protocol, the load balancer's client, which is never a loopback address. */
   readonly remote: Endpoint
-  /** With the PROXY protocol, its host is empty: the client has not connected to this machine. */
+  /** This end's address. With the PROXY protocol its host is empty: the client connected to another machine. */
   readonly local: Endpoint
   /**
    * Whether the other side has sent a certificate of a trusted authority (TLS). Omitted by networks
    * without TLS.
    */
   readonly isVerified?: boolean
-  /** Undefined for a plain connection. It is known when the first data arrives, or `whenTlsKnown` calls back. */
+  /** The peer's TLS identity; undefined if plain. Known once the first data arrives or `whenTlsKnown` calls back. */
   readonly tls?: TlsFacts | undefined
-  /** Has one callback, which is never called if the connection closes first. Omitted if `tls` is always known. */
+  /** Sets the one callback for when `tls` is known. Not called after a close. Omitted if `tls` is always known. */
   whenTlsKnown?(callback: () => void): void
-  /** Whether another member of a Raft group has opened it for the client `remote`. Default: false. */
+  /** Whether another member of the Raft group relays this connection for the client `remote`. Default: false. */
   readonly isRelayed?: boolean
-  /** Whether the leader of another broker group has done that instead. Default: false. */
+  /** Whether the relaying broker is the leader of another broker group. Default: false. */
   readonly isFromGroup?: boolean
-  /** Has one callback, for the time when that broker stops. It can be called repeatedly. */
+  /** Sets the one callback for when the relaying broker stops. The callback can run repeatedly. */
   onRelayStop?(callback: () => void): void
   /** Bytes accepted by `write` and not yet passed to the kernel. */
   readonly bufferedBytes: number
@@ -474,7 +471,7 @@ export interface Connection {
 
 /** The names in the verified certificate of the other side. Empty without one. */
 export interface TlsFacts {
-  /** In the form of RFC 4514: `CN=alice,O=Shop`. */
+  /** The certificate's subject in the form of RFC 4514: `CN=alice,O=Shop`. */
   readonly subject: string
   readonly commonName: string
 }

@@ -1,5 +1,5 @@
 /** The status of a response, and the start of its body. */
-export interface Posted {
+export interface PostResponse {
   readonly status: number
   readonly text: string
   /** The header Retry-After. */
@@ -7,7 +7,7 @@ export interface Posted {
 }
 
 /** Sends JSON to a URL. Rejects when the signal aborts it. */
-export type Post = (url: URL, json: string, signal: AbortSignal) => Promise<Posted>
+export type HttpPost = (url: URL, json: string, signal: AbortSignal) => Promise<PostResponse>
 
 export type RequestHeaders = Readonly<Record<string, string>>
 export type ResponseHeaders = Readonly<Record<string, unknown>>
@@ -16,21 +16,21 @@ export type ResponseHeaders = Readonly<Record<string, unknown>>
  * Reads a URL, and follows no redirect. It stops reading when the body is longer than `bytesMax`. Rejects when the
  * signal aborts it.
  */
-export type Get = (
+export type HttpGet = (
   url: URL,
   options: { readonly headers: RequestHeaders; readonly bytesMax: number; readonly signal: AbortSignal },
 ) => Promise<{ readonly status: number; readonly body: Buffer }>
 
 /** Sends binary bodies to HTTP servers, and returns the start of each response. */
 export interface Uploads {
-  /** Follows no redirect, because another server must not get the headers. */
+  /** Sends a POST. Follows no redirect, because another server must not get the headers. */
   post(
     url: URL,
     headers: RequestHeaders,
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<{ readonly status: number; readonly body: Buffer }>
-  /** Connects for the first request. */
+  /** Returns an HTTP/2 client for this origin, which connects at its first request. */
   http2(origin: string): Http2Uploads
 }
 

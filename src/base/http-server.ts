@@ -5,18 +5,18 @@ export interface HttpRequest {
   readonly target: string
   /** @param name in lower case */
   header(name: string): string | undefined
-  /** Can be read once. */
+  /** The request body. It can be read only once. */
   readonly body: AsyncIterable<Buffer>
 }
 
 export interface HttpResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
-  /** Each part is created when the one before it is sent. */
+  /** The response body. The parts of an iterable are produced one at a time, as they are sent. */
   readonly body?: string | Iterable<string> | undefined
 }
 
-/** The connection of an `HttpParser`. */
+/** Callbacks through which an `HttpParser` delivers requests and writes to its connection. */
 export interface HttpEvents {
   request(request: HttpRequest, respond: (response: HttpResponse) => Promise<void>): void
   write(parts: readonly Buffer[], written: () => void): void
@@ -25,6 +25,6 @@ export interface HttpEvents {
 
 /** The server's side of HTTP/1.1, without a socket or a timer. */
 export interface HttpParser {
-  /** Keeps the chunk. Null: the connection is closed. */
+  /** Feeds received bytes to the parser, which keeps the buffer. Null means that the connection is closed. */
   push(chunk: Buffer | null): void
 }

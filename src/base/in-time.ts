@@ -1,8 +1,8 @@
 import { MqError } from './errors.ts'
 import type { Clock } from './host.ts'
 
-/** @throws `lateError` if the work takes longer. The work is not cancelled */
-export function inTime<Value>(
+/** Waits for `work`, and rejects with `lateError` after the time limit. The work is not cancelled. */
+export function withTimeout<Value>(
   clock: Clock,
   work: Promise<Value>,
   limitMs: number,

@@ -4,7 +4,7 @@ import type { TlsCredentials } from './host.ts'
 export interface KeyFiles {
   /** @throws the disk's error */
   read(path: string): Buffer
-  /** A text that changes when the file does. */
+  /** Returns a version stamp: a text that changes when the file changes. */
   stampOf(path: string): string
   /** The permission bits. Undefined if the system has none. */
   modeOf(path: string): number | undefined

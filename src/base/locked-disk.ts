@@ -1,5 +1,5 @@
 import type { Disk, DiskLock, DiskSpace, File, FileStat, Logger, OpenMode } from './host.ts'
-import { type LogPlace, logPlaceOf, takeLockFile, takeLog } from './log-locks.ts'
+import { type LogLocation, lockLogFolder, logLocationOf, takeLockFile } from './log-locks.ts'
 import { StoreFile } from './store-file.ts'
 
 /** Directories of one store. */
@@ -58,7 +58,7 @@ export class LockedDisk implements Disk {
     const logs = logsOf(disk, dirs)
     const locks = [await takeLockFile(disk, lockPathOf(rootDir), log, logs)]
     try {
-      for (const place of logs) await takeLog(disk, place, { log, locks, ownPath: lockPathOf(rootDir) })
+      for (const place of logs) await lockLogFolder(disk, place, { log, locks, ownPath: lockPathOf(rootDir) })
       return new LockedDisk(disk, locks, rootDir)
     } catch (error) {
       for (const lock of locks) lock.release()
@@ -90,7 +90,7 @@ export class LockedDisk implements Disk {
     for (const lock of this.#locks.toReversed()) lock.release()
   }
 
-  /** Returns an empty lock for the store's own lock file, which is held until `release`. */
+  /** Returns a no-op lock for the store's own lock file, which this disk holds until `release`. */
   lockSync(path: string): DiskLock {
     return path === this.#lockPath ? { release: () => undefined } : this.#disk.lockSync(path)
   }
@@ -209,8 +209,8 @@ class LockedFile implements File {
   }
 
   /**
-   * Renews the lock. While the store is opened, the event loop may not turn for minutes, and other
-   * processes must still see that this one is alive.
+   * Reads, and renews the lock: opening a store can block the event loop for minutes, and other processes must still
+   * see that this one is alive.
    */
   readSync(target: Buffer, position: number): number {
     this.#check()
@@ -254,9 +254,9 @@ class LockedFile implements File {
   }
 }
 
-function logsOf(disk: Disk, dirs: StoreDirs): LogPlace[] {
+function logsOf(disk: Disk, dirs: StoreDirs): LogLocation[] {
   const { rootDir, commitLogDir = `${rootDir}/commitlog`, moreLogDirs = [] } = dirs
   // a store that was copied with a symbolic link to its commit log shares the log with the copy
   const realPath = (path: string): string => disk.realPathSync?.(path) ?? path
-  return [commitLogDir, ...moreLogDirs].map((dir) => logPlaceOf(disk, realPath(rootDir), realPath(dir)))
+  return [commitLogDir, ...moreLogDirs].map((dir) => logLocationOf(disk, realPath(rootDir), realPath(dir)))
 }

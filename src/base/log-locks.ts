@@ -5,13 +5,13 @@ import type { Disk, DiskLock, LogFolder, Logger } from './host.ts'
 import { LogLockedError } from './log-locked-error.ts'
 
 /** A commit log folder, with the properties that decide how it is locked. */
-export interface LogPlace extends LogFolder {
+export interface LogLocation extends LogFolder {
   /** Whether the folder is a mount point. */
   readonly isMount: boolean
 }
 
 /** Describes a commit log folder of a store. Both paths must have their symbolic links resolved. */
-export function logPlaceOf(disk: Disk, rootDir: string, dir: string): LogPlace {
+export function logLocationOf(disk: Disk, rootDir: string, dir: string): LogLocation {
   const mount = disk.mountOfSync?.(dir) ?? '/'
   const isApart = !dir.startsWith(`${rootDir}/`) || mount.startsWith(`${rootDir}/`)
   return { dir, isApart, isMount: mount === dir }
@@ -32,9 +32,9 @@ export async function takeLockFile(
  * @param to `locks` receives the new locks; `ownPath` is the lock file of the store
  * @throws LogLockedError; the disk's error
  */
-export async function takeLog(
+export async function lockLogFolder(
   disk: Disk,
-  place: LogPlace,
+  place: LogLocation,
   to: { readonly log: Logger; readonly locks: DiskLock[]; readonly ownPath: string },
 ): Promise<void> {
   const paths = logLockPaths(disk, place)
@@ -48,7 +48,7 @@ export async function takeLog(
       failures.push(error)
     }
   }
-  // the parent folder may belong to another user
+  // One lock is enough: the parent folder may belong to another user.
   if (failures.length === 0 || failures.length < paths.length) return
   to.log.warn(
     { path: place.dir, error: messageOf(failures[0]) },
@@ -71,7 +71,7 @@ async function takeLogLock(disk: Disk, path: string, log: Logger): Promise<DiskL
  * where the files next to it differ, so its lock file is inside the folder. A lock file that exists
  * inside is also used by processes for which the folder is not a mount point.
  */
-function logLockPaths(disk: Disk, { dir, isApart, isMount }: LogPlace): string[] {
+function logLockPaths(disk: Disk, { dir, isApart, isMount }: LogLocation): string[] {
   const inside = `${dir}/${LOG_LOCK_DIR}`
   const paths = isMount || disk.statSync(inside) ? [`${inside}/lock`] : []
   if (!isApart) return paths

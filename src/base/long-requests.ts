@@ -2,12 +2,12 @@ import { MqError } from './errors.ts'
 import type { Clock } from './host.ts'
 import type { Peer } from './peer.ts'
 import type { Steps } from './steps.ts'
-import { STEPS_PER_READING, WorkSlices } from './work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from './work-slices.ts'
 
 /** A body of this size can be parsed in one step. */
 export const SMALL_BODY_BYTES = 16 * 1024
 
-/** A request with a small body never pauses within so many steps. Ordinary ones have fewer. */
+/** A request with a small body runs this many steps before it can be paused. Ordinary requests have fewer. */
 const STEPS_AT_ONCE = 64
 
 const STEPS_PER_SLICE = 1024
@@ -19,14 +19,14 @@ export interface LongRequest {
 }
 
 /**
- * Runs the steps of requests whose work can be long. Most end at once. The others continue in slices,
- * while the later requests of their connection wait. They also continue if it is lost.
+ * Runs request handlers that can take long. Most end at once. The others continue in time slices, even if their
+ * connection is lost, and its later requests wait.
  */
 export class LongRequests {
   readonly #clock: Clock
   /**
-   * The end of the last request of each size. A parsed body takes many times its size, so large ones
-   * run one after the other. Smaller ones do not wait for them.
+   * Completion of the last request in each size class. A parsed body takes many times its size, so large requests run
+   * one at a time. Smaller ones do not wait for them.
    */
   readonly #lastBySize = new Map<number, Promise<void>>()
   #isStopped = false
@@ -41,20 +41,20 @@ export class LongRequests {
    */
   run<Result>({ body, peer }: LongRequest, steps: Steps<Result>): Result | Promise<Awaited<Result>> {
     this.#checkRunning()
-    const size = sizeOf(body)
+    const size = sizeClassOf(body)
     const before = this.#lastBySize.get(size)
-    const slices = new WorkSlices(this.#clock, STEPS_PER_SLICE * STEPS_PER_READING)
+    const slices = new WorkSlices(this.#clock, STEPS_PER_SLICE * STEPS_PER_CLOCK_READ)
     for (let free = size === 0 ? STEPS_AT_ONCE : 0; !before; free--) {
       const next = steps.next()
       if (next.done) return next.value
-      if (free <= 0 && slices.isDue(STEPS_PER_READING)) break
+      if (free <= 0 && slices.isDue(STEPS_PER_CLOCK_READ)) break
     }
     const work = this.#continue(steps, slices, before)
-    if (size > 0) this.#noteLast(size, work)
+    if (size > 0) this.#setLastOfSize(size, work)
     return peer.exclusive?.(work) ?? work
   }
 
-  /** No step runs from now on. */
+  /** Stops all requests before their next step. */
   stop(): void {
     this.#isStopped = true
   }
@@ -71,11 +71,11 @@ export class LongRequests {
       do {
         const next = steps.next()
         if (next.done) return await next.value
-      } while (!slices.isDue(STEPS_PER_READING))
+      } while (!slices.isDue(STEPS_PER_CLOCK_READ))
     }
   }
 
-  #noteLast(size: number, work: Promise<unknown>): void {
+  #setLastOfSize(size: number, work: Promise<unknown>): void {
     const forget = (): void => {
       if (this.#lastBySize.get(size) === ended) this.#lastBySize.delete(size)
     }
@@ -89,7 +89,7 @@ export class LongRequests {
   }
 }
 
-/** 0 for a small body, and one more for each factor of four. */
-function sizeOf({ length }: Buffer): number {
+/** Returns a body's size class: 0 for a small body, and one more for each factor of four. */
+function sizeClassOf({ length }: Buffer): number {
   return length <= SMALL_BODY_BYTES ? 0 : Math.ceil(Math.log2(length / SMALL_BODY_BYTES) / 2)
 }

@@ -1,8 +1,8 @@
-/** What a machine has. */
+/** The CPU, memory, disk and network resources of a machine. */
 export interface MachineFacts {
-  /** Within the limit of the container, so it can have a fraction. */
+  /** CPU cores within the container's limit, so the number can be fractional. */
   readonly cores: number
-  /** Share of all cores that other programs are using. */
+  /** Fraction of all CPU time that other programs are using. */
   readonly busyShare: number
   readonly memoryBytes: number
   /** The folder whose disk is measured. */

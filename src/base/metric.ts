@@ -7,10 +7,7 @@ export interface Sample {
   readonly value: number
 }
 
-/**
- * Values with the same labels are added up. Undefined stands for a step of work without a value, so
- * that a long search for values is sliced too.
- */
+/** A metric's samples; equal labels are summed. An undefined item lets the scrape pause during a long search. */
 export type Samples = Iterable<Sample | undefined>
 
 /** A metric, and how its values are read from `Source` during a scrape. */
@@ -42,12 +39,12 @@ export function gauge<Source>(
   return { name, help, kind: 'gauge', labels, samples }
 }
 
-/** See `Metric.isDistinct`. */
-export function distinct<Source>(metric: Metric<Source>): Metric<Source> {
+/** Marks a metric whose samples all have different labels, so that they need not be summed. */
+export function withDistinctLabels<Source>(metric: Metric<Source>): Metric<Source> {
   return { ...metric, isDistinct: true }
 }
 
-export function one(value: number, labels: Sample['labels'] = {}): Sample[] {
+export function singleSample(value: number, labels: Sample['labels'] = {}): Sample[] {
   return [{ labels, value }]
 }
 
@@ -59,10 +56,10 @@ export function boundTo<Source>(metrics: readonly Metric<Source>[], source: Sour
 /** Reads a metric: at most `SERIES_MAX` samples, each with other labels. */
 export async function seriesOf<Source>(metric: Metric<Source>, source: Source): Promise<Samples> {
   const samples = await metric.samples(source)
-  return metric.isDistinct ? limited(samples) : summed(samples, metric.labels.length === 0)
+  return metric.isDistinct ? limitSamples(samples) : sumSamples(samples, metric.labels.length === 0)
 }
 
-function* limited(samples: Samples): Samples {
+function* limitSamples(samples: Samples): Samples {
   let count = 0
   for (const sample of samples) {
     yield sample
@@ -74,7 +71,7 @@ function* limited(samples: Samples): Samples {
  * Adds up samples with the same labels.
  * @param isSingle whether the metric has no labels; it always has a value then
  */
-function* summed(samples: Samples, isSingle: boolean): Samples {
+function* sumSamples(samples: Samples, isSingle: boolean): Samples {
   const series = new Map<string, Sample>(isSingle ? [['', { labels: {}, value: 0 }]] : [])
   for (const sample of samples) {
     yield undefined

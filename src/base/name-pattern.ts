@@ -6,24 +6,24 @@ import { timedSearch } from './host/real/timed-search.ts'
 const SOURCE_LENGTH_MAX = 8192
 const NAME_LENGTH_MAX = 255
 
-/** A search that cannot take more steps uses V8 without a time limit, which is the cheapest way. */
+/** A search with at most this many worst-case steps uses V8's engine without a timeout, which is cheapest. */
 const UNTIMED_STEPS_MAX = 10_000_000
 
-/** The later attempts are for a machine that has paused the process. */
+/** Timeouts of successive search attempts. The retries cover a process that the machine has paused. */
 const TIMEOUTS_MS = [10, 40, 150]
 
 /** An escape, a character class, the start of a special group, a repeated group, or one character. */
 const TOKENS = /\\.|\[(?:\\.|[^\\\]])*\]|\(\?|\)[*+{]|./gs
 
 /** Tokens that JavaScript accepts, but with another meaning than in PCRE. */
-const FOREIGN = /^\\[aAeEgGhHKNpPQRVXzZ]|^\[\^?\]|^\[.*\[:\w+:\]/
+const UNLIKE_PCRE = /^\\[aAeEgGhHKNpPQRVXzZ]|^\[\^?\]|^\[.*\[:\w+:\]/
 
 /** Syntax that RE2 accepts with another meaning. */
 const SYNTAX_UNLIKE_RE2 = /\\[\dcCpPQu]|\\x\{|\[:|[{,]0\d|\(\?[^:<]/
 
-/** Characters that RE2 matches differently: with `.`, with `\s`, or as one half of a pair. */
+/** Characters that RE2 matches differently from JavaScript: with `.`, with `\s`, or as half a surrogate pair. */
 const UNLIKE_RE2 = /[^\S \t\n\f]|[\ud800-\udfff]/
-/** RE2 also folds the case of other letters than ASCII differently. */
+/** Characters that rule out RE2 for a case-insensitive search: it folds non-ASCII letters differently. */
 const FOLDED_UNLIKE_RE2 = /[^ -~]/
 
 /** A user's regular expression, whose search takes a bounded time. */
@@ -31,21 +31,21 @@ export class NamePattern {
   readonly source: string
   readonly #expression: RegExp
   readonly #timedFromLength: number
-  readonly #unlike: RegExp
-  /** Compiled for the first name that needs it. Null if re2js cannot be used. */
+  readonly #unlikeRe2: RegExp
+  /** The linear-time RE2 matcher, compiled on first need. Null if re2js cannot be used. */
   #linear: ((name: string) => boolean) | null | undefined
 
   /** @throws MqError invalidParameter */
   constructor(source: string) {
     const body = source.replace(/^\(\?i\)/, '')
     this.source = source
-    this.#unlike = body === source ? UNLIKE_RE2 : FOLDED_UNLIKE_RE2
+    this.#unlikeRe2 = body === source ? UNLIKE_RE2 : FOLDED_UNLIKE_RE2
     try {
       if (source.length > SOURCE_LENGTH_MAX)
         throw new RangeError(`longer than ${SOURCE_LENGTH_MAX} characters`)
       this.#expression = new RegExp(body, body === source ? '' : 'i')
       const tokens: string[] = body.match(TOKENS) ?? []
-      const foreign = tokens.find((token) => FOREIGN.test(token))
+      const foreign = tokens.find((token) => UNLIKE_PCRE.test(token))
       if (foreign) throw new SyntaxError(`${foreign} is not supported; use JavaScript's syntax`)
       const isTimed = (length: number): boolean => stepsMaxOf(tokens, length) > UNTIMED_STEPS_MAX
       this.#timedFromLength = firstIndex(0, NAME_LENGTH_MAX + 1, isTimed)
@@ -67,7 +67,7 @@ export class NamePattern {
   search(name: string): boolean | undefined {
     if (name.length < this.#timedFromLength) return this.#expression.test(name)
     if (this.#linear === undefined) this.#linear = this.#compileLinear() ?? null
-    if (this.#linear && !this.#unlike.test(name)) return this.#linear(name)
+    if (this.#linear && !this.#unlikeRe2.test(name)) return this.#linear(name)
     for (const timeoutMs of TIMEOUTS_MS) {
       const isFound = timedSearch(this.#expression, name, timeoutMs)
       if (isFound !== undefined) return isFound
@@ -77,15 +77,15 @@ export class NamePattern {
 
   #compileLinear(): ((name: string) => boolean) | undefined {
     const body = this.#expression.source
-    return SYNTAX_UNLIKE_RE2.test(body) || this.#unlike.test(this.source)
+    return SYNTAX_UNLIKE_RE2.test(body) || this.#unlikeRe2.test(this.source)
       ? undefined
       : linearSearch(this.source)
   }
 }
 
-/** An upper bound for a backtracking search: its starts, times its paths, times the steps of a path. */
+/** Upper bound of a backtracking search's steps: start positions times paths times steps per path. */
 function stepsMaxOf(tokens: readonly string[], length: number): number {
-  // repeated groups and back references
+  // Repeated groups and back references have no useful bound.
   if (tokens.some((token) => /^(\).|\\[1-9k])/.test(token))) return Number.POSITIVE_INFINITY
   const whole = { earlierPaths: 0, paths: 1 }
   const outer: (typeof whole)[] = []

@@ -1,13 +1,13 @@
 import { MqError } from './errors.ts'
 
-/** A read that needs more pieces than the cache holds would never end. */
+/** Maximum bucket loads for one read. Without it, a read that needs more than the cache holds would never end. */
 export const LOADS_MAX = 256
 
-/** Thrown by a synchronous read of records that only the bucket has. They are being loaded. */
-export class NotLoaded extends MqError {
+/** Thrown by a synchronous read of records that are only in the bucket (tiered storage). Starts loading them. */
+export class NotLoadedError extends MqError {
   /** Resolves when the read can be repeated, or with the error of the bucket. */
   readonly loaded: Promise<{ readonly error: unknown } | undefined>
-  /** If the catcher clears it at once, nothing is loaded. */
+  /** Whether to load the records. Code that catches the error can clear this synchronously to prevent the load. */
   isWanted = true
 
   constructor(load: () => Promise<unknown>) {
@@ -22,26 +22,26 @@ export class NotLoaded extends MqError {
 }
 
 /**
- * Repeats work until its records are loaded. It must change nothing before its last read.
+ * Retries `work` until its records are loaded from the bucket. It must change nothing before its last read.
  * @returns a promise only if it has to wait. That rejects with MqError busy if the bucket fails
  */
 export function whenLoaded<Result>(work: () => Result, loadsLeft = LOADS_MAX): Result | Promise<Result> {
   try {
     return work()
   } catch (error) {
-    if (!(error instanceof NotLoaded) || loadsLeft === 0) throw error
+    if (!(error instanceof NotLoadedError) || loadsLeft === 0) throw error
     return error.loaded.then((failure) =>
       failure ? Promise.reject(failure.error) : whenLoaded(work, loadsLeft - 1),
     )
   }
 }
 
-/** For work that must not depend on the bucket. @returns undefined instead of making a request */
+/** Runs `work` on local records only. @returns undefined if it would need a request to the bucket */
 export function unlessRemote<Result>(work: () => Result): Result | undefined {
   try {
     return work()
   } catch (error) {
-    if (!(error instanceof NotLoaded)) throw error
+    if (!(error instanceof NotLoadedError)) throw error
     error.isWanted = false
     return undefined
   }

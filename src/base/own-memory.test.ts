@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { copiedString, keptBytes } from './own-memory.ts'
+import { copiedString, unpooledCopy } from './own-memory.ts'
 
 it('copiedString does not keep the text of which it is a part', () => {
   setFlagsFromString('--expose-gc')
@@ -21,7 +21,7 @@ it('copiedString does not keep the text of which it is a part', () => {
 
 it('keptBytes shares no buffer', () => {
   for (const content of ['größe', Buffer.from('größe')]) {
-    assert.equal(keptBytes(content).toString(), 'größe')
-    assert.equal(keptBytes(content).buffer.byteLength, 7)
+    assert.equal(unpooledCopy(content).toString(), 'größe')
+    assert.equal(unpooledCopy(content).buffer.byteLength, 7)
   }
 })

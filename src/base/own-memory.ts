@@ -1,4 +1,4 @@
-/** V8 copies shorter parts of a text anyway. */
+/** V8 copies shorter substrings anyway, instead of referring to the original string. */
 const SHARED_LENGTH_MIN = 13
 
 /**
@@ -7,7 +7,7 @@ const SHARED_LENGTH_MIN = 13
  * their request must therefore be copied.
  */
 export function copiedString(text: string): string {
-  // V8 joins both parts into a new text before it cuts
+  // The concatenation makes V8 allocate a new string, of which the slice is then taken.
   return text.length < SHARED_LENGTH_MIN ? text : ` ${text}`.slice(1)
 }
 
@@ -15,7 +15,7 @@ export function copiedString(text: string): string {
  * Copies bytes, or a text as UTF-8, that are kept for long. A result of `Buffer.from` is a part of
  * a shared buffer of 8 KiB, and keeps all of it in memory.
  */
-export function keptBytes(content: string | Buffer): Buffer {
+export function unpooledCopy(content: string | Buffer): Buffer {
   const bytes = Buffer.alloc(Buffer.byteLength(content))
   if (typeof content === 'string') bytes.write(content)
   else bytes.set(content)

@@ -2,34 +2,34 @@ import type { Clock } from './host.ts'
 import { WorkSlices } from './work-slices.ts'
 
 /**
- * Many small tasks that together are one sliced job. They run at once until the slice is full. The
- * others wait in order for later turns of the event loop.
+ * Runs many small tasks within a time slice per event loop turn. Once the slice is used up, further tasks wait in order
+ * for later turns.
  */
 export class PacedWork {
   readonly #slices: WorkSlices
   readonly #waiting = new Set<{ readonly task: () => void }>()
-  #isSpent = false
+  #isSliceUsedUp = false
   #isResuming = false
 
   constructor(clock: Clock, stepsPerSlice?: number) {
     this.#slices = new WorkSlices(clock, stepsPerSlice)
   }
 
-  /** Whether the slice of this turn is full. */
-  get isSpent(): boolean {
-    return this.#isSpent
+  /** Whether this turn's time slice is used up. */
+  get isSliceUsedUp(): boolean {
+    return this.#isSliceUsedUp
   }
 
-  /** Counts work that was done. See `WorkSlices.isDue` for the weight. */
+  /** Counts finished work against the time slice. `weight` is its cost in ordinary steps. */
   count(weight = 1): void {
-    if (this.#isSpent || !this.#slices.isDue(weight)) return
-    this.#isSpent = true
+    if (this.#isSliceUsedUp || !this.#slices.isDue(weight)) return
+    this.#isSliceUsedUp = true
     if (!this.#isResuming) void this.#resume()
   }
 
   /** Runs a task now, or in the first later turn that has time for it. The task must not throw. */
   run(task: () => void): void {
-    if (this.#isSpent) this.#waiting.add({ task })
+    if (this.#isSliceUsedUp) this.#waiting.add({ task })
     else {
       task()
       this.count()
@@ -38,13 +38,13 @@ export class PacedWork {
 
   async #resume(): Promise<void> {
     this.#isResuming = true
-    while (this.#isSpent) {
+    while (this.#isSliceUsedUp) {
       await this.#slices.pause()
-      this.#isSpent = false
+      this.#isSliceUsedUp = false
       for (const waiting of this.#waiting) {
         this.#waiting.delete(waiting)
         this.run(waiting.task)
-        if (this.#isSpent) break
+        if (this.#isSliceUsedUp) break
       }
     }
     this.#isResuming = false

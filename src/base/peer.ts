@@ -6,25 +6,25 @@ export interface Peer {
   readonly id: number
   /** `ip:port` of the client. */
   readonly address: string
-  /** The address that it has connected to. Undefined if the gateway does not know it. */
+  /** The address that the client has connected to. Undefined if the gateway does not know it. */
   readonly local?: Endpoint
   /** Whether the client runs on this machine. Undefined if the gateway does not know it. */
   readonly isLocal?: boolean
   /** Whether another member of a Raft group passes the requests on. Default: false. */
   readonly isRelayed?: boolean
-  /** Set if the client is a tool that has sent its origin. */
+  /** Set if the client is an admin tool that has sent its name and its user's address. */
   readonly origin?: StatedOrigin | undefined
   /** For a request that takes several turns: later requests of the client wait until the work has ended. */
   exclusive?<T>(work: Promise<T>): Promise<T>
-  /** Returns the connection for another protocol, which gets all bytes after the present request. */
+  /** Hands the connection over to another protocol, which gets all bytes after the current request. */
   release?(): Connection
 }
 
-/** The origin that a tool has sent. It is not verified yet. */
+/** What an admin tool claims about itself and its user, for the audit log. It is not verified yet. */
 export interface StatedOrigin {
   /** Name of the tool. */
   readonly via: string
-  /** IP address of the user for whom it acts. */
+  /** IP address of the user for whom the tool acts. */
   readonly address?: string | undefined
   readonly proof?: string | undefined
 }
@@ -33,18 +33,18 @@ export interface StatedOrigin {
 export interface WaitingPeer extends Peer {
   readonly isClosed: boolean
   /** Called when a request is accepted that will be answered later. */
-  began(): void
-  /** Called when such a request has been answered. */
-  ended(): void
-  /** Counts memory that a waiting request keeps, or with a negative number, its end. */
-  countKept?(bytes: number): void
-  /** Omitted if responses never wait. */
-  readonly room?: ResponseRoom | undefined
+  onWaitStart(): void
+  /** Called when a request that had to wait has been answered. */
+  onWaitEnd(): void
+  /** Counts memory that a waiting request retains. Negative bytes release it. */
+  countRetained?(bytes: number): void
+  /** Memory backpressure for responses. Omitted if responses never wait. */
+  readonly room?: ResponseBackpressure | undefined
 }
 
 /** Decides when a response with messages is created, so that it takes no memory while it cannot be sent. */
-export interface ResponseRoom {
-  /** False if any response may be created now. That is the usual case. */
+export interface ResponseBackpressure {
+  /** Whether responses may have to wait for memory. Usually false: any response may be created now. */
   readonly isTight: boolean
   /**
    * @param bytes size of the first message, if it is known
@@ -53,24 +53,24 @@ export interface ResponseRoom {
   defers(bytes: number, retry: () => void): boolean
 }
 
-/** Shorter texts of waiting requests are not counted. The number of these requests is limited. */
+/** Strings of a waiting request count as memory from this length. The request limit bounds shorter ones. */
 const COUNTED_LENGTH_MIN = 1024
 
 /** A filter takes about this much memory for each character of its expression. */
 const BYTES_PER_CHARACTER = 4
 
 /** Returns the memory that counts for a waiting request whose texts have this length. Usually 0. */
-export function keptBytesOf(textLength: number): number {
+export function retainedBytesOf(textLength: number): number {
   return textLength < COUNTED_LENGTH_MIN ? 0 : BYTES_PER_CHARACTER * textLength
 }
 
 /**
  * Counts the memory of a request that begins to wait.
- * @returns the function that ends this
+ * @returns the function that releases it
  */
-export function keep(peer: WaitingPeer, bytes: number): () => void {
-  peer.countKept?.(bytes)
-  return () => peer.countKept?.(-bytes)
+export function retainWhileWaiting(peer: WaitingPeer, bytes: number): () => void {
+  peer.countRetained?.(bytes)
+  return () => peer.countRetained?.(-bytes)
 }
 
 /** Returns the address to show in messages: that of the user for whom a tool acts, or else the client's. */

@@ -1,5 +1,5 @@
 /** Delays of the event loop and pauses of the garbage collector, in seconds. */
-export interface LoopFigures {
+export interface EventLoopStats {
   readonly lag: { readonly p50: number; readonly p99: number; readonly p999: number; readonly max: number }
   readonly gc: { readonly count: number; readonly totalSeconds: number; readonly maxSeconds: number }
 }
@@ -8,10 +8,10 @@ export interface LoopFigures {
 export interface ProcessUsage {
   uptimeMs(): number
   cpuSeconds(): number
-  /** Undefined while the system cannot tell. */
+  /** Resident memory (RSS). Undefined while it cannot be read. */
   residentBytes(): number | undefined
-  /** Open files and sockets. Undefined while the system cannot tell. */
+  /** Number and limit of open files and sockets. Undefined while they cannot be read. */
   files(): { readonly count: number; readonly countMax: number } | undefined
-  /** Nothing is measured before the first call. */
-  loop(): LoopFigures
+  /** Returns event loop statistics. Measuring starts with the first call. */
+  loop(): EventLoopStats
 }

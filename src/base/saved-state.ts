@@ -1,12 +1,12 @@
-import { backupOf, readNewest, replaceFile, replaceFileSync } from './atomic-file.ts'
+import { backupPathOf, readNewest, replaceFile, replaceFileSync } from './atomic-file.ts'
 import { messageOf } from './errors.ts'
 import type { Disk, Logger } from './host.ts'
-import { replaceAloneSync } from './lone-file.ts'
+import { replaceWithoutBackupSync } from './lone-file.ts'
 import { runToEnd } from './steps.ts'
-import { readWorn } from './twin.ts'
-import { type Reading, type RepairReports, TwinnedFile, type TwinOptions } from './twinned-file.ts'
+import { readOrEmptyIfDamaged } from './twin.ts'
+import { type RepairReports, TwinnedFile, type TwinnedRead, type TwinOptions } from './twinned-file.ts'
 
-/** The bytes of a small file. */
+/** Converts between a value and the content of a small file. */
 export interface Codec<Value> {
   encode(value: Value): Buffer
   /** Throws if the content is incomplete. */
@@ -18,7 +18,7 @@ export function jsonLine(value: unknown): Buffer {
   return Buffer.from(`${JSON.stringify(value)}\n`)
 }
 
-/** For JSON that operators read, and whose owner checks the content. */
+/** Codec for JSON files that operators read. It does not validate the content; the caller must. */
 export const INDENTED_JSON: Codec<object> = {
   encode: (value) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`),
   decode: (content) => JSON.parse(content.toString()),
@@ -48,7 +48,7 @@ export class SavedState<Value> {
     return this.newest()?.value
   }
 
-  /** Like `read`, and tells whether another file had the value. */
+  /** Like `read`, and also returns whether the value came from the twin or the `.bak`. */
   newest(): { value: Value; isBackup: boolean } | undefined {
     return this.#newest(this.#codec.decode)
   }
@@ -62,30 +62,30 @@ export class SavedState<Value> {
    * Compares the file with its twin.
    * @throws as `read`
    */
-  inspect(): Reading<unknown> {
+  inspect(): TwinnedRead<unknown> {
     return this.#reading(this.#codec.decode)
   }
 
   /**
-   * See `TwinnedFile.mend`.
+   * Makes the file and its twin equal again.
    * @returns the size of the file
    */
-  mend(reports: RepairReports): number {
+  repair(reports: RepairReports): number {
     try {
       const reading = this.inspect()
-      this.#twinned?.mend(reading, reports)
+      this.#twinned?.repair(reading, reports)
       return reading.found?.content.length ?? 0
     } catch (error) {
-      // the reader of the file decides whether it can do without it
+      // Only warn: the code that reads the file decides whether it can continue without it.
       reports.log.warn({ path: this.path, error: messageOf(error) }, 'the file has no intact version')
       return 0
     }
   }
 
-  /** For a file that checks itself, and of which any older version is right: a damaged one gives way to its `.bak`. */
+  /** Replaces an undecodable file by its `.bak`, or deletes it. For self-checking files whose old versions work. */
   dropIfDamaged(log: Logger): void {
     const { path } = this
-    const content = readWorn(this.#disk, path)
+    const content = readOrEmptyIfDamaged(this.#disk, path)
     try {
       if (content) this.#codec.decode(content)
     } catch (error) {
@@ -93,7 +93,7 @@ export class SavedState<Value> {
         { path, error: messageOf(error) },
         'the file is damaged; deleting it, as it follows from the log',
       )
-      if (this.#disk.statSync(backupOf(path))) this.#disk.renameSync(backupOf(path), path)
+      if (this.#disk.statSync(backupPathOf(path))) this.#disk.renameSync(backupPathOf(path), path)
       else this.#disk.unlinkSync(path)
     }
   }
@@ -104,7 +104,7 @@ export class SavedState<Value> {
     return this.#twinned?.replace([content]) ?? replaceFile(this.#disk, this.path, content)
   }
 
-  /** @param isRepeated writes an unchanged value too, so that the `.bak` has it */
+  /** @param isRepeated writes even an unchanged value, so that the `.bak` has it too */
   replaceSync(value: Value, isRepeated = false): void {
     const content = this.#codec.encode(value)
     if (!isRepeated && this.#isSaved(content)) return
@@ -112,19 +112,19 @@ export class SavedState<Value> {
     else replaceFileSync(this.#disk, this.path, content)
   }
 
-  /** Leaves no `.bak`: for a file that an operator may delete. */
-  writeAloneSync(value: Value): void {
+  /** Writes the value without a `.bak`, for a file that an operator may delete. */
+  writeWithoutBackupSync(value: Value): void {
     const content = this.#codec.encode(value)
-    if (this.#twinned) this.#twinned.writeAloneSync(content)
-    else replaceAloneSync(this.#disk, this.path, content)
+    if (this.#twinned) this.#twinned.writeWithoutBackupSync(content)
+    else replaceWithoutBackupSync(this.#disk, this.path, content)
   }
 
-  /** See `TwinnedFile.appended`. */
+  /** Updates the twin after bytes were durably appended to the file. */
   appended(bytes: Buffer, at: number): void {
     this.#twinned?.appended(bytes, at)
   }
 
-  /** A `.bak` that equals its file would hide the next write of a program that knows no twins. */
+  /** Whether to skip the write: a `.bak` equal to its file would hide a later write by a program without twins. */
   #isSaved(content: Buffer): boolean {
     return this.#twinned?.has(content) ?? false
   }
@@ -133,10 +133,10 @@ export class SavedState<Value> {
     return this.#twinned ? this.#reading(accept).found : readNewest(this.#disk, this.path, accept)
   }
 
-  #reading<Result>(accept: (content: Buffer) => Result): Reading<Result> {
+  #reading<Result>(accept: (content: Buffer) => Result): TwinnedRead<Result> {
     if (!this.#twinned) return { found: undefined, verdict: undefined }
     return runToEnd(
-      this.#twinned.reading(function* (content) {
+      this.#twinned.readInSteps(function* (content) {
         yield
         return accept(content)
       }),

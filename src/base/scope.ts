@@ -13,12 +13,12 @@ export class Scope {
     this.#clock = clock
   }
 
-  /** Work that continues after an `await` must check this. */
+  /** Whether `close` was called. Work that continues after an `await` must check this. */
   get isClosed(): boolean {
     return this.#isClosed
   }
 
-  /** Like `Clock.after`. */
+  /** Like `Clock.after`, but the timer is cancelled when the scope closes. */
   after(delayMs: number, callback: () => void): Timer {
     if (this.#isClosed) return NO_TIMER
     const cancel = (): void => {
@@ -67,7 +67,7 @@ export class Scope {
     }
   }
 
-  /** Returns a runner that stops with the scope. The scope keeps it until then. */
+  /** Returns a `StepRunner` that stops when the scope closes. The scope references it until then. */
   runner(): StepRunner {
     const runner = new StepRunner(this.#clock)
     this.onClose(() => runner.stop())
@@ -80,7 +80,7 @@ export class Scope {
     this.#cancels.clear()
   }
 
-  /** Calls back at once if the scope is closed. */
+  /** Registers a callback for `close`. Calls it at once if the scope is closed already. */
   onClose(cancel: () => void): void {
     if (this.#isClosed) cancel()
     else this.#cancels.add(cancel)

@@ -1,8 +1,8 @@
-/** Sets of items by key. It keeps no empty set. */
-export class SetTable<Key, Item> {
+/** A map from keys to sets of items. Empty sets are removed. */
+export class MultiMap<Key, Item> {
   readonly #sets = new Map<Key, Set<Item>>()
 
-  /** Returns a copy, so that items may be deleted in a loop over it. */
+  /** Returns a copy of a key's items, so that they may be deleted in a loop over it. */
   of(key: Key): Item[] {
     return [...(this.#sets.get(key) ?? [])]
   }

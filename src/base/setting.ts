@@ -4,7 +4,7 @@ import { addressesOf, endpointOf, isWildcard } from './written/address.ts'
 import { type AmountBounds, amountForm, amountOf } from './written/amounts.ts'
 import { booleanOf, wordOf } from './written/values.ts'
 
-/** A setting. `docs/reference/settings.md`, `--help` and all readers of settings are based on these. */
+/** The definition of one setting. `docs/reference/settings.md`, `--help` and all parsers are based on these. */
 export interface Setting<Value> {
   readonly fallback: Value
   readonly about: string
@@ -18,13 +18,13 @@ export interface Setting<Value> {
    */
   readonly isDynamic: boolean
   /**
-   * Whether it is left out of all output. It is read from files and the environment only, as other
-   * users of the machine can see the flags of a process.
+   * Whether the value is left out of all output. It is read from files and the environment only, as other users of the
+   * machine can see the flags of a process.
    */
   readonly isSecret: boolean
-  /** Whether quotes around a value are kept, because they may belong to a password that exists. */
+  /** Whether quotes around a value are kept, because they may be part of an existing password. */
   readonly keepsQuotes?: true
-  /** Whether it names a file or folder. */
+  /** Whether the value names a file or folder. */
   readonly isPath?: true
   /** @throws MqError badSetting with the name of the setting, what it must be and what it got */
   readonly parse: (name: string, text: string) => Value
@@ -37,7 +37,7 @@ export type ValuesOf<Table extends Record<string, { readonly fallback: unknown }
   readonly [Name in keyof Table]: Table[Name]['fallback']
 }
 
-function bad(name: string, expected: string, text: string): MqError {
+function badSettingError(name: string, expected: string, text: string): MqError {
   return new MqError('badSetting', `${name} must be ${expected}, got "${text.slice(0, 100)}"`)
 }
 
@@ -46,7 +46,7 @@ export function integer(fallback: number, bounds: AmountBounds, about: string): 
   const parse = (name: string, text: string): number => {
     const value = amountOf(text, bounds)
     if (value !== undefined) return value
-    throw bad(name, amountForm(text, bounds), text)
+    throw badSettingError(name, amountForm(text, bounds), text)
   }
   const range = `${min} to ${max}`
   return {
@@ -65,7 +65,7 @@ export function flag(fallback: boolean, about: string): Setting<boolean> {
   const parse = (name: string, text: string): boolean => {
     const value = booleanOf(text)
     if (value !== undefined) return value
-    throw bad(name, 'true or false', text)
+    throw badSettingError(name, 'true or false', text)
   }
   return {
     fallback,
@@ -79,12 +79,12 @@ export function flag(fallback: boolean, about: string): Setting<boolean> {
   }
 }
 
-/** Like `flag`, with the default `auto`. */
+/** Defines a setting that is `true`, `false` or, by default, `auto`. */
 export function autoFlag(about: string): Setting<boolean | 'auto'> {
   const parse = (name: string, text: string): boolean | 'auto' => {
     const value = booleanOf(text) ?? wordOf(text, ['auto'] as const)
     if (value !== undefined) return value
-    throw bad(name, 'true, false or auto', text)
+    throw badSettingError(name, 'true, false or auto', text)
   }
   const form = { form: 'auto|true|false', bounds: 'auto, true, false' }
   return { ...flag(false, about), ...form, fallback: 'auto', parse, print: String }
@@ -98,7 +98,7 @@ export function word<Word extends string>(
   const parse = (name: string, text: string): Word => {
     const value = wordOf(text, words)
     if (value !== undefined) return value
-    throw bad(name, `one of ${words.join(', ')}`, text)
+    throw badSettingError(name, `one of ${words.join(', ')}`, text)
   }
   return {
     fallback,
@@ -112,7 +112,7 @@ export function word<Word extends string>(
   }
 }
 
-/** @param rule pattern for the whole text, and a description of it */
+/** Defines a text setting. @param rule pattern for the whole text, and its description */
 export function text(
   fallback: string,
   about: string,
@@ -123,7 +123,7 @@ export function text(
 ): Setting<string> {
   const parse = (name: string, given: string): string => {
     if (rule.pattern.test(given)) return given
-    throw bad(name, rule.expected, given)
+    throw badSettingError(name, rule.expected, given)
   }
   return {
     fallback,
@@ -137,11 +137,11 @@ export function text(
   }
 }
 
-/** Up to `countMax` times `host:port`, or nothing. Several are joined by `;`, also if commas were given. */
+/** Defines a setting of up to `countMax` `host:port` addresses. Commas between them are normalized to `;`. */
 export function addresses(about: string, countMax: number): Setting<string> {
   const bounds = countMax > 1 ? 'host:port, or several joined by ";" or ","' : 'host:port'
   const parse = (name: string, given: string): string => {
-    const refusal = bad(name, `${bounds}, such as localhost:9876`, given)
+    const refusal = badSettingError(name, `${bounds}, such as localhost:9876`, given)
     try {
       const list = addressesOf(given)
       if (list.length <= countMax) return list.join(';')
@@ -153,11 +153,15 @@ export function addresses(about: string, countMax: number): Setting<string> {
   return { ...text('', about), bounds, parse }
 }
 
-/** One `host:port` that others can connect to, or nothing. */
-export function dialedAddress(about: string, example: string): Setting<string> {
+/** Defines a setting with one `host:port` that others can connect to. It may be empty. */
+export function advertisedAddressSetting(about: string, example: string): Setting<string> {
   const setting = addresses(about, 1)
   const parse = (name: string, given: string): string => {
-    const refusal = bad(name, `the host and port that clients connect to, such as ${example}`, given)
+    const refusal = badSettingError(
+      name,
+      `the host and port that clients connect to, such as ${example}`,
+      given,
+    )
     try {
       const address = setting.parse(name, given)
       if (address === '') return address
@@ -172,7 +176,7 @@ export function dialedAddress(about: string, example: string): Setting<string> {
   return { ...setting, parse }
 }
 
-/** The name of a file or folder. It may be empty if the default is. */
+/** Defines a setting that names a file or folder. It may be empty if the default is. */
 export function path(fallback: string, about: string): Setting<string> {
   const pattern = fallback === '' ? /^\P{Cc}*$/u : /^\P{Cc}+$/u
   return { ...text(fallback, about, { pattern, expected: 'a path' }), form: '<path>', isPath: true }
@@ -183,7 +187,7 @@ export function dynamic<Value>(setting: Setting<Value>): Setting<Value> {
   return { ...setting, isDynamic: true }
 }
 
-/** A text that appears in no output, not even in errors. */
+/** Defines a text setting that appears in no output, not even in errors. */
 export function secret(about: string): Setting<string> {
   const setting = text('', about)
   const parse = (name: string, given: string): string => {
@@ -193,7 +197,7 @@ export function secret(about: string): Setting<string> {
   return { ...setting, isSecret: true, parse }
 }
 
-/** The password of a private key. */
+/** Defines a secret setting for the password of a private key. Quotes around it are kept. */
 export function keyPassword(about: string): Setting<string> {
   return { ...secret(about), keepsQuotes: true }
 }

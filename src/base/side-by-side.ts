@@ -2,7 +2,7 @@
  * Maps items with a bounded number of calls at a time.
  * @throws the first error, after all calls under way have ended
  */
-export async function sideBySide<Item, Result>(
+export async function mapConcurrently<Item, Result>(
   items: readonly Item[],
   countMax: number,
   map: (item: Item) => Promise<Result>,

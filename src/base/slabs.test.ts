@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from './host/simulated/seeded-random.ts'
-import { SLAB_BYTES, Slabs } from './slabs.ts'
+import { SLAB_BYTES, SlabAllocator } from './slabs.ts'
 
 describe('Slabs', () => {
   it('never lends a byte twice, and joins all gaps again', () => {
     const random = new SeededRandom(1)
-    const slabs = new Slabs(() => undefined)
+    const slabs = new SlabAllocator(() => undefined)
     const first = slabs.take(100_000)
     const lent = [first]
     for (let step = 0; step < 2000; step++) {
@@ -26,7 +26,7 @@ describe('Slabs', () => {
 
   it('asks for a garbage collection when a slab other than the first is empty', () => {
     let count = 0
-    const slabs = new Slabs(() => count++)
+    const slabs = new SlabAllocator(() => count++)
     const [first, second] = [slabs.take(SLAB_BYTES), slabs.take(SLAB_BYTES)]
     assert.deepEqual([slabs.isFleeting(first), slabs.isFleeting(second)], [false, true])
     slabs.release(first)

@@ -1,13 +1,13 @@
 import type { Buffers } from './buffers.ts'
 
 /**
- * glibc keeps freed blocks of up to 32 MiB in its heap, where one small block pins all before it.
- * It maps larger ones on their own. Two of the largest frames fit.
+ * Size of a slab. glibc maps blocks above 32 MiB separately, so they return to the system; smaller freed ones can stay
+ * in its heap. Two of the largest frames fit.
  */
 export const SLAB_BYTES = 34 * 1024 * 1024
 
-/** Smaller buffers are allocated as usual. */
-const CUT_BYTES_MIN = 16 * 1024
+/** Smaller buffers are allocated normally, not from a slab. */
+const SLAB_BUFFER_BYTES_MIN = 16 * 1024
 
 const UNIT_BYTES = 4096
 
@@ -18,12 +18,11 @@ interface Gap {
 }
 
 /**
- * Large buffers of exactly the wanted size, whose memory returns to the system after use.
- * They are cut from slabs, of which only the written pages take memory. The
- * first slab stays. The others are left to the garbage collector when they are empty, and are used
- * again if it has not come yet.
+ * Allocates large buffers of exact size, whose memory returns to the system after use. They are cut from slabs, of
+ * which only written pages take memory. The first slab stays. The others are left to the garbage collector when they
+ * are empty, and are reused until it frees them.
  */
-export class Slabs implements Buffers {
+export class SlabAllocator implements Buffers {
   /** Slabs in use, oldest first, with their gaps in order. */
   readonly #gaps = new Map<ArrayBufferLike, Gap[]>()
   readonly #unused: WeakRef<ArrayBufferLike>[] = []
@@ -36,7 +35,7 @@ export class Slabs implements Buffers {
   }
 
   take(bytes: number): Buffer {
-    if (bytes < CUT_BYTES_MIN || bytes > SLAB_BYTES) return Buffer.allocUnsafeSlow(bytes)
+    if (bytes < SLAB_BUFFER_BYTES_MIN || bytes > SLAB_BYTES) return Buffer.allocUnsafeSlow(bytes)
     const cutBytes = rounded(bytes)
     for (const [slab, gaps] of this.#gaps) {
       const index = gaps.findIndex(({ at, end }) => end - at >= cutBytes)
@@ -51,7 +50,7 @@ export class Slabs implements Buffers {
   }
 
   release(buffer: Buffer): void {
-    if (buffer.length < CUT_BYTES_MIN) return
+    if (buffer.length < SLAB_BUFFER_BYTES_MIN) return
     const slab = buffer.buffer
     const gaps = this.#gaps.get(slab)
     if (!gaps) return
@@ -63,7 +62,7 @@ export class Slabs implements Buffers {
   }
 
   isFleeting(buffer: Buffer): boolean {
-    return buffer.length >= CUT_BYTES_MIN && buffer.buffer !== this.#first
+    return buffer.length >= SLAB_BUFFER_BYTES_MIN && buffer.buffer !== this.#first
   }
 
   #emptySlab(): ArrayBufferLike {

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { SparseLog } from './sparse-log.ts'
+import { RateLimitedLog } from './sparse-log.ts'
 
 describe('SparseLog', () => {
   it('writes each text once per second, with the number of events', () => {
     const lines: object[] = []
     const write = (fields: object, text: string): void => void lines.push({ ...fields, text })
     let nowMs = 0
-    const log = new SparseLog(
+    const log = new RateLimitedLog(
       { debug: write, info: write, warn: write, error: write },
       { monoMs: () => nowMs },
     )

@@ -2,14 +2,14 @@ import type { Clock, Logger } from './host.ts'
 
 const INTERVAL_MS = 1000
 
-/** Texts are constants, so there are few. This guards against one that is not. */
+/** Limit of tracked log texts. They should be constants, so this only guards against a variable one. */
 const TEXTS_MAX = 256
 
 /**
- * The log for events that a client can cause without limit. It writes each text at most once per
- * second. The field `count` is the number of events since the last line with this text.
+ * A rate-limited logger for events that a client can cause without limit. It writes each text at most once per second.
+ * The field `count` is the number of events since the last line with this text.
  */
-export class SparseLog implements Logger {
+export class RateLimitedLog implements Logger {
   readonly #log: Logger
   readonly #clock: Pick<Clock, 'monoMs'>
   readonly #byText = new Map<string, { count: number; loggedMs: number }>()

@@ -1,17 +1,17 @@
 import { MqError } from './errors.ts'
 import type { Clock } from './host.ts'
-import { STEPS_PER_READING, WorkSlices } from './work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from './work-slices.ts'
 
 /**
- * Long synchronous work that yields wherever it may be paused or given up. Tools run it with `runToEnd`,
- * servers with a `StepRunner`.
+ * Long synchronous work as a generator, which yields wherever it may be paused or cancelled. Tools run it with
+ * `runToEnd`, servers with a `StepRunner`.
  */
 export type Steps<Result = void> = Generator<void, Result, void>
 
 /** Steps that yield the sizes of their reads, so that the scrubber can limit their rate. */
 export type ReadSteps<Result = void> = Generator<{ bytes: number }, Result, void>
 
-/** Ignores what the steps yield, such as their weights. */
+/** Runs a generator to its end without pausing, and ignores the yielded values. */
 export function runToEnd<Result>(steps: Generator<unknown, Result, void>): Result {
   for (;;) {
     const next = steps.next()
@@ -19,10 +19,10 @@ export function runToEnd<Result>(steps: Generator<unknown, Result, void>): Resul
   }
 }
 
-/** Items of a list that are one step, if each takes some microseconds. */
+/** List items to process between two yields, if each takes some microseconds. */
 export const ITEMS_PER_STEP = 16
 
-/** Visits each item. A short list needs no step. */
+/** Calls `visit` for each item, and yields after every `ITEMS_PER_STEP` items. */
 export function* forEachInSteps<Item>(items: Iterable<Item>, visit: (item: Item) => void): Steps {
   let count = 0
   for (const item of items) {
@@ -31,7 +31,7 @@ export function* forEachInSteps<Item>(items: Iterable<Item>, visit: (item: Item)
   }
 }
 
-/** Converts each item. A short list needs no step. */
+/** Converts each item, and yields after every `ITEMS_PER_STEP` items. */
 export function* mapInSteps<Item, Result>(
   items: Iterable<Item>,
   convert: (item: Item) => Result,
@@ -41,15 +41,15 @@ export function* mapInSteps<Item, Result>(
   return results
 }
 
-/** Passes on the items in parts, each of which is a step. */
-export function* forPartsInSteps<Item>(items: readonly Item[], visit: (part: Item[]) => void): Steps {
+/** Calls `visit` with chunks of the list, and yields between the chunks. */
+export function* forChunksInSteps<Item>(items: readonly Item[], visit: (part: Item[]) => void): Steps {
   for (let at = 0; at < items.length; at += ITEMS_PER_STEP) {
     if (at > 0) yield
     visit(items.slice(at, at + ITEMS_PER_STEP))
   }
 }
 
-/** Runs steps in slices, one job at a time, until it is stopped. */
+/** Runs generator jobs in time slices, one job at a time, until it is stopped. */
 export class StepRunner {
   readonly #slices: WorkSlices
   #running: Steps<unknown> | undefined
@@ -70,7 +70,7 @@ export class StepRunner {
       while (!this.#isStopped) {
         const next = steps.next()
         if (next.done) return next.value
-        if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+        if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
       }
     } finally {
       this.#running = undefined
@@ -78,7 +78,7 @@ export class StepRunner {
     throw new MqError('shuttingDown', 'stopped before the work was complete')
   }
 
-  /** Like `run`, for a job that nobody waits for. Does nothing while another one runs. */
+  /** Like `run`, for a background job that nobody awaits. Does nothing while another job runs. */
   begin(steps: Steps, onFailed: (error: unknown) => void): void {
     if (this.isRunning) return
     this.run(steps).catch((error) => {
@@ -86,17 +86,17 @@ export class StepRunner {
     })
   }
 
-  /** Gives up the present job and refuses later ones. Its `finally` blocks have run when this returns. */
+  /** Cancels the current job and refuses later ones. The job's `finally` blocks have run when this returns. */
   stop(): void {
     this.#isStopped = true
     this.#running?.return(undefined)
   }
 }
 
-/** A slice of a job has at most so many steps, also if the clock stands still. */
+/** Maximum steps of a job per time slice, even if the clock stands still. */
 const JOB_STEPS_PER_SLICE = 256
 
-/** Runs any number of jobs side by side, in slices. Each begins at once, and most end there. */
+/** Runs any number of generator jobs concurrently, in time slices. Each starts at once; most need one slice. */
 export class StepJobs {
   readonly #clock: Clock
   readonly #open = new Set<Steps>()
@@ -105,18 +105,18 @@ export class StepJobs {
     this.#clock = clock
   }
 
-  /** The steps must not throw. @returns a promise only if they need several turns */
+  /** Runs a job, which must not throw. @returns a promise only if it needs several turns */
   run(steps: Steps): Promise<void> | undefined {
-    const slices = new WorkSlices(this.#clock, JOB_STEPS_PER_SLICE * STEPS_PER_READING)
+    const slices = new WorkSlices(this.#clock, JOB_STEPS_PER_SLICE * STEPS_PER_CLOCK_READ)
     return endsInSlice(steps, slices) ? undefined : this.#continue(steps, slices)
   }
 
-  /** Runs the open jobs to their end now. */
+  /** Runs all unfinished jobs to their end now. */
   finish(): void {
     for (const steps of this.#open) runToEnd(steps)
   }
 
-  /** Gives up the open jobs. */
+  /** Cancels all unfinished jobs. */
   cancel(): void {
     for (const steps of this.#open) steps.return()
   }
@@ -130,6 +130,6 @@ export class StepJobs {
 }
 
 function endsInSlice(steps: Steps, slices: WorkSlices): boolean {
-  while (!steps.next().done) if (slices.isDue(STEPS_PER_READING)) return false
+  while (!steps.next().done) if (slices.isDue(STEPS_PER_CLOCK_READ)) return false
   return true
 }

@@ -1,16 +1,17 @@
-import { backupOf } from './atomic-file.ts'
+import { backupPathOf } from './atomic-file.ts'
 import type { Disk } from './host.ts'
 import { type Codec, SavedState } from './saved-state.ts'
 import type { ReadSteps } from './steps.ts'
-import { twinOf } from './twinned-file.ts'
+import { twinPathOf } from './twinned-file.ts'
 
 /**
+ * How backups treat a store file.
  * - `copied`: backups have the file.
  * - `restoredFirst`: the same, but a restore needs it to build the queues, which would change other files.
  * - `leftOut`: it belongs to one process, machine or Raft member, or a restore builds it again.
  * - `log`: the CommitLog, which is copied record by record.
  */
-export type BackupFate = 'copied' | 'restoredFirst' | 'leftOut' | 'log'
+export type BackupPolicy = 'copied' | 'restoredFirst' | 'leftOut' | 'log'
 
 /** `truncation`: a replica removes any part of its log. `logReset`: it removes the whole log. */
 export type LogRemoval = 'truncation' | 'logReset'
@@ -22,38 +23,38 @@ export type LogRemoval = 'truncation' | 'logReset'
  * - `log`: by a comparison with the log.
  * - `nothing`: the file does not decide what consumers get.
  */
-export type Detection = 'checksums' | 'twin' | 'log' | 'nothing'
+export type DamageDetection = 'checksums' | 'twin' | 'log' | 'nothing'
 
 /**
- * Where the right content comes from.
+ * Where a damaged file's correct content comes from.
  * - `scratch`: the program writes a new file.
  * - `nowhere`: the file is only for people, or for one run of a tool.
  */
 export type RepairSource = 'replica' | 'log' | 'twin' | 'scratch' | 'nowhere'
 
 export interface Protection {
-  readonly detectedBy: Detection
+  readonly detectedBy: DamageDetection
   readonly repairedFrom: RepairSource
 }
 
-/** What happens to a file. The defaults also apply to files that this program does not know. */
+/** How a store file is backed up, removed, replicated and repaired. The defaults also apply to unknown files. */
 export interface FileRules extends Protection {
-  /** The content, for docs/reference/store-files.md. */
+  /** Describes the file's content, for docs/reference/store-files.md. */
   readonly about: string
-  /** Default: `copied`. */
-  readonly backup?: BackupFate
-  /** Matches the paths below the store that must not reach a bucket. Default: none. */
+  /** How backups treat the file. Default: `copied`. */
+  readonly backup?: BackupPolicy
+  /** Matches the store-relative paths that hold secrets and must not be uploaded to a bucket. Default: none. */
   readonly secrets?: RegExp
-  /** Default: the file stays. */
+  /** The kind of log removal that deletes this file too. Default: the file stays. */
   readonly removedBy?: LogRemoval
   /**
-   * Whether Raft followers copy this folder from their leader, without consensus. Its files must follow from
-   * committed messages, have names of letters, digits, `_` and `-`, and never change, except for one named
-   * `snapshot`. Default: false.
+   * Whether Raft followers copy this folder from their leader, without consensus. Its files must be derived from
+   * committed messages, have names of letters, digits, `_` and `-`, and never change, except for one named `snapshot`.
+   * Default: false.
    */
   readonly toFollowers?: boolean
   /**
-   * For a folder whose files follow from the log: whether one of them is intact. A damaged one is deleted, and reaches
+   * For a folder of files derived from the log: checks that one is intact. A damaged file is deleted, and reaches
    * neither followers nor backups.
    */
   readonly check?: (disk: Disk, path: string) => ReadSteps<boolean>
@@ -61,11 +62,11 @@ export interface FileRules extends Protection {
   readonly mayBeDeleted?: boolean
 }
 
-/** The declaration of a file or folder of a store. It takes effect as a part of a `FileCatalogue`. */
+/** Declares a file or folder of a store, with its rules. It takes effect once it is listed in a `FileCatalogue`. */
 export class StoreFile {
-  /** The path below the store. That of a folder ends with `/`, and a `*` at the end stands for any text. */
+  /** The store-relative path. A folder ends with `/`, and a final `*` matches any text. */
   readonly pattern: string
-  /** The pattern without such an end. */
+  /** `pattern` without its final `/` or `*`. */
   readonly path: string
   readonly rules: FileRules
 
@@ -82,7 +83,7 @@ export class StoreFile {
   /** Whether a path below the store is this file or its `.bak`, or is in this folder. */
   covers(path: string): boolean {
     if (!path.startsWith(this.path)) return false
-    if (path === this.path || path === backupOf(this.path)) return true
+    if (path === this.path || path === backupPathOf(this.path)) return true
     return this.isFolder ? path.startsWith(this.pattern) : this.pattern.endsWith('*')
   }
 
@@ -94,14 +95,15 @@ export class StoreFile {
     return disk.statSync(this.pathIn(rootDir)) !== undefined
   }
 
-  /** Deletes a single file, without a sync. Its twin and its `.bak` go first, because a start would read them. */
+  /** Deletes a single file, without a sync. Its twin and `.bak` are deleted first, as a start would read them. */
   deleteIn(disk: Disk, rootDir: string): void {
     const path = this.pathIn(rootDir)
-    for (const each of [twinOf(path), backupOf(path), path]) if (disk.statSync(each)) disk.unlinkSync(each)
+    for (const each of [twinPathOf(path), backupPathOf(path), path])
+      if (disk.statSync(each)) disk.unlinkSync(each)
   }
 }
 
-/** The declaration of a small file that has one value. */
+/** Declares a small store file that holds one value. */
 export class StateFile<Value> extends StoreFile {
   readonly #codec: Codec<Value>
 
@@ -118,7 +120,7 @@ export class StateFile<Value> extends StoreFile {
     return this.at(disk, this.pathIn(rootDir))
   }
 
-  /** Like `in`, with the whole path. */
+  /** Returns the reader and writer for this kind of file at a full path. */
   at(disk: Disk, path: string): SavedState<Value> {
     const { detectedBy, mayBeDeleted = false } = this.rules
     return new SavedState(disk, path, this.#codec, detectedBy === 'twin' ? { mayBeDeleted } : undefined)

@@ -14,7 +14,7 @@ describe('TimingWheel', () => {
       lateness.push(clock.monoMs() - (expected.get(this) ?? Number.NaN))
       expected.delete(this)
     }
-    const items = Array.from({ length: 20 }, (): Timed => ({ dueTick: 0, due }))
+    const items = Array.from({ length: 20 }, (): Timed => ({ dueTick: 0, onDeadline: due }))
     for (let step = 0; step < 400; step++) {
       const item = items[random.u32() % items.length] as Timed
       const delayMs = random.u32() % 10 ** (step % 7)
@@ -34,7 +34,7 @@ describe('TimingWheel', () => {
     const due = (): void => {
       if (count++ === 0) clock.endOfTurn(() => wheel.stop())
     }
-    for (let left = 1000; left > 0; left--) wheel.set({ dueTick: 0, due }, 10)
+    for (let left = 1000; left > 0; left--) wheel.set({ dueTick: 0, onDeadline: due }, 10)
     await clock.advance(1000)
     assert.equal(count, 256)
   })

@@ -6,29 +6,29 @@ const TICK_MS = 100
 const SLOT_COUNT = 4096
 
 export interface Timed {
-  /** Belongs to the wheel. 0 while no time is set. */
+  /** The tick at which the item is due; 0 if it is not scheduled. Only the timing wheel sets it. */
   dueTick: number
-  /** Must not throw. */
-  due(): void
+  /** Called at the deadline. Must not throw. */
+  onDeadline(): void
 }
 
-/** One timer for millions of deadlines. They fire up to 100 ms late, and in slices. */
+/** One timer for millions of deadlines. They fire up to 100 ms late, and in time slices. */
 export class TimingWheel {
   readonly #clock: Clock
   readonly #timer: DeadlineTimer
-  /** By the tick modulo `SLOT_COUNT`. None is empty. */
+  /** Scheduled items by their tick modulo `SLOT_COUNT`. Empty sets are removed. */
   readonly #slots = new Map<number, Set<Timed>>()
   /** The last tick that has begun. */
   #tick = 0
-  #isTurning = false
+  #isAdvancing = false
   #isStopped = false
 
   constructor(clock: Clock) {
     this.#clock = clock
-    this.#timer = new DeadlineTimer(clock, () => void this.#turn())
+    this.#timer = new DeadlineTimer(clock, () => void this.#advance())
   }
 
-  /** Replaces an earlier time of the item. */
+  /** Schedules an item, and replaces its earlier deadline. */
   set(item: Timed, delayMs: number): void {
     this.cancel(item)
     if (this.#isStopped) return
@@ -48,7 +48,7 @@ export class TimingWheel {
     if (slot?.delete(item) && slot.size === 0) this.#slots.delete(index)
   }
 
-  /** Nothing fires afterwards. */
+  /** Cancels all deadlines. Nothing fires afterwards. */
   stop(): void {
     this.#isStopped = true
     this.#timer.cancel()
@@ -56,25 +56,25 @@ export class TimingWheel {
     this.#slots.clear()
   }
 
-  async #turn(): Promise<void> {
-    if (this.#isTurning) return
-    this.#isTurning = true
+  async #advance(): Promise<void> {
+    if (this.#isAdvancing) return
+    this.#isAdvancing = true
     const slices = new WorkSlices(this.#clock)
     while ((this.#tick + 1) * TICK_MS <= this.#clock.monoMs())
       for (const item of this.#slots.get(++this.#tick % SLOT_COUNT) ?? [])
-        if (slices.isDue(this.#visit(item))) await slices.pause()
-    this.#isTurning = false
+        if (slices.isDue(this.#fireIfDue(item))) await slices.pause()
+    this.#isAdvancing = false
     if (this.#slots.size === 0) return
     let next = this.#tick + 1
     while (!this.#slots.has(next % SLOT_COUNT)) next++
     this.#timer.fireBy(next * TICK_MS)
   }
 
-  /** @returns the weight of the step */
-  #visit(item: Timed): number {
+  /** Fires an item if it is due. @returns the cost of this step for `WorkSlices` */
+  #fireIfDue(item: Timed): number {
     if (item.dueTick > this.#tick) return 1 / 64
     this.cancel(item)
-    item.due()
+    item.onDeadline()
     return 1
   }
 }

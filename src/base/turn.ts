@@ -1,6 +1,6 @@
 import type { Clock } from './host.ts'
 
-/** So many writes of a turn are made in any case. Each takes about 10 microseconds. */
+/** Socket writes that a turn always makes; further ones can be deferred. Each takes about 10 microseconds. */
 const WRITES_AT_ONCE = 512
 const LATE_WRITES_MS_PER_TURN = 6
 
@@ -16,7 +16,7 @@ export class Turn {
   #send: (() => void)[] = []
   #isScheduled = false
   #writeCount = 0
-  /** Those beyond `WRITES_AT_ONCE`, in order. */
+  /** Socket writes beyond `WRITES_AT_ONCE`, in order. They may be deferred to later turns. */
   readonly #lateWrites = new Set<() => void>()
   #isWritingLate = false
 
@@ -24,7 +24,7 @@ export class Turn {
     this.#clock = clock
   }
 
-  /** Whether work waits for its step. */
+  /** Whether callbacks of `addWork` are waiting to run. */
   get hasWork(): boolean {
     return this.#work.length > 0
   }
@@ -54,7 +54,7 @@ export class Turn {
   readonly #writeLate = (): void => {
     const endMs = this.#clock.monoMs() + LATE_WRITES_MS_PER_TURN
     try {
-      // a write can add another one, which must follow the work that it causes
+      // Iterate over a copy: a write can add another one, which must run after the work that it causes.
       for (const write of [...this.#lateWrites]) {
         this.#lateWrites.delete(write)
         write()

@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer'
-import { sumOf, type TwinContent } from './twin.ts'
+import { checksumOf, type TwinContent } from './twin.ts'
 
 /**
- * Why a file is as it is.
- * - `rewritten`: by a program that knows no twins, or just before a crash.
+ * How a file relates to its twin.
+ * - `rewritten`: by a program that does not update twins, or just before a crash.
  * - `edited`, `deleted`: by an operator.
  */
-export type Verdict =
+export type TwinVerdict =
   | { readonly kind: 'same' | 'rewritten' | 'edited' | 'deleted' }
   | { readonly kind: 'damaged'; readonly reason: string }
 
@@ -21,34 +21,34 @@ export interface Evidence {
   readonly mayBeDeleted: boolean
 }
 
-/** The clock may have been set back before an edit. */
+/** A file this much older than its twin is an outdated version. Less may be an edit after a clock change. */
 const OLDER_MS_MAX = 30 * 60_000
 
-/** A copy of a store gives neighbouring files new times, in any order. */
+/** A file must be this much newer than its twin to count: copying a store sets new times in any order. */
 const NEWER_MS_MIN = 1000
 
-/** For a file that differs from its twin: tells damage from intended changes (docs/decisions/0037-small-files-have-twins.md). */
-export function verdictOf(evidence: Evidence): Verdict {
+/** Whether a file differs from its twin by damage or intent (docs/decisions/0037-small-files-have-twins.md). */
+export function verdictOf(evidence: Evidence): TwinVerdict {
   const { backup, content, mayBeDeleted, twin } = evidence
   if (!content && !backup && mayBeDeleted) return { kind: 'deleted' }
   if (hasOtherWriter(evidence)) return { kind: 'rewritten' }
-  const reason = damageOf(evidence)
+  const reason = damageReasonOf(evidence)
   if (reason !== undefined) return { kind: 'damaged', reason }
   return { kind: content && startsWith(content, twin.content) ? 'rewritten' : 'edited' }
 }
 
-/** Each program that replaces the file also replaces its `.bak`. If it repeats earlier versions, only the times tell. */
+/** Whether another program has replaced the file, judging by the `.bak`: its content, or else its time. */
 function hasOtherWriter({ backup, bothNewerMs, mayBeDeleted, twin }: Evidence): boolean {
   if (!backup) return mayBeDeleted && twin.backupSum !== 0
   if (bothNewerMs > NEWER_MS_MIN) return true
-  const sum = sumOf(backup)
+  const sum = checksumOf(backup)
   return sum !== twin.backupSum && !twin.earlier.includes(sum)
 }
 
-function damageOf({ content, olderMs, twin }: Evidence): string | undefined {
+function damageReasonOf({ content, olderMs, twin }: Evidence): string | undefined {
   if (!content) return 'is missing'
   if (startsWith(twin.content, content)) return 'is incomplete'
-  if (twin.earlier.includes(sumOf(content)) || olderMs > OLDER_MS_MAX) return 'is an older version'
+  if (twin.earlier.includes(checksumOf(content)) || olderMs > OLDER_MS_MAX) return 'is an older version'
   if (content.length !== twin.bytes) return undefined
   if (differsInOneBit(content, twin.content)) return 'has one changed bit'
   return content.includes(0) || !isUtf8(content) ? 'has bytes that are not text' : undefined

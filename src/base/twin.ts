@@ -5,13 +5,13 @@ import { errnoOf, isDiskFull } from './errors.ts'
 import { errnoError } from './host/errno-error.ts'
 import type { Disk, File } from './host.ts'
 
-/** Checksums of what this program has written to a file. */
+/** Header of a twin: the size and checksums of what this program has written to the main file. */
 export interface TwinHead {
   readonly bytes: number
   readonly sum: number
   /** Checksum of the `.bak`; 0 without one. */
   readonly backupSum: number
-  /** Modification time of the twin then. A copy of the twin has another one. */
+  /** The twin's modification time when it was written. Copying the twin changes the time, but not this field. */
   readonly writtenMs: number
   /** Checksums of earlier versions, the newest first. */
   readonly earlier: readonly number[]
@@ -22,11 +22,11 @@ export interface TwinContent extends TwinHead {
 }
 
 const HEAD_BYTES = 2048
-const EARLIER_AT = 28
-const EARLIER_MAX = (HEAD_BYTES - EARLIER_AT) / 4
+const EARLIER_SUMS_AT = 28
+const EARLIER_SUMS_MAX = (HEAD_BYTES - EARLIER_SUMS_AT) / 4
 const CHUNK_BYTES = 256 * 1024
 
-/** Free space that a twin leaves to the files themselves. */
+/** Free disk space that writing a twin must leave for the main files. */
 const SPARE_BYTES = 1024 * 1024
 
 /**
@@ -47,14 +47,16 @@ export class Twin {
 
   /** @returns undefined if the twin is missing or damaged */
   read(): TwinContent | undefined {
-    const bytes = readWorn(this.#disk, this.path)
+    const bytes = readOrEmptyIfDamaged(this.#disk, this.path)
     const head = bytes && decodeHead(bytes)
     if (!bytes || !head) return undefined
     const content = bytes.subarray(HEAD_BYTES, HEAD_BYTES + head.bytes)
-    return content.length === head.bytes && sumOf(content) === head.sum ? { ...head, content } : undefined
+    return content.length === head.bytes && checksumOf(content) === head.sum
+      ? { ...head, content }
+      : undefined
   }
 
-  /** Like `read`, without the content. */
+  /** Reads only the twin's header. Undefined if it is missing or damaged. */
   head(): TwinHead | undefined {
     const [bytes] = chunksOf(this.#disk, this.path, 0, HEAD_BYTES)
     return bytes && decodeHead(bytes)
@@ -67,7 +69,7 @@ export class Twin {
     for (const chunks of [chunksOf(this.#disk, path, 0), chunksOf(this.#disk, this.path, HEAD_BYTES)]) {
       let sum = 0
       for (const chunk of chunks) {
-        sum = sumOf(chunk, sum)
+        sum = checksumOf(chunk, sum)
         yield { bytes: chunk.length }
       }
       if (sum !== head.sum) return false
@@ -81,7 +83,7 @@ export class Twin {
     let file: File | undefined
     try {
       file = this.#open(pieces.reduce((sum, { length }) => sum + length, 0))
-      // before the head is written, so that a twin with a head has a durable name
+      // Sync the directory before writing the header, so that a twin with a header has a durable name.
       if (!before) await this.#disk.syncDir(dirname(this.path))
       let [bytes, sum] = [0, 0]
       for (const piece of pieces) {
@@ -90,9 +92,9 @@ export class Twin {
           for (let done = 0; done < piece.length; )
             done += await file.write([piece.subarray(done)], HEAD_BYTES + bytes + done)
         bytes += piece.length
-        sum = sumOf(piece, sum)
+        sum = checksumOf(piece, sum)
       }
-      finish(file, { bytes, sum, backupSum, writtenMs: this.#modifiedMs }, before)
+      writeHeader(file, { bytes, sum, backupSum, writtenMs: this.#modifiedMs }, before)
       await file.datasync()
     } catch (error) {
       this.#failed(error)
@@ -103,7 +105,7 @@ export class Twin {
 
   /**
    * Like `write`, but blocking.
-   * @param kept the present content, to append to it
+   * @param kept size and checksum of the existing content, to append to it
    */
   writeSync(content: Buffer, backupSum: number, kept = { bytes: 0, sum: 0 }): void {
     const before = this.head()
@@ -112,11 +114,11 @@ export class Twin {
       file = this.#open(kept.bytes + content.length)
       if (!before) this.#disk.syncDirSync(dirname(this.path))
       writeWhole(file, content, HEAD_BYTES + kept.bytes)
-      finish(
+      writeHeader(
         file,
         {
           bytes: kept.bytes + content.length,
-          sum: sumOf(content, kept.sum),
+          sum: checksumOf(content, kept.sum),
           backupSum,
           writtenMs: this.#modifiedMs,
         },
@@ -159,13 +161,13 @@ export class Twin {
   }
 }
 
-/** CRC-32. That of a missing or empty file is 0. */
-export function sumOf(content: Buffer | undefined, before = 0): number {
+/** Returns the CRC-32 of a file's content; 0 for a missing or empty file. */
+export function checksumOf(content: Buffer | undefined, before = 0): number {
   return content?.length ? crc32(content, before) : before
 }
 
 /** Like `readFile`, but a file with an unreadable page counts as empty. */
-export function readWorn(disk: Disk, path: string): Buffer | undefined {
+export function readOrEmptyIfDamaged(disk: Disk, path: string): Buffer | undefined {
   try {
     return readFile(disk, path)
   } catch (error) {
@@ -193,28 +195,28 @@ export function* chunksOf(disk: Disk, path: string, from: number, bytes = CHUNK_
   }
 }
 
-function finish(
+function writeHeader(
   file: File,
   { backupSum, bytes, sum, writtenMs }: Omit<TwinHead, 'earlier'>,
   before?: TwinHead,
 ): void {
   const known = before ? [before.sum, ...before.earlier] : []
-  const earlier = known.filter((each) => each !== sum).slice(0, EARLIER_MAX)
+  const earlier = known.filter((each) => each !== sum).slice(0, EARLIER_SUMS_MAX)
   const head = Buffer.alloc(HEAD_BYTES)
   let at = 4
   for (const value of [bytes, sum, backupSum, earlier.length]) at = head.writeUInt32BE(value, at)
   at = head.writeDoubleBE(writtenMs, at)
   for (const value of earlier) at = head.writeUInt32BE(value, at)
-  head.writeUInt32BE(sumOf(head.subarray(4)))
+  head.writeUInt32BE(checksumOf(head.subarray(4)))
   writeWhole(file, head)
   if (file.sizeSync() > HEAD_BYTES + bytes) file.truncateSync(HEAD_BYTES + bytes)
 }
 
 function decodeHead(head: Buffer): TwinHead | undefined {
-  if (head.length < HEAD_BYTES || head.readUInt32BE(0) !== sumOf(head.subarray(4, HEAD_BYTES)))
+  if (head.length < HEAD_BYTES || head.readUInt32BE(0) !== checksumOf(head.subarray(4, HEAD_BYTES)))
     return undefined
-  const length = Math.min(head.readUInt32BE(16), EARLIER_MAX)
-  const earlier = Array.from({ length }, (_, index) => head.readUInt32BE(EARLIER_AT + 4 * index))
+  const length = Math.min(head.readUInt32BE(16), EARLIER_SUMS_MAX)
+  const earlier = Array.from({ length }, (_, index) => head.readUInt32BE(EARLIER_SUMS_AT + 4 * index))
   return {
     bytes: head.readUInt32BE(4),
     sum: head.readUInt32BE(8),

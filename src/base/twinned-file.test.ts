@@ -4,7 +4,7 @@ import { readFile, replaceFileSync } from './atomic-file.ts'
 import { FaultyDisk } from './host/simulated/faulty-disk.ts'
 import { SeededRandom } from './host/simulated/seeded-random.ts'
 import { VirtualClock } from './host/simulated/virtual-clock.ts'
-import { replaceAloneSync } from './lone-file.ts'
+import { replaceWithoutBackupSync } from './lone-file.ts'
 import { INDENTED_JSON, SavedState } from './saved-state.ts'
 import { SILENT_LOG } from './silent-log.ts'
 import { TwinnedFile } from './twinned-file.ts'
@@ -26,7 +26,7 @@ function start(disk: FaultyDisk, mayBeDeleted = false): { value: object | undefi
   const lines: string[] = []
   const note = (_: unknown, text: string): void => void lines.push(text)
   const value = file.read()
-  file.mend({ log: { ...SILENT_LOG, warn: note, error: note } })
+  file.repair({ log: { ...SILENT_LOG, warn: note, error: note } })
   assert.deepEqual(file.read(), value)
   return { value, log: lines.join('\n') }
 }
@@ -37,7 +37,7 @@ describe('a file with a twin', () => {
     for (let bit = 0; bit < 8 * textOf(40).length; bit++) {
       disk.corrupt(PATH, bit >> 3, 1 << (bit & 7))
       assert.match(start(disk).log, /has one changed bit/)
-      replaceAloneSync(disk, PATH, textOf(40).subarray(0, bit >> 3))
+      replaceWithoutBackupSync(disk, PATH, textOf(40).subarray(0, bit >> 3))
       assert.match(start(disk).log, /is incomplete/)
       assert.deepEqual(readFile(disk, PATH), textOf(40))
     }
@@ -58,12 +58,12 @@ describe('a file with a twin', () => {
 
   it('is restored if it is zeroed, unreadable, deleted, old or mistyped', () => {
     const faults: [RegExp, (disk: FaultyDisk) => unknown][] = [
-      [/not text/, (disk) => replaceAloneSync(disk, PATH, Buffer.alloc(textOf(40).length))],
+      [/not text/, (disk) => replaceWithoutBackupSync(disk, PATH, Buffer.alloc(textOf(40).length))],
       [/incomplete/, (disk) => disk.lose(PATH, 0)],
       [/missing/, (disk) => disk.unlinkSync(PATH)],
-      [/older/, (disk) => replaceAloneSync(disk, PATH, textOf(10))],
+      [/older/, (disk) => replaceWithoutBackupSync(disk, PATH, textOf(10))],
       [/older/, (disk) => [10, 20].map((offset) => replaceFileSync(disk, PATH, textOf(offset)))],
-      [/invalid/, (disk) => replaceAloneSync(disk, PATH, Buffer.from('{"offset":7,}'))],
+      [/invalid/, (disk) => replaceWithoutBackupSync(disk, PATH, Buffer.from('{"offset":7,}'))],
     ]
     for (const [reason, harm] of faults) {
       const disk = written()
@@ -86,8 +86,8 @@ describe('a file with a twin', () => {
   it('is not replaced by an old twin with a new time', () => {
     const disk = written()
     const old = readFile(disk, `${PATH}.twin`) ?? assert.fail()
-    new SavedState(disk, PATH, INDENTED_JSON, {}).writeAloneSync({ offset: 77 })
-    replaceAloneSync(disk, `${PATH}.twin`, old)
+    new SavedState(disk, PATH, INDENTED_JSON, {}).writeWithoutBackupSync({ offset: 77 })
+    replaceWithoutBackupSync(disk, `${PATH}.twin`, old)
     disk.setModifiedSync(`${PATH}.twin`, 86_400_000)
     assert.deepEqual(start(disk).value, { offset: 77 })
   })
@@ -114,7 +114,7 @@ describe('a file with a twin', () => {
 
   it('keeps an edit with BOM and CRLF, and protects it', () => {
     const disk = written()
-    replaceAloneSync(disk, PATH, Buffer.from('\uFEFF{\r\n"offset": 41\r\n}\r\n'))
+    replaceWithoutBackupSync(disk, PATH, Buffer.from('\uFEFF{\r\n"offset": 41\r\n}\r\n'))
     assert.match(start(disk).log, /was edited/)
     disk.unlinkSync(PATH)
     assert.deepEqual(start(disk).value, { offset: 41 })
@@ -122,7 +122,7 @@ describe('a file with a twin', () => {
 
   it('says how to keep an edit of one bit', () => {
     const disk = written()
-    replaceAloneSync(disk, PATH, textOf(41))
+    replaceWithoutBackupSync(disk, PATH, textOf(41))
     assert.match(start(disk).log, /correct \/state.json.rejected, move it back, and delete \/state.json.twin/)
     disk.renameSync(`${PATH}.rejected`, PATH)
     disk.unlinkSync(`${PATH}.twin`)

@@ -1,39 +1,39 @@
 import { dirname } from 'node:path'
-import { backupOf, readingNewest, replaceFileSync, replaceFileWithPieces } from './atomic-file.ts'
+import { backupPathOf, readNewestInSteps, replaceFileSync, replaceFileWithPieces } from './atomic-file.ts'
 import { MqError, messageOf } from './errors.ts'
 import type { Disk, Host, Logger } from './host.ts'
-import { replaceAloneSync } from './lone-file.ts'
+import { replaceWithoutBackupSync } from './lone-file.ts'
 import type { Steps } from './steps.ts'
-import { readWorn, sumOf, Twin, type TwinContent } from './twin.ts'
-import { type Verdict, verdictOf } from './twin-verdict.ts'
+import { checksumOf, readOrEmptyIfDamaged, Twin, type TwinContent } from './twin.ts'
+import { type TwinVerdict, verdictOf } from './twin-verdict.ts'
 
 export interface TwinOptions {
-  /** Default: `twinOf` the file. */
+  /** Path of the twin. Default: the file's path with `.twin`. */
   readonly twinPath?: string
   /** Whether the file stays deleted if its `.bak` is gone too. Default: false. */
   readonly mayBeDeleted?: boolean
 }
 
-/** Where a repair is reported. */
+/** The logger and the counters to which a repair is reported. */
 export type RepairReports = Pick<Host, 'fileRepairs' | 'log'>
 
-/** The version of a file that counts. */
+/** The valid version of a file that a read has selected. */
 interface Version<Value> {
   readonly value: Value
   readonly content: Buffer
-  /** Whether it comes from the `.bak` or the twin. */
+  /** Whether the content comes from the `.bak` or the twin, and not from the file itself. */
   readonly isBackup: boolean
 }
 
-export interface Reading<Value> {
+export interface TwinnedRead<Value> {
   readonly found: Version<Value> | undefined
-  /** Undefined without an intact twin. */
-  readonly verdict: Verdict | undefined
+  /** Result of comparing the file with its twin. Undefined without an intact twin. */
+  readonly verdict: TwinVerdict | undefined
 }
 
 /**
  * A text file whose format has no room for a checksum, because other programs and operators write it too. Its `Twin`
- * shows damage and repairs it. Reading changes nothing, so tools can do it while the owner runs.
+ * detects and repairs damage. Reading changes nothing, so tools can read while the server runs.
  */
 export class TwinnedFile {
   readonly path: string
@@ -41,7 +41,11 @@ export class TwinnedFile {
   readonly #disk: Disk
   readonly #mayBeDeleted: boolean
 
-  constructor(disk: Disk, path: string, { mayBeDeleted = false, twinPath = twinOf(path) }: TwinOptions = {}) {
+  constructor(
+    disk: Disk,
+    path: string,
+    { mayBeDeleted = false, twinPath = twinPathOf(path) }: TwinOptions = {},
+  ) {
     this.path = path
     this.twin = new Twin(disk, twinPath)
     this.#disk = disk
@@ -52,13 +56,13 @@ export class TwinnedFile {
    * @param decode throws if the content is invalid
    * @throws MqError storeUnreadable if no version is valid
    */
-  *reading<Value>(decode: (content: Buffer) => Steps<Value>): Steps<Reading<Value>> {
+  *readInSteps<Value>(decode: (content: Buffer) => Steps<Value>): Steps<TwinnedRead<Value>> {
     const accept = (bytes: Buffer): Steps<Value> => decode(withoutBom(bytes))
-    // the twin first: the owner writes it last
+    // Read the twin first, because the server writes it last.
     const twin = this.twin.read()
     if (!twin) return { found: yield* this.#newest(accept), verdict: undefined }
     yield
-    const content = readWorn(this.#disk, this.path)
+    const content = readOrEmptyIfDamaged(this.#disk, this.path)
     let verdict = this.#verdictOf(twin, content)
     try {
       if (verdict.kind === 'deleted') return { found: undefined, verdict }
@@ -77,10 +81,10 @@ export class TwinnedFile {
   }
 
   /**
-   * Makes file and twin equal after a reading, and logs why they differed. Only for the owner of the store.
-   * @returns whether the file has the version that counts
+   * Makes file and twin equal after a read, and logs why they differed. Only for the owner of the store.
+   * @returns whether the file now has the selected version
    */
-  mend({ found, verdict }: Reading<unknown>, { fileRepairs, log }: RepairReports): boolean {
+  repair({ found, verdict }: TwinnedRead<unknown>, { fileRepairs, log }: RepairReports): boolean {
     const { path } = this
     try {
       if (verdict?.kind === 'rewritten') log.info({ path }, 'the file is newer than its twin; using the file')
@@ -93,7 +97,7 @@ export class TwinnedFile {
       } else if (found.isBackup) {
         log.error({ path }, 'the file is missing or unreadable; using its backup')
         return false
-      } else this.#adopt(found.content, verdict?.kind === 'same')
+      } else this.#copyToTwin(found.content, verdict?.kind === 'same')
       return true
     } catch (error) {
       log.warn({ path, error: messageOf(error) }, 'could not write the file or its twin; retrying later')
@@ -103,47 +107,47 @@ export class TwinnedFile {
 
   /** Whether the file and its twin have this content already. */
   has(content: Buffer): boolean {
-    if (this.twin.head()?.sum !== sumOf(content) || !this.twin.read()) return false
-    return readWorn(this.#disk, this.path)?.equals(content) ?? false
+    if (this.twin.head()?.sum !== checksumOf(content) || !this.twin.read()) return false
+    return readOrEmptyIfDamaged(this.#disk, this.path)?.equals(content) ?? false
   }
 
   async replace(pieces: readonly Buffer[]): Promise<void> {
-    const sum = this.#presentSum()
+    const sum = this.#currentChecksum()
     await replaceFileWithPieces(this.#disk, this.path, pieces)
     await this.twin.write(pieces, sum ?? this.#backupSum())
   }
 
   replaceSync(content: Buffer): void {
-    const sum = this.#presentSum()
+    const sum = this.#currentChecksum()
     replaceFileSync(this.#disk, this.path, content)
     this.twin.writeSync(content, sum ?? this.#backupSum())
   }
 
-  /** See `replaceAloneSync`. */
-  writeAloneSync(content: Buffer): void {
-    replaceAloneSync(this.#disk, this.path, content)
+  /** Replaces the file and its twin without creating a `.bak`. */
+  writeWithoutBackupSync(content: Buffer): void {
+    replaceWithoutBackupSync(this.#disk, this.path, content)
     this.twin.writeSync(content, this.#backupSum())
   }
 
-  /** Called when bytes were appended to the file durably. */
+  /** Updates the twin after bytes were durably appended to the file. */
   appended(bytes: Buffer, at: number): void {
     const head = this.twin.head()
     if (head?.bytes === at) this.twin.writeSync(bytes, head.backupSum, head)
     else this.twin.delete()
   }
 
-  #verdictOf(twin: TwinContent, content: Buffer | undefined): Verdict {
+  #verdictOf(twin: TwinContent, content: Buffer | undefined): TwinVerdict {
     if (content?.equals(twin.content)) return { kind: 'same' }
     const disk = this.#disk
     const timeOf = (path: string): number => disk.statSync(path)?.modifiedMs ?? twin.writtenMs
     const olderMs = twin.writtenMs - timeOf(this.path)
-    const bothNewerMs = Math.min(timeOf(this.path), timeOf(backupOf(this.path))) - timeOf(this.twin.path)
-    const backup = readWorn(disk, backupOf(this.path))
+    const bothNewerMs = Math.min(timeOf(this.path), timeOf(backupPathOf(this.path))) - timeOf(this.twin.path)
+    const backup = readOrEmptyIfDamaged(disk, backupPathOf(this.path))
     return verdictOf({ twin, content, backup, olderMs, bothNewerMs, mayBeDeleted: this.#mayBeDeleted })
   }
 
   *#newest<Value>(accept: (content: Buffer) => Steps<Value>): Steps<Version<Value> | undefined> {
-    const found = yield* readingNewest(this.#disk, this.path, function* (content) {
+    const found = yield* readNewestInSteps(this.#disk, this.path, function* (content) {
       return { value: yield* accept(content), content }
     })
     return found && { ...found.value, isBackup: found.isBackup }
@@ -152,50 +156,50 @@ export class TwinnedFile {
   #restore(content: Buffer, reason: string, log: Logger): void {
     const { path } = this
     const isThere = this.#disk.statSync(path) !== undefined
-    const step = isThere ? `correct ${rejectedOf(path)}, move it back` : 'delete the file and its .bak'
+    const step = isThere ? `correct ${rejectedPathOf(path)}, move it back` : 'delete the file and its .bak'
     log.error(
       { path },
       `${path} ${reason}; restoring it from its twin. If the change was intended, stop the server, ${step}, and delete ${this.twin.path}`,
     )
     this.#disk.mkdirSync(dirname(path))
-    // a copy: after a rename and a crash, the file would count as deleted
-    const rejected = readWorn(this.#disk, path)
-    if (rejected) replaceAloneSync(this.#disk, rejectedOf(path), rejected)
-    // under another name, because a write of the owner may be using the temporary file
-    replaceAloneSync(this.#disk, `${path}.part`, content)
+    // Copy the damaged file: after a rename and a crash, it would count as deleted.
+    const rejected = readOrEmptyIfDamaged(this.#disk, path)
+    if (rejected) replaceWithoutBackupSync(this.#disk, rejectedPathOf(path), rejected)
+    // Use a `.part` file, because a concurrent write of the server may be using the temporary file.
+    replaceWithoutBackupSync(this.#disk, `${path}.part`, content)
     this.#disk.renameSync(`${path}.part`, path)
     this.#disk.syncDirSync(dirname(path))
   }
 
-  #adopt(content: Buffer, isSame: boolean): void {
+  #copyToTwin(content: Buffer, isSame: boolean): void {
     const backupSum = this.#backupSum()
     if (isSame && this.twin.head()?.backupSum === backupSum) return
-    // the writer may have been killed before it synced the name
+    // Sync the directory, because the file's writer may have been killed before it did.
     this.#disk.syncDirSync(dirname(this.path))
     this.twin.writeSync(content, backupSum)
   }
 
-  /** The checksum of the next `.bak`, if it is known without reading a file that can be large. */
-  #presentSum(): number | undefined {
+  /** Checksum of the current file, which becomes the next `.bak`. Undefined if that would need a long read. */
+  #currentChecksum(): number | undefined {
     const head = this.twin.head()
     return head?.bytes === this.#disk.statSync(this.path)?.sizeBytes ? head?.sum : undefined
   }
 
   #backupSum(): number {
-    return sumOf(readWorn(this.#disk, backupOf(this.path)))
+    return checksumOf(readOrEmptyIfDamaged(this.#disk, backupPathOf(this.path)))
   }
 }
 
-/** An editor may have added a byte order mark. */
+/** Removes a byte order mark, which an editor may have added. */
 export function withoutBom(content: Buffer): Buffer {
   return content.toString('utf8', 0, 3) === '\uFEFF' ? content.subarray(3) : content
 }
 
-export function twinOf(path: string): string {
+export function twinPathOf(path: string): string {
   return `${path}.twin`
 }
 
-/** Where the content of a file is kept that was restored from its twin. */
-function rejectedOf(path: string): string {
+/** Path at which a damaged file is kept when it is restored from its twin. */
+function rejectedPathOf(path: string): string {
   return `${path}.rejected`
 }

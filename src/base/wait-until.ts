@@ -1,6 +1,6 @@
 import type { Clock } from './host.ts'
 
-/** Resolves when a condition is true, or the time is over. It is checked every few milliseconds at first. */
+/** Polls until `isDone` returns true or `withinMs` has passed, at first every few milliseconds. */
 export async function waitUntil(clock: Clock, isDone: () => boolean, withinMs: number): Promise<void> {
   const fromMs = clock.monoMs()
   for (let waitedMs = 0; waitedMs < withinMs && !isDone(); waitedMs = clock.monoMs() - fromMs)

@@ -6,8 +6,8 @@ import type { Clock, LocalTime, Timer } from './host.ts'
  */
 const STEP_MS = 20
 
-/** A larger difference is measured again. If a wrong one were kept, the next reading would look like a change. */
-const DOUBTED_MS = 2
+/** A larger change of the clock offset is measured again: a wrong offset would later look like a clock change. */
+const REMEASURE_MS = 2
 
 /** Accuracy with which the system reports how long it was suspended. */
 const SLEEP_PRECISION_MS = 2000
@@ -77,7 +77,7 @@ export class WatchedClock implements Clock {
 
   #compare(nowMs: number): number {
     let offsetMs = nowMs - this.#clock.monoMs()
-    if (Math.abs(offsetMs - this.#offsetMs) >= DOUBTED_MS) offsetMs = this.#offset()
+    if (Math.abs(offsetMs - this.#offsetMs) >= REMEASURE_MS) offsetMs = this.#offset()
     const byMs = Math.round(offsetMs - this.#offsetMs)
     this.#offsetMs = offsetMs
     this.#lastMs = nowMs
@@ -86,7 +86,7 @@ export class WatchedClock implements Clock {
     return nowMs
   }
 
-  /** Subtracts the time for which the machine was suspended: that is not a clock change. */
+  /** Notifies the listeners of a clock change, less the time for which the machine was suspended. */
   #changed(byMs: number): void {
     const sleptMs = this.sleptMs()
     const napMs = sleptMs - this.#sleptMs

@@ -1,5 +1,5 @@
-/** A map that keeps the sum of an estimate for each entry. A value must not change its estimate after `set`. */
-export class WeighedMap<Key, Value> extends Map<Key, Value> {
+/** A map that tracks the total estimated bytes of its entries. A value's estimate must not change after `set`. */
+export class SizeTrackingMap<Key, Value> extends Map<Key, Value> {
   bytes = 0
   readonly #bytesOf: (value: Value, key: Key) => number
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from './host/simulated/virtual-clock.ts'
-import { SLICES_MS_PER_TURN, STEPS_PER_READING, WorkSlices } from './work-slices.ts'
+import { SLICES_MS_PER_TURN, STEPS_PER_CLOCK_READ, WorkSlices } from './work-slices.ts'
 
 interface Job {
   readonly steps: number
@@ -44,11 +44,11 @@ describe('WorkSlices', () => {
   it('ends a slice when the time of the turn is used up', async () => {
     const turns = await turnsOf([{ steps: 200, stepMs: 0.25 }])
     assert.equal(turns.flat().length, 200)
-    for (const turn of turns) assert.ok(turn.length <= SLICES_MS_PER_TURN / 0.25 + STEPS_PER_READING)
+    for (const turn of turns) assert.ok(turn.length <= SLICES_MS_PER_TURN / 0.25 + STEPS_PER_CLOCK_READ)
   })
 
   it('shares the time of a turn among all jobs, in rotation', async () => {
-    const job = { steps: 8, stepMs: SLICES_MS_PER_TURN / 4, weight: STEPS_PER_READING }
+    const job = { steps: 8, stepMs: SLICES_MS_PER_TURN / 4, weight: STEPS_PER_CLOCK_READ }
     const turns = await turnsOf([job, job, job])
     assert.deepEqual(
       turns.map((turn) => turn.join('')),

@@ -3,8 +3,8 @@ import type { Clock } from './host.ts'
 /** Time in each turn of the event loop for all sliced work together. */
 export const SLICES_MS_PER_TURN = 4
 
-/** The clock is read once in so many steps. A step that may take 0.1 ms needs this weight. */
-export const STEPS_PER_READING = 8
+/** The clock is read once per this many steps. A step that may take 0.1 ms must use this as its weight. */
+export const STEPS_PER_CLOCK_READ = 8
 
 /**
  * Splits long work into slices, so that the event loop can handle other events in between: `if
@@ -13,13 +13,13 @@ export const STEPS_PER_READING = 8
  * virtual clock stands still during a turn, so only the steps count there.
  */
 export class WorkSlices {
-  readonly #turn: SharedTurn
+  readonly #turn: TurnBudget
   readonly #stepsPerSlice: number
   #steps = 0
   #readAtSteps = 0
 
   constructor(clock: Clock, stepsPerSlice = 256) {
-    this.#turn = SharedTurn.of(clock)
+    this.#turn = TurnBudget.of(clock)
     this.#stepsPerSlice = stepsPerSlice
   }
 
@@ -32,11 +32,11 @@ export class WorkSlices {
     this.#steps += weight
     if (this.#steps < this.#stepsPerSlice) {
       if (this.#steps < this.#readAtSteps) return false
-      this.#readAtSteps = this.#steps + STEPS_PER_READING
+      this.#readAtSteps = this.#steps + STEPS_PER_CLOCK_READ
       if (!this.#turn.isUsedUp()) return false
     }
     this.#steps = 0
-    this.#readAtSteps = STEPS_PER_READING
+    this.#readAtSteps = STEPS_PER_CLOCK_READ
     return true
   }
 
@@ -46,18 +46,18 @@ export class WorkSlices {
   }
 }
 
-/** The time that the jobs of one clock have in the current turn, and the jobs that wait. */
-class SharedTurn {
-  static readonly #byClock = new WeakMap<Clock, SharedTurn>()
+/** The time budget that all sliced jobs of one clock share in the current turn, and the jobs that wait for it. */
+class TurnBudget {
+  static readonly #byClock = new WeakMap<Clock, TurnBudget>()
   readonly #clock: Clock
   readonly #waiting: (() => void)[] = []
   /** When the first job of this turn began. */
   #startMs: number | undefined
   #isArmed = false
 
-  static of(clock: Clock): SharedTurn {
-    const turn = SharedTurn.#byClock.get(clock) ?? new SharedTurn(clock)
-    SharedTurn.#byClock.set(clock, turn)
+  static of(clock: Clock): TurnBudget {
+    const turn = TurnBudget.#byClock.get(clock) ?? new TurnBudget(clock)
+    TurnBudget.#byClock.set(clock, turn)
     return turn
   }
 
@@ -89,13 +89,13 @@ class SharedTurn {
     if (this.#waiting.length > 0) void this.#resume(this.#waiting.length)
   }
 
-  /** Continues jobs while there is time. The others are the first of the next turn. */
+  /** Resumes waiting jobs while the turn has time. The rest come first in the next turn. */
   async #resume(count: number): Promise<void> {
-    // jobs run after the other end-of-turn callbacks, whose time is not theirs
+    // Let the other end-of-turn callbacks run first, so that their time is not charged to the jobs.
     await undefined
     for (let left = count; left > 0 && !this.isUsedUp(); left--) {
       this.#waiting.shift()?.()
-      // the job runs its slice here
+      // The resumed job runs its slice during this await.
       await undefined
     }
   }

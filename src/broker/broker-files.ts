@@ -2,7 +2,7 @@ import type { StoreFile } from '../base/store-file.ts'
 import { BROKER_NAME_FILE } from './broker-name.ts'
 import { TIMERS_FOLDER } from './send/timer/timer-snapshot.ts'
 import { AUDIT_FOLDER } from './tables/audit/audit-log.ts'
-import { SEAT_FILE } from './tables/tier/tier-state.ts'
+import { TIER_IDENTITY_FILE } from './tables/tier/tier-state.ts'
 import { DEDUP_FOLDER } from './topics/dedup/dedup-files.ts'
 import { RESTORED_MARKS_FILE } from './topics/producers/restored-marks.ts'
 import { CAUGHT_UP_FILE } from './topics/replication/caught-up.ts'
@@ -10,7 +10,7 @@ import { RESTORED_FILE } from './topics/replication/log-takeover.ts'
 import { LOSS_MARK_FILE } from './topics/replication/loss-mark.ts'
 import { TIMER_CHECK_FILE } from './topics/replication/timer-rocketmq.ts'
 
-/** The files of the core, besides its tables. Other features have theirs in `FeatureFactory.files`. */
+/** The broker core's files, apart from its tables. Other features list theirs in `FeatureFactory.files`. */
 export const brokerFiles: readonly StoreFile[] = [
   TIMERS_FOLDER,
   DEDUP_FOLDER,
@@ -21,5 +21,5 @@ export const brokerFiles: readonly StoreFile[] = [
   RESTORED_MARKS_FILE,
   BROKER_NAME_FILE,
   TIMER_CHECK_FILE,
-  SEAT_FILE,
+  TIER_IDENTITY_FILE,
 ]

@@ -1,7 +1,7 @@
 import { text } from '../base/setting.ts'
 import { StateFile } from '../base/store-file.ts'
 
-/** Consumers can choose brokers by the part of their names before an @. */
+/** The valid broker names. @ is allowed because consumers can select brokers by the part before it. */
 export const BROKER_NAME_RULE = {
   pattern: /^[%|@a-zA-Z0-9_.-]{1,127}$/,
   expected: '1 to 127 characters of a-z A-Z 0-9 % | _ . - @',

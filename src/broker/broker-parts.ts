@@ -11,20 +11,20 @@ import { Metadata } from './tables/metadata/metadata.ts'
 /** What a broker gets from its process. */
 export interface BrokerParts {
   readonly settings: BrokerSettings
-  /** The role at the start. */
+  /** The broker's role (master or slave) at startup. */
   readonly role: Role
   readonly host: Host
   readonly turn: Turn
-  /** Shared by all parts of the process. */
+  /** The heap budget, shared by all parts of the process. */
   readonly memory: HeapBudget
   readonly store: MessageStore
   readonly processId: number
   readonly monitors?: Monitors | undefined
-  /** Monotonic time of the start, if the server has had another broker before. */
+  /** Monotonic time of the server's start. Set if the server has run another broker before this one. */
   readonly bootMonoMs?: number
 }
 
-/** The parts of the process that watch its brokers, and outlast them. A broker inside a test has none. */
+/** The process-wide monitoring services, which outlive a broker. A broker inside a test has none. */
 export interface Monitors {
   readonly alerting?: Alerting | undefined
   readonly trends?: Trends | undefined
@@ -32,7 +32,7 @@ export interface Monitors {
   readonly tlsWarning?: () => string
 }
 
-/** Creates the place where a broker keeps its tables, beside the log of its store. */
+/** Creates the storage for a broker's tables, next to the log of its store. */
 export function metadataOf(host: Host, turn: Turn, store: MessageStore): Metadata {
   return new Metadata({
     host,

@@ -9,7 +9,7 @@ import type { ColdSettings } from './tables/quotas/cold-reads.ts'
 export interface BrokerSettings {
   readonly brokerClusterName: string
   readonly brokerName: string
-  /** Whether it belongs to a Raft group. Then it is a slave until `Broker.lead`. */
+  /** Whether the broker belongs to a Raft group. If so, it is a slave until it is elected. */
   readonly isRaftMember?: boolean
   /** Whether clients need a user to send to topics. Default: false. */
   readonly hasUsers?: boolean
@@ -19,7 +19,7 @@ export interface BrokerSettings {
   readonly advertised: Endpoint
   /** With advertisedAddress: the address in the broker's own network, with the port that it listens on. */
   readonly direct?: Endpoint | undefined
-  /** The IP address of `direct`. Default: its host. */
+  /** The IP address of the `direct` endpoint. Default: that endpoint's host. */
   readonly directIp?: string | undefined
   /** `advertised` with an IP address instead of a host name. It is part of message ids. */
   readonly storeHost: Endpoint
@@ -38,7 +38,7 @@ export interface BrokerSettings {
    */
   readonly autoCreatedTopicsMax: number
   readonly autoCreatedGroupsMax: number
-  /** Whether the operator has not set `autoCreatedGroupsMax`. Default: false. */
+  /** Whether `autoCreatedGroupsMax` has its default value because the operator has not set it. Default: false. */
   readonly isGroupLimitDefault?: boolean
   readonly clusterTopicEnable: boolean
   readonly brokerTopicEnable: boolean
@@ -50,7 +50,7 @@ export interface BrokerSettings {
   /** Milliseconds that pulls wait for messages if `longPollingEnable` is off. */
   readonly shortPollingTimeMills: number
   readonly litePullMessageEnable: boolean
-  /** See `LateReaders`. */
+  /** Whether to check the offsets of consumers that return long after a log loss (`LateReaders`). */
   readonly checkLateConsumers: boolean
   /** Whether consumers may filter by SQL92. */
   readonly enablePropertyFilter: boolean
@@ -66,11 +66,11 @@ export interface BrokerSettings {
   readonly useServerSideResetOffset?: boolean
   /** Whether transactional messages are refused. */
   readonly rejectTransactionMessage: boolean
-  /** Milliseconds after a transactional message was stored in which its producer gets no check. */
+  /** Minimum age in milliseconds of a half message before its producer is asked for the transaction's state. */
   readonly transactionTimeOut: number
   /** Milliseconds between two rounds of transaction checks. */
   readonly transactionCheckInterval: number
-  /** Number of checks after which a transactional message is parked. */
+  /** Number of unanswered checks after which a half message is set aside and no longer checked. */
   readonly transactionCheckMax: number
   /** Whether replies to requests are also stored, and not only pushed to the waiting clients. */
   readonly storeReplyMessageEnable: boolean
@@ -78,10 +78,7 @@ export interface BrokerSettings {
   readonly cold: ColdSettings
   /** Maximum delay of a message in seconds. */
   readonly timerMaxDelaySec: number
-  /**
-   * Messages that wait for this many seconds or longer are stored again meanwhile, because their
-   * log file expires.
-   */
+  /** Timer messages that wait this many seconds or longer are rewritten meanwhile, as their log file expires. */
   readonly timerRollWindowSec: number
   /** Whether timer messages may be recalled before they are due. */
   readonly recallMessageEnable: boolean

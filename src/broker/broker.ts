@@ -5,7 +5,7 @@ import { pushAll } from '../base/lists.ts'
 import { LongRequests } from '../base/long-requests.ts'
 import type { Metric } from '../base/metric.ts'
 import { Scope } from '../base/scope.ts'
-import { SparseLog } from '../base/sparse-log.ts'
+import { RateLimitedLog } from '../base/sparse-log.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import type { Turn } from '../base/turn.ts'
 import { hostBytes } from '../protocol/message/message-codec.ts'
@@ -22,7 +22,7 @@ import { metadataOf } from './broker-parts.ts'
 import type { BrokerSettings } from './broker-settings.ts'
 import { coreFeatures, lastFeatures } from './core-features.ts'
 import { QueueEngine } from './queues/queue-engine.ts'
-import { QueueSpace } from './queues/space/queue-space.ts'
+import { QueueSpaceReclaimer } from './queues/space/queue-space.ts'
 import { RetainedRecords } from './retention/carrying/retained-records.ts'
 import { RetentionParts } from './retention/retention-parts.ts'
 import type { StartOffsets } from './retention/start-offsets.ts'
@@ -72,29 +72,29 @@ import { BrokerStats } from './topics/stats/broker-stats.ts'
 import { QueueViews } from './topics/view/queue-views.ts'
 import { RemoteLoads } from './topics/view/remote-loads.ts'
 
-/** Creates a feature that is not part of the core, such as the model of a module. */
+/** Creates a broker feature that is not part of the core, such as the state of a protocol module. */
 export interface FeatureFactory<Feature extends BrokerFeature = BrokerFeature> {
   readonly name: string
-  /** Its files besides tables. They are static, because backups and truncations run without a broker. */
+  /** The feature's files apart from tables. Listed here because backups and truncations run without a broker. */
   readonly files?: readonly StoreFile[]
   /** Called when the core and the features of earlier factories exist, before the store opens. */
   create(broker: Broker): Feature
 }
 
 /**
- * The core that all modules share: topics, consumer groups, messages, offsets and queues. Most parts get the broker itself,
- * and declare in an interface what they use. Their constructors may read only the parts that precede them.
+ * The core that all modules share: topics, consumer groups, messages, offsets and queues. Most components get the
+ * broker itself and declare in an interface what they use. Their constructors may read only earlier components.
  */
 export class Broker {
   readonly settings: BrokerSettings
-  /** The object stays the same when the role changes. */
+  /** Whether this broker is a master or a slave. A role change updates this object in place. */
   readonly role: Role
   readonly host: Host
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Logger
   readonly turn: Turn
-  /** See `Turn.addWork`. */
+  /** Schedules a callback for later in the current turn. See `Turn.addWork`. */
   readonly addWork = (callback: () => void): void => this.turn.addWork(callback)
   readonly scope: Scope
   readonly memory: HeapBudget
@@ -155,17 +155,17 @@ export class Broker {
   readonly inFlight: InFlightMessages
   readonly lifecycle: Lifecycle
 
-  /** Set if the broker has a bucket. */
+  /** Tiered storage. Set if the broker has a bucket. */
   tiering: Tiering | undefined
   /** Set if the broker has slaves or a master. */
   replication: Replication | undefined
   /** The metrics of the protocols that serve this broker. */
   gatewayMetrics: readonly Metric<undefined>[] = []
-  /** Set by the part that registers the broker at NameServers. */
+  /** Returns the registration state at each NameServer. Set by the component that registers the broker. */
   registrations: () => readonly RegistrationState[] = () => []
   readonly #features: BrokerFeature[] = []
   readonly #created = new Map<FeatureFactory, BrokerFeature>()
-  /** In the order in which their hooks are called. */
+  /** All features of the broker, in the order in which their hooks are called. */
   readonly features: readonly BrokerFeature[] = this.#features
 
   /** @throws MqError internal if two tables have the same name or journal key */
@@ -173,10 +173,10 @@ export class Broker {
   constructor(parts: BrokerParts & { readonly features: readonly FeatureFactory[] }) {
     const { memory, settings, store, turn } = parts
     const role = { ...parts.role }
-    // the store's clock notices when the wall clock is set
+    // Use the store's clock, because it detects jumps of the wall clock.
     const host = { ...parts.host, clock: store.clock }
     const { clock, log, random } = host
-    const sparseLog = (): Logger => new SparseLog(log, clock)
+    const sparseLog = (): Logger => new RateLimitedLog(log, clock)
     this.settings = settings
     this.role = role
     this.host = host
@@ -243,7 +243,7 @@ export class Broker {
 
     this.retention = new RetentionParts({
       ...this,
-      owner: new QueueSpace(store, () => this.queues),
+      owner: new QueueSpaceReclaimer(store, () => this.queues),
       isTraced: (record, isKept) => mayBeCopy(record) || (isKept && this.dedup.isInWindow(record)),
     })
     this.deletions = new Deletions(this)
@@ -257,7 +257,7 @@ export class Broker {
       this.#features.push(feature)
     }
     pushAll(this.#features, lastFeatures(this))
-    this.queues.listen({ serving: () => memory.loaded() })
+    this.queues.listen({ serving: () => memory.markLoaded() })
     this.inFlight = inFlightOf(this.features)
     this.lifecycle = new Lifecycle(this, {
       role,
@@ -273,7 +273,7 @@ export class Broker {
     return feature as Feature
   }
 
-  /** Lets a factory add features whose hooks and tables precede those of an earlier one, instead of coming last. */
+  /** Lets a factory insert features before an existing one, so that their hooks and tables come first. */
   addBefore(next: BrokerFeature, ...features: readonly BrokerFeature[]): void {
     const index = this.#features.indexOf(next)
     if (index < 0 || this.lifecycle)
@@ -281,12 +281,12 @@ export class Broker {
     this.#features.splice(index, 0, ...features)
   }
 
-  /** See `Lifecycle.open`. */
+  /** Opens and recovers the broker. See `Lifecycle.open`. */
   open(): RecoveryReport {
     return this.lifecycle.open()
   }
 
-  /** See `Lifecycle.close`. */
+  /** Stops the broker. See `Lifecycle.close`. */
   close(): Promise<void> {
     return this.lifecycle.close()
   }

@@ -1,20 +1,20 @@
 import type { Deletions } from './admin/deletions.ts'
-import { Leftovers } from './admin/leftovers/leftovers.ts'
-import { systemNames } from './admin/system-names.ts'
+import { LeftoverSweeper } from './admin/leftovers/leftovers.ts'
+import { systemTopicsFeature } from './admin/system-names.ts'
 import { refuseLostPolicies } from './retention/lost-policies.ts'
 import type { RetentionParts } from './retention/retention-parts.ts'
 import type { StartOffsets } from './retention/start-offsets.ts'
-import { timeSwitches } from './retention/time-switches.ts'
+import { timestampTypeFeature } from './retention/time-switches.ts'
 import type { TopicPolicies } from './retention/topic-policies.ts'
 import type { BrokerFeature } from './tables/lifecycle/broker-feature.ts'
 import type { StoredTable } from './tables/metadata/metadata.ts'
 import type { TierState } from './tables/tier/tier-state.ts'
-import { offsetsAhead } from './topics/offsets/offsets-ahead.ts'
+import { offsetsAheadFeature } from './topics/offsets/offsets-ahead.ts'
 import type { TableCopies } from './topics/replication/table-copies.ts'
 
-type Parts = ConstructorParameters<typeof Leftovers>[0] &
-  Parameters<typeof offsetsAhead>[0] &
-  Parameters<typeof timeSwitches>[0] & {
+type CoreFeatureParts = ConstructorParameters<typeof LeftoverSweeper>[0] &
+  Parameters<typeof offsetsAheadFeature>[0] &
+  Parameters<typeof timestampTypeFeature>[0] & {
     readonly policies: TopicPolicies
     readonly starts: StartOffsets
     readonly retention: RetentionParts
@@ -26,8 +26,8 @@ type Parts = ConstructorParameters<typeof Leftovers>[0] &
   > &
   Record<'history' | 'producers' | 'queues' | 'catalogue', BrokerFeature>
 
-/** The features of the core. Replicas get the tables in this order, and the hooks are called in it. */
-export function coreFeatures(broker: Parts): BrokerFeature[] {
+/** The features of the broker core. Their order is the order of table replication and of hook calls. */
+export function coreFeatures(broker: CoreFeatureParts): BrokerFeature[] {
   const { clients, groups, offsets, policies, retention, topics } = broker
   return [
     {
@@ -41,13 +41,13 @@ export function coreFeatures(broker: Parts): BrokerFeature[] {
     },
     broker.tierState,
     { tables: [broker.offsetChanges] },
-    new Leftovers(broker),
+    new LeftoverSweeper(broker),
     broker.tableCopies.feature,
     retention.startMover,
-    retention.carrier,
-    offsetsAhead(broker),
-    timeSwitches(broker),
-    systemNames(broker),
+    retention.carryForward,
+    offsetsAheadFeature(broker),
+    timestampTypeFeature(broker),
+    systemTopicsFeature(broker),
     broker.closingQueues,
     broker.stats,
     broker.timers,
@@ -67,6 +67,6 @@ export function lastFeatures(broker: {
   readonly deletions: Deletions
   readonly tierState: TierState
 }): BrokerFeature[] {
-  // a new leader deletes topics when all others have started, and a slave that has its cut must have all other tables
+  // A new leader deletes topics only after all else has started. A slave gets the tier table after all others.
   return [broker.deletions, { tables: [broker.tierState.table] }]
 }

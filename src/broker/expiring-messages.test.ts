@@ -146,7 +146,7 @@ describe('unread messages that expire', () => {
       await deleteAll(test)
     }
     for (let i = 0; i < 5; i++) await test.send({ topic: 'orders', body: 'old' })
-    for (const group of ['slow', 'fast']) test.broker.groups.forUse(group)
+    for (const group of ['slow', 'fast']) test.broker.groups.getOrCreate(group)
     for (const group of ['slow', 'deleted']) test.broker.offsets.of(group, 'orders').commit(0, 2)
     test.broker.offsets.of('fast', 'orders').commit(0, 5)
     await expire()

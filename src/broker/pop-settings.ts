@@ -23,7 +23,7 @@ export interface PopSettings {
   readonly initPopOffsetByCheckMsgInMem: boolean
   /** Whether pops skip a queue while the group has too many unacknowledged messages of it. */
   readonly enablePopMessageThreshold: boolean
-  /** Maximum number of unacknowledged messages per group and queue in that case. */
+  /** Maximum number of unacknowledged messages per group and queue, if `enablePopMessageThreshold` is on. */
   readonly popInflightMessageThreshold: number
   /** Maximum number of waiting pops per group and queue. */
   readonly popPollingSize: number

@@ -12,7 +12,7 @@ import type { Producers } from './topics/producers/producers.ts'
 import type { Replication } from './topics/replication/replication.ts'
 
 /** The parts of a broker that its store calls. */
-interface Parts {
+interface StoreOwnerParts {
   readonly role: Role
   readonly scope: Scope
   readonly features: readonly BrokerFeature[]
@@ -25,12 +25,12 @@ interface Parts {
   readonly deletions: Deletions
 }
 
-/** Connects a store to its broker. */
-export function storeOwnerOf(broker: Parts): StoreOwner {
+/** Returns the callbacks through which a store calls its broker. */
+export function storeOwnerOf(broker: StoreOwnerParts): StoreOwner {
   const { arrivals, deletions, producers, role, tierState } = broker
-  const { carrier, deletedUnread, holders, keeper } = broker.retention
+  const { carryForward, deletedUnread, holders, rules: retentionRules } = broker.retention
   return {
-    retentionRules: keeper,
+    retentionRules,
     holders,
     arrived: arrivals.arrived,
     marked: (queue, queueOffset) => producers.marks.marked(queue, queueOffset),
@@ -38,10 +38,10 @@ export function storeOwnerOf(broker: Parts): StoreOwner {
     hasTieredGroup: () => tierState.hasTieredGroup,
     async waitingFrom(minOffset, isForced) {
       const end = Math.min(minOffset, await (isForced ? neededOnFullDisk : neededFrom)(broker, minOffset))
-      return keeper.canSort ? end : carrier.waitingFrom(end, isForced)
+      return retentionRules.canSort ? end : carryForward.waitingFrom(end, isForced)
     },
     async deleted() {
-      // the offsets of a slave are behind those of its master
+      // Only a master checks for unread deleted messages, because a slave's consumer offsets lag behind.
       if (role.isSlave) return
       await deletedUnread.check()
       await deletions.abandoned.deleteExpired()
@@ -50,8 +50,8 @@ export function storeOwnerOf(broker: Parts): StoreOwner {
 }
 
 /** Returns the log offset of the first record that a feature or a replica still needs. */
-async function neededFrom(broker: Parts, minOffset: number): Promise<number> {
-  // a slave does not know which messages wait, so it keeps what its master has
+async function neededFrom(broker: StoreOwnerParts, minOffset: number): Promise<number> {
+  // A slave does not know which messages are waiting, so it keeps as much log as its master.
   if (broker.role.isSlave) return (await broker.replication?.masterLogStart?.()) ?? 0
   const offsets = broker.features.map(async (feature) => feature.retainFrom?.(minOffset) ?? minOffset)
   const retainedFrom = lowestOf(await Promise.all(offsets))
@@ -60,10 +60,10 @@ async function neededFrom(broker: Parts, minOffset: number): Promise<number> {
   return Math.min(broker.replication?.neededFrom ?? minOffset, retainedFrom)
 }
 
-/** A full disk may have no space to store waiting messages again. Only durable timers must stay even then. */
-async function neededOnFullDisk(broker: Parts, minOffset: number): Promise<number> {
+/** Like `neededFrom` on a full disk, where rolling may lack space. Only durable timers still keep their files. */
+async function neededOnFullDisk(broker: StoreOwnerParts, minOffset: number): Promise<number> {
   const { role, timers } = broker
-  if (!timers.usesDurable) return minOffset
+  if (!timers.usesDurableTimers) return minOffset
   if (role.isSlave) return neededFrom(broker, minOffset)
-  return timers.holdsDurable ? timers.retainFrom(minOffset) : minOffset
+  return timers.hasWaitingDurableTimers ? timers.retainFrom(minOffset) : minOffset
 }

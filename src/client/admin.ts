@@ -3,7 +3,12 @@ import type { TopicRouteData } from '../protocol/body/topic-route-data.ts'
 import type { CommandParts, RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
-import { CHANGED_GROUPS, JOINED_GROUPS, SCOPE, STATED } from '../protocol/model/change-scope.ts'
+import {
+  CHANGED_GROUPS,
+  EXPLICIT_VALUES_FIELD,
+  JOINED_GROUPS,
+  SCOPE_FIELD,
+} from '../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../protocol/model/message-queue.ts'
 import { SystemTopic } from '../protocol/model/names.ts'
 import { PERMISSION_DEFAULT } from '../protocol/model/permission.ts'
@@ -23,13 +28,13 @@ import { ClientError, clientErrorOf, refusalOf } from './client-error.ts'
 import type { Boundary } from './cluster/broker-requests.ts'
 import type { ClientInstance } from './cluster/client-instance.ts'
 
-/** As in mqadmin. A busy RocketMQ broker can need more than 3 s for GET_BROKER_RUNTIME_INFO. */
+/** Request timeout, as in mqadmin. A busy RocketMQ broker can need over 3 s for GET_BROKER_RUNTIME_INFO. */
 const TIMEOUT_MS = 5000
 
-/** A group can have offsets in a hundred thousand queues, which the broker reads in slices. */
+/** Timeout for slow requests. A group can have offsets in 100,000 queues, which the broker reads in slices. */
 const PROGRESS_TIMEOUT_MS = 15_000
 
-/** Requests with that timeout. The broker waits 10 s for its webhook or its bucket. */
+/** Requests that get the longer timeout. The broker itself waits 10 s for its webhook or bucket. */
 const SLOW_CODES: readonly number[] = [
   RequestCode.QUERY_MESSAGE,
   31_157, // TERN_IMPORT_DEVICES of the module mqtt
@@ -106,11 +111,11 @@ export class Admin {
       topicFilterType: 'SINGLE_TAG',
       topicSysFlag: '0',
       order: 'false',
-      [SCOPE]: brokerName === undefined ? 'cluster' : 'broker',
-      [STATED]: 'read,write,perm',
+      [SCOPE_FIELD]: brokerName === undefined ? 'cluster' : 'broker',
+      [EXPLICIT_VALUES_FIELD]: 'read,write,perm',
     }
     const command = { code: RequestCode.UPDATE_AND_CREATE_TOPIC, extFields }
-    // one request reaches all groups of a catalogue, which chooses some of them
+    // In a cluster with a catalogue, one request covers all broker groups, and the catalogue picks some of them.
     const reached = new Set<string>()
     const placed = new Set<string>()
     const put = async ({ address, name }: (typeof masters)[number]): Promise<void> => {
@@ -192,12 +197,12 @@ export class Admin {
 
   /** Returns the offset that the next message of a queue will get. */
   async maxOffset(queue: MessageQueue, options: AbortOptions = {}): Promise<number> {
-    return this.#routed(queue, options, () => this.#instance.brokers.maxOffset(queue))
+    return this.#withRoute(queue, options, () => this.#instance.brokers.maxOffset(queue))
   }
 
   /** Returns the offset of the oldest message that is still stored. */
   async minOffset(queue: MessageQueue, options: AbortOptions = {}): Promise<number> {
-    return this.#routed(queue, options, () => this.#instance.brokers.minOffset(queue))
+    return this.#withRoute(queue, options, () => this.#instance.brokers.minOffset(queue))
   }
 
   /**
@@ -211,7 +216,7 @@ export class Admin {
     boundary?: Boundary,
     options: AbortOptions = {},
   ): Promise<number> {
-    return this.#routed(queue, options, () =>
+    return this.#withRoute(queue, options, () =>
       this.#instance.brokers.searchOffset(queue, timestampMs, boundary),
     )
   }
@@ -222,11 +227,11 @@ export class Admin {
     queue: MessageQueue,
     options: AbortOptions = {},
   ): Promise<number | undefined> {
-    return this.#routed(queue, options, () => this.#instance.brokers.committedOffset(group, queue))
+    return this.#withRoute(queue, options, () => this.#instance.brokers.committedOffset(group, queue))
   }
 
   /** Loads the route of the topic, then sends the request. */
-  async #routed<Value>(
+  async #withRoute<Value>(
     queue: MessageQueue,
     options: AbortOptions,
     ask: () => Promise<Value>,

@@ -2,7 +2,7 @@ import { messageOf } from '../base/errors.ts'
 import { checkGroup, checkTopic } from '../protocol/model/names.ts'
 import { ClientError, clientErrorOf } from './client-error.ts'
 
-/** What an option or argument must be. */
+/** A validation rule for an option or argument. */
 export interface Rule {
   /** Follows "must be" in the error message. */
   readonly expected: string
@@ -10,7 +10,7 @@ export interface Rule {
   readonly isRequired?: boolean
   /** Whether error messages must not contain the value. */
   readonly isSecret?: boolean
-  /** Rules for the fields of an object. */
+  /** Validation rules for the fields of an object. */
   readonly fields?: Rules
 }
 
@@ -33,7 +33,7 @@ export const callback: Rule = {
   accepts: (value) => typeof value === 'function',
 }
 
-/** A time limit. One that the program has calculated may be negative: it has passed. */
+/** Rule for a time limit. A computed limit may be negative, which means that it has passed. */
 export const milliseconds: Rule = {
   expected: 'a number of milliseconds',
   accepts: (value) => typeof value === 'number' && !Number.isNaN(value),
@@ -54,7 +54,7 @@ export const abortSignal: Rule = {
   accepts: (value) => isObject(value) && 'aborted' in value && hasMethods(value, ['addEventListener']),
 }
 
-/** A `MessageQueue`. */
+/** Rule that accepts a `MessageQueue`. */
 export const messageQueue: Rule = {
   expected: 'a queue with topic, brokerName and queueId',
   accepts: (value) => {
@@ -69,13 +69,13 @@ export const messageQueues: Rule = {
   accepts: (value) => Array.isArray(value) && value.every(messageQueue.accepts),
 }
 
-/** A `ReceivedMessage`. */
+/** Rule that accepts a `ReceivedMessage`. */
 export const receivedMessage: Rule = {
   expected: 'a received message',
   accepts: (value) => isObject(value) && 'messageId' in value && 'queue' in value,
 }
 
-/** A whole number, or Infinity for no limit. */
+/** Returns a rule for a whole number of at least `min`, or Infinity for no limit. */
 export function count(min: number): Rule {
   return {
     expected: `a whole number of at least ${min}`,
@@ -86,7 +86,7 @@ export function count(min: number): Rule {
   }
 }
 
-/** A whole number that is sent to the broker. */
+/** Returns a rule for a finite whole number, for values that are sent to the broker. */
 export function finiteCount(min: number): Rule {
   const { expected, accepts } = count(min)
   return { expected, accepts: (value) => accepts(value) && value !== Number.POSITIVE_INFINITY }
@@ -108,25 +108,25 @@ export function required(rule: Rule): Rule {
   return { ...rule, isRequired: true }
 }
 
-/** An object whose fields have rules of their own. */
+/** Returns a rule for an object whose fields have their own rules. */
 export function optionsBy<Options>(fields: RulesOf<Options>): Rule {
   return { expected: 'an object', accepts: isRecord, fields }
 }
 
 /** @throws ClientError invalidParameter with the name, what the value must be and what it is */
 export function check(name: string, value: unknown, rule: Rule): void {
-  if (!rule.accepts(value)) throw invalid(name, rule, value)
+  if (!rule.accepts(value)) throw invalidValueError(name, rule, value)
   if (rule.fields) checkFields(`${name}.`, value, rule.fields)
 }
 
 /**
- * Checks an object with options. Those that are undefined have their defaults.
+ * Validates an options object. Undefined options get their defaults.
  * @throws ClientError invalidParameter with the name of the option
  */
 export function checkOptions<Options>(options: unknown, rules: RulesOf<Options>): void {
-  // without options, the first required one is reported
+  // Treat missing options as empty, so that the error names the first required option.
   const given = options === undefined ? {} : options
-  if (!isRecord(given)) throw invalid('options', { expected: 'an object' }, options)
+  if (!isRecord(given)) throw invalidValueError('options', { expected: 'an object' }, options)
   checkFields('', given, rules)
 }
 
@@ -138,12 +138,12 @@ function checkFields(prefix: string, options: unknown, rules: Rules): void {
   }
 }
 
-/** Returns the signal of a call that waits. @throws ClientError invalidParameter */
+/** Returns the abort signal from a call's options. @throws ClientError invalidParameter */
 export function signalOf(
   options: { readonly signal?: AbortSignal | undefined } = {},
 ): AbortSignal | undefined {
   if (!isRecord(options) || abortSignal.accepts(options))
-    throw invalid('options', { expected: 'an object such as { signal }' }, options)
+    throw invalidValueError('options', { expected: 'an object such as { signal }' }, options)
   const { signal } = options
   if (signal !== undefined) check('signal', signal, abortSignal)
   return signal
@@ -166,7 +166,7 @@ export function checkGroupName(group: unknown): void {
 }
 
 function checkName(name: string, value: unknown, checkText: (text: string) => void): void {
-  if (typeof value !== 'string') throw invalid(name, text, value)
+  if (typeof value !== 'string') throw invalidValueError(name, text, value)
   try {
     checkText(value)
   } catch (error) {
@@ -174,18 +174,18 @@ function checkName(name: string, value: unknown, checkText: (text: string) => vo
   }
 }
 
-/** The error for a wrong value. */
-export function invalid(
+/** Creates the error for an invalid value. */
+export function invalidValueError(
   name: string,
   { expected, isSecret = false }: Pick<Rule, 'expected' | 'isSecret'>,
   value: unknown,
 ): ClientError {
-  const got = isSecret && value !== undefined ? `a value of type ${typeof value}` : shown(value)
+  const got = isSecret && value !== undefined ? `a value of type ${typeof value}` : describeValue(value)
   return new ClientError('invalidParameter', `${name} must be ${expected}, got ${got}`)
 }
 
 /** Describes a value in an error message. */
-function shown(value: unknown): string {
+function describeValue(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.length > 60 ? `${value.slice(0, 60)}...` : value)
   if (typeof value === 'function') return 'a function'
   if (!isObject(value)) return String(value)

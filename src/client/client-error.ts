@@ -60,7 +60,7 @@ export class ClientError extends MqError {
   }
 }
 
-/** Converts a response with an error code. */
+/** Converts an error response into a `ClientError`. */
 export function refusalOf(
   response: { code: number; remark?: string | undefined; extFields?: Readonly<Record<string, string>> },
   from: string,
@@ -74,7 +74,7 @@ export function refusalOf(
   })
 }
 
-/** Converts anything that was thrown, and keeps it as the cause. */
+/** Converts any thrown value into a `ClientError`, and keeps the value as its cause. */
 export function clientErrorOf(error: unknown): ClientError {
   if (error instanceof ClientError) return error
   const code = error instanceof MqError ? error.kind : 'internal'

@@ -129,7 +129,7 @@ export class Client {
   }
 
   async #close(options: { drainMs?: number }): Promise<void> {
-    // handlers may send messages, so producers are closed after consumers
+    // Close consumers before producers, because running handlers may still send messages.
     await Promise.all([...this.#consumers].map((consumer) => consumer.close(options)))
     await Promise.all([...this.#producers].map((producer) => producer.close()))
     await this.#instance.close()

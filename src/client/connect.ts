@@ -83,7 +83,7 @@ export interface TlsOptions {
 /** Address of a NameServer that was started with default settings. */
 const NAMESRV_DEFAULT = '127.0.0.1:9876'
 
-/** Node.js also accepts PEM texts as bytes, and several of them. */
+/** Rule for PEM options. Node.js also accepts them as bytes and as arrays. */
 const pem: Rule = {
   expected: 'a PEM text',
   accepts: (value) =>
@@ -156,7 +156,7 @@ export function connect(options?: ConnectOptions | string): Promise<Client> {
 }
 
 /**
- * Like `connect`, for the TernMQ tools. Their sends and pulls are written to the audit log. Not published.
+ * Like `connect`, for TernMQ's tools, whose sends and pulls are audited. Not part of the public API.
  * @param origin undefined for an application
  */
 export async function connectAs(
@@ -174,7 +174,7 @@ export async function connectAs(
     const { instanceName, signal, trace = false, instrumentation = [] } = checked
     const opening = ClientInstance.open({ host, namesrv, instanceName, instrumentation, credentials, origin })
     const instance = await abortable(opening, signal).catch((error: unknown) => {
-      // close the instance if it opens after the abort
+      // Close the instance if it finishes opening after the abort.
       if (signal?.aborted) opening.then((late) => late.close()).catch(() => undefined)
       throw error
     })
@@ -189,7 +189,7 @@ export async function connectAs(
   }
 }
 
-/** The option `tls` as the network takes it. Not published. */
+/** Converts the `tls` option for the network layer. Not part of the public API. */
 export function clientTlsOf(tls: true | TlsOptions): ClientTls {
   const {
     ca,

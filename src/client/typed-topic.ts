@@ -1,5 +1,5 @@
 import { messageOf } from '../base/errors.ts'
-import { callback, check, invalid, isRecord, objectWith, type Rule, text } from './checks.ts'
+import { callback, check, invalidValueError, isRecord, objectWith, type Rule, text } from './checks.ts'
 import { ClientError } from './client-error.ts'
 import type { Handler } from './consumer/handler-runner.ts'
 import type { HandlerContext } from './message/handler-context.ts'
@@ -33,7 +33,7 @@ type SchemaResult<Value> =
 
 const codecRule = objectWith('an object with the functions encode and decode', 'encode', 'decode')
 
-/** Schemas of some libraries are functions. */
+/** Rule for a schema. In some libraries, schemas are functions. */
 const schemaRule: Rule = {
   expected: 'a schema with the Standard Schema interface',
   accepts: (value) =>
@@ -77,7 +77,7 @@ export class Topic<Value> {
 
   /** Creates a message with this value. */
   message(value: Value, rest: MessageRest = {}): Message {
-    if (!isRecord(rest)) throw invalid('rest', { expected: 'an object' }, rest)
+    if (!isRecord(rest)) throw invalidValueError('rest', { expected: 'an object' }, rest)
     return { ...rest, topic: this.name, body: this.#codec.encode(value) }
   }
 
@@ -119,7 +119,7 @@ export function topic<Value>(name: string, codec: Codec<Value> = json<Value>()):
   return new Topic(name, codec)
 }
 
-/** The codec is missing here. Another client of the group may have it. */
+/** Whether an error means that a decompression codec is missing. Another client of the group may have it. */
 function isCodecMissing(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'notSupported'
 }

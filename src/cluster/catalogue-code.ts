@@ -1,4 +1,4 @@
-// The code that only the processes of a catalogue load. It is a bundle of its own.
+// The code that only processes in a catalogue load. It is a separate bundle.
 
 import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { DISPUTES } from '../protocol/catalogue/disputes.ts'
@@ -8,10 +8,10 @@ import { OPERATIONS } from '../protocol/catalogue/operations.ts'
 import { TOPICS } from '../protocol/catalogue/topics.ts'
 import { adoptionHandlers } from './adoption/handlers.ts'
 import { registerAtMachines } from './catalogue/machine-namesrvs.ts'
-import { keepMembers } from './catalogue/members.ts'
-import { markNameServers } from './catalogue/namesrv-mark.ts'
-import type { Extensions, Seat } from './catalogue/participant.ts'
-import { Participation } from './catalogue/participation.ts'
+import { syncGroupEntry } from './catalogue/members.ts'
+import { storeClusterIdAtNameServers } from './catalogue/namesrv-mark.ts'
+import type { CatalogueExtensions, Membership } from './catalogue/participant.ts'
+import { CatalogueParticipation } from './catalogue/participation.ts'
 import { groupHandlers, groupOperations } from './drain/group-operations.ts'
 import { keeperViewOf } from './operations/keeper-view.ts'
 import { machineOperations } from './operations/machine-operations.ts'
@@ -28,23 +28,34 @@ const operations = new OperationService((own) => [
   ...groupOperations(own),
 ])
 
-const whenJoined: Extensions['whenJoined'] = [registerAtMachines]
+const whenJoined: CatalogueExtensions['whenJoined'] = [registerAtMachines]
 
-const whileLeading: Extensions['whileLeading'] = [
+const whileLeading: CatalogueExtensions['whileLeading'] = [
   relayClients,
-  keepMembers,
-  markNameServers,
+  syncGroupEntry,
+  storeClusterIdAtNameServers,
   moveMembers,
   recordSeeds,
 ]
 
-const whileKeeping: Extensions['whileKeeping'] = [operations.drive, resealUsers]
+const whileKeeping: CatalogueExtensions['whileKeeping'] = [operations.drive, resealUsers]
 
-const handlers: Extensions['handlers'] = [adoptionHandlers, groupHandlers, operations.handlers, moverHandlers]
+const handlers: CatalogueExtensions['handlers'] = [
+  adoptionHandlers,
+  groupHandlers,
+  operations.handlers,
+  moverHandlers,
+]
 
-const openKinds: Extensions['openKinds'] = [CLUSTER, GROUPS, DISPUTES, MACHINES, TOPICS, OPERATIONS]
+const openKinds: CatalogueExtensions['openKinds'] = [CLUSTER, GROUPS, DISPUTES, MACHINES, TOPICS, OPERATIONS]
 
-export function participate(seat: Seat): Participation {
-  shareTopics(seat.broker, seat.cluster)
-  return new Participation(seat, { whenJoined, whileLeading, whileKeeping, handlers, openKinds })
+export function participate(membership: Membership): CatalogueParticipation {
+  shareTopics(membership.broker, membership.cluster)
+  return new CatalogueParticipation(membership, {
+    whenJoined,
+    whileLeading,
+    whileKeeping,
+    handlers,
+    openKinds,
+  })
 }

@@ -1,6 +1,6 @@
 import type { UserDirectory } from '../auth/user-directory.ts'
 import { MqError, messageOf } from '../base/errors.ts'
-import { CATALOGUE } from '../base/release.ts'
+import { CATALOGUE_FEATURE } from '../base/release.ts'
 import { Scope } from '../base/scope.ts'
 import { waitUntil } from '../base/wait-until.ts'
 import { endpointText } from '../base/written/address.ts'
@@ -10,22 +10,22 @@ import type { CatalogueStatus } from '../protocol/catalogue/status.ts'
 import type { Request, Response } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { Timing } from '../replication/raft/timing.ts'
-import type { Seat } from './catalogue/participant.ts'
-import type { Participation } from './catalogue/participation.ts'
+import type { Membership } from './catalogue/participant.ts'
+import type { CatalogueParticipation } from './catalogue/participation.ts'
 import { PeerTrust } from './catalogue/peer-trust.ts'
 import { type SurveyParts, survey } from './catalogue/survey.ts'
 import type { Cluster } from './cluster.ts'
 import type { ClusterConfig, ClusterSettings } from './cluster-config.ts'
 import type { ProcessParts } from './process-parts.ts'
 
-/** Brokers register within this time at a NameServer that has started again. */
+/** Delay before searching for a catalogue again. Brokers register with a restarted NameServer within this time. */
 const SEARCH_AGAIN_MS = 2500
 
-/** After this time, a start ends although its broker still waits. */
+/** After this time, startup completes even if the broker still waits for the catalogue. */
 const START_MS_MAX = 2000
 
 /** Connects one opened broker with the catalogue. A broker outside a catalogue loads no further code. */
-export class CatalogueSeat implements Seat {
+export class CatalogueMembership implements Membership {
   readonly broker: Broker
   readonly cluster: Cluster
   readonly directory: UserDirectory
@@ -34,7 +34,7 @@ export class CatalogueSeat implements Seat {
   isOpen = false
   wasCleared = false
   readonly #config: ClusterConfig
-  #participation: Participation | undefined
+  #participation: CatalogueParticipation | undefined
 
   constructor(
     broker: Broker,
@@ -79,7 +79,7 @@ export class CatalogueSeat implements Seat {
     const { catalogue, store, topics } = this.broker
     return (
       store.log.end === 0 &&
-      store.features.allows(CATALOGUE) &&
+      store.features.allows(CATALOGUE_FEATURE) &&
       !catalogue.isJoined &&
       topics.all().every(({ name }) => topics.isSystem(name)) &&
       [...catalogue.sections.values()].every(
@@ -89,14 +89,14 @@ export class CatalogueSeat implements Seat {
   }
 
   /**
-   * Decides whether the broker must wait. Called before each opening of the main port.
+   * Decides whether the broker must wait for the catalogue. Called each time before the main port opens.
    * @throws MqError closed
    */
   async prepare(): Promise<void> {
     const { clearance } = this.cluster
     const isFirst = !clearance.isChecked
     this.wasCleared = !isFirst && clearance.isCleared
-    if (this.broker.catalogue.isJoined) clearance.hold('it has not asked the keeper yet')
+    if (this.broker.catalogue.isJoined) clearance.refuseClients('it has not asked the keeper yet')
     else if (isFirst && (this.settings.namesrvAddr || this.settings.catalogueGroup)) await this.#search(true)
     clearance.isChecked = true
     if (!clearance.isCleared) await this.#load()
@@ -109,14 +109,14 @@ export class CatalogueSeat implements Seat {
     this.update()
   }
 
-  /** Waits briefly until the broker serves, and has registered its topics. */
+  /** Waits briefly until the broker serves clients and has registered its topics. */
   async settled(): Promise<void> {
     const { clearance, registration } = this.cluster
     const isDone = (): boolean => this.scope.isClosed || (clearance.isCleared && !registration.problem)
     if (this.#participation) await waitUntil(this.broker.host.clock, isDone, START_MS_MAX)
   }
 
-  /** Called when the role, the copy or the clearance has changed. */
+  /** Called when the role, the catalogue copy or the permission to serve clients has changed. */
   readonly update = (): void => {
     const { catalogue, host } = this.broker
     if (this.#participation) this.#participation.update()
@@ -156,12 +156,12 @@ export class CatalogueSeat implements Seat {
     if (!this.isBlank) return
     const found = this.settings.catalogueGroup ? undefined : await survey(this.peers)
     if (this.scope.isClosed || !this.isBlank) return
-    if (!found || found.hasCatalogue) this.cluster.clearance.hold('its store is new')
+    if (!found || found.hasCatalogue) this.cluster.clearance.refuseClients('its store is new')
     else if (mayBeEarly || !found.isAnswered)
       this.scope.after(SEARCH_AGAIN_MS, () => void this.#search(!found.isAnswered))
   }
 
-  async #load(): Promise<Participation> {
+  async #load(): Promise<CatalogueParticipation> {
     const { participate } = await import('./catalogue-code.ts')
     this.#participation ??= participate(this)
     this.#participation.update()

@@ -1,10 +1,13 @@
 import { WAITS_FOR_CATALOGUE } from '../protocol/catalogue/status.ts'
 
-/** Whether the catalogue allows a process to serve clients. It outlasts the brokers, so an election needs no keeper. */
-export class Clearance {
-  /** The revision that a waiting broker must apply at least. */
-  floor = 0
-  /** Whether a broker of this process has checked if it must wait. */
+/**
+ * Whether the catalogue allows this process to serve clients. It survives role changes, so an election does not need
+ * the catalogue keeper.
+ */
+export class ServingClearance {
+  /** The catalogue revision that a waiting broker must apply before it serves. */
+  requiredRevision = 0
+  /** Whether a broker in this process has checked if it must wait for the catalogue. */
   isChecked = false
   #problem: string | undefined
   readonly #watchers = new Set<() => void>()
@@ -18,18 +21,18 @@ export class Clearance {
     return this.#problem === undefined
   }
 
-  hold(reason: string): void {
+  refuseClients(reason: string): void {
     this.#set(`${WAITS_FOR_CATALOGUE}: ${reason}`)
   }
 
-  clear(): void {
-    this.floor = 0
+  allowClients(): void {
+    this.requiredRevision = 0
     this.#set(undefined)
   }
 
   /**
    * Calls back when `isCleared` has changed.
-   * @returns stops it
+   * @returns a function that unsubscribes
    */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher)

@@ -1,43 +1,43 @@
 import type { CommitBarrier } from '../access/commit-barrier.ts'
 import type { Connection, Endpoint } from '../base/host.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { ClientEnds, ReportedPorts } from '../replication/raft/links/reported-ports.ts'
+import type { RelayedClient, ReportedPorts } from '../replication/raft/links/reported-ports.ts'
 import type { Cluster } from './cluster.ts'
 
 /** The leader of a Raft group, if it is another member. */
 export interface RemoteLeader {
-  /** Whether it has sent something lately. */
+  /** Whether a message from the leader has arrived recently. */
   readonly isHeard: boolean
-  /** Monotonic time at which it has begun to serve. */
+  /** Monotonic time at which the leader began to serve. */
   readonly sinceMs: number
   readonly ports: ReportedPorts
-  /** Whether it drains the proxied connections of a member that stops. */
+  /** Whether the leader drains the connections that a stopping member proxies. */
   readonly drainsProxied?: boolean
   /**
-   * Opens a connection on which the leader serves a client.
-   * @param done gets undefined if that fails
-   * @param isWanted asked when the attempt has waited for others. It fails if the client has left
+   * Opens a connection on which the leader serves a proxied client.
+   * @param done receives the connection, or undefined on failure
+   * @param isWanted called after the attempt was queued. Returns false if the client has left
    */
   connect(
-    client: ClientEnds,
+    client: RelayedClient,
     done: (connection: Connection | undefined) => void,
     isWanted?: () => boolean,
   ): void
 }
 
-/** Undefined while there is no leader. */
+/** The Raft leader as this member sees it. Undefined while there is no leader. */
 export type Leader = 'self' | RemoteLeader | undefined
 
 /**
- * The client ports of all protocols, as a broker or a Raft member controls them. They outlast the brokers of a process.
- * The main port is the one that NameServers, tools and other brokers use too.
+ * Controls the client ports of all protocols for a broker or Raft member. The ports survive broker restarts within the
+ * process. The main port is the one that NameServers, tools and other brokers also use.
  */
 export interface ClientPorts {
-  /** Returns the number of the main port, which a store needs before it opens. All calls return the same. */
+  /** Reserves the main port and returns its number, which a store needs before it opens. Always returns the same. */
   reserve(): Promise<number>
   /**
-   * Called when a broker has opened its store. The main port's gateway serves it from now on. Outside a Raft group,
-   * so do the gateways of protocols with `atFollower: 'proxy'`.
+   * Attaches a broker that has opened its store to the main port's gateway. Outside a Raft group, also to the gateways
+   * of protocols with `atFollower: 'proxy'`.
    */
   opened(broker: Broker, cluster: Cluster): void
   /**
@@ -50,7 +50,9 @@ export interface ClientPorts {
    * @param barrier set at the leader of a Raft group
    */
   serve(barrier?: CommitBarrier): void
-  /** Ends the present role. Calls under way get their responses, and new connections wait. The main port continues. */
+  /**
+   * Stops serving in the current role. Running calls get responses, and new connections wait. The main port stays open.
+   */
   drain(): void
   /** Whether the broker has responded to all calls after `drain`, other than long polls. */
   readonly isDrained: boolean
@@ -66,14 +68,14 @@ export interface ClientPorts {
    * @param problem returns why there is no leader
    */
   joinGroup(problem: () => string): void
-  /** Passes clients to this leader from now on. */
+  /** Forwards clients to this leader from now on. */
   route(leader: Leader): void
   readonly leader: Leader
-  /** Whether clients wait for a leader. They do not if there has been none for a while. */
+  /** Whether clients are kept waiting for a leader. False if there has been no leader for a while. */
   readonly waitsForLeader: boolean
-  /** Number of connections that a stopping member would pass on. */
+  /** Number of client connections that a stopping member would relay to the leader. */
   readonly relayedCount: number
-  /** Takes a connection on which another member passes on a client. */
+  /** Accepts a connection on which another member relays a client. */
   acceptRelayed(connection: Connection, protocol: string | undefined): void
   /** The ports that this member reports to the others. Empty before the first `opened`. */
   readonly report: ReportedPorts

@@ -1,22 +1,22 @@
 import type { Connection } from '../base/host.ts'
-import type { ClientEnds } from '../replication/raft/links/reported-ports.ts'
+import type { RelayedClient } from '../replication/raft/links/reported-ports.ts'
 
 /** A connection on which the leader of another group serves a client. */
 export interface GroupLink {
   readonly connection: Connection
-  /** Whether another broker leads that group now, or connections take another route to it. */
+  /** Whether that group has a new leader, or connections now take another route to it. */
   readonly isOutdated: boolean
   /** Asks the leader to send its last responses, and to close. */
   drain(): void
-  /** Must be called at the end. */
+  /** Releases the link. Must be called when the connection ends. */
   release(): void
 }
 
-/** Carries the connections of clients between the leaders of a catalogue's groups (docs/decisions/0058). */
+/** Relays client connections between the leaders of a catalogue's broker groups (docs/decisions/0058). */
 export interface ClientRelay {
   /** @throws MqError busy, which names the group */
-  connect(group: string, client: ClientEnds): Promise<GroupLink>
-  /** Turns the connection of another group into that of its client. Undefined for an unknown ticket. */
+  connect(group: string, client: RelayedClient): Promise<GroupLink>
+  /** Redeems a ticket, turning another group's connection into its client's. Undefined for an unknown ticket. */
   redeem(
     ticket: string,
     connection: Connection,

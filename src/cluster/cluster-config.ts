@@ -1,4 +1,4 @@
-/** What a broker is in its group. */
+/** A broker's role and id in its master-slave group. */
 export interface Role {
   readonly brokerRole: 'ASYNC_MASTER' | 'SYNC_MASTER' | 'SLAVE'
   readonly brokerId: number
@@ -46,15 +46,15 @@ export interface ClusterSettings extends Role {
 /** The settings of a running process. */
 export interface ClusterConfig {
   readonly values: ClusterSettings
-  /** The role in the settings, which `changeRole` can have replaced. */
+  /** The role in the settings. `changeRole` may have replaced it since. */
   readonly givenRole: Role
   changeRole(role: Role): void
-  /** All changes at run time. A Raft group replicates them. */
+  /** All settings that were changed at run time. A Raft group replicates them. */
   readonly stored: object
-  /** Replaces `stored` with the leader's. */
-  take(stored: object): void
+  /** Replaces `stored` with the Raft leader's settings. */
+  replaceStored(stored: object): void
   /** Called when `stored` has changed. */
   onStored: () => void
-  /** Called before a requested change. It can refuse the change by an error. */
+  /** Called before a requested settings change. Throw to refuse the change. */
   onRequest: (values: Partial<ClusterSettings>) => void
 }

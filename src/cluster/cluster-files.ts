@@ -4,5 +4,5 @@ import { LINEAGE_FILE } from './raft/identity/lineage-note.ts'
 import { GROUP_NAME_FILE } from './registration/group-name.ts'
 import { REFUSAL_FILE } from './registration/refusal-note.ts'
 
-/** The files of this layer. */
+/** The store files that the cluster layer owns. */
 export const clusterFiles: readonly StoreFile[] = [GROUP_NAME_FILE, REFUSAL_FILE, GROUP_FILE, LINEAGE_FILE]

@@ -1,29 +1,29 @@
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 import type { ReportedPorts } from '../replication/raft/links/reported-ports.ts'
 
-/** A broker with the name of this one, as far as this one knows. */
+/** One broker of this broker's group, as far as this broker knows. */
 export interface ClusterNode {
-  /** `n0` in a Raft group; otherwise the same as `address`. */
+  /** The member name, such as `n0`, in a Raft group. Otherwise the same as `address`. */
   readonly name: string
   /** `host:port` for the requests of other brokers. Empty if it is not known. */
   readonly address: string
   /** `host:port` for the other members of a Raft group. */
   readonly peerAddress?: string | undefined
   readonly isSelf: boolean
-  /** Whether it is the master, or the leader of a Raft group. */
+  /** Whether the node is the master, or the leader of a Raft group. */
   readonly isLeader: boolean
-  /** Whether it has all confirmed messages. In a Raft group, each use can read the log. */
+  /** Whether the node has all confirmed messages. In a Raft group, each access may read the log. */
   readonly isInSync: boolean
-  /** Whether it has been in contact recently. */
+  /** Whether the node has been in contact recently. */
   readonly isHeard: boolean
-  /** Whether the contact has ended without a closed connection, so that clients would wait for it. */
+  /** Whether the node stopped responding without closing its connection, so that clients would hang. */
   readonly hasFallenSilent: boolean
-  /** Whether it is a Raft member with a slow disk, whose syncs can hold up the requests that it passes on. */
+  /** Whether the node is a Raft member with a slow disk, whose syncs can delay the requests that it forwards. */
   readonly isSlow?: boolean
-  /** Whether the roster of the Raft group has it. True for masters and slaves. */
+  /** Whether the node is in the Raft group's member list. Always true for masters and slaves. */
   readonly isInRoster: boolean
   readonly isRemoved: boolean
-  /** By protocol. Undefined if it has not reported them: only the members of a Raft group do. */
+  /** The node's client ports by protocol. Undefined if not reported: only Raft members report them. */
   readonly ports: ReportedPorts | undefined
 }
 
@@ -44,7 +44,7 @@ export function replicaNodesOf({ masterAddress, role, self, slaves }: Replicatio
   return [
     nodeOf(self.address, role !== 'SLAVE', self.isInSync),
     ...(masterAddress === '' ? [] : [nodeOf(masterAddress, true, true, self.isInSync)]),
-    // a RocketMQ slave has no id, and its address is only its end of the connection
+    // Skip RocketMQ slaves: they have no id, and their address is only their end of the connection.
     ...slaves
       .filter(({ brokerId, connectedFrom }) => connectedFrom !== undefined && brokerId > 0)
       .map(({ address, isInSync }) => nodeOf(address, false, isInSync)),

@@ -2,7 +2,7 @@ import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { BrokerFeature } from '../broker/tables/lifecycle/broker-feature.ts'
 import type { RoleChanges } from '../broker/topics/replication/role-changes.ts'
-import type { RecoveryOrder } from '../protocol/body/recovery-order.ts'
+import type { RecoverGroupRequest } from '../protocol/body/recovery-order.ts'
 import type { Handler } from '../protocol/frame/request.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
@@ -10,114 +10,114 @@ import type { DirectAddresses } from '../remoting/direct-addresses.ts'
 import { RemotingClient } from '../remoting/remoting-client.ts'
 import { RequestDispatcher } from '../remoting/request-dispatcher.ts'
 import type { GroupCalls } from './catalogue/group-calls.ts'
-import { Clearance } from './clearance.ts'
+import { ServingClearance } from './clearance.ts'
 import type { ClientRelay } from './client-relay.ts'
 import { type ClusterNode, replicaNodesOf } from './cluster-node.ts'
 import { PeerCalls } from './peer-calls.ts'
-import { Placements } from './placements.ts'
+import { PlacementCache } from './placements.ts'
 import type { RegistrationSettings } from './registration/broker-registration.ts'
 import { Registration } from './registration/registration.ts'
 
 /**
- * A NameServer removes the routes of a broker whose connection closes. If it was only paused, it must get
- * the registration on the new connection first.
+ * How long a silent connection stays open after it is replaced. A NameServer drops a broker's routes when its
+ * connection closes, so a paused one must first get the registration on the new connection.
  */
 const SILENT_KEPT_MS = 30_000
 
-/** Changes of a Raft group that an operator requests from its leader. They throw MqError refused or busy. */
+/** Raft group changes that an operator requests from the leader. They throw MqError refused or busy. */
 export interface MemberChanges {
   /** Begins to hand the leadership to a member. */
   transfer(name: string): void
-  /** The names in `preferredLeaderId`. `transfer` refuses to go against them. */
+  /** Returns the names in `preferredLeaderId`. `transfer` refuses to override them. */
   preferredLeaders(): readonly string[]
-  /** Suspends this member's place in `preferredLeaderId`, because it is about to be removed. */
-  renounce(): void
+  /** Stops treating this member as a preferred leader, because it is about to be removed. */
+  renouncePreference(): void
   remove(name: string): void
-  /** Begins to continue with this member's store. The only one of these that needs no leader. */
-  recover(order: RecoveryOrder): void
-  /** Requested from a member that has diverged: lets it copy the group again. @returns what the operator should know */
+  /** Begins to recover the group from this member's store. Unlike the other changes, it needs no leader. */
+  recover(order: RecoverGroupRequest): void
+  /** Makes a diverged member copy the group's data again. @returns notes for the operator */
   rebuild(): string[]
 }
 
 /** A Raft group, as one of its members sees it. */
-export interface Membership extends MemberChanges {
+export interface RaftMembership extends MemberChanges {
   nodes(): readonly ClusterNode[]
 }
 
-/** A feature that must know which brokers have a topic. */
+/** A broker feature that needs to know which brokers have a topic. */
 export interface PlacementFeature extends BrokerFeature {
   /** Called once if the broker has NameServers, before it registers. */
-  hasNameServers?(placements: Placements): void
+  hasNameServers?(placements: PlacementCache): void
 }
 
-interface Parts {
+interface ClusterParts {
   readonly turn: Turn
   /** Signs the requests to NameServers and other brokers. */
   readonly signer?: RequestSigner | undefined
-  /** Where this broker reaches others. Default: at the addresses that clients get. */
+  /** Addresses at which this broker reaches others. Default: those that clients get. */
   readonly direct?: DirectAddresses
   /** Default: the broker registers with no NameServer. */
   readonly registration?: RegistrationSettings
   /** Default: the broker is in no Raft group. */
-  readonly membership?: Membership
-  /** Default: the broker serves. */
-  readonly clearance?: Clearance
+  readonly membership?: RaftMembership
+  /** Whether the catalogue allows the broker to serve clients. Default: it does. */
+  readonly clearance?: ServingClearance
   readonly slavesAtStart?: readonly string[]
 }
 
-/** The other brokers and the NameServers, for one broker from the opening of its store to its close. */
+/** One broker's view of the other brokers and the NameServers, from opening its store to closing it. */
 export class Cluster {
-  readonly placements: Placements
+  readonly placements: PlacementCache
   readonly calls: PeerCalls
   readonly registration: Registration
   readonly namesrvAddrs: readonly string[]
   /** Sends RocketMQ's requests. The gateways of other protocols use `calls`. */
   readonly client: RemotingClient
-  /** `host:port` of the slaves that ran when this master started. They connect only after its first clients. */
+  /** `host:port` of the slaves that were running when this master started. They connect after its first clients. */
   readonly slavesAtStart: readonly string[]
-  /** Set for a master or slave before its gateways are created. */
+  /** Changes between master and slave. Set before the gateways are created; undefined in a Raft group. */
   roleChanges: RoleChanges | undefined
-  /** Set while this broker leads a group of a catalogue. */
+  /** Relays clients to other groups. Set while this broker leads a group in a catalogue. */
   relay: ClientRelay | undefined
-  readonly clearance: Clearance
-  /** Undefined outside a catalogue. */
+  readonly clearance: ServingClearance
+  /** Calls the leaders of other broker groups. Undefined outside a catalogue. */
   groups: GroupCalls | undefined
   /** Handles the requests of the catalogue. */
   catalogueHandler: Handler = () => ({ code: ResponseCode.REQUEST_CODE_NOT_SUPPORTED })
   /** Handles TERN_CALL_GROUP, with which a protocol calls the leaders of other groups. */
   groupCallHandler: Handler = this.catalogueHandler
   readonly #broker: Broker
-  readonly #membership: Membership | undefined
+  readonly #raftMembership: RaftMembership | undefined
 
   constructor(
     broker: Broker,
     {
-      clearance = new Clearance(),
+      clearance = new ServingClearance(),
       direct,
       membership,
       registration,
       signer,
       slavesAtStart = [],
       turn,
-    }: Parts,
+    }: ClusterParts,
   ) {
     const { clock, log, net } = broker.host
     this.#broker = broker
     this.clearance = clearance
-    this.#membership = membership
+    this.#raftMembership = membership
     this.slavesAtStart = slavesAtStart
     const dispatcher = new RequestDispatcher(log)
     this.client = new RemotingClient({
       ...{ clock, net, log, turn, dispatcher, signer, direct },
       onClosed: (address) => this.registration.connectionClosed(address),
       silentKeptMs: SILENT_KEPT_MS,
-      // a late registration on that connection may have been the last one that the NameServer got
+      // Check the registration, because a late one on the old connection may be the last that the NameServer got.
       onSilentClosed: (address) => this.registration.checkSoon(address),
     })
     this.registration = new Registration(broker, this.client, registration, clearance)
     dispatcher.add(this.registration.claim.handlers())
     this.namesrvAddrs = registration?.namesrvAddrs ?? []
-    this.placements = new Placements(broker.host, this.client, this.namesrvAddrs)
+    this.placements = new PlacementCache(broker.host, this.client, this.namesrvAddrs)
     const features: readonly PlacementFeature[] = this.namesrvAddrs.length > 0 ? broker.features : []
     for (const feature of features) feature.hasNameServers?.(this.placements)
     this.calls = new PeerCalls(clock, this.client)
@@ -136,14 +136,14 @@ export class Cluster {
     return this.#nameHolder ?? this.nodes().find(({ isLeader }) => isLeader)?.address ?? ''
   }
 
-  /** Undefined outside a Raft group. */
+  /** Changes the Raft group's members. Undefined outside a Raft group. */
   get memberChanges(): MemberChanges | undefined {
-    return this.#membership
+    return this.#raftMembership
   }
 
-  /** Returns the brokers of this name, including this one. Too slow for each message: a master reads the log. */
+  /** Returns all brokers of this group, including this one. Too slow to call per message: a master reads the log. */
   nodes(): readonly ClusterNode[] {
-    if (this.#membership) return this.#membership.nodes()
+    if (this.#raftMembership) return this.#raftMembership.nodes()
     const status = this.#broker.replication?.status()
     return status ? replicaNodesOf(status) : []
   }
@@ -154,8 +154,8 @@ export class Cluster {
     await this.client.close()
   }
 
-  /** In a Raft group, the election decides who has the name. */
+  /** Address of another master that holds this broker's name. Undefined in a Raft group, where elections decide. */
   get #nameHolder(): string | undefined {
-    return this.#membership ? undefined : this.registration.claim.waitsFor
+    return this.#raftMembership ? undefined : this.registration.claim.waitsFor
   }
 }

@@ -21,7 +21,7 @@ const MASTER_ID = 0
 /** Changes of policies by user name. A function may throw, and must be idempotent. */
 export type PolicyEdits = ReadonlyMap<string, (before: Policies) => Policies>
 
-interface Own {
+interface OwnBroker {
   readonly catalogue: Pick<Broker['catalogue'], 'get' | 'isJoined'>
   readonly settings: Pick<Broker['settings'], 'brokerClusterName' | 'brokerName'>
   readonly host: Pick<Broker['host'], 'log'>
@@ -32,7 +32,7 @@ interface Peers extends Pick<Cluster, 'memberChanges' | 'namesrvAddrs' | 'nodes'
 }
 
 interface UserServers {
-  /** Names by address. */
+  /** The servers that have their own users: names by address. */
   readonly servers: ReadonlyMap<string, string>
   /** One address for each broker name of other clusters, if a NameServer has its own users. */
   readonly foreign: readonly string[]
@@ -40,15 +40,15 @@ interface UserServers {
 }
 
 /**
- * Repeats a change of this leader at the servers that do not copy it, for clients that know only one broker name.
- * Each method tries all servers, and returns a text for each one that it has missed.
+ * Repeats a change at the servers that do not replicate it, for clients that know only one broker name. Each method
+ * tries all servers, and returns an error text for each one that it could not change.
  */
 export class OtherServers {
-  readonly #broker: Own
+  readonly #broker: OwnBroker
   readonly #cluster: Peers
-  #last: Promise<unknown> = Promise.resolve()
+  #lastChange: Promise<unknown> = Promise.resolve()
 
-  constructor(broker: Own, cluster: Peers) {
+  constructor(broker: OwnBroker, cluster: Peers) {
     this.#broker = broker
     this.#cluster = cluster
   }
@@ -59,7 +59,7 @@ export class OtherServers {
    * @param withSlaves whether slaves have their own users too
    */
   changePolicies(edits: PolicyEdits, withSlaves: boolean): Promise<string[]> {
-    return this.#inOrder(async () => {
+    return this.#serialized(async () => {
       const { foreign, missed, servers } = await this.#serversWithUsers(withSlaves)
       const shared = await this.#sharedUsers(foreign, [...edits.keys()])
       const failed = await tryEach(servers, async (address) => {
@@ -75,7 +75,7 @@ export class OtherServers {
   async changeSetting(name: string, edit: (before: string) => string): Promise<string[]> {
     const { client, memberChanges, namesrvAddrs } = this.#cluster
     if (memberChanges) return []
-    return this.#inOrder(async () => {
+    return this.#serialized(async () => {
       const { host, settings } = this.#broker
       const members = await registeredMembers(client, {
         brokerName: settings.brokerName,
@@ -94,10 +94,10 @@ export class OtherServers {
     })
   }
 
-  /** Each change reads and then writes, so two at once could undo each other. */
-  #inOrder(change: () => Promise<string[]>): Promise<string[]> {
-    const result = this.#last.then(change)
-    this.#last = Promise.allSettled([result]).then(() => undefined)
+  /** Runs changes one at a time. Each reads and then writes, so two at once could undo each other. */
+  #serialized(change: () => Promise<string[]>): Promise<string[]> {
+    const result = this.#lastChange.then(change)
+    this.#lastChange = Promise.allSettled([result]).then(() => undefined)
     return result
   }
 
@@ -118,12 +118,12 @@ export class OtherServers {
       for (const [name, address] of foreignBrokers(info, brokerClusterName)) foreign.set(name, address)
     })
     const { catalogue } = this.#broker
-    // a NameServer that is down catches up at its start
+    // Ignore NameServers that are down: they catch up with the catalogue when they start.
     if (catalogue.isJoined && missed.length < namesrvs.size) missed.length = 0
     const hasMaster = new Map([[brokerName, true]])
     const outside = brokers.filter(({ isMaster, name }) => {
       const group = catalogue.get(GROUPS, name)
-      // a slave can be RocketMQ's
+      // A slave counts as outside the catalogue, because it can be a RocketMQ broker.
       return !(group && (isMaster || group.isRaft))
     })
     for (const { address, isMaster, name } of outside) {
@@ -134,7 +134,7 @@ export class OtherServers {
     return { servers, foreign: [...foreign.values()], missed }
   }
 
-  /** The users that a broker of another cluster has too. One that fails may have all. */
+  /** Returns the users that another cluster's broker also has. If a broker fails, assumes that it has all. */
   async #sharedUsers(addresses: readonly string[], usernames: readonly string[]): Promise<Set<string>> {
     const found = new Set<string>()
     const brokers = new Map(addresses.map((address) => [address, 'the broker']))
@@ -143,7 +143,7 @@ export class OtherServers {
         for (const username of usernames)
           if (await this.#policies(address, subjectOf(username))) found.add(username)
       } catch (error) {
-        // a broker without authentication has no users
+        // A broker without authentication has no users.
         if (!(error instanceof PeerRefusal && error.isUnsupported)) throw error
       }
     })
@@ -164,14 +164,14 @@ export class OtherServers {
     const subject = subjectOf(username)
     const before: Policies = (await this.#policies(address, subject)) ?? new Map()
     const policies = edit(before)
-    // writing the other entries would undo a simultaneous change of them
+    // Write only the changed entries, so as not to undo a simultaneous change of the others.
     const changed = changedEntries(before, policies)
     if (changed.size > 0) {
       const body = fastJsonBytes(aclJson({ subject, policies: changed }))
       const code = before.size > 0 ? RequestCode.AUTH_UPDATE_ACL : RequestCode.AUTH_CREATE_ACL
       await this.#ask(address, { code, extFields: { subject }, body })
     }
-    // entries of Allow go first, so that a failure in between grants nothing
+    // Delete Allow entries before Deny entries, so that a failure in between grants nothing.
     const removed = [...before].flatMap(([policyType, entries]) => {
       const kept = new Set(policies.get(policyType)?.map(({ resource }) => resourcePatternText(resource)))
       return entries
@@ -186,7 +186,7 @@ export class OtherServers {
       })
   }
 
-  /** Undefined for an unknown user. */
+  /** Requests a user's policies from a server. Undefined for an unknown user. */
   async #policies(address: string, subject: string): Promise<Policies | undefined> {
     try {
       const body = await this.#ask(address, { code: RequestCode.AUTH_GET_ACL, extFields: { subject } })

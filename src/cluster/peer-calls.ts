@@ -6,11 +6,11 @@ import type { PeerCall } from '../protocol/peer/peer-call.ts'
 import type { RemotingClient } from '../remoting/remoting-client.ts'
 import { ServerList } from '../remoting/server-list.ts'
 
-/** Carries the calls between a gateway and the same gateway of other brokers, for all protocols. */
+/** Sends and handles calls between a protocol gateway and the same gateway on other brokers. */
 export class PeerCalls {
   readonly #clock: Clock
   readonly #client: Pick<RemotingClient, 'invoke'>
-  /** By request code. */
+  /** The call handlers, by request code. */
   readonly #handlers = new Map<number, (request: Request) => Promise<Response>>()
 
   /** @param client signs the requests with the credentials of this broker */
@@ -36,14 +36,14 @@ export class PeerCalls {
     throw new PeerRefusal(code, remark)
   }
 
-  /** Calls `ask` for one broker after another, until one succeeds. See `ServerList.first`. */
+  /** Calls `ask` for one broker after another, until one succeeds. */
   first<Result>(addresses: readonly string[], ask: (address: string) => Promise<Result>): Promise<Result> {
     const parts = { clock: this.#clock, client: this.#client, onSkipped: () => undefined }
-    return new ServerList(addresses, parts).first(ask)
+    return new ServerList(addresses, parts).firstSuccess(ask)
   }
 
   /**
-   * Handles one kind of call from now on, instead of an earlier handler.
+   * Registers the handler for one kind of call, replacing an earlier one.
    * @returns a function that removes the handler, unless another has replaced it
    */
   serve<Call, Result>(
@@ -68,7 +68,7 @@ export class PeerCalls {
 /** The error response of another broker. */
 export class PeerRefusal extends MqError {
   readonly code: number
-  /** Whether the other broker does not know the call, as RocketMQ does not. */
+  /** Whether the other broker does not know the call, as is the case with RocketMQ. */
   readonly isUnsupported: boolean
   /** Whether the other broker does not accept the credentials of this one. */
   readonly isDenied: boolean

@@ -3,14 +3,14 @@ import { MASTER_ID } from '../protocol/model/master-id.ts'
 import { isWritable } from '../protocol/model/permission.ts'
 import { routedQueues } from '../protocol/model/queue-mapping.ts'
 
-/** The brokers of one name. */
+/** A broker group with the addresses of its brokers. */
 export interface PlacedGroup {
   readonly brokerName: string
   /** `host:port` by broker id. The master or leader has `MASTER_ID`. */
   readonly brokerAddrs: ReadonlyMap<number, string>
 }
 
-/** The queues of a topic on the brokers of one name. */
+/** A topic's queues on one broker group. */
 interface PlacedQueues {
   readonly brokerName: string
   readonly readQueueNums: number
@@ -22,7 +22,7 @@ interface PlacedQueues {
 export class Placement {
   readonly groups: readonly PlacedGroup[]
   readonly queues: readonly PlacedQueues[]
-  /** Numbers of writable queues of the groups that have no leader, or are down. */
+  /** For each group that has no leader or is down, its number of writable queues. */
   readonly leaderless: ReadonlyMap<string, number>
   readonly #topic: string
   readonly #mappings: TopicRouteData['topicQueueMappingByBroker']
@@ -37,7 +37,7 @@ export class Placement {
     this.#mappings = route.topicQueueMappingByBroker
   }
 
-  /** Returns the address of the master of a name, or of a slave while there is none. */
+  /** Returns the address of a group's master, or of a slave while there is no master. */
   addressOf(brokerName: string): string | undefined {
     const addresses = this.#addressesOf(brokerName)
     return addresses?.get(MASTER_ID) ?? addresses?.values().next().value
@@ -48,7 +48,7 @@ export class Placement {
     return routedQueues(this.#topic, this.#mappings)[id]?.leader
   }
 
-  /** Ignores the order of the brokers, which differs between NameServers. */
+  /** Whether two placements have the same queues. Ignores the broker order, which differs between NameServers. */
   hasSameQueues({ queues }: Placement): boolean {
     const isKnown = ({ brokerName, perm, readQueueNums }: PlacedQueues): boolean =>
       this.queues.some(
@@ -57,7 +57,7 @@ export class Placement {
     return queues.length === this.queues.length && queues.every(isKnown)
   }
 
-  /** Whether an operator has stopped the sends to a master at the NameServers. The master does not know that. */
+  /** Whether an operator has wiped a master's write permission at the NameServers. The master does not know that. */
   isWiped(brokerName: string): boolean {
     const queues = this.queues.find((each) => each.brokerName === brokerName)
     const hasMaster = this.#addressesOf(brokerName)?.has(MASTER_ID) === true

@@ -33,15 +33,15 @@ export interface PlacedTopic {
 interface Entry extends PlacedTopic {
   placement: Placement | undefined
   usedMs: number
-  /** The last request of `of`. Its promise never rejects. */
+  /** The last refresh that `of` started. Its promise never rejects. */
   refresh: { readonly atMs: number; ttlMs: number; readonly done: Promise<unknown> } | undefined
 }
 
 /** The cache of which brokers have a topic, for all protocols. The NameServers are its source. */
-export class Placements {
+export class PlacementCache {
   readonly #host: Pick<Host, 'clock' | 'log'>
   readonly #namesrvs: ServerList | undefined
-  /** Least recently loaded first. */
+  /** The cached topics, least recently loaded first. */
   readonly #entries = new Map<string, Entry>()
 
   /** @param namesrvAddrs `host:port`. Empty if there is only this broker */
@@ -64,7 +64,7 @@ export class Placements {
     const atMs = clock.monoMs()
     let entry = this.#entries.get(topic)
     if (!entry?.refresh || atMs - entry.refresh.atMs >= entry.refresh.ttlMs) {
-      entry = this.#use(topic)
+      entry = this.#touchEntry(topic)
       const done = this.#load(topic).catch((error) =>
         log.warn(
           { topic, error: messageOf(error) },
@@ -84,7 +84,7 @@ export class Placements {
   async load(topic: string): Promise<Placement | undefined> {
     const before = this.find(topic)?.placement
     const placement = await this.#load(topic)
-    // the topic may be half created, so `of` must not reuse this result for long
+    // The topic may be only partly created, so `of` must not reuse this result for long.
     if (!placement || !before?.hasSameQueues(placement)) this.outdate(topic)
     return placement
   }
@@ -96,7 +96,7 @@ export class Placements {
 
   /** Returns the entry of a topic that exists, even if no NameServer lists it, and postpones its eviction. */
   retain(topic: string): PlacedTopic {
-    return this.#use(topic)
+    return this.#touchEntry(topic)
   }
 
   /** Makes `of` load a topic again soon, such as after its creation or a failed request to one of its brokers. */
@@ -137,11 +137,11 @@ export class Placements {
     const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
     const isListed = response !== undefined && response.code !== ResponseCode.TOPIC_NOT_EXIST
     const placement = isListed ? new Placement(topic, decodeTopicRouteData(bodyOf(response))) : undefined
-    if (placement || this.#entries.has(topic)) this.#use(topic).placement = placement
+    if (placement || this.#entries.has(topic)) this.#touchEntry(topic).placement = placement
     return placement
   }
 
-  #use(topic: string): Entry {
+  #touchEntry(topic: string): Entry {
     const entries = this.#entries
     const nowMs = this.#host.clock.monoMs()
     const entry = entries.get(topic) ?? { placement: undefined, usedMs: nowMs, refresh: undefined }

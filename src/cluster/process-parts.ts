@@ -1,4 +1,4 @@
-import type { UserCopies } from '../auth/user-copies.ts'
+import type { UserReplication } from '../auth/user-copies.ts'
 import type { UserDirectory } from '../auth/user-directory.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { GroupClock } from '../base/group-clock.ts'
@@ -12,12 +12,12 @@ import type { RequestSigner } from '../protocol/frame/signature.ts'
 import type { DirectAddresses } from '../remoting/direct-addresses.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 import type { ConnectionBudget } from '../transport/connection-budget.ts'
-import type { Clearance } from './clearance.ts'
+import type { ServingClearance } from './clearance.ts'
 import type { ClientPorts } from './client-ports.ts'
 import type { ClusterConfig } from './cluster-config.ts'
 import type { RegistrationSettings } from './registration/broker-registration.ts'
 
-/** What both replication modes get from their process. All of it outlasts a broker. */
+/** What both replication modes get from their process. All of it survives a broker restart within the process. */
 export interface ProcessParts {
   readonly host: Host
   readonly groupClock: GroupClock
@@ -31,34 +31,35 @@ export interface ProcessParts {
   readonly namesrvAddrs: readonly string[]
   /** Signs the requests to NameServers and other brokers. */
   readonly signer: RequestSigner | undefined
-  /** Where the broker reaches others. */
+  /** Addresses at which the broker reaches other servers. */
   readonly direct: DirectAddresses
-  /** Undefined if the broker has no users, or if they are not copied. */
-  readonly users: UserCopies | undefined
-  readonly clearance: Clearance
+  /** Replicates the users. Undefined if the broker has no users, or does not replicate them. */
+  readonly users: UserReplication | undefined
+  readonly clearance: ServingClearance
   readonly directory: UserDirectory
   readonly leaders: LeaderHistory
 }
 
 /** Derives what a broker and its store need from the settings of the process. */
 export interface BrokerSetup {
-  /** Those of all protocols. */
+  /** The broker features of all protocols. */
   readonly features: readonly FeatureFactory[]
   readonly monitors?: Monitors
   readonly hasBucket?: boolean
   readonly files: FileCatalogue
   /**
-   * @param port the one that the broker listens on
+   * Returns the address that clients get.
+   * @param port the port that the broker listens on
    * @throws MqError badSetting
    */
-  advertised(port: number): Promise<Advertised>
+  advertised(port: number): Promise<AdvertisedAddress>
   storeSettings(): StoreSettings
-  brokerSettings(advertised: Advertised): BrokerSettings
+  brokerSettings(advertised: AdvertisedAddress): BrokerSettings
   registration(broker: Broker): RegistrationSettings
   /** Called when a broker has opened its store. Changes of settings reach that broker from now on. */
   opened(broker: Broker): void
   /**
-   * Calls `listen`, and adds the setting to change to its errors.
+   * Calls `listen`, and extends its errors with the name of the setting to change.
    * @throws MqError portTaken, badSetting
    */
   listenFor<Result>(
@@ -69,9 +70,9 @@ export interface BrokerSetup {
 }
 
 /** The address of a broker for clients. */
-export interface Advertised extends Endpoint {
+export interface AdvertisedAddress extends Endpoint {
   /** IP address of `host`. Ids of messages contain it, and tools connect to it. */
   readonly ip: string
-  /** See `BrokerSettings`. */
+  /** The direct address for other servers, if it differs from the one for clients. */
   readonly direct?: (Endpoint & { readonly ip: string }) | undefined
 }

@@ -1,4 +1,4 @@
-/** Folder of a shard in a folder of the settings. Shards are counted from 0. */
+/** Returns a shard's folder below a configured folder. Shards are counted from 0. */
 export function shardFolder(dir: string, index: number): string {
   return `${dir}/shard-${index}`
 }
@@ -8,8 +8,8 @@ export function isShardFolder(rootDir: string): boolean {
   return /[\\/]shard-\d{1,6}$/.test(rootDir)
 }
 
-/** What to add to the advice to make a broker a slave by its settings. */
-export function noteForShards(rootDir: string): string {
+/** Returns a warning about shards, to append to the advice to configure a broker as a slave. */
+export function shardWarningText(rootDir: string): string {
   if (!isShardFolder(rootDir)) return ''
   return ' This makes all shards with these settings slaves: run ternmq broker promote for each that should be the master.'
 }

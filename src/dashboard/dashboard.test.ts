@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { ownUsers } from './access/accounts.ts'
+import { localAuthenticator } from './access/accounts.ts'
 import { Dashboard, type DashboardParts } from './dashboard.ts'
 import { type Headers, sendJson } from './exchange.ts'
 import { isDashboardRoute } from './routes.ts'
 import { TestExchange, type TestRequest } from './test-kit/test-exchange.ts'
 
-const NO_USERS = ownUsers(false, () => undefined)
+const NO_USERS = localAuthenticator(false, () => undefined)
 const MINUTE_MS = 60_000
 const BASIC = { authorization: `Basic ${Buffer.from('ann:s3cret').toString('base64')}` }
 
@@ -32,7 +32,7 @@ function served(parts: Partial<DashboardParts> = {}) {
       isTlsEnforced: false,
       settingNames: { hosts: '', proxies: '', certificate: '' },
     },
-    users: ownUsers(true, () => users),
+    users: localAuthenticator(true, () => users),
     namesrv: () => ['127.0.0.1:9876'],
     readFile: async (name) => (files[name] === undefined ? undefined : Buffer.from(files[name])),
     runner: {
@@ -152,7 +152,7 @@ describe('a call', () => {
   })
 
   it('is refused while the users are not read yet, and is not signed if there are none', async () => {
-    assert.equal(await served({ users: ownUsers(true, () => undefined) }).status(BASIC), 503)
+    assert.equal(await served({ users: localAuthenticator(true, () => undefined) }).status(BASIC), 503)
     const { json } = await served({ users: NO_USERS }).ask('topic/list', {
       headers: BASIC,
       peer: '192.0.2.7',

@@ -1,40 +1,40 @@
 import { messageOf } from '../base/errors.ts'
 import type { Clock, Logger, Random } from '../base/host.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
-import type { Users } from './access/accounts.ts'
-import { BASIC_CHALLENGE, basicCredentials, Logins } from './access/logins.ts'
-import { cookieHeader, tokensOf } from './access/session-cookie.ts'
+import type { LoginAuthenticator } from './access/accounts.ts'
+import { BASIC_CHALLENGE, basicCredentials, LoginChecker } from './access/logins.ts'
+import { cookieHeader, sessionTokensOf } from './access/session-cookie.ts'
 import { type Session, Sessions } from './access/sessions.ts'
-import { type AccessRules, type Visitor, visitorOf } from './access/visitor.ts'
+import { type AccessRules, type HttpRequester, requesterOf } from './access/visitor.ts'
 import { type ApiRequest, type Caller, NDJSON_TYPE, OPENAPI_ROUTE } from './api/api-request.ts'
 import { type Exchange, type Reply, sendJson } from './exchange.ts'
 import { jsonBytes, jsonObject } from './json-body.ts'
 import { type ReadPageFile, sendPageFile } from './page-files.ts'
-import { Refusal } from './refusal.ts'
+import { HttpError } from './refusal.ts'
 import { API_PREFIX, pageFileOf, targetOf } from './routes.ts'
 import { RunningCalls } from './running-calls.ts'
 
 const LOGIN_BYTES_MAX = 4 * 1024
 const OPTIONS_BYTES_MAX = 256 * 1024
 
-/** A message has up to 4 MiB by default, and more as JSON. */
+/** The body limit for `message/send`. A message has up to 4 MiB by default, and is larger as JSON. */
 const MESSAGE_BYTES_MAX = 8 * 1024 * 1024
 
-/** Runs the verbs, away from the event loop of the broker. */
+/** Runs the commands of API requests outside the broker's event loop. */
 export interface CallRunner {
   /**
-   * Responds to a request. Resolves when its verb has ended.
-   * @param control `onChange` is called if the verb begins to change something
-   * @throws Refusal if nothing has been sent
+   * Responds to a request, and resolves when its command has ended.
+   * @param control `onChange` is called when the command begins to modify the cluster
+   * @throws HttpError if nothing has been sent
    */
   run(
     request: ApiRequest,
     reply: Reply,
     control: { readonly signal: AbortSignal; readonly onChange: () => void },
   ): Promise<void>
-  /** Gets ready for calls that will probably come. */
+  /** Warms the runner up, because API calls are about to arrive. */
   prepare(): void
-  /** Closes the clients of an owner, which have its secret. */
+  /** Closes a caller's cluster clients, which hold the caller's secret. */
   forget(owner: string): void
 }
 
@@ -46,24 +46,25 @@ export interface DashboardParts {
   readonly isReadOnly: boolean
   readonly idleMinutes: number
   readonly version: string
-  readonly users: Users
+  readonly users: LoginAuthenticator
   readonly namesrv: () => readonly string[]
   readonly readFile: ReadPageFile
   readonly runner: CallRunner
 }
 
-/** Decides about each request for the page and the API. */
+/** Authenticates and routes the HTTP requests for the dashboard page and its API. */
 export class Dashboard {
   readonly #parts: DashboardParts
-  readonly #logins: Logins
+  readonly #logins: LoginChecker
   readonly #sessions: Sessions
   readonly #calls: RunningCalls
 
   constructor(parts: DashboardParts) {
     const { clock, random, log, idleMinutes, runner, users } = parts
-    const isValid: Users['isStillRight'] = (credentials, address) => users.isStillRight(credentials, address)
+    const isValid: LoginAuthenticator['isStillRight'] = (credentials, address) =>
+      users.isStillRight(credentials, address)
     this.#parts = parts
-    this.#logins = new Logins({
+    this.#logins = new LoginChecker({
       clock,
       random,
       log,
@@ -86,17 +87,19 @@ export class Dashboard {
     try {
       const { path, query } = targetOf(exchange.url)
       const file = pageFileOf(path)
-      const visitor = visitorOf(exchange, rules, file !== undefined)
+      const visitor = requesterOf(exchange, rules, file !== undefined)
       const route = path.slice(API_PREFIX.length)
-      // the runner starts while a browser loads the scripts
+      // Start the call runner now, while the browser is still loading the page's scripts.
       if (path === '/' && exchange.header('sec-fetch-dest') === 'document') runner.prepare()
       if (file !== undefined) await sendPageFile(exchange, file, readFile)
       else if (route === 'session') await this.#sessionRoute(exchange, visitor)
-      else await this.#call(exchange, visitor, { route, query })
+      else await this.#handleApiCall(exchange, visitor, { route, query })
     } catch (error) {
-      if (error instanceof Refusal) return error.send(exchange)
+      if (error instanceof HttpError) return error.send(exchange)
       log.error({ error: messageOf(error) }, 'a request for the dashboard has failed')
-      new Refusal('internal', 'The request has failed. The log of the server has the reason.').send(exchange)
+      new HttpError('internal', 'The request has failed. The log of the server has the reason.').send(
+        exchange,
+      )
     }
   }
 
@@ -104,14 +107,15 @@ export class Dashboard {
     this.#sessions.close()
   }
 
-  async #sessionRoute(exchange: Exchange, visitor: Visitor): Promise<void> {
+  async #sessionRoute(exchange: Exchange, visitor: HttpRequester): Promise<void> {
     const needsLogin = await this.#parts.users.needsLogin(visitor)
-    const stateOf = (credentials?: Credentials): object => this.#state(visitor, needsLogin, credentials)
+    const stateOf = (credentials?: Credentials): object =>
+      this.#sessionState(visitor, needsLogin, credentials)
     const session = this.#sessionOf(exchange, visitor)
     if (exchange.method === 'GET') sendJson(exchange, 200, stateOf(session?.credentials))
     else if (exchange.method === 'POST') {
       if (!needsLogin)
-        throw new Refusal('invalidParameter', 'This server has no users, so it needs no login.')
+        throw new HttpError('invalidParameter', 'This server has no users, so it needs no login.')
       const credentials = await this.#loginOf(exchange, visitor)
       if (session) this.#sessions.end(session, 'new login')
       const token = this.#sessions.open(credentials, visitor.address)
@@ -119,10 +123,14 @@ export class Dashboard {
     } else if (exchange.method === 'DELETE') {
       if (session) this.#sessions.end(session, 'logout')
       sendJson(exchange, 200, stateOf(), cookieHeader(undefined, visitor))
-    } else throw new Refusal('wrongMethod', 'Use GET, POST or DELETE.', { allow: 'GET, POST, DELETE' })
+    } else throw new HttpError('wrongMethod', 'Use GET, POST or DELETE.', { allow: 'GET, POST, DELETE' })
   }
 
-  #state({ loginProblem }: Visitor, needsLogin: boolean, credentials: Credentials | undefined): object {
+  #sessionState(
+    { loginProblem }: HttpRequester,
+    needsLogin: boolean,
+    credentials: Credentials | undefined,
+  ): object {
     const { isReadOnly, version, idleMinutes, namesrv } = this.#parts
     return {
       user: credentials?.accessKey ?? null,
@@ -136,51 +144,54 @@ export class Dashboard {
     }
   }
 
-  async #loginOf(exchange: Exchange, visitor: Visitor): Promise<Credentials> {
+  async #loginOf(exchange: Exchange, visitor: HttpRequester): Promise<Credentials> {
     const { user, secret } = jsonObject(await jsonBytes(exchange, LOGIN_BYTES_MAX))
     if (typeof user !== 'string' || typeof secret !== 'string')
-      throw new Refusal('invalidParameter', 'Give user and secret, both as strings.')
+      throw new HttpError('invalidParameter', 'Give user and secret, both as strings.')
     const credentials = { accessKey: user, secretKey: secret }
     await this.#logins.check(credentials, visitor)
     return credentials
   }
 
-  #sessionOf(exchange: Exchange, visitor: Visitor): Session | undefined {
+  #sessionOf(exchange: Exchange, visitor: HttpRequester): Session | undefined {
     if (visitor.loginProblem !== undefined) return undefined
     const isActivity = exchange.header('x-ternmq-refresh') === undefined
-    for (const token of tokensOf(exchange, visitor)) {
+    for (const token of sessionTokensOf(exchange, visitor)) {
       const session = this.#sessions.find(token, visitor.address, isActivity)
       if (session) return session
     }
     return undefined
   }
 
-  /** @throws Refusal loginRequired, tlsRequired, tooManyLogins */
-  async #callerOf(exchange: Exchange, visitor: Visitor): Promise<Caller> {
+  /**
+   * Authenticates a request by session cookie or HTTP Basic.
+   * @throws HttpError loginRequired, tlsRequired, tooManyLogins
+   */
+  async #callerOf(exchange: Exchange, visitor: HttpRequester): Promise<Caller> {
     const { address, loginProblem } = visitor
     const session = this.#sessionOf(exchange, visitor)
     if (session) return { owner: session.id, credentials: session.credentials, address }
-    // a browser would keep the secret of HTTP Basic after a logout, so it is not asked for one
+    // Do not ask a browser for HTTP Basic: it would keep the secret after a logout.
     const isPage = exchange.header('x-ternmq-page') !== undefined
     const isBrowser = isPage || exchange.header('sec-fetch-site') !== undefined
     const challenge = isBrowser || loginProblem !== undefined ? {} : BASIC_CHALLENGE
     const credentials = isPage ? undefined : basicCredentials(exchange)
     if (!credentials)
-      throw new Refusal(
+      throw new HttpError(
         'loginRequired',
         loginProblem ?? 'Log in, or send user and secret with HTTP Basic.',
         challenge,
       )
     await this.#logins.check(credentials, visitor).catch((error: unknown) => {
-      const isWrong = error instanceof Refusal && error.kind === 'loginRequired'
-      throw isWrong ? new Refusal(error.kind, error.message, challenge) : error
+      const isWrong = error instanceof HttpError && error.kind === 'loginRequired'
+      throw isWrong ? new HttpError(error.kind, error.message, challenge) : error
     })
     return { owner: `${address} ${credentials.accessKey}`, credentials, address }
   }
 
-  async #call(
+  async #handleApiCall(
     exchange: Exchange,
-    visitor: Visitor,
+    visitor: HttpRequester,
     target: Pick<ApiRequest, 'route' | 'query'>,
   ): Promise<void> {
     const { isReadOnly, runner, users } = this.#parts
@@ -195,7 +206,7 @@ export class Dashboard {
     const length = Number(exchange.header('content-length') ?? bytesMax)
     const call = this.#calls.begin(caller, method === 'POST' ? Math.min(length, bytesMax) : 0)
     const { stop } = call
-    void exchange.closed.then(() => stop.abort(new Refusal('closed', 'The connection is closed.')))
+    void exchange.closed.then(() => stop.abort(new HttpError('closed', 'The connection is closed.')))
     try {
       const body = method === 'POST' ? await jsonBytes(exchange, bytesMax) : undefined
       stop.signal.throwIfAborted()
@@ -206,7 +217,7 @@ export class Dashboard {
       const request = { ...target, method, body, isStream, isReadOnly, caller }
       await runner.run(request, exchange, { signal: stop.signal, onChange })
     } finally {
-      // an unread response takes memory too
+      // Count the call as running until the response is sent, because an unread response also takes memory.
       void exchange.closed.then(() => this.#calls.end(call))
     }
   }

@@ -1,15 +1,18 @@
 export type Headers = Readonly<Record<string, string>>
 
-/** The start of an HTTP request, and its connection. */
+/** The head of an HTTP request (method, URL, headers), and facts about its connection. */
 export interface WebRequest {
   readonly method: string
   /** Path and query. */
   readonly url: string
-  /** @param name in small letters */
+  /**
+   * Returns a request header.
+   * @param name in lowercase
+   */
   header(name: string): string | undefined
   /** IP address of the other end of the connection. */
   readonly peer: string
-  /** IP address of this end. */
+  /** The local IP address of the connection. */
   readonly local: string
   readonly isTls: boolean
 }
@@ -17,16 +20,19 @@ export interface WebRequest {
 /** The response to a request. After its connection has closed, the methods have no effect. */
 export interface Reply {
   head(statusCode: number, headers: Headers): void
-  /** @param onSent called when the connection has taken the bytes */
+  /**
+   * Writes part of the body.
+   * @param onSent called when the socket has accepted the bytes
+   */
   write(bytes: Uint8Array, onSent?: () => void): void
   end(): void
   /** Closes the connection, so that an incomplete response does not look complete. */
   destroy(): void
 }
 
-/** A request with its response. */
+/** An HTTP request together with its response. */
 export interface Exchange extends WebRequest, Reply {
-  /** Undefined if the body is longer than `bytesMax`, or does not arrive. */
+  /** Reads the request body. Undefined if it is longer than `bytesMax`, or does not arrive. */
   body(bytesMax: number): Promise<Uint8Array | undefined>
   /** Resolves when the response has been sent, or its connection has closed. */
   readonly closed: Promise<void>

@@ -1,8 +1,8 @@
 import { type Exchange, type Headers, send } from './exchange.ts'
-import { Refusal } from './refusal.ts'
+import { HttpError } from './refusal.ts'
 
-/** Mantine sets styles inline. Scripts come from files only. */
-const PAGE_POLICY = [
+/** The page's Content Security Policy. It allows inline styles, which Mantine needs, but no inline scripts. */
+const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "script-src 'self'",
   "style-src 'self' 'unsafe-inline'",
@@ -14,8 +14,8 @@ const PAGE_POLICY = [
   "frame-ancestors 'none'",
 ].join('; ')
 
-/** Headers of each response of the dashboard, unless it has its own. */
-export const GUARD_HEADERS: Headers = {
+/** The default security headers of every dashboard response. */
+export const SECURITY_HEADERS: Headers = {
   'content-security-policy': "default-src 'none'; frame-ancestors 'none'",
   'x-frame-options': 'DENY',
   'x-content-type-options': 'nosniff',
@@ -38,8 +38,9 @@ const contentTypes: Readonly<Record<string, string>> = {
 export type ReadPageFile = (name: string) => Promise<Uint8Array | undefined>
 
 /**
- * @param name of `pageFileOf`
- * @throws Refusal notFound
+ * Sends a static file of the dashboard.
+ * @param name a result of `pageFileOf`
+ * @throws HttpError notFound
  */
 export async function sendPageFile(exchange: Exchange, name: string, read: ReadPageFile): Promise<void> {
   const takesGzip = /(^|,)\s*gzip\s*(;\s*q=(1|0\.\d*[1-9])[\d.]*\s*)?(,|$)/.test(
@@ -47,14 +48,14 @@ export async function sendPageFile(exchange: Exchange, name: string, read: ReadP
   )
   const packed = takesGzip ? await read(`${name}.gz`) : undefined
   const content = packed ?? (await read(name))
-  if (!content) throw new Refusal('notFound', `The dashboard has no file ${name}. Load the page again.`)
+  if (!content) throw new HttpError('notFound', `The dashboard has no file ${name}. Load the page again.`)
   const extension = name.slice(name.lastIndexOf('.') + 1)
   const headers = {
     'content-type': Object.hasOwn(contentTypes, extension)
       ? String(contentTypes[extension])
       : 'application/octet-stream',
-    'content-security-policy': PAGE_POLICY,
-    // the name of an asset contains the hash of its content
+    'content-security-policy': CONTENT_SECURITY_POLICY,
+    // Assets can be cached forever, because their names contain a content hash.
     'cache-control': name.startsWith('assets/') ? 'max-age=31536000, immutable' : 'no-cache',
     vary: 'accept-encoding',
     ...(packed && { 'content-encoding': 'gzip' }),

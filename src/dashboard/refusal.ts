@@ -20,7 +20,7 @@ const statusTexts = {
 
 type StatusCode = keyof typeof statusTexts
 
-/** Kinds of errors that only HTTP has. */
+/** The status codes of the error kinds that occur only in the HTTP layer. */
 const webStatuses = {
   loginRequired: 401,
   readOnly: 403,
@@ -33,10 +33,10 @@ const webStatuses = {
   tooManyLogins: 429,
 } as const
 
-export type RefusalKind = ErrorKind | keyof typeof webStatuses
+export type HttpErrorKind = ErrorKind | keyof typeof webStatuses
 
-/** The status of each kind of error. */
-export const statuses: Readonly<Record<RefusalKind, StatusCode>> = {
+/** The HTTP status code of each error kind. */
+export const statuses: Readonly<Record<HttpErrorKind, StatusCode>> = {
   ...webStatuses,
   invalidParameter: 400,
   messageIllegal: 400,
@@ -80,26 +80,26 @@ export const statuses: Readonly<Record<RefusalKind, StatusCode>> = {
   replicaTimeout: 504,
 }
 
-/** The body of an error. */
-interface RefusalBody {
+/** The JSON body of an error response. */
+interface HttpErrorBody {
   readonly statusCode: number
   readonly error: string
   readonly message: string
-  readonly kind: RefusalKind
+  readonly kind: HttpErrorKind
 }
 
-/** An error with its HTTP response. */
-export class Refusal extends Error {
-  readonly kind: RefusalKind
+/** An error that can be sent as an HTTP response. */
+export class HttpError extends Error {
+  readonly kind: HttpErrorKind
   readonly headers: Headers
 
-  constructor(kind: RefusalKind, message: string, headers: Headers = {}) {
+  constructor(kind: HttpErrorKind, message: string, headers: Headers = {}) {
     super(message)
     this.kind = kind
     this.headers = headers
   }
 
-  get body(): RefusalBody {
+  get body(): HttpErrorBody {
     const statusCode = statuses[this.kind]
     return { statusCode, error: statusTexts[statusCode], message: this.message, kind: this.kind }
   }

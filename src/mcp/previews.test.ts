@@ -23,9 +23,9 @@ describe('the token of a preview', () => {
       { given: { topic: 'orders' } },
     ]
     for (const other of others)
-      assert.throws(() => previews.take(token, { ...change, ...other }), /is for other/)
+      assert.throws(() => previews.redeem(token, { ...change, ...other }), /is for other/)
     assert.equal(
-      previews.take(token, { ...change, given: { cluster: 'shop', topic: 'orders' } }).confirm,
+      previews.redeem(token, { ...change, given: { cluster: 'shop', topic: 'orders' } }).confirm,
       'orders',
     )
   })
@@ -34,15 +34,15 @@ describe('the token of a preview', () => {
     const { clock, previews } = start()
     const [early, late] = [previews.add(change, previewed), previews.add(change, previewed)]
     await clock.advance(PREVIEW_MINUTES * 60_000)
-    previews.take(early, change)
+    previews.redeem(early, change)
     await clock.advance(1)
-    assert.throws(() => previews.take(late, change), /older than/)
+    assert.throws(() => previews.redeem(late, change), /older than/)
   })
 
   it('is forgotten after 1,000 newer ones', () => {
     const { previews } = start()
     const [first = '', second = ''] = Array.from({ length: 1001 }, () => previews.add(change, previewed))
-    assert.throws(() => previews.take(first, change), /is unknown/)
-    previews.take(second, change)
+    assert.throws(() => previews.redeem(first, change), /is unknown/)
+    previews.redeem(second, change)
   })
 })

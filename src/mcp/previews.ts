@@ -8,38 +8,38 @@ export const PREVIEW_MINUTES = 10
 /** Beyond this number, the oldest previews lose their tokens. */
 const PREVIEWS_MAX = 1000
 
-/** Who asks for which change. */
+/** A change request: the user, the tool and its arguments. */
 export interface RequestedChange {
   readonly user: string | undefined
   readonly tool: string
   readonly given: Readonly<Record<string, string>>
 }
 
-/** What a change takes from its preview. */
-export interface Previewed {
-  /** Times such as `now-1h` count from here, so that the change does what the preview showed. */
+/** The values that a confirmed change reuses from its preview. */
+export interface PreviewState {
+  /** The time of the preview. Relative times such as `now-1h` count from it, so the change matches the preview. */
   readonly atMs: number
   readonly confirm: string | undefined
 }
 
-interface Entry extends Previewed {
-  /** No argument is kept: it can be a password, or a large body. */
+interface Entry extends PreviewState {
+  /** A hash of the request. The arguments are not stored, as they can contain a password or a large body. */
   readonly digest: string
   readonly untilMonoMs: number
 }
 
-/** Tokens that prove that a change was previewed. Each allows that change once. */
+/** Issues single-use tokens that prove that a change was previewed. */
 export class Previews {
   readonly #host: Pick<Host, 'clock' | 'random'>
-  /** Oldest first. */
+  /** The previews by token, oldest first. */
   readonly #entries = new Map<string, Entry>()
 
   constructor(host: Pick<Host, 'clock' | 'random'>) {
     this.#host = host
   }
 
-  /** @returns the token */
-  add(change: RequestedChange, previewed: Previewed): string {
+  /** Records a preview, and returns its token. */
+  add(change: RequestedChange, previewed: PreviewState): string {
     const { clock, random } = this.#host
     const token = random.bytes(12).toString('hex')
     const untilMonoMs = clock.monoMs() + PREVIEW_MINUTES * 60_000
@@ -49,15 +49,15 @@ export class Previews {
   }
 
   /**
-   * Uses up a token.
-   * @throws MqError invalidParameter if it is not that of this change
+   * Redeems a single-use token.
+   * @throws MqError invalidParameter if the token is not valid for this change
    */
-  take(token: string, change: RequestedChange): Previewed {
+  redeem(token: string, change: RequestedChange): PreviewState {
     const entry = this.#entries.get(token)
     if (!entry || this.#host.clock.monoMs() > entry.untilMonoMs)
-      throw refusal(`is unknown, was used, or is older than ${PREVIEW_MINUTES} minutes`)
+      throw invalidTokenError(`is unknown, was used, or is older than ${PREVIEW_MINUTES} minutes`)
     if (entry.digest !== digestOf(change))
-      throw refusal('is for other arguments, another tool or another user')
+      throw invalidTokenError('is for other arguments, another tool or another user')
     this.#entries.delete(token)
     return entry
   }
@@ -72,7 +72,7 @@ function digestOf({ given, tool, user }: RequestedChange): string {
     .digest('base64')
 }
 
-function refusal(reason: string): MqError {
+function invalidTokenError(reason: string): MqError {
   return new MqError(
     'invalidParameter',
     `The previewToken ${reason}. This call has changed nothing. Call without previewToken for a new preview.`,

@@ -5,8 +5,8 @@ import { boundedResult } from './tool-result.ts'
 import { type Fields, fieldsOf } from './tool-row.ts'
 import { bodyOptions, pageOptions, searchOptions } from './tools.ts'
 
-/** A verb with `max` reads all rows before those of a page, so pages end here. */
-const SOUGHT_ROWS_MAX = 1000
+/** Paging ends at this row, because a command with `max` must also read all rows before the requested page. */
+const PAGED_ROWS_MAX = 1000
 
 const labelOf = (name: string): string => name
 
@@ -14,22 +14,22 @@ const labelOf = (name: string): string => name
 export async function runRead(call: ToolCall): Promise<Fields> {
   const { tool, given, own } = call
   if (tool.paging === 'skip') return readPage(call)
-  if (tool.paging === 'own') return readOwnPage(call)
+  if (tool.paging === 'own') return readVerbPagedRows(call)
   if (tool.paging === 'cursor') return readFromCursor(call)
   const { bodyFrom } = inputOf(bodyOptions, own, labelOf) as { bodyFrom: number }
   const result = await call.run(callOf(tool.offer, given))
   return boundedResult({ result, rows: result.rows?.map(fieldsOf), bodyFrom })
 }
 
-function pageOf({ own }: ToolCall): { max: number; skip: number; contains?: string } {
+function pageOptionsOf({ own }: ToolCall): { max: number; skip: number; contains?: string } {
   return inputOf({ ...pageOptions, ...searchOptions }, own, labelOf) as { max: number; skip: number }
 }
 
 async function readPage(call: ToolCall): Promise<Fields> {
   const { offer, keepsMax, rank } = call.tool
-  const { contains, max, skip } = pageOf(call)
-  // one more shows whether there is a next page
-  const sought = 'max' in offer.options && !keepsMax ? Math.min(skip + max + 1, SOUGHT_ROWS_MAX) : undefined
+  const { contains, max, skip } = pageOptionsOf(call)
+  // Fetch one extra row to detect a next page.
+  const sought = 'max' in offer.options && !keepsMax ? Math.min(skip + max + 1, PAGED_ROWS_MAX) : undefined
   const result = await call.run(callOf(offer, { ...call.given, ...(sought && { max: sought }) }))
   const found = (result.rows ?? []).map(fieldsOf)
   const all = contains === undefined ? found : found.filter((row) => hasText(row, contains.toLowerCase()))
@@ -40,7 +40,7 @@ async function readPage(call: ToolCall): Promise<Fields> {
     if (next < all.length)
       return {
         ...(isAll && { total: all.length }),
-        more: moreFrom(next),
+        more: nextPageHint(next),
       }
     return isAll
       ? { total: all.length }
@@ -49,18 +49,18 @@ async function readPage(call: ToolCall): Promise<Fields> {
   return boundedResult({ result, rows: all.slice(skip, skip + max), head })
 }
 
-async function readOwnPage(call: ToolCall): Promise<Fields> {
-  const asked = callOf(call.tool.offer, { ...call.given, max: pageOf(call).max })
+async function readVerbPagedRows(call: ToolCall): Promise<Fields> {
+  const asked = callOf(call.tool.offer, { ...call.given, max: pageOptionsOf(call).max })
   const { record, ...result } = await call.run(asked)
   const [skip, total] = [Number(asked.input.skip), Number(record?.total)]
   const head = (count: number): Fields => ({
     total,
-    ...(skip + count < total && { more: moreFrom(skip + count) }),
+    ...(skip + count < total && { more: nextPageHint(skip + count) }),
   })
   return boundedResult({ result, rows: result.rows?.map(fieldsOf), head })
 }
 
-function moreFrom(skip: number): string {
+function nextPageHint(skip: number): string {
   return `There are more rows. Call again with skip: ${skip}.`
 }
 
@@ -72,7 +72,7 @@ function hasText(value: unknown, text: string): boolean {
 }
 
 async function readFromCursor(call: ToolCall): Promise<Fields> {
-  for (let { max } = pageOf(call); ; ) {
+  for (let { max } = pageOptionsOf(call); ; ) {
     const { record, ...result } = await call.run(callOf(call.tool.offer, { ...call.given, max }))
     const { cursor, ...counts } = fieldsOf(record ?? {})
     const more = 'There can be more messages. Call again with the same arguments and this cursor.'
@@ -84,7 +84,7 @@ async function readFromCursor(call: ToolCall): Promise<Fields> {
     })
     const shownCount = (shown.rows as readonly Fields[]).length
     if (shownCount === rows.length) return shown
-    // the cursor would skip the rows that did not fit
+    // Repeat the call with fewer rows, because the cursor would skip the rows that did not fit.
     max = shownCount
   }
 }

@@ -1,15 +1,15 @@
-import { type Call, textsOf } from '../admin/calls/call.ts'
+import { type Call, optionTextsOf } from '../admin/calls/call.ts'
 import type { CallResult } from '../admin/calls/call-verb.ts'
 import type { Row } from '../admin/verb.ts'
 import { MqError } from '../base/errors.ts'
 import type { Clock } from '../base/host.ts'
 import type { Tool } from './tools.ts'
 
-/** Texts of the arguments of a call. */
+/** The arguments of an MCP tool call, as strings. */
 interface Arguments {
-  /** Options for the verb. */
+  /** The arguments that are passed on to the command. */
   readonly given: Readonly<Record<string, string>>
-  /** Values of `Tool.ownOptions`. */
+  /** The arguments that the tool handles itself (`Tool.ownOptions`). */
   readonly own: Readonly<Record<string, string>>
 }
 
@@ -19,15 +19,18 @@ export interface ToolCall extends Arguments {
   readonly user: string | undefined
   readonly clock: Clock
   /**
-   * Runs a verb with the rights of the user.
-   * @param onRow takes the rows that the verb prints while it runs
+   * Runs a command with the user's permissions.
+   * @param onRow receives the rows that the command prints while it runs
    */
   run(call: Call, onRow?: (row: Row) => void): Promise<CallResult>
 }
 
-/** @throws MqError invalidParameter for an argument that the tool does not have or lacks, or a list or an object */
+/**
+ * Converts a tool call's arguments to strings.
+ * @throws MqError invalidParameter for an unknown or missing argument, a list or an object
+ */
 export function argumentsOf(tool: Tool, values: Readonly<Record<string, unknown>>): Arguments {
-  const texts = Object.entries(textsOf({ words: tool.name, options: tool.options }, values))
+  const texts = Object.entries(optionTextsOf({ words: tool.name, options: tool.options }, values))
   const isOwn = ([name]: readonly [string, string]): boolean => name in tool.ownOptions
   const given = Object.fromEntries(texts.filter((entry) => !isOwn(entry)))
   const { changesWith } = tool.offer

@@ -3,17 +3,17 @@ import type { Row } from '../admin/verb.ts'
 /** A row as plain JSON. */
 export type Fields = Record<string, unknown>
 
-/** The part of a text to show. */
+/** Which part of a long text a tool result shows. */
 export interface TextLimits {
   readonly charactersMax: number
-  /** First character of a body. */
+  /** The index of the first character of a message body to show. */
   readonly bodyFrom: number
 }
 
 /** Lists and objects in a cell are cut after this number of entries. */
 const ENTRIES_MAX = 50
 
-/** Cells that the sender or a consumer of a message has filled, with their names in `userData`. */
+/** The cells with untrusted text from a message's producer or consumer, mapped to their names in `userData`. */
 const USER_CELLS: Readonly<Record<string, string>> = {
   tag: 'tag',
   keys: 'keys',
@@ -25,10 +25,10 @@ const USER_CELLS: Readonly<Record<string, string>> = {
   reason: 'reason',
 }
 
-/** Cells that repeat others. */
+/** Cells that tool results omit, because they duplicate other cells. */
 const REPEATED_CELLS = ['keyList', 'properties', 'cursor']
 
-/** Cells of a message that a list leaves out. */
+/** The message cells that only a single-message result has. Lists omit them. */
 const DETAIL_CELLS = [
   'offsetId',
   'storeHost',
@@ -39,10 +39,10 @@ const DETAIL_CELLS = [
   'nextBodyFrom',
 ]
 
-/** Properties that the row has as cells. */
+/** The message properties that are omitted, because the row has them as separate cells. */
 const REPEATED_PROPERTIES = ['TAGS', 'KEYS', 'UNIQ_KEY']
 
-/** A row as `--json` prints it, but with one cell for each time: ISO 8601, with its zone. */
+/** Converts a row to JSON as `--json` does, but with only one cell per timestamp: ISO 8601 with a zone. */
 export function fieldsOf(row: Row): Fields {
   const fields: Fields = JSON.parse(JSON.stringify(row))
   for (const cell of Object.keys(fields).filter((name) => name.endsWith('Iso'))) {
@@ -54,15 +54,15 @@ export function fieldsOf(row: Row): Fields {
   return fields
 }
 
-/** A row for a model: long values are cut, and what the sender of a message has written is set apart. */
+/** Prepares a row for a language model: truncates long values, and moves producer-written text into `userData`. */
 export function shownRow(fields: Fields, limits: TextLimits): Fields {
   const isMessage = 'keys' in fields || 'body' in fields
   if (!isMessage) return cutFields(fields, limits.charactersMax)
   const { body, bodyBase64, isBodyCut, display, ...others } = fields
-  const { row, userData } = setApart(others)
+  const { row, userData } = separateUserData(others)
   const { charactersMax, bodyFrom } = limits
   const whole = bodyBase64 ?? body
-  const part = typeof whole === 'string' ? partOf(whole, bodyFrom, charactersMax) : undefined
+  const part = typeof whole === 'string' ? sliceText(whole, bodyFrom, charactersMax) : undefined
   return {
     ...cutFields(row, charactersMax),
     ...((isBodyCut === true || part?.next !== undefined) && { isBodyCut: true, nextBodyFrom: part?.next }),
@@ -74,7 +74,7 @@ export function shownRow(fields: Fields, limits: TextLimits): Fields {
   }
 }
 
-/** The field `display` of a message. It has the sender's key and value, so all of it is set apart. */
+/** Prepares a message's `display` field. It has the producer's key and value, so all of it counts as user data. */
 function displayOf(display: Fields, limits: TextLimits): Fields {
   const { userData, ...row } = shownRow(
     { body: undefined, ...display, bodyBase64: display.bodyBase64 ?? undefined },
@@ -83,38 +83,39 @@ function displayOf(display: Fields, limits: TextLimits): Fields {
   return { ...row, ...(userData as Fields) }
 }
 
-/** A result of `shownRow` as part of a list. */
+/** Removes the detail cells from a result of `shownRow`, for use in a list. */
 export function listedRow(row: Fields): Fields {
   if (!('userData' in row)) return row
   return Object.fromEntries(Object.entries(row).filter(([name]) => !DETAIL_CELLS.includes(name)))
 }
 
-function setApart(fields: Fields): { row: Fields; userData: Fields } {
+function separateUserData(fields: Fields): { row: Fields; userData: Fields } {
   const row: Fields = {}
   const userData: Fields = {}
   for (const [name, value] of Object.entries(fields)) {
     const userName = USER_CELLS[name]
-    if (userName !== undefined) userData[userName] = name === 'propertyMap' ? withoutRepeats(value) : value
+    if (userName !== undefined)
+      userData[userName] = name === 'propertyMap' ? withoutDuplicateProperties(value) : value
     else if (!REPEATED_CELLS.includes(name)) row[name] = value
   }
   return { row, userData }
 }
 
-function withoutRepeats(properties: unknown): Fields {
+function withoutDuplicateProperties(properties: unknown): Fields {
   const entries = Object.entries(properties as Fields)
   return Object.fromEntries(entries.filter(([name]) => !REPEATED_PROPERTIES.includes(name)))
 }
 
-/** `next` is where the rest begins, if there is one. */
-function partOf(whole: string, from: number, charactersMax: number): { text: string; next?: number } {
+/** Returns up to `charactersMax` characters of a text. If more remain, `next` is the index at which they begin. */
+function sliceText(whole: string, from: number, charactersMax: number): { text: string; next?: number } {
   if (whole.length <= from + charactersMax) return { text: whole.slice(from) }
-  // half of a surrogate pair is not valid text
+  // Do not end in the middle of a surrogate pair, which would be invalid text.
   const text = whole.slice(from, from + charactersMax).replace(/[\ud800-\udbff]$/, '')
   return { text, next: from + text.length }
 }
 
 export function cutText(whole: string, charactersMax: number): string {
-  const { text, next } = partOf(whole, 0, charactersMax)
+  const { text, next } = sliceText(whole, 0, charactersMax)
   return next === undefined ? text : `${text}[... ${whole.length - next} more characters]`
 }
 

@@ -1,7 +1,7 @@
 import { type CallToolResult, McpServer, type ServerContext } from '@modelcontextprotocol/server'
 import type { Call } from '../admin/calls/call.ts'
 import { type CallEvent, callVerb } from '../admin/calls/call-verb.ts'
-import type { Offer } from '../admin/calls/offers.ts'
+import type { ApiVerb } from '../admin/calls/offers.ts'
 import type { FailedVerb } from '../admin/cli/error-text.ts'
 import type { Row, VerbContext } from '../admin/verb.ts'
 import { messageOf } from '../base/errors.ts'
@@ -19,17 +19,17 @@ import { type Tool, toolsOf } from './tools.ts'
 const ERROR_CHARACTERS_MAX = 2000
 const PROGRESS_INTERVAL_MS = 500
 
-/** Who calls the tools. All requests to the cluster have this user's rights. */
+/** The caller of the MCP tools. All requests to the cluster run with this user's permissions. */
 export interface Caller {
   readonly user: string | undefined
-  /** Aborted when its connection has closed. */
+  /** Aborted when the caller's connection has closed. */
   readonly signal: AbortSignal
   /**
-   * Lends a client of the user.
-   * @throws ClientError when the cluster cannot be reached
+   * Runs `work` with a cluster client that has the user's credentials.
+   * @throws ClientError if the cluster is unreachable
    */
   use<Result>(call: Pick<Call, 'isChange'>, work: (client: Client) => Promise<Result>): Promise<Result>
-  /** The text of an error, with the hints that this caller can follow. */
+  /** Formats an error, with only the hints that this caller can follow. */
   errorText(error: unknown, failed: FailedVerb): string
 }
 
@@ -38,13 +38,13 @@ export interface ToolServerParts {
   readonly version: string
   readonly allowsChanges: boolean
   readonly dialects: readonly Dialect[]
-  readonly offers: readonly Offer[]
+  readonly offers: readonly ApiVerb[]
   readonly modules: VerbContext['modules']
-  /** As in `VerbContext`. */
+  /** Tests whether an endpoint is reachable, like `VerbContext.reach`. */
   readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
 }
 
-/** The tools of one process. The SDK needs a server of its own for each connection or HTTP request. */
+/** Holds the MCP tools of a process, and creates the SDK server that each connection or HTTP request needs. */
 export class ToolServer {
   readonly #parts: ToolServerParts
   readonly #previews: Previews
@@ -86,7 +86,7 @@ export class ToolServer {
         run: this.#runner(asking),
       }
       const result = tool.offer.changes ? await runChange(call, this.#previews) : await runRead(call)
-      // a check that finds problems has done its job
+      // Only a failed change is a tool error. A read-only check that finds problems has succeeded.
       const isError = tool.offer.changes && result.failure !== undefined
       return { content: [{ type: 'text', text: JSON.stringify(result) }], structuredContent: result, isError }
     } catch (error) {
@@ -108,7 +108,7 @@ export class ToolServer {
     }
   }
 
-  /** Passes rows on, and reports progress if the client has asked for it. */
+  /** Returns an event listener that forwards rows to `onRow`, and reports progress if the client asked for it. */
   #listener(request: Asking['request'], onRow: (row: Row) => void): (event: CallEvent) => void {
     const { clock, log } = this.#parts.host
     const progressToken = request._meta?.progressToken
@@ -117,7 +117,7 @@ export class ToolServer {
       if (event.type === 'row') onRow(event.row)
       if (event.type !== 'progress' || progressToken === undefined) return
       const { about, done, total } = event
-      // the protocol requires growing numbers
+      // MCP requires progress values to increase.
       if (done <= last.done || clock.monoMs() - last.monoMs < PROGRESS_INTERVAL_MS) return
       last = { done, monoMs: clock.monoMs() }
       request

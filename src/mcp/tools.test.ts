@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { offers } from '../server/offers.ts'
+import { apiVerbs } from '../server/offers.ts'
 import { toolsOf } from './tools.ts'
 
-const all = toolsOf(offers, { allowsChanges: true })
+const all = toolsOf(apiVerbs, { allowsChanges: true })
 
 describe('the tools', () => {
   it('have each change of the HTTP API, but only with --allow-changes', () => {
-    const changes = offers.filter((offer) => offer.changes)
+    const changes = apiVerbs.filter((offer) => offer.changes)
     const missing = changes.filter((offer) => !all.some((tool) => tool.offer === offer))
     assert.deepEqual(
       missing.map(({ words }) => words),
       [],
     )
-    assert.equal(toolsOf(offers, { allowsChanges: false }).length, all.length - changes.length)
+    assert.equal(toolsOf(apiVerbs, { allowsChanges: false }).length, all.length - changes.length)
   })
 
   it('hide no option of a verb behind one of their own, except max', () => {

@@ -1,24 +1,24 @@
-import type { Offer } from '../admin/calls/offers.ts'
+import type { ApiVerb } from '../admin/calls/offers.ts'
 import { integer, type OptionTable, text } from '../admin/option.ts'
-import type { ToolTerms } from '../admin/verb-terms.ts'
+import type { McpToolSpec } from '../admin/verb-terms.ts'
 
-/** A verb as a tool. */
-export interface Tool extends ToolTerms {
-  /** Such as `dlq_redrive`. */
+/** An admin command, exposed as an MCP tool. */
+export interface Tool extends McpToolSpec {
+  /** The tool's name, such as `dlq_redrive`. */
   readonly name: string
-  readonly offer: Offer
+  readonly offer: ApiVerb
   /** Options that the tool handles itself, and does not pass to the verb. */
   readonly ownOptions: OptionTable
-  /** All that a caller may give. */
+  /** All options that a caller may pass: the command's and the tool's own. */
   readonly options: OptionTable
 }
 
-const ROWS = { min: 1, max: 200 }
-const POSITION = { min: 0, max: 1_000_000_000 }
+const ROW_COUNT_RANGE = { min: 1, max: 200 }
+const POSITION_RANGE = { min: 0, max: 1_000_000_000 }
 
 export const pageOptions = {
-  max: integer(25, ROWS, 'maximum number of rows'),
-  skip: integer(0, POSITION, 'rows to leave out at the start, for the next page'),
+  max: integer(25, ROW_COUNT_RANGE, 'maximum number of rows'),
+  skip: integer(0, POSITION_RANGE, 'rows to leave out at the start, for the next page'),
 }
 
 export const searchOptions = {
@@ -26,7 +26,7 @@ export const searchOptions = {
 }
 
 export const bodyOptions = {
-  bodyFrom: integer(0, POSITION, 'first character of the body, for the next part'),
+  bodyFrom: integer(0, POSITION_RANGE, 'first character of the body, for the next part'),
 }
 
 export const changeOptions = {
@@ -36,12 +36,12 @@ export const changeOptions = {
   ),
 }
 
-/** The token takes their place. */
+/** The command options that tools hide, because the preview token replaces them. */
 const PREVIEW_OPTIONS = ['preview', 'dryRun', 'confirm']
 
-/** The tools of a server, those that only read first. */
+/** Returns the tools that an MCP server offers, with the read-only ones first. */
 export function toolsOf(
-  offers: readonly Offer[],
+  offers: readonly ApiVerb[],
   { allowsChanges }: { readonly allowsChanges: boolean },
 ): Tool[] {
   const rank = ({ isFirst, offer }: Tool): number => (isFirst ? 0 : 1 + Number(offer.changes))
@@ -52,20 +52,20 @@ export function toolsOf(
     .sort((one, other) => rank(one) - rank(other))
 }
 
-function toolOf(offer: Offer, terms: ToolTerms): Tool {
+function toolOf(offer: ApiVerb, terms: McpToolSpec): Tool {
   const ownOptions = ownOptionsOf(offer, terms)
   const passed = Object.entries(offer.options)
     .filter(([name]) => !PREVIEW_OPTIONS.includes(name))
-    // without it, the call would not be a change
+    // Require the option `changesWith`, because without it the call would change nothing.
     .map(([name, option]) => [name, name === offer.changesWith ? { ...option, isRequired: true } : option])
   const options = { ...Object.fromEntries(passed), ...ownOptions }
   return { ...terms, name: offer.words.replace(/[ -]/g, '_'), offer, ownOptions, options }
 }
 
-function ownOptionsOf(offer: Offer, { isMessage, paging }: ToolTerms): OptionTable {
+function ownOptionsOf(offer: ApiVerb, { isMessage, paging }: McpToolSpec): OptionTable {
   if (offer.changes) return changeOptions
   if (isMessage) return bodyOptions
   if (paging === 'cursor' || paging === 'own') return { max: pageOptions.max }
-  // a verb with `max` returns only some rows, and a search in those would miss others
+  // Offer no search for a command with `max`: it returns only some rows, so a search would miss matches.
   return 'max' in offer.options ? pageOptions : { ...searchOptions, ...pageOptions }
 }

@@ -1,4 +1,4 @@
-import { counter, gauge, type Metric, one, type Sample } from '../base/metric.ts'
+import { counter, gauge, type Metric, type Sample, singleSample } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { AlertCounts } from '../broker/tables/alerts/alerting.ts'
 import { ALERT_KINDS } from '../protocol/body/alerts.ts'
@@ -17,22 +17,22 @@ export const alertMetrics: readonly Metric<Source>[] = [
     'ternmq_alert_notices_waiting',
     'Starts and ends of alerts that the webhook has not accepted yet',
     [],
-    figure('waiting'),
+    alertCountSamples('waiting'),
   ),
   counter(
     'ternmq_alert_deliveries_failed_total',
     'Requests that the webhook for alerts has not accepted',
     [],
-    figure('failedDeliveries'),
+    alertCountSamples('failedDeliveries'),
   ),
   counter(
     'ternmq_alerts_dropped_total',
     'Alerts that have started and ended while the webhook was down, and were never sent',
     [],
-    figure('dropped'),
+    alertCountSamples('dropped'),
   ),
 ]
 
-function figure(name: Exclude<keyof AlertCounts, 'open'>): (source: Source) => Sample[] {
-  return ({ broker }) => one(broker.monitors.alerting?.counts[name] ?? 0)
+function alertCountSamples(name: Exclude<keyof AlertCounts, 'open'>): (source: Source) => Sample[] {
+  return ({ broker }) => singleSample(broker.monitors.alerting?.counts[name] ?? 0)
 }

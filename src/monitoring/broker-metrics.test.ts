@@ -98,7 +98,7 @@ describe('brokerMetrics', () => {
       await test.send({ topic: 'orders', queueId })
       await test.clock.advance(1000)
     }
-    test.broker.groups.forUse('g')
+    test.broker.groups.getOrCreate('g')
     for (const [queueId, offset] of [1, 0, 0].entries())
       test.broker.offsets.of('g', 'orders').commit(queueId, offset)
     assert.deepEqual(await valuesOf(test, 'rocketmq_consumer_lag_messages'), ['orders g false false 3'])
@@ -109,7 +109,7 @@ describe('brokerMetrics', () => {
   it('have no lag in a topic that the consumers of a group have left', async (t) => {
     const test = ModuleFixture.open()
     t.after(() => test.close())
-    test.broker.groups.forUse('g')
+    test.broker.groups.getOrCreate('g')
     for (const topic of ['old', 'new']) {
       test.topic(topic)
       await test.send({ topic })
@@ -126,7 +126,7 @@ describe('brokerMetrics', () => {
     t.after(() => test.close())
     test.topic('orders')
     await test.send({ topic: 'orders' })
-    test.broker.groups.forUse('g')
+    test.broker.groups.getOrCreate('g')
     test.broker.offsets.of('g', 'orders').commit(0, 0)
     const name = 'rocketmq_consumer_lag_messages'
     assert.deepEqual(await valuesOf(test, name), ['orders g false false 1'])
@@ -157,7 +157,7 @@ describe('brokerMetrics', () => {
     const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
-    test.broker.groups.forUse('g')
+    test.broker.groups.getOrCreate('g')
     test.broker.offsets.of('g', 'orders').commit(0, 0)
     const name = 'ternmq_consumer_lags_at_limit'
     assert.deepEqual(await valuesOf(test, name), ['0'])

@@ -1,4 +1,4 @@
-import { distinct, gauge, type Metric, one } from '../base/metric.ts'
+import { gauge, type Metric, singleSample, withDistinctLabels } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
 
 interface Source {
@@ -10,19 +10,20 @@ const metrics: readonly Metric<Source>[] = [
     'ternmq_catalogue_revision',
     'Last revision of the catalogue that this broker knows of',
     [],
-    ({ broker: { catalogue } }) => (catalogue.isJoined ? one(catalogue.position.head) : []),
+    ({ broker: { catalogue } }) => (catalogue.isJoined ? singleSample(catalogue.position.head) : []),
   ),
   gauge(
     'ternmq_catalogue_applied_revision',
     'Revision of the catalogue that this broker has applied',
     [],
-    ({ broker: { catalogue } }) => (catalogue.isJoined ? one(catalogue.applied) : []),
+    ({ broker: { catalogue } }) => (catalogue.isJoined ? singleSample(catalogue.applied) : []),
   ),
   gauge(
     'ternmq_catalogue_waiting',
     '1 while this broker waits for the catalogue, and serves no clients',
     [],
-    ({ broker: { catalogue } }) => (catalogue.observer ? one(Number(catalogue.observer.isWaiting())) : []),
+    ({ broker: { catalogue } }) =>
+      catalogue.observer ? singleSample(Number(catalogue.observer.isWaiting())) : [],
   ),
   gauge(
     'ternmq_catalogue_keeper_reachable',
@@ -30,10 +31,12 @@ const metrics: readonly Metric<Source>[] = [
     [],
     ({ broker: { catalogue, role } }) =>
       catalogue.isJoined && !role.isSlave
-        ? one(Number(catalogue.observer?.keeperProblem() === undefined))
+        ? singleSample(Number(catalogue.observer?.keeperProblem() === undefined))
         : [],
   ),
 ]
 
-/** A broker outside a catalogue has no samples. Their sum would be 0, which begins alerts. */
-export const catalogueMetrics: readonly Metric<Source>[] = metrics.map(distinct)
+/**
+ * The catalogue's metrics. `distinct` keeps a broker without a catalogue from reporting 0, which would raise alerts.
+ */
+export const catalogueMetrics: readonly Metric<Source>[] = metrics.map(withDistinctLabels)

@@ -2,21 +2,21 @@ import { type Sample, SERIES_MAX } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { GroupTopicState } from '../broker/topics/offsets/consumer-offsets.ts'
-import { groupExists, hasLag, isSubscribed, lagIn } from '../broker/topics/offsets/unread.ts'
+import { groupExists, isLagKnown, isSubscribed, lagIn } from '../broker/topics/offsets/unread.ts'
 import { ownLagIn } from '../broker/topics/retries/retry-lags.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
 import type { ConsumeQueue } from '../store/consume-queue/consume-queue.ts'
 
-/** How many messages a group has not consumed yet in a topic. */
+/** A consumer group's lag in one topic. */
 export interface Lag {
   readonly labels: Sample['labels']
   readonly group: string
-  /** The topic that has the messages. For retries of pops, it differs from that of the labels. */
+  /** The topic that stores the messages. For retries of popped messages, the labels name the original topic instead. */
   readonly topic: string
   behind: number
-  /** Sum of the offsets at which the group continues. */
+  /** The sum, over all queues, of the offset that the group consumes next. */
   consumed: number
-  /** Sum of the distances by which committed offsets are beyond the ends of their queues. */
+  /** The sum, over all queues, of how far the committed offset is beyond the queue's end. */
   ahead: number
   inFlight: number
   /** Age of the oldest message not yet consumed, in ms. */
@@ -25,17 +25,19 @@ export interface Lag {
 
 const QUEUES_PER_SLICE = 2048
 
-/** The reading that is under way. Scrapes that come meanwhile share it. */
-const readings = new WeakMap<Broker, Promise<Lag[]>>()
+/** Each broker's running lag calculation, which concurrent scrapes share. */
+const runningCalculations = new WeakMap<Broker, Promise<Lag[]>>()
 
-/** Reads the lags of all groups, in slices. */
+/** Calculates the lags of all consumer groups, in time slices. */
 export function lagsOf(broker: Broker): Promise<readonly Lag[]> {
-  const reading = readings.get(broker) ?? new LagReading(broker).read().finally(() => readings.delete(broker))
-  readings.set(broker, reading)
+  const reading =
+    runningCalculations.get(broker) ??
+    new LagCalculation(broker).read().finally(() => runningCalculations.delete(broker))
+  runningCalculations.set(broker, reading)
   return reading
 }
 
-class LagReading {
+class LagCalculation {
   readonly #broker: Broker
   readonly #slices: WorkSlices
   readonly #lags = new Map<string, Lag>()
@@ -48,24 +50,24 @@ class LagReading {
   async read(): Promise<Lag[]> {
     for (const offsets of this.#broker.offsets.all()) {
       if (this.#slices.isDue()) await this.#slices.pause()
-      const lag = this.#isRead(offsets) ? this.#lagOf(offsets) : undefined
+      const lag = this.#isConsumed(offsets) ? this.#lagOf(offsets) : undefined
       if (lag) await this.#addQueues(lag, offsets)
     }
     return [...this.#lags.values()]
   }
 
-  /** A group keeps its offsets in a topic that its consumers no longer subscribe to, but has no lag there. */
-  #isRead({ group, offsets, topic }: GroupTopicState): boolean {
+  /** Whether a group still consumes a topic. After unsubscribing, it keeps its offsets but has no lag there. */
+  #isConsumed({ group, offsets, topic }: GroupTopicState): boolean {
     if (offsets.length === 0 || !this.#broker.topics.get(topic) || !groupExists(this.#broker, group))
       return false
-    // consumers that pop do not subscribe to their retry topics
+    // Always count retry topics, because consumers that pop do not subscribe to them.
     return isRetryTopic(topic) || isSubscribed(this.#broker, group, topic)
   }
 
-  /** @returns undefined if the page has no room for it */
+  /** Finds or creates the lag entry of a group and topic. Undefined if the series limit is reached. */
   #lagOf(offsets: GroupTopicState): Lag | undefined {
     const labels = retryLabels(this.#broker, offsets)
-    // a group can have two retry topics for a topic, with names of both versions
+    // Key by labels, because a group can have two retry topics per topic: one in each naming version.
     const key = `${labels.topic} ${labels.consumer_group} ${labels.is_retry}`
     const { group, topic } = offsets
     if (!this.#lags.has(key) && this.#lags.size < SERIES_MAX)
@@ -86,11 +88,11 @@ class LagReading {
     const { store, topics } = this.#broker
     const queueCount = topics.get(offsets.topic)?.readQueueNums ?? 0
     const existing = store.queues.finderOf(offsets.topic)
-    // store times never decrease along the log, so only the first record is read
+    // Store times never decrease along the log, so only the oldest unconsumed record needs to be read.
     let oldestAt = Number.POSITIVE_INFINITY
     for (let queueId = 0; queueId < queueCount; queueId++) {
       if (this.#slices.isDue()) await this.#slices.pause()
-      const queue = hasLag(this.#broker, offsets, queueId) ? existing(queueId) : undefined
+      const queue = isLagKnown(this.#broker, offsets, queueId) ? existing(queueId) : undefined
       if (!queue) continue
       const all = lagIn(this.#broker, offsets, queue)
       const counting = ownLagIn(this.#broker, offsets.group, queue, all)
@@ -98,13 +100,13 @@ class LagReading {
       addQueue(lag, offsets, queue, unread)
       if (unread.lag === 0 || this.#addRemoteAge(lag, queue, unread.next)) continue
       const { next } = unread
-      const recordAt = this.#knownAt(queue, next) ?? (await store.search.positionFrom(queue, next))
+      const recordAt = this.#cachedLogOffset(queue, next) ?? (await store.search.positionFrom(queue, next))
       oldestAt = Math.min(oldestAt, recordAt ?? oldestAt)
     }
     await this.#addAge(lag, oldestAt)
   }
 
-  /** @returns whether only the bucket has this message */
+  /** Counts a message's age in the lag if the message is only in tiered storage, and returns whether it is. */
   #addRemoteAge(lag: Lag, queue: ConsumeQueue, offset: number): boolean {
     const { store } = this.#broker
     const storedMs = store.sealed.remoteMs(queue, offset)
@@ -118,8 +120,10 @@ class LagReading {
     if (storedMs !== undefined) lag.latencyMs = Math.max(lag.latencyMs, store.time.ageMs(storedMs))
   }
 
-  /** Log offset of a message, if that needs no reading. A source's record is older than all that the log has. */
-  #knownAt(queue: ConsumeQueue, offset: number): number | undefined {
+  /**
+   * Returns a message's log offset if that needs no disk read. A record that is not local counts as the log's oldest.
+   */
+  #cachedLogOffset(queue: ConsumeQueue, offset: number): number | undefined {
     if (!this.#broker.views.of(queue).isLocal(offset)) return this.#broker.store.log.minOffset
     return offset >= queue.tail.from ? queue.tail.recordAt(offset) : undefined
   }
@@ -136,10 +140,10 @@ function addQueue(
   lag.behind += behind
   lag.consumed += next + ahead
   lag.ahead += ahead
-  lag.inFlight += Math.max(0, Math.min(offsets.pulled(queueId) - next, behind))
+  lag.inFlight += Math.max(0, Math.min(offsets.lastPullOffset(queueId) - next, behind))
 }
 
-/** Messages that pops deliver again are shown under their original topic. */
+/** Returns the labels of a group and topic. Retries of popped messages are labelled with their original topic. */
 export function retryLabels(broker: Broker, { group, topic }: GroupTopicState): Record<string, string> {
   const labels = groupLabels(broker, { group, topic: poppedTopicOf(group, topic) })
   labels.is_retry = String(isRetryTopic(topic))

@@ -4,15 +4,15 @@ import type { Queue } from '../broker/queues/model/queue.ts'
 import type { QueueStatus } from '../broker/queues/model/queue-counts.ts'
 import type { BrokerFeature } from '../broker/tables/lifecycle/broker-feature.ts'
 
-/** A feature of a broker with figures for /metrics and for the history. */
+/** A broker feature that contributes values to `/metrics` and to the metrics history. */
 export interface MetricsFeature extends BrokerFeature {
-  /** Called for each scrape. The metrics that it returns can share one reading. */
+  /** Returns the feature's metrics. Called for each scrape, so the metrics can share one snapshot. */
   metrics?(): readonly Metric<undefined>[]
-  /** Returns the series under RabbitMQ's names. Called after `metrics`, if the operator wants them. */
+  /** Returns metrics under RabbitMQ's names. Called after `metrics`, if `metricsForRabbitmq` is set. */
   rabbitmqMetrics?(server: {
     readonly usage: ProcessUsage
     readonly version: string
   }): Promise<readonly Metric<undefined>[]>
-  /** Returns the figures of a queue that it keeps outside of the queue engine, such as a stream. */
+  /** Returns the status of a queue that the feature stores outside the queue engine, such as a stream. */
   externalStatusOf?(queue: Queue): QueueStatus | undefined
 }

@@ -11,7 +11,7 @@ import { processMetrics } from './process-metrics.ts'
 
 export const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** Series are cheap, so the time of the turn usually ends a slice before this number. */
+/** The most series per time slice. Series are cheap, so the time limit usually ends a slice first. */
 export const SERIES_PER_SLICE = 2048
 
 /** The parts of a process that have metrics. */
@@ -20,17 +20,17 @@ export interface MetricsSource {
   readonly usage: ProcessUsage
   /** Undefined in a process without a broker. */
   readonly broker: Broker | undefined
-  /** Number of lines that the output of the log did not take. */
+  /** The number of log lines that were dropped because the log's output did not accept them. */
   lostLogLines(): number
-  /** The memory of the connections of broker and NameServer. */
+  /** The memory budget for the connections of the broker and the NameServer. */
   readonly memory?: MemoryBudget
-  /** The setting metricsLabel. */
+  /** Extra labels for all series, from the setting `metricsLabel`. */
   readonly labels?: Sample['labels']
   /** Returns the setting amqpVersion. Undefined without metricsForRabbitmq. */
   readonly rabbitmqVersion?: (() => string) | undefined
 }
 
-/** One reading of the metrics of the process. */
+/** Returns the process metrics for one scrape. */
 export function metricsOfProcess(source: MetricsSource): Metric<undefined>[] {
   return boundTo(processMetrics, {
     ...source.usage.loop(),
@@ -40,7 +40,7 @@ export function metricsOfProcess(source: MetricsSource): Metric<undefined>[] {
   })
 }
 
-/** One reading of the metrics of a broker. */
+/** Returns a broker's metrics for one scrape. */
 export function metricsOfBroker(broker: Broker): Metric<undefined>[] {
   const ofFeatures = featuresOf(broker).flatMap((feature) => feature.metrics?.() ?? [])
   return [...boundTo(brokerMetrics, new Scrape(broker)), ...ofFeatures, ...broker.gatewayMetrics]
@@ -50,15 +50,15 @@ function featuresOf(broker: Broker | undefined): readonly MetricsFeature[] {
   return broker?.features ?? []
 }
 
-/** The labels of all series with RocketMQ 5's names. */
+/** Returns the labels that are added to every series, as in RocketMQ 5. */
 export function sharedLabelsOf({ broker, labels }: MetricsSource): Sample['labels'] {
   if (!broker) return {}
   const { brokerClusterName, brokerName } = broker.settings
   return { cluster: brokerClusterName, node_type: 'broker', node_id: brokerName, ...labels }
 }
 
-/** Creates the page that Prometheus reads, part by part as the caller takes them. */
-export async function* metricsParts(source: MetricsSource): AsyncGenerator<string> {
+/** Generates the Prometheus page in chunks, each when the caller asks for it. */
+export async function* metricsChunks(source: MetricsSource): AsyncGenerator<string> {
   const { broker, labels = {}, rabbitmqVersion, usage } = source
   const text = textFor(source, sharedLabelsOf(source))
   yield* text.add([...metricsOfProcess(source), ...(broker ? metricsOfBroker(broker) : [])], undefined)
@@ -72,8 +72,8 @@ export async function* metricsParts(source: MetricsSource): AsyncGenerator<strin
   yield more.takeRest()
 }
 
-/** Like `metricsParts`, with the names of rocketmq-exporter. */
-export async function* exporterParts(source: MetricsSource): AsyncGenerator<string> {
+/** Like `metricsChunks`, but with rocketmq-exporter's metric names. */
+export async function* exporterChunks(source: MetricsSource): AsyncGenerator<string> {
   const { broker, labels = {}, usage } = source
   if (!broker) return
   const { metricsOfExporter } = await import('./exporter/exporter-code.ts')

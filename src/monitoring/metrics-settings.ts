@@ -4,7 +4,7 @@ import { HOST } from '../base/written/address.ts'
 
 const DAY_MS = 86_400_000
 
-/** Labels that metrics have already. A series with a label twice makes Prometheus refuse the whole page. */
+/** The labels that `metricsLabel` must not use: a duplicate label makes Prometheus reject the whole page. */
 export const USED_LABELS: ReadonlySet<string> = new Set([
   ...['cluster', 'node_type', 'node_id', 'aggregation', 'topic', 'message_type', 'is_system', 'is_retry'],
   ...['consumer_group', 'language', 'version', 'protocol_type', 'consume_mode', 'storage_type'],
@@ -15,24 +15,28 @@ export const USED_LABELS: ReadonlySet<string> = new Set([
 ])
 
 /** Headers that HTTP or gRPC set themselves. */
-const OWN_HEADERS =
+const RESERVED_HEADERS =
   /^(content-(type|length|encoding)|te|host|connection|keep-alive|upgrade|expect|transfer-encoding|proxy-connection|http2-settings)$/i
 
-const PAIRS = 'name:value, joined by ","'
+const PAIRS_SYNTAX = 'name:value, joined by ","'
 
-/** The settings of docs/tools/metrics.md. Their names are RocketMQ's, also those that begin with `metric`. */
+/** The metrics settings (docs/tools/metrics.md). The names are RocketMQ's, including those starting with `metric`. */
 export const metricsSettings = {
   metricsExporterType: word(
     'DISABLE',
     ['DISABLE', 'OTLP_GRPC', 'OTLP_HTTP', 'PROM', 'LOG'],
     'where a broker provides its metrics, besides httpPort. OTLP_GRPC, OTLP_HTTP: sends them to an OpenTelemetry collector. PROM: at a port of their own. LOG: in its log',
   ),
-  metricsGrpcExporterTarget: checked(
+  metricsGrpcExporterTarget: withValidation(
     text('', 'URL of the collector, for OTLP_GRPC and OTLP_HTTP. host:port means https://host:port'),
     'a URL such as http://collector:4317',
     checkTarget,
   ),
-  metricsGrpcExporterHeader: checked(secret('headers of the requests to the collector'), PAIRS, checkHeaders),
+  metricsGrpcExporterHeader: withValidation(
+    secret('headers of the requests to the collector'),
+    PAIRS_SYNTAX,
+    checkHeaders,
+  ),
   metricGrpcExporterIntervalInMills: integer(
     60_000,
     { min: 100, max: DAY_MS, unit: 'ms' },
@@ -49,7 +53,11 @@ export const metricsSettings = {
     'pause between two exports to the log',
   ),
   metricsInDelta: flag(false, 'whether counters are exported as their increase since the last export'),
-  metricsLabel: checked(text('', 'further labels of all metrics of a broker'), PAIRS, checkLabels),
+  metricsLabel: withValidation(
+    text('', 'further labels of all metrics of a broker'),
+    PAIRS_SYNTAX,
+    checkLabels,
+  ),
   metricsForRabbitmq: flag(
     false,
     "whether /metrics also has the rabbitmq_* series that RabbitMQ's board for Grafana reads",
@@ -77,7 +85,10 @@ export function targetUrlOf(given: string): string {
   return given.includes('://') ? given : `https://${given}`
 }
 
-/** @throws MqError badSetting if an export has no collector */
+/**
+ * Checks that an OTLP export has a collector address.
+ * @throws MqError badSetting
+ */
 export function checkMetricsTarget(config: {
   readonly metricsExporterType: string
   readonly metricsGrpcExporterTarget: string
@@ -91,8 +102,11 @@ export function checkMetricsTarget(config: {
   )
 }
 
-/** @param problemOf returns the end of a sentence about the setting; undefined if the text is valid */
-function checked(
+/**
+ * Adds validation to a setting.
+ * @param problemOf returns the error text that follows the setting's name, or undefined for a valid value
+ */
+function withValidation(
   setting: Setting<string>,
   bounds: string,
   problemOf: (given: string) => string | undefined,
@@ -105,7 +119,7 @@ function checked(
   return { ...setting, bounds, parse }
 }
 
-/** The text is not repeated, as it may have a password. */
+/** Returns what is wrong with a collector URL, without quoting the URL, which may contain a password. */
 function checkTarget(given: string): string | undefined {
   const url = targetUrlOf(given)
   if (/[@?#]/.test(url))
@@ -118,15 +132,15 @@ function checkTarget(given: string): string | undefined {
 function checkHeaders(given: string): string | undefined {
   const pairs = pairsOf(given)
   const wrong = pairs.findIndex(([name, value]) => !/^[\w.-]+$/.test(name) || !/^[ -~]+$/.test(value))
-  if (wrong >= 0) return `must be ${PAIRS}, in ASCII, but entry ${wrong + 1} is not`
-  const own = pairs.findIndex(([name]) => OWN_HEADERS.test(name))
+  if (wrong >= 0) return `must be ${PAIRS_SYNTAX}, in ASCII, but entry ${wrong + 1} is not`
+  const own = pairs.findIndex(([name]) => RESERVED_HEADERS.test(name))
   return own >= 0 ? `has a header that the protocol sets itself: remove entry ${own + 1}` : undefined
 }
 
 function checkLabels(given: string): string | undefined {
   for (const [name, value] of pairsOf(given)) {
     if (!/^(?!__)[a-zA-Z_]\w*$/.test(name) || value === '')
-      return `must be ${PAIRS}, with names of a-z A-Z 0-9 _, such as env:prod,zone:a, got "${given.slice(0, 100)}"`
+      return `must be ${PAIRS_SYNTAX}, with names of a-z A-Z 0-9 _, such as env:prod,zone:a, got "${given.slice(0, 100)}"`
     if (USED_LABELS.has(name)) return `has the label ${name}, which metrics have already: choose another name`
   }
   return undefined

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { counter, gauge, type Metric, one, type Samples, SERIES_MAX } from '../base/metric.ts'
+import { counter, gauge, type Metric, type Samples, SERIES_MAX, singleSample } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import { MetricsText } from './metrics-text.ts'
-import { Scrapers } from './scrapers.ts'
+import { ScrapeResponses } from './scrapers.ts'
 
 async function partsOf(clock: VirtualClock, metrics: readonly Metric<undefined>[]): Promise<string[]> {
   const text = new MetricsText(new WorkSlices(clock, 1000), { node_id: 'a' })
@@ -20,10 +20,10 @@ async function partsOf(clock: VirtualClock, metrics: readonly Metric<undefined>[
 describe('MetricsText', () => {
   it("has Prometheus' format, escapes labels and adds up equal ones", async () => {
     const samples = [
-      ...one(1, { topic: 'a"\\\n' }),
+      ...singleSample(1, { topic: 'a"\\\n' }),
       undefined,
-      ...one(2, { topic: 'b' }),
-      ...one(3, { topic: 'b' }),
+      ...singleSample(2, { topic: 'b' }),
+      ...singleSample(3, { topic: 'b' }),
     ]
     const metrics = [counter('in_total', 'In', ['topic'], () => samples), gauge('idle', 'Idle', [], () => [])]
     assert.deepEqual((await partsOf(new VirtualClock(0), metrics)).join('').split('\n'), [
@@ -58,7 +58,7 @@ describe('MetricsText', () => {
 
 describe('Scrapers', () => {
   it('closes the oldest responses that are not read, and all at a stop', () => {
-    const scrapers = new Scrapers()
+    const scrapers = new ScrapeResponses()
     const closed: number[] = []
     for (let id = 0; id < 8; id++) {
       const response = new EventEmitter()

@@ -1,10 +1,10 @@
 import { type Metric, type Sample, type Samples, seriesOf } from '../base/metric.ts'
 import type { WorkSlices } from '../base/work-slices.ts'
 
-/** Approximate number of characters in a part of the text. */
-const PART_LENGTH = 32 * 1024
+/** The approximate number of characters in one output chunk. */
+const CHUNK_LENGTH = 32 * 1024
 
-/** Writes metrics in Prometheus' text format 0.0.4, in slices. */
+/** Writes metrics in Prometheus' text format 0.0.4, in time slices. */
 export class MetricsText {
   readonly #slices: WorkSlices
   readonly #sharedLabels: string
@@ -17,7 +17,7 @@ export class MetricsText {
     this.#sharedLabels = labelText(sharedLabels)
   }
 
-  /** Adds metrics, and returns the parts of the text that are full. */
+  /** Appends metrics to the text, and yields each chunk that is full. */
   async *add<Source>(metrics: readonly Metric<Source>[], source: Source): AsyncGenerator<string> {
     for (const metric of metrics) {
       const { help, kind, name } = metric
@@ -31,8 +31,8 @@ export class MetricsText {
     for (const sample of samples) {
       if (this.#slices.isDue()) await this.#slices.pause()
       if (!sample) continue
-      this.#text += `${name}${this.#braced(labelText(sample.labels))} ${valueText(sample.value)}\n`
-      if (this.#text.length >= PART_LENGTH) yield this.takeRest()
+      this.#text += `${name}${this.#labelsInBraces(labelText(sample.labels))} ${valueText(sample.value)}\n`
+      if (this.#text.length >= CHUNK_LENGTH) yield this.takeRest()
     }
   }
 
@@ -43,7 +43,7 @@ export class MetricsText {
     return text
   }
 
-  #braced(labels: string): string {
+  #labelsInBraces(labels: string): string {
     const shared = this.#sharedLabels
     if (labels === '') return shared === '' ? '' : `{${shared}}`
     return shared === '' ? `{${labels}}` : `{${labels},${shared}}`

@@ -11,52 +11,62 @@ interface Source {
 }
 
 /**
- * Metrics of a Raft group. Each member reports its own view, so that a missing majority is visible.
- * Only the leader knows what the others lack.
+ * The Raft metrics. Each member reports its own view, so that a lost majority is visible. Only the leader knows how far
+ * the others lag.
  */
 export const raftMetrics: readonly Metric<Source>[] = [
-  ofGroup('ternmq_raft_has_leader', '1 if this member knows a leader', ({ leader }) => Number(leader !== '')),
-  ofGroup('ternmq_raft_is_leader', '1 if this member is the leader', (raft) => Number(isLeader(raft))),
-  ofGroup('ternmq_raft_term', 'Term of this member, which increases with each election', ({ term }) => term),
-  ofGroup('ternmq_raft_voters', 'Members that vote, and count for the majority', (raft) => raft.voterCount),
-  ofGroup(
+  memberGauge('ternmq_raft_has_leader', '1 if this member knows a leader', ({ leader }) =>
+    Number(leader !== ''),
+  ),
+  memberGauge('ternmq_raft_is_leader', '1 if this member is the leader', (raft) => Number(isLeader(raft))),
+  memberGauge(
+    'ternmq_raft_term',
+    'Term of this member, which increases with each election',
+    ({ term }) => term,
+  ),
+  memberGauge(
+    'ternmq_raft_voters',
+    'Members that vote, and count for the majority',
+    (raft) => raft.voterCount,
+  ),
+  memberGauge(
     'ternmq_raft_voters_reachable',
     'Voters that are connected to this member, including itself',
     (raft) => raft.reachableCount,
   ),
   {
-    ...ofGroup(
+    ...memberGauge(
       'ternmq_raft_elections_total',
       'Changes of the leader that this member has seen',
       (raft) => raft.electionCount,
     ),
     kind: 'counter',
   },
-  ofGroup(
+  memberGauge(
     'ternmq_raft_sync_seconds',
     'Duration of a sync of this member: the median of the last three, or the one under way',
     (raft) => (selfOf(raft)?.syncMs ?? 0) / 1000,
   ),
-  ofGroup(
+  memberGauge(
     'ternmq_raft_slow',
     '1 if the syncs of this member are persistently slower than those of the others',
     (raft) => Number(selfOf(raft)?.isSlow === true),
   ),
-  ofGroup(
+  memberGauge(
     'ternmq_raft_diverged',
     '1 if the log of this member differs from that of its group',
     ({ members, name }) => Number(members.some((each) => each.name === name && each.isDiverged)),
   ),
-  ofOthers('ternmq_raft_peer_up', '1 if another member is connected to the leader', (peer) =>
+  peerGauge('ternmq_raft_peer_up', '1 if another member is connected to the leader', (peer) =>
     Number(isMemberUp(peer)),
   ),
-  ofOthers('ternmq_raft_peer_in_sync', '1 if another member keeps up with the leader', ({ isInSync }) =>
+  peerGauge('ternmq_raft_peer_in_sync', '1 if another member keeps up with the leader', ({ isInSync }) =>
     Number(isInSync),
   ),
-  ofOthers('ternmq_raft_peer_lag_bytes', 'Bytes of the log that a connected member does not have', (peer) =>
+  peerGauge('ternmq_raft_peer_lag_bytes', 'Bytes of the log that a connected member does not have', (peer) =>
     isMemberUp(peer) ? peer.lagBytes : undefined,
   ),
-  ofOthers(
+  peerGauge(
     'ternmq_raft_peer_lag_seconds',
     'Age of the oldest message that a connected member does not have',
     (peer) => (isMemberUp(peer) ? peer.lagMs / 1000 : undefined),
@@ -71,7 +81,7 @@ function isLeader({ leader, name }: RaftStatus): boolean {
   return leader === name
 }
 
-function ofGroup(name: string, help: string, value: (raft: RaftStatus) => number): Metric<Source> {
+function memberGauge(name: string, help: string, value: (raft: RaftStatus) => number): Metric<Source> {
   const samples = ({ replication }: Source): Sample[] => {
     const raft = replication?.raft
     return raft ? [{ labels: { member: raft.name }, value: value(raft) }] : []
@@ -79,8 +89,11 @@ function ofGroup(name: string, help: string, value: (raft: RaftStatus) => number
   return { name, help, kind: 'gauge', labels: ['member'], samples }
 }
 
-/** @param value undefined if the member has no value now */
-function ofOthers(
+/**
+ * Creates a gauge that the leader reports for each other member.
+ * @param value returns undefined to omit a member
+ */
+function peerGauge(
   name: string,
   help: string,
   value: (peer: MemberStatus) => number | undefined,

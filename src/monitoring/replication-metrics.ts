@@ -16,7 +16,7 @@ export const replicationMetrics: readonly Metric<Source>[] = [
     name: 'ternmq_slaves_connected',
     help: 'Slaves that copy the log of this master',
     kind: 'gauge',
-    // without a label, a slave would have the value 0
+    // With a label, a slave reports no sample. Without one, it would report 0.
     labels: ['broker_role'],
     samples: ({ replication }) => {
       if (!replication || replication.raft || replication.role === 'SLAVE') return []
@@ -24,22 +24,22 @@ export const replicationMetrics: readonly Metric<Source>[] = [
       return [{ labels: { broker_role: replication.role }, value: connected }]
     },
   },
-  ofSlaves(
+  slaveGauge(
     'ternmq_slave_in_sync',
     '1 if a slave has all messages of its master that are older than 5 s',
     (slave) => Number(slave.isInSync),
   ),
-  ofSlaves(
+  slaveGauge(
     'ternmq_slave_diverged',
     '1 if a slave has messages that its master does not have, and is refused',
     (slave) => Number(slave.isDiverged),
   ),
-  ofSlaves(
+  slaveGauge(
     'ternmq_slave_lag_bytes',
     'Bytes of the log that a connected slave does not have',
     (slave, isOwn) => (isOwn || slave.problem !== '' ? undefined : slave.lagBytes),
   ),
-  ofSlaves(
+  slaveGauge(
     'ternmq_slave_lag_seconds',
     'Age of the oldest message that a connected slave does not have',
     (slave, isOwn) => (isOwn || slave.problem !== '' ? undefined : slave.lagMs / 1000),
@@ -58,8 +58,11 @@ export const replicationMetrics: readonly Metric<Source>[] = [
   },
 ]
 
-/** @param value undefined if the slave has no value now. `isOwn`: it reports itself */
-function ofSlaves(
+/**
+ * Creates a gauge with one sample per slave.
+ * @param value returns undefined to omit a slave. `isOwn` is true if the slave reports itself
+ */
+function slaveGauge(
   name: string,
   help: string,
   value: (slave: ReplicaStatus, isOwn: boolean) => number | undefined,

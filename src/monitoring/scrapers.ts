@@ -1,4 +1,4 @@
-/** Responses that may wait for their reader at the same time. Each keeps some megabytes. */
+/** How many `/metrics` responses may wait for slow clients at once. Each holds a few megabytes. */
 const STALLED_MAX = 4
 
 /** The part of Node's `ServerResponse` that is needed. */
@@ -8,11 +8,11 @@ interface Response {
   once(event: 'close', listener: () => void): unknown
 }
 
-/** The unfinished responses of `/metrics`. Limits the memory for clients that do not read theirs. */
-export class Scrapers {
+/** Tracks unfinished `/metrics` responses, to limit the memory held for clients that do not read. */
+export class ScrapeResponses {
   readonly #responses = new Set<Response>()
 
-  /** Adds a response, and closes the oldest ones that wait for their reader if these are too many. */
+  /** Tracks a response. If too many responses wait for slow clients, closes the oldest of them. */
   add(response: Response): void {
     const stalled = [...this.#responses].filter(({ writableNeedDrain }) => writableNeedDrain)
     for (const each of stalled.slice(0, -STALLED_MAX)) each.destroy()

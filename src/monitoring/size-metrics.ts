@@ -1,17 +1,17 @@
 import { messageOf } from '../base/errors.ts'
-import { distinct, gauge, type Metric, one, type Samples } from '../base/metric.ts'
+import { gauge, type Metric, type Samples, singleSample, withDistinctLabels } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
 import { shownRetention } from '../broker/retention/retention-rule.ts'
 import { localBytesOf, type Size, type StoreSize } from '../broker/retention/topic-sizes.ts'
 import type { Retention } from '../protocol/body/topic-retention.ts'
 
-/** After this time a scrape takes the sizes of the one before. The measurement continues. */
+/** How long a scrape waits for new sizes before it uses the previous ones. The measurement continues. */
 const WAIT_MS_MAX = 1000
 
-/** Only so many topics get series: the largest ones. */
+/** Only this many of the largest topics get size series. */
 const TOPICS_MAX = 1000
 
-/** The sizes for one scrape. */
+/** The store and topic sizes for one scrape. */
 export interface Sizes {
   readonly store: StoreSize | undefined
   readonly topics: readonly (readonly [string, Size])[]
@@ -38,33 +38,37 @@ export async function sizesOf(broker: Broker): Promise<Sizes> {
 }
 
 export const sizeMetrics: readonly Metric<Source>[] = [
-  ofStore('ternmq_store_live_bytes', 'Bytes of the messages that are kept', 'liveBytes'),
-  ofStore(
+  storeSizeGauge('ternmq_store_live_bytes', 'Bytes of the messages that are kept', 'liveBytes'),
+  storeSizeGauge(
     'ternmq_store_dead_bytes',
     'Bytes of deleted messages and topics that are not free yet',
     'deadBytes',
   ),
-  ofTopics('ternmq_topic_size_bytes', 'Bytes of the messages', ({ liveBytes }) => liveBytes),
-  ofTopics(
+  topicSizeGauge('ternmq_topic_size_bytes', 'Bytes of the messages', ({ liveBytes }) => liveBytes),
+  topicSizeGauge(
     'ternmq_topic_dead_bytes',
     'Bytes of deleted messages that are not free yet',
     ({ deadBytes }) => deadBytes,
   ),
   ifTiered(
-    ofStore('ternmq_store_remote_bytes', 'Bytes of the messages that only the bucket has', 'remoteBytes'),
+    storeSizeGauge(
+      'ternmq_store_remote_bytes',
+      'Bytes of the messages that only the bucket has',
+      'remoteBytes',
+    ),
   ),
-  ifTiered(ofTopics('ternmq_topic_local_bytes', 'Bytes of the messages on the disk', localBytesOf)),
+  ifTiered(topicSizeGauge('ternmq_topic_local_bytes', 'Bytes of the messages on the disk', localBytesOf)),
   ifTiered(
-    ofTopics(
+    topicSizeGauge(
       'ternmq_topic_remote_bytes',
       'Bytes of the messages that only the bucket has',
       ({ remoteBytes }) => remoteBytes,
     ),
   ),
-  ofTopics('ternmq_topic_retention_seconds', 'Time for which messages are kept, or -1', (_, { ms }) =>
+  topicSizeGauge('ternmq_topic_retention_seconds', 'Time for which messages are kept, or -1', (_, { ms }) =>
     ms < 0 ? -1 : ms / 1000,
   ),
-  ofTopics(
+  topicSizeGauge(
     'ternmq_topic_retention_bytes',
     'Bytes that each queue keeps, or -1',
     (_, { bytes }) => bytes ?? -1,
@@ -75,14 +79,14 @@ function ifTiered(metric: Metric<Source>): Metric<Source> {
   return { ...metric, samples: (source) => (source.broker.tiering ? metric.samples(source) : []) }
 }
 
-function ofStore(name: string, help: string, field: keyof Size): Metric<Source> {
+function storeSizeGauge(name: string, help: string, field: keyof Size): Metric<Source> {
   return gauge(name, help, [], async ({ sizes }) => {
     const { store } = await sizes
-    return store ? one(store[field]) : []
+    return store ? singleSample(store[field]) : []
   })
 }
 
-function ofTopics(
+function topicSizeGauge(
   name: string,
   help: string,
   value: (size: Size, retention: Retention) => number,
@@ -94,5 +98,5 @@ function ofTopics(
       value: value(size, shownRetention(policies.of(topic), brokerMs)),
     }))
   }
-  return distinct(gauge(name, `${help}, for the ${TOPICS_MAX} largest topics`, ['topic'], samples))
+  return withDistinctLabels(gauge(name, `${help}, for the ${TOPICS_MAX} largest topics`, ['topic'], samples))
 }

@@ -2,14 +2,14 @@ import type { Broker } from '../broker/broker.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 
 /**
- * A member knows how many bytes it lacks, but not their age. This is more than the largest message, which can be
- * on its way to a member that is in sync.
+ * The lag above which a Raft member is not in sync. It is in bytes, as a member does not know the lag's age, and
+ * exceeds the largest message, which may be in transit.
  */
 const LAG_BYTES_MAX = 16 * 1024 * 1024
 
 /**
- * Why the group of a broker could not do without one of the others. Undefined for a broker that accepts messages
- * itself and lacks none, and for a copy that is in sync.
+ * Returns why a broker's group could not afford to lose another member. Undefined for an in-sync replica, and for a
+ * master or leader that lacks no messages.
  */
 export function syncProblem(status: ReplicationStatus | undefined): string | undefined {
   if (status?.role !== 'SLAVE') return (!status?.self.isInSync && status?.self.problem) || undefined
@@ -23,7 +23,7 @@ export function syncProblem(status: ReplicationStatus | undefined): string | und
 }
 
 /**
- * Why a replica could not serve its queues at once after a takeover. A load that fails does not count: it may fail at
+ * Returns why a replica could not serve its queues right after a takeover. A failed load does not count: it may fail on
  * all replicas, which still serve topics.
  */
 export function loadProblem(broker: Broker | undefined): string | undefined {

@@ -1,9 +1,9 @@
-import { asLocalChange, asQuery, type Declarations } from '../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../auth/requests/declaration.ts'
 import { onCluster } from '../auth/requests/rights.ts'
 import { MqError } from '../base/errors.ts'
 import type { Logger } from '../base/host.ts'
 import type { Peer } from '../base/peer.ts'
-import type { HandlerFamily } from '../protocol/frame/request.ts'
+import type { HandlersByCode } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { changeResponse } from '../protocol/model/unused-settings.ts'
 import type { NamesrvConfig } from './namesrv-config.ts'
@@ -26,7 +26,7 @@ export interface ConfigPort {
 export const namesrvConfigRequests = {
   UPDATE_NAMESRV_CONFIG: asLocalChange(onCluster('Update')),
   GET_NAMESRV_CONFIG: asQuery(onCluster('Get')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Handlers for the settings of the NameServer. */
 export function configHandlers({
@@ -35,7 +35,7 @@ export function configHandlers({
   keepSettings,
   log,
   startOnly,
-}: ConfigPort): HandlerFamily {
+}: ConfigPort): HandlersByCode {
   return {
     [RequestCode.UPDATE_NAMESRV_CONFIG]: ({ peer, body }) => {
       if (!mayChangeConfig(peer))

@@ -8,23 +8,21 @@ import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
 import { JsonFields, readText } from '../protocol/json/json-fields.ts'
 import { checkName } from './routes/name-limits.ts'
 
-/**
- * Namespace whose keys are topics, with their queues by broker as values: `broker-a:4;broker-b:4`.
- */
+/** KV namespace of ordered topics. A key is a topic, and its value the queue counts: `broker-a:4;broker-b:4`. */
 export const ORDER_TOPIC_CONFIG = 'ORDER_TOPIC_CONFIG'
 
 /** Limits of a `KvConfig`, since each change writes the whole configuration to disk. */
 export interface KvLimits {
   readonly namespacesMax: number
-  /** Number of keys in all namespaces. */
+  /** Maximum number of keys in all namespaces together. */
   readonly keysMax: number
-  /** Characters of one value. */
+  /** Maximum number of characters of one value. */
   readonly valueCharsMax: number
-  /** Number of characters of all keys and values. */
+  /** Maximum number of characters of all keys and values together. */
   readonly charsMax: number
 }
 
-/** Enough for the order configuration of some 20,000 topics. */
+/** Default limits: enough for the `ORDER_TOPIC_CONFIG` entries of about 20,000 topics. */
 export const KV_LIMITS: KvLimits = {
   namespacesMax: 1000,
   keysMax: 20_000,
@@ -54,9 +52,9 @@ export class KvConfig {
   readonly #namespaces: Namespaces
   #keyCount = 0
   #charCount = 0
-  /** The current write, and the next one, which covers all changes made meanwhile. */
+  /** The running file write. `#nextWrite` follows it, and covers all changes made meanwhile. */
   #writing: Promise<void> | undefined
-  #waiting: Promise<void> | undefined
+  #nextWrite: Promise<void> | undefined
 
   /**
    * Reads the file.
@@ -107,7 +105,7 @@ export class KvConfig {
         `cannot set key ${key}: the configuration would have ${keyCount} keys and ${charCount} characters`,
       )
     }
-    this.#open(namespace).set(copiedString(key), copiedString(value))
+    this.#getOrCreateNamespace(namespace).set(copiedString(key), copiedString(value))
     this.#keyCount = keyCount
     this.#charCount = charCount
     this.onChange(namespace)
@@ -132,10 +130,10 @@ export class KvConfig {
    * Resolves when no write is pending. Errors are reported to the callers that made the changes.
    */
   async settled(): Promise<void> {
-    while (this.#writing || this.#waiting) await Promise.allSettled([this.#writing, this.#waiting])
+    while (this.#writing || this.#nextWrite) await Promise.allSettled([this.#writing, this.#nextWrite])
   }
 
-  #open(namespace: string): Map<string, string> {
+  #getOrCreateNamespace(namespace: string): Map<string, string> {
     const found = this.#namespaces.get(namespace)
     if (found) return found
     if (this.#namespaces.size >= this.#limits.namespacesMax) this.#dropEmptyNamespace(namespace)
@@ -166,11 +164,11 @@ export class KvConfig {
       })
       return this.#writing
     }
-    this.#waiting ??= this.#writing.then(ignored, ignored).then(() => {
-      this.#waiting = undefined
+    this.#nextWrite ??= this.#writing.then(ignoreResult, ignoreResult).then(() => {
+      this.#nextWrite = undefined
       return this.#save()
     })
-    return this.#waiting
+    return this.#nextWrite
   }
 
   async #write(): Promise<void> {
@@ -183,8 +181,8 @@ export class KvConfig {
   }
 }
 
-/** An error of the previous write was already reported to its callers. */
-function ignored(): void {}
+/** Ignores the outcome of the previous write, which was already reported to its callers. */
+function ignoreResult(): void {}
 
 /** Creates a folder and syncs its name, so that it survives a power failure. */
 export function makeDirectory(disk: Disk, path: string): void {
@@ -192,10 +190,10 @@ export function makeDirectory(disk: Disk, path: string): void {
   disk.mkdirSync(path)
   disk.syncDirSync(dirname(path))
   try {
-    // the store's own folder may be new too
+    // Sync the grandparent too, because the parent (the store's folder) may also be new.
     disk.syncDirSync(dirname(dirname(path)))
   } catch (error) {
-    // then this process has not created it
+    // Ignore a folder that cannot be synced, because this process cannot have created anything in it.
     if (!['EACCES', 'EPERM', 'EROFS', 'EINVAL'].includes(errnoOf(error) ?? '')) throw error
   }
 }

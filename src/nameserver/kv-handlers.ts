@@ -1,7 +1,7 @@
-import { asLocalChange, asQuery, type Declarations } from '../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../auth/requests/declaration.ts'
 import { onCluster } from '../auth/requests/rights.ts'
 import { encodeKvTable } from '../protocol/body/kv-table.ts'
-import type { HandlerFamily, Response } from '../protocol/frame/request.ts'
+import type { HandlersByCode, Response } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { KvConfig } from './kv-config.ts'
@@ -11,10 +11,10 @@ export const kvRequests = {
   GET_KV_CONFIG: asQuery(onCluster('Get')),
   DELETE_KV_CONFIG: asLocalChange(onCluster('Update')),
   GET_KVLIST_BY_NAMESPACE: asQuery(onCluster('Get', 'List')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Handlers for the KV configuration. */
-export function kvHandlers(kv: Pick<KvConfig, 'get' | 'list' | 'put' | 'delete'>): HandlerFamily {
+export function kvHandlers(kv: Pick<KvConfig, 'get' | 'list' | 'put' | 'delete'>): HandlersByCode {
   return {
     [RequestCode.PUT_KV_CONFIG]: async (request) => {
       await kv.put(request.text('namespace'), request.text('key'), request.text('value'))
@@ -37,7 +37,7 @@ export function kvHandlers(kv: Pick<KvConfig, 'get' | 'list' | 'put' | 'delete'>
   }
 }
 
-/** RocketMQ's text. */
+/** Returns the response for a missing key or namespace, with RocketMQ's wording. */
 function notFound(what: string): Response {
   return { code: ResponseCode.QUERY_NOT_FOUND, remark: `No config item, ${what}` }
 }

@@ -3,10 +3,10 @@ import { MqError } from '../base/errors.ts'
 import type { Clock, Disk, Logger, Timer } from '../base/host.ts'
 import type { Peer } from '../base/peer.ts'
 import { INDENTED_JSON } from '../base/saved-state.ts'
-import { SparseLog } from '../base/sparse-log.ts'
+import { RateLimitedLog } from '../base/sparse-log.ts'
 import { StateFile } from '../base/store-file.ts'
 import { WorkSlices } from '../base/work-slices.ts'
-import type { HandlerFamily } from '../protocol/frame/request.ts'
+import type { HandlersByCode } from '../protocol/frame/request.ts'
 import { parseHolder, RAFT_GROUPS_NAMESPACE } from '../protocol/model/group-lineage.ts'
 import { configHandlers } from './config-handlers.ts'
 import { KV_FILE, KvConfig, makeDirectory, ORDER_TOPIC_CONFIG } from './kv-config.ts'
@@ -15,12 +15,11 @@ import { NamesrvConfig, type NamesrvSettings } from './namesrv-config.ts'
 import { brokerHandlers, type SendToPeer } from './routes/broker-handlers.ts'
 import { hasAllTopics } from './routes/broker-table.ts'
 import { DirectRoutes } from './routes/direct-routes.ts'
-import { KeptFile } from './routes/kept-file.ts'
+import { KeptQueuesFile } from './routes/kept-file.ts'
 import { routeHandlers } from './routes/route-handlers.ts'
 import { type BrokerAddress, RouteTable } from './routes/route-table.ts'
-import { type TopicPort, topicHandlers } from './routes/topic-handlers.ts'
+import { type TopicHandlerParts, topicHandlers } from './routes/topic-handlers.ts'
 
-/** Options of a `NameServer`. */
 export interface NameServerOptions {
   readonly host: { readonly clock: Clock; readonly disk: Disk; readonly log: Logger }
   /**
@@ -33,7 +32,7 @@ export interface NameServerOptions {
    * do so (rule R24).
    */
   readonly mayChangeConfig: (peer: Peer) => boolean
-  /** Whether brokers start with it. `needWaitForService` then has no effect, as clients can send at once. */
+  /** Whether brokers start together with this NameServer. If so, `needWaitForService` has no effect. */
   readonly hasOwnBrokers?: boolean
   /** Clients that connect to this port get the direct addresses of brokers. Default: there is none. */
   readonly directPort?: number
@@ -45,12 +44,12 @@ export interface NameServerOptions {
   readonly startOnly?: readonly string[]
   /** Path of the file with settings that were changed at run time. Default: they are lost in a restart. */
   readonly settingsPath?: string
-  /** Path of the file with the queues of groups that are down. Default: they are lost in a restart. */
+  /** Path of the file with the queues of broker groups that are down. Default: they are lost in a restart. */
   readonly keptPath?: string
 }
 
-/** Time for running brokers to register after a restart. Clients wait 3 s for a route. */
-const START_MS = 2500
+/** How long route requests wait after a restart, so that brokers can register. Clients time out after 3 s. */
+const STARTUP_GRACE_MS = 2500
 
 export const NAMESRV_SETTINGS_FILE = new StateFile<object>('namesrv/dynamic.json', {
   about: 'NameServer settings that were changed at run time',
@@ -69,9 +68,9 @@ export class NameServer {
   readonly #options: NameServerOptions
   readonly #config: NamesrvConfig
   readonly #routes: RouteTable
-  readonly #keptFile: KeptFile | undefined
+  readonly #keptFile: KeptQueuesFile | undefined
   readonly #startedMs: number
-  #scan: Timer | undefined
+  #scanTimer: Timer | undefined
   #isSweeping = false
 
   /**
@@ -84,29 +83,29 @@ export class NameServer {
     this.#config = new NamesrvConfig(settings, { kvConfigPath, ...facts })
     if (settingsPath !== undefined) {
       const file = NAMESRV_SETTINGS_FILE.at(host.disk, settingsPath)
-      file.mend(host)
+      file.repair(host)
       file.readInto((content) => this.#config.restore(content))
     }
-    KV_FILE.at(host.disk, kvConfigPath).mend(host)
+    KV_FILE.at(host.disk, kvConfigPath).repair(host)
     this.kv = new KvConfig(host.disk, kvConfigPath)
     this.#routes = new RouteTable(this.#config.values)
-    this.#keptFile = keptPath === undefined ? undefined : new KeptFile(host, keptPath, this.#routes)
-    this.#routes.onChange = () => this.#keptFile?.changed()
-    this.#routes.onLeftovers = () => void this.#sweep()
+    this.#keptFile = keptPath === undefined ? undefined : new KeptQueuesFile(host, keptPath, this.#routes)
+    this.#routes.onChange = () => this.#keptFile?.scheduleSave()
+    this.#routes.onSweepNeeded = () => void this.#sweep()
     this.#startedMs = host.clock.monoMs()
     this.#scanLater()
   }
 
   /**
    * Returns the handlers for all requests to a NameServer, by code.
-   * @param sendToPeer sends a request to a broker over its own connection. Without it, the broker
-   *   that registered last gets a disputed name
-   * @param listedFor Default: lists have all topics
+   * @param sendToPeer sends a request to a broker over its own connection. Without it, the broker that registered last
+   * gets a disputed name
+   * @param listedFor returns the filter for the topics that a client may see. Default: all topics
    */
   handlers(
-    sendToPeer: SendToPeer = unreachable,
-    listedFor: TopicPort['listedFor'] = () => undefined,
-  ): HandlerFamily {
+    sendToPeer: SendToPeer = rejectSendToPeer,
+    listedFor: TopicHandlerParts['listedFor'] = () => undefined,
+  ): HandlersByCode {
     const [routes, kv, config] = [this.#routes, this.kv, this.#config]
     const { directPort = 0, host, mayChangeConfig } = this.#options
     const direct = new DirectRoutes({ membersOf: (name) => routes.membersOf(name), directPort })
@@ -132,7 +131,7 @@ export class NameServer {
         orderTopicConfs: () =>
           settings.returnOrderTopicConfigToBroker ? kv.list(ORDER_TOPIC_CONFIG) : undefined,
         log,
-        refusalLog: new SparseLog(log, host.clock),
+        refusalLog: new RateLimitedLog(log, host.clock),
         sendToPeer,
       }),
       ...topicHandlers({ routes, settings, clock: host.clock, log, listedFor }),
@@ -140,14 +139,14 @@ export class NameServer {
       ...configHandlers({
         config,
         mayChangeConfig,
-        keepSettings: (content) => this.#keep(content),
+        keepSettings: (content) => this.#saveSettings(content),
         log,
         startOnly: this.#options.startOnly,
       }),
     }
   }
 
-  /** See `KeptGroups.isIsolated`. */
+  /** Whether this NameServer seems cut off from the cluster: it has only Raft groups, and none has a leader. */
   get isIsolated(): boolean {
     return this.#routes.kept.isIsolated(this.#options.host.clock.monoMs())
   }
@@ -157,14 +156,14 @@ export class NameServer {
     this.#logRemoved(this.#routes.connectionClosed(peerId), 'broker removed: its connection was closed')
   }
 
-  /** Stops the checks and waits for pending writes. */
+  /** Stops checking for inactive brokers, and waits for pending file writes. */
   async stop(): Promise<void> {
-    this.#scan?.cancel()
-    this.#scan = undefined
+    this.#scanTimer?.cancel()
+    this.#scanTimer = undefined
     await Promise.all([this.kv.settled(), this.#keptFile?.stop()])
   }
 
-  #keep(content: object): void {
+  #saveSettings(content: object): void {
     const { host, settingsPath } = this.#options
     if (settingsPath === undefined) return
     makeDirectory(host.disk, dirname(settingsPath))
@@ -180,20 +179,19 @@ export class NameServer {
 
   #isStarting(): boolean {
     const routes = this.#routes
-    if (this.#options.host.clock.monoMs() - this.#startedMs >= START_MS) return false
+    if (this.#options.host.clock.monoMs() - this.#startedMs >= STARTUP_GRACE_MS) return false
     const restored = this.#keptFile?.restored ?? []
     const hasRegistered = (name: string): boolean => [...routes.membersOf(name)].some(hasAllTopics)
-    return restored.length === 0 ? routes.kept.hasReturned : !restored.every(hasRegistered)
+    return restored.length === 0 ? routes.kept.hasBrokerReregistered : !restored.every(hasRegistered)
   }
 
   #scanLater(): void {
     const { clock } = this.#options.host
     const intervalMs = this.#config.values.scanNotActiveBrokerInterval
     const dueMs = clock.monoMs() + intervalMs
-    this.#scan = clock.after(intervalMs, () => {
+    this.#scanTimer = clock.after(intervalMs, () => {
       const nowMs = clock.monoMs()
-      // skip this check if it is late: the process was suspended and must first read the heartbeats
-      // that arrived meanwhile
+      // Skip a late check: the process was suspended, and must first read the heartbeats that arrived meanwhile.
       if (nowMs - dueMs <= intervalMs)
         this.#logRemoved(this.#routes.expire(nowMs), 'broker removed: it sent no heartbeat')
       this.#scanLater()
@@ -206,7 +204,7 @@ export class NameServer {
     this.#isSweeping = true
     const slices = new WorkSlices(this.#options.host.clock)
     do await slices.pause()
-    while (this.#scan && !this.#routes.sweep())
+    while (this.#scanTimer && !this.#routes.sweep())
     this.#isSweeping = false
   }
 
@@ -215,6 +213,6 @@ export class NameServer {
   }
 }
 
-const unreachable: SendToPeer = async () => {
+const rejectSendToPeer: SendToPeer = async () => {
   throw new MqError('connectionLost', 'requests to brokers are not supported here')
 }

@@ -22,21 +22,24 @@ interface Setting<Value> {
  * path, class or command.
  */
 export const namesrvSettings = {
-  orderMessageEnable: flag(false, 'includes the order configuration of a topic in its route'),
-  returnOrderTopicConfigToBroker: flag(
+  orderMessageEnable: booleanSetting(false, 'includes the order configuration of a topic in its route'),
+  returnOrderTopicConfigToBroker: booleanSetting(
     true,
     'responds to registrations with the order configuration of all topics',
   ),
-  enableAllTopicList: flag(true, 'allows clients to list all topics'),
-  enableTopicList: flag(true, 'allows clients to list the topics of a cluster, and of units'),
-  supportActingMaster: flag(false, 'shows a slave as master while the master is not registered'),
-  deleteTopicWithBrokerRegistration: flag(false, 'deletes topics that are missing in a registration'),
-  needWaitForService: flag(
+  enableAllTopicList: booleanSetting(true, 'allows clients to list all topics'),
+  enableTopicList: booleanSetting(true, 'allows clients to list the topics of a cluster, and of units'),
+  supportActingMaster: booleanSetting(false, 'shows a slave as master while the master is not registered'),
+  deleteTopicWithBrokerRegistration: booleanSetting(
+    false,
+    'deletes topics that are missing in a registration',
+  ),
+  needWaitForService: booleanSetting(
     false,
     'returns no routes in the first seconds after the start, except in ternmq start',
   ),
-  waitSecondsForService: integer(45, 0, 3600, 'number of these seconds'),
-  scanNotActiveBrokerInterval: integer(
+  waitSecondsForService: integerSetting(45, 0, 3600, 'number of these seconds'),
+  scanNotActiveBrokerInterval: integerSetting(
     5000,
     100,
     600_000,
@@ -44,13 +47,13 @@ export const namesrvSettings = {
   ),
 }
 
-/** Values of all settings. */
+/** The values of all NameServer settings. */
 export type NamesrvSettings = {
   readonly [Name in keyof typeof namesrvSettings]: (typeof namesrvSettings)[Name]['fallback']
 }
 
 /** Read-only values that tools expect among the settings. */
-const FACTS: Readonly<Record<string, string>> = {
+const READ_ONLY_VALUES: Readonly<Record<string, string>> = {
   clusterTest: 'false',
   configBlackList: 'configBlackList;configStorePath;kvConfigPath',
   enableControllerInNamesrv: 'false',
@@ -61,12 +64,12 @@ const FACTS: Readonly<Record<string, string>> = {
 /** RocketMQ's settings that only apply after a restart. */
 const RESTART_ONLY = ['configBlackList', 'configStorePath', 'kvConfigPath', 'rocketmqHome']
 
-/** Longer requests are refused without parsing them. Real ones have a few lines. */
+/** Size limit of a request that changes settings. Longer ones are refused unparsed; real ones have a few lines. */
 const TEXT_BYTES_MAX = 65_536
 
 /** Current settings of a NameServer. */
 export class NamesrvConfig {
-  readonly #facts: Readonly<Record<string, string>>
+  readonly #readOnlyValues: Readonly<Record<string, string>>
   readonly #values: { -readonly [Name in keyof NamesrvSettings]: NamesrvSettings[Name] }
   #changed: Readonly<Record<string, string>> = {}
   #unused: UnusedSettings = new Map()
@@ -79,7 +82,7 @@ export class NamesrvConfig {
     const values: Record<string, unknown> = {}
     for (const [name, { fallback }] of Object.entries(namesrvSettings)) values[name] = fallback
     this.#values = { ...(values as NamesrvSettings), ...given }
-    this.#facts = { ...FACTS, ...facts }
+    this.#readOnlyValues = { ...READ_ONLY_VALUES, ...facts }
   }
 
   /** Current values. The object stays the same and is updated. */
@@ -88,8 +91,8 @@ export class NamesrvConfig {
   }
 
   /**
-   * Applies the changes of an earlier run.
-   * @param content as `change` has passed it to `keep`
+   * Applies the setting changes that were saved before the last restart.
+   * @param content the object that `change` passed to its `keep` callback
    * @throws MqError badSetting
    */
   restore(content: object): void {
@@ -120,7 +123,7 @@ export class NamesrvConfig {
     const applied: Record<string, string> = {}
     const unknown = new Map<string, string>()
     for (const [name, text] of parseJavaProperties(properties.toString('utf8'))) {
-      if (RESTART_ONLY.includes(name) || Object.hasOwn(this.#facts, name))
+      if (RESTART_ONLY.includes(name) || Object.hasOwn(this.#readOnlyValues, name))
         throw new MqError('noPermission', `setting ${name} cannot be changed at run time`)
       if (isNamesrvSetting(name)) applied[name] = text.trim()
       else if (startOnly.includes(name))
@@ -139,7 +142,7 @@ export class NamesrvConfig {
   /** Returns all settings as a properties text, sorted by name, for GET_NAMESRV_CONFIG. */
   text(): string {
     const unused = shownUnused([...this.#unused].filter(([name]) => !isNamesrvSetting(name)))
-    const texts = new Map<string, string>(Object.entries({ ...unused, ...this.#facts }))
+    const texts = new Map<string, string>(Object.entries({ ...unused, ...this.#readOnlyValues }))
     for (const [name, value] of Object.entries(this.#values)) texts.set(name, String(value))
     return javaPropertiesText([...texts].sort(([one], [other]) => (one < other ? -1 : 1)))
   }
@@ -151,7 +154,7 @@ export function isNamesrvSetting(name: string): name is keyof NamesrvSettings {
 }
 
 /**
- * Reads those of the texts that are settings of the NameServer.
+ * Parses the entries of `texts` that are NameServer settings, and ignores the others.
  * @throws MqError badSetting
  */
 export function namesrvValuesOf(texts: Readonly<Record<string, string>>): Partial<NamesrvSettings> {
@@ -161,7 +164,7 @@ export function namesrvValuesOf(texts: Readonly<Record<string, string>>): Partia
   return values
 }
 
-function flag(fallback: boolean, about: string): Setting<boolean> {
+function booleanSetting(fallback: boolean, about: string): Setting<boolean> {
   const parse = (name: string, text: string): boolean => {
     const value = booleanOf(text)
     if (value !== undefined) return value
@@ -170,7 +173,7 @@ function flag(fallback: boolean, about: string): Setting<boolean> {
   return { fallback, about, parse }
 }
 
-function integer(fallback: number, min: number, max: number, about: string): Setting<number> {
+function integerSetting(fallback: number, min: number, max: number, about: string): Setting<number> {
   const parse = (name: string, text: string): number => {
     const value = integerOf(text, { min, max })
     if (value !== undefined) return value

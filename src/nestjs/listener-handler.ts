@@ -5,14 +5,14 @@ import { isRequest } from '../client/message/reply.ts'
 import type { Producer } from '../client/producer/producer.ts'
 import { type Codec, json } from '../client/typed-topic.ts'
 import { RocketContext } from './rocket-context.ts'
-import type { ListenerMark } from './rocket-listener.ts'
+import type { ListenerMetadata } from './rocket-listener.ts'
 
 /** Calls the method of a listener through Nest's guards, interceptors, pipes and filters. */
 export type ListenerCall = (payload: unknown, context: RocketContext) => Promise<unknown>
 
 /** Creates the consumer handler of a listener. */
 export function listenerHandler(
-  { options, replies }: ListenerMark,
+  { options, replies }: ListenerMetadata,
   call: ListenerCall,
   producer: Producer,
 ): Handler {

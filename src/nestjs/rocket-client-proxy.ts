@@ -6,7 +6,7 @@ import type { Producer, ProducerOptions } from '../client/producer/producer.ts'
 
 /** Options of a client for Nest's microservices. */
 export interface RocketClientProxyOptions {
-  /** The cluster. */
+  /** The options for connecting to the cluster. */
   readonly connect: ConnectOptions
   /** Options of the producer that sends the requests and events. */
   readonly producer?: ProducerOptions
@@ -35,7 +35,7 @@ export class RocketClientProxy extends ClientProxy {
     await (await connecting)?.client.close()
   }
 
-  /** Returns a promise of the `Producer`. */
+  /** Returns a promise of the underlying `Producer`. */
   unwrap<Unwrapped>(): Unwrapped {
     return this.connect() as Unwrapped
   }

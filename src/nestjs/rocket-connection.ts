@@ -4,18 +4,18 @@ import type { Client } from '../client/client.ts'
 import type { Consumer } from '../client/consumer/consumer.ts'
 import type { Producer } from '../client/producer/producer.ts'
 import { listenerHandler } from './listener-handler.ts'
-import { type ListenerMark, listenerMarksOf } from './rocket-listener.ts'
+import { type ListenerMetadata, listenerMetadataOf } from './rocket-listener.ts'
 import {
   type RocketTransactionListener,
   type RocketTransactions,
-  transactionMarkOf,
+  transactionListenerOptionsOf,
 } from './rocket-transactions.ts'
 import { DEFAULT_CONNECTION } from './tokens.ts'
 
 /** Metadata key of Nest's own parameter decorators (ROUTE_ARGS_METADATA). */
 const PARAMETERS_KEY = '__routeArguments__'
 
-/** Nest resolves only the parameters of decorators that `createParamDecorator` has created. */
+/** A parameter factory that resolves nothing, so that Nest fills only parameters from `createParamDecorator`. */
 const noOwnParameters = { exchangeKeyForValue: (): undefined => undefined }
 
 export interface RocketConnectionParts {
@@ -39,15 +39,15 @@ interface ProviderInstance {
 type Method = (...args: unknown[]) => unknown
 
 interface Listener {
-  readonly mark: ListenerMark
+  readonly mark: ListenerMetadata
   readonly instance: object
   readonly name: string
   readonly method: Method
 }
 
 /**
- * Connection of an application. Its listeners start after the application has started. At shutdown,
- * the listeners are drained first, and the client is closed last.
+ * A Nest application's connection to a cluster. Its listeners start after the application. At shutdown, the listeners
+ * are drained first, and the client is closed last.
  */
 export class RocketConnection implements OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown {
   readonly #parts: RocketConnectionParts
@@ -64,7 +64,7 @@ export class RocketConnection implements OnApplicationBootstrap, OnModuleDestroy
         for (const listener of this.#listenersOf(provider)) await this.#start(listener)
       }
     } catch (error) {
-      // Nest calls no shutdown hooks if the start fails
+      // Close the client here, because Nest calls no shutdown hooks if the start fails.
       await this.#parts.client.close()
       throw error
     }
@@ -97,7 +97,9 @@ export class RocketConnection implements OnApplicationBootstrap, OnModuleDestroy
     for (const name of this.#parts.scanner.getAllMethodNames(prototype)) {
       const method: unknown = Reflect.get(prototype, name)
       if (!isMethod(method)) continue
-      const marks = listenerMarksOf(method).filter(({ options }) => this.#isMine(options.connection))
+      const marks = listenerMetadataOf(method).filter(({ options }) =>
+        this.#isThisConnection(options.connection),
+      )
       if (marks.length > 0 && !isStatic) {
         throw new Error(
           `${instance.constructor.name}.${name}: a provider with listeners cannot be request-scoped`,
@@ -108,8 +110,8 @@ export class RocketConnection implements OnApplicationBootstrap, OnModuleDestroy
   }
 
   #addTransactions(instance: object): void {
-    const mark = transactionMarkOf(instance.constructor)
-    if (!mark || !this.#isMine(mark.connection)) return
+    const mark = transactionListenerOptionsOf(instance.constructor)
+    if (!mark || !this.#isThisConnection(mark.connection)) return
     if (!isTransactionListener(instance)) {
       throw new Error(
         `transaction listener ${instance.constructor.name} must have the methods execute and check`,
@@ -132,7 +134,7 @@ export class RocketConnection implements OnApplicationBootstrap, OnModuleDestroy
     void consumer.run(listenerHandler(mark, call, producer))
   }
 
-  #isMine(connection: string | undefined): boolean {
+  #isThisConnection(connection: string | undefined): boolean {
     return (connection ?? DEFAULT_CONNECTION) === this.#parts.name
   }
 }

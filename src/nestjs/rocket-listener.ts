@@ -14,14 +14,14 @@ export interface RocketListenerOptions extends Omit<ConsumerOptions, 'topic' | '
   readonly connection?: string
 }
 
-/** A decorator of a listener method. */
-export interface ListenerMark {
+/** The metadata that `@RocketListener` or `@RocketReply` attaches to a method. */
+export interface ListenerMetadata {
   readonly options: RocketListenerOptions
   /** Whether the return value is sent as a reply if the sender expects one. */
   readonly replies: boolean
 }
 
-const marks = new WeakMap<object, ListenerMark[]>()
+const marks = new WeakMap<object, ListenerMetadata[]>()
 
 /**
  * Calls a method of a provider for each message of the topics. If it throws, the message is
@@ -39,16 +39,16 @@ export function RocketReply(options: RocketListenerOptions): MethodDecorator {
   return mark({ options, replies: true })
 }
 
-/** Returns the listener decorators of a method. */
-export function listenerMarksOf(method: object): readonly ListenerMark[] {
+/** Returns the metadata of a method's listener decorators. */
+export function listenerMetadataOf(method: object): readonly ListenerMetadata[] {
   return marks.get(method) ?? []
 }
 
-function mark(one: ListenerMark): MethodDecorator {
+function mark(one: ListenerMetadata): MethodDecorator {
   return (_target, _name, descriptor) => {
     const method: unknown = descriptor.value
     if (typeof method !== 'function')
       throw new TypeError('@RocketListener and @RocketReply can only decorate methods')
-    marks.set(method, [...listenerMarksOf(method), one])
+    marks.set(method, [...listenerMetadataOf(method), one])
   }
 }

@@ -14,7 +14,7 @@ import { RocketContext } from './rocket-context.ts'
 
 /** Options of a server for Nest's microservices. */
 export interface RocketServerOptions {
-  /** The cluster. */
+  /** The options for connecting to the cluster. */
   readonly connect: ConnectOptions
   /** Options of the consumer. It subscribes to the topics of all patterns. */
   readonly consumer: Omit<ConsumerOptions, 'topic' | 'filter' | 'manualAck'>
@@ -78,7 +78,7 @@ export class RocketServer extends Server implements CustomTransportStrategy {
     else await result()
   }
 
-  /** An error is sent as the reply, so the request is not retried. */
+  /** Replies to a request with the handler's result. An error is sent as the reply, so the request is not retried. */
   async #answer(message: ReceivedMessage, result: () => Promise<unknown>): Promise<void> {
     let packet: WritePacket
     try {

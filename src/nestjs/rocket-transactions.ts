@@ -37,8 +37,8 @@ export function TransactionListener(options: TransactionListenerOptions): ClassD
   }
 }
 
-/** Returns the options of the decorator of a class. */
-export function transactionMarkOf(target: object): TransactionListenerOptions | undefined {
+/** Returns the options of a class's `@TransactionListener` decorator, if it has one. */
+export function transactionListenerOptionsOf(target: object): TransactionListenerOptions | undefined {
   return marks.get(target)
 }
 
@@ -73,7 +73,7 @@ export class RocketTransactions {
     return producer.send(message, (transaction) => listener.execute(transaction, argument), options)
   }
 
-  /** Called when the application starts. */
+  /** Registers the transaction listener of a producer group. Called when the application starts. */
   add(group: string, listener: RocketTransactionListener): void {
     const producer = this.#client.transactionProducer({ group, check: (message) => listener.check(message) })
     this.#groups.set(group, { producer, listener })

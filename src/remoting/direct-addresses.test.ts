@@ -16,7 +16,7 @@ describe('DirectAddresses', () => {
     const direct = new DirectAddresses()
     await learn(direct, { address: 'lb:1', direct: 'n0:2' }, { address: '127.0.0.1:1', direct: 'n1:2' })
     assert.deepEqual(
-      ['lb:1', '127.0.0.1:1', 'other:1'].map((address) => direct.waysTo(address)),
+      ['lb:1', '127.0.0.1:1', 'other:1'].map((address) => direct.addressesToTry(address)),
       [['n0:2', 'lb:1'], ['n1:2'], ['other:1']],
     )
   })
@@ -26,14 +26,14 @@ describe('DirectAddresses', () => {
     await learn(direct, { address, direct: 'n0:2', startId: 'a' })
     await learn(direct)
     await learn(direct, { address, startId: 'a' })
-    assert.deepEqual(direct.waysTo(address), ['n0:2'])
+    assert.deepEqual(direct.addressesToTry(address), ['n0:2'])
     await learn(direct, { address, startId: 'b' })
-    assert.deepEqual(direct.waysTo(address), [address])
+    assert.deepEqual(direct.addressesToTry(address), [address])
   })
 
   it('reaches the broker of its own process through loopback', async () => {
     const direct = new DirectAddresses({ own: { address: 'lb:1', direct: '127.0.0.1:2' } })
     await learn(direct, { address: 'lb:1', direct: 'n0:2' })
-    assert.deepEqual(direct.waysTo('lb:1'), ['127.0.0.1:2'])
+    assert.deepEqual(direct.addressesToTry('lb:1'), ['127.0.0.1:2'])
   })
 })

@@ -23,52 +23,52 @@ const LISTING_CODES: ReadonlySet<number> = new Set([
 ])
 
 /** The broker in whose process a client runs. */
-export interface HomeBroker {
-  /** Where it reaches itself. Undefined if at the address that clients get. */
+export interface LocalBroker {
+  /** The broker's own direct address. Undefined if it reaches itself at the address that clients get. */
   readonly own?: ListedBroker | undefined
 }
 
 /**
- * Where a broker or a tool reaches brokers whose address for clients leads through a port mapping. They still know
- * each broker by that address: only the connection goes elsewhere.
+ * Maps the client addresses of brokers to direct ones that bypass a port mapping. Brokers and tools still identify each
+ * broker by its client address: only the connection goes elsewhere.
  */
 export class DirectAddresses {
-  readonly #home: HomeBroker | undefined
-  /** Brokers that have stopped stay, as their address for clients may lead to another broker from here. Oldest first. */
-  readonly #listed = new Map<string, ListedBroker>()
-  /** False after a NameServer has left it out, as those of RocketMQ do. */
+  readonly #localBroker: LocalBroker | undefined
+  /** Brokers by client address, oldest first. Stopped ones stay: from here, their address may reach another broker. */
+  readonly #byClientAddress = new Map<string, ListedBroker>()
+  /** Whether the NameServers send direct addresses. False after a response without them, as from RocketMQ. */
   #getsListing = true
 
   /** @param home undefined for a tool */
-  constructor(home?: HomeBroker) {
-    this.#home = home
+  constructor(home?: LocalBroker) {
+    this.#localBroker = home
   }
 
-  /** What the NameServers have last said about an address. */
+  /** Returns what the NameServers last reported about the broker with this client address. */
   listed(address: string): ListedBroker | undefined {
-    const [listed, own] = [this.#listed.get(address), this.#home?.own]
+    const [listed, own] = [this.#byClientAddress.get(address), this.#localBroker?.own]
     return own?.address === address ? { ...listed, ...own } : listed
   }
 
-  /** Whether the NameServers could tell more about an address. Users can name one that no route has had. */
+  /** Whether to look an address up at the NameServers. Users can name one that was in no route so far. */
   isUnknown(address: string): boolean {
     return this.#getsListing && this.listed(address) === undefined
   }
 
-  /** The addresses to try, in this order. */
-  waysTo(address: string): readonly [string, string?] {
+  /** Returns the addresses at which to try a broker, in order: the direct one, then the one for clients. */
+  addressesToTry(address: string): readonly [string, string?] {
     const direct = this.listed(address)?.direct ?? address
-    // loopback leads to another broker in each container
+    // Use no fallback if an address is loopback, which reaches a different broker in each container.
     const isOnly = direct === address || [address, direct].some((each) => isLoopback(endpointOf(each).host))
     return isOnly ? [direct] : [direct, address]
   }
 
-  learnsFrom(code: number): boolean {
+  responseListsBrokers(code: number): boolean {
     return LISTING_CODES.has(code)
   }
 
   /**
-   * Sends a request, and notes the brokers of its response.
+   * Sends a request, and records the direct addresses in its response.
    * @throws MqError connectionLost, timeout, badBody
    */
   async invoke(
@@ -80,19 +80,19 @@ export class DirectAddresses {
     const extFields = {
       ...command.extFields,
       [ENDS_FIELD]: endsText(`${local.host}:${local.port}`, remote),
-      ...(this.#home && { [FROM_BROKER_FIELD]: 'true' }),
+      ...(this.#localBroker && { [FROM_BROKER_FIELD]: 'true' }),
     }
     const response = await connection.invoke({ ...command, extFields }, timeoutMs)
     const listing = response.extFields[LISTING_FIELD]
     if (response.code === ResponseCode.SUCCESS) this.#getsListing = listing !== undefined
-    if (listing !== undefined) for (const broker of decodeListing(listing)) this.#note(broker)
+    if (listing !== undefined) for (const broker of decodeListing(listing)) this.#recordBroker(broker)
     return response
   }
 
-  #note(broker: ListedBroker): void {
-    // another NameServer may be too far away to tell the direct address of the same process
-    const before = this.#listed.get(broker.address)
+  #recordBroker(broker: ListedBroker): void {
+    // Keep the known direct address of the same process: a more distant NameServer may not report it.
+    const before = this.#byClientAddress.get(broker.address)
     const direct = broker.direct ?? (before?.startId === broker.startId ? before?.direct : undefined)
-    setNewest(this.#listed, broker.address, { ...broker, direct }, BROKERS_MAX)
+    setNewest(this.#byClientAddress, broker.address, { ...broker, direct }, BROKERS_MAX)
   }
 }

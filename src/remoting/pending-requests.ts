@@ -2,7 +2,7 @@ import { MqError } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/host.ts'
 import type { HeaderScan } from '../protocol/frame/header-scan.ts'
 
-/** Called once when a request has ended, by exactly one of its methods. */
+/** Receives the outcome of a request. Exactly one of its methods is called, once. */
 export interface ResponseListener {
   /**
    * Called with the response. `header` was just scanned, and the body is in `header.buffer`. Both
@@ -13,18 +13,18 @@ export interface ResponseListener {
   failed(error: MqError): void
 }
 
-interface Pending {
+interface PendingRequest {
   readonly listener: ResponseListener
   readonly sentMs: number
   readonly deadlineMs: number
-  /** Number of responses before the request. */
+  /** Number of responses that the connection had received when this request was sent. */
   readonly responseCount: number
 }
 
 /** Minimum interval between checks of the deadlines. */
 const SWEEP_INTERVAL_MS = 50
 
-/** A request with a shorter time limit may just be slow. Several in a row can add up to this time. */
+/** Minimum time without any response before a connection counts as silent. Several short timeouts can add up. */
 const SILENT_MS_MIN = 2000
 
 /** Requests of one connection that wait for a response, by opaque number. */
@@ -33,9 +33,9 @@ export class PendingRequests {
   onSilent: () => void = () => undefined
   readonly #clock: Clock
   readonly #address: string
-  readonly #pending = new Map<number, Pending>()
+  readonly #pending = new Map<number, PendingRequest>()
   #responseCount = 0
-  /** Since when requests have timed out without any response. */
+  /** Send time of the oldest request that has timed out with no response on the connection since. */
   #silentSinceMs = Number.POSITIVE_INFINITY
   #timer: Timer | undefined
   /** Time of the next check of the deadlines. */
@@ -78,7 +78,7 @@ export class PendingRequests {
   failAll(cause: Error | undefined): void {
     this.#timer?.cancel()
     this.#sweepMs = Number.POSITIVE_INFINITY
-    // an error with its stack costs more than all the rest of a close
+    // Return early, because creating an error with its stack trace costs more than the rest of a close.
     if (this.#pending.size === 0) return
     const when = this.#responseCount === 0 ? ' before its first response' : ''
     const error = new MqError('connectionLost', `the connection to ${this.#address} was lost${when}`, {
@@ -89,7 +89,7 @@ export class PendingRequests {
     for (const { listener } of all) listener.failed(error)
   }
 
-  /** One timer serves all requests. It fires at the first deadline or a little later. */
+  /** Schedules the timeout check. One timer serves all requests, and fires at or just after the first deadline. */
   #sweepAt(deadlineMs: number, nowMs: number): void {
     const sweepMs = Math.max(deadlineMs, nowMs + SWEEP_INTERVAL_MS)
     if (sweepMs >= this.#sweepMs) return
@@ -114,7 +114,7 @@ export class PendingRequests {
       listener.failed(new MqError('timeout', `no response in time from ${this.#address}`))
     }
     if (firstMs < this.#sweepMs) this.#sweepAt(firstMs, nowMs)
-    // if this process was blocked, it reads the waiting responses before the end of the turn
+    // Check at the end of the turn, so that a process that was blocked first reads the waiting responses.
     if (hasTimeout) this.#clock.endOfTurn(this.#checkSilence)
   }
 

@@ -29,20 +29,20 @@ export interface RemotingClientOptions {
   readonly language?: number | undefined
   /** Signs all requests. Default: none. */
   readonly signer?: RequestSigner | undefined
-  /** Set for brokers and tools. Default: connections go to the addresses as they are given. */
+  /** Direct addresses of brokers, set in brokers and tools. Default: addresses are used as given. */
   readonly direct?: DirectAddresses | undefined
-  /** Called before a connection to an address that `direct` does not know. It must not reject. */
+  /** Looks up an address that `direct` does not know, before connecting to it. Must not reject. */
   readonly lookUp?: ((address: string) => Promise<void> | undefined) | undefined
   /** Sends the first requests of each connection. If it rejects, the connection is closed unused. */
   readonly greet?: ((connection: RemotingConnection, address: string) => Promise<void>) | undefined
   /** Called for each new connection. */
   readonly onConnected?: (address: string) => void
   /**
-   * How long a silent connection stays open after it was replaced. Its server may only be slow, and
-   * ends what belongs to the connection when it closes. Default: it is closed at once.
+   * How long an unresponsive connection stays open after it was replaced: the server may only be slow, and drops the
+   * connection's state on close. Default: it is closed at once.
    */
   readonly silentKeptMs?: number
-  /** Called when such a connection is closed at last. */
+  /** Called when an unresponsive, replaced connection is finally closed. */
   readonly onSilentClosed?: (address: string) => void
   /** Called once for each connection that is closed or replaced. */
   readonly onClosed?: (address: string) => void
@@ -58,16 +58,16 @@ export class RemotingClient {
   readonly #net: Net
   readonly #parts: RemotingParts
   readonly #lookUp: RemotingClientOptions['lookUp']
-  readonly #greet: RemotingClientOptions['greet']
+  readonly #handshake: RemotingClientOptions['greet']
   readonly #onConnected: (address: string) => void
   readonly #onClosed: (address: string) => void
   readonly #connections = new Map<string, Promise<RemotingConnection>>()
-  readonly #open = new Map<string, RemotingConnection>()
+  readonly #openConnections = new Map<string, RemotingConnection>()
   readonly #onSilentClosed: (address: string) => void
   readonly #silentKeptMs: number
-  /** Replaced connections, with the timers that close them. */
-  readonly #silent = new Map<RemotingConnection, Timer>()
-  /** The attempts to connect. Node.js would warn of a leak if more than 10 shared a signal. */
+  /** Unresponsive connections that were replaced, with the timers that close them. */
+  readonly #silentConnections = new Map<RemotingConnection, Timer>()
+  /** One abort controller per connection attempt: Node.js warns of a leak if more than 10 share a signal. */
   readonly #dials = new Set<AbortController>()
   #nextId = 1
   #isClosed = false
@@ -77,7 +77,7 @@ export class RemotingClient {
     this.direct = options.direct
     this.#net = net
     this.#lookUp = options.lookUp
-    this.#greet = options.greet
+    this.#handshake = options.greet
     this.#onSilentClosed = options.onSilentClosed ?? (() => undefined)
     this.#silentKeptMs = options.silentKeptMs ?? 0
     this.#onConnected = options.onConnected ?? (() => undefined)
@@ -105,20 +105,19 @@ export class RemotingClient {
     command: Omit<CommandParts, 'opaque'>,
     timeoutMs: number,
   ): Promise<RemotingCommand> {
-    // with an open connection, the request must be written before this function returns, to keep
-    // the order
+    // Do not await an open connection: the request must be written synchronously, to keep the order.
     const open = this.#isClosed ? undefined : this.connected(address)
     const connection = open ?? (await this.connection(address))
-    return this.direct?.learnsFrom(command.code)
+    return this.direct?.responseListsBrokers(command.code)
       ? this.direct.invoke(connection, command, timeoutMs)
       : connection.invoke(command, timeoutMs)
   }
 
   /**
-   * Sends a request over a connection of its own, which goes to this very address even if there is a direct one.
+   * Sends a request over a new connection to exactly this address, even if the broker has a direct address.
    * @throws MqError connectionLost, timeout
    */
-  async invokeAsListed(
+  async invokeAtExactAddress(
     address: string,
     command: Omit<CommandParts, 'opaque'>,
     timeoutMs: number,
@@ -131,7 +130,7 @@ export class RemotingClient {
       onClosed: () => undefined,
     })
     try {
-      await this.#greet?.(remoting, address)
+      await this.#handshake?.(remoting, address)
       return await remoting.invoke(command, timeoutMs)
     } finally {
       remoting.destroy()
@@ -139,7 +138,7 @@ export class RemotingClient {
   }
 
   /**
-   * Opens a connection for another protocol, which a one-way request announces. The caller starts it.
+   * Opens a connection and switches it to another protocol with a one-way request. The caller starts it.
    * @throws MqError connectionLost, timeout
    */
   async openStream(address: string, code: number, fields: Record<string, string>): Promise<Connection> {
@@ -174,9 +173,9 @@ export class RemotingClient {
 
   /** Returns the connection to an address if it is open. */
   connected(address: string): RemotingConnection | undefined {
-    const connection = this.#open.get(address)
+    const connection = this.#openConnections.get(address)
     if (!connection?.isClosed) return connection
-    // its requests fail before `onClosed`, and their retries need a new connection
+    // Remove the closed connection now: its requests fail before `onClosed`, and their retries need a new one.
     this.#remove(address, connection)
     return undefined
   }
@@ -185,7 +184,7 @@ export class RemotingClient {
   async close(): Promise<void> {
     this.#isClosed = true
     for (const dial of this.#dials) dial.abort()
-    for (const connection of this.#silent.keys()) connection.destroy()
+    for (const connection of this.#silentConnections.keys()) connection.destroy()
     const connections = await Promise.allSettled(this.#connections.values())
     for (const connection of connections) if (connection.status === 'fulfilled') connection.value.end()
   }
@@ -203,7 +202,7 @@ export class RemotingClient {
   async #dialBest(address: string): Promise<Connection> {
     const lookingUp = this.direct?.isUnknown(address) ? this.#lookUp?.(address) : undefined
     if (lookingUp) await lookingUp
-    const [first, second] = this.direct?.waysTo(address) ?? [address]
+    const [first, second] = this.direct?.addressesToTry(address) ?? [address]
     return second === undefined
       ? this.#dial(first, CONNECT_TIMEOUT_MS)
       : this.#dial(first, CONNECT_TIMEOUT_MS / 2).catch((error: unknown) => {
@@ -218,8 +217,8 @@ export class RemotingClient {
   async #connect(address: string): Promise<RemotingConnection> {
     const connection = await this.#dialBest(address)
     const onClosed = (): void => {
-      this.#silent.get(remoting)?.cancel()
-      if (this.#silent.delete(remoting)) this.#onSilentClosed(address)
+      this.#silentConnections.get(remoting)?.cancel()
+      if (this.#silentConnections.delete(remoting)) this.#onSilentClosed(address)
       this.#remove(address, remoting)
     }
     const remoting: RemotingConnection = new RemotingConnection({
@@ -228,30 +227,30 @@ export class RemotingClient {
       connection,
       onClosed,
     })
-    if (this.#greet) await greeted(remoting, this.#greet(remoting, address))
-    remoting.whenSilent(() => this.#replace(address, remoting))
-    this.#open.set(address, remoting)
+    if (this.#handshake) await awaitHandshake(remoting, this.#handshake(remoting, address))
+    remoting.whenSilent(() => this.#replaceSilent(address, remoting))
+    this.#openConnections.set(address, remoting)
     this.#onConnected(address)
     return remoting
   }
 
-  #replace(address: string, connection: RemotingConnection): void {
-    if (this.#open.get(address) !== connection) return
+  #replaceSilent(address: string, connection: RemotingConnection): void {
+    if (this.#openConnections.get(address) !== connection) return
     const { clock, log } = this.#parts
     log.debug({ address }, 'replacing a connection without responses')
     this.#remove(address, connection)
     if (this.#silentKeptMs === 0 || this.#isClosed) connection.destroy()
     else
-      this.#silent.set(
+      this.#silentConnections.set(
         connection,
         clock.after(this.#silentKeptMs, () => connection.destroy()),
       )
   }
 
   #remove(address: string, connection: RemotingConnection): void {
-    if (this.#open.get(address) !== connection) return
+    if (this.#openConnections.get(address) !== connection) return
     this.#connections.delete(address)
-    this.#open.delete(address)
+    this.#openConnections.delete(address)
     this.#onClosed(address)
   }
 
@@ -260,8 +259,11 @@ export class RemotingClient {
   }
 }
 
-/** @throws the error of the greeting; MqError connectionLost */
-async function greeted(connection: RemotingConnection, greeting: Promise<void>): Promise<void> {
+/**
+ * Waits for a new connection's first requests, and closes it if they fail.
+ * @throws their error; MqError connectionLost
+ */
+async function awaitHandshake(connection: RemotingConnection, greeting: Promise<void>): Promise<void> {
   try {
     await greeting
   } catch (error) {

@@ -55,7 +55,7 @@ export interface RequestSink {
 
 /** Parts that all connections of a client or server share. */
 export interface RemotingParts extends PeerParts {
-  /** Shared, because each header is handled before the next is read. */
+  /** The header parser. All connections can share one, because each header is handled before the next is read. */
   readonly scan: HeaderScan
   readonly dispatcher: RequestSink
   readonly limits: ConnectionLimits
@@ -78,7 +78,7 @@ export class RemotingConnection extends PeerConnection {
   version = 0
   /** State that a gateway keeps for this peer. */
   attachment: object | undefined
-  /** See `Peer.origin`. */
+  /** Where the peer's requests come from, if the peer is a tool that has reported that. */
   origin: StatedOrigin | undefined
   readonly #parts: RemotingParts
   readonly #reader: FrameReader
@@ -93,12 +93,12 @@ export class RemotingConnection extends PeerConnection {
     this.start()
   }
 
-  /** See `PendingRequests.onSilent`. */
+  /** Sets the callback for when requests time out and the peer has stopped responding altogether. */
   whenSilent(callback: () => void): void {
     this.#pending.onSilent = callback
   }
 
-  /** See `Peer.release`. */
+  /** Hands the connection over to another protocol, which gets all bytes after the current request. */
   release(): Connection {
     return this.handOver(this.#reader.unread())
   }
@@ -118,7 +118,7 @@ export class RemotingConnection extends PeerConnection {
 
   /** Whether a large body must wait for the peer to read, because sending it now could close the connection. */
   lacksRoomFor(bytes: number): boolean {
-    // without a budget, nothing would limit the bodies that wait
+    // Never wait without a memory budget (`room`), because nothing would limit the waiting bodies.
     if (bytes <= SMALL_ITEM_BYTES || !this.room || this.isClosed) return false
     const { unreadBytesMax } = this.#parts.limits
     return this.unsentBytes > Math.max(unreadBytesMax, 2 * unreadBytesMax - bytes)
@@ -146,7 +146,7 @@ export class RemotingConnection extends PeerConnection {
     }
     const opaque = this.expectResponse(timeoutMs, listener)
     try {
-      this.send(this.#outgoing({ ...command, opaque }))
+      this.send(this.#withLanguageAndSignature({ ...command, opaque }))
     } catch (error) {
       this.#pending.forget(opaque)
       throw error
@@ -159,13 +159,13 @@ export class RemotingConnection extends PeerConnection {
    * @returns the opaque number for the frame
    */
   expectResponse(timeoutMs: number, listener: ResponseListener): number {
-    const opaque = this.takeOpaque()
+    const opaque = this.allocateOpaque()
     this.#pending.add(opaque, timeoutMs, listener)
     return opaque
   }
 
   /**
-   * As `request`.
+   * Like `request`, but returns a promise of the response.
    * @throws MqError timeout, connectionLost, badHeader
    */
   invoke(command: Omit<CommandParts, 'opaque'>, timeoutMs: number): Promise<RemotingCommand> {
@@ -175,7 +175,7 @@ export class RemotingConnection extends PeerConnection {
           try {
             resolve(commandOf(header, Buffer.from(header.buffer.subarray(bodyAt, bodyEnd))))
           } catch (error) {
-            // the fields are decoded only now, and the request has no timeout any more
+            // Reject on a decoding error: the request has no timeout any more, so it would hang.
             failed(error)
           }
         },
@@ -186,11 +186,11 @@ export class RemotingConnection extends PeerConnection {
 
   /** Sends a request without a response. */
   sendOneway(command: Omit<CommandParts, 'opaque' | 'flag'>): void {
-    this.send(this.#outgoing({ ...command, opaque: this.takeOpaque(), flag: 2 }))
+    this.send(this.#withLanguageAndSignature({ ...command, opaque: this.allocateOpaque(), flag: 2 }))
   }
 
   /** Adds the language and the signature to an outgoing request. */
-  #outgoing(command: CommandParts): CommandParts {
+  #withLanguageAndSignature(command: CommandParts): CommandParts {
     const { language, signer } = this.#parts
     return {
       ...command,
@@ -199,7 +199,7 @@ export class RemotingConnection extends PeerConnection {
     }
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.#reader.restBytes
   }
 
@@ -207,11 +207,11 @@ export class RemotingConnection extends PeerConnection {
     this.#reader.push(chunk)
   }
 
-  protected override keepRest(): void {
+  protected override copyUnhandledInput(): void {
     this.#reader.hold()
   }
 
-  protected override dropRest(): void {
+  protected override releaseInputBuffers(): void {
     this.#reader.clear()
   }
 
@@ -228,17 +228,17 @@ export class RemotingConnection extends PeerConnection {
     this.language = scan.language
     this.version = scan.version
     const bytes = reader.bodyEnd - reader.headerAt
-    if (scan.code === RequestCode.TERN_STATE_ORIGIN) this.#takeOrigin(scan)
+    if (scan.code === RequestCode.TERN_STATE_ORIGIN) this.#recordOrigin(scan)
     else dispatcher.dispatch(this, scan, reader.headerEnd, reader.bodyEnd)
     this.countRequest(bytes)
     return true
   }
 
   /**
-   * Nothing may refuse or delay this request: later ones would count as those of the tool's own address. It
-   * needs no signature, because an origin without a proof gives no rights.
+   * Records the origin that a tool reports. This bypasses the dispatcher: after a refusal or delay, later requests
+   * would count for the tool's own address. No signature is needed, because an unproven origin gives no rights.
    */
-  #takeOrigin(header: HeaderScan): void {
+  #recordOrigin(header: HeaderScan): void {
     this.origin = statedOriginOf(header)
     if (!header.isOneway) this.respond(header.opaque, {})
   }
@@ -258,7 +258,7 @@ export class RemotingConnection extends PeerConnection {
   }
 
   /** Returns the next opaque number for outgoing requests. */
-  takeOpaque(): number {
+  allocateOpaque(): number {
     this.#nextOpaque = (this.#nextOpaque + 1) & 0x7fffffff
     return this.#nextOpaque
   }

@@ -1,12 +1,12 @@
 import { isOutOfFiles, MqError, messageOf } from '../base/errors.ts'
 import type { Logger } from '../base/host.ts'
 import type { LongRequests } from '../base/long-requests.ts'
-import { LOADS_MAX, NotLoaded } from '../base/not-loaded.ts'
+import { LOADS_MAX, NotLoadedError } from '../base/not-loaded.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
 import { ClientVersion } from '../protocol/frame/client-version.ts'
 import { HeaderScan } from '../protocol/frame/header-scan.ts'
 import { commandOf } from '../protocol/frame/remoting-command.ts'
-import { type Handler, type HandlerFamily, Request, type Response } from '../protocol/frame/request.ts'
+import { type Handler, type HandlersByCode, Request, type Response } from '../protocol/frame/request.ts'
 import { requestCodeName } from '../protocol/frame/request-code.ts'
 import type { RemotingConnection, RequestSink } from './remoting-connection.ts'
 import { responseCodeOf } from './response-code-of.ts'
@@ -22,7 +22,10 @@ export type FastHandler = (
   bodyEnd: number,
 ) => void
 
-/** @throws MqError when a request with this body is not allowed */
+/**
+ * Checks a large request body in steps.
+ * @throws MqError when the request is not allowed
+ */
 export type BodyCheck = (body: Buffer) => Steps
 
 /** Called before the handler of each request, to check permissions. */
@@ -48,44 +51,44 @@ export interface RoleGuard {
 /** Limits the request rate of clients. */
 export interface Throttle {
   /**
-   * @returns whether it delays the request. It then has a copy, and dispatches it later.
+   * Returns whether the request is delayed. If so, the throttle has copied it, and dispatches it later.
    * @throws MqError busy when the client must retry later
    */
-  holds(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): boolean
+  delays(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): boolean
 }
 
 /** Receives the outcome of one request. One of its methods is called, before the response is sent. */
-export interface Watch {
-  /** Reads a large body, before the checks of the guard that depend on it. */
+export interface OutcomeListener {
+  /** Lets the listener read a large body, before the guard's checks of that body run. */
   readonly reading: BodyCheck | undefined
-  /** For a frequent request this is called when its handler has accepted it, without the real response. */
+  /** Called with the response. For a `FastHandler`, it gets an empty one once the handler accepts the request. */
   responded(response: Response): void
   failed(error: unknown): void
 }
 
-/** Is called for each request, before the guard. */
-export interface Watcher {
-  /** @returns undefined if the outcome is not needed */
+/** Sees each request before the permission checks, for example for the audit log. */
+export interface RequestObserver {
+  /** Returns a listener for the request's outcome; undefined if the outcome is not needed. */
   watch(
     connection: RemotingConnection,
     header: HeaderScan,
     bodyAt: number,
     bodyEnd: number,
-  ): Watch | undefined
+  ): OutcomeListener | undefined
 }
 
 /** Passes requests to their handlers, and converts all errors to responses. */
 export class RequestDispatcher implements RequestSink {
   /** Header fields for error responses by request code, as Java brokers send them. */
   errorFields: Readonly<Record<number, Readonly<Record<string, string>>>> = {}
-  /** Called before the guard. It throws while the server must not handle a request. */
+  /** Called before the permission checks. Throws to refuse a request that the server must not handle now. */
   gate: ((header: HeaderScan) => void) | undefined
   /** Permission checks. Without a guard, everything is allowed. */
   guard: Guard | undefined
-  watcher: Watcher | undefined
-  /** Runs the checks of large bodies. Without it, they run in one turn. */
+  watcher: RequestObserver | undefined
+  /** Spreads the checks of large bodies over several turns. Without it, they run in one turn. */
   longRequests: LongRequests | undefined
-  /** Without a role, the server handles all requests. */
+  /** Refuses requests that do not fit the server's role. Without it, the server handles all requests. */
   role: RoleGuard | undefined
   /** Without a throttle, no request is delayed. */
   throttle: Throttle | undefined
@@ -99,7 +102,7 @@ export class RequestDispatcher implements RequestSink {
   readonly #log: Logger
   readonly #handlers = new Map<number, Handler>()
   readonly #fastHandlers = new Map<number, FastHandler>()
-  /** Of the requests that are repeated. */
+  /** How often each request was dispatched again after waiting for data from the bucket. */
   readonly #loadCounts = new WeakMap<HeaderScan, number>()
 
   constructor(log: Logger) {
@@ -107,17 +110,17 @@ export class RequestDispatcher implements RequestSink {
   }
 
   /** @throws MqError internal when a code already has a handler */
-  add(family: HandlerFamily): void {
+  add(family: HandlersByCode): void {
     for (const [code, handler] of Object.entries(family)) {
-      this.checkNew(Number(code))
+      this.checkCodeIsFree(Number(code))
       this.#handlers.set(Number(code), handler)
     }
   }
 
-  /** As `add`, for frequent requests. */
+  /** Like `add`, for handlers of frequent requests that read the raw bytes. */
   addFast(family: Readonly<Record<number, FastHandler>>): void {
     for (const [code, handler] of Object.entries(family)) {
-      this.checkNew(Number(code))
+      this.checkCodeIsFree(Number(code))
       this.#fastHandlers.set(Number(code), handler)
     }
   }
@@ -138,45 +141,48 @@ export class RequestDispatcher implements RequestSink {
       const check = this.guard?.check(connection, header, bodyAt, bodyEnd)
       if (check && fast) runToEnd(check(header.buffer.subarray(bodyAt, bodyEnd)))
       if (this.role !== undefined) this.role.check(header.code)
-      if (this.throttle?.holds(connection, header, bodyAt, bodyEnd)) return
+      if (this.throttle?.delays(connection, header, bodyAt, bodyEnd)) return
       if (fast) {
         fast(connection, header, bodyAt, bodyEnd)
         watch?.responded({})
       } else this.#dispatchSlow(connection, header, bodyAt, bodyEnd, { check, watch })
     } catch (error) {
-      this.#failed(connection, header, bodyEnd, { error, watch })
+      this.#handleFailure(connection, header, bodyEnd, { error, watch })
     }
   }
 
-  #failed(
+  #handleFailure(
     connection: RemotingConnection,
     header: HeaderScan,
     bodyEnd: number,
-    { error, watch }: { readonly error: unknown; readonly watch: Watch | undefined },
+    { error, watch }: { readonly error: unknown; readonly watch: OutcomeListener | undefined },
   ): void {
-    if (error instanceof NotLoaded && (this.#loadCounts.get(header) ?? 0) < LOADS_MAX) {
-      void this.#repeat(connection, header, bodyEnd, { loaded: error.loaded, watch })
+    if (error instanceof NotLoadedError && (this.#loadCounts.get(header) ?? 0) < LOADS_MAX) {
+      void this.#redispatchWhenLoaded(connection, header, bodyEnd, { loaded: error.loaded, watch })
       return
     }
     watch?.failed(error)
-    // the stream cannot be parsed any further, so the connection is closed
+    // Rethrow to close the connection, because its stream cannot be parsed any further.
     if (error instanceof MqError && (error.kind === 'badFrame' || error.kind === 'badHeader')) throw error
     this.refuse(connection, header.code, header, error)
   }
 
-  /** Dispatches a request again when its record has come from the bucket, as its client could do after `busy`. */
-  async #repeat(
+  /** Dispatches a request again once its data is loaded from the bucket, as its client could do after `busy`. */
+  async #redispatchWhenLoaded(
     connection: RemotingConnection,
     header: HeaderScan,
     bodyEnd: number,
-    { loaded, watch }: { readonly loaded: NotLoaded['loaded']; readonly watch: Watch | undefined },
+    {
+      loaded,
+      watch,
+    }: { readonly loaded: NotLoadedError['loaded']; readonly watch: OutcomeListener | undefined },
   ): Promise<void> {
     const frame = Buffer.from(header.buffer.subarray(header.at, bodyEnd))
     const copy = new HeaderScan()
     copy.read(frame, 0, header.end - header.at, header.serializeType)
     this.#loadCounts.set(copy, (this.#loadCounts.get(header) ?? 0) + 1)
-    connection.began()
-    connection.countKept(frame.length)
+    connection.onWaitStart()
+    connection.countRetained(frame.length)
     try {
       const failure = await loaded
       if (failure) throw failure.error
@@ -185,8 +191,8 @@ export class RequestDispatcher implements RequestSink {
       watch?.failed(error)
       this.refuse(connection, copy.code, copy, error)
     } finally {
-      connection.countKept(-frame.length)
-      connection.ended()
+      connection.countRetained(-frame.length)
+      connection.onWaitEnd()
     }
   }
 
@@ -195,7 +201,7 @@ export class RequestDispatcher implements RequestSink {
     header: HeaderScan,
     bodyAt: number,
     bodyEnd: number,
-    { check, watch }: { readonly check: BodyCheck | undefined; readonly watch: Watch | undefined },
+    { check, watch }: { readonly check: BodyCheck | undefined; readonly watch: OutcomeListener | undefined },
   ): void {
     const { code, opaque, isOneway, at } = header
     const handler = this.#handlers.get(code)
@@ -206,11 +212,11 @@ export class RequestDispatcher implements RequestSink {
         'badBody',
         `the request body has ${bodyEnd - bodyAt} bytes; the maximum is ${bytesMax}`,
       )
-    // the handler may keep the body longer than the buffer is valid
+    // Copy the body, because the handler may keep it longer than the buffer is valid.
     const body = Buffer.from(header.buffer.subarray(bodyAt, bodyEnd))
     const request = new Request(commandOf(header, body), connection)
     connection.countSlowRequest()
-    const steps = check || watch?.reading ? inOrder([watch?.reading, check], body) : undefined
+    const steps = check || watch?.reading ? runChecksInOrder([watch?.reading, check], body) : undefined
     const checked = steps && (this.longRequests ? this.longRequests.run(request, steps) : runToEnd(steps))
     const result =
       checked instanceof Promise
@@ -218,8 +224,8 @@ export class RequestDispatcher implements RequestSink {
         : handler(request)
     if (result instanceof Promise) {
       const keptBytes = bodyEnd - at
-      connection.countKept(keptBytes)
-      const ended = watch ? watched(result, watch) : result
+      connection.countRetained(keptBytes)
+      const ended = watch ? reportingOutcome(result, watch) : result
       void this.respondLater(connection, code, { opaque, isOneway, keptBytes }, ended)
       return
     }
@@ -234,12 +240,12 @@ export class RequestDispatcher implements RequestSink {
     origin: { opaque: number; isOneway: boolean; keptBytes?: number },
     result: Promise<Response>,
   ): Promise<void> {
-    connection.began()
+    connection.onWaitStart()
     try {
       const reply = await result
       if (origin.isOneway) return
       const bytes = reply.body?.length ?? 0
-      // concurrent requests can end together, before the peer could read anything
+      // Wait for the peer to read: concurrent requests can finish together and overflow the output buffer.
       while (connection.lacksRoomFor(bytes)) {
         connection.countMemory(bytes)
         await new Promise<void>((resolve) => connection.whenWritten(resolve))
@@ -249,8 +255,8 @@ export class RequestDispatcher implements RequestSink {
     } catch (error) {
       this.refuse(connection, code, origin, error)
     } finally {
-      connection.countKept(-(origin.keptBytes ?? 0))
-      connection.ended()
+      connection.countRetained(-(origin.keptBytes ?? 0))
+      connection.onWaitEnd()
     }
   }
 
@@ -280,19 +286,19 @@ export class RequestDispatcher implements RequestSink {
     })
   }
 
-  /** @throws MqError internal unless a code may get a handler */
-  protected checkNew(code: number): void {
+  /** @throws MqError internal if the request code cannot get a handler, as when it already has one */
+  protected checkCodeIsFree(code: number): void {
     if (this.#handlers.has(code) || this.#fastHandlers.has(code)) {
       throw new MqError('internal', `request code ${code} has two handlers`)
     }
   }
 }
 
-function* inOrder(checks: readonly (BodyCheck | undefined)[], body: Buffer): Steps {
+function* runChecksInOrder(checks: readonly (BodyCheck | undefined)[], body: Buffer): Steps {
   for (const check of checks) if (check) yield* check(body)
 }
 
-function watched(result: Promise<Response>, watch: Watch): Promise<Response> {
+function reportingOutcome(result: Promise<Response>, watch: OutcomeListener): Promise<Response> {
   return result.then(
     (response) => {
       watch.responded(response)

@@ -17,11 +17,11 @@ it('ServerList asks the next server after a failure or a short time, and keeps t
     if (address === 'silent') return new Promise(() => undefined)
     return address === 'good' ? Promise.resolve(address) : Promise.reject(new Error('no'))
   }
-  assert.equal(await clock.advanceUntilSettled(servers.first(ask), 1000), 'good')
+  assert.equal(await clock.advanceUntilSettled(servers.firstSuccess(ask), 1000), 'good')
   assert.equal(clock.monoMs(), 300)
   assert.deepEqual(skipped, ['silent', 'refusing'])
   assert.equal(servers.current, 'good')
-  assert.equal(await servers.first(ask), 'good')
+  assert.equal(await servers.firstSuccess(ask), 'good')
   assert.equal(clock.timerCount, 0)
 })
 
@@ -33,11 +33,11 @@ it('ServerList fails when all servers have failed, and takes a late response', a
     await new Promise<void>((resolve) => clock.after(2000, resolve))
     return slow()
   }
-  assert.equal(await clock.advanceUntilSettled(servers.first(ask(() => 'late')), 3000), 'late')
+  assert.equal(await clock.advanceUntilSettled(servers.firstSuccess(ask(() => 'late')), 3000), 'late')
   const failing = ask(() => {
     throw new MqError('timeout', 'no response')
   })
-  await assert.rejects(clock.advanceUntilSettled(servers.first(failing), 3000), { kind: 'timeout' })
+  await assert.rejects(clock.advanceUntilSettled(servers.firstSuccess(failing), 3000), { kind: 'timeout' })
 })
 
 it('ServerList asks the next server after an isolated one, which still responds if no other does', async () => {
@@ -73,6 +73,6 @@ it('ServerList leaves a server once, although several of its responses ask for t
     client: unused,
     onSkipped: assert.fail,
   })
-  await Promise.all([0, 1].map(() => servers.first(async () => undefined).then(() => servers.skip())))
+  await Promise.all([0, 1].map(() => servers.firstSuccess(async () => undefined).then(() => servers.skip())))
   assert.equal(servers.current, 'b')
 })

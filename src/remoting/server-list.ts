@@ -11,7 +11,7 @@ const REQUEST_TIMEOUT_MS = 3000
  * Time without a response after which the next server is asked as well. A machine that is down does
  * not even refuse connections, and callers must not wait for it.
  */
-const NEXT_AFTER_MS = 300
+const ASK_NEXT_AFTER_MS = 300
 
 export interface ServerListParts {
   readonly clock: Clock
@@ -22,33 +22,33 @@ export interface ServerListParts {
   readonly onSkipped: (address: string, error: unknown) => void
 }
 
-/** NameServers of which any can respond. The one that has responded last is asked first. */
+/** A list of interchangeable NameServers, with failover. The one that responded last is asked first. */
 export class ServerList {
   readonly addresses: readonly string[]
   readonly #parts: ServerListParts
-  #current: number
-  #responded = 0
+  #currentIndex: number
+  #lastResponderIndex = 0
 
   /** @param addresses `host:port` */
   constructor(addresses: readonly string[], parts: ServerListParts) {
     this.addresses = addresses
     this.#parts = parts
-    this.#current = (parts.start ?? 0) % addresses.length
+    this.#currentIndex = (parts.start ?? 0) % addresses.length
   }
 
   /** The server that is asked first. */
   get current(): string {
-    return this.addresses[this.#current] ?? ''
+    return this.addresses[this.#currentIndex] ?? ''
   }
 
   /** Makes the server after the one that has responded last the first one to ask. */
   skip(): void {
-    this.#current = (this.#responded + 1) % this.addresses.length
+    this.#currentIndex = (this.#lastResponderIndex + 1) % this.addresses.length
   }
 
   /**
-   * Returns the first response, with any code, but a busy one only if no other comes. After the response of an
-   * isolated server, the next one is asked. Several servers may get the request.
+   * Returns the first response with any code; a "busy" one only if no other comes. If a server reports that it is cut
+   * off from the cluster, the next one is asked. Several servers may get the request.
    * @throws the last error when all servers have failed
    */
   async invoke(command: Omit<CommandParts, 'opaque'>): Promise<RemotingCommand> {
@@ -60,7 +60,7 @@ export class ServerList {
 
   #invoke(command: Omit<CommandParts, 'opaque'>): Promise<RemotingCommand> {
     let busy: RemotingCommand | undefined
-    return this.first(async (address) => {
+    return this.firstSuccess(async (address) => {
       const response = await this.#parts.client.invoke(address, command, REQUEST_TIMEOUT_MS)
       if (response.code === ResponseCode.SYSTEM_BUSY) {
         busy = response
@@ -76,10 +76,10 @@ export class ServerList {
    * before it asks the next one.
    * @throws the last error when all servers have failed
    */
-  first<Value>(ask: (address: string) => Promise<Value>): Promise<Value> {
+  firstSuccess<Value>(ask: (address: string) => Promise<Value>): Promise<Value> {
     const { addresses } = this
     const { clock, onSkipped } = this.#parts
-    const start = this.#current
+    const start = this.#currentIndex
     return new Promise((resolve, reject) => {
       let [asked, failed, isDone] = [0, 0, false]
       let timer: Timer | undefined
@@ -94,16 +94,16 @@ export class ServerList {
           if (asked < addresses.length) askNext()
         }
         if (asked < addresses.length) {
-          const silent = new MqError('timeout', `no response within ${NEXT_AFTER_MS} ms`)
-          timer = clock.after(NEXT_AFTER_MS, () => skip(silent))
+          const silent = new MqError('timeout', `no response within ${ASK_NEXT_AFTER_MS} ms`)
+          timer = clock.after(ASK_NEXT_AFTER_MS, () => skip(silent))
         }
         ask(address).then(
           (value) => {
             if (isDone) return
             isDone = true
             timer?.cancel()
-            this.#current = index
-            this.#responded = index
+            this.#currentIndex = index
+            this.#lastResponderIndex = index
             resolve(value)
           },
           (error: unknown) => {

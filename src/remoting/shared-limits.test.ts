@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import type { Connection, ConnectionEvents } from '../base/host.ts'
-import { Slabs } from '../base/slabs.ts'
+import { SlabAllocator } from '../base/slabs.ts'
 import { Turn } from '../base/turn.ts'
 import { encodeCommand } from '../protocol/frame/remoting-command.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../transport/connection-budget.ts'
@@ -102,7 +102,7 @@ class Site {
     }
     const { log } = this
     const caps = { ...CONNECTION_CAPS, memory: { bufferBytes: LIMIT } }
-    this.budget = new ConnectionBudget(clock, caps, new Slabs(() => undefined))
+    this.budget = new ConnectionBudget(clock, caps, new SlabAllocator(() => undefined))
     const dispatcher = new RequestDispatcher(log)
     dispatcher.addFast({
       [TAKE]: (_, { buffer, opaque }, at, end) => {

@@ -1,6 +1,6 @@
 import type { Clock } from '../base/host.ts'
 
-/** Unused time counts up to this, so that waiting for the next tick does not lower the rate. */
+/** Idle time is credited up to this limit, so that waiting for the next tick does not lower the copy rate. */
 const BURST_MS = 200
 
 /** Limits the rate at which a replica requests old messages. */
@@ -27,7 +27,7 @@ export class CopyLimit {
     return this.#excessBytes > 0
   }
 
-  /** @param bytes negative to allow more */
+  /** Counts copied bytes against the limit. A negative number grants extra bytes. */
   count(bytes: number): void {
     this.#excessBytes += bytes
   }

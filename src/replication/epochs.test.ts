@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { MemoryDisk } from '../base/host/simulated/memory-disk.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { commonEnd, decodeEpochs, Epochs, encodeEpochs, isReplaced, reached } from './epochs.ts'
+import { commonEnd, decodeEpochs, Epochs, encodeEpochs, epochsUpTo, isReplaced } from './epochs.ts'
 
 function newDisk(): MemoryDisk {
   const disk = new MemoryDisk({ clock: new VirtualClock(0) })
@@ -18,8 +18,8 @@ class ModelBroker {
   /** Whether it has begun an epoch since it last followed another broker or lost messages. */
   isMaster = false
 
-  get history(): { epochs: ReturnType<typeof reached>; end: number } {
-    return { epochs: reached(this.epochs.list, this.log.length), end: this.log.length }
+  get history(): { epochs: ReturnType<typeof epochsUpTo>; end: number } {
+    return { epochs: epochsUpTo(this.epochs.list, this.log.length), end: this.log.length }
   }
 
   sameAs({ log }: ModelBroker): number {

@@ -6,15 +6,15 @@ import { JsonFields } from '../protocol/json/json-fields.ts'
 /** A period in which one master wrote the log. */
 export interface Epoch {
   readonly number: number
-  /** Log offset at which it begins. */
+  /** Log offset at which the epoch begins. */
   readonly start: number
-  /** Random, as two brokers can begin an epoch of the same number. */
+  /** A random id, because two brokers can begin epochs with the same number. */
   readonly id: string
 }
 
 /**
- * Maximum number of epochs that are kept, as they are sent with each connection. A slave that ended
- * before the oldest of them is compared by its last record.
+ * Maximum number of epochs kept, because each handshake sends them all. A slave whose log ends before the oldest epoch
+ * is compared by its last record.
  */
 const EPOCHS_MAX = 1000
 
@@ -27,7 +27,7 @@ export const EPOCHS_FILE = new StateFile<readonly Epoch[]>('ternmq/epochs.json',
   codec: { encode: encodeEpochs, decode: decodeEpochs },
 })
 
-/** The periods of a log, oldest first, in a file of the store. */
+/** The epochs of a log, oldest first, stored in a file. */
 export class Epochs {
   #list: readonly Epoch[]
   readonly #file: SavedState<readonly Epoch[]>
@@ -43,10 +43,9 @@ export class Epochs {
   }
 
   /**
-   * Begins an epoch at the end of the log, before a master accepts messages. Each start needs one:
-   * after a power loss, slaves can have messages that this log has lost. Epochs without messages
-   * are dropped, as the one before them ends at the same offset. Only the present one stays: a
-   * former master shows by it that this broker has replaced it (`isReplaced`).
+   * Begins an epoch at the log end, before a master accepts messages. Each start needs one: after a power loss, slaves
+   * can have messages that this log has lost. Empty epochs are dropped, except the current one, which proves that this
+   * broker has replaced a former master (`isReplaced`).
    */
   begin(start: number, id: string): void {
     const present = this.#list.at(-1)
@@ -57,8 +56,8 @@ export class Epochs {
   }
 
   /**
-   * Forgets all epochs: a RocketMQ master continues the log, and has none. From then on, logs
-   * are compared by their last record.
+   * Deletes all epochs, because a RocketMQ master without epochs continues the log. Logs are then compared by their
+   * last record.
    */
   forget(): void {
     if (this.#list.length > 0) this.replace([])
@@ -72,26 +71,25 @@ export class Epochs {
 }
 
 /** The epochs that begin at or before an offset: later ones were announced, but not copied. */
-export function reached(epochs: readonly Epoch[], end: number): readonly Epoch[] {
+export function epochsUpTo(epochs: readonly Epoch[], end: number): readonly Epoch[] {
   return epochs.filter(({ start }) => start <= end)
 }
 
 /** The last epoch from which a log has messages; undefined if there is none. */
-export function lastWritten(epochs: readonly Epoch[], end: number): Epoch | undefined {
+export function lastWrittenEpoch(epochs: readonly Epoch[], end: number): Epoch | undefined {
   return epochs.findLast(({ start }) => start < end)
 }
 
 /**
- * Whether a master was replaced by another broker while it was suspended: that one has its present epoch
- * and has begun a later one. Epochs are compared by their ids, because two brokers can begin the same
- * number.
+ * Whether a suspended master was replaced: the other broker has the master's current epoch and a later one. The
+ * arguments are epoch ids, because two brokers can begin the same epoch number.
  */
 export function isReplaced(master: readonly string[], by: readonly string[]): boolean {
   const present = master.at(-1)
   return present !== undefined && present !== by.at(-1) && by.includes(present)
 }
 
-/** A log as far as its epochs tell. */
+/** The epochs and end offset of a log. */
 export interface LogHistory {
   readonly epochs: readonly Epoch[]
   readonly end: number
@@ -105,7 +103,7 @@ export interface LogHistory {
  *   or by a TernMQ without epochs
  */
 export function commonEnd(one: LogHistory, other: LogHistory): number | undefined {
-  const own = reached(one.epochs, one.end)
+  const own = epochsUpTo(one.epochs, one.end)
   for (let index = own.length - 1; index >= 0; index--) {
     const epoch = own[index] as Epoch
     const at = other.epochs.findIndex(({ id }) => id === epoch.id)

@@ -1,7 +1,7 @@
 import { readFile } from '../base/atomic-file.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Disk, Host } from '../base/host.ts'
-import { replaceAloneSync } from '../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../base/lone-file.ts'
 import { StoreFile } from '../base/store-file.ts'
 
 export const EXCLUSION_FILE = new StoreFile('ternmq/excluded', {
@@ -12,7 +12,7 @@ export const EXCLUSION_FILE = new StoreFile('ternmq/excluded', {
   backup: 'leftOut',
 })
 
-/** @throws the disk's error */
+/** Reads why this replica no longer copies its group, if a reason is stored. @throws the disk's error */
 export function exclusionOf(disk: Disk, rootDir: string): string | undefined {
   return EXCLUSION_FILE.existsIn(disk, rootDir)
     ? readFile(disk, EXCLUSION_FILE.pathIn(rootDir))?.toString()
@@ -20,10 +20,10 @@ export function exclusionOf(disk: Disk, rootDir: string): string | undefined {
 }
 
 /**
- * Leaves the reason for tools that read only the store.
+ * Stores why this replica no longer copies its group, for tools that read only the store.
  * @param reason undefined when the replica is part of its group again
  */
-export function noteExclusion(
+export function writeExclusion(
   { disk, log }: Pick<Host, 'disk' | 'log'>,
   rootDir: string,
   reason: string | undefined,
@@ -32,7 +32,7 @@ export function noteExclusion(
   try {
     if (exclusionOf(disk, rootDir) === reason) return
     if (reason === undefined) EXCLUSION_FILE.deleteIn(disk, rootDir)
-    else replaceAloneSync(disk, path, Buffer.from(reason))
+    else replaceWithoutBackupSync(disk, path, Buffer.from(reason))
   } catch (error) {
     log.warn({ error: messageOf(error) }, `could not update ${path}`)
   }

@@ -16,12 +16,12 @@ export const SEAL_FILE = new StoreFile('ternmq/raft-seal', {
   backup: 'leftOut',
 })
 
-/** Folder of a member of `--replicas` in a folder of the settings, or in that of its shard. */
+/** The folder of one member started by `--replicas`, inside a configured folder or a shard's folder. */
 export function replicaFolder(dir: string, index: number): string {
   return `${dir}/replica-${index}`
 }
 
-/** Numbers of the members of `--replicas` that have a folder in this one, ascending. */
+/** The numbers of the `--replicas` members that have a folder in `dir`, ascending. */
 export function replicasIn(disk: Disk, dir: string): number[] {
   const numbers = disk.listSync(dir).flatMap((name) => {
     const [, digits] = /^replica-(\d)$/.exec(name) ?? []

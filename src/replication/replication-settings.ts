@@ -1,11 +1,11 @@
 import type { Connection } from '../base/host.ts'
 
-/** Settings of replication that both roles use. */
+/** Replication settings that both masters and slaves use. */
 export interface ReplicationSettings {
   /** Secret that the brokers of a cluster share; empty for none. */
   readonly secret: string
   /** Whether both sides of this connection are authenticated without the secret. */
   isTrusted(connection: Connection): boolean
   /** Whether a RocketMQ broker, which cannot authenticate, may replicate from this host. */
-  isPlainAllowed(host: string): boolean
+  isRocketmqAllowed(host: string): boolean
 }

@@ -24,7 +24,7 @@ async function endFile({ host, store }: TestStore): Promise<void> {
   const rest = Buffer.alloc(left)
   rest.writeInt32BE(left, 0)
   rest.writeInt32BE(RecordMagic.BLANK, 4)
-  store.copyLog().take(rest)
+  store.copyLog().append(rest)
   await host.clock.settle()
 }
 
@@ -289,7 +289,7 @@ describe('a slave that knows where the log begins, but has no byte of it', () =>
         const first = new FaultyDisk({ clock: group.clock })
         const early = group.alone(first)
         early.store.beginAt(minOffset)
-        if (hasExpired) await early.store.expiredQueues.take(await test.store.expiredQueues.encode())
+        if (hasExpired) await early.store.expiredQueues.applyEnds(await test.store.expiredQueues.encode())
         await group.clock.advance(11_000)
         if (!isKilled) await group.close(early)
         first.crash()

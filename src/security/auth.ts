@@ -1,13 +1,13 @@
 import type { AccountAdmin } from '../auth/account-admin.ts'
 import {
-  Authorities,
   type Authority,
-  HostUserAuthority,
+  CombinedAuthority,
   type Principal,
   UserAuthority,
+  VhostUserAuthority,
 } from '../auth/authority.ts'
-import { HostAccounts } from '../auth/host-accounts.ts'
-import type { UserCopies } from '../auth/user-copies.ts'
+import { VhostAccounts } from '../auth/host-accounts.ts'
+import type { UserReplication } from '../auth/user-copies.ts'
 import { UserDirectory } from '../auth/user-directory.ts'
 import type { UserView } from '../auth/user-view.ts'
 import { MqError, messageOf } from '../base/errors.ts'
@@ -16,10 +16,10 @@ import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
 import { passwordTablesOf } from '../broker/tables/lifecycle/password-feature.ts'
 import { originKeyOf } from '../protocol/frame/origin.ts'
-import type { HandlerFamily } from '../protocol/frame/request.ts'
+import type { HandlersByCode } from '../protocol/frame/request.ts'
 import { type Credentials, RequestSigner } from '../protocol/frame/signature.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
-import { warnOfForeignAccounts } from './foreign-accounts.ts'
+import { warnOfUnreadRocketmqAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
 import { authAdminHandlers, withoutAuthHandlers } from './requests/auth-admin.ts'
 import { SecretReads } from './requests/secret-reads.ts'
@@ -31,33 +31,33 @@ interface AuthSettings extends SecuritySettings, Omit<UserStoreSettings, 'usersM
   readonly storePathRootDir: string
 }
 
-/** Authentication of requests to this process, and signatures for its own requests. */
+/** Authenticates the requests to this process, and signs the requests that it sends. */
 export class Auth {
-  /** Undefined if requests need no signature. */
+  /** Looks up the user of a signed request. Undefined if requests need no signature. */
   readonly authority: Authority | undefined
-  /** The users who can log in: `authority` without the inner credentials. */
+  /** The users who can log in: `authority` without the brokers' internal credentials. */
   readonly users: Authority | undefined
   /** Signs the requests of the broker to NameServers and other brokers. */
   readonly signer: RequestSigner | undefined
-  /** With it, the dashboard proves the addresses of its users. Undefined if requests need no signature. */
+  /** The key with which the dashboard vouches for its users' IP addresses. Undefined if requests need no signature. */
   readonly originKey: string | undefined
   /** Handlers for requests that manage users and policies. */
-  readonly handlers: HandlerFamily
-  /** Undefined without `authenticationEnabled`. */
+  readonly handlers: HandlersByCode
+  /** The tables for managing users and policies. Undefined without `authenticationEnabled`. */
   readonly accounts: AccountAdmin | undefined
   /** ACL 1.0 accounts, if they are enabled. */
   readonly plainAcl: PlainAclFile | undefined
-  /** Users and policies for slaves. See `UserStore.copies`. */
-  readonly copies: UserCopies | undefined
-  readonly hostAccounts: HostAccounts
+  /** Replicates users and policies to slaves. Undefined if there are passwords, but no `haSecret` to encrypt them. */
+  readonly copies: UserReplication | undefined
+  readonly hostAccounts: VhostAccounts
   readonly directory: UserDirectory
-  /** Set while the users can come from a catalogue. */
+  /** Applies a catalogue's users to this process. Set while the users can come from a catalogue. */
   view: UserView | undefined
   readonly #store: UserStore
   #broker: Broker | undefined
 
   /**
-   * Opens users, policies and accounts, as far as they are enabled.
+   * Opens the users, policies and ACL 1.0 accounts that are enabled.
    * @param dir folder of users and policies
    * @throws MqError badSetting, storeUnreadable, badBody
    */
@@ -66,7 +66,7 @@ export class Auth {
       throw new MqError('badSetting', 'authorizationEnabled requires authenticationEnabled: set both')
     }
     const plainAcl = config.aclEnable ? await PlainAclFile.open(host, config.plainAclFile) : undefined
-    await warnOfForeignAccounts(host, config, plainAcl)
+    await warnOfUnreadRocketmqAccounts(host, config, plainAcl)
     return new Auth({ host, turn, config, dir, plainAcl })
   }
 
@@ -86,7 +86,7 @@ export class Auth {
     const directory = new UserDirectory({ users, acls, copies, secret: given?.secretKey })
     this.copies = copies
     this.directory = directory
-    // other processes can require signatures even if this one does not
+    // Sign whenever credentials are set: other processes can require signatures even if this one does not.
     this.signer = given && new RequestSigner(given)
     if (config.authenticationEnabled || plainAcl) {
       const inner = given ?? temporaryCredentials(host.random)
@@ -94,13 +94,13 @@ export class Auth {
       this.originKey = originKeyOf(inner.secretKey)
       const stored = config.authenticationEnabled
         ? new UserAuthority(users, acls, config.authorizationEnabled)
-        : new HostUserAuthority(users, acls)
-      this.users = new Authorities(plainAcl ? [plainAcl, stored] : [stored])
-      this.authority = new Authorities([new InnerAuthority(inner), this.users])
+        : new VhostUserAuthority(users, acls)
+      this.users = new CombinedAuthority(plainAcl ? [plainAcl, stored] : [stored])
+      this.authority = new CombinedAuthority([new InnerAuthority(inner), this.users])
     }
     const { authority } = this
     const tables = { users, acls, copies, directory }
-    this.hostAccounts = new HostAccounts({ ...tables, authority, random: host.random, settings: config })
+    this.hostAccounts = new VhostAccounts({ ...tables, authority, random: host.random, settings: config })
     for (const warning of this.hostAccounts.warnings()) host.log.warn({}, warning)
     if (!authority || !config.authenticationEnabled) {
       this.handlers = withoutAuthHandlers()
@@ -119,16 +119,16 @@ export class Auth {
     this.handlers = authAdminHandlers({
       secretReads: new SecretReads(host, config.superUsersReadSecrets),
       ...{ ...this.accounts, initialUser },
-      isCopy: (username) => this.#isCopy(username),
+      isCopy: (username) => this.#isReplicatedUser(username),
       clusterIds: () => this.view?.clusterIds ?? [],
       digest: () => copies?.digest(),
     })
   }
 
-  /** Changes of users go through the catalogue of this broker from now on. */
+  /** Attaches a newly opened broker. From now on, user changes go through that broker's catalogue. */
   opened(broker: Broker): void {
     const { acls, users } = this.#store
-    // all brokers of a process have the same budget
+    // Register the memory use only once, because all brokers of a process share one budget.
     if (!this.#broker) broker.memory.track({ users: () => users.memoryBytes + acls.memoryBytes })
     this.directory.memory = broker.memory
     this.#broker = broker
@@ -141,19 +141,19 @@ export class Auth {
     }
   }
 
-  #isCopy(username = ''): boolean {
-    if (!this.#broker) return this.view?.decides(username) === true
+  #isReplicatedUser(username = ''): boolean {
+    if (!this.#broker) return this.view?.controlsUser(username) === true
     return this.directory.isShared ? this.#broker.role.isSlave : this.copies?.isCopy === true
   }
 
-  /** Stops after everything is on disk. */
+  /** Closes the user tables after all changes are on disk. */
   async close(): Promise<void> {
     this.plainAcl?.stop()
     await this.#store.close()
   }
 }
 
-/** Accepts the requests of this process itself. */
+/** Authenticates the internal credentials with which this process signs its own requests. */
 class InnerAuthority implements Authority {
   readonly #principal: Principal
 
@@ -174,7 +174,7 @@ class InnerAuthority implements Authority {
   }
 }
 
-/** Credentials for the NameServer in this process, if none are set. */
+/** Creates random internal credentials for requests to this process's NameServer, if none are configured. */
 function temporaryCredentials(random: Random): Credentials {
   return {
     accessKey: `inner-${random.bytes(12).toString('hex')}`,
@@ -188,28 +188,31 @@ function innerCredentials({
   if (text === '') return undefined
   const fields = fieldsOf('innerClientAuthenticationCredentials', text)
   return {
-    accessKey: required('innerClientAuthenticationCredentials', fields, 'accessKey'),
-    secretKey: required('innerClientAuthenticationCredentials', fields, 'secretKey'),
+    accessKey: requiredField('innerClientAuthenticationCredentials', fields, 'accessKey'),
+    secretKey: requiredField('innerClientAuthenticationCredentials', fields, 'secretKey'),
   }
 }
 
 /**
- * Creates the super user of the settings. An existing user keeps its password.
- * @returns its name
+ * Creates the super user of `initAuthenticationUser`. An existing user keeps its password.
+ * @returns the user's name
  */
 function addSuperUser(directory: UserDirectory, config: AuthSettings): string | undefined {
   const { initAuthenticationUser } = config
   if (initAuthenticationUser === '') return undefined
   const fields = fieldsOf('initAuthenticationUser', initAuthenticationUser)
-  const username = required('initAuthenticationUser', fields, 'username')
-  const password = required('initAuthenticationUser', fields, 'password')
+  const username = requiredField('initAuthenticationUser', fields, 'username')
+  const password = requiredField('initAuthenticationUser', fields, 'password')
   void directory.seed([username], ({ users }) => {
     if (!users.get(username)) users.create(username, { password, userType: 'Super' })
   })
   return username
 }
 
-/** @throws MqError badSetting without the text, which is secret */
+/**
+ * Parses a setting that holds JSON credentials.
+ * @throws MqError badSetting, without quoting the secret text
+ */
 function fieldsOf(setting: string, text: string): JsonFields {
   try {
     return JsonFields.ofBody(Buffer.from(text), setting)
@@ -223,7 +226,7 @@ function fieldsOf(setting: string, text: string): JsonFields {
   }
 }
 
-function required(setting: string, fields: JsonFields, name: string): string {
+function requiredField(setting: string, fields: JsonFields, name: string): string {
   const text = fields.optionalText(name)
   if (text) return text
   throw new MqError('badSetting', `${setting} must have ${name}`)

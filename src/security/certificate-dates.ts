@@ -6,15 +6,15 @@ const WARNING_MS_MAX = 30 * 86_400_000
 
 type Validity = Readonly<Record<'fromMs' | 'untilMs', number>>
 
-/** Why certificates cannot be used at present. */
+/** Why a certificate is unusable now: it is expired, not yet valid, or damaged. */
 export interface DateProblem {
   readonly reason: string
   readonly isDamaged?: true
 }
 
 /**
- * Checks the dates of certificates, of which one must be valid.
- * @param pems see `certificatesIn`
+ * Checks that at least one of the certificates is valid now.
+ * @param pems one PEM text per certificate
  * @returns undefined if one is valid, or there are none
  */
 export function dateProblemOf(pems: readonly string[], nowMs: number): DateProblem | undefined {
@@ -27,8 +27,11 @@ export function dateProblemOf(pems: readonly string[], nowMs: number): DateProbl
   return first
 }
 
-/** Warns in the last tenth of the validity, because some certificates and lists last for a day and others for years. */
-export function endWarningOf(what: string, { fromMs, untilMs }: Validity, nowMs: number): string[] {
+/**
+ * Returns an expiry warning in the last tenth of the validity period (at most 30 days), as periods range from a day to
+ * years.
+ */
+export function expiryWarningOf(what: string, { fromMs, untilMs }: Validity, nowMs: number): string[] {
   if (untilMs - nowMs > Math.min((untilMs - fromMs) / 10, WARNING_MS_MAX)) return []
   return [`${what} ${nowMs > untilMs ? 'expired' : 'expires'} on ${utcText(untilMs)}`]
 }
@@ -48,7 +51,7 @@ function problemOf(pem: string, nowMs: number): DateProblem | undefined {
   let certificate: X509Certificate
   try {
     certificate = new X509Certificate(pem)
-    // throws for an unknown kind of key
+    // Reading the key throws if its type is unknown.
     void certificate.publicKey
   } catch (error) {
     return { reason: `is not a certificate: ${messageOf(error)}`, isDamaged: true }

@@ -2,7 +2,7 @@ import { utcText } from '../base/host/utc-text.ts'
 
 // Values in the Distinguished Encoding Rules of ASN.1 (ITU-T X.690), as far as a certificate needs them.
 
-/** The first byte of a value. */
+/** The DER tags. A value's first byte is its tag. */
 export const Tag = {
   BOOLEAN: 0x01,
   INTEGER: 0x02,
@@ -16,7 +16,7 @@ export const Tag = {
   SET: 0x31,
 } as const
 
-/** A value with its tag and its length. The content must be shorter than 64 KiB. */
+/** Encodes a DER value: tag, length and content. The content must be shorter than 64 KiB. */
 export function der(tag: number, ...parts: readonly Buffer[]): Buffer {
   const content = Buffer.concat(parts)
   const { length } = content
@@ -24,14 +24,17 @@ export function der(tag: number, ...parts: readonly Buffer[]): Buffer {
   return Buffer.concat([Buffer.from([tag, ...head]), content])
 }
 
-/** A value that has been read. Both buffers are views of the input. */
+/** A decoded DER value. Both buffers are views of the input. */
 export interface DerValue {
   readonly tag: number
   readonly whole: Buffer
   readonly content: Buffer
 }
 
-/** Returns the values that follow each other. @throws RangeError if one is cut off */
+/**
+ * Decodes a sequence of consecutive DER values.
+ * @throws RangeError if one is truncated
+ */
 export function valuesIn(bytes: Buffer = Buffer.alloc(0)): DerValue[] {
   const values: DerValue[] = []
   for (let at = 0; at < bytes.length; ) {
@@ -49,7 +52,7 @@ export function valuesIn(bytes: Buffer = Buffer.alloc(0)): DerValue[] {
   return values
 }
 
-/** The reverse of `time`. Undefined for another value. */
+/** Decodes a DER time to milliseconds since 1970. Undefined if the value is not a time. */
 export function epochMsOf({ content, tag }: DerValue): number | undefined {
   if (tag !== Tag.UTC_TIME && tag !== Tag.GENERALIZED_TIME) return undefined
   const text = content.toString('latin1')
@@ -61,7 +64,7 @@ export function sequence(...parts: readonly Buffer[]): Buffer {
   return der(Tag.SEQUENCE, ...parts)
 }
 
-/** @param text such as `2.5.4.3` */
+/** Encodes an object identifier, given as text such as `2.5.4.3`. */
 export function objectId(text: string): Buffer {
   const [first = 0, second = 0, ...others] = text.split('.').map(Number)
   const bytes = [first * 40 + second, ...others].flatMap((number) => {
@@ -72,7 +75,7 @@ export function objectId(text: string): Buffer {
   return der(Tag.OBJECT_ID, Buffer.from(bytes))
 }
 
-/** Years before 2050 have two digits (RFC 5280, 4.1.2.5). */
+/** Encodes a time. Years before 2050 have two digits (RFC 5280, 4.1.2.5). */
 export function time(epochMs: number): Buffer {
   const text = utcText(epochMs).replace(/[-:T]|\.\d+/g, '')
   return text < '2050'

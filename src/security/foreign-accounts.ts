@@ -8,11 +8,11 @@ import { PlainAclFile } from './plain-acl-file.ts'
 import type { SecuritySettings } from './security-settings.ts'
 
 /**
- * Warns of accounts and users that RocketMQ would read and TernMQ does not, until they are copied.
- * Their files should stay: RocketMQ needs them after a return.
+ * Warns about RocketMQ account and user files that TernMQ does not read, until their contents are copied. The files
+ * should stay, for a rollback to RocketMQ.
  * @param plainAcl the accounts that TernMQ has
  */
-export async function warnOfForeignAccounts(
+export async function warnOfUnreadRocketmqAccounts(
   host: Host,
   config: SecuritySettings & { readonly storePathRootDir: string },
   plainAcl: PlainAclFile | undefined,
@@ -29,7 +29,7 @@ export async function warnOfForeignAccounts(
       `the accounts in ${aclDir} (${files.join(', ')}) are not read. Copy them: ternmq acl copy-accounts ${aclDir} ${plainAclFile}`,
     )
   const usersDir = `${storePathRootDir}/config/users`
-  // one is that of initAuthenticationUser
+  // A single stored user does not show that users were copied: `initAuthenticationUser` creates one.
   if (
     authenticationEnabled &&
     namesIn(disk, usersDir).length > 0 &&
@@ -42,13 +42,13 @@ export async function warnOfForeignAccounts(
     )
 }
 
-/** Number of TernMQ's ACL 2.0 users in a store, at its last stop or later. */
+/** Returns the number of TernMQ's ACL 2.0 users in a store, as of its last shutdown or later. */
 export function storedUserCount(disk: Disk, rootDir: string): number {
   const text = readFile(disk, `${rootDir}/auth/config/users.json`)?.toString() ?? ''
   return text.match(/"sealedPassword"\s*:/g)?.length ?? 0
 }
 
-/** False for an invalid file too: the command that copies it names the mistake. */
+/** Whether all accounts of a file are in `known`. False for an invalid file, whose error the copy command reports. */
 async function isCopied(host: Host, path: string, known: readonly PlainAccount[]): Promise<boolean> {
   try {
     const { accounts } = await PlainAclFile.open(host, path)
@@ -61,8 +61,8 @@ async function isCopied(host: Host, path: string, known: readonly PlainAccount[]
 }
 
 /**
- * Adds the accounts of the files in a folder to plain_acl.yml, which is created if it is missing.
- * @returns the access keys of those that it did not have
+ * Adds the accounts from a folder's YAML files to plain_acl.yml, which is created if it is missing.
+ * @returns the access keys of the added accounts
  * @throws MqError before any change, if a file is invalid or two accounts with one key differ
  */
 export async function copyAccounts(host: Host, dir: string, path: string): Promise<string[]> {

@@ -9,52 +9,52 @@ import { LOOPBACK_NAMES, selfSigned } from './self-signed.ts'
 
 const DAY_MS = 86_400_000
 
-/** Apple's systems refuse more than 825 days. */
+/** The certificate's lifetime. Apple's systems refuse certificates that are valid for more than 825 days. */
 const VALID_MS = 730 * DAY_MS
 
 /** A certificate is replaced this long before it expires. */
 const RENEWAL_MS = 30 * DAY_MS
 
-/** A certificate with its key. */
-interface Kept {
+/** A certificate with its private key, and the time at which to renew it. */
+interface CachedCertificate {
   readonly credentials: TlsCredentials
   readonly renewAtMs: number
 }
 
 /**
- * The certificate of a broker that has none from its operator. It is created when it is needed, and kept in
- * the store. Like all files there, only the user of the process can read it.
+ * The self-signed certificate of a broker that has no configured one. It is created on demand and saved in the store,
+ * where only the process's user can read it.
  */
 export class OwnCertificate {
   readonly path: string
-  /** Resolves when the newest certificate is on disk, or when that has failed. */
+  /** Resolves when the newest certificate has been saved, or saving has failed. */
   saved: Promise<void> = Promise.resolve()
   readonly #host: Pick<Host, 'clock' | 'disk' | 'log' | 'random'>
   readonly #names: readonly string[]
-  #kept: Kept | undefined
+  #cached: CachedCertificate | undefined
 
   /** @param advertised the host that clients connect to */
   constructor(host: Pick<Host, 'clock' | 'disk' | 'log' | 'random'>, storeDir: string, advertised: string) {
     this.#host = host
     this.path = CERTIFICATE_FILE.pathIn(storeDir)
-    // a certificate has no place for the zone of an IPv6 address
+    // Strip the zone from an IPv6 address, because a certificate cannot contain one.
     this.#names = [...new Set([...LOOPBACK_NAMES, advertised.replace(/%.*/, '')])]
   }
 
   /** Reads, creates or renews the certificate if necessary. */
   get credentials(): TlsCredentials {
-    if (!this.#kept) {
-      this.#kept = this.#read() ?? this.#create()
+    if (!this.#cached) {
+      this.#cached = this.#read() ?? this.#create()
       this.#host.log.warn(
         { path: this.path },
         'gRPC uses a self-signed certificate: connections are encrypted, but clients cannot verify the broker. To use your own, set tlsServerCertPath and tlsServerKeyPath',
       )
     }
-    if (this.#host.clock.nowMs() >= this.#kept.renewAtMs) this.#kept = this.#create()
-    return this.#kept.credentials
+    if (this.#host.clock.nowMs() >= this.#cached.renewAtMs) this.#cached = this.#create()
+    return this.#cached.credentials
   }
 
-  #read(): Kept | undefined {
+  #read(): CachedCertificate | undefined {
     const { clock, disk, log } = this.#host
     try {
       const pem = readFile(disk, this.path)?.toString()
@@ -65,7 +65,7 @@ export class OwnCertificate {
       const hasName = (name: string): boolean =>
         (isIP(name) > 0 ? certificate.checkIP(name) : certificate.checkHost(name)) !== undefined
       const isUsable = this.#names.every(hasName) && Date.parse(certificate.validFrom) <= clock.nowMs()
-      return isUsable ? keptOf(pem, Date.parse(certificate.validTo)) : undefined
+      return isUsable ? cachedCertificateOf(pem, Date.parse(certificate.validTo)) : undefined
     } catch (error) {
       log.warn(
         { path: this.path, error: messageOf(error) },
@@ -75,16 +75,16 @@ export class OwnCertificate {
     }
   }
 
-  #create(): Kept {
+  #create(): CachedCertificate {
     const { clock, log, random } = this.#host
     const nowMs = clock.nowMs()
-    // the clock of a client may be behind
+    // Backdate the certificate by a day, in case a client's clock is behind.
     const [fromMs, untilMs] = [nowMs - DAY_MS, nowMs + VALID_MS]
     const names = this.#names
     const pem = selfSigned({ names, fromMs, untilMs, serial: random.fork('certificate').bytes(16) })
     log.info({ path: this.path, names }, 'created a self-signed certificate')
     this.saved = this.saved.then(() => this.#save(pem))
-    return keptOf(pem, untilMs)
+    return cachedCertificateOf(pem, untilMs)
   }
 
   async #save(pem: string): Promise<void> {
@@ -101,6 +101,6 @@ export class OwnCertificate {
   }
 }
 
-function keptOf(pem: string, untilMs: number): Kept {
+function cachedCertificateOf(pem: string, untilMs: number): CachedCertificate {
   return { credentials: { certificate: pem, privateKey: pem }, renewAtMs: untilMs - RENEWAL_MS }
 }

@@ -1,15 +1,15 @@
 import { errnoOf, MqError, messageOf } from '../base/errors.ts'
 import type { KeyFiles } from '../base/key-files.ts'
-import { writtenText } from '../base/written/text.ts'
+import { decodeUserText } from '../base/written/text.ts'
 
-/** First byte of DER, and so of PKCS #12 too. */
+/** The first byte of a DER file, and so also of a PKCS #12 file. */
 const SEQUENCE = 0x30
-const JAVA_KEY_STORE = 'feedfeed'
+const JAVA_KEY_STORE_MAGIC = 'feedfeed'
 
 /**
- * Reads certificates, a private key or revocation lists. Only the lists may be DER.
- * @param setting what names the file, for errors
- * @throws MqError badSetting if the file does not have that
+ * Reads certificates, a private key or revocation lists as PEM text. Only revocation lists may be DER files.
+ * @param setting the setting that names the file, for errors
+ * @throws MqError badSetting if the file lacks the wanted content
  */
 export function readPem(
   files: KeyFiles,
@@ -28,12 +28,12 @@ export function readPem(
       error,
     )
   }
-  if (content.toString('hex', 0, 4) === JAVA_KEY_STORE)
+  if (content.toString('hex', 0, 4) === JAVA_KEY_STORE_MAGIC)
     throw refuse(
       'is a key store of Java, not PEM. Convert it with keytool -importkeystore and openssl pkcs12',
     )
   if (content[0] === SEQUENCE && !content.includes('-----BEGIN')) {
-    // authorities publish their lists in this form
+    // Accept DER for revocation lists, because certificate authorities publish them in that form.
     if (wanted === 'X509 CRL')
       return `-----BEGIN ${wanted}-----\n${content.toString('base64')}\n-----END ${wanted}-----`
     const command = wanted === 'CERTIFICATE' ? 'x509' : 'pkey'
@@ -41,8 +41,8 @@ export function readPem(
       `is DER or PFX, not PEM. Convert it: openssl ${command} -inform der -in FILE, or openssl pkcs12 -nodes -in FILE`,
     )
   }
-  // text that was copied from a page or a YAML file is indented
-  const text = writtenText({ path, content, kind: 'badSetting' }).replace(/^[ \t]+|[ \t]+$/gm, '')
+  // Strip the indentation that text copied from a web page or a YAML file has.
+  const text = decodeUserText({ path, content, kind: 'badSetting' }).replace(/^[ \t]+|[ \t]+$/gm, '')
   if (text.includes(`${wanted}-----`)) return text
   if (text.trim() === '') throw refuse('is empty')
   const found = /^-----BEGIN ([A-Z\d ]{1,40})-----/m.exec(text)?.[1]

@@ -8,17 +8,20 @@ import { type PlainAcl, readPlainAcl } from './plain-acl-format.ts'
 
 /** A change of one account. */
 export interface AclChange {
-  /** Place of the account in the list; the length of the list for a new one. */
+  /** The account's index in the list. For a new account, the length of the list. */
   readonly index: number
-  /** Undefined: it is deleted. */
+  /** The account's new state, or undefined to delete the account. */
   readonly account: PlainAccount | undefined
-  /** Changes a document that has the account at `index`. */
+  /** Applies the change to a YAML document that has the account at `index`. */
   edit(document: Document, index: number): void
 }
 
-/** What was read from plain_acl.yml. It never changes. */
+/** The immutable, parsed content of plain_acl.yml. */
 export interface AclContent extends PlainAcl {
-  /** @throws MqError badSetting if the next start would refuse the result */
+  /**
+   * Returns the content and the file's bytes after a change.
+   * @throws MqError badSetting if the next start would refuse the result
+   */
   changed(change: AclChange): { readonly content: AclContent; readonly bytes: Buffer }
 }
 
@@ -26,7 +29,7 @@ export function parseAcl(path: string, content: Buffer): YamlValue {
   return readYaml({ path, content, kind: 'badSetting' })
 }
 
-/** A file that the YAML parser reads as a whole, in one turn of the event loop. */
+/** A plain_acl.yml that is parsed as a whole, in one turn of the event loop. */
 export class WholeAcl implements AclContent {
   readonly accounts: PlainAccounts
   readonly hasGlobalAddresses: boolean

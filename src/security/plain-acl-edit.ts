@@ -12,7 +12,7 @@ import {
 } from 'yaml'
 import type { PlainAccount } from '../auth/plain-accounts.ts'
 
-/** Texts that each parser of YAML reads as texts. RocketMQ's would read `0123` as a number. */
+/** Strings that every YAML parser reads as strings without quotes. RocketMQ's parser would read `0123` as a number. */
 const PLAIN_TEXT = /^(?!(true|false|yes|no|on|off|null)$)[A-Za-z][\w|=.-]*$/i
 
 /** Adds an account to the document of plain_acl.yml. */
@@ -24,13 +24,13 @@ export function addAccount(document: Document, account: PlainAccount): void {
   else document.set('accounts', Object.assign(new YAMLSeq(), { items: [entry] }))
 }
 
-/** Changes only the values that differ, so that comments and the form of the others stay. */
+/** Updates only an account's changed values, so that comments and the formatting of the rest are preserved. */
 export function changeAccount(
   document: Document,
   index: number,
   { before, after }: { readonly before: PlainAccount; readonly after: PlainAccount },
 ): void {
-  const entry = detached(document, index)
+  const entry = unaliasAccount(document, index)
   if (!isMap(entry)) return
   for (const key of Object.keys(after) as (keyof PlainAccount)[])
     if (JSON.stringify(before[key]) !== JSON.stringify(after[key]))
@@ -38,14 +38,14 @@ export function changeAccount(
 }
 
 export function deleteAccount(document: Document, index: number): void {
-  if (detached(document, index)) document.deleteIn(['accounts', index])
+  if (unaliasAccount(document, index)) document.deleteIn(['accounts', index])
 }
 
-/** The text of a changed document. */
+/** Serializes an edited YAML document. */
 export function textOf(document: Document): string {
   const used = new Set<string>()
   visit(document, { Alias: (_, { source }) => void used.add(source) })
-  // the reader refuses these, as they are mostly secrets that begin with &
+  // Remove unused anchors: the YAML reader refuses them, as they are usually secrets that begin with `&`.
   visit(document, {
     Scalar: (_, node) => {
       if (!used.has(node.anchor ?? '')) delete node.anchor
@@ -54,8 +54,10 @@ export function textOf(document: Document): string {
   return document.toString({ lineWidth: 0 })
 }
 
-/** Returns an account after replacing all aliases of its values by copies, so that no other one changes. */
-function detached(document: Document, index: number): Node | undefined {
+/**
+ * Returns an account's node after replacing all aliases to it with copies, so that editing it changes no other account.
+ */
+function unaliasAccount(document: Document, index: number): Node | undefined {
   const accounts = document.get('accounts')
   const entry = isSeq(accounts) ? accounts.items[index] : undefined
   if (!isNode(entry)) return undefined
@@ -74,7 +76,9 @@ function detached(document: Document, index: number): Node | undefined {
   return entry
 }
 
-/** A node for a value, with the comments of the one that it replaces. Those of a list stay with their names. */
+/**
+ * Creates a YAML node that keeps the comments of the node it replaces. In a list, comments follow their item's name.
+ */
 function nodeOf(value: PlainAccount[keyof PlainAccount], old: unknown): Node {
   if (typeof value === 'object') {
     const nameOf = (line: unknown): string | undefined => String(line).split('=')[0]?.trim()

@@ -1,19 +1,19 @@
 import type { PlainAccount } from '../auth/plain-accounts.ts'
 import { EMPTY_ACCOUNT } from './plain-acl-format.ts'
 
-/** Values that mean what they show: no spaces without quotes, no escapes, only ASCII. */
+/** Matches YAML scalars that need no interpretation: ASCII only, no escapes, and spaces only inside quotes. */
 const VALUE = String.raw`(?:(\w[\w|=.*%+/@,;{}-]*)|'([ -&(-~]*)'|"([ !#-[\]-~]*)")`
-const END = '(?: +#.*| *)$'
-const FIELD = new RegExp(String.raw`^( *(?:- +)?)(\w+):(?: +(?:${VALUE}|(\[\])))?${END}`)
-const ITEM = new RegExp(`^( *)- +${VALUE}${END}`)
+const LINE_END_PATTERN = '(?: +#.*| *)$'
+const FIELD = new RegExp(String.raw`^( *(?:- +)?)(\w+):(?: +(?:${VALUE}|(\[\])))?${LINE_END_PATTERN}`)
+const ITEM = new RegExp(`^( *)- +${VALUE}${LINE_END_PATTERN}`)
 const EMPTY_LINE = /^ *(#.*)?$/
-const NOTHING = /^(null|Null|NULL)$/
+const YAML_NULL = /^(null|Null|NULL)$/
 
 type Account = { -readonly [Key in keyof PlainAccount]: PlainAccount[Key] }
 
 /**
- * Reads one item of the list `accounts` in its usual form, many times faster than the YAML parser.
- * @returns undefined for any other form, valid or not: the YAML parser decides then
+ * Parses one item of `accounts` in the common format, many times faster than the YAML parser.
+ * @returns undefined for any other format, valid or not, which is left to the YAML parser
  */
 export function readUsualAccount(text: string): PlainAccount | undefined {
   const reader = new EntryReader()
@@ -24,7 +24,7 @@ class EntryReader {
   readonly account: Account = { ...EMPTY_ACCOUNT }
   readonly #keys = new Set<string>()
   #keyColumn = -1
-  /** The list that may get items, and the column of their dashes. */
+  /** The list to which the next items are added. `#itemColumn` is the column of their dashes. */
   #list: string[] | undefined
   #itemColumn = -1
 
@@ -39,7 +39,7 @@ class EntryReader {
     const isFirst = this.#keyColumn < 0
     if (isFirst) this.#keyColumn = start.length
     if (start.includes('-') !== isFirst || start.length !== this.#keyColumn) return false
-    if (this.#keys.has(key) || !Object.hasOwn(EMPTY_ACCOUNT, key) || NOTHING.test(plain ?? '')) return false
+    if (this.#keys.has(key) || !Object.hasOwn(EMPTY_ACCOUNT, key) || YAML_NULL.test(plain ?? '')) return false
     this.#keys.add(key)
     this.#list = undefined
     return this.#set(key as keyof Account, plain ?? single ?? double, brackets !== undefined)
@@ -63,6 +63,6 @@ class EntryReader {
     if (this.#itemColumn < 0) this.#itemColumn = start.length
     if (!this.#list || start.length !== this.#itemColumn || start.length < this.#keyColumn) return false
     this.#list.push(plain ?? single ?? double ?? '')
-    return !NOTHING.test(plain ?? '')
+    return !YAML_NULL.test(plain ?? '')
   }
 }

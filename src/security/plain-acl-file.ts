@@ -13,11 +13,11 @@ import { replaceUserFileSync } from './user-file.ts'
 
 const CHECK_INTERVAL_MS = 10_000
 
-/** Loaded only if there are accounts: the parser would delay each start. */
+/** The YAML code, which is loaded only if ACL 1.0 accounts are used, because the parser would delay each start. */
 type Yaml = typeof import('./plain-acl-split.ts') & typeof import('./plain-acl-edit.ts')
 
-/** The bytes of the file, and their meaning. */
-interface Loaded {
+/** The file's bytes, and their parsed content. */
+interface LoadedAclFile {
   readonly bytes: Buffer
   readonly content: AclContent
 }
@@ -32,9 +32,9 @@ export class PlainAclFile implements Authority, PlainAclPort {
   readonly #host: Host
   readonly #path: string
   readonly #yaml: Yaml
-  #loaded: Loaded
+  #loaded: LoadedAclFile
   #stamp: string
-  /** The last reading in slices. It is dropped if `#readCount` changes meanwhile. */
+  /** The latest background reload. Its result is discarded if `#readCount` changes meanwhile. */
   #reading = Promise.resolve()
   #readCount = 0
   #timer: Timer | undefined
@@ -98,7 +98,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
     this.#readCount++
   }
 
-  /** Reads the file if it has changed, in slices. Until the end, the previous accounts stay in use. */
+  /** Reloads the file in time slices if it has changed. The previous accounts stay in use until that is done. */
   reload(): Promise<void> {
     const stamp = this.#readStamp()
     if (stamp !== this.#stamp) this.#reading = this.#readInSlices()
@@ -118,7 +118,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
         if (readCount !== this.#readCount) return
       }
       this.#loaded = step.value
-      this.#changed()
+      this.#bumpVersion()
       log.info({ path: this.#path, accounts: this.accounts.length }, 'accounts read again')
     } catch (error) {
       log.error({ error: messageOf(error) }, 'plain_acl.yml is invalid; keeping the previous accounts')
@@ -126,8 +126,8 @@ export class PlainAclFile implements Authority, PlainAclPort {
   }
 
   /**
-   * Reads the file before a change, as accounts are found by their index in it.
-   * @throws MqError badSetting when it is invalid
+   * Reloads the file before an edit, because edits address accounts by their index.
+   * @throws MqError badSetting if the file is invalid
    */
   #refresh(): void {
     this.#loaded = runToEnd(this.#read(this.#loaded))
@@ -140,14 +140,14 @@ export class PlainAclFile implements Authority, PlainAclPort {
     replaceUserFileSync(this.#host.disk, this.#path, changed.bytes)
     this.#loaded = changed
     this.#stamp = this.#readStamp()
-    this.#changed()
+    this.#bumpVersion()
   }
 
-  #changed(): void {
+  #bumpVersion(): void {
     this.version = nextDataVersion(this.version, this.#host.clock.nowMs())
   }
 
-  *#read(known: Loaded | undefined): Generator<number, Loaded> {
+  *#read(known: LoadedAclFile | undefined): Generator<number, LoadedAclFile> {
     const bytes = this.#bytes()
     if (!bytes)
       throw new MqError(
@@ -173,13 +173,13 @@ export class PlainAclFile implements Authority, PlainAclPort {
     }
   }
 
-  /** A text that changes when the file does. */
+  /** Returns the file's modification time and size as a string, to detect changes. */
   #readStamp(): string {
     try {
       const stat = this.#host.disk.statSync(this.#path)
       return stat ? `${stat.modifiedMs}:${stat.sizeBytes}` : 'missing'
     } catch (error) {
-      // the next read of the file throws the error
+      // Use the error as the stamp. The next read of the file throws it.
       return messageOf(error)
     }
   }

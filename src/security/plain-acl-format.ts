@@ -1,13 +1,13 @@
 import type { YamlValue } from '../admin/formats/yaml/yaml-value.ts'
 import { type PlainAccount, PlainAccounts } from '../auth/plain-accounts.ts'
 
-/** What plain_acl.yml has. */
+/** The parsed content of plain_acl.yml. */
 export interface PlainAcl {
   readonly accounts: PlainAccounts
   readonly hasGlobalAddresses: boolean
 }
 
-/** An account with the values of missing keys. */
+/** The default values for keys that an account omits. */
 export const EMPTY_ACCOUNT: PlainAccount = {
   accessKey: '',
   secretKey: '',
@@ -20,11 +20,11 @@ export const EMPTY_ACCOUNT: PlainAccount = {
 }
 
 /**
- * Refuses unknown keys: a misspelt one could hide a DENY.
+ * Parses plain_acl.yml. Refuses unknown keys, because a misspelt one could hide a DENY.
  * @throws MqError
  */
 export function readPlainAcl(content: YamlValue): PlainAcl {
-  // RocketMQ adds dataVersion when it changes the file
+  // Allow `dataVersion`, which RocketMQ adds when it rewrites the file.
   const fields = content.fields(['accounts', 'globalWhiteRemoteAddresses', 'dataVersion'])
   const accounts = fields.accounts.list().map(readAccount)
   return {
@@ -46,7 +46,7 @@ function readAccount(entry: YamlValue): PlainAccount {
     groupPerms: linesOf(fields.groupPerms),
   }
   const { accessKey, secretKey } = account
-  // one value at a time, so that an error has its line
+  // Validate one value at a time, so that an error can name its line.
   const check = (value: YamlValue, part: Partial<PlainAccount>): unknown =>
     value.check(() => new PlainAccounts([{ ...EMPTY_ACCOUNT, accessKey, secretKey, ...part }]))
   check(entry, {})

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { PlainAccounts } from '../auth/plain-accounts.ts'
 import { MqError } from '../base/errors.ts'
-import { STEPS_PER_READING } from '../base/work-slices.ts'
-import { WRITTEN_BYTES_MAX, writtenText } from '../base/written/text.ts'
+import { STEPS_PER_CLOCK_READ } from '../base/work-slices.ts'
+import { decodeUserText, USER_FILE_BYTES_MAX } from '../base/written/text.ts'
 import { type AclChange, type AclContent, parseAcl, WholeAcl } from './plain-acl-content.ts'
 import { textOf } from './plain-acl-edit.ts'
 import { readUsualAccount } from './plain-acl-entry.ts'
@@ -11,20 +11,20 @@ import { readPlainAcl } from './plain-acl-format.ts'
 /** Smaller files are always parsed as a whole, in a few milliseconds. */
 const SMALL_BYTES = 4096
 
-/** Heap that the YAML parser needs for each byte of a file. */
+/** The heap bytes that the YAML parser needs for each byte of a file. */
 const HEAP_PER_BYTE = 100
 
 const LIST_KEY = 'accounts:\n'
 const LIST_START = /^accounts:(?: +#.*| *)\n(?=(?: *(?:#.*)?\n){0,1000}( *)- )/m
 
-/** Stands for the list while the rest of the file is checked. */
-const STAND_IN = '- { accessKey: stand-in, secretKey: stand-in }\n'
+/** A dummy account that replaces the account list while the rest of the file is validated. */
+const PLACEHOLDER_ACCOUNT = '- { accessKey: stand-in, secretKey: stand-in }\n'
 
-/** Anchors, aliases and blocks of text: an item with these may depend on lines outside of it. */
-const REACHES_OUT = /^[^#\n]*?(?:[:-] +[&*|>]|[[{,] *[&*])|^ *[&*|>]/m
+/** Matches YAML anchors, aliases and block scalars, with which an item may depend on lines outside itself. */
+const NON_LOCAL_YAML = /^[^#\n]*?(?:[:-] +[&*|>]|[[{,] *[&*])|^ *[&*|>]/m
 
-/** The text of a file, cut before each account and the comments above it. */
-interface Pieces {
+/** The text of plain_acl.yml, split into one entry per account, each with the comments above it. */
+interface SplitAclText {
   readonly path: string
   readonly head: string
   readonly entries: readonly string[]
@@ -34,8 +34,8 @@ interface Pieces {
 }
 
 /**
- * Reads plain_acl.yml, a large one account by account. Yields the weight of each step.
- * @param heapBytesMax see `Host`
+ * Parses plain_acl.yml, account by account if it is large. Yields the cost of each step, for time slicing.
+ * @param heapBytesMax the heap limit of the process
  * @throws MqError badSetting
  */
 export function* readAclContent(
@@ -44,10 +44,10 @@ export function* readAclContent(
   heapBytesMax = Number.POSITIVE_INFINITY,
 ): Generator<number, AclContent> {
   if (bytes.length <= SMALL_BYTES) return new WholeAcl(path, bytes)
-  const text = writtenText({ path, content: bytes, kind: 'badSetting' })
-  yield STEPS_PER_READING
-  const pieces = yield* piecesOf(path, text.endsWith('\n') ? text : `${text}\n`)
-  const content = pieces && (yield* readPieces(pieces))
+  const text = decodeUserText({ path, content: bytes, kind: 'badSetting' })
+  yield STEPS_PER_CLOCK_READ
+  const pieces = yield* splitByAccount(path, text.endsWith('\n') ? text : `${text}\n`)
+  const content = pieces && (yield* parseSplitText(pieces))
   if (content) return content
   const heapBytes = bytes.length * HEAP_PER_BYTE
   if (heapBytes <= heapBytesMax) return new WholeAcl(path, bytes)
@@ -57,13 +57,13 @@ export function* readAclContent(
   )
 }
 
-/** @returns undefined if the accounts are not a list with a line for each dash */
-function* piecesOf(path: string, text: string): Generator<number, Pieces | undefined> {
+/** Splits the text into accounts. Undefined if they are not a block list with each dash on its own line. */
+function* splitByAccount(path: string, text: string): Generator<number, SplitAclText | undefined> {
   const start = LIST_START.exec(text)
   if (!start) return undefined
   const indent = start[1] ?? ''
   const from = start.index + start[0].length
-  // the next line that is not indented deeper than the dashes, and is no comment and not empty
+  // Match the next line that is indented no deeper than the dashes, and is neither a comment nor empty.
   const outer = new RegExp(`^ {0,${indent.length}}[^ #\\n]`, 'gm')
   const cuts: number[] = []
   let end = text.length
@@ -93,34 +93,40 @@ function commentsBefore(text: string, lineAt: number, indent: string): number {
   }
 }
 
-/** @returns undefined if only the whole file shows what it means */
-function* readPieces(pieces: Pieces): Generator<number, AclContent | undefined> {
-  const hasGlobalAddresses = readRest(pieces)
+/** Parses the accounts one by one. Undefined if they depend on other lines, so the whole file must be parsed. */
+function* parseSplitText(pieces: SplitAclText): Generator<number, AclContent | undefined> {
+  const hasGlobalAddresses = parseSurroundingText(pieces)
   if (hasGlobalAddresses === undefined) return undefined
   const accounts = new PlainAccounts([])
   for (const [index, entry] of pieces.entries.entries()) {
-    const isUsual = addUsual(accounts, entry)
-    if (!isUsual && REACHES_OUT.test(entry)) return undefined
-    if (!isUsual) addParsed(accounts, pieces, index)
-    yield isUsual ? 1 : STEPS_PER_READING
+    const isUsual = addWithFastParser(accounts, entry)
+    if (!isUsual && NON_LOCAL_YAML.test(entry)) return undefined
+    if (!isUsual) addWithYamlParser(accounts, pieces, index)
+    yield isUsual ? 1 : STEPS_PER_CLOCK_READ
   }
   return new SplitAcl(pieces, accounts, hasGlobalAddresses)
 }
 
-/** @returns whether the file has global addresses; undefined if the text around the list is not valid alone */
-function readRest({ head, indent, path, tail }: Pieces): boolean | undefined {
+/**
+ * Parses the text around the account list.
+ * @returns whether the file has global addresses; undefined if that text is not valid alone
+ */
+function parseSurroundingText({ head, indent, path, tail }: SplitAclText): boolean | undefined {
   try {
-    const rest = readPlainAcl(parseAcl(path, Buffer.from(`${head}${indent}${STAND_IN}${tail}`)))
+    const rest = readPlainAcl(parseAcl(path, Buffer.from(`${head}${indent}${PLACEHOLDER_ACCOUNT}${tail}`)))
     const isAlone = rest.accounts.accounts.length === 1 && rest.accounts.principal('stand-in') !== undefined
-    return isAlone && !REACHES_OUT.test(head + tail) ? rest.hasGlobalAddresses : undefined
+    return isAlone && !NON_LOCAL_YAML.test(head + tail) ? rest.hasGlobalAddresses : undefined
   } catch (error) {
     if (error instanceof MqError) return undefined
     throw error
   }
 }
 
-/** @returns false also for an invalid account: the YAML parser finds the place of the mistake */
-function addUsual(accounts: PlainAccounts, entry: string): boolean {
+/**
+ * Adds an account with the fast parser. False if that fails, also for an invalid account, whose error the YAML parser
+ * locates.
+ */
+function addWithFastParser(accounts: PlainAccounts, entry: string): boolean {
   const account = readUsualAccount(entry)
   try {
     if (account) accounts.add(account)
@@ -131,8 +137,15 @@ function addUsual(accounts: PlainAccounts, entry: string): boolean {
   }
 }
 
-/** @throws MqError with the place in the whole file */
-function addParsed(accounts: PlainAccounts, { entries, head, path }: Pieces, index: number): void {
+/**
+ * Adds an account with the YAML parser.
+ * @throws MqError with the error's position in the whole file
+ */
+function addWithYamlParser(
+  accounts: PlainAccounts,
+  { entries, head, path }: SplitAclText,
+  index: number,
+): void {
   try {
     const content = parseAcl(path, Buffer.from(`${LIST_KEY}${entries[index]}`))
     const [item = content] = content.fields(['accounts']).accounts.list()
@@ -148,42 +161,45 @@ function addParsed(accounts: PlainAccounts, { entries, head, path }: Pieces, ind
   }
 }
 
-/** A large file. A change parses and writes only the text of its account. */
+/** A large plain_acl.yml, split by account. An edit parses and rewrites only the text of that account. */
 class SplitAcl implements AclContent {
   readonly accounts: PlainAccounts
   readonly hasGlobalAddresses: boolean
-  readonly #pieces: Pieces
+  readonly #splitText: SplitAclText
 
-  constructor(pieces: Pieces, accounts: PlainAccounts, hasGlobalAddresses: boolean) {
-    this.#pieces = pieces
+  constructor(pieces: SplitAclText, accounts: PlainAccounts, hasGlobalAddresses: boolean) {
+    this.#splitText = pieces
     this.accounts = accounts
     this.hasGlobalAddresses = hasGlobalAddresses
   }
 
   changed(change: AclChange): { content: SplitAcl; bytes: Buffer } {
-    const { head, path, tail } = this.#pieces
+    const { head, path, tail } = this.#splitText
     const accounts = this.accounts.spliced(change.index, change.account)
-    const entries = [...this.#pieces.entries]
-    entries.splice(change.index, 1, ...(change.account ? [this.#edited(change)] : []))
+    const entries = [...this.#splitText.entries]
+    entries.splice(change.index, 1, ...(change.account ? [this.#editedEntryText(change)] : []))
     const bytes = Buffer.from(`${head}${entries.join('')}${tail}`)
-    if (bytes.length > WRITTEN_BYTES_MAX)
+    if (bytes.length > USER_FILE_BYTES_MAX)
       throw new MqError(
         'badSetting',
-        `${path} would exceed ${WRITTEN_BYTES_MAX / 1024 / 1024} MiB: delete accounts`,
+        `${path} would exceed ${USER_FILE_BYTES_MAX / 1024 / 1024} MiB: delete accounts`,
       )
-    return { content: new SplitAcl({ ...this.#pieces, entries }, accounts, this.hasGlobalAddresses), bytes }
+    return {
+      content: new SplitAcl({ ...this.#splitText, entries }, accounts, this.hasGlobalAddresses),
+      bytes,
+    }
   }
 
-  #edited({ account, edit, index }: AclChange): string {
-    const { entries, indent, path } = this.#pieces
+  #editedEntryText({ account, edit, index }: AclChange): string {
+    const { entries, indent, path } = this.#splitText
     const before = entries[index] ?? ''
     const { document } = parseAcl(path, Buffer.from(`${LIST_KEY}${before}`))
     edit(document, 0)
-    // the document indents its list by two spaces
+    // The YAML library indents the list by two spaces, so restore the file's own indentation.
     const lines = textOf(document).slice(LIST_KEY.length).trimEnd().replace(/^ {2}/gm, indent)
     const entry = `${lines}${/\n*$/.exec(before)?.[0] || '\n'}`
     const { accounts } = readPlainAcl(parseAcl(path, Buffer.from(`${LIST_KEY}${entry}`))).accounts
-    const isAlone = readUsualAccount(entry) !== undefined || !REACHES_OUT.test(entry)
+    const isAlone = readUsualAccount(entry) !== undefined || !NON_LOCAL_YAML.test(entry)
     if (isAlone && isDeepStrictEqual(accounts, [account])) return entry
     throw new MqError('badSetting', `this account cannot be written to ${path} by a request: edit the file`)
   }

@@ -2,8 +2,8 @@ import { MqError, messageOf } from '../base/errors.ts'
 import { utcText } from '../base/host/utc-text.ts'
 import type { Clock, Logger, Revocations } from '../base/host.ts'
 import type { KeyFiles } from '../base/key-files.ts'
-import { Authorities, type Chain, type Link } from './authorities.ts'
-import { endWarningOf } from './certificate-dates.ts'
+import { Authorities, type Chain, type ChainLink } from './authorities.ts'
+import { expiryWarningOf } from './certificate-dates.ts'
 import { readPem } from './pem-file.ts'
 import { type RevocationList, readLists, serialOf } from './revocation-list.ts'
 import type { SecuritySettings } from './security-settings.ts'
@@ -20,17 +20,17 @@ interface Parts {
 }
 
 /**
- * The lists in tlsServerCrlPath and tlsServerTrustCertPath. The option `crl` of Node.js would require a list of each
- * authority up to the root, and would check neither resumed sessions nor open connections.
+ * Enforces the certificate revocation lists in tlsServerCrlPath and tlsServerTrustCertPath. Node.js's `crl` option
+ * would need a list for every CA up to the root, and checks neither resumed sessions nor open connections.
  */
 export class RevocationFiles implements Revocations {
   readonly #config: SecuritySettings
   readonly #parts: Parts
-  readonly #open = new Set<Peer>()
+  readonly #openConnections = new Set<Peer>()
   #authorities = new Authorities('')
   #lists: ReadonlyMap<string, RevocationList> = new Map()
   #stamp: string
-  /** Why the present files are not in use. */
+  /** Why the current files were rejected, so that the previous lists are still in use. */
   #failure: string | undefined
 
   /** @throws MqError badSetting */
@@ -41,27 +41,30 @@ export class RevocationFiles implements Revocations {
     this.#read()
   }
 
-  /** With tlsServerCrlPath, the trust file has each authority whose clients are accepted. */
+  /**
+   * Whether the chain that a client sends is needed. Not with tlsServerCrlPath: the trust file then has every accepted
+   * CA.
+   */
   get needsSentChain(): boolean {
     return this.#lists.size > 0 && this.#config.tlsServerCrlPath === ''
   }
 
-  /** For the doctor and the alerts. */
+  /** Warnings about expiring or unusable revocation lists, for `ternmq doctor` and the alerts. */
   get warnings(): string[] {
     const nowMs = this.#parts.clock.nowMs()
     const ends = [...this.#authorities.ids].flatMap(([authority, id]) => {
       const list = this.#lists.get(id)
       if (!list) return []
-      // a revoked authority needs no list
+      // A certificate authority that is itself revoked needs no valid list.
       if (
         this.#authorities
           .chainOf(authority)
-          .links.some((each) => each.authority !== id && this.#isListed(each))
+          .links.some((each) => each.authority !== id && this.#isRevoked(each))
       )
         return []
       const what = `the revocation list of ${oneLine(list.name)}`
       if (list.untilMs === 0) return `${what} is a delta, or has an unknown critical extension`
-      const end = endWarningOf(what, list, nowMs)
+      const end = expiryWarningOf(what, list, nowMs)
       return list.isLost ? [`${what} is no longer in the files; the previous one is in use`, ...end] : end
     })
     return this.#failure === undefined ? ends : [`${this.#failure}; the previous lists are in use`, ...ends]
@@ -69,18 +72,22 @@ export class RevocationFiles implements Revocations {
 
   watch(...[[own, ...sent], peer, refuse]: Parameters<Revocations['watch']>): () => void {
     const entry = { ...this.#authorities.chainOf(own, sent), isClient: peer === 'client', refuse }
-    const reason = this.#refusalOf(entry) ?? (entry.isClient ? this.#gapOf(entry, own.issuer) : undefined)
-    if (reason === undefined) this.#open.add(entry)
+    const reason =
+      this.#refusalReasonOf(entry) ??
+      (entry.isClient ? this.#missingListReason(entry, own.issuer) : undefined)
+    if (reason === undefined) this.#openConnections.add(entry)
     else refuse(reason)
-    return () => this.#open.delete(entry)
+    return () => this.#openConnections.delete(entry)
   }
 
-  /** Reads changed files, and closes the connections of revoked certificates. An expired list may still revoke more. */
+  /**
+   * Reloads changed files, and closes connections with revoked certificates. An expired list can still add revocations.
+   */
   reload(): void {
     const { log } = this.#parts
     const stamp = this.#readStamp()
     const knownFailure = stamp === this.#stamp ? this.#failure : ''
-    // a change of permissions leaves the stamp as it is
+    // Retry unchanged files only after a failure, as fixing their permissions does not change the stamp.
     if (knownFailure === undefined) return
     this.#stamp = stamp
     try {
@@ -92,26 +99,26 @@ export class RevocationFiles implements Revocations {
         log.error({ error: this.#failure }, 'changed revocation lists are invalid; keeping the previous ones')
       return
     }
-    for (const entry of this.#open) {
-      const reason = this.#refusalOf(entry)
+    for (const entry of this.#openConnections) {
+      const reason = this.#refusalReasonOf(entry)
       if (reason !== undefined) entry.refuse(reason)
     }
     for (const warning of this.warnings) log.warn({}, `${warning}: replace it`)
     if (this.#lists.size > 0) log.info({ authorities: this.#lists.size }, 'revocation lists read again')
   }
 
-  #refusalOf({ isClient, isWhole, links }: Peer): string | undefined {
-    const revoked = links.find(this.#isListed)
+  #refusalReasonOf({ isClient, isWhole, links }: Peer): string | undefined {
+    const revoked = links.find(this.#isRevoked)
     if (revoked) return `certificate ${revoked.serialNumber} of ${oneLine(revoked.issuer)} is revoked`
     if (isWhole || !isClient || !this.needsSentChain) return undefined
     return 'the chain of the certificate is unknown, so the revocation lists cannot be applied'
   }
 
-  readonly #isListed = ({ authority, serialNumber }: Link): boolean =>
+  readonly #isRevoked = ({ authority, serialNumber }: ChainLink): boolean =>
     this.#lists.get(authority)?.serials.has(serialOf(serialNumber)) === true
 
-  /** As in Mosquitto, the setting refuses a client whose state is unknown. */
-  #gapOf({ links: [own] }: Chain, issuer: string): string | undefined {
+  /** Returns why a client's revocation status is unknown. As in Mosquitto, tlsServerCrlPath refuses such a client. */
+  #missingListReason({ links: [own] }: Chain, issuer: string): string | undefined {
     if (this.#config.tlsServerCrlPath === '') return undefined
     const list = own && this.#authorities.has(own) ? this.#lists.get(own.authority) : undefined
     if (!list?.untilMs) return `tlsServerCrlPath has no revocation list of ${oneLine(issuer)}`
@@ -129,7 +136,8 @@ export class RevocationFiles implements Revocations {
     const lists = readLists(texts, authorities)
     if (path !== '' && lists.size === 0)
       throw new MqError('badSetting', `tlsServerCrlPath ${path} has no revocation list`)
-    // a file that is cut between two lists looks whole. An authority that has left it may still be trusted through its root
+    // Keep lists that have vanished: a file truncated between two lists looks complete, and a removed CA may still be
+    // trusted through its root.
     for (const [id, old] of this.#lists) {
       const list = lists.get(id)
       if (list?.untilMs) continue
@@ -145,7 +153,7 @@ export class RevocationFiles implements Revocations {
   }
 }
 
-/** Node.js puts each part of a name on a line. */
+/** Joins a distinguished name into one line. Node.js puts each component on its own line. */
 function oneLine(name: string): string {
   return name.replaceAll('\n', ', ')
 }

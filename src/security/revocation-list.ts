@@ -8,36 +8,36 @@ import { MqError } from '../base/errors.ts'
 import type { Authorities } from './authorities.ts'
 import { type DerValue, epochMsOf, objectId, Tag, valuesIn } from './der.ts'
 
-/** What the lists of one authority state. */
+/** The merged certificate revocation lists of one certificate authority. */
 export interface RevocationList {
   readonly name: string
-  /** See `serialOf`. */
+  /** The serial numbers of the revoked certificates, normalized by `serialOf`. */
   readonly serials: Set<string>
   fromMs: number
-  /** Infinite if it names no next update, and 0 without a complete list. */
+  /** When the list expires. Infinite if it names no next update, and 0 if there is no complete list. */
   untilMs: number
-  /** Whether the files no longer have it. */
+  /** Whether the list has vanished from the files, and is kept from an earlier read. */
   isLost?: boolean
 }
 
-const BEGIN = '-----BEGIN X509 CRL-----'
-const LISTS = /-----BEGIN X509 CRL-----([^-]*)(-----END X509 CRL-----)?/g
+const CRL_BEGIN_LINE = '-----BEGIN X509 CRL-----'
+const CRL_PEM_PATTERN = /-----BEGIN X509 CRL-----([^-]*)(-----END X509 CRL-----)?/g
 const EXTENSIONS_TAG = 0xa0
-/** Marks a list that has only the changes since a complete one. */
-const DELTA = objectId('2.5.29.27')
-/** The issuing distribution point, and the identifier of the authority's key. */
-const HARMLESS = ['2.5.29.28', '2.5.29.35'].map(objectId)
+/** The extension that marks a delta list, which has only the changes since a complete list. */
+const DELTA_CRL_OID = objectId('2.5.29.27')
+/** The extensions that may be critical without harm: issuing distribution point and authority key identifier. */
+const HARMLESS_EXTENSION_OIDS = ['2.5.29.28', '2.5.29.35'].map(objectId)
 const HASHES = ['sha256', 'sha384', 'sha512', 'sha1', 'sha224']
 
-/** A serial number in hexadecimal digits, as lists have it. */
+/** Normalizes a hexadecimal serial number: uppercase, without leading zeros. */
 export function serialOf(digits: string): string {
   return digits.replace(/^0+/, '').toUpperCase()
 }
 
 /**
- * Reads the lists in PEM texts, and checks their signatures.
- * @param texts by the setting and the path of their files
- * @returns them by the id of their authority
+ * Parses the revocation lists in PEM texts, and checks their signatures.
+ * @param texts keyed by the setting and path of their files
+ * @returns the lists by the id of their certificate authority
  * @throws MqError badSetting
  */
 export function readLists(
@@ -45,7 +45,7 @@ export function readLists(
   { ids }: Authorities,
 ): Map<string, RevocationList> {
   const lists = new Map<string, RevocationList>()
-  const found = [...texts].flatMap(([file, text]) => valuesOfLists(file, text))
+  const found = [...texts].flatMap(([file, text]) => parseCrlsInPem(file, text))
   for (const { file, fromMs, isComplete, issuer, serials, signature, signed, untilMs } of found) {
     const signers = [...ids].filter(
       ([each]) => each.raw.includes(issuer) && hasSigned(each.publicKey, signed, signature),
@@ -65,16 +65,19 @@ export function readLists(
   return lists
 }
 
-function valuesOfLists(file: string, text: string) {
+function parseCrlsInPem(file: string, text: string) {
   try {
     const lastLine =
       text
         .trimEnd()
         .split(/[\r\n]/)
         .at(-1) ?? ''
-    if (BEGIN.startsWith(lastLine) || /-BEGIN X(?!509 CERT)|-END X509 CRL/.test(text.replace(LISTS, '')))
+    if (
+      CRL_BEGIN_LINE.startsWith(lastLine) ||
+      /-BEGIN X(?!509 CERT)|-END X509 CRL/.test(text.replace(CRL_PEM_PATTERN, ''))
+    )
       throw new RangeError('a marker is cut off')
-    return [...text.matchAll(LISTS)].flatMap(([, base64 = '', end]) => {
+    return [...text.matchAll(CRL_PEM_PATTERN)].flatMap(([, base64 = '', end]) => {
       if (end === undefined) throw new RangeError('a list has no end')
       return valuesIn(Buffer.from(base64, 'base64')).map((list) => ({ file, ...fieldsOf(list) }))
     })
@@ -98,7 +101,7 @@ function fieldsOf(list: DerValue) {
   const extensions = [rest.find(({ tag }) => tag === EXTENSIONS_TAG), ...entries].flatMap((each) =>
     valuesIn(valuesIn(each?.content).find(({ tag }) => tag === Tag.SEQUENCE)?.content),
   )
-  // the first byte of a bit string counts its unused bits
+  // Skip the signature's first byte, which in a DER bit string counts the unused bits.
   return {
     signed: signed.whole,
     signature: signature.content.subarray(1),
@@ -106,18 +109,24 @@ function fieldsOf(list: DerValue) {
     fromMs,
     untilMs,
     serials,
-    isComplete: !extensions.some(limitsList),
+    isComplete: !extensions.some(makesListIncomplete),
   }
 }
 
-/** RFC 5280, 5.2 and 5.3: a list with an unknown critical extension does not prove that a certificate is valid. */
-function limitsList({ content }: DerValue): boolean {
+/**
+ * Whether an extension is a delta marker, or critical and unknown. Such a list cannot prove a certificate valid (RFC
+ * 5280, 5.2 and 5.3).
+ */
+function makesListIncomplete({ content }: DerValue): boolean {
   const [id, flag] = valuesIn(content)
   const isCritical = flag?.tag === Tag.BOOLEAN && flag.content[0] !== 0
-  return id?.whole.equals(DELTA) || (isCritical && !HARMLESS.some((each) => id?.whole.equals(each)))
+  return (
+    id?.whole.equals(DELTA_CRL_OID) ||
+    (isCritical && !HARMLESS_EXTENSION_OIDS.some((each) => id?.whole.equals(each)))
+  )
 }
 
-/** Tries the few algorithms of a key, which saves a table of their identifiers. */
+/** Verifies a signature by trying each algorithm that fits the key, which avoids a table of algorithm identifiers. */
 function hasSigned(key: KeyObject, signed: Buffer, signature: Buffer): boolean {
   const type = key.asymmetricKeyType ?? ''
   if (!/^(rsa|ec|dsa)/.test(type)) return verify(null, signed, key, signature)

@@ -2,7 +2,7 @@ import { isInRange } from '../auth/address-range.ts'
 import type { Net, NetSecurity } from '../base/host.ts'
 import type { SecuritySettings } from './security-settings.ts'
 
-/** Returns the network with TLS and the PROXY protocol, as far as they are set. */
+/** Wraps the network with TLS and the PROXY protocol, if they are configured. */
 export function securedNet(
   net: Net,
   { proxyProtocolAddresses }: SecuritySettings,

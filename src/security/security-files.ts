@@ -22,5 +22,5 @@ export const CERTIFICATE_FILE = new StoreFile('tls/self-signed.pem', {
   repairedFrom: 'scratch',
 })
 
-/** The files of this layer. */
+/** The files that the security layer keeps in the store: users, keys and the self-signed certificate. */
 export const securityFiles: readonly StoreFile[] = [AUTH_FOLDER, NAMESRV_AUTH_FOLDER, CERTIFICATE_FILE]

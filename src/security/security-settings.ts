@@ -13,7 +13,7 @@ import {
   word,
 } from '../base/setting.ts'
 
-/** The settings of docs/operations/security.md. */
+/** The security settings, as documented in docs/operations/security.md. */
 export const securitySettings = {
   authenticationEnabled: flag(false, 'require requests to be signed by a user'),
   authorizationEnabled: flag(false, 'apply the permissions of users. Off: each user may do everything'),
@@ -41,7 +41,7 @@ export const securitySettings = {
   proxyProtocolAddresses: addressRanges(
     'load balancers that may send the address of a client with the PROXY protocol. Empty: none',
   ),
-  // TLS; files may also use RocketMQ's own names, such as tls.server.certPath
+  // The TLS settings. Settings files may also use RocketMQ's names, such as tls.server.certPath.
   tlsServerMode: word(
     'permissive',
     ['disabled', 'permissive', 'enforcing'],
@@ -73,7 +73,7 @@ export const securitySettings = {
 
 export type SecuritySettings = ValuesOf<typeof securitySettings>
 
-/** A setting with IP addresses and ranges. Its value has them joined by commas. */
+/** Declares a setting whose value is a comma-separated list of IP addresses and ranges. */
 export function addressRanges(about: string): Setting<string> {
   const bounds = 'IP addresses or ranges such as 10.0.0.0/24, joined by "," or ";"'
   const parse = (settingName: string, given: string): string => {

@@ -9,19 +9,19 @@ const SUBJECT_ALT_NAME = '2.5.29.17'
 const EXTENDED_KEY_USAGE = '2.5.29.37'
 const SERVER_AUTHENTICATION = '1.3.6.1.5.5.7.3.1'
 
-/** Tags that only have a meaning at their place in a certificate. */
+/** The context-specific DER tags of an X.509 certificate. */
 const [VERSION, EXTENSIONS, DNS_NAME, IP_ADDRESS] = [0xa0, 0xa3, 0x82, 0x87]
 
 /** The names under which a machine reaches itself. */
 export const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '::1']
 
-/** What a certificate states. */
+/** The contents of a certificate that is to be created. */
 export interface CertificateFacts {
   /** Host names and IP addresses. */
   readonly names: readonly string[]
   readonly fromMs: number
   readonly untilMs: number
-  /** Random bytes, at most 19. */
+  /** The serial number: at most 19 random bytes. */
   readonly serial: Buffer
 }
 
@@ -36,7 +36,7 @@ export interface CertificateFacts {
 export function selfSigned({ fromMs, names, serial, untilMs }: CertificateFacts): string {
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const algorithm = sequence(objectId(ECDSA_WITH_SHA256))
-  // clients look for a trusted certificate by this name, so those of two brokers must differ
+  // Make the name unique per broker, because clients look a trusted certificate up by its name.
   const commonName = der(Tag.UTF8_STRING, Buffer.from(`TernMQ ${serial.toString('hex', 0, 4)}`))
   const name = sequence(der(Tag.SET, sequence(objectId(COMMON_NAME), commonName)))
   const extensions = sequence(
@@ -45,7 +45,7 @@ export function selfSigned({ fromMs, names, serial, untilMs }: CertificateFacts)
   )
   const signed = sequence(
     der(VERSION, der(Tag.INTEGER, Buffer.of(2))),
-    // the first byte makes the number positive
+    // The leading byte keeps the serial number positive.
     der(Tag.INTEGER, Buffer.of(1), serial),
     algorithm,
     name,

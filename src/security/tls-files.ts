@@ -6,7 +6,7 @@ import {
   certificatesIn,
   type DateProblem,
   dateProblemOf,
-  endWarningOf,
+  expiryWarningOf,
   validityOf,
 } from './certificate-dates.ts'
 import { readPem } from './pem-file.ts'
@@ -15,9 +15,9 @@ import type { SecuritySettings } from './security-settings.ts'
 
 const CHECK_INTERVAL_MS = 10_000
 
-/** Paths of the parts of credentials; '' for missing parts. */
+/** The files and the passphrase of one set of TLS credentials. A missing item is an empty string. */
 interface CredentialPaths {
-  /** First part of the names of their settings, for errors. */
+  /** The prefix of the settings' names, for error messages. */
   readonly prefix: 'tlsServer' | 'tlsClient'
   readonly certificate: string
   readonly privateKey: string
@@ -26,8 +26,8 @@ interface CredentialPaths {
 }
 
 /**
- * The certificates and keys of the settings. Changed files are read again, and used for new
- * connections. Invalid and expired files are logged, and the previous ones stay in use.
+ * The configured TLS certificates and keys. Changed files are reloaded, and used for new connections. Invalid and
+ * expired files are logged, and the previous ones stay in use.
  */
 export class TlsFiles {
   readonly #config: SecuritySettings
@@ -81,7 +81,7 @@ export class TlsFiles {
         passphrase: config.tlsServerKeyPassword,
         trusted: tlsServerTrustCertPath,
       })
-      this.#warnOfOpenKey(tlsServerKeyPath)
+      this.#warnOfReadableKey(tlsServerKeyPath)
       this.#warnOfDates(this.#server)
     }
     if (config.tlsEnable) {
@@ -92,7 +92,7 @@ export class TlsFiles {
         passphrase: config.tlsClientKeyPassword,
         trusted: config.tlsClientTrustCertPath,
       })
-      this.#warnOfOpenKey(config.tlsClientKeyPath)
+      this.#warnOfReadableKey(config.tlsClientKeyPath)
       this.#warnOfDates(this.#client)
     }
   }
@@ -123,12 +123,12 @@ export class TlsFiles {
     }
   }
 
-  /** The own certificates and the revocation lists that must be replaced. Empty if there are none. */
+  /** A warning about this server's certificates and revocation lists that need replacing. Empty if there are none. */
   get warning(): string {
     const ends = [this.#server, this.#client].flatMap((files) => {
       const pem = files?.credentials.certificate
       return pem
-        ? endWarningOf(`the certificate ${files.paths.certificate}`, validityOf(pem), this.#clock.nowMs())
+        ? expiryWarningOf(`the certificate ${files.paths.certificate}`, validityOf(pem), this.#clock.nowMs())
         : []
     })
     return [...new Set(ends), ...(this.#revocations?.warnings ?? [])].join('; ')
@@ -167,17 +167,14 @@ export class TlsFiles {
     }
   }
 
-  /**
-   * A start with an expired certificate is allowed: plain clients, and those that do not verify it,
-   * can still connect.
-   */
+  /** Only warns about an expired certificate at startup: plaintext and non-verifying clients can still connect. */
   #warnOfDates(files: CredentialFiles): void {
     const problem = files.dateProblem(files.credentials, this.#clock.nowMs())
     if (problem)
       this.#log.warn({}, `${problem.reason}. TLS connections that verify it fail: replace the file`)
   }
 
-  #warnOfOpenKey(path: string): void {
+  #warnOfReadableKey(path: string): void {
     if (path === '') return
     const mode = this.#files.modeOf(path) ?? 0
     if ((mode & 0o077) !== 0)
@@ -185,14 +182,14 @@ export class TlsFiles {
   }
 }
 
-/** Credentials from files, as they were last read. */
+/** One set of TLS credentials, as last read from its files. */
 class CredentialFiles {
   readonly paths: CredentialPaths
   credentials: TlsCredentials
   readonly #files: KeyFiles
   readonly #revocations: RevocationFiles | undefined
   #stamp: string
-  /** Why the present files are not in use. Time or a change of permissions can end that. */
+  /** Why the current files were rejected. Time or a permission change can fix that, so they are retried. */
   #failure: string | undefined
 
   /** @throws MqError badSetting */
@@ -205,7 +202,8 @@ class CredentialFiles {
   }
 
   /**
-   * @returns whether changed files are used from now on
+   * Reloads the files if they have changed.
+   * @returns whether new credentials are now in use
    * @throws MqError badSetting, once for each change
    */
   reload(nowMs: number): boolean {
@@ -226,7 +224,7 @@ class CredentialFiles {
 
   #readValid(nowMs: number): TlsCredentials {
     const credentials = this.#read()
-    // a new certificate is used even if the authorities, which are the same as before, have expired
+    // Check the dates of changed files only, so that unchanged, expired CAs do not block a new certificate.
     const { certificate, trusted } = this.credentials
     const changed = {
       certificate: credentials.certificate === certificate ? undefined : credentials.certificate,
@@ -237,7 +235,7 @@ class CredentialFiles {
     return credentials
   }
 
-  /** Why the own certificate, or all authorities, are not valid at this time. */
+  /** Returns why the certificate, or every trusted certificate authority, is not valid at `nowMs`. */
   dateProblem({ certificate = '', trusted = '' }: TlsCredentials, nowMs: number): DateProblem | undefined {
     const { paths } = this
     const own = dateProblemOf(certificatesIn(certificate).slice(0, 1), nowMs)
@@ -269,7 +267,10 @@ class CredentialFiles {
     }
   }
 
-  /** @param reason the message of OpenSSL */
+  /**
+   * Turns an OpenSSL error into a message that names the faulty setting.
+   * @param reason OpenSSL's message
+   */
   #problemOf({ passphrase, privateKey = '' }: TlsCredentials, reason: string): string {
     const { paths } = this
     const [certificate, key] = [
@@ -282,7 +283,7 @@ class CredentialFiles {
     return `${certificate} or ${key} is damaged: ${reason}`
   }
 
-  /** A text that changes when a file does. */
+  /** Returns a string that changes whenever one of the files does. */
   #readStamp(): string {
     const { certificate, privateKey, trusted } = this.paths
     return [certificate, privateKey, trusted].map((path) => this.#files.stampOf(path)).join(' ')
@@ -290,8 +291,8 @@ class CredentialFiles {
 }
 
 /**
- * Removes quotes around the password of the key, unless they belong to it.
- * @throws MqError badSetting when the credentials are invalid
+ * Validates the credentials. If that fails and the key's password is quoted, tries again without the quotes.
+ * @throws MqError badSetting if the credentials are invalid
  */
 function withPassphrase(files: KeyFiles, credentials: TlsCredentials): TlsCredentials {
   const { passphrase = '' } = credentials

@@ -8,7 +8,9 @@ import { LOOPBACK_NAMES, selfSigned } from './self-signed.ts'
 const DAY_MS = 86_400_000
 const VALID_MS = 90 * DAY_MS
 
-/** Docker Compose has underscores in its names. The last label is no number, as that of a mistyped address is. */
+/**
+ * A valid host name. Allows underscores, for Docker Compose, but no numeric last label, as in a mistyped IP address.
+ */
 const HOST_NAME = /^(?=.{1,253}$)(\*\.)?([\w-]{1,63}\.)*(?!\d+$)[\w-]{1,63}$/
 
 /**
@@ -33,7 +35,7 @@ export async function createTrialCertificate(
   if (taken !== undefined)
     throw new MqError('refused', `${taken} exists already. Delete it, or give another folder.`)
   const names = [...new Set([...LOOPBACK_NAMES, ...hosts])]
-  // the clock of a client may be behind
+  // Backdate the certificate by a day, in case a client's clock is behind.
   const [fromMs, untilMs] = [clock.nowMs() - DAY_MS, clock.nowMs() + VALID_MS]
   const pem = Buffer.from(selfSigned({ names, fromMs, untilMs, serial: random.bytes(16) }))
   const keyAt = pem.lastIndexOf('-----BEGIN')

@@ -4,7 +4,7 @@ import { AclTable } from '../auth/acl-table.ts'
 import { UserAuthority } from '../auth/authority.ts'
 import { decodeAcl } from '../auth/policy.ts'
 import { SecretBox } from '../auth/secret-box.ts'
-import { UserCopies } from '../auth/user-copies.ts'
+import { UserReplication } from '../auth/user-copies.ts'
 import { UserDirectory, type UserEdit } from '../auth/user-directory.ts'
 import { deleteUser, type UserTables } from '../auth/user-entries.ts'
 import { UserTable } from '../auth/user-table.ts'
@@ -30,7 +30,7 @@ function newTables(): UserTables {
 }
 
 async function start(test: TestCatalogue, group: string, { acls, users } = newTables(), secret = 'inner') {
-  const copies = new UserCopies({ acls, users, secret: 'ha', clock: test.clock, random })
+  const copies = new UserReplication({ acls, users, secret: 'ha', clock: test.clock, random })
   const directory = new UserDirectory({ acls, users, copies, secret })
   test.prepare = ({ broker }) => void new UserSection(broker, directory, copies)
   const { catalogue } = (await test.start(group)).broker

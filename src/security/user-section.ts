@@ -1,25 +1,25 @@
-import type { UserCopies } from '../auth/user-copies.ts'
+import type { UserReplication } from '../auth/user-copies.ts'
 import type { UserDirectory } from '../auth/user-directory.ts'
 import { UserView } from '../auth/user-view.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Logger } from '../base/host.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { Section } from '../broker/tables/catalogue/section.ts'
+import type { CatalogueSection } from '../broker/tables/catalogue/section.ts'
 import { USERS, type UserEntry } from '../protocol/catalogue/access-kinds.ts'
 
-/** The users of a broker in any role. In a catalogue, each member of a group takes them from its own copy. */
-export class UserSection implements Section<UserEntry> {
+/** Connects a broker's users to the catalogue, in any role. Each replica takes them from its own catalogue copy. */
+export class UserSection implements CatalogueSection<UserEntry> {
   readonly kind: typeof USERS = USERS
   readonly view: UserView
   readonly #catalogue: Broker['catalogue']
   readonly #log: Logger
   readonly #directory: UserDirectory
-  readonly #copies: UserCopies | undefined
+  readonly #copies: UserReplication | undefined
 
   constructor(
     { catalogue, host }: Pick<Broker, 'catalogue' | 'host'>,
     directory: UserDirectory,
-    copies?: UserCopies,
+    copies?: UserReplication,
   ) {
     this.view = new UserView(directory, host.log, catalogue.group)
     this.#catalogue = catalogue
@@ -28,14 +28,14 @@ export class UserSection implements Section<UserEntry> {
     this.#copies = copies
     directory.catalogue = catalogue
     catalogue.add(this)
-    catalogue.listen(() => this.#onMoved())
+    catalogue.listen(() => this.#onCatalogueChanged())
     if (copies)
-      copies.onTaken = () => {
+      copies.onApplied = () => {
         this.view.reset()
-        this.#onMoved()
+        this.#onCatalogueChanged()
       }
     if (directory.wasShared && !catalogue.isJoined) this.view.leave()
-    this.#follow()
+    this.#syncFromCatalogue()
   }
 
   keys(): string[] {
@@ -50,7 +50,10 @@ export class UserSection implements Section<UserEntry> {
     return this.#directory.entries.get(username)
   }
 
-  /** The order of policies, actions and permissions has no meaning. */
+  /**
+   * Returns an entry with sorted arrays for comparison, as the order of policies, actions and permissions is
+   * irrelevant.
+   */
   compared(entry: UserEntry): object {
     return JSON.parse(JSON.stringify(entry), (_, value: unknown) =>
       Array.isArray(value)
@@ -60,20 +63,23 @@ export class UserSection implements Section<UserEntry> {
   }
 
   apply(username: string, entry: UserEntry | undefined): void {
-    if (this.#catalogue.isJoined) this.#follow()
+    if (this.#catalogue.isJoined) this.#syncFromCatalogue()
     else this.#directory.entries.put(username, entry, false)
   }
 
-  /** An error must not interrupt the change of the copy. At a leader, `apply` throws it again. */
-  #onMoved(): void {
+  /**
+   * Applies the catalogue's users. Only logs an error, so that the catalogue update continues; at a leader, `apply`
+   * throws it again.
+   */
+  #onCatalogueChanged(): void {
     try {
-      this.#follow()
+      this.#syncFromCatalogue()
     } catch (error) {
       this.#log.error({ error: messageOf(error) }, 'could not take the users of the catalogue')
     }
   }
 
-  #follow(): void {
+  #syncFromCatalogue(): void {
     const { isJoined, table } = this.#catalogue
     if (!isJoined && this.view.clusterIds.length > 0) this.view.leave()
     if (this.#copies) this.#copies.isShared = isJoined

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { replaceAloneSync } from '../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../base/lone-file.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
 import { Turn } from '../base/turn.ts'
 import { testHost } from '../broker/test-kit/broker-fixture.ts'
@@ -19,7 +19,8 @@ for (const hasUser of [false, true])
     if (hasUser) first.users.create('ann', { password: 'secret' })
     await host.clock.advanceUntilSettled(first.close(), 10_000)
     for (const name of host.disk.listSync(dir))
-      if (name.startsWith('secret.key')) replaceAloneSync(host.disk, `${dir}/${name}`, Buffer.from('x'))
+      if (name.startsWith('secret.key'))
+        replaceWithoutBackupSync(host.disk, `${dir}/${name}`, Buffer.from('x'))
     assert.throws(() => open(!hasUser), { kind: 'storeUnreadable' })
     if (hasUser) return
     const next = open(false)

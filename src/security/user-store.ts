@@ -1,6 +1,6 @@
 import { AclTable } from '../auth/acl-table.ts'
 import { SecretBox } from '../auth/secret-box.ts'
-import { UserCopies } from '../auth/user-copies.ts'
+import { UserReplication } from '../auth/user-copies.ts'
 import { UserTable } from '../auth/user-table.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { messageOf } from '../base/errors.ts'
@@ -12,7 +12,7 @@ import { Metadata } from '../broker/tables/metadata/metadata.ts'
 export interface UserStoreSettings {
   readonly authenticationEnabled: boolean
   readonly flushDiskType: 'ASYNC_FLUSH' | 'SYNC_FLUSH'
-  /** Encrypts the users that replicas copy. */
+  /** The shared secret that encrypts user data for replication. */
   readonly haSecret: string
   readonly usersMax?: number
 }
@@ -24,16 +24,16 @@ interface Parts {
   readonly dir: string
 }
 
-/** The files of users and policies. Without `authenticationEnabled`, they are created for the first user. */
+/** The files of users and policies. Without `authenticationEnabled`, they are created only with the first user. */
 export class UserStore {
   readonly users: UserTable
   readonly acls: AclTable = new AclTable()
-  /** Undefined if there are passwords to copy, but no secret to encrypt them. */
-  readonly copies: UserCopies | undefined
+  /** Replicates users to slaves. Undefined if there are passwords to copy, but no secret to encrypt them. */
+  readonly copies: UserReplication | undefined
   readonly #parts: Parts
-  #box: SecretBox | undefined
+  #secretBox: SecretBox | undefined
   #metadata: Metadata | undefined
-  /** At the start. Another attempt would repeat the warnings for each device. */
+  /** Whether the key was unusable at startup. It is not retried, which would repeat the warnings for each device. */
   readonly #wasKeyUnusable: boolean = false
 
   /** @throws MqError storeUnreadable, badBody */
@@ -51,7 +51,14 @@ export class UserStore {
     )
     const { acls, users } = this
     if (secret !== '' || !authenticationEnabled)
-      this.copies = new UserCopies({ users, acls, secret, clock, random, isPartial: !authenticationEnabled })
+      this.copies = new UserReplication({
+        users,
+        acls,
+        secret,
+        clock,
+        random,
+        isPartial: !authenticationEnabled,
+      })
     if (!authenticationEnabled && !disk.statSync(parts.dir)) return
     let box: SecretBox
     try {
@@ -65,7 +72,7 @@ export class UserStore {
     this.#open(box)
   }
 
-  /** Creates the key, which also encrypts the password hashes of devices for a bucket. */
+  /** Creates the encryption key if it is missing. The key also protects device password hashes in a bucket. */
   ensureKey(): void {
     if (this.#wasKeyUnusable) return
     try {
@@ -75,7 +82,7 @@ export class UserStore {
     }
   }
 
-  /** Stops after everything is on disk. */
+  /** Closes the tables after all changes are on disk. */
   async close(): Promise<void> {
     await this.#metadata?.close()
   }
@@ -94,26 +101,29 @@ export class UserStore {
   }
 
   #open(box?: SecretBox): SecretBox {
-    if (this.#box) return this.#box
+    if (this.#secretBox) return this.#secretBox
     const { config, dir, host, turn } = this.#parts
     const key = box ?? this.#openKey()
     const store = { rootDir: dir, flushDiskType: config.flushDiskType }
     const metadata = new Metadata({ host, turn, store, tables: [this.users, this.acls] })
-    this.#box = key
+    this.#secretBox = key
     try {
       host.disk.syncDirSync(dir.slice(0, dir.lastIndexOf('/')))
       runToEnd(metadata.opening())
     } catch (error) {
-      this.#box = undefined
+      this.#secretBox = undefined
       throw error
     }
     metadata.onLine = () => this.copies?.changed()
     this.#metadata = metadata
-    return this.#box
+    return this.#secretBox
   }
 }
 
-/** The tables cannot be loaded without the key. Twins and previous versions count, because a start can fall back to them. */
+/**
+ * Whether any file has encrypted passwords, which need the key. Twins and previous versions count, as a start can fall
+ * back to them.
+ */
 function hasPasswords(disk: Disk, path: string): boolean {
   if (!disk.statSync(path)?.isDirectory) return readFile(disk, path)?.includes('"sealed') ?? false
   return disk

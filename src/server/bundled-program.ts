@@ -9,7 +9,7 @@ interface Cli {
   runCli(argv: readonly string[]): Promise<void>
 }
 
-/** A file of scripts/bundle.mjs: a function around a CommonJS module. */
+/** A bundle that scripts/bundle.mjs has built: a CommonJS module wrapped in a function. */
 type Bundle<Exports> = (
   require: (id: string) => unknown,
   module: { exports: Exports | undefined },
@@ -22,12 +22,12 @@ interface LoadedBundle<Exports> {
   readonly script: Script
 }
 
-/** The program, with the scripts of its bundles that have been loaded, by name. */
+/** The loaded CLI, with the V8 scripts of the bundles loaded so far, by name. */
 interface Program extends Cli {
   readonly scripts: ReadonlyMap<string, Script>
 }
 
-/** V8 copies a cache that does not begin at a multiple of 8. */
+/** The header has 8 bytes, because V8 would copy a code cache that is not 8-byte aligned. */
 const CACHE_HEADER_BYTES = 8
 
 /** Node.js modules that few commands use, and that take milliseconds to load. */
@@ -42,8 +42,8 @@ const SERVER_FLAGS = [
 ]
 
 /**
- * Node.js modules that each server loads: `listen` loads node:cluster, and pino two others. Node.js has
- * a code cache for them, which V8 rejects once a flag has changed.
+ * Node.js modules that every server needs (`listen` loads node:cluster, pino two others). They are loaded before V8
+ * flags are set, which would invalidate Node.js's code cache.
  */
 const SERVER_MODULES = [
   'node:assert',
@@ -74,7 +74,7 @@ export function loadBundledProgram(folder: URL): Program {
   const require = createRequire(folder)
   const loadServer = (errors: unknown): unknown => {
     for (const id of SERVER_MODULES) require(id)
-    // before the cache is read, as a cache is only valid for the same flags
+    // Set the V8 flags before the code cache is read, because a cache is only valid for the same flags.
     const { setFlagsFromString } = require('node:v8') as typeof import('node:v8')
     setFlagsFromString(SERVER_FLAGS.join(' '))
     return load('server', {
@@ -91,15 +91,15 @@ export function loadBundledProgram(folder: URL): Program {
   return { runCli, scripts }
 }
 
-/** Returns stand-ins for modules. Each loads its module when the program first reads one of its exports. */
+/** Returns lazy proxies for modules. Each loads its module when one of its exports is first read. */
 export function loadedWhenUsed(ids: readonly string[], from: URL | string): object {
   const require = createRequire(from)
   return Object.fromEntries(ids.map((id) => [id, new Proxy({}, { get: (_, name) => require(id)[name] })]))
 }
 
 /**
- * Loads a bundle with V8's code cache beside it. Without it, a third of the start would be parsing
- * and compiling. Other V8 versions reject the cache and compile (docs/decisions/0013).
+ * Loads a bundle with its V8 code cache, without which a third of startup would be parsing and compiling. Other V8
+ * versions reject the cache and compile (docs/decisions/0013).
  * @param shared modules that the bundle shares with its caller, by name
  */
 export function loadBundle<Exports>(
@@ -130,7 +130,7 @@ export function codeCacheOf(bundle: URL, script: Script): Buffer {
   return Buffer.concat([header, cache])
 }
 
-/** @returns undefined while the bundle is being created, and if it or the cache was changed later */
+/** Reads a bundle's code cache. Undefined while the bundle is being built, or if bundle or cache changed later. */
 function codeCache(file: URL, source: Buffer): Buffer | undefined {
   let content: Buffer
   try {

@@ -18,12 +18,12 @@ export const shortcuts: Readonly<Record<string, string>> = Object.assign(
   ...all.map((each) => each.shortcuts),
 )
 
-/** Whether a word calls commands: a noun or a shortcut. */
+/** Whether a command-line word selects admin commands: a noun such as `topic`, or a shortcut such as `doctor`. */
 export function isVerbWord(word: string): boolean {
   return Object.hasOwn(nouns, word) || Object.hasOwn(shortcuts, word)
 }
 
-/** Loads only the commands that a word calls, which keeps their start short. */
+/** Loads only the admin commands under one noun or shortcut, which keeps startup fast. */
 export async function verbsOf(word: string | undefined): Promise<readonly Verb[]> {
   const loaders = word !== undefined && Object.hasOwn(verbFiles, word) ? verbFiles[word] : undefined
   const loaded = await Promise.all(loaders?.map((load) => load()) ?? [])

@@ -1,5 +1,5 @@
 import type { Dialect } from '../protocol/model/dialect.ts'
 import { protocols } from './protocols.ts'
 
-/** For the tools. Where several apply to a name or a message, the first one decides. */
+/** Each protocol's way of showing names and messages in admin tools. If several apply, the first one wins. */
 export const DIALECTS: readonly Dialect[] = protocols.flatMap(({ dialect }) => dialect ?? [])

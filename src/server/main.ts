@@ -3,7 +3,7 @@
 // of a syntax error.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 if (process.pid === 1) {
-  // Process 1 of a container has no default action for signals, so it would ignore those that no command handles.
+  // A container's process 1 has no default signal actions, so it would ignore signals that no command handles.
   const endAt = (signal: NodeJS.Signals, exitCode: number): void => {
     process.on(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(exitCode)

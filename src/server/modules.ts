@@ -4,5 +4,5 @@ import { kafkaModule } from '../modules/kafka/module.ts'
 import { mqttModule } from '../modules/mqtt/module.ts'
 import { rocketmqModule } from '../modules/rocketmq/module.ts'
 
-/** The modules of a server. Each broker creates their features in this order. */
+/** The built-in protocol modules. Each broker creates their features in this order. */
 export const modules = [amqpModule, mqttModule, bridgeModule, rocketmqModule, kafkaModule] as const

@@ -3,8 +3,8 @@ import type { Module } from '../modules/contract/module.ts'
 import type { Protocol } from '../modules/contract/protocol.ts'
 import { modules } from './modules.ts'
 
-/** The order of the banner, the help and the ports. Other protocols follow. */
-const ORDER = ['rocketmq', 'grpc', 'kafka', 'amqp', 'amqpManagement', 'mqtt']
+/** The order of protocols in the startup banner, the help and the port list. Unlisted protocols come last. */
+const PROTOCOL_ORDER = ['rocketmq', 'grpc', 'kafka', 'amqp', 'amqpManagement', 'mqtt']
 
 /** One of the protocols of the built-in modules, with the types of its settings. */
 export type BuiltInProtocol = (typeof modules)[number]['protocols'][number]
@@ -17,6 +17,7 @@ export function protocolsOf(list: readonly Module[]): Protocol[] {
     for (const used of uses)
       if (!list.slice(0, index).includes(used))
         throw new MqError('internal', `module ${name} must follow module ${used.name}`)
-  const rank = ({ name }: Protocol): number => (ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length)
+  const rank = ({ name }: Protocol): number =>
+    PROTOCOL_ORDER.includes(name) ? PROTOCOL_ORDER.indexOf(name) : PROTOCOL_ORDER.length
   return list.flatMap((each) => each.protocols).sort((one, other) => rank(one) - rank(other))
 }

@@ -5,7 +5,7 @@ import { TestProducers } from '../broker/test-kit/test-producers.ts'
 import { ErrorCode } from '../modules/kafka/gateway/codec/error-code.ts'
 import { Fetch } from '../modules/kafka/gateway/fetch/fetch-api.ts'
 import { OffsetForLeaderEpoch } from '../modules/kafka/gateway/fetch/leader-epochs.ts'
-import { ListOffsets, Wanted } from '../modules/kafka/gateway/fetch/list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from '../modules/kafka/gateway/fetch/list-offsets-api.ts'
 import { IncrementalAlterConfigs } from '../modules/kafka/gateway/topics/alter-configs.ts'
 import { CreateTopics } from '../modules/kafka/gateway/topics/create-topics.ts'
 import { kafkaState } from '../modules/kafka/model/kafka-state.ts'
@@ -82,7 +82,7 @@ describe('Kafka clients of remote records', () => {
     await tier.send(topic, 70)
     await tier.offload()
     const kafka = await TestKafka.open(t, { test: tier.test })
-    for (const wanted of [timestamp, Wanted.MAX_TIMESTAMP]) {
+    for (const wanted of [timestamp, SpecialTimestamp.MAX_TIMESTAMP]) {
       const { topics } = await kafka.ask(ListOffsets, {
         topics: [{ topic, partitions: [{ timestamp: wanted }] }],
       })
@@ -96,7 +96,10 @@ describe('Kafka clients of remote records', () => {
     await tier.send(topic, 3)
     const kafka = await TestKafka.open(t, { test: tier.test })
     const offsets = async (version = 9) => {
-      const partitions = [{ timestamp: Wanted.EARLIEST_LOCAL }, { timestamp: Wanted.LATEST_TIERED }]
+      const partitions = [
+        { timestamp: SpecialTimestamp.EARLIEST_LOCAL },
+        { timestamp: SpecialTimestamp.LATEST_TIERED },
+      ]
       const { topics } = await kafka.ask(ListOffsets, { topics: [{ topic, partitions }] }, version)
       return topics[0]?.partitions.map(({ errorCode, offset }) => errorCode || offset)
     }
@@ -114,7 +117,7 @@ describe('Kafka clients of remote records', () => {
     await tier.send(topic, 3)
     const kafka = await TestKafka.open(t, { test: tier.test })
     const pending = async (version = 11) => {
-      const partitions = [{ timestamp: Wanted.EARLIEST_PENDING_UPLOAD }]
+      const partitions = [{ timestamp: SpecialTimestamp.EARLIEST_PENDING_UPLOAD }]
       const { topics } = await kafka.ask(ListOffsets, { topics: [{ topic, partitions }] }, version)
       return topics[0]?.partitions.map(({ errorCode, offset }) => errorCode || offset)
     }
@@ -170,7 +173,11 @@ describe('Kafka clients of remote records', () => {
         ?.partitions[0]?.offset
     const sealedReads = tier.setReads({ delayMs: 50 })
     assert.deepEqual(
-      [await offsetAt(Wanted.EARLIEST), await offsetAt(newMs), await offsetAt(Wanted.MAX_TIMESTAMP)],
+      [
+        await offsetAt(SpecialTimestamp.EARLIEST),
+        await offsetAt(newMs),
+        await offsetAt(SpecialTimestamp.MAX_TIMESTAMP),
+      ],
       [0, 3, 3],
     )
     assert.equal(sealedReads.count, 0)

@@ -2,7 +2,7 @@ import { MqError } from '../base/errors.ts'
 
 /**
  * Checks that this process can run a server. Under Bun a server would listen and never respond, because
- * `LentReads` uses the socket handles of Node.js. gRPC and Raft fail there without `LentReads` too.
+ * `SharedBufferReads` uses the socket handles of Node.js. gRPC and Raft fail there without `SharedBufferReads` too.
  * @throws MqError notSupported
  */
 export function checkServerRuntime(): void {

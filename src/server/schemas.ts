@@ -1,11 +1,14 @@
 import { readdirSync } from 'node:fs'
 import type { BodySchemas } from '../admin/formats/schemas/body-schemas.ts'
 import { httpGet } from '../base/host/real/http-calls.ts'
-import { readWrittenFile } from '../base/host/real/written-file.ts'
+import { readUserFile } from '../base/host/real/written-file.ts'
 import type { Clock } from '../base/host.ts'
 
-/** Returns the `schemas` of `VerbContext`. Nothing is loaded before its first call. */
-export function schemasOf(path: string | undefined, clock: Clock): (() => Promise<BodySchemas>) | undefined {
+/** Returns a lazy loader for the schemas that admin commands use to decode bodies. Undefined without `path`. */
+export function schemaLoaderOf(
+  path: string | undefined,
+  clock: Clock,
+): (() => Promise<BodySchemas>) | undefined {
   if (!path) return undefined
   let loading: Promise<BodySchemas> | undefined
   return () => {
@@ -14,7 +17,7 @@ export function schemasOf(path: string | undefined, clock: Clock): (() => Promis
         new OperatorSchemas(path, {
           clock,
           get: httpGet,
-          readFile: readWrittenFile,
+          readFile: readUserFile,
           listFolder: readdirSync,
         }),
     )

@@ -65,7 +65,7 @@ describe('A queue with batches', () => {
     const stored = await source.add(MIXED)
     const bytes = Buffer.alloc(source.store.log.end)
     source.store.log.files.readSync(bytes, 0)
-    copy.store.copyLog().take(bytes)
+    copy.store.copyLog().append(bytes)
     await copy.host.clock.settle()
     await copy.expect(stored, endAfter(stored))
   })

@@ -5,7 +5,7 @@ import { readFile, replaceFileSync } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import { MemoryDisk } from '../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { CATALOGUE, RELEASE, RELEASE_0_2, type Release, ROCKETMQ } from '../base/release.ts'
+import { CATALOGUE_FEATURE, RELEASE, RELEASE_0_2, type Release, ROCKETMQ_RELEASE } from '../base/release.ts'
 import { FIRST_LEVEL } from '../protocol/model/group-features.ts'
 import { FeatureLevel } from './feature-level.ts'
 import { checkStoreFormat } from './store-format.ts'
@@ -89,10 +89,10 @@ describe('FeatureLevel', () => {
 
   it('falls for an older replica of a new group, but not after an upgrade or a use', () => {
     const disk = emptyDisk()
-    open(disk).admit(ROCKETMQ)
+    open(disk).admit(ROCKETMQ_RELEASE)
     assert.equal(open(disk).allows(BATCHES), false)
     open(disk).upgrade(2)
-    assert.throws(() => open(disk).admit(ROCKETMQ), /RocketMQ does not support feature level 2/)
+    assert.throws(() => open(disk).admit(ROCKETMQ_RELEASE), /RocketMQ does not support feature level 2/)
     const used = open(emptyDisk())
     used.use(BATCHES)
     assert.throws(() => used.admit(RELEASE_0_2), /TernMQ 0\.2\.0 does not support feature level 2/)
@@ -103,30 +103,30 @@ describe('FeatureLevel', () => {
     it(`keeps a RocketMQ slave that connects ${isSlaveFirst ? 'before' : 'after'} the use of a table feature`, () => {
       const disk = emptyDisk()
       const restarted = () => open(disk, 0, RELEASE)
-      if (isSlaveFirst) restarted().admit(ROCKETMQ)
-      restarted().use(CATALOGUE)
-      restarted().admit(ROCKETMQ)
-      assert.deepEqual([restarted().allows(CATALOGUE), restarted().allows(BATCHES)], [true, false])
+      if (isSlaveFirst) restarted().admit(ROCKETMQ_RELEASE)
+      restarted().use(CATALOGUE_FEATURE)
+      restarted().admit(ROCKETMQ_RELEASE)
+      assert.deepEqual([restarted().allows(CATALOGUE_FEATURE), restarted().allows(BATCHES)], [true, false])
       assert.throws(() => restarted().admit(RELEASE_0_2), /TernMQ 0\.2\.0 does not support catalogue/)
       assert.throws(() => open(disk, 0, RELEASE_0_2), /has format 7, which needs TernMQ 0\.12\.0/)
     })
 
   it('allows a table feature beside an older TernMQ replica only after an upgrade', () => {
     const features = open(emptyDisk(), 0, RELEASE)
-    for (const replica of [ROCKETMQ, RELEASE_0_2, ROCKETMQ]) features.admit(replica)
-    assert.throws(() => features.use(CATALOGUE), { kind: 'notSupported' })
-    features.upgradeTables(CATALOGUE.level)
-    features.use(CATALOGUE)
-    assert.equal(features.refusalOf(ROCKETMQ), undefined)
+    for (const replica of [ROCKETMQ_RELEASE, RELEASE_0_2, ROCKETMQ_RELEASE]) features.admit(replica)
+    assert.throws(() => features.use(CATALOGUE_FEATURE), { kind: 'notSupported' })
+    features.upgradeTables(CATALOGUE_FEATURE.level)
+    features.use(CATALOGUE_FEATURE)
+    assert.equal(features.refusalOf(ROCKETMQ_RELEASE), undefined)
   })
 
   it('lets the previous release open a store, until the group is upgraded', () => {
     const previous = { ...RELEASE, version: '0.12.0', level: RELEASE.level - 1 }
     for (const creator of [previous, RELEASE]) {
       const disk = emptyDisk()
-      open(disk, 0, creator).use(CATALOGUE)
+      open(disk, 0, creator).use(CATALOGUE_FEATURE)
       assert.equal(open(disk, 100, RELEASE).state.level, creator.level)
-      assert.deepEqual(open(disk, 100, previous).state.used, [CATALOGUE.name])
+      assert.deepEqual(open(disk, 100, previous).state.used, [CATALOGUE_FEATURE.name])
       open(disk, 100, RELEASE).upgrade(RELEASE.level)
       assert.throws(() => open(disk, 100, previous), {
         kind: 'storeTooNew',

@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
-import { type Feature, programOf, RELEASE, type Release } from '../base/release.ts'
+import { type FormatFeature, programOf, RELEASE, type Release } from '../base/release.ts'
 import {
   FIRST_LEVEL,
   type GroupFeatures,
@@ -11,7 +11,7 @@ import {
 import { JOURNAL_FOLDER } from './files/store-layout.ts'
 import { writeStoreFormat } from './store-format.ts'
 
-/** A store without messages is not new if it has one of these. */
+/** Files whose existence shows that a store without messages has been used before. */
 const SIGNS_OF_USE = ['config/topics.json', JOURNAL_FOLDER.path]
 
 /**
@@ -19,7 +19,7 @@ const SIGNS_OF_USE = ['config/topics.json', JOURNAL_FOLDER.path]
  * replicas copy it. A change is durable when its method returns. Each can throw the disk's error.
  */
 export class FeatureLevel {
-  /** What this program supports. */
+  /** The version and the feature level that this program supports. */
   readonly release: Release
   /** Called after each change. Replicas must get the new state before any later data. */
   onChange: () => void = () => undefined
@@ -52,8 +52,8 @@ export class FeatureLevel {
     writeStoreFormat(disk, this.#rootDir, this.#state)
   }
 
-  /** Whether a default may choose the feature. If not, it keeps the old form. */
-  allows({ level, name }: Feature): boolean {
+  /** Whether the group's level allows a format feature. If not, defaults must keep the old format. */
+  allows({ level, name }: FormatFeature): boolean {
     const state = this.#state
     if (level <= state.level) return true
     return isTableFeature(name) && (level <= tableLevelOf(state) || state.used.includes(name))
@@ -63,7 +63,7 @@ export class FeatureLevel {
    * Call this before any data of a feature is stored. The first call raises the store's format.
    * @throws MqError notSupported below the feature's level, notWritable if the disk fails
    */
-  use(feature: Feature): void {
+  use(feature: FormatFeature): void {
     const { level, name } = feature
     if (this.#state.used.includes(name)) return
     if (!this.allows(feature))
@@ -81,12 +81,12 @@ export class FeatureLevel {
     }
   }
 
-  /** Raises the level for good. The caller has checked all replicas. */
+  /** Raises the feature level permanently. The caller has checked that all replicas support it. */
   upgrade(level: number): void {
     this.merge({ ...FIRST_LEVEL, levelMin: level })
   }
 
-  /** Allows the table features of a level. The caller has checked all replicas that run TernMQ. */
+  /** Allows a level's features for the metadata tables. The caller has checked all replicas that run TernMQ. */
   upgradeTables(tableLevel: number): void {
     this.adopt({ ...this.#state, tableLevel })
   }
@@ -121,13 +121,13 @@ export class FeatureLevel {
     this.follow({ ...other, level: this.#state.level, tableLevel: tableLevelOf(this.#state) })
   }
 
-  /** Like `merge`, and also takes the level of the master or leader. One that was rolled back undoes no upgrade. */
+  /** Like `merge`, but also takes the master's or leader's level. A downgraded master does not undo an upgrade. */
   follow(master: GroupFeatures): void {
     this.adopt({ ...master, levelMin: Math.max(master.levelMin, this.#state.levelMin) })
   }
 
   /**
-   * Takes the levels of a group that this store joins. Used features stay, because their data does.
+   * Takes the levels of a group that this store joins. Used features stay recorded, because their data remains.
    * @throws MqError storeTooNew if this program does not support the result
    */
   adopt(given: GroupFeatures): void {

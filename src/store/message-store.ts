@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import { GroupClock } from '../base/group-clock.ts'
-import { WornDisk } from '../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../base/host/worn/worn-disk.ts'
 import type { DiskSpace, Host } from '../base/host.ts'
 import { unlessRemote } from '../base/not-loaded.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
@@ -8,9 +8,9 @@ import type { Turn } from '../base/turn.ts'
 import { WatchedClock } from '../base/watched-clock.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import { AppendPipeline } from './append/append-pipeline.ts'
-import type { AppendPriority, SpaceLeft } from './append/append-priority.ts'
-import type { CopyRule } from './append/durability.ts'
-import { Intake } from './append/intake.ts'
+import type { AppendPriority, SpaceReserves } from './append/append-priority.ts'
+import type { ReplicationPolicy } from './append/durability.ts'
+import { AppendAdmission } from './append/intake.ts'
 import type { MessageDraft } from './append/message-draft.ts'
 import type { AppendWaiter } from './append/pending-appends.ts'
 import type { StagedRecords, StagedSize } from './append/staged-records.ts'
@@ -34,15 +34,15 @@ import { ExpiredQueues } from './copy/expired-queues.ts'
 import { LogCopier } from './copy/log-copier.ts'
 import { LogFollower } from './copy/log-follower.ts'
 import { LogExcerpts } from './damage/log-excerpts.ts'
-import { LogMender } from './damage/log-mender.ts'
+import { LogRepairWriter } from './damage/log-mender.ts'
 import type { Scrubber } from './damage/scrub/scrubber.ts'
 import { storeScrubber } from './damage/scrub/store-scrubber.ts'
-import { type MarkListener, Redispatch } from './dispatch/redispatch.ts'
+import { type ProducerMarkListener, Redispatch } from './dispatch/redispatch.ts'
 import { FeatureLevel } from './feature-level.ts'
 import { BlockCache } from './files/block-cache.ts'
 import { EntryChecksums } from './files/entry-checksums.ts'
 import { HandlePool } from './files/handle-pool.ts'
-import { QuickReads } from './files/quick-reads.ts'
+import { SyncReadPolicy } from './files/quick-reads.ts'
 import { INDEX_FOLDER, QUEUES_FOLDER } from './files/store-layout.ts'
 import { IndexService } from './index/index-service.ts'
 import { AsyncLookup } from './read/async-lookup.ts'
@@ -59,10 +59,10 @@ import { IndexCatchUp } from './recovery/index-catch-up.ts'
 import { LogGuard } from './recovery/log-guard.ts'
 import { MissingEntries } from './recovery/missing-entries.ts'
 import type { RecoveryReport } from './recovery/recovery.ts'
-import { summedPositions } from './recovery/recovery-positions.ts'
+import { positionsWithChecksums } from './recovery/recovery-positions.ts'
 import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch, type DueStep } from './retention/disk-watch.ts'
-import type { Keeper } from './retention/keeper.ts'
+import type { RetentionRules } from './retention/keeper.ts'
 import { RecordAges } from './retention/record-ages.ts'
 import type { ReserveFile } from './retention/reserve-file.ts'
 import { Retention } from './retention/retention.ts'
@@ -96,26 +96,23 @@ export class MessageStore {
   readonly damaged: DamagedRecords
   readonly damage: LogDamage
   readonly excerpts: LogExcerpts
-  readonly mender: LogMender
+  readonly repairWriter: LogRepairWriter
   readonly logGuard: LogGuard
   readonly deletions: TopicDeletions
   readonly delayLevels: DelayLevels
   readonly tagsCode: TagsCode
   /** The machine's clock. Detects when the clock is set. */
   readonly clock: WatchedClock
-  /** The source of `clock`. Times of files are those of the machine instead. */
+  /** The broker group's time, on which `clock` is based. File times come from the machine's clock instead. */
   readonly groupClock: GroupClock
   readonly time: StoreClock
-  /** The argument of `opening`. */
+  /** The broker's callbacks. Set by `opening`. */
   owner: StoreOwner = {}
   /** Set before `open` if the broker has a bucket. */
   tier: Tier | undefined
-  /**
-   * Decides when messages that this machine has are confirmed. Set before `open` if slaves copy the
-   * log. Default: at once.
-   */
-  copyRule: CopyRule | undefined
-  /** Set if the store is closed before its broker has begun. The next start must still know of a crash. */
+  /** Decides when locally stored messages are confirmed. Set before `open` if slaves copy the log. Default: at once. */
+  copyRule: ReplicationPolicy | undefined
+  /** Set if the store is closed before its broker has started, so that the signs of an earlier crash are kept. */
   isUnused = false
   /** End of the messages that are as durable on this machine as the flush mode requires. */
   storedEnd = 0
@@ -126,10 +123,10 @@ export class MessageStore {
   readonly #pipeline: AppendPipeline
   readonly #checkpointer: CheckpointWriter
   readonly #retention: Retention
-  readonly #intake: Intake
+  readonly #admission: AppendAdmission
   readonly #watch: DiskWatch
   readonly #redispatch: Redispatch
-  readonly #missing: MissingEntries
+  readonly #missingEntries: MissingEntries
   readonly #lifecycle: StoreLifecycle
   readonly #start: StoreStart
 
@@ -151,8 +148,8 @@ export class MessageStore {
     this.time = new StoreClock(this.clock)
     this.clock.onSet(() => this.#pipeline.clockSet())
     const { rootDir, index: shape } = settings
-    // a failed synchronous read is repeated asynchronously, and only then checked for lost data
-    const worn = new WornDisk(disk, logger, () => !quickReads.isReading)
+    // A failed synchronous read is repeated asynchronously, and only then checked for lost data.
+    const worn = new LossTolerantDisk(disk, logger, () => !quickReads.isReading)
     const handles = new HandlePool(worn, settings.handlesMax)
     const files = { disk: worn, handles }
     const cache = new BlockCache(settings.cacheBytesMax)
@@ -160,11 +157,11 @@ export class MessageStore {
     const undurableBytesMax = undurableBytesOf(host.processBytes ?? host.memoryBytes)
     this.log = new CommitLog(logFiles, settings.tailBytesMax, host.largeBuffers?.(), undurableBytesMax)
     const log = this.log
-    const summedEnd = () => summedPositions(disk, rootDir, logger)
+    const summedEnd = () => positionsWithChecksums(disk, rootDir, logger)
     this.checksums = new LogChecksums({ clock, disk: worn, logger, rootDir, log, summedEnd })
     this.entryChecksums = new EntryChecksums({ disk: worn, logger, rootDir, files: log.files })
     const { checksums, entryChecksums } = this
-    const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)
+    const quickReads = new SyncReadPolicy(clock, disk, () => settings.readLimits.hotDistanceBytes)
     const damage = new LogDamage(host, rootDir, log, this.checksums.suspects)
     this.damage = damage
     const segments = storeSegments(host, this, handles)
@@ -203,7 +200,7 @@ export class MessageStore {
       lookup: this.#lookup,
       start: () => this.#start,
       checkpointer: () => this.#checkpointer,
-      missing: () => this.#missing,
+      missing: () => this.#missingEntries,
     })
     this.queues = new ConsumeQueueTable({
       ...files,
@@ -215,7 +212,7 @@ export class MessageStore {
       logger,
       onAccessFailed: (error) => this.#watch.accessFailed(error),
       beforeShortened: () => {
-        // a start only finds what has been stored before
+        // Record the feature only while open, because recovery only finds names that were stored before.
         if (this.isOpen) this.features.use(LONG_NAMES)
       },
     })
@@ -250,8 +247,8 @@ export class MessageStore {
       onExtendFailed: () => this.#watch.extendFailed(),
       beforeWrite: () => this.#watch.beforeWrite(),
       onWriteFailed: (error) => {
-        // earlier written data may be lost too, and the next datasync may be long in coming
-        if (this.log.isSuspect) this.#checkpointer.mark.set(this.log.durableEnd)
+        // Mark the failure now: earlier written data may be lost too, and the next datasync may be far off.
+        if (this.log.hasFailedSync) this.#checkpointer.mark.set(this.log.durableEnd)
         this.#watch.writeFailed(error)
         this.copyRule?.failed?.(error)
       },
@@ -260,9 +257,9 @@ export class MessageStore {
       host,
       settings,
       log,
-      onChange: () => this.#intake.update(),
+      onChange: () => this.#admission.update(),
       sortBytes: () => this.#retention.sortBytes,
-      onMeasured: (freeBytes, isRefusing) => this.#retention.measured(freeBytes, isRefusing),
+      onMeasured: (freeBytes, isRefusing) => this.#retention.onDiskMeasured(freeBytes, isRefusing),
       ownsBlocks: () => !this.#pipeline.isCopy && !this.copyRule?.isRevocable,
     })
     const parts = { host, log, segments, queues, index, settings, checksums, entryChecksums }
@@ -291,14 +288,14 @@ export class MessageStore {
     })
     this.logGuard = new LogGuard({ host, worn, settings, holes, files: log.files, checkpointer })
     this.#retention = new Retention({
-      endFile: () => this.#intake.isSound && this.#pipeline.endFile(),
+      endFile: () => this.#admission.isHealthy && this.#pipeline.endFile(),
       host,
       checkpointer,
       store: this,
       recordAges: new RecordAges({ store: this, storedMsAt: (offset) => this.#lookup.storedMsAt(offset) }),
-      beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
+      beforeDeletion: (minOffset) => this.logGuard.saveFoldersBeforeDeletion(minOffset),
       beforeFile: (end) => checksums.expire(end),
-      afterDeletion: () => checkpointer.roomMade(),
+      afterDeletion: () => checkpointer.onSpaceFreed(),
       deleted: async () => {
         damage.trim()
         entryChecksums.expire()
@@ -308,11 +305,11 @@ export class MessageStore {
     })
     const unsaved = new UnsavedCopy(disk, rootDir)
     const rewriter = new LogRewriter(host, log, unsaved)
-    this.#intake = this.#makeIntake(rewriter)
-    const onMark: MarkListener = (queue, queueOffset) => this.owner.marked?.(queue, queueOffset)
+    this.#admission = this.#createAppendAdmission(rewriter)
+    const onMark: ProducerMarkListener = (queue, queueOffset) => this.owner.marked?.(queue, queueOffset)
     this.#redispatch = new Redispatch({ queues, tagsCode: this.tagsCode, onCopiedMark: onMark })
     const redispatch = this.#redispatch
-    this.#missing = new MissingEntries({
+    this.#missingEntries = new MissingEntries({
       log,
       damage,
       queueLog,
@@ -341,7 +338,7 @@ export class MessageStore {
       new IndexCatchUp({ index, damage, commitLog: log, redispatch, confirmedEnd, clock, log: logger })
     checksums.onDamaged = (range) => holes.has(range.from) || damage.add(range)
     this.excerpts = new LogExcerpts({ log, checksums, damage, holes })
-    this.mender = new LogMender({
+    this.repairWriter = new LogRepairWriter({
       log,
       checksums,
       damage,
@@ -382,18 +379,20 @@ export class MessageStore {
       entryRepair,
       pipeline: this.#pipeline,
       retention: this.#retention,
-      intake: this.#intake,
+      admission: this.#admission,
       watch: this.#watch,
       start: this.#start,
-      onStored: (position) => this.#stored(position),
+      onStored: (position) => this.#onLocallyStored(position),
     })
   }
 
-  get keeper(): Keeper | undefined {
+  get retentionRules(): RetentionRules | undefined {
     return this.owner.retentionRules
   }
 
-  /** Whether messages stay for the time of the bucket. A replica that lacks its URL can still lead, so it keeps them too. */
+  /**
+   * Whether messages are kept for the bucket's retention time. Also on a replica without its URL, which may yet lead.
+   */
   get isTiered(): boolean {
     return this.tier ? this.tier.isOn : this.owner.hasTieredGroup?.() === true
   }
@@ -413,9 +412,9 @@ export class MessageStore {
     return this.#pipeline.confirmedEnd
   }
 
-  /** Log offset before which no crash or power loss takes anything back. */
+  /** Log offset of the last checkpoint. No crash or power loss can lose anything before it. */
   get checkpointedEnd(): number {
-    return this.#checkpointer.notedOffset
+    return this.#checkpointer.checkpointedOffset
   }
 
   /** Store time of the newest record. */
@@ -460,20 +459,17 @@ export class MessageStore {
     return this.#lifecycle.recovery
   }
 
-  /** See `CheckpointWriter.failure`. */
+  /** Why checkpoints are failing, and since when; undefined if the last one succeeded. */
   get checkpointFailure(): CheckpointWriter['failure'] {
     return this.#checkpointer.failure
   }
 
-  /** Confirms everything before `position`; for `copyRule`. */
+  /** Makes the messages before `position` readable and acknowledges them. Called by the `ReplicationPolicy`. */
   confirm(position: number): void {
     this.#pipeline.confirm(position)
   }
 
-  /**
-   * Confirms everything before `position` although not enough slaves have it, and tells the
-   * producers so; for `copyRule`.
-   */
+  /** Like `confirm` for messages that too few slaves have. Their producers get `replicaTimeout`. */
   confirmUncopied(position: number): void {
     this.#pipeline.answerUnconfirmed(position, 'replicaTimeout')
     this.#pipeline.confirm(position)
@@ -484,13 +480,13 @@ export class MessageStore {
     this.#pipeline.answerUnconfirmed(position, 'replicaTimeout')
   }
 
-  /** See `AppendPipeline.groupRefusal`. @param space given if the reason is about disks */
-  refuseForGroup(reason: string | undefined, space?: SpaceLeft): void {
+  /** Sets why the other replicas cannot store messages. Pass `space` if the reason is full disks. */
+  refuseForGroup(reason: string | undefined, space?: SpaceReserves): void {
     this.#pipeline.groupRefusal = reason && reason + (space ? this.#retention.advice : '')
-    this.#intake.groupSpace = space
+    this.#admission.groupSpace = space
   }
 
-  /** See `AppendPipeline.copied`. */
+  /** Number and total size of the records replicated from another log since the start. */
   get copied(): AppendPipeline['copied'] {
     return this.#pipeline.copied
   }
@@ -500,20 +496,20 @@ export class MessageStore {
     return this.#pipeline.confirmedRecordAt
   }
 
-  /** From now on, only `LogCopier` can append. */
-  refuseOwn(): void {
+  /** Makes this store a replica: from now on, only `LogCopier` can append. */
+  refuseLocalAppends(): void {
     this.#pipeline.isCopy = true
   }
 
-  /** Why `LogCopier` takes nothing. On a full disk it continues if only later records can free space. */
+  /** Why replicated records are refused. A full disk still accepts them if only later records can free space. */
   get copyRefusal(): string | undefined {
-    return this.hasSpareSpace && this.keeper?.needsSpareSpace ? undefined : this.refusal
+    return this.hasSpareSpace && this.retentionRules?.needsSpareSpace ? undefined : this.refusal
   }
 
   /** Continues this log with that of another machine. From now on, nothing else can be appended. */
   copyLog(): LogCopier {
     const { checksums, damage, damaged, log } = this
-    this.refuseOwn()
+    this.refuseLocalAppends()
     return new LogCopier({
       log,
       checksums,
@@ -521,14 +517,14 @@ export class MessageStore {
       pipeline: this.#pipeline,
       redispatch: this.#redispatch,
       admit: (append) =>
-        this.copyRefusal === this.refusal ? append() : this.#intake.despiteFullDisk(append),
+        this.copyRefusal === this.refusal ? append() : this.#admission.despiteFullDisk(append),
       isDeleted: (record) => this.deletions.isDeleted(record),
       onDamaged: ({ bytes, count, physicalOffset, queueId, queueOffset, reason, topic }) =>
         damaged.note({ topic, queueId, queueOffset, count, physicalOffset, bytes, reason }),
     })
   }
 
-  /** Lets a Raft group decide about the end of the log. */
+  /** Returns the object through which a Raft member appends to the log and confirms committed records. */
   followLog(): LogFollower {
     const { log, time } = this
     return new LogFollower({
@@ -536,12 +532,12 @@ export class MessageStore {
       time,
       pipeline: this.#pipeline,
       redispatch: this.#redispatch,
-      intake: this.#intake,
+      admission: this.#admission,
       mark: this.#checkpointer.mark,
     })
   }
 
-  /** The queues that have no message in the log. */
+  /** Transfers the end offsets of queues that have no message in the log between replicas. */
   get expiredQueues(): ExpiredQueues {
     return new ExpiredQueues({
       store: this,
@@ -559,15 +555,15 @@ export class MessageStore {
     this.storedEnd = offset
   }
 
-  /** See `LogMender.extendTo`. */
+  /** Extends the log to another replica's log end. The added range waits for a repair. */
   extendTo(end: number): void {
-    this.mender.extendTo(end)
+    this.repairWriter.extendTo(end)
     this.beginAt(end)
   }
 
   /**
-   * See `AppendPipeline.append`.
-   * @param priority Default: a full disk refuses the record
+   * Appends a message, and returns its log offset. See `AppendPipeline.append`.
+   * @param priority lets the record use reserved space. Default: a full disk refuses it
    */
   append(
     draft: MessageDraft,
@@ -577,11 +573,11 @@ export class MessageStore {
   ): number {
     if (priority === undefined || this.refusal === undefined)
       return this.#pipeline.append(draft, waiter, token)
-    return this.#appendWith(priority, draft, waiter, token)
+    return this.#appendWithPriority(priority, draft, waiter, token)
   }
 
-  /** This is a method of its own, because V8 would allocate the context of its closure for each call of `append`. */
-  #appendWith(
+  /** A separate method, because V8 would otherwise allocate this closure's context in every call of `append`. */
+  #appendWithPriority(
     priority: AppendPriority,
     draft: MessageDraft,
     waiter: AppendWaiter | undefined,
@@ -590,58 +586,58 @@ export class MessageStore {
     return this.withPriority(priority, () => this.#pipeline.append(draft, waiter, token))
   }
 
-  /** Gives a priority to all appends of a function. */
+  /** Runs `append` so that all its appends have this priority on a full disk. */
   withPriority<Result>(priority: AppendPriority | undefined, append: () => Result): Result {
-    return priority === undefined ? append() : this.#intake.withPriority(priority, append)
+    return priority === undefined ? append() : this.#admission.withPriority(priority, append)
   }
 
-  /** The priority of waiting records that hold their log file only if a full disk deletes nothing. */
+  /** Priority for copying due timer messages, if the disk is full and deletes nothing: they then pin their log file. */
   priorityIfHoldingLog(step: DueStep): AppendPriority | undefined {
     return this.refusal === undefined || this.deletesForSpace ? undefined : step
   }
 
-  /** @throws MqError notWritable if a dead letter of this size would take the space for acks, also at slaves */
+  /** @throws MqError notWritable if a dead letter of this size would use the space kept for acks, here or on slaves */
   requireSpaceToCopy(bodyBytes: number): void {
     if (this.#watch.lacksSpaceToCopy(bodyBytes))
       throw new MqError('notWritable', this.refusal ?? 'the disk is nearly full')
   }
 
-  /** See `AppendPipeline.appendAccepted`. */
+  /** Like `append`, but never throws `busy`. Requires an earlier `append` or `reserve` in this turn. */
   appendAccepted(draft: MessageDraft, waiter: AppendWaiter): number {
     return this.#pipeline.appendAccepted(draft, waiter, 0)
   }
 
-  /** See `DiskWatch.isOutOfSpace`. */
+  /** Whether a write has failed, or would fail, for lack of disk space. */
   get isOutOfSpace(): boolean {
     return this.#watch.isOutOfSpace
   }
 
-  /** Blocks for the journal of the tables. */
+  /** The file that reserves disk space for the journal of the metadata tables. */
   get journalReserve(): Pick<ReserveFile, 'moveTo' | 'sizeBytes'> {
     return this.#watch.journalReserve
   }
 
-  /** Whether this machine can write records with the priority `ending`. */
+  /** Whether the disk has room for a few small records, such as transaction markers (priority `ending`). */
   get hasSomeSpace(): boolean {
-    return this.#intake.isSound && this.#watch.hasSomeSpace
+    return this.#admission.isHealthy && this.#watch.hasSomeSpace
   }
 
-  /** Whether this machine refuses messages, but can write records with the priority `consuming`. */
+  /** Whether messages are refused, but the disk has room for receipts and retries (priority `consuming`). */
   get hasSpareSpace(): boolean {
-    return this.#intake.isSound && this.#watch.hasSpareSpace
+    return this.#admission.isHealthy && this.#watch.hasSpareSpace
   }
 
-  /** See `DiskWatch.isSpareSpaceLow`. */
+  /** Whether the disk space above the usage limit is nearly or fully used up. */
   get isSpareSpaceLow(): boolean {
     return this.#watch.isSpareSpaceLow
   }
 
-  /** See `AppendPipeline.stage`. */
+  /** Starts a large batch that is encoded outside the log. The caller must `release` the result. */
   stage(size: StagedSize): StagedRecords {
     return this.#pipeline.stage(size)
   }
 
-  /** See `AppendPipeline.appendStaged`. */
+  /** Appends all staged messages or none, and returns their log offsets. */
   appendStaged(staged: StagedRecords, waiter: AppendWaiter | undefined): number[] {
     return this.#pipeline.appendStaged(staged, waiter)
   }
@@ -655,14 +651,14 @@ export class MessageStore {
     return this.#records.reader(countLimits(countMax), isChecking)
   }
 
-  /** Whether the record of this offset is known to be lost. It was counted and logged then. */
+  /** Whether the record at this queue offset is known to be lost. Such a record was already counted and logged. */
   isRecordLost(queue: ConsumeQueue, queueOffset: number): boolean {
     return this.#records.entryRepair.isRecordLost(queue, queueOffset)
   }
 
   /**
-   * Called by the user of such a reader for an offset whose record is wrong. When this resolves,
-   * the record can be read, or is known to be lost.
+   * Repairs a queue offset whose record a `makeReader` caller has found to be wrong. When this resolves, the record can
+   * be read, or is known to be lost.
    * @throws the disk's error
    */
   repair(queue: ConsumeQueue, queueOffset: number): Promise<void> {
@@ -673,7 +669,7 @@ export class MessageStore {
    * Counts and logs a damaged record that was found in another way than through its queue.
    * @throws AwaitsRepair
    */
-  noteDamaged(queue: ConsumeQueue, queueOffset: number, reason: string): void {
+  reportDamagedRecord(queue: ConsumeQueue, queueOffset: number, reason: string): void {
     this.#records.entryRepair.markLost(queue, queueOffset, reason || 'there is no record')
   }
 
@@ -682,22 +678,22 @@ export class MessageStore {
     return this.#pipeline.nextStoreMs
   }
 
-  /** See `AppendPipeline.renewStoreTime`. */
+  /** Updates the store time of this turn, because a turn may take long and delays count from the store time. */
   renewStoreTime(): void {
     this.#pipeline.renewStoreTime()
   }
 
-  /** See `AppendPipeline.reserve`. */
+  /** Reserves `bytes` in one log file, so that a batch is stored completely or not at all. */
   reserve(bytes: number): void {
     this.#pipeline.reserve(bytes)
   }
 
-  /** See `MessageLookup.at`. */
+  /** Returns the message at a log offset, if there is one. See `MessageLookup.at`. */
   recordAt(physicalOffset: number): Buffer | undefined {
     return this.#records.messages.at(physicalOffset)
   }
 
-  /** Like `recordAt`, for starts, sends and the topics that stay on the disk. A remote record can count as missing. */
+  /** Like `recordAt`, but a record only in the bucket can count as missing. For starts, sends and local-only topics. */
   localRecordAt(physicalOffset: number): Buffer | undefined {
     return unlessRemote(() => this.recordAt(physicalOffset))
   }
@@ -745,18 +741,15 @@ export class MessageStore {
     return this.#lookup.earliestStoredMs()
   }
 
-  /**
-   * Returns the log offset of a record before which all were stored before this time. The first one
-   * that was stored later follows soon after it.
-   */
+  /** Approximate log offset for a time: all earlier records were stored before it, and the first later one is near. */
   logOffsetByTime(timestampMs: number): number {
     const offset = this.#lookup.logOffsetByTime(timestampMs)
     return offset > this.log.minOffset ? offset : this.expiredEnd
   }
 
-  /** See `StoreStart.keepUpTo`. */
-  keepUpTo(topic: string, queueId: number, queueOffset: number): void {
-    this.#start.keepUpTo({ topic, queueId }, queueOffset, this.recovery?.lostCountMax ?? 0)
+  /** Extends a queue to an offset that consumers have passed, if recovery has found that its end may be lost. */
+  extendQueueTo(topic: string, queueId: number, queueOffset: number): void {
+    this.#start.extendQueueTo({ topic, queueId }, queueOffset, this.recovery?.lostCountMax ?? 0)
   }
 
   /**
@@ -772,12 +765,12 @@ export class MessageStore {
     return this.#retention.run(true)
   }
 
-  /** Store time before which records have outlived a retention. Time that a wrong clock may have added does not count. */
+  /** Store time before which records are older than `retentionMs`. Time added by a wrong clock does not count. */
   expiryTime(retentionMs: number): number {
     return this.#retention.expiryTime(retentionMs)
   }
 
-  /** Time for which a topic without a setting keeps its messages. */
+  /** Default retention time, for topics without their own setting. */
   get keptMs(): number {
     const { retention } = this.settings
     return Math.max(
@@ -786,13 +779,13 @@ export class MessageStore {
     )
   }
 
-  /** Called when `tier` has new history, or a new refusal. */
+  /** Called when the bucket (`tier`) has new uploaded segments, or a new reason to refuse messages. */
   tierChanged(): void {
-    this.#intake.update()
+    this.#admission.update()
     this.#retention.hurry()
   }
 
-  /** See `Retention.needsSpace`. */
+  /** Whether the disk is so full that unexpired messages would have to be deleted. */
   get needsSpace(): boolean {
     return this.#retention.needsSpace
   }
@@ -820,8 +813,8 @@ export class MessageStore {
     return this.#lifecycle.close(isPatient)
   }
 
-  #makeIntake(rewriter: LogRewriter): Intake {
-    return new Intake({
+  #createAppendAdmission(rewriter: LogRewriter): AppendAdmission {
+    return new AppendAdmission({
       logger: this.#host.log,
       log: this.log,
       pipeline: this.#pipeline,
@@ -834,9 +827,9 @@ export class MessageStore {
     })
   }
 
-  #stored(position: number): void {
+  #onLocallyStored(position: number): void {
     this.storedEnd = position
-    if (this.tier || this.keeper?.needsSpareSpace) this.#watch.checkIfGrown()
+    if (this.tier || this.retentionRules?.needsSpareSpace) this.#watch.checkIfGrown()
     if (this.copyRule) this.copyRule.stored(position)
     else this.#pipeline.confirm(position)
   }

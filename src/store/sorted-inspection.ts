@@ -6,14 +6,14 @@ import { deletedTopicsIn } from './consume-queue/queue-inventory.ts'
 import { OfflineSegments } from './segments/offline-segments.ts'
 import { SEGMENTS } from './segments/segment-files.ts'
 import { checkStoreFormat } from './store-format.ts'
-import type { StorePlace } from './store-settings.ts'
+import type { StoreDirs } from './store-settings.ts'
 
-/** The segments of a store's folder. */
+/** Result of inspecting the segments in a store's folder. */
 export interface SortedInspection {
   readonly files: number
-  /** Whether the bucket has further ones. */
+  /** Whether there are further segments that only the bucket has. */
   readonly hasRemote: boolean
-  /** Those that the log no longer has. */
+  /** Number of messages that are only in segments, because the log no longer has them. */
   readonly messages: number
   readonly problems: readonly string[]
 }
@@ -25,7 +25,7 @@ export interface SortedInspection {
  */
 export function inspectSorted(
   disk: Disk,
-  place: StorePlace,
+  place: StoreDirs,
   logStart: number,
   visit: (message: RecordScan) => void,
 ): SortedInspection {
@@ -54,12 +54,12 @@ export function inspectSorted(
 }
 
 /**
- * See `OfflineSegments.messages`.
+ * Yields the messages in local segments between two log offsets, in the order of the log.
  * @param onRemote first gets the topics with messages that are left out, because only the bucket has them
  */
 export function* sortedMessages(
   disk: Disk,
-  place: StorePlace,
+  place: StoreDirs,
   from: number,
   end: number,
   onRemote?: (topics: ReadonlySet<string>) => void,

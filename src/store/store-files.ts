@@ -32,7 +32,7 @@ import { JOURNAL_RESERVE_FILE, RESERVE_FILE, START_RESERVE_FILE } from './retent
 import { MANIFEST_FOLDER, RUNS_FOLDER } from './segments/segment-files.ts'
 import { FORMAT_FILE } from './store-format.ts'
 
-/** The files of this layer. A reset of the log removes them in this order. */
+/** All files and folders that the store layer owns. A reset of the log removes them in this order. */
 export const storeFiles: readonly StoreFile[] = [
   LOG_FOLDER,
   QUEUES_FOLDER,

@@ -13,7 +13,7 @@ import { int32At, int64At } from '../protocol/bytes/big-endian.ts'
 import { javaHashCode } from '../protocol/bytes/java-hash.ts'
 import { decodeMessage } from '../protocol/message/message-codec.ts'
 import { RecordScan } from '../protocol/message/record-scan.ts'
-import { passAll } from './commit-log/log-gap.ts'
+import { skipAllGaps } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
 import { indexHash } from './index/index-keys.ts'
 import { IndexService } from './index/index-service.ts'
@@ -138,7 +138,7 @@ async function checkStore(test: TestStore, name: StoreName, everyNth = 10): Prom
     manifest.stores[isDamaged ? 'store-kill9' : name]
   const { store } = test
   assert.equal(store.log.end, expectedEndAfterRecovery)
-  const walk = new LogWalk(store.log.files, 0, passAll(store.log.end))
+  const walk = new LogWalk(store.log.files, 0, skipAllGaps(store.log.end))
   while (walk.next());
   const count = messagesBelowEnd - (isDamaged ? 1 : 0)
   assert.deepEqual([walk.end, walk.recordCount], [expectedEndAfterRecovery, count])

@@ -1,4 +1,4 @@
-import { backupOf } from '../base/atomic-file.ts'
+import { backupPathOf } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Disk, Host } from '../base/host.ts'
 import { FIRST_VERSIONS, programsSince, RELEASE } from '../base/release.ts'
@@ -66,8 +66,8 @@ export function writeStoreFormat(disk: Disk, rootDir: string, features: GroupFea
   )
   const content = { format, features, neededVersion: FIRST_VERSIONS[Math.max(format, features.levelMin)] }
   file.replaceSync(content)
-  // an older program would open the store with the old backup file if the new file were damaged
-  if (disk.statSync(backupOf(file.path))) file.replaceSync(content, true)
+  // Replace the backup file too: an older release would open the store with it if the new file were damaged.
+  if (disk.statSync(backupPathOf(file.path))) file.replaceSync(content, true)
 }
 
 function encode({ features, format, neededVersion }: Format): Buffer {
@@ -75,7 +75,7 @@ function encode({ features, format, neededVersion }: Format): Buffer {
 }
 
 function decode(content: Buffer): Format {
-  // an editor may have added a byte order mark
+  // Trim the text, because an editor may have added a byte order mark.
   const text = content.toString().trim()
   const { format, neededVersion } = Object(JSON.parse(text)) as Readonly<Record<string, unknown>>
   if (typeof format !== 'number' || !Number.isSafeInteger(format) || format < 1)

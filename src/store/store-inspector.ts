@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import { WornDisk } from '../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, Host, Logger } from '../base/host.ts'
 import { LOCK_FILE } from '../base/locked-disk.ts'
 import { messagesOf } from '../protocol/batch/batch-messages.ts'
@@ -10,9 +10,9 @@ import { MessageSysFlag } from '../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../protocol/model/names.ts'
 import { savedChecksums } from './checksums/saved-checksums.ts'
 import { CUT_FOLDER, countRecords, endOfData } from './commit-log/cut-tail.ts'
-import { type LogGap, passAll } from './commit-log/log-gap.ts'
+import { type LogGap, skipAllGaps } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
-import { lastWhole } from './commit-log/whole-records.ts'
+import { lastValidRecord } from './commit-log/whole-records.ts'
 import { delaySecondsOf } from './consume-queue/delay-levels.ts'
 import { QUEUE_ENDS_FILE, QueueEnds } from './consume-queue/queue-ends.ts'
 import { ANY_TAG, CQ_ENTRY_BYTES, type QueueEntry } from './consume-queue/queue-entry.ts'
@@ -20,28 +20,32 @@ import { deletedTopicsIn, loadFolders } from './consume-queue/queue-inventory.ts
 import { QueueWindow } from './consume-queue/queue-window.ts'
 import { tagsHashOf } from './consume-queue/tags-code.ts'
 import { TopicFolders } from './consume-queue/topic-folders.ts'
-import { explained, type QueueFolder, UnreadableQueueError } from './consume-queue/unreadable-queues.ts'
+import {
+  type QueueFolder,
+  toUnreadableQueueError,
+  UnreadableQueueError,
+} from './consume-queue/unreadable-queues.ts'
 import { FileFolders, filesIn } from './files/file-folders.ts'
 import { FileSequence, offsetName } from './files/file-sequence.ts'
 import { HandlePool } from './files/handle-pool.ts'
 import { LOG_FOLDER, QUEUES_FOLDER } from './files/store-layout.ts'
 import { AbortFile } from './recovery/abort-file.ts'
-import { fittingPositions } from './recovery/foreign-log.ts'
+import { positionsMatchingLog } from './recovery/foreign-log.ts'
 import { findLostLog } from './recovery/lost-log.ts'
 import {
   POSITIONS_FILE,
   type Positions,
-  summedPositions,
+  positionsWithChecksums,
   usablePositions,
 } from './recovery/recovery-positions.ts'
 import { startGapRule } from './recovery/start-gap-rule.ts'
 import { inspectSorted, type SortedInspection, sortedMessages } from './sorted-inspection.ts'
 import { checkStoreFormat } from './store-format.ts'
-import { allLogDirs, type LogPlace, type StorePlace } from './store-settings.ts'
+import { allLogDirs, type LogDirs, type StoreDirs } from './store-settings.ts'
 
 const HANDLES_MAX = 64
 
-/** Unreadable positions are ignored, as at a start. */
+/** A logger that discards everything, so that problems such as unreadable positions are ignored, as at a start. */
 const SILENT: Logger = {
   debug: () => undefined,
   info: () => undefined,
@@ -53,7 +57,7 @@ const SILENT: Logger = {
  * Maximum number of records without an entry for which other queues are searched. Beyond it, the
  * queues are too damaged to find out where the records belong.
  */
-const WRONG_MAX = 10_000
+const UNMATCHED_RECORDS_MAX = 10_000
 
 /** One queue according to the log and to its own files. */
 export interface InspectedQueue {
@@ -61,7 +65,7 @@ export interface InspectedQueue {
   readonly queueId: number
   /** Messages of the queue in the log, and before it in segments. */
   messages: number
-  /** Offsets of the first and the last of them. */
+  /** Queue offsets of the queue's first and last message. */
   minOffset: number
   maxOffset: number
   /** Number of places where the next message in the log does not have the next offset. */
@@ -75,35 +79,33 @@ export interface StoreInspection {
   readonly logFileBytes: number
   readonly queueFileBytes: number
   readonly records: number
-  /** Messages of batches after their first one, which `records` does not count. */
+  /** Number of messages in batches beyond each batch's first one. `records` counts a batch only once. */
   readonly batchedMessages: number
   readonly sorted: SortedInspection
   readonly minOffset: number
   /** Offset at which a start would end the log. */
   readonly end: number
-  /**
-   * Whether invalid data follows there, rather than nothing. A start cuts it off and keeps a copy.
-   */
+  /** Whether invalid data follows the log's end, rather than zeros. A start cuts it off and keeps a copy. */
   readonly isDamaged: boolean
-  /** Why the log ends there. */
+  /** Why the log ends at `end`. */
   readonly reason: string
-  /** Whole messages after the end. */
+  /** Number of valid messages that follow the log's end. */
   readonly messagesBehind: number
   /** Damaged parts of the log with whole records after them. Readers skip them. */
   readonly gaps: readonly {
     readonly from: number
     readonly end: number
     readonly reason: string
-    /** Whether `<store>/ternmq/cut` has a copy. */
+    /** Whether `<store>/ternmq/cut` has a copy of this damaged range. */
     readonly isSetAside: boolean
   }[]
-  /** Offsets of whole records that name another place than the queue entry that points to them. */
+  /** Log offsets of valid-looking records whose queue or queue offset differs from the entry that points to them. */
   readonly misplaced: ReadonlySet<number>
   /** Messages of topics that were deleted since. */
   readonly deletedMessages: number
   /** Whether the last process did not stop cleanly. */
   readonly wasKilled: boolean
-  /** What shows that a part of the log is in other folders; undefined if nothing does. */
+  /** Evidence that a part of the log is missing or in other folders; undefined if there is none. */
   readonly missing: string | undefined
   /** Queues whose files cannot be read, with the reason. */
   readonly unreadable: readonly string[]
@@ -111,11 +113,11 @@ export interface StoreInspection {
   readonly firstStoredMs: number
   readonly lastStoredMs: number
   /**
-   * The queues of delay levels that have messages, with the delay of their newest intact entry in seconds.
-   * Undefined if there is none: the log does not have the delays.
+   * For each delay queue with messages, the delay in seconds that its newest intact entry shows. Undefined without such
+   * an entry, because the log does not store the delays.
    */
   readonly delays: ReadonlyMap<number, number | undefined>
-  /** Sorted by topic and queue id. */
+  /** The results for all queues, sorted by topic and queue id. */
   readonly queues: readonly InspectedQueue[]
 }
 
@@ -125,10 +127,10 @@ export interface StoreInspection {
  */
 export class StoreInspector {
   readonly #disk: Disk
-  /** The disk as readers of log and queues see it. */
-  readonly #worn: Disk
+  /** Disk wrapper for log and queue files, which tolerates data that the device has lost. */
+  readonly #lossTolerantDisk: Disk
   readonly #rootDir: string
-  readonly #log: LogPlace
+  readonly #log: LogDirs
   readonly #handles: HandlePool
   readonly #folders: TopicFolders
   readonly #abort: AbortFile
@@ -136,24 +138,24 @@ export class StoreInspector {
   /** Unreadable folders, with the reason. */
   readonly #unreadable = new Map<string, string>()
   /** Number of records to which their queue does not point. */
-  #wrongCount = 0
+  #unmatchedRecordCount = 0
   #misplaced = new Set<number>()
-  /** See `StoreInspection.delays`. */
+  /** For each delay queue with messages, the delay in seconds that its newest intact entry shows. */
   readonly #delays = new Map<number, number | undefined>()
-  /** Copies of damaged parts of the log. */
-  #copies: readonly string[] = []
+  /** Names of the files in `ternmq/cut`, which are copies of damaged parts of the log. */
+  #cutFileNames: readonly string[] = []
 
   constructor(
     { disk, ...boot }: Pick<Host, 'bootId' | 'bootTime' | 'disk'>,
     rootDir: string,
-    log: LogPlace = { commitLogDir: LOG_FOLDER.pathIn(rootDir) },
+    log: LogDirs = { commitLogDir: LOG_FOLDER.pathIn(rootDir) },
   ) {
     this.#disk = disk
     this.#abort = new AbortFile(disk, rootDir, boot)
     this.#rootDir = rootDir
     this.#log = log
-    this.#worn = new WornDisk(disk, SILENT)
-    this.#handles = new HandlePool(this.#worn, HANDLES_MAX)
+    this.#lossTolerantDisk = new LossTolerantDisk(disk, SILENT)
+    this.#handles = new HandlePool(this.#lossTolerantDisk, HANDLES_MAX)
     this.#folders = new TopicFolders(disk, QUEUES_FOLDER.pathIn(rootDir))
   }
 
@@ -209,17 +211,17 @@ export class StoreInspector {
     const lock = this.#disk.lockSync(LOCK_FILE.pathIn(this.#rootDir))
     try {
       const files = this.#logFiles()
-      for (const sorted of sortedMessages(this.#disk, this.#place, from, files.firstOffset, onRemote))
+      for (const sorted of sortedMessages(this.#disk, this.#storeFolders, from, files.firstOffset, onRemote))
         if (!visit(sorted)) return
-      // the position can be that of a message in a batch
+      // The offset can belong to a message inside a batch, so start at the record that begins before it.
       const before = files.has(from)
-        ? lastWhole(files, from, Number.POSITIVE_INFINITY, from - BATCH_COUNT_MAX)
+        ? lastValidRecord(files, from, Number.POSITIVE_INFINITY, from - BATCH_COUNT_MAX)
         : undefined
       const message = new RecordScan()
       const walk = new LogWalk(
         files,
         before?.at ?? Math.max(from, files.firstOffset),
-        passAll(endOfData(files, files.firstOffset)),
+        skipAllGaps(endOfData(files, files.firstOffset)),
       )
       while (walk.next())
         for (const bytes of messagesOf(walk.record)) {
@@ -250,7 +252,7 @@ export class StoreInspector {
   }
 
   #inspect(): StoreInspection {
-    this.#wrongCount = 0
+    this.#unmatchedRecordCount = 0
     const files = this.#logFiles()
     const queueFileBytes = this.queueFileBytes
     const queues = new Map<string, InspectedQueue>()
@@ -261,7 +263,7 @@ export class StoreInspector {
     const walk = this.#walk(files, !wasKilled, (gap) => gaps.push({ ...gap, record: undefined }))
     const { record } = walk
     this.#misplaced = new Set()
-    this.#copies = this.#findCopies()
+    this.#cutFileNames = this.#findCopies()
     let [firstStoredMs, lastStoredMs, deletedMessages, strayCount, batchedMessages] = [0, 0, 0, 0, 0]
     while (walk.next()) {
       firstStoredMs ||= record.storeTimestampMs
@@ -287,7 +289,7 @@ export class StoreInspector {
       }
       const queue = queues.get(key) ?? newQueue(record)
       queues.set(key, queue)
-      count(queue, record)
+      countRecord(queue, record)
       if (placement === 'wrong') queue.wrongEntries++
     }
     const sorted = this.#inspectSorted(files.firstOffset, queues)
@@ -316,17 +318,24 @@ export class StoreInspector {
   }
 
   #inspectSorted(logStart: number, queues: Map<string, InspectedQueue>): SortedInspection {
-    return inspectSorted(this.#disk, this.#place, logStart, (each) => countSorted(queues, each))
+    return inspectSorted(this.#disk, this.#storeFolders, logStart, (each) => countSorted(queues, each))
   }
 
   #signOfLostLog(): string | undefined {
-    return findLostLog({ disk: this.#disk, worn: this.#worn }, this.#place, this.#noted?.dispatched)?.sign
+    return findLostLog(
+      { disk: this.#disk, worn: this.#lossTolerantDisk },
+      this.#storeFolders,
+      this.#savedPositions?.dispatched,
+    )?.sign
   }
 
   /** Walks through the log like a start that has lost its queues. */
   #walk(files: FileSequence, wasCleanStop: boolean, onGap: (gap: LogGap) => void): LogWalk {
     const from = files.firstOffset
-    const positions = fittingPositions({ disk: this.#disk, place: this.#place, files }, this.#noted)
+    const positions = positionsMatchingLog(
+      { disk: this.#disk, place: this.#storeFolders, files },
+      this.#savedPositions,
+    )
     const ends = new QueueEnds(this.#disk, QUEUE_ENDS_FILE.pathIn(this.#rootDir))
     ends.load(SILENT, { deletedTopics: new Map(), topics: [] })
     const arePositionsOld = positions !== undefined && ends.reaches(positions.dispatched)
@@ -341,16 +350,16 @@ export class StoreInspector {
     )
   }
 
-  get #place(): StorePlace {
+  get #storeFolders(): StoreDirs {
     return { rootDir: this.#rootDir, ...this.#log }
   }
 
-  get #noted(): Positions | undefined {
+  get #savedPositions(): Positions | undefined {
     return usablePositions(POSITIONS_FILE.in(this.#disk, this.#rootDir), SILENT)
   }
 
   #isSetAside(offset: number): boolean {
-    return this.#copies.some((name) => name.startsWith(`${offsetName(offset)}-`))
+    return this.#cutFileNames.some((name) => name.startsWith(`${offsetName(offset)}-`))
   }
 
   #findCopies(): string[] {
@@ -361,7 +370,7 @@ export class StoreInspector {
   #logFiles(): FileSequence {
     const { commitLogDir: dir, commitLogDirs } = this.#log
     const files = new FileSequence({
-      disk: this.#worn,
+      disk: this.#lossTolerantDisk,
       handles: this.#handles,
       dir,
       fileBytes: this.logFileBytes,
@@ -369,10 +378,10 @@ export class StoreInspector {
     })
     files.load()
     files.check = savedChecksums(files, {
-      disk: this.#worn,
+      disk: this.#lossTolerantDisk,
       rootDir: this.#rootDir,
       logger: SILENT,
-      summedEnd: () => summedPositions(this.#worn, this.#rootDir, SILENT),
+      summedEnd: () => positionsWithChecksums(this.#lossTolerantDisk, this.#rootDir, SILENT),
     })
     return files
   }
@@ -380,13 +389,13 @@ export class StoreInspector {
   #window(topic: string, queueId: number, fileBytes: number): QueueWindow {
     const dir = this.#queueDir(topic, queueId)
     const topicDir = this.#topicDir(topic)
-    // a lookup below a file finds nothing either; listing reports the error
+    // If the topic's path is a file, a lookup below it finds nothing. Listing it reports the proper error.
     if (this.#disk.statSync(topicDir)?.isDirectory === false)
       this.#access({ topic, dir: topicDir }, () => this.#disk.listSync(topicDir))
     const isThere = this.#access({ topic, queueId, dir }, () => this.#disk.statSync(dir)) !== undefined
     if (fileBytes === 0 || !isThere) return new QueueWindow(undefined)
     const files = new FileSequence({
-      disk: this.#worn,
+      disk: this.#lossTolerantDisk,
       handles: this.#handles,
       dir,
       fileBytes,
@@ -399,7 +408,7 @@ export class StoreInspector {
     return new QueueWindow(isRead ? files : undefined)
   }
 
-  /** Whether a record's queue points to it. A stray claims a place that is not its own. */
+  /** Whether a record's queue entry is right or wrong, or the record is a stray with a damaged queue or offset. */
   #placementOf(
     record: RecordScan,
     window: QueueWindow,
@@ -408,29 +417,32 @@ export class StoreInspector {
     const { physicalOffset, topic } = record
     const entry = window.entry(record)
     const isRight = this.#isEntryOf(entry, record, topic)
-    if (topic === SystemTopic.SCHEDULE) this.#noteDelay(record, isRight ? entry : undefined)
+    if (topic === SystemTopic.SCHEDULE) this.#recordDelay(record, isRight ? entry : undefined)
     if (isRight) return 'right'
     if (entry?.physicalOffset !== physicalOffset && !window.confirms(record) && isPointedTo()) {
       this.#misplaced.add(physicalOffset)
       return 'stray'
     }
-    // a copy exists if a start or a rebuild has already found the damage
+    // A copy in `ternmq/cut` means that a start or a rebuild has already found this record to be damaged.
     return this.#isSetAside(physicalOffset) ? 'stray' : 'wrong'
   }
 
-  #noteDelay({ queueId, storeTimestampMs }: RecordScan, entry: QueueEntry | undefined): void {
+  #recordDelay({ queueId, storeTimestampMs }: RecordScan, entry: QueueEntry | undefined): void {
     const seconds = entry && delaySecondsOf(entry.tagsCode, storeTimestampMs)
     this.#delays.set(queueId, seconds ?? this.#delays.get(queueId))
   }
 
-  /** Whether any queue points to a record that the queue it names does not point to. */
+  /** Whether any queue has an entry for this record. Called if the queue in the record's header has none. */
   #isPointedTo(record: RecordScan, windows: Map<string, QueueWindow>, fileBytes: number): boolean {
-    if (this.#wrongCount++ === 0)
+    if (this.#unmatchedRecordCount++ === 0)
       for (const { topic, queueId } of this.#queueDirs()) {
         const key = `${topic}/${queueId}`
         if (!windows.has(key)) windows.set(key, this.#window(topic, queueId, fileBytes))
       }
-    return this.#wrongCount <= WRONG_MAX && [...windows.values()].some((window) => window.pointsTo(record))
+    return (
+      this.#unmatchedRecordCount <= UNMATCHED_RECORDS_MAX &&
+      [...windows.values()].some((window) => window.pointsTo(record))
+    )
   }
 
   /**
@@ -441,7 +453,7 @@ export class StoreInspector {
     try {
       return access()
     } catch (cause) {
-      const error = explained(folder, cause)
+      const error = toUnreadableQueueError(folder, cause)
       if (!(error instanceof UnreadableQueueError)) throw error
       this.#unreadable.set(folder.dir, error.finding)
       return undefined
@@ -494,13 +506,13 @@ function newQueue({ topic, queueId, queueOffset }: RecordScan): InspectedQueue {
   return { topic, queueId, messages: 0, ...offsets, holes: 0, wrongEntries: 0 }
 }
 
-function count(queue: InspectedQueue, record: RecordScan): void {
+function countRecord(queue: InspectedQueue, record: RecordScan): void {
   queue.messages += record.count
   if (record.queueOffset !== queue.maxOffset + 1) queue.holes++
   queue.maxOffset = record.queueOffset + record.count - 1
 }
 
-/** Gaps in segments are no holes: compaction and aborts leave them. */
+/** Counts a message from a segment. Offset gaps do not count as holes there: compaction and aborts leave them. */
 function countSorted(queues: Map<string, InspectedQueue>, message: RecordScan): void {
   const key = `${message.topic}/${message.queueId}`
   const queue = queues.get(key) ?? newQueue(message)

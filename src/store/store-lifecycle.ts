@@ -3,8 +3,8 @@ import type { DiskLock, Host } from '../base/host.ts'
 import { LOCK_FILE } from '../base/locked-disk.ts'
 import type { Steps } from '../base/steps.ts'
 import type { AppendPipeline } from './append/append-pipeline.ts'
-import { type CopyRule, type Durability, durabilityFor } from './append/durability.ts'
-import type { Intake } from './append/intake.ts'
+import { type Durability, durabilityFor, type ReplicationPolicy } from './append/durability.ts'
+import type { AppendAdmission } from './append/intake.ts'
 import type { StoreClock } from './append/store-clock.ts'
 import type { LogChecksums } from './checksums/log-checksums.ts'
 import { succeedsWithin } from './closing-work.ts'
@@ -39,15 +39,12 @@ import { checkStoreFormat } from './store-format.ts'
 import type { StoreOwner } from './store-owner.ts'
 import type { StoreSettings } from './store-settings.ts'
 
-/**
- * Maximum duration of the last checkpoint: a longer one would delay the stop, and a start with
- * recovery takes no longer.
- */
+/** Time limit for the last checkpoint at a stop. A longer one would take more time than recovery at the next start. */
 const LAST_CHECKPOINT_MS_MAX = 1500
-const PATIENT_CLOSE_MS = 600_000
+const TOOL_CLOSE_TIMEOUT_MS = 600_000
 
-/** Warning for a store time ahead of the clock, because store times never decrease. */
-const AHEAD_TEXT =
+/** Warning text for a store time that is ahead of the wall clock. Store times never decrease. */
+const STORE_TIME_AHEAD_WARNING =
   'the store has messages from the future, so that new ones also get such times. If the clock is wrong now, correct it. If it was wrong ' +
   'when they were stored, delays are right, but searches by time are not; run ternmq doctor for advice'
 
@@ -68,7 +65,7 @@ interface Store {
   readonly logGuard: LogGuard
   readonly time: StoreClock
   readonly owner: StoreOwner
-  readonly copyRule: CopyRule | undefined
+  readonly copyRule: ReplicationPolicy | undefined
   readonly confirmedEnd: number
   readonly isUnused: boolean
   storedEnd: number
@@ -81,7 +78,7 @@ interface Parts {
   readonly abort: AbortFile
   readonly start: StoreStart
   readonly pipeline: AppendPipeline
-  readonly intake: Intake
+  readonly admission: AppendAdmission
   readonly rewriter: LogRewriter
   readonly checkpointer: CheckpointWriter
   readonly retention: Retention
@@ -131,7 +128,7 @@ export class StoreLifecycle {
       yield* store.checksums.open(report.scannedFrom, store.settings.committedEnd === undefined)
       watch.finishRecovery()
       store.features.open(format, store.log.end)
-      store.logGuard.noteFolders()
+      store.logGuard.saveFolders()
       if (store.owner.recovered) yield* store.owner.recovered()
       this.recovery = report
     } finally {
@@ -143,7 +140,7 @@ export class StoreLifecycle {
     store.storedEnd = store.confirmedEnd
     pipeline.open(this.#durability, store.copyRule)
     const aheadMs = store.time.reportedAheadMs
-    if (aheadMs !== undefined) logger.warn({ aheadMs }, AHEAD_TEXT)
+    if (aheadMs !== undefined) logger.warn({ aheadMs }, STORE_TIME_AHEAD_WARNING)
     checkpointer.start()
     retention.start()
     catchUp?.start()
@@ -153,14 +150,14 @@ export class StoreLifecycle {
   }
 
   /**
-   * Syncs the log and the owner's tables, and notes that in the store. After that, a reboot loses nothing confirmed, even
-   * if `close` does not finish. The owner must confirm nothing more to its clients. Waits at most `syncFlushTimeoutMs`.
-   * @param syncTables resolves with whether they are durable
+   * Syncs the log and the broker's tables, and records that in the `abort` file. A reboot then loses nothing confirmed,
+   * even if `close` does not finish. Confirm nothing more afterwards. Waits at most `syncFlushTimeoutMs`.
+   * @param syncTables resolves with whether the tables are durable
    */
   async markSynced(syncTables: () => Promise<boolean>): Promise<void> {
     const store = this.#store
     const { abort, checkpointer, host } = this.#parts
-    // the next start must still know of an earlier crash
+    // An unused store must not be marked as synced, because the next start must still detect the earlier crash.
     if (!this.isOpen || (store.isUnused && !this.recovery?.wasSynced)) return
     const mark = async (): Promise<void> => {
       await checkpointer.syncLog(store.log.writtenEnd)
@@ -182,15 +179,25 @@ export class StoreLifecycle {
 
   async #close(isPatient: boolean): Promise<void> {
     const store = this.#store
-    const { abort, catchUp, checkpointer, entryRepair, host, intake, pipeline, retention, rewriter, watch } =
-      this.#parts
+    const {
+      abort,
+      catchUp,
+      checkpointer,
+      entryRepair,
+      host,
+      admission,
+      pipeline,
+      retention,
+      rewriter,
+      watch,
+    } = this.#parts
     watch.stop()
     retention.stop()
     catchUp?.stop()
     entryRepair.stop()
     if (this.recovery) store.damage.tryToSave()
-    intake.close()
-    const drainMs = isPatient ? PATIENT_CLOSE_MS : store.settings.syncFlushTimeoutMs
+    admission.close()
+    const drainMs = isPatient ? TOOL_CLOSE_TIMEOUT_MS : store.settings.syncFlushTimeoutMs
     const isDrained = await succeedsWithin(
       host,
       drainMs,
@@ -199,7 +206,7 @@ export class StoreLifecycle {
     if (!isDrained) pipeline.answerUnconfirmed(store.log.writtenEnd, 'flushTimeout')
     rewriter.stop()
     this.#durability?.stop()
-    // with very many queues a checkpoint takes long: recovering at the next start is faster
+    // With very many queues a checkpoint takes long, and recovering at the next start is faster.
     const checkpointMs = isPatient ? drainMs : Math.min(drainMs, LAST_CHECKPOINT_MS_MAX)
     const isClean = isDrained && (await succeedsWithin(host, checkpointMs, checkpointer.stop()))
     checkpointer.abandon()
@@ -226,12 +233,12 @@ export class StoreLifecycle {
 
   #makeDurability(): Durability {
     const store = this.#store
-    const { host, intake, onStored, pipeline } = this.#parts
+    const { host, admission, onStored, pipeline } = this.#parts
     return durabilityFor(store.settings, store.log, host.clock, {
       confirmed: onStored,
       late: (position) => pipeline.answerUnconfirmed(position, 'flushTimeout'),
       failed: (error) => {
-        intake.diskFailed(error, () => this.#durability?.written(store.log.writtenEnd))
+        admission.diskFailed(error, () => this.#durability?.written(store.log.writtenEnd))
         store.copyRule?.failed?.(error)
       },
     })

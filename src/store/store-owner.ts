@@ -1,12 +1,12 @@
 import type { Steps } from '../base/steps.ts'
 import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
-import type { Keeper } from './retention/keeper.ts'
+import type { RetentionRules } from './retention/keeper.ts'
 
-/** What a store asks of the broker that runs it. A tool that opens a store leaves out what it does not need. */
+/** The callbacks that a store needs from the broker that runs it. A tool leaves out those that it does not need. */
 export interface StoreOwner {
-  /** Default: all records expire with their log files. */
-  readonly retentionRules?: Keeper
-  readonly holders?: HolderSurvey
+  /** Decides which records are kept. Default: all records expire with their log files. */
+  readonly retentionRules?: RetentionRules
+  readonly holders?: DiskUsageSurvey
   /** Returns the topics for which each start looks for the files of every queue. Called before the recovery. */
   watchedTopics?(): Steps<ReadonlySet<string>>
   /** Runs after the recovery, before retention and other periodic work begin. */
@@ -18,7 +18,7 @@ export interface StoreOwner {
    * another log. The record may not be in its queue yet.
    */
   marked?(queue: ConsumeQueue, queueOffset: number): void
-  /** Called when a failed write has removed messages, after their producers were told. */
+  /** Called when a failed write has removed messages, after their producers were notified. */
   rolledBack?(): void
   /**
    * Called before log files are deleted.
@@ -28,14 +28,14 @@ export interface StoreOwner {
   waitingFrom?(minOffset: number, isForced: boolean): Promise<number>
   /** Called after old messages were deleted. */
   deleted?(): Promise<void>
-  /** Whether another replica has written to a bucket. */
+  /** Whether another replica of the broker group has written to a bucket. */
   hasTieredGroup?(): boolean
 }
 
 /** Finds out what fills the disk. The broker implements it. */
-export interface HolderSurvey {
-  /** Sentences that any client may see. Empty before the first `update`. */
+export interface DiskUsageSurvey {
+  /** Text about what fills the disk, which any client may see. Empty before the first `update`. */
   readonly advice: string
-  /** @throws the disk's error */
+  /** Measures again what fills the disk. @throws the disk's error */
   update(): Promise<void>
 }

@@ -17,7 +17,7 @@ interface Parts {
   readonly logger: Logger
   readonly holes: LogHoles
   readonly lookup: RecordLookup
-  /** These three are created after the queues. */
+  /** Accessors for three parts of the store that are created after the queues. */
   readonly start: () => StoreStart
   readonly checkpointer: () => CheckpointWriter
   readonly missing: () => MissingEntries
@@ -47,7 +47,7 @@ export function storeQueueLog(
     lostBetween: (from, end) => holes.between(from, end),
     holds: (queue, entry, isNoted) => lookup.holds(queue, entry, isNoted),
     hasRecordOf: (queue, entry) => lookup.hasRecordOf(queue, entry),
-    notedEnd: ({ topic, queueId }) => checkpointer().queueEnds.of(topic, queueId),
+    savedEnd: ({ topic, queueId }) => checkpointer().queueEnds.of(topic, queueId),
     dispatchAgain: (queue, from, end) => {
       missing().complete(queue, from, end)
       if (queue.files.hasLost(0)) checkpointer().queueEnds.saveLost(queue, logger)
@@ -56,6 +56,6 @@ export function storeQueueLog(
       const from = Math.max(store.log.minOffset, store.deletions.all.get(queue.topic) ?? 0)
       missing().restoreStart(queue, from, to)
     },
-    recall: (queue, range) => missing().recall(queue, range),
+    reloadEntries: (queue, range) => missing().reloadEntries(queue, range),
   }
 }

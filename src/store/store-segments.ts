@@ -17,7 +17,7 @@ interface Store {
   readonly log: CommitLog
   readonly damage: LogDamage
   readonly tier: Tier | undefined
-  /** These two are created after the segments. */
+  /** `queues` and `deletions` are created after the segments, so read them only when needed. */
   readonly queues: ConsumeQueueTable
   readonly deletions: TopicDeletions
 }

@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import type { SummedRange } from './checksums/summed-range.ts'
+import type { ChecksummedRange } from './checksums/summed-range.ts'
 import type { IndexShape } from './index/index-file.ts'
 import type { ReadLimits } from './read/read-limits.ts'
 
@@ -16,18 +16,18 @@ export interface RetentionSettings {
   readonly maxUsedRatio: number
   /** Used share of the disk above which files are deleted before they expire, oldest first. */
   readonly cleanForciblyRatio: number
-  /** See `deletesForSpace`. */
+  /** Whether a nearly full disk deletes unexpired messages. With `auto`, the group's feature level decides. */
   readonly isCleanForciblyEnabled: boolean | 'auto'
   /** Used share of the disk above which messages are rejected. */
   readonly warningRatio: number
-  /** Whether a deleted topic alone is a reason to write the first segment. Default: true. */
+  /** Whether the store may start to use segments just to free the space of a deleted topic. Default: true. */
   readonly freesDeletedTopics?: boolean
 }
 
 export interface ScrubSettings {
-  /** 0 turns the scrubber off. */
+  /** Rate limit of the scrubber. 0 turns the scrubber off. */
   readonly bytesPerSecond: number
-  /** Time from the end of a pass to the next one. */
+  /** Time from the end of one scrub pass to the start of the next. */
   readonly intervalMs: number
 }
 
@@ -53,7 +53,7 @@ export interface StoreSettings {
   readonly appendsCrc: boolean
   /** Maximum number of bytes per turn that are written synchronously. */
   readonly syncWriteBytesMax: number
-  /** Whether a start accepts that files of the log are missing between others. */
+  /** Whether a start accepts log files that are missing between others, and treats their messages as lost. */
   readonly acceptsHole: boolean
   /**
    * Whether a start accepts that the log is missing although the rest of the store shows that there
@@ -73,13 +73,13 @@ export interface StoreSettings {
    */
   readonly endsAt?: number
   /**
-   * Log offset up to which a Raft group has committed the log. A start reads no further, unless a
-   * checkpoint has. What follows stays in the files, for `LogFollower.adopt`.
+   * Log offset up to which a Raft group has committed the log. Recovery reads no further, unless a checkpoint is beyond
+   * it. Later bytes stay in the files for `LogFollower.adopt`.
    */
   readonly committedEnd?: number | undefined
-  /** The last ranges before `committedEnd`. A start checks those whose checksums a crash has lost. */
-  readonly committedRanges?: readonly SummedRange[]
-  /** Shape of the key index; undefined for none. */
+  /** The last committed log ranges, with their CRCs. A start verifies those whose block checksums a crash has lost. */
+  readonly committedRanges?: readonly ChecksummedRange[]
+  /** Slot and entry counts of the key index files; undefined for no key index. */
   readonly index: IndexShape | undefined
   /** Setting messageDelayLevel. */
   readonly delayLevels: string
@@ -91,27 +91,27 @@ export interface StoreSettings {
   readonly handlesMax: number
   readonly readLimits: ReadLimits
   readonly retention: RetentionSettings
-  /** Default: no scrubbing. */
+  /** Settings of the background scrubber. Default: no scrubbing. */
   readonly scrub?: ScrubSettings
   /** Written to the `abort` file, as RocketMQ does. */
   readonly processId: string
 }
 
 /** Folders of the CommitLog in which new files are created. */
-export function writableLogDirs({ commitLogDir, commitLogDirs }: LogPlace): readonly string[] {
+export function writableLogDirs({ commitLogDir, commitLogDirs }: LogDirs): readonly string[] {
   return commitLogDirs?.writable ?? [commitLogDir]
 }
 
 /** All folders of the CommitLog. */
-export function allLogDirs(place: LogPlace): readonly string[] {
+export function allLogDirs(place: LogDirs): readonly string[] {
   return [...writableLogDirs(place), ...(place.commitLogDirs?.readOnly ?? [])]
 }
 
 /** Folders of a log. */
-export type LogPlace = Pick<StoreSettings, 'commitLogDir' | 'commitLogDirs'>
+export type LogDirs = Pick<StoreSettings, 'commitLogDir' | 'commitLogDirs'>
 
 /** Folders of a store. */
-export type StorePlace = LogPlace & Pick<StoreSettings, 'rootDir'>
+export type StoreDirs = LogDirs & Pick<StoreSettings, 'rootDir'>
 
 /** @throws MqError badSetting when sizes do not fit their formats */
 export function checkStoreSettings(settings: StoreSettings): void {

@@ -6,7 +6,7 @@ import {
   checkTopicName,
   count,
   finiteCount,
-  invalid,
+  invalidValueError,
   isRecord,
   LOGGER_RULE,
   oneOf,
@@ -27,17 +27,17 @@ import { type Duration, durationMs } from './duration.ts'
 import { lagOf, storedMessages } from './stored-messages.ts'
 import { TestGroup } from './test-group.ts'
 
-/** Default number of queues per topic. Few queues are assigned quickly. */
+/** Default number of queues per topic. It is small so that consumers get their queues assigned quickly. */
 const TOPIC_QUEUES = 4
 
 const REPLICAS_MAX = 9
 
 /** Interval at which `waitFor` checks the topic. */
-const LOOK_MS = 2
+const POLL_INTERVAL_MS = 2
 
 const PROCESS_ID = 1
 
-/** Small files, because the disk in memory allocates them in full. */
+/** Small store file sizes, because the in-memory disk allocates files in full. */
 const smallFiles = {
   storePathRootDir: '/store',
   mappedFileSizeCommitLog: String(16 * 1024 * 1024),
@@ -46,7 +46,7 @@ const smallFiles = {
   maxIndexNum: '4000',
 }
 
-const silent: Logger = {
+const silentLogger: Logger = {
   debug: () => undefined,
   info: () => undefined,
   warn: () => undefined,
@@ -88,7 +88,7 @@ export interface TestBrokerOptions {
   readonly log?: Logger
 }
 
-/** Condition of `waitFor`. */
+/** The options of `waitFor`: which messages to wait for, how many, and how long. */
 export interface MessageWait {
   /** Number of messages. Default: 1. */
   readonly count?: number
@@ -127,7 +127,7 @@ const optionRules: RulesOf<TestBrokerOptions> = {
 const waitRules: RulesOf<MessageWait> = {
   count: count(0),
   where: callback,
-  // checked by `durationMs`
+  // Any value passes here, because `durationMs` validates it later.
   within: { expected: '', accepts: () => true },
 }
 
@@ -169,10 +169,10 @@ export class TestBroker {
     stomp = false,
     replicas,
     settings = {},
-    log = silent,
+    log = silentLogger,
   }: TestBrokerOptions) {
     this.#machine = new Machine({ isVirtual: clock === 'virtual', log })
-    // MQTT clients ping in real time, so `advance` would disconnect them
+    // MQTT keep-alive is turned off: clients ping in real time, so `advance` would disconnect them.
     const usual = mqtt && clock === 'virtual' && { mqttKeepAlivePercent: 0 }
     this.#settings = Object.fromEntries(
       Object.entries({ ...usual, ...settings }).map(([name, value]) => [name, String(value)]),
@@ -180,7 +180,7 @@ export class TestBroker {
     this.#group = new TestGroup(
       this.#machine,
       { replicas, serves: { grpc, kafka, amqp, mqtt, openwire, stomp } },
-      (host, own) => this.#startPart(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
+      (host, own) => this.#startSystem(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
     )
   }
 
@@ -215,7 +215,7 @@ export class TestBroker {
 
   /** URL for AMQP clients. With `replicas`, that of the present leader. Empty without the option `amqp`. */
   get amqpUrl(): string {
-    return this.#ofLeader(this.amqpUrls)
+    return this.#leaderUrlOf(this.amqpUrls)
   }
 
   /** The URLs of all members, for AMQP clients that reconnect to another one. */
@@ -225,7 +225,7 @@ export class TestBroker {
 
   /** URL for MQTT clients. With `replicas`, that of the present leader. Empty without the option `mqtt`. */
   get mqttUrl(): string {
-    return this.#ofLeader(this.mqttUrls)
+    return this.#leaderUrlOf(this.mqttUrls)
   }
 
   /** The URLs of all members, for MQTT clients that reconnect to another one. */
@@ -235,7 +235,7 @@ export class TestBroker {
 
   /** URL for ActiveMQ's clients. With `replicas`, that of the present leader. Empty without the option `openwire`. */
   get openwireUrl(): string {
-    return this.#ofLeader(this.openwireUrls)
+    return this.#leaderUrlOf(this.openwireUrls)
   }
 
   /** The URLs of all members, for a `failover:` URL. */
@@ -248,7 +248,7 @@ export class TestBroker {
    * Empty without the option `stomp`.
    */
   get stompUrl(): string {
-    return this.#ofLeader(this.stompUrls)
+    return this.#leaderUrlOf(this.stompUrls)
   }
 
   /** The URLs of all members, for STOMP clients that reconnect to another one. */
@@ -271,9 +271,9 @@ export class TestBroker {
 
   /** Connects a client that uses the clock of the broker. It is closed together with the broker. */
   async connect(options: Partial<ConnectOptions> = {}): Promise<Client> {
-    if (!isRecord(options)) throw invalid('options', { expected: 'an object' }, options)
+    if (!isRecord(options)) throw invalidValueError('options', { expected: 'an object' }, options)
     const defaults = { namesrv: this.namesrv, host: this.#machine.host }
-    // tests with the clients of other protocols do not need it
+    // The client is loaded lazily, because tests with other protocols' clients do not need it.
     const { connect } = await import('../client/connect.ts')
     const client = await connect({ ...defaults, ...definedOptions(options) })
     this.#clients.add(client)
@@ -289,7 +289,7 @@ export class TestBroker {
     check('queueCount', queueCount, finiteCount(1))
     const queueNums = { readQueueNums: queueCount, writeQueueNums: queueCount }
     await this.#group.untilLeader()
-    // 5.x clients check the type
+    // RocketMQ 5.x clients check the topic's message type, so the topic allows all types.
     const attributes = new Map(this.grpcEndpoints === '' ? [] : [['message.type', 'MIXED']])
     this.#group.broker.topics.put(topicConfig(topic, { ...queueNums, attributes }))
     await this.#machine.settled()
@@ -320,7 +320,7 @@ export class TestBroker {
           `topic ${topic} has ${found.length} of ${expected} expected messages (${total} in total)`,
         )
       }
-      await this.#machine.pause(LOOK_MS)
+      await this.#machine.pause(POLL_INTERVAL_MS)
     }
   }
 
@@ -349,7 +349,7 @@ export class TestBroker {
    * all members that are stopped, and waits for a leader.
    */
   async start(): Promise<void> {
-    this.#namesrvSystem ??= await this.#startPart(this.#machine.host, { namesrvPort: '0' }, 'namesrv')
+    this.#namesrvSystem ??= await this.#startSystem(this.#machine.host, { namesrvPort: '0' }, 'namesrv')
     await this.#group.start()
   }
 
@@ -371,7 +371,8 @@ export class TestBroker {
     await this.#group.untilLeader()
     const name = member ?? this.leader
     if (name === undefined) throw new Error('the test broker has no leader: name the member to stop')
-    if (!names.includes(name)) throw invalid('member', { expected: `one of ${names.join(', ')}` }, member)
+    if (!names.includes(name))
+      throw invalidValueError('member', { expected: `one of ${names.join(', ')}` }, member)
     await this.#group.stop(name)
   }
 
@@ -385,7 +386,7 @@ export class TestBroker {
     await this.close()
   }
 
-  #ofLeader(urls: readonly string[]): string {
+  #leaderUrlOf(urls: readonly string[]): string {
     return urls[Math.max(this.#group.names.indexOf(this.leader ?? ''), 0)] ?? ''
   }
 
@@ -396,7 +397,7 @@ export class TestBroker {
     this.#machine.stop()
   }
 
-  async #startPart(
+  async #startSystem(
     host: Host,
     settings: Record<string, string>,
     part: 'namesrv' | 'broker',

@@ -1,17 +1,17 @@
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import type { System } from '../server/system/system.ts'
-import type { Machine } from './machine.ts'
+import type { TestEnvironment } from './machine.ts'
 
-/** How often other ports are tried at the first start. */
+/** How many sets of random ports the first start tries. */
 const ATTEMPTS_MAX = 50
 
-/** Longest real time for an election, and the interval at which its end is checked. */
+/** How long to wait for an election, in real time. The next constant is the polling interval. */
 const ELECTION_MS_MAX = 20_000
-const LOOK_MS = 2
+const POLL_INTERVAL_MS = 2
 
-/** The ports of the optional protocols, by their distance from the port of a broker. */
-const PORTS = {
+/** Each optional protocol's port setting, and its offset from the broker's main port. */
+const PROTOCOL_PORTS = {
   grpc: { setting: 'grpcServerPort', distance: 2 },
   kafka: { setting: 'kafkaListenPort', distance: 3 },
   amqp: { setting: 'amqpListenPort', distance: 4 },
@@ -20,7 +20,7 @@ const PORTS = {
   stomp: { setting: 'stompListenPort', distance: 7 },
 } as const
 
-type Protocol = keyof typeof PORTS
+type Protocol = keyof typeof PROTOCOL_PORTS
 
 type Settings = Readonly<Record<string, string>>
 
@@ -32,29 +32,29 @@ interface Member {
   system: System | undefined
 }
 
-interface Shape {
-  /** Undefined for a single broker. */
+interface TestGroupOptions {
+  /** The number of Raft members. Undefined for a single broker. */
   readonly replicas: number | undefined
   readonly serves: Readonly<Record<Protocol, boolean>>
 }
 
-/** The brokers of a test broker: a single one, or the members of a Raft group. */
+/** The brokers behind a `TestBroker`: a single one, or the members of a Raft group. */
 export class TestGroup {
-  readonly #machine: Machine
+  readonly #machine: TestEnvironment
   readonly #members: readonly Member[]
   readonly #isRaft: boolean
-  readonly #serves: Shape['serves']
+  readonly #enabledProtocols: TestGroupOptions['serves']
   readonly #startSystem: (host: Host, settings: Settings) => Promise<System>
   #hasRun = false
 
   constructor(
-    machine: Machine,
-    { replicas, serves }: Shape,
+    machine: TestEnvironment,
+    { replicas, serves }: TestGroupOptions,
     startSystem: (host: Host, settings: Settings) => Promise<System>,
   ) {
     this.#machine = machine
     this.#isRaft = replicas !== undefined
-    this.#serves = serves
+    this.#enabledProtocols = serves
     this.#startSystem = startSystem
     this.#members = Array.from({ length: replicas ?? 1 }, (_, index) => ({
       name: `n${index}`,
@@ -74,21 +74,26 @@ export class TestGroup {
     return this.#isRaft ? this.#leader?.name : undefined
   }
 
-  /** Port of the leader for clients; that of the first member while there is none. */
+  /** The leader's client port, or the first member's while there is no leader. */
   get port(): number {
     return (this.#leader ?? this.#members[0])?.port ?? 0
   }
 
-  /** Ports of all members for a protocol. None if it is off. */
+  /** Returns every member's port for a protocol. Empty if the protocol is off. */
   portsOf(protocol: Protocol): number[] {
-    return this.#serves[protocol] ? this.#members.map(({ port }) => port + PORTS[protocol].distance) : []
+    return this.#enabledProtocols[protocol]
+      ? this.#members.map(({ port }) => port + PROTOCOL_PORTS[protocol].distance)
+      : []
   }
 
-  /** @throws Error while no broker has all messages */
+  /**
+   * The leader, or the single broker.
+   * @throws Error while it is stopped or there is no leader
+   */
   get broker(): NonNullable<System['broker']> {
     const broker = this.#leader?.system?.broker
     if (broker) return broker
-    if (this.#running.length === 0) throw new Error('the test broker is stopped: call start first')
+    if (this.#runningMembers.length === 0) throw new Error('the test broker is stopped: call start first')
     throw new Error('the test broker has no leader: a majority of its members must run')
   }
 
@@ -113,7 +118,7 @@ export class TestGroup {
   async stop(name?: string): Promise<void> {
     const leader = this.#leader
     const chosen = this.#members.filter((member) => name === undefined || member.name === name)
-    // the leader last: it would wait for a successor among members that stop too
+    // The leader stops last, or it would wait for a successor among members that are stopping too.
     for (const member of chosen.sort((one, other) => Number(one === leader) - Number(other === leader))) {
       const { system } = member
       member.system = undefined
@@ -123,27 +128,28 @@ export class TestGroup {
   }
 
   /**
-   * Waits until the running members have a leader that clients can find. Returns at once if they are
-   * no majority.
-   * @throws Error when that takes too long
+   * Waits until the running members have a leader that clients can find. Returns at once without a majority.
+   * @throws Error on timeout
    */
   async untilLeader(): Promise<void> {
     const deadlineMs = this.#machine.realMs + ELECTION_MS_MAX
-    while (this.#isRaft && this.#running.length > this.#members.length / 2) {
-      if (this.#isAgreed) return this.#machine.settled()
+    while (this.#isRaft && this.#runningMembers.length > this.#members.length / 2) {
+      if (this.#allFollowLeader) return this.#machine.settled()
       if (this.#machine.realMs > deadlineMs) {
-        const reasons = this.#running.map(({ name, system }) => `${name}: ${system?.refusal ?? 'no problem'}`)
+        const reasons = this.#runningMembers.map(
+          ({ name, system }) => `${name}: ${system?.refusal ?? 'no problem'}`,
+        )
         throw new Error(`the test broker has no leader after ${ELECTION_MS_MAX} ms (${reasons.join('; ')})`)
       }
-      await this.#machine.pause(LOOK_MS)
+      await this.#machine.pause(POLL_INTERVAL_MS)
     }
   }
 
   /** Whether all running members vote and follow the leader. Then any one of them may stop. */
-  get #isAgreed(): boolean {
+  get #allFollowLeader(): boolean {
     const leader = this.#leader
     const members = leader?.system?.broker?.replication?.status().raft?.members ?? []
-    return this.#running.every(({ name, system }) => {
+    return this.#runningMembers.every(({ name, system }) => {
       const role = members.find((member) => member.name === name)?.role
       const known = system?.broker?.replication?.status().raft?.leader
       return (
@@ -152,17 +158,17 @@ export class TestGroup {
     })
   }
 
-  get #running(): Member[] {
+  get #runningMembers(): Member[] {
     return this.#members.filter(({ system }) => system !== undefined)
   }
 
   get #leader(): Member | undefined {
-    return this.#running.find(({ system }) => !this.#isRaft || system?.broker?.role.isSlave === false)
+    return this.#runningMembers.find(({ system }) => !this.#isRaft || system?.broker?.role.isSlave === false)
   }
 
-  /** Members get different ports, ten apart: each needs a VIP port below, and those for the others and for protocols above. */
+  /** Spaces the members' ports ten apart: each also needs a VIP port below, and Raft and protocol ports above. */
   #choosePorts(): void {
-    const first = this.#machine.somePort()
+    const first = this.#machine.randomPort()
     for (const [index, member] of this.#members.entries()) member.port = first + 10 * index
   }
 
@@ -173,8 +179,8 @@ export class TestGroup {
 
   #settingsOf({ name, port }: Member): Settings {
     const ports: Record<string, string> = { listenPort: String(port) }
-    for (const [protocol, { distance, setting }] of Object.entries(PORTS))
-      if (this.#serves[protocol as Protocol]) ports[setting] = String(port + distance)
+    for (const [protocol, { distance, setting }] of Object.entries(PROTOCOL_PORTS))
+      if (this.#enabledProtocols[protocol as Protocol]) ports[setting] = String(port + distance)
     if (!this.#isRaft) return ports
     return {
       ...ports,

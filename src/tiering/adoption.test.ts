@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { logEndOf } from '../store/segments/segment-files.ts'
-import { Adoption } from './adoption.ts'
+import { HistoryAdopter } from './adoption.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 function loseFirstObject({ bucket, store }: TestTier) {
@@ -67,7 +67,7 @@ describe('a store and its history', () => {
     const published = await tier.published()
     const { store } = tier.beside()
     store.beginAt(tier.store.log.minOffset)
-    const adoption = new Adoption(store, tier.bucket.open('broker-a'))
+    const adoption = new HistoryAdopter(store, tier.bucket.open('broker-a'))
     const adopted = async (end: number, splitsVolumes: boolean) => {
       await tier.done(adoption.apply(published, end, splitsVolumes))
       return [first, volume].map(({ name }) => store.segments.all.some((each) => each.name === name))

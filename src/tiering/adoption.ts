@@ -1,31 +1,31 @@
 import type { Bucket } from '../base/bucket.ts'
 import { pushAll } from '../base/lists.ts'
-import { sideBySide } from '../base/side-by-side.ts'
+import { mapConcurrently } from '../base/side-by-side.ts'
 import type { MessageStore } from '../store/message-store.ts'
 import { entryOf, type ManifestEntry } from '../store/segments/manifest.ts'
 import type { Segment } from '../store/segments/run.ts'
 import { logEndOf } from '../store/segments/segment-files.ts'
 import { ObjectFault, orFault, readDirectory } from './format/manifest-log.ts'
-import type { HistoryEntry, Published } from './format/tier-manifest.ts'
+import type { HistoryEntry, LoadedManifest } from './format/tier-manifest.ts'
 import { historyUpTo } from './history/unfold.ts'
 
-const READS = 16
-/** In the manifest of the segments: the number of the last manifest of the bucket that has changed it. */
-export const SEEN_NOTE = 'tierManifest'
+const PARALLEL_READS = 16
+/** Key in the store's segment manifest, for the number of the last bucket manifest that changed it. */
+export const SEEN_MANIFEST_KEY = 'tierManifest'
 
 type Found = Awaited<ReturnType<typeof readDirectory>> & { readonly entry: HistoryEntry }
 
-/** Makes the history of the bucket a part of this store. Its runs replace those that this store has sorted itself. */
-export class Adoption {
-  /** The objects of the history whose directory it could not read, and since when. */
+/** Adds the bucket's history segments to this store. Their runs replace those that the store sorted itself. */
+export class HistoryAdopter {
+  /** History objects whose directory could not be read, each with the time of the first failure. */
   unread: ReadonlyMap<string, number> = new Map()
   readonly #store: MessageStore
   readonly #bucket: Bucket
-  /** Objects that this store has had. If it lacks one now, its records are dead. */
-  #taken = new Set<string>()
-  #complete: Published['history'] | undefined
-  #split:
-    | { readonly of: Published['history']; readonly end: number; readonly members: HistoryEntry[] }
+  /** Keys of the objects adopted so far. If the store no longer has one, its records have expired or were deleted. */
+  #adoptedKeys = new Set<string>()
+  #fullyAdoptedHistory: LoadedManifest['history'] | undefined
+  #cachedMembers:
+    | { readonly of: LoadedManifest['history']; readonly end: number; readonly members: HistoryEntry[] }
     | undefined
 
   constructor(store: MessageStore, bucket: Bucket) {
@@ -33,60 +33,68 @@ export class Adoption {
     this.#bucket = bucket
   }
 
-  get seenNumber(): number {
-    return Number(this.#store.segments.notes[SEEN_NOTE] ?? 0)
+  get seenManifestNumber(): number {
+    return Number(this.#store.segments.notes[SEEN_MANIFEST_KEY] ?? 0)
   }
 
   /**
-   * One call at a time.
-   * @param sharedEnd offset up to which the history is about this log
-   * @param splitsVolumes whether it takes the older members of volumes that reach into its log
-   * @returns whether the store has all of it that can be read
+   * Adopts a manifest's history. Calls must not overlap.
+   * @param sharedEnd offset up to which the history matches this store's log
+   * @param splitsVolumes whether to adopt the older members of volumes that overlap the local log
+   * @returns whether the store now has all readable history
    * @throws BucketError; the disk's error
    */
-  async apply({ history, manifest }: Published, sharedEnd: number, splitsVolumes = false): Promise<boolean> {
-    if (history === this.#complete) return true
+  async apply(
+    { history, manifest }: LoadedManifest,
+    sharedEnd: number,
+    splitsVolumes = false,
+  ): Promise<boolean> {
+    if (history === this.#fullyAdoptedHistory) return true
     const { clock, log } = this.#store
-    // a run would hide earlier records of its queue that are only in the log here
+    // Adopt only segments before the local log: a later run would hide earlier records that are only in the log.
     const end = Math.min(log.files.isEmpty ? log.end : log.minOffset, sharedEnd)
     const due = history.filter(({ name }) => logEndOf(name) <= end)
     const isComplete = due.length === history.length
     if (splitsVolumes) pushAll(due, await this.#membersBefore(history, end))
-    const fresh = due.filter(({ object }) => !this.#taken.has(object))
-    const notes = { [SEEN_NOTE]: String(manifest.number) }
-    const { cut, unknown } = await this.#markOwn(fresh, notes)
-    const found = await this.#read(unknown)
-    // without an unreadable segment, this store still needs what that would have replaced
+    const fresh = due.filter(({ object }) => !this.#adoptedKeys.has(object))
+    const notes = { [SEEN_MANIFEST_KEY]: String(manifest.number) }
+    const { cut, unknown } = await this.#recordObjectKeys(fresh, notes)
+    const found = await this.#readDirectories(unknown)
+    // If a segment is unreadable, the store still needs the segments that it would have replaced.
     const isWhole = isComplete && found.length === unknown.length
-    // whole segments return if this store has dropped them early. Without their neighbours, a queue would have a gap
-    if (isWhole) pushAll(found, await this.#read(cut))
+    // Restore runs that this store dropped early only with the complete history, or a queue could have a gap.
+    if (isWhole) pushAll(found, await this.#readDirectories(cut))
     const objects = new Set(due.map(({ object }) => object))
     await this.#commit(found, { objects, isWhole, notes })
     const read = new Set(found.map(({ entry }) => entry))
     const unread = unknown.filter((entry) => !read.has(entry)).map(({ object }) => object)
     this.unread = new Map(unread.map((object) => [object, this.unread.get(object) ?? clock.monoMs()]))
     for (const object of unread) objects.delete(object)
-    this.#taken = objects
-    this.#complete = isWhole ? history : undefined
+    this.#adoptedKeys = objects
+    this.#fullyAdoptedHistory = isWhole ? history : undefined
     if (fresh.some(({ object }) => objects.has(object))) this.#store.tierChanged()
     return isComplete
   }
 
-  /** Each costs a request, and a copy asks once per page of queues. The records of a damaged volume are copied instead. */
-  async #membersBefore(history: Published['history'], end: number): Promise<HistoryEntry[]> {
-    if (this.#split?.of === history && this.#split.end === end) return this.#split.members
+  /**
+   * Returns the volume members before `end`. Cached: each costs a request, and a copying replica asks once per page of
+   * queues. Skips damaged volumes, whose records are copied instead.
+   */
+  async #membersBefore(history: LoadedManifest['history'], end: number): Promise<HistoryEntry[]> {
+    if (this.#cachedMembers?.of === history && this.#cachedMembers.end === end)
+      return this.#cachedMembers.members
     const members: HistoryEntry[] = []
     for (const entry of history.filter(({ name }) => logEndOf(name) > end)) {
       const older = await orFault(historyUpTo(this.#bucket, [entry], end))
       if (!(older instanceof ObjectFault)) pushAll(members, older)
     }
-    this.#split = { of: history, end, members }
+    this.#cachedMembers = { of: history, end, members }
     return members
   }
 
-  /** Leaves out what the bucket has lost. Otherwise one object would keep all brokers from becoming the owner. */
-  async #read(entries: readonly HistoryEntry[]): Promise<Found[]> {
-    const found = await sideBySide(entries, READS, async (entry) => {
+  /** Reads segment directories. Skips lost objects, or a single one would keep all brokers from owning the bucket. */
+  async #readDirectories(entries: readonly HistoryEntry[]): Promise<Found[]> {
+    const found = await mapConcurrently(entries, PARALLEL_READS, async (entry) => {
       try {
         return { entry, ...(await readDirectory(this.#bucket, entry.object, entry)) }
       } catch (error) {
@@ -97,7 +105,7 @@ export class Adoption {
     return found.flat()
   }
 
-  /** @param history `objects`: all that are due. `isWhole`: whether the store then has all of it */
+  /** Adds the segments to the store and drops the replaced ones. `isWhole`: the store then has all history. */
   async #commit(
     found: readonly Found[],
     history: { objects: ReadonlySet<string>; isWhole: boolean; notes: Record<string, string> },
@@ -113,7 +121,9 @@ export class Adoption {
     if (found.length === 0 && !segments.all.some(isGone)) return
     await segments.exclusive(() =>
       segments.beforeStop(async () => {
-        const add = await sideBySide(found, READS, (each) => segments.remote.take(each.entry, each))
+        const add = await mapConcurrently(found, PARALLEL_READS, (each) =>
+          segments.remote.importSegment(each.entry, each),
+        )
         await segments.remote.sync()
         await segments.commit({ add, dropSegments: segments.all.filter(isGone), notes })
       }),
@@ -121,10 +131,10 @@ export class Adoption {
   }
 
   /**
-   * Notes the keys of the segments that this store has. That changes no run, so it need not wait for a sort.
-   * @returns the entries of which it has other runs, and those that it lacks
+   * Records the object keys of segments that this store has too. No run changes, so it need not wait for sorting.
+   * @returns `cut`: entries for which the store has other runs. `unknown`: entries that it lacks
    */
-  async #markOwn(
+  async #recordObjectKeys(
     entries: readonly HistoryEntry[],
     notes: Record<string, string>,
   ): Promise<Record<'cut' | 'unknown', HistoryEntry[]>> {
@@ -138,7 +148,7 @@ export class Adoption {
     }
     if (objects.size > 0) await segments.beforeStop(() => segments.commit({ objects, notes }))
     for (const segment of objects.keys()) {
-      segments.remote.protect(segment)
+      segments.remote.backUpDirectory(segment)
       if (!segments.damage.isIntact(segment)) segments.remote.dropDamaged(segment)
     }
     const isCut = (entry: HistoryEntry): boolean => {
@@ -146,13 +156,13 @@ export class Adoption {
       return (
         segment !== undefined &&
         !objects.has(segment) &&
-        runsOf(entry) !== runsOf(entryOf(segment, segment.runs))
+        runsFingerprintOf(entry) !== runsFingerprintOf(entryOf(segment, segment.runs))
       )
     }
     return { cut: entries.filter(isCut), unknown: entries.filter(({ name }) => !own.has(name)) }
   }
 }
 
-function runsOf({ parts, whole }: ManifestEntry): string {
+function runsFingerprintOf({ parts, whole }: ManifestEntry): string {
   return JSON.stringify([whole, parts])
 }

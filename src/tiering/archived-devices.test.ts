@@ -4,7 +4,7 @@ import { replaceFileSync } from '../base/atomic-file.ts'
 import { testHost } from '../broker/test-kit/broker-fixture.ts'
 import { mqttModel } from '../modules/mqtt/model/mqtt-model.ts'
 import { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
-import { ArchivedRest } from './archived-rest.ts'
+import { ArchiveCatchUp } from './archived-rest.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 const HASH = `$6$salt$${'A'.repeat(86)}==`
@@ -20,7 +20,7 @@ it('a promoted slave takes the devices of the bucket, and keeps the hashes that 
   const host = testHost(undefined, tier.clock)
   const { broker } = ModuleFixture.open({ host })
   for (const name of ['known', 'deleted']) broker.feature(mqttModel).devices.passwords.set(name, HASH)
-  await tier.done(new ArchivedRest(broker, tier.bucket.open('broker-a'), snapshot).fetch())
+  await tier.done(new ArchiveCatchUp(broker, tier.bucket.open('broker-a'), snapshot).fetch())
   await tier.done(broker.close())
   const { passwords } = ModuleFixture.open({ host }).broker.feature(mqttModel).devices
   assert.deepEqual(

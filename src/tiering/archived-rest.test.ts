@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { encodeTablesSync, takeTableSync } from '../replication/replica-tables.ts'
-import { SavedSeat } from './owner/seat.ts'
+import { encodeTablesSync, replaceTableSync } from '../replication/replica-tables.ts'
+import { SavedTierIdentity } from './owner/seat.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 const SNAPSHOT_MS = 11_000
 
 function copyTables(from: TestTier, to: TestTier, end?: number): void {
   for (const [name, content] of encodeTablesSync(from.broker.tableCopies.contents()).slice(0, end))
-    takeTableSync(to.broker.tableCopies, name, content)
+    replaceTableSync(to.broker.tableCopies, name, content)
 }
 
 /** A copy of the store plays the slave. */
@@ -17,7 +17,7 @@ async function newPair() {
   await master.send('a', 1)
   await master.clock.advance(SNAPSHOT_MS)
   const disk = master.disk.copy({ clock: master.clock })
-  new SavedSeat(disk, master.store.settings.rootDir).change({ folderId: 'of the master' })
+  new SavedTierIdentity(disk, master.store.settings.rootDir).change({ folderId: 'of the master' })
   const slave = master.beside(disk)
   await master.clock.advance(100)
   copyTables(master, slave)

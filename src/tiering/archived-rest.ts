@@ -1,4 +1,4 @@
-import { hasHiddenHashes, isHidden, LOST } from '../backup/hidden-hashes.ts'
+import { hasHiddenHashes, isEncryptedHash, LOST_HASH } from '../backup/hidden-hashes.ts'
 import { Job } from '../backup/job.ts'
 import { tableIn } from '../backup/saved-table.ts'
 import { fileWith } from '../backup/state-files.ts'
@@ -14,21 +14,21 @@ import { isLineOf } from '../broker/tables/metadata/metadata.ts'
 import { RecordScan } from '../protocol/message/record-scan.ts'
 import { withheldFormOf } from '../protocol/message/withheld-record.ts'
 import { EPOCHS_FILE } from '../replication/epochs.ts'
-import { lastWhole } from '../store/commit-log/whole-records.ts'
+import { lastValidRecord } from '../store/commit-log/whole-records.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
 import { FORMAT_FILE } from '../store/store-format.ts'
 import { readBase } from './format/spares.ts'
 import type { Snapshot } from './format/tier-manifest.ts'
-import { fileContent, type Objects, pieceContent } from './tools/object-contents.ts'
+import { type BucketObjects, fileContent, pieceContent } from './tools/object-contents.ts'
 
 const COMPARED_BYTES = 4096
 const STEP_BYTES = 1024 * 1024
 const WRITE_MS_MAX = 30_000
 
-/** Gives a slave what only the archive of its lost master has, as that master would have. */
-export class ArchivedRest {
+/** Catches a slave up from the bucket, with the log and tables that its lost master archived but did not replicate. */
+export class ArchiveCatchUp {
   readonly #broker: Broker
-  readonly #objects: Objects
+  readonly #objects: BucketObjects
   readonly #snapshot: Snapshot
 
   constructor(broker: Broker, bucket: Bucket, snapshot: Snapshot) {
@@ -37,30 +37,33 @@ export class ArchivedRest {
     this.#snapshot = snapshot
   }
 
-  /** @throws MqError refused if the archive does not continue this log; BucketError; the disk's error */
+  /**
+   * Copies the missing tables and log.
+   * @throws MqError refused if the archive does not continue this log; BucketError; the disk's error
+   */
   async fetch(): Promise<void> {
     const { host, store, tierState } = this.#broker
     const { atMs, cut, log } = this.#snapshot
     const lacksLog = store.log.end < log.end
     const areNewer = cut ? tierState.isBefore(cut) : lacksLog
     if (!lacksLog && !areNewer) return
-    if (!(await this.#continues()))
+    if (!(await this.#archiveContinuesLog()))
       throw new MqError(
         'refused',
         `${this.#objects.bucket.url} has messages up to log offset ${this.#snapshot.log.end}, and they do not continue this log at ${store.log.end}. To get them, run ternmq tier restore with an empty folder`,
       )
-    const files = await this.#read((path) => path === FORMAT_FILE.path || path === EPOCHS_FILE.path)
+    const files = await this.#readFiles((path) => path === FORMAT_FILE.path || path === EPOCHS_FILE.path)
     const [format, epochs] = [files.get(FORMAT_FILE.path), files.get(EPOCHS_FILE.path)]
     if (format) store.features.merge(FORMAT_FILE.decode(format).features)
-    // the old master can then return as a slave
+    // Copy the master's epochs too, so that the old master can return as a slave.
     if (epochs) EPOCHS_FILE.in(host.disk, store.settings.rootDir).replaceSync(EPOCHS_FILE.decode(epochs))
-    await this.#takeTables(areNewer)
+    await this.#applyTables(areNewer)
     if (areNewer)
       host.log.warn(
         { atMs },
         'took topics, settings and offsets from the bucket; repeat the changes after this time',
       )
-    await this.#takeLog()
+    await this.#copyLog()
     const { withheld } = this.#snapshot
     if (withheld && lacksLog)
       host.log.warn(
@@ -69,12 +72,12 @@ export class ArchivedRest {
       )
   }
 
-  async #continues(): Promise<boolean> {
+  async #archiveContinuesLog(): Promise<boolean> {
     const { end, files } = this.#broker.store.log
     const { pieces } = this.#snapshot.log
     const piece = pieces.findLast(({ from }) => from < end)
     if (!piece || files.isEmpty) return (pieces[0]?.from ?? this.#snapshot.log.end) === end
-    const last = piece.withheld && lastWhole(files, end - 1, end)
+    const last = piece.withheld && lastValidRecord(files, end - 1, end)
     const from = last ? last.at : Math.max(piece.from, end - COMPARED_BYTES)
     const own = Buffer.alloc(last ? last.bytes : end - from)
     await files.readRaw(own, from)
@@ -85,7 +88,7 @@ export class ArchivedRest {
     return this.#isArchived(withheldFormOf(record), from)
   }
 
-  /** Compares as much as the piece of the first byte has. */
+  /** Whether the archive has these bytes at log offset `from`. Compares only up to the end of one archive piece. */
   async #isArchived(own: Buffer, from: number): Promise<boolean> {
     const piece = this.#snapshot.log.pieces.findLast((each) => each.from <= from)
     if (!piece) return false
@@ -93,22 +96,23 @@ export class ArchivedRest {
     return (await this.#objects.bucket.get(piece.key, range))?.equals(own.subarray(0, range.bytes)) ?? false
   }
 
-  async #takeTables(areNewer: boolean): Promise<void> {
+  async #applyTables(areNewer: boolean): Promise<void> {
     const { features, host, tableCopies } = this.#broker
     const { tables } = this.#broker.metadata
     const { deletedTopics } = await readBase(this.#objects.bucket, this.#snapshot)
     const isJournal = (path: string): boolean => path.startsWith(JOURNAL_FOLDER.pattern)
     const paths = new Set(tables.map(({ fileName }) => `config/${fileName}`))
-    const files = await this.#read((path) => areNewer && (paths.has(path) || isJournal(path)))
+    const files = await this.#readFiles((path) => areNewer && (paths.has(path) || isJournal(path)))
     const lines = [...files.keys()]
       .filter(isJournal)
       .sort()
       .flatMap((path) => [...textsOf(files.get(path) as Buffer)])
-    // only the master had their key
+    // Keep the local version of tables with encrypted password hashes, because only the master had the key.
     const kept = tables.filter((table) =>
       hasHiddenHashes(table, files.get(`config/${table.fileName}`), lines),
     )
-    for (const table of passwordTablesOf(features)) if (kept.includes(table)) this.#takeNames(table, files)
+    for (const table of passwordTablesOf(features))
+      if (kept.includes(table)) this.#applyWithoutHashes(table, files)
     for (const { fileName } of kept) {
       files.delete(`config/${fileName}`)
       host.log.warn(
@@ -125,8 +129,8 @@ export class ArchivedRest {
     )
   }
 
-  /** Takes all but the hashes: names, deletions, and whether logins are required. */
-  #takeNames(passwords: PasswordTable, files: ReadonlyMap<string, Buffer>): void {
+  /** Applies an archived password table except its encrypted hashes: names, deletions, whether logins are required. */
+  #applyWithoutHashes(passwords: PasswordTable, files: ReadonlyMap<string, Buffer>): void {
     const open = [...files].map(([path, content]) => ({
       path,
       bytes: content.length,
@@ -136,32 +140,32 @@ export class ArchivedRest {
     if (!saved) throw new BucketError(`${passwords.fileName} in ${this.#objects.bucket.url} is damaged`)
     for (const name of [...passwords.names()]) if (!saved.all.has(name)) passwords.apply(name, undefined)
     for (const [name, text] of saved.all)
-      passwords.apply(name, { text: isHidden(text) ? (passwords.get(name) ?? LOST) : text })
+      passwords.apply(name, { text: isEncryptedHash(text) ? (passwords.get(name) ?? LOST_HASH) : text })
   }
 
-  async #takeLog(): Promise<void> {
+  async #copyLog(): Promise<void> {
     const { store } = this.#broker
     const copier = store.copyLog()
     for (const piece of this.#snapshot.log.pieces.filter(({ bytes, from }) => from + bytes > store.log.end)) {
-      const content = await wholeOf(pieceContent(this.#objects, piece))
+      const content = await readWhole(pieceContent(this.#objects, piece))
       for (let at = Math.max(copier.nextOffset - piece.from, 0); at < content.length; at += STEP_BYTES) {
         copier.checkNext(piece.from + at)
-        copier.take(content.subarray(at, at + STEP_BYTES))
+        copier.append(content.subarray(at, at + STEP_BYTES))
         await waitUntil(store.clock, () => store.log.unwrittenBytes === 0, WRITE_MS_MAX)
       }
       await store.log.datasync()
     }
   }
 
-  async #read(isWanted: (path: string) => boolean): Promise<Map<string, Buffer>> {
+  async #readFiles(isWanted: (path: string) => boolean): Promise<Map<string, Buffer>> {
     const files = new Map<string, Buffer>()
     for (const file of this.#snapshot.files)
-      if (isWanted(file.path)) files.set(file.path, await wholeOf(fileContent(this.#objects, file)))
+      if (isWanted(file.path)) files.set(file.path, await readWhole(fileContent(this.#objects, file)))
     return files
   }
 }
 
-async function wholeOf(content: Pick<ReturnType<typeof fileContent>, 'bytes' | 'read'>): Promise<Buffer> {
+async function readWhole(content: Pick<ReturnType<typeof fileContent>, 'bytes' | 'read'>): Promise<Buffer> {
   const whole = Buffer.alloc(content.bytes)
   const problem = await content.read((chunk, at) => void chunk.copy(whole, at))
   if (problem !== undefined) throw new BucketError(problem)

@@ -1,4 +1,4 @@
-import { StoreMoved } from '../backup/live-log.ts'
+import { StoreChangedError } from '../backup/live-log.ts'
 import type { Bucket, ByteRange } from '../base/bucket.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
@@ -9,19 +9,19 @@ import type { BrokerFeature, ReplicaKind, Takeover } from '../broker/tables/life
 import type { Tiering, TierStatus } from '../broker/tables/tier/tier-status.ts'
 import type { Segment } from '../store/segments/run.ts'
 import { TIERED, type Tier } from '../store/segments/tier.ts'
-import { Adoption } from './adoption.ts'
-import { ArchivedRest } from './archived-rest.ts'
-import { lastNumberIn, readPublished } from './format/manifest-log.ts'
-import type { Published } from './format/tier-manifest.ts'
-import { Ownership } from './owner/ownership.ts'
+import { HistoryAdopter } from './adoption.ts'
+import { ArchiveCatchUp } from './archived-rest.ts'
+import { lastManifestNumberIn, readLatestManifest } from './format/manifest-log.ts'
+import type { LoadedManifest } from './format/tier-manifest.ts'
+import { BucketOwnership } from './owner/ownership.ts'
 import { probeBucket } from './owner/probe.ts'
-import { archiveEndOf, REFUSALS } from './owner/verdict.ts'
-import { Publisher, Superseded } from './upload/publisher.ts'
+import { archiveEndOf, CLAIM_REFUSALS } from './owner/verdict.ts'
+import { BucketPublisher, SupersededError } from './upload/publisher.ts'
 
-/** Pause of a replica that waits for history, and the first one after an error. */
-const SHORT_MS = 1000
-/** Time that a stop gives to the last snapshot. */
-const STOP_MS = 3000
+/** Pause between rounds while a replica waits for new history, and the first backoff after an error. */
+const SHORT_PAUSE_MS = 1000
+/** How long a shutdown waits for the last snapshot to be uploaded. */
+const STOP_TIMEOUT_MS = 3000
 
 export interface TierSettings {
   readonly intervalMs: number
@@ -30,52 +30,57 @@ export interface TierSettings {
   readonly runsMax: number
 }
 
-interface Parts {
-  /** Opens the folder of a broker name. */
+interface BrokerTierParts {
+  /** Opens the bucket folder of a broker name. */
   readonly open: (folder: string) => Bucket
   readonly catalogue: FileCatalogue
   readonly settings: TierSettings
 }
 
-/** Gives each broker of a process its bucket. */
-export function tierFeature(parts: Parts): FeatureFactory {
+/** Returns the factory that adds tiered storage to each broker of a process. */
+export function tierFeature(parts: BrokerTierParts): FeatureFactory {
   return { name: 'tiered storage', create: (broker) => new BrokerTier(broker, parts) }
 }
 
-/** Runs the rounds in which a broker follows or writes its bucket (docs/internals/tiering.md). */
+/** A broker's tiered storage: periodic rounds in which it reads or writes its bucket (docs/internals/tiering.md). */
 class BrokerTier implements BrokerFeature, Tier, Tiering {
   problem: string | undefined
   readonly #broker: Broker
-  readonly #parts: Parts
+  readonly #parts: BrokerTierParts
   readonly #bucket: Bucket
   readonly #random: Random
-  readonly #ownership: Ownership
+  readonly #ownership: BucketOwnership
   readonly #faults = new Map<string, { readonly at: number; readonly fault: string }>()
-  #adoption: Adoption
-  #publisher: Publisher | undefined
-  /** The last manifest that was read, and the last one of this group. */
-  #read: Published | undefined
-  #own: Published | undefined
+  #adopter: HistoryAdopter
+  #publisher: BucketPublisher | undefined
+  /** The newest manifest read from the bucket. `#groupManifest` is the newest one that this broker group wrote. */
+  #latestManifest: LoadedManifest | undefined
+  #groupManifest: LoadedManifest | undefined
   #isSlave = false
   #lastJob: Promise<unknown> = Promise.resolve()
-  /** Undefined during a round. */
+  /** The timer for the next round. Undefined during a round. */
   #timer: Timer | undefined
-  #isHurried = false
-  #hurriedMs = Number.NEGATIVE_INFINITY
+  #isRoundRequested = false
+  #roundRequestedMs = Number.NEGATIVE_INFINITY
   #failures = 0
   /** When the last snapshot began. */
-  #savedMs: number | undefined
+  #lastSnapshotMs: number | undefined
   #ledSinceMs = 0
 
-  constructor(broker: Broker, parts: Parts) {
+  constructor(broker: Broker, parts: BrokerTierParts) {
     const { host, settings, store } = broker
     this.#broker = broker
     this.#parts = parts
     this.#bucket = parts.open(settings.brokerName)
-    // a fork would repeat its keys after a restart of a simulated broker
+    // Do not fork the generator: after a simulated restart, a fork would repeat the same object keys.
     this.#random = host.random
-    this.#ownership = new Ownership({ broker, bucket: this.#bucket, random: this.#random, ...parts.settings })
-    this.#adoption = new Adoption(store, this.#bucket)
+    this.#ownership = new BucketOwnership({
+      broker,
+      bucket: this.#bucket,
+      random: this.#random,
+      ...parts.settings,
+    })
+    this.#adopter = new HistoryAdopter(store, this.#bucket)
     store.tier = this
     broker.tiering = this
   }
@@ -84,13 +89,13 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     return this.#broker.store.features.state.used.includes(TIERED.name)
   }
 
-  /** Undefined during an outage, so that sorting does not wait for it. */
-  get #writing(): Publisher | undefined {
+  /** The publisher, or undefined during a bucket outage, so that sorting does not wait for uploads. */
+  get #healthyPublisher(): BucketPublisher | undefined {
     return this.problem === undefined && !this.#broker.scope.isClosed ? this.#publisher : undefined
   }
 
   get sortedEnd(): number {
-    return this.#own?.manifest.sortedEnd ?? 0
+    return this.#groupManifest?.manifest.sortedEnd ?? 0
   }
 
   get deletionsFrom(): number {
@@ -100,13 +105,13 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   get refusal(): string | undefined {
     const { role, tierState } = this.#broker
     return tierState.claim?.isReplaced && !role.isSlave
-      ? `${this.#bucket.url} ${REFUSALS.replaced}`
+      ? `${this.#bucket.url} ${CLAIM_REFUSALS.replaced}`
       : undefined
   }
 
   opened(): void {
-    // a master that waits for a repair is neither started nor a slave
-    this.#arm(this.#parts.settings.intervalMs)
+    // Start the rounds here: a master that waits for a repair gets neither `start` nor `follow`.
+    this.#scheduleRound(this.#parts.settings.intervalMs)
   }
 
   follow(kind: ReplicaKind): void {
@@ -120,20 +125,20 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     try {
       this.#ownership.lead(isElected)
     } catch (error) {
-      this.#report(messageOf(error))
+      this.#reportProblem(messageOf(error))
     }
     store.tierChanged()
     this.#failures = 0
     this.hurry()
   }
 
-  /** A Raft group has another leader for that. */
+  /** Uploads a last snapshot at shutdown. Raft members skip that, because the next leader uploads the rest. */
   async stop(): Promise<void> {
     const { host, settings } = this.#broker
     if (!this.#publisher || this.problem !== undefined || settings.isRaftMember) return
     let isDone = false
-    void this.#inTurn(async () => {
-      await this.#publisher?.confirm()
+    void this.#serialized(async () => {
+      await this.#publisher?.confirmOwnership()
       if (this.#publisher?.isBehind) throw new MqError('busy', 'the log is not sorted as far as the bucket')
       await this.#publisher?.publishSnapshot()
     })
@@ -143,7 +148,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
       .finally(() => {
         isDone = true
       })
-    await waitUntil(host.clock, () => isDone, STOP_MS)
+    await waitUntil(host.clock, () => isDone, STOP_TIMEOUT_MS)
   }
 
   close(): void {
@@ -154,7 +159,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     return this.#bucket.get(object, range)
   }
 
-  noteRead(object: string, at: number, fault?: string): void {
+  reportRead(object: string, at: number, fault?: string): void {
     const known = this.#faults.get(object)
     if (fault !== undefined) this.#faults.set(object, { at, fault })
     else if (known?.at === at) this.#faults.delete(object)
@@ -163,11 +168,11 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   }
 
   wasteful(liveBytes: ReadonlyMap<Segment, number>): Segment | undefined {
-    return this.#writing?.upkeep.wasteful(liveBytes)
+    return this.#healthyPublisher?.maintenance.segmentToRewrite(liveBytes)
   }
 
   async offer(segments: readonly Segment[]): Promise<void> {
-    await this.#writing?.offer(segments).catch((error) => this.#report(messageOf(error)))
+    await this.#healthyPublisher?.offer(segments).catch((error) => this.#reportProblem(messageOf(error)))
   }
 
   async replace(segments: readonly Segment[]): Promise<void> {
@@ -179,28 +184,28 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
 
   hurry(): void {
     if (this.#failures > 0) return
-    this.#hurriedMs = this.#broker.host.clock.monoMs()
-    this.#isHurried = true
-    if (this.#timer) this.#arm(0)
+    this.#roundRequestedMs = this.#broker.host.clock.monoMs()
+    this.#isRoundRequested = true
+    if (this.#timer) this.#scheduleRound(0)
   }
 
   async catchUp(): Promise<void> {
     if (this.#broker.tierState.claim?.owners.length && !this.#publisher)
-      await this.#inTurn(() => this.#look({ splitsVolumes: true }))
+      await this.#serialized(() => this.#readAndAdopt({ splitsVolumes: true }))
   }
 
   async fetchRest(): Promise<number> {
     const { store, tierState } = this.#broker
-    const published = await readPublished(this.#bucket, this.#read)
-    // a folder that is not mounted looks empty
+    const published = await readLatestManifest(this.#bucket, this.#latestManifest)
+    // Do not trust an empty bucket that was used before: an unmounted folder looks empty too.
     if (!published && tierState.claim?.owners.length)
       throw new MqError('busy', `${this.#bucket.url} has no manifest, but this group has used a bucket`)
     const { end } = store.log
     const { snapshot, storeId } = published?.manifest ?? {}
-    // changes of tables reach a slave before the messages that follow them
+    // Ignore a snapshot with a shorter log: table changes reach a slave before later messages, so it has them all.
     if (!snapshot || snapshot.isOutdated || storeId !== tierState.claim?.storeId || snapshot.log.end < end)
       return 0
-    await new ArchivedRest(this.#broker, this.#bucket, snapshot).fetch().catch((cause) => {
+    await new ArchiveCatchUp(this.#broker, this.#bucket, snapshot).fetch().catch((cause) => {
       throw new MqError('refused', `the archive is ahead of this store: ${messageOf(cause)}`, { cause })
     })
     return store.log.end - end
@@ -211,18 +216,19 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const history = store.segments.all
       .filter(({ object }) => object !== undefined)
       .flatMap((segment) => [segment, ...(segment.members ?? [])])
-    const archiveEnd = this.#own ? archiveEndOf(this.#own) : 0
+    const archiveEnd = this.#groupManifest ? archiveEndOf(this.#groupManifest) : 0
     const leads = this.#publisher ? 'owner' : 'waiting'
     return {
       url: this.#bucket.url,
       role: role.isSlave ? 'replica' : leads,
       problem: this.problem ?? this.#publisher?.sweeper.problem,
       lagBytes: role.isSlave ? 0 : Math.max(store.confirmedEnd - (archiveEnd || store.log.minOffset), 0),
-      lagMs: role.isSlave ? 0 : Math.round(host.clock.monoMs() - (this.#savedMs ?? this.#ledSinceMs)),
+      lagMs: role.isSlave ? 0 : Math.round(host.clock.monoMs() - (this.#lastSnapshotMs ?? this.#ledSinceMs)),
       intervalMs: this.#parts.settings.intervalMs,
       historyBytes: history.reduce((sum, { bytes }) => sum + bytes, 0),
-      archiveBytes: this.#own?.manifest.snapshot?.log.pieces.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
-      faults: [...history.map(({ object = '' }) => object), ...this.#adoption.unread.keys()].flatMap(
+      archiveBytes:
+        this.#groupManifest?.manifest.snapshot?.log.pieces.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
+      faults: [...history.map(({ object = '' }) => object), ...this.#adopter.unread.keys()].flatMap(
         (object) => this.#faultOf(object),
       ),
       requests: this.#bucket.requests,
@@ -231,7 +237,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
 
   async probe(isReadOnly = false): Promise<string | undefined> {
     try {
-      await lastNumberIn(this.#bucket, this.#own?.manifest.number)
+      await lastManifestNumberIn(this.#bucket, this.#groupManifest?.manifest.number)
       if (this.#publisher && !isReadOnly)
         await probeBucket(this.#bucket, this.#random, this.#parts.settings.isSingleWriter)
       return undefined
@@ -243,108 +249,114 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   #faultOf(object: string): string[] {
     const url = `${this.#bucket.url}/${object}`
     if (this.#publisher?.sweeper.lost.has(object)) return [`${url} is missing`]
-    if (this.#adoption.unread.has(object)) return [`${url} is missing, or has a damaged directory`]
+    if (this.#adopter.unread.has(object)) return [`${url} is missing, or has a damaged directory`]
     const known = this.#faults.get(object)
     return known ? [`${url} ${known.fault}`] : []
   }
 
-  /** An operator can put back an object that this store has not adopted. After some time, its own runs replace that. */
+  /**
+   * Whether to keep waiting for an operator to restore unreadable objects. Later, the store's own runs replace them.
+   */
   #awaitsObjects(): boolean {
     const { clock, log } = this.#broker.host
-    const { unread } = this.#adoption
+    const { unread } = this.#adopter
     if ([...unread.values()].some((sinceMs) => clock.monoMs() - sinceMs < this.#parts.settings.deleteDelayMs))
       return true
     for (const object of unread.keys()) log.error({ object }, 'giving up a lost object of the bucket')
     return false
   }
 
-  #arm(delayMs: number): void {
+  #scheduleRound(delayMs: number): void {
     this.#timer?.cancel()
     this.#timer = this.#broker.scope.after(delayMs, () => {
       this.#timer = undefined
-      this.#isHurried = false
-      void this.#inTurn(() => this.#round()).then((pauseMs) =>
-        this.#arm(this.#isHurried && this.#failures === 0 ? 0 : pauseMs),
+      this.#isRoundRequested = false
+      void this.#serialized(() => this.#round()).then((pauseMs) =>
+        this.#scheduleRound(this.#isRoundRequested && this.#failures === 0 ? 0 : pauseMs),
       )
     })
   }
 
-  #inTurn<Result>(job: () => Promise<Result>): Promise<Result> {
+  #serialized<Result>(job: () => Promise<Result>): Promise<Result> {
     const result = this.#lastJob.then(job)
     this.#lastJob = Promise.allSettled([result])
     return result
   }
 
-  /** @returns the pause before the next one */
+  /** Runs one round, and returns the pause before the next one in milliseconds. */
   async #round(): Promise<number> {
     const { intervalMs } = this.#parts.settings
     try {
-      const pauseMs = await (this.#broker.role.isSlave ? this.#followRound() : this.#leadRound())
+      const pauseMs = await (this.#broker.role.isSlave ? this.#replicaRound() : this.#ownerRound())
       this.#failures = 0
-      this.#report(undefined)
+      this.#reportProblem(undefined)
       return Math.min(pauseMs, intervalMs)
     } catch (error) {
-      if (error instanceof Superseded) this.#publisher = undefined
-      if (error instanceof Superseded || error instanceof StoreMoved) return 0
-      this.#report(messageOf(error))
-      return Math.min(SHORT_MS * 2 ** this.#failures++, intervalMs)
+      if (error instanceof SupersededError) this.#publisher = undefined
+      if (error instanceof SupersededError || error instanceof StoreChangedError) return 0
+      this.#reportProblem(messageOf(error))
+      return Math.min(SHORT_PAUSE_MS * 2 ** this.#failures++, intervalMs)
     }
   }
 
-  async #followRound(): Promise<number> {
+  async #replicaRound(): Promise<number> {
     const { intervalMs } = this.#parts.settings
-    this.#ownership.follow(this.#isSlave, this.#own)
-    await this.#look()
-    // the owner uploads what this replica has just sorted
-    return this.#broker.host.clock.monoMs() - this.#hurriedMs < intervalMs ? SHORT_MS : intervalMs
+    this.#ownership.follow(this.#isSlave, this.#groupManifest)
+    await this.#readAndAdopt()
+    // Poll sooner after local sorting, because the bucket's owner will soon upload the same range.
+    return this.#broker.host.clock.monoMs() - this.#roundRequestedMs < intervalMs
+      ? SHORT_PAUSE_MS
+      : intervalMs
   }
 
-  async #look({ splitsVolumes = false } = {}): Promise<void> {
-    this.#read = await readPublished(this.#bucket, this.#read)
-    if (this.#read && this.#read.manifest.number >= this.#adoption.seenNumber)
-      await this.#adopt(this.#read, splitsVolumes)
+  async #readAndAdopt({ splitsVolumes = false } = {}): Promise<void> {
+    this.#latestManifest = await readLatestManifest(this.#bucket, this.#latestManifest)
+    if (this.#latestManifest && this.#latestManifest.manifest.number >= this.#adopter.seenManifestNumber)
+      await this.#adopt(this.#latestManifest, splitsVolumes)
   }
 
-  /** @returns whether the store has all of its history */
-  async #adopt(published: Published, splitsVolumes = false): Promise<boolean> {
+  /** Adopts a manifest's history, and returns whether the store now has all of it. */
+  async #adopt(published: LoadedManifest, splitsVolumes = false): Promise<boolean> {
     const { scope, store } = this.#broker
     const sharedEnd = this.#ownership.sharedEndWith(published)
     if (sharedEnd === undefined || scope.isClosed) return false
-    this.#own = published
-    // until it has sorted as far, it keeps the runs of objects that the owner deletes
+    this.#groupManifest = published
+    // Trigger sorting: until the store has sorted as far as the owner, it uses objects that the owner deletes.
     if (this.sortedEnd > store.log.minOffset) store.tierChanged()
-    return this.#adoption.apply(published, sharedEnd, splitsVolumes)
+    return this.#adopter.apply(published, sharedEnd, splitsVolumes)
   }
 
-  async #leadRound(): Promise<number> {
+  async #ownerRound(): Promise<number> {
     const { clock } = this.#broker.host
-    const publisher = this.#publisher ?? (await this.#claim())
-    await publisher.confirm()
+    const publisher = this.#publisher ?? (await this.#claimBucket())
+    await publisher.confirmOwnership()
     await publisher.sweep()
-    // until then, a new list would lack segments that other replicas rely on
+    // Publish only after adopting all history, or the new list would lack segments that other replicas rely on.
     const isCurrent = (await this.#adopt(publisher.published)) && !this.#awaitsObjects()
     const hasMore = isCurrent && (await publisher.publishHistory())
     await this.#adopt(publisher.published)
     if (hasMore) return 0
-    if (publisher.isBehind) return SHORT_MS
+    if (publisher.isBehind) return SHORT_PAUSE_MS
     const beganMs = clock.monoMs()
-    const dueMs = (): number => (this.#savedMs ?? Number.NEGATIVE_INFINITY) + this.#parts.settings.intervalMs
-    const { lacksMarkers } = publisher
-    if ((beganMs >= dueMs() || lacksMarkers) && (await publisher.publishSnapshot())) this.#savedMs = beganMs
-    this.#own = publisher.published
-    // the history has waited for this snapshot
-    if (lacksMarkers && !publisher.lacksMarkers) return 0
+    const dueMs = (): number =>
+      (this.#lastSnapshotMs ?? Number.NEGATIVE_INFINITY) + this.#parts.settings.intervalMs
+    const { lacksCommitMarkers } = publisher
+    if ((beganMs >= dueMs() || lacksCommitMarkers) && (await publisher.publishSnapshot()))
+      this.#lastSnapshotMs = beganMs
+    this.#groupManifest = publisher.published
+    // Start the next round at once, because new history was waiting for this snapshot's transaction markers.
+    if (lacksCommitMarkers && !publisher.lacksCommitMarkers) return 0
     return Math.max(Math.ceil(dueMs() - clock.monoMs()), 0)
   }
 
-  async #claim(): Promise<Publisher> {
+  async #claimBucket(): Promise<BucketPublisher> {
     const [broker, bucket] = [this.#broker, this.#bucket]
     this.#ownership.lead()
-    await this.#look()
-    const claimed = await this.#ownership.claim(this.#read, this.#adoption.seenNumber)
-    // what this store has dropped as a replica may be alive for the others
-    this.#adoption = new Adoption(broker.store, bucket)
-    this.#publisher = new Publisher({ ...this.#parts, broker, bucket, random: this.#random }, claimed)
+    await this.#readAndAdopt()
+    const claimed = await this.#ownership.claim(this.#latestManifest, this.#adopter.seenManifestNumber)
+    // Adopt everything again: segments that this store dropped as a replica may still be needed by the others.
+    this.#adopter = new HistoryAdopter(broker.store, bucket)
+    this.#publisher = new BucketPublisher({ ...this.#parts, broker, bucket, random: this.#random }, claimed)
     broker.store.tierChanged()
     broker.host.log.info(
       { url: bucket.url, epoch: claimed.manifest.epoch },
@@ -353,7 +365,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     return this.#publisher
   }
 
-  #report(problem: string | undefined): void {
+  #reportProblem(problem: string | undefined): void {
     const { host, scope } = this.#broker
     if (scope.isClosed || problem === this.problem) return
     if (problem === undefined) host.log.info({}, 'tiered storage works again')

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { querySegments } from '../store/segments/key-query.ts'
-import { leavesOf } from '../store/segments/volume.ts'
+import { dataSegmentsOf } from '../store/segments/volume.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 const QUERY = { topic: 'a', key: 'k', beginMs: 0, endMs: 2 ** 50, countMax: 64, isUniqueKey: false }
@@ -21,7 +21,7 @@ async function withSegments(count: number): Promise<TestTier> {
 describe('a query by key in the bucket', () => {
   it('finds the oldest messages of a long history within the timeout of clients [sweep]', async () => {
     const tier = await withSegments(270)
-    assert.ok(tier.store.segments.all.flatMap(leavesOf).length >= 270)
+    assert.ok(tier.store.segments.all.flatMap(dataSegmentsOf).length >= 270)
     tier.setReads({ delayMs: 500 })
     const found = tier.broker.messages.byKey({ ...QUERY, onIncomplete: () => assert.fail('incomplete') })
     assert.equal((await tier.clock.advanceUntilSettled(found, 15_000)).length, 64)

@@ -7,9 +7,9 @@ import { TestHosts, testMessage } from '../modules/amqp/test-kit/test-hosts.ts'
 import { TestPops } from '../modules/rocketmq/test-kit/test-pops.ts'
 import { dlqTopicOf, SystemTopic } from '../protocol/model/names.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../protocol/model/remote-storage.ts'
-import { encodeTablesSync, takeTableSync } from '../replication/replica-tables.ts'
+import { encodeTablesSync, replaceTableSync } from '../replication/replica-tables.ts'
 import { partOf } from '../store/segments/run.ts'
-import { SavedSeat } from './owner/seat.ts'
+import { SavedTierIdentity } from './owner/seat.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 import { TestTools } from './test-kit/test-tools.ts'
 
@@ -264,7 +264,7 @@ describe('A topic with remote.storage.enable=false', () => {
     const [run = assert.fail()] = tier.store.segments.runsOf({ topic: DEAD, queueId: 0 })
     tier.broker.policies.delete('home')
     const cut = { ...run.segment, runs: partOf(run, 1, 2) }
-    assert.deepEqual([run.segment, cut].map(tier.broker.retention.keeper.rules().mayHaveLocal), [false, true])
+    assert.deepEqual([run.segment, cut].map(tier.broker.retention.rules.rules().mayHaveLocal), [false, true])
   })
 
   it('needs no new stand-ins after a restart', async () => {
@@ -356,11 +356,11 @@ describe('A topic with remote.storage.enable=false', () => {
     const home = await master.send('home', 1)
     await master.clock.advance(SNAPSHOT_MS)
     const disk = master.disk.copy({ clock: master.clock })
-    new SavedSeat(disk, master.store.settings.rootDir).change({ folderId: 'of the master' })
+    new SavedTierIdentity(disk, master.store.settings.rootDir).change({ folderId: 'of the master' })
     const slave = master.beside(disk)
     await master.clock.advance(100)
     for (const [name, content] of encodeTablesSync(master.broker.tableCopies.contents()))
-      takeTableSync(slave.broker.tableCopies, name, content)
+      replaceTableSync(slave.broker.tableCopies, name, content)
     await master.send('home', 2)
     const away = await master.send('away', 1)
     await master.clock.advance(SNAPSHOT_MS)

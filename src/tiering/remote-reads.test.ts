@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { PLAIN_RULES } from '../broker/queues/model/queue-rules.ts'
+import { DEFAULT_QUEUE_RULES } from '../broker/queues/model/queue-rules.ts'
 import { TestProducers } from '../broker/test-kit/test-producers.ts'
 import { messageWith, TestReceiver, textOf } from '../broker/test-kit/test-queues.ts'
 import { putRecord, readRecords } from '../broker/test-kit/test-retention.ts'
@@ -70,7 +70,7 @@ describe('consumers of remote messages', () => {
     const engine = tier.broker.queues
     const dead: string[] = []
     engine.owner = {
-      rulesOf: () => ({ ...PLAIN_RULES, hasDeadLetters: true }),
+      rulesOf: () => ({ ...DEFAULT_QUEUE_RULES, hasDeadLetters: true }),
       deadLetter: (_, message) => dead.push(textOf(message)) > 0,
     }
     const shape = { space: '/', lifetime: 'durable', isAutoDelete: false, details: '' } as const

@@ -45,7 +45,7 @@ describe('the reports of a broker with a bucket', () => {
     assert.deepEqual(await causes(), ['the compacted topic C'])
     await tier.send('T', 100)
     assert.deepEqual(await causes(), ['the compacted topic C'])
-    t.mock.getter(tier.broker.retention.keeper, 'canSortUndecided', () => false)
+    t.mock.getter(tier.broker.retention.rules, 'canSortUndecided', () => false)
     assert.deepEqual(await causes(), ['an open transaction', 'the compacted topic C'])
   })
 
@@ -71,7 +71,7 @@ describe('the reports of a broker with a bucket', () => {
       if (key.includes('-segment-')) tier.bucket.objects.delete(key)
     await tier.clock.advance(180_000)
     assert.match(tierInfoOf(storeInfo(tier.broker))?.firstDamage ?? '', /-segment-\w+ is missing/)
-    t.mock.getter(tier.store.mender, 'lostBytes', () => 7)
+    t.mock.getter(tier.store.repairWriter, 'lostBytes', () => 7)
     assert.equal(storeInfo(tier.broker).get('logLostBytes'), '7')
   })
 })

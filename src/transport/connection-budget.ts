@@ -1,15 +1,15 @@
 import { type Buffers, NEW_BUFFERS } from '../base/buffers.ts'
-import { lackOfMemory } from '../base/heap-budget.ts'
+import { outOfMemoryText } from '../base/heap-budget.ts'
 import type { Clock } from '../base/host.ts'
 import { BufferPool } from './buffer-pool.ts'
 import { MemoryBudget, type MemoryLimits } from './memory-budget.ts'
-import { TurnShare } from './turn-share.ts'
+import { TurnTimeBudget } from './turn-share.ts'
 
-/** The objects of an idle connection, with those of Node.js. */
+/** The estimated heap memory of an idle connection, including the objects of Node.js. */
 export const CONNECTION_BYTES = { plain: 4096, tls: 24_576 } as const
 
-/** So many connections of a port need no room in the memory budget, so that operators can always connect. */
-const FEW_CONNECTIONS = 64
+/** This many connections per port skip the memory check, so that operators can always connect. */
+const ALWAYS_ADMITTED_CONNECTIONS = 64
 
 /** Limits for the connections of a process. */
 export interface ConnectionCaps {
@@ -24,10 +24,7 @@ export interface ConnectionCaps {
   readonly memory?: MemoryLimits
 }
 
-/**
- * Limits that an ordinary machine can handle. They apply to loopback as well, which tests and
- * proxies use.
- */
+/** The default limits, which an ordinary machine can handle. They also apply to loopback, for tests and proxies. */
 export const CONNECTION_CAPS: ConnectionCaps = {
   totalMax: 65_536,
   perAddressMax: 65_536,
@@ -35,18 +32,17 @@ export const CONNECTION_CAPS: ConnectionCaps = {
 }
 
 /**
- * Counts the connections of all listeners of a process and enforces the limits, so that a flood of
- * connections leaves room and file descriptors for other clients. It also has the memory and the
- * time that they share.
+ * Counts and limits the connections of all listeners of a process, so that a connection flood leaves memory and file
+ * descriptors for other clients. It also holds their shared memory and time budgets.
  */
 export class ConnectionBudget {
   readonly memory: MemoryBudget
-  readonly time: TurnShare
-  /** For input. */
+  readonly time: TurnTimeBudget
+  /** The source of input buffers. */
   readonly buffers: Buffers
-  /** For output. */
+  /** The pool of output buffers. */
   readonly pool: BufferPool
-  /** The open connections of each server that has some. */
+  /** The map of open connections of each server that has any. */
   readonly served = new Set<ReadonlyMap<number, { readonly address: string; destroy(): void }>>()
   readonly #caps: ConnectionCaps
   readonly #clock: Clock
@@ -58,7 +54,7 @@ export class ConnectionBudget {
 
   constructor(clock: Clock, caps: ConnectionCaps = CONNECTION_CAPS, buffers: Buffers = NEW_BUFFERS) {
     this.memory = new MemoryBudget(clock, caps.memory)
-    this.time = new TurnShare(clock)
+    this.time = new TurnTimeBudget(clock)
     this.buffers = buffers
     this.pool = new BufferPool(buffers)
     this.#caps = caps
@@ -72,9 +68,9 @@ export class ConnectionBudget {
   }
 
   /**
-   * Counts a new connection.
-   * @param servedCount the open connections of its gateway
-   * @returns the reason to reject it, or undefined. An accepted one must be released later.
+   * Counts a new connection. An accepted one must be released later.
+   * @param servedCount the number of open connections of its gateway
+   * @returns the reason to reject it, or undefined
    */
   admit(address: string, servedCount = 0): string | undefined {
     const { totalMax, perAddressMax, perSecondMax } = this.#caps
@@ -82,9 +78,9 @@ export class ConnectionBudget {
     const ofAddress = this.#byAddress.get(address) ?? 0
     if (ofAddress >= perAddressMax) return `limit of ${perAddressMax} connections from ${address} reached`
     const ownBytes = Math.min(ofAddress, servedCount) * CONNECTION_BYTES.plain
-    if (servedCount >= FEW_CONNECTIONS && !this.memory.heap.hasRoom('connections', ownBytes))
-      return lackOfMemory('connections')
-    this.#fill()
+    if (servedCount >= ALWAYS_ADMITTED_CONNECTIONS && !this.memory.heap.hasRoom('connections', ownBytes))
+      return outOfMemoryText('connections')
+    this.#refillTokens()
     if (this.#tokens < 1) return `limit of ${perSecondMax} new connections per second reached`
     this.#tokens--
     this.#count++
@@ -114,7 +110,7 @@ export class ConnectionBudget {
     else this.#byAddress.delete(address)
   }
 
-  #fill(): void {
+  #refillTokens(): void {
     const nowMs = this.#clock.monoMs()
     const { perSecondMax } = this.#caps
     this.#tokens = Math.min(2 * perSecondMax, this.#tokens + ((nowMs - this.#filledMs) / 1000) * perSecondMax)

@@ -23,7 +23,7 @@ class Echo extends PeerConnection {
     this.#count += chunk.length
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.#count
   }
 

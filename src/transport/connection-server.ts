@@ -1,12 +1,12 @@
 import type { Clock, Connection, Endpoint, Listener, Logger, Net, Timer } from '../base/host.ts'
-import { SparseLog } from '../base/sparse-log.ts'
+import { RateLimitedLog } from '../base/sparse-log.ts'
 import { StepRunner, type Steps } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
 import { CONNECTION_BYTES, ConnectionBudget } from './connection-budget.ts'
 import type { PeerConnection } from './peer-connection.ts'
 import { PEER_LIMITS, type PeerLimits, type PeerLink, type PeerParts } from './peer-link.ts'
 
-/** NettyServerConfig serverChannelMaxIdleTimeSeconds */
+/** The default idle timeout, as in RocketMQ's `NettyServerConfig.serverChannelMaxIdleTimeSeconds`. */
 const IDLE_MS_MAX = 120_000
 
 /** Maximum time between the first and the last byte of a request. */
@@ -33,7 +33,7 @@ export interface ConnectionServerOptions<Served extends PeerConnection> {
   readonly budget?: ConnectionBudget | undefined
   /** Called once for each closed connection. */
   readonly onClosed?: ((connection: Served) => void) | undefined
-  /** Creates the connection of a gateway for an accepted byte stream. */
+  /** Creates the gateway's connection object for an accepted byte stream. */
   readonly serve: (link: PeerLink) => Served
 }
 
@@ -58,7 +58,7 @@ export class ConnectionServer<Served extends PeerConnection> {
     const budget = options.budget ?? new ConnectionBudget(clock)
     this.#budget = budget
     this.#sweeps = new StepRunner(clock)
-    this.#parts = { clock, turn, log: new SparseLog(log, clock), pool: budget.pool, limits, budget }
+    this.#parts = { clock, turn, log: new RateLimitedLog(log, clock), pool: budget.pool, limits, budget }
   }
 
   /**
@@ -69,12 +69,12 @@ export class ConnectionServer<Served extends PeerConnection> {
   async listen(at: Endpoint): Promise<Endpoint> {
     const listener = await this.#options.net.listen(at, (connection) => this.accept(connection), 'clients')
     this.#listeners.push(listener)
-    this.watch()
+    this.startIdleChecks()
     return listener.endpoint
   }
 
-  /** Begins to close idle and slow connections. `listen` does that too. */
-  watch(): void {
+  /** Starts the periodic check that closes idle and slow connections. `listen` calls it too. */
+  startIdleChecks(): void {
     this.#sweepTimer ??= this.#options.clock.after(SWEEP_INTERVAL_MS, this.#sweep)
   }
 
@@ -88,7 +88,7 @@ export class ConnectionServer<Served extends PeerConnection> {
     await this.finishAll()
   }
 
-  /** Closes the present connections as `close` does, but accepts new ones. */
+  /** Closes the current connections as `close` does, but keeps accepting new ones. */
   finishAll(): Promise<void> {
     return this.#finish([...this.connections.values()])
   }
@@ -109,7 +109,7 @@ export class ConnectionServer<Served extends PeerConnection> {
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close()))
   }
 
-  /** Serves a connection. It may have arrived at another port. */
+  /** Serves a connection, which may have been accepted on another port. */
   accept(connection: Connection): void {
     const { host } = connection.remote
     const refusal = this.#budget.admit(host, this.connections.size)

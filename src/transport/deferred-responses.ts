@@ -1,24 +1,24 @@
-import type { ResponseRoom } from '../base/peer.ts'
+import type { ResponseBackpressure } from '../base/peer.ts'
 import type { MemoryAccount } from './memory-account.ts'
 
-/** What the responses need of their connection. */
+/** The connection, as `DeferredResponses` sees it. */
 export interface Responder {
-  /** Whether the peer must read before it gets more. */
+  /** Whether the peer must read its output before it gets more. */
   isBackedUp(): boolean
-  /** Whether the connection is in `runNext`, or handles a request. */
+  /** Whether the connection is in `runNext`, or is handling a request. */
   isWorking(): boolean
-  /** Makes it call `runNext` when it can. */
+  /** Makes the connection call `runNext` when it can. */
   wake(): void
-  /** Makes it call `written` when all output is sent. */
+  /** Makes the connection call `onWritten` when all output is sent. */
   markDirty(): void
 }
 
-/** The responses of one connection that are not created yet, because memory is scarce or the peer does not read. */
-export class DeferredResponses implements ResponseRoom {
+/** A connection's responses that are not built yet, because memory is scarce or the peer does not read. */
+export class DeferredResponses implements ResponseBackpressure {
   readonly #account: MemoryAccount
   readonly #responder: Responder
   readonly #waiting: { readonly bytes: number; readonly retry: () => void }[] = []
-  /** Whether a response has used the memory that was granted. */
+  /** Whether a response has used the memory that the budget granted. */
   #isGrantUsed = false
 
   constructor(account: MemoryAccount, responder: Responder) {
@@ -31,17 +31,17 @@ export class DeferredResponses implements ResponseRoom {
   }
 
   get isTight(): boolean {
-    return this.#account.budget.isScarce || this.#responder.isBackedUp() || this.#isLate()
+    return this.#account.budget.isScarce || this.#responder.isBackedUp() || this.#mustQueue()
   }
 
   defers(bytes: number, retry: () => void): boolean {
-    if (!this.#isLate() && this.#admits(bytes)) return false
+    if (!this.#mustQueue() && this.#admits(bytes)) return false
     this.#waiting.push({ bytes, retry })
     this.#responder.wake()
     return true
   }
 
-  /** @returns false if the first response must still wait */
+  /** Builds the first waiting response. @returns false if there is none, or it must still wait */
   runNext(): boolean {
     const [first] = this.#waiting
     if (!first || !this.#admits(first.bytes)) return false
@@ -50,21 +50,21 @@ export class DeferredResponses implements ResponseRoom {
     return true
   }
 
-  /** Called when the kernel has accepted all output. */
-  written(): void {
+  /** Called when the kernel has accepted all output. Returns the granted memory. */
+  onWritten(): void {
     const { response } = this.#account
     if (response.grantedBytes === 0 || !(this.#isGrantUsed || this.isEmpty)) return
     this.#isGrantUsed = false
-    response.leave()
+    response.releaseClaim()
   }
 
-  /** Retries all once, before the connection ends: a broker that stops refuses them. */
+  /** Retries each waiting response once before the connection ends, so that a stopping broker can refuse it. */
   retryAll(): void {
     for (const { retry } of this.#waiting.splice(0)) retry()
   }
 
-  /** Whether other responses come first. */
-  #isLate(): boolean {
+  /** Whether a new response must queue behind the waiting ones. */
+  #mustQueue(): boolean {
     return !this.#responder.isWorking() && !this.isEmpty
   }
 

@@ -1,12 +1,12 @@
 import type { Clock, Connection, ConnectionEvents } from '../base/host.ts'
 import { WrappedConnection } from './wrapped-connection.ts'
 
-/** A connection whose owner is not known yet. It is started at once, but reads nothing until `start`. */
+/** A connection whose owner is not known yet. The socket is started at once, but stays paused until `start`. */
 export class HeldConnection extends WrappedConnection {
   readonly #clock: Clock
   #events: ConnectionEvents | undefined
-  /** Chunks that were under way at the first pause. */
-  readonly #early: Buffer[] = []
+  /** The chunks that arrived before the initial pause took effect. */
+  readonly #earlyChunks: Buffer[] = []
   #isPaused = false
   #isClosed = false
   #error: Error | undefined
@@ -16,8 +16,8 @@ export class HeldConnection extends WrappedConnection {
     this.#clock = clock
     inner.start({
       data: (chunk) => {
-        if (this.#events && this.#early.length === 0) this.#events.data(chunk)
-        else this.#early.push(Buffer.from(chunk))
+        if (this.#events && this.#earlyChunks.length === 0) this.#events.data(chunk)
+        else this.#earlyChunks.push(Buffer.from(chunk))
       },
       drained: () => this.#events?.drained(),
       closed: (error) => {
@@ -33,11 +33,12 @@ export class HeldConnection extends WrappedConnection {
     return this.#isClosed
   }
 
-  /** Like any connection, it calls no handler during this call. */
+  /** Gives the connection its owner. Like any connection, it calls no handler during this call. */
   override start(events: ConnectionEvents): void {
     if (!this.#isClosed) this.#events = events
     this.#clock.after(0, () => {
-      if (this.#early.length > 0 && !this.#isClosed) events.data(Buffer.concat(this.#early.splice(0)))
+      if (this.#earlyChunks.length > 0 && !this.#isClosed)
+        events.data(Buffer.concat(this.#earlyChunks.splice(0)))
       if (!this.#events) events.closed(this.#error)
       else if (!this.#isPaused) this.inner.resume()
     })

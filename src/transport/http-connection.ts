@@ -5,10 +5,10 @@ import { SMALL_ITEM_BYTES } from './memory-budget.ts'
 import { PeerConnection } from './peer-connection.ts'
 import type { PeerLink } from './peer-link.ts'
 
-/** The parser gets this much at a time, which bounds the number of pipelined requests in memory. */
+/** The parser gets this many bytes at a time, which bounds the number of pipelined requests in memory. */
 const STEP_BYTES = 4096
 
-/** The memory of a body, as a multiple of its size: its parts, their sum, its text, and what is parsed from that. */
+/** A body's memory as a multiple of its size: its chunks, their concatenation, its text, and the parsed value. */
 const BODY_COPY_COUNT = 4
 
 export interface HttpService {
@@ -16,7 +16,7 @@ export interface HttpService {
   respond(request: HttpRequest, connection: HttpConnection): Promise<HttpResponse>
 }
 
-/** A connection with HTTP/1.1. It serves one request at a time, and reads a body only if the service asks for it. */
+/** An HTTP/1.1 connection. It serves one request at a time, and reads a body only if the service asks for it. */
 export class HttpConnection extends PeerConnection {
   readonly #link: PeerLink
   readonly #service: HttpService
@@ -25,7 +25,7 @@ export class HttpConnection extends PeerConnection {
   #headBytes = 0
   #bodyBytes = 0
   #wantsBody = false
-  /** The size of the body that is read, if it is known or large. Reading waits until there is memory for it. */
+  /** The stated size of the body being read, or its limit if it outgrows that. Reading waits for this memory. */
   #expectedBytes = 0
   readonly #onResponded: (() => void)[] = []
   #serving: Promise<void> = Promise.resolve()
@@ -37,7 +37,7 @@ export class HttpConnection extends PeerConnection {
     this.#parser = service.parserOf({
       request: (request, respond) => {
         this.#headBytes = 0
-        this.began()
+        this.onWaitStart()
         this.#serving = this.#serving.then(() => this.#serve(request, respond))
       },
       write: (parts, written) => {
@@ -49,7 +49,7 @@ export class HttpConnection extends PeerConnection {
     this.start()
   }
 
-  /** Reads the body of the present request. Undefined if it is too large. */
+  /** Reads the body of the current request. Returns undefined if it is too large. */
   async bodyOf(request: HttpRequest, bytesMax: number): Promise<Buffer | undefined> {
     const statedBytes = Number(request.header('content-length') ?? 0)
     if (statedBytes > bytesMax) return undefined
@@ -72,7 +72,7 @@ export class HttpConnection extends PeerConnection {
     }
   }
 
-  /** Calls back when the response to the present request is sent, or has failed. */
+  /** Calls back when the response to the current request is sent, or has failed. */
   whenResponded(callback: () => void): void {
     this.#onResponded.push(callback)
   }
@@ -89,7 +89,7 @@ export class HttpConnection extends PeerConnection {
     this.countMemory(chunk.length)
   }
 
-  /** A part of a request does not count as one, because that would restart its time limit. */
+  /** Feeds the parser. Parsing part of a request returns false, because true would restart the request's time limit. */
   protected override handleNext(): boolean {
     while (this.#unparsed.length > 0) {
       if (this.isBackedUp()) return true
@@ -104,7 +104,7 @@ export class HttpConnection extends PeerConnection {
     return false
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.#wantsBody ? this.#bodyBytes + 1 : this.#headBytes
   }
 
@@ -127,6 +127,6 @@ export class HttpConnection extends PeerConnection {
     this.#bodyBytes = 0
     if (this.input instanceof InputMemory) this.input.handled()
     for (const callback of this.#onResponded.splice(0)) callback()
-    this.ended()
+    this.onWaitEnd()
   }
 }

@@ -1,34 +1,34 @@
 import type { Buffers } from '../base/buffers.ts'
-import { Charge, type MemoryKind } from '../base/heap-budget.ts'
-import { type Claim, type MemoryBudget, type MemoryHolder, SMALL_ITEM_BYTES } from './memory-budget.ts'
+import { ConnectionCharge, type MemoryKind } from '../base/heap-budget.ts'
+import { type MemoryBudget, type MemoryClaim, type MemoryHolder, SMALL_ITEM_BYTES } from './memory-budget.ts'
 
-/** What an account needs of its connection. */
+/** The connection, as its memory account sees it. */
 export interface AccountOwner {
   movedBytes(): number
   waitsForPeer(): boolean
-  /** Called when a claim is granted after a wait. */
+  /** Called when a memory claim is granted after a wait. */
   wake(): void
-  /** Must close the account. */
+  /** Closes the connection to free its memory. It must close the account. */
   evict(): void
 }
 
-/** Counts the memory of one connection in the budget of the process. */
+/** Counts one connection's memory in the process's memory budget. */
 export class MemoryAccount implements MemoryHolder {
   heldBytes = 0
-  /** Memory for a request that arrives in parts. */
-  readonly request: Room
-  /** Memory for the next response. */
-  readonly response: Room
+  /** The reservation for a request that arrives in parts. */
+  readonly request: MemoryReservation
+  /** The reservation for the next response. */
+  readonly response: MemoryReservation
   readonly budget: MemoryBudget
   readonly #owner: AccountOwner
-  #charges: Map<MemoryKind, Charge> | undefined
+  #charges: Map<MemoryKind, ConnectionCharge> | undefined
   #isClosed = false
 
   constructor(budget: MemoryBudget, owner: AccountOwner) {
     this.budget = budget
     this.#owner = owner
-    this.request = new Room(this, owner)
-    this.response = new Room(this, owner)
+    this.request = new MemoryReservation(this, owner)
+    this.response = new MemoryReservation(this, owner)
     budget.add(this)
   }
 
@@ -48,39 +48,39 @@ export class MemoryAccount implements MemoryHolder {
     this.#owner.evict()
   }
 
-  /** Counts memory that was taken, or with a negative number, freed. */
+  /** Counts memory that was allocated. A negative number counts memory that was freed. */
   count(bytes: number): void {
     if (this.#isClosed) return
     this.heldBytes += bytes
     this.budget.count(bytes)
   }
 
-  chargeOf(kind: MemoryKind): Charge {
+  chargeOf(kind: MemoryKind): ConnectionCharge {
     this.#charges ??= new Map()
     const known = this.#charges.get(kind)
     if (known) return known
-    const charge = new Charge(this.budget.heap, kind)
+    const charge = new ConnectionCharge(this.budget.heap, kind)
     this.#charges.set(kind, charge)
     if (this.#isClosed) charge.close()
     return charge
   }
 
-  /** Nothing is counted from now on. */
+  /** Releases all of the account's memory. Nothing is counted afterwards. */
   close(): void {
     for (const charge of this.#charges?.values() ?? []) charge.close()
     this.count(-this.heldBytes)
     this.#isClosed = true
-    this.request.leave()
-    this.response.leave()
+    this.request.releaseClaim()
+    this.response.releaseClaim()
     this.budget.remove(this)
   }
 }
 
-/** The claim of a connection for one request or response at a time. */
-class Room {
+/** A connection's memory claim for one large request or response at a time. */
+class MemoryReservation {
   readonly #account: MemoryAccount
   readonly #owner: AccountOwner
-  #claim: Claim | undefined
+  #claim: MemoryClaim | undefined
 
   constructor(account: MemoryAccount, owner: AccountOwner) {
     this.#account = account
@@ -95,22 +95,22 @@ class Room {
     return this.#claim?.isGranted ? this.#claim.bytes : 0
   }
 
-  /** Whether this much memory may be taken now. If not, the owner is called when it may. */
+  /** Whether this much memory may be used now. If not, the owner is woken when it may. */
   admits(bytes: number): boolean {
     if (bytes <= SMALL_ITEM_BYTES) return true
     this.#claim ??= this.#account.budget.claim(this.#account, bytes, () => this.#owner.wake())
     return this.#claim.isGranted
   }
 
-  /** Called when the memory is free again, or no longer wanted. */
-  leave(): void {
+  /** Releases the claim, when the memory is free again or no longer needed. */
+  releaseClaim(): void {
     const claim = this.#claim
     this.#claim = undefined
     if (claim) this.#account.budget.release(claim)
   }
 }
 
-/** Buffers that are counted in an account. */
+/** A buffer source that counts its buffers in a memory account. */
 export class CountedBuffers implements Buffers {
   readonly #source: Buffers
   readonly #account: MemoryAccount
@@ -132,22 +132,22 @@ export class CountedBuffers implements Buffers {
   }
 }
 
-/** Memory for the input of a connection. */
+/** The input buffers of a connection, with the memory reservation for its current request. */
 export class InputMemory extends CountedBuffers {
-  readonly #room: Room
+  readonly #reservation: MemoryReservation
 
   constructor(source: Buffers, account: MemoryAccount) {
     super(source, account)
-    this.#room = account.request
+    this.#reservation = account.request
   }
 
-  /** Whether a request of this size may be stored. If not, reading pauses until it may. */
+  /** Whether a request of this size may be buffered now. If not, reading pauses until it may. */
   admits(bytes: number): boolean {
-    return this.#room.admits(bytes)
+    return this.#reservation.admits(bytes)
   }
 
-  /** Called when the request that was admitted is handled. */
+  /** Releases the reservation, when the admitted request has been handled. */
   handled(): void {
-    this.#room.leave()
+    this.#reservation.releaseClaim()
   }
 }

@@ -3,62 +3,62 @@ import type { Clock, Timer } from '../base/host.ts'
 
 const MIB = 1024 * 1024
 
-/** Without a limit for the process, only the buffers of connections have one. */
+/** The limits without a memory limit for the process: only connection buffers are limited. */
 const DEFAULT_LIMITS: MemoryLimits = { bufferBytes: 128 * MIB }
 
-/** Node.js, the code, young objects, unused buffers, and those whose size no client controls. */
+/** The fixed overhead: Node.js, the code, young objects, unused buffers, and buffers whose size no client controls. */
 const PROGRAM_BYTES = 112 * MIB
 
-/** The least for buffers, which must hold the largest requests, and for objects. */
+/** The minimum budgets for buffers, which must hold the largest requests, and for heap objects. */
 const [BUFFER_BYTES_MIN, OBJECT_BYTES_MIN] = [48 * MIB, 32 * MIB]
 
-/** V8 spends most of its time on garbage collections if more of its heap is in use. */
-export const HEAP_PART = 0.7
+/** The usable fraction of V8's heap. Above it, V8 spends most of its time on garbage collection. */
+export const USABLE_HEAP_FRACTION = 0.7
 
 export interface MemoryLimits {
-  /** For unfinished requests and unread responses. */
+  /** The limit for the buffers of unfinished requests and unread responses. */
   readonly bufferBytes: number
-  /** See `HeapBudget`. */
+  /** The limit for the heap objects that clients make the broker keep (`HeapBudget`). */
   readonly objectBytes?: number
 }
 
-/** The sizes from which the limits follow. */
+/** The sizes from which `memoryLimitsOf` derives the limits. */
 interface MemorySizes {
   /** The setting `memoryBytesMax`. */
   readonly processBytes: number
   readonly heapBytesMax: number
-  /** The store's caches, with the part of the log that waits for the disk. */
+  /** The size of the store's caches, including the part of the log that waits for the disk. */
   readonly cacheBytes: number
   /** The setting `connectionMemoryBytes`. */
   readonly bufferBytesMax: number
 }
 
-/** Divides the memory of a process. Objects get half of the rest, because their garbage needs room too. */
+/** Divides a process's memory. Heap objects get only half of what remains, because their garbage needs room too. */
 export function memoryLimitsOf(sizes: MemorySizes): Required<MemoryLimits> {
   const { bufferBytesMax, cacheBytes, heapBytesMax, processBytes } = sizes
   const bufferBytes = Math.floor(Math.min(bufferBytesMax, Math.max(processBytes / 8, BUFFER_BYTES_MIN)))
   const restBytes = processBytes - PROGRAM_BYTES - cacheBytes - bufferBytes
-  const objectBytes = Math.min(restBytes / 2, heapBytesMax * HEAP_PART)
+  const objectBytes = Math.min(restBytes / 2, heapBytesMax * USABLE_HEAP_FRACTION)
   return { bufferBytes, objectBytes: Math.floor(Math.max(objectBytes, OBJECT_BYTES_MIN)) }
 }
 
 /** A request or a message up to this size never waits for memory. */
 export const SMALL_ITEM_BYTES = 64 * 1024
 
-/** While claims wait, a peer is stalled if it moves less than a sixteenth of its memory in this many ticks. */
+/** While claims wait, a peer is stalled if it transfers under 1/16 of its held memory in `STALLED_TICKS` ticks. */
 const TICK_MS = 250
 const STALLED_TICKS = 8
 
-/** A claim lets smaller ones pass until they have got this many times the difference in size. */
-const PATIENCE = 64
+/** A waiting claim lets smaller claims overtake it until they have got this many times the size difference. */
+const OVERTAKING_FACTOR = 64
 
-/** A connection, as the budget sees it. */
+/** A connection, as the memory budget sees it. */
 export interface MemoryHolder {
-  /** Memory that is counted for it. */
+  /** The memory that is counted for the connection. */
   readonly heldBytes: number
-  /** The part of it that was granted. */
+  /** The part of `heldBytes` that was granted through claims. */
   readonly grantedBytes: number
-  /** Sum of the bytes that the peer has sent and read. */
+  /** The total bytes that the peer has sent and read. */
   readonly movedBytes: number
   /** Whether the peer must send or read something before the memory is free. */
   readonly waitsForPeer: boolean
@@ -66,26 +66,26 @@ export interface MemoryHolder {
   evict(): void
 }
 
-/** The wish for memory for one large request or response. */
-export interface Claim {
+/** A request for the memory of one large request or response. */
+export interface MemoryClaim {
   readonly holder: MemoryHolder
   readonly bytes: number
-  /** Lower ones are granted first. */
+  /** The position in the waiting order. Lower ranks are granted first. */
   readonly rank: number
   isGranted: boolean
-  /** Called if it is granted after a wait. */
+  /** Called if the claim is granted after a wait. */
   readonly onGranted: () => void
 }
 
 /**
- * Limits the memory that the clients of a process can take. `heap` is for the objects that they make it keep. The rest
- * of this class, and `limitBytes`, is for the buffers of connections: unfinished requests and unread responses.
+ * Limits the memory that a process's clients can take. `heap` covers the objects that they make it keep. The rest of
+ * this class, and `limitBytes`, covers connection buffers: unfinished requests and unread responses.
  *
  * - Above a quarter of the limit, memory is scarce. Connections with unread responses pause.
- * - A large request or response claims its whole size, and waits until that fits into three
- *   quarters. So each one that has begun can end, and small ones have the rest.
- * - While claims wait, the stalled connections that hold most are closed.
- * - Above the limit, the connections that hold most are closed.
+ * - A large request or response claims its whole size, and waits until that fits into three quarters of the limit. So
+ *   each one that has begun can finish, and small ones have the rest.
+ * - While claims wait, the stalled connections that hold the most are closed.
+ * - Above the limit, the connections that hold the most are closed.
  */
 export class MemoryBudget {
   readonly heap: HeapBudget
@@ -97,11 +97,11 @@ export class MemoryBudget {
   waitedCount = 0
   readonly #clock: Clock
   readonly #holders = new Set<MemoryHolder>()
-  /** By rank. */
-  readonly #waiting: Claim[] = []
-  /** Holders that wait for their peers: where each was when it last moved, and the ticks since. */
+  /** The waiting claims, sorted by rank. */
+  readonly #waiting: MemoryClaim[] = []
+  /** For each connection that waits for its peer: `movedBytes` at its last progress, and the ticks since then. */
   #watched = new Map<MemoryHolder, { movedBytes: number; ticks: number }>()
-  readonly #granted = new Set<Claim>()
+  readonly #granted = new Set<MemoryClaim>()
   #grantedBytes = 0
   #everGrantedBytes = 0
   #isScheduled = false
@@ -117,7 +117,7 @@ export class MemoryBudget {
     return this.usedBytes * 4 > this.limitBytes
   }
 
-  /** Whether the part for small requests and responses is half used. */
+  /** Whether 7/8 of the limit is used, that is, half of the quarter reserved for small requests and responses. */
   get isNearlyFull(): boolean {
     return this.usedBytes * 8 > this.limitBytes * 7
   }
@@ -131,16 +131,16 @@ export class MemoryBudget {
     this.#watched.delete(holder)
   }
 
-  /** Counts memory that was taken, or with a negative number, freed. */
+  /** Counts memory that was allocated. A negative number counts memory that was freed. */
   count(bytes: number): void {
     this.usedBytes += bytes
     if (bytes < 0 && this.#waiting.length > 0) this.#schedule()
   }
 
   /** Asks for memory, which is granted now or later. The claim must be passed to `release`. */
-  claim(holder: MemoryHolder, wantedBytes: number, onGranted: () => void): Claim {
+  claim(holder: MemoryHolder, wantedBytes: number, onGranted: () => void): MemoryClaim {
     const bytes = Math.min(wantedBytes, this.limitBytes / 2)
-    const rank = this.#everGrantedBytes + PATIENCE * bytes
+    const rank = this.#everGrantedBytes + OVERTAKING_FACTOR * bytes
     const claim = { holder, bytes, rank, isGranted: false, onGranted }
     const index = this.#waiting.findLastIndex((other) => other.rank <= rank) + 1
     if (index === 0 && this.#fits(bytes)) this.#grant(claim)
@@ -153,14 +153,14 @@ export class MemoryBudget {
     return claim
   }
 
-  release(claim: Claim): void {
+  release(claim: MemoryClaim): void {
     if (this.#granted.delete(claim)) this.#grantedBytes -= claim.bytes
     else this.#waiting.splice(this.#waiting.indexOf(claim), 1)
     if (this.#waiting.length > 0) this.#schedule()
     else this.#stopWatching()
   }
 
-  /** Closes connections if the limit is exceeded. Granted memory is about to be free, so it counts last. */
+  /** Closes connections if the limit is exceeded, largest first. Granted memory is left out, as it is soon free. */
   enforce(): void {
     if (this.usedBytes <= this.limitBytes) return
     const weightOf = ({ grantedBytes, heldBytes }: MemoryHolder): number => heldBytes - grantedBytes
@@ -174,23 +174,23 @@ export class MemoryBudget {
   #fits(bytes: number): boolean {
     const { limitBytes } = this
     let { usedBytes } = this
-    // a connection takes its memory in a later turn
+    // Count granted memory that is not allocated yet, since a connection allocates it in a later turn.
     for (const claim of this.#granted) usedBytes += Math.max(claim.bytes - claim.holder.heldBytes, 0)
-    // slow senders of large requests leave room for smaller ones
+    // Keep a margin, so that slow senders of large requests leave room for smaller requests.
     const leftBytes = this.#grantedBytes > 0 ? Math.min(bytes, limitBytes / 16) : 0
     const grantedBytes = this.#grantedBytes + bytes + leftBytes
     return (usedBytes + bytes) * 4 <= limitBytes * 3 && grantedBytes * 2 <= limitBytes
   }
 
-  /** Whether little memory will become free unless a claim is granted, as those who wait have the rest. */
-  #isStuck(): boolean {
+  /** Detects a deadlock: the waiting connections hold nearly all used memory, so little is freed without a grant. */
+  #isDeadlocked(): boolean {
     if (this.#grantedBytes > 0) return false
     let othersBytes = this.usedBytes
     for (const { heldBytes } of new Set(this.#waiting.map(({ holder }) => holder))) othersBytes -= heldBytes
     return othersBytes * 8 <= this.limitBytes
   }
 
-  #grant(claim: Claim): void {
+  #grant(claim: MemoryClaim): void {
     claim.isGranted = true
     this.#granted.add(claim)
     this.#grantedBytes += claim.bytes
@@ -206,13 +206,13 @@ export class MemoryBudget {
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    this.#clock.endOfTurn(this.#serve)
+    this.#clock.endOfTurn(this.#grantWaiting)
   }
 
-  readonly #serve = (): void => {
+  readonly #grantWaiting = (): void => {
     this.#isScheduled = false
     for (let claim = this.#waiting[0]; claim; claim = this.#waiting[0]) {
-      if (!this.#fits(claim.bytes) && !this.#isStuck()) return
+      if (!this.#fits(claim.bytes) && !this.#isDeadlocked()) return
       this.#waiting.shift()
       this.#grant(claim)
       claim.onGranted()
@@ -226,18 +226,18 @@ export class MemoryBudget {
     if (this.#watched.size > 0) this.#watched.clear()
   }
 
-  /** Counts ticks instead of time, so that a pause of this process makes no peer look stalled. */
+  /** Closes stalled connections. It counts ticks, not time, so a pause of this process makes no peer look stalled. */
   readonly #tick = (): void => {
     this.#timer = this.#clock.after(TICK_MS, this.#tick)
     let wantedBytes = this.#waiting.reduce((sum, { bytes }) => sum + bytes, 0)
-    for (const holder of this.#stalled().sort((one, other) => other.heldBytes - one.heldBytes)) {
+    for (const holder of this.#findStalled().sort((one, other) => other.heldBytes - one.heldBytes)) {
       if (wantedBytes <= 0) return
       wantedBytes -= holder.heldBytes
       this.#evict(holder)
     }
   }
 
-  #stalled(): MemoryHolder[] {
+  #findStalled(): MemoryHolder[] {
     const before = this.#watched
     this.#watched = new Map()
     for (const holder of this.#holders) {

@@ -1,21 +1,20 @@
 import type { Buffers } from '../base/buffers.ts'
-import { empty } from '../base/empty.ts'
+import { clearList } from '../base/empty.ts'
 import type { Connection } from '../base/host.ts'
-import { POOLED_BYTES, SMALL_BYTES, WIDE_BYTES } from './buffer-pool.ts'
+import { LARGE_BUFFER_BYTES, SMALL_BYTES, WIDE_BYTES } from './buffer-pool.ts'
 
-/** Fewer bytes are copied, which is cheaper than a write of their own. */
+/** Smaller writes are copied into the output buffer, which is cheaper than a separate write. */
 export const UNCOPIED_BYTES_MIN = 128 * 1024
 
-interface Part {
+interface OutputPart {
   readonly bytes: Buffer
-  /** Returns to the pool when the kernel has accepted all bytes up to these. Undefined for uncopied bytes. */
+  /** The pooled buffer to release once the kernel has accepted this part. Undefined for uncopied bytes. */
   readonly buffer: Buffer | undefined
 }
 
 /**
- * Output of a connection. It collects the bytes of a turn, and sends them at its end with one write
- * per buffer. Buffers return to the pool when the kernel has accepted their bytes, which saves work
- * for the garbage collector.
+ * A connection's output. It collects the bytes of a turn, and sends them at its end with one write per buffer. Buffers
+ * return to the pool when the kernel has accepted their bytes, which saves garbage collection.
  */
 export class Output implements Buffers {
   /** Buffer for the next bytes, after `reserve`. */
@@ -23,13 +22,13 @@ export class Output implements Buffers {
   /** End of the bytes in `buffer`. Writers advance it. */
   at = 0
   readonly #pool: Buffers
-  /** The bytes before those in `buffer`, in order. */
-  readonly #full: Part[] = []
-  #fullBytes = 0
+  /** The completed parts that precede `buffer`, in order. */
+  readonly #completedParts: OutputPart[] = []
+  #completedBytes = 0
   /** Sent parts that the kernel has not accepted yet. */
-  readonly #unsent: Part[] = []
+  readonly #unsent: OutputPart[] = []
   #unsentBytes = 0
-  /** Parts in both lists that come from `appendUncopied`. */
+  /** The number of parts in `#completedParts` and `#unsent` that come from `appendUncopied`. */
   #uncopiedCount = 0
 
   constructor(pool: Buffers) {
@@ -38,7 +37,7 @@ export class Output implements Buffers {
 
   /** Number of bytes that wait for the end of the turn. */
   get bytes(): number {
-    return this.#fullBytes + this.at
+    return this.#completedBytes + this.at
   }
 
   /** Number of bytes in sent buffers that have not returned to the pool. */
@@ -50,17 +49,16 @@ export class Output implements Buffers {
   reserve(bytes: number): void {
     const { at, buffer } = this
     if (at + bytes <= buffer.length) return
-    if (buffer.length === SMALL_BYTES && at + bytes <= POOLED_BYTES) {
-      // copying a few bytes is cheaper than a second write
-      this.buffer = this.#pool.take(POOLED_BYTES)
+    if (buffer.length === SMALL_BYTES && at + bytes <= LARGE_BUFFER_BYTES) {
+      // Move to a large buffer, because copying a few bytes is cheaper than a second write.
+      this.buffer = this.#pool.take(LARGE_BUFFER_BYTES)
       buffer.copy(this.buffer, 0, 0, at)
       this.#pool.release(buffer)
       return
     }
     this.#endBuffer()
-    // output beyond a large buffer is usually several more responses, and a wide buffer sends them
-    // in one write
-    this.buffer = this.#pool.take(buffer.length < POOLED_BYTES ? bytes : Math.max(bytes, WIDE_BYTES))
+    // After a full large buffer, several more responses usually follow. A wide buffer sends them in one write.
+    this.buffer = this.#pool.take(buffer.length < LARGE_BUFFER_BYTES ? bytes : Math.max(bytes, WIDE_BYTES))
   }
 
   append(bytes: Buffer, from = 0, end: number = bytes.length): void {
@@ -73,25 +71,25 @@ export class Output implements Buffers {
     return this.#pool.take(bytes)
   }
 
-  /** @param bytes in memory from `take` that is not released yet. They must not change any more */
+  /** Appends bytes without copying. @param bytes in unreleased memory from `take`. They must not change afterwards */
   appendUncopied(bytes: Buffer): void {
     this.#endBuffer()
-    this.#full.push({ bytes, buffer: undefined })
-    this.#fullBytes += bytes.length
+    this.#completedParts.push({ bytes, buffer: undefined })
+    this.#completedBytes += bytes.length
     this.#uncopiedCount++
   }
 
   /** Takes back memory from `take`. It is reused when the kernel has accepted all uncopied bytes. */
   release(buffer: Buffer): void {
     if (this.#uncopiedCount === 0) this.#pool.release(buffer)
-    else (this.#full.length > 0 ? this.#full : this.#unsent).push({ bytes: NONE, buffer })
+    else (this.#completedParts.length > 0 ? this.#completedParts : this.#unsent).push({ bytes: NONE, buffer })
   }
 
   /** Passes all buffers to the connection. */
   flush(connection: Pick<Connection, 'write'>): void {
-    for (const { buffer, bytes } of this.#full) this.#write(connection, bytes, buffer)
-    empty(this.#full)
-    this.#fullBytes = 0
+    for (const { buffer, bytes } of this.#completedParts) this.#write(connection, bytes, buffer)
+    clearList(this.#completedParts)
+    this.#completedBytes = 0
     const { buffer, at } = this
     this.buffer = NONE
     this.at = 0
@@ -105,7 +103,7 @@ export class Output implements Buffers {
     for (const { buffer, bytes } of this.#unsent) {
       if (this.#unsentBytes - bytes.length < bufferedBytes) break
       this.#unsentBytes -= bytes.length
-      this.#accepted(buffer)
+      this.#onPartAccepted(buffer)
       count++
     }
     if (count > 0) this.#unsent.splice(0, count)
@@ -121,21 +119,21 @@ export class Output implements Buffers {
     const { at, buffer } = this
     this.buffer = NONE
     this.at = 0
-    this.#fullBytes += at
-    if (at > 0) this.#full.push({ bytes: buffer.subarray(0, at), buffer })
+    this.#completedBytes += at
+    if (at > 0) this.#completedParts.push({ bytes: buffer.subarray(0, at), buffer })
     else if (buffer.length > 0) this.#pool.release(buffer)
   }
 
   #write(connection: Pick<Connection, 'write'>, bytes: Buffer, buffer: Buffer | undefined): void {
     const isAccepted = bytes.length > 0 ? connection.write(bytes) : this.#unsent.length === 0
-    if (isAccepted) this.#accepted(buffer)
+    if (isAccepted) this.#onPartAccepted(buffer)
     else {
       this.#unsent.push({ bytes, buffer })
       this.#unsentBytes += bytes.length
     }
   }
 
-  #accepted(buffer: Buffer | undefined): void {
+  #onPartAccepted(buffer: Buffer | undefined): void {
     if (buffer) this.#pool.release(buffer)
     else this.#uncopiedCount--
   }

@@ -1,6 +1,6 @@
 import { type Buffers, NEW_BUFFERS } from '../base/buffers.ts'
 import { messageOf } from '../base/errors.ts'
-import { Charge, HeapBudget, type MemoryKind } from '../base/heap-budget.ts'
+import { ConnectionCharge, HeapBudget, type MemoryKind } from '../base/heap-budget.ts'
 import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
 import type { WaitingPeer } from '../base/peer.ts'
 import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../base/proxy-signature.ts'
@@ -10,31 +10,31 @@ import { type AccountOwner, CountedBuffers, InputMemory, MemoryAccount } from '.
 import { SMALL_ITEM_BYTES } from './memory-budget.ts'
 import { Output } from './output.ts'
 import type { PeerLink } from './peer-link.ts'
-import { ReleasedConnection } from './released-connection.ts'
-import type { TurnShare } from './turn-share.ts'
+import { HandedOverConnection } from './released-connection.ts'
+import type { TurnTimeBudget } from './turn-share.ts'
 
-/** The clock is read after this many steps. A request is a step, and so are 4 KiB of input or output. */
+/** The clock is read after this many steps. A request counts as one step, and so do 4 KiB of input or output. */
 const STEPS_PER_READING = 16
 const STEP_BYTES_SHIFT = 12
 
-/** Before the first of these readings, a connection may exceed its time by this much. */
+/** How far a connection may exceed its time slice before the first regular clock reading. */
 const OVERRUN_MS_MAX = 1
 
-/** Requests of up to this size may use the reserve of a turn. */
-const LITTLE_BYTES = 2048
+/** Received chunks of up to this size may use a turn's reserve time. */
+const RESERVE_CHUNK_BYTES_MAX = 2048
 
-/** Output is sent at the end of the turn. Its time is estimated in advance. */
+/** The assumed send rate, to estimate in advance how long the output takes at the end of the turn. */
 const SENT_BYTES_PER_MS = 1_000_000
 
 /**
- * Connection of any protocol: it reads requests, and sends responses now or later. All output of a
- * turn is sent in one write. Reading pauses if the peer sends too much or does not read, and if all
- * connections together lack memory or time. Subclasses define the framing.
+ * A connection of any protocol: it reads requests, and sends responses now or later. All output of a turn is sent in
+ * one write. Reading pauses if the peer sends too much or does not read, or if the shared memory or time budget is used
+ * up. Subclasses define the framing.
  */
 export abstract class PeerConnection implements WaitingPeer {
   readonly id: number
   readonly address: string
-  /** A program that connects to an address of its own machine has this address too. */
+  /** Whether the peer is on this machine: its IP address equals the one that it connected to. */
   readonly isLocal: boolean
   readonly isRelayed: boolean
   readonly remote: Endpoint
@@ -44,15 +44,15 @@ export abstract class PeerConnection implements WaitingPeer {
   /** Monotonic time of the last traffic. */
   lastActiveMs: number
   readonly room: DeferredResponses | undefined
-  /** Subclasses take the memory for incomplete requests from here. */
+  /** The source of buffers in which subclasses keep incomplete requests. */
   protected readonly input: InputMemory | Buffers
   readonly #account: MemoryAccount | undefined
-  readonly #time: TurnShare | undefined
+  readonly #timeBudget: TurnTimeBudget | undefined
   readonly #parts: PeerLink
   readonly #connection: Connection
   readonly #hooks: ConnectionEvents & AccountOwner & Responder
-  /** Gets the events of the socket after `handOver`. */
-  #heir: ConnectionEvents | undefined
+  /** The new owner's handlers, which get the socket's events after `handOver`. */
+  #newOwnerEvents: ConnectionEvents | undefined
   #inFlight = 0
   #inFlightBytes = 0
   #isNew = true
@@ -61,19 +61,19 @@ export abstract class PeerConnection implements WaitingPeer {
   #hasLargeWrite = false
   #isPaused = false
   #isWorking = false
-  /** Number of requests that later ones must not overtake. */
+  /** The number of running `exclusive` requests, which later requests must not overtake. */
   #exclusiveCount = 0
-  /** Set if the connection was lost during such a request, or `outlastsSocket`. */
+  /** The deferred close, if the socket closed during an `exclusive` request or `outlastsSocket` returned true. */
   #closeLater: (() => void) | undefined
-  /** Whether it waits for time in a turn, and whether it has had some since the last data arrived. */
-  #isInLine = false
+  /** Whether the connection waits for a time slice. `#hasHadTime`: whether it had one since data last arrived. */
+  #isWaitingForTime = false
   #hasHadTime = false
   #steps = 0
-  /** Bytes that were received, or passed to the connection. */
-  #passedBytes = 0
-  /** Bytes of output that the connection has copied, and of requests that handlers keep. */
+  /** The total bytes received from the socket or written to it. */
+  #transferredBytes = 0
+  /** The output bytes that the socket has copied. `#retainedBytes` are the request bytes that handlers keep. */
   #copiedBytes = 0
-  #keptBytes = 0
+  #retainedBytes = 0
   #isDestroyed = false
   /**
    * Set after `finish`. Called when all requests in flight have responses, or the connection is
@@ -99,7 +99,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#hooks = new PeerConnection.#Hooks(this)
     const account = budget && new MemoryAccount(budget.memory, this.#hooks)
     this.#account = account
-    this.#time = budget?.time
+    this.#timeBudget = budget?.time
     this.output = new Output(account ? new CountedBuffers(pool, account) : pool)
     this.input = account ? new InputMemory(budget.buffers, account) : NEW_BUFFERS
     this.room = account && new DeferredResponses(account, this.#hooks)
@@ -117,24 +117,24 @@ export abstract class PeerConnection implements WaitingPeer {
    */
   protected abstract handleNext(): boolean
 
-  /** Number of bytes of an incomplete request. */
-  protected abstract get restBytes(): number
+  /** The number of bytes received so far of an incomplete request. */
+  protected abstract get partialRequestBytes(): number
 
   /**
    * Copies the remaining received bytes, because reading pauses. Not needed if `received` makes
    * copies.
    */
-  protected keepRest(): void {}
+  protected copyUnhandledInput(): void {}
 
   /** Whether `handleNext` leaves received bytes unhandled. Reading then pauses until `handleMore`. */
   protected get isStalled(): boolean {
     return false
   }
 
-  /** Returns the memory of `input`, because no more requests are handled. */
-  protected dropRest(): void {}
+  /** Releases the buffers from `input`, because no more requests are handled. */
+  protected releaseInputBuffers(): void {}
 
-  /** Called when the socket has closed. @returns whether received requests still wait. `destroy` must follow them */
+  /** Called when the socket has closed. @returns whether received requests still wait. Call `destroy` after them */
   protected outlastsSocket(): boolean {
     return false
   }
@@ -151,53 +151,50 @@ export abstract class PeerConnection implements WaitingPeer {
     return this.#isClosed
   }
 
-  /** See `Connection.isFromGroup`. */
+  /** Whether the leader of another broker group has relayed this connection. */
   get isFromGroup(): boolean {
     return this.#connection.isFromGroup ?? false
   }
 
-  /** Number of sent bytes that the kernel has not accepted. */
+  /** The number of output bytes that the kernel has not accepted. */
   get unsentBytes(): number {
     return this.output.bytes + this.#connection.bufferedBytes
   }
 
-  /** Monotonic time since when a request is incomplete, or undefined if none is. */
+  /** Monotonic time at which the incomplete request began, or undefined if there is none. */
   get requestBeganMs(): number | undefined {
-    return this.restBytes > 0 ? this.#requestBeganMs : undefined
+    return this.partialRequestBytes > 0 ? this.#requestBeganMs : undefined
   }
 
-  /** For protocols whose requests can end one by one. @returns whether any has */
+  /** Ends the requests that are too slow, in protocols that can end them singly. @returns whether it ended any */
   endLateRequests(_nowMs: number): boolean {
     return false
   }
 
-  /** Number of requests whose responses are sent later, without long polls. */
+  /** The number of requests whose responses are sent later, not counting long polls. */
   protected get inFlightCount(): number {
     return this.#inFlight
   }
 
   /** Called for a request whose response is sent later. */
-  began(): void {
+  onWaitStart(): void {
     this.#inFlight++
   }
 
-  /** Whether later requests wait for an exclusive one. */
+  /** Whether later requests wait for an `exclusive` request. */
   protected get isHeldBack(): boolean {
     return this.#exclusiveCount > 0
   }
 
-  /**
-   * Handles no further request until this work has ended. The end of the connection does not overtake it
-   * either. Call it while its request is handled.
-   */
+  /** Handles no further request, and defers closing, until `work` has ended. Call it while handling the request. */
   async exclusive<T>(work: Promise<T>): Promise<T> {
     this.#exclusiveCount++
-    this.began()
+    this.onWaitStart()
     try {
       return await work
     } finally {
       this.#exclusiveCount--
-      this.ended()
+      this.onWaitEnd()
       this.#closeLater?.()
     }
   }
@@ -208,14 +205,14 @@ export abstract class PeerConnection implements WaitingPeer {
     if (this.#inFlight > 0) this.#inFlightBytes += bytes
   }
 
-  /** Called for a request that may take long, whatever its size. */
+  /** Called for a request that may take long, whatever its size, so that the clock is checked next. */
   countSlowRequest(): void {
     this.#steps += STEPS_PER_READING
   }
 
-  /** Counts the copy of a request that waits, or with a negative number, its end. */
-  countKept(bytes: number): void {
-    this.#keptBytes += bytes
+  /** Counts the memory of a waiting request's copy. A negative number counts its release. */
+  countRetained(bytes: number): void {
+    this.#retainedBytes += bytes
     this.#account?.count(bytes)
     if (bytes < 0 && this.#isPaused) this.wake()
   }
@@ -225,25 +222,25 @@ export abstract class PeerConnection implements WaitingPeer {
     return this.#account?.heldBytes ?? 0
   }
 
-  /** Counts other memory of a request or response, or with a negative number, its end. */
+  /** Counts other memory of a request or response. A negative number counts its release. */
   countMemory(bytes: number): void {
     this.#account?.count(bytes)
   }
 
-  /** For what outlasts its request, such as a consumer. It ends with the connection at the latest. */
-  chargeOf(kind: MemoryKind): Charge {
-    return this.#account?.chargeOf(kind) ?? new Charge(new HeapBudget(), kind)
+  /** Returns the heap account for state that outlasts its request, such as a consumer. It ends with the connection. */
+  chargeOf(kind: MemoryKind): ConnectionCharge {
+    return this.#account?.chargeOf(kind) ?? new ConnectionCharge(new HeapBudget(), kind)
   }
 
   /** Calls `handleNext` now or soon, for a request that has become complete without new data. */
   protected handleMore(): void {
-    if (this.#isWorking || this.#isInLine || this.#isOver()) return
+    if (this.#isWorking || this.#isWaitingForTime || this.#hasStoppedHandling()) return
     if (this.#isPaused) this.wake()
-    else this.#work(this.#time?.leftMs ?? Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
+    else this.#work(this.#timeBudget?.leftMs ?? Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
   }
 
-  /** Called when a request that was reported with `began` has its response. */
-  ended(): void {
+  /** Called when a request that was reported with `onWaitStart` has its response. */
+  onWaitEnd(): void {
     this.#inFlight--
     if (this.#inFlight === 0) this.#inFlightBytes = 0
     if (this.#onFinished) this.#finishIfIdle()
@@ -266,10 +263,10 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#parts.turn.addWrite(this.#flush)
   }
 
-  /** Sends `output` at once if memory runs out. The caller must allow that, and must still call `markDirty`. */
+  /** Sends `output` at once if memory is nearly full. The caller must allow that, and must still call `markDirty`. */
   protected sendIfNearlyFull(): void {
     if (!this.#account?.budget.isNearlyFull || this.#isClosed) return
-    this.#passedBytes += this.output.bytes
+    this.#transferredBytes += this.output.bytes
     this.output.flush(this.#connection)
   }
 
@@ -298,29 +295,29 @@ export abstract class PeerConnection implements WaitingPeer {
 
   /** Closes at once. */
   destroy(): void {
-    if (this.#heir) return
+    if (this.#newOwnerEvents) return
     this.#isDestroyed = true
     this.#connection.destroy()
     if (this.#closeLater) this.#parts.turn.addWork(this.#closeLater)
   }
 
   /**
-   * Ends this object, but leaves the socket open for another owner. One with unsent output is closed.
-   * @param unread the first bytes that the owner gets
+   * Ends this object, and returns its open socket for another owner. A socket with unsent output is closed.
+   * @param unread the first bytes that the new owner gets
    */
   protected handOver(unread: Buffer): Connection {
-    const released = new ReleasedConnection(this.#connection)
+    const released = new HandedOverConnection(this.#connection)
     const held = new HeldConnection(released, this.#parts.clock)
     this.#flush()
     if (this.unsentBytes > 0) this.destroy()
-    this.#heir = released.events
-    if (unread.length > 0) this.#heir?.data(unread)
+    this.#newOwnerEvents = released.events
+    if (unread.length > 0) this.#newOwnerEvents?.data(unread)
     this.#isDestroyed = true
-    this.#closed(undefined)
+    this.#onSocketClosed(undefined)
     return held
   }
 
-  #data(chunk: Buffer): void {
+  #onData(chunk: Buffer): void {
     if (this.#isNew && beginsWithProxyHeader(chunk)) {
       this.#parts.log.warn({ peer: this.address }, UNEXPECTED_PROXY_HEADER)
       this.destroy()
@@ -329,30 +326,27 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#isNew = false
     const nowMs = this.#parts.clock.monoMs()
     this.lastActiveMs = nowMs
-    if (this.restBytes === 0) this.#requestBeganMs = nowMs
-    this.#passedBytes += chunk.length
+    if (this.partialRequestBytes === 0) this.#requestBeganMs = nowMs
+    this.#transferredBytes += chunk.length
     this.#hasHadTime = false
     this.received(chunk)
     const allowedMs = this.#allowedMs(chunk)
-    if (allowedMs > 0 || chunk.length > LITTLE_BYTES) this.#work(allowedMs, nowMs)
-    else this.#work(this.#time?.reserveMs ?? 0, nowMs, true)
+    if (allowedMs > 0 || chunk.length > RESERVE_CHUNK_BYTES_MAX) this.#work(allowedMs, nowMs)
+    else this.#work(this.#timeBudget?.reserveMs ?? 0, nowMs, true)
   }
 
-  /** Data that waits takes memory. If little is left, a long turn is better than closing connections. */
+  /** The time allowed for a chunk. Unlimited for a large one if memory is low, to avoid closing connections. */
   #allowedMs(chunk: Buffer): number {
     const isUrgent = chunk.length > SMALL_ITEM_BYTES && this.#account?.budget.isNearlyFull
-    return this.#time && !isUrgent ? this.#time.leftMs : Number.POSITIVE_INFINITY
+    return this.#timeBudget && !isUrgent ? this.#timeBudget.leftMs : Number.POSITIVE_INFINITY
   }
 
-  /**
-   * The response of the last request may be written later in this turn, so the connection closes at
-   * its end.
-   */
+  /** Closes at the end of the turn if nothing is in flight, because the last response may be written later in it. */
   #finishIfIdle(): void {
     if (this.#inFlight === 0 && this.#onFinished) this.#parts.turn.addSend(this.#onFinished)
   }
 
-  #drained(): void {
+  #onDrained(): void {
     const { bufferedBytes } = this.#connection
     this.output.drained(bufferedBytes)
     if (bufferedBytes > 0 || this.#copiedBytes > 0) {
@@ -360,12 +354,12 @@ export abstract class PeerConnection implements WaitingPeer {
       this.#account?.count(copiedBytes - this.#copiedBytes)
       this.#copiedBytes = copiedBytes
     }
-    if (this.unsentBytes === 0) this.room?.written()
+    if (this.unsentBytes === 0) this.room?.onWritten()
     this.wake()
     this.#callWritten()
   }
 
-  /** Creates the responses that have waited, and handles requests, until something is lacking. */
+  /** Builds deferred responses and handles requests, until input, time or memory runs out. */
   #work(allowedMs: number, beganMs: number, isReserve = false): void {
     const { clock, log } = this.#parts
     const sendingMs = this.#sendingMs()
@@ -375,7 +369,7 @@ export abstract class PeerConnection implements WaitingPeer {
       if (outcome === 'late') this.#waitForTime()
       if (outcome !== 'done') {
         this.#isPaused = true
-        this.keepRest()
+        this.copyUnhandledInput()
         this.#connection.pause()
       } else this.#isPaused = false
     } catch (error) {
@@ -386,20 +380,20 @@ export abstract class PeerConnection implements WaitingPeer {
       this.destroy()
     }
     this.#isWorking = false
-    if (this.#isClosed || this.#isDestroyed) this.dropRest()
-    this.#time?.spend(clock.monoMs() - beganMs + Math.max(this.#sendingMs() - sendingMs, 0), isReserve)
+    if (this.#isClosed || this.#isDestroyed) this.releaseInputBuffers()
+    this.#timeBudget?.spend(clock.monoMs() - beganMs + Math.max(this.#sendingMs() - sendingMs, 0), isReserve)
     this.#account?.budget.enforce()
   }
 
   #handleUntil(endMs: number): 'done' | 'full' | 'late' {
     const request = this.#account?.request
-    // others may wait for the memory of this request, so nothing holds it up
+    // A request with granted memory skips backpressure, because others may be waiting for that memory.
     let isGranted = request !== undefined && request.grantedBytes > 0
-    // output from before is no work of this call
+    // Output from before this call does not count as its work.
     this.#steps = -(this.output.bytes >> STEP_BYTES_SHIFT)
-    for (let count = 0; !this.#isOver() && this.#exclusiveCount === 0; count++) {
-      if (count > 0 && count < STEPS_PER_READING && this.#isFarTooLate(count, endMs)) return 'late'
-      if (this.#isLate(endMs)) return 'late'
+    for (let count = 0; !this.#hasStoppedHandling() && this.#exclusiveCount === 0; count++) {
+      if (count > 0 && count < STEPS_PER_READING && this.#hasOverrunEarly(count, endMs)) return 'late'
+      if (this.#isOutOfTime(endMs)) return 'late'
       const outcome = isGranted ? this.#handleOne() : this.#step()
       if (outcome) return outcome
       isGranted = false
@@ -407,33 +401,32 @@ export abstract class PeerConnection implements WaitingPeer {
     return 'full'
   }
 
-  /** Reads the clock after 1, 2, 4 and 8 requests. Each can take milliseconds, such as a send to thousands of queues. */
-  #isFarTooLate(count: number, endMs: number): boolean {
-    if ((count & (count - 1)) !== 0 || !this.#time || this.restBytes === 0) return false
+  /** Checks the clock after 1, 2, 4 and 8 requests, as one can take milliseconds (a send to thousands of queues). */
+  #hasOverrunEarly(count: number, endMs: number): boolean {
+    if ((count & (count - 1)) !== 0 || !this.#timeBudget || this.partialRequestBytes === 0) return false
     const isLate = this.#parts.clock.monoMs() >= endMs + OVERRUN_MS_MAX
     this.#hasHadTime ||= isLate
     return isLate
   }
 
-  #isLate(endMs: number): boolean {
+  #isOutOfTime(endMs: number): boolean {
     const outputSteps = this.output.bytes >> STEP_BYTES_SHIFT
-    if (this.#steps++ + outputSteps < STEPS_PER_READING || !this.#time) return false
+    if (this.#steps++ + outputSteps < STEPS_PER_READING || !this.#timeBudget) return false
     this.#steps = -outputSteps
     this.#hasHadTime = true
     return this.#parts.clock.monoMs() + this.#sendingMs() >= endMs
   }
 
-  /** @returns why nothing was done; undefined if something was */
+  /** Handles one deferred response or request. @returns why nothing was done; undefined if something was */
   #step(): 'done' | 'full' | undefined {
-    if (this.room?.isEmpty !== false) return this.#isFull() ? 'full' : this.#handleOne()
+    if (this.room?.isEmpty !== false) return this.#isAtLimit() ? 'full' : this.#handleOne()
     this.#steps += STEPS_PER_READING / 4
     return this.room.runNext() ? undefined : 'full'
   }
 
   #handleOne(): 'done' | 'full' | undefined {
     if (!this.handleNext()) return this.#account?.request.isWaiting || this.isStalled ? 'full' : 'done'
-    // the rest of this chunk has just arrived: a peer that always has an incomplete request is
-    // not slow
+    // Restart the request timer, so that a peer whose chunks always end mid-request does not count as slow.
     this.#requestBeganMs = Math.max(this.#requestBeganMs, this.lastActiveMs)
     return undefined
   }
@@ -443,27 +436,27 @@ export abstract class PeerConnection implements WaitingPeer {
   }
 
   /** Whether no more requests are handled. */
-  #isOver(): boolean {
+  #hasStoppedHandling(): boolean {
     return this.#onFinished !== undefined || this.#isClosed || this.#isDestroyed
   }
 
-  /** Whether the peer has reached a limit. */
-  #isFull(): boolean {
+  /** Whether the peer has reached a limit, so that reading must pause. */
+  #isAtLimit(): boolean {
     const { limits } = this.#parts
     return (
       this.#inFlight >= limits.inFlightMax ||
       this.#inFlightBytes > limits.inFlightBytesMax ||
-      (this.#keptBytes > SMALL_ITEM_BYTES && this.#account?.budget.isScarce === true) ||
+      (this.#retainedBytes > SMALL_ITEM_BYTES && this.#account?.budget.isScarce === true) ||
       this.isBackedUp()
     )
   }
 
-  /** Whether the peer must send or read before memory is free. It may be closed if it stalls then. */
+  /** Whether the peer must send or read before its memory is freed. It may be closed if it stalls then. */
   protected waitsForPeer(): boolean {
-    return this.#connection.bufferedBytes > 0 || (!this.#isPaused && this.restBytes > 0)
+    return this.#connection.bufferedBytes > 0 || (!this.#isPaused && this.partialRequestBytes > 0)
   }
 
-  /** Whether the peer must read its output before it gets more. `wake` must follow when that has ended. */
+  /** Whether the peer must read its output before it gets more. Call `wake` when that is no longer so. */
   isBackedUp(bytesMax: number = this.#parts.limits.unreadBytesMax): boolean {
     const { bufferedBytes } = this.#connection
     const bytes = this.output.bytes + bufferedBytes
@@ -472,33 +465,34 @@ export abstract class PeerConnection implements WaitingPeer {
   }
 
   /**
-   * Continues if there is a reason to. It waits for half of the limits, so that a busy connection does
-   * not pause and resume with every response.
+   * Resumes work if possible. It waits until usage is at half of the limits, so that a busy connection does not pause
+   * and resume with every response.
    */
   protected wake(): void {
     if (!this.#isPaused && this.room?.isEmpty !== false) return
-    if (this.#isWorking || this.#isInLine || this.#exclusiveCount > 0 || this.#isOver()) return
+    if (this.#isWorking || this.#isWaitingForTime || this.#exclusiveCount > 0 || this.#hasStoppedHandling())
+      return
     const { inFlightMax, inFlightBytesMax, unreadBytesMax } = this.#parts.limits
     const isBusy = this.#inFlight > inFlightMax / 2 || this.#inFlightBytes > inFlightBytesMax
     const isHeldUp = (isBusy && this.room?.isEmpty !== false) || this.isBackedUp(unreadBytesMax / 2)
     if (isHeldUp && !this.#account?.request.grantedBytes) return
-    if (this.#time) this.#waitForTime()
+    if (this.#timeBudget) this.#waitForTime()
     else this.#continue(Number.POSITIVE_INFINITY)
   }
 
   #waitForTime(): void {
-    if (this.#isInLine) return
-    this.#isInLine = true
-    this.#time?.wait(this.#continue, this.#hasHadTime)
+    if (this.#isWaitingForTime) return
+    this.#isWaitingForTime = true
+    this.#timeBudget?.wait(this.#continue, this.#hasHadTime)
   }
 
   readonly #continue = (allowedMs: number): void => {
-    this.#isInLine = false
-    if (this.#isOver()) return
+    this.#isWaitingForTime = false
+    if (this.#hasStoppedHandling()) return
     const wasPaused = this.#isPaused
     const nowMs = this.#parts.clock.monoMs()
-    // a pause between two requests does not count against the peer
-    if (this.restBytes === 0) this.#requestBeganMs = nowMs
+    // A pause between two requests does not count against the peer's time limit.
+    if (this.partialRequestBytes === 0) this.#requestBeganMs = nowMs
     this.#work(allowedMs, nowMs)
     if (wasPaused && !this.#isPaused) this.#connection.resume()
   }
@@ -510,7 +504,7 @@ export abstract class PeerConnection implements WaitingPeer {
       'closed a connection that held much memory while connectionMemoryBytes was used up. Its client is too slow to send or to read',
     )
     account.close()
-    if (!this.#isWorking) this.dropRest()
+    if (!this.#isWorking) this.releaseInputBuffers()
     this.destroy()
   }
 
@@ -523,7 +517,7 @@ export abstract class PeerConnection implements WaitingPeer {
     }
     const { clock, limits, log } = this.#parts
     this.lastActiveMs = clock.monoMs()
-    this.#passedBytes += this.output.bytes
+    this.#transferredBytes += this.output.bytes
     this.#hasLargeWrite =
       this.output.bytes > limits.unreadBytesMax ||
       (this.#hasLargeWrite && this.#connection.bufferedBytes > limits.unreadBytesMax)
@@ -535,8 +529,8 @@ export abstract class PeerConnection implements WaitingPeer {
       )
       this.destroy()
     }
-    // `drained` is not called if the kernel accepts everything at once
-    this.#drained()
+    // The socket does not call `drained` if the kernel accepts everything at once.
+    this.#onDrained()
     this.#account?.budget.enforce()
   }
 
@@ -547,18 +541,21 @@ export abstract class PeerConnection implements WaitingPeer {
     for (const callback of callbacks) callback()
   }
 
-  #closed(error: Error | undefined): void {
+  #onSocketClosed(error: Error | undefined): void {
     if (this.#isClosed) return
-    // a peer may close right after its last one-way request
-    if ((this.#isInLine || this.#closeLater) && !error)
+    // Handle the waiting requests first, because a peer may close right after its last one-way request.
+    if ((this.#isWaitingForTime || this.#closeLater) && !error)
       this.#work(Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
-    if ((this.#exclusiveCount > 0 && !this.#heir) || (!this.#isDestroyed && this.outlastsSocket())) {
-      this.#closeLater = () => this.#closed(error)
+    if (
+      (this.#exclusiveCount > 0 && !this.#newOwnerEvents) ||
+      (!this.#isDestroyed && this.outlastsSocket())
+    ) {
+      this.#closeLater = () => this.#onSocketClosed(error)
       return
     }
     this.#isClosed = true
     this.#account?.close()
-    if (!this.#isWorking) this.dropRest()
+    if (!this.#isWorking) this.releaseInputBuffers()
     this.output.discard()
     this.closed(error)
     this.#callWritten()
@@ -566,7 +563,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#parts.onClosed()
   }
 
-  /** What the socket, the account and the room call. It is one object, because closures cost memory in each idle connection. */
+  /** The callbacks for the socket, memory account and deferred responses. Closures would cost more memory. */
   static readonly #Hooks = class {
     readonly #peer: PeerConnection
 
@@ -575,22 +572,22 @@ export abstract class PeerConnection implements WaitingPeer {
     }
 
     data(chunk: Buffer): void {
-      if (this.#peer.#heir) this.#peer.#heir.data(chunk)
-      else this.#peer.#data(chunk)
+      if (this.#peer.#newOwnerEvents) this.#peer.#newOwnerEvents.data(chunk)
+      else this.#peer.#onData(chunk)
     }
 
     drained(): void {
-      if (this.#peer.#heir) this.#peer.#heir.drained()
-      else this.#peer.#drained()
+      if (this.#peer.#newOwnerEvents) this.#peer.#newOwnerEvents.drained()
+      else this.#peer.#onDrained()
     }
 
     closed(error: Error | undefined): void {
-      if (this.#peer.#heir) this.#peer.#heir.closed(error)
-      else this.#peer.#closed(error)
+      if (this.#peer.#newOwnerEvents) this.#peer.#newOwnerEvents.closed(error)
+      else this.#peer.#onSocketClosed(error)
     }
 
     movedBytes(): number {
-      return this.#peer.#passedBytes - this.#peer.#connection.bufferedBytes
+      return this.#peer.#transferredBytes - this.#peer.#connection.bufferedBytes
     }
 
     waitsForPeer(): boolean {
@@ -619,7 +616,7 @@ export abstract class PeerConnection implements WaitingPeer {
   }
 }
 
-/** For the connections of clients, which have no account. A user's own `Host` may call the functions without `this`. */
+/** Binds the handlers of a client-side connection, because a user's own `Host` may call them without `this`. */
 function boundEvents(events: ConnectionEvents): ConnectionEvents {
   return {
     data: (chunk) => events.data(chunk),

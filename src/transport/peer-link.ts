@@ -7,10 +7,7 @@ import type { ConnectionBudget } from './connection-budget.ts'
 export interface PeerLimits {
   /** Reading pauses at this many requests in flight. Long polls do not count. */
   readonly inFlightMax: number
-  /**
-   * Reading pauses when requests that arrived while others were in flight exceed this size, until
-   * none is in flight.
-   */
+  /** Reading pauses when requests that arrived behind others in flight exceed this size, until none is in flight. */
   readonly inFlightBytesMax: number
   /**
    * Reading pauses when this many bytes of output are not read by the peer. At twice as many, the
@@ -25,18 +22,18 @@ export const PEER_LIMITS: PeerLimits = {
   unreadBytesMax: 8 * 1024 * 1024,
 }
 
-/** Parts that the connections of a gateway share. */
+/** The dependencies that all connections of a gateway share. */
 export interface PeerParts {
   readonly clock: Clock
   readonly turn: Turn
   readonly log: Logger
   readonly pool: BufferPool
   readonly limits: PeerLimits
-  /** Memory and time of all connections. Without it, only `limits` apply. */
+  /** The memory and time budgets of all connections. Without it, only `limits` apply. */
   readonly budget?: ConnectionBudget | undefined
 }
 
-/** A byte stream with the parts that its connection needs. */
+/** An accepted byte stream, with the dependencies that its `PeerConnection` needs. */
 export interface PeerLink extends PeerParts {
   readonly id: number
   readonly connection: Connection

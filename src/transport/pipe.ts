@@ -2,12 +2,12 @@ import type { Connection, Timer } from '../base/host.ts'
 import { PeerConnection } from './peer-connection.ts'
 import type { PeerLink, PeerParts } from './peer-link.ts'
 
-/** Time for one side to read the rest after the other has closed. */
-const REST_MS_MAX = 5000
+/** The time for one side to read the remaining bytes after the other side has closed. */
+const LINGER_MS_MAX = 5000
 
 /**
- * Passes the bytes of a client to a server and back, unchanged. Each side is read only as fast as the other one
- * reads, within the memory of all connections. When one side closes, the other follows.
+ * Proxies bytes between a client and a server, unchanged. Each side is read only as fast as the other one reads, within
+ * the shared memory budget. When one side closes, so does the other.
  */
 export class Pipe {
   readonly #ends: readonly PipeEnd[]
@@ -15,8 +15,8 @@ export class Pipe {
   #timer: Timer | undefined
 
   /**
-   * @param link of the client. Its `onClosed` is called when both sides are closed
-   * @param onHalfClosed must lead to a call of `end`
+   * @param link the client's link. Its `onClosed` is called when both sides are closed
+   * @param onHalfClosed called when one side has closed. It must lead to a call of `end`
    */
   constructor(link: PeerLink, server: Connection, onHalfClosed: () => void) {
     this.#parts = link
@@ -33,7 +33,7 @@ export class Pipe {
   /** Sends what has been received, then closes. */
   end(): void {
     if (this.#timer || this.#isClosed) return
-    this.#timer = this.#parts.clock.after(REST_MS_MAX, () => {
+    this.#timer = this.#parts.clock.after(LINGER_MS_MAX, () => {
       for (const end of this.#ends) end.destroy()
     })
     for (const end of this.#ends) end.end()
@@ -49,7 +49,7 @@ class PipeEnd extends PeerConnection {
   readonly #isServer: boolean
   #waitsForOther = false
 
-  /** @param client undefined for the side of the client, whose server must follow at once */
+  /** @param client the client's end; undefined to create that end, which the server's end must follow at once */
   constructor(link: PeerLink, client: PipeEnd | undefined) {
     super(link)
     this.#isServer = client !== undefined
@@ -67,12 +67,12 @@ class PipeEnd extends PeerConnection {
     return true
   }
 
-  /** The server is not stalled if it lets a large request wait for its own memory. */
+  /** The server side never counts as stalled, because the server may let a large request wait for its own memory. */
   protected override waitsForPeer(): boolean {
     return !this.#isServer && super.waitsForPeer()
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return 0
   }
 

@@ -1,30 +1,29 @@
 import type { Clock } from '../base/host.ts'
 
-/** Time for requests in one turn. Storing their messages and sending their responses takes about as long. */
+/** The time for handling requests in one turn. Storing their messages and sending responses takes about as long. */
 export const REQUESTS_MS_MAX = 6
 
 /** Additional time for connections that have sent little, so that they need not wait for busy ones. */
 const RESERVE_MS = 1
 
-/** Time that a waiting connection gets at first, and each time after that. */
+/** The first time slice of a waiting connection. Later slices are `SLICE_MS`. */
 const FIRST_SLICE_MS = 0.1
 const SLICE_MS = 1
 
-/** Less is added to the next turn, so that a turn with few requests needs no callback at its end. */
-const NOTED_MS_MIN = 1
+/** Less spent time than this carries over to the next turn, so that a quiet turn needs no end-of-turn callback. */
+const CARRY_OVER_MS = 1
 
-/** Work that has waited. It stops after about this time, and reports what it has used with `spend`. */
+/** Deferred work. It stops after about `allowedMs`, and reports the time that it used with `spend`. */
 type Work = (allowedMs: number) => void
 
 /**
- * Limits the time that all connections together take in one turn of the event loop. Work beyond it
- * waits for later turns. A connection with a few requests comes before those that have had a slice
- * of time already, which take turns.
+ * Limits the time that all connections together take in one event loop turn. Further work waits for later turns.
+ * Connections with a few requests go before those that have had a time slice already, which are served round-robin.
  */
-export class TurnShare {
+export class TurnTimeBudget {
   readonly #clock: Clock
-  readonly #fresh = new Set<Work>()
-  readonly #continued = new Set<Work>()
+  readonly #firstSliceQueue = new Set<Work>()
+  readonly #laterSliceQueue = new Set<Work>()
   #spentMs = 0
   #reserveSpentMs = 0
   #isScheduled = false
@@ -35,12 +34,12 @@ export class TurnShare {
     this.#clock = clock
   }
 
-  /** Time for work that begins now. If it is not positive, the work must `wait`. */
+  /** The time left for work that begins now. If it is not positive, the work must `wait`. */
   get leftMs(): number {
     return this.#isBehind ? 0 : REQUESTS_MS_MAX - this.#spentMs
   }
 
-  /** Like `leftMs`, for one or two small requests. */
+  /** The reserve time that is left, for one or two small requests. */
   get reserveMs(): number {
     return RESERVE_MS - this.#reserveSpentMs
   }
@@ -48,13 +47,13 @@ export class TurnShare {
   spend(ms: number, isReserve = false): void {
     if (isReserve) this.#reserveSpentMs += ms
     this.#spentMs += ms
-    if (this.#spentMs >= NOTED_MS_MIN) this.#schedule()
+    if (this.#spentMs >= CARRY_OVER_MS) this.#schedule()
   }
 
   /** Runs the work once, at the end of this turn or of a later one. */
   wait(work: Work, hasHadTime: boolean): void {
-    if (hasHadTime) this.#continued.add(work)
-    else this.#fresh.add(work)
+    if (hasHadTime) this.#laterSliceQueue.add(work)
+    else this.#firstSliceQueue.add(work)
     this.#schedule()
   }
 
@@ -77,19 +76,19 @@ export class TurnShare {
 
   readonly #endTurn = (): void => {
     try {
-      this.#serve(this.#fresh, FIRST_SLICE_MS)
-      this.#serve(this.#continued, SLICE_MS)
+      this.#runQueue(this.#firstSliceQueue, FIRST_SLICE_MS)
+      this.#runQueue(this.#laterSliceQueue, SLICE_MS)
     } finally {
       this.#spentMs = 0
       this.#reserveSpentMs = 0
       this.#isScheduled = false
-      this.#isBehind = this.#fresh.size + this.#continued.size > 0
+      this.#isBehind = this.#firstSliceQueue.size + this.#laterSliceQueue.size > 0
       if (this.#isBehind) this.#schedule()
     }
   }
 
-  /** The first in the line runs in any case, so that neither line stands still. */
-  #serve(line: Set<Work>, sliceMs: number): void {
+  /** Runs waiting work from one queue. The first item always runs, so that neither queue starves. */
+  #runQueue(line: Set<Work>, sliceMs: number): void {
     for (const work of line) {
       line.delete(work)
       work(sliceMs)

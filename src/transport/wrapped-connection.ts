@@ -1,6 +1,6 @@
 import type { Connection, ConnectionEvents, Endpoint, TlsFacts } from '../base/host.ts'
 
-/** Passes everything on to another connection. Subclasses change a part of that. */
+/** Delegates every call to another connection. Subclasses override some of the calls. */
 export class WrappedConnection implements Connection {
   remote: Endpoint
   local: Endpoint

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow, randomFraction } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { type Client, connect, type MessageQueue, type ReceivedMessage } from '#ternmq/client/index.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
@@ -144,12 +144,12 @@ class CrashCycles {
     // messages of a topic that was created under load must be kept too
     await this.#load?.go([...TOPICS, `crash-new-${Math.ceil(cycle / NEW_TOPIC_CYCLES)}`])
     const runMsMax = features ? FEATURE_RUN_MS_MAX : RUN_MS_MAX
-    await pause(RUN_MS_MIN + below(this.#random, runMsMax - RUN_MS_MIN))
+    await pause(RUN_MS_MIN + randomBelow(this.#random, runMsMax - RUN_MS_MIN))
     await server.kill()
     // some kills hit the server during the recovery from the previous one
-    if (features && fraction(this.#random) < KILL_AT_START_SHARE) {
+    if (features && randomFraction(this.#random) < KILL_AT_START_SHARE) {
       server.spawn()
-      await pause(below(this.#random, KILL_AT_START_MS_MAX))
+      await pause(randomBelow(this.#random, KILL_AT_START_MS_MAX))
       await server.kill()
     }
     await Promise.all([this.#load?.stop(), features?.stop()])

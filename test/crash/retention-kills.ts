@@ -3,7 +3,7 @@ import { existsSync, readdirSync, statSync, watch } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { LOG_FOLDER } from '#ternmq/store/files/store-layout.ts'
@@ -75,7 +75,7 @@ export class RetentionKills {
       this.#tally.of('reading') > readings + 3 ? undefined : 'clients make no progress',
     )
     await this.#until(() => (existsSync(folder) ? undefined : 'nothing is sorted'))
-    let left = below(this.#random, 12)
+    let left = randomBelow(this.#random, 12)
     const watcher = watch(folder)
     const ended = new Promise((resolve) => watcher.on('change', () => left-- === 0 && resolve(fault())))
     await this.#finish('the fault', ended).finally(() => watcher.close())

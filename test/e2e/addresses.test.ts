@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
-import { adviceFor, adviceForSilent, checkAddress } from '#ternmq/admin/doctor/address-checks.ts'
+import { adviceFor, adviceForUnreachable, checkAddress } from '#ternmq/admin/doctor/address-checks.ts'
 import { testPem } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
 import { encodeGrpcProbe } from '#ternmq/modules/rocketmq/grpc/codec/grpc-probe.ts'
@@ -187,7 +187,10 @@ describe('doctor', () => {
       new ClientError('busy', 'no leader'),
     ]
     for (const error of failures)
-      assert.match(adviceForSilent(cluster, 'mq.test:1', error), /^it accepts connections, so it is slow/)
+      assert.match(
+        adviceForUnreachable(cluster, 'mq.test:1', error),
+        /^it accepts connections, so it is slow/,
+      )
   })
 
   it('blames the certificate if that is what fails', async (t) => {
@@ -198,7 +201,7 @@ describe('doctor', () => {
     const error = new Error('could not connect to mq.test:1: ERR_TLS_CERT_ALTNAME_INVALID')
     const cluster = new Cluster(await system.client({ tls: { ca: testPem('ca.pem') } }))
     assert.match(
-      adviceForSilent(cluster, 'mq.test:1', error),
+      adviceForUnreachable(cluster, 'mq.test:1', error),
       /^the certificate .* does not contain this host/,
     )
   })

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
-import type { Notice } from '#ternmq/alerts/notice.ts'
+import type { AlertNotice } from '#ternmq/alerts/notice.ts'
 import { testPem } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { until } from '../harness/eventually.ts'
 import type { TestEnd } from '../harness/test-end.ts'
@@ -15,7 +15,7 @@ export const TOKEN = 't0ken-of-the-hook'
 export class AlertReceiver {
   url = ''
   /** What it has accepted. */
-  readonly notices: Notice[] = []
+  readonly notices: AlertNotice[] = []
   readonly requests: IncomingMessage[] = []
   /** The status of its responses. `none`: it does not respond. */
   status: number | 'none' = 200
@@ -44,7 +44,7 @@ export class AlertReceiver {
 
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { status } = this
-    const { alerts }: { alerts: Notice[] } = JSON.parse(await text(request))
+    const { alerts }: { alerts: AlertNotice[] } = JSON.parse(await text(request))
     this.requests.push(request)
     if (status === 200) for (const notice of alerts) this.notices.push(notice)
     if (status !== 'none')

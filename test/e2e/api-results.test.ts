@@ -13,7 +13,7 @@ import { openApiDocument } from '#ternmq/dashboard/api/openapi.ts'
 import { MACHINES } from '#ternmq/protocol/catalogue/machines.ts'
 import { OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
-import { api, offeredTools, offers } from '#ternmq/server/offers.ts'
+import { api, apiVerbs, loadModuleTools } from '#ternmq/server/offers.ts'
 import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
@@ -69,7 +69,7 @@ function callerOf(client: Client): (words: string, options?: Json) => Promise<An
     client,
     user: undefined,
     dialects: DIALECTS,
-    modules: offeredTools,
+    modules: loadModuleTools,
     clock: new RealClock(),
     reach: async () => undefined,
   }
@@ -239,7 +239,7 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await first('broker alerts')
     await first('queue history', { queue })
     await first('transaction parked')
-    for (const { options, words } of offers.filter(({ changes }) => !changes)) {
+    for (const { options, words } of apiVerbs.filter(({ changes }) => !changes)) {
       const required = Object.keys(options).filter((name) => options[name]?.isRequired)
       const usual = Object.fromEntries(required.map((name) => [name, values[name]]))
       for (const sample of samples[words] ?? [usual]) await call(words, sample)
@@ -324,10 +324,10 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
 
   assert.deepEqual([...problems], [])
   assert.deepEqual(
-    offers.filter(({ record, rows }) => !record && !rows),
+    apiVerbs.filter(({ record, rows }) => !record && !rows),
     [],
   )
-  const described = offers.flatMap((offer) =>
+  const described = apiVerbs.flatMap((offer) =>
     (['rows', 'record'] as const).flatMap((part) => (offer[part] ? `${offer.words} ${part}` : [])),
   )
   assert.deepEqual(

@@ -6,12 +6,12 @@ import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import { Turn } from '#ternmq/base/turn.ts'
-import { Keeper } from '#ternmq/broker/tables/catalogue/keeper.ts'
-import type { Reach } from '#ternmq/broker/tables/catalogue/section.ts'
-import { Watcher } from '#ternmq/cluster/catalogue/watcher.ts'
+import { CatalogueServer } from '#ternmq/broker/tables/catalogue/keeper.ts'
+import type { ApplyScope } from '#ternmq/broker/tables/catalogue/section.ts'
+import { CatalogueWatcher } from '#ternmq/cluster/catalogue/watcher.ts'
 import { CLUSTER } from '#ternmq/protocol/catalogue/cluster.ts'
 import { writeOf } from '#ternmq/protocol/catalogue/commit.ts'
-import type { Kind } from '#ternmq/protocol/catalogue/entry.ts'
+import type { EntryKind } from '#ternmq/protocol/catalogue/entry.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
 import { CATALOGUE_NAMESPACE } from '#ternmq/protocol/catalogue/status.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -22,9 +22,14 @@ import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { copyFolder, type RaftMember } from '../harness/raft-member.ts'
 import { untilTopic } from '../harness/test-system.ts'
 
-const NOTES: Kind<{ text: string }> = { name: 'note', read: (fields) => ({ text: fields.text('text') }) }
+const NOTES: EntryKind<{ text: string }> = { name: 'note', read: (fields) => ({ text: fields.text('text') }) }
 
-async function write(cluster: JoinedCluster, at: string, text: string, reach: Reach = 'all'): Promise<void> {
+async function write(
+  cluster: JoinedCluster,
+  at: string,
+  text: string,
+  reach: ApplyScope = 'all',
+): Promise<void> {
   await cluster.broker(at).catalogue.change((draft) => draft.set(NOTES, 'n', { text }), { reach })
 }
 
@@ -155,7 +160,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1, c: 1 })
     const a = cluster.leader('a')
     await a.stop()
-    await new Keeper(cluster.broker('b')).takeOver()
+    await new CatalogueServer(cluster.broker('b')).takeOver()
     await write(cluster, 'b', 'one')
     await a.start({ startWithoutCatalogue: 'true' })
     await assert.rejects(write(cluster, 'a', 'lost'), /not confirmed by [bc] /)
@@ -244,8 +249,8 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     })
     t.after(() => client.close())
     let seen: string | undefined
-    const watch = async (): Promise<Watcher> => {
-      const watcher = new Watcher({
+    const watch = async (): Promise<CatalogueWatcher> => {
+      const watcher = new CatalogueWatcher({
         ...{ host, client, namesrvAddrs: [namesrv], clusterName: 'DefaultCluster' },
         ...{ kinds: [NOTES.name], name: 'w', address: namesrv },
         apply: (_, copy) => {
@@ -272,7 +277,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await cluster.stop('b')
     await cluster.start('a')
     cluster.broker('a').catalogue.table.clear()
-    await new Keeper(cluster.broker('a')).found([
+    await new CatalogueServer(cluster.broker('a')).createCatalogue([
       writeOf(GROUPS, 'a', first.log.get(GROUPS, 'a')),
       writeOf(NOTES, 'n', { text: 'new' }),
     ])

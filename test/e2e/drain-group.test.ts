@@ -62,7 +62,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
         cluster
           .broker('a')
           .feature(rocketmqModel)
-          .sends.checkOpen(cluster.broker('a').topics.require('orders')),
+          .sends.checkWritable(cluster.broker('a').topics.require('orders')),
       /a is drained/,
     )
     await eventually(() => refused('cluster drain-group b', /no other broker group/))
@@ -158,7 +158,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await cluster
       .broker('b')
       .feature(amqpModel)
-      .hostDirectory.put('shop', () => ({}), 'b')
+      .vhostDirectory.put('shop', () => ({}), 'b')
     await ok('queue create jobs --vhost shop')
     await refused(
       'cluster drain-group b --allow-reorder',
@@ -174,7 +174,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await refused('cluster remove-group b --yes', /accept-loss: \(1\) b is not drained[^\\]*$/)
     await ok('cluster remove-group b --yes --accept-loss --wait')
     assert.deepEqual(
-      [shares('a'), cluster.broker('a').feature(amqpModel).hosts.find('shop')?.name],
+      [shares('a'), cluster.broker('a').feature(amqpModel).vhosts.find('shop')?.name],
       [['a 6'], 'shop'],
     )
     assert.deepEqual(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { RELEASE, ROCKETMQ } from '#ternmq/base/release.ts'
+import { RELEASE, ROCKETMQ_RELEASE } from '#ternmq/base/release.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
@@ -86,7 +86,7 @@ describe('a full disk', () => {
     await old.slave.start()
     await until(() => brokerOf(old.slave).store.deletesForSpace)
     const { store } = brokerOf((await start(t, RELEASE)).master)
-    store.features.admit(ROCKETMQ)
+    store.features.admit(ROCKETMQ_RELEASE)
     assert.deepEqual([store.features.state.level, store.deletesForSpace], [1, false])
   })
 })

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
-import { readersIfThere } from '#ternmq/admin/groups/queue-reader.ts'
+import { readersIfTopicExists } from '#ternmq/admin/groups/queue-reader.ts'
 import type { Client } from '#ternmq/client/index.ts'
-import type { NotTaken } from '#ternmq/modules/rocketmq/admin/import/import-report.ts'
+import type { SkippedItem } from '#ternmq/modules/rocketmq/admin/import/import-report.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { MessageExt } from '#ternmq/protocol/message/message-codec.ts'
 import type { MessageQueue } from '#ternmq/protocol/model/message-queue.ts'
@@ -16,7 +16,7 @@ export interface Imported
   extends Record<'topics' | 'groups' | 'users' | 'permissions' | 'messages' | 'delays' | 'offsets', number> {
   readonly state: string
   readonly brokers: Readonly<Record<string, string>>
-  readonly notTaken: readonly NotTaken[]
+  readonly notTaken: readonly SkippedItem[]
   readonly exitCode: number
   readonly error: string
 }
@@ -74,9 +74,9 @@ export class Side {
   /** The messages of each queue, in the order in which clients sort the queues. */
   async messages(topic = 'orders'): Promise<MessageExt[][]> {
     const cluster = new Cluster(this.client)
-    await until(async () => (await readersIfThere(cluster, topic, { from: 'begin' })).length > 0)
+    await until(async () => (await readersIfTopicExists(cluster, topic, { from: 'begin' })).length > 0)
     const queues: MessageExt[][] = []
-    for (const reader of await readersIfThere(cluster, topic, { from: 'begin' })) {
+    for (const reader of await readersIfTopicExists(cluster, topic, { from: 'begin' })) {
       const all: MessageExt[] = []
       for (let some = await reader.next(); some.length > 0; some = await reader.next()) all.push(...some)
       queues.push(all)

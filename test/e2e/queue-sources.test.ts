@@ -7,7 +7,7 @@ import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { TestSource } from '#ternmq/broker/test-kit/test-source.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
 import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import { TestGrpcClient } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
@@ -156,7 +156,7 @@ it('a slow source that fails causes neither an offset reset nor a skip', async (
       return topics[0]?.partitions[0] ?? assert.fail()
     }
     setDown(true)
-    assert.equal((await list(Wanted.EARLIEST)).offset, 0)
+    assert.equal((await list(SpecialTimestamp.EARLIEST)).offset, 0)
     assert.equal((await list(sinceMs)).errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
     setDown(false)
     assert.equal((await list(sinceMs)).offset, 6)

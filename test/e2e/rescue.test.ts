@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
-import { offeredTools } from '#ternmq/server/offers.ts'
+import { loadModuleTools } from '#ternmq/server/offers.ts'
 import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -60,7 +60,7 @@ describe('a redrive and a rescue', () => {
             client,
             user: undefined,
             dialects: DIALECTS,
-            modules: offeredTools,
+            modules: loadModuleTools,
             clock: cli.clock,
             signal: stop.signal,
             reach: async () => undefined,
@@ -177,7 +177,7 @@ describe('a backlog', () => {
     await Promise.all(
       Array.from({ length: 300 }, (_, i) => producer.send({ topic: 'orders', body: `m${i}` })),
     )
-    system.broker?.groups.forUse('billing')
+    system.broker?.groups.getOrCreate('billing')
     const offsets = system.broker?.offsets.of('billing', 'orders')
     offsets?.commit(0, 50)
     const rescue = (

@@ -284,7 +284,7 @@ describe('a slave becomes the master', () => {
     await (await test.client()).producer().send({ topic: 'orders', body: 'one' })
     await Promise.all([hasAll(old, next), hasAll(old, third)])
     await old.stop()
-    third.system?.broker?.groups.forUse('billing')
+    third.system?.broker?.groups.getOrCreate('billing')
     const extFields = { consumerGroup: 'billing', topic: 'orders', queueId: '0', commitOffset: '1' }
     await client.admin.ask(third.address, { code: RequestCode.UPDATE_CONSUMER_OFFSET, extFields })
     await promote(client, next)

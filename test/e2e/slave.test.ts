@@ -231,9 +231,9 @@ describe('a slave', () => {
     await send(client, COUNT)
     await until(() => endAt(slave.broker) === COUNT && slave.broker.replication?.isMasterUp === true)
     const { broker } = slave
-    broker.groups.forUse('g')
+    broker.groups.getOrCreate('g')
     broker.feature(rocketmqModel).members.commit(1, 'g', { topic, queueId: 0 }, 7)
-    system.broker?.groups.forUse('g')
+    system.broker?.groups.getOrCreate('g')
     await until(() => offsetAt(system.broker) === 7, { withinMs: 10_000 })
   })
 })

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { connect as connectAmqp } from 'amqplib'
 import { connectAsync } from 'mqtt'
-import { SharedSeal } from '#ternmq/auth/shared-seal.ts'
+import { SharedSecretBox } from '#ternmq/auth/shared-seal.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { connect } from '#ternmq/client/index.ts'
 import { decodeDocument } from '#ternmq/tiering/format/document.ts'
@@ -46,7 +46,7 @@ function checkSecrets(dir: string, keys: readonly string[]): void {
     assert.doesNotMatch(text, /-secret|PRIVATE KEY|\$7\$1000/, path)
     for (const key of keys) assert.ok(!text.includes(readFileSync(key, 'utf8').trim()), path)
     for (const [sealed] of text.matchAll(/\b\w{8}:gcm1:[\w+/=]+/g))
-      assert.equal(new SharedSeal('').open(sealed), undefined)
+      assert.equal(new SharedSecretBox('').open(sealed), undefined)
   }
 }
 

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
-import type { Offer } from '#ternmq/admin/calls/offers.ts'
+import type { ApiVerb } from '#ternmq/admin/calls/offers.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
-import { offeredTools } from '#ternmq/server/offers.ts'
+import { loadModuleTools } from '#ternmq/server/offers.ts'
 import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { eventually } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
@@ -19,11 +19,11 @@ async function call(client: Client, words: string, options: Record<string, unkno
     client,
     user: undefined,
     dialects: DIALECTS,
-    modules: offeredTools,
+    modules: loadModuleTools,
     clock: new RealClock(),
     signal,
   }
-  return callVerb(callOf(offerNamed(words) as Offer, options), { ...context, reach: async () => undefined })
+  return callVerb(callOf(offerNamed(words) as ApiVerb, options), { ...context, reach: async () => undefined })
 }
 
 describe('the history of figures (TERN_GET_TREND, TERN_GET_QUEUE_TREND)', () => {

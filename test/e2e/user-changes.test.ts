@@ -5,7 +5,7 @@ import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { offeredTools } from '#ternmq/server/offers.ts'
+import { loadModuleTools } from '#ternmq/server/offers.ts'
 import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { SlowRelay } from '../browser/scene/slow-relay.ts'
 import { eventually } from '../harness/eventually.ts'
@@ -99,7 +99,7 @@ describe('a change of users or policies', () => {
       user: 'root',
       clock: cli.clock,
       dialects: [],
-      modules: offeredTools,
+      modules: loadModuleTools,
       signal: t.signal,
       reach: async () => undefined,
     }

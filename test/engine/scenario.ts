@@ -1,6 +1,6 @@
 // Random scenarios whose outcome Raft determines, so that any two engines must agree on it. There are no
 // timeouts and no random losses, and the group comes to rest after each step.
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { Engine, EngineOptions } from '#ternmq/replication/raft/engine/engine.ts'
@@ -39,8 +39,10 @@ export function runScenario(seed: number, create: CreateEngine): object[] {
   const states: object[] = []
   while (states.length < STEP_COUNT) {
     const step =
-      group.leaders.length === 0 && below(random, 3) > 0 ? campaign : steps[below(random, steps.length)]
-    const done = step?.(group, group.node(1 + below(random, 5)), random)
+      group.leaders.length === 0 && randomBelow(random, 3) > 0
+        ? campaign
+        : steps[randomBelow(random, steps.length)]
+    const done = step?.(group, group.node(1 + randomBelow(random, 5)), random)
     group.tick(REST_TICKS)
     states.push({ step: `${states.length + 1}: ${done}`, ...stateOf(group) })
   }
@@ -65,14 +67,14 @@ function leadersOf(group: TestGroup): TestNode[] {
 }
 
 function propose(group: TestGroup, _: TestNode, random: Random): string {
-  const texts = Array.from({ length: 1 + below(random, 4) }, () => `${random.u32()}`)
+  const texts = Array.from({ length: 1 + randomBelow(random, 4) }, () => `${random.u32()}`)
   const results = group.nodes.map(({ engine }) => texts.map((text) => engine.propose(payload(text))))
   return `propose at each node: ${results.join(' ')}`
 }
 
 /** A leader that is cut off takes entries that it cannot commit. */
 function partition(group: TestGroup, node: TestNode, random: Random): string {
-  const ids = [node.id, 1 + below(random, 5)]
+  const ids = [node.id, 1 + randomBelow(random, 5)]
   group.isolate(...ids)
   return `isolate ${ids}, ${propose(group, node, random)}`
 }
@@ -89,7 +91,7 @@ function change(group: TestGroup, { id }: TestNode, random: Random): string {
   if (voters.length === 1 && voters.includes(id)) return 'nothing'
   const isMember = voters.includes(id) || learners.includes(id)
   const kind = isMember
-    ? (['addVoter', 'addVoter', 'addLearner', 'remove'] as const)[below(random, 4)]
+    ? (['addVoter', 'addVoter', 'addLearner', 'remove'] as const)[randomBelow(random, 4)]
     : undefined
   const proposed = { kind: kind ?? 'addLearner', node: id }
   const text = `${proposed.kind} ${id}`

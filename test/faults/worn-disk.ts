@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { RealDisk } from '#ternmq/base/host/real/real-disk.ts'
-import { WornDisk } from '#ternmq/base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '#ternmq/base/host/worn/worn-disk.ts'
 import type { File } from '#ternmq/base/host.ts'
 import type { ReceivedMessage } from '#ternmq/client/index.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
@@ -80,7 +80,7 @@ async function changeBehindLoss(
   const content = randomBytes(lostAt + PAGE_BYTES + 100)
   const reported: object[] = []
   const log = { debug: ignore, info: ignore, warn: ignore, error: (fields: object) => reported.push(fields) }
-  const file = new WornDisk(new RealDisk(), log).openSync(path, 'create')
+  const file = new LossTolerantDisk(new RealDisk(), log).openSync(path, 'create')
   try {
     file.truncateSync(4 * 1024 * 1024)
     file.writeSync([content], 0)

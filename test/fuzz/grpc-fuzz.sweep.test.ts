@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { testHost } from '#ternmq/broker/test-kit/broker-fixture.ts'
@@ -70,10 +70,10 @@ function oddFrame(random: Random, streamId: number): Buffer {
   return oneOf(random, [
     numberFrame(RST_STREAM, id, oneOf(random, [0, 1, 8])),
     numberFrame(WINDOW_UPDATE, id, oneOf(random, [0, 1, 1000, 2 ** 31 - 1])),
-    frame(DATA, below(random, 2), id, prefixOf(oneOf(random, [0, 9, 100_000, 2 ** 32 - 1]))),
-    frame(PING, below(random, 2), 0, Buffer.alloc(8)),
-    frame(GOAWAY, 0, 0, Buffer.from([0, 0, 0, 0, 0, 0, 0, below(random, 2)])),
-    frame(below(random, 12), below(random, 64), id, random.bytes(below(random, 10))),
+    frame(DATA, randomBelow(random, 2), id, prefixOf(oneOf(random, [0, 9, 100_000, 2 ** 32 - 1]))),
+    frame(PING, randomBelow(random, 2), 0, Buffer.alloc(8)),
+    frame(GOAWAY, 0, 0, Buffer.from([0, 0, 0, 0, 0, 0, 0, randomBelow(random, 2)])),
+    frame(randomBelow(random, 12), randomBelow(random, 64), id, random.bytes(randomBelow(random, 10))),
     SETTINGS_ACK,
   ])
 }
@@ -83,17 +83,17 @@ function writesOf(random: Random, samples: readonly Sample[]): Buffer[] {
   const writes = [opening(oneOf(random, [0, 10, 65_535, 2 ** 30]))]
   for (let id = 1; id < 12; id += 2) {
     const sample = oneOf(random, samples)
-    const request = framed(below(random, 4) === 0 ? changedBytesOf(random, sample) : bytesOf(sample))
+    const request = framed(randomBelow(random, 4) === 0 ? changedBytesOf(random, sample) : bytesOf(sample))
     const call = callFrames(
       id,
       sample[0],
-      below(random, 8) === 0 ? withBytesChanged(random, request) : request,
+      randomBelow(random, 8) === 0 ? withBytesChanged(random, request) : request,
     )
     const leftOpen = [headersFrame(id, sample[0]), frame(FrameType.DATA, 0, id, request.subarray(0, 16_384))]
-    writes.push(...(below(random, 4) > 0 ? [call] : leftOpen))
-    if (below(random, 3) === 0) writes.push(oddFrame(random, id))
+    writes.push(...(randomBelow(random, 4) > 0 ? [call] : leftOpen))
+    if (randomBelow(random, 3) === 0) writes.push(oddFrame(random, id))
   }
-  return writes.map((bytes) => (below(random, 12) === 0 ? withBytesChanged(random, bytes) : bytes))
+  return writes.map((bytes) => (randomBelow(random, 12) === 0 ? withBytesChanged(random, bytes) : bytes))
 }
 
 it(`changed requests of all gRPC methods get a response that is no internal error (seed ${seed})`, (t) =>
@@ -130,8 +130,8 @@ it(`changed bytes of HTTP/2 harm only their own connection (seed ${seed})`, (t) 
     }))
     while (clients.some(({ writes }) => writes.length > 0)) {
       for (const { client, writes } of clients) {
-        client.send(...writes.splice(0, below(random, 4)))
-        if (below(random, 60) === 0) client.connection.destroy()
+        client.send(...writes.splice(0, randomBelow(random, 4)))
+        if (randomBelow(random, 60) === 0) client.connection.destroy()
       }
       await grpc.test.clock.advance(1)
     }

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { type Codec, encode } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
 import {
@@ -98,16 +98,16 @@ export function bytesOf([method, request]: Sample): Buffer {
 
 /** Returns the request with other bytes, or with other values, which pass the parser. */
 export function changedBytesOf(random: Random, [method, request]: Sample): Buffer {
-  if (below(random, 3) === 0) return withBytesChanged(random, bytesOf([method, request]))
+  if (randomBelow(random, 3) === 0) return withBytesChanged(random, bytesOf([method, request]))
   return bytesOf([method, changedFields(random, request)])
 }
 
 export function oneOf<Item>(random: Random, items: readonly Item[]): Item {
-  return items[below(random, items.length)] as Item
+  return items[randomBelow(random, items.length)] as Item
 }
 
 function changedFields(random: Random, fields: object): object {
-  const entries = Object.entries(fields).filter(() => below(random, 30) > 0)
+  const entries = Object.entries(fields).filter(() => randomBelow(random, 30) > 0)
   return Object.fromEntries(entries.map(([name, value]) => [name, changed(random, value)]))
 }
 
@@ -118,14 +118,14 @@ function changed(random: Random, value: unknown): unknown {
   if (Buffer.isBuffer(value)) return withBytesChanged(random, value)
   if (typeof value === 'object' && value) return changedFields(random, value)
   if (typeof value === 'string') return changedText(random, value)
-  if (below(random, 6) > 0) return value
+  if (randomBelow(random, 6) > 0) return value
   return typeof value === 'number' ? oneOf(random, EDGE_NUMBERS) : !value
 }
 
 /** Handles and ids consist of numbers. */
 function changedText(random: Random, text: string): string {
-  if (below(random, 12) === 0) return oneOf(random, EDGE_TEXTS)
+  if (randomBelow(random, 12) === 0) return oneOf(random, EDGE_TEXTS)
   return text.replace(/\d+/g, (number) =>
-    below(random, 8) === 0 ? `${oneOf(random, EDGE_NUMBERS)}` : number,
+    randomBelow(random, 8) === 0 ? `${oneOf(random, EDGE_NUMBERS)}` : number,
   )
 }

@@ -83,7 +83,7 @@ it('the memory of the engine returns after many sessions [sweep]', () => {
 it('after a fault of the engine its sessions end, and new ones work', () => {
   const engine = echoEngine(new SeededRandom(1))
   const [one, other] = [new EchoServer(engine), new EchoServer(engine)]
-  const instance = engine.join()
+  const instance = engine.acquireInstance()
   instance.heap.fill(0xff)
   for (const server of [one, other]) {
     assert.match(String(exchange(server, GOAWAY, request(1, 'a'))), /the engine has failed/)

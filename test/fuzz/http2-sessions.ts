@@ -1,7 +1,7 @@
 // Drives several sessions of one engine with random clients. Their server echoes a header and the body.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Random } from '#ternmq/base/host.ts'
@@ -75,21 +75,21 @@ function requestOf(random: Random, id: number): { frames: Buffer[]; echo: Buffer
     '',
     'same',
     'same',
-    random.bytes(below(random, 900)).toString('hex'),
+    random.bytes(randomBelow(random, 900)).toString('hex'),
   ])
   const block = headerBlock({ ...REQUEST, ...(mark !== undefined && { mark }) })
-  const cut = below(random, block.length)
-  const parts = Array.from({ length: below(random, 6) }, () =>
+  const cut = randomBelow(random, block.length)
+  const parts = Array.from({ length: randomBelow(random, 6) }, () =>
     Buffer.alloc(oneOf(random, [0, 1, 3, 100, 16_000]), random.bytes(7)),
   )
-  const isCancelled = below(random, 5) === 0
+  const isCancelled = randomBelow(random, 5) === 0
   const frames = [
     Buffer.concat([
       frame(HEADERS, 0, id, block.subarray(0, cut)),
       frame(CONTINUATION, END_HEADERS, id, block.subarray(cut)),
     ]),
     ...parts.map((part) =>
-      below(random, 4) > 0
+      randomBelow(random, 4) > 0
         ? frame(DATA, 0, id, part)
         : frame(DATA, PADDED, id, Buffer.concat([Buffer.of(2), part, Buffer.alloc(2)])),
     ),
@@ -105,14 +105,19 @@ function clientOf(random: Random, isValid: boolean): { rest: Buffer; echoes: (Bu
   const requests: ReturnType<typeof requestOf>[] = []
   for (let id = 1; id < 16; id += 2) {
     requests.push(requestOf(random, id))
-    for (const { frames } of requests) writes.push(...frames.splice(0, 1 + below(random, 3)))
+    for (const { frames } of requests) writes.push(...frames.splice(0, 1 + randomBelow(random, 3)))
   }
   writes.push(...requests.flatMap(({ frames }) => frames))
   for (let count = isValid ? 0 : 3; count > 0; count--) {
-    const at = below(random, writes.length)
-    const odd = frame(below(random, 17), below(random, 64), below(random, 18), random.bytes(below(random, 9)))
+    const at = randomBelow(random, writes.length)
+    const odd = frame(
+      randomBelow(random, 17),
+      randomBelow(random, 64),
+      randomBelow(random, 18),
+      random.bytes(randomBelow(random, 9)),
+    )
     const changed = withBytesChanged(random, writes[at] as Buffer)
-    writes.splice(at, below(random, 2), oneOf(random, [odd, changed, oneOf(random, writes)]))
+    writes.splice(at, randomBelow(random, 2), oneOf(random, [odd, changed, oneOf(random, writes)]))
   }
   return { rest: Buffer.concat(writes), echoes: requests.map(({ echo }) => echo) }
 }
@@ -131,10 +136,10 @@ export function runSessions(seed: number | string): string {
   }))
   while (clients.some(({ rest }) => rest.length > 0)) {
     const client = oneOf(random, clients)
-    const bytes = 1 + below(random, oneOf(random, [4, 4, 30, 30, 30, 1000, INPUT_BYTES]))
+    const bytes = 1 + randomBelow(random, oneOf(random, [4, 4, 30, 30, 30, 1000, INPUT_BYTES]))
     client.server.session.receive(client.rest.subarray(0, bytes))
     client.rest = client.rest.subarray(bytes)
-    if (below(random, 3) === 0) client.server.session.send()
+    if (randomBelow(random, 3) === 0) client.server.session.send()
   }
   const hash = createHash('sha1')
   for (const { echoes, isValid, server } of clients) {

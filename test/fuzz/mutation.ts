@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 
 /** Limits of the number types used for lengths and counters. */
@@ -47,18 +47,18 @@ const tokenPattern = /-?\d+(?:\.\d+)?|"(?:[^"\\]|\\.)*"|true|false|null|[[\]{},:
  */
 export function withBytesChanged(random: Random, source: Buffer): Buffer {
   let bytes = Buffer.from(source)
-  for (let changes = 1 + below(random, 4); changes > 0; changes--) bytes = changedOnce(random, bytes)
+  for (let changes = 1 + randomBelow(random, 4); changes > 0; changes--) bytes = changedOnce(random, bytes)
   return bytes
 }
 
 /** Replaces one to three tokens by other JSON fragments. The text need not be JSON. */
 export function withTokensChanged(random: Random, source: Buffer): Buffer {
   let text = source.toString('utf8')
-  for (let changes = 1 + below(random, 3); changes > 0; changes--) {
+  for (let changes = 1 + randomBelow(random, 3); changes > 0; changes--) {
     const tokens = [...text.matchAll(tokenPattern)]
-    const token = tokens[below(random, tokens.length)]
+    const token = tokens[randomBelow(random, tokens.length)]
     if (token === undefined) break
-    const edge = edgeTokens[below(random, edgeTokens.length)] ?? ''
+    const edge = edgeTokens[randomBelow(random, edgeTokens.length)] ?? ''
     text = text.slice(0, token.index) + edge + text.slice(token.index + token[0].length)
   }
   return Buffer.from(text)
@@ -77,28 +77,32 @@ export function withFieldsChanged(
     'topic',
     'i',
     'b',
-    'ü'.repeat(below(random, 40)),
+    'ü'.repeat(randomBelow(random, 40)),
   ]
-  for (let changes = 1 + below(random, 4); changes > 0; changes--) {
-    const name = names[below(random, names.length)] ?? 'x'
-    const edge = below(random, 2) === 0 ? edgeTokens : edgeNumbers.map(String)
-    if (below(random, 5) === 0) delete changed[name]
-    else changed[name] = edge[below(random, edge.length)] ?? ''
+  for (let changes = 1 + randomBelow(random, 4); changes > 0; changes--) {
+    const name = names[randomBelow(random, names.length)] ?? 'x'
+    const edge = randomBelow(random, 2) === 0 ? edgeTokens : edgeNumbers.map(String)
+    if (randomBelow(random, 5) === 0) delete changed[name]
+    else changed[name] = edge[randomBelow(random, edge.length)] ?? ''
   }
-  if (below(random, 50) === 0) for (let field = 0; field < 300; field++) changed[`f${field}`] = 'x'
+  if (randomBelow(random, 50) === 0) for (let field = 0; field < 300; field++) changed[`f${field}`] = 'x'
   return changed
 }
 
 function changedOnce(random: Random, bytes: Buffer): Buffer<ArrayBuffer> {
-  const at = below(random, bytes.length + 1)
-  const end = Math.min(bytes.length, at + 1 + below(random, below(random, 8) === 0 ? 4096 : 16))
-  switch (below(random, 8)) {
+  const at = randomBelow(random, bytes.length + 1)
+  const end = Math.min(bytes.length, at + 1 + randomBelow(random, randomBelow(random, 8) === 0 ? 4096 : 16))
+  switch (randomBelow(random, 8)) {
     case 0:
       return Buffer.concat([bytes.subarray(0, at), bytes.subarray(end)])
     case 1:
       return Buffer.concat([bytes.subarray(0, end), bytes.subarray(at)])
     case 2:
-      return Buffer.concat([bytes.subarray(0, at), random.bytes(1 + below(random, 16)), bytes.subarray(at)])
+      return Buffer.concat([
+        bytes.subarray(0, at),
+        random.bytes(1 + randomBelow(random, 16)),
+        bytes.subarray(at),
+      ])
     case 3:
       return Buffer.from(bytes.subarray(0, at))
     default:
@@ -107,11 +111,11 @@ function changedOnce(random: Random, bytes: Buffer): Buffer<ArrayBuffer> {
 }
 
 function changedInPlace(random: Random, bytes: Buffer<ArrayBuffer>, at: number): Buffer<ArrayBuffer> {
-  const edge = edgeNumbers[below(random, edgeNumbers.length)] ?? 0
-  const kind = below(random, 4)
+  const edge = edgeNumbers[randomBelow(random, edgeNumbers.length)] ?? 0
+  const kind = randomBelow(random, 4)
   if (kind === 0 && at + 4 <= bytes.length) bytes.writeInt32BE(edge, at)
   else if (kind === 1 && at + 2 <= bytes.length) bytes.writeUInt16BE(edge & 0xffff, at)
-  else if (kind === 2 && at < bytes.length) bytes[at] = (bytes[at] ?? 0) ^ (1 << below(random, 8))
+  else if (kind === 2 && at < bytes.length) bytes[at] = (bytes[at] ?? 0) ^ (1 << randomBelow(random, 8))
   else if (at < bytes.length) bytes[at] = random.u32()
   return bytes
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { MqError } from '#ternmq/base/errors.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { FrameReader, SerializeType } from '#ternmq/protocol/frame/frame.ts'
@@ -66,7 +66,7 @@ class FuzzRun {
   }
 
   one(place: string): void {
-    const seed = this.#seeds[below(this.#random, this.#seeds.length)]
+    const seed = this.#seeds[randomBelow(this.#random, this.#seeds.length)]
     assert.ok(seed)
     const frame = this.#changed(seed)
     const startMs = performance.now()
@@ -81,7 +81,7 @@ class FuzzRun {
 
   #changed({ type, header, body }: Seed): Buffer {
     const random = this.#random
-    switch (below(random, 10)) {
+    switch (randomBelow(random, 10)) {
       case 0:
       case 1:
         return withBytesChanged(random, frameOf(type, header, body))
@@ -99,7 +99,7 @@ class FuzzRun {
       default: {
         const command = decodeCommand(frameOf(type, header, body))
         const extFields = withFieldsChanged(random, command.extFields)
-        return encodeCommand({ ...command, extFields }, below(random, 2))
+        return encodeCommand({ ...command, extFields }, randomBelow(random, 2))
       }
     }
   }
@@ -109,8 +109,10 @@ class FuzzRun {
     const reader = new FrameReader()
     let pushedBytes = 0
     while (pushedBytes < stream.length) {
-      const isWhole = below(this.#random, 4) !== 0
-      const end = isWhole ? stream.length : pushedBytes + 1 + below(this.#random, stream.length - pushedBytes)
+      const isWhole = randomBelow(this.#random, 4) !== 0
+      const end = isWhole
+        ? stream.length
+        : pushedBytes + 1 + randomBelow(this.#random, stream.length - pushedBytes)
       reader.push(stream.subarray(pushedBytes, end))
       pushedBytes = end
       let hasFrame = this.#attempt(() => reader.next())
@@ -128,11 +130,11 @@ class FuzzRun {
     if (this.#attempt(() => scan.read(buffer, headerAt, headerEnd, serializeType) ?? true) === true) {
       this.headersRead++
       this.#readFields(scan, headerAt, headerEnd)
-      if (below(this.#random, 8) === 0) this.#writeAgain(scan, body)
+      if (randomBelow(this.#random, 8) === 0) this.#writeAgain(scan, body)
     }
     this.#readBody(seed.codec, body)
-    if (below(this.#random, 8) === 0)
-      this.#readBody(this.#codecs[below(this.#random, this.#codecs.length)], body)
+    if (randomBelow(this.#random, 8) === 0)
+      this.#readBody(this.#codecs[randomBelow(this.#random, this.#codecs.length)], body)
   }
 
   #readFields(scan: HeaderScan, headerAt: number, headerEnd: number): void {
@@ -147,7 +149,7 @@ class FuzzRun {
       const text = this.#attempt(() => scan.text(index))
       // Only a sample: most values are not integers, and creating their errors would take half of
       // the run.
-      if (below(this.#random, 8) === 0) this.#attempt(() => scan.integer(index, 'field'))
+      if (randomBelow(this.#random, 8) === 0) this.#attempt(() => scan.integer(index, 'field'))
       scan.boolean(index)
       if (name !== undefined && name.length < 30) this.#attempt(() => scan.optionalText(name))
       if (text !== undefined) this.#readProperties(scan, index, text)
@@ -185,7 +187,7 @@ class FuzzRun {
     const result = this.#attempt(() => codec(body))
     if (result === undefined) return
     this.bodiesRead++
-    if (below(this.#random, 4) === 0) assert.deepEqual(codec(result.again).again, result.again)
+    if (randomBelow(this.#random, 4) === 0) assert.deepEqual(codec(result.again).again, result.again)
   }
 
   #attempt<T>(action: () => T): T | undefined {

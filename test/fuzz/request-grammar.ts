@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { bodySamples } from './body-samples.ts'
@@ -196,9 +196,10 @@ const excluded: ReadonlySet<number> = new Set([RequestCode.UPDATE_BROKER_CONFIG]
  */
 export function oddRequest(random: Random, codes: readonly number[]): OddRequest {
   const known = codes.filter((code) => !excluded.has(code))
-  const code = below(random, 40) === 0 ? random.u32() & 0xffff : (known[below(random, known.length)] ?? 0)
+  const code =
+    randomBelow(random, 40) === 0 ? random.u32() & 0xffff : (known[randomBelow(random, known.length)] ?? 0)
   const captured = sources.get(code) ?? []
-  const source = below(random, 4) === 0 ? undefined : captured[below(random, captured.length)]
+  const source = randomBelow(random, 4) === 0 ? undefined : captured[randomBelow(random, captured.length)]
   return { code, extFields: fieldsOf(random, source), body: bodyOf(random, source) }
 }
 
@@ -206,12 +207,13 @@ function fieldsOf(random: Random, source: RequestSample | undefined): Record<str
   const fields: Record<string, string> = Object.create(null)
   if (source) {
     for (const [name, value] of Object.entries(source.fields)) {
-      if (below(random, 12) === 0) continue
-      fields[name] = below(random, 4) === 0 ? fieldValueOf(random, name) : ownNameOf(random, name, value)
+      if (randomBelow(random, 12) === 0) continue
+      fields[name] =
+        randomBelow(random, 4) === 0 ? fieldValueOf(random, name) : ownNameOf(random, name, value)
     }
-    for (let more = below(random, 3); more > 0; more--) put(random, fields)
+    for (let more = randomBelow(random, 3); more > 0; more--) put(random, fields)
   } else {
-    for (let count = below(random, 30); count > 0; count--) put(random, fields)
+    for (let count = randomBelow(random, 30); count > 0; count--) put(random, fields)
   }
   return fields
 }
@@ -240,18 +242,18 @@ function fieldValueOf(random: Random, name: string): string {
   if (/resource/i.test(name)) return oneOf(random, ['Topic:*', 'Topic:orders', '*', 'Any:x', 'Topic:a*b', ''])
   if (name === 'attributes')
     return oneOf(random, ['+message.type=FIFO', '-message.type', '+x=y', '+', ',,,', '='])
-  return below(random, 8) === 0 ? oneOf(random, topics) : numberOf(random)
+  return randomBelow(random, 8) === 0 ? oneOf(random, topics) : numberOf(random)
 }
 
 function numberOf(random: Random): string {
-  const now = 1_790_000_000_000 + below(random, 10_000_000_000)
-  return below(random, 6) === 0 ? String(now) : oneOf(random, numbers)
+  const now = 1_790_000_000_000 + randomBelow(random, 10_000_000_000)
+  return randomBelow(random, 6) === 0 ? String(now) : oneOf(random, numbers)
 }
 
 function propertiesOf(random: Random): string {
-  let text = below(random, 20) === 0 ? '\u0001\u0002\u0001' : ''
-  for (let count = below(random, 5); count > 0; count--) {
-    text += `${oneOf(random, property)}\u0001${below(random, 3) === 0 ? oneOf(random, topics) : numberOf(random)}\u0002`
+  let text = randomBelow(random, 20) === 0 ? '\u0001\u0002\u0001' : ''
+  for (let count = randomBelow(random, 5); count > 0; count--) {
+    text += `${oneOf(random, property)}\u0001${randomBelow(random, 3) === 0 ? oneOf(random, topics) : numberOf(random)}\u0002`
   }
   return text
 }
@@ -261,7 +263,7 @@ function propertiesOf(random: Random): string {
  * sometimes malformed.
  */
 function extraInfoOf(random: Random): string {
-  const parts = Array.from({ length: 6 + below(random, 4) }, () => numberOf(random))
+  const parts = Array.from({ length: 6 + randomBelow(random, 4) }, () => numberOf(random))
   if (parts.length > 5) parts[5] = 'broker-a'
   return parts.join(' ')
 }
@@ -272,8 +274,8 @@ function handleOf(random: Random): string {
 }
 
 function bodyOf(random: Random, source: RequestSample | undefined): Buffer {
-  const body = source && below(random, 4) !== 0 ? source.body : oneOf(random, bodies)
-  switch (below(random, 6)) {
+  const body = source && randomBelow(random, 4) !== 0 ? source.body : oneOf(random, bodies)
+  switch (randomBelow(random, 6)) {
     case 0:
       return Buffer.alloc(0)
     case 1:
@@ -287,5 +289,5 @@ function bodyOf(random: Random, source: RequestSample | undefined): Buffer {
 }
 
 function oneOf<T>(random: Random, pool: readonly T[]): T {
-  return pool[below(random, pool.length)] as T
+  return pool[randomBelow(random, pool.length)] as T
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { connect as openSocket, type Socket } from 'node:net'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { FrameReader, SerializeType } from '#ternmq/protocol/frame/frame.ts'
@@ -83,16 +83,16 @@ let opaque = 1
 
 function oddFrame(random: Random, { codes, signer }: ServerFuzz): Buffer {
   const { code, extFields, body } = oddRequest(random, codes)
-  const isSigned = signer && below(random, 20) !== 0
-  const isBinary = code <= BINARY_CODE_MAX && below(random, 2) === 0
+  const isSigned = signer && randomBelow(random, 20) !== 0
+  const isBinary = code <= BINARY_CODE_MAX && randomBelow(random, 2) === 0
   return encodeCommand(
     {
       code,
       body,
       opaque: opaque++,
-      language: below(random, 14),
-      version: below(random, 600),
-      flag: below(random, 10) === 0 ? 2 : 0,
+      language: randomBelow(random, 14),
+      version: randomBelow(random, 600),
+      flag: randomBelow(random, 10) === 0 ? 2 : 0,
       extFields: isSigned ? signer.signed(extFields, body) : extFields,
     },
     isBinary ? SerializeType.ROCKETMQ : SerializeType.JSON,

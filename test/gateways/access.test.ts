@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { fullPermission, NO_GRANTS } from '#ternmq/auth/host-grants.ts'
-import { HostSession } from '#ternmq/modules/amqp/jms/client/host-session.ts'
+import { VhostSession } from '#ternmq/modules/amqp/jms/client/host-session.ts'
 import { type AuditPart, decodeAuditPage } from '#ternmq/protocol/body/audit-entries.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
@@ -60,7 +60,7 @@ for (const driver of drivers) {
       await assert.rejects(client.receive('billing', 'secret'), { code: codes.noPermission })
       await client.send('orders', 'allowed')
       // a tick could close the connection before the next request is refused
-      t.mock.method(HostSession.prototype, 'tick', () => undefined)
+      t.mock.method(VhostSession.prototype, 'tick', () => undefined)
       // a super user would keep its permissions after the deletion of its policies
       await ask(RequestCode.AUTH_UPDATE_USER, { username: 'alice' }, { userType: 'Super' })
       const asSuper = await connect(ALICE)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { QueueMessage } from '#ternmq/broker/queues/model/queue-message.ts'
@@ -46,7 +46,7 @@ describe('random bytes in AMQP', () => {
       message.setHead(damaged(random, headWith(drawnProperties(random))))
       if (!isAccepted(() => scan.apply(message))) continue
       acceptedCount++
-      message.setHead(format.headAfter({ queue: 'q', reason: 'expired', timeMs: 0 }, message))
+      message.setHead(format.deadLetterHead({ queue: 'q', reason: 'expired', timeMs: 0 }, message))
       const headers = format.headersOf(message)
       assert.deepEqual([headers['x-first-death-queue'], headers.BCC], ['q', undefined])
     }
@@ -56,7 +56,7 @@ describe('random bytes in AMQP', () => {
   it('cause no internal error on a connection, and leave nothing behind [sweep]', async (t) => {
     const [amqp, random] = [await TestAmqp.open(t), new SeededRandom(SEED)]
     const { queues } = amqp.test.broker
-    const { hosts } = amqp.test.broker.feature(amqpModel)
+    const { vhosts } = amqp.test.broker.feature(amqpModel)
     for (let round = 0; round < ROUNDS; round++) {
       if (!queues.find('/', 'a')) amqp.queue('a', { 'x-dead-letter-exchange': '', 'x-max-length': 20 })
       const client = await drawnVisit(amqp, random)
@@ -66,7 +66,7 @@ describe('random bytes in AMQP', () => {
         .filter(({ consumers, unacked }) => consumers + unacked > 0)
       const failed = client.take().filter((each) => each.endsWith(`close ${REPLY_CODES.INTERNAL_ERROR}`))
       assert.deepEqual(
-        [round, amqp.errors, failed, held, [...hosts.connections()].length],
+        [round, amqp.errors, failed, held, [...vhosts.connections()].length],
         [round, [], [], [], 0],
       )
     }
@@ -83,11 +83,11 @@ async function drawnVisit(amqp: TestAmqp, random: Random): Promise<TestAmqpClien
     client.write(methodFrame(channel, 'channel.open'))
     for (const frame of frames) {
       client.write(frame)
-      if (below(random, 4) === 0) await amqp.clock.advance(below(random, 5))
+      if (randomBelow(random, 4) === 0) await amqp.clock.advance(randomBelow(random, 5))
     }
   }
-  if (below(random, 2) === 0) client.send('connection.close')
-  await amqp.clock.advance(below(random, 10))
+  if (randomBelow(random, 2) === 0) client.send('connection.close')
+  await amqp.clock.advance(randomBelow(random, 10))
   client.connection.destroy()
   return client
 }
@@ -103,12 +103,12 @@ function isAccepted(read: () => void): boolean {
 }
 
 function rarelyDamaged(random: Random, frame: Buffer): Buffer {
-  return below(random, 50) === 0 ? damaged(random, frame) : frame
+  return randomBelow(random, 50) === 0 ? damaged(random, frame) : frame
 }
 
 /** Most commands make sense, so that a channel lives for a while. */
 function drawnCommand(random: Random, channel: number): Buffer {
-  const kind = below(random, 20)
+  const kind = randomBelow(random, 20)
   if (kind < 6) return publishFrames(channel, 'a', 'body', kind < 2 ? drawnProperties(random) : {})
   if (kind < 8) return methodFrame(channel, 'basic.consume', { queue: 'a' })
   const name = oneOf(random, kind === 8 ? METHOD_NAMES : REQUESTS)

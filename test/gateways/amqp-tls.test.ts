@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { connect, credentials } from 'amqplib'
-import { HostLogin } from '#ternmq/access/host-login.ts'
+import { VhostLogin } from '#ternmq/access/host-login.ts'
 import { testPem, testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { addressAt } from './sites.ts'
@@ -13,7 +13,7 @@ it("takes the user of EXTERNAL from the client's certificate at each Raft member
     ...{ tlsServerCertPath: cert, tlsServerKeyPath: key, tlsServerTrustCertPath: ca },
     ...{ tlsClientCertPath: cert, tlsClientKeyPath: key, tlsClientTrustCertPath: ca },
   })
-  const { mock } = t.mock.method(HostLogin, 'open')
+  const { mock } = t.mock.method(VhostLogin, 'open')
   const options = { ca: testPem('ca.pem'), servername: 'localhost', credentials: credentials.external() }
   for (const member of [group.leader, group.follower]) {
     const address = addressAt(member?.system, 'amqp')

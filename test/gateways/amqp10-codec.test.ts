@@ -12,7 +12,7 @@ import { addressOf, destinationOf, kindCodeOf } from '#ternmq/modules/amqp/amqp1
 import { amqp10Format as format } from '#ternmq/modules/amqp/amqp10/message/amqp10-format.ts'
 import { readId, writeId } from '#ternmq/modules/amqp/amqp10/message/ids.ts'
 import { IncomingMessage } from '#ternmq/modules/amqp/amqp10/message/incoming-message.ts'
-import { writeConverted, writeOwn } from '#ternmq/modules/amqp/amqp10/message/outgoing-message.ts'
+import { writeConverted, writeNative } from '#ternmq/modules/amqp/amqp10/message/outgoing-message.ts'
 import { damaged, oneOf } from './drawn-frames.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 100)
@@ -92,9 +92,9 @@ const MESSAGES = BODIES.map((body) => codec.encode({ ...KEPT, ...CHANGED, body }
 
 function stored(bytes: Buffer): QueueMessage {
   return new IncomingMessage(DISPATCH.destination, {
-    checked: (address) => address,
+    checkedAddress: (address) => address,
     note: () => undefined,
-    signs: () => true,
+    verifyUserId: () => true,
     admitBytelessItems: () => undefined,
   }).read(new Reader(bytes), 0).message
 }
@@ -104,7 +104,7 @@ function delivered(message: QueueMessage): Buffer[] {
   return [true, false].map((isOwn) => {
     const writer = new Writer()
     const { at, buffer, end } = isOwn
-      ? writeOwn(writer, { message }, DISPATCH, 0)
+      ? writeNative(writer, { message }, DISPATCH, 0)
       : writeConverted(writer, { message, format }, DISPATCH, 0)
     return writer.raw(buffer, at, end).bytes
   })

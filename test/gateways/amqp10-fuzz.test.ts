@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { AMQP_HEADER, SASL_HEADER } from '#ternmq/modules/amqp/amqp10/codec/protocol-headers.ts'
@@ -47,7 +47,7 @@ const OUTCOMES: readonly Field[] = [
 it('random frames of AMQP 1.0 cause no internal error, and leave nothing behind', async (t) => {
   const [amqp, random] = [await TestAmqp.open(t), new SeededRandom(SEED)]
   const { queues } = amqp.test.broker
-  const { hosts } = amqp.test.broker.feature(amqpModel)
+  const { vhosts } = amqp.test.broker.feature(amqpModel)
   for (let round = 0; round < ROUNDS; round++) {
     await drawnVisit(amqp, random)
     await amqp.pass(1)
@@ -55,7 +55,7 @@ it('random frames of AMQP 1.0 cause no internal error, and leave nothing behind'
       .map((queue) => queues.statusOf(queue))
       .filter(({ consumers, unacked }) => consumers + unacked > 0)
     assert.deepEqual(
-      [round, amqp.errors, held, [...hosts.connections()].length, amqp.gateway.connectionCount],
+      [round, amqp.errors, held, [...vhosts.connections()].length, amqp.gateway.connectionCount],
       [round, [], [], 0, 0],
     )
   }
@@ -67,23 +67,27 @@ async function drawnVisit(amqp: TestAmqp, random: Random): Promise<void> {
   const client = new TestAmqp10Client(await amqp.socket())
   const steps = Array.from({ length: 20 }, (_, id) => drawnStep(random, id + 1))
   client.write(SASL_HEADER)
-  for (const each of [...OPENING, ...SESSION, ...steps.flat(), frame('close')].slice(0, below(random, 80))) {
-    client.write(below(random, 30) === 0 ? damaged(random, each) : each)
-    if (below(random, 3) === 0) await amqp.clock.advance(below(random, 5))
+  for (const each of [...OPENING, ...SESSION, ...steps.flat(), frame('close')].slice(
+    0,
+    randomBelow(random, 80),
+  )) {
+    client.write(randomBelow(random, 30) === 0 ? damaged(random, each) : each)
+    if (randomBelow(random, 3) === 0) await amqp.clock.advance(randomBelow(random, 5))
   }
   client.connection.destroy()
 }
 
 function drawnStep(random: Random, id: number): Buffer[] {
-  const flag = (): boolean => below(random, 2) === 0
-  const [body, outcome] = [valued('x'.repeat(below(random, 1000))), oneOf(random, OUTCOMES)]
-  const state: Field = below(random, 5) === 0 ? ['transactionalState', transactionId(1), outcome] : outcome
+  const flag = (): boolean => randomBelow(random, 2) === 0
+  const [body, outcome] = [valued('x'.repeat(randomBelow(random, 1000))), oneOf(random, OUTCOMES)]
+  const state: Field =
+    randomBelow(random, 5) === 0 ? ['transactionalState', transactionId(1), outcome] : outcome
   const node = [
     oneOf(random, ['q', 'q', 'topic://t', '>', '/exchanges/none', null]),
-    below(random, 2),
+    randomBelow(random, 2),
     null,
     null,
-    below(random, 5) === 0,
+    randomBelow(random, 5) === 0,
   ]
   return oneOf(random, [
     [transfer(id, body, { state, isSettled: flag() })],
@@ -91,8 +95,8 @@ function drawnStep(random: Random, id: number): Buffer[] {
       transfer(id, body.subarray(0, 4), { hasMore: true }),
       transfer(id, body.subarray(4), { isAborted: flag() }),
     ],
-    [flow(2, below(random, 20), { window: below(random, 20), isDrain: flag() })],
-    [frame('disposition', [true, below(random, 3), below(random, 9), flag(), state])],
+    [flow(2, randomBelow(random, 20), { window: randomBelow(random, 20), isDrain: flag() })],
+    [frame('disposition', [true, randomBelow(random, 3), randomBelow(random, 9), flag(), state])],
     [transfer(id, valued(['discharge', transactionId(1), flag()]), { handle: 1 })],
     [frame('detach', [0, flag()]), producing(0, ['target', ...node])],
     [

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { it } from 'node:test'
 import rhea from 'rhea'
-import { HostLogin } from '#ternmq/access/host-login.ts'
-import { HostAccounts } from '#ternmq/auth/host-accounts.ts'
+import { VhostLogin } from '#ternmq/access/host-login.ts'
+import { VhostAccounts } from '#ternmq/auth/host-accounts.ts'
 import { testPem, testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
-import { HostSession } from '#ternmq/modules/amqp/jms/client/host-session.ts'
+import { VhostSession } from '#ternmq/modules/amqp/jms/client/host-session.ts'
 import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { addressAt } from './sites.ts'
@@ -41,16 +41,16 @@ it('serves AMQP 1.0 with EXTERNAL through a follower at the group of its virtual
   const sender = connection.open_sender('q')
   sender.send({ body: 'a' })
   await once(sender, 'accepted')
-  const facts = [...cluster.broker('a').feature(amqpModel).hosts.connections()].map((each) => each.facts())
+  const facts = [...cluster.broker('a').feature(amqpModel).vhosts.connections()].map((each) => each.facts())
   assert.deepEqual(
     facts.map(({ host, isTls, mechanism }) => [host, isTls, mechanism]),
     [['shop', true, 'EXTERNAL']],
   )
 
   // a tick would end the guest's connection while the broker seems to have users
-  t.mock.method(HostSession.prototype, 'tick', () => undefined)
-  const withUsers = t.mock.getter(HostAccounts.prototype, 'isOpen', () => false)
-  const { mock } = t.mock.method(HostLogin, 'open')
+  t.mock.method(VhostSession.prototype, 'tick', () => undefined)
+  const withUsers = t.mock.getter(VhostAccounts.prototype, 'hasOnlyGuest', () => false)
+  const { mock } = t.mock.method(VhostLogin, 'open')
   await once(connect(), 'connection_error')
   assert.deepEqual(mock.calls.at(-1)?.arguments[2], { user: 'CN=TernMQ test client', isCertified: true })
   withUsers.mock.restore()

@@ -1,7 +1,7 @@
 import type { IConnectPacket, IPublishPacket, ISubscribePacket, Packet, QoS } from 'mqtt-packet'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import type { Level } from '#ternmq/modules/mqtt/gateway/codec/packets.ts'
+import type { ProtocolLevel } from '#ternmq/modules/mqtt/gateway/codec/packets.ts'
 import { oneOf } from './drawn-frames.ts'
 
 const TOPICS = ['a', 'a/b', '/', '$x/a', '\ufeffé/温/😀', '__proto__', 'x'.repeat(120)]
@@ -9,7 +9,7 @@ const FILTERS = [...TOPICS, '#', '+', 'a/#', '+/+', '$share/g/#', '$share/g/a', 
 
 /** Draws valid packets of a client, in the form of mqtt-packet. */
 export class DrawnPackets {
-  readonly level: Level
+  readonly level: ProtocolLevel
   readonly #random: Random
 
   constructor(random: Random) {
@@ -76,13 +76,13 @@ export class DrawnPackets {
       ...[this.publish(), this.publish(), this.publish(), this.subscribe(), this.subscribe()],
       ...(['puback', 'pubrec', 'pubrel', 'pubcomp'] as const).map((cmd) => ({ cmd, messageId })),
       { cmd: 'unsubscribe', messageId, unsubscriptions: [this.#of(...FILTERS)] },
-      { cmd: below(this.#random, 4) === 0 ? 'disconnect' : 'pingreq' },
+      { cmd: randomBelow(this.#random, 4) === 0 ? 'disconnect' : 'pingreq' },
     )
   }
 
   #message(): Pick<IPublishPacket, 'topic' | 'payload' | 'qos' | 'retain'> {
     // around the steps of the remaining length
-    const bytes = this.#of(0, 1, below(this.#random, 130), 16_384 - below(this.#random, 20))
+    const bytes = this.#of(0, 1, randomBelow(this.#random, 130), 16_384 - randomBelow(this.#random, 20))
     const payload = Buffer.alloc(bytes, this.#random.bytes(7))
     return { topic: this.#of(...TOPICS), payload, qos: this.#of<QoS>(0, 1, 2), retain: this.#of(true, false) }
   }
@@ -101,7 +101,7 @@ export class DrawnPackets {
   /** Some of them, in any order. */
   #properties<All extends object>(all: All): { properties?: Partial<All> } {
     const entries = Object.entries(all)
-    const some = Array.from({ length: this.level === 5 ? below(this.#random, 8) : 0 }, () =>
+    const some = Array.from({ length: this.level === 5 ? randomBelow(this.#random, 8) : 0 }, () =>
       this.#of(...entries),
     )
     return some.length > 0 ? { properties: Object.fromEntries(some) as Partial<All> } : {}

@@ -94,13 +94,13 @@ describe('a STOMP client', () => {
   it('gets the reply of an AMQP 0-9-1 client in its temporary queue', async (t) => {
     const [site, client] = await TwoGateways.open(t, '/temp-queue/r')
     const [responder, { queues }] = [await site.amqp(t), site.test.broker]
-    const { hosts } = site.test.broker.feature(amqpModel)
+    const { vhosts } = site.test.broker.feature(amqpModel)
     client.publish('/queue/q', ['request'], { 'reply-to': '/temp-queue/r' })
     await site.expect(client)
-    queues.take(queues.find('/', 'q') ?? assert.fail(), {
+    queues.getOne(queues.find('/', 'q') ?? assert.fail(), {
       deliver(stored) {
-        const message = hosts.formats.plain(stored)
-        responder.publish(hosts.formats.of(message.format).propertiesOf(message).replyTo ?? '', 'reply')
+        const message = vhosts.formats.toDefaultFormat(stored)
+        responder.publish(vhosts.formats.of(message.format).propertiesOf(message).replyTo ?? '', 'reply')
       },
       empty: () => assert.fail(),
     })

@@ -4,7 +4,7 @@ import { WorkSlices } from '#ternmq/base/work-slices.ts'
 import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
 import { batchOf, produceOf } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
 import { TestKafka } from '#ternmq/modules/kafka/test-kit/test-kafka.ts'
-import { thinnedRecord } from '#ternmq/protocol/batch/batch-rewrite.ts'
+import { filterBatchRecord } from '#ternmq/protocol/batch/batch-rewrite.ts'
 import { recordsIn } from '#ternmq/protocol/message/record-scan.ts'
 import { CompactedReads } from '#ternmq/replication/segments/compacted-reads.ts'
 import { emptyPart, type RecordPart } from '#ternmq/store/copy/record-source.ts'
@@ -18,7 +18,7 @@ it('the copies of a compacted batch are joined to their common values and all to
   await kafka.ask(PRODUCE, produceOf('T', [batchOf(sent, { compression: 'gzip' })]))
   const [batch = assert.fail()] = recordsIn((await kafka.settled(store.search.storedAt(0))) ?? assert.fail())
   const only = (...offsets: number[]): RecordPart => {
-    const records = thinnedRecord(batch, (offset) => offsets.includes(offset)) ?? Buffer.alloc(0)
+    const records = filterBatchRecord(batch, (offset) => offsets.includes(offset)) ?? Buffer.alloc(0)
     return { kind: 'records', next: 4, records }
   }
   const join = (...parts: RecordPart[]): Promise<RecordPart> => {

@@ -6,10 +6,10 @@ import { table, verb } from '#ternmq/admin/verb.ts'
 import { adminCalls } from '#ternmq/auth/requests/admin-call.ts'
 import { asQuery } from '#ternmq/auth/requests/declaration.ts'
 import { onCluster } from '#ternmq/auth/requests/rights.ts'
-import { gauge, one } from '#ternmq/base/metric.ts'
+import { gauge, singleSample } from '#ternmq/base/metric.ts'
 import type { Broker, FeatureFactory } from '#ternmq/broker/broker.ts'
 import type { DrainFeature } from '#ternmq/cluster/drain/drain-feature.ts'
-import { counted } from '#ternmq/cluster/drain/sentences.ts'
+import { countSentence } from '#ternmq/cluster/drain/sentences.ts'
 import { jsonHandlers } from '#ternmq/modules/contract/admin-handlers.ts'
 import type { AdminRequests } from '#ternmq/modules/contract/management.ts'
 import type { MetricsFeature } from '#ternmq/monitoring/metrics-feature.ts'
@@ -34,9 +34,10 @@ export const lineMonitor: FeatureFactory<MetricsFeature & DrainFeature> = {
   name: 'line-monitor',
   create: (broker) => ({
     metrics: () => [
-      gauge('line_bindings', 'Bindings of line clients', [], () => one(bindingsOf(broker).length)),
+      gauge('line_bindings', 'Bindings of line clients', [], () => singleSample(bindingsOf(broker).length)),
     ],
-    remains: () => counted('bindings of line clients', bindingsOf(broker).length, 'Delete their topics'),
+    remains: () =>
+      countSentence('bindings of line clients', bindingsOf(broker).length, 'Delete their topics'),
   }),
 }
 

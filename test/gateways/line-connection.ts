@@ -141,7 +141,7 @@ export class LineConnection extends PeerConnection {
     this.#text += chunk.toString('latin1')
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.#text.length
   }
 
@@ -192,9 +192,9 @@ export class LineConnection extends PeerConnection {
     this.#broker.feature(rocketmqModel).sends.send(message, {
       appended: (outcome, _token, queueId, offset) => {
         this.#write(...(outcome === 'notWritable' ? ['error', outcome] : ['sent', queueId, offset]))
-        this.ended()
+        this.onWaitEnd()
       },
     })
-    this.began()
+    this.onWaitStart()
   }
 }

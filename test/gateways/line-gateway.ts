@@ -17,8 +17,8 @@ export class LineGateway implements Gateway {
       onClosed: ({ id }) => broker.lifecycle.connectionClosed(id),
       serve: (link) => new LineConnection({ access, broker, settings }, link),
     })
-    this.#server.watch()
-    this.#unlist = broker.clients.list(() =>
+    this.#server.startIdleChecks()
+    this.#unlist = broker.clients.addListSource(() =>
       [...this.#server.connections.values()].flatMap(({ producer }) => producer ?? []),
     )
   }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { offersOf } from '#ternmq/admin/calls/offers.ts'
+import { apiVerbsOf } from '#ternmq/admin/calls/offers.ts'
 import { adminCalls } from '#ternmq/auth/requests/admin-call.ts'
 import { asQuery } from '#ternmq/auth/requests/declaration.ts'
 import { anyUser } from '#ternmq/auth/requests/rights.ts'
-import { Remains } from '#ternmq/cluster/drain/remains.ts'
+import { LeftoverMessageSearch } from '#ternmq/cluster/drain/remains.ts'
 import { toolsOf } from '#ternmq/mcp/tools.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -30,10 +30,12 @@ describe('a module that src/ does not know', () => {
     assert.match((await metricsPage(broker)).text, /^line_bindings\{.*\} 2$/m)
     assert.match((await cli.run('cluster', 'problems')).out, /The binding of topic clicks has no group/)
     assert.ok(
-      (await new Remains(broker, []).find()).includes('bindings of line clients: 2. Delete their topics'),
+      (await new LeftoverMessageSearch(broker, []).find()).includes(
+        'bindings of line clients: 2. Delete their topics',
+      ),
     )
     assert.deepEqual(
-      toolsOf(offersOf(lineVerbs), { allowsChanges: false }).map(({ name }) => name),
+      toolsOf(apiVerbsOf(lineVerbs), { allowsChanges: false }).map(({ name }) => name),
       ['line_bindings'],
     )
   })

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { generate, type Packet, parser } from 'mqtt-packet'
 import { NEW_BUFFERS } from '#ternmq/base/buffers.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { QueueMessage } from '#ternmq/broker/queues/model/queue-message.ts'
 import { readConnect, readVersion } from '#ternmq/modules/mqtt/gateway/codec/connect.ts'
 import { FieldReader } from '#ternmq/modules/mqtt/gateway/codec/fields.ts'
 import { MqttError } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
 import { PacketSplitter, packet } from '#ternmq/modules/mqtt/gateway/codec/packets.ts'
-import { headWith } from '#ternmq/modules/mqtt/gateway/codec/properties.ts'
+import { encodeProperties } from '#ternmq/modules/mqtt/gateway/codec/properties.ts'
 import { PublishScan } from '#ternmq/modules/mqtt/gateway/codec/publish.ts'
 import { PublishWriter } from '#ternmq/modules/mqtt/gateway/codec/publish-writer.ts'
 import { readSubscribe } from '#ternmq/modules/mqtt/gateway/codec/subscribe.ts'
@@ -43,7 +43,7 @@ describe('the MQTT codec', () => {
     for (const bytesMax of [1, 2, 3, 5, 200, 40_000]) {
       const [splitter, reader, found] = [new PacketSplitter(NEW_BUFFERS), new FieldReader(), [] as Buffer[]]
       for (let at = 0, end = 0; at < stream.length; at = end) {
-        end += 1 + below(random, bytesMax)
+        end += 1 + randomBelow(random, bytesMax)
         for (splitter.push(stream.subarray(at, end)); splitter.next(); ) {
           splitter.open(reader)
           found.push(reader.buffer.subarray(reader.at, reader.end))
@@ -123,7 +123,7 @@ describe('the MQTT codec', () => {
   it('converts only the first user properties, and the properties that follow them', () => {
     const message = new QueueMessage()
     const user = Array.from({ length: 10_050 }, (_, index): [string, string] => [`n${index}`, ''])
-    message.setHead(headWith({ user, contentType: 'text/plain' }))
+    message.setHead(encodeProperties({ user, contentType: 'text/plain' }))
     const { contentType, headers = {} } = new MqttFormat().propertiesOf(message)
     assert.deepEqual([contentType, Object.entries(headers)], ['text/plain', user.slice(0, 10_000)])
   })

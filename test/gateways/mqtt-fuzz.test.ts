@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { generate, type Packet, parser } from 'mqtt-packet'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Connection, Random } from '#ternmq/base/host.ts'
 import { TestMqtt } from '#ternmq/modules/mqtt/gateway/test-kit/test-mqtt.ts'
@@ -27,7 +27,7 @@ class RandomClient {
       this.#usedId = messageId
     })
     // a damaged CONNECT can have another level
-    const isDamaged = below(random, 5) === 0
+    const isDamaged = randomBelow(random, 5) === 0
     socket.start({
       data: (chunk) => void (isDamaged || oracle.parse(Buffer.from(chunk))),
       drained: () => undefined,
@@ -37,13 +37,13 @@ class RandomClient {
   }
 
   act(): void {
-    this.#send(this.#draw.any(this.#usedId), below(this.#random, 15) === 0)
+    this.#send(this.#draw.any(this.#usedId), randomBelow(this.#random, 15) === 0)
   }
 
   #send(packet: Packet, isDamaged: boolean): void {
     const bytes = generate(packet, { protocolVersion: this.#draw.level })
     if (isDamaged) damaged(this.#random, bytes.subarray(0, 200)).copy(bytes)
-    const cut = 1 + below(this.#random, bytes.length - 1)
+    const cut = 1 + randomBelow(this.#random, bytes.length - 1)
     for (const part of [bytes.subarray(0, cut), bytes.subarray(cut)]) this.socket.write(part)
   }
 }
@@ -58,7 +58,7 @@ describe('random packets in MQTT', () => {
         clients.shift()?.socket[oneOf(random, ['end', 'destroy'] as const)]()
       for (let step = 0; step < 20; step++) {
         oneOf(random, clients).act()
-        if (below(random, 4) === 0) await mqtt.clock.advance(oneOf(random, [0, 1, 200]))
+        if (randomBelow(random, 4) === 0) await mqtt.clock.advance(oneOf(random, [0, 1, 200]))
       }
       mqtt.gateway.tick()
     }

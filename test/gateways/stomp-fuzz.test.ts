@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FrameImpl, Parser } from '@stomp/stompjs'
 import { NEW_BUFFERS } from '#ternmq/base/buffers.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { StompReader } from '#ternmq/modules/amqp/stomp/codec/frame-reader.ts'
@@ -51,23 +51,23 @@ const OPTIONS = {
 }
 
 function textOf(random: Random, pieces = PIECES): string {
-  return Array.from({ length: 1 + below(random, 4) }, () => oneOf(random, pieces)).join('')
+  return Array.from({ length: 1 + randomBelow(random, 4) }, () => oneOf(random, pieces)).join('')
 }
 
 function act(random: Random, client: TestStompClient): void {
   const command = oneOf(random, COMMANDS)
   const { ack, 'message-id': held = '' } = client.frames.at(-1)?.headers ?? {}
-  const options = Object.entries(OPTIONS).filter(() => below(random, 8) === 0)
+  const options = Object.entries(OPTIONS).filter(() => randomBelow(random, 8) === 0)
   const headers: TestHeaders = {
     ...Object.fromEntries(options.map(([name, values]) => [name, oneOf(random, values)])),
     ...(/COMMIT|ABORT/.test(command) && { transaction: 't' }),
-    id: command.endsWith('ACK') ? (ack ?? held) : below(random, 8),
+    id: command.endsWith('ACK') ? (ack ?? held) : randomBelow(random, 8),
     destination: oneOf(random, DESTINATIONS),
     ack: oneOf(random, ['auto', 'client', 'client-individual']),
     [textOf(random)]: textOf(random),
   }
   const bytes = frameBytes('1.2', command, headers, textOf(random))
-  client.connection.write(below(random, 15) === 0 ? damaged(random, bytes) : bytes)
+  client.connection.write(randomBelow(random, 15) === 0 ? damaged(random, bytes) : bytes)
   if (/COMMIT|ABORT/.test(command)) client.send('BEGIN', { transaction: 't' })
 }
 
@@ -76,7 +76,7 @@ describe(`STOMP with seed ${SEED}`, () => {
     const random = new SeededRandom(SEED)
     const reader = Object.assign(new StompReader(NEW_BUFFERS), { bodyBytesMax: 100_000 })
     const sent = Array.from({ length: ROUNDS }, () => {
-      const [isText, bytes] = [below(random, 2) === 0, oneOf(random, [0, 1, 9, 100, 4096, 100_000])]
+      const [isText, bytes] = [randomBelow(random, 2) === 0, oneOf(random, [0, 1, 9, 100, 4096, 100_000])]
       return { isText, value: textOf(random), body: Buffer.alloc(bytes, isText ? 'a\n' : '\0\n') }
     })
     const stream = Buffer.concat(
@@ -135,7 +135,7 @@ describe(`STOMP with seed ${SEED}`, () => {
     const bystander = await stomp.subscriber('/queue/own')
     const clients: TestStompClient[] = []
     for (let step = 0; step < 10 * ROUNDS; step++) {
-      const at = below(random, 4)
+      const at = randomBelow(random, 4)
       const client = clients[at]
       assert.ok(!client?.take().some((event) => event.startsWith('ERROR internal')), client?.text)
       if (client && !client.isClosed) act(random, client)

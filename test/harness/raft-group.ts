@@ -60,7 +60,7 @@ export class RaftGroup {
 
   /** Lets each member use its own clock, so that time can pass with a leader change. */
   static separateClocks(t: TestContext): void {
-    t.mock.method(MemberClocks.prototype, 'take', () => false)
+    t.mock.method(MemberClocks.prototype, 'recordReport', () => false)
   }
 
   /**

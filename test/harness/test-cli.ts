@@ -15,7 +15,7 @@ import { rabbitmqClients } from '#ternmq/server/cli/rabbitmq-clients.ts'
 import { storeTool } from '#ternmq/server/cli/store-commands.ts'
 import { nouns, shortcuts } from '#ternmq/server/commands.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
-import { offeredTools, verbs } from '#ternmq/server/offers.ts'
+import { loadModuleTools, verbs } from '#ternmq/server/offers.ts'
 import { FaultLog, type TestSystem } from './test-system.ts'
 
 /** Output and exit code of a command. */
@@ -75,7 +75,7 @@ export class TestCli {
       variables: { ...this.#variables, TERNMQ_ACCESS_KEY: this.credentials?.accessKey },
       configDir: '/config',
       dialects: DIALECTS,
-      modules: async () => [...(await offeredTools()), ...(this.more?.tools ?? [])],
+      modules: async () => [...(await loadModuleTools()), ...(this.more?.tools ?? [])],
       commands: { nouns: { ...nouns, ...this.more?.nouns }, shortcuts, all: async () => all },
       clock: this.clock,
       log: new FaultLog(),

@@ -1,7 +1,7 @@
 import { openApiDocument, pathOf } from '#ternmq/dashboard/api/openapi.ts'
 import { exporterMetrics } from '#ternmq/monitoring/exporter/exporter-metrics.ts'
 import { processMetrics } from '#ternmq/monitoring/process-metrics.ts'
-import { api, offers } from '#ternmq/server/offers.ts'
+import { api, apiVerbs } from '#ternmq/server/offers.ts'
 import type { Entry } from './entry.ts'
 import type { HttpObservation } from './product.ts'
 
@@ -34,7 +34,7 @@ function apiRoutes(): Entry[] {
     uses.set(name, [...(uses.get(name) ?? []), ...methods])
   }
   const routes = [...uses].map(([name, methods]) => given(name, [...methods, '{}']))
-  const options = offers.flatMap((offer) =>
+  const options = apiVerbs.flatMap((offer) =>
     Object.entries(offer.options).map(([name, { form, isRequired }]) =>
       given(`${pathOf(offer)} ${name}`, [form === '' ? 'switch' : 'value'], !isRequired),
     ),

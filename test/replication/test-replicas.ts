@@ -165,7 +165,7 @@ export class TestReplicas {
           release: RELEASE,
           processId: 1,
         },
-        settings: { secret: 'secret', isTrusted: () => false, isPlainAllowed: () => true },
+        settings: { secret: 'secret', isTrusted: () => false, isRocketmqAllowed: () => true },
       },
     }
   }

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { FileCatalogue } from '#ternmq/base/file-catalogue.ts'
 import { modules } from '#ternmq/server/modules.ts'
-import { catalogueOf } from '#ternmq/server/system/catalogue.ts'
+import { fileCatalogueOf } from '#ternmq/server/system/catalogue.ts'
 import { declaredTableFiles } from '#ternmq/server/test-kit/declared-tables.ts'
 
 export const STORE = '/store/'
 
-export const declared = new FileCatalogue([...catalogueOf(modules).all, ...declaredTableFiles()])
+export const declared = new FileCatalogue([...fileCatalogueOf(modules).all, ...declaredTableFiles()])
 
 /** A thread runs one schedule at a time. */
 const undeclared = new Set<string>()

@@ -9,7 +9,7 @@ import {
   streamedBody,
   textBody,
 } from '#ternmq/base/host/test-kit/bucket.contract.ts'
-import { sideBySide } from '#ternmq/base/side-by-side.ts'
+import { mapConcurrently } from '#ternmq/base/side-by-side.ts'
 import { probeBucket } from '#ternmq/tiering/owner/probe.ts'
 import { type ClientOptions, MINIO_KMS_KEY, type S3Server } from './s3-server.ts'
 import type { Scenarios } from './scenarios.ts'
@@ -69,7 +69,7 @@ async function checkMistake(server: S3Server, options: ClientOptions, message: R
 async function checkPages(server: S3Server): Promise<void> {
   const bucket = server.open({ folder: 'a%|@ +b' })
   const keys = Array.from({ length: 1020 }, (_, index) => `m/${1000 + index}`)
-  await sideBySide(keys, 16, (key) => bucket.put(key, textBody('x')))
+  await mapConcurrently(keys, 16, (key) => bucket.put(key, textBody('x')))
   const listed = keys.map((key) => ({ key, bytes: 1 }))
   assert.deepEqual(await bucket.list(''), listed)
   assert.deepEqual(await bucket.list('m/', keys[9]), listed.slice(10))

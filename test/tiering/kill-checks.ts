@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { messageOf } from '#ternmq/base/errors.ts'
-import type { Verified } from '#ternmq/tiering/tools/verify.ts'
+import type { TierVerifyResult } from '#ternmq/tiering/tools/verify.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
 import { type Cluster, startCluster } from '../harness/cluster.ts'
 import { eventually, until } from '../harness/eventually.ts'
@@ -149,8 +149,9 @@ async function awaitSorted({ dir }: BrokerProcess): Promise<void> {
 async function checkEnd({ cluster, load, place, t }: Scene): Promise<string> {
   const leader = await cluster.settled()
   await awaitSorted(leader)
-  const verify = async (...flags: string[]): Promise<Verified> =>
-    (await tierCommand<{ brokers: [Verified] }>(t, place, leader.dir, ['verify', ...flags])).brokers[0]
+  const verify = async (...flags: string[]): Promise<TierVerifyResult> =>
+    (await tierCommand<{ brokers: [TierVerifyResult] }>(t, place, leader.dir, ['verify', ...flags]))
+      .brokers[0]
   const checkSwept = async (): Promise<void> => {
     assert.equal(await tierMetric(leader, 'upload_lag_bytes'), 0)
     assert.equal((await verify()).unneededObjects, 0)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import type { Adoption } from '#ternmq/protocol/body/topic-retention.ts'
+import type { RetentionChange } from '#ternmq/protocol/body/topic-retention.ts'
 import { startCluster } from '../harness/cluster.ts'
 import { eventually } from '../harness/eventually.ts'
 import { MAIN } from '../harness/server-process.ts'
@@ -63,7 +63,7 @@ async function adopt(t: TestContext): Promise<void> {
   await expectStarts(UNTOUCHED)
   await cli.json('topic', 'create', 'again', '--retention', '1s')
   await eventually(async () => {
-    const [row] = await cli.rows<{ adoptions: Adoption[] }>('cluster', 'upgrade', '--dry-run')
+    const [row] = await cli.rows<{ adoptions: RetentionChange[] }>('cluster', 'upgrade', '--dry-run')
     assert.deepEqual(
       row?.adoptions.map(({ deletedCount, settings, topic }) => `${topic} ${settings} ${deletedCount}`),
       [

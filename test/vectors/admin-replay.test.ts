@@ -43,7 +43,7 @@ const preparations: Readonly<Record<number, Prepare>> = {
   },
   [RequestCode.GET_BROKER_CONSUME_STATS]: (replay, captured) => {
     for (const [group, ofTopics] of decodeBrokerConsumeStats(captured).consumeStats) {
-      replay.broker.groups.forUse(group)
+      replay.broker.groups.getOrCreate(group)
       for (const { offsetTable } of ofTopics) {
         for (const [queue, { brokerOffset, consumerOffset }] of offsetTable) {
           replay.fill(queue, brokerOffset)
@@ -53,7 +53,7 @@ const preparations: Readonly<Record<number, Prepare>> = {
     }
   },
   [RequestCode.INVOKE_BROKER_TO_RESET_OFFSET]: (replay, captured, { group = '' }) => {
-    replay.broker.groups.forUse(group)
+    replay.broker.groups.getOrCreate(group)
     for (const [queue, offset] of decodeOffsetTable(captured)) replay.fill(queue, offset)
   },
   [RequestCode.GET_CONSUMER_CONNECTION_LIST]: (replay, captured, { consumerGroup = '' }) => {

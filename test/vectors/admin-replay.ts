@@ -20,7 +20,7 @@ import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
 import type { ConsumerConnection } from '#ternmq/protocol/body/consumer-connection.ts'
 import { languageNumber } from '#ternmq/protocol/frame/language.ts'
 import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts'
-import { type HandlerFamily, Request, type Response } from '#ternmq/protocol/frame/request.ts'
+import { type HandlersByCode, Request, type Response } from '#ternmq/protocol/frame/request.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { decodeMessages, type MessageExt } from '#ternmq/protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '#ternmq/protocol/message/message-id.ts'
@@ -53,7 +53,7 @@ export class AdminReplay {
   readonly test: ModuleFixture
   /** Requests sent to clients. */
   readonly clientRequests: Command[] = []
-  readonly #family: HandlerFamily
+  readonly #family: HandlersByCode
   /** Offset in the log of the message stored last. */
   #offset = 0
 
@@ -137,7 +137,7 @@ export class AdminReplay {
   fill({ topic, queueId }: Queue, count: number, properties: Readonly<Record<string, string>> = {}): void {
     this.topic(topic, queueId + 1)
     // messages in a retry topic are only accepted for existing groups
-    if (isRetryTopic(topic)) this.broker.groups.forUse(groupOfTopic(topic) ?? '')
+    if (isRetryTopic(topic)) this.broker.groups.getOrCreate(groupOfTopic(topic) ?? '')
     const { config } = this.broker.topics.require(topic)
     const queueNums = Math.max(config.readQueueNums, queueId + 1)
     if (queueNums > config.readQueueNums) {
@@ -197,7 +197,7 @@ export class AdminReplay {
         heartbeatFingerprint: 0,
         withoutSub: false,
       }
-      this.broker.groups.forUse(group)
+      this.broker.groups.getOrCreate(group)
       runToEnd(this.broker.clients.takingHeartbeat(client, heartbeat, CAPTURE_MS, () => true))
     }
   }
@@ -231,7 +231,7 @@ export class AdminReplay {
     await this.test.close()
   }
 
-  #families(): HandlerFamily {
+  #families(): HandlersByCode {
     const { broker } = this
     const calls = this.#calls()
     return {

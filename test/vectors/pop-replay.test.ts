@@ -40,7 +40,7 @@ async function captureAgain(t: TestContext, bornMs: number, bodies: RemotingComm
   })
   t.after(() => gateway.close())
   gateway.test.topic('T_POP')
-  gateway.test.broker.groups.forUse(GROUP)
+  gateway.test.broker.groups.getOrCreate(GROUP)
   const { offsets } = gateway.test.broker
   for (const { body, queueId, queueOffset } of decodeMessages(bodies.body)) {
     const { nextOffset } = gateway.test.broker.store.queues.queue(

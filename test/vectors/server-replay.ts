@@ -130,7 +130,7 @@ export class ServerReplay {
   }
 
   group(name: string): void {
-    this.broker.groups.forUse(name)
+    this.broker.groups.getOrCreate(name)
   }
 
   /**

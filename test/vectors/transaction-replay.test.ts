@@ -81,7 +81,11 @@ class Replay {
     const respond = (_: number, response: Response) => {
       code = response.code ?? 0
     }
-    const connection = { respond, began: () => undefined, ended: () => undefined } as RemotingConnection
+    const connection = {
+      respond,
+      onWaitStart: () => undefined,
+      onWaitEnd: () => undefined,
+    } as RemotingConnection
     endTransactionHandlers(this.test.broker)[RequestCode.END_TRANSACTION]?.(connection, header, 0, 0)
     await this.test.clock.settle()
     return code

@@ -1,6 +1,6 @@
 import { AclTable, subjectOf } from '../../auth/acl-table.ts'
 import { type Authority, UserAuthority } from '../../auth/authority.ts'
-import { HostAccounts } from '../../auth/host-accounts.ts'
+import { VhostAccounts } from '../../auth/host-accounts.ts'
 import { decodeAcl } from '../../auth/policy.ts'
 import { SecretBox } from '../../auth/secret-box.ts'
 import { UserDirectory } from '../../auth/user-directory.ts'
@@ -18,10 +18,10 @@ interface TestUsers {
 export function testHostAccounts({
   authority,
   users = testUsers().users,
-}: Partial<TestUsers> = {}): HostAccounts {
+}: Partial<TestUsers> = {}): VhostAccounts {
   const rest = { acls: new AclTable(), copies: undefined, random: new SeededRandom(2) }
   const directory = new UserDirectory({ ...rest, users })
-  return new HostAccounts({ ...rest, authority, directory, users, settings: { amqpRemoteGuest: false } })
+  return new VhostAccounts({ ...rest, authority, directory, users, settings: { amqpRemoteGuest: false } })
 }
 
 /** Returns users without policies. Their password is their name. */

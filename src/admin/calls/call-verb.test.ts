@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Client } from '../../client/index.ts'
-import { offeredTools, offers } from '../../server/offers.ts'
+import { apiVerbs, loadModuleTools } from '../../server/offers.ts'
 import { offerNamed } from '../../server/test-kit/test-requests.ts'
 import { record, type Verb } from '../verb.ts'
 import { callOf } from './call.ts'
@@ -21,7 +21,7 @@ function callWith(
       client: {} as Client,
       user: undefined,
       dialects: [],
-      modules: offeredTools,
+      modules: loadModuleTools,
       clock: new VirtualClock(0),
     },
     signal: new AbortController().signal,
@@ -47,7 +47,7 @@ describe('callVerb', () => {
   })
 
   it('reads the state before a change with a verb that only reads', () => {
-    const declared = offers.filter(({ verb }) => verb.api?.present)
+    const declared = apiVerbs.filter(({ verb }) => verb.api?.present)
     assert.equal(declared.length, 16)
     for (const { changes, present, words } of declared)
       assert.deepEqual([changes, present?.offer.changes], [true, false], words)

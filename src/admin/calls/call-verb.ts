@@ -3,11 +3,11 @@ import type { Clock, Endpoint } from '../../base/host.ts'
 import type { Client } from '../../client/index.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
-import { Cluster, type Fields, type Hints } from '../cluster/cluster.ts'
+import { Cluster, type Fields, type NoticeSink } from '../cluster/cluster.ts'
 import type { RequestId } from '../cluster/servers.ts'
 import { Dialects } from '../dialects/dialects.ts'
-import { spelledContext, spelledOutput } from '../dialects/spelled-output.ts'
-import { Spelling } from '../dialects/spelling.ts'
+import { translateOutput, withTranslatedOutput } from '../dialects/spelled-output.ts'
+import { NameTranslator } from '../dialects/spelling.ts'
 import { withCauseOfMissingTopic } from '../topics/missing-topic.ts'
 import type { Lines, Output, Row, VerbContext } from '../verb.ts'
 import { type Call, commandOf } from './call.ts'
@@ -20,31 +20,31 @@ const ROW_CHARACTERS_MAX = 16 * 1024 * 1024
 
 const LINES_MAX = 100
 
-/** What happens while a verb runs. */
+/** An event that a running admin command streams to its API caller. */
 export type CallEvent =
   | { readonly type: 'row'; readonly row: Row }
   | { readonly type: 'progress'; readonly done: number; readonly total: number; readonly about: string }
   | { readonly type: 'warning'; readonly text: string }
 
-/** Everything that a call needs to run. */
+/** The dependencies for running an admin command through the HTTP API or MCP. */
 export interface CallContext {
-  /** Signs with the key of `user`. It stays open. */
+  /** The client that signs requests with the key of `user`. The call does not close it. */
   readonly client: Client
   readonly user: string | undefined
   readonly clock: Clock
   readonly dialects: readonly Dialect[]
   readonly modules: VerbContext['modules']
   readonly signal: AbortSignal
-  /** As in `VerbContext`. */
+  /** Tests whether an address is reachable: opens a connection and closes it. */
   readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
   readonly schemas?: VerbContext['schemas']
-  /** Without it, the rows that the verb prints while it runs are collected in the result. */
+  /** Receives output while the command runs. If omitted, printed rows are collected in the result. */
   readonly onEvent?: ((event: CallEvent) => void) | undefined
-  /** Awaited before each request to a broker, so that a slow reader of the events holds up the verb. */
+  /** Backpressure: awaited before each broker request, so that a slow event consumer slows the command. */
   readonly whenRead?: (() => Promise<void>) | undefined
 }
 
-/** `JSON.stringify` gives rows and record as `--json` prints them. */
+/** The result of an admin call. `JSON.stringify` formats its rows and record as `--json` does. */
 export interface CallResult {
   readonly rows?: readonly Row[]
   readonly columns?: readonly string[]
@@ -52,24 +52,24 @@ export interface CallResult {
   readonly text?: string
   readonly notes: readonly string[]
   readonly warnings: readonly string[]
-  /** What failed although there is a result. */
+  /** The error text of a partial failure that still produced a result. */
   readonly failure?: string
-  /** Of a preview: the value of `confirm` that the call needs. */
+  /** In a preview: the value to pass as `confirm` to make the change. */
   readonly confirm?: string
-  /** Of a preview, if the verb has none of its own. */
+  /** In a preview: the state before the change, if the command has no preview of its own. */
   readonly present?: PresentState
   readonly command: string
 }
 
-type Content = Omit<CallResult, 'notes' | 'warnings' | 'command'>
+type CallContent = Omit<CallResult, 'notes' | 'warnings' | 'command'>
 
 /**
- * Runs a call of `callOf`. It uses no files, and connects only to servers of the cluster.
+ * Runs an admin call. It uses no files, and connects only to servers of the cluster.
  * @throws MqError, ClientError; `callErrorOf` describes them
  */
 export async function callVerb(call: Call, context: CallContext): Promise<CallResult> {
-  const collected = new Collected(context)
-  const verbContext = spelledContext(verbContextOf(call, context, collected))
+  const collected = new OutputCollector(context)
+  const verbContext = withTranslatedOutput(verbContextOf(call, context, collected))
   const rowsOf = async (reading: Call): Promise<readonly Row[]> => {
     const { rows = [], warnings } = await callVerb(reading, { ...context, onEvent: undefined })
     for (const text of warnings) if (!collected.warnings.includes(text)) collected.warn(text)
@@ -77,7 +77,7 @@ export async function callVerb(call: Call, context: CallContext): Promise<CallRe
   }
   try {
     await checkAddresses(call, verbContext)
-    const content = await contentOf(call, verbContext, collected)
+    const content = await runForContent(call, verbContext, collected)
     const present = call.isPreview ? await presentStateOf(call, rowsOf) : undefined
     const { rows, notes, warnings } = collected
     return {
@@ -89,11 +89,17 @@ export async function callVerb(call: Call, context: CallContext): Promise<CallRe
       command: commandOf(call),
     }
   } catch (error) {
-    throw verbContext.spelling.inError(await withCauseOfMissingTopic(new Cluster(context.client), error))
+    throw verbContext.spelling.translateError(
+      await withCauseOfMissingTopic(new Cluster(context.client), error),
+    )
   }
 }
 
-async function contentOf(call: Call, context: VerbContext, collected: Collected): Promise<Content> {
+async function runForContent(
+  call: Call,
+  context: VerbContext,
+  collected: OutputCollector,
+): Promise<CallContent> {
   const { offer, isPreview } = call
   const { verb } = offer
   const { spelling } = context
@@ -101,54 +107,54 @@ async function contentOf(call: Call, context: VerbContext, collected: Collected)
   const confirm = verb.destroys?.(call.input)
   if (isPreview && offer.ownPreview === undefined) {
     const preview = await verb.question?.(context, input)
-    const text = preview ? spelling.inText(preview.text) : effectOf(call)
+    const text = preview ? spelling.translateText(preview.text) : effectTextOf(call)
     return { ...preview, text, ...(confirm !== undefined && { confirm }) }
   }
   if (!isPreview && confirm !== undefined && !spelling.confirms(call.confirm, confirm))
-    throw new MqError('invalidParameter', `${effectOf(call)} To confirm it, set confirm to "${confirm}".`)
-  const output = await spelledOutput(spelling, await verb.run(context, input))
-  if (output.kind === 'table' && output.note !== undefined) collected.note(textOf(output.note))
+    throw new MqError('invalidParameter', `${effectTextOf(call)} To confirm it, set confirm to "${confirm}".`)
+  const output = await translateOutput(spelling, await verb.run(context, input))
+  if (output.kind === 'table' && output.note !== undefined) collected.note(joinLines(output.note))
   return {
-    ...shownOf(output),
+    ...contentOfOutput(output),
     ...(output.failure !== undefined && { failure: output.failure }),
     ...(isPreview && confirm !== undefined && { confirm }),
   }
 }
 
-function effectOf(call: Call): string {
+function effectTextOf(call: Call): string {
   const { does, verb } = call.offer
   return verb.effect?.(call.input) ?? `This would ${does ?? verb.about}: ${commandOf(call)}`
 }
 
-function shownOf(output: Output): Content {
+function contentOfOutput(output: Output): CallContent {
   if (output.kind === 'record') return { record: output.record }
   if (output.kind === 'check')
     return { text: output.text, record: { state: output.state, ...output.figures } }
   const record = 'record' in output && output.record ? { record: output.record as Row } : {}
-  if (output.kind === 'done') return { text: textOf(output.text), ...record }
+  if (output.kind === 'done') return { text: joinLines(output.text), ...record }
   return { rows: output.jsonRows ?? output.rows, columns: output.columns, ...record }
 }
 
-function textOf(lines: Lines): string {
+function joinLines(lines: Lines): string {
   return [lines].flat().join('\n')
 }
 
-/** What a verb prints beside its result. */
-class Collected {
+/** Collects the rows, notes and warnings that a command prints while it runs. */
+class OutputCollector {
   readonly rows: Row[] = []
   readonly notes: string[] = []
   readonly warnings: string[] = []
   readonly #onEvent: CallContext['onEvent']
-  readonly #full = new AbortController()
+  readonly #limitReached = new AbortController()
   #characters = 0
 
   constructor({ onEvent }: CallContext) {
     this.#onEvent = onEvent
   }
 
-  /** Aborted when no more rows are taken. */
-  get fullSignal(): AbortSignal {
-    return this.#full.signal
+  /** Aborted when the limit for collected rows is reached. */
+  get limitSignal(): AbortSignal {
+    return this.#limitReached.signal
   }
 
   print(row: Row): void {
@@ -156,16 +162,16 @@ class Collected {
     else if (this.rows.length < ROWS_MAX && this.#characters < ROW_CHARACTERS_MAX) {
       this.rows.push(row)
       this.#characters += JSON.stringify(row).length
-    } else if (!this.#full.signal.aborted) {
+    } else if (!this.#limitReached.signal.aborted) {
       this.warnings.push(
         `Only the first ${this.rows.length} rows are returned. Ask for fewer, or for a stream.`,
       )
-      this.#full.abort()
+      this.#limitReached.abort()
     }
   }
 
   note(text: string): void {
-    // hints about keys are for terminals
+    // Hints about keyboard shortcuts only make sense in a terminal.
     if (text !== '' && !text.includes('Ctrl+C') && this.notes.length < LINES_MAX) this.notes.push(text)
   }
 
@@ -175,11 +181,11 @@ class Collected {
   }
 }
 
-/** Waits for the reader of the events before each request. */
+/** A `Cluster` with backpressure: each broker request waits until the caller has read the earlier events. */
 class PacedCluster extends Cluster {
   readonly #whenRead: () => Promise<void>
 
-  constructor(client: Client, whenRead: () => Promise<void>, hints: Hints) {
+  constructor(client: Client, whenRead: () => Promise<void>, hints: NoticeSink) {
     super(client, hints)
     this.#whenRead = whenRead
   }
@@ -198,12 +204,12 @@ class PacedCluster extends Cluster {
 function verbContextOf(
   { isChange, isPreview }: Call,
   context: CallContext,
-  collected: Collected,
+  collected: OutputCollector,
 ): VerbContext {
   const { client, clock, user, reach, onEvent } = context
   const whenRead = async (): Promise<void> => {
     await context.whenRead?.()
-    // a change stops only where its verb checks the signal, so that it is not left half done
+    // A change stops only where its command checks the signal, so that it is not left half done.
     if (!isChange && context.signal.aborted) throw new MqError('closed', 'The call was aborted.')
   }
   const notify = (text: string): void => collected.note(text)
@@ -214,13 +220,13 @@ function verbContextOf(
   const dialects = new Dialects(context.dialects, clock, client)
   return {
     dialects,
-    spelling: new Spelling(dialects, warn),
+    spelling: new NameTranslator(dialects, warn),
     cluster: new PacedCluster(client, whenRead, { notify, warn }),
     clock,
     user,
     reach,
-    // a change or a preview continues when the row limit is reached, so that its counts are complete
-    signal: isChange || isPreview ? context.signal : AbortSignal.any([context.signal, collected.fullSignal]),
+    // A change or a preview continues when the row limit is reached, so that its counts are complete.
+    signal: isChange || isPreview ? context.signal : AbortSignal.any([context.signal, collected.limitSignal]),
     isJson: true,
     get store() {
       return noFiles()

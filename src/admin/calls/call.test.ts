@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { describe, it } from 'node:test'
 import { shellWord } from '../../base/written/shell-word.ts'
-import { offers, verbs } from '../../server/offers.ts'
+import { apiVerbs, verbs } from '../../server/offers.ts'
 import { offerNamed } from '../../server/test-kit/test-requests.ts'
 import { type Call, callOf, commandOf } from './call.ts'
 import { ADDRESS_OPTIONS } from './known-addresses.ts'
@@ -15,12 +15,12 @@ function call(words: string, options: Readonly<Record<string, unknown>>): Call {
 
 describe('the offered verbs', () => {
   it('all exist', () => {
-    assert.equal(new Set(offers.map(({ words }) => words)).size, verbs.filter(({ api }) => api).length)
+    assert.equal(new Set(apiVerbs.map(({ words }) => words)).size, verbs.filter(({ api }) => api).length)
     for (const { api, mcp, name } of verbs) assert.ok(api || !mcp, `${name} is a tool, but has no api`)
   })
 
   it('have no option with a file, and none with an address that is not checked', () => {
-    const wrong = offers.flatMap(({ options, words }) =>
+    const wrong = apiVerbs.flatMap(({ options, words }) =>
       Object.entries(options)
         .filter(
           ([name, { about, form }]) =>

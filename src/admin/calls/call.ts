@@ -1,22 +1,22 @@
 import { MqError } from '../../base/errors.ts'
 import { shellWord } from '../../base/written/shell-word.ts'
 import { flagOf, inputOf } from '../option.ts'
-import type { Offer } from './offers.ts'
+import type { ApiVerb } from './offers.ts'
 
-/** Options whose values are never repeated in an answer. */
-const SECRETS: ReadonlySet<string> = new Set(['password'])
+/** Options whose values are secret and never echoed in a response. */
+const SECRET_OPTIONS: ReadonlySet<string> = new Set(['password'])
 
-/** Names of settings whose values are never repeated either. */
+/** Matches the names of secret settings, whose values are never echoed in a response. */
 const SECRET_SETTING = /(secret|password|credentials|initAuthenticationUser)$/i
 
-/** A call of an offered verb whose options are valid. */
+/** A validated request to run an admin command through the HTTP API or MCP. */
 export interface Call {
-  readonly offer: Offer
-  /** Texts of the options of the verb. */
+  readonly offer: ApiVerb
+  /** The option values as the caller sent them, by option name. */
   readonly given: Readonly<Record<string, string>>
   readonly input: Readonly<Record<string, unknown>>
   readonly isPreview: boolean
-  /** Whether it can change something. Read-only modes refuse such a call. */
+  /** Whether the call can change the cluster. Read-only modes refuse such a call. */
   readonly isChange: boolean
   readonly confirm: string | undefined
 }
@@ -26,8 +26,8 @@ export interface Call {
  * @param options strings, numbers and booleans by name; `null` counts as left out
  * @throws MqError invalidParameter
  */
-export function callOf(offer: Offer, options: Readonly<Record<string, unknown>>): Call {
-  const { preview, confirm, ...texts } = textsOf(offer, options)
+export function callOf(offer: ApiVerb, options: Readonly<Record<string, unknown>>): Call {
+  const { preview, confirm, ...texts } = optionTextsOf(offer, options)
   const { ownPreview, changesWith, verb } = offer
   const isAsked = preview !== undefined && offer.options.preview?.parse('preview', preview) === true
   const given = {
@@ -44,16 +44,16 @@ export function callOf(offer: Offer, options: Readonly<Record<string, unknown>>)
 }
 
 /**
- * The values of options as a command line would have them.
+ * Converts option values to strings, as on a command line.
  * @throws MqError invalidParameter for an unknown option, a list or an object
  */
-export function textsOf(
-  offer: Pick<Offer, 'words' | 'options'>,
+export function optionTextsOf(
+  offer: Pick<ApiVerb, 'words' | 'options'>,
   options: Readonly<Record<string, unknown>>,
 ): Record<string, string> {
   const texts: Record<string, string> = {}
   for (const [name, value] of Object.entries(options)) {
-    if (!Object.hasOwn(offer.options, name)) throw unknownOption(offer, name)
+    if (!Object.hasOwn(offer.options, name)) throw unknownOptionError(offer, name)
     if (value === null || value === undefined) continue
     if (typeof value !== 'string' && typeof value !== 'number' && typeof value !== 'boolean')
       throw new MqError('invalidParameter', `${name} must be a string, a number or a boolean.`)
@@ -62,7 +62,7 @@ export function textsOf(
   return texts
 }
 
-function unknownOption({ words, options }: Pick<Offer, 'words' | 'options'>, name: string): MqError {
+function unknownOptionError({ words, options }: Pick<ApiVerb, 'words' | 'options'>, name: string): MqError {
   const known = Object.keys(options).join(', ') || 'none'
   return new MqError(
     'invalidParameter',
@@ -75,8 +75,8 @@ export function commandOf({ offer: { verb, words }, given, input }: Call): strin
   const flags = Object.entries(verb.options).flatMap(([name, { fallback, form }]) => {
     const text = given[name]
     if (text === undefined || verb.positional.includes(name)) return []
-    if (SECRETS.has(name)) return [`--${flagOf(name)}-file -`]
-    if (form === '') return input[name] === fallback ? [] : [switchOf(name, input[name] === true)]
+    if (SECRET_OPTIONS.has(name)) return [`--${flagOf(name)}-file -`]
+    if (form === '') return input[name] === fallback ? [] : [booleanFlagOf(name, input[name] === true)]
     return [`--${flagOf(name)}${text.startsWith('-') ? '=' : ' '}${shellWord(text)}`]
   })
   const shown =
@@ -89,6 +89,6 @@ export function commandOf({ offer: { verb, words }, given, input }: Call): strin
   return ['ternmq', words, ...rest].join(' ')
 }
 
-function switchOf(name: string, isOn: boolean): string {
+function booleanFlagOf(name: string, isOn: boolean): string {
   return `--${isOn ? '' : 'no-'}${flagOf(name)}`
 }

@@ -8,13 +8,13 @@ import type { Call } from './call.ts'
 export const ADDRESS_OPTIONS: readonly string[] = ['broker', 'slave']
 
 /**
- * A caller must not make this process connect, and send signed requests, to a host of its choice.
- * @throws MqError invalidParameter for an address that is not one of the cluster
+ * Rejects addresses outside the cluster, so that a caller cannot direct signed requests to a host of its choice.
+ * @throws MqError invalidParameter
  */
 export async function checkAddresses({ given }: Call, context: VerbContext): Promise<void> {
   for (const name of ADDRESS_OPTIONS) {
     const wanted = given[name]
-    if (!wanted?.includes(':') || (await isOfCluster(wanted, context))) continue
+    if (!wanted?.includes(':') || (await isClusterAddress(wanted, context))) continue
     throw new MqError(
       'invalidParameter',
       `${name}: no server of the cluster has the address ${wanted.slice(0, 100)}. broker replication shows all brokers.`,
@@ -22,7 +22,7 @@ export async function checkAddresses({ given }: Call, context: VerbContext): Pro
   }
 }
 
-async function isOfCluster(wanted: string, { clock, cluster }: VerbContext): Promise<boolean> {
+async function isClusterAddress(wanted: string, { clock, cluster }: VerbContext): Promise<boolean> {
   const { namesrvAddresses } = cluster.client.admin
   if (namesrvAddresses.includes(wanted)) return true
   const isWanted = ({ address }: { readonly address: string }): boolean => address === wanted

@@ -2,7 +2,7 @@ import type { Option, OptionTable } from '../option.ts'
 
 /** The JSON Schema of an option. */
 export function schemaOf({ about, fallback, form }: Option<unknown>): object {
-  // only a flag can be repeated
+  // Only a command-line flag can be repeated, so drop that sentence from the API description.
   const description = about.replace(/\. Can be repeated$/, '')
   const initial = fallback === undefined ? {} : { default: fallback }
   if (form === '' || form === '<true|false>') return { type: 'boolean', description, ...initial }

@@ -3,16 +3,16 @@ import type { Row } from '../verb.ts'
 import { type Call, callOf, commandOf } from './call.ts'
 import { callErrorOf } from './call-error.ts'
 
-/** What is there before a change. */
+/** The current state of the thing that a change would modify, shown in the change's preview. */
 export interface PresentState {
   readonly rows: readonly Row[]
-  /** Describes the rows, or why there are none. */
+  /** A sentence that describes the rows, or says why there are none. */
   readonly about: string
 }
 
 /**
- * Undefined if the preview of the verb is enough. A user may be allowed to change what it may not read.
- * @param rowsOf runs a call that only reads
+ * Reads the current state for a change's preview, if the command needs that. The user may lack read permission.
+ * @param rowsOf runs a read-only call
  */
 export async function presentStateOf(
   { given, offer: { present } }: Call,

@@ -4,7 +4,7 @@ import { proseText, recordText, tableText } from '../output/table-text.ts'
 import { stateText } from '../output/terminal.ts'
 import type { Lines, Output, Row } from '../verb.ts'
 import type { CliEnvironment } from './environment.ts'
-import { Styled, show } from './screen.ts'
+import { StyledText, show } from './screen.ts'
 
 /** How a result is printed. */
 interface PrintOptions {
@@ -12,7 +12,7 @@ interface PrintOptions {
   readonly environment: CliEnvironment
   /** Sentence for a table without rows. */
   readonly empty?: string | undefined
-  /** Whether JSON is printed on one line, as the verb has printed other lines before. */
+  /** Whether to print JSON on one line, because the command has already streamed other JSON lines. */
   readonly isLine?: boolean
 }
 
@@ -24,7 +24,7 @@ export function printOutput(
   if (isJson) show(environment, `${JSON.stringify(jsonOf(output), undefined, isLine ? 0 : 2)}\n`)
   else {
     const text = textOf(output, environment, empty)
-    if (text !== '') show(environment, new Styled(`${text}\n`))
+    if (text !== '') show(environment, new StyledText(`${text}\n`))
   }
 }
 
@@ -59,7 +59,7 @@ function checkText(
   return `${stateText(state, environment)}: ${terminalText(after === '' ? text : `${text} | ${after}`)}`
 }
 
-/** Figures in the format of Nagios plugins. */
+/** Formats figures as the performance data of Nagios plugins. */
 function figuresText(figures: Row): string {
   return Object.entries(figures)
     .map(([name, value]) => `${name}=${value}`)

@@ -8,7 +8,7 @@ import type { CliEnvironment } from './environment.ts'
 import { show } from './screen.ts'
 
 /**
- * Adds only the called verbs, so that a command starts faster: those of a noun, or one shortcut.
+ * Registers only the commands of the typed noun or shortcut, so that the CLI starts faster.
  * @param onDone called with the exit code
  */
 export function addCalledVerbs(
@@ -29,8 +29,8 @@ function addSharedOptions(program: Command): void {
 }
 
 /**
- * Adds the commands of operators to the command line.
- * @param verbs those that can be called; of the others, help lists the nouns and shortcuts
+ * Registers the admin commands with the CLI.
+ * @param verbs the loaded commands; help lists only the nouns and shortcuts of the rest
  * @param onDone called with the exit code
  */
 export function addAdminCommands(
@@ -44,7 +44,7 @@ export function addAdminCommands(
   for (const [noun, about] of Object.entries(environment.commands.nouns)) {
     const heading = rocketmqNouns.has(noun) ? 'RocketMQ only:' : 'Cluster commands:'
     program.commandsGroup(heading)
-    // `ternmq broker` without a verb starts a broker, so it is a command already
+    // `ternmq broker` alone starts a broker, so that command exists already.
     const server = program.commands.find((each) => each.name() === noun)
     const command = server ? withVerbsFirst(server) : addNoun(program, noun, about)
     listed.push(server ? new Command(noun).description(about).helpGroup(heading) : command)
@@ -67,14 +67,14 @@ export function addAdminCommands(
     })
 }
 
-/** Adds a command without options for each shortcut whose verb is not loaded. */
+/** Adds a placeholder command for each shortcut whose code is not loaded, so that help lists it. */
 function listShortcuts(program: Command, environment: CliEnvironment): void {
   const added = new Set(program.commands.map((each) => each.name()))
   for (const [name, about] of Object.entries(environment.commands.shortcuts))
     if (!added.has(name)) program.command(name).description(about)
 }
 
-/** Lists nouns in help in their order, also those that are listed as servers above. */
+/** Lists the command groups (nouns) in help in their order, including those that also start a server. */
 function listNouns(program: Command, nounCommands: readonly Command[]): void {
   program.configureHelp({
     ...program.configureHelp(),
@@ -88,7 +88,7 @@ function listNouns(program: Command, nounCommands: readonly Command[]): void {
   })
 }
 
-/** Lets the help of a server list its verbs above its many settings. */
+/** Makes the help of a server command list its subcommands above its many settings. */
 function withVerbsFirst(server: Command): Command {
   return server.configureHelp({
     ...server.configureHelp(),
@@ -104,7 +104,7 @@ function withVerbsFirst(server: Command): Command {
 function addNoun(program: Command, noun: string, about: string): Command {
   const command = program.command(noun).description(about)
   command.showHelpAfterError(`(See ternmq ${noun} --help.)`)
-  // for `ternmq topic -n ... list`
+  // Accept shared options before the subcommand too: `ternmq topic -n ... list`.
   for (const option of sharedOptions()) command.addOption(option.hideHelp())
   return command
 }
@@ -124,7 +124,7 @@ function addMqadmin(program: Command, environment: CliEnvironment, onDone: (exit
     })
 }
 
-/** Features that only RocketMQ has; listed last. */
+/** Command groups for features that only RocketMQ has. Help lists them last. */
 const rocketmqNouns: ReadonlySet<string> = new Set(['controller', 'container', 'rocksdb'])
 
 /** Options of every verb. They are also accepted before the verb. */
@@ -136,8 +136,10 @@ interface SharedFlags {
 
 function sharedOptions(): Option[] {
   return [
-    single(new Option('-n, --namesrv <addresses>', 'NameServers of the cluster, host:port joined by ;')),
-    single(new Option('--context <name>', 'use the cluster of this context (see ternmq context)')),
+    rejectRepeats(
+      new Option('-n, --namesrv <addresses>', 'NameServers of the cluster, host:port joined by ;'),
+    ),
+    rejectRepeats(new Option('--context <name>', 'use the cluster of this context (see ternmq context)')),
     new Option('--json', 'print JSON'),
   ]
 }
@@ -161,20 +163,20 @@ function addVerb(
   }
   for (const option of sharedOptions()) command.addOption(option)
   command.showHelpAfterError(`(${usageOf(parent, command)}. See --help.)`)
-  // a verb that only prints alternatives accepts the arguments of mqadmin
+  // A command that only prints alternatives must accept any mqadmin arguments.
   if (verb.isLocal && Object.keys(verb.options).length === 0)
     command.allowExcessArguments().allowUnknownOption()
   if (verb.destroys) command.option('--yes', 'do not ask for confirmation')
   command.action(async (...args: unknown[]) => {
     const own = args[verb.positional.length] as Readonly<Record<string, unknown>>
     const flags = { ...parent.parent?.opts(), ...parent.opts(), ...own }
-    const given = givenOf(verb, args.slice(0, verb.positional.length), flags)
+    const given = optionTextsOf(verb, args.slice(0, verb.positional.length), flags)
     const namesrv = await namesrvOf(environment, {
-      namesrv: textOf(flags.namesrv),
-      context: textOf(flags.context),
+      namesrv: stringOrUndefined(flags.namesrv),
+      context: stringOrUndefined(flags.context),
     })
     const options = { namesrv, isJson: flags.json === true, isSure: flags.yes === true }
-    // help needs no client
+    // Imported lazily, so that printing help does not load the client.
     const { runVerb } = await import('./run-verb.ts')
     onDone(await runVerb(verb, given, { options, environment }))
   })
@@ -201,26 +203,26 @@ function commandOption(
     option.argParser((next, before: string | undefined) =>
       before === undefined ? next : before + joiner + next,
     )
-  else if (form !== '') single(option)
+  else if (form !== '') rejectRepeats(option)
   return isRequired ? option.makeOptionMandatory() : option
 }
 
-/** Lets an option refuse a second value, which would silently replace the first one. */
-function single(option: Option): Option {
+/** Makes an option reject a second value, which would silently replace the first one. */
+function rejectRepeats(option: Option): Option {
   return option.argParser((next, before: string | undefined) => {
     if (before === undefined || before === next) return next
     throw new MqError('invalidParameter', `${option.long} is given twice with different values. Remove one.`)
   })
 }
 
-function givenOf(
+function optionTextsOf(
   verb: Verb,
   positional: readonly unknown[],
   flags: Readonly<Record<string, unknown>>,
 ): Record<string, string> {
   const given: Record<string, string> = {}
   for (const [index, name] of verb.positional.entries()) {
-    const value = textOf(positional[index])
+    const value = stringOrUndefined(positional[index])
     if (value !== undefined) given[name] = value
   }
   for (const name of Object.keys(verb.options)) {
@@ -230,6 +232,6 @@ function givenOf(
   return given
 }
 
-function textOf(value: unknown): string | undefined {
+function stringOrUndefined(value: unknown): string | undefined {
   return typeof value === 'string' ? value : undefined
 }

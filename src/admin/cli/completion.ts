@@ -3,7 +3,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Verb } from '../verb.ts'
 import { mqadminEntries } from './mqadmin.ts'
 
-const shells: Readonly<Record<string, (places: readonly Place[]) => string>> = {
+const shells: Readonly<Record<string, (places: readonly CompletionNode[]) => string>> = {
   bash: bashScript,
   zsh: zshScript,
   fish: fishScript,
@@ -15,37 +15,37 @@ const shells: Readonly<Record<string, (places: readonly Place[]) => string>> = {
  */
 export function completionScript(program: Command, shell: string, verbs: readonly Verb[]): string {
   const script = shells[shell]
-  if (script) return script(placesOf(program, verbs))
+  if (script) return script(completionNodesOf(program, verbs))
   throw new MqError(
     'invalidParameter',
     `shell must be one of ${Object.keys(shells).join(', ')}, got "${shell}"`,
   )
 }
 
-/** Words with their descriptions. */
-type Words = readonly (readonly [word: string, about: string])[]
+/** Words that the shell can complete, with their descriptions. */
+type CompletionWords = readonly (readonly [word: string, about: string])[]
 
-/** A command, and the words that can follow it. */
-interface Place {
+/** A command with the subcommands and flags that can follow it, for shell completion. */
+interface CompletionNode {
   readonly path: string
-  readonly commands: Words
-  readonly flags: Words
-  /** Flags with a value, and the allowed values. Empty if any value is allowed. */
+  readonly commands: CompletionWords
+  readonly flags: CompletionWords
+  /** The flags that take a value, each with its allowed values (empty if any value is allowed). */
   readonly values: readonly (readonly [flag: string, values: readonly string[]])[]
-  /** Whether one of its arguments is a file or folder. */
+  /** Whether one of the command's arguments is a file or folder. */
   readonly takesPath: boolean
 }
 
 const PATH_ARGUMENTS: ReadonlySet<string> = new Set(['file', 'dir', 'target'])
 
-/** Prints the names of contexts. */
-const CONTEXTS = 'ternmq context list --names 2>/dev/null'
+/** The shell command that prints the names of the saved cluster contexts. */
+const LIST_CONTEXTS_COMMAND = 'ternmq context list --names 2>/dev/null'
 
-/** The word before the name of a context, after the path of its command. */
-const BEFORE_CONTEXT = "*' --context'|'context use use'|'context remove remove'"
+/** A shell `case` pattern that matches where a context name comes next: the command path plus the last word. */
+const CONTEXT_NAME_PATTERN = "*' --context'|'context use use'|'context remove remove'"
 
-function placesOf(program: Command, verbs: readonly Verb[]): Place[] {
-  const places: Place[] = []
+function completionNodesOf(program: Command, verbs: readonly Verb[]): CompletionNode[] {
+  const places: CompletionNode[] = []
   const visit = (command: Command, path: string): void => {
     const commands = command.commands.map((each) => [each.name(), each.description()] as const)
     const options = command.options.filter(({ long, hidden }) => long !== undefined && !hidden)
@@ -77,25 +77,25 @@ function valuesOf({ flags }: Option): readonly string[] {
   return form.includes('|') ? form.split('|') : []
 }
 
-function bashScript(places: readonly Place[]): string {
-  const words = ({ commands, flags }: Place): string =>
+function bashScript(places: readonly CompletionNode[]): string {
+  const words = ({ commands, flags }: CompletionNode): string =>
     [...commands, ...flags].map(([word]) => word).join(' ')
   return `_ternmq() {
   local cur="\${COMP_WORDS[COMP_CWORD]}" at='' next='' i
   for ((i = 1; i < COMP_CWORD; i++)); do
     next="\${at:+$at }\${COMP_WORDS[i]}"
     case "$next" in
-      ${patterns(places)}) at="$next" ;;
+      ${commandPathPattern(places)}) at="$next" ;;
     esac
   done
   case "$at \${COMP_WORDS[COMP_CWORD-1]}" in
-    ${BEFORE_CONTEXT}) COMPREPLY=()
-      while read -r next; do [[ "$next" == "$cur"* ]] && COMPREPLY+=("$next"); done < <(${CONTEXTS})
+    ${CONTEXT_NAME_PATTERN}) COMPREPLY=()
+      while read -r next; do [[ "$next" == "$cur"* ]] && COMPREPLY+=("$next"); done < <(${LIST_CONTEXTS_COMMAND})
       return 0 ;;
 ${valueCases(places, (values) => `COMPREPLY=(${values.length > 0 ? `$(compgen -W '${values.join(' ')}' -- "$cur")` : ''}); return`)}
   esac
   case "$at" in
-    ${patterns(places.filter(({ takesPath }) => takesPath))}) [[ "$cur" == -* ]] || { COMPREPLY=(); return; } ;;
+    ${commandPathPattern(places.filter(({ takesPath }) => takesPath))}) [[ "$cur" == -* ]] || { COMPREPLY=(); return; } ;;
   esac
   next=''
   case "$at" in
@@ -108,8 +108,8 @@ complete -o default -F _ternmq ternmq
 `
 }
 
-function zshScript(places: readonly Place[]): string {
-  const described = ({ commands, flags }: Place): string =>
+function zshScript(places: readonly CompletionNode[]): string {
+  const described = ({ commands, flags }: CompletionNode): string =>
     [...commands, ...flags].map(([word, about]) => quoted(`${word}:${about}`)).join(' ')
   return `#compdef ternmq
 _ternmq() {
@@ -118,15 +118,15 @@ _ternmq() {
   for ((i = 2; i < CURRENT; i++)); do
     next="\${at:+$at }\${words[i]}"
     case "$next" in
-      ${patterns(places)}) at="$next" ;;
+      ${commandPathPattern(places)}) at="$next" ;;
     esac
   done
   case "$at \${words[CURRENT-1]}" in
-    ${BEFORE_CONTEXT}) compadd -- \${(f)"$(${CONTEXTS})"}; return ;;
+    ${CONTEXT_NAME_PATTERN}) compadd -- \${(f)"$(${LIST_CONTEXTS_COMMAND})"}; return ;;
 ${valueCases(places, (values) => (values.length > 0 ? `compadd ${values.join(' ')}; return` : '_files; return'))}
   esac
   case "$at" in
-    ${patterns(places.filter(({ takesPath }) => takesPath))}) [[ "\${words[CURRENT]}" == -* ]] || { _files; return; } ;;
+    ${commandPathPattern(places.filter(({ takesPath }) => takesPath))}) [[ "\${words[CURRENT]}" == -* ]] || { _files; return; } ;;
   esac
   case "$at" in
 ${places.map((place) => `    '${place.path}') those=(${described(place)}) ;;`).join('\n')}
@@ -137,17 +137,17 @@ if [ "$funcstack[1]" = _ternmq ]; then _ternmq "$@"; else compdef _ternmq ternmq
 `
 }
 
-function fishScript(places: readonly Place[]): string {
+function fishScript(places: readonly CompletionNode[]): string {
   const lines = places.flatMap(({ path, commands, flags, values, takesPath }) => {
     const when = `complete -c ternmq -n 'test (__ternmq_at) = "${path}"'`
     const valuesOfFlag = new Map(values)
     return [
       ...(takesPath ? [`${when} -F`] : []),
-      ...(/^context (use|remove)$/.test(path) ? [`${when} -a '(${CONTEXTS})'`] : []),
+      ...(/^context (use|remove)$/.test(path) ? [`${when} -a '(${LIST_CONTEXTS_COMMAND})'`] : []),
       ...values.flatMap(([flag]) => (/^-\w$/.test(flag) ? [`${when} -s ${flag.slice(1)} -r -F`] : [])),
       ...commands.map(([word, about]) => `${when} -a ${word} -d ${quoted(about)}`),
       ...flags.map(([flag, about]) => {
-        const given = flag === '--context' ? [`(${CONTEXTS})`] : valuesOfFlag.get(flag)
+        const given = flag === '--context' ? [`(${LIST_CONTEXTS_COMMAND})`] : valuesOfFlag.get(flag)
         const value = given ? ` -r${given.length > 0 ? ` -f -a '${given.join(' ')}'` : ' -F'}` : ''
         return `${when} -l ${flag.slice(2)}${value} -d ${quoted(about)}`
       }),
@@ -168,11 +168,11 @@ ${lines.join('\n')}
 }
 
 /** Paths of all commands, as a pattern for `case`. */
-function patterns(places: readonly Place[]): string {
+function commandPathPattern(places: readonly CompletionNode[]): string {
   return places.flatMap(({ path }) => (path === '' ? [] : [`'${path}'`])).join('|')
 }
 
-function valueCases(places: readonly Place[], act: (values: readonly string[]) => string): string {
+function valueCases(places: readonly CompletionNode[], act: (values: readonly string[]) => string): string {
   return places
     .flatMap(({ path, values }) => values.map(([flag, words]) => `    '${path} ${flag}') ${act(words)} ;;`))
     .join('\n')

@@ -62,10 +62,10 @@ export function addContexts(program: Command, environment: CliEnvironment): void
           : `Commands now use ${name} (${namesrvByName.get(name)}).\n`,
       )
     })
-  addRemoval(command, environment)
+  addRemoveCommand(command, environment)
 }
 
-function addRemoval(command: Command, environment: CliEnvironment): void {
+function addRemoveCommand(command: Command, environment: CliEnvironment): void {
   command
     .command('remove <name>')
     .description('remove a context')

@@ -1,28 +1,25 @@
 import type { Document } from 'yaml'
 import { MqError, messageOf } from '../../base/errors.ts'
-import { writtenText } from '../../base/written/text.ts'
+import { decodeUserText } from '../../base/written/text.ts'
 import type { CliEnvironment } from './environment.ts'
 
-/**
- * Clusters by name, for commands without an address. Stored in `contexts.yaml` of the configuration
- * folder.
- */
+/** Named clusters for commands that are given no address. Stored in `contexts.yaml` in the config folder. */
 export interface Contexts {
   readonly current: string | undefined
   readonly namesrvByName: ReadonlyMap<string, string>
 }
 
-/** Default address: that of `ternmq start`. */
+/** The default NameServer address, where `ternmq start` listens. */
 export const NAMESRV_DEFAULT = '127.0.0.1:9876'
 
 /** @throws MqError invalidParameter when the file is not a contexts file */
 export async function readContexts(environment: CliEnvironment): Promise<Contexts> {
-  const content = environment.readFileIfThere(pathOf(environment))
+  const content = environment.readFileIfThere(contextsPathOf(environment))
   if (!content) return { current: undefined, namesrvByName: new Map() }
-  // loaded for this file alone: it takes longer than most commands
+  // Imported lazily, because loading the YAML parser takes longer than most commands.
   const { readYaml } = await import('../formats/yaml/yaml-value.ts')
   try {
-    const file = readYaml({ path: pathOf(environment), content, kind: 'invalidParameter' })
+    const file = readYaml({ path: contextsPathOf(environment), content, kind: 'invalidParameter' })
     const { contexts, current } = file.fields(['current', 'contexts'])
     const namesrvByName = new Map([...contexts.table()].map(([name, at]) => [name, at.text()]))
     return { current: current.given?.text(), namesrvByName }
@@ -33,21 +30,21 @@ export async function readContexts(environment: CliEnvironment): Promise<Context
   }
 }
 
-/** Changes only what differs, so that comments stay. */
+/** Saves the contexts. Edits only the changed entries, so that comments in the file are kept. */
 export async function writeContexts(
   environment: CliEnvironment,
   { current, namesrvByName }: Contexts,
 ): Promise<void> {
-  const path = pathOf(environment)
+  const path = contextsPathOf(environment)
   const { isMap, parseDocument, Scalar, YAMLMap } = await import('yaml')
   const before = await readContexts(environment)
   const content = environment.readFileIfThere(path) ?? Buffer.alloc(0)
-  const text = writtenText({ path, content, kind: 'invalidParameter' })
+  const text = decodeUserText({ path, content, kind: 'invalidParameter' })
   const document: Document = parseDocument(text, { schema: 'failsafe' })
   if (!isMap(document.contents)) document.contents = new YAMLMap()
   if (current === undefined) document.delete('current')
   else if (current !== before.current) {
-    // without quotes, these names would be read as no value
+    // YAML would read these names as null unless they are quoted.
     const isNothing = /^(null|~|)$/i.test(current)
     document.set(
       'current',
@@ -82,7 +79,7 @@ export async function namesrvOf(
   throw unknownContext(name, namesrvByName)
 }
 
-/** The error for a context that does not exist, with the existing ones. */
+/** Builds the error for an unknown context name. It lists the existing contexts. */
 export function unknownContext(
   name: string,
   contexts: ReadonlyMap<string, string>,
@@ -93,6 +90,6 @@ export function unknownContext(
   return new MqError('notFound', text)
 }
 
-function pathOf({ configDir }: CliEnvironment): string {
+function contextsPathOf({ configDir }: CliEnvironment): string {
   return `${configDir}/contexts.yaml`
 }

@@ -8,10 +8,7 @@ import type { Machine } from '../reports/capacity/machine.ts'
 import type { StoreTool } from '../store-tool.ts'
 import type { Verb, VerbContext } from '../verb.ts'
 
-/**
- * Everything outside that the command line uses. `server` implements it with the process, tests
- * with their own.
- */
+/** The CLI's access to terminal, files and network. `server` implements it with the process; tests fake it. */
 export interface CliEnvironment extends Terminal {
   /** Folder for contexts: `$XDG_CONFIG_HOME/ternmq`, else `~/.config/ternmq`. */
   readonly configDir: string
@@ -19,7 +16,7 @@ export interface CliEnvironment extends Terminal {
   readonly log: Logger
   readonly dialects: readonly Dialect[]
   readonly modules: VerbContext['modules']
-  /** Those of the core and of all modules. */
+  /** The admin commands of the core and of all modules. */
   readonly commands: {
     readonly nouns: Readonly<Record<string, string>>
     readonly shortcuts: Readonly<Record<string, string>>
@@ -29,10 +26,10 @@ export interface CliEnvironment extends Terminal {
   readonly isErrorTerminal: boolean
   /** Aborted when the user interrupts. */
   readonly signal: AbortSignal
-  /** Commands use this and the next three methods through `screen.ts` only. */
+  /** Writes to standard output. Commands call this and the next three methods only through `screen.ts`. */
   write(text: string): void
   writeError(text: string): void
-  /** Waits while standard output is full. Default: it never is. */
+  /** Backpressure: resolves when standard output can take more text. Default: never waits. */
   readonly whenRead?: () => Promise<void>
   /** Prints a question and reads a line. */
   ask(question: string): Promise<string>
@@ -41,30 +38,30 @@ export interface CliEnvironment extends Terminal {
   /** Lets the key `q` abort `signal`, until the returned function is called. */
   listenForQuit(): () => void
   /**
-   * Reads a file in parts, until `signal` is aborted.
+   * Reads a file in chunks, until `signal` is aborted.
    * @param path `-` is standard input
-   * @throws the error of the disk
+   * @throws the file system error
    */
   readParts(path: string): AsyncIterable<Buffer>
-  /** @throws the error of the disk */
+  /** @throws the file system error */
   readFile(path: string): Buffer
   /** @returns undefined for a file that does not exist */
   readFileIfThere(path: string): Buffer | undefined
   /**
-   * Creates the folder too.
-   * @throws the error of the disk
+   * Writes a file, creating its folder if needed.
+   * @throws the file system error
    */
   writeFile(path: string, content: string): void
-  /** Loads what works in store directories. */
+  /** Lazily loads the tool for commands that work directly on a store directory. */
   storeTool(): Promise<StoreTool>
-  /** Loads what measures this machine. */
+  /** Lazily loads the code that benchmarks this machine. */
   readonly machine?: () => Promise<Machine>
   readonly schemas?: VerbContext['schemas']
   readonly rabbitmq?: () => Promise<RabbitmqLinks>
-  /** @param side `source`: with the credentials for the source of an import */
+  /** Connects to a cluster. With `side: 'source'`, uses the credentials for the source cluster of an import. */
   connect(namesrv: string, origin: ToolOrigin | undefined, side?: 'source'): Promise<Client>
   /**
-   * Opens a connection to an address, and closes it.
+   * Tests whether an address is reachable: opens a connection and closes it.
    * @throws MqError connectionLost, timeout
    */
   reach(to: Endpoint, greeting?: Buffer): Promise<void>

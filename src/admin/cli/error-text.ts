@@ -7,44 +7,47 @@ import { NothingDeletedError, type Verb } from '../verb.ts'
 /** The verb that failed. */
 export interface FailedVerb {
   readonly verb: Verb
-  /** Texts of its options. */
+  /** The option values as the user typed them. */
   readonly given: Readonly<Record<string, string>>
 }
 
 interface FailedCommand extends FailedVerb {
   readonly namesrv: string
-  /** Whether it connects with TLS. */
+  /** Whether the command connects with TLS. */
   readonly hasTls: boolean
 }
 
 /** The text of an error for a user, with a hint what to do next below it. */
 export function errorText(error: unknown, command: FailedCommand): string {
-  const plain = error instanceof ClientError ? plainText(error, command) : undefined
+  const plain = error instanceof ClientError ? rewordRocketmqError(error, command) : undefined
   if (plain !== undefined) return plain
   const hint = hintOf(error, command)
   return `${wholeMessageOf(error)}${hint === undefined ? '' : `\n  ${hint}`}`
 }
 
-/** An unconfirmed or disputed change of the catalogue has the response code of a refusal. */
-const OF_CATALOGUE = /the change (is|may or may not be) recorded|ternmq cluster resolve/
+/** Matches errors about an unconfirmed or disputed catalogue change, which have the response code of a refusal. */
+const CATALOGUE_CHANGE_ERROR = /the change (is|may or may not be) recorded|ternmq cluster resolve/
 
-/** The text of an error without hints for a terminal. It includes what the verb requires of the server. */
+/** Formats an error without terminal hints. Includes what the command requires of the server. */
 export function reasonText(error: unknown, failed: FailedVerb | undefined): string {
   if (!failed || !(error instanceof ClientError)) return wholeMessageOf(error)
   const { needs, needsCodes } = failed.verb
   const isUnmet = needs !== undefined && error.code === 'notSupported' && needsCodes.includes(error.code)
-  return plainText(error, failed)?.split('\n')[0] ?? `${wholeMessageOf(error)}${isUnmet ? `. ${needs}` : ''}`
+  return (
+    rewordRocketmqError(error, failed)?.split('\n')[0] ??
+    `${wholeMessageOf(error)}${isUnmet ? `. ${needs}` : ''}`
+  )
 }
 
 /**
  * Replaces RocketMQ error messages that are hard to understand. TernMQ brokers return the same
  * ones.
  */
-function plainText(error: ClientError, command: FailedVerb): string | undefined {
-  return textOfMissing(error) ?? textOfGiven(error, command)
+function rewordRocketmqError(error: ClientError, command: FailedVerb): string | undefined {
+  return notFoundText(error) ?? rewordWithTypedNames(error, command)
 }
 
-function textOfMissing({ message }: ClientError): string | undefined {
+function notFoundText({ message }: ClientError): string | undefined {
   const [, topic] = /topic\[(.+?)\] not exist/i.exec(message) ?? []
   if (topic !== undefined) return `Topic ${topic} does not exist.\n  ${hints.topicNotExist}`
   const [, group] = /consumer group\[(.+?)\] not online/i.exec(message) ?? []
@@ -56,8 +59,8 @@ function textOfMissing({ message }: ClientError): string | undefined {
   return producers === undefined ? undefined : `No producer of group ${producers} is connected.`
 }
 
-/** Errors about settings, users and permissions, with the names that the user has typed. */
-function textOfGiven({ message }: ClientError, { given, verb }: FailedVerb): string | undefined {
+/** Rewords errors about settings, users and permissions, using the names that the user typed. */
+function rewordWithTypedNames({ message }: ClientError, { given, verb }: FailedVerb): string | undefined {
   if (/no config item/i.test(message) && given.namespace !== undefined)
     return `Namespace ${given.namespace} has no ${given.key === undefined ? 'keys' : `key ${given.key}`}.`
   if (/the user is existed/i.test(message)) return `User ${given.username} already exists.`
@@ -71,30 +74,24 @@ function textOfGiven({ message }: ClientError, { given, verb }: FailedVerb): str
   return `${given.subject} does not exist. ${next}.`
 }
 
-/**
- * The message with its cause, if it does not contain it: `ENOTFOUND` is more precise than "not
- * reachable".
- */
+/** Returns an error's message plus its cause, as `ENOTFOUND` is more precise than "not reachable". */
 export function wholeMessageOf(error: unknown): string {
   const message = messageOf(error)
-  // the remark of a server can repeat text of clients
+  // A server's error text can echo text from clients, so escape it for the terminal.
   if (error instanceof ClientError && error.responseCode !== undefined) return terminalText(message)
   const whole = error instanceof Error && error.cause !== undefined ? messageOf(error.cause) : ''
   const cause = whole.split('\n')[0]?.replace(/:$/, '') ?? ''
   return cause === '' || message.includes(cause) ? message : `${message} (${cause})`
 }
 
-/**
- * Errors about the user or its permissions, from TernMQ and RocketMQ brokers. Brokers return
- * NO_PERMISSION for many other reasons too.
- */
+/** Matches real authentication and authorization errors. Brokers also return NO_PERMISSION for many other reasons. */
 const ACCESS_REFUSED =
   /signature|not signed|access ?key|must not be used from|super user|user:\S+ (is )?(not found|disabled)|username cannot be null|no (default )?permission (to|for)|admin permission|no acl config/i
 
 /** A server that requires TLS never responds on a plain connection. */
 const CLOSED_BY_SERVER = /connection to \S+ was lost before its first response/
 
-/** What to do after errors whose message does not say it. */
+/** Advice by error kind, for errors whose message does not say what to do next. */
 const hints: Readonly<Partial<Record<ErrorKind, string>>> = {
   topicNotExist:
     'ternmq topic list shows all topics. Create one with ternmq topic create, or start the broker that has it.',
@@ -108,11 +105,11 @@ const hints: Readonly<Partial<Record<ErrorKind, string>>> = {
 function hintOf(error: unknown, command: FailedCommand): string | undefined {
   if (error instanceof NothingDeletedError && error.code === 'groupNotExist')
     return 'ternmq group list shows all groups.'
-  if (error instanceof ClientError) return hintOfClient(error, command)
+  if (error instanceof ClientError) return clientErrorHint(error, command)
   return error instanceof MqError ? hints[error.kind] : undefined
 }
 
-function hintOfClient(error: ClientError, command: FailedCommand): string | undefined {
+function clientErrorHint(error: ClientError, command: FailedCommand): string | undefined {
   const { verb } = command
   const { code, message } = error
   if (code === 'connectionLost' || code === 'timeout') return unreachableHint(error, command)
@@ -124,9 +121,9 @@ function hintOfClient(error: ClientError, command: FailedCommand): string | unde
   if (/request is not signed/.test(message)) return 'Set TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY.'
   if (code === 'noPermission' && ACCESS_REFUSED.test(message))
     return 'Check TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY. A super user can list permissions with ternmq acl list.'
-  // a wrong subject or action has its reason in the message
+  // An ACL error about a wrong subject or action explains itself and needs no hint.
   if (code === 'invalidParameter' && verb.noun === 'acl') return undefined
-  if (verb.needs && verb.needsCodes.includes(code) && !OF_CATALOGUE.test(message)) return verb.needs
+  if (verb.needs && verb.needsCodes.includes(code) && !CATALOGUE_CHANGE_ERROR.test(message)) return verb.needs
   return hints[code] ?? (error.retriable ? 'This can be temporary. Try again.' : undefined)
 }
 
@@ -135,10 +132,7 @@ function restartHint(noun: string): string {
   return `Set it in the settings file or the environment of the ${server}, and restart the ${server}.`
 }
 
-/**
- * A master or the NameServer is not running, its address is wrong, or a broker has registered an
- * address that this machine cannot reach.
- */
+/** Advice for an unreachable server: it is down, its address is wrong, or a broker registered an unusable address. */
 function unreachableHint(error: ClientError, { hasTls, namesrv }: FailedCommand): string {
   const { message } = error
   if (/^no master with topic/.test(message))

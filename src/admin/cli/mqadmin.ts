@@ -5,24 +5,24 @@ import type { CliEnvironment } from './environment.ts'
 import { ExitCode, runVerb } from './run-verb.ts'
 import { show, showError } from './screen.ts'
 
-/** Options before `mqadmin` on the command line. */
-interface Before {
+/** The global options that come before `mqadmin` on the command line. */
+interface GlobalOptions {
   readonly namesrv: string | undefined
   readonly context: string | undefined
   readonly isJson: boolean
 }
 
 /**
- * Runs `mqadmin <sub-command> <flags>` with the verb that does the same.
+ * Runs `mqadmin <sub-command> <flags>` through the equivalent TernMQ command.
  * @returns the exit code
  */
 export async function runMqadmin(
   argv: readonly string[],
-  before: Before,
+  before: GlobalOptions,
   environment: CliEnvironment,
 ): Promise<number> {
   const verbs = await environment.commands.all()
-  // `mqadmin help updateTopic` prints the flags of a sub-command in RocketMQ
+  // In RocketMQ, `mqadmin help updateTopic` prints the flags of that sub-command.
   const [name = 'help', ...rest] = argv[0] === 'help' && argv.length > 1 ? [...argv.slice(1, 2), '-h'] : argv
   const found = findAlias(verbs, name)
   if (!found) {
@@ -60,7 +60,7 @@ export async function runMqadmin(
 /** An mqadmin sub-command, its verb, and the options for its flags. */
 export interface MqadminEntry {
   readonly name: string
-  /** `topic create` */
+  /** The equivalent TernMQ command, such as `topic create`. */
   readonly verb: string
   readonly flags: MqadminAlias['flags']
 }
@@ -85,12 +85,12 @@ function findAlias(verbs: readonly Verb[], name: string): { verb: Verb; alias: M
   return undefined
 }
 
-/** Flags of every sub-command. */
+/** The help flags, which every sub-command accepts. */
 const HELP_FLAGS: ReadonlySet<string> = new Set(['h', 'help'])
 const NAMESRV_FLAGS: ReadonlySet<string> = new Set(['n', 'namesrvAddr'])
 
-/** Name under which the value of these flags is kept. No option has it. */
-const NAMESRV = '-n'
+/** The key under which the parsed NameServer address is kept. It cannot collide with an option name. */
+const NAMESRV_KEY = '-n'
 
 interface ParsedFlags {
   readonly given: Readonly<Record<string, string>>
@@ -103,18 +103,18 @@ function parseFlags(alias: MqadminAlias, verb: Verb, argv: readonly string[]): P
   for (const { word, flag, value } of flagsIn(argv)) {
     if (flag === undefined) return `"${word}" has no flag before it`
     if (HELP_FLAGS.has(flag)) return 'help'
-    const name = NAMESRV_FLAGS.has(flag) ? NAMESRV : optionOf(alias, flag)
+    const name = NAMESRV_FLAGS.has(flag) ? NAMESRV_KEY : optionOf(alias, flag)
     if (name === undefined) return `unknown flag ${word}`
-    const problem = addText(texts, name, givenText(verb, name, value))
+    const problem = addFlagValue(texts, name, givenText(verb, name, value))
     if (problem !== undefined) return `${word} ${problem}`
   }
-  const { [NAMESRV]: namesrv, ...given } = texts
-  const missing = missingIn(verb, given)
+  const { [NAMESRV_KEY]: namesrv, ...given } = texts
+  const missing = firstMissingOption(verb, given)
   return missing === undefined ? { given, namesrv } : `${flagOf(alias, missing)} is missing`
 }
 
-/** @returns what is wrong with the flag of this option */
-function addText(
+/** Records the value of one flag for its option. Returns an error text if the flag is invalid. */
+function addFlagValue(
   texts: Record<string, string>,
   option: string,
   text: string | undefined,
@@ -127,8 +127,7 @@ function addText(
 }
 
 /**
- * The text of an option, or undefined if it needs a value and has none. Some mqadmin flags have
- * a value where our option is a switch.
+ * Returns an option's text, or undefined if its value is missing. Some mqadmin flags take a value where ours do not.
  */
 function givenText(verb: Verb, option: string, value: string | undefined): string | undefined {
   if (verb.options[option]?.form !== '') return value
@@ -136,13 +135,13 @@ function givenText(verb: Verb, option: string, value: string | undefined): strin
 }
 
 /** The first required option that is missing. */
-function missingIn(verb: Verb, given: Readonly<Record<string, string>>): string | undefined {
+function firstMissingOption(verb: Verb, given: Readonly<Record<string, string>>): string | undefined {
   return Object.keys(verb.options).find((name) => verb.options[name]?.isRequired && !(name in given))
 }
 
 /**
- * A flag as it was typed, and without its dashes. A word without a flag has `flag` undefined.
- * Errors show `word`, so it lacks the text after `=`, which can be a secret.
+ * A command-line word. `flag` is its name without dashes, or undefined if it is no flag. `word` is shown in errors, so
+ * it omits the text after `=`, which can be a secret.
  */
 interface GivenFlag {
   readonly word: string

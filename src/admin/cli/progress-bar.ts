@@ -1,14 +1,11 @@
 import { terminalText } from '../../base/written/terminal-text.ts'
 import type { CliEnvironment } from './environment.ts'
-import { Styled, showError } from './screen.ts'
+import { StyledText, showError } from './screen.ts'
 
 const BAR_WIDTH = 24
 const CLEAR_LINE = '\r\u001b[K'
 
-/**
- * A line on standard error with the progress of an operation. Prints nothing if that is not a
- * terminal.
- */
+/** A progress bar on standard error. Prints nothing if standard error is not a terminal. */
 export class ProgressBar {
   readonly #environment: CliEnvironment
   #isShown = false
@@ -22,13 +19,13 @@ export class ProgressBar {
     this.#isShown = true
     showError(
       this.#environment,
-      new Styled(CLEAR_LINE + barText({ done, total, about }, this.#environment.width)),
+      new StyledText(CLEAR_LINE + barText({ done, total, about }, this.#environment.width)),
     )
   }
 
-  /** Removes the line before other output. */
+  /** Erases the progress bar, so that other output can be printed. */
   clear(): void {
-    if (this.#isShown) showError(this.#environment, new Styled(CLEAR_LINE))
+    if (this.#isShown) showError(this.#environment, new StyledText(CLEAR_LINE))
     this.#isShown = false
   }
 }

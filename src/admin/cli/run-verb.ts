@@ -1,13 +1,13 @@
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { terminalMessage } from '../../base/written/terminal-text.ts'
-import type { WrittenFile } from '../../base/written/text.ts'
+import type { UserFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
 import { Cluster } from '../cluster/cluster.ts'
 import { Dialects } from '../dialects/dialects.ts'
-import { spelledContext, spelledOutput } from '../dialects/spelled-output.ts'
-import { Spelling } from '../dialects/spelling.ts'
+import { translateOutput, withTranslatedOutput } from '../dialects/spelled-output.ts'
+import { NameTranslator } from '../dialects/spelling.ts'
 import { flagOf, inputOf } from '../option.ts'
 import { proseText } from '../output/table-text.ts'
 import type { StoreTool } from '../store-tool.ts'
@@ -27,22 +27,22 @@ import { namesrvOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
 import { errorText } from './error-text.ts'
 import { ProgressBar } from './progress-bar.ts'
-import { ask, askSecret, Styled, show, showError } from './screen.ts'
+import { ask, askSecret, StyledText, show, showError } from './screen.ts'
 
 const CLEAR_SCREEN = '\u001b[H\u001b[2J'
 
-/** Exit codes for scripts. The verbs of `check` have those of Nagios plugins instead. */
+/** Exit codes for scripts. The `ternmq check` commands use Nagios plugin exit codes instead. */
 export const ExitCode = { OK: 0, FAILED: 1, USAGE: 2 } as const
 
 /** Options that all verbs share on the command line. */
 export interface RunOptions {
   readonly namesrv: string
   readonly isJson: boolean
-  /** Whether the verb needs no confirmation. */
+  /** Whether to skip the confirmation prompt. */
   readonly isSure: boolean
   /** Whether deleting a name that does not exist has exit code 0. Default: false. */
   readonly isMissingNameOk?: boolean
-  /** Whether results have the stored names, as RocketMQ's tools print them. Default: false. */
+  /** Whether results show the stored names of topics and groups, as RocketMQ's tools do. Default: false. */
   readonly showsAliases?: boolean
   /** An option as the user types it, for errors. Default: `--read-queues` for `readQueues`. */
   readonly labelOf?: (option: string) => string
@@ -67,28 +67,30 @@ export async function runVerb(
         ? undefined
         : await environment.connect(options.namesrv, originOf(verb))
     const dialects = new Dialects(environment.dialects, environment.clock, client)
-    const spelling = new Spelling(dialects, notifier(environment))
+    const spelling = new NameTranslator(dialects, notifier(environment))
     try {
       const input = await spelling.storedInput(verb.options, typed)
       const printer = new Printer(environment, options, { progress, empty: verb.empty?.(typed) })
       const store = verb.noun === 'store' || !client ? await environment.storeTool() : undefined
-      // the question and the run can find the same problems
+      // The confirmation prompt and the run can find the same problems, so print each warning once.
       const warn = name === undefined ? notifier(environment) : withoutRepeats(notifier(environment))
-      const context = spelledContext(
-        contextOf({ client, store, dialects, spelling, warn }, environment, printer),
+      const context = withTranslatedOutput(
+        verbContextOf({ client, store, dialects, spelling, warn }, environment, printer),
       )
       if (name !== undefined) await confirm(verb, name, { context, input, environment })
       const output = await runInStore(verb, input, { context, environment })
       printer.end(await shownOutput(spelling, output, options))
       return exitCodeOf(output)
     } catch (error) {
-      throw spelling.inError(client ? await withCauseOfMissingTopic(new Cluster(client), error) : error)
+      throw spelling.translateError(
+        client ? await withCauseOfMissingTopic(new Cluster(client), error) : error,
+      )
     } finally {
       await client?.close()
     }
   } catch (error) {
     progress.clear()
-    if (verb.noun === 'check') return unknownState(error, options, environment)
+    if (verb.noun === 'check') return printUnknownState(error, options, environment)
     const { namesrv } = options
     const hasTls = (environment.variables.TERNMQ_TLS || 'false') !== 'false'
     const text = `ternmq: ${errorText(error, { namesrv, verb, given, hasTls })}`
@@ -100,7 +102,7 @@ export async function runVerb(
   }
 }
 
-/** Prints messages beside the result on standard error. */
+/** Returns a function that prints notices and warnings on standard error. */
 function notifier(environment: CliEnvironment): (text: string) => void {
   return (text) => showError(environment, `ternmq: ${terminalMessage(text)}\n`)
 }
@@ -113,10 +115,10 @@ function withoutRepeats(warn: (text: string) => void): (text: string) => void {
   }
 }
 
-async function shownOutput(spelling: Spelling, output: Output, options: RunOptions): Promise<Output> {
+async function shownOutput(spelling: NameTranslator, output: Output, options: RunOptions): Promise<Output> {
   if (options.showsAliases) return output
-  const shown = await spelledOutput(spelling, output)
-  // in JSON, the sentence is a field
+  const shown = await translateOutput(spelling, output)
+  // In JSON the result sentence is a data field, so names in it are not translated.
   return options.isJson && shown.kind === 'done' && output.kind === 'done'
     ? { ...shown, text: output.text }
     : shown
@@ -124,7 +126,7 @@ async function shownOutput(spelling: Spelling, output: Output, options: RunOptio
 
 function exitCodeOfError(error: unknown, { isMissingNameOk }: RunOptions): number {
   if (isMissingNameOk && error instanceof NothingDeletedError) return ExitCode.OK
-  const isUsage = error instanceof MqError && error.kind === 'invalidParameter' && !isResponse(error)
+  const isUsage = error instanceof MqError && error.kind === 'invalidParameter' && !isServerResponse(error)
   return isUsage ? ExitCode.USAGE : ExitCode.FAILED
 }
 
@@ -133,8 +135,8 @@ function exitCodeOf(output: Output): number {
   return output.failure === undefined ? ExitCode.OK : ExitCode.FAILED
 }
 
-/** Prints the state of a check that failed: one line on standard output, like the other states. */
-function unknownState(error: unknown, { isJson }: RunOptions, environment: CliEnvironment): number {
+/** Reports a check that could not run as UNKNOWN, in one line on standard output like the other states. */
+function printUnknownState(error: unknown, { isJson }: RunOptions, environment: CliEnvironment): number {
   const state = 'UNKNOWN'
   printOutput({ kind: 'check', state, text: messageOf(error), figures: {} }, { isJson, environment })
   return checkStates.indexOf(state)
@@ -147,13 +149,13 @@ function typedInput(
   { labelOf = (name) => (verb.positional.includes(name) ? name : `--${flagOf(name)}`) }: RunOptions,
 ): Record<string, unknown> {
   const input = inputOf(verb.options, given, labelOf)
-  // one limit alone may pass the default of the other
+  // Compare the limits only if both are given: one alone may exceed the default of the other.
   if (given.warn && given.critical && Number(input.warn) > Number(input.critical))
     throw new MqError('invalidParameter', '--warn must not be above --critical')
   return input
 }
 
-function contextOf(
+function verbContextOf(
   {
     client,
     store,
@@ -171,7 +173,7 @@ function contextOf(
     if (environment.isErrorTerminal) showError(environment, `${terminalMessage(text)}\n`)
   }
   const cluster = client && new Cluster(client, { notify, warn })
-  let lastRead: WrittenFile | undefined
+  let lastRead: UserFile | undefined
   return {
     ...parts,
     clock,
@@ -188,12 +190,12 @@ function contextOf(
       throw new MqError('internal', 'a local verb has no cluster')
     },
     readFile: (path) => {
-      // the question and the run must get the same content, also from a pipe
-      if (!lastRead || lastRead.path !== path) lastRead = readNamed(path, environment)
+      // Cache the file, so that the prompt and the run see the same content, even from a pipe.
+      if (!lastRead || lastRead.path !== path) lastRead = readUserFile(path, environment)
       return lastRead
     },
-    writeFile: (path, content) => writeNamed(path, content, environment),
-    readParts: (path) => readNamedParts(path, environment),
+    writeFile: (path, content) => writeUserFile(path, content, environment),
+    readParts: (path) => readUserFileChunks(path, environment),
     askSecret: (question) => askSecret(environment, question),
     listenForQuit: () => environment.listenForQuit(),
     reach: (to, greeting) => environment.reach(to, greeting),
@@ -217,24 +219,26 @@ function contextOf(
 }
 
 /** @throws MqError notFound with the path of a file that cannot be read */
-function readNamed(path: string, environment: CliEnvironment): WrittenFile {
+function readUserFile(path: string, environment: CliEnvironment): UserFile {
   try {
     return { path, content: environment.readFile(path), kind: 'invalidParameter' }
   } catch (cause) {
-    throw unreadable(path, cause)
+    throw unreadableFileError(path, cause)
   }
 }
 
-/** @throws MqError as `readNamed` */
-async function* readNamedParts(path: string, environment: CliEnvironment): AsyncGenerator<Buffer> {
+/** @throws MqError notFound with the path of a file that cannot be read */
+async function* readUserFileChunks(path: string, environment: CliEnvironment): AsyncGenerator<Buffer> {
   try {
     yield* environment.readParts(path)
   } catch (cause) {
-    throw environment.signal.aborted ? new MqError('refused', 'interrupted') : unreadable(path, cause)
+    throw environment.signal.aborted
+      ? new MqError('refused', 'interrupted')
+      : unreadableFileError(path, cause)
   }
 }
 
-function writeNamed(path: string, content: string, environment: CliEnvironment): void {
+function writeUserFile(path: string, content: string, environment: CliEnvironment): void {
   try {
     environment.writeFile(path, content)
   } catch (cause) {
@@ -246,7 +250,7 @@ function folderError(path: string): MqError {
   return new MqError('notFound', `${path} is a folder. Give the name of a file.`)
 }
 
-function unreadable(path: string, cause: unknown): MqError {
+function unreadableFileError(path: string, cause: unknown): MqError {
   if (errnoOf(cause) === 'EISDIR') return folderError(path)
   if (errnoOf(cause) === 'ENOENT') return new MqError('notFound', `file ${path} does not exist`)
   return new MqError('notFound', `cannot read ${path}: ${messageOf(cause)}`, { cause })
@@ -282,11 +286,11 @@ class Printer {
     if (this.isJson || text === undefined) show(environment, `${JSON.stringify(row)}\n`)
     else if (!(text instanceof Verbatim)) show(environment, `${linesText(text)}\n`)
     else if (environment.isTerminal) show(environment, text.text.replace(/^\ufeff|\r(?=\n)/g, ''))
-    else show(environment, new Styled(text.text))
+    else show(environment, new StyledText(text.text))
   }
 
   redraw(output: Output): void {
-    if (this.#environment.isTerminal && !this.isJson) show(this.#environment, new Styled(CLEAR_SCREEN))
+    if (this.#environment.isTerminal && !this.isJson) show(this.#environment, new StyledText(CLEAR_SCREEN))
     this.#hasPrinted = true
     this.#write(output)
   }
@@ -298,7 +302,7 @@ class Printer {
   end(output: Output): void {
     this.#progress.clear()
     this.#write(output)
-    // JSON has only the rows, so an empty page would hide that there is a next one
+    // JSON output has only the rows, so say on standard error that an empty page has a next page.
     if (this.isJson && output.kind === 'table' && output.record?.cursor && output.rows.length === 0)
       showError(this.#environment, `ternmq: ${linesText(output.note ?? '')}\n`)
     if (output.failure !== undefined)
@@ -311,7 +315,7 @@ class Printer {
   }
 }
 
-/** Runs a verb. If it works in a store folder, that is locked meanwhile. */
+/** Runs a command. If the command works on a store folder, the folder is locked while it runs. */
 async function runInStore(
   verb: Verb,
   input: Record<string, unknown>,
@@ -327,7 +331,7 @@ async function runInStore(
 }
 
 /**
- * Undefined if the user is not asked.
+ * Returns the name that the user must confirm, or undefined if no prompt is needed.
  * @throws MqError invalidParameter in a script that must confirm with `--yes`
  */
 function nameToConfirm(
@@ -365,16 +369,16 @@ async function confirm(
 ): Promise<void> {
   const question = (await verb.question?.(context, input))?.text ?? effectOf(verb, input)
   const request = verb.isLossless ? 'Continue? (y/N) ' : `Type ${name} to confirm: `
-  const answer = (await ask(environment, `${context.spelling.inText(question)} ${request}`)).trim()
+  const answer = (await ask(environment, `${context.spelling.translateText(question)} ${request}`)).trim()
   if (verb.isLossless ? /^y(es)?$/i.test(answer) : context.spelling.confirms(answer, name)) return
   throw new MqError('invalidParameter', 'Not confirmed. Nothing was changed.')
 }
 
-function isResponse(error: MqError): boolean {
+function isServerResponse(error: MqError): boolean {
   return error instanceof ClientError && error.responseCode !== undefined
 }
 
-/** A benchmark connects as an application, so that it measures no audit log. */
+/** Returns how the CLI identifies itself. A benchmark connects as an application, so that it is not audited. */
 function originOf({ name, noun }: Verb): ToolOrigin {
   return { via: 'ternmq', ...(noun === '' && name === 'bench' && { isUnstated: true }) }
 }

@@ -1,11 +1,10 @@
 import { terminalLines, terminalText } from '../../base/written/terminal-text.ts'
 import type { CliEnvironment } from './environment.ts'
 
-// Only this file writes to the streams of a command, so that no command can forget `terminalText`. A test
-// enforces that.
+// Only this file writes CLI output, so that no command can skip the escaping in `terminalText`. A test enforces this.
 
-/** Text with colours or cursor movements of this program. Its other parts have passed `terminalText`. */
-export class Styled {
+/** Text with the CLI's own colour or cursor codes. `terminalText` has already escaped the rest of it. */
+export class StyledText {
   readonly text: string
 
   constructor(text: string) {
@@ -14,12 +13,12 @@ export class Styled {
 }
 
 /** Writes to standard output. */
-export function show(environment: CliEnvironment, text: string | Styled): void {
+export function show(environment: CliEnvironment, text: string | StyledText): void {
   environment.write(shownText(text))
 }
 
 /** Writes to standard error. */
-export function showError(environment: CliEnvironment, text: string | Styled): void {
+export function showError(environment: CliEnvironment, text: string | StyledText): void {
   environment.writeError(shownText(text))
 }
 
@@ -33,6 +32,6 @@ export function askSecret(environment: CliEnvironment, question: string): Promis
   return environment.askSecret(terminalText(question))
 }
 
-function shownText(text: string | Styled): string {
-  return text instanceof Styled ? text.text : terminalLines(text)
+function shownText(text: string | StyledText): string {
+  return text instanceof StyledText ? text.text : terminalLines(text)
 }

@@ -1,4 +1,4 @@
-/** Nouns of the command line with their descriptions. */
+/** The CLI's command groups (nouns, such as `topic`) with their descriptions. */
 export const coreNouns: Readonly<Record<string, string>> = {
   topic: 'create, change, list and delete topics',
   group: 'create, change and delete consumer groups, and show their lag',
@@ -18,7 +18,7 @@ export const coreNouns: Readonly<Record<string, string>> = {
   check: 'check a cluster from a monitoring system (Nagios plugins)',
 }
 
-/** Verbs without a noun with their descriptions. A test compares them with the verbs. */
+/** Top-level commands that have no noun, with their descriptions. A test keeps them in sync with the commands. */
 export const coreShortcuts: Readonly<Record<string, string>> = {
   audit: 'check numbered messages for loss',
   doctor: 'check a cluster, and show problems and what to do about them',
@@ -30,7 +30,7 @@ export const coreShortcuts: Readonly<Record<string, string>> = {
   bench: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
 }
 
-/** Global options with a value, which is skipped in the search for the noun. */
+/** Global options that take a value. That value is skipped when looking for the command name. */
 const valueOptions: ReadonlySet<string> = new Set(['-n', '--namesrv', '--context'])
 
 /** Returns the noun or shortcut that a command line calls, also after `help`. */

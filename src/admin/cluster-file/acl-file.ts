@@ -10,7 +10,7 @@ import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import type { YamlValue } from '../formats/yaml/yaml-value.ts'
-import { entryOf, type Named, sortedTable } from './file-entries.ts'
+import { type ByName, entryOf, sortedTable } from './file-entries.ts'
 
 export interface FileUser {
   readonly type: 'Normal' | 'Super'
@@ -25,20 +25,19 @@ export interface FileRight {
   readonly from: readonly string[]
 }
 
-type FileUsers = Named<FileUser>
+type FileUsers = ByName<FileUser>
 
-/** Permissions by subject and resource. */
-type FileRights = Named<Named<FileRight>>
+type FileRights = ByName<ByName<FileRight>>
 
 /** Users and permissions in the format of a cluster file. */
 export interface FileAcl {
   readonly users: FileUsers
   readonly rights: FileRights
-  /** Rights that apply where no entry of `rights` does. */
+  /** Default permissions, which apply where no entry of `rights` matches. */
   readonly defaultRights: FileRights
 }
 
-/** @param now has what the entry does not name */
+/** Parses a user entry of a cluster file. Omitted fields keep their value from `now`, the existing user. */
 export function readUser(entry: YamlValue, now: FileUser | undefined, name: string): FileUser {
   if (!now) entry.check(() => checkUsername(name))
   const { password, status, type } = entry.fields(['type', 'status', 'password'])
@@ -52,8 +51,8 @@ export function readUser(entry: YamlValue, now: FileUser | undefined, name: stri
 }
 
 /**
- * Reads permissions. Subjects and resources get the spelling of brokers.
- * @param about `users`: those that exist once the file is applied
+ * Parses permissions, normalizing subjects and resources as brokers do.
+ * @param about `users`: the users that exist once the file is applied
  */
 export function readRights(
   value: YamlValue,
@@ -71,15 +70,15 @@ export function readRights(
 
 function readRightsOfUser(
   resources: YamlValue,
-  known: Named<FileRight> | undefined,
+  known: ByName<FileRight> | undefined,
   isTernmq: boolean,
-): Named<FileRight> {
+): ByName<FileRight> {
   const rights = new Map<string, FileRight>()
   const spellings = isTernmq ? Object.keys(known ?? {}) : []
   for (const [name, entry] of resources.table()) {
-    const resource = entryOf(known, name) ? name : entry.check(() => spellingOf(name, spellings))
+    const resource = entryOf(known, name) ? name : entry.check(() => normalizeResource(name, spellings))
     const right = readRight(entry, entryOf(known, resource), isTernmq)
-    // a broker keeps one entry for a Kafka name and its alias
+    // A broker keeps one entry for a Kafka name and its alias, so a Deny for either wins.
     if (rights.get(resource)?.decision !== 'Deny') rights.set(resource, right)
     if (isTernmq) spellings.push(resource)
   }
@@ -87,7 +86,7 @@ function readRightsOfUser(
 }
 
 /** @throws MqError invalidParameter */
-function spellingOf(written: string, known: readonly string[]): string {
+function normalizeResource(written: string, known: readonly string[]): string {
   return (
     known.find((held) => isSameResource(held, written)) ?? resourcePatternText(parseResourcePattern(written))
   )
@@ -111,7 +110,7 @@ function readRight(entry: YamlValue, now: FileRight | undefined, isTernmq: boole
 }
 
 /** Users and permissions of a broker in the format of the file. Undefined if ACL 2.0 is off. */
-export async function heldAcl(cluster: Cluster, address: string): Promise<FileAcl | undefined> {
+export async function fetchAcl(cluster: Cluster, address: string): Promise<FileAcl | undefined> {
   try {
     const users = await cluster.broker(address, RequestCode.AUTH_LIST_USER)
     const rights = await cluster.broker(address, RequestCode.AUTH_LIST_ACL)
@@ -121,14 +120,14 @@ export async function heldAcl(cluster: Cluster, address: string): Promise<FileAc
       defaultRights: rightsOf(rights.body, 'Default'),
     }
   } catch (error) {
-    // RocketMQ without ACL 2.0 returns an exception
+    // RocketMQ without ACL 2.0 responds with an exception.
     if (error instanceof ClientError && error.responseCode !== undefined && error.code !== 'noPermission')
       return undefined
     throw error
   }
 }
 
-/** Permissions with subject and resource as their key, for comparisons. */
+/** Flattens permissions into one table keyed by subject and resource, for comparisons. */
 export function flatRights(rights: FileRights): Record<string, FileRight> {
   const flat = Object.entries(rights).flatMap(([subject, resources]) =>
     Object.entries(resources).map(([resource, right]) => [`${subject} ${resource}`, right] as const),
@@ -166,7 +165,7 @@ export async function putRight(
     isNew,
   }: { name: string; right: FileRight; policyType: PolicyType; isNew: boolean },
 ): Promise<void> {
-  const [subject, resource] = partsOf(name)
+  const [subject, resource] = splitRightKey(name)
   const { actions, decision, from: sourceIps } = right
   const entries = [{ actions, decision, resource, sourceIps }]
   const body = fastJsonBytes({ policies: [{ entries, policyType }], subject })
@@ -184,12 +183,12 @@ export async function deleteRight(
   name: string,
   policyType: PolicyType,
 ): Promise<void> {
-  const [subject, resource] = partsOf(name)
+  const [subject, resource] = splitRightKey(name)
   await cluster.broker(address, RequestCode.AUTH_DELETE_ACL, { subject, resource, policyType })
 }
 
-/** Subject and resource of a key of `flatRights`. */
-export function partsOf(name: string): [string, string] {
+/** Splits a key of `flatRights` into subject and resource. */
+export function splitRightKey(name: string): [string, string] {
   const at = name.indexOf(' ')
   return [name.slice(0, at), name.slice(at + 1)]
 }
@@ -206,7 +205,7 @@ function usersOf(body: Buffer): FileUsers {
   )
 }
 
-/** Permissions of one type in the format of the file. */
+/** Converts the policies of one type in a broker's response to the cluster file format. */
 function rightsOf(body: Buffer, type: PolicyType): FileRights {
   const subjects = objectsOf(body, 'rights').map((acl): [string, Record<string, FileRight>] => {
     const policies = acl.objects('policies', (policy) => ({

@@ -6,26 +6,26 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { encodeSubscriptionGroupList } from '../../protocol/model/subscription-group-config.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
-import { mapTogether, requestParts } from '../cluster/many-requests.ts'
+import { mapConcurrently, splitIntoRequests } from '../cluster/many-requests.ts'
 import { type OrderedTopic, orderedTopics } from '../topics/queue-lists.ts'
 import { putTopics } from '../topics/unread-queues.ts'
 import {
   deleteRight,
   deleteUser,
   type FileAcl,
+  fetchAcl,
   flatRights,
-  heldAcl,
   initialUserAt,
-  partsOf,
   putRight,
   putUser,
+  splitRightKey,
 } from './acl-file.ts'
-import { type ClusterFile, isRefusal, type WantedCluster } from './cluster-file.ts'
+import { type ClusterFile, type DesiredState, isRefusal } from './cluster-file.ts'
 import { type ApplyRules, type Change, changesOf } from './file-changes.ts'
-import { entryOf, type Named } from './file-entries.ts'
+import { type ByName, entryOf } from './file-entries.ts'
 import { type FileGroup, groupOfEntry, NEW_GROUP } from './group-entry.ts'
-import { type Held, heldAt } from './held-state.ts'
-import { isKafkaMember, withPresentQueues } from './partition-counts.ts'
+import { type BrokerContents, fetchBrokerContents } from './held-state.ts'
+import { isKafkaMember, keepCurrentQueueCounts } from './partition-counts.ts'
 import { topicOfEntry } from './topic-entry.ts'
 
 const RIGHT_KINDS = [
@@ -36,42 +36,44 @@ const RIGHT_KINDS = [
 interface PlanParts {
   readonly cluster: Cluster
   readonly broker: BrokerAddress
-  readonly file: WantedCluster
+  readonly file: DesiredState
   readonly rules: ApplyRules
   /** The user who runs the command. */
   readonly caller: string | undefined
-  /** Users that have only hashes. They stay within their broker name, so other servers need not have them. */
+  /**
+   * Users with only password hashes. They are not copied outside their broker group, so other servers may lack them.
+   */
   readonly hashed: ReadonlySet<string>
-  /** Whether it gets users and permissions from the catalogue, through another broker. Default: false. */
+  /** Whether this broker gets users and permissions through another broker's catalogue. Default: false. */
   readonly isRepresented?: boolean | undefined
-  /** Whether the user has chosen this broker alone. */
+  /** Whether the user has selected only this broker. */
   readonly isChosen: boolean
-  /** Only for a slave or a NameServer: selects the changes of users and permissions. It gets no others. */
+  /** For a slave or a NameServer: filters the user and permission changes, the only kinds sent to it. */
   readonly accepts?: (change: Change, username: string) => boolean
 }
 
-/** The changes that a file means for one broker. */
+/** The changes that applying a cluster file makes on one broker. */
 export class BrokerPlan {
   readonly changes: readonly Change[]
   readonly broker: BrokerAddress
-  /** Whether the file lacks the caller or its permissions, which are never pruned. */
+  /** Whether the file omits the calling user or that user's permissions, which are never pruned. */
   readonly keepsCaller: boolean
   /**
-   * The user of initAuthenticationUser, if the file lacks it. It is never pruned: the next start would
-   * create it again, with the password of the settings.
+   * The user named by initAuthenticationUser, if the file omits it. It is never pruned: the next start would create it
+   * again, with the password from the settings.
    */
   readonly keptInitialUser: string | undefined
-  /** Whether it is in a Kafka cluster that can span groups. Known only if there are `kafkaTopics`. */
+  /** Whether the broker is in a Kafka cluster that can span broker groups. Set only if there are `kafkaTopics`. */
   isKafkaMember = false
-  readonly #made = new Set<string>()
+  readonly #applied = new Set<string>()
   readonly #parts: PlanParts
-  readonly #held: Held
+  readonly #current: BrokerContents
   readonly #acl: FileAcl | undefined
-  readonly #wanted: ClusterFile
+  readonly #desired: ClusterFile
 
   private constructor(
     parts: PlanParts,
-    held: Held,
+    held: BrokerContents,
     acl: FileAcl | undefined,
     {
       foreign,
@@ -80,19 +82,19 @@ export class BrokerPlan {
     }: { foreign: readonly string[]; initialUser: string | undefined; wanted: ClusterFile },
   ) {
     this.#parts = parts
-    this.#held = held
+    this.#current = held
     this.#acl = acl
     const applies = (change: Change): boolean => {
       const { what, name } = change
       if (what === 'topic' || what === 'group') return !this.isUsersOnly
       if (parts.isRepresented) return false
-      const username = what === 'user' ? name : usernameOf(partsOf(name)[0])
+      const username = what === 'user' ? name : usernameOf(splitRightKey(name)[0])
       return !foreign.includes(username) && (parts.accepts?.(change, username) ?? true)
     }
-    this.#wanted = wanted
+    this.#desired = wanted
     this.broker = parts.broker
-    const all = changesOf({ held, acl, wanted: this.#wanted }, parts.rules).filter(applies)
-    const harmless = all.filter((change) => !this.#locksOut(change))
+    const all = changesOf({ held, acl, wanted: this.#desired }, parts.rules).filter(applies)
+    const harmless = all.filter((change) => !this.#wouldLockOutCaller(change))
     const kept = harmless.find(
       ({ change, what, name }) => change === 'delete' && what === 'user' && name === initialUser,
     )
@@ -101,12 +103,12 @@ export class BrokerPlan {
     this.keptInitialUser = kept?.name
   }
 
-  #locksOut({ change, what, name }: Change): boolean {
+  #wouldLockOutCaller({ change, what, name }: Change): boolean {
     const { caller } = this.#parts
     if (change !== 'delete' || caller === undefined || what === 'topic' || what === 'group') return false
     if (what === 'user') return name === caller
-    // super users need no permissions
-    return partsOf(name)[0] === subjectOf(caller) && entryOf(this.#acl?.users, caller)?.type !== 'Super'
+    // Super users need no permissions, so pruning theirs cannot lock them out.
+    return splitRightKey(name)[0] === subjectOf(caller) && entryOf(this.#acl?.users, caller)?.type !== 'Super'
   }
 
   get isUsersOnly(): boolean {
@@ -114,41 +116,43 @@ export class BrokerPlan {
   }
 
   /** The changes that `apply` has made so far. */
-  get made(): Change[] {
-    return this.changes.filter(({ what, name }) => this.#made.has(`${what} ${name}`))
+  get appliedChanges(): Change[] {
+    return this.changes.filter(({ what, name }) => this.#applied.has(`${what} ${name}`))
   }
 
   /** The ordered topics that are new or changed. */
   get orderedTopics(): OrderedTopic[] {
-    const configs = this.#entries('topic', this.#wanted.topics).map(([name, entry]) =>
+    const configs = this.#changedEntries('topic', this.#desired.topics).map(([name, entry]) =>
       topicOfEntry(name, entry, undefined),
     )
-    return orderedTopics(this.broker, configs, this.#held.configs)
+    return orderedTopics(this.broker, configs, this.#current.configs)
   }
 
-  /** Names of the topics that have settings of Kafka clients in the file, and are new or changed. */
+  /** Names of the new or changed topics that have Kafka settings in the file. */
   get kafkaTopics(): string[] {
-    return this.#entries('topic', this.#wanted.topics).flatMap(([name, { kafka }]) => (kafka ? [name] : []))
+    return this.#changedEntries('topic', this.#desired.topics).flatMap(([name, { kafka }]) =>
+      kafka ? [name] : [],
+    )
   }
 
-  #note(what: Change['what'], name: string): void {
-    this.#made.add(`${what} ${name}`)
+  #markApplied(what: Change['what'], name: string): void {
+    this.#applied.add(`${what} ${name}`)
   }
 
   /**
-   * Compares a broker with the file. Changes nothing.
-   * @throws MqError invalidParameter with the place of a mistake; ClientError
+   * Builds the plan by comparing a broker with the file. Changes nothing.
+   * @throws MqError invalidParameter with the file position of a mistake; ClientError
    */
-  static async of(parts: PlanParts, given?: Held): Promise<BrokerPlan> {
+  static async of(parts: PlanParts, given?: BrokerContents): Promise<BrokerPlan> {
     const { cluster, broker, file } = parts
-    const acl = file.hasAcl ? await heldAcl(cluster, broker.address) : undefined
+    const acl = file.hasAcl ? await fetchAcl(cluster, broker.address) : undefined
     if (file.hasAcl && !acl)
       throw new ClientError(
         'notSupported',
         `${broker.brokerName} has no users and permissions: set authenticationEnabled and authorizationEnabled on it`,
       )
     const initialUser = acl && parts.rules.prune ? await initialUserAt(cluster, broker.address) : undefined
-    const held = given ?? (await heldAt(cluster, broker.address))
+    const held = given ?? (await fetchBrokerContents(cluster, broker.address))
     const foreign = [...parts.hashed].filter((name) => !entryOf(acl?.users, name))
     const assumed = foreign.map((name) => [name, { type: 'Normal', status: 'enable' }] as const)
     const known = acl && { ...acl, users: { ...acl.users, ...Object.fromEntries(assumed) } }
@@ -156,27 +160,27 @@ export class BrokerPlan {
     const topics =
       parts.isChosen || parts.accepts
         ? read.topics
-        : await withPresentQueues(cluster, broker.address, held, read.topics)
+        : await keepCurrentQueueCounts(cluster, broker.address, held, read.topics)
     const plan = new BrokerPlan(parts, held, acl, { foreign, initialUser, wanted: { ...read, topics } })
     plan.isKafkaMember = plan.kafkaTopics.length > 0 && (await isKafkaMember(cluster, broker.address))
     return plan
   }
 
-  /** Like `of`, for only the users and permissions of a slave or a NameServer. */
+  /** Builds a plan with only the user and permission changes, for a slave or a NameServer. */
   forUsersOf(broker: BrokerAddress, accepts: NonNullable<PlanParts['accepts']>): Promise<BrokerPlan> {
-    return BrokerPlan.of({ ...this.#parts, broker, accepts, isRepresented: false }, this.#held)
+    return BrokerPlan.of({ ...this.#parts, broker, accepts, isRepresented: false }, this.#current)
   }
 
-  /** Users whose password in the file has no effect: brokers do not return theirs for a comparison. */
+  /** Users whose password in the file is ignored, because brokers do not return passwords for comparison. */
   get keptPasswords(): string[] {
-    const users = this.#parts.rules.setPasswords ? [] : Object.entries(this.#wanted.users ?? {})
+    const users = this.#parts.rules.setPasswords ? [] : Object.entries(this.#desired.users ?? {})
     return users.flatMap(([name, { password }]) =>
       password && entryOf(this.#acl?.users, name) ? [name] : [],
     )
   }
 
   /**
-   * Makes the changes. The caller comes last, as a change of it can lock this command out.
+   * Applies the changes. The calling user is changed last, as that can lock this command out.
    * @returns notes for the user
    */
   async apply(): Promise<string[]> {
@@ -184,43 +188,43 @@ export class BrokerPlan {
     const { address } = this.broker
     const notes = await this.#putTopics()
     await this.#putGroups()
-    await mapTogether(this.#names('group', 'delete'), async (groupName) => {
+    await mapConcurrently(this.#changedNames('group', 'delete'), async (groupName) => {
       await cluster.broker(address, RequestCode.DELETE_SUBSCRIPTIONGROUP, { groupName, cleanOffset: false })
-      this.#note('group', groupName)
+      this.#markApplied('group', groupName)
     })
     pushAll(notes, await this.#deleteTopics())
-    // permissions require their user
+    // Create users first, because a permission requires its user to exist.
     await this.#putUsers('create')
     await this.#applyRights()
-    for (const name of this.#names('user', 'delete')) {
+    for (const name of this.#changedNames('user', 'delete')) {
       await deleteUser(cluster, address, name)
-      this.#note('user', name)
+      this.#markApplied('user', name)
     }
     await this.#putUsers('change')
     return notes
   }
 
-  #names(what: Change['what'], ...kinds: readonly Change['change'][]): string[] {
+  #changedNames(what: Change['what'], ...kinds: readonly Change['change'][]): string[] {
     return this.changes
       .filter((each) => each.what === what && kinds.includes(each.change))
       .map(({ name }) => name)
   }
 
   /** Entries of the file that are new or changed. */
-  #entries<Entry>(what: Change['what'], all: Named<Entry>): [string, Entry][] {
-    const names = new Set(this.#names(what, 'create', 'change'))
+  #changedEntries<Entry>(what: Change['what'], all: ByName<Entry>): [string, Entry][] {
+    const names = new Set(this.#changedNames(what, 'create', 'change'))
     return Object.entries(all).filter(([name]) => names.has(name))
   }
 
   async #putTopics(): Promise<string[]> {
     const notes: string[] = []
-    const configs = this.#entries('topic', this.#wanted.topics).map(
-      ([name, entry]) => [name, topicOfEntry(name, entry, entryOf(this.#held.topics, name))] as const,
+    const configs = this.#changedEntries('topic', this.#desired.topics).map(
+      ([name, entry]) => [name, topicOfEntry(name, entry, entryOf(this.#current.topics, name))] as const,
     )
     await this.#putAll('topics', configs, encodeTopicConfigList, async (list) => {
       pushAll(
         notes,
-        await putTopics(this.#parts.cluster, this.broker, { configs: list, known: this.#held.configs }),
+        await putTopics(this.#parts.cluster, this.broker, { configs: list, known: this.#current.configs }),
       )
     })
     return notes
@@ -230,16 +234,16 @@ export class BrokerPlan {
     const { cluster } = this.#parts
     const routes: [number, Fields][] = []
     try {
-      await mapTogether(this.#names('topic', 'delete'), async (topic) => {
+      await mapConcurrently(this.#changedNames('topic', 'delete'), async (topic) => {
         await cluster.broker(this.broker.address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
-        this.#note('topic', topic)
+        this.#markApplied('topic', topic)
         routes.push([
           RequestCode.DELETE_TOPIC_IN_NAMESRV,
           { topic, clusterName: this.broker.cluster || undefined },
         ])
       })
     } catch (error) {
-      // another run would not find these topics
+      // Remove the routes of the topics deleted so far, because a second run would not find these topics.
       await cluster.cleanNamesrvs(routes)
       throw error
     }
@@ -248,29 +252,28 @@ export class BrokerPlan {
 
   async #putGroups(): Promise<void> {
     const { cluster, file } = this.#parts
-    const entries = this.#entries('group', this.#wanted.groups)
+    const entries = this.#changedEntries('group', this.#desired.groups)
     const configs = entries.map(
-      ([name, entry]) => [name, groupOfEntry(name, entry, entryOf(this.#held.groups, name))] as const,
+      ([name, entry]) => [name, groupOfEntry(name, entry, entryOf(this.#current.groups, name))] as const,
     )
     const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
     await this.#putAll('groups', configs, encodeSubscriptionGroupList, (list) =>
       cluster.broker(this.broker.address, code, {}, encodeSubscriptionGroupList(list)),
     )
-    await mapTogether(entries, ([name, entry]) =>
+    await mapConcurrently(entries, ([name, entry]) =>
       file.change('groups', name, () =>
         putTopicsOfGroup(cluster, this.broker.address, {
           group: name,
           wanted: entry,
-          now: entryOf(this.#held.groups, name),
+          now: entryOf(this.#current.groups, name),
         }),
       ),
     )
   }
 
   /**
-   * Sends many entries in each request. If the broker refuses one, single requests show the entry.
-   * Changes of attributes cannot be repeated, so they are single. New entries of TernMQ are an
-   * exception: it creates all of a request, or none.
+   * Sends entries in batches. If the broker refuses a batch, single requests find the bad entry. Attribute changes
+   * cannot be repeated, so they are sent singly, except for new entries on TernMQ, which creates a batch atomically.
    */
   async #putAll<Config extends { readonly attributes: ReadonlyMap<string, string> }>(
     part: 'topics' | 'groups',
@@ -282,21 +285,22 @@ export class BrokerPlan {
     const configsOf = (entries: readonly Entry[]): Config[] => entries.map(([, config]) => config)
     const putEntries = async (entries: readonly Entry[]): Promise<void> => {
       await put(configsOf(entries))
-      for (const [name] of entries) this.#note(part === 'topics' ? 'topic' : 'group', name)
+      for (const [name] of entries) this.#markApplied(part === 'topics' ? 'topic' : 'group', name)
     }
     const putSingle = (entry: Entry): Promise<void> =>
       this.#parts.file.change(part, entry[0], () => putEntries([entry]))
-    const isNew = ([name]: Entry): boolean => this.#held.isTernmq && !Object.hasOwn(this.#held[part], name)
+    const isNew = ([name]: Entry): boolean =>
+      this.#current.isTernmq && !Object.hasOwn(this.#current[part], name)
     const others = all.filter((entry) => !isNew(entry))
     for (const together of [all.filter(isNew), others.filter(([, { attributes }]) => attributes.size === 0)])
-      for (const entries of requestParts(together, (some) => encode(configsOf(some))))
+      for (const entries of splitIntoRequests(together, (some) => encode(configsOf(some))))
         try {
           await putEntries(entries)
         } catch (error) {
           if (!isRefusal(error)) throw error
           for (const entry of entries) await putSingle(entry)
         }
-    await mapTogether(
+    await mapConcurrently(
       others.filter(([, { attributes }]) => attributes.size > 0),
       putSingle,
     )
@@ -305,17 +309,17 @@ export class BrokerPlan {
   async #putUsers(kind: 'create' | 'change'): Promise<void> {
     const { caller, cluster, file, rules } = this.#parts
     const isNew = kind === 'create'
-    const names = this.#names('user', kind)
+    const names = this.#changedNames('user', kind)
     for (const username of names.toSorted(
       (one, other) => Number(one === caller) - Number(other === caller),
     )) {
-      const entry = entryOf(this.#wanted.users, username)
+      const entry = entryOf(this.#desired.users, username)
       if (!entry) continue
       const user = isNew || rules.setPasswords ? entry : { ...entry, password: undefined }
       await file.change('users', username, () =>
         putUser(cluster, this.broker.address, { username, user, isNew }),
       )
-      this.#note('user', username)
+      this.#markApplied('user', username)
     }
   }
 
@@ -324,22 +328,22 @@ export class BrokerPlan {
     const { address } = this.broker
     const subjects = new Set(Object.keys({ ...this.#acl?.rights, ...this.#acl?.defaultRights }))
     for (const { what, part, policyType } of RIGHT_KINDS)
-      for (const [name, right] of this.#entries(what, flatRights(this.#wanted[part] ?? {}))) {
-        const [subject] = partsOf(name)
+      for (const [name, right] of this.#changedEntries(what, flatRights(this.#desired[part] ?? {}))) {
+        const [subject] = splitRightKey(name)
         const isNew = !subjects.has(subject)
         await file.change(part, subject, () => putRight(cluster, address, { name, right, policyType, isNew }))
         subjects.add(subject)
-        this.#note(what, name)
+        this.#markApplied(what, name)
       }
     for (const { what, policyType } of RIGHT_KINDS)
-      for (const name of this.#names(what, 'delete')) {
+      for (const name of this.#changedNames(what, 'delete')) {
         await deleteRight(cluster, address, name, policyType)
-        this.#note(what, name)
+        this.#markApplied(what, name)
       }
   }
 }
 
-/** Sets what a broker stores about a group beside its settings: bans and request modes. */
+/** Sets a consumer group's per-topic data on a broker: read bans and request modes. */
 export async function putTopicsOfGroup(
   cluster: Cluster,
   address: string,

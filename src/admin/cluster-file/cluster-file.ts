@@ -1,13 +1,13 @@
 import { MqError } from '../../base/errors.ts'
-import type { WrittenFile } from '../../base/written/text.ts'
+import type { UserFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
-import type { Spelling } from '../dialects/spelling.ts'
+import type { NameTranslator } from '../dialects/spelling.ts'
 import { readYaml, type YamlValue } from '../formats/yaml/yaml-value.ts'
 import { type FileAcl, readRights, readUser } from './acl-file.ts'
 import { entriesOf, entryOf } from './file-entries.ts'
 import { readGroup } from './group-entry.ts'
-import type { Held, TopicsAndGroups } from './held-state.ts'
+import type { BrokerContents, TopicsAndGroups } from './held-state.ts'
 import { widenedByPruning } from './pruned-denies.ts'
 import { readTopic } from './topic-entry.ts'
 
@@ -19,18 +19,18 @@ export type ClusterFile = TopicsAndGroups & { readonly [Part in keyof FileAcl]?:
 
 const PARTS = ['topics', 'groups', 'users', 'rights', 'defaultRights'] as const
 
-/** Reads the state that a file means for a broker. What an entry does not name stays as it is there. */
-export class WantedCluster {
+/** The desired state of a broker, read from a cluster file. Fields that the file omits keep their current value. */
+export class DesiredState {
   readonly #fields: Record<keyof ClusterFile, YamlValue>
-  readonly #spelling: Spelling
+  readonly #spelling: NameTranslator
   readonly #dialects: readonly Dialect[]
 
-  /** @throws MqError invalidParameter with the place in the file */
-  constructor(file: WrittenFile, spelling: Spelling, dialects: readonly Dialect[]) {
+  /** @throws MqError invalidParameter with the position in the file */
+  constructor(file: UserFile, spelling: NameTranslator, dialects: readonly Dialect[]) {
     this.#dialects = dialects
     this.#spelling = spelling
     const content = readYaml(file)
-    // `export --json` repeats the content as a text
+    // Accept the key `done`, in which `export --json` repeats the content as text.
     this.#fields = content.fields(content.table().has('done') ? [...PARTS, 'done'] : PARTS)
   }
 
@@ -44,10 +44,10 @@ export class WantedCluster {
   }
 
   /**
-   * @param prune whether all that the file lacks is deleted
-   * @throws MqError invalidParameter with the place in the file, also for what the broker would refuse
+   * @param prune whether to delete everything that the file omits
+   * @throws MqError invalidParameter with the position in the file, also for what the broker would refuse
    */
-  of(now: Held, acl: FileAcl | undefined, prune: boolean): ClusterFile {
+  of(now: BrokerContents, acl: FileAcl | undefined, prune: boolean): ClusterFile {
     const { isTernmq, knowsKafka } = now
     const fields = this.#fields
     const storedTopic = (name: string): string => this.#spelling.stored('topic', name)
@@ -89,15 +89,15 @@ export class WantedCluster {
   }
 
   /**
-   * Makes the change for an entry.
-   * @throws MqError with the place of the entry if the broker refuses it
+   * Applies the change for one file entry.
+   * @throws MqError with the entry's position in the file if the broker refuses it
    */
   async change<Result>(part: keyof ClusterFile, name: string, make: () => Promise<Result>): Promise<Result> {
     try {
       return await make()
     } catch (error) {
       if (!isRefusal(error)) throw error
-      const entry = this.#fields[part].table().get(this.#spelling.known(name)) ?? this.#fields[part]
+      const entry = this.#fields[part].table().get(this.#spelling.cachedShownName(name)) ?? this.#fields[part]
       const { message } = entry.error(`was refused: ${error.message}`)
       throw new MqError(
         'refused',

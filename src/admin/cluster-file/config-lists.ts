@@ -1,4 +1,4 @@
-import type { WrittenFile } from '../../base/written/text.ts'
+import type { UserFile } from '../../base/written/text.ts'
 import type { FastJson } from '../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { checkGroup, checkTopic } from '../../protocol/model/names.ts'
@@ -10,14 +10,14 @@ import {
 import { readTopicConfig, type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
 import { readYaml, type YamlValue } from '../formats/yaml/yaml-value.ts'
 
-/** Returns the requests for a broker that has these entries. What the file does not name stays as it is. */
+/** Builds the configs to send, given a broker's existing ones. Fields that the file omits keep their value. */
 type ConfigList<Config> = (known: ReadonlyMap<string, Config>) => Config[]
 
 /**
  * Reads a list of topics, as for mqadmin updateTopicList.
  * @throws MqError
  */
-export function readTopicList(file: WrittenFile): ConfigList<TopicConfig> {
+export function readTopicList(file: UserFile): ConfigList<TopicConfig> {
   return readList(file, {
     nameKey: 'topicName',
     defaults: topicConfig(''),
@@ -33,7 +33,7 @@ export function readTopicList(file: WrittenFile): ConfigList<TopicConfig> {
  * Reads a list of groups, as for mqadmin updateSubGroupList.
  * @throws MqError
  */
-export function readGroupList(file: WrittenFile): ConfigList<SubscriptionGroupConfig> {
+export function readGroupList(file: UserFile): ConfigList<SubscriptionGroupConfig> {
   return readList(file, {
     nameKey: 'groupName',
     defaults: { ...subscriptionGroupConfig(''), subscriptionDataSet: [] },
@@ -47,14 +47,14 @@ export function readGroupList(file: WrittenFile): ConfigList<SubscriptionGroupCo
 
 interface ListFormat<Config> {
   readonly nameKey: keyof Config & string
-  /** Has the known keys, with values of their types. */
+  /** A default config, which defines the allowed keys and their value types. */
   readonly defaults: object
   readonly example: string
   readonly read: (fields: JsonFields) => Config
 }
 
 function readList<Config extends object>(
-  file: WrittenFile,
+  file: UserFile,
   { defaults, example, nameKey, read }: ListFormat<Config>,
 ): ConfigList<Config> {
   const content = readYaml(file)
@@ -69,7 +69,7 @@ function readList<Config extends object>(
     const name = String(config[nameKey])
     if (names.has(name)) throw entry.error(`lists ${name} a second time. Remove one of the entries`)
     names.add(name)
-    // in a request, attributes are changes
+    // Always keep `attributes`: a request lists attribute changes, so the current ones must not be sent.
     const named = Object.entries(config).filter(([key]) => key === 'attributes' || fields[key]?.given)
     return { name, config, named: Object.fromEntries(named) }
   })
@@ -81,7 +81,7 @@ function jsonOf(value: YamlValue | undefined, like: unknown): FastJson {
   if (typeof like === 'boolean') return value.flag()
   if (typeof like === 'number') return value.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
   if (typeof like === 'string' || like instanceof Map) return value.plain()
-  // brokers keep such a part as it is, so its numbers must be numbers
+  // Brokers store this JSON unchanged, so convert numeric strings back to numbers.
   return JSON.parse(JSON.stringify(value.plain()), (_, each) =>
     typeof each === 'string' && /^\d{1,15}$/.test(each) ? Number(each) : each,
   )

@@ -1,16 +1,16 @@
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { heldAcl } from './acl-file.ts'
-import { entryOf, type Named } from './file-entries.ts'
-import { heldAt } from './held-state.ts'
+import { fetchAcl } from './acl-file.ts'
+import { type ByName, entryOf } from './file-entries.ts'
+import { fetchBrokerContents } from './held-state.ts'
 
-/** The content of a cluster file: entries by part and name. */
-type ExportedParts = Named<Named<object>>
+/** The content of a cluster file: entries by section and name. */
+type ExportedParts = ByName<ByName<object>>
 
 /** @throws ClientError */
 export async function exportedParts(cluster: Cluster, address: string): Promise<ExportedParts> {
-  return { ...(await heldAt(cluster, address)).created, ...(await heldAcl(cluster, address)) }
+  return { ...(await fetchBrokerContents(cluster, address)).created, ...(await fetchAcl(cluster, address)) }
 }
 
 /** A sentence about how a broker differs from an export. Undefined if it does not. */

@@ -1,9 +1,9 @@
 import { JsonOnly, type Row } from '../verb.ts'
 import { type FileAcl, type FileUser, flatRights } from './acl-file.ts'
 import type { ClusterFile } from './cluster-file.ts'
-import { entryOf, type Named } from './file-entries.ts'
+import { type ByName, entryOf } from './file-entries.ts'
 import { NEW_GROUP } from './group-entry.ts'
-import type { Held } from './held-state.ts'
+import type { BrokerContents } from './held-state.ts'
 import { NEW_TOPIC } from './topic-entry.ts'
 
 /** A difference between a broker and a file. */
@@ -21,28 +21,29 @@ export interface ApplyRules {
   readonly setPasswords: boolean
 }
 
-/** Stands for a password in the output. */
-const HIDDEN = '(from the file)'
+/** The placeholder that is printed instead of a password. */
+const PASSWORD_PLACEHOLDER = '(from the file)'
 
-/** What makes a broker equal to a file. */
+/** Computes the changes that make a broker match a cluster file. */
 export function changesOf(
   {
     held,
     acl,
     wanted,
-  }: { readonly held: Held; readonly acl: FileAcl | undefined; readonly wanted: ClusterFile },
+  }: { readonly held: BrokerContents; readonly acl: FileAcl | undefined; readonly wanted: ClusterFile },
   { prune, setPasswords }: ApplyRules,
 ): Change[] {
   const compared = (
     what: Change['what'],
-    now: Named<object>,
-    file: Named<object> | undefined,
+    now: ByName<object>,
+    file: ByName<object> | undefined,
     prunable = now,
-  ): Change[] => (file ? [...made(what, now, file), ...(prune ? deleted(what, prunable, file) : [])] : [])
+  ): Change[] =>
+    file ? [...createsAndUpdates(what, now, file), ...(prune ? deletions(what, prunable, file) : [])] : []
   const shownUser = ({ type, status, password }: FileUser): object => ({
     type,
     status,
-    ...(setPasswords && password && { password: HIDDEN }),
+    ...(setPasswords && password && { password: PASSWORD_PLACEHOLDER }),
   })
   const users =
     wanted.users &&
@@ -75,7 +76,7 @@ export function jsonRowOf(change: Change): Row {
   }
 }
 
-/** A change for people: one row per field. For a new entry, only fields that do not have their default. */
+/** Formats a change as one table row per field. A new entry shows only its non-default fields. */
 export function shownRowsOf(change: Change): Row[] {
   const { what, name } = change
   const texts = fieldChanges(change).map(({ field, before, now }) =>
@@ -87,7 +88,7 @@ export function shownRowsOf(change: Change): Row[] {
   return lines.map((fields) => ({ change: change.change, what, name, fields }))
 }
 
-function made(what: Change['what'], held: Named<object>, file: Named<object>): Change[] {
+function createsAndUpdates(what: Change['what'], held: ByName<object>, file: ByName<object>): Change[] {
   return Object.entries(file).flatMap(([name, now]): Change[] => {
     const before = entryOf(held, name)
     if (JSON.stringify(before) === JSON.stringify(now)) return []
@@ -95,7 +96,7 @@ function made(what: Change['what'], held: Named<object>, file: Named<object>): C
   })
 }
 
-function deleted(what: Change['what'], held: Named<object>, file: Named<object>): Change[] {
+function deletions(what: Change['what'], held: ByName<object>, file: ByName<object>): Change[] {
   return Object.entries(held)
     .filter(([name]) => !Object.hasOwn(file, name))
     .map(([name, before]) => ({ change: 'delete', what, name, before, now: undefined }))
@@ -111,7 +112,7 @@ function fieldChanges({ what, before, now }: Change): { field: string; before: u
     .map((field) => ({ field, before: before && was.get(field), now: is.get(field) }))
 }
 
-/** Values and lists by their paths: `attributes.message.type`. */
+/** Flattens an object into pairs of dotted path and value, such as `attributes.message.type`. */
 function leavesOf(table: object, path = ''): [string, unknown][] {
   return Object.entries(table).flatMap(([name, value]: [string, unknown]): [string, unknown][] =>
     typeof value === 'object' && value !== null && !Array.isArray(value)

@@ -4,23 +4,23 @@ import { checkGroup, checkTopic } from '../../protocol/model/names.ts'
 import type { YamlValue } from '../formats/yaml/yaml-value.ts'
 
 /** Entries of a cluster file by their names. */
-export type Named<Entry> = Readonly<Record<string, Entry>>
+export type ByName<Entry> = Readonly<Record<string, Entry>>
 
-/** Unlike `table[name]`, it finds nothing for a name such as `constructor`. */
-export function entryOf<Entry>(table: Named<Entry> | undefined, name: string): Entry | undefined {
+/** Looks up an own property. Unlike `table[name]`, it finds nothing for a name such as `constructor`. */
+export function entryOf<Entry>(table: ByName<Entry> | undefined, name: string): Entry | undefined {
   return table && Object.hasOwn(table, name) ? table[name] : undefined
 }
 
 /**
- * @param read gets the entry that the broker has now, if there is one
+ * @param read parses one entry; gets the broker's current entry, if there is one
  * @param storedOf returns the stored name for a key
  */
 export function entriesOf<Entry>(
   value: YamlValue,
-  now: Named<Entry> | undefined,
+  now: ByName<Entry> | undefined,
   read: (entry: YamlValue, now: Entry | undefined, name: string) => Entry,
   storedOf = (key: string): string => key,
-): Named<Entry> {
+): ByName<Entry> {
   const entries = new Map<string, Entry>()
   for (const [key, entry] of value.table()) {
     const name = storedOf(key)
@@ -30,15 +30,18 @@ export function entriesOf<Entry>(
   return Object.fromEntries(entries)
 }
 
-export function sortedTable<Entry>(entries: readonly (readonly [string, Entry])[]): Named<Entry> {
+export function sortedTable<Entry>(entries: readonly (readonly [string, Entry])[]): ByName<Entry> {
   return Object.fromEntries(entries.toSorted(([one], [other]) => (one < other ? -1 : 1)))
 }
 
 /** Range of most numbers in the settings of a broker. */
 export const INT32 = { min: 0, max: 2 ** 31 - 1 }
 
-/** Names with their values, as a request for a change has them: `+name` and `-name`. */
-export function attributeChanges(now: Named<string> | undefined, wanted: Named<string>): Map<string, string> {
+/** Computes attribute changes in the request format: `+name` sets an attribute and `-name` removes it. */
+export function attributeChanges(
+  now: ByName<string> | undefined,
+  wanted: ByName<string>,
+): Map<string, string> {
   const changed = Object.entries(wanted).filter(([name, value]) => entryOf(now, name) !== value)
   const removed = Object.keys(now ?? {}).filter((name) => !Object.hasOwn(wanted, name))
   return new Map([
@@ -48,15 +51,15 @@ export function attributeChanges(now: Named<string> | undefined, wanted: Named<s
 }
 
 /**
- * Reads the attributes of a topic or group.
- * @param now undefined for a new one
- * @param rules those of the broker; undefined if they are not known
+ * Parses the attributes of a topic or group.
+ * @param now the current attributes; undefined for a new topic or group
+ * @param rules the broker's attribute rules; undefined if unknown
  */
 export function readAttributes(
   value: YamlValue,
-  now: Named<string> | undefined,
+  now: ByName<string> | undefined,
   rules: AttributeRules | undefined,
-): Named<string> {
+): ByName<string> {
   if (now && !value.whole) return now
   const given = value.table()
   const wanted = sortedTable([...given].map(([name, each]) => [name, each.text()]))
@@ -68,7 +71,7 @@ export function readAttributes(
   return wanted
 }
 
-/** @throws MqError with the place in the file */
+/** @throws MqError with the position in the file */
 export function checkNewName(entry: YamlValue, kind: NameKind, name: string): void {
   entry.check(() => (kind === 'topic' ? checkTopic(name) : checkGroup(name)))
 }

@@ -11,17 +11,17 @@ import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
 import type { YamlValue } from '../formats/yaml/yaml-value.ts'
 import {
   attributeChanges,
+  type ByName,
   checkNewName,
   entriesOf,
   INT32,
-  type Named,
   readAttributes,
   sortedTable,
 } from './file-entries.ts'
 
 const LONG = { min: 0, max: Number.MAX_SAFE_INTEGER }
 
-/** Delays are in milliseconds. `next` is for CUSTOMIZED, the others for EXPONENTIAL. */
+/** A group's retry policy, with delays in ms. `next` is for type CUSTOMIZED, the other fields for EXPONENTIAL. */
 interface FileRetryPolicy {
   readonly type: GroupRetryPolicy['type']
   readonly initial: number | undefined
@@ -35,20 +35,20 @@ type FileSubscription = Readonly<
   Record<'topic' | 'expressionType' | 'expression', string> & { version: number }
 >
 
-/** How a group consumes a topic. */
+/** A consumer group's request mode (pull or pop) for one topic, in a cluster file. */
 export interface FileMode {
   readonly mode: MessageRequestMode
   readonly shareQueues: number
 }
 
-/** What brokers store about a group beside its settings. */
+/** The per-topic data that brokers store for a consumer group: read bans and request modes. */
 export interface GroupTopics {
-  /** Topics that it may not read. */
+  /** The topics that the group is forbidden to read. */
   readonly unreadable: readonly string[]
-  readonly modes: Named<FileMode>
+  readonly modes: ByName<FileMode>
 }
 
-/** A group in a cluster file. */
+/** A consumer group in a cluster file. */
 export interface FileGroup extends GroupTopics {
   readonly enable: boolean
   readonly broadcast: boolean
@@ -62,11 +62,11 @@ export interface FileGroup extends GroupTopics {
   readonly slowBrokerId: number
   readonly timeoutMinutes: number
   readonly sysFlag: number
-  readonly attributes: Named<string>
+  readonly attributes: ByName<string>
   readonly subscriptions: readonly FileSubscription[]
 }
 
-/** What a new group has. */
+/** The default values of a new consumer group. */
 export const NEW_GROUP = groupEntry(subscriptionGroupConfig(''), { unreadable: [], modes: {} })
 
 export function groupEntry(config: SubscriptionGroupConfig, { unreadable, modes }: GroupTopics): FileGroup {
@@ -91,8 +91,8 @@ export function groupEntry(config: SubscriptionGroupConfig, { unreadable, modes 
 }
 
 /**
- * @param known has what the entry does not name
- * @throws MqError invalidParameter with the place in the file
+ * @param known the group's current entry, which supplies omitted fields
+ * @throws MqError invalidParameter with the position in the file
  */
 export function readGroup(
   entry: YamlValue,
@@ -125,7 +125,7 @@ export function readGroup(
   }
 }
 
-/** The request for an entry. Its attributes are changes. */
+/** Converts a file entry to a group config for an update request, with its attributes as changes. */
 export function groupOfEntry(
   name: string,
   entry: FileGroup,
@@ -187,7 +187,7 @@ function readTopics(
   )
   return {
     unreadable: listed ? [...new Set(listed)].toSorted() : now.unreadable,
-    // no request deletes a mode
+    // Keep the existing request modes, because no request can delete one.
     modes: sortedTable(Object.entries({ ...now.modes, ...named })),
   }
 }
@@ -244,12 +244,12 @@ function subscriptionEntry(value: FastJson): FileSubscription {
   }
 }
 
-/** RocketMQ keeps them in a set. */
+/** Sorts subscriptions for comparison, because RocketMQ keeps them in an unordered set. */
 function sortedSubscriptions(all: readonly FileSubscription[]): FileSubscription[] {
   return all.toSorted((one, other) => (JSON.stringify(one) < JSON.stringify(other) ? -1 : 1))
 }
 
-// TernMQ brokers store these parts as a tool has sent them, so they can have any form.
+// TernMQ brokers store these fields as a tool sent them, so the values can have any shape.
 
 function objectOf(value: FastJson): FastJsonObject {
   return typeof value === 'object' && value !== null ? (value as FastJsonObject) : {}

@@ -11,39 +11,39 @@ import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import { groupTableOf, topicTableOf } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
-import { type Named, sortedTable } from './file-entries.ts'
+import { type ByName, sortedTable } from './file-entries.ts'
 import { type FileGroup, type FileMode, groupEntry } from './group-entry.ts'
 import { type FileTopic, topicEntry } from './topic-entry.ts'
 
 /** Topics and groups in the format of a cluster file. */
 export interface TopicsAndGroups {
-  readonly topics: Named<FileTopic>
-  readonly groups: Named<FileGroup>
+  readonly topics: ByName<FileTopic>
+  readonly groups: ByName<FileGroup>
 }
 
 /** All topics and groups of a broker. */
-export interface Held extends TopicsAndGroups {
-  /** Without those that brokers create for themselves. Only these are exported and pruned. */
+export interface BrokerContents extends TopicsAndGroups {
+  /** The topics and groups that the broker did not create for itself. Only these are exported and pruned. */
   readonly created: TopicsAndGroups
   readonly configs: ReadonlyMap<string, TopicConfig>
   /** Whether a topic belongs to the broker itself, and cannot be changed. */
   readonly isSystem: (topic: string) => boolean
   readonly isTernmq: boolean
-  /** Whether it knows Kafka's topics. Other brokers would ignore their settings. */
+  /** Whether the broker supports Kafka topic settings. Other brokers would ignore them. */
   readonly knowsKafka: boolean
 }
 
 /** @throws ClientError */
-export async function heldAt(cluster: Cluster, address: string): Promise<Held> {
+export async function fetchBrokerContents(cluster: Cluster, address: string): Promise<BrokerContents> {
   const { configs, statics } = await topicTableOf(cluster, address, { withKafka: true })
   const table = await groupTableOf(cluster, address)
   const { body } = await cluster.broker(address, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER)
   const own = new Set(decodeTopicList(body).topics)
   const isSystem = (topic: string): boolean => own.has(topic) || isSystemTopic(topic)
-  // a file cannot describe static topics, so they are neither exported nor pruned
+  // A cluster file cannot describe static topics, so they are neither exported nor pruned.
   const isCreated = (topic: string): boolean =>
     !statics.has(topic) && !isSystem(topic) && !isRetryTopic(topic) && !isDlqTopic(topic)
-  // entries of deleted topics stay in these two tables
+  // These two broker tables keep the entries of deleted topics, so filter by the existing topics.
   const modes = modesByGroup(await modesAt(cluster, address), configs)
   const unreadableOf = (group: string): string[] =>
     [...(table.forbiddenTable.get(group) ?? [])]
@@ -67,12 +67,12 @@ export async function heldAt(cluster: Cluster, address: string): Promise<Held> {
     configs,
     isSystem,
     isTernmq: (await statusAt(cluster, address)) !== undefined,
-    // each broker has system topics
+    // Every broker has system topics, so there is always a config to test.
     knowsKafka: [...configs.values()].some(({ kafka }) => kafka),
   }
 }
 
-/** Empty for RocketMQ 4 brokers, which have no modes. */
+/** Fetches a broker's request modes (pull or pop). Empty for RocketMQ 4, which has none. */
 async function modesAt(cluster: Cluster, address: string): Promise<MessageRequestModeTable> {
   try {
     return decodeMessageRequestModeTable(

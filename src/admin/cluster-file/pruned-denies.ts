@@ -3,9 +3,9 @@ import type { FileAcl } from './acl-file.ts'
 import { entryOf } from './file-entries.ts'
 
 /**
- * Returns a subject that would lose a Deny, but keep an Allow of the Default policy. Kafka's ACLs move an Allow
- * there, so the author of a file may not know it.
- * @param users those that stay
+ * Finds a subject whose access pruning would widen: it loses a Deny but keeps an Allow in the Default policy. Kafka
+ * ACLs move an Allow there, so the file's author may not know of it.
+ * @param users the users that remain
  */
 export function widenedByPruning(
   now: FileAcl,

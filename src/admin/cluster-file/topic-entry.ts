@@ -1,6 +1,6 @@
 import { topicAttributeRules } from '../../protocol/model/attributes.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
-import { outlivesOmission } from '../../protocol/model/kafka-settings.ts'
+import { isKeptIfOmitted } from '../../protocol/model/kafka-settings.ts'
 import { permissionOf } from '../../protocol/model/permission.ts'
 import {
   longerRetention,
@@ -17,9 +17,9 @@ import {
 import type { YamlValue } from '../formats/yaml/yaml-value.ts'
 import {
   attributeChanges,
+  type ByName,
   checkNewName,
   INT32,
-  type Named,
   readAttributes,
   sortedTable,
 } from './file-entries.ts'
@@ -32,22 +32,30 @@ export interface FileTopic {
   readonly order: boolean
   readonly filterType: TopicFilterType
   readonly sysFlag: number
-  readonly attributes: Named<string>
-  /** The settings of Kafka clients. Without any, the key is left out, so that the file suits each broker. */
-  readonly kafka?: Named<string> | undefined
+  readonly attributes: ByName<string>
+  /** The Kafka topic settings. Omitted if there are none, so that the file works with any broker. */
+  readonly kafka?: ByName<string> | undefined
 }
 
-const KEYS = ['readQueues', 'writeQueues', 'perm', 'order', 'filterType', 'sysFlag', 'attributes'] as const
+const TOPIC_KEYS = [
+  'readQueues',
+  'writeQueues',
+  'perm',
+  'order',
+  'filterType',
+  'sysFlag',
+  'attributes',
+] as const
 
 interface TopicRules {
   readonly name: string
   readonly isTernmq: boolean
-  /** Whether the broker stores the settings of protocols. */
+  /** Whether the broker stores protocol-specific topic settings, such as Kafka's. */
   readonly hasSettings: boolean
   readonly dialects: readonly Dialect[]
 }
 
-/** What a new topic has, except for its numbers of queues. */
+/** The default values of a new topic, except for its queue counts. */
 export const NEW_TOPIC = topicEntry(topicConfig('', { readQueueNums: 0, writeQueueNums: 0 }))
 
 export function topicEntry(config: TopicConfig): FileTopic {
@@ -64,8 +72,8 @@ export function topicEntry(config: TopicConfig): FileTopic {
 }
 
 /**
- * @param known has what the entry does not name
- * @throws MqError invalidParameter with the place in the file
+ * @param known the topic's current entry, which supplies omitted fields
+ * @throws MqError invalidParameter with the position in the file
  */
 export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules: TopicRules): FileTopic {
   const { dialects, isTernmq, name } = rules
@@ -74,12 +82,12 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
   const prefixes = dialects.flatMap(({ topicSettings }) =>
     topicSettings?.changes ? topicSettings.prefix : [],
   )
-  const fields = entry.fields([...KEYS, ...prefixes]) as Record<(typeof KEYS)[number], YamlValue>
+  const fields = entry.fields([...TOPIC_KEYS, ...prefixes]) as Record<(typeof TOPIC_KEYS)[number], YamlValue>
   const queues = (key: 'readQueues' | 'writeQueues', min: number): number =>
     known && !fields[key].given ? known[key] : fields[key].integer({ min, max: TOPIC_QUEUES_MAX })
   const settings = readSettings(fields, rules)
   const wanted: FileTopic = {
-    // RocketMQ accepts a topic without read queues
+    // RocketMQ accepts a topic without read queues; TernMQ does not.
     readQueues: queues('readQueues', isTernmq ? 1 : 0),
     writeQueues: queues('writeQueues', 0),
     perm: fields.perm.given ? readPermission(fields.perm) : now.perm,
@@ -93,22 +101,22 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
     ),
     ...kafkaPart([
       ...new Map([
-        ...Object.entries(now.kafka ?? {}).filter((each) => !settings.kafka || outlivesOmission(each)),
+        ...Object.entries(now.kafka ?? {}).filter((each) => !settings.kafka || isKeptIfOmitted(each)),
         ...(settings.kafka ?? []),
       ]),
     ]),
   }
-  return withOneTime(wanted, now, {
+  return withSingleRetention(wanted, now, {
     hasHours: fields.attributes.whole !== undefined,
     hasMs: settings.kafka !== undefined,
   })
 }
 
 /**
- * A broker keeps one retention time, in the form in which it was set. If a file states both forms, the longer time
- * applies. Two times that an older release has stored stay until one of them changes.
+ * Keeps one retention time, in hours or in ms, as a broker does. If the file states both, the longer one applies. Two
+ * times stored by an older release stay until one of them changes.
  */
-function withOneTime(
+function withSingleRetention(
   wanted: FileTopic,
   now: FileTopic,
   stated: { hasHours: boolean; hasMs: boolean },
@@ -123,7 +131,7 @@ function withOneTime(
   return isInHours ? { ...rest, ...kafkaPart(Object.entries(settings)) } : { ...wanted, attributes }
 }
 
-/** The request for an entry. Its attributes are changes. */
+/** Converts a file entry to a topic config for an update request, with its attributes as changes. */
 export function topicOfEntry(name: string, entry: FileTopic, now: FileTopic | undefined): TopicConfig {
   return {
     topicName: name,
@@ -146,8 +154,11 @@ function kafkaPart(settings: readonly [string, string][]): Pick<FileTopic, 'kafk
   return settings.length > 0 ? { kafka: sortedTable(settings) } : {}
 }
 
-/** The settings of the protocols that an entry names. */
-function readSettings(fields: Named<YamlValue>, { dialects, hasSettings }: TopicRules): Partial<TopicConfig> {
+/** Parses the protocol-specific settings of a topic entry. */
+function readSettings(
+  fields: ByName<YamlValue>,
+  { dialects, hasSettings }: TopicRules,
+): Partial<TopicConfig> {
   const config: Partial<TopicConfig> = {}
   for (const { title, topicSettings } of dialects) {
     const [changes, value] = [topicSettings?.changes, topicSettings && fields[topicSettings.prefix]]
@@ -156,7 +167,7 @@ function readSettings(fields: Named<YamlValue>, { dialects, hasSettings }: Topic
       throw value.error(
         `cannot be applied: the broker is RocketMQ or an earlier TernMQ, which has no settings of ${title} topics. Remove the key to apply the topic without them`,
       )
-    // names the setting that was probably meant
+    // This rejects unknown settings, and suggests the one that was probably meant.
     value.fields(changes.names)
     const values = [...value.table()].map(([name, each]): [string, string] => {
       const text = each.text()

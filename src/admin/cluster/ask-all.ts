@@ -1,13 +1,13 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { VerbContext } from '../verb.ts'
-import { mapTogether } from './many-requests.ts'
+import { mapConcurrently } from './many-requests.ts'
 import type { BrokerAddress } from './servers.ts'
 
 export type Server = Pick<BrokerAddress, 'address' | 'brokerName'>
 
 /**
- * Collects the lists of several servers. Warns of each server that is down or refuses.
- * @param namesrvs are asked too
+ * Merges the lists of several servers. Warns of each server that is down or refuses.
+ * @param namesrvs NameServers to ask as well
  * @throws ClientError if all servers fail, or if all brokers refuse the user
  */
 export async function askAll<Item>(
@@ -18,7 +18,7 @@ export async function askAll<Item>(
 ): Promise<{ readonly server: Server; readonly item: Item }[]> {
   const servers = [...brokers, ...namesrvs]
   const failures: (readonly [Server, ClientError])[] = []
-  const lists = await mapTogether(servers, async (server) => {
+  const lists = await mapConcurrently(servers, async (server) => {
     try {
       return (await ask(server)).map((item) => ({ server, item }))
     } catch (error) {
@@ -40,8 +40,8 @@ export async function askAll<Item>(
 }
 
 /**
- * Like `askAll`, for a command whose exit code must show that its result is not complete. A server that lacks the
- * request has nothing to list.
+ * Like `askAll`, for a command whose exit code must show an incomplete result. A server that does not support the
+ * request counts as empty.
  */
 export async function listOfAll<Item>(
   context: Pick<VerbContext, 'warn'>,

@@ -33,7 +33,7 @@ export async function auditEntriesAt(
       cursor = page.cursor
     } while (cursor !== undefined && found.size < end)
   }
-  // an id ends with a counter, which orders the entries of one millisecond
+  // An entry id ends with a counter, which orders the entries of the same millisecond.
   return [...found.values()].sort(
     (one, other) => other.atMs - one.atMs || other.id.length - one.id.length || (other.id > one.id ? 1 : -1),
   )

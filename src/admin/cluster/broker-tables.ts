@@ -19,16 +19,16 @@ import {
   type TopicConfig,
   type TopicConfigTable,
 } from '../../protocol/model/topic-config.ts'
-import type { Fields, Servers } from './servers.ts'
+import type { HeaderFields, Servers } from './servers.ts'
 
-/** How often the pages of a table are requested while it changes. Then it is requested as a whole. */
+/** Attempts to fetch a table in pages while it keeps changing. After that, it is fetched in one request. */
 const ATTEMPTS_MAX = 3
 
-/** A table with the format of its pages. */
+/** Describes how to fetch and decode a broker table in pages. */
 interface Paging<Page> extends TablePages {
   readonly decode: (body: Buffer) => Page & { readonly dataVersion: DataVersion }
   readonly countOf: (page: Page) => number
-  /** More fields of each request. */
+  /** Extra header fields for each page request. */
   readonly more?: Readonly<Record<string, boolean>>
 }
 
@@ -77,7 +77,7 @@ export async function topicsOf(servers: Servers, address: string): Promise<Reado
   return (await topicTableOf(servers, address)).configs
 }
 
-/** Names of the topics or groups of a broker. A user without rights to the cluster gets those that it may see. */
+/** Names of a broker's topics or groups. A user without cluster permission gets only the ones it may see. */
 export async function visibleNamesAt(
   servers: Servers,
   address: string,
@@ -111,14 +111,14 @@ export async function topicAt(
   } catch (error) {
     if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
     if (error.code === 'topicNotExist') return undefined
-    // RocketMQ 4 does not have the request, and a user may have the permission for the table only
+    // Fall back to the whole table: RocketMQ 4 lacks this request, and a user may be allowed only the table.
     const { configs, statics } = await topicTableOf(servers, address, detail)
     const config = configs.get(topic)
     return config && { config, isStatic: statics.has(topic) }
   }
 }
 
-/** The groups of a broker, and what they are forbidden to do. */
+/** Fetches a broker's consumer groups and the topic access that is forbidden to them. */
 export async function groupTableOf(
   servers: Servers,
   address: string,
@@ -148,8 +148,8 @@ export async function groupAt(
   group: string,
   { isHiddenAbsent = false }: { readonly isHiddenAbsent?: boolean } = {},
 ): Promise<SubscriptionGroupConfig | undefined> {
-  const read = async (more: Fields): Promise<SubscriptionGroupConfig | undefined> => {
-    // RocketMQ returns all groups. Its request for one group would create that group
+  const read = async (more: HeaderFields): Promise<SubscriptionGroupConfig | undefined> => {
+    // RocketMQ ignores the filter and returns all groups. Its single-group request would create the group.
     const { body } = await servers.broker(address, GROUPS.code, { ...more, [ONLY_GROUP]: group })
     return GROUPS.decode(body).subscriptionGroupTable.get(group)
   }
@@ -175,7 +175,7 @@ export async function tableSizesOf(
   }
 }
 
-/** Returns pages that are all of the same version of the table. */
+/** Fetches all pages of a broker table, all from the same version of the table. */
 async function pagesOf<Page>(servers: Servers, address: string, paging: Paging<Page>): Promise<Page[]> {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const pages: Page[] = []

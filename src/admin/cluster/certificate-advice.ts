@@ -1,5 +1,5 @@
-/** By the codes of Node.js and OpenSSL, which the message of a failed connection ends with. */
-const ADVICE: readonly (readonly [code: RegExp, advice: string])[] = [
+/** Advice by Node.js or OpenSSL error code. The message of a failed connection ends with that code. */
+const CERTIFICATE_ADVICE: readonly (readonly [code: RegExp, advice: string])[] = [
   [
     /\bERR_TLS_CERT_ALTNAME_INVALID\b/,
     'the certificate of the server does not contain this host: add it there, or use a host that it contains',
@@ -14,7 +14,7 @@ const ADVICE: readonly (readonly [code: RegExp, advice: string])[] = [
   ],
 ]
 
-/** What to do if a connection has failed because of the certificate. The server runs then, and its address works. */
+/** Returns advice if a connection failed because of the certificate, which means that the server was reached. */
 export function certificateAdvice(errorMessage: string): string | undefined {
-  return ADVICE.find(([code]) => code.test(errorMessage))?.[1]
+  return CERTIFICATE_ADVICE.find(([code]) => code.test(errorMessage))?.[1]
 }

@@ -1,13 +1,13 @@
 import { CLIENTS_INFO } from '../../protocol/body/cluster-info.ts'
 
-/** The clients of a broker with the same protocol and language. */
+/** The number of a broker's clients that have the same protocol and language. */
 export interface ClientCount {
   readonly protocol: string
   readonly language: string
   readonly count: number
 }
 
-/** Reads them from the result of `extendedInfo`, the most frequent first. RocketMQ reports none. */
+/** Parses client counts from a broker's runtime info, the largest first. RocketMQ reports none. */
 export function clientCountsOf(info: ReadonlyMap<string, string>): ClientCount[] {
   return [...info]
     .filter(([name]) => name.startsWith(CLIENTS_INFO))
@@ -18,7 +18,7 @@ export function clientCountsOf(info: ReadonlyMap<string, string>): ClientCount[]
     .toSorted((one, other) => other.count - one.count)
 }
 
-/** `2 GO (grpc), 1 JAVA (remoting)`. Empty if there are none. */
+/** Formats client counts as `2 GO (grpc), 1 JAVA (remoting)`. Empty if there are no clients. */
 export function clientCountsText(info: ReadonlyMap<string, string>): string {
   return clientCountsOf(info)
     .map(({ count, language, protocol }) => `${count} ${language} (${protocol})`)

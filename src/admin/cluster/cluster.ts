@@ -9,13 +9,13 @@ import { requestCodeName } from '../../protocol/frame/request-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import { topicAt } from './broker-tables.ts'
-import { mapTogether } from './many-requests.ts'
-import { adviceForMaster, mostComplete } from './master-advice.ts'
-import { waitingBroker } from './refused-brokers.ts'
-import type { BrokerAddress, Fields, RequestId, Servers } from './servers.ts'
+import { mapConcurrently } from './many-requests.ts'
+import { adviceForMaster, mostCompleteSlave } from './master-advice.ts'
+import { unregisteredBrokerReason } from './refused-brokers.ts'
+import type { BrokerAddress, HeaderFields, RequestId, Servers } from './servers.ts'
 import { codeOf } from './servers.ts'
 
-export type { BrokerAddress, Fields } from './servers.ts'
+export type { BrokerAddress, HeaderFields as Fields } from './servers.ts'
 
 /** Selects brokers. Default: all masters. */
 export interface BrokerChoice {
@@ -24,8 +24,8 @@ export interface BrokerChoice {
   readonly broker?: string | undefined
 }
 
-/** How the user learns of brokers without a master. See `VerbContext`. */
-export interface Hints {
+/** Callbacks that print notices and warnings, such as about broker groups without a master. */
+export interface NoticeSink {
   notify(text: string): void
   warn(text: string): void
 }
@@ -33,13 +33,13 @@ export interface Hints {
 /** Access to the brokers and NameServers of a cluster. All methods throw ClientError. */
 export class Cluster implements Servers {
   readonly client: Client
-  readonly #hints: Hints | undefined
-  readonly #told = new Set<string>()
+  readonly #notices: NoticeSink | undefined
+  readonly #printedNotices = new Set<string>()
   #hasLeftOutBroker = false
 
-  constructor(client: Client, hints?: Hints) {
+  constructor(client: Client, hints?: NoticeSink) {
     this.client = client
-    this.#hints = hints
+    this.#notices = hints
   }
 
   /** Whether `masters` or `mastersOf` has left out a broker that has no running master. */
@@ -48,12 +48,12 @@ export class Cluster implements Servers {
   }
 
   /** Sends a request to a NameServer. Undefined header fields are left out. */
-  async namesrv(code: number, fields: Fields = {}, body?: Buffer): Promise<RemotingCommand> {
+  async namesrv(code: number, fields: HeaderFields = {}, body?: Buffer): Promise<RemotingCommand> {
     try {
       return await this.client.admin.askNamesrv(requestOf(code, fields, body))
     } catch (error) {
       throw isUnsupported(error)
-        ? unsupported(
+        ? unsupportedRequestError(
             'This server',
             code,
             error,
@@ -70,29 +70,37 @@ export class Cluster implements Servers {
   async broker(
     address: string,
     code: RequestId,
-    fields: Fields = {},
+    fields: HeaderFields = {},
     body?: Buffer,
   ): Promise<RemotingCommand> {
-    const response = await this.#ask(address, code, fields, body)
+    const response = await this.#sendRequest(address, code, fields, body)
     const reason = reasonIfIgnored(response)
     if (reason !== undefined) throw new ClientError('notMaster', reason)
     return response
   }
 
-  async #ask(address: string, code: RequestId, fields: Fields, body?: Buffer): Promise<RemotingCommand> {
+  async #sendRequest(
+    address: string,
+    code: RequestId,
+    fields: HeaderFields,
+    body?: Buffer,
+  ): Promise<RemotingCommand> {
     try {
       return await this.client.admin.ask(address, requestOf(codeOf(code), fields, body))
     } catch (error) {
-      throw isUnsupported(error) ? unsupported(`server ${address}`, code, error) : error
+      throw isUnsupported(error) ? unsupportedRequestError(`server ${address}`, code, error) : error
     }
   }
 
   /**
-   * Sends a request to each NameServer of the client. Those that do not respond do not keep it from
-   * the others.
+   * Sends a request to every NameServer of the client, even if some do not respond.
    * @throws the first error, after all have responded or failed
    */
-  async eachNamesrv(code: number, fields: Fields = {}, body?: Buffer): Promise<Map<string, RemotingCommand>> {
+  async eachNamesrv(
+    code: number,
+    fields: HeaderFields = {},
+    body?: Buffer,
+  ): Promise<Map<string, RemotingCommand>> {
     const requests = this.client.admin.namesrvAddresses.map(
       async (address) => [address, await this.broker(address, code, fields, body)] as const,
     )
@@ -101,22 +109,23 @@ export class Cluster implements Servers {
   }
 
   /**
-   * Sends requests to each NameServer of the client that delete what brokers have deleted already.
-   * So one that does not respond or waits for the catalogue is no failure.
-   * Neither is a user who has rights only to what was deleted.
+   * Deletes from every NameServer what the brokers have already deleted. Tolerates a NameServer that does not respond
+   * or waits for the catalogue, and a user who has rights only to the deleted items.
    * @returns notes for the user about such NameServers
    * @throws ClientError if a NameServer fails otherwise, or if none responds
    */
-  async cleanNamesrvs(requests: readonly (readonly [code: number, fields: Fields])[]): Promise<string[]> {
+  async cleanNamesrvs(
+    requests: readonly (readonly [code: number, fields: HeaderFields])[],
+  ): Promise<string[]> {
     const { namesrvAddresses } = this.client.admin
     const refusals: string[] = []
     const failures = await Promise.all(
       namesrvAddresses.map(async (address) => {
         try {
-          await mapTogether(requests, ([code, fields]) => this.broker(address, code, fields))
+          await mapConcurrently(requests, ([code, fields]) => this.broker(address, code, fields))
           return []
         } catch (error) {
-          if (isSilence(error)) return [{ address, error }]
+          if (isUnreachableError(error)) return [{ address, error }]
           if (!isForbidden(error) && !isWaitingNamesrv(error)) throw error
           refusals.push(`NameServer ${address} was left out: ${error.message}`)
           return []
@@ -143,7 +152,7 @@ export class Cluster implements Servers {
    * The selected brokers with their replicas.
    * @throws ClientError notFound when there is none
    */
-  async chosen({ cluster, broker }: BrokerChoice): Promise<BrokerAddress[]> {
+  async selectedBrokers({ cluster, broker }: BrokerChoice): Promise<BrokerAddress[]> {
     if (broker?.includes(':')) return [{ cluster: '', brokerName: broker, brokerId: 0, address: broker }]
     const all = await this.brokers()
     const found = all.filter(
@@ -152,7 +161,7 @@ export class Cluster implements Servers {
         (broker === undefined || each.brokerName === broker),
     )
     if (found.length > 0) return found
-    const waiting = cluster === undefined ? await waitingBroker(this, broker) : undefined
+    const waiting = cluster === undefined ? await unregisteredBrokerReason(this, broker) : undefined
     if (waiting !== undefined) throw new ClientError('notFound', waiting)
     if (all.length === 0)
       throw new ClientError(
@@ -172,7 +181,7 @@ export class Cluster implements Servers {
    * @throws ClientError notFound when there is none
    */
   async masters(choice: BrokerChoice = {}): Promise<BrokerAddress[]> {
-    return this.#mastersIn(await this.chosen(choice))
+    return this.#mastersIn(await this.selectedBrokers(choice))
   }
 
   /**
@@ -180,8 +189,8 @@ export class Cluster implements Servers {
    * nothing.
    * @throws ClientError notFound when there is none
    */
-  async readable(choice: BrokerChoice = {}): Promise<BrokerAddress[]> {
-    return this.#readableIn(await this.chosen(choice))
+  async readableBrokers(choice: BrokerChoice = {}): Promise<BrokerAddress[]> {
+    return this.#readableIn(await this.selectedBrokers(choice))
   }
 
   /**
@@ -193,7 +202,7 @@ export class Cluster implements Servers {
   }
 
   /**
-   * The masters that have a topic, as `masters`.
+   * The masters that have a topic. Warns of broker groups without a master.
    * @throws ClientError topicNotExist, notFound
    */
   async mastersOf(topic: string): Promise<BrokerAddress[]> {
@@ -201,26 +210,26 @@ export class Cluster implements Servers {
   }
 
   /**
-   * The brokers from which a topic can be read, as `readable`.
+   * The masters that have a topic, and a slave in place of each that is down.
    * @throws ClientError topicNotExist
    */
-  async readableOf(topic: string): Promise<BrokerAddress[]> {
+  async readableBrokersOf(topic: string): Promise<BrokerAddress[]> {
     return this.#readableIn(await this.#brokersOf(topic))
   }
 
   /**
-   * Returns those of the readable brokers that a change would reach, for its preview, and warns of the others.
-   * If there is no master, all stay: the change is refused then.
+   * For a preview: keeps the masters among these brokers, and warns of the slaves, which a change would not reach. If
+   * there is no master, returns all brokers; the change is then refused.
    */
-  changeable(readable: readonly BrokerAddress[]): readonly BrokerAddress[] {
+  changeableBrokers(readable: readonly BrokerAddress[]): readonly BrokerAddress[] {
     const masters = readable.filter(isMaster)
     for (const { brokerName } of readable.filter((each) => !isMaster(each)))
-      this.#tell('warn', `${brokerName} has no running master now, so the change cannot be made there.`)
+      this.#printOnce('warn', `${brokerName} has no running master now, so the change cannot be made there.`)
     return masters.length > 0 ? masters : readable
   }
 
   /**
-   * The readable queues that the brokers store. Those of a static topic are not the ones that clients use.
+   * A topic's readable queues as brokers store them. For a static topic, clients use other, logical queues.
    * @throws ClientError topicNotExist
    */
   async physicalQueues(topic: string): Promise<MessageQueue[]> {
@@ -242,21 +251,21 @@ export class Cluster implements Servers {
   }
 
   async #mastersIn(brokers: readonly BrokerAddress[]): Promise<BrokerAddress[]> {
-    const masters = firstOfEach(brokers).filter(isMaster)
+    const masters = firstOfEachGroup(brokers).filter(isMaster)
     const slaves = slavesWithoutMaster(brokers)
-    if (masters.length === 0 && slaves.length > 0) throw await noMaster(this, slaves, brokers)
+    if (masters.length === 0 && slaves.length > 0) throw await noMasterError(this, slaves, brokers)
     this.#hasLeftOutBroker ||= slaves.length > 0
     for (const { brokerName } of slaves)
-      this.#tell('warn', `${brokerName} has no running master now, so this command leaves it out.`)
+      this.#printOnce('warn', `${brokerName} has no running master now, so this command leaves it out.`)
     return masters
   }
 
   async #readableIn(brokers: readonly BrokerAddress[]): Promise<BrokerAddress[]> {
     return Promise.all(
-      firstOfEach(brokers).map(async (first) => {
+      firstOfEachGroup(brokers).map(async (first) => {
         if (isMaster(first)) return first
-        const slave = await mostComplete(this, groupOf(first, brokers))
-        this.#tell(
+        const slave = await mostCompleteSlave(this, groupOf(first, brokers))
+        this.#printOnce(
           'notify',
           `${first.brokerName} has no running master now. Its slave ${slave.address} is read instead.`,
         )
@@ -265,11 +274,11 @@ export class Cluster implements Servers {
     )
   }
 
-  /** Gives each hint once. */
-  #tell(how: keyof Hints, hint: string): void {
-    if (this.#told.has(hint)) return
-    this.#told.add(hint)
-    this.#hints?.[how](hint)
+  /** Prints a notice or warning, unless the same text was printed before. */
+  #printOnce(how: keyof NoticeSink, hint: string): void {
+    if (this.#printedNotices.has(hint)) return
+    this.#printedNotices.add(hint)
+    this.#notices?.[how](hint)
   }
 
   /** Settings of a topic on a broker. Undefined if it does not exist there. */
@@ -278,14 +287,14 @@ export class Cluster implements Servers {
   }
 }
 
-function requestOf(code: number, fields: Fields, body: Buffer | undefined): AdminRequest {
+function requestOf(code: number, fields: HeaderFields, body: Buffer | undefined): AdminRequest {
   const extFields: Record<string, string> = {}
   for (const name in fields) if (fields[name] !== undefined) extFields[name] = String(fields[name])
   return body ? { code, extFields, body } : { code, extFields }
 }
 
-/** Whether a server cannot be reached. */
-export function isSilence(error: unknown): error is ClientError {
+/** Whether an error means that a server cannot be reached. */
+export function isUnreachableError(error: unknown): error is ClientError {
   return error instanceof ClientError && (error.code === 'connectionLost' || error.code === 'timeout')
 }
 
@@ -297,8 +306,13 @@ function isUnsupported(error: unknown): error is ClientError {
   return error instanceof ClientError && error.code === 'notSupported'
 }
 
-/** The error for an unsupported request, with its name: servers only return the number. */
-function unsupported(server: string, code: RequestId, cause: ClientError, advice = ''): ClientError {
+/** Builds the error for an unsupported request. Adds the request's name, as servers return only its number. */
+function unsupportedRequestError(
+  server: string,
+  code: RequestId,
+  cause: ClientError,
+  advice = '',
+): ClientError {
   const { responseCode } = cause
   const options = { cause, ...(responseCode !== undefined && { responseCode }) }
   return new ClientError(
@@ -317,7 +331,7 @@ export function isMaster({ brokerId }: BrokerAddress): boolean {
 }
 
 /** The broker with the lowest id of each name: the master, unless it is down. */
-function firstOfEach(sorted: readonly BrokerAddress[]): BrokerAddress[] {
+function firstOfEachGroup(sorted: readonly BrokerAddress[]): BrokerAddress[] {
   const first = new Map<string, BrokerAddress>()
   for (const broker of sorted) {
     const name = `${broker.cluster}/${broker.brokerName}`
@@ -331,15 +345,15 @@ function firstOfEach(sorted: readonly BrokerAddress[]): BrokerAddress[] {
  * @param sorted as `Cluster.brokers` returns them
  */
 export function slavesWithoutMaster(sorted: readonly BrokerAddress[]): BrokerAddress[] {
-  return firstOfEach(sorted).filter((broker) => !isMaster(broker))
+  return firstOfEachGroup(sorted).filter((broker) => !isMaster(broker))
 }
 
-/** The brokers with the same name. */
+/** The replicas in the same broker group, that is, with the same broker name. */
 function groupOf({ brokerName, cluster }: BrokerAddress, all: readonly BrokerAddress[]): BrokerAddress[] {
   return all.filter((each) => each.brokerName === brokerName && each.cluster === cluster)
 }
 
-async function noMaster(
+async function noMasterError(
   cluster: Servers,
   slaves: readonly BrokerAddress[],
   all: readonly BrokerAddress[],
@@ -348,7 +362,7 @@ async function noMaster(
   const text = `${names} ${slaves.length === 1 ? 'has' : 'have'} no running master, which this command needs`
   const advice = await adviceForMaster(
     cluster,
-    await mostComplete(cluster, groupOf(slaves[0] as BrokerAddress, all)),
+    await mostCompleteSlave(cluster, groupOf(slaves[0] as BrokerAddress, all)),
   )
   return new ClientError('notFound', `${text}. ${advice.charAt(0).toUpperCase()}${advice.slice(1)}`)
 }
@@ -360,12 +374,12 @@ function compareBrokers(one: BrokerAddress, other: BrokerAddress): number {
   return left < right ? -1 : 1
 }
 
-/** Whether the server knows the request, and does not allow it to this user. */
+/** Whether an error means that the server supports the request but denies it to this user. */
 export function isForbidden(error: unknown): error is ClientError & { readonly code: 'noPermission' } {
   return error instanceof ClientError && error.code === 'noPermission'
 }
 
-/** For `catch`: throws all errors again except that of a missing topic. */
+/** A `catch` handler that ignores a missing topic and rethrows all other errors. */
 export function allowMissingTopic(error: unknown): undefined {
   if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
   throw error

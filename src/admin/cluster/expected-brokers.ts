@@ -1,14 +1,14 @@
 import { MqError } from '../../base/errors.ts'
 import { integerOf } from '../../base/written/values.ts'
-import { joined, type Option } from '../option.ts'
+import { listOption, type Option } from '../option.ts'
 import type { BrokerAddress } from './cluster.ts'
 
-/** @param effect what happens if a broker is missing */
+/** Creates the option that lists the expected brokers. `effect` says what happens if one is missing. */
 export function expectOption(effect: string): Option<string | undefined> {
   const about = `${effect} unless so many brokers are registered, with slaves and Raft members, or these: broker-a,broker-b or host:port`
-  const option = joined(',', 'brokers', about)
+  const option = listOption(',', 'brokers', about)
   const parse = (name: string, value: string): string | undefined => {
-    // as from a variable of the shell that is not set
+    // An empty list usually comes from an unset shell variable.
     if (/^[,;\s]*$/.test(value))
       throw new MqError('invalidParameter', `${name} is empty: give a number, or names of brokers`)
     return option.parse(name, value)
@@ -17,8 +17,8 @@ export function expectOption(effect: string): Option<string | undefined> {
 }
 
 /**
- * NameServers forget a broker that has stopped, so without a catalogue only the user knows that it is missing.
- * @param expected numbers, names and addresses, joined by commas
+ * Finds expected brokers that are not registered. NameServers forget stopped brokers, so the user must list them.
+ * @param expected counts, names and addresses, separated by commas
  */
 export function missingBrokers(found: readonly BrokerAddress[], expected: string): string[] {
   const parts = expected.split(/[,;\s]+/).filter((part) => part !== '')

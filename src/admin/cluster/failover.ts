@@ -3,13 +3,13 @@ import { brokerNameOf, topicRouteOf } from '../../client/cluster/topic-route.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { pause, type VerbContext } from '../verb.ts'
 
-/** Enough for an election, and for most restarts. */
+/** How long to wait for an unavailable broker: enough for an election, and for most restarts. */
 export const WAIT_SECONDS_MAX = 30
 
 const RETRY_MS = 250
 
 /** A queue, and the broker that has it now. */
-export interface QueuePlace {
+export interface QueueLocation {
   readonly queue: MessageQueue
   address: string
 }
@@ -21,10 +21,10 @@ export function isOutage(error: unknown): error is ClientError {
 
 /** Lets a long command continue after a broker restarts or a leader changes. */
 export class Failover {
-  /** Whether a step was repeated. */
-  hasRepeated = false
+  /** Whether any step was retried after an outage. */
+  hasRetried = false
   readonly #context: VerbContext
-  /** Addresses of new masters, by those of the former ones. */
+  /** Maps the address of a former master to that of its successor. */
   readonly #successors = new Map<string, string>()
   readonly #awaited = new Set<string>()
 
@@ -38,32 +38,32 @@ export class Failover {
    * @returns undefined if the user has interrupted the wait
    * @throws ClientError of the step
    */
-  async run<Result>(place: QueuePlace, step: () => Promise<Result>): Promise<Result | undefined> {
+  async run<Result>(place: QueueLocation, step: () => Promise<Result>): Promise<Result | undefined> {
     const { clock, signal } = this.#context
     let endMs: number | undefined
     place.address = this.#successors.get(place.address) ?? place.address
     for (;;)
       try {
-        if (endMs !== undefined) await this.#locate(place)
+        if (endMs !== undefined) await this.#refreshAddress(place)
         return await step()
       } catch (error) {
-        if (!mayPass(error, endMs !== undefined)) throw error
+        if (!isTransientError(error, endMs !== undefined)) throw error
         endMs ??= clock.monoMs() + WAIT_SECONDS_MAX * 1000
-        if (clock.monoMs() >= endMs) throw notBack(place, error)
+        if (clock.monoMs() >= endMs) throw outageTimeoutError(place, error)
         await this.#wait(place, error)
         if (signal.aborted) return undefined
       }
   }
 
-  #wait({ queue: { brokerName } }: QueuePlace, { message }: ClientError): Promise<void> {
-    this.hasRepeated = true
+  #wait({ queue: { brokerName } }: QueueLocation, { message }: ClientError): Promise<void> {
+    this.hasRetried = true
     if (!this.#awaited.has(brokerName))
       this.#context.notify(`Waiting up to ${WAIT_SECONDS_MAX} s for ${brokerName}: ${message}`)
     this.#awaited.add(brokerName)
     return pause(this.#context, RETRY_MS)
   }
 
-  async #locate(place: QueuePlace): Promise<void> {
+  async #refreshAddress(place: QueueLocation): Promise<void> {
     const { address, queue } = place
     const data = await this.#context.cluster.client.admin.route(queue.topic)
     const name = brokerNameOf(topicRouteOf(queue.topic, data), queue)
@@ -74,13 +74,13 @@ export class Failover {
   }
 }
 
-/** NameServers have no routes of a broker that restarts. */
-function mayPass(error: unknown, isAway: boolean): error is ClientError {
+/** Whether an error may be temporary. During an outage, that includes a missing route of the restarting broker. */
+function isTransientError(error: unknown, isAway: boolean): error is ClientError {
   const isRouteMissing = error instanceof ClientError && error.code === 'topicNotExist'
   return isOutage(error) || (isAway && isRouteMissing)
 }
 
-function notBack({ queue }: QueuePlace, cause: ClientError): ClientError {
+function outageTimeoutError({ queue }: QueueLocation, cause: ClientError): ClientError {
   const text = `${queue.brokerName} was not available for ${WAIT_SECONDS_MAX} s: ${cause.message}`
   return new ClientError(isOutage(cause) ? cause.code : 'connectionLost', text)
 }

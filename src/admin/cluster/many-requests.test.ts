@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClientError } from '../../client/client-error.ts'
-import { mapTogether, putInParts, requestParts } from './many-requests.ts'
+import { mapConcurrently, putInParts, splitIntoRequests } from './many-requests.ts'
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, index) => index)
 
@@ -20,7 +20,7 @@ describe('mapTogether', () => {
       running--
       return item
     }
-    assert.deepEqual(await mapTogether(numbers(50), call, 4), numbers(50))
+    assert.deepEqual(await mapConcurrently(numbers(50), call, 4), numbers(50))
     assert.deepEqual([begun, most], [numbers(50), 4])
   })
 
@@ -31,14 +31,14 @@ describe('mapTogether', () => {
       ended.push(item)
       if (item > 0) throw new Error(`item ${item}`)
     }
-    await assert.rejects(mapTogether(numbers(50), call, 3), /item 1/)
+    await assert.rejects(mapConcurrently(numbers(50), call, 3), /item 1/)
     assert.deepEqual(ended, [2, 0, 1])
   })
 })
 
 describe('a list in parts', () => {
   it('has each entry once, in parts of less than 1 MiB', () => {
-    const parts = requestParts(numbers(601), (part) => Buffer.allocUnsafe(part.length * 10_000))
+    const parts = splitIntoRequests(numbers(601), (part) => Buffer.allocUnsafe(part.length * 10_000))
     assert.deepEqual(parts.flat(), numbers(601))
     assert.ok(parts.every(({ length }) => length * 10_000 < 2 ** 20))
   })

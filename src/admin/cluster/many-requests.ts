@@ -1,27 +1,26 @@
 import { ClientError } from '../../client/client-error.ts'
 import { FRAME_LENGTH_MAX } from '../../protocol/frame/frame.ts'
 
-/** Calls that run at the same time. More would hardly be faster, and would fill the queues of a broker. */
-const TOGETHER_MAX = 32
+/** Maximum concurrent calls. More would hardly be faster, and would fill a broker's request queues. */
+const CONCURRENCY_MAX = 32
 
-/** Entries in one request. The broker serves no other client while it handles them. */
+/** Maximum entries per request. The broker serves no other client while it handles them. */
 const PART_ENTRIES_MAX = 250
 
-/** Half of what a broker accepts in a request that has no messages. */
+/** Maximum bytes per request: half of what a broker accepts in a request without messages. */
 const PART_BYTES_MAX = 512 * 1024
 
-/** Leaves room for the header. */
+/** Maximum bytes of a list sent in one frame, leaving room for the header. */
 const WHOLE_BYTES_MAX = FRAME_LENGTH_MAX - 64 * 1024
 
 /**
- * Like `map`, with some calls at a time. They begin in the order of the items. After a failure no
- * further call begins.
+ * Like `map`, with limited concurrency. Calls start in item order, and none starts after a failure.
  * @throws the error of the first item that has failed, after all running calls have ended
  */
-export async function mapTogether<Item, Result>(
+export async function mapConcurrently<Item, Result>(
   items: readonly Item[],
   call: (item: Item) => Promise<Result>,
-  togetherMax = TOGETHER_MAX,
+  togetherMax = CONCURRENCY_MAX,
 ): Promise<Result[]> {
   const results = new Array<Result>(items.length)
   let next = 0
@@ -45,7 +44,7 @@ export async function mapTogether<Item, Result>(
 }
 
 /** Splits a list into parts that fit into one request each. */
-export function requestParts<Entry>(
+export function splitIntoRequests<Entry>(
   entries: readonly Entry[],
   encode: (part: readonly Entry[]) => Buffer,
 ): (readonly Entry[])[] {
@@ -60,20 +59,20 @@ export function requestParts<Entry>(
 }
 
 /**
- * Lets a broker check a list in parts. That changes nothing.
- * @returns false if it does not have such a request, as RocketMQ brokers
- * @throws ClientError for the first entry that it would refuse
+ * Has a broker validate a list in batches, without changing anything.
+ * @returns false if the broker does not support this, as with RocketMQ
+ * @throws ClientError for the first entry that the broker would refuse
  */
 export async function checkInParts<Entry>(
   entries: readonly Entry[],
   encode: (part: readonly Entry[]) => Buffer,
   check: (body: Buffer) => Promise<unknown>,
 ): Promise<boolean> {
-  for (const [index, part] of requestParts(entries, encode).entries())
+  for (const [index, part] of splitIntoRequests(entries, encode).entries())
     try {
       await check(encode(part))
     } catch (error) {
-      // earlier TernMQ versions deny requests that they do not know
+      // Older TernMQ versions answer an unknown request with a permission error.
       const mayLack = error instanceof ClientError && ['notSupported', 'noPermission'].includes(error.code)
       if (index === 0 && mayLack) return false
       throw error
@@ -96,7 +95,7 @@ export async function putInParts<Entry>(
   const isWhole = !isChecked && entries.length > 0 && encode(entries).length <= WHOLE_BYTES_MAX
   let count = 0
   try {
-    for (const part of isWhole ? [entries] : requestParts(entries, encode)) {
+    for (const part of isWhole ? [entries] : splitIntoRequests(entries, encode)) {
       await put(part)
       count += part.length
     }

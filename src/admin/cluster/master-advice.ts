@@ -9,7 +9,7 @@ interface CopyState {
 }
 
 /** The slave with the most messages of its group. */
-export async function mostComplete(
+export async function mostCompleteSlave(
   cluster: Servers,
   slaves: readonly BrokerAddress[],
 ): Promise<BrokerAddress> {
@@ -21,7 +21,7 @@ export async function mostComplete(
   return withMostMessages(copies)?.slave ?? first
 }
 
-/** Of equal copies, the first. One that has diverged comes last, as it has other messages. */
+/** Picks the replica with the most messages, the first on a tie. Diverged replicas rank last. */
 export function withMostMessages<T extends CopyState>(copies: readonly T[]): T | undefined {
   const endOf = ({ isDiverged, logEnd = -1 }: T): number => (isDiverged ? -1 : logEnd)
   return copies.toSorted((one, other) => endOf(other) - endOf(one))[0]
@@ -39,10 +39,10 @@ export async function adviceForMaster(
   if (status === 'notSupported')
     return `start the master, or make its slave the master: set brokerRole=ASYNC_MASTER in the settings of ${address}, and restart it`
   if (status?.raft) return adviceForLeader(status.raft)
-  // as the master, it would be a second one with the messages of its former group
+  // Promoting a renamed slave would create a second master with the messages of its former group.
   const newName = status?.groupBefore && partsOfProblem(newNameProblem(status.groupBefore, address)).advice
   if (newName) return newName
-  // perhaps a new slave with a mistyped name
+  // An empty log suggests a new slave with a mistyped broker name.
   if (status?.self.logEnd === 0)
     return `start the master: ${address} has no messages. If its master is running, correct brokerName in the settings of ${address}, and restart it`
   const promote = `ternmq broker promote ${address}`
@@ -51,7 +51,7 @@ export async function adviceForMaster(
     : `start the master, or make its slave the master: ${promote}`
 }
 
-/** A master without messages runs, but waits because this slave has them. It knows what to do. */
+/** Returns the advice reported by an empty master that waits because this slave has the group's messages. */
 async function adviceOfWaitingMaster(
   cluster: Servers,
   { address, brokerName }: Pick<BrokerAddress, 'address' | 'brokerName'>,

@@ -4,8 +4,8 @@ import { NothingDeletedError } from '../verb.ts'
 import type { Cluster, Fields } from './cluster.ts'
 
 /**
- * Deletes a key of a namespace on all NameServers. They report success for any key.
- * @param missing sentence for a key that none of them has
+ * Deletes a key of a namespace on all NameServers, which report success even for a missing key.
+ * @param missing the error text for a key that no NameServer has
  * @throws NothingDeletedError
  */
 export async function deleteKey(cluster: Cluster, fields: Fields, missing: string): Promise<void> {
@@ -13,7 +13,7 @@ export async function deleteKey(cluster: Cluster, fields: Fields, missing: strin
     cluster.client.admin.namesrvAddresses.map((address) =>
       cluster.broker(address, RequestCode.GET_KV_CONFIG, fields).then(
         () => true,
-        // the deletion reports all other errors
+        // Only `notFound` matters here. The delete request reports all other errors.
         (error: unknown) => !(error instanceof ClientError && error.code === 'notFound'),
       ),
     ),

@@ -1,4 +1,4 @@
-/** The problem of a slave that has another brokerName than the group that it has copied. */
+/** The problem text for a slave whose brokerName differs from that of the group whose log it has copied. */
 export function newNameProblem(groupBefore: string, address: string): string {
   return (
     `it has the messages of ${groupBefore}, but another brokerName now. ` +
@@ -6,10 +6,7 @@ export function newNameProblem(groupBefore: string, address: string): string {
   )
 }
 
-/**
- * Splits the problem that a broker reports into what is wrong, and what to do about it: the
- * sentences after the first one.
- */
+/** Splits a broker's problem text into the reason (first sentence) and the advice (the rest). */
 export function partsOfProblem(problem: string): {
   readonly reason: string
   readonly advice: string | undefined

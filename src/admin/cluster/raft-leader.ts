@@ -1,13 +1,13 @@
-import { IF_MAJORITY_LOST, type RaftStatus } from '../../protocol/body/replication-status.ts'
+import { MAJORITY_LOST_ADVICE, type RaftStatus } from '../../protocol/body/replication-status.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 
-/** Whether a group accepts messages. */
+/** Whether a Raft group has a leader and so accepts messages. */
 export function hasLeader(group: RaftStatus): boolean {
   return group.leader !== '' && !lacksMajority(group)
 }
 
-/** Why a group accepts no messages. */
-export function withoutLeader(group: RaftStatus): string {
+/** Explains why a Raft group has no leader. */
+export function noLeaderReason(group: RaftStatus): string {
   const { reachableCount, term, voterCount } = group
   if (group.isFenced) return 'no leader, because these members are fenced: another group has the name'
   if (group.unreachedLeader) return `a leader, ${group.unreachedLeader}, that ${group.name} cannot reach`
@@ -23,9 +23,9 @@ export function adviceForLeader(group: RaftStatus): string {
   const down = group.members.filter(({ role }) => role === 'DOWN')
   const names = down.map(({ name, raftAddress }) => `${name} (${raftAddress})`).join(', ')
   if (down.length > 0 && lacksMajority(group))
-    return `start the members that are down, or open their ports for each other: ${names}. ${IF_MAJORITY_LOST}`
+    return `start the members that are down, or open their ports for each other: ${names}. ${MAJORITY_LOST_ADVICE}`
   if (group.term > 0 && lacksMajority(group))
-    return `repair the members that are not part of the group. ${IF_MAJORITY_LOST}`
+    return `repair the members that are not part of the group. ${MAJORITY_LOST_ADVICE}`
   if (group.members.some(({ problem, role }) => problem !== '' && role !== 'DOWN'))
     return 'solve the problems that its members report'
   return 'wait some seconds for the election. If no leader is elected, check the logs of the members, and whether the network between them is slow'

@@ -1,29 +1,29 @@
 import { ClientError } from '../../client/client-error.ts'
-import { KEPT_OUT_NAMESPACE } from '../../protocol/body/cluster-info.ts'
+import { DUPLICATE_BROKERS_NAMESPACE } from '../../protocol/body/cluster-info.ts'
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import { decodeReplicationStatus, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Servers } from './servers.ts'
 
 /**
- * Brokers that are not registered, because another one has their name and id: addresses with names.
- * After a crash of such a broker, its entry stays.
+ * Maps address to name for brokers that could not register because another broker has their name and id. The entry of
+ * such a broker stays after it crashes.
  */
 export async function refusedBrokers(
   cluster: Servers,
   namesrv: string,
 ): Promise<ReadonlyMap<string, string>> {
-  const fields = { namespace: KEPT_OUT_NAMESPACE }
+  const fields = { namespace: DUPLICATE_BROKERS_NAMESPACE }
   try {
     return decodeKvTable((await cluster.broker(namesrv, RequestCode.GET_KVLIST_BY_NAMESPACE, fields)).body)
   } catch (error) {
-    // there are no entries, or the NameServer does not respond, which is already reported
+    // Either there are no entries, or the NameServer does not respond, which is reported elsewhere.
     if (error instanceof ClientError) return new Map()
     throw error
   }
 }
 
-/** Running brokers that are not registered although they belong to the same groups as these. */
+/** Finds running brokers that failed to register although they share a broker group with a registered one. */
 export async function unregisteredMembers(
   cluster: Servers,
   registered: readonly BrokerAddress[],
@@ -63,7 +63,7 @@ export async function fencedMembers(
  * Why a broker of this name runs but is not registered. Undefined if there is none.
  * @param brokerName default: any
  */
-export async function waitingBroker(
+export async function unregisteredBrokerReason(
   cluster: Servers,
   brokerName: string | undefined,
 ): Promise<string | undefined> {
@@ -80,7 +80,7 @@ export function waitingText(address: string, { self }: ReplicationStatus): strin
   return `The broker at ${address} is not registered: ${self.problem}`
 }
 
-/** Undefined if there is no such broker any more, or if it reports no problem. */
+/** Fetches the status of a broker that could not register. Undefined if it is gone or reports no problem. */
 export async function statusOfRefused(
   cluster: Servers,
   address: string,
@@ -89,13 +89,13 @@ export async function statusOfRefused(
   return status?.self.problem === '' ? undefined : status
 }
 
-/** Undefined if no TernMQ broker responds, as while it starts again. */
+/** Fetches a broker's replication status. Undefined if no TernMQ broker responds, as during a restart. */
 export async function statusAt(cluster: Servers, address: string): Promise<ReplicationStatus | undefined> {
   const status = await statusIfSupported(cluster, address)
   return status === 'notSupported' ? undefined : status
 }
 
-/** `notSupported` for a RocketMQ broker. Undefined if the broker does not respond, or refuses the user. */
+/** Fetches the replication status: `notSupported` for RocketMQ, undefined if the broker is down or denies access. */
 export async function statusIfSupported(
   cluster: Servers,
   address: string,

@@ -9,7 +9,7 @@ export async function runtimeInfo(cluster: Cluster, address: string): Promise<Re
   return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO)).body)
 }
 
-/** Disk usage, in %, from which a disk is reported as a problem. */
+/** Disk usage thresholds, in %, at which a disk is reported as a problem. */
 export const DISK_PERCENT = { warn: 75, critical: 90 } as const
 
 /** How much of its disk a broker uses, in %. If its log and its queues are on different disks, the fuller one. */
@@ -25,5 +25,5 @@ export async function extendedInfo(cluster: Cluster, address: string): Promise<R
   return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO, fields)).body)
 }
 
-/** The use of the memory budget at which the alert begins and doctor fails. */
+/** Usage of the memory budget, in %, at which the alert fires and `ternmq doctor` fails. */
 export const MEMORY_PERCENT = 75

@@ -5,7 +5,7 @@ import {
   CHANGED_GROUPS,
   type ChangeScope,
   JOINED_GROUPS,
-  SCOPE,
+  SCOPE_FIELD,
   SHARED_QUEUES,
 } from '../../protocol/model/change-scope.ts'
 import {
@@ -13,8 +13,8 @@ import {
   type BrokerChoice,
   Cluster,
   type Fields,
-  type Hints,
   isMaster,
+  type NoticeSink,
 } from './cluster.ts'
 import type { RequestId } from './servers.ts'
 import { codeOf } from './servers.ts'
@@ -29,18 +29,18 @@ const SCOPED_CODES: readonly number[] = [
 ]
 
 /**
- * For one command about topics or consumer groups. Unless the user has chosen a broker, each broker of a catalogue shows
- * and changes those of all its groups. It warns of changed groups that are down.
+ * Cluster access for a topic or consumer group command. Unless the user selected a broker, a request applies to all
+ * broker groups that share a catalogue. Warns of changed broker groups that are down.
  */
 export class ScopedCluster extends Cluster {
-  readonly #hints: Hints
+  readonly #hints: NoticeSink
   readonly #scope: ChangeScope
-  /** Names and addresses. */
-  readonly #reached = new Set<string>()
-  readonly #changed = new Set<string>()
+  /** Names and addresses of the brokers whose catalogue already has this command's change. */
+  readonly #reachedBrokers = new Set<string>()
+  readonly #changedGroupNames = new Set<string>()
 
   constructor(
-    context: Hints & { readonly cluster: Cluster },
+    context: NoticeSink & { readonly cluster: Cluster },
     choice: BrokerChoice & { readonly spread?: boolean },
   ) {
     super(context.cluster.client, context)
@@ -55,28 +55,29 @@ export class ScopedCluster extends Cluster {
     fields: Fields = {},
     body?: Buffer,
   ): Promise<RemotingCommand> {
-    const scoped = SCOPED_CODES.includes(codeOf(code)) ? { ...fields, [SCOPE]: this.#scope } : fields
+    const scoped = SCOPED_CODES.includes(codeOf(code)) ? { ...fields, [SCOPE_FIELD]: this.#scope } : fields
     const response = await super.broker(address, code, scoped, body)
     const { [CHANGED_GROUPS]: changed, [JOINED_GROUPS]: joined } = response.extFields
-    if (joined) for (const name of [address, ...joined.split(';')]) this.#reached.add(name)
-    if (changed) await this.#noteChanged(changed.split(';').filter((name) => !this.#changed.has(name)))
+    if (joined) for (const name of [address, ...joined.split(';')]) this.#reachedBrokers.add(name)
+    if (changed)
+      await this.#recordChangedGroups(changed.split(';').filter((name) => !this.#changedGroupNames.has(name)))
     return response
   }
 
-  /** Whether a change of this command is in the catalogue of this master. */
+  /** Whether this command's change is already in the catalogue of this master. */
   hasReached({ address, brokerName }: BrokerAddress): boolean {
-    return this.#reached.has(brokerName) || this.#reached.has(address)
+    return this.#reachedBrokers.has(brokerName) || this.#reachedBrokers.has(address)
   }
 
-  /** Replaces the masters of each catalogue with the groups that it has changed. */
-  changed(masters: readonly BrokerAddress[]): { readonly brokerName: string }[] {
+  /** Lists the changed broker groups: those that catalogues reported, plus the masters outside any catalogue. */
+  changedGroups(masters: readonly BrokerAddress[]): { readonly brokerName: string }[] {
     const outside = masters.filter((master) => !this.hasReached(master))
-    return [...[...this.#changed].sort().map((brokerName) => ({ brokerName })), ...outside]
+    return [...[...this.#changedGroupNames].sort().map((brokerName) => ({ brokerName })), ...outside]
   }
 
-  async #noteChanged(names: readonly string[]): Promise<void> {
-    for (const name of names) this.#changed.add(name)
-    // a broker that was chosen by its address needs no NameServer
+  async #recordChangedGroups(names: readonly string[]): Promise<void> {
+    for (const name of names) this.#changedGroupNames.add(name)
+    // A broker that was selected by address needs no NameServer lookup.
     if (names.length === 0 || this.#scope === 'broker') return
     const running = (await this.brokers()).filter(isMaster)
     for (const name of names)
@@ -85,7 +86,7 @@ export class ScopedCluster extends Cluster {
   }
 }
 
-/** The write queues of a topic in a broker's catalogue, as `broker-a:4`. Undefined if it is in none. */
+/** Lists a topic's write queue counts from a broker's catalogue, as `broker-a:4`. Undefined if no catalogue has it. */
 export async function sharedQueuesAt(
   cluster: Cluster,
   address: string,
@@ -94,11 +95,11 @@ export async function sharedQueuesAt(
   try {
     const { extFields } = await cluster.broker(address, RequestCode.GET_TOPIC_CONFIG, {
       topic,
-      [SCOPE]: 'cluster',
+      [SCOPE_FIELD]: 'cluster',
     })
     return extFields[SHARED_QUEUES]?.split(';')
   } catch (error) {
-    // RocketMQ 4 does not have the request
+    // RocketMQ 4 does not support this request.
     if (error instanceof ClientError && error.responseCode !== undefined) return undefined
     throw error
   }

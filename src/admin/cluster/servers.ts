@@ -6,14 +6,14 @@ import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 export interface BrokerAddress {
   readonly cluster: string
   readonly brokerName: string
-  /** 0 is the master. */
+  /** The broker's id within its group. 0 is the master. */
   readonly brokerId: number
   /** `host:port` */
   readonly address: string
 }
 
 /** Header fields of a request; undefined ones are left out. */
-export type Fields = Readonly<Record<string, string | number | boolean | undefined>>
+export type HeaderFields = Readonly<Record<string, string | number | boolean | undefined>>
 
 /** Requests to single servers of a cluster. */
 export interface Servers {
@@ -22,10 +22,10 @@ export interface Servers {
    * Sends a request to the broker or NameServer at an address.
    * @throws ClientError notMaster when a slave has ignored a change
    */
-  broker(address: string, code: RequestId, fields?: Fields, body?: Buffer): Promise<RemotingCommand>
+  broker(address: string, code: RequestId, fields?: HeaderFields, body?: Buffer): Promise<RemotingCommand>
 }
 
-/** One of `RequestCode`, or the call of a module. */
+/** Identifies a request: a `RequestCode`, or an admin call that a module defines. */
 export type RequestId = number | AdminCall
 
 export function codeOf(request: RequestId): number {

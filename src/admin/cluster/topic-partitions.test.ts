@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClientError, type ClientErrorCode } from '../../client/client-error.ts'
 import type { Cluster } from './cluster.ts'
-import { pinnedAt, spreadPartitionsOf } from './topic-partitions.ts'
+import { pinnedPartitionsAt, spreadPartitionsOf } from './topic-partitions.ts'
 
 /** A topic on brokers with the addresses 0, 1 ..., each of which refuses with its code. */
 function refusing(...codes: ClientErrorCode[]): Cluster {
@@ -17,12 +17,12 @@ function refusing(...codes: ClientErrorCode[]): Cluster {
 
 describe('the partitions of a topic', () => {
   it('are its queues at a broker that lacks the request', async () => {
-    assert.equal(await pinnedAt(refusing('notSupported'), '0', 'T'), undefined)
+    assert.equal(await pinnedPartitionsAt(refusing('notSupported'), '0', 'T'), undefined)
     assert.equal(await spreadPartitionsOf(refusing('timeout', 'notSupported'), 'T'), undefined)
   })
 
   it('are not guessed if the brokers fail', async () => {
-    await assert.rejects(pinnedAt(refusing('busy'), '0', 'T'), { code: 'busy' })
+    await assert.rejects(pinnedPartitionsAt(refusing('busy'), '0', 'T'), { code: 'busy' })
     await assert.rejects(spreadPartitionsOf(refusing('busy'), 'T'), { code: 'busy' })
     await assert.rejects(spreadPartitionsOf(refusing('timeout', 'busy'), 'T'), { code: 'busy' })
   })

@@ -1,32 +1,32 @@
 import { ClientError } from '../../client/client-error.ts'
 import { PartitionMap } from '../../protocol/catalogue/partition-map.ts'
-import { readRun } from '../../protocol/catalogue/topics.ts'
+import { readPartitionRange } from '../../protocol/catalogue/topics.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { allowMissingTopic, type Cluster, isForbidden } from './cluster.ts'
-import { isLacking } from './lacking-request.ts'
+import { isUnsupportedRequest } from './lacking-request.ts'
 
-/** How Kafka's clients see a topic of a catalogue. */
+/** The partitions of a topic as Kafka clients see them. */
 export interface TopicPartitions {
   readonly map: PartitionMap
-  /** The groups that they can reach. */
+  /** The broker groups that Kafka clients can reach. */
   readonly groups: readonly string[]
-  /** Whether they have used it. */
+  /** Whether Kafka clients have used the topic, which fixes its partition numbers. */
   readonly isPinned: boolean
 }
 
-/** Undefined if they cannot use the topic at this broker, or the broker does not tell. */
+/** Fetches a topic's Kafka partitions. Undefined if Kafka clients cannot use it here, or the broker does not say. */
 export async function partitionsAt(
   cluster: Cluster,
   address: string,
   topic: string,
 ): Promise<TopicPartitions | undefined> {
-  const found = await describedAt(cluster, address, topic)
+  const found = await describePartitionsAt(cluster, address, topic)
   return found?.map.groups.every((group) => found.groups.includes(group)) ? found : undefined
 }
 
-/** Undefined unless Kafka's clients depend on the numbers. */
-export async function pinnedAt(
+/** Fetches a topic's partition map. Undefined unless Kafka clients already depend on its partition numbers. */
+export async function pinnedPartitionsAt(
   cluster: Cluster,
   address: string,
   topic: string,
@@ -35,39 +35,39 @@ export async function pinnedAt(
   return found?.isPinned ? found.map : undefined
 }
 
-/** Like `partitionsAt`, also for a topic with queues on other groups. */
-export async function describedAt(
+/** Like `partitionsAt`, but also for a topic that has queues on other broker groups. */
+export async function describePartitionsAt(
   cluster: Cluster,
   address: string,
   topic: string,
 ): Promise<TopicPartitions | undefined> {
   const response = await cluster
     .broker(address, RequestCode.TERN_GET_PARTITIONS, { topic })
-    .catch(unsupported)
+    .catch(ignoreRefusal)
   if (!response?.body.length) return undefined
   const fields = JsonFields.ofBody(response.body, 'partitions')
   return {
-    map: new PartitionMap(fields.objects('runs', readRun)),
+    map: new PartitionMap(fields.objects('runs', readPartitionRange)),
     groups: fields.texts('groups'),
     isPinned: fields.flag('isPinned'),
   }
 }
 
 /**
- * Asks the first broker of a topic that tells. Undefined also if partition n is queue n of one broker.
- * @throws ClientError if none tells, because a guess would move keys
+ * Fetches a topic's partitions from the first broker that answers. Undefined if partition n is queue n of one broker.
+ * @throws ClientError if no broker answers, because a guess would move keys to other partitions
  */
 export async function spreadPartitionsOf(
   cluster: Cluster,
   topic: string,
 ): Promise<TopicPartitions | undefined> {
-  // the first send may create the topic
+  // A missing topic is no error, because the first send may create it.
   const brokers = (await cluster.client.admin.route(topic).catch(allowMissingTopic))?.brokerDatas ?? []
   let failure: ClientError | undefined
   for (const address of brokers.flatMap(({ brokerAddrs }) => [...brokerAddrs.values()]))
     try {
       const found = await partitionsAt(cluster, address, topic)
-      return found && !isPlain(found.map) ? found : undefined
+      return found && !isIdentityMapping(found.map) ? found : undefined
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
       failure = error
@@ -76,13 +76,13 @@ export async function spreadPartitionsOf(
   return undefined
 }
 
-/** Whether partition n is queue n of one group. */
-export function isPlain({ groups, places }: PartitionMap): boolean {
+/** Whether the mapping is trivial: partition n is queue n of a single broker group. */
+export function isIdentityMapping({ groups, places }: PartitionMap): boolean {
   return groups.length <= 1 && places.every(({ queueId }, partition) => queueId === partition)
 }
 
-/** RocketMQ and TernMQ before 0.12.0 refuse the request. A user whom a broker denies it cannot use the topic there. */
-function unsupported(error: unknown): undefined {
-  if (isLacking(error) || isForbidden(error)) return undefined
+/** Ignores a refusal: RocketMQ and TernMQ before 0.12.0 lack the request, and a denied user cannot use the topic. */
+function ignoreRefusal(error: unknown): undefined {
+  if (isUnsupportedRequest(error) || isForbidden(error)) return undefined
   throw error
 }

@@ -2,19 +2,19 @@ import type { Clock, Timer } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
 import { RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
-import type { Content, Dialect, NameKind, StoredMessage } from '../../protocol/model/dialect.ts'
+import type { ClientMessageView, Dialect, NameKind, StoredMessage } from '../../protocol/model/dialect.ts'
 import { decodeKafkaNodes } from '../../protocol/peer/kafka-nodes.ts'
 import { Cluster, isForbidden } from '../cluster/cluster.ts'
 
-/** After the first response, the other brokers get this long. A hanging one must not delay the command. */
-const OTHERS_MS_MAX = 300
+/** How long to wait for the other brokers after the first response, so that a hung one does not delay the command. */
+const OTHER_BROKERS_WAIT_MS = 300
 
 type Subject = Partial<Record<NameKind, string>>
 
-/** The dialects of all protocols, for one command. */
+/** Gives one command the dialects (naming and message conventions) of all protocols, and finds the enabled ones. */
 export class Dialects {
   readonly all: readonly Dialect[]
-  /** The stored names that the command is about. A user may have rights only to them, and none to the cluster. */
+  /** The stored names that the command acts on. A user may have rights only to these, and none to the cluster. */
   readonly subject: Subject = {}
   readonly #clock: Clock
   readonly #client: Client | undefined
@@ -27,20 +27,20 @@ export class Dialects {
     this.#client = client
   }
 
-  /** Those for which a broker has a port. The brokers are asked once. Undefined if none responds. */
+  /** The dialects of the protocols that any broker listens for. Cached; undefined if no broker responds. */
   served(): Promise<readonly Dialect[] | undefined> {
-    this.#served ??= this.#ask()
+    this.#served ??= this.#fetchServed()
     return this.#served
   }
 
-  /** Those for which one broker has a port. None if it does not tell. */
+  /** The dialects of the protocols that one broker listens for. Empty if the broker does not report them. */
   async servedAt(address: string): Promise<readonly Dialect[]> {
     const names = this.#client && (await this.#protocolsAt(new Cluster(this.#client), address))
-    return names ? this.#named(names) : []
+    return names ? this.#dialectsNamed(names) : []
   }
 
-  /** Undefined if the properties and the body show all of a message. */
-  contentOf(message: StoredMessage): Content | undefined {
+  /** Decodes a message's protocol-specific content. Undefined if its properties and body already show everything. */
+  contentOf(message: StoredMessage): ClientMessageView | undefined {
     for (const { records } of this.all) {
       const content = records?.contentOf(message)
       if (content) return content
@@ -48,7 +48,7 @@ export class Dialects {
     return undefined
   }
 
-  async #ask(): Promise<Dialect[] | undefined> {
+  async #fetchServed(): Promise<Dialect[] | undefined> {
     if (!this.#client) return undefined
     const cluster = new Cluster(this.#client)
     const addresses = await addressesOf(cluster, this.subject.topic)
@@ -58,19 +58,19 @@ export class Dialects {
       const requests = addresses.map(async (address) => {
         const names = await this.#protocolsAt(cluster, address)
         if (names && lists.push(names) === 1)
-          timer = this.#clock.after(OTHERS_MS_MAX, () => resolve(undefined))
+          timer = this.#clock.after(OTHER_BROKERS_WAIT_MS, () => resolve(undefined))
       })
       Promise.all(requests).then(resolve, reject)
     })
     timer?.cancel()
-    return lists.length === 0 ? undefined : this.#named(lists.flat())
+    return lists.length === 0 ? undefined : this.#dialectsNamed(lists.flat())
   }
 
-  #named(names: readonly string[]): Dialect[] {
+  #dialectsNamed(names: readonly string[]): Dialect[] {
     return this.all.filter(({ isAlwaysServed, name }) => isAlwaysServed || names.includes(name))
   }
 
-  /** None for RocketMQ. Undefined if the broker does not tell. */
+  /** Asks a broker which protocols it serves. Empty for RocketMQ; undefined if the broker does not say. */
   async #protocolsAt(cluster: Cluster, address: string): Promise<string[] | undefined> {
     try {
       const { extFields } = await cluster.broker(address, RequestCode.TERN_GET_PROTOCOLS, {
@@ -80,14 +80,14 @@ export class Dialects {
       return extFields.protocols?.split(',') ?? []
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      if (error.code === 'notSupported') return (await earlierProtocolsAt(cluster, address)) ?? []
-      // a broker may forbid the requests that it does not know
-      return isForbidden(error) ? earlierProtocolsAt(cluster, address) : undefined
+      if (error.code === 'notSupported') return (await legacyProtocolsAt(cluster, address)) ?? []
+      // An older broker may deny an unknown request, so fall back to the earlier way of asking.
+      return isForbidden(error) ? legacyProtocolsAt(cluster, address) : undefined
     }
   }
 }
 
-/** The brokers of a topic, or all if it does not exist. None after another error, which the verb reports itself. */
+/** Addresses of a topic's brokers, or of all if it does not exist. Empty on other errors, which the command reports. */
 async function addressesOf(cluster: Cluster, topic: string | undefined): Promise<string[]> {
   try {
     if (topic === undefined) return (await cluster.brokers()).map(({ address }) => address)
@@ -99,8 +99,8 @@ async function addressesOf(cluster: Cluster, topic: string | undefined): Promise
   }
 }
 
-/** TernMQ 0.2.0 tells only of its Kafka port, and only with a right to the cluster. */
-async function earlierProtocolsAt(cluster: Cluster, address: string): Promise<string[] | undefined> {
+/** Fallback for TernMQ 0.2.0, which reports only its Kafka port, and only to a user with cluster permission. */
+async function legacyProtocolsAt(cluster: Cluster, address: string): Promise<string[] | undefined> {
   try {
     const { body } = await cluster.broker(address, RequestCode.TERN_GET_KAFKA_NODES)
     return decodeKafkaNodes(body).ownId >= 0 ? ['kafka'] : []

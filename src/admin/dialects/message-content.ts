@@ -17,7 +17,7 @@ export function bodyOf({ body, sysFlag }: MessageExt): Buffer {
   }
 }
 
-export function storedOf(message: MessageExt): StoredMessage {
+export function storedMessageOf(message: MessageExt): StoredMessage {
   return { properties: message.properties, body: () => bodyOf(message) }
 }
 
@@ -29,23 +29,23 @@ export function keysOf({ properties }: MessageExt): string[] {
 /** Whether a message has a key, in any protocol. */
 export function hasKey(dialects: Dialects, message: MessageExt, typed: string): boolean {
   if (keysOf(message).includes(typed)) return true
-  const whole = message.properties.get(PropertyName.KEYS) ?? dialects.contentOf(storedOf(message))?.key
+  const whole = message.properties.get(PropertyName.KEYS) ?? dialects.contentOf(storedMessageOf(message))?.key
   if (!whole) return false
   const key = Buffer.from(whole)
   return key.equals(Buffer.from(typed)) || bytesOfHex(typed)?.equals(key) === true
 }
 
-/** Whether people can read bytes. A small binary number is UTF-8 too, but has control characters. */
+/** Whether bytes are readable text. A small binary number is valid UTF-8 too, but has control characters. */
 export function isText(bytes: Buffer): boolean {
   return isUtf8(bytes) && !/[^\P{Cc}\t\n\r]/u.test(bytes.toString())
 }
 
-/** A key or the value of a header: its text, or `0x` and its bytes. */
+/** Formats a key or header value as text, or as `0x` plus hex digits if it is binary. */
 export function textOrHex(bytes: Buffer): string {
   return isText(bytes) ? bytes.toString() : `0x${bytes.toString('hex')}`
 }
 
-/** Undefined unless the text is `0x` and pairs of hex digits. */
+/** Parses `0x` followed by pairs of hex digits. Undefined for any other text. */
 export function bytesOfHex(text: string): Buffer | undefined {
   return /^0x[\da-f]*$/i.test(text) && text.length % 2 === 0 ? Buffer.from(text.slice(2), 'hex') : undefined
 }

@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import type { Place } from '../../protocol/catalogue/partition-map.ts'
+import type { PartitionLocation } from '../../protocol/catalogue/partition-map.ts'
 import type { Dialect, StoredMessage } from '../../protocol/model/dialect.ts'
 import { type Option, text } from '../option.ts'
 import type { Dialects } from './dialects.ts'
@@ -14,29 +14,29 @@ export interface QueueRange {
   readonly count: number
   /** Whether all messages with one key choose among the same queues of one broker. */
   readonly keepsKeysTogether: boolean
-  /** For a topic whose partitions are on several brokers. */
+  /** Set only for a topic whose partitions are spread over several brokers. */
   readonly partitions?: PartitionRange | undefined
 }
 
 interface PartitionRange {
-  readonly places: readonly Place[]
-  /** Undefined if the message cannot go there. */
-  indexOf(place: Place): number | undefined
+  readonly places: readonly PartitionLocation[]
+  /** Returns the index of a partition's queue in this range. Undefined if the message cannot go there. */
+  indexOf(place: PartitionLocation): number | undefined
 }
 
 /** Chooses the queue that a producer would choose, so that a tool does not spread a key over several queues. */
 export class Partitioning {
-  readonly isChosen: boolean
+  readonly isProtocolChosen: boolean
   readonly #dialects: Dialects
   readonly #candidates: readonly Dialect[]
 
   /**
-   * @param protocol default: the first served one that finds a key in the message
+   * @param protocol whose partitioner to use. Default: the first enabled protocol that finds a key in the message
    * @throws MqError invalidParameter
    */
   constructor(dialects: Dialects, protocol: string | undefined) {
     const all = dialects.all.filter(({ partitioner }) => partitioner)
-    this.isChosen = protocol !== undefined
+    this.isProtocolChosen = protocol !== undefined
     this.#dialects = dialects
     this.#candidates = all.filter(({ name }) => name === (protocol ?? name))
     if (protocol !== undefined && this.#candidates.length === 0)
@@ -72,15 +72,17 @@ export class Partitioning {
       const place = partitions.places[partitioner?.queueOf(hash, partitions.places.length) ?? -1]
       return place && partitions.indexOf(place)
     }
-    return count > 0 && (keepsKeysTogether || this.isChosen || !numbersPartitions)
+    return count > 0 && (keepsKeysTogether || this.isProtocolChosen || !numbersPartitions)
       ? partitioner?.queueOf(hash, count)
       : undefined
   }
 
-  /** If no broker has responded, the key decides: that harms no consumer. */
+  /** Whether the cluster serves a protocol. True if no broker responds, as partitioning by key harms no consumer. */
   async #isServed(dialect: Dialect): Promise<boolean> {
     return (
-      this.isChosen || dialect.isAlwaysServed || ((await this.#dialects.served())?.includes(dialect) ?? true)
+      this.isProtocolChosen ||
+      dialect.isAlwaysServed ||
+      ((await this.#dialects.served())?.includes(dialect) ?? true)
     )
   }
 }

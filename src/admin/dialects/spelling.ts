@@ -7,13 +7,13 @@ import type { Dialects } from './dialects.ts'
 
 const KINDS_BY_FORM: Readonly<Record<string, NameKind>> = { '<topic>': 'topic', '<group>': 'group' }
 
-/** A word of a sentence that can be a stored name. */
+/** Matches a word in a sentence that could be a stored topic or group name. */
 export const STORED_NAME = /[\w%|-]+/g
 
-/** Clients choose names. One that people could not read or type keeps its alias. */
-const READABLE = /^[^\p{C}\s]+( [^\p{C}\s]+)*$/u
+/** Matches names that people can read and type. Other names, which clients can choose, are shown as their alias. */
+const READABLE_NAME = /^[^\p{C}\s]+( [^\p{C}\s]+)*$/u
 
-/** Sentences contain commands, which are quoted for the alias. So they get only names that need no quotes. */
+/** Matches names that need no shell quotes. Only these replace aliases in sentences, which can contain commands. */
 const SAFE_IN_COMMANDS = /^[\p{L}\p{N}_%][\p{L}\p{N}_%@+:./=-]*$/u
 
 /**
@@ -21,13 +21,13 @@ const SAFE_IN_COMMANDS = /^[\p{L}\p{N}_%][\p{L}\p{N}_%@+:./=-]*$/u
  * stored names. A name is shown as the user has typed it. Otherwise a dialect applies only if the cluster serves its
  * protocol, because RocketMQ's names can look like aliases.
  */
-export class Spelling {
+export class NameTranslator {
   readonly #dialects: Dialects
   readonly #warn: (text: string) => void
-  /** The shown names that this command has used, by their stored names. */
-  readonly #known = new Map<string, string>()
+  /** Maps stored names to the user-facing names that this command has seen. */
+  readonly #shownByStored = new Map<string, string>()
   readonly #warned = new Set<string>()
-  /** Undefined while unknown. */
+  /** The dialects of the protocols that the cluster serves. Undefined until loaded. */
   #served: readonly Dialect[] | undefined
 
   constructor(dialects: Dialects, warn: (text: string) => void) {
@@ -59,15 +59,15 @@ export class Spelling {
 
   /** The dialect that has an alias for a name. */
   dialectOf(kind: NameKind, name: string): Dialect | undefined {
-    return this.#dialects.all.find(({ names }) => translated(names?.aliasOf, kind, name))
+    return this.#dialects.all.find(({ names }) => translateName(names?.aliasOf, kind, name))
   }
 
-  /** A name of a protocol that the cluster does not serve stays as it is, so that a typing error creates nothing. */
+  /** Returns the stored name for a typed one. Names of disabled protocols stay unchanged, so a typo creates nothing. */
   stored(kind: NameKind, typed: string): string {
     const dialect = this.dialectOf(kind, typed)
     const alias = this.#aliasOf(kind, typed)
     if (!dialect || (this.#served?.includes(dialect) ?? true)) {
-      this.#known.set(alias, typed)
+      this.#shownByStored.set(alias, typed)
       return alias
     }
     if (!this.#warned.has(typed))
@@ -79,65 +79,65 @@ export class Spelling {
   }
 
   #aliasOf(kind: NameKind, typed: string): string {
-    return translated(this.dialectOf(kind, typed)?.names?.aliasOf, kind, typed) ?? typed
+    return translateName(this.dialectOf(kind, typed)?.names?.aliasOf, kind, typed) ?? typed
   }
 
-  /** Whether `shown` needs `load` for this name. */
+  /** Whether a stored name may be an alias, so that `load` must run before `shownName`. */
   mayBeAlias(kind: NameKind, stored: string): boolean {
-    return !this.#known.has(stored) && nameIn(this.#dialects.all, kind, stored) !== undefined
+    return !this.#shownByStored.has(stored) && nameIn(this.#dialects.all, kind, stored) !== undefined
   }
 
-  /** For verbs that print names while they run. */
+  /** Calls `load` if any of these names may be an alias. For commands that print names while they run. */
   async loadFor(kind: NameKind, names: readonly unknown[]): Promise<void> {
     if (names.some((name) => this.mayBeAlias(kind, String(name)))) await this.load()
   }
 
-  shown(kind: NameKind, stored: string): string {
-    const known = this.#known.get(stored)
-    // a topic and a group can have the same stored name, and most group ids are no names of topics
+  shownName(kind: NameKind, stored: string): string {
+    const known = this.#shownByStored.get(stored)
+    // A topic and a group can share a stored name, so check that the cached name is valid for this kind.
     if (known !== undefined) return this.#aliasOf(kind, known) === stored ? known : stored
     const name = nameIn(this.#served ?? [], kind, stored)
-    if (name !== undefined) this.#known.set(stored, name)
+    if (name !== undefined) this.#shownByStored.set(stored, name)
     return name ?? stored
   }
 
-  /** A name as `stored` or `shown` has seen it. Other words stay. */
-  known(word: string): string {
-    return this.#known.get(word) ?? word
+  /** Returns the user-facing name for a stored name that was translated before. Other words stay unchanged. */
+  cachedShownName(word: string): string {
+    return this.#shownByStored.get(word) ?? word
   }
 
-  /** Whether an answer is the typed name, or its alias. */
+  /** Whether the answer to a confirmation prompt is the typed name or its alias. */
   confirms(answer: string | undefined, typed: string): boolean {
-    return answer !== undefined && (answer === typed || this.known(answer) === typed)
+    return answer !== undefined && (answer === typed || this.cachedShownName(answer) === typed)
   }
 
-  /** Replaces the known names in a sentence. */
-  inText(text: string): string {
+  /** Replaces known stored names in a sentence with their user-facing names. */
+  translateText(text: string): string {
     return text.replace(STORED_NAME, (word) => {
-      const name = this.known(word)
+      const name = this.cachedShownName(word)
       return name === word || SAFE_IN_COMMANDS.test(name) ? name : word
     })
   }
 
-  /** Replaces them in the message of an error and of its cause. */
-  inError(error: unknown): unknown {
+  /** Replaces known stored names in the message of an error and of its cause. */
+  translateError(error: unknown): unknown {
     for (const each of [error, error instanceof Error && error.cause])
-      if (each instanceof MqError) each.message = this.inText(each.message)
+      if (each instanceof MqError) each.message = this.translateText(each.message)
     return error
   }
 }
 
-/** The name must lead back to its alias, because users type what they see. */
+/** Returns the user-facing name for an alias, only if it maps back to that alias: users type what they see. */
 function nameIn(dialects: readonly Dialect[], kind: NameKind, alias: string): string | undefined {
   for (const { names } of dialects) {
-    const name = translated(names?.nameOf, kind, alias)
-    if (name && READABLE.test(name) && translated(names?.aliasOf, kind, name) === alias) return name
+    const name = translateName(names?.nameOf, kind, alias)
+    if (name && READABLE_NAME.test(name) && translateName(names?.aliasOf, kind, name) === alias) return name
   }
   return undefined
 }
 
-/** The topic of dead letters is named after its group. */
-function translated(
+/** Translates a name. A dead-letter topic is named after its group, so the group part is translated. */
+function translateName(
   translate: ((kind: NameKind, name: string) => string | undefined) | undefined,
   kind: NameKind,
   name: string,

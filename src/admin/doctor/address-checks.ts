@@ -9,43 +9,47 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { certificateAdvice } from '../cluster/certificate-advice.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { OUTSIDE_ONLY, type Report, untestedText } from './report.ts'
+import { type Report, RUN_OUTSIDE_REMEDY, untestedText } from './report.ts'
 
 const TIMEOUT_MS = 3000
 
 type Info = ReadonlyMap<string, string>
 
 /** A broker that has responded. */
-interface Answered {
+interface RespondingBroker {
   readonly address: string
-  /** With its id, if it is not the master. */
+  /** The broker name, followed by the broker id if it is not the master. */
   readonly brokerName: string
   readonly info: Info
 }
 
 /** The address at which this command reaches a broker, if it is not the one that clients get. */
 export function directAddressOf(cluster: Cluster, address: string): string | undefined {
-  const direct = listedOf(cluster, address)?.direct
+  const direct = listedBrokerOf(cluster, address)?.direct
   return direct === address ? undefined : direct
 }
 
 /**
- * Reports the address that clients get for a broker, and who answers there.
- * @returns false if `info` is that of another broker
+ * Reports the address that clients get for a broker, and which server answers there.
+ * @returns false if `info` came from another broker
  */
-export async function checkAddress(cluster: Cluster, broker: Answered, report: Report): Promise<boolean> {
+export async function checkAddress(
+  cluster: Cluster,
+  broker: RespondingBroker,
+  report: Report,
+): Promise<boolean> {
   const { address, brokerName, info } = broker
   const [what, gets] = [`address of ${brokerName}`, `clients get ${address}`]
-  const stranger = strangerIn(info, address, listedOf(cluster, address))
+  const stranger = describeWrongBroker(info, address, listedBrokerOf(cluster, address))
   const direct = directAddressOf(cluster, address)
   if (stranger !== undefined) {
-    const todo = direct === undefined ? adviceFor(cluster, address, { connects: true }) : OWN_HOST
+    const todo = direct === undefined ? adviceFor(cluster, address, { connects: true }) : SET_BROKER_IP_ADVICE
     report(what, `${gets}, but ${stranger} answers ${direct === undefined ? 'there' : `at ${direct}`}`, todo)
     return false
   }
   const problem = direct === undefined ? undefined : await problemAt(cluster, broker)
   if (direct !== undefined && problem !== undefined)
-    report(what, untestedText(gets, problem, direct), OUTSIDE_ONLY)
+    report(what, untestedText(gets, problem, direct), RUN_OUTSIDE_REMEDY)
   else {
     const who = info.has(START_ID_INFO) ? ' and leads to this broker' : ''
     report(what, `${gets}, which connects from here${who}${loopbackNote(cluster, address)}`)
@@ -53,39 +57,39 @@ export async function checkAddress(cluster: Cluster, broker: Answered, report: R
   return true
 }
 
-/** Reports an address whose server knows the protocol, but not the requests for brokers. */
+/** Reports an address whose server speaks RocketMQ's protocol but does not handle broker requests. */
 export function reportNoBroker(
   cluster: Cluster,
-  { address, brokerName }: Omit<Answered, 'info'>,
+  { address, brokerName }: Omit<RespondingBroker, 'info'>,
   report: Report,
 ): void {
   const finding = `clients get ${address}, but a NameServer or a proxy answers there`
   report(`address of ${brokerName}`, finding, adviceFor(cluster, address, { connects: true }))
 }
 
-const OWN_HOST =
+const SET_BROKER_IP_ADVICE =
   'set brokerIP1 of this broker to its own name or address in the network of the brokers, and restart it'
 
-export const IF_SLOW =
+export const SLOW_BROKER_ADVICE =
   'it accepts connections, so it is slow, hangs, or opens its store again. Check its log, its disk and its CPU, and run ternmq doctor again'
 
 /** Whether the text of a failure shows that the request had a connection, and then timed out. */
-export function isUnanswered(failure: string): boolean {
+export function isResponseTimeout(failure: string): boolean {
   return failure.includes('no response in time')
 }
 
 /** What to do about a broker that does not respond. */
-export function adviceForSilent(cluster: Cluster, address: string, error: unknown): string {
+export function adviceForUnreachable(cluster: Cluster, address: string, error: unknown): string {
   const advice = certificateAdvice(messageOf(error))
   if (advice !== undefined) return advice
-  if (isUnanswered(messageOf(error)) || (error instanceof ClientError && error.code === 'busy'))
-    return IF_SLOW
+  if (isResponseTimeout(messageOf(error)) || (error instanceof ClientError && error.code === 'busy'))
+    return SLOW_BROKER_ADVICE
   const isDirect = directAddressOf(cluster, address) !== undefined
-  return `check that the broker is running. If it is, ${isDirect ? OWN_HOST : adviceFor(cluster, address)}`
+  return `check that the broker is running. If it is, ${isDirect ? SET_BROKER_IP_ADVICE : adviceFor(cluster, address)}`
 }
 
 /**
- * Names the setting for an address that is wrong from here. The host of the NameServer is known to work.
+ * Advises which setting fixes an address that is unreachable from here. The NameServer's host is known to work.
  * @param connects whether another server answers at the address, so that its port is the likely mistake
  */
 export function adviceFor(
@@ -99,7 +103,7 @@ export function adviceFor(
   const isHostRight = isLocal ? isKnownLocal : connects || host === known
   const advice = 'give it the host and port at which clients reach it'
   if (isHostRight) return `${advice}: try ${setting}=${host}:PORT, with the port that its container publishes`
-  // loopback would work for this command, and for no other machine
+  // A loopback address would work for this command, but for no other machine.
   if (isKnownLocal)
     return (
       `${advice}: if it runs in a container, try ${setting}=HOST:PORT, with the port that the container publishes. ` +
@@ -110,12 +114,14 @@ export function adviceFor(
   return `${advice}: try ${setting}=${value}, if it runs on ${known} and publishes that port${loopbackNote(cluster, address, true)}`
 }
 
-/** As it is written in an address, with the brackets of IPv6. */
+/** Returns the host part of an address, keeping the brackets of IPv6. */
 function hostOf(address: string): string {
   return address.slice(0, address.lastIndexOf(':'))
 }
 
-/** @param isWarningOnly whether to say nothing if this command may run on the machine of the broker */
+/**
+ * Returns a remark on a loopback or wildcard address. `isWarningOnly` omits it if the broker may be on this machine.
+ */
 function loopbackNote(cluster: Cluster, address: string, isWarningOnly = false): string {
   const { host } = endpointOf(address)
   if (isWildcard(host))
@@ -130,22 +136,29 @@ function loopbackNote(cluster: Cluster, address: string, isWarningOnly = false):
     : `. ${host} can only be reached from this machine, which is enough if all clients run on it`
 }
 
-function listedOf({ client }: Cluster, address: string): ListedBroker | undefined {
+function listedBrokerOf({ client }: Cluster, address: string): ListedBroker | undefined {
   return toolConnections.get(client)?.direct?.listed(address)
 }
 
-/** Describes the broker of a runtime info if it is not the registered one. Only TernMQ's NameServers know processes. */
-function strangerIn(info: Info, address: string, listed: ListedBroker | undefined): string | undefined {
+/** Describes the responding broker if it is not the registered one. Only TernMQ NameServers track process identity. */
+function describeWrongBroker(
+  info: Info,
+  address: string,
+  listed: ListedBroker | undefined,
+): string | undefined {
   const [startId, advertised = address] = [info.get(START_ID_INFO), info.get(ADVERTISED_INFO)]
   if (advertised !== address) return `the broker whose address is ${advertised}`
   return listed?.startId === undefined || listed.startId === startId ? undefined : 'another broker'
 }
 
-/** Connects as an application does. @returns undefined if the broker answers there */
-async function problemAt({ client }: Cluster, { address, info }: Answered): Promise<string | undefined> {
+/** Connects as an application does, and describes the problem. Undefined if the right broker answers. */
+async function problemAt(
+  { client }: Cluster,
+  { address, info }: RespondingBroker,
+): Promise<string | undefined> {
   const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO, extFields: { [EXTENDED_INFO]: 'true' } }
   try {
-    const response = await toolConnections.get(client)?.invokeAsListed(address, request, TIMEOUT_MS)
+    const response = await toolConnections.get(client)?.invokeAtExactAddress(address, request, TIMEOUT_MS)
     const startId = response?.code === ResponseCode.SUCCESS && decodeKvTable(response.body).get(START_ID_INFO)
     return startId === info.get(START_ID_INFO) ? undefined : 'leads to another server from here'
   } catch (error) {

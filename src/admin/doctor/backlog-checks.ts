@@ -1,8 +1,8 @@
 import { decodeConsumeTimeSpans, OWN_RETENTION } from '../../protocol/body/consume-time-span.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { unreadAgeMs } from '../groups/group-progress.ts'
-import { counted, spanText } from '../output/rows.ts'
+import { countText, spanText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { type Backlog, type BrokerGroups, backlogsAt } from './broker-groups.ts'
@@ -16,14 +16,16 @@ const GROWING_MS = 10 * 60_000
 /** Unread messages are reported when they have reached this share of their retention. */
 const EXPIRING_SHARE = 2 / 3
 
-/** Consumers without heartbeats, such as those behind a proxy, move their offsets within this time. */
+/**
+ * How long to watch a backlog. Consumers without heartbeats, as behind a proxy, move their offsets within this time.
+ */
 const WATCH_MS = 1000
 
 interface AgedBacklog extends Backlog {
   /** Ages of the oldest and the newest unread message. */
   readonly oldestMs: number
   readonly newestMs: number
-  /** Undefined if the broker's time applies. */
+  /** The topic's own retention time. Undefined if the broker's default applies. */
   readonly retentionMs: number | undefined
 }
 
@@ -33,14 +35,14 @@ export async function checkBacklogs(
   broker: BrokerGroups,
   report: Report,
 ): Promise<void> {
-  const backlogs = await mapTogether(broker.backlogs, (backlog) => withAges(context, broker, backlog))
+  const backlogs = await mapConcurrently(broker.backlogs, (backlog) => withAges(context, broker, backlog))
   const deserted = backlogs.filter(
     ({ group, newestMs }) => newestMs < GROWING_MS && !broker.consumers.has(group),
   )
-  for (const { group, lag, newestMs, topic } of await unmoved(context, broker, deserted))
+  for (const { group, lag, newestMs, topic } of await stalledBacklogs(context, broker, deserted))
     report(
       `backlog of group ${group}`,
-      `grows, and no consumer is connected: ${counted(lag, 'unread message')} of ${topic} on ${broker.brokerName}, the newest from ${spanText(newestMs)} ago`,
+      `grows, and no consumer is connected: ${countText(lag, 'unread message')} of ${topic} on ${broker.brokerName}, the newest from ${spanText(newestMs)} ago`,
       `start its consumers. If the group is no longer needed, run ${ternmq('group', 'delete', group, '--offsets')}`,
     )
   const setting = broker.tier?.isOn ? 'tieredStoreFileReservedTime' : 'fileReservedTime'
@@ -55,7 +57,7 @@ export async function checkBacklogs(
     const when = oldestMs < keptMs ? `in ${spanText(keptMs - oldestMs)}` : 'now'
     report(
       `backlog of group ${group}`,
-      `will expire unread: ${counted(lag, 'message')} of ${topic} on ${broker.brokerName}. The oldest is ${spanText(oldestMs)} old, and can be deleted ${when}`,
+      `will expire unread: ${countText(lag, 'message')} of ${topic} on ${broker.brokerName}. The oldest is ${spanText(oldestMs)} old, and can be deleted ${when}`,
       `${broker.consumers.has(group) ? 'add' : 'start its'} consumers, or keep messages longer: ${longer}. ` +
         `If they are not needed, run ${ternmq('offset', 'skip', group, topic)}`,
     )
@@ -83,8 +85,8 @@ async function withAges(
   return { ...aged, retentionMs: retention === undefined ? undefined : Number(retention) }
 }
 
-/** Returns the backlogs of which nobody consumes anything for a moment. */
-async function unmoved(
+/** Waits briefly, then returns the backlogs whose consumer offsets have not moved. */
+async function stalledBacklogs(
   context: VerbContext,
   { address }: BrokerGroups,
   backlogs: readonly AgedBacklog[],

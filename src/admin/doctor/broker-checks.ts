@@ -1,4 +1,4 @@
-import { differenceText } from '../../base/group-clock.ts'
+import { clockOffsetText } from '../../base/group-clock.ts'
 import type { Clock } from '../../base/host.ts'
 import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
@@ -8,21 +8,22 @@ import { isPlannedUsage } from '../cluster/tier-health.ts'
 import { localText } from '../output/rows.ts'
 import type { Report } from './report.ts'
 
-/** Smaller differences between clocks have no effect. Brokers report their time in seconds. */
-const CLOCK_MS_MAX = 5000
+/** Clock skew up to this size is harmless and not reported. Brokers report their time in seconds. */
+const CLOCK_SKEW_MS_MAX = 5000
 
 /** Share of the request queue above which a broker is reported as overloaded. */
 const QUEUE_SHARE_MAX = 0.8
 
-/** `ternmq store rebuild` refuses the store of a member of a Raft group. */
-const COPY_AGAIN = 'stop this member, empty its store folder, and start it: it copies its group again'
+/** Advice for a Raft member with a damaged store, which `ternmq store rebuild` refuses to repair. */
+const RESYNC_MEMBER_ADVICE =
+  'stop this member, empty its store folder, and start it: it copies its group again'
 
 type Info = ReadonlyMap<string, string>
 
 interface BrokerState {
   readonly info: Info
   readonly clock: Clock
-  /** Whether it is a member of a Raft group. */
+  /** Whether the broker is a member of a Raft group. */
   readonly isMember: boolean
 }
 
@@ -39,7 +40,7 @@ export function checkBroker(
   else
     report(
       `clock of ${brokerName}`,
-      `${differenceText(clockAheadMs)} the time of its group, which the broker uses instead`,
+      `${clockOffsetText(clockAheadMs)} the time of its group, which the broker uses instead`,
       'synchronise the clocks of all its replicas (NTP). A master uses its own clock again after a restart',
     )
   const aheadMs = Number(info.get('storeTimeAheadMs') ?? 0)
@@ -75,7 +76,7 @@ export function checkBroker(
       `old retries without a known owner: ${info.get('untraceableRetries')}, the last in ${info.get('untraceableRetryTopic')}. Each group that shares their topic receives them`,
       "check whether the groups in the broker's log have handled messages of other topics. The next start clears this message",
     )
-  // slaves are never active
+  // Check only masters, because slaves always report that they are not active.
   if (brokerId === 0 && info.get('brokerActive') === 'false')
     report(`state of ${brokerName}`, 'not active', 'check its log')
 }
@@ -106,7 +107,7 @@ function checkStore(brokerName: string, { clock, info, isMember }: BrokerState, 
       `queues of ${brokerName}`,
       `messages of ${unreadable} queues cannot be read. Newest error: ${info.get('unreadableQueueNewest')}`,
       'the messages are still in the log. Stop the broker, check the file system with fsck and the permissions of that folder, and start it again. ' +
-        `If both are correct, ${isMember ? COPY_AGAIN : 'run ternmq store rebuild before the start'}`,
+        `If both are correct, ${isMember ? RESYNC_MEMBER_ADVICE : 'run ternmq store rebuild before the start'}`,
     )
   const cut = info.get('cutRecords')
   if (cut !== undefined)
@@ -169,14 +170,14 @@ function checkDamage(brokerName: string, { clock, info, isMember }: BrokerState,
     )
 }
 
-const KEEP_LESS =
+const LOWER_RETENTION_ADVICE =
   'lower the retention of the largest topics (ternmq topic list --sizes). If they have none, lower fileReservedTime'
 
-const FILLING = `. Warning: a full disk refuses messages. With cleanFileForciblyEnable, or below feature level 12, it deletes the oldest ones first. Free disk space, or ${KEEP_LESS}`
+const DISK_FILLING_WARNING = `. Warning: a full disk refuses messages. With cleanFileForciblyEnable, or below feature level 12, it deletes the oldest ones first. Free disk space, or ${LOWER_RETENTION_ADVICE}`
 
-const MOVE_MORE = 'see the rows about its tiered storage and its local space'
+const TIERING_ADVICE = 'see the rows about its tiered storage and its local space'
 
-const FILLING_TIERED = `. Warning: the broker deletes nothing early, and refuses messages when the disk is full. Free disk space, or ${MOVE_MORE}`
+const TIERED_DISK_FILLING_WARNING = `. Warning: the broker deletes nothing early, and refuses messages when the disk is full. Free disk space, or ${TIERING_ADVICE}`
 
 /**
  * Checks disk usage. If the log and the rest of the store are on different disks, a full one is
@@ -184,7 +185,9 @@ const FILLING_TIERED = `. Warning: the broker deletes nothing early, and refuses
  */
 function checkDisks(brokerName: string, info: Info, report: Report): void {
   const tier = tierInfoOf(info)
-  const [filling, remedy] = tier?.isOn ? [FILLING_TIERED, MOVE_MORE] : [FILLING, KEEP_LESS]
+  const [filling, remedy] = tier?.isOn
+    ? [TIERED_DISK_FILLING_WARNING, TIERING_ADVICE]
+    : [DISK_FILLING_WARNING, LOWER_RETENTION_ADVICE]
   for (const ratioName of ['commitLogDiskRatio', 'consumeQueueDiskRatio']) {
     const prefix = `${ratioName}_`
     const dirs = [...info.keys()].filter((name) => name.startsWith(prefix))
@@ -217,18 +220,15 @@ function checkClock(
 ): void {
   if (brokerMs === undefined) return
   const aheadMs = brokerMs - nowMs
-  const isWrong = Math.abs(aheadMs) > CLOCK_MS_MAX
+  const isWrong = Math.abs(aheadMs) > CLOCK_SKEW_MS_MAX
   report(
     `clock of ${brokerName}`,
-    isWrong ? `${differenceText(aheadMs)} this machine` : 'in sync with this machine',
+    isWrong ? `${clockOffsetText(aheadMs)} this machine` : 'in sync with this machine',
     isWrong ? 'Synchronise both clocks (NTP): delays, retention and resets by time depend on them.' : '',
   )
 }
 
-/**
- * Present time of a broker, from its start and its uptime: `[ 0 days, 1 hours, 19 minutes, 6
- * seconds ]`.
- */
+/** Computes a broker's current time from its start time and uptime: `[ 0 days, 1 hours, 19 minutes, 6 seconds ]`. */
 function brokerNowMs(info: Info): number | undefined {
   const parts = info.get('runtime')?.match(/\d+/g)?.map(Number)
   const startedMs = Number(info.get('bootTimestamp'))

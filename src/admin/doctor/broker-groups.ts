@@ -6,7 +6,7 @@ import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { progressPagesAt } from '../groups/broker-progress.ts'
 import { consumersIfAny } from '../groups/group-progress.ts'
@@ -25,7 +25,7 @@ export interface BrokerGroups extends BrokerAddress {
   readonly config: ReadonlyMap<string, string>
   readonly tier: TierInfo | undefined
   readonly names: readonly string[]
-  /** Members by group, for groups that have some. */
+  /** The connected members of each consumer group that has any. */
   readonly consumers: ReadonlyMap<string, ConsumerConnection>
   readonly backlogs: readonly Backlog[]
 }
@@ -35,7 +35,7 @@ export async function groupsAt(cluster: Cluster, broker: BrokerAddress): Promise
   const { address } = broker
   const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
   const { backlogs, names } = await backlogsAt(cluster, address)
-  const found = await mapTogether(names, async (name) => {
+  const found = await mapConcurrently(names, async (name) => {
     const consumers = await consumersIfAny(cluster, name, address)
     return consumers ? [[name, consumers] as const] : []
   })

@@ -1,4 +1,4 @@
-import { Survey } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/survey.ts'
 import { catalogueProblems } from '../reports/topologies.ts'
 import type { TopologyProblem } from '../reports/topology-problems.ts'
 import type { VerbContext } from '../verb.ts'
@@ -13,12 +13,12 @@ const REMEDIES: Partial<Record<TopologyProblem['kind'], string>> = {
   operationStuck: 'remove the cause, or run ternmq cluster cancel',
 }
 
-/** Compares the running machines and groups with those of the catalogue. */
+/** Compares the running machines and broker groups with those recorded in the catalogue. */
 export async function checkCatalogue({ clock, cluster, notify }: VerbContext, report: Report): Promise<void> {
   const warn = (text: string): void => report('cluster', text, 'run: ternmq cluster groups', 'skipped')
-  const survey = new Survey({ clock, cluster, notify, warn })
+  const survey = new ReportingCluster({ clock, cluster, notify, warn })
   for (const { command, finding, kind } of await catalogueProblems(survey, {})) {
-    // two machines cannot have a better keeper
+    // A catalogue kept by a single broker is no failure: two machines are too few for a Raft group.
     const result = kind === 'singleKeeper' ? 'skipped' : undefined
     report('cluster', finding, REMEDIES[kind] ?? `run: ${command}`, result)
   }

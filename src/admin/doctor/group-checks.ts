@@ -1,11 +1,11 @@
 import { ClientError } from '../../client/client-error.ts'
 import { type BrokerAddress, isForbidden } from '../cluster/cluster.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import type { VerbContext } from '../verb.ts'
 import { checkBacklogs } from './backlog-checks.ts'
 import { groupsAt } from './broker-groups.ts'
 import { checkMembers } from './member-checks.ts'
-import { type Report, SKIPPED } from './report.ts'
+import { NO_PERMISSION_REMEDY, type Report } from './report.ts'
 
 /** Checks the consumer groups of these masters. */
 export async function checkGroups(
@@ -22,11 +22,15 @@ export async function checkGroups(
     await Promise.all(brokers.map((broker) => checkBacklogs(context, broker, collect)))
     const count = new Set(brokers.flatMap(({ names }) => names)).size
     if (findings.length === 0 && brokers.length > 0)
-      report('consumer groups', `no problem with members or backlogs in ${counted(count, 'group')}`)
+      report('consumer groups', `no problem with members or backlogs in ${countText(count, 'group')}`)
   } catch (error) {
     if (!(error instanceof ClientError)) throw error
     if (isForbidden(error))
-      report('consumer groups', `not checked, because this user may not: ${error.message}`, SKIPPED)
+      report(
+        'consumer groups',
+        `not checked, because this user may not: ${error.message}`,
+        NO_PERMISSION_REMEDY,
+      )
     else report('consumer groups', `could not be checked: ${error.message}`, 'check the other findings first')
   }
   for (const finding of findings.toSorted(([one], [other]) => one.localeCompare(other))) report(...finding)

@@ -7,12 +7,12 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
-import { counted } from '../output/rows.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
+import { countText } from '../output/rows.ts'
 import type { BrokerGroups } from './broker-groups.ts'
 import type { Report } from './report.ts'
 
-/** Checks the connected members of all groups. Most groups have the same members at all brokers. */
+/** Checks the connected members of all consumer groups. Most groups have the same members at all brokers. */
 export async function checkMembers(
   cluster: Cluster,
   brokers: readonly BrokerGroups[],
@@ -25,20 +25,20 @@ export async function checkMembers(
   }
   for (const broker of brokers) {
     const modes = await requestModes(cluster, broker)
-    await mapTogether([...broker.consumers], async ([group, consumers]) => {
+    await mapConcurrently([...broker.consumers], async ([group, consumers]) => {
       for (const { kind, text } of consumers.contradictions ?? []) {
         const { effect, todo } = contradictionAdvice[kind]
         once(`members of group ${group}`, `contradict each other: ${text}. ${effect}`, todo)
       }
       const isPopping = (topic: string): boolean =>
         (modes.get(topic)?.get(group)?.mode ?? broker.config.get('defaultMessageRequestMode')) === 'POP'
-      await checkIdle(cluster, { group, consumers, isPopping }, once)
+      await checkIdleMembers(cluster, { group, consumers, isPopping }, once)
     })
   }
 }
 
-/** A queue belongs to one member at a time, unless the group broadcasts or pops. */
-async function checkIdle(
+/** Reports idle consumers. A queue belongs to one member at a time, unless the group broadcasts or pops. */
+async function checkIdleMembers(
   cluster: Cluster,
   of: { group: string; consumers: ConsumerConnection; isPopping: (topic: string) => boolean },
   report: Report,
@@ -48,7 +48,7 @@ async function checkIdle(
   const topics = [...subscriptionTable.keys()].filter((topic) => !isRetryTopic(topic))
   const isShared =
     messageModel === 'BROADCASTING' || consumeType === 'CONSUME_POP' || topics.some(of.isPopping)
-  // 5.x clients pop: together they need one queue that the others leave to them
+  // Count only pulling members. 5.x clients pop, and together need just one queue that the others leave to them.
   const pulling = new Set(connections.filter(({ protocol }) => !protocol).map(({ clientId }) => clientId))
     .size
   if (isShared || members < 2 || pulling === 0) return
@@ -61,7 +61,7 @@ async function checkIdle(
   if (queues === 0 || members <= queues || pulling < queues) return
   report(
     `members of group ${of.group}`,
-    `are ${members}, but topic ${topic} has ${counted(queues, 'queue')}. So ${counted(members - queues, 'member')} cannot get messages`,
+    `are ${members}, but topic ${topic} has ${countText(queues, 'queue')}. So ${countText(members - queues, 'member')} cannot get messages`,
     `unless they are reserves, add queues with ternmq topic create ${topic} --queues N, stop some members, or let the group pop`,
   )
 }
@@ -80,7 +80,7 @@ async function requestModes(cluster: Cluster, { address }: BrokerGroups): Promis
     const { body } = await cluster.broker(address, RequestCode.GET_ALL_MESSAGE_REQUEST_MODE)
     return decodeMessageRequestModeTable(body)
   } catch (error) {
-    // RocketMQ 4 has no pops
+    // RocketMQ 4 does not support pop, so it has no request modes.
     if (error instanceof ClientError && error.code === 'notSupported') return new Map()
     throw error
   }

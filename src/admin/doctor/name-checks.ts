@@ -9,7 +9,7 @@ import {
 import { DOWN_GROUPS_FIELD } from '../../protocol/frame/group-state.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { adviceForMaster, mostComplete } from '../cluster/master-advice.ts'
+import { adviceForMaster, mostCompleteSlave } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { refusedBrokers, statusAt, statusOfRefused } from '../cluster/refused-brokers.ts'
@@ -25,9 +25,9 @@ export async function checkMasters(
   for (const brokerName of new Set(all.map((broker) => broker.brokerName))) {
     const addresses = all.filter((broker) => broker.brokerName === brokerName)
     if (addresses.some(({ brokerId }) => brokerId === 0)) continue
-    const best = await mostComplete(cluster, addresses)
+    const best = await mostCompleteSlave(cluster, addresses)
     const raft = (await statusAt(cluster, best.address))?.raft
-    // a Raft group without a leader is reported with its members
+    // A Raft group without a leader is reported by the check of its members.
     if (raft && !hasLeader(raft)) continue
     const found = addresses.map(({ address, brokerId }) => `${address} with id ${brokerId}`).join(', ')
     report(
@@ -71,8 +71,8 @@ export async function checkNamesrvs(cluster: Cluster, report: Report): Promise<v
 }
 
 /**
- * Reports the NameServers where a broker cannot register. This command may reach them, or not know them.
- * @param info the runtime information of the broker
+ * Reports the NameServers where a broker cannot register, including ones that this command can reach or does not know.
+ * @param info the broker's runtime information
  */
 export function checkRegistrations(name: string, info: ReadonlyMap<string, string>, report: Report): void {
   for (const [key, reason] of info) {
@@ -92,8 +92,8 @@ function brokersIn({ brokerAddrTable }: ClusterInfo): string {
   return addresses.sort().join(', ')
 }
 
-/** @param at the broker that has the name, and the one that is not registered because of it */
-export async function reportSameName(
+/** Reports a broker name conflict. `at.holder` is registered under the name, and `at.out` was refused. */
+export async function reportNameConflict(
   cluster: Cluster,
   brokerName: string,
   at: { readonly holder: string; readonly out: string; readonly brokerId?: number },
@@ -122,24 +122,26 @@ export async function reportSameName(
 }
 
 /**
- * Reports brokers that could not register because another broker has the same name. They write an
- * entry to the NameServers, as the other broker may not have noticed them.
+ * Reports brokers that could not register because of a name conflict. They record it on the NameServers, as the
+ * registered broker may not have noticed them.
  */
-export async function checkNames(cluster: Cluster, known: Set<string>, report: Report): Promise<void> {
+export async function checkNameConflicts(
+  cluster: Cluster,
+  known: Set<string>,
+  report: Report,
+): Promise<void> {
   for (const namesrv of cluster.client.admin.namesrvAddresses) {
     for (const [address, brokerName] of await refusedBrokers(cluster, namesrv)) {
       if (known.has(address)) continue
       known.add(address)
       const holder = await holderOfName(cluster, address)
-      if (holder !== undefined) await reportSameName(cluster, brokerName, { holder, out: address }, report)
+      if (holder !== undefined)
+        await reportNameConflict(cluster, brokerName, { holder, out: address }, report)
     }
   }
 }
 
-/**
- * Address of the broker that has the name. Undefined if the broker at `address` is gone: after a
- * crash its entry stays.
- */
+/** Asks a refused broker which address holds its name. Undefined if it is gone: its entry outlives a crash. */
 async function holderOfName(cluster: Cluster, address: string): Promise<string | undefined> {
   try {
     return (await runtimeInfo(cluster, address)).get(SAME_NAME_INFO)

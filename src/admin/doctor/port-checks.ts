@@ -8,22 +8,22 @@ import { clientCountsOf, clientCountsText } from '../cluster/client-counts.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
 import type { VerbContext } from '../verb.ts'
 import { directAddressOf } from './address-checks.ts'
-import { firstProblemAt, NOT_THIS_BROKER, problemAt, remedyFor, withTls } from './probe.ts'
-import { OUTSIDE_ONLY, type Report, untestedText } from './report.ts'
+import { NOT_THIS_BROKER, probePort, probePortTlsFirst, remedyFor, withTls } from './probe.ts'
+import { type Report, RUN_OUTSIDE_REMEDY, untestedText } from './report.ts'
 
 /** A broker that has responded, with its runtime information. */
-export interface InformedBroker extends BrokerAddress {
+export interface BrokerWithInfo extends BrokerAddress {
   readonly info: ReadonlyMap<string, string>
 }
 
-interface ProbedBroker extends InformedBroker {
-  /** Whether it is a member of a Raft group without a leader. */
+interface ProbedBroker extends BrokerWithInfo {
+  /** Whether the broker belongs to a Raft group that has no leader. */
   readonly lacksLeader: boolean
-  /** Whether it is a member that may have held a probe unread. See `isSteady`. */
+  /** Whether the broker is a Raft member that was unstable, and so may not have read a port probe in time. */
   readonly isUnsteady: () => Promise<boolean>
 }
 
-/** The arguments of a `Report`. */
+/** The outcome of one doctor check, as passed to `Report`. */
 interface Verdict {
   readonly finding: string
   readonly todo?: string
@@ -31,8 +31,8 @@ interface Verdict {
 }
 
 /**
- * Reports the clients of a broker, and its port for each protocol.
- * @param name with its id, if it is not the master
+ * Reports a broker's clients, and its port for each protocol.
+ * @param name the broker name, with the id if it is not the master
  */
 export async function checkPorts(
   context: VerbContext,
@@ -60,7 +60,7 @@ export async function checkPorts(
 /** Reports the brokers that lack a port which the clients of other brokers need. */
 export function checkPortCoverage(
   { dialects }: VerbContext,
-  brokers: readonly InformedBroker[],
+  brokers: readonly BrokerWithInfo[],
   report: Report,
 ): void {
   for (const { checks, name } of dialects.all) {
@@ -76,8 +76,8 @@ export function checkPortCoverage(
   }
 }
 
-/** Whether a member has kept its leader between two of its reports, and neither of the two has a problem. */
-export function isSteady(before: RaftStatus, after: RaftStatus | undefined): boolean {
+/** Whether a Raft member kept its leader between two status reports, and both member and leader are healthy. */
+export function isRaftMemberStable(before: RaftStatus, after: RaftStatus | undefined): boolean {
   if (!after || after.leader !== before.leader || after.term !== before.term) return false
   return after.members
     .filter(({ name }) => name === after.name || name === after.leader)
@@ -97,7 +97,7 @@ async function verdictOf(
   const connects = `${gets}, which connects from here`
   const success = { finding: broker.info.has(marksKey) ? `${connects} and leads to this broker` : connects }
   const unknown = { finding: `not tested: ${connects}, but it is not known who answers`, isSkipped: true }
-  let problem = await firstProblemAt(context, port)
+  let problem = await probePortTlsFirst(context, port)
   if (problem === NOT_THIS_BROKER && checks.needsLeader && broker.lacksLeader)
     return { ...unknown, todo: 'run ternmq doctor again when the group has a leader' }
   if (problem === NOT_THIS_BROKER && (await broker.isUnsteady()))
@@ -108,21 +108,21 @@ async function verdictOf(
   ) {
     const secured = withTls(context)
     if (!secured) return { ...unknown, todo: 'TLS is enforced: run ternmq doctor with TERNMQ_TLS' }
-    problem = await problemAt(secured, port)
+    problem = await probePort(secured, port)
   }
   if (problem === undefined) return success
   const bound = (await settingsOf(cluster, broker)).get(`${protocol}BindAddress`) ?? ''
   if (isLoopback(bound) && !isLoopback(endpointOf(broker.address).host))
     return { finding: `not tested: ${gets}, and only the broker's machine reaches it`, isSkipped: true }
   const direct = directAddressOf(cluster, broker.address)
-  if (direct !== undefined) return { finding: untestedText(gets, problem, direct), todo: OUTSIDE_ONLY }
+  if (direct !== undefined) return { finding: untestedText(gets, problem, direct), todo: RUN_OUTSIDE_REMEDY }
   const [finding, todo] = [`${gets}, which ${problem}`, remedyFor(cluster, port, problem)]
-  if (await isRequired(cluster, broker, checks)) return { finding, todo }
+  if (await isPortRequired(cluster, broker, checks)) return { finding, todo }
   return { finding: `${finding}. Only ${clients} need it`, todo: `for ${clients}, ${todo}`, isSkipped: true }
 }
 
-/** Many clusters have no clients for a port that is open by default, and do not open it in their firewalls. */
-async function isRequired(
+/** Whether a protocol's port must be reachable. Many clusters do not use a default port, and firewall it. */
+async function isPortRequired(
   cluster: Cluster,
   broker: BrokerAddress,
   { addressSetting, modeSetting }: PortChecks,
@@ -140,7 +140,9 @@ async function settingsOf(
   return parseJavaProperties(body.toString())
 }
 
-/** The addresses in the routes of a master or a Raft group, if they are others than that of the broker. */
+/**
+ * Returns a remark with the addresses that routes list for a master or Raft group, if they differ from the broker's.
+ */
 async function routeNote(
   cluster: Cluster,
   broker: BrokerAddress,

@@ -14,26 +14,26 @@ type ProbeContext = Pick<VerbContext, 'clock' | 'cluster' | 'reach'>
 
 export const NOT_THIS_BROKER = 'connects from here, but does not lead to this broker'
 
-/** The port of a broker for the clients of another protocol. */
+/** A broker port to test, for the clients of a protocol other than RocketMQ's. */
 export interface ProbedPort {
   /** The address of the broker for RocketMQ's clients. */
   readonly broker: string
-  /** `host:port` that the other clients get. */
+  /** The `host:port` that the broker advertises to clients of this protocol. */
   readonly address: string
-  /** The setting for that. */
+  /** The name of the setting that determines the advertised address. */
   readonly setting: string
-  /** The key of the marks in the runtime info. */
+  /** The runtime info key under which the broker lists the probe tokens that it has received. */
   readonly marksKey: string
   readonly encode: (mark: string) => Buffer
 }
 
 /**
- * Docker accepts connections at a published port even if nothing listens behind it, and another broker may answer. So
- * the broker must have got the mark that is sent there. That needs no key, and works at members of a Raft group, which
- * pass all calls on.
- * @returns undefined if the broker answers there
+ * Sends a unique token to the port and checks that this broker received it. Connecting is not enough: Docker accepts
+ * connections with no listener, and another broker may answer. Needs no credentials, and works on Raft members, which
+ * forward all calls.
+ * @returns the problem, or undefined if the broker answers there
  */
-export async function problemAt(
+export async function probePort(
   { clock, cluster, reach }: ProbeContext,
   { address, broker, encode, marksKey }: ProbedPort,
 ): Promise<string | undefined> {
@@ -45,17 +45,17 @@ export async function problemAt(
     return `does not connect from here: ${messageOf(error)}`
   }
   const marks = (await extendedInfo(cluster, broker)).get(marksKey)
-  // earlier releases note none
+  // Older releases do not record probe tokens, so they pass.
   return marks === undefined || marks.includes(mark) ? undefined : NOT_THIS_BROKER
 }
 
-/** Like `problemAt`, but begins with TLS if the command has it. A broker that enforces TLS warns of a plain probe. */
-export async function firstProblemAt(context: VerbContext, port: ProbedPort): Promise<string | undefined> {
+/** Like `probePort`, but tries TLS first if the command uses it. A broker that enforces TLS warns of a plain probe. */
+export async function probePortTlsFirst(context: VerbContext, port: ProbedPort): Promise<string | undefined> {
   const secured = withTls(context)
-  return secured && (await problemAt(secured, port)) === undefined ? undefined : problemAt(context, port)
+  return secured && (await probePort(secured, port)) === undefined ? undefined : probePort(context, port)
 }
 
-/** The context for a probe with TLS. Undefined if the command has none. */
+/** Returns the context for a TLS probe. Undefined if the command does not use TLS. */
 export function withTls({ clock, cluster, signal }: VerbContext): ProbeContext | undefined {
   const net = toolTlsNets.get(cluster.client)
   return net && { clock, cluster, reach: reachWith({ clock, net }, signal) }

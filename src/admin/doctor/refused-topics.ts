@@ -4,18 +4,18 @@ import { PARTLY_READ_INFO } from '../../protocol/body/cluster-info.ts'
 import type { PortChecks } from '../../protocol/model/port-checks.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { describedAt } from '../cluster/topic-partitions.ts'
+import { describePartitionsAt } from '../cluster/topic-partitions.ts'
 import { routeOf } from '../topics/topic-part.ts'
 import type { VerbContext } from '../verb.ts'
-import type { InformedBroker } from './port-checks.ts'
+import type { BrokerWithInfo } from './port-checks.ts'
 import type { Report } from './report.ts'
 
-const JOIN =
+const JOIN_CATALOGUE_ADVICE =
   'run ternmq cluster upgrade, which gives all groups one catalogue (without users, first with --broker on the machine of each leader)'
 
 interface Refusal {
   readonly topic: string
-  /** The name of the broker that refuses it. */
+  /** The name of the broker that refuses the topic. */
   readonly own: string
   readonly address: string
   readonly checks: PortChecks
@@ -25,14 +25,14 @@ interface Refusal {
 /** Reports the topics that a broker refuses to the clients of a protocol. */
 export async function checkRefusedTopics(
   context: VerbContext,
-  { address, brokerName: own, info }: InformedBroker,
+  { address, brokerName: own, info }: BrokerWithInfo,
   report: Report,
 ): Promise<void> {
   for (const topic of info.get(PARTLY_READ_INFO)?.split(' ') ?? [])
     report(
       `topic ${topic} for subscribers of MQTT, AMQP, JMS and STOMP`,
       `has queues outside the catalogue of ${own}. New subscribers are refused, and earlier ones miss those messages`,
-      `${JOIN}. ${aloneAt(own)}`,
+      `${JOIN_CATALOGUE_ADVICE}. ${singleBrokerAdvice(own)}`,
     )
   for (const { checks } of context.dialects.all) {
     if (!checks?.refusedTopics) continue
@@ -42,12 +42,12 @@ export async function checkRefusedTopics(
   }
 }
 
-/** Reports nothing for a topic that has been repaired or deleted since. */
+/** Reports one refused topic, unless it has since been repaired or deleted. */
 async function checkRefused(context: VerbContext, refusal: Refusal, report: Report): Promise<void> {
   const { address, checks, own, topic } = refusal
   const route = await routeOf(context.cluster, topic)
   const what = `topic ${topic} for ${checks.clients}`
-  const shared = await describedAt(context.cluster, address, topic)
+  const shared = await describePartitionsAt(context.cluster, address, topic)
   const inside = shared?.groups ?? [own]
   const others =
     route?.queueDatas.map(({ brokerName }) => brokerName).filter((name) => !inside.includes(name)) ?? []
@@ -61,7 +61,7 @@ async function checkRefused(context: VerbContext, refusal: Refusal, report: Repo
     )
 }
 
-/** Never proposes to delete queues, which can have messages. */
+/** Advice for a topic spread over several brokers. Never suggests deleting queues, which can hold messages. */
 async function remedyForSpread(
   { cluster, dialects }: VerbContext,
   { checks, own, portSetting, topic }: Refusal,
@@ -78,15 +78,15 @@ async function remedyForSpread(
     others.length === 1 &&
     (await cluster.brokers()).find(({ brokerName }) => brokerName === others[0])
   if (only && (await dialects.servedAt(only.address)).some((each) => each.checks === checks))
-    return `connect its ${checks.clients} to the ${portSetting} of ${only.brokerName}, or ${JOIN}`
-  return `set ${portSetting} at ${others.join(', ')}, and ${JOIN}. ${aloneAt(own)}`
+    return `connect its ${checks.clients} to the ${portSetting} of ${only.brokerName}, or ${JOIN_CATALOGUE_ADVICE}`
+  return `set ${portSetting} at ${others.join(', ')}, and ${JOIN_CATALOGUE_ADVICE}. ${singleBrokerAdvice(own)}`
 }
 
-function aloneAt(own: string): string {
+function singleBrokerAdvice(own: string): string {
   return `RocketMQ brokers cannot join: beside them, use a topic that only ${own} has`
 }
 
-/** True also if the broker does not tell. Other checks report why. */
+/** Whether a broker has a topic. Also true if the broker does not answer; other checks report why. */
 async function mayHaveTopic(cluster: Cluster, broker: string, topic: string): Promise<boolean> {
   try {
     return (await cluster.topicConfig((await cluster.firstMaster({ broker })).address, topic)) !== undefined

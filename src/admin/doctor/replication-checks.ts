@@ -8,17 +8,17 @@ import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { fencedMembers } from '../cluster/refused-brokers.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { raftFindings } from '../topology/replication/raft-findings.ts'
 import {
   type GroupMember,
-  missingCopies,
+  missingCopiesText,
   type ReplicationGroup,
   replicationGroups,
 } from '../topology/replication/replication-groups.ts'
-import { REFUSES } from '../topology/replication/replication-report.ts'
+import { ACCESS_DENIED_PREFIX } from '../topology/replication/replication-report.ts'
 import { hostOf } from '../topology/replication/slave-entries.ts'
-import { IF_SLOW, isUnanswered } from './address-checks.ts'
+import { isResponseTimeout, SLOW_BROKER_ADVICE } from './address-checks.ts'
 import type { Report } from './report.ts'
 
 const FILE_SIZE = 'mappedFileSizeCommitLog'
@@ -30,16 +30,16 @@ export async function checkReplication(
   report: Report,
 ): Promise<void> {
   const groups = await replicationGroups(cluster, clock, [...all, ...(await fencedMembers(cluster, all))])
-  // another check reports refusals. The roles in such a group are only guessed
+  // Skip groups whose members all deny access: another check reports that, and their roles are only guessed.
   const isShown = ({ members, raft }: ReplicationGroup): boolean =>
-    raft !== undefined || !members.every(({ problem }) => problem.startsWith(REFUSES))
+    raft !== undefined || !members.every(({ problem }) => problem.startsWith(ACCESS_DENIED_PREFIX))
   for (const group of groups.filter(isShown)) {
     if (group.raft) {
       for (const { finding, todo, what } of raftFindings(group.raft)) report(what, finding, todo)
       continue
     }
     checkCopies(group, report)
-    checkCount(group, report)
+    checkReplicaCount(group, report)
     const hasMaster = group.members.some(({ role }) => role !== undefined && role !== 'SLAVE')
     const slaves = group.members.filter(({ role }) => role === 'SLAVE')
     const address = hasMaster ? undefined : withMostMessages(slaves)?.address
@@ -59,7 +59,7 @@ function checkCopies(group: ReplicationGroup, report: Report): void {
   const { brokerName, copiesNeeded, members } = group
   if (!members.some(({ role }) => role === 'SYNC_MASTER')) return
   const what = `copies of ${brokerName}`
-  const missing = missingCopies(group)
+  const missing = missingCopiesText(group)
   if (copiesNeeded <= 1)
     report(
       what,
@@ -69,8 +69,11 @@ function checkCopies(group: ReplicationGroup, report: Report): void {
   else if (missing !== '') report(what, missing, 'start the missing slaves, or lower inSyncReplicas')
 }
 
-/** Reports slaves that were gone before the start of their master, which therefore does not list them. */
-function checkCount({ brokerName, members, replicaCount = 1 }: ReplicationGroup, report: Report): void {
+/** Reports slaves that went down before their master started, and that the master therefore does not list. */
+function checkReplicaCount(
+  { brokerName, members, replicaCount = 1 }: ReplicationGroup,
+  report: Report,
+): void {
   if (replicaCount > members.length)
     report(
       `replicas of ${brokerName}`,
@@ -98,7 +101,8 @@ function checkSlave(
       `${address} cannot reach its master: the address for slaves is ${masterHaAddress}, which exists on every machine`,
       'set brokerIP2 of the master to an address that its slaves can reach, and restart it',
     )
-  else if (problem !== '') report(what, `${address} ${stateText(problem)}`, todoFor(slave, masterAdvice))
+  else if (problem !== '')
+    report(what, `${address} ${stateText(problem)}`, remedyForSlave(slave, masterAdvice))
   else if (isInSync) report(what, `${address} is in sync`)
   else
     report(
@@ -108,18 +112,20 @@ function checkSlave(
     )
 }
 
-/** A slave that this machine cannot reach may well copy its master. */
+/** Describes a slave's problem. A slave that this machine cannot reach may still be replicating. */
 function stateText(problem: string): string {
-  return isSilent(problem) ? problem : `does not copy its master: ${partsOfProblem(problem).reason}`
+  return isNoResponseProblem(problem)
+    ? problem
+    : `does not copy its master: ${partsOfProblem(problem).reason}`
 }
 
-function isSilent(problem: string): boolean {
+function isNoResponseProblem(problem: string): boolean {
   return problem.startsWith('does not respond')
 }
 
-function todoFor({ masterHaAddress, problem }: GroupMember, masterAdvice: string | undefined): string {
-  if (isSilent(problem) && isUnanswered(problem)) return IF_SLOW
-  if (isSilent(problem))
+function remedyForSlave({ masterHaAddress, problem }: GroupMember, masterAdvice: string | undefined): string {
+  if (isNoResponseProblem(problem) && isResponseTimeout(problem)) return SLOW_BROKER_ADVICE
+  if (isNoResponseProblem(problem))
     return 'check that it is running, and that its advertisedAddress or brokerIP1 is an address that this machine can reach'
   if (masterAdvice !== undefined) return masterAdvice
   const { advice } = partsOfProblem(problem)
@@ -131,21 +137,21 @@ function todoFor({ masterHaAddress, problem }: GroupMember, masterAdvice: string
   return advice ?? 'correct that, and check the logs of both brokers'
 }
 
-/** Whether an address means another machine on each machine. */
+/** Whether an address is only valid locally, so that it means a different host on each machine. */
 function isOnlyLocal(address: string): boolean {
   return /^(127\.|localhost$|\[?::1)/.test(hostOf(address))
 }
 
 type Settings = ReadonlyMap<string, string>
 
-/** Empty for a master without slaves. */
+/** Fetches the settings of each replica in a group. Empty for a master without slaves. */
 async function replicaSettings(
   cluster: Cluster,
   { members }: ReplicationGroup,
 ): Promise<Map<GroupMember, Settings>> {
   const all = new Map<GroupMember, Settings>()
   for (const member of members) {
-    // RocketMQ slaves that are not registered have no address for requests
+    // Unregistered RocketMQ slaves have no address to send requests to.
     if (member.role === undefined || member.brokerId === undefined || members.length === 1) continue
     const settings = await settingsOf(cluster, member.address)
     if (settings) all.set(member, settings)
@@ -153,7 +159,7 @@ async function replicaSettings(
   return all
 }
 
-/** Only a warning: an operator can prefer a master that continues alone. */
+/** Warns of settings that risk message loss. It is no failure, as an operator may want a master to continue alone. */
 function checkSafeSettings(
   { brokerName }: ReplicationGroup,
   all: ReadonlyMap<GroupMember, Settings>,
@@ -170,7 +176,7 @@ function checkSafeSettings(
     )
 }
 
-/** A slave needs them too, because it can be promoted. */
+/** Lists the durability settings that a replica lacks. A slave needs them too, because it can be promoted. */
 function safeSettingsLacking({ features, role }: GroupMember, settings: Settings): string[] {
   const forcibly = settings.get('cleanFileForciblyEnable')
   const isDeleting = forcibly === 'auto' ? !(features && keepsMessagesAt(features)) : forcibly === 'true'
@@ -182,7 +188,7 @@ function safeSettingsLacking({ features, role }: GroupMember, settings: Settings
   ].flatMap((each) => each || [])
 }
 
-/** Frames of the log do not cross the end of a file, so files must have the same size. */
+/** Checks that all replicas use the same log file size, because log frames never cross the end of a file. */
 function checkFileSizes(
   group: ReplicationGroup,
   all: ReadonlyMap<GroupMember, Settings>,
@@ -202,7 +208,7 @@ function checkFileSizes(
   )
 }
 
-/** Clients that were moved to a slave are refused there if it does not have their user. */
+/** Checks that slaves have their master's users. Otherwise clients that are redirected to a slave are refused. */
 async function checkUsers(cluster: Cluster, group: ReplicationGroup, report: Report): Promise<void> {
   const [master, ...slaves] = group.members.filter(({ brokerId, role }) => role && brokerId !== undefined)
   const known = master && slaves.length > 0 ? await usersOf(cluster, master.address) : undefined
@@ -213,13 +219,13 @@ async function checkUsers(cluster: Cluster, group: ReplicationGroup, report: Rep
     if (!missing || missing.length === 0) continue
     report(
       `users of ${group.brokerName}`,
-      `${address} lacks ${counted(missing.length, 'user')} of its master: ${missing.slice(0, 5).join(', ')}`,
+      `${address} lacks ${countText(missing.length, 'user')} of its master: ${missing.slice(0, 5).join(', ')}`,
       `set the same haSecret on both, so that the slave copies them. For RocketMQ brokers, create them there too: ternmq acl create-user ${missing[0]} --password <secret> --broker ${address}`,
     )
   }
 }
 
-/** Undefined if the broker has no users, or does not show them. */
+/** Fetches a broker's user names. Undefined if it has no users or does not show them. */
 async function usersOf(cluster: Cluster, address: string): Promise<ReadonlySet<string> | undefined> {
   try {
     const { body } = await cluster.broker(address, RequestCode.AUTH_LIST_USER)
@@ -235,7 +241,7 @@ async function settingsOf(cluster: Cluster, address: string): Promise<Settings |
     const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
     return parseJavaProperties(body.toString())
   } catch (error) {
-    // another check reports brokers that do not respond
+    // Another check reports brokers that do not respond.
     if (error instanceof ClientError) return undefined
     throw error
   }

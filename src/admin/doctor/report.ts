@@ -1,11 +1,11 @@
-/** In place of a remedy: the check has neither passed nor failed, because it was not allowed. */
-export const SKIPPED = 'nothing, or use an account with more permissions'
+/** The remedy text for a check that was skipped because the user lacks permission. */
+export const NO_PERMISSION_REMEDY = 'nothing, or use an account with more permissions'
 
-/** In place of a remedy: the check says nothing, because clients are not where the command runs. */
-export const OUTSIDE_ONLY = 'run ternmq doctor where the clients run, outside of the container'
+/** The remedy text for a check that is inconclusive because doctor does not run where the clients do. */
+export const RUN_OUTSIDE_REMEDY = 'run ternmq doctor where the clients run, outside of the container'
 
 /**
- * Adds a row. Without `todo`, the check has passed.
+ * Adds a row to the doctor report. `todo` is the remedy; without it, the check has passed.
  * @param result `skipped` if the check has neither passed nor failed, although there is a `todo`
  */
 export type Report = (what: string, finding: string, todo?: string, result?: 'skipped') => void

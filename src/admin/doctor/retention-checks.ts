@@ -4,13 +4,13 @@ import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { retentionText } from '../output/retention-text.ts'
 import { topicSizesAt } from '../reports/broker-reports.ts'
-import type { InformedBroker } from './port-checks.ts'
+import type { BrokerWithInfo } from './port-checks.ts'
 import type { Report } from './report.ts'
 
-/** Names the largest topics that a full disk leaves, and settings that still have the effect of an older release. */
+/** Reports the largest topics that are not deleted when the disk is full, and settings that keep an older behaviour. */
 export async function checkRetention(
   cluster: Cluster,
-  master: InformedBroker,
+  master: BrokerWithInfo,
   report: Report,
 ): Promise<void> {
   const topics = await topicSizesAt(cluster, master)
@@ -19,7 +19,7 @@ export async function checkRetention(
     .flatMap(({ retention, sizeBytes = 0, topic }) =>
       retention?.isOwn ? `${topic} ${sizeText(sizeBytes)} (${retentionText(retention)})` : [],
     )
-  // with a bucket, that is true of all topics
+  // Skip this with tiered storage, where a full disk deletes nothing of any topic.
   if (own.length > 0 && !tierInfoOf(master.info)?.isOn)
     report(
       `retention on ${master.brokerName}`,

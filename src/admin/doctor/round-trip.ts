@@ -3,17 +3,17 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
-import { allowMissingTopic, type BrokerAddress, isForbidden, isSilence } from '../cluster/cluster.ts'
+import { allowMissingTopic, type BrokerAddress, isForbidden, isUnreachableError } from '../cluster/cluster.ts'
 import { QueueReader } from '../groups/queue-reader.ts'
 import { pause, type VerbContext } from '../verb.ts'
-import { type Report, SKIPPED } from './report.ts'
+import { NO_PERMISSION_REMEDY, type Report } from './report.ts'
 
 /** Longest wait for the route of the new topic, and for a stored message. */
 const WAIT_MS_MAX = 3000
 const POLL_MS = 20
 
-/** A step that has not worked, although no request has failed. */
-class Stuck extends Error {
+/** Thrown when a round-trip step did not take effect, although no request failed. */
+class StalledStepError extends Error {
   readonly todo: string
 
   constructor(finding: string, todo: string) {
@@ -22,7 +22,7 @@ class Stuck extends Error {
   }
 }
 
-/** Does with each master what clients do: gets a route, sends a message, and reads it. */
+/** Tests each master end to end, as a client would: gets a route, sends a message, and reads it. */
 export async function checkRoundTrips(
   context: VerbContext,
   masters: readonly BrokerAddress[],
@@ -46,13 +46,13 @@ export async function checkRoundTrips(
 }
 
 class RoundTrip {
-  /** Whether the broker had the topic before, and whether this test has created it. */
+  /** Whether the test topic existed before (`hasFound`), and whether this test created it (`hasCreated`). */
   hasFound = false
   hasCreated = false
   readonly #context: VerbContext
   readonly #master: BrokerAddress
   readonly #queue: MessageQueue
-  /** What is being done, for errors. */
+  /** A description of the current step, for error messages. */
   #step = `get the route of topic ${DOCTOR_TOPIC}`
 
   constructor(context: VerbContext, master: BrokerAddress) {
@@ -66,14 +66,14 @@ class RoundTrip {
       await this.#prepare()
       return { finding: `was sent and received in ${(await this.#sendAndRead()).toFixed(1)} ms`, todo: '' }
     } catch (error) {
-      if (error instanceof Stuck) return { finding: error.message, todo: error.todo }
+      if (error instanceof StalledStepError) return { finding: error.message, todo: error.todo }
       if (!(error instanceof ClientError)) throw error
       if (isForbidden(error))
         return {
           finding: `not tested, because the broker does not allow to ${this.#step}: ${error.message}`,
-          todo: SKIPPED,
+          todo: NO_PERMISSION_REMEDY,
         }
-      const todo = isSilence(error)
+      const todo = isUnreachableError(error)
         ? `check the other findings and the log of the broker at ${this.#master.address}, and that clients can reach it`
         : 'check the other findings, and the log of the broker'
       return { finding: `could not ${this.#step}: ${error.message}`, todo }
@@ -90,20 +90,20 @@ class RoundTrip {
       this.hasCreated = true
     }
     this.#step = `get the route of topic ${DOCTOR_TOPIC}`
-    const perm = await this.#until(() => this.#permission())
+    const perm = await this.#pollUntil(() => this.#permission())
     if (perm === undefined)
-      throw new Stuck(
+      throw new StalledStepError(
         `the NameServer has no route of the new topic ${DOCTOR_TOPIC}, so clients would not find new topics`,
         'check the log of the broker for errors of the registration',
       )
     if (isWritable(perm) && isReadable(perm)) return
-    throw new Stuck(
+    throw new StalledStepError(
       `the route of topic ${DOCTOR_TOPIC} does not let clients ${isWritable(perm) ? 'read from' : 'send to'} this broker`,
       `unless that is intended, run ternmq broker set brokerPermission 6 --broker ${brokerName}, and ternmq namesrv add-write ${brokerName}`,
     )
   }
 
-  /** A RocketMQ NameServer keeps the route if the last test has run with another NameServer. */
+  /** Whether the test topic's route is left over: RocketMQ keeps it if the last test used another NameServer. */
   async #isRouteStale(): Promise<boolean> {
     try {
       return (await this.#context.cluster.topicConfig(this.#master.address, DOCTOR_TOPIC)) === undefined
@@ -113,7 +113,7 @@ class RoundTrip {
     }
   }
 
-  /** @returns the time that both took, in ms */
+  /** Sends a test message and reads it back. Returns the elapsed time in ms. */
   async #sendAndRead(): Promise<number> {
     const { clock, cluster } = this.#context
     const queue = this.#queue
@@ -123,15 +123,15 @@ class RoundTrip {
     this.#step = `send to topic ${DOCTOR_TOPIC}`
     const { queueOffset, status } = await producer.send({ topic: DOCTOR_TOPIC, body }, { queue })
     if (status !== 'SEND_OK')
-      throw new Stuck(
+      throw new StalledStepError(
         `was stored, but its status is ${status}`,
         'check the findings about the disk and the slaves of this broker',
       )
     this.#step = `read topic ${DOCTOR_TOPIC}`
     const reader = new QueueReader(cluster, this.#master.address, { queue, offset: queueOffset })
-    const message = await this.#until(async () => (await reader.next(1))[0])
+    const message = await this.#pollUntil(async () => (await reader.next(1))[0])
     if (message?.body.toString() === body) return clock.monoMs() - beganMs
-    throw new Stuck('was acknowledged, but consumers do not get it', 'check the log of the broker')
+    throw new StalledStepError('was acknowledged, but consumers do not get it', 'check the log of the broker')
   }
 
   /** The permissions of this broker's queues in the route. Undefined if it has none. */
@@ -144,7 +144,7 @@ class RoundTrip {
     }
   }
 
-  async #until<Value>(ask: () => Promise<Value | undefined>): Promise<Value | undefined> {
+  async #pollUntil<Value>(ask: () => Promise<Value | undefined>): Promise<Value | undefined> {
     const { clock, signal } = this.#context
     const endMs = clock.monoMs() + WAIT_MS_MAX
     for (;;) {

@@ -8,22 +8,22 @@ import {
 } from '../../protocol/body/tier-reports.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { damagedObjectsText, isUploadLate, uploadLagText } from '../cluster/tier-health.ts'
-import type { InformedBroker } from './port-checks.ts'
+import type { BrokerWithInfo } from './port-checks.ts'
 import type { Report } from './report.ts'
 
 /** Checks the tiered storage of the brokers that have one. */
 export async function checkTiers(
   cluster: Cluster,
-  { informed, isReadOnly }: { readonly informed: readonly InformedBroker[]; readonly isReadOnly: boolean },
+  { informed, isReadOnly }: { readonly informed: readonly BrokerWithInfo[]; readonly isReadOnly: boolean },
   report: Report,
 ): Promise<void> {
   checkUrls(informed, report)
-  const checked = await mapTogether(informed, async ({ address, brokerId, brokerName, info }) => {
+  const checked = await mapConcurrently(informed, async ({ address, brokerId, brokerName, info }) => {
     const tier = tierInfoOf(info)
     const name = brokerId === 0 ? brokerName : `${brokerName} (id ${brokerId})`
-    return tier ? [{ name, tier, ...(await checkAt(cluster, address, isReadOnly)) }] : []
+    return tier ? [{ name, tier, ...(await requestTierCheck(cluster, address, isReadOnly)) }] : []
   })
   for (const { failure, holds, name, tier } of checked.flat()) {
     const tested = tier.role === 'owner' && !isReadOnly ? 'list, write, read and delete' : 'list'
@@ -64,7 +64,7 @@ function checkLocalTopics(checks: readonly TierCheck[], report: Report): void {
     )
 }
 
-async function checkAt(cluster: Cluster, address: string, isReadOnly: boolean): Promise<TierCheck> {
+async function requestTierCheck(cluster: Cluster, address: string, isReadOnly: boolean): Promise<TierCheck> {
   try {
     const fields = { readOnly: String(isReadOnly) }
     return decodeTierCheck((await cluster.broker(address, RequestCode.TERN_CHECK_TIER, fields)).body)
@@ -93,8 +93,8 @@ function stateOf(tier: TierInfo): [finding: string, todo: string] {
   ]
 }
 
-function checkUrls(informed: readonly InformedBroker[], report: Report): void {
-  const urlOf = ({ info }: InformedBroker): string => tierInfoOf(info)?.url ?? 'none'
+function checkUrls(informed: readonly BrokerWithInfo[], report: Report): void {
+  const urlOf = ({ info }: BrokerWithInfo): string => tierInfoOf(info)?.url ?? 'none'
   for (const name of new Set(informed.map(({ brokerName }) => brokerName))) {
     const replicas = informed.filter(({ brokerName }) => brokerName === name)
     if (new Set(replicas.map(urlOf)).size > 1)

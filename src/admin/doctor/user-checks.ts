@@ -1,6 +1,6 @@
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { differenceProblems } from '../reports/difference-problems.ts'
-import { Survey } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/survey.ts'
 import { weakDenials } from '../users/weak-denials.ts'
 import type { VerbContext } from '../verb.ts'
 import type { Report } from './report.ts'
@@ -12,7 +12,7 @@ export async function checkUsers(
   report: Report,
 ): Promise<void> {
   if (masters.length === 0) return
-  for (const { command, finding, kind, user } of await differenceProblems(new Survey(context), {}))
+  for (const { command, finding, kind, user } of await differenceProblems(new ReportingCluster(context), {}))
     if (kind !== 'userDiffers') report('catalogue', finding, `see: ${command}`)
     else
       report(
@@ -21,7 +21,7 @@ export async function checkUsers(
         `compare the servers: ${command}. For a NameServer, add --broker with its address`,
       )
   const weak = await Promise.all(masters.map(({ address }) => weakDenials(context.cluster, address)))
-  // such policies can be intended, so they do not fail the command
+  // Such policies can be intentional, so they do not fail the command.
   for (const [finding, todo] of new Map(weak.flat().map((each) => [each.finding, each.todo])))
     report('policies', finding, `if that is not intended, ${todo}`, 'skipped')
 }

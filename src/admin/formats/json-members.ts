@@ -26,7 +26,7 @@ export function jsonMembers(json: string, what: string): [name: string, value: s
 
 const DEPTH_CHANGE: Readonly<Record<string, number>> = { '{': 1, '[': 1, '}': -1, ']': -1 }
 
-/** The text of a string, nothing for `null`, and any other value as it is written. */
+/** Converts a raw JSON value to text: a string is unquoted, `null` is empty, and anything else stays as written. */
 export function jsonText(value: string): string {
   if (value === 'null') return ''
   return value.startsWith('"') ? JSON.parse(value) : value

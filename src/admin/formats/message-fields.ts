@@ -10,7 +10,7 @@ const FIELDS = [
   ...['delayLevel', 'delayMs', 'deliverAt', 'properties'],
 ] as const
 
-/** A column of CSV, or a key of JSON. */
+/** A message field in an input file: a CSV column or a JSON key. */
 export type Field = (typeof FIELDS)[number]
 
 const FIELD_BY_PLAIN_NAME: ReadonlyMap<string, Field> = new Map([
@@ -23,22 +23,22 @@ const FIELD_BY_PLAIN_NAME: ReadonlyMap<string, Field> = new Map([
 /** Valid values of `delayLevel`. */
 export const DELAY_LEVELS = { min: 1, max: 1000 }
 
-/** A message of a file. */
+/** A message read from an input file. */
 export interface FileMessage extends Omit<Message, 'topic'> {
   /** Messages with the same key go to the same queue. */
   readonly hashKey?: string
 }
 
-/** The field that a name means in any letter case, also with `_` or spaces. */
+/** Finds the message field for a column name, ignoring letter case, `_` and spaces. */
 export function fieldOf(name: string): Field | undefined {
   return /^[\w -]+$/.test(name) ? FIELD_BY_PLAIN_NAME.get(plainName(name)) : undefined
 }
 
-/** @param advice what to do if it is no typing error */
+/** Builds the error text for an unknown field. `advice` says what to do if the name is not a typo. */
 export function unknownField(name: string, advice: string): string {
   const meant = nearestName(name, FIELDS)
   const next = meant ? `Did you mean ${meant}?` : `Known are ${FIELDS.join(', ')}. ${advice}`
-  return `${shown(name)} is unknown. ${next}`
+  return `${quotedExcerpt(name)} is unknown. ${next}`
 }
 
 /**
@@ -60,7 +60,7 @@ export function fileMessageOf(
     ...(keys && { keys: keys.split(/\s+/) }),
     ...(hashKey && { hashKey }),
     ...(flag && { flag: numberOf('flag', flag, { min: -(2 ** 31), max: 2 ** 31 - 1 }) }),
-    // spreadsheets have 0 where there is no delay
+    // A delay level of 0 means no delay, as spreadsheets write it.
     ...nonZero('delayLevel', level, { ...DELAY_LEVELS, min: 0 }),
     ...nonZero('delayMs', delay, { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'ms' }),
     ...(at && { deliverAtMs: timeOf(at, nowMs) }),
@@ -76,7 +76,7 @@ export function fileMessageOf(
 export function propertyPairs(name: string, pairs: string): [string, string][] {
   return pairs.split(/,(?=[^,=]+=)/).map((pair) => {
     const at = pair.indexOf('=')
-    if (at <= 0) throw invalid(`${name} must be name=value, got ${shown(pair)}`)
+    if (at <= 0) throw invalidParameterError(`${name} must be name=value, got ${quotedExcerpt(pair)}`)
     return [pair.slice(0, at).trim(), pair.slice(at + 1)]
   })
 }
@@ -87,12 +87,13 @@ export function propertyPairs(name: string, pairs: string): [string, string][] {
  */
 export function bodyOf(text: string, base64: string | undefined): string | Buffer {
   if (base64 === undefined) {
-    if (text === '') throw invalid('body is missing or empty')
+    if (text === '') throw invalidParameterError('body is missing or empty')
     return text
   }
-  if (text !== '') throw invalid('give only one of body and bodyBase64')
+  if (text !== '') throw invalidParameterError('give only one of body and bodyBase64')
   const digits = base64.replace(/\s/g, '').replace(/={1,2}$/, '')
-  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw invalid('bodyBase64 is not Base64')
+  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1)
+    throw invalidParameterError('bodyBase64 is not Base64')
   return Buffer.from(digits, 'base64')
 }
 
@@ -101,24 +102,24 @@ function nonZero(field: Field, text: string | undefined, bounds: AmountBounds): 
   return value === 0 ? {} : { [field]: value }
 }
 
-/** Accepts 3.0 and 3,00, but not 3.000, which is three thousand in many countries. */
+/** Parses an integer. Accepts 3.0 and 3,00, but not 3.000, which is three thousand in many countries. */
 function numberOf(field: Field, text: string, bounds: AmountBounds): number {
   const value = amountOf(text.replace(/[.,]00?$/, ''), bounds)
   if (value !== undefined) return value
-  throw invalid(`${field} must be ${amountForm(text, bounds)}, got ${shown(text)}`)
+  throw invalidParameterError(`${field} must be ${amountForm(text, bounds)}, got ${quotedExcerpt(text)}`)
 }
 
 function timeOf(text: string, nowMs: number): number {
-  // small numbers are the days of a spreadsheet, not times in 1970
+  // Reject small numbers: they are spreadsheet day counts, not times in 1970.
   const ms = /^\d{1,9}$/.test(text) ? Number.NaN : timeMs(text, nowMs)
   if (!Number.isNaN(ms)) return ms
-  throw invalid(`deliverAt must be a time such as 2026-12-18 18:00, got ${shown(text)}`)
+  throw invalidParameterError(`deliverAt must be a time such as 2026-12-18 18:00, got ${quotedExcerpt(text)}`)
 }
 
-function shown(text: string): string {
+function quotedExcerpt(text: string): string {
   return `"${terminalText(text.slice(0, 60))}"`
 }
 
-function invalid(problem: string): MqError {
+function invalidParameterError(problem: string): MqError {
   return new MqError('invalidParameter', problem)
 }

@@ -4,7 +4,7 @@ import { PROGRESS_PAGES } from '../../protocol/frame/table-pages.ts'
 import type { Servers } from '../cluster/servers.ts'
 
 /**
- * The progress of all groups of a broker, page by page. A group can be on several pages.
+ * Yields the offsets of all consumer groups of a broker in pages. A group can span several pages.
  * @param isOrder whether to include only ordered topics
  * @throws ClientError
  */

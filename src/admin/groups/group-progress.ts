@@ -16,7 +16,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { groupAt, visibleNamesAt } from '../cluster/broker-tables.ts'
 import { type BrokerAddress, type BrokerChoice, type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import type { Row, VerbContext } from '../verb.ts'
 
 const FAILURES: ReadonlySet<number> = new Set([
@@ -28,14 +28,14 @@ const FAILURES: ReadonlySet<number> = new Set([
 /**
  * @throws ClientError groupNotExist, so that a misspelt name does not look like a group without lag
  */
-export async function mustExist(cluster: Cluster, group: string, where: BrokerChoice): Promise<void> {
+export async function assertGroupExists(cluster: Cluster, group: string, where: BrokerChoice): Promise<void> {
   if (!(await groupExists(cluster, group, where)))
     throw new ClientError('groupNotExist', `group ${group} does not exist`)
 }
 
 /** Whether one of the selected brokers has the group. */
 export async function groupExists(cluster: Cluster, group: string, where: BrokerChoice): Promise<boolean> {
-  for (const { address } of await cluster.readable(where))
+  for (const { address } of await cluster.readableBrokers(where))
     if (await groupAt(cluster, address, group)) return true
   return false
 }
@@ -54,7 +54,10 @@ export async function progressOf(
   group: string,
   where: BrokerChoice & { readonly topic?: string | undefined },
 ): Promise<Progress> {
-  return progressAt(cluster, await cluster.readable(where), { consumerGroup: group, topic: where.topic })
+  return progressAt(cluster, await cluster.readableBrokers(where), {
+    consumerGroup: group,
+    topic: where.topic,
+  })
 }
 
 /** A group with its progress and the number of its clients. */
@@ -64,9 +67,9 @@ export interface GroupState extends Progress {
 }
 
 /**
- * The groups of the selected brokers, sorted by name.
- * @param summary gets each group that is not hidden. Only its results are kept: all offsets can be many
- * @param nameOnly gets each group whose state the user may not read. Default: the refusal is thrown
+ * Maps over the consumer groups of the selected brokers, sorted by name.
+ * @param summary called for each visible group. Only its results are kept, as all offsets can be large
+ * @param nameOnly called for each group whose state the user may not read. Default: the refusal is thrown
  */
 export async function mapGroups<Result>(
   cluster: Cluster,
@@ -77,18 +80,21 @@ export async function mapGroups<Result>(
   summary: (state: GroupState) => Result,
   nameOnly?: (group: string) => Result,
 ): Promise<Result[]> {
-  const brokers = await cluster.readable(where)
-  const tables = await mapTogether(brokers, ({ address }) => visibleNamesAt(cluster, address, 'group'))
+  const brokers = await cluster.readableBrokers(where)
+  const tables = await mapConcurrently(brokers, ({ address }) => visibleNamesAt(cluster, address, 'group'))
   const groups = new Set(tables.flat())
-  return mapTogether([...groups].filter((group) => !where.isHidden?.(group)).toSorted(), async (group) => {
-    try {
-      const progress = await progressAt(cluster, brokers, { consumerGroup: group, topic: where.topic })
-      return summary({ ...progress, group, clients: (await clientsAt(cluster, brokers, group)).size })
-    } catch (error) {
-      if (nameOnly && isForbidden(error)) return nameOnly(group)
-      throw error
-    }
-  })
+  return mapConcurrently(
+    [...groups].filter((group) => !where.isHidden?.(group)).toSorted(),
+    async (group) => {
+      try {
+        const progress = await progressAt(cluster, brokers, { consumerGroup: group, topic: where.topic })
+        return summary({ ...progress, group, clients: (await clientsAt(cluster, brokers, group)).size })
+      } catch (error) {
+        if (nameOnly && isForbidden(error)) return nameOnly(group)
+        throw error
+      }
+    },
+  )
 }
 
 async function progressAt(
@@ -133,7 +139,7 @@ export function lagRow(
 /** Age of the oldest unread message of a queue. Undefined if there is none. */
 export function unreadAgeMs({ delayTime, minTimeStamp }: QueueTimeSpan, nowMs: number): number | undefined {
   if (delayTime <= 0 || minTimeStamp <= 0) return undefined
-  // RocketMQ counts from 1970 if the group has no offset, or one whose message has expired
+  // RocketMQ counts the delay from 1970 if the group has no offset, or if the message there has expired.
   return delayTime > minTimeStamp ? nowMs - minTimeStamp : delayTime
 }
 
@@ -148,7 +154,7 @@ export async function clientAddresses(
   group: string,
   where: BrokerChoice,
 ): Promise<ReadonlyMap<string, string>> {
-  return clientsAt(cluster, await cluster.readable(where), group)
+  return clientsAt(cluster, await cluster.readableBrokers(where), group)
 }
 
 async function clientsAt(
@@ -164,7 +170,7 @@ async function clientsAt(
 
 /**
  * Clients and subscriptions of a group, by broker. Empty if no broker has any.
- * @throws ClientError what the first broker says about a group that has no clients anywhere
+ * @throws ClientError the first broker's error, if the group has no clients anywhere
  */
 export async function consumersOf(
   cluster: Cluster,
@@ -173,7 +179,7 @@ export async function consumersOf(
 ): Promise<ConsumerConnection[]> {
   const found: ConsumerConnection[] = []
   let refusal: ClientError | undefined
-  for (const { address } of await cluster.readable(where))
+  for (const { address } of await cluster.readableBrokers(where))
     try {
       found.push(await consumersAt(cluster, group, address))
     } catch (error) {
@@ -199,7 +205,7 @@ export async function clientIds(cluster: Cluster, group: string, address: string
   return (await consumersIfAny(cluster, group, address))?.connections.map(({ clientId }) => clientId) ?? []
 }
 
-/** Whether members that broadcast are connected. Also false if no broker reports it. */
+/** Whether the group has connected members in broadcast mode. Also false if no broker reports the mode. */
 export async function isBroadcasting(
   cluster: Cluster,
   group: string,
@@ -218,14 +224,14 @@ export async function consumersIfAny(
   try {
     return await consumersAt(cluster, group, address)
   } catch (error) {
-    // brokers return an error for a group without clients
-    if (isAbsence(error)) return undefined
+    // Brokers return an error for a group without clients.
+    if (isNotFoundError(error)) return undefined
     throw error
   }
 }
 
 /** Whether an error means that the broker has no such group, topic or client, and not that it has failed. */
-function isAbsence(error: unknown): boolean {
+function isNotFoundError(error: unknown): boolean {
   return error instanceof ClientError && error.responseCode !== undefined && !FAILURES.has(error.responseCode)
 }
 
@@ -239,22 +245,22 @@ export async function consumeStatsOf(
     const stats = decodeConsumeStats(
       (await cluster.broker(address, RequestCode.GET_CONSUME_STATS, fields)).body,
     )
-    // static topics have -1 where others have 0
+    // Static topics report an offset of -1 where other topics report 0.
     const queues = Array.from(
       stats.offsetTable,
       ([queue, each]) => [queue, { ...each, consumerOffset: Math.max(each.consumerOffset, 0) }] as const,
     )
     return { ...stats, offsetTable: new Map(queues) }
   } catch (error) {
-    if (isAbsence(error)) return undefined
+    if (isNotFoundError(error)) return undefined
     throw error
   }
 }
 
 /**
- * Runtime information of a client, which the broker requests from it. Undefined if the client does
- * not respond in time, or if its response is invalid or an error.
- * @param warn gets such an error. Without it the error is thrown
+ * Fetches a client's runtime information through the broker. Undefined if the client does not respond in time, or if
+ * its response is invalid or an error.
+ * @param warn receives that error. If omitted, the error is thrown
  */
 export async function runningInfo(
   cluster: Cluster,
@@ -267,7 +273,7 @@ export async function runningInfo(
     const { body } = await cluster.broker(address, RequestCode.GET_CONSUMER_RUNNING_INFO, fields)
     return decodeConsumerRunningInfo(body)
   } catch (error) {
-    // the broker forwards the response of the client
+    // The broker forwards the client's response, so this error can come from the client.
     const isSilent =
       error instanceof ClientError &&
       (error.code === 'notSupported' ||
@@ -281,14 +287,14 @@ export async function runningInfo(
   }
 }
 
-/** Client of each queue, by `topic/broker/queue`. */
+/** Maps each queue, as `topic/broker/queue`, to the client that consumes it. */
 export async function queueOwners(
   { cluster, warn }: Pick<VerbContext, 'cluster' | 'warn'>,
   group: string,
   where: BrokerChoice,
 ): Promise<Map<string, string>> {
   const owners = new Map<string, string>()
-  await mapTogether([...(await clientAddresses(cluster, group, where))], async ([clientId, address]) => {
+  await mapConcurrently([...(await clientAddresses(cluster, group, where))], async ([clientId, address]) => {
     const info = await runningInfo(cluster, address, { group, clientId, withStack: false }, warn)
     for (const { topic, brokerName, queueId } of info?.mqTable.keys() ?? [])
       owners.set(`${topic}/${brokerName}/${queueId}`, clientId)

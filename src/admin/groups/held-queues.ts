@@ -3,20 +3,20 @@ import { ClientError } from '../../client/client-error.ts'
 import { isRetryTopic, isSystemTopic } from '../../protocol/model/names.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { QueuePlace } from '../cluster/failover.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import type { QueueLocation } from '../cluster/failover.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { spanText } from '../output/rows.ts'
 import type { Value, VerbContext } from '../verb.ts'
 import { kafkaTransactionsAt } from './kafka-transactions.ts'
-import type { QueueReader, SilentBrokers } from './queue-reader.ts'
+import type { QueueReader, UnresponsiveBrokers } from './queue-reader.ts'
 
-/** A busy producer always has a transaction open. Younger ones are no reason why somebody waits. */
-export const LONG_HOLD_MS = 10_000
+/** Minimum age of an open transaction that is reported as blocking. A busy producer always has a younger one open. */
+export const LONG_TRANSACTION_MS = 10_000
 
-export const SEE_PENDING = 'ternmq transaction pending'
+export const PENDING_COMMAND = 'ternmq transaction pending'
 
 /** A queue that can be read only up to the first record of an open Kafka transaction. */
-export interface Hold<Place extends QueuePlace = QueuePlace> {
+export interface BlockedQueue<Place extends QueueLocation = QueueLocation> {
   readonly place: Place
   readonly offset: number
   readonly ageMs: number
@@ -27,12 +27,12 @@ type QueueProgress = Readonly<Partial<Record<'topic' | 'broker' | 'queue' | 'com
 
 type Context = Pick<VerbContext, 'cluster' | 'warn'>
 
-/** Finds the queues that are held, with one request for each topic and broker. */
-export async function holdsAmong<Place extends QueuePlace>(
+/** Finds the queues that an open Kafka transaction blocks, with one request per topic and broker. */
+export async function findBlockedQueues<Place extends QueueLocation>(
   { cluster, warn }: Context,
   places: readonly Place[],
-  silent?: SilentBrokers,
-): Promise<Hold<Place>[]> {
+  silent?: UnresponsiveBrokers,
+): Promise<BlockedQueue<Place>[]> {
   const parts = new Map<string, [Place, ...Place[]]>()
   for (const place of places) {
     const { topic } = place.queue
@@ -40,7 +40,7 @@ export async function holdsAmong<Place extends QueuePlace>(
     const key = `${place.address} ${topic}`
     if (!parts.get(key)?.push(place)) parts.set(key, [place])
   }
-  const holds = await mapTogether([...parts.values()], async (part) => {
+  const holds = await mapConcurrently([...parts.values()], async (part) => {
     const [{ address, queue }] = part
     const ask = (): ReturnType<typeof kafkaTransactionsAt> =>
       kafkaTransactionsAt(cluster, address, { topic: queue.topic })
@@ -55,46 +55,57 @@ export async function holdsAmong<Place extends QueuePlace>(
   return holds.flat()
 }
 
-/** Whether a reader has come to the transaction. */
-export function isReached({ offset, place }: Hold<QueueReader>): boolean {
+/** Whether the reader has reached the open transaction that blocks its queue. */
+export function isReached({ offset, place }: BlockedQueue<QueueReader>): boolean {
   return place.offset >= offset
 }
 
 /** Finds the queues in which a group has waited at an open transaction for a while. */
-export async function holdsOfGroup(context: Context, rows: readonly QueueProgress[]): Promise<Hold[]> {
+export async function blockedQueuesOfGroup(
+  context: Context,
+  rows: readonly QueueProgress[],
+): Promise<BlockedQueue[]> {
   const behind = rows.filter(({ lag, topic }) => Number(lag) > 0 && mayHaveTransactions(String(topic)))
   const topics = [...new Set(behind.map(({ topic }) => String(topic)))]
   const routes = new Map(
-    await mapTogether(topics, async (topic) => [topic, await addressesOf(context.cluster, topic)] as const),
+    await mapConcurrently(
+      topics,
+      async (topic) => [topic, await addressesOf(context.cluster, topic)] as const,
+    ),
   )
   const places = behind.flatMap(({ broker, committed, queue, topic }) => {
     const address = routes.get(String(topic))?.get(String(broker))
     const named = { topic: String(topic), brokerName: String(broker), queueId: Number(queue) }
     return address === undefined ? [] : [{ address, queue: named, committed: Number(committed ?? 0) }]
   })
-  const holds = await holdsAmong(context, places)
-  return holds.filter(({ ageMs, offset, place }) => place.committed >= offset && ageMs >= LONG_HOLD_MS)
+  const holds = await findBlockedQueues(context, places)
+  return holds.filter(({ ageMs, offset, place }) => place.committed >= offset && ageMs >= LONG_TRANSACTION_MS)
 }
 
 /**
- * Warns if there are holds.
- * @param effect what they mean for the verb, as a sentence
+ * Warns if open Kafka transactions block any queues.
+ * @param effect a sentence on what that means for the command
  */
-export function warnOfHolds({ warn }: Pick<Context, 'warn'>, holds: readonly Hold[], effect: string): void {
-  if (holds.length > 0) warn(`${holdsText(holds)} ${effect} See ${SEE_PENDING}`)
+export function warnOfBlockedQueues(
+  { warn }: Pick<Context, 'warn'>,
+  holds: readonly BlockedQueue[],
+  effect: string,
+): void {
+  if (holds.length > 0) warn(`${blockedQueuesText(holds)} ${effect} See ${PENDING_COMMAND}`)
 }
 
-/** The effect for a group. */
-export const CONSUMERS_WAIT = "Consumers wait there, except Kafka's with read_uncommitted."
+/** The warning sentence for a consumer group whose queue is blocked by an open transaction. */
+export const CONSUMERS_WAIT_TEXT = "Consumers wait there, except Kafka's with read_uncommitted."
 
-/** The effect for a message that a query has found. */
-export const HELD_MESSAGE = "Until its end, only Kafka's consumers with read_uncommitted get later messages."
+/** The warning sentence for a found message that lies behind an open transaction. */
+export const BLOCKED_MESSAGE_TEXT =
+  "Until its end, only Kafka's consumers with read_uncommitted get later messages."
 
-/** The effect for a verb that reads queues. */
-export const LEFT_OUT = 'The messages from there on are left out.'
+/** The warning sentence for a command that stops reading a queue at an open transaction. */
+export const MESSAGES_OMITTED_TEXT = 'The messages from there on are left out.'
 
-/** One sentence that names the queues. */
-export function holdsText(holds: readonly Hold[]): string {
+/** Builds one sentence that names the queues blocked by open transactions. */
+export function blockedQueuesText(holds: readonly BlockedQueue[]): string {
   const places = holds
     .toSorted((one, other) => other.ageMs - one.ageMs)
     .map(
@@ -109,10 +120,12 @@ export function loadingText(brokerName: string): string {
   return `${brokerName} still reads the state of Kafka's producers, so their newest records and transactions may be missing`
 }
 
-/** By broker name. The route needs only the right to the topic. None without it, or if the topic is deleted. */
+/** Maps a topic's broker names to addresses. Empty if the topic is deleted or the user has no right to it. */
 async function addressesOf(cluster: Cluster, topic: string): Promise<ReadonlyMap<string, string>> {
   try {
-    return new Map((await cluster.readableOf(topic)).map(({ address, brokerName }) => [brokerName, address]))
+    return new Map(
+      (await cluster.readableBrokersOf(topic)).map(({ address, brokerName }) => [brokerName, address]),
+    )
   } catch (error) {
     if (error instanceof ClientError && ['noPermission', 'topicNotExist'].includes(error.code))
       return new Map()

@@ -4,7 +4,7 @@ import { decodeKindOfRecord, type KindOfRecord } from '../../protocol/body/recor
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import type { Cluster, Fields } from '../cluster/cluster.ts'
-import type { QueuePlace } from '../cluster/failover.ts'
+import type { QueueLocation } from '../cluster/failover.ts'
 
 /**
  * The open Kafka transactions of a broker.
@@ -15,24 +15,26 @@ export async function kafkaTransactionsAt(
   address: string,
   fields: Fields,
 ): Promise<KafkaTransactionList> {
-  const body = await ifKnown(cluster.broker(address, RequestCode.TERN_LIST_KAFKA_TRANSACTIONS, fields))
+  const body = await bodyIfSupported(
+    cluster.broker(address, RequestCode.TERN_LIST_KAFKA_TRANSACTIONS, fields),
+  )
   return body ? decodeKafkaTransactions(body) : { entries: [], isLoading: false }
 }
 
-/** What is at an offset for which a pull has returned no message. */
+/** Asks which kind of record is at an offset for which a pull returned no message. */
 export async function kindOfRecordAt(
   cluster: Cluster,
-  { address, queue }: QueuePlace,
+  { address, queue }: QueueLocation,
   offset: number,
 ): Promise<KindOfRecord> {
   if (isLogicalQueue(queue)) return {}
   const fields = { topic: queue.topic, queueId: queue.queueId, offset }
-  const body = await ifKnown(cluster.broker(address, RequestCode.TERN_GET_RECORD_KIND, fields))
+  const body = await bodyIfSupported(cluster.broker(address, RequestCode.TERN_GET_RECORD_KIND, fields))
   return body ? decodeKindOfRecord(body) : {}
 }
 
-/** RocketMQ does not support these requests, and earlier TernMQ versions deny requests that they do not know. */
-async function ifKnown(response: Promise<{ readonly body: Buffer }>): Promise<Buffer | undefined> {
+/** Returns the response body, or undefined if the request is unsupported (RocketMQ) or denied (older TernMQ). */
+async function bodyIfSupported(response: Promise<{ readonly body: Buffer }>): Promise<Buffer | undefined> {
   try {
     return (await response).body
   } catch (error) {

@@ -6,14 +6,14 @@ import { PullSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
-import { type Cluster, isMaster, isSilence } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { type Cluster, isMaster, isUnreachableError } from '../cluster/cluster.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 
 interface ReadStart {
   readonly queue: MessageQueue
   readonly offset: number
   readonly isSlave?: boolean
-  /** The group that pulls. Default: that of the tools. */
+  /** The consumer group to pull as. Default: the admin tools' own group. */
   readonly group?: string
 }
 
@@ -22,7 +22,7 @@ export class QueueReader {
   readonly queue: MessageQueue
   /** Offset of the next message. */
   offset: number
-  /** Address of the broker. A `Failover` changes it. */
+  /** The broker's address. `Failover` updates it after a leader change. */
   address: string
   readonly #cluster: Cluster
   readonly #isSlave: boolean
@@ -70,38 +70,38 @@ export class QueueReader {
         expressionType: 'TAG',
         lo: isLogicalQueue(this.queue),
       })
-      this.#passTo(extFields)
+      this.#skipToNextOffset(extFields)
       const messages = decodeMessages(body, () => undefined)
       if (!isLogicalQueue(this.queue)) return messages
       const delta = Number(extFields.offsetDelta ?? 0)
       return messages.map((message) => ({ ...message, queueId, queueOffset: message.queueOffset + delta }))
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      if (this.#isSlave && error.code === 'busy') throw this.#unreadable(error)
+      if (this.#isSlave && error.code === 'busy') throw this.#slaveReadDisabledError(error)
       if (error.responseCode === ResponseCode.PULL_NOT_FOUND) return []
       if (error.responseCode === ResponseCode.PULL_RETRY_IMMEDIATELY) {
-        this.#passTo(error.fields)
+        this.#skipToNextOffset(error.fields)
         return []
       }
       if (error.responseCode !== ResponseCode.PULL_OFFSET_MOVED) throw error
-      return this.#fromOldest(countMax)
+      return this.#restartAtOldest(countMax)
     }
   }
 
-  #unreadable(cause: ClientError): ClientError {
+  #slaveReadDisabledError(cause: ClientError): ClientError {
     const text =
       `${this.queue.brokerName} has no running master, and its slave ${this.address} lets nobody read messages, because slaveReadEnable is off. ` +
       `Start the master, or run: ternmq broker set slaveReadEnable true --broker ${this.address}`
-    // with a response code the cause is not printed: RocketMQ's "system busy" sounds temporary
+    // The response code keeps the cause from being printed: RocketMQ's "system busy" would sound temporary.
     return new ClientError('refused', text, { cause, responseCode: ResponseCode.SYSTEM_BUSY })
   }
 
-  #passTo(fields: Readonly<Record<string, string>> | undefined): void {
+  #skipToNextOffset(fields: Readonly<Record<string, string>> | undefined): void {
     const next = Number(fields?.nextBeginOffset)
     this.offset = Number.isSafeInteger(next) ? Math.max(next, this.offset) : this.offset + 1
   }
 
-  async #fromOldest(countMax: number): Promise<MessageExt[]> {
+  async #restartAtOldest(countMax: number): Promise<MessageExt[]> {
     const minOffset = await this.#cluster.client.admin.minOffset(this.queue)
     if (minOffset <= this.offset) return []
     this.offset = minOffset
@@ -110,7 +110,7 @@ export class QueueReader {
 }
 
 /** Leaves out brokers that do not respond, with one warning for each. */
-export class SilentBrokers {
+export class UnresponsiveBrokers {
   readonly #warn: (text: string) => void
   readonly #addresses = new Set<string>()
 
@@ -118,12 +118,12 @@ export class SilentBrokers {
     this.#warn = warn
   }
 
-  /** @returns undefined if the broker does not respond, or did not before */
+  /** Runs a request. Returns undefined if the broker does not respond now, or failed to respond earlier. */
   async ask<Result>(address: string, request: () => Promise<Result>): Promise<Result | undefined> {
     try {
       return this.#addresses.has(address) ? undefined : await request()
     } catch (error) {
-      if (!isSilence(error)) throw error
+      if (!isUnreachableError(error)) throw error
       if (!this.#addresses.has(address))
         this.#warn(`the messages of ${address} are left out: ${error.message}`)
       this.#addresses.add(address)
@@ -132,21 +132,21 @@ export class SilentBrokers {
   }
 }
 
-/** Selects queues, and where to start. */
-interface ReadWhere {
+/** Selects the queues to read, and where to start in them. */
+interface ReadSelection {
   readonly broker?: string | undefined
   readonly queueId?: number | undefined
   readonly from: { readonly timestampMs: number } | { readonly offset: number } | 'begin' | 'end'
-  /** The offset of a queue that does not start at `from`. */
+  /** Returns a queue's own start offset, which overrides `from`. */
   readonly positionOf?: ((queue: MessageQueue) => number | undefined) | undefined
-  readonly silent?: SilentBrokers | undefined
+  readonly silent?: UnresponsiveBrokers | undefined
 }
 
 /** Like `readersOf`, but returns no readers for a topic that does not exist yet. */
-export async function readersIfThere(
+export async function readersIfTopicExists(
   cluster: Cluster,
   topic: string,
-  where: ReadWhere,
+  where: ReadSelection,
 ): Promise<QueueReader[]> {
   try {
     return await readersOf(cluster, topic, where)
@@ -157,9 +157,15 @@ export async function readersIfThere(
 }
 
 /** Creates readers for all queues of a topic, or for one. */
-export async function readersOf(cluster: Cluster, topic: string, where: ReadWhere): Promise<QueueReader[]> {
+export async function readersOf(
+  cluster: Cluster,
+  topic: string,
+  where: ReadSelection,
+): Promise<QueueReader[]> {
   const { admin } = cluster.client
-  const brokers = new Map((await cluster.readableOf(topic)).map((broker) => [broker.brokerName, broker]))
+  const brokers = new Map(
+    (await cluster.readableBrokersOf(topic)).map((broker) => [broker.brokerName, broker]),
+  )
   const nameOf = await cluster.brokerNames(topic)
   const queues = (await admin.queues(topic)).filter(
     (queue) =>
@@ -175,7 +181,7 @@ export async function readersOf(cluster: Cluster, topic: string, where: ReadWher
       `topic ${topic} has no ${queue}${broker}. ternmq topic status ${topic} lists its queues`,
     )
   }
-  const readers = await mapTogether(queues, async (queue) => {
+  const readers = await mapConcurrently(queues, async (queue) => {
     const broker = brokers.get(nameOf(queue))
     if (!broker) return []
     const ask = (): Promise<number> => offsetOf(cluster, queue, where.from)
@@ -186,7 +192,7 @@ export async function readersOf(cluster: Cluster, topic: string, where: ReadWher
   return readers.flat()
 }
 
-async function offsetOf(cluster: Cluster, queue: MessageQueue, from: ReadWhere['from']): Promise<number> {
+async function offsetOf(cluster: Cluster, queue: MessageQueue, from: ReadSelection['from']): Promise<number> {
   const { admin } = cluster.client
   if (from === 'begin') return admin.minOffset(queue)
   if (from === 'end') return admin.maxOffset(queue)

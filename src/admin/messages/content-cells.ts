@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
-import type { Content } from '../../protocol/model/dialect.ts'
+import type { ClientMessageView } from '../../protocol/model/dialect.ts'
 import { isText, textOrHex } from '../dialects/message-content.ts'
 import { withDisplay } from '../output/displayed.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
@@ -8,9 +8,9 @@ import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
 const NULL = '<null>'
 
 /**
- * The cells for the body of a message. If a protocol has encoded a key, headers or a null value in the message, also
- * those, and what people see instead of the encoded form.
- * @param bytesMax a longer body is cut
+ * Builds the output cells for a message body. If a protocol has encoded a key, headers or a null value in the message,
+ * adds cells for them in decoded form.
+ * @param bytesMax a longer body is truncated
  */
 export function contentCells(
   { dialects }: Pick<VerbContext, 'dialects'>,
@@ -22,7 +22,7 @@ export function contentCells(
   const content = dialects.contentOf({ properties, body: () => body })
   if (!content) return cells
   const { key, value } = content
-  // a key and headers that are in the body can have megabytes, and are cut with it
+  // A key and headers that are stored in the body can be megabytes long, so they are truncated with it.
   const isWhole = body.length - (value?.length ?? 0) <= bytesMax
   const exact = isWhole && {
     ...(key && { keyBase64: new JsonOnly(key.toString('base64')) }),
@@ -35,7 +35,7 @@ export function contentCells(
     { ...cells, ...exact, ...(!value && { isBodyNull: new JsonOnly(true) }) },
     {
       ...(key && {
-        keys: key.length > bytesMax ? `${textOrHex(startOf(key, bytesMax))}...` : textOrHex(key),
+        keys: key.length > bytesMax ? `${textOrHex(truncateUtf8(key, bytesMax))}...` : textOrHex(key),
       }),
       ...(value?.length !== body.length && {
         bodyBase64: new JsonOnly(null),
@@ -48,7 +48,7 @@ export function contentCells(
   )
 }
 
-function headerJson([name, bytes]: Content['headers'][number]): object {
+function headerJson([name, bytes]: ClientMessageView['headers'][number]): object {
   return {
     name,
     value: bytes && textOrHex(bytes),
@@ -56,10 +56,10 @@ function headerJson([name, bytes]: Content['headers'][number]): object {
   }
 }
 
-/** Bytes that are not UTF-8 are lost in the text, so such a body also comes as Base64. */
+/** Builds the cells for a body. A body that is not valid UTF-8 is also given as Base64, since text would lose bytes. */
 export function bodyCells(whole: Buffer, bytesMax: number): Row {
   const isCut = whole.length > bytesMax
-  const bytes = isCut ? startOf(whole, bytesMax) : whole
+  const bytes = isCut ? truncateUtf8(whole, bytesMax) : whole
   return {
     body: isCut ? `${bytes}...` : bytes.toString(),
     ...(!isUtf8(bytes) && { bodyBase64: new JsonOnly(bytes.toString('base64')) }),
@@ -67,8 +67,8 @@ export function bodyCells(whole: Buffer, bytesMax: number): Row {
   }
 }
 
-/** Ends before a character that does not fit. */
-function startOf(bytes: Buffer, bytesMax: number): Buffer {
+/** Truncates UTF-8 bytes at a character boundary. */
+function truncateUtf8(bytes: Buffer, bytesMax: number): Buffer {
   let end = bytesMax
   while (end > bytesMax - 3 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end--
   return bytes.subarray(0, end)

@@ -1,10 +1,10 @@
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { bodyOf } from '../dialects/message-content.ts'
-import type { BodySchemas, Origin } from '../formats/schemas/body-schemas.ts'
+import type { BodyOrigin, BodySchemas } from '../formats/schemas/body-schemas.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
 
-/** The allowances of one body, and of all bodies of a list. */
+/** The decode budgets, in characters, for one body and for all bodies of a list. */
 const BODY_CHARACTERS_MAX = 2 * 1024 * 1024
 const LIST_CHARACTERS_MAX = 16 * 1024 * 1024
 
@@ -18,15 +18,15 @@ type Bytes = Parameters<BodySchemas['decode']>[0]
 export class DecodedRows {
   readonly #context: VerbContext
   readonly #warned = new Set<string>()
-  #left: number
+  #remainingCharacters: number
 
   /** @param isStream whether each row is printed at once, so that their total size has no limit */
   constructor(context: VerbContext, { isStream = false } = {}) {
     this.#context = context
-    this.#left = isStream ? Number.POSITIVE_INFINITY : LIST_CHARACTERS_MAX
+    this.#remainingCharacters = isStream ? Number.POSITIVE_INFINITY : LIST_CHARACTERS_MAX
   }
 
-  /** The row of a message of a topic. Retries and dead letters have the schema of their first topic. */
+  /** Adds the decoded cells to a message's row. Retries and dead letters use the schema of their original topic. */
   async ofTopic(row: Row, message: MessageExt): Promise<Row> {
     const { dialects, schemas, spelling } = this.#context
     if (!schemas) return row
@@ -37,29 +37,29 @@ export class DecodedRows {
       properties.get(PropertyName.REAL_TOPIC),
     ].filter((name) => name !== undefined)
     await spelling.loadFor('topic', stored)
-    const names = stored.flatMap((name) => [spelling.shown('topic', name), name])
+    const names = stored.flatMap((name) => [spelling.shownName('topic', name), name])
     const body = bodyOf(message)
     const { key, value } = dialects.contentOf({ properties, body: () => body }) ?? { value: body }
     return {
       ...row,
-      ...(key && (await this.#cell({ whole: key }, { kind: 'topics', names, part: 'key' }))),
-      ...(value && (await this.#cell({ whole: value }, { kind: 'topics', names, part: 'body' }))),
+      ...(key && (await this.#decodeCell({ whole: key }, { kind: 'topics', names, part: 'key' }))),
+      ...(value && (await this.#decodeCell({ whole: value }, { kind: 'topics', names, part: 'body' }))),
     }
   }
 
-  /** The cell for a message of a queue in a virtual host. */
+  /** Returns the decoded body cell for a message of a queue in a virtual host. */
   ofQueue(bytes: Bytes, { queue, vhost }: { readonly queue: string; readonly vhost: string }): Promise<Row> {
-    return this.#cell(bytes, { kind: 'queues', names: [`${vhost}/${queue}`, queue], part: 'body' })
+    return this.#decodeCell(bytes, { kind: 'queues', names: [`${vhost}/${queue}`, queue], part: 'body' })
   }
 
-  async #cell(bytes: Bytes, origin: Origin): Promise<Row> {
+  async #decodeCell(bytes: Bytes, origin: BodyOrigin): Promise<Row> {
     const { isJson, schemas, signal } = this.#context
     if (!schemas || signal.aborted) return {}
-    const granted = Math.max(0, Math.min(BODY_CHARACTERS_MAX, this.#left))
+    const granted = Math.max(0, Math.min(BODY_CHARACTERS_MAX, this.#remainingCharacters))
     const allowance = { left: granted }
     let decoded = await (await schemas()).decode(bytes, origin, allowance)
     if (!decoded) return {}
-    this.#left -= granted - allowance.left
+    this.#remainingCharacters -= granted - allowance.left
     if (allowance.left < 0 && granted < BODY_CHARACTERS_MAX)
       decoded = { error: 'the list has too many fields. Ask for fewer messages' }
     if ('error' in decoded && !isJson) this.#warn(`a ${origin.part} is not decoded: ${decoded.error}`)

@@ -10,25 +10,25 @@ import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import { groupAt } from '../cluster/broker-tables.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { consumersIfAny } from '../groups/group-progress.ts'
-import { isCopyOf, withSameKey } from './resend/resend.ts'
+import { findWithSameId, isCopyOf } from './resend/resend.ts'
 import type { FoundMessage } from './topic-scan.ts'
 
-/** What the broker of a message knows about it and one group. */
+/** What a message's broker knows about the delivery of that message to one consumer group. */
 export interface GroupFacts {
   readonly group: string
   readonly found: FoundMessage
   readonly isEnabled: boolean
-  /** Undefined without members. */
+  /** The group's connected members. Undefined if there are none. */
   readonly members: ConsumerConnection | undefined
-  /** RocketMQ brokers report only `committed`. */
+  /** How far the group has got with the message. RocketMQ brokers report only `committed`. */
   readonly progress: MessageProgress
   /** The newest retry or dead letter of the message, and how far the group is with it. */
   readonly copy: { readonly message: MessageExt; readonly progress: MessageProgress } | undefined
-  /** Whether all places of retries and dead letters were searched. */
+  /** Whether every topic that can hold retries and dead letters was searched. */
   readonly isSearched: boolean
-  /** A copy that an operator has sent: of the dead letter to the topic, or else of the message in a rescue. */
+  /** A copy that an operator sent: by a redrive of the dead letter to its topic, or else by a backlog rescue. */
   readonly moved: MessageExt | undefined
 }
 
@@ -41,12 +41,12 @@ export async function groupFactsOf(
   const { address, message } = found
   const { topic } = message
   const members = await consumersIfAny(cluster, group, address)
-  // the offset is read first: a member commits it only after it has sent the message back
+  // Read the offset before searching for retries: a member commits it only after it has sent the message back.
   const progress = await progressAt(cluster, found, group)
   let isSearched = progress.hasIndex !== false
   const ofPops = retryTopicsOf({ group, topic })
   const search = (name: string): Promise<MessageExt[]> =>
-    withSameKey(cluster, message, {
+    findWithSameId(cluster, message, {
       address,
       topic: name,
       group: ofPops.includes(name) ? group : undefined,
@@ -65,7 +65,11 @@ export async function groupFactsOf(
   const ofCopy = isInRetryTopic
     ? await progressAt(cluster, { message: last, address, broker: '' }, group)
     : {}
-  const moved = isInRetryTopic ? [] : last ? await search(topic) : await rescued(cluster, found, progress)
+  const moved = isInRetryTopic
+    ? []
+    : last
+      ? await search(topic)
+      : await findRescuedCopies(cluster, found, progress)
   return {
     group,
     found,
@@ -78,7 +82,7 @@ export async function groupFactsOf(
   }
 }
 
-/** True also if the user may not read the settings of groups, which requires the right to the cluster. */
+/** Whether a group may consume. Also true if the user lacks the cluster permission needed to read group settings. */
 async function isEnabledAt(cluster: Cluster, address: string, group: string): Promise<boolean> {
   try {
     return (await groupAt(cluster, address, group))?.consumeEnable !== false
@@ -88,16 +92,16 @@ async function isEnabledAt(cluster: Cluster, address: string, group: string): Pr
   }
 }
 
-/** Messages with the same id in the topics into which a rescue may have moved it. */
-async function rescued(
+/** Finds copies of a message in the topics that a backlog rescue may have moved it to. */
+async function findRescuedCopies(
   cluster: Cluster,
   { address, message }: FoundMessage,
   { committed = 0, otherTopics = [`${message.topic}-rescue`] }: MessageProgress,
 ): Promise<MessageExt[]> {
   if (committed <= message.queueOffset) return []
-  const found = await mapTogether(otherTopics, (topic) =>
-    withSameKey(cluster, message, { address, topic }).catch((error: unknown) => {
-      // the user may lack the right to the group's other topics, and few of them are targets of a rescue
+  const found = await mapConcurrently(otherTopics, (topic) =>
+    findWithSameId(cluster, message, { address, topic }).catch((error: unknown) => {
+      // Ignore refusals: the user may lack the right to the group's other topics, and few of them are rescue targets.
       if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
       return []
     }),
@@ -113,7 +117,7 @@ function isRetryOf(copy: MessageExt, message: MessageExt, group: string): boolea
     return false
   const originOf = (each: MessageExt): string =>
     each.properties.get(PropertyName.RETRY_TOPIC) ?? message.topic
-  // the older segments of a static topic are in the logs of other brokers
+  // Compare times too, because the older segments of a static topic are in the logs of other brokers.
   const isLater =
     copy.storeTimestamp > message.storeTimestamp || copy.commitLogOffset > message.commitLogOffset
   return isLater && originOf(copy) === originOf(message)
@@ -134,7 +138,7 @@ async function progressAt(
       )
     }
   } catch (error) {
-    // earlier TernMQ versions deny requests that they do not know
+    // Older TernMQ versions answer an unknown request with a permission error.
     if (!(error instanceof ClientError) || !['notSupported', 'noPermission'].includes(error.code)) throw error
   }
   try {

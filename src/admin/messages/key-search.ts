@@ -1,14 +1,14 @@
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import { bytesOfHex, hasKey, keysOf } from '../dialects/message-content.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import type { VerbContext } from '../verb.ts'
 import { TIME_MAX } from './message-filter.ts'
 import { queryMessages } from './message-lookup.ts'
 import { type FoundMessage, TopicScan } from './topic-scan.ts'
 
-/** A search without the index ends after so many messages. */
+/** The maximum number of messages that a search without the key index reads. */
 const SCAN_MAX = 1_000_000
 
 /** Messages between two reports of progress. */
@@ -21,7 +21,7 @@ type Result = Awaited<ReturnType<typeof queryMessages>>
 export async function findMessages(context: VerbContext, query: Query): Promise<Result> {
   const { isTag, key } = query
   const result = await queryMessages(context, query)
-  // the index has only hashes
+  // The key index stores only hashes, so filter out collisions.
   const found = result.found.filter(({ message }) =>
     isTag ? message.properties.get(PropertyName.TAGS) === key : keysOf(message).includes(key),
   )
@@ -36,7 +36,7 @@ async function mayLackKey({ dialects }: VerbContext, key: string): Promise<boole
   return dialects.all.some(lacks) && ((await dialects.served()) ?? dialects.all).some(lacks)
 }
 
-/** Reads all queues, because producers can have any partitioner. */
+/** Searches for a key by reading all queues, because producers can use any partitioner. */
 async function scanFor(context: VerbContext, { from, key, max, to, topic }: Query): Promise<Result> {
   const toMs = to === TIME_MAX ? undefined : to
   const scan = await TopicScan.open(context, { topic, order: 'newest', fromMs: from, toMs })
@@ -51,7 +51,7 @@ async function scanFor(context: VerbContext, { from, key, max, to, topic }: Quer
   const isCut = found.length === max
   if (!isCut && (await scan.hasMore()))
     context.warn(
-      `the index does not have such keys, and only the newest ${counted(scan.count, 'message')} were read. Choose an earlier time, or read all with ${ternmq('message', 'export', topic, '--key', key)}`,
+      `the index does not have such keys, and only the newest ${countText(scan.count, 'message')} were read. Choose an earlier time, or read all with ${ternmq('message', 'export', topic, '--key', key)}`,
     )
   return { found, failure: undefined, isCut, unsearchedMs: undefined }
 }

@@ -5,14 +5,14 @@ import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { isDlqTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { ExpressionType } from '../../protocol/model/subscription-data.ts'
-import { CONSUMERS_WAIT, holdsText, SEE_PENDING } from '../groups/held-queues.ts'
-import { counted } from '../output/rows.ts'
+import { blockedQueuesText, CONSUMERS_WAIT_TEXT, PENDING_COMMAND } from '../groups/held-queues.ts'
+import { countText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import type { GroupFacts } from './group-facts.ts'
 import { subscriptionFilter } from './message-filter.ts'
 
-/** What has become of a message in one group. */
-export interface MessageFate {
+/** The delivery status of a message for one consumer group, with an explanation. */
+export interface DeliveryStatus {
   readonly state:
     | 'consumed'
     | 'waiting'
@@ -24,28 +24,27 @@ export interface MessageFate {
     | 'disabled'
     | 'skipped'
     | 'unknown'
-  /** Unread messages before it in its queue. */
+  /** The number of unread messages before this one in its queue. */
   readonly ahead?: number | undefined
   readonly retries?: number | undefined
   readonly finding: string
-  /** What fixes it, or shows more. */
+  /** A CLI command that fixes the problem or shows more detail. */
   readonly command?: string | undefined
 }
 
-/** Longer filters are cut. */
+/** The longest filter expression that is shown in full. */
 const SHOWN_LENGTH_MAX = 200
 
 /**
- * Concludes what has become of a message. A broker stores offsets, not receipts, so each finding
- * states its evidence.
+ * Infers a message's delivery status. A broker stores offsets, not receipts, so each finding states its evidence.
  * @param timeText formats ms since 1970
  */
-export function fateOf(facts: GroupFacts, timeText: (ms: number) => string): MessageFate {
+export function deliveryStatusOf(facts: GroupFacts, timeText: (ms: number) => string): DeliveryStatus {
   const { copy, found, group, members, progress } = facts
-  if (copy) return copyFate(facts, copy, timeText)
+  if (copy) return retryCopyStatus(facts, copy, timeText)
   if (members?.messageModel === 'BROADCASTING')
     return (
-      filteredFate(facts, '') ?? {
+      filteredStatus(facts, '') ?? {
         state: 'unknown',
         finding:
           'The group broadcasts. Each member keeps its own offsets, so the broker does not know what it has consumed.',
@@ -56,39 +55,39 @@ export function fateOf(facts: GroupFacts, timeText: (ms: number) => string): Mes
     return {
       state: 'waiting',
       ahead: 0,
-      finding: heldText(progress.heldUntilMs, timeText),
+      finding: unackedText(progress.heldUntilMs, timeText),
       command: ternmq('group', 'members', group),
     }
   const isPassed = (progress.committed ?? 0) > found.message.queueOffset
-  return isPassed ? passedFate(facts, timeText) : unreadFate(facts)
+  return isPassed ? passedOffsetStatus(facts, timeText) : unreadStatus(facts)
 }
 
-function unreadFate(facts: GroupFacts): MessageFate {
+function unreadStatus(facts: GroupFacts): DeliveryStatus {
   const { found, group, progress } = facts
   const { queueOffset } = found.message
   const { committed, pulled = 0 } = progress
   const ahead = committed === undefined ? undefined : queueOffset - committed
   const other =
-    disabledFate(facts) ??
-    contradictionFate(facts, ['filter', 'topics']) ??
-    filteredFate(facts, '') ??
-    absentFate(facts)
-  const held = found.hold && `${holdsText([found.hold])} ${CONSUMERS_WAIT}`
+    disabledGroupStatus(facts) ??
+    conflictingMembersStatus(facts, ['filter', 'topics']) ??
+    filteredStatus(facts, '') ??
+    noSubscriberStatus(facts)
+  const held = found.hold && `${blockedQueuesText([found.hold])} ${CONSUMERS_WAIT_TEXT}`
   if (other) return { ...other, ahead, ...(held && { finding: `${other.finding} ${held}` }) }
-  if (held) return { state: 'waiting', ahead, finding: held, command: SEE_PENDING }
+  if (held) return { state: 'waiting', ahead, finding: held, command: PENDING_COMMAND }
   const command = ternmq('group', 'queues', group)
   if (ahead === undefined)
     return { state: 'unknown', finding: 'The group has not committed an offset in this queue yet.', command }
   const before =
     ahead === 0
       ? 'It is the next message of its queue.'
-      : `It waits behind ${counted(ahead, 'message')} of its queue.`
+      : `It waits behind ${countText(ahead, 'message')} of its queue.`
   const fetched =
     pulled > queueOffset ? " A member has fetched it, but the group's offset has not passed it." : ''
   return { state: 'waiting', ahead, finding: before + fetched, command }
 }
 
-function passedFate(facts: GroupFacts, timeText: (ms: number) => string): MessageFate {
+function passedOffsetStatus(facts: GroupFacts, timeText: (ms: number) => string): DeliveryStatus {
   const { found, group, progress } = facts
   const { queueOffset, storeTimestamp, topic } = found.message
   if (progress.resetMs !== undefined)
@@ -103,12 +102,13 @@ function passedFate(facts: GroupFacts, timeText: (ms: number) => string): Messag
       finding: `The group began to read this queue after it, at offset ${progress.began}. New groups begin at the end by default.`,
       command: ternmq('offset', 'reset', group, topic, '--to', String(storeTimestamp), '--preview'),
     }
-  const other = contradictionFate(facts, ['filter']) ?? filteredFate(facts, " The group's offset is past it.")
-  return other ?? unexplainedFate(facts)
+  const other =
+    conflictingMembersStatus(facts, ['filter']) ?? filteredStatus(facts, " The group's offset is past it.")
+  return other ?? unexplainedStatus(facts)
 }
 
-/** Of a message that the group has passed with no sign of a failure or a skip. */
-function unexplainedFate(facts: GroupFacts): MessageFate {
+/** The status of a message that the group's offset has passed with no sign of a failure or a skip. */
+function unexplainedStatus(facts: GroupFacts): DeliveryStatus {
   const { group, isSearched, members, moved, progress } = facts
   const passed = "The group's offset is past it"
   if (moved)
@@ -142,17 +142,17 @@ function unexplainedFate(facts: GroupFacts): MessageFate {
   return { state: 'consumed', retries: 0, finding: `${passed}, and it has no retry or dead letter.${doubt}` }
 }
 
-function copyFate(
+function retryCopyStatus(
   facts: GroupFacts,
   { message, progress }: NonNullable<GroupFacts['copy']>,
   timeText: (ms: number) => string,
-): MessageFate {
+): DeliveryStatus {
   const { group } = facts
   const { properties, queueOffset, reconsumeTimes: retries, storeTimestamp, topic } = message
-  if (isDlqTopic(topic)) return deadFate(facts, message, timeText)
+  if (isDlqTopic(topic)) return deadLetterStatus(facts, message, timeText)
   const cause = properties.has(COPIED_FROM)
     ? 'It was a dead letter and was redriven.'
-    : `It has failed ${counted(retries, 'time')}.`
+    : `It has failed ${countText(retries, 'time')}.`
   const retrying = { state: 'retrying', retries, command: ternmq('group', 'queues', group) } as const
   if (topic === SystemTopic.SCHEDULE) {
     const finding = `${cause} The next retry waits for its delay since ${timeText(storeTimestamp)}.`
@@ -163,7 +163,7 @@ function copyFate(
     }
   }
   if (progress.heldUntilMs !== undefined)
-    return { ...retrying, finding: `${cause} ${heldText(progress.heldUntilMs, timeText)}` }
+    return { ...retrying, finding: `${cause} ${unackedText(progress.heldUntilMs, timeText)}` }
   const { committed = 0, resetMs } = progress
   if (committed > queueOffset && resetMs !== undefined)
     return {
@@ -177,7 +177,7 @@ function copyFate(
       retries,
       finding: `${cause} The group's offset is past its last retry.`,
     }
-  const blocked = disabledFate(facts) ?? absentFate(facts)
+  const blocked = disabledGroupStatus(facts) ?? noSubscriberStatus(facts)
   const ahead = progress.committed === undefined ? undefined : queueOffset - committed
   return {
     ...retrying,
@@ -186,10 +186,14 @@ function copyFate(
   }
 }
 
-function deadFate(facts: GroupFacts, letter: MessageExt, timeText: (ms: number) => string): MessageFate {
+function deadLetterStatus(
+  facts: GroupFacts,
+  letter: MessageExt,
+  timeText: (ms: number) => string,
+): DeliveryStatus {
   const { group, moved } = facts
   const id = letter.properties.get(PropertyName.UNIQ_KEY) ?? ''
-  // a finding must not quote the reason, which a consumer has written
+  // Use only the cause: a finding must not quote the reason text, which a consumer wrote.
   const { cause } = reasonOf(letter.properties)
   const finding = `The group has failed to handle it. It became a dead letter at ${timeText(letter.storeTimestamp)} (cause: ${cause}).`
   const dead = { state: 'deadLetter', retries: letter.reconsumeTimes } as const
@@ -202,7 +206,7 @@ function deadFate(facts: GroupFacts, letter: MessageExt, timeText: (ms: number) 
   }
 }
 
-function disabledFate({ found, group, isEnabled, progress }: GroupFacts): MessageFate | undefined {
+function disabledGroupStatus({ found, group, isEnabled, progress }: GroupFacts): DeliveryStatus | undefined {
   const { topic } = found.message
   if (!isEnabled)
     return {
@@ -218,7 +222,7 @@ function disabledFate({ found, group, isEnabled, progress }: GroupFacts): Messag
   }
 }
 
-function absentFate(facts: GroupFacts): MessageFate | undefined {
+function noSubscriberStatus(facts: GroupFacts): DeliveryStatus | undefined {
   const { found, group, members } = facts
   const command = ternmq('group', 'members', group)
   if (!members || members.connections.length === 0)
@@ -227,15 +231,15 @@ function absentFate(facts: GroupFacts): MessageFate | undefined {
       finding: 'No member of the group is connected.',
       command: ternmq('group', 'queues', group),
     }
-  // members that pull by themselves may declare no topics
+  // Members that pull manually may declare no subscriptions.
   if (subscriptionOf(facts) || members.subscriptionTable.size === 0) return undefined
   return { state: 'noMembers', finding: `No connected member subscribes to ${found.message.topic}.`, command }
 }
 
-function contradictionFate(
+function conflictingMembersStatus(
   { found, group, members }: GroupFacts,
   kinds: readonly string[],
-): MessageFate | undefined {
+): DeliveryStatus | undefined {
   const { topic } = found.message
   const isOfTopic = (text: string): boolean =>
     [` filters ${topic} by `, ` to ${topic}, but `].some((part) => text.includes(part))
@@ -250,8 +254,8 @@ function contradictionFate(
   }
 }
 
-/** @param more further sentences */
-function filteredFate(facts: GroupFacts, more: string): MessageFate | undefined {
+/** Returns the status if the group's filter excludes the message. `more` is appended to the finding. */
+function filteredStatus(facts: GroupFacts, more: string): DeliveryStatus | undefined {
   const { found, group, members, progress } = facts
   const subscription = subscriptionOf(facts)
   if (!subscription) return undefined
@@ -261,18 +265,18 @@ function filteredFate(facts: GroupFacts, more: string): MessageFate | undefined 
       return undefined
   } catch (error) {
     if (!(error instanceof MqError)) throw error
-    return { state: 'unknown', finding: `The group's filter ${shown(expression)} is invalid.${more}` }
+    return { state: 'unknown', finding: `The group's filter ${quotedExcerpt(expression)} is invalid.${more}` }
   }
   const tag = found.message.properties.get(PropertyName.TAGS)
   const what = isSql
     ? 'its properties'
     : tag === undefined
       ? 'a message without a tag'
-      : `its tag ${shown(tag)}`
+      : `its tag ${quotedExcerpt(tag)}`
   const which = progress.isFilterEarlier ? 'earlier ' : members ? '' : 'last '
   return {
     state: 'filtered',
-    finding: `The group's ${which}filter ${shown(expression)} does not match ${what}.${more}`,
+    finding: `The group's ${which}filter ${quotedExcerpt(expression)} does not match ${what}.${more}`,
     command: members && ternmq('group', 'members', group),
   }
 }
@@ -287,7 +291,7 @@ function subscriptionOf({
   return expression === undefined ? undefined : { expression, isSql: expressionType === ExpressionType.SQL92 }
 }
 
-function heldText(untilMs: number, timeText: (ms: number) => string): string {
+function unackedText(untilMs: number, timeText: (ms: number) => string): string {
   return `A member has received it, but has not acknowledged it. It is delivered again at ${timeText(untilMs)}.`
 }
 
@@ -296,6 +300,6 @@ function explainCommand({ found, group }: GroupFacts, { topic, queueId, queueOff
   return ternmq('message', 'explain', topic, ...place, '--group', group)
 }
 
-function shown(text: string): string {
+function quotedExcerpt(text: string): string {
   return `"${text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text}"`
 }

@@ -5,8 +5,8 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
 import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 import type { Dialects } from '../dialects/dialects.ts'
-import { bodyOf, hasKey, storedOf, textOrHex } from '../dialects/message-content.ts'
-import { type InputOf, moment, text, textOr, timeMs } from '../option.ts'
+import { bodyOf, hasKey, storedMessageOf, textOrHex } from '../dialects/message-content.ts'
+import { type InputOf, text, textOr, timeMs, timeOption } from '../option.ts'
 
 /** The latest time that a date can have. */
 export const TIME_MAX = 8_640_000_000_000_000
@@ -21,15 +21,15 @@ export const filterOptions = {
 
 /** Options that select messages by their time. */
 export const windowOptions = {
-  from: moment('only messages stored at or after this time'),
-  to: moment('only messages stored before this time'),
+  from: timeOption('only messages stored at or after this time'),
+  to: timeOption('only messages stored before this time'),
 }
 
-/** Whether a message is wanted. */
+/** Returns whether a message matches the command's filter options. */
 export type MessageFilter = (message: MessageExt) => boolean
 
 /**
- * The filter runs here, so SQL works with every broker.
+ * Builds a tag or SQL filter that runs in this process, so that SQL works with every broker.
  * @throws MqError invalidParameter for an invalid expression
  */
 export function subscriptionFilter({ tags, sql }: Partial<InputOf<typeof filterOptions>>): MessageFilter {
@@ -47,7 +47,7 @@ export function subscriptionFilter({ tags, sql }: Partial<InputOf<typeof filterO
   }
 }
 
-/** @throws MqError as `subscriptionFilter` */
+/** @throws MqError invalidParameter for an invalid expression */
 export function filterOf(dialects: Dialects, input: InputOf<typeof filterOptions>): MessageFilter {
   const { grep, key } = input
   const isSubscribed = subscriptionFilter(input)
@@ -58,7 +58,7 @@ export function filterOf(dialects: Dialects, input: InputOf<typeof filterOptions
 }
 
 function contains(dialects: Dialects, message: MessageExt, text: string): boolean {
-  const content = dialects.contentOf(storedOf(message))
+  const content = dialects.contentOf(storedMessageOf(message))
   if (!content)
     return message.properties.get(PropertyName.KEYS)?.includes(text) || bodyOf(message).includes(text)
   const { key, value } = content

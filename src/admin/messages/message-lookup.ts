@@ -8,7 +8,12 @@ import { type OffsetMessageId, parseOffsetMessageId } from '../../protocol/messa
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { HELD_MESSAGE, holdsAmong, SEE_PENDING, warnOfHolds } from '../groups/held-queues.ts'
+import {
+  BLOCKED_MESSAGE_TEXT,
+  findBlockedQueues,
+  PENDING_COMMAND,
+  warnOfBlockedQueues,
+} from '../groups/held-queues.ts'
 import { kindOfRecordAt } from '../groups/kafka-transactions.ts'
 import { readersOf } from '../groups/queue-reader.ts'
 import { logicalPositions } from '../topics/static-mappings.ts'
@@ -18,16 +23,16 @@ import { type FoundMessage, foundAt } from './topic-scan.ts'
 
 type Context = Pick<VerbContext, 'cluster' | 'warn'>
 
-/** Why a record is no message. */
+/** Explanations, by record kind, of why the record at an offset is not a message. */
 const NO_MESSAGE: Readonly<Record<Exclude<RecordKind, 'message'>, string>> = {
   commitMarker: 'It has the marker that commits a Kafka transaction there. Consumers skip markers',
   abortMarker: 'It has the marker that aborts a Kafka transaction there. Consumers skip markers',
   aborted:
     "It has a record of an aborted Kafka transaction there. Only Kafka's consumers with read_uncommitted get it",
-  open: `It has a record of an open Kafka transaction there, which becomes a message with its commit. See ${SEE_PENDING}`,
+  open: `It has a record of an open Kafka transaction there, which becomes a message with its commit. See ${PENDING_COMMAND}`,
 }
 
-/** Messages with a key, or a unique id, on all brokers of the topic. `isCut`: one of them may have more than `max`. */
+/** Finds messages by key or unique id on all brokers of a topic. `isCut`: a broker may have more than `max`. */
 export async function queryMessages(
   context: Context,
   query: {
@@ -43,7 +48,7 @@ export async function queryMessages(
   readonly found: FoundMessage[]
   readonly failure: string | undefined
   readonly isCut: boolean
-  /** The store time up to which a bucket may have further messages. `failure` then says so. */
+  /** The store time up to which tiered storage was not searched and may have more matches. `failure` then says so. */
   readonly unsearchedMs: number | undefined
 }> {
   const { cluster } = context
@@ -61,7 +66,7 @@ export async function queryMessages(
   const remarks: (string | undefined)[] = []
   const { items, failure } = await listOfAll(
     context,
-    await cluster.readableOf(query.topic),
+    await cluster.readableBrokersOf(query.topic),
     async (broker) => {
       try {
         const { body, remark } = await cluster.broker(broker.address, RequestCode.QUERY_MESSAGE, fields)
@@ -81,7 +86,7 @@ export async function queryMessages(
   const [gap] = remarks
     .flatMap((each) => unsearchedIn(each) ?? [])
     .sort((one, other) => other.untilMs - one.untilMs)
-  // `byId` continues the search
+  // A search by unique id needs no warning, because `findById` continues it.
   if (gap && !query.isUnique) context.warn(gap.remark)
   const reason = query.isUnique ? gap?.remark : 'it lacks a part of the bucket'
   return {
@@ -93,10 +98,10 @@ export async function queryMessages(
 }
 
 /**
- * Also finds a message that waits behind an open Kafka transaction.
+ * Finds a message by queue and offset, even behind an open Kafka transaction.
  * @throws ClientError notFound, with what is there instead
  */
-export async function byPosition(
+export async function findByQueueOffset(
   { cluster, warn }: Context,
   {
     topic,
@@ -115,8 +120,8 @@ export async function byPosition(
   const { kind, physicalOffset } = await kindOfRecordAt(cluster, reader, offset)
   if (kind !== undefined && kind !== 'message')
     throw new ClientError('notFound', `${missing}. ${NO_MESSAGE[kind]}`)
-  // without a transaction before it, the pull has skipped it for another reason, such as compaction
-  const [hold] = physicalOffset === undefined ? [] : await holdsAmong({ cluster, warn }, [reader])
+  // If no open transaction precedes the message, the pull skipped it for another reason, such as compaction.
+  const [hold] = physicalOffset === undefined ? [] : await findBlockedQueues({ cluster, warn }, [reader])
   const isHeld = physicalOffset !== undefined && hold !== undefined && hold.offset < offset
   const held = isHeld ? await messageAt(cluster, reader.address, physicalOffset) : undefined
   if (!held) throw new ClientError('notFound', missing)
@@ -124,16 +129,16 @@ export async function byPosition(
 }
 
 /** Warns if one of these messages waits behind an open Kafka transaction. */
-export async function warnIfHeld(context: Context, found: readonly FoundMessage[]): Promise<void> {
+export async function warnIfBlocked(context: Context, found: readonly FoundMessage[]): Promise<void> {
   const lasts = found
     .toSorted((one, other) => one.message.queueOffset - other.message.queueOffset)
     .map(({ address, broker, message: { queueId, queueOffset, topic } }) => {
       const place = { address, queue: { topic, brokerName: broker, queueId }, queueOffset }
       return [`${address} ${topic} ${queueId}`, place] as const
     })
-  const holds = await holdsAmong(context, [...new Map(lasts).values()])
+  const holds = await findBlockedQueues(context, [...new Map(lasts).values()])
   const before = holds.filter(({ offset, place }) => offset < place.queueOffset)
-  warnOfHolds(context, before, HELD_MESSAGE)
+  warnOfBlockedQueues(context, before, BLOCKED_MESSAGE_TEXT)
 }
 
 /**
@@ -141,7 +146,7 @@ export async function warnIfHeld(context: Context, found: readonly FoundMessage[
  * @param topic only a unique id needs it
  * @throws ClientError notFound
  */
-export async function byId(
+export async function findById(
   context: Context,
   topic: string | undefined,
   id: string,
@@ -151,10 +156,10 @@ export async function byId(
   const unique = topic === undefined ? undefined : await queryMessages(context, { topic, ...query })
   const found =
     unique?.found.find(({ message }) => message.properties.get(PropertyName.UNIQ_KEY) === id) ??
-    (await byOffsetId(context.cluster, topic, id))
+    (await findByOffsetId(context.cluster, topic, id))
   if (found) return found
   if (unique?.unsearchedMs !== undefined) {
-    if (unique.unsearchedMs < to) return byId(context, topic, id, unique.unsearchedMs)
+    if (unique.unsearchedMs < to) return findById(context, topic, id, unique.unsearchedMs)
     throw new ClientError('busy', `no message with id ${id} was found. ${unique.failure}`)
   }
   if (unique?.failure !== undefined)
@@ -170,35 +175,34 @@ export async function byId(
   )
 }
 
-async function byOffsetId(
+async function findByOffsetId(
   cluster: Cluster,
   topic: string | undefined,
   id: string,
 ): Promise<FoundMessage | undefined> {
-  const place = placeIn(id)
+  const place = parseOffsetId(id)
   if (!place) return undefined
-  const found = await byPlace(
+  const found = await findByLogOffset(
     cluster,
     place,
-    await (topic === undefined ? cluster.readable() : cluster.readableOf(topic)),
+    await (topic === undefined ? cluster.readableBrokers() : cluster.readableBrokersOf(topic)),
   )
   if (!found) return undefined
   try {
     const placed = await positionsIn(cluster, topic ?? found.message.topic)
     return placed({ address: found.address, brokerName: found.broker }, found.message)
   } catch (error) {
-    // the log keeps the messages of deleted topics
+    // A missing topic is no error, because the log keeps the messages of deleted topics.
     if (error instanceof ClientError && error.code === 'topicNotExist') return found
     throw error
   }
 }
 
 /**
- * Finds a message by the address and the offset in its id. If that broker is gone, another one with
- * a copy of its log has the message at the same offset. An id can name any address, so only these
- * brokers are asked.
+ * Finds a message by the address and log offset in its id. If that broker is gone, a replica has the message at the
+ * same offset. An id can name any address, so only the given brokers are asked.
  */
-export async function byPlace(
+export async function findByLogOffset(
   cluster: Cluster,
   { host, offset }: OffsetMessageId,
   brokers: readonly BrokerAddress[],
@@ -212,7 +216,7 @@ export async function byPlace(
   return undefined
 }
 
-/** Returns a function that gives a message of a broker the position that clients see. */
+/** Returns a function that converts a stored message's queue position to the logical one that clients see. */
 async function positionsIn(
   cluster: Cluster,
   topic: string,
@@ -225,8 +229,8 @@ async function positionsIn(
   })
 }
 
-/** Undefined for unique ids, which have the same format, but contain no valid address. */
-function placeIn(id: string): OffsetMessageId | undefined {
+/** Parses an offset message id. Undefined for unique ids, which have the same format but no valid address. */
+function parseOffsetId(id: string): OffsetMessageId | undefined {
   try {
     return parseOffsetMessageId(id)
   } catch (error) {
@@ -236,8 +240,8 @@ function placeIn(id: string): OffsetMessageId | undefined {
 }
 
 /**
- * Undefined if the broker has no message there.
- * @throws ClientError if it does not respond
+ * Fetches the message at a log offset. Undefined if the broker has none there.
+ * @throws ClientError if the broker does not respond
  */
 async function messageAt(cluster: Cluster, address: string, offset: number): Promise<MessageExt | undefined> {
   try {

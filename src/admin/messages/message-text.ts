@@ -14,10 +14,10 @@ import type { FoundMessage } from './topic-scan.ts'
 
 type Context = Pick<VerbContext, 'clock' | 'dialects'>
 
-/** A list is in memory until it is printed. Its long bodies may have this many bytes together. */
+/** The total size allowed for the long bodies of a message list, which stays in memory until it is printed. */
 const LIST_BYTES_MAX = BODY_BYTES_MAX
 
-/** Bodies up to this size are always whole. */
+/** Bodies up to this size are never truncated. */
 const SHORT_BODY_BYTES = 1024
 
 /** Bodies of a page are cut at this size. */
@@ -28,7 +28,7 @@ export function messageRow(message: MessageExt, context: Context): Row {
   return rowOf(message, context, contentCells(context, message, bodyOf(message)))
 }
 
-/** Returns `messageRecord` for the messages of one list. If the list is too large, it cuts bodies and warns. */
+/** Returns a row formatter for one message list. If the list grows too large, it truncates bodies and warns. */
 export function listedRows(context: VerbContext): (found: FoundMessage) => Row {
   let restBytes = LIST_BYTES_MAX
   let isWarned = false
@@ -48,13 +48,13 @@ export function listedRows(context: VerbContext): (found: FoundMessage) => Row {
   }
 }
 
-/** `messageRecord` with the start of a long body. */
+/** Formats a message as a row, truncating a long body. */
 export function shortRow(found: FoundMessage, context: Context): Row {
   const body = bodyOf(found.message)
   return recordOf(found, context, contentCells(context, found.message, body, PAGE_BODY_BYTES))
 }
 
-/** `messageRecord` that loses nothing, and always has the cell `bodyBase64`, as CSV needs its column. */
+/** Formats a message as a lossless row. It always has the cell `bodyBase64`, as CSV needs a fixed set of columns. */
 export function exportedRow(found: FoundMessage, context: VerbContext): Row {
   const { body, sysFlag, queueId, queueOffset } = found.message
   try {

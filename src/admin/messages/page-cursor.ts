@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { COMPRESSION_FLAGS, compressBody, decompressBody } from '../../protocol/message/message-body.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 
-/** Enough for the offsets of 200,000 queues. */
+/** The size limit of a page cursor's text: enough for the offsets of 200,000 queues. */
 const TEXT_BYTES_MAX = 4 * 1024 * 1024
 
 /** Offsets by queue id. `null` for a queue that no page has read. */
@@ -18,7 +18,7 @@ export class PageCursor {
   readonly #offsets: Map<string, Offsets>
 
   /**
-   * @param list names the topic and the order. A cursor fits no other list
+   * @param list identifies the topic and the sort order. A cursor is valid only for the same list
    * @param text undefined for the first page
    * @throws MqError invalidParameter
    */
@@ -46,8 +46,9 @@ export class PageCursor {
 function entriesOf(list: string, text: string): [string, Offsets][] {
   const value = jsonOf(text)
   const [ofList, entries]: unknown[] = Array.isArray(value) ? value : []
-  if (!Array.isArray(entries) || !entries.every(isEntry)) throw refusal('is not the cursor of a page')
-  if (ofList !== list) throw refusal('belongs to another topic or order')
+  if (!Array.isArray(entries) || !entries.every(isEntry))
+    throw invalidCursorError('is not the cursor of a page')
+  if (ofList !== list) throw invalidCursorError('belongs to another topic or order')
   return entries
 }
 
@@ -56,7 +57,7 @@ function jsonOf(text: string): unknown {
     const bytes = decompressBody(Buffer.from(text, 'base64url'), COMPRESSION_FLAGS.zlib, TEXT_BYTES_MAX)
     return JSON.parse(bytes.toString())
   } catch {
-    throw refusal('is damaged or incomplete')
+    throw invalidCursorError('is damaged or incomplete')
   }
 }
 
@@ -67,6 +68,6 @@ function isEntry(entry: unknown): entry is [string, Offsets] {
   return typeof broker === 'string' && Array.isArray(offsets) && offsets.every(isOffset)
 }
 
-function refusal(problem: string): MqError {
+function invalidCursorError(problem: string): MqError {
   return new MqError('invalidParameter', `--cursor ${problem}. Leave it out to begin with the first page`)
 }

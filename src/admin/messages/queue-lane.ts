@@ -5,23 +5,23 @@ import type { QueueReader } from '../groups/queue-reader.ts'
 /** Messages per pull. Brokers return fewer if the messages are large. */
 const PULL_COUNT_MAX = 256
 
-/** Memory of a decoded message beside its record. */
+/** The estimated memory of a decoded message, in addition to its record bytes. */
 const MESSAGE_BYTES = 1024
 
-/** The unread messages of one queue in a scan, forwards or backwards, of which the next few are in memory. */
-export class QueueLane {
+/** Reads one queue forwards or backwards during a topic scan, buffering the next few messages. */
+export class QueueScanner {
   readonly reader: QueueReader
   /** Forwards, the offset of the next message. Backwards, the offset after it. */
   position: number
-  /** Store time of the next message, as `load` has found it. Undefined at the end. */
+  /** The store time of the next message, set by `load`. Undefined at the end of the queue. */
   nextMs: number | undefined
   /** Memory of the loaded messages. */
   bytes = 0
   readonly #cluster: Cluster
   readonly #end: number | undefined
-  /** The next one is last. */
+  /** The buffered messages in reverse order, so that the next one is last. */
   #loaded: MessageExt[] = []
-  #count = 1
+  #pullCount = 1
 
   /** @param end offset at which reading forwards ends. Undefined: read backwards */
   constructor(cluster: Cluster, reader: QueueReader, end: number | undefined) {
@@ -36,57 +36,58 @@ export class QueueLane {
   }
 
   /** Number of messages that are left at most. */
-  get restCount(): number {
+  get remainingCount(): number {
     return this.#end === undefined ? this.position : Math.max(this.#end - this.position, 0)
   }
 
   /**
-   * Reads the next messages: one at first, and more with each call.
-   * @param bytesMax memory that they should take
+   * Buffers the next messages: one at first, and more with each call.
+   * @param bytesMax the target memory size of the buffer
    */
   async load(bytesMax: number): Promise<void> {
-    this.#loaded = this.#end === undefined ? await this.#before(bytesMax) : await this.#after(this.#end)
+    this.#loaded =
+      this.#end === undefined ? await this.#fetchBackwards(bytesMax) : await this.#fetchForwards(this.#end)
     this.bytes = bytesOf(this.#loaded)
     this.nextMs = this.#loaded.at(-1)?.storeTimestamp
     const fitting = Math.floor((bytesMax * this.#loaded.length) / Math.max(this.bytes, 1))
-    this.#count = Math.max(Math.min(this.#count * 4, fitting, PULL_COUNT_MAX), 1)
+    this.#pullCount = Math.max(Math.min(this.#pullCount * 4, fitting, PULL_COUNT_MAX), 1)
   }
 
-  /** Frees the loaded messages. They are read again when it is their turn. */
+  /** Frees the buffered messages. They are fetched again when needed. */
   unload(): void {
     this.#loaded = []
     this.bytes = 0
   }
 
-  /** Removes the next message. Requires `isLoaded`. */
-  take(): MessageExt {
+  /** Removes and returns the next buffered message. Requires `isLoaded`. */
+  takeNext(): MessageExt {
     const message = this.#loaded.pop() as MessageExt
     this.position = message.queueOffset + (this.#end === undefined ? 0 : 1)
     this.nextMs = this.#loaded.at(-1)?.storeTimestamp ?? message.storeTimestamp
     return message
   }
 
-  async #after(end: number): Promise<MessageExt[]> {
-    return this.position < end ? (await this.#pull(this.position, end, this.#count)).reverse() : []
+  async #fetchForwards(end: number): Promise<MessageExt[]> {
+    return this.position < end ? (await this.#pull(this.position, end, this.#pullCount)).reverse() : []
   }
 
-  /** Brokers read forwards only, so this reads a range that ends at the position. */
-  async #before(bytesMax: number): Promise<MessageExt[]> {
+  /** Fetches the messages before the position. Brokers read only forwards, so this reads a range that ends there. */
+  async #fetchBackwards(bytesMax: number): Promise<MessageExt[]> {
     const { admin } = this.#cluster.client
     for (let end = this.position; end > 0; ) {
-      const from = Math.max(end - this.#count, 0)
-      const found = await this.#range(from, end, bytesMax)
+      const from = Math.max(end - this.#pullCount, 0)
+      const found = await this.#fetchRange(from, end, bytesMax)
       if (found.length > 0) return found
-      // the messages have expired or are damaged, or the topic was created again
+      // The range was empty: its messages have expired or are damaged, or the topic was recreated.
       end = Math.min(from, await admin.maxOffset(this.reader.queue))
       if (end <= (await admin.minOffset(this.reader.queue))) break
-      this.#count = PULL_COUNT_MAX
+      this.#pullCount = PULL_COUNT_MAX
     }
     return []
   }
 
   /** The messages of a range, or its last ones if they are large. */
-  async #range(from: number, end: number, bytesMax: number): Promise<MessageExt[]> {
+  async #fetchRange(from: number, end: number, bytesMax: number): Promise<MessageExt[]> {
     let found: MessageExt[] = []
     for (let at = from; at < end; ) {
       const pulled = await this.#pull(at, end, end - at)

@@ -1,36 +1,41 @@
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import type { Failover, QueuePlace } from '../cluster/failover.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
-import { type Hold, holdsAmong, LEFT_OUT, warnOfHolds } from '../groups/held-queues.ts'
-import { type QueueReader, readersOf, type SilentBrokers } from '../groups/queue-reader.ts'
+import type { Failover, QueueLocation } from '../cluster/failover.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
+import {
+  type BlockedQueue,
+  findBlockedQueues,
+  MESSAGES_OMITTED_TEXT,
+  warnOfBlockedQueues,
+} from '../groups/held-queues.ts'
+import { type QueueReader, readersOf, type UnresponsiveBrokers } from '../groups/queue-reader.ts'
 import type { VerbContext } from '../verb.ts'
-import { QueueLane } from './queue-lane.ts'
+import { QueueScanner } from './queue-lane.ts'
 
-/** Memory for the messages that wait for their turn. */
+/** The memory limit for all messages that a scan has buffered. */
 const LOADED_BYTES_MAX = 32 * 1024 * 1024
 
-/** Memory for those of one queue. */
-const LANE_BYTES_MAX = 1024 * 1024
+/** The memory limit for the buffered messages of one queue. */
+const QUEUE_BYTES_MAX = 1024 * 1024
 
-/** Each response can have a message of the largest size. */
-const LOADS_TOGETHER = 8
+/** Maximum concurrent pulls. Kept low because each response can hold a message of the largest size. */
+const CONCURRENT_LOADS = 8
 
 /** Which messages a scan reads, and in which order. */
-export interface ScanOrder {
+export interface ScanOptions {
   readonly topic: string
   /** `newest` and `oldest` first merge the queues by time. `queues` reads one after the other. */
   readonly order: 'newest' | 'oldest' | 'queues'
   readonly broker?: string | undefined
   readonly queue?: number | undefined
-  /** Store times: from the first, before the second. */
+  /** The range of store times to read: `fromMs` inclusive, `toMs` exclusive. */
   readonly fromMs?: number | undefined
   readonly toMs?: number | undefined
-  /** Where a queue begins, as `TopicScan.positions`. Undefined: by time. */
+  /** Returns a queue's start offset, as saved from `TopicScan.positions`. If undefined, the queue starts by time. */
   readonly positionOf?: (queue: MessageQueue) => number | undefined
-  /** Brokers to leave out if they do not respond. Default: the scan fails. */
-  readonly silent?: SilentBrokers
+  /** If set, brokers that do not respond are skipped. Default: the scan fails. */
+  readonly silent?: UnresponsiveBrokers
   /** Waits for brokers that become unavailable during the scan. */
   readonly failover?: Failover
 }
@@ -40,40 +45,40 @@ export interface FoundMessage {
   readonly message: MessageExt
   readonly broker: string
   readonly address: string
-  /** The open Kafka transaction behind which it waits. Only `byPosition` looks for one. */
-  readonly hold?: Hold | undefined
+  /** Set if the message lies behind an open Kafka transaction. Only `findByQueueOffset` checks for that. */
+  readonly hold?: BlockedQueue | undefined
 }
 
 /** A message that was read from a queue, with the broker that has the queue now. */
-export function foundAt({ address, queue }: QueuePlace, message: MessageExt): FoundMessage {
+export function foundAt({ address, queue }: QueueLocation, message: MessageExt): FoundMessage {
   return { message, broker: queue.brokerName, address }
 }
 
-/** Reads the messages that the queues of a topic have at its start, with bounded memory. */
+/** Reads the messages that a topic has when the scan starts, with bounded memory. */
 export class TopicScan {
-  /** Messages that were read. */
+  /** The number of messages read so far. */
   count = 0
-  /** Messages that it reads at most. */
+  /** An upper bound for the number of messages that the scan reads. */
   readonly total: number
   readonly #context: VerbContext
-  readonly #order: ScanOrder
-  readonly #lanes: readonly QueueLane[]
+  readonly #options: ScanOptions
+  readonly #scanners: readonly QueueScanner[]
   readonly #slices: WorkSlices
-  /** Lanes that may have messages. The next one is last. */
-  #open: QueueLane[]
+  /** The queue scanners that may still have messages, sorted so that the next one to read is last. */
+  #activeScanners: QueueScanner[]
   #bytes = 0
 
-  private constructor(context: VerbContext, order: ScanOrder, lanes: readonly QueueLane[]) {
+  private constructor(context: VerbContext, order: ScanOptions, lanes: readonly QueueScanner[]) {
     this.#context = context
-    this.#order = order
-    this.#lanes = lanes
+    this.#options = order
+    this.#scanners = lanes
     this.#slices = new WorkSlices(context.clock)
-    this.#open = lanes.filter(({ restCount }) => restCount > 0).reverse()
-    this.total = lanes.reduce((sum, { restCount }) => sum + restCount, 0)
+    this.#activeScanners = lanes.filter(({ remainingCount }) => remainingCount > 0).reverse()
+    this.total = lanes.reduce((sum, { remainingCount }) => sum + remainingCount, 0)
   }
 
   /** @throws ClientError topicNotExist, notFound */
-  static async open(context: VerbContext, order: ScanOrder): Promise<TopicScan> {
+  static async open(context: VerbContext, order: ScanOptions): Promise<TopicScan> {
     const { cluster } = context
     const { topic, broker, queue: queueId, fromMs, toMs, positionOf, silent } = order
     const isBackwards = order.order === 'newest'
@@ -85,23 +90,23 @@ export class TopicScan {
       toMs === undefined
         ? cluster.client.admin.maxOffset(queue)
         : cluster.client.admin.searchOffset(queue, toMs)
-    const ranges = await mapTogether(readers, async (reader) => {
+    const ranges = await mapConcurrently(readers, async (reader) => {
       const ask = (): Promise<number> => endOf(reader)
       const end = isBackwards ? undefined : ((await (silent?.ask(reader.address, ask) ?? ask())) ?? 0)
       return { address: reader.address, queue: reader.queue, reader, end }
     })
-    // asked after the ends, so that it knows each transaction that begins before them
+    // Look for open transactions after fetching the end offsets, so that none that began before them is missed.
     const filled = ranges.filter(({ end, reader }) =>
       end === undefined ? reader.offset > 0 : reader.offset < end,
     )
-    const holds = (await holdsAmong(context, filled, silent)).filter(
+    const holds = (await findBlockedQueues(context, filled, silent)).filter(
       ({ offset, place }) => offset < (place.end ?? place.reader.offset),
     )
     for (const { offset, place } of holds)
       if (isBackwards) place.reader.offset = offset
       else place.end = offset
-    warnOfHolds(context, holds, LEFT_OUT)
-    const lanes = ranges.map(({ end, reader }) => new QueueLane(cluster, reader, end))
+    warnOfBlockedQueues(context, holds, MESSAGES_OMITTED_TEXT)
+    const lanes = ranges.map(({ end, reader }) => new QueueScanner(cluster, reader, end))
     const scan = new TopicScan(context, order, lanes)
     if (order.order !== 'queues') await scan.#sort()
     return scan
@@ -109,82 +114,82 @@ export class TopicScan {
 
   /** Where a later scan continues in each queue. */
   get positions(): [MessageQueue, number][] {
-    return this.#lanes.map(({ reader, position }) => [reader.queue, position])
+    return this.#scanners.map(({ reader, position }) => [reader.queue, position])
   }
 
   async hasMore(): Promise<boolean> {
-    for (let lane = this.#open.at(-1); lane; lane = this.#open.at(-1)) {
+    for (let lane = this.#activeScanners.at(-1); lane; lane = this.#activeScanners.at(-1)) {
       if (lane.isLoaded && this.#isInWindow(lane)) return true
-      this.#open.pop()
+      this.#activeScanners.pop()
       if (!lane.isLoaded) await this.#load(lane)
-      if (this.#isInWindow(lane)) this.#place(lane)
+      if (this.#isInWindow(lane)) this.#insertByRank(lane)
       else this.#unload(lane)
-      if (this.#bytes > LOADED_BYTES_MAX && this.#open.at(-1) !== lane) this.#unload(lane)
+      if (this.#bytes > LOADED_BYTES_MAX && this.#activeScanners.at(-1) !== lane) this.#unload(lane)
     }
     return false
   }
 
-  /** Undefined at the end, and when the user has interrupted the verb. */
+  /** Returns the next message. Undefined at the end, or when the user has interrupted the command. */
   async next(): Promise<FoundMessage | undefined> {
-    // the dashboard runs this in the process of a broker
-    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    // Yield to the event loop regularly, because the dashboard runs this inside a broker process.
+    if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
     if (this.#context.signal.aborted || !(await this.hasMore())) return undefined
-    const lane = this.#open.pop() as QueueLane
-    const message = lane.take()
-    // an empty lane is loaded next, as its time is unknown
-    if (lane.isLoaded) this.#place(lane)
-    else this.#open.push(lane)
+    const lane = this.#activeScanners.pop() as QueueScanner
+    const message = lane.takeNext()
+    // A scanner with an empty buffer stays next in line, because the time of its next message is unknown.
+    if (lane.isLoaded) this.#insertByRank(lane)
+    else this.#activeScanners.push(lane)
     this.count++
     return foundAt(lane.reader, message)
   }
 
   async #sort(): Promise<void> {
-    const first = async (lane: QueueLane): Promise<void> => {
+    const first = async (lane: QueueScanner): Promise<void> => {
       if (this.#context.signal.aborted) return
       await this.#load(lane)
       if (this.#bytes > LOADED_BYTES_MAX) this.#unload(lane)
     }
-    await mapTogether(this.#open, first, LOADS_TOGETHER)
-    this.#open = this.#open
+    await mapConcurrently(this.#activeScanners, first, CONCURRENT_LOADS)
+    this.#activeScanners = this.#activeScanners
       .filter((lane) => this.#isInWindow(lane))
       .sort((one, other) => this.#rankOf(other) - this.#rankOf(one))
   }
 
-  async #load(lane: QueueLane): Promise<void> {
-    const sharing = this.#order.order === 'queues' ? 1 : 2 * (this.#open.length + 1)
-    const load = (): Promise<void> => lane.load(Math.min(LOADED_BYTES_MAX / sharing, LANE_BYTES_MAX))
+  async #load(lane: QueueScanner): Promise<void> {
+    const sharing = this.#options.order === 'queues' ? 1 : 2 * (this.#activeScanners.length + 1)
+    const load = (): Promise<void> => lane.load(Math.min(LOADED_BYTES_MAX / sharing, QUEUE_BYTES_MAX))
     this.#unload(lane)
     lane.nextMs = undefined
-    const { failover, silent } = this.#order
+    const { failover, silent } = this.#options
     await (silent?.ask(lane.reader.address, load) ?? failover?.run(lane.reader, load) ?? load())
     this.#bytes += lane.bytes
   }
 
-  #unload(lane: QueueLane): void {
+  #unload(lane: QueueScanner): void {
     this.#bytes -= lane.bytes
     lane.unload()
   }
 
-  #isInWindow({ nextMs }: QueueLane): boolean {
-    const { fromMs = 0, toMs = Number.POSITIVE_INFINITY, order } = this.#order
+  #isInWindow({ nextMs }: QueueScanner): boolean {
+    const { fromMs = 0, toMs = Number.POSITIVE_INFINITY, order } = this.#options
     return nextMs !== undefined && (order === 'newest' ? nextMs >= fromMs : nextMs < toMs)
   }
 
-  /** The lane with the lowest rank is next. */
-  #rankOf({ nextMs = 0 }: QueueLane): number {
-    const { order } = this.#order
+  /** Returns a scanner's sort key. The scanner with the lowest rank is read next. */
+  #rankOf({ nextMs = 0 }: QueueScanner): number {
+    const { order } = this.#options
     return order === 'queues' ? 0 : order === 'newest' ? -nextMs : nextMs
   }
 
-  /** Among equal ranks it comes first, so that a lane that was just loaded is used. */
-  #place(lane: QueueLane): void {
+  /** Inserts a scanner by rank. It goes first among equal ranks, so that a freshly filled buffer is used. */
+  #insertByRank(lane: QueueScanner): void {
     const rank = this.#rankOf(lane)
-    let [low, high] = [0, this.#open.length]
+    let [low, high] = [0, this.#activeScanners.length]
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.#rankOf(this.#open[middle] as QueueLane) >= rank) low = middle + 1
+      if (this.#rankOf(this.#activeScanners[middle] as QueueScanner) >= rank) low = middle + 1
       else high = middle
     }
-    this.#open.splice(low, 0, lane)
+    this.#activeScanners.splice(low, 0, lane)
   }
 }

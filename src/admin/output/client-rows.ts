@@ -10,7 +10,7 @@ export interface ClientRow {
   readonly cells?: Row
 }
 
-/** People see the version of a 5.x client as its text. In JSON, `version` is always a number. */
+/** Builds a table of clients. It shows a 5.x client's version as text; in JSON, `version` is always a number. */
 export function clientTable(clients: readonly ClientRow[], columns: readonly string[], note?: Lines): Output {
   const jsonRows = clients.map(({ cells, connection }): Row => {
     const { clientAddr, clientId, language, protocol = 'remoting', version, versionText } = connection

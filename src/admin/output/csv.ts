@@ -3,25 +3,25 @@ import { JsonOnly, type Row, shownNames } from '../verb.ts'
 /** Without this mark, Excel reads UTF-8 in the code page of the machine. */
 const BYTE_ORDER_MARK = '\ufeff'
 
-/** What begins a formula, also in its full-width form. `'` is included, so that one can always be removed. */
+/** Matches text that a spreadsheet would run as a formula. Also matches `'`, so that escaping can always be undone. */
 const FORMULA = /^(?:[\t\r\n']|[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/u
 
 /**
- * A formula after a semicolon, tab or line break. Where `;` separates lists, a spreadsheet ignores
- * the quotes of this file and begins a cell there. Without `(`, `|` or `!`, a sign can call nothing.
+ * Matches a formula after a semicolon, tab or line break. In locales where `;` separates lists, a spreadsheet ignores
+ * CSV quotes and begins a cell there. Without `(`, `|` or `!`, a sign can call nothing.
  */
 const INNER_FORMULA = /([;\t\r\n])(?=[ "]*(?:[=＝]|[+\-@＋－＠][^;\t\r\n(|!]*[(|!]))/g
 
 const MONTH = '(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}'
 const NUMBER_PART = `(?:[\\s\\p{Nd}\\p{Sc}.,:/()%+\\-年月日]|${MONTH}|[ap]m|(?<=[\\d.])[et])`
 
-/** What a spreadsheet turns into a number, date, time, truth value or error: `007`, `1E5`, `1/2`, `SEPT2`. */
-const VALUE = new RegExp(`^(?:(?=.*\\p{Nd})${NUMBER_PART}+|true|false|#[a-z/0]+[!?]?)$`, 'iu')
+/** Matches text that a spreadsheet converts to a number, date, time, boolean or error: `007`, `1E5`, `1/2`, `SEPT2`. */
+const AUTO_CONVERTED_TEXT = new RegExp(`^(?:(?=.*\\p{Nd})${NUMBER_PART}+|true|false|#[a-z/0]+[!?]?)$`, 'iu')
 
 /** Spreadsheets do not convert a text that is longer than this. */
 const VALUE_LENGTH_MAX = 400
 
-/** An IP address is not converted, except one like `192.168.100.200`, whose points can separate thousands. */
+/** Matches IP addresses that spreadsheets leave alone. `192.168.100.200` is excluded, as it can be read as a number. */
 const ADDRESS = /^(?!\d+(?:\.\d{3}){3}$)\d+(?:\.\d+){3}(?::\d+)?$/
 
 /**
@@ -32,12 +32,12 @@ export class CsvWriter {
   #columns: readonly string[] | undefined
   #hasBegun = false
 
-  /** @param columns default: those that people see of the first row */
+  /** @param columns default: the visible columns of the first row */
   constructor(columns?: readonly string[]) {
     this.#columns = columns
   }
 
-  /** The line of a row with its line end. The first one has the header in front. */
+  /** Formats a row as a CSV line, with its line end. The first row is preceded by the header. */
   line(row: Row): string {
     this.#columns ??= shownNames(row)
     return `${this.#begin()}${this.#columns.map((name) => cellOf(row, name)).join(',')}\r\n`
@@ -66,9 +66,10 @@ function cellOf(row: Row, name: string): string {
 }
 
 function textCell(given: string): string {
-  // spreadsheets drop NUL, or end the cell there
+  // Replace NUL, because spreadsheets drop it or end the cell there.
   const text = given.replaceAll('\0', '\ufffd').replace(INNER_FORMULA, "$1'")
-  const isValue = text.length <= VALUE_LENGTH_MAX && VALUE.test(text.trim()) && !ADDRESS.test(text)
+  const isValue =
+    text.length <= VALUE_LENGTH_MAX && AUTO_CONVERTED_TEXT.test(text.trim()) && !ADDRESS.test(text)
   const kept = isValue || FORMULA.test(given) ? `'${text}` : text
   return /[",;\s]/.test(kept) ? `"${kept.replaceAll('"', '""')}"` : kept
 }

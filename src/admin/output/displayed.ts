@@ -1,12 +1,12 @@
-import type { Decoded } from '../formats/schemas/body-schemas.ts'
+import type { DecodeResult } from '../formats/schemas/body-schemas.ts'
 import { JsonOnly, type Row, type Value } from '../verb.ts'
 
-/** Adds to the cell `display`, which has the cells that people see with other values than programs. */
+/** Adds entries to a row's `display` cell, which overrides values for human-readable output but not for JSON. */
 export function withDisplay(row: Row, cells: Row): Row {
   return { ...row, display: new JsonOnly({ ...displayOf(row), ...cells }) }
 }
 
-/** A row as people see it. */
+/** Returns a row with its `display` overrides applied. */
 export function displayed(row: Row): Row {
   if (!(row.display ?? row.decodedBody ?? row.decodedKey)) return row
   return {
@@ -18,7 +18,7 @@ export function displayed(row: Row): Row {
 }
 
 function fieldsAs(name: string, cell: Value): Row {
-  const decoded = cell instanceof JsonOnly && (cell.toJSON() as Decoded)
+  const decoded = cell instanceof JsonOnly && (cell.toJSON() as DecodeResult)
   return decoded && 'value' in decoded ? { [name]: JSON.stringify(decoded.value) } : {}
 }
 

@@ -8,7 +8,7 @@ const TIME_UNITS = [
   ['s', 1000],
 ] as const
 
-/** `3 d (broker)`, `30 d, 1 GiB/queue`, `compacted`, `forever` */
+/** Formats a retention, such as `3 d (broker)`, `30 d, 1 GiB/queue`, `compacted` or `forever`. */
 export function retentionText({ bytes, isCompacted, isOwn, ms }: Retention): string {
   const limits = [
     isCompacted && 'compacted',

@@ -6,12 +6,12 @@ export function namesOf(brokers: readonly { readonly brokerName: string }[]): st
   return brokers.map(({ brokerName }) => brokerName).join(', ')
 }
 
-/** `1 client`, `2 clients` */
-export function counted(count: number, what: string): string {
+/** Formats a count with its noun: `1 client`, `2 clients`. */
+export function countText(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? '' : 's'}`
 }
 
-/** `45 s`, `12 min`, `3 h` */
+/** Formats a duration: `45 s`, `12 min`, `3 h`. */
 export function spanText(ms: number): string {
   if (ms < 120_000) return `${Math.round(ms / 1000)} s`
   return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`
@@ -30,8 +30,8 @@ export function byTopicAndQueue(one: Row, other: Row): number {
 }
 
 /**
- * Cells for a time: local for people, and for programs `<name>Iso` with its zone and `<name>Ms` since 1970.
- * @param ms 0 or less if there is none
+ * Builds the cells for a time: local text for display, `<name>Iso` with its zone, and `<name>Ms` since 1970.
+ * @param ms 0 or less if there is no time
  */
 export function timeCells(name: string, ms: number, clock: Clock): Row {
   const time = ms > 0 ? clock.localTime(ms) : undefined
@@ -53,16 +53,18 @@ function zoneText({ year, month, day, hour, minute, second, millisecond }: Local
     (Date.UTC(year, month - 1, day, hour, minute, second, millisecond) - ms) / 60_000,
   )
   const size = Math.abs(minutes)
-  return minutes === 0 ? 'Z' : `${minutes < 0 ? '-' : '+'}${two(Math.floor(size / 60))}:${two(size % 60)}`
+  return minutes === 0
+    ? 'Z'
+    : `${minutes < 0 ? '-' : '+'}${padTwoDigits(Math.floor(size / 60))}:${padTwoDigits(size % 60)}`
 }
 
 /** A local time: `2026-11-26 18:00:00.000`. */
 export function localText(time: LocalTime): string {
   const { year, month, day, hour, minute, second, millisecond } = time
   const fraction = String(millisecond).padStart(3, '0')
-  return `${year}-${two(month)}-${two(day)} ${two(hour)}:${two(minute)}:${two(second)}.${fraction}`
+  return `${year}-${padTwoDigits(month)}-${padTwoDigits(day)} ${padTwoDigits(hour)}:${padTwoDigits(minute)}:${padTwoDigits(second)}.${fraction}`
 }
 
-function two(value: number): string {
+function padTwoDigits(value: number): string {
   return String(value).padStart(2, '0')
 }

@@ -17,7 +17,7 @@ export function settingRows(body: Buffer): Row[] {
     }))
 }
 
-/** RocketMQ returns its secrets with the other settings. Flags such as `superUsersReadSecrets` are none. */
+/** Whether a setting is secret; RocketMQ returns secrets unmasked. Flags such as `superUsersReadSecrets` are not. */
 function isSecret(name: string, value: string): boolean {
   if (['', 'true', 'false'].includes(value)) return false
   return maybeSecret(name) || /^(initAuthenticationUser|metricsGrpcExporterHeader)$/.test(name)

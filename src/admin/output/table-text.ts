@@ -10,18 +10,18 @@ const GAP = 2
  * On a narrow terminal, texts are cut if they are longer than this or contain spaces. Names and ids
  * are not cut.
  */
-const WHOLE_MAX = 40
-const CUT_MIN = 12
+const UNCUT_LENGTH_MAX = 40
+const CUT_WIDTH_MIN = 12
 
 /** A terminal shows at most this many characters of a cell that is not a sentence. */
 const CELL_LENGTH_MAX = 2000
 
-/** In a pipe, a longer cell does not widen its column: it would add spaces to all other rows. */
+/** When output is piped, a cell longer than this does not widen its column, as that would pad all other rows. */
 const ALIGNED_LENGTH_MAX = 300
 
 const TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/
 
-/** Converts the rows of a table to those that people see. */
+/** Converts a table's rows to their human-readable form. */
 function shownTable(output: Output & { kind: 'table' }): Output & { kind: 'table' } {
   const { shown } = output
   if (!shown) return output
@@ -70,13 +70,13 @@ function shortened(row: Row): Row {
   return Object.fromEntries(Object.entries(row).map(([column, value]) => [column, short(value)]))
 }
 
-/** Undefined if the columns do not fit the terminal. */
+/** Formats a table to fit the terminal width. Undefined if the columns do not fit. */
 function fittingText(
   { rows, columns, isProse = false }: Output & { kind: 'table' },
   environment: Terminal,
 ): string | undefined {
   const whole = rows.map((row) => columns.map((column) => cellText(row[column])))
-  const isWide = environment.isTerminal && sumOf(widthsOf(columns, whole)) > environment.width
+  const isWide = environment.isTerminal && totalWidthOf(widthsOf(columns, whole)) > environment.width
   const cells = isWide ? whole.map((row) => row.map(withoutFraction)) : whole
   const isAligned = (text: string): boolean => environment.isTerminal || text.length <= ALIGNED_LENGTH_MAX
   const widths = widthsOf(
@@ -84,7 +84,7 @@ function fittingText(
     cells.map((row) => row.map((text) => (isAligned(text) ? text : ''))),
   )
   const fitting = isWide
-    ? fitted(widths, {
+    ? shrinkWidthsToFit(widths, {
         most: environment.width,
         isCuttable: (i) => cells.some((cell) => isFree(cell[i] ?? '')),
       })
@@ -181,20 +181,20 @@ const WIDE =
 const NO_WIDTH = /\p{Mn}|\p{Me}|\p{Cf}/u
 
 /** Reduces the widest columns until the table fits. Undefined if that is not possible. */
-function fitted(
+function shrinkWidthsToFit(
   widths: readonly number[],
   { most, isCuttable }: { most: number; isCuttable: (column: number) => boolean },
 ): number[] | undefined {
   const fitting = [...widths]
   const cuttable = widths.map((_, i) => i).filter(isCuttable)
-  let over = sumOf(widths) - most
+  let over = totalWidthOf(widths) - most
   while (over > 0) {
     const widestOne = cuttable.reduce<number | undefined>(
       (best, i) => (best === undefined || (fitting[i] ?? 0) > (fitting[best] ?? 0) ? i : best),
       undefined,
     )
     const width = widestOne === undefined ? 0 : (fitting[widestOne] ?? 0)
-    if (widestOne === undefined || width <= CUT_MIN) return undefined
+    if (widestOne === undefined || width <= CUT_WIDTH_MIN) return undefined
     fitting[widestOne] = width - 1
     over--
   }
@@ -206,7 +206,7 @@ function widthsOf(columns: readonly string[], cells: readonly (readonly string[]
 }
 
 /** Width of all columns with their gaps. */
-function sumOf(widths: readonly number[]): number {
+function totalWidthOf(widths: readonly number[]): number {
   return widths.reduce((sum, width) => sum + width + GAP, -GAP)
 }
 
@@ -216,7 +216,7 @@ function withoutFraction(cell: string): string {
 }
 
 function isFree(cell: string): boolean {
-  return (cell.includes(' ') && !TIME.test(cell)) || displayWidth(cell) > WHOLE_MAX
+  return (cell.includes(' ') && !TIME.test(cell)) || displayWidth(cell) > UNCUT_LENGTH_MAX
 }
 
 function pick(row: Row, columns: readonly string[]): Row {
@@ -228,7 +228,7 @@ function chunks(text: string, size: number): string[] {
   let [line, width] = ['', 0]
   for (const character of text) {
     const added = displayWidth(character)
-    if (width + added > Math.max(size, CUT_MIN)) {
+    if (width + added > Math.max(size, CUT_WIDTH_MIN)) {
       lines.push(line)
       line = ''
       width = 0

@@ -1,7 +1,7 @@
 import { styleText } from 'node:util'
 import type { CheckState } from '../verb.ts'
 
-/** The terminal, or what standard output is instead. */
+/** Describes standard output, which may be a terminal, a pipe or a file. */
 export interface Terminal {
   readonly variables: Readonly<Record<string, string | undefined>>
   /**

@@ -1,36 +1,39 @@
-import { differenceText } from '../../base/group-clock.ts'
+import { clockOffsetText } from '../../base/group-clock.ts'
 import { PERMISSION_INFO } from '../../protocol/body/cluster-info.ts'
 import { hasSlowDisk } from '../../protocol/body/replication-status.ts'
 import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { isReadable, isWritable, PERMISSION_DEFAULT } from '../../protocol/model/permission.ts'
-import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { type BrokerAddress, isUnreachableError } from '../cluster/cluster.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import { hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
+import { hasLeader, noLeaderReason } from '../cluster/raft-leader.ts'
 import { DISK_PERCENT, diskPercentOf, MEMORY_PERCENT } from '../cluster/runtime-info.ts'
 import { damagedObjectsText, isPlannedUsage, isUploadLate, uploadLagText } from '../cluster/tier-health.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import type { ReplicationGroup } from '../topology/replication/replication-groups.ts'
 import type { BrokerSummary } from './broker-summaries.ts'
 import type { Problem } from './problem.ts'
 import { messagesIn, statsOf } from './rocketmq-topics.ts'
-import { isLacking, type Survey, unlessRefused } from './survey.ts'
+import { isUnsupportedRequest, type ReportingCluster, unlessRefused } from './survey.ts'
 
-/** A replica is behind if it lacks a message of this age, even if its master still calls it in sync. */
+/** A replica counts as behind if it lacks a message this old, even if its master still reports it as in sync. */
 const REPLICA_BEHIND_MS = 10_000
 
 /** The problems of brokers and of their replication. */
-export async function brokerProblems(survey: Survey, brokers: readonly BrokerSummary[]): Promise<Problem[]> {
+export async function brokerProblems(
+  survey: ReportingCluster,
+  brokers: readonly BrokerSummary[],
+): Promise<Problem[]> {
   const led = new Set(brokers.filter(({ isMaster, isUp }) => isMaster && isUp).map(({ group }) => group))
   const without = [...new Set(brokers.map(({ group }) => group))].filter((group) => !led.has(group))
   return [
-    ...(await mapTogether(without, (group) => masterProblem(survey, group))),
+    ...(await mapConcurrently(without, (group) => masterProblem(survey, group))),
     ...brokers.flatMap((broker) => downProblems(broker, led.has(broker.group))),
-    ...brokers.filter(({ group }) => led.has(group)).flatMap(copyProblems),
+    ...brokers.filter(({ group }) => led.has(group)).flatMap(replicaProblems),
     ...brokers.flatMap((broker) => storeProblems(broker, DISK_PERCENT.warn)),
     ...brokers.flatMap((broker) => tierProblems(broker)),
     ...brokers.flatMap(machineProblems),
@@ -39,16 +42,16 @@ export async function brokerProblems(survey: Survey, brokers: readonly BrokerSum
 }
 
 async function masterProblem(
-  survey: Survey,
+  survey: ReportingCluster,
   { brokerName: broker, members, raft }: ReplicationGroup,
 ): Promise<Problem> {
-  const cause = raft && !hasLeader(raft) ? withoutLeader(raft) : 'no running master'
+  const cause = raft && !hasLeader(raft) ? noLeaderReason(raft) : 'no running master'
   const slave = withMostMessages(
     members.filter(({ logEnd, role }) => role === 'SLAVE' && logEnd !== undefined),
   )
   const advice = slave && (await adviceForMaster(survey, { address: slave.address, brokerName: broker }))
   const finding = `${broker} accepts no messages: it has ${cause}.${advice ? ` To correct it, ${advice}` : ''}`
-  // a broker without replicas may run, and have an address that does not lead to it
+  // Suggest doctor for a broker without replicas: it may be running but advertise a wrong address.
   const command = raft || members.length > 1 || slave ? replicationOf(broker) : ternmq('doctor')
   return { severity: 'critical', kind: 'noMaster', broker, finding, command }
 }
@@ -73,12 +76,12 @@ function isCutOff({ group, member }: BrokerSummary): boolean {
   return group.raft?.members.find(({ name }) => name === member)?.isCutOff === true
 }
 
-export function copyProblems(summary: BrokerSummary): Problem[] {
+export function replicaProblems(summary: BrokerSummary): Problem[] {
   const { address, group, isInSync, isMaster, isUp, lagBytes, lagMs = 0, problem } = summary
   const isLate = Boolean(lagBytes) && lagMs >= REPLICA_BEHIND_MS
   if (isMaster || isCutOff(summary) || !(isUp ? !isInSync || isLate : lagBytes)) return []
   const reason = isUp ? partsOfProblem(problem).reason : ''
-  const how = lagBytes ? `is ${counted(lagBytes, 'byte')} behind` : 'is not in sync with'
+  const how = lagBytes ? `is ${countText(lagBytes, 'byte')} behind` : 'is not in sync with'
   const finding = `${nameOf(summary)} ${how} its ${group.raft ? 'leader' : 'master'}${reason && `: ${reason}`}.`
   const about = { broker: group.brokerName, address, count: lagBytes, finding }
   return [{ severity: 'warning', kind: 'replicaBehind', ...about, command: replicationOf(group.brokerName) }]
@@ -123,7 +126,7 @@ function damageOf(info: ReadonlyMap<string, string>): string | undefined {
   return failure && `the scrubber has failed: ${failure}`
 }
 
-/** @param lagLimitMs see `isUploadLate` */
+/** Lists tiered storage problems. `lagLimitMs` is the allowed upload lag; 0 means no limit. */
 export function tierProblems(summary: BrokerSummary, lagLimitMs?: number): Problem[] {
   const { address, group, info } = summary
   const tier = tierInfoOf(info)
@@ -153,7 +156,7 @@ export function tierProblems(summary: BrokerSummary, lagLimitMs?: number): Probl
   return problems
 }
 
-/** Scarce memory, and a slow disk or a wrong clock, which only a comparison with other replicas shows. */
+/** Reports low memory, and a slow disk or a wrong clock, which only a comparison with other replicas reveals. */
 export function machineProblems(summary: BrokerSummary): Problem[] {
   const { address, group, info } = summary
   const about = { severity: 'warning', broker: group.brokerName, address, command: ternmq('doctor') } as const
@@ -178,7 +181,7 @@ export function machineProblems(summary: BrokerSummary): Problem[] {
     problems.push({ ...about, kind: 'slowDisk', finding })
   }
   if (aheadMs !== 0) {
-    const finding = `${nameOf(summary)} has a clock that is ${differenceText(aheadMs)} its group.`
+    const finding = `${nameOf(summary)} has a clock that is ${clockOffsetText(aheadMs)} its group.`
     problems.push({ ...about, kind: 'wrongClock', finding })
   }
   if (info?.has('tlsWarning')) {
@@ -188,7 +191,9 @@ export function machineProblems(summary: BrokerSummary): Problem[] {
   return problems
 }
 
-/** Operators close a broker for its maintenance, and may forget to open it again. */
+/**
+ * Reports a broker that is still closed to clients: operators close one for maintenance and may forget to reopen it.
+ */
 function permissionProblems(summary: BrokerSummary): Problem[] {
   const { address, group, info, isMaster } = summary
   const permission = Number(info?.get(PERMISSION_INFO) ?? PERMISSION_DEFAULT)
@@ -202,18 +207,18 @@ function permissionProblems(summary: BrokerSummary): Problem[] {
   return [{ severity: 'warning', kind: 'brokerClosed', broker, address, finding, command }]
 }
 
-/** The NameServers that do not respond. Clients use the others, so nothing else shows it. */
-export async function namesrvProblems(survey: Survey): Promise<Problem[]> {
+/** Reports NameServers that do not respond. Clients switch to the others, so the outage is otherwise invisible. */
+export async function namesrvProblems(survey: ReportingCluster): Promise<Problem[]> {
   const { namesrvAddresses } = survey.client.admin
   if (namesrvAddresses.length < 2) return []
-  const found = await mapTogether(namesrvAddresses, async (address): Promise<Problem[]> => {
+  const found = await mapConcurrently(namesrvAddresses, async (address): Promise<Problem[]> => {
     try {
       await unlessRefused(
         survey.broker(address, RequestCode.GET_ROUTEINFO_BY_TOPIC, { topic: SystemTopic.AUTO_CREATE }),
       )
       return []
     } catch (error) {
-      if (!isSilence(error)) throw error
+      if (!isUnreachableError(error)) throw error
       const finding = `NameServer ${address} does not respond: ${error.message}.`
       return [{ severity: 'warning', kind: 'namesrvDown', address, finding, command: ternmq('doctor') }]
     }
@@ -221,23 +226,23 @@ export async function namesrvProblems(survey: Survey): Promise<Problem[]> {
   return found.flat()
 }
 
-/** The transactions that a broker has parked. */
-export async function parkedProblems(survey: Survey, broker: BrokerAddress): Promise<Problem[]> {
+/** Reports the transactions that a broker has parked after too many status checks. */
+export async function parkedProblems(survey: ReportingCluster, broker: BrokerAddress): Promise<Problem[]> {
   const count = await parkedAt(survey, broker.address)
   if (count === 0) return []
-  const finding = `${broker.brokerName} has parked ${counted(count, 'transaction')} that no producer has decided.`
+  const finding = `${broker.brokerName} has parked ${countText(count, 'transaction')} that no producer has decided.`
   const command = ternmq('transaction', 'parked')
   return [
     { severity: 'warning', kind: 'parkedTransactions', broker: broker.brokerName, count, finding, command },
   ]
 }
 
-async function parkedAt(survey: Survey, address: string): Promise<number> {
+async function parkedAt(survey: ReportingCluster, address: string): Promise<number> {
   try {
     return Number((await survey.broker(address, RequestCode.TERN_COUNT_PARKED)).extFields.count ?? 0)
   } catch (error) {
-    if (!isLacking(error)) throw error
-    // RocketMQ does not record which were resumed
+    if (!isUnsupportedRequest(error)) throw error
+    // RocketMQ does not record which parked transactions were resumed, so count them all.
     const stats = await statsOf(survey, address, SystemTopic.TRANS_CHECK_MAX_TIME)
     return stats ? messagesIn(stats) : 0
   }

@@ -8,15 +8,15 @@ import {
 } from '../../protocol/body/reports.ts'
 import { RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import { type BrokerAddress, type Cluster, type Fields, isForbidden } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 import { rocketmqGroups, unknownGroup } from './rocketmq-groups.ts'
 import { rocketmqTopics } from './rocketmq-topics.ts'
-import { isLacking, type Scope, type Survey } from './survey.ts'
+import { isUnsupportedRequest, type ReportingCluster, type ReportScope } from './survey.ts'
 
 /** The topics of a TernMQ or RocketMQ broker. */
 export async function topicReportsAt(
-  survey: Survey,
+  survey: ReportingCluster,
   broker: BrokerAddress,
   wanted: { readonly topic: string | undefined; readonly withSystem: boolean },
 ): Promise<TopicReport[]> {
@@ -24,12 +24,12 @@ export async function topicReportsAt(
     const request = { code: RequestCode.TERN_REPORT_TOPICS, fields: { ...wanted, [VISIBLE_ONLY]: true } }
     return await allPages(survey, broker, request, decodeTopicReports)
   } catch (error) {
-    if (!isLacking(error)) throw error
+    if (!isUnsupportedRequest(error)) throw error
     return rocketmqTopics(survey, broker, wanted)
   }
 }
 
-/** Empty for a RocketMQ broker, which knows no sizes, and for a user who may not see them. */
+/** Fetches a broker's topics with their sizes. Empty for RocketMQ, and for a user who may not see sizes. */
 export async function topicSizesAt(
   cluster: Cluster,
   broker: Pick<BrokerAddress, 'address'>,
@@ -42,39 +42,39 @@ export async function topicSizesAt(
   try {
     return await allPages(cluster, broker, request, decodeTopicReports)
   } catch (error) {
-    if (!isLacking(error) && !isForbidden(error)) throw error
+    if (!isUnsupportedRequest(error) && !isForbidden(error)) throw error
     return []
   }
 }
 
-/** The groups of a TernMQ or RocketMQ broker. With `needsAll`, a user who may see only a part is refused. */
+/** Fetches a broker's consumer groups. With `needsAll`, a user who may see only some of them is refused. */
 export async function groupReportsAt(
-  survey: Survey,
+  survey: ReportingCluster,
   broker: BrokerAddress,
-  { group, needsAll, topic }: Scope & { readonly needsAll?: boolean },
+  { group, needsAll, topic }: ReportScope & { readonly needsAll?: boolean },
   detail: ReportDetail,
 ): Promise<GroupReport[]> {
   try {
-    // the groups of one topic are all named, also those that the user may not see
+    // When filtering by topic, all its groups are named, even those that the user may not see.
     const fields = { group, topic, detail, [VISIBLE_ONLY]: topic === undefined && !needsAll }
     const request = { code: RequestCode.TERN_REPORT_GROUPS, fields }
     return await allPages(survey, broker, request, decodeGroupReports)
   } catch (error) {
-    if (!isLacking(error) && !isForbidden(error)) throw error
+    if (!isUnsupportedRequest(error) && !isForbidden(error)) throw error
     if (group === undefined && topic !== undefined) return groupsOneByOne(survey, broker, topic, detail)
-    if (!isLacking(error)) throw error
+    if (!isUnsupportedRequest(error)) throw error
     return rocketmqGroups(survey, broker, { group, topic, detail })
   }
 }
 
-/** The right to a topic shows the names of its groups. Their lags need the rights to these groups. */
+/** Fetches a topic's groups singly: the topic permission reveals their names, but each lag needs its group's. */
 async function groupsOneByOne(
-  survey: Survey,
+  survey: ReportingCluster,
   broker: BrokerAddress,
   topic: string,
   detail: ReportDetail,
 ): Promise<GroupReport[]> {
-  const reports = await mapTogether(await groupsOfTopic(survey, broker.address, topic), async (group) => {
+  const reports = await mapConcurrently(await groupsOfTopic(survey, broker.address, topic), async (group) => {
     try {
       return await groupReportsAt(survey, broker, { group, topic }, detail)
     } catch (error) {

@@ -14,49 +14,52 @@ import { timeCells } from '../output/rows.ts'
 import {
   groupSeenBy,
   isRefusedMaster,
-  missingCopies,
+  missingCopiesText,
   type ReplicationGroup,
   replicationGroups,
 } from '../topology/replication/replication-groups.ts'
-import type { Registered } from '../topology/replication/replication-report.ts'
+import type { BrokerWithReport } from '../topology/replication/replication-report.ts'
 import type { Row } from '../verb.ts'
 import { sumOf } from './merge.ts'
-import type { Survey } from './survey.ts'
+import type { ReportingCluster } from './survey.ts'
 
-/** A broker as its group knows it. */
+/** A broker as its replication group reports it. */
 interface Replica {
   readonly id: number | undefined
   readonly address: string | undefined
-  /** Its name in a Raft group. */
+  /** The broker's member name in a Raft group. */
   readonly member: string | undefined
   readonly role: string | undefined
-  /** Whether it accepts messages for its group. */
+  /** Whether this replica accepts writes for its group. */
   readonly isMaster: boolean
   readonly isInSync: boolean
   readonly lagBytes: number | undefined
   readonly lagMs: number | undefined
-  /** Empty if there is none. */
+  /** The replica's problem text. Empty if there is none. */
   readonly problem: string
 }
 
-/** The runtime info of a broker, or why there is none. */
-interface Contact {
+/** The outcome of contacting a broker: its runtime info, or the reason for the failure. */
+interface ContactResult {
   readonly info: ReadonlyMap<string, string> | undefined
   readonly atMs: number
   readonly failure: string
-  /** The broker runs, and refuses this user. A slave may not have copied the user yet. */
+  /** Set if the broker runs but denies this user. A slave may not have replicated the user yet. */
   readonly refusal?: MqError
 }
 
-export interface BrokerSummary extends Replica, Contact {
+export interface BrokerSummary extends Replica, ContactResult {
   readonly group: ReplicationGroup
   readonly isUp: boolean
 }
 
 /** All brokers of a cluster: the registered ones, and slaves and members that only their group knows. */
-export async function brokerSummaries(survey: Survey, choice: BrokerChoice): Promise<BrokerSummary[]> {
-  const registered = await survey.chosen(choice)
-  // all first requests begin together, so that silent brokers cost their time only once
+export async function brokerSummaries(
+  survey: ReportingCluster,
+  choice: BrokerChoice,
+): Promise<BrokerSummary[]> {
+  const registered = await survey.selectedBrokers(choice)
+  // Contact all brokers at once, so that the timeouts of unresponsive ones overlap.
   const contacts = new Map(registered.map((broker) => [broker.address, contactOf(survey, broker)]))
   const [others] = await Promise.all([unregisteredMembers(survey, registered), ...contacts.values()])
   checkRefusals(survey, await Promise.all(contacts.values()))
@@ -76,11 +79,11 @@ export async function brokerSummaries(survey: Survey, choice: BrokerChoice): Pro
 }
 
 /**
- * The brokers of a group as one of them knows them, without any request.
- * @param info its own runtime info
+ * Summarizes a group's brokers from one member's view, without any request.
+ * @param info that member's runtime info
  */
 export function summariesSeenBy(
-  broker: Registered,
+  broker: BrokerWithReport,
   info: ReadonlyMap<string, string>,
 ): { readonly all: readonly BrokerSummary[]; readonly self: BrokerSummary } {
   const group = groupSeenBy(broker)
@@ -93,13 +96,13 @@ export function summariesSeenBy(
 }
 
 /** @throws ClientError noPermission if no broker accepts the user */
-function checkRefusals(survey: Survey, contacts: readonly Contact[]): void {
+function checkRefusals(survey: ReportingCluster, contacts: readonly ContactResult[]): void {
   const refusals = contacts.flatMap(({ refusal }) => refusal ?? [])
   if (refusals[0] && contacts.every(({ info }) => info === undefined)) throw refusals[0]
   for (const { message } of refusals) survey.warn(`the figures of a broker are left out: ${message}`)
 }
 
-async function contactOf(survey: Survey, { address }: BrokerAddress): Promise<Contact> {
+async function contactOf(survey: ReportingCluster, { address }: BrokerAddress): Promise<ContactResult> {
   try {
     return { info: await extendedInfo(survey, address), atMs: survey.clock.nowMs(), failure: '' }
   } catch (error) {
@@ -118,10 +121,10 @@ function replicasOf(group: ReplicationGroup): Replica[] {
       member: undefined,
       isMaster: each.role !== 'SLAVE',
       ...(isRefusedMaster(each) && { role: 'REFUSED_MASTER', lagBytes: undefined, lagMs: undefined }),
-      problem: each.problem || (each.role === 'SYNC_MASTER' ? missingCopies(group) : ''),
+      problem: each.problem || (each.role === 'SYNC_MASTER' ? missingCopiesText(group) : ''),
     }))
   return raft.members.map((each) => {
-    // only a leader knows what a member lacks
+    // Only a Raft leader knows how far a member lags.
     const hasLag = hasLeader(raft) && each.role !== 'DOWN'
     return {
       ...each,
@@ -135,12 +138,12 @@ function replicasOf(group: ReplicationGroup): Replica[] {
   })
 }
 
-/** For a broker that is not registered. */
+/** Whether an unregistered broker is running, according to its group. */
 function isRunning({ member, problem, role }: Replica): boolean {
   return member === undefined ? problem === '' : role !== 'DOWN'
 }
 
-export function brokerRow({ clock }: Survey, broker: BrokerSummary): Row {
+export function brokerRow({ clock }: ReportingCluster, broker: BrokerSummary): Row {
   const { address, failure, group, id, info, isUp, member, role } = broker
   const refusal = info?.get('messagesRefused')
   const problem = failure || (refusal && `refuses messages: ${refusal}`) || broker.problem
@@ -160,13 +163,13 @@ function infoCells(info: ReadonlyMap<string, string>, { atMs, isMaster }: Broker
   }
   const isTernmq = info.has(GRPC_ADDRESS_INFO) || info.has(GRPC_OFF_INFO)
   const stated = info.get(isTernmq ? TERNMQ_VERSION_INFO : 'brokerVersionDesc')
-  // 0.2.0 calls itself 0.1.0, and 0.1.0 states no version
+  // Release 0.2.0 reports its version as 0.1.0, and release 0.1.0 reports none.
   const version = stated === '0.1.0' ? RELEASE_0_2.version : stated
   const clients = [...info].filter(([name]) => name.startsWith(CLIENTS_INFO))
   return {
     product: isTernmq ? 'TernMQ' : 'RocketMQ',
     version: version && releaseText(version),
-    // copies would count twice in a sum
+    // Report the rate only for masters, or replicated messages would count twice in a sum.
     inPerSecond: isMaster ? numberOf('putTps') : undefined,
     outPerSecond: numberOf('getTransferredTps') ?? numberOf('getTransferedTps'),
     inTotal: isMaster ? numberOf('msgPutTotalTodayNow') : undefined,
@@ -180,7 +183,7 @@ function infoCells(info: ReadonlyMap<string, string>, { atMs, isMaster }: Broker
   }
 }
 
-function tierCells(info: Contact['info']): Row {
+function tierCells(info: ContactResult['info']): Row {
   const tier = tierInfoOf(info)
   if (!tier) return {}
   const damage = tier.damagedObjects > 0 ? damagedObjectsText(tier) : undefined
@@ -200,6 +203,6 @@ function tierCells(info: Contact['info']): Row {
 function freeBytesOf(capacity = ''): number | undefined {
   const [, amount, unit] = /Free : ([\d.,]+) (?:([KMGTPE])i)?B/.exec(capacity) ?? []
   if (amount === undefined) return undefined
-  // Java writes the decimal mark of its locale
+  // Java formats the number with its locale's decimal mark, which can be a comma.
   return Math.round(Number(amount.replace(',', '.')) * 1024 ** (unit ? 'KMGTPE'.indexOf(unit) + 1 : 0))
 }

@@ -7,20 +7,20 @@ import type { BrokerAddress } from '../cluster/cluster.ts'
 import { timeCells } from '../output/rows.ts'
 import type { Row } from '../verb.ts'
 import { groupReportsAt } from './broker-reports.ts'
-import { byName, maxOf, type Placed } from './merge.ts'
-import { type Scope, type Survey, unlessRefused } from './survey.ts'
+import { byName, type FromBroker, maxOf } from './merge.ts'
+import { type ReportingCluster, type ReportScope, unlessRefused } from './survey.ts'
 
 /** One row for each client and each of its groups. */
-export async function clientRows(survey: Survey, scope: Scope): Promise<Row[]> {
+export async function clientRows(survey: ReportingCluster, scope: ReportScope): Promise<Row[]> {
   const parts = await survey.collect(scope, async (broker) => {
     const groups = await groupReportsAt(survey, broker, scope, 'members')
     const consumers = groups.flatMap(({ group, members = [] }) =>
       members.map((member): ListedClient => ({ ...member, kind: 'consumer', group })),
     )
-    return [...consumers, ...(await othersAt(survey, broker, scope.group))]
+    return [...consumers, ...(await otherClientsAt(survey, broker, scope.group))]
   })
   return byName(parts, ({ client, group, kind }) => `${client} ${kind} ${group}`).map(([, placed]) => {
-    const [{ report }] = placed as [Placed<ListedClient>]
+    const [{ report }] = placed as [FromBroker<ListedClient>]
     const { address, client, group, kind, language, protocol, version } = report
     return {
       ...{ client, kind, group, address, language, version, protocol },
@@ -30,12 +30,9 @@ export async function clientRows(survey: Survey, scope: Scope): Promise<Row[]> {
   })
 }
 
-/**
- * Producers, and the clients that gateways list. None if the broker does not show them: RocketMQ 4 lacks the request,
- * and it needs a right to the cluster.
- */
-async function othersAt(
-  survey: Survey,
+/** Fetches a broker's producers and gateway clients. Empty on RocketMQ 4, or without cluster permission. */
+async function otherClientsAt(
+  survey: ReportingCluster,
   { address }: BrokerAddress,
   only: string | undefined,
 ): Promise<ListedClient[]> {
@@ -43,7 +40,7 @@ async function othersAt(
     survey.broker(address, RequestCode.GET_ALL_PRODUCER_INFO, { [WITH_LISTED]: true }),
   )
   if (!response) return []
-  // each RocketMQ client has the inner producer, also one that only consumes
+  // Hide the internal producer group, which every RocketMQ client has, even one that only consumes.
   const isWanted = (group: string): boolean =>
     only === undefined ? group !== SystemGroup.CLIENT_INNER_PRODUCER : group === only
   const registered = [...decodeProducerTable(response.body)].flatMap(([group, producers]) =>

@@ -2,36 +2,36 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
-import { holdsOfGroup } from '../groups/held-queues.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
+import { blockedQueuesOfGroup } from '../groups/held-queues.ts'
 import type { ModuleTools } from '../verb.ts'
 import { brokerProblems, namesrvProblems, parkedProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'
 import { differenceProblems } from './difference-problems.ts'
-import { stateOf } from './group-health.ts'
+import { groupHealthOf } from './group-health.ts'
 import { groupProblems } from './group-problems.ts'
 import { groupSummaries, queuesOf } from './group-summaries.ts'
 import { type Problem, problemKinds } from './problem.ts'
-import type { Survey } from './survey.ts'
+import type { ReportingCluster } from './survey.ts'
 import { catalogueProblems } from './topologies.ts'
 
-const OF_A_KIND_MAX = 20
+const PROBLEMS_PER_KIND_MAX = 20
 
-/** The problems of a cluster, the worst first, and the number of those that are left out. */
+/** Returns a cluster's problems, the worst first, and the number of problems that were omitted. */
 export async function clusterProblems(
-  survey: Survey,
+  survey: ReportingCluster,
   { broker, cluster }: BrokerChoice,
   stuckMs: number,
   modules: readonly Pick<ModuleTools, 'problems'>[],
 ): Promise<{ problems: Problem[]; leftOut: number }> {
   const choice = { broker, cluster }
-  // if no broker responds, report that as a problem
+  // Do not fail if no broker responds, because that is itself a problem to report.
   const orNone = (error: unknown): never[] => {
     if (!(error instanceof MqError)) throw error
     survey.warn(`groups and transactions are not checked: ${messageOf(error)}`)
     return []
   }
-  await survey.chosen(choice)
+  await survey.selectedBrokers(choice)
   const [namesrvs, brokers, groups, ofStores, users, ofCatalogues] = await Promise.all([
     namesrvProblems(survey),
     brokerSummaries(survey, choice),
@@ -46,13 +46,17 @@ export async function clusterProblems(
     differenceProblems(survey, choice),
     catalogueProblems(survey, choice),
   ])
-  const ofGroups = await mapTogether(groups, async (summary) => {
+  const ofGroups = await mapConcurrently(groups, async (summary) => {
     if (isSystemGroup(summary.group)) return []
-    if (stateOf(summary, stuckMs) !== 'stuck') return groupProblems(summary, stuckMs)
+    if (groupHealthOf(summary, stuckMs) !== 'stuck') return groupProblems(summary, stuckMs)
     const scope = { ...choice, group: summary.group }
     const detailed = (await groupSummaries(survey, scope, 'queues').catch(orNone))[0] ?? summary
     const context = { cluster: survey, warn: (text: string) => survey.warn(text) }
-    return groupProblems(detailed, stuckMs, await holdsOfGroup(context, queuesOf(detailed)).catch(orNone))
+    return groupProblems(
+      detailed,
+      stuckMs,
+      await blockedQueuesOfGroup(context, queuesOf(detailed)).catch(orNone),
+    )
   })
   const all = [
     ...namesrvs,
@@ -65,7 +69,7 @@ export async function clusterProblems(
   const counts = new Map<string, number>()
   const problems = all.filter(({ kind }) => {
     counts.set(kind, (counts.get(kind) ?? 0) + 1)
-    return (counts.get(kind) ?? 0) <= OF_A_KIND_MAX
+    return (counts.get(kind) ?? 0) <= PROBLEMS_PER_KIND_MAX
   })
   return { problems, leftOut: all.length - problems.length }
 }

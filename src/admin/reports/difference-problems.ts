@@ -1,17 +1,17 @@
 import { USERS } from '../../protocol/catalogue/access-kinds.ts'
-import { DISPUTES, disputedBy } from '../../protocol/catalogue/disputes.ts'
+import { DISPUTES, parseDisputeKey } from '../../protocol/catalogue/disputes.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { ternmq } from '../output/shell-words.ts'
-import { censusOf, joinedIn } from '../topology/adoption/census.ts'
+import { fetchClusterGroups, joinedLeaders } from '../topology/adoption/census.ts'
 import { titleOf } from '../topology/adoption/differences.ts'
 import type { Problem } from './problem.ts'
-import type { Survey } from './survey.ts'
+import type { ReportingCluster } from './survey.ts'
 import { userProblems } from './user-problems.ts'
 
-/** What `cluster upgrade` has left to do, and the other users that differ between servers. */
-export async function differenceProblems(survey: Survey, choice: BrokerChoice): Promise<Problem[]> {
+/** Reports what `cluster upgrade` has left to do, and other user differences between servers. */
+export async function differenceProblems(survey: ReportingCluster, choice: BrokerChoice): Promise<Problem[]> {
   if (choice.broker !== undefined) return []
-  const clusters = new Set((await survey.chosen(choice)).map(({ cluster }) => cluster))
+  const clusters = new Set((await survey.selectedBrokers(choice)).map(({ cluster }) => cluster))
   const [ofUsers, ...ofClusters] = await Promise.all([
     userProblems(survey, choice),
     ...[...clusters].map((cluster) => problemsOf(survey, cluster)),
@@ -20,9 +20,9 @@ export async function differenceProblems(survey: Survey, choice: BrokerChoice): 
   return [...ofClusters.flat(), ...ofUsers.filter(({ user }) => !disputed.has(user))]
 }
 
-async function problemsOf(survey: Survey, cluster: string): Promise<Problem[]> {
-  const census = await censusOf(survey, cluster)
-  const joined = joinedIn(census)
+async function problemsOf(survey: ReportingCluster, cluster: string): Promise<Problem[]> {
+  const census = await fetchClusterGroups(survey, cluster)
+  const joined = joinedLeaders(census)
   if (!joined[0]) return []
   const outside = [...census.leaders.values()].filter(
     (leader) => leader.status.isCleared && !joined.includes(leader),
@@ -42,9 +42,9 @@ async function problemsOf(survey: Survey, cluster: string): Promise<Problem[]> {
         severity: 'warning',
         kind: 'disputed',
         broker: groups[0],
-        user: disputedBy(id)[0] === USERS.name ? disputedBy(id)[1] : undefined,
+        user: parseDisputeKey(id)[0] === USERS.name ? parseDisputeKey(id)[1] : undefined,
         finding: `The ${titleOf(id)} differs on ${groups.join(', ')}, and cannot be changed until you choose a version.`,
-        command: ternmq('cluster', 'resolve', ...disputedBy(id).filter(Boolean)),
+        command: ternmq('cluster', 'resolve', ...parseDisputeKey(id).filter(Boolean)),
       }),
     ),
   ]

@@ -2,21 +2,21 @@ import type { MergedStep, ReplicaTrend } from './merged-trend.ts'
 
 const POINTS_MIN = 3
 
-/** The lag is judged by the last steps, because a backlog first grows and then shrinks. */
+/** The lag forecast uses only this many recent steps, because a backlog first grows and then shrinks. */
 const LAG_STEPS = 6
 
-/** Later times are not reported. */
+/** Forecasts further ahead than this are not reported. */
 const HORIZON_SECONDS = 365 * 86_400
 
 export interface LagForecast {
   readonly lagPerSecond: number | undefined
-  /** Undefined unless there is a lag, and it shrinks. */
+  /** The estimated seconds until the lag is gone. Undefined unless there is a shrinking lag. */
   readonly lagGoneSeconds: number | undefined
 }
 
 export interface DiskForecast {
   readonly diskFullSeconds: number
-  /** The address of the broker. */
+  /** The address of the broker whose disk will be full first. */
   readonly diskFullAt: string
 }
 
@@ -34,7 +34,7 @@ export function lagForecast(steps: readonly MergedStep[]): LagForecast {
   }
 }
 
-/** The disk that is full first, if each goes on as in the whole range. Undefined if none is filling. */
+/** Predicts which disk will be full first, extrapolating the whole time range. Undefined if none is filling. */
 export function diskForecast(trends: readonly ReplicaTrend[]): DiskForecast | undefined {
   const forecasts = trends.flatMap(({ address, steps }) => {
     const { diskBytes, diskUsedBytes = 0 } = steps.at(-1) ?? {}
@@ -49,7 +49,7 @@ function secondsFor(amount: number, perSecond: number): number | undefined {
   return perSecond > 0 && amount / perSecond < HORIZON_SECONDS ? Math.ceil(amount / perSecond) : undefined
 }
 
-/** By least squares. */
+/** Fits a line through the points by least squares, and returns its slope. */
 function slopeOf(points: readonly (readonly [x: number, y: number])[]): number | undefined {
   if (points.length < POINTS_MIN) return undefined
   const meanOf = (axis: 0 | 1): number => points.reduce((sum, point) => sum + point[axis], 0) / points.length

@@ -1,10 +1,10 @@
 import type { Backlog, GroupReport, MemberReport } from '../../protocol/body/reports.ts'
 import { integer, type Option } from '../option.ts'
 
-/** Clients commit every 5 s, so younger messages may well be consumed already. */
+/** A group is behind only if unread messages are this old. Clients commit every 5 s, so newer ones may be consumed. */
 const BEHIND_MS = 10_000
 
-/** A slow member is so many times further behind than the others. */
+/** A member counts as slow if it is this many times further behind than the others. */
 const SLOW_FACTOR = 4
 
 export const stuckSeconds: Option<number> = integer(
@@ -15,8 +15,8 @@ export const stuckSeconds: Option<number> = integer(
 
 type GroupState = 'ok' | 'idle' | 'noMembers' | 'stuck' | 'behind' | 'disabled'
 
-/** Undefined if too little is known. */
-export function stateOf(
+/** Classifies the health of a consumer group. Undefined if too little is known. */
+export function groupHealthOf(
   group: Backlog &
     Pick<GroupReport, 'isEnabled' | 'members' | 'inFlight' | 'inFlightMs'> & {
       readonly retryLag?: number | undefined
@@ -48,15 +48,17 @@ export function isSlow(member: MemberReport, all: readonly MemberReport[]): bool
   )
 }
 
-/** Members that pop share all queues, so a slow one shows only by how long it keeps its messages. */
+/**
+ * Whether a member holds messages far longer than the others. That alone shows a slow pop member, as all share queues.
+ */
 function holdsLonger(member: MemberReport, all: readonly MemberReport[]): boolean {
   const others = all.flatMap((each) => (each === member ? [] : (each.inFlightMs ?? [])))
   return others.length > 0 && (member.inFlightMs ?? 0) >= Math.max(BEHIND_MS, SLOW_FACTOR * medianOf(others))
 }
 
 /** The topics in which members have different filters, or that only some subscribe to. */
-export function disputedTopics(members: readonly MemberReport[]): string[] {
-  // pull consumers declare topics only after their first pull
+export function inconsistentTopics(members: readonly MemberReport[]): string[] {
+  // Skip members without subscriptions: pull consumers declare their topics only after their first pull.
   const declared = members
     .map(({ filters = {} }) => new Map(Object.entries(filters)))
     .filter(({ size }) => size > 0)
@@ -64,12 +66,12 @@ export function disputedTopics(members: readonly MemberReport[]): string[] {
   return [...topics].filter((topic) => new Set(declared.map((filters) => filters.get(topic))).size > 1).sort()
 }
 
-/** Age of the oldest unread message, for a cell. */
+/** The age of the oldest unread message in seconds, for a table cell. */
 export function lagSecondsOf({ ageMs }: Backlog): number | undefined {
   return ageMs === undefined ? undefined : Math.floor(ageMs / 1000)
 }
 
-/** For how long the oldest message in flight has been held, for a cell. */
+/** How many seconds the oldest in-flight message has been held, for a table cell. */
 export function inFlightSecondsOf({ inFlightMs }: Pick<GroupReport, 'inFlightMs'>): number | undefined {
   return inFlightMs === undefined ? undefined : Math.floor(inFlightMs / 1000)
 }
@@ -78,7 +80,7 @@ function lagPerQueue({ lag = 0, queues = 1 }: MemberReport): number {
   return lag / queues
 }
 
-/** Of an even number of values, the lower one. */
+/** Returns the median. For an even number of values, returns the lower middle one. */
 function medianOf(values: readonly number[]): number {
   return values.toSorted((one, other) => one - other)[(values.length - 1) >> 1] ?? 0
 }

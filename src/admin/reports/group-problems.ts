@@ -1,35 +1,35 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { Backlog } from '../../protocol/body/reports.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
-import { type Hold, holdsText, SEE_PENDING } from '../groups/held-queues.ts'
-import { counted, spanText } from '../output/rows.ts'
+import { type BlockedQueue, blockedQueuesText, PENDING_COMMAND } from '../groups/held-queues.ts'
+import { countText, spanText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
-import { isSlow, stateOf } from './group-health.ts'
+import { groupHealthOf, isSlow } from './group-health.ts'
 import { type GroupSummary, queuesOf } from './group-summaries.ts'
 import { byTopic } from './merge.ts'
 import type { Problem } from './problem.ts'
 
 /**
- * The problems of a group. For a stuck group, the problem names the queue if the summary has the queues.
- * @param holds open Kafka transactions at which it waits
+ * Lists a consumer group's problems. Names the stuck queue if the summary includes queues.
+ * @param holds the open Kafka transactions that block the group
  */
 export function groupProblems(
   summary: GroupSummary,
   stuckMs: number,
-  holds: readonly Hold[] = [],
+  holds: readonly BlockedQueue[] = [],
 ): Problem[] {
   return [
     ...backlogProblems(summary, stuckMs, holds),
     ...noMembersProblems(summary),
     ...unsubscribedProblems(summary),
     ...memberProblems(summary),
-    ...letterProblems(summary),
+    ...deadLetterProblems(summary),
   ]
 }
 
-function backlogProblems(summary: GroupSummary, stuckMs: number, holds: readonly Hold[]): Problem[] {
+function backlogProblems(summary: GroupSummary, stuckMs: number, holds: readonly BlockedQueue[]): Problem[] {
   const { group, lag = 0 } = summary
-  const state = stateOf(summary, stuckMs)
+  const state = groupHealthOf(summary, stuckMs)
   if (lag === 0 || (state !== 'disabled' && state !== 'stuck')) return []
   const topic = worstTopicOf(summary, state === 'stuck' ? 'stalledMs' : 'lag')
   const about = { group, topic, count: lag }
@@ -39,16 +39,16 @@ function backlogProblems(summary: GroupSummary, stuckMs: number, holds: readonly
     const command = ternmq('group', 'create', group, '--enable', 'true')
     return [{ severity: 'warning', kind: 'groupDisabled', ...about, finding, command }]
   }
-  const stuck = { kind: 'stuck', ...about, ...standstillOf(summary, topic, stuckMs) } as const
+  const stuck = { kind: 'stuck', ...about, ...findStuckQueue(summary, topic, stuckMs) } as const
   if (holds.length === 0) return [{ ...stuck, command: ternmq('group', 'queues', group) }]
-  return [{ ...stuck, finding: `${stuck.finding} ${holdsText(holds)}`, command: SEE_PENDING }]
+  return [{ ...stuck, finding: `${stuck.finding} ${blockedQueuesText(holds)}`, command: PENDING_COMMAND }]
 }
 
-/** Messages that no consumer fetches: the lag, or else retries and redriven dead letters. */
+/** Reports messages that no consumer fetches: the lag, or else retries and redriven dead letters. */
 export function noMembersProblems(summary: GroupSummary): Problem[] {
   const { group, lag = 0, retryLag = 0 } = summary
-  if (lag + retryLag === 0 || stateOf(summary, Number.POSITIVE_INFINITY) !== 'noMembers') return []
-  const unread = lag > 0 ? unreadText(summary) : `${counted(retryLag, 'unread message')} in its retry topic`
+  if (lag + retryLag === 0 || groupHealthOf(summary, Number.POSITIVE_INFINITY) !== 'noMembers') return []
+  const unread = lag > 0 ? unreadText(summary) : `${countText(retryLag, 'unread message')} in its retry topic`
   const finding = `No consumer of group ${group} is connected, and it has ${unread}.`
   const about = lag > 0 ? { topic: worstTopicOf(summary, 'lag'), count: lag } : { count: retryLag }
   const command = ternmq('group', 'queues', group)
@@ -59,8 +59,8 @@ function worstTopicOf({ topics }: GroupSummary, by: 'lag' | 'stalledMs'): string
   return topics.toSorted((one, other) => (other[by] ?? 0) - (one[by] ?? 0))[0]?.topic
 }
 
-/** Where a stuck group stands still, and whether it moves elsewhere. */
-function standstillOf(
+/** Finds the queue where a stuck group makes no progress, and whether it progresses in other queues. */
+function findStuckQueue(
   summary: GroupSummary,
   topic: string | undefined,
   stuckMs: number,
@@ -72,7 +72,7 @@ function standstillOf(
   const where = first ? `queue ${first.queue} of ${topic} on ${first.broker}` : `a queue of ${topic}`
   const sentences = [
     `Group ${summary.group} has made no progress in ${where} for ${spanText(summary.stalledMs ?? 0)}, and has ${unreadText(summary)}.`,
-    stalled.length > 1 && `It stands still in ${counted(stalled.length, 'queue')}.`,
+    stalled.length > 1 && `It stands still in ${countText(stalled.length, 'queue')}.`,
     isMoving && 'It makes progress in other queues.',
   ]
   const finding = sentences.filter(Boolean).join(' ')
@@ -82,7 +82,7 @@ function standstillOf(
 function unsubscribedProblems({ group, parts }: GroupSummary): Problem[] {
   return byTopic(parts.flatMap(({ report }) => report.unsubscribed ?? [])).map(
     ({ lag = 0, topic }): Problem => {
-      const finding = `Group ${group} has ${counted(lag, 'unread message')} in ${topic}, but no member subscribes to it, and no other group reads it. Subscribe to it, or skip the messages.`
+      const finding = `Group ${group} has ${countText(lag, 'unread message')} in ${topic}, but no member subscribes to it, and no other group reads it. Subscribe to it, or skip the messages.`
       const command = ternmq('offset', 'show', group, topic)
       return { severity: 'warning', kind: 'unsubscribed', group, topic, count: lag, finding, command }
     },
@@ -98,7 +98,7 @@ function memberProblems({ contradictions = [], group, members = [] }: GroupSumma
       const what =
         inFlight === undefined
           ? unreadText(member)
-          : `${counted(inFlight, 'message')} in flight, the oldest for ${spanText(inFlightMs)}`
+          : `${countText(inFlight, 'message')} in flight, the oldest for ${spanText(inFlightMs)}`
       const finding = `Member ${client} of group ${group} is far behind the others, with ${what}.`
       const count = inFlight ?? lag
       return { severity: 'warning', kind: 'slowMember', group, client, address, count, finding, command }
@@ -109,15 +109,15 @@ function memberProblems({ contradictions = [], group, members = [] }: GroupSumma
   return [...problems, { severity: 'warning', kind: 'contradiction', group, finding, command }]
 }
 
-export function letterProblems({ deadLetters = 0, deadLettersOpen, group }: GroupSummary): Problem[] {
+export function deadLetterProblems({ deadLetters = 0, deadLettersOpen, group }: GroupSummary): Problem[] {
   const count = deadLettersOpen ?? deadLetters
   if (count === 0) return []
   const which = deadLettersOpen === undefined ? '' : ` that ${count === 1 ? 'was' : 'were'} not sent again`
-  const finding = `Group ${group} has ${counted(count, 'dead letter')}${which}.`
+  const finding = `Group ${group} has ${countText(count, 'dead letter')}${which}.`
   const command = ternmq('dlq', 'redrive', group, '--dry-run')
   return [{ severity: 'warning', kind: 'deadLetters', group, count, finding, command }]
 }
 
 export function unreadText({ ageMs, lag = 0 }: Backlog): string {
-  return `${counted(lag, 'unread message')}${ageMs === undefined ? '' : `, the oldest from ${spanText(ageMs)} ago`}`
+  return `${countText(lag, 'unread message')}${ageMs === undefined ? '' : `, the oldest from ${spanText(ageMs)} ago`}`
 }

@@ -12,10 +12,10 @@ import {
 } from '../../protocol/body/reports.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import { groupReportsAt } from './broker-reports.ts'
-import { byName, byTopic, maxOf, type Placed, sumOf } from './merge.ts'
-import type { Scope, Survey } from './survey.ts'
+import { byName, byTopic, type FromBroker, maxOf, sumOf } from './merge.ts'
+import type { ReportingCluster, ReportScope } from './survey.ts'
 
-/** A group on all brokers. Its backlog is without its retry topics. Undefined means unknown. */
+/** A consumer group, summed over all brokers. The backlog excludes retry topics. Undefined fields are unknown. */
 export interface GroupSummary extends Backlog {
   readonly group: string
   readonly isEnabled: boolean | undefined
@@ -29,12 +29,12 @@ export interface GroupSummary extends Backlog {
   readonly topics: readonly TopicBacklog[]
   readonly members: readonly GroupMember[] | undefined
   readonly contradictions: readonly Contradiction[] | undefined
-  /** As the brokers have reported them. */
-  readonly parts: readonly Placed<GroupReport>[]
+  /** The group's reports from the individual brokers. */
+  readonly parts: readonly FromBroker<GroupReport>[]
 }
 
 export interface GroupMember extends MemberReport {
-  /** Names of the brokers that it is connected to. */
+  /** Names of the brokers that the member is connected to. */
   readonly brokers: string[]
 }
 
@@ -43,8 +43,8 @@ export interface GroupMember extends MemberReport {
  * @throws ClientError groupNotExist if the scope names a group that no broker has
  */
 export async function groupSummaries(
-  survey: Survey,
-  scope: Scope,
+  survey: ReportingCluster,
+  scope: ReportScope,
   detail: ReportDetail,
 ): Promise<GroupSummary[]> {
   const parts = await survey.collect(scope, (broker) => groupReportsAt(survey, broker, scope, detail))
@@ -67,11 +67,11 @@ export function queuesOf({
   )
 }
 
-/** A group from the reports of its brokers. */
-export function summaryOf(group: string, parts: readonly Placed<GroupReport>[]): GroupSummary {
+/** Merges the brokers' reports about one consumer group. */
+export function summaryOf(group: string, parts: readonly FromBroker<GroupReport>[]): GroupSummary {
   const reports = parts.map(({ report }) => report)
   const isBroadcasting = reports.some((report) => report.isBroadcasting)
-  // a broker without the members that broadcast can have offsets from an earlier time
+  // Ignore the backlog of a broadcasting group: a broker without its members can have stale offsets.
   const all = reports
     .flatMap(({ topics }) => topics)
     .map((each) => (isBroadcasting ? { ...each, ...noBacklog() } : each))
@@ -101,11 +101,11 @@ export function summaryOf(group: string, parts: readonly Placed<GroupReport>[]):
   }
 }
 
-/** Most members are connected to all brokers. */
-function membersOf(parts: readonly Placed<GroupReport>[]): GroupMember[] {
+/** Merges the member lists of all brokers. Most members are connected to all of them. */
+function membersOf(parts: readonly FromBroker<GroupReport>[]): GroupMember[] {
   const found = new Map<string, GroupMember>()
   for (const { broker, report } of parts) {
-    // by mistake, two members can have the same id
+    // Count repeated ids, because a misconfiguration can give two members the same id.
     const seen = new Map<string, number>()
     for (const member of report.members ?? []) {
       const count = (seen.get(member.client) ?? 0) + 1
@@ -124,7 +124,7 @@ function membersOf(parts: readonly Placed<GroupReport>[]): GroupMember[] {
     }
   }
   const members = [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, member]) => member)
-  // a broker that has not seen a pull yet, such as a slave, does not know who has which queue
+  // A broker that has not seen a pull yet, such as a slave, does not know which member has which queue.
   return members.every(({ queues }) => queues === 0)
     ? members.map((each) => ({ ...each, queues: undefined }))
     : members

@@ -1,29 +1,29 @@
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { isDlqTopic } from '../../protocol/model/names.ts'
-import { isMaster, isSilence } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { isMaster, isUnreachableError } from '../cluster/cluster.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { sharedQueuesAt } from '../cluster/scoped-cluster.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { JsonOnly, type Preview, type VerbContext } from '../verb.ts'
 import { topicReportsAt } from './broker-reports.ts'
 import { groupSummaries } from './group-summaries.ts'
 import { pendingAt, pendingSum, pendingText } from './pending-text.ts'
-import { type Scope, Survey } from './survey.ts'
+import { ReportingCluster, type ReportScope } from './survey.ts'
 import { type GroupLag, topicRows } from './topic-summaries.ts'
 
-/** The effect, and the numbers of messages that are lost with a topic. */
+/** Builds the preview for deleting a topic: the effect, and how many messages would be lost. */
 export function topicLosses(
   context: VerbContext,
-  scope: Scope & { readonly topic: string },
+  scope: ReportScope & { readonly topic: string },
   effect: string,
 ): Promise<Preview> {
-  const survey = new Survey(context)
+  const survey = new ReportingCluster(context)
   return previewOf(survey, scope, effect, async (pending) => {
     await warnOfDownGroups(context, scope)
     const [row = {}] = await topicRows(survey, scope, true)
     const what = isDlqTopic(scope.topic) ? 'dead letter' : 'message'
-    const lost = `Lost: ${amountOf(row.messages as number | undefined, what)}${await keptText(survey, scope)}.${pending && ` Pending: ${pending}.`}`
+    const lost = `Lost: ${countOrUnknownText(row.messages as number | undefined, what)}${await retainedRecordsText(survey, scope)}.${pending && ` Pending: ${pending}.`}`
     const unread = ((row.groupList as JsonOnly).toJSON() as readonly GroupLag[])
       .filter(({ lag }) => lag !== 0)
       .sort((one, other) => (other.lag ?? 0) - (one.lag ?? 0))
@@ -34,16 +34,16 @@ export function topicLosses(
   })
 }
 
-/** A catalogue also deletes a topic where it cannot be counted now. */
+/** Warns of broker groups that are down: the catalogue deletes the topic there too, but it cannot be counted now. */
 async function warnOfDownGroups(
   { cluster, warn }: VerbContext,
-  scope: Scope & { readonly topic: string },
+  scope: ReportScope & { readonly topic: string },
 ): Promise<void> {
-  const listed = scope.broker === undefined ? await cluster.chosen(scope) : []
-  const lists = await mapTogether(listed.filter(isMaster), ({ address }) =>
+  const listed = scope.broker === undefined ? await cluster.selectedBrokers(scope) : []
+  const lists = await mapConcurrently(listed.filter(isMaster), ({ address }) =>
     sharedQueuesAt(cluster, address, scope.topic).catch((error) => {
-      // the survey warns of it
-      if (isSilence(error)) return undefined
+      // The report itself warns of an unreachable broker.
+      if (isUnreachableError(error)) return undefined
       throw error
     }),
   )
@@ -55,44 +55,44 @@ async function warnOfDownGroups(
       warn(`${group} is down. Its messages are not counted, and are deleted when it returns.`)
 }
 
-/** The effect, and the numbers of messages that are lost with a group, and of those that it leaves unread. */
+/** Builds the preview for deleting a group: the effect, and how many messages would be lost or left unread. */
 export function groupLosses(
   context: VerbContext,
-  scope: Scope & { readonly group: string; readonly offsets: boolean },
+  scope: ReportScope & { readonly group: string; readonly offsets: boolean },
   effect: string,
 ): Promise<Preview> {
-  const survey = new Survey(context)
+  const survey = new ReportingCluster(context)
   return previewOf(survey, scope, effect, async (all) => {
     const [group] = await groupSummaries(survey, scope, 'ages')
     const kept = scope.offsets ? '' : ' Without --offsets, popped messages and their retries stay.'
     const pending = all && ` Pending in all: ${all}.${kept}`
     const open = group?.deadLettersOpen ? ` (${group.deadLettersOpen} not redriven)` : ''
-    const letters = `${amountOf(group?.deadLetters, 'dead letter')}${open}`
-    const retries = `${amountOf(group?.retryLag, 'message')} in its retry topic`
-    // a group without offsets has no lag
+    const letters = `${countOrUnknownText(group?.deadLetters, 'dead letter')}${open}`
+    const retries = `${countOrUnknownText(group?.retryLag, 'message')} in its retry topic`
+    // A group without offsets has no lag.
     const lag = group?.topics.length === 0 && !group.isBroadcasting ? 0 : group?.lag
-    return `Lost: ${letters} and ${retries}.${pending} Left in its topics: ${amountOf(lag, 'unread message')}.`
+    return `Lost: ${letters} and ${retries}.${pending} Left in its topics: ${countOrUnknownText(lag, 'unread message')}.`
   })
 }
 
-/** Empty for a topic without retained records. */
-async function keptText(survey: Survey, scope: Scope): Promise<string> {
+/** Describes the retained Kafka records that would be lost with a topic. Empty if there are none. */
+async function retainedRecordsText(survey: ReportingCluster, scope: ReportScope): Promise<string> {
   const wanted = { topic: scope.topic, withSystem: true }
   const parts = await survey.collect(scope, (broker) => topicReportsAt(survey, broker, wanted))
   const count = parts
     .flatMap(({ reports }) => reports)
     .reduce((sum, { keptOffsets = 0 }) => sum + keptOffsets, 0)
-  return count === 0 ? '' : `, and up to ${counted(count, 'retained record')} for Kafka consumers`
+  return count === 0 ? '' : `, and up to ${countText(count, 'retained record')} for Kafka consumers`
 }
 
-function amountOf(count: number | undefined, what: string): string {
-  return count === undefined ? `an unknown number of ${what}s` : counted(count, what)
+function countOrUnknownText(count: number | undefined, what: string): string {
+  return count === undefined ? `an unknown number of ${what}s` : countText(count, what)
 }
 
-/** @param losses gets the text of the pending messages, which is empty if there are none */
+/** @param losses describes the losses; gets a text about pending messages, which is empty if there are none */
 async function previewOf(
-  survey: Survey,
-  scope: Scope,
+  survey: ReportingCluster,
+  scope: ReportScope,
   effect: string,
   losses: (pending: string) => Promise<string>,
 ): Promise<Preview> {
@@ -102,7 +102,7 @@ async function previewOf(
     const record = { pending: new JsonOnly(pendingSum(counts)) }
     return { text: `${effect} ${await losses(pendingText(counts))}`, record }
   } catch (error) {
-    // a user may be allowed to delete what it may not read
+    // A user may be allowed to delete what it may not read, so a failed count must not block the preview.
     if (!(error instanceof MqError)) throw error
     return { text: `${effect} The messages could not be counted: ${error.message.replace(/\.$/, '')}.` }
   }

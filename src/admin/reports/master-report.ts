@@ -1,9 +1,9 @@
 import { decodeJsonReport } from '../../protocol/body/json-report.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
 import type { RequestId } from '../cluster/servers.ts'
-import { isLacking } from './survey.ts'
+import { isUnsupportedRequest } from './survey.ts'
 
-/** Undefined for a replica, which has no clients, and for a broker that does not know the request. */
+/** Fetches a report from a master. Undefined for a replica, which has no clients, or if the request is unsupported. */
 export async function masterReportOf<Report>(
   cluster: Cluster,
   broker: BrokerAddress,
@@ -13,7 +13,7 @@ export async function masterReportOf<Report>(
   try {
     return decodeJsonReport((await cluster.broker(broker.address, code)).body)
   } catch (error) {
-    if (isLacking(error)) return undefined
+    if (isUnsupportedRequest(error)) return undefined
     throw error
   }
 }

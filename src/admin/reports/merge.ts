@@ -1,6 +1,6 @@
 import { addBacklog, noBacklogIn, type TopicBacklog } from '../../protocol/body/reports.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
-import type { Part } from './survey.ts'
+import type { BrokerReports } from './survey.ts'
 
 /** The sum of the known values. Undefined if there is none. */
 export function sumOf(values: Iterable<number | undefined>): number | undefined {
@@ -18,22 +18,22 @@ export function maxOf(values: Iterable<number | undefined>): number | undefined 
 
 /** Collects the reports of all brokers by name, sorted. */
 export function byName<Report>(
-  parts: readonly Part<Report>[],
+  parts: readonly BrokerReports<Report>[],
   nameOf: (report: Report) => string,
-): [string, Placed<Report>[]][] {
-  const found = new Map<string, Placed<Report>[]>()
+): [string, FromBroker<Report>[]][] {
+  const found = new Map<string, FromBroker<Report>[]>()
   for (const { broker, reports } of parts)
     for (const report of reports) {
       const known = found.get(nameOf(report))
       if (!known) found.set(nameOf(report), [{ broker, report }])
-      // a table that changes between two pages can repeat an entry
+      // Skip duplicates: a table that changes between two pages can repeat an entry.
       else if (known.at(-1)?.broker !== broker) known.push({ broker, report })
     }
   return [...found].sort((one, other) => (one[0] < other[0] ? -1 : 1))
 }
 
-/** A report with its broker. */
-export interface Placed<Report> {
+/** A report, with the broker that it came from. */
+export interface FromBroker<Report> {
   readonly broker: BrokerAddress
   readonly report: Report
 }

@@ -1,13 +1,13 @@
 import { highestOf, lowestOf } from '../../base/lists.ts'
 import type { Trend, TrendStep } from '../../protocol/body/trends.ts'
 
-/** The trend that one replica of a broker group has. */
+/** The metric history recorded by one replica of a broker group. */
 export interface ReplicaTrend extends Trend {
   readonly brokerName: string
   readonly address: string
 }
 
-/** The figures of all broker groups in one step. Those that no broker knows are undefined. */
+/** The figures of all broker groups in one time step. Figures that no broker knows are undefined. */
 export interface MergedStep {
   readonly atMs: number
   readonly inPerSecond: number | undefined
@@ -15,16 +15,16 @@ export interface MergedStep {
   readonly lag: number | undefined
   readonly lagMax: number | undefined
   readonly bytes: number | undefined
-  /** Of the fullest disk. */
+  /** The usage of the fullest disk, in %. */
   readonly diskPercent: number | undefined
   /** Whether all groups have figures in this step. */
   readonly isComplete: boolean
 }
 
-/** Bounds the result if the clocks of the brokers are far apart. */
+/** Limits the number of time steps in the result, in case the brokers' clocks are far apart. */
 const STEPS_MAX = 200
 
-/** Adds up the broker groups. Of the replicas of one, the counts are added, and the latest leader has the state. */
+/** Sums the histories of broker groups. Within a group, counters are added and gauges come from the latest leader. */
 export function mergedTrend(trends: readonly ReplicaTrend[]): { stepSeconds: number; steps: MergedStep[] } {
   const stepSeconds = highestOf(
     trends.map((trend) => trend.stepSeconds),
@@ -40,7 +40,7 @@ export function mergedTrend(trends: readonly ReplicaTrend[]): { stepSeconds: num
   const all = [...groups.values()]
   const lastEnds = all.map((byEnd) => highestOf(byEnd.keys()))
   const newest = highestOf(lastEnds)
-  // a group whose newest sample is still under way would be missing from the sum
+  // Drop the newest step if a group has not sampled it yet, as that group would be missing from the sum.
   const last = lastEnds.includes(newest - stepSeconds) ? newest - stepSeconds : newest
   const first = Math.max(lowestOf(all.flatMap((byEnd) => [...byEnd.keys()])), last - STEPS_MAX * stepSeconds)
   const steps: MergedStep[] = []
@@ -67,21 +67,21 @@ function sumOf(end: number, groups: readonly (readonly TrendStep[])[]): MergedSt
     atMs: 1000 * (known.length > 0 ? highestOf(known.flat().map(({ sampled }) => sampled)) : end),
     inPerSecond: total((steps) => rateOf(steps, 'inCount')),
     outPerSecond: total((steps) => rateOf(steps, 'outCount')),
-    lag: total((steps) => witnessesOf(steps).at(-1)?.lag),
-    lagMax: total((steps) => highestOf(witnessesOf(steps).map(({ lagMax }) => lagMax))),
-    bytes: total((steps) => witnessesOf(steps).findLast(({ bytes }) => bytes !== undefined)?.bytes),
+    lag: total((steps) => authoritativeSteps(steps).at(-1)?.lag),
+    lagMax: total((steps) => highestOf(authoritativeSteps(steps).map(({ lagMax }) => lagMax))),
+    bytes: total((steps) => authoritativeSteps(steps).findLast(({ bytes }) => bytes !== undefined)?.bytes),
     diskPercent: percents.length > 0 ? Math.round(10 * highestOf(percents)) / 10 : undefined,
     isComplete: known.length === groups.length,
   }
 }
 
-/** The steps of leaders, or else those of followers, whose copies can be behind. The latest comes last. */
-function witnessesOf(steps: readonly TrendStep[]): TrendStep[] {
+/** Picks the samples to trust, the latest last: those of leaders, or else those of followers, which can lag. */
+function authoritativeSteps(steps: readonly TrendStep[]): TrendStep[] {
   const led = steps.filter(({ ledMs }) => ledMs > 0)
   return [...(led.length > 0 ? led : steps)].sort((one, other) => one.sampled - other.sampled)
 }
 
-/** Undefined without a leader, because followers count no sends. */
+/** Computes a message rate. Undefined without a leader, because followers count no sends. */
 function rateOf(steps: readonly TrendStep[], count: 'inCount' | 'outCount'): number | undefined {
   const ledMs = steps.reduce((sum, step) => sum + step.ledMs, 0)
   return ledMs > 0 ? (1000 * steps.reduce((sum, step) => sum + step[count], 0)) / ledMs : undefined

@@ -2,7 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { decodePendingCounts, type PendingCounts } from '../../protocol/body/pending-counts.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import type { Scope } from './survey.ts'
+import type { ReportScope } from './survey.ts'
 
 const NOUNS = [
   ['delayed', 'delayed message', 'delayed messages'],
@@ -11,11 +11,11 @@ const NOUNS = [
   ['retries', 'retry', 'retries'],
 ] as const
 
-/** Undefined if the broker does not say: RocketMQ and TernMQ before 0.12.0 cannot, and a user may lack the right. */
+/** Fetches pending message counts. Undefined for RocketMQ, TernMQ before 0.12.0, or a user without permission. */
 export async function pendingAt(
   cluster: Cluster,
   { address }: BrokerAddress,
-  { group, topic }: Scope,
+  { group, topic }: ReportScope,
 ): Promise<PendingCounts | undefined> {
   try {
     return decodePendingCounts(
@@ -36,7 +36,7 @@ export function pendingSum(counts: readonly (PendingCounts | undefined)[]): Pend
 }
 
 /**
- * Their sum for people, as in "2 delayed messages, 1 retry".
+ * Describes the summed pending counts, as in "2 delayed messages, 1 retry".
  * @returns empty if it is certain that nothing is pending
  */
 export function pendingText(counts: readonly (PendingCounts | undefined)[]): string {

@@ -53,15 +53,15 @@ export type Problem = {
   readonly operation?: number | undefined
   readonly queue?: number | undefined
   readonly vhost?: string | undefined
-  /** A queue of that virtual host. `queue` is one of a topic. */
+  /** The name of a queue in the virtual host. In contrast, `queue` is a queue of a topic. */
   readonly queueName?: string | undefined
   readonly address?: string | undefined
   readonly client?: string | undefined
   readonly user?: string | undefined
-  /** Its unit depends on the kind. */
+  /** The size of the problem. The unit depends on the problem's kind. */
   readonly count?: number | undefined
-  /** One or two sentences. */
+  /** A description of the problem, in one or two sentences. */
   readonly finding: string
-  /** The command that fixes or explains it. */
+  /** The CLI command that fixes or explains the problem. */
   readonly command: string
 }

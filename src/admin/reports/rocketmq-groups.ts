@@ -15,24 +15,24 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { dlqTopicOf, isRetryTopic, poppedTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
 import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
 import { type BrokerAddress, isForbidden } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { progressPagesAt } from '../groups/broker-progress.ts'
 import { consumersIfAny, unreadAgeMs } from '../groups/group-progress.ts'
 import { byTopic, sumOf } from './merge.ts'
 import { rocketmqMembers } from './rocketmq-members.ts'
 import { messagesIn, SINGLE_REQUESTS_MAX, statsOf } from './rocketmq-topics.ts'
-import { type Survey, unlessRefused } from './survey.ts'
+import { type ReportingCluster, unlessRefused } from './survey.ts'
 
-/** Most groups whose clients a report on all groups asks for their queues. */
+/** In a report on all groups, the maximum number of groups whose clients are asked for their queues. */
 const ASKED_GROUPS_MAX = 20
 
-interface Wanted {
+interface GroupQuery {
   readonly group: string | undefined
   readonly topic: string | undefined
   readonly detail: ReportDetail
 }
 
-/** What RocketMQ's requests for all groups return for one group. */
+/** One group's data from RocketMQ's bulk requests for all groups. */
 interface Progress {
   readonly group: string
   readonly isEnabled: boolean | undefined
@@ -41,64 +41,66 @@ interface Progress {
 }
 
 /**
- * The groups of a broker that has only RocketMQ's requests. Members, ages and dead letters need requests for
- * each group. With many groups, only those with the largest lags get them.
+ * Builds group reports using only RocketMQ's requests. Members, ages and dead letters need requests per group, so with
+ * many groups only those with the largest lags get them.
  */
 export async function rocketmqGroups(
-  survey: Survey,
+  survey: ReportingCluster,
   broker: BrokerAddress,
-  wanted: Wanted,
+  wanted: GroupQuery,
 ): Promise<GroupReport[]> {
   const { group, topic } = wanted
   const all = await (group === undefined ? allGroups(survey, broker) : oneGroup(survey, broker, group, topic))
   const sorted = all.map((each) => ({ each, lag: lagOf(each) })).sort((one, other) => other.lag - one.lag)
   const budget = { topics: SINGLE_REQUESTS_MAX, groups: ASKED_GROUPS_MAX }
-  return mapTogether([...sorted.entries()], async ([index, { each }]) =>
+  return mapConcurrently([...sorted.entries()], async ([index, { each }]) =>
     index < SINGLE_REQUESTS_MAX
       ? detailedReport(survey, broker, each, { ...wanted, budget })
       : reportOf(each, undefined),
   )
 }
 
-/** @param wanted.budget how many more topics and groups of this broker may get requests of their own */
+/** @param wanted.budget how many more topics and groups of this broker may be queried individually */
 async function detailedReport(
-  survey: Survey,
+  survey: ReportingCluster,
   broker: BrokerAddress,
   progress: Progress,
-  { budget, detail, group, topic }: Wanted & { readonly budget: { topics: number; groups: number } },
+  { budget, detail, group, topic }: GroupQuery & { readonly budget: { topics: number; groups: number } },
 ): Promise<GroupReport> {
   const consumers = await membersIfAllowed(survey, broker, progress.group)
   if (consumers === 'refused') return reportOf(progress, undefined)
   const isBroadcasting = consumers?.messageModel === 'BROADCASTING'
   if (isBroadcasting) progress.queues = progress.queues.map((each) => ({ ...each, ...noBacklog() }))
-  else if (detail !== 'members') await refine(survey, broker, progress, budget)
+  else if (detail !== 'members') await refineLags(survey, broker, progress, budget)
   const mayDiffer = (consumers?.connections.length ?? 0) > 1 && budget.groups-- > 0
   const isAsking = hasDetail(detail, 'queues') || (detail === 'ages' && (mayDiffer || group !== undefined))
   const { queues, ...members } = await rocketmqMembers(survey, broker, { ...progress, consumers, isAsking })
-  const letters = hasDetail(detail, 'ages') ? await lettersOf(survey, broker, progress.group) : undefined
+  const letters = hasDetail(detail, 'ages')
+    ? await deadLetterCountOf(survey, broker, progress.group)
+    : undefined
   return {
     ...reportOf({ ...progress, queues }, consumers, topic),
     ...members,
     deadLetters: letters,
-    // counting them would require a search for the copy of each dead letter
+    // Leave the unredriven dead letters unknown: counting them needs a search for the copy of each.
     deadLettersOpen: letters === 0 ? 0 : undefined,
   }
 }
 
-/** A group of which only the name is known, and a topic that it consumes. */
+/** Builds a report for a group of which only the name and one consumed topic are known. */
 export function unknownGroup(group: string, topic: string): GroupReport {
   const known = reportOf({ group, isEnabled: undefined, outPerSecond: 0, queues: [] }, undefined)
   return { ...known, outPerSecond: undefined, topics: [noBacklogIn(topic)] }
 }
 
-/** RocketMQ shows the offsets of all groups for the right to the cluster, but not their members. */
+/** Fetches a group's members, if allowed: RocketMQ's cluster permission covers all offsets, but not members. */
 async function membersIfAllowed(
-  survey: Survey,
+  survey: ReportingCluster,
   { address, brokerName }: BrokerAddress,
   group: string,
 ): Promise<ConsumerConnection | undefined | 'refused'> {
   try {
-    // this request creates no group, unlike the request for a group's settings
+    // This request does not create the group, unlike the request for a group's settings.
     return await consumersIfAny(survey, group, address)
   } catch (error) {
     if (!isForbidden(error)) throw error
@@ -109,7 +111,7 @@ async function membersIfAllowed(
   }
 }
 
-async function allGroups(survey: Survey, { address }: BrokerAddress): Promise<Progress[]> {
+async function allGroups(survey: ReportingCluster, { address }: BrokerAddress): Promise<Progress[]> {
   const configs = await groupsOfBroker(survey, address)
   const stats = new Map<string, ConsumeStats[]>()
   for await (const { consumeStats } of progressPagesAt(survey, address, false))
@@ -120,7 +122,7 @@ async function allGroups(survey: Survey, { address }: BrokerAddress): Promise<Pr
 }
 
 async function oneGroup(
-  survey: Survey,
+  survey: ReportingCluster,
   { address }: BrokerAddress,
   group: string,
   topic: string | undefined,
@@ -141,7 +143,7 @@ function progressOf(group: string, isEnabled: boolean | undefined, list: readonl
   const queues: QueueBacklog[] = []
   for (const { offsetTable } of list)
     for (const [{ queueId, topic }, { brokerOffset, consumerOffset }] of offsetTable) {
-      // a segment of a static topic in which the group has no offset
+      // A negative offset means a static topic segment in which the group has no offset.
       const committed = consumerOffset < 0 ? undefined : consumerOffset
       const lag = committed === undefined ? undefined : Math.max(brokerOffset - committed, 0)
       const place = { topic, queue: queueId, committed, maxOffset: brokerOffset, member: undefined }
@@ -154,15 +156,15 @@ function lagOf({ queues }: Progress): number {
   return sumOf(queues.map(({ lag }) => lag)) ?? 0
 }
 
-/** Takes expired messages out of the lags, and adds the ages. */
-async function refine(
-  survey: Survey,
+/** Subtracts expired messages from a group's lags, and adds the age of the oldest unread messages. */
+async function refineLags(
+  survey: ReportingCluster,
   { address }: BrokerAddress,
   { group, outPerSecond, queues }: Progress,
   budget: { topics: number },
 ): Promise<void> {
   const topics = [...new Set(queues.filter(({ lag }) => lag).map(({ topic }) => topic))]
-  await mapTogether(topics, async (topic) => {
+  await mapConcurrently(topics, async (topic) => {
     if (budget.topics-- <= 0) return
     const [stats, times] = await Promise.all([
       statsOf(survey, address, topic),
@@ -178,13 +180,13 @@ async function refine(
       queue.ageMs = queue.lag === 0 ? 0 : span && unreadAgeMs(span, survey.clock.nowMs())
     }
   })
-  // RocketMQ does not report when an offset has moved, only whether the group has fetched in the last minute
+  // RocketMQ does not report when an offset last moved, only whether the group has fetched in the last minute.
   if (outPerSecond === 0) for (const queue of queues) queue.stalledMs = queue.ageMs
 }
 
-/** Undefined if this user may not see them. */
-async function lettersOf(
-  survey: Survey,
+/** Counts a group's dead letters. Undefined if this user may not see them. */
+async function deadLetterCountOf(
+  survey: ReportingCluster,
   { address }: BrokerAddress,
   group: string,
 ): Promise<number | undefined> {
@@ -200,7 +202,7 @@ async function lettersOf(
   }
 }
 
-/** @param only the one topic that the report is about */
+/** @param only restricts the report to this topic */
 function reportOf(progress: Progress, consumers: ConsumerConnection | undefined, only?: string): GroupReport {
   const subscribed = [...(consumers?.subscriptionTable.keys() ?? [])]
     .filter((topic) => !isRetryTopic(topic) && topic === (only ?? topic))

@@ -8,8 +8,8 @@ import { ExpressionType, type SubscriptionData } from '../../protocol/model/subs
 import { SUBSCRIBE_ALL } from '../../protocol/model/tag-expression.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { runningInfo } from '../groups/group-progress.ts'
-import { disputedTopics } from './group-health.ts'
-import type { Survey } from './survey.ts'
+import { inconsistentTopics } from './group-health.ts'
+import type { ReportingCluster } from './survey.ts'
 
 /** How long a client may take to report its queues. */
 const CLIENT_MS = 1500
@@ -18,19 +18,19 @@ interface Group {
   readonly group: string
   readonly consumers: ConsumerConnection | undefined
   readonly queues: readonly QueueBacklog[]
-  /** Whether to ask the clients for their queues and subscriptions, which RocketMQ does not know. */
+  /** Whether to ask the clients for their queues and subscriptions, which a RocketMQ broker does not know. */
   readonly isAsking: boolean
 }
 
 /** The members of a group at a RocketMQ broker, and its queues with their members. */
 export async function rocketmqMembers(
-  survey: Survey,
+  survey: ReportingCluster,
   { address, brokerName }: BrokerAddress,
   { consumers, group, isAsking, queues }: Group,
 ): Promise<{ members: MemberReport[]; queues: QueueBacklog[]; contradictions: Contradiction[] | undefined }> {
   const connections = consumers?.connections ?? []
   const ask = ({ clientId }: ClientConnection): Promise<ConsumerRunningInfo | undefined> =>
-    survey.within(
+    survey.withTimeout(
       CLIENT_MS,
       runningInfo(survey, address, { group, clientId, withStack: false }, (text) => survey.warn(text)),
     )
@@ -40,7 +40,7 @@ export async function rocketmqMembers(
     consumers?.messageModel === 'CLUSTERING' &&
     consumers.consumeType !== 'CONSUME_POP' &&
     !infos.some((info) => info?.mqPopTable.size)
-  // the queues that no other member has belong to the only silent one
+  // If exactly one member did not answer, it must own the queues that no other member has.
   const silent = infos.flatMap((info, index) => (info ? [] : [index]))
   const rest = silent.length === 1 ? silent[0] : undefined
   const members = connections.map((connection, index) =>
@@ -55,7 +55,7 @@ export async function rocketmqMembers(
     }
     return { ...queue, member: index }
   })
-  // the broker lists no queues before the group's first commit
+  // The broker lists no queues before the group's first commit, so add those that clients report.
   const listed = new Set(queues.map(({ queue, topic }) => `${topic} ${queue}`))
   for (const [key, index] of owners) {
     const member = members[index]
@@ -66,7 +66,7 @@ export async function rocketmqMembers(
   return { members, queues: owned, contradictions: isKnown || found.length > 0 ? found : undefined }
 }
 
-/** Index of the member by `topic queueId`. */
+/** Maps each queue, as `topic queueId`, to the index of the member that owns it. */
 function ownersOf(
   infos: readonly (ConsumerRunningInfo | undefined)[],
   brokerName: string,
@@ -96,14 +96,14 @@ function memberOf(
   }
 }
 
-/** In the form in which TernMQ reports filters. */
+/** Formats a subscription's filter as TernMQ brokers report it. */
 function filterOf({ expressionType, subString, tagsSet }: SubscriptionData): string {
   if (expressionType === ExpressionType.SQL92) return `SQL92: ${subString.trim()}`
   return tagsSet.toSorted().join(' || ') || subString.trim() || SUBSCRIBE_ALL
 }
 
 function contradictionsOf(members: readonly MemberReport[]): Contradiction[] {
-  const [topic] = disputedTopics(members)
+  const [topic] = inconsistentTopics(members)
   if (topic === undefined) return []
   const declared = members.filter(({ filters = {} }) => Object.keys(filters).length > 0)
   const isEverywhere = declared.every(({ filters = {} }) => Object.hasOwn(filters, topic))

@@ -6,16 +6,16 @@ import { groupOfTopic, isSystemTopic } from '../../protocol/model/names.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { maxOf, sumOf } from './merge.ts'
-import { type Survey, unlessRefused } from './survey.ts'
+import { type ReportingCluster, unlessRefused } from './survey.ts'
 
-/** Most requests of one kind that a report sends to a RocketMQ broker, where each is about one name. */
+/** The maximum number of per-topic or per-group requests of one kind that a report sends to a RocketMQ broker. */
 export const SINGLE_REQUESTS_MAX = 200
 
-/** The topics of a broker that has only RocketMQ's requests. With many topics, their sizes are unknown. */
+/** Builds topic reports using only RocketMQ's requests. With many topics, their sizes stay unknown. */
 export async function rocketmqTopics(
-  survey: Survey,
+  survey: ReportingCluster,
   { address }: BrokerAddress,
   { topic, withSystem }: { readonly topic: string | undefined; readonly withSystem: boolean },
 ): Promise<TopicReport[]> {
@@ -28,7 +28,7 @@ export async function rocketmqTopics(
           ({ topicName }) => withSystem || (!isSystem(topicName) && groupOfTopic(topicName) === undefined),
         )
       : [(await topicAt(survey, address, topic))?.config ?? []].flat()
-  return mapTogether(configs, async (config) => {
+  return mapConcurrently(configs, async (config) => {
     const { topicName } = config
     const stats = configs.length > SINGLE_REQUESTS_MAX ? undefined : await statsOf(survey, address, topicName)
     return reportOf(config, isSystem(topicName), stats)
@@ -37,7 +37,7 @@ export async function rocketmqTopics(
 
 /** The queues of a topic. Undefined if the broker does not have it, or does not show it to this user. */
 export async function statsOf(
-  survey: Survey,
+  survey: ReportingCluster,
   address: string,
   topic: string,
 ): Promise<TopicStats | undefined> {

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { VerbContext } from '../verb.ts'
-import { Survey } from './survey.ts'
+import { ReportingCluster } from './survey.ts'
 
 const SLOW = RequestCode.GET_BROKER_RUNTIME_INFO
 
@@ -13,7 +13,7 @@ async function outcomeWith(otherMs: number): Promise<string> {
   const ask = (_: string, { code }: { code: number }): Promise<object> =>
     new Promise((resolve) => clock.after(code === SLOW ? 2500 : otherMs, () => resolve({ code })))
   const context = Object.assign({} as VerbContext, { clock, cluster: { client: { admin: { ask } } } })
-  const outcome = new Survey(context).broker('127.0.0.1:10911', SLOW).then(
+  const outcome = new ReportingCluster(context).broker('127.0.0.1:10911', SLOW).then(
     ({ code }) => `response to ${code}`,
     ({ message }) => message,
   )

@@ -10,37 +10,37 @@ import {
   Cluster,
   type Fields,
   isForbidden,
-  isSilence,
+  isUnreachableError,
 } from '../cluster/cluster.ts'
-import { isLacking } from '../cluster/lacking-request.ts'
+import { isUnsupportedRequest } from '../cluster/lacking-request.ts'
 import type { RequestId } from '../cluster/servers.ts'
 import type { VerbContext } from '../verb.ts'
 
 /** How long a broker may take for its first response. */
 const FIRST_RESPONSE_MS = 2000
 
-/** How long the other brokers of its name may take after that. */
+/** If a broker does not respond, how much longer the other replicas of its group may take. */
 const OTHER_RESPONSE_MS = 500
 
 /** The part of a cluster that a report is about. */
-export interface Scope extends BrokerChoice {
+export interface ReportScope extends BrokerChoice {
   readonly topic?: string | undefined
   readonly group?: string | undefined
 }
 
-/** What one broker has reported. */
-export interface Part<Report> {
+/** The reports from one broker. */
+export interface BrokerReports<Report> {
   readonly broker: BrokerAddress
   readonly reports: readonly Report[]
 }
 
-/** A cluster during one report. It waits for a silent broker only once, and not long. */
-export class Survey extends Cluster {
+/** Cluster access for one report, with short timeouts. It waits for an unresponsive broker only once. */
+export class ReportingCluster extends Cluster {
   readonly clock: Clock
   readonly #warn: (text: string) => void
   readonly #warned = new Set<string>()
   readonly #responding = new Set<string>()
-  readonly #silent = new Map<string, ClientError>()
+  readonly #unresponsive = new Map<string, ClientError>()
   #brokers: Promise<BrokerAddress[]> | undefined
 
   constructor({ clock, cluster, notify, warn }: Pick<VerbContext, 'clock' | 'cluster' | 'notify' | 'warn'>) {
@@ -60,37 +60,40 @@ export class Survey extends Cluster {
     fields?: Fields,
     body?: Buffer,
   ): Promise<RemotingCommand> {
-    const known = this.#silent.get(address)
+    const known = this.#unresponsive.get(address)
     if (known) throw known
     const request = super.broker(address, code, fields, body)
     try {
       const isNew = !this.#responding.has(address)
-      const response = await (isNew ? this.#first(address, request) : request)
+      const response = await (isNew ? this.#awaitFirstResponse(address, request) : request)
       if (!response)
         throw new ClientError('timeout', `no response from ${address} within ${FIRST_RESPONSE_MS / 1000} s`)
       this.#responding.add(address)
       return response
     } catch (error) {
-      if (!isSilence(error)) this.#responding.add(address)
-      else if (!this.#responding.has(address)) this.#silent.set(address, error)
+      if (!isUnreachableError(error)) this.#responding.add(address)
+      else if (!this.#responding.has(address)) this.#unresponsive.set(address, error)
       throw error
     }
   }
 
   /**
-   * Undefined if the broker is silent. A broker may be slow for this request only, as RocketMQ is for its runtime
-   * info. So after half the time, a second request is sent that requires no work and no permission.
+   * Awaits a broker's first response; undefined if it is unresponsive. A broker may be slow for this request only
+   * (RocketMQ's runtime info), so after half the timeout a probe is sent that needs no work and no permission.
    */
-  async #first(address: string, request: Promise<RemotingCommand>): Promise<RemotingCommand | undefined> {
-    const early = await this.within(FIRST_RESPONSE_MS / 2, request)
+  async #awaitFirstResponse(
+    address: string,
+    request: Promise<RemotingCommand>,
+  ): Promise<RemotingCommand | undefined> {
+    const early = await this.withTimeout(FIRST_RESPONSE_MS / 2, request)
     if (early) return early
     const probe = super.broker(address, RequestCode.UNREGISTER_CLIENT, { clientID: this.client.clientId })
-    const first = await this.within(FIRST_RESPONSE_MS / 2, Promise.race([request, probe]))
+    const first = await this.withTimeout(FIRST_RESPONSE_MS / 2, Promise.race([request, probe]))
     return first && request
   }
 
-  /** Returns the result of a request, or undefined if it takes longer. */
-  async within<Result>(ms: number, request: Promise<Result>): Promise<Result | undefined> {
+  /** Returns the result of a request, or undefined if it takes longer than `ms`. */
+  async withTimeout<Result>(ms: number, request: Promise<Result>): Promise<Result | undefined> {
     let timer: Timer | undefined
     const timeout = new Promise<undefined>((resolve) => {
       timer = this.clock.after(ms, () => resolve(undefined))
@@ -102,32 +105,31 @@ export class Survey extends Cluster {
     }
   }
 
-  /** Gives each warning once. */
+  /** Prints a warning, unless the same text was printed before. */
   warn(text: string): void {
     if (!this.#warned.has(text)) this.#warn(text)
     this.#warned.add(text)
   }
 
   /**
-   * Reads one broker of each name: the master, or a slave if the master does not respond. Warns of those that
-   * fail.
+   * Queries one broker per group: the master, or a slave if the master does not respond. Warns of those that fail.
    * @throws the first error if all fail
    */
   async collect<Report>(
-    scope: Scope,
+    scope: ReportScope,
     read: (broker: BrokerAddress) => Promise<readonly Report[]>,
-  ): Promise<Part<Report>[]> {
+  ): Promise<BrokerReports<Report>[]> {
     const failures: { broker: BrokerAddress; error: MqError }[] = []
     const attempt = async (
       broker: BrokerAddress,
       others: readonly BrokerAddress[],
-    ): Promise<Part<Report>[]> => {
+    ): Promise<BrokerReports<Report>[]> => {
       try {
         return [{ broker, reports: await read(broker) }]
       } catch (error) {
         if (!(error instanceof MqError)) throw error
         failures.push({ broker, error })
-        const other = isSilence(error) ? await this.#firstResponding(others) : undefined
+        const other = isUnreachableError(error) ? await this.#firstResponding(others) : undefined
         return other ? attempt(other, []) : []
       }
     }
@@ -139,20 +141,22 @@ export class Survey extends Cluster {
     return parts
   }
 
-  /** Members of a Raft group pass this request on, so they respond only if they have a leader. */
+  /**
+   * Finds the first replica that answers a probe. Raft members forward it, so they answer only if they have a leader.
+   */
   async #firstResponding(brokers: readonly BrokerAddress[]): Promise<BrokerAddress | undefined> {
     const probes = brokers.map(async (broker) => {
       const fields = { topic: SystemTopic.AUTO_CREATE, queueId: 0 }
       await unlessRefused(this.broker(broker.address, RequestCode.GET_MAX_OFFSET, fields))
       return broker
     })
-    const [result] = await Promise.allSettled([this.within(OTHER_RESPONSE_MS, Promise.any(probes))])
+    const [result] = await Promise.allSettled([this.withTimeout(OTHER_RESPONSE_MS, Promise.any(probes))])
     return result.status === 'fulfilled' ? result.value : undefined
   }
 
-  async #replicasIn(scope: Scope): Promise<{ first: BrokerAddress; others: BrokerAddress[] }[]> {
+  async #replicasIn(scope: ReportScope): Promise<{ first: BrokerAddress; others: BrokerAddress[] }[]> {
     try {
-      const [all, readable] = [await this.chosen(scope), await this.readable(scope)]
+      const [all, readable] = [await this.selectedBrokers(scope), await this.readableBrokers(scope)]
       return readable.map((first) => ({
         first,
         others: all.filter(
@@ -161,20 +165,20 @@ export class Survey extends Cluster {
       }))
     } catch (error) {
       if (!isForbidden(error)) throw error
-      return (await this.#routed(scope, error))
+      return (await this.#brokersFromRoutes(scope, error))
         .filter(({ cluster }) => cluster === (scope.cluster ?? cluster))
         .filter(({ brokerName }) => brokerName === (scope.broker ?? brokerName))
         .map((first) => ({ first, others: [] }))
     }
   }
 
-  /** A user with rights to one topic or group may read its route, and that of the template for new topics. */
-  async #routed({ group, topic }: Scope, refusal: ClientError): Promise<BrokerAddress[]> {
-    if (topic !== undefined) return this.readableOf(topic)
+  /** Finds brokers by route, for a user with rights to only one topic or group. Anyone may read the default topic's. */
+  async #brokersFromRoutes({ group, topic }: ReportScope, refusal: ClientError): Promise<BrokerAddress[]> {
+    if (topic !== undefined) return this.readableBrokersOf(topic)
     if (group === undefined) throw refusal
     for (const name of [retryTopicOf(group), SystemTopic.AUTO_CREATE])
       try {
-        return await this.readableOf(name)
+        return await this.readableBrokersOf(name)
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'topicNotExist') throw error
       }
@@ -183,7 +187,7 @@ export class Survey extends Cluster {
   }
 }
 
-export { isLacking }
+export { isUnsupportedRequest }
 
 /** Returns the result of a request, or undefined if the broker refuses it. */
 export async function unlessRefused<Result>(request: Promise<Result>): Promise<Result | undefined> {

@@ -4,20 +4,20 @@ import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { retentionText } from '../output/retention-text.ts'
 import type { Row, Value } from '../verb.ts'
 import { topicSizesAt } from './broker-reports.ts'
-import { byName, type Placed, sumOf } from './merge.ts'
-import type { Scope, Survey } from './survey.ts'
+import { byName, type FromBroker, sumOf } from './merge.ts'
+import type { ReportingCluster, ReportScope } from './survey.ts'
 
-const text = (bytes: Value): string => sizeText(Number(bytes))
+const formatSize = (bytes: Value): string => sizeText(Number(bytes))
 
-/** How tables show `storageCells`. */
-export const STORAGE_SHOWN = {
-  sizeBytes: { heading: 'size', text },
-  localBytes: { heading: 'local', text },
-  remoteBytes: { heading: 'remote', text },
+/** The column formats for a topic's size and retention. */
+export const STORAGE_COLUMNS = {
+  sizeBytes: { heading: 'size', text: formatSize },
+  localBytes: { heading: 'local', text: formatSize },
+  remoteBytes: { heading: 'remote', text: formatSize },
 }
 
 /** Size and retention of a topic on all its brokers. The limits are left out if the brokers differ. */
-export function storageCells(parts: readonly Placed<TopicReport>[]): Row {
+export function storageCells(parts: readonly FromBroker<TopicReport>[]): Row {
   const retentions = parts.flatMap(({ report }) => report.retention ?? [])
   const texts = new Set(parts.flatMap(({ report }) => markedRetention(report) ?? []))
   const common = texts.size === 1 ? retentions[0] : undefined
@@ -36,18 +36,18 @@ export function storageCells(parts: readonly Placed<TopicReport>[]): Row {
   }
 }
 
-/** A setting of an older release keeps its old effect, so the broker's time alone would mislead. */
+/** Formats a topic's retention, naming any legacy setting that still has its old effect and would otherwise mislead. */
 function markedRetention({ retention, unadopted }: TopicReport): string | undefined {
   return retention && `${retentionText(retention)}${unadopted ? `, with older setting ${unadopted}` : ''}`
 }
 
-/** `storageCells` by topic. */
-export async function storageOfAll(survey: Survey, scope: Scope): Promise<Map<string, Row>> {
+/** Returns the size and retention cells of each topic. */
+export async function storageOfAll(survey: ReportingCluster, scope: ReportScope): Promise<Map<string, Row>> {
   const parts = await survey.collect(scope, (broker) => topicSizesAt(survey, broker))
   return new Map(byName(parts, ({ topic }) => topic).map(([topic, each]) => [topic, storageCells(each)]))
 }
 
-/** The rows of `topic describe`. None if the broker does not report them. */
+/** Builds the storage rows of `topic describe`. Empty if the broker does not report them. */
 export async function storageRows(
   cluster: Cluster,
   broker: Pick<BrokerAddress, 'address'>,

@@ -5,24 +5,28 @@ import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { timeCells } from '../output/rows.ts'
 import { JsonOnly, type Row } from '../verb.ts'
 import { groupReportsAt, topicReportsAt } from './broker-reports.ts'
-import { byName, byTopic, maxOf, type Placed, sumOf } from './merge.ts'
-import type { Part, Scope, Survey } from './survey.ts'
+import { byName, byTopic, type FromBroker, maxOf, sumOf } from './merge.ts'
+import type { BrokerReports, ReportingCluster, ReportScope } from './survey.ts'
 import { storageCells } from './topic-storage.ts'
 
-/** An entry of `groupList`. */
+/** One consumer group's lag on a topic, as listed in the cell `groupList`. */
 export interface GroupLag {
   readonly group: string
   readonly lag: number | undefined
 }
 
-/** The lags of its groups, by topic. */
+/** The lags of the consumer groups, by topic. */
 type Lags = Map<string, GroupLag[]>
 
 /**
  * One row for each topic of a cluster, sorted by name.
  * @throws ClientError topicNotExist if the scope names a topic that no broker has
  */
-export async function topicRows(survey: Survey, scope: Scope, withSystem: boolean): Promise<Row[]> {
+export async function topicRows(
+  survey: ReportingCluster,
+  scope: ReportScope,
+  withSystem: boolean,
+): Promise<Row[]> {
   const { topic } = scope
   const [topics, groups] = await Promise.all([
     survey.collect(scope, (broker) => topicReportsAt(survey, broker, { topic, withSystem })),
@@ -37,7 +41,7 @@ export async function topicRows(survey: Survey, scope: Scope, withSystem: boolea
   return rows
 }
 
-function lagsOf(groups: readonly Part<GroupReport>[], withSystem: boolean): Lags {
+function lagsOf(groups: readonly BrokerReports<GroupReport>[], withSystem: boolean): Lags {
   const lags: Lags = new Map()
   for (const [group, parts] of byName(groups, (report) => report.group)) {
     if (!withSystem && isSystemGroup(group)) continue
@@ -51,8 +55,13 @@ function lagsOf(groups: readonly Part<GroupReport>[], withSystem: boolean): Lags
   return lags
 }
 
-function rowOf({ clock }: Survey, topic: string, parts: readonly Placed<TopicReport>[], lags: Lags): Row {
-  const { report: first } = parts[0] as Placed<TopicReport>
+function rowOf(
+  { clock }: ReportingCluster,
+  topic: string,
+  parts: readonly FromBroker<TopicReport>[],
+  lags: Lags,
+): Row {
+  const { report: first } = parts[0] as FromBroker<TopicReport>
   let { inPerSecond, lastStoredMs = 0, messages, perm, readQueues, writeQueues } = first
   let queues = readQueues
   for (const { report } of parts.slice(1)) {

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type Machine, withMember } from '../../protocol/catalogue/machines.ts'
-import type { Overview } from '../../protocol/catalogue/overview.ts'
+import type { CatalogueOverview } from '../../protocol/catalogue/overview.ts'
 import type { Topology } from '../topology/catalogue/topology.ts'
 import { topologyProblems } from './topology-problems.ts'
 
 const LIVE = { liveness: 'live', applied: 7, problem: '' } as const
 const EMPTY: Machine = { zone: '', host: 'h', peerPort: 1, state: 'active', lastSerial: 0, members: [] }
 
-function kindsOf(changes: Partial<Overview>, more: Partial<Topology> = {}): string[] {
+function kindsOf(changes: Partial<CatalogueOverview>, more: Partial<Topology> = {}): string[] {
   const members = [{ name: '', address: 'h:1', machine: 'm1', zone: '' }]
   const group = {
     ...LIVE,

@@ -16,10 +16,10 @@ const STUCK_MS = 600_000
 
 export type TopologyProblem = Problem & { readonly kind: (typeof CATALOGUE_ALERT_KINDS)[number] }
 
-/** What only the catalogue shows. A group that runs reports its own missing members and leader. */
+/** Lists the problems that only the catalogue reveals. A running group reports its own missing members and leader. */
 export function topologyProblems(topology: Topology): TopologyProblem[] {
   const { keeper, problem, revision } = topology.overview
-  // what is drained may be stopped before it is removed
+  // Ignore drained groups, which may be stopped before they are removed.
   const groups = groupStates(topology).filter(({ state }) => state !== 'drained')
   const needed = new Set(groups.flatMap(({ members }) => members.map(({ machine }) => machine)))
   const machines = machineStates(topology).filter(({ name, state }) => state === 'active' || needed.has(name))
@@ -28,18 +28,24 @@ export function topologyProblems(topology: Topology): TopologyProblem[] {
     ? '. The Kafka groups and transactions in moving coordinator slots wait too'
     : ''
   return [
-    ...(problem === '' ? [] : [keeperDown(keeper, problem + stalled)]),
+    ...(problem === '' ? [] : [keeperDownProblem(keeper, problem + stalled)]),
     ...machines.filter(({ health }) => health === 'down').map(machineDown),
     ...groups.flatMap((group) => groupProblem(group, revision) ?? []),
     ...failedStarts(topology),
     ...topology.operations.filter(({ idleMs = 0 }) => idleMs >= STUCK_MS).map(operationStuck),
-    ...(isAlone && needed.size > 1 ? [singleKeeper(keeper, groups)] : []),
+    ...(isAlone && needed.size > 1 ? [singleKeeperProblem(keeper, groups)] : []),
   ]
 }
 
-export function keeperDown(keeper: string, reason: string): TopologyProblem {
+export function keeperDownProblem(keeper: string, reason: string): TopologyProblem {
   const finding = `Topics and users cannot change, and starting brokers wait for the keeper ${keeper}: ${reason}.`
-  return { severity: 'critical', kind: 'keeperDown', broker: keeper, finding, command: membersOf(keeper) }
+  return {
+    severity: 'critical',
+    kind: 'keeperDown',
+    broker: keeper,
+    finding,
+    command: membersCommand(keeper),
+  }
 }
 
 function machineDown({ members, name }: MachineState): TopologyProblem {
@@ -57,7 +63,7 @@ function groupProblem(
   { applied, health, leader, members, name, problem, slots }: GroupState,
   revision: number,
 ): TopologyProblem | undefined {
-  const about = { broker: name, command: membersOf(name) }
+  const about = { broker: name, command: membersCommand(name) }
   if (health === 'down' || health === 'unreachable') {
     const places = members.map(
       (each) => `${each.name || 'its master'} at ${each.address} on machine ${each.machine}`,
@@ -119,7 +125,7 @@ function operationStuck({ id, idleMs = 0, progress, title }: OperationStatus): T
   }
 }
 
-function singleKeeper(keeper: string, groups: readonly GroupState[]): TopologyProblem {
+function singleKeeperProblem(keeper: string, groups: readonly GroupState[]): TopologyProblem {
   const better = groups.find(
     ({ isRaft, members, state }) => isRaft && members.length >= 3 && state === 'active',
   )
@@ -128,6 +134,6 @@ function singleKeeper(keeper: string, groups: readonly GroupState[]): TopologyPr
   return { severity: 'warning', kind: 'singleKeeper', broker: keeper, finding, command }
 }
 
-function membersOf(group: string): string {
+function membersCommand(group: string): string {
   return ternmq('cluster', 'members', '--broker', group)
 }

@@ -6,7 +6,7 @@ import { oneOf } from '../option.ts'
 import { spanText, timeCells } from '../output/rows.ts'
 import { type Output, type Row, table, type VerbContext } from '../verb.ts'
 import { diskForecast, type LagForecast, lagForecast } from './forecast.ts'
-import { impatient } from './impatient.ts'
+import { withShortTimeouts } from './impatient.ts'
 import { mergedTrend, type ReplicaTrend } from './merged-trend.ts'
 
 export const trendRange = oneOf('1h', TREND_RANGES, 'how far to look back')
@@ -16,14 +16,14 @@ export const trendTexts = {
   needs: 'Only TernMQ brokers from 0.12.0 on keep a history, unless historyBytesMax is 0.',
 }
 
-/** Asks the replicas too: each has the rates of the time in which it was the leader. */
+/** Fetches the metric history from all replicas, because each has the rates only for the time it was leader. */
 export async function trendsAt(
   given: VerbContext,
   brokers: readonly Server[],
   code: RequestId,
   fields: Fields,
 ): Promise<ReplicaTrend[]> {
-  const context = impatient(given)
+  const context = withShortTimeouts(given)
   const found = await askAll(context, brokers, async ({ address }) => {
     const { body } = await context.cluster.broker(address, code, fields)
     return body.length > 0 ? [decodeTrend(body)] : []

@@ -3,20 +3,20 @@ import { sharedQueuesAt } from '../cluster/scoped-cluster.ts'
 import { partitionsAt } from '../cluster/topic-partitions.ts'
 import type { VerbContext } from '../verb.ts'
 
-/** Where a topic is created or changed. */
-interface Places {
+/** The masters on which to create or change a topic, with notes for the user. */
+interface TopicPlacement {
   readonly masters: BrokerAddress[]
   readonly notes: string[]
 }
 
 /**
- * The selected masters. But some clients cannot use a topic that is on several brokers. So one that they can use now
- * stays on its broker, unless the user asks for more.
+ * Chooses the masters for a topic. Some clients cannot use a topic on several brokers, so a topic that they can use now
+ * stays on its broker, unless the user asks to spread it.
  */
 export async function mastersForTopic(
   { cluster, dialects }: VerbContext,
   input: BrokerChoice & { readonly topic: string; readonly spread: boolean },
-): Promise<Places> {
+): Promise<TopicPlacement> {
   const { topic } = input
   const masters = await cluster.masters(input)
   if (masters.length < 2) return { masters, notes: [] }

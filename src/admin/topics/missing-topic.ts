@@ -3,13 +3,13 @@ import {
   type BrokerAddress,
   type BrokerChoice,
   type Cluster,
-  isSilence,
+  isUnreachableError,
   slavesWithoutMaster,
 } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { NothingDeletedError } from '../verb.ts'
 
-/** Codes of the same name report missing queues too. */
+/** Matches the message for a missing topic, because the same error code also reports missing queues. */
 const NO_ROUTE = /not exist|no topic route/i
 
 /**
@@ -30,29 +30,26 @@ export async function withCauseOfMissingTopic(cluster: Cluster, error: unknown):
       `No running master has this topic. It may be on ${names.join(', ')}, without a master now: see ternmq broker replication.`,
     )
   } catch (cause) {
-    const isCause = isSilence(cause) || (cause instanceof ClientError && cause.code === 'notFound')
+    const isCause = isUnreachableError(cause) || (cause instanceof ClientError && cause.code === 'notFound')
     return isCause ? cause : error
   }
 }
 
-/**
- * The selected masters that have a topic. If none has it, all of them: whether they accept a request about it is
- * up to them.
- */
+/** Returns the selected masters that have a topic. If none has it, returns all, and lets them accept or refuse. */
 export async function mastersWithTopic(
   cluster: Cluster,
   where: BrokerChoice & { readonly topic: string },
 ): Promise<BrokerAddress[]> {
   const masters = await cluster.masters(where)
   if (masters.length < 2) return masters
-  const configs = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, where.topic))
+  const configs = await mapConcurrently(masters, ({ address }) => cluster.topicConfig(address, where.topic))
   const having = masters.filter((_, index) => configs[index] !== undefined)
   return having.length > 0 ? having : masters
 }
 
 /** @throws ClientError topicNotExist, so that a misspelt name does not look like a topic without lag */
 export async function topicMustExist(cluster: Cluster, topic: string, where: BrokerChoice): Promise<void> {
-  for (const { address } of await cluster.readable(where))
+  for (const { address } of await cluster.readableBrokers(where))
     if (await cluster.topicConfig(address, topic)) return
   throw new ClientError('topicNotExist', `topic ${topic} does not exist on these brokers`)
 }

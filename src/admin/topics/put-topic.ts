@@ -1,5 +1,5 @@
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { STATED } from '../../protocol/model/change-scope.ts'
+import { EXPLICIT_VALUES_FIELD } from '../../protocol/model/change-scope.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
@@ -7,8 +7,8 @@ import type { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import type { OrderedTopic } from './queue-lists.ts'
 import { reduceReadQueues } from './unread-queues.ts'
 
-/** What the user has given. The rest of a topic stays. */
-interface Wanted {
+/** The topic settings that the user specified. All other settings keep their values. */
+interface RequestedTopic {
   readonly topic: string
   readonly queues?: number | undefined
   readonly readQueues?: number | undefined
@@ -19,13 +19,13 @@ interface Wanted {
 }
 
 /**
- * Creates or changes a topic at a master, unless its catalogue has the change already.
- * @param known the topic before the command
+ * Creates or changes a topic at a master, unless its catalogue already has the change.
+ * @param known the topic's config before the command
  */
 export async function putTopicAt(
   cluster: ScopedCluster,
   master: BrokerAddress,
-  wanted: Wanted,
+  wanted: RequestedTopic,
   known: TopicConfig | undefined,
 ): Promise<{ readonly notes: string[]; readonly ordered: OrderedTopic | undefined }> {
   const { attributes, perm, queues, readQueues: read = queues, topic, writeQueues: write = queues } = wanted
@@ -47,7 +47,7 @@ export async function putTopicAt(
       topicSysFlag: now.topicSysFlag,
       order,
       attributes,
-      [STATED]: stated.join(',') || undefined,
+      [EXPLICIT_VALUES_FIELD]: stated.join(',') || undefined,
     })
   }
   const ordered = order ? { ...master, topic, queues: writeQueueNums, wasOrdered: now.order } : undefined

@@ -2,17 +2,17 @@ import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { sharedQueuesAt } from '../cluster/scoped-cluster.ts'
 
-/** Namespace of the fixed queue lists at NameServers. */
+/** The NameServer key-value namespace for the fixed queue lists of ordered topics. */
 export const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
 
-/** A topic with `order`, as a command has written it to one broker. */
+/** An ordered topic that a command has written to one broker. */
 export interface OrderedTopic {
   readonly topic: string
   readonly brokerName: string
-  /** Set if a catalogue may have chosen other brokers. */
+  /** The broker's address. Set if a catalogue may have placed the topic on other brokers. */
   readonly address?: string
   readonly queues: number
   readonly wasOrdered: boolean
@@ -49,7 +49,7 @@ export async function namesrvValueOf(
   }
 }
 
-/** @param parts one per broker */
+/** Writes an ordered topic's fixed queue list to the NameServers. `parts` has one entry per broker. */
 export async function putQueueList(
   cluster: Cluster,
   topic: string,
@@ -60,14 +60,14 @@ export async function putQueueList(
 }
 
 /**
- * Gives topics that have become ordered a fixed queue list. An existing list stays, as another one
- * moves keys to other queues.
- * @returns notes about lists that no longer fit
+ * Creates a fixed queue list for topics that have become ordered. An existing list stays, as a new one would move keys
+ * to other queues.
+ * @returns notes about lists that no longer match their topic
  */
-export async function keepQueueLists(cluster: Cluster, all: readonly OrderedTopic[]): Promise<string[]> {
+export async function ensureQueueLists(cluster: Cluster, all: readonly OrderedTopic[]): Promise<string[]> {
   const byTopic = new Map<string, OrderedTopic[]>()
   for (const part of all) byTopic.set(part.topic, [...(byTopic.get(part.topic) ?? []), part])
-  const notes = await mapTogether([...byTopic], async ([topic, parts]) => {
+  const notes = await mapConcurrently([...byTopic], async ([topic, parts]) => {
     try {
       const list = await queueListOf(cluster, topic)
       if (list === undefined) {
@@ -85,10 +85,10 @@ export async function keepQueueLists(cluster: Cluster, all: readonly OrderedTopi
   return notes.flat()
 }
 
-/** `broker-a:4`, also for a broker that was chosen by its address. A catalogue knows where it has placed the topic. */
+/** Builds queue list items such as `broker-a:4`. Resolves brokers selected by address, and a catalogue's placement. */
 async function listItems(cluster: Cluster, parts: readonly OrderedTopic[]): Promise<string[]> {
   const brokers = parts.some(({ brokerName }) => brokerName.includes(':')) ? await cluster.brokers() : []
-  const items = await mapTogether(parts, async ({ address, brokerName, queues, topic }) => {
+  const items = await mapConcurrently(parts, async ({ address, brokerName, queues, topic }) => {
     const name = brokers.find((each) => each.address === brokerName)?.brokerName ?? brokerName
     return (address && (await sharedQueuesAt(cluster, address, topic))) || [`${name}:${queues}`]
   })

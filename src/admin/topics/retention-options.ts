@@ -3,26 +3,26 @@ import { durationMsOf, sizeBytesOf } from '../../base/written/amounts.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import { type InputOf, type Option, text } from '../option.ts'
 
-/** Their values are those of the settings. A number needs its unit, because a wrong guess would delete messages. */
+/** The topic retention options. A number needs a unit, because a wrong guess would delete messages. */
 export const retentionOptions = {
-  retention: limit('time', 'how long messages are kept', durationMsOf, [
+  retention: limitOption('time', 'how long messages are kept', durationMsOf, [
     'a time such as 12h or 30d',
     'forever',
   ]),
-  retentionSize: limit('size', 'how much each queue keeps', sizeBytesOf, [
+  retentionSize: limitOption('size', 'how much each queue keeps', sizeBytesOf, [
     'a size such as 10GiB',
     'unlimited',
   ]),
 }
 
-/** The given options in the form of `--config`. */
+/** Converts the retention options to the `name=value` form of `--config`. */
 export function retentionConfig({ retention, retentionSize }: InputOf<typeof retentionOptions>): string {
   return Object.entries({ [RETENTION_MS]: retention, 'retention.bytes': retentionSize })
     .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
     .join(',')
 }
 
-function limit(
+function limitOption(
   form: string,
   about: string,
   amountOf: (text: string) => number | undefined,

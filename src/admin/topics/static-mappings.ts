@@ -4,7 +4,7 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { decodeMappedTopic, logicalOffset, routedQueues } from '../../protocol/model/queue-mapping.ts'
 import { staticNamesOf, topicAt } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 
 /** Names of the static topics of these brokers. */
 export async function staticTopicsAt(
@@ -16,7 +16,7 @@ export async function staticTopicsAt(
   return names
 }
 
-/** @throws ClientError invalidParameter if one of the numbers is given for a static topic */
+/** @throws ClientError invalidParameter if a queue count is given for a static topic */
 export async function refuseStaticQueues(
   cluster: Cluster,
   brokers: readonly { readonly address: string }[],
@@ -24,7 +24,7 @@ export async function refuseStaticQueues(
 ): Promise<void> {
   const { queues, readQueues, topic, writeQueues } = wanted
   if ((queues ?? readQueues ?? writeQueues) === undefined) return
-  const found = await mapTogether(brokers, ({ address }) => topicAt(cluster, address, topic))
+  const found = await mapConcurrently(brokers, ({ address }) => topicAt(cluster, address, topic))
   if (found.some((each) => each?.isStatic))
     throw new ClientError(
       'invalidParameter',
@@ -33,8 +33,8 @@ export async function refuseStaticQueues(
 }
 
 /**
- * Returns a function that gives a message, as the broker of this name stores it, the queue and offset that
- * clients see. They differ only in static topics.
+ * Returns a function that converts a stored message's queue and offset to those that clients see. They differ only in
+ * static topics.
  * @throws ClientError topicNotExist
  */
 export async function logicalPositions(
@@ -44,7 +44,7 @@ export async function logicalPositions(
   const { topicQueueMappingByBroker } = await cluster.client.admin.route(topic)
   const isStatic = routedQueues(topic, topicQueueMappingByBroker).length > 0
   const mappings = await Promise.all(
-    (isStatic ? await cluster.readableOf(topic) : []).map(async ({ address }) => {
+    (isStatic ? await cluster.readableBrokersOf(topic) : []).map(async ({ address }) => {
       const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_CONFIG, { topic, lo: true })
       return decodeMappedTopic(body).mapping
     }),

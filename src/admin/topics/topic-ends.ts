@@ -3,12 +3,12 @@ import { decodeTopicEnds } from '../../protocol/body/topic-ends.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { topicsOf } from '../cluster/broker-tables.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import type { Servers } from '../cluster/servers.ts'
 
 /**
- * The sum of the end offsets of each topic of a broker.
- * @param emptyMax topics without messages beyond this number may be left out
+ * Fetches, for each topic of a broker, the sum of its queues' end offsets.
+ * @param emptyMax empty topics beyond this number may be omitted
  */
 export async function topicEndsAt(
   servers: Servers,
@@ -18,10 +18,12 @@ export async function topicEndsAt(
   try {
     return await endsInPages(servers, address, emptyMax)
   } catch (error) {
-    // RocketMQ needs one request for each topic
+    // RocketMQ lacks the bulk request, so fall back to one request per topic.
     if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
     const topics = [...(await topicsOf(servers, address)).keys()]
-    return new Map(await mapTogether(topics, async (topic) => [topic, await endOf(servers, address, topic)]))
+    return new Map(
+      await mapConcurrently(topics, async (topic) => [topic, await endOf(servers, address, topic)]),
+    )
   }
 }
 
@@ -46,7 +48,7 @@ async function endOf(servers: Servers, address: string, topic: string): Promise<
     const { body } = await servers.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
     return [...decodeTopicStats(body).offsetTable.values()].reduce((sum, { maxOffset }) => sum + maxOffset, 0)
   } catch (error) {
-    // the topic was deleted meanwhile
+    // The topic was deleted in the meantime.
     if (error instanceof ClientError && error.code === 'topicNotExist') return 0
     throw error
   }

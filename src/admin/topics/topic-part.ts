@@ -6,31 +6,31 @@ import { allowMissingTopic, type Cluster } from '../cluster/cluster.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { queueListOf } from './queue-lists.ts'
 
-/** A broker reports a deletion to its NameServers at once. */
+/** How long to wait for a deletion to show in the route. A broker reports it to its NameServers at once. */
 const ROUTE_WAIT_MS_MAX = 3000
 const POLL_MS = 100
 
-/** The queues that one of several brokers has of a topic. */
+/** One broker's part of a topic that is spread over several brokers. */
 export interface TopicPart {
   readonly topic: string
   readonly brokerName: string
-  /** The other brokers of its route. */
+  /** The names of the other brokers in the topic's route. */
   readonly others: readonly string[]
   /** The fixed queue list of the whole topic. */
   readonly queueList: string | undefined
 }
 
-/** Undefined if the topic has no route. */
+/** Fetches a topic's route. Undefined if it has none. */
 export function routeOf(cluster: Cluster, topic: string): Promise<TopicRouteData | undefined> {
   return cluster.client.admin.route(topic).catch(allowMissingTopic)
 }
 
 /**
- * Returns the part of a topic that is to be deleted. Undefined if no other broker has the topic.
+ * Returns one broker's part of a topic, for deletion. Undefined if no other broker has the topic.
  * @param broker a name or an address
  * @throws ClientError invalidParameter if the topic is static
  */
-export async function partOf(
+export async function topicPartOf(
   cluster: Cluster,
   topic: string,
   broker: string,
@@ -47,8 +47,8 @@ export async function partOf(
   return { topic, brokerName, others, queueList: await queueListOf(cluster, topic) }
 }
 
-/** Returns notes about what still sends clients to a deleted part. No request removes one broker from a route. */
-export async function leftoversOf(context: VerbContext, part: TopicPart): Promise<string[]> {
+/** Returns notes on what still directs clients to a deleted topic part. No request removes one broker from a route. */
+export async function staleRouteNotes(context: VerbContext, part: TopicPart): Promise<string[]> {
   const { brokerName, others, queueList, topic } = part
   const notes: string[] = []
   if (await staysInRoute(context, part))

@@ -13,7 +13,7 @@ import { partitionsAt } from '../cluster/topic-partitions.ts'
 import { propertyPairs } from '../formats/message-fields.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
 
-/** A new value for a setting of a protocol. An empty one restores the default. */
+/** A new value for a protocol-specific topic setting. An empty value restores the default. */
 interface SettingChange {
   readonly dialect: Dialect
   readonly name: string
@@ -21,8 +21,8 @@ interface SettingChange {
 }
 
 /**
- * The settings of a topic, by their names in `ternmq diff`.
- * @param offered dialects whose usual settings are listed also if they have no value
+ * Lists a topic's settings under the names that `ternmq diff` uses.
+ * @param offered dialects whose common settings are listed even if unset
  */
 export function settingRows(
   config: TopicConfig,
@@ -52,12 +52,12 @@ export function settingRows(
 }
 
 function noteCell({ topicSettings }: Dialect, name: string, value: string | undefined): { note?: string } {
-  const note = value && topicSettings?.noteOf?.(name, value)
+  const note = value && topicSettings?.caveatOf?.(name, value)
   return note ? { note } : {}
 }
 
 /** Warns once of each setting whose new value is not fully honoured. */
-export function warnOfNotes({ warn }: VerbContext, changes: readonly SettingChange[]): void {
+export function warnOfUnhonouredSettings({ warn }: VerbContext, changes: readonly SettingChange[]): void {
   const sentences = changes.flatMap(({ dialect, name, value }) => {
     const { note } = noteCell(dialect, name, value)
     return note ? `${name} ${note}.` : []
@@ -65,9 +65,7 @@ export function warnOfNotes({ warn }: VerbContext, changes: readonly SettingChan
   for (const sentence of new Set(sentences)) warn(sentence)
 }
 
-/**
- * The new values in a topic's entry of a cluster file, where a protocol's settings are under its prefix.
- */
+/** Extracts the setting changes from a cluster file's topic entry, where each protocol has its own prefix. */
 export function entryChanges(
   dialects: readonly Dialect[],
   { before, now }: { readonly before: object | undefined; readonly now: object | undefined },
@@ -82,7 +80,7 @@ export function entryChanges(
 }
 
 /**
- * @param config `name=value`, joined by commas. A name may have its prefix
+ * @param config comma-separated `name=value` pairs. A name may have its protocol prefix
  * @throws MqError invalidParameter
  */
 export function settingChanges(dialects: readonly Dialect[], config: string | undefined): SettingChange[] {
@@ -122,7 +120,7 @@ export async function changeSettings(
   if (changes.length === 0) return
   const found = await topicAt(cluster, address, topic, { withKafka: true })
   if (!found) throw new ClientError('topicNotExist', `topic ${topic} does not exist on ${brokerName}`)
-  // a request has only the attributes that change
+  // A request lists only the attributes that change, so start with none.
   const config: TopicConfig = { ...found.config, attributes: new Map() }
   for (const { dialect, name, value } of changes) {
     const present = dialect.topicSettings?.of(config)
@@ -158,14 +156,14 @@ export async function warnIfStillUploaded(
       )
 }
 
-/** Warns if the name or the settings of a topic are those of a protocol whose clients cannot use it on these brokers. */
+/** Warns if a topic's name or settings belong to a protocol whose clients cannot use it across these brokers. */
 export async function warnIfSpread(
   { cluster, spelling, warn }: VerbContext,
   { changes, topic }: { readonly topic: string; readonly changes: readonly SettingChange[] },
   brokers: readonly object[],
   address: string | undefined,
 ): Promise<void> {
-  const dialect = changes[0]?.dialect ?? spelling.dialectOf('topic', spelling.known(topic))
+  const dialect = changes[0]?.dialect ?? spelling.dialectOf('topic', spelling.cachedShownName(topic))
   if (
     dialect?.numbersPartitions &&
     brokers.length > 1 &&

@@ -3,14 +3,14 @@ import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import { allowMissingTopic, type BrokerAddress, type Cluster } from '../cluster/cluster.ts'
-import { mapTogether, putInParts } from '../cluster/many-requests.ts'
+import { mapConcurrently, putInParts } from '../cluster/many-requests.ts'
 import { consumeStatsOf } from '../groups/group-progress.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 
 /** Messages in the queues of a topic from a given queue id on. */
-interface Stored {
+interface StoredMessageCount {
   readonly messages: number
-  /** Highest id of a queue with messages, plus 1. */
+  /** The highest id of a queue that has messages, plus 1. */
   readonly end: number
 }
 
@@ -18,12 +18,12 @@ interface Stored {
  * Counts the messages of one broker in queues from `queueId` on. Queues that can no longer be read
  * count as empty.
  */
-async function storedFrom(
+async function countStoredFrom(
   cluster: Cluster,
   address: string,
   { topic, queueId }: { readonly topic: string; readonly queueId: number },
-): Promise<Stored> {
-  // maybe only other groups of its catalogue have the topic
+): Promise<StoredMessageCount> {
+  // Allow a missing topic: perhaps only other broker groups of the catalogue have it.
   const stats = await cluster
     .broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
     .catch(allowMissingTopic)
@@ -37,8 +37,8 @@ async function storedFrom(
 }
 
 /**
- * Counts the messages that at least one group has not read. All, if there is no group.
- * @param stored number of messages
+ * Counts the messages that at least one group has not read. Counts all if there is no group.
+ * @param stored the number of stored messages
  */
 async function unreadOf(
   stored: number,
@@ -46,7 +46,7 @@ async function unreadOf(
   { address, topic, queueId }: { readonly address: string; readonly topic: string; readonly queueId: number },
 ): Promise<number> {
   if (stored === 0) return 0
-  const lags = await mapTogether(await groupsOfTopic(cluster, address, topic), async (consumerGroup) => {
+  const lags = await mapConcurrently(await groupsOfTopic(cluster, address, topic), async (consumerGroup) => {
     const stats = await consumeStatsOf(cluster, address, { consumerGroup, topic })
     const queues = [...(stats?.offsetTable ?? [])].filter(([queue]) => queue.queueId >= queueId)
     return queues.reduce((sum, [, each]) => sum + each.brokerOffset - each.consumerOffset, 0)
@@ -73,7 +73,7 @@ export async function reduceReadQueues(
 ): Promise<string[]> {
   const { after, before, isExplicit, put, topic } = change
   const place = { topic, queueId: after }
-  const { end, messages: stored } = await storedFrom(cluster, address, place)
+  const { end, messages: stored } = await countStoredFrom(cluster, address, place)
   const unread = await unreadOf(stored, cluster, { address, ...place })
   await put(after)
   if (stored === 0) return []
@@ -84,7 +84,7 @@ export async function reduceReadQueues(
   if (unread === 0)
     return [`${which} on ${brokerName} ${have} ${stored} messages, which all groups have read. ${later}`]
   const found = `${which} on ${brokerName} still ${have} ${unread} unread messages`
-  if ((await storedFrom(cluster, address, place)).messages > 0)
+  if ((await countStoredFrom(cluster, address, place)).messages > 0)
     return [`${found}, which consumers can read until all groups have done so. ${later}`]
   if (isExplicit)
     return [`${found}, which no consumer gets any more. To open the queues again: ${command(end)}`]
@@ -94,11 +94,11 @@ export async function reduceReadQueues(
   ]
 }
 
-/** Topics for a broker, and those that it has. */
+/** The topic configs to send to a broker, and the ones that it already has. */
 interface TopicChanges {
   readonly configs: readonly TopicConfig[]
   readonly known: ReadonlyMap<string, TopicConfig>
-  /** See `putInParts`. */
+  /** Whether the broker has already validated the list, so that it can be sent in several requests. */
   readonly isChecked?: boolean
 }
 
@@ -117,7 +117,7 @@ export async function putTopics(
   const others = configs.filter((config) => config.readQueueNums >= before(config))
   await putInParts(others, encodeTopicConfigList, put, isChecked)
   const reduced = configs.filter((config) => config.readQueueNums < before(config))
-  const notes = await mapTogether(reduced, async (config) => {
+  const notes = await mapConcurrently(reduced, async (config) => {
     const { readQueueNums: after, topicName: topic } = config
     const change = { topic, before: before(config), after, isExplicit: false }
     const found = await reduceReadQueues(cluster, master, {

@@ -5,11 +5,11 @@ import { hashedUsersAt } from '../cluster-file/acl-file.ts'
 import { namesOf } from '../output/rows.ts'
 import type { VerbContext } from '../verb.ts'
 import { mayBeRepeated } from './repeated-change.ts'
-import { type UserPlaces, UserServers } from './user-servers.ts'
+import { type UserServerChoice, UserServers } from './user-servers.ts'
 
-/** Remarks of RocketMQ and TernMQ, which have no response codes of their own. */
-export const HAS_USER = /the user is existed/i
-export const LACKS_USER = /the (user|acl|subject of \S+) is not exist/i
+/** Patterns for the "user exists" and "user is missing" errors, which have no response codes of their own. */
+export const USER_EXISTS_ERROR = /the user is existed/i
+export const USER_MISSING_ERROR = /the (user|acl|subject of \S+) is not exist/i
 
 /** A change of users or policies. */
 interface UserChange {
@@ -17,43 +17,43 @@ interface UserChange {
   readonly username?: string
   /** Whether a server without the user needs no change. */
   readonly isRemoval?: boolean
-  /** @returns false if the server had nothing to change */
-  make(server: BrokerAddress, isMaster: boolean, servers: UserServers): Promise<boolean>
+  /** Applies the change on one server. Returns false if there was nothing to change. */
+  applyTo(server: BrokerAddress, isMaster: boolean, servers: UserServers): Promise<boolean>
 }
 
 /**
- * Makes a change on each server that has users, also after one has failed, and waits for the slaves that copy them.
+ * Applies a change on every server that has users, even if one fails, and waits for the slaves to replicate it.
  * @returns the names of the changed servers, and the number of masters among them
  * @throws MqError refused with the missed servers; the ClientError of the first server if all refuse alike
  */
 export async function changeUsers(
   context: VerbContext,
-  places: UserPlaces,
-  { isRemoval, make, username = '' }: UserChange,
+  places: UserServerChoice,
+  { isRemoval, applyTo, username = '' }: UserChange,
 ): Promise<{ readonly names: string; readonly brokers: number }> {
   const servers = await UserServers.of(context, places)
-  const kept = servers.others.filter((server) => servers.isForeign(server, username))
+  const kept = servers.slavesAndNamesrvs.filter((server) => servers.isForeign(server, username))
   if (kept.length > 0)
     context.warn(
       `user ${username} stays unchanged on ${namesOf(kept)}, as another cluster may need it. --with-namesrv changes it there too`,
     )
-  const all = [...servers.masters, ...servers.others.filter((server) => !kept.includes(server))]
+  const all = [...servers.masters, ...servers.slavesAndNamesrvs.filter((server) => !kept.includes(server))]
   const { changed, errors } = await tryEach(all, (server) =>
-    make(server, servers.masters.includes(server), servers),
+    applyTo(server, servers.masters.includes(server), servers),
   )
-  if (changed.length === 0) await servers.missThoseDiffering(username)
+  if (changed.length === 0) await servers.markDifferingAsMissed(username)
   const refusal = errors.size === all.length ? commonRefusal([...errors.values()], servers) : undefined
-  if (refusal && !(HAS_USER.test(refusal.message) && (await mayBeRepeated(context.cluster, places))))
+  if (refusal && !(USER_EXISTS_ERROR.test(refusal.message) && (await mayBeRepeated(context.cluster, places))))
     throw refusal
   for (const [server, error] of errors)
-    if (HAS_USER.test(error.message))
+    if (USER_EXISTS_ERROR.test(error.message))
       context.warn(
         `${server.brokerName} has this user already, and keeps its password and type. To make them the same, use ternmq acl update-user`,
       )
-    else if (!LACKS_USER.test(error.message)) servers.fail(server, error)
-    // a user with only hashes stays within its broker name
+    else if (!USER_MISSING_ERROR.test(error.message)) servers.recordFailure(server, error)
+    // A user with only password hashes is not copied outside its broker group, so other servers may lack it.
     else if (!isRemoval && !(await hashedUsersAt(context.cluster, changed)).has(username))
-      servers.miss(server.brokerName, 'it lacks the user, which ternmq acl create-user adds')
+      servers.markMissed(server.brokerName, 'it lacks the user, which ternmq acl create-user adds')
   await servers.awaitSlaves()
   const failure = servers.failure(changed)
   if (failure !== undefined) throw new MqError('refused', failure)
@@ -76,12 +76,12 @@ async function tryEach(
   return { changed, errors }
 }
 
-/** The first error, if the errors show a mistake in the change and not in a server. */
+/** Returns the first error if the errors show that the change is wrong, rather than a server. */
 function commonRefusal(errors: readonly ClientError[], servers: UserServers): ClientError | undefined {
   const isAboutUser = ({ message }: ClientError): boolean =>
-    HAS_USER.test(message) || LACKS_USER.test(message)
+    USER_EXISTS_ERROR.test(message) || USER_MISSING_ERROR.test(message)
   const [first, ...rest] = errors
-  // a missed server may differ in its users
+  // A server that was not reached may have different users, so a user error is not conclusive.
   if (!first || (isAboutUser(first) && servers.hasMissed)) return undefined
   if (first.retriable) return undefined
   const isAlike = (error: ClientError): boolean =>

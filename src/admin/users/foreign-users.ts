@@ -1,17 +1,17 @@
 import { ClientError } from '../../client/client-error.ts'
 import { type BrokerAddress, type Cluster, isMaster, slavesWithoutMaster } from '../cluster/cluster.ts'
-import { heldAcl } from '../cluster-file/acl-file.ts'
+import { fetchAcl } from '../cluster-file/acl-file.ts'
 
 /**
- * The users of a NameServer that another cluster may need: all except those that only the brokers of `name` have.
- * Empty if no other cluster is registered.
+ * Lists the NameServer users that another cluster may need: all except those that only the brokers of cluster `name`
+ * have. Empty if no other cluster is registered.
  * @throws ClientError if the NameServer fails
  */
 export async function foreignUsers(cluster: Cluster, namesrv: string, name: string): Promise<string[]> {
   const brokers = await cluster.brokers()
   if (brokers.every((each) => each.cluster === name)) return []
   const namesAt = async (address: string): Promise<string[]> =>
-    Object.keys((await heldAcl(cluster, address))?.users ?? {})
+    Object.keys((await fetchAcl(cluster, address))?.users ?? {})
   const all = await namesAt(namesrv)
   const namesOrAll = ({ address }: BrokerAddress): Promise<string[]> =>
     namesAt(address).catch((error: unknown) => {

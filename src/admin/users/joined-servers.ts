@@ -1,19 +1,19 @@
 import { USERS } from '../../protocol/catalogue/access-kinds.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
-import type { FollowerState, Overview } from '../../protocol/catalogue/overview.ts'
+import type { CatalogueOverview, FollowerState } from '../../protocol/catalogue/overview.ts'
 import { type BrokerAddress, type BrokerChoice, isMaster } from '../cluster/cluster.ts'
 import { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import type { VerbContext } from '../verb.ts'
 
-/** The brokers that get a change of users, policies, quotas or devices from their catalogue. */
+/** The brokers that share one catalogue, from which they get changes to users, policies, quotas and devices. */
 export class JoinedServers {
-  /** The master that takes the change for all. It has the names of all running groups. */
+  /** The master that is sent the change on behalf of all. Its `brokerName` lists all running groups. */
   readonly master: BrokerAddress
   readonly running: readonly string[]
   readonly #reader: CatalogueReader
-  readonly #overview: Overview
+  readonly #overview: CatalogueOverview
 
-  private constructor(master: BrokerAddress, reader: CatalogueReader, overview: Overview) {
+  private constructor(master: BrokerAddress, reader: CatalogueReader, overview: CatalogueOverview) {
     this.running = overview.groups.flatMap(({ liveness, name }) => (liveness === 'live' ? name : []))
     this.master = { ...master, brokerName: this.running.join(', ') || master.brokerName }
     this.#reader = reader
@@ -21,11 +21,11 @@ export class JoinedServers {
   }
 
   /**
-   * Returns one for each catalogue of the chosen masters, and warns of the groups that are down.
+   * Returns one instance per catalogue of the selected masters, and warns of broker groups that are down.
    * @throws ClientError
    */
   static async of({ cluster, warn }: VerbContext, choice: BrokerChoice): Promise<JoinedServers[]> {
-    const masters = (await cluster.chosen(choice)).filter(isMaster)
+    const masters = (await cluster.selectedBrokers(choice)).filter(isMaster)
     const found: JoinedServers[] = []
     for (const name of new Set(masters.map((each) => each.cluster))) {
       const reader = await CatalogueReader.find(cluster, {
@@ -43,7 +43,7 @@ export class JoinedServers {
       found.push(new JoinedServers(master, reader, overview))
       if (choice.broker !== undefined && overview.groups.length > 1)
         warn(`${choice.broker} is in a catalogue, so changes apply to all brokers of ${status.clusterName}`)
-      for (const { liveness, name: server } of stoppedIn(overview))
+      for (const { liveness, name: server } of stoppedServers(overview))
         warn(`${server} is ${liveness}, and gets changes before it serves clients again`)
     }
     return found
@@ -53,8 +53,8 @@ export class JoinedServers {
     return this.#overview.clusterId
   }
 
-  /** The servers that may be running without an earlier change. */
-  get behind(): string[] {
+  /** Names the unreachable servers that may be running without an earlier catalogue change. */
+  get laggingServers(): string[] {
     const { revision } = this.#overview
     return serversIn(this.#overview).flatMap(({ applied, liveness, name }) =>
       liveness === 'unreachable' && applied < revision ? name : [],
@@ -65,8 +65,8 @@ export class JoinedServers {
     return this.#overview.watchers.some(({ address }) => address !== '')
   }
 
-  /** The groups that have kept their own version of a user. */
-  async disputing(username: string): Promise<readonly string[]> {
+  /** Names the broker groups that have kept their own, conflicting version of a user. */
+  async groupsDisputingUser(username: string): Promise<readonly string[]> {
     return (await this.#reader.all(DISPUTES)).get(disputeKey(USERS.name, username))?.groups ?? []
   }
 
@@ -78,18 +78,18 @@ export class JoinedServers {
   }
 }
 
-/** Watchers without an address have no users. */
-function serversIn({ groups, watchers }: Overview): FollowerState[] {
+/** Lists the servers that follow a catalogue and have users. Watchers without an address have none. */
+function serversIn({ groups, watchers }: CatalogueOverview): FollowerState[] {
   return [...groups, ...watchers.filter(({ address }) => address !== '')]
 }
 
-function stoppedIn(overview: Overview): FollowerState[] {
-  // without the keeper, the change fails
+function stoppedServers(overview: CatalogueOverview): FollowerState[] {
+  // If the keeper is down, the change fails anyway, so list nothing.
   const all = overview.problem === '' ? serversIn(overview) : []
   return all.filter(({ liveness }) => liveness === 'down' || liveness === 'waiting')
 }
 
-/** Replaces the masters of each catalogue by one. */
+/** Reduces a list of masters to one per catalogue. */
 export function oncePerCatalogue(
   masters: readonly BrokerAddress[],
   joined: readonly JoinedServers[],

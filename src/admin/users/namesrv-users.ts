@@ -11,8 +11,8 @@ export async function namesrvHasUsers(cluster: Cluster, address: string): Promis
 }
 
 /**
- * The NameServers that have users of their own. A user whom they do not know gets no routes.
- * @param onFailure called for each NameServer that is silent or refuses
+ * Lists the NameServers that have their own users. A user whom they do not know gets no routes.
+ * @param onFailure called for each NameServer that does not respond or refuses
  */
 export async function namesrvsWithUsers(
   cluster: Cluster,

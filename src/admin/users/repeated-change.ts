@@ -10,21 +10,23 @@ import { namesrvHasUsers } from './namesrv-users.ts'
  */
 export async function mayBeRepeated(cluster: Cluster, { broker }: BrokerChoice): Promise<boolean> {
   if (!broker?.includes(':')) return false
-  const registered = await cluster.brokers().catch(unlessFailed)
+  const registered = await cluster.brokers().catch(ignoreLookupFailure)
   const known = registered?.find(({ address }) => address === broker)
-  return known ? !isMaster(known) : (await namesrvHasUsers(cluster, broker).catch(unlessFailed)) === true
+  return known
+    ? !isMaster(known)
+    : (await namesrvHasUsers(cluster, broker).catch(ignoreLookupFailure)) === true
 }
 
 /**
- * The result of a removal that has found nothing.
- * @throws NothingDeletedError unless the removal may be a repeated one
+ * Builds the result of a removal that found nothing to remove.
+ * @throws NothingDeletedError unless the removal may be a repeat
  */
 export async function nothingRemoved(cluster: Cluster, choice: BrokerChoice, text: string): Promise<Output> {
   if (!(await mayBeRepeated(cluster, choice))) throw new NothingDeletedError('notFound', text)
   return done(nothingDeletedText(text), { brokers: 0, isMissing: true })
 }
 
-/** If the role of a server stays unknown, the command reports the error of the change itself. */
-function unlessFailed(error: unknown): undefined {
+/** Ignores a failed role lookup, so that the command reports the error of the change itself. */
+function ignoreLookupFailure(error: unknown): undefined {
   if (!(error instanceof ClientError)) throw error
 }

@@ -1,8 +1,8 @@
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { heldAcl } from '../cluster-file/acl-file.ts'
+import { fetchAcl } from '../cluster-file/acl-file.ts'
 
-/** Whether a server copies the users of its master, and its catalogues. Releases before 0.12.0 state nothing. */
+/** Asks whether a server replicates its master's users, and which catalogues it follows. Unreported before 0.12.0. */
 export async function userSourcesOf(
   cluster: Cluster,
   address: string,
@@ -19,19 +19,19 @@ export async function hasCopiedUsers(cluster: Cluster, master: string, slave: st
   const readBoth = (
     read: (address: string) => Promise<string | undefined>,
   ): Promise<(string | undefined)[]> =>
-    Promise.all([master, slave].map((address) => read(address).catch(asState)))
+    Promise.all([master, slave].map((address) => read(address).catch(denialAsState)))
   const digests = await readBoth(
     async (address) => (await cluster.broker(address, RequestCode.AUTH_LIST_USER)).extFields.usersDigest,
   )
-  // releases before 0.12.0 have no digest, and their lists do not show a new password
+  // Releases before 0.12.0 have no digest, so compare the user lists, although these do not show a new password.
   const [original, copy] = digests.includes(undefined)
-    ? await readBoth(async (address) => JSON.stringify(await heldAcl(cluster, address)))
+    ? await readBoth(async (address) => JSON.stringify(await fetchAcl(cluster, address)))
     : digests
   return original === copy
 }
 
-/** If the change locks the caller out, a slave has it as soon as it refuses the caller too. */
-function asState(error: unknown): string {
+/** Treats a denial as a state to compare: if a change locks the caller out, a slave has it once it denies too. */
+function denialAsState(error: unknown): string {
   if (isForbidden(error)) return 'refused'
   throw error
 }

@@ -3,14 +3,18 @@ import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 
-/** A user or its permissions, for another broker. */
-export interface Copied {
+/** A user or its permissions, read from one broker to be copied to another. */
+export interface CopiedEntry {
   readonly fields: JsonFields
   readonly lacksSecret: boolean
 }
 
-/** TernMQ has no secrets in its list of users. It may return one with a single user. */
-export async function withSecret(cluster: Cluster, address: string, listed: JsonFields): Promise<Copied> {
+/** Fetches a user's secret. TernMQ omits secrets from user lists, but may return one for a single user. */
+export async function withSecret(
+  cluster: Cluster,
+  address: string,
+  listed: JsonFields,
+): Promise<CopiedEntry> {
   if (listed.has('password')) return { fields: listed, lacksSecret: false }
   const username = listed.text('username', '')
   const { body } = await cluster.broker(address, RequestCode.AUTH_GET_USER, { username })

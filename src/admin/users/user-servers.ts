@@ -29,27 +29,29 @@ export const userOptions = {
 }
 
 /** Selects the servers on which users or policies are changed. */
-export interface UserPlaces extends BrokerChoice {
-  /** Default: NameServers are changed, except for the users that another cluster may need. */
+export interface UserServerChoice extends BrokerChoice {
+  /** Whether to change NameServers too. Default: yes, except for the users that another cluster may need. */
   readonly withNamesrv: boolean | undefined
   readonly expect?: string | undefined
 }
 
 /** The servers that a change of users or policies must reach, and those that it has missed. */
 export class UserServers {
-  /** One of them stands for all brokers of its catalogue. */
+  /** The masters to send the change to. One master represents all brokers of its catalogue. */
   readonly masters: readonly BrokerAddress[]
-  /** All of them. The represented ones come first, because a change of users can lock the caller out of them. */
+  /**
+   * All selected masters. Those represented by another come first, as a user change can lock the caller out of them.
+   */
   readonly chosenMasters: readonly BrokerAddress[]
   readonly #joined: readonly JoinedServers[]
   readonly #context: VerbContext
   /** Each slave with the address of its master. */
   readonly #slaves = new Map<BrokerAddress, string>()
-  readonly #copying = new Set<BrokerAddress>()
+  readonly #replicatingSlaves = new Set<BrokerAddress>()
   /** The NameServers that get the change from a catalogue. */
-  readonly #following: BrokerAddress[] = []
+  readonly #catalogueNamesrvs: BrokerAddress[] = []
   readonly #misses: string[] = []
-  /** Each NameServer with the users that must stay as they are. */
+  /** Maps each NameServer to the users that must not be changed there. */
   readonly #namesrvs = new Map<BrokerAddress, ReadonlySet<string>>()
 
   private constructor(
@@ -66,18 +68,20 @@ export class UserServers {
   }
 
   /**
-   * Must be called before the change, which may replace the caller's own secret.
+   * Finds the servers. Call it before the change, which may replace the caller's own secret.
    * @throws ClientError notFound if no selected broker has a master
    */
-  static async of(context: VerbContext, places: UserPlaces): Promise<UserServers> {
+  static async of(context: VerbContext, places: UserServerChoice): Promise<UserServers> {
     const { cluster } = context
-    const chosen = await cluster.chosen(places)
+    const chosen = await cluster.selectedBrokers(places)
     const masters = chosen.some(isMaster) ? chosen.filter(isMaster) : await cluster.masters(places)
     const joined = await JoinedServers.of(context, places)
     const servers = new UserServers(context, masters, joined)
     for (const slave of slavesWithoutMaster(chosen))
-      if (!joined.some((each) => each.has(slave))) servers.miss(slave.brokerName, 'it has no running master')
-    for (const text of missingBrokers(chosen, places.expect ?? '')) servers.miss('an expected broker', text)
+      if (!joined.some((each) => each.has(slave)))
+        servers.markMissed(slave.brokerName, 'it has no running master')
+    for (const text of missingBrokers(chosen, places.expect ?? ''))
+      servers.markMissed('an expected broker', text)
     for (const master of masters) await servers.#findSlaves(master, chosen)
     if (places.withNamesrv !== false && places.broker === undefined)
       await servers.#findNamesrvs(places.withNamesrv ? undefined : places.cluster)
@@ -85,48 +89,50 @@ export class UserServers {
   }
 
   /** The slaves and NameServers that have users of their own. */
-  get others(): BrokerAddress[] {
-    return [...this.#slaves.keys(), ...this.#namesrvs.keys()].filter((server) => !this.#copying.has(server))
+  get slavesAndNamesrvs(): BrokerAddress[] {
+    return [...this.#slaves.keys(), ...this.#namesrvs.keys()].filter(
+      (server) => !this.#replicatingSlaves.has(server),
+    )
   }
 
-  /** Whether a master gets the change from another one. */
+  /** Whether a master gets the change through the catalogue, from another master. */
   isRepresented({ address }: BrokerAddress): boolean {
     return !this.masters.some((each) => each.address === address)
   }
 
-  /** The names of these servers, and of the NameServers that follow them. */
+  /** Joins the names of these servers and of the NameServers that follow their catalogue. */
   namesWith(changed: readonly BrokerAddress[]): string {
     const isShared = this.#joined.some(({ master }) => changed.includes(master))
-    return namesOf(isShared ? [...changed, ...this.#following] : changed)
+    return namesOf(isShared ? [...changed, ...this.#catalogueNamesrvs] : changed)
   }
 
-  /** How many groups these servers stand for. */
+  /** Counts the broker groups that these servers represent. */
   groupsAmong(servers: readonly BrokerAddress[]): number {
     const sizeOf = (server: BrokerAddress): number =>
       this.#joined.find(({ master }) => master === server)?.running.length || 1
     return servers.reduce((sum, each) => sum + (this.masters.includes(each) ? sizeOf(each) : 0), 0)
   }
 
-  /** For a command that has found nothing to change: it may repeat one that has not reached all servers. */
-  missThoseBehind(): void {
+  /** Marks lagging servers as missed. Used when nothing needed changing, as an earlier run may not have reached all. */
+  markLaggingAsMissed(): void {
     if (this.hasMissed) return
-    for (const name of this.#joined.flatMap(({ behind }) => behind))
-      this.miss(name, 'it is unreachable, and lacks earlier changes')
+    for (const name of this.#joined.flatMap(({ laggingServers }) => laggingServers))
+      this.markMissed(name, 'it is unreachable, and lacks earlier changes')
   }
 
-  /** Like `missThoseBehind`. Also, a group with its own version of the user can have what the asked broker lacks. */
-  async missThoseDiffering(username: string): Promise<void> {
-    this.missThoseBehind()
+  /** Like `markLaggingAsMissed`, and also marks groups that have their own, conflicting version of the user. */
+  async markDifferingAsMissed(username: string): Promise<void> {
+    this.markLaggingAsMissed()
     for (const joined of this.#joined)
-      await this.#ask(joined.master, async () => {
-        for (const name of await joined.disputing(username))
-          this.miss(name, 'it has its own version of the user: run ternmq cluster resolve')
+      await this.#runOrMarkMissed(joined.master, async () => {
+        for (const name of await joined.groupsDisputingUser(username))
+          this.markMissed(name, 'it has its own version of the user: run ternmq cluster resolve')
       })
   }
 
-  /** Whether a group that this server stands for has its own version of a user. */
+  /** Whether a broker group that this server represents has its own, conflicting version of a user. */
   async isDisputedAt(server: BrokerAddress, username: string): Promise<boolean> {
-    const groups = await this.#joined.find(({ master }) => master === server)?.disputing(username)
+    const groups = await this.#joined.find(({ master }) => master === server)?.groupsDisputingUser(username)
     return groups !== undefined && groups.length > 0
   }
 
@@ -143,26 +149,26 @@ export class UserServers {
     return this.#misses.length > 0
   }
 
-  miss(name: string, reason: string): void {
+  markMissed(name: string, reason: string): void {
     this.#misses.push(`${name} (${reason})`)
   }
 
-  /** Notes the error of a change. It is no miss if a slave has ignored the change because it copies its users. */
-  fail(server: BrokerAddress, error: Error): void {
+  /** Records a failed change. A slave that ignored it because it replicates its users does not count as missed. */
+  recordFailure(server: BrokerAddress, error: Error): void {
     const isIgnored = error instanceof ClientError && error.code === 'notMaster'
-    // a NameServer can have begun to follow the catalogue during the command
+    // A NameServer may have started to follow the catalogue during the command.
     if (isIgnored && (this.#slaves.has(server) || (this.isNamesrv(server) && this.#joined.length > 0)))
-      this.#copying.add(server)
-    else this.miss(server.brokerName, error.message)
+      this.#replicatingSlaves.add(server)
+    else this.markMissed(server.brokerName, error.message)
   }
 
-  /** Waits until the slaves have copied the change. Those that have not are missed. */
+  /** Waits until the slaves have replicated the change. Those that have not are marked as missed. */
   async awaitSlaves(): Promise<void> {
     const { clock, cluster, signal } = this.#context
     const untilMs = clock.monoMs() + COPY_MS_MAX
     for (const [slave, master] of this.#slaves)
-      if (this.#copying.has(slave))
-        await this.#ask(slave, async () => {
+      if (this.#replicatingSlaves.has(slave))
+        await this.#runOrMarkMissed(slave, async () => {
           while (!(await hasCopiedUsers(cluster, master, slave.address))) {
             if (signal.aborted || clock.monoMs() > untilMs)
               throw new ClientError('timeout', 'it has not copied the users of its master')
@@ -171,12 +177,12 @@ export class UserServers {
         })
   }
 
-  /** The missed servers, each with its reason. */
+  /** Lists the servers that the change did not reach, each with the reason. */
   get missedText(): string {
     return this.#misses.join(', ')
   }
 
-  /** The text of the error. Undefined if no server was missed. */
+  /** Builds the error text about missed servers. Undefined if none was missed. */
   failure(changed: readonly BrokerAddress[]): string | undefined {
     if (!this.hasMissed) return undefined
     const made = changed.length > 0 ? `It was made on ${namesOf(changed)}.` : 'No server has confirmed it.'
@@ -188,14 +194,14 @@ export class UserServers {
     const replicas = chosen.filter(
       (each) => !isMaster(each) && each.brokerName === master.brokerName && each.cluster === master.cluster,
     )
-    // a leader responds after its group has committed the change
+    // A Raft leader responds only after its group has committed the change, so there are no slaves to wait for.
     if (replicas.length === 0 || (await reportOf(cluster, clock, master)).status?.raft) return
     for (const replica of replicas) {
       const slave = { ...replica, brokerName: `${replica.brokerName} at ${replica.address}` }
-      await this.#ask(slave, async () => {
+      await this.#runOrMarkMissed(slave, async () => {
         const { clusterIds, isCopy } = await userSourcesOf(cluster, slave.address)
         if (this.#isFollowing(clusterIds)) return
-        if (isCopy) this.#copying.add(slave)
+        if (isCopy) this.#replicatingSlaves.add(slave)
         this.#slaves.set(slave, master.address)
       })
     }
@@ -205,19 +211,19 @@ export class UserServers {
     const { cluster, warn } = this.#context
     const failures = new Map<string, string>()
     const found = await namesrvsWithUsers(cluster, (name, { message }) => failures.set(name, message))
-    // otherwise each change would fail while one machine of a group is down, together with its NameServer
+    // Only warn, or every change would fail while one machine of a group is down together with its NameServer.
     const othersHaveNone = found.length === 0 && failures.size < cluster.client.admin.namesrvAddresses.length
     for (const [name, reason] of failures)
       if (othersHaveNone || this.#joined.some((each) => each.hasNamesrvs))
         warn(`${name} was left out: ${reason}`)
-      else this.miss(name, reason)
+      else this.markMissed(name, reason)
     for (const server of found)
-      await this.#ask(server, async () => {
+      await this.#runOrMarkMissed(server, async () => {
         if (
           this.#joined.length > 0 &&
           this.#isFollowing((await userSourcesOf(cluster, server.address)).clusterIds)
         ) {
-          this.#following.push(server)
+          this.#catalogueNamesrvs.push(server)
           return
         }
         const foreign =
@@ -230,14 +236,14 @@ export class UserServers {
     return this.#joined.some(({ clusterId }) => clusterIds.includes(clusterId))
   }
 
-  async #ask({ brokerName }: BrokerAddress, ask: () => Promise<void>): Promise<void> {
+  async #runOrMarkMissed({ brokerName }: BrokerAddress, ask: () => Promise<void>): Promise<void> {
     try {
       await ask()
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      // such a broker gets the change before it serves
+      // A broker that waits for the catalogue gets the change before it serves, so it is not missed.
       if (this.#joined.length === 0 || !error.message.includes(WAITS_FOR_CATALOGUE))
-        this.miss(brokerName, error.message)
+        this.markMissed(brokerName, error.message)
     }
   }
 }

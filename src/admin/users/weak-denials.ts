@@ -13,16 +13,16 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 
-/** A Deny that denies less than its author may expect. */
+/** An ACL Deny policy that blocks less than its author may expect. */
 interface WeakDenial {
   readonly finding: string
   readonly todo: string
-  /** Resources of the policies that cause it. */
+  /** The resources of the policies that weaken the Deny. */
   readonly resources: readonly string[]
 }
 
 /**
- * Examines the policies of a server. Empty if they cannot be read: the result is only advice.
+ * Finds weak Deny policies on a server. Empty if the policies cannot be read, as the result is only advice.
  * @param subject default: all users
  */
 export async function weakDenials(
@@ -35,14 +35,14 @@ export async function weakDenials(
     const { body } = await cluster.broker(address, code, { subject })
     return objectsOf(body, 'rights')
       .map(({ whole }) => decodeAcl(whole, ''))
-      .flatMap((acl) => [...overridden(acl), ...readableByKey(acl)])
+      .flatMap((acl) => [...overriddenDenials(acl), ...readableByKey(acl)])
   } catch (error) {
     if (error instanceof MqError) return []
     throw error
   }
 }
 
-function overridden({ policies, subject }: Acl): WeakDenial[] {
+function overriddenDenials({ policies, subject }: Acl): WeakDenial[] {
   return overriddenDenies(policies).map(({ allow, deny }) => ({
     finding: `"${policyText(allow.type, allow.entry)}" takes precedence over "${policyText(deny.type, deny.entry)}" for ${subject}`,
     todo: 'remove the Allow with ternmq acl revoke',
@@ -67,7 +67,7 @@ function readableByKey({ policies, subject }: Acl): WeakDenial[] {
     }))
 }
 
-/** Tests the entry's name or prefix, from each address that the policies name. */
+/** Whether the policies allow Get on an entry's topic name or prefix, testing each source address that they name. */
 function allowsGet(policies: Policies, { resource, sourceIps }: PolicyEntry): boolean {
   if (resource.type !== 'Topic' && resource.type !== 'Any') return false
   const access = {

@@ -2,6 +2,6 @@ import { userOptions } from '../users/user-servers.ts'
 import { choice } from './topic-verbs.ts'
 
 /** Options that choose the servers of a change. */
-export const places = { ...choice, ...userOptions }
+export const serverOptions = { ...choice, ...userOptions }
 
 export const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const

@@ -5,13 +5,13 @@ import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { hashedUsersAt, objectsOf } from '../cluster-file/acl-file.ts'
-import { partsOf, required, text } from '../option.ts'
+import { required, splitCommaList, text } from '../option.ts'
 import { changeUsers } from '../users/change-users.ts'
-import { type Copied, withSecret } from '../users/user-secret.ts'
+import { type CopiedEntry, withSecret } from '../users/user-secret.ts'
 import { done, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const usersOf = text('names', 'only these users, joined by commas')
-const copied = {
+const copyOptions = {
   from: required('broker', 'broker to copy from, by name or host:port'),
   to: required('broker', 'broker to copy to, by name or host:port'),
 }
@@ -19,7 +19,7 @@ const copied = {
 const copyUsers = verb('acl', 'copy-users', {
   about: 'copy users with their secret keys from one broker to another',
   empty: 'No users match. Nothing was copied.',
-  options: { ...copied, users: usersOf },
+  options: { ...copyOptions, users: usersOf },
   positional: ['from', 'to'],
   mqadmin: {
     name: 'copyUser',
@@ -32,7 +32,7 @@ const copyRights = verb('acl', 'copy-rights', {
   about: 'copy permissions of users from one broker to another',
   empty: 'No permissions match. Nothing was copied.',
   options: {
-    ...copied,
+    ...copyOptions,
     subjects: text('subjects', 'only these users, such as User:shop, joined by commas'),
   },
   positional: ['from', 'to'],
@@ -66,14 +66,14 @@ export const aclCopyVerbs: readonly Verb[] = [copyUsers, copyRights, copyAccount
 /** Request codes for copying users, or permissions. */
 interface CopyCodes {
   readonly what: string
-  /** Field with the name. */
+  /** The name of the field that identifies an entry. */
   readonly key: 'username' | 'subject'
   readonly list: number
   readonly get: number
   readonly create: number
   readonly update: number
-  /** Returns what to copy for an entry of the list. */
-  readonly complete: (cluster: Cluster, address: string, listed: JsonFields) => Promise<Copied>
+  /** Fetches the full data to copy for a listed entry. */
+  readonly complete: (cluster: Cluster, address: string, listed: JsonFields) => Promise<CopiedEntry>
 }
 
 const userCopy: CopyCodes = {
@@ -106,11 +106,11 @@ async function copy(
   const master = await cluster.firstMaster({ broker: from })
   const source = master.address
   const hashed = await hashedUsersAt(cluster, [master])
-  const wanted = names === undefined ? undefined : partsOf(names)
+  const wanted = names === undefined ? undefined : splitCommaList(names)
   const entries = objectsOf((await cluster.broker(source, list)).body, what).filter((listed) => {
     const name = listed.text(key, '')
     if (wanted && !wanted.includes(name)) return false
-    // the permissions of such a user are copied if it is named: the target may have a user with this name
+    // A hash-only user's permissions are copied only if it is named: the target may have a user with this name.
     const isOmitted =
       key === 'username' ? hashed.has(name) : !wanted && hashed.has(name.replace(/^User:/, ''))
     if (isOmitted) warn(`${name} is left out: it has only password hashes, which stay on ${from}`)
@@ -121,7 +121,7 @@ async function copy(
     pushAll(rows, await copyTo(cluster, entries, { from, source, to: brokerName, target }, codes))
     return true
   }
-  await changeUsers(context, { broker: to, withNamesrv: false }, { make })
+  await changeUsers(context, { broker: to, withNamesrv: false }, { applyTo: make })
   return table(rows, [
     key,
     'from',
@@ -131,15 +131,15 @@ async function copy(
   ])
 }
 
-/** @param way names and addresses of both brokers */
+/** Copies entries between brokers. `from` and `to` are their names, `source` and `target` their addresses. */
 async function copyTo(
   cluster: Cluster,
   entries: readonly JsonFields[],
   { from, source, to, target }: Readonly<Record<'from' | 'source' | 'to' | 'target', string>>,
   { key, get, create, update, complete }: CopyCodes,
 ): Promise<Row[]> {
-  // all are checked before the first one is changed
-  const copies: (Copied & { readonly name: string; readonly isThere: boolean })[] = []
+  // Check all entries before changing the first one.
+  const copies: (CopiedEntry & { readonly name: string; readonly isThere: boolean })[] = []
   for (const listed of entries) {
     const name = listed.text(key, '')
     const isThere = (await cluster.broker(target, get, { [key]: name })).body.length > 0
@@ -160,10 +160,10 @@ async function copyTo(
       from,
       to,
       change: isThere ? 'changed' : 'created',
-      ...(lacksSecret && { secret: NOT_COPIED }),
+      ...(lacksSecret && { secret: SECRET_NOT_COPIED_TEXT }),
     })
   }
   return rows
 }
 
-const NOT_COPIED = 'not copied: the source needs superUsersReadSecrets=true'
+const SECRET_NOT_COPIED_TEXT = 'not copied: the source needs superUsersReadSecrets=true'

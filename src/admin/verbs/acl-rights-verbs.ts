@@ -7,18 +7,18 @@ import { listOfAll } from '../cluster/ask-all.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { deletion } from '../deletion.ts'
-import { joined, oneOf, partsOf, required, text } from '../option.ts'
-import { changeUsers, LACKS_USER } from '../users/change-users.ts'
+import { listOption, oneOf, required, splitCommaList, text } from '../option.ts'
+import { changeUsers, USER_MISSING_ERROR } from '../users/change-users.ts'
 import { nothingRemoved } from '../users/repeated-change.ts'
 import { weakDenials } from '../users/weak-denials.ts'
 import { done, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { brokerFlags, places } from './acl-common.ts'
-import { keptDefaultWarnings, type Rights, replacementWarnings } from './replaced-policies.ts'
+import { brokerFlags, serverOptions } from './acl-common.ts'
+import { type AclGrantInput, keptDefaultWarnings, replacementWarnings } from './replaced-policies.ts'
 import { choice } from './topic-verbs.ts'
 
 const subject = required('subject', 'user, as User:name')
 
-const rights = {
+const rightsOptions = {
   subject,
   resources: required('resources', 'resources such as Topic:orders,Group:billing,Topic:* joined by commas'),
   actions: required('actions', 'Pub, Sub, All, Create, Update, Delete, Get, List joined by commas'),
@@ -27,8 +27,8 @@ const rights = {
     ['Allow', 'Deny'],
     'of the policies that name an action, that of the most specific resource decides',
   ),
-  sourceIps: joined(',', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
-  ...places,
+  sourceIps: listOption(',', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
+  ...serverOptions,
 }
 
 const aclFlags = {
@@ -40,7 +40,7 @@ const aclFlags = {
   'i,sourceIp': 'sourceIps',
 } as const
 
-/** A verb that sets permissions of a user for some resources. */
+/** Defines a command that sets a user's permissions for some resources. */
 function rightsVerb(
   name: string,
   about: string,
@@ -48,7 +48,7 @@ function rightsVerb(
 ): Verb {
   return verb('acl', name, {
     about,
-    options: rights,
+    options: rightsOptions,
     positional: ['subject', 'resources', 'actions'],
     mqadmin: { name: mqadmin, flags: aclFlags },
     api: { changes: true, record: 'ChangedUser', present: { words: 'acl list' } },
@@ -57,10 +57,10 @@ function rightsVerb(
   })
 }
 
-async function putRights(context: VerbContext, input: Rights, code: number): Promise<Output> {
+async function putRights(context: VerbContext, input: AclGrantInput, code: number): Promise<Output> {
   const { cluster, warn } = context
   const { subject } = input
-  const resources = partsOf(input.resources)
+  const resources = splitCommaList(input.resources)
   const isChange = code === RequestCode.AUTH_UPDATE_ACL
   /** The former permissions of each changed master. */
   const before: (Row[] | undefined)[] = []
@@ -68,7 +68,7 @@ async function putRights(context: VerbContext, input: Rights, code: number): Pro
     before.includes(undefined) ? undefined : before.flatMap((rows) => rows ?? [])
   const weak = new Set<string>()
   const make = async (server: BrokerAddress, isMaster: boolean): Promise<boolean> => {
-    const former = isMaster ? await heldRights(cluster, server, subject).catch(unlessForbidden) : undefined
+    const former = isMaster ? await currentRights(cluster, server, subject).catch(ignoreForbidden) : undefined
     await cluster.broker(server.address, code, { subject }, fastJsonBytes(aclOf(input)))
     if (!isMaster) return true
     before.push(former)
@@ -78,32 +78,36 @@ async function putRights(context: VerbContext, input: Rights, code: number): Pro
     return true
   }
   const username = subject.replace(/^User:/i, '')
-  // also if a server was missed: a second run would not find the former policies
-  const { brokers, names } = await changeUsers(context, input, { username, make }).finally(() => {
-    const replaced = isChange ? [] : held()?.filter((right) => resources.some((each) => isAbout(right, each)))
-    const defaults = held()?.filter((right) => resources.some((each) => isAbout(right, each, 'Default')))
+  // Warn even if a server was missed, because a second run would not find the former policies.
+  const { brokers, names } = await changeUsers(context, input, { username, applyTo: make }).finally(() => {
+    const replaced = isChange
+      ? []
+      : held()?.filter((right) => resources.some((each) => isForResource(right, each)))
+    const defaults = held()?.filter((right) =>
+      resources.some((each) => isForResource(right, each, 'Default')),
+    )
     for (const text of [...replacementWarnings(replaced, input, before.length), ...weak]) warn(text)
     for (const text of keptDefaultWarnings(defaults ?? [], input)) warn(text)
   })
-  const added = resources.filter((each) => isChange && held()?.every((right) => !isAbout(right, each)))
+  const added = resources.filter((each) => isChange && held()?.every((right) => !isForResource(right, each)))
   return done(`${changeText(input, added)} on ${names}.`, { brokers })
 }
 
-function changeText({ resources, subject }: Rights, added: readonly string[]): string {
+function changeText({ resources, subject }: AclGrantInput, added: readonly string[]): string {
   const changed = `Changed the permissions of ${subject}`
   if (added.length === 0) return changed
   const addition = `new permissions for ${added.join(', ')}`
-  return added.length === partsOf(resources).length
+  return added.length === splitCommaList(resources).length
     ? `Found nothing to change, and gave ${subject} ${addition}`
     : `${changed}, and added ${addition}`
 }
 
-/** A caller may be allowed to change permissions, but not to read them. */
-function unlessForbidden(error: unknown): undefined {
+/** Ignores a denied read, because a caller may be allowed to change permissions but not to read them. */
+function ignoreForbidden(error: unknown): undefined {
   if (!isForbidden(error)) throw error
 }
 
-async function heldRights(
+async function currentRights(
   cluster: Cluster,
   { address, brokerName }: BrokerAddress,
   subject: string,
@@ -130,10 +134,10 @@ const change = rightsVerb('change', 'change the permissions of a user for these 
 
 const revoke = deletion('acl', 'revoke', {
   about: "remove a user's permissions for one resource, or all of them",
-  options: { subject, resource: text('resource', 'such as Topic:orders (default: all)'), ...places },
+  options: { subject, resource: text('resource', 'such as Topic:orders (default: all)'), ...serverOptions },
   positional: ['subject'],
   destroys: (input) => input.subject,
-  isMissing: ({ message }) => LACKS_USER.test(message),
+  isMissing: ({ message }) => USER_MISSING_ERROR.test(message),
   effect: ({ subject, resource }) =>
     `This removes ${resource === undefined ? 'all permissions' : `the permissions for ${resource}`} of ${subject}.`,
   mqadmin: {
@@ -148,15 +152,15 @@ const revoke = deletion('acl', 'revoke', {
     const { brokers, names } = await changeUsers(context, input, {
       username: subject.replace(/^User:/i, ''),
       isRemoval: true,
-      async make(server) {
-        const held = await heldRights(cluster, server, subject)
+      async applyTo(server) {
+        const held = await currentRights(cluster, server, subject)
         const remove = (policyType?: string) =>
           cluster.broker(server.address, RequestCode.AUTH_DELETE_ACL, { subject, resource, policyType })
-        // a Default Allow would keep the access. A Default Deny stays
+        // An Allow in the Default policy would keep the access, so revoke it too. A Default Deny stays.
         const isAllowed =
           resource !== undefined &&
-          held.some((right) => right.decision === 'Allow' && isAbout(right, resource, 'Default'))
-        const isHeld = held.some((right) => isAbout(right, resource))
+          held.some((right) => right.decision === 'Allow' && isForResource(right, resource, 'Default'))
+        const isHeld = held.some((right) => isForResource(right, resource))
         if (isAllowed) await remove('Default')
         if (isHeld) await remove()
         return isAllowed || isHeld
@@ -211,17 +215,19 @@ const list = verb('acl', 'list', {
 /** Verbs for the permissions of users. */
 export const aclRightsVerbs: readonly Verb[] = [grant, change, revoke, list]
 
-function aclOf(input: Rights): FastJsonObject {
+function aclOf(input: AclGrantInput): FastJsonObject {
   const { decision } = input
-  const [actions, sourceIps] = [input.actions, input.sourceIps ?? ''].map(partsOf)
-  const entries = partsOf(input.resources).map((resource) => {
+  const [actions, sourceIps] = [input.actions, input.sourceIps ?? ''].map(splitCommaList)
+  const entries = splitCommaList(input.resources).map((resource) => {
     return { actions: actions ?? [], decision, resource, sourceIps: sourceIps ?? [] }
   })
   return { policies: [{ entries, policyType: 'Custom' }], subject: input.subject }
 }
 
-/** Brokers accept the type of a resource in any letter case, and a Kafka name for its alias. */
-function isAbout({ policy, resource }: Row, wanted: string | undefined, type = 'Custom'): boolean {
+/**
+ * Whether a policy row is about a resource. Like brokers, ignores the type's case and matches Kafka names to aliases.
+ */
+function isForResource({ policy, resource }: Row, wanted: string | undefined, type = 'Custom'): boolean {
   if (wanted === undefined) return true
   return policy === type && (resource === wanted || isSameResource(String(resource), wanted))
 }

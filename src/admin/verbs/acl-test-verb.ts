@@ -9,7 +9,6 @@ import { choice } from './topic-verbs.ts'
 
 const actions = ['Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List'] as const
 
-/** `ternmq acl test` */
 export const aclTestVerb: Verb = verb('acl', 'test', {
   about: 'ask brokers and NameServers whether a user may do something, and which policy decides',
   needs: 'Only TernMQ brokers have this. With RocketMQ, read the policies: ternmq acl list',
@@ -28,14 +27,14 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
   },
   async run(context, { action, resource, sourceIp, user, ...chosen }) {
     const { cluster } = context
-    // as the gateway for Kafka does
+    // Translate the resource to its stored name, as the Kafka gateway does.
     const stored = storedPatternText(parseResourcePattern(resource))
     const fields = { username: user.replace(/^User:/, ''), resource: stored, action, sourceIp }
     const ask = async ({ address }: Server): Promise<JsonFields[]> => {
       const { body } = await cluster.broker(address, RequestCode.TERN_TEST_PERMISSION, fields)
       return [JsonFields.ofBody(body, 'result of the test')]
     }
-    const brokers = await cluster.readable(chosen)
+    const brokers = await cluster.readableBrokers(chosen)
     const leaveOut = (name: string, { message }: Error): void =>
       context.warn(`${name} is left out: ${message}`)
     const namesrvs = chosen.broker === undefined ? await namesrvsWithUsers(cluster, leaveOut) : []

@@ -11,9 +11,9 @@ import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
 import { changeUsers } from '../users/change-users.ts'
 import { nothingRemoved } from '../users/repeated-change.ts'
-import type { UserPlaces } from '../users/user-servers.ts'
+import type { UserServerChoice } from '../users/user-servers.ts'
 import { done, type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { brokerFlags, places } from './acl-common.ts'
+import { brokerFlags, serverOptions } from './acl-common.ts'
 import { choice } from './topic-verbs.ts'
 
 const userTypes = ['Normal', 'Super'] as const
@@ -29,7 +29,7 @@ const createUser = verb('acl', 'create-user', {
     password: text('password', 'secret key of the user. Without it, a terminal asks for it'),
     passwordFile,
     type: oneOf('Normal', userTypes, 'a Super user may do everything'),
-    ...places,
+    ...serverOptions,
   },
   positional: ['username'],
   mqadmin: {
@@ -61,7 +61,7 @@ const updateUser = verb('acl', 'update-user', {
     passwordFile,
     type: optionalOneOf(userTypes, 'a Super user may do everything'),
     status: optionalOneOf(statuses, 'requests of a disabled user are refused'),
-    ...places,
+    ...serverOptions,
   },
   positional: ['username'],
   mqadmin: {
@@ -93,14 +93,14 @@ const updateUser = verb('acl', 'update-user', {
       ...(input.status !== undefined && { userStatus: input.status }),
     }
     const output = await putOnAll(context, input, RequestCode.AUTH_UPDATE_USER, fastJsonBytes(user))
-    if (input.type === 'Normal' || input.status === 'disable') warnIfOwn(context, input.username)
+    if (input.type === 'Normal' || input.status === 'disable') warnIfOwnUser(context, input.username)
     return output
   },
 })
 
 const deleteUser = deletion('acl', 'delete-user', {
   about: 'delete a user and its permissions',
-  options: { username, ...places },
+  options: { username, ...serverOptions },
   positional: ['username'],
   destroys: (input) => input.username,
   effect: (input) => `This deletes user ${input.username} and its permissions.`,
@@ -114,10 +114,10 @@ const deleteUser = deletion('acl', 'delete-user', {
     const { brokers, names } = await changeUsers(context, input, {
       ...fields,
       isRemoval: true,
-      async make(server, _, servers) {
+      async applyTo(server, _, servers) {
         const { body } = await cluster.broker(server.address, RequestCode.AUTH_GET_USER, fields)
         const exists = body.length > 0 || (await servers.isDisputedAt(server, input.username))
-        // without the user, a server may still have its permissions
+        // Delete even if the user does not exist, because the server may still have its permissions.
         await cluster.broker(server.address, RequestCode.AUTH_DELETE_USER, fields)
         if (!exists) lacking.push(server)
         return exists
@@ -126,7 +126,7 @@ const deleteUser = deletion('acl', 'delete-user', {
     if (names === '')
       return nothingRemoved(cluster, input, `User ${input.username} does not exist on ${namesOf(lacking)}.`)
     if (lacking.length > 0) context.warn(`only ${names} had this user`)
-    warnIfOwn(context, input.username)
+    warnIfOwnUser(context, input.username)
     return done(`Deleted user ${input.username} on ${names}.`, { brokers })
   },
 })
@@ -181,14 +181,14 @@ const users = verb('acl', 'users', {
 
 async function putOnAll(
   context: VerbContext,
-  input: UserPlaces & { readonly username: string },
+  input: UserServerChoice & { readonly username: string },
   code: number,
   body: Buffer,
 ): Promise<Output> {
   const { username } = input
   const { brokers, names } = await changeUsers(context, input, {
     username,
-    async make({ address }) {
+    async applyTo({ address }) {
       await context.cluster.broker(address, code, { username }, body)
       return true
     },
@@ -200,7 +200,7 @@ async function putOnAll(
   )
 }
 
-function warnIfOwn({ user, warn }: VerbContext, username: string): void {
+function warnIfOwnUser({ user, warn }: VerbContext, username: string): void {
   if (user === username)
     warn(
       `${user} is your own user. If no super user is left, restart the brokers with a new name in initAuthenticationUser`,

@@ -4,7 +4,7 @@ import { aclRightsVerbs } from './acl-rights-verbs.ts'
 import { aclTestVerb } from './acl-test-verb.ts'
 import { aclUserVerbs } from './acl-user-verbs.ts'
 
-/** RocketMQ without ACL 2.0 returns an unclear error. */
+/** The hint for ACL commands, because RocketMQ without ACL 2.0 returns an unclear error. */
 const needs =
   'Users and permissions require ACL 2.0: set authenticationEnabled and authorizationEnabled on the broker. RocketMQ also requires its two metadata providers.'
 

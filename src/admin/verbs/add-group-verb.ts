@@ -1,4 +1,4 @@
-import { optionalInteger, partsOf, text } from '../option.ts'
+import { optionalInteger, splitCommaList, text } from '../option.ts'
 import { catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { OPERATION_OPTIONS, planOutput, startOperation } from '../topology/operations/operation-start.ts'
 import { type Verb, verb } from '../verb.ts'
@@ -27,6 +27,6 @@ export const addGroup: Verb = verb('cluster', 'add-group', {
         steps: [`${input.name ?? 'the new group'}: start on the machine of ${lone.brokerName}`],
         notes: [`this needs a catalogue. First run: ternmq cluster upgrade --keeper ${lone.brokerName}`],
       })
-    return startOperation(context, 'add-group', { ...input, machines: partsOf(machines), registered })
+    return startOperation(context, 'add-group', { ...input, machines: splitCommaList(machines), registered })
   },
 })

@@ -3,8 +3,8 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { askAll, listOfAll } from '../cluster/ask-all.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { flag, integer } from '../option.ts'
-import { counted, timeCells } from '../output/rows.ts'
-import { impatient } from '../reports/impatient.ts'
+import { countText, timeCells } from '../output/rows.ts'
+import { withShortTimeouts } from '../reports/impatient.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 import { brokersOf } from './history-verbs.ts'
 import { choice } from './topic-verbs.ts'
@@ -22,7 +22,7 @@ const alerts = verb('broker', 'alerts', {
   },
   api: { changes: false, rows: 'Alert' },
   async run(given, { max, past, ...chosen }) {
-    const context = impatient(given)
+    const context = withShortTimeouts(given)
     const { failure, items } = await listOfAll(context, await brokersOf(context, chosen), async (server) => {
       const list = await alertsAt(context.cluster, server.address, max, past)
       const name = `${server.brokerName} at ${server.address}`
@@ -30,7 +30,7 @@ const alerts = verb('broker', 'alerts', {
       if (list.count > max) context.warn(`${name} has ${list.count} open alerts. Use --max`)
       return list.alerts.map((alert) => ({ ...alert, ...server, hasWebhook: list.hasWebhook }))
     })
-    // replicas have copies of the alerts of their leader, and see their ends later
+    // Deduplicate: replicas hold copies of their leader's alerts, and see them end later.
     const byKey = new Map(
       items
         .sort((one, other) => (other.endedMs ?? 0) - (one.endedMs ?? 0))
@@ -65,14 +65,16 @@ const testAlert = verb('broker', 'test-alert', {
   options: choice,
   async run(context, chosen) {
     const { cluster } = context
-    const brokers = await brokersOf(impatient(context), chosen)
-    const found = await askAll(context, brokers, async ({ address }) => [await testAt(cluster, address)])
+    const brokers = await brokersOf(withShortTimeouts(context), chosen)
+    const found = await askAll(context, brokers, async ({ address }) => [
+      await sendTestAlert(cluster, address),
+    ])
     const rows = found.map(({ item: problem, server: { address, brokerName } }) => ({
       ...{ broker: brokerName, address, isDelivered: problem === undefined, problem },
     }))
     const missing = brokers.length - rows.filter(({ isDelivered }) => isDelivered).length
     const failure =
-      missing > 0 ? `${counted(missing, 'broker')} could not deliver the test alert.` : undefined
+      missing > 0 ? `${countText(missing, 'broker')} could not deliver the test alert.` : undefined
     return { ...table(rows), failure }
   },
 })
@@ -90,8 +92,8 @@ async function alertsAt(
   )
 }
 
-/** @returns why the alert was not delivered; undefined if it was */
-async function testAt(cluster: Cluster, address: string): Promise<string | undefined> {
+/** Makes a broker send a test alert. Returns why it was not delivered, or undefined on success. */
+async function sendTestAlert(cluster: Cluster, address: string): Promise<string | undefined> {
   if (!(await alertsAt(cluster, address, 0)).hasWebhook)
     return 'it has no webhook: set alertWebhookUrl in its file or environment, and restart it'
   return (await cluster.broker(address, RequestCode.TERN_TEST_ALERT)).extFields.failure

@@ -1,7 +1,12 @@
 import { LossAudit, type NumberRange, type SequenceReport } from '../../client/index.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { mustExist } from '../groups/group-progress.ts'
-import { holdsAmong, isReached, LEFT_OUT, warnOfHolds } from '../groups/held-queues.ts'
+import { assertGroupExists } from '../groups/group-progress.ts'
+import {
+  findBlockedQueues,
+  isReached,
+  MESSAGES_OMITTED_TEXT,
+  warnOfBlockedQueues,
+} from '../groups/held-queues.ts'
 import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { required, text } from '../option.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
@@ -18,7 +23,7 @@ const audit = verb('', 'audit', {
   },
   positional: ['topic'],
   async run({ cluster, progress, signal, warn }, { topic, group }) {
-    if (group !== undefined) await mustExist(cluster, group, {})
+    if (group !== undefined) await assertGroupExists(cluster, group, {})
     const readers = await readersOf(cluster, topic, { from: 'begin' })
     const rows: Row[] = []
     for (const [done, reader] of readers.entries()) {
@@ -26,7 +31,11 @@ const audit = verb('', 'audit', {
         rows.push(rowOf(reader, report))
       progress(done + 1, readers.length, 'queues')
     }
-    warnOfHolds({ warn }, (await holdsAmong({ cluster, warn }, readers)).filter(isReached), LEFT_OUT)
+    warnOfBlockedQueues(
+      { warn },
+      (await findBlockedQueues({ cluster, warn }, readers)).filter(isReached),
+      MESSAGES_OMITTED_TEXT,
+    )
     const columns = ['broker', 'queue', 'producer', 'last', 'stored', 'lost', 'missing', 'duplicated']
     const lost = rows.filter((row) => row.lost !== '').length
     if (rows.length === 0)
@@ -78,7 +87,7 @@ function rowOf({ queue }: QueueReader, report: SequenceReport): Row {
   }
 }
 
-/** `3,7-9` */
+/** Formats number ranges, such as `3,7-9`. */
 function rangesText(ranges: readonly NumberRange[]): string {
   return ranges.map(({ first, last }) => (first === last ? String(first) : `${first}-${last}`)).join()
 }

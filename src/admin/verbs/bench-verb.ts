@@ -14,13 +14,10 @@ const TICK_MS = 1
 /** Longest wait for the last responses and deliveries. */
 const LATE_MS_MAX = 30_000
 
-/**
- * Property with the id of the run, and the time at which the message was due, in microseconds of
- * the clock of this process.
- */
-const DUE = 'BENCH_DUE_US'
+/** The message property that holds the run id and the scheduled send time, in microseconds of this process's clock. */
+const DUE_TIME_PROPERTY = 'BENCH_DUE_US'
 
-/** The highest rate that one process could send. A planned cluster can have more. */
+/** The highest rate that one benchmark process could send. A capacity plan may specify more. */
 const RATE_MAX = 1_000_000
 
 const options = {
@@ -58,7 +55,7 @@ const bench = verb('', 'bench', {
 
 export const benchVerbs: readonly Verb[] = [bench]
 
-/** The first option that was given and requires `--capacity`. */
+/** Returns the first given option that is only valid with `--capacity`. */
 function strayOption(input: Input): string | undefined {
   return Object.keys(capacityOptions).find((name) => input[name as keyof Input] !== undefined)
 }
@@ -75,7 +72,7 @@ async function measureLatencies(context: VerbContext, input: Input): Promise<Out
   if (rate > RATE_MAX)
     throw new MqError('invalidParameter', `--rate must be at most ${RATE_MAX} without --capacity.`)
   const run = new BenchRun(context, { ...input, topic })
-  const rows = await run.go()
+  const rows = await run.execute()
   const columns = ['what', 'messages', 'rate', 'p50 ms', 'p90 ms', 'p99 ms', 'p99.9 ms', 'max ms']
   return { ...table(rows, columns, run.note), failure: run.failure }
 }
@@ -92,7 +89,7 @@ async function measureCapacity(context: VerbContext, input: Input): Promise<Outp
     refuse('With --capacity, use --producers instead of --in-flight.')
   const question = questionOf(input)
   const machine = (await context.machine?.()) ?? refuse('--capacity works only on the command line.')
-  return capacityReport(await new CapacityRun(context, machine, question).go())
+  return capacityReport(await new CapacityRun(context, machine, question).run())
 }
 
 interface BenchOptions {
@@ -105,10 +102,7 @@ interface BenchOptions {
   readonly consumers: number
 }
 
-/**
- * One run. The rate does not depend on the cluster (open loop), so a stall affects the latency of
- * every message that was due during it.
- */
+/** One benchmark run. The send rate is fixed (open loop), so a stall adds latency to every message due during it. */
 class BenchRun {
   readonly #context: VerbContext
   readonly #options: BenchOptions
@@ -119,7 +113,7 @@ class BenchRun {
   readonly #deliveries = new Latencies()
   readonly #running: Promise<void>[] = []
   #countFromUs = 0
-  #underWay = 0
+  #inFlightCount = 0
   #failed = 0
   #firstFailure: string | undefined
   #groupFailure: string | undefined
@@ -128,7 +122,7 @@ class BenchRun {
   constructor(context: VerbContext, options: BenchOptions) {
     this.#context = context
     this.#options = options
-    // each run has its own group, which is deleted at the end, so that runs do not share messages
+    // Each run has its own consumer group, deleted at the end, so that runs do not share messages.
     this.#group = `ternmq-bench-${Math.round(this.#nowUs())}`
     this.#body = Buffer.alloc(options.size, 0x62)
     this.#producer = context.cluster.client.producer({ group: 'ternmq-bench', inFlightMax: options.inFlight })
@@ -139,21 +133,21 @@ class BenchRun {
     return [`${sends} The messages stay in ${this.#options.topic}.`, ...this.#notes]
   }
 
-  /** The error text if sends have failed, or the group of the run is still there. */
+  /** The error text if sends failed, or if the run's consumer group could not be deleted. */
   get failure(): string | undefined {
     return this.#failed > 0
       ? `${this.#failed} sends failed, the first with: ${this.#firstFailure}`
       : this.#groupFailure
   }
 
-  async go(): Promise<Row[]> {
+  async execute(): Promise<Row[]> {
     const { seconds, warmSeconds } = this.#options
     const consumers = await this.#consumers()
-    // an integer, as in the property
+    // Round to an integer, because the message property stores one.
     const beganUs = Math.floor(this.#nowUs())
     this.#countFromUs = beganUs + warmSeconds * 1e6
     await this.#send(beganUs, (warmSeconds + seconds) * 1e6)
-    const isOver = (): boolean => this.#underWay === 0 && (consumers.length === 0 || this.#isDelivered)
+    const isOver = (): boolean => this.#inFlightCount === 0 && (consumers.length === 0 || this.#isDelivered)
     const deadlineUs = this.#nowUs() + LATE_MS_MAX * 1000
     while (!isOver() && this.#nowUs() < deadlineUs && !this.#context.signal.aborted)
       await pause(this.#context, 10)
@@ -164,7 +158,7 @@ class BenchRun {
     return consumers.length > 0 ? [...rows, this.#row('send to consumer', this.#deliveries)] : rows
   }
 
-  /** A failure must not cost the results. */
+  /** Deletes the run's consumer group. A failure is only recorded, so that the results are still printed. */
   async #deleteGroup(): Promise<void> {
     const { cluster } = this.#context
     try {
@@ -184,7 +178,7 @@ class BenchRun {
     while (!this.#context.signal.aborted) {
       const passedUs = Math.min(this.#nowUs() - beganUs, lastsUs)
       const due = Math.floor((passedUs / 1e6) * rate)
-      for (; started < due; started++) this.#start(beganUs + Math.round((started / rate) * 1e6))
+      for (; started < due; started++) this.#startSend(beganUs + Math.round((started / rate) * 1e6))
       if (passedUs >= lastsUs) return
       this.#context.progress(Math.round(passedUs / 1e6), Math.round(lastsUs / 1e6), 'seconds')
       await pause(this.#context, TICK_MS)
@@ -192,16 +186,16 @@ class BenchRun {
   }
 
   /** Sends a message that was due at `dueUs`. Its latency is measured from then. */
-  #start(dueUs: number): void {
-    const properties = { [DUE]: `${this.#group} ${dueUs}` }
-    this.#underWay++
+  #startSend(dueUs: number): void {
+    const properties = { [DUE_TIME_PROPERTY]: `${this.#group} ${dueUs}` }
+    this.#inFlightCount++
     this.#producer.send({ topic: this.#options.topic, body: this.#body, properties }).then(
       () => {
-        this.#underWay--
-        this.#note(this.#sends, dueUs)
+        this.#inFlightCount--
+        this.#recordLatency(this.#sends, dueUs)
       },
       (error) => {
-        this.#underWay--
+        this.#inFlightCount--
         this.#failed++
         this.#firstFailure ??= messageOf(error)
       },
@@ -212,26 +206,25 @@ class BenchRun {
     const { topic, consumers } = this.#options
     const { client } = this.#context.cluster
     const group = this.#group
-    // starts by time, so that messages sent before the first rebalance are consumed too
+    // Start consuming by time, so that messages sent before the first rebalance are consumed too.
     const from = this.#context.clock.nowMs()
     const made: Consumer[] = []
     for (let i = 0; i < consumers; i++) {
       const consumer = client.consumer({ group, topic, concurrency: 64, from })
       const running = consumer.run((message: ReceivedMessage) => {
-        // a new group may get messages of earlier runs
-        // (docs/protocol/requests.md#offsets-and-messages)
-        const [run, dueUs] = message.properties.get(DUE)?.split(' ') ?? []
-        if (run === this.#group) this.#note(this.#deliveries, Number(dueUs))
+        // A new group may get messages of earlier runs (docs/protocol/requests.md#offsets-and-messages).
+        const [run, dueUs] = message.properties.get(DUE_TIME_PROPERTY)?.split(' ') ?? []
+        if (run === this.#group) this.#recordLatency(this.#deliveries, Number(dueUs))
       })
       this.#running.push(running)
       made.push(consumer)
     }
-    // waits for the first rebalance, which would delay the first messages
+    // Wait for the first rebalance, which would otherwise delay the first messages.
     if (made.length > 0) await pause(this.#context, 1000)
     return made
   }
 
-  #note(latencies: Latencies, dueUs: number): void {
+  #recordLatency(latencies: Latencies, dueUs: number): void {
     if (dueUs >= this.#countFromUs) latencies.add(this.#nowUs() - dueUs)
   }
 

@@ -9,12 +9,12 @@ import { DYNAMIC_SETTINGS } from '../../protocol/model/unused-settings.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { progressPagesAt } from '../groups/broker-progress.ts'
 import { lagRow } from '../groups/group-progress.ts'
-import { flag, integer, moment, required, text, timeMs } from '../option.ts'
-import { counted, namesOf, timeCells } from '../output/rows.ts'
+import { flag, integer, required, text, timeMs, timeOption } from '../option.ts'
+import { countText, namesOf, timeCells } from '../output/rows.ts'
 import { settingChanged, settingRows, settingsTable } from '../output/setting-rows.ts'
 import { JoinedServers, oncePerCatalogue } from '../users/joined-servers.ts'
 import { done, JsonOnly, type Row, shownNames, table, type Value, type Verb, verb } from '../verb.ts'
@@ -33,13 +33,13 @@ const list = verb('broker', 'list', {
   async run({ cluster }, input) {
     const rows: Row[] = []
     const errors: unknown[] = []
-    for (const broker of await cluster.chosen(input)) {
+    for (const broker of await cluster.selectedBrokers(input)) {
       try {
         const info = await runtimeInfo(cluster, broker.address)
-        rows.push({ ...identity(broker), ...(input.more ? countsOf(info) : ratesOf(info)) })
+        rows.push({ ...brokerIdentityCells(broker), ...(input.more ? countsOf(info) : ratesOf(info)) })
       } catch (error) {
         errors.push(error)
-        rows.push({ ...identity(broker), error: messageOf(error) })
+        rows.push({ ...brokerIdentityCells(broker), error: messageOf(error) })
       }
     }
     if (errors.length === rows.length) throw errors[0]
@@ -62,7 +62,7 @@ const status = verb('broker', 'status', {
     const { cluster } = context
     const { items, failure } = await listOfAll(
       context,
-      await cluster.readable(input),
+      await cluster.readableBrokers(input),
       async ({ address, brokerName }) =>
         [...(await runtimeInfo(cluster, address))]
           .toSorted(byName)
@@ -83,7 +83,7 @@ const config = verb('broker', 'config', {
     const { cluster } = context
     const { items, failure } = await listOfAll(
       context,
-      await cluster.readable(input),
+      await cluster.readableBrokers(input),
       async ({ address, brokerName }) => {
         const { body, extFields } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
         const dynamic = extFields[DYNAMIC_SETTINGS]?.split(',')
@@ -142,7 +142,7 @@ const lag = verb('broker', 'lag', {
   async run({ cluster }, input) {
     const rows: Row[] = []
     let total = 0
-    for (const { address } of await cluster.readable(input)) {
+    for (const { address } of await cluster.readableBrokers(input)) {
       for await (const stats of progressPagesAt(cluster, address, input.orderly)) {
         total += stats.totalDiff
         for (const [group, ofTopics] of stats.consumeStats) {
@@ -167,7 +167,7 @@ const stats = verb('broker', 'stats', {
   mqadmin: { name: 'statsAll', flags: { 't,topic': 'topic', 'a,activeTopic': 'active' } },
   async run({ cluster }, { topic, active, system }) {
     const names = await topicNames(cluster, topic, system)
-    const rows = (await mapTogether(names.toSorted(), (name) => trafficOf(cluster, name))).flat()
+    const rows = (await mapConcurrently(names.toSorted(), (name) => trafficOf(cluster, name))).flat()
     const shown = active ? rows.filter(({ inTps, outTps }) => inTps > 0 || (outTps ?? 0) > 0) : rows
     return table(shown, ['topic', 'group', 'inTps', 'outTps', 'in24h', 'out24h'])
   },
@@ -178,14 +178,14 @@ const earliest = verb('broker', 'earliest', {
   empty: ({ topic }) => `Topic ${topic} has no queues.`,
   options: {
     topic: required('topic', 'name of the topic'),
-    at: moment('add the offset for this time'),
+    at: timeOption('add the offset for this time'),
   },
   positional: ['topic'],
   async run({ cluster, clock }, { topic, at }) {
     const addresses = new Map(
-      (await cluster.readableOf(topic)).map(({ brokerName, address }) => [brokerName, address]),
+      (await cluster.readableBrokersOf(topic)).map(({ brokerName, address }) => [brokerName, address]),
     )
-    const rows = await mapTogether(await cluster.physicalQueues(topic), async (queue) => {
+    const rows = await mapConcurrently(await cluster.physicalQueues(topic), async (queue) => {
       const { brokerName, queueId } = queue
       const fields = { topic, queueId, lo: false }
       const { extFields } = await cluster.broker(
@@ -207,8 +207,12 @@ const earliest = verb('broker', 'earliest', {
   },
 })
 
-/** A verb that lets each selected master delete expired files. */
-function clean(name: string, code: number, parts: { about: string; files: string; mqadmin: string }): Verb {
+/** Defines a command that makes each selected master delete expired files. */
+function cleanupVerb(
+  name: string,
+  code: number,
+  parts: { about: string; files: string; mqadmin: string },
+): Verb {
   return verb('broker', name, {
     about: parts.about,
     options: choice,
@@ -240,16 +244,16 @@ function deletedText(count: number | undefined, files: string): string {
   if (count === undefined) return `accepted the request. Its log shows which ${files} files it deletes`
   return count === 0
     ? `deleted no ${files} files. None has expired, or the broker still needs them`
-    : `deleted ${counted(count, `expired ${files} file`)}`
+    : `deleted ${countText(count, `expired ${files} file`)}`
 }
 
-const cleanQueues = clean('clean-queues', RequestCode.CLEAN_EXPIRED_CONSUMEQUEUE, {
+const cleanQueues = cleanupVerb('clean-queues', RequestCode.CLEAN_EXPIRED_CONSUMEQUEUE, {
   about: 'delete consume queue files whose messages have expired',
   files: 'consume queue',
   mqadmin: 'cleanExpiredCQ',
 })
 
-const cleanLog = clean('clean-log', RequestCode.DELETE_EXPIRED_COMMITLOG, {
+const cleanLog = cleanupVerb('clean-log', RequestCode.DELETE_EXPIRED_COMMITLOG, {
   about: 'free the disk space of expired and deleted messages now',
   files: 'commit log',
   mqadmin: 'deleteExpiredCommitLog',
@@ -259,12 +263,12 @@ export const brokerVerbs: readonly Verb[] = [
   ...[list, status, config, set, lag, stats, earliest, cleanQueues, cleanLog],
 ]
 
-function identity({ cluster, brokerName, brokerId, address }: BrokerAddress): Row {
+function brokerIdentityCells({ cluster, brokerName, brokerId, address }: BrokerAddress): Row {
   return { cluster, broker: brokerName, id: brokerId, address }
 }
 
 function ratesOf(info: ReadonlyMap<string, string>): Row {
-  // rates of the last ten seconds, minute and ten minutes
+  // The value lists the rates of the last ten seconds, minute and ten minutes. Use the first.
   const first = (name: string): number => Math.round(Number(info.get(name)?.split(' ')[0] ?? 0) * 10) / 10
   return {
     version: info.get('brokerVersionDesc'),
@@ -300,7 +304,7 @@ export async function statsOf(
       tps += statsMinute.tps
       sum += statsDay.sum
     } catch (error) {
-      // nothing has been counted yet
+      // The broker returns an error if nothing has been counted yet.
       if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
     }
   }
@@ -309,9 +313,9 @@ export async function statsOf(
 
 /** Names of all topics, or of the given one if it exists. System topics only if requested. */
 async function topicNames(cluster: Cluster, topic: string | undefined, system: boolean): Promise<string[]> {
-  const brokers = await cluster.readable()
+  const brokers = await cluster.readableBrokers()
   if (topic !== undefined) {
-    const configs = await mapTogether(brokers, ({ address }) => cluster.topicConfig(address, topic))
+    const configs = await mapConcurrently(brokers, ({ address }) => cluster.topicConfig(address, topic))
     return configs.some((config) => config !== undefined) ? [topic] : []
   }
   const hidden = system ? new Set<string>() : await systemTopics(cluster)
@@ -329,7 +333,7 @@ interface TrafficRow extends Row {
 
 /** One row per group that consumes the topic, or one row if there is none. */
 async function trafficOf(cluster: Cluster, topic: string): Promise<TrafficRow[]> {
-  const addresses = (await cluster.readableOf(topic)).map(({ address }) => address)
+  const addresses = (await cluster.readableBrokersOf(topic)).map(({ address }) => address)
   const put = await statsOf(cluster, addresses, { statsName: 'TOPIC_PUT_NUMS', statsKey: topic })
   const groups = await groupsOf(cluster, topic)
   const rows: TrafficRow[] = []

@@ -1,23 +1,23 @@
 import { Failover } from '../cluster/failover.ts'
-import { SilentBrokers } from '../groups/queue-reader.ts'
+import { UnresponsiveBrokers } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { filterOf, filterOptions, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { exportedRow, listedRows, messageTable, shortRow } from '../messages/message-text.ts'
 import { PageCursor } from '../messages/page-cursor.ts'
-import { type ScanOrder, TopicScan } from '../messages/topic-scan.ts'
+import { type ScanOptions, TopicScan } from '../messages/topic-scan.ts'
 import { flag, type InputOf, integer, oneOf, optionalInteger, required, text } from '../option.ts'
 import { CsvWriter } from '../output/csv.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { done, JsonOnly, type Row, type Verb, Verbatim, type VerbContext, verb } from '../verb.ts'
 
-/** A page ends after so many messages, or after this time, also if few of them match. */
+/** A page ends after scanning this many messages, or after this time, even if few of them match. */
 const PAGE_SCAN_MAX = 20_000
 const PAGE_MS_MAX = 2000
 
 /** Messages between two reports of progress. */
 const PROGRESS_COUNT = 256
 
-const selection = {
+const selectionOptions = {
   topic: required('topic', 'name of the topic'),
   ...filterOptions,
   broker: text('broker', 'only this broker'),
@@ -29,7 +29,10 @@ const selection = {
 const print = verb('message', 'print', {
   about: 'print messages of a topic, or of one queue',
   empty: 'No messages match.',
-  options: { ...selection, max: integer(128, { min: 1, max: 1_000_000 }, 'maximum number of messages') },
+  options: {
+    ...selectionOptions,
+    max: integer(128, { min: 1, max: 1_000_000 }, 'maximum number of messages'),
+  },
   positional: ['topic'],
   mqadmin: [
     {
@@ -92,7 +95,7 @@ const browse = verb('message', 'browse', {
   about: 'show the messages of a topic page by page, the newest first',
   empty: 'No messages match.',
   options: {
-    ...selection,
+    ...selectionOptions,
     oldestFirst: flag('begin with the oldest messages, as with --offset'),
     max: integer(50, { min: 1, max: 1000 }, 'messages per page'),
     cursor: text('cursor', 'continue after the page that has this cursor'),
@@ -112,7 +115,7 @@ const browse = verb('message', 'browse', {
     const scan = await TopicScan.open(context, {
       ...scanOrderOf(context, input, order),
       positionOf: (queue) => cursor.get(queue) ?? input.offset,
-      silent: new SilentBrokers(warn),
+      silent: new UnresponsiveBrokers(warn),
     })
     const rows: Row[] = []
     const decoded = new DecodedRows(context)
@@ -128,7 +131,7 @@ const browse = verb('message', 'browse', {
     const last = rows.pop()
     return {
       ...messageTable(last ? [...rows, { ...last, cursor: new JsonOnly(next) }] : []),
-      empty: `None of ${counted(scanned, 'message')} matches.`,
+      empty: `None of ${countText(scanned, 'message')} matches.`,
       note: `For the next page, add --cursor ${next}`,
       record: { cursor: next, scanned },
     }
@@ -138,7 +141,7 @@ const browse = verb('message', 'browse', {
 const exportAll = verb('message', 'export', {
   about: 'print all matching messages of a topic as NDJSON or CSV, the oldest first',
   options: {
-    ...selection,
+    ...selectionOptions,
     max: optionalInteger({ min: 1, max: Number.MAX_SAFE_INTEGER }, 'maximum number of messages'),
     format: oneOf(
       'ndjson',
@@ -173,9 +176,9 @@ export const browseVerbs: readonly Verb[] = [print, browse, exportAll]
 
 function scanOrderOf(
   { clock }: VerbContext,
-  input: InputOf<typeof selection>,
-  order: ScanOrder['order'],
-): ScanOrder {
+  input: InputOf<typeof selectionOptions>,
+  order: ScanOptions['order'],
+): ScanOptions {
   const { topic, broker, queue, offset } = input
   return { topic, order, broker, queue, ...windowOf(input, clock.nowMs()), positionOf: () => offset }
 }

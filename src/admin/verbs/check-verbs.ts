@@ -14,27 +14,27 @@ import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { DISK_PERCENT, diskPercentOf, runtimeInfo } from '../cluster/runtime-info.ts'
-import { mustExist } from '../groups/group-progress.ts'
+import { assertGroupExists } from '../groups/group-progress.ts'
 import { integer, required } from '../option.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { type GroupSummary, groupSummaries } from '../reports/group-summaries.ts'
 import type { Problem } from '../reports/problem.ts'
-import { Survey } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/survey.ts'
 import { catalogueProblems } from '../reports/topologies.ts'
 import { raftFindings } from '../topology/replication/raft-findings.ts'
 import {
-  missingCopies,
+  missingCopiesText,
   type ReplicationGroup,
   replicationGroups,
 } from '../topology/replication/replication-groups.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
-const AMOUNT = { min: 0, max: Number.MAX_SAFE_INTEGER }
-const PERCENT = { min: 0, max: 100 }
+const AMOUNT_RANGE = { min: 0, max: Number.MAX_SAFE_INTEGER }
+const PERCENT_RANGE = { min: 0, max: 100 }
 
-/** Limits of a check. Each state begins at its limit. */
-interface Bounds {
+/** The warning and critical thresholds of a check. Each state begins at its threshold. */
+interface Thresholds {
   readonly warn: number
   readonly critical: number
 }
@@ -43,23 +43,27 @@ const lag = verb('check', 'lag', {
   about: 'check the lag of a group, and that it has clients',
   options: {
     group: required('group', 'name of the group'),
-    warn: integer(1000, AMOUNT, 'lag for WARNING, in messages'),
-    critical: integer(10_000, AMOUNT, 'lag for CRITICAL, in messages'),
+    warn: integer(1000, AMOUNT_RANGE, 'lag for WARNING, in messages'),
+    critical: integer(10_000, AMOUNT_RANGE, 'lag for CRITICAL, in messages'),
     ...choice,
   },
   positional: ['group'],
   async run({ clock, cluster, notify }, input) {
-    // without one of the brokers, the lag could look harmless
+    // Fail on any warning: with a broker missing, the lag could look harmless.
     const warn = (text: string): never => {
       throw new ClientError('connectionLost', text)
     }
-    const [summary] = await groupSummaries(new Survey({ clock, cluster, notify, warn }), input, 'lags')
+    const [summary] = await groupSummaries(
+      new ReportingCluster({ clock, cluster, notify, warn }),
+      input,
+      'lags',
+    )
     const { lag: unread = 0, members = [], outPerSecond: tps = 0, retryLag = 0 } = summary as GroupSummary
     const [behind, clients] = [unread + retryLag, new Set(members.map(({ client }) => client)).size]
     const state = behind > 0 && clients === 0 ? 'CRITICAL' : stateOf(behind, input)
     return check(
       state,
-      `${input.group} is ${counted(behind, 'message')} behind and has ${counted(clients, 'client')}`,
+      `${input.group} is ${countText(behind, 'message')} behind and has ${countText(clients, 'client')}`,
       {
         lag: behind,
         clients,
@@ -73,15 +77,15 @@ const dlq = verb('check', 'dlq', {
   about: 'check the number of dead letters of a group',
   options: {
     group: required('group', 'name of the group'),
-    warn: integer(1, AMOUNT, 'dead letters for WARNING'),
-    critical: integer(100, AMOUNT, 'dead letters for CRITICAL'),
+    warn: integer(1, AMOUNT_RANGE, 'dead letters for WARNING'),
+    critical: integer(100, AMOUNT_RANGE, 'dead letters for CRITICAL'),
     ...choice,
   },
   positional: ['group'],
   async run({ cluster }, input) {
     const letters = await messagesIn(cluster, dlqTopicOf(input.group), input)
-    if (letters === 0) await mustExist(cluster, input.group, input)
-    return check(stateOf(letters, input), `${input.group} has ${counted(letters, 'dead letter')}`, {
+    if (letters === 0) await assertGroupExists(cluster, input.group, input)
+    return check(stateOf(letters, input), `${input.group} has ${countText(letters, 'dead letter')}`, {
       letters,
     })
   },
@@ -91,20 +95,20 @@ const brokers = verb('check', 'brokers', {
   about:
     'check that all brokers respond, accept messages, copy their masters or leaders, and have free disk space',
   options: {
-    warn: integer(DISK_PERCENT.warn, PERCENT, 'disk usage for WARNING, in %'),
-    critical: integer(DISK_PERCENT.critical, PERCENT, 'disk usage for CRITICAL, in %'),
+    warn: integer(DISK_PERCENT.warn, PERCENT_RANGE, 'disk usage for WARNING, in %'),
+    critical: integer(DISK_PERCENT.critical, PERCENT_RANGE, 'disk usage for CRITICAL, in %'),
     expect: expectOption('CRITICAL'),
     ...choice,
   },
   async run(context, input) {
     const { clock, cluster } = context
-    const chosen = await registered(cluster, input)
+    const chosen = await registeredBrokers(cluster, input)
     if (typeof chosen === 'string') return check('CRITICAL', chosen, {})
     const missing = missingBrokers(chosen, input.expect ?? '')
-    const problems = await catalogueProblems(new Survey(context), input)
+    const problems = await catalogueProblems(new ReportingCluster(context), input)
     const ofCatalogue = problems.map(({ finding }) => finding.slice(0, -1))
     const texts: string[] = []
-    let state = problems.map(stateOfProblem).reduce(worse, 'OK')
+    let state = problems.map(stateOfProblem).reduce(worseState, 'OK')
     const figures: Record<string, number> = {}
     const running: BrokerAddress[] = []
     for (const broker of chosen) {
@@ -116,7 +120,7 @@ const brokers = verb('check', 'brokers', {
         const percent = diskPercentOf(info) ?? 0
         figures[`${brokerName}-${brokerId}`] = percent
         const refusal = info.get('messagesRefused')
-        state = worse(state, refusal === undefined ? stateOf(percent, input) : 'CRITICAL')
+        state = worseState(state, refusal === undefined ? stateOf(percent, input) : 'CRITICAL')
         texts.push(
           `${name} uses ${percent} % of its disk${refusal === undefined ? '' : ` and refuses messages: ${refusal}`}`,
         )
@@ -130,37 +134,37 @@ const brokers = verb('check', 'brokers', {
     const findings = groups.flatMap(({ raft }) => (raft ? raftFindings(raft) : []))
     const copies = [
       ...findings.flatMap(({ finding, todo, what }) => (todo === undefined ? [] : [`${what}: ${finding}`])),
-      ...copyProblems(groups),
+      ...replicationProblems(groups),
     ]
     const leaderless = groups.filter(({ raft }) => raft && !hasLeader(raft)).map((each) => each.brokerName)
     const masterless = slavesWithoutMaster(chosen)
       .filter(({ brokerName }) => !leaderless.includes(brokerName))
       .map(({ brokerName }) => `${brokerName} accepts no messages, because it has no running master`)
-    if (copies.length > 0) state = worse(state, 'WARNING')
+    if (copies.length > 0) state = worseState(state, 'WARNING')
     if (leaderless.length + masterless.length + missing.length > 0) state = 'CRITICAL'
-    // a short display shows only the beginning
+    // Put the problems first, because a monitoring display may show only the beginning.
     return check(state, [...missing, ...ofCatalogue, ...copies, ...masterless, ...texts].join(', '), figures)
   },
 })
 
-/** @returns the reason if none of the chosen brokers is registered */
-async function registered(cluster: Cluster, where: BrokerChoice): Promise<BrokerAddress[] | string> {
+/** Returns the selected registered brokers, or an error text if there are none. */
+async function registeredBrokers(cluster: Cluster, where: BrokerChoice): Promise<BrokerAddress[] | string> {
   try {
-    return await cluster.chosen(where)
+    return await cluster.selectedBrokers(where)
   } catch (error) {
     if (error instanceof ClientError && error.code === 'notFound') return error.message
     throw error
   }
 }
 
-/** What is wrong with the copies that slaves have. */
-function copyProblems(groups: readonly ReplicationGroup[]): string[] {
+/** Lists the replication problems of slaves. */
+function replicationProblems(groups: readonly ReplicationGroup[]): string[] {
   return groups.flatMap((group) => {
     const { brokerName, members } = group
     const hasMaster = members.some(({ role }) => role !== 'SLAVE')
-    // slaves without a master are reported already
+    // Skip slaves without a master, which are reported already.
     const failing = members.filter(({ problem }) => hasMaster && problem !== '')
-    const missing = missingCopies(group)
+    const missing = missingCopiesText(group)
     return [
       ...failing.map(
         ({ address, brokerId, problem }) =>
@@ -173,18 +177,18 @@ function copyProblems(groups: readonly ReplicationGroup[]): string[] {
 
 export const checkVerbs: readonly Verb[] = [lag, dlq, brokers]
 
-function stateOf(value: number, { warn, critical }: Bounds): CheckState {
+function stateOf(value: number, { warn, critical }: Thresholds): CheckState {
   if (value >= critical) return 'CRITICAL'
   return value >= warn ? 'WARNING' : 'OK'
 }
 
-/** Two machines cannot have a better keeper than a single broker. */
+/** Maps a problem to a check state. A single-broker keeper is OK, as two machines are too few for a Raft group. */
 function stateOfProblem({ kind, severity }: Problem): CheckState {
   if (kind === 'singleKeeper') return 'OK'
   return severity === 'critical' ? 'CRITICAL' : 'WARNING'
 }
 
-function worse(one: CheckState, other: CheckState): CheckState {
+function worseState(one: CheckState, other: CheckState): CheckState {
   return checkStates.indexOf(one) > checkStates.indexOf(other) ? one : other
 }
 
@@ -195,7 +199,7 @@ function check(state: CheckState, text: string, figures: Row): Output {
 /** Number of messages of a topic on the selected brokers. 0 if it does not exist. */
 async function messagesIn(cluster: Cluster, topic: string, where: BrokerChoice): Promise<number> {
   let count = 0
-  for (const { address } of await cluster.readable(where)) {
+  for (const { address } of await cluster.readableBrokers(where)) {
     if (!(await cluster.topicConfig(address, topic))) continue
     const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
     for (const { minOffset, maxOffset } of decodeTopicStats(body).offsetTable.values())

@@ -3,7 +3,7 @@ import { CLOSED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { flag, required } from '../option.ts'
 import { clientRows } from '../reports/client-list.ts'
-import { Survey } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/survey.ts'
 import { done, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const close = verb('client', 'close', {
@@ -19,8 +19,8 @@ const close = verb('client', 'close', {
   async run(context, { address, preview }) {
     if (preview) return done(await effectOf(context, address))
     const { cluster } = context
-    // the leader lists a client whose connection is at a follower
-    const { items, failure } = await listOfAll(context, await cluster.chosen({}), async (broker) => {
+    // Ask all replicas, because the leader also lists a client that is connected to a follower.
+    const { items, failure } = await listOfAll(context, await cluster.selectedBrokers({}), async (broker) => {
       const fields = { clientAddr: address }
       const { extFields } = await cluster.broker(broker.address, RequestCode.TERN_CLOSE_CONNECTION, fields)
       return Number(extFields[CLOSED_COUNT]) > 0 ? [broker] : []
@@ -34,7 +34,7 @@ const close = verb('client', 'close', {
 export const closeVerbs: readonly Verb[] = [close]
 
 async function effectOf(context: VerbContext, address: string): Promise<string> {
-  const rows = (await clientRows(new Survey(context), {})).filter((row) => row.address === address)
+  const rows = (await clientRows(new ReportingCluster(context), {})).filter((row) => row.address === address)
   const names = new Set(rows.map(({ client, protocol }) => `${client} (${protocol})`))
   const whose =
     names.size > 0 ? `Its client is ${[...names].join(', ')}.` : 'No listed client has this address.'

@@ -5,20 +5,20 @@ import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import type { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import { differenceOf, exportedParts } from '../cluster-file/exported-parts.ts'
 import { type Change, jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
-import { unevenNote } from '../cluster-file/partition-counts.ts'
+import { unevenPartitionsWarning } from '../cluster-file/partition-counts.ts'
 import { yamlLines } from '../formats/yaml/yaml-text.ts'
 import { flag, required, text } from '../option.ts'
-import { counted } from '../output/rows.ts'
-import { entryChanges, warnOfNotes } from '../topics/topic-settings.ts'
+import { countText } from '../output/rows.ts'
+import { entryChanges, warnOfUnhonouredSettings } from '../topics/topic-settings.ts'
 import { userOptions } from '../users/user-servers.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { ClusterPlan } from './cluster-plan.ts'
-import { prunedPending } from './pruned-pending.ts'
+import { describePendingLoss } from './pruned-pending.ts'
 import { choice } from './topic-verbs.ts'
 
 const file = required('file', 'YAML file with topics, groups, users and permissions')
 
-const exporting = verb('', 'export', {
+const exportVerb = verb('', 'export', {
   about: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
   options: {
     ...choice,
@@ -50,14 +50,14 @@ const exporting = verb('', 'export', {
       const risk = `Export each broker with --broker, and apply this file with --broker ${brokerName}: on the others, --prune deletes what it lacks.`
       warn([`Only ${brokerName} is exported, and the brokers differ.`, ...lines, risk].join('\n  '))
     }
-    const uneven = await unevenNote(cluster, masters, Object.keys(parts.topics ?? {}))
+    const uneven = await unevenPartitionsWarning(cluster, masters, Object.keys(parts.topics ?? {}))
     if (uneven) warn(uneven)
     if (input.file === undefined)
       return done(
         yamlLines(parts),
         Object.fromEntries(Object.entries(parts).map(([name, part]) => [name, new JsonOnly(part)])),
       )
-    // scripts add --json to all commands, so the name of the file counts more
+    // A YAML file name overrides --json, because scripts add --json to all commands.
     const isJsonFile = isJson && !/\.ya?ml$/i.test(input.file)
     const content = isJsonFile
       ? terminalLines(JSON.stringify(parts, undefined, 2))
@@ -99,13 +99,13 @@ const apply = verb('', 'apply', {
   effect: pruneEffect,
   async question(context, input) {
     const { plans } = await ClusterPlan.of(context, input)
-    return [pruneEffect(input), ...(await prunedPending(context.cluster, plans))].join(' ')
+    return [pruneEffect(input), ...(await describePendingLoss(context.cluster, plans))].join(' ')
   },
   async run(context, input) {
     const plan = await ClusterPlan.of(context, input)
     const { plans } = plan
     const topics = plans.flatMap(({ changes }) => changes.filter(({ what }) => what === 'topic'))
-    warnOfNotes(
+    warnOfUnhonouredSettings(
       context,
       topics.flatMap((change) => entryChanges(context.dialects.all, change)),
     )
@@ -115,17 +115,17 @@ const apply = verb('', 'apply', {
     if (failure === undefined)
       return changeTable(
         plans,
-        count > 0 ? [...notes, `Applied ${counted(count, 'change')}.`] : notes,
+        count > 0 ? [...notes, `Applied ${countText(count, 'change')}.`] : notes,
         context,
       )
-    const made = plans.map(({ broker, made: changes }) => ({ broker, changes }))
+    const made = plans.map(({ broker, appliedChanges: changes }) => ({ broker, changes }))
     const madeCount = made.flatMap(({ changes }) => changes).length
-    if (madeCount < count) notes.push(`Applied only these ${madeCount} of ${counted(count, 'change')}.`)
+    if (madeCount < count) notes.push(`Applied only these ${madeCount} of ${countText(count, 'change')}.`)
     return { ...changeTable(made, notes, context), empty: 'Nothing was changed.', failure }
   },
 })
 
-export const clusterFileVerbs: readonly Verb[] = [exporting, diff, apply]
+export const clusterFileVerbs: readonly Verb[] = [exportVerb, diff, apply]
 
 function pruneEffect(input: { readonly file: string }): string {
   return `This deletes all topics, groups, users and permissions that are not in ${input.file}.`
@@ -137,7 +137,7 @@ async function previewTable(
   context: VerbContext,
 ): Promise<Output> {
   const plans = plan.preview()
-  return changeTable(plans, [...(await prunedPending(context.cluster, plans)), ...notes], context)
+  return changeTable(plans, [...(await describePendingLoss(context.cluster, plans)), ...notes], context)
 }
 
 type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
@@ -148,8 +148,8 @@ type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
     >
   >
 
-/** See docs/kafka/clusters.md#several-broker-groups. */
-function spreadNote(plans: readonly ShownPlan[]): string {
+/** Warns of Kafka topics that would be on several brokers (docs/kafka/clusters.md#several-broker-groups). */
+function spreadTopicsWarning(plans: readonly ShownPlan[]): string {
   const topics = new Set(
     plans.flatMap(({ isKafkaMember, kafkaTopics = [] }) => (isKafkaMember ? [] : kafkaTopics)),
   )
@@ -175,7 +175,9 @@ function changeTable(
   const initial = [...new Set(plans.flatMap(({ keptInitialUser }) => keptInitialUser ?? []))].map(
     (name) => `User ${name} is that of the setting initAuthenticationUser, so --prune keeps it.`,
   )
-  const note = [passwords, caller, ...initial, spreadNote(plans), ...notes].filter((line) => line !== '')
+  const note = [passwords, caller, ...initial, spreadTopicsWarning(plans), ...notes].filter(
+    (line) => line !== '',
+  )
   const columns = ['broker', 'change', 'what', 'name', 'fields']
   return { ...table(rowsBy(shownRowsOf), columns, note), isProse: true, jsonRows: rowsBy(jsonRowOf) }
 }

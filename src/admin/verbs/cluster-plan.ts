@@ -2,21 +2,21 @@ import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
+import { type BrokerAddress, isUnreachableError } from '../cluster/cluster.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { hashedUsersAt } from '../cluster-file/acl-file.ts'
 import { BrokerPlan } from '../cluster-file/broker-plan.ts'
-import { WantedCluster } from '../cluster-file/cluster-file.ts'
+import { DesiredState } from '../cluster-file/cluster-file.ts'
 import type { ApplyRules, Change } from '../cluster-file/file-changes.ts'
-import { keepQueueLists } from '../topics/queue-lists.ts'
-import { type UserPlaces, UserServers } from '../users/user-servers.ts'
+import { ensureQueueLists } from '../topics/queue-lists.ts'
+import { type UserServerChoice, UserServers } from '../users/user-servers.ts'
 import type { VerbContext } from '../verb.ts'
 
-/** The changes that a file means for the selected masters, and for the other servers that have users. */
+/** The changes needed to apply a cluster file to the selected masters, and to other servers that store users. */
 export class ClusterPlan {
   readonly plans: BrokerPlan[] = []
   readonly #context: VerbContext
-  /** Undefined if the file has neither users nor permissions. */
+  /** The servers that store users. Undefined if the cluster file has neither users nor permissions. */
   readonly #servers: UserServers | undefined
 
   private constructor(context: VerbContext, servers: UserServers | undefined) {
@@ -24,15 +24,15 @@ export class ClusterPlan {
     this.#servers = servers
   }
 
-  /** Reads the file for all brokers first, so that a mistake in it changes none of them. */
+  /** Plans the changes for all brokers first, so that a mistake in the cluster file changes no broker. */
   static async of(
     context: VerbContext,
-    input: { readonly file: string } & ApplyRules & UserPlaces,
+    input: { readonly file: string } & ApplyRules & UserServerChoice,
   ): Promise<ClusterPlan> {
     const cluster = new ScopedCluster(context, input)
     const { dialects, readFile, spelling, user: caller } = context
-    const file = new WantedCluster(readFile(input.file), spelling, dialects.all)
-    // a failed export leaves such a file
+    const file = new DesiredState(readFile(input.file), spelling, dialects.all)
+    // A failed export leaves an empty file, and pruning to that file would delete everything.
     if (input.prune && file.isEmpty)
       throw new ClientError(
         'invalidParameter',
@@ -60,30 +60,33 @@ export class ClusterPlan {
           }),
         )
       } catch (error) {
-        if (!isSilence(error)) throw error
-        whole.#fail(broker, error)
+        if (!isUnreachableError(error)) throw error
+        whole.#recordServerFailure(broker, error)
       }
-    if (servers && plans[0]) await whole.#planOthers(servers, plans[0])
+    if (servers && plans[0]) await whole.#planUserOnlyServers(servers, plans[0])
     return whole
   }
 
-  /** A NameServer also has the users of other clusters and their brokers, so it loses only what a master loses. */
-  async #planOthers(servers: UserServers, first: BrokerPlan): Promise<void> {
+  /**
+   * Plans user changes for slaves and NameServers. NameServers also have other clusters' users, so they delete only
+   * what a master deletes.
+   */
+  async #planUserOnlyServers(servers: UserServers, first: BrokerPlan): Promise<void> {
     const keyOf = ({ change, name, what }: Change): string => `${change} ${what} ${name}`
     const atMasters = new Set(this.plans.flatMap(({ changes }) => changes.map(keyOf)))
-    for (const server of servers.others) {
+    for (const server of servers.slavesAndNamesrvs) {
       const kept = new Set<string>()
       const accepts = (change: Change, username: string): boolean => {
         const isOwn = change.change === 'delete' && servers.isNamesrv(server) && !atMasters.has(keyOf(change))
         if (!isOwn && !servers.isForeign(server, username)) return true
-        // masters keep these users too
+        // Do not warn about the caller and the initial user: the masters keep these users too.
         if (!isOwn || ![this.#context.user, first.keptInitialUser].includes(username)) kept.add(username)
         return false
       }
       try {
         this.plans.push(await first.forUsersOf(server, accepts))
       } catch (error) {
-        this.#fail(server, error)
+        this.#recordServerFailure(server, error)
       }
       if (kept.size > 0)
         this.#context.warn(
@@ -93,8 +96,8 @@ export class ClusterPlan {
   }
 
   /**
-   * The plans, for a command that changes nothing.
-   * @throws MqError refused if a server could not be compared
+   * Returns the plans for a dry run.
+   * @throws MqError refused if a server could not be compared with the file
    */
   preview(): readonly BrokerPlan[] {
     if (this.#servers?.hasMissed)
@@ -102,7 +105,7 @@ export class ClusterPlan {
     return this.plans
   }
 
-  /** Makes the changes. With users in the file, a server that fails does not keep them from the others. */
+  /** Applies the plans. If the file has users, a failing server does not stop the changes on the other servers. */
   async apply(): Promise<{ readonly notes: string[]; readonly failure: string | undefined }> {
     const notes: string[] = []
     const applied: BrokerPlan[] = []
@@ -112,26 +115,31 @@ export class ClusterPlan {
           pushAll(notes, firstFew(await plan.apply()))
           applied.push(plan)
         } catch (error) {
-          this.#fail(plan.broker, error)
+          this.#recordServerFailure(plan.broker, error)
         }
     }
     try {
       await applyAll(this.plans.filter(({ isUsersOnly }) => !isUsersOnly))
       const ordered = applied.flatMap(({ orderedTopics }) => orderedTopics)
-      pushAll(notes, firstFew(await keepQueueLists(this.#context.cluster, ordered)))
+      pushAll(notes, firstFew(await ensureQueueLists(this.#context.cluster, ordered)))
     } catch (error) {
-      if (!(error instanceof MqError) || this.plans.every(({ made }) => made.length === 0)) throw error
+      if (
+        !(error instanceof MqError) ||
+        this.plans.every(({ appliedChanges }) => appliedChanges.length === 0)
+      )
+        throw error
       return { notes, failure: error.message }
     }
-    // the steps above need the NameServers, and the file may replace the caller's secret there
+    // Change user-only servers last: the steps above need the NameServers, where the caller's secret may change.
     if (applied.length > 0) await applyAll(this.plans.filter(({ isUsersOnly }) => isUsersOnly))
     await this.#servers?.awaitSlaves()
-    if (this.plans.every(({ made }) => made.length === 0)) this.#servers?.missThoseBehind()
+    if (this.plans.every(({ appliedChanges }) => appliedChanges.length === 0))
+      this.#servers?.markLaggingAsMissed()
     return { notes, failure: this.#servers?.failure(applied.map(({ broker }) => broker)) }
   }
 
-  #fail(server: BrokerAddress, error: unknown): void {
+  #recordServerFailure(server: BrokerAddress, error: unknown): void {
     if (!this.#servers || !(error instanceof MqError)) throw error
-    this.#servers.fail(server, error)
+    this.#servers.recordFailure(server, error)
   }
 }

@@ -9,12 +9,12 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { mapGroups } from '../groups/group-progress.ts'
 import { integer, optionalInteger, text } from '../option.ts'
-import { counted, timeCells } from '../output/rows.ts'
+import { countText, timeCells } from '../output/rows.ts'
 import { done, type Output, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { statsOf } from './broker-verbs.ts'
 import { choice } from './topic-verbs.ts'
 
-const COUNT = { min: 1, max: 1_000_000 }
+const COUNT_RANGE = { min: 1, max: 1_000_000 }
 
 /** Settings that mqadmin exports (ExportConfigsCommand of RocketMQ 5.5). */
 const EXPORTED_SETTINGS = [
@@ -23,13 +23,13 @@ const EXPORTED_SETTINGS = [
   ...['traceOn', 'traceTopicEnable', 'useTLS', 'autoCreateTopicEnable', 'autoCreateSubscriptionGroup'],
 ]
 
-const exported = {
+const exportOptions = {
   cluster: choice.cluster,
   dir: text('folder', 'write a JSON file to this folder, as mqadmin does, instead of printing'),
 }
-const exportedFlags = { 'c,clusterName': 'cluster', 'f,filePath': 'dir' } as const
+const mqadminExportFlags = { 'c,clusterName': 'cluster', 'f,filePath': 'dir' } as const
 
-const list = verb('cluster', 'list', {
+const listVerb = verb('cluster', 'list', {
   about: 'list all clusters with their brokers',
   empty: 'No broker is registered.',
   options: {},
@@ -54,11 +54,11 @@ const list = verb('cluster', 'list', {
   },
 })
 
-const probe = verb('cluster', 'probe', {
+const probeVerb = verb('cluster', 'probe', {
   about: 'measure the send latency of each broker with test messages',
   options: {
     cluster: choice.cluster,
-    count: integer(100, COUNT, 'messages per broker'),
+    count: integer(100, COUNT_RANGE, 'messages per broker'),
     size: integer(128, { min: 1, max: 4_194_304, unit: 'bytes' }, 'bytes per message'),
   },
   mqadmin: {
@@ -77,7 +77,7 @@ const probe = verb('cluster', 'probe', {
     const producer = cluster.client.producer({ group: 'ternmq-probe', retries: 0 })
     const rows: Row[] = []
     for (const { brokerName, cluster: of } of await cluster.masters({ cluster: name })) {
-      // each broker has a topic with its own name for tools
+      // The probe sends to the topic named after the broker, which each broker has for tools.
       const took: number[] = []
       let failed = 0
       for (let i = 0; i < count && !signal.aborted; i++) {
@@ -101,8 +101,8 @@ const probe = verb('cluster', 'probe', {
         broker: brokerName,
         sent: took.length,
         failed,
-        averageMs: rounded(average),
-        maxMs: rounded(highestOf(took, 0)),
+        averageMs: roundToThousandths(average),
+        maxMs: roundToThousandths(highestOf(took, 0)),
       })
     }
     const failed = rows.reduce((sum, row) => sum + Number(row.failed), 0)
@@ -111,17 +111,17 @@ const probe = verb('cluster', 'probe', {
   },
 })
 
-const settings = verb('cluster', 'configs', {
+const configsVerb = verb('cluster', 'configs', {
   about: 'show the most important settings of all brokers',
   empty: 'No broker has any of these settings.',
-  options: exported,
-  mqadmin: { name: 'exportConfigs', flags: exportedFlags },
+  options: exportOptions,
+  mqadmin: { name: 'exportConfigs', flags: mqadminExportFlags },
   async run(context, input) {
     const { cluster } = context
-    const brokers = await cluster.chosen({ cluster: input.cluster })
+    const brokers = await cluster.selectedBrokers({ cluster: input.cluster })
     const masters = brokers.filter(({ brokerId }) => brokerId === 0)
     const brokerConfigs: Record<string, Record<string, string>> = {}
-    for (const { address, brokerName } of await cluster.readable({ cluster: input.cluster })) {
+    for (const { address, brokerName } of await cluster.readableBrokers({ cluster: input.cluster })) {
       const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
       const all = parseJavaProperties(body.toString())
       brokerConfigs[brokerName] = Object.fromEntries(
@@ -134,7 +134,7 @@ const settings = verb('cluster', 'configs', {
       slaveBrokerSize: brokers.length - masters.length,
     }
     if (input.dir !== undefined)
-      return written(context, `${input.dir}/configs.json`, { brokerConfigs, clusterScale })
+      return writeJsonOutput(context, `${input.dir}/configs.json`, { brokerConfigs, clusterScale })
     const rows = Object.entries(brokerConfigs).flatMap(([broker, config]) =>
       Object.entries(config).map(([name, value]) => ({ broker, name, value })),
     )
@@ -142,26 +142,26 @@ const settings = verb('cluster', 'configs', {
   },
 })
 
-const metrics = verb('cluster', 'metrics', {
+const metricsVerb = verb('cluster', 'metrics', {
   about: 'show rates, daily counts, disk usage and sizes of all brokers',
-  options: exported,
-  mqadmin: { name: 'exportMetrics', flags: exportedFlags },
+  options: exportOptions,
+  mqadmin: { name: 'exportMetrics', flags: mqadminExportFlags },
   async run(context, input) {
     const rows: Record<string, string | number>[] = []
-    for (const { address, brokerName } of await context.cluster.readable({ cluster: input.cluster }))
+    for (const { address, brokerName } of await context.cluster.readableBrokers({ cluster: input.cluster }))
       rows.push({ broker: brokerName, ...(await metricsOf(context.cluster, address)) })
     if (input.dir === undefined) return table(rows)
     const evaluateReport = Object.fromEntries(rows.map(({ broker, ...figures }) => [String(broker), figures]))
-    return written(context, `${input.dir}/metrics.json`, { evaluateReport })
+    return writeJsonOutput(context, `${input.dir}/metrics.json`, { evaluateReport })
   },
 })
 
-const watch = verb('cluster', 'watch', {
+const watchVerb = verb('cluster', 'watch', {
   about: 'report lagging groups repeatedly until Ctrl+C',
   options: {
     intervalSeconds: integer(60, { min: 1, max: 86_400, unit: 's' }, 'seconds between two reports'),
     min: integer(1, { min: 1, max: Number.MAX_SAFE_INTEGER }, 'smallest lag that is reported, in messages'),
-    times: optionalInteger(COUNT, 'stop after this many reports'),
+    times: optionalInteger(COUNT_RANGE, 'stop after this many reports'),
     cluster: choice.cluster,
   },
   mqadmin: { name: 'startMonitoring', flags: {} },
@@ -176,9 +176,9 @@ const watch = verb('cluster', 'watch', {
   },
 })
 
-export const clusterVerbs: readonly Verb[] = [list, probe, settings, metrics, watch]
+export const clusterVerbs: readonly Verb[] = [listVerb, probeVerb, configsVerb, metricsVerb, watchVerb]
 
-function written(
+function writeJsonOutput(
   { writeFile }: VerbContext,
   path: string,
   content: Parameters<typeof prettyFastJson>[0],
@@ -187,10 +187,10 @@ function written(
   return done(`export ${path} success`, { file: path })
 }
 
-/** Figures with the names of RocketMQ's export (ExportMetricsCommand). */
+/** Fetches a broker's metrics, under the names that RocketMQ's ExportMetricsCommand uses. */
 async function metricsOf(cluster: Cluster, address: string): Promise<Record<string, number>> {
   const info = await runtimeInfo(cluster, address)
-  const first = (name: string): number => rounded(Number(info.get(name)?.split(' ')[0] ?? 0))
+  const first = (name: string): number => roundToThousandths(Number(info.get(name)?.split(' ')[0] ?? 0))
   const count = (name: string): number => Number(info.get(name) ?? 0)
   const trans = await statsOf(cluster, [address], {
     statsName: 'TOPIC_PUT_NUMS',
@@ -209,9 +209,9 @@ async function metricsOf(cluster: Cluster, address: string): Promise<Record<stri
     normalOneDayOutNum: count('msgGetTotalTodayMorning') - count('msgGetTotalYesterdayMorning'),
     transOneDayInNum: trans.sum,
     scheduleOneDayInNum: delayed.sum,
-    commitLogDiskRatio: rounded(count('commitLogDiskRatio')),
-    consumeQueueDiskRatio: rounded(count('consumeQueueDiskRatio')),
-    messageAverageSize: rounded(count('putMessageAverageSize')),
+    commitLogDiskRatio: roundToThousandths(count('commitLogDiskRatio')),
+    consumeQueueDiskRatio: roundToThousandths(count('consumeQueueDiskRatio')),
+    messageAverageSize: roundToThousandths(count('putMessageAverageSize')),
     ...(await tableSizesOf(cluster, address)),
   }
 }
@@ -232,11 +232,11 @@ async function reportLag(
     const since = delaySeconds === undefined ? '' : `, for ${delaySeconds} s`
     print(
       { ...now, group, lag, clients, delaySeconds },
-      `${now.time} ${group} is ${counted(lag, 'message')} behind${since} and has ${counted(clients, 'client')}`,
+      `${now.time} ${group} is ${countText(lag, 'message')} behind${since} and has ${countText(clients, 'client')}`,
     )
   }
 }
 
-function rounded(value: number): number {
+function roundToThousandths(value: number): number {
   return Math.round(value * 1000) / 1000
 }

@@ -4,18 +4,18 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { allowMissingTopic } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
-import { mustExist } from '../groups/group-progress.ts'
+import { assertGroupExists } from '../groups/group-progress.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { windowOf } from '../messages/message-filter.ts'
 import { lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
 import {
   checkMasters,
   checkRetryTarget,
+  type DeadLetterFilter,
   isSelected,
-  type LetterChoice,
-  lettersOf,
+  readDeadLetters,
   redrive,
 } from '../messages/resend/redrive.ts'
 import {
@@ -26,29 +26,29 @@ import {
   targetTopicOf,
 } from '../messages/resend/redriven-copies.ts'
 import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
-import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
-import { counted } from '../output/rows.ts'
+import { flag, integer, oneOf, optionalInteger, required, text, timeOption } from '../option.ts'
+import { countText } from '../output/rows.ts'
 import { type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
-const COUNT = { min: 1, max: 1_000_000_000 }
+const COUNT_RANGE = { min: 1, max: 1_000_000_000 }
 
-/** Dead letters of a list whose copies are searched together. */
-const LOOKUPS_TOGETHER = 8
+/** The number of listed dead letters whose redriven copies are looked up concurrently. */
+const CONCURRENT_LOOKUPS = 8
 
-/** A search returns whole messages, so a larger letter ends its part. */
-const TOGETHER_BODY_BYTES_MAX = 1024 * 1024
+/** A dead letter with a larger body ends its lookup batch, because each lookup returns whole messages. */
+const BATCHED_BODY_BYTES_MAX = 1024 * 1024
 
-const RATE = { min: 1, max: 1_000_000 }
+const RATE_RANGE = { min: 1, max: 1_000_000 }
 
-const letters = {
+const deadLetterOptions = {
   group: required('group', 'name of the group'),
-  from: moment('only messages that became dead letters at or after this time'),
-  to: moment('only messages that became dead letters before this time'),
+  from: timeOption('only messages that became dead letters at or after this time'),
+  to: timeOption('only messages that became dead letters before this time'),
   key: text('key', 'only messages with this key'),
   id: text('id', 'only this message, by its unique id or by its offset id here or in its first topic'),
 }
 
-function letterRow(message: MessageExt, row: Row): Row {
+function deadLetterRow(message: MessageExt, row: Row): Row {
   return { origin: originTopicOf(message) ?? '(unknown)', ...reasonOf(message.properties), ...row }
 }
 
@@ -56,8 +56,8 @@ const list = verb('dlq', 'list', {
   about: 'list the dead letters of a group',
   empty: ({ group }) => `Group ${group} has no dead letters that match.`,
   options: {
-    ...letters,
-    max: integer(100, COUNT, 'maximum number of dead letters'),
+    ...deadLetterOptions,
+    max: integer(100, COUNT_RANGE, 'maximum number of dead letters'),
     newestFirst: flag('begin with the newest dead letters'),
   },
   positional: ['group'],
@@ -72,15 +72,19 @@ const list = verb('dlq', 'list', {
     const rowOf = listedRows(context)
     const decoded = new DecodedRows(context)
     const wasSent = redrivenCheck(context, input.group)
-    for await (const part of listedLetters(context, choiceOf(context, input), input.newestFirst)) {
-      const areSent = await mapTogether(part, wasSent)
+    for await (const part of deadLetterBatches(
+      context,
+      deadLetterFilterOf(context, input),
+      input.newestFirst,
+    )) {
+      const areSent = await mapConcurrently(part, wasSent)
       for (const [at, found] of part.entries())
         rows.push({
-          ...letterRow(found.message, await decoded.ofTopic(rowOf(found), found.message)),
+          ...deadLetterRow(found.message, await decoded.ofTopic(rowOf(found), found.message)),
           isRedriven: areSent[at],
         })
     }
-    if (rows.length === 0) await mustExist(context.cluster, input.group, {})
+    if (rows.length === 0) await assertGroupExists(context.cluster, input.group, {})
     const columns = [
       'origin',
       'queue',
@@ -106,14 +110,14 @@ const list = verb('dlq', 'list', {
 const send = verb('dlq', 'redrive', {
   about: 'send dead letters again. Those that were already sent are skipped',
   options: {
-    ...letters,
+    ...deadLetterOptions,
     target: oneOf(
       'retry',
       redriveTargets,
       'retry: only to the group. origin: to the first topic, and so to all its groups',
     ),
-    max: integer(1_000_000_000, COUNT, 'maximum number of dead letters to send'),
-    rate: optionalInteger(RATE, 'dead letters per second'),
+    max: integer(1_000_000_000, COUNT_RANGE, 'maximum number of dead letters to send'),
+    rate: optionalInteger(RATE_RANGE, 'dead letters per second'),
     partitioner: partitionerOption,
     again: flag('also send those that were already sent'),
     dryRun: flag('only list them, and count those that would be sent'),
@@ -126,15 +130,15 @@ const send = verb('dlq', 'redrive', {
     onlyAdds: true,
   },
   async run(context, input) {
-    const choice = choiceOf(context, input)
+    const choice = deadLetterFilterOf(context, input)
     const partitioning = new Partitioning(context.dialects, input.partitioner)
     if (input.target === 'retry') await checkRetryTarget(context, input.group)
     if (input.dryRun) return dryRun(context, choice, input)
     const { target, rate, again } = input
     const { counts, hopeless, reason } = await redrive(context, choice, { target, rate, again, partitioning })
-    if (counts.matched === 0) await mustExist(context.cluster, input.group, {})
+    if (counts.matched === 0) await assertGroupExists(context.cluster, input.group, {})
     const advice = [
-      `${counted(counts.failed, 'dead letter')} could not be sent.`,
+      `${countText(counts.failed, 'dead letter')} could not be sent.`,
       hopeless > 0 &&
         `Another run cannot help ${hopeless} of them: see the reasons above. Your program can read them from the topic ${dlqTopicOf(input.group)}.`,
       hopeless < counts.failed && `Run the command again${hopeless > 0 ? ' for the others' : ''}.`,
@@ -147,13 +151,12 @@ const send = verb('dlq', 'redrive', {
   },
 })
 
-/** Verbs for dead letters. */
 export const dlqVerbs: readonly Verb[] = [list, send]
 
-/** The selected dead letters, a few at a time. */
-async function* listedLetters(
+/** Yields the selected dead letters in small batches. */
+async function* deadLetterBatches(
   context: VerbContext,
-  choice: LetterChoice,
+  choice: DeadLetterFilter,
   isNewestFirst: boolean,
 ): AsyncGenerator<FoundMessage[]> {
   const { group, fromMs, toMs, max } = choice
@@ -170,13 +173,13 @@ async function* listedLetters(
     if (!found) break
     if (!isSelected(context, found.message, choice)) continue
     count++
-    if (part.push(found) === LOOKUPS_TOGETHER || found.message.body.length > TOGETHER_BODY_BYTES_MAX)
+    if (part.push(found) === CONCURRENT_LOOKUPS || found.message.body.length > BATCHED_BODY_BYTES_MAX)
       yield part.splice(0)
   }
   yield part
 }
 
-/** Returns whether a dead letter was sent again to any target. Undefined if the user may not search there. */
+/** Returns a function that checks whether a dead letter was redriven. Its result is undefined without permission. */
 function redrivenCheck(
   { cluster }: VerbContext,
   group: string,
@@ -192,18 +195,18 @@ function redrivenCheck(
   return async (found) => (isRefused ? undefined : check(found).catch(refused))
 }
 
-/** The selected dead letters in parts, each with whether it was sent to the target before. */
-async function* checkedLetters(
+/** Yields the selected dead letters in batches, each marked with whether it was already redriven to `target`. */
+async function* batchesWithRedriveState(
   context: VerbContext,
-  choice: LetterChoice,
+  choice: DeadLetterFilter,
   target: RedriveTarget,
   taken: () => number,
 ): AsyncGenerator<{ found: FoundMessage; isSent: boolean }[]> {
   const failover = new Failover(context)
-  for await (const { messages, place } of lettersOf(context, choice, failover, taken)) {
+  for await (const { messages, place } of readDeadLetters(context, choice, failover, taken)) {
     const checked = await failover.run(place, () => {
       const copies = new RedrivenCopies(context.cluster, choice.group)
-      return mapTogether(messages, async (message) => {
+      return mapConcurrently(messages, async (message) => {
         const found = foundAt(place, message)
         return { found, isSent: await copies.has(found, target) }
       })
@@ -215,33 +218,33 @@ async function* checkedLetters(
 /** Lists the dead letters, and counts what a redrive would do with them. */
 async function dryRun(
   context: VerbContext,
-  choice: LetterChoice,
+  choice: DeadLetterFilter,
   { target, again }: { readonly target: RedriveTarget; readonly again: boolean },
 ): Promise<Output> {
   const { cluster, spelling } = context
   const { group } = choice
   await checkMasters(context, group)
   const counts = { matched: 0, wouldSend: 0, redriven: 0, skipped: 0, failed: 0 }
-  for await (const part of checkedLetters(context, choice, target, () => counts.wouldSend)) {
+  for await (const part of batchesWithRedriveState(context, choice, target, () => counts.wouldSend)) {
     for (const { found, isSent } of part) {
       counts.matched++
       if (targetTopicOf(found.message, group, target) === undefined) counts.failed++
       else counts[isSent && !again ? 'skipped' : 'wouldSend']++
-      const row: Row = { ...letterRow(found.message, messageRecord(found, context)), isRedriven: isSent }
+      const row: Row = { ...deadLetterRow(found.message, messageRecord(found, context)), isRedriven: isSent }
       const origin = String(row.origin)
       await spelling.loadFor('topic', [origin])
       context.print(
         row,
-        `${spelling.shown('topic', origin)} ${lineOf(row, row.id, ...(isSent ? ['(redriven)'] : []))}`,
+        `${spelling.shownName('topic', origin)} ${lineOf(row, row.id, ...(isSent ? ['(redriven)'] : []))}`,
       )
       await context.whenRead?.()
     }
   }
-  if (counts.matched === 0) await mustExist(cluster, group, {})
+  if (counts.matched === 0) await assertGroupExists(cluster, group, {})
   return record(counts)
 }
 
-function choiceOf(
+function deadLetterFilterOf(
   { clock }: VerbContext,
   input: {
     readonly group: string
@@ -251,7 +254,7 @@ function choiceOf(
     readonly id: string | undefined
     readonly max: number
   },
-): LetterChoice {
+): DeadLetterFilter {
   const { group, key, id, max } = input
   return { group, key, id, max, ...windowOf(input, clock.nowMs()) }
 }

@@ -5,21 +5,31 @@ import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { type BrokerAddress, isForbidden, isMaster } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
-import { adviceForSilent, checkAddress, IF_SLOW, reportNoBroker } from '../doctor/address-checks.ts'
+import {
+  adviceForUnreachable,
+  checkAddress,
+  reportNoBroker,
+  SLOW_BROKER_ADVICE,
+} from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkCatalogue } from '../doctor/catalogue-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
 import {
   checkMasters,
-  checkNames,
+  checkNameConflicts,
   checkNamesrvs,
   checkRegistrations,
-  reportSameName,
+  reportNameConflict,
 } from '../doctor/name-checks.ts'
-import { checkPortCoverage, checkPorts, type InformedBroker, isSteady } from '../doctor/port-checks.ts'
+import {
+  type BrokerWithInfo,
+  checkPortCoverage,
+  checkPorts,
+  isRaftMemberStable,
+} from '../doctor/port-checks.ts'
 import { checkRefusedTopics } from '../doctor/refused-topics.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
-import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
+import { NO_PERMISSION_REMEDY, type Report, RUN_OUTSIDE_REMEDY } from '../doctor/report.ts'
 import { checkRetention } from '../doctor/retention-checks.ts'
 import { checkRoundTrips } from '../doctor/round-trip.ts'
 import { checkTiers } from '../doctor/tier-checks.ts'
@@ -30,9 +40,9 @@ import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const FAILURES_SHOWN_MAX = 30
 
-const OTHER_USER = 'use the key of a user who has Get and List on the cluster'
+const USE_OTHER_USER_ADVICE = 'use the key of a user who has Get and List on the cluster'
 
-const doctor = verb('', 'doctor', {
+const doctorVerb = verb('', 'doctor', {
   about: 'check a cluster, and show problems and what to do about them',
   options: {
     readOnly: flag(`change nothing: send no test message to the topic ${DOCTOR_TOPIC}`),
@@ -50,7 +60,7 @@ const doctor = verb('', 'doctor', {
   async run(context, { expect, from, readOnly }) {
     const rows: Row[] = []
     const report: Report = (what, finding, todo = '', result = undefined) => {
-      const isSkipped = result === 'skipped' || todo === SKIPPED || todo === OUTSIDE_ONLY
+      const isSkipped = result === 'skipped' || todo === NO_PERMISSION_REMEDY || todo === RUN_OUTSIDE_REMEDY
       const ok = isSkipped ? 'skipped' : todo === '' ? 'yes' : 'NO'
       rows.push({ ok, isOk: ok !== 'NO', what, finding, todo })
     }
@@ -61,7 +71,7 @@ const doctor = verb('', 'doctor', {
     const left = new Set(rows.filter(({ isOk }) => !isOk).slice(FAILURES_SHOWN_MAX))
     const notes = [
       left.size > 0 && `Not shown: ${left.size} more failed checks. --json has all.`,
-      rows.some(({ todo }) => todo === OUTSIDE_ONLY) &&
+      rows.some(({ todo }) => todo === RUN_OUTSIDE_REMEDY) &&
         'Not tested: whether clients reach the addresses that they get. Run ternmq doctor where the clients run.',
     ]
     const note = notes.filter(Boolean).join(' ') || undefined
@@ -75,7 +85,7 @@ const doctor = verb('', 'doctor', {
   },
 })
 
-export const doctorVerbs: readonly Verb[] = [doctor]
+export const doctorVerbs: readonly Verb[] = [doctorVerb]
 
 async function checkCluster(
   context: VerbContext,
@@ -98,43 +108,43 @@ async function checkCluster(
     else report('expected brokers', missing.join(', '), 'start the missing brokers, or check their logs')
   }
   await checkMasters(cluster, all, report)
-  /** Addresses of brokers that have been reported: registered ones, and others with the same name. */
+  /** The broker addresses that the report already covers: registered brokers, and others with the same name. */
   const known = new Set(all.map(({ address }) => address))
   const masters: BrokerAddress[] = []
-  const informed: InformedBroker[] = []
+  const informed: BrokerWithInfo[] = []
   for (const broker of all)
-    if ((await checkListed(context, broker, { all, known, informed }, report)) && isMaster(broker))
+    if ((await checkRegisteredBroker(context, broker, { all, known, informed }, report)) && isMaster(broker))
       masters.push(broker)
   checkPortCoverage(context, informed, report)
   await checkTiers(cluster, { informed, isReadOnly }, report)
   try {
     await checkReplication(cluster, { all, clock }, report)
-    await checkNames(cluster, known, report)
+    await checkNameConflicts(cluster, known, report)
     if (!isReadOnly) await checkRoundTrips(context, masters, report)
     for (const tools of await context.modules()) await tools.checkCluster?.(context, masters, report)
     await checkGroups(context, masters, report)
     await checkUsers(context, masters, report)
   } catch (error) {
-    // the rows so far name the broker that refuses
+    // A permission error only ends the checks. The earlier rows name the broker that denies access.
     if (!isForbidden(error)) throw error
-    report('further checks', `a broker has refused them: ${error.message}`, OTHER_USER)
+    report('further checks', `a broker has refused them: ${error.message}`, USE_OTHER_USER_ADVICE)
   }
 }
 
-interface Listing {
+interface CheckedBrokers {
   readonly all: readonly BrokerAddress[]
-  readonly informed: InformedBroker[]
+  readonly informed: BrokerWithInfo[]
   readonly known: Set<string>
 }
 
 /**
- * Checks a broker at the address that clients get.
- * @returns whether it responds
+ * Checks a registered broker at its advertised address.
+ * @returns whether the broker responds
  */
-async function checkListed(
+async function checkRegisteredBroker(
   context: VerbContext,
   broker: BrokerAddress,
-  { all, informed, known }: Listing,
+  { all, informed, known }: CheckedBrokers,
   report: Report,
 ): Promise<boolean> {
   const { clock, cluster } = context
@@ -150,7 +160,7 @@ async function checkListed(
     const out = info.get(SAME_NAME_INFO)
     if (out !== undefined) {
       known.add(out)
-      await reportSameName(cluster, brokerName, { holder: address, out, brokerId }, report)
+      await reportNameConflict(cluster, brokerName, { holder: address, out, brokerId }, report)
     }
     checkRegistrations(name, info, report)
     const raft = (await reportOf(cluster, clock, broker)).status?.raft
@@ -159,14 +169,14 @@ async function checkListed(
     informed.push({ ...broker, info })
     const lacksLeader = isMember && !all.some((each) => each.brokerName === brokerName && isMaster(each))
     const isUnsteady = async (): Promise<boolean> =>
-      raft !== undefined && !isSteady(raft, (await reportOf(cluster, clock, broker)).status?.raft)
+      raft !== undefined && !isRaftMemberStable(raft, (await reportOf(cluster, clock, broker)).status?.raft)
     await checkPorts(context, { ...broker, info, lacksLeader, isUnsteady }, name, report)
     await checkRefusedTopics(context, { ...broker, info }, report)
     if (isMaster(broker)) await checkMaster(context, { ...broker, info }, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {
-      const todo = `${OTHER_USER}. If the broker should accept this command, another one may answer there: check its advertisedAddress`
+      const todo = `${USE_OTHER_USER_ADVICE}. If the broker should accept this command, another one may answer there: check its advertisedAddress`
       report(`broker ${name}`, `${address} responds, but does not show its state: ${error.message}`, todo)
       return true
     }
@@ -176,7 +186,7 @@ async function checkListed(
       report(
         `broker ${name}`,
         `${address} does not respond: ${messageOf(error)}`,
-        info ? IF_SLOW : adviceForSilent(cluster, address, error),
+        info ? SLOW_BROKER_ADVICE : adviceForUnreachable(cluster, address, error),
       )
     return false
   }
@@ -184,7 +194,7 @@ async function checkListed(
 
 async function checkMaster(
   { cluster, modules }: VerbContext,
-  broker: InformedBroker,
+  broker: BrokerWithInfo,
   report: Report,
 ): Promise<void> {
   await checkRetention(cluster, broker, report)

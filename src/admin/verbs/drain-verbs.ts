@@ -3,12 +3,12 @@ import { flag, optionalInteger, required } from '../option.ts'
 import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
 import { type Verb, verb } from '../verb.ts'
 
-const name = required('name', 'its brokerName')
+const groupNameOption = required('name', 'its brokerName')
 
-const drainGroup = verb('cluster', 'drain-group', {
+const drainGroupVerb = verb('cluster', 'drain-group', {
   about: 'move the sends of a broker group to the others, and wait until its messages are consumed',
   options: {
-    name,
+    name: groupNameOption,
     allowReorder: flag('accept that new messages of ordered topics can overtake older ones'),
     grace: optionalInteger(
       { min: 0, max: 86_400_000, unit: 'ms' },
@@ -23,10 +23,10 @@ const drainGroup = verb('cluster', 'drain-group', {
   run: (context, input) => startOperation(context, 'drain-group', input),
 })
 
-const removeGroup = deletion('cluster', 'remove-group', {
+const removeGroupVerb = deletion('cluster', 'remove-group', {
   about: 'take a broker group out of the cluster, and stop it',
   options: {
-    name,
+    name: groupNameOption,
     acceptLoss: flag('also remove a group that is dead or not drained'),
     ...OPERATION_OPTIONS,
   },
@@ -39,4 +39,4 @@ const removeGroup = deletion('cluster', 'remove-group', {
     startOperation(context, 'remove-group', { ...input, acceptLoss: input.acceptLoss || input.dryRun }),
 })
 
-export const drainVerbs: readonly Verb[] = [drainGroup, removeGroup]
+export const drainVerbs: readonly Verb[] = [drainGroupVerb, removeGroupVerb]

@@ -1,21 +1,21 @@
 import { ClientError } from '../../client/client-error.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
-import { mustExist } from '../groups/group-progress.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
+import { assertGroupExists } from '../groups/group-progress.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 import { groupFactsOf } from '../messages/group-facts.ts'
-import { fateOf, type MessageFate } from '../messages/message-fate.ts'
-import { byPosition } from '../messages/message-lookup.ts'
+import { type DeliveryStatus, deliveryStatusOf } from '../messages/message-fate.ts'
+import { findByQueueOffset } from '../messages/message-lookup.ts'
 import type { FoundMessage } from '../messages/topic-scan.ts'
 import { required, requiredInteger, text } from '../option.ts'
 import { isoText } from '../output/rows.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 
-/** Each group can have several copies of the message in memory. */
-const GROUPS_TOGETHER = 4
+/** Limits the consumer groups examined at once, as each can hold several copies of the message in memory. */
+const CONCURRENT_GROUPS = 4
 
-/** `ternmq message explain` */
+/** The command `ternmq message explain`: shows each consumer group's delivery status of one message. */
 export const explainVerb: Verb = verb('message', 'explain', {
   about: 'show for each group whether it has consumed a message, and why not',
   empty: ({ topic }) => `No group subscribes to ${topic}, or has offsets in it.`,
@@ -34,24 +34,24 @@ export const explainVerb: Verb = verb('message', 'explain', {
     paging: 'skip',
   },
   async run({ cluster, clock, signal, warn }, input) {
-    const found = await byPosition({ cluster, warn }, input)
-    if (input.group !== undefined) await mustExist(cluster, input.group, {}).catch(unlessForbidden)
+    const found = await findByQueueOffset({ cluster, warn }, input)
+    if (input.group !== undefined) await assertGroupExists(cluster, input.group, {}).catch(ignoreForbidden)
     const groups = input.group === undefined ? await groupsOf(cluster, found) : [input.group]
-    // the reader may be in another time zone
+    // Print times with their zone offset, because the reader may be in another time zone.
     const timeText = (ms: number): string => isoText(clock.localTime(ms), ms).replace(/\.\d{3}/, '')
-    const fateIn = async (group: string): Promise<MessageFate> => {
+    const fateIn = async (group: string): Promise<DeliveryStatus> => {
       signal.throwIfAborted()
       try {
-        return fateOf(await groupFactsOf(cluster, found, group), timeText)
+        return deliveryStatusOf(await groupFactsOf(cluster, found, group), timeText)
       } catch (error) {
         if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
         return { state: 'unknown', finding: `The broker does not report on this group: ${error.message}` }
       }
     }
-    const fates = await mapTogether(
+    const fates = await mapConcurrently(
       groups,
       async (group) => ({ group, ...(await fateIn(group)) }),
-      GROUPS_TOGETHER,
+      CONCURRENT_GROUPS,
     )
     const rows = fates.map(
       ({ group, state, ahead, retries, finding, command }): Row => ({
@@ -67,8 +67,8 @@ export const explainVerb: Verb = verb('message', 'explain', {
   },
 })
 
-/** The list of groups requires the right to the cluster, which the rest does not. */
-function unlessForbidden(error: unknown): void {
+/** Ignores a permission error: listing groups needs a cluster-wide right that the rest of the command does not. */
+function ignoreForbidden(error: unknown): void {
   if (!isForbidden(error)) throw error
 }
 

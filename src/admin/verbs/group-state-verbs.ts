@@ -6,17 +6,17 @@ import { decodeProducerConnection, decodeProducerTable } from '../../protocol/bo
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import {
+  assertGroupExists,
   clientAddresses,
   consumersOf,
   mapGroups,
-  mustExist,
   progressOf,
   queueOwners,
   runningInfo,
 } from '../groups/group-progress.ts'
-import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../groups/held-queues.ts'
+import { blockedQueuesOfGroup, CONSUMERS_WAIT_TEXT, warnOfBlockedQueues } from '../groups/held-queues.ts'
 import { flag, required, text } from '../option.ts'
 import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-rows.ts'
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'
@@ -29,7 +29,7 @@ const list = verb('group', 'list', {
   empty: 'No groups exist. Create one with ternmq group create.',
   options: { ...choice, system: flag('add the system groups of the brokers') },
   api: { changes: false, rows: 'GroupLag' },
-  run: ({ cluster }, input) => overview(cluster, input, input.system ? () => false : isSystemGroup),
+  run: ({ cluster }, input) => groupOverview(cluster, input, input.system ? () => false : isSystemGroup),
 })
 
 const progress = verb('group', 'progress', {
@@ -57,11 +57,11 @@ const progress = verb('group', 'progress', {
   api: { changes: false, rows: 'GroupProgress' },
   async run({ cluster, clock, warn }, { group, ...input }) {
     if (input.topic !== undefined) await topicMustExist(cluster, input.topic, input)
-    if (group === undefined) return overview(cluster, input, isSystemGroup)
+    if (group === undefined) return groupOverview(cluster, input, isSystemGroup)
     const owners = input.clients ? await queueOwners({ cluster, warn }, group, input) : undefined
     const { rows, lag, tps } = await progressOf(cluster, group, input)
-    if (rows.length === 0) await mustExist(cluster, group, input)
-    warnOfHolds({ warn }, await holdsOfGroup({ cluster, warn }, rows), CONSUMERS_WAIT)
+    if (rows.length === 0) await assertGroupExists(cluster, group, input)
+    warnOfBlockedQueues({ warn }, await blockedQueuesOfGroup({ cluster, warn }, rows), CONSUMERS_WAIT_TEXT)
     const shown = rows.toSorted(byTopicAndQueue).map(({ lastTimestamp, ...row }) => ({
       ...row,
       ...timeCells('lastConsumed', Number(lastTimestamp), clock),
@@ -85,16 +85,16 @@ const clients = verb('group', 'clients', {
     const ofBrokers = await consumersOf(cluster, input.group, input)
     const withClients = ofBrokers.filter(({ connections }) => connections.length > 0)
     const divided = withClients.find(({ contradictions }) => contradictions)
-    if (divided) return dividedGroup(divided)
+    if (divided) return conflictingMembersOutput(divided)
     const [first] = withClients
     const topics = withClients.flatMap(({ subscriptionTable }) =>
       [...subscriptionTable.values()].map(({ topic, subString }) => `${topic}(${subString})`),
     )
-    // most clients are connected to all brokers
+    // Deduplicate by client id, because most clients are connected to all brokers.
     const rows = new Map<string, ClientRow>()
     for (const connection of withClients.flatMap(({ connections }) => connections))
       if (!rows.has(connection.clientId)) rows.set(connection.clientId, { connection })
-    // Kafka's consumers do not tell where they begin
+    // Kafka consumers do not report their start position.
     const isKafka = first?.connections[0]?.protocol === 'kafka'
     return clientTable(
       [...rows.values()],
@@ -105,8 +105,8 @@ const clients = verb('group', 'clients', {
   },
 })
 
-/** Members that contradict each other, each with its own subscriptions. */
-function dividedGroup({ connections, contradictions = [] }: ConsumerConnection): Output {
+/** The output for a consumer group whose members disagree, which lists each member's own subscriptions. */
+function conflictingMembersOutput({ connections, contradictions = [] }: ConsumerConnection): Output {
   const contradiction = contradictions.map(({ kind }) => kind).join(', ')
   const notes = contradictions.map(({ kind, text }) => {
     const { effect, todo } = contradictionAdvice[kind]
@@ -145,11 +145,11 @@ const status = verb('group', 'status', {
   async run({ cluster, print, warn }, input) {
     const addresses = await clientAddresses(cluster, input.group, input)
     const ids = input.client === undefined ? [...addresses.keys()] : [input.client]
-    // the error of a broker explains an unknown client
-    const [first] = await cluster.readable(input)
+    // Ask the first broker about an unknown client id, so that its error explains the problem.
+    const [first] = await cluster.readableBrokers(input)
     const rows: Row[] = []
     const silent: string[] = []
-    const infos = await mapTogether(ids, async (clientId) => {
+    const infos = await mapConcurrently(ids, async (clientId) => {
       const request = { group: input.group, clientId, withStack: input.stack }
       const address = addresses.get(clientId) ?? (first as BrokerAddress).address
       return {
@@ -177,13 +177,13 @@ const status = verb('group', 'status', {
   },
 })
 
-/** The lines of a client are indented, so that they cannot look like those of the command. */
+/** Indents a client's stack trace, so that its lines cannot be mistaken for the command's own output. */
 function stackLines(clientId: string, stack: string): string[] {
   const lines = stack.trimEnd().split(/\r?\n/)
   return [`Threads of ${clientId}:`, ...lines.map((line) => `  ${line.replaceAll('\t', '    ')}`)]
 }
 
-/** Rows for the queues that a client consumes, then for those of which it has popped messages. */
+/** Returns rows for a client's assigned queues, followed by the queues from which it has popped messages. */
 function queueRows(client: string, { mqTable, mqPopTable, statusTable }: ConsumerRunningInfo): Row[] {
   const perSecond = (topic: string): number =>
     Math.round((statusTable.get(topic)?.consumeOKTPS ?? 0) * 10) / 10
@@ -210,7 +210,7 @@ const producers = verb('group', 'producers', {
   api: { changes: false, rows: 'ProducerConnection' },
   async run({ cluster }, input) {
     const rows: ClientRow[] = []
-    for (const { address, brokerName: broker } of await cluster.readable(input)) {
+    for (const { address, brokerName: broker } of await cluster.readableBrokers(input)) {
       if (input.group === undefined) {
         const { body } = await cluster.broker(address, RequestCode.GET_ALL_PRODUCER_INFO)
         for (const [group, members] of decodeProducerTable(body))
@@ -229,11 +229,11 @@ const producers = verb('group', 'producers', {
   },
 })
 
-/** Verbs for the progress and the members of groups. */
+/** The commands that show the progress and the members of consumer groups. */
 export const groupStateVerbs: readonly Verb[] = [list, progress, clients, status, producers]
 
-/** One row per group, without hidden ones. */
-async function overview(
+/** Returns a table with the lag and client count of each consumer group, except those that `isHidden` matches. */
+async function groupOverview(
   cluster: Cluster,
   where: BrokerChoice,
   isHidden: (group: string) => boolean,

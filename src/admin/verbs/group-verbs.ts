@@ -16,23 +16,32 @@ import {
 import { listOfAll } from '../cluster/ask-all.ts'
 import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { checkInParts, mapTogether, putInParts } from '../cluster/many-requests.ts'
+import { checkInParts, mapConcurrently, putInParts } from '../cluster/many-requests.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { deletion } from '../deletion.ts'
-import { groupExists, mustExist, progressOf } from '../groups/group-progress.ts'
-import { flag, integer, joined, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
+import { assertGroupExists, groupExists, progressOf } from '../groups/group-progress.ts'
+import {
+  flag,
+  integer,
+  listOption,
+  oneOf,
+  optionalBoolean,
+  optionalInteger,
+  required,
+  text,
+} from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
-import { counted, namesOf } from '../output/rows.ts'
+import { countText, namesOf } from '../output/rows.ts'
 import { groupLosses } from '../reports/losses.ts'
 import { mastersWithTopic } from '../topics/missing-topic.ts'
 import { done, NothingDeletedError, record, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
-const TIMES = { min: -1, max: 1_000_000 }
-const POLICY_PARTS = ['customizedRetryPolicy', 'exponentialRetryPolicy']
+const RETRY_COUNT_RANGE = { min: -1, max: 1_000_000 }
+const RETRY_POLICY_FIELDS = ['customizedRetryPolicy', 'exponentialRetryPolicy']
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 
-const create = verb('group', 'create', {
+const createVerb = verb('group', 'create', {
   about: 'create or change a consumer group',
   options: {
     group: required('group', 'name of the group'),
@@ -42,7 +51,7 @@ const create = verb('group', 'create', {
     fromMin: optionalBoolean('whether consuming may start at the beginning of queues'),
     orderly: optionalBoolean('whether messages are consumed in order'),
     retryQueues: optionalInteger({ min: 0, max: 1024 }, 'queues of the retry topic'),
-    retryMax: optionalInteger(TIMES, 'retries before a message becomes a dead letter'),
+    retryMax: optionalInteger(RETRY_COUNT_RANGE, 'retries before a message becomes a dead letter'),
     brokerId: optionalInteger({ min: 0, max: 1_000_000 }, 'id of the broker to read from'),
     slowBrokerId: optionalInteger(
       { min: 0, max: 1_000_000 },
@@ -50,7 +59,7 @@ const create = verb('group', 'create', {
     ),
     notify: optionalBoolean('whether members are notified when others connect or disconnect'),
     retryPolicy: text('json', 'delays of retries, in the RocketMQ format: {"type":"EXPONENTIAL"}'),
-    attributes: joined(',', 'attributes', 'attributes, such as +priority.factor=10,-another'),
+    attributes: listOption(',', 'attributes', 'attributes, such as +priority.factor=10,-another'),
   },
   positional: ['group'],
   mqadmin: {
@@ -84,13 +93,13 @@ const create = verb('group', 'create', {
       isNew ||= known === undefined
       const config: SubscriptionGroupConfig = {
         ...(known ?? subscriptionGroupConfig(input.group)),
-        // in a request, these are changes
+        // Send no attributes: a request lists changes of attributes, not their current values.
         attributes: new Map(),
-        ...switched('consumeEnable', input.enable),
-        ...switched('consumeBroadcastEnable', input.broadcast),
-        ...switched('consumeFromMinEnable', input.fromMin),
-        ...switched('consumeMessageOrderly', input.orderly),
-        ...switched('notifyConsumerIdsChangedEnable', input.notify),
+        ...booleanSetting('consumeEnable', input.enable),
+        ...booleanSetting('consumeBroadcastEnable', input.broadcast),
+        ...booleanSetting('consumeFromMinEnable', input.fromMin),
+        ...booleanSetting('consumeMessageOrderly', input.orderly),
+        ...booleanSetting('notifyConsumerIdsChangedEnable', input.notify),
         ...(input.retryQueues !== undefined && { retryQueueNums: input.retryQueues }),
         ...(input.retryMax !== undefined && { retryMaxTimes: input.retryMax }),
         ...(input.brokerId !== undefined && { brokerId: input.brokerId }),
@@ -99,7 +108,7 @@ const create = verb('group', 'create', {
       const body = withPolicy(encodeSubscriptionGroupConfig(config), input)
       await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {}, body)
     }
-    const places = cluster.changed(masters)
+    const places = cluster.changedGroups(masters)
     return done(`${isNew ? 'Created' : 'Changed'} group ${input.group} on ${namesOf(places)}.`, {
       group: input.group,
       brokers: places.length,
@@ -107,7 +116,7 @@ const create = verb('group', 'create', {
   },
 })
 
-const createMany = verb('group', 'create-many', {
+const createManyVerb = verb('group', 'create-many', {
   about: 'create or change the groups in a JSON file',
   options: {
     file: required(
@@ -120,13 +129,13 @@ const createMany = verb('group', 'create-many', {
   mqadmin: { name: 'updateSubGroupList', flags: { 'f,filename': 'file', ...brokerFlags } },
   async run(context, input) {
     const cluster = new ScopedCluster(context, input)
-    // loaded late, as the parser takes longer than most commands
+    // Import the parser lazily, because loading it takes longer than most commands.
     const { readGroupList } = await import('../cluster-file/config-lists.ts')
     const configsFor = readGroupList(context.readFile(input.file))
     const count = configsFor(new Map()).length
     const masters = await cluster.masters(input)
     const encode = encodeSubscriptionGroupList
-    const plans = await mapTogether(masters, async ({ address }) => {
+    const plans = await mapConcurrently(masters, async ({ address }) => {
       const configs = configsFor(await groupsOfBroker(cluster, address))
       const isChecked = await checkInParts(configs, encode, (body) =>
         cluster.broker(address, RequestCode.TERN_CHECK_GROUP_LIST, {}, body),
@@ -136,9 +145,12 @@ const createMany = verb('group', 'create-many', {
     const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
     for (const { address, configs, isChecked } of plans)
       await putInParts(configs, encode, (part) => cluster.broker(address, code, {}, encode(part)), isChecked)
-    return done(`${counted(count, 'group')} created or changed on ${namesOf(cluster.changed(masters))}.`, {
-      groups: count,
-    })
+    return done(
+      `${countText(count, 'group')} created or changed on ${namesOf(cluster.changedGroups(masters))}.`,
+      {
+        groups: count,
+      },
+    )
   },
 })
 
@@ -146,7 +158,7 @@ function deletionText({ group, offsets }: { readonly group: string; readonly off
   return `This deletes group ${group}, ${offsets ? 'its offsets, ' : ''}its retries and its dead letters.`
 }
 
-const remove = deletion('group', 'delete', {
+const deleteVerb = deletion('group', 'delete', {
   about: 'delete a consumer group with its retry and dead-letter topics',
   options: {
     group: required('group', 'name of the group'),
@@ -169,7 +181,7 @@ const remove = deletion('group', 'delete', {
     const masters = await cluster.masters(input)
     const isKnown = await groupExists(cluster, group, input)
     const hasOffsets = offsets && !isKnown && (await progressOf(cluster, group, input)).rows.length > 0
-    // without the group, brokers may still have its offsets and topics
+    // Delete even an unknown group: brokers may still have its offsets and its retry and dead-letter topics.
     const notes = await deleteGroup(new ScopedCluster(context, input), group, masters, offsets)
     if (!isKnown && !hasOffsets) {
       for (const note of notes) warn(note)
@@ -202,7 +214,7 @@ const config = verb('group', 'config', {
     const { cluster } = context
     const { items: rows, failure } = await listOfAll(
       context,
-      await cluster.readable(input),
+      await cluster.readableBrokers(input),
       async ({ address, brokerName }) => {
         const known = await groupAt(cluster, address, input.group)
         if (!known) return []
@@ -235,7 +247,7 @@ const config = verb('group', 'config', {
   },
 })
 
-const mode = verb('group', 'mode', {
+const consumeModeVerb = verb('group', 'mode', {
   about: 'choose how a group consumes a topic: pull or pop',
   options: {
     group: required('group', 'name of the group'),
@@ -290,7 +302,7 @@ const readable = verb('group', 'readable', {
     const cluster = new ScopedCluster(context, input)
     const { group, topic, readable } = input
     const masters = await mastersWithTopic(cluster, input)
-    await mustExist(cluster, group, input)
+    await assertGroupExists(cluster, group, input)
     const fields = { group, topic, readable }
     const answers: Buffer[] = []
     for (const { address } of masters)
@@ -299,7 +311,9 @@ const readable = verb('group', 'readable', {
   },
 })
 
-export const groupVerbs: readonly Verb[] = [...[create, createMany, remove, config, mode, readable]]
+export const groupVerbs: readonly Verb[] = [
+  ...[createVerb, createManyVerb, deleteVerb, config, consumeModeVerb, readable],
+]
 
 /**
  * Deletes a group with its retry topic and its dead letters.
@@ -317,22 +331,21 @@ export async function deleteGroup(
     await cluster.broker(address, RequestCode.DELETE_SUBSCRIPTIONGROUP, { groupName: group, cleanOffset })
     for (const topic of topics)
       await cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic }).catch((error: unknown) => {
-        // dead letters have rights of their own, and the group is deleted already
+        // The dead-letter topic has separate permissions. The group is already deleted, so only report a denial.
         if (!isForbidden(error)) throw error
         kept.push(`Topic ${topic} was left out: ${error.message}`)
       })
   }
   if (kept.length > 0) return kept
-  // another cluster may have a group with this name
+  // Delete the routes per cluster, because another cluster may have a group with this name.
   const names = [...new Set(masters.map((master) => master.cluster || undefined))]
   const routes = names.flatMap((clusterName) => topics.map((topic) => ({ topic, clusterName })))
   return cluster.cleanNamesrvs(routes.map((fields) => [RequestCode.DELETE_TOPIC_IN_NAMESRV, fields]))
 }
 
 /**
- * Adds a retry policy and changes of attributes to the settings of a group. Both are passed on as
- * the user typed them, as only brokers can validate them.
- * @throws MqError invalidParameter when the policy is not valid JSON
+ * Adds a retry policy and attribute changes to a group's settings, as typed: only brokers can validate them.
+ * @throws MqError invalidParameter if the policy is not valid JSON
  */
 function withPolicy(
   config: Buffer,
@@ -342,22 +355,24 @@ function withPolicy(
   const fields = JsonFields.ofBody(config, 'group').whole
   return fastJsonBytes({
     ...fields,
-    ...(retryPolicy !== undefined && { groupRetryPolicy: policyOf(retryPolicy) }),
+    ...(retryPolicy !== undefined && { groupRetryPolicy: parseRetryPolicy(retryPolicy) }),
     ...(attributes !== undefined && { attributes: attributeChanges(attributes) }),
   })
 }
 
-/** A broker stores any parameters, and would then use the default delays. */
+/** Validates a retry policy, because a broker would store an invalid one and then use the default delays. */
 function checkPolicy(policy: FastJson): void {
   const fields = new JsonFields(policy, 'policy')
-  const [customizedRetryPolicy, exponentialRetryPolicy] = POLICY_PARTS.map((name) => fields.raw(name))
-  const unknown = Object.keys(policy ?? {}).find((name) => name !== 'type' && !POLICY_PARTS.includes(name))
+  const [customizedRetryPolicy, exponentialRetryPolicy] = RETRY_POLICY_FIELDS.map((name) => fields.raw(name))
+  const unknown = Object.keys(policy ?? {}).find(
+    (name) => name !== 'type' && !RETRY_POLICY_FIELDS.includes(name),
+  )
   if (unknown !== undefined) throw new MqError('invalidParameter', `there is no field ${unknown}`)
   for (const type of ['CUSTOMIZED', 'EXPONENTIAL'] as const)
     readBackoff({ type, customizedRetryPolicy, exponentialRetryPolicy })
 }
 
-function policyOf(json: string): FastJson {
+function parseRetryPolicy(json: string): FastJson {
   try {
     const policy = readFastJson(json)
     checkPolicy(policy)
@@ -384,7 +399,7 @@ function attributeChanges(changes: string): Record<string, string> {
   )
 }
 
-function switched(
+function booleanSetting(
   name: keyof SubscriptionGroupConfig,
   value: string | undefined,
 ): Partial<SubscriptionGroupConfig> {

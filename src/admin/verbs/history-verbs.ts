@@ -2,20 +2,20 @@ import { AUDIT_PARTS } from '../../protocol/body/audit-entries.ts'
 import { askAll, type Server } from '../cluster/ask-all.ts'
 import { auditEntriesAt } from '../cluster/audit-entries.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { windowOf } from '../messages/message-filter.ts'
-import { integer, moment, optionalOneOf, text } from '../option.ts'
+import { integer, optionalOneOf, text, timeOption } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
 import type { HistoryContext } from '../reports/impatient.ts'
-import { impatient } from '../reports/impatient.ts'
+import { withShortTimeouts } from '../reports/impatient.ts'
 import { leaderChangesAt, mergedChanges } from '../topology/replication/leader-changes.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
 const needs = 'Only TernMQ brokers have this. RocketMQ brokers write such events to their own log files.'
 
-const audit = verb('broker', 'audit', {
+const auditVerb = verb('broker', 'audit', {
   about: 'show who has changed something or read messages, newest first',
   empty: 'The audit log has no such entries.',
   needs,
@@ -27,8 +27,8 @@ const audit = verb('broker', 'audit', {
     ),
     request: text('text', 'only requests whose name contains this, such as DELETE'),
     grep: text('text', 'only entries that contain this anywhere, such as Topic:orders or refused'),
-    from: moment('only entries since this time'),
-    to: moment('only entries until this time'),
+    from: timeOption('only entries since this time'),
+    to: timeOption('only entries until this time'),
     max: integer(200, { min: 1, max: 100_000 }, 'maximum number of entries'),
     ...choice,
   },
@@ -38,11 +38,11 @@ const audit = verb('broker', 'audit', {
     paging: 'skip',
   },
   async run(given, { broker, cluster, from, grep, kind, max, request, to, user }) {
-    const context = impatient(given)
+    const context = withShortTimeouts(given)
     const { clock } = context
     const filter = { user, kind, request, grep, ...windowOf({ from, to }, clock.nowMs()) }
     const namesrvs = (broker ?? cluster) === undefined ? context.cluster.client.admin.namesrvAddresses : []
-    // one more shows whether there are more
+    // Fetch one entry more than `max`, to detect that the list is truncated.
     const found = await askAll(
       context,
       await brokersOf(context, { broker, cluster }),
@@ -71,14 +71,14 @@ const audit = verb('broker', 'audit', {
   },
 })
 
-const leaders = verb('broker', 'leaders', {
+const leaderChangesVerb = verb('broker', 'leaders', {
   about: 'show the changes of masters and of Raft leaders, newest first',
   empty: 'No master or leader has changed.',
   needs,
   options: choice,
   api: { changes: false, rows: 'LeaderChange' },
   async run(given, input) {
-    const context = impatient(given)
+    const context = withShortTimeouts(given)
     const brokers = await brokersOf(context, input)
     const found = await askAll(context, brokers, ({ address }) => leaderChangesAt(context.cluster, address))
     const changes = [...new Set(brokers.map(({ brokerName }) => brokerName))].flatMap((broker) =>
@@ -97,13 +97,13 @@ const leaders = verb('broker', 'leaders', {
   },
 })
 
-export const historyVerbs: readonly Verb[] = [audit, leaders]
+export const historyVerbs: readonly Verb[] = [auditVerb, leaderChangesVerb]
 
-/** The chosen brokers with their replicas, also those that are not registered now: each has its own history. */
+/** Returns the selected brokers and their replicas, including unregistered ones, as each has its own history. */
 export async function brokersOf({ cluster }: HistoryContext, chosen: BrokerChoice): Promise<Server[]> {
-  const registered = await cluster.chosen(chosen)
+  const registered = await cluster.selectedBrokers(chosen)
   if (chosen.broker?.includes(':')) return registered
-  const members = await mapTogether(registered, async ({ address, brokerName }) => {
+  const members = await mapConcurrently(registered, async ({ address, brokerName }) => {
     const known = (await statusAt(cluster, address))?.raft?.members ?? []
     return known.flatMap((member) => (member.address === '' ? [] : [{ address: member.address, brokerName }]))
   })

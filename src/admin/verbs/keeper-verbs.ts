@@ -1,21 +1,21 @@
 import { SET_KEEPER } from '../../protocol/catalogue/adoption.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { flag, required, text } from '../option.ts'
-import { censusOf, requireJoined } from '../topology/adoption/census.ts'
+import { fetchClusterGroups, requireJoined } from '../topology/adoption/census.ts'
 import { planRecovery } from '../topology/adoption/recovery-plan.ts'
 import { type CatalogueReader, catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { done, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
-const LOSS = 'Changes that the chosen copy lacks are undone, including revocations.'
+const DATA_LOSS_WARNING = 'Changes that the chosen copy lacks are undone, including revocations.'
 
-const move = verb('cluster', 'move-catalogue', {
+const moveCatalogueVerb = verb('cluster', 'move-catalogue', {
   about: 'make another broker group the keeper of the catalogue, while clients work',
   options: { to: required('broker', 'name of the next keeper'), cluster: choice.cluster },
   positional: ['to'],
   async run(context, { cluster, to }) {
-    await setKeeper(context, requireJoined(await censusOf(context.cluster, cluster), to), {
+    await setKeeper(context, requireJoined(await fetchClusterGroups(context.cluster, cluster), to), {
       keeper: to,
       isForced: false,
     })
@@ -23,7 +23,7 @@ const move = verb('cluster', 'move-catalogue', {
   },
 })
 
-const recover = verb('cluster', 'recover-catalogue', {
+const recoverCatalogueVerb = verb('cluster', 'recover-catalogue', {
   about:
     'continue with the copy of another broker group after the keeper of the catalogue was lost or restored',
   options: {
@@ -36,10 +36,10 @@ const recover = verb('cluster', 'recover-catalogue', {
     ignoreAbsent: flag('go on although groups are down, whose copies can be newer'),
   },
   destroys: ({ dryRun }) => (dryRun ? undefined : 'recover'),
-  effect: () => `${LOSS} Make sure that a keeper which does not respond has stopped.`,
+  effect: () => `${DATA_LOSS_WARNING} Make sure that a keeper which does not respond has stopped.`,
   async run(context, input) {
     const { leaders, obstacle, source } = await planRecovery(
-      await censusOf(context.cluster, input.cluster),
+      await fetchClusterGroups(context.cluster, input.cluster),
       input,
     )
     const rows = leaders.map(({ status: { group, keeper, position, problem } }) => ({
@@ -51,11 +51,11 @@ const recover = verb('cluster', 'recover-catalogue', {
     const keeper = source.status.group
     const result = (note?: string[]) => ({ ...table(rows, undefined, note), isProse: true })
     if (obstacle !== undefined) return { ...result(), failure: obstacle }
-    if (input.dryRun) return result([`${keeper} would keep the catalogue.`, LOSS])
+    if (input.dryRun) return result([`${keeper} would keep the catalogue.`, DATA_LOSS_WARNING])
     const force = (leader: CatalogueReader): Promise<void> =>
       setKeeper(context, leader, { keeper, isForced: true })
     await force(source)
-    await mapTogether(
+    await mapConcurrently(
       leaders.filter((leader) => leader !== source),
       force,
     )
@@ -65,9 +65,9 @@ const recover = verb('cluster', 'recover-catalogue', {
   },
 })
 
-export const keeperVerbs: readonly Verb[] = [move, recover]
+export const keeperVerbs: readonly Verb[] = [moveCatalogueVerb, recoverCatalogueVerb]
 
-/** Returns when the group serves clients under that keeper. */
+/** Makes a broker group follow a new catalogue keeper, and waits until the group serves clients again. */
 async function setKeeper(
   context: VerbContext,
   leader: CatalogueReader,

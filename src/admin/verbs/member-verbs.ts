@@ -6,12 +6,12 @@ import { type Cluster, isMaster } from '../cluster/cluster.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import { deletion } from '../deletion.ts'
 import { required, requiredInteger, text } from '../option.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { removeMember } from '../topology/replication/raft-changes.ts'
 import { done, NothingDeletedError, type Verb, verb } from '../verb.ts'
-import { recover } from './recover-verb.ts'
+import { recoverVerb } from './recover-verb.ts'
 
-const remove = deletion('broker', 'remove-member', {
+const removeMemberVerb = deletion('broker', 'remove-member', {
   about: 'remove a member from its Raft group, so that it no longer counts for the majority',
   options: {
     member: required('member', 'its dLegerSelfId, such as n2'),
@@ -26,8 +26,8 @@ const remove = deletion('broker', 'remove-member', {
   effect: ({ member }) =>
     `This removes the member ${member} from its Raft group, so that it gets no more messages.`,
   async run(context, { broker, member }) {
-    const { address, group, isCertain } = await groupOf(context.cluster, { broker, member })
-    // a removed member is listed while it runs
+    const { address, group, isCertain } = await findRaftGroup(context.cluster, { broker, member })
+    // A removed member stays in the status for as long as its process runs.
     const members = group.members.filter(({ role }) => role !== 'REMOVED')
     if (!members.some(({ name }) => name === member)) {
       const names = members.map(({ name }) => name).join(', ')
@@ -38,14 +38,14 @@ const remove = deletion('broker', 'remove-member', {
     const { voterCount } = await removeMember(context, address, member)
     const spare = voterCount - majorityOf(voterCount)
     const lines = [
-      `${member} is no longer a member of ${group.group}. The group has ${counted(voterCount, 'voter')}, of which ${spare || 'none'} may fail.`,
+      `${member} is no longer a member of ${group.group}. The group has ${countText(voterCount, 'voter')}, of which ${spare || 'none'} may fail.`,
       `Stop ${member} if it runs, and remove it from dLegerPeers of the others.`,
     ]
     return done(lines, { removed: member, voters: voterCount })
   },
 })
 
-const setReplicas = verb('broker', 'set-replicas', {
+const setReplicasVerb = verb('broker', 'set-replicas', {
   about: 'lower the number of replicas of a master, so that it no longer waits for slaves that are gone',
   options: {
     broker: required('broker', 'brokerName, or host:port of the master'),
@@ -55,16 +55,16 @@ const setReplicas = verb('broker', 'set-replicas', {
   destroys: ({ broker }) => broker,
   isLossless: true,
   effect: ({ broker, count }) =>
-    `Until a slave joins, ${broker} will confirm messages with at most ${counted(count, 'replica')}, and skip damaged ones that only absent slaves have.`,
+    `Until a slave joins, ${broker} will confirm messages with at most ${countText(count, 'replica')}, and skip damaged ones that only absent slaves have.`,
   needs: 'Only TernMQ 0.12.0 and newer store this number',
   async run({ cluster }, { broker, count }) {
-    const chosen = await cluster.chosen({ broker })
+    const chosen = await cluster.selectedBrokers({ broker })
     const { address } = chosen.find(isMaster) ?? chosen[0] ?? { address: broker }
     if ((await statusAt(cluster, address))?.raft)
       throw new ClientError('refused', `${broker} is a Raft group. Use: ternmq broker remove-member`)
     await cluster.broker(address, RequestCode.TERN_SET_REPLICAS, { count })
     return done(
-      `${broker} has ${counted(count, 'replica')} now. The number rises when a slave has caught up.`,
+      `${broker} has ${countText(count, 'replica')} now. The number rises when a slave has caught up.`,
       {
         replicas: count,
       },
@@ -72,26 +72,26 @@ const setReplicas = verb('broker', 'set-replicas', {
   },
 })
 
-export const memberVerbs: readonly Verb[] = [remove, recover, setReplicas]
+export const memberVerbs: readonly Verb[] = [removeMemberVerb, recoverVerb, setReplicasVerb]
 
 /**
- * The chosen Raft group, and the member to ask: the leader, if it is registered. `isCertain`: whether the
- * leader or master of every chosen broker has responded.
+ * Finds the selected Raft group and the member to ask: the leader, if it is registered. `isCertain` is true if every
+ * selected broker's leader or master responded.
  * @throws ClientError notFound, invalidParameter
  */
-async function groupOf(
+async function findRaftGroup(
   cluster: Cluster,
   { broker, member }: { readonly broker: string | undefined; readonly member: string },
 ): Promise<{ readonly address: string; readonly group: RaftStatus; readonly isCertain: boolean }> {
   const reports = await Promise.all(
-    (await cluster.chosen({ broker })).map(async (each) => ({
+    (await cluster.selectedBrokers({ broker })).map(async (each) => ({
       ...each,
       status: await statusAt(cluster, each.address),
     })),
   )
   const members = reports.flatMap(({ address, brokerName, status }) => {
     if (!status?.raft) return []
-    // a member does not learn of its own removal in each case
+    // Ask the leader instead of the member to be removed, which does not always learn of its own removal.
     const stays = status.raft.name !== member || status.masterAddress === ''
     return [{ address: stays ? address : status.masterAddress, brokerName, group: status.raft }]
   })

@@ -3,28 +3,28 @@ import { decodeConsumeQueueRange } from '../../protocol/body/consume-queue-data.
 import { decodeConsumeResult } from '../../protocol/body/consume-result.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
-import { mustExist } from '../groups/group-progress.ts'
-import { HELD_MESSAGE, warnOfHolds } from '../groups/held-queues.ts'
+import { assertGroupExists } from '../groups/group-progress.ts'
+import { BLOCKED_MESSAGE_TEXT, warnOfBlockedQueues } from '../groups/held-queues.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { findMessages } from '../messages/key-search.ts'
 import { TIME_MAX, windowOf, windowOptions } from '../messages/message-filter.ts'
-import { byId, byPosition, warnIfHeld } from '../messages/message-lookup.ts'
+import { findById, findByQueueOffset, warnIfBlocked } from '../messages/message-lookup.ts'
 import { listedRows, messageRecord, messageTable } from '../messages/message-text.ts'
-import { placeOf } from '../messages/resend/resend.ts'
+import { offsetIdOf } from '../messages/resend/resend.ts'
 import { integer, oneOf, optional, required, text } from '../option.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { type Row, record, table, type Verb, verb } from '../verb.ts'
 import { explainVerb } from './explain-verb.ts'
 import { sendVerb } from './send-verb.ts'
 
-const COUNT = { min: 1, max: 1_000_000 }
-const QUEUE = { min: 0, max: 65_536 }
-const OFFSET = { min: 0, max: Number.MAX_SAFE_INTEGER }
+const COUNT_RANGE = { min: 1, max: 1_000_000 }
+const QUEUE_ID_RANGE = { min: 0, max: 65_536 }
+const OFFSET_RANGE = { min: 0, max: Number.MAX_SAFE_INTEGER }
 
 const topic = required('topic', 'name of the topic')
 
-const get = verb('message', 'get', {
+const getByIdVerb = verb('message', 'get', {
   about: 'show a message by its unique id or its offset id',
   options: {
     topic: text('topic', 'name of the topic. An offset id needs none'),
@@ -71,11 +71,11 @@ const get = verb('message', 'get', {
   async run(context, input) {
     const { cluster, warn } = context
     const { consumer, group } = input
-    // a single word is the id
+    // If only one positional argument is given, it is the message id, not the topic.
     const [name, id] = input.id === undefined ? [undefined, input.topic] : [input.topic, input.id]
     if (id === undefined) throw new ClientError('invalidParameter', 'Missing id: unique id, or offset id')
-    const found = await byId({ cluster, warn }, name, id)
-    await warnIfHeld({ cluster, warn }, [found])
+    const found = await findById({ cluster, warn }, name, id)
+    await warnIfBlocked({ cluster, warn }, [found])
     if (consumer === undefined)
       return record(await new DecodedRows(context).ofTopic(messageRecord(found, context), found.message))
     const { address, message } = found
@@ -83,7 +83,7 @@ const get = verb('message', 'get', {
       consumerGroup: group,
       clientId: consumer,
       topic: name ?? message.topic,
-      msgId: placeOf(message),
+      msgId: offsetIdOf(message),
     }
     const { body } = await cluster.broker(address, RequestCode.CONSUME_MESSAGE_DIRECTLY, fields)
     const { consumeResult, spentTimeMills, remark } = decodeConsumeResult(body)
@@ -91,7 +91,7 @@ const get = verb('message', 'get', {
   },
 })
 
-const byKey = verb('message', 'find', {
+const findByKeyVerb = verb('message', 'find', {
   about: 'find messages by a key or by their tag',
   empty: ({ by, key, topic }) =>
     `No messages of ${topic} have the ${isByTag(by) ? 'tag' : 'key'} ${key} in this time.`,
@@ -134,11 +134,11 @@ const byKey = verb('message', 'find', {
       max: input.max,
       isTag,
     })
-    await warnIfHeld({ cluster, warn }, found)
+    await warnIfBlocked({ cluster, warn }, found)
     if (isCut) {
       const all = ternmq('message', 'export', input.topic, isTag ? '--tags' : '--key', input.key)
       warn(
-        `a broker returns only its newest ${counted(input.max, 'message')}, so there may be more. Choose an earlier time, or get all with ${all}`,
+        `a broker returns only its newest ${countText(input.max, 'message')}, so there may be more. Choose an earlier time, or get all with ${all}`,
       )
     }
     const [rowOf, decoded] = [listedRows(context), new DecodedRows(context)]
@@ -148,13 +148,13 @@ const byKey = verb('message', 'find', {
   },
 })
 
-const at = verb('message', 'at', {
+const getByOffsetVerb = verb('message', 'at', {
   about: 'show the message at an offset of a queue',
   options: {
     topic,
     broker: required('broker', 'name of the broker'),
-    queue: integer(0, QUEUE, 'id of the queue'),
-    offset: integer(0, OFFSET, 'offset in the queue'),
+    queue: integer(0, QUEUE_ID_RANGE, 'id of the queue'),
+    offset: integer(0, OFFSET_RANGE, 'offset in the queue'),
   },
   positional: ['topic', 'broker', 'queue', 'offset'],
   mqadmin: {
@@ -171,20 +171,20 @@ const at = verb('message', 'at', {
   api: { changes: false, record: 'Message' },
   mcp: { about: 'One message with all its fields, by broker, queue and offset.', isMessage: true },
   async run(context, input) {
-    const found = await byPosition(context, input)
-    if (found.hold) warnOfHolds(context, [found.hold], HELD_MESSAGE)
+    const found = await findByQueueOffset(context, input)
+    if (found.hold) warnOfBlockedQueues(context, [found.hold], BLOCKED_MESSAGE_TEXT)
     return record(await new DecodedRows(context).ofTopic(messageRecord(found, context), found.message))
   },
 })
 
-const entries = verb('message', 'entries', {
+const queueEntriesVerb = verb('message', 'entries', {
   about: 'show the entries of a consume queue',
   empty: 'No entries from this index on.',
   options: {
     topic,
     broker: text('broker', 'name of the broker, or host:port'),
-    queue: integer(0, QUEUE, 'id of the queue'),
-    index: integer(0, OFFSET, 'index of the first entry'),
+    queue: integer(0, QUEUE_ID_RANGE, 'id of the queue'),
+    index: integer(0, OFFSET_RANGE, 'index of the first entry'),
     count: integer(10, { min: 1, max: 10_000 }, 'entries'),
     group: text('group', 'show whether the filter of this group accepts them'),
   },
@@ -202,8 +202,8 @@ const entries = verb('message', 'entries', {
   },
   async run({ cluster }, input) {
     const brokers = await (input.broker === undefined
-      ? cluster.readableOf(input.topic)
-      : cluster.readable({ broker: input.broker }))
+      ? cluster.readableBrokersOf(input.topic)
+      : cluster.readableBrokers({ broker: input.broker }))
     const [{ address }] = brokers as [BrokerAddress]
     const { body } = await cluster.broker(address, RequestCode.QUERY_CONSUME_QUEUE, {
       topic: input.topic,
@@ -214,10 +214,10 @@ const entries = verb('message', 'entries', {
     })
     const range = decodeConsumeQueueRange(body)
     const isEmpty = range.maxQueueIndex <= range.minQueueIndex
-    // without a subscription, brokers return false for each entry
+    // Without a subscription, brokers report every entry as filtered out, which would mislead.
     const hasFilter = input.group !== undefined && range.subscriptionData !== undefined
     if (input.group !== undefined && !hasFilter)
-      await mustExist(cluster, input.group, { broker: input.broker })
+      await assertGroupExists(cluster, input.group, { broker: input.broker })
     const notes = [
       ...(isEmpty ? [] : [`The queue has the entries ${range.minQueueIndex} to ${range.maxQueueIndex - 1}.`]),
       ...(input.group === undefined || hasFilter
@@ -239,11 +239,11 @@ const entries = verb('message', 'entries', {
   },
 })
 
-const probe = verb('message', 'probe', {
+const probeVerb = verb('message', 'probe', {
   about: 'measure the send latency of each queue with test messages, which consumers of the topic get too',
   options: {
     topic,
-    count: integer(10, COUNT, 'messages'),
+    count: integer(10, COUNT_RANGE, 'messages'),
     size: integer(128, { min: 1, max: 4_194_304, unit: 'bytes' }, 'bytes per message'),
   },
   positional: ['topic'],
@@ -280,9 +280,17 @@ const probe = verb('message', 'probe', {
   },
 })
 
-export const messageVerbs: readonly Verb[] = [sendVerb, get, byKey, at, explainVerb, entries, probe]
+export const messageVerbs: readonly Verb[] = [
+  sendVerb,
+  getByIdVerb,
+  findByKeyVerb,
+  getByOffsetVerb,
+  explainVerb,
+  queueEntriesVerb,
+  probeVerb,
+]
 
-/** K and T are the words of mqadmin. */
+/** Whether `--by` selects a search by tag. mqadmin writes T for tag and K for key. */
 function isByTag(by: string): boolean {
   return by === 'tag' || by === 'T'
 }

@@ -9,12 +9,12 @@ import { settingChanged, settingRows, settingsTable } from '../output/setting-ro
 import { done, type Row, record, table, type Verb, verb } from '../verb.ts'
 
 const broker = required('name', 'name of the broker')
-const pair = {
+const kvKeyOptions = {
   namespace: required('namespace', 'namespace, such as ORDER_TOPIC_CONFIG'),
   key: required('key', 'key in the namespace'),
 }
 
-const config = verb('namesrv', 'config', {
+const showConfigVerb = verb('namesrv', 'config', {
   about: 'show the settings of the NameServers',
   empty: 'The NameServers have no settings.',
   options: {},
@@ -34,7 +34,7 @@ const config = verb('namesrv', 'config', {
   },
 })
 
-const set = verb('namesrv', 'set', {
+const setConfigVerb = verb('namesrv', 'set', {
   about: 'change a setting of running NameServers',
   options: { name: required('name', 'name of the setting'), value: required('value', 'new value') },
   positional: ['name', 'value'],
@@ -52,7 +52,7 @@ const set = verb('namesrv', 'set', {
 
 const putKv = verb('namesrv', 'put', {
   about: 'set the value of a key in a namespace',
-  options: { ...pair, value: required('value', 'new value') },
+  options: { ...kvKeyOptions, value: required('value', 'new value') },
   positional: ['namespace', 'key', 'value'],
   mqadmin: {
     name: 'updateKvConfig',
@@ -69,7 +69,7 @@ const putKv = verb('namesrv', 'put', {
 
 const getKv = verb('namesrv', 'get', {
   about: 'show the value of a key in a namespace',
-  options: pair,
+  options: kvKeyOptions,
   positional: ['namespace', 'key'],
   async run({ cluster }, fields) {
     const { extFields } = await cluster.namesrv(RequestCode.GET_KV_CONFIG, fields)
@@ -80,7 +80,7 @@ const getKv = verb('namesrv', 'get', {
 const listKv = verb('namesrv', 'list', {
   about: 'list all keys of a namespace',
   empty: ({ namespace }) => `Namespace ${namespace} has no keys.`,
-  options: { namespace: pair.namespace },
+  options: { namespace: kvKeyOptions.namespace },
   positional: ['namespace'],
   async run({ cluster }, fields) {
     const { body } = await cluster.namesrv(RequestCode.GET_KVLIST_BY_NAMESPACE, fields)
@@ -93,7 +93,7 @@ const listKv = verb('namesrv', 'list', {
 
 const deleteKv = deletion('namesrv', 'delete', {
   about: 'delete a key in a namespace',
-  options: pair,
+  options: kvKeyOptions,
   positional: ['namespace', 'key'],
   mqadmin: { name: 'deleteKvConfig', flags: { 's,namespace': 'namespace', 'k,key': 'key' } },
   async run({ cluster }, fields) {
@@ -102,7 +102,7 @@ const deleteKv = deletion('namesrv', 'delete', {
   },
 })
 
-const wipe = verb('namesrv', 'wipe-write', {
+const wipeWritePermVerb = verb('namesrv', 'wipe-write', {
   about: 'stop producers from sending to a broker for now; to retire it, use cluster drain-group',
   options: { broker },
   positional: ['broker'],
@@ -117,19 +117,19 @@ const wipe = verb('namesrv', 'wipe-write', {
       brokerName,
     }))
       rows.push({ namesrv, topics: extFields.wipeTopicCount })
-    // a group that is down is not registered, but has topics
-    if (rows.every(({ topics }) => topics === '0')) await cluster.chosen({ broker: brokerName })
+    // Check the broker name only if no topic changed: a group that is down is unregistered but still has topics.
+    if (rows.every(({ topics }) => topics === '0')) await cluster.selectedBrokers({ broker: brokerName })
     return table(rows, undefined, `To undo: ternmq namesrv add-write ${brokerName}`)
   },
 })
 
-const add = verb('namesrv', 'add-write', {
+const addWritePermVerb = verb('namesrv', 'add-write', {
   about: 'let producers send to a broker again, after wipe-write',
   options: { broker },
   positional: ['broker'],
   mqadmin: { name: 'addWritePerm', flags: { 'b,brokerName': 'broker' } },
   async run({ cluster }, { broker: brokerName }) {
-    await cluster.chosen({ broker: brokerName })
+    await cluster.selectedBrokers({ broker: brokerName })
     const rows: Row[] = []
     for (const [namesrv, { extFields }] of await cluster.eachNamesrv(RequestCode.ADD_WRITE_PERM_OF_BROKER, {
       brokerName,
@@ -139,4 +139,13 @@ const add = verb('namesrv', 'add-write', {
   },
 })
 
-export const namesrvVerbs: readonly Verb[] = [config, set, putKv, getKv, listKv, deleteKv, wipe, add]
+export const namesrvVerbs: readonly Verb[] = [
+  showConfigVerb,
+  setConfigVerb,
+  putKv,
+  getKv,
+  listKv,
+  deleteKv,
+  wipeWritePermVerb,
+  addWritePermVerb,
+]

@@ -6,10 +6,10 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
-import { isBroadcasting, mustExist } from '../groups/group-progress.ts'
-import { flag, moment, optionalInteger, required, requiredInteger, text, timeMs } from '../option.ts'
-import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
+import { assertGroupExists, isBroadcasting } from '../groups/group-progress.ts'
+import { flag, optionalInteger, required, requiredInteger, text, timeMs, timeOption } from '../option.ts'
+import { byBrokerAndQueue, countText, namesOf, timeCells } from '../output/rows.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, verb } from '../verb.ts'
 import { retryNotes, skipRetries } from './skipped-retries.ts'
 
@@ -18,19 +18,19 @@ const END = -1
 
 const COLUMNS = ['broker', 'queue', 'before', 'now', 'messages']
 
-/** Only TernMQ brokers store previous offsets. */
+/** The hint shown if a broker lacks the undo feature: only TernMQ brokers store previous offsets. */
 const needs =
   'Only TernMQ brokers store previous offsets. With RocketMQ, save the output of ternmq offset show before a reset, and restore it with ternmq offset reset --queue N --offset N --broker NAME.'
 
-const groupAndTopic = {
+const groupAndTopicOptions = {
   group: required('group', 'name of the consumer group'),
   topic: required('topic', 'name of the topic'),
 }
 
-const show = verb('offset', 'show', {
+const showVerb = verb('offset', 'show', {
   about: 'show the committed offsets of a group in a topic',
   empty: ({ topic }) => `Topic ${topic} has no queues.`,
-  options: groupAndTopic,
+  options: groupAndTopicOptions,
   positional: ['group', 'topic'],
   api: { changes: false, rows: 'QueueOffset' },
   async run({ cluster }, { group, topic }) {
@@ -42,8 +42,8 @@ export const resetVerb: Verb = verb('offset', 'reset', {
   about: 'move a group to a time, to the beginning or end of a topic, or one queue to an offset',
   empty: 'No queue matches. Nothing was changed.',
   options: {
-    ...groupAndTopic,
-    to: moment('target: earliest, latest or a time', ['earliest', 'latest', '-1']),
+    ...groupAndTopicOptions,
+    to: timeOption('target: earliest, latest or a time', ['earliest', 'latest', '-1']),
     queue: optionalInteger({ min: 0, max: 65_536 }, 'only this queue'),
     offset: optionalInteger({ min: 0, max: Number.MAX_SAFE_INTEGER }, 'with --queue: the new offset'),
     broker: text('broker', 'with --queue: its broker, by name or host:port'),
@@ -77,29 +77,29 @@ export const resetVerb: Verb = verb('offset', 'reset', {
     const timestampMs = to === undefined ? 0 : targetMs(to, clock.nowMs())
     const before = await offsetsOfGroup(cluster, group, topic)
     const brokers = input.preview
-      ? cluster.changeable(await readableFor(cluster, input))
+      ? cluster.changeableBrokers(await readableBrokersFor(cluster, input))
       : await mastersFor(cluster, input)
     const fields = { topic, group, timestamp: timestampMs, queueId: queue ?? ALL_QUEUES, offset }
-    const planned = await plannedRows(cluster, { brokers, fields })
-    const known = new Set(before.map(placeOf))
-    const closed = planned.filter((row) => !known.has(placeOf(row)))
+    const planned = await fetchResetPreview(cluster, { brokers, fields })
+    const known = new Set(before.map(queueKeyOf))
+    const closed = planned.filter((row) => !known.has(queueKeyOf(row)))
     if (!input.preview)
-      return move(cluster, { group, topic, before: [...before, ...closed] }, { brokers, fields })
+      return resetOffsets(cluster, { group, topic, before: [...before, ...closed] }, { brokers, fields })
     const chosen = await rowsOfBrokers(cluster, before, brokers)
     const open = await previewRows(cluster, chosen, { topic, timestampMs, queue, offset, planned })
     if (queue !== undefined && open.length + closed.length === 0)
       throw new ClientError('notFound', `Topic ${topic} has no queue ${queue}.`)
     const rows = [...open, ...closed.map((row) => movedRow(row, Number(row.after)))]
     if (await isBroadcasting(cluster, group, brokers)) return broadcastTable(group, rows)
-    return table(rows, COLUMNS, unknownNotes(group, rows))
+    return table(rows, COLUMNS, unknownCountNotes(group, rows))
   },
 })
 
-const skip = verb('offset', 'skip', {
+const skipVerb = verb('offset', 'skip', {
   about: 'move a group to the end of a topic, so that it skips all unread messages',
   empty: 'No queue matches. Nothing was changed.',
   options: {
-    ...groupAndTopic,
+    ...groupAndTopicOptions,
     retries: flag('also drop its retries and unacknowledged messages of the topic, which cannot be undone'),
   },
   positional: ['group', 'topic'],
@@ -109,14 +109,14 @@ const skip = verb('offset', 'skip', {
   async question({ cluster }, input) {
     const { group, topic } = input
     const rows = await offsetsOfGroup(cluster, group, topic)
-    const brokers = await cluster.readableOf(topic)
-    // fails if the brokers would refuse the change
-    await plannedRows(cluster, { brokers, fields: { topic, group, timestamp: END } })
+    const brokers = await cluster.readableBrokersOf(topic)
+    // Preview the reset, so that the command fails before the confirmation if the brokers would refuse it.
+    await fetchResetPreview(cluster, { brokers, fields: { topic, group, timestamp: END } })
     const unread = rows.reduce(
       (sum, { lag, maxOffset, minOffset }) => sum + Number(lag ?? Number(maxOffset) - Number(minOffset)),
       0,
     )
-    const skipped = `Group ${group} will skip ${counted(unread, 'unread message')} of ${topic}.`
+    const skipped = `Group ${group} will skip ${countText(unread, 'unread message')} of ${topic}.`
     return [skipped, ...(await retryNotes(cluster, brokers, input))].join(' ')
   },
   mqadmin: {
@@ -133,14 +133,14 @@ const skip = verb('offset', 'skip', {
     const before = await offsetsOfGroup(cluster, group, topic)
     const fields = { topic, group, timestamp: END }
     const brokers = await cluster.mastersOf(topic)
-    const moved = await move(cluster, { group, topic, before }, { brokers, fields })
+    const moved = await resetOffsets(cluster, { group, topic, before }, { brokers, fields })
     const notes = await retryNotes(cluster, brokers, input)
     if (input.retries) await skipRetries(cluster, brokers, input)
     return table(moved.rows, COLUMNS, [moved.note ?? [], notes].flat())
   },
 })
 
-const clone = verb('offset', 'clone', {
+const cloneVerb = verb('offset', 'clone', {
   about: 'copy the offsets of a group to another group',
   options: {
     from: required('group', 'group to copy from'),
@@ -170,7 +170,7 @@ const clone = verb('offset', 'clone', {
   },
 })
 
-const changes = verb('offset', 'changes', {
+const changesVerb = verb('offset', 'changes', {
   about: 'list changes of offsets that can be undone, the newest first (TernMQ brokers only)',
   empty: 'No changes of offsets are stored.',
   options: {
@@ -198,7 +198,7 @@ const changes = verb('offset', 'changes', {
   },
 })
 
-const undo = verb('offset', 'undo', {
+const undoVerb = verb('offset', 'undo', {
   about: 'restore the offsets before a reset, a copy or an undo (see `offset changes`)',
   empty: 'Nothing was changed.',
   options: {
@@ -231,44 +231,44 @@ const undo = verb('offset', 'undo', {
   },
 })
 
-export const offsetVerbs: readonly Verb[] = [show, resetVerb, skip, clone, changes, undo]
+export const offsetVerbs: readonly Verb[] = [showVerb, resetVerb, skipVerb, cloneVerb, changesVerb, undoVerb]
 
 type Table = Output & { kind: 'table' }
 
-interface ResetPlace {
+interface ResetScope {
   readonly topic: string
   readonly broker: string | undefined
 }
 
-function mastersFor(cluster: Cluster, { topic, broker }: ResetPlace): Promise<BrokerAddress[]> {
+function mastersFor(cluster: Cluster, { topic, broker }: ResetScope): Promise<BrokerAddress[]> {
   return broker === undefined ? cluster.mastersOf(topic) : cluster.masters({ broker })
 }
 
-function readableFor(cluster: Cluster, { topic, broker }: ResetPlace): Promise<BrokerAddress[]> {
-  return broker === undefined ? cluster.readableOf(topic) : cluster.readable({ broker })
+function readableBrokersFor(cluster: Cluster, { topic, broker }: ResetScope): Promise<BrokerAddress[]> {
+  return broker === undefined ? cluster.readableBrokersOf(topic) : cluster.readableBrokers({ broker })
 }
 
-/** Targets of a reset that are not times. mqadmin uses 0 and -1 for them. */
-const ends: Readonly<Record<string, number>> = { earliest: 0, latest: END, '-1': END }
+/** The timestamps for the named reset targets. As in mqadmin, 0 means earliest and -1 latest. */
+const NAMED_RESET_TARGETS: Readonly<Record<string, number>> = { earliest: 0, latest: END, '-1': END }
 
 function targetMs(to: string, nowMs: number): number {
-  return ends[to] ?? timeMs(to, nowMs)
+  return NAMED_RESET_TARGETS[to] ?? timeMs(to, nowMs)
 }
 
-/** A group and its present offsets in a topic. */
-interface Moving {
+/** A consumer group and its offsets in a topic before a reset. */
+interface OffsetsBeforeReset {
   readonly group: string
   readonly topic: string
   readonly before: readonly Row[]
 }
 
 /**
- * Moves a group on its brokers.
- * @returns one row per queue, and the commands that undo it
+ * Resets a consumer group's offsets on its brokers.
+ * @returns one row per queue, and the commands that undo the reset
  */
-async function move(
+async function resetOffsets(
   cluster: Cluster,
-  { group, topic, before }: Moving,
+  { group, topic, before }: OffsetsBeforeReset,
   { brokers, fields }: { brokers: readonly BrokerAddress[]; fields: Fields },
 ): Promise<Table> {
   const moved = new Map<string, number>()
@@ -296,11 +296,11 @@ async function move(
   return table(
     rows.map((row) => ({ ...row, undoId: new JsonOnly(idOf(row)) })),
     COLUMNS,
-    [...unknownNotes(group, rows), ...commands.map((command) => `To undo: ternmq offset ${command}`)],
+    [...unknownCountNotes(group, rows), ...commands.map((command) => `To undo: ternmq offset ${command}`)],
   )
 }
 
-/** Members that broadcast keep their own offsets, so those of the broker are not shown. */
+/** The table for a broadcasting group. Omits the broker's offsets, because such consumers keep their own. */
 function broadcastTable(group: string, rows: readonly Row[]): Table {
   return table(
     rows.map((row) => ({ ...row, before: undefined, messages: undefined })),
@@ -309,13 +309,13 @@ function broadcastTable(group: string, rows: readonly Row[]): Table {
   )
 }
 
-function unknownNotes(group: string, rows: readonly Row[]): string[] {
+function unknownCountNotes(group: string, rows: readonly Row[]): string[] {
   const count = rows.filter(({ messages }) => messages === undefined).length
-  const text = `Group ${group} has no earlier offset in ${counted(count, 'queue')}, so the number of messages there is unknown.`
+  const text = `Group ${group} has no earlier offset in ${countText(count, 'queue')}, so the number of messages there is unknown.`
   return count === 0 ? [] : [text]
 }
 
-/** Ids of the newest changes, by broker. Undefined if the brokers do not store previous offsets. */
+/** Returns the id of each broker's newest offset change. Undefined if the brokers store no previous offsets. */
 async function undoIds(
   cluster: Cluster,
   fields: Fields,
@@ -340,10 +340,13 @@ function changeRow(change: OffsetChange, broker: string, clock: Clock): Row {
   return { broker, id, kind, group, topic, queues: moves.length, ...timeCells('at', timestampMs, clock) }
 }
 
-/** @throws ClientError groupNotExist if the group has no offsets there and does not exist */
+/**
+ * Returns a group's committed offset and lag in each queue of a topic.
+ * @throws ClientError groupNotExist if the group has no such offsets and does not exist
+ */
 async function offsetsOfGroup(cluster: Cluster, group: string, topic: string): Promise<Row[]> {
   const { admin } = cluster.client
-  const rows = await mapTogether(await cluster.physicalQueues(topic), async (queue): Promise<Row> => {
+  const rows = await mapConcurrently(await cluster.physicalQueues(topic), async (queue): Promise<Row> => {
     const [committed, minOffset, maxOffset] = await Promise.all([
       admin.committedOffset(group, queue),
       admin.minOffset(queue),
@@ -352,15 +355,15 @@ async function offsetsOfGroup(cluster: Cluster, group: string, topic: string): P
     const lag = committed === undefined ? undefined : maxOffset - committed
     return { broker: queue.brokerName, queue: queue.queueId, committed, minOffset, maxOffset, lag }
   })
-  if (rows.every(({ committed }) => committed === undefined)) await mustExist(cluster, group, {})
+  if (rows.every(({ committed }) => committed === undefined)) await assertGroupExists(cluster, group, {})
   return rows.toSorted(byBrokerAndQueue)
 }
 
 /**
- * The reset as TernMQ brokers plan it, also in queues that the topic no longer has and that they would open
- * again. None with RocketMQ.
+ * Asks TernMQ brokers to preview a reset, including queues that the topic no longer has and that the reset would
+ * reopen. Empty for RocketMQ.
  */
-async function plannedRows(
+async function fetchResetPreview(
   cluster: Cluster,
   { brokers, fields }: { brokers: readonly BrokerAddress[]; fields: Fields },
 ): Promise<Row[]> {
@@ -379,11 +382,11 @@ async function plannedRows(
   return rows
 }
 
-function placeOf({ broker, queue }: Row): string {
+function queueKeyOf({ broker, queue }: Row): string {
   return `${broker}/${queue}`
 }
 
-/** The rows of these brokers. One that was chosen by its address has that as its name. */
+/** Keeps only the rows of `brokers`. A broker selected by address is first resolved to its registered name. */
 async function rowsOfBrokers(
   cluster: Cluster,
   rows: readonly Row[],
@@ -396,7 +399,7 @@ async function rowsOfBrokers(
   return rows.filter(({ broker }) => names.includes(String(broker)))
 }
 
-/** New offsets of all queues, as the brokers find them. */
+/** Returns the offset that a reset would set in each queue, as looked up on the brokers. */
 async function previewRows(
   cluster: Cluster,
   before: readonly Row[],
@@ -408,11 +411,11 @@ async function previewRows(
     planned: readonly Row[]
   },
 ): Promise<Row[]> {
-  const planned = new Map(to.planned.map((row) => [placeOf(row), Number(row.after)]))
+  const planned = new Map(to.planned.map((row) => [queueKeyOf(row), Number(row.after)]))
   const chosen = before.filter(({ queue }) => to.queue === undefined || to.queue === queue)
-  return mapTogether(chosen, async ({ broker, queue: queueId, committed, minOffset, maxOffset }) => {
-    const after = planned.get(placeOf({ broker, queue: queueId }))
-    // only the plan knows where the partition of a Kafka group begins
+  return mapConcurrently(chosen, async ({ broker, queue: queueId, committed, minOffset, maxOffset }) => {
+    const after = planned.get(queueKeyOf({ broker, queue: queueId }))
+    // Prefer the broker's preview: only the broker knows where a partition begins for a Kafka group.
     if (after !== undefined) return movedRow({ broker, queue: queueId, committed }, after)
     if (to.offset !== undefined && (to.offset < Number(minOffset) || to.offset > Number(maxOffset)))
       throw new ClientError(
@@ -430,14 +433,14 @@ async function previewRows(
 
 function movedRows(before: readonly Row[], moved: ReadonlyMap<string, number>): Row[] {
   return before.flatMap((row) => {
-    const now = moved.get(placeOf(row))
+    const now = moved.get(queueKeyOf(row))
     return now === undefined ? [] : [movedRow(row, now)]
   })
 }
 
 /**
- * The number of messages that are consumed again (positive) or skipped (negative), if it is known. In a
- * queue that the topic no longer has, a group without an offset gets no messages, as if it were at the end.
+ * Builds a queue's row. `messages` counts those consumed again (positive) or skipped (negative), if known. In a queue
+ * that the topic no longer has, a group without an offset counts as being at the end.
  */
 function movedRow({ broker, queue, committed, reached = committed }: Row, now: number): Row {
   return {

@@ -51,13 +51,13 @@ const wait = verb('cluster', 'wait', {
   options: { id },
   positional: ['id'],
   async run(context, { id }) {
-    // a wrong address or password must not look like an outage
+    // Ask once before waiting, so that a wrong address or password fails instead of looking like an outage.
     operationIn(await new OperationCalls(context.cluster).list(), id)
     return awaitOperation(context, id, 'done')
   },
 })
 
-const cancel = verb('cluster', 'cancel', {
+const cancelVerb = verb('cluster', 'cancel', {
   about: 'cancel an operation: finished steps stay, and those under way are undone',
   options: {
     id,
@@ -74,4 +74,4 @@ const cancel = verb('cluster', 'cancel', {
   },
 })
 
-export const operationVerbs: readonly Verb[] = [list, wait, cancel]
+export const operationVerbs: readonly Verb[] = [list, wait, cancelVerb]

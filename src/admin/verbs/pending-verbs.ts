@@ -8,18 +8,18 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { askAll } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
-import { CONSUMERS_WAIT, loadingText } from '../groups/held-queues.ts'
+import { CONSUMERS_WAIT_TEXT, loadingText } from '../groups/held-queues.ts'
 import { kafkaTransactionsAt } from '../groups/kafka-transactions.ts'
 import { integer, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
-type Asking = Pick<VerbContext, 'cluster' | 'warn'>
+type RequestContext = Pick<VerbContext, 'cluster' | 'warn'>
 
 const needs = 'Only TernMQ brokers list their pending messages.'
 
 const KAFKA_NOTE = [
-  `A Kafka transaction holds up its queue from its offset on. ${CONSUMERS_WAIT}`,
+  `A Kafka transaction holds up its queue from its offset on. ${CONSUMERS_WAIT_TEXT}`,
   'Its group is its transactional id. The broker aborts it at its timeout. To abort it now, use kafka-transactions.sh forceTerminateTransaction.',
 ]
 
@@ -34,7 +34,7 @@ const list = verb('delay', 'list', {
   mcp: { about: 'Delayed and timer messages that are not due yet, those due first.', paging: 'skip' },
   async run(context, { topic, max: maxNum }) {
     const request = { code: RequestCode.TERN_LIST_DELAYS, fields: { topic, maxNum }, what: 'timers' }
-    const rows = (await entriesOf(context, request, decodePendingDelays))
+    const rows = (await listPendingEntries(context, request, decodePendingDelays))
       .sort((one, other) => one.dueMs - other.dueMs)
       .slice(0, maxNum)
       .map(({ dueMs, storedMs, ...entry }) => ({
@@ -55,7 +55,7 @@ const summary = verb('delay', 'summary', {
   api: { changes: false, rows: 'DelayCount' },
   async run(context) {
     const request = { code: RequestCode.TERN_COUNT_DELAYS, fields: {}, what: 'timers' }
-    const rows = (await entriesOf(context, request, decodeDelayCounts))
+    const rows = (await listPendingEntries(context, request, decodeDelayCounts))
       .sort((one, other) => other.pending - one.pending)
       .map(({ nextDueMs, ...entry }) => ({
         ...entry,
@@ -78,7 +78,7 @@ const pending = verb('transaction', 'pending', {
     paging: 'skip',
   },
   async run(outer, { group, max: maxNum }) {
-    // a broker that is down fails both requests
+    // Deduplicate warnings, because a broker that is down fails both the RocketMQ and the Kafka request.
     const warnings = new Set<string>()
     const context = { cluster: outer.cluster, warn: (text: string) => void warnings.add(text) }
     const request = {
@@ -86,10 +86,10 @@ const pending = verb('transaction', 'pending', {
       fields: { group, maxNum },
       what: 'transactions',
     }
-    const halves = await entriesOf(context, request, decodePendingTransactions)
+    const halves = await listPendingEntries(context, request, decodePendingTransactions)
     const rows = [
       ...halves.map((half) => ({ ...half, kind: 'rocketmq' })),
-      ...(await kafkaEntries(context, request.fields)),
+      ...(await listKafkaTransactions(context, request.fields)),
     ]
       .sort((one, other) => one.storedMs - other.storedMs)
       .slice(0, maxNum)
@@ -119,15 +119,15 @@ const pending = verb('transaction', 'pending', {
   },
 })
 
-/** Verbs about messages that consumers cannot get yet. */
+/** The commands for messages that consumers cannot get yet: delayed messages and open transactions. */
 export const pendingVerbs: readonly Verb[] = [list, summary, pending]
 
 /** The open Kafka transactions of all brokers, with the fields of a transactional message. */
-async function kafkaEntries(
-  { cluster, warn }: Asking,
+async function listKafkaTransactions(
+  { cluster, warn }: RequestContext,
   fields: Fields,
 ): Promise<(Row & { readonly kind: string; readonly storedMs: number; readonly ageMs: number })[]> {
-  const found = await askAll({ warn }, await cluster.readable(), async ({ address, brokerName }) => {
+  const found = await askAll({ warn }, await cluster.readableBrokers(), async ({ address, brokerName }) => {
     const { entries, isLoading } = await kafkaTransactionsAt(cluster, address, fields)
     if (isLoading) warn(loadingText(brokerName))
     return entries
@@ -143,17 +143,17 @@ async function kafkaEntries(
 }
 
 /**
- * The entries of all brokers. Warns about those that do not list all.
- * @param request `what`: the entries that a slave lacks
- * @throws ClientError if no broker lists any
+ * Lists the pending entries of all brokers, and warns about incomplete lists.
+ * @param request `what` names the entries, for the warning about a slave
+ * @throws ClientError if no broker returns a list
  */
-async function entriesOf<Entry>(
-  context: Asking,
+async function listPendingEntries<Entry>(
+  context: RequestContext,
   { code, fields, what }: { readonly code: number; readonly fields: Fields; readonly what: string },
   decode: (body: Buffer) => PendingList<Entry>,
 ): Promise<(Entry & { readonly broker: string })[]> {
   const { cluster, warn } = context
-  const found = await askAll(context, await cluster.readable(), async ({ address, brokerName }) => {
+  const found = await askAll(context, await cluster.readableBrokers(), async ({ address, brokerName }) => {
     const { entries, isPartial, isSlave } = decode((await cluster.broker(address, code, fields)).body)
     if (isSlave) warn(`the ${what} of ${brokerName} are left out: only its master knows them`)
     const doubt =

@@ -1,19 +1,19 @@
 import { firstFew } from '../../base/written/first-few.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import type { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import { pendingAt, pendingText } from '../reports/pending-text.ts'
 
-/** Sentences about the pending messages of the topics and groups that plans delete. None if nothing is pending. */
-export async function prunedPending(cluster: Cluster, plans: readonly BrokerPlan[]): Promise<string[]> {
-  const topics = await pendingOf(cluster, plans, 'topic')
-  const groups = await pendingOf(cluster, plans, 'group')
+/** Describes the pending messages of the topics and groups that the plans would delete. Empty if there are none. */
+export async function describePendingLoss(cluster: Cluster, plans: readonly BrokerPlan[]): Promise<string[]> {
+  const topics = await pendingTextsOf(cluster, plans, 'topic')
+  const groups = await pendingTextsOf(cluster, plans, 'group')
   if (topics.length + groups.length === 0) return []
   const kept = groups.length > 0 ? ['Popped messages and their retries stay if their topic stays.'] : []
   return [`Pending: ${[...firstFew(topics), ...firstFew(groups)].join('; ')}.`, ...kept]
 }
 
-async function pendingOf(
+async function pendingTextsOf(
   cluster: Cluster,
   plans: readonly BrokerPlan[],
   kind: 'topic' | 'group',
@@ -23,9 +23,9 @@ async function pendingOf(
     for (const { change, name, what } of changes)
       if (change === 'delete' && what === kind)
         brokersByName.set(name, [...(brokersByName.get(name) ?? []), broker])
-  const texts = await mapTogether([...brokersByName], async ([name, brokers]) => {
+  const texts = await mapConcurrently([...brokersByName], async ([name, brokers]) => {
     const scope = kind === 'topic' ? { topic: name } : { group: name }
-    const text = pendingText(await mapTogether(brokers, (broker) => pendingAt(cluster, broker, scope)))
+    const text = pendingText(await mapConcurrently(brokers, (broker) => pendingAt(cluster, broker, scope)))
     return text === '' ? [] : [`${text} of ${kind} ${name}`]
   })
   return texts.flat()

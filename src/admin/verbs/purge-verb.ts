@@ -1,10 +1,10 @@
 import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { deletion } from '../deletion.ts'
 import { required } from '../option.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { done, type Verb, type VerbContext } from '../verb.ts'
 
-const purge = deletion('topic', 'purge', {
+const purgeVerb = deletion('topic', 'purge', {
   about: 'delete the messages of a topic, and keep its settings, groups and offsets',
   options: { topic: required('topic', 'name of the topic') },
   positional: ['topic'],
@@ -14,25 +14,28 @@ const purge = deletion('topic', 'purge', {
   isMissing: ({ code }) => code === 'topicNotExist',
   effect,
   async question(context, input) {
-    const messages = await askAll(context, RequestCode.TERN_PREVIEW_PURGE, input.topic)
-    return { text: `${effect(input)} Lost: up to ${counted(messages, 'message')}.`, record: { messages } }
+    const messages = await requestPurge(context, RequestCode.TERN_PREVIEW_PURGE, input.topic)
+    return { text: `${effect(input)} Lost: up to ${countText(messages, 'message')}.`, record: { messages } }
   },
   api: { changes: true, record: 'PurgedTopic' },
   mcp: { about: 'Deletes all messages of a topic, and keeps the topic. This cannot be undone.' },
   async run(context, { topic }) {
-    const messages = await askAll(context, RequestCode.TERN_PURGE_TOPIC, topic)
-    return done(`Emptied topic ${topic}. Deleted: up to ${counted(messages, 'message')}.`, { messages })
+    const messages = await requestPurge(context, RequestCode.TERN_PURGE_TOPIC, topic)
+    return done(`Emptied topic ${topic}. Deleted: up to ${countText(messages, 'message')}.`, { messages })
   },
 })
 
-export const purgeVerbs: readonly Verb[] = [purge]
+export const purgeVerbs: readonly Verb[] = [purgeVerb]
 
 function effect({ topic }: { readonly topic: string }): string {
   return `This deletes all messages of topic ${topic}, for all groups. Its delayed messages and retries stay.`
 }
 
-/** @returns the number of offsets. Their records may be compacted */
-async function askAll({ cluster }: VerbContext, code: number, topic: string): Promise<number> {
+/**
+ * Sends a purge or preview request to each master of a topic.
+ * @returns the number of offsets, which after compaction can exceed that of records
+ */
+async function requestPurge({ cluster }: VerbContext, code: number, topic: string): Promise<number> {
   let count = 0
   for (const { address } of await cluster.mastersOf(topic))
     count += Number((await cluster.broker(address, code, { topic })).extFields[DELETED_COUNT])

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/host.ts'
-import { encodeRecoveryOrder } from '../../protocol/body/recovery-order.ts'
+import { encodeRecoverGroupRequest } from '../../protocol/body/recovery-order.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
@@ -11,7 +11,7 @@ import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const COLUMNS = ['member', 'address', 'raftGroup', 'term', 'entry', 'logEnd', 'isChosen']
 
-export const recover: Verb = verb('broker', 'recover', {
+export const recoverVerb: Verb = verb('broker', 'recover', {
   about:
     'continue a Raft group that has lost its majority with the best store that is left, and fence all others',
   options: {
@@ -25,25 +25,27 @@ export const recover: Verb = verb('broker', 'recover', {
     `This continues ${broker} with one store, and gives up the messages that only other stores have. --dry-run shows which.`,
   async question({ clock, cluster }, { broker, from }) {
     const plan = planRecovery(await findSurvivors(cluster, broker), from)
-    return [`This continues ${broker} with ${storeText(plan.chosen)}.`, ...lossesOf(plan, clock)].join(' ')
+    return [`This continues ${broker} with ${storeText(plan.chosen)}.`, ...lossWarningsOf(plan, clock)].join(
+      ' ',
+    )
   },
   async run(context, { broker, dryRun, from }) {
     const plan = planRecovery(await findSurvivors(context.cluster, broker), from)
     const { name } = plan.chosen.raft
-    if (!dryRun) await carryOut(context, plan)
+    if (!dryRun) await executeRecovery(context, plan)
     const outcome = dryRun ? [`Nothing was changed. Without --dry-run, ${name} continues.`] : nextSteps(plan)
-    const notes = [...lossesOf(plan, context.clock), ...outcome]
+    const notes = [...lossWarningsOf(plan, context.clock), ...outcome]
     return { ...table(rowsOf(plan), COLUMNS, notes), shown: { isChosen: { heading: 'continues' } } }
   },
 })
 
-async function carryOut(
+async function executeRecovery(
   context: VerbContext,
   { chosen, keepsGroup, survivors }: RecoveryPlan,
 ): Promise<void> {
   const { address, raft, store } = chosen
   const givenUp = survivors.map((each) => each.store.groupId)
-  const body = encodeRecoveryOrder({ groupId: store.groupId, keepsGroup, givenUp })
+  const body = encodeRecoverGroupRequest({ groupId: store.groupId, keepsGroup, givenUp })
   await context.cluster.broker(address, RequestCode.TERN_RECOVER_GROUP, {}, body)
   const isLed = async (): Promise<boolean> =>
     Boolean((await statusAt(context.cluster, address))?.raft?.leader)
@@ -64,7 +66,7 @@ function rowsOf({ chosen, survivors }: RecoveryPlan): Row[] {
   }))
 }
 
-function lossesOf(
+function lossWarningsOf(
   { chosen: { raft, store }, keepsGroup, lost, passedOver }: RecoveryPlan,
   clock: Clock,
 ): string[] {

@@ -1,12 +1,12 @@
-import { partsOf } from '../option.ts'
+import { splitCommaList } from '../option.ts'
 import { ternmq } from '../output/shell-words.ts'
-import type { UserPlaces } from '../users/user-servers.ts'
+import type { UserServerChoice } from '../users/user-servers.ts'
 import type { Row } from '../verb.ts'
 
-const REASON = 'as a user has one policy per resource'
+const REPLACEMENT_REASON = 'as a user has one policy per resource'
 
 /** The input of `acl grant` and `acl change`. */
-export interface Rights extends UserPlaces {
+export interface AclGrantInput extends UserServerChoice {
   readonly subject: string
   readonly resources: string
   readonly actions: string
@@ -15,20 +15,20 @@ export interface Rights extends UserPlaces {
 }
 
 /**
- * A warning for each former policy that the new one does not contain, with the command that restores it.
+ * Warns about each replaced policy that the new one does not cover, with the command that restores it.
  * @param replaced rows of `acl list`. Undefined if the caller may not read them
  * @param brokerCount number of brokers that were to be changed
  */
 export function replacementWarnings(
   replaced: readonly Row[] | undefined,
-  input: Rights,
+  input: AclGrantInput,
   brokerCount: number,
 ): string[] {
   if (!replaced)
     return [
-      `this has replaced any former policy for these resources, ${REASON}. To see them, you need Get on the cluster`,
+      `this has replaced any former policy for these resources, ${REPLACEMENT_REASON}. To see them, you need Get on the cluster`,
     ]
-  const lost = replaced.filter((former) => !isKept(former, input))
+  const lost = replaced.filter((former) => !isCoveredByNewPolicy(former, input))
   const keyOf = (row: Row): string => JSON.stringify({ ...row, broker: '' })
   const warnings = lost.map((former) => {
     const isOnAll = lost.filter((other) => keyOf(other) === keyOf(former)).length === brokerCount
@@ -38,12 +38,12 @@ export function replacementWarnings(
 }
 
 /**
- * A warning for each Allow of the Default policy that allows more than a new Allow. Kafka's ACLs can move one there.
+ * Warns about each Default-policy Allow that is wider than the new Allow. Kafka's ACLs can move an Allow there.
  * @param defaults rows of `acl list` for the same resources
  */
-export function keptDefaultWarnings(defaults: readonly Row[], input: Rights): string[] {
+export function keptDefaultWarnings(defaults: readonly Row[], input: AclGrantInput): string[] {
   if (input.decision !== 'Allow') return []
-  const wider = defaults.filter((row) => row.decision === 'Allow' && !isKept(row, input))
+  const wider = defaults.filter((row) => row.decision === 'Allow' && !isCoveredByNewPolicy(row, input))
   const warnings = wider.map(
     ({ actions, resource }) =>
       `the Default policy still allows ${actions} for ${resource}. To end that, remove the resource with ternmq acl revoke, and grant it again`,
@@ -51,8 +51,8 @@ export function keptDefaultWarnings(defaults: readonly Row[], input: Rights): st
   return [...new Set(warnings)]
 }
 
-function isKept(former: Row, input: Rights): boolean {
-  const lowered = (list: unknown): string[] => partsOf(String(list ?? '').toLowerCase()).sort()
+function isCoveredByNewPolicy(former: Row, input: AclGrantInput): boolean {
+  const lowered = (list: unknown): string[] => splitCommaList(String(list ?? '').toLowerCase()).sort()
   const actions = lowered(input.actions)
   return (
     former.decision === input.decision &&
@@ -63,7 +63,7 @@ function isKept(former: Row, input: Rights): boolean {
 
 function warningOf(
   { actions, decision, from, resource }: Row,
-  { broker, cluster, subject, withNamesrv }: Rights,
+  { broker, cluster, subject, withNamesrv }: AclGrantInput,
 ): string {
   const flags = [
     ...(decision === 'Deny' ? ['--decision', 'Deny'] : []),
@@ -76,5 +76,5 @@ function warningOf(
   ]
   const command = ternmq('acl', 'change', subject, String(resource), String(actions), ...flags)
   const place = broker === undefined ? '' : ` on ${broker}`
-  return `this has replaced "${decision} ${actions}" for ${resource}${place}, ${REASON}. To undo: ${command}`
+  return `this has replaced "${decision} ${actions}" for ${resource}${place}, ${REPLACEMENT_REASON}. To undo: ${command}`
 }

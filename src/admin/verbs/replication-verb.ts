@@ -1,24 +1,24 @@
 import { ClientError } from '../../client/client-error.ts'
 import {
-  COMPARE_GROUPS,
+  COMPARE_GROUPS_ADVICE,
   isInRoster,
   isMemberUp,
   type MemberStatus,
 } from '../../protocol/body/replication-status.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
+import { adviceForLeader, hasLeader, noLeaderReason } from '../cluster/raft-leader.ts'
 import { fencedMembers, unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { rivalFindings, runningMembers } from '../topology/replication/raft-findings.ts'
+import { runningMembers, splitGroupFindings } from '../topology/replication/raft-findings.ts'
 import type { RaftGroup } from '../topology/replication/raft-groups.ts'
 import {
   type GroupMember,
   isRefusedMaster,
-  missingCopies,
+  missingCopiesText,
   type ReplicationGroup,
   replicationGroups,
 } from '../topology/replication/replication-groups.ts'
-import { REFUSES } from '../topology/replication/replication-report.ts'
+import { ACCESS_DENIED_PREFIX } from '../topology/replication/replication-report.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -27,13 +27,13 @@ const COLUMNS = [
   ...['isInSync', 'bytesPerSecond', 'version', 'featureLevel', 'problem'],
 ]
 
-/** With a Raft group. */
+/** The table columns if any broker is in a Raft group. */
 const RAFT_COLUMNS = ['broker', 'member', 'id', 'role', 'term', ...COLUMNS.slice(COLUMNS.indexOf('address'))]
 
-/** With two Raft groups of one name. */
-const RIVAL_COLUMNS = RAFT_COLUMNS.toSpliced(1, 0, 'raftGroup')
+/** The table columns if two Raft groups use the same broker name (split brain). */
+const SPLIT_BRAIN_COLUMNS = RAFT_COLUMNS.toSpliced(1, 0, 'raftGroup')
 
-const replication = verb('broker', 'replication', {
+const replicationVerb = verb('broker', 'replication', {
   about:
     'show masters, slaves and the members of Raft groups, their versions, and how far each has copied the log',
   options: choice,
@@ -49,15 +49,15 @@ const replication = verb('broker', 'replication', {
   async run({ cluster, clock }, input) {
     const groups = await replicationGroups(cluster, clock, await brokersOf(cluster, input))
     const all = groups.flatMap(({ members }) => members)
-    if (all[0] && all.every(({ problem }) => problem.startsWith(REFUSES)))
+    if (all[0] && all.every(({ problem }) => problem.startsWith(ACCESS_DENIED_PREFIX)))
       throw new ClientError('noPermission', `${all[0].address} ${all[0].problem}`)
     const rows = groups.flatMap((group): Row[] => {
       const { brokerName, members, raft } = group
       if (raft) return raftRows(raft)
       const inSync = members.filter(({ isInSync, role }) => role === 'SLAVE' && isInSync).length
       return members.map((member) => {
-        const problem = member.problem || (member.role === 'SYNC_MASTER' ? missingCopies(group) : '')
-        const isUnknown = problem.startsWith(REFUSES) && member.logEnd === undefined
+        const problem = member.problem || (member.role === 'SYNC_MASTER' ? missingCopiesText(group) : '')
+        const isUnknown = problem.startsWith(ACCESS_DENIED_PREFIX) && member.logEnd === undefined
         return {
           ...rowOf(brokerName, { ...member, problem }),
           ...(isUnknown && { isInSync: undefined }),
@@ -80,18 +80,18 @@ const replication = verb('broker', 'replication', {
     }
     const rafts = groups.flatMap(({ raft }) => raft ?? [])
     const rivalries = rafts
-      .flatMap(rivalFindings)
+      .flatMap(splitGroupFindings)
       .flatMap(({ finding, todo, what }) => [`The ${what}: ${finding}.`, `Advice: ${todo}`])
     const notes = [...rivalries, ...rafts.flatMap(leaderAdvice), ...adviceOf(rows)]
-    const columns = rafts.length === 0 ? COLUMNS : rivalries.length === 0 ? RAFT_COLUMNS : RIVAL_COLUMNS
+    const columns = rafts.length === 0 ? COLUMNS : rivalries.length === 0 ? RAFT_COLUMNS : SPLIT_BRAIN_COLUMNS
     const failure = groups.flatMap((group) => failuresOf(group, !input.broker?.includes(':'))).join('; ')
     return { ...table(rows, columns, notes), shown, failure: failure || undefined }
   },
 })
 
-export const replicationVerbs: readonly Verb[] = [replication]
+export const replicationVerbs: readonly Verb[] = [replicationVerb]
 
-/** The chosen brokers, registered or not. */
+/** Returns the selected brokers, including unregistered and fenced Raft members. */
 async function brokersOf(cluster: Cluster, where: BrokerChoice): Promise<BrokerAddress[]> {
   const isByName = where.cluster === undefined && !where.broker?.includes(':')
   const fenced = async (known: readonly BrokerAddress[]): Promise<BrokerAddress[]> =>
@@ -101,7 +101,7 @@ async function brokersOf(cluster: Cluster, where: BrokerChoice): Promise<BrokerA
         )
       : []
   try {
-    const registered = await cluster.chosen(where)
+    const registered = await cluster.selectedBrokers(where)
     const known = [...registered, ...(await unregisteredMembers(cluster, registered))]
     return [...known, ...(await fenced(known))]
   } catch (error) {
@@ -111,12 +111,12 @@ async function brokersOf(cluster: Cluster, where: BrokerChoice): Promise<BrokerA
   }
 }
 
-/** The problems of these rows that say what to do. That is too long for a column. */
+/** Returns the problems that include advice, as notes below the table: they are too long for a column. */
 function adviceOf(rows: readonly Row[]): string[] {
   return rows.flatMap(({ address, broker, member, problem }) => {
     const text = String(problem ?? '')
     const { advice } = partsOfProblem(text)
-    if (advice === undefined || advice === COMPARE_GROUPS) return []
+    if (advice === undefined || advice === COMPARE_GROUPS_ADVICE) return []
     return [member === undefined ? `At ${address}, ${text}` : `Member ${member} of ${broker}: ${text}`]
   })
 }
@@ -124,16 +124,16 @@ function adviceOf(rows: readonly Row[]): string[] {
 function leaderAdvice(group: RaftGroup): string[] {
   return hasLeader(group)
     ? []
-    : [`${group.brokerName} has ${withoutLeader(group)}: ${adviceForLeader(group)}`]
+    : [`${group.brokerName} has ${noLeaderReason(group)}: ${adviceForLeader(group)}`]
 }
 
 /**
- * States in which a group accepts no messages, or its copies disagree.
+ * Lists the reasons why a broker group accepts no messages, or why its replicas disagree.
  * @param isWhole false if only one of its brokers was asked
  */
 function failuresOf({ brokerName, members, raft }: ReplicationGroup, isWhole: boolean): string[] {
   const isRunning = ({ isInSync, problem, role }: GroupMember): boolean =>
-    problem.startsWith(REFUSES) || (role === 'SLAVE' ? isInSync : role !== undefined)
+    problem.startsWith(ACCESS_DENIED_PREFIX) || (role === 'SLAVE' ? isInSync : role !== undefined)
   const diverged = [...members, ...(raft?.members ?? [])].filter(({ isDiverged }) => isDiverged)
   return [
     ...(raft && !hasLeader(raft) ? [`${brokerName} has no leader`] : []),
@@ -144,7 +144,7 @@ function failuresOf({ brokerName, members, raft }: ReplicationGroup, isWhole: bo
   ]
 }
 
-/** A member of another group is listed with that group. */
+/** Returns a row per Raft member. A member that belongs to a rival group is listed under that group. */
 function raftRows(group: RaftGroup): Row[] {
   const others = (group.rivals ?? []).flatMap((rival) =>
     runningMembers(rival).map((member) => memberRow(rival, member)),
@@ -157,7 +157,7 @@ function raftRows(group: RaftGroup): Row[] {
 
 function memberRow(group: RaftGroup, member: MemberStatus): Row {
   const isUp = isMemberUp(member)
-  // only a leader knows what a member lacks
+  // Only a leader knows how far a member lags.
   const hasLag = isUp && hasLeader(group) && isInRoster(member)
   return {
     broker: group.brokerName,
@@ -172,7 +172,7 @@ function memberRow(group: RaftGroup, member: MemberStatus): Row {
     behindSeconds: hasLag ? secondsOf(member.lagMs) : undefined,
     isInSync: member.isInSync,
     bytesPerSecond: member.bytesPerSecond,
-    ...releaseCells(member),
+    ...versionCells(member),
     problem: member.problem,
     inSync: group.members.filter(({ isInSync, role }) => isInSync && role === 'FOLLOWER').length,
     leader: hasLeader(group) ? group.leader : undefined,
@@ -181,7 +181,7 @@ function memberRow(group: RaftGroup, member: MemberStatus): Row {
   }
 }
 
-function releaseCells({ features, release }: GroupMember | MemberStatus): Row {
+function versionCells({ features, release }: GroupMember | MemberStatus): Row {
   return {
     version: release?.version,
     featureLevel: features?.level,
@@ -208,9 +208,9 @@ function rowOf(broker: string, member: GroupMember): Row {
     behindSeconds: lagMs === undefined ? undefined : secondsOf(lagMs),
     isInSync: member.isInSync,
     bytesPerSecond: member.bytesPerSecond,
-    ...releaseCells(member),
+    ...versionCells(member),
     problem: member.problem,
-    // names of the first release
+    // `replica` and `ackOffset` are older field names, kept for compatibility.
     ...(member.role === 'SLAVE' && !isRefused && { replica: member.address, ackOffset: member.logEnd }),
   }
 }

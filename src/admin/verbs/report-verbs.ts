@@ -1,22 +1,22 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
-import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../groups/held-queues.ts'
+import { blockedQueuesOfGroup, CONSUMERS_WAIT_TEXT, warnOfBlockedQueues } from '../groups/held-queues.ts'
 import { flag, required, text } from '../option.ts'
-import { byTopicAndQueue, counted } from '../output/rows.ts'
+import { byTopicAndQueue, countText } from '../output/rows.ts'
 import { brokerRow, brokerSummaries } from '../reports/broker-summaries.ts'
 import { clientRows } from '../reports/client-list.ts'
 import { clusterProblems } from '../reports/cluster-problems.ts'
 import {
-  disputedTopics,
+  groupHealthOf,
+  inconsistentTopics,
   inFlightSecondsOf,
   isSlow,
   lagSecondsOf,
-  stateOf,
   stuckSeconds,
 } from '../reports/group-health.ts'
 import { type GroupSummary, groupSummaries, queuesOf } from '../reports/group-summaries.ts'
-import { type Scope, Survey } from '../reports/survey.ts'
-import { STORAGE_SHOWN } from '../reports/topic-storage.ts'
+import { ReportingCluster, type ReportScope } from '../reports/survey.ts'
+import { STORAGE_COLUMNS } from '../reports/topic-storage.ts'
 import { topicRows } from '../reports/topic-summaries.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, type VerbContext, verb } from '../verb.ts'
 import { byLag } from '../verb-terms.ts'
@@ -31,11 +31,11 @@ const brokerSummary = verb('broker', 'summary', {
     paging: 'skip',
   },
   async run(context, input) {
-    const survey = new Survey(context)
+    const survey = new ReportingCluster(context)
     const rows = (await brokerSummaries(survey, input)).map((broker) => brokerRow(survey, broker))
     const columns = ['broker', 'id', 'address', 'role', 'product', 'version']
     const figures = ['inPerSecond', 'outPerSecond', 'diskPercent', 'memoryPercent', 'connections']
-    // the use by kind is a long text, which matters only when memory gets scarce
+    // The memory breakdown is long, so show it only if a broker uses at least half of its memory.
     const isScarce = rows.some(({ memoryPercent }) => Number(memoryPercent) >= 50)
     return {
       ...table(rows, [...columns, ...figures, ...(isScarce ? ['memoryUse'] : []), 'problem']),
@@ -68,7 +68,7 @@ const topicSummary = verb('topic', 'summary', {
     rank: byLag,
   },
   async run(context, { system, ...scope }) {
-    const rows = await topicRows(new Survey(context), scope, system)
+    const rows = await topicRows(new ReportingCluster(context), scope, system)
     return {
       ...table(rows, [
         'topic',
@@ -83,7 +83,7 @@ const topicSummary = verb('topic', 'summary', {
         'sizeBytes',
         'retention',
       ]),
-      shown: { messages: { heading: 'offsets' }, inPerSecond: { heading: 'in/s' }, ...STORAGE_SHOWN },
+      shown: { messages: { heading: 'offsets' }, inPerSecond: { heading: 'in/s' }, ...STORAGE_COLUMNS },
       spare: ['perm', 'type', 'lastStored', 'retention', 'sizeBytes'],
     }
   },
@@ -110,7 +110,7 @@ const groupSummary = verb('group', 'summary', {
     rank: byLag,
   },
   async run(context, input) {
-    const all = await groupSummaries(new Survey(context), input, 'ages')
+    const all = await groupSummaries(new ReportingCluster(context), input, 'ages')
     const shown = all.filter(({ group }) => input.system || group === input.group || !isSystemGroup(group))
     const columns = [
       'group',
@@ -134,7 +134,7 @@ const groupSummary = verb('group', 'summary', {
   },
 })
 
-/** Only groups that pop need it. */
+/** Returns the `inFlight` column if any row has a value for it, which only groups that pop do. */
 function inFlightColumn(rows: readonly { readonly inFlight?: Value }[]): string[] {
   return rows.some(({ inFlight }) => inFlight) ? ['inFlight'] : []
 }
@@ -143,7 +143,7 @@ function groupRow(summary: GroupSummary, stuckMs: number): Row {
   const { contradictions, group, members, topics } = summary
   return {
     group,
-    state: stateOf(summary, stuckMs),
+    state: groupHealthOf(summary, stuckMs),
     members: members?.length,
     lag: summary.lag,
     lagSeconds: lagSecondsOf(summary),
@@ -162,23 +162,23 @@ function groupRow(summary: GroupSummary, stuckMs: number): Row {
   }
 }
 
-const ofGroup = {
+const groupOptions = {
   group: required('group', 'name of the group'),
   topic: text('topic', 'only the queues of this topic, and those for retries'),
   ...choice,
 }
 
-async function oneGroup(
+async function fetchGroupSummary(
   context: VerbContext,
-  scope: Scope & { readonly group: string },
+  scope: ReportScope & { readonly group: string },
 ): Promise<GroupSummary> {
-  return (await groupSummaries(new Survey(context), scope, 'queues'))[0] as GroupSummary
+  return (await groupSummaries(new ReportingCluster(context), scope, 'queues'))[0] as GroupSummary
 }
 
 const groupQueues = verb('group', 'queues', {
   about: 'show the lag of a group in each queue, its age, and the member that consumes the queue',
   empty: ({ group }) => `Group ${group} has no offsets on these brokers.`,
-  options: ofGroup,
+  options: groupOptions,
   positional: ['group'],
   api: { changes: false, rows: 'GroupQueue' },
   mcp: {
@@ -188,7 +188,7 @@ const groupQueues = verb('group', 'queues', {
     rank: byLag,
   },
   async run(context, input) {
-    const rows = queuesOf(await oneGroup(context, input)).map((each): Row => {
+    const rows = queuesOf(await fetchGroupSummary(context, input)).map((each): Row => {
       const { broker, client, committed, lag, maxOffset, queue, topic } = each
       return {
         topic,
@@ -202,7 +202,7 @@ const groupQueues = verb('group', 'queues', {
         member: client,
       }
     })
-    warnOfHolds(context, await holdsOfGroup(context, rows), CONSUMERS_WAIT)
+    warnOfBlockedQueues(context, await blockedQueuesOfGroup(context, rows), CONSUMERS_WAIT_TEXT)
     const columns = [
       'topic',
       'broker',
@@ -222,7 +222,7 @@ const groupMembers = verb('group', 'members', {
   about:
     'show the members of a group with their lag, and find slow ones and those that contradict the others',
   empty: ({ group }) => `No consumer of group ${group} is connected.`,
-  options: ofGroup,
+  options: groupOptions,
   positional: ['group'],
   api: { changes: false, rows: 'GroupMember' },
   mcp: {
@@ -232,10 +232,10 @@ const groupMembers = verb('group', 'members', {
     rank: byLag,
   },
   async run(context, input) {
-    const summary = await oneGroup(context, input)
+    const summary = await fetchGroupSummary(context, input)
     const { contradictions = [], members = [] } = summary
     const isDivided = contradictions.some(({ kind }) => kind === 'topics' || kind === 'filter')
-    const disputed = isDivided ? disputedTopics(members) : []
+    const disputed = isDivided ? inconsistentTopics(members) : []
     const rows = members.map((member): Row => {
       const { address, client, filters, language, protocol, queues, version } = member
       const list = filters && Object.entries(filters).map(([topic, filter]) => ({ topic, filter }))
@@ -279,7 +279,7 @@ const groupMembers = verb('group', 'members', {
 function popNotes({ inFlight = 0, lag = 0, members = [] }: GroupSummary): string[] {
   if (!members.some(({ isPopping }) => isPopping)) return []
   return [
-    `Members that pop, as 5.x clients do, share all queues. The group has ${counted(lag, 'unread message')}, and ${inFlight} received but not acknowledged.`,
+    `Members that pop, as 5.x clients do, share all queues. The group has ${countText(lag, 'unread message')}, and ${inFlight} received but not acknowledged.`,
   ]
 }
 
@@ -296,7 +296,7 @@ const clientList = verb('client', 'list', {
   async run(context, input) {
     const columns = ['client', 'kind', 'group', 'address', 'language', 'version', 'protocol', 'lastHeartbeat']
     return {
-      ...table(await clientRows(new Survey(context), input), columns),
+      ...table(await clientRows(new ReportingCluster(context), input), columns),
       spare: ['lastHeartbeat', 'protocol', 'version', 'address'],
     }
   },
@@ -315,14 +315,14 @@ const problems = verb('cluster', 'problems', {
   },
   async run(context, input) {
     const found = await clusterProblems(
-      new Survey(context),
+      new ReportingCluster(context),
       input,
       input.stuckSeconds * 1000,
       await context.modules(),
     )
     const note =
       found.leftOut > 0
-        ? `Left out: ${counted(found.leftOut, 'smaller problem')} of the same kinds.`
+        ? `Left out: ${countText(found.leftOut, 'smaller problem')} of the same kinds.`
         : undefined
     return { ...table(found.problems, ['severity', 'finding', 'command'], note), isProse: true }
   },

@@ -1,12 +1,12 @@
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
-import { clientCount, mustExist } from '../groups/group-progress.ts'
+import { assertGroupExists, clientCount } from '../groups/group-progress.ts'
 import { backlogsOf, rescue } from '../messages/resend/backlog-rescue.ts'
 import { checkTarget } from '../messages/resend/rescue-target.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
-const RATE = { min: 1, max: 1_000_000 }
+const RATE_RANGE = { min: 1, max: 1_000_000 }
 
 const move = verb('group', 'rescue', {
   about: 'move the unread messages of a group to a topic with more queues',
@@ -17,7 +17,7 @@ const move = verb('group', 'rescue', {
     into: text('topic', 'topic to move to (default: <topic>-rescue)'),
     queues: integer(32, { min: 1, max: 65_536 }, 'queues of that topic per broker, if it is created'),
     partitioner: partitionerOption,
-    rate: optionalInteger(RATE, 'messages per second'),
+    rate: optionalInteger(RATE_RANGE, 'messages per second'),
     force: flag('continue although clients of the group are connected'),
     dryRun: flag('only show the numbers of messages'),
   },
@@ -30,14 +30,14 @@ const move = verb('group', 'rescue', {
   async run(context, input) {
     const { dialects, spelling } = context
     const { group, topic, queues, rate, force } = input
-    const into = input.into ?? spelling.stored('topic', `${spelling.shown('topic', topic)}-rescue`)
+    const into = input.into ?? spelling.stored('topic', `${spelling.shownName('topic', topic)}-rescue`)
     const partitioning = new Partitioning(dialects, input.partitioner)
     const columns = ['broker', 'queue', 'from', 'to', 'moved', 'skipped']
-    await mustExist(context.cluster, group, {})
-    const readable = await context.cluster.readableOf(topic)
+    await assertGroupExists(context.cluster, group, {})
+    const readable = await context.cluster.readableBrokersOf(topic)
     await checkTarget(context, { group, topic, into, isChosen: input.into !== undefined }, readable)
     if (input.dryRun) {
-      const brokers = context.cluster.changeable(readable)
+      const brokers = context.cluster.changeableBrokers(readable)
       const backlogs = await backlogsOf(context, input, brokers)
       if (!force && (await clientCount(context.cluster, group, {})) > 0)
         context.warn(`consumers of ${group} are connected. The rescue needs them stopped, or --force`)
@@ -62,7 +62,7 @@ const move = verb('group', 'rescue', {
   },
 })
 
-/** Verbs for backlogs. */
+/** The command `ternmq group rescue`, which moves a group's backlog to another topic. */
 export const rescueVerbs: readonly Verb[] = [move]
 
 function movedText(
@@ -74,6 +74,6 @@ function movedText(
   if (moved === 0 && isHeld) return `No unread message of group ${group} can be moved now.`
   if (moved + skipped === 0) return `Group ${group} has no unread messages.`
   const text =
-    moved === 0 ? `All messages are already in ${into}.` : `Moved ${counted(moved, 'message')} to ${into}.`
+    moved === 0 ? `All messages are already in ${into}.` : `Moved ${countText(moved, 'message')} to ${into}.`
   return `${text} Subscribe ${group} to that topic as well.`
 }

@@ -1,10 +1,10 @@
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { KEYS_PER_COMMIT, RESOLVE, type Resolution } from '../../protocol/catalogue/adoption.ts'
-import { DISPUTES, disputedBy } from '../../protocol/catalogue/disputes.ts'
+import { KEYS_PER_COMMIT, RESOLVE_DISPUTES, type Resolution } from '../../protocol/catalogue/adoption.ts'
+import { DISPUTES, parseDisputeKey } from '../../protocol/catalogue/disputes.ts'
 import { flag, type InputOf, text } from '../option.ts'
-import { counted } from '../output/rows.ts'
-import { censusOf, joinedIn, requireJoined } from '../topology/adoption/census.ts'
+import { countText } from '../output/rows.ts'
+import { fetchClusterGroups, joinedLeaders, requireJoined } from '../topology/adoption/census.ts'
 import { hasValue, inventoryOf, titleOf } from '../topology/adoption/differences.ts'
 import type { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import { done, JsonOnly, type Output, table, type Verb, verb } from '../verb.ts'
@@ -21,7 +21,7 @@ const options = {
 
 type Input = InputOf<typeof options>
 
-const resolve = verb('cluster', 'resolve', {
+const resolveVerb = verb('cluster', 'resolve', {
   about: 'list what differs between broker groups since cluster upgrade, or choose one version for all',
   options,
   positional: ['kind', 'name'],
@@ -29,35 +29,35 @@ const resolve = verb('cluster', 'resolve', {
   destroys: (input) => (isChange(input) ? 'resolve' : undefined),
   effect: effectOf,
   async question({ cluster }, input) {
-    const source = requireJoined(await censusOf(cluster, input.cluster), input.from)
+    const source = requireJoined(await fetchClusterGroups(cluster, input.cluster), input.from)
     const deletions = await deletionsOf(source, [...(await disputesAt(source, input)).keys()], input)
     return `${effectOf(input)} To be deleted: ${deletions.map(titleOf).join(', ') || 'none'}.`
   },
   async run(context, input) {
     if (input.from !== undefined && input.delete)
       throw new ClientError('invalidParameter', 'Give either --from or --delete.')
-    const census = await censusOf(context.cluster, input.cluster)
+    const census = await fetchClusterGroups(context.cluster, input.cluster)
     const source = requireJoined(census, input.from)
-    if (!isChange(input)) return listing(await disputesAt(source, { ...input, all: true }))
+    if (!isChange(input)) return conflictTable(await disputesAt(source, { ...input, all: true }))
     const ids = [...(await disputesAt(source, input)).keys()]
     if (ids.length === 0 && !input.all)
       throw new ClientError(
         'notFound',
         'Give the kind and the name of a difference that ternmq cluster resolve lists, or --all.',
       )
-    const others = joinedIn(census, input.from).filter(
+    const others = joinedLeaders(census, input.from).filter(
       (leader) => leader !== source && leader.status.isCleared,
     )
     const deletions = await deletionsOf(source, ids, input)
-    if (input.delete) await ask([source], ids, 'delete')
+    if (input.delete) await sendResolution([source], ids, 'delete')
     else {
-      await ask(others, ids, 'check').catch((error) => {
+      await sendResolution(others, ids, 'check').catch((error) => {
         throw error instanceof ClientError
           ? new ClientError(error.code, `Nothing was changed: ${error.message}`, { cause: error })
           : error
       })
-      await ask([source], ids, 'prevail')
-      await ask(others, [...(await disputesAt(source, input)).keys()], 'yield')
+      await sendResolution([source], ids, 'prevail')
+      await sendResolution(others, [...(await disputesAt(source, input)).keys()], 'yield')
     }
     const open = await disputesAt(source, input)
     const deleted = deletions.filter((id) => !open.has(id)).map(titleOf)
@@ -66,7 +66,7 @@ const resolve = verb('cluster', 'resolve', {
     const resolved = ids.length - left.length
     const advice = `These groups must run, and ${input.from} must have a version.`
     return {
-      ...done(`Resolved ${counted(resolved, 'difference')}.${losses}`, {
+      ...done(`Resolved ${countText(resolved, 'difference')}.${losses}`, {
         resolved,
         deleted: new JsonOnly(deleted),
       }),
@@ -75,7 +75,7 @@ const resolve = verb('cluster', 'resolve', {
   },
 })
 
-export const resolveVerbs: readonly Verb[] = [resolve]
+export const resolveVerbs: readonly Verb[] = [resolveVerb]
 
 function isChange(input: Input): boolean {
   return input.from !== undefined || input.delete
@@ -86,26 +86,26 @@ function effectOf({ from }: Input): string {
   return `The other versions are lost. Topics keep their queues, but a shorter retention deletes messages. Chosen users, devices and quotas that ${from} lacks are deleted everywhere.`
 }
 
-/** Returns the disputes that end with a deletion, sorted. */
+/** Returns the sorted ids of the catalogue conflicts that would be resolved by deleting the entry. */
 async function deletionsOf(source: CatalogueReader, ids: readonly string[], input: Input): Promise<string[]> {
   const inventory = await inventoryOf(source)
   return ids
-    .filter((id) => !inventory.placedKinds.includes(disputedBy(id)[0]))
+    .filter((id) => !inventory.placedKinds.includes(parseDisputeKey(id)[0]))
     .filter((id) => input.delete || !hasValue(inventory, id))
     .sort()
 }
 
-/** Returns the groups of the chosen disputes. */
+/** Returns the selected catalogue conflicts, as a map from id to the broker groups that disagree. */
 async function disputesAt(reader: CatalogueReader, { all, kind, name }: Input): Promise<Map<string, string>> {
   const isChosen = (id: string): boolean =>
-    [kind, name].every((word, at) => (all && word === undefined) || disputedBy(id)[at] === (word ?? ''))
+    [kind, name].every((word, at) => (all && word === undefined) || parseDisputeKey(id)[at] === (word ?? ''))
   const disputes = [...(await reader.all(DISPUTES))].filter(([id]) => isChosen(id))
   return new Map(disputes.map(([id, { groups }]) => [id, groups.join(', ')]))
 }
 
-function listing(disputes: ReadonlyMap<string, string>): Output {
+function conflictTable(disputes: ReadonlyMap<string, string>): Output {
   const rows = [...disputes.keys()].sort().map((id) => {
-    const [kind, name] = disputedBy(id)
+    const [kind, name] = parseDisputeKey(id)
     return { kind, name, brokers: disputes.get(id) }
   })
   const note =
@@ -113,13 +113,13 @@ function listing(disputes: ReadonlyMap<string, string>): Output {
   return table(rows, undefined, rows.length > 0 ? note : undefined)
 }
 
-/** One after the other, because they edit the same entries. */
-async function ask(
+/** Sends a resolution to the leaders one at a time, because they all edit the same catalogue entries. */
+async function sendResolution(
   leaders: readonly CatalogueReader[],
   ids: readonly string[],
   resolution: Resolution,
 ): Promise<void> {
   for (const leader of leaders)
     for (let at = 0; at < ids.length; at += KEYS_PER_COMMIT)
-      await leader.call(RESOLVE, { ids: ids.slice(at, at + KEYS_PER_COMMIT), resolution })
+      await leader.call(RESOLVE_DISPUTES, { ids: ids.slice(at, at + KEYS_PER_COMMIT), resolution })
 }

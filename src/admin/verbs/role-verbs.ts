@@ -6,7 +6,7 @@ import {
 } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import { type Cluster, isSilence } from '../cluster/cluster.ts'
+import { type Cluster, isUnreachableError } from '../cluster/cluster.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { flag, required } from '../option.ts'
@@ -15,15 +15,15 @@ import { done, type Output, pause, type Verb, type VerbContext, verb } from '../
 
 const POLL_MS = 200
 
-/** How long a broker may take to start again. */
+/** How long to wait for a broker to restart in its new role. */
 const RESTART_MS_MAX = 120_000
 
-/** How long a broker may respond in its old role before it starts again. */
+/** How long a broker may still respond in its old role before the role change counts as failed. */
 const SAME_ROLE_MS_MAX = 10_000
 
 const slave = required('broker', 'the slave: host:port, or its brokerName if it has only one slave')
 
-const promote = verb('broker', 'promote', {
+const promoteVerb = verb('broker', 'promote', {
   about:
     'make a slave the master of its group, or a member of a Raft group its leader, without a restart of the process',
   options: {
@@ -48,14 +48,14 @@ const promote = verb('broker', 'promote', {
     const broker = await slaveOf(context.cluster, chosen)
     const status = await statusOf(context.cluster, broker)
     if (status.raft) return makeLeader(context, broker, status.raft)
-    if (!force) checkName(status)
-    const notes = await change(context, broker, RequestCode.TERN_PROMOTE_SLAVE, { isForced: force })
-    await untilRole(context, broker, (role) => role !== 'SLAVE')
+    if (!force) checkBrokerNameUnchanged(status)
+    const notes = await requestUntilDone(context, broker, RequestCode.TERN_PROMOTE_SLAVE, { isForced: force })
+    await waitForRole(context, broker, (role) => role !== 'SLAVE')
     return done([`${broker.address} is the master now.`, ...notes], { master: broker.address })
   },
 })
 
-const rebuild = verb('broker', 'rebuild', {
+const rebuildVerb = verb('broker', 'rebuild', {
   about:
     'let a refused slave or a diverged member of a Raft group copy the log again. Messages that only it has are saved first',
   options: {
@@ -72,20 +72,23 @@ const rebuild = verb('broker', 'rebuild', {
   async run(context, { force, slave: chosen }) {
     const broker = await slaveOf(context.cluster, chosen)
     const { raft, self } = await statusOf(context.cluster, broker)
-    if (raft && !self.isDiverged) throw notForMembers(broker, raft)
-    const notes = await change(context, broker, RequestCode.TERN_REBUILD_SLAVE, { isForced: force })
-    await untilRole(context, broker, () => true)
+    if (raft && !self.isDiverged) throw raftMemberError(broker, raft)
+    const notes = await requestUntilDone(context, broker, RequestCode.TERN_REBUILD_SLAVE, { isForced: force })
+    await waitForRole(context, broker, () => true)
     return done([`${broker.address} copies its ${raft ? 'group' : 'master'} again.`, ...notes], {
       notes: notes.join(' '),
     })
   },
 })
 
-export const roleVerbs: readonly Verb[] = [promote, rebuild]
+export const roleVerbs: readonly Verb[] = [promoteVerb, rebuildVerb]
 
-/** @throws ClientError notFound, invalidParameter */
+/**
+ * Finds a slave by its address, or by its broker name if there is only one.
+ * @throws ClientError notFound, invalidParameter
+ */
 async function slaveOf(cluster: Cluster, chosen: string): Promise<BrokerAddress> {
-  const all = await cluster.chosen({ broker: chosen })
+  const all = await cluster.selectedBrokers({ broker: chosen })
   const [only, ...others] = chosen.includes(':') ? all : all.filter(({ brokerId }) => brokerId !== 0)
   if (!only) throw new ClientError('notFound', `Broker ${chosen} has no slave.`)
   if (others.length === 0) return only
@@ -94,11 +97,11 @@ async function slaveOf(cluster: Cluster, chosen: string): Promise<BrokerAddress>
 }
 
 /**
- * Checks that the slave has not got another name by mistake: as the master, it would be a second one
- * with the same messages.
+ * Refuses to promote a slave whose broker name has changed, perhaps by mistake: it would be a second master with the
+ * same messages.
  * @throws ClientError refused
  */
-function checkName({ groupBefore }: ReplicationStatus): void {
+function checkBrokerNameUnchanged({ groupBefore }: ReplicationStatus): void {
   if (groupBefore === undefined) return
   throw new ClientError(
     'refused',
@@ -106,10 +109,13 @@ function checkName({ groupBefore }: ReplicationStatus): void {
   )
 }
 
-/** @throws ClientError, notSupported for a RocketMQ broker */
+/**
+ * Fetches a broker's replication status.
+ * @throws ClientError, with notSupported for a RocketMQ broker
+ */
 async function statusOf(cluster: Cluster, { address }: BrokerAddress): Promise<ReplicationStatus> {
   return decodeReplicationStatus(
-    (await askRegistered(cluster, address, RequestCode.TERN_GET_REPLICATION)).body,
+    (await requestWithAddressHint(cluster, address, RequestCode.TERN_GET_REPLICATION)).body,
   )
 }
 
@@ -124,7 +130,7 @@ async function makeLeader(
   return done(text, { master: address, leader: name })
 }
 
-function notForMembers({ address }: BrokerAddress, { group, name }: RaftStatus): ClientError {
+function raftMemberError({ address }: BrokerAddress, { group, name }: RaftStatus): ClientError {
   return new ClientError(
     'refused',
     `${address} is member ${name} of the Raft group ${group}, and has not diverged. Nothing was changed. ` +
@@ -132,12 +138,16 @@ function notForMembers({ address }: BrokerAddress, { group, name }: RaftStatus):
   )
 }
 
-/** Like `Cluster.broker`. An address that does not respond can have the wrong port. */
-async function askRegistered(cluster: Cluster, address: string, code: number): ReturnType<Cluster['broker']> {
+/** Like `Cluster.broker`, but if an unregistered address is unreachable, the error lists the registered ones. */
+async function requestWithAddressHint(
+  cluster: Cluster,
+  address: string,
+  code: number,
+): ReturnType<Cluster['broker']> {
   try {
     return await cluster.broker(address, code)
   } catch (error) {
-    if (!isSilence(error)) throw error
+    if (!isUnreachableError(error)) throw error
     const registered = (await cluster.brokers()).map((each) => each.address)
     if (registered.length === 0 || registered.includes(address)) throw error
     throw new ClientError(
@@ -148,25 +158,28 @@ async function askRegistered(cluster: Cluster, address: string, code: number): R
 }
 
 /**
- * Requests a change until the broker applies it.
- * @returns what the user should know
+ * Repeats a promote or rebuild request until the broker reports that it is done.
+ * @returns notes for the user
  */
-async function change(
+async function requestUntilDone(
   context: VerbContext,
   { address }: BrokerAddress,
   code: number,
   fields: Readonly<Record<string, boolean>>,
 ): Promise<string[]> {
   for (;;) {
-    const { body } = await askToChange(context.cluster, address, code, fields)
+    const { body } = await sendChangeRequest(context.cluster, address, code, fields)
     const progress = JsonFields.ofBody(body, 'progress')
     if (progress.flag('isDone')) return progress.texts('notes')
     context.signal.throwIfAborted()
   }
 }
 
-/** @throws ClientError */
-async function askToChange(
+/**
+ * Sends one promote or rebuild request.
+ * @throws ClientError
+ */
+async function sendChangeRequest(
   cluster: Cluster,
   address: string,
   code: number,
@@ -175,7 +188,7 @@ async function askToChange(
   try {
     return await cluster.broker(address, code, fields)
   } catch (error) {
-    if (!isSilence(error) || error.message.includes('could not connect')) throw error
+    if (!isUnreachableError(error) || error.message.includes('could not connect')) throw error
     throw new ClientError(
       error.code,
       `${error.message}. It may still make the change later: check it with ternmq broker replication.`,
@@ -184,10 +197,10 @@ async function askToChange(
 }
 
 /**
- * Waits until the broker has started again. Two slaves that were promoted at the same moment can both
- * be masters for an instant, so it must have the role twice in a row.
+ * Waits until the broker has restarted and reports the expected role twice in a row. Once is not enough: two slaves
+ * promoted together can both be masters for an instant.
  */
-async function untilRole(
+async function waitForRole(
   context: VerbContext,
   { address }: BrokerAddress,
   isExpected: (role: string) => boolean,

@@ -6,8 +6,8 @@ import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operat
 import { pause, type Verb, verb } from '../verb.ts'
 import { addGroup } from './add-group-verb.ts'
 
-/** The keeper notices that a machine has stopped only when its next poll is overdue. */
-const STOP_NOTICED_MS = 8000
+/** How long `forget-machine` retries: the catalogue keeper notices a stopped machine only when its poll is overdue. */
+const STOP_DETECTION_MS = 8000
 const RETRY_MS = 250
 
 const machine = required('machine', 'its machineName')
@@ -50,7 +50,7 @@ const forgetMachine = deletion('cluster', 'forget-machine', {
   api: { changes: true, record: 'OperationPlan' },
   mcp: { about: 'Deletes a drained and stopped machine from the catalogue.' },
   async run(context, input) {
-    const untilMs = context.clock.monoMs() + STOP_NOTICED_MS
+    const untilMs = context.clock.monoMs() + STOP_DETECTION_MS
     for (;;) {
       try {
         return await startOperation(context, 'forget-machine', { ...input, wait: true })
@@ -63,7 +63,7 @@ const forgetMachine = deletion('cluster', 'forget-machine', {
   },
 })
 
-const balance = verb('cluster', 'balance', {
+const balanceVerb = verb('cluster', 'balance', {
   about: 'spread the leaders of the Raft groups evenly over the machines',
   options: { members: flag('first move members, so that all machines have about as many'), ...moveOptions },
   api: { changes: true, record: 'OperationPlan', without: ['wait'] },
@@ -71,4 +71,10 @@ const balance = verb('cluster', 'balance', {
   run: (context, input) => startOperation(context, 'balance', input),
 })
 
-export const scalingVerbs: readonly Verb[] = [addGroup, drainMachine, activateMachine, forgetMachine, balance]
+export const scalingVerbs: readonly Verb[] = [
+  addGroup,
+  drainMachine,
+  activateMachine,
+  forgetMachine,
+  balanceVerb,
+]

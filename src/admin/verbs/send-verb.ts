@@ -16,13 +16,13 @@ import { checkFile, sendFile } from '../messages/files/send-file.ts'
 import {
   flag,
   type InputOf,
-  joined,
-  moment,
+  listOption,
   optionalInteger,
   optionalOneOf,
   required,
   text,
   timeMs,
+  timeOption,
 } from '../option.ts'
 import { type Output, record, type Verb, type VerbContext, verb } from '../verb.ts'
 
@@ -30,12 +30,12 @@ const options = {
   topic: required('topic', 'name of the topic'),
   body: text('text', 'body of the message, unless there is --file'),
   tag: text('tag', 'tag that consumers can filter by'),
-  keys: joined(' ', 'keys', 'keys to find the message by, separated by spaces'),
+  keys: listOption(' ', 'keys', 'keys to find the message by, separated by spaces'),
   keyHex: text('bytes', 'a binary key instead of --keys, such as 0x0000002a'),
-  property: joined(',', 'name=value', 'further properties, joined by commas'),
+  property: listOption(',', 'name=value', 'further properties, joined by commas'),
   delayLevel: optionalInteger(DELAY_LEVELS, 'delay level of the delivery'),
   delaySeconds: optionalInteger({ min: 1, max: 2 ** 31 - 1, unit: 's' }, 'deliver it after so many seconds'),
-  deliverAt: moment('deliver it at this time'),
+  deliverAt: timeOption('deliver it at this time'),
   messageGroup: text('name', 'message group for a FIFO topic. It chooses the queue'),
   broker: text('broker', 'only to this broker, by name or host:port'),
   queue: optionalInteger({ min: 0, max: 65_536 }, 'only to this queue'),
@@ -49,7 +49,7 @@ const options = {
 
 type Input = InputOf<typeof options>
 
-/** `ternmq message send` */
+/** The command `ternmq message send`. */
 export const sendVerb: Verb = verb('message', 'send', {
   about: 'send a message, or the messages of a file: lines, NDJSON or CSV',
   options,
@@ -78,22 +78,22 @@ export const sendVerb: Verb = verb('message', 'send', {
   mcp: { about: 'Sends one message. All groups of the topic get it.', onlyAdds: true },
   async run(context, input) {
     const { body, file: path, format, fromLine, rate, dryRun } = input
-    warnOfBlanks(context, input)
+    warnOfDroppedSpaces(context, input)
     if (path === undefined) {
       if (body === undefined)
-        throw usage('Missing body: give a text, or --file. --file - reads standard input.')
+        throw usageError('Missing body: give a text, or --file. --file - reads standard input.')
       if (dryRun || (format ?? fromLine ?? rate) !== undefined)
-        throw usage('--format, --from-line, --rate and --dry-run require --file.')
+        throw usageError('--format, --from-line, --rate and --dry-run require --file.')
       if (body === '-') context.warn('The body is a dash. To send standard input, use --file -')
       return sendOne(context, input, body)
     }
-    if (body !== undefined) throw usage('Give either a body or --file.')
+    if (body !== undefined) throw usageError('Give either a body or --file.')
     const order = {
       path,
       format: format ?? formatOfPath(path),
       isGuessed: format === undefined,
       fromLine: fromLine ?? 1,
-      shared: sharedOf(context, input),
+      shared: commonMessageFields(context, input),
     }
     return dryRun
       ? checkFile(context, order)
@@ -102,11 +102,11 @@ export const sendVerb: Verb = verb('message', 'send', {
 })
 
 async function sendOne(context: VerbContext, input: Input, body: string): Promise<Output> {
-  const message = { ...sharedOf(context, input), body }
+  const message = { ...commonMessageFields(context, input), body }
   const destination = await destinationOf(context, input)
   const { producer, queues } = destination
   const hashKey = message.messageGroup
-  // several sends should not all use the first queue
+  // Without a key, pick the queue by the clock, so that repeated commands do not all use the first queue.
   const chosen =
     (await destination.queueOf(message, hashKey)) ?? queues?.[context.clock.nowMs() % queues.length]
   const { status, messageId, offsetMessageId, queue, queueOffset } = await producer.send(
@@ -120,20 +120,20 @@ async function sendOne(context: VerbContext, input: Input, body: string): Promis
     offsetId: offsetMessageId,
     broker: queue.brokerName,
     queue: queue.queueId,
-    // a delayed message gets its offset when it is due
+    // A delayed message gets its queue offset only when it is due.
     offset: isDelayed({ message }) ? undefined : queueOffset,
   })
 }
 
-function sharedOf({ clock, dialects }: VerbContext, input: Input): Omit<Message, 'body'> {
+function commonMessageFields({ clock, dialects }: VerbContext, input: Input): Omit<Message, 'body'> {
   const { topic, tag, property, delayLevel, delaySeconds, deliverAt, messageGroup } = input
   if ([delayLevel, delaySeconds, deliverAt].filter((delay) => delay !== undefined).length > 1)
-    throw usage('Give only one of --delay-level, --delay-seconds and --deliver-at.')
+    throw usageError('Give only one of --delay-level, --delay-seconds and --deliver-at.')
   if (messageGroup !== undefined && (input.queue ?? input.broker) !== undefined)
-    throw usage('--message-group chooses the queue. Remove it, or --queue and --broker.')
-  // their parts would take much memory. The producer checks the exact size
+    throw usageError('--message-group chooses the queue. Remove it, or --queue and --broker.')
+  // Reject huge texts before splitting them, which takes much memory. The producer checks the exact size.
   if ([input.keys, input.keyHex, property].some((text = '') => text.length > 8 * PROPERTIES_BYTES_MAX))
-    throw usage(`The keys and properties of a message may have ${PROPERTIES_BYTES_MAX} bytes.`)
+    throw usageError(`The keys and properties of a message may have ${PROPERTIES_BYTES_MAX} bytes.`)
   const { [PropertyName.KEYS]: keys = input.keys, ...ofKey } = binaryKeyOf(dialects, input)
   const pairs = [
     ...(property === undefined ? [] : propertyPairs('--property', property)),
@@ -151,25 +151,28 @@ function sharedOf({ clock, dialects }: VerbContext, input: Input): Omit<Message,
   }
 }
 
-/** For a protocol with one key, other blanks mean another key, and so another queue. */
-function warnOfBlanks(context: VerbContext, { keys = '' }: Input): void {
+/** Warns that `--keys` drops extra spaces: with a single-key protocol, that changes the key and so the queue. */
+function warnOfDroppedSpaces(context: VerbContext, { keys = '' }: Input): void {
   if (!/^ | $| {2}/.test(keys)) return
   const hex = Buffer.from(keys).toString('hex')
   context.warn(`--keys drops leading, trailing and repeated blanks. To keep them, use --key-hex 0x${hex}`)
 }
 
-/** The properties for `--key-hex`. */
+/** Returns the message properties that carry the binary key of `--key-hex`. */
 function binaryKeyOf(dialects: Dialects, { keyHex, keys }: Input): Record<string, string> {
   if (keyHex === undefined) return {}
-  if (keys !== undefined) throw usage('Give either --keys or --key-hex.')
+  if (keys !== undefined) throw usageError('Give either --keys or --key-hex.')
   const key = bytesOfHex(keyHex) ?? bytesOfHex(`0x${keyHex}`)
-  if (!key) throw usage(`--key-hex must be pairs of hex digits, got "${keyHex.slice(0, 100)}"`)
+  if (!key) throw usageError(`--key-hex must be pairs of hex digits, got "${keyHex.slice(0, 100)}"`)
   const records = dialects.all.find((each) => each.records)?.records
-  if (!records) throw usage('No protocol has binary keys. Use --keys.')
+  if (!records) throw usageError('No protocol has binary keys. Use --keys.')
   return records.propertiesOfKey(key)
 }
 
-/** @throws ClientError notFound if `--broker` and `--queue` leave no queue */
+/**
+ * Returns the producer and the queues to send to.
+ * @throws ClientError notFound if no queue matches `--broker` and `--queue`
+ */
 async function destinationOf({ cluster, dialects }: VerbContext, input: Input): Promise<Destination> {
   const partitioning = new Partitioning(dialects, input.partitioner)
   const { queue, topic } = input
@@ -196,7 +199,7 @@ async function destinationOf({ cluster, dialects }: VerbContext, input: Input): 
 }
 
 /**
- * The name of a master that clients can send to.
+ * Returns the broker name of a master that clients can send to.
  * @param chosen its name, or `host:port`
  * @throws ClientError notFound, notMaster
  */
@@ -219,6 +222,6 @@ async function nameOfMaster(cluster: Cluster, chosen: string): Promise<string> {
   )
 }
 
-function usage(message: string): ClientError {
+function usageError(message: string): ClientError {
   return new ClientError('invalidParameter', message)
 }

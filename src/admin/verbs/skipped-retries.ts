@@ -3,20 +3,20 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { possibleOwnersOf } from '../../protocol/model/retry-owner.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { pendingAt, pendingText } from '../reports/pending-text.ts'
-import { isLacking } from '../reports/survey.ts'
+import { isUnsupportedRequest } from '../reports/survey.ts'
 
 /** The input of `offset skip`. */
-interface Skip {
+interface SkipInput {
   readonly group: string
   readonly topic: string
   readonly retries: boolean
 }
 
-/** Says what `offset skip` does with the group's retries of the topic. No sentence if there are none. */
+/** Returns notes on what `offset skip` does with the group's pending retries. Empty if there are none. */
 export async function retryNotes(
   cluster: Cluster,
   brokers: readonly BrokerAddress[],
-  skip: Skip,
+  skip: SkipInput,
 ): Promise<string[]> {
   const counts = await Promise.all(brokers.map((broker) => pendingAt(cluster, broker, skip)))
   const text = pendingText(counts)
@@ -26,18 +26,21 @@ export async function retryNotes(
   return [`Not skipped: ${text}. Add --retries to skip them too.`]
 }
 
-/** @throws ClientError notSupported */
+/**
+ * Tells each broker to drop the group's pending retries of the topic.
+ * @throws ClientError notSupported
+ */
 export async function skipRetries(
   cluster: Cluster,
   brokers: readonly BrokerAddress[],
-  { group, topic }: Skip,
+  { group, topic }: SkipInput,
 ): Promise<void> {
   const lacking: string[] = []
   for (const { address, brokerName } of brokers)
     try {
       await cluster.broker(address, RequestCode.TERN_SKIP_RETRIES, { group, topic })
     } catch (error) {
-      if (!isLacking(error)) throw error
+      if (!isUnsupportedRequest(error)) throw error
       lacking.push(brokerName)
     }
   if (lacking.length > 0)
@@ -48,8 +51,8 @@ export async function skipRetries(
 }
 
 /**
- * Called after the deletion of a topic. Brokers keep a retry topic that has retries of pops.
- * @throws ClientError invalidParameter then
+ * Checks that a deleted retry topic is really gone: brokers keep one that has retries of popped messages.
+ * @throws ClientError invalidParameter if a broker kept the topic
  */
 export async function checkRetriesDeleted(
   cluster: Cluster,

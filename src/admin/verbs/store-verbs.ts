@@ -2,9 +2,9 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { hasKey } from '../dialects/message-content.ts'
 import { lineOf, messageRow } from '../messages/message-text.ts'
-import { committedOnly, deliveredIn, restore } from '../messages/resend/restore.ts'
+import { committedOnly, deliveredDelayOffsets, restore } from '../messages/resend/restore.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
-import { counted, localText, timeCells } from '../output/rows.ts'
+import { countText, localText, timeCells } from '../output/rows.ts'
 import type { RebuildReport, StoreLocation, StoreReport } from '../store-tool.ts'
 import { done, type Row, table, type Verb, verb } from '../verb.ts'
 
@@ -17,7 +17,7 @@ const messageDelayLevel = text(
   'delays',
   'as in the settings of the broker, such as "1s 5s 2h". Needed only if the queues do not show the delays',
 )
-const OFFSET = { min: 0, max: Number.MAX_SAFE_INTEGER }
+const OFFSET_RANGE = { min: 0, max: Number.MAX_SAFE_INTEGER }
 
 const check = verb('store', 'check', {
   about: 'check the store of a stopped broker, of TernMQ or RocketMQ',
@@ -36,20 +36,20 @@ const check = verb('store', 'check', {
         return { topic, queue: queueId, messages, firstOffset, lastOffset, holes, wrongEntries }
       })
     const columns = ['topic', 'queue', 'messages', 'firstOffset', 'lastOffset', 'holes', 'wrongEntries']
-    const note = noteOf(report, (ms) => localText(clock.localTime(ms)))
-    const failures = [failureOf(report), sortedFailureOf(report)].filter((each) => each !== undefined)
+    const note = storeSummaryText(report, (ms) => localText(clock.localTime(ms)))
+    const failures = [failureOf(report), segmentFailureOf(report)].filter((each) => each !== undefined)
     return { ...table(rows, columns, note), failure: failures.join('. Also, ') || undefined }
   },
 })
 
-const dump = verb('store', 'dump', {
+const dumpVerb = verb('store', 'dump', {
   about: 'print messages of a store in the order of the log',
   options: {
     dir,
     storePathCommitLog,
     topic: text('topic', 'only this topic'),
     key: text('key', 'only messages with this key or unique id'),
-    from: integer(0, OFFSET, 'start at this offset of the log'),
+    from: integer(0, OFFSET_RANGE, 'start at this offset of the log'),
     max: optionalInteger({ min: 1, max: Number.MAX_SAFE_INTEGER }, 'stop after this many messages'),
   },
   positional: ['dir'],
@@ -66,7 +66,7 @@ const dump = verb('store', 'dump', {
           hasKey(dialects, message, input.key))
       if (isWanted) {
         const row: Row = { logOffset: commitLogOffset, ...messageRow(message, { clock, dialects }) }
-        print(row, `${commitLogOffset} ${spelling.known(topic)}/${lineOf(row, row.id)}`)
+        print(row, `${commitLogOffset} ${spelling.cachedShownName(topic)}/${lineOf(row, row.id)}`)
         shown++
       }
       return shown !== input.max && !signal.aborted
@@ -91,15 +91,15 @@ const rebuild = verb('store', 'rebuild', {
   async run({ store }, input) {
     const report = await store.rebuild(input.dir, input.messageDelayLevel)
     const { records, setAside } = report
-    const what = `Rebuilt queues and index from ${counted(records, 'message')} of the log.`
-    const damaged = counted(setAside, 'damaged place')
+    const what = `Rebuilt queues and index from ${countText(records, 'message')} of the log.`
+    const damaged = countText(setAside, 'damaged place')
     const rest =
       setAside === 0 ? '' : ` Removed ${damaged} from the log, with a copy in ${input.dir}/ternmq/cut.`
-    return done([`${what}${rest}`, ...levelsAdvice(report, input.dir)], { records, setAside })
+    return done([`${what}${rest}`, ...delayLevelsAdvice(report, input.dir)], { records, setAside })
   },
 })
 
-const bringBack = verb('store', 'restore', {
+const restoreVerb = verb('store', 'restore', {
   about: 'list messages that a start or a rebuild has removed from the log, and send them again with --send',
   options: {
     dir: required('folder', 'folder of storePathRootDir'),
@@ -118,7 +118,7 @@ const bringBack = verb('store', 'restore', {
       context.warn(
         `A rebuild has also kept older messages in segments. ternmq store restore ${sortedDir} lists them`,
       )
-    const delivered = deliveredIn(context.store.setAside(path))
+    const delivered = deliveredDelayOffsets(context.store.setAside(path))
     const how = { isPreview: !send, topic, rate, delivered }
     const committed = committedOnly(context, () => context.store.setAside(path))
     const counts = await restore(context, committed, how)
@@ -169,23 +169,23 @@ const convert = verb('store', 'convert', {
     )
     const { records, setAside, tornAt } = report
     const lines = [
-      `Copied ${counted(records, 'message')} to ${target}, with topics, groups and offsets.`,
+      `Copied ${countText(records, 'message')} to ${target}, with topics, groups and offsets.`,
       ...(tornAt === undefined
         ? []
         : [`The last entry of the log, at ${tornAt}, is incomplete, and was left out.`]),
       ...(setAside === 0
         ? []
-        : [`Left out ${counted(setAside, 'damaged place')}, with a copy in ${target}/ternmq/cut.`]),
-      ...levelsAdvice(report, target),
+        : [`Left out ${countText(setAside, 'damaged place')}, with a copy in ${target}/ternmq/cut.`]),
+      ...delayLevelsAdvice(report, target),
       'Set storePathRootDir to this folder for one broker, and remove storePathCommitLog from its settings. The other members of its Raft group start with empty folders.',
     ]
     return done(lines, { records, setAside, tornAt })
   },
 })
 
-export const storeVerbs: readonly Verb[] = [check, dump, rebuild, bringBack, convert]
+export const storeVerbs: readonly Verb[] = [check, dumpVerb, rebuild, restoreVerb, convert]
 
-function levelsAdvice({ assumedLevels }: RebuildReport, path: string): string[] {
+function delayLevelsAdvice({ assumedLevels }: RebuildReport, path: string): string[] {
   if (!assumedLevels) return []
   return [
     `Messages of delay level ${assumedLevels.join(', ')} are due after the default delays. If the broker has another messageDelayLevel, run ternmq store rebuild ${path} --message-delay-level "..." before its start.`,
@@ -208,42 +208,43 @@ function failureOf(report: StoreReport): string | undefined {
   if (missing !== undefined)
     return `a part of the log is missing: ${missing}. Add all of its folders: --store-path-commit-log /one,/other`
   if (isDamaged || messagesBehind > 0) {
-    const behind = messagesBehind === 0 ? 'no complete message' : counted(messagesBehind, 'complete message')
+    const behind =
+      messagesBehind === 0 ? 'no complete message' : countText(messagesBehind, 'complete message')
     const todo = messagesBehind === 0 ? '' : '. To keep them, run ternmq store rebuild first'
     return `the log is damaged at ${end}: ${reason}, followed by ${behind}. The next start removes everything from there on and keeps a copy${todo}`
   }
   if (unreadable.length > 0) {
-    const more = unreadable.length === 1 ? '' : `, and ${counted(unreadable.length - 1, 'other place')}`
+    const more = unreadable.length === 1 ? '' : `, and ${countText(unreadable.length - 1, 'other place')}`
     return `${unreadable[0]}${more}. The messages are in the log: check the file system with fsck and the permissions of that folder. If both are correct, repair the queue with ternmq store rebuild`
   }
   const [first, ...others] = gaps.filter(({ isSetAside }) => !isSetAside)
   if (first) {
-    const more = others.length === 0 ? '' : ` and at ${counted(others.length, 'other place')}`
+    const more = others.length === 0 ? '' : ` and at ${countText(others.length, 'other place')}`
     return `the log is damaged at ${first.from}${more}: ${first.reason}. All other messages can be consumed. Check the disk. ternmq store rebuild removes the damaged messages`
   }
   const wrong = queues.reduce((sum, { wrongEntries }) => sum + wrongEntries, 0)
   if (wrong === 0 || wasKilled) return undefined
-  return `the files of queues are damaged in ${counted(wrong, 'place')}. Consumers get these messages too, as the broker finds them in the log. ternmq store rebuild repairs the files`
+  return `the files of queues are damaged in ${countText(wrong, 'place')}. Consumers get these messages too, as the broker finds them in the log. ternmq store rebuild repairs the files`
 }
 
-function sortedFailureOf({ sorted: { problems } }: StoreReport): string | undefined {
+function segmentFailureOf({ sorted: { problems } }: StoreReport): string | undefined {
   return problems.length > 1
-    ? `${problems[0]}. The segments have ${counted(problems.length - 1, 'other problem')}`
+    ? `${problems[0]}. The segments have ${countText(problems.length - 1, 'other problem')}`
     : problems[0]
 }
 
-function noteOf(report: StoreReport, timeText: (ms: number) => string): string {
+function storeSummaryText(report: StoreReport, timeText: (ms: number) => string): string {
   const { records, minOffset, end, logFileBytes, wasKilled, firstStoredMs, lastStoredMs } = report
   const times = records === 0 ? '' : `, stored from ${timeText(firstStoredMs)} to ${timeText(lastStoredMs)}`
   const deleted = report.deletedMessages === 0 ? '' : `, ${report.deletedMessages} of them in deleted topics`
   const aside = report.gaps.filter(({ isSetAside }) => isSetAside).length
-  const damaged = aside === 0 ? '' : `, ${counted(aside, 'damaged place')} removed to ternmq/cut`
+  const damaged = aside === 0 ? '' : `, ${countText(aside, 'damaged place')} removed to ternmq/cut`
   const killed = wasKilled
     ? '. The broker was not stopped cleanly: its next start recovers the store. Until then, the newest messages can count as wrongEntries'
     : ''
   const { files, hasRemote, messages } = report.sorted
   const remote = hasRemote ? '; older messages are in the bucket, which ternmq tier verify checks' : ''
   const sorted =
-    files === 0 ? '' : `, and ${counted(messages, 'older message')} in ${counted(files, 'segment')}`
-  return `${counted(records + report.batchedMessages, 'message')} from ${minOffset} to ${end}, files of ${logFileBytes} bytes${times}${deleted}${damaged}${sorted}${remote}${killed}`
+    files === 0 ? '' : `, and ${countText(messages, 'older message')} in ${countText(files, 'segment')}`
+  return `${countText(records + report.batchedMessages, 'message')} from ${minOffset} to ${end}, files of ${logFileBytes} bytes${times}${deleted}${damaged}${sorted}${remote}${killed}`
 }

@@ -1,17 +1,21 @@
 import { shellWord } from '../../base/written/shell-word.ts'
-import { joined, partsOf, required } from '../option.ts'
+import { listOption, required, splitCommaList } from '../option.ts'
 import { done, JsonOnly, type Verb, verb } from '../verb.ts'
 
 const create = verb('tls', 'create', {
   about: 'create a self-signed certificate and its key for a trial, and print the settings that use them',
   options: {
     dir: required('folder', 'folder for server.pem, server.key and ca.pem'),
-    host: joined(',', 'hosts', 'names and IP addresses of the servers besides loopback, joined by commas'),
+    host: listOption(
+      ',',
+      'hosts',
+      'names and IP addresses of the servers besides loopback, joined by commas',
+    ),
   },
   positional: ['dir'],
   isLocal: true,
   async run({ store }, { dir, host = '' }) {
-    const created = await store.createCertificate(dir, partsOf(host))
+    const created = await store.createCertificate(dir, splitCommaList(host))
     const { certificate, key, names, trusted, untilMs } = created
     const lines = [
       `Created a certificate for ${names.join(', ')}. It expires on ${new Date(untilMs).toISOString().slice(0, 10)}.`,
@@ -30,5 +34,4 @@ const create = verb('tls', 'create', {
   },
 })
 
-/** Verbs for certificates. */
 export const tlsVerbs: readonly Verb[] = [create]

@@ -12,7 +12,7 @@ import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicAt, topicsOf, visibleNamesAt } from '../cluster/broker-tables.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
+import { checkInParts, mapConcurrently } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { partitionsAt } from '../cluster/topic-partitions.ts'
@@ -20,7 +20,7 @@ import { deletion } from '../deletion.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 import {
   flag,
-  joined,
+  listOption,
   oneOf,
   optional,
   optionalBoolean,
@@ -29,14 +29,14 @@ import {
   required,
   text,
 } from '../option.ts'
-import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
+import { byBrokerAndQueue, countText, namesOf, timeCells } from '../output/rows.ts'
 import { topicLosses } from '../reports/losses.ts'
-import { Survey } from '../reports/survey.ts'
-import { STORAGE_SHOWN, storageOfAll, storageRows } from '../reports/topic-storage.ts'
+import { ReportingCluster } from '../reports/survey.ts'
+import { STORAGE_COLUMNS, storageOfAll, storageRows } from '../reports/topic-storage.ts'
 import { mastersForTopic } from '../topics/kafka-topics.ts'
 import { putTopicAt } from '../topics/put-topic.ts'
 import {
-  keepQueueLists,
+  ensureQueueLists,
   ORDER_NAMESPACE,
   type OrderedTopic,
   orderedTopics,
@@ -45,29 +45,29 @@ import {
 } from '../topics/queue-lists.ts'
 import { retentionConfig, retentionOptions } from '../topics/retention-options.ts'
 import { refuseStaticQueues } from '../topics/static-mappings.ts'
-import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
+import { routeOf, staleRouteNotes, topicPartOf } from '../topics/topic-part.ts'
 import {
   changeSettings,
   settingChanges,
   settingRows,
   warnIfSpread,
   warnIfStillUploaded,
-  warnOfNotes,
+  warnOfUnhonouredSettings,
 } from '../topics/topic-settings.ts'
 import { putTopics } from '../topics/unread-queues.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 import { checkRetriesDeleted } from './skipped-retries.ts'
 
-const QUEUES = { min: 1, max: 65_536 }
-const PERM_ABOUT = 'permissions. 4 or R: read, 2 or W: write, 6 or RW: both'
+const QUEUE_COUNT_RANGE = { min: 1, max: 65_536 }
+const PERM_HELP = 'permissions. 4 or R: read, 2 or W: write, 6 or RW: both'
 
-/** Selects brokers. Default: all masters of the cluster. */
+/** The options that select brokers. Default: all masters of the cluster. */
 export const choice = {
   cluster: text('cluster', 'only brokers of this cluster'),
   broker: text('broker', 'only this broker, by name or host:port'),
 }
 
-const create = verb('topic', 'create', {
+const createVerb = verb('topic', 'create', {
   about: 'create or change a topic',
   options: {
     topic: required('topic', 'name of the topic'),
@@ -75,17 +75,17 @@ const create = verb('topic', 'create', {
     spread: flag(
       'put the topic on all broker groups that take topics. More queues move the keys of an existing topic',
     ),
-    queues: optionalInteger(QUEUES, 'queues per broker (default for a new topic: 8)'),
-    readQueues: optionalInteger(QUEUES, 'queues that consumers read, if the number differs'),
+    queues: optionalInteger(QUEUE_COUNT_RANGE, 'queues per broker (default for a new topic: 8)'),
+    readQueues: optionalInteger(QUEUE_COUNT_RANGE, 'queues that consumers read, if the number differs'),
     writeQueues: optionalInteger(
-      { ...QUEUES, min: 0 },
+      { ...QUEUE_COUNT_RANGE, min: 0 },
       'queues that producers send to, if the number differs',
     ),
-    perm: optional(permission(`${PERM_ABOUT} (default for a new topic: 6)`)),
+    perm: optional(permission(`${PERM_HELP} (default for a new topic: 6)`)),
     order: optionalBoolean('whether clients use a fixed list of queues, for ordered messages'),
     ...retentionOptions,
-    attributes: joined(',', 'attributes', 'attributes, such as +message.type=FIFO,-cleanup.policy'),
-    config: joined(
+    attributes: listOption(',', 'attributes', 'attributes, such as +message.type=FIFO,-cleanup.policy'),
+    config: listOption(
       ',',
       'name=value',
       "a protocol's settings, such as Kafka's cleanup.policy=compact. No value restores the default",
@@ -122,7 +122,7 @@ const create = verb('topic', 'create', {
     const { masters, notes } = await mastersForTopic(context, input)
     await refuseStaticQueues(cluster, masters, input)
     const ordered: OrderedTopic[] = []
-    const before = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, topic))
+    const before = await mapConcurrently(masters, ({ address }) => cluster.topicConfig(address, topic))
     const isNew = before.includes(undefined)
     for (const [index, master] of masters.entries()) {
       const isReached = cluster.hasReached(master)
@@ -132,12 +132,12 @@ const create = verb('topic', 'create', {
       if (put.ordered) ordered.push(put.ordered)
       await changeSettings(cluster, master, topic, [...changes, ...limits])
     }
-    const places = cluster.changed(masters)
-    warnOfNotes(context, changes)
+    const places = cluster.changedGroups(masters)
+    warnOfUnhonouredSettings(context, changes)
     await warnIfStillUploaded(context, changes, masters)
     await warnIfSpread(context, { topic, changes }, places, masters[0]?.address)
     if (input.order === 'true') await putQueueList(cluster, topic, ordered)
-    else pushAll(notes, await keepQueueLists(cluster, ordered))
+    else pushAll(notes, await ensureQueueLists(cluster, ordered))
     const text = [`${isNew ? 'Created' : 'Changed'} topic ${topic} on ${namesOf(places)}.`, ...notes]
     return done(text, {
       topic,
@@ -147,7 +147,7 @@ const create = verb('topic', 'create', {
   },
 })
 
-const createMany = verb('topic', 'create-many', {
+const createManyVerb = verb('topic', 'create-many', {
   about: 'create or change the topics in a JSON file',
   options: {
     file: required(
@@ -163,7 +163,7 @@ const createMany = verb('topic', 'create-many', {
   },
   async run(context, input) {
     const cluster = new ScopedCluster(context, input)
-    // loaded late, as the parser takes longer than most commands
+    // Import the parser lazily, because loading it takes longer than most commands.
     const { readTopicList } = await import('../cluster-file/config-lists.ts')
     const configsFor = readTopicList(context.readFile(input.file))
     const count = configsFor(new Map()).length
@@ -171,7 +171,7 @@ const createMany = verb('topic', 'create-many', {
     const masters = await cluster.masters(input)
     const notes: string[] = []
     const created = new Set<string>()
-    const plans = await mapTogether(masters, async (master) => {
+    const plans = await mapConcurrently(masters, async (master) => {
       const known = await topicsOf(cluster, master.address)
       const configs = configsFor(known)
       const isChecked = await checkInParts(configs, encodeTopicConfigList, (body) =>
@@ -184,13 +184,13 @@ const createMany = verb('topic', 'create-many', {
       for (const { topicName } of configs) if (!known.has(topicName)) created.add(topicName)
       pushAll(notes, await putTopics(cluster, master, { configs, known, isChecked }))
     }
-    pushAll(notes, await keepQueueLists(cluster, ordered))
+    pushAll(notes, await ensureQueueLists(cluster, ordered))
     const changed = count - created.size
     const counts = [
-      ...(created.size > 0 || changed === 0 ? [`${counted(created.size, 'topic')} created`] : []),
-      ...(changed > 0 ? [`${counted(changed, 'topic')} changed`] : []),
+      ...(created.size > 0 || changed === 0 ? [`${countText(created.size, 'topic')} created`] : []),
+      ...(changed > 0 ? [`${countText(changed, 'topic')} changed`] : []),
     ]
-    const text = [`${counts.join(', ')} on ${namesOf(cluster.changed(masters))}.`, ...firstFew(notes)]
+    const text = [`${counts.join(', ')} on ${namesOf(cluster.changedGroups(masters))}.`, ...firstFew(notes)]
     return done(text, { topics: count, ...(notes.length > 0 && { notes: notes.join('; ') }) })
   },
 })
@@ -205,7 +205,7 @@ function deletionText({
   return `This deletes topic ${topic} and its messages${broker === undefined ? '' : ` on ${broker}`}.`
 }
 
-const remove = deletion('topic', 'delete', {
+const deleteVerb = deletion('topic', 'delete', {
   about: 'delete a topic with its messages, its route and its fixed queue list',
   options: { topic: required('topic', 'name of the topic'), ...choice },
   positional: ['topic'],
@@ -218,18 +218,18 @@ const remove = deletion('topic', 'delete', {
   async run(context, { topic, cluster: name, broker }) {
     const { cluster } = context
     const masters = await cluster.masters({ cluster: name, broker })
-    const part = broker === undefined ? undefined : await partOf(cluster, topic, broker)
-    const before = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, topic))
+    const part = broker === undefined ? undefined : await topicPartOf(cluster, topic, broker)
+    const before = await mapConcurrently(masters, ({ address }) => cluster.topicConfig(address, topic))
     const scoped = new ScopedCluster(context, { broker })
-    // the first master of a catalogue records the deletion. The others can have a topic that it never knew
+    // Ask every master: the first records the deletion in the catalogue, but others may have an uncatalogued topic.
     for (const { address } of masters)
       await scoped.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
     const running = masters.filter((_, index) => before[index])
     await checkRetriesDeleted(cluster, running, topic)
-    const having = scoped.changed(running)
+    const having = scoped.changedGroups(running)
     const hadOnlyRoute = having.length === 0 && !part && (await routeOf(cluster, topic)) !== undefined
     const notes = part
-      ? await leftoversOf(context, part)
+      ? await staleRouteNotes(context, part)
       : await cluster.cleanNamesrvs([
           [RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic, clusterName: name }],
           [RequestCode.DELETE_KV_CONFIG, { namespace: ORDER_NAMESPACE, key: topic }],
@@ -255,7 +255,7 @@ const setPerm = verb('topic', 'perm', {
   about: 'change the permissions of a topic',
   options: {
     topic: required('topic', 'name of the topic'),
-    perm: permission(PERM_ABOUT),
+    perm: permission(PERM_HELP),
     ...choice,
   },
   positional: ['topic', 'perm'],
@@ -269,7 +269,7 @@ const setPerm = verb('topic', 'perm', {
     const { topic, perm } = input
     const cluster = new ScopedCluster(context, input)
     const masters = await cluster.masters(input)
-    const before = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, topic))
+    const before = await mapConcurrently(masters, ({ address }) => cluster.topicConfig(address, topic))
     const rows: Row[] = []
     for (const [index, master] of masters.entries()) {
       const known = before[index]
@@ -288,7 +288,7 @@ const setPerm = verb('topic', 'perm', {
   },
 })
 
-const list = verb('topic', 'list', {
+const listVerb = verb('topic', 'list', {
   about: 'list all topics',
   empty: 'No topics exist. Create one with ternmq topic create.',
   options: {
@@ -304,15 +304,15 @@ const list = verb('topic', 'list', {
     const all = await topicNames(cluster, name)
     const hidden = system ? new Set<string>() : await systemTopics(cluster)
     const topics = all.filter((topic) => !hidden.has(topic)).toSorted()
-    // a cluster that does not exist is an error
-    if (topics.length === 0 && name !== undefined) await cluster.chosen({ cluster: name })
-    const storage = sizes ? await storageOfAll(new Survey(context), { cluster: name }) : undefined
+    // If the list is empty, look the cluster up, so that an unknown cluster name is an error.
+    if (topics.length === 0 && name !== undefined) await cluster.selectedBrokers({ cluster: name })
+    const storage = sizes ? await storageOfAll(new ReportingCluster(context), { cluster: name }) : undefined
     const rowOf = (topic: string): Row => ({ topic, ...storage?.get(topic) })
     const isTiered = topics.some((topic) => storage?.get(topic)?.remoteBytes !== undefined)
     const places = isTiered ? ['localBytes', 'remoteBytes'] : []
     const columns = sizes ? ['topic', 'sizeBytes', ...places, 'retention'] : ['topic']
-    if (!groups) return { ...table(topics.map(rowOf), columns), shown: STORAGE_SHOWN }
-    const rows = await mapTogether(topics, async (topic) => {
+    if (!groups) return { ...table(topics.map(rowOf), columns), shown: STORAGE_COLUMNS }
+    const rows = await mapConcurrently(topics, async (topic) => {
       try {
         return { ...rowOf(topic), groups: (await groupsOf(cluster, topic)).join(' ') }
       } catch (error) {
@@ -320,11 +320,11 @@ const list = verb('topic', 'list', {
         throw error
       }
     })
-    return { ...table(rows, [...columns, 'groups']), shown: STORAGE_SHOWN }
+    return { ...table(rows, [...columns, 'groups']), shown: STORAGE_COLUMNS }
   },
 })
 
-const describe = verb('topic', 'describe', {
+const describeVerb = verb('topic', 'describe', {
   about: 'show the settings, the retention and the size of a topic on each broker',
   options: {
     topic: required('topic', 'name of the topic'),
@@ -336,7 +336,7 @@ const describe = verb('topic', 'describe', {
   async run(context, { topic, unset }) {
     const { cluster, dialects } = context
     const offered = (unset && (await dialects.served())) || []
-    const brokers = await cluster.readableOf(topic)
+    const brokers = await cluster.readableBrokersOf(topic)
     const { items, failure } = await listOfAll(context, brokers, async (broker) => {
       const found = await topicAt(cluster, broker.address, topic, { withKafka: true })
       if (!found) return []
@@ -350,7 +350,7 @@ const describe = verb('topic', 'describe', {
   },
 })
 
-const route = verb('topic', 'route', {
+const routeVerb = verb('topic', 'route', {
   about: 'show the brokers and queues of a topic, as clients see them',
   empty: ({ topic }) => `No broker has topic ${topic}.`,
   options: { topic: required('topic', 'name of the topic') },
@@ -378,7 +378,7 @@ const route = verb('topic', 'route', {
   },
 })
 
-const status = verb('topic', 'status', {
+const statusVerb = verb('topic', 'status', {
   about: 'show offsets and the number of messages of each queue of a topic',
   empty: ({ topic }) => `Topic ${topic} has no queues.`,
   options: { topic: required('topic', 'name of the topic') },
@@ -393,7 +393,7 @@ const status = verb('topic', 'status', {
     const { cluster, clock } = context
     const { items, failure } = await listOfAll(
       context,
-      await cluster.readableOf(topic),
+      await cluster.readableBrokersOf(topic),
       async ({ address }) => {
         const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
         const map = (await partitionsAt(cluster, address, topic))?.map
@@ -415,7 +415,7 @@ const status = verb('topic', 'status', {
   },
 })
 
-const clusters = verb('topic', 'clusters', {
+const clustersVerb = verb('topic', 'clusters', {
   about: 'list the clusters that have a topic',
   empty: ({ topic }) => `No cluster has topic ${topic}.`,
   options: { topic: required('topic', 'name of the topic') },
@@ -457,7 +457,7 @@ const order = deletion('topic', 'order', {
   },
 })
 
-const allocate = verb('topic', 'allocate', {
+const allocateVerb = verb('topic', 'allocate', {
   about: 'show how the queues of a topic would be assigned to clients (strategy AVG)',
   empty: ({ topic }) => `Topic ${topic} has no queues.`,
   options: {
@@ -492,7 +492,7 @@ const cleanUnused = verb('topic', 'clean-unused', {
       lines.push(
         count === undefined
           ? `${brokerName}: accepted the request. Its log shows which queues it deletes`
-          : `${brokerName}: deleted the queues of ${counted(Number(count), 'topic')}`,
+          : `${brokerName}: deleted the queues of ${countText(Number(count), 'topic')}`,
       )
     }
     return done(lines)
@@ -501,22 +501,25 @@ const cleanUnused = verb('topic', 'clean-unused', {
 
 export const topicVerbs: readonly Verb[] = [
   ...[
-    create,
-    createMany,
-    remove,
+    createVerb,
+    createManyVerb,
+    deleteVerb,
     setPerm,
-    list,
-    describe,
-    route,
-    status,
-    clusters,
+    listVerb,
+    describeVerb,
+    routeVerb,
+    statusVerb,
+    clustersVerb,
     order,
-    allocate,
+    allocateVerb,
     cleanUnused,
   ],
 ]
 
-/** @param name of a cluster; undefined: all clusters */
+/**
+ * Returns the names of all topics.
+ * @param name a cluster's name, or undefined for all clusters
+ */
 async function topicNames(cluster: Cluster, name: string | undefined): Promise<readonly string[]> {
   try {
     const { body } =
@@ -526,14 +529,14 @@ async function topicNames(cluster: Cluster, name: string | undefined): Promise<r
     return decodeTopicList(body).topics
   } catch (error) {
     if (!mayBeTooLarge(error)) throw error
-    // NameServers return their list in one frame, brokers their tables in pages
-    const brokers = await cluster.readable({ cluster: name })
-    const tables = await mapTogether(brokers, ({ address }) => visibleNamesAt(cluster, address, 'topic'))
+    // The NameServer's list must fit into one frame, so fall back to the brokers, which page their topics.
+    const brokers = await cluster.readableBrokers({ cluster: name })
+    const tables = await mapConcurrently(brokers, ({ address }) => visibleNamesAt(cluster, address, 'topic'))
     return [...new Set(tables.flat())]
   }
 }
 
-/** TernMQ reports the size of a response that does not fit into a frame. With RocketMQ the connection ends. */
+/** Whether an error may mean that the response exceeds a frame: TernMQ says so, and RocketMQ disconnects. */
 function mayBeTooLarge(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false
   return /the response has \d+ bytes|was lost/.test(`${error.message} ${messageOf(error.cause)}`)
@@ -542,7 +545,7 @@ function mayBeTooLarge(error: unknown): boolean {
 /** Topics that brokers create for themselves. */
 export async function systemTopics(cluster: Cluster): Promise<Set<string>> {
   const own = new Set<string>()
-  for (const { address } of await cluster.readable()) {
+  for (const { address } of await cluster.readableBrokers()) {
     const { body } = await cluster.broker(address, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER, {
       [VISIBLE_ONLY]: true,
     })
@@ -554,7 +557,7 @@ export async function systemTopics(cluster: Cluster): Promise<Set<string>> {
 /** Groups that consume a topic on any of its brokers. */
 export async function groupsOf(cluster: Cluster, topic: string): Promise<string[]> {
   const groups = new Set<string>()
-  for (const { address } of await cluster.readableOf(topic))
+  for (const { address } of await cluster.readableBrokersOf(topic))
     for (const group of await groupsOfTopic(cluster, address, topic)) groups.add(group)
   return [...groups].toSorted()
 }

@@ -1,7 +1,7 @@
 import type { BrokerChoice } from '../cluster/cluster.ts'
-import { Survey } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/survey.ts'
 import { type ClusterTopology, topologiesOf } from '../reports/topologies.ts'
-import { keeperDown } from '../reports/topology-problems.ts'
+import { keeperDownProblem } from '../reports/topology-problems.ts'
 import { groupStates, type MemberState, machineStates, memberTitle } from '../topology/catalogue/topology.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -15,7 +15,7 @@ const groups = verb('cluster', 'groups', {
   api: { changes: false, rows: 'BrokerGroup' },
   mcp: { about: 'Broker groups with health, leader and keeper, also missing ones.', paging: 'skip' },
   run: (context, input) =>
-    listing(context, input, ['slots', 'members', 'applied'], (topology) =>
+    topologyTable(context, input, ['slots', 'members', 'applied'], (topology) =>
       groupStates(topology).map(({ applied, health, members, name, problem, slots, state, takesTopics }) => {
         const leader = members.find(({ isLeader }) => isLeader)
         return {
@@ -37,7 +37,7 @@ const machines = verb('cluster', 'machines', {
   api: { changes: false, rows: 'Machine' },
   mcp: { about: 'Machines with health and brokers, also missing ones.', paging: 'skip' },
   run: (context, input) =>
-    listing(context, input, ['brokers', 'zone'], (topology) =>
+    topologyTable(context, input, ['brokers', 'zone'], (topology) =>
       machineStates(topology).map(({ health, members, name, state, zone }) => ({
         ...{
           machine: name,
@@ -62,7 +62,7 @@ const members = verb('cluster', 'members', {
   api: { changes: false, rows: 'BrokerGroupMember' },
   mcp: { about: 'Members of broker groups with machine and applied revision.', paging: 'skip' },
   run: (context, input) =>
-    listing(context, input, ['address', 'applied'], (topology) =>
+    topologyTable(context, input, ['address', 'applied'], (topology) =>
       groupStates(topology)
         .flatMap((group) => group.members)
         .map(({ address, applied, group, health, isLeader, machine, name, problem }) => ({
@@ -74,16 +74,16 @@ const members = verb('cluster', 'members', {
 
 export const topologyVerbs: readonly Verb[] = [groups, machines, members]
 
-async function listing(
+async function topologyTable(
   context: VerbContext,
   where: BrokerChoice,
   spare: readonly string[],
   rowsOf: (topology: ClusterTopology) => Row[],
 ): Promise<Output> {
-  const all = await topologiesOf(new Survey(context), where)
+  const all = await topologiesOf(new ReportingCluster(context), where)
   const notes: string[] = []
   for (const { cluster, overview } of all)
-    if (overview.problem) context.warn(keeperDown(overview.keeper, overview.problem).finding)
+    if (overview.problem) context.warn(keeperDownProblem(overview.keeper, overview.problem).finding)
     else notes.push(`${overview.keeper} keeps the catalogue of ${cluster}, at revision ${overview.revision}.`)
   const rows = all.flatMap((topology) => {
     const cluster = all.length > 1 ? topology.cluster : new JsonOnly(topology.cluster)

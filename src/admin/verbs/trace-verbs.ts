@@ -3,20 +3,20 @@ import { SystemTopic } from '../../protocol/model/names.ts'
 import { TIME_MAX, windowOf } from '../messages/message-filter.ts'
 import { queryMessages } from '../messages/message-lookup.ts'
 import { bodyText } from '../messages/message-text.ts'
-import { moment, required, textOr } from '../option.ts'
+import { required, textOr, timeOption } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
 const MESSAGES_MAX = 64
 
-const show = verb('trace', 'show', {
+const showVerb = verb('trace', 'show', {
   about: 'show what clients have traced about a message',
   empty: ({ id }) => `No client has traced a message with the id or key ${id}.`,
   options: {
     id: required('id', 'unique id or key of the message'),
     topic: textOr(SystemTopic.TRACE, 'topic', 'topic with the traces'),
-    from: moment('only traces at or after this time'),
-    to: moment('only traces before this time'),
+    from: timeOption('only traces at or after this time'),
+    to: timeOption('only traces before this time'),
   },
   positional: ['id'],
   needs:
@@ -68,7 +68,7 @@ const show = verb('trace', 'show', {
   },
 })
 
-export const traceVerbs: readonly Verb[] = [show]
+export const traceVerbs: readonly Verb[] = [showVerb]
 
 function rowOf(record: TraceRecord): Row {
   const { group, messageId } = record

@@ -9,17 +9,17 @@ import {
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { RESUMED, resumedOffsetOf } from '../../protocol/message/resumed-mark.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import { readersIfThere } from '../groups/queue-reader.ts'
+import { readersIfTopicExists } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
-import { byPlace } from '../messages/message-lookup.ts'
+import { findByLogOffset } from '../messages/message-lookup.ts'
 import { listedRows } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, required, text } from '../option.ts'
 import { done, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
-const PARKED = SystemTopic.TRANS_CHECK_MAX_TIME
+const PARKED_TOPIC = SystemTopic.TRANS_CHECK_MAX_TIME
 
-const parked = verb('transaction', 'parked', {
+const listParkedVerb = verb('transaction', 'parked', {
   about: 'list transactional messages that were parked after the last check',
   empty: 'No transactions are parked.',
   options: {
@@ -39,7 +39,7 @@ const parked = verb('transaction', 'parked', {
       const { properties, storeHost: host, commitLogOffset } = found.message
       const resumed = resumedOffsetOf(properties.get(RESUMED))
       if (resumed !== undefined) {
-        // this record follows the message that was resumed
+        // This record marks an earlier parked message as resumed, so drop that message's row.
         rows.delete(offsetMessageIdText({ host, offset: resumed }))
         continue
       }
@@ -66,7 +66,7 @@ const parked = verb('transaction', 'parked', {
   },
 })
 
-const resume = verb('transaction', 'resume', {
+const resumeVerb = verb('transaction', 'resume', {
   about: 'let the broker check a parked transaction again',
   options: { id: required('offsetId', 'offset id of the message, from `transaction parked`') },
   positional: ['id'],
@@ -76,7 +76,7 @@ const resume = verb('transaction', 'resume', {
     const place = offsetIdOf(id)
     const masters = await cluster.masters()
     const owner = masters.find(({ address }) => address === `${place.host.ip}:${place.host.port}`)
-    const found = owner ?? (await byPlace(cluster, place, masters))
+    const found = owner ?? (await findByLogOffset(cluster, place, masters))
     if (!found)
       throw new ClientError(
         'notFound',
@@ -87,9 +87,12 @@ const resume = verb('transaction', 'resume', {
   },
 })
 
-export const transactionVerbs: readonly Verb[] = [parked, resume]
+export const transactionVerbs: readonly Verb[] = [listParkedVerb, resumeVerb]
 
-/** @throws ClientError invalidParameter for an invalid id, and for the unique id of a message */
+/**
+ * Parses an offset message id.
+ * @throws ClientError invalidParameter for an invalid id, and for a message's unique id
+ */
 function offsetIdOf(id: string): OffsetMessageId {
   try {
     return parseOffsetMessageId(id)
@@ -99,9 +102,9 @@ function offsetIdOf(id: string): OffsetMessageId {
   }
 }
 
-/** Messages of the topic on all brokers. None if no broker has ever parked one. */
+/** Yields the parked transactional messages of all brokers. Empty if no broker has ever parked one. */
 async function* parkedMessages({ cluster, signal }: VerbContext): AsyncGenerator<FoundMessage> {
-  for (const reader of await readersIfThere(cluster, PARKED, { from: 'begin' })) {
+  for (const reader of await readersIfTopicExists(cluster, PARKED_TOPIC, { from: 'begin' })) {
     for (let messages = await reader.next(); messages.length > 0; messages = await reader.next()) {
       signal.throwIfAborted()
       yield* messages.map((message) => foundAt(reader, message))

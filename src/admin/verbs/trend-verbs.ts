@@ -6,7 +6,7 @@ import { type Verb, verb } from '../verb.ts'
 import { newestFirst } from '../verb-terms.ts'
 import { choice } from './topic-verbs.ts'
 
-const ofBrokers = verb('broker', 'history', {
+const brokerHistoryVerb = verb('broker', 'history', {
   about: 'show the past rates, lag, size and disk usage of brokers, and when a disk will be full',
   ...trendTexts,
   options: { range: trendRange, ...choice },
@@ -17,12 +17,12 @@ const ofBrokers = verb('broker', 'history', {
     rank: newestFirst,
   },
   async run(context, { range, ...chosen }) {
-    const brokers = await context.cluster.chosen(chosen)
+    const brokers = await context.cluster.selectedBrokers(chosen)
     return trendOutput(context, await trendsAt(context, brokers, RequestCode.TERN_GET_TREND, { range }))
   },
 })
 
-const ofTopic = verb('topic', 'history', {
+const topicHistoryVerb = verb('topic', 'history', {
   about: 'show the past rates and size of a topic, and the lag of its groups',
   ...trendTexts,
   positional: ['topic'],
@@ -30,14 +30,14 @@ const ofTopic = verb('topic', 'history', {
   api: { changes: false, rows: 'HistoryStep', record: 'Forecast' },
   mcp: { about: 'Past rates, lag and size of one topic, newest first.', paging: 'skip', rank: newestFirst },
   async run(context, { range, topic, ...chosen }) {
-    const brokers = topic === '' ? [] : await context.cluster.chosen(chosen)
+    const brokers = topic === '' ? [] : await context.cluster.selectedBrokers(chosen)
     const trends = await trendsAt(context, brokers, RequestCode.TERN_GET_TREND, { range, topic })
     if (trends.length === 0) throw new MqError('topicNotExist', `topic ${topic} does not exist`)
     return trendOutput(context, trends)
   },
 })
 
-const ofGroup = verb('group', 'history', {
+const groupHistoryVerb = verb('group', 'history', {
   about: 'show the past rates and lag of a group, and when its backlog will be gone',
   ...trendTexts,
   positional: ['group'],
@@ -49,11 +49,11 @@ const ofGroup = verb('group', 'history', {
     rank: newestFirst,
   },
   async run(context, { group, range, ...chosen }) {
-    const brokers = group === '' ? [] : await context.cluster.chosen(chosen)
+    const brokers = group === '' ? [] : await context.cluster.selectedBrokers(chosen)
     const trends = await trendsAt(context, brokers, RequestCode.TERN_GET_TREND, { range, group })
     if (trends.length === 0) throw new MqError('groupNotExist', `group ${group} does not exist`)
     return trendOutput(context, trends)
   },
 })
 
-export const trendVerbs: readonly Verb[] = [ofBrokers, ofTopic, ofGroup]
+export const trendVerbs: readonly Verb[] = [brokerHistoryVerb, topicHistoryVerb, groupHistoryVerb]

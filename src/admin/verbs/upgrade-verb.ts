@@ -1,29 +1,29 @@
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
-import type { Adoption } from '../../protocol/body/topic-retention.ts'
+import type { RetentionChange } from '../../protocol/body/topic-retention.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { flag, type InputOf, text } from '../option.ts'
 import { retentionText } from '../output/retention-text.ts'
-import { counted } from '../output/rows.ts'
+import { countText } from '../output/rows.ts'
 import {
   type AdoptionPlan,
+  type AdoptionStep,
   adoptGroup,
   isNew,
   planAdoption,
-  type Step,
 } from '../topology/adoption/adoption-plan.ts'
-import { censusOf } from '../topology/adoption/census.ts'
+import { fetchClusterGroups } from '../topology/adoption/census.ts'
 import { type LevelPlan, planLevel, raiseLevel } from '../topology/adoption/level-plan.ts'
 import { planUpgrades, type UpgradePlan, upgradeGroup } from '../topology/replication/group-upgrade.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
-const NO_WAY_BACK =
+const IRREVERSIBLE_WARNING =
   'This ends the way back: an upgraded group refuses replicas that run an older TernMQ or RocketMQ, and may write data that they cannot read.'
 
-const QUESTION_LINES = 6
+const PROMPT_LINES_MAX = 6
 
 const options = {
   ...choice,
@@ -39,9 +39,9 @@ const options = {
 
 type Input = InputOf<typeof options>
 
-interface Plans {
+interface UpgradePlans {
   readonly levels: readonly UpgradePlan[]
-  /** At most one per cluster. */
+  /** The plans for creating or joining a catalogue, at most one per cluster. */
   readonly catalogues: readonly AdoptionPlan[]
   readonly catalogueLevels: readonly LevelPlan[]
   readonly obstacles: readonly string[]
@@ -53,20 +53,20 @@ const upgrade = verb('cluster', 'upgrade', {
   options,
   destroys: ({ dryRun }) => (dryRun ? undefined : 'upgrade'),
   isLossless: true,
-  effect: () => NO_WAY_BACK,
+  effect: () => IRREVERSIBLE_WARNING,
   async question(context, input) {
     const { catalogueLevels, catalogues, levels } = await plansOf(context, input)
     const first = (lines: string[], more: string): string[] =>
-      lines.length > QUESTION_LINES
-        ? [...lines.slice(0, QUESTION_LINES), `${more}: --dry-run lists all.`]
+      lines.length > PROMPT_LINES_MAX
+        ? [...lines.slice(0, PROMPT_LINES_MAX), `${more}: --dry-run lists all.`]
         : lines
     return [
       ...fullDiskLines(levels),
-      ...first(adoptionLines(levels), 'More topics change'),
-      ...first(queueLines(levels), 'More queues change'),
+      ...first(retentionChangeLines(levels), 'More topics change'),
+      ...first(queueChangeLines(levels), 'More queues change'),
       ...first(catalogues.flatMap(catalogueLines), 'More differs'),
       ...catalogueLevels.flatMap(({ notes }) => notes),
-      NO_WAY_BACK,
+      IRREVERSIBLE_WARNING,
     ].join(' ')
   },
   async run(context, input) {
@@ -81,29 +81,29 @@ const upgrade = verb('cluster', 'upgrade', {
       return result(obstacles, 'Nothing was changed, because not all groups are ready.')
     const changes = [
       ...fullDiskLines(levels),
-      ...adoptionLines(levels),
-      ...queueLines(levels),
+      ...retentionChangeLines(levels),
+      ...queueChangeLines(levels),
       ...catalogues.flatMap(catalogueLines),
       ...catalogueLevels.flatMap(({ notes }) => notes),
     ]
     const hasWork =
       [...rows.values()].some(({ state }) => state === 'ready') || catalogueLevels.some(({ raise }) => raise)
-    const failure = input.dryRun ? undefined : await execute(context, plans, rows)
+    const failure = input.dryRun ? undefined : await executeUpgrade(context, plans, rows)
     if (failure !== undefined) return result(['It is safe to repeat the command.'], failure)
     if (!hasWork) return result([...changes, 'There is nothing to upgrade.'])
     return result([
       ...changes,
       ...(input.dryRun ? ['To upgrade, repeat the command without --dry-run.'] : []),
-      NO_WAY_BACK,
+      IRREVERSIBLE_WARNING,
     ])
   },
 })
 
 export const upgradeVerbs: readonly Verb[] = [upgrade]
 
-async function plansOf(context: VerbContext, input: Input): Promise<Plans> {
+async function plansOf(context: VerbContext, input: Input): Promise<UpgradePlans> {
   const { cluster } = context
-  const registered = await cluster.chosen(input)
+  const registered = await cluster.selectedBrokers(input)
   const brokers = [...registered, ...(await unregisteredMembers(cluster, registered))]
   const catalogues = input.levelsOnly ? [] : await cataloguePlans(context, registered, input.keeper)
   if (input.keeper !== undefined && catalogues.length === 0)
@@ -131,9 +131,9 @@ async function cataloguePlans(
 ): Promise<AdoptionPlan[]> {
   const groups = new Set(chosen.map(({ brokerName }) => brokerName))
   const plans: AdoptionPlan[] = []
-  // a broker that is given by its address has no cluster
+  // Skip brokers selected by address, whose cluster name is empty.
   for (const name of new Set(chosen.flatMap((each) => each.cluster || []))) {
-    const census = await censusOf(cluster, name)
+    const census = await fetchClusterGroups(cluster, name)
     if (keeper !== undefined && !census.leaders.has(keeper)) continue
     const plan = await planAdoption(cluster, census, { groups, keeper })
     if (plan) plans.push(plan)
@@ -142,12 +142,12 @@ async function cataloguePlans(
 }
 
 /**
- * Raises the levels of the groups first and those of the catalogues last, and notes each result in its row.
+ * Raises the feature levels, of the broker groups first and the catalogues last, and updates each group's row.
  * @returns the first failure
  */
-async function execute(
+async function executeUpgrade(
   context: VerbContext,
-  { catalogueLevels, catalogues, levels }: Plans,
+  { catalogueLevels, catalogues, levels }: UpgradePlans,
   rows: Map<string, Row>,
 ): Promise<string | undefined> {
   const tasks = [
@@ -211,20 +211,20 @@ function fullDiskLines(plans: readonly UpgradePlan[]): string[] {
   ]
 }
 
-function queueLines(plans: readonly UpgradePlan[]): string[] {
+function queueChangeLines(plans: readonly UpgradePlan[]): string[] {
   const lines = plans.flatMap(({ queueChanges = [] }) => queueChanges)
   return lines.length === 0 ? [] : ['With the upgrade, the rules of these queues change:', ...lines]
 }
 
-/** The topics that lose most messages come first. */
-function adoptionLines(plans: readonly UpgradePlan[]): string[] {
-  const rankOf = ({ deletedCount }: Adoption): number => deletedCount ?? Number.MAX_SAFE_INTEGER
+/** Describes the stored topic settings that the upgrade activates. Topics that lose the most messages come first. */
+function retentionChangeLines(plans: readonly UpgradePlan[]): string[] {
+  const rankOf = ({ deletedCount }: RetentionChange): number => deletedCount ?? Number.MAX_SAFE_INTEGER
   const lines = plans
     .flatMap(({ adoptions, brokerName }) => adoptions.map((each) => ({ ...each, brokerName })))
     .sort((one, other) => rankOf(other) - rankOf(one))
     .map(({ brokerName, deletedCount, retention, settings, topic }) => {
       const deleted =
-        deletedCount === undefined ? 'an unknown number of messages' : counted(deletedCount, 'message')
+        deletedCount === undefined ? 'an unknown number of messages' : countText(deletedCount, 'message')
       return `${topic} on ${brokerName} (${settings.join(' ')}): retention ${retentionText(retention)}; deletes ${deleted}.`
     })
   return lines.length === 0
@@ -234,7 +234,7 @@ function adoptionLines(plans: readonly UpgradePlan[]): string[] {
 
 function rowOf(plan: UpgradePlan, catalogues: readonly AdoptionPlan[]): Row {
   const { adoptions, brokerName, isForTables, level, obstacles, presentLevel, state } = plan
-  const isOwn = ({ leader }: Step): boolean => leader.status.group === brokerName
+  const isOwn = ({ leader }: AdoptionStep): boolean => leader.status.group === brokerName
   const step = catalogues.flatMap(({ steps }) => steps).find(isOwn)
   const differences = catalogues.flatMap((each) =>
     each.differences.filter(({ groups }) => groups.includes(brokerName)),

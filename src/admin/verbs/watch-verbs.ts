@@ -1,37 +1,42 @@
 import { ClientError } from '../../client/client-error.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import { clientCountsText } from '../cluster/client-counts.ts'
-import { type Cluster, isSilence } from '../cluster/cluster.ts'
+import { type Cluster, isUnreachableError } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { mapConcurrently } from '../cluster/many-requests.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
-import { holdsAmong, isReached, LONG_HOLD_MS, warnOfHolds } from '../groups/held-queues.ts'
+import {
+  findBlockedQueues,
+  isReached,
+  LONG_TRANSACTION_MS,
+  warnOfBlockedQueues,
+} from '../groups/held-queues.ts'
 import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { filterOf, filterOptions } from '../messages/message-filter.ts'
 import { lineOf, messageRecord } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
-import { integer, moment, optionalInteger, required, text, timeMs } from '../option.ts'
+import { integer, optionalInteger, required, text, timeMs, timeOption } from '../option.ts'
 import { topicEndsAt } from '../topics/topic-ends.ts'
 import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { systemTopics } from './topic-verbs.ts'
 
 const POLL_MS = 200
 
-/** Queues whose new messages are in memory at the same time. */
-const READERS_TOGETHER = 32
+/** The number of queues that `tail` reads at once, which limits the messages in memory. */
+const CONCURRENT_READERS = 32
 
-const COUNT = { min: 1, max: Number.MAX_SAFE_INTEGER }
+const COUNT_RANGE = { min: 1, max: Number.MAX_SAFE_INTEGER }
 
-const tail = verb('', 'tail', {
+const tailVerb = verb('', 'tail', {
   about: 'print messages of a topic as they arrive, without a group',
   options: {
     topic: required('topic', 'name of the topic'),
     ...filterOptions,
-    from: moment('start with messages stored at this time (default: new messages only)'),
+    from: timeOption('start with messages stored at this time (default: new messages only)'),
     broker: text('broker', 'only this broker'),
     queue: optionalInteger({ min: 0, max: 65_536 }, 'only this queue'),
-    max: optionalInteger(COUNT, 'stop after this many messages'),
+    max: optionalInteger(COUNT_RANGE, 'stop after this many messages'),
   },
   positional: ['topic'],
   api: { changes: false, rows: 'Message', record: 'MessageCount', isEndless: true },
@@ -45,7 +50,7 @@ const tail = verb('', 'tail', {
       from,
     })
     const failover = new Failover(context)
-    const watchHolds = holdWatcher(context, readers)
+    const watchHolds = blockedQueueWatcher(context, readers)
     const decoded = new DecodedRows(context, { isStream: true })
     let shown = 0
     context.notify(`Waiting for messages of ${input.topic}. Press Ctrl+C to stop.`)
@@ -66,25 +71,25 @@ const tail = verb('', 'tail', {
   },
 })
 
-const top = verb('', 'top', {
+const topVerb = verb('', 'top', {
   about: 'show rates of brokers and their busiest topics until q or Ctrl+C',
   empty: 'No topics exist.',
   options: {
     intervalSeconds: integer(2, { min: 1, max: 3600, unit: 's' }, 'seconds between two updates'),
-    times: optionalInteger(COUNT, 'stop after this many updates'),
+    times: optionalInteger(COUNT_RANGE, 'stop after this many updates'),
     topics: integer(15, { min: 1, max: 1000 }, 'number of topics'),
   },
   async run(context, { intervalSeconds, times, topics }) {
     const shown = { count: topics, hidden: await systemTopics(context.cluster) }
-    let before = await ends(context, shown)
+    let before = await fetchTopicEndOffsets(context, shown)
     let updates = 0
     const stopListening = context.listenForQuit()
     try {
       while (updates !== times) {
         await pause(context, intervalSeconds * 1000)
         if (context.signal.aborted) break
-        const now = await ends(context, shown)
-        const rows = busiest(before, now, topics)
+        const now = await fetchTopicEndOffsets(context, shown)
+        const rows = busiestTopicRows(before, now, topics)
         await context.spelling.loadFor(
           'topic',
           rows.map(({ topic }) => topic),
@@ -103,59 +108,59 @@ const top = verb('', 'top', {
   },
 })
 
-export const watchVerbs: readonly Verb[] = [tail, top]
+export const watchVerbs: readonly Verb[] = [tailVerb, topVerb]
 
-/** Returns a function that warns once of each Kafka transaction that keeps a reader waiting. */
-function holdWatcher(context: VerbContext, readers: readonly QueueReader[]): () => Promise<void> {
+/** Returns a function that warns once about each open Kafka transaction that blocks a reader. */
+function blockedQueueWatcher(context: VerbContext, readers: readonly QueueReader[]): () => Promise<void> {
   const warnedAt = new Map<QueueReader, number>()
   let nextMs = Number.NEGATIVE_INFINITY
   return async () => {
     if (context.clock.monoMs() < nextMs) return
-    nextMs = context.clock.monoMs() + LONG_HOLD_MS
-    // the next pull reports a broker that has failed, and waits for it
-    const found = await holdsAmong(context, readers).catch((error: unknown) => {
+    nextMs = context.clock.monoMs() + LONG_TRANSACTION_MS
+    // Ignore broker failures here: the next pull reports them, and waits for the broker.
+    const found = await findBlockedQueues(context, readers).catch((error: unknown) => {
       if (error instanceof ClientError) return []
       throw error
     })
     const holds = found
       .filter(isReached)
-      .filter(({ ageMs, offset, place }) => ageMs >= LONG_HOLD_MS && warnedAt.get(place) !== offset)
+      .filter(({ ageMs, offset, place }) => ageMs >= LONG_TRANSACTION_MS && warnedAt.get(place) !== offset)
     for (const { offset, place } of holds) warnedAt.set(place, offset)
-    warnOfHolds(context, holds, 'Later messages are printed after its end.')
+    warnOfBlockedQueues(context, holds, 'Later messages are printed after its end.')
   }
 }
 
-/** New messages of each queue since the last call. */
+/** Yields the messages that have arrived in each queue since the last call. */
 async function* newMessages(
   readers: readonly QueueReader[],
   failover: Failover,
 ): AsyncGenerator<FoundMessage> {
-  for (let at = 0; at < readers.length; at += READERS_TOGETHER) {
-    const pages = await mapTogether(readers.slice(at, at + READERS_TOGETHER), async (reader) =>
+  for (let at = 0; at < readers.length; at += CONCURRENT_READERS) {
+    const pages = await mapConcurrently(readers.slice(at, at + CONCURRENT_READERS), async (reader) =>
       ((await failover.run(reader, () => reader.next())) ?? []).map((message) => foundAt(reader, message)),
     )
     yield* pages.flat()
   }
 }
 
-/** End offsets of topics at one time, as the sum over their queues. */
-interface Ends {
+/** A snapshot of each topic's end offset, summed over its queues. */
+interface TopicEndOffsets {
   readonly atMs: number
   readonly byTopic: ReadonlyMap<string, number>
 }
 
-async function ends(
+async function fetchTopicEndOffsets(
   { cluster, clock }: VerbContext,
   { count, hidden }: { readonly count: number; readonly hidden: ReadonlySet<string> },
-): Promise<Ends> {
+): Promise<TopicEndOffsets> {
   const byTopic = new Map<string, number>()
-  for (const { address } of await cluster.readable())
+  for (const { address } of await cluster.readableBrokers())
     for (const [topic, end] of await topicEndsAt(cluster, address, count))
       if (!isSystemTopic(topic) && !hidden.has(topic)) byTopic.set(topic, (byTopic.get(topic) ?? 0) + end)
   return { atMs: clock.monoMs(), byTopic }
 }
 
-function busiest(before: Ends, now: Ends, count: number): Row[] {
+function busiestTopicRows(before: TopicEndOffsets, now: TopicEndOffsets, count: number): Row[] {
   const seconds = Math.max(now.atMs - before.atMs, 1) / 1000
   return [...now.byTopic]
     .map(([topic, end]) => ({
@@ -169,7 +174,7 @@ function busiest(before: Ends, now: Ends, count: number): Row[] {
 }
 
 async function brokerLines({ cluster }: VerbContext): Promise<string[]> {
-  const brokers = await cluster.readable()
+  const brokers = await cluster.readableBrokers()
   return Promise.all(
     brokers.map(
       async ({ address, brokerName, cluster: name }) =>
@@ -178,7 +183,7 @@ async function brokerLines({ cluster }: VerbContext): Promise<string[]> {
   )
 }
 
-/** Returns a text even if the broker is too busy to respond, so that the display continues. */
+/** Describes a broker's rates. If the broker does not respond, returns the error text, so that `top` keeps running. */
 async function ratesText(cluster: Cluster, address: string): Promise<string> {
   try {
     const info = await extendedInfo(cluster, address)
@@ -189,7 +194,7 @@ async function ratesText(cluster: Cluster, address: string): Promise<string> {
     const clients = clientCountsText(info)
     return `in ${inTps}/s, out ${outTps}/s, disk ${diskPercent} %${clients && `, clients: ${clients}`}`
   } catch (error) {
-    if (isSilence(error)) return error.message
+    if (isUnreachableError(error)) return error.message
     throw error
   }
 }

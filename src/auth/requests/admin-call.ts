@@ -1,16 +1,16 @@
-import type { Declaration } from './declaration.ts'
+import type { RequestDeclaration } from './declaration.ts'
 
-/** A request of TernMQ's tools that a module handles. Rights, audit and the behaviour at replicas follow from it. */
-export interface AdminCall extends Declaration {
-  /** For the audit log and for errors. */
+/** An admin request from TernMQ's tools that a module handles, with its permission, audit and replica rules. */
+export interface AdminCall extends RequestDeclaration {
+  /** The request's name in the audit log and in errors. */
   readonly name: string
-  /** Its code in the header. A server does not start if two requests have the same. */
+  /** The request code in the header. A server refuses to start if two requests share a code. */
   readonly code: number
-  /** The field of its JSON result that the audit log shows as the number of deleted messages. */
+  /** The field of the JSON result that the audit log shows as the number of deleted messages. */
   readonly deletedField?: string
 }
 
-/** Declares calls by their names, each with its code. */
+/** Declares a set of admin requests by name, each with its request code. */
 export function adminCalls<Name extends string>(
   table: Readonly<Record<Name, readonly [code: number, declaration: Omit<AdminCall, 'name' | 'code'>]>>,
 ): Readonly<Record<Name, AdminCall>> {

@@ -3,61 +3,64 @@ import type { BodyRight, Right, RightsRequest } from './rights.ts'
 
 /** What the audit log does with a request. */
 export type AuditRule =
-  /** Each request gets an entry. */
+  /** Every request gets an audit log entry. */
   | 'changes'
-  /** Gets an entry if the response has a secret. */
+  /** The request is audited only if the response contains a secret. */
   | 'secrets'
-  /** Reads bodies without consuming them. Repeats are counted. */
+  /** The request reads message bodies without consuming them. The audit log counts repeats. */
   | 'reads'
-  /** The work of applications and brokers. Treated like `reads` if a tool sends it. */
+  /** Normal traffic of applications and brokers. Audited like `reads` only if a tool sends it. */
   | 'ofTools'
-  /** Tools send it before a change or a read, and stop if it is refused. Only a refusal gets an entry. */
+  /** A lookup that tools send before a change or read, stopping if it is refused. Only a refusal is audited. */
   | 'lookups'
   | 'none'
 
 /** What a slave does with a request. */
 export type SlaveRule =
-  /** Refused as busy: it adds records to the log. Pops do so too. */
+  /** A slave refuses the request as busy, because it appends to the log. That includes pops. */
   | 'write'
-  /** Refused as busy unless `slaveReadEnable` is on. */
+  /** A slave refuses the request as busy unless `slaveReadEnable` is on. */
   | 'read'
-  /** Refused as busy until the slave has copied tables: a group without an offset starts over. */
+  /** A slave refuses it as busy until it has copied the tables, because a group without an offset starts over. */
   | 'copied'
-  /** Refused with the address of the master. */
+  /** A slave refuses the request and returns the master's address. */
   | 'change'
-  /** Handled as by a master. */
+  /** A slave handles the request as a master would. */
   | 'own'
 
 /** How a member of a Raft group treats a request. */
 export type MemberRule =
-  /** About the member itself: it responds, whatever its role is. */
+  /** The request is about the member itself, which responds in any Raft role. */
   | 'own'
-  /** The response of the leader follows the commit of the message. */
+  /** The leader responds after the message is committed. */
   | 'send'
   /** The leader returns committed messages only. */
   | 'poll'
-  /** The response comes at any time, and reports changes of tables. */
+  /** The response can come at any time, and reports changes to metadata tables. */
   | 'pop'
-  /** The response reports a table or a change of one, and waits for the commit. */
+  /** The response reports a metadata table or a change to one, so it waits for the Raft commit. */
   | 'table'
 
 /** All that a server must know about a RocketMQ request before it calls the handler. */
-export interface Declaration {
+export interface RequestDeclaration {
   readonly right: Right | BodyRight
-  /** Returns the log offset of the one message that the request reads or copies. A hidden copy is refused. */
+  /**
+   * Returns the log offset of the message that the request reads or copies. It is refused if the user may not read the
+   * message's original.
+   */
   readonly readsRecord?: (request: RightsRequest) => number
-  /** The field that names the user whose rights the handler applies. Only a super user may name a super user. */
+  /** The request field that names the user to act as. Only a super user may act as a super user. */
   readonly actsAs?: string
   /** Whether only brokers and super users may send it. Default: false. */
   readonly needsSuper?: boolean
-  /** Whether a broker handles it while it waits for the catalogue. Default: only queries about the cluster. */
+  /** Whether a broker that still waits for the catalogue handles the request. Default: only cluster queries. */
   readonly passesGate?: boolean
-  /** For a request of the catalogue: whether a broker without users accepts it only from its machine. Default: false. */
+  /** For catalogue requests: whether a broker without users accepts them only from localhost. Default: false. */
   readonly isLocalOnly?: boolean
   readonly audit: AuditRule
   readonly atSlave: SlaveRule
   readonly atMember: MemberRule
-  /** A send over its quota is refused, and a pull waits. Default: no quota applies. */
+  /** The quota that applies. Over quota, a send is refused and a pull waits. Default: none. */
   readonly quota?: 'send' | 'pull'
   /** Whether the request may wait until messages arrive. Default: false. */
   readonly isLongPoll?: boolean
@@ -65,30 +68,33 @@ export interface Declaration {
   readonly hasLargeBody?: boolean
 }
 
-/** The requests of one file of handlers. */
-export type Declarations = { readonly [Name in RequestCodeName]?: Declaration }
+/** The request declarations of one handler file, by request name. */
+export type RequestDeclarations = { readonly [Name in RequestCodeName]?: RequestDeclaration }
 
-/** Undefined for an unknown code. */
-export type DeclarationOf = (code: number) => Declaration | undefined
+/** Looks up the declaration for a request code. Returns undefined for an unknown code. */
+export type DeclarationOf = (code: number) => RequestDeclaration | undefined
 
-type Declare = (right: Right | BodyRight, differences?: Partial<Omit<Declaration, 'right'>>) => Declaration
+type Declare = (
+  right: Right | BodyRight,
+  differences?: Partial<Omit<RequestDeclaration, 'right'>>,
+) => RequestDeclaration
 
-/** Changes nothing that lasts, and returns no messages. */
-export const asQuery: Declare = kind('none', 'own')
+/** Declares a request that makes no lasting change and returns no messages. */
+export const asQuery: Declare = declarerFor('none', 'own')
 
-/** Changes what slaves copy from their master. */
-export const asChange: Declare = kind('changes', 'change')
+/** Declares a request that changes data which slaves replicate from their master. */
+export const asChange: Declare = declarerFor('changes', 'change')
 
-/** Changes settings or files that each server has itself, or has a handler that knows what is copied. */
-export const asLocalChange: Declare = kind('changes', 'own')
+/** Declares a request that changes a server's own settings or files, or whose handler knows what is replicated. */
+export const asLocalChange: Declare = declarerFor('changes', 'own')
 
-/** Changes the place of a broker in its group. An operator may need it to get the catalogue back. */
+/** Declares a request that changes a broker's role in its group. It may be needed to recover the catalogue. */
 export const asRecovery: Declare = (right, differences) =>
   asLocalChange(right, { passesGate: true, ...differences })
 
-/** The regular work of applications and brokers. By default, it adds records to the log. */
-export const asTraffic: Declare = kind('ofTools', 'write')
+/** Declares a normal request of applications and brokers. By default, it appends to the log. */
+export const asTraffic: Declare = declarerFor('ofTools', 'write')
 
-function kind(audit: AuditRule, atSlave: SlaveRule): Declare {
+function declarerFor(audit: AuditRule, atSlave: SlaveRule): Declare {
   return (right, differences) => ({ right, audit, atSlave, atMember: 'table', ...differences })
 }

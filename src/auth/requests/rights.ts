@@ -1,5 +1,6 @@
-// The rights that RocketMQ requests declare. They follow DefaultAuthorizationContextBuilder and the annotations of 5.x
-// headers, but are stricter where RocketMQ allows every user: for requests without fields, or with a message's offset.
+// The permissions that RocketMQ requests require. They follow DefaultAuthorizationContextBuilder and the 5.x header
+// annotations, but are stricter where RocketMQ allows every user: for requests without fields, or with a message
+// offset.
 
 import { pushAll } from '../../base/lists.ts'
 import type { Steps } from '../../base/steps.ts'
@@ -8,7 +9,7 @@ import { isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { consumingAccess, groupAccess, topicAccess } from '../accesses.ts'
 import type { Access, Action } from '../policy.ts'
 
-/** Input for computing the right to a request: the same fields that its handler reads. */
+/** Input for computing a request's required permissions: the same fields that its handler reads. */
 export interface RightsRequest {
   field(name: string): string | undefined
   /**
@@ -24,7 +25,7 @@ export interface RightsRequest {
  */
 export type Right = (request: RightsRequest) => readonly Access[] | undefined
 
-/** A right that depends on the names in the body. */
+/** A required permission that depends on the resource names in the request body. */
 export interface BodyRight {
   readonly ofBody: (body: Buffer) => Steps<readonly Access[]>
 }
@@ -34,7 +35,10 @@ export const forbidden: Right = () => undefined
 
 export const anyUser: Right = () => []
 
-/** For lists that their handler filters. Slaves and exports need all entries, so a request must ask for a part. */
+/**
+ * Requires `toAll` unless a list request asks only for the entries that its user may see. Slaves and exports need all
+ * entries, so filtering is opt-in.
+ */
 export function unlessVisibleOnly(toAll: Right): Right {
   return (request) => (request.field(VISIBLE_ONLY) === 'true' ? [] : toAll(request))
 }
@@ -43,7 +47,7 @@ export function onCluster(...anyOf: Action[]): Right {
   return ({ clusterName }) => [{ resource: { type: 'Cluster', name: clusterName }, anyOf }]
 }
 
-/** Right to the topic in a field. Without the field, no user may send the request. */
+/** Requires a permission on the topic named in a field. Without the field, no user may send the request. */
 export function onTopic(field: string, ...anyOf: Action[]): Right {
   return (request) => {
     const name = request.field(field)
@@ -59,9 +63,8 @@ export function onGroup(field: string, ...anyOf: Action[]): Right {
 }
 
 /**
- * Right to the topic and the group in the fields `topic` and `consumerGroup`. The group's own retry
- * topic requires only the right to the group. Its retry topics for pops require the right to the
- * original topic as well.
+ * Requires permissions on the `topic` and `consumerGroup` fields. The group's own retry topic requires only the group
+ * permission. Its pop retry topics also require the permission on the original topic.
  */
 export function onConsumed(...anyOf: Action[]): Right {
   return (request) => {
@@ -71,7 +74,7 @@ export function onConsumed(...anyOf: Action[]): Right {
   }
 }
 
-/** TernMQ's tools add `consumerGroup` for the retry topics of its pops, whose names do not show their group. */
+/** Also checks `consumerGroup` if present. Tools send it for pop retry topics, whose names do not show the group. */
 export function onTopicOrConsumed(...anyOf: Action[]): Right {
   const [alone, ofGroup] = [onTopic('topic', ...anyOf), onConsumed(...anyOf)]
   return (request) => (request.field('consumerGroup') ? ofGroup : alone)(request)
@@ -89,17 +92,17 @@ export function both(...rights: Right[]): Right {
   }
 }
 
-/** A right that is only required if the field is present. */
+/** Requires a permission only if the request has this field. */
 export function ifPresent(field: string, right: Right): Right {
   return (request) => (request.field(field) ? right(request) : [])
 }
 
-/** For reports on the one topic or group in a field, or on all if the field is absent. */
+/** Requires `right` if the field names one topic or group, and `toAll` if the field is absent. */
 export function oneOrAll(field: string, right: Right, toAll = onCluster('Get')): Right {
   return (request) => (request.field(field) ? right : toAll)(request)
 }
 
-/** Right to all topics in a field with a list. */
+/** Requires a permission on every topic in a list field. */
 export function onTopics(field: string, ...anyOf: Action[]): Right {
   return (request) =>
     (request.field(field) ?? '')
@@ -109,8 +112,8 @@ export function onTopics(field: string, ...anyOf: Action[]): Right {
 }
 
 /**
- * Right to the topic of a stored message. Ignores the topic in the request, because a client could
- * combine it with any offset.
+ * Requires a permission on a stored message's topic. Ignores the request's topic, which a client could combine with any
+ * offset.
  */
 export function onRecord(offsetOf: (request: RightsRequest) => number, ...anyOf: Action[]): Right {
   return (request) => {
@@ -119,7 +122,7 @@ export function onRecord(offsetOf: (request: RightsRequest) => number, ...anyOf:
   }
 }
 
-/** Accepts the same spellings as `Request.integer`, so that the record that is checked is the one that is read. */
+/** Parses an offset field exactly as `Request.integer` does, so that the checked record is the one that is read. */
 export function offsetField(name: string): (request: RightsRequest) => number {
   return (request) => {
     const text = request.field(name) ?? ''
@@ -127,10 +130,7 @@ export function offsetField(name: string): (request: RightsRequest) => number {
   }
 }
 
-/**
- * For messages returned for a retry: their topic must be readable by the group, or one of its own
- * retry topics.
- */
+/** Permission to send a message back for retry: the group must be able to read its topic, or own that retry topic. */
 export const toSendBack: Right = (request) => {
   const groupName = request.field('group')
   if (groupName === undefined) return undefined
@@ -140,7 +140,7 @@ export const toSendBack: Right = (request) => {
 
 const [SENDS, RETRIES] = [['Pub'], ['Sub']] as const
 
-/** Finds the topic as `SendFields` does: the short field name has priority. */
+/** Permission to send. As in `SendFields`, the short name of the topic field takes priority. */
 export const toSend: Right = (request) => {
   const name = request.field('b') ?? request.field('topic')
   return name === undefined ? undefined : [topicAccess(name, isRetryTopic(name) ? RETRIES : SENDS)]
@@ -148,7 +148,10 @@ export const toSend: Right = (request) => {
 
 const toNamedTopic = ifPresent('topic', onTopic('topic', 'Pub'))
 
-/** A check names the topic of half messages, and Java clients repeat it. Then only the message's topic counts. */
+/**
+ * Permission to end a transaction. After a check, Java clients name the half-message topic, so only the stored
+ * message's topic counts.
+ */
 export const toEndTransaction: Right = both(
   (request) => (request.field('topic') === SystemTopic.TRANS_HALF ? [] : toNamedTopic(request)),
   onRecord(offsetField('commitLogOffset'), 'Pub'),
@@ -157,7 +160,7 @@ export const toEndTransaction: Right = both(
 export const toSeeRoute: Right = (request) => {
   const name = request.field('topic')
   if (name === undefined) return undefined
-  // producers of new topics read this template topic first
+  // Anybody may look up this template topic, because producers of new topics read its route first.
   return name === SystemTopic.AUTO_CREATE ? [] : [topicAccess(name, ['Pub', 'Sub', 'Get'])]
 }
 

@@ -14,10 +14,10 @@ import { testSettings } from '../../store/test-kit/test-store.ts'
 import { BackupFolder } from '../backup-folder.ts'
 import type { BackupSettings } from '../backup-settings.ts'
 import { type CheckResult, checkBackups } from '../check-backup.ts'
-import { DiskShelf } from '../disk-shelf.ts'
+import { DiskTarget } from '../disk-shelf.ts'
 import { Job } from '../job.ts'
-import { type BackupOrder, type BackupResult, makeBackup } from '../make-backup.ts'
-import { type RestoreOrder, type RestoreResult, restoreBackup } from '../restore-backup.ts'
+import { type BackupOptions, type BackupResult, makeBackup } from '../make-backup.ts'
+import { type RestoreOptions, type RestoreResult, restoreBackup } from '../restore-backup.ts'
 
 export const BACKUPS = '/backups'
 
@@ -76,7 +76,7 @@ export class TestMachine {
   }
 
   get folder(): BackupFolder {
-    return new BackupFolder(new DiskShelf(this.disk, BACKUPS))
+    return new BackupFolder(new DiskTarget(this.disk, BACKUPS))
   }
 
   /** A broker with the topic `t`. */
@@ -96,8 +96,8 @@ export class TestMachine {
     })
   }
 
-  backup(order: Partial<BackupOrder> = {}, disk: Disk = this.disk): Promise<BackupResult> {
-    const job = new Job({ clock: this.clock, breathe: () => this.meanwhile() })
+  backup(order: Partial<BackupOptions> = {}, disk: Disk = this.disk): Promise<BackupResult> {
+    const job = new Job({ clock: this.clock, yieldToEventLoop: () => this.meanwhile() })
     const usual = { config: configOf('/store'), configFile: undefined, dir: BACKUPS, keep: 7 }
     return makeBackup({ ...this.host, disk }, job, { ...usual, ...order })
   }
@@ -106,14 +106,14 @@ export class TestMachine {
     return checkBackups(folder, this.#quietJob)
   }
 
-  restore(rootDir: string, order: Partial<RestoreOrder> = {}): Promise<RestoreResult> {
+  restore(rootDir: string, order: Partial<RestoreOptions> = {}): Promise<RestoreResult> {
     const usual = { config: configOf(rootDir), configFile: undefined, dir: BACKUPS }
     const all = { ...usual, number: undefined, acceptsDamage: false, ...order }
     return this.clock.advanceUntilSettled(restoreBackup(this.host, this.#quietJob, all), 60_000)
   }
 
   /** Restores a backup, and returns the bodies of `t/0`. */
-  async restoredBodies(rootDir: string, order: Partial<RestoreOrder> = {}): Promise<string[]> {
+  async restoredBodies(rootDir: string, order: Partial<RestoreOptions> = {}): Promise<string[]> {
     await this.restore(rootDir, order)
     const restored = this.open(rootDir)
     const bodies = await restored.bodies('t')
@@ -122,7 +122,7 @@ export class TestMachine {
   }
 
   get #quietJob(): Job {
-    return new Job({ clock: this.clock, breathe: () => Promise.resolve() })
+    return new Job({ clock: this.clock, yieldToEventLoop: () => Promise.resolve() })
   }
 }
 

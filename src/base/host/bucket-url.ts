@@ -2,17 +2,17 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { MqError, messageOf } from '../errors.ts'
 
-export type BucketPlace =
+export type BucketLocation =
   | { readonly scheme: 'file'; readonly path: string }
-  /** The prefix has no slash at its ends. */
+  /** A location in S3. The prefix has no slash at its ends. */
   | { readonly scheme: 's3'; readonly bucket: string; readonly prefix: string }
 
 /**
- * Reads `s3://bucket/prefix` or `file:///folder`. As in AWS's tools, a prefix is not percent-decoded.
- * @param name of the setting
- * @throws MqError badSetting, without the text, which may have a password
+ * Parses `s3://bucket/prefix` or `file:///folder`. As in AWS's tools, a prefix is not percent-decoded.
+ * @param name the setting's name, for errors
+ * @throws MqError badSetting, which omits the URL because it may contain a password
  */
-export function bucketPlaceOf(text: string, name: string): BucketPlace {
+export function parseBucketUrl(text: string, name: string): BucketLocation {
   const refuse = (rule: string): MqError => new MqError('badSetting', `${name} ${rule}`)
   const [, scheme, host = '', path = ''] = /^(s3|file):\/\/([^/]*)(\P{Cc}*)$/iu.exec(text.trim()) ?? []
   if (!scheme) {
@@ -44,7 +44,7 @@ function folderOf(path: string, name: string): string {
 
 const NO_PASSWORD = 'must not contain a user or password. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'
 
-/** @throws MqError badSetting, without the text */
+/** Parses an S3 endpoint. @throws MqError badSetting, which omits the URL because it may contain a password */
 export function endpointUrlOf(text: string, name: string): URL {
   if (text.includes('@')) throw new MqError('badSetting', `${name} ${NO_PASSWORD}`)
   if (!/^https?:\/\/[^?#%]+$/i.test(text.trim()) || !URL.canParse(text))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RealClock } from './real/real-clock.ts'
-import { ForwardClock } from './simulated/forward-clock.ts'
+import { AdvanceableClock } from './simulated/forward-clock.ts'
 import { VirtualClock } from './simulated/virtual-clock.ts'
 
 describe('RealClock', () => {
@@ -72,7 +72,7 @@ describe('ForwardClock', () => {
   const nothing = async (): Promise<void> => undefined
 
   it('advances in real time and does not fire early', async () => {
-    const clock = new ForwardClock()
+    const clock = new AdvanceableClock()
     const startMs = clock.monoMs()
     const fired: string[] = []
     clock.after(1, () => fired.push('first'))
@@ -89,7 +89,7 @@ describe('ForwardClock', () => {
   })
 
   it('advances from timer to timer and fires each at its time', async () => {
-    const clock = new ForwardClock()
+    const clock = new AdvanceableClock()
     const [startMs, wallMs] = [clock.monoMs(), clock.nowMs()]
     const fired: number[] = []
     const again = (): void => {
@@ -109,7 +109,7 @@ describe('ForwardClock', () => {
   })
 
   it('fires timers by time, then in order of registration', async () => {
-    const clock = new ForwardClock()
+    const clock = new AdvanceableClock()
     const fired: string[] = []
     for (const name of ['b', 'c']) clock.after(1000, () => fired.push(name))
     clock.after(500, () => fired.push('a'))
@@ -118,7 +118,7 @@ describe('ForwardClock', () => {
   })
 
   it('keeps the other timers if a callback throws', async () => {
-    const clock = new ForwardClock()
+    const clock = new AdvanceableClock()
     let isFired = false
     clock.after(1000, () => {
       throw new Error('a fault')

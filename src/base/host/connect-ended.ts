@@ -1,6 +1,6 @@
 import { MqError } from '../errors.ts'
 
-/** The error of an attempt to connect that its caller has ended. */
-export function connectEnded(place: string): MqError {
+/** Creates the error for a connection attempt that its caller has aborted. */
+export function connectAbortedError(place: string): MqError {
   return new MqError('connectionLost', `stopped connecting to ${place}`)
 }

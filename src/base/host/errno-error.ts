@@ -1,4 +1,4 @@
-const TEXTS: Readonly<Record<string, string>> = {
+const ERRNO_MESSAGES: Readonly<Record<string, string>> = {
   EBADF: 'bad file descriptor',
   ECONNRESET: 'connection reset by peer',
   EEXIST: 'file already exists',
@@ -16,6 +16,6 @@ const TEXTS: Readonly<Record<string, string>> = {
  * sure to fail. `errnoOf` reads its code.
  */
 export function errnoError(code: string, syscall: string, subject: string): Error {
-  const error = new Error(`${code}: ${TEXTS[code] ?? 'simulated failure'}, ${syscall} '${subject}'`)
+  const error = new Error(`${code}: ${ERRNO_MESSAGES[code] ?? 'simulated failure'}, ${syscall} '${subject}'`)
   return Object.assign(error, { code, syscall })
 }

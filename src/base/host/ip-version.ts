@@ -1,2 +1,2 @@
-// For layers that may not import `node:net`. This function opens no socket.
+// Re-exported for layers that may not import `node:net`. `isIP` opens no socket.
 export { isIP } from 'node:net'

@@ -1,4 +1,4 @@
-/** Returns the names of a directory as `Disk.listSync` promises them. */
+/** Sorts directory entries and removes `lost+found`, as `Disk.listSync` requires. */
 export function listedNames(names: readonly string[]): string[] {
   return names.filter((name) => name !== 'lost+found').sort()
 }

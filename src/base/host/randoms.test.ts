@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RealRandom } from './real/real-random.ts'
-import { below, fraction } from './simulated/random-range.ts'
+import { randomBelow, randomFraction } from './simulated/random-range.ts'
 import { SeededRandom } from './simulated/seeded-random.ts'
 
 for (const random of [new RealRandom(), new SeededRandom(1)]) {
@@ -20,9 +20,9 @@ for (const random of [new RealRandom(), new SeededRandom(1)]) {
     it('returns bytes, and numbers within a range', () => {
       assert.equal(random.bytes(100).length, 100)
       assert.equal(random.bytes(0).length, 0)
-      const seen = new Set(Array.from({ length: 500 }, () => below(random, 6)))
+      const seen = new Set(Array.from({ length: 500 }, () => randomBelow(random, 6)))
       assert.deepEqual([...seen].sort(), [0, 1, 2, 3, 4, 5])
-      const part = fraction(random)
+      const part = randomFraction(random)
       assert.ok(part >= 0 && part < 1)
     })
 

@@ -29,17 +29,17 @@ export class TimerQueue {
 
   add(atMs: number, callback: () => void): Timer {
     const waiting: Waiting = { atMs, sequence: this.#sequence++, callback }
-    this.#timers.splice(this.#placeOf(waiting), 0, waiting)
+    this.#timers.splice(this.#indexOf(waiting), 0, waiting)
     return {
       cancel: () => {
-        const place = this.#placeOf(waiting)
+        const place = this.#indexOf(waiting)
         if (this.#timers[place] === waiting) this.#timers.splice(place, 1)
       },
     }
   }
 
   /** Removes and returns the next timer if it is due at `nowMs` and was added before `sequence`. */
-  take(nowMs: number, sequence: number): (() => void) | undefined {
+  takeDueCallback(nowMs: number, sequence: number): (() => void) | undefined {
     const next = this.#timers.at(-1)
     if (!next || next.atMs > nowMs || next.sequence >= sequence) return undefined
     this.#timers.pop()
@@ -51,7 +51,7 @@ export class TimerQueue {
   }
 
   /** Index in the list at which the timer is, or would be inserted. */
-  #placeOf(waiting: Waiting): number {
+  #indexOf(waiting: Waiting): number {
     let low = 0
     let high = this.#timers.length
     while (low < high) {

@@ -1,4 +1,4 @@
-/** A time in ISO 8601, for layers that may not use `Date`. This function reads no clock. */
+/** Formats a time as ISO 8601, for layers that may not use `Date`. It reads no clock. */
 export function utcText(epochMs: number): string {
   return new Date(epochMs).toISOString()
 }

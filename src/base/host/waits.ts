@@ -1,21 +1,21 @@
-// Work that waits for a device is written once, and then runs with blocking calls or with promises.
+// Lets disk code be written once as a generator, and then run either with blocking calls or with promises.
 
-interface Wait {
+interface IoCall {
   readonly blocking: () => unknown
   readonly promised: () => unknown
 }
 
-export type Waits<Result> = Generator<Wait, Result, unknown>
+export type IoSteps<Result> = Generator<IoCall, Result, unknown>
 
-/** The result of the call that fits the way in which the work runs. Its error is thrown. */
-export function* either<Result>(
+/** Makes the blocking or the asynchronous call, depending on how the generator is run. Throws its error. */
+export function* syncOrAsync<Result>(
   blocking: () => Result,
   promised: () => Result | Promise<Result>,
-): Waits<Result> {
+): IoSteps<Result> {
   return (yield { blocking, promised }) as Result
 }
 
-export function runBlocking<Result>(waits: Waits<Result>): Result {
+export function runBlocking<Result>(waits: IoSteps<Result>): Result {
   let step = waits.next()
   while (!step.done) {
     let result: unknown
@@ -30,7 +30,7 @@ export function runBlocking<Result>(waits: Waits<Result>): Result {
   return step.value
 }
 
-export async function runPromised<Result>(waits: Waits<Result>): Promise<Result> {
+export async function runAsync<Result>(waits: IoSteps<Result>): Promise<Result> {
   let step = waits.next()
   while (!step.done) {
     let result: unknown

@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { below } from './simulated/random-range.ts'
+import { randomBelow } from './simulated/random-range.ts'
 import { SeededRandom } from './simulated/seeded-random.ts'
-import { dataEndPastCache, dataEndThroughCache, lengthOfData } from './zero-tail.ts'
+import { dataEndByDirectRead, dataEndThroughCache, lengthOfData } from './zero-tail.ts'
 
 describe('end of the data in a file', () => {
   it('is the same with direct reads and through the page cache', (t) => {
@@ -13,8 +13,8 @@ describe('end of the data in a file', () => {
     t.after(() => fs.rmSync(dir, { recursive: true }))
     const random = new SeededRandom(7)
     for (let round = 0; round < 30; round++) {
-      const size = 1 + below(random, 2 ** 20)
-      const [position, last] = [below(random, size), below(random, size)]
+      const size = 1 + randomBelow(random, 2 ** 20)
+      const [position, last] = [randomBelow(random, size), randomBelow(random, size)]
       const path = join(dir, `f${round}`)
       const handle = fs.openSync(path, 'w')
       fs.writeSync(handle, Buffer.from([1]), 0, 1, last)
@@ -25,13 +25,13 @@ describe('end of the data in a file', () => {
       const expected = Math.max(position, last + 1)
       assert.equal(dataEndThroughCache(path, position), expected)
       // not every file system supports direct reads
-      assert.equal(dataEndPastCache(path, position) ?? expected, expected)
+      assert.equal(dataEndByDirectRead(path, position) ?? expected, expected)
     }
   })
 
   it('fails for a missing file', () => {
     assert.throws(() => dataEndThroughCache(join(tmpdir(), 'ternmq-none/f'), 0), { code: 'ENOENT' })
-    assert.equal(dataEndPastCache(join(tmpdir(), 'ternmq-none/f'), 0), undefined)
+    assert.equal(dataEndByDirectRead(join(tmpdir(), 'ternmq-none/f'), 0), undefined)
   })
 
   it('ignores zeros between data', () => {

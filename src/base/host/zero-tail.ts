@@ -30,23 +30,23 @@ export function lengthOfData(bytes: Buffer): number {
  * after a failed datasync may be before that in the page cache.
  */
 export function dataEndOf(path: string, position: number): number {
-  return dataEndPastCache(path, position) ?? dataEndThroughCache(path, position)
+  return dataEndByDirectRead(path, position) ?? dataEndThroughCache(path, position)
 }
 
 /**
  * Like `dataEndOf`, with direct reads only.
  * @returns undefined if the file system does not support them
  */
-export function dataEndPastCache(path: string, position: number): number | undefined {
+export function dataEndByDirectRead(path: string, position: number): number | undefined {
   const { O_RDONLY, O_DIRECT } = fs.constants
   // O_DIRECT is not available on every system
   if (O_DIRECT === undefined) return undefined
   let handle: number | undefined
   try {
     handle = fs.openSync(path, O_RDONLY | O_DIRECT)
-    return lastDataEnd(handle, position, touched(alignedBuffer(), PART_BYTES))
+    return lastDataEnd(handle, position, prefaulted(alignedBuffer(), PART_BYTES))
   } catch {
-    // mostly EINVAL; errors of the file itself are reported by the reads through the page cache
+    // Direct reads are unsupported (mostly EINVAL). Reads through the page cache report errors of the file itself.
     return undefined
   } finally {
     if (handle !== undefined) fs.closeSync(handle)
@@ -85,8 +85,8 @@ export function alignedBuffer(): Buffer {
   return Buffer.from(new WebAssembly.Memory({ initial: pages, maximum: pages }).buffer)
 }
 
-/** The first bytes of a buffer for a direct read. btrfs uses the page cache after all if they are not in memory yet. */
-export function touched(buffer: Buffer, bytes: number): Buffer {
+/** Zeroes and returns the start of a direct read's buffer. btrfs uses the page cache if it is not paged in. */
+export function prefaulted(buffer: Buffer, bytes: number): Buffer {
   return buffer.subarray(0, bytes).fill(0)
 }
 

@@ -12,7 +12,7 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host)
 }
 
-/** Whether a listener with this host listens on all addresses. Nobody can connect to it. */
+/** Whether a listener with this host listens on all addresses. Such a host is not a valid address to connect to. */
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }

@@ -8,7 +8,7 @@ const UNIT_MS: ReadonlyMap<string, number> = new Map([
   ['d', 86_400_000],
 ])
 
-/** Without kB and MB: people mean 1000 or 1024 by them. */
+/** Bytes per unit. kB and MB are missing on purpose: people use them for both 1000 and 1024. */
 const UNIT_BYTES: ReadonlyMap<string, number> = new Map([
   ['B', 1],
   ['KiB', 1024],
@@ -24,7 +24,7 @@ export function durationMsOf(text: string): number | undefined {
 
 /** Bytes of `512B`, `64KiB`, `4MiB` or `1.5GiB`; undefined for any other text. */
 export function sizeBytesOf(text: string): number | undefined {
-  // Kubernetes writes 256Mi
+  // Also accept Kubernetes' spelling without the B, such as 256Mi.
   return scaled(text.replace(/i$/, 'iB'), UNIT_BYTES)
 }
 
@@ -37,7 +37,7 @@ export function sizeText(bytes: number): string {
 function scaled(text: string, units: ReadonlyMap<string, number>): number | undefined {
   const [, whole, fraction = '', unit = ''] = /^(\d+)(?:\.(\d+))? ?([A-Za-z]+)$/.exec(text) ?? []
   const factor = units.get(unit)
-  // 1.1 * 3600000 is not an integer
+  // Scale the digits as an integer, because 1.1 * 3600000 is not exact in floating point.
   return factor === undefined ? undefined : (Number(whole + fraction) * factor) / 10 ** fraction.length
 }
 
@@ -57,7 +57,7 @@ export function amountOf(text: string, bounds: AmountBounds): number | undefined
   return integerOf(amount === undefined || per === undefined ? text : String(amount / per), bounds)
 }
 
-/** What `amountOf` accepts, for the error about a text. */
+/** Describes the values that `amountOf` accepts, for the error about an invalid text. */
 export function amountForm(text: string, { max, min, unit = '' }: AmountBounds): string {
   const plain = `an integer from ${min} to ${max}${unit ? ` (${unit})` : ''}`
   const units = unit === 'bytes' ? UNIT_BYTES : UNIT_MS

@@ -1,9 +1,9 @@
 import { type Line, LineError } from './lines.ts'
-import { WRITTEN_BYTES_MAX } from './text.ts'
+import { USER_FILE_BYTES_MAX } from './text.ts'
 
 const SEPARATORS = [',', ';', '\t', '|']
 
-/** No line has it, so a table with one column needs no quotes. */
+/** Separator for a table with one column. No line contains it, so cells need no quotes. */
 const NO_SEPARATOR = '\n'
 
 /** Maximum number of lines above the header, such as a title. */
@@ -11,7 +11,7 @@ const TITLE_LINES_MAX = 10
 
 /** A row below the header. */
 export interface CsvRow {
-  /** Its first line. */
+  /** Number of the line on which the row begins. */
   readonly line: number
   readonly cells: readonly string[]
 }
@@ -33,7 +33,7 @@ export class CsvReader {
   #separators: readonly string[] = SEPARATORS
   #separator = NO_SEPARATOR
   #header: CsvRow | undefined
-  /** Whether the header has spaces around its names. Those around other cells mean nothing then. */
+  /** Whether the header has spaces around its names. If so, spaces around all cells are ignored. */
   #isPadded = false
   #open: OpenRow | undefined
   #titleLine: number | undefined
@@ -66,7 +66,7 @@ export class CsvReader {
     }
     const row = this.#split(line)
     if (!row || row.cells.every((cell) => cell.trim() === '')) return undefined
-    // files that were joined repeat the header
+    // Skip a repeated header, which concatenated files contain.
     const isRepeated = names.length > 1 && names.every((name, at) => name === (row.cells[at] ?? '').trim())
     return isRepeated ? undefined : row
   }
@@ -126,7 +126,7 @@ export class CsvReader {
     let close = text.indexOf('"', from)
     while (close >= 0 && text[close + 1] === '"') close = text.indexOf('"', close + 2)
     row.quoted += close < 0 ? `${text.slice(from)}\n` : text.slice(from, close)
-    if (row.quoted.length > WRITTEN_BYTES_MAX) throw new LineError(row.line, 'a quote is not closed')
+    if (row.quoted.length > USER_FILE_BYTES_MAX) throw new LineError(row.line, 'a quote is not closed')
     this.#open = close < 0 ? row : undefined
     if (close < 0) return text.length
     row.cells.push(row.quoted.replaceAll('""', '"'))

@@ -1,6 +1,6 @@
 const NAMED_MAX = 10
 
-/** The first items, then `and 12 more`: for people, who cannot read thousands of them. */
+/** Lists the first items and then `and 12 more`, to keep a message readable. */
 export function firstFew(
   items: readonly string[],
   textOf = (item: string): string => item,

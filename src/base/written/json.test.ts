@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { writtenJson } from './json.ts'
-import { Places } from './text.ts'
+import { parseUserJson } from './json.ts'
+import { LineIndex } from './text.ts'
 
 function read(text: string): unknown {
-  return writtenJson(text, (problem, at) => new Error(`${new Places(text).of(at)} ${problem}`))
+  return parseUserJson(text, (problem, at) => new Error(`${new LineIndex(text).of(at)} ${problem}`))
 }
 
 describe('writtenJson', () => {

@@ -1,31 +1,31 @@
 import { TextDecoder } from 'node:util'
 import { MqError } from '../errors.ts'
 import {
+  BYTE_ORDER_MARKS,
   encodingOf,
-  MARKS,
-  MISREAD,
   NOT_TEXT,
+  REPLACEMENT_CHAR,
   SAVE_AS_UTF8,
-  WRITTEN_BYTES_MAX,
+  USER_FILE_BYTES_MAX,
   withPlainLineEnds,
 } from './text.ts'
 
 /** Ctrl+Z, with which some programs on Windows end a file. */
 const END_OF_FILE = '\u001a'
 
-/** How .xlsx and .ods begin, and .xls if it is read as UTF-8. */
-const SPREADSHEETS = ['PK\u0003\u0004', `${MISREAD}${MISREAD}\u0011\u0871\u001a`]
+/** First bytes of .xlsx and .ods files, and of .xls if it is read as UTF-8. */
+const SPREADSHEETS = ['PK\u0003\u0004', `${REPLACEMENT_CHAR}${REPLACEMENT_CHAR}\u0011\u0871\u001a`]
 
 /** A line of a file, without its end. */
 export interface Line {
-  /** From 1. */
+  /** Line number, from 1. */
   readonly number: number
   readonly text: string
-  /** Why the text is not what the file means. */
+  /** Why the line could not be decoded, such as a wrong encoding. Undefined if it is valid. */
   readonly problem: string | undefined
 }
 
-/** A mistake in a line. The message does not name the place. */
+/** An error in one line of a file. The message omits the file and line, which the caller adds. */
 export class LineError extends MqError {
   readonly line: number
 
@@ -36,11 +36,11 @@ export class LineError extends MqError {
 }
 
 /**
- * Reads a file of any size by the rules of `writtenText`.
+ * Reads a file of any size line by line, by the rules of `decodeUserText`.
  * @returns the lines that each part completes
  * @throws LineError for a line that is too long
  */
-export async function* writtenLines(parts: AsyncIterable<Buffer>): AsyncGenerator<Line[]> {
+export async function* readUserLines(parts: AsyncIterable<Buffer>): AsyncGenerator<Line[]> {
   let first: Buffer = Buffer.alloc(0)
   let splitter: LineSplitter | undefined
   for await (const part of parts) {
@@ -48,7 +48,7 @@ export async function* writtenLines(parts: AsyncIterable<Buffer>): AsyncGenerato
       yield splitter.add(part)
       continue
     }
-    // two bytes show the encoding
+    // Collect at least two bytes, which are needed to detect the encoding.
     first = Buffer.concat([first, part])
     if (first.length < 2) continue
     splitter = new LineSplitter(encodingOf(first))
@@ -59,7 +59,7 @@ export async function* writtenLines(parts: AsyncIterable<Buffer>): AsyncGenerato
 
 class LineSplitter {
   readonly #decoder: TextDecoder
-  /** Tells invalid bytes from a `MISREAD` that the file itself has. Undefined after it has found some. */
+  /** Strict decoder, to distinguish invalid bytes from a real U+FFFD in the file. Undefined after invalid bytes. */
   #strict: TextDecoder | undefined
   #rest = ''
   #count = 0
@@ -71,8 +71,8 @@ class LineSplitter {
   }
 
   add(part: Buffer, isLast = false): Line[] {
-    if (this.#rest.length > WRITTEN_BYTES_MAX)
-      throw new LineError(this.#count + 1, `the line is longer than ${WRITTEN_BYTES_MAX / 1024 / 1024} MiB`)
+    if (this.#rest.length > USER_FILE_BYTES_MAX)
+      throw new LineError(this.#count + 1, `the line is longer than ${USER_FILE_BYTES_MAX / 1024 / 1024} MiB`)
     const text = this.#decode(part, !isLast)
     const [first = '', ...others] = withPlainLineEnds(
       this.#isAfterReturn ? text.replace(/^\n/, '') : text,
@@ -83,7 +83,7 @@ class LineSplitter {
     if (!isLast || texts.at(-1) === '') this.#rest = texts.pop() ?? ''
     return texts.map((each) => ({
       number: ++this.#count,
-      text: each.replace(MARKS, ''),
+      text: each.replace(BYTE_ORDER_MARKS, ''),
       problem: this.#problemOf(each),
     }))
   }
@@ -101,6 +101,6 @@ class LineSplitter {
     if (this.#count === 1 && SPREADSHEETS.some((start) => text.startsWith(start)))
       return 'this is not text, but a spreadsheet or an archive. Save it as CSV'
     if (text.includes('\0')) return NOT_TEXT
-    return !this.#strict && text.includes(MISREAD) ? SAVE_AS_UTF8 : undefined
+    return !this.#strict && text.includes(REPLACEMENT_CHAR) ? SAVE_AS_UTF8 : undefined
   }
 }

@@ -1,8 +1,8 @@
 import { lowestOf } from '../lists.ts'
 
 /**
- * Returns the known name that an unknown one probably means. It may differ in capitals, separators and the
- * order of two words, or by one typing error; by two if it is long.
+ * Suggests the known name for a misspelt one. It may differ in capitals, separators and the order of two words, or by
+ * one typing error; by two if it is long.
  */
 export function nearestName<Name extends string>(unknown: string, known: readonly Name[]): Name | undefined {
   const given = plainName(unknown)
@@ -13,7 +13,7 @@ export function nearestName<Name extends string>(unknown: string, known: readonl
   for (const name of known) {
     const plain = plainName(name)
     if (Math.abs(plain.length - given.length) >= bestCount) continue
-    const count = plain === swapped ? 0 : errorCount(plain, given, bestCount)
+    const count = plain === swapped ? 0 : editDistance(plain, given, bestCount)
     if (count < bestCount) [best, bestCount] = [name, count]
   }
   return best
@@ -25,7 +25,7 @@ export function plainName(name: string): string {
 }
 
 /** Number of missing, extra, wrong and swapped letters. Stops counting at the limit. */
-function errorCount(one: string, other: string, limit: number): number {
+function editDistance(one: string, other: string, limit: number): number {
   const rows = [Array.from({ length: other.length + 1 }, (_, column) => column)]
   const at = (row: number, column: number): number => rows[row]?.[column] ?? Number.POSITIVE_INFINITY
   for (let row = 1; row <= one.length; row++) {

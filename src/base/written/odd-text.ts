@@ -1,18 +1,18 @@
-import { MISREAD, SAVE_AS_UTF8 } from './text.ts'
+import { REPLACEMENT_CHAR, SAVE_AS_UTF8 } from './text.ts'
 
-/** Logged when an existing folder has such a name. */
+/** Logged when a path setting looks like a mistake, but a folder of that name exists. */
 export const ODD_PATH_USED = 'using an existing path with an unusual name: rename it and correct the setting'
 
 /** Typographic quotes at the beginning and the end of a text. */
 const ODD_QUOTES = /^[“”„‟‘’‚«»`´]|[“”„‟‘’‚«»`´]$/g
 
-/** Removes the quotes around a value. Settings files and files with variables keep them. */
+/** Removes the quotes around a value, which the parsers of settings and environment files leave in place. */
 export function unquoted(text: string): string {
   const [, quote = '', inner = ''] = /^(["'])(.*)\1$/s.exec(text) ?? []
   return quote === '' || inner.includes(quote) ? text : inner.trim()
 }
 
-/** The path in a value, without a comment, a ; and typographic quotes. */
+/** Returns the path in a setting's value, without a trailing comment or `;`, and without typographic quotes. */
 export function plainPath(text: string): string {
   const path = text.replace(/\s+(#|\/\/|;|--|\/\*).*$/s, '').replace(/;$/, '')
   return path.replace(ODD_QUOTES, '')
@@ -25,14 +25,14 @@ const VARIABLE = 'variables are not replaced. Write the value'
 const PLACEHOLDER = 'placeholders are not replaced. Write the value'
 
 const rules: readonly Rule[] = [
-  [new RegExp(MISREAD), SAVE_AS_UTF8],
+  [new RegExp(REPLACEMENT_CHAR), SAVE_AS_UTF8],
   [/(^|\s)#/, COMMENT],
   [/\$[{(A-Za-z_]/, VARIABLE],
   [/^(null|undefined)$/i, 'this looks like a missing value. Remove the setting'],
   [/\{\{|\}\}|^<.*>$/, PLACEHOLDER],
 ]
 
-/** Paths have more rules, as every text is a valid path. */
+/** Extra patterns of likely mistakes in paths. They are needed because any text is a valid path. */
 const pathRules: readonly Rule[] = [
   [/%[A-Za-z]\w*%/, VARIABLE],
   [/<[\w -]+>|@[\w.-]+@|^\[.*\]$/, PLACEHOLDER],
@@ -49,19 +49,19 @@ const pathRules: readonly Rule[] = [
 const driveRule: Rule = [/^[A-Za-z]:([\\/]|$)/, 'drives exist on Windows only']
 
 /**
- * Returns what is wrong with a value that other programs would change, for example by replacing
- * variables, and TernMQ does not. Undefined if nothing is.
+ * Returns why a setting's value looks like a mistake, such as a variable or comment that TernMQ would take literally.
+ * Undefined if it does not.
  * @param isPath whether it is the name of a file or folder
  */
-export function oddityOf(text: string, isPath: boolean, isWindows: boolean): string | undefined {
+export function likelyMistakeOf(text: string, isPath: boolean, isWindows: boolean): string | undefined {
   const more = isPath ? [...pathRules, ...(isWindows ? [] : [driveRule])] : []
   const [, reason] = [...rules, ...more].find(([pattern]) => pattern.test(text)) ?? []
   return reason
 }
 
 /**
- * The path in a value of a properties file on Windows, where `D:\broker\store` means what is
- * written. Only the colon may be escaped, as Java does.
+ * Reads a Windows path from a properties file literally, as in `D:\broker\store`. Only the colon may be escaped, as
+ * Java does.
  */
 export function windowsPath(source: string): string {
   return source.replace(/^([A-Za-z])\\:/, '$1:')

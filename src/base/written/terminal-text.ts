@@ -5,56 +5,58 @@ const HIDDEN = String.raw`[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Co
 const JOINING_SCRIPTS = 'Arab Syrc Nkoo Mong Deva Beng Guru Gujr Orya Taml Telu Knda Mlym Sinh Mymr Khmr Tibt'
 
 /** Hidden characters that are part of a visible character. DI is Default_Ignorable_Code_Point. */
-const NEEDED = [
-  // emoji of several parts
+const NEEDED_INVISIBLES = [
+  // Joiners within composed emoji.
   String.raw`(?<=\p{Extended_Pictographic}[\ufe0f\p{Emoji_Modifier}]?)\u200d(?=\p{Extended_Pictographic})`,
-  // flags of regions
+  // Tag characters of regional flags.
   String.raw`(?<=\u{1f3f4})[\u{e0030}-\u{e0039}\u{e0061}-\u{e007a}]{3,7}\u{e007f}`,
-  // variants of emoji, ideographs and Mongolian letters
+  // Variation selectors of emoji, ideographs and Mongolian letters.
   String.raw`(?<=[\p{Extended_Pictographic}\p{Ideographic}\p{sc=Mong}])(?<!\p{DI})\p{Variation_Selector}`,
   String.raw`\ufe0f(?=\u20e3)`,
   String.raw`(?<=\p{sc=Mong})(?<!\p{DI})\u180e`,
   String.raw`(?<=(?!\p{DI})[${JOINING_SCRIPTS.replace(/(\w+) ?/g, '\\p{sc=$1}')}](?:(?!\p{DI})\p{M}){0,3})[\u200c\u200d]`,
-  // signs of numbers and verses, which are visible
+  // Number and verse signs, which are format characters but visible.
   String.raw`[\u0600-\u0605\u06dd\u070f\u0890\u0891\u08e2\u{110bd}\u{110cd}]`,
 ]
 
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
 
-/** The escapes of U+0000 to U+009F. Binary data has millions of them. */
+/** Precomputed escapes of U+0000 to U+009F, because binary data can need millions of them. */
 const CONTROL_ESCAPES: readonly string[] = Array.from({ length: 0xa0 }, (_, code) =>
   escapeOf(String.fromCharCode(code)),
 )
 
-/** Pieces of a result are joined at this number, as each one takes more memory than its text. */
+/** Output pieces are joined once there are this many, because each takes more memory than its text. */
 const PIECES_MAX = 4096
 
-/** Created at its first use, as most commands print ASCII only. */
-let unusual: RegExp | undefined
+/** Pattern for the characters that may need escaping. Compiled on first use, as most commands print only ASCII. */
+let unusualPattern: RegExp | undefined
 
 /**
- * Returns a text as one line that a terminal only shows. All text of clients, servers and files passes
- * this function. Hidden characters become the escapes of JSON, so a line of JSON keeps its meaning. A
- * second call changes nothing.
+ * Escapes a text into one line that cannot control a terminal. All text from clients, servers and files goes through
+ * here. Hidden characters become JSON escapes, so a JSON line keeps its meaning. It is idempotent.
  */
 export function terminalText(text: string): string {
   if (!/[^ -~]/.test(text)) return text
-  unusual ??= new RegExp(`(?=${HIDDEN})(?:(\\p{Cc}{1,${PIECES_MAX}})|(${NEEDED.join('|')})|[^])`, 'gu')
+  unusualPattern ??= new RegExp(
+    `(?=${HIDDEN})(?:(\\p{Cc}{1,${PIECES_MAX}})|(${NEEDED_INVISIBLES.join('|')})|[^])`,
+    'gu',
+  )
   const pieces: string[] = []
   let [shown, end] = ['', 0]
-  unusual.lastIndex = 0
-  for (let match = unusual.exec(text); match !== null; match = unusual.exec(text)) {
+  unusualPattern.lastIndex = 0
+  for (let match = unusualPattern.exec(text); match !== null; match = unusualPattern.exec(text)) {
     const [found, controls, needed] = match
     pieces.push(text.slice(end, match.index))
     if (controls === undefined) pieces.push(needed ?? escapeOf(found))
     else for (let i = 0; i < controls.length; i++) pieces.push(CONTROL_ESCAPES[controls.charCodeAt(i)] ?? '')
-    end = unusual.lastIndex
+    end = unusualPattern.lastIndex
     if (pieces.length >= PIECES_MAX) shown += pieces.splice(0).join('')
   }
   return shown + pieces.join('') + text.slice(end)
 }
 
-/** Like `terminalText`, for a text whose line breaks are all of this program. */
+/** Like `terminalText`, but keeps line breaks. Only for a text whose line breaks all come from this program. */
 export function terminalLines(text: string): string {
   return /[^\n -~]/.test(text) ? text.split('\n').map(terminalText).join('\n') : text
 }

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { savedForms } from './test-kit/test-forms.ts'
-import { WRITTEN_BYTES_MAX, writtenText } from './text.ts'
+import { decodeUserText, USER_FILE_BYTES_MAX } from './text.ts'
 
-const read = (content: Buffer): string => writtenText({ path: 'a.conf', content, kind: 'badSetting' })
+const read = (content: Buffer): string => decodeUserText({ path: 'a.conf', content, kind: 'badSetting' })
 
 describe('writtenText', () => {
   it('reads text in the encodings and with the line ends that editors use', () => {
@@ -18,6 +18,6 @@ describe('writtenText', () => {
     const mixed = Buffer.concat([Buffer.from('a=1\n'), Buffer.from('b=2', 'utf16le')])
     assert.throws(() => read(mixed), { message: /^a\.conf:2:2: .* Save the whole file as UTF-8/ })
     assert.throws(() => read(Buffer.from('fffe000061000000', 'hex')), { message: /^a\.conf:1:1: / })
-    assert.throws(() => read(Buffer.alloc(WRITTEN_BYTES_MAX + 1, 'a')), { message: /larger than 32 MiB/ })
+    assert.throws(() => read(Buffer.alloc(USER_FILE_BYTES_MAX + 1, 'a')), { message: /larger than 32 MiB/ })
   })
 })

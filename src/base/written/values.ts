@@ -4,7 +4,7 @@ export function booleanOf(text: string): boolean | undefined {
   return word === 'true' || word === 'false' ? word === 'true' : undefined
 }
 
-/** Inclusive. */
+/** A range of numbers that includes both ends. */
 export interface Bounds {
   readonly min: number
   readonly max: number
@@ -16,7 +16,7 @@ export function integerOf(text: string, { max, min }: Bounds): number | undefine
   return min <= value && value <= max ? value : undefined
 }
 
-/** The word that a text is in any letter case; undefined if there is none. */
+/** Returns the entry of `words` that equals the text, ignoring case; undefined if there is none. */
 export function wordOf<Word extends string>(text: string, words: readonly Word[]): Word | undefined {
   return words.find((word) => word.toLowerCase() === text.toLowerCase())
 }

@@ -5,21 +5,21 @@ import { retentionRuleOf } from '../retention/retention-rule.ts'
 type Settings = ReadonlyMap<string, string>
 
 /**
- * History in the bucket is never compacted. No check sees an upload under way, or a group that is down.
- * For those, the compactor keeps the tombstones. See also `Definitions.checkOtherHistory`.
- * @throws MqError invalidParameter if a change turns compaction on for a topic with such history at this group
+ * Refuses to compact a topic with messages in the bucket, which is never compacted. The check misses running uploads
+ * and broker groups that are down; the compactor keeps tombstones for those. See `Definitions.checkOtherHistory`.
+ * @throws MqError invalidParameter if a change enables compaction and this broker group has such messages
  */
 export function checkCompactable(broker: Broker, topic: string, before: Settings, next: Settings): void {
-  const obstacle = turnsCompacted(before, next) && historyObstacleOf(broker, topic)
+  const obstacle = enablesCompaction(before, next) && compactionObstacleOf(broker, topic)
   if (obstacle) throw new MqError('invalidParameter', obstacle)
 }
 
-export function turnsCompacted(before: Settings, next: Settings): boolean {
+export function enablesCompaction(before: Settings, next: Settings): boolean {
   return !retentionRuleOf(before, []).isCompacted && retentionRuleOf(next, []).isCompacted
 }
 
-/** Undefined unless this group has messages of the topic in a bucket. */
-export function historyObstacleOf({ store, views }: Broker, topic: string): string | undefined {
+/** Returns why a topic cannot be compacted, if this broker group has messages of it in a bucket. Else undefined. */
+export function compactionObstacleOf({ store, views }: Broker, topic: string): string | undefined {
   for (const queueId of store.isTiered ? store.segments.queueIdsOf(topic) : []) {
     const queue = store.queues.queue(store.topic(topic), queueId)
     const end = store.sealed.tieredEnd(queue)

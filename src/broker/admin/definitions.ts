@@ -1,8 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import type { HeapBudget } from '../../base/heap-budget.ts'
-import { forEachInSteps, forPartsInSteps, runToEnd, type Steps } from '../../base/steps.ts'
+import { forChunksInSteps, forEachInSteps, runToEnd, type Steps } from '../../base/steps.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
-import type { Layout } from '../../protocol/model/layout.ts'
+import type { PartitionLayout } from '../../protocol/model/layout.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
@@ -33,21 +33,21 @@ interface Broker {
   readonly topics: TopicTable
 }
 
-/** Undefined if the change is done already. Only a change of the catalogue has a result. */
-export type Changing = Promise<ChangedGroups | undefined> | undefined
+/** A pending change; undefined if already done. Only a catalogue change resolves to the affected broker groups. */
+export type PendingChange = Promise<ChangedGroups | undefined> | undefined
 
 /**
- * Creates, changes and deletes topics and consumer groups for all protocols and tools. Those that a cluster shares go
- * through its catalogue, and all others into the tables. See `Catalogue.change` for errors and `untilMs`.
+ * Creates, changes and deletes topics and consumer groups for all protocols and tools. Cluster-wide ones go through the
+ * catalogue, all others into this broker's tables. See `Catalogue.change` for errors and `untilMs`.
  */
 export class Definitions {
-  /** Lists the topics whose clients depend on the numbers of their queues at this group, as those clients name them. */
+  /** Lists the topics whose clients depend on this broker group's queue numbering, by the names those clients use. */
   pinnedTopics: () => Promise<string[]> = async () => []
-  /** What users call those clients. */
+  /** The user-facing name for the clients that depend on fixed queue numbers. */
   pinningClients = 'clients'
-  /** The groups that are one cluster to them. */
+  /** The broker groups that clients with fixed queue numbers see as one cluster. */
   pinningGroups: () => readonly string[] = () => []
-  /** Asks the others of these groups before a topic becomes compacted. It rejects as `checkCompactable` throws. */
+  /** Runs `checkCompactable` at the other `pinningGroups` before a topic becomes compacted. Rejects if one refuses. */
   checkOtherHistory: (topic: string) => Promise<void> = async () => undefined
   readonly #broker: Broker
   #shared: SharedDefinitions | undefined
@@ -56,35 +56,35 @@ export class Definitions {
     this.#broker = broker
   }
 
-  /** Undefined outside a catalogue. */
+  /** The cluster-wide topics and consumer groups. Undefined if this broker has not joined a catalogue. */
   get shared(): SharedDefinitions | undefined {
     return this.#broker.catalogue.isJoined ? this.#shared : undefined
   }
 
-  shareWith(shared: SharedDefinitions): void {
+  setSharedDefinitions(shared: SharedDefinitions): void {
     this.#shared = shared
   }
 
-  /** Also finds a topic that only other groups have. */
+  /** Returns a topic and its settings, even if only other broker groups have the topic. */
   topic(name: string): TopicState {
     return this.shared?.view.stateOf(name) ?? this.#broker.topicRetention.stateOf(name)
   }
 
-  *puttingTopics(edits: readonly TopicEdit[], scope?: ChangeScope, untilMs?: number): Steps<Changing> {
+  *puttingTopics(edits: readonly TopicEdit[], scope?: ChangeScope, untilMs?: number): Steps<PendingChange> {
     const { held } = this.#broker.catalogue
     if (held) return held.then(() => runToEnd(this.puttingTopics(edits, scope, untilMs)))
     const { shared } = this
-    const [own, common] = yield* splitting(edits, shared?.view)
-    const admitted = admitting(this.#broker.memory)
+    const [own, common] = yield* splitLocalAndShared(edits, shared?.view)
+    const admitted = memoryCheckedEdits(this.#broker.memory)
     yield* forEachInSteps(own, (edit) => admitted(edit).next(this.#broker.topicRetention.stateOf(edit.name)))
-    yield* forPartsInSteps(own, (part) =>
+    yield* forChunksInSteps(own, (part) =>
       this.writeTopics(part.map(({ name, next }) => next(this.#broker.topicRetention.stateOf(name)))),
     )
     return common.length > 0 ? shared?.topics.put(common.map(admitted), scope, untilMs) : undefined
   }
 
-  /** See `Deletions.deleteTopicSafely`. */
-  deleteTopic(name: string, scope?: ChangeScope): Changing {
+  /** Deletes a topic through the catalogue if it is shared, else with `Deletions.deleteTopicSafely`. */
+  deleteTopic(name: string, scope?: ChangeScope): PendingChange {
     const { held } = this.#broker.catalogue
     if (held) return held.then(() => this.deleteTopic(name, scope))
     const { shared } = this
@@ -92,7 +92,7 @@ export class Definitions {
     return this.#broker.deletions.deleteTopicSafely(name)?.then(() => undefined)
   }
 
-  /** Deletes topics at all groups. They must fit into one change of the catalogue, and a refusal deletes none. */
+  /** Deletes topics at all broker groups. They must fit into one catalogue change. A refusal deletes none. */
   async deleteTopics(names: readonly string[], untilMs: number): Promise<void> {
     const { catalogue, deletions, topics } = this.#broker
     while (catalogue.held) await catalogue.held
@@ -102,7 +102,7 @@ export class Definitions {
     for (const name of own) deletions.checkTopic(name)
     const known = new Map(own.map((name) => [name, topics.get(name)]))
     if (own.length < names.length) await shared?.topics.delete(names.filter(isShared), 'cluster', untilMs)
-    // another request can delete a topic first, and a third one create it again
+    // Skip topics that other requests have deleted, and perhaps created again, in the meantime.
     function* unchanged(): Generator<string> {
       for (const [name, topic] of known) if (topics.get(name) === topic) yield name
     }
@@ -110,17 +110,17 @@ export class Definitions {
   }
 
   /**
-   * Changes only this broker's tables, and skips what they have already.
-   * @param id of a new topic. Default: a random one
+   * Writes topics into this broker's tables only, skipping unchanged values.
+   * @param id the id for a new topic. Default: a random one
    */
   writeTopics(list: readonly NextTopic[], id?: string): void {
     const { policies, topicRetention, topics } = this.#broker
     const changed = list.map(({ config }) => config).filter((config) => !this.hasTopic(config))
     const timed: string[] = []
-    // the policies first: a compacted topic must never exist without its own
+    // Write the policies first: a compacted topic must never exist without its policy.
     for (const { config, configs, named = [] } of list) {
       const before = policies.of(config.topicName).configs
-      if (named.length === 0 && isSameTable(configs, before)) continue
+      if (named.length === 0 && areMapsEqual(configs, before)) continue
       policies.set(config.topicName, configs, named)
       if (named.includes(RETENTION_MS) || configs.get(RETENTION_MS) !== before.get(RETENTION_MS))
         timed.push(config.topicName)
@@ -132,22 +132,22 @@ export class Definitions {
   /** Whether this broker has an ordinary topic with exactly these values. */
   hasTopic({ attributes, ...rest }: TopicConfig): boolean {
     const known = this.#broker.topics.get(rest.topicName)
-    if (!known || known.isSystem || !isSameTable(attributes, known.config.attributes)) return false
+    if (!known || known.isSystem || !areMapsEqual(attributes, known.config.attributes)) return false
     return Object.entries(rest).every(([name, value]) => known.config[name as keyof TopicConfig] === value)
   }
 
-  *puttingGroups(edits: readonly GroupEdit[]): Steps<Changing> {
+  *puttingGroups(edits: readonly GroupEdit[]): Steps<PendingChange> {
     const { held } = this.#broker.catalogue
     if (held) return held.then(() => runToEnd(this.puttingGroups(edits)))
     const [{ groups }, shared] = [this.#broker, this.shared?.groups]
-    const [own, common] = yield* splitting(edits, shared)
+    const [own, common] = yield* splitLocalAndShared(edits, shared)
     const newCount = edits.filter(({ name }) => !groups.get(name)).length
     if (newCount > 0) this.#broker.memory.admit('groups', newCount * GROUP_BYTES)
     yield* forEachInSteps(own, ({ name, next }) => groups.put(next(groups.get(name))))
     return common.length > 0 ? shared?.put(common) : undefined
   }
 
-  setReadable(config: SubscriptionGroupConfig, topic: string, isReadable: boolean): Changing {
+  setReadable(config: SubscriptionGroupConfig, topic: string, isReadable: boolean): PendingChange {
     const { held } = this.#broker.catalogue
     if (held) return held.then(() => this.setReadable(config, topic, isReadable))
     const [{ groups }, shared, name] = [this.#broker, this.shared?.groups, config.groupName]
@@ -156,8 +156,8 @@ export class Definitions {
     return undefined
   }
 
-  /** See `Deletions.deleteGroup`. */
-  deleteGroup(name: string, isOffsetsToo: boolean, scope?: ChangeScope): Changing {
+  /** Deletes a consumer group through the catalogue if it is shared, else with `Deletions.deleteGroup`. */
+  deleteGroup(name: string, isOffsetsToo: boolean, scope?: ChangeScope): PendingChange {
     const { held } = this.#broker.catalogue
     if (held) return held.then(() => this.deleteGroup(name, isOffsetsToo, scope))
     const [{ claims, deletions }, shared] = [this.#broker, this.shared?.groups]
@@ -168,9 +168,9 @@ export class Definitions {
   }
 }
 
-/** Makes edits throw MqError outOfMemory unless there is room for all that they add together. */
-function admitting(memory: HeapBudget): (edit: TopicEdit) => TopicEdit {
-  // the catalogue can repeat an edit
+/** Returns a wrapper that makes topic edits throw MqError outOfMemory if their total does not fit the heap budget. */
+function memoryCheckedEdits(memory: HeapBudget): (edit: TopicEdit) => TopicEdit {
+  // Count by topic name, because the catalogue can run an edit twice.
   const added = new Map<string, number>()
   let sum = 0
   return (edit) => ({
@@ -181,18 +181,18 @@ function admitting(memory: HeapBudget): (edit: TopicEdit) => TopicEdit {
       if (bytes <= 0) return next
       sum += bytes - (added.get(edit.name) ?? 0)
       added.set(edit.name, bytes)
-      if (sum > bytes) memory.foresee('topics', sum)
+      if (sum > bytes) memory.checkRoomFor('topics', sum)
       memory.admit('topics', bytes)
       return next
     },
   })
 }
 
-/** The edit of an existing topic. It throws MqError topicNotExist. */
+/** Builds an edit of an existing topic. The edit throws MqError topicNotExist if the topic is missing. */
 export function topicChange(
   name: string,
   change: (present: NextTopic) => Partial<NextTopic>,
-  layout?: Layout,
+  layout?: PartitionLayout,
 ): TopicEdit {
   const next: TopicEdit['next'] = ({ config, configs }) => {
     if (!config) throw new MqError('topicNotExist', `topic ${name} does not exist`)
@@ -201,7 +201,7 @@ export function topicChange(
   return { name, next, layout }
 }
 
-function* splitting<Edit extends { readonly name: string }>(
+function* splitLocalAndShared<Edit extends { readonly name: string }>(
   edits: readonly Edit[],
   shared: { covers(name: string): boolean } | undefined,
 ): Steps<[own: readonly Edit[], common: readonly Edit[]]> {
@@ -211,6 +211,6 @@ function* splitting<Edit extends { readonly name: string }>(
   return [own, common]
 }
 
-export function isSameTable(one: ReadonlyMap<string, string>, other: ReadonlyMap<string, string>): boolean {
+export function areMapsEqual(one: ReadonlyMap<string, string>, other: ReadonlyMap<string, string>): boolean {
   return one.size === other.size && [...one].every(([name, value]) => other.get(name) === value)
 }

@@ -4,22 +4,22 @@ import { DeletionMarks } from '../tables/metadata/deletion-marks.ts'
 import type { RetryOwners } from '../topics/retries/retry-owners.ts'
 import type { AbandonedParts } from './leftovers/abandoned-topics.ts'
 
-export interface PlanParts extends AbandonedParts {
+export interface DeletionPlanParts extends AbandonedParts {
   readonly retryOwners: RetryOwners
 }
 
-/** What one request removes for good. A Raft group commits all of it before the leader begins. */
+/** What one request deletes permanently. A Raft group commits the whole plan before the leader executes it. */
 export class DeletionPlan {
-  /** Owners that get a deletion mark. */
+  /** The retry owners (a consumer group, or group and topic) whose existing retries a deletion mark will hide. */
   readonly marked: RetryOwner[] = []
   readonly topics: string[] = []
-  /** Retry topics that other owners have read to their end. They stay if they get another message. */
-  readonly shared: string[] = []
-  /** Retry topics that other owners need. The marks hide the records of the deleted owner. */
-  readonly kept: string[] = []
-  readonly #broker: PlanParts
+  /** Retry topics shared with other groups that have read them to the end. They stay if a new message arrives. */
+  readonly sharedRetryTopics: string[] = []
+  /** Retry topics that other groups still need. Deletion marks hide the deleted group's records in them. */
+  readonly keptRetryTopics: string[] = []
+  readonly #broker: DeletionPlanParts
 
-  constructor(broker: PlanParts) {
+  constructor(broker: DeletionPlanParts) {
     this.#broker = broker
   }
 
@@ -29,7 +29,7 @@ export class DeletionPlan {
     const [owner] = possibleOwnersOf(topic)
     if (owner && owner.topic === undefined) {
       const marks = new DeletionMarks(store)
-      // retries can still wait for a topic that was deleted because it was empty
+      // Delayed retries can still be waiting for a retry topic that was deleted because it was empty.
       if (topics.get(topic) || marks.ofTopic(topic) > marks.ofGroup(owner.group)) this.marked.push(owner)
     }
     if (owner && topics.get(topic)) this.#addRetryTopic(topic, owner)
@@ -38,7 +38,7 @@ export class DeletionPlan {
     return this
   }
 
-  /** Adds all retries of a group. */
+  /** Adds all retries of a consumer group to the plan. */
   addGroup(group: string): this {
     const { clients, offsets, store } = this.#broker
     const topics = offsets.topicsOf(group).filter((topic) => !isRetryTopic(topic))
@@ -48,7 +48,7 @@ export class DeletionPlan {
     for (const owner of owners) {
       if (!mayHaveRetries(this.#broker, owner) && !(owner === owners[0] && hadRetryTopic)) continue
       this.marked.push(owner)
-      // the members' next heartbeat creates the group again
+      // Keep the retry topics of an online group, because its next heartbeat creates the group again.
       if (!clients.consumerGroup(group)) this.#addRetryTopics(owner)
     }
     return this
@@ -61,13 +61,14 @@ export class DeletionPlan {
 
   #addRetryTopic(name: string, owner: RetryOwner): void {
     const { inFlight, retryOwners } = this.#broker
-    if (inFlight.isNeededByOthers(name, owner)) this.kept.push(name)
-    else if (retryOwners.candidatesOf(name).some(({ group }) => group !== owner.group)) this.shared.push(name)
+    if (inFlight.isNeededByOthers(name, owner)) this.keptRetryTopics.push(name)
+    else if (retryOwners.candidatesOf(name).some(({ group }) => group !== owner.group))
+      this.sharedRetryTopics.push(name)
     else this.topics.push(name)
   }
 }
 
-/** Whether an owner can have retries or popped messages. Others need no mark, which costs a sync. */
+/** Whether a consumer group may have retries or popped messages. If not, it needs no deletion mark, saving a sync. */
 export function mayHaveRetries({ offsets, inFlight, topics }: AbandonedParts, owner: RetryOwner): boolean {
   const { group, topic } = owner
   if (retryTopicsOf(owner).some((name) => topics.get(name))) return true

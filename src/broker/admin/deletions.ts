@@ -1,15 +1,15 @@
 import { WorkSlices } from '../../base/work-slices.ts'
 import {
   checkGroup,
-  isHostTopic,
   isRetryTopic,
+  isVhostTopic,
   poppedTopicOf,
   retryTopicOf,
   reviveTopicOf,
 } from '../../protocol/model/names.ts'
 import { type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
-import { rememberLocal } from '../retention/deleted-local-topics.ts'
+import { rememberDeletedLocalTopic } from '../retention/deleted-local-topics.ts'
 import type { TopicPolicies } from '../retention/topic-policies.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerFeature } from '../tables/lifecycle/broker-feature.ts'
@@ -19,20 +19,20 @@ import type { DeletionListener, StoredTable } from '../tables/metadata/metadata.
 import type { GroupClaims } from '../topics/clients/group-claims.ts'
 import type { Replication } from '../topics/replication/replication.ts'
 import type { QueueMappings } from '../topics/static/queue-mappings.ts'
-import { DeletionPlan, mayHaveRetries, type PlanParts } from './deletion-plan.ts'
+import { DeletionPlan, type DeletionPlanParts, mayHaveRetries } from './deletion-plan.ts'
 import { AbandonedTopics } from './leftovers/abandoned-topics.ts'
 
-/** Tools delete the route after the topic. A topic that stays is registered again after this time. */
+/** Delay before a topic that survived its deletion is registered again, because tools then delete its route. */
 const ROUTE_AFTER_MS = 5000
 
-/** A deletion of several topics ends its turn at so many topics and queues with files. It syncs once for them. */
+/** A bulk deletion yields to the event loop after this many topic and queue folders, with one sync for them all. */
 const FOLDERS_PER_TURN = 50
 
-/** The deletion of the offsets of so many groups takes about as long as that of a folder. */
+/** Deleting the offsets of this many consumer groups takes about as long as deleting one folder. */
 const GROUPS_PER_FOLDER = 16
 
 /** The parts of a broker that are used here. */
-interface Broker extends PlanParts {
+interface Broker extends DeletionPlanParts {
   readonly mappings: QueueMappings
   readonly settings: BrokerSettings
   readonly claims: GroupClaims
@@ -60,41 +60,41 @@ export class Deletions implements BrokerFeature {
     this.finishAnnounced()
   }
 
-  /** A feature can be its own table. */
+  /** The tables and features to notify of deletions. A set, because a feature can be its own table. */
   get #listeners(): ReadonlySet<DeletionListener> {
     return new Set([...this.#broker.metadata.tables, ...this.#broker.features])
   }
 
   /**
-   * Deletes a topic, its queues, the offsets in it and all that is pending for it. A retry topic stays while
-   * another owner of its name needs it.
+   * Deletes a topic with its queues, consumer offsets and pending messages. A retry topic stays while another consumer
+   * group that shares its name needs it.
    * @throws MqError invalidParameter
    */
   deleteTopic(topic: string): void {
-    this.#carryOut(new DeletionPlan(this.#broker).addTopic(topic))
+    this.#execute(new DeletionPlan(this.#broker).addTopic(topic))
   }
 
   /**
-   * Like `deleteTopic`, but a Raft group commits the announcement first.
-   * @param isStillWanted for the cleanup of unused queues; asked after that. If the next leader gets there first,
-   *   it keeps a topic that has got a message meanwhile
+   * Like `deleteTopic`, but a Raft group first commits an announcement of the deletion.
+   * @param isStillWanted for the cleanup of unused queues: called after that commit, and false cancels the deletion. A
+   * new leader that takes over before then keeps a topic that has received a message meanwhile
    * @returns undefined if it is done already
    */
   deleteTopicSafely(topic: string, isStillWanted?: () => boolean): Promise<void> | undefined {
     const { store, topics } = this.#broker
     const plan = new DeletionPlan(this.#broker)
-    // a cleanup must not drop the retries that wait for their delay
+    // A cleanup deletes only the retry topic itself, so that retries still waiting for their delay survive.
     if (isStillWanted && isRetryTopic(topic)) plan.topics.push(topic)
     else plan.addTopic(topic)
     const known = topics.get(topic)
     this.checkTopic(topic)
     if (!(known || plan.marked.length > 0 || store.queues.has(topic))) {
-      this.#carryOut(plan)
+      this.#execute(plan)
       return undefined
     }
-    if (isStillWanted) return this.#announce(plan, isStillWanted, store.log.end)
-    // another request can delete the topic first, and a third one create it again
-    return this.#announce(plan, () => !known || (topics.get(topic) ?? known) === known)
+    if (isStillWanted) return this.#announceAndExecute(plan, isStillWanted, store.log.end)
+    // Cancel if other requests have deleted the topic and created it again in the meantime.
+    return this.#announceAndExecute(plan, () => !known || (topics.get(topic) ?? known) === known)
   }
 
   /** @throws MqError invalidParameter unless an admin may delete the topic */
@@ -103,12 +103,12 @@ export class Deletions implements BrokerFeature {
     this.#broker.topics.checkUnlocked(topic)
   }
 
-  /** Must follow a pause. @throws MqError busy if the broker has stopped or lost its leadership */
+  /** Call after each await. @throws MqError busy if the broker has stopped or lost its leadership */
   checkOpen(): void {
     if (!this.#broker.store.isOpen) throw shuttingDown()
   }
 
-  /** Like `deleteTopicSafely` for each name, in slices. Each name is read in the turn that begins its deletion. */
+  /** Like `deleteTopicSafely` for each name, in time slices. Each name is read in the turn that starts deleting it. */
   async deleteTopics(names: Iterable<string>): Promise<void> {
     const { host, offsets, store, topics } = this.#broker
     const slices = new WorkSlices(host.clock)
@@ -136,24 +136,24 @@ export class Deletions implements BrokerFeature {
     const known = names.map((name) => topics.get(name))
     const isKnown = (name: string, index: number): boolean => topics.get(name) === known[index]
     let isChanged = false
-    await this.#announce(plan, () => {
+    await this.#announceAndExecute(plan, () => {
       isChanged = !names.every(isKnown)
       return !isChanged
     })
-    // another request has deleted one of them first, and a third one can have created it again
+    // Another request has deleted, and perhaps recreated, one of the topics. Repeat with the unchanged ones.
     if (isChanged) await this.#deleteTogether(names.filter(isKnown))
   }
 
   /** Like `deleteTopicSafely`, for the topic of a stream or an exchange, which may be a system topic. */
-  deleteHostTopic(topic: string): Promise<void> | undefined {
-    return this.#announce(new DeletionPlan(this.#broker).addTopic(topic))
+  deleteVhostTopic(topic: string): Promise<void> | undefined {
+    return this.#announceAndExecute(new DeletionPlan(this.#broker).addTopic(topic))
   }
 
   /**
-   * Deletes a group and the retry topics that it has read to their end. With its offsets, all its retries go.
-   * @param keepsRetries for a deletion that no admin has requested
+   * Deletes a consumer group and its fully read retry topics. Deleting its offsets too drops all its retries.
+   * @param keepsRetries true for a deletion that no admin has requested
    * @returns undefined if it is done already
-   * @throws MqError invalidParameter if a protocol holds it (`GroupClaims`)
+   * @throws MqError invalidParameter if a protocol has claimed the group (`GroupClaims`)
    */
   deleteGroup(
     group: string,
@@ -163,7 +163,7 @@ export class Deletions implements BrokerFeature {
     return this.deleteGroups([group], isOffsetsToo, isOffsetsToo && !keepsRetries)
   }
 
-  /** Like `deleteGroup` for each, in one turn and with the syncs of one. A refusal deletes none. */
+  /** Like `deleteGroup` for several groups, in one turn and with shared syncs. A refusal deletes none. */
   deleteGroups(
     names: readonly string[],
     isOffsetsToo = true,
@@ -178,12 +178,12 @@ export class Deletions implements BrokerFeature {
       if (dropsRetries) plan.addGroup(group)
       const isUnmarked = (name: string): boolean =>
         !plan.marked.slice(markedFrom).some(({ topic }) => topic === poppedTopicOf(group, name))
-      if (isOffsetsToo) this.endPopRecords(group, offsets.topicsOf(group).filter(isUnmarked))
+      if (isOffsetsToo) this.invalidatePopRecords(group, offsets.topicsOf(group).filter(isUnmarked))
     }
-    // before the offsets go: only they show from which topics the group has popped
-    const announced = plan.marked.length > 0 ? this.#announce(plan) : undefined
+    // Do this before deleting the offsets, because only they show which topics the group has popped from.
+    const announced = plan.marked.length > 0 ? this.#announceAndExecute(plan) : undefined
     if (announced) for (const owner of plan.marked) inFlight.drop(owner)
-    const finished = dropsRetries ? [] : names.flatMap((group) => this.abandoned.finishedBy(group))
+    const finished = dropsRetries ? [] : names.flatMap((group) => this.abandoned.drainedRetryTopicsOf(group))
     for (const listener of this.#listeners)
       for (const group of names) listener.groupDeleted?.(group, isOffsetsToo)
     const pending = finished.flatMap((name) => this.abandoned.delete(name) ?? [])
@@ -191,10 +191,10 @@ export class Deletions implements BrokerFeature {
   }
 
   /**
-   * Precedes a deletion of offsets. The group can pop the same messages again, and after a power loss its old records
-   * would hide a lost check point. A Raft group commits offsets and log in order.
+   * Invalidates a group's pop records before its offsets are deleted. It may pop the same messages again, and after a
+   * power loss the old records would hide a lost check point. Not needed with Raft, which commits both in order.
    */
-  endPopRecords(group: string, topics: readonly string[]): void {
+  invalidatePopRecords(group: string, topics: readonly string[]): void {
     const { replication, settings, store } = this.#broker
     if (replication?.committed || !store.queues.has(reviveTopicOf(settings.brokerClusterName))) return
     this.#writeMarks(topics.map((topic) => popMarkNameOf(group, topic)))
@@ -212,7 +212,7 @@ export class Deletions implements BrokerFeature {
     if (!mayHaveRetries(broker, { group }) && !mayHaveRetries(broker, { group, topic })) return undefined
     const plan = new DeletionPlan(broker)
     plan.marked.push({ group, topic })
-    return this.#announce(plan)
+    return this.#announceAndExecute(plan)
   }
 
   /** Completes the deletions that the former leader has announced. */
@@ -220,7 +220,9 @@ export class Deletions implements BrokerFeature {
     const { announcedDeletions, offsets, store } = this.#broker
     const { all } = announcedDeletions
     if ([...all.keys()].some(isMarkName))
-      this.#mark([...offsets.all()].filter(({ group, topic }) => all.has(markNameOf(group, topic))))
+      this.#markOwnersDeleted(
+        [...offsets.all()].filter(({ group, topic }) => all.has(markNameOf(group, topic))),
+      )
     this.#writeMarks([...all.keys()].filter(isMarkName))
     for (const [name, cancelledFrom] of [...all]) {
       const mayCancel = Number.isFinite(cancelledFrom)
@@ -230,58 +232,58 @@ export class Deletions implements BrokerFeature {
     this.#remove([...all.keys()])
   }
 
-  /** Carries out a plan, in a Raft group after the commit of its announcement. */
-  #announce(
+  /** Executes a deletion plan. A Raft group first commits an announcement of the deletion. */
+  #announceAndExecute(
     plan: DeletionPlan,
     isStillWanted?: () => boolean,
     cancelledFrom?: number,
   ): Promise<void> | undefined {
     const { announcedDeletions, replication, store } = this.#broker
     const names = [...plan.marked.map(({ group, topic }) => markNameOf(group, topic)), ...plan.topics]
-    if (!replication?.committed || names.length + plan.shared.length === 0) {
-      this.#carryOut(plan)
+    if (!replication?.committed || names.length + plan.sharedRetryTopics.length === 0) {
+      this.#execute(plan)
       return undefined
     }
     announcedDeletions.add(names, cancelledFrom)
-    announcedDeletions.add(plan.shared, store.log.end)
-    const counts = plan.shared.map((name) => this.abandoned.storedCount(name))
+    announcedDeletions.add(plan.sharedRetryTopics, store.log.end)
+    const counts = plan.sharedRetryTopics.map((name) => this.abandoned.storedCount(name))
     return replication.committed().then(() => {
       try {
-        const unchanged = plan.shared.filter(
+        const unchanged = plan.sharedRetryTopics.filter(
           (name, index) => this.abandoned.storedCount(name) === counts[index],
         )
-        if (isStillWanted?.() ?? true) this.#carryOut(plan, unchanged)
-        for (const name of [...names, ...plan.shared]) announcedDeletions.delete(name)
+        if (isStillWanted?.() ?? true) this.#execute(plan, unchanged)
+        for (const name of [...names, ...plan.sharedRetryTopics]) announcedDeletions.delete(name)
       } catch (error) {
-        // the other members delete the queues
+        // Report this member as failed: the deletion is committed, so the other members delete the queues.
         replication.failed?.(error)
         throw error
       }
     })
   }
 
-  #carryOut(plan: DeletionPlan, shared = plan.shared): void {
-    this.#mark(plan.marked)
+  #execute(plan: DeletionPlan, shared = plan.sharedRetryTopics): void {
+    this.#markOwnersDeleted(plan.marked)
     this.#remove([...new Set([...plan.topics, ...shared])])
-    for (const name of plan.kept) this.#keep(name)
+    for (const name of plan.keptRetryTopics) this.#keepRetryTopic(name)
   }
 
-  #mark(owners: readonly RetryOwner[]): void {
+  #markOwnersDeleted(owners: readonly RetryOwner[]): void {
     const { offsets, inFlight } = this.#broker
     this.#writeMarks(owners.map(({ group, topic }) => markNameOf(group, topic)))
     for (const owner of owners)
       if (offsets.find(owner.group, owner.topic ?? retryTopicOf(owner.group))) inFlight.drop(owner)
   }
 
-  /** Replicas get a mark like the deletion of a topic. */
+  /** Writes deletion marks. They reach the replicas the same way as topic deletions. */
   #writeMarks(names: readonly string[]): void {
     this.#broker.topics.deleteAll(names)
     for (const name of names) this.#broker.announcedDeletions.delete(name)
   }
 
   #remove(names: readonly string[]): void {
-    for (const name of names) if (!isHostTopic(name)) this.#broker.topics.checkDeletion(name)
-    // the pops from a topic end while its retry topics still exist
+    for (const name of names) if (!isVhostTopic(name)) this.#broker.topics.checkDeletion(name)
+    // Remove ordinary topics first, because ending their pops needs their retry topics.
     this.#removeTogether(names.filter((name) => !isRetryTopic(name)))
     this.#removeTogether(names.filter(isRetryTopic))
   }
@@ -293,13 +295,13 @@ export class Deletions implements BrokerFeature {
     topics.deleteAll(names.filter((name) => topics.get(name) || store.queues.has(name)))
     for (const name of names) {
       for (const group of offsets.groupsOf(name)) this.#forgetPops({ group, topic: name })
-      rememberLocal(policies, store, name)
+      rememberDeletedLocalTopic(policies, store, name)
       for (const listener of listeners) listener.topicDeleted?.(name)
       announcedDeletions.delete(name)
     }
   }
 
-  /** Ends the pops from a deleted topic, also in retry topics that stay for other owners. */
+  /** Drops a group's in-flight pops from a deleted topic, also in retry topics that stay for other groups. */
   #forgetPops(owner: RetryOwner): void {
     const { offsets, inFlight } = this.#broker
     if (!mayHaveRetries(this.#broker, owner)) return
@@ -310,7 +312,7 @@ export class Deletions implements BrokerFeature {
     }
   }
 
-  #keep(name: string): void {
+  #keepRetryTopic(name: string): void {
     const { host, scope, topics } = this.#broker
     host.log.info({ topic: name }, 'keeping a retry topic that another group uses')
     scope.after(ROUTE_AFTER_MS, () => {

@@ -2,7 +2,7 @@ import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { deletesForSpace, reservedMsOf } from '../../store/retention/retention-plan.ts'
 
-/** The fields for the dry run of an upgrade. Empty unless that level ends the deletion of messages for space. */
+/** Returns the dry-run fields of an upgrade. Empty unless the new level stops a full disk from deleting messages. */
 export function fullDiskChange(store: MessageStore, level: number): Record<string, string> {
   const changes =
     store.deletesForSpace && !deletesForSpace(store.settings.retention, { ...FIRST_LEVEL, level })
@@ -10,15 +10,15 @@ export function fullDiskChange(store: MessageStore, level: number): Record<strin
 }
 
 /**
- * Whether the store seems to have deleted messages for space. Older programs left no note of that. But a log file ends
- * when the next one begins, so the first record that is kept shows the age of the last deleted file.
+ * Whether the store seems to have deleted unexpired messages to free space. Older releases did not record that. But a
+ * log file ends when the next begins, so the oldest kept record shows the age of the last deleted file.
  * @throws the disk's error
  */
 function hasDeletedEarly(store: MessageStore): boolean {
   const { expiredEnd, log, segments, settings } = store
   if (expiredEnd === 0) return false
   const isSorted = expiredEnd < log.minOffset
-  // segments lack the dead records, which may have been older
+  // Segments omit deleted records, which may have been older, so the estimate counts only on a full disk.
   if (isSorted && store.diskUsedRatio() <= settings.retention.maxUsedRatio) return false
   let firstMs = store.storedMsAt(log.minOffset) ?? store.lastStoreTimestampMs
   for (const { named } of isSorted ? segments.all : [])

@@ -1,13 +1,13 @@
 import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { whenLoaded } from '../../base/not-loaded.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
-import { lastWhole } from '../../store/commit-log/whole-records.ts'
+import { lastValidRecord } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { type QueryBudget, querySegments } from '../../store/segments/key-query.ts'
 import type { TopicRetention } from '../retention/topic-retention.ts'
@@ -25,7 +25,7 @@ const UNIQUE_QUERY_COUNT_MAX = 32
 /** Additional index entries to read, because other keys may have the same hash. */
 const COLLISIONS_MAX = 64
 
-/** Results that are loaded from the bucket at a time. */
+/** Number of query results that are loaded from the bucket in parallel. */
 const REMOTE_READS = 16
 
 /**
@@ -43,24 +43,24 @@ interface KeyQuery {
   readonly countMax: number
   /** Whether the key is a unique key. `countMax` is then ignored. */
   readonly isUniqueKey: boolean
-  /** Store times, both inclusive. */
+  /** The range of store times to search. Both ends are inclusive. */
   readonly beginMs: number
   readonly endMs: number
-  /** Whether the reader's policies hide a record. Default: none. */
+  /** Whether the caller's access policies hide a record. Default: nothing is hidden. */
   readonly isHidden?: (record: Buffer) => boolean
-  /** Whether to find messages before the start of their queue too. Not for results that a client gets. */
+  /** Whether to also find messages below their queue's start offset. Never set it for results that a client gets. */
   readonly includesDeleted?: boolean
-  /** See `querySegments`. */
+  /** If set, the segment search has a budget, and calls this when it ends early. See `querySegments`. */
   readonly onIncomplete?: QueryBudget['onIncomplete']
 }
 
-/** Finds single messages by log offset or by key. Of Kafka's transactions it finds the committed records only. */
+/** Finds single messages by log offset or by key. Records of Kafka transactions are found only if committed. */
 export class MessageQuery {
   readonly #store: MessageStore
   readonly #marks: DeletionMarks
   readonly #producers: Producers
   readonly #retention: TopicRetention
-  /** See `TopicTable.isLocked`. */
+  /** Whether a topic belongs to a stream that only the clients of its virtual host may use. */
   readonly #isLocked: (topic: string) => boolean
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
@@ -82,25 +82,25 @@ export class MessageQuery {
   at(physicalOffset: number, includesDeleted = false): Buffer | undefined {
     const record = this.#store.recordAt(physicalOffset)
     const copy = record && Buffer.from(record)
-    return copy && this.#isShown(copy, includesDeleted) && !this.#isDeleted(copy, physicalOffset)
+    return copy && this.#isVisible(copy, includesDeleted) && !this.#isDeleted(copy, physicalOffset)
       ? copy
       : undefined
   }
 
-  /** Like `at`, only for the last record of the log, which may be before the start of its queue. */
+  /** Like `at`, but finds only the log's last record, even if it is below its queue's start offset. */
   lastAt(physicalOffset: number): Buffer | undefined {
     const { end, files } = this.#store.log
     const record = this.at(physicalOffset, true)
-    return record && lastWhole(files, end - 1, end)?.at === physicalOffset ? record : undefined
+    return record && lastValidRecord(files, end - 1, end)?.at === physicalOffset ? record : undefined
   }
 
-  #isShown(message: Buffer, includesDeleted = false): boolean {
+  #isVisible(message: Buffer, includesDeleted = false): boolean {
     this.#record.readChecked(message, 0)
     if (isPrivateRecord(this.#record) || this.#isLocked(this.#record.topic)) return false
     return (includesDeleted || !this.#retention.isDeleted(this.#record)) && !this.#producers.isHidden(message)
   }
 
-  /** Whether a record was deleted with its topic, or with the topic that it waited for. */
+  /** Whether a record's topic was deleted after it was stored. For a waiting message, its target topic counts. */
   #isDeleted(bytes: Buffer, physicalOffset: number): boolean {
     if (this.#marks.isEmpty) return false
     const record = this.#record
@@ -121,7 +121,7 @@ export class MessageQuery {
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return undefined
     const { topic } = record
     if (!isSystemTopic(topic)) return topic
-    // in other topics, this property comes from the producer and cannot be trusted
+    // Trust REAL_TOPIC only in system topics. Elsewhere the producer can set it.
     const properties = this.#properties
     properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     return properties.optionalText(PropertyName.REAL_TOPIC) ?? topic
@@ -158,7 +158,7 @@ export class MessageQuery {
     const { clock, index, search, segments, tier } = this.#store
     if (!index) throw new MqError('notFound', 'the broker has no message index (messageIndexEnable is off)')
     if (countMax === 0) return []
-    // the search of the segments finds these, within its budget
+    // Skip positions that may be in the bucket: the segment search finds those, within its budget.
     const mayBeRemote = (position: number): boolean => tier !== undefined && search.hasLeftLog(position)
     const storedMsAt = async (physicalOffset: number): Promise<number | undefined> =>
       mayBeRemote(physicalOffset) ? undefined : search.storedMs(physicalOffset)
@@ -171,7 +171,7 @@ export class MessageQuery {
     )
     pushAll(hits, sorted)
     if (sorted.length > 0) hits.sort((one, other) => other.physicalOffset - one.physicalOffset)
-    // a message may have the key twice, in KEYS and as its unique key
+    // Remove duplicates: a message may have the key both in KEYS and as its unique key.
     const positions = new Map(hits.map(({ physicalOffset }) => [physicalOffset, physicalOffset]))
     for (const { physicalOffset, position } of sorted)
       if (search.hasLeftLog(physicalOffset)) positions.set(physicalOffset, position)
@@ -179,38 +179,42 @@ export class MessageQuery {
     return positions.values()
   }
 
-  /** Fills the cache for one response. One by one, the requests for many results would outlast the client's timeout. */
+  /** Loads results from the bucket into the cache in parallel. One by one would exceed the client's timeout. */
   async #preload(positions: readonly number[]): Promise<void> {
     let bytes = 0
-    await sideBySide(positions, REMOTE_READS, async (position) => {
+    await mapConcurrently(positions, REMOTE_READS, async (position) => {
       const record = bytes < RESPONSE_BYTES_MAX ? await this.#store.search.storedAt(position) : undefined
       bytes += record?.length ?? 0
     })
   }
 
-  /** The visible messages of a stored record that have the key, last first. */
+  /** Yields the messages of a stored record that have the key and are visible, last first. */
   async *#matchesAt(
     physicalOffset: number,
     query: KeyQuery,
   ): AsyncGenerator<{ record: Buffer; isAll: boolean }> {
     const { search } = this.#store
     const stored = await search.storedAt(physicalOffset)
-    if (!stored || !this.#isInScope(stored, query) || this.#isDeleted(stored, physicalOffset)) return
-    // the unique key of a batch stands for all its messages
+    if (!stored || !this.#matchesTopicAndTime(stored, query) || this.#isDeleted(stored, physicalOffset))
+      return
+    // The unique key of a batch matches all its messages.
     const isAll = !query.isTag && this.#uniqueKeyOf(stored) === query.key
     for await (const record of search.matching(stored, (properties) => isAll || hasKey(properties, query)))
-      if (!query.isHidden?.(record) && (await whenLoaded(() => this.#isShown(record, query.includesDeleted))))
+      if (
+        !query.isHidden?.(record) &&
+        (await whenLoaded(() => this.#isVisible(record, query.includesDeleted)))
+      )
         yield { record, isAll }
   }
 
   /** Whether a record has the requested topic and time. The index only contains hashes and seconds. */
-  #isInScope(stored: Buffer, { beginMs, endMs, topic }: KeyQuery): boolean {
+  #matchesTopicAndTime(stored: Buffer, { beginMs, endMs, topic }: KeyQuery): boolean {
     const scan = this.#record
     scan.readChecked(stored, 0)
     return scan.topic === topic && scan.storeTimestampMs >= beginMs && scan.storeTimestampMs <= endMs
   }
 
-  /** Clients drop a result that has another unique key than their query. */
+  /** Gives a record the queried unique key, because clients drop results with a different one. */
   #withUniqueKey(record: Buffer, { key, topic }: KeyQuery): Buffer {
     if (this.#uniqueKeyOf(record) === key) return record
     return rewriteRecord(this.#record, Buffer.from(topic), `${PropertyName.UNIQ_KEY}\u0001${key}\u0002`)

@@ -1,4 +1,4 @@
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { PendingMessage } from '../../protocol/body/pending-messages.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
@@ -16,37 +16,37 @@ const TEXT_LENGTH_MAX = 256
 
 /** Reads waiting messages for one request, up to a limit, and lets other work run in between. */
 export class PendingRecords {
-  /** The message of the last `read`. */
+  /** The record that the last `read` call has parsed. */
   readonly record = new RecordScan()
   readonly properties = new PropertyScan()
   readonly #broker: Broker
   readonly #marks: DeletionMarks
   readonly #slices: WorkSlices
   readonly #permit: ReadPermit | undefined
-  #restCount: number
-  #restBytes = READ_BYTES_MAX
+  #remainingCount: number
+  #remainingBytes = READ_BYTES_MAX
 
-  /** @param permit Default: no record is hidden */
+  /** @param permit the caller's read permissions. Default: no record is hidden */
   constructor(broker: Broker, countMax: number, permit?: ReadPermit) {
     this.#permit = permit
     this.#broker = broker
     this.#marks = new DeletionMarks(broker.store)
     this.#slices = new WorkSlices(broker.host.clock)
-    this.#restCount = countMax
+    this.#remainingCount = countMax
   }
 
-  get isSpent(): boolean {
-    return this.#restCount <= 0 || this.#restBytes <= 0
+  get isBudgetUsedUp(): boolean {
+    return this.#remainingCount <= 0 || this.#remainingBytes <= 0
   }
 
   /** @returns undefined if the record has expired, or is damaged, obsolete or hidden */
   async read(physicalOffset: number): Promise<PendingMessage | undefined> {
     const { store } = this.#broker
     const { record, properties } = this
-    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
     const bytes = await store.search.recordAt(physicalOffset)
-    this.#restCount--
-    this.#restBytes -= bytes?.length ?? 0
+    this.#remainingCount--
+    this.#remainingBytes -= bytes?.length ?? 0
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return undefined
     properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     if (this.#marks.isWaitingObsolete(physicalOffset, properties)) return undefined

@@ -1,9 +1,9 @@
 /** The registration of a broker with one NameServer, for metrics and tools. */
 export interface RegistrationState {
-  /** `host:port` */
+  /** The NameServer's address, as `host:port`. */
   readonly namesrv: string
   /** Whether the NameServer has the broker with all its topics. */
   readonly isRegistered: boolean
-  /** Why the last attempt has failed. Undefined if it has not. */
+  /** The error of the last registration attempt. Undefined if it succeeded. */
   readonly error: string | undefined
 }

@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import type { Adoption } from '../../protocol/body/topic-retention.ts'
+import type { RetentionChange } from '../../protocol/body/topic-retention.ts'
 import type { Broker } from '../broker.ts'
 import { usedQueuesOf } from '../retention/retained-queues.ts'
 import {
@@ -13,14 +13,14 @@ import {
 } from '../retention/retention-rule.ts'
 import { shuttingDown } from '../shutting-down.ts'
 
-/** A page ends after so many topics or this time, so that its response comes in time. */
+/** A page ends after this many topics, or after `PAGE_MS`, so that the response is not late. */
 const PAGE_TOPICS = 1000
 const PAGE_MS = 500
 
-/** The time for counting the messages of one topic. */
+/** Time limit for counting the messages that one topic would lose. */
 const COUNT_MS = 1500
 
-/** Lists and adopts the retention settings that older programs have stored. */
+/** Lists the retention settings stored by older releases, and adopts them: gives them effect for all protocols. */
 export class RetentionAdoption {
   readonly #broker: Broker
   readonly #slices: WorkSlices
@@ -30,12 +30,12 @@ export class RetentionAdoption {
     this.#slices = new WorkSlices(broker.host.clock, 4096)
   }
 
-  /** @param after the last topic of the page before. An empty page is the last one */
-  async page(after: string): Promise<Adoption[]> {
+  /** @param after the last topic of the previous page. An empty page is the last one */
+  async page(after: string): Promise<RetentionChange[]> {
     const { host, scope, store, topicRetention } = this.#broker
-    const topics = (await this.#topics()).filter((topic) => topic > after).sort()
+    const topics = (await this.#unadoptedTopics()).filter((topic) => topic > after).sort()
     const [brokerMs, endMs] = [store.keptMs, host.clock.monoMs() + PAGE_MS]
-    const page: Adoption[] = []
+    const page: RetentionChange[] = []
     for (const topic of topics.slice(0, PAGE_TOPICS)) {
       const rule = retentionRuleOf(topicRetention.adoptedSettingsOf(topic), ADOPTABLE)
       let deletedCount: number | undefined
@@ -61,9 +61,9 @@ export class RetentionAdoption {
     return page
   }
 
-  /** @throws MqError refused if there is anything to adopt */
-  async requireNone(): Promise<void> {
-    const topics = await this.#topics()
+  /** @throws MqError refused if any topic has retention settings that are not adopted yet */
+  async requireAllAdopted(): Promise<void> {
+    const topics = await this.#unadoptedTopics()
     if (topics.length > 0)
       throw new MqError(
         'refused',
@@ -72,28 +72,28 @@ export class RetentionAdoption {
       )
   }
 
-  /** Resolves when the level can rise. Else a crash could leave the level with the shorter one of two stored times. */
+  /** Adopts all settings durably. Raise the level only afterwards, or a crash could leave the shorter retention. */
   async adoptAll(): Promise<void> {
     const { host, topicRetention } = this.#broker
-    const { keeper } = this.#broker.retention
-    const topics = await this.#topics()
+    const { rules } = this.#broker.retention
+    const topics = await this.#unadoptedTopics()
     if (topics.length === 0) return
     for (const topic of topics) {
-      await this.#step(STEPS_PER_READING)
+      await this.#pauseIfDue(STEPS_PER_CLOCK_READ)
       const settings = topicRetention.unadoptedOf(topic)
       if (settings.length === 0) continue
       topicRetention.adopt(topic)
       host.log.info({ topic, settings }, 'the retention of a topic now applies to all protocols')
     }
-    if (!(await keeper.whenSettled()))
+    if (!(await rules.whenSettled()))
       throw new MqError('busy', 'the adopted retention settings are not durable yet; repeat the command')
   }
 
-  async #topics(): Promise<string[]> {
+  async #unadoptedTopics(): Promise<string[]> {
     const { topicRetention, topics } = this.#broker
     const found: string[] = []
     for (const { name } of topics.all()) {
-      await this.#step()
+      await this.#pauseIfDue()
       if (topicRetention.unadoptedOf(name).length > 0) found.push(name)
     }
     return found
@@ -105,20 +105,20 @@ export class RetentionAdoption {
     const keptMs = keptMsOf(rule, brokerMs)
     const hasTime = rule.ownsExpiry && keptMs < store.time.nowMs()
     let count = 0
-    await this.#step()
+    await this.#pauseIfDue()
     for (const queue of usedQueuesOf(this.#broker, topic)) {
       const view = views.of(queue, 'topic')
       const byTime = hasTime ? await view.offsetAt(store.expiryTime(keptMs)) : view.start
       const bySize = Number.isFinite(rule.retentionBytes)
-        ? await sizes.startKeeping(queue, rule.retentionBytes)
+        ? await sizes.startOffsetForSize(queue, rule.retentionBytes)
         : 0
       count += Math.max(Math.max(byTime, bySize) - views.of(queue, 'all').start, 0)
-      await this.#step(STEPS_PER_READING)
+      await this.#pauseIfDue(STEPS_PER_CLOCK_READ)
     }
     return count
   }
 
-  async #step(weight = 1): Promise<void> {
+  async #pauseIfDue(weight = 1): Promise<void> {
     if (this.#slices.isDue(weight)) await this.#slices.pause()
     if (this.#broker.scope.isClosed) throw shuttingDown()
   }

@@ -13,7 +13,7 @@ import type { RatedCounter } from '../topics/stats/broker-counters.ts'
  * RocketMQ's statistics of its thread pools. TernMQ does not queue requests for threads, so the
  * queues are always empty.
  */
-const POOLS: readonly (readonly [string, number])[] = [
+const THREAD_POOLS: readonly (readonly [string, number])[] = [
   ['send', 10_000],
   ['pull', 100_000],
   ['litePull', 100_000],
@@ -22,51 +22,50 @@ const POOLS: readonly (readonly [string, number])[] = [
 ]
 
 /**
- * Returns the state of a broker (GET_BROKER_RUNTIME_INFO) under RocketMQ's names, with all values
- * as text.
- * @param holdersText see `SpaceHolders.textFor`
+ * Returns the state of a broker (GET_BROKER_RUNTIME_INFO) under RocketMQ's names, with all values as text.
+ * @param holdersText the largest users of disk space, from `SpaceHolders.textFor`
  */
 export function runtimeInfo(broker: Broker, holdersText?: string): Map<string, string> {
   return new Map<string, string>([
-    ...identity(broker),
-    ...puts(broker),
-    ...gets(broker),
-    ...totals(broker),
-    ...log(broker),
-    ...disk(broker),
-    ...holders(broker, holdersText),
-    ...pools(),
+    ...identityInfo(broker),
+    ...putInfo(broker),
+    ...getInfo(broker),
+    ...dailyTotalsInfo(broker),
+    ...commitLogInfo(broker),
+    ...diskInfo(broker),
+    ...spaceHoldersInfo(broker, holdersText),
+    ...threadPoolInfo(),
     ...broker.features.flatMap((feature) => feature.runtimeInfo?.() ?? []),
-    ...timers(broker),
-    ...certificates(broker.monitors.tlsWarning?.()),
-    ...tier(broker),
+    ...timerInfo(broker),
+    ...certificateInfo(broker.monitors.tlsWarning?.()),
+    ...tierInfo(broker),
   ])
 }
 
 /** The part of `runtimeInfo` that alerts need. */
 export function storeInfo(broker: Broker): Map<string, string> {
   return new Map([
-    ...disk(broker),
-    ...holders(broker),
+    ...diskInfo(broker),
+    ...spaceHoldersInfo(broker),
     ...memoryInfo(broker),
-    ...refusal(broker.refusal),
-    ...repairs(broker.store, broker.host),
-    ...tier(broker),
-    ...wrongClock(broker.store.groupClock.aheadMs),
-    ...certificates(broker.monitors.tlsWarning?.()),
+    ...refusalInfo(broker.refusal),
+    ...repairInfo(broker.store, broker.host),
+    ...tierInfo(broker),
+    ...clockErrorInfo(broker.store.groupClock.aheadMs),
+    ...certificateInfo(broker.monitors.tlsWarning?.()),
   ])
 }
 
-type Pairs = readonly (readonly [string, string])[]
+type InfoPairs = readonly (readonly [string, string])[]
 
-function identity(broker: Broker): Pairs {
-  // read the clock first: if it was set, this moves the start time as well
+function identityInfo(broker: Broker): InfoPairs {
+  // Read the clock first: if it has jumped, reading it also corrects the start time.
   const nowMs = broker.host.clock.nowMs()
   const { startedMs } = broker.lifecycle
   return [
     ['brokerVersionDesc', versionName(BROKER_VERSION)],
     ['brokerVersion', String(BROKER_VERSION)],
-    // slaves deliver no delayed messages and check no transactions
+    // A slave counts as inactive, because it delivers no delayed messages and checks no transactions.
     ['brokerActive', String(!broker.role.isSlave)],
     ['bootTimestamp', String(startedMs)],
     ['startAcceptSendRequestTimeStamp', '0'],
@@ -74,8 +73,8 @@ function identity(broker: Broker): Pairs {
   ]
 }
 
-/** A slave counts what it has copied, as in RocketMQ. */
-function puts({ counters, role, stats: { putLatency }, store: { copied } }: Broker): Pairs {
+/** Statistics of stored messages. A slave counts what it has replicated, as in RocketMQ. */
+function putInfo({ counters, role, stats: { putLatency }, store: { copied } }: Broker): InfoPairs {
   const { putFailed } = counters
   const { isSlave } = role
   const [put, putRecordBytes] = isSlave
@@ -94,7 +93,7 @@ function puts({ counters, role, stats: { putLatency }, store: { copied } }: Brok
   ]
 }
 
-function gets({ counters }: Broker): Pairs {
+function getInfo({ counters }: Broker): InfoPairs {
   const rates = (counter: RatedCounter): number[] => counters.rates(counter)
   const missed = rates('pullsMissed')
   const all = rates('pullsFound').map((found, index) => found + (missed[index] ?? 0))
@@ -103,7 +102,7 @@ function gets({ counters }: Broker): Pairs {
     ['getMissTps', ratesText(missed)],
     ['getTotalTps', ratesText(all)],
     ['getTransferredTps', ratesText(rates('fetched'))],
-    // the spelling of RocketMQ 4, which its mqadmin reads
+    // RocketMQ 4 and its mqadmin use this misspelled name.
     ['getTransferedTps', ratesText(rates('fetched'))],
     ['getMessageEntireTimeMax', String(counters.loadMsMax)],
   ]
@@ -113,7 +112,7 @@ function gets({ counters }: Broker): Pairs {
  * Numbers of messages in users' topics, at the last two midnights and now. Tools compute the
  * differences.
  */
-function totals({ counters }: Broker): Pairs {
+function dailyTotalsInfo({ counters }: Broker): InfoPairs {
   const { todayMorning, userFetched, userPut, yesterdayMorning } = counters
   return [
     ['msgPutTotalYesterdayMorning', String(yesterdayMorning.put)],
@@ -125,7 +124,7 @@ function totals({ counters }: Broker): Pairs {
   ]
 }
 
-function log({ host, retryOwners, store }: Broker): Pairs {
+function commitLogInfo({ host, retryOwners, store }: Broker): InfoPairs {
   const { durableEnd, end, minOffset } = store.log
   return [
     ['commitLogMinOffset', String(minOffset)],
@@ -133,34 +132,34 @@ function log({ host, retryOwners, store }: Broker): Pairs {
     ['dispatchBehindBytes', String(end - store.confirmedEnd)],
     ['dispatchMaxBuffer', '0'],
     ['remainHowManyDataToFlush', bytesText(end - durableEnd)],
-    // RocketMQ's value if it has no pool of off-heap buffers
+    // RocketMQ reports this value when it has no pool of off-heap buffers.
     ['remainTransientStoreBufferNumbs', '2147483647'],
     ['pageCacheLockTimeMills', '0'],
     ['earliestMessageTimeStamp', String(store.earliestStoredMs() ?? -1)],
-    ...expiry(store),
-    ...refusal(store.refusal),
-    ...checkpoints(store.checkpointFailure, host.clock.monoMs()),
-    ...unreadable(store.queues.folders.unreadable),
-    ...damage(store.damaged),
+    ...expiredOffsetInfo(store),
+    ...refusalInfo(store.refusal),
+    ...checkpointFailureInfo(store.checkpointFailure, host.clock.monoMs()),
+    ...unreadableQueuesInfo(store.queues.folders.unreadable),
+    ...damageInfo(store.damaged),
     ...untraceableRetries(retryOwners),
-    ...repairs(store, host),
-    ...cut(store.recovery?.cut?.recordCount),
-    ...future(store.time.reportedAheadMs),
-    ...wrongClock(store.groupClock.aheadMs),
+    ...repairInfo(store, host),
+    ...truncationInfo(store.recovery?.cut?.recordCount),
+    ...storeTimeAheadInfo(store.time.reportedAheadMs),
+    ...clockErrorInfo(store.groupClock.aheadMs),
   ]
 }
 
-function certificates(warning = ''): Pairs {
+function certificateInfo(warning = ''): InfoPairs {
   return warning === '' ? [] : [['tlsWarning', warning]]
 }
 
-/** Not in RocketMQ. Only present if messages are rejected. */
-function refusal(reason: string | undefined): Pairs {
+/** Reports why messages are rejected, if they are. Not in RocketMQ. */
+function refusalInfo(reason: string | undefined): InfoPairs {
   return reason === undefined ? [] : [['messagesRefused', reason]]
 }
 
-/** Not in RocketMQ. Only present if checkpoints fail. */
-function checkpoints(failure: MessageStore['checkpointFailure'], monoMs: number): Pairs {
+/** Reports failing checkpoints, if any. Not in RocketMQ. */
+function checkpointFailureInfo(failure: MessageStore['checkpointFailure'], monoMs: number): InfoPairs {
   if (!failure) return []
   return [
     ['checkpointFailure', failure.reason],
@@ -168,8 +167,8 @@ function checkpoints(failure: MessageStore['checkpointFailure'], monoMs: number)
   ]
 }
 
-/** Not in RocketMQ. Only present if queues cannot be read. */
-function unreadable({ count, newest }: UnreadableQueues): Pairs {
+/** Reports unreadable queues, if any. Not in RocketMQ. */
+function unreadableQueuesInfo({ count, newest }: UnreadableQueues): InfoPairs {
   if (newest === undefined) return []
   return [
     ['unreadableQueues', String(count)],
@@ -177,8 +176,8 @@ function unreadable({ count, newest }: UnreadableQueues): Pairs {
   ]
 }
 
-/** Not in RocketMQ. Only present if the owner of a retry could not be found. */
-function untraceableRetries({ untraceable }: Broker['retryOwners']): Pairs {
+/** Reports retries whose consumer group could not be determined, if any. Not in RocketMQ. */
+function untraceableRetries({ untraceable }: Broker['retryOwners']): InfoPairs {
   if (!untraceable) return []
   return [
     ['untraceableRetries', String(untraceable.count)],
@@ -186,13 +185,13 @@ function untraceableRetries({ untraceable }: Broker['retryOwners']): Pairs {
   ]
 }
 
-/** Not in RocketMQ. Only present if segments can have messages from before `commitLogMinOffset`. */
-function expiry(store: MessageStore): Pairs {
+/** Reports the expired offset if segments can have messages from before `commitLogMinOffset`. Not in RocketMQ. */
+function expiredOffsetInfo(store: MessageStore): InfoPairs {
   return usesSegments(store) ? [['commitLogExpiredOffset', String(store.expiredEnd)]] : []
 }
 
-/** Not in RocketMQ. Only present if records are damaged. */
-function damage({ count, newest }: DamagedRecords): Pairs {
+/** Reports damaged records, if any. Not in RocketMQ. */
+function damageInfo({ count, newest }: DamagedRecords): InfoPairs {
   if (!newest) return []
   const { topic, queueId, queueOffset } = newest
   return [
@@ -203,14 +202,14 @@ function damage({ count, newest }: DamagedRecords): Pairs {
 
 const LOST_TOPICS_MAX = 10
 
-/** Not in RocketMQ. Each is only present if there is something to report. */
-function repairs(
-  { damage, mender, scrubber, segments }: MessageStore,
+/** Reports lost data, file repairs and scrub results, if any. Not in RocketMQ. */
+function repairInfo(
+  { damage, repairWriter, scrubber, segments }: MessageStore,
   { fileRepairs }: Broker['host'],
-): Pairs {
+): InfoPairs {
   const values = {
     logIncomplete: damage.problem,
-    logLostBytes: mender.lostBytes,
+    logLostBytes: repairWriter.lostBytes,
     logRepairedBytes: fileRepairs?.logBytes,
     repairedFiles: fileRepairs?.count,
     repairedFileNewest: fileRepairs?.newest?.path,
@@ -219,26 +218,26 @@ function repairs(
     scrubFailure: scrubber.status.failure,
     scrubbedTimestamp: scrubber.status.lastPassEndMs,
   }
-  return Object.entries(values).flatMap(([name, value]): Pairs => (value ? [[name, String(value)]] : []))
+  return Object.entries(values).flatMap(([name, value]): InfoPairs => (value ? [[name, String(value)]] : []))
 }
 
-/** Not in RocketMQ. Only present if recovery has cut off records. */
-function cut(recordCount = 0): Pairs {
+/** Reports how many records recovery has truncated, if any. Not in RocketMQ. */
+function truncationInfo(recordCount = 0): InfoPairs {
   return recordCount > 0 ? [['cutRecords', String(recordCount)]] : []
 }
 
-/** Not in RocketMQ. Only present if the store time is ahead of the clock. */
-function future(aheadMs: number | undefined): Pairs {
+/** Reports how far the store time is ahead of the clock, if it is. Not in RocketMQ. */
+function storeTimeAheadInfo(aheadMs: number | undefined): InfoPairs {
   return aheadMs === undefined ? [] : [['storeTimeAheadMs', String(aheadMs)]]
 }
 
-/** Not in RocketMQ. Only present if the broker uses the time of its replicas instead of that of its machine. */
-function wrongClock(aheadMs: number): Pairs {
+/** Reports the clock error if the broker uses its replicas' time instead of its machine's. Not in RocketMQ. */
+function clockErrorInfo(aheadMs: number): InfoPairs {
   return aheadMs === 0 ? [] : [['clockAheadMs', String(aheadMs)]]
 }
 
-/** Not in RocketMQ. Only present with a bucket. */
-function tier({ store, tiering }: Broker): Pairs {
+/** Reports the state of tiered storage, if the broker has a bucket. Not in RocketMQ. */
+function tierInfo({ store, tiering }: Broker): InfoPairs {
   if (!tiering) return []
   const { faults, requests, ...status } = tiering.status()
   const { cleanForciblyRatio, maxUsedRatio, warningRatio } = store.settings.retention
@@ -255,15 +254,15 @@ function tier({ store, tiering }: Broker): Pairs {
   return pairs
 }
 
-/** Not in RocketMQ. Only present while the disk fills. */
-function holders(broker: Broker, text = broker.retention.holders.text): Pairs {
+/** Reports the largest users of disk space while the disk is filling up. Not in RocketMQ. */
+function spaceHoldersInfo(broker: Broker, text = broker.retention.holders.text): InfoPairs {
   const { refusal: reason, store } = broker
   const isFilling = reason !== undefined || store.diskUsedRatio() >= store.settings.retention.maxUsedRatio
   return isFilling && text !== '' ? [['diskHolders', text]] : []
 }
 
-/** For TernMQ's own tools. */
-export function memoryInfo({ memory }: Broker): Pairs {
+/** Reports the use of the heap budget, for TernMQ's own tools. */
+export function memoryInfo({ memory }: Broker): InfoPairs {
   const kinds = Object.entries(memory.usage()).filter(([, bytes]) => bytes > 0)
   const texts = kinds
     .sort((one, other) => other[1] - one[1])
@@ -274,7 +273,7 @@ export function memoryInfo({ memory }: Broker): Pairs {
   ]
 }
 
-function disk({ host, store }: Broker): Pairs {
+function diskInfo({ host, store }: Broker): InfoPairs {
   const { settings } = store
   const space = host.disk.space(settings.rootDir)
   const { freeBytes, totalBytes } = space
@@ -284,7 +283,7 @@ function disk({ host, store }: Broker): Pairs {
     ...allLogDirs(settings).map((dir): [string, string] => [`commitLogDiskRatio_${dir}`, ratioOf(dir)]),
     ['commitLogDiskRatio', logRatio],
     ['consumeQueueDiskRatio', rootRatio],
-    // not in RocketMQ; only present if the log is on another disk
+    // This entry is not in RocketMQ. It appears only if the log is on another disk.
     ...(rootRatio === logRatio
       ? []
       : [[`consumeQueueDiskRatio_${settings.rootDir}`, rootRatio] as [string, string]]),
@@ -292,9 +291,9 @@ function disk({ host, store }: Broker): Pairs {
   ]
 }
 
-function pools(): Pairs {
-  const ofPools = POOLS.flatMap(
-    ([name, capacity]): Pairs => [
+function threadPoolInfo(): InfoPairs {
+  const ofPools = THREAD_POOLS.flatMap(
+    ([name, capacity]): InfoPairs => [
       [`${name}ThreadPoolQueueSize`, '0'],
       [`${name}ThreadPoolQueueCapacity`, String(capacity)],
       [`${name}ThreadPoolQueueHeadWaitTimeMills`, '0'],
@@ -307,11 +306,11 @@ function pools(): Pairs {
  * Lag of timer messages in seconds, number of messages not indexed yet, number of waiting messages,
  * and rates of the last ten seconds.
  */
-function timers({ counters, role, timers: schedule }: Broker): Pairs {
+function timerInfo({ counters, role, timers: schedule }: Broker): InfoPairs {
   const { end, indexed, lateMs } = schedule.progress
   return [
     ['timerReadBehind', String(Math.floor(lateMs / 1000))],
-    // a slave indexes them when it becomes the master
+    // A slave reports no lag, because it indexes timer messages only when it becomes the master.
     ['timerOffsetBehind', String(role.isSlave ? 0 : end - indexed)],
     ['timerCongestNum', String(schedule.counts().total)],
     ['timerEnqueueTps', (counters.rates('timersIn')[0] ?? 0).toFixed(1)],

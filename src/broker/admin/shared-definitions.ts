@@ -1,7 +1,7 @@
 import type { Pin } from '../../protocol/catalogue/pins.ts'
-import type { PartitionRun, Share } from '../../protocol/catalogue/topics.ts'
+import type { PartitionRange, Share } from '../../protocol/catalogue/topics.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
-import type { Layout } from '../../protocol/model/layout.ts'
+import type { PartitionLayout } from '../../protocol/model/layout.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { TopicState } from '../retention/topic-retention.ts'
@@ -14,13 +14,13 @@ export interface NextTopic {
   readonly named?: readonly string[] | undefined
 }
 
-/** `next` has no effect, because it can run again. It throws to refuse the change. */
+/** A change of a topic. `next` must have no side effects, because it can run again. It throws to refuse. */
 export interface TopicEdit {
   readonly name: string
-  /** See `STATED`. */
+  /** Which of `read,write,perm` apply to all broker groups, even if this broker already has the value. */
   readonly stated?: readonly string[] | undefined
-  /** In a catalogue, it replaces the numbers of queues from `next`, and pins the topic. */
-  readonly layout?: Layout | undefined
+  /** The partition layout. In a catalogue, it overrides the queue counts from `next`, and pins the topic. */
+  readonly layout?: PartitionLayout | undefined
   readonly next: (present: TopicState) => NextTopic
 }
 
@@ -33,10 +33,10 @@ export interface GroupEdit {
 /** The broker names to which a change applies, running or not. */
 export type ChangedGroups = readonly string[]
 
-/** Tells tools how `pinningClients` see a topic. */
+/** How clients with fixed partition numbers (`Definitions.pinningClients`) see a topic. For tools. */
 export interface SharedPartitions {
-  readonly runs: readonly PartitionRun[]
-  /** See `pinningGroups`. */
+  readonly runs: readonly PartitionRange[]
+  /** The broker groups that those clients see as one cluster. */
   readonly groups: readonly string[]
   readonly isPinned: boolean
 }
@@ -46,33 +46,33 @@ export interface SharedDefinitions {
   readonly view: {
     /** Whether a topic of this name belongs into the catalogue. */
     covers(name: string): boolean
-    /** With this group's queues, or else those of the first one. Undefined without an entry that applies here. */
+    /** Returns a topic with this broker group's queues, or else the first group's. Undefined if no entry applies. */
     stateOf(name: string): TopicState | undefined
     sharesOf(name: string): readonly Share[] | undefined
     partitionsOf(name: string): SharedPartitions | undefined
-    /** Whether a client has created the topic within this time, by using it. */
+    /** Whether a client has auto-created the topic within the last `withinMs`. */
     isNew(name: string, withinMs: number): boolean
-    /** This broker's topics, and those of the other groups. */
+    /** Returns the topics of this broker and of the other broker groups. */
     table(): Promise<PagedTable<TopicConfig>>
     groupNames(): string[]
   }
   readonly topics: {
     put(edits: readonly TopicEdit[], scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups>
-    /** Makes one change. */
+    /** Deletes the topics in a single catalogue change. */
     delete(names: readonly string[], scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups>
   }
   readonly pins: {
     of(name: string): Pin | undefined
-    /** Records a `Pin` as soon as the keeper responds. */
+    /** Pins a topic in the background, as soon as the catalogue can be changed. */
     pin(name: string, hasWholeBatches: boolean): void
-    /** Numbers the queues that have no number. It does not reject, and waits for the keeper without a limit. */
-    number(name: string): Promise<void>
+    /** Gives partition numbers to the queues that lack one. Never rejects; waits for the catalogue without limit. */
+    assignPartitionNumbers(name: string): Promise<void>
   }
   readonly groups: {
     covers(name: string): boolean
     has(name: string): boolean
     put(edits: readonly GroupEdit[]): Promise<ChangedGroups>
-    /** @param config for a group without an entry */
+    /** @param config used if the consumer group has no catalogue entry yet */
     setReadable(config: SubscriptionGroupConfig, topic: string, isReadable: boolean): Promise<ChangedGroups>
     delete(name: string, isOffsetsToo: boolean, scope: ChangeScope | undefined): Promise<ChangedGroups>
   }

@@ -2,7 +2,7 @@ import type { Logger } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
-/** Operations of admins on the broker's files. */
+/** Admin operations on the broker's files. */
 export class StoreAdmin {
   readonly #store: MessageStore
   readonly #log: Logger

@@ -4,15 +4,15 @@ import type { BrokerFeature } from '../tables/lifecycle/broker-feature.ts'
 import type { SubscriptionGroupTable } from '../tables/metadata/subscription-group-table.ts'
 import type { TopicTable } from '../tables/metadata/topic-table.ts'
 
-interface Parts {
+interface SystemTopicsParts {
   readonly log: Logger
   readonly store: MessageStore
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
 }
 
-/** Creates the topics and groups that every broker has, and the topics of a log that has lost its tables. */
-export function systemNames({ groups, log, store, topics }: Parts): BrokerFeature {
+/** Creates the system topics and groups, and recreates the topics of a log that has lost its tables. */
+export function systemTopicsFeature({ groups, log, store, topics }: SystemTopicsParts): BrokerFeature {
   const add = (): void => {
     topics.addSystemTopics()
     groups.addSystemGroups()

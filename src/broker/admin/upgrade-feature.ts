@@ -1,18 +1,18 @@
-import type { Upgrade } from '../../protocol/body/upgrade-obstacles.ts'
+import type { UpgradeRequest } from '../../protocol/body/upgrade-obstacles.ts'
 import type { BrokerFeature } from '../tables/lifecycle/broker-feature.ts'
 
-/** A feature whose behaviour changes with the feature level. */
+/** A part of the broker whose behaviour changes with the feature level. */
 export interface UpgradeFeature extends BrokerFeature {
   /**
    * Finds what an upgrade would change, and throws MqError to refuse it.
    * @returns header fields for the response to a dry run
    */
-  upgradeEffects?(upgrade: Upgrade): Promise<Record<string, string>>
+  upgradeEffects?(upgrade: UpgradeRequest): Promise<Record<string, string>>
 }
 
 export async function upgradeEffectsOf(
   features: readonly UpgradeFeature[],
-  upgrade: Upgrade,
+  upgrade: UpgradeRequest,
 ): Promise<Record<string, string>> {
   const effects: Record<string, string> = {}
   for (const feature of features) Object.assign(effects, await feature.upgradeEffects?.(upgrade))

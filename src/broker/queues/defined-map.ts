@@ -1,7 +1,7 @@
 import type { QueueEngine } from './queue-engine.ts'
 
-/** A map that the journal of the queues keeps. A change is atomic with the other changes of its entry. */
-export class DefinedMap<Item extends number | boolean | object> {
+/** A map persisted in the queue engine's journal. A change is atomic with the rest of its journal entry. */
+export class JournaledMap<Item extends number | boolean | object> {
   readonly #items = new Map<string, Item>()
   readonly all: ReadonlyMap<string, Item> = this.#items
   readonly #engine: QueueEngine
@@ -19,7 +19,7 @@ export class DefinedMap<Item extends number | boolean | object> {
         else items.set(key, item)
       },
       clear: () => items.clear(),
-      *restate() {
+      *checkpointItems() {
         for (const entry of items) yield JSON.stringify(entry)
       },
     })
@@ -30,7 +30,7 @@ export class DefinedMap<Item extends number | boolean | object> {
     this.#items.set(key, item)
   }
 
-  /** @returns whether it existed */
+  /** @returns whether the key existed */
   delete(key: string): boolean {
     const existed = this.#items.delete(key)
     if (existed) this.#engine.define(this.#kind, JSON.stringify([key]), false)

@@ -60,7 +60,7 @@ describe('QueueEngine.inSlices', () => {
 
   it('is completed by a stop', async () => {
     const { fixture, held } = await holding()
-    assert.ok(fixture.engine.inSlices(forEachInSteps(held.slice(1), (delivery) => delivery.ack())))
+    assert.ok(fixture.engine.runInSlices(forEachInSteps(held.slice(1), (delivery) => delivery.ack())))
     fixture.engine.stop()
     await fixture.restart('stop')
     assert.deepEqual(await fixture.bodies('q'), ['0'])
@@ -78,7 +78,7 @@ describe('QueueEngine.inSlices', () => {
       fixture.engine.delete(queue)
       held[0]?.release(true)
     }
-    const work = fixture.engine.inSlices(returning(), [queue])
+    const work = fixture.engine.runInSlices(returning(), [queue])
     await fixture.test.clock.advanceUntilSettled(Promise.resolve(work), 1000)
     assert.deepEqual([paused.bodies, paused.isCancelled], [[], true])
   })

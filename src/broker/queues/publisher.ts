@@ -1,23 +1,23 @@
 import { MqError } from '../../base/errors.ts'
-import { type Charge, type HeapBudget, lackOfMemory } from '../../base/heap-budget.ts'
+import { type ConnectionCharge, type HeapBudget, outOfMemoryText } from '../../base/heap-budget.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import type { Dispatchers } from './delivery/dispatchers.ts'
 import { statusOf } from './delivery/queue-reports.ts'
 import { packMessage } from './journal/message-record.ts'
-import { BodyPlaces } from './journal/shared-bodies.ts'
+import { BodySharing } from './journal/shared-bodies.ts'
 import { Targets } from './journal/targets.ts'
 import { Packer } from './model/packing.ts'
 import type { Queue } from './model/queue.ts'
 import type { QueueMessage } from './model/queue-message.ts'
-import type { DeathFacts } from './model/queue-rules.ts'
+import type { DeadLetterInfo } from './model/queue-rules.ts'
 
-/** How many full queues may pass a refused message on as a dead letter, one to the next. */
-const DEPTH_MAX = 16
+/** Longest chain of full queues that may pass a refused message on to each other as a dead letter. */
+const DEAD_LETTER_DEPTH_MAX = 16
 
 export interface Publication {
   readonly message: QueueMessage
-  /** Each at most once. */
+  /** The target queues, each at most once. */
   readonly queues: readonly Queue[]
   readonly notes?: readonly number[] | undefined
 }
@@ -29,40 +29,40 @@ interface Size {
 
 const EMPTY: Size = { count: 0, bytes: 0 }
 
-interface Parts extends Omit<DeliveryParts, 'agenda' | 'source' | 'scope'> {
+interface PublisherParts extends Omit<DeliveryParts, 'readyQueues' | 'source' | 'scope'> {
   readonly store: MessageStore
   readonly dispatchers: Dispatchers
   readonly memory: HeapBudget
-  /** The memory of all lists of messages. */
-  readonly backlog: Charge
+  /** The share of the heap budget that all message lists use. */
+  readonly backlog: ConnectionCharge
 }
 
 /** Stores messages, and adds them to their queues. */
 export class Publisher {
-  readonly #places: BodyPlaces
-  readonly #parts: Parts
+  readonly #bodySharing: BodySharing
+  readonly #parts: PublisherParts
   readonly #body = new Packer()
   readonly #targets = new Targets()
-  /** Messages of the entry `#expiredEntry` that have expired on arrival. They are still ready, but take no room. */
+  /** Messages that expired on arrival during journal entry `#expiredEntry`. They do not count against limits. */
   readonly #expired = new Map<Queue, Size>()
   #expiredEntry = -1
-  /** The number of `moving` calls under way. */
-  #depth = 0
-  /** The entry of the last `check`. */
+  /** The nesting depth of `asMove` calls. */
+  #moveDepth = 0
+  /** The journal entry number at the last `check`. */
   #checkedEntry = -1
-  #isTogether = false
+  #isPrechecked = false
   #hasLimits = true
 
-  /** @param parts its `deadLetter` is that of the owner */
-  constructor(parts: Parts) {
+  /** @param parts `parts.deadLetter` must call the queue's owner */
+  constructor(parts: PublisherParts) {
     this.#parts = parts
-    this.#places = new BodyPlaces(parts.store)
+    this.#bodySharing = new BodySharing(parts.store)
   }
 
-  /** See `QueueEngine.checkPublish`. */
+  /** Throws unless a record of this size can be appended now. See `QueueEngine.checkPublish`. */
   check(bytes: number): void {
     const { journal, store } = this.#parts
-    if (this.#isTogether) return
+    if (this.#isPrechecked) return
     if (journal.obstacle) throw journal.obstacle
     this.#checkMemory()
     journal.open()
@@ -70,20 +70,20 @@ export class Publisher {
     this.#checkedEntry = journal.entryNumber
   }
 
-  /** See `QueueEngine.together`. */
-  together<Result>(bytesMax: number, append: () => Result): Result {
-    if (this.#isTogether) return append()
+  /** Checks once, so that no publish in `append` fails as `busy`. See `QueueEngine.withSingleCheck`. */
+  withSingleCheck<Result>(bytesMax: number, append: () => Result): Result {
+    if (this.#isPrechecked) return append()
     this.check(bytesMax)
-    this.#isTogether = true
+    this.#isPrechecked = true
     try {
       return append()
     } finally {
-      this.#isTogether = false
+      this.#isPrechecked = false
     }
   }
 
-  /** See `QueueEngine.beyondLimits`. */
-  beyondLimits<Result>(append: () => Result): Result {
+  /** Runs `append` without the queues' length limits. See `QueueEngine.ignoringLimits`. */
+  ignoringLimits<Result>(append: () => Result): Result {
     this.#hasLimits = false
     try {
       return append()
@@ -93,7 +93,7 @@ export class Publisher {
   }
 
   publish(message: QueueMessage, queues: readonly Queue[], notes?: readonly number[]): boolean {
-    const refusers = this.#list(this.#append(message, queues, notes), message, queues)
+    const refusers = this.#addToQueues(this.#append(message, queues, notes), message, queues)
     if (refusers) this.#refuse(message, refusers)
     return !refusers
   }
@@ -101,29 +101,32 @@ export class Publisher {
   publishAll(all: readonly Publication[]): boolean {
     const { log } = this.#parts.store
     const { end } = log
-    // no entry lists the records before one that fails
+    // Append all records first. If one fails, no journal entry lists the earlier ones, so no queue has them.
     const ids = all.map(({ message, notes, queues }) => this.#append(message, queues, notes, log.end > end))
-    // lists need ascending ids, so dead letters come last
+    // Publish dead letters only after this step, because message lists need ascending ids.
     const refusers = all.map(({ message, queues }, index) =>
-      this.#list(ids[index] as number, message, queues),
+      this.#addToQueues(ids[index] as number, message, queues),
     )
     for (const [index, { message }] of all.entries()) this.#refuse(message, refusers[index] ?? [])
     return !refusers.some(Boolean)
   }
 
-  /** See `QueueEngine.moving`. */
-  moving<Result>(append: () => Result): Result {
-    this.#depth++
+  /** Lets `append` use the spare space of a full disk. See `QueueEngine.asMove`. */
+  asMove<Result>(append: () => Result): Result {
+    this.#moveDepth++
     try {
       return append()
     } finally {
-      this.#depth--
+      this.#moveDepth--
     }
   }
 
-  deadLetter(queue: Queue, message: QueueMessage, death: DeathFacts): boolean {
+  deadLetter(queue: Queue, message: QueueMessage, death: DeadLetterInfo): boolean {
     try {
-      return this.#depth < DEPTH_MAX && this.moving(() => this.#parts.deadLetter(queue, message, death))
+      return (
+        this.#moveDepth < DEAD_LETTER_DEPTH_MAX &&
+        this.asMove(() => this.#parts.deadLetter(queue, message, death))
+      )
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       this.#parts.log.warn({ queue: queue.name, error: error.message }, 'could not publish a dead letter')
@@ -132,9 +135,9 @@ export class Publisher {
   }
 
   /**
-   * @param isAccepted whether the store has taken a part of its transaction. If the rest could be `busy`, each attempt
-   *   would fill the store with that part again
-   * @returns the id; -1 if no queue takes the message
+   * @param isAccepted whether the store has accepted a part of this transaction. The rest must not fail as `busy`, or
+   * each retry would store that part again
+   * @returns the message id; -1 if no queue accepts the message
    */
   #append(
     message: QueueMessage,
@@ -150,15 +153,15 @@ export class Publisher {
     message.storedMs = nowMs()
     const place = message.storedAt
     const isShared =
-      place >= 0 && this.#places.take(message, packMessage(this.#body, message, targets, place).end)
+      place >= 0 && this.#bodySharing.tryShare(message, packMessage(this.#body, message, targets, place).end)
     const { buffer, end } = isShared ? this.#body : packMessage(this.#body, message, targets)
     const draft = journal.messages.of(buffer, end)
     let position: number
-    // without moves, consumers could not drain a full disk
-    if (this.#depth > 0) {
+    // Moves and dead letters may use the spare space, or consumers could not drain a full disk.
+    if (this.#moveDepth > 0) {
       store.requireSpaceToCopy(draft.bodyEnd - draft.bodyAt)
       position = store.append(draft, journal, 0, 'consuming')
-    } else if (isAccepted || this.#isTogether || (place >= 0 && this.#checkedEntry === journal.entryNumber))
+    } else if (isAccepted || this.#isPrechecked || (place >= 0 && this.#checkedEntry === journal.entryNumber))
       position = store.appendAccepted(draft, journal)
     else {
       this.#checkMemory(queues)
@@ -174,14 +177,14 @@ export class Publisher {
     return backlog.bytes >= memory.cacheBytesMax && !memory.hasRoom('backlog', backlog.bytes)
   }
 
-  /** Publishers wait as for a full disk, those of the longest queues first. */
+  /** Refuses a publish, as a full disk does, when the backlog lacks memory. The longest queues are refused first. */
   #checkMemory(queues: readonly Queue[] = []): void {
-    // a short backlog is never full, because waiting would not free what others have
+    // A small backlog never counts as full, because waiting would not free the memory that other data uses.
     if (!this.isBacklogFull) return
     let ownBytes = 0
     for (const queue of queues) for (const list of queue.lists()) ownBytes += list.chargedBytes
     if (!this.#parts.memory.hasRoom('backlog', ownBytes))
-      throw new MqError('notWritable', lackOfMemory('backlog'))
+      throw new MqError('notWritable', outOfMemoryText('backlog'))
   }
 
   #targetsOf(message: QueueMessage, queues: readonly Queue[], notes: Publication['notes']): Targets {
@@ -199,8 +202,8 @@ export class Publisher {
     return targets
   }
 
-  /** @returns the queues that are full, if any */
-  #list(id: number, message: QueueMessage, queues: readonly Queue[]): Queue[] | undefined {
+  /** Adds a stored message to the lists of its queues. @returns the queues that are full, if any */
+  #addToQueues(id: number, message: QueueMessage, queues: readonly Queue[]): Queue[] | undefined {
     const { dispatchers, edits, rulesOf, totals } = this.#parts
     let refusers: Queue[] | undefined
     message.id = id
@@ -212,7 +215,7 @@ export class Publisher {
         continue
       }
       const list = queue.listAt(rulesOf(queue).levelOf(message.priority, message.lacksPriority))
-      this.#noteExpired(queue, message)
+      this.#trackExpiredOnArrival(queue, message)
       dispatchers.arrived(queue, list, message)
       edits.add(queue, list, id, message)
       queue.published++
@@ -234,15 +237,17 @@ export class Publisher {
   isFull(queue: Queue, message: QueueMessage): boolean {
     const { bytesMax, countMax, mayOvershoot, overflow } = this.#parts.rulesOf(queue)
     if (overflow === 'dropOldest' || !this.#hasLimits) return false
-    const waiting = this.#waitingIn(queue)
+    const waiting = this.#backlogOf(queue)
     const held = this.#parts.dispatchers.find(queue)?.heldDeadLetters ?? EMPTY
     const [count, bytes] = [Math.max(waiting.count, 0) + held.count, waiting.bytes + held.bytes]
     if (mayOvershoot) return count > countMax || bytes > bytesMax
     return count >= countMax || bytes + message.bodyBytes > bytesMax
   }
 
-  /** Messages that only wait for their commit do not fill the queue. The count is negative if consumers want more. */
-  #waitingIn(queue: Queue): Size {
+  /**
+   * The messages that count against a queue's limits: ready ones beyond consumer credit. Negative if credit is left.
+   */
+  #backlogOf(queue: Queue): Size {
     const dispatcher = this.#parts.dispatchers.find(queue)
     const { ready, readyBytes } = statusOf(queue, dispatcher)
     const expired = this.#expiredIn(queue)
@@ -250,12 +255,12 @@ export class Publisher {
     return { count, bytes: count <= 0 ? 0 : ((readyBytes - expired.bytes) * count) / (ready - expired.count) }
   }
 
-  #noteExpired(queue: Queue, { bodyBytes, ttlMs }: QueueMessage): void {
+  #trackExpiredOnArrival(queue: Queue, { bodyBytes, ttlMs }: QueueMessage): void {
     const rules = this.#parts.rulesOf(queue)
     if (rules.overflow === 'dropOldest' || rules.expires === false || (ttlMs !== 0 && rules.ttlMs !== 0))
       return
-    // only the head of a queue expires
-    if (this.#waitingIn(queue).count !== 0) return
+    // Only the head of a queue expires, so a message behind others still takes up room.
+    if (this.#backlogOf(queue).count !== 0) return
     const { bytes, count } = this.#expiredIn(queue)
     this.#expired.set(queue, { count: count + 1, bytes: bytes + bodyBytes })
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { messageWith, QueuesFixture, textOf } from '../test-kit/test-queues.ts'
-import { PLAIN_RULES } from './model/queue-rules.ts'
+import { DEFAULT_QUEUE_RULES } from './model/queue-rules.ts'
 
 describe('QueueEngine', () => {
   it('stores nothing before its first use', async () => {
@@ -61,7 +61,7 @@ describe('QueueEngine', () => {
     const got: string[] = []
     f.publish('q', 'a')
     for (const _ of 'ab')
-      f.engine.take(f.queue('q'), {
+      f.engine.getOne(f.queue('q'), {
         deliver: (message) => got.push(textOf(message)),
         empty: () => got.push('-'),
       })
@@ -209,7 +209,10 @@ describe('the queues of a private space', () => {
   it('get their own notes, and lose single messages', async () => {
     const f = new QueuesFixture()
     const { engine } = f
-    engine.addOwner('own', { rulesOf: () => ({ ...PLAIN_RULES, expires: false }), deadLetter: () => false })
+    engine.addOwner('own', {
+      rulesOf: () => ({ ...DEFAULT_QUEUE_RULES, expires: false }),
+      deadLetter: () => false,
+    })
     const queues = [...'abcdef'].map((name) => f.queue(name, undefined, { space: 'own' })).reverse()
     const notes = [7, 2 ** 32 - 1, 1, 0, 1, 1]
     const [first, second] = [messageWith('first'), messageWith('second', { ttlMs: 1 })]

@@ -11,50 +11,50 @@ import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerFeature, Takeover } from '../tables/lifecycle/broker-feature.ts'
 import { QueueCursor } from './delivery/queue-cursor.ts'
 import { type BrowsedMessage, type BrowseRequest, browse, statusOf } from './delivery/queue-reports.ts'
-import type { Bases } from './journal/entry-head.ts'
+import type { CheckpointOffsets } from './journal/entry-head.ts'
 import { JournalReplay } from './journal/journal-replay.ts'
 import { MessageLookup } from './journal/message-lookup.ts'
-import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID, QUEUES } from './journal/queue-topic.ts'
+import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID, QUEUES_FORMAT_FEATURE } from './journal/queue-topic.ts'
 import type { Queue, QueueShape } from './model/queue.ts'
 import { type QueueStatus, QueueTotals } from './model/queue-counts.ts'
 import type { QueueMessage } from './model/queue-message.ts'
-import type { Definitions, QueueListener, QueueOwner } from './model/queue-owner.ts'
-import { type DeathReason, PLAIN_RULES, type QueueRules } from './model/queue-rules.ts'
+import type { JournaledState, QueueListener, QueueOwner } from './model/queue-owner.ts'
+import { DEFAULT_QUEUE_RULES, type DeadLetterReason, type QueueRules } from './model/queue-rules.ts'
 import type { QueueState } from './model/queue-state.ts'
-import type { Receiver, Subscription, Taker } from './model/receiver.ts'
+import type { GetRequest, Receiver, Subscription } from './model/receiver.ts'
 import type { SyncNeed } from './model/sync-need.ts'
 import type { Publication, Publisher } from './publisher.ts'
-import { type EngineParts, Term } from './term.ts'
+import { type EngineParts, EngineRun } from './term.ts'
 
-/** Interval at which a replica reads the journal, and at which a load is tried again. */
-const FOLLOW_MS = { used: 250, unused: 2000 } as const
+/** Interval at which a replica reads the journal, and at which a failed load is retried. */
+const JOURNAL_POLL_MS = { used: 250, unused: 2000 } as const
 
-const READ_ONLY = 'the broker is not writable (setting brokerPermission)'
+const READ_ONLY_REASON = 'the broker is not writable (setting brokerPermission)'
 
 /**
  * Queues whose messages are acknowledged one by one (docs/internals/queues.md). A change is visible at once, and all
- * changes of a synchronous stretch of code are stored atomically. Each throws as `requireTerm`.
+ * changes made in one synchronous block are stored atomically. Methods that change state throw as `requireRun`.
  */
 export class QueueEngine implements BrokerFeature {
-  owner: QueueOwner = { rulesOf: () => PLAIN_RULES, deadLetter: () => false }
+  owner: QueueOwner = { rulesOf: () => DEFAULT_QUEUE_RULES, deadLetter: () => false }
   readonly totals = new QueueTotals()
-  /** Changes when the state is loaded again, or ids are used again. */
+  /** Incremented when the queue state is reloaded, or message ids are reused. */
   epoch = 0
-  /** Why the last load has failed. */
+  /** The error of the last attempt to load the queues, if it failed. */
   problem: string | undefined
   readonly #parts: EngineParts
-  /** Undefined until the first use of queues. */
-  #term: Term | undefined
-  /** See `addOwner`. */
+  /** The current run of the engine. Undefined until queues are first used. */
+  #run: EngineRun | undefined
+  /** By namespace: the owners registered with `addOwner`. */
   readonly #privateOwners = new Map<string, QueueOwner>()
-  readonly definitions = new Map<number, Definitions>()
+  readonly definitions = new Map<number, JournaledState>()
   readonly #listeners = new Set<QueueListener>()
   readonly #replay: JournalReplay
   readonly #jobs: StepJobs
   #takeover: Takeover | undefined
   #phase: 'loading' | 'loaded' | 'serving' = 'loading'
   #isReading = false
-  #review: StepRunner | undefined
+  #rulesRefresh: StepRunner | undefined
 
   constructor(parts: EngineParts) {
     this.#parts = parts
@@ -69,12 +69,12 @@ export class QueueEngine implements BrokerFeature {
     })
   }
 
-  /** At a serving broker, it is ahead of the log. */
+  /** The state of all queues. At a serving broker, it includes changes that the log does not have yet. */
   get state(): QueueState {
     return this.#replay.state
   }
 
-  /** Whether the state is complete. That of a replica can be a moment behind its log. */
+  /** Whether the queue state is fully loaded. A replica's state can lag slightly behind its log. */
   get isLoaded(): boolean {
     return this.#phase !== 'loading'
   }
@@ -83,70 +83,70 @@ export class QueueEngine implements BrokerFeature {
     return this.#phase === 'serving'
   }
 
-  /** Another object after each entry. Undefined while the state may lack a message that the journal keeps. */
-  get exactBases(): Bases | undefined {
-    const source = this.#term?.journal ?? this.#replay
+  /** The journal's checkpoint offsets, as a new object per entry. Undefined while the state may lack messages. */
+  get exactBases(): CheckpointOffsets | undefined {
+    const source = this.#run?.journal ?? this.#replay
     return this.isLoaded && source.isExact ? source.bases : undefined
   }
 
-  /** The wall clock without the steps by which it was set. */
+  /** The engine time: the wall clock without its jumps. */
   get nowMs(): number {
     return Math.floor(this.#parts.clock.nowMs()) - this.state.shiftMs
   }
 
   /** Whether the state has all records of the journal before this offset. */
   hasApplied(offset: number): boolean {
-    return this.#term !== undefined || this.#replay.offset >= offset
+    return this.#run !== undefined || this.#replay.offset >= offset
   }
 
-  /** @returns a function that ends the calls */
+  /** Registers a listener. @returns a function that removes it */
   listen(listener: QueueListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  /** Must be called before the broker opens. */
-  addDefinitions(definitions: Definitions): void {
+  /** Registers higher-layer state that the journal persists. Must be called before the broker opens. */
+  addDefinitions(definitions: JournaledState): void {
     if (this.definitions.has(definitions.kind))
       throw new MqError('internal', `two definitions of the queues have the kind ${definitions.kind}`)
     this.definitions.set(definitions.kind, definitions)
   }
 
-  /** Gives a space to another layer than `owner`. Listings of all queues and spaces leave it out. */
+  /** Gives a queue namespace its own owner instead of the default. Listings of queues and namespaces omit it. */
   addOwner(space: string, owner: QueueOwner): void {
     this.#privateOwners.set(space, owner)
   }
 
   readonly rulesOf = (queue: Queue): QueueRules => {
-    // the definitions of a replica change without a refresh
-    if (!this.#term) return this.#ownerOf(queue).rulesOf(queue)
+    // A replica does not cache the rules, because its definitions change without `refreshRules`.
+    if (!this.#run) return this.#ownerOf(queue).rulesOf(queue)
     queue.rules ??= this.#ownerOf(queue).rulesOf(queue)
     return queue.rules
   }
 
-  /** Asks the owner again for the rules of all queues. With very many, that continues in the background. */
+  /** Reloads the rules of all queues from their owners. With very many queues, this continues in the background. */
   refreshRules(): void {
-    const term = this.#term
-    if (!term) return
-    this.#review?.stop()
-    this.#review = new StepRunner(this.#parts.clock)
+    const run = this.#run
+    if (!run) return
+    this.#rulesRefresh?.stop()
+    this.#rulesRefresh = new StepRunner(this.#parts.clock)
     const steps = forEachInSteps(this.state.all(), (queue) => {
       queue.rules = undefined
-      term.dispatchers.review(queue)
+      run.dispatchers.rulesChanged(queue)
     })
-    this.#review.begin(steps, (error) =>
+    this.#rulesRefresh.begin(steps, (error) =>
       this.#parts.log.error({ error: messageOf(error) }, 'could not apply the rules of all queues'),
     )
   }
 
   /**
-   * Runs the long work of a client, such as the return of its messages, in slices. A stop completes it first.
-   * @param paused these queues deliver nothing until its end, so that no message overtakes one that returns
+   * Runs a client's long task, such as requeueing its messages, in time slices. A stop completes it first.
+   * @param paused these queues deliver nothing until the task ends, so that no message overtakes a requeued one
    * @returns as `StepJobs.run`
    */
-  inSlices(steps: Steps, paused: Iterable<Queue> = []): Promise<void> | undefined {
+  runInSlices(steps: Steps, paused: Iterable<Queue> = []): Promise<void> | undefined {
     const work = this.#jobs.run(steps)
-    return work?.then(this.#term?.dispatchers.pause(paused))
+    return work?.then(this.#run?.dispatchers.pause(paused))
   }
 
   // biome-ignore lint/correctness/useYield: reads no table
@@ -164,50 +164,50 @@ export class QueueEngine implements BrokerFeature {
   }
 
   clockSet(byMs: number): void {
-    if (!this.#term) return
+    if (!this.#run) return
     this.state.shiftMs += Math.round(byMs)
-    this.#term.journal.open().facts(this.state)
+    this.#run.journal.open().facts(this.state)
   }
 
   stop(): void {
-    const term = this.#term
-    this.#review?.stop()
+    const run = this.#run
+    this.#rulesRefresh?.stop()
     this.#jobs.finish()
-    term?.end()
-    this.#term = undefined
+    run?.end()
+    this.#run = undefined
     this.#phase = 'loading'
   }
 
   /**
-   * @param willStore whether a change follows, which needs the feature level
-   * @throws as `requireTerm`
+   * @param willStore whether the caller will store a change, which also requires the feature level
+   * @throws as `requireRun`
    */
   checkServing(willStore = false): void {
     this.#requireTakeover()
-    if (willStore) this.#requireTerm()
+    if (willStore) this.#requireRun()
   }
 
   /** Why messages are refused now; undefined if they are accepted. */
   get refusal(): string | undefined {
-    return isWritable(this.#parts.settings.brokerPermission) ? this.#parts.store.refusal : READ_ONLY
+    return isWritable(this.#parts.settings.brokerPermission) ? this.#parts.store.refusal : READ_ONLY_REASON
   }
 
   /** Whether publishers wait, for the disk or for memory. */
   get isBlocked(): boolean {
-    return this.refusal !== undefined || this.#term?.publisher.isBacklogFull === true
+    return this.refusal !== undefined || this.#run?.publisher.isBacklogFull === true
   }
 
-  /** A call of `whenStored` covers all changes that are made while this stays the same. */
+  /** The number of the open journal entry. One `whenStored` call covers all changes made while it stays the same. */
   get entryNumber(): number {
-    return this.#term?.journal.entryNumber ?? -1
+    return this.#run?.journal.entryNumber ?? -1
   }
 
   /** Messages below this id can be read. */
   get readableEnd(): number {
-    return this.#term?.journal.readableEnd ?? this.state.coveredEnd
+    return this.#run?.journal.readableEnd ?? this.state.coveredEnd
   }
 
-  /** Whether the feature level allows the rules that treat stored messages differently than 0.12.0 does. */
+  /** Whether the feature level allows queue rules that treat stored messages differently than release 0.12.0. */
   get allowsNewRules(): boolean {
     return this.#parts.store.features.allows(QUEUE_RULES)
   }
@@ -233,55 +233,55 @@ export class QueueEngine implements BrokerFeature {
   }
 
   statusOf(queue: Queue): QueueStatus {
-    return statusOf(queue, this.#term?.dispatchers.find(queue))
+    return statusOf(queue, this.#run?.dispatchers.find(queue))
   }
 
-  /** Returns the queue of this name if there is one. */
+  /** Creates a queue, or returns the existing one with this name. */
   create(name: string, shape: QueueShape): Queue {
-    return this.find(shape.space, name) ?? this.#requireTerm().create(name, shape)
+    return this.find(shape.space, name) ?? this.#requireRun().create(name, shape)
   }
 
   delete(queue: Queue): void {
-    this.#requireTerm().delete(queue)
+    this.#requireRun().delete(queue)
   }
 
   /** Removes the ready messages. @returns their number */
   purge(queue: Queue): number {
-    return queue.isDeleted ? 0 : this.#requireTerm().dispatchers.purge(queue)
+    return queue.isDeleted ? 0 : this.#requireRun().dispatchers.purge(queue)
   }
 
-  /** Counts as a use. See `QueueRules.unusedMsMax`. */
+  /** Restarts a queue's idle time, so that it is not deleted as unused (`QueueRules.unusedMsMax`). */
   touch(queue: Queue): void {
-    this.#term?.dispatchers.touch(queue)
+    this.#run?.dispatchers.touch(queue)
   }
 
   /**
-   * Lets the present messages of a space keep the time to live of their queues. Call this before a change of the rules.
-   * It is not sliced, because that change must be in the same entry.
+   * Makes the current messages of a namespace keep their queues' current TTL. Call this before changing the rules. It
+   * runs in one turn, because the rule change must be in the same journal entry.
    */
   keepTtls(space: string): void {
-    if (this.allowsNewRules) this.#requireTerm().keepTtls(space)
+    if (this.allowsNewRules) this.#requireRun().keepTtls(space)
   }
 
-  /** Stores a change of `Definitions`. @param isUrgent whether it is written in this turn */
+  /** Journals a change of a `JournaledState`. @param isUrgent whether it must be written in this turn */
   define(kind: number, text: string, isUrgent = true): void {
-    this.#requireTerm().journal.open(isUrgent).definition(kind, text)
+    this.#requireRun().journal.open(isUrgent).definition(kind, text)
   }
 
   /**
-   * Ends the entry, so that it precedes later records in the log. No operation may be half done.
-   * @throws MqError busy, notWritable if the log has not taken it
+   * Closes the open journal entry, so that it precedes later records in the log. No operation may be half done.
+   * @throws MqError busy, notWritable if the log has not accepted the entry
    */
   seal(): void {
-    const { journal } = this.#requireTerm()
+    const { journal } = this.#requireRun()
     journal.seal()
     if (journal.obstacle) throw journal.obstacle
     if (!journal.isExact) throw new MqError('notWritable', 'a change of the queues could not be written')
   }
 
   /**
-   * @param queues each at most once
-   * @param notes 32 bits for each queue, which its readers get with the message
+   * @param queues the target queues, each at most once
+   * @param notes a 32-bit value per queue, which its consumers get as `QueueMessage.queueData`
    * @returns false if a full queue has refused the message
    * @throws MqError busy, notWritable, messageIllegal. Nothing has changed then
    */
@@ -289,56 +289,56 @@ export class QueueEngine implements BrokerFeature {
     return this.#publisher.publish(message, queues, notes)
   }
 
-  /** For messages that leave another queue. Like dead letters, they may use the spare space of a full disk. */
-  moving<Result>(append: () => Result): Result {
-    return this.#publisher.moving(append)
+  /** Runs publishes that move messages between queues. Like dead letters, they may use a full disk's spare space. */
+  asMove<Result>(append: () => Result): Result {
+    return this.#publisher.asMove(append)
   }
 
-  /** For a message that dies before it is in the queue. @returns false if the queue must hold it */
-  deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean {
+  /** Dead-letters a message that has not entered the queue yet. @returns false if the queue must keep it instead */
+  deadLetter(queue: Queue, message: QueueMessage, reason: DeadLetterReason): boolean {
     return this.#publisher.deadLetter(queue, message, { reason })
   }
 
-  /** Call this before the first of several appends that belong together. @throws as `publish` */
+  /** Checks that the store accepts a record. Call it before appends that belong together. @throws as `publish` */
   checkPublish(bytes: number): void {
     this.#publisher.check(bytes)
   }
 
   /**
-   * Notes that the body is the end of that of the message at a log position, as `publish` does for its own record.
-   * Publishes that follow at once refer to it. After a `checkPublish`, they are not `busy`.
+   * Declares that the message at a log position ends with this body, as `publish` does for its own record. Publishes
+   * that follow at once refer to it instead of copying it. After `checkPublish`, they never fail as `busy`.
    */
   shareBody(message: QueueMessage, position: number): void {
     message.storedAt = position
   }
 
   /**
-   * Like `checkPublish`, for several messages: none that `append` publishes is `busy`.
-   * @param bytesMax of the largest record
+   * Like `checkPublish`, for several messages: no publish inside `append` fails as `busy`.
+   * @param bytesMax the size of the largest record
    */
-  together<Result>(bytesMax: number, append: () => Result): Result {
-    return this.#publisher.together(bytesMax, append)
+  withSingleCheck<Result>(bytesMax: number, append: () => Result): Result {
+    return this.#publisher.withSingleCheck(bytesMax, append)
   }
 
-  /** Only for a queue that has this message, and neither readers, priorities, limits nor expiry. */
+  /** Removes a message directly. The queue must have it, and have no consumers, priorities, limits or expiry. */
   remove(queue: Queue, id: number, bodyBytes: number): void {
-    this.#requireTerm().remove(queue, id, bodyBytes)
+    this.#requireRun().remove(queue, id, bodyBytes)
   }
 
-  /** Valid until the next `reset`. */
+  /** Returns a reader for messages by id. It is valid until the next `QueueListener.reset`. */
   reader(): MessageLookup {
     const { store } = this.#parts
     return new MessageLookup(store, store.queues.queue(store.topic(QUEUES_TOPIC), MESSAGES_QUEUE_ID))
   }
 
-  /** Like `publish`. If it throws, no queue has any of the messages. */
+  /** Like `publish`, for several messages. If it throws, no queue has any of them. */
   publishAll(all: readonly Publication[]): boolean {
     return this.#publisher.publishAll(all)
   }
 
-  /** No full queue refuses what `append` publishes, so that a transaction stays whole. */
-  beyondLimits<Result>(append: () => Result): Result {
-    return this.#publisher.beyondLimits(append)
+  /** Runs `append` so that no full queue refuses its publishes, which keeps a transaction whole. */
+  ignoringLimits<Result>(append: () => Result): Result {
+    return this.#publisher.ignoringLimits(append)
   }
 
   /** Whether the queue is full, so that `publish` would refuse the message now. */
@@ -346,28 +346,28 @@ export class QueueEngine implements BrokerFeature {
     return this.#publisher.isFull(queue, message)
   }
 
-  /** Lets `whenStored` cover a record of another topic. Call this before its append, and pass the result there. */
+  /** Lets `whenStored` cover a record of another topic. Call this first, and pass the result to that append. */
   track(): AppendWaiter {
-    const { journal } = this.#requireTerm()
+    const { journal } = this.#requireRun()
     journal.open()
     return journal
   }
 
   /**
-   * Asks for copies or a local sync of the tracked records.
-   * @returns a bit for `whenStored`. Only demands for as many copies share it
+   * Requires a number of copies, or a local sync, for the records registered with `track`.
+   * @returns a bit to pass to `whenStored`. Only demands for the same number of copies share a bit
    */
   demand(copies: number, needsSync: boolean): number {
-    return this.#requireTerm().journal.demand(copies, needsSync)
+    return this.#requireRun().journal.demand(copies, needsSync)
   }
 
   /**
-   * Calls back when all changes so far are as durable as a message with SEND_OK, which can be at once. Calls with the
-   * same `needsSync` get their results in order, unless they wait for a `demand`.
-   * @param needsSync whether they must also be synced or on a replica, whatever the flush mode is
+   * Calls back, possibly at once, when all changes so far are as durable as a message with SEND_OK. Calls with the same
+   * `needsSync` get their results in order, unless they wait for a `demand`.
+   * @param needsSync whether the changes must also be synced or on a replica, whatever the flush mode is
    */
   whenStored(callback: (isStored: boolean) => void, needsSync: SyncNeed = false): void {
-    if (this.#term) this.#term.journal.whenStored(callback, needsSync)
+    if (this.#run) this.#run.journal.whenStored(callback, needsSync)
     else callback(this.isLoaded)
   }
 
@@ -381,17 +381,17 @@ export class QueueEngine implements BrokerFeature {
   }
 
   subscribe(queue: Queue, receiver: Receiver): Subscription {
-    return this.#requireTerm().dispatchers.subscribe(queue, receiver)
+    return this.#requireRun().dispatchers.subscribe(queue, receiver)
   }
 
-  /** Shows the unacknowledged messages to a browser, and then new ones. The outcomes of its deliveries do nothing. */
+  /** Subscribes a queue browser to all current and future messages. Settling its deliveries has no effect. */
   watch(queue: Queue, receiver: Receiver): Subscription {
-    return this.#requireTerm().dispatchers.watch(queue, receiver)
+    return this.#requireRun().dispatchers.watch(queue, receiver)
   }
 
-  /** Asks for the first message, which can be one that was just published. */
-  take(queue: Queue, taker: Taker): void {
-    this.#requireTerm().dispatchers.take(queue, taker)
+  /** Requests the queue's first message, like AMQP's basic.get. It can be one that was just published. */
+  getOne(queue: Queue, taker: GetRequest): void {
+    this.#requireRun().dispatchers.getOne(queue, taker)
   }
 
   /**
@@ -400,7 +400,7 @@ export class QueueEngine implements BrokerFeature {
    */
   async browse(queue: Queue, request: BrowseRequest): Promise<BrowsedMessage[]> {
     const reader = this.reader()
-    const dispatcher = this.#term?.dispatchers.find(queue)
+    const dispatcher = this.#run?.dispatchers.find(queue)
     const cursors = queue
       .lists()
       .map(
@@ -415,13 +415,13 @@ export class QueueEngine implements BrokerFeature {
   }
 
   get #publisher(): Publisher {
-    if (!isWritable(this.#parts.settings.brokerPermission)) throw new MqError('notWritable', READ_ONLY)
-    return this.#requireTerm().publisher
+    if (!isWritable(this.#parts.settings.brokerPermission)) throw new MqError('notWritable', READ_ONLY_REASON)
+    return this.#requireRun().publisher
   }
 
   /** @throws MqError notMaster, busy, shuttingDown; notSupported below the feature level */
-  #requireTerm(): Term {
-    return this.#term ?? this.#beginTerm(this.#requireTakeover())
+  #requireRun(): EngineRun {
+    return this.#run ?? this.#beginRun(this.#requireTakeover())
   }
 
   #requireTakeover(): Takeover {
@@ -436,7 +436,7 @@ export class QueueEngine implements BrokerFeature {
     return this.#privateOwners.get(shape.space) ?? this.owner
   }
 
-  /** Without a journal, this ends before it returns. */
+  /** Loads the queue state. If there is no journal, this completes synchronously. */
   async #load(): Promise<void> {
     const { scope, store } = this.#parts
     if (this.#isReading || this.isServing) return
@@ -446,21 +446,21 @@ export class QueueEngine implements BrokerFeature {
       journal = store.queues.existing(QUEUES_TOPIC, JOURNAL_QUEUE_ID)
       if (journal) await this.#catchUp(journal)
       this.problem = undefined
-      this.#phase = this.#takeover && (this.#term || !journal) ? 'serving' : 'loaded'
+      this.#phase = this.#takeover && (this.#run || !journal) ? 'serving' : 'loaded'
     } catch (error) {
       this.#loadFailed(`could not load the queues: ${messageOf(error)}`)
     }
     this.#isReading = false
     if (this.#phase !== 'serving')
-      scope.after(journal ? FOLLOW_MS.used : FOLLOW_MS.unused, () => void this.#load())
+      scope.after(journal ? JOURNAL_POLL_MS.used : JOURNAL_POLL_MS.unused, () => void this.#load())
     else for (const listener of this.#listeners) listener.serving?.(this.#takeover?.isElected === true)
   }
 
   #loadFailed(problem: string): void {
     const { log, scope } = this.#parts
     if (!scope.isClosed && problem !== this.problem) log.warn({}, `${problem}; retrying`)
-    // a process that stops because the state is too large for its heap needs that memory back
-    if (scope.isClosed && !this.isLoaded && !this.#term) this.#replay.clear()
+    // Free the partial state: a process that stops because it is too large for the heap needs that memory.
+    if (scope.isClosed && !this.isLoaded && !this.#run) this.#replay.clear()
     this.problem = problem
   }
 
@@ -468,36 +468,36 @@ export class QueueEngine implements BrokerFeature {
     const { scope, store } = this.#parts
     const { sorted } = store.damage
     if (sorted.isIncomplete) throw new MqError('busy', 'older messages are still being copied')
-    // a replica's log can grow while it is read, so only a read that began after the takeover is complete
+    // A replica's log can grow while it is read, so only a read that began after the takeover is complete.
     if (!this.#takeover) await this.#replay.catchUp(journal)
     const takeover = this.#takeover
     if (!takeover) return
     if (store.tier?.refusal) throw new MqError('notWritable', store.tier.refusal)
-    if (!this.#term) {
+    if (!this.#run) {
       if (journal.maxOffset < journal.nextOffset)
         throw new MqError('busy', 'the last changes are not stored yet')
       await this.#replay.catchUp(journal)
       await this.#replay.finish()
     }
     if (scope.isClosed) throw shuttingDown()
-    const term = this.#term ?? this.#beginTerm(takeover)
-    await term.scope.runner().run(term.tidying(takeover.isElected))
-    await term.syncBootMark()
+    const run = this.#run ?? this.#beginRun(takeover)
+    await run.scope.runner().run(run.startupCleanup(takeover.isElected))
+    await run.syncBootMark()
     if (scope.isClosed) throw shuttingDown()
     this.refreshRules()
   }
 
-  #beginTerm(takeover: Takeover): Term {
+  #beginRun(takeover: Takeover): EngineRun {
     const { rulesOf, state, totals } = this
     const parts = this.#parts
-    parts.store.features.use(QUEUES)
-    // replicas may sort only then, and must not let the queues expire
+    parts.store.features.use(QUEUES_FORMAT_FEATURE)
+    // Replicas may write segments only after this call, and need them so that queued messages do not expire.
     parts.store.features.use(SEGMENTS)
     const nextId = parts.store.queues.existing(QUEUES_TOPIC, MESSAGES_QUEUE_ID)?.nextOffset ?? 0
     const reusesIds = nextId < state.coveredEnd
     if (reusesIds) state.cut(nextId)
     this.epoch++
-    this.#term = new Term(
+    this.#run = new EngineRun(
       {
         ...parts,
         rulesOf,
@@ -511,9 +511,9 @@ export class QueueEngine implements BrokerFeature {
       this.#replay,
       takeover,
     )
-    // replicas must learn of the cut first, or they could take a new message for a dead one
-    if (reusesIds) this.#term.journal.seal()
-    return this.#term
+    // Replicas must learn of the truncation first, or they could mistake a new message for a removed one.
+    if (reusesIds) this.#run.journal.seal()
+    return this.#run
   }
 
   #reload(takeover: Takeover): void {
@@ -521,8 +521,8 @@ export class QueueEngine implements BrokerFeature {
     log.error({}, 'a change of the queues could not be written; closing their clients and loading them again')
     this.stop()
     this.#replay.clear()
-    // as after an election, the process has kept its transient queues
+    // Treat the reload like an election, so that transient queues are kept.
     this.#takeover = { ...takeover, isElected: true }
-    scope.after(FOLLOW_MS.used, () => void this.#load())
+    scope.after(JOURNAL_POLL_MS.used, () => void this.#load())
   }
 }

@@ -209,7 +209,7 @@ describe('the recovery of queues', () => {
     f.publish('q', 'a')
     await f.stored()
     f.disk.fail(({ kind, path }) => kind.startsWith('write') && path.includes('commitlog'), 'ENOSPC')
-    f.engine.take(f.queue('q'), { deliver: () => assert.fail(), empty: () => answers++ })
+    f.engine.getOne(f.queue('q'), { deliver: () => assert.fail(), empty: () => answers++ })
     await f.pass(0)
     assert.equal(answers, 1)
   })

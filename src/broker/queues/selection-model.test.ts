@@ -174,7 +174,7 @@ class Model {
 
   #awaitDry(client: Client): void {
     client.awaitsDry = true
-    client.subscription?.whenDry?.(() => {
+    client.subscription?.whenDrained?.(() => {
       assert.deepEqual([this.#due(client), client.awaitsDry], [[], true])
       client.awaitsDry = false
     })

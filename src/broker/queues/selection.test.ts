@@ -113,7 +113,7 @@ describe('a browser', () => {
     const dry: string[] = []
     await f.pass(2000)
     f.publish('q', 'd')
-    browser.subscription?.whenDry?.(() => dry.push(browser.bodies.join('')))
+    browser.subscription?.whenDrained?.(() => dry.push(browser.bodies.join('')))
     browser.grant(5)
     await f.pass(1)
     const { consumers, ready } = f.engine.statusOf(f.queue('q'))

@@ -1,5 +1,5 @@
-import { type BootHost, bootMarkOf, isPresentBoot } from '../../base/boot-mark.ts'
-import { Charge, type HeapBudget } from '../../base/heap-budget.ts'
+import { type BootHost, bootMarkOf, isCurrentBoot } from '../../base/boot-mark.ts'
+import { ConnectionCharge, type HeapBudget } from '../../base/heap-budget.ts'
 import type { Logger } from '../../base/host.ts'
 import { QUEUE_RULES } from '../../base/release.ts'
 import { Scope } from '../../base/scope.ts'
@@ -12,14 +12,14 @@ import { Dispatchers } from './delivery/dispatchers.ts'
 import type { JournalReplay } from './journal/journal-replay.ts'
 import { type JournalParts, JournalWriter } from './journal/journal-writer.ts'
 import { ListEdits } from './journal/list-edits.ts'
-import { growthBytesOf, Restater } from './journal/restater.ts'
+import { CheckpointWriter, growthBytesOf } from './journal/restater.ts'
 import type { Queue, QueueShape } from './model/queue.ts'
 import type { QueueTotals } from './model/queue-counts.ts'
-import type { Definitions, QueueListener, QueueOwner } from './model/queue-owner.ts'
+import type { JournaledState, QueueListener, QueueOwner } from './model/queue-owner.ts'
 import type { QueueState } from './model/queue-state.ts'
 import { Publisher } from './publisher.ts'
 
-/** The beginning of the name of a queue whose definition was lost. */
+/** The name prefix of a queue that is recreated because its definition was lost. */
 export const RECOVERED_PREFIX = 'recovered.'
 
 export interface EngineParts extends JournalParts {
@@ -29,28 +29,28 @@ export interface EngineParts extends JournalParts {
   readonly log: Logger
 }
 
-interface Parts extends EngineParts, QueueOwner {
+interface EngineRunParts extends EngineParts, QueueOwner {
   readonly totals: QueueTotals
-  readonly definitions: ReadonlyMap<number, Definitions>
+  readonly definitions: ReadonlyMap<number, JournaledState>
   readonly listeners: Iterable<QueueListener>
   nowMs(): number
-  /** See `JournalEvents`. */
+  /** Called when a journal write has failed permanently. See `JournalEvents`. */
   failed(): void
 }
 
-/** All that changes queues, from a takeover to a stop or a failed write. */
-export class Term {
+/** One period in which the queue engine serves, from a takeover to a stop or a failed write. It makes all changes. */
+export class EngineRun {
   readonly scope: Scope
   readonly journal: JournalWriter
   readonly dispatchers: Dispatchers
   readonly publisher: Publisher
-  readonly #parts: Parts
+  readonly #parts: EngineRunParts
   readonly #state: QueueState
   readonly #edits: ListEdits
-  readonly #restater: Restater
-  readonly #backlog: Charge
+  readonly #checkpointWriter: CheckpointWriter
+  readonly #backlog: ConnectionCharge
 
-  constructor(given: Parts, { bases, lostAt, state }: JournalReplay, takeover: Takeover) {
+  constructor(given: EngineRunParts, { bases, lostAt, state }: JournalReplay, takeover: Takeover) {
     const { failed, host, settings, store } = given
     this.scope = new Scope(given.clock)
     const parts = { ...given, state, scope: this.scope }
@@ -63,19 +63,19 @@ export class Term {
       },
       failed,
     })
-    this.#backlog = new Charge(given.memory, 'backlog')
+    this.#backlog = new ConnectionCharge(given.memory, 'backlog')
     const edits = new ListEdits(journal, this.#backlog)
     this.#parts = parts
     this.#state = state
     this.#edits = edits
     this.journal = journal
-    this.#restater = new Restater({ ...parts, journal })
+    this.#checkpointWriter = new CheckpointWriter({ ...parts, journal })
     this.dispatchers = new Dispatchers({
       ...parts,
       journal,
       edits,
       deadLetter: (queue, message, death) => this.publisher.deadLetter(queue, message, death),
-      isHeld: () => store.copyRule?.holdsReads === true || !isReadable(settings.brokerPermission),
+      areReadsBlocked: () => store.copyRule?.holdsReads === true || !isReadable(settings.brokerPermission),
       delete: (queue) => this.delete(queue),
     })
     this.publisher = new Publisher({
@@ -85,15 +85,17 @@ export class Term {
       dispatchers: this.dispatchers,
       backlog: this.#backlog,
     })
-    if (this.#mayLackMarks(takeover) || lostAt >= 0) state.doubtedEnd = state.coveredEnd
+    if (this.#mayLackDeliveryMarks(takeover) || lostAt >= 0) state.doubtedEnd = state.coveredEnd
     state.lossEpoch = takeover.lossEpoch
     const isLazy = store.settings.flushDiskType === 'ASYNC_FLUSH' && !settings.isRaftMember
     state.bootMark = isLazy ? bootMarkOf(host) : ''
     journal.open().facts(state)
   }
 
-  /** Deletes the queues that have ended with the last term, names those whose definition is lost, and counts the others' memory. */
-  *tidying(keepsTransient: boolean): Steps {
+  /**
+   * Deletes temporary queues of the last run, names queues with a lost definition, and counts the memory of the rest.
+   */
+  *startupCleanup(keepsTransient: boolean): Steps {
     const state = this.#state
     yield* forEachInSteps(state.temporary, (queue) => {
       if (!keepsTransient || queue.shape.lifetime === 'connection') this.delete(queue)
@@ -103,22 +105,24 @@ export class Term {
       else this.delete(queue)
     })
     yield* forEachInSteps(state.all(), (queue) => {
-      for (const list of queue.lists()) this.#edits.charge(list)
+      for (const list of queue.lists()) this.#edits.accountMemory(list)
     })
   }
 
-  /** Precedes deliveries. If a power loss took the boot mark with their marks, the journal would end like after a stop. */
+  /**
+   * Syncs the boot mark before any delivery. Otherwise a power loss could leave a journal that looks cleanly stopped.
+   */
   syncBootMark(): Promise<unknown> | undefined {
     const { journal } = this
     if (this.#state.bootMark === '') return undefined
     const synced = new Promise((resolve) => journal.whenStored(resolve, journal.demand(1, true)))
     journal.seal()
-    // a disk without any space must not keep admins from the queues
+    // Do not wait on a completely full disk, because admins must still reach the queues.
     return journal.obstacle ? undefined : synced
   }
 
   create(name: string, shape: QueueShape, id = this.#state.nextQueueId): Queue {
-    const queue = this.#state.define(id, name, this.#state.shared(shape))
+    const queue = this.#state.define(id, name, this.#state.internShape(shape))
     this.journal.open().queue(queue)
     this.dispatchers.touch(queue)
     for (const listener of this.#parts.listeners) listener.created?.(queue)
@@ -128,13 +132,13 @@ export class Term {
   delete(queue: Queue): void {
     if (queue.isDeleted) return
     this.#state.delete(queue)
-    for (const list of queue.lists()) this.#edits.charge(list, 0)
+    for (const list of queue.lists()) this.#edits.accountMemory(list, 0)
     this.journal.open().deletion(queue)
     for (const listener of this.#parts.listeners) listener.deleted?.(queue)
     this.dispatchers.deleted(queue)
   }
 
-  /** See `QueueEngine.keepTtls`. */
+  /** Makes the current messages of a namespace keep their queues' current TTL. See `QueueEngine.keepTtls`. */
   keepTtls(space: string): void {
     const { rulesOf, store } = this.#parts
     const end = this.journal.messages.queue.nextOffset
@@ -146,12 +150,12 @@ export class Term {
       }
   }
 
-  /** See `QueueEngine.remove`. */
+  /** Removes one message directly. See `QueueEngine.remove` for the conditions. */
   remove(queue: Queue, id: number, bodyBytes: number): void {
     if (!queue.isDeleted) this.#edits.remove(queue, queue.listAt(0), id, bodyBytes)
   }
 
-  /** Writes the last acks and exact marks, unless the journal has failed. */
+  /** Ends the run. Writes the last acks and the exact delivery marks, unless the journal has failed. */
   end(): void {
     this.scope.close()
     this.dispatchers.stop()
@@ -164,11 +168,11 @@ export class Term {
     this.#backlog.close()
   }
 
-  /** The takeover after a loss may have ended before its first entry, so the journal must tell too. */
-  #mayLackMarks({ isUnsynced, lossEpoch, mayHaveLost }: Takeover): boolean {
+  /** Whether delivery marks may be lost. It checks the journal too, as an earlier takeover may have written nothing. */
+  #mayLackDeliveryMarks({ isUnsynced, lossEpoch, mayHaveLost }: Takeover): boolean {
     const state = this.#state
     if (mayHaveLost || lossEpoch > state.lossEpoch) return true
-    return (isUnsynced || state.bootMark !== '') && !isPresentBoot(this.#parts.host, state.bootMark)
+    return (isUnsynced || state.bootMark !== '') && !isCurrentBoot(this.#parts.host, state.bootMark)
   }
 
   #recover(queue: Queue): void {
@@ -182,7 +186,7 @@ export class Term {
     for (const listener of this.#parts.listeners) listener.sealing?.()
     const onReadable = this.dispatchers.sealing()
     this.#edits.writeAll()
-    this.#restater.beginIfDue()
+    this.#checkpointWriter.beginIfDue()
     return onReadable
   }
 }

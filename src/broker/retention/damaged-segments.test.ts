@@ -24,7 +24,7 @@ describe('a damaged segment without a replica', () => {
     const { bodies, flip, run } = await damaged({}, (bytes) => [300, bytes])
     const { all, damage } = run.store.segments
     // the rewrite is the first to notice the loss
-    for (const segment of all) damage.addWorn(segment)
+    for (const segment of all) damage.markTablesDamaged(segment)
     await cleanLog(run.test)
     assert.equal(damage.lost.length, 1)
     assert.deepEqual(await flip(run).test.bodies('orders'), bodies)
@@ -32,7 +32,7 @@ describe('a damaged segment without a replica', () => {
 
   it('is written again if no message is lost', async () => {
     const { bodies, path, run } = await damaged({}, (bytes) => [bytes - 1, bytes])
-    for (const segment of run.store.segments.all) run.store.segments.damage.addWorn(segment)
+    for (const segment of run.store.segments.all) run.store.segments.damage.markTablesDamaged(segment)
     await cleanLog(run.test)
     assert.deepEqual([run.disk.statSync(path), await run.test.bodies('orders')], [undefined, bodies])
   })

@@ -1,6 +1,6 @@
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { KeepRules } from '../../store/retention/keeper.ts'
+import type { RetentionSnapshot } from '../../store/retention/keeper.ts'
 import { UNDECIDED } from '../../store/segments/run.ts'
 import type { ObsoleteRecords } from './obsolete-records.ts'
 import type { RecordOwner } from './record-owner.ts'
@@ -9,11 +9,11 @@ import { tierRulesOf } from './tier-rules.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
-/** The class of the topics that no setting protects. */
+/** The retention class of the topics without retention settings of their own. */
 export const DEFAULT_CLASS = 'default'
 export const COMPACTED_CLASS = 'compacted'
 
-interface Parts {
+interface KeepRulesParts {
   readonly store: MessageStore
   readonly policies: TopicPolicies
   readonly starts: StartOffsets
@@ -22,17 +22,24 @@ interface Parts {
   readonly obsolete: ObsoleteRecords
 }
 
-/** Copies the policies, start offsets, deletions and the census as they are now. */
-export function keepRulesOf({ owner, policies, sizes, obsolete, starts, store }: Parts): KeepRules {
+/** Returns a snapshot of the current policies, start offsets, deletions and live records, for the store. */
+export function keepRulesOf({
+  owner,
+  policies,
+  sizes,
+  obsolete,
+  starts,
+  store,
+}: KeepRulesParts): RetentionSnapshot {
   const classes = new Map<string, string>()
   for (const topic of policies.topics()) {
     const policy = policies.of(topic)
-    if (policy.isProtected) classes.set(topic, classOf(policy))
+    if (policy.isProtected) classes.set(topic, retentionClassOf(policy))
   }
   const offsets = new Map(starts.table.all)
   const deletions = new Map(store.deletions.all)
   const [{ census }, { live, source }] = [owner, obsolete]
-  const liveOf: KeepRules['liveOf'] = (queue) =>
+  const liveOf: RetentionSnapshot['liveOf'] = (queue) =>
     queue.topic === source?.topic ? live : census?.liveOf(queue)
   const tier = store.isTiered ? tierRulesOf({ policies, sizes, store }) : undefined
   const hasOwnRule = (topic: string): boolean => topic === owner.topic || classes.has(topic)
@@ -40,13 +47,13 @@ export function keepRulesOf({ owner, policies, sizes, obsolete, starts, store }:
     hasProtected: tier !== undefined || classes.size > 0 || owner.isUsed,
     startOf: ({ queueId, topic }) => {
       if (topic === owner.topic || topic === source?.topic) return liveOf({ topic, queueId })?.first ?? 0
-      // a carried part that is still needed holds its files
+      // Carried records are never sorted into segments: a part that is still needed keeps its log files instead.
       return topic === RETAINED_TOPIC ? Number.POSITIVE_INFINITY : (offsets.get(topic)?.get(queueId) ?? 0)
     },
     liveOf,
     isProtected: (topic) => hasOwnRule(topic) || (tier?.protects(topic) ?? false),
     expiryOf: (topic) => (tier?.protects(topic) && !hasOwnRule(topic) ? tier.expiryMs : 0),
-    // a start must read undecided runs, and other replicas must not get them
+    // Runs with open transactions stay local: startup must read them, and other replicas must not get them.
     isTiered: (queue) => queue.note !== UNDECIDED && (tier?.isTiered(queue) ?? false),
     mayHaveLocal: (segment) => tier?.mayHaveLocal(segment) ?? false,
     deletedEnd: (topic) => deletions.get(topic) ?? 0,
@@ -63,7 +70,7 @@ export function keepRulesOf({ owner, policies, sizes, obsolete, starts, store }:
   }
 }
 
-function classOf({ isCompacted, retentionBytes, retentionMs }: TopicPolicy): string {
+function retentionClassOf({ isCompacted, retentionBytes, retentionMs }: TopicPolicy): string {
   if (isCompacted) return COMPACTED_CLASS
   return Number.isFinite(retentionBytes) ? 'sized' : `${retentionMs ?? Number.POSITIVE_INFINITY} ms`
 }

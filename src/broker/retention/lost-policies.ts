@@ -2,31 +2,31 @@ import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { type Keeper, TIERED_CLASS } from '../../store/retention/keeper.ts'
+import { type RetentionRules, TIERED_CLASS } from '../../store/retention/keeper.ts'
 import { TRACE_TOPIC, UNDECIDED } from '../../store/segments/run.ts'
 import { DEFAULT_CLASS } from './keep-rules.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 
 const COPY_LABEL = ''
 
-/** A segment with any other label was written for a durable policy. */
+/** Segment labels that need no topic policy. Any other label shows that a durable policy existed. */
 const PLAIN_LABELS = [COPY_LABEL, DEFAULT_CLASS, TRACE_TOPIC, UNDECIDED]
 
-/** In the manifest: the table of policies was durable here, and copied segments may depend on it. */
-const NOTE = 'hasPolicies'
+/** A manifest key. It records that the policy table was durable here, and copied segments may depend on it. */
+const HAS_POLICIES_KEY = 'hasPolicies'
 
 /**
- * Lets `refuseLostPolicies` know the segments that were copied from a replica.
+ * Records in the manifest that segments copied from a replica depend on policies, for `refuseLostPolicies`.
  * @throws the disk's error
  */
-export async function notePolicies({ segments }: MessageStore, keeper: Keeper): Promise<void> {
-  if (NOTE in segments.notes || !segments.all.some(({ label }) => label === COPY_LABEL)) return
+export async function recordPolicyUse({ segments }: MessageStore, keeper: RetentionRules): Promise<void> {
+  if (HAS_POLICIES_KEY in segments.notes || !segments.all.some(({ label }) => label === COPY_LABEL)) return
   if (keeper.rules().hasProtected && (await keeper.whenSettled()))
-    await segments.commit({ notes: { [NOTE]: 'true' } })
+    await segments.commit({ notes: { [HAS_POLICIES_KEY]: 'true' } })
 }
 
 /**
- * Without their policies, the old records of all topics would expire at once. Call it when tables and segments are open.
+ * Refuses to start if the policy table is lost, as old records would expire at once. Needs open tables and segments.
  * @throws MqError storeUnreadable
  */
 export function refuseLostPolicies({ segments, settings }: MessageStore, { table }: TopicPolicies): void {
@@ -34,7 +34,7 @@ export function refuseLostPolicies({ segments, settings }: MessageStore, { table
   const kept = segments.all.filter(
     ({ label }) =>
       !(PLAIN_LABELS.includes(label) || label.startsWith(TIERED_CLASS)) ||
-      (label === COPY_LABEL && NOTE in segments.notes),
+      (label === COPY_LABEL && HAS_POLICIES_KEY in segments.notes),
   )
   const topics = new Set(kept.flatMap(({ runs }) => runs.map(({ topic }) => topic)))
   topics.delete(TRACE_TOPIC)

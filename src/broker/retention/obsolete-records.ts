@@ -6,43 +6,43 @@ import type { Urgency } from '../../store/retention/keeper.ts'
 import { SEGMENTS } from '../../store/segments/segment-files.ts'
 import type { LiveOffsets } from '../../store/sizes/live-offsets.ts'
 
-/** Time between two censuses while the disk has space. Each costs two syncs. */
-const REST_MS = 5000
+/** Time between two scans for obsolete records while the disk has space. Each costs two syncs. */
+const SCAN_INTERVAL_MS = 5000
 
-/** From so many records on, a store sorts its log for them alone. */
+/** With this many records in the state topic, a store sorts its log into segments just to drop the obsolete ones. */
 const SORTED_RECORDS_MIN = 10_000
 
-/** A system topic with one queue, whose records are of no use once the tables have their effects. */
+/** A system topic with one queue, whose records are obsolete once the tables reflect them. */
 interface StateTopic {
   readonly topic: string
-  /** A start needs all records from this offset on. */
+  /** The offset from which startup needs all records. */
   neededFrom(): number
-  /** The earlier records that are needed too. */
+  /** The offsets before `neededFrom` whose records are needed too. */
   neededOffsets(): number[]
 }
 
-interface Census {
+interface PendingScan {
   readonly live: NeededOffsets
-  /** The records that replace the others are before this log offset. */
+  /** The records that make the others obsolete are all before this log offset. */
   readonly logEnd: number
 }
 
-/** Finds the records of a state topic that no start or takeover needs. Each replica does so from its own tables. */
+/** Finds the records of a `StateTopic` that no startup or takeover needs. Each replica uses its own tables. */
 export class ObsoleteRecords {
   source: StateTopic | undefined
-  /** It is replaced, and never changed. */
+  /** The offsets that are still needed. The object is replaced, never changed. */
   live: NeededOffsets | undefined
   readonly #store: MessageStore
   readonly #metadata: { storeAll(): Promise<boolean> }
-  #pending: Census | undefined
-  #restsUntilMs = 0
+  #pending: PendingScan | undefined
+  #pausedUntilMs = 0
 
   constructor(store: MessageStore, metadata: { storeAll(): Promise<boolean> }) {
     this.#store = store
     this.#metadata = metadata
   }
 
-  /** False for a store that RocketMQ can still open. */
+  /** Whether to write segments just to drop obsolete records. False for a store that RocketMQ can still open. */
   get areWorthSorting(): boolean {
     return this.#store.features.state.format >= SEGMENTS.level && this.#end >= SORTED_RECORDS_MIN
   }
@@ -51,11 +51,11 @@ export class ObsoleteRecords {
     return topic === this.source?.topic ? this.live : undefined
   }
 
-  /** Updates `live`. A census counts when its tables and its log are durable, and the replicas have that log. */
+  /** Updates `live`. A scan takes effect once its tables and log are durable, and the replicas have that log. */
   async findDead(urgency: Urgency): Promise<void> {
     const { copyRule, log } = this.#store
     if (!this.#isValid(this.live)) this.live = undefined
-    const census = this.#pending ?? this.#take(urgency)
+    const census = this.#pending ?? this.#scan(urgency)
     this.#pending = census
     if (!census) return
     const copiedEnd = copyRule?.isRevocable
@@ -68,19 +68,19 @@ export class ObsoleteRecords {
     if (this.#isValid(census.live)) this.live = census.live
   }
 
-  #take(urgency: Urgency): Census | undefined {
+  #scan(urgency: Urgency): PendingScan | undefined {
     const nowMs = this.#store.clock.monoMs()
-    if (!this.source || (urgency === 'none' && nowMs < this.#restsUntilMs)) return undefined
-    this.#restsUntilMs = nowMs + REST_MS
+    if (!this.source || (urgency === 'none' && nowMs < this.#pausedUntilMs)) return undefined
+    this.#pausedUntilMs = nowMs + SCAN_INTERVAL_MS
     const [from, end] = [this.source.neededFrom(), this.#end]
-    // the tables of a slave can be ahead of its log
+    // Wait if the offsets are beyond the queue's end, because a slave's tables can be ahead of its log.
     if (from >= end || from <= (this.live?.from ?? 0)) return undefined
     const offsets = this.source.neededOffsets()
     if (offsets.some((offset) => offset >= end)) return undefined
     return { live: new NeededOffsets(from, offsets), logEnd: this.#store.confirmedEnd }
   }
 
-  /** A slave can get older tables from a new master. */
+  /** Whether a scan result still fits the tables. A slave can get older tables from a new master. */
   #isValid(live: NeededOffsets | undefined): boolean {
     return (this.source?.neededFrom() ?? 0) >= (live?.from ?? 0)
   }
@@ -91,7 +91,7 @@ export class ObsoleteRecords {
   }
 }
 
-/** All offsets from one on, and some before it. */
+/** A set of queue offsets: all from `from` on, plus some earlier ones. */
 class NeededOffsets implements LiveOffsets {
   readonly first: number
   readonly from: number

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { errnoOf } from '../../base/errors.ts'
 import type { DiskOp } from '../../base/host/simulated/disk-faults.ts'
-import { below } from '../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { rocketmqModel } from '../../modules/rocketmq/model/rocketmq-model.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
@@ -106,7 +106,7 @@ class Model {
   }
 
   #below(count: number): number {
-    return below(this.#random, count)
+    return randomBelow(this.#random, count)
   }
 
   #pick<Item>(items: readonly Item[]): Item {

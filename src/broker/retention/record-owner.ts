@@ -1,18 +1,18 @@
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { Keeper } from '../../store/retention/keeper.ts'
+import type { RetentionRules } from '../../store/retention/keeper.ts'
 import type { LiveOffsets } from '../../store/sizes/live-offsets.ts'
 
-/** Which records of an owner were alive at one moment. No crash and no change of the leader revives the others. */
-export interface Census {
-  /** Undefined for the queues of other topics. */
+/** Which records of a `RecordOwner` were live at one moment. No crash or leader change revives the others. */
+export interface LiveSnapshot {
+  /** Returns the live offsets of a queue; undefined if the queue is not in the owner's topic. */
   liveOf(queue: TopicQueue): LiveOffsets | undefined
 }
 
-/** A feature that decides about each record of its system topic. None of them is deleted for age or space. */
-export interface RecordOwner extends Pick<Keeper, 'completed' | 'findDead'> {
+/** A feature that decides when each record of its system topic can be freed. Age and disk space delete none. */
+export interface RecordOwner extends Pick<RetentionRules, 'completed' | 'findDead'> {
   readonly topic: string
-  /** True from before its first record on. */
+  /** Whether the topic is in use. It becomes true before the first record is written. */
   readonly isUsed: boolean
-  /** The last result of `findDead`. Without one, all records are alive. */
-  readonly census: Census | undefined
+  /** The live records found by the last `findDead`. If undefined, all records are live. */
+  readonly census: LiveSnapshot | undefined
 }

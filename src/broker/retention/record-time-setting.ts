@@ -9,8 +9,8 @@ export function isByRecordTime(configs: Settings): boolean {
   return configs.get(BY_RECORD_TIME)?.toLowerCase() === 'true'
 }
 
-/** The settings of a topic that a Kafka client creates with these. */
-export function firstSettingsOf(features: FeatureLevel, given: Settings = new Map()): Settings {
+/** Returns the settings for a topic that a Kafka client creates: the given ones, plus retention by record time. */
+export function newKafkaTopicSettings(features: FeatureLevel, given: Settings = new Map()): Settings {
   return features.allows(TOPIC_RULES) ? new Map([[BY_RECORD_TIME, 'true'], ...given]) : given
 }
 

@@ -13,47 +13,47 @@ import { beforeGap } from './remote-starts.ts'
 import type { StartSearches } from './start-searches.ts'
 import type { TopicPolicy } from './topic-policies.ts'
 
-/** A longer search continues after the next pass, so that the other queues get their turn. */
+/** Time limit of one search. It continues after the next retention pass, so that other queues are not starved. */
 const SEARCH_MS_MAX = 10_000
 /** Kafka's default of `message.timestamp.after.max.ms`. Without any limit, one wrong time would keep a partition for good. */
 const FUTURE_MS_MAX = 3_600_000
 
-interface Parts {
+interface RecordTimeStartsParts {
   readonly store: MessageStore
   readonly views: QueueViews
   readonly scope: Scope
 }
 
-/** With this policy, all records before the offset expire at the limit. */
-interface Found {
+/** A search result: under `policy`, all records before `offset` have expired at the cutoff time `limitMs`. */
+interface ExpirySearchResult {
   readonly policy: TopicPolicy
   readonly limitMs: number
   readonly offset: number
-  /** The limit after which the next record expires; 0 if unknown. */
+  /** The cutoff time after which the next record expires; 0 if unknown. */
   readonly nextMs: number
 }
 
 const properties = new PropertyScan()
 
-/** Finds the first record of a queue that has not expired by its own time. As in Kafka, it keeps all records after it. */
+/** Finds a queue's first record that has not expired by its own timestamp. As in Kafka, all later ones are kept. */
 export class RecordTimeStarts {
-  readonly #parts: Parts
+  readonly #parts: RecordTimeStartsParts
   readonly #searches: StartSearches
-  readonly #found = new WeakMap<ConsumeQueue, Found>()
+  readonly #results = new WeakMap<ConsumeQueue, ExpirySearchResult>()
 
-  constructor(parts: Parts, searches: StartSearches) {
+  constructor(parts: RecordTimeStartsParts, searches: StartSearches) {
     this.#parts = parts
     this.#searches = searches
   }
 
-  /** An offset before which all records have expired. It asks for a search if there can be more. */
+  /** Returns an offset before which all records have expired, and requests a search if more may have. */
   of(queue: ConsumeQueue, policy: TopicPolicy, limitMs: number): number {
     const { start } = this.#parts.views.of(queue, 'topic')
-    const last = this.#found.get(queue)
+    const last = this.#results.get(queue)
     const found = last?.policy === policy && last.limitMs <= limitMs ? last : undefined
     const isExact = found !== undefined && found.offset >= start && found.nextMs >= limitMs
     if (!isExact && start < queue.maxOffset)
-      this.#searches.ask(queue, { time: () => this.#search(queue, policy, limitMs) })
+      this.#searches.request(queue, { time: () => this.#search(queue, policy, limitMs) })
     return found?.offset ?? 0
   }
 
@@ -67,9 +67,9 @@ export class RecordTimeStarts {
     const scan = new TimeScan(store, views.ranges, view, { slices: new WorkSlices(store.clock), isWanted })
     const visit = (record: RecordScan): boolean => {
       const { count, queueOffset, storeTimestampMs } = record
-      // the spans before the first visited record have expired
+      // The scan has skipped only expired spans, so all records before the first visited one have expired.
       if (offset < 0) offset = queueOffset
-      // a group can be at a marker, so a recent one goes only with the next record
+      // A consumer group can be at a transaction marker, so a recent marker expires only with the next record.
       if (isMarker(record) && storeTimestampMs >= limitMs) return false
       const timeMs = ageTimeOf(record, policy, aheadMs)
       if (timeMs >= limitMs) nextMs = timeMs
@@ -83,15 +83,15 @@ export class RecordTimeStarts {
       if (nextMs > 0) break
     }
     if (scope.isClosed || queue.isDeleted) return
-    // offsets of replaced and aborted records have not expired. A group at one of them would be out of range
+    // Keep offsets of compacted or aborted records, or a consumer group at one of them would be out of range.
     offset = await beforeGap(store, queue, offset < 0 ? end : offset, view.start)
-    this.#found.set(queue, { policy, limitMs, offset, nextMs })
+    this.#results.set(queue, { policy, limitMs, offset, nextMs })
   }
 }
 
 /**
- * The store time from which the age of a record counts.
- * @param aheadMs see `StoreClock`
+ * The store time from which a record's age counts.
+ * @param aheadMs how far the store time is ahead of the wall clock (`StoreClock`)
  */
 function ageTimeOf(record: RecordScan, { futureMsMax }: TopicPolicy, aheadMs: number): number {
   const { storeTimestampMs } = record
@@ -103,7 +103,7 @@ function ageTimeOf(record: RecordScan, { futureMsMax }: TopicPolicy, aheadMs: nu
   )
 }
 
-/** Only the records of Kafka's producers do. Other messages have the time of their first send, also after a long delay. */
+/** Whether a record ages by its own timestamp. Only Kafka's do; others keep their first send time despite delays. */
 function countsFromOwnTime(record: RecordScan): boolean {
   if (record.isBatch) return recordBatchOf(record) !== undefined
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)

@@ -6,36 +6,38 @@ import { memberRunsOf } from '../../store/segments/member-runs.ts'
 import { type Run, runIndexFrom } from '../../store/segments/run.ts'
 import type { StartSearches } from './start-searches.ts'
 
-/** A search also notes the next starts, which saves the requests of later passes. */
-const MARKS_MAX = 32
-const MARK_MS = 1000
+/** A search also caches this many future start offsets, which saves bucket requests in later passes. */
+const BOUNDARIES_MAX = 32
+const BOUNDARY_INTERVAL_MS = 1000
 
-/** All records before the offset were stored before the time. */
-interface Mark {
+/** A cached start offset: all records before `offset` were stored before `limitMs`. */
+interface TimeBoundary {
   readonly limitMs: number
   readonly offset: number
 }
 
-/** Where members of a volume begin, with the bytes of its run from there on. */
-interface Cuts {
+/** The offsets at which a volume's member segments begin, each with the run's remaining bytes from there. */
+interface MemberBoundaries {
   readonly run: Run
   readonly cuts: readonly { readonly offset: number; readonly bytes: number }[]
 }
 
-/** Finds how far remote records have expired. Whole runs need no request, and the rest is searched in the background. */
+/**
+ * Finds how far records in the bucket have expired. Whole runs need no request; the rest is searched in the background.
+ */
 export class RemoteStarts {
   readonly #store: MessageStore
   readonly #searches: StartSearches
-  /** In ascending order. The first one has the time that was searched. */
-  readonly #marks = new WeakMap<ConsumeQueue, readonly Mark[]>()
-  readonly #cuts = new WeakMap<ConsumeQueue, Cuts>()
+  /** The cached start offsets of each queue, ascending. The first one is for the time that was searched. */
+  readonly #timeBoundaries = new WeakMap<ConsumeQueue, readonly TimeBoundary[]>()
+  readonly #memberBoundaries = new WeakMap<ConsumeQueue, MemberBoundaries>()
 
   constructor(store: MessageStore, searches: StartSearches) {
     this.#store = store
     this.#searches = searches
   }
 
-  /** An offset before which all records have expired. Undefined if the exact one needs no bucket. */
+  /** Returns an offset before which all records have expired. Undefined if the exact one needs no bucket access. */
   of(queue: ConsumeQueue, limitMs: number): number | undefined {
     const { sealed, segments } = this.#store
     const remoteEnd = sealed.remoteEnd(queue)
@@ -43,26 +45,27 @@ export class RemoteStarts {
     const index = runs.findIndex(({ lastStoredMs }) => lastStoredMs >= limitMs)
     const run = runs[index]
     if (!run) return undefined
-    const marks = this.#marks.get(queue) ?? []
+    const marks = this.#timeBoundaries.get(queue) ?? []
     const found = marks.findLast((mark) => mark.limitMs <= limitMs)
     const isKnown = run.firstStoredMs >= limitMs || (found !== undefined && found !== marks.at(-1))
-    if (!isKnown) this.#searches.ask(queue, { time: () => this.#mark(queue, limitMs) })
+    if (!isKnown) this.#searches.request(queue, { time: () => this.#searchByTime(queue, limitMs) })
     return Math.max(runs[index - 1]?.end ?? 0, found?.offset ?? 0)
   }
 
-  /** Moves the start of a volume's run over its oldest members, as far as some bytes of it remain. */
+  /** Moves a start offset past the oldest members of a volume's run, as long as `bytesMin` of the run remain. */
   keeping(queue: ConsumeQueue, from: number, bytesMin: number): number {
     const runs = this.#store.segments.runsOf(queue)
     const run = runs[runIndexFrom(runs, from)]
     if (!run?.segment.members || run.from !== from) return from
-    const known = this.#cuts.get(queue)
+    const known = this.#memberBoundaries.get(queue)
     const cuts = known?.run.segment === run.segment && known.run.end === run.end ? known.cuts : []
     const found = cuts.findLast(({ bytes }) => bytes >= bytesMin)
-    if (found === cuts.at(-1)) this.#searches.ask(queue, { size: () => this.#cut(queue, run, bytesMin) })
+    if (found === cuts.at(-1))
+      this.#searches.request(queue, { size: () => this.#searchBySize(queue, run, bytesMin) })
     return Math.max(found?.offset ?? 0, from)
   }
 
-  async #cut(queue: ConsumeQueue, run: Run, bytesMin: number): Promise<void> {
+  async #searchBySize(queue: ConsumeQueue, run: Run, bytesMin: number): Promise<void> {
     const cuts = [{ offset: run.end, bytes: 0 }]
     let bytes = 0
     for (const member of (await memberRunsOf(this.#store.segments, run)).reverse()) {
@@ -70,25 +73,25 @@ export class RemoteStarts {
       cuts.push({ offset: member.from, bytes })
       if (bytes >= bytesMin) break
     }
-    this.#cuts.set(queue, { run, cuts: cuts.reverse().slice(0, MARKS_MAX) })
+    this.#memberBoundaries.set(queue, { run, cuts: cuts.reverse().slice(0, BOUNDARIES_MAX) })
   }
 
-  async #mark(queue: ConsumeQueue, limitMs: number): Promise<void> {
+  async #searchByTime(queue: ConsumeQueue, limitMs: number): Promise<void> {
     const store = this.#store
     const first = await store.search.offsetByTime(queue, limitMs, 'LOWER')
     const { records } = await store.segments.reads.block(queue, first)
-    const next = new Map<number, Mark>()
+    const next = new Map<number, TimeBoundary>()
     for (const { count, queueOffset, storeTimestampMs } of recordsIn(records))
-      next.set(Math.floor(storeTimestampMs / MARK_MS), {
+      next.set(Math.floor(storeTimestampMs / BOUNDARY_INTERVAL_MS), {
         limitMs: storeTimestampMs + 1,
         offset: queueOffset + count,
       })
     const offset = await beforeGap(store, queue, first)
-    this.#marks.set(queue, [{ limitMs, offset }, ...next.values()].slice(0, MARKS_MAX))
+    this.#timeBoundaries.set(queue, [{ limitMs, offset }, ...next.values()].slice(0, BOUNDARIES_MAX))
   }
 }
 
-/** Moves an offset back over the gap that segments have before it, at most to `offsetMin`. */
+/** Moves an offset back over the preceding offsets that have no record in segments, at most to `offsetMin`. */
 export async function beforeGap(
   { segments }: MessageStore,
   queue: ConsumeQueue,

@@ -1,28 +1,29 @@
 import type { Host } from '../../base/host.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import type { Metadata } from '../tables/metadata/metadata.ts'
-import { DeletedUnread } from '../topics/offsets/deleted-unread.ts'
-import { Carrier } from './carrying/carrier.ts'
+import { UnreadDeletionWarnings } from '../topics/offsets/deleted-unread.ts'
+import { CarryForward } from './carrying/carrier.ts'
 import { PartMigration } from './carrying/part-migration.ts'
 import { Compactor } from './compaction/compactor.ts'
 import { ObsoleteRecords } from './obsolete-records.ts'
 import { SpaceHolders } from './space-holders.ts'
-import { StartMover } from './start-mover.ts'
-import { TopicKeeper } from './topic-keeper.ts'
+import { StartOffsetMover } from './start-mover.ts'
+import { TopicRetentionRules } from './topic-keeper.ts'
 import { TopicSizes } from './topic-sizes.ts'
 
-type Part<Class extends abstract new (...args: never) => unknown> = ConstructorParameters<Class>[0]
+type ConstructorPartsOf<Class extends abstract new (...args: never) => unknown> =
+  ConstructorParameters<Class>[0]
 
-/** What the classes below need besides each other. */
-type Parts = Omit<
-  Part<typeof TopicSizes> &
-    Part<typeof StartMover> &
-    Part<typeof Carrier> &
-    Part<typeof Compactor> &
-    Part<typeof PartMigration> &
-    Part<typeof TopicKeeper> &
-    Part<typeof SpaceHolders> &
-    Part<typeof DeletedUnread>,
+/** What the retention components need from the rest of the broker. */
+type RetentionDependencies = Omit<
+  ConstructorPartsOf<typeof TopicSizes> &
+    ConstructorPartsOf<typeof StartOffsetMover> &
+    ConstructorPartsOf<typeof CarryForward> &
+    ConstructorPartsOf<typeof Compactor> &
+    ConstructorPartsOf<typeof PartMigration> &
+    ConstructorPartsOf<typeof TopicRetentionRules> &
+    ConstructorPartsOf<typeof SpaceHolders> &
+    ConstructorPartsOf<typeof UnreadDeletionWarnings>,
   keyof RetentionParts | 'compactor' | 'random'
 > & {
   readonly host: Host
@@ -33,25 +34,25 @@ type Parts = Omit<
 export class RetentionParts {
   readonly obsolete: ObsoleteRecords
   readonly sizes: TopicSizes
-  readonly startMover: StartMover
-  readonly carrier: Carrier
+  readonly startMover: StartOffsetMover
+  readonly carryForward: CarryForward
   readonly migration: PartMigration
-  readonly keeper: TopicKeeper
+  readonly rules: TopicRetentionRules
   readonly holders: SpaceHolders
-  readonly deletedUnread: DeletedUnread
+  readonly deletedUnread: UnreadDeletionWarnings
 
-  constructor(given: Parts) {
+  constructor(given: RetentionDependencies) {
     const { clock, log, random } = given.host
     const parts = () => ({ ...given, ...this })
     this.obsolete = new ObsoleteRecords(given.store, given.metadata)
     this.sizes = new TopicSizes(parts())
-    this.startMover = new StartMover(parts())
+    this.startMover = new StartOffsetMover(parts())
     const rewriting = { ...parts(), random: random.fork('kept') }
-    this.carrier = new Carrier(rewriting)
+    this.carryForward = new CarryForward(rewriting)
     this.migration = new PartMigration(parts())
-    const compactor = new Compactor({ ...rewriting, log: new SparseLog(log, clock) })
-    this.keeper = new TopicKeeper({ ...parts(), compactor })
+    const compactor = new Compactor({ ...rewriting, log: new RateLimitedLog(log, clock) })
+    this.rules = new TopicRetentionRules({ ...parts(), compactor })
     this.holders = new SpaceHolders(parts())
-    this.deletedUnread = new DeletedUnread(parts())
+    this.deletedUnread = new UnreadDeletionWarnings(parts())
   }
 }

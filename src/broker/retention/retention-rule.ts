@@ -1,14 +1,14 @@
 import type { Retention } from '../../protocol/body/topic-retention.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
-import type { LocalLimit } from '../../store/retention/keeper.ts'
+import type { LocalRetentionLimit } from '../../store/retention/keeper.ts'
 
-/** From this feature level on, all stored settings count as adopted. */
+/** From this feature level on, all stored retention settings are adopted: they apply to all protocols. */
 export const ADOPTION_LEVEL = 5
 
-/** Stands for requests that delete records, which are adopted like a setting. */
+/** A pseudo-setting for requests that delete records. Like a real setting, it applies fully only once adopted. */
 export const DELETED_RECORDS = 'deleted records'
 
-/** The settings whose effect was smaller before TernMQ 0.12.0. Each keeps that effect until it is adopted. */
+/** The settings that had less effect before TernMQ 0.12.0. Each keeps its old effect until it is adopted. */
 export const ADOPTABLE: readonly string[] = [
   'cleanup.policy',
   'retention.bytes',
@@ -28,13 +28,13 @@ export interface RetentionRule {
   readonly retentionBytes: number
   /** Whether the rule and the start offsets apply to the consumers of all protocols. */
   readonly isAdopted: boolean
-  /** Whether the records live from the start offsets on, whatever the expiry of the log is. */
+  /** Whether the topic's start offsets alone decide which records are kept, regardless of the log's expiry. */
   readonly ownsExpiry: boolean
-  /** Whether a full disk must leave all of those records. */
+  /** Whether the kept records must survive even a full disk. */
   readonly isProtected: boolean
 }
 
-/** @param adopted a part of `ADOPTABLE` */
+/** @param adopted the settings from `ADOPTABLE` that have their full effect */
 export function retentionRuleOf(
   configs: ReadonlyMap<string, string>,
   adopted: readonly string[],
@@ -47,7 +47,7 @@ export function retentionRuleOf(
   )
   const ownsExpiry =
     isCompacted || !isDeleting || retentionMs !== undefined || Number.isFinite(retentionBytes)
-  // all settings move the same start offsets, so an older time must not take effect along with another setting
+  // All settings move the same start offsets, so adopting another one must not activate an old `retention.ms`.
   const isAdopted = retentionMs === undefined ? adopted.length > 0 : adopted.includes(RETENTION_MS)
   const isProtected = ownsExpiry && (isAdopted || !isDeleting)
   return { isCompacted, isDeleting, retentionMs, retentionBytes, isAdopted, ownsExpiry, isProtected }
@@ -75,8 +75,8 @@ export function shownRetention(rule: RetentionRule, brokerMs: number): Retention
   }
 }
 
-/** Kafka's default of both settings is -2, and -1 means no limit. */
-export function localLimitOf(configs: ReadonlyMap<string, string>): LocalLimit | undefined {
+/** Reads `local.retention.ms` and `local.retention.bytes`. Kafka's default for both is -2; -1 means no limit. */
+export function localLimitOf(configs: ReadonlyMap<string, string>): LocalRetentionLimit | undefined {
   const time = configs.get('local.retention.ms')
   const ms = Number(time) >= -1 ? limitOf(time) : undefined
   const bytes = limitOf(configs.get('local.retention.bytes'))

@@ -7,20 +7,20 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../tables/metadata/topic-table.ts'
 import type { CarriedRecords } from './carried-records.ts'
 
-interface Parts {
+interface ReconcileParts {
   readonly store: MessageStore
   readonly topics: TopicTable
   readonly retained: CarriedRecords
 }
 
 /**
- * Compares queues with their starts and their parts, before anything is added to the log. The log cannot restore
- * a queue whose messages have all expired. If it began at 0 again, its records would be hidden, and then lost.
- * @param isWhole whether only queues without files are opened
+ * Checks queues against their start offsets and carried parts, before anything is appended. The log cannot restore a
+ * queue whose messages have all expired. If it restarted at 0, its new records would be hidden and then lost.
+ * @param isWhole whether log and tables are known to match, so that only queues without files are opened
  * @returns the offsets at which such queues must continue
  * @throws the disk's error
  */
-export function settleQueues(parts: Parts, isWhole: boolean): ExpiredEnd[] {
+export function reconcileExpiredQueues(parts: ReconcileParts, isWhole: boolean): ExpiredEnd[] {
   const { retained, store, topics } = parts
   const ends: ExpiredEnd[] = []
   const settle = ({ queueId, topic }: TopicQueue, end: number): void => {
@@ -42,13 +42,13 @@ export function settleQueues(parts: Parts, isWhole: boolean): ExpiredEnd[] {
       settle(queue, Math.max(own.at(-1)?.end ?? 0, retained.starts.of(queue)))
     }
   }
-  // a seal can outlive its blocks, and must not name those of another part
+  // Continue the block queue too: a seal can outlive its blocks, and must not refer to those of another part.
   settle(retained.parts.blockQueue, endPiece)
   return ends
 }
 
-/** Lowers the start of a queue that cannot continue there, because the end of the log was lost. */
-function mustContinue({ retained, store }: Parts, { end, queueId, topic }: ExpiredEnd): boolean {
+/** Whether an expired queue must continue at `end`. If the log's end was lost instead, it lowers the start offset. */
+function mustContinue({ retained, store }: ReconcileParts, { end, queueId, topic }: ExpiredEnd): boolean {
   const queue = store.queues.queue(store.topic(topic), queueId)
   const { maxOffset } = queue
   if (maxOffset >= end) return false

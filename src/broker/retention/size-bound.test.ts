@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
-import { TRACE_QUEUE, tracedIn } from '../../store/damage/record-traces.ts'
+import { TRACE_QUEUE, tracedRecordsIn } from '../../store/damage/record-traces.ts'
 import { FileSorter } from '../../store/retention/file-sorter.ts'
 import { testHost } from '../test-kit/broker-fixture.ts'
 import { cleanLog, deleteRecords, sortEarly, TestReclaim, withDeadEntries } from '../test-kit/test-reclaim.ts'
@@ -51,7 +51,7 @@ describe('the entries of records that have left the log', () => {
     await run.clock.advance(120_000)
     const { sizes } = run.test.broker.retention
     const queue = run.store.queues.existing('orders', 0) ?? assert.fail()
-    const expected = await run.clock.advanceUntilSettled(sizes.startKeeping(queue, 80_000), 1000)
+    const expected = await run.clock.advanceUntilSettled(sizes.startOffsetForSize(queue, 80_000), 1000)
     let resume = (): void => assert.fail()
     const stop = run.disk.slowDown(
       ({ kind, path }) => kind === 'read' && path.startsWith(QUEUE_DIR),
@@ -60,7 +60,7 @@ describe('the entries of records that have left the log', () => {
           resume = resolve
         }),
     )
-    const found = sizes.startKeeping(queue, 80_000)
+    const found = sizes.startOffsetForSize(queue, 80_000)
     await run.clock.advance(10)
     stop()
     await run.send('junk', 20, 20_000)
@@ -106,7 +106,7 @@ describe('traces', () => {
     await sortEarly(run.test)
     deleteRecords(run.test, 'gone')
     await cleanLog(run.test)
-    const traced = tracedIn(run.store.segments, { from: 0, end: run.store.log.end })
+    const traced = tracedRecordsIn(run.store.segments, { from: 0, end: run.store.log.end })
     assert.deepEqual(
       Array.from(traced, ({ topic }) => topic),
       Array(10).fill('kept'),
@@ -126,7 +126,7 @@ describe('traces', () => {
     await sortEarly(run.test)
     await cleanLog(run.test)
     const { log, segments } = run.store
-    assert.equal([...tracedIn(segments, { from: 0, end: log.end })].length, 10)
+    assert.equal([...tracedRecordsIn(segments, { from: 0, end: log.end })].length, 10)
     assert.ok(segments.runsOf(TRACE_QUEUE).reduce((sum, { bytes }) => sum + bytes, 0) < timerBytes)
   })
 })
@@ -137,8 +137,14 @@ describe('the space for a sort', () => {
     test.topic('wide', 300)
     for (let queueId = 0; queueId < 300; queueId++) test.put({ topic: 'wide', queueId, body: 'x' })
     await clock.advance(11_000)
-    const keeper = store.keeper ?? assert.fail()
-    const job = { host: testHost(disk, clock), store, keeper, rules: keeper.rules(), isExpired: false }
+    const retentionRules = store.retentionRules ?? assert.fail()
+    const job = {
+      host: testHost(disk, clock),
+      store,
+      retentionRules,
+      rules: retentionRules.rules(),
+      isExpired: false,
+    }
     const measured = await clock.advanceUntilSettled(new FileSorter(job).measure(), 1000)
     assert.deepEqual(store.features.state.used, [])
     const [segment = assert.fail()] = await clock.advanceUntilSettled(new FileSorter(job).write(), 1000)

@@ -3,7 +3,7 @@ import { firstIndexAsync } from '../../base/first-index.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { StepRunner } from '../../base/steps.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
@@ -17,17 +17,17 @@ import { RecordTimeStarts } from './record-time-starts.ts'
 import { beforeGap, RemoteStarts } from './remote-starts.ts'
 import { usedQueuesOf } from './retained-queues.ts'
 import { keptMsOf } from './retention-rule.ts'
-import { settleQueues } from './settle-queues.ts'
+import { reconcileExpiredQueues } from './settle-queues.ts'
 import { StartSearches } from './start-searches.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
 const INTERVAL_MS = 30_000
-/** Timers hold their files for a moment, until they are stored again. */
-const HELD_MS_MAX = 60_000
+/** How long a waiting message may block log expiry before `expireAround` acts. Timers block it briefly. */
+const EXPIRY_BLOCKED_MS_MAX = 60_000
 const DAY_MS = 86_400_000
 
-interface Parts {
+interface StartOffsetMoverParts {
   readonly store: MessageStore
   readonly clock: Clock
   readonly scope: Scope
@@ -40,11 +40,11 @@ interface Parts {
 }
 
 /**
- * Moves the start offsets of a master past the records that the settings of their topics delete. It also notes
- * starts that deleted files have moved, so that slaves hold no file for records that are gone here.
+ * Applies retention at a master by advancing the queues' start offsets. It also records start offsets that file
+ * deletion has advanced, so that slaves keep no file for records that are gone here.
  */
-export class StartMover implements BrokerFeature {
-  readonly #parts: Parts
+export class StartOffsetMover implements BrokerFeature {
+  readonly #parts: StartOffsetMoverParts
   readonly #steps: StepRunner
   /** Store time of the first record of each queue, when it was last looked up. */
   readonly #firstMs = new WeakMap<ConsumeQueue, number>()
@@ -55,70 +55,74 @@ export class StartMover implements BrokerFeature {
   #isActive = false
   #lastPass: Promise<void> = Promise.resolve()
   #isPassWaiting = false
-  #held: { readonly at: number; readonly sinceMs: number } | undefined
-  /** Whether the next pass also applies the broker's time to the topics without a setting. */
-  #isOverdue = false
+  #expiryBlock: { readonly at: number; readonly sinceMs: number } | undefined
+  /** Whether the next pass also applies fileReservedTime to the topics without retention settings. */
+  #expiresAllTopics = false
 
-  constructor(parts: Parts) {
+  constructor(parts: StartOffsetMoverParts) {
     this.#parts = parts
     this.#searches = new StartSearches(parts.store, {
       onFound: () => void this.moveNow(),
-      onError: (error) => this.#failed(error),
+      onError: (error) => this.#logFailure(error),
     })
     this.#remote = new RemoteStarts(parts.store, this.#searches)
     this.#byRecordTime = new RecordTimeStarts(parts, this.#searches)
     this.#steps = parts.scope.runner()
   }
 
-  /** A member of a Raft group reads the seals ahead, because a new leader must not be silent for long. */
+  /** A Raft follower reads the seals of carried parts in advance, because a new leader must respond quickly. */
   follow(kind: ReplicaKind): void {
     if (kind === 'follower' && this.#isUsed)
-      this.#steps.begin(this.#parts.retained.parts.updating(), (error) => this.#failed(error))
+      this.#steps.begin(this.#parts.retained.parts.updating(), (error) => this.#logFailure(error))
   }
 
-  /** Only in a Raft group are log and tables known to belong together. */
+  /** Starts applying retention. Only after a Raft election are the log and the tables known to match. */
   start({ isElected: isWhole }: Takeover): void {
     this.#isActive = true
-    this.#parts.policies.onSet = () => this.#arm()
-    if (this.#parts.store.tier) this.#arm()
+    this.#parts.policies.onSet = () => this.#schedulePass()
+    if (this.#parts.store.tier) this.#schedulePass()
     if (!this.#isUsed) return
     try {
-      const ends = settleQueues(this.#parts, isWhole)
+      const ends = reconcileExpiredQueues(this.#parts, isWhole)
       if (ends.length > 0)
-        this.#parts.store.expiredQueues.continueAt(ends).catch((error) => this.#failed(error))
+        this.#parts.store.expiredQueues.continueAt(ends).catch((error) => this.#logFailure(error))
     } catch (error) {
       if (!isWhole && !(error instanceof UnreadableQueueError)) throw error
-      this.#failed(error)
+      this.#logFailure(error)
     }
-    this.#arm()
+    this.#schedulePass()
   }
 
-  /** Resolves after a pass over all topics that has begun after this call. A replica moves nothing. */
+  /** Advances the start offsets of all topics in a pass that begins after this call. A replica does nothing. */
   moveNow(): Promise<void> {
-    const hasWork = this.#isUsed || this.#isOverdue || this.#parts.store.tier !== undefined
+    const hasWork = this.#isUsed || this.#expiresAllTopics || this.#parts.store.tier !== undefined
     if (!this.#isActive || !hasWork || this.#isPassWaiting) return this.#lastPass
     this.#isPassWaiting = true
     this.#lastPass = this.#lastPass.then(() => {
       this.#isPassWaiting = false
       return this.#moveAll()
-        .catch((error) => this.#failed(error))
+        .catch((error) => this.#logFailure(error))
         .finally(() => void this.#searches.search())
     })
     return this.#lastPass
   }
 
   /**
-   * Called while a waiting message keeps the log from expiring at an offset. The other messages then expire by their
-   * start offsets, so that the store sorts these files. Unless its disk fills, it does not begin to use segments for that.
+   * Called while a waiting message blocks log expiry at an offset. The other messages then expire by start offsets, so
+   * that the store sorts these files. A store without segments starts using them only if its disk is filling.
    */
   expireAround(at: number): void {
     const { clock, store } = this.#parts
-    if (this.#held?.at !== at) this.#held = { at, sinceMs: clock.monoMs() }
+    if (this.#expiryBlock?.at !== at) this.#expiryBlock = { at, sinceMs: clock.monoMs() }
     const isFilling = store.diskUsedRatio() > store.settings.retention.maxUsedRatio
-    if (!isFilling && (clock.monoMs() - this.#held.sinceMs < HELD_MS_MAX || !usesSegments(store))) return
-    // a bucket has its own expiry. Without a time, the newest log file would lose its messages too
-    if (store.isTiered || store.keptMs === 0 || !store.keeper?.canSort) return
-    this.#isOverdue = true
+    if (
+      !isFilling &&
+      (clock.monoMs() - this.#expiryBlock.sinceMs < EXPIRY_BLOCKED_MS_MAX || !usesSegments(store))
+    )
+      return
+    // A bucket has its own expiry. With a retention of 0, even the newest log file would lose its messages.
+    if (store.isTiered || store.keptMs === 0 || !store.retentionRules?.canSort) return
+    this.#expiresAllTopics = true
     void this.moveNow()
   }
 
@@ -127,12 +131,12 @@ export class StartMover implements BrokerFeature {
     return policies.isUsed || retained.starts.table.all.size > 0
   }
 
-  #arm(): void {
+  #schedulePass(): void {
     if (this.#timer) return
     this.#timer = this.#parts.scope.after(INTERVAL_MS, () => {
       void this.moveNow().finally(() => {
         this.#timer = undefined
-        if (this.#parts.policies.isUsed || this.#parts.store.tier) this.#arm()
+        if (this.#parts.policies.isUsed || this.#parts.store.tier) this.#schedulePass()
       })
     })
   }
@@ -142,18 +146,18 @@ export class StartMover implements BrokerFeature {
     if (this.#parts.scope.isClosed) return
     const slices = new WorkSlices(clock)
     const own = [...policies.topics()].filter((topic) => policies.of(topic).ownsExpiry)
-    const all = this.#isOverdue ? this.#parts.topics.all().map(({ name }) => name) : []
+    const all = this.#expiresAllTopics ? this.#parts.topics.all().map(({ name }) => name) : []
     const overdue = new Set(all.filter((name) => !isSystemTopic(name)))
-    this.#isOverdue = false
+    this.#expiresAllTopics = false
     for (const topic of new Set([...own, ...retained.parts.topics, ...overdue])) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (this.#parts.scope.isClosed) return
-      await this.#move(topic, slices, overdue.has(topic)).catch((error) => this.#failed(error))
+      await this.#move(topic, slices, overdue.has(topic)).catch((error) => this.#logFailure(error))
     }
     if (this.#parts.store.tier) await this.#moveInVolumes(slices)
   }
 
-  /** Topics without a setting lose their log files once a day. A volume expires as a whole, and can span weeks. */
+  /** Applies fileReservedTime daily to records in bucket volumes, which expire as a whole and can span weeks. */
   async #moveInVolumes(slices: WorkSlices): Promise<void> {
     const { policies, retained, scope, store, topics } = this.#parts
     const dayMs = (): number => Math.floor(store.expiryTime(store.keptMs) / DAY_MS) * DAY_MS
@@ -161,13 +165,13 @@ export class StartMover implements BrokerFeature {
     const volumes = store.segments.all.filter(
       ({ layout, members }) => members && layout.firstStoredMs < limitMs,
     )
-    const rules = volumes.length > 0 ? store.keeper?.rules() : undefined
+    const rules = volumes.length > 0 ? store.retentionRules?.rules() : undefined
     const names = new Set(volumes.flatMap(({ runs }) => runs.map(({ topic }) => topic)))
     for (const name of [...names].filter((each) => rules?.expiryOf(each))) {
       const [topic, starts] = [topics.get(name), new Map<number, number>()]
       for (const queue of usedQueuesOf(this.#parts, name)) {
         starts.set(queue.queueId, this.#remote.of(queue, limitMs) ?? 0)
-        if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+        if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
         if (scope.isClosed) return
       }
       if (!topic?.isDeleted && !policies.of(name).ownsExpiry && dayMs() >= limitMs)
@@ -184,11 +188,11 @@ export class StartMover implements BrokerFeature {
     for (const queue of usedQueuesOf(this.#parts, name)) {
       const byTime = await this.#startOf(queue, policy, retentionMs)
       const bySize = Number.isFinite(retentionBytes)
-        ? await sizes.startKeeping(queue, retentionBytes, this.#remote)
+        ? await sizes.startOffsetForSize(queue, retentionBytes, this.#remote)
         : 0
-      // an open transaction keeps its records
+      // Never move the start offset past the records of an open transaction.
       starts.set(queue.queueId, Math.min(Math.max(byTime, bySize), views.of(queue, 'topic').stableEnd))
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (this.#parts.scope.isClosed) return
     }
     if (!topic?.isDeleted && policies.of(name) === policy) retained.starts.raise(name, starts)
@@ -207,24 +211,24 @@ export class StartMover implements BrokerFeature {
     if (remote !== undefined) return Math.max(start, remote)
     const offset = first?.offset ?? (await this.#firstSince(queue, start, limitMs))
     const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0
-    // offsets of replaced and aborted records have not expired. A group at one of them would be out of range
+    // Keep offsets of compacted or aborted records, or a consumer group at one of them would be out of range.
     const end =
       offset > localStart
         ? await beforeGap(store, queue, offset, store.sealed.remoteEnd(queue))
         : Math.min(offset, await retained.endBefore(queue, limitMs))
-    // records that have moved from the queue to a part meanwhile were in neither search
+    // Give up if records were carried forward meanwhile, because both searches have missed them.
     if (queue.localStart !== localStart) return start
     this.#firstMs.set(queue, firstMs)
     return Math.max(start, end)
   }
 
-  /** One damaged entry that looks old leads a binary search past all records before it. So these must look old too. */
+  /** Finds the first unexpired offset. It rechecks earlier ones, as a damaged entry can mislead a binary search. */
   async #firstSince(queue: ConsumeQueue, start: number, limitMs: number): Promise<number> {
     const { search } = this.#parts.store
     const isKept = async (offset: number): Promise<boolean> =>
       ((await search.storedMsAt(queue, offset)) ?? limitMs) >= limitMs
     let first = await search.offsetByTime(queue, limitMs, 'LOWER')
-    // segments verify what they read
+    // Recheck only offsets in the log, because segments verify what they read.
     const from = Math.max(start, queue.logStart, queue.sealedEnd)
     for (let distance = 2; first - distance >= from; distance *= 2) {
       if (!(await isKept(first - distance))) continue
@@ -234,7 +238,7 @@ export class StartMover implements BrokerFeature {
     return first
   }
 
-  #failed(error: unknown): void {
+  #logFailure(error: unknown): void {
     if (!this.#parts.scope.isClosed)
       this.#parts.log.warn({ error: messageOf(error) }, 'could not update the start offsets of a topic')
   }

@@ -5,7 +5,7 @@ import { jsonEntries } from '../tables/metadata/table-codec.ts'
 
 /** The offsets before which records count as deleted, although the store may still have them. */
 export class StartOffsets {
-  /** By topic and queue id. */
+  /** The start offsets, by topic and queue id. */
   readonly table = new KeyedTable<ReadonlyMap<number, number>>({
     fileName: 'startOffsets.json',
     about: 'offsets at which queues begin after a deletion of records',
@@ -27,7 +27,7 @@ export class StartOffsets {
     if (offsets.size > 0) this.table.set(topic, new Map([...(this.table.get(topic) ?? []), ...offsets]))
   }
 
-  /** Like `set`, but no offset goes back. */
+  /** Like `set`, but never lowers an offset. */
   raise(topic: string, offsets: ReadonlyMap<number, number>): void {
     this.set(topic, new Map([...offsets].filter(([queueId, offset]) => offset > this.of({ topic, queueId }))))
   }

@@ -1,14 +1,14 @@
 import type { Logger } from '../../base/host.ts'
-import type { Feature } from '../../base/release.ts'
+import type { FormatFeature } from '../../base/release.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerFeature } from '../tables/lifecycle/broker-feature.ts'
 import type { TopicTable } from '../tables/metadata/topic-table.ts'
 import type { QueueViews } from '../topics/view/queue-views.ts'
 import type { TimeSwitches, TopicPolicies } from './topic-policies.ts'
 
-const TIME_TYPE_RANGES: Feature = { name: 'time-type-ranges', level: 4 }
+const TIME_TYPE_RANGES: FormatFeature = { name: 'time-type-ranges', level: 4 }
 
-interface Parts {
+interface TimestampTypeParts {
   readonly store: MessageStore
   readonly topics: TopicTable
   readonly policies: TopicPolicies
@@ -16,31 +16,34 @@ interface Parts {
   readonly log: Logger
 }
 
-/** Lets stored records keep their times when `message.timestamp.type` changes. It must start before any append. */
-export function timeSwitches(parts: Parts): BrokerFeature {
+/** Keeps the timestamps of stored records when `message.timestamp.type` changes. Must start before any append. */
+export function timestampTypeFeature(parts: TimestampTypeParts): BrokerFeature {
   return {
     start: () => {
-      parts.policies.switchTimeType = (topic) => switchedAtEnds(parts, topic)
-      for (const topic of parts.policies.table.all.keys()) limitToEnds(parts, topic)
+      parts.policies.switchTimeType = (topic) => addSwitchAtQueueEnds(parts, topic)
+      for (const topic of parts.policies.table.all.keys()) clampSwitchesToQueueEnds(parts, topic)
     },
   }
 }
 
-/** @throws the disk's error */
-function switchedAtEnds({ log, policies, store, topics, views }: Parts, name: string): TimeSwitches {
+/** Returns a topic's timestamp type switches, plus a new one at each queue's end. @throws the disk's error */
+function addSwitchAtQueueEnds(
+  { log, policies, store, topics, views }: TimestampTypeParts,
+  name: string,
+): TimeSwitches {
   const switches = new Map<number, number[]>()
   const topic = topics.get(name)
   if (!topic) return switches
   const before = policies.of(name).timeSwitches
   const readable = Array.from({ length: topic.readQueueNums }, (_, id) => id)
-  // queues beyond the topic's number can become readable again
+  // Include queues beyond the topic's queue count, because they can become readable again.
   const stored = [...topic.queues.queues.keys(), ...store.queues.folders.queueIdsOnDisk(name)]
   for (const id of new Set([...readable, ...stored, ...before.keys()])) {
     const queue = store.queues.existing(name, id)
     if (!queue) continue
     const { start } = views.of(queue, 'all')
     const end = queue.nextOffset
-    const offsets = limited([...(before.get(id) ?? []), end], end).filter((offset) => offset > start)
+    const offsets = clampSwitches([...(before.get(id) ?? []), end], end).filter((offset) => offset > start)
     if (offsets.length > 0) switches.set(id, offsets)
   }
   if (switches.size === 0) return switches
@@ -55,20 +58,21 @@ function switchedAtEnds({ log, policies, store, topics, views }: Parts, name: st
   return new Map()
 }
 
-/** After a power cut or a promotion, the table can be ahead of the log. New records must get the present type. */
-function limitToEnds({ policies, store }: Parts, topic: string): void {
+/** Moves switches back to the queue ends, as the table can be ahead of the log after a power loss or promotion. */
+function clampSwitchesToQueueEnds({ policies, store }: TimestampTypeParts, topic: string): void {
   const policy = policies.of(topic)
   const lowered = [...policy.timeSwitches]
     .filter(([id, offsets]) => !store.queues.reaches(topic, id, offsets.at(-1) ?? 0))
     .map(
-      ([id, offsets]) => [id, limited(offsets, store.queues.existing(topic, id)?.nextOffset ?? 0)] as const,
+      ([id, offsets]) =>
+        [id, clampSwitches(offsets, store.queues.existing(topic, id)?.nextOffset ?? 0)] as const,
     )
   if (lowered.length > 0)
     policies.table.set(topic, { ...policy, timeSwitches: new Map([...policy.timeSwitches, ...lowered]) })
 }
 
-/** Lowers offsets to `end`. Two switches at one offset cancel each other. */
-function limited(offsets: readonly number[], end: number): number[] {
+/** Lowers switch offsets to `end`. Two switches at one offset cancel each other. */
+function clampSwitches(offsets: readonly number[], end: number): number[] {
   const earlier = offsets.filter((offset) => offset < end)
   return (offsets.length - earlier.length) % 2 === 0 ? earlier : [...earlier, end]
 }

@@ -5,22 +5,28 @@ import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { isWithheld } from '../../protocol/message/withheld-record.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { CompactionRound, Keeper, KeepRules, LocalLimit, Urgency } from '../../store/retention/keeper.ts'
+import type {
+  CompactionRound,
+  LocalRetentionLimit,
+  RetentionRules,
+  RetentionSnapshot,
+  Urgency,
+} from '../../store/retention/keeper.ts'
 import { SEGMENTS, UNDECIDED_RUNS, usesSegments } from '../../store/segments/segment-files.ts'
 import type { Producers } from '../topics/producers/producers.ts'
 import { keepRulesOf } from './keep-rules.ts'
-import { notePolicies } from './lost-policies.ts'
+import { recordPolicyUse } from './lost-policies.ts'
 import type { ObsoleteRecords } from './obsolete-records.ts'
 import type { RecordOwner } from './record-owner.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
-/** How often, and how many times, `whenSettled` looks whether the tables are synced. */
+/** Interval and number of the checks whether the tables are synced. */
 const POLL_MS = 20
 const POLLS_MAX = 50
 
-interface Parts {
+interface TopicRetentionRulesParts {
   readonly store: MessageStore
   readonly scope: Scope
   readonly log: Logger
@@ -33,25 +39,25 @@ interface Parts {
   readonly sizes: TopicSizes
   readonly obsolete: ObsoleteRecords
   readonly startMover: { moveNow(): Promise<void> }
-  readonly compactor: { run: Keeper['compact'] }
-  /** See `PartMigration`. */
-  readonly migration: { run: Keeper['compact']; carriedFrom(): Promise<number> }
-  readonly isTraced: Keeper['isTraced']
+  readonly compactor: { run: RetentionRules['compact'] }
+  /** Moves carried records into segments. See `PartMigration`. */
+  readonly migration: { run: RetentionRules['compact']; carriedFrom(): Promise<number> }
+  readonly isTraced: RetentionRules['isTraced']
 }
 
 /** Tells the store which records the topics keep. It uses only the log and replicated tables, so it works in any role. */
-export class TopicKeeper implements Keeper {
-  readonly isTraced: Keeper['isTraced']
-  readonly #parts: Parts
+export class TopicRetentionRules implements RetentionRules {
+  readonly isTraced: RetentionRules['isTraced']
+  readonly #parts: TopicRetentionRulesParts
 
-  constructor(parts: Parts) {
+  constructor(parts: TopicRetentionRulesParts) {
     this.#parts = parts
     this.isTraced = parts.isTraced
   }
 
   get canSort(): boolean {
     const { store } = this.#parts
-    // until the master has used the feature, an older replica can still lower the level
+    // A slave waits until the master has used segments, because until then an older replica can lower the level.
     return this.#parts.role.isSlave ? usesSegments(store) : store.features.allows(SEGMENTS)
   }
 
@@ -72,13 +78,13 @@ export class TopicKeeper implements Keeper {
     return this.#parts.owner.isUsed
   }
 
-  moveStarts(): Promise<void> {
+  advanceStartOffsets(): Promise<void> {
     return this.#parts.startMover.moveNow()
   }
 
   async findDead(urgency: Urgency): Promise<boolean> {
     const { owner, producers, obsolete, store } = this.#parts
-    // replicas wait for the first use, and their disks may be smaller
+    // Use the format feature early: replicas wait for its first use, and their disks may be smaller.
     const mayUse = store.copyRule && this.canSortUndecided && producers.isKnown()
     if (mayUse && producers.retainFrom() < Math.min(this.#recentFrom, store.log.files.startOf(store.log.end)))
       store.features.use(UNDECIDED_RUNS)
@@ -89,7 +95,7 @@ export class TopicKeeper implements Keeper {
   async compact(round: CompactionRound): Promise<boolean> {
     const { compactor, log, migration, policies, store } = this.#parts
     if (!policies.isUsed) return false
-    await notePolicies(store, this).catch((error) =>
+    await recordPolicyUse(store, this).catch((error) =>
       log.warn({ error: messageOf(error) }, 'could not write the manifest of the segments; retrying later'),
     )
     const hasMoved = await migration.run(round)
@@ -100,18 +106,18 @@ export class TopicKeeper implements Keeper {
     return (await this.#parts.sizes.ofStore()).liveBytes
   }
 
-  rules(): KeepRules {
+  rules(): RetentionSnapshot {
     return keepRulesOf(this.#parts)
   }
 
-  localLimits(): ReadonlyMap<string, LocalLimit> {
-    const limits = new Map<string, LocalLimit>()
+  localLimits(): ReadonlyMap<string, LocalRetentionLimit> {
+    const limits = new Map<string, LocalRetentionLimit>()
     for (const [topic, { localLimit }] of this.#parts.policies.table.all)
       if (localLimit) limits.set(topic, localLimit)
     return limits
   }
 
-  /** A power loss can take back start offsets, but not the policies that have moved them. */
+  /** Waits until the policies are durable. Start offsets need not be, because the policies restore them. */
   async whenSettled(): Promise<boolean> {
     const { metadata, scope, store } = this.#parts
     for (let polls = 0; !metadata.ensureSynced(); polls++) {
@@ -121,7 +127,7 @@ export class TopicKeeper implements Keeper {
     return (
       ((await store.copyRule?.whenCommitted?.()) ?? true) &&
       !scope.isClosed &&
-      !store.damage.sorted.holdsFiles
+      !store.damage.sorted.blocksReclaiming
     )
   }
 
@@ -132,7 +138,7 @@ export class TopicKeeper implements Keeper {
     return isUrgent ? carried : Math.min(carried, Math.max(producers.retainFrom(), recentFrom))
   }
 
-  /** Most transactions after this log offset end soon. Waiting for them saves writing their records twice. */
+  /** Transactions after this log offset are recent and mostly end soon. Waiting saves writing their records twice. */
   get #recentFrom(): number {
     const { end, files } = this.#parts.store.log
     return end - files.fileBytes / 2
@@ -140,7 +146,7 @@ export class TopicKeeper implements Keeper {
 
   copied(): void {
     const { producers, store } = this.#parts
-    // a repair restores only records that this store has had
+    // Replay only after a first copy, because a repair restores only records that this store has already seen.
     if (store.isOpen && store.damage.sorted.isIncomplete) producers.replayUndecided()
   }
 
@@ -152,7 +158,7 @@ export class TopicKeeper implements Keeper {
     const { metadata, producers, scope } = this.#parts
     if (!(await producers.saveBefore(end))) return false
     if (producers.isUnused) return true
-    // the journal gets its lines at the end of the turn
+    // Wait before the sync, because the table journal is written at the end of the turn.
     await scope.sleep(POLL_MS)
     if (!scope.isClosed) await metadata.syncAll()
     return true
@@ -164,7 +170,7 @@ export class TopicKeeper implements Keeper {
     return record.topic === owner.topic ? owner.completed(record) : record
   }
 
-  fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided' {
-    return this.#parts.producers.fateOf(queue, record)
+  transactionOutcomeOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided' {
+    return this.#parts.producers.transactionOutcomeOf(queue, record)
   }
 }

@@ -1,9 +1,9 @@
-import { type Feature, LOCAL_TOPICS, TOPIC_RULES } from '../../base/release.ts'
+import { type FormatFeature, LOCAL_TOPICS, TOPIC_RULES } from '../../base/release.ts'
 import { readInteger, readText } from '../../protocol/json/json-fields.ts'
 import { LOCAL_MARK } from '../../protocol/model/remote-storage.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import type { FeatureLevel } from '../../store/feature-level.ts'
-import type { LocalLimit } from '../../store/retention/keeper.ts'
+import type { LocalRetentionLimit } from '../../store/retention/keeper.ts'
 import { KeyedTable } from '../tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../tables/metadata/table-codec.ts'
 import { isByRecordTime } from './record-time-setting.ts'
@@ -25,46 +25,46 @@ export type TimeSwitches = ReadonlyMap<number, readonly number[]>
 
 /** The settings of a topic. */
 export interface TopicPolicy extends RetentionRule {
-  /** All that were given, by Kafka's names. */
+  /** All settings that were given for the topic, by their Kafka names. */
   readonly configs: ReadonlyMap<string, string>
-  /** The part of `ADOPTABLE` that was set by TernMQ 0.12.0 or later. Older programs drop this list. */
+  /** The `ADOPTABLE` settings that were set by TernMQ 0.12.0 or later. Older releases drop this list. */
   readonly adopted: readonly string[]
-  /** How much of its history in a bucket also stays on the disk. Undefined: the broker decides. */
-  readonly localLimit: LocalLimit | undefined
-  /** Whether `retentionMs` counts from the records' own times. */
+  /** How much of the topic's data in the bucket also stays on the disk. Undefined: the broker decides. */
+  readonly localLimit: LocalRetentionLimit | undefined
+  /** Whether `retentionMs` counts from the records' own timestamps instead of their store time. */
   readonly countsFromRecords: boolean
-  /** Whether no record of it may reach a bucket. */
+  /** Whether the topic's records must never be uploaded to a bucket. */
   readonly isLocal: boolean
   /** How long a compacted topic keeps a key whose last value is null. */
   readonly tombstoneMs: number
-  /** How long it keeps each record, whatever follows. */
+  /** How long compaction keeps each record, even if its key gets a newer value (`min.compaction.lag.ms`). */
   readonly compactionLagMs: number
   /** Age from which a record makes its queue due for compaction. */
   readonly compactionLagMsMax: number
-  /** Share of uncompacted bytes from which a queue is due. */
+  /** Fraction of uncompacted bytes at which a queue is due for compaction. */
   readonly dirtyRatioMin: number
   /** How long the newest records of a queue are left out of a compaction. */
   readonly segmentMs: number
   /** Largest batch of a Kafka producer. Undefined: maxMessageSize. */
   readonly batchBytesMax: number | undefined
-  /** A second limit of a batch. */
+  /** Kafka's `segment.bytes`, which also limits the size of a batch. */
   readonly segmentBytes: number
-  /** Whether both limits also apply to a batch without its compression. */
+  /** Whether the batch size limits also apply to the uncompressed size (`compression.type=uncompressed`). */
   readonly isUncompressed: boolean
-  /** Whether the time of a new record is its store time. For stored records, use `hasAppendTimeAt`. */
+  /** Whether new records get their store time as timestamp. For stored records, use `hasAppendTimeAt`. */
   readonly hasAppendTime: boolean
   readonly timeSwitches: TimeSwitches
-  /** How far the time of a record may be before and after that of the broker. */
+  /** How far a record's timestamp may be before, and after, the broker's time. */
   readonly pastMsMax: number
   readonly futureMsMax: number
-  /** Copies for a producer that asks for all. Undefined: the default of its protocol. */
+  /** The copies required for a send with acks=all (`min.insync.replicas`). Undefined: the protocol's default. */
   readonly copiesMin: number | undefined
-  /** A queue is synced after this many records, and a record after this time. */
+  /** A queue is synced after this many records (`flush.messages`), and a record after this time (`flush.ms`). */
   readonly unsyncedCountMax: number
   readonly unsyncedMsMax: number
 }
 
-/** Whether the time of the record at an offset is its store time. */
+/** Whether the record at an offset has its store time as timestamp (Kafka's LogAppendTime). */
 export function hasAppendTimeAt(policy: TopicPolicy, queueId: number, offset: number): boolean {
   const switches = policy.timeSwitches.size === 0 ? undefined : policy.timeSwitches.get(queueId)
   let { hasAppendTime } = policy
@@ -73,8 +73,8 @@ export function hasAppendTimeAt(policy: TopicPolicy, queueId: number, offset: nu
 }
 
 /**
- * Whether new records need a sync. `flush.messages` counts by offsets. A `flush.ms` that the broker's own interval does
- * not meet syncs all.
+ * Whether new records need a sync. `flush.messages` counts by offsets. A `flush.ms` below the broker's flush interval
+ * syncs every record.
  */
 export function isSyncDue(
   { unsyncedCountMax, unsyncedMsMax }: TopicPolicy,
@@ -85,7 +85,7 @@ export function isSyncDue(
   return (offset % unsyncedCountMax) + count >= unsyncedCountMax || unsyncedMsMax < settings.flushIntervalMs
 }
 
-/** @param configs their values must be valid */
+/** @param configs the topic's settings, already validated */
 function policyOf(
   configs: ReadonlyMap<string, string>,
   timeSwitches: TimeSwitches,
@@ -124,7 +124,7 @@ const ADOPTED_DEFAULT = policyOf(new Map(), new Map(), ADOPTABLE)
 
 /** The policies of topics, by their stored names. */
 export class TopicPolicies {
-  /** Has only the topics with settings, time switches or adoptions. For the effect of an entry, use `of`. */
+  /** Stores only topics with settings, timestamp type switches or adoptions. Use `of` for the effective policy. */
   readonly table = new KeyedTable<TopicPolicy>({
     fileName: 'topicPolicies.json',
     about: 'retention and compaction of topics',
@@ -156,17 +156,16 @@ export class TopicPolicies {
 
   /** Called when a client has given settings to a topic. */
   onSet: () => void = () => undefined
-  /** Called for each setting that has got a new value. */
+  /** Called for each setting whose value has changed. */
   onValue: (topic: string, name: string, value: string) => void = () => undefined
-  /** Called before the timestamp type of a topic changes. @returns its switches, including this one */
+  /** Called before a topic's timestamp type changes. @returns the topic's switch offsets, including the new ones */
   switchTimeType: (topic: string) => TimeSwitches = () => new Map()
   /** Called after a setting of `ADOPTABLE` was set or removed. */
   onRetentionSet: (topic: string, name: string) => void = () => undefined
   readonly #features: FeatureLevel | undefined
-  readonly #adoptedForms = new WeakMap<TopicPolicy, TopicPolicy>()
+  readonly #adoptedPolicies = new WeakMap<TopicPolicy, TopicPolicy>()
 
-  /** @param level returns the feature level */
-  /** @param features those of the store. Default: level 1 */
+  /** @param features the store's feature level. Default: level 1 */
   constructor(features?: FeatureLevel) {
     this.#features = features
   }
@@ -175,8 +174,8 @@ export class TopicPolicies {
     return this.#features?.state.level ?? 1
   }
 
-  /** The catalogue can bring settings from a group with a higher level, so a feature may not be allowed here. */
-  #use(feature: Feature): void {
+  /** Uses a format feature if the level allows it. The catalogue can bring settings from a higher-level group. */
+  #useFeatureIfAllowed(feature: FormatFeature): void {
     if (this.#features?.allows(feature)) this.#features.use(feature)
   }
 
@@ -189,22 +188,22 @@ export class TopicPolicies {
     return new Set(this.table.all.keys())
   }
 
-  /** Includes the names from `deletedNameOf`. */
+  /** The topics that must never be uploaded, including deleted ones under their `deletedNameOf` names. */
   localTopics(): Set<string> {
     const topics = new Set<string>()
     for (const [topic, { isLocal }] of this.table.all) if (isLocal) topics.add(topic)
     return topics
   }
 
-  /** Returns the same object until the policy changes. */
+  /** Returns a topic's effective policy. The object stays the same until the policy changes. */
   of(topic: string): TopicPolicy {
     const stored = this.table.get(topic)
     if (this.#level() < ADOPTION_LEVEL) return stored ?? DEFAULT_POLICY
     if (!stored) return ADOPTED_DEFAULT
-    const known = this.#adoptedForms.get(stored)
+    const known = this.#adoptedPolicies.get(stored)
     if (known) return known
     const policy = policyOf(stored.configs, stored.timeSwitches, ADOPTABLE)
-    this.#adoptedForms.set(stored, policy)
+    this.#adoptedPolicies.set(stored, policy)
     return policy
   }
 
@@ -220,18 +219,18 @@ export class TopicPolicies {
 
   /**
    * Replaces all settings of a topic, and adopts those with a new value. The values must be valid.
-   * @param named the settings that the user has named. They are adopted also with their present value
+   * @param named the settings that the user has named. They are adopted even if their value is unchanged
    */
   set(topic: string, configs: ReadonlyMap<string, string>, named: readonly string[] = []): void {
     const before = this.table.get(topic) ?? DEFAULT_POLICY
     const given = ADOPTABLE.filter(
       (name) => named.includes(name) || configs.get(name) !== before.configs.get(name),
     )
-    // an adoption outlives its setting, as the start offsets do
+    // A setting stays adopted after its removal, because the start offsets that it has moved stay too.
     const adopted = [...new Set([...before.adopted, ...given.filter((name) => configs.has(name))])]
     let next = policyOf(configs, before.timeSwitches, adopted)
-    if (next.isLocal) this.#use(LOCAL_TOPICS)
-    if (isByRecordTime(configs)) this.#use(TOPIC_RULES)
+    if (next.isLocal) this.#useFeatureIfAllowed(LOCAL_TOPICS)
+    if (isByRecordTime(configs)) this.#useFeatureIfAllowed(TOPIC_RULES)
     if (next.hasAppendTime !== before.hasAppendTime)
       next = policyOf(configs, this.switchTimeType(topic), adopted)
     if (configs.size + next.timeSwitches.size + adopted.length === 0) this.delete(topic)

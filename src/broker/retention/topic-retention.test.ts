@@ -179,7 +179,7 @@ describe('the retention of a topic', () => {
       [5, 3],
       [8, 0],
     ] as const)
-      assert.equal(await settled(kept, sizes.startKeeping(queue, count * bytes)), start)
+      assert.equal(await settled(kept, sizes.startOffsetForSize(queue, count * bytes)), start)
   })
 
   it('shows live and dead bytes, also of deleted topics and after a restart', async () => {
@@ -248,12 +248,12 @@ describe('the settings of an older release', () => {
         ['rocket', 720 * HOUR_MS, 0],
       ],
     )
-    await assert.rejects(settled(kept, adoption.requireNone()), /cluster upgrade --dry-run/)
+    await assert.rejects(settled(kept, adoption.requireAllAdopted()), /cluster upgrade --dry-run/)
     assert.equal(broker.policies.of('rocket').ownsExpiry, false)
     await settled(kept, adoption.adoptAll())
     assert.deepEqual(await starts(kept), [9, 9])
     const next = restart(kept, 'lost')
-    await settled(next, new RetentionAdoption(next.broker).requireNone())
+    await settled(next, new RetentionAdoption(next.broker).requireAllAdopted())
     assert.equal(next.broker.policies.of('both').retentionMs, 720 * HOUR_MS)
   })
 })

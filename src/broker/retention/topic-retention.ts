@@ -16,14 +16,14 @@ import type { TopicPolicies } from './topic-policies.ts'
 
 type Settings = ReadonlyMap<string, string>
 
-/** What a request says about the settings of a topic. */
+/** The changes to a topic's settings that one request asks for. */
 export interface SettingsChange {
   readonly topicName: string
-  /** Changes, as `+name` and `-name`. */
+  /** Changes of RocketMQ's topic attributes, as `+name` and `-name`. */
   readonly attributes: Settings
-  /** Replaces all of `givenSettingsOf`. The caller has checked the values. */
+  /** If set, replaces all settings that `givenSettingsOf` returns. The caller has validated the values. */
   readonly policy?: Settings | undefined
-  /** The settings that the user has named, with a new value or not. */
+  /** The settings that the user has named explicitly, whether or not their value changes. */
   readonly named?: readonly string[] | undefined
 }
 
@@ -35,13 +35,13 @@ interface NamedSettings {
 
 /** A topic and its settings, from the tables or from the catalogue. */
 export interface TopicState {
-  /** Undefined if it does not exist. */
+  /** The topic's configuration. Undefined if the topic does not exist. */
   readonly config: TopicConfig | undefined
   readonly configs: Settings
   readonly isAdopted: boolean
 }
 
-interface Parts {
+interface TopicRetentionParts {
   readonly store: MessageStore
   readonly topics: TopicTable
   readonly policies: TopicPolicies
@@ -49,22 +49,22 @@ interface Parts {
 }
 
 /**
- * Makes one retention of what the protocols set. Only `retention.ms` has an effect, and `reserve.time` sets it. So an
- * attribute that an older program has stored does nothing until it is adopted.
+ * Merges the retention settings of all protocols. Only `retention.ms` has an effect; RocketMQ's `reserve.time`
+ * attribute sets it. So an attribute stored by an older release does nothing until it is adopted.
  */
 export class TopicRetention {
   /** Called after `deleteRecords`. */
   onRecordsDeleted: (topic: string) => void = () => undefined
-  readonly #parts: Parts
+  readonly #parts: TopicRetentionParts
 
-  constructor(parts: Parts) {
+  constructor(parts: TopicRetentionParts) {
     this.#parts = parts
     parts.policies.onRetentionSet = (topic, name) => {
       if (name === RETENTION_MS) this.dropOutdatedAttribute(topic)
     }
   }
 
-  /** See `ViewParts`. */
+  /** Whether a topic has a retention or start offsets that apply to the readers of all protocols. */
   readonly hasOneScope = (topic: string): boolean => {
     const { isAdopted, ownsExpiry } = this.#parts.policies.of(topic)
     return isAdopted && (ownsExpiry || this.#parts.starts.table.get(topic) !== undefined)
@@ -78,7 +78,7 @@ export class TopicRetention {
   /** Deletes the records before these offsets, by queue id. */
   deleteRecords(topic: string, offsets: ReadonlyMap<number, number>): void {
     this.#parts.starts.raise(topic, offsets)
-    // start offsets alone are not synced, and no setting would move these again after a power loss
+    // Adopting forces a sync. Start offsets alone are not synced, and no setting would restore these ones.
     this.#parts.policies.adopt(topic, DELETED_RECORDS)
     this.onRecordsDeleted(topic)
   }
@@ -88,20 +88,20 @@ export class TopicRetention {
     return { config: this.#parts.topics.get(topic)?.config, configs, isAdopted }
   }
 
-  /** The settings without a time that the attribute gives. A cluster file then has that time once, as it was set. */
+  /** The settings without a `retention.ms` derived from `reserve.time`, so a cluster file has the time only once. */
   givenSettingsOf(topic: string, state: TopicState = this.stateOf(topic)): Settings {
     const configs = shownSettings(this.#parts.store, state.configs)
-    return isTimeOfAttribute(state) ? withValue(configs, RETENTION_MS, undefined) : configs
+    return isRetentionFromAttribute(state) ? withValue(configs, RETENTION_MS, undefined) : configs
   }
 
-  /** A topic for RocketMQ's tools, which know only the attribute. */
+  /** Shows `retention.ms` as the attribute `reserve.time`, because RocketMQ's tools know only that. */
   withReserveTime(config: TopicConfig): TopicConfig {
     const { isAdopted, retentionMs } = this.#parts.policies.of(config.topicName)
     if (!isAdopted || retentionMs === undefined) return config
     return { ...config, attributes: withValue(config.attributes, RESERVE_TIME, reserveTimeOf(retentionMs)) }
   }
 
-  /** The settings after a request. If it sets both times, the longer one applies. */
+  /** The settings after a request. If it sets both `retention.ms` and `reserve.time`, the longer one applies. */
   settingsAfter(change: SettingsChange, before: TopicState): NamedSettings {
     const { attributes, named = [], policy } = change
     const configs = policy ?? before.configs
@@ -113,16 +113,16 @@ export class TopicRetention {
         named: [...named, RETENTION_MS],
       }
     const isRemoved = attributes.has(`-${RESERVE_TIME}`)
-    // a stored attribute without effect can go, and leave the time that has one
-    const isReset = isTimeOfAttribute(before)
+    // Removing a `reserve.time` attribute that has no effect must not reset the effective `retention.ms`.
+    const isReset = isRetentionFromAttribute(before)
       ? isRemoved || attributes.has(`+${RESERVE_TIME}`)
       : isRemoved && !before.config?.attributes.has(RESERVE_TIME)
     if (isReset) return { configs: withValue(configs, RETENTION_MS, stated), named }
-    const isKept = isTimeOfAttribute(before) && !named.includes(RETENTION_MS)
+    const isKept = isRetentionFromAttribute(before) && !named.includes(RETENTION_MS)
     return { configs: isKept ? withValue(configs, RETENTION_MS, stated ?? present) : configs, named }
   }
 
-  /** Removes `reserve.time` if another time has replaced it. */
+  /** Removes the `reserve.time` attribute if a different `retention.ms` has replaced it. */
   dropOutdatedAttribute(topic: string): void {
     if (!this.#hasOutdatedAttribute(topic)) return
     const { config } = this.#parts.topics.require(topic)
@@ -141,7 +141,7 @@ export class TopicRetention {
     return found
   }
 
-  /** The settings after `adopt`. Of two stored times, the longer one applies. */
+  /** The settings after `adopt`. If both `retention.ms` and `reserve.time` are stored, the longer one applies. */
   adoptedSettingsOf(topic: string): Settings {
     const { configs } = this.#parts.policies.of(topic)
     const time = retentionOfHours(this.#attributeOf(topic))
@@ -150,7 +150,7 @@ export class TopicRetention {
       : withValue(configs, RETENTION_MS, longerRetention(time, configs.get(RETENTION_MS)))
   }
 
-  /** Gives all that is stored for a topic its full effect. */
+  /** Gives all stored retention settings of a topic their full effect. */
   adopt(topic: string): void {
     const { policies } = this.#parts
     policies.set(topic, this.adoptedSettingsOf(topic), ADOPTABLE)
@@ -162,11 +162,14 @@ export class TopicRetention {
   }
 
   #hasOutdatedAttribute(topic: string): boolean {
-    return retentionOfHours(this.#attributeOf(topic)) !== undefined && !isTimeOfAttribute(this.stateOf(topic))
+    return (
+      retentionOfHours(this.#attributeOf(topic)) !== undefined &&
+      !isRetentionFromAttribute(this.stateOf(topic))
+    )
   }
 }
 
-function isTimeOfAttribute({ config, configs, isAdopted }: TopicState): boolean {
+function isRetentionFromAttribute({ config, configs, isAdopted }: TopicState): boolean {
   const time = configs.get(RETENTION_MS)
   return isAdopted && time !== undefined && time === retentionOfHours(config?.attributes.get(RESERVE_TIME))
 }

@@ -1,4 +1,4 @@
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
@@ -14,16 +14,16 @@ import type { ObsoleteRecords } from './obsolete-records.ts'
 import type { RecordOwner } from './record-owner.ts'
 import type { RemoteStarts } from './remote-starts.ts'
 
-/** `recent` keeps a result for a second per so many queues, which bounds its share of the CPU. */
+/** `recent` caches its result for one second per this many queues, which bounds its CPU use. */
 const QUEUES_PER_SECOND = 1000
 
-/** Bytes of records, without queue files and the key index. */
+/** The size of records in bytes, without queue files and the key index. */
 export interface Size {
-  /** Of the records that some consumer can get. */
+  /** Size of the records that some consumer can still read. */
   readonly liveBytes: number
   /** The part of `liveBytes` that only the bucket has. */
   readonly remoteBytes: number
-  /** Of deleted records whose disk space is not free yet. */
+  /** Size of deleted records whose disk space is not freed yet. */
   readonly deadBytes: number
 }
 
@@ -32,16 +32,16 @@ export function localBytesOf({ liveBytes, remoteBytes }: Size): number {
   return liveBytes - remoteBytes
 }
 
-/** A run or a carried part. */
+/** Records of a queue outside its log range: a run in a segment, or a carried part. */
 type OlderRange = SizedRange & { readonly segment?: { readonly isRemote: boolean } }
 
-/** Its dead bytes include those of deleted topics. */
+/** The size of the whole store. Its `deadBytes` include those of deleted topics. */
 export interface StoreSize extends Size {
-  /** The topics that have any bytes. */
+  /** The size of each topic that is not empty. */
   readonly topics: ReadonlyMap<string, Size>
 }
 
-interface Parts {
+interface TopicSizesParts {
   readonly store: MessageStore
   readonly views: QueueViews
   readonly owner: RecordOwner
@@ -50,43 +50,43 @@ interface Parts {
 }
 
 /**
- * The sizes of queues, topics and the store, in any role. `QueueBytes` describes their precision. Methods reject with
- * the disk's error, and when the broker stops.
+ * Measures queues, topics and the store, in any role. `QueueBytes` describes the precision. Methods reject with the
+ * disk's error, and when the broker stops.
  */
 export class TopicSizes {
   /** The last result of `ofStore`. */
   last: StoreSize | undefined
-  readonly #parts: Parts
-  readonly #live: QueueBytes
-  readonly #dead: QueueBytes
-  readonly #owned: LiveLogBytes
+  readonly #parts: TopicSizesParts
+  readonly #liveBytes: QueueBytes
+  readonly #deadBytes: QueueBytes
+  readonly #liveLogBytes: LiveLogBytes
   readonly #slices: WorkSlices
-  /** A list stays valid, because only a queue in memory creates its folder. */
+  /** Cached ids of the queues on disk. They stay valid, because only a queue in memory creates a folder. */
   readonly #idsOnDisk = new WeakMap<TopicQueues, readonly number[]>()
   #running: Promise<StoreSize> | undefined
   #recentUntilMs = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: TopicSizesParts) {
     this.#parts = parts
     const { store } = parts
     const sum: EntrySum = (queue, range) =>
       store.isOpen ? entryBytes(store.log.files, queue, range) : Promise.reject(shuttingDown())
-    this.#live = new QueueBytes(store.clock, sum)
-    this.#dead = new QueueBytes(store.clock, sum)
+    this.#liveBytes = new QueueBytes(store.clock, sum)
+    this.#deadBytes = new QueueBytes(store.clock, sum)
     this.#slices = new WorkSlices(store.clock, 16_384)
-    this.#owned = new LiveLogBytes(this.#slices, sum)
+    this.#liveLogBytes = new LiveLogBytes(this.#slices, sum)
   }
 
   async ofQueue(queue: ConsumeQueue): Promise<Size> {
     const offsets = this.#parts.owner.census?.liveOf(queue) ?? this.#parts.obsolete.liveOf(queue)
-    if (offsets) return this.#ofOwned(queue, offsets)
+    if (offsets) return this.#sizeOfLiveOffsets(queue, offsets)
     const { start } = this.#parts.views.of(queue, 'all')
-    const { logFrom, older } = this.#placesOf(queue, start)
-    const [live, dead, { logStart, maxOffset }] = [this.#live, this.#dead, queue]
+    const { logFrom, older } = this.#locationsOf(queue, start)
+    const [live, dead, { logStart, maxOffset }] = [this.#liveBytes, this.#deadBytes, queue]
     let liveBytes =
-      live.remembered(queue, logFrom, maxOffset) ?? (await live.between(queue, logFrom, maxOffset))
+      live.cachedBetween(queue, logFrom, maxOffset) ?? (await live.between(queue, logFrom, maxOffset))
     let deadBytes =
-      dead.remembered(queue, logStart, logFrom) ?? (await dead.between(queue, logStart, logFrom))
+      dead.cachedBetween(queue, logStart, logFrom) ?? (await dead.between(queue, logStart, logFrom))
     let remoteBytes = 0
     for (const { bytes, end, from, segment } of older) {
       const deleted = start <= from ? 0 : Math.round(bytes * Math.min((start - from) / (end - from), 1))
@@ -97,23 +97,23 @@ export class TopicSizes {
     return { liveBytes, remoteBytes, deadBytes }
   }
 
-  async #ofOwned(queue: ConsumeQueue, live: LiveOffsets): Promise<Size> {
+  async #sizeOfLiveOffsets(queue: ConsumeQueue, live: LiveOffsets): Promise<Size> {
     const { segments } = this.#parts.store
     const runs = segments.runsOf(queue)
-    let liveBytes = await this.#owned.from(queue, this.#placesOf(queue, live.first).logFrom, live)
-    let bytes = await this.#dead.between(queue, queue.logStart, queue.maxOffset)
+    let liveBytes = await this.#liveLogBytes.from(queue, this.#locationsOf(queue, live.first).logFrom, live)
+    let bytes = await this.#deadBytes.between(queue, queue.logStart, queue.maxOffset)
     let remoteBytes = 0
     for (const run of runs) {
       const ofRun = await liveBytesOf(segments.reads, run, live)
       liveBytes += ofRun
       if (run.segment.isRemote) remoteBytes += ofRun
       else bytes += run.bytes
-      await this.#step()
+      await this.#pauseIfDue()
     }
     return { liveBytes, remoteBytes, deadBytes: Math.max(bytes + remoteBytes - liveBytes, 0) }
   }
 
-  /** Leaves out unreadable queues, which the store reports. */
+  /** Measures a topic. It skips unreadable queues, which the store reports. */
   async ofTopic(name: string): Promise<Size> {
     const { store } = this.#parts
     const topic = store.topic(name)
@@ -137,9 +137,9 @@ export class TopicSizes {
     return orIfUnreadable([], () => this.#idsOf(this.#parts.store.topic(name)))
   }
 
-  /** Calls that overlap share one result. The first one opens all queues. */
+  /** Measures the whole store. Overlapping calls share one result. The first call opens all queues. */
   ofStore(): Promise<StoreSize> {
-    this.#running ??= this.#survey().finally(() => {
+    this.#running ??= this.#measureStore().finally(() => {
       this.#running = undefined
     })
     return this.#running
@@ -150,25 +150,25 @@ export class TopicSizes {
     return this.last && this.#parts.store.clock.monoMs() < this.#recentUntilMs ? this.last : this.ofStore()
   }
 
-  /** The highest start that leaves a queue `bytesMin`. Outside the log it passes only whole runs. */
-  async startKeeping(
+  /** The highest start offset that keeps `bytesMin` of a queue. Outside the log, it skips only whole runs. */
+  async startOffsetForSize(
     queue: ConsumeQueue,
     bytesMin: number,
     volumes?: Pick<RemoteStarts, 'keeping'>,
   ): Promise<number> {
     const { start } = this.#parts.views.of(queue, 'topic')
-    const { logFrom, older } = this.#placesOf(queue, start)
+    const { logFrom, older } = this.#locationsOf(queue, start)
     const [{ packCount }, { firstOffset }] = [queue.entries, queue.files]
-    let { bytes, from } = await this.#live.newest(queue, logFrom, bytesMin)
-    // a batch stays whole
+    let { bytes, from } = await this.#liveBytes.newest(queue, logFrom, bytesMin)
+    // Move back to the start of the batch, so that a batch is never split.
     if (bytes >= bytesMin) from = (await this.#parts.store.search.entry(queue, from))?.queueOffset ?? from
-    // entries that were freed meanwhile have counted as nothing, which leads the search past live records
+    // Retry if queue entries were freed meanwhile: they counted as 0 bytes, so the search skipped live records.
     if (queue.entries.packCount !== packCount || queue.files.firstOffset !== firstOffset)
-      return this.startKeeping(queue, bytesMin, volumes)
+      return this.startOffsetForSize(queue, bytesMin, volumes)
     for (const range of older.toReversed()) {
       if (bytes >= bytesMin) break
       const lacking = bytesMin - bytes
-      // a carried part can have records that are also elsewhere
+      // Skip overlapping ranges, because a carried part can have records that are also stored elsewhere.
       if (range.end <= from) bytes += range.bytes
       from = Math.min(from, range.from)
       if (volumes && range.segment && bytes >= bytesMin) from = volumes.keeping(queue, from, lacking)
@@ -176,8 +176,8 @@ export class TopicSizes {
     return bytes >= bytesMin ? Math.max(from, start) : start
   }
 
-  /** The offset from which the log has the live records of a queue, and its ranges elsewhere, oldest first. */
-  #placesOf(queue: ConsumeQueue, start: number): { logFrom: number; older: readonly OlderRange[] } {
+  /** Where a queue's live records are: their first offset in the log, and the older ranges, oldest first. */
+  #locationsOf(queue: ConsumeQueue, start: number): { logFrom: number; older: readonly OlderRange[] } {
     const { retained, store } = this.#parts
     const older = [...retained.sizesOf(queue), ...store.segments.runsOf(queue)]
     return { logFrom: Math.max(start, queue.logStart, store.segments.sealedEnd(queue)), older }
@@ -191,31 +191,31 @@ export class TopicSizes {
     return [...new Set([...onDisk, ...sealed, ...open])]
   }
 
-  async #survey(): Promise<StoreSize> {
+  async #measureStore(): Promise<StoreSize> {
     const { store } = this.#parts
     const { log, queues, segments } = store
-    // taken first, so that records which arrive meanwhile do not count as dead
+    // Read the stored size first, so that records which arrive during the scan do not count as deleted.
     const storedBytes = segments.local.reduce(
       (sum, { recordBytes }) => sum + recordBytes,
       store.confirmedEnd - log.minOffset,
     )
-    // some system topics are in no table
+    // List the folders on disk, because some system topics are in no table.
     for (const name of this.last ? [] : await queues.folders.listNames(this.#slices)) {
-      await this.#step()
+      await this.#pauseIfDue()
       if (queues.folders.hasFolder(name)) store.topic(name)
     }
     const topics = new Map<string, Size>()
     let [liveBytes, remoteBytes, queueCount] = [0, 0, 0]
-    await this.#step()
+    await this.#pauseIfDue()
     for (const name of queues.namesInMemory()) {
-      // carried parts count for their own topics
+      // Skip the topic of carried records, because they count for their original topics.
       if (name === RETAINED_TOPIC) continue
       queueCount += store.topic(name).queueCount
       const size = await this.ofTopic(name)
       if (size.liveBytes + size.deadBytes > 0) topics.set(name, size)
       liveBytes += size.liveBytes
       remoteBytes += size.remoteBytes
-      await this.#step()
+      await this.#pauseIfDue()
     }
     this.#recentUntilMs = store.clock.monoMs() + 1000 * Math.floor(queueCount / QUEUES_PER_SECOND)
     this.last = {
@@ -227,8 +227,8 @@ export class TopicSizes {
     return this.last
   }
 
-  async #step(): Promise<void> {
-    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+  async #pauseIfDue(): Promise<void> {
+    if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
     if (!this.#parts.store.isOpen) throw shuttingDown()
   }
 }

@@ -2,15 +2,15 @@ import { MqError } from '../../base/errors.ts'
 import { javaInteger } from '../../protocol/bytes/java-integer.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { checkNumbers } from '../topics/message/number-properties.ts'
+import { checkNumericProperties } from '../topics/message/number-properties.ts'
 
 /**
- * Parts of the property names that need a check: DELAY, TIMER_DEL… and INNER_NUM. Most batches contain none of them,
- * so one search per batch is enough. A search stops at each first letter, so ids and the usual names lack these.
+ * Fragments of the property names DELAY, TIMER_DEL… and INNER_NUM. Most batches have none, so one search per batch is
+ * enough. A search stops at each first letter, so these begin with letters that ids and usual names lack.
  */
-const REQUESTS = ['LAY\u0001', 'R_DEL', 'R_NUM\u0001'].map((text) => Buffer.from(text))
+const CHECKED_NAME_FRAGMENTS = ['LAY\u0001', 'R_DEL', 'R_NUM\u0001'].map((text) => Buffer.from(text))
 
-const TIMER_REQUESTS = [
+const TIMER_PROPERTIES = [
   PropertyName.TIMER_DELAY_SEC,
   PropertyName.TIMER_DELAY_MS,
   PropertyName.TIMER_DELIVER_MS,
@@ -23,7 +23,7 @@ const TIMER_REQUESTS = [
  */
 export function mayNeedCheck(batch: Buffer, at: number, end: number): boolean {
   const bytes = batch.subarray(at, end)
-  return REQUESTS.some((name) => bytes.includes(name))
+  return CHECKED_NAME_FRAGMENTS.some((name) => bytes.includes(name))
 }
 
 /**
@@ -32,11 +32,11 @@ export function mayNeedCheck(batch: Buffer, at: number, end: number): boolean {
  * @throws MqError messageIllegal if the properties request a delay
  */
 export function checkBatched(scan: PropertyScan): void {
-  checkNumbers(scan)
+  checkNumericProperties(scan)
   const isDelayed = javaInteger(scan.optionalText(PropertyName.DELAY) ?? '0') > 0
-  // a message that was already delayed is not delayed again
+  // A message with TIMER_OUT_MS has already been delayed, and is not delayed again.
   const isTimed =
-    scan.find(PropertyName.TIMER_OUT_MS) < 0 && TIMER_REQUESTS.some((name) => scan.find(name) >= 0)
+    scan.find(PropertyName.TIMER_OUT_MS) < 0 && TIMER_PROPERTIES.some((name) => scan.find(name) >= 0)
   if (isDelayed || isTimed) refuseBatched()
 }
 

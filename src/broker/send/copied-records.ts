@@ -3,18 +3,17 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import { neededRecords } from '../../store/damage/needed-walk.ts'
+import { recordsAndTraces } from '../../store/damage/needed-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { mayBeUnmarkedCopy, type UnmarkedCopies } from './unmarked-copies.ts'
 
-const scanned = new PropertyScan()
+const scannedProperties = new PropertyScan()
 
 /**
- * Finds records of `topic` that were already copied to another queue, such as delayed messages that
- * were delivered before a crash. Walks the log from `from` on and calls `visit` for the original of
- * each copy, together with the properties of the copy. A copy refers to its original in the field
- * for the prepared transaction, which holds the offset of the original plus one.
- * @param unmarked gets the copies that RocketMQ has made, which have no such reference
+ * Finds records of `topic` that were already copied to another queue, such as delayed messages delivered before a
+ * crash. Scans the log from `from`, and calls `visit` with each copy's original and the copy's properties. A copy
+ * stores the offset of its original, plus one, in the prepared transaction field.
+ * @param unmarked collects the copies that RocketMQ has made, which have no such reference
  * @throws the disk's error
  */
 export function forEachCopied(
@@ -26,7 +25,7 @@ export function forEachCopied(
 ): void {
   const properties = new PropertyScan()
   const origin = new RecordScan()
-  for (const record of neededRecords(store, from, store.confirmedEnd)) {
+  for (const record of recordsAndTraces(store, from, store.confirmedEnd)) {
     const originOffset = record.preparedTransactionOffset - 1
     const isMarked = originOffset >= 0
     if (isMarked && (record.sysFlag & MessageSysFlag.TRANSACTION_MASK) !== 0) continue
@@ -46,7 +45,7 @@ export function forEachCopied(
 export function mayBeCopy(record: RecordScan): boolean {
   const isCommit = (record.sysFlag & MessageSysFlag.TRANSACTION_MASK) === MessageSysFlag.TRANSACTION_COMMIT
   if (isCommit || record.topic === SystemTopic.TRANS_CHECK_MAX_TIME) return true
-  scanned.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-  if (scanned.find(PropertyName.REAL_TOPIC) < 0) return false
-  return record.preparedTransactionOffset > 0 || mayBeUnmarkedCopy(record, scanned)
+  scannedProperties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
+  if (scannedProperties.find(PropertyName.REAL_TOPIC) < 0) return false
+  return record.preparedTransactionOffset > 0 || mayBeUnmarkedCopy(record, scannedProperties)
 }

@@ -9,10 +9,10 @@ import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { SPARE_IN_DEAD_LETTER } from '../topics/message/added-properties.ts'
+import { DROPPABLE_IN_DEAD_LETTER } from '../topics/message/added-properties.ts'
 import { propertiesRoomOf, StoredProperties } from '../topics/message/stored-properties.ts'
 
-/** Differences between a copy and its record. */
+/** How a copy differs from the original record. */
 export interface CopyChanges {
   readonly topic: TopicQueues
   readonly queueId: number
@@ -20,9 +20,9 @@ export interface CopyChanges {
   readonly drop?: ReadonlySet<string>
   /** Properties that are set in the copy. They replace those of the record. */
   readonly set?: ReadonlyMap<string, string>
-  /** Whether properties that brokers and clients have added are left out if a record has no room for them. */
+  /** Whether properties added by brokers and clients may be dropped if the record has no room for them. */
   readonly mayShrink?: boolean
-  /** Whether the copy has the priority `consuming` on a full disk. */
+  /** Whether the copy is made for a pop, and so may use the spare space of a full disk (priority `consuming`). */
   readonly isForPop?: boolean
   readonly reconsumeTimes?: number
   readonly preparedTransactionOffset?: number
@@ -35,12 +35,12 @@ export interface CopyChanges {
   readonly waitsForDisk?: boolean
 }
 
-/** Size of the property with an offset id, with its separators. */
+/** Maximum size of a UNIQ_KEY property that holds an offset message id, with its separators. */
 const ID_BYTES_MAX = 67
 
 const HOST_BITS = MessageSysFlag.BORN_HOST_V6 | MessageSysFlag.STORE_HOST_V6
 
-/** A single record can have these: if an older release has stored it, or it is forged within a body. */
+/** Batch flags to clear in a copy. A single record can have them if an older release stored it, or it is forged. */
 const BATCH_BITS = MessageSysFlag.INNER_BATCH | MessageSysFlag.NEED_UNWRAP
 
 /**
@@ -68,7 +68,7 @@ export class MessageCopier {
   copy(record: RecordScan, changes: CopyChanges, waiter: AppendWaiter | undefined, token: number): number {
     this.#copyProperties(record, changes)
     if (changes.mayShrink)
-      this.#properties.makeRoom(SPARE_IN_DEAD_LETTER, propertiesRoomOf(this.#store.settings))
+      this.#properties.makeRoom(DROPPABLE_IN_DEAD_LETTER, propertiesRoomOf(this.#store.settings))
     const draft = this.#draft
     const { buffer } = record
     draft.queue = this.#store.queues.queue(changes.topic, changes.queueId)
@@ -115,20 +115,21 @@ export class MessageCopier {
     properties.begin()
     for (let index = 0; index < scan.count; index++) {
       const name = scan.name(index)
-      // the record's CRC and the mark of its producer are wrong for the copy
+      // Drop the original's CRC and producer mark, because they are not valid for the copy.
       if (name === PropertyName.CRC32 || name === PRODUCER_MARK || drop?.has(name) || set?.has(name)) continue
       properties.add(record.buffer, scan.pairAt(index), scan.valueEnd(index))
     }
     for (const [name, value] of set ?? []) properties.addPair(name, value)
-    if (scan.find(PropertyName.UNIQ_KEY) < 0 && !set?.has(PropertyName.UNIQ_KEY)) this.#addId(record)
-    properties.separate()
+    if (scan.find(PropertyName.UNIQ_KEY) < 0 && !set?.has(PropertyName.UNIQ_KEY))
+      this.#addOffsetIdAsKey(record)
+    properties.ensureSeparator()
   }
 
   /**
-   * Consumers know a message without a unique key, such as a record of a Kafka producer, by its offset id. The copy
-   * keeps that id, and is found by it.
+   * Gives the copy of a message without a unique key, such as a Kafka record, the original's offset id as its key.
+   * Consumers know the message by that id, and can then find the copy by it.
    */
-  #addId({ buffer, physicalOffset: offset, storeHostAt, sysFlag }: RecordScan): void {
+  #addOffsetIdAsKey({ buffer, physicalOffset: offset, storeHostAt, sysFlag }: RecordScan): void {
     const host = hostAt(buffer, storeHostAt, (sysFlag & MessageSysFlag.STORE_HOST_V6) !== 0)
     if (this.#properties.end + ID_BYTES_MAX <= propertiesRoomOf(this.#store.settings))
       this.#properties.addPair(PropertyName.UNIQ_KEY, offsetMessageIdText({ host, offset }))

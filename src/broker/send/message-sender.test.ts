@@ -41,7 +41,7 @@ describe('MessageSender', () => {
           drafts.length = 0
           sender.properties.begin()
           sender.properties.add(header, 0, header.length)
-          sender.properties.share()
+          sender.properties.storeAsShared()
           sender.beginBatch(message, parts.length, 1000)
           let at = 1
           for (const part of parts) {

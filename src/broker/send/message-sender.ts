@@ -20,10 +20,14 @@ import { type MessageType, messageTypeOf } from '../tables/counts/message-type.t
 import type { Topic } from '../tables/metadata/topic-table.ts'
 import type { Deduplication } from '../topics/dedup/deduplication.ts'
 import type { FirstMessage } from '../topics/dedup/first-message.ts'
-import { SPARE_IN_DEAD_LETTER, SPARE_IN_REDRIVE, SPARE_IN_RETRY } from '../topics/message/added-properties.ts'
+import {
+  DROPPABLE_IN_DEAD_LETTER,
+  DROPPABLE_IN_REDRIVE,
+  DROPPABLE_IN_RETRY,
+} from '../topics/message/added-properties.ts'
 import { type Diversion, type Divert, DivertedWaiter } from '../topics/message/diversion.ts'
 import type { IncomingMessage } from '../topics/message/incoming-message.ts'
-import { checkMarks } from '../topics/message/message-marks.ts'
+import { checkNumericFields } from '../topics/message/message-marks.ts'
 import { applyPriority } from '../topics/message/priority.ts'
 import {
   DIVERTED_PROPERTIES_BYTES_MAX,
@@ -48,22 +52,19 @@ const NO_LAYOUT = -1
 
 const LIGHT_PROPERTIES = [LITE_TOPIC_PROPERTY, PropertyName.INNER_MULTI_DISPATCH]
 
-/** See `LightIndex`. */
+/** The checks for sends to lite topics and light message queues (LMQs). `LightIndex` implements them. */
 interface LightChecks {
-  isFedBy(topic: Topic): boolean
+  indexesTopic(topic: Topic): boolean
   checkSend(topic: Topic, scan: PropertyScan, bytes: number): void
 }
 
-/**
- * Stores messages from gateways and features. Checks them and determines properties, tag hash and
- * keys.
- */
+/** Stores messages from protocol gateways and features. It validates them and sets properties, tag hash and keys. */
 export class MessageSender {
   /** Properties of the next message. Set these first, then call `prepare` and `send`. */
   readonly properties: StoredProperties
-  /** Undefined if deduplication is off. */
+  /** The deduplication state. Undefined if deduplication is off. */
   readonly dedup: Deduplication | undefined
-  /** The first diversion applies. */
+  /** Rules that may store a message in a system topic first, such as for a delay. The first match applies. */
   #diverters: readonly Divert[] = []
   readonly #settings: BrokerSettings
   readonly #store: MessageStore
@@ -72,27 +73,27 @@ export class MessageSender {
   readonly #clock: Clock
   readonly #random: Random
   readonly #draft = new MessageDraft()
-  readonly #check = new PropertyScan()
+  readonly #validationScan = new PropertyScan()
   readonly #uniqueKeys: UniqueKeyMaker
   readonly #storeHost: Buffer
   #diversion: Diversion | undefined
   /** Property layout of the previous message in the current batch. */
   #draftedLayout = NO_LAYOUT
-  /** Time in the unique keys that the messages of the current batch get. */
+  /** The timestamp used in the unique keys of the current batch's messages. */
   #batchMs: number | undefined
   /** Earlier message with the same deduplication key as the prepared one. */
-  #first: FirstMessage | undefined
-  /** Type of the prepared message or batch, and the property layout of a message that it applies to. */
+  #duplicateOf: FirstMessage | undefined
+  /** The type of the prepared message or batch, cached for the property layout `#typedLayout`. */
   #type: MessageType = 'normal'
   #typedLayout = NO_LAYOUT
-  /** Whether that layout has the property COPIED_FROM. */
+  /** Whether the prepared message has the property COPIED_FROM, that is, was sent again from a stored one. */
   #isCopy = false
-  /** Whether it names a lite topic or LMQs. */
+  /** Whether the prepared message names a lite topic or light message queues (LMQs). */
   #isLight = false
   lights: LightChecks | undefined
-  /** Called with the offset id of the original, when a message that was sent again is stored. */
+  /** Called with the original's offset id when a resent message, such as a redriven dead letter, is stored. */
   onCopy: (original: string | undefined) => void = () => undefined
-  /** Called when an import has stored messages that were sent again at its source. */
+  /** Called when an import has stored messages that had been resent at the import's source. */
   onImportedCopies: () => void = () => undefined
 
   constructor(parts: {
@@ -124,7 +125,7 @@ export class MessageSender {
     ])
   }
 
-  /** Adds rules that may store a message somewhere else first. They precede those that were added earlier. */
+  /** Adds rules that may store a message in a system topic first. They take precedence over earlier rules. */
   addDiverters(...diverters: readonly Divert[]): void {
     this.#diverters = [...diverters, ...this.#diverters]
   }
@@ -161,10 +162,10 @@ export class MessageSender {
    * @throws MqError messageIllegal, or the error of a feature that refuses the message
    */
   prepare(message: IncomingMessage, isStoredAgain = false): void {
-    const isReturned = !isStoredAgain && isForFailed(message)
+    const isReturned = !isStoredAgain && isForRetryOrDlq(message)
     this.properties.finish(this.#nextUniqueKey, isStoredAgain, isReturned)
     const { scan } = this.properties
-    if (!isStoredAgain) checkMarks(message, scan)
+    if (!isStoredAgain) checkNumericFields(message, scan)
     if (scan.layout !== this.#typedLayout) {
       this.#type = messageTypeOf(scan)
       this.#typedLayout = scan.layout
@@ -174,13 +175,13 @@ export class MessageSender {
     if (isStoredAgain) {
       this.#type = 'committed'
       this.#typedLayout = NO_LAYOUT
-    } else this.#admitNew(message)
+    } else this.#checkNewMessage(message)
     this.#diversion = undefined
-    this.#first = undefined
+    this.#duplicateOf = undefined
     if (this.dedup) {
       if (message.isCommitted) this.dedup.cancelPrepared()
-      else this.#first = this.dedup.find(message, this.properties)
-      if (this.#first) return
+      else this.#duplicateOf = this.dedup.find(message, this.properties)
+      if (this.#duplicateOf) return
     }
     const bytes = this.properties.end
     for (const divert of this.#diverters) {
@@ -191,19 +192,22 @@ export class MessageSender {
         'messageIllegal',
         `the message properties have ${bytes} bytes, but a delayed or transactional message may have at most ${DIVERTED_PROPERTIES_BYTES_MAX}`,
       )
-    if (isReturned) this.#makeRoom(message)
+    if (isReturned) this.#makeRoomInProperties(message)
   }
 
-  #admitNew(message: IncomingMessage): void {
+  #checkNewMessage(message: IncomingMessage): void {
     const { end, scan } = this.properties
     if (this.#isLight) this.lights?.checkSend(message.topic as Topic, scan, end)
     if (scan.find(PRIORITY_PROPERTY) >= 0) applyPriority(message, this.properties, this.#type)
   }
 
-  #makeRoom(message: IncomingMessage): void {
+  #makeRoomInProperties(message: IncomingMessage): void {
     const isDead = isDlqTopic(this.#diversion?.topic.topic ?? message.topicName)
-    const inRetry = this.#isCopy && message.reconsumeTimes === 0 ? SPARE_IN_REDRIVE : SPARE_IN_RETRY
-    this.properties.makeRoom(isDead ? SPARE_IN_DEAD_LETTER : inRetry, propertiesRoomOf(this.#store.settings))
+    const inRetry = this.#isCopy && message.reconsumeTimes === 0 ? DROPPABLE_IN_REDRIVE : DROPPABLE_IN_RETRY
+    this.properties.makeRoom(
+      isDead ? DROPPABLE_IN_DEAD_LETTER : inRetry,
+      propertiesRoomOf(this.#store.settings),
+    )
   }
 
   /**
@@ -212,7 +216,7 @@ export class MessageSender {
    */
   checkBatchProperties(message: IncomingMessage): void {
     const { shared: scan } = this.properties
-    checkMarks(message, scan)
+    checkNumericFields(message, scan)
     checkBatched(scan)
     if ((message.sysFlag & MessageSysFlag.TRANSACTION_MASK) !== 0) refuseBatched()
     if (this.dedup && scan.find(DEDUP_KEY) >= 0)
@@ -224,13 +228,13 @@ export class MessageSender {
   }
 
   /**
-   * Checks that a message of a batch requests nothing that batches do not support.
+   * Checks that a message inside a batch requests nothing that batches do not support.
    * @throws MqError messageIllegal, and as `LightIndex.checkSend`
    */
   checkBatchedProperties({ body, topic }: IncomingMessage, at: number, end: number): void {
-    this.#check.read(body, at, end)
-    checkBatched(this.#check)
-    this.lights?.checkSend(topic as Topic, this.#check, end - at)
+    this.#validationScan.read(body, at, end)
+    checkBatched(this.#validationScan)
+    this.lights?.checkSend(topic as Topic, this.#validationScan, end - at)
   }
 
   /**
@@ -239,13 +243,13 @@ export class MessageSender {
    */
   checkProperties(source: Buffer, at: number, end: number, addedCount: number): void {
     const countMax = INCOMING_PROPERTIES_MAX - addedCount
-    // a property takes at least four bytes
+    // Skip the count if the bytes are too few to exceed the limit: a property takes at least four bytes.
     if (end - at < 4 * countMax) return
-    this.#check.read(source, at, end)
-    if (this.#check.count > countMax)
+    this.#validationScan.read(source, at, end)
+    if (this.#validationScan.count > countMax)
       throw new MqError(
         'messageIllegal',
-        `the message has ${this.#check.count} properties, more than ${countMax}`,
+        `the message has ${this.#validationScan.count} properties, more than ${countMax}`,
       )
   }
 
@@ -257,13 +261,13 @@ export class MessageSender {
    * @throws MqError messageIllegal, badBody, notWritable, busy, noPermission
    */
   send(message: IncomingMessage, waiter: AppendWaiter | undefined, token: number): number {
-    if (this.#first) return this.#first.repeat(waiter, token)
+    if (this.#duplicateOf) return this.#duplicateOf.answerDuplicate(waiter, token)
     const bodyBytes = message.bodyEnd - message.bodyAt
     if (bodyBytes === 0 || bodyBytes > this.#settings.maxMessageSize)
       this.#checkUnusualSize(message, bodyBytes)
-    const draft = this.#drafted(message)
+    const draft = this.#buildDraft(message)
     const first = this.dedup?.begin(message.queueId, this)
-    if (first && waiter) first.repeat(waiter, token)
+    if (first && waiter) first.answerDuplicate(waiter, token)
     const diverted = this.#diversion && waiter ? new DivertedWaiter(waiter, message.queueId) : waiter
     const countedFor = this.#diversion?.countedFor ?? (message.topic as Topic)
     try {
@@ -278,9 +282,11 @@ export class MessageSender {
     }
   }
 
-  /** A Kafka record can be empty or exceed `maxMessageSize`, and must not get stuck in a retry or as a dead letter. */
+  /**
+   * Refuses an empty or oversized body, except in retries and dead letters, where a Kafka record must not get stuck.
+   */
   #checkUnusualSize(message: IncomingMessage, bodyBytes: number): void {
-    const isFailed = isForFailed(message)
+    const isFailed = isForRetryOrDlq(message)
     if (this.#isCopy || isFailed) {
       const parts = { policies: this.#policies, store: this.#store }
       if (bodyBytes === 0 || mayBeOversized(parts, message, this.properties.scan, isFailed)) return
@@ -307,25 +313,25 @@ export class MessageSender {
    */
   beginBatch(message: IncomingMessage, count: number, bytesMax: number): void {
     this.#store.reserve(bytesMax)
-    this.#stats.batched(message.topic as Topic, message.queueId, count)
+    this.#stats.countAsOneRequest(message.topic as Topic, message.queueId, count)
     this.continueBatch(message)
   }
 
-  /** Makes a batch the present one, after `properties.share`. Other messages may have been sent meanwhile. */
+  /** Resumes a batch, after `properties.share`. Other messages may have been sent meanwhile. */
   continueBatch(message: IncomingMessage): void {
     this.#diversion = undefined
-    this.#first = undefined
+    this.#duplicateOf = undefined
     this.#type = messageTypeOf(this.properties.shared)
     this.#typedLayout = NO_LAYOUT
     this.#isCopy = false
-    this.#draftPlace(message)
+    this.#draftSharedFields(message)
     this.#draftedLayout = NO_LAYOUT
     this.#batchMs = undefined
   }
 
   /**
-   * Like `send`, for a message of a batch. Its own properties precede those that `properties`
-   * shares, and it is stored in the queue of the batch.
+   * Like `send`, for a message of a batch. It is stored in the batch's queue, with its own properties before the
+   * batch's shared ones.
    * @throws MqError messageIllegal, notWritable, topicNotExist
    */
   sendInBatch(
@@ -341,7 +347,7 @@ export class MessageSender {
       return this.#append(draft, message.topic as Topic, waiter, token)
     }
     properties.combine(message.body, propertiesAt, propertiesEnd, this.#nextKeyInBatch)
-    this.#first = dedup.find(message, properties)
+    this.#duplicateOf = dedup.find(message, properties)
     return this.send(message, waiter, token)
   }
 
@@ -354,7 +360,7 @@ export class MessageSender {
     const isJoined = properties.join(message.body, propertiesAt, propertiesEnd)
     if (!isJoined) properties.combine(message.body, propertiesAt, propertiesEnd, this.#nextKeyInBatch)
     this.#draftContent(message)
-    this.#draftMarks(isJoined && properties.joinedLayout === this.#draftedLayout)
+    this.#draftIndexFields(isJoined && properties.joinedLayout === this.#draftedLayout)
     this.#draftedLayout = isJoined ? properties.joinedLayout : NO_LAYOUT
     return this.#draft
   }
@@ -390,9 +396,9 @@ export class MessageSender {
     return this.#store.log.tail.find(physicalOffset)
   }
 
-  /** Distance from the end of the last sent message's record to its unique key. */
+  /** Distance in bytes from the unique key of the last sent message to the end of its record. */
   get uniqueKeyFromEnd(): number {
-    if (this.#first) return this.#first.uniqueKeyFromEnd
+    if (this.#duplicateOf) return this.#duplicateOf.uniqueKeyFromEnd
     const { scan, end } = this.properties
     const crcBytes = this.#store.settings.appendsCrc ? CRC_PROPERTY_BYTES : 0
     return end - scan.valueAt(scan.find(PropertyName.UNIQ_KEY)) + crcBytes
@@ -404,7 +410,7 @@ export class MessageSender {
   }
 
   get uniqueKeyBytes(): number {
-    if (this.#first) return this.#first.uniqueKeyBytes
+    if (this.#duplicateOf) return this.#duplicateOf.uniqueKeyBytes
     const { scan } = this.properties
     const index = scan.find(PropertyName.UNIQ_KEY)
     return scan.valueEnd(index) - scan.valueAt(index)
@@ -422,11 +428,11 @@ export class MessageSender {
     }
   }
 
-  #drafted(message: IncomingMessage): MessageDraft {
+  #buildDraft(message: IncomingMessage): MessageDraft {
     const draft = this.#draft
-    const queues = this.#draftPlace(message)
+    const queues = this.#draftSharedFields(message)
     this.#draftContent(message)
-    this.#draftMarks(false)
+    this.#draftIndexFields(false)
     if (this.#diversion) {
       const { scan } = this.properties
       draft.tagsCode = this.#store.tagsCode.of(queues.topic, scan, this.#store.nextStoreTimestampMs)
@@ -438,7 +444,7 @@ export class MessageSender {
    * Sets the fields of the draft that all messages of a batch have in common.
    * @returns the topic that stores them
    */
-  #draftPlace(message: IncomingMessage): TopicQueues {
+  #draftSharedFields(message: IncomingMessage): TopicQueues {
     const draft = this.#draft
     const diversion = this.#diversion
     const queues = diversion ? diversion.topic : (message.topic as Topic).queues
@@ -470,8 +476,8 @@ export class MessageSender {
     draft.propertiesEnd = properties.end
   }
 
-  /** @param hasShared whether the draft still has the values of the batch's shared properties */
-  #draftMarks(hasShared: boolean): void {
+  /** Sets the draft's tag hash, keys and WAIT flag. @param hasShared whether it still has the batch's shared values */
+  #draftIndexFields(hasShared: boolean): void {
     const draft = this.#draft
     const { properties } = this
     if (!hasShared || properties.doTagsVary) draft.tagsCode = tagHashOf(properties.scanOf(PropertyName.TAGS))
@@ -491,7 +497,9 @@ export class MessageSender {
 
   readonly #nextUniqueKey = (): Buffer => this.#uniqueKeys.nextBytes(this.#clock.nowMs())
 
-  /** The counter in a key has more values than a batch has messages. */
+  /**
+   * Returns a unique key. A batch can share one timestamp, as the key's counter has more values than it has messages.
+   */
   readonly #nextKeyInBatch = (): Buffer => {
     this.#batchMs ??= this.#clock.nowMs()
     return this.#uniqueKeys.nextBytes(this.#batchMs)
@@ -499,11 +507,11 @@ export class MessageSender {
 }
 
 /** Whether a message is sent to a retry or dead-letter topic. */
-function isForFailed({ topic, topicName }: IncomingMessage): boolean {
+function isForRetryOrDlq({ topic, topicName }: IncomingMessage): boolean {
   return topic?.isRetry === true || isDlqTopic(topicName)
 }
 
-/** Returns the hash of the tag, which a queue has for each message; 0 without a tag. */
+/** Returns the tag hash that a consume queue stores for a message; 0 without a tag. */
 export function tagHashOf(properties: PropertyScan): number {
   const tags = properties.find(PropertyName.TAGS)
   if (tags < 0) return 0

@@ -9,9 +9,9 @@ import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { IncomingMessage } from '../topics/message/incoming-message.ts'
 
 /**
- * Whether a message that a client sends again may exceed `maxMessageSize`. Its topic must allow the size, or the log
- * must have its original: that can come from a compressed batch, or from a time with a higher limit.
- * @param isFailed whether it goes to a retry or dead-letter topic. The topic that it has failed in decides then
+ * Whether a resent message may exceed `maxMessageSize`. Either its topic allows the size, or the log has its original,
+ * which can come from a compressed batch or from a time with a higher limit.
+ * @param isFailed whether it goes to a retry or dead-letter topic. Then the limit of its original topic applies
  * @throws AwaitsRepair, the disk's error
  */
 export function mayBeOversized(

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
-import type { RecordWalk } from '../../protocol/batch/record-walk.ts'
-import { INDEXED_PROPERTY, padded, WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
+import type { KafkaRecordCursor } from '../../protocol/batch/record-walk.ts'
+import { INDEXED_PROPERTY, padBatch, WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import {
   PRODUCER_MARK_BYTES_MAX,
@@ -19,10 +19,10 @@ import type { Topic } from '../tables/metadata/topic-table.ts'
 import type { BrokerStats } from '../topics/stats/broker-stats.ts'
 import { type MessageSender, tagHashOf } from './message-sender.ts'
 
-/** What two IPv6 addresses add to a record. */
+/** The extra bytes of a record whose two addresses are IPv6. */
 const V6_BYTES = 24
 
-/** Of a whole batch: its count, whether it is indexed, and its mark. */
+/** Maximum size of the properties of a batch stored as one record: its count, index flag and producer mark. */
 export const BATCH_PROPERTIES_BYTES_MAX = 32 + PRODUCER_MARK_BYTES_MAX
 
 /** The body and all properties of a message. */
@@ -30,28 +30,28 @@ export interface MessageContent {
   readonly body: Buffer
   readonly bodyAt: number
   readonly bodyEnd: number
-  /** Has them up to `propertiesEnd`. */
+  /** The encoded properties, from the buffer's start to `propertiesEnd`. */
   readonly properties: Buffer
   readonly propertiesEnd: number
-  /** Whether they may include KEYS or TAGS. */
+  /** Whether the properties may include KEYS or TAGS. */
   readonly mayHaveKeys: boolean
 }
 
-interface Parts {
+interface RecordSenderParts {
   readonly store: MessageStore
   readonly stats: BrokerStats
   readonly sender: MessageSender
 }
 
 /**
- * Stores a batch in one queue, completely or not at all. Unlike `MessageSender` it adds no property, and no
- * feature sees the messages, so the caller must not pass a property that requests one.
+ * Stores a batch in one queue, completely or not at all. Unlike `MessageSender`, it adds no property, and no feature
+ * sees the messages, so the caller must not pass a property that requests a feature.
  *
- * Call `begin`, then `reserve` or `stage`, then `add` for each message, then `commit`. For a whole batch, call
- * `begin`, then `addKeys` for each record if it is indexed, then `sendWhole`.
+ * Call `begin`, then `reserve` or `stage`, then `add` for each message, then `commit`. To store a batch as one record,
+ * call `begin`, then `addKeys` for each message if it is indexed, then `sendWhole`.
  */
 export class RecordSender {
-  readonly #parts: Parts
+  readonly #parts: RecordSenderParts
   readonly #draft = new MessageDraft()
   readonly #scan = new PropertyScan()
   readonly #marks = new ProducerMarkWriter()
@@ -60,10 +60,10 @@ export class RecordSender {
   #staged: StagedRecords | undefined
   #waiter: AppendWaiter | undefined
   #count = 0
-  #left = 0
+  #remainingCount = 0
   #firstAt = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: RecordSenderParts) {
     this.#parts = parts
   }
 
@@ -98,15 +98,15 @@ export class RecordSender {
   }
 
   /**
-   * Must be called after each pause. Missing copies refuse only the append, so a repeated batch is still recognized.
+   * Call this after each await. Missing replicas fail only the append, so a duplicate batch is still recognized.
    * @throws MqError notWritable, topicNotExist
    */
   checkOpen(): void {
     const { copyRule, refusal } = this.#parts.store
     const { isDeleted, name } = this.#topic as Topic
-    // a closed store must not be touched
+    // Check the refusal first, because a closed store must not be accessed.
     if (refusal !== undefined && refusal !== copyRule?.uncopiedRefusal)
-      throw this.#counted(new MqError('notWritable', refusal))
+      throw this.#countRefusal(new MqError('notWritable', refusal))
     if (isDeleted) throw new MqError('topicNotExist', `topic ${name} was deleted`)
   }
 
@@ -120,29 +120,33 @@ export class RecordSender {
     try {
       store.reserve(bytesMax)
     } catch (error) {
-      throw this.#counted(error)
+      throw this.#countRefusal(error)
     }
     this.#firstAt = store.log.end
     this.#waiter = waiter
     this.#count = count
-    this.#left = count
+    this.#remainingCount = count
   }
 
-  /** Lets `add` write outside the log, over several turns. `release` must follow. */
+  /** Lets `add` write to a buffer outside the log, over several turns. `release` must follow. */
   stage(count: number, bytesMax: number, waiter: AppendWaiter): void {
     this.#staged = this.#parts.store.stage({ queue: this.queue, count, bytesMax })
     this.#waiter = waiter
   }
 
   add(content: MessageContent, bornTimestampMs: number): void {
-    const draft = this.#drafted(content, bornTimestampMs)
+    const draft = this.#buildDraft(content, bornTimestampMs)
     const { stats, store } = this.#parts
     if (this.#staged) this.#staged.add(draft)
     else
-      store.append(draft, --this.#left > 0 ? undefined : stats.timed(this.#waiter, this.#topic as Topic), 0)
+      store.append(
+        draft,
+        --this.#remainingCount > 0 ? undefined : stats.timed(this.#waiter, this.#topic as Topic),
+        0,
+      )
   }
 
-  /** @throws MqError if the messages are staged: notMaster, notWritable, busy, topicNotExist */
+  /** Completes the batch. @throws MqError if the messages are staged: notMaster, notWritable, busy, topicNotExist */
   commit(): void {
     const { sender, stats, store } = this.#parts
     const topic = this.#topic as Topic
@@ -151,22 +155,22 @@ export class RecordSender {
     this.release()
   }
 
-  /** Stores one message after `begin`. See `AppendPipeline.appendAccepted`. @returns its log position */
+  /** Stores one message after `begin`, without a `busy` check (`appendAccepted`). @returns its log position */
   sendAccepted(content: MessageContent, bornTimestampMs: number, waiter: AppendWaiter): number {
     const { stats, store } = this.#parts
     const topic = this.#topic as Topic
-    const at = store.appendAccepted(this.#drafted(content, bornTimestampMs), waiter)
+    const at = store.appendAccepted(this.#buildDraft(content, bornTimestampMs), waiter)
     stats.put(topic, this.queue.queueId, store.log.end - at, 'normal')
     return at
   }
 
-  addKeys(record: RecordWalk): void {
+  addKeys(record: KafkaRecordCursor): void {
     this.#draft.keys.addRecord(this.#draft.keyHash, record)
   }
 
   /**
-   * Stores a valid batch as one record, which has the mark of its first message.
-   * @param header has a negative `producerId` for a batch without a mark
+   * Stores a validated batch as one record, with the producer mark of its first message.
+   * @param header a negative `producerId` means that the batch gets no producer mark
    * @throws as `reserve`
    */
   sendWhole(batch: Buffer, header: ProducerBatch, latestMs: number, waiter: AppendWaiter): void {
@@ -174,7 +178,7 @@ export class RecordSender {
     const draft = this.#draft
     draft.sysFlag = MessageSysFlag.INNER_BATCH
     draft.bornTimestampMs = latestMs
-    draft.body = padded(batch, header.count)
+    draft.body = padBatch(batch, header.count)
     draft.bodyAt = 0
     draft.bodyEnd = draft.body.length
     draft.properties = this.#batchProperties
@@ -191,7 +195,7 @@ export class RecordSender {
     this.#waiter = undefined
   }
 
-  #drafted(content: MessageContent, bornTimestampMs: number): MessageDraft {
+  #buildDraft(content: MessageContent, bornTimestampMs: number): MessageDraft {
     const draft = this.#draft
     draft.bornTimestampMs = bornTimestampMs
     draft.body = content.body
@@ -209,7 +213,7 @@ export class RecordSender {
     return draft
   }
 
-  /** @returns their size */
+  /** Writes the properties of a batch that is stored as one record. @returns their size */
   #putBatchProperties(header: ProducerBatch): number {
     const target = this.#batchProperties
     let end = target.write(`${PropertyName.INNER_NUM}\u0001${header.count}\u0002`, 'latin1')
@@ -219,7 +223,7 @@ export class RecordSender {
     return this.#marks.put(target, end, 0)
   }
 
-  #counted(error: unknown): unknown {
+  #countRefusal(error: unknown): unknown {
     this.#parts.stats.refused(undefined)
     return error
   }

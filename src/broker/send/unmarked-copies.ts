@@ -6,11 +6,11 @@ import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 
 /**
- * Copies of delayed messages that RocketMQ has made. They do not refer to their originals, so they
- * are recognised by what both have in common.
+ * Copies of delayed messages that RocketMQ has made. They do not refer to their originals, so they are recognised by
+ * the fields that both have in common.
  */
 export class UnmarkedCopies {
-  /** Number of copies, by what they have in common with their originals. */
+  /** Number of copies, keyed by the fields that they share with their originals. */
   readonly #counts = new Map<string, number>()
   readonly #properties = new PropertyScan()
 
@@ -19,7 +19,7 @@ export class UnmarkedCopies {
   }
 
   /**
-   * Adds a record if it can be such a copy.
+   * Adds a record if it can be a copy that RocketMQ has made.
    * @param properties properties of the record
    */
   add(record: RecordScan, properties: PropertyScan): void {
@@ -30,8 +30,8 @@ export class UnmarkedCopies {
   }
 
   /**
-   * Whether there is a copy of this record. Each copy is found only once.
-   * @param isRolled whether to find the copy that waits again, instead of the delivered one
+   * Whether RocketMQ has made a copy of this record. Each copy is found only once.
+   * @param isRolled whether to look for a rolled copy, which waits again, instead of the delivered one
    */
   take(record: RecordScan, isRolled = false): boolean {
     const properties = this.#properties
@@ -48,7 +48,7 @@ export class UnmarkedCopies {
   }
 }
 
-/** Whether a record is a timer that waits again, or is in the topic that it was meant for. */
+/** Whether a record may be RocketMQ's copy of a delayed message: a rolled timer, or one in its target topic. */
 export function mayBeUnmarkedCopy({ topic }: RecordScan, properties: PropertyScan): boolean {
   const isRolled = topic === SystemTopic.TIMER && rollTimesOf(properties) !== 0
   return isRolled || topic === properties.optionalText(PropertyName.REAL_TOPIC)
@@ -68,7 +68,7 @@ function identityOf(record: RecordScan, properties: PropertyScan, rollTimes: num
     bornTimestampMs,
     buffer.toString('latin1', bornHostAt, bornHostAt + bornHostBytes),
     reconsumeTimes,
-    // CRC of the body
+    // The CRC of the body is at this position of the record.
     int32At(buffer, at + 8),
     rollTimes,
   ].join('\u0001')

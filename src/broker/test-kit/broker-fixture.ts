@@ -303,7 +303,7 @@ export class BrokerFixture {
     }
     runToEnd(
       this.broker.clients.takingHeartbeat(client, heartbeat, this.clock.nowMs(), ({ groupName }) => {
-        this.broker.groups.forUse(groupName)
+        this.broker.groups.getOrCreate(groupName)
         return true
       }),
     )

@@ -7,7 +7,7 @@ import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { Queue, QueueShape } from '../queues/model/queue.ts'
 import { QueueMessage } from '../queues/model/queue-message.ts'
-import { PLAIN_RULES, type QueueRules } from '../queues/model/queue-rules.ts'
+import { DEFAULT_QUEUE_RULES, type QueueRules } from '../queues/model/queue-rules.ts'
 import type { Delivery, Receiver, Subscription } from '../queues/model/receiver.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { type StoreSettings, TEST_START_MS, testHost } from './broker-fixture.ts'
@@ -138,7 +138,7 @@ export class QueuesFixture {
       settings: this.#settings,
     })
     test.broker.queues.owner = {
-      rulesOf: ({ name }) => ({ ...PLAIN_RULES, ...this.rules.get(name) }),
+      rulesOf: ({ name }) => ({ ...DEFAULT_QUEUE_RULES, ...this.rules.get(name) }),
       deadLetter: (_, message, { reason }) =>
         this.publish('dead', [`${textOf(message)}:${reason}`]).every(Boolean),
     }

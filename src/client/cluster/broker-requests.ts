@@ -30,7 +30,7 @@ export interface SendBack {
   readonly delayLevel: number
   /** Maximum number of retries before the message goes to the dead-letter queue. */
   readonly reconsumeTimesMax: number
-  /** For a dead letter. Only TernMQ stores them. */
+  /** Why the message became a dead letter. Only TernMQ brokers store it. */
   readonly cause?: ConsumerCause
   readonly reason?: string | undefined
 }
@@ -45,7 +45,7 @@ export interface EndTransaction {
   readonly halfQueueOffset: number
   /** Commit or rollback bit of `MessageSysFlag`, or 0 for unknown. */
   readonly outcomeFlag: number
-  /** Whether this is the response to a check of the broker. */
+  /** Whether this answers the broker's transaction check. */
   readonly isCheck: boolean
 }
 
@@ -83,7 +83,7 @@ export class BrokerRequests {
   /** Returns the committed offset of a group, or undefined if there is none. */
   async committedOffset(group: string, queue: MessageQueue): Promise<number | undefined> {
     try {
-      // without this field, brokers return 0 if the first message of the queue is still in memory
+      // Without this field, brokers return 0 if the queue's first message is still in memory.
       const fields = { consumerGroup: group, setZeroIfNotFound: 'false' }
       return await this.#offset(RequestCode.QUERY_CONSUMER_OFFSET, queue, fields)
     } catch (error) {
@@ -116,7 +116,7 @@ export class BrokerRequests {
     const extFields = { consumerGroup: group }
     const command = { code: RequestCode.GET_CONSUMER_LIST_BY_GROUP, extFields }
     const response = await this.#invoke(address, command)
-    // for a group without clients, brokers respond with code 1
+    // Brokers respond with code 1 (SYSTEM_ERROR) for a group without clients.
     if (response.code === ResponseCode.SYSTEM_ERROR) return []
     if (response.code !== ResponseCode.SUCCESS) throw refusalOf(response, `consumers of group ${group}`)
     return decodeConsumerList(response.body)
@@ -250,11 +250,11 @@ export class BrokerRequests {
     const kind = isStatic && { lo: String(isLogicalQueue(queue)) }
     const command = { code, extFields: { topic, queueId: String(queueId), ...kind, ...fields } }
     try {
-      return await this.call(this.#readableOf(queue), command)
+      return await this.call(this.#readableAddressOf(queue), command)
     } catch (error) {
       if (clientErrorOf(error).code !== 'notLeader') throw error
       await this.#routes.reload(topic)
-      return this.call(this.#readableOf(queue), command)
+      return this.call(this.#readableAddressOf(queue), command)
     }
   }
 
@@ -263,13 +263,13 @@ export class BrokerRequests {
     const brokerName = this.#routes.brokerNameOf(queue)
     const address = this.#routes.masterOf(brokerName)
     if (address !== undefined) return address
-    // a master that has just started is not in the route yet
+    // Reload the route, because a master that has just started is not in it yet.
     this.#routes.refreshAfterError(topic)
     throw new ClientError('connectionLost', `the address of broker ${brokerName} is unknown`)
   }
 
-  /** Returns the master. While there is none, returns a slave, which stores offsets for it. */
-  #readableOf(queue: MessageQueue): string {
+  /** Returns the master's address or, while there is no master, that of a slave, which stores offsets for it. */
+  #readableAddressOf(queue: MessageQueue): string {
     const { topic } = queue
     const brokerName = this.#routes.brokerNameOf(queue)
     const address = this.#routes.masterOf(brokerName)

@@ -19,24 +19,24 @@ import { NamesrvList } from './namesrv-list.ts'
 import { PendingReplies } from './pending-replies.ts'
 import { type GroupListener, pushHandlers, type TransactionChecker } from './push-handlers.ts'
 import { RouteCache } from './route-cache.ts'
-import { stateOrigin, type ToolOrigin } from './tool-origin.ts'
+import { sendOrigin, type ToolOrigin } from './tool-origin.ts'
 
 /**
- * Limits of a client's connections. Producers limit the unsent data themselves, so this limit only
- * closes a connection whose server reads nothing.
+ * Connection limits. Producers limit unsent data themselves, so this one only closes a connection whose server reads
+ * nothing.
  */
 const LIMITS = { ...CLIENT_LIMITS, unreadBytesMax: 32 * 1024 * 1024 }
 
 export interface InstanceOptions {
   readonly host: Host
-  /** `host:port` */
+  /** NameServer addresses, as `host:port`. */
   readonly namesrv: readonly string[]
   /** Distinguishes clients on one machine. Default: random. */
   readonly instanceName?: string | undefined
   readonly instrumentation: readonly Instrumentation[]
   /** Account for signing all requests. */
   readonly credentials?: Credentials | undefined
-  /** Set if the client is that of a tool. */
+  /** Set if this client belongs to an admin tool. Identifies the tool to servers. */
   readonly origin?: ToolOrigin | undefined
 }
 
@@ -59,13 +59,10 @@ export class ClientInstance {
   readonly uniqueKeys: UniqueKeyMaker
   readonly replies: PendingReplies
   readonly instruments: Instruments
-  readonly #checkers = new Map<string, TransactionChecker>()
+  readonly #transactionCheckers = new Map<string, TransactionChecker>()
   readonly #groups = new Map<string, GroupListener>()
-  /**
-   * Pop consumers. A group may have several in one client; the latest one responds to requests of
-   * operators.
-   */
-  readonly #poppers = new Map<string, GroupListener>()
+  /** Pop consumers by group. If a group has several in one client, the latest responds to operator requests. */
+  readonly #popConsumers = new Map<string, GroupListener>()
 
   /**
    * Connects to a NameServer. The connection also determines the IP address of this machine.
@@ -112,8 +109,8 @@ export class ClientInstance {
     this.replies = new PendingReplies({ clock, random, clientId })
     const listeners = {
       replies: this.replies,
-      groupListener: (group: string) => this.#groups.get(group) ?? this.#poppers.get(group),
-      checker: (group: string) => this.#checkers.get(group),
+      groupListener: (group: string) => this.#groups.get(group) ?? this.#popConsumers.get(group),
+      checker: (group: string) => this.#transactionCheckers.get(group),
     }
     network.dispatcher.add(pushHandlers(listeners))
   }
@@ -130,12 +127,12 @@ export class ClientInstance {
     this.#groups.delete(group)
   }
 
-  addPopper(group: string, listener: GroupListener): void {
-    this.#poppers.set(group, listener)
+  addPopConsumer(group: string, listener: GroupListener): void {
+    this.#popConsumers.set(group, listener)
   }
 
-  removePopper(group: string, listener: GroupListener): void {
-    if (this.#poppers.get(group) === listener) this.#poppers.delete(group)
+  removePopConsumer(group: string, listener: GroupListener): void {
+    if (this.#popConsumers.get(group) === listener) this.#popConsumers.delete(group)
   }
 
   /**
@@ -143,18 +140,18 @@ export class ClientInstance {
    *   group
    */
   addChecker(group: string, checker: TransactionChecker): void {
-    if (this.#checkers.has(group)) {
+    if (this.#transactionCheckers.has(group)) {
       throw new ClientError(
         'invalidParameter',
         `this client already has a transaction producer of group ${group}`,
       )
     }
-    this.#checkers.set(group, checker)
+    this.#transactionCheckers.set(group, checker)
   }
 
   removeChecker(group: string): void {
-    this.#checkers.delete(group)
-    if (this.#checkers.size === 0) this.heartbeats.reachOwn()
+    this.#transactionCheckers.delete(group)
+    if (this.#transactionCheckers.size === 0) this.heartbeats.includeOnlyOwnBrokers()
   }
 
   /**
@@ -162,16 +159,13 @@ export class ClientInstance {
    * this client. Skips masters that cannot be reached.
    * @throws ClientError topicNotExist, connectionLost when the route cannot be loaded
    */
-  async reachMasters(topic: string): Promise<void> {
+  async heartbeatMasters(topic: string): Promise<void> {
     const { data } = await this.routes.loadForSend(topic)
     await this.heartbeats.reach(data.brokerDatas.flatMap(({ brokerAddrs }) => brokerAddrs.get(0) ?? []))
   }
 
-  /**
-   * Removes a producer of the group. If it was the last one, brokers stop checking transactions at
-   * this client.
-   */
-  async leaveProducers(producerGroup: string): Promise<void> {
+  /** Removes a producer from its group. After the last one, brokers send no transaction checks to this client. */
+  async leaveProducerGroup(producerGroup: string): Promise<void> {
     if (this.heartbeats.removeProducerGroup(producerGroup)) await this.unregister({ producerGroup })
   }
 
@@ -181,11 +175,11 @@ export class ClientInstance {
    */
   async unregister(group: { consumerGroup: string } | { producerGroup: string }): Promise<void> {
     const { brokers, clientId, host, remoting } = this
-    // slaves get no heartbeats after the last consumer, but still have it in their groups
+    // Include slaves: they get no heartbeats after the last consumer closes, but still list it in its group.
     const addresses = new Set([...this.heartbeats.addresses(), ...this.routes.brokerAddresses(false)])
     const requests = [...addresses].map(async (address) => {
       try {
-        // without a connection, the broker does not have this client in its groups
+        // Without a connection, the broker does not have this client in any group.
         if (remoting.connected(address)) await brokers.unregister(address, { clientId, ...group })
       } catch (error) {
         host.log.debug({ broker: address, error: messageOf(error) }, 'could not unregister from broker')
@@ -236,7 +230,7 @@ class Network {
       lookUp: (address) => (namesrv.includes(address) ? undefined : this.#listBrokers(host)),
       greet:
         origin && !origin.isUnstated
-          ? (connection, address) => stateOrigin(connection, origin, namesrv.includes(address))
+          ? (connection, address) => sendOrigin(connection, origin, namesrv.includes(address))
           : undefined,
       onConnected: (address) => {
         events.emit('connected', { address })
@@ -248,7 +242,7 @@ class Network {
     this.namesrv = new NamesrvList(namesrv, { clock, remoting: this.remoting, log, start })
   }
 
-  /** The response has the direct addresses of all brokers. */
+  /** Requests the cluster info, because the response carries the direct addresses of all brokers. */
   async #listBrokers({ log }: Host): Promise<void> {
     try {
       await this.namesrv.invoke({ code: RequestCode.GET_BROKER_CLUSTER_INFO })

@@ -29,7 +29,7 @@ export interface HeartbeatParts {
   readonly clientId: string
 }
 
-interface Announced {
+interface SentHeartbeat {
   readonly version: number
   readonly done: Promise<void>
 }
@@ -48,13 +48,13 @@ export class Heartbeats {
   /** Number of producers per group. */
   readonly #producerGroups = new Map<string, number>([[SystemGroup.CLIENT_INNER_PRODUCER, 1]])
   readonly #members = new Set<HeartbeatMember>()
-  readonly #announced = new WeakMap<RemotingConnection, Announced>()
+  readonly #sentHeartbeats = new WeakMap<RemotingConnection, SentHeartbeat>()
   #version = 0
   /**
    * Whether heartbeats go to all masters of the cluster, or only to the brokers of this client's
    * topics.
    */
-  #isForAll = false
+  #includesAllMasters = false
   #timer: Timer | undefined
 
   constructor({ clock, log, remoting, routes, masters, clientId }: HeartbeatParts) {
@@ -102,7 +102,7 @@ export class Heartbeats {
    * Sends a heartbeat to all brokers and waits for the responses. Skips brokers that cannot be
    * reached.
    */
-  async announce(): Promise<void> {
+  async sendToAll(): Promise<void> {
     this.#version++
     await Promise.all([...this.addresses()].map((address) => this.#tryToReach(address)))
   }
@@ -119,39 +119,39 @@ export class Heartbeats {
    * Sends heartbeats to all masters of the cluster from now on, since each of them may check
    * transactions.
    */
-  async reachAll(): Promise<void> {
-    this.#isForAll = true
+  async includeAllMasters(): Promise<void> {
+    this.#includesAllMasters = true
     await this.#masters.refresh()
     await this.reach(this.#masters.addresses)
   }
 
   /** Sends heartbeats only to the brokers of this client's topics from now on. */
-  reachOwn(): void {
-    this.#isForAll = false
+  includeOnlyOwnBrokers(): void {
+    this.#includesAllMasters = false
   }
 
   /** Brokers that receive heartbeats. */
   addresses(): Set<string> {
     const addresses = this.#routes.brokerAddresses(this.#members.size === 0)
-    if (this.#isForAll) for (const address of this.#masters.addresses) addresses.add(address)
+    if (this.#includesAllMasters) for (const address of this.#masters.addresses) addresses.add(address)
     return addresses
   }
 
   /**
-   * Returns a connection to a broker that has the current heartbeat.
+   * Returns a connection to a broker, after making sure that the broker has the current heartbeat.
    * @throws MqError connectionLost, timeout; ClientError when the broker refuses the heartbeat
    */
   async connection(address: string): Promise<RemotingConnection> {
     const connection = await this.#remoting.connection(address)
-    const announced = this.#announced.get(connection)
+    const announced = this.#sentHeartbeats.get(connection)
     if (announced?.version === this.#version) await announced.done
     else await this.#announce(connection)
     return connection
   }
 
-  /** The broker has lost the state of this client. The next request sends a heartbeat first. */
+  /** Called when a broker has lost this client's state. The next request then sends a heartbeat first. */
   forget(connection: RemotingConnection): void {
-    this.#announced.delete(connection)
+    this.#sentHeartbeats.delete(connection)
   }
 
   /**
@@ -167,8 +167,8 @@ export class Heartbeats {
 
   readonly #beat = async (): Promise<void> => {
     this.#timer = this.#clock.after(INTERVAL_MS, this.#beat)
-    if (this.#isForAll) await this.#masters.refresh()
-    await this.announce()
+    if (this.#includesAllMasters) await this.#masters.refresh()
+    await this.sendToAll()
   }
 
   async #tryToReach(address: string): Promise<void> {
@@ -181,7 +181,7 @@ export class Heartbeats {
 
   #announce(connection: RemotingConnection): Promise<void> {
     const done = this.#send(connection)
-    this.#announced.set(connection, { version: this.#version, done })
+    this.#sentHeartbeats.set(connection, { version: this.#version, done })
     return done
   }
 
@@ -200,7 +200,7 @@ export class Heartbeats {
         throw refusalOf(response, `heartbeat to broker ${connection.address}`)
       }
     } catch (error) {
-      this.#announced.delete(connection)
+      this.#sentHeartbeats.delete(connection)
       throw error
     }
   }

@@ -10,7 +10,7 @@ export interface NamesrvListParts {
   readonly clock: Clock
   readonly remoting: RemotingClient
   readonly log: Logger
-  /** Selects the first server, so that clients are spread over the servers. */
+  /** Selects the first NameServer to use, so that clients are spread over the servers. */
   readonly start: number
 }
 
@@ -50,7 +50,7 @@ export class NamesrvList {
    */
   async localAddress(): Promise<string> {
     try {
-      const { local } = await this.#servers.first((address) => this.#remoting.connection(address))
+      const { local } = await this.#servers.firstSuccess((address) => this.#remoting.connection(address))
       return local.host
     } catch (error) {
       throw this.#unreachable('cannot reach any NameServer', error)
@@ -75,7 +75,7 @@ export class NamesrvList {
 }
 
 /**
- * Splits the addresses of a user: a list, or a text separated by `;` or `,`.
+ * Parses the NameServer addresses option: a list, or a text separated by `;` or `,`.
  * @throws MqError invalidParameter when there is none, or one is not `host:port`
  */
 export function namesrvAddresses(given: string | readonly string[]): string[] {

@@ -1,11 +1,11 @@
 import type { Clock, Random } from '../../base/host.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { ClientError } from '../client-error.ts'
-import { pair } from '../message/prepared-message.ts'
+import { encodeProperty } from '../message/prepared-message.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
 
-interface Waiting {
-  /** Removes the timer and the listener of the signal. */
+interface WaitingRequest {
+  /** Cancels the timeout and removes the abort listener. */
   end(): void
   resolve(reply: ReceivedMessage): void
   fail(reason: unknown): void
@@ -13,7 +13,7 @@ interface Waiting {
 
 /** A request that waits for its reply. */
 export interface ExpectedReply {
-  /** Properties that the request must carry, in wire format. The reply returns them. */
+  /** Properties that the request must carry, in wire format. The reply echoes them. */
   readonly properties: string
   /** Rejects with timeout, closed, or the reason of the signal. */
   readonly reply: Promise<ReceivedMessage>
@@ -29,7 +29,7 @@ export class PendingReplies {
   readonly #clock: Clock
   readonly #random: Random
   readonly #clientId: string
-  readonly #waiting = new Map<string, Waiting>()
+  readonly #waiting = new Map<string, WaitingRequest>()
 
   constructor(parts: { clock: Clock; random: Random; clientId: string }) {
     this.#clock = parts.clock
@@ -62,12 +62,12 @@ export class PendingReplies {
       signal?.addEventListener('abort', abort, { once: true })
     })
     const forget = (): void => this.#waiting.get(id)?.end()
-    // if the request itself fails, this rejection is not handled
+    // Avoid an unhandled rejection: if sending the request fails, nobody awaits the reply.
     reply.catch(() => undefined)
     const properties =
-      pair(PropertyName.CORRELATION_ID, id) +
-      pair(PropertyName.REPLY_TO_CLIENT, this.#clientId) +
-      pair(PropertyName.TTL, String(timeoutMs))
+      encodeProperty(PropertyName.CORRELATION_ID, id) +
+      encodeProperty(PropertyName.REPLY_TO_CLIENT, this.#clientId) +
+      encodeProperty(PropertyName.TTL, String(timeoutMs))
     return { properties, reply, forget }
   }
 

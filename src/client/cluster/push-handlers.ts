@@ -5,7 +5,7 @@ import {
 } from '../../protocol/body/consumer-running-info.ts'
 import { decodeOffsetTable, encodeConsumerStatus } from '../../protocol/body/offset-table.ts'
 import { int64At } from '../../protocol/bytes/big-endian.ts'
-import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { JsonFields, QUEUES_BODY } from '../../protocol/json/json-fields.ts'
@@ -16,7 +16,7 @@ import { ReceivedMessage } from '../message/received-message.ts'
 import { readReply } from '../message/reply.ts'
 import type { PendingReplies } from './pending-replies.ts'
 
-/** A consumer that handles requests of brokers. */
+/** A consumer, as the receiver of requests that brokers send to the client. */
 export interface GroupListener {
   /** The queues or brokers of a topic have changed. */
   routeChanged(topic: string): void
@@ -35,22 +35,22 @@ export interface GroupListener {
   consumeDirectly(message: ReceivedMessage): Promise<ConsumeMessageDirectlyResult> | undefined
 }
 
-/** A transaction that a broker checks. */
+/** A broker's request to check the state of a transaction. */
 export interface CheckRequest {
   readonly brokerName: string
-  /** Address of the broker on this connection. */
+  /** Address of the broker that sent the check. */
   readonly address: string
   readonly commitLogOffset: number
   readonly halfQueueOffset: number
 }
 
-/** A transaction producer that handles checks of brokers. */
+/** A transaction producer, as the receiver of the brokers' transaction checks. */
 export interface TransactionChecker {
   /** Called when the broker checks a transaction. The result is sent in a separate request. */
   checked(message: ReceivedMessage, check: CheckRequest): Promise<void>
 }
 
-/** Receivers of the requests of brokers. */
+/** The consumers and producers that receive requests from brokers. */
 export interface PushListeners {
   readonly replies: PendingReplies
   groupListener(group: string): GroupListener | undefined
@@ -61,7 +61,7 @@ export interface PushListeners {
  * Handlers for requests that brokers send over the client's connections
  * (docs/protocol/requests.md#clients).
  */
-export function pushHandlers(listeners: PushListeners): HandlerFamily {
+export function pushHandlers(listeners: PushListeners): HandlersByCode {
   return {
     [RequestCode.NOTIFY_CONSUMER_IDS_CHANGED]: (request) => {
       listeners.groupListener(request.text('consumerGroup'))?.membersChanged()
@@ -81,7 +81,7 @@ export function pushHandlers(listeners: PushListeners): HandlerFamily {
       }
       const message = messageIn(request, check.brokerName)
       const group = message?.properties.get(PropertyName.PGROUP) ?? ''
-      // the broker does not wait for the result
+      // Do not await the check: the broker expects its result in a separate request.
       if (message) void listeners.checker(group)?.checked(message, check)
       return {}
     },
@@ -92,12 +92,12 @@ export function pushHandlers(listeners: PushListeners): HandlerFamily {
     [RequestCode.GET_CONSUMER_RUNNING_INFO]: (request) => {
       const group = request.text('consumerGroup')
       const info = listeners.groupListener(group)?.runningInfo(request.boolean('jstackEnable'))
-      return info ? { body: encodeConsumerRunningInfo(info) } : absent(group)
+      return info ? { body: encodeConsumerRunningInfo(info) } : unknownGroupResponse(group)
     },
     [RequestCode.CONSUME_MESSAGE_DIRECTLY]: async (request) => {
       const group = request.text('consumerGroup')
       const listener = listeners.groupListener(group)
-      if (!listener) return absent(group)
+      if (!listener) return unknownGroupResponse(group)
       const message = messageIn(request, request.optionalText('brokerName') ?? '')
       if (!message) return { code: ResponseCode.SYSTEM_ERROR, remark: 'the request contains no message' }
       const result = await listener.consumeDirectly(message)
@@ -114,8 +114,8 @@ export function pushHandlers(listeners: PushListeners): HandlerFamily {
   }
 }
 
-/** Text of RocketMQ's client. */
-function absent(group: string): Response {
+/** Returns the error for an unknown consumer group, with the same text as RocketMQ's client. */
+function unknownGroupResponse(group: string): Response {
   const remark = `The Consumer Group <${group}> not exist in this consumer`
   return { code: ResponseCode.SYSTEM_ERROR, remark }
 }

@@ -26,11 +26,11 @@ const REFRESH_INTERVAL_MS = 30_000
  */
 const MISSES_MAX = 3
 
-/** Longest time that `awaitRoute` waits, and its first pause. Each further one is twice as long. */
+/** Longest time that `awaitRoute` waits, and its first pause. Each further pause is twice as long. */
 const AWAIT_MS_MAX = 3000
 const AWAIT_PAUSE_MS = 2
 
-/** A route that is younger than this is not reloaded after an error, or for sends that wait. */
+/** A route younger than this is not reloaded, neither after an error nor for waiting sends. */
 const FRESH_MS = 500
 
 /**
@@ -40,18 +40,18 @@ const FRESH_MS = 500
 const NEW_TOPIC_DELAY_MS = 500
 const NEW_TOPIC_ATTEMPTS = 6
 
-/** Interval at which `load` retries for such a topic. */
+/** Interval at which `load` retries for a topic that this client has just created by sending to it. */
 const NEW_TOPIC_PAUSE_MS = 100
 
 /** Maximum time that sends wait for a starting consumer, whose broker may not respond. */
-const HOLD_MS_MAX = 1000
+const SEND_DELAY_MS_MAX = 1000
 
-/** Heap for a queue in a route, with as much again for the rest of the program. */
+/** Heap bytes budgeted per queue in a route. Half of it is left for the rest of the program. */
 const QUEUE_BYTES = 128
 
-interface Cached {
+interface CachedRoute {
   route: TopicRoute
-  /** Regular refreshes without the topic since the last use. */
+  /** Number of periodic refreshes that did not find the topic since the route was last used. */
   misses: number
 }
 
@@ -59,7 +59,7 @@ export interface RouteCacheParts {
   readonly clock: Clock
   readonly log: Logger
   readonly namesrv: NamesrvList
-  /** See `Host`. */
+  /** The process's heap limit, which bounds the number of cached queues. */
   readonly heapBytesMax?: number | undefined
 }
 
@@ -74,14 +74,14 @@ export class RouteCache {
   readonly #clock: Clock
   readonly #log: Logger
   readonly #namesrv: NamesrvList
-  readonly #routes = new Map<string, Cached>()
+  readonly #routes = new Map<string, CachedRoute>()
   readonly #loadedMs = new Map<string, number>()
   readonly #loading = new Map<string, Promise<TopicRoute>>()
-  /** Routes that sends wait for. */
+  /** Route reloads in progress that sends are waiting for, by topic. */
   readonly #reloads = new Map<string, Promise<void>>()
   readonly #newTopicTimers = new Map<string, Timer>()
   /** Topics whose sends wait for a starting consumer. */
-  readonly #holds = new Map<string, Promise<void>>()
+  readonly #sendDelays = new Map<string, Promise<void>>()
   /** Addresses by broker name, computed from the routes on demand. */
   #brokers: Map<string, ReadonlyMap<number, string>> | undefined
   #timer: Timer | undefined
@@ -124,7 +124,7 @@ export class RouteCache {
     }
   }
 
-  /** As `load`, without the cache. */
+  /** Like `load`, but bypasses the cache. */
   async loadNow(topic: string): Promise<TopicRoute> {
     return this.#fetch(topic, false)
   }
@@ -134,13 +134,13 @@ export class RouteCache {
    * @throws ClientError topicNotExist, connectionLost
    */
   async loadForSend(topic: string): Promise<TopicRoute> {
-    await this.#holds.get(topic)
+    await this.#sendDelays.get(topic)
     return this.get(topic) ?? this.#fetch(topic, true)
   }
 
   /**
-   * Waits until a NameServer has a change of a topic, but not for long. Then sends use the new route.
-   * Never rejects: the change is made anyway.
+   * Waits briefly until a NameServer's route shows a topic change, so that sends use the new route. Never rejects,
+   * because the change is made anyway.
    */
   async awaitRoute(topic: string, hasChange: (data: TopicRouteData) => boolean): Promise<void> {
     const untilMs = this.#clock.monoMs() + AWAIT_MS_MAX
@@ -148,7 +148,7 @@ export class RouteCache {
       for (let pauseMs = AWAIT_PAUSE_MS; !this.#isClosed; pauseMs *= 2) {
         const data = await this.#askNamesrv(topic)
         const isDone = data !== undefined && hasChange(data)
-        if (isDone && this.#routes.has(topic)) this.#take(topicRouteOf(topic, data))
+        if (isDone && this.#routes.has(topic)) this.#storeRoute(topicRouteOf(topic, data))
         const leftMs = untilMs - this.#clock.monoMs()
         if (isDone || leftMs <= 0) return
         await this.#pause(Math.min(pauseMs, leftMs))
@@ -158,11 +158,11 @@ export class RouteCache {
     }
   }
 
-  /** Delays sends to a topic until the promise settles, at most `HOLD_MS_MAX`. */
+  /** Delays sends to a topic until the promise settles, for at most `SEND_DELAY_MS_MAX`. */
   hold(topic: string, until: Promise<unknown>): void {
-    const before = this.#holds.get(topic)
+    const before = this.#sendDelays.get(topic)
     const held = new Promise<void>((resolve) => {
-      const timer = this.#clock.after(HOLD_MS_MAX, resolve)
+      const timer = this.#clock.after(SEND_DELAY_MS_MAX, resolve)
       const release = (): void => {
         timer.cancel()
         resolve()
@@ -170,14 +170,14 @@ export class RouteCache {
       until.then(release, release)
     })
     const all = Promise.all([before, held]).then(() => {
-      if (this.#holds.get(topic) === all) this.#holds.delete(topic)
+      if (this.#sendDelays.get(topic) === all) this.#sendDelays.delete(topic)
     })
-    this.#holds.set(topic, all)
+    this.#sendDelays.set(topic, all)
   }
 
   /** Whether `loadForSend` has to wait. */
-  isHeld(topic: string): boolean {
-    return this.#holds.size > 0 && this.#holds.has(topic)
+  areSendsDelayed(topic: string): boolean {
+    return this.#sendDelays.size > 0 && this.#sendDelays.has(topic)
   }
 
   /** Reloads the route after an error of a broker, unless it is fresh. */
@@ -230,7 +230,7 @@ export class RouteCache {
     return this.#addressesOf(brokerName)?.get(0)
   }
 
-  /** Whether other brokers of this name could take the place of its master. */
+  /** Whether this broker group has slaves that could replace its master. */
   hasSlaves(brokerName: string): boolean {
     return [...(this.#addressesOf(brokerName)?.keys() ?? [])].some((id) => id !== 0)
   }
@@ -271,28 +271,29 @@ export class RouteCache {
     return this.#brokers.get(brokerName)
   }
 
-  /** Parallel calls share one request. */
+  /** Fetches a route. Parallel calls for one topic share one request. */
   #fetch(topic: string, mayBeNew: boolean): Promise<TopicRoute> {
     const key = mayBeNew ? `new ${topic}` : topic
     const loading = this.#loading.get(key)
     if (loading) return loading
-    const fetched = this.#ask(topic, mayBeNew).finally(() => this.#loading.delete(key))
+    const fetched = this.#requestRoute(topic, mayBeNew).finally(() => this.#loading.delete(key))
     this.#loading.set(key, fetched)
     return fetched
   }
 
-  async #ask(topic: string, mayBeNew: boolean): Promise<TopicRoute> {
+  async #requestRoute(topic: string, mayBeNew: boolean): Promise<TopicRoute> {
     const data = await this.#askNamesrv(topic)
     if (data) {
-      const route = this.#take(topicRouteOf(topic, data))
-      // another NameServer may reach the master
+      const route = this.#storeRoute(topicRouteOf(topic, data))
+      // Switch to the next NameServer, which may be able to reach the missing master.
       if (lacksMaster(route)) this.#namesrv.skip()
       return route
     }
     const template = mayBeNew ? await this.#askNamesrv(SystemTopic.AUTO_CREATE) : undefined
     const known = this.#routes.get(topic)?.route
-    // another request may have found the new topic
-    if (template) return known?.isTemplate === false ? known : this.#take(templateRouteOf(topic, template))
+    // Keep a real route over the template, because a parallel request may have found the new topic.
+    if (template)
+      return known?.isTemplate === false ? known : this.#storeRoute(templateRouteOf(topic, template))
     throw new ClientError('topicNotExist', `topic ${topic} does not exist`, {
       responseCode: ResponseCode.TOPIC_NOT_EXIST,
     })
@@ -306,7 +307,7 @@ export class RouteCache {
     return decodeTopicRouteData(response.body)
   }
 
-  #take(route: TopicRoute): TopicRoute {
+  #storeRoute(route: TopicRoute): TopicRoute {
     const { topic } = route
     this.#countQueues(route)
     this.#loadedMs.set(topic, this.#clock.monoMs())
@@ -323,7 +324,7 @@ export class RouteCache {
     return cached.route
   }
 
-  /** @throws ClientError badBody: a server sets the number of queues, and must not end the process with it */
+  /** @throws ClientError badBody if the routes have too many queues. A server must not exhaust the client's heap */
   #countQueues(route: TopicRoute): void {
     const count = this.#queueCount + queueCountOf(route) - queueCountOf(this.#routes.get(route.topic)?.route)
     if (count > this.#queueCountMax) {
@@ -353,7 +354,7 @@ export class RouteCache {
    */
   async #refresh(topic: string): Promise<boolean> {
     try {
-      // the brokers that can create a new topic change too
+      // Refresh template routes too, because the brokers that can create a new topic also change.
       return (await this.#fetch(topic, this.#routes.get(topic)?.route.isTemplate === true)).isTemplate
     } catch (error) {
       this.#loadedMs.set(topic, this.#clock.monoMs())

@@ -2,10 +2,10 @@ import type { Net } from '../../base/host.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 
 /** What `ternmq doctor` needs to check the addresses that applications get. */
-export type ToolConnections = Pick<RemotingClient, 'direct' | 'invokeAsListed'>
+export type ToolConnections = Pick<RemotingClient, 'direct' | 'invokeAtExactAddress'>
 
-/** By `Client`. They are no member of it, as they are not published. */
+/** The connections of each `Client`. They are kept here so that they are not part of its public API. */
 export const toolConnections = new WeakMap<object, ToolConnections>()
 
-/** By `Client`, for tools that were given TLS: the network with their certificates. */
+/** For each tool's `Client` that uses TLS: the network layer with its certificates. */
 export const toolTlsNets = new WeakMap<object, Net>()

@@ -1,32 +1,32 @@
 import { MqError } from '../../base/errors.ts'
 import { originProof, originRequest } from '../../protocol/frame/origin.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import type { HomeBroker } from '../../remoting/direct-addresses.ts'
+import type { LocalBroker } from '../../remoting/direct-addresses.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 
 const TIMEOUT_MS = 3000
 
-/** The origin that a tool sends to each server (docs/tools/audit-log.md#addresses). */
+/** Identifies an admin tool and its user to each server (docs/tools/audit-log.md#addresses). */
 export interface ToolOrigin {
-  /** `ternmq`, `dashboard`, `mcp` */
+  /** The tool's name: `ternmq`, `dashboard` or `mcp`. */
   readonly via: string
   /** IP address of the user for whom the tool acts. Default: it acts for itself. */
   readonly address?: string | undefined
-  /** Proves the address to servers with the same inner credentials: see `originKeyOf`. */
+  /** Key from `originKeyOf`. It proves `address` to servers that have the same inner credentials. */
   readonly key?: string | undefined
-  /** Whether the rights of the user depend on the address. If so, brokers that ignore it are not used. */
+  /** Whether the user's permissions depend on `address`. If so, brokers that ignore the address are not used. */
   readonly isRequired?: boolean | undefined
-  /** Whether it is not sent, so that servers treat the tool as an application. */
+  /** Whether the origin is not sent, so that servers treat the tool as an application. */
   readonly isUnstated?: boolean
   /** Set if the tool runs in the process of a broker. */
-  readonly home?: HomeBroker | undefined
+  readonly home?: LocalBroker | undefined
 }
 
 /**
- * Sends the first request of a connection.
+ * Sends the tool's origin as the first request on a connection.
  * @throws MqError noPermission, timeout, connectionLost if the origin is required
  */
-export async function stateOrigin(
+export async function sendOrigin(
   connection: RemotingConnection,
   origin: ToolOrigin,
   isNamesrv: boolean,
@@ -34,7 +34,7 @@ export async function stateOrigin(
   const { address, isRequired, key, via } = origin
   const proof = address && key ? originProof(key, address, connection.local) : undefined
   const request = originRequest({ via, address, proof })
-  // the RocketMQ NameServers have no policies
+  // Do not wait for a NameServer's response: RocketMQ's NameServers have no ACL policies.
   if (!isRequired || isNamesrv) return connection.sendOneway(request)
   const { code } = await connection.invoke(request, TIMEOUT_MS)
   if (code === ResponseCode.SUCCESS) return

@@ -16,7 +16,7 @@ import { ClientError } from '../client-error.ts'
  */
 export const NEW_TOPIC_QUEUES = 4
 
-/** Most queues of a topic on all brokers together. Each one takes memory, and a server sets their number. */
+/** Maximum number of queues of a topic over all brokers. A server sets the number, and each takes memory. */
 const ROUTE_QUEUES_MAX = 4 * TOPIC_QUEUES_MAX
 
 /** Queues of a topic. */
@@ -45,7 +45,7 @@ export interface TopicRoute {
 export function topicRouteOf(topic: string, data: TopicRouteData): TopicRoute {
   const routed = routedQueues(topic, data.topicQueueMappingByBroker)
   if (routed.length > 0) {
-    // always all queues, so that a key keeps its queue while a broker is down
+    // Always list all queues, so that a message key keeps its queue while a broker is down.
     const queues = routed.map(({ queue }) => queue)
     const leaders = routed.map(({ leader }) => leader)
     return { topic, data, isTemplate: false, writeQueues: queues, readQueues: queues, leaders }
@@ -100,8 +100,8 @@ export function lacksMaster({ data }: TopicRoute): boolean {
   return masterCount < Math.max(data.brokerDatas.length, orderedCountsOf(data).length)
 }
 
-/** Error of a send that has found no master within its time limit. */
-export function noMaster(topic: string, brokerName?: string): ClientError {
+/** Creates the error for a send that has found no master within its time limit. */
+export function noMasterError(topic: string, brokerName?: string): ClientError {
   const text =
     brokerName === undefined
       ? `no master with topic ${topic} is available`

@@ -9,7 +9,7 @@ import type { Reject, Retry } from '../message/outcomes.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
 import { AssignedQueues } from '../pull/assigned-queues.ts'
 import { ConsumerLocks } from '../pull/consumer-locks.ts'
-import { ConcurrentDeliveries, type Deliveries, OrderedDeliveries } from '../pull/deliveries.ts'
+import { ConcurrentDeliveries, type DeliveryQueue, OrderedDeliveries } from '../pull/deliveries.ts'
 import {
   LocalOffsetStore,
   MemoryOffsetStore,
@@ -35,7 +35,7 @@ export class Consumer {
   readonly group: string
   readonly #instance: ClientInstance
   readonly #options: ConsumerOptions
-  readonly #deliveries: Deliveries
+  readonly #deliveries: DeliveryQueue
   readonly #assigned: AssignedQueues
   readonly #rebalancer: Rebalancer
   readonly #retrySender: RetrySender
@@ -68,10 +68,10 @@ export class Consumer {
     this.#deliveries = ordered ? new OrderedDeliveries(clock) : new ConcurrentDeliveries(clock)
     const topics = typeof options.topic === 'string' ? [options.topic] : (options.topic ?? [])
     const subscriptions = topics.map((topic) => subscriptionTo(topic, options.filter, instance.host))
-    // failed messages come back through the retry topic of the group
+    // Subscribe to the group's retry topic, through which failed messages come back.
     if (!this.#isBroadcast)
       subscriptions.push(subscriptionTo(retryTopicOf(this.group), undefined, instance.host))
-    // this starts timers that only `close` ends, so nothing may throw after it
+    // This starts timers that only `close` ends, so nothing after it may throw.
     this.#assigned = this.#makeAssignedQueues()
     this.#rebalancer = this.#makeRebalancer()
     const retriesMax = options.retriesMax ?? (ordered ? Number.MAX_SAFE_INTEGER : 16)
@@ -124,7 +124,7 @@ export class Consumer {
     check('handler', handler, callback)
     const signal = signalOf(options)
     signal?.throwIfAborted()
-    if (this.#runner || this.#session) throw this.#inUse()
+    if (this.#runner || this.#session) throw this.#alreadyInUseError()
     const { concurrency, handlerTimeoutMs } = { ...CONSUMER_DEFAULTS, ...definedOptions(this.#options) }
     const { instruments, host } = this.#instance
     const { clock } = host
@@ -136,7 +136,7 @@ export class Consumer {
         source: this.#assigned,
         settler: this.#settler,
         replies: this.#replier,
-        timed: noteTime,
+        timed: recordHandlerTime,
       },
       { group: this.group, concurrency, handlerTimeoutMs },
     )
@@ -147,7 +147,7 @@ export class Consumer {
       this.#runner = undefined
       throw error
     }
-    // a consumer that was started before may already hold messages
+    // A consumer that was started earlier may already hold messages, so start handlers for them.
     this.#runner.pump()
     const abort = (): void => void this.close()
     if (signal?.aborted) abort()
@@ -259,7 +259,7 @@ export class Consumer {
     await this.close()
   }
 
-  /** After a failure, `start` can be called again. */
+  /** Joins the group. After a failure, `start` can be called again. */
   async #join(): Promise<void> {
     try {
       await this.#rebalancer.join()
@@ -271,7 +271,7 @@ export class Consumer {
 
   async #close(drainMs: number): Promise<void> {
     try {
-      // a consumer that failed to join has no group to leave
+      // A consumer that failed to join has no group to leave.
       const isJoined = await this.#started?.then(
         () => true,
         () => false,
@@ -295,7 +295,7 @@ export class Consumer {
   }
 
   #openSession(): PullSession {
-    if (this.#runner) throw this.#inUse()
+    if (this.#runner) throw this.#alreadyInUseError()
     if (!this.#session) {
       this.#session = new PullSession({
         clock: this.#instance.host.clock,
@@ -308,7 +308,7 @@ export class Consumer {
     return this.#session
   }
 
-  #inUse(): ClientError {
+  #alreadyInUseError(): ClientError {
     return new ClientError(
       'invalidParameter',
       `the consumer of group ${this.group} is already in use: choose one of run, pull and for await`,
@@ -392,7 +392,7 @@ export class Consumer {
   }
 }
 
-function noteTime({ queue: { counts } }: CachedMessage, elapsedMs: number): void {
+function recordHandlerTime({ queue: { counts } }: CachedMessage, elapsedMs: number): void {
   counts.timedHandlers++
   counts.timedMs += elapsedMs
 }

@@ -2,16 +2,16 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { Instruments } from '../instrumentation/instrumentation.ts'
-import type { Handled } from '../message/handler-context.ts'
+import type { HandledMessage } from '../message/handler-context.ts'
 import { messagesAt } from '../test-kit/test-messages.ts'
 import { HandlerRunner } from './handler-runner.ts'
 
 describe('HandlerRunner', () => {
   it('leaves no timer after stop, even if handlers have timed out before', async () => {
     const clock = new VirtualClock(0)
-    const items: Handled[] = messagesAt(0).map((message) => ({ message, failures: 0 }))
+    const items: HandledMessage[] = messagesAt(0).map((message) => ({ message, failures: 0 }))
     const failed: unknown[] = []
-    const runner = new HandlerRunner<Handled>(
+    const runner = new HandlerRunner<HandledMessage>(
       {
         clock,
         handler: () => new Promise(() => undefined),

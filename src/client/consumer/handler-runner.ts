@@ -5,7 +5,7 @@ import { messageQueueKey } from '../../protocol/model/message-queue.ts'
 import { isThenable } from '../async/thenable.ts'
 import { ClientError } from '../client-error.ts'
 import type { Instruments } from '../instrumentation/instrumentation.ts'
-import { type Handled, HandlerContext, type ReplyPort } from '../message/handler-context.ts'
+import { type HandledMessage, HandlerContext, type ReplyPort } from '../message/handler-context.ts'
 import { Retry } from '../message/outcomes.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
 
@@ -16,10 +16,10 @@ import type { ReceivedMessage } from '../message/received-message.ts'
 export type Handler = (message: ReceivedMessage, context: HandlerContext) => unknown
 
 /** After starting this many handlers in a row, the runner yields to the event loop. */
-const AT_ONCE_MAX = 256
+const HANDLERS_PER_TURN_MAX = 256
 
-/** One of this many handlers is timed. */
-const TIMED_SHARE = 16
+/** Sampling rate for handler durations: one in this many handlers is timed. */
+const TIMING_SAMPLE_RATE = 16
 
 export interface RunnerSettings {
   readonly group: string
@@ -30,14 +30,14 @@ export interface RunnerSettings {
 }
 
 /** Source of the messages, and what to call for each result. */
-export interface RunnerParts<Item extends Handled> {
+export interface RunnerParts<Item extends HandledMessage> {
   readonly clock: Clock
   readonly source: { take(): Item | undefined }
   readonly settler: { succeed(item: Item): void; fail(item: Item, error: unknown): Promise<void> }
   readonly handler: Handler
   readonly instruments: Instruments
   readonly replies: ReplyPort
-  /** Called for one of 16 handlers (`TIMED_SHARE`), with its duration in milliseconds. */
+  /** Called for one in 16 handlers (`TIMING_SAMPLE_RATE`), with its duration in milliseconds. */
   readonly timed?: (item: Item, elapsedMs: number) => void
 }
 
@@ -48,7 +48,7 @@ interface Task<Item> {
 }
 
 /** Runs the handler for the messages of a source, several at a time. */
-export class HandlerRunner<Item extends Handled> {
+export class HandlerRunner<Item extends HandledMessage> {
   readonly #parts: RunnerParts<Item>
   readonly #settings: RunnerSettings
   readonly #tasks = new Set<Task<Item>>()
@@ -99,13 +99,13 @@ export class HandlerRunner<Item extends Handled> {
     return { ...outcome, order: isOrdered, autoCommit: true, spentTimeMills }
   }
 
-  /** Starts handlers for waiting messages. Called when there may be some. */
+  /** Starts handlers for waiting messages. Called whenever new messages may be available. */
   readonly pump = (): void => {
     if (this.#isPumping || this.#isStopped) return
     this.#isPumping = true
     try {
       for (let done = 0; this.#tasks.size < this.#settings.concurrency; done++) {
-        if (done === AT_ONCE_MAX) {
+        if (done === HANDLERS_PER_TURN_MAX) {
           this.#parts.clock.endOfTurn(this.pump)
           return
         }
@@ -142,11 +142,11 @@ export class HandlerRunner<Item extends Handled> {
 
   #start(item: Item): void {
     const context = new HandlerContext(item, this.#parts.replies)
-    const startMs = ++this.#startedCount % TIMED_SHARE === 0 ? this.#parts.clock.monoMs() : undefined
+    const startMs = ++this.#startedCount % TIMING_SAMPLE_RATE === 0 ? this.#parts.clock.monoMs() : undefined
     let result: unknown
     try {
       result = this.#parts.instruments.watchesHandlers
-        ? this.#watched(item.message, context)
+        ? this.#runInstrumented(item.message, context)
         : this.#parts.handler(item.message, context)
     } catch (error) {
       void this.#track(item, context, Promise.reject(error))
@@ -154,18 +154,18 @@ export class HandlerRunner<Item extends Handled> {
     }
     if (isThenable(result)) void this.#track(item, context, result, startMs)
     else {
-      if (startMs !== undefined) this.#timed(item, startMs)
+      if (startMs !== undefined) this.#reportDuration(item, startMs)
       this.#parts.settler.succeed(item)
     }
   }
 
-  #watched(message: ReceivedMessage, context: HandlerContext): unknown {
+  #runInstrumented(message: ReceivedMessage, context: HandlerContext): unknown {
     const { group } = this.#settings
     const { instruments, handler } = this.#parts
     return instruments.handle({ message, context, group }, () => handler(message, context))
   }
 
-  #timed(item: Item, startMs: number): void {
+  #reportDuration(item: Item, startMs: number): void {
     this.#parts.timed?.(item, this.#parts.clock.monoMs() - startMs)
   }
 
@@ -177,10 +177,10 @@ export class HandlerRunner<Item extends Handled> {
   ): Promise<void> {
     const task = { item, context, deadlineMs: this.#parts.clock.monoMs() + this.#settings.handlerTimeoutMs }
     this.#tasks.add(task)
-    this.#timer ??= this.#parts.clock.after(this.#settings.handlerTimeoutMs, this.#sweep)
+    this.#timer ??= this.#parts.clock.after(this.#settings.handlerTimeoutMs, this.#failTimedOutTasks)
     try {
       await result
-      if (startMs !== undefined) this.#timed(item, startMs)
+      if (startMs !== undefined) this.#reportDuration(item, startMs)
       if (this.#tasks.has(task)) this.#parts.settler.succeed(item)
     } catch (error) {
       if (this.#tasks.has(task)) await this.#parts.settler.fail(item, error)
@@ -195,15 +195,15 @@ export class HandlerRunner<Item extends Handled> {
   }
 
   /**
-   * Tasks are ordered by start time, so the first one determines the next check. Tasks that start
-   * during the sweep set no timer of their own.
+   * Fails the handlers that have timed out. Tasks are ordered by start time, so the oldest sets the next timer. Tasks
+   * that start meanwhile set no timer.
    */
-  readonly #sweep = (): void => {
+  readonly #failTimedOutTasks = (): void => {
     const nowMs = this.#parts.clock.monoMs()
     for (const task of this.#tasks) {
       const restMs = task.deadlineMs - nowMs
       if (restMs > 0) {
-        this.#timer = this.#parts.clock.after(restMs, this.#sweep)
+        this.#timer = this.#parts.clock.after(restMs, this.#failTimedOutTasks)
         return
       }
       const error = new ClientError('timeout', `not handled within ${this.#settings.handlerTimeoutMs} ms`)

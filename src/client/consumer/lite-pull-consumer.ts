@@ -160,7 +160,7 @@ export class LitePullConsumer {
    */
   async subscribe(topic: string, filter?: Filter, options?: AbortOptions): Promise<void> {
     const signal = signalOf(options)
-    if (this.#subscriptions.size > 0) throw this.#mixed()
+    if (this.#subscriptions.size > 0) throw this.#mixedModeError()
     this.#rebalancer.subscribe(subscriptionTo(topic, filter, this.#instance.host))
     await abortable(
       this.#start().then(() => this.#rebalancer.changed()),
@@ -177,8 +177,8 @@ export class LitePullConsumer {
     check('queues', queues, messageQueues)
     if (filter !== undefined) check('filter', filter, FILTER_RULE)
     const signal = signalOf(options)
-    if (this.#rebalancer.topics.length > 0) throw this.#mixed()
-    // one at a time: two parallel calls would start a queue twice
+    if (this.#rebalancer.topics.length > 0) throw this.#mixedModeError()
+    // Run one assignment at a time, because two parallel calls would start a queue twice.
     const assign = (): Promise<void> => this.#assign(queues, filter)
     this.#assigning = this.#assigning.then(assign, assign)
     await abortable(this.#assigning, signal)
@@ -223,7 +223,7 @@ export class LitePullConsumer {
     check('queue', queue, messageQueue)
     check('to', to, seekRule)
     const signal = signalOf(options)
-    if (!this.#assigned.processQueue(queue)) throw this.#notRead(queue)
+    if (!this.#assigned.processQueue(queue)) throw this.#notAssignedError(queue)
     await abortable(this.#seek(queue, to), signal)
   }
 
@@ -241,7 +241,7 @@ export class LitePullConsumer {
   position(queue: MessageQueue): number {
     check('queue', queue, messageQueue)
     const processQueue = this.#assigned.processQueue(queue)
-    if (!processQueue) throw this.#notRead(queue)
+    if (!processQueue) throw this.#notAssignedError(queue)
     return processQueue.commitOffset
   }
 
@@ -301,7 +301,7 @@ export class LitePullConsumer {
     return this.#started
   }
 
-  /** After a failure it can be called again. */
+  /** Joins the group. After a failure, it can be called again. */
   async #join(): Promise<void> {
     try {
       await this.#rebalancer.join()
@@ -325,14 +325,14 @@ export class LitePullConsumer {
     this.#onClosed()
   }
 
-  #mixed(): ClientError {
+  #mixedModeError(): ClientError {
     return new ClientError(
       'invalidParameter',
       `group ${this.group}: use either assign or subscribe, not both`,
     )
   }
 
-  #notRead({ topic, brokerName, queueId }: MessageQueue): ClientError {
+  #notAssignedError({ topic, brokerName, queueId }: MessageQueue): ClientError {
     return new ClientError(
       'invalidParameter',
       `queue ${queueId} of ${topic} at ${brokerName} is not assigned to this consumer`,

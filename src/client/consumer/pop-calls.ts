@@ -20,14 +20,14 @@ import type { Subscription } from '../pull/subscription.ts'
 const RESPONSE_MS_MAX = 10_000
 
 /** Response codes that mean "no messages" and are no errors. */
-const nothing: ReadonlySet<number> = new Set([
+const NO_MESSAGE_CODES: ReadonlySet<number> = new Set([
   ResponseCode.POLLING_TIMEOUT,
   ResponseCode.POLLING_FULL,
   ResponseCode.PULL_NOT_FOUND,
 ])
 
 /** A fetched message with the handle to settle it. */
-export interface Popped {
+export interface PoppedMessage {
   readonly message: ReceivedMessage
   readonly handle: PopHandle
   /** Whether the group allows no further retry. Only TernMQ's brokers report that. */
@@ -53,14 +53,14 @@ export class PopCalls {
   }
 
   /** Fetches messages from all queues of a broker. */
-  async pop(brokerName: string, address: string, call: PopCall): Promise<Popped[]> {
+  async pop(brokerName: string, address: string, call: PopCall): Promise<PoppedMessage[]> {
     const { heartbeats, host } = this.#instance
     const { group, subscription, max, invisibleMs, pollMs, isFromEnd } = call
     const { topic, data } = subscription
     const connection = await heartbeats.connection(address).catch((error: unknown) => {
       throw clientErrorOf(error)
     })
-    const onDamaged = (error: MqError): void => this.#damaged(error, { group, topic, brokerName })
+    const onDamaged = (error: MqError): void => this.#reportDamage(error, { group, topic, brokerName })
     const extFields = {
       consumerGroup: group,
       topic,
@@ -70,8 +70,8 @@ export class PopCalls {
       pollTime: String(pollMs),
       bornTime: String(host.clock.nowMs()),
       initMode: isFromEnd ? '1' : '0',
-      // only TernMQ's brokers use this: RocketMQ's also return the newest message, or all messages
-      // of a young queue
+      // Only TernMQ brokers use this field. RocketMQ's also return the newest message, or all messages of a young
+      // queue.
       setZeroIfNotFound: 'false',
       expType: data.expressionType,
       exp: data.subString,
@@ -92,7 +92,7 @@ export class PopCalls {
     })
   }
 
-  #damaged(
+  #reportDamage(
     error: MqError,
     { group, topic, brokerName }: Record<'group' | 'topic' | 'brokerName', string>,
   ): void {
@@ -104,8 +104,8 @@ export class PopCalls {
   }
 
   /** Acknowledges a message. */
-  async acknowledge(group: string, popped: Popped): Promise<void> {
-    const { address, extFields } = this.#placeOf(group, popped)
+  async acknowledge(group: string, popped: PoppedMessage): Promise<void> {
+    const { address, extFields } = this.#requestTargetOf(group, popped)
     await this.#instance.brokers.call(address, { code: RequestCode.ACK_MESSAGE, extFields })
   }
 
@@ -113,8 +113,8 @@ export class PopCalls {
    * Hides a message for this long from now on.
    * @returns its new handle
    */
-  async changeInvisible(group: string, popped: Popped, invisibleMs: number): Promise<PopHandle> {
-    const { address, extFields } = this.#placeOf(group, popped)
+  async changeInvisible(group: string, popped: PoppedMessage, invisibleMs: number): Promise<PopHandle> {
+    const { address, extFields } = this.#requestTargetOf(group, popped)
     const fields = { ...extFields, invisibleTime: String(invisibleMs) }
     const code = RequestCode.CHANGE_MESSAGE_INVISIBLETIME
     const response = await this.#instance.brokers.call(address, { code, extFields: fields })
@@ -127,9 +127,9 @@ export class PopCalls {
     }
   }
 
-  #placeOf(
+  #requestTargetOf(
     group: string,
-    { message, handle }: Popped,
+    { message, handle }: PoppedMessage,
   ): { address: string; extFields: Record<string, string> } {
     const { brokerName, queueId, queueOffset, origin } = handle
     const address = this.#instance.routes.addressOf(brokerName, 0)
@@ -154,9 +154,9 @@ function readPopped(
     subscription,
     onDamaged,
   }: { brokerName: string; subscription: Subscription; onDamaged: DamageListener },
-): Popped[] {
+): PoppedMessage[] {
   const { filter, topic } = subscription
-  if (nothing.has(header.code)) return []
+  if (NO_MESSAGE_CODES.has(header.code)) return []
   if (header.code !== ResponseCode.SUCCESS)
     throw refusalOf(header, `pop from ${topic} at broker ${brokerName}`)
   const starts = parseStartOffsets(header.optionalText('startOffsetInfo') ?? '')
@@ -166,7 +166,7 @@ function readPopped(
   const retryLimit = header.optionalInteger('retryLimit', Number.MAX_SAFE_INTEGER)
   return readQueues(header.buffer, range, brokerName, filter, onDamaged).map((message) => {
     const isLastAttempt = message.reconsumeTimes >= retryLimit
-    // a message that is delivered again carries its own handle
+    // A redelivered message carries its own pop handle in a property.
     const own = message.properties.get(PropertyName.POP_CK)
     if (own !== undefined) return { message, isLastAttempt, handle: parseWholePopHandle(own) }
     const { queue, queueOffset } = message

@@ -31,8 +31,8 @@ import { runningProperties } from '../pull/running-info.ts'
 import { FILTER_RULE, type Filter, type Subscription, subscriptionTo } from '../pull/subscription.ts'
 import { CONSUMER_DEFAULTS } from './consumer-options.ts'
 import type { Handler } from './handler-runner.ts'
-import { PopCalls, type Popped } from './pop-calls.ts'
-import { PopWork } from './pop-work.ts'
+import { PopCalls, type PoppedMessage } from './pop-calls.ts'
+import { PopRunner } from './pop-work.ts'
 import { PULL_RULES, type PullOptions } from './pull-session.ts'
 
 /** Options of a pop consumer. */
@@ -74,7 +74,7 @@ const rules: RulesOf<PopOptions> = {
   drainMs: milliseconds,
 }
 
-/** Longest long poll at one broker, in case the topic comes to other brokers. */
+/** Longest long poll at one broker. It is limited because the topic may be added to other brokers. */
 const POLL_MS_MAX = 15_000
 
 /** Longest long poll for a topic on several brokers. Messages at the other brokers wait that long. */
@@ -96,17 +96,17 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
   readonly #options: PopOptions
   readonly #invisibleMs: number
   #isFromEnd: boolean
-  /** Fetched messages, with the time when each one is forgotten. */
-  readonly #held = new Map<ReceivedMessage, { readonly popped: Popped; readonly untilMs: number }>()
+  /** Fetched, unsettled messages, each with the time at which the client stops tracking it. */
+  readonly #held = new Map<ReceivedMessage, { readonly popped: PoppedMessage; readonly untilMs: number }>()
   #nextSweepMs = 0
   readonly #onClosed: () => void
   readonly #closed = new AbortController()
-  /** Waits between checks whether the topic of `run` exists. */
+  /** Sleeps between the checks of `run` for whether the topic exists. */
   readonly #topicWait: Wakeup
-  #work: PopWork | undefined
+  #work: PopRunner | undefined
   #closing: Promise<void> | undefined
-  /** Counter that selects the first broker of a fetch. */
-  #turn: number
+  /** Round-robin counter that selects the first broker of a fetch. */
+  #brokerRotation: number
   #isKnown = false
   readonly #startMs: number
   #lastPopMs = 0
@@ -128,7 +128,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     this.#isFromEnd = from === 'latest'
     this.#onClosed = onClosed
     this.#topicWait = new Wakeup(instance.host.clock)
-    this.#turn = instance.host.random.u32() % 1000
+    this.#brokerRotation = instance.host.random.u32() % 1000
     this.#startMs = instance.host.clock.nowMs()
   }
 
@@ -155,7 +155,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
       ...definedOptions(this.#options),
     }
     const settings = { concurrency, retriesMax, invisibleMs: this.#invisibleMs }
-    const work = new PopWork(this.#instance, this, handler, settings)
+    const work = new PopRunner(this.#instance, this, handler, settings)
     this.#work = work
     let exists: boolean
     try {
@@ -185,7 +185,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
 
   /** Waits until the topic exists or the consumer is closed. */
   async #waitForTopic(): Promise<void> {
-    // all messages of the topic are newer than this consumer
+    // Start from the beginning: the topic is new, so all its messages are newer than this consumer.
     this.#isFromEnd = false
     do await this.#topicWait.sleep(ABSENT_DELAY_MS)
     while (!this.#closed.signal.aborted && !(await this.#hasTopic().catch(() => false)))
@@ -211,7 +211,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     for (let round = 0; ; round++) {
       if (this.#closed.signal.aborted) return []
       const restMs = Math.max(0, Math.floor(deadlineMs - clock.monoMs()))
-      const taking = this.#take(Math.min(max, COUNT_MAX), restMs, round)
+      const taking = this.#popFromBrokers(Math.min(max, COUNT_MAX), restMs, round)
       const taken = await this.#unlessClosed(abortable(taking, signal), taking)
       this.#forgetExpired()
       for (const popped of taken) this.#hold(popped, this.#invisibleMs)
@@ -225,7 +225,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
    */
   async ack(message: ReceivedMessage, options?: AbortOptions): Promise<void> {
     const signal = signalOf(options)
-    const popped = this.#popped(message)
+    const popped = this.#poppedMessageOf(message)
     await abortable(this.#requests.acknowledge(this.group, popped), signal)
     this.forget(message)
   }
@@ -242,7 +242,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
   }
 
   /**
-   * Removes a message from the open ones without a request to the broker.
+   * Stops tracking an unsettled message, without a request to the broker.
    * @internal
    */
   forget(message: ReceivedMessage): void {
@@ -257,7 +257,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
   async postpone(message: ReceivedMessage, delayMs: number, options?: AbortOptions): Promise<void> {
     check('delayMs', delayMs, finiteCount(0))
     const signal = signalOf(options)
-    const popped = this.#popped(message)
+    const popped = this.#poppedMessageOf(message)
     const handle = await abortable(this.#requests.changeInvisible(this.group, popped, delayMs), signal)
     this.#hold({ ...popped, handle }, delayMs)
   }
@@ -278,7 +278,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     this.#topicWait.wake()
     await this.#work?.stop(drainMs)
     const isLast = this.#instance.heartbeats.removeMember(this)
-    this.#instance.removePopper(this.group, this)
+    this.#instance.removePopConsumer(this.group, this)
     this.#held.clear()
     if (isLast) await this.#instance.unregister({ consumerGroup: this.group })
     this.#onClosed()
@@ -325,7 +325,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     return this.#work?.consumeDirectly(message)
   }
 
-  /** A pop consumer has no offsets. */
+  /** Returns no offsets, because a pop consumer has none. */
   commitOffsets(): ReadonlyMap<MessageQueue, number> {
     return new Map()
   }
@@ -352,15 +352,15 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
   }
 
   /** Asks the brokers in turn for available messages. If there are none, waits at one of them. */
-  async #take(max: number, restMs: number, round: number): Promise<Popped[]> {
+  async #popFromBrokers(max: number, restMs: number, round: number): Promise<PoppedMessage[]> {
     const { routes, heartbeats } = this.#instance
     const { data } = await routes.load(this.#subscription.topic)
-    // a closed consumer must not join its group again
+    // Stop here, because a closed consumer must not join its group again.
     if (this.#closed.signal.aborted) return []
     if (!this.#isKnown) {
       this.#isKnown = true
       heartbeats.addMember(this)
-      this.#instance.addPopper(this.group, this)
+      this.#instance.addPopConsumer(this.group, this)
     }
     this.#lastPopMs = this.#instance.host.clock.nowMs()
     const { brokerDatas } = data
@@ -368,7 +368,11 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     let failure: unknown
     for (let left = brokerDatas.length; left > 0 && !(isAlone && restMs > 0); left--) {
       try {
-        const taken = await this.#pop(brokerDatas[this.#turn++ % brokerDatas.length]?.brokerName, max, 0)
+        const taken = await this.#pop(
+          brokerDatas[this.#brokerRotation++ % brokerDatas.length]?.brokerName,
+          max,
+          0,
+        )
         if (taken.length > 0) return taken
       } catch (error) {
         failure = error
@@ -383,7 +387,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     return this.#pop(brokerDatas[round % brokerDatas.length]?.brokerName, max, pollMs)
   }
 
-  async #pop(brokerName: string | undefined, max: number, pollMs: number): Promise<Popped[]> {
+  async #pop(brokerName: string | undefined, max: number, pollMs: number): Promise<PoppedMessage[]> {
     if (this.#closed.signal.aborted) return []
     const address = brokerName === undefined ? undefined : this.#instance.routes.addressOf(brokerName, 0)
     if (brokerName === undefined || address === undefined) {
@@ -399,8 +403,11 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     })
   }
 
-  /** Messages that arrive after the end or after the abort are released at once. */
-  async #unlessClosed(wanted: Promise<Popped[]>, taking: Promise<Popped[]>): Promise<Popped[]> {
+  /** Waits for a pop until the consumer closes or the call aborts. Messages that arrive later are released at once. */
+  async #unlessClosed(
+    wanted: Promise<PoppedMessage[]>,
+    taking: Promise<PoppedMessage[]>,
+  ): Promise<PoppedMessage[]> {
     try {
       return await abortable(wanted, this.#closed.signal)
     } catch (error) {
@@ -410,14 +417,12 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     }
   }
 
-  async #release(popped: readonly Popped[]): Promise<void> {
+  async #release(popped: readonly PoppedMessage[]): Promise<void> {
     await Promise.all(popped.map((one) => this.#requests.changeInvisible(this.group, one, 0)))
   }
 
-  /**
-   * The broker accepts an acknowledgement for some time after the message has become visible again.
-   */
-  #hold(popped: Popped, forMs: number): void {
+  /** Tracks a fetched message. The broker still accepts its ack for a while after it has become visible again. */
+  #hold(popped: PoppedMessage, forMs: number): void {
     const untilMs = this.#instance.host.clock.monoMs() + forMs + this.#invisibleMs
     this.#held.set(popped.message, { popped, untilMs })
   }
@@ -430,7 +435,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     for (const [message, { untilMs }] of this.#held) if (untilMs < nowMs) this.forget(message)
   }
 
-  #popped(message: ReceivedMessage): Popped {
+  #poppedMessageOf(message: ReceivedMessage): PoppedMessage {
     const held = this.#held.get(message)
     if (held) return held.popped
     check('message', message, receivedMessage)

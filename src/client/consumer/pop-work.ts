@@ -4,7 +4,7 @@ import type { AbortOptions } from '../async/abortable.ts'
 import { Wakeup } from '../async/wakeup.ts'
 import { type ClientError, clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
-import type { Handled } from '../message/handler-context.ts'
+import type { HandledMessage } from '../message/handler-context.ts'
 import { delayMsOfLevel, Reject, Retry } from '../message/outcomes.ts'
 import { isUnreadable, type ReceivedMessage } from '../message/received-message.ts'
 import { type Handler, HandlerRunner } from './handler-runner.ts'
@@ -20,8 +20,8 @@ const retryDelaysMs = [10, 30, 60, 120, 180, 240, 300, 360, 420, 480, 540, 600, 
   (seconds) => seconds * 1000,
 )
 
-/** The consumer, as far as it is used here. */
-export interface PopPort {
+/** The part of `PopConsumer` that `PopRunner` uses. */
+export interface PopSource {
   readonly group: string
   readonly topic: string
   pull(options: PullOptions): Promise<ReceivedMessage[]>
@@ -31,7 +31,7 @@ export interface PopPort {
   forget(message: ReceivedMessage): void
 }
 
-export interface PopWorkSettings {
+export interface PopRunnerSettings {
   /** Maximum number of handlers that run at the same time. */
   readonly concurrency: number
   /**
@@ -43,19 +43,19 @@ export interface PopWorkSettings {
 }
 
 /** Fetches messages by pop when handlers are free, and settles them by the results. */
-export class PopWork {
+export class PopRunner {
   readonly #instance: ClientInstance
-  readonly #consumer: PopPort
-  readonly #settings: PopWorkSettings
+  readonly #consumer: PopSource
+  readonly #settings: PopRunnerSettings
   readonly #retrySender: RetrySender
   readonly #replier: Replier
-  readonly #runner: HandlerRunner<Handled>
+  readonly #runner: HandlerRunner<HandledMessage>
   readonly #free: Wakeup
   readonly #settling = new Set<Promise<void>>()
   #waiting: ReceivedMessage[] = []
   #isStopped = false
 
-  constructor(instance: ClientInstance, consumer: PopPort, handler: Handler, settings: PopWorkSettings) {
+  constructor(instance: ClientInstance, consumer: PopSource, handler: Handler, settings: PopRunnerSettings) {
     const { clock } = instance.host
     const { group } = consumer
     const { concurrency, invisibleMs, retriesMax } = settings
@@ -120,12 +120,12 @@ export class PopWork {
     return this.#runner.consumeDirectly(message, false)
   }
 
-  #take(): Handled | undefined {
+  #take(): HandledMessage | undefined {
     const message = this.#waiting.shift()
     return message && { message, failures: 0 }
   }
 
-  /** If the broker does not receive this, it delivers the message again. */
+  /** Tracks a request that settles a message. If the request is lost, the broker delivers the message again. */
   #settle(message: ReceivedMessage, result: Promise<void>): void {
     const settling = result
       .catch((error: unknown) => this.#emitStalled(clientErrorOf(error)))

@@ -1,6 +1,14 @@
 import type { Clock } from '../../base/host.ts'
 import type { AbortOptions } from '../async/abortable.ts'
-import { abortSignal, check, count, invalid, milliseconds, type RulesOf, receivedMessage } from '../checks.ts'
+import {
+  abortSignal,
+  check,
+  count,
+  invalidValueError,
+  milliseconds,
+  type RulesOf,
+  receivedMessage,
+} from '../checks.ts'
 import { ClientError } from '../client-error.ts'
 import { Reject, Retry } from '../message/outcomes.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
@@ -89,7 +97,7 @@ export class PullSession {
    * @throws ClientError invalidParameter as `ack`
    */
   async retry(message: ReceivedMessage, error: Retry = new Retry()): Promise<void> {
-    if (!(error instanceof Retry)) throw invalid('delay', { expected: 'new Retry(...)' }, error)
+    if (!(error instanceof Retry)) throw invalidValueError('delay', { expected: 'new Retry(...)' }, error)
     await this.#settler.fail(this.#release(message), error)
   }
 
@@ -98,7 +106,7 @@ export class PullSession {
    * @throws ClientError invalidParameter as `ack`
    */
   async reject(message: ReceivedMessage, error: Reject = new Reject()): Promise<void> {
-    if (!(error instanceof Reject)) throw invalid('reason', { expected: 'new Reject(...)' }, error)
+    if (!(error instanceof Reject)) throw invalidValueError('reason', { expected: 'new Reject(...)' }, error)
     await this.#settler.fail(this.#release(message), error)
   }
 

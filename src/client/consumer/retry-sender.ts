@@ -12,7 +12,7 @@ import { dlqTopicOf, retryTopicOf, SystemGroup } from '../../protocol/model/name
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
-import { type PreparedMessage, pair } from '../message/prepared-message.ts'
+import { encodeProperty, type PreparedMessage } from '../message/prepared-message.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
 import { Sender } from '../producer/sender.ts'
 
@@ -21,8 +21,8 @@ const TIMEOUT_MS = 3000
 /** Delay level of the first retry, if the client has to set it. */
 const FIRST_LEVEL = 3
 
-/** Properties of a delivery. They are not copied to the next one. */
-const passingProperties: ReadonlySet<string> = new Set([
+/** Properties that belong to one delivery. They are not copied to the retry. */
+const perDeliveryProperties: ReadonlySet<string> = new Set([
   PropertyName.TRAN_MSG,
   PropertyName.RECONSUME_TIME,
   PropertyName.MAX_RECONSUME_TIMES,
@@ -32,12 +32,12 @@ const passingProperties: ReadonlySet<string> = new Set([
   PropertyName.MSG_REGION,
   PropertyName.TRACE_ON,
   PropertyName.CLUSTER,
-  // set by brokers for their own copies: with it, this one would be confirmed before a slave has it
+  // Brokers set WAIT on their own copies. If it were kept, this copy would be confirmed before a slave has it.
   PropertyName.WAIT,
   ...[PropertyName.TERN_RETRY_GROUP, DLQ_CAUSE, DLQ_REASON, GIVEN_CAUSE],
 ])
 
-/** A copy with more bytes of properties gets no reason: RocketMQ and older releases could refuse it. */
+/** If a retry copy has more property bytes, no failure reason is added: RocketMQ and older releases could refuse it. */
 const EXPLAINED_BYTES_MAX = 30_000
 
 /** Why a message has failed. It is stored if the message becomes a dead letter. */
@@ -85,7 +85,7 @@ export class RetrySender {
   ): Promise<void> {
     const failure = { cause: failed.cause, reason: reasonOfError(failed.error) }
     const { brokers, host } = this.#instance
-    // the message may be in the log of a broker that had the queue before
+    // For a static topic, send a copy: the message may be in the log of a broker that had the queue before.
     if (isLogicalQueue(message.queue))
       return this.#sendAgain(message, delayLevel, retryTopicOf(this.#group), failure)
     try {
@@ -101,7 +101,7 @@ export class RetrySender {
       })
     } catch (error) {
       const isUnknown = clientErrorOf(error).code === 'notSupported'
-      // without a delay, the copy would be delivered again at once, in an endless loop
+      // Without delay support, the copy would be redelivered at once, in an endless loop.
       if (isUnknown && delayLevel >= 0) throw error
       const fields = { group: this.#group, messageId: message.messageId, error: messageOf(error) }
       host.log.warn(fields, 'the broker did not accept a message for retry; sending a copy instead')
@@ -140,7 +140,7 @@ export class RetrySender {
   }
 }
 
-/** A handler can throw anything, also values that cannot be converted to text. */
+/** Returns an error's text. A handler can throw anything, including values that cannot be converted to text. */
 function reasonOfError(error: unknown): string | undefined {
   const text = typeof error === 'object' && error !== null && 'message' in error ? error.message : error
   return typeof text === 'string' ? cleanReason(text) : undefined
@@ -157,18 +157,21 @@ function retryCopyOf(
 ): PreparedMessage {
   const { properties, reconsumeTimes } = message
   let text = ''
-  for (const [name, value] of properties) if (!passingProperties.has(name)) text += pair(name, value)
-  if (!properties.has(PropertyName.RETRY_TOPIC)) text += pair(PropertyName.RETRY_TOPIC, message.topic)
+  for (const [name, value] of properties)
+    if (!perDeliveryProperties.has(name)) text += encodeProperty(name, value)
+  if (!properties.has(PropertyName.RETRY_TOPIC))
+    text += encodeProperty(PropertyName.RETRY_TOPIC, message.topic)
   if (!properties.has(PropertyName.ORIGIN_MESSAGE_ID)) {
-    text += pair(PropertyName.ORIGIN_MESSAGE_ID, message.offsetMessageId)
+    text += encodeProperty(PropertyName.ORIGIN_MESSAGE_ID, message.offsetMessageId)
   }
-  if (!properties.has(PropertyName.UNIQ_KEY)) text += pair(PropertyName.UNIQ_KEY, message.messageId)
+  if (!properties.has(PropertyName.UNIQ_KEY)) text += encodeProperty(PropertyName.UNIQ_KEY, message.messageId)
   const level = delayLevel > 0 ? delayLevel : FIRST_LEVEL + reconsumeTimes
-  if (delayLevel >= 0) text += pair(PropertyName.DELAY, String(level))
+  if (delayLevel >= 0) text += encodeProperty(PropertyName.DELAY, String(level))
   const isDead = delayLevel < 0 || reconsumeTimes >= reconsumeTimesMax
   if (isDead && Buffer.byteLength(text) <= EXPLAINED_BYTES_MAX)
-    text += pair(GIVEN_CAUSE, cause) + (reason === undefined ? '' : pair(DLQ_REASON, reason))
-  // the size is not checked here: the broker makes room for a message that it has accepted before
+    text +=
+      encodeProperty(GIVEN_CAUSE, cause) + (reason === undefined ? '' : encodeProperty(DLQ_REASON, reason))
+  // The size is not checked here: the broker makes room for a message that it has accepted before.
   return {
     topic,
     body: message.storedBody,
@@ -178,7 +181,7 @@ function retryCopyOf(
     ids: [message.messageId],
     kind: 'message',
     isTimed: false,
-    // the broker moves messages beyond the maximum to the dead-letter queue
+    // The broker moves a message to the dead-letter queue if its count exceeds the maximum.
     reconsumeTimes: delayLevel < 0 ? reconsumeTimesMax + 1 : reconsumeTimes + 1,
     reconsumeTimesMax,
   }

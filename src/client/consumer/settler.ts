@@ -15,9 +15,7 @@ const SEND_BACK_DELAY_MS = 5000
 export interface SettlerSettings {
   readonly group: string
   readonly isOrdered: boolean
-  /**
-   * Every client has its own copy of the messages, so failed ones are not returned to the broker.
-   */
+  /** In broadcast mode, every client has its own copy of a message, so failed ones are not sent back. */
   readonly isBroadcast: boolean
   /** Maximum number of retries before a message goes to the dead-letter queue. */
   readonly retriesMax: number
@@ -54,7 +52,7 @@ export class Settler {
    */
   async fail(cached: CachedMessage, error: unknown): Promise<void> {
     const { isOrdered, isBroadcast } = this.#settings
-    if (isHopeless(cached, error)) await this.#deadLetter(cached, error)
+    if (isPermanentFailure(cached, error)) await this.#deadLetter(cached, error)
     else if (isOrdered) await this.#suspend(cached, error)
     else if (isBroadcast) {
       this.#emitFailed(cached, error, 'dropped')
@@ -71,7 +69,7 @@ export class Settler {
     this.#assigned.settle(cached)
   }
 
-  /** An ordered queue waits for its failed message until the retries are used up. */
+  /** Pauses an ordered queue and retries its failed message, until the retries are used up. */
   async #suspend(cached: CachedMessage, error: unknown): Promise<void> {
     cached.failures++
     if (cached.message.reconsumeTimes + cached.failures > this.#settings.retriesMax) {
@@ -85,12 +83,12 @@ export class Settler {
 
   async #sendBack(cached: CachedMessage, error: unknown, delayLevel: number): Promise<void> {
     if (cached.queue.isDropped) {
-      // the message is delivered again anyway, to the consumer that has the queue now
+      // The queue was reassigned, so its new consumer gets the message again anyway.
       this.#assigned.settle(cached)
       return
     }
     const afterRetries = this.#settings.isOrdered ? 'ordered' : 'exhausted'
-    const cause = isHopeless(cached, error) ? 'rejected' : afterRetries
+    const cause = isPermanentFailure(cached, error) ? 'rejected' : afterRetries
     try {
       await this.#retrySender.sendBack(cached.message, delayLevel, { cause, error })
     } catch (thrown) {
@@ -107,7 +105,7 @@ export class Settler {
     this.#assigned.settle(cached)
   }
 
-  /** The broker supports no delays, so the message waits here for the same time. */
+  /** Retries a message in the client after the usual delay, because the broker does not support delays. */
   async #retryLocally(cached: CachedMessage, error: unknown): Promise<void> {
     cached.failures++
     const failures = cached.message.reconsumeTimes + cached.failures
@@ -132,6 +130,6 @@ export class Settler {
   }
 }
 
-function isHopeless({ message }: CachedMessage, error: unknown): boolean {
+function isPermanentFailure({ message }: CachedMessage, error: unknown): boolean {
   return error instanceof Reject || isUnreadable(message, error)
 }

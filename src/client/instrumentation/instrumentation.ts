@@ -24,7 +24,7 @@ export interface SendOutcome {
   readonly error?: unknown
 }
 
-/** Called when a send ends. */
+/** Observes the end of one send. */
 export interface SendObserver {
   /** Properties to add to the messages. */
   readonly properties?: Readonly<Record<string, string>>

@@ -2,7 +2,7 @@ import { isThenable } from '../async/thenable.ts'
 import { check, isRecord, objectWith, type Rule } from '../checks.ts'
 import type { HandleInfo, Instrumentation, SendInfo, SendObserver } from './instrumentation.ts'
 
-/** The part of a span that is used. */
+/** The part of an OpenTelemetry span that the client uses. */
 interface Span {
   setAttribute(name: string, value: string | number): unknown
   recordException(error: Error): void
@@ -22,7 +22,7 @@ interface SpanOptions {
 export interface OpenTelemetryApi<Context> {
   readonly trace: {
     getTracer(name: string): { startSpan(name: string, options: SpanOptions, context?: Context): Span }
-    // the span of the API has methods that are not used here
+    // `never` accepts the API's span type, which has more methods than `Span` here.
     setSpan(context: Context, span: never): Context
   }
   readonly context: {
@@ -40,7 +40,7 @@ const apiRule: Rule = {
   accepts: (value) => isRecord(value) && 'trace' in value && objectWith('', 'getTracer').accepts(value.trace),
 }
 
-/** SpanKind and SpanStatusCode of the API are numbers. */
+/** The numeric values of OpenTelemetry's SpanKind and SpanStatusCode. */
 const SpanKind = { PRODUCER: 3, CONSUMER: 4 } as const
 const STATUS_ERROR = 2
 
@@ -100,7 +100,7 @@ function handling<Context>(
     'messaging.message.id': messageId,
     'messaging.rocketmq.message.delivery_count': context.deliveryCount,
   }
-  // a tracer of the API accepts only its own context type
+  // The cast is needed because the API's tracer accepts only its own context type.
   const start = tracer.startSpan as (name: string, options: SpanOptions, context: Context) => Span
   const span = start.call(tracer, `process ${topic}`, { kind: SpanKind.CONSUMER, attributes }, parent)
   return api.context.with(api.trace.setSpan(parent, span as never), () => watched(span, run))

@@ -5,7 +5,7 @@ import type { ReplyMessage } from './reply.ts'
 import type { SendResult } from './send-result.ts'
 
 /** A message in a handler, and how often it failed. */
-export interface Handled {
+export interface HandledMessage {
   readonly message: ReceivedMessage
   /** Failures of the handler in this process, for messages that are retried without the broker. */
   readonly failures: number
@@ -18,12 +18,12 @@ export interface ReplyPort {
 
 /** What a handler can use besides its message. */
 export class HandlerContext {
-  readonly #handled: Handled
+  readonly #handled: HandledMessage
   readonly #replies: ReplyPort
   #controller: AbortController | undefined
   #reason: Error | undefined
 
-  constructor(handled: Handled, replies: ReplyPort) {
+  constructor(handled: HandledMessage, replies: ReplyPort) {
     this.#handled = handled
     this.#replies = replies
   }
@@ -61,7 +61,7 @@ export class HandlerContext {
     return this.#replies.reply(this.#handled.message, reply, options)
   }
 
-  /** Called by the consumer. */
+  /** Aborts the handler's signal. Called by the consumer. */
   abort(reason: Error): void {
     this.#reason ??= reason
     this.#controller?.abort(reason)

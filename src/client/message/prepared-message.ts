@@ -18,7 +18,7 @@ import { isRetryTopic } from '../../protocol/model/names.ts'
 import {
   checkTopicName,
   finiteCount,
-  invalid,
+  invalidValueError,
   isRecord,
   textOrTexts,
   text as textRule,
@@ -70,7 +70,7 @@ const CHECKED_TOPICS_MAX = 1000
 
 const delayRule = finiteCount(0)
 
-/** Parts of a send that do not come from the program. */
+/** Properties and flags that the client adds to the application's message. */
 export interface MessageExtra {
   readonly kind?: MessageKind
   /** Further properties in wire format. */
@@ -177,9 +177,9 @@ export class MessagePreparer {
         `the batch has ${body.length} bytes; the maximum is ${bodyBytesMax} (bodyBytesMax)`,
       )
     }
-    // brokers append the properties of the request to those of each message, so an id here would
-    // hide the ids of the messages
-    const properties = waitStored ? '' : pair(PropertyName.WAIT, 'false')
+    // Set no id here: brokers append the request's properties to each message's, so it would hide the messages' own
+    // ids.
+    const properties = waitStored ? '' : encodeProperty(PropertyName.WAIT, 'false')
     const ids = entries.map(({ id }) => id)
     return {
       topic,
@@ -218,7 +218,7 @@ export class MessagePreparer {
 }
 
 /** Returns a property in wire format. */
-export function pair(name: string, value: string): string {
+export function encodeProperty(name: string, value: string): string {
   return name + NAME_VALUE_SEPARATOR + value + PROPERTY_SEPARATOR
 }
 
@@ -238,17 +238,18 @@ function checkPropertiesLength(properties: string): void {
  * @throws ClientError invalidParameter
  */
 export function checkMessage(message: Message): void {
-  if (!isRecord(message)) throw invalid('message', { expected: 'an object with topic and body' }, message)
+  if (!isRecord(message))
+    throw invalidValueError('message', { expected: 'an object with topic and body' }, message)
   const { topic, body } = message
-  if (typeof topic !== 'string') throw invalid('topic', textRule, topic)
+  if (typeof topic !== 'string') throw invalidValueError('topic', textRule, topic)
   if (typeof body === 'string' || body instanceof Uint8Array) return
-  const { message: wrong } = invalid('body', { expected: 'a string or Buffer' }, body)
+  const { message: wrong } = invalidValueError('body', { expected: 'a string or Buffer' }, body)
   throw new ClientError('invalidParameter', `${wrong}. For an object use JSON.stringify(...).`)
 }
 
 function flagOf({ flag = 0 }: Message): number {
   if ((flag | 0) === flag) return flag
-  throw invalid('flag', { expected: 'a whole number of 32 bits' }, flag)
+  throw invalidValueError('flag', { expected: 'a whole number of 32 bits' }, flag)
 }
 
 function checkBatchable(message: Message, first: { topic: string; waitStored: boolean }): void {
@@ -279,9 +280,9 @@ function bytesOf(body: string | Uint8Array): Buffer {
 
 function propertiesOf(message: Message, id: string): string {
   const { tag, keys, messageGroup, properties, waitStored } = message
-  let text = pair(PropertyName.UNIQ_KEY, id)
+  let text = encodeProperty(PropertyName.UNIQ_KEY, id)
   if (tag !== undefined && tag !== '') {
-    if (typeof tag !== 'string') throw invalid('tag', textRule, tag)
+    if (typeof tag !== 'string') throw invalidValueError('tag', textRule, tag)
     text += checkedPair(PropertyName.TAGS, tag)
   }
   if (keys !== undefined) text += keysText(keys)
@@ -293,18 +294,18 @@ function propertiesOf(message: Message, id: string): string {
 
 function groupText(messageGroup: string): string {
   if (typeof messageGroup !== 'string' || messageGroup === '')
-    throw invalid('messageGroup', { expected: 'a string that is not empty' }, messageGroup)
+    throw invalidValueError('messageGroup', { expected: 'a string that is not empty' }, messageGroup)
   return checkedPair(PropertyName.SHARDING_KEY, messageGroup)
 }
 
 function waitText(waitStored: boolean): string {
-  if (typeof waitStored !== 'boolean') throw invalid('waitStored', yesOrNo, waitStored)
-  return waitStored ? '' : pair(PropertyName.WAIT, 'false')
+  if (typeof waitStored !== 'boolean') throw invalidValueError('waitStored', yesOrNo, waitStored)
+  return waitStored ? '' : encodeProperty(PropertyName.WAIT, 'false')
 }
 
 function customText(properties: Readonly<Record<string, string>>): string {
   if (!isRecord(properties) || properties instanceof Map)
-    throw invalid('properties', { expected: 'an object with strings' }, properties)
+    throw invalidValueError('properties', { expected: 'an object with strings' }, properties)
   let text = ''
   for (const name of Object.keys(properties)) {
     if (reservedNames.has(name)) {
@@ -316,7 +317,7 @@ function customText(properties: Readonly<Record<string, string>>): string {
     if (name === '') throw new ClientError('invalidParameter', 'properties has an empty name')
     const value = properties[name]
     if (typeof value !== 'string' || value === '')
-      throw invalid(`properties.${name}`, { expected: 'a string that is not empty' }, value)
+      throw invalidValueError(`properties.${name}`, { expected: 'a string that is not empty' }, value)
     text += checkedPair(name, value)
   }
   return text
@@ -330,15 +331,15 @@ function delayText({ delayLevel, delayMs, deliverAtMs }: Message): string {
   const [value] = given
   if (!delayRule.accepts(value)) {
     const name = delayLevel !== undefined ? 'delayLevel' : delayMs !== undefined ? 'delayMs' : 'deliverAtMs'
-    throw invalid(name, delayRule, value)
+    throw invalidValueError(name, delayRule, value)
   }
-  if (delayLevel !== undefined) return pair(PropertyName.DELAY, String(delayLevel))
-  if (delayMs !== undefined) return pair(PropertyName.TIMER_DELAY_MS, String(delayMs))
-  return pair(PropertyName.TIMER_DELIVER_MS, String(deliverAtMs))
+  if (delayLevel !== undefined) return encodeProperty(PropertyName.DELAY, String(delayLevel))
+  if (delayMs !== undefined) return encodeProperty(PropertyName.TIMER_DELAY_MS, String(delayMs))
+  return encodeProperty(PropertyName.TIMER_DELIVER_MS, String(deliverAtMs))
 }
 
 function keysText(keys: string | readonly string[]): string {
-  if (!textOrTexts.accepts(keys)) throw invalid('keys', textOrTexts, keys)
+  if (!textOrTexts.accepts(keys)) throw invalidValueError('keys', textOrTexts, keys)
   if (keys.length === 0) return ''
   if (typeof keys === 'string') return checkedPair(PropertyName.KEYS, keys)
   const spaced = keys.find((key) => key.includes(' '))
@@ -357,7 +358,7 @@ function checkedPair(name: string, value: string): string {
       `property ${JSON.stringify(name)} contains a RocketMQ separator (character 1 or 2)`,
     )
   }
-  return pair(name, value)
+  return encodeProperty(name, value)
 }
 
 function hasSeparator(text: string): boolean {

@@ -5,7 +5,7 @@ import { decompressBody } from '../../protocol/message/message-body.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName, parseProperties } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { RecordRun } from '../../protocol/message/record-run.ts'
+import { ResponseRecordCursor } from '../../protocol/message/record-run.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
@@ -18,8 +18,8 @@ const BODY_BYTES_MAX = 16 * 1024 * 1024
 
 const properties = new PropertyScan()
 
-/** Errors of bodies that can never be read, with their message. */
-const unreadable = new WeakMap<Error, ReceivedMessage>()
+/** Maps the error for a permanently unreadable body to the message that it belongs to. */
+const unreadableBodyErrors = new WeakMap<Error, ReceivedMessage>()
 
 /** Maximum number of nested causes to check. */
 const CAUSES_MAX = 16
@@ -28,7 +28,7 @@ const CAUSES_MAX = 16
 export function isUnreadable(message: ReceivedMessage, error: unknown): boolean {
   let cause = error
   for (let i = 0; i < CAUSES_MAX && cause instanceof Error; i++) {
-    if (unreadable.get(cause) === message) return true
+    if (unreadableBodyErrors.get(cause) === message) return true
     cause = cause.cause
   }
   return false
@@ -58,13 +58,13 @@ export class ReceivedMessage {
   /** Size in the commit log, in bytes. */
   readonly storeSizeBytes: number
   readonly #bytes: Buffer
-  readonly #places: Places
+  readonly #places: FieldPositions
   #body: Buffer | undefined
   #properties: ReadonlyMap<string, string> | undefined
 
   /**
    * @param scan positioned on the message
-   * @param offsetDelta see `Records`
+   * @param offsetDelta difference between a static topic's queue offsets and those in the records
    */
   constructor(scan: RecordScan, queue: MessageQueue, offsetDelta = 0) {
     this.queue = queue
@@ -150,14 +150,14 @@ export class ReceivedMessage {
       const failure = new ClientError(kind, `message ${this.messageId}: ${messageOf(error)}`, {
         cause: error,
       })
-      if (kind === 'badRecord') unreadable.set(failure, this)
+      if (kind === 'badRecord') unreadableBodyErrors.set(failure, this)
       throw failure
     }
   }
 }
 
 /** Positions of the parts of a message in its bytes. */
-interface Places {
+interface FieldPositions {
   readonly storeHostAt: number
   readonly bodyAt: number
   readonly bodyEnd: number
@@ -169,7 +169,7 @@ interface Places {
 export type DamageListener = (error: MqError) => void
 
 /** Position of the records in a response. */
-interface Records {
+interface RecordRange {
   readonly at: number
   readonly end: number
   /** Difference between the offsets of a static topic's queue and those in the records. Default: 0. */
@@ -184,7 +184,7 @@ interface Records {
  */
 export function readMessages(
   bytes: Buffer,
-  range: Records,
+  range: RecordRange,
   queue: MessageQueue,
   filter: TagExpression,
   onDamaged: DamageListener = refuse,
@@ -197,7 +197,7 @@ export function readMessages(
 /** As `readMessages`, for a response with messages of several queues of a broker. */
 export function readQueues(
   bytes: Buffer,
-  range: Records,
+  range: RecordRange,
   brokerName: string,
   filter: TagExpression,
   onDamaged: DamageListener = refuse,
@@ -211,7 +211,7 @@ export function readQueues(
 
 function readRecords(
   response: Buffer,
-  range: Records,
+  range: RecordRange,
   filter: TagExpression,
   source: {
     queueOf(scan: RecordScan): MessageQueue
@@ -220,8 +220,8 @@ function readRecords(
   },
 ): ReceivedMessage[] {
   const messages: ReceivedMessage[] = []
-  // messages are views of this copy, and live longer than the response
-  const run = new RecordRun(Buffer.from(response.subarray(range.at, range.end)))
+  // Copy the bytes, because messages are views into them and outlive the response.
+  const run = new ResponseRecordCursor(Buffer.from(response.subarray(range.at, range.end)))
   const { record } = run
   while (run.next()) {
     if (filter.tags.size > 0 && !matchesTag(filter, tagOf(record))) continue

@@ -6,24 +6,28 @@ import { replyTopicOf } from '../../protocol/model/names.ts'
 import { parseTagExpression } from '../../protocol/model/tag-expression.ts'
 import { ClientError } from '../client-error.ts'
 import type { Message } from './message.ts'
-import { type MessageExtra, pair } from './prepared-message.ts'
+import { encodeProperty, type MessageExtra } from './prepared-message.ts'
 import { type ReceivedMessage, readMessages } from './received-message.ts'
 
 /** The content of a reply. Its destination comes from the request. */
 export type ReplyMessage = Omit<Message, 'topic' | 'delayLevel' | 'delayMs' | 'deliverAtMs'>
 
 /** Properties that a reply copies from its request. */
-const returned = [PropertyName.REPLY_TO_CLIENT, PropertyName.CORRELATION_ID, PropertyName.TTL] as const
+const echoedProperties = [
+  PropertyName.REPLY_TO_CLIENT,
+  PropertyName.CORRELATION_ID,
+  PropertyName.TTL,
+] as const
 
 /** Whether the sender of a message waits for a reply. */
 export function isRequest(message: ReceivedMessage): boolean {
   const { properties } = message
-  // a reply has the address of its request too
+  // Check the type too, because a reply also carries its request's reply address.
   return properties.has(PropertyName.REPLY_TO_CLIENT) && properties.get(PropertyName.MSG_TYPE) !== 'reply'
 }
 
 /**
- * Topic and further properties of a reply.
+ * Returns the topic and extra properties for the reply to a request.
  * @throws ClientError invalidParameter when the sender expects no reply
  */
 export function replyTo(request: ReceivedMessage): { topic: string; extra: MessageExtra } {
@@ -35,18 +39,15 @@ export function replyTo(request: ReceivedMessage): { topic: string; extra: Messa
       `cannot reply to message ${request.messageId}: its sender expects no reply`,
     )
   }
-  let text = pair(PropertyName.MSG_TYPE, 'reply')
-  for (const name of returned) {
+  let text = encodeProperty(PropertyName.MSG_TYPE, 'reply')
+  for (const name of echoedProperties) {
     const value = properties.get(name)
-    if (value !== undefined) text += pair(name, value)
+    if (value !== undefined) text += encodeProperty(name, value)
   }
   return { topic: replyTopicOf(cluster), extra: { kind: 'reply', properties: text } }
 }
 
-/**
- * Selects a queue of the broker that delivered the request, because its sender is connected to that
- * one.
- */
+/** Selects a reply queue on the broker that delivered the request, because the requester is connected to it. */
 export function replyQueue(queues: readonly MessageQueue[], request: ReceivedMessage): MessageQueue {
   const { brokerName } = request.queue
   const queue = queues.find((candidate) => candidate.brokerName === brokerName) ?? queues[0]

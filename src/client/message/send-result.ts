@@ -38,7 +38,7 @@ export type SendStatus = SendResult['status']
 /** Result of a batch. Its messages have consecutive offsets. */
 export interface SendBatchResult {
   readonly status: SendStatus
-  /** In the order of the messages. */
+  /** The ids of the batch's messages, in order. */
   readonly messageIds: readonly string[]
   readonly offsetMessageIds: readonly string[]
   readonly queue: MessageQueue

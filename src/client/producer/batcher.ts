@@ -4,13 +4,13 @@ import { isRetryTopic } from '../../protocol/model/names.ts'
 import { count, milliseconds, type RulesOf, required } from '../checks.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { RouteCache } from '../cluster/route-cache.ts'
-import { hasMaster, noMaster } from '../cluster/topic-route.ts'
+import { hasMaster, noMasterError } from '../cluster/topic-route.ts'
 import { definedOptions } from '../defined-options.ts'
 import type { Message } from '../message/message.ts'
 import { type BatchEntry, checkMessage, type MessagePreparer } from '../message/prepared-message.ts'
 import type { SendResult } from '../message/send-result.ts'
 import { SendLane } from './send-lane.ts'
-import type { SendRequest, SendSelector, Settle } from './send-operation.ts'
+import type { PromiseSettlers, SendRequest, SendSelector } from './send-operation.ts'
 import type { Sender } from './sender.ts'
 
 /** Limits for batches of single sends. */
@@ -49,14 +49,14 @@ interface Batch {
   readonly waitStored: boolean
   readonly messages: Message[]
   readonly entries: BatchEntry[]
-  readonly settles: Settle<SendResult>[]
-  readonly lane: Lane | undefined
+  readonly settles: PromiseSettlers<SendResult>[]
+  readonly lane: OrderedQueueSends | undefined
   bytes: number
   timer: Timer | undefined
 }
 
-/** A queue that the program has chosen. Its messages keep their order. */
-interface Lane {
+/** The sends to one queue that the application has chosen. They keep their order. */
+interface OrderedQueueSends {
   readonly queue: MessageQueue
   readonly sends: SendLane
   /** The batch that accepts further messages. */
@@ -64,7 +64,7 @@ interface Lane {
 }
 
 /** The route of a topic is being loaded. Sends wait for it in their order. */
-interface Opening {
+interface PendingRouteLoad {
   readonly done: Promise<unknown>
   waiting: number
 }
@@ -78,8 +78,8 @@ export class Batcher {
   readonly #parts: BatcherParts
   readonly #limits: Required<LingerOptions>
   readonly #batches = new Map<string, Batch>()
-  readonly #lanes = new Map<string, Lane>()
-  readonly #openings = new Map<string, Opening>()
+  readonly #lanes = new Map<string, OrderedQueueSends>()
+  readonly #pendingRouteLoads = new Map<string, PendingRouteLoad>()
   #count = 0
   #isClosed = false
   #onIdle: () => void = () => undefined
@@ -101,25 +101,25 @@ export class Batcher {
     const { preparer, sender } = this.#parts
     const isTimed = isDelayed(message)
     const mayJoin = !isTimed && this.#mayJoin(message, request)
-    // a message with its own delivery time has no place in the order
+    // A delayed message is sent alone and at once, because it needs no position in the queue's order.
     if (!mayJoin && (isTimed || !request.selector)) return sender.send(preparer.one(message), request)
     const entry = mayJoin ? preparer.entry(message) : undefined
-    const opening = request.selector && this.#openingOf(message.topic, request.timeoutMs)
+    const opening = request.selector && this.#pendingRouteLoadOf(message.topic, request.timeoutMs)
     if (!opening) return this.#put(message, request, entry)
     opening.waiting++
     try {
       await opening.done
       return this.#put(message, request, entry)
     } finally {
-      // until the last waiting send has continued, later ones must wait too
-      if (--opening.waiting === 0) this.#openings.delete(message.topic)
+      // Later sends must keep waiting until the last waiting one has continued, to preserve the order.
+      if (--opening.waiting === 0) this.#pendingRouteLoads.delete(message.topic)
     }
   }
 
   /** Sends all waiting messages. Resolves when the last of them is in flight. */
   async close(): Promise<void> {
     this.#isClosed = true
-    await Promise.allSettled([...this.#openings.values()].map(({ done }) => done))
+    await Promise.allSettled([...this.#pendingRouteLoads.values()].map(({ done }) => done))
     for (const batch of this.#batches.values()) this.#flush(batch)
     for (const { batch } of this.#lanes.values()) if (batch) this.#flush(batch)
     if (this.#lanes.size === 0) return
@@ -135,23 +135,19 @@ export class Batcher {
   }
 
   /**
-   * Returns the pending load of the route, if there is one: the selector needs the queues of the
-   * topic, and there are none without a master.
+   * Returns the topic's pending route load, if any. A selector needs the queues, and there are none without a master.
    */
-  #openingOf(topic: string, timeoutMs: number): Opening | undefined {
+  #pendingRouteLoadOf(topic: string, timeoutMs: number): PendingRouteLoad | undefined {
     const { routes } = this.#parts
-    const known = this.#openings.get(topic)
+    const known = this.#pendingRouteLoads.get(topic)
     const route = routes.get(topic)
     if (known || (route && hasMaster(route))) return known
     const opening = { done: routes.loadWithMaster(topic, timeoutMs), waiting: 0 }
-    this.#openings.set(topic, opening)
+    this.#pendingRouteLoads.set(topic, opening)
     return opening
   }
 
-  /**
-   * @param entry the message in batch form, or undefined if it must be sent alone; then it has a
-   *   selector
-   */
+  /** @param entry the message in batch form, or undefined if it must be sent alone, which implies a selector */
   #put(message: Message, request: SendRequest, entry: BatchEntry | undefined): Promise<SendResult> {
     return new Promise((resolve, reject) => {
       const settle = { resolve, reject }
@@ -161,20 +157,24 @@ export class Batcher {
   }
 
   /** @throws ClientError topicNotExist, and errors of the selector */
-  #laneOf(topic: string, selector: SendSelector): Lane {
+  #laneOf(topic: string, selector: SendSelector): OrderedQueueSends {
     const route = this.#parts.routes.get(topic)
-    if (route && !hasMaster(route)) throw noMaster(topic)
+    if (route && !hasMaster(route)) throw noMasterError(topic)
     const queue: MessageQueue | undefined = selector(route?.writeQueues ?? [])
     if (!queue) throw new ClientError('topicNotExist', `topic ${topic} does not have the chosen queue`)
     const key = messageQueueKey(queue)
     const known = this.#lanes.get(key)
     if (known) return known
-    const lane: Lane = { queue, sends: new SendLane(() => this.#leave(key, lane)), batch: undefined }
+    const lane: OrderedQueueSends = {
+      queue,
+      sends: new SendLane(() => this.#leave(key, lane)),
+      batch: undefined,
+    }
     this.#lanes.set(key, lane)
     return lane
   }
 
-  #leave(key: string, lane: Lane): void {
+  #leave(key: string, lane: OrderedQueueSends): void {
     if (lane.batch) return
     this.#lanes.delete(key)
     if (this.#lanes.size === 0) this.#onIdle()
@@ -186,7 +186,7 @@ export class Batcher {
     const key = `${topic} ${timeoutMs} ${waitStored}`
     const known = lane ? lane.batch : this.#batches.get(key)
     if (known?.key === key) return known
-    // a waiting batch with other options goes first
+    // Send a waiting batch with different options first, to keep the order.
     if (known) this.#flush(known)
     const batch: Batch = {
       key,
@@ -205,7 +205,7 @@ export class Batcher {
     return batch
   }
 
-  #add(batch: Batch, message: Message, entry: BatchEntry, settle: Settle<SendResult>): void {
+  #add(batch: Batch, message: Message, entry: BatchEntry, settle: PromiseSettlers<SendResult>): void {
     this.#count++
     batch.messages.push(message)
     batch.entries.push(entry)
@@ -215,11 +215,11 @@ export class Batcher {
     if (batch.bytes >= bytesMax || batch.entries.length >= countMax) this.#flush(batch)
   }
 
-  #sendAlone(message: Message, request: SendRequest, { resolve, reject }: Settle<SendResult>): void {
+  #sendAlone(message: Message, request: SendRequest, { resolve, reject }: PromiseSettlers<SendResult>): void {
     const { preparer, sender } = this.#parts
     const { selector, signal } = request
     if (!selector) throw new ClientError('invalidParameter', 'a message without a chosen queue has no lane')
-    // before the lane is created: a lane without sends would never be removed
+    // Prepare before creating the lane: if this throws, a lane without sends would never be removed.
     const prepared = preparer.one(message)
     const lane = this.#laneOf(message.topic, selector)
     const abort = (): void => reject(signal?.reason)

@@ -2,7 +2,7 @@
  * How long a broker is avoided after a send with at least this latency (RocketMQ's
  * MQFaultStrategy), slowest first.
  */
-const steps = [
+const avoidanceByLatency = [
   { latencyMs: 15_000, pauseMs: 30_000 },
   { latencyMs: 5000, pauseMs: 10_000 },
   { latencyMs: 3000, pauseMs: 6000 },
@@ -19,13 +19,13 @@ export class LatencyFaults {
   readonly #untilMs = new Map<string, number>()
 
   /**
-   * Records the latency of a send. A fast send does not shorten the pause, because it may have been
-   * queued behind slow ones (FaultItem.updateNotAvailableDuration of RocketMQ 5.x).
+   * Records a send's latency. A fast send does not shorten the avoidance, because it may have been queued behind slow
+   * ones (FaultItem.updateNotAvailableDuration in RocketMQ 5.x).
    */
   note(address: string, latencyMs: number, nowMs: number): void {
     const pauseMs = pauseMsOf(latencyMs)
     if (pauseMs === 0 || nowMs + pauseMs <= (this.#untilMs.get(address) ?? 0)) return
-    // remove expired entries here, because the address of a removed broker is never looked up again
+    // Remove expired entries here, because the address of a removed broker is never looked up again.
     for (const [other, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(other)
     this.#untilMs.set(address, nowMs + pauseMs)
   }
@@ -40,5 +40,5 @@ export class LatencyFaults {
 
 /** Returns how long a broker is avoided after a send with this latency. 0: not at all. */
 export function pauseMsOf(latencyMs: number): number {
-  return steps.find((step) => latencyMs >= step.latencyMs)?.pauseMs ?? 0
+  return avoidanceByLatency.find((step) => latencyMs >= step.latencyMs)?.pauseMs ?? 0
 }

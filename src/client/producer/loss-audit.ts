@@ -25,7 +25,7 @@ export interface SequenceReport {
   readonly missing: readonly NumberRange[]
   /** Numbers that are stored more than once. */
   readonly duplicated: readonly number[]
-  /** Number of stored messages before the offset of the group. */
+  /** Number of stored messages before the consumer group's offset. */
   readonly consumed: number
 }
 
@@ -62,10 +62,7 @@ export class LossAudit {
   }
 }
 
-/**
- * Numbers of one producer in one queue. They arrive almost in order, so few gaps are open at a
- * time.
- */
+/** Checks one producer's sequence numbers in one queue. They arrive almost in order, so few gaps are open at a time. */
 class SequenceAudit {
   readonly #first: number
   /** One more than the highest stored number. */
@@ -73,7 +70,7 @@ class SequenceAudit {
   #settled: number
   #stored = 0
   #consumed = 0
-  /** Numbers below `#next` that are not stored. */
+  /** Sequence numbers below `#next` that are not stored. */
   readonly #absent = new Set<number>()
   readonly #unsure = new Set<number>()
   readonly #duplicated = new Set<number>()

@@ -15,7 +15,7 @@ import type {
 import { MessagePreparer, PREPARE_DEFAULTS } from '../message/prepared-message.ts'
 import { Sender } from './sender.ts'
 
-/** Maximum time that a record waits for others. */
+/** Maximum time that a trace record waits to be batched with others. */
 const FLUSH_MS = 500
 
 /**
@@ -80,7 +80,7 @@ export class MessageTrace implements Instrumentation {
       const what = { requestId, messageId, costMs, isSuccess, keys, contextCode }
       this.#add({ kind: 'SubAfter', ...what, timeMs: clock.nowMs(), group })
     }
-    return watched(run, ended)
+    return runAndReport(run, ended)
   }
 
   async close(): Promise<void> {
@@ -129,8 +129,8 @@ export class MessageTrace implements Instrumentation {
     }
   }
 
-  /** A refusal lasts until an operator acts, so the first one is a warning. */
-  #lost(records: number, error: ClientError): void {
+  /** Logs lost trace records. Only the first permission error is a warning, as it lasts until an operator acts. */
+  #logLostRecords(records: number, error: ClientError): void {
     const isWarning = !this.#hasWarned && error.code === 'noPermission'
     const fields = { topic: this.#topic, records, error: messageOf(error) }
     const { log } = this.#instance.host
@@ -149,7 +149,7 @@ export class MessageTrace implements Instrumentation {
       const message = { topic: this.#topic, body, keys: [...keys].filter((key) => key !== '') }
       await this.#sender.send(this.#preparer.one(message), request)
     } catch (error) {
-      this.#lost(records.length, clientErrorOf(error))
+      this.#logLostRecords(records.length, clientErrorOf(error))
     } finally {
       this.#sendingCount -= records.length
     }
@@ -165,7 +165,7 @@ function keysOf(keys: string | readonly string[] | undefined): string {
 }
 
 /** Runs a handler, reports whether it succeeded, and returns its result unchanged. */
-function watched(run: () => unknown, ended: (isSuccess: boolean) => void): unknown {
+function runAndReport(run: () => unknown, ended: (isSuccess: boolean) => void): unknown {
   let result: unknown
   try {
     result = run()

@@ -7,7 +7,7 @@ import {
   checkGroupName,
   checkOptions,
   count,
-  invalid,
+  invalidValueError,
   isRecord,
   milliseconds,
   oneOf,
@@ -20,7 +20,7 @@ import {
 } from '../checks.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
-import { noMaster } from '../cluster/topic-route.ts'
+import { noMasterError } from '../cluster/topic-route.ts'
 import { definedOptions } from '../defined-options.ts'
 import { type SendInfo, withProperties } from '../instrumentation/instrumentation.ts'
 import type { Message } from '../message/message.ts'
@@ -165,7 +165,7 @@ export class Producer {
    *   the reason of the signal. After timeout and connectionLost the message may have been stored.
    */
   send(message: Message, options: SendOptions = {}): Promise<SendResult> {
-    if (this.#instance.instruments.watchesSends) return this.#watched(message, options, 'message')
+    if (this.#instance.instruments.watchesSends) return this.#sendInstrumented(message, options, 'message')
     return this.#send(message, options, undefined)
   }
 
@@ -189,7 +189,8 @@ export class Producer {
    * @throws as `send`
    */
   async sendBatch(messages: readonly Message[], options: SendOptions = {}): Promise<SendBatchResult> {
-    if (!Array.isArray(messages)) throw invalid('messages', { expected: 'an array of messages' }, messages)
+    if (!Array.isArray(messages))
+      throw invalidValueError('messages', { expected: 'an array of messages' }, messages)
     for (const message of messages) checkMessage(message)
     const { instruments } = this.#instance
     if (!instruments.watchesSends) return this.#sendBatch(messages, options)
@@ -214,7 +215,7 @@ export class Producer {
     checkMessage(message)
     const { timeoutMs, signal } = this.#requestOf(options, message)
     signal?.throwIfAborted()
-    await abortable(this.#instance.reachMasters(message.topic), signal)
+    await abortable(this.#instance.heartbeatMasters(message.topic), signal)
     const expected = this.#instance.replies.expect(timeoutMs, signal)
     try {
       const extra = { properties: expected.properties }
@@ -237,7 +238,7 @@ export class Producer {
     options: AbortOptions = {},
   ): Promise<SendResult> {
     check('request', request, receivedMessage)
-    if (!isRecord(reply)) throw invalid('reply', { expected: 'an object with a body' }, reply)
+    if (!isRecord(reply)) throw invalidValueError('reply', { expected: 'an object with a body' }, reply)
     signalOf(options)
     const { topic, extra } = replyTo(request)
     const select = (queues: readonly MessageQueue[]): MessageQueue => replyQueue(queues, request)
@@ -261,7 +262,7 @@ export class Producer {
     const [, , brokerName = ''] = Buffer.from(recallHandle, 'base64url').toString().split(' ')
     const address = routes.masterOf(brokerName)
     if (address === undefined) {
-      if (data.brokerDatas.some((broker) => broker.brokerName === brokerName)) throw noMaster(topic)
+      if (data.brokerDatas.some((broker) => broker.brokerName === brokerName)) throw noMasterError(topic)
       throw new ClientError(
         'invalidParameter',
         `invalid recall handle "${recallHandle}": it names no broker of topic ${topic}`,
@@ -271,7 +272,7 @@ export class Producer {
   }
 
   /**
-   * Sends a message with further properties. Called by the other producers of the client.
+   * Sends a message with extra properties. Called by the client's transaction and sequenced producers.
    * @internal
    */
   sendWith(
@@ -279,24 +280,24 @@ export class Producer {
     options: SendOptions,
     { kind, extra }: { kind: SendInfo['kind']; extra: MessageExtra },
   ): Promise<SendResult> {
-    if (this.#instance.instruments.watchesSends) return this.#watched(message, options, kind, extra)
+    if (this.#instance.instruments.watchesSends) return this.#sendInstrumented(message, options, kind, extra)
     return this.#send(message, options, extra)
   }
 
   /**
-   * Returns the writable queues of a topic, sorted by broker and queue id. Those of a group without a leader stay in it.
+   * Returns a topic's writable queues, sorted by broker and queue id. Includes those of a group without a leader.
    * @throws ClientError topicNotExist, connectionLost
    */
   async queues(topic: string, options?: AbortOptions): Promise<readonly MessageQueue[]> {
     const signal = signalOf(options)
     check('topic', topic, text)
-    // without a master there are no queues, although the topic has some
+    // Wait for a master: without one, the route lists no queues although the topic has some.
     const route = await abortable(this.#instance.routes.loadWithMaster(topic, this.#timeoutMs), signal)
     return route.writeQueues
   }
 
   /**
-   * Whether the broker of one of `queues` has a master.
+   * Whether the broker group of a queue has a master.
    * @internal
    */
   hasMaster(queue: MessageQueue): boolean {
@@ -322,7 +323,7 @@ export class Producer {
   async #close(): Promise<void> {
     await this.#batcher?.close()
     await this.#sender.close()
-    await this.#instance.leaveProducers(this.group)
+    await this.#instance.leaveProducerGroup(this.group)
     this.#onClosed()
   }
 
@@ -351,7 +352,7 @@ export class Producer {
     }
   }
 
-  async #watched(
+  async #sendInstrumented(
     message: Message,
     options: SendOptions,
     kind: SendInfo['kind'],
@@ -367,10 +368,10 @@ export class Producer {
   }
 
   #requestOf(options: SendOptions, message: Message): SendRequest {
-    if (!isRecord(options)) throw invalid('options', { expected: 'an object' }, options)
+    if (!isRecord(options)) throw invalidValueError('options', { expected: 'an object' }, options)
     const select = selectorOf(options)
     const { timeoutMs = this.#timeoutMs, signal } = options
-    if (!milliseconds.accepts(timeoutMs)) throw invalid('timeoutMs', milliseconds, timeoutMs)
+    if (!milliseconds.accepts(timeoutMs)) throw invalidValueError('timeoutMs', milliseconds, timeoutMs)
     if (signal !== undefined) check('signal', signal, abortSignal)
     return { selector: select && ((queues) => select(queues, message)), timeoutMs, signal }
   }

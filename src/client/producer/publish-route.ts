@@ -14,10 +14,7 @@ export interface SendTarget {
   readonly fields: Buffer
 }
 
-/**
- * Selects queues of a topic in turn for one producer, and avoids brokers that are slow or
- * unreachable.
- */
+/** Selects a topic's queues round-robin for one producer, and avoids slow or unreachable brokers. */
 export class PublishRoute {
   readonly route: TopicRoute
   readonly targets: readonly SendTarget[]
@@ -50,10 +47,10 @@ export class PublishRoute {
       const index = (this.#index + step) % length
       const target = this.targets[index]
       if (!target || target.brokerName === avoided) continue
-      if (faults.isAvailable(target.address, nowMs)) return this.#take(index)
+      if (faults.isAvailable(target.address, nowMs)) return this.#selectAt(index)
       reserve ??= index
     }
-    return this.#take(reserve ?? this.#index)
+    return this.#selectAt(reserve ?? this.#index)
   }
 
   /** Whether a broker of the topic is without a master now. */
@@ -63,7 +60,7 @@ export class PublishRoute {
     return broker ? !broker.brokerAddrs.has(0) : writeQueues.some((queue) => queue.brokerName === brokerName)
   }
 
-  /** Whether this is a broker of a static topic that takes no messages. Its queues stay in the route. */
+  /** Whether this broker of a static topic accepts no messages. Its queues stay in the route. */
   isReadOnly(brokerName: string): boolean {
     const { data, leaders } = this.route
     return (
@@ -79,8 +76,8 @@ export class PublishRoute {
     )
   }
 
-  /** Returns the queue at this index. The next one follows it. */
-  #take(index: number): SendTarget | undefined {
+  /** Returns the queue at this index, and continues the round-robin after it. */
+  #selectAt(index: number): SendTarget | undefined {
     this.#index = index + 1 >= this.targets.length ? 0 : index + 1
     return this.targets[index]
   }

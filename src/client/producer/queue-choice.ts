@@ -42,7 +42,7 @@ export function selectorOf(choice: QueueChoice): QueueSelector | undefined {
     return () => queue
   }
   if (hashKey !== undefined) {
-    // JavaScript programs use numbers as well
+    // Accept numbers too, because JavaScript programs use them as keys.
     const key: unknown = typeof hashKey === 'number' ? String(hashKey) : hashKey
     check('hashKey', key, text)
     const hash = javaHashCode(String(key))

@@ -85,7 +85,7 @@ export class SendFrameWriter {
   ): void {
     const { body, properties, sysFlag, flag, kind, reconsumeTimes, reconsumeTimesMax } = message
     const { targetFields } = request
-    // UTF-8 needs at most three bytes per character of the string
+    // UTF-8 needs at most three bytes per string character.
     const headerBytesMax =
       HEADER_BYTES + targetFields.length + CHANGING_BYTES_MAX + 3 * properties.length + this.#signedBytes
     output.reserve(FRAME_PREFIX_BYTES + headerBytesMax + body.length)
@@ -131,7 +131,7 @@ function putHeader(
   putInt32(buffer, at + 17, header.end - at - HEADER_BYTES)
 }
 
-/** Writes a field with an ASCII value and a name of one letter. */
+/** Writes a header field with a one-letter name and an ASCII value. */
 function putField(buffer: Buffer, at: number, name: number, value: string): number {
   const { length } = value
   buffer[at] = 0
@@ -167,7 +167,7 @@ function putSignature(
   for (let at = fieldsAt; at < end; at += 7 + int32At(buffer, at + 3))
     valueAts[byteAt(buffer, at + 2)] = at + 3
   const hmac = signer.begin()
-  // in alphabetical order of the names; the array has holes
+  // Sign the values in alphabetical order of their names. `forEach` skips the array's holes.
   valueAts.forEach((lengthAt) => {
     hmac.update(buffer.subarray(lengthAt + 4, lengthAt + 4 + int32At(buffer, lengthAt)))
   })

@@ -1,4 +1,4 @@
-/** A send that waits for a free place. */
+/** A send that waits until the in-flight limits have room for it. */
 export interface GateEntry {
   readonly bytes: number
   /** Called when the send may start. It must call `leave` at its end. */
@@ -41,7 +41,7 @@ export class SendGate {
   leave(entry: GateEntry): void {
     this.#count--
     this.#bytes -= entry.bytes
-    // a send that ends while it starts leaves the others to the running loop
+    // Avoid recursion: if a send ends while it is being started, the running loop starts the next ones.
     if (this.#isReleasing) return
     this.#isReleasing = true
     for (let next = this.#waiting[this.#waitingAt]; next && this.#hasRoom(next); ) {
@@ -50,14 +50,14 @@ export class SendGate {
       next = this.#waiting[this.#waitingAt]
     }
     this.#isReleasing = false
-    // release started sends with their bodies
+    // Drop the started sends from the list, so that their bodies can be garbage-collected.
     if (this.#waitingAt > 0 && this.#waitingAt * 2 >= this.#waiting.length) {
       this.#waiting.splice(0, this.#waitingAt)
       this.#waitingAt = 0
     }
   }
 
-  /** A send that exceeds the size limit alone must wait until no other is in flight. */
+  /** Whether a send fits the limits. One that alone exceeds the size limit waits until no other is in flight. */
   #hasRoom(entry: GateEntry): boolean {
     if (this.#count === 0) return true
     return this.#count < this.#limits.countMax && this.#bytes + entry.bytes <= this.#limits.bytesMax

@@ -14,17 +14,14 @@ import { retryOnOtherBroker, type SendResult, type SendStatus, sendStatusOf } fr
 import type { PublishRoute, SendTarget } from './publish-route.ts'
 import type { GateEntry } from './send-gate.ts'
 
-/**
- * One-way sends wait while more than this many bytes are not accepted by the kernel. They have no
- * responses that would slow them down.
- */
+/** One-way sends wait while more than this many bytes are unsent, as they have no responses for backpressure. */
 const ONEWAY_UNSENT_BYTES_MAX = 1024 * 1024
 
-/** Latency that is recorded for a send without connection or response. */
+/** Latency that is recorded for a send that got no connection or no response. */
 const LOST_LATENCY_MS = 10_000
 
-/** Response codes of a broker that stops. */
-const leavingCodes: ReadonlySet<number> = new Set([ResponseCode.GO_AWAY, ResponseCode.SERVICE_NOT_AVAILABLE])
+/** Response codes of a broker that is shutting down. */
+const shutdownCodes: ReadonlySet<number> = new Set([ResponseCode.GO_AWAY, ResponseCode.SERVICE_NOT_AVAILABLE])
 
 /** Returns one of the writable queues of the topic. */
 export type SendSelector = (queues: readonly MessageQueue[]) => MessageQueue
@@ -37,17 +34,17 @@ export interface SendRequest {
   readonly signal: AbortSignal | undefined
 }
 
-/** The sender, as far as a send uses it. */
+/** The part of `Sender` that a send operation uses. */
 export interface SendPort {
   readonly clock: Clock
   readonly routes: RouteCache
   readonly remoting: RemotingClient
   /** How often a failed send is retried at another broker. */
   readonly retries: number
-  /** Returns the queues of a topic if they are known and sends to it need not wait. */
-  view(topic: string): PublishRoute | undefined
+  /** Returns a topic's send route if it is cached and sends to the topic need not wait. */
+  cachedRoute(topic: string): PublishRoute | undefined
   /**
-   * Returns the error for the end of the time limit while the broker has no master.
+   * Selects the queue to send to. While the broker has no master, returns the error to throw at the timeout.
    * @throws ClientError topicNotExist when there is no queue
    */
   target(
@@ -55,14 +52,14 @@ export interface SendPort {
     selector: SendSelector | undefined,
     avoided: string | undefined,
   ): SendTarget | ClientError
-  /** Writes the request to the output, which is flushed at the end of the turn. */
+  /** Writes the request to the connection's output, which is flushed at the end of the turn. */
   write(
     connection: RemotingConnection,
     target: SendTarget,
     message: PreparedMessage,
     number: RequestNumber,
   ): void
-  noteLatency(target: SendTarget, latencyMs: number): void
+  recordLatency(target: SendTarget, latencyMs: number): void
   /** Called when the operation has ended or was aborted before its start. */
   leave(entry: GateEntry): void
 }
@@ -73,7 +70,7 @@ export interface RequestNumber {
 }
 
 /** Resolves or rejects a promise. */
-export interface Settle<Value> {
+export interface PromiseSettlers<Value> {
   resolve(value: Value): void
   reject(error: unknown): void
 }
@@ -81,20 +78,25 @@ export interface Settle<Value> {
 /**
  * Common part of sends with and without a response: finds the route, the queue and the connection.
  */
-abstract class Operation<Value> implements GateEntry {
+abstract class BaseSendOperation<Value> implements GateEntry {
   readonly bytes: number
   protected readonly port: SendPort
   protected readonly message: PreparedMessage
   protected readonly request: SendRequest
   protected deadlineMs = 0
   protected target: SendTarget | undefined
-  /** Whether the queue is from the template route. The topic may exist already, with fewer queues. */
+  /** Whether the queue comes from the template route. The topic may already exist, with fewer queues. */
   protected isQueueGuessed = false
   protected isSettled = false
-  #settle: Settle<Value>
+  #settle: PromiseSettlers<Value>
   #abort: (() => void) | undefined
 
-  constructor(port: SendPort, message: PreparedMessage, request: SendRequest, settle: Settle<Value>) {
+  constructor(
+    port: SendPort,
+    message: PreparedMessage,
+    request: SendRequest,
+    settle: PromiseSettlers<Value>,
+  ) {
     this.port = port
     this.message = message
     this.request = request
@@ -123,13 +125,13 @@ abstract class Operation<Value> implements GateEntry {
       this.port.leave(this)
       return
     }
-    const view = this.port.view(this.message.topic)
+    const view = this.port.cachedRoute(this.message.topic)
     if (!view) {
       const { clock, routes } = this.port
       const startedMs = clock.monoMs()
       routes.loadForSend(this.message.topic).then(
         () => {
-          // the time limit is for the brokers: a slow NameServer must not shorten it
+          // Extend the deadline: the time limit is for the brokers, and a slow NameServer must not use it up.
           this.deadlineMs += clock.monoMs() - startedMs
           this.attempt(avoided)
         },
@@ -156,10 +158,10 @@ abstract class Operation<Value> implements GateEntry {
   }
 
   /**
-   * Attempts again with a new route, as a slave may become the master.
-   * @param error reason to fail if the time limit passes before
-   * @param former master that did not take the message. If it is still the master, the send fails.
-   * @param isFirst whether the route may have been read before the NameServer noticed that it is gone
+   * Retries with a reloaded route, because a slave may become the master.
+   * @param error the error to fail with if the time limit passes first
+   * @param former the master that refused the message. If it is still the master, the send fails
+   * @param isFirst whether the route may predate the NameServer's notice that the master is gone
    */
   protected awaitMaster(error: ClientError, former?: SendTarget, isFirst = true): void {
     const { clock, routes } = this.port
@@ -202,9 +204,7 @@ abstract class Operation<Value> implements GateEntry {
     )
   }
 
-  /**
-   * An abort rejects at once. The place in the gate is released when the current attempt has ended.
-   */
+  /** Rejects at once when the signal aborts. The in-flight count is released when the current attempt ends. */
   #listen(signal: AbortSignal): void {
     const abort = (): void => {
       if (this.isSettled) return
@@ -229,42 +229,42 @@ abstract class Operation<Value> implements GateEntry {
  * A send with its retries. It is itself the listener for the response, which saves a promise and a
  * timer per attempt.
  */
-export class SendOperation extends Operation<SendResult> implements ResponseListener {
+export class SendOperation extends BaseSendOperation<SendResult> implements ResponseListener {
   #attempts = 0
   #startedMs = 0
-  /** Of an attempt that the broker may have stored. */
-  #unanswered: ClientError | undefined
+  /** The error of an unanswered attempt, whose message the broker may have stored. */
+  #unansweredError: ClientError | undefined
 
   responded(header: HeaderScan): void {
     const target = this.target as SendTarget
-    this.port.noteLatency(target, this.port.clock.monoMs() - this.#startedMs)
+    this.port.recordLatency(target, this.port.clock.monoMs() - this.#startedMs)
     const { code, remark } = header
     const status = sendStatusOf(code)
     if (status) {
-      this.#stored(status, header, target)
+      this.#resolveStored(status, header, target)
       return
     }
     const error = refusalOf({ code, remark }, `broker ${target.brokerName}`)
-    if (error.code === 'connectionLost') this.#unanswered = error
-    // the queue of a static topic has moved
+    if (error.code === 'connectionLost') this.#unansweredError = error
+    // The static topic's queue has moved to another broker.
     if (error.code === 'notLeader') this.awaitMaster(error)
     else if (this.isQueueGuessed && error.code === 'invalidParameter' && remark?.includes('queueId'))
       this.awaitMaster(error)
     else if (retryOnOtherBroker.has(code)) {
-      // RocketMQ's slaves refuse messages with the code of an overloaded broker
+      // Refresh the route, because RocketMQ's slaves refuse messages with the same code as an overloaded broker.
       this.#refreshRoute()
-      this.#retry(error, leavingCodes.has(code) || isSlaveRefusal(header))
+      this.#retry(error, shutdownCodes.has(code) || isSlaveRefusal(header))
     } else this.fail(error)
   }
 
   failed(error: MqError): void {
-    this.#unanswered = clientErrorOf(error)
-    this.#disconnected(this.#unanswered, false)
+    this.#unansweredError = clientErrorOf(error)
+    this.#disconnected(this.#unansweredError, false)
   }
 
-  /** The refusal of a later attempt must not tell the program that the message is not stored. */
+  /** Fails the send. If an earlier attempt may have stored the message, the error must not claim otherwise. */
   protected override fail(error: unknown): void {
-    const [first, last] = [this.#unanswered, clientErrorOf(error)]
+    const [first, last] = [this.#unansweredError, clientErrorOf(error)]
     if (!first || last.code === 'connectionLost' || last.code === 'timeout') super.fail(last)
     else
       super.fail(
@@ -294,16 +294,14 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
   }
 
   #disconnected(error: ClientError, isUnsent: boolean): void {
-    if (this.target) this.port.noteLatency(this.target, LOST_LATENCY_MS)
+    if (this.target) this.port.recordLatency(this.target, LOST_LATENCY_MS)
     this.#refreshRoute()
     this.#retry(error, isUnsent)
   }
 
   /**
-   * If the program has chosen the queue, there is no retry at another one, because that would
-   * change the order of messages.
-   * @param mayMove whether the broker may have another master now, and has surely not stored the
-   *   message
+   * Retries a send. A queue that the application chose is kept, because another would change the message order.
+   * @param mayMove whether the broker may have a new master, and has certainly not stored the message
    */
   #retry(error: ClientError, mayMove: boolean): void {
     const { clock } = this.port
@@ -318,10 +316,10 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
     this.port.routes.refreshAfterError(this.message.topic)
   }
 
-  #stored(status: SendStatus, header: HeaderScan, target: SendTarget): void {
+  #resolveStored(status: SendStatus, header: HeaderScan, target: SendTarget): void {
     let result: SendResult
     try {
-      // the response is authoritative: for a duplicate, it has the position of the first copy
+      // Take the position from the response: for a duplicate, it is that of the first copy.
       const queueId = header.requiredInteger('queueId')
       result = {
         status,
@@ -332,7 +330,7 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
       }
       if (this.message.isTimed) result = { ...result, recallHandle: header.optionalText('recallHandle') }
     } catch (error) {
-      // the message is stored at an unknown position, so it must not be sent again
+      // The message is stored at an unknown position, so it must not be sent again.
       this.fail(error)
       return
     }
@@ -343,11 +341,11 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
 }
 
 /** A send without a response. */
-export class OnewayOperation extends Operation<void> {
+export class OnewayOperation extends BaseSendOperation<void> {
   #attempts = 0
 
   protected write(connection: RemotingConnection): void {
-    const number = { opaque: connection.takeOpaque(), isOneway: true }
+    const number = { opaque: connection.allocateOpaque(), isOneway: true }
     this.port.write(connection, this.target as SendTarget, this.message, number)
     const { routes } = this.port
     if (routes.get(this.message.topic)?.isTemplate) routes.expectNewTopic(this.message.topic)
@@ -357,7 +355,7 @@ export class OnewayOperation extends Operation<void> {
 
   protected lost(error: ClientError): void {
     const { clock, retries, routes } = this.port
-    if (this.target) this.port.noteLatency(this.target, LOST_LATENCY_MS)
+    if (this.target) this.port.recordLatency(this.target, LOST_LATENCY_MS)
     routes.refreshAfterError(this.message.topic)
     const hasAnother = this.request.selector === undefined && ++this.#attempts <= retries
     if (hasAnother && clock.monoMs() < this.deadlineMs) this.attempt(this.target?.brokerName)

@@ -4,7 +4,7 @@ import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { ClientError } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
 import type { RouteCache } from '../cluster/route-cache.ts'
-import { hasMaster, noMaster, type TopicRoute } from '../cluster/topic-route.ts'
+import { hasMaster, noMasterError, type TopicRoute } from '../cluster/topic-route.ts'
 import type { PreparedMessage } from '../message/prepared-message.ts'
 import type { SendResult } from '../message/send-result.ts'
 import { LatencyFaults } from './latency-faults.ts'
@@ -40,7 +40,7 @@ export class Sender implements SendPort {
   readonly #options: SenderOptions
   readonly #gate: SendGate
   readonly #faults = new LatencyFaults()
-  readonly #views = new WeakMap<TopicRoute, PublishRoute>()
+  readonly #publishRoutes = new WeakMap<TopicRoute, PublishRoute>()
   readonly #writer: SendFrameWriter
   #isClosed = false
   #idle: (() => void) | undefined
@@ -100,14 +100,14 @@ export class Sender implements SendPort {
     if (this.pendingCount === 0) this.#idle?.()
   }
 
-  view(topic: string): PublishRoute | undefined {
+  cachedRoute(topic: string): PublishRoute | undefined {
     const route = this.routes.get(topic)
-    if (!route || this.routes.isHeld(topic)) return undefined
-    const known = this.#views.get(route)
+    if (!route || this.routes.areSendsDelayed(topic)) return undefined
+    const known = this.#publishRoutes.get(route)
     if (known) return known
     const start = this.#instance.host.random.u32()
     const made = new PublishRoute(route, { group: this.#options.group, start })
-    this.#views.set(route, made)
+    this.#publishRoutes.set(route, made)
     return made
   }
 
@@ -117,15 +117,15 @@ export class Sender implements SendPort {
     avoided: string | undefined,
   ): SendTarget | ClientError {
     const { topic, writeQueues } = view.route
-    // before the selector is called: it would get no queues
-    if (!hasMaster(view.route)) return noMaster(topic)
+    // Check this before calling the selector, which would get no queues.
+    if (!hasMaster(view.route)) return noMasterError(topic)
     const queue = selector?.(writeQueues)
     const target = queue ? view.targetOf(queue) : view.next(avoided, this.#faults, this.clock.monoMs())
     if (target) return target
     const chosen = queue && this.routes.brokerNameOf(queue)
-    if (chosen !== undefined && view.isWithoutMaster(chosen)) return noMaster(topic, chosen)
-    if (!queue && view.route.leaders.length === 0 && writeQueues.length > 0) return noMaster(topic)
-    // a broker that has just started is not in the route yet
+    if (chosen !== undefined && view.isWithoutMaster(chosen)) return noMasterError(topic, chosen)
+    if (!queue && view.route.leaders.length === 0 && writeQueues.length > 0) return noMasterError(topic)
+    // Reload the route, because a broker that has just started is not in it yet.
     this.routes.refreshAfterError(topic)
     const names = queue ? [chosen] : view.route.leaders
     const readOnly = names.find((name) => name !== undefined && view.isReadOnly(name))
@@ -147,7 +147,7 @@ export class Sender implements SendPort {
     connection.markDirty()
   }
 
-  noteLatency(target: SendTarget, latencyMs: number): void {
+  recordLatency(target: SendTarget, latencyMs: number): void {
     if (!this.#options.isAvoidingSlow) return
     this.#faults.note(target.address, latencyMs, this.clock.monoMs())
   }

@@ -1,6 +1,6 @@
 import { SEQUENCE, sequenceText, UNSURE_MAX } from '../../protocol/message/sequence-mark.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import { invalid, isRecord } from '../checks.ts'
+import { invalidValueError, isRecord } from '../checks.ts'
 import type { Message } from '../message/message.ts'
 import { checkMessage } from '../message/prepared-message.ts'
 import type { SendResult } from '../message/send-result.ts'
@@ -8,7 +8,7 @@ import type { Producer, SendOptions } from './producer.ts'
 import { type QueueSelector, selectorOf } from './queue-choice.ts'
 
 /** A sequence number, and the text that its message carries. */
-interface Taken {
+interface IssuedSequenceNumber {
   readonly number: number
   readonly unsure: readonly number[]
   readonly text: string
@@ -19,25 +19,25 @@ class QueueSequence {
   readonly #producer: string
   #last = 0
   #settled = 0
-  /** Numbers above `#settled` whose sends have ended. */
+  /** Sequence numbers above `#settled` whose sends have ended. */
   readonly #ended = new Set<number>()
-  /** Numbers of failed sends, until a stored message has reported them. */
+  /** Sequence numbers of failed sends, kept until a stored message has reported them. */
   readonly #unsure = new Set<number>()
 
   constructor(producer: string) {
     this.#producer = producer
   }
 
-  take(): Taken {
+  take(): IssuedSequenceNumber {
     const number = ++this.#last
     const all = [...this.#unsure].filter((each) => each <= this.#settled).sort((one, other) => one - other)
     const unsure = all.slice(0, UNSURE_MAX)
-    // numbers that do not fit are reported by a later message
+    // Failed numbers that do not fit into this message are reported by a later one.
     const settled = (all[UNSURE_MAX] ?? this.#settled + 1) - 1
     return { number, unsure, text: sequenceText({ producer: this.#producer, number, settled, unsure }) }
   }
 
-  ended({ number, unsure }: Taken, isStored: boolean): void {
+  ended({ number, unsure }: IssuedSequenceNumber, isStored: boolean): void {
     if (isStored) for (const each of unsure) this.#unsure.delete(each)
     else this.#unsure.add(number)
     this.#ended.add(number)
@@ -69,7 +69,7 @@ export class SequencedProducer {
   /** @throws as `Producer.send` */
   async send(message: Message, options: SendOptions = {}): Promise<SendResult> {
     checkMessage(message)
-    if (!isRecord(options)) throw invalid('options', { expected: 'an object' }, options)
+    if (!isRecord(options)) throw invalidValueError('options', { expected: 'an object' }, options)
     const select = selectorOf(options)
     const { hashKey, queueIndex, select: _, ...others } = options
     const queue = options.queue ?? (await this.#nextQueue(message, select, options))

@@ -20,7 +20,7 @@ import type { EndTransaction } from '../cluster/broker-requests.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
 import type { CheckRequest, TransactionChecker } from '../cluster/push-handlers.ts'
 import type { Message } from '../message/message.ts'
-import { checkMessage, pair } from '../message/prepared-message.ts'
+import { checkMessage, encodeProperty } from '../message/prepared-message.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
 import type { SendResult } from '../message/send-result.ts'
 import { PRODUCER_RULES, Producer, type ProducerOptions, type SendOptions } from './producer.ts'
@@ -123,9 +123,8 @@ export class TransactionProducer implements TransactionChecker {
       instance.removeChecker(group)
       throw error
     }
-    // after a crash, brokers may hold messages without a result: connect now, so that they can
-    // check them
-    void instance.heartbeats.reachAll()
+    // Connect now: after a crash, brokers may hold half messages that they need to check with this producer.
+    void instance.heartbeats.includeAllMasters()
   }
 
   /**
@@ -143,13 +142,13 @@ export class TransactionProducer implements TransactionChecker {
     const signal = signalOf(options)
     const { checkAfterMs, ...sendOptions } = options
     if (checkAfterMs !== undefined) check('checkAfterMs', checkAfterMs, milliseconds)
-    await abortable(this.#instance.reachMasters(message.topic), signal)
+    await abortable(this.#instance.heartbeatMasters(message.topic), signal)
     const extra = {
       properties: halfProperties(this.group, checkAfterMs),
       sysFlag: MessageSysFlag.TRANSACTION_PREPARED,
     }
     const stored = await this.#producer.sendWith(message, sendOptions, { kind: 'half', extra })
-    // now, because the queue of a static topic can move during the transaction
+    // Look up the broker now, because a static topic's queue can move during the transaction.
     const brokerName = this.#instance.routes.brokerNameOf(stored.queue)
     const transactionId = stored.messageId
     const result = await this.#execute({ transactionId, message, stored }, execute)
@@ -204,9 +203,7 @@ export class TransactionProducer implements TransactionChecker {
     await this.close()
   }
 
-  /**
-   * If the message is not safely stored, the transaction is rolled back, as in RocketMQ's client.
-   */
+  /** Runs the local transaction. If the half message is not safely stored, rolls back, like RocketMQ's client. */
   async #execute(
     transaction: Transaction,
     execute: TransactionExecution,
@@ -221,7 +218,7 @@ export class TransactionProducer implements TransactionChecker {
     }
   }
 
-  /** If this fails, the broker checks the transaction. */
+  /** Sends the transaction's result. If that fails, the broker checks the transaction later. */
   async #end(brokerName: string, address: string | undefined, end: EndTransaction): Promise<void> {
     const { routes, brokers, host } = this.#instance
     const master = routes.masterOf(brokerName) ?? address
@@ -238,8 +235,8 @@ export class TransactionProducer implements TransactionChecker {
 }
 
 function halfProperties(group: string, checkAfterMs: number | undefined): string {
-  const text = pair(PropertyName.TRAN_MSG, 'true') + pair(PropertyName.PGROUP, group)
+  const text = encodeProperty(PropertyName.TRAN_MSG, 'true') + encodeProperty(PropertyName.PGROUP, group)
   if (checkAfterMs === undefined) return text
   const seconds = String(Math.ceil(checkAfterMs / 1000))
-  return text + pair(PropertyName.CHECK_IMMUNITY_TIME_IN_SECONDS, seconds)
+  return text + encodeProperty(PropertyName.CHECK_IMMUNITY_TIME_IN_SECONDS, seconds)
 }

@@ -7,7 +7,7 @@ import type { ClientInstance } from '../cluster/client-instance.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
 import { ConsumeCounts } from './consume-counts.ts'
 import { type ConsumerLocks, LOCK_MS, LOCK_RENEWAL_MS } from './consumer-locks.ts'
-import type { Deliveries } from './deliveries.ts'
+import type { DeliveryQueue } from './deliveries.ts'
 import { LatestOffsets } from './latest-offsets.ts'
 import type { OffsetStore } from './offset-store.ts'
 import { type CachedMessage, type FlowLimits, ProcessQueue } from './process-queue.ts'
@@ -23,7 +23,7 @@ const RELOCK_DELAY_MS = 1000
 export interface AssignedQueuesParts {
   readonly instance: ClientInstance
   readonly group: string
-  readonly deliveries: Deliveries
+  readonly deliveries: DeliveryQueue
   readonly offsets: OffsetStore
   readonly limits: FlowLimits
   readonly pull: PullSettings
@@ -72,7 +72,7 @@ export class AssignedQueues {
     this.#ends = new LatestOffsets(brokers)
     this.#listener = {
       pulled: (queue, messages, nextOffset) => this.#pulled(queue, messages, nextOffset),
-      committed: (queue, offset) => parts.offsets.noteWritten(queue.queue, offset),
+      committed: (queue, offset) => parts.offsets.markCommitted(queue.queue, offset),
       moved: (queue, offset) => void this.#restart(queue, offset),
       damaged: (queue, error) => events.emit('damaged', { group: parts.group, queue: queue.queue, error }),
       stalled: (queue, error: ClientError) =>
@@ -105,7 +105,7 @@ export class AssignedQueues {
     const nowMs = clock.nowMs()
     return new Map(
       [...this.#active.values()].map(({ queue }) => {
-        // a queue that needs no lock has an infinite one
+        // A queue that needs no lock counts as locked forever.
         const restMs = queue.lockedUntilMs - clock.monoMs()
         const lock = {
           isLocked: restMs > 0,
@@ -133,10 +133,10 @@ export class AssignedQueues {
   }
 
   /**
-   * Called when the consumer subscribes to a topic with these queues. A group that starts at
-   * `latest` receives all messages that are sent from now on.
+   * Records the end offsets of a topic's queues at subscription, so that a group that starts at `latest` receives all
+   * messages sent from now on.
    */
-  async noteEnds(topic: string, queues: readonly MessageQueue[]): Promise<void> {
+  async recordEndOffsets(topic: string, queues: readonly MessageQueue[]): Promise<void> {
     if (startIn(topic, this.#parts.start).at !== 'latest') return
     checkQueueCount(this.#parts.instance.host, 'start at the end of', this.#ends.count + queues.length)
     await this.#ends.note(topic, queues)
@@ -154,8 +154,7 @@ export class AssignedQueues {
       ([key, { queue }]) => queue.queue.topic === topic && !wantedKeys.has(key),
     )
     const dropped = lost.map(([key]) => this.#drop(key))
-    // an ordered queue is removed when its handler is done, and the other queues must not wait for
-    // that
+    // An ordered queue is removed only when its handler is done, and the other queues must not wait for that.
     if (!this.#parts.locks) await Promise.all(dropped)
     const missing = wanted.filter((queue) => !this.#active.has(messageQueueKey(queue)))
     return this.#add(subscription, missing)
@@ -227,7 +226,7 @@ export class AssignedQueues {
     this.stop()
     for (const { queue } of this.#active.values()) this.#parts.onDropped(queue)
     if (this.#parts.isAutoCommitting) await this.persist()
-    // do not wait for handlers that are still running
+    // Do not wait for handlers that are still running.
     for (const { queue } of this.#leaving.values()) queue.onIdle()
     await Promise.all([...this.#leaving.values()].map(({ done }) => done))
     await this.#parts.locks?.unlock(this.queues)
@@ -257,7 +256,7 @@ export class AssignedQueues {
         const offset = await this.#firstOffset(queue)
         if (offset === undefined || this.#isClosed) return false
         const key = messageQueueKey(queue)
-        // a program, a strategy or a route can list a queue twice. Nothing would stop its first loop
+        // Skip a queue that the application, a strategy or a route lists twice. Nothing would stop its first pull loop.
         if (!this.#active.has(key)) this.#begin(subscription, queue, offset, held?.get(key))
         return true
       }),
@@ -291,7 +290,7 @@ export class AssignedQueues {
         point.at === 'time'
           ? await brokers.searchOffset(queue, point.timestampMs)
           : await this.#ends.startOf(queue)
-      // commit it, so that the next consumer of the queue does not start at a later end
+      // Commit the start offset, or the queue's next consumer would start at a later end and skip messages.
       if (isAutoCommitting) await offsets.write(new Map([[queue, first]]))
       return first
     } catch (error) {
@@ -330,7 +329,7 @@ export class AssignedQueues {
     loop.wake()
     this.#parts.deliveries.forget(queue)
     onDropped(queue)
-    if (locks) await idle(queue)
+    if (locks) await waitUntilIdle(queue)
     if (!isOurs) return
     if (isAutoCommitting) await offsets.write(new Map([[queue.queue, queue.commitOffset]]))
     await locks?.unlock([queue.queue])
@@ -344,7 +343,7 @@ export class AssignedQueues {
     active.loop.wake()
     this.#parts.deliveries.forget(queue)
     this.#parts.onDropped(queue)
-    if (this.#parts.isOrdered) await idle(queue)
+    if (this.#parts.isOrdered) await waitUntilIdle(queue)
     if (this.#isClosed || this.#active.get(key) !== active) return
     this.#begin(active.subscription, queue.queue, offset, queue.lockedUntilMs)
     if (this.#parts.isAutoCommitting) await this.#parts.offsets.write(new Map([[queue.queue, offset]]))
@@ -352,7 +351,7 @@ export class AssignedQueues {
 
   readonly #persistAgain = async (): Promise<void> => {
     const { clock } = this.#parts.instance.host
-    // without its lock, a queue may be further at another client
+    // Commit only locked queues: without the lock, another client may already be further ahead.
     await this.#commit([...this.#active.values()].filter(({ queue }) => queue.lockedUntilMs > clock.monoMs()))
     if (!this.#isClosed) {
       this.#persistTimer = clock.after(PERSIST_INTERVAL_MS, this.#persistAgain)
@@ -375,10 +374,10 @@ export class AssignedQueues {
   }
 
   /**
-   * Continues a queue whose lock had ended. Another client may have held it meanwhile: then
-   * continues at the offset that it has committed. Without a response, the queue keeps waiting.
+   * Resumes a queue whose lock had expired. If another client held it meanwhile, continues at that client's committed
+   * offset. Without a broker response, the queue keeps waiting.
    */
-  async #regain({ queue, loop }: Active, untilMs: number): Promise<void> {
+  async #resumeAfterRelock({ queue, loop }: Active, untilMs: number): Promise<void> {
     const { deliveries, group, instance, offsets } = this.#parts
     try {
       const committed = (await offsets.read(queue.queue)) ?? 0
@@ -402,13 +401,12 @@ export class AssignedQueues {
       const untilMs = response.held.get(key)
       if (untilMs === undefined) continue
       if (active.queue.lockedUntilMs > clock.monoMs()) active.queue.lockedUntilMs = untilMs
-      else regained.push(this.#regain(active, untilMs))
+      else regained.push(this.#resumeAfterRelock(active, untilMs))
     }
     await Promise.all(regained)
     if (this.#isClosed) return
     const lost = [...response.denied].filter((key) => this.#active.has(key))
-    // the other client continues at the committed offset, and so must this one when it gets the
-    // queue back
+    // Drop the lost queues. Their next owner, even this client, must continue at the committed offset.
     for (const key of lost) void this.#drop(key, false)
     if (lost.length > 0) onLockLost()
     const isSure = [...this.#active.values()].every(({ queue }) => queue.lockedUntilMs > clock.monoMs())
@@ -418,7 +416,7 @@ export class AssignedQueues {
 }
 
 /** Waits until no handler works on the queue. */
-function idle(queue: ProcessQueue): Promise<void> {
+function waitUntilIdle(queue: ProcessQueue): Promise<void> {
   if (queue.handling === 0) return Promise.resolve()
   return new Promise((resolve) => {
     queue.onIdle = resolve

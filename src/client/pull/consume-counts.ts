@@ -1,6 +1,6 @@
 import type { ConsumeStatus } from '../../protocol/body/consumer-running-info.ts'
 
-/** Rates cover six intervals between seven samples. */
+/** Number of samples for rates: seven samples span six intervals. */
 const RATE_SAMPLES = 7
 const SAMPLE_INTERVAL_MS = 10_000
 
@@ -8,7 +8,7 @@ const SAMPLE_INTERVAL_MS = 10_000
 const HOUR_SAMPLES = 61
 const MINUTE_MS = 60_000
 
-/** Counters of a topic, which only grow. They cost one addition per message. */
+/** A topic's consume counters, which only grow. They cost one addition per message. */
 export class TopicCounts {
   succeeded = 0
   failed = 0
@@ -27,7 +27,7 @@ interface Sample {
 
 interface Topic {
   readonly counts: TopicCounts
-  /** Oldest first. */
+  /** Recent samples, oldest first. */
   readonly recent: Sample[]
   readonly hour: Sample[]
 }
@@ -52,7 +52,7 @@ export class ConsumeCounts {
     this.#topics.delete(topic)
   }
 
-  /** Takes a sample if one is due. */
+  /** Samples a topic's counters if the sampling interval has passed. */
   sample(topic: string, nowMs: number): void {
     const known = this.#topics.get(topic)
     if (!known) return

@@ -35,7 +35,7 @@ export class ConsumerLocks {
     const held = new Map<string, number>()
     const denied = new Set<string>()
     await this.#eachBroker(queues, async (ofBroker) => {
-      // measured before the request, because the broker starts to count later
+      // Start the lock's time before the request, so that it expires here before it does at the broker.
       const untilMs = host.clock.monoMs() + LOCK_MS
       for (const queue of await brokers.lock(this.#group, clientId, ofBroker)) {
         held.set(messageQueueKey(queue), untilMs)
@@ -50,7 +50,7 @@ export class ConsumerLocks {
     await this.#eachBroker(queues, (ofBroker) => brokers.unlock(this.#group, clientId, ofBroker))
   }
 
-  /** Failures are only logged, because the locks expire. */
+  /** Sends a lock or unlock request to each broker. Failures are only logged, because locks expire. */
   async #eachBroker(
     queues: readonly MessageQueue[],
     act: (queues: readonly MessageQueue[]) => Promise<void>,

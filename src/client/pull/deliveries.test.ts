@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { messagesAt } from '../test-kit/test-messages.ts'
 import { TopicCounts } from './consume-counts.ts'
-import { ConcurrentDeliveries, type Deliveries, OrderedDeliveries } from './deliveries.ts'
+import { ConcurrentDeliveries, type DeliveryQueue, OrderedDeliveries } from './deliveries.ts'
 import { ProcessQueue } from './process-queue.ts'
 
 const limits = { countMax: 1000, bytesMax: 1e9, spanMax: 1e9 }
@@ -16,11 +16,11 @@ function queueOf(queueId: number): ProcessQueue {
   })
 }
 
-function offer(deliveries: Deliveries, queue: ProcessQueue, ...offsets: number[]): void {
+function offer(deliveries: DeliveryQueue, queue: ProcessQueue, ...offsets: number[]): void {
   deliveries.offer(queue, queue.add(messagesAt(...offsets), (offsets.at(-1) ?? 0) + 1))
 }
 
-function takeAll(deliveries: Deliveries): number[] {
+function takeAll(deliveries: DeliveryQueue): number[] {
   const offsets: number[] = []
   for (let next = deliveries.take(); next; next = deliveries.take()) offsets.push(next.message.queueOffset)
   return offsets

@@ -6,7 +6,7 @@ import type { CachedMessage, ProcessQueue } from './process-queue.ts'
  * Pulled messages that wait for a handler, in the order in which they may be handled. Pass each
  * taken message to `settle` or `putBack`.
  */
-export interface Deliveries {
+export interface DeliveryQueue {
   /** Called when there may be a message to take. */
   onReady: () => void
   /** Adds the messages of a pull, in the order of the queue. */
@@ -26,7 +26,7 @@ export interface Deliveries {
 }
 
 /** Messages are available at once and can be handled in parallel. */
-export class ConcurrentDeliveries implements Deliveries {
+export class ConcurrentDeliveries implements DeliveryQueue {
   onReady: () => void = () => undefined
   readonly #clock: Clock
   readonly #timers = new Set<Timer>()
@@ -76,7 +76,7 @@ export class ConcurrentDeliveries implements Deliveries {
   }
 
   forget(): void {
-    // `take` skips the messages of removed queues
+    // Nothing to do: `take` skips the messages of removed queues.
   }
 
   close(): void {
@@ -100,13 +100,13 @@ export class ConcurrentDeliveries implements Deliveries {
 }
 
 /** State of a queue in `OrderedDeliveries`. */
-interface Line {
+interface OrderedQueueState {
   readonly queue: ProcessQueue
   waiting: CachedMessage[]
   at: number
-  /** Whether one of its messages is being handled or waits for a retry. */
+  /** Whether one of the queue's messages is being handled or waits for a retry. */
   isBusy: boolean
-  /** Whether it is in the list of queues with available messages. */
+  /** Whether the queue is in the list of queues with available messages. */
   isReady: boolean
   timer: Timer | undefined
 }
@@ -115,11 +115,11 @@ interface Line {
  * Messages of a queue are handled one at a time, in order, and only while this client holds the
  * lock of the queue.
  */
-export class OrderedDeliveries implements Deliveries {
+export class OrderedDeliveries implements DeliveryQueue {
   onReady: () => void = () => undefined
   readonly #clock: Clock
-  readonly #lines = new Map<ProcessQueue, Line>()
-  readonly #ready: Line[] = []
+  readonly #queueStates = new Map<ProcessQueue, OrderedQueueState>()
+  readonly #ready: OrderedQueueState[] = []
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -127,7 +127,7 @@ export class OrderedDeliveries implements Deliveries {
 
   offer(queue: ProcessQueue, messages: readonly CachedMessage[]): void {
     if (messages.length === 0) return
-    const line = this.#lineOf(queue)
+    const line = this.#queueStateOf(queue)
     pushAll(line.waiting, messages)
     this.#markReady(line)
   }
@@ -135,7 +135,7 @@ export class OrderedDeliveries implements Deliveries {
   take(): CachedMessage | undefined {
     for (let line = this.#ready.shift(); line; line = this.#ready.shift()) {
       line.isReady = false
-      if (line.queue.isDropped) this.#lines.delete(line.queue)
+      if (line.queue.isDropped) this.#queueStates.delete(line.queue)
       else if (line.queue.lockedUntilMs > this.#clock.monoMs()) {
         const cached = line.waiting[line.at]
         if (cached) {
@@ -143,13 +143,13 @@ export class OrderedDeliveries implements Deliveries {
           return cached
         }
       }
-      // `resume` adds a queue with an expired lock again
+      // A queue with an expired lock is dropped from the ready list. `resume` adds it again.
     }
     return undefined
   }
 
   putBack(cached: CachedMessage, delayMs: number): void {
-    const line = this.#lines.get(cached.queue)
+    const line = this.#queueStates.get(cached.queue)
     if (!line || cached.queue.isDropped) return
     const free = (): void => {
       line.timer = undefined
@@ -162,7 +162,7 @@ export class OrderedDeliveries implements Deliveries {
 
   settle(cached: CachedMessage): void {
     cached.queue.settle(cached)
-    const line = this.#lines.get(cached.queue)
+    const line = this.#queueStates.get(cached.queue)
     if (!line) return
     line.isBusy = false
     line.at++
@@ -174,33 +174,40 @@ export class OrderedDeliveries implements Deliveries {
   }
 
   resume(queue: ProcessQueue): void {
-    const line = this.#lines.get(queue)
+    const line = this.#queueStates.get(queue)
     if (line) this.#markReady(line)
   }
 
   forget(queue: ProcessQueue): void {
-    this.#lines.get(queue)?.timer?.cancel()
-    this.#lines.delete(queue)
+    this.#queueStates.get(queue)?.timer?.cancel()
+    this.#queueStates.delete(queue)
   }
 
   close(): void {
-    for (const { timer } of this.#lines.values()) timer?.cancel()
-    this.#lines.clear()
+    for (const { timer } of this.#queueStates.values()) timer?.cancel()
+    this.#queueStates.clear()
     this.#ready.length = 0
   }
 
-  #lineOf(queue: ProcessQueue): Line {
-    const known = this.#lines.get(queue)
+  #queueStateOf(queue: ProcessQueue): OrderedQueueState {
+    const known = this.#queueStates.get(queue)
     if (known) return known
-    const line: Line = { queue, waiting: [], at: 0, isBusy: false, isReady: false, timer: undefined }
-    this.#lines.set(queue, line)
+    const line: OrderedQueueState = {
+      queue,
+      waiting: [],
+      at: 0,
+      isBusy: false,
+      isReady: false,
+      timer: undefined,
+    }
+    this.#queueStates.set(queue, line)
     return line
   }
 
-  #markReady(line: Line): void {
+  #markReady(line: OrderedQueueState): void {
     if (line.queue.isDropped) {
       line.timer?.cancel()
-      this.#lines.delete(line.queue)
+      this.#queueStates.delete(line.queue)
       return
     }
     if (line.isBusy || line.isReady || line.at >= line.waiting.length) return

@@ -7,7 +7,7 @@ import type { BrokerRequests } from '../cluster/broker-requests.ts'
  */
 export class LatestOffsets {
   readonly #brokers: Pick<BrokerRequests, 'maxOffset' | 'minOffset'>
-  /** By topic and queue. Undefined if the broker did not respond. */
+  /** End offsets by topic and queue. Undefined if the broker did not respond. */
   readonly #topics = new Map<string, Map<string, Promise<number | undefined>>>()
 
   constructor(brokers: Pick<BrokerRequests, 'maxOffset' | 'minOffset'>) {
@@ -19,13 +19,13 @@ export class LatestOffsets {
     return [...this.#topics.values()].reduce((sum, { size }) => sum + size, 0)
   }
 
-  /** Stores the current ends of queues that are not known yet. */
+  /** Records the current end offsets of the queues that are not known yet. */
   async note(topic: string, queues: readonly MessageQueue[]): Promise<void> {
     const ends = this.#topics.get(topic) ?? new Map<string, Promise<number | undefined>>()
     this.#topics.set(topic, ends)
     for (const queue of queues) {
       const key = messageQueueKey(queue)
-      // if the broker does not respond, `startOf` asks again
+      // If the broker does not respond, `startOf` asks again.
       if (!ends.has(key))
         ends.set(
           key,
@@ -42,7 +42,7 @@ export class LatestOffsets {
   async startOf(queue: MessageQueue): Promise<number> {
     const ends = this.#topics.get(queue.topic)
     const key = messageQueueKey(queue)
-    // the queue was created after the subscription, so all its messages are new
+    // The queue was created after the subscription, so all its messages are new.
     if (ends && !ends.has(key)) return this.#brokers.minOffset(queue)
     return (await ends?.get(key)) ?? this.#brokers.maxOffset(queue)
   }

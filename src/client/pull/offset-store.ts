@@ -20,18 +20,18 @@ export interface OffsetStore {
    * @returns the first error, which is also logged. Failed offsets are written with the next call.
    */
   write(offsets: ReadonlyMap<MessageQueue, number>): Promise<ClientError | undefined>
-  /** Called when the broker has received the offset with a pull. */
-  noteWritten(queue: MessageQueue, offset: number): void
+  /** Called when a pull request has already committed this offset at the broker. */
+  markCommitted(queue: MessageQueue, offset: number): void
   /** Called when the consumer has given up a queue. Frees what is not needed to read its offset again. */
   forget?(queue: MessageQueue): void
 }
 
-/** The requests that are used here. */
+/** The broker requests that `RemoteOffsetStore` needs. */
 type OffsetRequests = Pick<BrokerRequests, 'committedOffset' | 'commitOffset' | 'masterAddress'>
 
-interface Written {
+interface CommittedOffset {
   readonly offset: number
-  /** Address of the master then. Another one may not have got the offset in time. */
+  /** The master that received the offset. A later master may not have got it in time. */
   readonly master: string | undefined
 }
 
@@ -40,9 +40,9 @@ export class RemoteOffsetStore implements OffsetStore {
   readonly #brokers: OffsetRequests
   readonly #group: string
   readonly #log: Logger
-  readonly #written = new Map<string, Written>()
+  readonly #written = new Map<string, CommittedOffset>()
   /** Topics for which a broker has an offset of the group. */
-  readonly #begun = new Set<string>()
+  readonly #topicsWithOffset = new Set<string>()
 
   constructor(brokers: OffsetRequests, group: string, log: Logger) {
     this.#brokers = brokers
@@ -52,7 +52,7 @@ export class RemoteOffsetStore implements OffsetStore {
 
   async read(queue: MessageQueue): Promise<number | undefined> {
     const offset = await this.#brokers.committedOffset(this.#group, queue)
-    if (offset !== undefined) this.noteWritten(queue, offset)
+    if (offset !== undefined) this.markCommitted(queue, offset)
     else this.#written.delete(messageQueueKey(queue))
     return offset
   }
@@ -61,20 +61,20 @@ export class RemoteOffsetStore implements OffsetStore {
     const writes: (Promise<ClientError | undefined> | ClientError | undefined)[] = []
     for (const [queue, offset] of offsets) {
       const write = this.#writeOne(queue, offset)
-      // RocketMQ creates the offset table of a group with its first offset of a topic, and loses
-      // one of two that arrive at once (ConsumerOffsetManager)
-      writes.push(this.#begun.has(queue.topic) ? write : await write)
+      // Wait for a topic's first commit. RocketMQ creates the group's offset table with it, and loses one of two that
+      // arrive at once (ConsumerOffsetManager).
+      writes.push(this.#topicsWithOffset.has(queue.topic) ? write : await write)
     }
     return (await Promise.all(writes)).find((failure) => failure !== undefined)
   }
 
-  noteWritten(queue: MessageQueue, offset: number): void {
+  markCommitted(queue: MessageQueue, offset: number): void {
     this.#written.set(messageQueueKey(queue), { offset, master: this.#brokers.masterAddress(queue) })
   }
 
   forget(queue: MessageQueue): void {
     this.#written.delete(messageQueueKey(queue))
-    this.#begun.delete(queue.topic)
+    this.#topicsWithOffset.delete(queue.topic)
   }
 
   async #writeOne(queue: MessageQueue, offset: number): Promise<ClientError | undefined> {
@@ -85,7 +85,7 @@ export class RemoteOffsetStore implements OffsetStore {
     try {
       await this.#brokers.commitOffset(this.#group, queue, offset)
       this.#written.set(key, { offset, master })
-      this.#begun.add(queue.topic)
+      this.#topicsWithOffset.add(queue.topic)
       return undefined
     } catch (error) {
       this.#log.warn(
@@ -135,7 +135,7 @@ export class LocalOffsetStore implements OffsetStore {
       this.#offsets.set(key, { queue, offset })
       this.#isChanged = true
     }
-    // one write at a time, or a slow one could overwrite newer offsets
+    // Write one at a time, or a slow write could overwrite newer offsets.
     while (this.#writing) await this.#writing
     if (!this.#isChanged) return undefined
     this.#isChanged = false
@@ -145,8 +145,8 @@ export class LocalOffsetStore implements OffsetStore {
     return this.#writing
   }
 
-  noteWritten(): void {
-    // brokers do not store these offsets
+  markCommitted(): void {
+    // Nothing to do: brokers do not store these offsets.
   }
 
   async #writeFile(): Promise<ClientError | undefined> {
@@ -176,7 +176,7 @@ export class MemoryOffsetStore implements OffsetStore {
     return undefined
   }
 
-  noteWritten(): void {
-    // nothing is stored
+  markCommitted(): void {
+    // Nothing is stored.
   }
 }

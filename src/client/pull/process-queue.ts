@@ -9,10 +9,7 @@ export interface FlowLimits {
   readonly countMax: number
   /** Size of the messages in bytes. */
   readonly bytesMax: number
-  /**
-   * Distance between the first and the last message, in offsets. It stops the queue if one message
-   * hangs.
-   */
+  /** Maximum offset distance between the first and last unsettled message. It stops the queue if one message hangs. */
   readonly spanMax: number
 }
 
@@ -20,9 +17,9 @@ export interface FlowLimits {
 export interface CachedMessage {
   readonly message: ReceivedMessage
   readonly queue: ProcessQueue
-  /** Number of messages that the queue has got before this one. */
+  /** The message's running number among those pulled from its queue. */
   readonly number: number
-  /** Whether it is done, with any result. */
+  /** Whether the message is done, with any result. */
   isSettled: boolean
   /** Failures of its handler in this process, for messages that are retried without the broker. */
   failures: number
@@ -55,9 +52,9 @@ export class ProcessQueue {
   /** Statistics of the topic, shared by its queues. */
   readonly counts: TopicCounts
   readonly #limits: FlowLimits
-  /** A settled message leaves a gap, because its body can be large. */
+  /** The pulled messages. A settled one is replaced by undefined, to free its body. */
   #cached: (CachedMessage | undefined)[] = []
-  /** Number of the first entry of `#cached`. */
+  /** Running number of the first entry in `#cached`. */
   #firstNumber = 0
   #lastOffset = 0
   #head = 0
@@ -138,15 +135,15 @@ export class ProcessQueue {
     if (wasFull && !this.isFull) this.onRoom()
   }
 
-  /** Called after each pull. */
-  notePull(nowMs: number): void {
+  /** Updates the timestamps for `info` after each pull. */
+  recordPull(nowMs: number): void {
     this.#lastPullMs = nowMs
-    this.#noteSettled(nowMs)
+    this.#updateLastSettledTime(nowMs)
   }
 
   /** State for tools (RocketMQ's ProcessQueueInfo). */
   info(nowMs: number, lock: { isLocked: boolean; lastLockMs: number }): ProcessQueueInfo {
-    this.#noteSettled(nowMs)
+    this.#updateLastSettledTime(nowMs)
     return {
       cachedMsgCount: this.#count,
       cachedMsgMaxOffset: this.#count === 0 ? 0 : this.#lastOffset,
@@ -165,7 +162,7 @@ export class ProcessQueue {
     }
   }
 
-  #noteSettled(nowMs: number): void {
+  #updateLastSettledTime(nowMs: number): void {
     if (this.#settled === this.#settledSeen) return
     this.#settledSeen = this.#settled
     this.#lastSettledMs = nowMs

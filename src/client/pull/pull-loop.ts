@@ -127,13 +127,13 @@ export class PullLoop {
     }
     const connection = await instance.heartbeats.connection(address)
     if (queue.isDropped) return
-    // slaves ignore the offset of a pull
+    // Only the master commits the offset in a pull. Slaves ignore it.
     const isMaster = address === instance.routes.masterOf(brokerName)
     const commitOffset = this.#parts.settings.isCommitting && isMaster ? queue.commitOffset : 0
     const startMs = instance.host.clock.monoMs()
     const response = await this.#pull(connection, commitOffset)
     if (queue.isDropped) return
-    this.#note(response, instance.host.clock.monoMs() - startMs)
+    this.#recordPullStats(response, instance.host.clock.monoMs() - startMs)
     const isEmpty = response.messages.length === 0 && response.nextOffset === queue.nextOffset
     if (commitOffset > 0) this.#listener.committed(queue, commitOffset)
     queue.brokerId = response.brokerId
@@ -144,14 +144,14 @@ export class PullLoop {
     }
   }
 
-  #note({ messages }: PullResponse, elapsedMs: number): void {
+  #recordPullStats({ messages }: PullResponse, elapsedMs: number): void {
     const { queue, instance, consumeCounts } = this.#parts
     const { counts } = queue
     const nowMs = instance.host.clock.nowMs()
     counts.pulls++
     counts.pulledMs += elapsedMs
     counts.pulledMessages += messages.length
-    queue.notePull(nowMs)
+    queue.recordPull(nowMs)
     consumeCounts.sample(queue.queue.topic, nowMs)
   }
 
@@ -216,7 +216,7 @@ export class PullLoop {
     const isFound = code === ResponseCode.SUCCESS
     let nextOffset = header.requiredInteger('nextBeginOffset')
     const onDamaged = (error: MqError): void => {
-      // never request damaged messages again, even if the broker returns their offset
+      // Never request damaged messages again, even if the broker returns their offset as the next one.
       nextOffset = Math.max(nextOffset, queue.nextOffset + 1)
       this.#damaged(error, nextOffset)
     }
@@ -246,7 +246,7 @@ export class PullLoop {
     if (failure.code === 'notLeader') {
       const before = instance.routes.brokerNameOf(queue.queue)
       await instance.routes.reload(queue.queue.topic)
-      // the queue has moved, which is no failure
+      // The queue has moved to another broker, which is not a failure.
       if (instance.routes.brokerNameOf(queue.queue) !== before) return
     }
     instance.host.log.warn(

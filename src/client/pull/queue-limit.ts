@@ -1,14 +1,14 @@
 import type { Host } from '../../base/host.ts'
 import { ClientError } from '../client-error.ts'
 
-/** Heap for a queue that a consumer pulls, and for one whose end it asks for. */
+/** Heap bytes per queue that a consumer pulls, and per queue whose end offset it requests. */
 const QUEUE_BYTES = { pull: 6144, 'start at the end of': 4096 } as const
 
 /** Thrown if the heap is too small for the queues of a consumer. */
 export class QueueLimitError extends ClientError {}
 
 /**
- * A server sets the number of queues, and must not end the process with it.
+ * Refuses more queues than the heap can hold, so that a server cannot crash the client.
  * @throws QueueLimitError
  */
 export function checkQueueCount(

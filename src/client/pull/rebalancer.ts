@@ -44,8 +44,8 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
   readonly #settings: MemberSettings
   readonly #assigned: AssignedQueues
   readonly #subscriptions = new Map<string, Subscription>()
-  /** Topics that were passed to `AssignedQueues.meet`. */
-  readonly #noted = new Set<string>()
+  /** Topics whose route has been requested since the subscription, so that end offsets are recorded only once. */
+  readonly #seenTopics = new Set<string>()
   readonly #wakeup: Wakeup
   #startMs = 0
   #isClosed = false
@@ -83,7 +83,7 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
     try {
       await Promise.all(this.topics.map((topic) => this.#loadRoute(topic)))
       await this.#checkFilters()
-      await this.#instance.heartbeats.announce()
+      await this.#instance.heartbeats.sendToAll()
       this.#running = this.#keepBalanced(await this.#rebalance(true))
     } catch (error) {
       if (error instanceof QueueLimitError)
@@ -97,7 +97,7 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
   async changed(): Promise<void> {
     await Promise.all(this.topics.map((topic) => this.#loadRoute(topic)))
     await this.#checkFilters()
-    await this.#instance.heartbeats.announce()
+    await this.#instance.heartbeats.sendToAll()
     this.#wakeup.wake()
   }
 
@@ -174,7 +174,7 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
 
   /**
    * @returns the delay until the next rebalance
-   * @throws QueueLimitError at the start. Later it is logged
+   * @throws QueueLimitError only at the start. Later, that error is logged
    */
   async #rebalance(isStart = false): Promise<number> {
     let delayMs = REBALANCE_INTERVAL_MS
@@ -209,7 +209,8 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
     let wanted = route.readQueues
     if (model === 'CLUSTERING') {
       const clientIds = await this.#clientIds(route)
-      // a broker without the heartbeat of this client would assign all its queues to others
+      // Do not use a member list without this client: the broker lacks its heartbeat, and all queues would go to
+      // others.
       if (!clientIds.includes(clientId)) return false
       wanted = strategy({ clientId, queues: route.readQueues, clientIds })
     }
@@ -252,20 +253,20 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
   }
 
   /**
-   * Messages that this client sends after the start must be received. Sends to the topic therefore
-   * wait until the ends of its queues are known.
+   * Loads a topic's route, and delays this client's sends to it until the queue ends are known, so that the consumer
+   * misses none of them.
    */
   #loadRoute(topic: string): Promise<void> {
-    const isNew = !this.#noted.has(topic)
-    this.#noted.add(topic)
-    const loading = this.#noteEnds(topic, isNew)
+    const isNew = !this.#seenTopics.has(topic)
+    this.#seenTopics.add(topic)
+    const loading = this.#recordEndOffsets(topic, isNew)
     if (isNew && startIn(topic, this.#settings.start).at === 'latest')
       this.#instance.routes.hold(topic, loading)
     return loading
   }
 
-  /** Ignores a topic that does not exist yet. */
-  async #noteEnds(topic: string, isNew: boolean): Promise<void> {
+  /** Records the end offsets of a topic's queues. Ignores a topic that does not exist yet. */
+  async #recordEndOffsets(topic: string, isNew: boolean): Promise<void> {
     const { routes } = this.#instance
     let queues: readonly MessageQueue[] = []
     try {
@@ -273,6 +274,6 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
     } catch (error) {
       if (clientErrorOf(error).code !== 'topicNotExist') throw error
     }
-    if (isNew) await this.#assigned.noteEnds(topic, queues)
+    if (isNew) await this.#assigned.recordEndOffsets(topic, queues)
   }
 }

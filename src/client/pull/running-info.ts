@@ -6,7 +6,7 @@ import type { ReceivedMessage } from '../message/received-message.ts'
 
 /** Diagnostics of a consumer, which operators request through a broker. */
 export interface ConsumerDiagnostics {
-  /** Settings with the names of the Java client. */
+  /** The consumer's settings, under the names that the Java client uses. */
   readonly settings: Readonly<Record<string, string | number | boolean>>
   /** Describes the running handlers, one per line. */
   runningHandlers(): string

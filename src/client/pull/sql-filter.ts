@@ -39,7 +39,7 @@ function literalOf(value: SqlValue): string {
     case 'boolean':
       return value ? 'TRUE' : 'FALSE'
     case 'number':
-      // RocketMQ's grammar does not accept numbers such as 1e21 in every release
+      // Refuse exponents such as 1e21, which not every RocketMQ release can parse.
       if (Number.isFinite(value) && /^-?\d+(\.\d+)?$/.test(String(value))) return String(value)
       break
     case 'object':

@@ -26,11 +26,11 @@ export interface Subscription {
   readonly topic: string
   /** Tags to compare in the client, because brokers compare only their hashes. */
   readonly filter: TagExpression
-  /** The form for heartbeats. */
+  /** The subscription as heartbeats carry it. */
   readonly data: SubscriptionData
 }
 
-/** A tag that looks like a pattern, a list or SQL. It is not refused, because a message can have any tag. */
+/** Matches a tag that looks like a pattern, a list or SQL. It is not refused, because any tag is valid. */
 const ODD_TAG = /[*,|<>=]|&&|\s(AND|OR|IN|IS|BETWEEN)\s/
 
 function oddTagText(tag: string): string {
@@ -91,12 +91,12 @@ function timestampOf(time: unknown): number | undefined {
   return typeof timestampMs === 'number' && Number.isSafeInteger(timestampMs) ? timestampMs : undefined
 }
 
-/** The retry topic of a group is always read from its beginning. */
+/** Returns where to start in a topic. A group's retry topic is always read from its beginning. */
 export function startIn(topic: string, start: StartPoint): StartPoint {
   return isRetryTopic(topic) ? { at: 'earliest' } : start
 }
 
-/** The form for heartbeats. */
+/** Converts a start point to RocketMQ's form for heartbeats. */
 export function consumeFromWhereOf({ at }: StartPoint): ConsumeFromWhere {
   if (at === 'time') return 'CONSUME_FROM_TIMESTAMP'
   return at === 'latest' ? 'CONSUME_FROM_LAST_OFFSET' : 'CONSUME_FROM_FIRST_OFFSET'

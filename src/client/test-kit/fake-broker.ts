@@ -4,7 +4,7 @@ import { encodeConsumerList } from '../../protocol/body/consumer-list.ts'
 import { decodeHeartbeatData, type HeartbeatData } from '../../protocol/body/heartbeat-data.ts'
 import { decodeLockBatch, encodeLockedQueues } from '../../protocol/body/lock-batch.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
-import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { decodeBatch } from '../../protocol/message/message-batch.ts'
@@ -49,7 +49,7 @@ export class FakeBroker {
   readonly locks = new Map<string, string>()
   address = ''
   readonly #host: Host
-  readonly #own: HandlerFamily
+  readonly #own: HandlersByCode
   readonly #server: RemotingServer
   readonly #queues = new Map<string, StoredQueue>()
   /** Client ids by group and connection. */
@@ -156,7 +156,7 @@ export class FakeBroker {
     for (const connection of this.connections) connection.destroy()
   }
 
-  #handlers(): HandlerFamily {
+  #handlers(): HandlersByCode {
     const all: Record<number, (request: Request) => Response | Promise<Response>> = {}
     for (const code of Object.values(RequestCode)) {
       all[code] = (request) => {
@@ -168,7 +168,7 @@ export class FakeBroker {
     return all
   }
 
-  #sendHandlers(): HandlerFamily {
+  #sendHandlers(): HandlersByCode {
     const one = (request: Request): Response => {
       const given = request.optionalText('i') ?? ''
       const cluster = given.includes('REPLY_TO_CLIENT') ? 'CLUSTER\u0001DefaultCluster\u0002' : ''
@@ -294,7 +294,7 @@ export class FakeBroker {
     return offsetMessageIdText({ host: storeHost, offset: commitLogOffset })
   }
 
-  #pullHandlers(): HandlerFamily {
+  #pullHandlers(): HandlersByCode {
     const pull = (request: Request): Response | Promise<Response> => {
       this.#takeCommit(request)
       const reply = this.#read(request)
@@ -345,7 +345,7 @@ export class FakeBroker {
     return respond(ResponseCode.SUCCESS, offset + found.length, Buffer.concat(found))
   }
 
-  #clientHandlers(): HandlerFamily {
+  #clientHandlers(): HandlersByCode {
     return {
       [RequestCode.HEART_BEAT]: (request) => {
         const data = decodeHeartbeatData(request.body)
@@ -401,7 +401,7 @@ export class FakeBroker {
     for (const group of [...this.#groups.keys()]) this.#leave(group, connectionId)
   }
 
-  #offsetHandlers(): HandlerFamily {
+  #offsetHandlers(): HandlersByCode {
     const keyOf = (request: Request): string =>
       `${request.text('consumerGroup')} ${request.text('topic')} ${request.text('queueId')}`
     const queueOf = (request: Request): StoredQueue =>

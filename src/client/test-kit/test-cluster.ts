@@ -10,7 +10,7 @@ import {
   encodeTopicRouteData,
   type QueueData,
 } from '../../protocol/body/topic-route-data.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
@@ -149,7 +149,7 @@ export class TestCluster {
     await this.result(Promise.all(this.clients.map((client) => client.close())))
   }
 
-  #namesrvHandlers(): HandlerFamily {
+  #namesrvHandlers(): HandlersByCode {
     return {
       [RequestCode.GET_ROUTEINFO_BY_TOPIC]: (request) => {
         const topic = request.text('topic')

@@ -1,46 +1,47 @@
 import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import {
-  ADOPT,
+  ADOPT_GROUP,
   type AdoptCall,
   CHECK_TRUST,
+  LIST_VERSIONS,
   RAISE_LEVEL,
-  RESOLVE,
+  RESOLVE_DISPUTES,
   SET_KEEPER,
-  type Undecided,
-  VERSIONS,
+  type UndecidedKey,
 } from '../../protocol/catalogue/adoption.ts'
 import { handlerOf } from '../../protocol/catalogue/calls.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../protocol/frame/request.ts'
 import { GroupCalls } from '../catalogue/group-calls.ts'
-import type { Participant } from '../catalogue/participant.ts'
+import type { CatalogueParticipant } from '../catalogue/participant.ts'
 import { Adoption } from './adoption.ts'
 import { forceKeeper, handOver } from './keeper-change.ts'
-import { KeyEdit } from './key-edit.ts'
+import { KeyConflictEdit } from './key-edit.ts'
 import { VersionList } from './versions.ts'
 
-/** Less than a command waits for a response. */
+/** Longest wait before responding. It is shorter than the timeout of the CLI command. */
 const WAIT_MS = 1500
 
-/** The requests of `cluster upgrade`, `cluster resolve`, and the commands that change the keeper. */
-export function adoptionHandlers(own: Participant): HandlerFamily {
+/** Handlers for `cluster upgrade`, `cluster resolve`, and the commands that change the catalogue keeper. */
+export function adoptionHandlers(own: CatalogueParticipant): HandlersByCode {
   const { catalogue } = own.broker
   const versions = new VersionList(catalogue)
   const atLeader: typeof handlerOf = (kind, handle) =>
     handlerOf(kind, (call) => {
-      if (!own.seat.isLeader) throw new MqError('notLeader', `this broker does not lead ${catalogue.group}`)
+      if (!own.membership.isLeader)
+        throw new MqError('notLeader', `this broker does not lead ${catalogue.group}`)
       return handle(call)
     })
   return {
-    ...atLeader(VERSIONS, ({ cursor }) => versions.page(cursor)),
+    ...atLeader(LIST_VERSIONS, ({ cursor }) => versions.page(cursor)),
     ...atLeader(CHECK_TRUST, ({ group }) => {
-      // this broker's own copy can belong to another catalogue
-      const groups = new GroupCalls(own.seat.peers, () => new EntryLog())
+      // Use an empty copy, because this broker's own can belong to another catalogue.
+      const groups = new GroupCalls(own.membership.peers, () => new EntryLog())
       return group === catalogue.group ? {} : groups.call(group, CHECK_TRUST, { group }, WAIT_MS)
     }),
-    ...atLeader(ADOPT, adopter(own)),
+    ...atLeader(ADOPT_GROUP, adoptHandler(own)),
     ...atLeader(RAISE_LEVEL, async ({ first, level }) => {
       const { state } = own.broker.store.features
       if (!catalogue.isJoined || level > (state.tableLevel ?? state.level))
@@ -57,10 +58,10 @@ export function adoptionHandlers(own: Participant): HandlerFamily {
       )
       return {}
     }),
-    ...atLeader(RESOLVE, ({ ids, resolution }) =>
+    ...atLeader(RESOLVE_DISPUTES, ({ ids, resolution }) =>
       catalogue.change(
         (draft) => {
-          for (const id of ids) new KeyEdit(catalogue, draft, id).resolve(resolution)
+          for (const id of ids) new KeyConflictEdit(catalogue, draft, id).resolve(resolution)
           return {}
         },
         { reach: resolution === 'check' ? 'here' : 'all' },
@@ -74,10 +75,10 @@ export function adoptionHandlers(own: Participant): HandlerFamily {
   }
 }
 
-/** An adoption can outlast a request, and continues if its command is interrupted. */
-function adopter(own: Participant): (call: AdoptCall) => Promise<{ isDone: boolean }> {
+/** Returns the ADOPT handler. An adoption can outlast a request, and continues if the command is interrupted. */
+function adoptHandler(own: CatalogueParticipant): (call: AdoptCall) => Promise<{ isDone: boolean }> {
   let last:
-    | { readonly run: number; readonly undecided: Undecided[]; work?: Promise<void>; isDone: boolean }
+    | { readonly run: number; readonly undecided: UndecidedKey[]; work?: Promise<void>; isDone: boolean }
     | undefined
   return async (call) => {
     const job = last?.run === call.run ? last : { run: call.run, undecided: [], isDone: false }
@@ -87,7 +88,7 @@ function adopter(own: Participant): (call: AdoptCall) => Promise<{ isDone: boole
     job.work ??= new Adoption(own).run({ ...call, undecided: job.undecided.splice(0) }).then(() => {
       job.isDone = true
     })
-    await own.seat.scope.sleep(WAIT_MS, job.work)
+    await own.membership.scope.sleep(WAIT_MS, job.work)
     return { isDone: job.isDone }
   }
 }

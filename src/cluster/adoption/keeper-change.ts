@@ -1,17 +1,17 @@
 import { MqError } from '../../base/errors.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
-import { NOWHERE } from '../../protocol/catalogue/entry.ts'
+import { EMPTY_POSITION } from '../../protocol/catalogue/entry.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import type { Participant } from '../catalogue/participant.ts'
+import type { CatalogueParticipant } from '../catalogue/participant.ts'
 import { otherLeaders } from '../catalogue/restored-copy.ts'
 
-/** Lets the present keeper name the next one. */
-export async function handOver({ broker }: Participant, keeper: string): Promise<void> {
+/** Has the current catalogue keeper name another group as its successor. */
+export async function handOver({ broker }: CatalogueParticipant, keeper: string): Promise<void> {
   await broker.catalogue.change((draft) => nameKeeper(draft, keeper), { reach: 'live' })
 }
 
-export function nameKeeper(draft: Draft, keeper: string): void {
+export function nameKeeper(draft: CatalogueDraft, keeper: string): void {
   const cluster = draft.get(CLUSTER, '')
   if (!cluster || draft.get(GROUPS, keeper)?.state !== 'active')
     throw new MqError(
@@ -21,8 +21,8 @@ export function nameKeeper(draft: Draft, keeper: string): void {
   draft.set(CLUSTER, '', { ...cluster, keeper })
 }
 
-/** Takes the catalogue over, or follows the group that has done so. */
-export async function forceKeeper(own: Participant, keeper: string): Promise<void> {
+/** Makes this group the catalogue keeper by force, or follows the group that has done so. */
+export async function forceKeeper(own: CatalogueParticipant, keeper: string): Promise<void> {
   const { broker, clearance, remote } = own
   const { catalogue, host } = broker
   if (catalogue.table.isRestored) {
@@ -32,19 +32,19 @@ export async function forceKeeper(own: Participant, keeper: string): Promise<voi
   const { group, position } = catalogue
   if (keeper === group) {
     if (catalogue.isKeeper && clearance.isCleared) return
-    // the former keeper can have announced revisions that are lost now
-    clearance.floor = Math.min(clearance.floor, position.revision)
+    // Lower the required revision: the former keeper may have announced revisions that are lost now.
+    clearance.requiredRevision = Math.min(clearance.requiredRevision, position.revision)
     await own.keeper.takeOver()
     host.log.warn({ revision: position.revision }, 'took over the catalogue')
     return
   }
-  remote.use(keeper)
+  remote.useKeeperGroup(keeper)
   const { conflict, isRemoved, revision } = await remote.head({ from: position, group })
   if (isRemoved) throw new MqError('refused', conflict)
-  if (!clearance.isCleared) clearance.floor = revision
-  catalogue.table.take(
+  if (!clearance.isCleared) clearance.requiredRevision = revision
+  catalogue.table.addPage(
     await remote.read(
-      { from: conflict === '' && !catalogue.isKeeper ? position : NOWHERE, waitMs: 0 },
+      { from: conflict === '' && !catalogue.isKeeper ? position : EMPTY_POSITION, waitMs: 0 },
       keeper,
     ),
   )

@@ -1,32 +1,37 @@
 import { MqError } from '../../base/errors.ts'
 import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
-import type { Draft, Section } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft, CatalogueSection } from '../../broker/tables/catalogue/section.ts'
 import type { Resolution } from '../../protocol/catalogue/adoption.ts'
-import { DISPUTES, disputedBy } from '../../protocol/catalogue/disputes.ts'
+import { DISPUTES, parseDisputeKey } from '../../protocol/catalogue/disputes.ts'
 import { type EntryLog, valueIn } from '../../protocol/catalogue/entry-log.ts'
 import { digestOf } from './versions.ts'
 
-/** The rules for one key of which a group and the catalogue can have different versions. */
-export class KeyEdit {
-  readonly section: Section<unknown>
+/** Adopts or resolves one key whose value may differ between a broker group and the catalogue. */
+export class KeyConflictEdit {
+  readonly section: CatalogueSection<unknown>
   readonly name: string
-  /** Whether the catalogue has an entry or a tombstone. */
+  /** Whether the catalogue has an entry or a tombstone for the key. */
   readonly isKnown: boolean
-  readonly #draft: Draft
+  readonly #draft: CatalogueDraft
   readonly #group: string
   readonly #id: string
-  readonly #recorded: unknown
-  readonly #local: unknown
-  /** The groups that keep their own version. */
-  readonly #disputants: readonly string[]
+  readonly #catalogueValue: unknown
+  readonly #localValue: unknown
+  /** The broker groups that keep their own value for this key. */
+  readonly #conflictingGroups: readonly string[]
 
   /**
-   * @param id see `disputeKey`
-   * @param log the copy that the draft reads
+   * @param id the kind and key, from `disputeKey`
+   * @param log the catalogue copy that the draft reads
    * @throws MqError notSupported
    */
-  constructor({ group, sections, table }: Catalogue, draft: Draft, id: string, log: EntryLog = table.log) {
-    const [kindName, key] = disputedBy(id)
+  constructor(
+    { group, sections, table }: Catalogue,
+    draft: CatalogueDraft,
+    id: string,
+    log: EntryLog = table.log,
+  ) {
+    const [kindName, key] = parseDisputeKey(id)
     const section = sections.get(kindName)
     if (!section) throw new MqError('notSupported', `${group} has no entries of the kind ${kindName}`)
     const { kind } = section
@@ -36,56 +41,58 @@ export class KeyEdit {
     this.section = section
     this.name = key
     this.#id = id
-    this.#recorded = valueIn(kind, log.entry(kind.name, key))
-    this.#disputants = draft.get(DISPUTES, this.#id)?.groups ?? []
-    const hasRival = this.isKnown || this.#disputants.length > 0
-    this.#local = ((hasRival && section.withDefaults) || section).local(key)
+    this.#catalogueValue = valueIn(kind, log.entry(kind.name, key))
+    this.#conflictingGroups = draft.get(DISPUTES, this.#id)?.groups ?? []
+    const hasRival = this.isKnown || this.#conflictingGroups.length > 0
+    this.#localValue = ((hasRival && section.withDefaults) || section).local(key)
   }
 
   /**
-   * Imports the group's version, or lets the group keep it.
-   * @param isFirst whether no group was adopted before, so that none has shown the key to be absent
+   * Imports the group's value into the catalogue, or records a conflict so that the group keeps it.
+   * @param isFirst whether this is the first adopted group, so that no other has shown the key to be absent
    */
   adopt(isFirst: boolean): void {
-    if (this.#disputants.includes(this.#group)) return
+    if (this.#conflictingGroups.includes(this.#group)) return
     if (!this.#agrees(isFirst)) this.dispute([this.#group])
-    else if (this.#local !== undefined) this.#record(this.#merged(false), this.#disputants)
+    else if (this.#localValue !== undefined) this.#record(this.#merged(false), this.#conflictingGroups)
   }
 
   dispute(groups: readonly string[]): void {
-    this.#draft.set(DISPUTES, this.#id, { groups: [...new Set([...this.#disputants, ...groups])].sort() })
+    this.#draft.set(DISPUTES, this.#id, {
+      groups: [...new Set([...this.#conflictingGroups, ...groups])].sort(),
+    })
   }
 
   /** @throws MqError refused */
   resolve(resolution: Resolution): void {
-    if (this.#disputants.length === 0) return
+    if (this.#conflictingGroups.length === 0) return
     if (resolution === 'delete') this.#delete()
-    else if (resolution === 'prevail') this.#prevail()
+    else if (resolution === 'prevail') this.#keepLocalValue()
     else {
       const obstacle = this.section.obstacle?.(this.name)
       if (obstacle !== undefined) throw new MqError('refused', obstacle)
-      if (resolution === 'yield' && this.#recorded !== undefined)
-        this.#record(this.#merged(false), this.#others)
+      if (resolution === 'yield' && this.#catalogueValue !== undefined)
+        this.#record(this.#merged(false), this.#otherConflictingGroups)
     }
   }
 
-  get #others(): string[] {
-    return this.#disputants.filter((group) => group !== this.#group)
+  get #otherConflictingGroups(): string[] {
+    return this.#conflictingGroups.filter((group) => group !== this.#group)
   }
 
   #agrees(isFirst: boolean): boolean {
-    const [section, local, recorded] = [this.section, this.#local, this.#recorded]
+    const [section, local, recorded] = [this.section, this.#localValue, this.#catalogueValue]
     const { placement } = section
     if (local === undefined) return recorded === undefined || placement?.isHere(recorded) === false
     if (recorded !== undefined) return digestOf(section, local) === digestOf(section, recorded)
-    return !this.isKnown && this.#disputants.length === 0 && (isFirst || placement !== undefined)
+    return !this.isKnown && this.#conflictingGroups.length === 0 && (isFirst || placement !== undefined)
   }
 
-  #prevail(): void {
+  #keepLocalValue(): void {
     const { placement } = this.section
-    const value = this.#merged(this.#disputants.includes(this.#group))
-    // the others must add their queues themselves
-    if (value !== undefined) this.#record(value, placement ? this.#others : [])
+    const value = this.#merged(this.#conflictingGroups.includes(this.#group))
+    // For data that is placed on groups, the other groups stay in conflict: they must add their own queues.
+    if (value !== undefined) this.#record(value, placement ? this.#otherConflictingGroups : [])
     else if (!placement) this.#delete()
   }
 
@@ -100,15 +107,15 @@ export class KeyEdit {
   }
 
   #merged(prevails: boolean): unknown {
-    const [local, recorded] = [this.#local, this.#recorded]
+    const [local, recorded] = [this.#localValue, this.#catalogueValue]
     const { placement } = this.section
     if (placement) return local === undefined ? recorded : placement.merge(recorded, local, prevails)
     return prevails || !this.isKnown ? local : recorded
   }
 
   #record(value: unknown, groups: readonly string[]): void {
-    // a draft refuses to set a key while it is disputed
-    if (this.#disputants.length > 0) this.#draft.delete(DISPUTES, this.#id)
+    // Delete the conflict first, because a draft refuses to set a key that is in conflict.
+    if (this.#conflictingGroups.length > 0) this.#draft.delete(DISPUTES, this.#id)
     this.#draft.set(this.section.kind, this.name, value)
     if (groups.length > 0) this.#draft.set(DISPUTES, this.#id, { groups })
   }

@@ -1,18 +1,18 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../../base/errors.ts'
 import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
-import type { Section } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueSection } from '../../broker/tables/catalogue/section.ts'
 import { USERS, type UserEntry } from '../../protocol/catalogue/access-kinds.ts'
-import { DELETED, type Version, type VersionPage } from '../../protocol/catalogue/adoption.ts'
-import { DISPUTES, disputedBy, disputeKey } from '../../protocol/catalogue/disputes.ts'
+import { DELETED_DIGEST, type KeyVersion, type VersionPage } from '../../protocol/catalogue/adoption.ts'
+import { DISPUTES, disputeKey, parseDisputeKey } from '../../protocol/catalogue/disputes.ts'
 
 const PAGE_KEYS = 500
 
-/** Interrupted commands leave their listings open. */
+/** Maximum number of open listings. Interrupted commands never close theirs. */
 const LISTINGS_MAX = 8
 
-/** Equal for two values that adoption treats as the same. See `Version.digest`. */
-export function digestOf(section: Section<unknown>, value: unknown): string {
+/** Returns a digest that is equal for two values that adoption treats as the same. */
+export function digestOf(section: CatalogueSection<unknown>, value: unknown): string {
   return Object.entries(section.compared?.(value) ?? (value as object))
     .filter(([, field]) => field !== undefined)
     .map(([name, field]) => `${name}=${hashOf(field)}`)
@@ -29,10 +29,10 @@ function hashOf(field: unknown): string {
   return createHash('sha256').update(text).digest().toString('base64url', 0, 12)
 }
 
-/** Lists what a group has, so that a command can compare groups without seeing their passwords. */
+/** Lists a group's keys with value digests, so that a command can compare groups without seeing passwords. */
 export class VersionList {
   readonly #catalogue: Catalogue
-  /** By cursor. */
+  /** The open listings, by cursor. */
   readonly #listings = new Map<number, Iterator<string>>()
   #lastCursor = 0
 
@@ -58,7 +58,7 @@ export class VersionList {
   }
 
   get #sealId(): string | undefined {
-    const users = this.#catalogue.sections.get(USERS.name) as Section<UserEntry> | undefined
+    const users = this.#catalogue.sections.get(USERS.name) as CatalogueSection<UserEntry> | undefined
     const [name = ''] = users?.keys() ?? []
     return users?.local(name)?.secret.split(':')[0]
   }
@@ -73,15 +73,15 @@ export class VersionList {
     }
   }
 
-  #versionOf(id: string): Version | undefined {
-    const [kind, key] = disputedBy(id)
+  #versionOf(id: string): KeyVersion | undefined {
+    const [kind, key] = parseDisputeKey(id)
     const section = this.#catalogue.sections.get(kind)
     const entry = this.#catalogue.table.log.entry(kind, key)
     const isDeleted = entry !== undefined && entry.text === undefined
-    // clients may create a default again after its deletion
+    // Ignore the default value of a deleted key, because clients may create it again.
     const countsDefault = !isDeleted || this.#catalogue.get(DISPUTES, id) !== undefined
     const local = ((countsDefault && section?.withDefaults) || section)?.local(key)
     if (section && local !== undefined) return { id, digest: digestOf(section, local) }
-    return isDeleted ? { id, digest: DELETED } : undefined
+    return isDeleted ? { id, digest: DELETED_DIGEST } : undefined
   }
 }

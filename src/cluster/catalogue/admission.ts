@@ -2,131 +2,138 @@ import { messageOf } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
-import { Newcomer, waiting } from './newcomer.ts'
-import type { Participant } from './participant.ts'
+import { CatalogueJoinDecision, mustWaitError } from './newcomer.ts'
+import type { CatalogueParticipant } from './participant.ts'
 import { statusesIn } from './survey.ts'
 
 const RETRY_MS_MIN = 25
 const RETRY_MS_MAX = 500
 
-/** A normal start is over by then. After it, the reason is logged, and a broker that need not wait serves. */
-const PATIENCE_MS = 1500
+/** Longer than a normal start. After it, the reason for waiting is logged, or a broker that need not wait serves. */
+const NORMAL_START_MS = 1500
 
-/** A final one comes from the keeper, and replaces earlier ones: after a take-over, it can be lower. */
-type Floor = { readonly revision: number; readonly isFinal: boolean }
+/**
+ * The catalogue revision to apply before serving. A final one is the keeper's and replaces earlier ones, even if it is
+ * lower after a forced keeper change.
+ */
+type RequiredRevision = { readonly revision: number; readonly isFinal: boolean }
 
-/** Works towards the clearance of a waiting broker, until its scope closes. */
-export class Admission {
-  readonly #own: Participant
+/** Joins or catches up with the catalogue, so that a waiting broker may serve clients. Runs until its scope closes. */
+export class CatalogueAdmission {
+  readonly #participant: CatalogueParticipant
   readonly #scope: Scope
-  readonly #newcomer: Newcomer
+  readonly #joinDecision: CatalogueJoinDecision
   readonly #epochAtStart: string
-  /** Whether the broker serves even if it cannot catch up. */
-  #isLenient: boolean
-  /** The epoch of the copy when the floor was set. Undefined before. */
-  #floorEpoch: string | undefined
+  /** Whether the broker serves clients even if it cannot catch up with the catalogue. */
+  #mayServeOutdated: boolean
+  /** The catalogue copy's epoch when the required revision was set. Undefined before that. */
+  #requiredRevisionEpoch: string | undefined
   #isUnregistered = false
   #logged: string | undefined
 
-  constructor(own: Participant, scope: Scope) {
-    const { broker, seat } = own
-    this.#own = own
+  constructor(own: CatalogueParticipant, scope: Scope) {
+    const { broker, membership } = own
+    this.#participant = own
     this.#scope = scope
-    this.#newcomer = new Newcomer(own)
+    this.#joinDecision = new CatalogueJoinDecision(own)
     this.#epochAtStart = broker.catalogue.position.epoch
-    this.#isLenient = seat.wasCleared || seat.settings.startWithoutCatalogue
-    scope.every(PATIENCE_MS, () => (this.#isLenient ? this.#giveUp() : this.#log()))
+    this.#mayServeOutdated = membership.wasCleared || membership.settings.startWithoutCatalogue
+    scope.every(NORMAL_START_MS, () => (this.#mayServeOutdated ? this.#serveOutdated() : this.#log()))
   }
 
   async run(): Promise<void> {
-    const { broker, clearance } = this.#own
+    const { broker, clearance } = this.#participant
     const { catalogue } = broker
     for (let pauseMs = RETRY_MS_MIN; !this.#scope.isClosed; pauseMs = Math.min(1.3 * pauseMs, RETRY_MS_MAX)) {
       const { isJoined } = catalogue
       try {
-        await (isJoined ? this.#catchUp() : this.#enter())
+        await (isJoined ? this.#catchUp() : this.#joinOrStayOutside())
       } catch (error) {
         if (this.#scope.isClosed) return
-        clearance.hold(messageOf(error))
-        if (this.#isLenient && isJoined && this.#floorEpoch === undefined) this.#giveUp()
+        clearance.refuseClients(messageOf(error))
+        if (this.#mayServeOutdated && isJoined && this.#requiredRevisionEpoch === undefined)
+          this.#serveOutdated()
         await catalogue.until(() => catalogue.isJoined !== isJoined, pauseMs)
       }
     }
   }
 
-  async #enter(): Promise<void> {
-    const { catalogue, host } = this.#own.broker
-    const reason = await this.#newcomer.decide()
+  async #joinOrStayOutside(): Promise<void> {
+    const { catalogue, host } = this.#participant.broker
+    const reason = await this.#joinDecision.decide()
     if (reason === undefined || catalogue.isJoined || this.#scope.isClosed) return
     host.log.info(
       {},
       `this broker stays outside the catalogue, because ${reason}. See: ternmq cluster upgrade`,
     )
-    this.#clear()
+    this.#allowServing()
   }
 
   async #catchUp(): Promise<void> {
-    const { broker, clearance, seat } = this.#own
+    const { broker, clearance, membership } = this.#participant
     const { catalogue } = broker
     const { epoch } = catalogue.position
     if (
-      this.#floorEpoch === undefined ||
-      (epoch !== this.#floorEpoch && catalogue.applied < clearance.floor)
+      this.#requiredRevisionEpoch === undefined ||
+      (epoch !== this.#requiredRevisionEpoch && catalogue.applied < clearance.requiredRevision)
     ) {
-      const before = clearance.floor
-      const { isFinal, revision } = await (seat.isLeader && catalogue.isKeeper
-        ? this.#ownFloor()
-        : this.#keepersFloor())
-      clearance.floor = isFinal && clearance.floor === before ? revision : Math.max(clearance.floor, revision)
-      this.#floorEpoch = epoch
+      const before = clearance.requiredRevision
+      const { isFinal, revision } = await (membership.isLeader && catalogue.isKeeper
+        ? this.#requiredRevisionAsKeeper()
+        : this.#requiredRevisionFromKeeper())
+      clearance.requiredRevision =
+        isFinal && clearance.requiredRevision === before
+          ? revision
+          : Math.max(clearance.requiredRevision, revision)
+      this.#requiredRevisionEpoch = epoch
     }
-    await catalogue.until(() => catalogue.applied >= clearance.floor, RETRY_MS_MAX)
-    if (catalogue.applied < clearance.floor)
-      throw waiting(
-        `it has applied revision ${catalogue.applied} of ${clearance.floor}${seat.isLeader ? '' : ', and needs its leader for the rest'}`,
+    await catalogue.until(() => catalogue.applied >= clearance.requiredRevision, RETRY_MS_MAX)
+    if (catalogue.applied < clearance.requiredRevision)
+      throw mustWaitError(
+        `it has applied revision ${catalogue.applied} of ${clearance.requiredRevision}${membership.isLeader ? '' : ', and needs its leader for the rest'}`,
       )
-    this.#clear()
+    this.#allowServing()
   }
 
-  /** The keeper's store can be an old backup, or another group can have taken over. */
-  async #ownFloor(): Promise<Floor> {
-    const { broker, keeper, remote } = this.#own
+  /** Checks that no group is ahead of this keeper: its store may be an old backup, or it may have been replaced. */
+  async #requiredRevisionAsKeeper(): Promise<RequiredRevision> {
+    const { broker, keeper, remote } = this.#participant
     const { catalogue } = broker
-    const ahead = (await remote.others()).find(
+    const ahead = (await remote.sampleBrokers()).find(
       ({ group, position }) => group !== catalogue.group && keeper.isBehind(position),
     )
-    // a take-over begins an epoch
+    // A forced keeper change begins a new epoch, and then it is fine that other groups are ahead.
     if (ahead && catalogue.position.epoch === this.#epochAtStart)
-      throw waiting(
+      throw mustWaitError(
         `${ahead.group} has revision ${ahead.position.head}, which this keeper lacks. This store is an older backup, or another group has taken over. See: ternmq cluster recover-catalogue`,
       )
     return { revision: await keeper.head(), isFinal: true }
   }
 
-  async #keepersFloor(): Promise<Floor> {
-    const { broker, cluster, remote, seat } = this.#own
+  async #requiredRevisionFromKeeper(): Promise<RequiredRevision> {
+    const { broker, cluster, remote, membership } = this.#participant
     const { group, position } = broker.catalogue
     const head = await remote.head({ from: position, group }).catch(messageOf)
-    if (typeof head === 'string') return this.#groupsFloor(head)
+    if (typeof head === 'string') return this.#requiredRevisionFromGroup(head)
     const { conflict, isRemoved, revision } = head
-    if (isRemoved && !seat.settings.startWithoutCatalogue) {
-      this.#isLenient = false
+    if (isRemoved && !membership.settings.startWithoutCatalogue) {
+      this.#mayServeOutdated = false
       this.#isUnregistered = true
       await cluster.registration.unregister()
     }
     if (conflict !== '')
-      throw waiting(isRemoved ? conflict : `${conflict}. See: ternmq cluster recover-catalogue`)
+      throw mustWaitError(isRemoved ? conflict : `${conflict}. See: ternmq cluster recover-catalogue`)
     return { revision, isFinal: true }
   }
 
-  /** A member that has run all the time has each change that was confirmed. */
-  async #groupsFloor(keeperProblem: string): Promise<Floor> {
-    const { broker, cluster, groups } = this.#own
+  /** Asks this group's members while the keeper is unavailable. One that kept running has every confirmed change. */
+  async #requiredRevisionFromGroup(keeperProblem: string): Promise<RequiredRevision> {
+    const { broker, cluster, groups } = this.#participant
     const vouches = (status: CatalogueStatus): boolean =>
-      status.isCleared && status.isJoined && !groups.isStranger(status)
+      status.isCleared && status.isJoined && !groups.hasOtherCatalogue(status)
     const answers = await groups.statusesOf(broker.catalogue.group, {
       more: cluster.nodes().map(({ address }) => address),
-      isEnough: (status) => this.#isLenient || (status.isLeader && vouches(status)),
+      isEnough: (status) => this.#mayServeOutdated || (status.isLeader && vouches(status)),
     })
     const revision = highestOf([
       0,
@@ -135,31 +142,31 @@ export class Admission {
         .map(({ applied }) => applied),
     ])
     if (revision > 0 && !this.#isUnregistered) return { revision, isFinal: false }
-    throw waiting(
+    throw mustWaitError(
       `the keeper is unavailable (${keeperProblem}). Start it, or set startWithoutCatalogue to serve with outdated users and topics`,
     )
   }
 
   #log(): void {
-    const { broker, clearance } = this.#own
+    const { broker, clearance } = this.#participant
     if (clearance.problem && clearance.problem !== this.#logged) broker.host.log.warn({}, clearance.problem)
     this.#logged = clearance.problem
   }
 
-  #giveUp(): void {
-    const { broker, clearance } = this.#own
+  #serveOutdated(): void {
+    const { broker, clearance } = this.#participant
     broker.host.log.warn(
       { reason: clearance.problem },
       'serving clients although users and topics may be outdated',
     )
-    this.#clear()
+    this.#allowServing()
   }
 
-  #clear(): void {
-    const { broker, clearance, cluster } = this.#own
+  #allowServing(): void {
+    const { broker, clearance, cluster } = this.#participant
     if (this.#scope.isClosed) return
     if (this.#logged) broker.host.log.info({}, 'this broker no longer waits for the catalogue')
-    clearance.clear()
+    clearance.allowClients()
     if (this.#isUnregistered) void cluster.registration.announce()
   }
 }

@@ -1,54 +1,54 @@
 import { messageOf } from '../../base/errors.ts'
 import type { ReadCall } from '../../protocol/catalogue/calls.ts'
-import type { Page } from '../../protocol/catalogue/entry.ts'
-import { hasKind } from './link.ts'
+import type { CataloguePage } from '../../protocol/catalogue/entry.ts'
+import { isErrorOfKind } from './link.ts'
 import type { RemoteKeeper } from './remote-keeper.ts'
 import type { SurveyParts } from './survey.ts'
 
-/** Duration of a long poll. Each one tells the keeper that its sender is live. */
+/** Duration of a long poll. Each poll also shows the catalogue keeper that its sender is alive. */
 export const POLL_MS = 4000
 
 const RETRY_MS_MIN = 20
 const RETRY_MS_MAX = 500
 const SEARCH_MS_MAX = 10_000
 
-/** An election or a hand-over takes fewer attempts, and is not logged. */
+/** Failures before a warning is logged. An election or a keeper change takes fewer attempts. */
 const WARN_AT_FAILURES = 8
 
-interface Parts extends Pick<SurveyParts, 'host' | 'scope'> {
+interface CatalogueFeedParts extends Pick<SurveyParts, 'host' | 'scope'> {
   readonly remote: RemoteKeeper
-  /** Returns the next request. */
+  /** Returns the next read request for the catalogue keeper. */
   next(): Promise<ReadCall>
-  take(page: Page): Promise<void> | void
-  /** Called now and then while the keeper fails. */
+  take(page: CataloguePage): Promise<void> | void
+  /** Searches for the current catalogue keeper. Called periodically while requests fail. */
   search(): Promise<unknown>
-  /** Delays each search, except the first one of a feed that has had no page. Default: 0. */
+  /** Extra delay before each keeper search, except the first one before any page has arrived. Default: 0. */
   searchDelayMs?(): number
-  /** Called when the keeper does not accept the copy or its owner. */
+  /** Called when the catalogue keeper refuses this copy or this server. */
   refused(): Promise<void> | void
 }
 
-/** Fetches pages from the keeper until its scope closes. */
-export class Feed {
+/** Fetches pages of catalogue entries from the catalogue keeper until its scope closes. */
+export class CatalogueFeed {
   /** Why the last attempt has failed. */
   problem: string | undefined
-  readonly #parts: Parts
-  /** The leader that has the present request. */
+  readonly #parts: CatalogueFeedParts
+  /** Address of the keeper group's leader to which the current request was sent. */
   #address = ''
   #interrupt = (): void => undefined
   #failures = 0
   #searchAtMs = 0
   #hasFollowed = false
 
-  constructor(parts: Parts) {
+  constructor(parts: CatalogueFeedParts) {
     this.#parts = parts
     void this.#run()
   }
 
-  /** Turns to a keeper's leader that has made contact. The present request may wait at a paused one. */
+  /** Switches to a keeper leader that has made contact. The current request may be stuck at a paused one. */
   redirect(keeper: string, address: string): void {
     if (address === this.#address) return
-    this.#parts.remote.use(keeper)
+    this.#parts.remote.useKeeperGroup(keeper)
     this.#parts.remote.groups.forget(keeper)
     this.#interrupt()
   }
@@ -79,8 +79,8 @@ export class Feed {
     this.#address = await remote.leader()
     const page = await Promise.race([remote.read(this.problem ? { ...call, waitMs: 0 } : call), interrupted])
     if (!page || scope.isClosed) return
-    // an incomplete copy can name a former keeper, or none
-    remote.use(page.position.revision < page.position.head ? name : undefined)
+    // Stay with this keeper until the copy is complete: an incomplete copy can name a former keeper, or none.
+    remote.useKeeperGroup(page.position.revision < page.position.head ? name : undefined)
     await take(page)
     if (this.#failures >= WARN_AT_FAILURES) host.log.info({}, 'following the catalogue again')
     this.#failures = 0
@@ -94,9 +94,9 @@ export class Feed {
     this.problem = `cannot follow the catalogue: ${messageOf(error)}`
     if (++this.#failures === WARN_AT_FAILURES && remote.name !== '')
       host.log.warn({}, `${this.problem}; retrying`)
-    if (hasKind(error, 'refused')) {
-      // a keeper that was replaced during a partition can have redirected this feed
-      await Promise.resolve(refused()).finally(() => remote.use(undefined))
+    if (isErrorOfKind(error, 'refused')) {
+      // Drop the redirect, which may have come from a keeper that was replaced during a partition.
+      await Promise.resolve(refused()).finally(() => remote.useKeeperGroup(undefined))
     }
     const nowMs = host.clock.monoMs()
     if (this.#hasFollowed && this.#failures === 1) this.#searchAtMs = nowMs + searchDelayMs()

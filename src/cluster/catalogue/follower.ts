@@ -2,14 +2,17 @@ import type { FollowerState, Liveness } from '../../protocol/catalogue/overview.
 import { POLL_MS } from './feed.ts'
 import type { SurveyParts } from './survey.ts'
 
-/** Clients give up after 3 s. */
-const REACH_MS = 2300
+/** Longest wait for a follower to apply a catalogue change. Clients time out after 3 s. */
+const REVISION_WAIT_MS = 2300
 
-/** Time for a live follower to report by itself, and for one that has missed the last change. */
+/** Wait for a live follower to report unprompted. Also the wait for one that has missed the last change. */
 const REPORT_MS = 250
 const PROBE_AGAIN_MS = 100
 
-/** `address` is that of a watcher or of a group's leader. Without a leader, it is empty and `applied` is unknown. */
+/**
+ * A follower's state. `address` is a watcher's or a group leader's. Without a leader, it is empty and `applied` is
+ * unknown.
+ */
 export type News = {
   readonly liveness: Liveness
   readonly address: string
@@ -17,89 +20,89 @@ export type News = {
   readonly problem: string
 }
 
-interface Parts extends Pick<SurveyParts, 'host' | 'scope'> {
+interface CatalogueFollowerParts extends Pick<SurveyParts, 'host' | 'scope'> {
   readonly name: string
-  /** Whether it reports without a probe. */
+  /** Whether the follower polls the catalogue keeper, and so reports without being probed. */
   readonly polls: boolean
-  /** Never rejects. @param revision undefined if only the state is needed */
+  /** Asks the follower for its state. Never rejects. @param revision the revision to wait for, if any */
   probe(revision: number | undefined, lastAddress: string): Promise<News>
 }
 
-/** What the keeper knows about one group, replica or watcher. */
-export class Follower {
+/** What the catalogue keeper knows about one group, replica or watcher that follows the catalogue. */
+export class CatalogueFollower {
   applied = 0
-  readonly #parts: Parts
-  #news: News = { liveness: 'unreachable', address: '', problem: '' }
+  readonly #parts: CatalogueFollowerParts
+  #lastReport: News = { liveness: 'unreachable', address: '', problem: '' }
   #lastAddress = ''
-  #heardMs: number
-  /** Whether a change has waited for it in vain, and it has made no progress since. */
+  #lastReportMs: number
+  /** Whether a change has timed out waiting for this follower, which has made no progress since. */
   #isStuck = false
   readonly #waiters = new Set<() => void>()
 
-  constructor(parts: Parts) {
+  constructor(parts: CatalogueFollowerParts) {
     this.#parts = parts
-    this.#heardMs = parts.host.clock.monoMs()
+    this.#lastReportMs = parts.host.clock.monoMs()
   }
 
   get state(): FollowerState {
-    const { liveness, problem } = this.#news
+    const { liveness, problem } = this.#lastReport
     return { name: this.#parts.name, liveness, applied: this.applied, problem }
   }
 
   get address(): string {
-    return this.#news.address
+    return this.#lastReport.address
   }
 
   get silentMs(): number {
-    return this.#parts.host.clock.monoMs() - this.#heardMs
+    return this.#parts.host.clock.monoMs() - this.#lastReportMs
   }
 
-  /** Whether it has polled lately. */
-  get isHeard(): boolean {
-    return this.#parts.polls && this.#news.applied !== undefined && this.silentMs < 1.5 * POLL_MS
+  get hasPolledRecently(): boolean {
+    return this.#parts.polls && this.#lastReport.applied !== undefined && this.silentMs < 1.5 * POLL_MS
   }
 
-  take(news: News): void {
-    if (isHarmless(news) || (news.applied ?? 0) > this.applied) this.#isStuck = false
-    this.#news = news
+  recordReport(news: News): void {
+    if (isNotServing(news) || (news.applied ?? 0) > this.applied) this.#isStuck = false
+    this.#lastReport = news
     if (news.applied === undefined) return
     this.applied = news.applied
     this.#lastAddress = news.address
-    this.#heardMs = this.#parts.host.clock.monoMs()
+    this.#lastReportMs = this.#parts.host.clock.monoMs()
     for (const waiter of this.#waiters) waiter()
   }
 
   async probe(revision?: number): Promise<News> {
-    const before = this.#news
+    const before = this.#lastReport
     const news = await this.#parts.probe(revision, this.#lastAddress)
-    const isOvertaken = this.#news !== before && this.#news.applied !== undefined
-    if (!isOvertaken || (news.applied ?? 0) > this.applied) this.take(news)
+    const isOvertaken = this.#lastReport !== before && this.#lastReport.applied !== undefined
+    if (!isOvertaken || (news.applied ?? 0) > this.applied) this.recordReport(news)
     return news
   }
 
-  /** @returns its name and state if it may serve clients without the revision */
-  async reach(revision: number, isForAll: boolean): Promise<string | undefined> {
+  /** Waits until the follower has a revision. @returns its name and state if it may serve clients without it */
+  async awaitRevision(revision: number, isForAll: boolean): Promise<string | undefined> {
     const { host, name, scope } = this.#parts
     const stuckMs = isForAll ? REPORT_MS : 0
-    const dueMs = host.clock.monoMs() + (this.#isStuck ? stuckMs : REACH_MS)
+    const dueMs = host.clock.monoMs() + (this.#isStuck ? stuckMs : REVISION_WAIT_MS)
     const leftMs = (): number => (scope.isClosed ? 0 : Math.floor(dueMs - host.clock.monoMs()))
-    if (this.isHeard && !this.#isStuck && !isHarmless(this.#news)) await this.#until(revision, REPORT_MS)
-    // only a probe that began after the commit proves that a later start gets the change
+    if (this.hasPolledRecently && !this.#isStuck && !isNotServing(this.#lastReport))
+      await this.#waitUntilApplied(revision, REPORT_MS)
+    // Only a probe that began after the commit proves that a stopped follower gets the change when it starts.
     let isAway = false
     while (this.applied < revision && leftMs() > 0) {
       const probed = this.probe(revision).then((news) => {
-        isAway = isHarmless(news)
+        isAway = isNotServing(news)
       })
-      await this.#until(revision, leftMs(), probed)
+      await this.#waitUntilApplied(revision, leftMs(), probed)
       if (isAway) return undefined
-      await this.#until(revision, Math.min(PROBE_AGAIN_MS, leftMs()))
+      await this.#waitUntilApplied(revision, Math.min(PROBE_AGAIN_MS, leftMs()))
     }
     if (this.applied >= revision) return undefined
     this.#isStuck = true
-    return `${name} (${this.#news.problem || `it has applied revision ${this.applied} of ${revision}`})`
+    return `${name} (${this.#lastReport.problem || `it has applied revision ${this.applied} of ${revision}`})`
   }
 
-  async #until(revision: number, withinMs: number, end?: Promise<void>): Promise<void> {
+  async #waitUntilApplied(revision: number, withinMs: number, end?: Promise<void>): Promise<void> {
     if (this.applied >= revision || withinMs <= 0) return
     let waiter = (): void => undefined
     const applied = new Promise<void>((resolve) => {
@@ -112,6 +115,6 @@ export class Follower {
   }
 }
 
-function isHarmless({ liveness }: News): boolean {
+function isNotServing({ liveness }: News): boolean {
   return liveness === 'down' || liveness === 'waiting'
 }

@@ -1,78 +1,90 @@
 import { messageOf } from '../../base/errors.ts'
 import { endpointText } from '../../base/written/address.ts'
-import { PROBE, type ReachCall, type Reached, type Report } from '../../protocol/catalogue/calls.ts'
+import {
+  type AwaitCall,
+  type AwaitResult,
+  type FollowerReport,
+  PROBE_CATALOGUE,
+} from '../../protocol/catalogue/calls.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import type { Overview } from '../../protocol/catalogue/overview.ts'
+import type { CatalogueOverview } from '../../protocol/catalogue/overview.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import { WATCHERS } from '../../protocol/catalogue/watchers.ts'
-import { Follower, type News } from './follower.ts'
-import type { Participant } from './participant.ts'
-import { type Answer, askStatus, type Command, failureOf, statusesIn, waitMs } from './survey.ts'
+import { CatalogueFollower, type News } from './follower.ts'
+import type { CatalogueParticipant } from './participant.ts'
+import {
+  askStatus,
+  type Command,
+  failureOf,
+  type StatusResponse,
+  scaledWaitMs,
+  statusesIn,
+} from './survey.ts'
 
 const PROBE_MS = 1500
 
-/** An overview waits so long for groups without news. */
+/** How long a cluster overview waits for groups that have not reported recently. */
 const OVERVIEW_MS = 700
 
-/** Time for a closed port to refuse a connection. A dead machine delays each overview by it. */
+/** Time for a closed port to refuse a connection. A dead machine delays each overview by this much. */
 const REFUSAL_MS = 100
 
-/** The groups and watchers of a catalogue, as one broker sees them. */
-export class Followers {
-  /** By name. */
-  readonly watchers = new Map<string, Follower>()
-  readonly #groups = new Map<string, Follower>()
-  /** Slaves and Raft followers check logins themselves. */
-  readonly #replicas = new Map<string, Follower>()
-  readonly #own: Participant
-  readonly #ownReport: (revision: number) => Promise<Report>
+/** Tracks the broker groups and watchers that follow a catalogue, as one broker sees them. */
+export class CatalogueFollowers {
+  /** The watchers, by name. */
+  readonly watchers = new Map<string, CatalogueFollower>()
+  readonly #groups = new Map<string, CatalogueFollower>()
+  /** Slaves and Raft followers. Changes wait for them too, because they check logins themselves. */
+  readonly #replicas = new Map<string, CatalogueFollower>()
+  readonly #participant: CatalogueParticipant
+  readonly #ownReport: (revision: number) => Promise<FollowerReport>
 
-  /** @param ownReport waits briefly for a revision, if this broker leads */
-  constructor(own: Participant, ownReport: (revision: number) => Promise<Report>) {
-    this.#own = own
+  /** @param ownReport reports this group's state after briefly waiting for a revision, if this broker leads */
+  constructor(own: CatalogueParticipant, ownReport: (revision: number) => Promise<FollowerReport>) {
+    this.#participant = own
     this.#ownReport = ownReport
   }
 
-  groups(): Follower[] {
-    return Array.from(this.#own.broker.catalogue.all(GROUPS), ([name]) => this.#group(name))
+  groups(): CatalogueFollower[] {
+    return Array.from(this.#participant.broker.catalogue.all(GROUPS), ([name]) => this.#group(name))
   }
 
-  watcher(name: string): Follower {
+  watcher(name: string): CatalogueFollower {
     return this.#entry(this.watchers, name, () => this.#probeWatcher(name))
   }
 
-  take(report: Report): void {
+  recordReport(report: FollowerReport): void {
     const follower = report.isGroup ? this.#group(report.name) : this.watcher(report.name)
-    follower.take(newsOf(report))
+    follower.recordReport(followerReportOf(report))
   }
 
-  async reach({ isForAll, revision }: ReachCall): Promise<Reached> {
-    const { group } = this.#own.broker.catalogue
-    const others = isForAll ? [...this.#dueWatchers(), ...this.#presentReplicas()] : []
-    // the keeper does not poll itself
+  async reach({ isForAll, revision }: AwaitCall): Promise<AwaitResult> {
+    const { group } = this.#participant.broker.catalogue
+    const others = isForAll ? [...this.#outdatedWatchers(), ...this.#presentReplicas()] : []
+    // Probe the keeper's own group, because it does not poll itself.
     void this.#group(group).probe(revision)
     const missed = await Promise.all(
-      [...this.groups(), ...others].map((each) => each.reach(revision, isForAll)),
+      [...this.groups(), ...others].map((each) => each.awaitRevision(revision, isForAll)),
     )
     return { missed: missed.flatMap((text) => text ?? []) }
   }
 
-  /** @param problem why the keeper has not responded */
-  async overview(problem = ''): Promise<Overview> {
-    const { broker, keeperName: keeper, seat } = this.#own
+  /** @param problem why the catalogue keeper has not responded, if so */
+  async overview(problem = ''): Promise<CatalogueOverview> {
+    const { broker, keeperName: keeper, membership } = this.#participant
     const { catalogue } = broker
     for (const [name] of problem ? [] : catalogue.all(WATCHERS)) this.watcher(name)
-    const isCurrent = ({ address, applied, isHeard, state }: Follower): boolean =>
+    const isCurrent = ({ address, applied, hasPolledRecently, state }: CatalogueFollower): boolean =>
       !problem &&
-      isHeard &&
+      hasPolledRecently &&
       state.liveness === 'live' &&
       applied === catalogue.position.revision &&
-      seat.peers.client.connected(address) !== undefined
-    const probe = (unknown: Follower[], withinMs: number) =>
-      seat.scope.sleep(withinMs, Promise.all(unknown.map((each) => each.probe())))
+      membership.peers.client.connected(address) !== undefined
+    const probe = (unknown: CatalogueFollower[], withinMs: number) =>
+      membership.scope.sleep(withinMs, Promise.all(unknown.map((each) => each.probe())))
     const outdated = this.groups().filter((each) => !isCurrent(each))
-    const silent = [...this.watchers.values()].filter(({ isHeard }) => !isHeard)
+    const silent = [...this.watchers.values()].filter(({ hasPolledRecently }) => !hasPolledRecently)
     await Promise.all([probe(outdated, OVERVIEW_MS + 100), probe(silent, REFUSAL_MS)])
     const plan = planOf(catalogue)
     const groups = Array.from(catalogue.all(GROUPS), ([name, entry]) => {
@@ -85,48 +97,54 @@ export class Followers {
     return { clusterId, keeper, revision, problem, groups, watchers }
   }
 
-  #group(name: string): Follower {
+  #group(name: string): CatalogueFollower {
     return this.#entry(this.#groups, name, (revision, last) => this.#probeGroup(name, revision, last))
   }
 
   #entry(
-    all: Map<string, Follower>,
+    all: Map<string, CatalogueFollower>,
     name: string,
     probe: (revision: number | undefined, last: string) => Promise<News>,
-  ): Follower {
+  ): CatalogueFollower {
     const follower =
-      all.get(name) ?? new Follower({ ...this.#own.seat.peers, name, probe, polls: all !== this.#replicas })
+      all.get(name) ??
+      new CatalogueFollower({
+        ...this.#participant.membership.peers,
+        name,
+        probe,
+        polls: all !== this.#replicas,
+      })
     all.set(name, follower)
     return follower
   }
 
   async #probeGroup(name: string, revision: number | undefined, last: string): Promise<News> {
-    const { broker, groups, seat } = this.#own
+    const { broker, groups, membership } = this.#participant
     const { group } = broker.catalogue
-    if (name === group && seat.isLeader) return newsOf(await this.#ownReport(revision ?? 0))
+    if (name === group && membership.isLeader) return followerReportOf(await this.#ownReport(revision ?? 0))
     const serves = ({ isCleared, isLeader }: CatalogueStatus): boolean => isCleared && isLeader
     const answers = await groups.statusesOf(name, {
-      command: this.#probeOf(revision),
+      command: this.#probeCommandOf(revision),
       more: [last],
       isEnough: serves,
-      withinMs: revision === undefined ? OVERVIEW_MS : waitMs(seat.peers, PROBE_MS),
+      withinMs: revision === undefined ? OVERVIEW_MS : scaledWaitMs(membership.peers, PROBE_MS),
     })
     const leader = statusesIn(answers).find(serves)
-    if (!leader) return withoutLeader(answers, groups.explain(answers))
-    return this.#newsOf(leader)
+    if (!leader) return leaderlessReport(answers, groups.explain(answers))
+    return this.#reportOfStatus(leader)
   }
 
-  *#dueWatchers(): Generator<Follower> {
-    const { log } = this.#own.broker.catalogue.table
+  *#outdatedWatchers(): Generator<CatalogueFollower> {
+    const { log } = this.#participant.broker.catalogue.table
     for (const [name, { kinds }] of log.all(WATCHERS)) {
       const watcher = this.watcher(name)
       if (log.pageAfter(watcher.applied, kinds).entries.length > 0) yield watcher
     }
   }
 
-  /** Includes Raft leaders: if one is cut off, its successor reports for the group. */
-  *#presentReplicas(): Generator<Follower> {
-    const { catalogue, settings } = this.#own.broker
+  /** Yields the replicas to wait for. Includes Raft leaders: if one is cut off, its successor reports for the group. */
+  *#presentReplicas(): Generator<CatalogueFollower> {
+    const { catalogue, settings } = this.#participant.broker
     const skipped = ['', endpointText(settings.advertised)]
     for (const [group, { members }] of catalogue.all(GROUPS)) {
       for (const { address, name } of members)
@@ -138,29 +156,36 @@ export class Followers {
   }
 
   async #probeReplica(group: string, address: string, revision: number | undefined): Promise<News> {
-    const answer = await askStatus(this.#own.seat.peers, address, this.#probeOf(revision))
-    if (typeof answer === 'object' && answer.group === group) return this.#newsOf(answer)
+    const answer = await askStatus(
+      this.#participant.membership.peers,
+      address,
+      this.#probeCommandOf(revision),
+    )
+    if (typeof answer === 'object' && answer.group === group) return this.#reportOfStatus(answer)
     const isRunning = answer === 'unreachable' || answer === 'foreign'
     return { liveness: isRunning ? 'unreachable' : 'down', address, problem: 'it does not report' }
   }
 
-  /** Undefined unless this broker decides changes. */
-  #probeOf(revision = 0): Command | undefined {
-    const { broker, clearance, seat } = this.#own
+  /** Returns the probe request for followers. Undefined unless this broker leads the catalogue keeper and serves. */
+  #probeCommandOf(revision = 0): Command | undefined {
+    const { broker, clearance, membership } = this.#participant
     const { group: keeper, isKeeper, position } = broker.catalogue
-    if (!(isKeeper && seat.isLeader && clearance.isCleared)) return undefined
+    if (!(isKeeper && membership.isLeader && clearance.isCleared)) return undefined
     const address = endpointText(broker.settings.advertised)
-    return { code: PROBE.code, ...PROBE.encode({ clusterId: position.clusterId, revision, keeper, address }) }
+    return {
+      code: PROBE_CATALOGUE.code,
+      ...PROBE_CATALOGUE.encode({ clusterId: position.clusterId, revision, keeper, address }),
+    }
   }
 
-  #newsOf(status: CatalogueStatus): News {
-    const { broker, keeper } = this.#own
+  #reportOfStatus(status: CatalogueStatus): News {
+    const { broker, keeper } = this.#participant
     const conflict = broker.catalogue.isKeeper ? keeper.conflictWith(status.position) : undefined
-    return newsOf(conflict === undefined ? status : { ...status, applied: 0, problem: conflict })
+    return followerReportOf(conflict === undefined ? status : { ...status, applied: 0, problem: conflict })
   }
 
   async #probeWatcher(name: string): Promise<News> {
-    const { broker, cluster } = this.#own
+    const { broker, cluster } = this.#participant
     const address = broker.catalogue.get(WATCHERS, name)?.address ?? ''
     try {
       if (address !== '') await cluster.client.connection(address)
@@ -171,12 +196,17 @@ export class Followers {
   }
 }
 
-function newsOf({ address, applied, isCleared, problem }: Omit<Report, 'name' | 'isGroup'>): News {
+function followerReportOf({
+  address,
+  applied,
+  isCleared,
+  problem,
+}: Omit<FollowerReport, 'name' | 'isGroup'>): News {
   return { liveness: isCleared ? 'live' : 'waiting', address, applied, problem }
 }
 
-/** Any member that has its clearance could begin to serve. */
-function withoutLeader(answers: ReadonlyMap<string, Answer>, problem: string): News {
+/** Returns the state of a group without a leader. It counts as live if any member may serve clients. */
+function leaderlessReport(answers: ReadonlyMap<string, StatusResponse>, problem: string): News {
   const running = statusesIn(answers)
   if (running.some(({ isCleared }) => isCleared)) return { liveness: 'live', address: '', problem }
   if ([...answers.values()].some((answer) => answer === 'unreachable' || answer === 'foreign'))

@@ -7,7 +7,7 @@ import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { GroupCalls } from './group-calls.ts'
-import type { Answer, Command, SurveyParts } from './survey.ts'
+import type { Command, StatusResponse, SurveyParts } from './survey.ts'
 
 const [MAPPED, DIRECT] = ['127.0.0.1:21921', '127.0.0.1:10921']
 
@@ -28,7 +28,9 @@ const STATUS = {
 }
 
 /** Asks a group of one broker, whose direct address the NameServers tell during the call. */
-async function ask(isMappedOpen: boolean): Promise<{ answer: Answer | undefined; dialled: string[] }> {
+async function ask(
+  isMappedOpen: boolean,
+): Promise<{ answer: StatusResponse | undefined; dialled: string[] }> {
   const host = testHost()
   const route = {
     brokerDatas: [{ cluster: 'c', brokerName: 'b', brokerAddrs: { 0: MAPPED } }],

@@ -10,15 +10,15 @@ import { PeerRefusal } from '../peer-calls.ts'
 import { registeredGroup } from '../registration/registered-members.ts'
 import {
   ANSWER_MS,
-  type Answer,
   askStatus,
+  type BrokerStatus,
   type Command,
   REQUEST_TIMEOUT_MS,
-  type Status,
+  type StatusResponse,
   type SurveyParts,
+  scaledWaitMs,
   sendTo,
   statusesIn,
-  waitMs,
 } from './survey.ts'
 
 const NAMESRV_MS = 500
@@ -26,8 +26,8 @@ const NAMESRV_MS = 500
 /** A leader that is silent for this long may have been replaced. */
 const SILENT_MS = 500
 
-/** How often a leader is tried directly while a follower relays the calls. */
-const DIRECT_AGAIN_MS = 2000
+/** Interval at which a leader is tried directly while a follower relays the calls. */
+const DIRECT_RETRY_MS = 2000
 
 const FAILURES = {
   down: 'is down',
@@ -35,45 +35,45 @@ const FAILURES = {
   foreign: 'refuses the request (check its release, haSecret and innerClientAuthenticationCredentials)',
 }
 
-interface Wish {
-  /** Must return a status. Default: the request for the status. */
+interface StatusQueryOptions {
+  /** The request to send, which must return a status. Default: the plain status request. */
   readonly command?: Command | undefined
-  /** Addresses besides the recorded and the registered ones. */
+  /** More addresses to ask, besides those in the catalogue and at the NameServers. */
   readonly more?: readonly string[]
-  /** Ends the wait for the other members. */
-  readonly isEnough?: (status: Status) => boolean
+  /** Returns true for a status after which the other members need not be awaited. */
+  readonly isEnough?: (status: BrokerStatus) => boolean
   readonly withinMs?: number
 }
 
 /** How calls reach the leader of a group. */
 interface LeaderRoute {
   readonly leader: string
-  /** Where they are sent: to the leader, or to a follower that relays them. */
+  /** Where calls are sent: to the leader, or to a follower that relays them. */
   readonly address: string
-  /** A route is valid for one connection: after a restart, another broker can have its port. */
+  /** The connection for which the route is valid. After a restart, another broker can have the same port. */
   readonly connection: unknown
 }
 
-/** Finds and calls the leader of any group, without the keeper. All timeouts are given for the default `Timing`. */
+/** Finds and calls any broker group's leader, without the catalogue keeper. Timeouts are for the default `Timing`. */
 export class GroupCalls {
   readonly #parts: SurveyParts
-  readonly #copy: () => EntryLog
+  readonly #catalogueCopy: () => EntryLog
   readonly #routes = new Map<string, LeaderRoute>()
   readonly #searches = new Map<string, Promise<LeaderRoute>>()
-  /** Groups whose leader is in doubt, and whose members are being asked. */
-  readonly #doubted = new Set<string>()
-  /** Groups that `#watchRelay` watches. */
-  readonly #relayed = new Set<string>()
+  /** Groups whose leader is silent, and whose members are being asked for a new one. */
+  readonly #groupsBeingChecked = new Set<string>()
+  /** Groups whose calls are relayed through a follower. */
+  readonly #relayedGroups = new Set<string>()
 
   constructor(parts: SurveyParts, copy: () => EntryLog) {
     this.#parts = parts
-    this.#copy = copy
+    this.#catalogueCopy = copy
   }
 
-  /** Names the leaders that only a follower of theirs connects with this broker. */
+  /** Describes the leaders that this broker reaches only through one of their followers. */
   get linkProblem(): string | undefined {
-    const links = [...this.#relayed].flatMap((group) => {
-      const via = this.viaOf(group)
+    const links = [...this.#relayedGroups].flatMap((group) => {
+      const via = this.relayAddressOf(group)
       return via
         ? `${this.#routes.get(group)?.leader}, the leader of ${group}, so its calls go through ${via}`
         : []
@@ -81,7 +81,7 @@ export class GroupCalls {
     return links.length > 0 ? `${NO_LINK} ${links.join('; ')}` : undefined
   }
 
-  /** Like `invoke`. */
+  /** Like `invoke`, but encodes the call and decodes the result. */
   async call<Call, Result>(
     group: string,
     kind: PeerCall<Call, Result>,
@@ -100,12 +100,12 @@ export class GroupCalls {
   }
 
   /**
-   * Like `invoke`, for a request that only a leader accepts, and whose refusal has no effect. The time includes the
-   * search, and the wait ends soon after the group has replaced a leader that hangs.
+   * Like `invoke`, for a leader-only request whose refusal has no effect. The timeout includes the leader search, and
+   * the wait ends soon after the group has replaced a hanging leader.
    */
   invokeAtLeader(group: string, command: Command, timeoutMs: number): Promise<Buffer> {
     const { clock } = this.#parts.host
-    const untilMs = clock.monoMs() + waitMs(this.#parts, timeoutMs)
+    const untilMs = clock.monoMs() + scaledWaitMs(this.#parts, timeoutMs)
     return new Promise((resolve, reject) => {
       let sentTo: LeaderRoute | undefined
       let isOver = false
@@ -130,15 +130,16 @@ export class GroupCalls {
     })
   }
 
-  /** Whether another route is known. If not, it asks the members for the next call. */
+  /** Whether a different route to the group is known. If not, asks the members in the background for the next check. */
   #isReplaced(group: string, { address, leader }: LeaderRoute): boolean {
     if ((this.#routes.get(group)?.address ?? address) !== address) return true
-    if (this.#doubted.has(group)) return false
-    this.#doubted.add(group)
-    const isEnough = (status: Status): boolean => status.address !== leader && this.#leads(status)
-    void this.statusesOf(group, { isEnough, withinMs: waitMs(this.#parts, SILENT_MS / 2) }).then(
+    if (this.#groupsBeingChecked.has(group)) return false
+    this.#groupsBeingChecked.add(group)
+    const isEnough = (status: BrokerStatus): boolean =>
+      status.address !== leader && this.#isTrustedLeader(status)
+    void this.statusesOf(group, { isEnough, withinMs: scaledWaitMs(this.#parts, SILENT_MS / 2) }).then(
       (answers) => {
-        this.#doubted.delete(group)
+        this.#groupsBeingChecked.delete(group)
         const next = statusesIn(answers).find(isEnough)
         if (next) this.#remember(group, next)
       },
@@ -156,7 +157,7 @@ export class GroupCalls {
       const isForLeader = address !== leader
       const { body, code, remark } = await sendTo(this.#parts, address, command, { isForLeader, timeoutMs })
       if (code === ResponseCode.SUCCESS) return body
-      // the leader may have handled the request
+      // Report an unknown outcome, because the leader may have handled the relayed request.
       if (remark === LEADER_LOST) throw new MqError('connectionLost', `${address} responds: ${remark}`)
       throw new PeerRefusal(code, remark)
     } catch (error) {
@@ -166,7 +167,7 @@ export class GroupCalls {
   }
 
   /**
-   * A former Raft leader can stay the result, because it passes requests on.
+   * Returns a group's leader address. It may be a former Raft leader, which forwards requests.
    * @throws MqError busy
    */
   async leaderOf(group: string): Promise<string> {
@@ -174,7 +175,7 @@ export class GroupCalls {
   }
 
   /** The follower that relays the calls to a group. Undefined if they go directly. */
-  viaOf(group: string): string | undefined {
+  relayAddressOf(group: string): string | undefined {
     const route = this.#routes.get(group)
     return route?.address === route?.leader ? undefined : route?.address
   }
@@ -184,32 +185,42 @@ export class GroupCalls {
   }
 
   /**
-   * Asks all members that the copy or a NameServer has. A leader that is silent for half of the time is asked through
-   * its followers too.
-   * @returns by address
+   * Asks all group members listed by the catalogue or a NameServer for their status. A leader that is silent for half
+   * of the time is also asked through its followers.
+   * @returns the responses by address
    */
   async statusesOf(
     group: string,
-    { command, isEnough, more = [], withinMs = waitMs(this.#parts, ANSWER_MS) }: Wish = {},
-  ): Promise<Map<string, Answer>> {
+    {
+      command,
+      isEnough,
+      more = [],
+      withinMs = scaledWaitMs(this.#parts, ANSWER_MS),
+    }: StatusQueryOptions = {},
+  ): Promise<Map<string, StatusResponse>> {
     const { client, namesrvAddrs, scope } = this.#parts
-    const answers = new Map<string, Answer>()
+    const answers = new Map<string, StatusResponse>()
     const asked = new Map<string, { readonly way: string | undefined; readonly end: Promise<void> }>()
     const lacks = (address: string): boolean => typeof answers.get(address) !== 'object'
     let isOver = false
     const done = new Promise<void>((resolve) => {
-      const take = (address: string, answer: Answer): void => {
+      const take = (address: string, answer: StatusResponse): void => {
         if (!lacks(address) && typeof answer !== 'object') return
         answers.set(address, answer)
         if (typeof answer === 'object' && isEnough?.(answer)) resolve()
       }
-      const askThrough = async ({ address: via, leader }: Status): Promise<void> => {
-        // the NameServers that this broker reaches may not list that leader
+      const askThrough = async ({ address: via, leader }: BrokerStatus): Promise<void> => {
+        // Ask that leader directly too, because the NameServers that this broker reaches may not list it.
         ask(leader)
         await scope.sleep(withinMs / 2, asked.get(leader)?.end)
         if (isOver || !lacks(leader)) return
         const answer = await this.#statusAt(via, group, command, true)
-        if (typeof answer === 'object' && answer.address === leader && this.#leads(answer) && lacks(leader))
+        if (
+          typeof answer === 'object' &&
+          answer.address === leader &&
+          this.#isTrustedLeader(answer) &&
+          lacks(leader)
+        )
           take(leader, { ...answer, via })
       }
       const askNow = async (address: string): Promise<void> => {
@@ -217,22 +228,22 @@ export class GroupCalls {
         answers.set(address, 'unreachable')
         const answer = await this.#statusAt(address, group, command)
         take(address, answer)
-        if (!isOver && typeof answer === 'object' && this.#follows(answer)) await askThrough(answer)
+        if (!isOver && typeof answer === 'object' && this.#isTrustedFollower(answer)) await askThrough(answer)
       }
-      // behind a port mapping, a recorded address can refuse until a NameServer has told the direct one
+      // Ask again by a new route: behind a port mapping, an address can refuse until a NameServer gives the direct one.
       const ask = (address: string): void => {
-        const [way, before] = [client.direct?.waysTo(address)[0], asked.get(address)]
+        const [way, before] = [client.direct?.addressesToTry(address)[0], asked.get(address)]
         if (address === '' || (before && before.way === way)) return
         asked.set(address, { way, end: before ? before.end.then(() => askNow(address)) : askNow(address) })
       }
-      const members = this.#copy().get(GROUPS, group)?.members ?? []
+      const members = this.#catalogueCopy().get(GROUPS, group)?.members ?? []
       for (const address of [...more, ...members.map((member) => member.address)]) ask(address)
       const lookups = namesrvAddrs.map(async (namesrv) => {
         for (const address of (await registeredGroup(client, namesrv, group)).values()) ask(address)
       })
-      // the registration logs the errors of NameServers
+      // Ignore NameServer errors here, because the broker registration logs them.
       void scope
-        .sleep(waitMs(this.#parts, NAMESRV_MS), Promise.allSettled(lookups))
+        .sleep(scaledWaitMs(this.#parts, NAMESRV_MS), Promise.allSettled(lookups))
         .then(() => Promise.all(Array.from(asked.values(), ({ end }) => end)))
         .then(() => resolve())
     })
@@ -241,26 +252,31 @@ export class GroupCalls {
     return answers
   }
 
-  async #statusAt(address: string, group: string, command?: Command, isForLeader = false): Promise<Answer> {
+  async #statusAt(
+    address: string,
+    group: string,
+    command?: Command,
+    isForLeader = false,
+  ): Promise<StatusResponse> {
     const answer = await askStatus(this.#parts, address, command, isForLeader)
     const isOther =
       typeof answer === 'object' && (answer.group !== group || answer.clusterName !== this.#parts.clusterName)
     return isOther ? 'down' : answer
   }
 
-  /** Whether a broker has another catalogue than the copy. */
-  isStranger({ isJoined, position }: CatalogueStatus): boolean {
-    const { clusterId } = this.#copy().position
+  /** Whether a broker belongs to a different catalogue than the local copy. */
+  hasOtherCatalogue({ isJoined, position }: CatalogueStatus): boolean {
+    const { clusterId } = this.#catalogueCopy().position
     return isJoined && clusterId !== '' && position.clusterId !== clusterId
   }
 
-  /** Says why none of these members can be called as the leader. */
-  explain(answers: ReadonlyMap<string, Answer>): string {
-    const textOf = (answer: Answer): string => {
+  /** Explains why none of these members can be called as the leader. */
+  explain(answers: ReadonlyMap<string, StatusResponse>): string {
+    const textOf = (answer: StatusResponse): string => {
       if (typeof answer === 'string') return FAILURES[answer]
       if (!this.#isTrusted(answer)) return 'is on another machine. Without users, both need the same haSecret'
-      if (!this.isStranger(answer)) return 'is not the leader'
-      return `has the cluster id ${answer.position.clusterId} instead of ${this.#copy().position.clusterId}`
+      if (!this.hasOtherCatalogue(answer)) return 'is not the leader'
+      return `has the cluster id ${answer.position.clusterId} instead of ${this.#catalogueCopy().position.clusterId}`
     }
     return (
       [...answers].map(([address, answer]) => `${address} ${textOf(answer)}`).join(', ') ||
@@ -275,13 +291,15 @@ export class GroupCalls {
     return connection?.isLocal === true || isLoopback((connection?.remote ?? endpointOf(status.address)).host)
   }
 
-  #leads(status: CatalogueStatus): boolean {
-    return status.isLeader && !this.isStranger(status) && this.#isTrusted(status)
+  #isTrustedLeader(status: CatalogueStatus): boolean {
+    return status.isLeader && !this.hasOtherCatalogue(status) && this.#isTrusted(status)
   }
 
-  /** A follower that relays calls sees them, so it needs the same proof as a leader. */
-  #follows(status: CatalogueStatus): boolean {
-    return !status.isLeader && status.leader !== '' && !this.isStranger(status) && this.#isTrusted(status)
+  /** Whether a follower may relay calls. It sees their content, so it needs the same proof as a leader. */
+  #isTrustedFollower(status: CatalogueStatus): boolean {
+    return (
+      !status.isLeader && status.leader !== '' && !this.hasOtherCatalogue(status) && this.#isTrusted(status)
+    )
   }
 
   #routeTo(group: string): LeaderRoute | Promise<LeaderRoute> {
@@ -294,33 +312,33 @@ export class GroupCalls {
   }
 
   async #search(group: string): Promise<LeaderRoute> {
-    const isEnough = (status: CatalogueStatus): boolean => this.#leads(status)
+    const isEnough = (status: CatalogueStatus): boolean => this.#isTrustedLeader(status)
     const answers = await this.statusesOf(group, { isEnough })
     const leader = statusesIn(answers).find(isEnough)
     if (leader) return this.#remember(group, leader)
     throw new MqError('busy', `${group} has no leader: ${this.explain(answers)}`)
   }
 
-  #remember(group: string, { address: leader, via: address = leader }: Status): LeaderRoute {
+  #remember(group: string, { address: leader, via: address = leader }: BrokerStatus): LeaderRoute {
     const route = { leader, address, connection: this.#parts.client.connected(address) }
     this.#routes.set(group, route)
-    if (address !== leader && !this.#relayed.has(group)) void this.#watchRelay(group, route)
+    if (address !== leader && !this.#relayedGroups.has(group)) void this.#watchRelay(group, route)
     return route
   }
 
-  /** Searches again and again, until the calls to a group go directly, or it has no leader. */
+  /** Repeats the leader search until calls to the group go directly again, or the group has no leader. */
   async #watchRelay(group: string, { address: via, leader }: LeaderRoute): Promise<void> {
     const { host, scope } = this.#parts
     host.log.warn(
       { group, leader, via },
       'cannot reach the leader of another group; calling it through a follower',
     )
-    this.#relayed.add(group)
+    this.#relayedGroups.add(group)
     do {
-      await scope.sleep(DIRECT_AGAIN_MS)
-      // the next call reports the error
+      await scope.sleep(DIRECT_RETRY_MS)
+      // Ignore a failed search: the next call reports the error.
       if (!scope.isClosed) await this.#search(group).catch(() => this.forget(group))
-    } while (!scope.isClosed && this.viaOf(group))
-    this.#relayed.delete(group)
+    } while (!scope.isClosed && this.relayAddressOf(group))
+    this.#relayedGroups.delete(group)
   }
 }

@@ -3,26 +3,26 @@ import { describe, it } from 'node:test'
 import { type ErrorKind, MqError } from '../../base/errors.ts'
 import { RealClock } from '../../base/host/real/real-clock.ts'
 import { Scope } from '../../base/scope.ts'
-import type { Committed } from '../../protocol/catalogue/commit.ts'
-import { NOWHERE } from '../../protocol/catalogue/entry.ts'
-import { Link } from './link.ts'
+import type { CommitResult } from '../../protocol/catalogue/commit.ts'
+import { EMPTY_POSITION } from '../../protocol/catalogue/entry.ts'
+import { RetryingKeeperLink } from './link.ts'
 
 /** Commits at a keeper that succeeds after these errors. */
-function commitAfter(...errors: ErrorKind[]): Promise<Committed> {
+function commitAfter(...errors: ErrorKind[]): Promise<CommitResult> {
   const clock = new RealClock()
-  const commit = async (): Promise<Committed> => {
+  const commit = async (): Promise<CommitResult> => {
     const kind = errors.shift()
     if (kind) throw new MqError(kind, kind)
     return { revision: 7, isConflict: false }
   }
   const unused = (): never => assert.fail('not a commit')
-  const link = new Link({
+  const link = new RetryingKeeperLink({
     host: { clock },
     scope: new Scope(clock),
     keeper: () => ({ commit, head: unused, reach: unused }),
     caller: unused,
   })
-  return link.commit({ position: NOWHERE, reads: [], writes: [] })
+  return link.commit({ position: EMPTY_POSITION, reads: [], writes: [] })
 }
 
 describe('Link', () => {

@@ -4,47 +4,47 @@ import type { Scope } from '../../base/scope.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { KeeperLink } from '../../broker/tables/catalogue/shared-changes.ts'
 import type { HeadCall } from '../../protocol/catalogue/calls.ts'
-import type { Commit, Committed } from '../../protocol/catalogue/commit.ts'
+import type { Commit, CommitResult } from '../../protocol/catalogue/commit.ts'
 import type { KeeperPort } from './remote-keeper.ts'
-import { type SurveyParts, waitMs } from './survey.ts'
+import { type SurveyParts, scaledWaitMs } from './survey.ts'
 
-/** Covers a hand-over and most elections, and ends before clients give up. */
+/** Total retry time. It covers a keeper change and most elections, and ends before clients time out. */
 const RETRIES_MS_MAX = 1500
 const RETRY_MS = 50
 
-interface Parts extends Pick<SurveyParts, 'timing'> {
+interface RetryingKeeperLinkParts extends Pick<SurveyParts, 'timing'> {
   readonly host: Pick<Host, 'clock'>
   readonly scope: Scope
-  /** Returns the present keeper. */
+  /** Returns the current catalogue keeper, local or remote. */
   readonly keeper: () => KeeperPort
   readonly caller: () => HeadCall
 }
 
-/** Repeats calls to the keeper where that is safe. Its errors say whether a change was recorded. */
-export class Link implements KeeperLink {
-  readonly #parts: Parts
+/** Retries calls to the catalogue keeper where that is safe. Its errors say whether a change was recorded. */
+export class RetryingKeeperLink implements KeeperLink {
+  readonly #parts: RetryingKeeperLinkParts
 
-  constructor(parts: Parts) {
+  constructor(parts: RetryingKeeperLinkParts) {
     this.#parts = parts
   }
 
   async head(): Promise<number> {
-    const { conflict, revision } = await this.#repeated((keeper) => keeper.head(this.#parts.caller())).catch(
-      (error) => {
-        throw unavailable(error)
-      },
-    )
+    const { conflict, revision } = await this.#withRetries((keeper) =>
+      keeper.head(this.#parts.caller()),
+    ).catch((error) => {
+      throw keeperUnavailableError(error)
+    })
     if (conflict !== '') throw new MqError('refused', `this broker cannot change the catalogue: ${conflict}`)
     return revision
   }
 
-  async commit(commit: Commit): Promise<Committed> {
-    const wasNotTried = (error: unknown): boolean => hasKind(error, 'busy', 'notLeader')
+  async commit(commit: Commit): Promise<CommitResult> {
+    const wasNotTried = (error: unknown): boolean => isErrorOfKind(error, 'busy', 'notLeader')
     try {
-      return await this.#repeated((keeper) => keeper.commit(commit), wasNotTried)
+      return await this.#withRetries((keeper) => keeper.commit(commit), wasNotTried)
     } catch (cause) {
-      if (wasNotTried(cause)) throw unavailable(cause)
-      if (hasKind(cause, 'refused', 'invalidParameter')) throw cause
+      if (wasNotTried(cause)) throw keeperUnavailableError(cause)
+      if (isErrorOfKind(cause, 'refused', 'invalidParameter')) throw cause
       throw new MqError(
         'timeout',
         `the change may or may not be recorded in the catalogue (${messageOf(cause)}). Check the result before you repeat it`,
@@ -55,7 +55,7 @@ export class Link implements KeeperLink {
 
   async reach(revision: number, reach: 'all' | 'live'): Promise<void> {
     const isForAll = reach === 'all'
-    const { missed } = await this.#repeated((keeper) => keeper.reach({ revision, isForAll })).catch(
+    const { missed } = await this.#withRetries((keeper) => keeper.reach({ revision, isForAll })).catch(
       (error) => ({
         missed: [`the other groups (${messageOf(error)})`],
       }),
@@ -67,13 +67,13 @@ export class Link implements KeeperLink {
       )
   }
 
-  async #repeated<Result>(
+  async #withRetries<Result>(
     call: (keeper: KeeperPort) => Promise<Result>,
     isSafe: (error: unknown) => boolean = () => true,
   ): Promise<Result> {
     const { host, keeper, scope } = this.#parts
     for (
-      const dueMs = host.clock.monoMs() + waitMs(this.#parts, RETRIES_MS_MAX);
+      const dueMs = host.clock.monoMs() + scaledWaitMs(this.#parts, RETRIES_MS_MAX);
       ;
       await scope.sleep(RETRY_MS)
     ) {
@@ -86,11 +86,11 @@ export class Link implements KeeperLink {
   }
 }
 
-export function hasKind(error: unknown, ...kinds: MqError['kind'][]): boolean {
+export function isErrorOfKind(error: unknown, ...kinds: MqError['kind'][]): boolean {
   return error instanceof MqError && kinds.includes(error.kind)
 }
 
-function unavailable(cause: unknown): MqError {
+function keeperUnavailableError(cause: unknown): MqError {
   return new MqError(
     'busy',
     `the keeper of the catalogue is unavailable (${messageOf(cause)}). Nothing was changed`,

@@ -1,55 +1,62 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { lowestOf } from '../../base/lists.ts'
 import type { Scope } from '../../base/scope.ts'
-import type { Head, HeadCall, ReachCall, Reached, ReadCall, Report } from '../../protocol/catalogue/calls.ts'
+import type {
+  AwaitCall,
+  AwaitResult,
+  CatalogueHead,
+  FollowerReport,
+  HeadCall,
+  ReadCall,
+} from '../../protocol/catalogue/calls.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
-import { type Commit, type Committed, writeOf } from '../../protocol/catalogue/commit.ts'
-import type { Page } from '../../protocol/catalogue/entry.ts'
+import { type Commit, type CommitResult, writeOf } from '../../protocol/catalogue/commit.ts'
+import type { CataloguePage } from '../../protocol/catalogue/entry.ts'
 import { valueIn } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import type { Overview } from '../../protocol/catalogue/overview.ts'
+import type { CatalogueOverview } from '../../protocol/catalogue/overview.ts'
 import { DELETED_SHARES, TOPICS } from '../../protocol/catalogue/topics.ts'
 import { WATCHERS, type WatcherEntry } from '../../protocol/catalogue/watchers.ts'
 import { POLL_MS } from './feed.ts'
-import type { Followers } from './followers.ts'
-import type { Participant } from './participant.ts'
+import type { CatalogueFollowers } from './followers.ts'
+import type { CatalogueParticipant } from './participant.ts'
 import type { KeeperPort } from './remote-keeper.ts'
 
-/** Connections do not count waiting polls. */
+/** Maximum number of waiting long polls. The per-connection limits do not count them. */
 const POLLS_MAX = 10_000
 
-const TIDY_MS = 30_000
+const PRUNE_INTERVAL_MS = 30_000
 
-/** The machine of a watcher may be gone for good. Changes must not fail forever because of it. */
+/** A watcher that is silent for this long is dropped, so that a lost machine does not fail changes forever. */
 const WATCHER_SILENT_MS_MAX = 600_000
 
-/** Handles the calls for the keeper at this broker. */
+/** Handles the calls to the catalogue keeper when that is this broker's group. */
 export class LocalKeeper implements KeeperPort {
-  readonly #own: Participant
-  readonly #followers: Followers
+  readonly #participant: CatalogueParticipant
+  readonly #followers: CatalogueFollowers
   #pollCount = 0
 
-  constructor(own: Participant, followers: Followers) {
-    this.#own = own
+  constructor(own: CatalogueParticipant, followers: CatalogueFollowers) {
+    this.#participant = own
     this.#followers = followers
   }
 
-  /** Called when this broker begins to keep the catalogue. */
+  /** Called when this broker becomes the leader of the catalogue keeper. */
   start(scope: Scope): void {
-    const { log } = this.#own.broker.host
+    const { log } = this.#participant.broker.host
     for (const group of this.#followers.groups()) void group.probe()
-    scope.every(TIDY_MS, () =>
-      this.#tidy().catch((error) => log.warn({ error: messageOf(error) }, 'could not prune the catalogue')),
+    scope.every(PRUNE_INTERVAL_MS, () =>
+      this.#prune().catch((error) => log.warn({ error: messageOf(error) }, 'could not prune the catalogue')),
     )
   }
 
-  async read({ from, kinds, report, waitMs }: ReadCall): Promise<Page> {
-    const { broker, keeper } = this.#own
+  async read({ from, kinds, report, waitMs }: ReadCall): Promise<CataloguePage> {
+    const { broker, keeper } = this.#participant
     this.#checkReader(report)
     if (report && broker.catalogue.isKeeper && keeper.conflictWith(from) === undefined) {
-      this.#followers.take(report)
+      this.#followers.recordReport(report)
       if (!report.isGroup && report.address !== '')
-        await this.#record(report.name, { address: report.address, kinds: kinds ?? [] })
+        await this.#recordWatcher(report.name, { address: report.address, kinds: kinds ?? [] })
     }
     if (this.#pollCount >= POLLS_MAX) throw new MqError('busy', `${POLLS_MAX} polls are waiting already`)
     this.#pollCount++
@@ -59,65 +66,66 @@ export class LocalKeeper implements KeeperPort {
     return page
   }
 
-  async head({ from, group }: HeadCall): Promise<Head> {
-    const { keeper } = this.#own
-    this.#checkKeeps()
-    const removal = this.#removalOf(group)
+  async head({ from, group }: HeadCall): Promise<CatalogueHead> {
+    const { keeper } = this.#participant
+    this.#checkIsKeeper()
+    const removal = this.#removalReasonOf(group)
     const conflict = removal ?? keeper.conflictWith(from) ?? ''
     return { revision: await keeper.head(), conflict, isRemoved: removal !== undefined }
   }
 
-  async commit(commit: Commit): Promise<Committed> {
-    this.#checkKeeps()
+  async commit(commit: Commit): Promise<CommitResult> {
+    this.#checkIsKeeper()
     for (const { key, kind, text } of commit.writes) {
       const deletion = kind === TOPICS.name && text !== undefined && this.#deletionAt(key)
       if (deletion) await this.#checkDeleted(key, deletion)
     }
     this.#checkKeeperStays(commit)
-    return this.#own.keeper.commit(commit)
+    return this.#participant.keeper.commit(commit)
   }
 
-  async reach(call: ReachCall): Promise<Reached> {
-    this.#checkKeeps()
+  async reach(call: AwaitCall): Promise<AwaitResult> {
+    this.#checkIsKeeper()
     const reached = await this.#followers.reach(call)
-    // after a hand-over, the groups report to the next keeper
-    if (reached.missed.length > 0) this.#checkKeeps()
+    // Check that this group is still the keeper: after a handover, the groups report to the next one.
+    if (reached.missed.length > 0) this.#checkIsKeeper()
     return reached
   }
 
-  async overview(): Promise<Overview> {
-    this.#checkKeeps()
+  async overview(): Promise<CatalogueOverview> {
+    this.#checkIsKeeper()
     return this.#followers.overview()
   }
 
   #checkServes(): void {
-    const { broker, clearance, seat } = this.#own
-    if (!seat.isLeader) throw new MqError('notLeader', `this broker does not lead ${broker.catalogue.group}`)
-    // a former keeper can wait for a successor that still lacks the page with the hand-over
+    const { broker, clearance, membership } = this.#participant
+    if (!membership.isLeader)
+      throw new MqError('notLeader', `this broker does not lead ${broker.catalogue.group}`)
+    // Refuse only as the keeper: a former keeper must still serve the handover page to its successor.
     if (clearance.problem && broker.catalogue.isKeeper) throw new MqError('busy', clearance.problem)
   }
 
-  #checkKeeps(): void {
-    const { group, isKeeper } = this.#own.broker.catalogue
+  #checkIsKeeper(): void {
+    const { group, isKeeper } = this.#participant.broker.catalogue
     this.#checkServes()
     if (!isKeeper) throw new MqError('notLeader', `${group} does not keep the catalogue`)
   }
 
-  #checkReader(report: Report | undefined): void {
+  #checkReader(report: FollowerReport | undefined): void {
     this.#checkServes()
-    const removal = report?.isGroup ? this.#removalOf(report.name) : undefined
+    const removal = report?.isGroup ? this.#removalReasonOf(report.name) : undefined
     if (removal) throw new MqError('refused', removal)
   }
 
-  /** The revision that has deleted a topic, unless it exists again. */
+  /** Returns the revision in which a topic was deleted, unless the topic exists again. */
   #deletionAt(topic: string): number | undefined {
-    const entry = this.#own.broker.catalogue.table.log.entry(TOPICS.name, topic)
+    const entry = this.#participant.broker.catalogue.table.log.entry(TOPICS.name, topic)
     return entry?.text === undefined ? entry?.revision : undefined
   }
 
-  /** A group that still serves a deleted topic would accept messages for a new one of that name, and delete them later. */
+  /** Refuses to recreate a topic while a group may still serve the deleted one, and later delete the new messages. */
   async #checkDeleted(topic: string, revision: number): Promise<void> {
-    const { log } = this.#own.broker.catalogue.table
+    const { log } = this.#participant.broker.catalogue.table
     const hadShare = (group: string, applied: number): boolean =>
       [...log.entriesOf(DELETED_SHARES.name)].some(
         (each) =>
@@ -126,7 +134,9 @@ export class LocalKeeper implements KeeperPort {
     const behind = this.#followers
       .groups()
       .filter(({ applied, state }) => applied < revision && hadShare(state.name, applied))
-    const [missed] = (await Promise.all(behind.map((each) => each.reach(revision, true)))).filter(Boolean)
+    const [missed] = (await Promise.all(behind.map((each) => each.awaitRevision(revision, true)))).filter(
+      Boolean,
+    )
     if (missed)
       throw new MqError(
         'refused',
@@ -135,9 +145,9 @@ export class LocalKeeper implements KeeperPort {
       )
   }
 
-  /** Without a group as its keeper, nobody could change the catalogue again. */
+  /** Refuses a commit after which the keeper is not a group of the cluster. Nobody could change the catalogue again. */
   #checkKeeperStays({ writes }: Commit): void {
-    const { log } = this.#own.broker.catalogue.table
+    const { log } = this.#participant.broker.catalogue.table
     const after = (kind: string, key: string) =>
       writes.findLast((each) => each.kind === kind && each.key === key) ?? log.entry(kind, key)
     const keeper = valueIn(CLUSTER, after(CLUSTER.name, ''))?.keeper ?? ''
@@ -145,31 +155,31 @@ export class LocalKeeper implements KeeperPort {
       throw new MqError('refused', `the keeper must be a group of the cluster, and "${keeper}" would be none`)
   }
 
-  #removalOf(group: string): string | undefined {
-    const entry = this.#own.broker.catalogue.table.log.entry(GROUPS.name, group)
+  #removalReasonOf(group: string): string | undefined {
+    const entry = this.#participant.broker.catalogue.table.log.entry(GROUPS.name, group)
     if (!entry || entry.text !== undefined) return undefined
     return `the group ${group} was removed from the cluster. Stop its brokers, or start them with new stores`
   }
 
-  async #record(name: string, watcher: WatcherEntry | undefined): Promise<void> {
-    const { log } = this.#own.broker.catalogue.table
+  async #recordWatcher(name: string, watcher: WatcherEntry | undefined): Promise<void> {
+    const { log } = this.#participant.broker.catalogue.table
     const write = writeOf(WATCHERS, name, watcher)
     if (write.text !== log.entry(WATCHERS.name, name)?.text)
       await this.commit({ position: log.position, reads: [], writes: [write] })
   }
 
-  async #tidy(): Promise<void> {
-    const { broker, keeper } = this.#own
+  async #prune(): Promise<void> {
+    const { broker, keeper } = this.#participant
     const { watchers } = this.#followers
     for (const [name] of broker.catalogue.all(WATCHERS)) this.#followers.watcher(name)
     for (const [name, watcher] of watchers) {
-      if (watcher.isHeard) continue
+      if (watcher.hasPolledRecently) continue
       const isDown = (await watcher.probe()).liveness === 'down'
-      if (watcher.isHeard || (!isDown && watcher.silentMs < WATCHER_SILENT_MS_MAX)) continue
+      if (watcher.hasPolledRecently || (!isDown && watcher.silentMs < WATCHER_SILENT_MS_MAX)) continue
       if (!isDown)
         broker.host.log.warn({ watcher: name }, 'changes of the catalogue no longer wait for a silent server')
       watchers.delete(name)
-      await this.#record(name, undefined)
+      await this.#recordWatcher(name, undefined)
     }
     const others = this.#followers.groups().filter(({ state }) => state.name !== broker.catalogue.group)
     await keeper.prune(lowestOf([broker.catalogue, ...others].map(({ applied }) => applied)))

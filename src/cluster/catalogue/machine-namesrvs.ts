@@ -1,28 +1,28 @@
 import { messageOf } from '../../base/errors.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
-import type { Overview } from '../../protocol/catalogue/overview.ts'
-import type { Participant } from './participant.ts'
-import { markAt } from './survey.ts'
+import type { CatalogueOverview } from '../../protocol/catalogue/overview.ts'
+import type { CatalogueParticipant } from './participant.ts'
+import { clusterIdAt } from './survey.ts'
 
 const CHECK_MS = 1000
 
 /** Registers a broker with the NameServers of the other machines too, while they respond. */
-export function registerAtMachines(own: Participant): void {
-  const { broker, cluster, seat } = own
+export function registerAtMachines(own: CatalogueParticipant): void {
+  const { broker, cluster, membership } = own
   const [{ catalogue, host }, { client, namesrvAddrs, registration }] = [broker, cluster]
-  /** Connections. */
+  /** Connections whose NameServer is verified to belong to this cluster. */
   const checked = new WeakSet<object>()
   const checking = new Set<string>()
-  /** NameServers whose machines have followed the keeper. A restored cluster also lists those of its original. */
+  /** NameServers whose machines follow this catalogue keeper. A restored cluster also lists those of its original. */
   const followers = new Set<string>()
-  let overview: Promise<Overview> | undefined
+  let overview: Promise<CatalogueOverview> | undefined
   const isChecked = (namesrv: string): boolean => checked.has(client.connected(namesrv) ?? {})
   const wanted = (): { machine: string; namesrv: string }[] =>
     [...catalogue.all(MACHINES)]
       .map(([machine, { namesrvAddr: namesrv = '' }]) => ({ machine, namesrv }))
       .filter(
         ({ machine, namesrv }) =>
-          machine !== seat.settings.machineName && namesrv !== '' && !namesrvAddrs.includes(namesrv),
+          machine !== membership.settings.machineName && namesrv !== '' && !namesrvAddrs.includes(namesrv),
       )
   const register = (): void =>
     registration.registerAlso(
@@ -41,8 +41,8 @@ export function registerAtMachines(own: Participant): void {
   const check = async (machine: string, namesrv: string): Promise<void> => {
     checking.add(namesrv)
     try {
-      // behind mapped ports, the address can lead to another cluster
-      if ((await markAt(seat.peers, namesrv)) !== catalogue.position.clusterId) return
+      // Check the cluster id, because behind mapped ports the address can lead to another cluster.
+      if ((await clusterIdAt(membership.peers, namesrv)) !== catalogue.position.clusterId) return
       const connection = client.connected(namesrv)
       if (connection && (await follows(machine, namesrv))) checked.add(connection)
       register()
@@ -53,14 +53,14 @@ export function registerAtMachines(own: Participant): void {
     }
   }
   const update = (): void => {
-    // a broker that waits for its name must not get it at a NameServer that does not know the holder yet
-    if (seat.scope.isClosed || registration.claim.waitsFor !== undefined) return
+    // A broker that waits for its name must not claim it at a NameServer that does not know the current holder yet.
+    if (membership.scope.isClosed || registration.claim.waitsFor !== undefined) return
     overview = undefined
     register()
     for (const { machine, namesrv } of wanted())
       if (!isChecked(namesrv) && !checking.has(namesrv)) void check(machine, namesrv)
   }
   catalogue.watch(MACHINES, update)
-  seat.scope.every(CHECK_MS, update)
+  membership.scope.every(CHECK_MS, update)
   update()
 }

@@ -2,25 +2,31 @@ import type { Scope } from '../../base/scope.ts'
 import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import type { Participant } from './participant.ts'
-import { markAt, REQUEST_TIMEOUT_MS } from './survey.ts'
+import type { CatalogueParticipant } from './participant.ts'
+import { clusterIdAt, REQUEST_TIMEOUT_MS } from './survey.ts'
 
 const CHECK_MS = 1000
 
-/** Stores the cluster id at the NameServers, so that they follow its users, and so that a new broker waits even if all joined ones are down. */
-export function markNameServers({ broker, seat: { peers } }: Participant, scope: Scope): void {
+/**
+ * Stores the cluster id at the NameServers, so that they follow the catalogue's users, and so that a new broker waits
+ * for the catalogue even if all its brokers are down.
+ */
+export function storeClusterIdAtNameServers(
+  { broker, membership: { peers } }: CatalogueParticipant,
+  scope: Scope,
+): void {
   const { client, clusterName, namesrvAddrs } = peers
   const extFields = {
     namespace: CATALOGUE_NAMESPACE,
     key: clusterName,
     value: broker.catalogue.position.clusterId,
   }
-  /** A NameServer can lose its keys only together with its connections. */
+  /** Connections on which the id is stored. A NameServer that loses its keys also loses its connections. */
   const marked = new WeakSet<object>()
   const mark = async (namesrv: string): Promise<void> => {
     const connection = client.connected(namesrv)
     if (!connection || marked.has(connection)) return
-    const stored = await markAt(peers, namesrv)
+    const stored = await clusterIdAt(peers, namesrv)
     if (stored === undefined || (stored !== extFields.value && broker.catalogue.isKeeper)) {
       const { code, remark } = await client.invoke(
         namesrv,
@@ -32,7 +38,7 @@ export function markNameServers({ broker, seat: { peers } }: Participant, scope:
     }
     marked.add(connection)
   }
-  // the registration logs lost connections
+  // Ignore lost connections here, because the broker registration logs them.
   const markAll = async (): Promise<void> => void (await Promise.allSettled(namesrvAddrs.map(mark)))
   void markAll()
   scope.every(CHECK_MS, markAll)

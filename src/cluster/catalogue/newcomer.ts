@@ -1,110 +1,110 @@
 import { MqError } from '../../base/errors.ts'
 import { SPANNING_LEVEL } from '../../protocol/catalogue/cluster.ts'
 import { CATALOGUE_NAMESPACE, type CatalogueStatus } from '../../protocol/catalogue/status.ts'
-import type { Participant } from './participant.ts'
-import { type Answer, type Survey, statusesIn, survey, waitMs } from './survey.ts'
+import type { CatalogueParticipant } from './participant.ts'
+import { type StatusResponse, type Survey, scaledWaitMs, statusesIn, survey } from './survey.ts'
 
-/** Another founder that has not seen this one has its catalogue within this time. */
-const RIVAL_MS = 3000
+/** Wait for a rival founder. One that has not seen this broker creates its catalogue within this time. */
+const RIVAL_FOUNDER_WAIT_MS = 3000
 
-/** Time for a founder that starts together with this broker. */
-const FOUNDER_MS = 1000
+/** Wait for the catalogue's founding group, in case it starts together with this broker. */
+const FOUNDER_WAIT_MS = 1000
 
-/** A survey lists all brokers, and hundreds of them can wait at once. */
+/** Pause between surveys in a large cluster. A survey lists all brokers, and hundreds can wait at once. */
 const SURVEY_PAUSE_MS = 10_000
 const MANY_BROKERS = 12
 
-/** Decides whether a waiting broker without a copy joins a catalogue, founds one, or stays outside. */
-export class Newcomer {
-  readonly #own: Participant
+/** Decides whether a broker without a catalogue copy joins a catalogue, founds one, or stays outside. */
+export class CatalogueJoinDecision {
+  readonly #participant: CatalogueParticipant
   readonly #founderDueMs: number
   #rivalSeenMs: number | undefined
   #paused: { readonly untilMs: number; readonly reason: unknown } | undefined
 
-  constructor(own: Participant) {
-    this.#own = own
-    this.#founderDueMs = own.broker.host.clock.monoMs() + FOUNDER_MS
+  constructor(own: CatalogueParticipant) {
+    this.#participant = own
+    this.#founderDueMs = own.broker.host.clock.monoMs() + FOUNDER_WAIT_MS
   }
 
   /**
-   * @returns why the broker stays outside; undefined if it has a copy now
-   * @throws MqError with the reason to wait
+   * @returns why the broker stays outside the catalogue; undefined if it has joined or founded one
+   * @throws MqError with the reason to keep waiting
    */
   async decide(): Promise<string | undefined> {
-    const { broker, seat } = this.#own
+    const { broker, membership } = this.#participant
     const { group } = broker.catalogue
-    if (!seat.isLeader)
+    if (!membership.isLeader)
       return this.#awaitGroup(group, `the leader of ${group} has not passed on the catalogue yet`)
-    if (!seat.isBlank) return 'its store is not new'
-    const founder = seat.settings.catalogueGroup
-    if (founder === group) return this.#decideBy(await survey(seat.peers))
+    if (!membership.isBlank) return 'its store is not new'
+    const founder = membership.settings.catalogueGroup
+    if (founder === group) return this.#decideBy(await survey(membership.peers))
     if (founder !== '' && (await this.#joinsAt(founder))) return undefined
     const nowMs = broker.host.clock.monoMs()
     if (this.#paused && nowMs < this.#paused.untilMs) throw this.#paused.reason
-    const found = await survey(seat.peers)
+    const found = await survey(membership.peers)
     return this.#decideBy(found).catch((reason) => {
       if (found.answers.size >= MANY_BROKERS) this.#paused = { untilMs: nowMs + SURVEY_PAUSE_MS, reason }
       throw reason
     })
   }
 
-  /** Needs no survey while the founder runs and keeps the catalogue. */
+  /** Joins directly at the founding group, if that runs and is still the keeper. This saves a cluster survey. */
   async #joinsAt(founder: string): Promise<boolean> {
     const isEnough = ({ isLeader }: CatalogueStatus): boolean => isLeader
-    const leader = statusesIn(await this.#own.groups.statusesOf(founder, { isEnough })).find(isEnough)
+    const leader = statusesIn(await this.#participant.groups.statusesOf(founder, { isEnough })).find(isEnough)
     if (!leader?.isCleared) {
-      if (this.#own.broker.host.clock.monoMs() < this.#founderDueMs)
-        throw waiting(`${founder} (catalogueGroup) does not serve yet`)
+      if (this.#participant.broker.host.clock.monoMs() < this.#founderDueMs)
+        throw mustWaitError(`${founder} (catalogueGroup) does not serve yet`)
       return false
     }
     if (!leader.isJoined || leader.keeper !== founder) return false
-    await this.#own.join(founder)
+    await this.#participant.join(founder)
     return true
   }
 
   async #decideBy(found: Survey): Promise<string | undefined> {
-    const { broker, remote, seat } = this.#own
+    const { broker, remote, membership } = this.#participant
     const { group } = broker.catalogue
-    const founder = seat.settings.catalogueGroup
+    const founder = membership.settings.catalogueGroup
     if (found.hasCatalogue) {
       const isKeeperLost = (await remote.search(group))[0]?.keeper === group
       if (isKeeperLost)
-        throw waiting(
+        throw mustWaitError(
           `${group} is the keeper, but this store is empty. Restore it, or run: ternmq cluster recover-catalogue`,
         )
       if (remote.name === '')
-        throw waiting(
+        throw mustWaitError(
           'no broker that has it responds. Start the keeper, and check innerClientAuthenticationCredentials. ' +
-            `If that cluster is gone, run: ternmq namesrv delete ${CATALOGUE_NAMESPACE} ${seat.peers.clusterName}`,
+            `If that cluster is gone, run: ternmq namesrv delete ${CATALOGUE_NAMESPACE} ${membership.peers.clusterName}`,
         )
-      await this.#own.join(remote.name)
+      await this.#participant.join(remote.name)
       return undefined
     }
-    if (!found.isAnswered) throw waiting('no NameServer responds')
+    if (!found.isAnswered) throw mustWaitError('no NameServer responds')
     if (founder === '') return 'the cluster has none'
     return founder === group
-      ? this.#found(found)
+      ? this.#foundCatalogue(found)
       : this.#awaitGroup(founder, `${founder} (catalogueGroup) has not founded it yet`)
   }
 
   async #awaitGroup(group: string, reason: string): Promise<string> {
-    const { cluster, groups } = this.#own
+    const { cluster, groups } = this.#participant
     const answers = await groups.statusesOf(group, {
       more: [cluster.leaderAddress],
       isEnough: ({ isLeader }) => isLeader,
     })
-    const isOutside = (answer: Answer): boolean =>
+    const isOutside = (answer: StatusResponse): boolean =>
       typeof answer === 'object' ? answer.isLeader && servesOutside(answer) : answer === 'foreign'
     if ([...answers.values()].some(isOutside)) return `${group} is outside it`
-    throw waiting(reason)
+    throw mustWaitError(reason)
   }
 
-  async #found({ answers }: Survey): Promise<string | undefined> {
-    const { broker, seat } = this.#own
-    const own = seat.status()
+  async #foundCatalogue({ answers }: Survey): Promise<string | undefined> {
+    const { broker, membership } = this.#participant
+    const own = membership.status()
     const others = new Map([...answers].filter(([address]) => address !== own.address))
     for (const [address, answer] of others) {
-      if (answer === 'unreachable') throw waiting(`${address} may have one, and does not respond`)
+      if (answer === 'unreachable') throw mustWaitError(`${address} may have one, and does not respond`)
       if (answer === 'foreign' || (answer !== 'down' && answer.group !== own.group && servesOutside(answer)))
         return `the broker at ${address} works without one`
     }
@@ -114,17 +114,20 @@ export class Newcomer {
     const nowMs = broker.host.clock.monoMs()
     if (rival !== undefined) {
       this.#rivalSeenMs ??= nowMs
-      if (rival < own.group || nowMs < this.#rivalSeenMs + waitMs(seat.peers, RIVAL_MS))
-        throw waiting(`${rival} may found it`)
+      if (
+        rival < own.group ||
+        nowMs < this.#rivalSeenMs + scaledWaitMs(membership.peers, RIVAL_FOUNDER_WAIT_MS)
+      )
+        throw mustWaitError(`${rival} may found it`)
     }
-    // later levels do not change the catalogue, so they must not exclude older programs from it
+    // Cap the feature level: later levels do not change the catalogue, so they must not exclude older versions.
     const { level, tableLevel = level } = broker.store.features.state
-    await this.#own.found(Math.min(tableLevel, SPANNING_LEVEL))
+    await this.#participant.found(Math.min(tableLevel, SPANNING_LEVEL))
     return undefined
   }
 }
 
-export function waiting(reason: string): MqError {
+export function mustWaitError(reason: string): MqError {
   return new MqError('busy', reason)
 }
 

@@ -1,80 +1,80 @@
 import type { UserDirectory } from '../../auth/user-directory.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Keeper } from '../../broker/tables/catalogue/keeper.ts'
+import type { CatalogueServer } from '../../broker/tables/catalogue/keeper.ts'
 import type { KeeperLink } from '../../broker/tables/catalogue/shared-changes.ts'
-import type { Kind } from '../../protocol/catalogue/entry.ts'
-import type { Overview } from '../../protocol/catalogue/overview.ts'
+import type { EntryKind } from '../../protocol/catalogue/entry.ts'
+import type { CatalogueOverview } from '../../protocol/catalogue/overview.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
-import type { Clearance } from '../clearance.ts'
+import type { HandlersByCode } from '../../protocol/frame/request.ts'
+import type { ServingClearance } from '../clearance.ts'
 import type { Cluster } from '../cluster.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { GroupCalls } from './group-calls.ts'
 import type { RemoteKeeper } from './remote-keeper.ts'
 import type { SurveyParts } from './survey.ts'
 
-/** The part that every opened broker has, also outside a catalogue. */
-export interface Seat {
+/** A broker's state with regard to the catalogue. Every opened broker has one, even outside a catalogue. */
+export interface Membership {
   readonly broker: Broker
   readonly cluster: Cluster
   readonly directory: UserDirectory
   readonly settings: ClusterSettings
-  /** See `ClusterConfig.stored`. */
+  /** The settings in `ClusterConfig.stored`. */
   readonly storedSettings: object
   /** Closes when the broker begins to stop. */
   readonly scope: Scope
   readonly peers: SurveyParts
-  /** Whether the main port is open, so that the keeper no longer counts this broker as down. */
+  /** Whether the main port is open, so that the catalogue keeper no longer counts this broker as down. */
   readonly isOpen: boolean
   readonly isLeader: boolean
-  /** Whether the store has nothing of its own, and may join without a command. */
+  /** Whether the store is empty, so that the broker may join a catalogue without an operator's command. */
   readonly isBlank: boolean
   /** Whether the process served clients before it closed its port for a role change. */
   readonly wasCleared: boolean
   status(): CatalogueStatus
 }
 
-/** A broker as the services of the catalogue see it. */
-export interface Participant {
+/** What the catalogue's background services can use of a broker. */
+export interface CatalogueParticipant {
   readonly broker: Broker
   readonly cluster: Cluster
-  readonly clearance: Clearance
-  readonly seat: Seat
+  readonly clearance: ServingClearance
+  readonly membership: Membership
   readonly groups: GroupCalls
-  /** Empty if it is unknown. */
+  /** Name of the group that keeps the catalogue. Empty if unknown. */
   readonly keeperName: string
-  /** Works on this broker's copy. */
-  readonly keeper: Keeper
+  /** The keeper's operations on this broker's own catalogue copy. */
+  readonly keeper: CatalogueServer
   readonly remote: RemoteKeeper
   readonly link: KeeperLink
-  overview(): Promise<Overview>
+  overview(): Promise<CatalogueOverview>
   /**
-   * Begins a catalogue with this group as its keeper, unless it is in one.
-   * @param level see `ClusterEntry.level`
+   * Founds a catalogue with this group as its keeper, unless the group is in one.
+   * @param level the feature level needed to follow the catalogue
    * @throws MqError notLeader
    */
   found(level: number): Promise<void>
   /**
-   * Records this group at a keeper, and copies the first page. The rest follows in the background.
+   * Registers this group with the catalogue keeper and copies the first page. The rest follows in the background.
    * @throws MqError notLeader; as `KeeperLink.commit`
    */
   join(keeperGroup: string): Promise<void>
 }
 
 /** Starts background work, which ends when the scope closes. */
-type Service = (participant: Participant, scope: Scope) => void
+type CatalogueService = (participant: CatalogueParticipant, scope: Scope) => void
 
-/** What other features attach to a broker. */
-export interface Extensions {
-  /** Called once per joined broker, in any role. At a start, that is before it serves clients. */
-  readonly whenJoined: readonly ((participant: Participant) => void)[]
-  /** Run while a joined broker leads its group and serves clients. */
-  readonly whileLeading: readonly Service[]
-  /** Likewise, while its group is the keeper. */
-  readonly whileKeeping: readonly Service[]
-  /** For the requests of `catalogueRequests`, in any role. */
-  readonly handlers: readonly ((participant: Participant) => HandlerFamily)[]
-  /** The kinds without secrets, which tools may list. */
-  readonly openKinds: readonly Kind<unknown>[]
+/** Hooks with which other features attach to a broker in a catalogue. */
+export interface CatalogueExtensions {
+  /** Called once when a broker has joined, in any role. At startup, that is before it serves clients. */
+  readonly whenJoined: readonly ((participant: CatalogueParticipant) => void)[]
+  /** Services that run while a joined broker leads its group and serves clients. */
+  readonly whileLeading: readonly CatalogueService[]
+  /** Services that run while the broker leads and serves, and its group is the catalogue keeper. */
+  readonly whileKeeping: readonly CatalogueService[]
+  /** Handlers for the requests in `catalogueRequests`, active in any role. */
+  readonly handlers: readonly ((participant: CatalogueParticipant) => HandlersByCode)[]
+  /** The kinds of catalogue entries that have no secrets, so that tools may list them. */
+  readonly openKinds: readonly EntryKind<unknown>[]
 }

@@ -1,82 +1,82 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { Keeper } from '../../broker/tables/catalogue/keeper.ts'
+import { CatalogueServer } from '../../broker/tables/catalogue/keeper.ts'
 import { SharedDraft } from '../../broker/tables/catalogue/shared-draft.ts'
 import {
-  COMMIT,
-  HEAD,
+  AWAIT_CATALOGUE,
+  COMMIT_CATALOGUE,
+  GET_CATALOGUE_HEAD,
+  GET_CATALOGUE_OVERVIEW,
   handlerOf,
-  LIST,
-  OVERVIEW,
-  PROBE,
-  type Probe,
-  REACH,
-  READ,
+  LIST_CATALOGUE,
+  PROBE_CATALOGUE,
+  type ProbeCall,
+  READ_CATALOGUE,
 } from '../../protocol/catalogue/calls.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { writeOf } from '../../protocol/catalogue/commit.ts'
-import { NOWHERE, type Page } from '../../protocol/catalogue/entry.ts'
+import { type CataloguePage, EMPTY_POSITION } from '../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { isCancelledGroup, OPERATIONS } from '../../protocol/catalogue/operations.ts'
-import type { Overview } from '../../protocol/catalogue/overview.ts'
+import type { CatalogueOverview } from '../../protocol/catalogue/overview.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
-import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import type { Clearance } from '../clearance.ts'
+import type { ServingClearance } from '../clearance.ts'
 import type { Cluster } from '../cluster.ts'
-import { Admission } from './admission.ts'
-import { Followers } from './followers.ts'
+import { CatalogueAdmission } from './admission.ts'
+import { CatalogueFollowers } from './followers.ts'
 import type { GroupCalls } from './group-calls.ts'
-import { APPLY_MS, Leading } from './leading.ts'
-import { hasKind, Link } from './link.ts'
+import { APPLY_MS, LeaderCatalogueSync } from './leading.ts'
+import { isErrorOfKind, RetryingKeeperLink } from './link.ts'
 import { LocalKeeper } from './local-keeper.ts'
-import { groupFacts } from './members.ts'
-import type { Extensions, Participant, Seat } from './participant.ts'
+import { groupEntryFields } from './members.ts'
+import type { CatalogueExtensions, CatalogueParticipant, Membership } from './participant.ts'
 import { RemoteKeeper } from './remote-keeper.ts'
 import { checkRestored } from './restored-copy.ts'
 
-/** A master that has waited for its name becomes the leader without an event. */
+/** Interval for polling the role, because a master that waited for its name becomes leader without an event. */
 const UPDATE_MS = 1000
 
-/** Starts and stops the catalogue's work at one broker as its role changes, and handles the requests. */
-export class Participation implements Participant {
-  readonly seat: Seat
+/** Starts and stops a broker's catalogue services as its role changes, and handles catalogue requests. */
+export class CatalogueParticipation implements CatalogueParticipant {
+  readonly membership: Membership
   readonly broker: Broker
   readonly cluster: Cluster
-  readonly clearance: Clearance
+  readonly clearance: ServingClearance
   readonly groups: GroupCalls
-  readonly keeper: Keeper
+  readonly keeper: CatalogueServer
   readonly remote: RemoteKeeper
-  readonly link: Link
-  readonly #extensions: Extensions
-  readonly #leading: Leading
-  readonly #followers: Followers
-  readonly #local: LocalKeeper
-  readonly #handlers: HandlerFamily
+  readonly link: RetryingKeeperLink
+  readonly #extensions: CatalogueExtensions
+  readonly #leaderSync: LeaderCatalogueSync
+  readonly #followers: CatalogueFollowers
+  readonly #localKeeper: LocalKeeper
+  readonly #handlers: HandlersByCode
   readonly #running = new Map<string, Scope>()
   #hasJoined = false
 
-  constructor(seat: Seat, extensions: Extensions) {
-    const { broker, cluster, peers, scope } = seat
+  constructor(membership: Membership, extensions: CatalogueExtensions) {
+    const { broker, cluster, peers, scope } = membership
     const { catalogue } = broker
-    this.seat = seat
+    this.membership = membership
     this.broker = broker
     this.cluster = cluster
     this.clearance = cluster.clearance
     this.#extensions = extensions
-    this.keeper = new Keeper(broker)
+    this.keeper = new CatalogueServer(broker)
     this.remote = new RemoteKeeper(peers, () => catalogue.table.log)
     this.groups = this.remote.groups
-    this.link = new Link({
+    this.link = new RetryingKeeperLink({
       ...peers,
-      keeper: () => this.#presentKeeper,
+      keeper: () => this.#currentKeeper,
       caller: () => ({ from: catalogue.position, group: catalogue.group }),
     })
-    this.#leading = new Leading(this)
-    this.#followers = new Followers(this, (revision) => this.#leading.report(revision))
-    this.#local = new LocalKeeper(this, this.#followers)
+    this.#leaderSync = new LeaderCatalogueSync(this)
+    this.#followers = new CatalogueFollowers(this, (revision) => this.#leaderSync.report(revision))
+    this.#localKeeper = new LocalKeeper(this, this.#followers)
     this.#handlers = this.#ownHandlers()
     for (const handlers of extensions.handlers) Object.assign(this.#handlers, handlers(this))
     scope.every(UPDATE_MS, () => this.update())
@@ -88,7 +88,7 @@ export class Participation implements Participant {
   }
 
   get problem(): string | undefined {
-    return this.#leading.problem
+    return this.#leaderSync.problem
   }
 
   update(): void {
@@ -102,21 +102,21 @@ export class Participation implements Participant {
       this.cluster.groups = this.groups
       for (const attach of whenJoined) attach(this)
     }
-    if (isCleared) this.cluster.registration.cleared()
-    const leads = isJoined && this.seat.isLeader
+    if (isCleared) this.cluster.registration.onServingAllowed()
+    const leads = isJoined && this.membership.isLeader
     const serves = leads && isCleared && applied > 0
-    this.#runWhile('leading', leads, (scope) => this.#leading.start(scope))
-    this.#runWhile('following', leads && !isKeeper, (scope) => this.#leading.follow(scope))
+    this.#runWhile('leading', leads, (scope) => this.#leaderSync.start(scope))
+    this.#runWhile('following', leads && !isKeeper, (scope) => this.#leaderSync.follow(scope))
     this.#runWhile(
       'waiting',
-      this.seat.isOpen && !isCleared && !table.isRestored,
-      (scope) => void new Admission(this, scope).run(),
+      this.membership.isOpen && !isCleared && !table.isRestored,
+      (scope) => void new CatalogueAdmission(this, scope).run(),
     )
     this.#runWhile('serving', serves, (scope) => {
       for (const start of whileLeading) start(this, scope)
     })
     this.#runWhile('keeping', serves && isKeeper, (scope) => {
-      this.#local.start(scope)
+      this.#localKeeper.start(scope)
       for (const start of whileKeeping) start(this, scope)
     })
   }
@@ -127,37 +127,40 @@ export class Participation implements Participant {
     return handler(request)
   }
 
-  async overview(): Promise<Overview> {
+  async overview(): Promise<CatalogueOverview> {
     if (!this.broker.catalogue.isJoined) throw new MqError('notFound', 'this broker is in no catalogue')
-    return this.#presentKeeper
+    return this.#currentKeeper
       .overview()
       .catch((error) => this.#followers.overview(`the keeper is unavailable (${messageOf(error)})`))
   }
 
   async found(level: number): Promise<void> {
     const { catalogue, host } = this.broker
-    const facts = await groupFacts(this)
+    const facts = await groupEntryFields(this)
     if (!this.#mayBegin()) return
-    await this.keeper.found([writeOf(GROUPS, catalogue.group, { state: 'active', ...facts })], level)
+    await this.keeper.createCatalogue(
+      [writeOf(GROUPS, catalogue.group, { state: 'active', ...facts })],
+      level,
+    )
     host.log.info({ clusterId: catalogue.position.clusterId }, 'founded the catalogue of this cluster')
   }
 
   async join(keeperGroup: string): Promise<void> {
     const { catalogue, host } = this.broker
-    const facts = await groupFacts(this)
+    const facts = await groupEntryFields(this)
     if (!this.#mayBegin()) return
-    this.remote.use(keeperGroup)
-    // the entry comes first, so that each later change waits for this group
+    this.remote.useKeeperGroup(keeperGroup)
+    // Commit the group's entry before copying the catalogue, so that every later change waits for this group.
     const log = new EntryLog()
     do
-      log.take(
+      log.applyPage(
         await this.remote.read({
           from: log.position,
           kinds: [CLUSTER.name, GROUPS.name, OPERATIONS.name],
           waitMs: 0,
         }),
       )
-    while (!log.isWhole)
+    while (!log.isConsistent)
     if (isCancelledGroup(log.all(OPERATIONS), catalogue.group))
       throw new MqError(
         'refused',
@@ -167,28 +170,28 @@ export class Participation implements Participant {
     draft.set(GROUPS, catalogue.group, { state: 'active', ...draft.get(GROUPS, catalogue.group), ...facts })
     if ((await this.link.commit(draft.commit)).isConflict)
       throw new MqError('busy', `the entry of ${catalogue.group} has just changed. Try again`)
-    const page = await this.remote.read({ from: NOWHERE, waitMs: 0 })
+    const page = await this.remote.read({ from: EMPTY_POSITION, waitMs: 0 })
     if (!this.#mayBegin()) return
-    catalogue.table.take(page)
+    catalogue.table.addPage(page)
     host.log.info(
       { clusterId: page.position.clusterId, keeper: keeperGroup },
       'joined the catalogue of this cluster',
     )
   }
 
-  get #presentKeeper(): LocalKeeper | RemoteKeeper {
-    return this.seat.isLeader && this.broker.catalogue.isKeeper ? this.#local : this.remote
+  get #currentKeeper(): LocalKeeper | RemoteKeeper {
+    return this.membership.isLeader && this.broker.catalogue.isKeeper ? this.#localKeeper : this.remote
   }
 
   #mayBegin(): boolean {
     const { group, isJoined } = this.broker.catalogue
-    if (!this.seat.isLeader) throw new MqError('notLeader', `this broker does not lead ${group}`)
+    if (!this.membership.isLeader) throw new MqError('notLeader', `this broker does not lead ${group}`)
     return !isJoined
   }
 
   #runWhile(name: string, isWanted: boolean, start: (scope: Scope) => void): void {
     const running = this.#running.get(name)
-    if (!isWanted || this.seat.scope.isClosed) {
+    if (!isWanted || this.membership.scope.isClosed) {
       this.#running.delete(name)
       running?.close()
     } else if (!running) {
@@ -198,41 +201,41 @@ export class Participation implements Participant {
     }
   }
 
-  #ownHandlers(): HandlerFamily {
-    const local = this.#local
+  #ownHandlers(): HandlersByCode {
+    const local = this.#localKeeper
     return {
-      ...handlerOf(READ, (call) => local.read(call).catch(markRefusal)),
-      ...handlerOf(COMMIT, (commit) => local.commit(commit).catch(markRefusal)),
-      ...handlerOf(HEAD, (call) => local.head(call)),
-      ...handlerOf(REACH, (call) => local.reach(call)),
-      ...handlerOf(PROBE, (probe) => this.#probed(probe)),
-      ...handlerOf(OVERVIEW, ({ isForwarded }) => (isForwarded ? local : this).overview()),
-      ...handlerOf(LIST, ({ after, kind }) => this.#list(kind, after)),
+      ...handlerOf(READ_CATALOGUE, (call) => local.read(call).catch(markRefusal)),
+      ...handlerOf(COMMIT_CATALOGUE, (commit) => local.commit(commit).catch(markRefusal)),
+      ...handlerOf(GET_CATALOGUE_HEAD, (call) => local.head(call)),
+      ...handlerOf(AWAIT_CATALOGUE, (call) => local.reach(call)),
+      ...handlerOf(PROBE_CATALOGUE, (probe) => this.#handleProbe(probe)),
+      ...handlerOf(GET_CATALOGUE_OVERVIEW, ({ isForwarded }) => (isForwarded ? local : this).overview()),
+      ...handlerOf(LIST_CATALOGUE, ({ after, kind }) => this.#list(kind, after)),
       [RequestCode.TERN_CALL_GROUP]: (request) => this.cluster.groupCallHandler(request),
     }
   }
 
-  async #probed({ address, clusterId, keeper, revision }: Probe): Promise<CatalogueStatus> {
-    const { clearance, seat } = this
+  async #handleProbe({ address, clusterId, keeper, revision }: ProbeCall): Promise<CatalogueStatus> {
+    const { clearance, membership } = this
     const { catalogue } = this.broker
-    if (clusterId !== catalogue.position.clusterId) return seat.status()
-    this.#leading.feed?.redirect(keeper, address)
-    // the keeper does not wait for this broker
-    if (!clearance.isCleared) clearance.floor = Math.max(clearance.floor, revision)
-    else if (!seat.isLeader) await catalogue.until(() => catalogue.applied >= revision, APPLY_MS)
-    if (!clearance.isCleared || !seat.isLeader) return seat.status()
-    const { applied } = await this.#leading.report(revision)
-    return { ...seat.status(), applied }
+    if (clusterId !== catalogue.position.clusterId) return membership.status()
+    this.#leaderSync.feed?.redirect(keeper, address)
+    // The keeper does not wait for a broker that is not serving, so this one must apply the revision before it serves.
+    if (!clearance.isCleared) clearance.requiredRevision = Math.max(clearance.requiredRevision, revision)
+    else if (!membership.isLeader) await catalogue.until(() => catalogue.applied >= revision, APPLY_MS)
+    if (!clearance.isCleared || !membership.isLeader) return membership.status()
+    const { applied } = await this.#leaderSync.report(revision)
+    return { ...membership.status(), applied }
   }
 
-  #list(kind: string, after: number): Page {
+  #list(kind: string, after: number): CataloguePage {
     if (this.#extensions.openKinds.some(({ name }) => name === kind))
       return this.broker.catalogue.table.log.pageAfter(after, [kind])
     throw new MqError('noPermission', `entries of the kind ${kind} can have secrets, and are not listed`)
   }
 }
 
-/** The response code of `refused` is also that of errors with an unknown outcome. */
+/** Rethrows `refused` as `invalidParameter`, since its response code is shared by errors with an unknown outcome. */
 function markRefusal(cause: unknown): never {
-  throw hasKind(cause, 'refused') ? new MqError('invalidParameter', messageOf(cause), { cause }) : cause
+  throw isErrorOfKind(cause, 'refused') ? new MqError('invalidParameter', messageOf(cause), { cause }) : cause
 }

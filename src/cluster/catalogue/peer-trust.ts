@@ -2,15 +2,15 @@ import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import type { CommandParts } from '../../protocol/frame/remoting-command.ts'
 import type { Request } from '../../protocol/frame/request.ts'
 import { ACCESS_KEY, RequestSigner, SIGNATURE } from '../../protocol/frame/signature.ts'
-import { isProof, proofOf } from '../../replication/stream/handshake.ts'
+import { isValidProof, proofOf } from '../../replication/stream/handshake.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 
-type Place = Pick<CatalogueStatus, 'address' | 'group'>
+type GroupAddress = Pick<CatalogueStatus, 'address' | 'group'>
 
-/** How servers on different machines know each other if clients need no user: by their inner credentials, or else by haSecret. */
+/** Authenticates servers to each other in a cluster without users: by their inner credentials, or else by haSecret. */
 export class PeerTrust {
   readonly #secret: string
-  /** False if the connections sign, or without a secret. */
+  /** Whether this class signs requests. False if the connections already sign them, or if there is no secret. */
   readonly #signs: boolean
 
   private constructor(haSecret: string, inner: RequestSigner | undefined) {
@@ -18,7 +18,7 @@ export class PeerTrust {
     this.#signs = !inner && haSecret !== ''
   }
 
-  /** @returns undefined with users, where the guard checks all requests */
+  /** @returns undefined if authentication is enabled, because the request guard then checks all requests */
   static of(
     settings: Pick<ClusterSettings, 'aclEnable' | 'authenticationEnabled' | 'haSecret'>,
     inner: RequestSigner | undefined,
@@ -34,7 +34,7 @@ export class PeerTrust {
     return { ...command, extFields: signer.signed(command.extFields, command.body) }
   }
 
-  /** The access key can be any text. Tools sign with the secret itself. */
+  /** Whether a request is signed with the shared secret, under any access key. Tools sign with the plain secret. */
   isSigned({
     body,
     code,
@@ -42,23 +42,25 @@ export class PeerTrust {
   }: Pick<Request, 'body' | 'code' | 'fields'>): boolean {
     const fits = (secretKey: string): boolean => {
       const signer = new RequestSigner({ accessKey: fields[ACCESS_KEY] ?? '', secretKey })
-      return isProof(given, signer.signed(fields, body)[SIGNATURE] ?? '')
+      return isValidProof(given, signer.signed(fields, body)[SIGNATURE] ?? '')
     }
     return this.#secret !== '' && (fits(this.#secretFor(code)) || fits(this.#secret))
   }
 
-  /** RocketMQ's signature leaves out the code, so the receiver of a probe could send it on as another request. */
+  /**
+   * Derives a secret per request code. RocketMQ's signature omits the code, so a request could be replayed as another.
+   */
   #secretFor(code: number): string {
     return `${this.#secret} ${code}`
   }
 
-  /** Anyone can register at a NameServer without users, so a broker proves that an address belongs to its group. */
-  proofFor({ address, group }: Place): string | undefined {
+  /** Returns a proof that an address belongs to a group. Without users, anyone can register at a NameServer. */
+  proofFor({ address, group }: GroupAddress): string | undefined {
     return this.#secret === '' ? undefined : proofOf(this.#secret, 'place', [group, address])
   }
 
-  isProven(status: Place & Pick<CatalogueStatus, 'proof'>): boolean {
+  isProven(status: GroupAddress & Pick<CatalogueStatus, 'proof'>): boolean {
     const expected = this.proofFor(status)
-    return expected !== undefined && isProof(status.proof ?? '', expected)
+    return expected !== undefined && isValidProof(status.proof ?? '', expected)
   }
 }

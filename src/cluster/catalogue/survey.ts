@@ -12,7 +12,7 @@ import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { Timing } from '../../replication/raft/timing.ts'
 import type { PeerTrust } from './peer-trust.ts'
 
-/** A timeout replaces the connection, so callers stop waiting earlier instead. */
+/** A request timeout replaces the connection, so callers that are in a hurry just stop waiting earlier. */
 export const REQUEST_TIMEOUT_MS = 3000
 
 /** Longest wait for a server that should respond at once. */
@@ -26,31 +26,33 @@ export interface SurveyParts {
   readonly client: Pick<RemotingClient, 'invoke' | 'connected' | 'direct'>
   readonly namesrvAddrs: readonly string[]
   readonly clusterName: string
-  /** Undefined with users. */
+  /** Authenticates other servers. Undefined if the cluster has users. */
   readonly trust?: PeerTrust | undefined
-  /** Default: that of the default `raftElectionTimeoutMs`. */
+  /** Scales the timeouts. Default: the timing for the default `raftElectionTimeoutMs`. */
   readonly timing?: Timing | undefined
 }
 
-/** A wait for another group grows with `raftElectionTimeoutMs`. It never shrinks, as that group can have the default. */
-export function waitMs({ timing }: Pick<SurveyParts, 'timing'>, defaultMs: number): number {
+/** Scales a wait for another group up with `raftElectionTimeoutMs`. Never down, as that group may use the default. */
+export function scaledWaitMs({ timing }: Pick<SurveyParts, 'timing'>, defaultMs: number): number {
   return Math.max(defaultMs, timing?.ms(defaultMs) ?? 0)
 }
 
 export type Command = Omit<CommandParts, 'opaque'>
 
-/** `via` is the follower that has relayed the status of a leader which this broker cannot reach. */
-export type Status = CatalogueStatus & { readonly via?: string }
+/** A broker's catalogue status. `via` is the follower that relayed it, if the leader is not directly reachable. */
+export type BrokerStatus = CatalogueStatus & { readonly via?: string }
 
-/** `down`: it refuses connections. `foreign`: it does not know the request, or does not accept the credentials. */
-export type Answer = Status | 'down' | 'unreachable' | 'foreign'
+/**
+ * A broker's status, or why there is none. `down`: connection refused. `foreign`: request or credentials not accepted.
+ */
+export type StatusResponse = BrokerStatus | 'down' | 'unreachable' | 'foreign'
 
 export interface Survey {
-  /** Whether a NameServer has responded, or none is set. */
+  /** Whether a NameServer has responded, or none is configured. */
   readonly isAnswered: boolean
   readonly hasCatalogue: boolean
-  /** By address. */
-  readonly answers: ReadonlyMap<string, Answer>
+  /** The brokers' responses, by address. */
+  readonly answers: ReadonlyMap<string, StatusResponse>
 }
 
 /**
@@ -63,11 +65,11 @@ export async function survey(parts: SurveyParts, known: readonly string[] = []):
   let [isAnswered, isMarked] = [namesrvAddrs.length === 0, false]
   const lookups = namesrvAddrs.map(async (namesrv) => {
     const [mark, { body }] = await Promise.all([
-      markAt(parts, namesrv),
+      clusterIdAt(parts, namesrv),
       client.invoke(
         namesrv,
         { code: RequestCode.GET_BROKER_CLUSTER_INFO },
-        waitMs(parts, REQUEST_TIMEOUT_MS),
+        scaledWaitMs(parts, REQUEST_TIMEOUT_MS),
       ),
     ])
     for (const { brokerAddrs, cluster } of decodeClusterInfo(body).brokerAddrTable.values())
@@ -75,14 +77,14 @@ export async function survey(parts: SurveyParts, known: readonly string[] = []):
     isMarked ||= mark !== undefined
     isAnswered = true
   })
-  // the registration logs the errors of NameServers
-  await scope.sleep(waitMs(parts, ANSWER_MS), Promise.allSettled(lookups))
+  // Ignore NameServer errors here, because the broker registration logs them.
+  await scope.sleep(scaledWaitMs(parts, ANSWER_MS), Promise.allSettled(lookups))
   const isListed = isAnswered
   const sample = [...addresses]
   while (sample.length > SAMPLE_MAX) sample.splice(host.random.u32() % sample.length, 1)
-  const answers = new Map<string, Answer>(sample.map((address) => [address, 'unreachable']))
+  const answers = new Map<string, StatusResponse>(sample.map((address) => [address, 'unreachable']))
   await scope.sleep(
-    waitMs(parts, ANSWER_MS),
+    scaledWaitMs(parts, ANSWER_MS),
     Promise.all(sample.map(async (address) => answers.set(address, await askStatus(parts, address)))),
   )
   return {
@@ -93,15 +95,16 @@ export async function survey(parts: SurveyParts, known: readonly string[] = []):
 }
 
 /** Returns the cluster id that a NameServer has stored. */
-export async function markAt(parts: SurveyParts, namesrv: string): Promise<string | undefined> {
+export async function clusterIdAt(parts: SurveyParts, namesrv: string): Promise<string | undefined> {
   const command = {
     code: RequestCode.GET_KV_CONFIG,
     extFields: { namespace: CATALOGUE_NAMESPACE, key: parts.clusterName },
   }
-  return (await parts.client.invoke(namesrv, command, waitMs(parts, REQUEST_TIMEOUT_MS))).extFields.value
+  return (await parts.client.invoke(namesrv, command, scaledWaitMs(parts, REQUEST_TIMEOUT_MS))).extFields
+    .value
 }
 
-/** Sends a request as a broker. @param isForLeader see `FOR_LEADER` */
+/** Sends a request, signed as a broker. @param isForLeader whether a follower is to relay it to its leader */
 export function sendTo(
   parts: SurveyParts,
   address: string,
@@ -110,16 +113,16 @@ export function sendTo(
 ): Promise<RemotingCommand> {
   const isMarked = isForLeader && RELAYED_ON_DEMAND.has(command.code)
   const sent = isMarked ? { ...command, extFields: { ...command.extFields, [FOR_LEADER]: 'true' } } : command
-  return parts.client.invoke(address, parts.trust?.signed(sent) ?? sent, waitMs(parts, timeoutMs))
+  return parts.client.invoke(address, parts.trust?.signed(sent) ?? sent, scaledWaitMs(parts, timeoutMs))
 }
 
-/** Never rejects. */
+/** Asks a broker for its catalogue status. Never rejects. */
 export async function askStatus(
   parts: SurveyParts,
   address: string,
   command: Command = { code: RequestCode.TERN_GET_CATALOGUE_STATUS },
   isForLeader = false,
-): Promise<Answer> {
+): Promise<StatusResponse> {
   try {
     const { body, code } = await sendTo(parts, address, command, { isForLeader })
     if (code === ResponseCode.SUCCESS) return readStatus(JsonFields.ofBody(body, 'catalogue status'))
@@ -131,11 +134,11 @@ export async function askStatus(
   }
 }
 
-export function statusesIn(answers: ReadonlyMap<string, Answer>): Status[] {
+export function statusesIn(answers: ReadonlyMap<string, StatusResponse>): BrokerStatus[] {
   return [...answers.values()].filter((answer) => typeof answer === 'object')
 }
 
-/** Only a refused connection proves that no process has a port. */
+/** Classifies a connection error. Only a refused connection proves that no process listens on the port. */
 export function failureOf(error: unknown): 'down' | 'unreachable' {
   return messageOf(error).endsWith('ECONNREFUSED') ? 'down' : 'unreachable'
 }

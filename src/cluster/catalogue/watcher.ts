@@ -2,56 +2,63 @@ import { MqError } from '../../base/errors.ts'
 import { RELEASE } from '../../base/release.ts'
 import { Scope } from '../../base/scope.ts'
 import { waitUntil } from '../../base/wait-until.ts'
-import type { Edit } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueEdit } from '../../broker/tables/catalogue/section.ts'
 import { SharedDraft } from '../../broker/tables/catalogue/shared-draft.ts'
 import type { HeadCall, ReadCall } from '../../protocol/catalogue/calls.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
-import { type Entry, NOWHERE, type Page } from '../../protocol/catalogue/entry.ts'
+import { type CataloguePage, EMPTY_POSITION, type Entry } from '../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import { Feed, POLL_MS } from './feed.ts'
+import { CatalogueFeed, POLL_MS } from './feed.ts'
 import type { GroupCalls } from './group-calls.ts'
-import { Link } from './link.ts'
+import { RetryingKeeperLink } from './link.ts'
 import { RemoteKeeper } from './remote-keeper.ts'
 import { REQUEST_TIMEOUT_MS, type SurveyParts, statusesIn } from './survey.ts'
 
 const ATTEMPTS_MAX = 5
 
-interface Parts extends Omit<SurveyParts, 'scope'> {
-  /** The names of the kinds to follow. */
+interface CatalogueWatcherParts extends Omit<SurveyParts, 'scope'> {
+  /** The kinds of catalogue entries to follow, by name. */
   readonly kinds: readonly string[]
-  /** Unique in the cluster. Default: the keeper does not list this watcher. */
+  /** The watcher's name, unique in the cluster. Default: none, and the catalogue keeper does not list it. */
   readonly name?: string | undefined
-  /** An open remoting port of this process. With it, changes wait for this watcher unless the port refuses connections. */
+  /**
+   * An open remoting port of this process. If set, changes wait for this watcher unless the port refuses connections.
+   */
   readonly address?: string | undefined
-  /** Gets the entries since the last call, once the copy is current. After an error, it gets them again. */
+  /** Receives the new entries once the copy is current. After an error, it receives them again. */
   apply(entries: Entry[], log: EntryLog): Promise<void> | void
 }
 
-/** Keeps a copy of some kinds in memory, for a process that leads no group. */
-export class Watcher {
+/** Keeps an in-memory copy of some kinds of catalogue entries, for a process that leads no broker group. */
+export class CatalogueWatcher {
   readonly log = new EntryLog()
   readonly groups: GroupCalls
-  /** Resolves when it has applied the keeper's revision. Without the keeper, that of a serving broker is enough. */
+  /** Resolves when the keeper's revision is applied or, if the keeper is unavailable, a serving broker's revision. */
   readonly caughtUp: Promise<void>
   isCaughtUp = false
-  readonly #parts: Parts
+  readonly #parts: CatalogueWatcherParts
   readonly #scope: Scope
   readonly #remote: RemoteKeeper
-  readonly #link: Link
-  #feed: Feed | undefined
+  readonly #link: RetryingKeeperLink
+  #feed: CatalogueFeed | undefined
   #onCaughtUp = (): void => undefined
-  #floor: number | undefined
+  #requiredRevision: number | undefined
   #applied = 0
   #pending: Entry[] = []
   #startsOver = false
 
-  constructor(parts: Parts) {
+  constructor(parts: CatalogueWatcherParts) {
     const scope = new Scope(parts.host.clock)
     this.#parts = parts
     this.#scope = scope
     this.#remote = new RemoteKeeper({ ...parts, scope }, () => (this.#startsOver ? new EntryLog() : this.log))
-    this.#link = new Link({ ...parts, scope, keeper: () => this.#remote, caller: () => this.#caller })
+    this.#link = new RetryingKeeperLink({
+      ...parts,
+      scope,
+      keeper: () => this.#remote,
+      caller: () => this.#caller,
+    })
     this.groups = this.#remote.groups
     this.caughtUp = new Promise((resolve) => {
       this.#onCaughtUp = resolve
@@ -62,14 +69,14 @@ export class Watcher {
     return this.#feed?.problem
   }
 
-  /** Searches until the cluster has a catalogue, and follows it. */
+  /** Searches until the cluster has a catalogue, and then follows its changes. */
   start(): void {
-    this.#feed ??= new Feed({
+    this.#feed ??= new CatalogueFeed({
       host: this.#parts.host,
       scope: this.#scope,
       remote: this.#remote,
       next: async () => this.#call,
-      take: (page) => this.#take(page),
+      take: (page) => this.#applyPage(page),
       search: () => this.#search(),
       refused: () => {
         this.#startsOver = true
@@ -82,13 +89,13 @@ export class Watcher {
   }
 
   /**
-   * Edits entries of the followed kinds. It does not wait until they are applied.
+   * Edits catalogue entries of the followed kinds, without waiting until they are applied.
    * @throws as `Catalogue.change`
    */
-  async change<Result>(edit: Edit<Result>): Promise<Result> {
+  async change<Result>(edit: CatalogueEdit<Result>): Promise<Result> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const head = await this.#link.head()
-      const isCurrent = (): boolean => this.log.isWhole && this.log.position.revision >= head
+      const isCurrent = (): boolean => this.log.isConsistent && this.log.position.revision >= head
       await waitUntil(this.#parts.host.clock, () => isCurrent() || this.#scope.isClosed, REQUEST_TIMEOUT_MS)
       if (!isCurrent()) break
       const draft = new SharedDraft(this.log)
@@ -106,7 +113,7 @@ export class Watcher {
     const { address = '', kinds, name } = this.#parts
     const applied = this.#startsOver ? 0 : this.#applied
     return {
-      from: this.#startsOver ? NOWHERE : this.log.position,
+      from: this.#startsOver ? EMPTY_POSITION : this.log.position,
       kinds: [CLUSTER.name, GROUPS.name, ...kinds],
       level: RELEASE.level,
       waitMs: POLL_MS,
@@ -116,18 +123,18 @@ export class Watcher {
     }
   }
 
-  /** @param floor default: the keeper's revision */
-  async #take(page: Page, floor?: number): Promise<void> {
+  /** @param floor the revision needed to count as caught up. Default: the keeper's */
+  async #applyPage(page: CataloguePage, floor?: number): Promise<void> {
     const { apply, kinds } = this.#parts
     if (page.after === 0) [this.#pending, this.#startsOver, this.#applied] = [[], false, 0]
-    if (this.log.continuesWith(page))
+    if (this.log.canApply(page))
       for (const entry of page.entries) if (kinds.includes(entry.kind)) this.#pending.push(entry)
-    this.log.take(page)
-    if (!this.log.isWhole) return
+    this.log.applyPage(page)
+    if (!this.log.isConsistent) return
     const { revision } = this.log.position
     if (!this.isCaughtUp) {
-      this.#floor ??= floor ?? (await this.#remote.head(this.#caller)).revision
-      if (revision < this.#floor || this.#scope.isClosed) return
+      this.#requiredRevision ??= floor ?? (await this.#remote.head(this.#caller)).revision
+      if (revision < this.#requiredRevision || this.#scope.isClosed) return
     }
     if (this.#applied === 0 || this.#pending.length > 0) await apply(this.#pending, this.log)
     this.#pending = []
@@ -138,17 +145,17 @@ export class Watcher {
 
   async #search(): Promise<void> {
     const isFirst = this.#remote.name === ''
-    // two catalogues were merged, or the keeper has founded a new one
+    // Start over if the cluster id changed: two catalogues were merged, or the keeper founded a new one.
     const members = isFirst ? [] : statusesIn(await this.groups.statusesOf(this.#remote.name))
-    this.#startsOver ||= members.some((status) => status.isCleared && this.groups.isStranger(status))
+    this.#startsOver ||= members.some((status) => status.isCleared && this.groups.hasOtherCatalogue(status))
     const source = (await this.#remote.search()).find(({ isCleared, isLeader }) => isCleared && isLeader)
-    // a keeper that was just found gets the first attempt
+    // Try a newly found keeper first, before copying from another group.
     if (isFirst || !source) return
     while (!this.isCaughtUp && !this.#scope.isClosed) {
-      const from = this.log.isWhole ? NOWHERE : this.log.position
+      const from = this.log.isConsistent ? EMPTY_POSITION : this.log.position
       const page = await this.#remote.read({ ...this.#call, from, waitMs: 0 }, source.group)
-      await this.#take(page, source.applied)
-      if (this.log.isWhole) return
+      await this.#applyPage(page, source.applied)
+      if (this.log.isConsistent) return
     }
   }
 }

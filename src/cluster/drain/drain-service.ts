@@ -4,30 +4,30 @@ import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
 import { handlerOf } from '../../protocol/catalogue/calls.ts'
 import {
   ADD_READERS,
-  type Copies,
-  type DrainOrder,
+  type CopyProgress,
+  type DrainCall,
+  type DrainObstacles,
   GET_COPIES,
   GET_OBSTACLES,
   GET_READERS,
   GET_REMAINS,
-  type Obstacles,
-  type Readers,
   type RemainsQuery,
-  VACATE_HOSTS,
+  type TopicReaders,
+  VACATE_VHOSTS,
 } from '../../protocol/catalogue/drain-orders.ts'
 import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../protocol/frame/request.ts'
 import { isLiteParent } from '../../protocol/model/lite-attributes.ts'
 import { isOrdinaryTopic } from '../../protocol/model/names.ts'
 import type { DrainFeature } from './drain-feature.ts'
 import { GroupClosure } from './group-closure.ts'
-import { Remains, readersOf } from './remains.ts'
-import { listed } from './sentences.ts'
+import { consumerGroupsOf, LeftoverMessageSearch } from './remains.ts'
+import { listSentence } from './sentences.ts'
 
 const APPLY_MS = 5000
 
-/** What a group does for its own drain, and for that of another one. */
+/** Handles the drain requests at a broker group, both for its own drain and for another group's. */
 export class DrainService {
   readonly #broker: Broker
   readonly #features: readonly DrainFeature[]
@@ -36,21 +36,21 @@ export class DrainService {
   constructor(broker: Broker) {
     this.#broker = broker
     this.#features = broker.features
-    broker.catalogue.listen(() => this.#follow())
-    this.#follow()
+    broker.catalogue.listen(() => this.#updateClosure())
+    this.#updateClosure()
   }
 
-  handlers(): HandlerFamily {
+  handlers(): HandlersByCode {
     const broker = this.#broker
     return {
-      ...this.#on(GET_OBSTACLES, () => this.#obstacles()),
-      ...this.#on(GET_READERS, ({ topics }) => ({
-        readers: topics.map((topic) => ({ topic, groups: readersOf(broker, topic) })),
+      ...this.#handlerAfterRevision(GET_OBSTACLES, () => this.#obstacles()),
+      ...this.#handlerAfterRevision(GET_READERS, ({ topics }) => ({
+        readers: topics.map((topic) => ({ topic, groups: consumerGroupsOf(broker, topic) })),
       })),
-      ...this.#on(ADD_READERS, (readers) => this.#addReaders(readers)),
-      ...this.#on(GET_COPIES, ({ group }) => this.#copies(group)),
-      ...this.#on(GET_REMAINS, async (query) => ({ remains: await this.#remains(query) })),
-      ...this.#on(VACATE_HOSTS, async () => {
+      ...this.#handlerAfterRevision(ADD_READERS, (readers) => this.#addReaders(readers)),
+      ...this.#handlerAfterRevision(GET_COPIES, ({ group }) => this.#copies(group)),
+      ...this.#handlerAfterRevision(GET_REMAINS, async (query) => ({ remains: await this.#remains(query) })),
+      ...this.#handlerAfterRevision(VACATE_VHOSTS, async () => {
         if (broker.catalogue.get(GROUPS, broker.catalogue.group)?.state === 'drained')
           for (const feature of this.#features) if (feature.vacate) await feature.vacate()
         return {}
@@ -58,10 +58,10 @@ export class DrainService {
     }
   }
 
-  #on<Call, Result>(
-    kind: DrainOrder<Call, Result>,
+  #handlerAfterRevision<Call, Result>(
+    kind: DrainCall<Call, Result>,
     handle: (call: Call) => Result | Promise<Result>,
-  ): HandlerFamily {
+  ): HandlersByCode {
     const { catalogue, queues } = this.#broker
     return handlerOf(kind, async (call) => {
       if (!(await catalogue.until(() => catalogue.applied >= call.revision, APPLY_MS)))
@@ -74,16 +74,16 @@ export class DrainService {
     })
   }
 
-  #follow(): void {
+  #updateClosure(): void {
     const { catalogue, role, topics } = this.#broker
     const isClosed = catalogue.get(CLOSED_GROUPS, catalogue.group) !== undefined
-    if (!catalogue.table.log.isWhole || isClosed === (this.#closure !== undefined)) return
+    if (!catalogue.table.log.isConsistent || isClosed === (this.#closure !== undefined)) return
     this.#closure = isClosed ? new GroupClosure(this.#broker) : undefined
     topics.closure = this.#closure
     if (!role.isSlave) topics.notifyPermissionChanged()
   }
 
-  async #obstacles(): Promise<Obstacles> {
+  async #obstacles(): Promise<DrainObstacles> {
     const { definitions, topics } = this.#broker
     const ordered = topics.all().filter((topic) => isOrdinaryTopic(topic) && this.#isOrdered(topic))
     return {
@@ -93,7 +93,7 @@ export class DrainService {
     }
   }
 
-  /** By its settings, or by what its clients do. */
+  /** Whether a topic is ordered, judging by its settings or by what its clients do. */
   #isOrdered({ config, name, typedPuts }: Topic): boolean {
     return (
       config.order ||
@@ -105,12 +105,12 @@ export class DrainService {
     )
   }
 
-  /** Without an offset, a consumer may begin at the end of a queue. */
-  #addReaders({ readers }: Readers): object {
+  /** Commits start offsets for consumer groups. Without an offset, a consumer may begin at the end of a queue. */
+  #addReaders({ readers }: TopicReaders): object {
     const { groups: table, offsets, queries, topics } = this.#broker
     for (const { groups, topic } of readers)
       for (const group of groups) {
-        if (table.mayCreate(group)) table.forUse(group)
+        if (table.mayCreate(group)) table.getOrCreate(group)
         for (let queueId = 0; queueId < (topics.get(topic)?.readQueueNums ?? 0); queueId++) {
           const state = offsets.of(group, topic)
           if (state.get(queueId) === undefined) state.commit(queueId, queries.min({ topic, queueId }))
@@ -119,7 +119,7 @@ export class DrainService {
     return {}
   }
 
-  async #copies(group: string): Promise<Copies> {
+  async #copies(group: string): Promise<CopyProgress> {
     const copies = this.#features.find(({ copiesWith }) => copiesWith)?.copiesWith?.(group)
     await this.#broker.queues.stored(true)
     return copies ?? { feeds: [], outboxed: 0 }
@@ -130,13 +130,13 @@ export class DrainService {
     const time = `${quietMs / 1000} s`
     return [
       ...(sent
-        ? listed(
+        ? listSentence(
             `sends in the last ${time}`,
             sent,
             'If they continue, change the producers that choose this broker group, or the order setting of the topic at the NameServers',
           )
         : [`producers get ${time} to renew their routes`]),
-      ...(await new Remains(this.#broker, feeds).find()),
+      ...(await new LeftoverMessageSearch(this.#broker, feeds).find()),
     ]
   }
 }

@@ -2,48 +2,48 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import {
   ADD_READERS,
-  type DrainOrder,
+  type DrainCall,
   GET_COPIES,
   GET_READERS,
   GET_REMAINS,
 } from '../../protocol/catalogue/drain-orders.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
-import { DEFAULT_HOST, DEFAULT_HOST_DISPUTE, groupOfHost } from '../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST, DEFAULT_VHOST_DISPUTE, groupOfVhost } from '../../protocol/catalogue/hosts.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 import { nameKeeper } from '../adoption/keeper-change.ts'
-import type { Participant } from '../catalogue/participant.ts'
-import { counted } from './sentences.ts'
+import type { CatalogueParticipant } from '../catalogue/participant.ts'
+import { countSentence } from './sentences.ts'
 
-/** The topics of one commit. Each needs up to three writes. */
+/** Number of topics per catalogue commit. Each needs up to three writes. */
 export const BATCH_COUNT = 300
 
-const ORDER_MS = 20_000
+const REQUEST_TIMEOUT_MS = 20_000
 
-/** What the keeper knows and asks when it drains or removes a group. */
+/** What the catalogue keeper knows and requests while it drains or removes a group. */
 export class DrainView {
   readonly catalogue: Broker['catalogue']
   readonly host: Broker['host']
-  readonly #participant: Participant
+  readonly #participant: CatalogueParticipant
 
-  constructor(participant: Participant) {
+  constructor(participant: CatalogueParticipant) {
     this.#participant = participant
     this.catalogue = participant.broker.catalogue
     this.host = participant.broker.host
   }
 
-  /** See `Definitions`. */
+  /** Names the kind of clients that pin topics to their broker group, for use in messages. */
   get pinningClients(): string {
     return this.#participant.broker.definitions.pinningClients
   }
 
   async ask<Call extends object, Result>(
     group: string,
-    order: DrainOrder<Call, Result>,
+    order: DrainCall<Call, Result>,
     call: Call,
   ): Promise<Result> {
     try {
@@ -51,7 +51,7 @@ export class DrainView {
         group,
         order,
         { ...call, revision: this.catalogue.applied },
-        ORDER_MS,
+        REQUEST_TIMEOUT_MS,
       )
     } catch (cause) {
       throw new MqError('busy', `a request to ${group} has failed: ${messageOf(cause)}`, { cause })
@@ -67,10 +67,10 @@ export class DrainView {
   }
 
   /**
-   * The active groups that can replace one: those that run, if any of them takes topics.
-   * @throws MqError refused if none takes topics
+   * Returns the active groups that can replace a group: only the running ones, if any of those takes topics.
+   * @throws MqError refused if no group takes topics
    */
-  async heirsOf(group: string): Promise<[string, GroupEntry][]> {
+  async replacementGroupsOf(group: string): Promise<[string, GroupEntry][]> {
     const active = (await this.#participant.overview()).groups.filter(
       ({ name, state }) => name !== group && state === 'active',
     )
@@ -84,23 +84,25 @@ export class DrainView {
     )
   }
 
-  /** Prefers a Raft group, and then one without topics. */
+  /** Chooses the next catalogue keeper. Prefers a Raft group, and then one without topics. */
   async nextKeeper(group: string): Promise<string> {
     const rank = ([, { isRaft, takesTopics }]: [string, GroupEntry]): number =>
       (isRaft ? 0 : 2) + Number(takesTopics)
-    return (await this.heirsOf(group)).reduce((best, each) => (rank(each) < rank(best) ? each : best))[0]
+    return (await this.replacementGroupsOf(group)).reduce((best, each) =>
+      rank(each) < rank(best) ? each : best,
+    )[0]
   }
 
-  /** Returns the edit with which a group gives up the catalogue, if it keeps it. */
-  async handOver(group: string): Promise<((draft: Draft) => void) | undefined> {
+  /** Returns the edit that hands the catalogue to another group, if `group` is the keeper. */
+  async handOver(group: string): Promise<((draft: CatalogueDraft) => void) | undefined> {
     if (group !== this.catalogue.group) return undefined
     const keeper = await this.nextKeeper(group)
-    // it must run, and have the catalogue
+    // Check that the next keeper runs and has the current catalogue.
     await this.ask(keeper, GET_COPIES, { group })
     return (draft) => nameKeeper(draft, keeper)
   }
 
-  /** The undisputed topics with queues on a group. */
+  /** Returns the topics with queues on a group, except those in conflict. */
   async topicsOn(
     group: string,
     isMeant: (entry: TopicEntry, topic: string) => boolean,
@@ -119,30 +121,36 @@ export class DrainView {
     return found
   }
 
-  /** See `ADD_READERS`. */
-  async copyReaders(from: string, to: string, topics: readonly string[]): Promise<void> {
+  /** Registers the consumer groups of these topics at another broker group. */
+  async copyConsumerGroups(from: string, to: string, topics: readonly string[]): Promise<void> {
     for (let at = 0; at < topics.length; at += BATCH_COUNT) {
       const readers = await this.ask(from, GET_READERS, { topics: topics.slice(at, at + BATCH_COUNT) })
       await this.ask(to, ADD_READERS, readers)
     }
   }
 
-  /** Makes a group's messages wait also for the consumer groups that only the other groups of their topics know. */
-  async gatherReaders(group: string): Promise<void> {
+  /**
+   * Registers at a broker group the consumer groups that only its topics' other groups know, so that messages wait for
+   * them.
+   */
+  async gatherConsumerGroups(group: string): Promise<void> {
     const shared = new Map<string, string[]>()
     for (const topic of await this.topicsOn(group, ({ shares }) => shares.length > 1))
       for (const share of this.catalogue.get(TOPICS, topic)?.shares ?? [])
         if (!shared.get(share.group)?.push(topic)) shared.set(share.group, [topic])
     for (const [other, topics] of shared)
-      if (this.catalogue.get(GROUPS, other)?.state === 'active') await this.copyReaders(other, group, topics)
+      if (this.catalogue.get(GROUPS, other)?.state === 'active')
+        await this.copyConsumerGroups(other, group, topics)
   }
 
-  /** See `GET_REMAINS`. Messages leave outboxes for the group, so those are counted first. */
+  /**
+   * Describes what a group still has to deliver. Counts outboxes first, because messages move from them to the group.
+   */
   async remainsOf(group: string, quietMs: number): Promise<string[]> {
     const { catalogue } = this
     const homes = new Set([
-      groupOfHost(catalogue, DEFAULT_HOST) ?? group,
-      ...(catalogue.get(DISPUTES, DEFAULT_HOST_DISPUTE)?.groups ?? []),
+      groupOfVhost(catalogue, DEFAULT_VHOST) ?? group,
+      ...(catalogue.get(DISPUTES, DEFAULT_VHOST_DISPUTE)?.groups ?? []),
     ])
     const copies = await Promise.all([...homes].map((home) => this.ask(home, GET_COPIES, { group })))
     const { remains } = await this.ask(group, GET_REMAINS, {
@@ -152,19 +160,19 @@ export class DrainView {
     const outboxed = copies.reduce((sum, each) => sum + each.outboxed, 0)
     return [
       ...remains,
-      ...counted(`messages in outboxes for ${group}`, outboxed, 'Wait until they are copied'),
+      ...countSentence(`messages in outboxes for ${group}`, outboxed, 'Wait until they are copied'),
       ...this.#slotsOf(group),
     ]
   }
 
-  /** Other groups fetch them by themselves. Without such a group, no topics are left that could need them. */
+  /** Reports coordinator slots that other groups must still fetch. Without such a group, no topic needs them. */
   #slotsOf(group: string): string[] {
     const plan = planOf(this.catalogue)
     const { moving = 0, owned = 0 } = plan.countsOf(group) ?? {}
-    const heirs = plan.heirs
+    const heirs = plan.eligibleGroups
       .flatMap((number) => plan.names.get(number) ?? [])
       .filter((name) => name !== group)
-    return counted(
+    return countSentence(
       `coordinator slots of ${this.pinningClients}`,
       heirs.length > 0 ? owned || moving : 0,
       `A drain moves them to ${firstFew(heirs).join(', ')}, which must run`,
@@ -172,15 +180,18 @@ export class DrainView {
   }
 }
 
-export function setState(draft: Draft, group: string, state: GroupEntry['state']): void {
+export function setState(draft: CatalogueDraft, group: string, state: GroupEntry['state']): void {
   const entry = draft.get(GROUPS, group)
   if (entry) draft.set(GROUPS, group, { ...entry, state })
 }
 
-/** Changes one batch. Undefined if nothing is left to do. */
-export type BatchEdit = ((draft: Draft) => void) | undefined
+/** A catalogue edit for one batch of items. Undefined if nothing is left to do. */
+export type BatchEdit = ((draft: CatalogueDraft) => void) | undefined
 
-export function batchOf<Item>(items: readonly Item[], edit: (draft: Draft, item: Item) => void): BatchEdit {
+export function batchOf<Item>(
+  items: readonly Item[],
+  edit: (draft: CatalogueDraft, item: Item) => void,
+): BatchEdit {
   if (items.length === 0) return undefined
   return (draft) => {
     for (const item of items.slice(0, BATCH_COUNT)) edit(draft, item)

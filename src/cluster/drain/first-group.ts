@@ -4,8 +4,8 @@ import { MACHINES } from '../../protocol/catalogue/machines.ts'
 import { takesQueues } from '../topics/placement.ts'
 
 /**
- * Chooses the group that gets `GroupTraits.isFirst` from a removed one. Clients know the addresses of the removed one,
- * so it is the group that shares most machines with it.
+ * Chooses the group that inherits `GroupTraits.isFirst` from a removed group: the one that shares most machines with
+ * it, because clients know those addresses.
  * @returns undefined if the group is not first, or if other first groups have the ports everywhere
  */
 export function nextFirstGroup(

@@ -1,12 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Closure, Topic } from '../../broker/tables/metadata/topic-table.ts'
+import type { DrainGate, Topic } from '../../broker/tables/metadata/topic-table.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 
-/** Takes a draining group out of the producers' routes. It accepts those with old routes until it is drained. */
-export class GroupClosure implements Closure {
+/** Takes a draining group out of the producers' routes. Sends by old routes are accepted until it is drained. */
+export class GroupClosure implements DrainGate {
   readonly #broker: Broker
   readonly #sinceMs: number
   readonly #sentMs = new Map<string, number>()
@@ -16,7 +16,9 @@ export class GroupClosure implements Closure {
     this.#sinceMs = broker.host.clock.monoMs()
   }
 
-  /** Consumers must still return messages, and operators redrive them and test the broker. */
+  /**
+   * Whether sends to a topic are closed. Retry, dead-letter and doctor topics stay open for consumers and operators.
+   */
   closes({ name }: Topic): boolean {
     return groupOfTopic(name) === undefined && name !== DOCTOR_TOPIC
   }
@@ -32,7 +34,7 @@ export class GroupClosure implements Closure {
     if (!topic.isSystem) this.#sentMs.set(topic.name, host.clock.monoMs())
   }
 
-  /** @returns the topics with sends in that time; undefined if the group has not been closed for so long */
+  /** @returns the topics with sends in the last `quietMs`; undefined if the group has not been closed that long */
   sentWithin(quietMs: number): string[] | undefined {
     const fromMs = this.#broker.host.clock.monoMs() - quietMs
     if (this.#sinceMs > fromMs) return undefined

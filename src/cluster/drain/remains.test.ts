@@ -7,7 +7,7 @@ import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { LITE_TOPIC_PROPERTY } from '../../protocol/model/lite-names.ts'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
-import { Remains } from './remains.ts'
+import { LeftoverMessageSearch } from './remains.ts'
 
 describe('Remains', () => {
   it('lists each kind of message that a group has not delivered', async (t) => {
@@ -15,7 +15,7 @@ describe('Remains', () => {
     const { broker, clock } = test
     t.after(() => clock.advanceUntilSettled(test.close(), 60_000))
     broker.feature(bridgeCluster).joined?.({ broker, groups: { call: () => assert.fail() } })
-    assert.deepEqual(await clock.advanceUntilSettled(new Remains(broker, []).find(), 1000), [])
+    assert.deepEqual(await clock.advanceUntilSettled(new LeftoverMessageSearch(broker, []).find(), 1000), [])
     for (const topic of ['orders', 'idle', 'fed', '%RETRY%billing', '%DLQ%billing']) {
       test.topic(topic, 1)
       await test.send({ topic })
@@ -32,7 +32,7 @@ describe('Remains', () => {
     broker.definitions.writeTopics([{ config: topicConfig('ledger'), configs }])
     await test.send({ topic: 'ledger' })
     const feed = { name: 'fed', id: idOf(broker.topics.require('fed')), sinceMs: 0, offsets: [0] }
-    const remains = await clock.advanceUntilSettled(new Remains(broker, [feed]).find(), 1000)
+    const remains = await clock.advanceUntilSettled(new LeftoverMessageSearch(broker, [feed]).find(), 1000)
     assert.deepEqual(
       remains.map((sentence) => sentence.split('. ')[0]),
       [

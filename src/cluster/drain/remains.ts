@@ -12,9 +12,9 @@ import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { groupOfTopic, isDlqTopic, isSystemGroup } from '../../protocol/model/names.ts'
 import type { WantedTopic } from '../../protocol/peer/copy-calls.ts'
 import type { DrainFeature, RemainsKind, RemainsSearch } from './drain-feature.ts'
-import { counted, listed } from './sentences.ts'
+import { countSentence, listSentence } from './sentences.ts'
 
-/** The search for the last timer ends here. */
+/** Maximum number of timers to read when searching for the last one. */
 const TIMERS_READ_MAX = 100_000
 
 const KINDS = {
@@ -34,8 +34,8 @@ const KINDS = {
   local: { what: 'static or disputed topics', advice: 'Remap or delete them, or use ternmq cluster resolve' },
 } as const
 
-/** The consumer groups for which the messages of a topic wait. Those that broadcast keep their own offsets. */
-export function readersOf(broker: Broker, topic: string): string[] {
+/** Returns the consumer groups for which a topic's messages wait. Broadcasting groups keep their own offsets. */
+export function consumerGroupsOf(broker: Broker, topic: string): string[] {
   const { clients, offsets } = broker
   return [...new Set([...offsets.groupsOf(topic), ...clients.groupsSubscribedTo(topic)])].filter(
     (group) =>
@@ -46,8 +46,8 @@ export function readersOf(broker: Broker, topic: string): string[] {
   )
 }
 
-/** Finds, once, what a group still has to deliver. */
-export class Remains implements RemainsSearch {
+/** A one-time search for the messages that a drained group still has to deliver. */
+export class LeftoverMessageSearch implements RemainsSearch {
   readonly feeds: readonly WantedTopic[]
   readonly slices: WorkSlices
   readonly #broker: Broker
@@ -61,26 +61,26 @@ export class Remains implements RemainsSearch {
     this.#features = broker.features
   }
 
-  /** One sentence for each kind, with what the operator can do. */
+  /** Returns one sentence for each kind of leftover message, with advice for the operator. */
   async find(): Promise<string[]> {
     const { topics } = this.#broker
-    const waiting = await this.#waiting()
+    const waiting = await this.#describeWaiting()
     const fed = new Set(this.feeds.map(({ name }) => name))
     for (const topic of topics.all()) {
       if (this.slices.isDue(8)) await this.slices.pause()
       if (!topic.isSystem && !topic.isDeleted && topic.name !== DOCTOR_TOPIC)
-        await this.#visit(topic, fed.has(topic.name))
+        await this.#countTopic(topic, fed.has(topic.name))
     }
     const ofFeatures = this.#features.flatMap((feature) => feature.remains?.(this) ?? [])
     return [
-      ...[...this.#found].flatMap(([{ advice, what }, items]) => listed(what, items, advice)),
-      // a consumer may have returned a message meanwhile
-      ...(waiting.length > 0 ? waiting : await this.#waiting()),
+      ...[...this.#found].flatMap(([{ advice, what }, items]) => listSentence(what, items, advice)),
+      // Check again, because a consumer may have sent a message back for retry meanwhile.
+      ...(waiting.length > 0 ? waiting : await this.#describeWaiting()),
       ...ofFeatures,
     ]
   }
 
-  async #visit(topic: Topic, isFed: boolean): Promise<void> {
+  async #countTopic(topic: Topic, isFed: boolean): Promise<void> {
     const { name } = topic
     const { catalogue, mappings, store } = this.#broker
     const owner = groupOfTopic(name)
@@ -93,13 +93,13 @@ export class Remains implements RemainsSearch {
       const counting = feature.topicRemains?.(topic, this)
       if (counting) pushAll(ownReaders, await counting)
     }
-    const readers = readersOf(this.#broker, name).filter((group) => !ownReaders.includes(group))
-    for (const group of readers) this.#visitReader(name, group)
+    const readers = consumerGroupsOf(this.#broker, name).filter((group) => !ownReaders.includes(group))
+    for (const group of readers) this.#countConsumerLag(name, group)
     if (owner === undefined && this.#keepsHistory(name)) this.count(KINDS.kept, this.#sizeOf(name), name)
-    else if (readers.length + ownReaders.length === 0 && !isFed) await this.#visitUnread(name, owner)
+    else if (readers.length + ownReaders.length === 0 && !isFed) await this.#countUnreadTopic(name, owner)
   }
 
-  async #visitUnread(name: string, owner: string | undefined): Promise<void> {
+  async #countUnreadTopic(name: string, owner: string | undefined): Promise<void> {
     if (owner !== undefined && isDlqTopic(name)) {
       const { all, open = all } = await GroupReports.of(this.#broker).letters.of(owner)
       this.count(KINDS.letters, open, name)
@@ -117,7 +117,7 @@ export class Remains implements RemainsSearch {
     return store.queues.allOf(topic).reduce((sum, queue) => sum + views.of(queue, 'all').lag(), 0)
   }
 
-  #visitReader(topic: string, group: string): void {
+  #countConsumerLag(topic: string, group: string): void {
     const { inFlight, offsets, store } = this.#broker
     const state = offsets.find(group, topic)
     let [lag, held] = [0, 0]
@@ -133,8 +133,8 @@ export class Remains implements RemainsSearch {
     this.count(KINDS.pops, held, `${topic} for ${group}`)
   }
 
-  /** The messages that are not in their queues yet. */
-  async #waiting(): Promise<string[]> {
+  /** Describes the messages that are not in their queues yet, such as timers. */
+  async #describeWaiting(): Promise<string[]> {
     const broker = this.#broker
     const ofFeatures: string[] = []
     for (const feature of this.#features)
@@ -145,7 +145,7 @@ export class Remains implements RemainsSearch {
       .all.reduce((sum, { count }) => sum + Math.max(count, 0), end - indexed)
     return [
       ...ofFeatures,
-      ...counted(
+      ...countSentence(
         'timers',
         timers,
         `The last is due at ${await this.#lastTimer()}. Wait, or recall them: see ternmq delay list`,

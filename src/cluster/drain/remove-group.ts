@@ -1,9 +1,9 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { DISPUTES } from '../../protocol/catalogue/disputes.ts'
 import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
-import { HOSTS } from '../../protocol/catalogue/hosts.ts'
+import { VHOSTS } from '../../protocol/catalogue/hosts.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
 import { groupLock } from '../../protocol/catalogue/operations.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
@@ -15,18 +15,18 @@ import { rankedGroups } from '../topics/placement.ts'
 import { newTopicId, replaceShare } from '../topics/topic-entries.ts'
 import { BATCH_COUNT, batchOf, type DrainView } from './drain-view.ts'
 import { nextFirstGroup } from './first-group.ts'
-import { counted, listed } from './sentences.ts'
+import { countSentence, listSentence } from './sentences.ts'
 import { Substitutes } from './substitutes.ts'
 
-interface Plan {
+interface RemoveGroupPlan {
   readonly group: string
   readonly acceptsLoss: boolean
 }
 
-type Edit = (draft: Draft) => void
+type Edit = (draft: CatalogueDraft) => void
 
-/** Takes a group out of the catalogue. It records no deletion of messages, so the group's store stays complete. */
-export class RemoveGroup implements OperationType<Plan> {
+/** Removes a broker group from the catalogue. It records no message deletion, so the group's store stays complete. */
+export class RemoveGroup implements OperationType<RemoveGroupPlan> {
   readonly name = 'remove-group'
   readonly #view: DrainView
 
@@ -34,11 +34,11 @@ export class RemoveGroup implements OperationType<Plan> {
     this.#view = view
   }
 
-  readPlan(fields: JsonFields): Plan {
+  readPlan(fields: JsonFields): RemoveGroupPlan {
     return { group: fields.text('group'), acceptsLoss: fields.flag('acceptsLoss', false) }
   }
 
-  async propose(options: JsonFields): Promise<Proposal<Plan>> {
+  async propose(options: JsonFields): Promise<Proposal<RemoveGroupPlan>> {
     const [view, group] = [this.#view, options.text('name')]
     const { state } = view.entryOf(group)
     const keeper = await view.nextKeeper(group)
@@ -67,25 +67,25 @@ export class RemoveGroup implements OperationType<Plan> {
     }
   }
 
-  async step(plan: Plan, isCancelled: boolean): Promise<Step<Plan>> {
+  async step(plan: RemoveGroupPlan, isCancelled: boolean): Promise<Step<RemoveGroupPlan>> {
     const { group } = plan
     const isListed = this.#view.catalogue.get(GROUPS, group) !== undefined
     const progress = { doneCount: Number(!isListed), totalCount: 2, waitsFor: [] }
     if (isListed && isCancelled) return { progress, end: 'cancelled' }
-    if (isListed) return { progress, edit: await this.#leaving(plan) }
+    if (isListed) return { progress, edit: await this.#removalEdit(plan) }
     const substitutes = new Substitutes(this.#view, group)
     const edit =
-      (await substitutes.adding()) ??
-      substitutes.opening() ??
-      substitutes.forgetting() ??
-      (await this.#replacing(group))
+      (await substitutes.addEdit()) ??
+      substitutes.openEdit() ??
+      substitutes.cleanupEdit() ??
+      (await this.#replacementEdit(group))
     if (edit) return { progress, edit }
-    // a new group can get the name
+    // Delete the closed mark, because a new group can reuse the name.
     return { progress, end: 'done', edit: (draft) => draft.delete(CLOSED_GROUPS, group) }
   }
 
-  /** Counts again: since the plan, messages may have arrived, or the drain may have been undone. */
-  async #leaving({ acceptsLoss, group }: Plan): Promise<Edit> {
+  /** Returns the removal edit. Counts again: since the plan, messages may have arrived, or the drain was undone. */
+  async #removalEdit({ acceptsLoss, group }: RemoveGroupPlan): Promise<Edit> {
     const view = this.#view
     const losses = acceptsLoss ? [] : await this.#lossesOf(group, view.entryOf(group).state)
     if (losses.length > 0)
@@ -109,22 +109,22 @@ export class RemoveGroup implements OperationType<Plan> {
     if (state === 'drained') return remains
     return [
       `${group} is not drained: see ternmq cluster drain-group`,
-      ...listed(
+      ...listSentence(
         'topics that lose all messages',
         await view.topicsOn(group, ({ shares }) => shares.length === 1),
         'They get empty queues on another group',
       ),
-      ...listed(
+      ...listSentence(
         'topics that lose the messages of some queues',
         await view.topicsOn(group, ({ shares }) => shares.length > 1),
         `Their other queues stay. Partitions that ${view.pinningClients} use begin empty on another group: restart those clients`,
       ),
-      ...listed(
+      ...listSentence(
         'virtual hosts that lose their queues, exchanges and sessions',
-        this.#hostsOn(group),
+        this.#vhostsOn(group),
         'They begin empty on another group',
       ),
-      ...counted(
+      ...countSentence(
         'coordinator slots that lose their state',
         planOf(view.catalogue).countsOf(group)?.owned ?? 0,
         'Their consumers join again, their transactional producers must be restarted, and a transaction that they were committing can be partial',
@@ -133,11 +133,11 @@ export class RemoveGroup implements OperationType<Plan> {
     ]
   }
 
-  #leave(draft: Draft, group: string): void {
+  #leave(draft: CatalogueDraft, group: string): void {
     const { catalogue } = this.#view
     const hasSlots = planOf(catalogue).countsOf(group) !== undefined
     draft.delete(GROUPS, group)
-    // a new group with this name must not own them in the same epoch
+    // Reassign the slots, because a new group with this name must not own them in the same epoch.
     if (hasSlots) draft.set(SLOTS, '', planOf(catalogue, draft).map)
     draft.set(CLOSED_GROUPS, group, {})
     const first = nextFirstGroup(catalogue, group)
@@ -151,10 +151,10 @@ export class RemoveGroup implements OperationType<Plan> {
       }))
   }
 
-  /** Returns the edit for the next batch of entries that name the group. */
-  async #replacing(group: string): Promise<Edit | undefined> {
+  /** Returns the edit for the next batch of catalogue entries that still refer to the removed group. */
+  async #replacementEdit(group: string): Promise<Edit | undefined> {
     const view = this.#view
-    const heirs = await view.heirsOf(group)
+    const heirs = await view.replacementGroupsOf(group)
     const placeOf = (name: string): { group: string; id: string } => ({
       group: rankedGroups(name, heirs)[0] ?? group,
       id: newTopicId(view.host, name),
@@ -170,12 +170,12 @@ export class RemoveGroup implements OperationType<Plan> {
             else draft.delete(DISPUTES, key)
           },
       ),
-      ...this.#hostsOn(group).map(
+      ...this.#vhostsOn(group).map(
         (name): Edit =>
           (draft) => {
-            const entry = draft.get(HOSTS, name)
+            const entry = draft.get(VHOSTS, name)
             if (entry?.group === group)
-              draft.set(HOSTS, name, { id: entry.id, group: placeOf(name).group, settings: entry.settings })
+              draft.set(VHOSTS, name, { id: entry.id, group: placeOf(name).group, settings: entry.settings })
           },
       ),
       ...(await view.topicsOn(group, () => true, BATCH_COUNT)).map(
@@ -187,8 +187,8 @@ export class RemoveGroup implements OperationType<Plan> {
     return batchOf(edits, (draft, edit) => edit(draft))
   }
 
-  #hostsOn(group: string): string[] {
-    return [...this.#view.catalogue.all(HOSTS)].flatMap(([name, host]) => (host.group === group ? name : []))
+  #vhostsOn(group: string): string[] {
+    return [...this.#view.catalogue.all(VHOSTS)].flatMap(([name, host]) => (host.group === group ? name : []))
   }
 
   #machinesOf(...groups: (string | undefined)[]): string[] {

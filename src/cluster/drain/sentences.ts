@@ -1,10 +1,10 @@
 import { firstFew } from '../../base/written/first-few.ts'
 
-/** Returns no sentence for an empty list. */
-export function listed(what: string, items: readonly string[], advice: string): string[] {
+/** Formats a list as a sentence with advice. Returns no sentence for an empty list. */
+export function listSentence(what: string, items: readonly string[], advice: string): string[] {
   return items.length > 0 ? [`${what}: ${firstFew(items).join(', ')}. ${advice}`] : []
 }
 
-export function counted(what: string, count: number, advice: string): string[] {
+export function countSentence(what: string, count: number, advice: string): string[] {
   return count > 0 ? [`${what}: ${count}. ${advice}`] : []
 }

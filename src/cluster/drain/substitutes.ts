@@ -1,5 +1,5 @@
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
-import { SUBSTITUTES, type Substitute } from '../../protocol/catalogue/drains.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
+import { SUBSTITUTES, type SubstituteQueues } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type Share, shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 import { isWritable, Permission } from '../../protocol/model/permission.ts'
@@ -7,7 +7,10 @@ import { rankedGroups } from '../topics/placement.ts'
 import { newTopicId, removeShares, withShare } from '../topics/topic-entries.ts'
 import { BATCH_COUNT, type BatchEdit, batchOf, type DrainView } from './drain-view.ts'
 
-/** Gives the topics that take sends only on one group queues on another one: first for consumers, then for producers. */
+/**
+ * Adds substitute queues on other groups for topics that only the draining group accepts sends for. They open first for
+ * consumers, then for producers.
+ */
 export class Substitutes {
   readonly #view: DrainView
   readonly #group: string
@@ -17,29 +20,29 @@ export class Substitutes {
     this.#group = group
   }
 
-  get all(): Substitute[] {
+  get all(): SubstituteQueues[] {
     return [...this.#view.catalogue.all(SUBSTITUTES)].flatMap(([, each]) =>
       each.from === this.#group ? each : [],
     )
   }
 
-  /** The topics that need a substitute and have none. */
-  lacking(countMax?: number): Promise<string[]> {
+  /** Returns the topics that need substitute queues and have none. */
+  topicsWithoutSubstitute(countMax?: number): Promise<string[]> {
     const { catalogue } = this.#view
-    const isLacking = (entry: TopicEntry, topic: string): boolean => {
+    const isUnsupportedRequest = (entry: TopicEntry, topic: string): boolean => {
       const known = catalogue.get(SUBSTITUTES, this.#keyOf(topic))
       return (
         takesSends(shareOf(entry, this.#group)) &&
         !this.#otherShares(entry).some((share) => takesSends(share) || share.group === known?.to)
       )
     }
-    return this.#view.topicsOn(this.#group, isLacking, countMax)
+    return this.#view.topicsOn(this.#group, isUnsupportedRequest, countMax)
   }
 
-  async adding(): Promise<BatchEdit> {
-    const topics = await this.lacking(BATCH_COUNT)
+  async addEdit(): Promise<BatchEdit> {
+    const topics = await this.topicsWithoutSubstitute(BATCH_COUNT)
     if (topics.length === 0) return undefined
-    const heirs = await this.#view.heirsOf(this.#group)
+    const heirs = await this.#view.replacementGroupsOf(this.#group)
     return batchOf(topics, (draft, topic) => {
       const entry = draft.get(TOPICS, topic)
       const own = shareOf(entry, this.#group)
@@ -64,16 +67,16 @@ export class Substitutes {
     })
   }
 
-  /** Lets the consumer groups begin with the first message. It also proves that the groups have applied all changes. */
+  /** Makes consumer groups start at the first message of the new queues. Also proves that all changes are applied. */
   async addReaders(): Promise<void> {
     const { all } = this
     for (const group of new Set(all.map(({ to }) => to))) {
       const topics = all.flatMap(({ to, topic }) => (to === group ? topic : []))
-      await this.#view.copyReaders(this.#group, group, topics)
+      await this.#view.copyConsumerGroups(this.#group, group, topics)
     }
   }
 
-  opening(): BatchEdit {
+  openEdit(): BatchEdit {
     return batchOf(
       this.all.filter(({ isOpen }) => !isOpen),
       (draft, substitute) => {
@@ -83,8 +86,8 @@ export class Substitutes {
     )
   }
 
-  /** Queues that may have messages stay readable. */
-  undoing(): BatchEdit {
+  /** Returns the edit that undoes the substitutes. Queues that may have messages stay readable. */
+  undoEdit(): BatchEdit {
     return batchOf(this.all, (draft, substitute) => {
       const { isNew, isOpen, to, topic } = substitute
       draft.delete(SUBSTITUTES, this.#keyOf(topic))
@@ -94,7 +97,7 @@ export class Substitutes {
     })
   }
 
-  forgetting(): BatchEdit {
+  cleanupEdit(): BatchEdit {
     return batchOf(this.all, (draft, { topic }) => draft.delete(SUBSTITUTES, this.#keyOf(topic)))
   }
 
@@ -113,7 +116,11 @@ function takesSends(share: Share | undefined): boolean {
   return share !== undefined && share.write > 0 && isWritable(share.perm)
 }
 
-function editPerm(draft: Draft, { to, topic }: Substitute, edit: (perm: number) => number): void {
+function editPerm(
+  draft: CatalogueDraft,
+  { to, topic }: SubstituteQueues,
+  edit: (perm: number) => number,
+): void {
   const entry = draft.get(TOPICS, topic)
   const share = shareOf(entry, to)
   if (entry && share) draft.set(TOPICS, topic, withShare(entry, { ...share, perm: edit(share.perm) }))

@@ -4,13 +4,13 @@ import type { Broker } from '../../broker/broker.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import type { OwnCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
 
-interface Parts {
+interface CommitForwarderParts {
   readonly clock: Clock
   readonly log: Logger
   readonly tables: Pick<Broker['tableCopies'], 'ownCommits' | 'ownCommitsSent'>
-  /** Address of the master. Undefined while the slave does not copy it. */
+  /** Returns the master's address, or undefined while the slave is not replicating. */
   readonly masterAddress: () => string | undefined
   /** @throws MqError connectionLost, timeout */
   readonly invoke: (
@@ -22,16 +22,15 @@ interface Parts {
 const INTERVAL_MS = 1000
 
 /**
- * Sends offsets that clients commit at this slave to its master, as a client would do. When a
- * master returns, clients notice it up to 30 s later. RocketMQ brokers get all offsets in this
- * way; TernMQ brokers have taken over the first ones with the slave's handshake.
+ * Forwards offsets that clients commit at this slave to its master, because clients notice a returning master up to 30
+ * s late. RocketMQ masters get all offsets this way; TernMQ masters get the first ones in the slave's handshake.
  */
 export class CommitForwarder {
-  readonly #parts: Parts
+  readonly #parts: CommitForwarderParts
   #timer: Timer | undefined
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: CommitForwarderParts) {
     this.#parts = parts
   }
 
@@ -58,15 +57,15 @@ export class CommitForwarder {
     for (const commit of tables.ownCommits()) {
       const address = masterAddress()
       if (address === undefined || this.#isStopped) return
-      if (await this.#isTaken(address, commit)) tables.ownCommitsSent([commit])
+      if (await this.#sendCommit(address, commit)) tables.ownCommitsSent([commit])
     }
   }
 
   /** @returns false if the commit must be sent again later */
-  async #isTaken(address: string, commit: OwnCommit): Promise<boolean> {
+  async #sendCommit(address: string, commit: SlaveCommit): Promise<boolean> {
     const { invoke, log } = this.#parts
     const { group: consumerGroup, offset, queueId, topic } = commit
-    // lo: in a static topic, this is an offset of the physical queue
+    // `lo: 'false'` says that, in a static topic, this is an offset of the physical queue.
     const queue = { consumerGroup, topic, queueId: String(queueId), lo: 'false' }
     const known = await invoke(address, {
       code: RequestCode.QUERY_CONSUMER_OFFSET,
@@ -77,7 +76,7 @@ export class CommitForwarder {
       code: RequestCode.UPDATE_CONSUMER_OFFSET,
       extFields: { ...queue, commitOffset: String(offset) },
     })
-    // a group that has begun at the slave exists at the master after its next heartbeat
+    // Retry later: a group that started at the slave exists at the master only after its next heartbeat.
     if (code === ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST || code === ResponseCode.SYSTEM_BUSY) return false
     if (code !== ResponseCode.SUCCESS)
       log.warn({ ...commit, code, remark }, 'the master refused an offset that was committed at this slave')

@@ -10,7 +10,7 @@ import { isReplaced } from '../../replication/epochs.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { findCompetitor, leaveMaster, slaveAhead } from './competitor.ts'
-import { countedEnd } from './other-slaves.ts'
+import { comparableLogEnd } from './other-slaves.ts'
 
 /** A broker of RocketMQ whose log ends at 1200; undefined for one that does not respond. */
 function requestsTo(end: number | undefined): GroupRequests {
@@ -70,7 +70,7 @@ describe('a busy slave', () => {
 
     it(`of ${kind} is compared with the other slaves`, async () => {
       const own = { ...NO_STATUS, epochs: ['a'], lastWritten: 'a' }
-      const end = await countedEnd(new GroupRequests(busySlave(kind, 4000)), SLAVE, own)
+      const end = await comparableLogEnd(new GroupRequests(busySlave(kind, 4000)), SLAVE, own)
       // only TernMQ tells that it has messages of a later master
       assert.equal(end, kind === 'ternmq' ? Infinity : 1200)
     })

@@ -4,29 +4,29 @@ import type { ReplicationStatus } from '../../protocol/body/replication-status.t
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import { type Epoch, isReplaced, lastWritten } from '../../replication/epochs.ts'
+import { type Epoch, isReplaced, lastWrittenEpoch } from '../../replication/epochs.ts'
 import { proofOf } from '../../replication/stream/handshake.ts'
 import { BUSY_MS_MAX, GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
-import type { GroupNote } from './group-note.ts'
+import type { ReplicaGroupFile } from './group-note.ts'
 
 /**
- * What another broker has that a master needs before it may accept messages. `name`: it is the
- * master. `onlyCopy`: it is a slave, and this broker has lost its disk. `moreMessages`: it is a slave,
- * and has messages of a later master, or others that are missing here.
+ * Why another broker keeps this master from accepting messages. `name`: it is the master. `onlyCopy`: it is a slave,
+ * and this broker has lost its disk. `moreMessages`: it is a slave with messages that are missing here, such as a later
+ * master's.
  */
-export type CompetitorHas = 'name' | 'onlyCopy' | 'moreMessages'
+export type CompetitorReason = 'name' | 'onlyCopy' | 'moreMessages'
 
 /** Another broker because of which a master must not accept messages. */
 export interface Competitor {
-  /** `host:port` */
+  /** The other broker's `host:port`. */
   readonly address: string
-  readonly has: CompetitorHas
-  /** Whether it is a RocketMQ broker, which becomes a master whatever messages others have. */
+  readonly has: CompetitorReason
+  /** Whether the other broker runs RocketMQ, which becomes a master regardless of the messages that others have. */
   readonly isRocketmq?: boolean
 }
 
-interface Search {
+interface CompetitorSearch {
   readonly client: Pick<RemotingClient, 'invoke'>
   readonly log: Logger
   readonly brokerName: string
@@ -35,23 +35,22 @@ interface Search {
   readonly namesrvAddrs: readonly string[]
   /** Former slaves of this broker. */
   readonly slaves: readonly string[]
-  /** Others that were registered as slaves, such as RocketMQ brokers. Nobody waits for them. */
+  /** Other brokers that were registered as slaves, such as RocketMQ brokers. The search does not wait for them. */
   readonly otherSlaves?: readonly string[]
   /** The former slave that has replaced this broker; '' if there is none. */
   readonly replacedBy: string
   /** Whether this broker has no messages. */
   readonly isEmpty: boolean
-  /** Ids of the periods of its log. */
+  /** Ids of the epochs (master terms) in this broker's log. */
   readonly epochs: readonly string[]
 }
 
 /**
- * Searches for a reason why this broker must not accept messages, before it does: a slave may have
- * taken over while it was down, and clients may still have its old routes. That one may be down by
- * now: then its slaves have the messages. Asks the NameServers, and the brokers that were slaves of
- * this one.
+ * Searches for a broker that keeps this master from accepting messages. A slave may have taken over while it was down,
+ * and clients may still have its old routes. If that slave is down now, its own slaves have the messages. Asks the
+ * NameServers and the former slaves.
  */
-export async function findCompetitor(search: Search): Promise<Found> {
+export async function findCompetitor(search: CompetitorSearch): Promise<CompetitorSearchResult> {
   const { brokerName, client, isEmpty, log, namesrvAddrs, otherSlaves = [], ownAddress, slaves } = search
   const requests = new GroupRequests({ brokerName, client, log })
   const registered = await registeredMembers(client, { brokerName, log, namesrvAddrs })
@@ -70,45 +69,49 @@ export async function findCompetitor(search: Search): Promise<Found> {
     ? competingMaster(master)
     : copy && ({ address: copy.address, has: 'onlyCopy' } as const)
   return {
-    competitor: competitor ?? successor(search.replacedBy, slavesByEnd),
+    competitor: competitor ?? replacingBroker(search.replacedBy, slavesByEnd),
     slaves: slavesByEnd,
     isAlone: slaves.length > 0 && others.every(({ role }) => role === 'none'),
   }
 }
 
-/** Another running master. */
-export function competingMaster({ address, status }: Pick<Other, 'address' | 'status'>): Competitor {
+/** Describes another running master as a competitor. */
+export function competingMaster({ address, status }: Pick<OtherBroker, 'address' | 'status'>): Competitor {
   return { address, has: 'name', ...(status === undefined && { isRocketmq: true }) }
 }
 
 /**
- * The broker that has replaced this one, also while it is down. As a slave, it is compared like the
- * others, but a RocketMQ slave cannot be.
+ * Returns the broker that replaced this one, even if it is down. Undefined if it runs as a TernMQ slave, whose log can
+ * be compared.
  */
-function successor(replacedBy: string, slaves: readonly Other[]): Competitor | undefined {
+function replacingBroker(replacedBy: string, slaves: readonly OtherBroker[]): Competitor | undefined {
   const isComparable = slaves.some(({ address, status }) => address === replacedBy && status !== undefined)
   return replacedBy === '' || isComparable ? undefined : { address: replacedBy, has: 'name' }
 }
 
-export interface Found {
+export interface CompetitorSearchResult {
   readonly competitor: Competitor | undefined
   /** The running slaves with messages, the longest log first. */
-  readonly slaves: readonly Other[]
-  /** Whether this broker had slaves, and no other broker of the group responds. */
+  readonly slaves: readonly OtherBroker[]
+  /** Whether this broker had slaves, but no other broker of the group responds. */
   readonly isAlone: boolean
 }
 
 /** The history of this broker's log. */
 interface OwnHistory {
-  /** Ids of its periods. */
+  /** Ids of the log's epochs (master terms). */
   readonly epochs: readonly string[]
-  /** The period that another log must have to continue this one. */
+  /** The epoch that another log must contain to be a continuation of this one. */
   readonly since: string | undefined
 }
 
-export function ownHistory(epochs: readonly Epoch[], end: number, { decision }: GroupNote): OwnHistory {
-  const written = lastWritten(epochs, end) ?? epochs.at(-1)
-  // an operator has decided against what others had then
+export function ownHistory(
+  epochs: readonly Epoch[],
+  end: number,
+  { decision }: ReplicaGroupFile,
+): OwnHistory {
+  const written = lastWrittenEpoch(epochs, end) ?? epochs.at(-1)
+  // After a forced promotion, ignore the messages that other brokers had at that time.
   return {
     epochs: epochs.map(({ id }) => id),
     since: decision?.logEnd === end ? decision.epoch : written?.id,
@@ -116,56 +119,57 @@ export function ownHistory(epochs: readonly Epoch[], end: number, { decision }: 
 }
 
 /** Whether another log continues this one with messages of a later master. */
-export function isLater(other: Pick<ReplicationStatus, 'epochs' | 'lastWritten'>, own: OwnHistory): boolean {
+export function hasLaterMasterMessages(
+  other: Pick<ReplicationStatus, 'epochs' | 'lastWritten'>,
+  own: OwnHistory,
+): boolean {
   if (own.since === undefined || !other.epochs?.includes(own.since)) return false
   return other.lastWritten !== undefined && !own.epochs.includes(other.lastWritten)
 }
 
 interface OwnLog extends OwnHistory {
   readonly end: number
-  /** Whether no message of the last master may be missing. */
+  /** Whether all of the last master's messages must be here, as for a former slave or a SYNC_MASTER. */
   readonly isPromised: boolean
 }
 
 /**
- * Returns a slave that continues the log of this broker: it has the last messages of this log, and
- * some of a later master. Or it has more of the same master, because this broker was behind as a
- * slave, or has lost its newest messages with the power.
+ * Returns a slave whose log continues this one: with messages of a later master, or with more of the same master,
+ * because this broker lagged as a slave or lost its newest messages in a power failure.
  */
-export function slaveAhead(slaves: readonly Other[], own: OwnLog): Competitor | undefined {
+export function slaveAhead(slaves: readonly OtherBroker[], own: OwnLog): Competitor | undefined {
   const { since } = own
   if (since === undefined) return undefined
   const ahead = slaves.find(({ logEnd, status }) => {
     if (!status?.epochs?.includes(since)) return false
-    return isLater(status, own) || (own.isPromised && logEnd > own.end)
+    return hasLaterMasterMessages(status, own) || (own.isPromised && logEnd > own.end)
   })
   return ahead && { address: ahead.address, has: 'moreMessages' }
 }
 
 /** A slave that is about to replace the master of its group. */
 export interface Successor {
-  /** `host:port` */
+  /** The slave's `host:port`. */
   readonly address: string
   readonly logEnd: number
 }
 
-interface Leaving {
-  /** `host:port`; empty for the one that the slave copies now. */
+interface LeaveMasterOptions {
+  /** `host:port` of the master to leave. Empty for the one that the slave replicates now. */
   readonly master: string
   readonly secret: string
-  /** Undefined if this broker does not know its log yet. */
+  /** The broker that replaces the master. Undefined if this broker does not know its log end yet. */
   readonly successor?: Successor
 }
 
 /**
- * Asks a slave to leave a master that this broker replaces.
- * @returns end of its log; undefined if it does not respond; `master` if it has become the master
- *   itself, or is about to
+ * Asks a slave to disconnect from a master that this broker replaces.
+ * @returns the slave's log end; undefined if it does not respond; `master` if it is or is becoming the master
  */
 export async function leaveMaster(
   requests: GroupRequests,
   slave: string,
-  { master, secret, successor }: Leaving,
+  { master, secret, successor }: LeaveMasterOptions,
 ): Promise<number | undefined | 'master'> {
   try {
     const { code, extFields } = await requests.invoke(slave, RequestCode.TERN_LEAVE_MASTER, {
@@ -179,27 +183,27 @@ export async function leaveMaster(
     if (error instanceof MqError) return undefined
     throw error
   }
-  // RocketMQ slaves cannot be told
+  // RocketMQ slaves do not know this request, so only read their log end.
   return requests.logEndAt(slave)
 }
 
-/** Which of two slaves becomes the master if both are promoted at the same time. */
-export function isFirst(one: Successor, other: Successor): boolean {
+/** Whether `one` becomes the master if two slaves are promoted at the same time. The longer log wins. */
+export function winsPromotion(one: Successor, other: Successor): boolean {
   return one.logEnd === other.logEnd ? one.address < other.address : one.logEnd > other.logEnd
 }
 
-export interface Other {
+export interface OtherBroker {
   readonly address: string
   readonly role: 'master' | 'slave' | 'none'
   readonly logEnd: number
-  /** Undefined for RocketMQ brokers. */
+  /** The broker's replication status. Undefined for RocketMQ brokers. */
   readonly status: ReplicationStatus | undefined
 }
 
-async function stateOf(requests: GroupRequests, address: string): Promise<Other> {
+async function stateOf(requests: GroupRequests, address: string): Promise<OtherBroker> {
   const role = await requests.roleAt(address)
   const status = role === 'none' ? undefined : await requests.statusAt(address, BUSY_MS_MAX)
   const logEnd = status?.self.logEnd ?? (role === 'slave' ? await requests.logEndAt(address) : 0)
-  // a slave that has stopped responding is not an empty one
+  // A slave that has stopped responding counts as down, not as empty.
   return { address, role: logEnd === undefined ? 'none' : role, status, logEnd: logEnd ?? 0 }
 }

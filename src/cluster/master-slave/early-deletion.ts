@@ -1,35 +1,35 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { GroupNote } from './group-note.ts'
+import type { ReplicaGroupFile } from './group-note.ts'
 
 const INTERVAL_MS = 5000
 
-interface Parts {
+interface EarlyDeletionParts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly store: MessageStore
-  readonly note: GroupNote
-  /** Whether the slave rather stops copying than deletes what its master has. */
+  readonly note: ReplicaGroupFile
+  /** Whether the slave stops replicating rather than delete messages that its master still has. */
   readonly isStrict: boolean
   /** Returns the last known `expiredEnd` of the master. Never rejects. */
   readonly masterLogStart: () => Promise<number>
 }
 
-/** Limits what a slave with a full disk deletes before its master, and remembers what it lacks then. */
+/** Limits what a slave with a full disk deletes before its master does, and remembers what it then lacks. */
 export class EarlyDeletion {
-  readonly #parts: Parts
-  /** The master's log may begin here. Undefined while this slave has space and lacks nothing. */
+  readonly #parts: EarlyDeletionParts
+  /** Last known start of the master's log. Undefined while this slave has space and lacks nothing. */
   #keptFrom: number | undefined
   #timer: Timer | undefined
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: EarlyDeletionParts) {
     this.#parts = parts
     this.#keptFrom = parts.note.masterLogStart
   }
 
   start(): void {
-    if (this.#keptFrom !== undefined) this.#arm()
+    if (this.#keptFrom !== undefined) this.#scheduleRefresh()
   }
 
   stop(): void {
@@ -37,7 +37,7 @@ export class EarlyDeletion {
     this.#timer?.cancel()
   }
 
-  /** What this slave lacks; undefined if nothing. */
+  /** Describes the messages that this slave has deleted too early. Undefined if there are none. */
   get problem(): string | undefined {
     const { expiredEnd } = this.#parts.store
     const bytes = expiredEnd - (this.#keptFrom ?? expiredEnd)
@@ -45,15 +45,15 @@ export class EarlyDeletion {
     return `its disk was full, so it has deleted the oldest ${bytes} bytes of messages before its master. Give it more space. It is complete when the master has deleted them too, or after a start with an empty folder`
   }
 
-  /** See `CopyRule.forcibleEnd`. */
+  /** Returns the log offset up to which this slave may delete messages to free disk space. */
   forcibleEnd(): number {
     const keptFrom = this.#keptFrom ?? this.#parts.store.expiredEnd
     this.#save(keptFrom)
-    this.#arm()
+    this.#scheduleRefresh()
     return this.#parts.isStrict ? keptFrom : Number.POSITIVE_INFINITY
   }
 
-  #arm(): void {
+  #scheduleRefresh(): void {
     if (this.#isStopped) return
     this.#timer ??= this.#parts.host.clock.after(INTERVAL_MS, () => void this.#refresh())
   }
@@ -65,7 +65,7 @@ export class EarlyDeletion {
     if (this.#isStopped) return
     const isOver = keptFrom >= store.expiredEnd && !store.needsSpace
     this.#save(isOver ? undefined : keptFrom)
-    if (!isOver) this.#arm()
+    if (!isOver) this.#scheduleRefresh()
   }
 
   #save(keptFrom: number | undefined): void {

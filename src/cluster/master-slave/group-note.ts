@@ -4,57 +4,59 @@ import { jsonLine, type SavedState } from '../../base/saved-state.ts'
 import { StateFile } from '../../base/store-file.ts'
 import { JsonFields, readInteger } from '../../protocol/json/json-fields.ts'
 
-/** Slaves that a master remembers, the last ones. */
+/** Maximum number of slaves that a master remembers. It keeps the most recent. */
 const SLAVES_MAX = 100
 
-/** Where a broker runs in its group. */
-interface Place {
+/** A broker's address and id in its group. */
+interface ReplicaIdentity {
   readonly address: string
   readonly brokerId: number
 }
 
-interface Content {
-  /** This broker when it last ran. See `GroupNote.replicaIdAt`. */
-  readonly self: (Place & { readonly replicaId: string }) | undefined
-  /** `host:port` of the slaves that this broker had as their master. */
+interface ReplicaGroupState {
+  /** This broker's address, id and replica id when it last ran. */
+  readonly self: (ReplicaIdentity & { readonly replicaId: string }) | undefined
+  /** `host:port` of the slaves that this broker had as a master. */
   readonly slaves: readonly string[]
-  /** Their ids. */
+  /** The broker ids of those slaves. */
   readonly slaveIds: readonly number[]
-  /** `host:port` of slaves, some of which are RocketMQ brokers. */
+  /** `host:port` of the slaves that the NameServers listed, some of which are RocketMQ brokers. */
   readonly registered: readonly string[]
-  /** See `GroupNote.decision`. */
-  readonly decision: Decision | undefined
+  /** The last forced promotion of this broker, if any. */
+  readonly decision: ForcedPromotion | undefined
   /** Address of the former slave that is the master now; '' if there is none. */
   readonly replacedBy: string
-  /** `host:port` of the masters that this broker has copied, and of their replicas. 0.2.0 drops it; a master sends it again. */
+  /**
+   * `host:port` of this broker's former masters and their replicas. Version 0.2.0 drops the field; a master resends it.
+   */
   readonly others: readonly string[]
   /** Whether this broker was a slave when it last ran. */
   readonly wasSlave: boolean
-  /** See `ReplicaCount`. A slave has that of its master. */
+  /** The group's number of replicas, including the master. A slave stores its master's count. */
   readonly replicaCount: number
-  /** Whether an operator has set it at this master. */
+  /** Whether an operator has set the replica count at this master. */
   readonly isCountLowered: boolean
-  /** See `JoiningSlaves`. */
-  readonly joining: readonly Joining[]
-  /** See `EarlyDeletion`. */
+  /** New, empty slaves that have not finished copying the log. */
+  readonly joining: readonly JoiningSlave[]
+  /** Start of the master's log, recorded when this slave's full disk makes it delete messages early. */
   readonly masterLogStart: number | undefined
 }
 
-export interface Joining {
+export interface JoiningSlave {
   readonly address: string
-  /** The number of replicas before this slave came. */
+  /** The number of replicas before this slave joined. */
   readonly countBefore: number
 }
 
 /** An operator's decision that this broker is the master, whatever messages others have. */
-interface Decision {
-  /** Id of the period of the log that began then. */
+interface ForcedPromotion {
+  /** Id of the log epoch that began with the decision. */
   readonly epoch: string
-  /** End of the log then. */
+  /** End of the log at the time of the decision. */
   readonly logEnd: number
 }
 
-export const GROUP_FILE = new StateFile<Content>('ternmq/group.json', {
+export const GROUP_FILE = new StateFile<ReplicaGroupState>('ternmq/group.json', {
   about: 'other brokers that have a copy of the log, such as former slaves, and their number',
   detectedBy: 'twin',
   repairedFrom: 'twin',
@@ -62,16 +64,16 @@ export const GROUP_FILE = new StateFile<Content>('ternmq/group.json', {
 })
 
 /**
- * What a master remembers of its group, in a file of its store. When it returns after a failure, it
- * asks its former slaves whether one of them is the master now.
+ * What a master or slave remembers about its group, in a store file. After a failure, a master uses it to ask its
+ * former slaves whether one of them is the master now.
  */
-export class GroupNote {
+export class ReplicaGroupFile {
   readonly #disk: Disk
-  readonly #file: SavedState<Content>
+  readonly #file: SavedState<ReplicaGroupState>
   readonly #startMs: number
-  #content: Content
-  /** Slaves since the last start of the broker. */
-  #present: readonly string[] = []
+  #content: ReplicaGroupState
+  /** Slaves that have connected since this broker's last start. */
+  #slavesSinceStart: readonly string[] = []
 
   /** @throws MqError storeUnreadable */
   constructor(disk: Disk, rootDir: string, nowMs: number) {
@@ -95,10 +97,10 @@ export class GroupNote {
   }
 
   /**
-   * Tells this replica from one that replaces it. A restart can change its address, and a promotion its `brokerId`.
-   * If both have changed, the store counts as a copy.
+   * Returns an id that distinguishes this replica from a replacement. A restart can change the address, and a promotion
+   * the `brokerId`. If both changed, the store counts as a copy with a new id.
    */
-  replicaIdAt({ address, brokerId }: Place): string {
+  replicaIdAt({ address, brokerId }: ReplicaIdentity): string {
     const { self } = this.#content
     const isSame = self && (self.address === address || self.brokerId === brokerId)
     return isSame ? self.replicaId : `${address}/${this.#startMs}`
@@ -122,7 +124,7 @@ export class GroupNote {
     return [...new Set([...this.slaves, ...this.registered, ...this.#content.others])]
   }
 
-  /** Called when this slave learns of its master, or of further replicas. */
+  /** Records more replicas. Called when this slave learns of its master or the master's other slaves. */
   addOthers(addresses: readonly string[]): void {
     const others = [...new Set([...this.#content.others, ...addresses])]
     if (others.length > this.#content.others.length)
@@ -147,12 +149,12 @@ export class GroupNote {
       this.#put({ ...this.#content, replicaCount, isCountLowered })
   }
 
-  get joining(): readonly Joining[] {
+  get joining(): readonly JoiningSlave[] {
     return this.#content.joining
   }
 
-  /** @throws the disk's error. The list then holds until a restart */
-  setJoining(joining: readonly Joining[]): void {
+  /** @throws the disk's error. The new list still applies in memory until a restart */
+  setJoining(joining: readonly JoiningSlave[]): void {
     this.#content = { ...this.#content, joining: joining.slice(-SLAVES_MAX) }
     this.#put(this.#content)
   }
@@ -165,22 +167,22 @@ export class GroupNote {
     if (masterLogStart !== this.masterLogStart) this.#put({ ...this.#content, masterLogStart })
   }
 
-  /** Ids of the slaves. */
+  /** The broker ids of the known slaves. */
   get slaveIds(): readonly number[] {
     return this.#content.slaveIds
   }
 
-  /** The last decision; undefined if there is none. It matters until the log grows. */
-  get decision(): Decision | undefined {
+  /** The last forced promotion, if any. It applies until the log grows. */
+  get decision(): ForcedPromotion | undefined {
     return this.#content.decision
   }
 
-  decided(decision: Decision): void {
+  recordForcedPromotion(decision: ForcedPromotion): void {
     this.#put({ ...this.#content, decision })
   }
 
-  /** Called when this broker begins as a master or a slave. */
-  began(isSlave: boolean, place: Place): void {
+  /** Records this broker's role and address when it starts as a master or a slave. */
+  recordStart(isSlave: boolean, place: ReplicaIdentity): void {
     const { self } = this.#content
     const isOutdated = self ? self.address !== place.address || self.brokerId !== place.brokerId : isSlave
     const content = { ...this.#content, self: { ...place, replicaId: this.replicaIdAt(place) } }
@@ -188,20 +190,21 @@ export class GroupNote {
     else if (isOutdated) this.#put(content)
   }
 
-  /** Whether a broker has copied this one since its last start. */
+  /** Whether a broker has replicated this one since this one's last start. */
   isSlaveNow(address: string): boolean {
-    return this.#present.includes(address)
+    return this.#slavesSinceStart.includes(address)
   }
 
-  addSlave({ address, brokerId }: Place): void {
-    if (!this.isSlaveNow(address)) this.#present = [...this.#present, address].slice(-SLAVES_MAX)
+  addSlave({ address, brokerId }: ReplicaIdentity): void {
+    if (!this.isSlaveNow(address))
+      this.#slavesSinceStart = [...this.#slavesSinceStart, address].slice(-SLAVES_MAX)
     const slaves = [...new Set([...this.slaves, address])].slice(-SLAVES_MAX)
     const slaveIds = [...new Set([...this.slaveIds, brokerId])].slice(-SLAVES_MAX)
     const isKnown = this.slaves.includes(address) && this.slaveIds.includes(brokerId)
     if (!isKnown) this.#put({ ...this.#content, slaves, slaveIds })
   }
 
-  /** Slaves that the NameServers had while a RocketMQ broker copied this one. */
+  /** Slaves that the NameServers listed while a RocketMQ broker replicated this one. */
   get registered(): readonly string[] {
     return this.#content.registered
   }
@@ -212,8 +215,8 @@ export class GroupNote {
       this.#put({ ...this.#content, registered })
   }
 
-  /** Called when a former slave is the master now. */
-  replaced(address: string): void {
+  /** Records that a former slave is the master now. */
+  recordReplacedBy(address: string): void {
     if (this.replacedBy !== address) this.#put({ ...this.#content, replacedBy: address })
   }
 
@@ -222,16 +225,16 @@ export class GroupNote {
     if (this.replacedBy !== '') this.#put({ ...this.#content, replacedBy: '' })
   }
 
-  #put(content: Content): void {
+  #put(content: ReplicaGroupState): void {
     this.#disk.mkdirSync(dirname(this.#file.path))
     this.#file.replaceSync(content)
     this.#content = content
   }
 }
 
-function decode(content: Buffer): Content {
+function decode(content: Buffer): ReplicaGroupState {
   const fields = JsonFields.ofBody(content, 'note about the group')
-  // files of the first version have only the first two fields
+  // Files of the first version have only `slaves` and `replacedBy`.
   const decision = fields.optionalObject('decision')
   const self = fields.optionalObject('self')
   return {

@@ -1,19 +1,19 @@
 import { messageOf } from '../../base/errors.ts'
 import type { HaMaster } from '../../replication/master/ha-master.ts'
 import type { SlaveHello } from '../../replication/stream/handshake.ts'
-import type { Joining } from './group-note.ts'
+import type { JoiningSlave } from './group-note.ts'
 import type { ReplicationParts } from './replication-parts.ts'
 
 /**
- * Tracks the slaves that came empty from a new address, until they have copied the log. That such a slave lacks a
- * range says nothing about a replica that is down.
+ * Tracks new, empty slaves until they have copied the log. If such a slave lacks a range, a replica that is down may
+ * still have it.
  */
 export class JoiningSlaves {
   readonly #parts: ReplicationParts
   readonly #master: HaMaster
   readonly #lacksSegments: (slave: string) => boolean
-  /** End of the log when the last of them connected. */
-  #goal = 0
+  /** The log end when the last new slave connected. A new slave is complete when it reaches this offset. */
+  #catchUpEnd = 0
 
   constructor(parts: ReplicationParts, master: HaMaster, lacksSegments: (slave: string) => boolean) {
     this.#lacksSegments = lacksSegments
@@ -21,16 +21,16 @@ export class JoiningSlaves {
     this.#master = master
   }
 
-  /** Called before the note of the group learns of a slave. */
+  /** Called when a slave connects, before it is added to the `ReplicaGroupFile`. */
   connected({ address, end }: SlaveHello): void {
     const { note, store } = this.#parts
     const isListed = note.joining.some((each) => each.address === address)
     const isNew = !isListed && end === 0 && note.hasCopies && !note.replicas.includes(address)
     if (isNew) this.#save([...note.joining, { address, countBefore: note.replicaCount }])
-    if (isNew || isListed) this.#goal = store.storedEnd
+    if (isNew || isListed) this.#catchUpEnd = store.storedEnd
   }
 
-  /** Called for each report of a slave. */
+  /** Called for each progress report from a slave. Stops tracking those that have caught up. */
   copied(): void {
     const { note, store } = this.#parts
     if (
@@ -40,7 +40,7 @@ export class JoiningSlaves {
       store.segments.damage.isWaiting
     )
       return
-    const done = this.#master.slaves.filter(({ ackedEnd }) => ackedEnd >= this.#goal)
+    const done = this.#master.slaves.filter(({ ackedEnd }) => ackedEnd >= this.#catchUpEnd)
     const left = note.joining.filter(
       ({ address }) =>
         this.#lacksSegments(address) || !done.some(({ member }) => member?.address === address),
@@ -56,7 +56,7 @@ export class JoiningSlaves {
     return expected - 1 - addresses.length
   }
 
-  #save(joining: readonly Joining[]): void {
+  #save(joining: readonly JoiningSlave[]): void {
     const { host, note } = this.#parts
     try {
       note.setJoining(joining)

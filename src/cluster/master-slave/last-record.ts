@@ -5,19 +5,19 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { recordStampOf } from '../../protocol/message/record-stamp.ts'
 import { readLog } from '../../replication/stream/record-mark.ts'
 import type { CommitLog } from '../../store/commit-log/commit-log.ts'
-import { lastWhole, wholeBytesAt } from '../../store/commit-log/whole-records.ts'
+import { lastValidRecord, validRecordSizeAt } from '../../store/commit-log/whole-records.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
 /** The log of another broker of the group. */
 export interface OtherLog {
-  /** `host:port` */
+  /** The other broker's `host:port`. */
   readonly address: string
   readonly logEnd: number
 }
 
 /**
- * Whether the log of another broker, also of RocketMQ, ends like this one at that offset. It can end
- * within a message of this log: then it has a part of that, or a shorter one of another master.
+ * Whether another broker's log, even RocketMQ's, ends with the same record as this log has there. If it ends within a
+ * local record, it has part of that record, or a shorter one from another master.
  * @throws MqError connectionLost, timeout; the disk's error
  */
 export async function endsAlike(
@@ -25,33 +25,39 @@ export async function endsAlike(
   log: CommitLog,
   { address, logEnd }: OtherLog,
 ): Promise<boolean> {
-  const last = lastWhole(log.files, logEnd - 1, logEnd)
-  if (last && !isAnswerFor(await answerAt(requests, address, last.at), readLog(log, last.at, last.bytes)))
+  const last = lastValidRecord(log.files, logEnd - 1, logEnd)
+  if (
+    last &&
+    !matchesStoredRecord(await remoteRecordAt(requests, address, last.at), readLog(log, last.at, last.bytes))
+  )
     return false
   const restAt = last ? last.at + last.bytes : log.files.startOf(logEnd - 1)
-  const rest = restAt < logEnd ? await answerAt(requests, address, restAt) : undefined
+  const rest = restAt < logEnd ? await remoteRecordAt(requests, address, restAt) : undefined
   if (rest === undefined) return true
-  const ownBytes = wholeBytesAt(log.files, restAt)
+  const ownBytes = validRecordSizeAt(log.files, restAt)
   return ownBytes > 0
-    ? isAnswerFor(rest, readLog(log, restAt, ownBytes))
+    ? matchesStoredRecord(rest, readLog(log, restAt, ownBytes))
     : typeof rest !== 'string' && rest.equals(readLog(log, restAt, rest.length))
 }
 
-/** The record that begins at an offset, or its stamp if queries hide it. Undefined if no whole one begins there. */
-type Answer = Buffer | string | undefined
+/** Another broker's record at an offset, or its stamp if queries hide it. Undefined if no whole record begins there. */
+type RemoteRecord = Buffer | string | undefined
 
 /** @throws MqError connectionLost, timeout */
-export async function answerAt(
+export async function remoteRecordAt(
   requests: Pick<GroupRequests, 'invoke'>,
   address: string,
   at: number,
-): Promise<Answer> {
+): Promise<RemoteRecord> {
   const response = await requests.invoke(address, RequestCode.VIEW_MESSAGE_BY_ID, { offset: String(at) })
   return response.code === ResponseCode.SUCCESS ? response.body : response.extFields.stamp
 }
 
-/** For a batch, TernMQ answers with its first message, which has the batch's position, store host and store time. */
-export function isAnswerFor(answer: Answer, stored: Buffer): boolean {
+/**
+ * Whether a remote record matches a stored one. For a batch, TernMQ returns the first message, which has the batch's
+ * position, store host and store time.
+ */
+export function matchesStoredRecord(answer: RemoteRecord, stored: Buffer): boolean {
   if (!answer) return false
   if (typeof answer !== 'string' && answer.equals(stored)) return true
   const record = new RecordScan()

@@ -1,20 +1,20 @@
 import { Scope } from '../../base/scope.ts'
-import { takesCalls } from '../../replication/calls/replica-calls.ts'
-import { type Epochs, lastWritten } from '../../replication/epochs.ts'
+import { supportsReplicaCalls } from '../../replication/calls/replica-calls.ts'
+import { type Epochs, lastWrittenEpoch } from '../../replication/epochs.ts'
 import type { HaMaster } from '../../replication/master/ha-master.ts'
 import { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { RangeService } from '../../replication/repair/range-service.ts'
-import { awaiting } from '../../replication/segments/repair-parts.ts'
+import { awaitedReplicasText } from '../../replication/segments/repair-parts.ts'
 import type { SlaveHello } from '../../replication/stream/handshake.ts'
 import { JoiningSlaves } from './joining-slaves.ts'
 import type { ReplicationParts } from './replication-parts.ts'
 
-const LOOK_MS = 100
+const POLL_MS = 100
 
-/** A slave that runs connects within this time, so it does not count as absent before. */
+/** A running slave connects within this time, so it does not count as absent earlier. */
 const CONNECT_MS_MAX = 6000
 
-/** Lets a master repair its log from its slaves, and theirs from its own. */
+/** Lets a master repair its log from its slaves, and the slaves repair theirs from the master. */
 export class MasterRepair {
   readonly joining: JoiningSlaves
   readonly #parts: ReplicationParts
@@ -28,21 +28,23 @@ export class MasterRepair {
     const { calls } = master
     this.#parts = parts
     this.#master = master
-    this.joining = new JoiningSlaves(parts, master, (slave) => this.#repairer.segments.isLacking(slave))
+    this.joining = new JoiningSlaves(parts, master, (slave) =>
+      this.#repairer.segments.isUnsupportedRequest(slave),
+    )
     this.#scope = new Scope(host.clock)
     this.#service = new RangeService({ store, calls, isMaster: true })
     this.#repairer = new LogRepairer({
       ...{ host, store, calls },
       isMaster: true,
       isCompacted: (topic) => parts.broker.policies.of(topic).isCompacted,
-      othersThan: (answered) => this.#othersThan(answered),
+      othersThan: (answered) => this.#describeAbsentSlaves(answered),
       waitsForAbsent: () => config.waitForAbsentReplicas,
     })
   }
 
-  /** Whether a slave is fetching parts of the log or of segments. */
-  isLacking(slave: string): boolean {
-    return this.#service.isLacking(slave) || this.#repairer.segments.isLacking(slave)
+  /** Whether a slave is still fetching missing parts of the log or of segments. */
+  isUnsupportedRequest(slave: string): boolean {
+    return this.#service.isUnsupportedRequest(slave) || this.#repairer.segments.isUnsupportedRequest(slave)
   }
 
   start(): void {
@@ -54,17 +56,20 @@ export class MasterRepair {
     this.#repairer.stop()
   }
 
-  /** Called before a slave is compared with this log. If the log has lost its end, the slave may know how long it was. */
+  /**
+   * Called before a slave's log is compared. If the master's log has lost its end, learns the length from the slave.
+   */
   learnEnd(slave: SlaveHello, { list }: Epochs): void {
     const { store } = this.#parts
-    if (!store.damage.isEndInDoubt || slave.end <= store.log.end || !takesCalls(slave.release)) return
-    const written = lastWritten(slave.epochs, slave.end)
-    if (!written || written.id !== lastWritten(list, slave.end)?.id) return
+    if (!store.damage.isEndInDoubt || slave.end <= store.log.end || !supportsReplicaCalls(slave.release))
+      return
+    const written = lastWrittenEpoch(slave.epochs, slave.end)
+    if (!written || written.id !== lastWrittenEpoch(list, slave.end)?.id) return
     store.damage.isEndOpen = true
     store.extendTo(slave.end)
   }
 
-  /** Called when a slave is accepted. One that is empty or new cannot confirm the end, so all others must. */
+  /** Called when a slave is accepted. An empty or new slave cannot confirm the log end, so all others must. */
   connected(slave: SlaveHello): void {
     const { note, store } = this.#parts
     const { damage, log } = store
@@ -76,18 +81,18 @@ export class MasterRepair {
     damage.tryToSave()
   }
 
-  /** Calls back, until the stop, once this master has all that it needs to accept messages. */
+  /** Calls back once this master has all that it needs to accept messages, and repeats that until `stop`. */
   whenComplete(callback: (wasEndInDoubt: boolean) => void): void {
     const { config, host, store } = this.#parts
     const { damage } = store
     const wasEndInDoubt = damage.isEndInDoubt
     const absentFromMs = host.clock.monoMs() + CONNECT_MS_MAX
-    this.#scope.every(LOOK_MS, () => {
+    this.#scope.every(POLL_MS, () => {
       if (this.#master.slaves.length > 0) damage.isEndUnchecked = false
-      if (damage.holdsMaster) return
+      if (damage.blocksMasterRole) return
       const others =
         damage.isEndInDoubt && (config.waitForAbsentReplicas || host.clock.monoMs() < absentFromMs)
-          ? this.#othersThan(this.#master.calls.peers())
+          ? this.#describeAbsentSlaves(this.#master.calls.peers())
           : undefined
       if (others !== undefined) {
         damage.obstacle = this.#obstacle(others)
@@ -102,17 +107,19 @@ export class MasterRepair {
   #obstacle(others: string): string {
     const { config, note, store } = this.#parts
     const wait = store.damage.isEndOpen
-      ? awaiting(others)
+      ? awaitedReplicasText(others)
       : 'no slave has been compared with it yet. Start a slave'
     const count = Math.min(1 + this.#master.slaves.length, note.replicaCount)
     return `${wait}. Only if the stores of the missing replicas are lost, run: ternmq broker set-replicas ${config.brokerName} ${count}`
   }
 
-  /** Nobody waits for RocketMQ and older slaves that are connected, because they cannot be asked. */
-  #othersThan(answered: readonly string[]): string | undefined {
-    // a slave that has left since its answer may be back under another address
+  /** Describes the slaves still to wait for. Connected RocketMQ and older slaves do not count: they cannot be asked. */
+  #describeAbsentSlaves(answered: readonly string[]): string | undefined {
+    // Count only connected slaves: one that left after answering may be back under another address.
     const addresses = this.#master.slaves
-      .filter(({ member }) => !member || !takesCalls(member.release) || answered.includes(member.address))
+      .filter(
+        ({ member }) => !member || !supportsReplicaCalls(member.release) || answered.includes(member.address),
+      )
       .map(({ address, member }) => member?.address ?? address)
     const count = this.joining.countBesides(addresses)
     if (count <= 0) return undefined

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
-import { ROCKETMQ } from '../../base/release.ts'
+import { ROCKETMQ_RELEASE } from '../../base/release.ts'
 import type { GroupQueue, ReadRange } from '../../broker/topics/offsets/slave-reads.ts'
 import type { Replication } from '../../broker/topics/replication/replication.ts'
 import {
@@ -10,20 +10,20 @@ import {
   type ReplicationStatus,
 } from '../../protocol/body/replication-status.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import { type Epochs, lastWritten } from '../../replication/epochs.ts'
+import { type Epochs, lastWrittenEpoch } from '../../replication/epochs.ts'
 import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
-import { roomOfPeers } from '../../replication/segments/room-call.ts'
-import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
+import { freeSpaceOfPeers } from '../../replication/segments/room-call.ts'
+import type { HaIdentity, SlaveHello } from '../../replication/stream/handshake.ts'
 import type { BrokerSetup } from '../process-parts.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
-import { type Competitor, isLater, ownHistory } from './competitor.ts'
+import { type Competitor, hasLaterMasterMessages, ownHistory } from './competitor.ts'
 import { MasterRepair } from './master-repair.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
 import { epochStatus, ownStatus } from './own-status.ts'
 import { ReplicaCount } from './replica-count.ts'
 import { type ReplicationParts, sharedParts } from './replication-parts.ts'
-import { RocketmqCopies } from './rocketmq-copies.ts'
+import { RocketmqSlaveCheck } from './rocketmq-copies.ts'
 import { readAtSlaves } from './slave-read-requests.ts'
 
 /** A slave is in sync if it has all messages that are older than this. */
@@ -36,16 +36,16 @@ const COPY_POLL_MS = 10
 /** How long a stop waits for slaves to get the last messages. */
 const STOP_MS_MAX = 1000
 
-/** How long after its start a master can learn from a slave that it has lost its disk. */
+/** How long after its start a master can still learn from a slave that the master's disk was lost. */
 const LATE_COMPETITOR_MS_MAX = 60_000
 
-/** How a master starts. */
+/** What a master knows when it starts. */
 export interface MasterStart {
-  /** Whether it has no messages. */
+  /** Whether the master's store has no messages. */
   readonly isEmpty: boolean
-  /** Whether an operator has decided that it is the master. */
+  /** Whether an operator has decided that this broker is the master. */
   readonly isDecided: boolean
-  /** Called when it must not accept messages because of another broker. */
+  /** Called when the master must not accept messages because of another broker. */
   readonly onCompetitor: (competitor: Competitor) => void
 }
 
@@ -59,10 +59,10 @@ export class MasterReplication implements Replication {
   readonly #epochs: Epochs
   readonly #start: MasterStart
   readonly #startedMs: number
-  readonly #rocketmqCopies: RocketmqCopies
+  readonly #rocketmqSlaveCheck: RocketmqSlaveCheck
   readonly #lags: LagReader
-  readonly #count: ReplicaCount
-  readonly #missing = new MissingSlaves()
+  readonly #replicaCount: ReplicaCount
+  readonly #missingSlaves = new MissingSlaves()
   #client: Pick<RemotingClient, 'invoke'> | undefined
 
   constructor(parts: ReplicationParts, start: MasterStart) {
@@ -71,7 +71,7 @@ export class MasterReplication implements Replication {
     this.#startedMs = parts.host.clock.monoMs()
     const { host, store } = parts
     this.#lags = new LagReader(host, IN_SYNC_MS_MAX)
-    this.#rocketmqCopies = new RocketmqCopies({
+    this.#rocketmqSlaveCheck = new RocketmqSlaveCheck({
       store,
       note: parts.note,
       log: host.log,
@@ -79,12 +79,12 @@ export class MasterReplication implements Replication {
     })
     const common = sharedParts(parts)
     const { haTransferBatchSize, slaveTimeout, strictReplication } = parts.config
-    this.#count = new ReplicaCount({
+    this.#replicaCount = new ReplicaCount({
       note: parts.note,
       config: parts.config,
       log: host.log,
       onChange: () => {
-        this.#master.need(this.#count.copiesNeeded)
+        this.#master.setCopiesNeeded(this.#replicaCount.copiesNeeded)
         this.#master.sendReplicas()
       },
     })
@@ -95,22 +95,23 @@ export class MasterReplication implements Replication {
       onProven: (slave) => this.repair.learnEnd(slave, this.#epochs),
       onSlave: (slave) => {
         this.repair.connected(slave)
-        this.#noteSlave(slave)
+        this.#recordSlave(slave)
       },
       replicas: () => parts.note.replicas,
-      count: this.#count,
+      count: this.#replicaCount,
       onCopied: () => {
         this.repair.joining.copied()
         parts.broker.confirmations.check()
       },
       onCaughtUp: () => parts.broker.confirmations.onSlaveCaughtUp?.(),
       yieldsTo: (slave) => this.#yieldsTo(slave),
-      onDiverged: (slave) => this.#refused(slave),
-      onRocketmqSlave: () => void this.#rocketmqCopies.learn().then(() => this.#master.sendReplicas()),
-      checkRocketmq: (remoteHost, end) => this.#rocketmqCopies.check(remoteHost, end),
+      onDiverged: (slave) => this.#checkForLostDisk(slave),
+      onRocketmqSlave: () =>
+        void this.#rocketmqSlaveCheck.recordSlaveAddresses().then(() => this.#master.sendReplicas()),
+      checkRocketmq: (remoteHost, end) => this.#rocketmqSlaveCheck.check(remoteHost, end),
       settings: {
         ...common.settings,
-        copiesNeeded: this.#count.copiesNeeded,
+        copiesNeeded: this.#replicaCount.copiesNeeded,
         isStrict: strictReplication,
         slaveTimeoutMs: slaveTimeout,
         frameBytesMax: haTransferBatchSize,
@@ -129,8 +130,9 @@ export class MasterReplication implements Replication {
     const { end } = store.log
     const epoch = host.random.bytes(8).toString('hex')
     this.#epochs.begin(end, epoch)
-    // a decision counts after further starts too, as long as nothing was stored since
-    if (this.#start.isDecided || note.decision?.logEnd === end) note.decided({ epoch, logEnd: end })
+    // A forced promotion also applies after later restarts, as long as nothing was stored since.
+    if (this.#start.isDecided || note.decision?.logEnd === end)
+      note.recordForcedPromotion({ epoch, logEnd: end })
   }
 
   /** Begins to accept slaves. */
@@ -159,23 +161,23 @@ export class MasterReplication implements Replication {
     return this.#master.stop()
   }
 
-  /** Called when the client ports are closed. The store can close only without held messages. */
+  /** Releases the messages that wait for slaves, so that the store can close. Called after the client ports close. */
   release(): void {
     this.#master.release()
   }
 
   get replicaCount(): number {
-    return this.#count.value
+    return this.#replicaCount.value
   }
 
   /** @throws MqError refused; the disk's error */
   lowerReplicas(count: number): void {
-    this.#count.lower(count, this.#master.caughtUpCount)
+    this.#replicaCount.lower(count, this.#master.caughtUpCount)
     if (count <= this.#master.caughtUpCount)
-      this.#missing.forget(this.#master.slaves.map(({ member }) => member?.address))
+      this.#missingSlaves.forget(this.#master.slaves.map(({ member }) => member?.address))
   }
 
-  /** Ids of the periods of the log. */
+  /** Ids of the log's epochs (master terms). */
   get epochs(): readonly string[] {
     return this.#epochs.list.map(({ id }) => id)
   }
@@ -188,43 +190,43 @@ export class MasterReplication implements Replication {
   }
 
   roomOfOthers(): Promise<ReadonlyMap<string, number>> {
-    return roomOfPeers(this.#master.calls)
+    return freeSpaceOfPeers(this.#master.calls)
   }
 
   /** Called when this broker can send requests to others. */
-  connected(lines: Parameters<RocketmqCopies['connected']>[0]): void {
+  connected(lines: Parameters<RocketmqSlaveCheck['connected']>[0]): void {
     this.#client = lines.client
-    this.#rocketmqCopies.connected(lines)
+    this.#rocketmqSlaveCheck.connected(lines)
   }
 
-  /** Steps back for a slave with messages of a later master, as the search does if that slave runs at the start. */
+  /** Steps down for a slave with a later master's messages, as the startup search would if that slave were running. */
   #yieldsTo({ address, end, epochs }: SlaveHello): boolean {
     const { config, note, store } = this.#parts
     if (this.#start.isDecided || !(this.isHeld || config.strictReplication)) return false
-    const other = { epochs: epochs.map(({ id }) => id), lastWritten: lastWritten(epochs, end)?.id }
-    if (!isLater(other, ownHistory(this.#epochs.list, store.log.end, note))) return false
+    const other = { epochs: epochs.map(({ id }) => id), lastWritten: lastWrittenEpoch(epochs, end)?.id }
+    if (!hasLaterMasterMessages(other, ownHistory(this.#epochs.list, store.log.end, note))) return false
     this.#start.onCompetitor({ address, has: 'moreMessages' })
     return true
   }
 
   /**
-   * Notices a lost disk if `findCompetitor` could not: the NameServer may have started together with this
-   * broker, and an empty store names no slaves.
+   * Detects a lost disk from a diverged slave. `findCompetitor` can miss it: the NameServer may have just started too,
+   * and an empty store lists no slaves.
    */
-  #refused({ address, epochs }: SlaveHello): void {
+  #checkForLostDisk({ address, epochs }: SlaveHello): void {
     const { isDecided, isEmpty, onCompetitor } = this.#start
     const isLate = this.#parts.host.clock.monoMs() - this.#startedMs > LATE_COMPETITOR_MS_MAX
     const isKnown = epochs.some(({ id }) => this.#epochs.list.some((own) => own.id === id))
     if (isEmpty && !isDecided && !isLate && !isKnown) onCompetitor({ address, has: 'onlyCopy' })
   }
 
-  #noteSlave(slave: Member): void {
+  #recordSlave(slave: HaIdentity): void {
     const { host, note } = this.#parts
-    this.#missing.add(slave)
+    this.#missingSlaves.add(slave)
     try {
       note.addSlave(slave)
     } catch (error) {
-      // with a full disk, a second copy of the log is all the more important
+      // Accept the slave anyway: with a full disk, a second copy of the log is all the more important.
       const fields = { slave: slave.address, error: messageOf(error) }
       host.log.warn(
         fields,
@@ -246,7 +248,7 @@ export class MasterReplication implements Replication {
     )
   }
 
-  /** An id that no slave has had: the wanted one, or the next that is free. One that is down may return. */
+  /** Returns `wanted` or the next broker id that no slave has ever had, because a slave that is down may return. */
   freeId(wanted: number): number {
     const connected = this.#master.slaves.map(({ member }) => member?.brokerId)
     const taken = new Set([...connected, ...this.#parts.note.slaveIds])
@@ -256,11 +258,11 @@ export class MasterReplication implements Replication {
   }
 
   /**
-   * Waits until slaves have all messages. Nothing may be stored any more.
-   * @param address the slave that must have them. Default: all that are connected, for a short time
-   * @returns whether they have them in time
+   * Waits until slaves have all messages. No more messages may be stored meanwhile.
+   * @param address the slave that must have them. Default: all connected slaves, with a short timeout
+   * @returns whether they got them in time
    */
-  async isCopied(address?: string): Promise<boolean> {
+  async waitUntilCopied(address?: string): Promise<boolean> {
     const { host, store } = this.#parts
     const { clock } = host
     const untilMs = clock.monoMs() + (address === undefined ? STOP_MS_MAX : LAST_COPY_MS_MAX)
@@ -292,9 +294,9 @@ export class MasterReplication implements Replication {
       ...NO_MASTER,
       role: config.brokerRole,
       self: { ...NO_REPLICA, ...ownStatus(broker, processId, store) },
-      slaves: [...present, ...this.#missing.list(present)],
+      slaves: [...present, ...this.#missingSlaves.list(present)],
       formerReplicas: note.replicas,
-      copiesNeeded: this.#count.copiesNeeded,
+      copiesNeeded: this.#replicaCount.copiesNeeded,
       replicaCount: this.replicaCount,
       ...(store.damage.isEndInDoubt && { isEndOpen: true }),
       ...epochStatus(this.#epochs, store),
@@ -309,12 +311,12 @@ export class MasterReplication implements Replication {
       connectedFrom: address,
       brokerId: member?.brokerId ?? NO_REPLICA.brokerId,
       processId: member?.processId ?? NO_REPLICA.processId,
-      release: member?.release ?? ROCKETMQ,
+      release: member?.release ?? ROCKETMQ_RELEASE,
       logEnd: ackedEnd,
       lagBytes: Math.max(store.storedEnd - ackedEnd, 0),
-      // under load, the newest messages are always on their way
+      // Judge the lag by age, not by bytes: under load, the newest messages are always in transit.
       ...this.#lags.of(member?.address ?? address, () => missingSinceMs(store, ackedEnd)),
-      ...(member && this.repair.isLacking(member.address) && { isInSync: false }),
+      ...(member && this.repair.isUnsupportedRequest(member.address) && { isInSync: false }),
       bytesPerSecond,
     }
   }

@@ -15,7 +15,7 @@ it('a slave keeps the time of its master through a promotion, until its own cloc
     machine.setWallMs(NOW_MS + hours * HOUR_MS)
     return (clock.nowMs() - NOW_MS) / HOUR_MS
   }
-  time.take(Buffer.from(JSON.stringify({ timeMs: NOW_MS })), machine.monoMs())
+  time.applyStatus(Buffer.from(JSON.stringify({ timeMs: NOW_MS })), machine.monoMs())
   assert.equal(clock.startedAheadMs, 8 * HOUR_MS)
   assert.deepEqual([8, 0, -3].map(hoursAfterStep), [0, 0, 0])
   time.stop()

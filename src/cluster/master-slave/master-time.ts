@@ -1,11 +1,11 @@
 import { messageOf } from '../../base/errors.ts'
-import { differenceText, type GroupClock, readingOf } from '../../base/group-clock.ts'
+import { clockOffsetText, clockReadingOf, type GroupClock } from '../../base/group-clock.ts'
 import type { Logger, Timer } from '../../base/host.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 
 const INTERVAL_MS = 10_000
 
-/** Keeps the time of the master at a slave, so that a promotion is no step of the clock (decision 0040). */
+/** Makes a slave follow its master's clock, so that time does not jump at a promotion (decision 0040). */
 export class MasterTime {
   readonly #clock: GroupClock
   readonly #log: Logger
@@ -18,7 +18,7 @@ export class MasterTime {
     this.#log = log
   }
 
-  /** @param ask requests the master's status, and passes it to `take` */
+  /** @param ask requests the master's status, and passes it to `applyStatus` */
   start(ask: () => Promise<unknown> | undefined): void {
     this.#timer = this.#clock.after(INTERVAL_MS, () => {
       this.start(ask)
@@ -26,7 +26,7 @@ export class MasterTime {
     })
   }
 
-  /** A master has nobody to confirm a step of its clock. */
+  /** Stops following. The clock is no longer shared, because a master has nobody to confirm a clock jump. */
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
@@ -38,18 +38,18 @@ export class MasterTime {
    * @param fromMs monotonic time of the request
    * @throws MqError badBody
    */
-  take(status: Buffer, fromMs: number): void {
+  applyStatus(status: Buffer, fromMs: number): void {
     const clock = this.#clock
     const timeMs = JsonFields.ofBody(status, 'replication status').optionalInteger('timeMs')
     if (timeMs === undefined || this.#isStopped) return
-    clock.follow(readingOf(timeMs, { fromMs, toMs: clock.monoMs() }))
+    clock.follow(clockReadingOf(timeMs, { fromMs, toMs: clock.monoMs() }))
     clock.isShared = true
-    clock.settle()
+    clock.markSettled()
     const { aheadMs } = clock
     if (aheadMs !== 0 && !this.#isWrong)
       this.#log.warn(
         { aheadMs },
-        `the clock of this slave is ${differenceText(aheadMs)} its master; using the master's time. Synchronise both clocks (NTP)`,
+        `the clock of this slave is ${clockOffsetText(aheadMs)} its master; using the master's time. Synchronise both clocks (NTP)`,
       )
     this.#isWrong = aheadMs !== 0
   }

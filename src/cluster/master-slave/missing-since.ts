@@ -3,20 +3,20 @@ import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
 /**
- * Age of the oldest message that a slave with the log up to `end` does not have. It is read from
- * the log, so nothing is noted while messages are stored.
+ * Returns the age of the oldest message that a slave with the log up to `end` lacks. It is read from the log, so
+ * storing messages needs no bookkeeping.
  * @throws the disk's error
  */
 export function missingSinceMs(store: MessageStore, end: number): number {
   if (end >= store.storedEnd) return 0
-  // the slave can have a part of a message: then the search finds the next one, which the last does not have
+  // If the slave has part of a message, the search finds the next one. The last record has none, so start at it.
   const from = end < store.confirmedEnd ? Math.min(end, store.lastRecordAt) : end
   const physicalOffset = Math.max(from, store.log.minOffset)
   try {
     const storedMs = store.storedMsOf({ physicalOffset, bytes: RECORD_BYTES_MIN, tagsCode: 0 })
     return storedMs === undefined ? 0 : Math.max(Math.round(store.time.ageMs(storedMs)), 0)
   } catch (error) {
-    // no record begins there, and the range is too new to be read from its file
+    // No record begins at that offset, and the range is too new to be read from its file.
     if (error instanceof MqError && error.kind === 'notFound') return 0
     throw error
   }

@@ -1,21 +1,21 @@
 import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
 import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
-import type { Member } from '../../replication/stream/handshake.ts'
+import type { HaIdentity } from '../../replication/stream/handshake.ts'
 
-type Slave = Pick<Member, 'address' | 'brokerId'>
+type Slave = Pick<HaIdentity, 'address' | 'brokerId'>
 
 const PROBLEM =
   'it is not connected any more. Start it, or another slave with its brokerId. ' +
   'If it was removed on purpose, lower the number of replicas: ternmq broker set-replicas'
 
 /**
- * The TernMQ slaves since the start of this master. NameServers forget one that is down, so only its
- * master can tell that a copy is missing.
+ * Remembers the TernMQ slaves since this master started. NameServers forget a slave that is down, so only the master
+ * can report it as missing.
  */
 export class MissingSlaves {
   #slaves: readonly Slave[] = []
 
-  /** Called when a slave begins to copy. It replaces those with its address or id. */
+  /** Called when a slave begins to replicate. Replaces known slaves with the same address or id. */
   add({ address, brokerId }: Slave): void {
     const others = this.#slaves.filter((slave) => slave.address !== address && slave.brokerId !== brokerId)
     this.#slaves = [...others, { address, brokerId }]

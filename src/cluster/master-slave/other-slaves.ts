@@ -9,10 +9,10 @@ import { registeredMembers } from '../registration/registered-members.ts'
 const COMPARE_MS = 5000
 
 /**
- * End of the log of another broker, as far as it counts beside this one: 0 if a later master has replaced
- * its messages, infinite if it has those of a later master, undefined if it does not respond.
+ * Returns another broker's log end for comparison with this one: 0 if a later master has replaced its messages,
+ * infinite if it has a later master's, undefined if it does not respond.
  */
-export async function countedEnd(
+export async function comparableLogEnd(
   requests: GroupRequests,
   address: string,
   own: ReplicationStatus,
@@ -24,14 +24,14 @@ export async function countedEnd(
   return isOlder(own, status) ? Number.POSITIVE_INFINITY : status.self.logEnd
 }
 
-/** Whether the last messages of one log are from a master that the other log has seen replaced. */
+/** Whether one log's last messages are from a master that, according to the other log, was replaced. */
 function isOlder(one: ReplicationStatus, other: ReplicationStatus): boolean {
   const [last, next] = [one.lastWritten, other.lastWritten]
   if (last === undefined || next === undefined) return false
   return other.epochs?.includes(last) === true && one.epochs?.includes(next) === false
 }
 
-interface Parts {
+interface OtherSlavesParts {
   readonly brokerName: string
   readonly clock: Clock
   readonly client: Pick<RemotingClient, 'invoke'>
@@ -41,25 +41,25 @@ interface Parts {
   readonly own: () => ReplicationStatus
 }
 
-/** The other slaves of a group without a master: clients should read from the one with the most messages. */
+/** Compares this slave with the others while there is no master, so that clients read from the most complete. */
 export class OtherSlaves {
-  /** Whether one of them has messages that are missing here. */
+  /** Whether another slave has messages that are missing here. */
   hasMore = false
-  readonly #parts: Parts
+  readonly #parts: OtherSlavesParts
   #comparedMs = Number.NEGATIVE_INFINITY
   #isComparing = false
 
-  constructor(parts: Parts) {
+  constructor(parts: OtherSlavesParts) {
     this.#parts = parts
   }
 
-  /** Called when this slave copies a master. */
+  /** Resets the result. Called when this slave replicates a master again. */
   forget(): void {
     this.hasMore = false
     this.#comparedMs = Number.NEGATIVE_INFINITY
   }
 
-  /** Called again and again while there is no master. */
+  /** Compares the slaves' log ends. Called repeatedly while there is no master. */
   async compare(): Promise<void> {
     const { brokerName, clock, client, log, namesrvAddrs, own, ownAddress } = this.#parts
     if (this.#isComparing || clock.monoMs() - this.#comparedMs < COMPARE_MS) return
@@ -69,7 +69,9 @@ export class OtherSlaves {
       id === MASTER_ID || address === ownAddress ? [] : address,
     )
     const requests = new GroupRequests({ brokerName, client, log })
-    const ends = await Promise.all([...new Set(slaves)].map((slave) => countedEnd(requests, slave, own())))
+    const ends = await Promise.all(
+      [...new Set(slaves)].map((slave) => comparableLogEnd(requests, slave, own())),
+    )
     this.hasMore = ends.some((end = 0) => end > own().self.logEnd)
     this.#comparedMs = clock.monoMs()
     this.#isComparing = false

@@ -1,24 +1,24 @@
 import { endpointText } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
-import { type Epochs, lastWritten } from '../../replication/epochs.ts'
+import { type Epochs, lastWrittenEpoch } from '../../replication/epochs.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
 /** Maximum number of epochs in a report. */
 const EPOCHS_REPORTED = 100
 
-/** What this broker reports of its log. */
+/** Returns the log's epochs for this broker's status report. */
 export function epochStatus(
   { list }: Epochs,
   { storedEnd }: MessageStore,
 ): Pick<ReplicationStatus, 'epochs' | 'lastWritten'> {
   return {
     epochs: list.slice(-EPOCHS_REPORTED).map(({ id }) => id),
-    lastWritten: lastWritten(list, storedEnd)?.id,
+    lastWritten: lastWrittenEpoch(list, storedEnd)?.id,
   }
 }
 
-/** What this broker reports of itself. */
+/** Returns this broker's own part of its replication status. */
 export function ownStatus(
   { role, settings }: Broker,
   processId: number,

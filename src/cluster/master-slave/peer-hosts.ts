@@ -3,15 +3,15 @@ import { isIP } from '../../base/host/ip-version.ts'
 import { realLookup } from '../../base/host/real/real-lookup.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 
-/** Shortest time between two look-ups, as strangers can cause them. */
+/** Minimum time between two DNS lookups, because unknown clients can trigger them. */
 const LOOKUP_INTERVAL_MS = 1000
 
 /** Returns the addresses of a host name. */
 type Lookup = (name: string) => Promise<readonly string[]>
 
 /**
- * Hosts by name or address. Connections have only addresses, and those of a name can change, for
- * example when a container is replaced. So names are looked up again for each unknown address.
+ * The hosts that may replicate, by name or address. A name's addresses can change, as when a container is replaced, so
+ * names are resolved again for each unknown address.
  */
 export class PeerHosts {
   readonly #names: ReadonlySet<string>
@@ -19,7 +19,7 @@ export class PeerHosts {
   readonly #parts: { readonly clock: Clock; readonly log: Logger }
   readonly #lookup: Lookup
   #lookedUpMs = Number.NEGATIVE_INFINITY
-  /** Names without an address in the last look-up. */
+  /** Host names that the last lookup could not resolve. */
   readonly #unknown = new Set<string>()
 
   constructor(
@@ -33,7 +33,7 @@ export class PeerHosts {
     this.#refresh()
   }
 
-  /** Whether a host belongs to them. After a change of its address, this is known a bit later. */
+  /** Whether a host is one of the peers. A changed address is recognized only after the next lookup. */
   has(host: string): boolean {
     const isKnown =
       this.#names.has(host.toLowerCase()) || [...this.#addresses.values()].some((all) => all.includes(host))
@@ -53,7 +53,7 @@ export class PeerHosts {
       this.#addresses.set(name, await this.#lookup(name))
       this.#unknown.delete(name)
     } catch (error) {
-      // strangers can cause many look-ups, so this is logged once
+      // Log this only once, because unknown clients can trigger many lookups.
       const isNew = !this.#unknown.has(name)
       this.#unknown.add(name)
       const text = 'could not find the address of a host that haRocketmqPeers or haMasterAddress names'

@@ -1,37 +1,37 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
-import type { GroupNote } from './group-note.ts'
+import type { ReplicaGroupFile } from './group-note.ts'
 
-interface Parts {
-  readonly note: GroupNote
+interface ReplicaCountParts {
+  readonly note: ReplicaGroupFile
   readonly config: Pick<ClusterSettings, 'brokerRole' | 'inSyncReplicas'>
   readonly log: Logger
   readonly onChange: () => void
 }
 
 /**
- * The number of replicas of a master's group, with the master: the most that have had its log at the same time. A slave
- * that fails must not weaken the guarantees, so only an operator lowers it.
+ * The number of replicas in a master's group, including the master: the most that ever had its log at the same time. A
+ * failing slave must not weaken the guarantees, so only an operator lowers it.
  */
 export class ReplicaCount {
   value: number
-  readonly #parts: Parts
+  readonly #parts: ReplicaCountParts
 
-  constructor(parts: Parts) {
+  constructor(parts: ReplicaCountParts) {
     this.#parts = parts
     this.value = parts.note.replicaCount
   }
 
-  /** A new SYNC_MASTER waits for its first slave, so the count limits this only after an operator has set it. */
+  /** Copies that a send needs. A new SYNC_MASTER waits for a slave, so only an operator's count can lower this. */
   get copiesNeeded(): number {
     const { config, note } = this.#parts
     if (config.brokerRole !== 'SYNC_MASTER') return 1
     return note.isCountLowered ? Math.min(config.inSyncReplicas, this.value) : config.inSyncReplicas
   }
 
-  /** Called with the number of replicas that have the log now. */
-  seen(count: number): void {
+  /** Raises the count if more replicas have the log now. */
+  raiseTo(count: number): void {
     if (count <= this.value) return
     const { config, log, note, onChange } = this.#parts
     this.value = count

@@ -1,16 +1,16 @@
-import type { UserCopies } from '../../auth/user-copies.ts'
+import type { UserReplication } from '../../auth/user-copies.ts'
 import type { Host, Net } from '../../base/host.ts'
 import { endpointOf, endpointText } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { Epochs } from '../../replication/epochs.ts'
 import type { ReplicaTables } from '../../replication/replica-tables.ts'
 import type { ReplicationSettings } from '../../replication/replication-settings.ts'
-import type { Member } from '../../replication/stream/handshake.ts'
+import type { HaIdentity } from '../../replication/stream/handshake.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import { GroupTables } from '../replicas/group-tables.ts'
 import { isLocalTrusted, isTrusted } from '../replicas/trust.ts'
-import type { GroupNote } from './group-note.ts'
+import type { ReplicaGroupFile } from './group-note.ts'
 import { PeerHosts } from './peer-hosts.ts'
 
 export interface ReplicationParts {
@@ -19,19 +19,19 @@ export interface ReplicationParts {
   readonly store: MessageStore
   readonly broker: Broker
   readonly processId: number
-  readonly note: GroupNote
-  /** Undefined if the broker has no users, or if they are not copied. */
-  readonly users: UserCopies | undefined
+  readonly note: ReplicaGroupFile
+  /** Replicates the users. Undefined if the broker has no users, or does not replicate them. */
+  readonly users: UserReplication | undefined
 }
 
-/** What both roles have in common. */
+/** Builds the parts that both the master and the slave replication need. */
 export function sharedParts({ broker, config, host, note, processId, store, users }: ReplicationParts): {
   readonly host: Host
   readonly store: MessageStore
   readonly epochs: Epochs
   readonly tables: ReplicaTables
   readonly plainNet: Net
-  readonly self: Member
+  readonly self: HaIdentity
   readonly settings: ReplicationSettings
 } {
   const { advertised, brokerClusterName: clusterName, brokerName } = broker.settings
@@ -42,7 +42,7 @@ export function sharedParts({ broker, config, host, note, processId, store, user
     store,
     epochs: new Epochs(host.disk, config.storePathRootDir),
     tables: new GroupTables(broker.tableCopies, users),
-    // RocketMQ brokers have no TLS between them
+    // RocketMQ brokers replicate without TLS.
     plainNet: config.tlsEnable ? host.net.secured({}) : host.net,
     self: {
       clusterName,
@@ -56,7 +56,7 @@ export function sharedParts({ broker, config, host, note, processId, store, user
     settings: {
       secret: config.haSecret,
       isTrusted: (connection) => isTrusted(connection, config),
-      isPlainAllowed: (peer) => isLocalTrusted(peer, config) || rocketmqPeers.has(peer),
+      isRocketmqAllowed: (peer) => isLocalTrusted(peer, config) || rocketmqPeers.has(peer),
     },
   }
 }

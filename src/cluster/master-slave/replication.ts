@@ -4,19 +4,18 @@ import type { ReplicationParts } from './replication-parts.ts'
 import { SlaveReplication } from './slave-replication.ts'
 import { StandbyReplication } from './standby-replication.ts'
 
-/** What a broker does in its group. */
+/** The replication of a broker in each of its possible roles. */
 export type BrokerReplication = MasterReplication | SlaveReplication | StandbyReplication
 
 /**
- * Creates the replication of a broker. It must exist before the store opens, as it decides which
- * messages are confirmed.
- * @param start what was found out before
+ * Creates a broker's replication. It must exist before the store opens, as it decides which messages are confirmed.
+ * @param start the results of the startup checks
  */
 export function makeReplication(
   parts: ReplicationParts,
   { competitor, ...start }: MasterStart & { readonly competitor: Competitor | undefined },
 ): BrokerReplication {
-  // as a slave, the broker may have copied those of its master until now
+  // Reset this, because the broker may have been a slave that copied its master's users until now.
   if (parts.users) parts.users.isCopy = false
   if (parts.config.brokerRole === 'SLAVE') return new SlaveReplication(parts)
   parts.store.damage.hasReplicas = () => parts.note.hasCopies

@@ -10,7 +10,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { readLog } from '../../replication/stream/record-mark.ts'
 import { silentLog, TestStore } from '../../store/test-kit/test-store.ts'
-import { RocketmqCopies } from './rocketmq-copies.ts'
+import { RocketmqSlaveCheck } from './rocketmq-copies.ts'
 
 const SLAVE = '10.0.0.2:10911'
 const NAMESRV = '10.0.0.9:9876'
@@ -68,7 +68,7 @@ describe('RocketmqCopies', () => {
     endNow = end,
   ): Promise<boolean | undefined> => {
     const note = { registered: [], addRegistered: () => undefined }
-    const copies = new RocketmqCopies({ store: master.store, note, log: silentLog, brokerName: 'a' })
+    const copies = new RocketmqSlaveCheck({ store: master.store, note, log: silentLog, brokerName: 'a' })
     copies.connected({ client: slaveWith(slave, endNow), namesrvAddrs: [NAMESRV] })
     const refusal = await copies.check('10.0.0.2', end)
     if (refusal?.reason.includes('could not be compared')) return undefined
@@ -96,7 +96,7 @@ describe('RocketmqCopies', () => {
   it('compares the file size of an empty slave whose statistics take 5 s', async () => {
     const master = await logOf()
     const note = { registered: [], addRegistered: () => undefined }
-    const copies = new RocketmqCopies({ store: master.store, note, log: silentLog, brokerName: 'a' })
+    const copies = new RocketmqSlaveCheck({ store: master.store, note, log: silentLog, brokerName: 'a' })
     const slave = slaveWith(master, 0, 12_345)
     const invoke: typeof slave.invoke = (address, command, timeoutMs) =>
       command.code === RequestCode.GET_BROKER_RUNTIME_INFO && timeoutMs < 5000
@@ -108,7 +108,12 @@ describe('RocketmqCopies', () => {
 
   it('lets a known empty slave try again before it copies without a comparison', async () => {
     const note = { registered: [SLAVE], addRegistered: () => undefined }
-    const copies = new RocketmqCopies({ store: (await logOf()).store, note, log: silentLog, brokerName: 'a' })
+    const copies = new RocketmqSlaveCheck({
+      store: (await logOf()).store,
+      note,
+      log: silentLog,
+      brokerName: 'a',
+    })
     const invoke = () => Promise.reject(new MqError('timeout', 'no response'))
     copies.connected({ client: { invoke }, namesrvAddrs: [NAMESRV] })
     for (let attempt = 0; attempt < 3; attempt++)
@@ -128,7 +133,7 @@ describe('RocketmqCopies', () => {
       },
     }
     const note = { registered: [SLAVE], addRegistered: () => undefined }
-    const copies = new RocketmqCopies({ store: master.store, note, log: silentLog, brokerName: 'a' })
+    const copies = new RocketmqSlaveCheck({ store: master.store, note, log: silentLog, brokerName: 'a' })
     copies.connected({ client, namesrvAddrs: [NAMESRV] })
     assert.equal(await copies.check('10.0.0.2', end), undefined)
   })
@@ -137,7 +142,7 @@ describe('RocketmqCopies', () => {
     const master = await logOf('three')
     for (const end of [0, master.store.log.end]) {
       const note = { registered: [], addRegistered: () => undefined }
-      const copies = new RocketmqCopies({ store: master.store, note, log: silentLog, brokerName: 'a' })
+      const copies = new RocketmqSlaveCheck({ store: master.store, note, log: silentLog, brokerName: 'a' })
       copies.connected({ client: slaveWith(master, end, 12_345), namesrvAddrs: [NAMESRV] })
       const refusal = await copies.check('10.0.0.2', end)
       assert.match(refusal?.reason ?? '', /mappedFileSizeCommitLog of 10\.0\.0\.2:10911 is 12345/)

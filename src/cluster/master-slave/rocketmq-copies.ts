@@ -6,60 +6,59 @@ import { type RocketmqRefusal, SAVE_OR_DELETE } from '../../replication/master/r
 import type { MessageStore } from '../../store/message-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
-import type { GroupNote } from './group-note.ts'
+import type { ReplicaGroupFile } from './group-note.ts'
 import { endsAlike, type OtherLog } from './last-record.ts'
 
-/** An empty slave that cannot be compared is refused this often. One that has just started responds late. */
+/** How often an empty slave that cannot be compared is refused. A slave that has just started responds late. */
 const EMPTY_REFUSALS_MAX = 3
 
-interface Parts {
+interface RocketmqSlaveCheckParts {
   readonly store: MessageStore
-  readonly note: Pick<GroupNote, 'addRegistered' | 'registered'>
+  readonly note: Pick<ReplicaGroupFile, 'addRegistered' | 'registered'>
   readonly log: Logger
   readonly brokerName: string
 }
 
-interface Lines {
+interface ClusterConnections {
   readonly client: Pick<RemotingClient, 'invoke'>
   readonly namesrvAddrs: readonly string[]
 }
 
 /**
- * Compares RocketMQ slaves with the log of this master. Their connection to it tells only where
- * their log ends, so they are found at the NameServers, and asked for the size of their files and
- * their last message.
+ * Compares the logs of RocketMQ slaves with this master's. Their connection shows only their log end, so they are
+ * looked up at the NameServers, and asked for their file size and last message.
  */
-export class RocketmqCopies {
-  readonly #parts: Parts
-  readonly #lines: Promise<Lines>
+export class RocketmqSlaveCheck {
+  readonly #parts: RocketmqSlaveCheckParts
+  readonly #connections: Promise<ClusterConnections>
   /** How often an empty slave could not be compared, by host. */
   readonly #uncompared = new Map<string, number>()
-  #connect: (lines: Lines) => void = () => undefined
+  #connect: (lines: ClusterConnections) => void = () => undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: RocketmqSlaveCheckParts) {
     this.#parts = parts
-    this.#lines = new Promise((resolve) => {
+    this.#connections = new Promise((resolve) => {
       this.#connect = resolve
     })
   }
 
   /** Called when this broker can send requests to others. Until then, slaves wait. */
-  connected(lines: Lines): void {
+  connected(lines: ClusterConnections): void {
     this.#connect(lines)
   }
 
-  /** Called when a RocketMQ slave begins to copy. Its address will be needed when no NameServer responds. */
-  async learn(): Promise<void> {
-    await this.#registered(await this.#lines)
+  /** Records the registered slaves when a RocketMQ slave connects, in case no NameServer responds later. */
+  async recordSlaveAddresses(): Promise<void> {
+    await this.#registered(await this.#connections)
   }
 
   /**
-   * Why the slave at a host, whose log has this end, must not copy this master; undefined if it may.
-   * One with messages that cannot be compared must wait, as it would copy the rest behind other messages.
+   * Returns why the slave at a host must not replicate this master, or undefined if it may. A slave whose messages
+   * cannot be compared must wait, as it might append to a different log.
    */
   async check(host: string, end: number): Promise<RocketmqRefusal | undefined> {
     const { brokerName, log } = this.#parts
-    const lines = await this.#lines
+    const lines = await this.#connections
     const requests = new GroupRequests({ brokerName, client: lines.client, log })
     try {
       const slaves = await this.#slavesWith(lines, requests, end)
@@ -74,9 +73,9 @@ export class RocketmqCopies {
     } catch (error) {
       log.warn({ host, error: messageOf(error) }, 'could not compare the log of a RocketMQ slave')
     }
-    // no message ends at 1
+    // A log end of at most 1 means an empty slave, because no message ends at offset 1.
     if (end <= 1 && !this.#mayRespondLater(host)) return undefined
-    // as while it starts or stops. It tries again after 5 s
+    // This happens while the slave starts or stops. It tries again after 5 s.
     const reason =
       `its log could not be compared with that of this master, because no known slave has a log that ends at ${end}. ` +
       'If this stays so, check that the NameServers respond, and that this master can reach the brokerIP1 of the slave'
@@ -94,7 +93,7 @@ export class RocketmqCopies {
     const { log } = this.#parts.store
     const { fileBytes } = log.files
     const slaveBytes = await requests.logFileBytesAt(slave.address)
-    // with another file size, the slave would confirm messages after the first file that it cannot read
+    // With a different file size, the slave would confirm messages beyond the first file that it cannot read.
     if (slaveBytes !== undefined && slaveBytes !== fileBytes) {
       const reason =
         `the mappedFileSizeCommitLog of ${slave.address} is ${slaveBytes}, that of this master ${fileBytes}: both must be the same. ` +
@@ -109,14 +108,14 @@ export class RocketmqCopies {
   }
 
   /** Addresses of the slaves of this group whose log has this end. */
-  async #slavesWith(lines: Lines, requests: GroupRequests, end: number): Promise<string[]> {
+  async #slavesWith(lines: ClusterConnections, requests: GroupRequests, end: number): Promise<string[]> {
     const addresses = await this.#registered(lines)
     const ends = await Promise.all(addresses.map((address) => requests.logEndAt(address)))
     return addresses.filter((_, index) => ends[index] === end)
   }
 
   /** Addresses of the slaves that are registered, or were before. */
-  async #registered({ client, namesrvAddrs }: Lines): Promise<readonly string[]> {
+  async #registered({ client, namesrvAddrs }: ClusterConnections): Promise<readonly string[]> {
     const { brokerName, log, note } = this.#parts
     const members = await registeredMembers(client, { brokerName, log, namesrvAddrs })
     const slaves = members.flatMap(([id, address]) => (id === MASTER_ID ? [] : address))

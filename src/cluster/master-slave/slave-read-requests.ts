@@ -5,23 +5,23 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 
-/** A consumer waits meanwhile. */
+/** Request timeout. It is short because a consumer waits meanwhile. */
 const REQUEST_MS_MAX = 1000
 
-interface Parts {
+interface SlaveReadParts {
   readonly client: Pick<RemotingClient, 'invoke'>
   readonly log: Logger
   /** `host:port` of the slaves. */
   readonly slaves: readonly string[]
 }
 
-/** Asks slaves what a group has read there. Those that do not respond in time are left out. */
-export async function readAtSlaves(parts: Parts, queue: GroupQueue): Promise<readonly ReadRange[]> {
+/** Asks slaves what a consumer group has read from them. Skips slaves that do not respond in time. */
+export async function readAtSlaves(parts: SlaveReadParts, queue: GroupQueue): Promise<readonly ReadRange[]> {
   return (await Promise.all(parts.slaves.map((slave) => readAt(parts, slave, queue)))).flat()
 }
 
 async function readAt(
-  { client, log }: Parts,
+  { client, log }: SlaveReadParts,
   slave: string,
   { group, queueId, topic }: GroupQueue,
 ): Promise<readonly ReadRange[]> {

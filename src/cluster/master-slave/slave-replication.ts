@@ -9,13 +9,13 @@ import {
 } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import type { OwnCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { Epochs } from '../../replication/epochs.ts'
 import { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { RangeService } from '../../replication/repair/range-service.ts'
 import { HaSlave, type MasterAddress, type MasterRequests } from '../../replication/slave/ha-slave.ts'
-import { TableRequests } from '../../replication/slave/table-requests.ts'
+import { TablePoller } from '../../replication/slave/table-requests.ts'
 import type { Refusal } from '../../replication/stream/handshake.ts'
 import { usesSegments } from '../../store/segments/segment-files.ts'
 import type { Cluster } from '../cluster.ts'
@@ -29,13 +29,13 @@ import { type ReplicationParts, sharedParts } from './replication-parts.ts'
 
 const REQUEST_MS = 3000
 
-/** A slave and its master. */
-const PAIR = 2
+/** The minimum replica count of a group with a slave: that slave and its master. */
+const REPLICAS_WITH_ONE_SLAVE = 2
 
-interface Lines {
+interface SlaveStartOptions {
   readonly cluster: Cluster
   readonly namesrvAddrs: readonly string[]
-  /** Starts this slave again with an empty log. It is complete when it has reached this offset. */
+  /** Restarts this slave with an empty log. The copy is complete when it reaches `completeAt`. */
   readonly startOver: (completeAt: number) => void
 }
 
@@ -49,20 +49,20 @@ export class SlaveReplication implements Replication {
   readonly #epochs: Epochs
   readonly #forwarder: CommitForwarder
   readonly #time: MasterTime
-  readonly #tableRequests: TableRequests
-  /** The master, if it is a RocketMQ broker. */
-  #plainMaster: string | undefined
+  readonly #tableRequests: TablePoller
+  /** The master's address, if it is a RocketMQ broker. */
+  #rocketmqMaster: string | undefined
   /** Whether the last master that has responded was a RocketMQ broker. */
   #isMasterRocketmq: boolean | undefined
   #cluster: Cluster | undefined
-  #startOver: Lines['startOver'] | undefined
-  #others: OtherSlaves | undefined
+  #startOver: SlaveStartOptions['startOver'] | undefined
+  #otherSlaves: OtherSlaves | undefined
 
   readonly #openedMs: number
   #masterLogStart = 0
-  /** From the last response of a master. Undefined if that master does not know its end. */
+  /** The master's log end, from its last response. Undefined if the master does not know its end. */
   #masterLogEnd: number | undefined
-  /** End of the master's log when this slave connected. All that it has confirmed before its start lies below. */
+  /** The master's log end when this slave connected. Everything confirmed before the slave's start is below it. */
   #catchUpEnd = Number.POSITIVE_INFINITY
   #hadOpenEnd = false
 
@@ -73,13 +73,13 @@ export class SlaveReplication implements Replication {
     const shared = sharedParts(parts)
     this.#epochs = shared.epochs
     this.replicaId = shared.self.replicaId
-    this.#tableRequests = new TableRequests({
+    this.#tableRequests = new TablePoller({
       clock: parts.host.clock,
       log: parts.host.log,
       tables: shared.tables,
       logEnd: () => parts.store.confirmedEnd,
       invoke: (address, request) => this.#invoke(address, request),
-      plainMaster: () => this.#plainMaster,
+      plainMaster: () => this.#rocketmqMaster,
     })
     this.#earlyDeletion = new EarlyDeletion({
       ...parts,
@@ -91,16 +91,16 @@ export class SlaveReplication implements Replication {
       forcibleEnd: () => this.#earlyDeletion.forcibleEnd(),
       requests: this.#requests,
       findMaster: () => this.#findMaster(),
-      onBegun: () => this.#begun(),
+      onBegun: () => this.#onAccepted(),
       onStartOver: () => this.#startOver?.(this.#masterLogEnd ?? parts.store.log.end),
       onCaughtUp: () => this.#caughtUp(),
       onReplicas: ({ count, replicas }) => {
         parts.note.addOthers(replicas)
-        if (count !== undefined) parts.note.setReplicaCount(Math.max(count, PAIR))
+        if (count !== undefined) parts.note.setReplicaCount(Math.max(count, REPLICAS_WITH_ONE_SLAVE))
       },
       onPlainMaster: (address) => {
-        this.#plainMaster = address
-        if (address !== undefined) this.#tableRequests.renew()
+        this.#rocketmqMaster = address
+        if (address !== undefined) this.#tableRequests.pollNow()
       },
     })
     parts.store.copyRule = this.#slave
@@ -115,50 +115,50 @@ export class SlaveReplication implements Replication {
   }
 
   /** Called when a master has accepted this slave. */
-  #begun(): void {
+  #onAccepted(): void {
     const { broker, note } = this.#parts
-    this.#others?.forget()
-    this.#takeMasterEnd()
+    this.#otherSlaves?.forget()
+    this.#applyMasterEnd()
     broker.slaveReads.begin()
     const address = this.#slave.master?.address
     if (address !== undefined) note.addOthers([address])
-    // an older master sends no number
-    note.setReplicaCount(Math.max(note.replicaCount, PAIR))
+    // An older master sends no replica count, so assume at least two.
+    note.setReplicaCount(Math.max(note.replicaCount, REPLICAS_WITH_ONE_SLAVE))
   }
 
-  #takeMasterEnd(): void {
+  #applyMasterEnd(): void {
     if (this.#masterLogEnd === undefined) return
     this.#catchUpEnd = Math.min(this.#catchUpEnd, this.#masterLogEnd)
     this.#hadOpenEnd ||= this.#parts.store.damage.isEndOpen
     this.#parts.store.damage.isEndOpen = false
   }
 
-  /** Asks a RocketMQ master again if it did not tell its end when this slave connected. */
+  /** Asks a RocketMQ master for its log end, if it did not report it when this slave connected. */
   async #askForEnd(address: string): Promise<void> {
     if (this.#masterLogEnd !== undefined) return
-    const end = await this.#group.logEndAt(address)
-    if (!this.isMasterUp || this.#plainMaster !== address) return
+    const end = await this.#groupRequests.logEndAt(address)
+    if (!this.isMasterUp || this.#rocketmqMaster !== address) return
     this.#masterLogEnd ??= end
-    this.#takeMasterEnd()
+    this.#applyMasterEnd()
   }
 
-  /** A master with an open end also sends changes of tables. It may have learned its end since this slave connected. */
+  /** Called when caught up. A master unsure of its log end also sends table changes, and may know its end by now. */
   #caughtUp(): void {
-    this.#takeMasterEnd()
+    this.#applyMasterEnd()
     if (this.#masterLogEnd === undefined) return
-    this.#parts.broker.history.caughtUp.reached()
-    // otherwise the next start would find an open end again, and hold this broker after a promotion
+    this.#parts.broker.history.caughtUp.markCaughtUp()
+    // Save this, or the next start would doubt the log end again and hold this broker after a promotion.
     if (this.#hadOpenEnd) this.#parts.store.damage.tryToSave()
     this.#hadOpenEnd = false
   }
 
   /** Begins to copy. */
-  start({ cluster, namesrvAddrs, startOver }: Lines): void {
+  start({ cluster, namesrvAddrs, startOver }: SlaveStartOptions): void {
     this.#startOver = startOver
     this.#cluster = cluster
     const { broker, host } = this.#parts
     const { advertised, brokerName } = broker.settings
-    this.#others = new OtherSlaves({
+    this.#otherSlaves = new OtherSlaves({
       ...{ brokerName, clock: host.clock, client: cluster.client, log: host.log, namesrvAddrs },
       ownAddress: endpointText(advertised),
       own: () => this.status(),
@@ -184,8 +184,8 @@ export class SlaveReplication implements Replication {
     this.#slave.stop()
   }
 
-  /** What is missing before the end of this log; undefined if nothing is. */
-  get lack(): string | undefined {
+  /** Describes what is missing before the end of this log. Undefined if nothing is. */
+  get missingDataProblem(): string | undefined {
     return this.#parts.store.damage.problem ?? this.#earlyDeletion.problem
   }
 
@@ -203,8 +203,7 @@ export class SlaveReplication implements Replication {
   }
 
   /**
-   * Why this slave gets older and older until an operator acts. Without a master, it still has all
-   * that there is.
+   * Why this slave keeps falling behind until an operator acts. Undefined without a master: nothing is missing then.
    */
   get staleness(): string | undefined {
     return this.#slave.status === 'refused' ? this.refusal?.reason : undefined
@@ -215,7 +214,7 @@ export class SlaveReplication implements Replication {
     return this.#slave.hasBegun
   }
 
-  /** Until then, this store may be an old copy, or may have lost its end without a trace. */
+  /** Whether this slave has caught up since its start. Until then, its store may be stale or silently truncated. */
   get hasCaughtUp(): boolean {
     return this.#parts.store.log.end >= this.#catchUpEnd
   }
@@ -225,21 +224,21 @@ export class SlaveReplication implements Replication {
   }
 
   get isBehind(): boolean {
-    return this.#others?.hasMore === true
+    return this.#otherSlaves?.hasMore === true
   }
 
-  /** Whether the last master was a RocketMQ broker: a log that was copied from one has no epochs. */
+  /** Whether the last master was a RocketMQ broker. A log copied from one has no epochs. */
   get hadRocketmqMaster(): boolean {
     return this.#isMasterRocketmq ?? (this.#epochs.list.length === 0 && !this.#parts.store.log.files.isEmpty)
   }
 
-  /** Called when another slave replaces a master. */
+  /** Disconnects from a master that another slave is replacing. */
   leave(master: string): void {
     this.#slave.leave(master)
   }
 
   /** Takes over offsets that consumers have committed at other slaves. */
-  takeCommits(commits: readonly OwnCommit[]): void {
+  takeCommits(commits: readonly SlaveCommit[]): void {
     this.#parts.broker.tableCopies.takeCommits(commits)
   }
 
@@ -253,7 +252,7 @@ export class SlaveReplication implements Replication {
     if (!this.hasCaughtUp) this.#parts.broker.history.caughtUp.forget()
   }
 
-  /** See `CaughtUp.compared`. */
+  /** Records the replicas whose logs were compared with this one before a promotion. */
   compared(replicaIds: readonly string[]): void {
     this.#parts.broker.history.caughtUp.compared(replicaIds)
   }
@@ -275,12 +274,12 @@ export class SlaveReplication implements Replication {
         ...NO_REPLICA,
         ...ownStatus(broker, processId, store),
         lagMs: isCopying ? 0 : Math.round(monoMs - (receivedMs || this.#openedMs)),
-        isInSync: isCopying && this.lack === undefined,
+        isInSync: isCopying && this.missingDataProblem === undefined,
         bytesPerSecond,
-        // a slave that may not register does not get the address of its master
+        // A slave that may not register does not get its master's address, so report the registration problem.
         problem: isCopying
-          ? (this.lack ?? '')
-          : (refusal?.reason ?? this.#cluster?.registration.problem ?? this.#advised(problem)),
+          ? (this.missingDataProblem ?? '')
+          : (refusal?.reason ?? this.#cluster?.registration.problem ?? this.#withAdvice(problem)),
         isDiverged: refusal?.isDiverged ?? false,
       },
       masterAddress: master?.address ?? '',
@@ -290,13 +289,13 @@ export class SlaveReplication implements Replication {
       slaves: [],
       copiesNeeded: 1,
       ...(this.hasCaughtUp && { hasCaughtUp: true }),
-      caughtUpId: this.hasCaughtUp && broker.history.caughtUp.isNoted ? this.replicaId : undefined,
+      caughtUpId: this.hasCaughtUp && broker.history.caughtUp.isCaughtUp ? this.replicaId : undefined,
       ...epochStatus(this.#epochs, store),
     }
   }
 
-  /** Without this advice, nobody would look for the cause in the settings of this slave. */
-  #advised(problem: string): string {
+  /** Adds advice about `haMasterAddress`, because operators would not look for the cause in the slave's settings. */
+  #withAdvice(problem: string): string {
     const { haMasterAddress } = this.#parts.config
     const hasAdvice = problem.includes('. ')
     if (haMasterAddress === '' || hasAdvice) return problem
@@ -309,7 +308,7 @@ export class SlaveReplication implements Replication {
   async #findMaster(): Promise<MasterAddress | undefined> {
     const { haMasterAddress } = this.#parts.config
     const found = await this.#cluster?.registration.findMaster()
-    if (!found) void this.#others?.compare()
+    if (!found) void this.#otherSlaves?.compare()
     const problem = found ? undefined : this.#cluster?.registration.problem
     if (problem !== undefined && haMasterAddress === '') throw new MqError('connectionLost', problem)
     if (haMasterAddress === '') return found && { address: found.address, ha: endpointOf(found.haServerAddr) }
@@ -321,28 +320,28 @@ export class SlaveReplication implements Replication {
         'badSetting',
         `haMasterAddress=${haMasterAddress} is the address of this slave itself. Set that of its master`,
       )
-    // the host can be a name, or another address of the same machine
+    // Compare only the ports: the host can be a name, or another address of the same machine.
     const portsOfMaster = found && [found.address, found.haServerAddr].map((text) => endpointOf(text).port)
     if (found && portsOfMaster?.lastIndexOf(ha.port) === 0)
       throw new MqError(
         'badSetting',
         `haMasterAddress=${haMasterAddress} is the address of the master for clients. Set its address for slaves: ${found.haServerAddr}`,
       )
-    // a master whose NameServers this slave does not have has the default distance of its ports
+    // Without a NameServer that knows the master, assume that its client port is just below its replication port.
     const address = found?.address ?? endpointText({ host: ha.host, port: ha.port - 1 })
     if (!found) await this.#checkGuess(address)
     return { address, ha }
   }
 
   /**
-   * The user never typed this address, so an error must say where it comes from.
+   * Checks a guessed master address. The operator never typed it, so the error says where it comes from.
    * @throws MqError refused, if no broker responds there
    */
   async #checkGuess(address: string): Promise<void> {
     try {
       await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
     } catch (error) {
-      // the master has responded at this address before, so the address is right
+      // The master has responded at this address before, so the guess is right.
       if (this.#slave.master?.address === address) throw error
       const { haMasterAddress } = this.#parts.config
       throw new MqError(
@@ -359,7 +358,7 @@ export class SlaveReplication implements Replication {
     const address = this.isMasterUp ? this.#slave.master?.address : undefined
     try {
       const info = address === undefined ? undefined : await this.#runtimeInfo(address)
-      // the master can have begun to sort before the stream tells so
+      // Ignore this response if the master has begun to use segments, which the stream may not show yet.
       if (info && !info.has('commitLogExpiredOffset')) this.#masterLogStart = logStartIn(info)
     } catch (error) {
       this.#parts.host.log.debug({ master: address, error: messageOf(error) }, 'the master does not respond')
@@ -376,22 +375,22 @@ export class SlaveReplication implements Replication {
     isTernmq: async (address) => {
       const askedMs = this.#parts.host.clock.monoMs()
       const { body, code, remark } = await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
-      if (code === ResponseCode.SUCCESS) this.#time.take(body, askedMs)
+      if (code === ResponseCode.SUCCESS) this.#time.applyStatus(body, askedMs)
       const isRocketmq = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
       if (isRocketmq || code === ResponseCode.SUCCESS) {
         this.#isMasterRocketmq = isRocketmq
-        this.#masterLogEnd = isRocketmq ? await this.#group.logEndAt(address) : knownEndOf(body)
+        this.#masterLogEnd = isRocketmq ? await this.#groupRequests.logEndAt(address) : knownEndOf(body)
         return !isRocketmq
       }
-      // a guess would be dangerous: a RocketMQ master takes the handshake for an offset, and then
-      // confirms all messages as if this slave had them
+      // Do not guess the master's type: RocketMQ would read the handshake as an offset, and then confirm all messages
+      // as if this slave had them.
       throw new MqError(
         'refused',
         `the master ${address} refuses requests of this slave: ${remark ?? `code ${code}`}. If it requires authentication, set innerClientAuthenticationCredentials of this slave to a super user of the master`,
       )
     },
     logStart: async (address) => logStartIn(await this.#runtimeInfo(address)),
-    logFileBytes: (address) => this.#group.logFileBytesAt(address),
+    logFileBytes: (address) => this.#groupRequests.logFileBytesAt(address),
   }
 
   async #runtimeInfo(address: string): Promise<ReadonlyMap<string, string>> {
@@ -399,7 +398,7 @@ export class SlaveReplication implements Replication {
     return decodeKvTable(body)
   }
 
-  get #group(): GroupRequests {
+  get #groupRequests(): GroupRequests {
     const { config, host } = this.#parts
     const { client } = this.#cluster as Cluster
     return new GroupRequests({ client, log: host.log, brokerName: config.brokerName })
@@ -414,7 +413,7 @@ export class SlaveReplication implements Replication {
 }
 
 function logStartIn(runtimeInfo: ReadonlyMap<string, string>): number {
-  // an empty log has -1
+  // An empty log reports -1.
   return Math.max(Number(runtimeInfo.get('commitLogMinOffset') ?? 0), 0)
 }
 
@@ -423,13 +422,13 @@ function knownEndOf(status: Buffer): number | undefined {
   return isEndOpen ? undefined : self.logEnd
 }
 
-/** A slave asks only its master, which asks the other slaves for what it lacks itself. */
+/** Creates a slave's log repairer. It asks only the master, which asks other slaves for what it lacks itself. */
 function repairerOfSlave(
   { broker, config, host, store }: ReplicationParts,
   { calls }: HaSlave,
   epochs: Epochs,
 ): LogRepairer {
-  // a RocketMQ master has no epochs, and cannot be asked
+  // A RocketMQ master has no epochs, and cannot be asked for repairs.
   store.damage.hasReplicas = () => epochs.list.length > 0
   new RangeService({ store, calls })
   const master = (): string =>

@@ -1,26 +1,32 @@
 import { MqError } from '../../base/errors.ts'
 import { BROKER_NAME_RULE } from '../../broker/broker-name.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
-import { seatIn } from '../../protocol/catalogue/group-report.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
+import { rosterMemberOf } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../protocol/catalogue/machines.ts'
 import { groupLock, machineLock } from '../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
-import { activeMachine, type Place, reassign, safeguardProblem, startProblem } from './assignments.ts'
+import {
+  activeMachine,
+  type MemberLocation,
+  reassign,
+  safeguardProblem,
+  startProblem,
+} from './assignments.ts'
 import { type ClusterView, placedGroupsOf, targetsOf } from './cluster-view.ts'
 import type { OperationType, Proposal, Step } from './operation-type.ts'
 import { MemberPlanner } from './planner/member-planner.ts'
 
 const MEMBERS_MAX = 9
 
-interface Plan {
+interface AddGroupPlan {
   readonly group: string
-  /** One for each member. Several make a Raft group. */
+  /** One machine per member. Several members form a Raft group. */
   readonly machines: readonly string[]
 }
 
 /** Starts a single broker or a Raft group, and waits until it has joined the catalogue. */
-export function addGroup(view: ClusterView): OperationType<Plan> {
+export function addGroup(view: ClusterView): OperationType<AddGroupPlan> {
   return {
     name: 'add-group',
     readPlan: (fields) => ({ group: fields.text('group'), machines: fields.texts('machines') }),
@@ -29,7 +35,7 @@ export function addGroup(view: ClusterView): OperationType<Plan> {
   }
 }
 
-async function propose(view: ClusterView, options: JsonFields): Promise<Proposal<Plan>> {
+async function propose(view: ClusterView, options: JsonFields): Promise<Proposal<AddGroupPlan>> {
   const plan = { group: nameOf(view, options), machines: await machinesOf(view, options) }
   const { group, machines } = plan
   const wanted = { safeguards: view.safeguards() }
@@ -55,9 +61,12 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
   }
 }
 
-/** The default continues the names of shards: `broker-a-1` follows `broker-a` and `broker-a-0`. */
+/**
+ * Returns the new group's name. The default continues the shard names: `broker-a-1` follows `broker-a` and
+ * `broker-a-0`.
+ */
 function nameOf(view: ClusterView, options: JsonFields): string {
-  // the tool lists the registered brokers, because some may be outside of the catalogue
+  // The CLI sends the registered broker names, because some may be outside the catalogue.
   const taken = new Set([...options.texts('registered'), ...placedGroupsOf(view).map(({ name }) => name)])
   const stem = view.catalogue.group.replace(/-\d+$/, '')
   let number = 1
@@ -104,7 +113,7 @@ async function machinesOf(view: ClusterView, options: JsonFields): Promise<strin
   return new MemberPlanner(targets, placedGroupsOf(view)).place(count).map(({ name }) => name)
 }
 
-function assign({ traits }: ClusterView, draft: Draft, plan: Plan): void {
+function assign({ traits }: ClusterView, draft: CatalogueDraft, plan: AddGroupPlan): void {
   const places = placesOf(plan)
   const peers = places.map(({ group, machine, name }) => {
     const before = activeMachine(draft, machine)
@@ -118,13 +127,13 @@ function assign({ traits }: ClusterView, draft: Draft, plan: Plan): void {
   if (places.length > 1) for (const place of places) reassign(draft, place, { peers: peers.join(';') })
 }
 
-async function watch(view: ClusterView, plan: Plan): Promise<Step<Plan>> {
+async function watch(view: ClusterView, plan: AddGroupPlan): Promise<Step<AddGroupPlan>> {
   const [places, live] = [placesOf(plan), await view.live()]
   const recorded = live.groups.has(plan.group) ? view.catalogue.get(GROUPS, plan.group) : undefined
   const report = recorded?.isRaft ? await view.reportOf(plan.group) : undefined
-  const isReady = ({ name }: Place): boolean | undefined =>
+  const isReady = ({ name }: MemberLocation): boolean | undefined =>
     report
-      ? seatIn(report, name)?.isInSync && recorded?.members.some((each) => each.name === name)
+      ? rosterMemberOf(report, name)?.isInSync && recorded?.members.some((each) => each.name === name)
       : recorded !== undefined
   const waitsFor = places
     .filter((place) => !isReady(place))
@@ -135,19 +144,19 @@ async function watch(view: ClusterView, plan: Plan): Promise<Step<Plan>> {
   return { progress, end: waitsFor.length === 0 ? 'done' : undefined }
 }
 
-/** A group that has joined may have messages, so only a drain removes it. */
-function undo({ catalogue }: ClusterView, plan: Plan): Step<Plan> {
+/** Cancels adding a group, unless it has joined. It may then have messages, so only a drain removes it. */
+function undo({ catalogue }: ClusterView, plan: AddGroupPlan): Step<AddGroupPlan> {
   const progress = { doneCount: 0, totalCount: plan.machines.length, waitsFor: [] }
   if (catalogue.get(GROUPS, plan.group)) return { progress, end: 'done' }
-  const edit = (draft: Draft): void => {
+  const edit = (draft: CatalogueDraft): void => {
     if (draft.get(GROUPS, plan.group)) throw new MqError('busy', `${plan.group} has just joined`)
-    // the tombstone makes a join that is under way fail, and `isCancelledGroup` refuses later ones
+    // The tombstone makes a running join fail, and `isCancelledGroup` refuses later ones.
     draft.delete(GROUPS, plan.group)
     for (const place of placesOf(plan)) reassign(draft, place)
   }
   return { progress, edit, end: 'cancelled' }
 }
 
-function placesOf({ group, machines }: Plan): Place[] {
+function placesOf({ group, machines }: AddGroupPlan): MemberLocation[] {
   return machines.map((machine, index) => ({ machine, group, name: machines.length > 1 ? `n${index}` : '' }))
 }

@@ -1,35 +1,35 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
-import { type GroupReport, seatIn } from '../../protocol/catalogue/group-report.ts'
+import { type GroupReport, rosterMemberOf } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type GroupTraits, MACHINES } from '../../protocol/catalogue/machines.ts'
 import type { Safeguards } from '../../protocol/catalogue/safeguards.ts'
-import type { PlacedGroup, Target } from './planner/member-planner.ts'
+import type { PlacedGroup, TargetMachine } from './planner/member-planner.ts'
 
-/** The names of those that are in contact with the keeper. */
-export interface Live {
+/** The groups and machines that are in contact with the catalogue keeper, by name. */
+export interface LiveServers {
   readonly groups: ReadonlySet<string>
   readonly machines: ReadonlySet<string>
 }
 
-/** All that operations on machines see. They change the cluster only through the catalogue. */
+/** The cluster as operations on machines see it. They change it only through the catalogue. */
 export interface ClusterView {
   readonly catalogue: Pick<Catalogue, 'all' | 'get' | 'group'>
-  /** For a new group. */
+  /** The traits that a new group gets. */
   readonly traits: GroupTraits
-  /** The keeper's present ones, which a new group must reach. */
+  /** Returns the keeper's current safety settings, which a new group must at least match. */
   safeguards(): Safeguards
   /** Whether the catalogue has an entry or a tombstone for this name. */
   wasGroup(name: string): boolean
-  live(): Promise<Live>
-  /** Asks the leader of a Raft group. */
+  live(): Promise<LiveServers>
+  /** Requests a Raft group's report from its leader. */
   reportOf(group: string): Promise<GroupReport>
 }
 
 export interface Reports {
   readonly reports: ReadonlyMap<string, GroupReport>
-  /** A sentence for each group without a report. */
+  /** An error sentence for each group that gave no report. */
   readonly failures: readonly string[]
 }
 
@@ -45,7 +45,7 @@ export async function reportsOf(view: ClusterView, groups: readonly string[]): P
 }
 
 /** The machines that can take a broker, by name. A Raft member also needs an address that the others can reach. */
-export function targetsOf({ catalogue }: ClusterView, live: Live, isRaft: boolean): Target[] {
+export function targetsOf({ catalogue }: ClusterView, live: LiveServers, isRaft: boolean): TargetMachine[] {
   const machines = [...catalogue.all(MACHINES)].sort(byKey)
   const isLocal = machines.every(([, { host }]) => isLoopback(host))
   return machines
@@ -54,13 +54,13 @@ export function targetsOf({ catalogue }: ClusterView, live: Live, isRaft: boolea
     .map(([name, { zone }]) => ({ name, zone }))
 }
 
-/** All groups, also those that machines are just starting. A report replaces what the catalogue says about a roster. */
+/** Returns all groups with their members, including starting ones. A report overrides the catalogue's member list. */
 export function placedGroupsOf({ catalogue }: ClusterView, reports?: Reports['reports']): PlacedGroup[] {
   const joined = [...catalogue.all(GROUPS)].sort(byKey).map(([name, { isRaft, members }]) => {
     const report = reports?.get(name)
     if (!report) return { name, isMovable: isRaft, members }
     const seats = members
-      .filter((member) => seatIn(report, member.name) && !report.cancelled.includes(member.name))
+      .filter((member) => rosterMemberOf(report, member.name) && !report.cancelled.includes(member.name))
       .map((member) => ({ ...member, isPreferred: report.preferred.includes(member.name) }))
     return { name, isMovable: true, members: seats }
   })

@@ -1,42 +1,42 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import {
   hasEnded,
   OPERATIONS,
   type Operation,
+  type OperationProgress,
   type OperationStatus,
   type PlannedOperation,
-  type Progress,
 } from '../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import { type OperationType, type Proposal, planFieldsOf, type Step } from './operation-type.ts'
 
-/** Ended operations that stay in the catalogue. The newest one keeps its number from being used again. */
+/** Number of ended operations that stay in the catalogue. The newest one prevents reuse of its number. */
 const ENDED_MAX = 20
 
 const HERE = { reach: 'here' } as const
 
-interface Parts {
+interface OperationDriverParts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly catalogue: Pick<Catalogue, 'all' | 'change' | 'get'>
   readonly types: readonly OperationType[]
 }
 
-/** Starts, advances and cancels operations at the leader of the keeper. All that matters is in the catalogue. */
-export class Driver {
-  readonly #parts: Parts
-  readonly #progress = new Map<string, Progress>()
-  /** Monotonic time of the last progress. */
+/** Starts, advances and cancels cluster operations at the keeper's leader. All durable state is in the catalogue. */
+export class OperationDriver {
+  readonly #parts: OperationDriverParts
+  readonly #progress = new Map<string, OperationProgress>()
+  /** Monotonic time of each operation's last progress. */
   readonly #advancedMs = new Map<string, number>()
   readonly #stepping = new Set<string>()
 
-  constructor(parts: Parts) {
+  constructor(parts: OperationDriverParts) {
     this.#parts = parts
   }
 
-  /** Oldest first. */
+  /** Returns all operations, oldest first. */
   list(): OperationStatus[] {
     const monoMs = this.#parts.host.clock.monoMs()
     return this.#all().map(([id, { plan: _, ...operation }]) => ({
@@ -50,7 +50,7 @@ export class Driver {
   /** @throws MqError refused after a conflict with another operation, also in a dry run; the errors of `propose` */
   async start(type: string, options: JsonFields, isDryRun: boolean): Promise<PlannedOperation> {
     const { catalogue, host } = this.#parts
-    // one that ends while the plan is made may have outdated it
+    // Only operations that have already ended are harmless. One that ends during planning may invalidate the plan.
     const ended = new Set(this.#all().flatMap(([id, operation]) => (hasEnded(operation) ? id : [])))
     const proposal = await this.#typeOf(type).propose(options)
     const { changes, needs = [], notes = [], plan, steps, title } = proposal
@@ -69,7 +69,7 @@ export class Driver {
     }
     const id = await catalogue.change((draft) => {
       check()
-      // two simultaneous starts choose the same number, so the later one runs this again
+      // Two simultaneous starts choose the same number, so the later one conflicts and runs this edit again.
       const next = Number(this.#all().at(-1)?.[0] ?? 0) + 1
       draft.set(OPERATIONS, String(next), { ...operation, state: 'running', endedMs: 0 })
       proposal.edit?.(draft)
@@ -81,8 +81,8 @@ export class Driver {
   }
 
   /**
-   * @param isForced ends it at once, and undoes nothing
-   * @throws MqError notFound; refused if it is done
+   * @param isForced ends the operation at once, without undoing anything
+   * @throws MqError notFound; refused if the operation is done
    */
   async cancel(id: number, isForced: boolean): Promise<void> {
     await this.#parts.catalogue.change((draft) => {
@@ -143,7 +143,7 @@ export class Driver {
     if (isCurrent && end) host.log.info({ id, title: before.title }, `an operation is ${end}`)
   }
 
-  #write(draft: Draft, id: string, operation: Operation): void {
+  #write(draft: CatalogueDraft, id: string, operation: Operation): void {
     draft.set(OPERATIONS, id, {
       ...operation,
       endedMs: hasEnded(operation) ? this.#parts.host.clock.nowMs() : 0,
@@ -153,7 +153,7 @@ export class Driver {
   #all(): [string, Operation][] {
     const { catalogue } = this.#parts
     const all = [...catalogue.all(OPERATIONS)]
-    // `get` keeps a parsed value, so that an idle tick parses nothing
+    // `get` caches the parsed value, so that an idle tick parses nothing.
     for (const [id] of all) catalogue.get(OPERATIONS, id)
     return all.sort(([one], [other]) => Number(one) - Number(other))
   }

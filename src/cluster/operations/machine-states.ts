@@ -7,8 +7,8 @@ import { editMachine } from './assignments.ts'
 import { type ClusterView, groupsOn, unknownMachine } from './cluster-view.ts'
 import type { OperationType } from './operation-type.ts'
 
-/** For operations whose start does all the work. */
-const AT_ONCE: Pick<OperationType, 'readPlan' | 'step'> = {
+/** The methods for operations that are complete as soon as they start. */
+const INSTANT_OPERATION: Pick<OperationType, 'readPlan' | 'step'> = {
   readPlan: () => ({}),
   step: () => ({ progress: { doneCount: 1, totalCount: 1, waitsFor: [] }, end: 'done' }),
 }
@@ -17,7 +17,7 @@ const AT_ONCE: Pick<OperationType, 'readPlan' | 'step'> = {
 export function activateMachine(view: ClusterView): OperationType {
   return {
     name: 'activate-machine',
-    ...AT_ONCE,
+    ...INSTANT_OPERATION,
     propose(options) {
       const name = options.text('machine')
       const machine = view.catalogue.get(MACHINES, name)
@@ -38,7 +38,7 @@ export function activateMachine(view: ClusterView): OperationType {
 export function forgetMachine(view: ClusterView): OperationType {
   return {
     name: 'forget-machine',
-    ...AT_ONCE,
+    ...INSTANT_OPERATION,
     async propose(options) {
       const name = options.text('machine')
       const live = await view.live()
@@ -61,7 +61,7 @@ export function forgetMachine(view: ClusterView): OperationType {
         changes: [machineLock(name)],
         edit(draft) {
           draft.delete(MACHINES, name)
-          // changes of users would wait for its NameServer, and fail if that is unreachable
+          // Remove the machine's NameServer as a watcher, or user changes would wait for it and fail.
           for (const [watcher, { address }] of view.catalogue.all(WATCHERS))
             if (address === machine.namesrvAddr) draft.delete(WATCHERS, watcher)
         },

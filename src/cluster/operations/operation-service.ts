@@ -1,34 +1,34 @@
 import { MqError } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
-import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields, REQUEST_BODY } from '../../protocol/json/json-fields.ts'
-import type { Participant } from '../catalogue/participant.ts'
-import { Driver } from './driver.ts'
+import type { CatalogueParticipant } from '../catalogue/participant.ts'
+import { OperationDriver } from './driver.ts'
 import type { OperationType } from './operation-type.ts'
 
 const STEP_MS = 500
 
-/** Connects a `Driver` with the timer and the requests of each broker, while that leads the keeper. */
+/** Runs an `OperationDriver` and handles its requests while a broker leads the catalogue keeper. */
 export class OperationService {
-  readonly #typesOf: (own: Participant) => readonly OperationType[]
-  readonly #drivers = new WeakMap<Participant, Driver>()
+  readonly #typesOf: (own: CatalogueParticipant) => readonly OperationType[]
+  readonly #drivers = new WeakMap<CatalogueParticipant, OperationDriver>()
 
-  constructor(typesOf: (own: Participant) => readonly OperationType[]) {
+  constructor(typesOf: (own: CatalogueParticipant) => readonly OperationType[]) {
     this.#typesOf = typesOf
   }
 
-  readonly drive = (own: Participant, scope: Scope): void => {
+  readonly drive = (own: CatalogueParticipant, scope: Scope): void => {
     const { catalogue, host } = own.broker
-    const driver = new Driver({ host, catalogue, types: this.#typesOf(own) })
+    const driver = new OperationDriver({ host, catalogue, types: this.#typesOf(own) })
     this.#drivers.set(own, driver)
     scope.onClose(() => this.#drivers.delete(own))
     if (catalogue.observer) catalogue.observer.operations = () => this.#drivers.get(own)?.list() ?? []
-    // a slow step must not hold up the other operations
+    // Do not await the tick, because a slow step must not hold up the other operations.
     scope.every(STEP_MS, () => void driver.tick())
   }
 
-  readonly handlers = (own: Participant): HandlerFamily => {
+  readonly handlers = (own: CatalogueParticipant): HandlersByCode => {
     const start = async (request: Request, isDryRun: boolean): Promise<Response> => {
       const options = JsonFields.ofLimitedBody(request.body, 'options', REQUEST_BODY)
       return jsonResponse(await this.#driverOf(own).start(request.text('type'), options, isDryRun))
@@ -44,7 +44,7 @@ export class OperationService {
     }
   }
 
-  #driverOf(own: Participant): Driver {
+  #driverOf(own: CatalogueParticipant): OperationDriver {
     const driver = this.#drivers.get(own)
     if (driver) return driver
     const keeper = own.keeperName || 'the keeper of a catalogue'

@@ -1,25 +1,24 @@
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
-import type { Operation, Progress } from '../../protocol/catalogue/operations.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
+import type { Operation, OperationProgress } from '../../protocol/catalogue/operations.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 
 /**
- * One kind of operation, at the leader of the keeper. `Plan` is a plain JSON object, and is all that survives a
- * restart.
+ * One kind of cluster operation, run by the keeper's leader. `Plan` is plain JSON, and is all that survives a restart.
  */
 export interface OperationType<Plan extends object = object> {
-  /** Also the name of its verb: `ternmq cluster <name>`. */
+  /** The operation's name, which is also its CLI command: `ternmq cluster <name>`. */
   readonly name: string
-  /** Such a wait can take days, so only steps that fail count as a lack of progress. */
+  /** Whether the operation waits for clients. That can take days, so only failing steps count as a lack of progress. */
   readonly waitsForClients?: boolean
   readPlan(fields: JsonFields): Plan
   /**
-   * Makes a plan from the options of the verb, and changes nothing.
-   * @throws MqError refused, notFound or invalidParameter, with what the operator can do
+   * Makes a plan from the command's options, and changes nothing.
+   * @throws MqError refused, notFound or invalidParameter, with advice for the operator
    */
   propose(options: JsonFields): Proposal<Plan> | Promise<Proposal<Plan>>
   /**
-   * Called again and again until it returns an `end`. An error is shown as what the operation waits for. A deposed
-   * leader may call it too: its result is then dropped, but its requests arrive, so they must be harmless.
+   * Called repeatedly until it returns an `end`. An error is shown as what the operation waits for. A deposed leader
+   * may also call it: its result is dropped, but its requests arrive, so they must be harmless.
    */
   step(plan: Plan, isCancelled: boolean): Step<Plan> | Promise<Step<Plan>>
 }
@@ -28,28 +27,28 @@ export interface OperationType<Plan extends object = object> {
 export interface Proposal<Plan> {
   readonly title: string
   readonly plan: Plan
-  /** One line each, for people. Without steps there is nothing to do, and no operation starts. */
+  /** The steps as lines for the operator. Without steps, no operation starts. */
   readonly steps: readonly string[]
   /** What else the operator should know or do. */
   readonly notes?: readonly string[]
-  /** See `Operation`, `groupLock` and `machineLock`. */
+  /** Locks on the groups and machines that the operation changes (`groupLock`, `machineLock`). */
   readonly changes: readonly string[]
   readonly needs?: readonly string[]
-  /** Committed together with the start. It may throw to refuse that. */
-  readonly edit?: (draft: Draft) => void
+  /** A catalogue edit that is committed with the operation's start. It may throw to refuse the start. */
+  readonly edit?: (draft: CatalogueDraft) => void
 }
 
 /** The result of a step. `plan`, `edit` and `end` are committed together, unless the operation has changed since. */
 export interface Step<Plan> {
-  readonly progress: Progress
-  /** Default: unchanged. */
+  readonly progress: OperationProgress
+  /** The updated plan. Default: unchanged. */
   readonly plan?: Plan | undefined
-  readonly edit?: ((draft: Draft) => void) | undefined
-  /** `done` is also for a cancellation that came too late. */
+  readonly edit?: ((draft: CatalogueDraft) => void) | undefined
+  /** Set to end the operation. `done` is also used if a cancellation came too late. */
   readonly end?: 'done' | 'cancelled' | undefined
 }
 
-/** The argument of `readPlan`. */
+/** Parses an operation's stored plan into the fields for `readPlan`. */
 export function planFieldsOf({ plan, title }: Operation): JsonFields {
   return JsonFields.ofBody(Buffer.from(plan), `plan to ${title}`)
 }

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { ChangeProgress, RoleChanges } from '../../broker/topics/replication/role-changes.ts'
-import { isProof, proofOf } from '../../replication/stream/handshake.ts'
+import { isValidProof, proofOf } from '../../replication/stream/handshake.ts'
 import type { Successor } from '../master-slave/competitor.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
 import { SlaveReplication } from '../master-slave/slave-replication.ts'
@@ -10,7 +10,7 @@ import { Promotion } from './promotion.ts'
 import type { RoleParts } from './role-parts.ts'
 import { SlaveRebuild } from './slave-rebuild.ts'
 
-/** Maximum lag of a slave that takes over from a running master: nobody accepts messages then. */
+/** Maximum lag of a slave that takes over from a running master, as nobody accepts messages while it catches up. */
 const LAG_BYTES_MAX = 4 * 1024 * 1024
 
 /** Changes between master and slave while the process runs. */
@@ -67,7 +67,7 @@ export class BrokerRoles implements RoleChanges {
 
   isMember(proof: string, master: string): boolean {
     const { haSecret } = this.#parts.config.values
-    return haSecret !== '' && isProof(proof, proofOf(haSecret, 'successor', [master]))
+    return haSecret !== '' && isValidProof(proof, proofOf(haSecret, 'successor', [master]))
   }
 
   hasSlaveAt(ip: string): boolean {

@@ -4,7 +4,7 @@ import type { Broker } from '../../broker/broker.ts'
 import type { Tier } from '../../store/segments/tier.ts'
 
 /**
- * Completes the log of a slave that an operator promotes.
+ * Completes a promoted slave's log with the newer messages from the tiering bucket.
  * @returns notes for the operator
  * @throws MqError refused
  */
@@ -20,8 +20,8 @@ export async function fetchForPromotion(tier: Tier, isForced: boolean): Promise<
 }
 
 /**
- * The same for a slave whose settings now make it the master. An outage prevents its start, because it would
- * assign the offsets of archived messages again.
+ * Completes the log of a slave that is restarted as the master. A bucket outage prevents the start, because the offsets
+ * of archived messages would be assigned again.
  * @param broker a slave without replication, which this call opens and closes
  * @throws MqError badSetting
  */

@@ -4,10 +4,10 @@ import type { Competitor } from '../master-slave/competitor.ts'
 import type { MasterSearch } from './master-search.ts'
 
 /**
- * Lets a broker with an open store begin to work, unless it is a master that lacks messages.
- * @param isEndSettled see `Restart.isEndSettled`
- * @returns undefined if it works. Otherwise it must be closed, and start again: `held` until its slaves have repaired
- *   its log, or as a standby for a slave
+ * Starts a broker whose store is open, unless it is a master that lacks messages.
+ * @param isEndSettled whether slaves or an operator have just confirmed the log end
+ * @returns undefined if it has started. Otherwise it must be closed and restarted: `held` until its slaves have
+ * repaired its log, or as a standby for a competitor
  */
 export async function beginWork(
   broker: Broker,
@@ -20,13 +20,13 @@ export async function beginWork(
     damage.isEndOpen = false
     damage.tryToSave()
   }
-  const ahead = search?.ahead(log.end)
+  const ahead = search?.slaveAhead(log.end)
   if (ahead) {
     const isDamage = damage.isEndOpen || (damage.hasReplicas() && search?.wasKilled)
-    if (isEndSettled || !isDamage || search?.ahead(Number.POSITIVE_INFINITY)) return ahead
+    if (isEndSettled || !isDamage || search?.slaveAhead(Number.POSITIVE_INFINITY)) return ahead
     damage.isEndOpen = true
   }
-  if (!broker.role.isSlave && (damage.holdsMaster || damage.isEndInDoubt)) return 'held'
+  if (!broker.role.isSlave && (damage.blocksMasterRole || damage.isEndInDoubt)) return 'held'
   await search?.takeQueueEnds(broker)
   try {
     broker.lifecycle.begin()
@@ -34,7 +34,7 @@ export async function beginWork(
   } catch (error) {
     if (!(error instanceof AwaitsRepair)) throw error
     broker.history.interrupted()
-    damage.need()
+    damage.requireRepair()
     return 'held'
   }
 }

@@ -8,46 +8,44 @@ import { AbortFile } from '../../store/recovery/abort-file.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import {
   type Competitor,
-  type Found,
+  type CompetitorSearchResult,
   findCompetitor,
   leaveMaster,
   ownHistory,
   slaveAhead,
 } from '../master-slave/competitor.ts'
-import type { GroupNote } from '../master-slave/group-note.ts'
+import type { ReplicaGroupFile } from '../master-slave/group-note.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
 import { takeQueueEnds } from './slave-queue-ends.ts'
 
-/**
- * After a failure of all machines, a master waits this long for a former slave: that one may have
- * replaced it, and may start a little later.
- */
-const REUNION_MS_MAX = 15_000
-const REUNION_POLL_MS = 500
+/** How long a crashed master waits for a former slave, which may have replaced it and may start a little later. */
+const FORMER_SLAVE_WAIT_MS_MAX = 15_000
+const FORMER_SLAVE_POLL_MS = 500
 
-interface Parts extends Pick<ProcessParts, 'direct' | 'host' | 'namesrvAddrs' | 'signer' | 'turn'> {
+interface MasterSearchParts
+  extends Pick<ProcessParts, 'direct' | 'host' | 'namesrvAddrs' | 'signer' | 'turn'> {
   readonly config: ClusterSettings
-  readonly note: GroupNote
-  /** See `Restart.isEndSettled`. */
+  readonly note: ReplicaGroupFile
+  /** Whether slaves or an operator have just confirmed the end of this master's log. */
   readonly isEndSettled: boolean
 }
 
-/** The search of a master for others of its name, before it opens its store and its ports. */
+/** A starting master's search for other brokers of its group, before it opens its store and ports. */
 export class MasterSearch {
-  /** Whether only the process of this master has ended. That loses nothing, so a log that is too short is damaged. */
+  /** Whether only the master's process died, not its machine. That loses no data, so a short log means damage. */
   readonly wasKilled: boolean
   /** Whether this master has ended unexpectedly, and has not waited for its slaves since. */
   readonly #hasCrashed: boolean
-  readonly #parts: Parts
+  readonly #parts: MasterSearchParts
   readonly #client: RemotingClient
   readonly #epochs: readonly Epoch[]
   /** The running slaves, if there is no competitor. */
-  #slaves: Found['slaves'] = []
+  #slaves: CompetitorSearchResult['slaves'] = []
   #timer: Timer | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: MasterSearchParts) {
     this.#parts = parts
     const { config, direct, host, signer, turn } = parts
     const { clock, disk, log, net } = host
@@ -60,8 +58,8 @@ export class MasterSearch {
   }
 
   /**
-   * Searches for a broker because of which this one must not accept messages. If there is none, and
-   * this one was a slave, the other slaves leave the former master, as with `ternmq broker promote`.
+   * Searches for a broker that keeps this one from accepting messages. If there is none and this one was a slave, the
+   * other slaves leave the former master, as with `ternmq broker promote`.
    */
   async run(own: {
     readonly ownAddress: string
@@ -72,30 +70,31 @@ export class MasterSearch {
     const { log } = host
     const { registered: otherSlaves, replacedBy, slaves } = note
     const client = this.#client
-    const search = (): Promise<Found> =>
+    const search = (): Promise<CompetitorSearchResult> =>
       findCompetitor({
         ...{ ...own, client, log, brokerName, namesrvAddrs, slaves, otherSlaves, replacedBy },
         epochs: this.#epochs.map(({ id }) => id),
       })
-    const found = await this.#reunited(await search(), search)
+    const found = await this.#waitForFormerSlaves(await search(), search)
     const requests = new GroupRequests({ brokerName, client, log })
     const how = { master: '', secret: haSecret }
     let { competitor } = found
     if (!competitor && note.wasSlave)
       await Promise.all(
         found.slaves.map(async ({ address, status }) => {
-          // it has followed this broker while that was held
+          // This slave already began to follow this broker while the broker was held for repair.
           if (status?.masterAddress === own.ownAddress) return
           if ((await leaveMaster(requests, address, how)) === 'master') competitor = { address, has: 'name' }
         }),
       )
-    if (competitor?.has === 'name' && slaves.includes(competitor.address)) note.replaced(competitor.address)
+    if (competitor?.has === 'name' && slaves.includes(competitor.address))
+      note.recordReplacedBy(competitor.address)
     if (!competitor) this.#slaves = found.slaves
     return competitor
   }
 
   /**
-   * `host:port` of the TernMQ slaves with messages that have responded. Leaves out those that copy another master:
+   * Returns `host:port` of the responding TernMQ slaves with messages. Omits those that replicate another master, as
    * this store may be a restored backup of that one.
    */
   runningSlaves(ownAddress: string): readonly string[] {
@@ -105,12 +104,12 @@ export class MasterSearch {
   }
 
   /**
-   * Returns a slave with messages that this broker must have as the master, and does not have.
-   * @param end end of the own log
+   * Returns a slave with messages that this broker lacks and must have as the master.
+   * @param end the end of this broker's log
    */
-  ahead(end: number): Competitor | undefined {
+  slaveAhead(end: number): Competitor | undefined {
     const { note } = this.#parts
-    // an ASYNC_MASTER may lose its newest messages
+    // An ASYNC_MASTER is allowed to lose its newest messages.
     const isPromised = note.wasSlave || this.#isSync
     return slaveAhead(this.#slaves, { ...ownHistory(this.#epochs, end, note), end, isPromised })
   }
@@ -126,16 +125,16 @@ export class MasterSearch {
     if (!config.strictReplication || !config.waitForAbsentReplicas || isEndSettled) return undefined
     const isPromised = note.wasSlave || (this.#isSync && note.slaves.length > 0)
     if (!isPromised || !note.hasCopies) return undefined
-    const compared = this.#compared
+    const compared = this.#comparableSlaves
     if (compared.length >= note.replicaCount - 1) return undefined
     if (!note.wasSlave && !this.#hasCrashed) return compared.length > 0 ? undefined : 'one'
     const hasCurrentSlave = compared.some(({ hasCaughtUp, self }) => hasCaughtUp && !self.isDiverged)
-    // a kill of the master alone loses nothing, and must not stop a group that has enough slaves for its sends
+    // A kill of the master alone loses nothing, and must not stop a group that has enough slaves for its sends.
     return this.wasKilled && hasCurrentSlave ? undefined : 'all'
   }
 
-  /** Reports of the slaves whose last messages have a place in this log. A refused master reports no epochs. */
-  get #compared(): readonly ReplicationStatus[] {
+  /** Statuses of the slaves whose last epoch is in this log. A refused master reports no epochs. */
+  get #comparableSlaves(): readonly ReplicationStatus[] {
     const { joining } = this.#parts.note
     return this.#slaves.flatMap(({ address, status }) => {
       if (!status || joining.some((each) => each.address === address)) return []
@@ -144,13 +143,13 @@ export class MasterSearch {
     })
   }
 
-  /** With strictReplication, a former slave has not caught up since its start. */
+  /** With strictReplication, marks a former slave as not caught up, because it has restarted. */
   doubtCatchUp({ history }: Broker): void {
     const { config, note } = this.#parts
     if (config.strictReplication && note.wasSlave) history.caughtUp.forget()
   }
 
-  /** See `takeQueueEnds`. */
+  /** Takes over the queue end offsets from the running slaves. */
   takeQueueEnds({ store }: Broker): Promise<void> {
     const { config, host } = this.#parts
     const { log } = host
@@ -166,26 +165,29 @@ export class MasterSearch {
     tableCopies.takeCommits(await commitsAtSlaves({ requests, store, log }, this.#slaves))
   }
 
-  /** Closes the connections. If the search waits for other brokers, `run` does not return. */
+  /** Closes the connections. If the search is waiting for other brokers, `run` never returns. */
   async stop(): Promise<void> {
     this.#timer?.cancel()
     await this.#client.close()
   }
 
-  /** Repeats a search until another broker of the group responds, if this one ended unexpectedly. */
-  async #reunited(first: Found, search: () => Promise<Found>): Promise<Found> {
+  /** After a crash, repeats the search until another broker of the group responds, or the wait times out. */
+  async #waitForFormerSlaves(
+    first: CompetitorSearchResult,
+    search: () => Promise<CompetitorSearchResult>,
+  ): Promise<CompetitorSearchResult> {
     const { clock, log } = this.#parts.host
     if (!first.isAlone || first.competitor || !this.#hasCrashed) return first
     log.warn(
       {},
       'this master ended unexpectedly, and none of its former slaves responds. One of them may have replaced it, ' +
-        `so this start waits for them for up to ${REUNION_MS_MAX / 1000} s`,
+        `so this start waits for them for up to ${FORMER_SLAVE_WAIT_MS_MAX / 1000} s`,
     )
-    const untilMs = clock.monoMs() + REUNION_MS_MAX
+    const untilMs = clock.monoMs() + FORMER_SLAVE_WAIT_MS_MAX
     let found = first
     while (found.isAlone && clock.monoMs() < untilMs) {
       await new Promise<void>((resolve) => {
-        this.#timer = clock.after(REUNION_POLL_MS, resolve)
+        this.#timer = clock.after(FORMER_SLAVE_POLL_MS, resolve)
       })
       found = await search()
     }

@@ -1,19 +1,19 @@
 import type { Clock } from '../../base/host.ts'
 import { isReplaced } from '../../replication/epochs.ts'
 import { type Competitor, competingMaster } from '../master-slave/competitor.ts'
-import type { GroupNote } from '../master-slave/group-note.ts'
+import type { ReplicaGroupFile } from '../master-slave/group-note.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
 /** How long a former master may take to notice that it was replaced. */
 const NOTICE_MS_MAX = 10_000
 
-interface Parts {
+interface NameContestParts {
   readonly clock: Clock
-  readonly note: GroupNote
+  readonly note: ReplicaGroupFile
   readonly requests: GroupRequests
-  /** The master that this broker replaced by a command; undefined if there is none. */
+  /** The master that this broker replaced through a promote command, if any. */
   readonly former: string | undefined
-  /** Ids of the periods of the log of this broker. */
+  /** Returns the ids of the epochs in this broker's log. */
   readonly epochs: () => readonly string[]
   /** Called when this broker must accept no more messages. */
   readonly standBy: (master: Competitor) => void
@@ -22,19 +22,18 @@ interface Parts {
 }
 
 /**
- * Decides which of two running masters with one name continues: the one that was a slave of the
- * other. This happens when a master was suspended or cut off while a slave replaced it. Each may
- * still be registered with a NameServer of its own.
+ * Resolves a split brain between two running masters with one name: the one that was the other's slave continues. This
+ * happens when a slave replaced a suspended or partitioned master. Each may still have its own NameServer.
  */
 export class NameContest {
-  readonly #parts: Parts
+  readonly #parts: NameContestParts
 
-  constructor(parts: Parts) {
+  constructor(parts: NameContestParts) {
     this.#parts = parts
   }
 
   /** Called when all NameServers that respond have another master. */
-  async lost(holder: string): Promise<void> {
+  async onNameLost(holder: string): Promise<void> {
     const { clock, epochs, former, requests, standBy } = this.#parts
     const status = await requests.statusAt(holder)
     const isFormerMaster = holder === former || isReplaced(status?.epochs ?? [], epochs())
@@ -43,19 +42,19 @@ export class NameContest {
   }
 
   /** Called when another broker claims the name, or has it at some NameServers. */
-  async wanted(address: string): Promise<void> {
+  async onNameClaimed(address: string): Promise<void> {
     const { epochs, note, requests } = this.#parts
     const isSuccessor =
       note.isSlaveNow(address) || isReplaced(epochs(), (await requests.statusAt(address))?.epochs ?? [])
     if (isSuccessor) await this.#yieldTo(address)
   }
 
-  /** A former master that has not noticed by now runs RocketMQ, or was started by mistake. */
+  /** Ends the wait for a former master. If it is still a master, it runs RocketMQ or was started by mistake. */
   async #settle(former: string): Promise<void> {
     if (!(await this.#yieldTo(former))) this.#parts.regain(former)
   }
 
-  /** @returns whether a master runs there */
+  /** Stands by if a master runs at the address. @returns whether one does */
   async #yieldTo(address: string): Promise<boolean> {
     const { requests, standBy } = this.#parts
     const isMaster = (await requests.roleAt(address)) === 'master'

@@ -3,18 +3,18 @@ import type { ChangeProgress } from '../../broker/topics/replication/role-change
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import { isFirst, leaveMaster, type Successor } from '../master-slave/competitor.ts'
+import { leaveMaster, type Successor, winsPromotion } from '../master-slave/competitor.ts'
 import type { OtherLog } from '../master-slave/last-record.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
-import { countedEnd } from '../master-slave/other-slaves.ts'
+import { comparableLogEnd } from '../master-slave/other-slaves.ts'
 import type { SlaveReplication } from '../master-slave/slave-replication.ts'
 import { StandbyReplication } from '../master-slave/standby-replication.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
-import { noteForShards } from '../shard-folder.ts'
+import { shardWarningText } from '../shard-folder.ts'
 import { fetchForPromotion } from './bucket-rest.ts'
 import { roleAfterFailure } from './role-after-failure.ts'
-import type { Restart, RoleParts } from './role-parts.ts'
+import type { RestartOptions, RoleParts } from './role-parts.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
 import { takeQueueEnds } from './slave-queue-ends.ts'
 
@@ -25,33 +25,35 @@ const CATCH_UP_MS_MAX = 600_000
 const HAND_OVER_MS_MAX = 30_000
 const POLL_MS = 100
 
-/** How long a broker that changes its role may not respond. */
+/** How long a broker may be unresponsive while it changes its role. */
 const RESTART_MS = 3000
 
-/** A master that was silent for longer before it was replaced may have stored more messages. */
-const SILENT_MS_NOTED = 10_000
+/** If the old master was silent for longer than this, the operator is told that messages may be missing. */
+const SILENT_WARNING_MS = 10_000
 
-/** Another slave of the group. */
+/** Another slave of the group, with its log end. */
 interface SlaveEnd {
   readonly address: string
-  /** End of its messages that count; undefined if it does not respond. */
+  /** The slave's log end, for comparison with this one. Undefined if the slave does not respond. */
   readonly end: number | undefined
 }
 
-/** Makes a slave, or a master that stands by, the master of its group. */
+/** Promotes a slave, or a master in standby, to the master of its group. */
 export class Promotion {
   readonly #parts: RoleParts
   readonly #requests: GroupRequests
   /** Whether this slave is replacing a master that does not run. */
   #takesOver = false
-  /** Whether this broker starts again as the master, or the present one hands over to it. */
+  /** Whether the promotion is final: this broker is restarting as the master, or the current master is handing over. */
   #isDecided = false
-  /** Another slave that does the same, and comes first. */
+  /** Another slave that is being promoted at the same time, and has priority. */
   #yieldsTo: string | undefined
-  /** Brokers that were registered when this change began. One that starts again is not. */
-  #seen: readonly string[] = []
-  /** Ends of the slaves that had more messages at an earlier attempt. One that has ended since is not registered. */
-  readonly #ahead = new Map<string, number>()
+  /** Brokers that were registered when this promotion began. A restarting broker is not registered. */
+  #registeredAtStart: readonly string[] = []
+  /**
+   * Log ends of the slaves that had more messages at an earlier attempt. They may have stopped and unregistered since.
+   */
+  readonly #slavesAhead = new Map<string, number>()
 
   constructor(parts: RoleParts, requests: GroupRequests) {
     this.#parts = parts
@@ -59,11 +61,11 @@ export class Promotion {
   }
 
   /**
-   * Called when another slave is being promoted. If this one is too, only the first of them continues.
+   * Called when another slave is being promoted. If this one is too, only the one with priority continues.
    * @returns whether the other slave may become the master
    */
   yieldsTo(successor: Successor | undefined): boolean {
-    const isFirstToo = successor !== undefined && isFirst(successor, this.#self)
+    const isFirstToo = successor !== undefined && winsPromotion(successor, this.#self)
     if (this.#isDecided || (this.#takesOver && !isFirstToo)) return false
     if (this.#takesOver) this.#yieldsTo = successor?.address
     return true
@@ -84,7 +86,7 @@ export class Promotion {
     if (replication instanceof StandbyReplication) return this.#resume(replication, isForced)
     const former = await replication.masterAddress()
     const master = await this.#runningMaster(former)
-    // without its address, only the stream tells whether it runs
+    // Without the master's address, only the replication stream shows whether it runs.
     const isRunning = master !== undefined || (former === undefined && replication.isMasterUp)
     if (!isRunning) return this.#replace(replication, former, isForced)
     const status = master === undefined ? undefined : await this.#requests.statusAt(master)
@@ -98,10 +100,10 @@ export class Promotion {
         'refused',
         `the master ${master} is running. For a planned change, add --force: this slave gets all messages first, and the master becomes a slave`,
       )
-    // no other slave may take over while nobody is the master
+    // No other slave may take over during the handover, while nobody is the master.
     this.#isDecided = true
     try {
-      return await this.#exchange(replication, master, status)
+      return await this.#swapRoles(replication, master, status)
     } catch (error) {
       this.#isDecided = false
       throw error
@@ -110,8 +112,8 @@ export class Promotion {
 
   /** Returns the master of this group if it runs: the former one, or another that has replaced it. */
   async #runningMaster(former: string | undefined): Promise<string | undefined> {
-    this.#seen = await this.#others()
-    const all = [...new Set([...(former ? [former] : []), ...this.#seen])]
+    this.#registeredAtStart = await this.#otherRegisteredBrokers()
+    const all = [...new Set([...(former ? [former] : []), ...this.#registeredAtStart])]
     const roles = await Promise.all(all.map((address) => this.#requests.roleAt(address)))
     return all[roles.indexOf('master')]
   }
@@ -125,7 +127,7 @@ export class Promotion {
     this.#takesOver = true
     this.#yieldsTo = undefined
     try {
-      const slaves = await this.#takeSlaves(former, isForced)
+      const slaves = await this.#detachSlaves(former, isForced)
       const { host, store } = this.#parts
       const notes = store.tier ? await fetchForPromotion(store.tier, isForced) : []
       replication.takeCommits(
@@ -146,7 +148,7 @@ export class Promotion {
     }
   }
 
-  /** The old master of a group continues although it lacks the messages of its successor. */
+  /** Makes a master in standby the master again, although it lacks its successor's messages. */
   async #resume(replication: StandbyReplication, isForced: boolean): Promise<ChangeProgress> {
     const { config } = this.#parts
     const role = await this.#roleSoonAt(replication.competitor)
@@ -158,12 +160,15 @@ export class Promotion {
           ? replication.problem
           : `the broker at ${replication.competitor} has messages that are not here. It does not respond now: start it, or add --force to continue without them`,
       )
-    return this.#become({ role: { brokerRole: config.values.brokerRole, brokerId: 0 }, isEndSettled: true }, [
-      `If the broker at ${replication.competitor} has accepted messages, they are missing here. To bring them back, run there: ternmq broker rebuild ${replication.competitor}. Then run the command that it prints. If it is a RocketMQ broker, first start TernMQ on its store as a slave.`,
-    ])
+    return this.#restartAsMaster(
+      { role: { brokerRole: config.values.brokerRole, brokerId: 0 }, isEndSettled: true },
+      [
+        `If the broker at ${replication.competitor} has accepted messages, they are missing here. To bring them back, run there: ternmq broker rebuild ${replication.competitor}. Then run the command that it prints. If it is a RocketMQ broker, first start TernMQ on its store as a slave.`,
+      ],
+    )
   }
 
-  /** What runs at an address. Waits a little if nothing responds: a broker may start again as the master. */
+  /** Returns the role of the broker at an address. Retries briefly, as a broker may be restarting as the master. */
   async #roleSoonAt(address: string): Promise<'master' | 'slave' | 'none'> {
     const { clock } = this.#parts.host
     const untilMs = clock.monoMs() + RESTART_MS
@@ -175,21 +180,21 @@ export class Promotion {
   }
 
   /**
-   * Makes the other slaves leave the master: if it was only suspended, it could still confirm messages
-   * with their help. If this slave cannot take over, they stay.
-   * @returns those that respond
-   * @throws MqError refused when one of them has more messages than this slave, or may have
+   * Disconnects the other slaves from the old master, which could still confirm messages with them if it was only
+   * suspended. They stay connected if this slave cannot take over.
+   * @returns the slaves that respond
+   * @throws MqError refused when one of them has, or may have, more messages than this slave
    */
-  async #takeSlaves(master: string | undefined, isForced: boolean): Promise<OtherLog[]> {
-    const registered = await this.#others()
-    const ahead = [...this.#ahead].flatMap(([address, end]) => (end > this.#self.logEnd ? address : []))
+  async #detachSlaves(master: string | undefined, isForced: boolean): Promise<OtherLog[]> {
+    const registered = await this.#otherRegisteredBrokers()
+    const ahead = [...this.#slavesAhead].flatMap(([address, end]) => (end > this.#self.logEnd ? address : []))
     const expected = new Set([...registered, ...ahead])
-    const all = new Set([...expected, ...this.#seen])
+    const all = new Set([...expected, ...this.#registeredAtStart])
     if (master !== undefined) all.delete(master)
     const found = await Promise.all(
       [...all].map(async (address) => ({ address, end: await this.#endAt(address) })),
     )
-    // a slave that was stopped cleanly is not registered any more
+    // Ignore a slave that was stopped cleanly, and is therefore no longer registered.
     const slaves = found.filter(({ address, end }) => end !== undefined || expected.has(address))
     this.#checkEnds(slaves, isForced)
     const { haSecret } = this.#parts.config.values
@@ -206,13 +211,13 @@ export class Promotion {
     return later.flatMap(({ address, end }) => (end === undefined ? [] : { address, logEnd: end }))
   }
 
-  /** Like `countedEnd`. Waits a little for a broker that starts again. */
+  /** Like `comparableLogEnd`, but waits briefly for a restarting broker. */
   async #endAt(address: string): Promise<number | undefined> {
     if ((await this.#roleSoonAt(address)) === 'none') return undefined
-    return countedEnd(this.#requests, address, this.#parts.replication.status())
+    return comparableLogEnd(this.#requests, address, this.#parts.replication.status())
   }
 
-  /** Like `leaveMaster`. Asks a broker again that starts at this moment, perhaps as the master. */
+  /** Like `leaveMaster`, but retries for a broker that is just starting, perhaps as the master. */
   async #leave(address: string, how: Parameters<typeof leaveMaster>[2]): ReturnType<typeof leaveMaster> {
     const end = await leaveMaster(this.#requests, address, how)
     if (end !== undefined || (await this.#roleSoonAt(address)) === 'none') return end
@@ -231,7 +236,7 @@ export class Promotion {
       }
       const missing = end - this.#parts.store.log.end
       if (missing <= 0) continue
-      this.#ahead.set(address, end)
+      this.#slavesAhead.set(address, end)
       const has = Number.isFinite(missing)
         ? `${missing} more bytes of messages`
         : 'messages of a later master, which are missing here'
@@ -246,7 +251,7 @@ export class Promotion {
    * Addresses of the other registered brokers of this group. A slave that has just become the master
    * is one of them.
    */
-  async #others(): Promise<string[]> {
+  async #otherRegisteredBrokers(): Promise<string[]> {
     const { config, client, host, namesrvAddrs, ownAddress } = this.#parts
     const { brokerName } = config.values
     const members = await registeredMembers(client, { brokerName, log: host.log, namesrvAddrs })
@@ -272,7 +277,7 @@ export class Promotion {
         'refused',
         `this slave is being rebuilt, and has its log only up to ${store.log.end} of ${cut.completeAt}. Start the master or promote another slave. To lose the rest, add --force`,
       )
-    const problem = replication.lack
+    const problem = replication.missingDataProblem
     if (problem !== undefined)
       throw new MqError(
         'refused',
@@ -285,7 +290,7 @@ export class Promotion {
       )
   }
 
-  /** The master does not run any more. */
+  /** Completes the promotion when the old master no longer runs. */
   #takeOver(
     replication: SlaveReplication,
     { former, isForced }: { readonly former: string | undefined; readonly isForced: boolean },
@@ -307,7 +312,7 @@ export class Promotion {
       notes.push(
         'This slave has not reached the old master since it started. If messages were stored while it was away, they are missing here.',
       )
-    else if (silentMs > SILENT_MS_NOTED)
+    else if (silentMs > SILENT_WARNING_MS)
       notes.push(
         `The old master sent its last data ${Math.round(silentMs / 1000)} s ago. If it has stored messages after that, they are missing here.`,
       )
@@ -315,18 +320,18 @@ export class Promotion {
       ? 'As a RocketMQ broker, it would take the name back otherwise, with its old messages.'
       : 'Until then it accepts no messages.'
     notes.push(
-      `Before the old master starts again, set brokerRole=SLAVE and a brokerId in its settings that no other broker of ${config.values.brokerName} has. ${ifNot}${noteForShards(store.settings.rootDir)}`,
+      `Before the old master starts again, set brokerRole=SLAVE and a brokerId in its settings that no other broker of ${config.values.brokerName} has. ${ifNot}${shardWarningText(store.settings.rootDir)}`,
     )
     if (replication.hadRocketmqMaster)
       notes.push(
         'Topics, groups and offsets that changed in the last 5 s before the old master stopped can be missing here.',
       )
     const { brokerRole, note } = roleAfterFailure(config)
-    return this.#become({ role: { brokerRole, brokerId: 0 }, former }, [...notes, note])
+    return this.#restartAsMaster({ role: { brokerRole, brokerId: 0 }, former }, [...notes, note])
   }
 
-  /** The master runs, and becomes a slave when this one has all of its messages. */
-  async #exchange(
+  /** Swaps roles with a running master, which becomes a slave when this one has all its messages. */
+  async #swapRoles(
     replication: SlaveReplication,
     master: string,
     { copiesNeeded, role }: ReplicationStatus,
@@ -338,7 +343,7 @@ export class Promotion {
           'Run this command again when ternmq broker replication shows that it does. ' +
           'If it should become the master without the missing messages, stop the other one first',
       )
-    const problem = replication.lack
+    const problem = replication.missingDataProblem
     if (problem !== undefined) throw new MqError('refused', `this slave is incomplete: ${problem}`)
     const { inSyncReplicas } = this.#parts.config.values
     if (role === 'SYNC_MASTER' && inSyncReplicas < copiesNeeded)
@@ -355,7 +360,7 @@ export class Promotion {
         `the old master ${master} is a slave now, but this one lacks ${end - log.end} of its bytes. To make the old master the master again, run: ternmq broker promote ${master}`,
       )
     replication.hasAllMessages()
-    return this.#become({ role: { brokerRole: role, brokerId: 0 } }, [
+    return this.#restartAsMaster({ role: { brokerRole: role, brokerId: 0 } }, [
       `The old master ${master} is a slave now.`,
     ])
   }
@@ -388,7 +393,7 @@ export class Promotion {
     )
   }
 
-  #become(how: Restart, notes: readonly string[]): ChangeProgress {
+  #restartAsMaster(how: RestartOptions, notes: readonly string[]): ChangeProgress {
     this.#isDecided = true
     this.#parts.restart(how)
     return { isDone: true, notes }
@@ -401,7 +406,7 @@ export class Promotion {
   }
 }
 
-/** What to do about a refusal does not matter any more when the slave is the master. */
+/** Cuts the advice off a refusal text, because it no longer applies once the slave is the master. */
 function withoutAdvice(reason: string): string {
   return reason.split('. ', 1)[0] ?? reason
 }

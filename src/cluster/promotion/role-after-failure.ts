@@ -1,6 +1,6 @@
 import type { ClusterConfig, Role } from '../cluster-config.ts'
 
-/** The role of a slave that replaces a failed master, and what its operator must know about it. */
+/** Returns the role for a slave that replaces a failed master, with a note for the operator. */
 export function roleAfterFailure({ givenRole, values }: ClusterConfig): {
   brokerRole: Role['brokerRole']
   note: string

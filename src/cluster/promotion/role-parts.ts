@@ -7,22 +7,22 @@ import type { Competitor } from '../master-slave/competitor.ts'
 import type { BrokerReplication } from '../master-slave/replication.ts'
 
 /** How to start the broker again. */
-export interface Restart {
-  /** Default: as before. */
+export interface RestartOptions {
+  /** The new role. Default: unchanged. */
   readonly role?: Role
-  /** Slave that must have all messages before. If it does not get them, the role stays. */
+  /** A slave that must get all messages before the restart. If it does not, the role stays unchanged. */
   readonly handTo?: string
   /** Another broker because of which this one must not accept messages. */
   readonly competitor?: Competitor
-  /** Whether it must search for another master, as at the start of the process. */
+  /** Whether the broker must search for another master, as at process start. */
   readonly searches?: boolean
-  /** Whether its slaves or an operator have just settled the end of this master's log. The same signs must not hold it again. */
+  /** Whether slaves or an operator have just confirmed this master's log end, so that it is not doubted again. */
   readonly isEndSettled?: boolean
   /** Address of the master that this broker replaces. */
   readonly former?: string | undefined
 }
 
-/** What changes of the role need. */
+/** What a change between master and slave needs. */
 export interface RoleParts {
   readonly host: Host
   readonly config: ClusterConfig
@@ -33,6 +33,6 @@ export interface RoleParts {
   readonly namesrvAddrs: readonly string[]
   /** `host:port` of this broker. */
   readonly ownAddress: string
-  /** Starts the broker again after the present requests. */
-  readonly restart: (how: Restart) => void
+  /** Restarts the broker after the current requests. */
+  readonly restart: (how: RestartOptions) => void
 }

@@ -5,15 +5,15 @@ import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'
 import { Broker } from '../../broker/broker.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import { noteExclusion } from '../../replication/exclusion.ts'
+import { writeExclusion } from '../../replication/exclusion.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { mayFetchFiles } from '../../store/recovery/missing-log.ts'
 import { allLogDirs, type StoreSettings } from '../../store/store-settings.ts'
-import { CatalogueSeat } from '../catalogue-seat.ts'
+import { CatalogueMembership } from '../catalogue-seat.ts'
 import { Cluster } from '../cluster.ts'
 import type { Competitor } from '../master-slave/competitor.ts'
-import { GroupNote } from '../master-slave/group-note.ts'
+import { ReplicaGroupFile } from '../master-slave/group-note.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
 import { type BrokerReplication, makeReplication } from '../master-slave/replication.ts'
 import { SlaveReplication } from '../master-slave/slave-replication.ts'
@@ -28,60 +28,60 @@ import { fetchForStart } from './bucket-rest.ts'
 import { beginWork } from './first-work.ts'
 import { MasterSearch } from './master-search.ts'
 import { NameContest } from './name-contest.ts'
-import type { Restart } from './role-parts.ts'
+import type { RestartOptions } from './role-parts.ts'
 
 const RESTART_MS = 250
 
-interface Parts extends ProcessParts {
+interface RunningBrokerParts extends ProcessParts {
   /** Called when this broker must not accept messages any more because of another one. */
   readonly onCompetitor: (competitor: Competitor) => void
-  /** Starts the broker again after the present requests. */
-  readonly restart: (how: Restart) => void
-  /** See `Restart.isEndSettled`. */
+  /** Restarts the broker after the current requests. */
+  readonly restart: (how: RestartOptions) => void
+  /** Whether slaves or an operator have just confirmed the end of this master's log. */
   readonly isEndSettled: boolean
 }
 
 /** A broker whose store is open. */
-interface Opened {
+interface OpenedBroker {
   readonly broker: Broker
   readonly replication: BrokerReplication
   readonly cut: LogTruncation
-  readonly note: GroupNote
+  readonly note: ReplicaGroupFile
   readonly former: string | undefined
 }
 
-/** See `Replication.isHeld`. A full disk may not have saved the reason. */
-interface Held {
+/** Why a master is held for repair. It is kept in memory, because a full disk may not have saved it. */
+interface RepairHold {
   readonly isEndOpen: boolean
   readonly isEndUnchecked: boolean
 }
 
-/** What is known about other masters with the name of this broker when it starts again. */
+/** What a restarting broker already knows about other masters with its name. */
 export interface KnownMasters {
   /** Another broker because of which this one must not accept messages. */
   readonly competitor: Competitor | undefined
   /** The master that this broker replaces. */
   readonly former?: string | undefined
-  /** The master that this broker has copied until now. */
+  /** The master that this broker has replicated until now. */
   readonly followed?: string | undefined
   /** Whether an operator has made this broker the master. */
   readonly isDecided?: boolean
 }
 
-/** A broker from one start to the next stop, with its store and its replication. */
+/** A master or slave broker from one start to the next stop, with its store and its replication. */
 export class RunningBroker {
   /** Set when the store is open. */
   broker: Broker | undefined
   endpoint: Endpoint | undefined
   cluster: Cluster | undefined
-  /** Opens the store. */
+  /** Runs the steps that open and recover the store. */
   readonly recovery: StepRunner
-  readonly #parts: Parts
+  readonly #parts: RunningBrokerParts
   #replication: BrokerReplication | undefined
-  #seat: CatalogueSeat | undefined
+  #membership: CatalogueMembership | undefined
   #search: MasterSearch | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: RunningBrokerParts) {
     this.#parts = parts
     this.recovery = new StepRunner(parts.host.clock)
   }
@@ -102,10 +102,10 @@ export class RunningBroker {
   }
 
   /**
-   * Opens the store and all ports. If that fails, `close` stops what runs already.
+   * Opens the store and all ports. If that fails, `close` stops what is already running.
    * @param known undefined if this broker must search for another master
    */
-  async start(known?: KnownMasters, held?: Held): Promise<void> {
+  async start(known?: KnownMasters, held?: RepairHold): Promise<void> {
     const isHeld = held !== undefined
     const { host, isEndSettled, setup } = this.#parts
     const { broker, competitor, cut, note, replication, search } = await this.#open(known, held)
@@ -118,8 +118,8 @@ export class RunningBroker {
       return obstacle === 'held' ? this.start(known, damage) : this.start({ competitor: obstacle })
     }
     if (!competitor) note.settled()
-    if (!isHeld) this.#noteRole(note, broker, known)
-    // a kill can lose these, and NameServers refuse a new broker with one topic
+    if (!isHeld) this.#recordRole(note, broker, known)
+    // Add the system topics: a kill can lose them, and NameServers refuse a new broker with only one topic.
     else if (broker.topics.isFound) broker.topics.addSystemTopics()
     this.broker = broker
     this.#replication = replication
@@ -136,20 +136,20 @@ export class RunningBroker {
 
   async #open(
     known: KnownMasters | undefined,
-    held: Held | undefined,
+    held: RepairHold | undefined,
   ): Promise<
-    Omit<Opened, 'former'> & { competitor: Competitor | undefined; search: MasterSearch | undefined }
+    Omit<OpenedBroker, 'former'> & { competitor: Competitor | undefined; search: MasterSearch | undefined }
   > {
     const { config, host, ports, processId, setup, turn, users } = this.#parts
     const { values } = config
     refuseMemberStore(host.disk, values.storePathRootDir)
     const advertised = await setup.advertised(await ports.reserve())
-    const note = new GroupNote(host.disk, values.storePathRootDir, host.clock.nowMs())
+    const note = new ReplicaGroupFile(host.disk, values.storePathRootDir, host.clock.nowMs())
     const storeSettings = setup.storeSettings()
     const isEmpty = isEmptyStore(host.disk, storeSettings, note)
     const search = known || held || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
     const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.competitor
-    const competitor = other && this.#followsSettings(other, note) ? undefined : other
+    const competitor = other && this.#revertsToSlave(other, note) ? undefined : other
     if (known && !competitor) REFUSAL_FILE.deleteIn(host.disk, values.storePathRootDir)
     const isSlave = values.brokerRole === 'SLAVE' || competitor !== undefined || held !== undefined
     const settings = setup.brokerSettings(advertised)
@@ -191,14 +191,14 @@ export class RunningBroker {
       this.#replication.repair.whenComplete((isEndSettled) => restart({ ...how, isEndSettled }))
   }
 
-  #noteRole(note: GroupNote, { role, settings }: Broker, known: KnownMasters | undefined): void {
+  #recordRole(note: ReplicaGroupFile, { role, settings }: Broker, known: KnownMasters | undefined): void {
     const { isSlave } = role
     const isNewMaster = note.wasSlave && !isSlave
     const address = endpointText(settings.advertised)
-    note.began(isSlave, { address, brokerId: role.brokerId })
-    // a slave learns of that from its master
+    note.recordStart(isSlave, { address, brokerId: role.brokerId })
+    // Only for masters: a slave learns of its exclusion from its master.
     if (role.brokerId === MASTER_ID)
-      noteExclusion(
+      writeExclusion(
         this.#parts.host,
         this.#parts.config.values.storePathRootDir,
         isSlave ? 'it was refused as the master' : undefined,
@@ -210,45 +210,45 @@ export class RunningBroker {
   }
 
   /**
-   * Stops after all messages are on disk.
-   * @param handTo slave that must have them too
-   * @returns whether it has
+   * Stops the broker after all messages are on disk.
+   * @param handTo a slave that must have them too
+   * @returns whether that slave has them
    */
   async close(handTo?: string): Promise<boolean> {
-    this.#seat?.scope.close()
+    this.#membership?.scope.close()
     await this.#search?.stop()
     const replication = this.#replication
     const master = replication instanceof MasterReplication ? replication : undefined
-    // a slave sends requests to its master through the cluster's client
+    // Stop a slave's replication first, because it sends requests through the cluster's client.
     if (!master) await replication?.stop()
     const { ports } = this.#parts
     ports.drain()
-    // clients must lose the route before the main port
+    // Unregister first, so that clients lose the route before the main port closes.
     await this.cluster?.registration.unregister()
     await ports.stop()
     await this.cluster?.close()
     master?.release()
     await this.broker?.close()
-    // slaves also need the last messages of the broker itself: otherwise, this log would have
-    // messages that a slave which takes over does not have
-    const isCopied = (await master?.isCopied(handTo)) ?? true
+    // Wait after the close, so that slaves also get the broker's own last messages. A slave that takes over would
+    // otherwise lack them.
+    const isCopied = (await master?.waitUntilCopied(handTo)) ?? true
     await master?.stop()
     return isCopied
   }
 
-  #searchFor(note: GroupNote): MasterSearch {
+  #searchFor(note: ReplicaGroupFile): MasterSearch {
     this.#search = new MasterSearch({ ...this.#parts, config: this.#parts.config.values, note })
     return this.#search
   }
 
   /**
-   * Makes this broker a slave again if it became the master by a command, and another one is the
-   * master now. Its settings have always said SLAVE, so nobody needs to decide.
+   * Makes a promoted broker a slave again if another one is the master now. Its settings still say SLAVE, so no
+   * operator needs to decide.
    *
-   * A RocketMQ master that has never copied this broker may be the old one, started by mistake. Its
+   * Not for a RocketMQ master that never replicated this broker: it may be the old one, started by mistake, whose
    * tables would replace the newer ones here.
    */
-  #followsSettings({ address, has, isRocketmq }: Competitor, note: GroupNote): boolean {
+  #revertsToSlave({ address, has, isRocketmq }: Competitor, note: ReplicaGroupFile): boolean {
     const { config, host } = this.#parts
     if (config.givenRole.brokerRole !== 'SLAVE' || (isRocketmq && !note.registered.includes(address)))
       return false
@@ -260,7 +260,7 @@ export class RunningBroker {
   }
 
   /** Opens the main port, registers, and begins to serve clients. */
-  async #serve(opened: Opened, slavesAtStart: readonly string[]): Promise<void> {
+  async #serve(opened: OpenedBroker, slavesAtStart: readonly string[]): Promise<void> {
     const { broker, cut, replication } = opened
     const { clearance, config, direct, host, namesrvAddrs, ports, restart, setup, signer, turn } = this.#parts
     const registration = setup.registration(broker)
@@ -274,9 +274,9 @@ export class RunningBroker {
       store: broker.store,
       ownAddress: endpointText(broker.settings.advertised),
     })
-    const seat = new CatalogueSeat(broker, cluster, this.#parts)
-    this.#seat = seat
-    await seat.prepare()
+    const membership = new CatalogueMembership(broker, cluster, this.#parts)
+    this.#membership = membership
+    await membership.prepare()
     ports.opened(broker, cluster)
     this.endpoint = await ports.listen()
     await cluster.registration.announce()
@@ -289,31 +289,31 @@ export class RunningBroker {
         { topics: topics.slice(0, 10), count: topics.length },
         'the master never got the deletion of these topics; starting again to rebuild their queues',
       )
-      // a restart is ignored until the last one has ended
-      seat.scope.every(RESTART_MS, () => restart({}))
+      // Repeat the request, because a restart is ignored until the previous one has ended.
+      membership.scope.every(RESTART_MS, () => restart({}))
     }
     if (replication instanceof SlaveReplication) replication.start({ cluster, namesrvAddrs, startOver })
     if (replication instanceof MasterReplication) replication.connected({ client, namesrvAddrs })
     if (replication instanceof StandbyReplication)
       replication.start(requests, () => restart({ searches: true }))
     ports.serve()
-    seat.open()
-    await seat.settled()
+    membership.open()
+    await membership.settled()
   }
 
-  #contestName({ former, note, replication }: Opened, claim: NameClaim, requests: GroupRequests): void {
+  #contestName({ former, note, replication }: OpenedBroker, claim: NameClaim, requests: GroupRequests): void {
     const { host, onCompetitor } = this.#parts
     const contest = new NameContest({
       ...{ clock: host.clock, note, requests, former, standBy: onCompetitor },
       epochs: () => (replication instanceof MasterReplication ? replication.epochs : []),
       regain: (from) => claim.regain(from),
     })
-    claim.onLost = (holder) => void contest.lost(holder)
-    claim.onWanted = (address) => void contest.wanted(address)
+    claim.onLost = (holder) => void contest.onNameLost(holder)
+    claim.onContested = (address) => void contest.onNameClaimed(address)
   }
 }
 
-function isEmptyStore(disk: Disk, settings: StoreSettings, note: GroupNote): boolean {
+function isEmptyStore(disk: Disk, settings: StoreSettings, note: ReplicaGroupFile): boolean {
   return (
     allLogDirs(settings).every((dir) => disk.listSync(dir).length === 0) &&
     !(note.hasCopies && mayFetchFiles(disk, settings))
@@ -327,7 +327,7 @@ async function closeUnused(broker: Broker, replication: BrokerReplication): Prom
 }
 
 /**
- * Refuses to start a slave as the master while it copies the whole log again.
+ * Refuses to start a slave as the master while it is still being rebuilt.
  * @throws MqError badSetting
  */
 async function refuseIncomplete(broker: Broker, cut: LogTruncation): Promise<void> {

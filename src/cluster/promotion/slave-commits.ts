@@ -4,29 +4,34 @@ import { commitOf } from '../../broker/topics/offsets/own-commits.ts'
 import { decodeConsumerOffsets, decodeLocalReads } from '../../protocol/body/consumer-offsets-body.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import type { OwnCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { endsAlike, type OtherLog } from '../master-slave/last-record.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
-interface Parts {
+interface SlaveCommitsParts {
   readonly requests: Pick<GroupRequests, 'invoke'>
   readonly store: MessageStore
   readonly log: Logger
 }
 
 /**
- * Offsets that consumers have committed at slaves while there was no master. A broker needs them before
- * it serves clients as the master. Soon after that, a RocketMQ slave replaces them with its table.
- * Slaves that do not respond, or have other messages than this broker, are left out.
+ * Fetches the offsets that consumers committed at slaves while there was no master. A new master needs them before it
+ * serves, as a RocketMQ slave soon overwrites them. Skips slaves that do not respond or whose log differs.
  */
-export async function commitsAtSlaves(parts: Parts, slaves: readonly OtherLog[]): Promise<OwnCommit[]> {
+export async function commitsAtSlaves(
+  parts: SlaveCommitsParts,
+  slaves: readonly OtherLog[],
+): Promise<SlaveCommit[]> {
   const { log, storedEnd } = parts.store
   const comparable = slaves.filter(({ logEnd }) => logEnd > log.minOffset && logEnd <= storedEnd)
   return (await Promise.all(comparable.map((slave) => commitsAt(parts, slave)))).flat()
 }
 
-async function commitsAt({ log, requests, store }: Parts, slave: OtherLog): Promise<OwnCommit[]> {
+async function commitsAt(
+  { log, requests, store }: SlaveCommitsParts,
+  slave: OtherLog,
+): Promise<SlaveCommit[]> {
   try {
     const { body, code } = await requests.invoke(slave.address, RequestCode.GET_ALL_CONSUMER_OFFSET)
     const commits = code === ResponseCode.SUCCESS ? commitsOfReaders(body) : []
@@ -38,10 +43,10 @@ async function commitsAt({ log, requests, store }: Parts, slave: OtherLog): Prom
 }
 
 /**
- * The offsets up to which groups have read at the slave. The others are a copy of the master's table,
- * which can be a minute old: they would undo a reset.
+ * Returns only the offsets of groups that read at the slave. The rest is a copy of the master's table, up to a minute
+ * old, and would undo a reset.
  */
-function commitsOfReaders(body: Buffer): OwnCommit[] {
+function commitsOfReaders(body: Buffer): SlaveCommit[] {
   const { offsetTable } = decodeConsumerOffsets(body)
   const { pulls, resetCounts } = decodeLocalReads(body)
   return [...pulls].flatMap(([key, pulled]) => {

@@ -6,18 +6,18 @@ import type { MessageStore } from '../../store/message-store.ts'
 import { endsAlike, type OtherLog } from '../master-slave/last-record.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
-interface Parts {
+interface SlaveQueueEndsParts {
   readonly requests: Pick<GroupRequests, 'invoke'>
   readonly store: MessageStore
   readonly log: Logger
 }
 
 /**
- * Gets the ends of queues whose messages have expired from the slaves, before this broker serves as their master.
- * Slaves connect only later, so this uses requests. RocketMQ and earlier releases do not know them.
+ * Fetches from the slaves the end offsets of queues whose messages have expired, before this broker serves as the
+ * master. Uses requests, as slaves connect only later. RocketMQ and earlier releases do not support them.
  */
 export async function takeQueueEnds(
-  { log, requests, store }: Parts,
+  { log, requests, store }: SlaveQueueEndsParts,
   slaves: readonly OtherLog[],
 ): Promise<void> {
   if (store.log.minOffset === 0) return

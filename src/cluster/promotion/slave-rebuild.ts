@@ -5,11 +5,11 @@ import { findCommonEnd } from '../../replication/slave/common-part.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import type { LogTruncation } from '../../store/copy/log-truncation.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { answerAt, isAnswerFor } from '../master-slave/last-record.ts'
+import { matchesStoredRecord, remoteRecordAt } from '../master-slave/last-record.ts'
 import type { SlaveReplication } from '../master-slave/slave-replication.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
-interface Parts {
+interface SlaveRebuildParts {
   readonly host: Host
   readonly store: MessageStore
   readonly cut: LogTruncation
@@ -18,21 +18,18 @@ interface Parts {
   readonly ownAddress: string
 }
 
-/**
- * Plans how a slave that its master refuses can copy it again. The next start of the broker carries
- * the plan out (`LogTruncation`).
- */
+/** Plans how a slave that its master refuses can replicate again. `LogTruncation` runs the plan at the next start. */
 export class SlaveRebuild {
-  readonly #parts: Parts
+  readonly #parts: SlaveRebuildParts
 
-  constructor(parts: Parts) {
+  constructor(parts: SlaveRebuildParts) {
     this.#parts = parts
   }
 
   /**
-   * Saves the messages that only this slave has.
-   * @param isForced see `RoleChanges.rebuild`
-   * @returns what the operator should know
+   * Plans the rebuild, and saves the messages that only this slave has.
+   * @param isForced allows a rebuild although the master has none of this slave's messages
+   * @returns notes for the operator
    * @throws MqError refused when a rebuild is not possible, or does not help
    */
   async plan(slave: SlaveReplication, isForced: boolean): Promise<string[]> {
@@ -56,14 +53,14 @@ export class SlaveRebuild {
         'refused',
         `the master ${master} has none of the messages of this slave. ${adviceForOnlyCopy(ownAddress)}`,
       )
-    return this.#planCut(master, start, common)
+    return this.#planTruncation(master, start, common)
   }
 
   /**
    * @param start first offset of the master's log
    * @param common offset up to which both logs are the same, if they have any message in common
    */
-  async #planCut(master: string, start: number, common: number | undefined): Promise<string[]> {
+  async #planTruncation(master: string, start: number, common: number | undefined): Promise<string[]> {
     const { cut, host, requests, store } = this.#parts
     const { rootDir } = store.settings
     const endsAt = common !== undefined && common >= start && common > store.log.minOffset ? common : 0
@@ -84,8 +81,8 @@ export class SlaveRebuild {
         `The master has deleted its messages before log offset ${start}. The log of this slave has some of them, and is in ${cut.expiredDir} now. Delete it when you do not need it. To send all its messages again, move its files to ${rootDir}/ternmq/cut, and run: ternmq store restore ${rootDir} --send`,
       )
     const keepsSegments = endsAt === 0 && !store.segments.isEmpty
-    if (keepsSegments) notes.push(cut.segmentsNote)
-    // an empty slave must not replace its master before it is complete again
+    if (keepsSegments) notes.push(cut.keptSegmentsNotice)
+    // Record the target end, because an emptied slave must not replace its master before it is complete again.
     const completeAt = endsAt > 0 ? 0 : ((await requests.statusAt(master))?.self.logEnd ?? start + 1)
     cut.plan({ endsAt, isKept: common === undefined, isExpired, keepsSegments, completeAt })
     notes.push(
@@ -94,13 +91,13 @@ export class SlaveRebuild {
     return notes
   }
 
-  /** For masters without epochs: compares records. */
+  /** Finds where both logs diverge by comparing records, for masters without epochs. */
   #findCommonEnd(master: string, start: number): Promise<number | undefined> {
     const { requests, store } = this.#parts
     const { log } = store
     const range = { from: Math.max(start, log.minOffset), end: log.end }
     return findCommonEnd(log.files, range, async (offset, record) =>
-      isAnswerFor(await answerAt(requests, master, offset), record),
+      matchesStoredRecord(await remoteRecordAt(requests, master, offset), record),
     )
   }
 }

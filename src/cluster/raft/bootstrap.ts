@@ -1,12 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
-import { replaceAloneSync } from '../../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../../base/lone-file.ts'
 import { RESTORED_FILE } from '../../broker/topics/replication/log-takeover.ts'
-import type { RecoveryOrder } from '../../protocol/body/recovery-order.ts'
+import type { RecoverGroupRequest } from '../../protocol/body/recovery-order.ts'
 import { holderText } from '../../protocol/model/group-lineage.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
-import { firstStep } from '../../replication/raft/founding.ts'
+import { nextBootstrapStep } from '../../replication/raft/founding.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
@@ -20,16 +20,19 @@ import type { MemberBroker } from './member-broker.ts'
 import { rejoinedState } from './rejoin.ts'
 import { storeStandingOf } from './store-standing.ts'
 
-/** A reason to wait is logged after this time: the others need a moment to start and to connect. */
+/** Delay before a reason for waiting is logged, because the other members need a moment to start and connect. */
 const QUIET_TICKS = ticksOf(3000)
 
-/** Time before a member begins a group of its own. Members that its dLegerPeers lacks may have one, and call it. */
+/** Wait before a lone member founds a group. Members missing from its dLegerPeers may have one, and contact it. */
 const ALONE_TICKS = ticksOf(500)
 
-/** NameServers that know no group ids prefer the higher term. The old members may have held further elections. */
+/**
+ * Terms to skip in a recovery. NameServers without group ids prefer the higher term, and old members may have held more
+ * elections.
+ */
 const RECOVERY_TERMS = 1000
 
-interface Parts {
+interface RaftBootstrapParts {
   readonly guard: NameGuard
   readonly host: Host
   readonly config: ClusterSettings
@@ -37,35 +40,35 @@ interface Parts {
   readonly peers: ReadonlyMap<string, Peer>
 }
 
-/** Brings a store into a group: as its first one, or empty. */
-export class Bootstrap {
+/** Brings a store into a Raft group: as the founding member, or as an empty new one. */
+export class RaftBootstrap {
   /** Why the store is in no group yet. Empty if it is in one. */
   problem = ''
-  readonly #parts: Parts
+  readonly #parts: RaftBootstrapParts
   #problemTicks = 0
   #aloneTicks = 0
-  /** Set from an operator's order until the group has begun. After a crash in between, the operator repeats it. */
+  /** A recovery that an operator has ordered, until the new group begins. After a crash, the operator repeats it. */
   #recovery: { readonly givenUp: readonly string[]; readonly formerTerm: number } | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: RaftBootstrapParts) {
     this.#parts = parts
   }
 
   /**
-   * Called while the store is in no group.
+   * Founds or joins a group if possible. Called while the store is in none.
    * @returns whether it is in one now
    * @throws the disk's error
    */
   tick(member: MemberBroker, own: MemberReport): boolean {
     const { config, guard, host, peers } = this.#parts
     if (this.#recovery) {
-      this.#found(member, 0)
+      this.#foundGroup(member, 0)
       return true
     }
     const others = [...peers.values()].flatMap(({ name, report }) =>
       report && (own.peers.includes(name) || !report.lineage?.replacedBy) ? [[name, report] as const] : [],
     )
-    const step = firstStep(config.dLegerSelfId, own, new Map(others))
+    const step = nextBootstrapStep(config.dLegerSelfId, own, new Map(others))
     if (step.kind === 'wait') {
       const refused = [...peers.values()].find(({ refusal }) => refusal !== '')
       this.#wait(refused ? `it cannot work with ${refused.name}: ${refused.refusal}` : step.problem)
@@ -79,7 +82,8 @@ export class Bootstrap {
       return true
     }
     const problem = guard.foundingProblem()
-    if (problem === undefined) this.#found(member, own.peers.length > 1 ? majorityOf(own.peers.length) : 0)
+    if (problem === undefined)
+      this.#foundGroup(member, own.peers.length > 1 ? majorityOf(own.peers.length) : 0)
     else this.#wait(problem)
     return problem === undefined
   }
@@ -89,10 +93,14 @@ export class Bootstrap {
   }
 
   /**
-   * Takes an operator's order to continue with this store.
+   * Accepts an operator's order to recover the group from this store.
    * @throws MqError refused
    */
-  recover(member: MemberBroker, own: MemberReport, { givenUp, groupId, keepsGroup }: RecoveryOrder): void {
+  recover(
+    member: MemberBroker,
+    own: MemberReport,
+    { givenUp, groupId, keepsGroup }: RecoverGroupRequest,
+  ): void {
     const { guard, peers } = this.#parts
     const reports = [own, ...[...peers.values()].flatMap(({ report }) => report ?? [])]
     const { servingRival } = guard
@@ -107,15 +115,15 @@ export class Bootstrap {
     if (groupId !== storeStandingOf(member).groupId)
       throw new MqError('refused', 'this store is in another group by now. Compare the stores again')
     const formerTerm = Math.max(member.seal?.term ?? 0, highestOf(reports.map(({ term }) => term)))
-    if (keepsGroup) guard.prevail(givenUp)
+    if (keepsGroup) guard.replaceOtherGroups(givenUp)
     else this.#recovery = { givenUp: [...givenUp, groupId], formerTerm }
   }
 
   /**
-   * Called while the member has no node. See `rejoinedState`.
-   * @returns what to do with the closed store; undefined unless it can return to its group now
+   * Checks whether a member that has lost its Raft log can rejoin its group now.
+   * @returns what to do with the closed store; undefined if it cannot rejoin yet
    */
-  rejoining({ loss }: MemberBroker): (() => void) | undefined {
+  rejoinAction({ loss }: MemberBroker): (() => void) | undefined {
     const { config, folder, host, peers } = this.#parts
     const reports = [...peers.values()].map(({ report }) => report)
     const state = loss && rejoinedState(loss, { name: config.dLegerSelfId, random: host.random, reports })
@@ -128,7 +136,7 @@ export class Bootstrap {
   }
 
   /**
-   * Empties the closed store. It keeps its seat, because the group may need it for a majority.
+   * Empties the closed store. The member stays in the group, which may need it for a majority.
    * @throws the disk's error
    */
   empty({ broker }: MemberBroker): void {
@@ -143,15 +151,15 @@ export class Bootstrap {
     )
   }
 
-  #found(member: MemberBroker, votersAwaited: number): void {
+  #foundGroup(member: MemberBroker, votersAwaited: number): void {
     const { config, guard, host } = this.#parts
     const formerTerm = this.#recovery?.formerTerm ?? member.seal?.term ?? 0
-    // as after a restore, consumers may have read further than this store
+    // Mark the store as restored, because consumers may have read further than it reaches.
     if (formerTerm > 0)
-      replaceAloneSync(host.disk, RESTORED_FILE.pathIn(config.storePathRootDir), Buffer.alloc(0))
+      replaceWithoutBackupSync(host.disk, RESTORED_FILE.pathIn(config.storePathRootDir), Buffer.alloc(0))
     const { id, replaces } = guard.begin(this.#recovery?.givenUp)
     member.broker.history.founding()
-    member.found({ groupId: id, term: formerTerm > 0 ? formerTerm + RECOVERY_TERMS : 1, votersAwaited })
+    member.foundGroup({ groupId: id, term: formerTerm > 0 ? formerTerm + RECOVERY_TERMS : 1, votersAwaited })
     this.#recovery = undefined
     this.problem = ''
     host.log.info(

@@ -2,7 +2,7 @@ import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { RELEASE, type Release } from '../../base/release.ts'
 import {
-  COMPARE_GROUPS,
+  COMPARE_GROUPS_ADVICE,
   type MemberStatus,
   NO_MASTER,
   NO_REPLICA,
@@ -31,16 +31,19 @@ import { isRemovedStore } from './member-problem.ts'
 import { followerIdOf, raftPeersOf } from './raft-peers.ts'
 import { storeStandingOf } from './store-standing.ts'
 
-/** A member that lacks older messages is not in sync. */
+/** A member that lacks messages older than this is not in sync. */
 const LAG_MS_MAX = 2000
 
-/** A member that has just stopped is still in the last reports of the others. Only a longer loss shows a broken link. */
+/**
+ * How long a connection must be lost to count as a broken link. A member that just stopped is still in the others'
+ * reports.
+ */
 const LOST_MS = 2000
 
 const RECENT_MS = 600_000
 const ELECTIONS_MAX = 100
 
-interface Parts {
+interface GroupViewParts {
   readonly host: Pick<Host, 'clock' | 'log' | 'release'>
   readonly config: ClusterSettings
   readonly guard: Pick<NameGuard, 'fence' | 'groupId' | 'lineage'>
@@ -50,21 +53,21 @@ interface Parts {
   readonly report: () => MemberReport
 }
 
-/** What a member knows about its group, from its own node and the reports of the others. */
+/** What a Raft member knows about its group, from its own node and the other members' reports. */
 export class GroupView {
-  readonly #parts: Parts
+  readonly #parts: GroupViewParts
   readonly #lags: LagReader
   readonly #sortLimit: SortLimit
   readonly #leaderExpiry = new LeaderExpiry()
-  /** The highest term that this member has had. It stays while its broker starts again. */
+  /** The highest term that this member has had. It survives a restart of the member's broker. */
   #term = 0
   #ledTerm = 0
   #electionCount = 0
   #electionsMs: number[] = []
-  /** Since when members have had no connection, by name. */
+  /** When the connection to each unreachable member was lost, by name. */
   #lostMs = new Map<string, number>()
 
-  constructor(parts: Parts) {
+  constructor(parts: GroupViewParts) {
     this.#parts = parts
     this.#sortLimit = new SortLimit(parts.host.clock)
     this.#lags = new LagReader(parts.host, LAG_MS_MAX)
@@ -74,15 +77,17 @@ export class GroupView {
     return this.#term
   }
 
-  /** See `MemberReport`. */
+  /** The ages of the recent elections, for this member's report. */
   get electionAgesMs(): number[] {
     return this.#recentElections.map((atMs) => Math.round(this.#parts.host.clock.monoMs() - atMs))
   }
 
-  /** The other member that handles the requests of clients, if there is one. */
+  /** The leader that serves clients, if that is another member. */
   get leader(): Peer | undefined {
     if (this.#parts.guard.fence !== '') return undefined
-    const serving = this.#others.filter(({ report }) => report?.isServing && report.term >= this.#term)
+    const serving = this.#connectedPeers.filter(
+      ({ report }) => report?.isServing && report.term >= this.#term,
+    )
     return serving.sort((one, other) => (other.report?.term ?? 0) - (one.report?.term ?? 0))[0]
   }
 
@@ -91,7 +96,7 @@ export class GroupView {
     const nowMs = this.#parts.host.clock.monoMs()
     this.#lostMs = new Map(lost.map(({ name }) => [name, this.#lostMs.get(name) ?? nowMs]))
     return {
-      heard: this.#others.flatMap(({ isHeard, name }) => (isHeard ? name : [])),
+      heard: this.#connectedPeers.flatMap(({ isHeard, name }) => (isHeard ? name : [])),
       lost: [...this.#lostMs].flatMap(([name, sinceMs]) => (nowMs - sinceMs >= LOST_MS ? name : [])),
       leader: this.leader?.name ?? '',
     }
@@ -122,14 +127,14 @@ export class GroupView {
     return new Map([...seats.map(({ address, name }) => [name, address] as const), ...raftPeersOf(config)])
   }
 
-  /** The members that vote. One that is being replaced counts once. */
+  /** The number of voting members. One that is being replaced counts once. */
   get replicaCount(): number {
     const { config, member } = this.#parts
     const voters = member()?.node?.roster.seats.filter(({ isVoter }) => isVoter) ?? []
     return new Set(voters.map(({ name }) => name)).size || raftPeersOf(config).size
   }
 
-  /** Offset from which on the members that copy the log still need it. */
+  /** The log offset from which replicating members still need the log. */
   get neededFrom(): number {
     const seats = this.#parts.member()?.node?.roster.seats ?? []
     const copying = this.#otherReports.filter(
@@ -139,8 +144,8 @@ export class GroupView {
   }
 
   /**
-   * See `CopyRule`. A member that alone deleted messages before they expire would hide them from consumers when it
-   * leads. So it keeps what the leader has, unless a majority needs space.
+   * The offset up to which this member may delete messages for space. It keeps what the leader has unless a majority
+   * needs space: as a later leader, it would hide the deleted messages from consumers.
    */
   get forcibleEnd(): number {
     const own = this.#parts.report()
@@ -150,20 +155,22 @@ export class GroupView {
     return count >= majorityOf(voters.length) ? Number.POSITIVE_INFINITY : this.leaderExpiredEnd
   }
 
-  /** See `LeaderExpiry`. */
+  /** The offset up to which the leader's messages have expired, as far as this follower may rely on it. */
   get leaderExpiredEnd(): number {
     return this.#leaderExpiry.endFor(this.leader?.report, this.#parts.report().committed?.index ?? 0)
   }
 
-  /** See `CopyRule`. Followers keep the log for the others too, because they may lead next. */
+  /**
+   * Returns how far the log may be sorted into segments. Followers also keep it for the others, as they may lead next.
+   */
   sortableEnd(isUrgent: boolean): number {
     const node = this.#parts.member()?.node
     if (!node) return 0
     const { seats } = node.roster
     const copying = this.#otherReports.filter(
-      (report) => !report.isFull && seats.some((seat) => seat.node === report.node),
+      (report) => !report.isFull && seats.some((membership) => membership.node === report.node),
     )
-    // the others can lose what they have not committed, except the messages of a snapshot
+    // Count only what the others have committed: they can lose the rest, except the messages of a snapshot.
     const ends = copying.map(({ committed, isCopying, logEnd }) =>
       isCopying ? logEnd : (committed?.logEnd ?? 0),
     )
@@ -171,7 +178,7 @@ export class GroupView {
     return isUrgent ? node.snapshotEnd : Math.min(end, node.snapshotEnd)
   }
 
-  /** Whether the leader has no seat for the store of this member, and will not give it one. */
+  /** Whether the leader has removed this member's store from the group for good. */
   isRemoved(own: Pick<MemberReport, 'last' | 'node' | 'roster'>): boolean {
     return isRemovedStore(own, this.leader?.report)
   }
@@ -204,7 +211,7 @@ export class GroupView {
     const member = this.#parts.member()
     const own = this.#parts.report()
     const { leader } = this
-    const { roster, term } = leader?.report ?? this.#bestOf(own)
+    const { roster, term } = leader?.report ?? this.#bestInformedReport(own)
     const members = this.#namesOf(roster).map((name) => this.#statusOf(name, own, roster))
     const self = members.find(({ name }) => name === config.dLegerSelfId) as MemberStatus
     const counts = this.#counts(own, roster)
@@ -237,13 +244,13 @@ export class GroupView {
     const { config, member, peers } = this.#parts
     const own = this.#parts.report()
     const { leader } = this
-    const { roster } = leader?.report ?? this.#bestOf(own)
+    const { roster } = leader?.report ?? this.#bestInformedReport(own)
     const seats = member()?.node?.roster.seats ?? []
     const statusOf = (name: string): MemberStatus => this.#statusOf(name, own, roster)
     return this.#namesOf(roster).map((name) => {
       const [isSelf, peer] = [name === config.dLegerSelfId, peers.get(name)]
       const report = isSelf ? own : peer?.report
-      // clients must not be sent to a member of another group
+      // Check the member's group, because clients must not be sent to a member of another one.
       const last = isSelf ? own : peer?.lastReport
       const isForeign = isOfOtherGroup(last, this.#parts.guard.groupId)
       return {
@@ -276,13 +283,13 @@ export class GroupView {
   }
 
   /** The members that are connected, and belong to no other group. */
-  get #others(): Peer[] {
+  get #connectedPeers(): Peer[] {
     return [...this.#parts.peers.values()].filter(({ report }) => report && !this.#isForeign(report))
   }
 
   get #brokenLinks(): BrokenLink[] {
     const known = new Map([[this.#parts.config.dLegerSelfId, this.links]])
-    for (const { isHeard, name, report } of this.#others)
+    for (const { isHeard, name, report } of this.#connectedPeers)
       if (isHeard && report?.links) known.set(name, report.links)
     return brokenLinksIn(known)
   }
@@ -294,20 +301,20 @@ export class GroupView {
   }
 
   get #otherReports(): MemberReport[] {
-    return this.#others.flatMap(({ report }) => report ?? [])
+    return this.#connectedPeers.flatMap(({ report }) => report ?? [])
   }
 
   get #recentElections(): number[] {
     return this.#electionsMs.filter((atMs) => this.#parts.host.clock.monoMs() - atMs < RECENT_MS)
   }
 
-  /** Whether a member is a voter of a group that has a leader. */
-  #isLed(role: MemberStatus['role'], own: MemberReport): boolean {
+  /** Whether a member is a voter in a group that has a leader. */
+  #isVoterWithLeader(role: MemberStatus['role'], own: MemberReport): boolean {
     return role === 'LEADER' || (role === 'FOLLOWER' && (own.isServing || this.leader !== undefined))
   }
 
-  /** A member whose store is not part of the group knows it only from the others. */
-  #bestOf(own: MemberReport): MemberReport {
+  /** Returns the report with the best view of the group. A member outside the group knows it only from the others. */
+  #bestInformedReport(own: MemberReport): MemberReport {
     const others = own.roster.seats.length > 0 ? [] : this.#otherReports
     return others.reduce((best, each) => (each.term > best.term ? each : best), own)
   }
@@ -317,9 +324,10 @@ export class GroupView {
   }
 
   #counts(own: MemberReport, { seats }: Roster): { voterCount: number; reachableCount: number } {
-    const running = [own, ...this.#others.flatMap(({ isHeard, report }) => (isHeard && report) || [])].map(
-      ({ node }) => node,
-    )
+    const running = [
+      own,
+      ...this.#connectedPeers.flatMap(({ isHeard, report }) => (isHeard && report) || []),
+    ].map(({ node }) => node)
     const voters = seats.filter(({ isVoter }) => isVoter)
     if (voters.length === 0) return { voterCount: raftPeersOf(this.#parts.config).size, reachableCount: 0 }
     return {
@@ -354,7 +362,7 @@ export class GroupView {
       lagBytes,
       lagMs,
       isDiverged: report?.isDiverged === true,
-      isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying && !report?.lacksData,
+      isInSync: this.#isVoterWithLeader(role, own) && isInSync && !report?.isCopying && !report?.lacksData,
       ...diskOf(report),
       ...(this.#cutOffOf(name, report) ?? { problem: this.#problemOf(report, peer) }),
     }
@@ -380,7 +388,7 @@ export class GroupView {
     if (report === (own.isServing ? own : this.leader?.report)) return 'LEADER'
     const member = seats.find(({ node }) => node === report.node)
     if (!member) return removed.includes(report.node) ? 'REMOVED' : 'JOINING'
-    // a member is no candidate until its own roster lists it as a voter
+    // A member cannot be a candidate until its own member list shows it as a voter.
     const isKnown = report.roster.seats.some(({ isVoter, node }) => isVoter && node === report.node)
     return member.isVoter && isKnown ? 'FOLLOWER' : 'LEARNER'
   }
@@ -392,7 +400,7 @@ export class GroupView {
         `${this.#parts.config.dLegerSelfId} has no connection to it. Start it, or repair the network`
       )
     if (!this.#isForeign(report)) return report.problem
-    return `its store belongs to another group of the same name. ${COMPARE_GROUPS}`
+    return `its store belongs to another group of the same name. ${COMPARE_GROUPS_ADVICE}`
   }
 
   /**

@@ -2,31 +2,31 @@ import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
-import { BARRED, type Handicap, isMild } from '../../replication/raft/fitness.ts'
+import { BARRED_WEIGHT, type Handicap, isMild } from '../../replication/raft/fitness.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { votersOf } from '../../replication/raft/log/roster.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import type { Timing } from '../../replication/raft/timing.ts'
 import type { ClientPorts } from '../client-ports.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
-import { HandOverPauses } from './hand-over-pauses.ts'
+import { HandOverBackoff } from './hand-over-pauses.ts'
 import type { MemberBroker } from './member-broker.ts'
 import { preferredLeadersOf } from './raft-peers.ts'
 
-/** Time for the responses that are due, and then for the election of the successor. */
+/** Time limits in a handover: for the pending responses, and then for the successor's election. */
 const RESPONSES_MS_MAX = 700
 const ELECTION_MS_MAX = 1000
 
 /** Time for a successor to catch up when this member stops. */
 const SUCCESSOR_MS_MAX = 1000
 
-/** A process has 10 s for its stop, so a long election timeout extends each of these times only so far. */
+/** Cap on each handover wait under a long election timeout, because a process has only 10 s to stop. */
 const STEP_MS_MAX = 2500
 
-/** Time for the next leader to remove a member that has renounced. */
+/** How long a member stops being a preferred leader, so that the next leader can remove it. */
 const RENOUNCED_MS = 60_000
 
-interface Parts {
+interface HandOverParts {
   readonly host: Host
   readonly timing: Timing
   readonly config: ClusterSettings
@@ -37,34 +37,36 @@ interface Parts {
 }
 
 /**
- * Passes the leadership on without a failed request: new ones wait, those under way get their responses, and
- * then the successor is elected at once.
+ * Transfers Raft leadership without a failed request: new requests wait, running ones get their responses, and then the
+ * successor is elected at once.
  */
-export class HandOver {
-  readonly #parts: Parts
-  /** Resolves when the node of the leader has ended. */
+export class LeadershipHandOver {
+  readonly #parts: HandOverParts
+  /** The running handover. Resolves when the leader's Raft node has ended. */
   #running: Promise<void> | undefined
   #requested: Peer | undefined
   #renouncedUntilMs = Number.NEGATIVE_INFINITY
-  readonly #pauses: HandOverPauses
+  readonly #backoff: HandOverBackoff
 
-  constructor(parts: Parts) {
+  constructor(parts: HandOverParts) {
     this.#parts = parts
-    this.#pauses = new HandOverPauses(parts.timing)
+    this.#backoff = new HandOverBackoff(parts.timing)
   }
 
   get isRunning(): boolean {
     return this.#running !== undefined
   }
 
-  /** What this member follows and reports. A leader hands over only to a member that prefers itself. */
+  /**
+   * The preferred leaders that this member uses and reports. A leader hands over only to a member that prefers itself.
+   */
   get preferred(): string[] {
     const { config, host } = this.#parts
     const hasRenounced = host.clock.monoMs() < this.#renouncedUntilMs
     return preferredLeadersOf(config).filter((name) => !hasRenounced || name !== config.dLegerSelfId)
   }
 
-  /** See `MemberChanges.renounce`. */
+  /** Stops treating this member as a preferred leader for a while, because it is about to be removed. */
   renounce(): void {
     this.#renouncedUntilMs = this.#parts.host.clock.monoMs() + RENOUNCED_MS
   }
@@ -111,14 +113,14 @@ export class HandOver {
     throw new MqError('busy', `${name} cannot take over now: ${reason}. See ternmq broker replication`)
   }
 
-  /** Called while this member serves. Hands over if another one should lead. */
+  /** Hands over the leadership if another member should lead. Called while this member serves. */
   tick(member: MemberBroker, node: RaftNode): void {
     const requested = this.#requested
     this.#requested = undefined
     if (this.#running) return
     const { handicap } = member.fitness
     if (requested) this.#begin(member, requested, 'an operator has requested it')
-    else if (handicap) this.#giveWay(member, node, handicap)
+    else if (handicap) this.#handOverForHandicap(member, node, handicap)
     else {
       const [best] = this.#successorsOf(node)
       if (!best || !this.#isPreferred(best)) return
@@ -127,7 +129,7 @@ export class HandOver {
     }
   }
 
-  /** Called at a stop. Hands over if this member serves, and another one can. */
+  /** Hands over the leadership at shutdown, if this member serves and another one can. */
   async leave(member: MemberBroker | undefined): Promise<void> {
     const node = member?.node
     if (member && node) {
@@ -141,25 +143,25 @@ export class HandOver {
     await this.#running
   }
 
-  #giveWay(member: MemberBroker, node: RaftNode, handicap: Handicap): void {
+  #handOverForHandicap(member: MemberBroker, node: RaftNode, handicap: Handicap): void {
     const successors = this.#successorsOf(node)
     const [best] = successors
-    const isBarred = member.fitness.weight >= BARRED
+    const isBarred = member.fitness.weight >= BARRED_WEIGHT
     if (!best) {
       if (isBarred) node.end({ kind: 'outdated' })
     } else if (!isMild(handicap)) {
       if (isBarred || this.#allows(undefined)) this.#begin(member, best, handicap.text)
     }
-    // if each commit needs this member, its restart would only stop the group
+    // If every commit needs this member, restarting its broker would only stall the group.
     else if (successors.length >= majorityOf(votersOf(node.roster).length) && this.#allows(handicap.kind))
       this.#begin(member, best, handicap.text, handicap.kind)
   }
 
   #allows(pause: string | undefined): boolean {
-    return this.#pauses.allows(pause, this.#parts.host.clock.monoMs())
+    return this.#backoff.allows(pause, this.#parts.host.clock.monoMs())
   }
 
-  /** The members that are fit, or at least better than this one. The best is first. */
+  /** Returns the members that are healthy, or at least healthier than this one, best first. */
   #successorsOf({ leadership, report }: RaftNode): Peer[] {
     return (leadership?.successorsBelow(report.weight) ?? []).sort(
       (one, other) => weightOf(one) - weightOf(other) || this.#rankOf(one.name) - this.#rankOf(other.name),
@@ -171,7 +173,7 @@ export class HandOver {
     return waitUntil(host.clock, isDone, Math.min(timing.ms(defaultMs), STEP_MS_MAX))
   }
 
-  /** Both members must prefer the peer, and the peer must have space. Otherwise hand-overs would never end. */
+  /** Whether both members prefer the peer, and it has disk space. Otherwise handovers would never end. */
   #isPreferred({ name, report }: Peer): boolean {
     if (report?.needsSpace || report?.isFull) return false
     const { config } = this.#parts
@@ -183,11 +185,11 @@ export class HandOver {
     return preferred.includes(name) ? preferred.indexOf(name) : preferred.length
   }
 
-  /** @param pause the reason for `HandOverPauses` */
+  /** @param pause the reason, as the key for `HandOverBackoff` */
   #begin(member: MemberBroker, successor: Peer, reason: string, pause?: string): void {
     const { began, host } = this.#parts
     host.log.info({ successor: successor.name, reason }, 'handing over the leadership')
-    this.#pauses.began(pause, host.clock.monoMs())
+    this.#backoff.recordHandOver(pause, host.clock.monoMs())
     this.#running = this.#run(member, successor).finally(() => {
       this.#running = undefined
     })
@@ -202,11 +204,11 @@ export class HandOver {
     await this.#wait(() => hasEnded() || ports.isDrained, RESPONSES_MS_MAX)
     node?.transfer(successor)
     await this.#wait(hasEnded, ELECTION_MS_MAX)
-    // end the node even if the transfer failed: its broker now refuses all long polls
+    // End the node even if the transfer failed, because its broker now refuses all long polls.
     node?.end({ kind: 'outdated' })
   }
 }
 
 function weightOf({ report }: Peer): number {
-  return report?.weight ?? BARRED
+  return report?.weight ?? BARRED_WEIGHT
 }

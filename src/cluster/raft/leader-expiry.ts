@@ -3,8 +3,8 @@ import type { MemberReport } from '../../replication/raft/links/member-report.ts
 type Report = Pick<MemberReport, 'committed' | 'expiredEnd' | 'logStart'>
 
 /**
- * The leader's `expiredEnd`, as far as a follower may use it. Reports overtake entries, and one of these may give a
- * topic a longer retention. So a value counts when the follower has applied what the leader had committed then.
+ * The leader's `expiredEnd`, as far as a follower may use it. A report can overtake an entry that extends a topic's
+ * retention, so a value counts only when the follower has applied what the leader had committed then.
  */
 export class LeaderExpiry {
   #end = 0

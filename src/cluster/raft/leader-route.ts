@@ -5,7 +5,7 @@ import type { RemoteLeader } from '../client-ports.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import type { GroupView } from './group-view.ts'
 
-interface Parts extends Pick<ProcessParts, 'config' | 'host' | 'leaders' | 'ports'> {
+interface LeaderRouteParts extends Pick<ProcessParts, 'config' | 'host' | 'leaders' | 'ports'> {
   readonly mesh: Mesh
   readonly view: GroupView
   /** Called when another member has begun to lead. */
@@ -20,11 +20,11 @@ interface Remote extends RemoteLeader {
 
 /** Routes the clients of a member to the present leader, and records each leader change. */
 export class LeaderRoute {
-  readonly #parts: Parts
+  readonly #parts: LeaderRouteParts
   /** One object per leader and term, because the ports compare leaders by identity. */
   #remote: Remote | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: LeaderRouteParts) {
     this.#parts = parts
   }
 
@@ -35,7 +35,7 @@ export class LeaderRoute {
     const peer = own.isServing ? undefined : view.leader
     const term = peer?.report?.term ?? 0
     this.#remote = peer && this.#updatedRemote(peer, term)
-    if (isNew) this.#noteLeader(own, peer)
+    if (isNew) this.#recordLeaderChange(own, peer)
     if (isNew && peer) {
       host.log.info({ leader: peer.name, term }, 'another member is the leader')
       onSuccessor()
@@ -44,7 +44,7 @@ export class LeaderRoute {
   }
 
   /** @param peer undefined if this member is the leader */
-  #noteLeader(own: MemberReport, peer: Peer | undefined): void {
+  #recordLeaderChange(own: MemberReport, peer: Peer | undefined): void {
     const { config, host, leaders } = this.#parts
     const { address, term } = peer?.report ?? own
     const atMs = host.clock.nowMs() - (peer?.report?.servedMs ?? 0)
@@ -54,7 +54,7 @@ export class LeaderRoute {
   #updatedRemote(peer: Peer, term: number): Remote {
     const known = this.#remote
     const remote = known?.peer === peer && known.term === term ? known : this.#remoteOf(peer, term)
-    // a report can arrive late
+    // Keep the earliest estimate, because a report can arrive late.
     remote.sinceMs = Math.min(remote.sinceMs, this.#parts.host.clock.monoMs() - (peer.report?.servedMs ?? 0))
     return remote
   }

@@ -12,18 +12,18 @@ import { localLog, serveLog } from '../../replication/compare/compared-log.ts'
 import { serveExpiredEnds } from '../../replication/compare/expired-ends.ts'
 import { CopyLimit } from '../../replication/copy-limit.ts'
 import { DerivedFiles } from '../../replication/raft/derived-files.ts'
-import { Fitness, type Handicap } from '../../replication/raft/fitness.ts'
+import { type Handicap, LeaderFitness } from '../../replication/raft/fitness.ts'
 import { FrameKind } from '../../replication/raft/links/frame-link.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import { meshTransport } from '../../replication/raft/links/mesh-transport.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
-import type { Journaled } from '../../replication/raft/log/journal-format.ts'
+import type { JournalContent } from '../../replication/raft/log/journal-format.ts'
 import {
   committedRangesOf,
   type Divergence,
-  type Found,
   type RaftFolder,
+  type RaftFolderContent,
   recoverableEnd,
 } from '../../replication/raft/log/raft-folder.ts'
 import { RaftLog, type RaftLogParts } from '../../replication/raft/log/raft-log.ts'
@@ -32,17 +32,17 @@ import type { Seal } from '../../replication/raft/log/seal.ts'
 import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.ts'
 import { type NodeEvents, type NodeParts, RaftNode } from '../../replication/raft/raft-node.ts'
 import { restoreTables } from '../../replication/raft/raft-tables.ts'
-import { isSpare } from '../../replication/raft/spare-member.ts'
+import { isQuorumWithoutSelf } from '../../replication/raft/spare-member.ts'
 import type { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { encodeTablesSync } from '../../replication/replica-tables.ts'
-import type { CopyRule } from '../../store/append/durability.ts'
+import type { ReplicationPolicy } from '../../store/append/durability.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
-import { CatalogueSeat } from '../catalogue-seat.ts'
-import { Cluster, type Membership } from '../cluster.ts'
-import type { Advertised, ProcessParts } from '../process-parts.ts'
-import type { GroupGate } from '../registration/broker-registration.ts'
+import { CatalogueMembership } from '../catalogue-seat.ts'
+import { Cluster, type RaftMembership } from '../cluster.ts'
+import type { AdvertisedAddress, ProcessParts } from '../process-parts.ts'
+import type { RaftRegistrationGate } from '../registration/broker-registration.ts'
 import { ownAddressOf } from './member-mesh.ts'
 import { withSavedMessages } from './member-rebuild.ts'
 import { repairerOfMember } from './member-repair.ts'
@@ -52,42 +52,42 @@ import { followerIdOf } from './raft-peers.ts'
 const LOADING: Handicap = { kind: 'loading', text: 'it is still loading its queues' }
 
 export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' | 'timing'> {
-  /** Returns the handicap of the process and its machine. */
+  /** Returns the problem of this process or machine that makes it a poor leader, if any. */
   readonly handicap: () => Handicap | undefined
   /** Monotonic time of the start of the member. */
   readonly bootMonoMs: number
   /** Address for clients. */
-  readonly advertised: Advertised
+  readonly advertised: AdvertisedAddress
   readonly folder: RaftFolder
-  /** See `RaftLogParts`. */
+  /** Id of the machine's current boot, which shows whether a power loss may have happened. */
   readonly bootId: string
   readonly peers: ReadonlyMap<string, Peer>
   readonly replication: Replication
-  readonly membership: Membership
-  readonly group: GroupGate
+  readonly membership: RaftMembership
+  readonly group: RaftRegistrationGate
   readonly events: NodeEvents
   /** Called when the store begins to refuse messages. */
   readonly onRefusal: () => void
-  /** See `CopyRule`. */
+  /** Returns the log offset up to which messages may be deleted to free disk space. */
   readonly forcibleEnd: () => number
   readonly sortableEnd: (isUrgent: boolean) => number
 }
 
-/** The broker of a member of a Raft group, from one opening of its store to the next close. */
+/** A Raft member's broker, from one opening of its store to the next close. */
 export class MemberBroker {
   readonly broker: Broker
   readonly cluster: Cluster
-  readonly seat: CatalogueSeat
+  readonly membership: CatalogueMembership
   readonly calls: ReplicaCalls
-  readonly fitness = new Fitness()
+  readonly fitness = new LeaderFitness()
   /** Undefined while the store belongs to no group, or is damaged. */
   node: RaftNode | undefined
   /** Why the store cannot be used. */
   damage: string | undefined
-  /** What the store has promised before it lost its Raft log. */
+  /** The votes and log position that the store had promised before it lost its Raft log. */
   seal: Seal | undefined
-  /** What is left of the Raft log of a store that has messages or damage, and no node. */
-  loss: Found | undefined
+  /** What remains of the Raft log, if the store has messages or damage but no running Raft node. */
+  loss: RaftFolderContent | undefined
   divergence: Divergence | undefined
   readonly #parts: MemberParts
   readonly #follower: LogFollower
@@ -98,7 +98,7 @@ export class MemberBroker {
   /** The group whose log this store has. Empty if that is unknown. */
   #groupId = ''
   #isAbandoned = false
-  /** Whether this member may have lost entries, and has seen no leader since. Then all may have lost them. */
+  /** Whether this member may have lost entries and has seen no leader since, so that all may have lost them. */
   #isInDoubt = false
 
   /** @throws MqError; the disk's error */
@@ -106,7 +106,7 @@ export class MemberBroker {
     const { config, folder, host, setup, turn } = parts
     const { values } = config
     config.changeRole({ brokerRole: 'SLAVE', brokerId: followerIdOf(values.dLegerSelfId) })
-    // the Raft log syncs the commit log itself
+    // Use asynchronous flushes, because the Raft log syncs the commit log itself.
     const settings = Object.assign(setup.storeSettings(), {
       flushDiskType: 'ASYNC_FLUSH',
     })
@@ -120,7 +120,7 @@ export class MemberBroker {
       new MessageStore(host, turn, { ...settings, committedEnd, committedRanges }, parts.groupClock),
     )
     opened.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
-    // a new broker has taken its share of this turn
+    // Yield to the event loop, because creating the broker has used up this turn's time.
     await new WorkSlices(host.clock).pause()
     await recovery.run(opened.broker.lifecycle.openingStore())
     try {
@@ -156,7 +156,7 @@ export class MemberBroker {
     store.scrubber.add(fileScrub(host, store.settings.rootDir, setup.files))
     store.copyRule = this.#copyRule(parts)
     this.#copyLimit = new CopyLimit(host.clock, () =>
-      isSpare(parts.peers.values()) ? config.values.raftCopyBytesPerSecond : 0,
+      isQuorumWithoutSelf(parts.peers.values()) ? config.values.raftCopyBytesPerSecond : 0,
     )
     this.#repairer = repairerOfMember({
       ...{ host, store, config: config.values, calls: this.calls, fitness: this.fitness, peers: parts.peers },
@@ -170,16 +170,16 @@ export class MemberBroker {
     this.#follower = store.followLog()
     this.fitness.add(parts.handicap)
     this.fitness.add(() => (this.#follower.refusal === undefined ? undefined : fullDisk(broker)))
-    // a leader that handed over would interrupt its topics again
+    // Only a follower is unfit while it loads: a leader that handed over would interrupt its topics again.
     this.fitness.add(() => (broker.role.isSlave && !broker.queues.isLoaded ? LOADING : undefined))
     this.#tables = new MemberTables(broker, users, config)
     const { clearance, direct, membership, signer } = parts
     const registration = { ...setup.registration(broker), group: parts.group }
     this.cluster = new Cluster(broker, { turn, signer, direct, registration, membership, clearance })
-    this.seat = new CatalogueSeat(broker, this.cluster, parts)
+    this.membership = new CatalogueMembership(broker, this.cluster, parts)
   }
 
-  #copyRule(parts: MemberParts): CopyRule {
+  #copyRule(parts: MemberParts): ReplicationPolicy {
     const voterCount = (): number => (this.node ? votersOf(this.node.roster).length : 1)
     return {
       get copiesNeeded() {
@@ -192,7 +192,7 @@ export class MemberBroker {
       writesLater: () => this.node?.appended(),
       failed: (error) => this.node?.failed(error),
       refuses: parts.onRefusal,
-      keepConfirmed: () => this.node?.keepApplied(),
+      keepConfirmed: () => this.node?.syncApplied(),
       isLazy: parts.config.values.raftAckFrom === 'PAGE_CACHE',
       whenKept: () => new Promise((resolve) => this.node?.whenKept(resolve)),
       forcibleEnd: parts.forcibleEnd,
@@ -201,16 +201,24 @@ export class MemberBroker {
     }
   }
 
-  /** See `GuardedStore`. */
+  /** Id of the store's Raft group, even if the store is damaged. Undefined if it has none, or that is unknown. */
   get groupId(): string | undefined {
     return this.node?.report.groupId ?? (this.damage === undefined ? undefined : this.seal?.groupId)
   }
 
-  /** Begins a group with what this store has. This member is its only voter at first. */
-  found({ groupId, term, votersAwaited }: { groupId: string; term: number; votersAwaited: number }): void {
+  /** Founds a Raft group with this store's content. This member is its only voter at first. */
+  foundGroup({
+    groupId,
+    term,
+    votersAwaited,
+  }: {
+    groupId: string
+    term: number
+    votersAwaited: number
+  }): void {
     const { config } = this.#parts
     const name = config.values.dLegerSelfId
-    const node = this.#drawNode()
+    const node = this.#randomNodeId()
     const seats = [{ name, node, address: ownAddressOf(config.values), isVoter: true }]
     const roster = { seats, votersAwaited, removed: [] }
     const tables = encodeChanges(encodeTablesSync(this.#tables.contents()))
@@ -221,7 +229,7 @@ export class MemberBroker {
   /** Lets an empty store join a group. */
   join({ features, groupId }: Pick<MemberReport, 'features' | 'groupId'>): void {
     this.broker.store.features.adopt(features)
-    this.#create({ groupId, node: this.#drawNode() }, NO_SNAPSHOT)
+    this.#create({ groupId, node: this.#randomNodeId() }, NO_SNAPSHOT)
   }
 
   /** @param leader undefined unless another member serves */
@@ -235,27 +243,27 @@ export class MemberBroker {
    * Handles a frame of another member.
    * @throws MqError badFrame
    */
-  frame(peer: Peer, kind: number, content: Buffer): void {
-    if (kind === FrameKind.CALL) this.calls.take(peer.name, content)
-    else if (kind === FrameKind.FILE) this.#derived.take(content)
+  handleFrame(peer: Peer, kind: number, content: Buffer): void {
+    if (kind === FrameKind.CALL) this.calls.handleMessage(peer.name, content)
+    else if (kind === FrameKind.FILE) this.#derived.handleResponse(content)
     else if (kind !== FrameKind.READ_FILE) this.node?.frame(peer, kind, content)
     else if (!this.broker.role.isSlave) this.#derived.respond(peer, content)
     this.broker.confirmations.check()
   }
 
-  /** Called when the node serves. */
+  /** Makes the broker the leader. Called when the Raft node begins to serve. */
   lead(): void {
     this.#derived.stop()
     const { broker } = this
     this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
     broker.lifecycle.lead(this.#isInDoubt)
-    this.seat.update()
+    this.membership.update()
   }
 
-  /** Changes nothing from now on, and returns no result to a client. Long polls end. */
+  /** Stops the broker from changing anything or returning results to clients. Ends long polls. */
   abandon(): void {
     this.#isAbandoned = true
-    this.seat.scope.close()
+    this.membership.scope.close()
     this.calls.stop()
     this.#repairer.stop()
     this.#derived.stop()
@@ -286,17 +294,17 @@ export class MemberBroker {
     await this.broker.close()
   }
 
-  async #begin(found: Found, runner: StepRunner): Promise<void> {
+  async #begin(found: RaftFolderContent, runner: StepRunner): Promise<void> {
     const { config, folder, setup } = this.#parts
     const { broker } = this
     setup.opened(broker)
     serveLog(this.calls, localLog(broker.store))
     serveExpiredEnds(this.calls, broker.store)
     broker.lifecycle.follow()
-    // the journal tells where the log ends
+    // The end of the commit log is not in doubt, because the Raft journal records it.
     broker.store.damage.isEndOpen = false
     this.#repairer.start()
-    if (found.kind !== 'journal') return this.#noteLoss(found)
+    if (found.kind !== 'journal') return this.#recordLostLog(found)
     const { name } = found.journaled.state
     if (name !== config.values.dLegerSelfId)
       throw new MqError(
@@ -308,7 +316,7 @@ export class MemberBroker {
       this.damage = `its log ends at ${confirmedEnd}, before the committed offset ${found.committedEnd}`
     if (this.damage !== undefined) {
       folder.markDamaged(this.damage)
-      return this.#noteLoss(await runner.run(folder.read()))
+      return this.#recordLostLog(await runner.run(folder.read()))
     }
     await runner.run(broker.tableCopies.asOneChange(restoreTables(this.#tables, found.journaled)))
     const log = this.#logOf(found.journaled)
@@ -316,7 +324,7 @@ export class MemberBroker {
     await runner.run(this.#startingNode(log))
   }
 
-  #noteLoss(found: Found): void {
+  #recordLostLog(found: RaftFolderContent): void {
     const { store } = this.broker
     if (found.kind !== 'journal') this.seal = found.seal
     if (found.kind === 'damaged' || store.log.end > 0) this.loss = found
@@ -325,7 +333,7 @@ export class MemberBroker {
     this.divergence = found.divergence && withSavedMessages({ ...this.#parts, store }, found.divergence)
   }
 
-  /** As a step, it does not run after a stop. */
+  /** Starts the Raft node as a recovery step, so that it is skipped after a stop. */
   *#startingNode(log: RaftLog): Steps {
     yield
     this.#startNode(log)
@@ -344,7 +352,7 @@ export class MemberBroker {
     )
   }
 
-  #logOf(journaled: Journaled): RaftLog {
+  #logOf(journaled: JournalContent): RaftLog {
     const { bootId, folder, host } = this.#parts
     return new RaftLog({ ...this.#storage, bootId, folder, host }, journaled)
   }
@@ -378,7 +386,7 @@ export class MemberBroker {
     return { store: this.broker.store, follower: this.#follower, isLazy }
   }
 
-  #drawNode(): number {
+  #randomNodeId(): number {
     return Math.max(this.#parts.host.random.u32(), 1)
   }
 }
@@ -387,7 +395,7 @@ function fullDisk({ refusal }: Broker): Handicap {
   return { kind: 'fullDisk', text: `it cannot store messages: ${refusal}. Check its disk, and free space` }
 }
 
-/** A broker that is abandoned would warn of each write that its store refuses. The next leader does that work. */
+/** Logs an abandoned broker's warnings as debug. Its store refuses all writes, and the next leader does that work. */
 function quietWhen(isQuiet: () => boolean, log: Logger): Logger {
   return {
     debug: (fields, text) => log.debug(fields, text),

@@ -1,8 +1,13 @@
-import { CLOCK_TOLERANCE_MS, type ClockReading, type GroupClock, readingOf } from '../../base/group-clock.ts'
+import {
+  CLOCK_TOLERANCE_MS,
+  type ClockReading,
+  clockReadingOf,
+  type GroupClock,
+} from '../../base/group-clock.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import type { ReportedClock } from '../../replication/raft/links/reported-clock.ts'
 
-/** A reading with a larger error does not replace a better one: its report has waited somewhere. */
+/** A clock reading with a larger error does not replace a better one, because its report was delayed. */
 const ERROR_MS_MAX = 250
 
 interface Readings {
@@ -11,7 +16,7 @@ interface Readings {
   readonly isSettled: boolean
 }
 
-/** Compares the clocks of the members, and keeps the time of the group at this one (decision 0040). */
+/** Compares the Raft members' clocks, and maintains the group's shared time at this member (decision 0040). */
 export class MemberClocks {
   readonly #clock: GroupClock
   readonly #name: string
@@ -40,9 +45,9 @@ export class MemberClocks {
 
   /**
    * @param reported undefined if the connection is lost
-   * @returns whether the member has not got an echo yet
+   * @returns whether the member has not yet got an echo of its clock
    */
-  take(name: string, reported: ReportedClock | undefined): boolean {
+  recordReport(name: string, reported: ReportedClock | undefined): boolean {
     if (!reported) {
       this.#monoOffsetsMs.delete(name)
       this.#readings.delete(name)
@@ -53,35 +58,37 @@ export class MemberClocks {
     const toMs = this.#clock.monoMs()
     this.#monoOffsetsMs.set(name, monoMs - toMs)
     const fromMs = echoes.find((echo) => echo.name === this.#name)?.monoMs
-    // an echo from the future is for the previous process
+    // An echo from the future was meant for this member's previous process.
     if (fromMs === undefined || fromMs > toMs) return isFirst
-    const machine = readingOf(machineMs, { fromMs, toMs })
+    const machine = clockReadingOf(machineMs, { fromMs, toMs })
     const known = this.#readings.get(name)?.machine
     if (!known || machine.errorMs <= Math.max(known.errorMs, ERROR_MS_MAX))
       this.#readings.set(name, {
         machine,
-        group: readingOf(machineMs - aheadMs, { fromMs, toMs }),
+        group: clockReadingOf(machineMs - aheadMs, { fromMs, toMs }),
         isSettled,
       })
     return isFirst
   }
 
-  /** Called after a report of the leader. One of an earlier release has no time, so the present one stays. */
+  /** Adopts the leader's time after its report. An earlier release reports no time, so the current one stays. */
   follow(leader: string): void {
     const readings = this.#readings.get(leader)
     if (readings) this.#clock.follow(readings.group)
-    if (readings || !this.#monoOffsetsMs.has(leader)) this.#clock.settle()
+    if (readings || !this.#monoOffsetsMs.has(leader)) this.#clock.markSettled()
   }
 
-  /** Called while this member leads. The time of the group steps only to a clock that a majority confirms. */
+  /** Called while this member leads. The group's time jumps only to a clock that a majority confirms. */
   lead(memberCount: number): void {
-    this.#clock.settle()
-    const own = this.#own
+    this.#clock.markSettled()
+    const own = this.#ownReading
     if (this.#clock.aheadMs !== 0 && this.#isConfirmed(own, memberCount)) this.#clock.follow(own)
   }
 
-  /** Chooses a time before any leader is known. In doubt it is the earliest, with which nothing expires early. */
-  guess(memberCount: number): void {
+  /**
+   * Chooses the group's time before a leader is known. In doubt it takes the earliest, so that nothing expires early.
+   */
+  guessTime(memberCount: number): void {
     if (this.#clock.isSettled) return
     const machines = this.#machines
     this.#clock.follow(
@@ -91,21 +98,24 @@ export class MemberClocks {
     )
   }
 
-  /** How far this machine's clock is ahead of the majority, or without one, of the group's time. 0 if they agree. */
+  /**
+   * Returns how far this machine's clock is ahead of the majority or, without one, of the group's time. 0 if they
+   * agree.
+   */
   wrongByMs(memberCount: number): number {
-    const own = this.#own
+    const own = this.#ownReading
     if (this.#isConfirmed(own, memberCount)) return 0
     const confirmed = this.#machines.find((each) => this.#isConfirmed(each, memberCount))
     if (!confirmed) return this.#clock.aheadMs
     return agree(own, confirmed) ? 0 : Math.round(own.offsetMs - confirmed.offsetMs)
   }
 
-  get #own(): ClockReading {
+  get #ownReading(): ClockReading {
     return { offsetMs: this.#clock.machine.nowMs() - this.#clock.monoMs(), errorMs: 0 }
   }
 
   get #machines(): ClockReading[] {
-    return [this.#own, ...[...this.#readings.values()].map(({ machine }) => machine)]
+    return [this.#ownReading, ...[...this.#readings.values()].map(({ machine }) => machine)]
   }
 
   #isConfirmed(reading: ClockReading, memberCount: number): boolean {

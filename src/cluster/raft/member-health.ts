@@ -1,4 +1,4 @@
-import { differenceText } from '../../base/group-clock.ts'
+import { clockOffsetText } from '../../base/group-clock.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { Handicap } from '../../replication/raft/fitness.ts'
 import type { MemberHealthReport } from '../../replication/raft/links/member-report.ts'
@@ -8,15 +8,17 @@ import { SyncTimes } from '../../replication/raft/log/sync-times.ts'
 import { type Timing, ticksOf } from '../../replication/raft/timing.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import { MemberClocks } from './member-clocks.ts'
-import { SlowDisk } from './slow-disk.ts'
+import { SlowDiskDetector } from './slow-disk.ts'
 
-/** If all clocks are set at once, the leader sees its own step first. It waits for the reports of the others. */
+/**
+ * How long a leader tolerates a wrong clock. If all clocks are set at once, it sees its own jump before the others'.
+ */
 const STEP_TICKS = ticksOf(1000)
 
-/** Clients read their routes every 30 s. */
-const REST_MS_MAX = 35_000
+/** Longest wait for clients to leave a former leader. They read their routes every 30 s. */
+const CLIENT_LEAVE_MS_MAX = 35_000
 
-/** A client that has closed its connection after a timeout can return with its old route. */
+/** Idle time to wait, because a client that closed its connection after a timeout can return with its old route. */
 const RETURN_MS = 5000
 
 const SLOW_DISK: Handicap = {
@@ -24,28 +26,28 @@ const SLOW_DISK: Handicap = {
   text: 'its syncs are much slower than those of the other members. Check its disk, and whether it is short of CPU',
 }
 
-interface Parts extends Pick<ProcessParts, 'config' | 'groupClock' | 'host' | 'ports'> {
+interface MemberHealthParts extends Pick<ProcessParts, 'config' | 'groupClock' | 'host' | 'ports'> {
   readonly timing: Timing
   readonly peers: ReadonlyMap<string, Peer>
   readonly roster: () => Roster | undefined
 }
 
-/** Compares the disk and the clock of this machine with those of the other members. It outlasts the brokers. */
+/** Compares this machine's disk and clock with those of the other Raft members. It survives broker restarts. */
 export class MemberHealth {
   readonly syncTimes: SyncTimes
   handicap: Handicap | undefined
-  readonly #parts: Parts
+  readonly #parts: MemberHealthParts
   readonly #clocks: MemberClocks
-  readonly #disk: SlowDisk
+  readonly #disk: SlowDiskDetector
   #wrongByMs = 0
   #wrongTicks = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: MemberHealthParts) {
     const { config, groupClock, host, timing } = parts
     this.#parts = parts
     this.syncTimes = new SyncTimes(host.tickClock ?? host.clock)
     this.#clocks = new MemberClocks(groupClock, config.values.dLegerSelfId)
-    this.#disk = new SlowDisk(timing)
+    this.#disk = new SlowDiskDetector(timing)
   }
 
   get report(): MemberHealthReport {
@@ -58,7 +60,7 @@ export class MemberHealth {
     this.#disk.tick(this.syncTimes.typicalMs ?? 0, othersMs)
     if (ports.leader === 'self') this.#clocks.lead(this.#clockCount)
     this.#wrongTicks = this.#wrongByMs === 0 ? 0 : this.#wrongTicks + 1
-    this.#judge()
+    this.#updateHandicap()
   }
 
   /**
@@ -66,19 +68,19 @@ export class MemberHealth {
    * @returns whether the peer needs a report at once, so that it has compared the clocks before any vote
    */
   peerChanged(peer: Peer, isLeader: boolean): boolean {
-    const isNew = this.#clocks.take(peer.name, peer.report?.clock)
+    const isNew = this.#clocks.recordReport(peer.name, peer.report?.clock)
     if (this.#parts.ports.leader === 'self') return isNew
     if (isLeader) this.#clocks.follow(peer.name)
-    else this.#clocks.guess(this.#clockCount)
-    this.#judge()
+    else this.#clocks.guessTime(this.#clockCount)
+    this.#updateHandicap()
     return isNew
   }
 
   /**
-   * Closing and opening a store blocks the event loop for many syncs. So a former leader with a slow disk first
-   * passes requests on until its clients have a new route, unless the group needs it.
+   * Lets a former leader with a slow disk relay requests until its clients have a new route, unless the group needs it.
+   * Reopening its store would block the event loop for many syncs.
    */
-  rest(isStopping: () => boolean): Promise<void> {
+  waitForClientsToLeave(isStopping: () => boolean): Promise<void> {
     const { host, peers, ports } = this.#parts
     const heard = [...peers.values()].filter(({ isHeard }) => isHeard)
     const isNeeded = (): boolean =>
@@ -88,7 +90,7 @@ export class MemberHealth {
       if (ports.relayedCount > 0) usedMs = host.clock.monoMs()
       return host.clock.monoMs() - usedMs >= RETURN_MS
     }
-    return waitUntil(host.clock, () => isUnused() || isNeeded() || isStopping(), REST_MS_MAX)
+    return waitUntil(host.clock, () => isUnused() || isNeeded() || isStopping(), CLIENT_LEAVE_MS_MAX)
   }
 
   /** The number of members, without those of earlier releases, which report no clock. */
@@ -97,11 +99,15 @@ export class MemberHealth {
     const seats = roster()?.seats
     let count = 1
     for (const { lastReport, name } of peers.values())
-      if ((!lastReport || lastReport.clock) && (seats?.some((seat) => seat.name === name) ?? true)) count++
+      if (
+        (!lastReport || lastReport.clock) &&
+        (seats?.some((membership) => membership.name === name) ?? true)
+      )
+        count++
     return count
   }
 
-  #judge(): void {
+  #updateHandicap(): void {
     const { host, ports } = this.#parts
     const before = this.handicap?.kind
     this.#wrongByMs = this.#clocks.wrongByMs(this.#clockCount)
@@ -117,6 +123,6 @@ export class MemberHealth {
 function wrongClock(aheadMs: number): Handicap {
   return {
     kind: 'wrongClock',
-    text: `its clock is ${differenceText(aheadMs)} the group. Synchronise the clocks of all members (NTP)`,
+    text: `its clock is ${clockOffsetText(aheadMs)} the group. Synchronise the clocks of all members (NTP)`,
   }
 }

@@ -7,7 +7,7 @@ import type { ProcessParts } from '../process-parts.ts'
 import { isTrusted } from '../replicas/trust.ts'
 import { raftPeersOf } from './raft-peers.ts'
 
-/** Creates the connections of a member from its settings. */
+/** Creates a Raft member's connections to the other members from its settings. */
 export function meshOf(
   { budget, config, host, turn }: ProcessParts,
   timing: Timing,

@@ -20,7 +20,7 @@ describe('a store of a Raft group', () => {
     assert.equal(isRemovedStore(reportOf(4, [1]), undefined), false)
   })
 
-  it('is removed if a roster says so, or if a leader that is ahead has no seat for it', () => {
+  it('is removed if a roster says so, or if a leader that is ahead has no membership for it', () => {
     assert.equal(isRemovedStore(reportOf(9, [1, 2]), reportOf(6, [1], [2])), true)
     assert.equal(isRemovedStore(reportOf(6, [1], [2]), undefined), true)
     assert.equal(isRemovedStore(reportOf(5, [1, 2]), reportOf(6, [1])), true)

@@ -1,5 +1,5 @@
 import { endpointText } from '../../base/written/address.ts'
-import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
+import { MAJORITY_LOST_ADVICE } from '../../protocol/body/replication-status.ts'
 import { isRoutine } from '../../replication/raft/fitness.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { MemberBroker } from './member-broker.ts'
@@ -8,8 +8,8 @@ export const REMOVED =
   'its store was removed from the group. Stop it, or start it with an empty folder to let it join again'
 
 /**
- * Whether a store has lost its seat. A missing seat alone does not prove that: a new member can get its first
- * entries before the leader's next report, and its own roster is that of the entries copied so far.
+ * Whether a store was removed from its group. Absence from the member list is no proof: a new member can get entries
+ * before the leader's next report, and its own list is only as new as those entries.
  */
 export function isRemovedStore(
   { last, node, roster }: Pick<MemberReport, 'last' | 'node' | 'roster'>,
@@ -26,7 +26,7 @@ export function memberProblem(member: MemberBroker | undefined, isRemoved: boole
   if (member.divergence)
     return `its log has diverged from that of its group at offset ${member.divergence.logOffset}, so the group may lack messages that were acknowledged. To keep them in a file and let it copy the group again, run: ternmq broker rebuild ${endpointText(member.broker.settings.advertised)}`
   if (member.damage !== undefined)
-    return `its store is damaged: ${member.damage}. Start the other members: it votes again when they have all that it may have lost. ${IF_MAJORITY_LOST}`
+    return `its store is damaged: ${member.damage}. Start the other members: it votes again when they have all that it may have lost. ${MAJORITY_LOST_ADVICE}`
   if (isRemoved) return REMOVED
   const disagreement = member.node?.disagreement
   if (disagreement !== undefined) return disagreement

@@ -4,17 +4,17 @@ import type { Divergence, RaftFolder } from '../../replication/raft/log/raft-fol
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
-interface Parts {
+interface MemberRebuildParts {
   readonly host: Host
   readonly store: MessageStore
   readonly folder: RaftFolder
 }
 
 /**
- * Saves the messages of a member that has diverged, before they expire. If that fails, the rebuild saves them.
- * @returns the divergence with the place of the copy
+ * Saves a diverged member's messages before they expire. If that fails, the rebuild saves them.
+ * @returns the divergence with the location of the copy
  */
-export function withSavedMessages(parts: Parts, divergence: Divergence): Divergence {
+export function withSavedMessages(parts: MemberRebuildParts, divergence: Divergence): Divergence {
   try {
     return save(parts, divergence)
   } catch (error) {
@@ -24,12 +24,16 @@ export function withSavedMessages(parts: Parts, divergence: Divergence): Diverge
 }
 
 /**
- * Plans that the next opening of the store removes the messages that the group does not have. Then the member
- * joins like one that has lost its Raft log.
- * @returns what the operator should know
+ * Plans to remove the messages that the group lacks at the next opening of the store. The member then joins like one
+ * that has lost its Raft log.
+ * @returns notes for the operator
  * @throws MqError refused; the disk's error
  */
-export function planRebuild(parts: Parts, divergence: Divergence | undefined, hasLeader: boolean): string[] {
+export function planRebuild(
+  parts: MemberRebuildParts,
+  divergence: Divergence | undefined,
+  hasLeader: boolean,
+): string[] {
   const { folder, host, store } = parts
   const { rootDir } = store.settings
   if (!divergence) throw new MqError('refused', 'this member needs no rebuild: it has not diverged')
@@ -45,7 +49,7 @@ export function planRebuild(parts: Parts, divergence: Divergence | undefined, ha
   cut.plan({ endsAt, isKept: false, keepsSegments, completeAt: 0 })
   folder.markDamaged('its Raft log was given up for a rebuild')
   const next = endsAt > 0 ? `It continues at log offset ${endsAt}.` : 'It copies the whole log again.'
-  const notes = keepsSegments ? [cut.segmentsNote, next] : [next]
+  const notes = keepsSegments ? [cut.keptSegmentsNotice, next] : [next]
   if (savedTo === undefined) return notes
   return [
     `Its messages from log offset ${logOffset} on are in ${savedTo}. To send them to the leader, run on this machine: ternmq store restore ${rootDir} --send`,
@@ -53,7 +57,7 @@ export function planRebuild(parts: Parts, divergence: Divergence | undefined, ha
   ]
 }
 
-function save({ folder, host, store }: Parts, divergence: Divergence): Divergence {
+function save({ folder, host, store }: MemberRebuildParts, divergence: Divergence): Divergence {
   if (divergence.savedTo !== undefined) return divergence
   const { logOffset } = divergence
   const cut = new LogTruncation(host.disk, store.settings.rootDir)

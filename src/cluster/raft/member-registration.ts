@@ -3,22 +3,21 @@ import type { Host } from '../../base/host.ts'
 import type { Timing } from '../../replication/raft/timing.ts'
 import type { Cluster } from '../cluster.ts'
 
-/** Time for the next leader to register, and longest time that a former one keeps its entry without one. */
+/** Time for the next leader to register, and the longest time that a former leader keeps its entry without one. */
 const SUCCESSOR_MS = 500
 const KEPT_MS_MAX = 4000
 
 /**
- * Registers a member with the NameServers in its present role. A former leader keeps its entry until the next
- * one has replaced it: clients that read a route without a master in between would fail to send, although this
- * member passes their requests on.
+ * Registers a Raft member with the NameServers in its current role. A former leader keeps its entry until the next one
+ * replaces it: it still forwards requests, but clients cannot send by a route without a master.
  */
 export class MemberRegistration {
   readonly #host: Host
   readonly #timing: Timing
-  /** The connections of closed brokers. A NameServer drops an entry when its connection closes. */
-  #former: Cluster[] = []
-  #present: Cluster | undefined
-  /** When this member may stop being registered as the master; undefined if it is not. */
+  /** The connections of closed brokers, kept open because a NameServer drops an entry when its connection closes. */
+  #formerClusters: Cluster[] = []
+  #currentCluster: Cluster | undefined
+  /** Until when this former leader stays registered as the master. Undefined if it is not. */
   #keptUntilMs: number | undefined
   #isAnnounced = false
   #isLeaving = false
@@ -29,14 +28,14 @@ export class MemberRegistration {
     this.#host = host
   }
 
-  /** Resolves when the NameServers have responded, or have had their time. */
+  /** Resolves when the NameServers have responded or timed out. */
   get settled(): Promise<void> {
     const announcing = this.#announcing
     return announcing.then(() => (announcing === this.#announcing ? undefined : this.settled))
   }
 
   opened(cluster: Cluster): void {
-    this.#present = cluster
+    this.#currentCluster = cluster
     this.#isAnnounced = false
     this.tick()
   }
@@ -49,20 +48,20 @@ export class MemberRegistration {
 
   /** Called when this member has entered a group, or its group has got or lost the name. */
   groupChanged(): void {
-    if (this.#present && this.#isAnnounced && !this.#isLeaving) this.#announce()
+    if (this.#currentCluster && this.#isAnnounced && !this.#isLeaving) this.#announce()
   }
 
   /** Called when the broker is about to be closed. */
-  closes(wasLeader: boolean): void {
+  onBrokerClosing(wasLeader: boolean): void {
     if (wasLeader) this.#keptUntilMs = this.#host.clock.monoMs() + this.#timing.ms(KEPT_MS_MAX)
-    this.#present?.registration.pause()
-    if (this.#present && this.#isAnnounced) this.#former.push(this.#present)
-    else if (this.#present) void this.#close([this.#present])
-    this.#present = undefined
+    this.#currentCluster?.registration.pause()
+    if (this.#currentCluster && this.#isAnnounced) this.#formerClusters.push(this.#currentCluster)
+    else if (this.#currentCluster) void this.#close([this.#currentCluster])
+    this.#currentCluster = undefined
   }
 
   /** Called when another member has begun to lead. */
-  successorServes(): void {
+  onSuccessorLeading(): void {
     if (this.#keptUntilMs !== undefined)
       this.#keptUntilMs = Math.min(
         this.#keptUntilMs,
@@ -73,9 +72,9 @@ export class MemberRegistration {
   tick(): void {
     if (this.#host.clock.monoMs() < (this.#keptUntilMs ?? 0)) return
     this.#keptUntilMs = undefined
-    if (this.#present && !this.#isAnnounced && !this.#isLeaving) this.#announce()
-    else if (this.#former.length > 0 && (this.#isLeaving || !this.#present))
-      void this.#close(this.#former.splice(0))
+    if (this.#currentCluster && !this.#isAnnounced && !this.#isLeaving) this.#announce()
+    else if (this.#formerClusters.length > 0 && (this.#isLeaving || !this.#currentCluster))
+      void this.#close(this.#formerClusters.splice(0))
   }
 
   /** Called at a stop: this member registers no more, unless it becomes the leader. */
@@ -83,16 +82,16 @@ export class MemberRegistration {
     this.#isLeaving = true
   }
 
-  /** Unregisters. */
+  /** Unregisters from the NameServers and closes the former brokers' connections. */
   async stop(): Promise<void> {
-    await this.#present?.registration.unregister()
-    await this.#close(this.#former.splice(0))
+    await this.#currentCluster?.registration.unregister()
+    await this.#close(this.#formerClusters.splice(0))
   }
 
   #announce(): void {
-    const former = this.#former.splice(0)
+    const former = this.#formerClusters.splice(0)
     this.#isAnnounced = true
-    this.#announcing = Promise.resolve(this.#present?.registration.announce())
+    this.#announcing = Promise.resolve(this.#currentCluster?.registration.announce())
       .catch((error) =>
         this.#host.log.error({ error: messageOf(error) }, 'could not register with the NameServers'),
       )

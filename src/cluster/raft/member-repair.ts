@@ -1,7 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import type { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
 import type { CopyLimit } from '../../replication/copy-limit.ts'
-import type { Fitness } from '../../replication/raft/fitness.ts'
+import type { LeaderFitness } from '../../replication/raft/fitness.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { LogRepairer } from '../../replication/repair/log-repairer.ts'
@@ -10,16 +10,16 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import { raftPeersOf } from './raft-peers.ts'
 
-/** Most repairs end sooner than a hand-over would. */
+/** How long a leader with missing data keeps leading, because most repairs are faster than a handover. */
 const LEADER_PATIENCE_MS = 2000
 
-interface Parts {
+interface MemberRepairParts {
   readonly host: Host
   readonly config: ClusterSettings
   readonly store: MessageStore
   readonly calls: ReplicaCalls
   readonly copyLimit: CopyLimit
-  readonly fitness: Fitness
+  readonly fitness: LeaderFitness
   readonly peers: ReadonlyMap<string, Peer>
   readonly node: () => RaftNode | undefined
   readonly isDiverged: () => boolean
@@ -27,8 +27,8 @@ interface Parts {
   readonly isCompacted: (topic: string) => boolean
 }
 
-/** Lets a member repair its log from the others, and theirs from its own. Called before its store opens. */
-export function repairerOfMember(parts: Parts): LogRepairer {
+/** Lets a member repair its log from the others, and the others from it. Called before its store opens. */
+export function repairerOfMember(parts: MemberRepairParts): LogRepairer {
   const { calls, config, fitness, host, isInGroup, node, peers, store } = parts
   const { damage } = store
   const others = (): string[] => {
@@ -41,7 +41,7 @@ export function repairerOfMember(parts: Parts): LogRepairer {
   fitness.add(() => {
     const isPatient =
       node()?.leadership &&
-      !damage.holdsMaster &&
+      !damage.blocksMasterRole &&
       Math.max(damage.waitingMs, repairer.segments.waitingMs) < LEADER_PATIENCE_MS
     const text = isPatient ? undefined : damage.problem
     return text === undefined ? undefined : { kind: 'incomplete', text }

@@ -8,7 +8,7 @@ export const RETRY_MS = 1000
 
 /** Closes the broker of a member, and tries to open the next one until that succeeds. */
 export class MemberRestart {
-  /** Why the broker does not run. Empty if it runs, or restarts without an error. */
+  /** Why the broker is not running. Empty if it runs, or restarts without an error. */
   problem = ''
   readonly #host: Host
   readonly #open: () => Promise<void>
@@ -22,7 +22,7 @@ export class MemberRestart {
 
   /**
    * @param prepare called while the store is closed
-   * @param rest the old broker does no more work, but its store stays open until this resolves
+   * @param rest the old broker's store stays open, but idle, until this resolves
    */
   begin(old: MemberBroker, prepare: () => void, pauseMs: number, rest?: Promise<void>): void {
     const reopen = (): Promise<void> => this.#reopen(old, prepare, pauseMs)
@@ -38,7 +38,7 @@ export class MemberRestart {
 
   async #reopen(old: MemberBroker, prepare: () => void, pauseMs: number): Promise<void> {
     const { clock, log } = this.#host
-    // votes and responses of this turn are sent first
+    // Wait one turn, so that pending votes and responses are sent first.
     await new Promise<void>((resolve) => void clock.after(0, resolve))
     await old
       .close(false)

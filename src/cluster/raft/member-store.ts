@@ -3,7 +3,7 @@ import type { Disk } from '../../base/host.ts'
 import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 
 /**
- * Refuses to use the store of a member without its group, which would not know of new messages.
+ * Refuses to run a Raft member's store outside its group, which would not learn of new messages.
  * @throws MqError badSetting
  */
 export function refuseMemberStore(disk: Disk, rootDir: string): void {

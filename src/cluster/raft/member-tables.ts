@@ -1,24 +1,24 @@
-import type { UserCopies } from '../../auth/user-copies.ts'
+import type { UserReplication } from '../../auth/user-copies.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { RaftTables } from '../../replication/raft/raft-tables.ts'
 import type { CopiedChange, TableContents } from '../../replication/replica-tables.ts'
 import type { ClusterConfig } from '../cluster-config.ts'
-import { GroupTables, USERS } from '../replicas/group-tables.ts'
+import { GroupTables, USERS_TABLE } from '../replicas/group-tables.ts'
 
-/** Name of the settings that were changed at run time among the tables. */
-const SETTINGS = 'dynamicSettings'
+/** Table name under which the settings that were changed at run time are replicated. */
+const SETTINGS_TABLE = 'dynamicSettings'
 
-/** All that a Raft group has besides its messages: the tables of the broker, users, and dynamic settings. */
+/** What a Raft group replicates besides messages: the broker's tables, users and dynamic settings. */
 export class MemberTables implements RaftTables {
   readonly #broker: Broker
   readonly #tables: RaftTables
-  readonly #users: UserCopies | undefined
+  readonly #users: UserReplication | undefined
   readonly #config: ClusterConfig
   #stop: (() => void) | undefined
 
-  constructor(broker: Broker, users: UserCopies | undefined, config: ClusterConfig) {
+  constructor(broker: Broker, users: UserReplication | undefined, config: ClusterConfig) {
     this.#broker = broker
     this.#tables = new GroupTables(broker.tableCopies, users)
     this.#users = users
@@ -26,34 +26,34 @@ export class MemberTables implements RaftTables {
   }
 
   contents(): TableContents {
-    return [...this.#tables.contents(), [SETTINGS, this.#settings]]
+    return [...this.#tables.contents(), [SETTINGS_TABLE, this.#settings]]
   }
 
   follow(...[onLines, onTable]: Parameters<RaftTables['follow']>): () => void {
     const users = this.#users
     this.#stop = this.#tables.follow(onLines, onTable)
-    this.#config.onStored = () => onTable(SETTINGS, this.#settings)
+    this.#config.onStored = () => onTable(SETTINGS_TABLE, this.#settings)
     if (users) {
       Object.assign(users, { isCopy: false, isAtOnce: true })
-      // authentication may be new in this group, or its secret
+      // Replicate the users now, because authentication or its secret may be new in this group.
       users.changed()
     }
     return () => this.stop()
   }
 
-  /** Passes on no more changes. */
+  /** Stops replicating table changes. */
   stop(): void {
     this.#stop?.()
     this.#config.onStored = () => undefined
   }
 
   *prepare(name: string, content: Buffer): Steps<() => void> {
-    if (name === SETTINGS) return () => this.#config.take(JSON.parse(content.toString()))
+    if (name === SETTINGS_TABLE) return () => this.#config.replaceStored(JSON.parse(content.toString()))
     const take = yield* this.#tables.prepare(name, content)
-    return name === USERS ? () => this.#takeUsers(take) : take
+    return name === USERS_TABLE ? () => this.#applyUsers(take) : take
   }
 
-  #takeUsers(take: () => void): void {
+  #applyUsers(take: () => void): void {
     try {
       take()
     } catch (error) {
@@ -66,7 +66,7 @@ export class MemberTables implements RaftTables {
   }
 
   check(change: CopiedChange): void {
-    if ('lines' in change || change.table !== SETTINGS) this.#tables.check(change)
+    if ('lines' in change || change.table !== SETTINGS_TABLE) this.#tables.check(change)
   }
 
   apply(lines: string): void {

@@ -3,29 +3,32 @@ import { highestOf } from '../../base/lists.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import { isBefore, laterOf } from '../../replication/raft/log/entry.ts'
 import type { NodeState } from '../../replication/raft/log/journal-format.ts'
-import type { Found } from '../../replication/raft/log/raft-folder.ts'
+import type { RaftFolderContent } from '../../replication/raft/log/raft-folder.ts'
 import { isReplaced, votersOf } from '../../replication/raft/log/roster.ts'
 import type { Seal } from '../../replication/raft/log/seal.ts'
 
-interface Parts {
+interface RejoinParts {
   readonly name: string
   readonly random: Random
-  /** Of all other members; undefined for one that cannot be reached. */
+  /** The reports of all other members. Undefined for one that cannot be reached. */
   readonly reports: readonly (MemberReport | undefined)[]
 }
 
 /**
- * Decides when a member that has lost its Raft log takes part again: when another member has all that it may have
- * confirmed. Until then its commit log stays untouched, because it may be the last copy.
- * @returns the state for its next journal; undefined while it must wait
+ * Decides when a member that lost its Raft log may rejoin: when another member has all that it may have confirmed.
+ * Until then its commit log stays untouched, as it may be the last copy.
+ * @returns the state for its next Raft journal; undefined while it must wait
  */
-export function rejoinedState(found: Found, { name, random, reports }: Parts): NodeState | undefined {
+export function rejoinedState(
+  found: RaftFolderContent,
+  { name, random, reports }: RejoinParts,
+): NodeState | undefined {
   if (found.kind === 'journal' || (found.kind === 'nothing' ? !found.seal : found.divergence))
     return undefined
   const running = reports
     .flatMap((each) => (each?.standing === 'running' ? each : []))
     .filter(({ groupId }) => groupId === (found.seal?.groupId ?? groupId))
-  // without its folder, nothing shows that the seal is recent
+  // Without the Raft folder, nothing proves that the seal (the recorded promises) is recent.
   const seal = found.kind === 'damaged' ? found.seal : undefined
   const term = highestOf(running.map((each) => each.term))
   const leader = running.find((each) => each.isServing && each.term === term)
@@ -37,15 +40,15 @@ export function rejoinedState(found: Found, { name, random, reports }: Parts): N
   const hasSeat = roster.seats.some(
     (each) => each.node === seal?.node && each.name === name && !isReplaced(roster, each.node),
   )
-  // its votes are unknown, so it joins as a new node
+  // This member's past votes are unknown, so it joins as a new node.
   if (!seal || !hasSeat) return leader && { ...state, node: Math.max(random.u32(), 1), term: 0, vote: 0 }
-  // a leader of an earlier term may have been replaced with the help of this member
+  // Wait: a leader of an earlier term may have been replaced with this member's help.
   if (term < seal.last.term && !reachesAll) return undefined
-  // it gives no second vote in a term whose first one the seal may lack
+  // Record a vote for itself, so that it cannot vote twice in a term whose first vote the seal may lack.
   return { ...state, node: seal.node, term: Math.max(term, seal.term), vote: seal.node }
 }
 
-/** The voter with the best log, unless that ends before the lost one. */
+/** Returns the voter with the most recent log, unless that ends before the lost log. */
 function bestVoter(running: readonly MemberReport[], seal: Seal): MemberReport | undefined {
   const voters = running.filter(({ node, roster }) => votersOf(roster).includes(node))
   const best = voters.map(({ last }) => last).reduce(laterOf, seal.last)

@@ -5,9 +5,9 @@ import { waitUntil } from '../../base/wait-until.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/topics/replication/replication.ts'
-import type { RecoveryOrder } from '../../protocol/body/recovery-order.ts'
+import type { RecoverGroupRequest } from '../../protocol/body/recovery-order.ts'
 import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
-import type { Ending } from '../../replication/raft/ending.ts'
+import type { NodeEndReason } from '../../replication/raft/ending.ts'
 import { type Handicap, staysReady } from '../../replication/raft/fitness.ts'
 import { type MemberReport, NO_NODE } from '../../replication/raft/links/member-report.ts'
 import type { Mesh } from '../../replication/raft/links/mesh.ts'
@@ -15,15 +15,15 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { TICK_MS, Timing } from '../../replication/raft/timing.ts'
-import { roomOfPeers } from '../../replication/segments/room-call.ts'
+import { freeSpaceOfPeers } from '../../replication/segments/room-call.ts'
 import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
 import { usesSegments } from '../../store/segments/segment-files.ts'
 import type { ClientPorts } from '../client-ports.ts'
-import type { Cluster, Membership } from '../cluster.ts'
-import type { Advertised, ProcessParts } from '../process-parts.ts'
-import { Bootstrap } from './bootstrap.ts'
+import type { Cluster, RaftMembership } from '../cluster.ts'
+import type { AdvertisedAddress, ProcessParts } from '../process-parts.ts'
+import { RaftBootstrap } from './bootstrap.ts'
 import { GroupView } from './group-view.ts'
-import { HandOver } from './hand-over.ts'
+import { LeadershipHandOver } from './hand-over.ts'
 import { NameGuard } from './identity/name-guard.ts'
 import { LeaderRoute } from './leader-route.ts'
 import { MemberBroker, type MemberParts } from './member-broker.ts'
@@ -38,35 +38,35 @@ import { preferredLeadersOf, raftPeersOf } from './raft-peers.ts'
 const STOPPING: Handicap = { kind: 'stopping', text: 'this member stops' }
 
 /**
- * A member of a Raft group, from the start of its process to the stop. Its ports stay open all the time. Its
- * broker is closed and opened again when it stops being the leader, and after errors of its disk.
+ * A Raft member, from process start to stop. Its ports stay open throughout. Its broker is closed and reopened when it
+ * loses the leadership, and after disk errors.
  */
 export class RunningMember {
   endpoint: Endpoint | undefined
-  /** Opens the store. */
+  /** Runs the steps that open and recover the store. */
   readonly recovery: StepRunner
   readonly #parts: ProcessParts
   readonly #folder: RaftFolder
-  /** Without that of the machine, each new process may follow a power loss. */
+  /** The machine's boot id. If unknown it is random, so that every new process assumes a power loss. */
   readonly #bootId: string
   readonly #bootMonoMs: number
   readonly #mesh: Mesh
   readonly #ports: ClientPorts
   readonly #view: GroupView
   readonly #guard: NameGuard
-  readonly #bootstrap: Bootstrap
-  readonly #handOver: HandOver
+  readonly #bootstrap: RaftBootstrap
+  readonly #handOver: LeadershipHandOver
   readonly #health: MemberHealth
   readonly #timing: Timing
   readonly #registration: MemberRegistration
   readonly #leaderRoute: LeaderRoute
   readonly #restarts: MemberRestart
-  /** Undefined while the broker starts again. */
+  /** The member's current broker. Undefined while it restarts. */
   #member: MemberBroker | undefined
-  #advertised: Advertised = { host: '', port: 0, ip: '' }
-  /** When this member was the leader for the last time. */
+  #advertised: AdvertisedAddress = { host: '', port: 0, ip: '' }
+  /** When this member last was the leader. */
   #ledMs = Number.NEGATIVE_INFINITY
-  /** Those of the store. They also count while the broker starts again. */
+  /** The store's format features. They are kept here so that they are known while the broker restarts. */
   #features = FIRST_LEVEL
   #servesSinceMs = 0
   #timer: Timer | undefined
@@ -88,9 +88,9 @@ export class RunningMember {
     this.#mesh = meshOf(parts, timing, {
       report: () => this.#report,
       changed: (peer) => this.#peerChanged(peer),
-      refused: (lineage) => this.#guard.met(lineage),
+      refused: (lineage) => this.#guard.learnLineage(lineage),
       frame: (peer, kind, content) => {
-        if (this.#guard.worksWith(peer)) this.#member?.frame(peer, kind, content)
+        if (this.#guard.worksWith(peer)) this.#member?.handleFrame(peer, kind, content)
       },
       client: (connection, protocol) => ports.acceptRelayed(connection, protocol),
     })
@@ -111,11 +111,17 @@ export class RunningMember {
       report: () => this.#report,
     })
     this.#health = new MemberHealth({ ...parts, timing, peers, roster: () => this.#node?.roster })
-    this.#handOver = new HandOver({ ...common, host, ports, timing, began: () => this.#changed() })
+    this.#handOver = new LeadershipHandOver({
+      ...common,
+      host,
+      ports,
+      timing,
+      began: () => this.#onRoleChanged(),
+    })
     config.onRequest = (values) => this.#handOver.checkPreferred(preferredLeadersOf(values))
-    this.#bootstrap = new Bootstrap({ ...common, host, guard, folder: this.#folder })
+    this.#bootstrap = new RaftBootstrap({ ...common, host, guard, folder: this.#folder })
     this.#registration = new MemberRegistration(host, timing)
-    const onSuccessor = (): void => this.#registration.successorServes()
+    const onSuccessor = (): void => this.#registration.onSuccessorLeading()
     this.#leaderRoute = new LeaderRoute({ ...parts, mesh: this.#mesh, view: this.#view, onSuccessor })
     this.#restarts = new MemberRestart(host, async () => this.#opened(await this.#open()))
   }
@@ -137,14 +143,14 @@ export class RunningMember {
     return isReady ? this.broker?.refusal : problem
   }
 
-  /** Opens the store and all ports. If that fails, `close` stops what runs already. */
+  /** Opens the store and all ports. If that fails, `close` stops what is already running. */
   async start(): Promise<void> {
     const { ports, setup } = this.#parts
     this.#advertised = await setup.advertised(await ports.reserve())
     const member = await this.#open()
     this.#member = member
     this.#guard.opened(member)
-    await member.seat.prepare()
+    await member.membership.prepare()
     this.endpoint = await ports.listen()
     await listenForMembers(this.#mesh, this.#parts)
     this.#opened(member)
@@ -152,7 +158,7 @@ export class RunningMember {
     await this.#registration.settled
   }
 
-  /** Hands over the leadership, passes requests on until clients know the new leader, and stops. */
+  /** Hands over the leadership, forwards requests until clients know the new leader, and stops. */
   async close(): Promise<void> {
     this.#isLeaving = true
     this.#registration.leave()
@@ -189,7 +195,7 @@ export class RunningMember {
     const isRemoved = standing === 'running' && this.#view.isRemoved(node)
     return {
       standing,
-      // not first: Node.js 20 is very slow to add fields to a copy that a leading spread has made
+      // Do not put this spread first: Node.js 20 is very slow to add fields to an object that begins with one.
       ...node,
       ...this.#health.report,
       isServing: node.isServing && !this.#handOver.isRunning,
@@ -219,7 +225,7 @@ export class RunningMember {
 
   async #linger(): Promise<void> {
     const { config, host, ports } = this.#parts
-    // a member is in the routes of some clients until its removal
+    // A member is in some clients' routes until it is removed, so count from then too.
     const listedMs = Math.max(this.#ledMs, this.#removedMs ?? Number.NEGATIVE_INFINITY)
     const leftMs = listedMs + config.values.raftLingerMs - host.clock.monoMs()
     const isDone = (): boolean =>
@@ -239,7 +245,7 @@ export class RunningMember {
     this.#health.tick()
     this.#guard.tick()
     const member = this.#member
-    if (member && !member.node && !this.#isLeaving && this.#guard.fence === '') this.#enter(member)
+    if (member && !member.node && !this.#isLeaving && this.#guard.fence === '') this.#enterGroup(member)
     if (this.#guard.isAdmitted || !member?.node) member?.tick(this.#view.leader)
     this.#considerHandOver()
     this.#ports.tick()
@@ -251,9 +257,9 @@ export class RunningMember {
     if (this.#ports.leader === 'self' && member?.node) this.#handOver.tick(member, member.node)
   }
 
-  /** Lets a store that is in no group become part of one, as soon as it can. */
-  #enter(member: MemberBroker): void {
-    const rejoin = this.#bootstrap.rejoining(member)
+  /** Makes a store that is in no Raft group found, join or rejoin one, as soon as it can. */
+  #enterGroup(member: MemberBroker): void {
+    const rejoin = this.#bootstrap.rejoinAction(member)
     if (rejoin) this.#restart(member, rejoin, 0)
     if (rejoin || member.damage !== undefined) return
     try {
@@ -264,17 +270,17 @@ export class RunningMember {
     }
     this.#guard.opened(member)
     this.#guard.review()
-    this.#changed()
+    this.#onRoleChanged()
   }
 
   #admissionChanged(): void {
     if (this.#guard.isAdmitted) this.#node?.start()
     else if (this.#node?.leadership) this.#node.end({ kind: 'outdated' })
-    this.#changed()
+    this.#onRoleChanged()
     this.#registration.groupChanged()
   }
 
-  #recover(order: RecoveryOrder): void {
+  #recover(order: RecoverGroupRequest): void {
     const member = this.#member
     if (!member || this.#isLeaving) throw new MqError('busy', 'this member starts or stops. Try again')
     this.#bootstrap.recover(member, this.#report, order)
@@ -285,13 +291,13 @@ export class RunningMember {
   #peerChanged(peer: Peer): void {
     if (this.#health.peerChanged(peer, peer === this.#view.leader)) this.#mesh.report()
     if (!peer.report || peer.report.standing === 'paused') this.#member?.calls.disconnected(peer.name)
-    this.#guard.met(peer.report?.lineage)
+    this.#guard.learnLineage(peer.report?.lineage)
     this.#node?.peerChanged(peer)
     this.#route()
   }
 
   /** Called when the role of this member has changed. */
-  #changed(): void {
+  #onRoleChanged(): void {
     this.#route()
     this.#mesh.report()
   }
@@ -313,11 +319,11 @@ export class RunningMember {
     this.#servesSinceMs = this.#parts.host.clock.monoMs()
     this.#parts.host.log.info({ term: node.report.term }, 'this member is the leader')
     this.#ports.serve((callback) => node.whenCommitted(callback))
-    this.#changed()
+    this.#onRoleChanged()
     this.#registration.leads()
   }
 
-  #ended(ending: Ending): void {
+  #ended(ending: NodeEndReason): void {
     const { log } = this.#parts.host
     const member = this.#member
     if (!member) return
@@ -325,7 +331,7 @@ export class RunningMember {
     else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#bootstrap.empty(member), 0)
     else if (ending.kind === 'diverged') this.#restart(member, () => this.#folder.markDiverged(ending), 0)
     else if (ending.error instanceof AwaitsRepair) {
-      member.broker.store.damage.need()
+      member.broker.store.damage.requireRepair()
       this.#restart(member, () => undefined, 0)
     } else {
       const { error } = ending
@@ -350,16 +356,16 @@ export class RunningMember {
     this.#features = member.broker.store.features.state
     this.#member = undefined
     member.abandon()
-    this.#registration.closes(wasLeader)
+    this.#registration.onBrokerClosing(wasLeader)
     const { handicap } = this.#health
     const rests = wasLeader && handicap?.kind === 'slowDisk'
     if (rests) this.#restarts.problem ||= handicap.text
-    this.#changed()
+    this.#onRoleChanged()
     this.#restarts.begin(
       member,
       prepare,
       pauseMs,
-      rests ? this.#health.rest(() => this.#isLeaving) : undefined,
+      rests ? this.#health.waitForClientsToLeave(() => this.#isLeaving) : undefined,
     )
   }
 
@@ -375,15 +381,15 @@ export class RunningMember {
       syncTimes: this.#health.syncTimes,
       handicap: () => (this.#isLeaving ? STOPPING : this.#health.handicap),
       replication: this.#replication(),
-      membership: this.#membership(),
+      membership: this.#raftMembership(),
       group: this.#guard,
-      // after the present call of the store, and before the next request
+      // Consider a handover after the store's current call, but before the next request.
       onRefusal: () => void Promise.resolve().then(this.#considerHandOver),
       forcibleEnd: () => this.#view.forcibleEnd,
       sortableEnd: (isUrgent) => this.#view.sortableEnd(isUrgent),
       events: {
         serve: () => this.#serve(),
-        changed: () => this.#changed(),
+        changed: () => this.#onRoleChanged(),
         ended: (ending) => this.#ended(ending),
       },
     }
@@ -402,8 +408,8 @@ export class RunningMember {
       this.#parts.host.log.warn({}, `this member has a problem: ${problem}`)
     this.#ports.opened(broker, cluster)
     this.#ports.serve()
-    member.seat.open()
-    this.#changed()
+    member.membership.open()
+    this.#onRoleChanged()
     this.#registration.opened(cluster)
     if (this.#guard.isAdmitted) node?.start()
   }
@@ -427,24 +433,24 @@ export class RunningMember {
       },
       committed: () => new Promise((resolve) => node()?.whenCommitted(resolve)),
       failed: (error) => node()?.failed(error),
-      roomOfOthers: () => this.#member && roomOfPeers(this.#member.calls),
+      roomOfOthers: () => this.#member && freeSpaceOfPeers(this.#member.calls),
       masterLogStart: async () => view.leaderExpiredEnd,
     }
   }
 
-  #membership(): Membership {
+  #raftMembership(): RaftMembership {
     return {
       nodes: () => this.#view.nodes(),
       transfer: (name: string): void => this.#node && this.#handOver.request(name, this.#node),
       preferredLeaders: () => preferredLeadersOf(this.#parts.config.values),
-      renounce: () => this.#handOver.renounce(),
+      renouncePreference: () => this.#handOver.renounce(),
       recover: (order) => this.#recover(order),
       rebuild: (): string[] => {
         const member = this.#member
         if (!member) throw new MqError('busy', 'the broker of this member starts again. Try again')
         const parts = { host: this.#parts.host, folder: this.#folder, store: member.broker.store }
         const notes = planRebuild(parts, member.divergence, this.#view.leader !== undefined)
-        // the response is sent first
+        // Restart one tick later, so that the response is sent first.
         parts.host.clock.after(TICK_MS, () => member === this.#member && this.#ended({ kind: 'outdated' }))
         return notes
       },

@@ -1,9 +1,9 @@
-import type { StoreStanding } from '../../protocol/body/replication-status.ts'
+import type { StoreSummary } from '../../protocol/body/replication-status.ts'
 import { NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { MemberBroker } from './member-broker.ts'
 
-/** What a recovery compares. Without a Raft log, the seal tells how far the store has come. */
-export function storeStandingOf({ broker, damage, fitness, node, seal }: MemberBroker): StoreStanding {
+/** Returns the store's state that a recovery compares. Without a Raft log, the seal gives its last position. */
+export function storeStandingOf({ broker, damage, fitness, node, seal }: MemberBroker): StoreSummary {
   const place = node?.report ?? seal
   const { index, term } = place?.last ?? NO_POSITION
   return {

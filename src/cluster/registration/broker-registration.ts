@@ -13,24 +13,21 @@ import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-config.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupHeartbeat } from './group-heartbeat.ts'
-import { GroupName } from './group-name.ts'
+import { StoredGroupName } from './group-name.ts'
 import type { NameClaim } from './name-claim.ts'
 import { rejectionOf } from './rejection.ts'
 import { emptyPart, namePart, TopicUpload } from './topic-upload.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
 
-/** Delay before a failed registration is repeated, instead of the whole period. */
+/** Delay before a failed registration is retried, instead of the whole period. */
 const RETRY_INTERVAL_MS = 1000
 
-/** A NameServer that refuses topics gets them again after this many times the duration of the attempt. */
+/** After a NameServer refuses topics, the retry waits this many times the duration of the attempt. */
 const REFUSED_PAUSE_FACTOR = 10
 
-/**
- * Time that the other NameServers have when one has returned the master. One that is down would
- * delay a slave by seconds.
- */
-const OTHERS_MS = 300
+/** How long to wait for the other NameServers after one has named the master. A dead one would cost seconds. */
+const OTHER_NAMESRVS_WAIT_MS = 300
 
 export interface RegistrationSettings {
   /** All NameServers as `host:port`. The broker registers with each of them. */
@@ -41,25 +38,25 @@ export interface RegistrationSettings {
   readonly haServerAddr: string
   /** The broker's address in its own network. Undefined if clients get the same address. */
   readonly directAddr?: string | undefined
-  /** See `ListedBroker`. */
+  /** Identifies this start of the broker to the NameServers. */
   readonly startId?: string | undefined
   /** Shared by the brokers that a process runs one after the other, such as after an election. */
   readonly history: RegistrationHistory
-  /** Set for a member of a Raft group. */
-  readonly group?: GroupGate
+  /** Decides whether a Raft member may register. Undefined for other brokers. */
+  readonly group?: RaftRegistrationGate
   /** Whether the broker waits for the catalogue, so that its topics may be outdated. Default: false. */
   readonly isWaiting?: boolean
 }
 
-/** Keeps a Raft group out of the routes while another one has its name. */
-export interface GroupGate {
-  /** Empty while the store is in no group. */
+/** Keeps a Raft group out of the routes while another group has its name. */
+export interface RaftRegistrationGate {
+  /** The Raft group's id. Empty while the store is in no group. */
   readonly groupId: string
   /** @throws MqError if the NameServer does not respond */
   mayRegister(namesrv: string): Promise<boolean>
 }
 
-/** What outlasts a broker in its process. */
+/** Registration state that survives broker restarts within a process. */
 export interface RegistrationHistory {
   /** Whether a NameServer has accepted all topics since the start of the process. */
   wasAccepted: boolean
@@ -85,7 +82,7 @@ export class BrokerRegistration {
   readonly #client: Pick<RemotingClient, 'invoke'>
   readonly #settings: RegistrationSettings
   readonly #claim: NameClaim
-  readonly #groupName: GroupName
+  readonly #groupName: StoredGroupName
   /**
    * Triggers a registration after the process was suspended, because another broker may have taken
    * the name in the meantime.
@@ -94,25 +91,25 @@ export class BrokerRegistration {
   #timer: Timer | undefined
   readonly #heartbeat: GroupHeartbeat
   #isStopped = false
-  /** By NameServer. */
+  /** The topic uploads, by NameServer. */
   readonly #uploads = new Map<string, TopicUpload>()
   /** NameServers whose last request has failed, with the reason. This is logged once. */
   readonly #unreachable = new Map<string, string>()
   /** NameServers that have accepted a part of the topics since their last failure. */
   readonly #accepting = new Set<string>()
-  /** NameServers whose routes this broker has left to another one. */
+  /** NameServers at which this broker has withdrawn its entry in favour of another broker. */
   readonly #withdrawn = new Set<string>()
   /** Whether a NameServer has just accepted this broker. */
-  #isNew = false
+  #wasJustAccepted = false
   /** The master of this slave according to the last registration. */
   #master: RegisteredMaster | undefined
   /** Whether a NameServer had a master for this slave when it was last asked. */
   #isWithMaster = false
-  /** What the last registration said about this slave. */
+  /** Whether the last registration reported that this slave lacks messages. */
   #lacksMessages = false
   /** Whether topics have changed in this turn. */
   #hasChanges = false
-  /** Whether a NameServer has refused topics since the last attempt for all. */
+  /** Whether a NameServer has refused topics since the last registration round. */
   #isRefused = false
 
   constructor(
@@ -127,7 +124,7 @@ export class BrokerRegistration {
     this.#client = parts.client
     this.#claim = parts.claim
     this.#settings = parts.settings
-    this.#groupName = new GroupName(broker)
+    this.#groupName = new StoredGroupName(broker)
     this.#heartbeat = new GroupHeartbeat(broker, {
       client: parts.client,
       isRaftMember: parts.settings.group !== undefined,
@@ -149,12 +146,12 @@ export class BrokerRegistration {
   async start(): Promise<number> {
     this.#broker.registrations = () => this.#states()
     this.#stalls.start()
-    this.#groupName.report()
+    this.#groupName.warnIfRenamed()
     this.#heartbeat.start()
     return this.#registerAll()
   }
 
-  /** See `Registration.registerAlso`. */
+  /** Sets further NameServers to register with, besides those in the settings. */
   registerAlso(namesrvs: readonly string[]): void {
     const wanted = new Set([...this.#settings.namesrvAddrs, ...namesrvs])
     for (const [address, upload] of this.#uploads) {
@@ -176,14 +173,14 @@ export class BrokerRegistration {
     )
   }
 
-  /** The group that this slave had before, if it has another name now and copies no master. */
+  /** This slave's former brokerName, if it has a different one now and replicates no master. */
   get groupBefore(): string | undefined {
-    return this.#groupName.before
+    return this.#groupName.formerName
   }
 
   /**
-   * Why no NameServer has had all topics since the start of the process. Undefined if one has, or none is
-   * set. While all of them are down later, clients use the routes that they have.
+   * Why no NameServer has accepted all topics since process start. Undefined if one has, or none is set. Later outages
+   * do not count, as clients keep their routes.
    */
   get problem(): string | undefined {
     if (this.#settings.history.wasAccepted || this.#uploads.size === 0) return undefined
@@ -211,7 +208,7 @@ export class BrokerRegistration {
     }))
   }
 
-  /** A NameServer that was restarted knows no brokers, so it must not wait for the whole period. */
+  /** Registers again soon after a lost connection, because a restarted NameServer knows no brokers. */
   connectionClosed(address: string): void {
     this.#uploads.get(address)?.reset()
     this.checkSoon(address)
@@ -228,10 +225,10 @@ export class BrokerRegistration {
    */
   async findMaster(): Promise<RegisteredMaster | undefined> {
     this.#master = undefined
-    // a broker with the name and id of another one must not replace it
+    // Skip NameServers where another broker has this name and id: registering would replace it.
     const own = [...this.#uploads.keys()].filter((address) => !this.#claim.isNameTaken(address))
     if (!this.#isStopped) await this.#searchMaster(own)
-    if (!this.#master && this.#lacksMessages !== this.#isPoor) await this.#registerAll()
+    if (!this.#master && this.#lacksMessages !== this.#isPoorReadSource) await this.#registerAll()
     return this.#master
   }
 
@@ -240,14 +237,14 @@ export class BrokerRegistration {
     await new Promise<void>((resolve) => {
       const searches = namesrvAddrs.map(async (address) => {
         await this.#attempt(address, () => this.#registerWithMaster(address))
-        if (this.#master) timer ??= this.#broker.host.clock.after(OTHERS_MS, resolve)
+        if (this.#master) timer ??= this.#broker.host.clock.after(OTHER_NAMESRVS_WAIT_MS, resolve)
       })
       void Promise.all(searches).then(() => resolve())
     })
     timer?.cancel()
   }
 
-  /** Registers if there is a master. Only the response to that has its address for slaves. */
+  /** Registers this slave if a master is listed. Only that response has the master's replication address. */
   async #registerWithMaster(address: string): Promise<boolean> {
     if (!(await this.#hasMaster(address))) return true
     return this.#register(address, emptyPart(this.#broker, this.#dataVersion))
@@ -258,16 +255,16 @@ export class BrokerRegistration {
     return this.#isWithMaster
   }
 
-  /** Whether clients should read from another slave. A new one soon gets the messages if there is a master. */
-  get #isPoor(): boolean {
+  /** Whether clients should read from another slave. An empty one is fine if it has a master to copy soon. */
+  get #isPoorReadSource(): boolean {
     const { replication, role, settings, store } = this.#broker
-    // a member of a Raft group passes requests on
+    // A Raft member always qualifies, because it forwards requests to its leader.
     if (!role.isSlave || settings.isRaftMember) return false
     if (replication?.isRefused === true) return true
     return !this.#isWithMaster && (store.log.files.isEmpty || replication?.isBehind === true)
   }
 
-  /** Sends nothing more. */
+  /** Stops all registrations and heartbeats, without unregistering. */
   pause(): void {
     this.#isStopped = true
     this.#timer?.cancel()
@@ -280,7 +277,7 @@ export class BrokerRegistration {
   async stop(): Promise<void> {
     this.pause()
     const hasLeft = this.#claim.leave()
-    // RocketMQ 4 NameServers only check name and id, and would remove another broker's entry
+    // Skip names that others hold: RocketMQ 4 NameServers check only name and id, and would remove their entry.
     const own = [...this.#uploads.keys()].filter(
       (address) => !this.#claim.isNameTaken(address) && !this.#withdrawn.has(address),
     )
@@ -297,11 +294,12 @@ export class BrokerRegistration {
   }
 
   async #registerAll(): Promise<number> {
-    this.#groupName.review()
+    this.#groupName.saveIfConfirmed()
     const { periodMs } = this.#settings
     const { clock } = this.#broker.host
-    if (this.#lacksMessages !== this.#isPoor) for (const upload of this.#uploads.values()) upload.reset()
-    // the other NameServers need heartbeats during the upload to a slow one
+    if (this.#lacksMessages !== this.#isPoorReadSource)
+      for (const upload of this.#uploads.values()) upload.reset()
+    // Schedule the next round now: the other NameServers need heartbeats during an upload to a slow one.
     this.#registerAgain(periodMs)
     const startMs = clock.monoMs()
     const results = await Promise.all(
@@ -314,12 +312,12 @@ export class BrokerRegistration {
     // the last one. Checking again soon lets the first one detect that.
     const isSettled =
       registered === this.#uploads.size &&
-      !this.#isNew &&
+      !this.#wasJustAccepted &&
       [...this.#uploads.values()].every(({ hasAll }) => hasAll)
     const pauseMs = this.#isRefused
       ? Math.min(periodMs, REFUSED_PAUSE_FACTOR * (clock.monoMs() - startMs))
       : 0
-    this.#isNew = false
+    this.#wasJustAccepted = false
     this.#isRefused = false
     this.#registerAgain(isSettled ? periodMs : Math.max(RETRY_INTERVAL_MS, pauseMs))
     return registered
@@ -351,22 +349,22 @@ export class BrokerRegistration {
       },
       REQUEST_TIMEOUT_MS,
     )
-    // do not register again after the stop
+    // Do not register again after the stop.
     if (this.#isStopped) return true
     const isSame = response.code === ResponseCode.SUCCESS && response.extFields.changed === 'false'
     const isUpToDate = isSame || wasBusy || upload.isBusy
-    // a broker that was the master before may still be listed with its former id
+    // A broker that was the master before may still be listed with its former id.
     const isKnown = isUpToDate && !upload.isOutdated && this.#claim.isRegisteredAt(address)
-    // RocketMQ's NameServers still accept the heartbeats of a broker whose entry another one has taken
+    // Check the routes too: RocketMQ's NameServers accept heartbeats from a broker whose entry another has taken.
     if (isKnown && this.#claim.isListedAt(address)) return true
     if (isKnown && wasListed) this.#reportDisplaced(address)
-    if (!(await this.#registerWhole(address, upload))) return false
-    this.#isNew ||= !isKnown
+    if (!(await this.#registerAllTopics(address, upload))) return false
+    this.#wasJustAccepted ||= !isKnown
     return true
   }
 
   /** @returns false if another broker has the name */
-  async #registerWhole(address: string, upload: TopicUpload): Promise<boolean> {
+  async #registerAllTopics(address: string, upload: TopicUpload): Promise<boolean> {
     if (this.#settings.isWaiting) return this.#register(address, namePart(this.#broker, this.#dataVersion))
     const isUseless = this.#broker.role.isSlave && (await this.#hasMaster(address))
     if (this.#isStopped) return true
@@ -377,7 +375,7 @@ export class BrokerRegistration {
 
   #reportDisplaced(namesrv: string): void {
     const { host, role, settings } = this.#broker
-    // NameServers leave out slaves that lack messages
+    // A slave can be missing without being displaced: NameServers leave out slaves that lack messages.
     if (role.isSlave || settings.isRaftMember) return
     host.log.warn(
       { namesrv },
@@ -420,11 +418,11 @@ export class BrokerRegistration {
     const body = encodeRegisterBrokerBody({ topics, filterServerList: [] }, false)
     const { formerHolder } = this.#claim
     const { directAddr, group, startId } = this.#settings
-    this.#lacksMessages = this.#isPoor
+    this.#lacksMessages = this.#isPoorReadSource
     const extFields = {
       ...this.#identity(),
       ...(formerHolder !== undefined && { formerHolder }),
-      // for TernMQ NameServers; others ignore it
+      // These fields are for TernMQ NameServers. Others ignore them.
       ...(directAddr !== undefined && { directAddr }),
       ...(startId !== undefined && { startId }),
       ...(group?.groupId ? { raftGroup: group.groupId } : {}),
@@ -444,7 +442,7 @@ export class BrokerRegistration {
     if (response.code === ResponseCode.SUCCESS) {
       this.#claim.registered(address)
       this.#accepting.add(address)
-      // RocketMQ's NameServers send no listing
+      // Only TernMQ's NameServers send this field, and only they get the group heartbeat.
       if (response.extFields[LISTING_FIELD] !== undefined) this.#heartbeat.namesrvs.add(address)
       this.#withdrawn.delete(address)
       const { haServerAddr, masterAddr } = response.extFields
@@ -468,22 +466,22 @@ export class BrokerRegistration {
     if (!this.#hasChanges) this.#broker.host.clock.endOfTurn(() => this.#registerChanged())
     this.#hasChanges = true
     for (const upload of this.#uploads.values())
-      for (const { topicName } of configs) upload.noteChanged(topicName)
+      for (const { topicName } of configs) upload.markChanged(topicName)
   }
 
   #registerChanged(): void {
     this.#hasChanges = false
     for (const [address, upload] of this.#uploads) {
-      // all topics are sent there once the name is free
+      // All topics are sent to this NameServer once the name is free.
       if (this.#claim.isNameTaken(address)) upload.reset()
-      // otherwise they go with the next part, or with all topics
+      // During a full upload, the changes go with its next part, or with all topics later.
       if (!upload.hasAll) continue
       if (upload.isOutdated) {
         this.#registerAgain(0)
         continue
       }
       this.#attempt(address, () => upload.sendChanged()).then((isDone) => {
-        // clients wait for new topics, so do not wait for the whole period
+        // Clients wait for new topics, so retry before the period ends.
         if (!isDone) this.#registerAgain(RETRY_INTERVAL_MS)
       })
     }
@@ -511,11 +509,12 @@ export class BrokerRegistration {
     }
   }
 
-  /** NameServers ignore a broker whose state version is lower than that of the one with its id. */
+  /** The topics' version, with the Raft term as state version: NameServers ignore a broker with a lower one. */
   get #dataVersion(): DataVersion {
     const { replication, topics } = this.#broker
     const stateVersion = replication?.term
-    // NameServers would skip the topics later if they had their version already
+    // While waiting for the catalogue, send a false version. With the true one, NameServers would skip the topics
+    // later.
     const version = this.#settings.isWaiting ? { ...topics.dataVersion, counter: -1 } : topics.dataVersion
     return stateVersion === undefined ? version : { ...version, stateVersion }
   }

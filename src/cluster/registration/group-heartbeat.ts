@@ -8,7 +8,7 @@ import { isShardFolder } from '../shard-folder.ts'
 
 const INTERVAL_MS = 1000
 
-interface Parts {
+interface GroupHeartbeatParts {
   readonly client: Pick<RemotingClient, 'connected'>
   readonly isRaftMember: boolean
   readonly wasRegistered: () => boolean
@@ -16,20 +16,22 @@ interface Parts {
   readonly identity: () => Readonly<Record<string, string>>
 }
 
-/** Sends the `GroupState` of a broker to TernMQ's NameServers: every second at a Raft member, and else after a change. */
+/** Sends a broker's `GroupState` to TernMQ's NameServers: every second from a Raft member, otherwise on change. */
 export class GroupHeartbeat {
   readonly namesrvs = new Set<string>()
   readonly #broker: Broker
-  readonly #parts: Parts
+  readonly #parts: GroupHeartbeatParts
   #timer: Timer | undefined
   #sent = ''
 
-  constructor(broker: Broker, parts: Parts) {
+  constructor(broker: Broker, parts: GroupHeartbeatParts) {
     this.#broker = broker
     this.#parts = parts
   }
 
-  /** Empty for a slave, and for a master that is neither a shard nor in a catalogue. */
+  /**
+   * The group state as header fields. Empty for a slave, and for a master that is neither a shard nor in a catalogue.
+   */
   get fields(): Record<string, string> {
     const { catalogue, replication, role, store } = this.#broker
     const { hasOneNamesrv, isRaftMember, wasRegistered } = this.#parts
@@ -53,7 +55,7 @@ export class GroupHeartbeat {
     const text = JSON.stringify(fields)
     if (!isRaftMember && text === this.#sent) return
     this.#sent = text
-    // without a response, because a timeout would replace the connection, and all topics would be sent again
+    // Send one-way, because a timeout would replace the connection, and all topics would be sent again.
     const command = { code: RequestCode.BROKER_HEARTBEAT, extFields: { ...identity(), ...fields } }
     for (const namesrv of this.namesrvs) client.connected(namesrv)?.sendOneway(command)
   }

@@ -11,11 +11,10 @@ export const GROUP_NAME_FILE = new StateFile<string>('ternmq/group-name', {
 })
 
 /**
- * The name of the group whose messages a store has: the brokerName with which its broker was last a
- * master, or copied one. It is in a file of the store. A slave with another brokerName finds no master,
- * or a wrong one.
+ * Stores the brokerName under which a store's broker last was a master or replicated one. This detects a slave whose
+ * brokerName was changed, which would find no master or a wrong one.
  */
-export class GroupName {
+export class StoredGroupName {
   readonly #broker: Broker
   readonly #file: SavedState<string>
   #name: string
@@ -29,29 +28,29 @@ export class GroupName {
     this.#name = this.#file.read() ?? ''
   }
 
-  /** The group that this slave had before. Undefined if it has the same one, or copies a master. */
-  get before(): string | undefined {
+  /** This slave's former brokerName. Undefined if it is unchanged, or the slave replicates a master. */
+  get formerName(): string | undefined {
     const { brokerName } = this.#broker.settings
     const { brokerId, isSlave } = this.#broker.role
-    // with id 0, it is a master that stands by
+    // A slave with id 0 is really a master in standby.
     const isLost = isSlave && brokerId > 0 && !this.#broker.replication?.isMasterUp
     return isLost && this.#name !== '' && this.#name !== brokerName ? this.#name : undefined
   }
 
-  /** Called at the start. */
-  report(): void {
-    const { before } = this
+  /** Logs a warning if this slave's brokerName has changed. Called at the start. */
+  warnIfRenamed(): void {
+    const { formerName } = this
     const { host, settings } = this.#broker
-    if (before === undefined) return
+    if (formerName === undefined) return
     host.log.warn(
-      { brokerName: settings.brokerName, before },
-      `this slave has the messages of ${before}, but its brokerName is ${settings.brokerName} now, so it does not follow the master of ${before}. ` +
+      { brokerName: settings.brokerName, before: formerName },
+      `this slave has the messages of ${formerName}, but its brokerName is ${settings.brokerName} now, so it does not follow the master of ${formerName}. ` +
         'If the new name is a mistake, correct brokerName and restart',
     )
   }
 
-  /** Called periodically. Stores the present name when it has proved right. */
-  review(): void {
+  /** Stores the current name once this broker is a master or replicates one. Called periodically. */
+  saveIfConfirmed(): void {
     const { replication, role, settings } = this.#broker
     const { brokerName } = settings
     const { brokerId, isSlave } = role

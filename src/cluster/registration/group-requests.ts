@@ -14,22 +14,22 @@ const REQUEST_MS = 3000
 const SILENT_MS_MAX = 2000
 
 /**
- * For a broker that has just responded. A busy RocketMQ broker needs seconds for the statistics that have its log's end.
- * The whole check of a RocketMQ slave that connects has 10 s.
+ * Timeout for a broker that has just responded. A busy RocketMQ broker needs seconds to report its log end. The whole
+ * check of a connecting RocketMQ slave has 10 s.
  */
 export const BUSY_MS_MAX = 6000
 
-interface Parts {
+interface GroupRequestsParts {
   readonly client: Pick<RemotingClient, 'invoke'>
   readonly log: Logger
   readonly brokerName: string
 }
 
-/** Requests of a broker to others of its name. */
+/** Requests from a broker to the other brokers of its group. */
 export class GroupRequests {
-  readonly #parts: Parts
+  readonly #parts: GroupRequestsParts
 
-  constructor(parts: Parts) {
+  constructor(parts: GroupRequestsParts) {
     this.#parts = parts
   }
 
@@ -42,7 +42,7 @@ export class GroupRequests {
     return this.#parts.client.invoke(address, { code, extFields }, REQUEST_MS)
   }
 
-  /** What runs at an address: a broker of this name, another one, or nothing. */
+  /** Returns the role of the broker at an address, or `none` if no broker of this group responds there. */
   async roleAt(address: string): Promise<'master' | 'slave' | 'none'> {
     const { brokerName, client, log } = this.#parts
     try {
@@ -55,11 +55,11 @@ export class GroupRequests {
       log.debug({ address, error: messageOf(error) }, 'no broker responds at this address')
       return 'none'
     }
-    // a TernMQ broker can be a master by its settings and still accept no messages
+    // A TernMQ broker can be a master by its settings and still be in standby.
     return (await this.statusAt(address, BUSY_MS_MAX))?.role === 'SLAVE' ? 'slave' : 'master'
   }
 
-  /** End of the log of a running broker, also of RocketMQ; undefined if it does not respond. */
+  /** Requests a broker's log end, also from RocketMQ. Undefined if it does not respond. */
   async logEndAt(address: string): Promise<number | undefined> {
     const { client, log } = this.#parts
     try {
@@ -74,7 +74,7 @@ export class GroupRequests {
   }
 
   /**
-   * The mappedFileSizeCommitLog of a broker; undefined if it does not tell.
+   * Requests a broker's mappedFileSizeCommitLog. Undefined if it is not returned.
    * @throws MqError connectionLost, timeout
    */
   async logFileBytesAt(address: string): Promise<number | undefined> {

@@ -1,19 +1,19 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import {
+  DUPLICATE_BROKERS_NAMESPACE,
   decodeBrokerMemberGroup,
   encodeBrokerMemberGroup,
-  KEPT_OUT_NAMESPACE,
 } from '../../protocol/body/cluster-info.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
-import type { HandlerFamily, Request } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupRequests } from './group-requests.ts'
-import { RefusalNote } from './refusal-note.ts'
+import { NameConflictFile } from './refusal-note.ts'
 import { registeredGroup } from './registered-members.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
@@ -30,7 +30,7 @@ const CONFLICT_MS_MAX = 90_000
 /** Field of GET_BROKER_MEMBER_GROUP from a rejected broker that is stopping. */
 const IS_STOPPING = 'isStopping'
 
-/** `host:port`. Checked before logging, because the value comes from unauthenticated requests. */
+/** Matches `host:port`. Addresses from unauthenticated requests are checked with it before they are logged. */
 const ADDRESS = /^[\w.:[\]-]{1,255}:\d{1,5}$/
 
 /**
@@ -53,7 +53,7 @@ export class NameClaim {
   readonly #holders = new Map<string, string>()
   /** NameServers where this broker is registered. */
   readonly #registeredAt = new Set<string>()
-  /** NameServers whose routes had this broker when it last looked. */
+  /** NameServers whose routes listed this broker at the last check. */
   readonly #listedAt = new Set<string>()
   /** The last broker that requested the name while this one had it. */
   #requester: { readonly address: string; readonly seenMs: number } | undefined
@@ -63,14 +63,14 @@ export class NameClaim {
   /** Called when another broker has the name at all NameServers that respond. */
   onLost: (holder: string) => void = () => undefined
   /** Called when another broker claims the name, or has it at some NameServers. */
-  onWanted: (address: string) => void = () => undefined
-  readonly #note: RefusalNote
+  onContested: (address: string) => void = () => undefined
+  readonly #conflictFile: NameConflictFile
   readonly #requests: GroupRequests
 
   constructor(broker: Broker, client: Pick<RemotingClient, 'invoke'>) {
     this.#broker = broker
     this.#client = client
-    this.#note = new RefusalNote(broker)
+    this.#conflictFile = new NameConflictFile(broker)
     const { brokerName } = broker.settings
     this.#requests = new GroupRequests({ client, log: broker.host.log, brokerName })
     const { host, port } = broker.settings.advertised
@@ -114,13 +114,12 @@ export class NameClaim {
   }
 
   /**
-   * The broker that has the name of this one, or must be able to register first. Undefined if this
-   * one is registered, or may register.
+   * The broker that holds this one's name, or gets the first chance to register. Undefined if this one may register.
    */
   get waitsFor(): string | undefined {
     if (this.#registeredAt.size > 0) return undefined
     const [holder] = this.#holders.values()
-    return holder ?? this.#note.yieldsTo
+    return holder ?? this.#conflictFile.yieldsTo
   }
 
   /**
@@ -131,7 +130,7 @@ export class NameClaim {
     if (this.#registeredAt.size > 0) return undefined
     const [refusal] = this.#holders
     if (refusal !== undefined) return this.#nameTakenText(...refusal)
-    const first = this.#note.yieldsTo
+    const first = this.#conflictFile.yieldsTo
     return first === undefined ? undefined : this.#yieldText(first)
   }
 
@@ -146,15 +145,15 @@ export class NameClaim {
     if (listed === this.#ownAddress) this.#listedAt.add(namesrv)
     else this.#listedAt.delete(namesrv)
     const holder = listed ?? this.#holders.get(namesrv)
-    // a Raft group decides who has the name
+    // A Raft member skips this check, because its group decides who has the name.
     if (holder === this.#ownAddress || this.#broker.settings.isRaftMember) return true
-    // checks the holder even if the result is known, so that the holder also reports the conflict
+    // Contact the holder even if the result is known, so that the holder also reports the conflict.
     if (holder !== undefined && (await this.#isServing(holder))) this.nameTaken(namesrv, holder)
     else await this.#checkFormerHolder(namesrv)
     return !this.isNameTaken(namesrv)
   }
 
-  /** Lets the present master and tools know that this broker stands by. */
+  /** Informs the current master and tools that this broker is in standby. */
   async standBy(namesrv: string): Promise<void> {
     const master = this.#broker.replication?.status().masterAddress
     if (!master) return
@@ -165,14 +164,14 @@ export class NameClaim {
   /** Stops waiting for a broker that had the name, if it does not need the name any more. */
   async #checkFormerHolder(namesrv: string): Promise<void> {
     if (!this.isNameTaken(namesrv)) return
-    const former = this.#holders.get(namesrv) ?? this.#note.yieldsTo
+    const former = this.#holders.get(namesrv) ?? this.#conflictFile.yieldsTo
     if (former === undefined || !(await this.#hasOtherRole(former))) return
     this.#holders.delete(namesrv)
-    this.#note.endWait()
+    this.#conflictFile.endWait()
     this.formerHolder = former
   }
 
-  /** Whether a broker of this name runs, but not as what this one is. */
+  /** Whether a broker of this name runs at the address, but with a different role or id than this one. */
   async #hasOtherRole(address: string): Promise<boolean> {
     const { brokerId } = this.#broker.role
     if (brokerId === MASTER_ID) return (await this.#requests.roleAt(address)) === 'slave'
@@ -185,20 +184,22 @@ export class NameClaim {
     this.#registeredAt.delete(namesrv)
     if (this.#holders.get(namesrv) === holder) return
     this.#holders.set(namesrv, holder)
-    // a broker that stands by has logged the reason at its start
+    // A broker in standby has already logged the reason at its start.
     if (!this.isStandby)
       this.#broker.host.log.error({ namesrv, heldBy: holder }, this.#nameTakenText(namesrv, holder))
-    this.#note.put(holder)
-    // lets tools find this broker, even if the other one does not know about it
-    void this.#list(namesrv, RequestCode.PUT_KV_CONFIG, { value: this.#broker.settings.brokerName })
+    this.#conflictFile.put(holder)
+    // List this broker as rejected, so that tools find it even if the other broker does not know about it.
+    void this.#updateRejectedList(namesrv, RequestCode.PUT_KV_CONFIG, {
+      value: this.#broker.settings.brokerName,
+    })
     if (this.#registeredAt.size === 0) this.onLost(holder)
-    else this.onWanted(holder)
+    else this.onContested(holder)
   }
 
   /** Called when the broker that has taken the name of this one is gone: this one registers again. */
   regain(from: string): void {
     for (const [namesrv, holder] of this.#holders) if (holder === from) this.#holders.delete(namesrv)
-    this.#note.endWait()
+    this.#conflictFile.endWait()
     this.formerHolder = from
   }
 
@@ -207,7 +208,7 @@ export class NameClaim {
     return (
       this.isStandby ||
       this.#holders.has(namesrv) ||
-      (!this.#registeredAt.has(namesrv) && this.#note.yieldsTo !== undefined)
+      (!this.#registeredAt.has(namesrv) && this.#conflictFile.yieldsTo !== undefined)
     )
   }
 
@@ -216,8 +217,8 @@ export class NameClaim {
     const isNew = !this.#registeredAt.has(namesrv)
     this.#registeredAt.add(namesrv)
     this.#holders.delete(namesrv)
-    if (this.#holders.size === 0) this.#note.put(undefined)
-    // the error was logged before, without this NameServer
+    if (this.#holders.size === 0) this.#conflictFile.put(undefined)
+    // The error that was logged earlier did not mention this NameServer.
     else if (isNew) this.#broker.host.log.info({ namesrv }, this.#registeredText())
   }
 
@@ -230,30 +231,30 @@ export class NameClaim {
     const namesrvs = [...this.#holders.keys()]
     const holders = [...new Set(this.#holders.values())]
     await Promise.all([
-      ...namesrvs.map((namesrv) => this.#list(namesrv, RequestCode.DELETE_KV_CONFIG, {})),
+      ...namesrvs.map((namesrv) => this.#updateRejectedList(namesrv, RequestCode.DELETE_KV_CONFIG, {})),
       ...holders.map((holder) => this.#endConflictAt(holder)),
     ])
-    await this.#note.settled()
+    await this.#conflictFile.settled()
   }
 
   /**
    * Handles checks by NameServers, on the connection of the registration, and by brokers of the
    * same name, on the main port.
    */
-  handlers(): HandlerFamily {
+  handlers(): HandlersByCode {
     return {
       [RequestCode.GET_BROKER_MEMBER_GROUP]: (request) => {
         const [cluster, brokerName] = [request.text('clusterName'), request.text('brokerName')]
         const { role, settings } = this.#broker
         const isOurs = brokerName === settings.brokerName && this.#registeredAt.size > 0
-        if (isOurs) this.#noteRequester(request)
+        if (isOurs) this.#recordRequester(request)
         const brokerAddrs = new Map(isOurs ? [[role.brokerId, this.#ownAddress]] : [])
         return { body: encodeBrokerMemberGroup({ cluster, brokerName, brokerAddrs }) }
       },
     }
   }
 
-  #noteRequester(request: Request): void {
+  #recordRequester(request: Request): void {
     const address = request.optionalText('brokerAddr')
     const { brokerId } = this.#broker.role
     const isOtherBroker = address !== this.#ownAddress && ADDRESS.test(address ?? '')
@@ -265,7 +266,7 @@ export class NameClaim {
       this.#broker.host.log.info({}, `the name conflict is resolved: the broker at ${address} was stopped`)
       return
     }
-    this.onWanted(address)
+    this.onContested(address)
     const requester = { address, seenMs: this.#broker.host.clock.monoMs() }
     if (this.conflict !== undefined) this.#requester = requester
     else if (!this.#isChecking) void this.#reportConflict(requester)
@@ -292,15 +293,19 @@ export class NameClaim {
     try {
       await this.isFree(namesrv)
     } catch (error) {
-      // the next registration retries this, and logs errors
+      // The next registration retries this, and logs errors.
       this.#broker.host.log.debug({ namesrv, error: messageOf(error) }, 'cannot reach NameServer')
     }
   }
 
   /** Adds this broker to the NameServer's list of rejected brokers, or removes it. */
-  async #list(namesrv: string, code: number, value: Readonly<Record<string, string>>): Promise<void> {
+  async #updateRejectedList(
+    namesrv: string,
+    code: number,
+    value: Readonly<Record<string, string>>,
+  ): Promise<void> {
     try {
-      const extFields = { namespace: KEPT_OUT_NAMESPACE, key: this.#ownAddress, ...value }
+      const extFields = { namespace: DUPLICATE_BROKERS_NAMESPACE, key: this.#ownAddress, ...value }
       await this.#client.invoke(namesrv, { code, extFields }, REQUEST_TIMEOUT_MS)
     } catch (error) {
       this.#broker.host.log.debug({ namesrv, error: messageOf(error) }, 'cannot reach NameServer')
@@ -323,7 +328,7 @@ export class NameClaim {
     return brokerId === MASTER_ID ? '' : ` and the same brokerId ${brokerId}`
   }
 
-  /** What to set at the broker that was refused. */
+  /** Returns advice on which settings to change at the refused broker. */
   #advice(refused: string): string {
     if (this.#broker.role.brokerId !== MASTER_ID) return 'Set a different brokerId'
     return `To make ${refused} a slave, set brokerRole=SLAVE and a brokerId from 1. If both should be masters, set a different brokerName`
@@ -363,13 +368,13 @@ export class NameClaim {
       if (error instanceof MqError) return false
       throw error
     }
-    // RocketMQ brokers do not support this request, but they are running
+    // RocketMQ brokers do not support this request, so compare their settings instead.
     if (response.code !== ResponseCode.SUCCESS) return this.#hasSameIdentity(address)
     const holder = decodeBrokerMemberGroup(response.body).brokerAddrs.get(brokerId)
     return holder !== undefined && holder !== this.#ownAddress
   }
 
-  /** RocketMQ brokers ignore this request, and report no conflicts. */
+  /** Informs the name's holder that this broker is stopping. RocketMQ brokers ignore this, and report no conflicts. */
   async #endConflictAt(holder: string): Promise<void> {
     try {
       const extFields = { ...this.#identity(), [IS_STOPPING]: 'true' }

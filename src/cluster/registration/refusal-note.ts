@@ -4,7 +4,7 @@ import type { SavedState } from '../../base/saved-state.ts'
 import { StateFile } from '../../base/store-file.ts'
 import type { Broker } from '../../broker/broker.ts'
 
-/** A broker that is started at the same time has registered by then. */
+/** How long to wait for the name's former holder. A broker that starts at the same time has registered by then. */
 const YIELD_MS = 30_000
 
 export const REFUSAL_FILE = new StateFile<string>('ternmq/name-refused', {
@@ -16,11 +16,10 @@ export const REFUSAL_FILE = new StateFile<string>('ternmq/name-refused', {
 })
 
 /**
- * Stores in the store's folder that another broker used the name of this one. After a restart of
- * the machine, both brokers start again, and this one could register first. Therefore it waits for
- * the other one.
+ * Remembers in the store that another broker used this one's name. After a machine restart, this broker could register
+ * first, so it waits for the other one.
  */
-export class RefusalNote {
+export class NameConflictFile {
   readonly #broker: Broker
   readonly #file: SavedState<string>
   /** The broker that used the name when the store was last open. Undefined until it is read. */
@@ -80,7 +79,7 @@ export class RefusalNote {
     const { host, role, settings } = this.#broker
     const text = this.#file.read() ?? ''
     this.#isThere = text !== ''
-    // a broker that is a slave now does not compete with its master
+    // Compare the broker id too: a broker that is now a slave does not compete with its master.
     const [name, holder, brokerId = '0'] = text.trim().split(' ')
     const untilMs = host.clock.monoMs() + YIELD_MS
     const isSame = name === settings.brokerName && brokerId === String(role.brokerId)

@@ -1,6 +1,6 @@
 import type { Broker } from '../../broker/broker.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import type { Clearance } from '../clearance.ts'
+import type { ServingClearance } from '../clearance.ts'
 import {
   BrokerRegistration,
   type RegisteredMaster,
@@ -9,7 +9,9 @@ import {
 import { NameClaim } from './name-claim.ts'
 import type { TopicUpload } from './topic-upload.ts'
 
-/** A broker's entry at the NameServers. The claim to its name stays, while each role has a `BrokerRegistration`. */
+/**
+ * A broker's registration at the NameServers. The name claim is permanent; each role has its own `BrokerRegistration`.
+ */
 export class Registration {
   readonly claim: NameClaim
   /** Called before the broker registers, once for each of its roles. */
@@ -17,17 +19,17 @@ export class Registration {
   readonly #broker: Broker
   readonly #client: Pick<RemotingClient, 'invoke' | 'connected'>
   readonly #settings: RegistrationSettings | undefined
-  readonly #clearance: Clearance
+  readonly #clearance: ServingClearance
   #isWaiting = false
   #moreNamesrvs: readonly string[] = []
-  #present: BrokerRegistration | undefined
+  #current: BrokerRegistration | undefined
 
   /** @param settings undefined if the broker registers nowhere */
   constructor(
     broker: Broker,
     client: Pick<RemotingClient, 'invoke' | 'connected'>,
     settings: RegistrationSettings | undefined,
-    clearance: Clearance,
+    clearance: ServingClearance,
   ) {
     this.#clearance = clearance
     this.#broker = broker
@@ -38,18 +40,18 @@ export class Registration {
 
   /** Why clients cannot find the broker. Undefined if at least one NameServer has it, or none is set. */
   get problem(): string | undefined {
-    return this.claim.registrationProblem ?? this.#clearance.problem ?? this.#present?.problem
+    return this.claim.registrationProblem ?? this.#clearance.problem ?? this.#current?.problem
   }
 
   /** Whether the broker may register, but no NameServer has its topics yet. */
   get isPending(): boolean {
     const { isStandby, registrationProblem } = this.claim
-    return !isStandby && registrationProblem === undefined && this.#present?.problem !== undefined
+    return !isStandby && registrationProblem === undefined && this.#current?.problem !== undefined
   }
 
-  /** See `ReplicationStatus`. */
+  /** This slave's former brokerName, if it has a different one now and replicates no master. */
   get groupBefore(): string | undefined {
-    return this.#present?.groupBefore
+    return this.#current?.groupBefore
   }
 
   /** Registers with the NameServers, now and periodically. A later call does so in the broker's new role. */
@@ -57,56 +59,56 @@ export class Registration {
     const settings = this.#settings
     if (!settings) return
     this.onAnnounce()
-    this.#present?.pause()
+    this.#current?.pause()
     this.#isWaiting = !this.#clearance.isCleared
-    this.#present = new BrokerRegistration(this.#broker, {
+    this.#current = new BrokerRegistration(this.#broker, {
       client: this.#client,
       claim: this.claim,
       settings: { ...settings, isWaiting: this.#isWaiting },
     })
-    this.#present.registerAlso(this.#moreNamesrvs)
-    await this.#present.start()
+    this.#current.registerAlso(this.#moreNamesrvs)
+    await this.#current.start()
   }
 
-  /** Sets the NameServers besides those of the settings. */
+  /** Sets further NameServers to register with, besides those in the settings. */
   registerAlso(namesrvs: readonly string[]): void {
     this.#moreNamesrvs = namesrvs
-    this.#present?.registerAlso(namesrvs)
+    this.#current?.registerAlso(namesrvs)
   }
 
   /** Called when the broker no longer waits for the catalogue. Registers the topics that it has left out. */
-  cleared(): void {
-    if (this.#present && this.#isWaiting) void this.announce()
+  onServingAllowed(): void {
+    if (this.#current && this.#isWaiting) void this.announce()
   }
 
   /** Stops registering. The entry stays until the connections close, or another broker replaces it. */
   pause(): void {
-    this.#present?.pause()
-    this.#present = undefined
+    this.#current?.pause()
+    this.#current = undefined
   }
 
   async unregister(): Promise<void> {
-    const present = this.#present
-    this.#present = undefined
+    const present = this.#current
+    this.#current = undefined
     await present?.stop()
   }
 
   uploadTo(namesrv: string): TopicUpload | undefined {
-    return this.#present?.uploadTo(namesrv)
+    return this.#current?.uploadTo(namesrv)
   }
 
   /** Asks the NameServers for the master of this slave. Undefined when none is registered. */
   async findMaster(): Promise<RegisteredMaster | undefined> {
-    return this.#present?.findMaster()
+    return this.#current?.findMaster()
   }
 
-  /** See `BrokerRegistration.connectionClosed`. */
+  /** Registers again soon if the closed connection was to a NameServer. */
   connectionClosed(address: string): void {
-    this.#present?.connectionClosed(address)
+    this.#current?.connectionClosed(address)
   }
 
-  /** See `BrokerRegistration.checkSoon`. */
+  /** Checks the registration soon if the address is a NameServer's. */
   checkSoon(address: string): void {
-    this.#present?.checkSoon(address)
+    this.#current?.checkSoon(address)
   }
 }

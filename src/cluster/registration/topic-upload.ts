@@ -13,15 +13,15 @@ export const PART_BYTES = 64 * 1024
 const TOPIC_BYTES = 150
 const MAPPED_QUEUE_BYTES = 12
 
-/** Most deleted topics in a part. The first part of all topics rarely has any. */
+/** Maximum number of deleted topics per registration part. The first part of a full upload rarely has any. */
 const DELETED_MAX = 200
 
-/** Most changed topics that are remembered while a NameServer is down. They are only sent earlier. */
+/** Maximum number of changed topics to remember while a NameServer is down. The others are only sent later. */
 const WAITING_MAX = 1000
 
 /**
- * With deleteTopicWithBrokerRegistration, NameServers delete the topics that a registration does not
- * have, unless it has a mapping. So each part has one under this name, which no topic can have.
+ * Dummy mapping name that marks a partial registration. With deleteTopicWithBrokerRegistration, NameServers delete the
+ * topics missing from a registration that has no mapping. No topic can have this name.
  */
 const PART_MARK = '(part)'
 
@@ -36,33 +36,32 @@ export interface UploadPort {
   dataVersion(): DataVersion
 }
 
-/** A registration of all topics that has begun. */
-interface Whole {
-  /** Topics that are not sent yet. The next one is the last. */
+/** The state of a running upload of all topics. */
+interface FullUpload {
+  /** Topics that are not sent yet, in reverse order. */
   readonly rest: { readonly name: string }[]
   readonly dataVersion: DataVersion
   isBegun: boolean
 }
 
 /**
- * Sends the topics of a broker to one NameServer, in parts and one part at a time. Changed topics go
- * first. A part has its topics as they are when it is sent, so it never undoes a change.
+ * Sends a broker's topics to one NameServer, one part at a time, changed topics first. A part has its topics as they
+ * are when it is sent, so it never undoes a change.
  *
- * NameServers skip topics if the version is that of the previous request, and have all topics in their
- * own view if it is that of the broker. So only the request that completes the topics has the true
- * version. Each other one has a new version with a negative counter.
+ * NameServers skip a request with the previous request's version, and assume that they have all topics if the version
+ * is the broker's. So only the last part has the true version, and each other part a new one with a negative counter.
  */
 export class TopicUpload {
   /** How many registrations of all topics have begun. */
-  wholeCount = 0
+  fullUploadCount = 0
   readonly #broker: Broker
   readonly #port: UploadPort
   readonly #changed = new Set<string>()
-  #whole: Whole | undefined
+  #fullUpload: FullUpload | undefined
   #sending: Promise<boolean> | undefined
   /** Whether the NameServer has all topics, except for `#changed`. */
   #hasAll = false
-  /** Setting brokerPermission, and the closure, when all topics were sent. */
+  /** The brokerPermission and the drain closure at the time of the last full upload. */
   #permission = 0
   #closure: Broker['topics']['closure']
   #partCount = 0
@@ -83,19 +82,19 @@ export class TopicUpload {
     return !this.#hasAll || this.#permission !== settings.brokerPermission || this.#closure !== topics.closure
   }
 
-  /** Whether topics are on their way, so that the NameServer has another version for now. */
+  /** Whether topics are being sent, so that the NameServer temporarily has a different version. */
   get isBusy(): boolean {
     return this.#sending !== undefined || this.#changed.size > 0
   }
 
   /** Called when the NameServer may have lost topics. Sends nothing more until `sendAll`. */
   reset(): void {
-    this.#whole = undefined
+    this.#fullUpload = undefined
     this.#hasAll = false
   }
 
-  noteChanged(topic: string): void {
-    if (this.#hasAll || this.#whole || this.#changed.size < WAITING_MAX) this.#changed.add(topic)
+  markChanged(topic: string): void {
+    if (this.#hasAll || this.#fullUpload || this.#changed.size < WAITING_MAX) this.#changed.add(topic)
   }
 
   /**
@@ -113,11 +112,11 @@ export class TopicUpload {
    * @param areNeeded false if the NameServer would not use the topics; it gets only their version
    */
   sendAll(areNeeded: boolean): Promise<boolean> {
-    if (!this.#whole) {
+    if (!this.#fullUpload) {
       const { settings, topics } = this.#broker
       const rest = areNeeded ? topics.all().reverse() : []
-      this.#whole = { rest, dataVersion: this.#port.dataVersion(), isBegun: !areNeeded }
-      this.wholeCount++
+      this.#fullUpload = { rest, dataVersion: this.#port.dataVersion(), isBegun: !areNeeded }
+      this.fullUploadCount++
       this.#closure = topics.closure
       this.#permission = settings.brokerPermission
     }
@@ -126,13 +125,13 @@ export class TopicUpload {
 
   async #sendParts(): Promise<boolean> {
     const slices = new WorkSlices(this.#broker.host.clock)
-    // lets the caller note the promise first
+    // Yield first, so that the caller can store the promise.
     await undefined
     try {
-      while (this.#whole || (this.#hasAll && this.#changed.size > 0)) {
+      while (this.#fullUpload || (this.#hasAll && this.#changed.size > 0)) {
         if (!(await this.#sendPart())) this.reset()
-        // the parts for several NameServers must not add up in one turn
-        else if (this.#whole) await slices.pause()
+        // Yield between parts, so that the uploads to several NameServers do not add up in one turn.
+        else if (this.#fullUpload) await slices.pause()
       }
       return this.#hasAll
     } catch (error) {
@@ -144,10 +143,10 @@ export class TopicUpload {
   }
 
   async #sendPart(): Promise<boolean> {
-    const whole = this.#whole
-    const part = new Part(this.#broker)
+    const whole = this.#fullUpload
+    const part = new RegistrationPart(this.#broker)
     const isFirst = whole?.isBegun === false
-    // brokers find each other by the route of this topic
+    // Send the broker's own topic first, because brokers find each other by its route.
     if (isFirst) part.add(this.#broker.settings.brokerName)
     for (const topic of this.#changed) {
       if (part.isFull) break
@@ -156,19 +155,19 @@ export class TopicUpload {
     }
     if (whole) this.#fill(part, whole)
     const isLast = whole?.rest.length === 0
-    // a slave does not follow the changes of its topics
+    // A slave does not track topic changes, so it keeps the version from the start of the upload.
     const version = whole && this.#broker.role.isSlave ? whole.dataVersion : this.#port.dataVersion()
     const isComplete = this.#changed.size === 0 && (whole ? isLast : !this.isOutdated)
     const table = part.table(isComplete ? version : this.#partVersion(version), isFirst && isComplete)
     if (!(await this.#port.register(table, part.deleted))) return false
-    if (isLast && this.#whole === whole) {
-      this.#whole = undefined
+    if (isLast && this.#fullUpload === whole) {
+      this.#fullUpload = undefined
       this.#hasAll = true
     }
     return true
   }
 
-  #fill(part: Part, whole: Whole): void {
+  #fill(part: RegistrationPart, whole: FullUpload): void {
     const { rest } = whole
     const hasTopics = !whole.isBegun || rest.length > 0
     whole.isBegun = true
@@ -176,7 +175,7 @@ export class TopicUpload {
       const name = rest.pop()?.name
       if (name !== undefined && name !== SystemTopic.AUTO_CREATE) part.add(name)
     }
-    // the template comes last: producers would use its queues for topics that have no route yet
+    // The template topic comes last, or producers would use its queues for topics that have no route yet.
     if (hasTopics && rest.length === 0) part.add(SystemTopic.AUTO_CREATE)
   }
 
@@ -187,20 +186,20 @@ export class TopicUpload {
 
 /** A registration that leaves the topics at the NameServer as they are. */
 export function emptyPart(broker: Broker, dataVersion: DataVersion): TopicConfigTable {
-  return new Part(broker).table(dataVersion, false)
+  return new RegistrationPart(broker).table(dataVersion, false)
 }
 
 /** A registration by which brokers and tools find a broker, but clients do not. NameServers require two topics. */
 export function namePart(broker: Broker, dataVersion: DataVersion): TopicConfigTable {
-  const part = new Part(broker)
+  const part = new RegistrationPart(broker)
   part.add(broker.settings.brokerName)
   part.add(SystemTopic.SELF_TEST)
   return part.table(dataVersion, false)
 }
 
 /** The topics of one registration, with their mappings. */
-class Part {
-  /** A tool removes the routes only at the NameServers that it knows, and none of a deleted group. */
+class RegistrationPart {
+  /** Deleted topics. A tool removes routes only at the NameServers that it knows, and none of a deleted group. */
   readonly deleted: string[] = []
   readonly #broker: Broker
   readonly #configs = new Map<string, TopicConfig>()
@@ -211,7 +210,7 @@ class Part {
     this.#broker = broker
   }
 
-  /** NameServers refuse a new broker with one topic. */
+  /** Whether the part is full. One topic alone never is, because NameServers refuse a new broker with one topic. */
   get isFull(): boolean {
     return this.#bytes >= PART_BYTES && (this.#configs.size > 1 || this.deleted.length >= DELETED_MAX)
   }

@@ -1,27 +1,27 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { FOR_LEADER } from '../../protocol/frame/for-leader.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { RELAY_CALL, type RelayGrant, type RelayOrder } from '../../protocol/peer/relay-call.ts'
-import type { Participant } from '../catalogue/participant.ts'
-import { waitMs } from '../catalogue/survey.ts'
+import { RELAY_CALL, type RelayGrant, type RelayRequest } from '../../protocol/peer/relay-call.ts'
+import type { CatalogueParticipant } from '../catalogue/participant.ts'
+import { scaledWaitMs } from '../catalogue/survey.ts'
 import type { ClientRelay } from '../client-relay.ts'
 import { orderFor } from './stated-client.ts'
 
 const CALL_MS_MAX = 3000
 
-/** A client waits this long for an election, as at a follower. */
+/** How long a relayed client waits for the other group's election, as it would at a follower. */
 const WAIT_MS_MAX = 4000
 const RETRY_MS = 250
 
 const TICKETS_PER_CALL = 1000
 
-/** The leader of another group, while it has links. */
-interface Target {
+/** Another group's leader, while client connections are relayed to it. */
+interface RelayTarget {
   readonly group: string
   readonly address: string
-  /** See `GroupCalls.viaOf`. */
+  /** The follower through which the leader is reached, if it is not reachable directly. */
   readonly via: string | undefined
-  /** Tickets for the next order. */
+  /** Tickets of the connections to drain, for the next request to the leader. */
   readonly drained: string[]
   linkCount: number
   isOutdated: boolean
@@ -29,16 +29,16 @@ interface Target {
 
 /** Opens connections for clients to the leaders of other groups. */
 export class GroupLinks {
-  readonly #parts: Participant
-  readonly #targets = new Set<Target>()
+  readonly #parts: CatalogueParticipant
+  readonly #targets = new Set<RelayTarget>()
 
-  constructor(parts: Participant) {
+  constructor(parts: CatalogueParticipant) {
     this.#parts = parts
   }
 
   readonly connect: ClientRelay['connect'] = async (group, client) => {
     const { host, scope } = this.#parts.broker
-    const endMs = host.clock.monoMs() + waitMs(this.#parts.seat.peers, WAIT_MS_MAX)
+    const endMs = host.clock.monoMs() + scaledWaitMs(this.#parts.membership.peers, WAIT_MS_MAX)
     for (;;) {
       try {
         return await this.#open(group, client)
@@ -50,23 +50,23 @@ export class GroupLinks {
     }
   }
 
-  /** A leader that is paused or cut off does not close its connections. */
+  /** Checks whether each relay target still leads. A paused or partitioned leader does not close its connections. */
   async findOutdated(): Promise<void> {
-    const check = async (target: Target): Promise<void> => {
-      const grant = await this.#tell(target, {})
+    const check = async (target: RelayTarget): Promise<void> => {
+      const grant = await this.#sendRelayOrder(target, {})
       target.isOutdated =
         grant !== undefined &&
-        (grant.address !== target.address || this.#parts.groups.viaOf(target.group) !== target.via)
+        (grant.address !== target.address || this.#parts.groups.relayAddressOf(target.group) !== target.via)
       if (target.isOutdated) this.#targets.delete(target)
     }
     await Promise.all([...this.#targets].map(check))
   }
 
   readonly #open: ClientRelay['connect'] = async (group, client) => {
-    const { cluster, groups, seat } = this.#parts
-    const order = orderFor(client, seat.settings)
+    const { cluster, groups, membership } = this.#parts
+    const order = orderFor(client, membership.settings)
     const { address, ticket } = await groups.call(group, RELAY_CALL, order, CALL_MS_MAX)
-    const via = groups.viaOf(group)
+    const via = groups.relayAddressOf(group)
     const fields = { ticket, ...(via && { [FOR_LEADER]: 'true' }) }
     const connection = await cluster.client.openStream(via ?? address, RequestCode.TERN_RELAY_CLIENT, fields)
     const known = [...this.#targets].find((each) => each.address === address && each.via === via)
@@ -83,15 +83,16 @@ export class GroupLinks {
     }
   }
 
-  #drain(target: Target, ticket: string): void {
+  #drain(target: RelayTarget, ticket: string): void {
     const { drained } = target
     if (drained.push(ticket) > 1) return
     this.#parts.broker.host.clock.endOfTurn(() => {
-      while (drained.length > 0) void this.#tell(target, { drained: drained.splice(0, TICKETS_PER_CALL) })
+      while (drained.length > 0)
+        void this.#sendRelayOrder(target, { drained: drained.splice(0, TICKETS_PER_CALL) })
     })
   }
 
-  async #tell({ group }: Target, order: RelayOrder): Promise<RelayGrant | undefined> {
+  async #sendRelayOrder({ group }: RelayTarget, order: RelayRequest): Promise<RelayGrant | undefined> {
     const { broker, groups } = this.#parts
     try {
       return await groups.call(group, RELAY_CALL, order, CALL_MS_MAX)

@@ -2,19 +2,19 @@ import { MqError } from '../../base/errors.ts'
 import type { Connection, ConnectionEvents, Random } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import { RelayedConnection } from '../../replication/raft/links/relayed-connection.ts'
-import type { ClientEnds } from '../../replication/raft/links/reported-ports.ts'
+import type { RelayedClient } from '../../replication/raft/links/reported-ports.ts'
 import type { ClientRelay } from '../client-relay.ts'
 
 const UNUSED_MS_MAX = 10_000
 const UNUSED_MAX = 20_000
 
 interface Ticket {
-  readonly client: ClientEnds
+  readonly client: RelayedClient
   isDrained: boolean
   drain?: () => void
 }
 
-/** The clients that other groups pass to this leader. */
+/** One-time tickets for the client connections that other groups relay to this leader. */
 export class RelayTickets {
   readonly #random: Random
   readonly #scope: Scope
@@ -26,7 +26,7 @@ export class RelayTickets {
     this.#scope = scope
   }
 
-  issue(client: ClientEnds): string {
+  issue(client: RelayedClient): string {
     if (this.#unused.size >= UNUSED_MAX) throw new MqError('busy', 'too many clients connect at once')
     const id = this.#random.bytes(16).toString('hex')
     this.#unused.set(id, { client, isDrained: false })

@@ -1,23 +1,26 @@
-// The address and the certificate of a client give it rights, so only a broker may state them.
+// A client's address and certificate give it permissions, so only a broker may report them on its behalf.
 import { MqError } from '../../base/errors.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import type { RelayOrder } from '../../protocol/peer/relay-call.ts'
-import { type ClientEnds, clientJson, readClient } from '../../replication/raft/links/reported-ports.ts'
-import { isProof, proofOf } from '../../replication/stream/handshake.ts'
+import type { RelayRequest } from '../../protocol/peer/relay-call.ts'
+import { clientJson, type RelayedClient, readClient } from '../../replication/raft/links/reported-ports.ts'
+import { isValidProof, proofOf } from '../../replication/stream/handshake.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 
-export function orderFor(ends: ClientEnds, { haSecret }: ClusterSettings): RelayOrder {
+export function orderFor(ends: RelayedClient, { haSecret }: ClusterSettings): RelayRequest {
   const client = JSON.stringify(clientJson(ends))
   return { client, proof: proofOf(haSecret, 'relay', [client]) }
 }
 
-/** With authentication, the guard has checked the signature of the order. @throws MqError noPermission, badBody */
+/**
+ * Reads a relayed client's identity after checking the sender. With authentication, the request guard has done that.
+ * @throws MqError noPermission, badBody
+ */
 export function clientIn(
-  { client = '', isLocal, proof = '' }: RelayOrder,
+  { client = '', isLocal, proof = '' }: RelayRequest,
   settings: ClusterSettings,
-): ClientEnds {
+): RelayedClient {
   const { aclEnable, authenticationEnabled, haSecret } = settings
-  const isKnown = haSecret === '' ? isLocal : isProof(proof, proofOf(haSecret, 'relay', [client]))
+  const isKnown = haSecret === '' ? isLocal : isValidProof(proof, proofOf(haSecret, 'relay', [client]))
   if (isKnown || aclEnable || authenticationEnabled)
     return readClient(JsonFields.ofBody(Buffer.from(client), 'client'))
   throw new MqError(

@@ -1,25 +1,25 @@
-import type { UserCopies } from '../../auth/user-copies.ts'
+import type { UserReplication } from '../../auth/user-copies.ts'
 import type { Steps } from '../../base/steps.ts'
-import type { OwnCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
 import type { CopiedChange, ReplicaTables, TableContents } from '../../replication/replica-tables.ts'
 
-/** Name of users and policies among the tables. */
-export const USERS = 'usersAndPolicies'
+/** Table name under which users and policies are replicated. */
+export const USERS_TABLE = 'usersAndPolicies'
 
-/** The tables of the broker, and its users. */
+/** What replicas copy besides messages: the broker's tables and its users. */
 export class GroupTables implements ReplicaTables {
   readonly #tables: ReplicaTables
-  readonly #users: UserCopies | undefined
+  readonly #users: UserReplication | undefined
 
   /** @param users undefined if the broker has no users, or if they are not copied */
-  constructor(tables: ReplicaTables, users: UserCopies | undefined) {
+  constructor(tables: ReplicaTables, users: UserReplication | undefined) {
     this.#tables = tables
     this.#users = users
   }
 
   contents(): TableContents {
     const tables = this.#tables.contents()
-    return this.#users?.isUnused === false ? [...tables, [USERS, this.#users.encode()]] : tables
+    return this.#users?.isUnused === false ? [...tables, [USERS_TABLE, this.#users.encode()]] : tables
   }
 
   follow(
@@ -28,7 +28,7 @@ export class GroupTables implements ReplicaTables {
   ): () => void {
     const stops = [
       this.#tables.follow(onLines, onTable),
-      this.#users?.follow((content) => onTable(USERS, content)),
+      this.#users?.follow((content) => onTable(USERS_TABLE, content)),
     ]
     return () => {
       for (const stop of stops) stop?.()
@@ -36,27 +36,27 @@ export class GroupTables implements ReplicaTables {
   }
 
   *prepare(name: string, content: Buffer, logEnd?: number): Steps<() => void> {
-    if (name === USERS) return () => this.#users?.take(content)
+    if (name === USERS_TABLE) return () => this.#users?.take(content)
     return yield* this.#tables.prepare(name, content, logEnd)
   }
 
   check(change: CopiedChange): void {
-    if ('lines' in change || change.table !== USERS) this.#tables.check(change)
+    if ('lines' in change || change.table !== USERS_TABLE) this.#tables.check(change)
   }
 
   apply(lines: string): void {
     this.#tables.apply(lines)
   }
 
-  ownCommits(): readonly OwnCommit[] {
+  ownCommits(): readonly SlaveCommit[] {
     return this.#tables.ownCommits()
   }
 
-  ownCommitsSent(commits: readonly OwnCommit[]): void {
+  ownCommitsSent(commits: readonly SlaveCommit[]): void {
     this.#tables.ownCommitsSent(commits)
   }
 
-  takeCommits(commits: readonly OwnCommit[]): void {
+  takeCommits(commits: readonly SlaveCommit[]): void {
     this.#tables.takeCommits(commits)
   }
 }

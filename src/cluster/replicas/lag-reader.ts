@@ -1,20 +1,20 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Host, Logger } from '../../base/host.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
 
-/** Reads the lag of a copy from the log. It never throws, because timers ask for the status of a broker. */
+/** Reads a replica's lag from the log. Never throws, because timers request the broker's status. */
 export class LagReader {
   readonly #log: Logger
   readonly #inSyncMsMax: number
 
-  /** @param inSyncMsMax a copy that lacks older messages is not in sync */
+  /** @param inSyncMsMax a replica that lacks messages older than this is not in sync */
   constructor({ clock, log }: Pick<Host, 'clock' | 'log'>, inSyncMsMax: number) {
-    this.#log = new SparseLog(log, clock)
+    this.#log = new RateLimitedLog(log, clock)
     this.#inSyncMsMax = inSyncMsMax
   }
 
-  /** @param readMs returns the age of the oldest message that the copy lacks */
+  /** @param readMs returns the age of the oldest message that the replica lacks */
   of(copy: string, readMs: () => number): Pick<ReplicaStatus, 'lagMs' | 'isInSync'> {
     try {
       const lagMs = readMs()

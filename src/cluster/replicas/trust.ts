@@ -4,10 +4,7 @@ import type { ClusterSettings } from '../cluster-config.ts'
 
 type AuthSettings = Pick<ClusterSettings, 'aclEnable' | 'authenticationEnabled'>
 
-/**
- * Whether the other broker is known without haSecret: it runs on this machine, or has sent a
- * certificate that was verified.
- */
+/** Whether another broker is trusted without haSecret: it is local, or has sent a verified certificate. */
 export function isTrusted(
   { isVerified, remote }: Pick<Connection, 'isVerified' | 'remote'>,
   config: AuthSettings,
@@ -16,8 +13,7 @@ export function isTrusted(
 }
 
 /**
- * If clients must authenticate, other programs on this machine must not get all messages here
- * without it.
+ * Whether a host is trusted for being local. Not if clients must authenticate: local programs could read all messages.
  */
 export function isLocalTrusted(host: string, { aclEnable, authenticationEnabled }: AuthSettings): boolean {
   return isLoopback(host) && !aclEnable && !authenticationEnabled

@@ -5,13 +5,13 @@ import { type BrokerData, encodeTopicRouteData } from '../../protocol/body/topic
 import { type CommandParts, EMPTY_BODY, type RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
-import { Placements } from '../placements.ts'
+import { PlacementCache } from '../placements.ts'
 
 /** A placement cache in virtual time, with a NameServer whose tables a test writes. */
 export class TestNamesrv {
   readonly clock = new VirtualClock(0)
   readonly host = { clock: this.clock, log: silentLog }
-  readonly placements = new Placements(this.host, { invoke: (_, command) => this.#respond(command) }, [
+  readonly placements = new PlacementCache(this.host, { invoke: (_, command) => this.#respond(command) }, [
     'namesrv:9876',
   ])
   readonly brokersByTopic = new Map<string, string[]>([['orders', ['own']]])

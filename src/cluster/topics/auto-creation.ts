@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import type { TopicUse } from '../../broker/tables/metadata/topic-table.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
@@ -12,18 +12,21 @@ import type { TopicChanges } from './topic-changes.ts'
 import { topicAt } from './topic-entries.ts'
 import type { TopicView } from './topic-view.ts'
 
-/** A producer sends a new topic to any broker until it reads the route again, which takes 30 s by default. */
+/**
+ * How long an auto-created topic may spread to more groups. Producers send it to any broker until they reload the
+ * route, by default after 30 s.
+ */
 const GROWING_MS = 60_000
 
-/** Below the 3 s after which RocketMQ's producers give up. */
+/** Longest wait for the catalogue. It is below the 3 s after which RocketMQ's producers time out. */
 const WAIT_MS_MAX = 2500
 
-/** Records the topics that clients create by using them. */
+/** Records in the catalogue the topics that clients create by using them. */
 export class AutoCreation {
   readonly #broker: Broker
   readonly #view: TopicView
   readonly #changes: TopicChanges
-  readonly #log: SparseLog
+  readonly #log: RateLimitedLog
   readonly #pending = new Map<string, Promise<void>>()
   readonly #onApplied = new Map<string, () => void>()
 
@@ -31,19 +34,20 @@ export class AutoCreation {
     this.#broker = broker
     this.#view = view
     this.#changes = changes
-    this.#log = new SparseLog(broker.host.log, broker.host.clock)
+    this.#log = new RateLimitedLog(broker.host.log, broker.host.clock)
     broker.topics.follow((configs) => {
       for (const { topicName } of configs) this.#onApplied.get(topicName)?.()
     })
   }
 
-  /** See `TopicTable.share`. */
+  /** Creates a topic through the catalogue. Returns undefined if the catalogue does not manage it. */
   readonly create = (config: TopicConfig, use: TopicUse): Promise<void> | undefined => {
     const { catalogue } = this.#broker
     const name = config.topicName
     if (!(catalogue.isJoined || catalogue.held) || !this.#view.covers(name)) return undefined
     const entry = catalogue.get(TOPICS, name)
-    if (entry && !shareOf(entry, catalogue.group) && !this.#mayGrow(name, use)) throw this.#elsewhere(name)
+    if (entry && !shareOf(entry, catalogue.group) && !this.#mayGrow(name, use))
+      throw this.#noQueuesHereError(name)
     const pending = this.#pending.get(name) ?? this.#create(config, use)
     this.#pending.set(name, pending)
     return pending
@@ -62,7 +66,7 @@ export class AutoCreation {
         if (catalogue.isJoined)
           await catalogue.change((draft) => this.#edit(draft, config, use), { reach: 'here' })
         else topics.ensure(name, config)
-        failure = this.#elsewhere(name)
+        failure = this.#noQueuesHereError(name)
       } catch (error) {
         this.#log.warn({ topic: name, error: messageOf(error) }, 'could not create a topic for a client')
         failure = error
@@ -76,24 +80,27 @@ export class AutoCreation {
     if (!topics.get(name) && !isLaid) throw failure
   }
 
-  #edit(draft: Draft, config: TopicConfig, use: TopicUse): void {
+  #edit(draft: CatalogueDraft, config: TopicConfig, use: TopicUse): void {
     const { group } = this.#broker.catalogue
     const name = config.topicName
     const entry = draft.get(TOPICS, name)
     if (!entry && typeof use === 'object')
-      this.#changes.lay(draft, undefined, { config, configs: use.configs ?? new Map() }, use)
+      this.#changes.addPartitions(draft, undefined, { config, configs: use.configs ?? new Map() }, use)
     else if (!entry) setTopic(draft, name, this.#newEntry(draft, config, use))
     else if (this.#mayGrow(name, use))
-      setTopic(draft, name, this.#changes.grown(draft, entry, topicAt(group, name, entry), [group]))
+      setTopic(draft, name, this.#changes.withMoreGroups(draft, entry, topicAt(group, name, entry), [group]))
   }
 
-  #newEntry(draft: Draft, config: TopicConfig, use: TopicUse): TopicEntry {
+  #newEntry(draft: CatalogueDraft, config: TopicConfig, use: TopicUse): TopicEntry {
     const { catalogue, host } = this.#broker
     const topic = { config, configs: new Map() }
-    const ranked = this.#changes.ranked(config.topicName)
+    const ranked = this.#changes.rankedGroupsFor(config.topicName)
     const first = use === 'send' && ranked.includes(catalogue.group) ? [catalogue.group] : []
     const groups = [...new Set([...first, ...ranked])].slice(0, PLACED_GROUPS_MAX)
-    return { ...this.#changes.grown(draft, undefined, topic, groups), autoCreatedMs: host.clock.nowMs() }
+    return {
+      ...this.#changes.withMoreGroups(draft, undefined, topic, groups),
+      autoCreatedMs: host.clock.nowMs(),
+    }
   }
 
   #mayGrow(name: string, use: TopicUse): boolean {
@@ -105,7 +112,7 @@ export class AutoCreation {
     )
   }
 
-  #elsewhere(name: string): MqError {
+  #noQueuesHereError(name: string): MqError {
     const { group } = this.#broker.catalogue
     return new MqError(
       'topicNotExist',

@@ -1,22 +1,22 @@
 import { messageOf } from '../../base/errors.ts'
-import { inTime } from '../../base/in-time.ts'
+import { withTimeout } from '../../base/in-time.ts'
 import { pushAll } from '../../base/lists.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import type { Placements } from '../placements.ts'
+import type { PlacementCache } from '../placements.ts'
 
-/** An edit runs in one turn. */
+/** Maximum number of items per catalogue change, because an edit runs in one turn. */
 export const ITEMS_PER_CHANGE = 125
 const NAMESRV_MS_MAX = 1000
 
-export type Masters = Pick<Placements, 'masterNames'>
+export type Masters = Pick<PlacementCache, 'masterNames'>
 
-/** Edits any number of items. Only the last change waits for the other groups. */
+/** Applies a catalogue edit to any number of items, in batches. Only the last batch waits for the other groups. */
 export async function changeEach<Item, Result>(
   { catalogue }: Broker,
   items: readonly Item[],
-  edit: (draft: Draft, item: Item) => Result,
+  edit: (draft: CatalogueDraft, item: Item) => Result,
   untilMs?: number,
 ): Promise<Result[]> {
   const results: Result[] = []
@@ -31,10 +31,10 @@ export async function changeEach<Item, Result>(
   return results
 }
 
-/** The groups that a tool misses if it calls each registered master. None if the NameServers cannot tell. */
+/** Returns the groups that a tool misses if it calls each registered master. Empty if the NameServers cannot tell. */
 export async function unlistedGroups({ catalogue, host }: Broker, masters: Masters): Promise<string[]> {
   try {
-    const listed = new Set(await inTime(host.clock, masters.masterNames(), NAMESRV_MS_MAX))
+    const listed = new Set(await withTimeout(host.clock, masters.masterNames(), NAMESRV_MS_MAX))
     if (!listed.has(catalogue.group)) return []
     return Array.from(catalogue.all(GROUPS), ([name]) => name).filter((name) => !listed.has(name))
   } catch (error) {

@@ -2,13 +2,13 @@ import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/errors.ts'
 import type { ChangedGroups, GroupEdit } from '../../broker/admin/shared-definitions.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import {
   CONSUMER_GROUPS,
   type ConsumerGroupEntry,
   consumerConfigOf,
   consumerGroupEntry,
-  LEFT_OFFSETS,
+  LEFTOVER_OFFSETS,
 } from '../../protocol/catalogue/consumer-groups.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type ChangeScope, isClusterWide } from '../../protocol/model/change-scope.ts'
@@ -19,7 +19,7 @@ import {
 } from '../../protocol/model/subscription-group-config.ts'
 import { changeEach, type Masters, unlistedGroups } from './changes.ts'
 
-/** Keeps the consumer groups that admins have set equal at all broker groups. Offsets stay with each broker. */
+/** Keeps admin-defined consumer groups the same at all broker groups. Offsets stay with each broker. */
 export class ConsumerGroups {
   readonly #broker: Broker
   readonly #masters: Masters
@@ -34,10 +34,10 @@ export class ConsumerGroups {
     catalogue.add({
       kind: CONSUMER_GROUPS,
       keys: () => this.#explicitNames(),
-      local: (name) => this.#local(name),
+      local: (name) => this.#localEntry(name),
       withDefaults: {
         keys: () => Array.from(this.#broker.groups.configs(), ({ groupName }) => groupName),
-        local: (name) => this.#local(name, true),
+        local: (name) => this.#localEntry(name, true),
       },
       placement: {
         isHere: () => false,
@@ -46,11 +46,11 @@ export class ConsumerGroups {
       apply: (name, entry) => (entry ? this.#write(entry) : this.#remove(name)),
     })
     catalogue.add({
-      kind: LEFT_OFFSETS,
+      kind: LEFTOVER_OFFSETS,
       keys: () => [],
       local: () => undefined,
       apply: (key, left) =>
-        left?.group === catalogue.group ? this.#dropLeft(key, left.consumerGroup) : undefined,
+        left?.group === catalogue.group ? this.#dropLeftoverOffsets(key, left.consumerGroup) : undefined,
     })
   }
 
@@ -64,7 +64,7 @@ export class ConsumerGroups {
 
   put(edits: readonly GroupEdit[]): Promise<ChangedGroups> {
     return this.#change(edits, (draft, { name, next }) => {
-      const entry = draft.get(CONSUMER_GROUPS, name) ?? this.#local(name)
+      const entry = draft.get(CONSUMER_GROUPS, name) ?? this.#localEntry(name)
       const config = next(entry && consumerConfigOf(entry))
       draft.set(CONSUMER_GROUPS, name, consumerGroupEntry(config, entry?.unreadable ?? []))
     })
@@ -81,13 +81,16 @@ export class ConsumerGroups {
     })
   }
 
-  /** Tools call each running master, which then deletes its own offsets. A request without a scope can mean one broker. */
+  /**
+   * Deletes a consumer group. Tools call each running master, which deletes its own offsets. Without a scope, one
+   * broker may be meant.
+   */
   async delete(name: string, isOffsetsToo: boolean, scope: ChangeScope | undefined): Promise<ChangedGroups> {
     const down = isOffsetsToo && isClusterWide(scope) ? await unlistedGroups(this.#broker, this.#masters) : []
     const deletedMs = this.#broker.host.clock.nowMs()
     const changed = await this.#change([name], (draft) => {
       for (const group of down)
-        draft.set(LEFT_OFFSETS, `${name} ${group}`, { consumerGroup: name, group, deletedMs })
+        draft.set(LEFTOVER_OFFSETS, `${name} ${group}`, { consumerGroup: name, group, deletedMs })
       draft.delete(CONSUMER_GROUPS, name)
     })
     if (isOffsetsToo) await this.#dropOffsets(name)
@@ -96,7 +99,7 @@ export class ConsumerGroups {
 
   async #change<Item>(
     items: readonly Item[],
-    edit: (draft: Draft, item: Item) => void,
+    edit: (draft: CatalogueDraft, item: Item) => void,
   ): Promise<ChangedGroups> {
     await changeEach(this.#broker, items, edit)
     return [...this.#broker.catalogue.all(GROUPS)].flatMap(([name, { state }]) =>
@@ -105,11 +108,15 @@ export class ConsumerGroups {
   }
 
   *#explicitNames(): Iterable<string> {
-    for (const { groupName } of this.#broker.groups.configs()) if (this.#local(groupName)) yield groupName
+    for (const { groupName } of this.#broker.groups.configs())
+      if (this.#localEntry(groupName)) yield groupName
   }
 
-  /** Undefined for a group that a client would create in the same way, unless `isDefaultToo`. */
-  #local(name: string, isDefaultToo = false): ConsumerGroupEntry | undefined {
+  /**
+   * Returns a local consumer group as a catalogue entry. Undefined for one with default settings, unless
+   * `isDefaultToo`.
+   */
+  #localEntry(name: string, isDefaultToo = false): ConsumerGroupEntry | undefined {
     const { groups } = this.#broker
     const config = groups.get(name)
     if (!config || !this.covers(name)) return undefined
@@ -137,8 +144,8 @@ export class ConsumerGroups {
 
   #remove(name: string): Promise<void> | undefined {
     const { claims, deletions } = this.#broker
-    if (!claims.holderOf(name)) return deletions.deleteGroup(name, false)?.then(() => undefined)
-    // the broker that recorded the deletion did not know of the members here
+    if (!claims.owningProtocolOf(name)) return deletions.deleteGroup(name, false)?.then(() => undefined)
+    // Reset the group instead of deleting it: the broker that recorded the deletion did not know of its members here.
     this.#write(consumerGroupEntry(subscriptionGroupConfig(name), []))
     return undefined
   }
@@ -151,12 +158,12 @@ export class ConsumerGroups {
     return deleted
   }
 
-  async #dropLeft(key: string, name: string): Promise<void> {
+  async #dropLeftoverOffsets(key: string, name: string): Promise<void> {
     const { catalogue, claims, host } = this.#broker
-    if (!claims.holderOf(name)) await this.#dropOffsets(name)
+    if (!claims.owningProtocolOf(name)) await this.#dropOffsets(name)
     const confirm = async (): Promise<void> =>
-      catalogue.change((draft) => draft.delete(LEFT_OFFSETS, key), { reach: 'here' })
-    // a change waits for the entries that are being applied
+      catalogue.change((draft) => draft.delete(LEFTOVER_OFFSETS, key), { reach: 'here' })
+    // Do not await this: a catalogue change waits for the entries that are being applied, including this one.
     confirm().catch((error) =>
       host.log.warn({ group: name, error: messageOf(error) }, 'could not record that offsets are deleted'),
     )

@@ -1,36 +1,36 @@
-// Keeps `TopicEntry.partitions` in step with the shares.
+// Keeps a topic's partition numbers (`TopicEntry.partitions`) consistent with its shares.
 
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import {
   hasQueue,
+  type PartitionLocation,
   PartitionMap,
-  type Place,
+  partitionRangesOf,
   queueCountOf,
-  runsOf,
 } from '../../protocol/catalogue/partition-map.ts'
-import { fixedIn } from '../../protocol/catalogue/pins.ts'
-import { type PartitionRun, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
+import { hasFixedNumbersAt } from '../../protocol/catalogue/pins.ts'
+import { type PartitionRange, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 
-/** Records a topic whose queues may have changed. */
-export function setTopic(draft: Draft, name: string, next: TopicEntry): void {
+/** Writes a topic to the catalogue, and updates its partition numbers. */
+export function setTopic(draft: CatalogueDraft, name: string, next: TopicEntry): void {
   const before = draft.get(TOPICS, name)
-  draft.set(TOPICS, name, numbered(before, next, fixedIn(draft, name, before)))
+  draft.set(TOPICS, name, withPartitionNumbers(before, next, hasFixedNumbersAt(draft, name, before)))
 }
 
 /**
- * Gives new queues the next numbers. A fixed partition that has lost its queue keeps its number, and gets the next new
- * queue that is fixed too. Other gaps are closed.
+ * Assigns partition numbers to new queues. A fixed partition that has lost its queue keeps its number, and gets the
+ * next new fixed queue. Other gaps are closed.
  */
-export function numbered(
+export function withPartitionNumbers(
   before: TopicEntry | undefined,
   next: TopicEntry,
   isFixed: (group: string) => boolean = () => false,
 ): TopicEntry {
   if (staysAlone(before, next)) return next
-  const map = new PartitionMap(before ? runsOf(before) : [])
-  const added: Place[] = []
+  const map = new PartitionMap(before ? partitionRangesOf(before) : [])
+  const added: PartitionLocation[] = []
   for (const share of next.shares)
     for (let queueId = 0; queueId < queueCountOf(share); queueId++)
       if (map.partitionOf(share.group, queueId) < 0) added.push({ group: share.group, queueId })
@@ -44,10 +44,15 @@ export function numbered(
 }
 
 /** @throws MqError refused if a partition of a pinned topic would lose its queue */
-export function checkPartitionsStay(draft: Draft, name: string, next: TopicEntry, clients: string): void {
+export function checkPartitionsStay(
+  draft: CatalogueDraft,
+  name: string,
+  next: TopicEntry,
+  clients: string,
+): void {
   const before = draft.get(TOPICS, name)
   if (!before || next.shares.length === 0 || staysAlone(before, next)) return
-  const isFixed = fixedIn(draft, name, before)
+  const isFixed = hasFixedNumbersAt(draft, name, before)
   const lost = placesOf(before).flatMap((place, partition) =>
     hasQueue(before, place) && !hasQueue(next, place) && isFixed(place.group)
       ? `${partition} (${place.group})`
@@ -60,13 +65,13 @@ export function checkPartitionsStay(draft: Draft, name: string, next: TopicEntry
     )
 }
 
-export function placesOf(entry: TopicEntry): readonly Place[] {
-  return new PartitionMap(runsOf(entry)).places
+export function placesOf(entry: TopicEntry): readonly PartitionLocation[] {
+  return new PartitionMap(partitionRangesOf(entry)).places
 }
 
-/** Leaves out a list that follows from the only share. */
-export function withPlaces(entry: TopicEntry, places: readonly Place[]): TopicEntry {
-  const runs: PartitionRun[] = []
+/** Sets a topic's partition list. Omits the list if it follows from the topic's only share. */
+export function withPlaces(entry: TopicEntry, places: readonly PartitionLocation[]): TopicEntry {
+  const runs: PartitionRange[] = []
   for (const { group, queueId } of places) {
     const last = runs.at(-1)
     if (last?.group === group && last.firstQueue + last.count === queueId)
@@ -78,7 +83,7 @@ export function withPlaces(entry: TopicEntry, places: readonly Place[]): TopicEn
   return { ...entry, partitions: isPlain ? undefined : runs }
 }
 
-/** Such a topic is like one of a lone broker: partition n is queue n, however many there are. */
+/** Whether a topic stays on one group without a partition list, so that partition n is simply queue n. */
 function staysAlone(before: TopicEntry | undefined, next: TopicEntry): boolean {
   const { partitions, shares } = before ?? next
   return !partitions && next.shares.length === 1 && shares[0]?.group === next.shares[0]?.group

@@ -1,7 +1,7 @@
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import type { GroupEntry } from '../../protocol/catalogue/groups.ts'
 
-/** A new topic gets so many groups at most. */
+/** Maximum number of broker groups on which a new topic is placed. */
 export const PLACED_GROUPS_MAX = 8
 
 export function takesQueues(group: GroupEntry | undefined): boolean {
@@ -9,21 +9,21 @@ export function takesQueues(group: GroupEntry | undefined): boolean {
 }
 
 /**
- * The groups that can get queues of a topic, best first. Rendezvous hashing gives each group an equal share of the new
- * topics, without counting the existing ones.
+ * Returns the groups that can get a topic's queues, best first. Rendezvous hashing spreads new topics evenly, without
+ * counting the existing ones.
  */
 export function rankedGroups(topic: string, groups: Iterable<readonly [string, GroupEntry]>): string[] {
-  const seed = mixed(javaHashCode(topic))
+  const seed = mixHash(javaHashCode(topic))
   return [...groups]
     .filter(([, group]) => takesQueues(group))
-    .map(([name]) => ({ name, score: mixed(seed + mixed(javaHashCode(name))) }))
+    .map(([name]) => ({ name, score: mixHash(seed + mixHash(javaHashCode(name))) }))
     .sort((one, other) => other.score - one.score)
     .map(({ name }) => name)
 }
 
 /**
- * Chooses a group for each new partition, so that the groups get equally many. Those of one group are consecutive.
- * @param ranked at least one
+ * Chooses a broker group for each new partition, so that all get equally many. A group's partitions are consecutive.
+ * @param ranked at least one group
  * @param present the groups of the existing partitions
  */
 export function evenGroups(
@@ -39,8 +39,8 @@ export function evenGroups(
   }).sort()
 }
 
-/** The finalizer of MurmurHash3. Names often differ only in their last character. */
-function mixed(hash: number): number {
+/** Mixes a hash with MurmurHash3's finalizer, because names often differ only in their last character. */
+function mixHash(hash: number): number {
   const first = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35)
   return second ^ (second >>> 16)

@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
-import { inTime } from '../../base/in-time.ts'
+import { withTimeout } from '../../base/in-time.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { decodeTopicRouteData, encodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -10,22 +10,25 @@ import type { Cluster } from '../cluster.ts'
 import { registeredGroup } from '../registration/registered-members.ts'
 import type { TopicUpload } from '../registration/topic-upload.ts'
 
-/** The polls take about 10 s, in which a tool calls the remaining brokers, and then the NameServers. */
+/**
+ * Range of the poll intervals. All polls take about 10 s, in which a tool calls the other brokers and the NameServers.
+ */
 const POLL_MS_MIN = 10
 const POLL_MS_MAX = 2000
 
-/** A route of this broker at one NameServer. */
-interface Mark {
+/** A marker route without queues that this broker has left at one NameServer. */
+interface MarkerRoute {
   readonly namesrv: string
   readonly upload: TopicUpload
   readonly wholeCount: number
-  /** An older watch must not remove the route of a newer one. */
+  /** Whether this is the topic's newest watch. An older one must not remove a newer one's route. */
   isNewest(): boolean
 }
 
 /**
- * Tells the deletion of a whole topic from that at one broker. RocketMQ's tools send the same request for both, but only
- * the first is followed by DELETE_TOPIC_IN_NAMESRV. So this broker leaves a route without queues, and polls it.
+ * Distinguishes deleting a whole topic from deleting it at one broker. RocketMQ's tools send the same request for both,
+ * but only the first is followed by DELETE_TOPIC_IN_NAMESRV. So this broker leaves a route without queues, and polls
+ * it.
  */
 export class RouteWatch {
   readonly #broker: Broker
@@ -39,9 +42,9 @@ export class RouteWatch {
   }
 
   /**
-   * Resolves when the tool may get its response. Never rejects.
-   * @param groups those that still have the topic. A tool calls the running ones itself
-   * @param onDeleted never called in doubt
+   * Starts to watch a topic's route. Resolves when the tool may get its response. Never rejects.
+   * @param groups the groups that still have the topic. A tool calls the running ones itself
+   * @param onDeleted called only if the whole topic was certainly deleted
    */
   async start(topic: string, groups: readonly string[], onDeleted: () => Promise<void>): Promise<void> {
     const { host, scope } = this.#broker
@@ -51,11 +54,11 @@ export class RouteWatch {
         { topic, error: messageOf(error) },
         'could not pass a deletion on to groups that are down',
       )
-    const running = await inTime(host.clock, placements.masterNames(), ANSWER_MS).catch(warn)
+    const running = await withTimeout(host.clock, placements.masterNames(), ANSWER_MS).catch(warn)
     if (!running || groups.some((group) => running.includes(group))) return
     this.#newest.set(topic, onDeleted)
     const isNewest = (): boolean => !scope.isClosed && this.#newest.get(topic) === onDeleted
-    const marks = namesrvAddrs.map((namesrv) => this.#mark(topic, namesrv, isNewest))
+    const marks = namesrvAddrs.map((namesrv) => this.#leaveMarkerRoute(topic, namesrv, isNewest))
     const watches = marks.map((marking) =>
       marking.then(async (mark) => mark && (await this.#isDeleted(topic, mark)) && onDeleted()).catch(warn),
     )
@@ -63,13 +66,17 @@ export class RouteWatch {
     await scope.sleep(ANSWER_MS, Promise.allSettled(marks))
   }
 
-  async #mark(topic: string, namesrv: string, isNewest: () => boolean): Promise<Mark | undefined> {
+  async #leaveMarkerRoute(
+    topic: string,
+    namesrv: string,
+    isNewest: () => boolean,
+  ): Promise<MarkerRoute | undefined> {
     const { client, registration } = this.#cluster
     const { catalogue, topics } = this.#broker
     const upload = registration.uploadTo(namesrv)
-    // the registration of the deletion would remove the mark
+    // Register the deletion first, or it would remove the marker route later.
     if (!(upload && (await upload.sendChanged())) || topics.get(topic)) return undefined
-    const { wholeCount } = upload
+    const { fullUploadCount } = upload
     const queues = {
       brokerName: catalogue.group,
       readQueueNums: 0,
@@ -81,16 +88,18 @@ export class RouteWatch {
       { brokerDatas: [], queueDatas: [queues], filterServerTable: new Map() },
       'strict',
     )
-    // RocketMQ 4 lacks this request, but keeps the former route
+    // RocketMQ 4 lacks this request, but keeps the former route, which works as a marker too.
     await client.invoke(
       namesrv,
       { code: RequestCode.REGISTER_TOPIC_IN_NAMESRV, extFields: { topic }, body },
       REQUEST_TIMEOUT_MS,
     )
-    return (await this.#isRouted(topic, namesrv)) ? { isNewest, namesrv, upload, wholeCount } : undefined
+    return (await this.#isRouted(topic, namesrv))
+      ? { isNewest, namesrv, upload, wholeCount: fullUploadCount }
+      : undefined
   }
 
-  async #isDeleted(topic: string, mark: Mark): Promise<boolean> {
+  async #isDeleted(topic: string, mark: MarkerRoute): Promise<boolean> {
     const { scope } = this.#broker
     for (let pauseMs = POLL_MS_MIN; pauseMs < POLL_MS_MAX; pauseMs *= 1.25) {
       await scope.sleep(pauseMs)
@@ -98,23 +107,23 @@ export class RouteWatch {
       if ((await this.#isRouted(topic, mark.namesrv)) === false)
         return (await this.#hasStayedRegistered(mark)) && mark.isNewest()
     }
-    if (mark.isNewest()) mark.upload.noteChanged(topic)
+    if (mark.isNewest()) mark.upload.markChanged(topic)
     await mark.upload.sendChanged()
     return false
   }
 
-  /** The route also ends with a restart of the NameServer, with this broker's entry, or with a whole registration. */
-  async #hasStayedRegistered({ namesrv, upload, wholeCount }: Mark): Promise<boolean> {
+  /** Rules out other causes of a lost route: a NameServer restart, a lost broker entry, or a full registration. */
+  async #hasStayedRegistered({ namesrv, upload, wholeCount }: MarkerRoute): Promise<boolean> {
     const { client, registration } = this.#cluster
     const members = await registeredGroup(client, namesrv, this.#broker.catalogue.group)
     return (
       members.get(MASTER_ID) === registration.claim.ownAddress &&
       upload.hasAll &&
-      upload.wholeCount === wholeCount
+      upload.fullUploadCount === wholeCount
     )
   }
 
-  /** Undefined if the NameServer refuses the request. */
+  /** Whether a NameServer routes the topic to this group. Undefined if it refuses the request. */
   async #isRouted(topic: string, namesrv: string): Promise<boolean | undefined> {
     const command = { code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields: { topic } }
     const { body, code } = await this.#cluster.client.invoke(namesrv, command, REQUEST_TIMEOUT_MS)

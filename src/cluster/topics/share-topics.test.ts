@@ -9,7 +9,7 @@ import { whenCreated } from '../../broker/tables/metadata/topic-pending.ts'
 import { GroupAdmin } from '../../modules/rocketmq/model/admin/group-admin.ts'
 import { TopicAdmin, type TopicChange } from '../../modules/rocketmq/model/admin/topic-admin.ts'
 import type { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
-import { CONSUMER_GROUPS, LEFT_OFFSETS } from '../../protocol/catalogue/consumer-groups.ts'
+import { CONSUMER_GROUPS, LEFTOVER_OFFSETS } from '../../protocol/catalogue/consumer-groups.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
 import { TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
@@ -230,7 +230,7 @@ describe('topics in a catalogue', () => {
     await assert.rejects(stage.use('b'), /catalogue is down/)
     await assert.rejects(stage.put('b', 'broker'), /catalogue is down/)
     await stage.put('b', 'cluster', { topicName: '%DLQ%g' })
-    stage.at('b').groups.forUse('g')
+    stage.at('b').groups.getOrCreate('g')
     await stage.run(stage.at('b').definitions.deleteGroup('g', true, 'broker'))
     await stage.start('a')
     await stage.use('b')
@@ -250,20 +250,20 @@ describe('consumer groups in a catalogue', () => {
     await stage.run(admin.setReadable('g', 'T', false))
     await stage.add('c')
     const { catalogue, groups } = stage.at('c')
-    groups.forUse('automatic')
+    groups.getOrCreate('automatic')
     assert.deepEqual([groups.get('g'), groups.mayRead('g', 'T')], [config, false])
     assert.deepEqual([...(catalogue.sections.get(CONSUMER_GROUPS.name)?.keys() ?? [])], ['g'])
 
     stage.at('b').offsets.of('g', 'T').commit(0, 0)
     await stage.stop('b')
     await stage.run(stage.at('a').definitions.deleteGroup('g', true))
-    assert.deepEqual([...catalogue.all(LEFT_OFFSETS)], [])
+    assert.deepEqual([...catalogue.all(LEFTOVER_OFFSETS)], [])
     await stage.run(stage.at('a').definitions.deleteGroup('g', true, 'cluster'))
     assert.equal(groups.get('g'), undefined)
     await stage.run(runToEnd(admin.putting([config])))
     const { broker } = await stage.start('b')
     await stage.clock.advance(100)
     assert.deepEqual([broker.groups.get('g'), broker.groups.mayRead('g', 'T')], [config, true])
-    assert.deepEqual([broker.offsets.topicsOf('g'), [...catalogue.all(LEFT_OFFSETS)]], [[], []])
+    assert.deepEqual([broker.offsets.topicsOf('g'), [...catalogue.all(LEFTOVER_OFFSETS)]], [[], []])
   })
 })

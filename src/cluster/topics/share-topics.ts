@@ -14,7 +14,7 @@ export function shareTopics(broker: Broker, cluster: Cluster): void {
   shareDefinitions(broker, cluster.placements, new RouteWatch(broker, cluster))
 }
 
-/** Like `shareTopics`, with only the parts that use the NameServers. */
+/** Like `shareTopics`, but takes only the parts of the cluster that use the NameServers. */
 export function shareDefinitions(broker: Broker, masters: Masters, routes: Pick<RouteWatch, 'start'>): void {
   const view = new TopicView(broker)
   const topics = new TopicChanges(broker, view, routes)
@@ -22,6 +22,6 @@ export function shareDefinitions(broker: Broker, masters: Masters, routes: Pick<
   broker.catalogue.add(topicSection(broker, view))
   broker.catalogue.add(deletionSection(broker))
   groups.addSections()
-  broker.definitions.shareWith({ view, topics, groups, pins: new TopicPins(broker) })
+  broker.definitions.setSharedDefinitions({ view, topics, groups, pins: new TopicPins(broker) })
   broker.topics.share = new AutoCreation(broker, view, topics).create
 }

@@ -1,13 +1,13 @@
 import { MqError } from '../../base/errors.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
-import { turnsCompacted } from '../../broker/admin/compactable.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
+import { enablesCompaction } from '../../broker/admin/compactable.ts'
 import type { ChangedGroups, NextTopic, TopicEdit } from '../../broker/admin/shared-definitions.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { TopicState } from '../../broker/retention/topic-retention.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { hasQueue, queueCountOf } from '../../protocol/catalogue/partition-map.ts'
-import { fixedIn, PINS, pinOf } from '../../protocol/catalogue/pins.ts'
+import { hasFixedNumbersAt, PINS, pinOf } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   type Share,
@@ -17,10 +17,10 @@ import {
   type TopicEntry,
 } from '../../protocol/catalogue/topics.ts'
 import { type ChangeScope, isClusterWide } from '../../protocol/model/change-scope.ts'
-import type { Layout } from '../../protocol/model/layout.ts'
+import type { PartitionLayout } from '../../protocol/model/layout.ts'
 import { RESERVE_TIME, RETENTION_MS, retentionOfHours } from '../../protocol/model/reserve-time.ts'
 import { changeEach } from './changes.ts'
-import { checkPartitionsStay, numbered, placesOf, setTopic, withPlaces } from './numbering.ts'
+import { checkPartitionsStay, placesOf, setTopic, withPartitionNumbers, withPlaces } from './numbering.ts'
 import { evenGroups, PLACED_GROUPS_MAX, rankedGroups, takesQueues } from './placement.ts'
 import type { RouteWatch } from './route-watch.ts'
 import {
@@ -35,7 +35,7 @@ import {
 } from './topic-entries.ts'
 import type { TopicView } from './topic-view.ts'
 
-/** Records what admins do to topics. See `ChangeScope`. */
+/** Records admins' topic changes in the catalogue. A `ChangeScope` says which groups they apply to. */
 export class TopicChanges {
   readonly #broker: Broker
   readonly #view: TopicView
@@ -57,7 +57,7 @@ export class TopicChanges {
     const slices = new WorkSlices(host.clock)
     for (const { layout, name, next } of store.isTiered ? edits : []) {
       const present = layout ? undefined : this.#view.stateOf(name)
-      if (present && turnsCompacted(present.configs, next(present).configs))
+      if (present && enablesCompaction(present.configs, next(present).configs))
         await definitions.checkOtherHistory(name)
       if (slices.isDue()) await slices.pause()
     }
@@ -72,7 +72,9 @@ export class TopicChanges {
     return [...groups]
   }
 
-  /** Without a scope, groups that are down lose the topic only if the tool then deletes it at a NameServer. */
+  /**
+   * Deletes topics. Without a scope, groups that are down lose one only if the tool also deletes it at a NameServer.
+   */
   async delete(
     names: readonly string[],
     scope: ChangeScope | undefined,
@@ -80,9 +82,9 @@ export class TopicChanges {
   ): Promise<ChangedGroups> {
     const { catalogue, definitions, deletions, host, topics } = this.#broker
     const own = catalogue.group
-    const edit = (draft: Draft, name: string): string[] => {
+    const edit = (draft: CatalogueDraft, name: string): string[] => {
       const entry = this.#entryIn(draft, name)
-      // RocketMQ's tools delete a whole topic at one broker after the other
+      // Check only explicit one-broker deletions: RocketMQ's tools delete a whole topic one broker at a time.
       if (entry && scope === 'broker') {
         const shares = entry.shares.filter(({ group }) => group !== own)
         checkPartitionsStay(draft, name, { ...entry, shares }, definitions.pinningClients)
@@ -94,25 +96,25 @@ export class TopicChanges {
       removeShares(draft, name, groups)
       return groups
     }
-    const editAll = (draft: Draft): string[] => names.flatMap((name) => edit(draft, name))
+    const editAll = (draft: CatalogueDraft): string[] => names.flatMap((name) => edit(draft, name))
     const groups = await catalogue.change(editAll, { reach: 'live', untilMs })
     const slices = new WorkSlices(host.clock)
     for (const name of names) {
-      if (name !== names[0] && slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (name !== names[0] && slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       deletions.checkOpen()
-      // offsets and timers can exist without their topic
+      // Offsets and timers can exist without their topic, so delete them too.
       if (!topics.get(name)) await deletions.deleteTopicSafely(name, () => !topics.get(name))
-      if (!isClusterWide(scope)) await this.#followRest(name, scope)
+      if (!isClusterWide(scope)) await this.#watchRemainingGroups(name, scope)
     }
     return [...new Set(groups)]
   }
 
-  async #followRest(name: string, scope: ChangeScope | undefined): Promise<void> {
+  async #watchRemainingGroups(name: string, scope: ChangeScope | undefined): Promise<void> {
     const { catalogue, host } = this.#broker
     const groups = catalogue.get(TOPICS, name)?.shares.map(({ group }) => group)
     if (!groups) return
     const revision = catalogue.table.log.entry(TOPICS.name, name)?.revision
-    const edit = (draft: Draft): boolean => {
+    const edit = (draft: CatalogueDraft): boolean => {
       const isUnchanged = draft.revisionOf(TOPICS, name) === revision
       if (isUnchanged) removeShares(draft, name, groups)
       return isUnchanged
@@ -133,10 +135,10 @@ export class TopicChanges {
   }
 
   /**
-   * The groups that can get queues of a topic, best first.
+   * Returns the groups that can get a topic's queues, best first.
    * @throws MqError invalidParameter if there is none
    */
-  ranked(name: string): string[] {
+  rankedGroupsFor(name: string): string[] {
     const { catalogue } = this.#broker
     const groups = rankedGroups(name, catalogue.all(GROUPS))
     if (groups.length > 0) return groups
@@ -144,11 +146,11 @@ export class TopicChanges {
   }
 
   /**
-   * Returns an entry with the settings of `topic`, and with its queues at more groups.
-   * @throws MqError invalidParameter if one of them takes none
+   * Returns a topic entry with the settings of `topic`, and with queues on more groups.
+   * @throws MqError invalidParameter if one of the groups takes no queues
    */
-  grown(
-    draft: Draft,
+  withMoreGroups(
+    draft: CatalogueDraft,
     entry: TopicEntry | undefined,
     topic: NextTopic,
     groups: readonly string[],
@@ -173,10 +175,17 @@ export class TopicChanges {
    * Creates a topic with partitions, or adds some, and pins it.
    * @throws MqError invalidParameter
    */
-  lay(draft: Draft, entry: TopicEntry | undefined, topic: NextTopic, layout: Layout): readonly Share[] {
+  addPartitions(
+    draft: CatalogueDraft,
+    entry: TopicEntry | undefined,
+    topic: NextTopic,
+    layout: PartitionLayout,
+  ): readonly Share[] {
     const name = topic.config.topicName
     const pin = pinOf(draft, name, entry)
-    const present = entry ? placesOf(numbered(entry, entry, fixedIn(draft, name, entry))) : []
+    const present = entry
+      ? placesOf(withPartitionNumbers(entry, entry, hasFixedNumbersAt(draft, name, entry)))
+      : []
     if (entry && !present.every((place) => hasQueue(entry, place)))
       throw new MqError(
         'invalidParameter',
@@ -188,7 +197,7 @@ export class TopicChanges {
     const having = present.map(({ group }) => group)
     const groups = layout.assigned ?? evenGroups(this.#candidates(name, layout, having), having, addedCount)
     const config = { ...topic.config, readQueueNums: 0, writeQueueNums: 0 }
-    let next = this.grown(draft, entry, { ...topic, config }, [...new Set(groups)])
+    let next = this.withMoreGroups(draft, entry, { ...topic, config }, [...new Set(groups)])
     const places = [...present]
     for (const group of groups) {
       const share = shareOf(next, group) as Share
@@ -200,8 +209,11 @@ export class TopicChanges {
     return next.shares
   }
 
-  /** If none takes new topics, a topic grows where it is, and `grown` refuses a new one. */
-  #candidates(name: string, { groups }: Layout, having: readonly string[]): readonly string[] {
+  /**
+   * Returns the groups for new partitions. If none takes topics, an existing topic grows where it is, and a new one is
+   * refused later.
+   */
+  #candidates(name: string, { groups }: PartitionLayout, having: readonly string[]): readonly string[] {
     const ranked = rankedGroups(name, this.#broker.catalogue.all(GROUPS)).filter((each) =>
       groups.includes(each),
     )
@@ -210,17 +222,17 @@ export class TopicChanges {
   }
 
   #put(
-    draft: Draft,
+    draft: CatalogueDraft,
     { layout, name, next, stated = [] }: TopicEdit,
     scope: ChangeScope | undefined,
   ): readonly Share[] {
     const own = this.#broker.catalogue.group
     const entry = this.#entryIn(draft, name)
     const present = this.#view.stateIn(name, entry)
-    const topic = withOneTime(next(present), present)
-    if (layout) return this.lay(draft, entry, topic, layout)
-    const grown = this.grown(draft, entry, topic, this.#targets(name, entry === undefined, scope))
-    // groups keep their different queues when a tool repeats what this broker has shown it
+    const topic = withSingleRetentionTime(next(present), present)
+    if (layout) return this.addPartitions(draft, entry, topic, layout)
+    const grown = this.withMoreGroups(draft, entry, topic, this.#targets(name, entry === undefined, scope))
+    // Apply only what differs, so that groups keep their own queue counts when a tool sends back what it has read here.
     const [before, now] = [shareFor(own, present.config ?? topic.config), shareFor(own, topic.config)]
     const keys = (['read', 'write', 'perm'] as const).filter(
       (key) => before[key] !== now[key] || stated.includes(key),
@@ -236,21 +248,21 @@ export class TopicChanges {
 
   #targets(name: string, isNew: boolean, scope: ChangeScope | undefined): string[] {
     const { catalogue } = this.#broker
-    if (scope === 'spread') return this.ranked(name)
-    if (scope === 'cluster') return isNew ? this.ranked(name).slice(0, PLACED_GROUPS_MAX) : []
-    // a refusal would stop mqadmin before it has called the other brokers
+    if (scope === 'spread') return this.rankedGroupsFor(name)
+    if (scope === 'cluster') return isNew ? this.rankedGroupsFor(name).slice(0, PLACED_GROUPS_MAX) : []
+    // Skip this group silently: a refusal would stop mqadmin before it has called the other brokers.
     return scope === 'broker' || takesQueues(catalogue.get(GROUPS, catalogue.group)) ? [catalogue.group] : []
   }
 
-  /** Includes a topic of this group that the catalogue does not know. */
-  #entryIn(draft: Draft, name: string): TopicEntry | undefined {
+  /** Returns a topic's catalogue entry, merged with this group's local topic if the catalogue does not know that. */
+  #entryIn(draft: CatalogueDraft, name: string): TopicEntry | undefined {
     const [entry, local] = [draft.get(TOPICS, name), this.#view.local(name)]
     return local && local.id !== idAt(this.#broker.catalogue.group, entry) ? merged(entry, local) : entry
   }
 }
 
-/** Removes `reserve.time` if another time has replaced it. */
-function withOneTime(topic: NextTopic, present: TopicState): NextTopic {
+/** Removes the attribute `reserve.time` if another retention time has replaced it. */
+function withSingleRetentionTime(topic: NextTopic, present: TopicState): NextTopic {
   const time = topic.configs.get(RETENTION_MS)
   const attributes = new Map(topic.config.attributes)
   const isSet = time !== present.configs.get(RETENTION_MS) || topic.named?.includes(RETENTION_MS)

@@ -1,9 +1,9 @@
 import type { Host } from '../../base/host.ts'
 import type { NextTopic } from '../../broker/admin/shared-definitions.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { idFrom } from '../../broker/tables/metadata/topic-ids.ts'
 import { hasQueue, queueCountOf } from '../../protocol/catalogue/partition-map.ts'
-import { fixedIn, PINS } from '../../protocol/catalogue/pins.ts'
+import { hasFixedNumbersAt, PINS } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   idOfShare,
@@ -16,13 +16,13 @@ import {
   type TopicSettings,
 } from '../../protocol/catalogue/topics.ts'
 import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
-import { numbered, placesOf, setTopic } from './numbering.ts'
+import { placesOf, setTopic, withPartitionNumbers } from './numbering.ts'
 
 export function newTopicId({ clock, random }: Pick<Host, 'clock' | 'random'>, name: string): string {
   return idFrom(`${name} ${clock.nowMs()} ${random.bytes(16).toString('hex')}`)
 }
 
-/** Has each key, so that it replaces all settings of an entry. */
+/** Returns a topic's settings with every key present, so that they replace all settings of an entry. */
 export function settingsOf({ config, configs }: NextTopic): TopicSettings {
   return {
     attributes: recordOf(config.attributes),
@@ -37,7 +37,7 @@ export function shareFor(group: string, config: TopicConfig): Share {
   return { group, read: config.readQueueNums, write: config.writeQueueNums, perm: config.perm }
 }
 
-/** A topic with the queues of a group. For a group without any, it has those of the first one. */
+/** Returns a topic's config at one broker group. A group without queues gets those of the first share. */
 export function topicAt(group: string, name: string, entry: TopicEntry): NextTopic {
   const share = shareOf(entry, group) ?? (entry.shares[0] as Share)
   const config = topicConfig(name, {
@@ -52,7 +52,7 @@ export function topicAt(group: string, name: string, entry: TopicEntry): NextTop
   return { config, configs: new Map(Object.entries(entry.configs ?? {})) }
 }
 
-/** Undefined if the group has no queues. */
+/** Returns a topic's id at one broker group. Undefined if the group has no queues. */
 export function idAt(group: string, entry: TopicEntry | undefined): string | undefined {
   const share = shareOf(entry, group)
   return entry && share && idOfShare(entry, share)
@@ -70,8 +70,8 @@ export function merged(recorded: TopicEntry | undefined, local: TopicEntry): Top
   return recorded ? withShare(recorded, { ...(local.shares[0] as Share), id: local.id }) : local
 }
 
-/** Deletes a topic and its messages at some groups. The entry ends with its last share. */
-export function removeShares(draft: Draft, name: string, groups: readonly string[]): void {
+/** Deletes a topic and its messages at some groups. The catalogue entry is deleted with its last share. */
+export function removeShares(draft: CatalogueDraft, name: string, groups: readonly string[]): void {
   const entry = draft.get(TOPICS, name)
   if (!entry) return
   const shares: Share[] = []
@@ -87,11 +87,11 @@ export function removeShares(draft: Draft, name: string, groups: readonly string
 }
 
 /**
- * Takes a removed group out of a topic. Its partitions of a pinned topic begin empty at the other groups.
+ * Takes a removed group out of a topic. If the topic is pinned, its partitions restart empty at the other groups.
  * @param heir gets the topic if no other group has it
  */
 export function replaceShare(
-  draft: Draft,
+  draft: CatalogueDraft,
   name: string,
   group: string,
   heir: Pick<Share, 'group' | 'id'>,
@@ -101,8 +101,8 @@ export function replaceShare(
   if (!entry || !own) return
   const others = entry.shares.filter((share) => share !== own)
   const rest = { ...entry, shares: others.length > 0 ? others : [{ ...own, ...heir }] }
-  const isFixed = fixedIn(draft, name, entry)
-  const places = placesOf(numbered(entry, rest, isFixed))
+  const isFixed = hasFixedNumbersAt(draft, name, entry)
+  const places = placesOf(withPartitionNumbers(entry, rest, isFixed))
   const lostCount = places.filter((place) => !hasQueue(rest, place)).length
   const growing = rest.shares.filter((share) => isFixed(share.group))
   const shares = rest.shares.map((share) => {

@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { PINS, type Pin, pinOf } from '../../protocol/catalogue/pins.ts'
@@ -11,17 +11,17 @@ import { setTopic } from './numbering.ts'
 
 const RETRY_MS = 1000
 
-/** Records pins and missing numbers in the background, because clients must not depend on the keeper. */
+/** Records pins and missing partition numbers in the background, so that clients do not depend on the keeper. */
 export class TopicPins {
   readonly #broker: Broker
-  readonly #log: SparseLog
-  /** A topic without a pin only gets its numbers. */
-  readonly #due = new Map<string, Pin | undefined>()
+  readonly #log: RateLimitedLog
+  /** Topics still to record, with their pins. A topic without a pin only gets its partition numbers. */
+  readonly #pendingPins = new Map<string, Pin | undefined>()
   #recording: Promise<void> | undefined
 
   constructor(broker: Broker) {
     this.#broker = broker
-    this.#log = new SparseLog(broker.host.log, broker.host.clock)
+    this.#log = new RateLimitedLog(broker.host.log, broker.host.clock)
   }
 
   of(name: string): Pin | undefined {
@@ -36,33 +36,34 @@ export class TopicPins {
     if (entry && !covers(known, hasWholeBatches)) void this.#add(name, { id: entry.id, hasWholeBatches })
   }
 
-  number(name: string): Promise<void> {
-    return this.#add(name, this.#due.get(name))
+  assignPartitionNumbers(name: string): Promise<void> {
+    return this.#add(name, this.#pendingPins.get(name))
   }
 
   #add(name: string, pin: Pin | undefined): Promise<void> {
-    this.#due.set(name, pin)
+    this.#pendingPins.set(name, pin)
     this.#recording ??= this.#record()
     return this.#recording
   }
 
   async #record(): Promise<void> {
     const { catalogue, role, scope } = this.#broker
-    // collects the topics of one request
+    // Yield once, to collect all topics of one request.
     await Promise.resolve()
-    while (this.#due.size > 0 && catalogue.isJoined && !role.isSlave && !scope.isClosed) {
-      const part = [...this.#due].slice(0, ITEMS_PER_CHANGE)
+    while (this.#pendingPins.size > 0 && catalogue.isJoined && !role.isSlave && !scope.isClosed) {
+      const part = [...this.#pendingPins].slice(0, ITEMS_PER_CHANGE)
       try {
         await catalogue.change((draft) => part.map(([name, pin]) => edit(draft, name, pin)), {
           reach: 'here',
         })
-        for (const [name, pin] of part) if (this.#due.get(name) === pin) this.#due.delete(name)
+        for (const [name, pin] of part)
+          if (this.#pendingPins.get(name) === pin) this.#pendingPins.delete(name)
       } catch (error) {
         this.#log.warn({ error: messageOf(error) }, 'could not record the partitions of topics yet')
         await scope.sleep(RETRY_MS)
       }
     }
-    this.#due.clear()
+    this.#pendingPins.clear()
     this.#recording = undefined
   }
 }
@@ -71,12 +72,12 @@ function covers(known: Pin | undefined, hasWholeBatches: boolean): boolean {
   return known !== undefined && (known.hasWholeBatches || !hasWholeBatches)
 }
 
-function edit(draft: Draft, name: string, pin: Pin | undefined): void {
+function edit(draft: CatalogueDraft, name: string, pin: Pin | undefined): void {
   const entry = draft.get(TOPICS, name)
   if (!entry) return
   if (pin?.id === entry.id && !covers(pinOf(draft, name, entry), pin.hasWholeBatches))
     draft.set(PINS, name, pin)
-  // the removal of a group gives its numbers to the new queues
+  // Do not renumber while a group is being removed: the removal gives its numbers to the new queues.
   const isInRemoval = entry.shares.some(({ group }) => !draft.get(GROUPS, group))
   if (!isInRemoval && !draft.get(DISPUTES, disputeKey(TOPICS.name, name))) setTopic(draft, name, entry)
 }

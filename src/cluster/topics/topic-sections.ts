@@ -1,5 +1,5 @@
 import type { Broker } from '../../broker/broker.ts'
-import type { Section } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueSection } from '../../broker/tables/catalogue/section.ts'
 import { idOf } from '../../broker/tables/metadata/topic-ids.ts'
 import {
   DELETED_SHARES,
@@ -12,8 +12,8 @@ import {
 import { idAt, merged, topicAt } from './topic-entries.ts'
 import type { TopicView } from './topic-view.ts'
 
-/** Writes this group's share of each topic into its tables. */
-export function topicSection(broker: Broker, view: TopicView): Section<TopicEntry> {
+/** Returns the catalogue section that writes this group's share of each topic into the broker's tables. */
+export function topicSection(broker: Broker, view: TopicView): CatalogueSection<TopicEntry> {
   const { catalogue, definitions, deletions, host, topics } = broker
   const { group } = catalogue
   return {
@@ -32,7 +32,7 @@ export function topicSection(broker: Broker, view: TopicView): Section<TopicEntr
     },
     apply(name, entry) {
       const [id, known] = [idAt(group, entry), topics.get(name)]
-      if (!entry) topics.unshared(name)
+      if (!entry) topics.removedFromCatalogue(name)
       if (!entry || id === undefined || !view.covers(name)) return undefined
       const skip = (reason: string): void =>
         host.log.warn({ topic: name, reason }, 'left out a topic of the catalogue')
@@ -40,7 +40,7 @@ export function topicSection(broker: Broker, view: TopicView): Section<TopicEntr
       const tooLong = topics.lengthProblemOf(name)
       if (tooLong !== undefined) return skip(tooLong)
       if (!known || idOf(known) === id) return write()
-      // even the settings of another topic could delete its messages
+      // Skip a different local topic of this name: even applying the settings could delete its messages.
       if (!view.isDeleted(name, idOf(known)))
         return skip(
           `${group} has its own topic of that name. To merge them: ternmq topic create ${name} --broker ${group}`,
@@ -50,8 +50,8 @@ export function topicSection(broker: Broker, view: TopicView): Section<TopicEntr
   }
 }
 
-/** Deletes the topics whose id has a tombstone for this group. */
-export function deletionSection({ catalogue, deletions, topics }: Broker): Section<object> {
+/** Returns the catalogue section that deletes the topics whose id has a tombstone for this group. */
+export function deletionSection({ catalogue, deletions, topics }: Broker): CatalogueSection<object> {
   const { group } = catalogue
   function* deletedBy(keys: readonly string[]): Generator<string> {
     for (const key of keys) {

@@ -5,8 +5,8 @@ import type { TopicState } from '../../broker/retention/topic-retention.ts'
 import type { PagedTable } from '../../broker/tables/metadata/metadata-page.ts'
 import { idOf } from '../../broker/tables/metadata/topic-ids.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import { runsOf } from '../../protocol/catalogue/partition-map.ts'
-import { fixedIn, pinOf } from '../../protocol/catalogue/pins.ts'
+import { partitionRangesOf } from '../../protocol/catalogue/partition-map.ts'
+import { hasFixedNumbersAt, pinOf } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   type Share,
@@ -17,13 +17,13 @@ import {
 import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { groupOfTopic, isPrivateTopic, PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
-import { numbered } from './numbering.ts'
+import { withPartitionNumbers } from './numbering.ts'
 import { settingsOf, shareFor, topicAt } from './topic-entries.ts'
 
-/** How long a table is kept for the requests of its further pages. */
+/** How long a built topic table is cached for the requests for its further pages. */
 const TABLE_MS = 30_000
 
-/** Reads topics from this broker's copy of the catalogue, and from its tables. See `SharedDefinitions`. */
+/** Reads topics from this broker's copy of the catalogue, and from its tables. */
 export class TopicView {
   readonly #broker: Broker
   #table: { readonly counter: number; readonly built: Promise<PagedTable<TopicConfig>> } | undefined
@@ -32,7 +32,10 @@ export class TopicView {
     this.#broker = broker
   }
 
-  /** A stream's topic follows its virtual host. The tools of static topics change each broker in a fixed order. */
+  /**
+   * Whether the catalogue manages a topic. Not stream topics, which follow their virtual host, nor static topics, whose
+   * tools change each broker in a fixed order.
+   */
   covers(name: string): boolean {
     const { mappings, settings, topics } = this.#broker
     if (topics.isSystem(name) || name === DOCTOR_TOPIC || groupOfTopic(name) !== undefined) return false
@@ -40,7 +43,7 @@ export class TopicView {
     return !isPrivateTopic(name) && !name.startsWith(PUBLIC_STREAM_PREFIX) && !mappings.get(name)
   }
 
-  /** This group's topic as an entry. Undefined if its deletion is recorded. */
+  /** Returns this group's local topic as a catalogue entry. Undefined if its deletion is recorded. */
   local(name: string): TopicEntry | undefined {
     const { catalogue, policies, topics } = this.#broker
     const topic = topics.get(name)
@@ -75,7 +78,11 @@ export class TopicView {
     const [entry, groups] = [this.#entryOf(name), definitions.pinningGroups()]
     if (!entry) return undefined
     const isPinned = pinOf(catalogue, name, entry) !== undefined
-    return { runs: runsOf(numbered(entry, entry, fixedIn(catalogue, name, entry))), groups, isPinned }
+    return {
+      runs: partitionRangesOf(withPartitionNumbers(entry, entry, hasFixedNumbersAt(catalogue, name, entry))),
+      groups,
+      isPinned,
+    }
   }
 
   isNew(name: string, withinMs: number): boolean {

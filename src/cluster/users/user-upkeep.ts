@@ -1,17 +1,17 @@
 import { USERS_PER_COMMIT, type UserDirectory } from '../../auth/user-directory.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
-import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { USERS } from '../../protocol/catalogue/access-kinds.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
-import type { Participant } from '../catalogue/participant.ts'
+import type { CatalogueParticipant } from '../catalogue/participant.ts'
 
 const RETRY_MS = 1000
 
-/** Records the users of this leader's settings. A name that the catalogue has ever had stays as it is. */
-export function recordSeeds(participant: Participant, scope: Scope): void {
+/** Adds the users from this leader's settings to the catalogue, except names that it has ever had. */
+export function recordSeeds(participant: CatalogueParticipant, scope: Scope): void {
   const { catalogue, host } = participant.broker
-  const { directory } = participant.seat
+  const { directory } = participant.membership
   const isKnown = (name: string): boolean => catalogue.table.log.entry(USERS.name, name) !== undefined
   const record = (names: readonly string[]): void => {
     const unknown = names.filter((name) => !isKnown(name))
@@ -29,18 +29,18 @@ export function recordSeeds(participant: Participant, scope: Scope): void {
   record([...directory.seeds.keys()])
 }
 
-function recordSeed(directory: UserDirectory, draft: Draft, name: string): void {
+function recordSeed(directory: UserDirectory, draft: CatalogueDraft, name: string): void {
   if (draft.revisionOf(USERS, name) > 0) return
   const edit = directory.seeds.get(name)
-  const entry = directory.entries.get(name) ?? (edit && directory.edited(name, undefined, edit))
+  const entry = directory.entries.get(name) ?? (edit && directory.entryAfterEdit(name, undefined, edit))
   if (entry) draft.set(USERS, name, entry)
-  // it was deleted before this group joined
+  // Record a tombstone, because the user was deleted before this group joined.
   else draft.delete(USERS, name)
 }
 
-/** After a change of the inner credentials, the keeper seals the secrets of its users with the new key. */
-export function resealUsers(participant: Participant, scope: Scope): void {
-  const { directory } = participant.seat
+/** Re-encrypts the users' secrets at the catalogue keeper, after the inner credentials have changed. */
+export function resealUsers(participant: CatalogueParticipant, scope: Scope): void {
+  const { directory } = participant.membership
   const outdated = directory.tables.users
     .list()
     .filter(({ origin }) => origin && !directory.seal.isCurrent(origin))
@@ -52,19 +52,19 @@ export function resealUsers(participant: Participant, scope: Scope): void {
   )
 }
 
-function reseal(directory: UserDirectory, draft: Draft, name: string): void {
-  const entry = directory.edited(name, draft.get(USERS, name), () => undefined)
+function reseal(directory: UserDirectory, draft: CatalogueDraft, name: string): void {
+  const entry = directory.entryAfterEdit(name, draft.get(USERS, name), () => undefined)
   if (entry) draft.set(USERS, name, entry)
 }
 
-/** Tries until the scope closes. Leaves out disputed users. */
+/** Applies a catalogue edit to each user, retrying until the scope closes. Skips users in conflict. */
 async function editEach(
-  { broker: { catalogue, host } }: Participant,
+  { broker: { catalogue, host } }: CatalogueParticipant,
   scope: Scope,
   names: string[],
-  edit: (draft: Draft, name: string) => void,
+  edit: (draft: CatalogueDraft, name: string) => void,
 ): Promise<void> {
-  const editNext = (draft: Draft): void => {
+  const editNext = (draft: CatalogueDraft): void => {
     for (const name of names.slice(0, USERS_PER_COMMIT))
       if (!draft.get(DISPUTES, disputeKey(USERS.name, name))) edit(draft, name)
   }

@@ -9,29 +9,29 @@ import { DirectAddresses } from '../../remoting/direct-addresses.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { Timing } from '../../replication/raft/timing.ts'
-import { Watcher } from '../catalogue/watcher.ts'
+import { CatalogueWatcher } from '../catalogue/watcher.ts'
 
-interface Parts {
+interface UserWatchersParts {
   readonly host: Host
   readonly turn: Turn
   readonly signer: RequestSigner | undefined
   readonly timing: Timing
   readonly directory: UserDirectory
   readonly namesrvAddrs: readonly string[]
-  /** See `Watcher`. */
+  /** This server's name as a catalogue watcher, unique in the cluster. */
   readonly name: string
   readonly address: string
 }
 
-/** Takes the users of a NameServer without a broker from the catalogues of its clusters. */
+/** Keeps the users of a standalone NameServer in sync with the catalogues of its clusters. */
 export class UserWatchers {
   readonly view: UserView
-  readonly #parts: Parts
+  readonly #parts: UserWatchersParts
   readonly #client: RemotingClient
-  /** By cluster name. */
-  readonly #watchers = new Map<string, Watcher>()
+  /** The catalogue watchers, by cluster name. */
+  readonly #watchers = new Map<string, CatalogueWatcher>()
 
-  constructor(parts: Parts) {
+  constructor(parts: UserWatchersParts) {
     const { directory, host, signer, turn } = parts
     const [dispatcher, direct] = [new RequestDispatcher(host.log), new DirectAddresses({})]
     this.view = new UserView(directory, host.log)
@@ -39,7 +39,9 @@ export class UserWatchers {
     this.#client = new RemotingClient({ ...host, turn, signer, dispatcher, direct })
   }
 
-  /** One catalogue is enough: the view removes the users of the others until they have caught up too. */
+  /**
+   * Whether any catalogue is caught up. That is enough: the users of the others are removed until they catch up too.
+   */
   get isCaughtUp(): boolean {
     return this.view.clusterIds.length > 0
   }
@@ -54,11 +56,11 @@ export class UserWatchers {
     }
     for (const clusterName of clusterNames.filter((name) => !this.#watchers.has(name))) {
       const apply = (entries: Entry[], log: EntryLog): void => {
-        // the watcher has begun again
+        // The watcher has started over, so compare all users again.
         if (entries[0] === log.pageAfter(0, USER_KINDS).entries[0]) this.view.reset()
         this.#update(log)
       }
-      const watcher = new Watcher({
+      const watcher = new CatalogueWatcher({
         ...this.#parts,
         client: this.#client,
         clusterName,

@@ -1,40 +1,49 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Principal } from '../../auth/authority.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
-import { Refusal } from '../refusal.ts'
-import type { Visitor } from './visitor.ts'
+import { HttpError } from '../refusal.ts'
+import type { HttpRequester } from './visitor.ts'
 
-/** Decides who can log in. */
-export interface Users {
-  /** @throws Refusal if the visitor cannot use the dashboard */
-  needsLogin(visitor: Visitor): boolean | Promise<boolean>
+/** Decides whether the dashboard needs a login, and checks credentials. */
+export interface LoginAuthenticator {
   /**
-   * Whether the user exists, has this secret, and may be used from the address.
-   * @throws Refusal if that cannot be known now
+   * Whether the requester must log in.
+   * @throws HttpError if the requester cannot use the dashboard at all
+   */
+  needsLogin(visitor: HttpRequester): boolean | Promise<boolean>
+  /**
+   * Whether the user exists, has this secret, and may connect from the address.
+   * @throws HttpError if that cannot be determined now
    */
   isRight(credentials: Credentials, address: string): boolean | Promise<boolean>
-  /** Like `isRight`, but synchronous, for credentials that were right before. */
+  /** Synchronously rechecks credentials that `isRight` has accepted before. */
   isStillRight(credentials: Credentials, address: string): boolean
 }
 
-/** The users of a server. */
+/** Looks up the user accounts of a server. */
 export interface Accounts {
   principal(accessKey: string): Pick<Principal, 'secret' | 'refusal'> | undefined
 }
 
-/** @param accounts undefined until the server has read them */
-export function ownUsers(needsLogin: boolean, accounts: () => Accounts | undefined): Users {
+/**
+ * Checks logins against this server's own accounts.
+ * @param accounts returns undefined until the server has loaded them
+ */
+export function localAuthenticator(
+  needsLogin: boolean,
+  accounts: () => Accounts | undefined,
+): LoginAuthenticator {
   const isRight = (credentials: Credentials, address: string): boolean => {
     const users = accounts()
-    if (!users) throw new Refusal('busy', 'The server is starting. Try again.', { 'retry-after': '1' })
-    return isAccount(users, credentials, address)
+    if (!users) throw new HttpError('busy', 'The server is starting. Try again.', { 'retry-after': '1' })
+    return matchesAccount(users, credentials, address)
   }
   return { needsLogin: () => needsLogin, isRight, isStillRight: isRight }
 }
 
-function isAccount(users: Accounts, { accessKey, secretKey }: Credentials, address: string): boolean {
+function matchesAccount(users: Accounts, { accessKey, secretKey }: Credentials, address: string): boolean {
   const principal = users.principal(accessKey)
-  // an unknown user takes as long as a wrong secret
+  // Always compare, so that an unknown user takes as long as a wrong secret and timing reveals no names.
   const isSame = timingSafeEqual(digestOf(principal?.secret ?? ''), digestOf(secretKey))
   return principal !== undefined && isSame && principal.refusal(address) === undefined
 }

@@ -7,60 +7,67 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { LOGIN_CHECK } from '../../protocol/frame/signature.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 
-/** After this time, the servers are asked again whether they have users. */
-const KNOWN_MS = 5000
+/** How long to cache which servers require authentication. */
+const AUTH_CACHE_MS = 5000
 
-/** Represents the NameServer in a list of addresses. */
+/** A placeholder for the NameServer in a list of server addresses. */
 const NAMESRV = ''
 
-/** Lends a client that signs nothing. */
+/** Runs `work` with a client that does not sign its requests. */
 type UseUnsigned = <Result>(work: (client: Client) => Promise<Result>) => Promise<Result>
 
 /**
- * Lets the cluster decide about logins, as this process has no users of its own. It sends requests that need a
- * signature, but no permission. A wrong result grants no rights: servers check each later request too.
+ * Checks logins against the cluster, as this process has no users, with requests that need a signature but no
+ * permission. A wrong result grants no rights: servers check each later request too.
  */
 export class ClusterLogins {
   readonly #clock: Clock
   readonly #useUnsigned: UseUnsigned
-  #known: { readonly guarded: Promise<string[]>; untilMs: number } | undefined
+  #cachedAuthServers: { readonly guarded: Promise<string[]>; untilMs: number } | undefined
 
   constructor(clock: Clock, useUnsigned: UseUnsigned) {
     this.#clock = clock
     this.#useUnsigned = useUnsigned
   }
 
-  /** @throws ClientError when the cluster cannot be reached */
+  /**
+   * Whether any server of the cluster requires authentication.
+   * @throws ClientError if the cluster is unreachable
+   */
   async needsLogin(): Promise<boolean> {
-    return (await this.#guarded()).length > 0
+    return (await this.#authServers()).length > 0
   }
 
   /**
-   * Whether a server that has users accepts the signature of this client. Others would accept any.
-   * @throws ClientError when none of them responds
+   * Whether a server with users accepts this client's signature. Servers without users would accept any.
+   * @throws ClientError if no such server responds
    */
   async accepts(client: Client): Promise<boolean> {
-    return firstAcceptance((await this.#guarded()).map((server) => isAccepted(client, server)))
+    return firstAcceptance((await this.#authServers()).map((server) => isAccepted(client, server)))
   }
 
-  /** The servers that refuse unsigned requests. */
-  #guarded(): Promise<string[]> {
-    if (this.#known && this.#clock.monoMs() < this.#known.untilMs) return this.#known.guarded
-    const known = { guarded: this.#useUnsigned(guardedServers), untilMs: Number.POSITIVE_INFINITY }
+  /** Returns the servers that refuse unsigned requests, from a short-lived cache. */
+  #authServers(): Promise<string[]> {
+    if (this.#cachedAuthServers && this.#clock.monoMs() < this.#cachedAuthServers.untilMs)
+      return this.#cachedAuthServers.guarded
+    const known = { guarded: this.#useUnsigned(findAuthServers), untilMs: Number.POSITIVE_INFINITY }
     const keepFor = (ms: number): void => {
       known.untilMs = this.#clock.monoMs() + ms
     }
     known.guarded.then(
-      () => keepFor(KNOWN_MS),
+      () => keepFor(AUTH_CACHE_MS),
       () => keepFor(0),
     )
-    this.#known = known
+    this.#cachedAuthServers = known
     return known.guarded
   }
 }
 
-/** A RocketMQ NameServer never has users, and a separate TernMQ NameServer may have none. */
-async function guardedServers(unsigned: Client): Promise<string[]> {
+/**
+ * Finds the servers that refuse unsigned requests. Also asks brokers, since a RocketMQ NameServer never has users, and
+ * a separate TernMQ one may have none.
+ */
+async function findAuthServers(unsigned: Client): Promise<string[]> {
   if (!(await isAccepted(unsigned, NAMESRV))) return [NAMESRV]
   const addresses = (await new Cluster(unsigned).brokers()).map(({ address }) => address)
   const results = await Promise.allSettled(addresses.map((address) => isAccepted(unsigned, address)))
@@ -68,8 +75,8 @@ async function guardedServers(unsigned: Client): Promise<string[]> {
 }
 
 /**
- * True as soon as one server accepts, so that a broker that hangs does not delay each request.
- * @throws the first error if all have failed
+ * Resolves to true as soon as one server accepts, so that a hanging broker does not delay each request.
+ * @throws the first error if all requests fail
  */
 function firstAcceptance(asked: readonly Promise<boolean>[]): Promise<boolean> {
   return new Promise((resolve, reject) => {
@@ -83,7 +90,10 @@ function firstAcceptance(asked: readonly Promise<boolean>[]): Promise<boolean> {
   })
 }
 
-/** @throws ClientError if the server does not respond, or is not ready */
+/**
+ * Whether a server accepts a harmless request from this client.
+ * @throws ClientError if the server does not respond, or is not ready
+ */
 async function isAccepted({ admin, clientId }: Client, server: string): Promise<boolean> {
   const mark = { [LOGIN_CHECK]: 'true' }
   try {
@@ -101,7 +111,7 @@ async function isAccepted({ admin, clientId }: Client, server: string): Promise<
   } catch (error) {
     const code = error instanceof ClientError ? error.responseCode : undefined
     if (code === ResponseCode.TOPIC_NOT_EXIST) return true
-    // RocketMQ's ACL 1.0 refuses with SYSTEM_ERROR
+    // RocketMQ's ACL 1.0 denies access with SYSTEM_ERROR.
     if (code === ResponseCode.NO_PERMISSION || code === ResponseCode.SYSTEM_ERROR) return false
     throw error
   }

@@ -3,11 +3,11 @@ import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { ClusterUsers } from './cluster-users.ts'
-import type { Visitor } from './visitor.ts'
+import type { HttpRequester } from './visitor.ts'
 
 const ANN = { accessKey: 'ann', secretKey: 'of-ann' }
-const LOCAL = { address: '127.0.0.1' } as Visitor
-const REMOTE = { address: '192.0.2.7' } as Visitor
+const LOCAL = { address: '127.0.0.1' } as HttpRequester
+const REMOTE = { address: '192.0.2.7' } as HttpRequester
 
 function started(hasUsers: boolean, isInsecureOpen = false) {
   const clock = new VirtualClock(0)

@@ -3,60 +3,60 @@ import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
-import { Refusal } from '../refusal.ts'
-import type { Users } from './accounts.ts'
-import type { Visitor } from './visitor.ts'
+import { HttpError } from '../refusal.ts'
+import type { LoginAuthenticator } from './accounts.ts'
+import type { HttpRequester } from './visitor.ts'
 
-/** After this time, the cluster is asked again about a login. */
+/** How often an open session's credentials are checked against the cluster again. */
 const RECHECK_MS = 15_000
 
-/** Questions to the cluster. Each rejects if it gets no response. */
-export interface UserQuestions {
-  /** Whether a server that responds has users. */
+/** The requests that check logins against a remote cluster. Each rejects if the cluster does not respond. */
+export interface ClusterAuthQueries {
+  /** Whether any responding server has users, and so requires a login. */
   hasUsers(): Promise<boolean>
   accepts(credentials: Credentials, address: string): Promise<boolean>
 }
 
-interface Start {
+interface ClusterUsersOptions {
   readonly hasUsers: boolean
-  /** Whether other machines may use a cluster without users. */
+  /** Whether remote clients are allowed although the cluster has no users (`--insecure-open`). */
   readonly isInsecureOpen: boolean
 }
 
-/** The users of a cluster that this process is not a part of. */
-export class ClusterUsers implements Users {
+/** Checks logins against a remote cluster, for a standalone dashboard or MCP server. */
+export class ClusterUsers implements LoginAuthenticator {
   readonly #host: Pick<Host, 'clock' | 'log'>
-  readonly #cluster: UserQuestions
+  readonly #cluster: ClusterAuthQueries
   readonly #isInsecureOpen: boolean
-  /** By the object of a login, so that no secret outlives its session. */
+  /** The latest result per credentials object. A WeakMap, so that no secret outlives its session. */
   readonly #checks = new WeakMap<Credentials, { isRight: boolean; nextMs: number }>()
-  /** Stays true: a cluster whose brokers are down looks like one without users. */
+  /** Once true, this stays true, because a cluster whose brokers are down looks like one without users. */
   #hasUsers: boolean
 
-  constructor(host: Pick<Host, 'clock' | 'log'>, start: Start, cluster: UserQuestions) {
+  constructor(host: Pick<Host, 'clock' | 'log'>, start: ClusterUsersOptions, cluster: ClusterAuthQueries) {
     this.#host = host
     this.#cluster = cluster
     this.#isInsecureOpen = start.isInsecureOpen
     this.#hasUsers = start.hasUsers
   }
 
-  async needsLogin({ address }: Visitor): Promise<boolean> {
-    // without a response the page still opens, and its calls show the reason
-    if (!this.#hasUsers && (await this.#cluster.hasUsers().catch((error) => this.#note(error))))
+  async needsLogin({ address }: HttpRequester): Promise<boolean> {
+    // If the cluster does not respond, the page still opens, and its API calls show the reason.
+    if (!this.#hasUsers && (await this.#cluster.hasUsers().catch((error) => this.#logQueryError(error))))
       this.#hasUsers = true
     if (this.#hasUsers || isLoopback(address) || this.#isInsecureOpen) return this.#hasUsers
-    throw new Refusal(
+    throw new HttpError(
       'noPermission',
       'The cluster has no users, so only this machine may use it. Turn on authentication, or add --insecure-open.',
     )
   }
 
   async isRight(credentials: Credentials, address: string): Promise<boolean> {
-    const isRight = await this.#ask(credentials, address).catch((error: unknown) => {
-      throw new Refusal('busy', `The login could not be checked. ${callErrorOf(error).message}`)
+    const isRight = await this.#verifyAtCluster(credentials, address).catch((error: unknown) => {
+      throw new HttpError('busy', `The login could not be checked. ${callErrorOf(error).message}`)
     })
     if (isRight === undefined)
-      throw new Refusal(
+      throw new HttpError(
         'busy',
         'No broker that has users responds. If the cluster no longer has users, restart this server.',
       )
@@ -64,23 +64,26 @@ export class ClusterUsers implements Users {
     return isRight
   }
 
-  /** A login lasts while the cluster does not respond. Servers check each of its requests themselves. */
+  /**
+   * Returns the cached result, and refreshes it in the background. A login survives an outage, as servers check each
+   * request themselves.
+   */
   isStillRight(credentials: Credentials, address: string): boolean {
     const { isRight = true, nextMs = 0 } = this.#checks.get(credentials) ?? {}
     const nowMs = this.#host.clock.monoMs()
     if (isRight && nowMs >= nextMs) {
       this.#checks.set(credentials, { isRight, nextMs: nowMs + RECHECK_MS })
-      this.isRight(credentials, address).catch((error) => this.#note(error))
+      this.isRight(credentials, address).catch((error) => this.#logQueryError(error))
     }
     return isRight
   }
 
-  /** Undefined if no server can decide. */
-  async #ask(credentials: Credentials, address: string): Promise<boolean | undefined> {
+  /** Asks the cluster whether the credentials are valid. Undefined if no responding server has users. */
+  async #verifyAtCluster(credentials: Credentials, address: string): Promise<boolean | undefined> {
     return (await this.#cluster.hasUsers()) ? this.#cluster.accepts(credentials, address) : undefined
   }
 
-  #note(error: unknown): void {
+  #logQueryError(error: unknown): void {
     this.#host.log.debug({ error: messageOf(error) }, 'could not ask the cluster about its users')
   }
 }

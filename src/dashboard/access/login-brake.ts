@@ -2,54 +2,54 @@ import { createHmac } from 'node:crypto'
 import type { Clock, Random } from '../../base/host.ts'
 import { setNewest } from '../../base/newest.ts'
 
-/** After `free` failures, one more attempt is allowed in each interval. */
-interface Limit {
+/** A rate limit for failed logins: after `free` failures, one more attempt is allowed per interval. */
+interface FailureRateLimit {
   readonly free: number
   readonly intervalMs: number
 }
 
-/** One address is slower than a user's limit, so it cannot lock that user out. */
-const OF_ADDRESS: Limit = { free: 5, intervalMs: 10_000 }
-const OF_USER: Limit = { free: 10, intervalMs: 3000 }
+/** The limit per address is stricter than that per user, so that one address cannot lock a user out. */
+const ADDRESS_LIMIT: FailureRateLimit = { free: 5, intervalMs: 10_000 }
+const USER_LIMIT: FailureRateLimit = { free: 10, intervalMs: 3000 }
 
-/** Addresses and users share these by their hash, so that no flood of names can push one out. */
-const SLOTS = 4096
+/** The number of hash buckets that addresses and users share, so that a flood of names cannot evict a record. */
+const HASH_BUCKETS = 4096
 
-const FAMILIAR_MAX = 1024
+const KNOWN_LOGINS_MAX = 1024
 
-/** The failures of an address or user, as the time at which the last one expires. */
-interface Debt {
+/** The recent login failures of an address or user, stored as the time at which the last one expires. */
+interface FailureRecord {
   untilMs: number
-  /** The ends of the attempts in progress, which are part of `untilMs`. */
+  /** One promise per login attempt in progress. `untilMs` already counts these attempts as failures. */
   readonly running: Set<Promise<void>>
 }
 
-/** An attempt that is allowed. It counts as failed until its end, so parallel ones gain nothing. */
-export interface Attempt {
+/** A permitted login attempt. It counts as failed until it ends, so parallel guessing gains nothing. */
+export interface LoginAttempt {
   end(outcome: 'right' | 'wrong' | 'unchecked'): void
 }
 
 /**
- * Slows failed logins per address and per user. A user at an address from which it has logged in before has a
- * limit of its own, which the failures of others do not use up.
+ * Throttles failed logins per address and per user. A user at an address with an earlier successful login has a
+ * separate limit, which others' failures do not use up.
  */
-export class LoginBrake {
+export class LoginThrottle {
   readonly #clock: Pick<Clock, 'monoMs'>
-  readonly #key: Buffer
-  readonly #addresses = new Map<number, Debt>()
-  readonly #users = new Map<number, Debt>()
-  readonly #familiar = new Map<string, Debt>()
+  readonly #hashKey: Buffer
+  readonly #addresses = new Map<number, FailureRecord>()
+  readonly #users = new Map<number, FailureRecord>()
+  readonly #knownLogins = new Map<string, FailureRecord>()
 
   constructor(clock: Pick<Clock, 'monoMs'>, random: Random) {
     this.#clock = clock
-    this.#key = random.bytes(16)
+    this.#hashKey = random.bytes(16)
   }
 
   /**
-   * Waits for attempts in progress, if their outcome decides about this one.
-   * @returns the milliseconds to wait, if the attempt must not be made now
+   * Begins a login attempt, after waiting for running attempts whose outcome decides whether it is allowed.
+   * @returns the attempt, or the milliseconds to wait if it is throttled
    */
-  async begin(user: string, address: string): Promise<Attempt | number> {
+  async begin(user: string, address: string): Promise<LoginAttempt | number> {
     for (;;) {
       const begun = this.#tryToBegin(user, address)
       if (!Array.isArray(begun)) return begun
@@ -57,16 +57,16 @@ export class LoginBrake {
     }
   }
 
-  #tryToBegin(user: string, address: string): Attempt | number | Promise<void>[] {
+  #tryToBegin(user: string, address: string): LoginAttempt | number | Promise<void>[] {
     const nowMs = this.#clock.monoMs()
     const network = networkOf(address)
     const pair = `${network} ${user}`
-    const own = this.#familiar.get(pair)
-    const debts: (readonly [Debt, Limit])[] = own
-      ? [[own, OF_ADDRESS]]
+    const own = this.#knownLogins.get(pair)
+    const debts: (readonly [FailureRecord, FailureRateLimit])[] = own
+      ? [[own, ADDRESS_LIMIT]]
       : [
-          [this.#debtIn(this.#addresses, network), OF_ADDRESS],
-          [this.#debtIn(this.#users, user), OF_USER],
+          [this.#failureRecordIn(this.#addresses, network), ADDRESS_LIMIT],
+          [this.#failureRecordIn(this.#users, user), USER_LIMIT],
         ]
     const waits = debts.map(([{ running, untilMs }, { free, intervalMs }]) => {
       const ms = untilMs - nowMs - (free - 1) * intervalMs
@@ -90,29 +90,29 @@ export class LoginBrake {
           debt.running.delete(ended)
           if (outcome !== 'wrong') debt.untilMs -= intervalMs
         }
-        if (outcome === 'right') this.#remember(pair)
+        if (outcome === 'right') this.#rememberLogin(pair)
         resolve()
       },
     }
   }
 
-  #debtIn(debts: Map<number, Debt>, name: string): Debt {
-    const slot = createHmac('sha256', this.#key).update(name).digest().readUInt32BE() % SLOTS
-    const debt = debts.get(slot) ?? noDebt()
+  #failureRecordIn(debts: Map<number, FailureRecord>, name: string): FailureRecord {
+    const slot = createHmac('sha256', this.#hashKey).update(name).digest().readUInt32BE() % HASH_BUCKETS
+    const debt = debts.get(slot) ?? emptyFailureRecord()
     debts.set(slot, debt)
     return debt
   }
 
-  #remember(pair: string): void {
-    setNewest(this.#familiar, pair, this.#familiar.get(pair) ?? noDebt(), FAMILIAR_MAX)
+  #rememberLogin(pair: string): void {
+    setNewest(this.#knownLogins, pair, this.#knownLogins.get(pair) ?? emptyFailureRecord(), KNOWN_LOGINS_MAX)
   }
 }
 
-function noDebt(): Debt {
+function emptyFailureRecord(): FailureRecord {
   return { untilMs: Number.NEGATIVE_INFINITY, running: new Set() }
 }
 
-/** One machine can have all IPv6 addresses with the same first 64 bits. */
+/** Reduces an IPv6 address to its /64 prefix, because one machine can own all addresses in it. */
 function networkOf(address: string): string {
   if (!address.includes(':')) return address
   const [head = [], tail = []] = address.split('::').map((part) => part.split(':').filter(Boolean))

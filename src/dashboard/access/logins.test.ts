@@ -3,20 +3,20 @@ import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
-import { Refusal } from '../refusal.ts'
+import { HttpError } from '../refusal.ts'
 import { TestExchange } from '../test-kit/test-exchange.ts'
-import { basicCredentials, Logins } from './logins.ts'
+import { basicCredentials, LoginChecker } from './logins.ts'
 
 function started() {
   const clock = new VirtualClock(0)
   const checked: string[] = []
-  const logins = new Logins({
+  const logins = new LoginChecker({
     clock,
     random: new SeededRandom(1),
     log: SILENT_LOG,
     isRight: async ({ secretKey }) => {
       checked.push(secretKey)
-      if (secretKey === 'down') throw new Refusal('busy', 'no broker responds')
+      if (secretKey === 'down') throw new HttpError('busy', 'no broker responds')
       return secretKey === 'right'
     },
   })
@@ -25,7 +25,7 @@ function started() {
       .check({ accessKey, secretKey }, { address, isHttps: true, port: '', loginProblem: undefined })
       .then(
         () => 'ok',
-        ({ headers, kind }: Refusal) => [kind, headers['retry-after']].join(' ').trim(),
+        ({ headers, kind }: HttpError) => [kind, headers['retry-after']].join(' ').trim(),
       )
   return { attempt, checked, clock }
 }

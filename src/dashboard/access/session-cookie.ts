@@ -1,14 +1,14 @@
 import type { Headers, WebRequest } from '../exchange.ts'
-import type { Visitor } from './visitor.ts'
+import type { HttpRequester } from './visitor.ts'
 
-/** Browsers share cookies between the ports of a host, and each broker there has its own sessions. */
-function nameOf({ port, isHttps }: Visitor): string {
+/** The cookie name includes the port: browsers share cookies across ports, but each broker has its own sessions. */
+function cookieNameOf({ port, isHttps }: HttpRequester): string {
   return `ternmq-${isHttps ? 's' : 'p'}${port}`
 }
 
-/** The tokens that a request has. A proxy with several paths can cause more than one. */
-export function tokensOf(request: WebRequest, visitor: Visitor): string[] {
-  const start = `${nameOf(visitor)}=`
+/** Returns the session tokens in a request's cookies. Behind a proxy with several paths, there can be more than one. */
+export function sessionTokensOf(request: WebRequest, visitor: HttpRequester): string[] {
+  const start = `${cookieNameOf(visitor)}=`
   return (request.header('cookie') ?? '')
     .split(/; */)
     .filter((cookie) => cookie.startsWith(start))
@@ -17,15 +17,15 @@ export function tokensOf(request: WebRequest, visitor: Visitor): string[] {
 }
 
 /**
- * Without `Path`, the cookie is valid for the folder of the API, also behind a proxy with a prefix.
+ * Builds the `Set-Cookie` header. It has no `Path`, so it covers the API's path even behind a proxy with a prefix.
  * @param token undefined removes the cookie
  */
-export function cookieHeader(token: string | undefined, visitor: Visitor): Headers {
+export function cookieHeader(token: string | undefined, visitor: HttpRequester): Headers {
   const marks = [
     'HttpOnly',
     'SameSite=Strict',
     visitor.isHttps && 'Secure',
     token === undefined && 'Max-Age=0',
   ]
-  return { 'set-cookie': [`${nameOf(visitor)}=${token ?? ''}`, ...marks].filter(Boolean).join('; ') }
+  return { 'set-cookie': [`${cookieNameOf(visitor)}=${token ?? ''}`, ...marks].filter(Boolean).join('; ') }
 }

@@ -1,22 +1,22 @@
 import { createHash } from 'node:crypto'
 import type { Clock, Logger, Random, Timer } from '../../base/host.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
-import { Refusal } from '../refusal.ts'
+import { HttpError } from '../refusal.ts'
 
 const SESSIONS_MAX = 1024
 
-/** A further login ends the session of this user that was unused for the longest time. */
+/** Beyond this number, a new login ends the user's least recently used session. */
 const SESSIONS_PER_USER_MAX = 32
 
-/** How often sessions without requests are checked. */
+/** How often sessions are checked for expiry and for changed users, even without requests. */
 export const CHECK_MS = 5000
 
-/** A login of the page. */
+/** The session of a user who is logged in to the dashboard. */
 export interface Session {
-  /** The hash of its token. */
+  /** The hash of the session token. */
   readonly id: string
   readonly credentials: Credentials
-  /** From where it was last used. */
+  /** The IP address from which the session was last used. */
   address: string
   /** Monotonic time of the last activity. */
   activeMs: number
@@ -29,15 +29,15 @@ interface SessionParts {
   readonly idleMs: number
   /** Whether the user still exists, is enabled and has this secret. */
   readonly isValid: (credentials: Credentials, address: string) => boolean
-  /** Whether a change of the session is running. It is not idle then. */
+  /** Whether the session has a modifying API call in progress, and so does not count as idle. */
   readonly isWorking: (session: Session) => boolean
   readonly onEnded: (session: Session) => void
 }
 
-/** The secrets of the users who are logged in. They are in memory only. */
+/** The dashboard's login sessions, with their users' secrets. They are kept in memory only. */
 export class Sessions {
   readonly #parts: SessionParts
-  /** The one that was used last is last. */
+  /** The sessions by id, ordered from least to most recently used. */
   readonly #byId = new Map<string, Session>()
   #timer: Timer | undefined
 
@@ -46,32 +46,33 @@ export class Sessions {
   }
 
   /**
+   * Opens a session.
    * @returns the token for the cookie
-   * @throws Refusal busy
+   * @throws HttpError busy
    */
   open(credentials: Credentials, address: string): string {
     const user = credentials.accessKey
     const own = [...this.#byId.values()].filter((each) => each.credentials.accessKey === user)
     const isFull = this.#byId.size >= SESSIONS_MAX
     if (own[0] && (isFull || own.length >= SESSIONS_PER_USER_MAX)) this.end(own[0], 'too many sessions')
-    else if (isFull) throw new Refusal('busy', 'Too many users are logged in. Try again later.')
+    else if (isFull) throw new HttpError('busy', 'Too many users are logged in. Try again later.')
     const token = this.#parts.random.bytes(32).toString('base64url')
     const id = idOf(token)
     this.#byId.set(id, { id, credentials, address, activeMs: this.#nowMs() })
     this.#parts.log.info({ user, address }, 'logged in')
-    this.#watch()
+    this.#scheduleCheck()
     return token
   }
 
   /**
-   * The session of a token, if it may be used from this address.
-   * @param isActivity whether a person has caused the request
+   * Returns a token's session, if it may be used from this address.
+   * @param isActivity whether a person caused the request, rather than an automatic refresh
    */
   find(token: string, address: string, isActivity: boolean): Session | undefined {
     const session = this.#byId.get(idOf(token))
     if (!session) return undefined
     session.address = address
-    if (!this.#keep(session)) return undefined
+    if (!this.#revalidate(session)) return undefined
     if (isActivity) {
       session.activeMs = this.#nowMs()
       this.#byId.delete(session.id)
@@ -94,8 +95,8 @@ export class Sessions {
     this.#byId.clear()
   }
 
-  /** Ends the session if it is over. */
-  #keep(session: Session): boolean {
+  /** Ends the session if it is idle or its user has changed. Returns whether the session is still open. */
+  #revalidate(session: Session): boolean {
     const { idleMs, isValid, isWorking } = this.#parts
     if (isWorking(session)) session.activeMs = this.#nowMs()
     if (this.#nowMs() - session.activeMs >= idleMs) this.end(session, 'idle')
@@ -103,22 +104,22 @@ export class Sessions {
     return this.#byId.has(session.id)
   }
 
-  /** The time during which a laptop sleeps is idle time too. */
+  /** Monotonic time that includes system sleep, so that a session also expires while a laptop sleeps. */
   #nowMs(): number {
     const { clock } = this.#parts
     return clock.monoMs() + (clock.sleptMs?.() ?? 0)
   }
 
-  #watch(): void {
+  #scheduleCheck(): void {
     this.#timer ??= this.#parts.clock.after(CHECK_MS, () => {
       this.#timer = undefined
-      for (const session of this.#byId.values()) this.#keep(session)
-      if (this.#byId.size > 0) this.#watch()
+      for (const session of this.#byId.values()) this.#revalidate(session)
+      if (this.#byId.size > 0) this.#scheduleCheck()
     })
   }
 }
 
-/** A lookup by the hash reveals nothing about a token through its time. */
+/** Hashes a token, so that the timing of a lookup reveals nothing about valid tokens. */
 function idOf(token: string): string {
   return createHash('sha256').update(token).digest('base64url')
 }

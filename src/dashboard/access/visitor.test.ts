@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { TestExchange, type TestRequest } from '../test-kit/test-exchange.ts'
-import { type AccessRules, type Visitor, visitorOf } from './visitor.ts'
+import { type AccessRules, type HttpRequester, requesterOf } from './visitor.ts'
 
 const RULES: AccessRules = {
   addresses: ['broker.test', '2001:db8::1', ''],
@@ -11,8 +11,8 @@ const RULES: AccessRules = {
   settingNames: { hosts: 'HOSTS', proxies: 'PROXIES', certificate: 'CERTIFICATE' },
 }
 
-function visit(request: TestRequest, rules: Partial<AccessRules> = {}, isPage = false): Visitor {
-  return visitorOf(new TestExchange('/', request), { ...RULES, ...rules }, isPage)
+function visit(request: TestRequest, rules: Partial<AccessRules> = {}, isPage = false): HttpRequester {
+  return requesterOf(new TestExchange('/', request), { ...RULES, ...rules }, isPage)
 }
 
 describe('Host', () => {

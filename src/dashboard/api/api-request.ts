@@ -1,24 +1,24 @@
 import type { Credentials } from '../../protocol/frame/signature.ts'
 
-/** A request for a verb that has passed the rules of access. It is plain data, so another thread can take it. */
+/** An API request that has passed the access checks. It is plain data, so it can be sent to a worker thread. */
 export interface ApiRequest {
   readonly method: string
-  /** What follows `/api/v1/`: `topic/list`, `message/export.csv`. */
+  /** The path after `/api/v1/`, such as `topic/list` or `message/export.csv`. */
   readonly route: string
   readonly query: string
-  /** Of a POST. */
+  /** The body of a POST request. Undefined for other methods. */
   readonly body: Uint8Array | undefined
-  /** Whether it accepts NDJSON. */
+  /** Whether the client accepts a streamed NDJSON response. */
   readonly isStream: boolean
   readonly isReadOnly: boolean
   readonly caller: Caller
 }
 
-/** For whom a verb runs. */
+/** The user on whose behalf an API call runs. */
 export interface Caller {
-  /** The session. Without one, the user and its address. */
+  /** Identifies the caller: the session id or, without a session, the user and address. */
   readonly owner: string
-  /** Signs the requests. Undefined if no users exist. */
+  /** The credentials that sign requests to the cluster. Undefined if no users exist. */
   readonly credentials: Credentials | undefined
   /** IP address of the browser or script. */
   readonly address: string

@@ -1,4 +1,4 @@
-/** The part of JSON Schema that describes results. */
+/** The subset of JSON Schema that describes API results. */
 export interface Schema {
   readonly type?: string | readonly string[]
   readonly description?: string | undefined
@@ -9,39 +9,42 @@ export interface Schema {
   readonly allOf?: readonly Schema[]
 }
 
-/** Schemas by the name of their field. */
+/** The schemas of an object's fields, by field name. */
 export type Fields = Readonly<Record<string, Schema>>
 
-/** Makes the schema of a field. It needs a description where its name is not enough. */
-type Field = (description?: string) => Schema
+/** Creates the schema of a field. Give a description if the field's name is not self-explanatory. */
+type FieldSchemaFactory = (description?: string) => Schema
 
-export const text: Field = (description) => ({ type: 'string', description })
-export const count: Field = (description) => ({ type: 'integer', description })
-export const decimal: Field = (description) => ({ type: 'number', description })
-export const yesOrNo: Field = (description) => ({ type: 'boolean', description })
-export const texts: Field = (description) => listOf(text(), description)
+export const text: FieldSchemaFactory = (description) => ({ type: 'string', description })
+export const count: FieldSchemaFactory = (description) => ({ type: 'integer', description })
+export const decimal: FieldSchemaFactory = (description) => ({ type: 'number', description })
+export const yesOrNo: FieldSchemaFactory = (description) => ({ type: 'boolean', description })
+export const texts: FieldSchemaFactory = (description) => listOf(text(), description)
 
 export function listOf(items: Schema, description?: string): Schema {
   return { type: 'array', items, description }
 }
 
-/** @param name of a schema in the components of the document */
+/** Returns a reference to a named schema in the OpenAPI document's components. */
 export function ref(name: string): Schema {
   return { $ref: `#/components/schemas/${name}` }
 }
 
-/** @param base the name of a schema whose fields it has too */
+/**
+ * Returns the schema of an object.
+ * @param base the name of a schema that the object extends
+ */
 export function objectOf(properties: Fields, base?: string): Schema {
   const own = { type: 'object', properties }
   return base === undefined ? own : { allOf: [ref(base), own] }
 }
 
-/** Fields of one type that need no description. */
-export function plain(field: Field, ...names: readonly string[]): Fields {
+/** Returns several fields of the same type, without descriptions. */
+export function undescribedFields(field: FieldSchemaFactory, ...names: readonly string[]): Fields {
   return Object.fromEntries(names.map((name) => [name, field()]))
 }
 
-/** The three fields that `timeCells` makes. */
+/** Returns the schemas of a timestamp's three fields (local, ISO, milliseconds), as `timeCells` creates them. */
 export function time(name: string, about: string): Fields {
   return {
     [name]: text(`${about}, in the time zone of the server. Empty if there is none`),

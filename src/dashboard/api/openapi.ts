@@ -1,4 +1,4 @@
-import type { Offer } from '../../admin/calls/offers.ts'
+import type { ApiVerb } from '../../admin/calls/offers.ts'
 import { objectSchemaOf, schemaOf } from '../../admin/calls/option-schema.ts'
 import { API_PREFIX } from '../routes.ts'
 import { NDJSON_TYPE, OPENAPI_ROUTE } from './api-request.ts'
@@ -7,17 +7,17 @@ import { schemas } from './schemas.ts'
 
 const JSON_MEDIA = 'application/json'
 
-/** `/api/v1/topic/create` */
-export function pathOf({ words }: Offer): string {
+/** Returns a command's API path, such as `/api/v1/topic/create`. */
+export function pathOf({ words }: ApiVerb): string {
   return `${API_PREFIX}${words.replace(' ', '/')}`
 }
 
-/** The methods of the route of a verb. */
-export function methodsOf({ changes, changesWith }: Offer): readonly string[] {
+/** Returns the HTTP methods that a command's route allows. */
+export function methodsOf({ changes, changesWith }: ApiVerb): readonly string[] {
   return changes && changesWith === undefined ? ['POST'] : ['GET', 'POST']
 }
 
-/** The operations of a route, by their method in small letters. */
+/** The OpenAPI operations of a route, by lowercase HTTP method. */
 type Operations = Readonly<Record<string, object>>
 
 interface OpenApiDocument {
@@ -25,13 +25,13 @@ interface OpenApiDocument {
   readonly paths: Readonly<Record<string, Operations>>
 }
 
-/** The commands that a server offers, and the shapes of their results by name. */
+/** The commands that the API offers, and the named schemas of their results. */
 export interface OfferedApi {
-  readonly offers: readonly Offer[]
+  readonly offers: readonly ApiVerb[]
   readonly shapes: Fields
 }
 
-/** Describes the API in OpenAPI 3.1. Everything about a command comes from its declaration. */
+/** Builds the OpenAPI 3.1 document from the declarations of the commands. */
 export function openApiDocument({ offers, shapes }: OfferedApi, version: string): OpenApiDocument {
   return {
     openapi: '3.1.0',
@@ -41,7 +41,7 @@ export function openApiDocument({ offers, shapes }: OfferedApi, version: string)
       description: 'The commands of ternmq, over HTTP. Each call has the rights of its user.',
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
-    // relative to this document, so that it is right behind a proxy with a prefix
+    // The URL is relative to this document, so that it also works behind a proxy with a path prefix.
     servers: [{ url: '../..' }],
     security: [{ basic: [] }, {}],
     paths: {
@@ -55,28 +55,30 @@ export function openApiDocument({ offers, shapes }: OfferedApi, version: string)
       securitySchemes: {
         basic: { type: 'http', scheme: 'basic', description: 'User and secret. Required if users exist.' },
       },
-      schemas: { ...schemas, ...shapes, ...Object.fromEntries(offers.flatMap(answersOf)) },
-      responses: { Error: { description: 'An error', content: { [JSON_MEDIA]: named('Error') } } },
+      schemas: { ...schemas, ...shapes, ...Object.fromEntries(offers.flatMap(responseSchemasOf)) },
+      responses: {
+        Error: { description: 'An error', content: { [JSON_MEDIA]: mediaTypeWithSchema('Error') } },
+      },
     },
   }
 }
 
-function named(name: string): object {
+function mediaTypeWithSchema(name: string): object {
   return { schema: ref(name) }
 }
 
-/** `topicCreate` */
-function idOf({ words }: Offer): string {
+/** Returns a command's OpenAPI operation id, such as `topicCreate`. */
+function operationIdOf({ words }: ApiVerb): string {
   return words.replace(/[ -](.)/g, (_, letter: string) => letter.toUpperCase())
 }
 
-/** `TopicCreateResult` */
-function nameOf(offer: Offer, base: 'Result' | 'Line'): string {
-  return idOf(offer).replace(/^./, (letter) => letter.toUpperCase()) + base
+/** Returns the name of a command's schema, such as `TopicCreateResult`. */
+function schemaNameOf(offer: ApiVerb, base: 'Result' | 'Line'): string {
+  return operationIdOf(offer).replace(/^./, (letter) => letter.toUpperCase()) + base
 }
 
-/** The fields of the result that depend on the verb. */
-export function ownFieldsOf({ record, rows, ...offer }: Offer): Fields {
+/** Returns the schemas of the result fields that are specific to one command. */
+export function ownFieldsOf({ record, rows, ...offer }: ApiVerb): Fields {
   const present = offer.present?.offer.rows
   const about = text('of a preview: what the rows show, or why there are none')
   return {
@@ -86,13 +88,13 @@ export function ownFieldsOf({ record, rows, ...offer }: Offer): Fields {
   }
 }
 
-/** The schemas of a result, and of the lines of a stream. */
-function answersOf(offer: Offer): [string, Schema][] {
+/** Returns a command's two named schemas: for its JSON result, and for a line of its NDJSON stream. */
+function responseSchemasOf(offer: ApiVerb): [string, Schema][] {
   const own = ownFieldsOf(offer)
   const row = own.rows?.items
   return [
-    [nameOf(offer, 'Result'), objectOf(own, 'Result')],
-    [nameOf(offer, 'Line'), objectOf({ ...(row && { row }), ...own }, 'Line')],
+    [schemaNameOf(offer, 'Result'), objectOf(own, 'Result')],
+    [schemaNameOf(offer, 'Line'), objectOf({ ...(row && { row }), ...own }, 'Line')],
   ]
 }
 
@@ -105,28 +107,31 @@ function operation(operationId: string, summary: string, content: object): objec
 }
 
 function sessionOperations(): Operations {
-  const state = { [JSON_MEDIA]: named('Session') }
+  const state = { [JSON_MEDIA]: mediaTypeWithSchema('Session') }
   return {
     get: operation('session', 'show who is logged in, and whether a login is needed', state),
     post: {
       ...operation('logIn', 'log in, and get a cookie', state),
-      requestBody: { required: true, content: { [JSON_MEDIA]: named('Login') } },
+      requestBody: { required: true, content: { [JSON_MEDIA]: mediaTypeWithSchema('Login') } },
     },
     delete: operation('logOut', 'log out', state),
   }
 }
 
-function pathsOf(offer: Offer): [string, Operations][] {
+function pathsOf(offer: ApiVerb): [string, Operations][] {
   const { changes, changesWith, options, verb } = offer
   const path = pathOf(offer)
-  const id = idOf(offer)
+  const id = operationIdOf(offer)
   const tags = [verb.noun || verb.name]
   const parameters = Object.entries(options)
     .filter(([name]) => !changes || (name !== changesWith && name !== 'preview'))
     .map(([name, option]) => ({ name, in: 'query', required: option.isRequired, schema: schemaOf(option) }))
   const schema = objectSchemaOf(options)
   const requestBody = { required: schema.required.length > 0, content: { [JSON_MEDIA]: { schema } } }
-  const result = { [JSON_MEDIA]: named(nameOf(offer, 'Result')), [NDJSON_TYPE]: named(nameOf(offer, 'Line')) }
+  const result = {
+    [JSON_MEDIA]: mediaTypeWithSchema(schemaNameOf(offer, 'Result')),
+    [NDJSON_TYPE]: mediaTypeWithSchema(schemaNameOf(offer, 'Line')),
+  }
   const hasGet = methodsOf(offer).includes('GET')
   const own = {
     ...(hasGet && { get: { ...operation(id, verb.about, result), tags, parameters } }),

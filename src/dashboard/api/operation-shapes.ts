@@ -1,11 +1,11 @@
 import { count, listOf, objectOf, text, time, yesOrNo } from './fields.ts'
 
-const listed = { cluster: text(), problem: text() }
+const commonListFields = { cluster: text(), problem: text() }
 const memberCounts = { members: count(), up: count('members that serve clients') }
 const applied = count('the last revision of the catalogue that it has applied')
 const state = text('running, cancelling, done or cancelled')
 
-/** The shapes of the operations that grow and shrink a cluster. */
+/** The result schemas of the commands that show, grow and shrink a cluster. */
 export const operationShapes = {
   OperationPlan: objectOf({
     id: count('the number of the operation. Absent in a preview, and if there is nothing to do'),
@@ -16,7 +16,7 @@ export const operationShapes = {
     isMissing: yesOrNo('there was nothing to delete'),
   }),
   BrokerGroup: objectOf({
-    ...listed,
+    ...commonListFields,
     ...{ broker: text(), state: text('active, draining or drained'), ...memberCounts, applied },
     health: text('up, degraded, behind, noLeader, waiting, down or unreachable'),
     ...{
@@ -28,12 +28,12 @@ export const operationShapes = {
     },
   }),
   BrokerGroupMember: objectOf({
-    ...listed,
+    ...commonListFields,
     ...{ broker: text(), member: text('none for a master'), machine: text(), address: text() },
     ...{ health: text('up, waiting, down or unknown'), isLeader: yesOrNo(), applied },
   }),
   Machine: objectOf({
-    ...listed,
+    ...commonListFields,
     ...{
       machine: text(),
       zone: text(),

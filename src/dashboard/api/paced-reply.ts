@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/host.ts'
 import type { Reply } from '../exchange.ts'
 
-/** From this many unsent bytes on, the reader counts as slow. */
+/** At this many unsent bytes, the client counts as too slow. */
 const UNSENT_BYTES_MAX = 1024 * 1024
 
-/** Writes the lines of one turn together, and knows whether the reader keeps up. */
+/** Writes a streamed response with backpressure, and batches the lines of one event loop turn. */
 export class PacedReply {
   readonly #reply: Reply
   readonly #clock: Clock
@@ -29,7 +29,7 @@ export class PacedReply {
     this.#text += text
   }
 
-  /** Resolves when the reader keeps up, or the call is aborted. */
+  /** Resolves when the client has read enough of the buffered output, or the call is aborted. */
   async whenRead(): Promise<void> {
     while (this.isBehind && !this.#signal.aborted) await new Promise<void>((wake) => this.#waiting.push(wake))
   }

@@ -18,7 +18,7 @@ const error = {
   kind: text(`for programs: ${Object.keys(statuses).sort().join(', ')}`),
 }
 
-/** The JSON schemas of all bodies that do not depend on a verb. */
+/** The JSON schemas of the request and response bodies that all commands share. */
 export const schemas = {
   Result: {
     type: 'object',

@@ -5,12 +5,12 @@ import {
   decimal,
   listOf,
   objectOf,
-  plain,
   ref,
   type Schema,
   text,
   texts,
   time,
+  undescribedFields,
   yesOrNo,
 } from './fields.ts'
 import { operationShapes } from './operation-shapes.ts'
@@ -43,14 +43,17 @@ const dropped = objectOf({
 const stored = time('stored', 'when the broker stored it')
 const lastStored = time('lastStored', 'when the newest message was stored')
 const queue = { broker: text(), queue: count() }
-const client = { ...plain(text, 'client', 'address', 'language', 'version'), protocol }
-const brokerPlace = { ...plain(text, 'cluster', 'broker', 'address'), id: brokerId }
+const client = { ...undescribedFields(text, 'client', 'address', 'language', 'version'), protocol }
+const brokerPlace = { ...undescribedFields(text, 'cluster', 'broker', 'address'), id: brokerId }
 const changedBrokers = {
   brokers: count('brokers that were changed'),
   isMissing: yesOrNo('a deletion with ifExists found nothing to delete'),
 }
-const setting = { ...plain(text, 'name', 'value'), effect: text('none, if the server does not use it') }
-const pending = { ...plain(text, 'broker', 'topic', 'tag'), id, keys, ...stored }
+const setting = {
+  ...undescribedFields(text, 'name', 'value'),
+  effect: text('none, if the server does not use it'),
+}
+const pending = { ...undescribedFields(text, 'broker', 'topic', 'tag'), id, keys, ...stored }
 const groupRates = { clients: count(), topics: count(), tps: decimal('messages consumed per second') }
 
 const display: Schema = {
@@ -60,7 +63,7 @@ const display: Schema = {
 }
 
 const messageShapes = {
-  ResentMessage: objectOf({ display, ...plain(text, 'topic', 'broker', 'id'), queue: count() }),
+  ResentMessage: objectOf({ display, ...undescribedFields(text, 'topic', 'broker', 'id'), queue: count() }),
   Decoded: objectOf({
     format: text('avro or protobuf'),
     type: text('full name of the record or message'),
@@ -73,7 +76,7 @@ const messageShapes = {
   }),
   Message: objectOf({
     display,
-    ...plain(text, 'topic', 'tag'),
+    ...undescribedFields(text, 'topic', 'tag'),
     ...{ ...queue, offset: count('in its queue'), id, offsetId, keys, keyList: texts() },
     ...{ ...stored, ...time('born', 'when the producer sent it') },
     body: text('decompressed, and read as UTF-8'),
@@ -123,7 +126,7 @@ const messageShapes = {
   }),
   TraceEvent: objectOf({
     display,
-    ...{ ...time('time', 'when it happened'), ...plain(text, 'group', 'topic'), id },
+    ...{ ...time('time', 'when it happened'), ...undescribedFields(text, 'group', 'topic'), id },
     what: text('begins with sent, handler started or handler ended'),
     client: text('its address'),
     costMs: count('duration'),
@@ -206,12 +209,16 @@ const topicShapes = {
     groupList: listOf(objectOf({ group: text(), lag })),
   }),
   TopicSetting: objectOf({
-    ...{ ...plain(text, 'broker', 'setting'), value: text('left out if it is not set') },
+    ...{ ...undescribedFields(text, 'broker', 'setting'), value: text('left out if it is not set') },
     note: text('why the value is not fully honoured; left out if it is'),
     config: text('its name for the option config of topic create, if that changes it'),
   }),
   TopicRoute: objectOf({
-    ...{ ...plain(text, 'broker', 'cluster'), ...plain(count, 'readQueues', 'writeQueues'), perm },
+    ...{
+      ...undescribedFields(text, 'broker', 'cluster'),
+      ...undescribedFields(count, 'readQueues', 'writeQueues'),
+      perm,
+    },
     addresses: text('brokerId=host:port, separated by spaces'),
   }),
   TopicQueue: objectOf({ ...queue, minOffset, maxOffset, messages: count('stored now'), ...lastStored }),
@@ -221,14 +228,14 @@ const groupShapes = {
   ChangedGroup: objectOf({ display, group: text(), ...changedBrokers, notes, pending: dropped }),
   GroupConfig: objectOf({
     broker: text(),
-    ...plain(yesOrNo, 'consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly'),
+    ...undescribedFields(yesOrNo, 'consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly'),
     retryQueueNums: count('queues of its retry topic'),
     retryMaxTimes: count('retries before a message becomes a dead letter'),
     brokerId: count('the replica that it reads from'),
     slowBrokerId: count('the replica that it reads from when it is far behind'),
     notify: yesOrNo('whether members are notified when others join or leave'),
   }),
-  GroupReadable: objectOf({ display, ...plain(text, 'group', 'topic'), readable: yesOrNo() }),
+  GroupReadable: objectOf({ display, ...undescribedFields(text, 'group', 'topic'), readable: yesOrNo() }),
   GroupLag: objectOf({ display, group: text(), lag, ...groupRates }),
   GroupProgress: objectOf(
     {
@@ -251,7 +258,7 @@ const groupShapes = {
     deadLetters: count(),
     deadLettersOpen: count('dead letters that were not redriven'),
     topicList: listOf(objectOf({ topic: text(), lag, lagSeconds })),
-    ...plain(yesOrNo, 'isEnabled', 'isBroadcasting'),
+    ...undescribedFields(yesOrNo, 'isEnabled', 'isBroadcasting'),
     hasContradiction: yesOrNo('whether its members contradict each other'),
   }),
   GroupQueue: objectOf({
@@ -267,12 +274,12 @@ const groupShapes = {
     inFlight: count('if it pops: the messages that it has received and not acknowledged'),
     inFlightSeconds: count('for how long it has had the oldest of them'),
     isSlow: yesOrNo('whether it is much further behind than the others'),
-    subscriptionList: listOf(objectOf(plain(text, 'topic', 'filter'))),
+    subscriptionList: listOf(objectOf(undescribedFields(text, 'topic', 'filter'))),
     contradictionList: texts('topics about which the members disagree'),
   }),
   MemberQueue: objectOf({
     display,
-    ...{ ...plain(text, 'client', 'topic'), ...queue },
+    ...{ ...undescribedFields(text, 'client', 'topic'), ...queue },
     commitOffset: count('the next offset, as the client has it'),
     cached: count('messages that it holds'),
     perSecond: decimal('messages of the topic that it consumes'),
@@ -280,7 +287,7 @@ const groupShapes = {
   }),
   Connection: objectOf({
     display,
-    ...{ ...plain(text, 'clientId', 'clientAddr', 'language'), protocol },
+    ...{ ...undescribedFields(text, 'clientId', 'clientAddr', 'language'), protocol },
     version: count('the number of a RocketMQ release'),
     versionText: text('the version of a gRPC client'),
   }),
@@ -288,7 +295,7 @@ const groupShapes = {
     { subscribed, contradiction: text('in what the members differ, if they do') },
     'Connection',
   ),
-  ProducerConnection: objectOf(plain(text, 'broker', 'group'), 'Connection'),
+  ProducerConnection: objectOf(undescribedFields(text, 'broker', 'group'), 'Connection'),
   Client: objectOf({
     display,
     ...{ ...client, kind: text('producer or consumer'), group: text(), brokers: brokerNames },
@@ -310,7 +317,11 @@ const groupShapes = {
   ClonedOffsets: objectOf({ display, from: text('a group'), to: text('a group'), topic: text() }),
   OffsetChange: objectOf({
     display,
-    ...{ ...plain(text, 'broker', 'group', 'topic'), id: count('for offset undo'), queues: count() },
+    ...{
+      ...undescribedFields(text, 'broker', 'group', 'topic'),
+      id: count('for offset undo'),
+      queues: count(),
+    },
     ...{ kind: text('reset, clone or undo'), ...time('at', 'when it was made') },
   }),
 }
@@ -321,10 +332,16 @@ const brokerShapes = {
     ...{ inTps: decimal('messages stored per second'), outTps: decimal('messages delivered per second') },
     ...{ diskRatio: decimal('used part of the disk, 0 to 1'), active: text('isActive as a text') },
     isActive: yesOrNo('whether it serves as a master'),
-    ...plain(() => count('messages, with more'), 'inYesterday', 'outYesterday', 'inToday', 'outToday'),
+    ...undescribedFields(
+      () => count('messages, with more'),
+      'inYesterday',
+      'outYesterday',
+      'inToday',
+      'outToday',
+    ),
   }),
   BrokerSummary: objectOf({
-    ...{ ...brokerPlace, member, role, isUp: yesOrNo(), ...plain(text, 'problem', 'version') },
+    ...{ ...brokerPlace, member, role, isUp: yesOrNo(), ...undescribedFields(text, 'problem', 'version') },
     product: text('TernMQ or RocketMQ'),
     inPerSecond: decimal('messages. Left out for replicas, so that a sum counts each once'),
     outPerSecond: decimal('messages'),
@@ -344,7 +361,7 @@ const brokerShapes = {
     connections: count('connected clients'),
     ...time('started', 'its start'),
   }),
-  BrokerFigure: objectOf(plain(text, 'broker', 'name', 'value')),
+  BrokerFigure: objectOf(undescribedFields(text, 'broker', 'name', 'value')),
   BrokerSetting: objectOf({
     ...{ broker: text(), ...setting },
     isDynamic: yesOrNo('whether broker set can change it'),
@@ -355,7 +372,7 @@ const brokerShapes = {
     additionalProperties: text('the new value, under the name of the setting'),
   },
   Replica: objectOf({
-    ...{ ...plain(text, 'broker', 'address', 'problem'), id: brokerId, role, member },
+    ...{ ...undescribedFields(text, 'broker', 'address', 'problem'), id: brokerId, role, member },
     ...{ processId: count(), isInSync: yesOrNo(), bytesPerSecond: decimal('rate of copying') },
     maxOffset: count('the end of its log, in bytes'),
     behind: count('bytes that it lacks'),
@@ -370,13 +387,17 @@ const brokerShapes = {
     raftGroup: text('the id of its Raft group'),
   }),
   LeaderChange: objectOf({
-    ...{ ...time('at', 'when it changed'), ...plain(text, 'broker', 'address'), term: count('of Raft') },
+    ...{
+      ...time('at', 'when it changed'),
+      ...undescribedFields(text, 'broker', 'address'),
+      term: count('of Raft'),
+    },
     leader: text('the name of a Raft member, or the address of a master'),
     before: text('the previous leader'),
   }),
   HistoryStep: objectOf({
     ...time('at', 'when the last sample of this step was taken'),
-    ...plain(decimal, 'inPerSecond', 'outPerSecond'),
+    ...undescribedFields(decimal, 'inPerSecond', 'outPerSecond'),
     lag: count('unread messages at that time. Of a queue: ready and unacknowledged ones'),
     lagMax: count('the highest lag in this step'),
     bytes: count('size of the messages'),
@@ -392,8 +413,8 @@ const brokerShapes = {
   Alert: objectOf({
     ...time('since', 'when the problem was first seen'),
     ...time('ended', 'when the alert has ended'),
-    ...plain(text, 'kind', 'broker', 'brokerAddress', 'finding', 'unit'),
-    ...plain(count, 'value', 'limit'),
+    ...undescribedFields(text, 'kind', 'broker', 'brokerAddress', 'finding', 'unit'),
+    ...undescribedFields(count, 'value', 'limit'),
     severity: text('critical or warning'),
     subject: text('the group, queue or broker'),
     isSent: yesOrNo('whether the webhook has accepted it'),
@@ -403,7 +424,10 @@ const brokerShapes = {
   AuditEntry: objectOf({
     display,
     ...{ ...time('at', 'the first of these requests'), lastMs: count('the last one, in ms since 1970') },
-    ...{ ...plain(text, 'user', 'details', 'brokerAddress'), broker: text('its name, or NameServer') },
+    ...{
+      ...undescribedFields(text, 'user', 'details', 'brokerAddress'),
+      broker: text('its name, or NameServer'),
+    },
     address: text('of the caller'),
     via: text('the program, such as dashboard or mcp'),
     request: text('the name of the request code'),
@@ -411,10 +435,17 @@ const brokerShapes = {
     outcome: text('ok, refused or failed'),
     count: count('equal requests in this entry'),
   }),
-  Cluster: objectOf({ cluster: text(), ...plain(count, 'masters', 'replicas'), brokers: brokerNames }),
+  Cluster: objectOf({
+    cluster: text(),
+    ...undescribedFields(count, 'masters', 'replicas'),
+    brokers: brokerNames,
+  }),
   Problem: objectOf({
     display,
-    ...{ ...plain(text, 'group', 'topic', 'broker', 'address', 'client', 'user', 'finding'), command },
+    ...{
+      ...undescribedFields(text, 'group', 'topic', 'broker', 'address', 'client', 'user', 'finding'),
+      command,
+    },
     queue: count('for stuck: the queue that has made no progress for the longest time'),
     vhost: text(),
     queueName: text('a queue of that virtual host'),
@@ -434,7 +465,7 @@ const brokerShapes = {
 const userShapes = {
   ChangedUser: objectOf(changedBrokers),
   User: objectOf({
-    ...plain(text, 'broker', 'user'),
+    ...undescribedFields(text, 'broker', 'user'),
     ...{ type: text('Normal or Super'), status: text('enable or disable') },
     isHashed: yesOrNo('it has only password hashes, so only Kafka clients can use it'),
   }),
@@ -445,12 +476,12 @@ const userShapes = {
     from: text('source addresses, joined by commas. Empty: all'),
   }),
   PermissionTest: objectOf({
-    ...{ ...plain(text, 'broker', 'reason'), isAllowed: yesOrNo() },
+    ...{ ...undescribedFields(text, 'broker', 'reason'), isAllowed: yesOrNo() },
     ...{ policy: text('the one that decides'), sourceIp: text('the address that was tested') },
   }),
 }
 
-/** The fields of rows and records. Generated clients name their types after the keys. */
+/** The schemas of the commands' rows and records. Generated clients name their types after these keys. */
 export const shapes: Fields = {
   ...messageShapes,
   ...topicShapes,

@@ -4,16 +4,16 @@ import { CsvWriter } from '../../admin/output/csv.ts'
 import type { Row } from '../../admin/verb.ts'
 import type { Clock, Timer } from '../../base/host.ts'
 import type { Reply } from '../exchange.ts'
-import { Refusal } from '../refusal.ts'
+import { HttpError } from '../refusal.ts'
 import { NDJSON_TYPE } from './api-request.ts'
 import { PacedReply } from './paced-reply.ts'
 
-/** Proxies close connections that are silent for a minute. */
-const ALIVE_MS = 15_000
+/** The keep-alive interval of a stream, because proxies close connections that are silent for a minute. */
+const KEEP_ALIVE_MS = 15_000
 
-const PROGRESS_MS = 100
+const PROGRESS_INTERVAL_MS = 100
 
-/** Runs the verb. It rejects with a `Refusal` only. */
+/** Runs the requested command. Rejects only with an `HttpError`. */
 export type Run = (listener: Pick<CallContext, 'onEvent' | 'whenRead'>) => Promise<CallResult>
 
 interface StreamParts {
@@ -23,7 +23,7 @@ interface StreamParts {
   readonly signal: AbortSignal
 }
 
-/** Sends the events of a call as lines while it runs, and its result or error last. */
+/** Streams a call's events as NDJSON lines while it runs, followed by its result or error. */
 export async function sendStream({ offer }: Call, { reply, run, clock, signal }: StreamParts): Promise<void> {
   const out = new PacedReply(reply, clock, signal)
   const line = (content: object): void => out.add(`${JSON.stringify(content)}\n`)
@@ -35,11 +35,12 @@ export async function sendStream({ offer }: Call, { reply, run, clock, signal }:
   }
   const alive = (): void => {
     if (!out.isBehind) line({ type: 'alive' })
-    timer = clock.after(ALIVE_MS, alive)
+    timer = clock.after(KEEP_ALIVE_MS, alive)
   }
   const onEvent = (event: CallEvent): void => {
     if (event.type === 'progress') {
-      if (event.done < event.total && (out.isBehind || clock.monoMs() - progressMs < PROGRESS_MS)) return
+      if (event.done < event.total && (out.isBehind || clock.monoMs() - progressMs < PROGRESS_INTERVAL_MS))
+        return
       progressMs = clock.monoMs()
     }
     if (offer.isEndless && out.isBehind) dropped += Number(event.type === 'row')
@@ -48,17 +49,17 @@ export async function sendStream({ offer }: Call, { reply, run, clock, signal }:
       line(event)
     }
   }
-  // a tail stays at the newest messages instead of waiting for its reader
+  // An endless command such as `tail` drops rows instead of waiting for a slow client.
   const whenRead = async (): Promise<void> => {
     if (!offer.isEndless) await out.whenRead()
     else if (!out.isBehind) reportDropped()
   }
-  // nginx would collect the lines
+  // The header `x-accel-buffering` keeps nginx from buffering the stream.
   reply.head(200, { 'content-type': NDJSON_TYPE, 'x-accel-buffering': 'no' })
   alive()
   const last = await run({ onEvent, whenRead }).then(
     (result) => ({ type: 'result', ...result }),
-    (refusal: Refusal) => ({ type: 'error', ...refusal.body }),
+    (refusal: HttpError) => ({ type: 'error', ...refusal.body }),
   )
   timer?.cancel()
   reportDropped()
@@ -67,8 +68,8 @@ export async function sendStream({ offer }: Call, { reply, run, clock, signal }:
 }
 
 /**
- * Sends the rows of a call as a file. A file has no place for an error, so the connection is then closed.
- * @throws Refusal if the call fails before its first row
+ * Sends a call's rows as a file download. A file cannot carry an error, so a later failure closes the connection.
+ * @throws HttpError if the call fails before its first row
  */
 export async function sendDownload(
   { offer }: Call,
@@ -98,8 +99,8 @@ export async function sendDownload(
   }
   try {
     const { columns, failure, record, rows, text } = await run({ onEvent, whenRead: () => out.whenRead() })
-    // the failure of a table, such as that of `doctor`, only sums up its rows
-    if (failure !== undefined && !rows) throw new Refusal('refused', failure)
+    // Send a table even if it reports a failure: as with `doctor`, that only summarizes the rows.
+    if (failure !== undefined && !rows) throw new HttpError('refused', failure)
     begin(columns?.length ? columns : undefined)
     for (const row of rows ?? (record && text === undefined ? [record] : [])) add(row)
     out.add(csv?.end() ?? '')

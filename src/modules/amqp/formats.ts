@@ -6,11 +6,11 @@ import { amqpModel } from './model/amqp-model.ts'
 import { openWireFormat } from './openwire/format/openwire-format.ts'
 import { stompFormat } from './stomp/codec/stomp-format.ts'
 
-/** Messages expire and are browsed also while the ports are off, so each broker knows their formats. */
+/** Registers the message formats on every broker, because messages expire and are browsed even with the ports off. */
 export const amqpFormats: FeatureFactory = {
   name: 'amqp-formats',
   create(broker) {
-    const { formats } = broker.feature(amqpModel).hosts
+    const { formats } = broker.feature(amqpModel).vhosts
     formats.add(new AmqpFormat())
     formats.addJms(new JmsView())
     formats.addJms(amqp10Format)

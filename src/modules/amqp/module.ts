@@ -9,7 +9,7 @@ import { amqpModel } from './model/amqp-model.ts'
 import { openwire } from './openwire/protocol.ts'
 import { stomp } from './stomp/protocol.ts'
 
-/** RabbitMQ's and ActiveMQ's clients: AMQP 0-9-1 and 1.0, OpenWire and STOMP. */
+/** The module for RabbitMQ and ActiveMQ clients: AMQP 0-9-1, AMQP 1.0, OpenWire and STOMP. */
 export const amqpModule = {
   name: 'amqp',
   protocols: [amqp, amqpManagement, openwire, stomp],

@@ -4,7 +4,7 @@ import { mqttModule } from '../mqtt/module.ts'
 import { bridgeCluster } from './cluster/bridge-groups.ts'
 import { bridgeModel } from './model/topic-bridge.ts'
 
-/** Carries messages between topics, virtual hosts and sessions. It has no port. */
+/** The module that passes messages between log topics, virtual hosts and MQTT sessions. It has no port. */
 export const bridgeModule = {
   name: 'bridge',
   uses: [amqpModule, mqttModule],

@@ -3,14 +3,14 @@ import { MqError } from '../../base/errors.ts'
 import { shownAddressOf } from '../../base/peer.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { encodeJsonReport } from '../../protocol/body/json-report.ts'
-import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 
-/** Handlers that respond with JSON. After a change, they wait until the queue engine has stored it. */
+/** Builds admin handlers that respond with JSON. A change is confirmed only after the queue engine has stored it. */
 export function jsonHandlers<Name extends string>(
   broker: Broker,
   calls: Readonly<Record<Name, AdminCall>>,
   resultOf: (name: Name, request: Request) => object | Promise<object>,
-): HandlerFamily {
+): HandlersByCode {
   const respond = async (name: Name, request: Request): Promise<Response> => {
     const result = await resultOf(name, request)
     if (calls[name].audit === 'changes') await broker.queues.stored(true)
@@ -22,7 +22,7 @@ export function jsonHandlers<Name extends string>(
   )
 }
 
-/** Returns a function that throws MqError noPermission unless the sender of a request may change the group. */
+/** Returns a check that throws MqError noPermission unless a request's sender may change the broker group. */
 export function roleCheck(
   mayChange: (request: Request) => boolean,
   what = 'roles',

@@ -108,7 +108,7 @@ class Fixture {
   }
 
   lead(): void {
-    this.slot.serve({} as GatewayContext)
+    this.slot.beginRole({} as GatewayContext)
     this.member.route('self')
   }
 

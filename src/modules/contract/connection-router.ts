@@ -2,56 +2,56 @@ import type { Connection, TlsFacts } from '../../base/host.ts'
 import type { Leader, RemoteLeader } from '../../cluster/client-ports.ts'
 import { HeldConnection } from '../../transport/held-connection.ts'
 import type { GatewaySlot } from './gateway-slot.ts'
-import { type PipeParts, Pipes } from './pipes.ts'
+import { type PipeParts, ProxyPipes } from './pipes.ts'
 import type { Protocol } from './protocol.ts'
 import type { LeaderWait, Router } from './service.ts'
 
-/** After this time, a client is better off with another broker. */
+/** Default wait for a gateway or leader. The connection is then closed, so the client can try another broker. */
 const WAIT_MS_MAX = 4000
 
-interface Parts extends PipeParts {
+interface ConnectionRouterParts extends PipeParts {
   readonly protocol: Pick<Protocol, 'listener' | 'name' | 'title'>
   readonly slot: GatewaySlot
-  /** Set if connections belong to the leader of a Raft group. */
+  /** The Raft group, if this port's connections are served by its leader. */
   readonly group: Pick<LeaderWait, 'waitsForLeader'> | undefined
 }
 
-interface Held {
+interface WaitingConnection {
   readonly connection: HeldConnection
   readonly sinceMs: number
-  /** Whether another broker has passed it on. It is never passed on again. */
+  /** Whether another broker forwarded this connection. A connection is forwarded at most once. */
   readonly isRelayed: boolean
-  /** Whether a gateway is being loaded for it, or a connection to the leader is being opened. */
+  /** Whether the connection waits for a gateway to load, or for a link to the leader to open. */
   isPending: boolean
 }
 
 /**
- * Gives each connection to the gateway of the present role, or pipes it to the leader. While there is neither, new
- * connections are not read, so that the calls of their clients wait.
+ * Passes each connection to the gateway of the broker's current role, or proxies it to the Raft leader. While neither
+ * exists, new connections are not read, so their clients wait.
  */
 export class ConnectionRouter implements Router {
-  readonly #parts: Parts
-  /** Like `#pipes`, they count in the budget. */
-  readonly #held = new Set<Held>()
-  readonly #pipes: Pipes<RemoteLeader>
+  readonly #parts: ConnectionRouterParts
+  /** Connections that wait for a gateway or leader. They count against the connection budget. */
+  readonly #waiting = new Set<WaitingConnection>()
+  readonly #pipes: ProxyPipes<RemoteLeader>
   #leader: Leader
 
-  constructor(parts: Parts) {
+  constructor(parts: ConnectionRouterParts) {
     this.#parts = parts
-    this.#pipes = new Pipes({ ...parts, resets: parts.protocol.listener.resetsUnserved })
+    this.#pipes = new ProxyPipes({ ...parts, resets: parts.protocol.listener.resetsUnserved })
     this.#leader = parts.group ? undefined : 'self'
   }
 
   get connectionCount(): number {
-    return this.#held.size + this.#pipes.open.size
+    return this.#waiting.size + this.#pipes.open.size
   }
 
   accept(connection: Connection, isRelayed: boolean): void {
     const { host, slot } = this.#parts
     if (this.#pipes.isClosed) connection.destroy()
     else if (this.#leader !== 'self' || !slot.gateway || slot.gateway.holdReason)
-      this.#hold(connection, isRelayed)
-    // a relayed connection would deliver its first bytes during `start`
+      this.#addWaiting(connection, isRelayed)
+    // Wrap a relayed connection, or it would deliver its first bytes during `start`.
     else slot.accept(isRelayed ? new HeldConnection(connection, host.clock) : connection)
   }
 
@@ -64,62 +64,62 @@ export class ConnectionRouter implements Router {
 
   tick(): void {
     if (this.#leader === undefined) this.#endFormerPipes()
-    for (const held of this.#held) this.#settle(held)
+    for (const held of this.#waiting) this.#tryRoute(held)
   }
 
-  /** The leader closes the piped connections after their last responses, because this member has reported its stop. */
+  /** Closes all connections. The leader knows of this stop, and closes proxied ones after their last responses. */
   async close(): Promise<void> {
     const closed = this.#pipes.close((to) => to.drainsProxied === true && to.isHeard)
-    for (const held of this.#held) this.#drop(held)
+    for (const held of this.#waiting) this.#drop(held)
     await closed
   }
 
-  /** A leader that hands over still responds to the calls under way, and then closes its connections itself. */
+  /** Closes pipes to former leaders. During a handover, the old leader first finishes its calls and closes them. */
   #endFormerPipes(): void {
     const present = this.#leader
     this.#pipes.endWhere((leader) => (present ? leader !== present : !leader.isHeard))
   }
 
-  #hold(given: Connection, isRelayed: boolean): void {
+  #addWaiting(given: Connection, isRelayed: boolean): void {
     const { clock } = this.#parts.host
     if (!this.#pipes.admit(given)) return
     const connection = new HeldConnection(given, clock)
     const held = { connection, sinceMs: clock.monoMs(), isRelayed, isPending: false }
-    this.#held.add(held)
-    this.#settle(held)
+    this.#waiting.add(held)
+    this.#tryRoute(held)
   }
 
-  #settle(held: Held): void {
+  #tryRoute(held: WaitingConnection): void {
     const { group, host, protocol, slot } = this.#parts
     const leader = this.#leader
     const isLate = host.clock.monoMs() - held.sinceMs >= (protocol.listener.waitMsMax ?? WAIT_MS_MAX)
-    if (leader === 'self' && slot.hasRole && !slot.gateway?.holdReason) this.#serve(held)
+    if (leader === 'self' && slot.hasRole && !slot.gateway?.holdReason) this.#passToGateway(held)
     else if (held.connection.isClosed || held.isRelayed || isLate) this.#drop(held)
     else if (leader !== undefined && leader !== 'self') this.#proxy(held, leader)
     else if (group && !group.waitsForLeader) this.#drop(held)
   }
 
-  #serve(held: Held): void {
+  #passToGateway(held: WaitingConnection): void {
     const { slot } = this.#parts
     if (slot.gateway) {
-      this.#held.delete(held)
+      this.#waiting.delete(held)
       this.#parts.budget.release(held.connection.remote.host)
       slot.accept(held.connection)
-    } else if (!held.isPending) void this.#load(held)
+    } else if (!held.isPending) void this.#loadGateway(held)
   }
 
-  async #load(held: Held): Promise<void> {
+  async #loadGateway(held: WaitingConnection): Promise<void> {
     const { slot } = this.#parts
     held.isPending = true
-    await slot.demand()
+    await slot.ensureGateway()
     held.isPending = false
-    if (!this.#held.has(held)) return
+    if (!this.#waiting.has(held)) return
     if (slot.hasRole && !slot.gateway) this.#drop(held)
-    else this.#settle(held)
+    else this.#tryRoute(held)
   }
 
-  /** After a failure, the next tick tries again. */
-  #proxy(held: Held, leader: RemoteLeader): void {
+  /** Proxies a waiting connection to the leader. If connecting fails, the next tick retries. */
+  #proxy(held: WaitingConnection, leader: RemoteLeader): void {
     const { listener, name, title } = this.#parts.protocol
     if (!leader.ports[name]?.servesRelayed) {
       this.#pipes.log.warn(
@@ -129,27 +129,27 @@ export class ConnectionRouter implements Router {
       this.#drop(held)
     } else if (!held.isPending) {
       held.isPending = true
-      if (!listener.readsTls) this.#connect(held, leader)
-      else held.connection.whenTlsKnown(() => this.#connect(held, leader, held.connection.tls))
+      if (!listener.readsTls) this.#connectToLeader(held, leader)
+      else held.connection.whenTlsKnown(() => this.#connectToLeader(held, leader, held.connection.tls))
     }
   }
 
-  #connect(held: Held, leader: RemoteLeader, tls?: TlsFacts): void {
+  #connectToLeader(held: WaitingConnection, leader: RemoteLeader, tls?: TlsFacts): void {
     const { local, remote } = held.connection
     leader.connect(
       { local, remote, protocol: this.#parts.protocol.name, ...(tls && { tls }) },
       (upstream) => {
         held.isPending = false
-        if (upstream && leader === this.#leader && this.#held.delete(held))
+        if (upstream && leader === this.#leader && this.#waiting.delete(held))
           this.#pipes.add(held.connection, upstream, leader)
         else upstream?.destroy()
       },
-      () => this.#held.has(held),
+      () => this.#waiting.has(held),
     )
   }
 
-  #drop(held: Held): void {
-    this.#held.delete(held)
+  #drop(held: WaitingConnection): void {
+    this.#waiting.delete(held)
     this.#pipes.closeSoon(held.connection)
   }
 }

@@ -2,29 +2,29 @@ import { messageOf } from '../../base/errors.ts'
 import type { Connection, Logger } from '../../base/host.ts'
 import type { Gateway, GatewayContext, GatewayFactory } from './gateway.ts'
 
-interface Parts {
+interface GatewaySlotParts {
   readonly log: Logger
   readonly title: string
-  /** See `Protocol`. */
+  /** Whether the gateway itself delays responses until their commit (`Protocol.awaitsCommits`). */
   readonly awaitsCommits: boolean
   readonly load: () => Promise<GatewayFactory>
 }
 
-/** Holds the gateway of one protocol for the present role, and those of former roles until they have drained. */
+/** Holds a protocol's gateway for the broker's current role, and former gateways until they have drained. */
 export class GatewaySlot {
-  /** Undefined between two roles, and until a lazy gateway is needed. */
+  /** The current gateway. Undefined during a role change, and until a lazily loaded gateway is needed. */
   gateway: Gateway | undefined
-  readonly #parts: Parts
+  readonly #parts: GatewaySlotParts
   readonly #draining = new Map<Gateway, Promise<void>>()
   #context: GatewayContext | undefined
   #factory: GatewayFactory | undefined
   #loading: Promise<void> | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: GatewaySlotParts) {
     this.#parts = parts
   }
 
-  /** Whether the present role has a gateway, or gets one on demand. */
+  /** Whether the broker's current role has a gateway, or can create one on demand. */
   get hasRole(): boolean {
     return this.#context !== undefined
   }
@@ -41,17 +41,17 @@ export class GatewaySlot {
     this.#factory ??= await this.#parts.load()
   }
 
-  /** Begins a role. Its gateway is created at once if the code is loaded. */
-  serve(context: GatewayContext): void {
+  /** Switches to a new broker role. Creates its gateway at once if the gateway's code is loaded. */
+  beginRole(context: GatewayContext): void {
     void this.drain()
     this.#context = context
     this.gateway = this.#factory?.(context)
   }
 
-  /** See `PortState.demand`. A failure is logged. */
-  async demand(isAhead = false): Promise<void> {
+  /** Creates a lazily loaded gateway now (see `PortState.ensureGateway`). Logs a failure instead of throwing. */
+  async ensureGateway(isAhead = false): Promise<void> {
     if (this.gateway || (!this.#context && !isAhead)) return
-    this.#loading ??= this.#create()
+    this.#loading ??= this.#createGateway()
     await this.#loading
   }
 
@@ -61,7 +61,7 @@ export class GatewaySlot {
     this.gateway?.accept(access?.behindBarrier(connection) ?? connection)
   }
 
-  /** Ends the present role, and resolves when all gateways have drained. */
+  /** Ends the broker's current role, and resolves when all gateways have drained. */
   async drain(): Promise<void> {
     const gateway = this.#endRole()
     if (gateway)
@@ -83,7 +83,7 @@ export class GatewaySlot {
     return gateway
   }
 
-  async #create(): Promise<void> {
+  async #createGateway(): Promise<void> {
     const { log, title } = this.#parts
     try {
       await this.load()

@@ -6,20 +6,20 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 
 /**
- * Serves the clients of one protocol for one role of one broker. So its state never outlasts a leadership.
- * Only the gateway of the main port serves all roles of its broker.
+ * Serves one protocol's clients. Each broker role gets a new gateway, so no state survives a leader change. The
+ * exception is the main port, whose gateway serves all roles of its broker.
  */
 export interface Gateway {
   readonly connectionCount: number
-  /** Why new connections must wait. */
+  /** Why the gateway cannot accept new connections yet. Undefined if it can. */
   readonly holdReason?: string | undefined
   /** Serves a connection that has not been started. Never called after `drain` or `abort`. */
   accept(connection: Connection): void
-  /** Called once per second, except at the main port. */
+  /** Periodic work, called once per second. Not called for the main port's gateway. */
   tick?(): void
-  /** Ends the long polls, and closes each connection when its calls have their responses. */
+  /** Graceful shutdown: ends long polls, and closes each connection once its calls are answered. */
   drain(): Promise<void>
-  /** Ends at once, also during `drain`. No call gets a response any more. */
+  /** Stops the gateway at once, even during `drain`. Pending calls get no response. */
   abort(): void
 }
 
@@ -27,9 +27,9 @@ export interface GatewayContext {
   readonly broker: Broker
   readonly cluster: Cluster
   readonly turn: Turn
-  /** Shared by all listeners of the process. */
+  /** Limits on connections and their memory, shared by all listeners of the process. */
   readonly budget: ConnectionBudget
-  /** For the `Caller` of each client. */
+  /** Authentication, permissions and quotas; used to create each client's `Caller`. */
   readonly access: AccessControl
 }
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SILENT_LOG } from '../../base/silent-log.ts'
-import { IgnoredLog } from './ignored.ts'
+import { IgnoredRequestLog } from './ignored.ts'
 
 function logged() {
   const lines: object[] = []
-  return { lines, ignored: new IgnoredLog({ ...SILENT_LOG, warn: (fields) => lines.push(fields) }) }
+  return { lines, ignored: new IgnoredRequestLog({ ...SILENT_LOG, warn: (fields) => lines.push(fields) }) }
 }
 
 test('each kind of ignored request is logged once, with its first client', () => {

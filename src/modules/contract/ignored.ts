@@ -1,10 +1,10 @@
 import type { Logger } from '../../base/host.ts'
 
-/** Clients can choose names, such as those of unknown options. */
+/** Limits on logged names, because clients can invent any number of them, such as unknown options. */
 const [NAMES_MAX, NAME_LENGTH_MAX] = [256, 120]
 
-/** Logs each kind of request that a gateway accepts and does not act on, once per start. */
-export class IgnoredLog {
+/** Logs each kind of request that a gateway accepts but ignores, once per process start. */
+export class IgnoredRequestLog {
   readonly #log: Logger
   readonly #logged = new Set<string>()
 
@@ -13,8 +13,8 @@ export class IgnoredLog {
   }
 
   /**
-   * @param request names its kind and its protocol, such as `the STOMP header transformation`
-   * @param fields identify the first client that has sent it
+   * @param request describes the ignored request, such as `the STOMP header transformation`
+   * @param fields log fields that identify the first client that sent it
    */
   note(request: string, fields: object = {}): void {
     const name = request.slice(0, NAME_LENGTH_MAX)

@@ -14,86 +14,89 @@ import type { LeaderWait, PortState } from './service.ts'
 
 const TICK_MS = 1000
 
-/** After this time without a leader, clients are better off with another group at once. */
+/** After this time without a Raft leader, clients are rejected at once so they can try another broker group. */
 const LEADERLESS_MS_MAX = 4000
 
-/** A gateway that holds its clients for longer must not keep those of other protocols away. */
+/** Longest time one gateway may delay a new leader's readiness, which also blocks other protocols' clients. */
 const HOLD_MS_MAX = 10_000
 
-interface Parts extends PortParts, Pick<AccessParts, 'auditLog' | 'authority'> {
+interface ListenersParts extends PortParts, Pick<AccessParts, 'auditLog' | 'authority'> {
   readonly protocols: readonly Protocol[]
   /** Whether the broker is a member of a Raft group. */
   readonly isMember: boolean
 }
 
-interface Opened {
+interface OpenedBroker {
   readonly broker: Broker
   readonly cluster: Cluster
 }
 
 /**
- * The client ports of a process. The replication mode reports the roles of its brokers, and each role gets new
- * gateways. Only the main port is open just while a broker runs, and has one gateway for all roles of a broker.
+ * Manages the client ports of a process. The replication mode reports role changes, and each role gets new gateways.
+ * The main port differs: it is open only while a broker runs, and keeps one gateway for all roles.
  */
 export class Listeners implements ClientPorts, LeaderWait {
   leader: Leader
   report: ClientPorts['report'] = {}
   problem = (): string => ''
-  /** The settings of the ports that the supervisor opens when the catalogue reaches `SPANNING_LEVEL`. */
+  /** Settings of the ports that the supervisor opens once the catalogue reaches feature level `SPANNING_LEVEL`. */
   laterPorts: Readonly<Record<string, number | string>> = {}
-  readonly #parts: Parts
-  readonly #all: readonly Port[]
-  readonly #main: Port
-  readonly #others: readonly Port[]
+  readonly #parts: ListenersParts
+  readonly #allPorts: readonly Port[]
+  readonly #mainPort: Port
+  readonly #otherPorts: readonly Port[]
   readonly #reservation = new PortReservation()
-  /** The other ports that have a role, with its barrier. They have no gateway while they are off, or the broker waits for the catalogue. */
-  readonly #begun = new Map<Port, CommitBarrier | undefined>()
-  #mainNumber: number | undefined
-  #opened: Opened | undefined
-  /** The role for which the present gateways were created. */
+  /**
+   * The non-main ports that have a broker role, with the role's commit barrier. A port has no gateway while it is off
+   * or while the broker waits for the catalogue.
+   */
+  readonly #portsWithRole = new Map<Port, CommitBarrier | undefined>()
+  #mainPortNumber: number | undefined
+  #openedBroker: OpenedBroker | undefined
+  /** The broker role for which the current gateways were created. */
   #role: Cluster['role'] | undefined
   #leaderChangedMs = 0
   #holdEndMs = 0
   #timer: Timer | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: ListenersParts) {
     this.#parts = parts
-    this.#all = parts.protocols.map((each) => new Port(each, parts, parts.isMember ? this : undefined))
-    const [main, second] = this.#all.filter(({ protocol }) => hasMainPort(protocol))
+    this.#allPorts = parts.protocols.map((each) => new Port(each, parts, parts.isMember ? this : undefined))
+    const [main, second] = this.#allPorts.filter(({ protocol }) => hasMainPort(protocol))
     if (!main || second) throw new MqError('internal', 'exactly one protocol must have the main port')
-    this.#main = main
-    this.#others = this.#all.filter((port) => port !== main)
+    this.#mainPort = main
+    this.#otherPorts = this.#allPorts.filter((port) => port !== main)
   }
 
   /** @throws MqError internal if there is no protocol of this name */
   port(name: string): PortState {
-    const port = this.#all.find(({ protocol }) => protocol.name === name)
+    const port = this.#allPorts.find(({ protocol }) => protocol.name === name)
     if (!port) throw new MqError('internal', `there is no protocol ${name}`)
     return port
   }
 
-  /** The names of the protocols that are not off. */
+  /** The names of the enabled protocols. */
   get served(): string[] {
-    return this.#all.filter(({ isServed }) => isServed).map(({ protocol }) => protocol.name)
+    return this.#allPorts.filter(({ isServed }) => isServed).map(({ protocol }) => protocol.name)
   }
 
-  /** See `Management.endpoints`. */
+  /** The open ports, by protocol name. */
   get endpoints(): Map<string, Endpoint> {
     return new Map(
-      this.#all.flatMap(({ endpoint, protocol }) => (endpoint ? [[protocol.name, endpoint]] : [])),
+      this.#allPorts.flatMap(({ endpoint, protocol }) => (endpoint ? [[protocol.name, endpoint]] : [])),
     )
   }
 
-  /** Why a new leader is not ready yet. See `Gateway.holdReason`. A follower may wait for a rolling restart of its leader. */
+  /** Why a new leader's gateways are not ready. Undefined at a follower, which may wait for its leader's restart. */
   get holdReason(): string | undefined {
     if (this.#role !== 'leader' || this.#parts.host.clock.monoMs() >= this.#holdEndMs) return undefined
-    return this.#others.map(({ gateway }) => gateway?.holdReason).find(Boolean)
+    return this.#otherPorts.map(({ gateway }) => gateway?.holdReason).find(Boolean)
   }
 
-  /** See `Service.facts`. */
+  /** Returns the fields that all protocols add to the broker's runtime information. */
   facts(): Record<string, string> {
     return Object.fromEntries([
-      ...this.#all.flatMap(({ service }) => Object.entries(service.facts?.() ?? {})),
+      ...this.#allPorts.flatMap(({ service }) => Object.entries(service.facts?.() ?? {})),
       ...Object.entries(this.laterPorts).map(([setting, value]) => [
         LATER_PORT_INFO + setting,
         String(value),
@@ -107,105 +110,114 @@ export class Listeners implements ClientPorts, LeaderWait {
    * @throws MqError portTaken, badSetting
    */
   async open(isWanted: (protocol: Protocol) => boolean): Promise<void> {
-    for (const { service } of this.#all) await service.prepare?.()
-    await this.#main.slot.load()
+    for (const { service } of this.#allPorts) await service.prepare?.()
+    await this.#mainPort.slot.load()
     for (const mode of ['required', 'optional'])
-      for (const port of this.#others)
+      for (const port of this.#otherPorts)
         if (port.values.mode === mode && isWanted(port.protocol)) await port.open()
-    if (this.#others.some(({ endpoint }) => endpoint)) this.#eachSecond()
+    if (this.#otherPorts.some(({ endpoint }) => endpoint)) this.#eachSecond()
   }
 
-  /** Takes over the ports of a broker that has left this machine. The keys are values of `portSetting`. */
+  /** Also listens on the ports of a broker that has left this machine. `ports` is keyed by port setting name. */
   async listenAlso(ports: Readonly<Record<string, readonly NamedPort[]>>): Promise<void> {
-    for (const port of this.#others) {
+    for (const port of this.#otherPorts) {
       await port.listenAlso(ports[port.protocol.listener.portSetting] ?? [])
-      if (!(await port.openIfNew()) || !this.#opened) continue
-      this.report = { ...this.report, [port.protocol.name]: reportOf(port, this.#opened.broker) }
-      if (this.#begun.has(port)) this.#begin(port, this.#begun.get(port))
+      if (!(await port.openIfNew()) || !this.#openedBroker) continue
+      this.report = { ...this.report, [port.protocol.name]: portReportOf(port, this.#openedBroker.broker) }
+      if (this.#portsWithRole.has(port)) this.#beginRole(port, this.#portsWithRole.get(port))
     }
     if (!this.#timer) this.#eachSecond()
   }
 
   reload(): void {
-    for (const { service } of this.#all) service.reload?.()
+    for (const { service } of this.#allPorts) service.reload?.()
   }
 
-  /** Closes the ports of `open`. Their connections stay. */
+  /** Stops listening on the ports that `open` opened. Existing connections stay open. */
   async stopListening(): Promise<void> {
     this.#timer?.cancel()
-    await Promise.all(this.#others.map((port) => port.stopListening()))
+    await Promise.all(this.#otherPorts.map((port) => port.stopListening()))
   }
 
-  /** Called after the last broker has stopped. */
+  /** Closes all ports and routers. Called after the last broker has stopped. */
   async close(): Promise<void> {
-    await Promise.all([this.stopListening(), ...this.#all.map(({ router }) => router.close())])
+    await Promise.all([this.stopListening(), ...this.#allPorts.map(({ router }) => router.close())])
   }
 
   async reserve(): Promise<number> {
     const { host, sockets } = this.#parts
-    this.#mainNumber ??= await this.#reservation.take(host.net, sockets.bindAddress, this.#main.values.port)
-    return this.#mainNumber
+    this.#mainPortNumber ??= await this.#reservation.reserve(
+      host.net,
+      sockets.bindAddress,
+      this.#mainPort.values.port,
+    )
+    return this.#mainPortNumber
   }
 
   opened(broker: Broker, cluster: Cluster): void {
-    this.#opened = { broker, cluster }
-    this.#begun.clear()
+    this.#openedBroker = { broker, cluster }
+    this.#portsWithRole.clear()
     cluster.clearance.watch(this.#clearanceChanged)
-    broker.gatewayMetrics = this.#all.flatMap(({ service }) => service.metrics ?? [])
-    for (const { service } of this.#all) service.opened?.(broker, cluster)
-    this.report = Object.fromEntries(this.#others.map((port) => [port.protocol.name, reportOf(port, broker)]))
-    this.#begin(this.#main)
+    broker.gatewayMetrics = this.#allPorts.flatMap(({ service }) => service.metrics ?? [])
+    for (const { service } of this.#allPorts) service.opened?.(broker, cluster)
+    this.report = Object.fromEntries(
+      this.#otherPorts.map((port) => [port.protocol.name, portReportOf(port, broker)]),
+    )
+    this.#beginRole(this.#mainPort)
     if (this.#parts.isMember) return
-    // `serve` follows the registration, which a silent NameServer delays
-    for (const port of this.#others) if (port.protocol.atFollower === 'proxy') this.#begin(port)
+    // Start these ports now: `serve` runs only after registration, which an unresponsive NameServer delays.
+    for (const port of this.#otherPorts) if (port.protocol.atFollower === 'proxy') this.#beginRole(port)
   }
 
   async listen(): Promise<Endpoint> {
     const port = await this.reserve()
     await this.#reservation.release()
-    return this.#main.listen(port)
+    return this.#mainPort.listen(port)
   }
 
   serve(barrier?: CommitBarrier): void {
-    this.#role = this.#opened?.cluster.role
+    this.#role = this.#openedBroker?.cluster.role
     this.#holdEndMs = this.#parts.host.clock.monoMs() + HOLD_MS_MAX
-    const { access } = this.#main.slot
+    const { access } = this.#mainPort.slot
     if (barrier && access) {
       access.barrier = barrier
-      this.#main.router.leads?.()
+      this.#mainPort.router.becameLeader?.()
     }
-    for (const port of this.#others)
-      if (barrier || port.protocol.atFollower === 'serve') this.#begin(port, barrier)
+    for (const port of this.#otherPorts)
+      if (barrier || port.protocol.atFollower === 'serve') this.#beginRole(port, barrier)
   }
 
   drain(): void {
-    this.#begun.clear()
-    for (const { slot } of this.#others) void slot.drain()
+    this.#portsWithRole.clear()
+    for (const { slot } of this.#otherPorts) void slot.drain()
   }
 
   get isDrained(): boolean {
-    return this.#all.every(({ router, slot }) => slot.isDrained && !router.awaitsResponses)
+    return this.#allPorts.every(({ router, slot }) => slot.isDrained && !router.awaitsResponses)
   }
 
   abort(): void {
-    this.#opened = undefined
-    for (const { slot } of this.#all) slot.abort()
+    this.#openedBroker = undefined
+    for (const { slot } of this.#allPorts) slot.abort()
     if (this.leader === 'self') this.route(undefined)
   }
 
   disconnect(): void {
-    this.#begun.clear()
-    this.#main.router.disconnect?.()
-    for (const { slot } of this.#others) slot.abort()
+    this.#portsWithRole.clear()
+    this.#mainPort.router.disconnect?.()
+    for (const { slot } of this.#otherPorts) slot.abort()
   }
 
   async stop(): Promise<void> {
-    // a member stops only with its process, and its router drains the main port
+    // A Raft member stops only with its process, and the main port's router drains that port.
     const ending = this.#parts.isMember
-      ? [...this.#others.map(({ slot }) => slot.drain()), ...this.#all.map(({ router }) => router.close())]
-      : this.#all.map(({ slot }) => slot.drain())
-    this.#opened = undefined
-    await Promise.all([this.#main.stopListening(), this.#reservation.release(), ...ending])
+      ? [
+          ...this.#otherPorts.map(({ slot }) => slot.drain()),
+          ...this.#allPorts.map(({ router }) => router.close()),
+        ]
+      : this.#allPorts.map(({ slot }) => slot.drain())
+    this.#openedBroker = undefined
+    await Promise.all([this.#mainPort.stopListening(), this.#reservation.release(), ...ending])
   }
 
   joinGroup(problem: () => string): void {
@@ -217,7 +229,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     if (leader === this.leader) return
     this.leader = leader
     this.#leaderChangedMs = this.#parts.host.clock.monoMs()
-    for (const { router } of this.#all) router.route(leader)
+    for (const { router } of this.#allPorts) router.route(leader)
   }
 
   get waitsForLeader(): boolean {
@@ -225,28 +237,28 @@ export class Listeners implements ClientPorts, LeaderWait {
   }
 
   get relayedCount(): number {
-    return this.#all
+    return this.#allPorts
       .filter(({ protocol }) => protocol.atFollower !== 'serve')
       .reduce((sum, { router }) => sum + router.connectionCount, 0)
   }
 
-  acceptRelayed(connection: Connection, name = this.#main.protocol.name): void {
-    const port = this.#all.find(({ protocol }) => protocol.name === name)
+  acceptRelayed(connection: Connection, name = this.#mainPort.protocol.name): void {
+    const port = this.#allPorts.find(({ protocol }) => protocol.name === name)
     if (port && (port.protocol.crossesGroups || !connection.isFromGroup)) port.router.accept(connection, true)
     else connection.destroy()
     if (port?.protocol.crossesGroups && !this.#timer) this.#eachSecond()
   }
 
   tick(): void {
-    for (const { router } of this.#all) router.tick()
+    for (const { router } of this.#allPorts) router.tick()
   }
 
-  #begin(port: Port, barrier?: CommitBarrier): void {
-    if (!this.#opened) return
-    const { broker, cluster } = this.#opened
-    if (port !== this.#main) {
-      this.#begun.set(port, barrier)
-      if (!port.takesRoles) return
+  #beginRole(port: Port, barrier?: CommitBarrier): void {
+    if (!this.#openedBroker) return
+    const { broker, cluster } = this.#openedBroker
+    if (port !== this.#mainPort) {
+      this.#portsWithRole.set(port, barrier)
+      if (!port.canHaveGateway) return
       if (!cluster.clearance.isCleared) return void port.slot.drain()
     }
     const { auditLog, authority, budget, turn } = this.#parts
@@ -259,41 +271,41 @@ export class Listeners implements ClientPorts, LeaderWait {
       quotas,
       barrier,
     })
-    port.slot.serve({ broker, cluster, turn, budget, access })
+    port.slot.beginRole({ broker, cluster, turn, budget, access })
     port.router.tick()
   }
 
   readonly #clearanceChanged = (): void => {
     this.#holdEndMs = this.#parts.host.clock.monoMs() + HOLD_MS_MAX
-    for (const [port, barrier] of this.#begun) this.#begin(port, barrier)
+    for (const [port, barrier] of this.#portsWithRole) this.#beginRole(port, barrier)
   }
 
-  /** A master that waits for its name becomes the leader without a new start. */
+  /** Ticks routers and gateways. Also detects a role change without restart: a waiting master becoming leader. */
   readonly #eachSecond = (): void => {
     const { clock, tickClock = clock } = this.#parts.host
     this.#timer = tickClock.after(TICK_MS, this.#eachSecond)
-    const role = this.#opened?.cluster.role
+    const role = this.#openedBroker?.cluster.role
     const hasNewRole = role !== this.#role && !this.#parts.isMember
     this.#role = role
-    for (const port of this.#others) {
+    for (const port of this.#otherPorts) {
       port.router.tick()
-      if (hasNewRole && port.protocol.atFollower === 'serve' && port.slot.hasRole) this.#begin(port)
+      if (hasNewRole && port.protocol.atFollower === 'serve' && port.slot.hasRole) this.#beginRole(port)
       else port.gateway?.tick?.()
     }
   }
 }
 
-function reportOf(port: Port, broker: Broker): ClientPorts['report'][string] {
-  const { address, direct } = port.service.listed?.(broker) ?? {
+function portReportOf(port: Port, broker: Broker): ClientPorts['report'][string] {
+  const { address, direct } = port.service.reportedAddresses?.(broker) ?? {
     address: port.advertised,
     direct: port.direct,
   }
   return {
     address: address ? endpointText(address) : '',
     directAddress: direct ? endpointText(direct) : '',
-    // in a catalogue, the port of a machine can belong to a follower whose leader has none
+    // With a catalogue, a machine's port can belong to a follower whose leader has no such port.
     get servesRelayed() {
-      return port.isProxied && (broker.catalogue.isJoined ? port.takesRoles : port.isServed)
+      return port.isProxied && (broker.catalogue.isJoined ? port.canHaveGateway : port.isServed)
     },
   }
 }

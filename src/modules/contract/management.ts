@@ -1,7 +1,7 @@
 import type { AccessControl } from '../../access/access-control.ts'
 import type { Caller, CallerSource } from '../../access/caller.ts'
 import type { AccountAdmin } from '../../auth/account-admin.ts'
-import type { HostAccounts } from '../../auth/host-accounts.ts'
+import type { VhostAccounts } from '../../auth/host-accounts.ts'
 import type { AdminCall } from '../../auth/requests/admin-call.ts'
 import type { Connection, Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
@@ -9,44 +9,42 @@ import type { ProcessUsage } from '../../base/process-usage.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { LeaderHistory } from '../../broker/tables/audit/leader-history.ts'
 import type { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
-import type { HandlerFamily, Request } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../protocol/frame/request.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
 
-/** The parts of a server that tools read and change. */
+/** The server's settings, accounts and state that admin tools read and change. */
 export interface Management {
   readonly config: BrokerConfigPort
-  /** Undefined without `authenticationEnabled`. */
+  /** Manages user accounts. Undefined unless `authenticationEnabled` is set. */
   readonly accounts: AccountAdmin | undefined
-  readonly hostAccounts: HostAccounts
+  readonly hostAccounts: VhostAccounts
   readonly usage: ProcessUsage
-  /** Those of all modules. */
+  /** The admin requests of all modules. */
   readonly requests: readonly AdminRequests[]
   readonly leaders: LeaderHistory
-  /** With it, the dashboard proves the addresses of its users. */
+  /** Key with which the dashboard authenticates the user addresses that it reports to servers. */
   readonly originKey: string | undefined
   /** Whether the audit log may contain the value of a setting. */
   readonly showsSetting: (name: string) => boolean
-  /** Returns the fields of the runtime information that the process and all protocols add. */
+  /** Returns the fields that the process and all protocols add to the broker's runtime information. */
   facts(): Readonly<Record<string, string>>
-  /** Returns the names of the protocols that are not off. */
+  /** Returns the names of the enabled protocols. */
   protocols(): readonly string[]
   /** Returns the open ports, by the name of their protocol. */
   endpoints(): ReadonlyMap<string, Endpoint>
-  /** See `ClientPorts.acceptRelayed`. */
+  /** Accepts a client connection that another broker has forwarded. */
   acceptRelayed(connection: Connection, protocol: string | undefined): void
   /** Returns the operator's certificate for clients, as PEM text. */
   certificate(): string | undefined
   /** Returns the handlers for requests that manage users, permissions and accounts. */
-  accountHandlers(broker: Broker): readonly HandlerFamily[]
+  accountHandlers(broker: Broker): readonly HandlersByCode[]
 }
 
-/**
- * Configuration of a running broker, provided by its server (R24: an allow-list of typed settings).
- */
+/** Reads and changes a running broker's settings. The server provides it, with an allow-list of typed settings. */
 export interface BrokerConfigPort {
-  /** Changes with every change of a setting. */
+  /** Version of the settings; increases with every change. */
   readonly version: DataVersion
-  /** Settings that can change while the broker runs. Default: the response does not list them. */
+  /** Names of the settings that can change at run time. If omitted, the response does not list them. */
   readonly dynamicNames?: readonly string[]
   /** Returns all settings by name, without secrets. */
   properties(): Record<string, string>
@@ -61,31 +59,31 @@ export interface BrokerConfigPort {
   checkQuotas(text: string): void
   /** Whether this client may change settings. */
   mayChange(peer: Peer): boolean
-  /** Undefined with users. */
+  /** How servers on different machines trust each other when clients need no user. Undefined if there are users. */
   readonly trust?: PeerTrust | undefined
 }
 
-/** The admin requests of a module. They arrive at the main port of a broker, which applies their declarations first. */
+/** A module's admin requests. They arrive at the broker's main port, which first applies their `calls` entries. */
 export interface AdminRequests {
   readonly calls: readonly AdminCall[]
-  /** Called for each broker. See `jsonHandlers`. */
-  handlers(parts: AdminParts): HandlerFamily
-  /** Returns which queues of virtual hosts the sender may see in the reports of others. At most one module has it. */
+  /** Creates the request handlers for one broker, usually with `jsonHandlers`. */
+  handlers(parts: AdminParts): HandlersByCode
+  /** Returns which virtual-host queues the sender may see in other modules' reports. At most one module has it. */
   visibleQueues?(parts: AdminParts, request: Request): VisibleQueues
 }
 
 export interface VisibleQueues {
-  sees(vhost: string, queue: string): boolean
-  /** Like `sees`, for a queue that may be gone with its virtual host. */
-  seesPast(vhost: string, queue: string): boolean
+  maySee(vhost: string, queue: string): boolean
+  /** Like `maySee`, for a queue that may have been deleted with its virtual host. */
+  maySeeDeleted(vhost: string, queue: string): boolean
 }
 
-/** What the handlers of admin requests get. */
+/** Dependencies of the handlers of admin requests. */
 export interface AdminParts {
   readonly broker: Broker
   readonly access: AccessControl
   readonly management: Management
-  /** The signature of each request has been checked. */
+  /** Identifies the sender of a request, whose signature has already been verified. */
   readonly senders: {
     callerOf(request: Request): Caller
     sourceOf(request: Request): CallerSource

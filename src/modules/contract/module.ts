@@ -3,19 +3,19 @@ import type { AdminRequests } from './management.ts'
 import type { Protocol } from './protocol.ts'
 
 /**
- * A family of protocols with all that it adds to a server. README.md describes its folders. Commands read only its names
- * and protocols, and the build leaves its other imports out of them.
+ * A protocol family and everything it adds to a server; README.md describes its folders. CLI commands read only its
+ * names and protocols, so the build omits its other imports from them.
  */
 export interface Module {
   readonly name: string
-  /** The modules whose models it uses. They must precede it in the list of a server. */
+  /** The modules whose models this module uses. They must precede it in the server's module list. */
   readonly uses?: readonly Module[]
   readonly protocols: readonly Protocol[]
-  /** Its model, and its other parts of each broker, in the order of their creation. They run also without a port. */
+  /** The module's model and other broker components, in creation order. They run even if its ports are off. */
   readonly features: readonly FeatureFactory[]
   readonly requests?: AdminRequests
-  /** The first words of its commands, with their lines in the help. */
+  /** The first words of the module's CLI commands, each with its help line. */
   readonly nouns?: Readonly<Record<string, string>>
-  /** The same for its commands that have only one word. */
+  /** The module's one-word CLI commands, each with its help line. */
   readonly shortcuts?: Readonly<Record<string, string>>
 }

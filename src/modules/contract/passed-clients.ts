@@ -4,60 +4,64 @@ import { waitUntil } from '../../base/wait-until.ts'
 import type { GroupLink } from '../../cluster/client-relay.ts'
 import { HeldConnection } from '../../transport/held-connection.ts'
 import type { GatewayContext } from './gateway.ts'
-import { Pipes } from './pipes.ts'
+import { ProxyPipes } from './pipes.ts'
 
-/** A new leader gets its relay a moment after its gateways. */
-const RELAY_MS_MAX = 2000
+/** Time to wait for the relay to other broker groups, which a new leader gets just after its gateways. */
+const RELAY_WAIT_MS_MAX = 2000
 
 /** A client must send its first byte within this time, which shows whether it uses TLS. */
-const SILENT_MS_MAX = 10_000
+const FIRST_BYTE_MS_MAX = 10_000
 
 export interface RelayContext extends Omit<GatewayContext, 'cluster'> {
   readonly cluster?: Pick<GatewayContext['cluster'], 'relay'>
 }
 
 /**
- * Opens a connection on which the gateway of the same protocol at another group serves a client.
+ * Opens a link on which another broker group's gateway for the same protocol serves a client.
  * @throws MqError busy
  */
-export async function linkTo(
+export async function linkToGroup(
   { access, broker, cluster }: Pick<RelayContext, 'access' | 'broker' | 'cluster'>,
   group: string,
   { isFromGroup, local, remote, tls }: Pick<Connection, 'isFromGroup' | 'local' | 'remote' | 'tls'>,
 ): Promise<GroupLink> {
-  // two copies of the catalogue can differ for a moment, so a client is passed on only once
+  // Two catalogue copies can differ briefly. Forward a client only once, to avoid loops.
   if (isFromGroup) throw new MqError('busy', `the virtual host is on broker group ${group} now; try again`)
-  await waitUntil(broker.host.clock, () => cluster?.relay !== undefined, RELAY_MS_MAX)
+  await waitUntil(broker.host.clock, () => cluster?.relay !== undefined, RELAY_WAIT_MS_MAX)
   if (!cluster?.relay) throw new MqError('busy', `only a leader passes clients on to broker group ${group}`)
   return cluster.relay.connect(group, { local, remote, tls, protocol: access.protocol })
 }
 
-/** The clients of a gateway whose virtual hosts are on other groups. The gateway passes on `tick`, `drain` and `abort`. */
-export class PassedClients {
+/** Proxies clients whose virtual host is on another broker group. The gateway calls `tick`, `drain` and `abort`. */
+export class ProxiedClients {
   readonly #context: RelayContext
-  readonly #pipes: Pipes<GroupLink>
-  /** Clients that have sent nothing, with the time of their arrival. */
-  readonly #silent = new Map<Connection, number>()
+  readonly #pipes: ProxyPipes<GroupLink>
+  /** Clients that have sent no bytes yet, with their arrival time. */
+  readonly #silentClients = new Map<Connection, number>()
 
   constructor(context: RelayContext) {
     this.#context = context
-    this.#pipes = new Pipes({ ...context, host: context.broker.host })
+    this.#pipes = new ProxyPipes({ ...context, host: context.broker.host })
   }
 
   /**
-   * Passes on a client whose handshake has named its virtual host.
+   * Proxies a client whose handshake has named its virtual host.
    * @param release returns `PeerConnection.release`, or undefined if the client has left
-   * @throws MqError busy. The gateway still has the client then, and can tell it the reason
+   * @throws MqError busy. The gateway then still owns the client, and can send it the reason
    */
-  async passOpened(group: string, socket: Connection, release: () => Connection | undefined): Promise<void> {
-    const link = await linkTo(this.#context, group, socket)
+  async proxyAfterHandshake(
+    group: string,
+    socket: Connection,
+    release: () => Connection | undefined,
+  ): Promise<void> {
+    const link = await linkToGroup(this.#context, group, socket)
     const client = release()
     if (client && this.#pipes.admit(client)) this.#pipe(client, link)
-    else discard(link)
+    else discardLink(link)
   }
 
-  /** Passes on a connection that has not been started. */
-  passUnread(group: string, socket: Connection): void {
+  /** Proxies a connection from which nothing has been read yet. */
+  proxyUnread(group: string, socket: Connection): void {
     if (!this.#pipes.admit(socket)) return
     const { clock } = this.#context.broker.host
     const client = new HeldConnection(socket, clock)
@@ -65,16 +69,16 @@ export class PassedClients {
       this.#pipes.log.warn({ peer: client.remote, reason: messageOf(error) }, 'could not pass a client on')
       this.#pipes.closeSoon(client)
     }
-    this.#silent.set(client, clock.monoMs())
+    this.#silentClients.set(client, clock.monoMs())
     client.whenTlsKnown(() => {
-      if (this.#silent.delete(client))
-        linkTo(this.#context, group, client).then((link) => this.#pipe(client, link), fail)
+      if (this.#silentClients.delete(client))
+        linkToGroup(this.#context, group, client).then((link) => this.#pipe(client, link), fail)
     })
   }
 
   tick(): void {
     this.#pipes.endWhere(({ isOutdated }) => isOutdated)
-    this.#dropSilent(this.#context.broker.host.clock.monoMs() - SILENT_MS_MAX)
+    this.#dropSilent(this.#context.broker.host.clock.monoMs() - FIRST_BYTE_MS_MAX)
   }
 
   drain(): Promise<void> {
@@ -83,14 +87,14 @@ export class PassedClients {
     return this.#pipes.close(({ isOutdated }) => !isOutdated)
   }
 
-  /** `drain` must follow. */
+  /** Closes all proxied connections at once. The caller must call `drain` afterwards. */
   abort(): void {
     void this.#pipes.close(() => false)
   }
 
   #pipe(client: Connection, link: GroupLink): void {
     if (this.#pipes.isClosed) {
-      discard(link)
+      discardLink(link)
       this.#pipes.closeSoon(client)
     } else {
       this.#pipes.add(client, link.connection, link, link.release)
@@ -99,12 +103,12 @@ export class PassedClients {
   }
 
   #dropSilent(beforeMs: number): void {
-    for (const [client, sinceMs] of this.#silent)
-      if (sinceMs < beforeMs && this.#silent.delete(client)) this.#pipes.closeSoon(client)
+    for (const [client, sinceMs] of this.#silentClients)
+      if (sinceMs < beforeMs && this.#silentClients.delete(client)) this.#pipes.closeSoon(client)
   }
 }
 
-export function discard(link: GroupLink): void {
+export function discardLink(link: GroupLink): void {
   link.connection.destroy()
   link.release()
 }

@@ -1,5 +1,5 @@
 import type { Connection, Host } from '../../base/host.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -7,10 +7,10 @@ import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { PEER_LIMITS, type PeerParts } from '../../transport/peer-link.ts'
 import { Pipe } from '../../transport/pipe.ts'
 
-/** A little more than a gateway waits for its last responses. */
+/** Time to wait for pipes to drain: slightly longer than a gateway waits for its last responses. */
 const DRAIN_MS_MAX = 3500
 
-/** Thousands of closes in one turn would delay the heartbeats of Raft. */
+/** Limits closes per event-loop turn, because thousands at once would delay Raft heartbeats. */
 const CLOSES_PER_TURN = 64
 
 export interface PipeParts {
@@ -21,24 +21,24 @@ export interface PipeParts {
   readonly resets?: boolean | undefined
 }
 
-/** The clients that another broker serves: the leader of this group, or that of another. `To` describes it. */
-export class Pipes<To> {
-  readonly log: SparseLog
+/** Client connections that are proxied to the leader of this or another broker group. `To` describes the target. */
+export class ProxyPipes<To> {
+  readonly log: RateLimitedLog
   readonly #open = new Map<Pipe, To>()
   readonly open: ReadonlyMap<Pipe, To> = this.#open
   readonly #parts: PeerParts & Pick<PipeParts, 'budget' | 'resets'>
-  /** These wait for their turn to be closed. */
+  /** Pipes and connections that are queued for closing. */
   readonly #closing = new Set<Pipe | Connection>()
   readonly #slices: WorkSlices
   isClosed = false
 
   constructor({ budget, host: { clock, log }, resets, turn }: PipeParts) {
-    this.log = new SparseLog(log, clock)
+    this.log = new RateLimitedLog(log, clock)
     this.#slices = new WorkSlices(clock, CLOSES_PER_TURN)
     this.#parts = { clock, turn, log: this.log, pool: budget.pool, limits: PEER_LIMITS, budget, resets }
   }
 
-  /** Counts a client in the budget, or else closes it. `add` or `closeSoon` must follow. */
+  /** Counts a client against the connection budget, or closes it. If true, call `add` or `closeSoon` next. */
   admit(client: Connection): boolean {
     const reason = this.#parts.budget.admit(client.remote.host)
     if (reason === undefined) return true
@@ -69,7 +69,7 @@ export class Pipes<To> {
     if (isIdle) void this.#closeInSlices()
   }
 
-  /** @param drains whether the other broker closes a pipe itself, after its last responses */
+  /** @param drains whether a pipe's target closes the pipe itself, after its last responses */
   async close(drains: (to: To) => boolean): Promise<void> {
     this.isClosed = true
     const isDrained = (): boolean => ![...this.#open.values()].some(drains)

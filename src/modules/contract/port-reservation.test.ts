@@ -12,9 +12,9 @@ describe('PortReservation', () => {
     const net = new SimulatedNetwork(clock, new SeededRandom(1)).net(host)
     const run = async () => {
       const reservation = new PortReservation()
-      assert.equal(await reservation.take(net, host, 10_911), 10_911)
-      const port = await reservation.take(net, host, 0)
-      assert.equal(await reservation.take(net, host, 0), port)
+      assert.equal(await reservation.reserve(net, host, 10_911), 10_911)
+      const port = await reservation.reserve(net, host, 0)
+      assert.equal(await reservation.reserve(net, host, 0), port)
       const listen = () => net.listen({ host, port }, () => undefined)
       await assert.rejects(listen(), { kind: 'portTaken' })
       await reservation.release()

@@ -1,23 +1,23 @@
 import type { Listener, Net } from '../../base/host.ts'
 
 /**
- * The port of a broker. Message ids contain it, so it must be known before the store opens. A port that the
- * system has chosen is kept meanwhile: the system could give it to another process.
+ * Reserves the broker's port before the store opens, because message ids contain the port. A port that the OS chose
+ * stays bound until the broker listens, so no other process can get it.
  */
 export class PortReservation {
-  #holder: Listener | undefined
+  #placeholderListener: Listener | undefined
 
   /** Returns `port`, or reserves a free one if it is 0. */
-  async take(net: Net, host: string, port: number): Promise<number> {
+  async reserve(net: Net, host: string, port: number): Promise<number> {
     if (port !== 0) return port
-    this.#holder ??= await net.listen({ host, port }, (connection) => connection.destroy())
-    return this.#holder.endpoint.port
+    this.#placeholderListener ??= await net.listen({ host, port }, (connection) => connection.destroy())
+    return this.#placeholderListener.endpoint.port
   }
 
-  /** Called right before the broker listens, and when it stops. */
+  /** Frees the reserved port. Called right before the broker listens, and when it stops. */
   async release(): Promise<void> {
-    const holder = this.#holder
-    this.#holder = undefined
+    const holder = this.#placeholderListener
+    this.#placeholderListener = undefined
     await holder?.close()
   }
 }

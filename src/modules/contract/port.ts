@@ -15,21 +15,21 @@ import {
 } from './protocol.ts'
 import type { LeaderWait, PortState, Router, Service, ServiceContext } from './service.ts'
 
-/** The network of a server, with its certificates. */
+/** Opens a server's listening sockets, with its TLS certificates. */
 export interface Sockets {
-  /** That of the main port. */
+  /** The bind address of the main port. */
   readonly bindAddress: string
   /**
-   * Returns the host that clients get, unless a protocol has its own address.
+   * Returns the host advertised to clients, unless a protocol has its own address.
    * @throws MqError badSetting
    */
   clientsHost(protocol: Protocol): string
   /**
-   * Returns the host of this broker in the network of the brokers.
+   * Returns this broker's host in the brokers' internal network.
    * @throws MqError badSetting
    */
   directHost(protocol: Protocol): string
-  /** @throws MqError portTaken, badSetting, with the setting to change */
+  /** @throws MqError portTaken, badSetting; the message names the setting to change */
   listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener>
 }
 
@@ -43,7 +43,7 @@ export interface PortParts extends Omit<ServiceContext<ValuesOf<SettingTable>>, 
   readonly sockets: Sockets
 }
 
-/** One protocol in one process: its sockets, its service, and the way from a socket to a gateway. */
+/** A protocol's port in one process: its listening sockets, its service, and the router to its gateway. */
 export class Port implements PortState {
   endpoint: Endpoint | undefined
   advertised: Endpoint | undefined
@@ -52,7 +52,7 @@ export class Port implements PortState {
   offReason: string | undefined
   readonly protocol: Protocol
   values: ListenerValues
-  /** Whether connections belong to the leader of a Raft group. */
+  /** Whether this port's connections are served by the leader of a Raft group. */
   readonly isProxied: boolean
   readonly slot: GatewaySlot
   readonly service: Service
@@ -91,8 +91,8 @@ export class Port implements PortState {
     return this.isProxied ? this.values.mode !== 'disabled' : this.endpoint !== undefined
   }
 
-  /** Whether roles can get a gateway. Without the port, it is loaded on demand. */
-  get takesRoles(): boolean {
+  /** Whether broker roles can get a gateway. If the port is off, the gateway is loaded on demand. */
+  get canHaveGateway(): boolean {
     return this.isServed || this.protocol.crossesGroups === true
   }
 
@@ -100,8 +100,8 @@ export class Port implements PortState {
     return this.slot.gateway
   }
 
-  demand(isAhead?: boolean): Promise<void> {
-    return this.slot.demand(isAhead)
+  ensureGateway(isAhead?: boolean): Promise<void> {
+    return this.slot.ensureGateway(isAhead)
   }
 
   /**
@@ -121,7 +121,7 @@ export class Port implements PortState {
   }
 
   /**
-   * @param reserved a port in place of that of the settings
+   * @param reserved a port number to use instead of the configured one
    * @throws MqError portTaken, badSetting
    */
   async listen(reserved?: number): Promise<Endpoint> {
@@ -141,7 +141,7 @@ export class Port implements PortState {
     return endpoint
   }
 
-  /** Opens a port that the settings have got since the start. If it is taken, it stays off. @returns whether it has opened */
+  /** Opens a port that was configured after the start, unless it is in use. @returns whether it was opened */
   async openIfNew(): Promise<boolean> {
     const values = listenerValues(this.protocol.listener, this.#parts.settings)
     if (this.values.mode !== 'disabled' || values.mode === 'disabled') return false
@@ -150,7 +150,7 @@ export class Port implements PortState {
     return this.isServed
   }
 
-  /** Accepts clients at further ports, which are not advertised. One that is taken stays off. */
+  /** Accepts clients on additional ports, which are not advertised. Skips a port that is in use. */
   async listenAlso(ports: readonly NamedPort[]): Promise<void> {
     const { protocol } = this
     const { host, sockets } = this.#parts

@@ -4,11 +4,11 @@ import { WrappedConnection } from '../../transport/wrapped-connection.ts'
 
 const MARKS_MAX = 32
 
-/** The marks of the last probes at a port. They show `ternmq doctor` that an address leads here. */
+/** The marks of the last probes from `ternmq doctor`. They prove that an address reaches this port. */
 export class ProbeMarks {
   readonly #marks: string[] = []
 
-  /** For `PortChecks.marksKey`. */
+  /** The marks, joined by spaces: the value of the runtime information field `PortChecks.marksKey`. */
   get text(): string {
     return this.#marks.join(' ')
   }
@@ -19,15 +19,15 @@ export class ProbeMarks {
 }
 
 /**
- * A connection that notes the mark if it begins with a probe. A gateway cannot do that if members of a Raft group pass
- * all bytes on to their leader.
+ * Wraps a connection, and records the mark if it begins with a `ternmq doctor` probe. The gateway cannot do this,
+ * because Raft followers proxy all bytes to their leader.
  */
-export class ProbeWatch extends WrappedConnection implements ConnectionEvents {
+export class ProbeDetectingConnection extends WrappedConnection implements ConnectionEvents {
   readonly #prefix: Buffer
   readonly #marks: ProbeMarks
   #events: ConnectionEvents | undefined
-  /** The first bytes, as long as they can be the start of a probe. */
-  #first: string | undefined = ''
+  /** The first bytes in hex, while they can still be the start of a probe. */
+  #firstBytesHex: string | undefined = ''
 
   /** @param prefix the bytes of a probe before its mark */
   constructor(inner: Connection, prefix: Buffer, marks: ProbeMarks) {
@@ -46,7 +46,7 @@ export class ProbeWatch extends WrappedConnection implements ConnectionEvents {
   }
 
   data(chunk: Buffer): void {
-    if (this.#first !== undefined) this.#watch(chunk)
+    if (this.#firstBytesHex !== undefined) this.#detectProbe(chunk)
     this.#events?.data(chunk)
   }
 
@@ -58,12 +58,12 @@ export class ProbeWatch extends WrappedConnection implements ConnectionEvents {
     this.#events?.closed(error)
   }
 
-  #watch(chunk: Buffer): void {
+  #detectProbe(chunk: Buffer): void {
     const prefix = this.#prefix.toString('hex')
     const digits = prefix.length + 2 * MARK_BYTES
-    const first = this.#first + chunk.toString('hex', 0, digits / 2)
+    const first = this.#firstBytesHex + chunk.toString('hex', 0, digits / 2)
     const isProbe = first.startsWith(prefix.slice(0, first.length))
-    this.#first = isProbe && first.length < digits ? first : undefined
+    this.#firstBytesHex = isProbe && first.length < digits ? first : undefined
     if (isProbe && first.length >= digits) this.#marks.add(first.slice(prefix.length, digits))
   }
 }

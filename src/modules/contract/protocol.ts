@@ -2,22 +2,22 @@ import type { Setting, ValuesOf } from '../../base/setting.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Service, ServiceContext } from './service.ts'
 
-/** Settings of any type, by name. */
+/** Setting definitions of any type, by name. */
 export type SettingTable = Readonly<
   Record<string, Omit<Setting<unknown>, 'print'> & Pick<Setting<never>, 'print'>>
 >
 
-/** All that a server needs to know of a wire protocol. Each command reads it, so it must be cheap to create. */
+/** Describes a wire protocol to the server. Every CLI command reads it, so it must be cheap to create. */
 export interface Protocol<Table extends SettingTable = SettingTable> {
-  /** Key in logs and in messages between brokers: `mqtt`. */
+  /** Identifier in logs and in messages between brokers, such as `mqtt`. */
   readonly name: string
-  /** Name for users: `MQTT`. */
+  /** Display name, such as `MQTT`. */
   readonly title: string
-  /** What messages and the heading of its settings call its clients: `MQTT clients`. */
+  /** Name for the protocol's clients in messages and settings headings, such as `MQTT clients`. */
   readonly clients: string
   readonly settings: Table
   readonly listener: ListenerSpec
-  /** For the tools. Default: they show names and messages as they are stored. */
+  /** How admin tools show this protocol's names and messages. Default: as they are stored. */
   readonly dialect?: Dialect
   /**
    * What a Raft follower does with a connection. `proxy`: it pipes the bytes to the leader. `serve`: its own gateway
@@ -26,90 +26,90 @@ export interface Protocol<Table extends SettingTable = SettingTable> {
    */
   readonly atFollower: 'proxy' | 'serve' | 'relay'
   /**
-   * Whether the gateway itself holds responses until their commit (`Caller.afterCommit`), which saves Raft entries.
-   * Default: at a Raft leader, its connections hold all output. No effect with `relay`, whose router holds the output.
+   * Whether the gateway itself delays responses until their commit (`Caller.afterCommit`), which saves Raft entries.
+   * Default: a Raft leader's connections delay all output. Ignored with `relay`, whose router delays the output.
    */
   readonly awaitsCommits?: boolean
-  /** Whether other groups pass clients on to its gateway (`PassedClients`). A leader serves these also if the port is off. */
+  /** Whether other broker groups proxy clients here (`ProxiedClients`). A leader serves them even with the port off. */
   readonly crossesGroups?: boolean
   /** Whether these settings name files that `Service.reload` reads again. */
   hasFiles?(values: ValuesOf<SettingTable>): boolean
-  /** Called once in each process with a broker, also if the port is off. */
+  /** Creates the protocol's service. Called once in each broker process, even if the port is off. */
   start(context: ServiceContext<ValuesOf<Table>>): Service
 }
 
-/** The port of a protocol. */
+/** Declares a protocol's listening ports and the settings that configure them. */
 export interface ListenerSpec {
   /** Name of the port in errors: `the listener for MQTT clients`. */
   readonly what: string
   /** Name of the setting with the port. 0: any free port. -1: none. */
   readonly portSetting: string
-  /** Name of the setting with the `host:port` that clients get. Default: the broker's host with the port. */
+  /** Name of the setting with the advertised `host:port`. Default: the broker's host with the port. */
   readonly addressSetting?: string
   /**
    * Name of a setting with one of `PORT_MODES`, for a port that is open by default. The mode is `required` by
    * default if the port is set.
    */
   readonly modeSetting?: string
-  /** Further ports with the same service, by their distance. They exist only if the port is not 0. */
+  /** Additional ports with the same service, at fixed offsets from the first. They exist only if that is not 0. */
   readonly aliases?: readonly { readonly what: string; readonly distance: number }[]
-  /** Further ports with the same service, each with its setting. Any of them turns the protocol on. Not with `brokerDistance`. */
+  /** Additional ports, each with its own setting. Any of them enables the protocol. Excludes `brokerDistance`. */
   readonly morePorts?: readonly Omit<NamedPort, 'port'>[]
   /** The conventional port, and the programs that probably hold it if it is in use. */
   readonly usual?: { readonly port: number; readonly holders: string }
   /** Set if clients use TLS by default. The port then has a self-signed certificate, unless the operator sets one. */
   readonly defaultTls?: { readonly alpn: readonly string[] }
-  /** Whether its own settings make all clients log in. It may then be open to a network without authentication. */
+  /** Whether the protocol's settings force all clients to log in. It may then be exposed with authentication off. */
   requiresLogin?(values: ValuesOf<SettingTable>): boolean
-  /** Whether the gateway uses `Connection.tls`. A follower then passes it on, so clients must speak first. */
+  /** Whether the gateway uses `Connection.tls`. Followers then forward the TLS details, so clients must send first. */
   readonly readsTls?: boolean
   /** Whether the gateway is loaded and created for its first client, instead of at the start. */
   readonly isLazy?: boolean
   /** Longest time for which a connection waits for a gateway or a leader. Default: 4 s. */
   readonly waitMsMax?: number
-  /** Whether a connection that gets neither is reset, instead of closed. */
+  /** Whether a connection that gets no gateway or leader is reset, instead of closed normally. */
   readonly resetsUnserved?: boolean
   /**
-   * With `--shards` and `--replicas`, each later broker has this port at this distance from its main port (2 to 7).
-   * Default: the brokers have consecutive ports. With `crossesGroups`, only those of the first shard have one.
+   * With `--shards` and `--replicas`, the offset (2 to 7) of this port from each later broker's main port. Default: the
+   * brokers get consecutive ports. With `crossesGroups`, only the first shard's brokers get one.
    */
   readonly brokerDistance?: number
-  /** Whether the consecutive ports of later brokers are below the first one. */
+  /** Whether later brokers get consecutive ports below the first broker's port, instead of above it. */
   readonly countsDown?: boolean
-  /** How a start prints the addresses for clients. Default: joined by commas, in the log field `NAMEAddresses`. */
+  /** How startup prints the client addresses. Default: joined by commas, in the log field `NAMEAddresses`. */
   readonly shown?: { readonly separator: string; readonly hint: string; readonly logField: string }
 }
 
-/** `optional`: if the port is in use, the broker starts without it. */
+/** Modes of a port. `optional`: if the port is in use, the broker starts without it. */
 export const PORT_MODES = ['disabled', 'optional', 'required'] as const
 
-/** A port number with its purpose and its setting, for errors. */
+/** A port number with its purpose and setting name, for error messages. */
 export interface NamedPort {
   readonly what: string
   readonly setting: string
   readonly port: number
   /** Whether plain connections are closed, whatever `tlsServerMode` says. */
   readonly isTlsOnly?: boolean
-  /** Whether it is for clients in the network of the brokers, which get direct addresses. It requires the first port. */
+  /** Whether the port is for clients in the brokers' network, which get internal addresses. Needs the first port. */
   readonly isDirect?: boolean
 }
 
-/** What the settings say about a listener. */
+/** The configured values of a listener. */
 export interface ListenerValues {
   readonly port: number
-  /** Those of `morePorts` that are set. */
+  /** The entries of `morePorts` that are configured. */
   readonly more: readonly NamedPort[]
-  /** Empty if it is not set. */
+  /** The configured `host:port` to advertise; empty if not set. */
   readonly address: string
   readonly mode: (typeof PORT_MODES)[number]
 }
 
-/** Whether NameServers, tools and other brokers use the port of this protocol too. */
+/** Whether this protocol owns the main port, which NameServers, tools and other brokers use too. */
 export function hasMainPort({ atFollower }: Protocol): boolean {
   return atFollower === 'relay'
 }
 
-/** The name of the setting with the address of all ports of a protocol. The server declares it. */
+/** Returns the name of the setting with a protocol's bind address. The server declares this setting. */
 export function bindSettingOf(protocol: Protocol): string {
   return hasMainPort(protocol) ? 'bindAddress' : `${protocol.name}BindAddress`
 }
@@ -127,7 +127,7 @@ export function listenerValues(
   return { port, more, address: String(values[addressSetting] ?? ''), mode }
 }
 
-/** Returns all ports of a listener that is on. Clients are told the first. */
+/** Returns all ports of an enabled listener. The first is advertised to clients. */
 export function namedPorts(
   { aliases = [], portSetting: setting, what }: ListenerSpec,
   { more, port }: ListenerValues,

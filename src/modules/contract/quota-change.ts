@@ -5,8 +5,8 @@ import type { BrokerConfigPort } from './management.ts'
 export const QUOTAS_SETTING = 'quotas'
 
 /**
- * Edits the setting `quotas` of all brokers in the catalogue, or else of this one.
- * @throws MqError badSetting; as `Catalogue.change`
+ * Edits the `quotas` setting: for all brokers if there is a catalogue, else for this one.
+ * @throws MqError badSetting, and the errors of `Catalogue.change`
  */
 export async function changeQuotas(
   catalogue: Catalogue,

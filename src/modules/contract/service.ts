@@ -8,24 +8,24 @@ import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { Gateway, GatewayFactory } from './gateway.ts'
 import type { Management } from './management.ts'
 
-/** A protocol in one process. It outlasts brokers and gateways, so it keeps the counters. */
+/** The per-process state of a protocol. It outlives brokers and gateways, so it keeps the counters. */
 export interface Service {
-  /** Called before the ports open, also if the protocol is off. A failure ends the start. */
+  /** Called before the ports open, even if the protocol is off. A failure aborts the server's start. */
   prepare?(): Promise<void>
   /** Loads the code of the gateway. Called only on demand if the port is off, and again after a failure. */
   load(): Promise<GatewayFactory>
-  /** Called for each broker before it gets a gateway, also if the protocol is off. */
+  /** Called for each opened broker before it gets a gateway, even if the protocol is off. */
   opened?(broker: Broker, cluster: Cluster): void
-  /** Called at SIGHUP, to read the files of its settings again. */
+  /** Rereads the files that the protocol's settings name. Called on SIGHUP. */
   reload?(): void
   /** Wraps each connection that arrives at the port, also one that is then piped to the leader. */
   wrap?(connection: Connection): Connection
-  /** Returns the addresses that a Raft member reports to the others. Default: those of `PortState`. */
-  listed?(broker: Broker): ListedPort
+  /** Returns the addresses that this Raft member reports to the other members. Default: those in `PortState`. */
+  reportedAddresses?(broker: Broker): ReportedAddresses
   /** Returns fields of the broker's runtime information, which `ternmq doctor` reads. */
   facts?(): Readonly<Record<string, string>>
   readonly metrics?: readonly Metric<undefined>[]
-  /** Called once at a Raft member, if the protocol has `atFollower: 'relay'`. */
+  /** Creates the port's router. Called once at a Raft member, if the protocol has `atFollower: 'relay'`. */
   relay?(group: LeaderWait): Router
 }
 
@@ -33,7 +33,7 @@ export interface ServiceContext<Settings> {
   readonly host: Host
   readonly turn: Turn
   readonly budget: ConnectionBudget
-  /** A change at run time appears in this object. */
+  /** The live settings: changes at run time appear in this object. */
   readonly settings: Settings
   readonly port: PortState
   readonly management: Management
@@ -41,57 +41,57 @@ export interface ServiceContext<Settings> {
 
 /** The port of a protocol, as its service and the server see it. */
 export interface PortState {
-  /** Where it listens. Undefined if it is off. */
+  /** The address on which the port listens. Undefined if the port is off. */
   readonly endpoint: Endpoint | undefined
-  /** The address that clients get. Undefined if it is off. */
+  /** The address advertised to clients. Undefined if the port is off. */
   readonly advertised: Endpoint | undefined
-  /** The address that clients of its direct port get (`NamedPort.isDirect`). Undefined without such a port. */
+  /** The address advertised inside the brokers' network (`NamedPort.isDirect`). Undefined without such a port. */
   readonly direct: Endpoint | undefined
-  /** The numbers of its direct port, and of those that it has taken over from other brokers. */
+  /** Numbers of the ports for the brokers' internal network, including those taken over from other brokers. */
   readonly directPorts: ReadonlySet<number>
   /** `advertised` as `host:port`, or empty. */
   readonly address: string
   /** Why a port that is open by default is off. */
   readonly offReason: string | undefined
-  /** Whether brokers get gateways. A Raft member whose port was taken still serves the clients of the others. */
+  /** Whether the protocol is enabled. A Raft member whose port was in use still serves clients proxied by others. */
   readonly isServed: boolean
-  /** The gateway of the present role, if it has been created. */
+  /** The gateway of the broker's current role, if it has been created. */
   readonly gateway: Gateway | undefined
   /**
-   * Creates a lazy gateway without a client, if the present role has one.
-   * @param isAhead whether to load its code for the next role otherwise
+   * Creates a lazily loaded gateway without waiting for a client, if the current role has one.
+   * @param isAhead whether to preload its code for the next role otherwise
    */
-  demand(isAhead?: boolean): Promise<void>
+  ensureGateway(isAhead?: boolean): Promise<void>
 }
 
-export interface ListedPort {
+export interface ReportedAddresses {
   readonly address: Endpoint | undefined
-  /** The same port in the network of the members, if clients get another address. */
+  /** The port's address in the Raft members' internal network, if clients get another address. */
   readonly direct?: Endpoint | undefined
 }
 
-/** A Raft group, as the ports of a member see it. */
+/** Tells a Raft member's ports whether clients should wait for a leader. */
 export interface LeaderWait {
-  /** Whether clients wait for a leader. */
+  /** Whether clients should still wait for a leader, instead of being rejected. */
   readonly waitsForLeader: boolean
   /** Returns why there is no leader. */
   problem(): string
 }
 
-/** Takes the connections of a port, and passes them or their requests to the gateway or the leader. */
+/** Accepts a port's connections, and passes them or their requests to the local gateway or the Raft leader. */
 export interface Router {
-  /** Number of connections that no gateway has. */
+  /** Number of connections that the router holds itself, rather than a gateway. */
   readonly connectionCount: number
-  /** Whether the own broker owes one of them a response, other than to a long poll. */
+  /** Whether the local broker still owes a response on one of the router's connections. Long polls do not count. */
   readonly awaitsResponses?: boolean
-  /** @param isRelayed whether another member has passed it on */
+  /** @param isRelayed whether another Raft member has forwarded the connection */
   accept(connection: Connection, isRelayed: boolean): void
-  /** Called when the own broker begins to lead, and the gateway's `AccessControl` has its barrier. */
-  leads?(): void
+  /** Called when the local broker becomes the leader, after the gateway's `AccessControl` got its commit barrier. */
+  becameLeader?(): void
   route(leader: Leader): void
-  /** Moves on what waits. Called periodically, and when there is a new gateway. */
+  /** Retries waiting connections and requests. Called periodically, and when there is a new gateway. */
   tick(): void
-  /** Closes the connections that the own broker responds to. */
+  /** Closes the connections that the local broker serves. */
   disconnect?(): void
   close(): void | Promise<void>
 }

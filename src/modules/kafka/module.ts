@@ -2,7 +2,7 @@ import type { Module } from '../contract/module.ts'
 import { kafka } from './gateway/protocol.ts'
 import { kafkaState } from './model/kafka-state.ts'
 
-/** Kafka's clients. */
+/** The module that serves Kafka clients. */
 export const kafkaModule = {
   name: 'kafka',
   protocols: [kafka],

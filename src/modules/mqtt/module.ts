@@ -6,7 +6,7 @@ import { mqttState } from './gateway/format/mqtt-state.ts'
 import { mqtt } from './gateway/protocol.ts'
 import { mqttModel } from './model/mqtt-model.ts'
 
-/** MQTT's clients, with their sessions and retained messages. */
+/** The module that serves MQTT clients, with their sessions and retained messages. */
 export const mqttModule = {
   name: 'mqtt',
   uses: [amqpModule],

@@ -4,7 +4,7 @@ import { grpc } from './grpc/protocol.ts'
 import { rocketmqModel } from './model/rocketmq-model.ts'
 import { rocketmq } from './remoting/protocol.ts'
 
-/** RocketMQ's clients. Each server needs it, because tools and other brokers use its main port too. */
+/** The module for RocketMQ's clients. Every server needs it, because tools and other brokers use its main port. */
 export const rocketmqModule = {
   name: 'rocketmq',
   protocols: [rocketmq, grpc],

@@ -1,26 +1,32 @@
-import { distinct, gauge, type Metric, type Samples } from '../../base/metric.ts'
+import { gauge, type Metric, type Samples, withDistinctLabels } from '../../base/metric.ts'
 import { groupExists } from '../../broker/topics/offsets/unread.ts'
 import type { ConsumeStatus } from '../../protocol/body/consumer-running-info.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { ConsumerStatuses } from './consumer-statuses.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
 
-/** Connected clients, and the figures that consumers count themselves. */
+/** The metrics of connected clients, including the statistics that consumers report themselves. */
 export const clientMetrics: readonly Metric<ExporterScrape>[] = [
-  distinct(
+  withDistinctLabels(
     gauge('rocketmq_producer_count', 'Connected producers', ['cluster', 'broker', 'group'], producers),
   ),
-  distinct(gauge('rocketmq_group_count', 'Connected consumers', ['caddr', 'localaddr', 'group'], consumers)),
-  ofStatus(
+  withDistinctLabels(
+    gauge('rocketmq_group_count', 'Connected consumers', ['caddr', 'localaddr', 'group'], consumers),
+  ),
+  consumerStatusGauge(
     'rocketmq_client_consume_fail_msg_count',
     'Messages that failed in the last hour',
     'consumeFailedMsgs',
   ),
-  ofStatus('rocketmq_client_consume_fail_msg_tps', 'Messages that fail per second', 'consumeFailedTPS'),
-  ofStatus('rocketmq_client_consume_ok_msg_tps', 'Messages consumed per second', 'consumeOKTPS'),
-  ofStatus('rocketmq_client_consume_rt', 'Average milliseconds of the listener', 'consumeRT'),
-  ofStatus('rocketmq_client_consumer_pull_rt', 'Average milliseconds of a pull', 'pullRT'),
-  ofStatus('rocketmq_client_consumer_pull_tps', 'Messages pulled per second', 'pullTPS'),
+  consumerStatusGauge(
+    'rocketmq_client_consume_fail_msg_tps',
+    'Messages that fail per second',
+    'consumeFailedTPS',
+  ),
+  consumerStatusGauge('rocketmq_client_consume_ok_msg_tps', 'Messages consumed per second', 'consumeOKTPS'),
+  consumerStatusGauge('rocketmq_client_consume_rt', 'Average milliseconds of the listener', 'consumeRT'),
+  consumerStatusGauge('rocketmq_client_consumer_pull_rt', 'Average milliseconds of a pull', 'pullRT'),
+  consumerStatusGauge('rocketmq_client_consumer_pull_tps', 'Messages pulled per second', 'pullTPS'),
 ]
 
 function* producers({ broker: { clients }, names }: ExporterScrape): Samples {
@@ -45,7 +51,11 @@ function* consumers({ broker }: ExporterScrape): Samples {
   }
 }
 
-function ofStatus(name: string, help: string, figure: keyof ConsumeStatus): Metric<ExporterScrape> {
+function consumerStatusGauge(
+  name: string,
+  help: string,
+  figure: keyof ConsumeStatus,
+): Metric<ExporterScrape> {
   function* samples({ broker }: ExporterScrape): Samples {
     for (const { client, group, byTopic } of ConsumerStatuses.of(broker).read()) {
       yield undefined
@@ -55,5 +65,5 @@ function ofStatus(name: string, help: string, figure: keyof ConsumeStatus): Metr
       }
     }
   }
-  return distinct(gauge(name, help, ['clientAddr', 'clientId', 'group', 'topic'], samples))
+  return withDistinctLabels(gauge(name, help, ['clientAddr', 'clientId', 'group', 'topic'], samples))
 }

@@ -1,3 +1,3 @@
-// What only `/metrics?style=exporter` needs. scripts/bundle.mjs puts it into a bundle of its own, so that a
-// server starts without it. Import it only with `import()`.
+// The entry of the bundle for `/metrics?style=exporter` (scripts/bundle.mjs). Import it only with `import()`, so that a
+// server starts without it.
 export { metricsOfExporter } from './exporter-metrics.ts'

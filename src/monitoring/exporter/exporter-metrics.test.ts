@@ -5,7 +5,7 @@ import { seriesOf } from '../../base/metric.ts'
 import type { ClientChannel } from '../../broker/topics/clients/client-channel.ts'
 import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { encodeConsumerRunningInfo } from '../../protocol/body/consumer-running-info.ts'
-import { OPEN_QUESTIONS_MAX, ROUND_PAUSE_MS } from './consumer-statuses.ts'
+import { CONCURRENT_REQUESTS_MAX, ROUND_PAUSE_MS } from './consumer-statuses.ts'
 import { metricsOfExporter } from './exporter-metrics.ts'
 
 const LOOP = {
@@ -63,7 +63,7 @@ describe('the metrics of the exporter', () => {
       await test.send({ topic: 'orders', queueId })
       await test.clock.advance(1000)
     }
-    for (const group of ['late', 'ahead']) test.broker.groups.forUse(group)
+    for (const group of ['late', 'ahead']) test.broker.groups.getOrCreate(group)
     for (const group of ['late', 'deleted', 'CID_RMQ_SYS_TRANS'])
       test.broker.offsets.of(group, 'orders').commit(0, 1)
     for (const queueId of [0, 1]) test.broker.offsets.of('ahead', 'orders').commit(queueId, 5)
@@ -129,11 +129,11 @@ describe('the metrics of the exporter', () => {
     const test = opened(t)
     let askedCount = 0
     answerWith(test, () => new Promise(() => askedCount++))
-    for (let id = 1; id <= 3 * OPEN_QUESTIONS_MAX; id++) test.consume(`g${id}`, ['orders'], id)
+    for (let id = 1; id <= 3 * CONCURRENT_REQUESTS_MAX; id++) test.consume(`g${id}`, ['orders'], id)
     for (let scrape = 0; scrape < 2; scrape++) {
       assert.deepEqual(await valuesOf(test, FAILED), [])
       await test.clock.advance(ROUND_PAUSE_MS)
     }
-    assert.equal(askedCount, OPEN_QUESTIONS_MAX)
+    assert.equal(askedCount, CONCURRENT_REQUESTS_MAX)
   })
 })

@@ -1,5 +1,5 @@
 import { boundTo, type Metric } from '../../base/metric.ts'
-import type { LoopFigures } from '../../base/process-usage.ts'
+import type { EventLoopStats } from '../../base/process-usage.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { clientMetrics } from './client-metrics.ts'
 import { ExporterScrape } from './exporter-scrape.ts'
@@ -15,8 +15,10 @@ export const exporterMetrics: readonly Metric<ExporterScrape>[] = [
   ...runtimeMetrics,
 ]
 
-/** One reading. The exporter asks only masters, so other brokers have no series, and sums count each message once. */
-export function metricsOfExporter(broker: Broker, loop: LoopFigures): Metric<undefined>[] {
+/**
+ * Returns one scrape in rocketmq-exporter's format. As there, only masters have series, so sums count messages once.
+ */
+export function metricsOfExporter(broker: Broker, loop: EventLoopStats): Metric<undefined>[] {
   const scrape = new ExporterScrape(broker, loop)
   return scrape.isMaster ? boundTo(exporterMetrics, scrape) : []
 }

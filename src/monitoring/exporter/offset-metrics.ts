@@ -1,42 +1,51 @@
-import { distinct, gauge, type Metric, type Sample, type Samples } from '../../base/metric.ts'
+import { gauge, type Metric, type Sample, type Samples, withDistinctLabels } from '../../base/metric.ts'
 import { groupOfTopic, hasSystemPrefix, isDlqTopic, isRetryTopic } from '../../protocol/model/names.ts'
 import type { Lag } from '../consumer-lags.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
 
-const TOPIC = ['cluster', 'broker', 'topic'] as const
-const GROUP = [...TOPIC, 'group'] as const
-const DIFF = ['group', 'topic', 'countOfOnlineConsumers', 'msgModel'] as const
+const TOPIC_LABELS = ['cluster', 'broker', 'topic'] as const
+const GROUP_LABELS = [...TOPIC_LABELS, 'group'] as const
+const DIFF_LABELS = ['group', 'topic', 'countOfOnlineConsumers', 'msgModel'] as const
 
-/** The number of Java's MessageModel.CLUSTERING. Broadcasting groups have no lag. */
+/** The `msgModel` label: Java's MessageModel.CLUSTERING. It is constant, because broadcasting groups have no lag. */
 const CLUSTERING = '1'
 
 type TopicFilter = (topic: string) => boolean
 
 const isPlainTopic: TopicFilter = (topic) => groupOfTopic(topic) === undefined
 
-/** Positions of producers, groups and slaves, and the distances between them. */
+/** The offset and lag metrics of topics, consumer groups and slaves. */
 export const offsetMetrics: readonly Metric<ExporterScrape>[] = [
-  ofQueues('rocketmq_producer_offset', 'Sum of the ends of the queues of a topic', isPlainTopic, 'topic'),
-  ofQueues(
+  endOffsetGauge(
+    'rocketmq_producer_offset',
+    'Sum of the ends of the queues of a topic',
+    isPlainTopic,
+    'topic',
+  ),
+  endOffsetGauge(
     'rocketmq_topic_retry_offset',
     'Sum of the ends of the queues of a retry topic',
     isRetryTopic,
     'topic',
   ),
-  ofQueues('rocketmq_topic_dlq_offset', 'Dead letters that a group has ever had', isDlqTopic, 'group'),
-  ofProgress(
+  endOffsetGauge('rocketmq_topic_dlq_offset', 'Dead letters that a group has ever had', isDlqTopic, 'group'),
+  groupProgressGauge(
     'rocketmq_consumer_offset',
     'Sum of the offsets of a group in a topic',
     ({ consumed }) => consumed,
   ),
-  ofProgress(
+  groupProgressGauge(
     'rocketmq_group_get_latency_by_storetime',
     'Age of the oldest message not yet consumed, in milliseconds',
     ({ latencyMs }) => latencyMs,
   ),
-  ofDiffs('rocketmq_group_diff', 'Messages not yet consumed', isPlainTopic),
-  ofDiffs('rocketmq_group_retrydiff', 'Retries not yet consumed', isRetryTopic),
-  ofDiffs('rocketmq_group_dlqdiff', 'Dead letters not yet consumed by a group that reads them', isDlqTopic),
+  offsetDiffGauge('rocketmq_group_diff', 'Messages not yet consumed', isPlainTopic),
+  offsetDiffGauge('rocketmq_group_retrydiff', 'Retries not yet consumed', isRetryTopic),
+  offsetDiffGauge(
+    'rocketmq_group_dlqdiff',
+    'Dead letters not yet consumed by a group that reads them',
+    isDlqTopic,
+  ),
   gauge(
     'rocketmq_broker_commitlog_diff',
     'Bytes of the log that a connected slave or follower does not have',
@@ -51,7 +60,7 @@ export const offsetMetrics: readonly Metric<ExporterScrape>[] = [
   ),
 ]
 
-function ofQueues(
+function endOffsetGauge(
   name: string,
   help: string,
   isWanted: TopicFilter,
@@ -70,27 +79,27 @@ function ofQueues(
       yield { labels: { ...names, [label]: label === 'topic' ? topic : (groupOfTopic(topic) ?? '') }, value }
     }
   }
-  return distinct(gauge(name, help, ['cluster', 'broker', label], samples))
+  return withDistinctLabels(gauge(name, help, ['cluster', 'broker', label], samples))
 }
 
-function ofProgress(name: string, help: string, value: (lag: Lag) => number): Metric<ExporterScrape> {
-  return ofLags(name, help, GROUP, (lag, { names }) =>
+function groupProgressGauge(name: string, help: string, value: (lag: Lag) => number): Metric<ExporterScrape> {
+  return lagGauge(name, help, GROUP_LABELS, (lag, { names }) =>
     isDlqTopic(lag.topic)
       ? undefined
       : { labels: { ...names, topic: lag.topic, group: lag.group }, value: value(lag) },
   )
 }
 
-/** As in the exporter, the value is negative if a group has committed offsets that its queues do not have yet. */
-function ofDiffs(name: string, help: string, isWanted: TopicFilter): Metric<ExporterScrape> {
-  return ofLags(name, help, DIFF, ({ ahead, behind, group, topic }, { broker: { clients } }) => {
+/** Creates a lag gauge. As in rocketmq-exporter, it is negative if committed offsets are beyond the queues' ends. */
+function offsetDiffGauge(name: string, help: string, isWanted: TopicFilter): Metric<ExporterScrape> {
+  return lagGauge(name, help, DIFF_LABELS, ({ ahead, behind, group, topic }, { broker: { clients } }) => {
     if (!isWanted(topic)) return undefined
     const countOfOnlineConsumers = String(clients.consumerGroup(group)?.clientIds.length ?? 0)
     return { labels: { group, topic, countOfOnlineConsumers, msgModel: CLUSTERING }, value: behind - ahead }
   })
 }
 
-function ofLags(
+function lagGauge(
   name: string,
   help: string,
   labels: readonly string[],
@@ -104,5 +113,5 @@ function ofLags(
       yield hasLag ? sampleOf(lag, scrape) : undefined
     }
   }
-  return distinct(gauge(name, help, labels, async (scrape) => samples(await scrape.lags, scrape)))
+  return withDistinctLabels(gauge(name, help, labels, async (scrape) => samples(await scrape.lags, scrape)))
 }

@@ -1,14 +1,14 @@
 import type { DiskSpace } from '../../base/host.ts'
-import { gauge, type Metric, one } from '../../base/metric.ts'
+import { gauge, type Metric, singleSample } from '../../base/metric.ts'
 import { logSpaceOf } from '../../store/retention/retention-plan.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
 
 const LABELS = ['cluster', 'brokerIP', 'brokerHost', 'des', 'boottime', 'broker_version'] as const
 
-/** The end of a name, the entry of the runtime info that has its value, and its help. */
+/** A metric's name suffix, the runtime info key that has its value, and its help text. */
 type Entry = readonly [name: string, key: string, help: string]
 
-const NUMBERS: readonly Entry[] = [
+const SINGLE_VALUE_ENTRIES: readonly Entry[] = [
   ['msg_put_total_today_now', 'msgPutTotalTodayNow', 'Messages stored since the start'],
   ['msg_puttotal_todaymorning', 'msgPutTotalTodayMorning', 'Messages stored until the last midnight'],
   [
@@ -58,8 +58,8 @@ const NUMBERS: readonly Entry[] = [
   ['consumequeue_disk_ratio', 'consumeQueueDiskRatio', 'Used share of the disk of the queues'],
 ]
 
-/** Each entry has a rate for each of `WINDOW_SECONDS`. */
-const RATES: readonly Entry[] = [
+/** The runtime info entries that hold one rate for each window in `WINDOW_SECONDS`. */
+const RATE_ENTRIES: readonly Entry[] = [
   ['put_tps', 'putTps', 'Messages stored'],
   ['getfound_tps', 'getFoundTps', 'Pulls with messages'],
   ['getmiss_tps', 'getMissTps', 'Pulls without messages'],
@@ -68,60 +68,70 @@ const RATES: readonly Entry[] = [
 ]
 const WINDOW_SECONDS = [10, 60, 600] as const
 
-/** The exporter's names for the ranges of `PutLatency.counts`. */
-const PUT_TIMES = [
+/** rocketmq-exporter's names for the latency histogram buckets of `PutLatency.counts`. */
+const PUT_LATENCY_BUCKETS = [
   ...['0ms', '0to10ms', '10to50ms', '50to100ms', '100to200ms', '200to500ms', '500to1s'],
   ...['1to2s', '2to3s', '3to4s', '4to5s', '5to10s', '10stomore'],
 ]
 
 /** The family `rocketmq_brokeruntime_*`, without the sizes of thread pools and buffers that TernMQ does not have. */
 export const runtimeMetrics: readonly Metric<ExporterScrape>[] = [
-  ...NUMBERS.map(([name, key, help]) => ofRuntime(name, help, (scrape) => Number(scrape.runtime(key)))),
-  ...RATES.flatMap(([name, key, help]) =>
+  ...SINGLE_VALUE_ENTRIES.map(([name, key, help]) =>
+    runtimeGauge(name, help, (scrape) => Number(scrape.runtime(key))),
+  ),
+  ...RATE_ENTRIES.flatMap(([name, key, help]) =>
     WINDOW_SECONDS.map((seconds, index) =>
-      ofRuntime(`${name}${seconds}`, `${help} per second, over ${seconds} s`, (scrape) =>
+      runtimeGauge(`${name}${seconds}`, `${help} per second, over ${seconds} s`, (scrape) =>
         Number(scrape.runtime(key).split(' ')[index]),
       ),
     ),
   ),
-  ...PUT_TIMES.map((range, index) =>
-    ofRuntime(
+  ...PUT_LATENCY_BUCKETS.map((range, index) =>
+    runtimeGauge(
       `pmdt_${range}`,
       'Messages of the last full minute that took this long to store',
       ({ broker }) => broker.stats.putLatency.counts[index] ?? 0,
     ),
   ),
-  // requests of all kinds wait for the event loop, where RocketMQ's wait for a thread of their pool
+  // Report the event loop lag for each pool: requests wait for the event loop here, and for a thread in RocketMQ.
   ...['send', 'pull', 'query'].map((pool) =>
-    ofRuntime(
+    runtimeGauge(
       `${pool}_threadpoolqueue_headwait_timemills`,
       'Milliseconds that requests wait for the event loop: the highest 99th percentile of 10 s in the last minute',
       ({ loop }) => Math.round(loop.lag.p99 * 1000),
     ),
   ),
-  ofRuntime('commitlogdir_capacity_total', 'Bytes of the disk', (scrape) => spaceOf(scrape).totalBytes),
-  ofRuntime('commitlogdir_capacity_free', 'Free bytes of the disk', (scrape) => spaceOf(scrape).freeBytes),
-  ofRuntime(
+  runtimeGauge(
+    'commitlogdir_capacity_total',
+    'Bytes of the disk',
+    (scrape) => diskSpaceOf(scrape).totalBytes,
+  ),
+  runtimeGauge(
+    'commitlogdir_capacity_free',
+    'Free bytes of the disk',
+    (scrape) => diskSpaceOf(scrape).freeBytes,
+  ),
+  runtimeGauge(
     'remain_howmanydata_toflush',
     'Bytes of the log that are not synced to disk yet',
     ({ broker: { store } }) => store.log.end - store.log.durableEnd,
   ),
 ]
 
-function spaceOf({ broker: { host, store } }: ExporterScrape): DiskSpace {
+function diskSpaceOf({ broker: { host, store } }: ExporterScrape): DiskSpace {
   return logSpaceOf(host.disk, store.settings)
 }
 
-function ofRuntime(
+function runtimeGauge(
   name: string,
   help: string,
   value: (scrape: ExporterScrape) => number,
 ): Metric<ExporterScrape> {
   return gauge(`rocketmq_brokeruntime_${name}`, help, LABELS, (scrape) =>
-    one(value(scrape), {
+    singleSample(value(scrape), {
       cluster: scrape.names.cluster,
       brokerIP: scrape.address,
-      // always empty in the exporter
+      // rocketmq-exporter always leaves this label empty.
       brokerHost: '',
       des: scrape.runtime('brokerVersionDesc'),
       boottime: scrape.runtime('bootTimestamp'),

@@ -6,10 +6,11 @@ import type { RequestHeaders, ResponseHeaders, Uploads } from '../../base/http-c
 const GRPC_METHOD = '/opentelemetry.proto.collector.metrics.v1.MetricsService/Export'
 const GRPC_PREFIX_BYTES = 5
 
-/** Takes the requests of one export. Errors have no text of the collector, which may repeat a secret header. */
+/** The destination of one OTLP export. Errors never quote the collector's response, which may echo a secret header. */
 export interface Collector {
   /**
-   * @returns the number of data points that were rejected. OTLP forbids sending them again
+   * Sends one request.
+   * @returns the number of rejected data points, which OTLP forbids resending
    * @throws Error if the request was not accepted
    */
   send(metrics: ResourceMetrics, signal: AbortSignal): Promise<number>

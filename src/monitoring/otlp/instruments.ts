@@ -2,10 +2,10 @@ import { type Attributes, ValueType } from '@opentelemetry/api'
 import type { MetricDescriptor } from '@opentelemetry/sdk-metrics'
 import type { Metric, Sample } from '../../base/metric.ts'
 
-/** RocketMQ's instruments whose unit only its page for Prometheus appends to the name. */
+/** Matches the metrics whose unit suffix RocketMQ adds only for Prometheus. Their OTLP names have no suffix. */
 const APPENDED_UNIT = /^(rocketmq_\w+)_milliseconds$|^(rocketmq_storage_size)_bytes$/
 
-/** Returns the name, unit and type of a metric as RocketMQ exports it. All its values are integers. */
+/** Returns a metric's name, unit and type as RocketMQ exports it. RocketMQ's own metrics are all integers. */
 export function descriptorOf({ help, name }: Metric<undefined>): MetricDescriptor {
   const [, ofTime, ofSize] = APPENDED_UNIT.exec(name) ?? []
   return {
@@ -16,7 +16,7 @@ export function descriptorOf({ help, name }: Metric<undefined>): MetricDescripto
   }
 }
 
-/** Two labels are booleans in RocketMQ. */
+/** Converts labels to OTLP attributes. As in RocketMQ, `is_retry` and `is_system` become booleans. */
 export function attributesOf(labels: Sample['labels'], shared: Sample['labels']): Attributes {
   const { is_retry, is_system } = labels
   return {

@@ -91,7 +91,7 @@ describe('the export to OpenTelemetry', () => {
   it("has RocketMQ's names, units and attributes", async (t) => {
     const test = opened(t)
     await test.send({ topic: 'orders' })
-    test.broker.groups.forUse('g')
+    test.broker.groups.getOrCreate('g')
     test.broker.offsets.of('g', 'orders').commit(0, 0)
     const requests = await requestsOf(test, readerOf(test, false))
     const units = new Map(requests.flat().map(({ descriptor: { name, unit } }) => [name, unit]))

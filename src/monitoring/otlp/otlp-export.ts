@@ -9,7 +9,7 @@ import { type MetricsSettings, pairsOf, targetUrlOf } from '../metrics-settings.
 import { type Collector, grpcCollector, httpCollector, logCollector } from './collectors.ts'
 import { OtlpReader } from './otlp-reader.ts'
 
-/** RocketMQ's name. */
+/** The OTLP instrumentation scope, named as in RocketMQ. */
 const SCOPE = { name: 'broker-meter' }
 
 interface ExportParts {
@@ -24,14 +24,16 @@ export function startOtlpExport(parts: ExportParts): { close(): void } {
   return new OtlpExport(parts)
 }
 
-/** One request is under way at most, and nothing is queued, so a slow collector costs no memory. */
+/**
+ * Exports metrics periodically. It sends one request at a time and queues nothing, so a slow collector costs no memory.
+ */
 class OtlpExport {
   readonly #parts: ExportParts
   readonly #reader: OtlpReader
   #timer: Timer
   #request: AbortController | undefined
   #isClosed = false
-  /** Data points of the last complete export that the collector has rejected. */
+  /** The number of data points that the collector rejected in the last complete export. */
   #rejectedCount = 0
   /** Why the last export has failed. */
   #failure: string | undefined
@@ -39,7 +41,7 @@ class OtlpExport {
   constructor(parts: ExportParts) {
     this.#parts = parts
     this.#reader = new OtlpReader(parts.source, parts.config.metricsInDelta)
-    this.#timer = this.#scheduled()
+    this.#timer = this.#scheduleExport()
   }
 
   close(): void {
@@ -48,7 +50,7 @@ class OtlpExport {
     this.#request?.abort()
   }
 
-  #scheduled(): Timer {
+  #scheduleExport(): Timer {
     const { config, host } = this.#parts
     const isLog = config.metricsExporterType === 'LOG'
     const pauseMs = isLog
@@ -61,12 +63,12 @@ class OtlpExport {
     const { broker } = this.#parts.source
     const failure = broker ? await this.#export(broker).then(() => undefined, reasonOf) : this.#failure
     if (this.#isClosed) return
-    if (failure !== this.#failure) this.#report(failure)
+    if (failure !== this.#failure) this.#logStatusChange(failure)
     this.#failure = failure
-    this.#timer = this.#scheduled()
+    this.#timer = this.#scheduleExport()
   }
 
-  #report(error: string | undefined): void {
+  #logStatusChange(error: string | undefined): void {
     const { config, host } = this.#parts
     const target = targetUrlOf(config.metricsGrpcExporterTarget)
     if (error === undefined) host.log.info({ target }, 'the export of metrics works again')
@@ -75,7 +77,7 @@ class OtlpExport {
 
   async #export(broker: Broker): Promise<void> {
     const { advertised, brokerName } = broker.settings
-    // masters and slaves have the same labels
+    // The resource attributes tell a master from its slaves, whose metric labels are the same.
     const resource = resourceFromAttributes({
       'service.name': 'ternmq',
       'service.instance.id': `${brokerName}@${advertised.host}:${advertised.port}`,
@@ -122,7 +124,7 @@ class OtlpExport {
   }
 }
 
-/** `fetch` and HTTP/2 wrap the errors of the network. */
+/** Describes an export error. Unwraps its `cause`, because `fetch` and HTTP/2 wrap network errors. */
 function reasonOf(error: unknown): string {
   const reason = messageOf(error instanceof Error && error.cause !== undefined ? error.cause : error)
   return /wrong version number|packet length too long/.test(reason)

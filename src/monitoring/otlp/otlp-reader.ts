@@ -21,52 +21,52 @@ import {
 } from '../metrics-page.ts'
 import { attributesOf, descriptorOf } from './instruments.ts'
 
-/** A request is encoded at once, so it must be small. */
+/** The data points per request. Kept small, because a request is encoded without yielding to the event loop. */
 export const POINTS_PER_REQUEST = 500
 
 /** The value of a counter at a time. */
-interface Count {
+interface CounterValue {
   readonly value: number
   readonly atMs: number
 }
 
-/** The counters of a process or a broker. They begin at zero together. */
+/** The export state of a process's or a broker's counters, which all start from zero at the same time. */
 class Counters {
-  readonly start: Count
-  /** For deltas: what the collector has accepted, by metric and labels. */
-  readonly accepted = new Map<string, Count>()
+  readonly start: CounterValue
+  /** The last counter values that the collector accepted, by metric and labels. Deltas are based on them. */
+  readonly accepted = new Map<string, CounterValue>()
 
   constructor(startMs: number) {
     this.start = { value: 0, atMs: startMs }
   }
 }
 
-/** Reads the metrics of `/metrics` in OpenTelemetry's model, in slices. */
+/** Converts the metrics of `/metrics` to OpenTelemetry's data model, in time slices. */
 export class OtlpReader {
   readonly #source: MetricsSource
   readonly #clock: Clock
   readonly #isDelta: boolean
-  readonly #ofProcess: Counters
-  /** A broker that changes its role is replaced, and counts from zero. */
-  readonly #ofBrokers = new WeakMap<Broker, Counters>()
+  readonly #processCounters: Counters
+  /** The counter state per broker object, because a role change replaces the broker and restarts its counters. */
+  readonly #brokerCounters = new WeakMap<Broker, Counters>()
 
   constructor(source: MetricsSource, isDelta: boolean) {
     const { clock, usage } = source
     this.#source = source
     this.#clock = clock
     this.#isDelta = isDelta
-    this.#ofProcess = new Counters(clock.nowMs() - usage.uptimeMs())
+    this.#processCounters = new Counters(clock.nowMs() - usage.uptimeMs())
   }
 
   /**
-   * Returns the metrics of one request after the other. They count as delivered when the caller takes the
-   * next. So the next delta includes what a failed request had.
+   * Yields the metrics one request at a time. A request counts as delivered when the caller asks for the next, so a
+   * failed request's values go into the next delta.
    */
   async *read(broker: Broker): AsyncGenerator<MetricData[]> {
-    const ofBroker = this.#ofBrokers.get(broker) ?? new Counters(broker.lifecycle.startedMs)
-    this.#ofBrokers.set(broker, ofBroker)
+    const ofBroker = this.#brokerCounters.get(broker) ?? new Counters(broker.lifecycle.startedMs)
+    this.#brokerCounters.set(broker, ofBroker)
     const shared = { ...sharedLabelsOf(this.#source), ...(this.#isDelta && { aggregation: 'delta' }) }
-    yield* this.#read(metricsOfProcess(this.#source), this.#ofProcess, shared)
+    yield* this.#read(metricsOfProcess(this.#source), this.#processCounters, shared)
     yield* this.#read(metricsOfBroker(broker), ofBroker, shared)
   }
 
@@ -76,35 +76,35 @@ export class OtlpReader {
     shared: Sample['labels'],
   ): AsyncGenerator<MetricData[]> {
     const slices = new WorkSlices(this.#clock, SERIES_PER_SLICE)
-    const reading = new Reading(counters, this.#isDelta, shared)
+    const reading = new RequestBatcher(counters, this.#isDelta, shared)
     for (const metric of metrics) {
       const descriptor = descriptorOf(metric)
       for (const sample of await seriesOf(metric, undefined)) {
         if (slices.isDue()) await slices.pause()
         if (sample) reading.add(metric, descriptor, sample, this.#clock.nowMs())
-        if (reading.isFull) yield* reading.take()
+        if (reading.isFull) yield* reading.flushRequest()
       }
     }
-    yield* reading.take()
+    yield* reading.flushRequest()
     reading.forgetMissing()
   }
 }
 
-/** Collects the series of one export, request by request. */
-class Reading {
+/** Collects the series of one export into requests. */
+class RequestBatcher {
   readonly #counters: Counters
   readonly #isDelta: boolean
-  readonly #shared: Sample['labels']
-  /** Counters of the last export that this one has not had yet. */
+  readonly #sharedLabels: Sample['labels']
+  /** The counters from the previous export that this export has not seen yet. */
   readonly #missing: Set<string>
-  readonly #counts = new Map<string, Count>()
+  readonly #counts = new Map<string, CounterValue>()
   #metrics: (SumMetricData | GaugeMetricData)[] = []
   #pointCount = 0
 
   constructor(counters: Counters, isDelta: boolean, shared: Sample['labels']) {
     this.#counters = counters
     this.#isDelta = isDelta
-    this.#shared = shared
+    this.#sharedLabels = shared
     this.#missing = new Set(counters.accepted.keys())
   }
 
@@ -122,16 +122,16 @@ class Reading {
     let since = this.#counters.start
     if (this.#isDelta && kind === 'counter') {
       const key = [descriptor.name, ...Object.values(labels)].join('\n')
-      since = lastOf(this.#counters, key, now)
+      since = deltaBaseOf(this.#counters, key, now)
       this.#missing.delete(key)
       this.#counts.set(key, now)
     }
-    this.#pointsOf(descriptor, kind).push(pointOf(since, now, attributesOf(labels, this.#shared)))
+    this.#pointsOf(descriptor, kind).push(pointOf(since, now, attributesOf(labels, this.#sharedLabels)))
     this.#pointCount++
   }
 
-  /** Returns the request, if it has series. They are accepted when the generator continues. */
-  *take(): Generator<MetricData[]> {
+  /** Yields the pending request, if it has series. Its values count as delivered when the generator resumes. */
+  *flushRequest(): Generator<MetricData[]> {
     if (this.#pointCount > 0) yield this.#metrics
     for (const [key, count] of this.#counts) this.#counters.accepted.set(key, count)
     this.#counts.clear()
@@ -161,16 +161,20 @@ class Reading {
   }
 }
 
-/** A smaller value means that the topic or group was deleted and created again. */
-function lastOf({ accepted, start }: Counters, key: string, now: Count): Count {
+/** Returns the base value for a counter's delta: 0 if the counter fell, as its topic or group was recreated. */
+function deltaBaseOf({ accepted, start }: Counters, key: string, now: CounterValue): CounterValue {
   const last = accepted.get(key) ?? start
   return last.value <= now.value ? last : { value: 0, atMs: last.atMs }
 }
 
-function pointOf(since: Count, now: Count, attributes: DataPoint<number>['attributes']): DataPoint<number> {
+function pointOf(
+  since: CounterValue,
+  now: CounterValue,
+  attributes: DataPoint<number>['attributes'],
+): DataPoint<number> {
   return { startTime: hrTimeOf(since), endTime: hrTimeOf(now), attributes, value: now.value - since.value }
 }
 
-function hrTimeOf({ atMs }: Count): HrTime {
+function hrTimeOf({ atMs }: CounterValue): HrTime {
   return [Math.floor(atMs / 1000), Math.floor(atMs % 1000) * 1_000_000]
 }

@@ -1,7 +1,7 @@
 import { RealClock } from '../../base/host/real/real-clock.ts'
 import { realUsage } from '../../base/host/real/real-usage.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { METRICS_CONTENT_TYPE, type MetricsSource, metricsParts } from '../metrics-page.ts'
+import { METRICS_CONTENT_TYPE, type MetricsSource, metricsChunks } from '../metrics-page.ts'
 
 /** This process with a broker. */
 export function sourceOf(broker: Broker | undefined): MetricsSource {
@@ -13,6 +13,6 @@ export async function metricsPage(
   broker: Broker | undefined,
 ): Promise<{ contentType: string; text: string }> {
   let text = ''
-  for await (const part of metricsParts(sourceOf(broker))) text += part
+  for await (const part of metricsChunks(sourceOf(broker))) text += part
   return { contentType: METRICS_CONTENT_TYPE, text }
 }

@@ -6,17 +6,17 @@ import type { Trend, TrendRange } from '../../protocol/body/trends.ts'
 import type { RecorderParts, TrendRecorder } from './trend-recorder.ts'
 import { SAMPLE_SECONDS_MIN } from './trend-settings.ts'
 
-/** A timer may fire slightly early by the wall clock. */
-const LATE_MS = 50
+/** Added to each sampling delay, because a timer may fire slightly early by the wall clock. */
+const TIMER_SLACK_MS = 50
 
-/** A stop waits so long for the file. */
+/** How long shutdown waits for the history file to be saved. */
 const STOP_MS_MAX = 1000
 
-/** Records the history, and loads its code and its file for the first sample. It outlasts changes of the broker's role. */
+/** Records the metrics history, and loads its code and file on first use. Survives role changes of the broker. */
 export class LazyTrends implements Trends {
   readonly #parts: RecorderParts
   #recorder: Promise<TrendRecorder> | undefined
-  /** Resolves when the samples and saves so far have ended. */
+  /** Resolves when all samples and saves queued so far have finished. */
   #work: Promise<void> = Promise.resolve()
   #timer: Timer | undefined
   #startedMs: number
@@ -28,16 +28,20 @@ export class LazyTrends implements Trends {
   }
 
   async read(subject: TrendSubject, range: TrendRange): Promise<Trend> {
-    return (await this.#loaded()).book.read(subject, range, Math.floor(this.#parts.clock.nowMs() / 1000))
+    return (await this.#ensureRecorder()).trendStore.read(
+      subject,
+      range,
+      Math.floor(this.#parts.clock.nowMs() / 1000),
+    )
   }
 
   async endedAlerts(): Promise<readonly Alert[]> {
-    return (await this.#loaded()).alerts.all.filter(({ endedMs }) => endedMs !== undefined)
+    return (await this.#ensureRecorder()).alerts.all.filter(({ endedMs }) => endedMs !== undefined)
   }
 
   start(): void {
     this.#startedMs = this.#parts.clock.monoMs()
-    this.#plan(SAMPLE_SECONDS_MIN, SAMPLE_SECONDS_MIN * 1000)
+    this.#scheduleSample(SAMPLE_SECONDS_MIN, SAMPLE_SECONDS_MIN * 1000)
   }
 
   async stop(): Promise<void> {
@@ -46,35 +50,35 @@ export class LazyTrends implements Trends {
     if (!this.#recorder) return
     await new Promise<void>((resolve) => {
       const timer = this.#parts.clock.after(STOP_MS_MAX, resolve)
-      void this.#run((recorder) => recorder.save()).then(() => {
+      void this.#enqueue((recorder) => recorder.save()).then(() => {
         timer.cancel()
         resolve()
       })
     })
   }
 
-  /** All brokers sample at the same multiples of the wall clock, so that their figures can be added. */
-  #plan(seconds: number, afterMs = 0): void {
+  /** Schedules the next sample at a multiple of `seconds` on the wall clock, so that brokers' samples can be summed. */
+  #scheduleSample(seconds: number, afterMs = 0): void {
     const { clock } = this.#parts
     if (this.#isStopped) return
-    const delayMs = afterMs + seconds * 1000 - ((clock.nowMs() + afterMs) % (seconds * 1000)) + LATE_MS
+    const delayMs = afterMs + seconds * 1000 - ((clock.nowMs() + afterMs) % (seconds * 1000)) + TIMER_SLACK_MS
     this.#timer = clock.after(delayMs, () => {
-      void this.#run(async (recorder) => {
+      void this.#enqueue(async (recorder) => {
         await recorder.sample()
         if (recorder.isSaveDue) await recorder.save()
-        this.#plan(recorder.book.sampleSeconds)
+        this.#scheduleSample(recorder.trendStore.sampleSeconds)
       })
     })
   }
 
-  #run(job: (recorder: TrendRecorder) => Promise<void>): Promise<void> {
+  #enqueue(job: (recorder: TrendRecorder) => Promise<void>): Promise<void> {
     this.#work = this.#work
-      .then(async () => job(await this.#loaded()))
+      .then(async () => job(await this.#ensureRecorder()))
       .catch((error: unknown) => this.#parts.log.warn({ error: messageOf(error) }, 'the history has stopped'))
     return this.#work
   }
 
-  #loaded(): Promise<TrendRecorder> {
+  #ensureRecorder(): Promise<TrendRecorder> {
     this.#recorder ??= this.#load()
     return this.#recorder
   }

@@ -3,7 +3,7 @@ import { KEPT_SECONDS } from './resolution.ts'
 
 const COUNT_MAX = 1000
 
-/** The latest alerts. Their tables have only the open ones. */
+/** The recent alerts, including ended ones, which the alert tables do not keep. */
 export class PastAlerts {
   readonly #alerts = new Map<string, Alert>()
 
@@ -15,7 +15,7 @@ export class PastAlerts {
     this.#alerts.set(keyOf(alert), alert)
   }
 
-  /** An alert that is no longer open has ended now. */
+  /** Records the open alerts, and marks those that are no longer open as ended at `nowMs`. */
   note(open: readonly Alert[], nowMs: number): void {
     const current = new Map(open.slice(0, COUNT_MAX).map((alert) => [keyOf(alert), alert]))
     for (const [key, alert] of current) this.#alerts.set(key, alert)

@@ -2,11 +2,11 @@ import { RANGE_SECONDS, TREND_RANGES, type TrendRange } from '../../protocol/bod
 import type { Point } from './series.ts'
 import { SAMPLE_SECONDS_MIN } from './trend-settings.ts'
 
-/** A higher level has longer steps, and so needs less memory and CPU. */
-export type Level = 0 | 1 | 2
+/** The history's resolution level. A higher level has longer time steps, and so needs less memory and CPU. */
+export type ResolutionLevel = 0 | 1 | 2
 
-/** Seconds by range and level. Each divides all longer ones, so that steps can be joined. */
-const STEPS: Readonly<Record<TrendRange, readonly [number, number, number]>> = {
+/** The step length in seconds, by time range and level. Each divides all longer ones, so that steps can be merged. */
+const STEP_SECONDS: Readonly<Record<TrendRange, readonly [number, number, number]>> = {
   '15m': [SAMPLE_SECONDS_MIN, 30, 60],
   '1h': [30, 60, 300],
   '6h': [300, 900, 1800],
@@ -16,19 +16,19 @@ const STEPS: Readonly<Record<TrendRange, readonly [number, number, number]>> = {
 
 export const KEPT_SECONDS = RANGE_SECONDS['7d']
 
-export function stepOf(range: TrendRange, level: Level): number {
-  return STEPS[range][level]
+export function stepOf(range: TrendRange, level: ResolutionLevel): number {
+  return STEP_SECONDS[range][level]
 }
 
-export function endOf(at: number, step: number): number {
+export function stepEndOf(at: number, step: number): number {
   return Math.ceil(at / step) * step
 }
 
 /**
- * Joins the points of each step, whose length depends on their age. Of those beyond all ranges, only the last state
- * remains. Changes the given points.
+ * Merges the points within each time step, using longer steps for older points. Beyond the longest range, only the last
+ * state remains. Mutates the given points.
  */
-export function thinned(points: readonly Point[], now: number, level: Level): Point[] {
+export function downsample(points: readonly Point[], now: number, level: ResolutionLevel): Point[] {
   const tiers = TREND_RANGES.map((range) => ({
     from: now - RANGE_SECONDS[range],
     step: stepOf(range, level),
@@ -41,7 +41,7 @@ export function thinned(points: readonly Point[], now: number, level: Level): Po
       lastEnd = Number.NaN
     }
     const step = tiers[tier]?.step
-    const end = step === undefined ? 0 : endOf(point.at, step)
+    const end = step === undefined ? 0 : stepEndOf(point.at, step)
     const before = end === lastEnd ? kept.pop() : undefined
     if (before && step !== undefined) {
       point.inCount += before.inCount

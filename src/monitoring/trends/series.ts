@@ -1,6 +1,8 @@
 import { Packer, Unpacker } from '../../broker/queues/model/packing.ts'
 
-/** What has happened since the previous point, and the state after it. All are integers of at least 0. */
+/**
+ * One point of a time series: the traffic since the previous point, and the state after it, as non-negative integers.
+ */
 export interface Point {
   /** Seconds since 1970. */
   at: number
@@ -8,13 +10,13 @@ export interface Point {
   outCount: number
   lag: number
   lagMax: number
-  /** `UNKNOWN_BYTES` until it is measured. */
+  /** The stored size, or `UNKNOWN_BYTES` until it is measured. */
   bytes: number
 }
 
 export const UNKNOWN_BYTES = -1
 
-export const ORIGIN: Readonly<Point> = {
+export const INITIAL_POINT: Readonly<Point> = {
   at: 0,
   inCount: 0,
   outCount: 0,
@@ -26,10 +28,10 @@ export const ORIGIN: Readonly<Point> = {
 const POINT_NUMBERS = 6
 const POINT_BYTES_MAX = 8 * POINT_NUMBERS
 
-/** Twice this is a safe integer. Some network disks report a larger size. */
+/** Values are clamped to this, so that twice a value is still a safe integer. Some network disks report more. */
 const NUMBER_MAX = 2 ** 52 - 1
 
-const NOTHING = new Uint8Array(0)
+const EMPTY_BYTES = new Uint8Array(0)
 
 const packer = new Packer()
 
@@ -41,18 +43,18 @@ const packer = new Packer()
  * The differences of lag and bytes are signed.
  */
 export class Series {
-  /** The number of the last sample that has found the subject. */
+  /** The number of the last sample in which this series' topic, group or queue still existed. */
   seenIn = 0
-  #data = NOTHING
+  #data = EMPTY_BYTES
   #length = 0
-  #at = ORIGIN.at
-  #lag = ORIGIN.lag
-  #bytes = ORIGIN.bytes
+  #at = INITIAL_POINT.at
+  #lag = INITIAL_POINT.lag
+  #bytes = INITIAL_POINT.bytes
 
-  /** Reads what `encoded` has returned. It ignores an incomplete last point. */
+  /** Decodes the bytes that `encoded` returned. Ignores an incomplete last point. */
   static decode(encoded: Uint8Array): Series {
     const series = new Series()
-    // a byte below 128 ends a number
+    // Count the encoded numbers: each variable-length number ends with a byte below 128.
     const numbers = encoded.reduce((count, byte) => count + Number(byte < 128), 0)
     series.replace(pointsIn(encoded, Math.floor(numbers / POINT_NUMBERS)))
     return series
@@ -66,12 +68,12 @@ export class Series {
     return this.#data.length
   }
 
-  /** Whether `replace` must be called before `add`. */
+  /** Whether the buffer has no room for another point, so that `replace` must be called before `add`. */
   get isFull(): boolean {
     return this.#length + POINT_BYTES_MAX > this.#data.length
   }
 
-  /** This getter and the next two are about the last point. */
+  /** The time of the last point. `lag` and `bytes` also refer to that point. */
   get at(): number {
     return this.#at
   }
@@ -94,11 +96,11 @@ export class Series {
     this.#length += packer.buffer.copy(this.#data, this.#length, 0, packer.end)
   }
 
-  /** Leaves room for some more points. */
+  /** Replaces all points, and leaves room in the buffer for a few more. */
   replace(points: readonly Point[]): void {
-    this.#at = ORIGIN.at
-    this.#lag = ORIGIN.lag
-    this.#bytes = ORIGIN.bytes
+    this.#at = INITIAL_POINT.at
+    this.#lag = INITIAL_POINT.lag
+    this.#bytes = INITIAL_POINT.bytes
     packer.clear()
     for (const point of points) this.#pack(point)
     const needed = Math.ceil(packer.end * 1.125) + 2 * POINT_BYTES_MAX
@@ -127,7 +129,7 @@ function clamped(value: number, min = 0): number {
 function pointsIn(data: Uint8Array, countMax = Number.POSITIVE_INFINITY): Point[] {
   const input = new Unpacker(data)
   const points: Point[] = []
-  let { at, bytes, lag } = ORIGIN
+  let { at, bytes, lag } = INITIAL_POINT
   while (!input.isAtEnd && points.length < countMax) {
     at += input.number()
     const inCount = input.number()

@@ -1,44 +1,47 @@
 import { forEachInSteps } from '../../base/steps.ts'
 import type { TrendSubject } from '../../broker/admin/reports/trends.ts'
 import { RANGE_SECONDS, type Trend, type TrendRange, type TrendStep } from '../../protocol/body/trends.ts'
-import { endOf, KEPT_SECONDS, type Level, stepOf, thinned } from './resolution.ts'
-import { ORIGIN, type Point, Series, UNKNOWN_BYTES } from './series.ts'
+import { downsample, KEPT_SECONDS, type ResolutionLevel, stepEndOf, stepOf } from './resolution.ts'
+import { INITIAL_POINT, type Point, Series, UNKNOWN_BYTES } from './series.ts'
 
-/** The objects of a series in V8, without its key and points (measured: bench/history.ts). */
-const SERIES_BYTES = 400
+/** The heap overhead of one series in V8, without its key and points (measured by bench/history.ts). */
+const SERIES_OVERHEAD_BYTES = 400
 
-/** The work of a sample, in topics and queues, up to which the levels 0 and 1 suffice. */
+/** The most topics and queues per sample for resolution levels 0 and 1. */
 const WORK_MAX = [10_000, 200_000] as const
 
-/** The series of the samples themselves: ms as `inCount`, ms as the leader as `outCount`, the disk as `lag` of `bytes`. */
-const SAMPLES = ''
+/**
+ * The key of the series that describes the samples: `inCount` is the elapsed ms, `outCount` the ms as leader, `lag` the
+ * used disk space and `bytes` the disk size.
+ */
+const SAMPLES_SERIES_KEY = ''
 
-/** A subject at one sample. The counts are those since the previous one. */
-export interface Figures {
+/** The values of a broker, topic, group or queue in one sample. The counts are those since the previous sample. */
+export interface SampleValues {
   readonly inCount: number
   readonly outCount: number
   readonly lag: number
-  /** Undefined if it was not measured this time. */
+  /** The stored size. Undefined if this sample did not measure it. */
   readonly bytes: number | undefined
 }
 
 export interface SampleFacts {
   readonly spanMs: number
   readonly isLeading: boolean
-  /** Whether all queues were noted. Only a leader knows them, and only after it has loaded them. */
+  /** Whether the sample covers all queues. Only a leader knows them, and only after it has loaded them. */
   readonly hasQueues: boolean
   readonly diskUsedBytes: number
   readonly diskBytes: number
-  /** The number of topics and queues that were read. */
+  /** The number of topics and queues that the sample read. */
   readonly work: number
 }
 
-/** What a book has besides its series. Times are seconds since 1970. */
-export interface BookState {
-  level: Level
-  /** When a lower level was last too expensive. */
+/** The state of a `TrendStore` besides its series. Times are seconds since 1970. */
+export interface TrendStoreState {
+  level: ResolutionLevel
+  /** The last time at which a finer resolution level would have been too expensive. */
   neededAt: number
-  /** Of the last complete sample. */
+  /** The time of the last complete sample. */
   sampledAt: number
 }
 
@@ -48,14 +51,14 @@ export function keyOf(subject: TrendSubject): string {
   return `${subject.kind === 'topic' ? 't' : 'g'}${subject.name}`
 }
 
-/** The series of a broker, within a memory budget. A series gets a point only if something has changed. */
-export class TrendBook {
-  readonly state: BookState = { level: 0, neededAt: 0, sampledAt: 0 }
+/** Holds a broker's time series within a memory budget. A series gets a point only if a value has changed. */
+export class TrendStore {
+  readonly state: TrendStoreState = { level: 0, neededAt: 0, sampledAt: 0 }
   readonly #bytesMax: number
   readonly #series = new Map<string, Series>()
   #sizeBytes = 0
   #sampleNumber = 0
-  #at = 0
+  #sampleTime = 0
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -73,27 +76,27 @@ export class TrendBook {
     return this.#series
   }
 
-  /** Whether subjects without a series get none. */
+  /** Whether the memory budget is used up, so that no new series are added. */
   get isFull(): boolean {
     return this.#sizeBytes >= this.#bytesMax
   }
 
-  /** Adds a series from the file. */
+  /** Adds a series that was loaded from the history file. */
   restore(key: string, series: Series): void {
-    if (this.#series.has(key) || (this.isFull && !isOwn(key))) return
+    if (this.#series.has(key) || (this.isFull && !isPermanentSeries(key))) return
     this.#series.set(key, series)
-    this.#sizeBytes += costOf(key, series)
-    // the block with the state may be damaged
+    this.#sizeBytes += memoryBytesOf(key, series)
+    // Derive the last sample time from the series, because the file's state block may be damaged.
     this.state.sampledAt = Math.max(this.state.sampledAt, series.at)
   }
 
   /**
-   * Begins a sample, which `note` and `finish` continue. Each step handles one series.
-   * @param at seconds since 1970. Points from then on are dropped: the clock was set back
+   * Begins a sample, which `note` and `finish` continue. Yields after each series.
+   * @param at seconds since 1970. Existing points from then on are dropped, as the clock was set back
    */
   *begin(at: number): Generator<void> {
-    const isSetBack = at <= Math.max(this.#at, this.state.sampledAt)
-    this.#at = at
+    const isSetBack = at <= Math.max(this.#sampleTime, this.state.sampledAt)
+    this.#sampleTime = at
     this.#sampleNumber++
     if (!isSetBack) return
     this.state.sampledAt = at - 1
@@ -105,44 +108,53 @@ export class TrendBook {
       )
   }
 
-  /** @returns whether it has rewritten the series, which takes some time */
-  note(key: string, { bytes: measured, inCount, lag, outCount }: Figures): boolean {
+  /**
+   * Adds a subject's values to the current sample.
+   * @returns whether the series was rewritten, which takes some time
+   */
+  note(key: string, { bytes: measured, inCount, lag, outCount }: SampleValues): boolean {
     let series = this.#series.get(key)
     if (series) series.seenIn = this.#sampleNumber
-    const before = series ?? ORIGIN
+    const before = series ?? INITIAL_POINT
     const bytes = measured ?? before.bytes
     if (inCount === 0 && outCount === 0 && lag === before.lag && bytes === before.bytes) return false
     if (!series) {
-      if ((this.isFull && !isOwn(key)) || (inCount + outCount + lag === 0 && bytes <= 0)) return false
+      if ((this.isFull && !isPermanentSeries(key)) || (inCount + outCount + lag === 0 && bytes <= 0))
+        return false
       series = new Series()
       series.seenIn = this.#sampleNumber
       this.#series.set(key, series)
-      this.#sizeBytes += costOf(key, series)
+      this.#sizeBytes += memoryBytesOf(key, series)
     }
     const { isFull } = series
-    if (isFull) this.#thin(series)
-    // a lag that has stood still has no points, but has lasted into the step of this one
+    if (isFull) this.#downsample(series)
+    // An unchanged lag adds no points, but has lasted into this point's step, so it counts for the maximum.
     const lagMax = series.at < this.state.sampledAt ? Math.max(lag, series.lag) : lag
-    series.add({ at: this.#at, inCount, outCount, lag, lagMax, bytes })
+    series.add({ at: this.#sampleTime, inCount, outCount, lag, lagMax, bytes })
     return isFull
   }
 
-  /** Drops the series of deleted subjects, and keeps the budget. Each step handles one expensive series. */
+  /** Ends a sample: drops the series of deleted subjects, and enforces the memory budget. Yields between series. */
   *finish({ diskBytes, diskUsedBytes, hasQueues, isLeading, spanMs, work }: SampleFacts): Generator<void> {
     const ms = Math.max(Math.round(spanMs), 1)
-    this.note(SAMPLES, { inCount: ms, outCount: isLeading ? ms : 0, lag: diskUsedBytes, bytes: diskBytes })
-    this.state.sampledAt = this.#at
+    this.note(SAMPLES_SERIES_KEY, {
+      inCount: ms,
+      outCount: isLeading ? ms : 0,
+      lag: diskUsedBytes,
+      bytes: diskBytes,
+    })
+    this.state.sampledAt = this.#sampleTime
     yield* forEachInSteps(this.#series, ([key, series]) => this.#dropIfDeleted(key, series, hasQueues))
-    if (this.#adjustLevel(work)) for (const series of this.#series.values()) yield this.#thin(series)
+    if (this.#adjustLevel(work)) for (const series of this.#series.values()) yield this.#downsample(series)
     if (this.state.level === 2 && this.#sizeBytes > this.#bytesMax * 1.05) this.#dropNewest()
   }
 
   read(subject: TrendSubject, range: TrendRange, now: number): Trend {
     const stepSeconds = stepOf(range, this.state.level)
-    const from = endOf(Math.max(now, this.state.sampledAt) - RANGE_SECONDS[range], stepSeconds)
+    const from = stepEndOf(Math.max(now, this.state.sampledAt) - RANGE_SECONDS[range], stepSeconds)
     const series = this.#series.get(keyOf(subject))
     if (!series && this.isFull) return { stepSeconds, steps: [], isLeftOut: true }
-    const samples = (this.#series.get(SAMPLES)?.points() ?? []).filter(({ at }) => at > from)
+    const samples = (this.#series.get(SAMPLES_SERIES_KEY)?.points() ?? []).filter(({ at }) => at > from)
     const points = (series?.points() ?? []).filter(({ at }) => at <= this.state.sampledAt)
     const steps = stepsOf({ samples, points, from, stepSeconds })
     const shown = (step: TrendStep): TrendStep =>
@@ -151,19 +163,22 @@ export class TrendBook {
     return { stepSeconds, steps: known.map(shown), isLeftOut: false }
   }
 
-  /** A level stays as long as its points, because shorter steps cannot show them. @returns whether it has risen */
+  /**
+   * Adjusts the resolution level, and returns whether it rose. A level stays until its points expire, as shorter steps
+   * cannot show them.
+   */
   #adjustLevel(work: number): boolean {
     const { state } = this
     const byWork = WORK_MAX.filter((max) => work > max).length
     if (state.level < 2 && (byWork > state.level || this.#sizeBytes > this.#bytesMax * 0.9)) {
       state.level = state.level === 0 ? 1 : 2
-      state.neededAt = this.#at
+      state.neededAt = this.#sampleTime
       return true
     }
-    if (byWork >= state.level || this.#sizeBytes > this.#bytesMax / 4) state.neededAt = this.#at
-    else if (this.#at - state.neededAt > KEPT_SECONDS) {
+    if (byWork >= state.level || this.#sizeBytes > this.#bytesMax / 4) state.neededAt = this.#sampleTime
+    else if (this.#sampleTime - state.neededAt > KEPT_SECONDS) {
       state.level = state.level === 2 ? 1 : 0
-      state.neededAt = this.#at
+      state.neededAt = this.#sampleTime
     }
     return false
   }
@@ -171,21 +186,21 @@ export class TrendBook {
   #dropIfDeleted(key: string, series: Series, hasQueues: boolean): void {
     const isGone =
       hasQueues || !key.startsWith('q') ? series.seenIn !== this.#sampleNumber : this.#isOld(series)
-    if (isGone && !isOwn(key)) this.#drop(key, series)
+    if (isGone && !isPermanentSeries(key)) this.#drop(key, series)
   }
 
-  /** Leaves the book full, so that they get no new series. */
+  /** Drops the newest series, but leaves the store full, so that their subjects get no new series. */
   #dropNewest(): void {
     for (const [key, series] of [...this.#series].reverse())
-      if (this.#sizeBytes > this.#bytesMax * 1.02 && !isOwn(key)) this.#drop(key, series)
+      if (this.#sizeBytes > this.#bytesMax * 1.02 && !isPermanentSeries(key)) this.#drop(key, series)
   }
 
   #isOld(series: Series): boolean {
-    return series.at < this.#at - KEPT_SECONDS
+    return series.at < this.#sampleTime - KEPT_SECONDS
   }
 
-  #thin(series: Series): void {
-    this.#replace(series, thinned(series.points(), this.#at, this.state.level))
+  #downsample(series: Series): void {
+    this.#replace(series, downsample(series.points(), this.#sampleTime, this.state.level))
   }
 
   #replace(series: Series, points: readonly Point[]): void {
@@ -196,30 +211,30 @@ export class TrendBook {
 
   #drop(key: string, series: Series): void {
     this.#series.delete(key)
-    this.#sizeBytes -= costOf(key, series)
+    this.#sizeBytes -= memoryBytesOf(key, series)
   }
 }
 
-function isOwn(key: string): boolean {
-  return key === SAMPLES || key === 'b'
+function isPermanentSeries(key: string): boolean {
+  return key === SAMPLES_SERIES_KEY || key === 'b'
 }
 
-function costOf(key: string, series: Series): number {
-  return SERIES_BYTES + key.length + series.capacityBytes
+function memoryBytesOf(key: string, series: Series): number {
+  return SERIES_OVERHEAD_BYTES + key.length + series.capacityBytes
 }
 
-interface Reading {
+interface StepsInput {
   readonly samples: readonly Point[]
   readonly points: readonly Point[]
   readonly from: number
   readonly stepSeconds: number
 }
 
-function stepsOf({ from, points, samples, stepSeconds }: Reading): TrendStep[] {
+function stepsOf({ from, points, samples, stepSeconds }: StepsInput): TrendStep[] {
   const steps: TrendStep[] = []
-  let [next, state, ledMs] = [0, ORIGIN, 0]
+  let [next, state, ledMs] = [0, INITIAL_POINT, 0]
   for (const [index, sample] of samples.entries()) {
-    const end = endOf(sample.at, stepSeconds)
+    const end = stepEndOf(sample.at, stepSeconds)
     ledMs += sample.outCount
     if ((samples[index + 1]?.at ?? Number.POSITIVE_INFINITY) <= end) continue
     let [inCount, outCount, lagMax] = [0, 0, 0]

@@ -1,3 +1,3 @@
-// What the first sample needs. scripts/bundle.mjs puts it into a bundle of its own, so that a server starts
-// without it. Import it only with `import()`.
+// The entry of the metrics history bundle (scripts/bundle.mjs), which the first sample loads. Import it only with
+// `import()`, so that a server starts without it.
 export { TrendRecorder } from './trend-recorder.ts'

@@ -1,90 +1,96 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { PastAlerts } from './past-alerts.ts'
 import { Sampler } from './sampler.ts'
-import { TrendBook } from './trend-book.ts'
+import { TrendStore } from './trend-book.ts'
 import { TrendFile } from './trend-file.ts'
 import { TRENDS_FOLDER } from './trend-settings.ts'
 
 const SAVE_MS_MIN = 60_000
 
-/** A large history is saved less often, to write at most this much on average. */
+/** The limit on the average write rate, which makes a large history save less often. */
 const SAVED_BYTES_PER_MS = 32
 
-/** If the clock is set back by less, no sample is taken until it has caught up. */
-const AWAITED_SECONDS_MAX = 120
+/** If the clock is set back by less than this, sampling pauses until the clock has caught up. */
+const CLOCK_SETBACK_SECONDS_MAX = 120
 
 export interface RecorderParts {
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Logger
   readonly config: { readonly historyBytesMax: number; readonly storePathRootDir: string }
-  /** Undefined while the broker starts, or starts again. */
+  /** Returns the current broker. Undefined while the broker starts or restarts. */
   readonly broker: () => Broker | undefined
 }
 
-/** Samples the broker of this process, and keeps the file. Failures are logged. Only one call may run at a time. */
+/** Samples this process's broker, and saves the history file. Logs failures. Only one call may run at a time. */
 export class TrendRecorder {
-  readonly book: TrendBook
+  readonly trendStore: TrendStore
   readonly alerts = new PastAlerts()
   readonly #parts: RecorderParts
   readonly #slices: WorkSlices
   readonly #file: TrendFile
-  /** The last error of each action. It is logged when it changes. */
+  /** The last error of each action, kept so that only a changed error is logged as a warning. */
   readonly #errors = new Map<string, string>()
   #sampler: Sampler | undefined
-  /** This field and the next are monotonic times. */
+  /** The monotonic time of the last sample. `#savedMs` is monotonic too. */
   #sampledMs: number
   #savedMs: number
   #isChanged = false
 
-  /** @param startedMs the monotonic time since which the broker counts */
+  /** @param startedMs the monotonic time at which the broker's counters started */
   constructor(parts: RecorderParts, startedMs: number) {
     const { clock, config, disk } = parts
     this.#parts = parts
     this.#slices = new WorkSlices(clock, 4096)
-    this.book = new TrendBook(config.historyBytesMax)
+    this.trendStore = new TrendStore(config.historyBytesMax)
     const dir = TRENDS_FOLDER.pathIn(config.storePathRootDir)
-    this.#file = new TrendFile({ disk, dir, slices: this.#slices, book: this.book, alerts: this.alerts })
+    this.#file = new TrendFile({
+      disk,
+      dir,
+      slices: this.#slices,
+      book: this.trendStore,
+      alerts: this.alerts,
+    })
     this.#sampledMs = startedMs
     this.#savedMs = startedMs
   }
 
   load(): Promise<void> {
-    return this.#attempt('read', async () => {
+    return this.#runAndLogFailure('read', async () => {
       const damagedBytes = await this.#file.load()
       if (damagedBytes > 0) this.#parts.log.warn({ damagedBytes }, 'a damaged part of the history is skipped')
     })
   }
 
   async sample(): Promise<void> {
-    const { book } = this
+    const { trendStore } = this
     const { clock } = this.#parts
     const [broker, monoMs, nowMs] = [this.#parts.broker(), clock.monoMs(), clock.nowMs()]
-    const at = Math.floor(nowMs / 1000 / book.sampleSeconds) * book.sampleSeconds
-    const behind = book.state.sampledAt - at
-    if (behind >= 0 && behind < AWAITED_SECONDS_MAX) return
+    const at = Math.floor(nowMs / 1000 / trendStore.sampleSeconds) * trendStore.sampleSeconds
+    const behind = trendStore.state.sampledAt - at
+    if (behind >= 0 && behind < CLOCK_SETBACK_SECONDS_MAX) return
     const spanMs = monoMs - this.#sampledMs
     this.#sampledMs = monoMs
     if (!broker) return
-    const sampler = this.#sampler?.broker === broker ? this.#sampler : new Sampler(broker, book)
+    const sampler = this.#sampler?.broker === broker ? this.#sampler : new Sampler(broker, trendStore)
     this.#sampler = sampler
     this.#isChanged = true
     this.alerts.note([...broker.ownAlerts.open, ...broker.alerts.open], nowMs)
-    await this.#attempt('record', async () => {
-      await this.#inSlices(book.begin(at))
+    await this.#runAndLogFailure('record', async () => {
+      await this.#inSlices(trendStore.begin(at))
       const facts = await sampler.sample().catch((error: unknown) => {
-        // a broker that is closed during a sample makes it fail
+        // Ignore the error if the sample failed because the broker was closed.
         if (broker.store.isOpen) throw error
       })
-      if (facts) await this.#inSlices(book.finish({ ...facts, spanMs }))
+      if (facts) await this.#inSlices(trendStore.finish({ ...facts, spanMs }))
     })
   }
 
   get saveEveryMs(): number {
-    return Math.max(SAVE_MS_MIN, this.book.sizeBytes / SAVED_BYTES_PER_MS)
+    return Math.max(SAVE_MS_MIN, this.trendStore.sizeBytes / SAVED_BYTES_PER_MS)
   }
 
   get isSaveDue(): boolean {
@@ -95,14 +101,14 @@ export class TrendRecorder {
     if (!this.#isChanged) return
     this.#isChanged = false
     this.#savedMs = this.#parts.clock.monoMs()
-    await this.#attempt('save', () => this.#file.save())
+    await this.#runAndLogFailure('save', () => this.#file.save())
   }
 
   async #inSlices(steps: Generator<void>): Promise<void> {
-    while (!steps.next().done) if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    while (!steps.next().done) if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
   }
 
-  async #attempt(action: string, run: () => Promise<void>): Promise<void> {
+  async #runAndLogFailure(action: string, run: () => Promise<void>): Promise<void> {
     try {
       await run()
       this.#errors.delete(action)

@@ -9,7 +9,7 @@ import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { RANGE_SECONDS, TREND_RANGES, type TrendStep } from '../../protocol/body/trends.ts'
 import { PastAlerts } from './past-alerts.ts'
 import { type Point, Series } from './series.ts'
-import { type Figures, keyOf, TrendBook } from './trend-book.ts'
+import { keyOf, type SampleValues, TrendStore } from './trend-book.ts'
 import { TrendFile } from './trend-file.ts'
 import { TrendRecorder } from './trend-recorder.ts'
 
@@ -30,7 +30,7 @@ const topic = (name: string) => ({ kind: 'topic', name }) as const
 const total = (steps: readonly TrendStep[], field: 'inCount' | 'outCount' | 'ledMs') =>
   steps.reduce((sum, step) => sum + step[field], 0)
 
-function sample(book: TrendBook, at: number, topics: Record<string, Partial<Figures>>, work = 0): void {
+function sample(book: TrendStore, at: number, topics: Record<string, Partial<SampleValues>>, work = 0): void {
   Array.from(book.begin(at))
   for (const [name, figures] of Object.entries(topics)) book.note(keyOf(topic(name)), { ...IDLE, ...figures })
   Array.from(
@@ -38,13 +38,13 @@ function sample(book: TrendBook, at: number, topics: Record<string, Partial<Figu
   )
 }
 
-function manyTopics(count: number, figures: Partial<Figures>): Record<string, Partial<Figures>> {
+function manyTopics(count: number, figures: Partial<SampleValues>): Record<string, Partial<SampleValues>> {
   return Object.fromEntries(Array.from({ length: count }, (_, index) => [`t${index}`, figures]))
 }
 
 describe('a sample of many series', () => {
   it('drops those of deleted subjects in steps', () => {
-    const book = new TrendBook(16 * MIB)
+    const book = new TrendStore(16 * MIB)
     sample(book, START, manyTopics(1600, { inCount: 1 }))
     Array.from(book.begin(START + 10))
     const facts = {
@@ -62,7 +62,7 @@ describe('a sample of many series', () => {
 
 describe('the series of a queue', () => {
   it('survives the samples of a leader that still loads its queues', () => {
-    const [book, key] = [new TrendBook(1e6), keyOf({ kind: 'queue', vhost: '/', name: 'q' })]
+    const [book, key] = [new TrendStore(1e6), keyOf({ kind: 'queue', vhost: '/', name: 'q' })]
     const kept = [true, false, true].map((hasQueues, index) => {
       Array.from(book.begin(START + 10 * index))
       if (index === 0) book.note(key, { ...IDLE, lag: 5 })
@@ -102,7 +102,7 @@ describe('a series', () => {
 
 describe('the book of trends', () => {
   it('keeps rates and peaks in each range for 8 days, in bounded memory', () => {
-    const book = new TrendBook(MIB)
+    const book = new TrendStore(MIB)
     const end = START + 8 * 86_400
     for (let at = START + 10; at <= end; at += end - at <= 3700 ? 10 : 100)
       sample(book, at, { busy: { inCount: 50, lag: at === START + 300_010 ? 999 : 7 }, idle: {} })
@@ -120,7 +120,7 @@ describe('the book of trends', () => {
   })
 
   it('shows a lag that stands still without storing it again, and no step in which it did not run', () => {
-    const book = new TrendBook(MIB)
+    const book = new TrendStore(MIB)
     for (const at of [10, 20, 50]) sample(book, START + at, { a: { lag: 3, bytes: 100 } })
     const { steps } = book.read(topic('a'), '15m', START + 50)
     assert.deepEqual(
@@ -131,7 +131,7 @@ describe('the book of trends', () => {
   })
 
   it('takes longer steps beyond its budget, and then leaves out new subjects', () => {
-    const book = new TrendBook(100_000)
+    const book = new TrendStore(100_000)
     for (let at = 60; at <= 1800; at += 60) sample(book, START + at, manyTopics(400, { inCount: 1 }))
     assert.equal(book.sampleSeconds, 60)
     assert.ok(book.sizeBytes <= 105_000)
@@ -140,7 +140,7 @@ describe('the book of trends', () => {
   })
 
   it('samples less often while there is much to read, and for 7 days after that', () => {
-    const book = new TrendBook(MIB)
+    const book = new TrendStore(MIB)
     sample(book, START, {}, 60_000)
     sample(book, START + 6 * 86_400, {})
     assert.equal(book.sampleSeconds, 30)
@@ -149,7 +149,7 @@ describe('the book of trends', () => {
   })
 
   it('forgets deleted subjects, and the future after the clock was set back', () => {
-    const book = new TrendBook(MIB)
+    const book = new TrendStore(MIB)
     for (const at of [10, 500]) sample(book, START + at, { a: { inCount: at }, b: { lag: 1 } })
     sample(book, START + 20, { a: { inCount: 20 } })
     const counts = book.read(topic('a'), '15m', START + 600).steps.map(({ inCount }) => inCount)
@@ -162,7 +162,7 @@ describe('the file of trends', () => {
   const PATH = '/history/figures'
 
   function fileOn(disk: FaultyDisk) {
-    const [book, alerts] = [new TrendBook(20 * MIB), new PastAlerts()]
+    const [book, alerts] = [new TrendStore(20 * MIB), new PastAlerts()]
     const slices = new WorkSlices(new VirtualClock(0), Number.POSITIVE_INFINITY)
     return { book, alerts, file: new TrendFile({ disk, dir: '/history', slices, book, alerts }) }
   }
@@ -220,7 +220,7 @@ describe('the trends of a broker', () => {
       { kind: 'group', name: 'billing' },
       { kind: 'broker' },
     ] as const) {
-      const { steps } = second.book.read(subject, '15m', second.book.state.sampledAt)
+      const { steps } = second.trendStore.read(subject, '15m', second.trendStore.state.sampledAt)
       assert.deepEqual(
         [total(steps, 'inCount'), total(steps, 'outCount'), steps.at(-1)?.lag],
         [subject.kind === 'group' ? 1 : 6, 3, 4],

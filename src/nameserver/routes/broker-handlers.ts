@@ -1,4 +1,4 @@
-import { asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
+import { asQuery, asTraffic, type RequestDeclarations } from '../../auth/requests/declaration.ts'
 import { anyUser, onCluster } from '../../auth/requests/rights.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
@@ -6,7 +6,7 @@ import { encodeBrokerMemberGroup, encodeClusterInfo } from '../../protocol/body/
 import { encodeKvTable } from '../../protocol/body/kv-table.ts'
 import { decodeRegisterBrokerBody, type RegistrationForm } from '../../protocol/body/register-broker-body.ts'
 import { DOWN_GROUPS_FIELD, groupStateOf, ISOLATED_FIELD } from '../../protocol/frame/group-state.ts'
-import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { decodeDataVersion, encodeDataVersion, isSameVersion } from '../../protocol/model/data-version.ts'
@@ -22,22 +22,20 @@ import {
   decodeInSlices,
   isLargeRegistration,
   registerInSlices,
-  TOPICS_AT_ONCE,
+  TOPICS_PER_TURN,
 } from './sliced-registration.ts'
 
-/** Parts that the brokers' requests use. */
-export interface BrokerPort {
+/** Dependencies of the handlers for broker registrations and heartbeats. */
+export interface BrokerHandlerParts {
   readonly routes: RouteTable
   readonly direct: DirectRoutes
   readonly clock: Clock
-  /**
-   * Order configuration of all topics; undefined if responses to registrations do not include it.
-   */
+  /** Returns the `ORDER_TOPIC_CONFIG` entries for registration responses; undefined if they are not sent. */
   orderTopicConfs(): ReadonlyMap<string, string> | undefined
-  /** Returns the Raft group that has a brokerName. */
+  /** Returns the Raft group that owns a broker name. */
   holderOf(brokerName: string): NameHolder | undefined
   readonly log: Logger
-  /** For refusals that anybody can cause without limit. Default: `log`. */
+  /** Rate-limited log for refusals, which any client can cause in any number. Default: `log`. */
   readonly refusalLog?: Logger
   readonly sendToPeer: SendToPeer
 }
@@ -53,37 +51,37 @@ export type SendToPeer = (
 ) => Promise<unknown>
 
 /**
- * Time after which a broker without a response is considered dead when another one requests its
- * name. Brokers wait 3 s for the response to a registration.
+ * How long a broker may take to prove that it is alive when another one requests its name. The requesting broker waits
+ * only 3 s for its registration.
  */
-const SILENT_MS_MAX = 2000
+const LIVENESS_TIMEOUT_MS = 2000
 
 export const registrationRequests = {
   REGISTER_BROKER: asTraffic(onCluster('Update'), { atSlave: 'own', hasLargeBody: true }),
   UNREGISTER_BROKER: asTraffic(onCluster('Update'), { atSlave: 'own' }),
   BROKER_HEARTBEAT: asQuery(onCluster('Update')),
   QUERY_DATA_VERSION: asQuery(onCluster('Update')),
-  // tools need the addresses of brokers before any other request
+  // Any user may ask, because tools need the broker addresses before any other request.
   GET_BROKER_CLUSTER_INFO: asQuery(anyUser, { audit: 'lookups' }),
   GET_BROKER_MEMBER_GROUP: asQuery(onCluster('Get'), { atMember: 'own' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** Handlers for registrations, heartbeats and the end of brokers. */
-export function brokerHandlers(port: BrokerPort): HandlerFamily {
+/** Returns the handlers for broker registration, heartbeats, unregistration and cluster queries. */
+export function brokerHandlers(port: BrokerHandlerParts): HandlersByCode {
   const { direct, routes, log } = port
-  /** The last registration of each connection that is in progress. Later ones must not overtake it. */
+  /** The newest unfinished registration of each connection. Later ones wait for it, to keep their order. */
   const running = new Map<number, Promise<Response>>()
   return {
     [RequestCode.REGISTER_BROKER]: (request) => {
       const { body, peer } = request
-      const form = formOf(request)
+      const form = registrationFormOf(request)
       const before = running.get(peer.id)
       if (!before && !isLargeRegistration(body, form))
-        return handleRequest(request, decodeRegisterBrokerBody(body, form).topics, port)
+        return handleRegisterRequest(request, decodeRegisterBrokerBody(body, form).topics, port)
       const handle = async (): Promise<Response> => {
         const topics = await decodeInSlices(body, form, port.clock)
         if ('isClosed' in peer && peer.isClosed) throw new MqError('connectionLost', 'the broker is gone')
-        return handleRequest(request, topics, port)
+        return handleRegisterRequest(request, topics, port)
       }
       const response: Promise<Response> = (before?.then(handle, handle) ?? handle()).finally(() => {
         if (running.get(peer.id) === response) running.delete(peer.id)
@@ -112,7 +110,7 @@ export function brokerHandlers(port: BrokerPort): HandlerFamily {
     [RequestCode.GET_BROKER_CLUSTER_INFO]: (request) => {
       const info = routes.clusterInfo()
       const shown = [...info.brokerAddrTable].map(
-        ([name, broker]) => [name, direct.shown(request, broker)] as const,
+        ([name, broker]) => [name, direct.brokerDataFor(request, broker)] as const,
       )
       const body = encodeClusterInfo({ ...info, brokerAddrTable: new Map(shown) })
       const down = routes.kept.downWithoutCatalogue()
@@ -129,11 +127,11 @@ export function brokerHandlers(port: BrokerPort): HandlerFamily {
   }
 }
 
-/** The response lists the brokers of this name: a master sends requests to its slaves, and they to it. */
-function handleRequest(
+/** Handles a registration. The response lists the group's brokers, because master and slaves call each other. */
+function handleRegisterRequest(
   request: Request,
   topics: TopicConfigTable,
-  port: BrokerPort,
+  port: BrokerHandlerParts,
 ): Response | Promise<Response> {
   const registration = registrationOf(request, topics)
   const listed = (response: Response): Response =>
@@ -142,12 +140,15 @@ function handleRequest(
   return response instanceof Promise ? response.then(listed) : listed(response)
 }
 
-function handleRegistration(registration: RegisteredBroker, port: BrokerPort): Response | Promise<Response> {
+function handleRegistration(
+  registration: RegisteredBroker,
+  port: BrokerHandlerParts,
+): Response | Promise<Response> {
   const { brokerName } = registration
   const holder = port.holderOf(brokerName)
   if (holder) {
     const strangers = admitToGroup(registration, holder, [...port.routes.membersOf(brokerName)])
-    if (!strangers) return groupRefusal(holder, registration, port)
+    if (!strangers) return raftGroupConflictResponse(holder, registration, port)
     if (strangers.length > 0) {
       port.routes.unregister(strangers.map((address) => ({ brokerName, address })))
       port.log.warn(
@@ -157,16 +158,18 @@ function handleRegistration(registration: RegisteredBroker, port: BrokerPort): R
     }
   }
   const conflict = port.routes.conflictOf(registration)
-  return conflict ? registerAgainst(conflict, registration, port) : registerUnlessRefused(registration, port)
+  return conflict
+    ? registerWithConflict(conflict, registration, port)
+    : registerUnlessRefused(registration, port)
 }
 
-function register(registration: RegisteredBroker, port: BrokerPort): Response | Promise<Response> {
+function register(registration: RegisteredBroker, port: BrokerHandlerParts): Response | Promise<Response> {
   const { clock, routes } = port
   const respond = (outcome: RegisterOutcome): Response => {
     logOutcome(port, registration, outcome)
     return registrationResponse(outcome, port.orderTopicConfs())
   }
-  return registration.topics.topicConfigTable.size > TOPICS_AT_ONCE
+  return registration.topics.topicConfigTable.size > TOPICS_PER_TURN
     ? registerInSlices(registration, routes, clock).then(respond)
     : respond(routes.register(registration, clock.monoMs()))
 }
@@ -177,10 +180,12 @@ function register(registration: RegisteredBroker, port: BrokerPort): Response | 
  */
 function registerUnlessRefused(
   registration: RegisteredBroker,
-  port: BrokerPort,
+  port: BrokerHandlerParts,
 ): Response | Promise<Response> {
-  const holder = port.routes.refusedFor(registration)
-  return holder === undefined ? register(registration, port) : refusal(holder, registration, port)
+  const holder = port.routes.holderThatBlocks(registration)
+  return holder === undefined
+    ? register(registration, port)
+    : nameConflictResponse(holder, registration, port)
 }
 
 /**
@@ -189,19 +194,20 @@ function registerUnlessRefused(
  * responds, both brokers are running, and the new one is refused. RocketMQ would accept it: the two
  * would replace each other again and again, and clients would see the messages of only one of them.
  */
-async function registerAgainst(
+async function registerWithConflict(
   first: BrokerMember,
   registration: RegisteredBroker,
-  port: BrokerPort,
+  port: BrokerHandlerParts,
 ): Promise<Response> {
   const { brokerAddr, brokerId, brokerName } = registration
   let holder: BrokerMember | undefined = first
   while (holder) {
-    if (await isAlive(holder, registration, port)) return refusal(holder.address, registration, port)
-    // meanwhile this broker may have registered again, or another running one may have registered
+    if (await isAlive(holder, registration, port))
+      return nameConflictResponse(holder.address, registration, port)
+    // Check again: during the wait, the silent broker or another running one may have registered.
     const next = port.routes.conflictOf(registration)
     if (next === holder) {
-      if (port.routes.refusedFor(registration) !== undefined) break
+      if (port.routes.holderThatBlocks(registration) !== undefined) break
       const fields = { brokerName, brokerId, brokerAddr, silent: holder.address }
       port.log.info(fields, 'a broker that does not respond was replaced by another address')
       break
@@ -211,18 +217,15 @@ async function registerAgainst(
   return registerUnlessRefused(registration, port)
 }
 
-/**
- * RocketMQ brokers respond that the request code is not supported. TernMQ brokers log the
- * conflict.
- */
+/** Probes a broker with a request. RocketMQ brokers answer "not supported"; TernMQ brokers log the name conflict. */
 async function isAlive(
   { peerId }: BrokerMember,
   { brokerAddr, brokerId, brokerName, clusterName }: RegisteredBroker,
-  { sendToPeer }: BrokerPort,
+  { sendToPeer }: BrokerHandlerParts,
 ): Promise<boolean> {
   const extFields = { clusterName, brokerName, brokerId: String(brokerId), brokerAddr }
   try {
-    await sendToPeer(peerId, { code: RequestCode.GET_BROKER_MEMBER_GROUP, extFields }, SILENT_MS_MAX)
+    await sendToPeer(peerId, { code: RequestCode.GET_BROKER_MEMBER_GROUP, extFields }, LIVENESS_TIMEOUT_MS)
     return true
   } catch (error) {
     if (error instanceof MqError) return false
@@ -230,9 +233,13 @@ async function isAlive(
   }
 }
 
-function refusal(holder: string, registration: RegisteredBroker, { log, routes }: BrokerPort): Response {
+function nameConflictResponse(
+  holder: string,
+  registration: RegisteredBroker,
+  { log, routes }: BrokerHandlerParts,
+): Response {
   const { brokerAddr, brokerId, brokerName, clusterName } = registration
-  // refused brokers try again regularly: log only the first time
+  // Log only the first refusal, because refused brokers retry regularly.
   if (routes.addRefusal(registration, holder)) {
     const fields = { clusterName, brokerName, brokerId, brokerAddr, kept: holder }
     log.warn(fields, 'registration refused: another broker with this name and id is running')
@@ -248,10 +255,10 @@ function refusal(holder: string, registration: RegisteredBroker, { log, routes }
   }
 }
 
-function groupRefusal(
+function raftGroupConflictResponse(
   holder: NameHolder,
   { brokerAddr, brokerName }: RegisteredBroker,
-  { log, refusalLog = log }: BrokerPort,
+  { log, refusalLog = log }: BrokerHandlerParts,
 ): Response {
   refusalLog.warn(
     { brokerName, brokerAddr, kept: holder.id },
@@ -267,7 +274,7 @@ function brokerAddressOf(request: Request): BrokerAddress {
   return { brokerName: request.text('brokerName'), address: request.text('brokerAddr') }
 }
 
-function formOf(request: Request): RegistrationForm {
+function registrationFormOf(request: Request): RegistrationForm {
   return {
     compressed: request.boolean('compressed'),
     bodyCrc32: request.optionalInteger('bodyCrc32', 0),
@@ -306,7 +313,7 @@ function registrationResponse(
   outcome: RegisterOutcome,
   confs: ReadonlyMap<string, string> | undefined,
 ): Response {
-  // RocketMQ's text. Brokers log it and register again with all topics.
+  // The remark is RocketMQ's wording. Brokers log it, and register again with all topics.
   if (outcome.status === 'refused')
     return { code: ResponseCode.SYSTEM_ERROR, remark: 'register broker failed' }
   const master = outcome.status === 'registered' ? outcome.master : undefined
@@ -317,12 +324,12 @@ function registrationResponse(
 }
 
 function logOutcome(
-  { log, refusalLog = log }: BrokerPort,
+  { log, refusalLog = log }: BrokerHandlerParts,
   registration: RegisteredBroker,
   outcome: RegisterOutcome,
 ): void {
   const { clusterName, brokerName, brokerId, brokerAddr, topics } = registration
-  // a negative counter marks a part of the topics
+  // A negative version counter means that the registration has only a part of the broker's topics.
   const count = topics.dataVersion.counter < 0 ? 'topicsInFirstPart' : 'topics'
   const fields = { clusterName, brokerName, brokerId, brokerAddr, [count]: topics.topicConfigTable.size }
   if (outcome.status === 'refused')

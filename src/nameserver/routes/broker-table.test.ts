@@ -20,8 +20,8 @@ function member(brokerId: number): BrokerMember {
 describe('BrokerTable', () => {
   it('stores brokers by name and by cluster', () => {
     const table = new BrokerTable()
-    const [a, b] = [table.open('a', 'C'), table.open('b', 'C')]
-    assert.equal(table.open('a', 'D'), a)
+    const [a, b] = [table.getOrCreate('a', 'C'), table.getOrCreate('b', 'C')]
+    assert.equal(table.getOrCreate('a', 'D'), a)
     assert.deepEqual(table.clusters(), new Map([['C', new Set(['a', 'b'])]]))
     table.moveTo(a, 'D')
     assert.deepEqual(
@@ -37,7 +37,7 @@ describe('BrokerTable', () => {
   })
 
   it('returns the addresses of a broker sorted by id', () => {
-    const broker = new BrokerTable().open('a', 'C')
+    const broker = new BrokerTable().getOrCreate('a', 'C')
     assert.equal(broker.brokerIdMin, undefined)
     for (const brokerId of [12, 3, 5]) broker.members.set(brokerId, member(brokerId))
     assert.deepEqual([...broker.addresses().keys()], [3, 5, 12])
@@ -48,11 +48,11 @@ describe('BrokerTable', () => {
 
   it('limits the number of brokers, and of members per broker', () => {
     const table = new BrokerTable({ brokersMax: 1, membersMax: 2 })
-    const broker = table.open('a', 'C')
-    assert.throws(() => table.open('b', 'C'), { kind: 'busy' })
+    const broker = table.getOrCreate('a', 'C')
+    assert.throws(() => table.getOrCreate('b', 'C'), { kind: 'busy' })
     for (const brokerId of [0, 1, 0]) table.putMember(broker, member(brokerId))
     assert.throws(() => table.putMember(broker, member(2)), { kind: 'busy' })
     table.remove(broker)
-    assert.equal(table.open('b', 'C').name, 'b')
+    assert.equal(table.getOrCreate('b', 'C').name, 'b')
   })
 })

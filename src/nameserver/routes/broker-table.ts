@@ -17,10 +17,10 @@ export interface BrokerLimits {
   readonly membersMax: number
 }
 
-/** Far above the size of real clusters. */
+/** Default limits, far above the size of real clusters. */
 export const BROKER_LIMITS: BrokerLimits = { brokersMax: 4096, membersMax: 64 }
 
-/** A broker process with a broker name, according to its last registration. */
+/** One broker process (a master or slave) of a broker name, as of its last registration. */
 export interface BrokerMember {
   readonly brokerId: number
   /** `host:port` */
@@ -28,24 +28,24 @@ export interface BrokerMember {
   /** Address from which its slaves replicate. */
   readonly haServerAddr: string
   readonly direct?: DirectAddress | undefined
-  /** See `ListedBroker`. */
+  /** Id that distinguishes this broker process from all others. Undefined for a RocketMQ broker. */
   readonly startId?: string | undefined
-  /** See `RegisteredBroker`. */
+  /** Id of the broker's Raft group. Only TernMQ 0.12.0 and newer report it. */
   readonly raftGroup?: string | undefined
-  /** Version of its topics when they were last read. */
+  /** Version of the broker's topic table when the NameServer last stored it. */
   readonly dataVersion: DataVersion
-  /** Whether it lacks messages that others of its name have. */
+  /** Whether this slave lacks messages that other brokers of its group have. */
   readonly lacksMessages: boolean
-  /** Id of the connection over which it registered. */
+  /** Id of the connection over which the broker registered. */
   readonly peerId: number
   readonly timeoutMs: number
   /** Monotonic time of the last heartbeat or registration. */
   seenMs: number
-  /** When it last stated that it has a leader, or first stated anything. Only Raft members do. */
+  /** When this Raft member last reported having a leader, or else the time of its first report. */
   ledMs?: number | undefined
 }
 
-/** Whether this is a master whose topics are complete. A negative counter marks a part of them. */
+/** Whether this is a master that has registered all its topics. A negative counter means only a part. */
 export function hasAllTopics({ brokerId, dataVersion }: BrokerMember): boolean {
   return brokerId === MASTER_ID && dataVersion.counter >= 0
 }
@@ -59,7 +59,7 @@ export class Broker {
   enableActingMaster = false
   /** Whether a slave outside of a Raft group has registered. */
   hasSlaves = false
-  /** By broker id. */
+  /** The master and the slaves, by broker id. */
   readonly members = new Map<number, BrokerMember>()
 
   constructor(name: string, clusterName: string) {
@@ -71,7 +71,7 @@ export class Broker {
     return this.members.has(MASTER_ID)
   }
 
-  /** Lowest id of those that clients can read; undefined if there is no member. */
+  /** The lowest broker id among the members that clients can read from; undefined if there is no member. */
   get brokerIdMin(): number | undefined {
     const [lowest] = this.readableAddresses().keys()
     return lowest
@@ -82,7 +82,7 @@ export class Broker {
     return undefined
   }
 
-  /** Addresses by id, sorted by id. */
+  /** Returns the members' addresses, sorted by broker id. */
   addresses(): Map<number, string> {
     const sorted = [...this.members.values()].sort((one, other) => one.brokerId - other.brokerId)
     return new Map(sorted.map(({ brokerId, address }) => [brokerId, address]))
@@ -97,7 +97,7 @@ export class Broker {
     return readable.length === 0 ? all : new Map(readable)
   }
 
-  data(brokerAddrs: Map<number, string> = this.addresses()): BrokerData {
+  toBrokerData(brokerAddrs: Map<number, string> = this.addresses()): BrokerData {
     return {
       cluster: this.clusterName,
       brokerName: this.name,
@@ -136,7 +136,7 @@ export class BrokerTable {
    * Returns the broker with this name. Creates it if it does not exist.
    * @throws MqError busy if there are too many
    */
-  open(brokerName: string, clusterName: string): Broker {
+  getOrCreate(brokerName: string, clusterName: string): Broker {
     const found = this.#brokers.get(brokerName)
     if (found) return found
     if (this.#brokers.size >= this.#limits.brokersMax) {
@@ -162,7 +162,10 @@ export class BrokerTable {
     this.#joinCluster(broker)
   }
 
-  /** @throws MqError busy if the broker name has too many members */
+  /**
+   * Adds or replaces a member.
+   * @throws MqError busy if the broker name has too many members
+   */
   putMember(broker: Broker, member: BrokerMember): void {
     if (!broker.members.has(member.brokerId) && broker.members.size >= this.#limits.membersMax) {
       const { membersMax } = this.#limits

@@ -3,15 +3,15 @@ import { ENDS_FIELD, endsText } from '../../protocol/frame/broker-listing.ts'
 import type { Request } from '../../protocol/frame/request.ts'
 import { checkAddress } from './name-limits.ts'
 
-/** The address of a broker in its own network, if clients get another one. */
+/** A broker's address inside its own network, if it differs from the address that clients get. */
 export interface DirectAddress {
   readonly address: string
-  /** Seen from the NameServer: loopback of its machine, an address in its network, or one behind NAT. */
+  /** Where the address is, seen from the NameServer: on its machine (loopback), in its network, or behind NAT. */
   readonly place: 'machine' | 'network' | 'elsewhere'
 }
 
 /**
- * Reads the direct address of a registration. Undefined also if nobody who asks here can use it.
+ * Reads a registration's direct address. Undefined if there is none, or it is loopback on another machine.
  * @throws MqError invalidParameter
  */
 export function directAddressOf(request: Request): DirectAddress | undefined {
@@ -20,17 +20,17 @@ export function directAddressOf(request: Request): DirectAddress | undefined {
   checkAddress(address)
   if (isLoopback(endpointOf(address).host))
     return isOnSameMachine(request) ? { address, place: 'machine' } : undefined
-  // a service of Kubernetes changes the destination of a connection, also within its network
+  // Compare only the source address: a Kubernetes service rewrites the destination even within its network.
   const hasOwnSource = request.optionalText(ENDS_FIELD)?.startsWith(`${request.peer.address} `) === true
   return { address, place: hasOwnSource ? 'network' : 'elsewhere' }
 }
 
-/** Whether both sides see the same ends of the connection. Then no NAT, port mapping or proxy is between them. */
+/** Whether client and server see the same connection endpoints, so no NAT, port mapping or proxy is between. */
 export function isUnmapped(request: Request): boolean {
   return request.optionalText(ENDS_FIELD) === endsText(request.peer.address, request.peer.local)
 }
 
-/** The address alone does not show that: `kubectl port-forward` and Podman connect from loopback for others. */
+/** Whether the client runs on this machine. Loopback is no proof: `kubectl port-forward` and Podman use it too. */
 export function isOnSameMachine(request: Request): boolean {
   return request.peer.isLocal === true && isUnmapped(request)
 }

@@ -72,7 +72,8 @@ describe('the direct address of a broker', () => {
       brokerAddrs: new Map([[0, ADVERTISED]]),
       enableActingMaster: false,
     }
-    const shown = (from: Ends): string | undefined => routes.shown(requestOf(from), broker).brokerAddrs.get(0)
+    const shown = (from: Ends): string | undefined =>
+      routes.brokerDataFor(requestOf(from), broker).brokerAddrs.get(0)
     assert.equal(shown(['10.0.0.2:5', '10.0.0.1:9877']), 'mq:10911')
     assert.equal(shown(['10.0.0.2:5', '10.0.0.1:9876']), ADVERTISED)
     assert.equal(shown(['10.0.0.2:5', '10.0.0.1:9877', 'any']), ADVERTISED)

@@ -9,36 +9,40 @@ import type { Request, Response } from '../../protocol/frame/request.ts'
 import type { BrokerMember } from './broker-table.ts'
 import { type DirectAddress, isOnSameMachine, isUnmapped } from './direct-address.ts'
 
-interface Parts {
+interface DirectRoutesParts {
   readonly membersOf: (brokerName: string) => Iterable<BrokerMember>
-  /** See the setting namesrvDirectPort. 0: there is none. */
+  /** The port (`namesrvDirectPort`) whose clients get the direct addresses of brokers. 0 for none. */
   readonly directPort: number
 }
 
 /** Decides who gets the direct addresses of brokers (docs/operations/addresses.md). */
 export class DirectRoutes {
-  readonly #parts: Parts
+  readonly #parts: DirectRoutesParts
 
-  constructor(parts: Parts) {
+  constructor(parts: DirectRoutesParts) {
     this.#parts = parts
   }
 
-  /** Adds the listing of these brokers to a response, if a broker or a tool has asked for it. */
+  /** Adds a header with these brokers' direct addresses to a response, if a TernMQ broker or tool asked for it. */
   withListing(request: Request, brokerNames: Iterable<string>, response: Response): Response {
     if (request.optionalText(ENDS_FIELD) === undefined) return response
     const brokers = [...brokerNames]
       .flatMap((name) => [...this.#parts.membersOf(name)])
-      .map(({ address, direct, startId }) => ({ address, direct: this.#usable(request, direct), startId }))
+      .map(({ address, direct, startId }) => ({
+        address,
+        direct: this.#usableAddress(request, direct),
+        startId,
+      }))
     return { ...response, extFields: { ...response.extFields, [LISTING_FIELD]: encodeListing(brokers) } }
   }
 
-  /** Returns a broker as the body of a response has it. Those who ask for the listing get it unchanged. */
-  shown(request: Request, broker: BrokerData): BrokerData {
+  /** Returns a broker for a response body: with direct addresses at the direct port, unless the header has them. */
+  brokerDataFor(request: Request, broker: BrokerData): BrokerData {
     if (!this.#isAtDirectPort(request) || request.optionalText(ENDS_FIELD) !== undefined) return broker
     const members = [...this.#parts.membersOf(broker.brokerName)]
     const addresses = [...broker.brokerAddrs].map(([id, address]) => {
       const direct = members.find((member) => member.address === address)?.direct
-      return [id, this.#usable(request, direct) ?? address] as const
+      return [id, this.#usableAddress(request, direct) ?? address] as const
     })
     return { ...broker, brokerAddrs: new Map(addresses) }
   }
@@ -47,7 +51,7 @@ export class DirectRoutes {
     return peer.local?.port === this.#parts.directPort
   }
 
-  #usable(request: Request, direct: DirectAddress | undefined): string | undefined {
+  #usableAddress(request: Request, direct: DirectAddress | undefined): string | undefined {
     if (!direct) return undefined
     if (direct.place === 'machine') return isOnSameMachine(request) ? direct.address : undefined
     const isInside =

@@ -4,7 +4,7 @@ import type { BrokerMember } from './broker-table.ts'
 import type { RegisteredBroker } from './registered-broker.ts'
 
 /**
- * Keeps other groups out of the routes of a Raft group, whose terms cannot be compared with theirs.
+ * Checks a registration under a Raft group's name. Other groups are kept out: their terms are not comparable.
  * @param listed the registered brokers of this name
  * @returns the addresses that the registration removes; undefined if it is refused
  */
@@ -15,7 +15,7 @@ export function admitToGroup(
 ): string[] | undefined {
   const addresses = Object.values(holder.members)
   if (raftGroup === undefined) {
-    // members of 0.2.0 state no group. Without a newer one, nobody updates the holder's addresses
+    // Members of version 0.2.0 report no group. Trust the holder's addresses only if a newer member updates them.
     const isGuarded = listed.some((member) => member.raftGroup === holder.id)
     const isJoining = brokerId !== MASTER_ID && topics.dataVersion.stateVersion === 0
     return isGuarded && !isJoining && !addresses.includes(brokerAddr) ? undefined : []

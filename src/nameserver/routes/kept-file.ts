@@ -2,7 +2,7 @@ import { dirname } from 'node:path'
 import { messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
 import { jsonLine, type SavedState } from '../../base/saved-state.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import { StateFile } from '../../base/store-file.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { QueueData } from '../../protocol/body/topic-route-data.ts'
@@ -10,22 +10,22 @@ import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { isWritable, Permission } from '../../protocol/model/permission.ts'
 import { makeDirectory } from '../kv-config.ts'
 import type { KeptGroup } from './kept-groups.ts'
-import { hasKeys } from './kept-route.ts'
+import { mayRouteByKey } from './kept-route.ts'
 import type { RouteTable } from './route-table.ts'
 
 const SAVE_DELAY_MS = 1000
 
 interface SavedGroup extends KeptGroup {
   readonly name: string
-  /** Names separated by spaces, by their number of writable queues. */
+  /** Space-separated topic names, keyed by their number of writable queues. */
   readonly topics: Record<string, string>
 }
 
-interface Saved {
+interface SavedKeptQueues {
   readonly groups: readonly SavedGroup[]
 }
 
-export const KEPT_FILE = new StateFile<Saved>('namesrv/keptQueues.json', {
+export const KEPT_QUEUES_FILE = new StateFile<SavedKeptQueues>('namesrv/keptQueues.json', {
   about: 'queues of the topics on several groups, which stay in the routes while a group is down',
   detectedBy: 'twin',
   repairedFrom: 'twin',
@@ -45,34 +45,34 @@ export const KEPT_FILE = new StateFile<Saved>('namesrv/keptQueues.json', {
   },
 })
 
-type Parts = Pick<Host, 'clock' | 'disk' | 'log'>
+type KeptQueuesFileParts = Pick<Host, 'clock' | 'disk' | 'log'>
 
-/** Saves the queues of the kept groups, so that a NameServer has them after its restart. */
-export class KeptFile {
-  /** The groups that the file had at the start. */
+/** Saves the queues that stay in routes while their broker group is down, so that they survive a restart. */
+export class KeptQueuesFile {
+  /** Names of the broker groups that were read from the file at startup. */
   readonly restored: string[] = []
-  readonly #host: Parts
+  readonly #host: KeptQueuesFileParts
   readonly #routes: RouteTable
-  readonly #file: SavedState<Saved>
-  readonly #log: SparseLog
+  readonly #file: SavedState<SavedKeptQueues>
+  readonly #log: RateLimitedLog
   #timer: Timer | undefined
   #saving = Promise.resolve()
   #isStopped = false
 
-  constructor(host: Parts, path: string, routes: RouteTable) {
+  constructor(host: KeptQueuesFileParts, path: string, routes: RouteTable) {
     this.#host = host
     this.#routes = routes
-    this.#file = KEPT_FILE.at(host.disk, path)
-    this.#log = new SparseLog(host.log, host.clock)
+    this.#file = KEPT_QUEUES_FILE.at(host.disk, path)
+    this.#log = new RateLimitedLog(host.log, host.clock)
     try {
-      this.#file.mend(host)
+      this.#file.repair(host)
       for (const group of this.#file.read()?.groups ?? []) this.#restore(group)
     } catch (error) {
       this.#warn('read', error)
     }
   }
 
-  changed(): void {
+  scheduleSave(): void {
     if (!this.#isStopped) this.#timer ??= this.#host.clock.after(SAVE_DELAY_MS, () => this.#saveNext())
   }
 
@@ -88,7 +88,7 @@ export class KeptFile {
       const queues = { ...shared, writeQueueNums: Number(count) }
       return names.split(' ').map((topic) => [topic, queues] as const)
     })
-    this.#routes.restore(name, { catalogue, cluster }, entries)
+    this.#routes.restoreKeptGroup(name, { catalogue, cluster }, entries)
     this.restored.push(name)
   }
 
@@ -104,14 +104,15 @@ export class KeptFile {
     const saved = new Map<string, SavedGroup>()
     for (const [topic, all] of this.#routes.allQueues()) {
       if (slices.isDue()) await slices.pause()
-      if (all.length > 1 && hasKeys(topic)) for (const queues of all) this.#add(saved, topic, queues)
+      if (all.length > 1 && mayRouteByKey(topic))
+        for (const queues of all) this.#addQueues(saved, topic, queues)
     }
     if (saved.size === 0 && !disk.statSync(this.#file.path)) return
     makeDirectory(disk, dirname(this.#file.path))
     await this.#file.replace({ groups: [...saved.values()] })
   }
 
-  #add(saved: Map<string, SavedGroup>, topic: string, queues: QueueData): void {
+  #addQueues(saved: Map<string, SavedGroup>, topic: string, queues: QueueData): void {
     const { brokerName: name, perm, writeQueueNums } = queues
     const group = this.#routes.kept.all.get(name)
     if (!group || !isWritable(perm)) return

@@ -5,22 +5,22 @@ import { BROKER_LIMITS, type Broker, type BrokerMember, type BrokerTable } from 
 import { checkName } from './name-limits.ts'
 import type { TopicRoutes } from './topic-routes.ts'
 
-/** A member that has not stated a leader for this long has none. An election is shorter. */
+/** A Raft member counts as leaderless after reporting no leader for this long. Elections take less time. */
 const LEADERLESS_MS = 5000
 
 export interface KeptGroup {
   readonly cluster: string
-  /** See `GroupState`. */
+  /** The cluster id of the group's catalogue. Empty without one; undefined for version 0.12.0. */
   readonly catalogue: string | undefined
 }
 
-/** The groups whose queues stay in the routes of producers while they have no leader, or are down. */
+/** The broker groups whose queues stay in producers' routes while they are leaderless or down, so keys do not move. */
 export class KeptGroups {
   /** Called when a group is added, changed or forgotten. */
   onChange: () => void = () => undefined
-  /** Whether a running broker has found this NameServer without its entry, as after a restart. */
-  hasReturned = false
-  /** Whether Raft members know no other NameServer, to which their clients could change. */
+  /** Whether a broker that was registered before had to register anew, which suggests a NameServer restart. */
+  hasBrokerReregistered = false
+  /** Whether the Raft members register with no other NameServer, so that clients have none to switch to. */
   isOnlyNamesrv = false
   readonly #groups = new Map<string, KeptGroup>()
   readonly #brokers: BrokerTable
@@ -36,37 +36,37 @@ export class KeptGroups {
   }
 
   /**
-   * Takes what a registered member has stated.
+   * Records the group state that a member reported in a registration or heartbeat.
    * @throws MqError invalidParameter
    */
   note(broker: Broker, member: BrokerMember, state: GroupState | undefined, isNew: boolean): void {
     const isMaster = member.brokerId === MASTER_ID
-    // a member that has gone back to 0.12.0 would never renew it
+    // Clear the time: a member that was downgraded to 0.12.0 would never renew it, and would look leaderless.
     if (state?.hasLeader === undefined) member.ledMs = undefined
     if (!state) {
-      // a member of 0.12.0 states nothing before it has joined its Raft group
+      // A Raft member of version 0.12.0 reports no state before it has joined, and must not count as a slave.
       broker.hasSlaves ||= !isMaster && !isRaftGroup(broker)
       if (isMaster || broker.hasSlaves) this.forget(broker.name)
       return
     }
     const { catalogue, groups, hasLeader } = state
-    this.hasReturned ||= isNew && state.wasRegistered
+    this.hasBrokerReregistered ||= isNew && state.wasRegistered
     if (catalogue) checkName('catalogue', catalogue)
-    if (hasLeader !== undefined) this.#noteRaftMember(member, state)
+    if (hasLeader !== undefined) this.#recordRaftState(member, state)
     const isKept = !broker.hasSlaves || isRaftGroup(broker)
     if (isKept && (isMaster || !this.#groups.has(broker.name)))
       this.add(broker.name, { cluster: broker.clusterName, catalogue: catalogue && copiedString(catalogue) })
     if (groups) this.#forgetRemoved(catalogue, new Set(groups))
   }
 
-  #noteRaftMember(member: BrokerMember, { hasLeader, hasOneNamesrv }: GroupState): void {
+  #recordRaftState(member: BrokerMember, { hasLeader, hasOneNamesrv }: GroupState): void {
     this.isOnlyNamesrv = hasOneNamesrv
     if (hasLeader || member.ledMs === undefined) member.ledMs = member.seenMs
   }
 
   #forgetRemoved(catalogue: string | undefined, listed: ReadonlySet<string>): void {
     for (const [name, group] of this.#groups) {
-      // a group of 0.12.0 may have been in this catalogue
+      // Groups of version 0.12.0 report no catalogue, so assume that one that is down belonged to this catalogue.
       const isOwn = group.catalogue === undefined ? !this.#brokers.get(name) : group.catalogue === catalogue
       if (isOwn && !listed.has(name)) this.forget(name)
     }
@@ -80,7 +80,7 @@ export class KeptGroups {
     this.onChange()
   }
 
-  /** The group leaves the routes now if it is down, and otherwise with its last member. */
+  /** Stops keeping a group's queues. They leave the routes now if it is down, or else with its last member. */
   forget(name: string): void {
     if (!this.#groups.delete(name)) return
     if (this.#brokers.get(name)) this.#topics.dropKept(name)
@@ -88,8 +88,8 @@ export class KeptGroups {
     this.onChange()
   }
 
-  /** Returns the master, or else the member that can most likely pass requests on to a leader. */
-  leadOf(name: string, nowMs: number): string | undefined {
+  /** Returns the master's address, or else that of the member most likely able to forward requests to a leader. */
+  sendAddressOf(name: string, nowMs: number): string | undefined {
     const members = [...(this.#brokers.get(name)?.members.values() ?? [])]
     const led = members.filter(({ ledMs = nowMs }) => nowMs - ledMs < LEADERLESS_MS)
     const master = led.find(({ brokerId }) => brokerId === MASTER_ID)
@@ -97,9 +97,9 @@ export class KeptGroups {
   }
 
   /** Whether several members of a group are registered and none has a leader, unless this NameServer may be at fault. */
-  hangs(name: string, nowMs: number): boolean {
+  isLeaderless(name: string, nowMs: number): boolean {
     const hasSeveral = this.#groups.has(name) && (this.#brokers.get(name)?.members.size ?? 0) > 1
-    return hasSeveral && !this.leadOf(name, nowMs) && !this.isOnlyNamesrv && !this.isIsolated(nowMs)
+    return hasSeveral && !this.sendAddressOf(name, nowMs) && !this.isOnlyNamesrv && !this.isIsolated(nowMs)
   }
 
   downWithoutCatalogue(): string[] {
@@ -108,11 +108,11 @@ export class KeptGroups {
     )
   }
 
-  /** Whether Raft groups are registered, and no broker is usable. The machine may be cut off from the others. */
+  /** Whether this NameServer seems cut off from the cluster: it has only Raft groups, and none has a leader. */
   isIsolated(nowMs: number): boolean {
     const brokers = [...this.#brokers.all()]
-    // only Raft members send a heartbeat every second
-    const isUnusable = (each: Broker): boolean => isRaftGroup(each) && !this.leadOf(each.name, nowMs)
+    // Judge only Raft groups, because only their members send a heartbeat every second.
+    const isUnusable = (each: Broker): boolean => isRaftGroup(each) && !this.sendAddressOf(each.name, nowMs)
     return !this.isOnlyNamesrv && brokers.length > 0 && brokers.every(isUnusable)
   }
 }

@@ -8,13 +8,13 @@ import { decodeTopicList } from '../../protocol/body/topic-list.ts'
 import { decodeTopicRouteData, type TopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { OWN_ROUTE_FIELDS as OWN } from '../../protocol/frame/group-state.ts'
 import { Language } from '../../protocol/frame/language.ts'
-import { type HandlerFamily, Request, type Response } from '../../protocol/frame/request.ts'
+import { type HandlersByCode, Request, type Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { DATA_VERSION_ZERO } from '../../protocol/model/data-version.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { NameServer } from '../name-server.ts'
-import { NO_ADDRESS } from './kept-route.ts'
+import { UNREACHABLE_ADDRESS } from './kept-route.ts'
 
 type Fields = Readonly<Record<string, string>>
 
@@ -29,7 +29,7 @@ class Trial {
   readonly disk = new MemoryDisk({ clock: this.clock })
   readonly warnings: string[] = []
   server = this.#open()
-  #handlers: HandlerFamily = this.server.handlers()
+  #handlers: HandlersByCode = this.server.handlers()
   #counter = 0
 
   async restart(awayMs = 0): Promise<void> {
@@ -137,7 +137,7 @@ describe('the route of a topic whose group has no leader', () => {
     await trial.pass(2, { a1: LEADERLESS, b0: LED })
     assert.deepEqual(await trial.masters(), ['a1', 'b0'])
     await trial.pass(4, { a1: LEADERLESS, b0: LED })
-    assert.deepEqual(await trial.masters(), [NO_ADDRESS, 'b0'])
+    assert.deepEqual(await trial.masters(), [UNREACHABLE_ADDRESS, 'b0'])
     const { brokerDatas, orderTopicConf } = await trial.route(OWN)
     assert.equal(orderTopicConf, 'a:2;b:2')
     assert.deepEqual(
@@ -185,7 +185,7 @@ describe('the route of a topic whose group has no leader', () => {
   it('keeps a group that is down only for producers', async () => {
     const trial = await trialOf({ a0: SHARD, b0: SHARD })
     trial.kill('a0')
-    assert.deepEqual(await trial.masters(), [NO_ADDRESS, 'b0'])
+    assert.deepEqual(await trial.masters(), [UNREACHABLE_ADDRESS, 'b0'])
     assert.deepEqual(
       (await trial.route()).queueDatas.map(({ perm }) => isReadable(perm)),
       [false, true],
@@ -214,7 +214,12 @@ describe('the route of a topic whose group has no leader', () => {
     const trial = await trialOf({ a0: joined, b0: joined, c0: joined, d0: joined, e0: SHARD })
     await trial.register('b0', joined, { perm: 4 })
     trial.kill('b0', 'c0', 'd0', 'e0')
-    assert.deepEqual(await trial.masters(), ['a0', NO_ADDRESS, NO_ADDRESS, NO_ADDRESS])
+    assert.deepEqual(await trial.masters(), [
+      'a0',
+      UNREACHABLE_ADDRESS,
+      UNREACHABLE_ADDRESS,
+      UNREACHABLE_ADDRESS,
+    ])
     await trial.ask(RequestCode.WIPE_WRITE_PERM_OF_BROKER, { brokerName: 'c' })
     await trial.pass(1, { a0: { ...joined, groups: 'a b c' } })
     assert.equal((await trial.route(OWN)).orderTopicConf, 'a:2;e:2')
@@ -269,7 +274,10 @@ describe('a NameServer that has restarted', () => {
     for (let count = 0; count < 2; count++) {
       await trial.restart()
       await trial.register('b0', SHARD)
-      assert.deepEqual(await trial.clock.advanceUntilSettled(trial.masters(), 2900), [NO_ADDRESS, 'b0'])
+      assert.deepEqual(await trial.clock.advanceUntilSettled(trial.masters(), 2900), [
+        UNREACHABLE_ADDRESS,
+        'b0',
+      ])
     }
   })
 
@@ -279,7 +287,7 @@ describe('a NameServer that has restarted', () => {
     await trial.restart(3_600_000)
     await trial.register('b0', SHARD)
     await trial.pass(700, { b0: SHARD })
-    assert.deepEqual(await trial.masters(), [NO_ADDRESS, 'b0'])
+    assert.deepEqual(await trial.masters(), [UNREACHABLE_ADDRESS, 'b0'])
   })
 
   it('waits for the other groups without its file, if a running broker returns', async () => {
@@ -297,7 +305,7 @@ describe('a NameServer whose Raft groups have no leader', () => {
       const trial = await trialOf({ a0: LED, a1: LED, b0: state })
       await trial.pass(6, { a1: LEADERLESS })
       assert.equal(trial.server.isIsolated, false)
-      assert.deepEqual(await trial.masters(), [NO_ADDRESS, 'b0'])
+      assert.deepEqual(await trial.masters(), [UNREACHABLE_ADDRESS, 'b0'])
       await trial.clock.advanceUntilSettled(trial.route({}, { language: Language.GO }), 100)
       trial.kill('b0')
       await trial.pass(1, { a1: LEADERLESS })
@@ -309,7 +317,7 @@ describe('a NameServer whose Raft groups have no leader', () => {
     const trial = await trialOf({ a0: { ...LED, hasOneNamesrv: 'true' }, b0: SHARD })
     trial.kill('b0')
     await trial.pass(6)
-    assert.deepEqual([await trial.masters(), trial.server.isIsolated], [['a0', NO_ADDRESS], false])
+    assert.deepEqual([await trial.masters(), trial.server.isIsolated], [['a0', UNREACHABLE_ADDRESS], false])
   })
 })
 

@@ -5,13 +5,13 @@ import { isWritable, Permission } from '../../protocol/model/permission.ts'
 import type { KeptGroups } from './kept-groups.ts'
 
 /**
- * Its port is invalid, so a client fails at once, before it connects. After a refused connection, the Java client 5.5.0
- * would drop a one-way send without an error. Cut to 16 bits, the port is 0.
+ * Placeholder for a missing master. Its port is invalid (0 if cut to 16 bits), so clients fail before they connect.
+ * After a refused connection, the Java client 5.5.0 would silently drop a one-way send.
  */
-export const NO_ADDRESS = '0.0.0.0:131072'
+export const UNREACHABLE_ADDRESS = '0.0.0.0:131072'
 
-/** Whether producers may choose the queues of a topic by keys. */
-export function hasKeys(topic: string): boolean {
+/** Whether producers may choose this topic's queues by hashing message keys. */
+export function mayRouteByKey(topic: string): boolean {
   return !isSystemTopic(topic) && groupOfTopic(topic) === undefined
 }
 
@@ -19,7 +19,7 @@ export function hasKeys(topic: string): boolean {
 export class KeptRoute {
   readonly #route: TopicRouteData
   readonly #groups: KeptGroups
-  /** With those of groups that are down, which only producers use. */
+  /** The route's queues, plus write-only queues of the groups that are down. */
   readonly #queues: QueueData[]
   readonly #masters: ReadonlyMap<string, string | undefined>
 
@@ -31,20 +31,20 @@ export class KeptRoute {
     this.#queues = [
       ...route.queueDatas,
       ...writable.map((queues) => ({ ...queues, readQueueNums: 0, perm: Permission.WRITE })),
-    ].sort(byName)
+    ].sort(byBrokerName)
     this.#masters = new Map(
       route.brokerDatas.map((each) => [each.brokerName, each.brokerAddrs.get(MASTER_ID)]),
     )
   }
 
   /**
-   * The route with true addresses. If a group lacks its master, `orderTopicConf` lists the writable queues.
-   * A master that hangs is left out, because one-way sends to it would be lost.
+   * Returns the route with real addresses. If a group has no master, `orderTopicConf` lists the writable queues. The
+   * master of a leaderless group is left out, because one-way sends to it would be lost.
    */
   listed(nowMs: number): TopicRouteData {
     const hung = new Set(
       this.#route.brokerDatas.flatMap(({ brokerName }) =>
-        this.#groups.hangs(brokerName, nowMs) ? brokerName : [],
+        this.#groups.isLeaderless(brokerName, nowMs) ? brokerName : [],
       ),
     )
     const lacks = ({ brokerName }: QueueData): boolean =>
@@ -63,25 +63,25 @@ export class KeptRoute {
   }
 
   /**
-   * The route with a master for each group. The Go client ignores `orderTopicConf`, and the Java client repeats an
-   * asynchronous send at another broker only after a failed connection.
+   * Returns the route with a real or placeholder master for each group. The Go client ignores `orderTopicConf`, and the
+   * Java client retries an asynchronous send at another broker only after a failed connection.
    */
   withMasters(nowMs: number): TopicRouteData {
     const groups = this.#groups
     const registered = (name: string): string | undefined => this.#masters.get(name)
     const heard = (name: string): string | undefined =>
-      groups.all.has(name) ? groups.leadOf(name, nowMs) : registered(name)
+      groups.all.has(name) ? groups.sendAddressOf(name, nowMs) : registered(name)
     const hasQueue = (masterOf: typeof heard): boolean =>
       this.#route.queueDatas.some((each) => isWritable(each.perm) && masterOf(each.brokerName))
-    // a master that is silent to the only NameServer may still serve clients
+    // Fall back to the registered masters: one that cannot reach the only NameServer may still serve clients.
     const leadOf = groups.isOnlyNamesrv && !hasQueue(heard) ? registered : heard
-    // without any queue no key can move, and clients ask for a new route at each send
+    // Use no placeholder if no queue is usable: no key can move then, and clients refetch the route at each send.
     const isUsable = hasQueue(leadOf)
     const listed = new Map(this.#route.brokerDatas.map((broker) => [broker.brokerName, broker]))
     const brokerDatas = this.#queues.flatMap(({ brokerName, perm }): BrokerData | [] => {
       const [broker, group] = [listed.get(brokerName), groups.all.get(brokerName)]
       if (!group || !isWritable(perm)) return broker ?? []
-      const master = leadOf(brokerName) ?? (isUsable ? NO_ADDRESS : undefined)
+      const master = leadOf(brokerName) ?? (isUsable ? UNREACHABLE_ADDRESS : undefined)
       const others = [...(broker?.brokerAddrs ?? [])].filter(([id, at]) => id !== MASTER_ID && at !== master)
       const brokerAddrs = new Map(master === undefined ? others : [[MASTER_ID, master], ...others])
       if (brokerAddrs.size === 0) return []
@@ -91,7 +91,7 @@ export class KeptRoute {
   }
 }
 
-/** The Go client hashes over the queues in the order of the route, so all NameServers must agree on it. */
-function byName(one: QueueData, other: QueueData): number {
+/** Sorts queues. The Go client hashes keys over the route's order, so all NameServers must use the same one. */
+function byBrokerName(one: QueueData, other: QueueData): number {
   return one.brokerName < other.brokerName ? -1 : 1
 }

@@ -25,8 +25,8 @@ export class RefusedBrokers {
   readonly #holders = new Map<number, Map<string, string>>()
 
   /**
-   * Adds a refusal.
-   * @returns whether it is a new one
+   * Records that a broker was refused a name.
+   * @returns whether this refusal is new
    */
   add(requested: RequestedName, holder: string): boolean {
     const names = this.#holders.get(requested.peerId) ?? new Map<string, string>()

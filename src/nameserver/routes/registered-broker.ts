@@ -13,11 +13,11 @@ export interface RegisteredBroker {
   /** Address from which its slaves replicate. */
   readonly haServerAddr: string
   readonly direct?: DirectAddress | undefined
-  /** See `ListedBroker`. */
+  /** Id that distinguishes this broker process from all others. Undefined for a RocketMQ broker. */
   readonly startId?: string | undefined
-  /** Id of its Raft group. Only TernMQ 0.12.0 and newer state it. */
+  /** Id of the broker's Raft group. Only TernMQ 0.12.0 and newer report it. */
   readonly raftGroup?: string | undefined
-  /** Undefined if its queues leave the routes with its master. */
+  /** The reported state of the broker's group. Undefined if its queues need not stay in routes while it is down. */
   readonly state?: GroupState | undefined
   readonly zoneName: string | undefined
   /** Undefined for brokers before 5.0, which do not support acting masters. */
@@ -26,15 +26,15 @@ export interface RegisteredBroker {
   readonly timeoutMs: number | undefined
   /** Address of a broker that had the name and does not need it any more. */
   readonly formerHolder?: string | undefined
-  /** Whether this slave lacks messages that others of its name have. */
+  /** Whether this slave lacks messages that other brokers of its group have. */
   readonly lacksMessages?: boolean
   /** All topics of the broker, or only the changed ones. */
   readonly topics: TopicConfigTable
-  /** Those of `topics` that are stored now, if they are too many for one turn. Default: all. */
+  /** The part of `topics` to store now, if they are too many for one turn. Default: all. */
   readonly slice?: { readonly configs: readonly TopicConfig[]; readonly isLast: boolean }
   /** Topics that the broker no longer has. Only TernMQ brokers report them. */
   readonly deletedTopics?: readonly string[] | undefined
-  /** Id of its connection. */
+  /** Id of the broker's connection. */
   readonly peerId: number
 }
 
@@ -49,9 +49,7 @@ export type RegisterOutcome =
       /** The master that a slave must follow. */
       readonly master: { readonly address: string; readonly haServerAddr: string } | undefined
     }
-  /**
-   * Refused: a single topic of an unknown broker. The broker then registers again with all topics.
-   */
+  /** Refused, because an unknown broker sent only a single topic. The broker then registers with all topics. */
   | { readonly status: 'refused' }
   /** Ignored: a broker at another address has this id and a newer state. */
   | { readonly status: 'ignored'; readonly keptAddress: string }

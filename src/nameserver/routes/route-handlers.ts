@@ -1,4 +1,4 @@
-import { asQuery, type Declarations } from '../../auth/requests/declaration.ts'
+import { asQuery, type RequestDeclarations } from '../../auth/requests/declaration.ts'
 import { toSeeRoute } from '../../auth/requests/rights.ts'
 import type { Clock } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
@@ -12,20 +12,20 @@ import { FROM_BROKER_FIELD } from '../../protocol/frame/broker-listing.ts'
 import { ClientVersion } from '../../protocol/frame/client-version.ts'
 import { ISOLATED_FIELD, readsListedRoutes } from '../../protocol/frame/group-state.ts'
 import { Language } from '../../protocol/frame/language.ts'
-import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import type { DirectRoutes } from './direct-routes.ts'
-import { hasKeys, KeptRoute, NO_ADDRESS } from './kept-route.ts'
+import { KeptRoute, mayRouteByKey, UNREACHABLE_ADDRESS } from './kept-route.ts'
 import type { RouteTable } from './route-table.ts'
 import { routeInZone } from './zone-route.ts'
 
 const WAIT_STEP_MS = 50
 
-/** Parts that the route request uses. */
-export interface RoutePort {
+/** Dependencies of the handler for route requests. */
+export interface RouteHandlerParts {
   readonly routes: RouteTable
   readonly clock: Clock
   /** Whether brokers have had enough time to register after the start. */
@@ -38,32 +38,33 @@ export interface RoutePort {
 
 export const routeRequests = {
   GET_ROUTEINFO_BY_TOPIC: asQuery(toSeeRoute, { audit: 'lookups' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Handler that returns the route of a topic. Every client sends this request. */
-export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFamily {
+export function routeHandlers(port: RouteHandlerParts, direct: DirectRoutes): HandlersByCode {
   const { clock, routes } = port
   const isIsolated = (): boolean => routes.kept.isIsolated(clock.monoMs())
-  /** Connections of consumers, which ask for their retry topics. */
+  /** Connections that have asked for a retry topic's route, and so belong to consumers. */
   const consumers = new WeakSet<Peer>()
   const routeFor = (request: Request, topic: string): TopicRouteData | undefined => {
     const route = routes.routeOf(topic)
     if (!route) return undefined
     const zoneName = request.optionalText('__ZONE_NAME')?.trim()
     if (zoneName && request.boolean('__ZONE_MODE')) return routeInZone(route, zoneName)
-    return route.topicQueueMappingByBroker === undefined && hasKeys(topic)
+    return route.topicQueueMappingByBroker === undefined && mayRouteByKey(topic)
       ? withKept(request, topic, route)
       : route
   }
   const withKept = (request: Request, topic: string, route: TopicRouteData): TopicRouteData => {
     const kept = new KeptRoute(route, routes.keptQueuesOf(topic), routes.kept)
     const nowMs = clock.monoMs()
-    // the client of 0.12.0 would choose the queues of a group that is down for sends without a key
+    // Send kept queues only on request: the TernMQ 0.12.0 client would choose them for sends without a key.
     if (readsListedRoutes(request)) return request.boolean('acceptKeptQueues') ? kept.listed(nowMs) : route
     const shown = kept.withMasters(nowMs)
-    // a consumer asks any master of the route for its group's members, and waits 20 s after a failure
+    // Hide placeholders from Java consumers: they ask any master for the group members, and wait 20 s on failure.
     const isJavaConsumer = request.language === Language.JAVA && consumers.has(request.peer)
-    const isDead = ({ brokerAddrs }: BrokerData): boolean => brokerAddrs.get(MASTER_ID) === NO_ADDRESS
+    const isDead = ({ brokerAddrs }: BrokerData): boolean =>
+      brokerAddrs.get(MASTER_ID) === UNREACHABLE_ADDRESS
     return isJavaConsumer && shown.brokerDatas.some(isDead) ? kept.listed(nowMs) : shown
   }
   const respond = (request: Request): Response => {
@@ -72,20 +73,20 @@ export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFam
     const route = routeFor(request, topic)
     const isolation = isIsolated() && { extFields: { [ISOLATED_FIELD]: 'true' } }
     if (!route) {
-      // RocketMQ's text, which its tools and the tests of its users search for.
+      // Keep RocketMQ's wording, because its tools and its users' tests search for it.
       const remark = `No topic route info in name server for the topic: ${topic}`
       return { code: ResponseCode.TOPIC_NOT_EXIST, remark, ...isolation }
     }
     const orderTopicConf = port.orderTopicConf(topic)
-    const brokerDatas = route.brokerDatas.map((broker) => direct.shown(request, broker))
+    const brokerDatas = route.brokerDatas.map((broker) => direct.brokerDataFor(request, broker))
     const whole = { ...route, brokerDatas, ...(orderTopicConf !== undefined && { orderTopicConf }) }
     return direct.withListing(
       request,
       brokerDatas.map(({ brokerName }) => brokerName),
-      { body: encodeTopicRouteData(whole, dialectOf(request)), ...isolation },
+      { body: encodeTopicRouteData(whole, jsonDialectOf(request)), ...isolation },
     )
   }
-  // the Go client asks the next NameServer only if it gets no response
+  // Hold back Go clients while isolated, because they try the next NameServer only if they get no response.
   const mustWait = (request: Request): boolean =>
     (port.isStarting() && !request.boolean(FROM_BROKER_FIELD)) ||
     (request.language === Language.GO && isIsolated())
@@ -103,8 +104,8 @@ export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFam
   }
 }
 
-/** Java clients read strict JSON since 4.9.4. No release of the Go client does. */
-function dialectOf(request: Request): JsonDialect {
+/** Chooses the JSON dialect of a route. Java clients read strict JSON since 4.9.4; no Go client does. */
+function jsonDialectOf(request: Request): JsonDialect {
   const isStrict = request.version >= ClientVersion.V4_9_4 || request.boolean('acceptStandardJsonOnly')
   return isStrict ? 'strict' : 'bare'
 }

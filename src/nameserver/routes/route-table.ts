@@ -61,15 +61,15 @@ const MEMBER_GROUP_TOPIC_PREFIX = 'rmq_sys_SYNC_BROKER_MEMBER_'
  * monotonic clock.
  */
 export class RouteTable {
-  /** Called when `sweep` may have work. */
-  onLeftovers: () => void = () => undefined
-  /** Called when `allQueues` or the kept groups change. */
+  /** Called when entries of removed brokers may be waiting for `sweep` to free them. */
+  onSweepNeeded: () => void = () => undefined
+  /** Called when any topic's queues change, or the set of groups whose queues are kept while they are down. */
   onChange: () => void = () => undefined
   readonly kept: KeptGroups
   readonly #rules: RouteRules
   readonly #brokers: BrokerTable
   readonly #topics: TopicRoutes
-  readonly #refused = new RefusedBrokers()
+  readonly #refusedBrokers = new RefusedBrokers()
 
   /** @param rules read at every use, so that settings can change at run time */
   constructor(rules: RouteRules = ROUTE_RULES, limits: RouteLimits = { ...BROKER_LIMITS, ...TOPIC_LIMITS }) {
@@ -80,7 +80,7 @@ export class RouteTable {
     this.#topics.onChange = () => this.kept.all.size > 0 && this.onChange()
     this.kept.onChange = () => {
       this.onChange()
-      this.onLeftovers()
+      this.onSweepNeeded()
     }
   }
 
@@ -109,7 +109,7 @@ export class RouteTable {
     if (hasOtherId) broker?.members.delete(former.brokerId)
     if (brokerId === MASTER_ID)
       for (const topic of registration.deletedTopics ?? []) this.#topics.deleteOf(topic, [brokerName])
-    return this.#accept(registration, nowMs, former)
+    return this.#acceptRegistration(registration, nowMs, former)
   }
 
   /**
@@ -132,11 +132,11 @@ export class RouteTable {
   }
 
   /**
-   * Adds a refusal, because the broker at `holder` has the name.
-   * @returns whether it is a new one
+   * Records that a registration was refused because the broker at `holder` has the name.
+   * @returns whether this refusal is new
    */
   addRefusal(registration: RegisteredBroker, holder: string): boolean {
-    return this.#refused.add(registration, holder)
+    return this.#refusedBrokers.add(registration, holder)
   }
 
   /**
@@ -144,10 +144,10 @@ export class RouteTable {
    * this one may have the name, because the other one has become a slave or a controller has
    * decided.
    */
-  refusedFor(registration: RegisteredBroker): string | undefined {
+  holderThatBlocks(registration: RegisteredBroker): string | undefined {
     const { brokerAddr, brokerId, brokerName, formerHolder, topics } = registration
     const broker = this.#brokers.get(brokerName)
-    const holder = this.#refused.holderFor(registration)
+    const holder = this.#refusedBrokers.holderFor(registration)
     if (holder === undefined || topics.dataVersion.stateVersion > 0) return undefined
     const idOfHolder = broker?.memberAt(holder)?.brokerId
     const hasGivenUp = holder === formerHolder || (idOfHolder !== undefined && idOfHolder !== brokerId)
@@ -181,10 +181,7 @@ export class RouteTable {
     return member !== undefined
   }
 
-  /**
-   * Returns the version of a broker's topics when they were last read; undefined for an unknown
-   * broker.
-   */
+  /** Returns the version of a broker's topic table as last stored; undefined for an unknown broker. */
   dataVersionOf({ brokerName, address }: BrokerAddress): DataVersion | undefined {
     return this.#brokers.get(brokerName)?.memberAt(address)?.dataVersion
   }
@@ -202,11 +199,11 @@ export class RouteTable {
    * @returns the removed brokers
    */
   connectionClosed(peerId: number): BrokerAddress[] {
-    this.#refused.connectionClosed(peerId)
+    this.#refusedBrokers.connectionClosed(peerId)
     return this.#unregisterWhere((member) => member.peerId === peerId)
   }
 
-  /** See `TopicRoutes.sweep`. */
+  /** Frees some entries of removed brokers. Returns whether none is left. */
   sweep(): boolean {
     return this.#topics.sweep()
   }
@@ -230,26 +227,26 @@ export class RouteTable {
     }
   }
 
-  /** See `TopicRoutes.keptOf`. */
+  /** Returns a topic's queues at broker groups that are down, which stay in producers' routes. */
   keptQueuesOf(topic: string): QueueData[] {
-    return this.#topics.keptOf(topic)
+    return this.#topics.keptQueuesOf(topic)
   }
 
-  /** See `TopicRoutes.all`. */
+  /** Iterates over the queues of all topics, including those of broker groups that are down. */
   allQueues(): Iterable<[topic: string, queues: QueueData[]]> {
     return this.#topics.all()
   }
 
-  /** Adds a group that is down. */
-  restore(name: string, group: KeptGroup, topics: Iterable<readonly [string, QueueData]>): void {
+  /** Adds a saved broker group with its queues, as a group that is down. */
+  restoreKeptGroup(name: string, group: KeptGroup, topics: Iterable<readonly [string, QueueData]>): void {
     this.kept.add(name, group)
     for (const [topic, queues] of topics) this.#topics.put(topic, queues)
-    this.#topics.keep(name)
+    this.#topics.markKept(name)
   }
 
   clusterInfo(): ClusterInfo {
     const brokerAddrTable = new Map<string, BrokerData>()
-    for (const broker of this.#brokers.all()) brokerAddrTable.set(broker.name, broker.data())
+    for (const broker of this.#brokers.all()) brokerAddrTable.set(broker.name, broker.toBrokerData())
     const clusters = Array.from(this.#brokers.clusters(), ([name, names]) => [name, [...names]] as const)
     return { brokerAddrTable, clusterAddrTable: new Map(clusters) }
   }
@@ -265,7 +262,6 @@ export class RouteTable {
     return this.#brokers.get(brokerName)?.members.values() ?? []
   }
 
-  /** All topics. */
   topics(): TopicNames {
     return this.#topics.names()
   }
@@ -289,17 +285,17 @@ export class RouteTable {
     return { topics: [...new Set(topics)], ...(brokerAddr === undefined ? {} : { brokerAddr }) }
   }
 
-  /** Topics of units. */
+  /** Returns the topics with RocketMQ's UNIT flag (unit mode). */
   unitTopics(): TopicNames {
     return this.#topics.namesByFlag(isUnit)
   }
 
-  /** Topics that units subscribe to. */
+  /** Returns the topics with RocketMQ's UNIT_SUB flag, which unit-mode consumers subscribe to. */
   unitSubTopics(): TopicNames {
     return this.#topics.namesByFlag(isUnitSub)
   }
 
-  /** Topics that units subscribe to, but that belong to no unit. */
+  /** Returns the topics with RocketMQ's UNIT_SUB flag, but without its UNIT flag. */
   unitSubUnUnitTopics(): TopicNames {
     return this.#topics.namesByFlag((flag) => isUnitSub(flag) && !isUnit(flag))
   }
@@ -316,7 +312,7 @@ export class RouteTable {
   }
 
   /**
-   * Restores what `wipeWritePerm` has removed. Unlike in RocketMQ, TBW102 keeps its inherit bit.
+   * Undoes `wipeWritePerm`. Unlike in RocketMQ, the default topic TBW102 keeps its inherit permission.
    * @returns the number of the broker's topics
    */
   addWritePerm(brokerName: string): number {
@@ -330,7 +326,7 @@ export class RouteTable {
    */
   registerTopic(topic: string, queueDatas: readonly QueueData[]): boolean {
     if (queueDatas.some(({ brokerName }) => this.#brokers.get(brokerName) === undefined)) return false
-    for (const queues of queueDatas) this.#topics.checkRoom(queues.brokerName, [topic])
+    for (const queues of queueDatas) this.#topics.checkLimits(queues.brokerName, [topic])
     for (const queues of queueDatas) {
       const brokerName = this.#brokers.get(queues.brokerName)?.name ?? queues.brokerName
       this.#topics.put(topic, { ...queues, brokerName })
@@ -349,9 +345,13 @@ export class RouteTable {
     this.#topics.deleteOf(topic, [...(this.#brokers.clusters().get(clusterName) ?? []), ...kept])
   }
 
-  #accept(registration: RegisteredBroker, nowMs: number, former: BrokerMember | undefined): RegisterOutcome {
+  #acceptRegistration(
+    registration: RegisteredBroker,
+    nowMs: number,
+    former: BrokerMember | undefined,
+  ): RegisterOutcome {
     const { brokerId, brokerAddr, enableActingMaster, topics } = registration
-    const broker = this.#brokers.open(
+    const broker = this.#brokers.getOrCreate(
       copiedString(registration.brokerName),
       copiedString(registration.clusterName),
     )
@@ -364,9 +364,8 @@ export class RouteTable {
       brokerId,
       address: copiedString(brokerAddr),
       haServerAddr: copiedString(registration.haServerAddr),
-      ...listingOf(registration),
-      // keep the previous version until the topics are stored: if they exceed a limit, the broker
-      // sends them again
+      ...optionalMemberFieldsOf(registration),
+      // Keep the previous version until the topics are stored: if they exceed a limit, the broker resends them.
       dataVersion: isSame ? before.dataVersion : NO_VERSION,
       lacksMessages: registration.lacksMessages ?? false,
       peerId: registration.peerId,
@@ -379,12 +378,12 @@ export class RouteTable {
     const isChanged = !isSame || !isSameVersion(before.dataVersion, topics.dataVersion)
     const isSlave = brokerId !== MASTER_ID
     const isFirst = brokerId === broker.brokerIdMin
-    // the first slave can lack topics that others have
+    // Without a master, take topics from other slaves too, because the slave with the lowest id may lack some.
     const hasMore = !isFirst && !broker.hasMaster && !member.lacksMessages
     if (!isSlave || (enableActingMaster !== undefined && (isFirst || hasMore)))
-      this.#takeTopics(broker, registration, { isChanged: isChanged && isFirst, isFirst, isSlave })
+      this.#storeTopics(broker, registration, { isChanged: isChanged && isFirst, isFirst, isSlave })
     if (registration.slice?.isLast !== false)
-      this.#complete(broker, { ...member, dataVersion: topics.dataVersion })
+      this.#completeRegistration(broker, { ...member, dataVersion: topics.dataVersion })
     return {
       status: 'registered',
       isFirst: before === undefined,
@@ -393,12 +392,12 @@ export class RouteTable {
     }
   }
 
-  #complete(broker: Broker, member: BrokerMember): void {
+  #completeRegistration(broker: Broker, member: BrokerMember): void {
     this.#brokers.putMember(broker, member)
-    if (hasAllTopics(member) && this.#topics.dropKept(broker.name)) this.onLeftovers()
+    if (hasAllTopics(member) && this.#topics.dropKept(broker.name)) this.onSweepNeeded()
   }
 
-  #takeTopics(
+  #storeTopics(
     broker: Broker,
     { slice, topics: table }: RegisteredBroker,
     how: { isChanged: boolean; isFirst: boolean; isSlave: boolean },
@@ -406,7 +405,7 @@ export class RouteTable {
     const brokerName = broker.name
     const configs = slice?.configs ?? [...table.topicConfigTable.values()]
     const taken = configs.filter(({ topicName }) => how.isChanged || !this.#topics.has(topicName, brokerName))
-    this.#topics.checkRoom(
+    this.#topics.checkLimits(
       brokerName,
       taken.map(({ topicName }) => topicName),
     )
@@ -439,14 +438,14 @@ export class RouteTable {
     for (const broker of brokers) {
       if (broker.members.size === 0) {
         this.#brokers.remove(broker)
-        if (this.kept.all.has(broker.name)) this.#topics.keep(broker.name)
+        if (this.kept.all.has(broker.name)) this.#topics.markKept(broker.name)
         else gone.add(broker.name)
       } else if (broker.enableActingMaster && !broker.hasMaster) {
-        // a slave that replaces the master accepts no messages
+        // Make the topics read-only, because a slave that acts as master accepts no messages.
         this.wipeWritePerm(broker.name)
       }
     }
-    if (!this.#topics.removeBrokers(gone)) this.onLeftovers()
+    if (!this.#topics.removeBrokers(gone)) this.onSweepNeeded()
   }
 
   /**
@@ -454,8 +453,8 @@ export class RouteTable {
    * is enabled and the topic is read-only.
    */
   #brokerDataFor(topic: string, broker: Broker, queues: QueueData): BrokerData {
-    // brokers find all others of their group by the topic with its name
-    const data = broker.data(topic === broker.name ? broker.addresses() : broker.readableAddresses())
+    // List all members for the topic named after the broker, because brokers find their group through it.
+    const data = broker.toBrokerData(topic === broker.name ? broker.addresses() : broker.readableAddresses())
     const brokerIdMin = broker.brokerIdMin
     if (
       !this.#rules.supportActingMaster ||
@@ -475,7 +474,7 @@ export class RouteTable {
   }
 }
 
-/** Version that no broker has. */
+/** A data version that matches no broker's, so that the broker's topics count as changed. */
 const NO_VERSION: DataVersion = { counter: -1, stateVersion: -1, timestamp: -1 }
 
 function queueDataOf(brokerName: string, config: TopicConfig, isReadOnly: boolean): QueueData {
@@ -496,7 +495,7 @@ function isUnitSub(topicSysFlag: number): boolean {
   return (topicSysFlag & TopicSysFlag.UNIT_SUB) !== 0
 }
 
-function listingOf({
+function optionalMemberFieldsOf({
   direct,
   raftGroup,
   startId,

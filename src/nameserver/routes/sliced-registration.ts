@@ -6,17 +6,17 @@ import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-c
 import type { RegisteredBroker, RegisterOutcome } from './registered-broker.ts'
 import type { RouteTable } from './route-table.ts'
 
-/** Largest bodies that are handled in one turn. RocketMQ brokers send all topics in one request. */
-const BYTES_AT_ONCE = { plain: 96 * 1024, compressed: 4 * 1024 }
+/** Largest registration bodies that are decoded in one turn. RocketMQ brokers send all topics in one request. */
+const BYTES_PER_TURN = { plain: 96 * 1024, compressed: 4 * 1024 }
 
 /** Number of topics that are stored in one turn. */
-export const TOPICS_AT_ONCE = 1024
+export const TOPICS_PER_TURN = 1024
 
 export function isLargeRegistration({ length }: Buffer, { compressed }: RegistrationForm): boolean {
-  return length > (compressed ? BYTES_AT_ONCE.compressed : BYTES_AT_ONCE.plain)
+  return length > (compressed ? BYTES_PER_TURN.compressed : BYTES_PER_TURN.plain)
 }
 
-/** @throws as `decodeRegisterBrokerBody` */
+/** Decodes a registration body over several turns. Throws like `decodeRegisterBrokerBody`. */
 export async function decodeInSlices(
   body: Buffer,
   form: RegistrationForm,
@@ -46,7 +46,7 @@ export async function registerInSlices(
   let [configs, left]: [TopicConfig[], number] = [[], topics.topicConfigTable.size]
   for (const config of topics.topicConfigTable.values()) {
     configs.push(config)
-    if (--left > 0 && configs.length < TOPICS_AT_ONCE) continue
+    if (--left > 0 && configs.length < TOPICS_PER_TURN) continue
     const outcome = routes.register(
       { ...registration, slice: { configs, isLast: left === 0 } },
       clock.monoMs(),

@@ -1,24 +1,29 @@
-import { asLocalChange, asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
+import {
+  asLocalChange,
+  asQuery,
+  asTraffic,
+  type RequestDeclarations,
+} from '../../auth/requests/declaration.ts'
 import { anyUser, onCluster, unlessVisibleOnly } from '../../auth/requests/rights.ts'
 import type { Clock, Logger } from '../../base/host.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { encodeTopicList, TopicListWriter } from '../../protocol/body/topic-list.ts'
 import { decodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
-import type { Handler, HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { Handler, HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { NamesrvSettings } from '../namesrv-config.ts'
 import type { RouteTable } from './route-table.ts'
 import type { TopicNames } from './topic-routes.ts'
 
-/** Parts that the topic requests use. */
-export interface TopicPort {
+/** Dependencies of the handlers for topic requests. */
+export interface TopicHandlerParts {
   readonly routes: RouteTable
   readonly settings: Pick<NamesrvSettings, 'enableAllTopicList' | 'enableTopicList'>
   readonly clock: Clock
   readonly log: Logger
-  /** Returns the test for the topics that the sender of a request may see. Undefined: all. */
+  /** Returns a filter for the topics that a request's sender may see; undefined if it may see all. */
   readonly listedFor: (request: Request) => ((topic: string) => boolean) | undefined
 }
 
@@ -33,17 +38,23 @@ export const namesrvTopicRequests = {
   ADD_WRITE_PERM_OF_BROKER: asLocalChange(onCluster('Update')),
   DELETE_TOPIC_IN_NAMESRV: asLocalChange(onCluster('Update')),
   REGISTER_TOPIC_IN_NAMESRV: asTraffic(onCluster('Update'), { atSlave: 'own' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Handlers that list topics and change their routes. */
-export function topicHandlers({ routes, settings, clock, log, listedFor }: TopicPort): HandlerFamily {
-  const refusals = new SparseLog(log, clock)
+export function topicHandlers({
+  routes,
+  settings,
+  clock,
+  log,
+  listedFor,
+}: TopicHandlerParts): HandlersByCode {
+  const refusals = new RateLimitedLog(log, clock)
   const listing = (
-    setting: keyof TopicPort['settings'],
+    setting: keyof TopicHandlerParts['settings'],
     topicsFor: (request: Request) => TopicNames,
   ): Handler => {
     return (request) => {
-      if (settings[setting]) return listOf(topicsFor(request), clock, listedFor(request))
+      if (settings[setting]) return topicListResponse(topicsFor(request), clock, listedFor(request))
       return { code: ResponseCode.SYSTEM_ERROR, remark: `topic lists are disabled by the setting ${setting}` }
     }
   }
@@ -82,7 +93,7 @@ export function topicHandlers({ routes, settings, clock, log, listedFor }: Topic
       const topic = request.text('topic')
       const { queueDatas } = decodeTopicRouteData(request.body)
       const isKept = routes.registerTopic(topic, queueDatas)
-      // the response is the same in both cases, as in RocketMQ
+      // Only log an unknown broker: as in RocketMQ, the response reports success either way.
       if (!isKept)
         refusals.warn({ topic, from: request.peer.address }, 'ignored a topic of an unknown broker')
       return {}
@@ -90,7 +101,7 @@ export function topicHandlers({ routes, settings, clock, log, listedFor }: Topic
   }
 }
 
-async function listOf(
+async function topicListResponse(
   names: TopicNames,
   clock: Clock,
   isListed?: (topic: string) => boolean,

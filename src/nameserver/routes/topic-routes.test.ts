@@ -8,7 +8,7 @@ const queuesOf = (brokerName: string) => {
 
 /** Adds topics of a broker, like a registration. */
 function put(table: TopicRoutes, brokerName: string, topics: readonly string[]): void {
-  table.checkRoom(brokerName, topics)
+  table.checkLimits(brokerName, topics)
   for (const topic of topics) table.put(topic, queuesOf(brokerName))
 }
 

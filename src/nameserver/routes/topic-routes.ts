@@ -16,46 +16,44 @@ export interface TopicLimits {
   readonly mappingCharsMax: number
 }
 
-/**
- * Far above the largest known clusters (some 100,000 topics).
- */
+/** Default limits, far above the largest known clusters (about 100,000 topics). */
 export const TOPIC_LIMITS: TopicLimits = {
   topicsMax: REGISTERED_TOPICS_MAX,
   entriesMax: 1_000_000,
   mappingCharsMax: 32 * 1024 * 1024,
 }
 
-/** Number of topics that one step of a list or a sweep looks at. */
-const STEP_TOPICS = 2048
+/** Number of topics that a listing or a sweep visits before it can pause. */
+const TOPICS_PER_STEP = 2048
 
-/** Names of topics, some at a time, so that the caller can pause. A step may find none. */
+/** Topic names in batches, so that the caller can pause between them. A batch may be empty. */
 export type TopicNames = Iterable<readonly string[]>
 
-/** A broker name until it is removed. What concerns all its topics is noted here, and not in each. */
-interface Owner {
+/** State shared by all topic entries of one broker name, so that a change to all of them is a single update. */
+interface BrokerState {
   readonly brokerName: string
   topicCount: number
   isGone: boolean
-  /** Number of changes of its permissions, and the numbers of the last one of each kind. */
+  /** Counts the broker-wide changes. Each `...FieldAt` field holds the number of the last change of its kind. */
   changeCount: number
   wipedAt: number
   addedAt: number
-  /** Entries from before this change are only kept for producers. Those from before `droppedAt` are gone. */
+  /** Entries stored before this change number are only shown to producers. Those before `droppedAt` are deleted. */
   keptAt: number
   droppedAt: number
 }
 
 /** A broker's queues of a topic. */
-interface Entry {
-  readonly owner: Owner
+interface QueuesEntry {
+  readonly owner: BrokerState
   readonly queues: QueueData
-  /** `changeCount` of the owner when they were stored. Only later changes apply. */
+  /** The broker's `changeCount` when this entry was stored. Only later changes apply to the entry. */
   readonly storedAt: number
 }
 
 interface Topic {
-  /** Never empty. May have entries of owners that are gone. */
-  entries: readonly Entry[]
+  /** Never empty. May include entries of removed brokers. */
+  entries: readonly QueuesEntry[]
   /**
    * Mappings of a static topic by broker name, as JSON. They are kept when the broker is removed,
    * because they number its queues.
@@ -65,14 +63,14 @@ interface Topic {
 
 /** Queues of each topic by broker. A topic exists as long as one broker has queues of it. */
 export class TopicRoutes {
-  /** Called for each change of the queues, before it is complete. */
+  /** Called for each change of a topic's queues, possibly before the change is complete. */
   onChange: () => void = () => undefined
   readonly #limits: TopicLimits
   readonly #topics = new Map<string, Topic>()
-  readonly #owners = new Map<string, Owner>()
-  /** Topics that may still have entries of owners that are gone. */
+  readonly #brokerStates = new Map<string, BrokerState>()
+  /** The topics that `sweep` must still check for entries of removed brokers. */
   #unswept: Iterator<string> | undefined
-  /** Without those of owners that are gone. */
+  /** Number of topic entries, not counting those of removed brokers. */
   #entryCount = 0
   #mappingChars = 0
 
@@ -89,31 +87,32 @@ export class TopicRoutes {
   /** Returns the topic's queues, one entry per broker; undefined for an unknown topic. */
   queuesOf(topic: string): QueueData[] | undefined {
     const live = this.#find(topic)?.entries.filter(isLive)
-    return live?.length ? live.map(queuesNow) : undefined
+    return live?.length ? live.map(effectiveQueuesOf) : undefined
   }
 
-  /** Returns the queues that `keep` has left of a topic. */
-  keptOf(topic: string): QueueData[] {
-    return this.#find(topic)?.entries.flatMap((each) => (isLive(each) ? [] : queuesNow(each))) ?? []
+  /** Returns a topic's queues at broker groups that are down (see `markKept`). */
+  keptQueuesOf(topic: string): QueueData[] {
+    return this.#find(topic)?.entries.flatMap((each) => (isLive(each) ? [] : effectiveQueuesOf(each))) ?? []
   }
 
-  /** The queues of all topics, with the kept ones. The caller can pause between two topics. */
+  /** Iterates over the queues of all topics, including groups that are down. The caller can pause in between. */
   *all(): Generator<[topic: string, queues: QueueData[]]> {
-    for (const name of this.#topics.keys()) yield [name, this.#find(name)?.entries.map(queuesNow) ?? []]
+    for (const name of this.#topics.keys())
+      yield [name, this.#find(name)?.entries.map(effectiveQueuesOf) ?? []]
   }
 
-  /** Takes the present topics of a broker out of everything but `keptOf`, until they are put again. */
-  keep(brokerName: string): void {
-    const owner = this.#owners.get(brokerName)
+  /** Marks a broker's topics as down: routes and lists omit them until the next `put`, but `keptQueuesOf` has them. */
+  markKept(brokerName: string): void {
+    const owner = this.#brokerStates.get(brokerName)
     if (owner) owner.keptAt = ++owner.changeCount
   }
 
   /**
-   * Removes the kept topics of a broker.
+   * Removes the topics of a broker that `markKept` has marked.
    * @returns whether `sweep` must free their memory
    */
   dropKept(brokerName: string): boolean {
-    const owner = this.#owners.get(brokerName)
+    const owner = this.#brokerStates.get(brokerName)
     if (!owner || owner.droppedAt === owner.keptAt) return false
     owner.droppedAt = owner.keptAt
     this.#unswept = this.#topics.keys()
@@ -124,7 +123,7 @@ export class TopicRoutes {
    * Checks the limits for all these topics of a broker, before the first of them is added.
    * @throws MqError busy if a limit is exceeded, invalidParameter for an invalid name
    */
-  checkRoom(brokerName: string, topics: readonly string[]): void {
+  checkLimits(brokerName: string, topics: readonly string[]): void {
     let [newCount, entryCount] = [0, this.#entryCount]
     for (const topic of topics) {
       if (this.#find(topic)?.entries.some(({ owner }) => owner.brokerName === brokerName)) continue
@@ -133,7 +132,7 @@ export class TopicRoutes {
       if (!this.#topics.has(topic)) newCount++
     }
     const { topicsMax, entriesMax } = this.#limits
-    // topics of removed brokers must not count
+    // Sweep first, so that topics of removed brokers do not count against the limit.
     while (this.#unswept && this.#topics.size + newCount > topicsMax) this.sweep()
     const topicCount = this.#topics.size + newCount
     if (topicCount > Math.max(topicsMax, this.#topics.size)) {
@@ -150,9 +149,9 @@ export class TopicRoutes {
     }
   }
 
-  /** Sets a broker's queues of a topic. The caller must have called `checkRoom`. */
+  /** Sets a broker's queues of a topic. The caller must have called `checkLimits`. */
   put(topic: string, queues: QueueData): void {
-    const owner = this.#ownerOf(queues.brokerName)
+    const owner = this.#brokerStateOf(queues.brokerName)
     this.onChange()
     const entry = { owner, queues, storedAt: owner.changeCount }
     const found = this.#find(topic)
@@ -205,15 +204,15 @@ export class TopicRoutes {
   }
 
   /**
-   * Removes all topics of these brokers at once. Their memory is freed by `sweep`.
-   * @returns as `sweep`, whose first step it does
+   * Removes all topics of these brokers at once, and runs a first `sweep` to free their memory.
+   * @returns whether nothing is left to sweep
    */
   removeBrokers(brokerNames: ReadonlySet<string>): boolean {
     for (const brokerName of brokerNames) {
-      const owner = this.#owners.get(brokerName)
+      const owner = this.#brokerStates.get(brokerName)
       if (!owner) continue
       owner.isGone = true
-      this.#owners.delete(brokerName)
+      this.#brokerStates.delete(brokerName)
       this.#entryCount -= owner.topicCount
       this.#unswept = this.#topics.keys()
     }
@@ -225,7 +224,7 @@ export class TopicRoutes {
    * @returns whether none is left
    */
   sweep(): boolean {
-    for (let count = 0; this.#unswept && count < STEP_TOPICS; count++) {
+    for (let count = 0; this.#unswept && count < TOPICS_PER_STEP; count++) {
       const next = this.#unswept.next()
       if (next.done) this.#unswept = undefined
       else this.#find(next.value)
@@ -233,9 +232,9 @@ export class TopicRoutes {
     return this.#unswept === undefined
   }
 
-  /** Removes all other topics of a broker. It must have each of these. */
+  /** Removes a broker's topics except `topics`, all of which must already be stored for the broker. */
   retain(brokerName: string, topics: Pick<ReadonlySet<string>, 'has' | 'size'>): void {
-    if (this.#owners.get(brokerName)?.topicCount === topics.size) return
+    if (this.#brokerStates.get(brokerName)?.topicCount === topics.size) return
     for (const topic of this.#topics.keys()) if (!topics.has(topic)) this.deleteOf(topic, [brokerName])
   }
 
@@ -244,7 +243,7 @@ export class TopicRoutes {
    * @returns their number
    */
   wipeWritePerm(brokerName: string): number {
-    const owner = this.#owners.get(brokerName)
+    const owner = this.#brokerStates.get(brokerName)
     this.onChange()
     if (owner) owner.wipedAt = ++owner.changeCount
     return owner?.topicCount ?? 0
@@ -255,7 +254,7 @@ export class TopicRoutes {
    * @returns their number
    */
   addWritePerm(brokerName: string): number {
-    const owner = this.#owners.get(brokerName)
+    const owner = this.#brokerStates.get(brokerName)
     this.onChange()
     if (owner) owner.addedAt = ++owner.changeCount
     return owner?.topicCount ?? 0
@@ -287,35 +286,35 @@ export class TopicRoutes {
     for (const name of this.#topics.keys()) {
       const entries = this.#find(name)?.entries.filter(isLive)
       if (entries?.length && passes({ entries })) names.push(name)
-      if (++count % STEP_TOPICS !== 0) continue
+      if (++count % TOPICS_PER_STEP !== 0) continue
       yield names
       names = []
     }
     yield names
   }
 
-  #ownerOf(brokerName: string): Owner {
-    const known = this.#owners.get(brokerName)
+  #brokerStateOf(brokerName: string): BrokerState {
+    const known = this.#brokerStates.get(brokerName)
     if (known) return known
     const changes = { changeCount: 0, wipedAt: 0, addedAt: 0, keptAt: 0, droppedAt: 0 }
     const owner = { brokerName, topicCount: 0, isGone: false, ...changes }
-    this.#owners.set(brokerName, owner)
+    this.#brokerStates.set(brokerName, owner)
     return owner
   }
 
-  /** Returns a topic after removing the entries of owners that are gone. */
+  /** Returns a topic, after dropping its entries of removed brokers. */
   #find(name: string): Topic | undefined {
     return this.#unswept ? this.#removeWhere(name, () => false) : this.#topics.get(name)
   }
 
   /**
-   * Also removes the entries of owners that are gone.
+   * Removes a topic's matching entries, and those of removed brokers.
    * @returns the topic, if it still exists
    */
-  #removeWhere(name: string, isRemoved: (entry: Entry) => boolean): Topic | undefined {
+  #removeWhere(name: string, isRemoved: (entry: QueuesEntry) => boolean): Topic | undefined {
     const found = this.#topics.get(name)
     if (!found) return undefined
-    const isOver = (entry: Entry): boolean => entry.storedAt < entry.owner.droppedAt || isRemoved(entry)
+    const isOver = (entry: QueuesEntry): boolean => entry.storedAt < entry.owner.droppedAt || isRemoved(entry)
     const kept = found.entries.filter((entry) => !entry.owner.isGone && !isOver(entry))
     if (kept.length === found.entries.length) return found
     for (const entry of found.entries) {
@@ -332,12 +331,12 @@ export class TopicRoutes {
   }
 }
 
-function isLive({ owner, storedAt }: Entry): boolean {
+function isLive({ owner, storedAt }: QueuesEntry): boolean {
   return storedAt >= owner.keptAt
 }
 
-/** Applies the changes of the owner's permissions. */
-function queuesNow({ owner: { addedAt, wipedAt }, queues, storedAt }: Entry): QueueData {
+/** Returns an entry's queues with the broker's later permission changes applied. */
+function effectiveQueuesOf({ owner: { addedAt, wipedAt }, queues, storedAt }: QueuesEntry): QueueData {
   let { perm } = queues
   if (addedAt > storedAt) perm |= Permission.READ | Permission.WRITE
   if (wipedAt > Math.max(storedAt, addedAt)) perm &= ~Permission.WRITE

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { requiredCodec } from '../message/message-body.ts'
-import { inflated, inflatedLater } from './batch-compression.ts'
+import { decompressRecords, decompressRecordsAsync } from './batch-compression.ts'
 import type { BatchCompression } from './batch-layout.ts'
 
 const CONTENT = Buffer.from('Kafka and RocketMQ '.repeat(400))
@@ -38,8 +38,8 @@ function samples(): [BatchCompression, Buffer][] {
 describe('the compression of a batch', () => {
   it('is removed into memory that later batches do not change', () => {
     for (const [compression, bytes] of samples()) {
-      const records = inflated(compression, bytes, 2 ** 20)
-      inflated('lz4', requiredCodec('lz4').compress(Buffer.alloc(100)), 2 ** 20)
+      const records = decompressRecords(compression, bytes, 2 ** 20)
+      decompressRecords('lz4', requiredCodec('lz4').compress(Buffer.alloc(100)), 2 ** 20)
       assert.deepEqual(records, CONTENT)
     }
   })
@@ -47,15 +47,15 @@ describe('the compression of a batch', () => {
   it('is removed up to the limit, and not beyond it', async () => {
     const tooLarge = { fault: 'tooLarge' }
     for (const [name, bytes] of samples()) {
-      assert.deepEqual(inflated(name, bytes, CONTENT.length), CONTENT, name)
-      assert.deepEqual(await inflatedLater(name, bytes, CONTENT.length), CONTENT, name)
-      assert.throws(() => inflated(name, bytes, CONTENT.length - 1), tooLarge, name)
-      await assert.rejects(inflatedLater(name, bytes, CONTENT.length - 1), tooLarge, name)
+      assert.deepEqual(decompressRecords(name, bytes, CONTENT.length), CONTENT, name)
+      assert.deepEqual(await decompressRecordsAsync(name, bytes, CONTENT.length), CONTENT, name)
+      assert.throws(() => decompressRecords(name, bytes, CONTENT.length - 1), tooLarge, name)
+      await assert.rejects(decompressRecordsAsync(name, bytes, CONTENT.length - 1), tooLarge, name)
     }
-    assert.deepEqual(inflated('zstd', zstdRunOf(5000), 5000), Buffer.alloc(5000, 'a'))
-    assert.throws(() => inflated('zstd', zstdRunOf(5001), 5000), tooLarge)
+    assert.deepEqual(decompressRecords('zstd', zstdRunOf(5000), 5000), Buffer.alloc(5000, 'a'))
+    assert.throws(() => decompressRecords('zstd', zstdRunOf(5001), 5000), tooLarge)
     const empties = xerialOf(Array.from({ length: 20 }, () => Buffer.alloc(0)))
-    assert.throws(() => inflated('snappy', empties, 5000), tooLarge)
+    assert.throws(() => decompressRecords('snappy', empties, 5000), tooLarge)
   })
 
   it('may have several frames or streams, which share the limit', () => {
@@ -71,17 +71,20 @@ describe('the compression of a batch', () => {
     ] as const
     for (const [name, frames] of cases) {
       const bytes = Buffer.concat([...frames, ...frames])
-      assert.deepEqual(inflated(name, bytes, 40_000), Buffer.concat([half, half]), name)
-      assert.throws(() => inflated(name, bytes, 39_999), tooLarge, name)
+      assert.deepEqual(decompressRecords(name, bytes, 40_000), Buffer.concat([half, half]), name)
+      assert.throws(() => decompressRecords(name, bytes, 39_999), tooLarge, name)
     }
-    assert.throws(() => inflated('zstd', Buffer.concat(Array(9).fill(zstdRunOf(1))), 40_000), tooLarge)
+    assert.throws(
+      () => decompressRecords('zstd', Buffer.concat(Array(9).fill(zstdRunOf(1))), 40_000),
+      tooLarge,
+    )
   })
 
   it('never gives the whole content for data that is cut', () => {
     for (const [name, bytes] of samples()) {
       for (let end = 1; end < bytes.length; end++) {
         try {
-          assert.ok(inflated(name, bytes.subarray(0, end), 100_000).length < CONTENT.length)
+          assert.ok(decompressRecords(name, bytes.subarray(0, end), 100_000).length < CONTENT.length)
         } catch (error) {
           assert.equal((error as { fault: unknown }).fault, 'invalid', `${name} ${end}: ${error}`)
         }

@@ -2,10 +2,10 @@ import type { RecordDraft } from '../message/record-draft.ts'
 
 /** The messages in the body of a stored batch. An index is the distance from the batch's first offset. */
 export interface BatchContent {
-  /** Memory in use. */
+  /** Bytes of memory that this object retains. */
   readonly bytes: number
-  /** False if compaction has removed the message. */
+  /** Whether the batch has the message at this index. False if compaction has removed it. */
   has(index: number): boolean
-  /** Sets the fields of a draft in which the messages differ. They are valid until the next call for any batch. */
+  /** Sets a draft's per-message fields from this index. They are valid until the next call for any batch. */
   fill(draft: RecordDraft, index: number): void
 }

@@ -1,11 +1,11 @@
 import { MqError } from '../../base/errors.ts'
 
 /** Why the records of a batch cannot be read. */
-export class BatchFault extends MqError {
+export class BatchError extends MqError {
   readonly fault: 'invalid' | 'tooLarge' | 'noCodec'
 
-  constructor(fault: BatchFault['fault'], message: string) {
-    // each batch of a request can be refused, and a stack trace is most of that cost
+  constructor(fault: BatchError['fault'], message: string) {
+    // Skip the stack trace: every batch of a request can be refused, and the trace is most of that cost.
     const { stackTraceLimit } = Error
     Error.stackTraceLimit = 0
     super(fault === 'noCodec' ? 'notSupported' : 'messageIllegal', message)

@@ -2,7 +2,7 @@ import { encodeBatch } from '../message/message-batch.ts'
 import { PropertyScan } from '../message/property-scan.ts'
 import { RecordDraft } from '../message/record-draft.ts'
 import type { RecordScan } from '../message/record-scan.ts'
-import { draftHeader } from '../message/rewrite-record.ts'
+import { copyHeaderToDraft } from '../message/rewrite-record.ts'
 import { MessageSysFlag } from '../message/sys-flag.ts'
 import type { BatchContent } from './batch-content.ts'
 import { KafkaContent } from './kafka-content.ts'
@@ -25,7 +25,7 @@ export class BatchMessages {
   readonly topic: string
   readonly queueId: number
   readonly physicalOffset: number
-  /** First offset in the queue, and the number of offsets. */
+  /** The batch's first offset in the queue. `count` is the number of its offsets. */
   readonly queueOffset: number
   readonly count: number
   readonly #content: BatchContent
@@ -33,8 +33,8 @@ export class BatchMessages {
 
   /**
    * @param record a valid record that `isBatch`
-   * @param inflated the records of its Kafka batch, if the caller has removed their compression
-   * @throws BatchFault
+   * @param inflated the records of its Kafka batch, if the caller has decompressed them
+   * @throws BatchError
    */
   constructor(record: RecordScan, inflated?: Buffer) {
     this.topic = record.topic
@@ -44,14 +44,14 @@ export class BatchMessages {
     this.count = record.count
     this.#content = contentOf(record, inflated)
     const draft = this.#draft
-    draftHeader(draft, record)
+    copyHeaderToDraft(draft, record)
     draft.sysFlag &= ~(MessageSysFlag.INNER_BATCH | MessageSysFlag.NEED_UNWRAP)
     draft.bornHost = Buffer.from(draft.bornHost)
     draft.storeHost = Buffer.from(draft.storeHost)
     draft.topic = Buffer.from(record.buffer.subarray(record.topicAt, record.topicEnd))
   }
 
-  /** Memory in use. */
+  /** Bytes of memory that this object retains. */
   get bytes(): number {
     return this.#content.bytes
   }
@@ -78,8 +78,8 @@ export class BatchMessages {
 }
 
 /**
- * Visits the records of the messages in a valid stored record, which need not be a batch.
- * @throws BatchFault
+ * Yields each message of a valid stored record as a record of its own. The input need not be a batch.
+ * @throws BatchError
  */
 export function* messagesOf(record: RecordScan): Generator<Buffer, void, void> {
   if (!record.isBatch) {
@@ -106,7 +106,7 @@ function contentOf(record: RecordScan, inflated: Buffer | undefined): BatchConte
   }
   const entries = rocketmqBatchOf(record)
   if (entries) return new RocketmqContent(Buffer.from(entries), properties)
-  // a RocketMQ master also stores batches in formats of applications, which get them as one message
+  // A RocketMQ master also stores batches in application formats. They are delivered as one message.
   const body = record.buffer.subarray(record.bodyAt, record.bodyEnd)
   return new RocketmqContent(
     encodeBatch([{ flag: record.flag, body, propertiesBytes: Buffer.alloc(0) }]),

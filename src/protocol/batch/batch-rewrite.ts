@@ -2,46 +2,46 @@ import { int32At, int64At, putInt64, uint16At } from '../bytes/big-endian.ts'
 import { type BatchEntry, decodeBatch, encodeBatch } from '../message/message-batch.ts'
 import type { RecordScan } from '../message/record-scan.ts'
 import { recordWithBody } from '../message/rewrite-record.ts'
-import { compressed } from './batch-compression.ts'
+import { compressRecords } from './batch-compression.ts'
 import { BatchAt, type BatchCompression, BatchFlag, COMPRESSIONS } from './batch-layout.ts'
 import { crc32c } from './crc32c.ts'
-import { RecordWalk } from './record-walk.ts'
+import { KafkaRecordCursor } from './record-walk.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
-  padded,
+  padBatch,
   recordBatchOf,
   recordsOf,
   rocketmqBatchOf,
 } from './stored-batch.ts'
 
-const REMOVED: BatchEntry = { flag: 0, body: Buffer.alloc(0), propertiesBytes: Buffer.alloc(0) }
+const REMOVED_ENTRY: BatchEntry = { flag: 0, body: Buffer.alloc(0), propertiesBytes: Buffer.alloc(0) }
 
 /**
  * Returns a copy of a stored batch with only some of its messages. They keep their offsets and positions.
  * @returns undefined if none is left
- * @throws BatchFault
+ * @throws BatchError
  */
-export function thinnedRecord(
+export function filterBatchRecord(
   record: RecordScan,
   keeps: (queueOffset: number) => boolean,
 ): Buffer | undefined {
-  const body = thinnedBody(record, (index) => keeps(record.queueOffset + index))
+  const body = filterBatchBody(record, (index) => keeps(record.queueOffset + index))
   return body && recordWithBody(record, body)
 }
 
-function thinnedBody(record: RecordScan, keeps: (index: number) => boolean): Buffer | undefined {
+function filterBatchBody(record: RecordScan, keeps: (index: number) => boolean): Buffer | undefined {
   const batch = recordBatchOf(record)
   if (batch) {
-    const thinned = thinnedBatch(batch, keeps)
-    return thinned && padded(thinned, record.count)
+    const thinned = filterKafkaBatch(batch, keeps)
+    return thinned && padBatch(thinned, record.count)
   }
   const entries = rocketmqBatchOf(record)
   if (!entries) return keeps(0) ? record.buffer.subarray(record.bodyAt, record.bodyEnd) : undefined
   const left = decodeBatch(entries).map((entry, index) =>
-    entry.body.length + entry.propertiesBytes.length > 0 && keeps(index) ? entry : REMOVED,
+    entry.body.length + entry.propertiesBytes.length > 0 && keeps(index) ? entry : REMOVED_ENTRY,
   )
-  return left.some((entry) => entry !== REMOVED) ? encodeBatch(left) : undefined
+  return left.some((entry) => entry !== REMOVED_ENTRY) ? encodeBatch(left) : undefined
 }
 
 /**
@@ -49,10 +49,10 @@ function thinnedBody(record: RecordScan, keeps: (index: number) => boolean): Buf
  * offsets and sequences, and the batch its last offset.
  * @returns the batch itself if nothing changes; undefined if no record is left
  */
-function thinnedBatch(batch: Buffer, keeps: (offsetDelta: number) => boolean): Buffer | undefined {
+function filterKafkaBatch(batch: Buffer, keeps: (offsetDelta: number) => boolean): Buffer | undefined {
   const records = recordsOf(batch, INFLATED_BYTES_MAX)
   const countBefore = int32At(batch, BatchAt.COUNT)
-  const walk = new RecordWalk(true).begin(records, 0, records.length, countBefore)
+  const walk = new KafkaRecordCursor(true).begin(records, 0, records.length, countBefore)
   const kept = Buffer.allocUnsafe(records.length)
   let [count, end, timeDeltaMax] = [0, 0, Number.NEGATIVE_INFINITY]
   while (walk.next()) {
@@ -68,7 +68,7 @@ function thinnedBatch(batch: Buffer, keeps: (offsetDelta: number) => boolean): B
   if ((uint16At(batch, BatchAt.ATTRIBUTES) & BatchFlag.APPEND_TIME) === 0)
     putInt64(header, BatchAt.MAX_TIME, int64At(batch, BatchAt.BASE_TIME) + timeDeltaMax)
   const compression = batchCompressionOf(batch)
-  return withRecords(header, compressed(compression, kept.subarray(0, end)), compression)
+  return withRecords(header, compressRecords(compression, kept.subarray(0, end)), compression)
 }
 
 /** Returns a Kafka batch with the header of `model`, and records that have this compression. */

@@ -10,39 +10,39 @@ const LOOP_BYTES_MAX = 512
 /** Bytes per iteration of the loop. */
 const STEP = 16
 
-/** As that of `crc32Of`. The loop is not shared with it, because V8 is faster with a constant table. */
+/** Slicing-by-16 table. `crc32Of` has its own copy of the loop, because V8 is faster with a constant table. */
 const table = new Int32Array(STEP * 256)
 
 const sourceView = new ByteView()
 
-/** Set by the first long batch. */
-let ofLong: ((bytes: Buffer) => number) | undefined
+/** The CRC function for long input. It is chosen when the first long batch arrives. */
+let longCrcFunction: ((bytes: Buffer) => number) | undefined
 
 /** CRC-32C, the checksum of Kafka's batches, of the bytes in `[at, end)`, as an unsigned 32-bit integer. */
 export function crc32c(source: Buffer, at = 0, end: number = source.length): number {
-  if (end - at <= LOOP_BYTES_MAX) return byLoop(source, at, end)
-  ofLong ??= nativeChecksums()?.crc32c ?? ((bytes) => byLoop(bytes, 0, bytes.length))
-  return ofLong(source.subarray(at, end))
+  if (end - at <= LOOP_BYTES_MAX) return crcByTable(source, at, end)
+  longCrcFunction ??= nativeChecksums()?.crc32c ?? ((bytes) => crcByTable(bytes, 0, bytes.length))
+  return longCrcFunction(source.subarray(at, end))
 }
 
-function byLoop(source: Buffer, at: number, end: number): number {
+function crcByTable(source: Buffer, at: number, end: number): number {
   if (table[1] === 0) fillCrcTable(table, CASTAGNOLI)
   const view = sourceView.of(source)
   let crc = -1
   let index = at
   for (const last = end - STEP; index <= last; index += STEP) {
-    // the first word last: only it has to wait for the previous iteration
+    // Fold the first word in last: only it depends on the previous iteration, so the others can run ahead.
     crc =
-      folded(view.getInt32(index + 12, true), 0) ^
-      folded(view.getInt32(index + 8, true), 0x400) ^
-      folded(view.getInt32(index + 4, true), 0x800) ^
-      folded(crc ^ view.getInt32(index, true), 0xc00)
+      crcOfWord(view.getInt32(index + 12, true), 0) ^
+      crcOfWord(view.getInt32(index + 8, true), 0x400) ^
+      crcOfWord(view.getInt32(index + 4, true), 0x800) ^
+      crcOfWord(crc ^ view.getInt32(index, true), 0xc00)
   }
   for (; index < end; index++) crc = (crc >>> 8) ^ (table[(crc ^ view.getUint8(index)) & 0xff] as number)
   return ~crc >>> 0
 }
 
-function folded(word: number, row: number): number {
+function crcOfWord(word: number, row: number): number {
   return (
     (table[row + 0x300 + (word & 0xff)] as number) ^
     (table[row + 0x200 + ((word >>> 8) & 0xff)] as number) ^

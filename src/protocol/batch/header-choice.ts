@@ -2,15 +2,15 @@ import { isUtf8 } from 'node:buffer'
 import { int32At } from '../bytes/big-endian.ts'
 import { VarintReader } from '../bytes/varint.ts'
 import { isSystemName, nameHashOf } from './header-names.ts'
-import type { RecordWalk } from './record-walk.ts'
+import type { KafkaRecordCursor } from './record-walk.ts'
 
-/** Only the last so many headers of a record can be properties. A position among them fits into one byte. */
+/** Only this many final headers of a Kafka record can become properties, so that a position fits into one byte. */
 export const CANDIDATES_MAX = 63
 
-/** Limit of these properties together. */
+/** Maximum total size of the headers that are stored as properties. */
 const PLAIN_BYTES_MAX = 24 * 1024
 
-/** A longer key is not KEYS. */
+/** A longer Kafka key is not stored in the property KEYS. */
 const KEYS_BYTES_MAX = 1024
 
 const TAGS_WORD = Buffer.from('TAGS').readInt32BE()
@@ -18,15 +18,15 @@ const TAGS_WORD = Buffer.from('TAGS').readInt32BE()
 const [TAB, CARRIAGE_RETURN, SPACE, DELETE] = [9, 13, 32, 127]
 
 /**
- * Decides which headers of a record become ordinary properties: those with a name and a value of plain text. Of
- * headers with the same name only the last can, which is the one that Kafka's clients use.
+ * Decides which headers of a Kafka record become ordinary message properties: those with a plain-text name and value.
+ * Of headers with the same name only the last can, which is the one that Kafka's clients use.
  */
 export class HeaderChoice {
-  /** Number of headers that precede the candidates. */
+  /** Number of leading headers that cannot become properties, because the record has too many. */
   skipped = 0
   /** Number of headers that are properties. */
   plainCount = 0
-  /** By candidate. */
+  /** 1 for each candidate header that becomes a property. */
   readonly isPlain = new Uint8Array(CANDIDATES_MAX)
   readonly nameAt = new Int32Array(CANDIDATES_MAX)
   readonly nameEnd = new Int32Array(CANDIDATES_MAX)
@@ -35,7 +35,7 @@ export class HeaderChoice {
   readonly hashes = new Int32Array(CANDIDATES_MAX)
   readonly #reader = new VarintReader()
 
-  choose(record: RecordWalk): void {
+  choose(record: KafkaRecordCursor): void {
     const { buffer, headerCount } = record
     this.skipped = Math.max(headerCount - CANDIDATES_MAX, 0)
     this.plainCount = 0
@@ -61,8 +61,8 @@ export class HeaderChoice {
     }
   }
 
-  /** Returns the candidate that becomes the tag; -1 if none does. */
-  findTag(record: RecordWalk): number {
+  /** Returns the index of the candidate header that becomes the message's tag; -1 if none does. */
+  findTag(record: KafkaRecordCursor): number {
     const { buffer, end, headerCount, headersAt } = record
     const reader = this.#reader.begin(buffer, headersAt, end)
     let last = -1
@@ -75,7 +75,7 @@ export class HeaderChoice {
     return this.isPlain[last - this.skipped] === 1 ? last - this.skipped : -1
   }
 
-  #locate({ buffer, end, headerCount, headersAt }: RecordWalk): void {
+  #locate({ buffer, end, headerCount, headersAt }: KafkaRecordCursor): void {
     const reader = this.#reader.begin(buffer, headersAt, end)
     for (let index = -this.skipped; index < headerCount - this.skipped; index++) {
       const nameBytes = reader.field(0)

@@ -5,7 +5,7 @@ import { PRIORITY_PROPERTY, PropertyName } from '../message/message-properties.t
 /** All properties of TernMQ itself begin with this. */
 const OWN_PREFIX = 'TERN_'
 
-/** V8 has no object for an integer of so many bits. */
+/** Limits hashes to 30 bits, so that V8 stores them as small integers without allocating. */
 const HASH_MASK = 0x3fff_ffff
 
 const SYSTEM_NAMES: ReadonlyMap<number, string> = new Map(
@@ -22,8 +22,8 @@ export function nameHashOf(buffer: Buffer, at: number, end: number): number {
 }
 
 /**
- * Whether a name is that of a property which means something to brokers or to RocketMQ's clients. A header never
- * becomes such a property, and such a property is no header. The tag is an exception.
+ * Whether a property name is reserved for brokers or RocketMQ's clients. Such properties and Kafka headers are never
+ * converted into each other. The tag is an exception.
  */
 export function isSystemName(buffer: Buffer, at: number, end: number, hash: number): boolean {
   const name = SYSTEM_NAMES.get(hash)

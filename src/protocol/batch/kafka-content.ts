@@ -4,14 +4,14 @@ import type { PropertyScan } from '../message/property-scan.ts'
 import type { RecordDraft } from '../message/record-draft.ts'
 import type { BatchContent } from './batch-content.ts'
 import { BatchAt, BatchFlag } from './batch-layout.ts'
-import { RecordWalk } from './record-walk.ts'
+import { KafkaRecordCursor } from './record-walk.ts'
 import { StoredForm } from './stored-form.ts'
 
-const walk = new RecordWalk(true)
+const walk = new KafkaRecordCursor(true)
 const mark = new ProducerMark()
 let form: StoredForm | undefined
 
-/** The records of a Kafka batch, as the messages that a topic without whole batches stores for them. */
+/** Presents the records of a Kafka batch as the single messages that would be stored if the batch were split. */
 export class KafkaContent implements BatchContent {
   readonly bytes: number
   readonly #records: Buffer
@@ -22,9 +22,9 @@ export class KafkaContent implements BatchContent {
   readonly #marks: ProducerMarkWriter | undefined
 
   /**
-   * @param records those of the batch without their compression, in memory that does not change
-   * @param properties those of the stored batch
-   * @throws BatchFault
+   * @param records the batch's decompressed records, in memory that does not change
+   * @param properties the properties of the stored batch
+   * @throws BatchError
    */
   constructor(batch: Buffer, properties: PropertyScan, records: Buffer) {
     const count = int32At(batch, BatchAt.LAST_OFFSET_DELTA) + 1

@@ -2,11 +2,11 @@ import { int32At } from '../bytes/big-endian.ts'
 import { PropertyScan } from '../message/property-scan.ts'
 import { RecordExtras } from '../message/record-extras.ts'
 import { RecordScan } from '../message/record-scan.ts'
-import { inflatedLater } from './batch-compression.ts'
-import { BatchFault } from './batch-fault.ts'
+import { decompressRecordsAsync } from './batch-compression.ts'
+import { BatchError } from './batch-fault.ts'
 import { BatchAt } from './batch-layout.ts'
 import { messagesOf } from './batch-messages.ts'
-import { RecordWalk } from './record-walk.ts'
+import { KafkaRecordCursor } from './record-walk.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
@@ -15,18 +15,18 @@ import {
   recordsOf,
 } from './stored-batch.ts'
 
-/** Visits the keys of the messages in a stored record. A key is the same in a batch and in a single record. */
-export class KeyWalk {
+/** Iterates over the message keys in a stored record. A key is the same in a batch and in a single record. */
+export class KeyCursor {
   offset = 0
-  /** Valid until the next message. */
+  /** The current message's key. Valid until the next message. */
   key: Buffer | undefined
   isTombstone = false
-  /** The message's share of the stored record. */
+  /** The stored record's size divided by its number of messages. */
   bytes = 0
   readonly #properties = new PropertyScan()
   readonly #extras = new RecordExtras()
   readonly #message = new RecordScan()
-  readonly #walk = new RecordWalk(true)
+  readonly #recordCursor = new KafkaRecordCursor(true)
   #form: 'single' | 'ended' | 'walk' | Iterator<Buffer, void> = 'ended'
   #firstOffset = 0
 
@@ -42,8 +42,8 @@ export class KeyWalk {
   }
 
   /**
-   * Begins a record, which must not change during the walk.
-   * @returns a promise that must be awaited before `next`, for a large batch. It rejects with BatchFault
+   * Starts on a record, which must not change during the iteration.
+   * @returns for a large batch, a promise that must be awaited before `next`. It rejects with BatchError
    */
   begin(record: RecordScan): Promise<void> | undefined {
     const batch = record.isBatch ? recordBatchOf(record) : undefined
@@ -55,10 +55,10 @@ export class KeyWalk {
     return undefined
   }
 
-  /** @throws BatchFault */
+  /** Moves to the next message; false at the end. @throws BatchError */
   next(): boolean {
     const form = this.#form
-    if (form === 'walk') return this.#nextOfWalk()
+    if (form === 'walk') return this.#nextKafkaRecord()
     if (typeof form === 'string') {
       this.#form = 'ended'
       return form === 'single'
@@ -72,13 +72,13 @@ export class KeyWalk {
 
   #inflate(batch: Buffer): Promise<void> | undefined {
     const begin = (records: Buffer): undefined =>
-      void this.#walk.begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
+      void this.#recordCursor.begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
     this.#form = 'walk'
     try {
       return begin(recordsOf(batch, QUICK_BYTES_MAX))
     } catch (error) {
-      if (!(error instanceof BatchFault)) throw error
-      return inflatedLater(
+      if (!(error instanceof BatchError)) throw error
+      return decompressRecordsAsync(
         batchCompressionOf(batch),
         batch.subarray(BatchAt.RECORDS),
         INFLATED_BYTES_MAX,
@@ -86,9 +86,9 @@ export class KeyWalk {
     }
   }
 
-  #nextOfWalk(): boolean {
-    if (!this.#walk.next()) return false
-    const { buffer, keyAt, keyBytes, offsetDelta, valueBytes } = this.#walk
+  #nextKafkaRecord(): boolean {
+    if (!this.#recordCursor.next()) return false
+    const { buffer, keyAt, keyBytes, offsetDelta, valueBytes } = this.#recordCursor
     this.offset = this.#firstOffset + offsetDelta
     this.key = keyBytes < 0 ? undefined : buffer.subarray(keyAt, keyAt + keyBytes)
     this.isTombstone = keyBytes >= 0 && valueBytes < 0

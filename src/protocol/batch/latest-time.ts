@@ -5,7 +5,7 @@ import type { RecordScan } from '../message/record-scan.ts'
 import { BatchAt } from './batch-layout.ts'
 import { recordBatchOf } from './stored-batch.ts'
 
-/** Before each time that a record can have. Unlike -Infinity, JSON can hold it. */
+/** A time before that of any record. Unlike -Infinity, JSON can hold it. */
 export const NEVER_MS: number = Number.MIN_SAFE_INTEGER
 
 const properties = new PropertyScan()
@@ -18,7 +18,7 @@ export function isMarker({ bodyAt, bodyEnd, buffer, propertiesAt, propertiesEnd 
   return mark.read(properties) && mark.isMarker
 }
 
-/** The latest time that a producer has given to a message of a stored record. */
+/** Returns the latest producer timestamp among the messages of a stored record. */
 export function latestMsOf(record: RecordScan): number {
   const batch = record.isBatch && recordBatchOf(record)
   if (batch) return int64At(batch, BatchAt.MAX_TIME)

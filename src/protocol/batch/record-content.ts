@@ -28,7 +28,7 @@ export class RecordContent {
   readonly #source = new ByteView()
   #body: Buffer = Buffer.alloc(0)
   #bodyEnd = 0
-  /** Indices of the properties that are headers, and the size of these headers, for one layout. */
+  /** Indices of the properties that become headers. Cached with their total size while the layout is the same. */
   readonly #plain = new Int32Array(PROPERTIES_MAX)
   /** Hashes of the names, by the index of their property. */
   readonly #hashes = new Int32Array(PROPERTIES_MAX)
@@ -102,7 +102,7 @@ export class RecordContent {
     }
   }
 
-  /** Headers that the order does not have come last. */
+  /** Sorts the headers by the order property. Headers that it does not list come last. */
   #restoreOrder(): void {
     const { properties } = this
     const order = properties.find(HEADER_ORDER)
@@ -123,14 +123,14 @@ export class RecordContent {
         const index = plain[found] as number
         plain.copyWithin(placed + 1, placed, found)
         plain[placed] = index
-        // the next message with this layout may have another order
+        // Invalidate the cache: the next message with this property layout may have another header order.
         this.#layout = -1
       }
       placed++
     }
   }
 
-  /** Undefined if the body cannot be decompressed. It is delivered as it is, so that the partition stays readable. */
+  /** Decompresses the body. Undefined on failure: it is then delivered as is, so the partition stays readable. */
   #inflated({ bodyAt, bodyEnd, buffer, sysFlag }: RecordScan): Buffer | undefined {
     try {
       return decompressBody(buffer.subarray(bodyAt, bodyEnd), sysFlag, PLAIN_BODY_BYTES_MAX)
@@ -140,7 +140,7 @@ export class RecordContent {
     }
   }
 
-  /** Size of the extra headers without their positions. */
+  /** Size of the headers that are stored in the extras property, without their positions. */
   #extraBytes(): number {
     const { headerCount, headers, headersAt, headersEnd } = this.#extras
     const reader = this.#reader.begin(headers, headersAt, headersEnd)

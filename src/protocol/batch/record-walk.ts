@@ -1,22 +1,22 @@
 import { VarintReader } from '../bytes/varint.ts'
-import { BatchFault } from './batch-fault.ts'
+import { BatchError } from './batch-fault.ts'
 
 const NULL = -1
 
 /** Reads and checks the records of a batch, one after the other. Their layout is in `batch-layout.ts`. */
-export class RecordWalk {
+export class KafkaRecordCursor {
   buffer: Buffer = Buffer.alloc(0)
-  /** Of the present record; -1 before the first one. */
+  /** Index of the current record; -1 before the first one. */
   index = -1
   /** Size of the record. */
   bytes = 0
   timeDelta = 0
   offsetDelta = -1
   keyAt = 0
-  /** -1 for null. */
+  /** Size of the current record's key; -1 for null. */
   keyBytes = NULL
   valueAt = 0
-  /** -1 for null. */
+  /** Size of the current record's value; -1 for null. */
   valueBytes = NULL
   headerCount = 0
   headersAt = 0
@@ -46,7 +46,7 @@ export class RecordWalk {
 
   /**
    * @returns whether there is another record
-   * @throws BatchFault invalid
+   * @throws BatchError invalid
    */
   next(): boolean {
     const at = this.end
@@ -59,10 +59,10 @@ export class RecordWalk {
     if (reader.isDamaged) throw invalid(`record ${index} has an invalid length`)
     this.end = reader.at
     this.bytes = this.end - at
-    // sarama cannot read such a record
+    // Refuse an overlong length varint, which the Go client sarama cannot read.
     if (this.buffer[this.end - length - 1] === 0 && !this.#isStored)
       throw invalid(`the length of record ${index} is an overlong varint`)
-    // the byte of attributes has no meaning
+    // Skip the record's attributes byte, which has no meaning.
     reader.at = this.end - length + 1
     reader.end = this.end
     this.timeDelta = reader.varlong()
@@ -97,6 +97,6 @@ export class RecordWalk {
   }
 }
 
-function invalid(problem: string): BatchFault {
-  return new BatchFault('invalid', problem)
+function invalid(problem: string): BatchError {
+  return new BatchError('invalid', problem)
 }

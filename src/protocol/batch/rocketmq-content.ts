@@ -1,4 +1,4 @@
-import { BATCH_ENTRY_BYTES_MIN, BatchWalk } from '../message/message-batch.ts'
+import { BATCH_ENTRY_BYTES_MIN, BatchCursor } from '../message/message-batch.ts'
 import { PropertyName } from '../message/message-properties.ts'
 import { PropertyScan } from '../message/property-scan.ts'
 import { PROPERTIES_BYTES_MAX, type RecordDraft } from '../message/record-draft.ts'
@@ -7,7 +7,7 @@ import type { BatchContent } from './batch-content.ts'
 const SEPARATOR = 2
 const OF_BATCH = [PropertyName.INNER_NUM, PropertyName.INNER_BASE, PropertyName.CRC32]
 
-const walk = new BatchWalk()
+const walk = new BatchCursor()
 const own = new PropertyScan()
 let joined: Buffer | undefined
 
@@ -23,8 +23,8 @@ export class RocketmqContent implements BatchContent {
   readonly #shared = new Map<string, Buffer>()
 
   /**
-   * @param entries in the format of `BatchWalk`, in memory that does not change
-   * @param properties those of the stored batch
+   * @param entries in the format of `BatchCursor`, in memory that does not change
+   * @param properties the properties of the stored batch
    * @throws MqError messageIllegal
    */
   constructor(entries: Buffer, properties: PropertyScan) {
@@ -53,7 +53,7 @@ export class RocketmqContent implements BatchContent {
     joined ??= Buffer.allocUnsafeSlow(PROPERTIES_BYTES_MAX)
     let end = entries.copy(joined, 0, walk.propertiesAt, walk.propertiesEnd)
     for (const [name, pair] of this.#shared) {
-      // only RocketMQ stores a batch without checking for this room
+      // Skip a property that the entry has, or that does not fit. Only RocketMQ stores batches without that room.
       if (own.find(name) >= 0 || end + pair.length + 2 > joined.length) continue
       if (end > 0 && joined[end - 1] !== SEPARATOR) joined[end++] = SEPARATOR
       end += pair.copy(joined, end)

@@ -2,32 +2,32 @@
 // (`message-batch.ts`) if it has the flag NEED_UNWRAP, and otherwise a Kafka batch (`batch-layout.ts`). The message with
 // the offset `queueOffset + i` has the log position `physicalOffset + i`, which no other record can have.
 
-import type { Feature } from '../../base/release.ts'
+import type { FormatFeature } from '../../base/release.ts'
 import { byteAt, int32At, uint16At } from '../bytes/big-endian.ts'
 import { BATCH_ENTRY_BYTES_MIN } from '../message/message-batch.ts'
 import { SYS_FLAG_AT } from '../message/record-draft.ts'
 import type { RecordScan } from '../message/record-scan.ts'
 import { MessageSysFlag } from '../message/sys-flag.ts'
-import { inflated } from './batch-compression.ts'
+import { decompressRecords } from './batch-compression.ts'
 import { BATCH_MAGIC, BatchAt, type BatchCompression, BatchFlag, COMPRESSIONS } from './batch-layout.ts'
 
-export const WHOLE_BATCHES: Feature = { name: 'whole-batches', level: 5 }
+export const WHOLE_BATCHES: FormatFeature = { name: 'whole-batches', level: 5 }
 
-/** No batch of 1 MiB has more records, unless it is compressed. */
+/** Maximum records per batch. No uncompressed batch of 1 MiB has more. */
 export const BATCH_COUNT_MAX = 131_072
 
-/** Limit of the records of a batch without their compression. */
+/** Maximum decompressed size of a batch's records. */
 export const INFLATED_BYTES_MAX = 16 * 1024 * 1024
 
-/** A batch with more bytes without its compression is unpacked in a turn of its own. */
+/** A batch with a larger decompressed size is unpacked in an event loop turn of its own. */
 export const QUICK_BYTES_MAX = 1024 * 1024
 
-/** Property of a Kafka batch that has keys for the index. Without it, dispatch leaves the batch compressed. */
+/** Property that marks a Kafka batch with keys to index. Without it, indexing leaves the batch compressed. */
 export const INDEXED = 'TERN_KEYS'
 export const INDEXED_PROPERTY: Buffer = Buffer.from(`${INDEXED}\u00011\u0002`)
 
-/** Returns the body for a Kafka batch. Zeros follow the batch if that is needed to give each message a position. */
-export function padded(batch: Buffer, count: number): Buffer {
+/** Pads a Kafka batch with zeros to one byte per message, so that each message has its own log position. */
+export function padBatch(batch: Buffer, count: number): Buffer {
   return batch.length >= count ? batch : Buffer.concat([batch], count)
 }
 
@@ -58,15 +58,15 @@ export function rocketmqBatchOf({ bodyAt, bodyEnd, buffer, count, sysFlag }: Rec
   return at === bodyEnd ? buffer.subarray(bodyAt, bodyEnd) : undefined
 }
 
-/** Returns the compression of a Kafka batch that was checked when it came. */
+/** Returns the compression of a Kafka batch that was validated on arrival. */
 export function batchCompressionOf(batch: Buffer): BatchCompression {
   return COMPRESSIONS[uint16At(batch, BatchAt.ATTRIBUTES) & BatchFlag.COMPRESSION_MASK] ?? 'none'
 }
 
 /**
- * Returns the records of such a batch without their compression.
- * @throws BatchFault
+ * Returns the decompressed records of a validated Kafka batch.
+ * @throws BatchError
  */
 export function recordsOf(batch: Buffer, bytesMax: number): Buffer {
-  return inflated(batchCompressionOf(batch), batch.subarray(BatchAt.RECORDS), bytesMax)
+  return decompressRecords(batchCompressionOf(batch), batch.subarray(BatchAt.RECORDS), bytesMax)
 }

@@ -6,28 +6,28 @@ import { PROPERTIES_BYTES_MAX } from '../message/record-draft.ts'
 import { EXTRAS, ExtrasFlag } from '../message/record-extras.ts'
 import { HeaderChoice, isPlainKey } from './header-choice.ts'
 import { HEADER_ORDER, putOrderMark } from './header-order.ts'
-import type { RecordWalk } from './record-walk.ts'
+import type { KafkaRecordCursor } from './record-walk.ts'
 
 const [NAME_END, SEPARATOR, DIGIT_0] = [1, 2, 48]
 
-/** Leaves room for the mark of the producer, and for what a retry adds. */
+/** Limit of the properties made from a Kafka record. Leaves room for the producer mark and for retry properties. */
 const OWN_BYTES_MAX = 30 * 1024
 
-/** Names and separators of KEYS, the order and the extras, with their flags and counts. */
+/** Bytes for the names, separators, flags and counts of the KEYS, header order and extras properties. */
 const OVERHEAD_BYTES = 60
 
-/** Upper limit for the size of the body and the properties of a record's message. */
-export function storedBytesMax({ bytes, valueBytes }: RecordWalk): number {
-  // the smallest header has two bytes. With its position it takes four digits of base64
+/** Upper bound of the size of body and properties when this Kafka record is stored as a message. */
+export function storedBytesMax({ bytes, valueBytes }: KafkaRecordCursor): number {
+  // The factor 2 is the worst case: a two-byte header with its position takes four base64 digits.
   return OVERHEAD_BYTES + 2 * bytes - Math.max(valueBytes, 0)
 }
 
 /**
- * The body and the properties of the message for a record (docs/kafka/records.md). `RecordContent` is the reverse.
- * One instance is reused.
+ * Converts a Kafka record to the body and properties of a stored message (docs/kafka/records.md). `RecordContent` is
+ * the reverse. One instance is reused.
  */
 export class StoredForm {
-  /** Has the properties up to `propertiesEnd`, each with its separator. More may be added. */
+  /** The encoded properties up to `propertiesEnd`, each with its separator. The caller may append more. */
   readonly properties: Buffer = Buffer.allocUnsafeSlow(PROPERTIES_BYTES_MAX)
   propertiesEnd = 0
   /** Whether the properties may include KEYS or TAGS. */
@@ -46,7 +46,7 @@ export class StoredForm {
     this.#target.of(this.properties)
   }
 
-  set(record: RecordWalk): void {
+  set(record: KafkaRecordCursor): void {
     const { buffer, headerCount, keyAt, keyBytes, valueAt, valueBytes } = record
     this.#source.of(buffer)
     this.body = buffer
@@ -65,8 +65,8 @@ export class StoredForm {
       this.#putExtras(record, extraKeyBytes, headerCount - plainCount)
   }
 
-  /** @returns how many are properties */
-  #putHeaders(record: RecordWalk): number {
+  /** Writes the plain-text headers as properties. @returns their number */
+  #putHeaders(record: KafkaRecordCursor): number {
     const headers = this.#headers
     headers.choose(record)
     for (let index = 0; index < record.headerCount - headers.skipped; index++) {
@@ -87,8 +87,8 @@ export class StoredForm {
     this.properties[this.propertiesEnd++] = SEPARATOR
   }
 
-  /** @param keyBytes -1 if the key is not among the extras */
-  #putExtras(record: RecordWalk, keyBytes: number, headerCount: number): void {
+  /** Writes the key and headers that cannot be properties. `keyBytes` is -1 if the key is not among them. */
+  #putExtras(record: KafkaRecordCursor, keyBytes: number, headerCount: number): void {
     const { properties } = this
     const valueBytes = this.bodyEnd - this.bodyAt
     const bytesMax = record.bytes - valueBytes + headerCount
@@ -110,7 +110,7 @@ export class StoredForm {
   }
 
   /** @returns the size of the extras */
-  #encode(extras: Buffer, record: RecordWalk, keyBytes: number, headerCount: number): number {
+  #encode(extras: Buffer, record: KafkaRecordCursor, keyBytes: number, headerCount: number): number {
     const { isPlain, skipped } = this.#headers
     const target = this.#extras
     target.of(extras)

@@ -14,7 +14,7 @@ export const CATALOGUE_ALERT_KINDS = [
   'singleKeeper',
 ] as const
 
-/** Except for `backlog` and `queueBacklog`, these are kinds of `cluster problems`. */
+/** Kinds of alerts. The command `cluster problems` reports them too, except for `backlog` and `queueBacklog`. */
 export const ALERT_KINDS = [
   'noMaster',
   'refusesMessages',
@@ -43,7 +43,7 @@ export const ALERT_KINDS = [
 
 export type AlertKind = (typeof ALERT_KINDS)[number]
 
-/** The upload lag that tools report, and the default of alertUploadLagMs. */
+/** Bucket upload lag from which tools report a problem, and the default of alertUploadLagMs. */
 export const UPLOAD_LAG_MS = 60_000
 
 /** Why an alert has ended. `gone`: its group, queue or replica does not exist any more. */
@@ -51,7 +51,7 @@ const ALERT_ENDS = ['solved', 'gone', 'ignored'] as const
 
 export type AlertEnd = (typeof ALERT_ENDS)[number]
 
-/** One occurrence of a problem. Its figures are those of the moment at which it was raised, except for a full disk. */
+/** One occurrence of a problem. Its figures date from when it was raised, except for a full disk. */
 export type Alert = {
   /** An `AlertKind`, or a kind of a later version. */
   readonly kind: string
@@ -63,13 +63,13 @@ export type Alert = {
   readonly unit?: string | undefined
   readonly finding: string
   readonly command: string
-  /** The brokerId of the slave that it is about. */
+  /** The brokerId of the slave that the alert is about. */
   readonly slaveId?: number | undefined
   /** When the problem was first seen. */
   readonly sinceMs: number
-  /** Whether the webhook has accepted its start. */
+  /** Whether the webhook has accepted the notification that the alert was raised. */
   readonly isSent: boolean
-  /** This field and the next are undefined while the alert is open. */
+  /** When the alert ended. Undefined, like `end`, while the alert is open. */
   readonly endedMs?: number | undefined
   readonly end?: AlertEnd | undefined
 }
@@ -80,7 +80,7 @@ export interface AlertList {
   readonly alerts: readonly Alert[]
   readonly count: number
   readonly hasWebhook: boolean
-  /** Why the last delivery has failed. Undefined if it has not. */
+  /** Why the last webhook delivery failed. Undefined if it did not. */
   readonly failure: string | undefined
 }
 
@@ -124,7 +124,7 @@ export function isAboutQueue(alert: Alert): alert is Alert & { readonly kind: Al
   return [...QUEUE_PROBLEM_KINDS, 'queueBacklog'].includes(alert.kind)
 }
 
-/** `shop/orders`, and `/orders` in the default virtual host. */
+/** Formats a queue as an alert subject: `shop/orders`, or `/orders` in the default virtual host. */
 export function subjectOfQueue({ queue, vhost }: { readonly queue: string; readonly vhost: string }): string {
   return `${vhost === '/' ? '' : vhost.replace(/[%/]/g, encodeURIComponent)}/${queue}`
 }

@@ -2,7 +2,7 @@
 
 import { JsonFields } from '../json/json-fields.ts'
 
-/** Each part has its own files, so that many entries of one do not push out those of another. */
+/** Categories of the audit log. Each has its own files, so that one cannot push out the entries of another. */
 export const AUDIT_PARTS = ['changes', 'messages', 'refusals'] as const
 export type AuditPart = (typeof AUDIT_PARTS)[number]
 
@@ -12,13 +12,13 @@ export type AuditOutcome = (typeof OUTCOMES)[number]
 /** A request with its sender and its outcome. Unknown texts are empty. */
 export interface AuditEvent {
   readonly user: string
-  /** IP address. */
+  /** The sender's IP address. */
   readonly address: string
-  /** The program, as it has named itself. */
+  /** The name that the sending program has given for itself. */
   readonly via: string
   /** Name of the request code. */
   readonly request: string
-  /** `Topic:orders Group:billing` */
+  /** The resources that the request is about, such as `Topic:orders Group:billing`. */
   readonly subject: string
   readonly details: string
   readonly outcome: AuditOutcome
@@ -36,15 +36,15 @@ export interface AuditEntry extends AuditEvent {
 /** Selects entries. All given conditions must be met. */
 export interface AuditFilter {
   readonly user?: string | undefined
-  /** Part of the request's name, in any case. */
+  /** Matches a substring of the request's name, ignoring case. */
   readonly request?: string | undefined
-  /** Part of any text, in any case. */
+  /** Matches a substring of any text field, ignoring case. */
   readonly grep?: string | undefined
   readonly fromMs?: number | undefined
   readonly toMs?: number | undefined
 }
 
-/** Entries of one part, the last written first. */
+/** Entries of one audit log category, newest first. */
 export interface AuditPage {
   readonly entries: readonly AuditEntry[]
   /** Where the search continues. Undefined at the end. */

@@ -2,7 +2,7 @@ import { runToEnd, type Steps } from '../../base/steps.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import {
-  readingSubscriptionData,
+  readSubscriptionDataInSteps,
   type SubscriptionData,
   subscriptionDataJson,
 } from '../model/subscription-data.ts'
@@ -31,17 +31,17 @@ export function encodeClientConfigCheck(check: ClientConfigCheck): Buffer {
 
 /** @throws MqError badBody if a field is missing or has the wrong type */
 export function decodeClientConfigCheck(body: Buffer): ClientConfigCheck {
-  return runToEnd(readingClientConfigCheck(body))
+  return runToEnd(decodeClientConfigCheckInSteps(body))
 }
 
 /** Like `decodeClientConfigCheck`, in steps. */
-export function* readingClientConfigCheck(body: Buffer): Steps<ClientConfigCheck> {
-  const fields = yield* JsonFields.readingBody(body, 'client config check')
+export function* decodeClientConfigCheckInSteps(body: Buffer): Steps<ClientConfigCheck> {
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'client config check')
   const namespace = fields.optionalText('namespace')
   return {
     clientId: fields.text('clientId'),
     group: fields.text('group'),
-    subscriptionData: yield* readingSubscriptionData(fields.object('subscriptionData')),
+    subscriptionData: yield* readSubscriptionDataInSteps(fields.object('subscriptionData')),
     ...(namespace === undefined ? {} : { namespace }),
   }
 }

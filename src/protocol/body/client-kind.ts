@@ -6,9 +6,9 @@ import type { JsonFields } from '../json/json-fields.ts'
 /** What program a client is. */
 export interface ClientKind {
   readonly language: LanguageName
-  /** Ordinal of the client's release. */
+  /** The client's release, as an ordinal of RocketMQ's MQVersion enum. */
   readonly version: number
-  /** A TernMQ extension, such as `grpc`. Omitted for RocketMQ's remoting protocol. */
+  /** The client's protocol, such as `grpc`. A TernMQ extension, omitted for RocketMQ's remoting protocol. */
   readonly protocol?: string
   /** A TernMQ extension: the release of a client that has no ordinal, such as `5.0.8`. */
   readonly versionText?: string
@@ -19,7 +19,7 @@ export interface ClientKind {
 /** What the TernMQ client sends in the header field `library` of its heartbeats. */
 export const OWN_LIBRARY = 'ternmq/client'
 
-/** Returns the language and release to show. The TernMQ client sends other values, which all brokers accept. */
+/** Returns the language and release to show. The TernMQ client sends substitutes that all brokers accept. */
 export function shownKindOf(kind: Pick<ClientKind, 'language' | 'version' | 'versionText' | 'library'>): {
   language: LanguageName
   version: string | undefined
@@ -29,9 +29,8 @@ export function shownKindOf(kind: Pick<ClientKind, 'language' | 'version' | 'ver
 }
 
 /**
- * Returns the language of a client for a tool. Those in Java have an enum of the languages, and older ones
- * fail without a value for it.
- * @param toolVersion version in the request of the tool
+ * Returns a client's language as reported to an admin tool. Older Java tools fail on a language that their enum lacks.
+ * @param toolVersion version in the tool's request
  */
 export function languageFor(toolVersion: number, language: LanguageName): LanguageName {
   return language === 'NODE_JS' && toolVersion < ClientVersion.V5_3_3 ? 'OTHER' : language
@@ -50,12 +49,12 @@ export function releaseText(name: string): string {
   return name.replace(/^V(\d+)_(\d+)_(\d+)/, '$1.$2.$3').replace(/(?<=\d)_/, '-')
 }
 
-/** The TernMQ extensions. RocketMQ's tools skip fields that they do not know. */
+/** Returns the TernMQ-only fields of a client as JSON. RocketMQ's tools skip unknown fields. */
 export function kindExtensionsJson({ library, protocol, versionText }: ClientKind): FastJsonObject {
   return { ...(protocol && { protocol }), ...(versionText && { versionText }), ...(library && { library }) }
 }
 
-/** An unknown language becomes OTHER, so that one unusual client does not make the whole list unreadable. */
+/** Reads a client's kind. An unknown language becomes OTHER, so that one client cannot break the whole list. */
 export function readClientKind(fields: JsonFields): ClientKind {
   const [name, protocol, versionText, library] = ['language', 'protocol', 'versionText', 'library'].map(
     (key) => fields.text(key, ''),

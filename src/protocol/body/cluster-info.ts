@@ -9,7 +9,7 @@ import { type BrokerData, brokerDataJson, readBrokerData } from './topic-route-d
  */
 export const SAME_NAME_INFO = 'sameNameAt'
 
-/** Extended runtime info: the topics whose subscribers miss the queues of other brokers, joined by spaces. */
+/** Key in the extended runtime info: topics whose subscribers miss other brokers' queues, joined by spaces. */
 export const PARTLY_READ_INFO = 'partlyReadTopics'
 
 /**
@@ -18,7 +18,7 @@ export const PARTLY_READ_INFO = 'partlyReadTopics'
  */
 export const UNREGISTERED_INFO = 'notRegisteredAt '
 
-/** Field of a request for the runtime info. If it is `true`, TernMQ adds the next keys, which mqadmin shall not print. */
+/** Field of a runtime info request. If `true`, TernMQ adds its own keys, which mqadmin should not print. */
 export const EXTENDED_INFO = 'extended'
 
 /** Prefix of keys in the runtime info of a TernMQ broker: `clients:grpc:GO` has the number of such clients. */
@@ -27,10 +27,10 @@ export const CLIENTS_INFO = 'clients:'
 /** Key in the runtime info of a TernMQ broker: `host:port` that it registers. */
 export const ADVERTISED_INFO = 'advertisedAddress'
 
-/** Key in the runtime info of a TernMQ broker: see `ListedBroker`. */
+/** Key in the runtime info of a TernMQ broker: an id that distinguishes its process from all others. */
 export const START_ID_INFO = 'startId'
 
-/** Key in the runtime info of a TernMQ broker: its setting of this name. */
+/** Key in the runtime info of a TernMQ broker: the value of its setting brokerPermission. */
 export const PERMISSION_INFO = 'brokerPermission'
 
 /** Key in the runtime info of a TernMQ broker: its release. */
@@ -40,14 +40,14 @@ export const TERNMQ_VERSION_INFO = 'ternmqVersion'
  * NameServer namespace for brokers that cannot register because another broker has the same name.
  * Key: address; value: broker name. The entry of a killed broker remains.
  */
-export const KEPT_OUT_NAMESPACE = 'TERNMQ_KEPT_OUT'
+export const DUPLICATE_BROKERS_NAMESPACE = 'TERNMQ_KEPT_OUT'
 
-/** Among the settings of a NameServer, `true` if it has users that no broker shares. Otherwise it is missing. */
+/** Key in a NameServer's settings: `true` if it has users that no broker shares, and otherwise missing. */
 export const OWN_USERS_SETTING = 'hasOwnUsers'
 
 /** All brokers registered at a NameServer: the body of the response to GET_BROKER_CLUSTER_INFO. */
 export interface ClusterInfo {
-  /** By broker name. */
+  /** The addresses of each broker group, by broker name. */
   readonly brokerAddrTable: ReadonlyMap<string, BrokerData>
   /** Broker names by cluster. */
   readonly clusterAddrTable: ReadonlyMap<string, readonly string[]>

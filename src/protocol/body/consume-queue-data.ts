@@ -30,7 +30,6 @@ export interface ConsumeQueueRange {
   readonly filterData?: string
 }
 
-/** Encodes the response to QUERY_CONSUME_QUEUE. */
 export function encodeConsumeQueueRange(range: ConsumeQueueRange): Buffer {
   const { filterData, maxQueueIndex, minQueueIndex, queueData, subscriptionData } = range
   return fastJsonBytes({

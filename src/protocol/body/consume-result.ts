@@ -24,7 +24,6 @@ export interface ConsumeMessageDirectlyResult {
   readonly spentTimeMills: number
 }
 
-/** Encodes the response to CONSUME_MESSAGE_DIRECTLY. */
 export function encodeConsumeResult(result: ConsumeMessageDirectlyResult): Buffer {
   const { autoCommit, consumeResult, order, remark, spentTimeMills } = result
   return fastJsonBytes({ autoCommit, consumeResult, order, remark, spentTimeMills })

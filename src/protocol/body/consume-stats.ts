@@ -1,6 +1,6 @@
 import type { FastJson, FastJsonObject } from '../json/fastjson.ts'
 import { JsonFields } from '../json/json-fields.ts'
-import { LazyList, LazyTable, mapped } from '../json/lazy-json.ts'
+import { LazyList, LazyTable, mapLazily } from '../json/lazy-json.ts'
 import { type MessageQueueTable, messageQueueTableJson, readMessageQueue } from '../model/message-queue.ts'
 
 /** Progress of a group in one queue. */
@@ -45,9 +45,9 @@ export interface BrokerConsumeStats {
 /** Returns the response to GET_BROKER_CONSUME_STATS: a list of objects with one group each. */
 export function brokerConsumeStatsJson(stats: BrokerConsumeStats): FastJsonObject {
   const { brokerAddr, totalDiff, totalInflightDiff } = stats
-  const groups = mapped(
+  const groups = mapLazily(
     stats.consumeStats,
-    ([group, ofTopics]) => new LazyTable([[group, new LazyList(mapped(ofTopics, consumeStatsJson))]]),
+    ([group, ofTopics]) => new LazyTable([[group, new LazyList(mapLazily(ofTopics, consumeStatsJson))]]),
   )
   return { brokerAddr, consumeStatsList: new LazyList(groups), totalDiff, totalInflightDiff }
 }

@@ -1,10 +1,10 @@
 import type { FastJson, FastJsonObject } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
-import { LazyList, mapped } from '../json/lazy-json.ts'
+import { LazyList, mapLazily } from '../json/lazy-json.ts'
 import { type MessageQueue, messageQueueJson, readMessageQueue } from '../model/message-queue.ts'
 
-/** Field of TernMQ's response if the Kafka settings of the topic decide how long the group can read: ms, or `Infinity`. */
+/** Response field (TernMQ only) with the topic's retention if its Kafka settings decide it: ms, or `Infinity`. */
 export const OWN_RETENTION = 'ternRetentionMs'
 
 /** Age of the messages in a queue, and progress of a group. Times are in ms since 1970. */
@@ -25,7 +25,7 @@ export function encodeConsumeTimeSpans(spans: readonly QueueTimeSpan[]): Buffer 
 
 /** Returns the time spans as a JSON body. Queues are converted as they are written. */
 export function consumeTimeSpansJson(spans: readonly QueueTimeSpan[]): FastJsonObject {
-  return { consumeTimeSpanSet: new LazyList(mapped(spans, spanJson)) }
+  return { consumeTimeSpanSet: new LazyList(mapLazily(spans, spanJson)) }
 }
 
 /** @throws MqError badBody if a field is missing or has the wrong type */

@@ -20,14 +20,14 @@ import {
 const contradictionKinds = ['topics', 'filter', 'model', 'type', 'start', 'clientId'] as const
 export type ContradictionKind = (typeof contradictionKinds)[number]
 
-/** A difference between two members of a consumer group. */
+/** A configuration mismatch between two members of a consumer group. */
 export interface Contradiction {
   readonly kind: ContradictionKind
   /** Names both members and the difference. */
   readonly text: string
 }
 
-/** What a contradiction causes, and its remedy. */
+/** The effect of each kind of mismatch between group members, and how to fix it. */
 export const contradictionAdvice: Readonly<Record<ContradictionKind, { effect: string; todo: string }>> = {
   topics: {
     effect: 'Some queues are assigned to members that do not read them',
@@ -62,12 +62,12 @@ export const contradictionAdvice: Readonly<Record<ContradictionKind, { effect: s
  */
 export interface ConsumerConnection {
   readonly connections: readonly ClientConnection[]
-  /** By topic. */
+  /** The group's subscriptions, by topic. */
   readonly subscriptionTable: ReadonlyMap<string, SubscriptionData>
   readonly consumeType: ConsumeType
   readonly messageModel: MessageModel
   readonly consumeFromWhere: ConsumeFromWhere
-  /** A TernMQ extension. Omitted if the members agree. */
+  /** Configuration mismatches between members. A TernMQ extension, omitted if the members agree. */
   readonly contradictions?: readonly Contradiction[]
 }
 

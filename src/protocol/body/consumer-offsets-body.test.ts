@@ -5,7 +5,7 @@ import {
   consumerOffsetsJson,
   decodeConsumerOffsets,
   decodeDelayOffsets,
-  decodeOwnOffsets,
+  decodeOffsetExtensions,
   delayOffsetsJson,
 } from './consumer-offsets-body.ts'
 
@@ -37,7 +37,7 @@ describe('ConsumerOffsets', () => {
     }
     const json = consumerOffsetsJson({ dataVersion, entries: [] }, own)
     assert.deepEqual(JSON.parse(prettyFastJson(json)).resetOffsetTable, { 'T@G': { 0: 40 } })
-    assert.deepEqual(decodeOwnOffsets(fastJsonBytes(json)), own)
+    assert.deepEqual(decodeOffsetExtensions(fastJsonBytes(json)), own)
   })
 
   it('leaves out queues that cannot exist', () => {

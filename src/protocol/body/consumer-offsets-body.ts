@@ -1,7 +1,7 @@
 import type { FastJson, FastJsonObject } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { type JsonBody, JsonFields, readInteger } from '../json/json-fields.ts'
-import { LazyTable, lazyGroups, lazyValues, mapped } from '../json/lazy-json.ts'
+import { LazyTable, lazyGroups, lazyValues, mapLazily } from '../json/lazy-json.ts'
 import { type DataVersion, dataVersionJson, readDataVersion } from '../model/data-version.ts'
 import { TOPIC_QUEUES_MAX } from '../model/topic-config.ts'
 
@@ -24,11 +24,11 @@ export interface ConsumerOffsets {
 export interface GroupOffsets {
   readonly group: string
   readonly topic: string
-  /** By queue id. A queue without an offset has a hole or -1. */
+  /** Committed offsets by queue id. A queue without an offset has a hole or -1. */
   readonly offsets: readonly number[]
 }
 
-/** The offsets of a broker in the form from which they are written. */
+/** A broker's consumer offsets as a flat list, which is the input for encoding them. */
 export interface OffsetList {
   readonly dataVersion: DataVersion
   readonly entries: readonly GroupOffsets[]
@@ -51,34 +51,34 @@ export interface PopRange {
 /**
  * Data that only TernMQ's file contains; RocketMQ ignores these fields. By `topic@group` and queue.
  */
-export interface OwnOffsets {
+export interface OffsetExtensions {
   /** Offsets that were reset by an admin but not yet sent to the group. */
   readonly resets: ReadonlyMap<string, ReadonlyMap<number, number>>
   readonly popRanges: ReadonlyMap<string, ReadonlyMap<number, PopRange>>
-  /** Offsets from which groups have gone back, and which they have not reached again. */
+  /** Offsets from which groups were moved back, and which they have not reached again. */
   readonly rewinds: ReadonlyMap<string, ReadonlyMap<number, number>>
   /** How often offsets were reset or deleted, by `topic@group`. */
   readonly resetCounts: ReadonlyMap<string, number>
-  /** The count of those that are not in that table. */
+  /** The reset count of every group and topic that is not in `resetCounts`. */
   readonly resetCountMin: number
 }
 
 /** What groups have read at the broker that responds to GET_ALL_CONSUMER_OFFSET, by `topic@group`. */
 export interface LocalReads {
   /**
-   * How far they have read, by queue. RocketMQ 5 reports all pulls since its start, a TernMQ slave the
-   * commits that its master lacks, and other brokers nothing.
+   * How far the groups have read, by queue. RocketMQ 5 reports all pulls since its start, a TernMQ slave the commits
+   * that its master lacks, and other brokers nothing.
    */
   readonly pulls: ConsumerOffsets['offsetTable']
-  /** The resets that a TernMQ slave knew then: see `OwnOffsets`. */
+  /** The offset reset counts that a TernMQ slave knew at the time of these reads. */
   readonly resetCounts: ReadonlyMap<string, number>
 }
 
 /**
- * Converts the offsets to JSON. Queue ids have no quotes, as in RocketMQ's file. In TernMQ's own fields they
- * have: RocketMQ 5.5.0 would reject the whole file, and start without offsets.
+ * Converts the offsets to JSON. Queue ids are unquoted, as in RocketMQ's file, except in TernMQ's own fields: RocketMQ
+ * 5.5.0 would reject the whole file, and start without offsets.
  */
-export function consumerOffsetsJson(list: OffsetList, own?: OwnOffsets): FastJsonObject {
+export function consumerOffsetsJson(list: OffsetList, own?: OffsetExtensions): FastJsonObject {
   return {
     ...(own && own.resets.size > 0 && { resetOffsetTable: withQuotedQueues(own.resets) }),
     ...(own && own.popRanges.size > 0 && { popRangeTable: popRangesJson(own.popRanges) }),
@@ -104,7 +104,7 @@ export function allOffsetsJson(list: OffsetList, reads?: LocalReads): FastJsonOb
   }
 }
 
-/** Leaves out the entries without any offset. */
+/** Converts the offsets to JSON, without the entries that have no offset at all. */
 function offsetListJson(
   { dataVersion, entries }: OffsetList,
   keyOf: (queueId: number) => string | number,
@@ -120,7 +120,7 @@ function offsetListJson(
   return {
     dataVersion: dataVersionJson(dataVersion),
     groupTopicMap: lazyGroups(entries, ({ group }) => group, topicsJson),
-    offsetTable: new LazyTable(mapped(entries, entryOf)),
+    offsetTable: new LazyTable(mapLazily(entries, entryOf)),
   }
 }
 
@@ -153,7 +153,7 @@ export function decodeLocalReads(body: JsonBody): LocalReads {
  * Decodes the fields that only TernMQ's file contains. Empty for a RocketMQ file.
  * @throws MqError badBody
  */
-export function decodeOwnOffsets(body: JsonBody): OwnOffsets {
+export function decodeOffsetExtensions(body: JsonBody): OffsetExtensions {
   const fields = JsonFields.ofBody(body, 'consumer offsets')
   return {
     resets: fields.table('resetOffsetTable', readQueueOffsets),
@@ -202,7 +202,7 @@ function withQuotedQueues(table: ConsumerOffsets['offsetTable']): FastJson {
   return lazyValues(table, (queues) => queuesJson(queues.size, queues, String))
 }
 
-/** A wide topic is written queue by queue. */
+/** Converts offsets by queue id to JSON. With very many queues it does so lazily, while they are written. */
 function queuesJson(
   count: number,
   offsets: Iterable<readonly [number, number]>,
@@ -210,14 +210,14 @@ function queuesJson(
 ): FastJson {
   if (count > QUEUES_AT_ONCE)
     return new LazyTable(
-      mapped(offsets, ([queueId, offset]) => [keyOf(queueId), isOffset(offset) ? offset : undefined]),
+      mapLazily(offsets, ([queueId, offset]) => [keyOf(queueId), isOffset(offset) ? offset : undefined]),
     )
   const queues = new Map<string | number, number>()
   for (const [queueId, offset] of offsets) if (isOffset(offset)) queues.set(keyOf(queueId), offset)
   return queues
 }
 
-function popRangesJson(ranges: OwnOffsets['popRanges']): FastJson {
+function popRangesJson(ranges: OffsetExtensions['popRanges']): FastJson {
   return lazyValues(
     ranges,
     (queues) => new Map([...queues].map(([queueId, { from, end }]) => [String(queueId), [from, end]])),

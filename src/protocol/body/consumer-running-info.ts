@@ -34,12 +34,12 @@ const consumeStatusNumbers = [
 
 /** State of a queue in a consuming client: offsets, counts, and times in ms since 1970. */
 export type ProcessQueueInfo = { readonly [Name in (typeof processQueueNumbers)[number]]: number } & {
-  /** RocketMQ's spelling. */
+  /** Whether the client has dropped the queue. The misspelling is RocketMQ's. */
   readonly droped: boolean
   readonly locked: boolean
 }
 
-/** A queue of a client that has told no more than its committed offset. */
+/** Returns the queue state for a client that has reported only its committed offset. */
 export function plainQueueInfo(commitOffset: number): ProcessQueueInfo {
   return { ...readProcessQueueInfo({}, 'queue'), commitOffset }
 }
@@ -64,14 +64,13 @@ export interface ConsumerRunningInfo {
   readonly subscriptionSet: readonly SubscriptionData[]
   readonly mqTable: MessageQueueTable<ProcessQueueInfo>
   readonly mqPopTable: MessageQueueTable<PopProcessQueueInfo>
-  /** By topic. */
+  /** Consumption statistics, by topic. */
   readonly statusTable: ReadonlyMap<string, ConsumeStatus>
   readonly userConsumerInfo: ReadonlyMap<string, string>
   /** Stack traces of all threads, if requested. */
   readonly jstack?: string
 }
 
-/** Encodes the response to GET_CONSUMER_RUNNING_INFO. */
 export function encodeConsumerRunningInfo(info: ConsumerRunningInfo): Buffer {
   return fastJsonBytes({
     jstack: info.jstack,

@@ -3,7 +3,7 @@ import type { FastJson } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import {
-  readingSubscriptionData,
+  readSubscriptionDataInSteps,
   type SubscriptionData,
   subscriptionDataJson,
 } from '../model/subscription-data.ts'
@@ -54,7 +54,6 @@ export interface HeartbeatData {
   readonly withoutSub: boolean
 }
 
-/** Encodes the body of HEART_BEAT. */
 export function encodeHeartbeatData(heartbeat: HeartbeatData): Buffer {
   return fastJsonBytes({
     clientID: heartbeat.clientID,
@@ -70,16 +69,16 @@ export function encodeHeartbeatData(heartbeat: HeartbeatData): Buffer {
  * @throws MqError badBody if a field is missing or has the wrong type
  */
 export function decodeHeartbeatData(body: Buffer): HeartbeatData {
-  return runToEnd(readingHeartbeatData(body))
+  return runToEnd(decodeHeartbeatDataInSteps(body))
 }
 
 /** Like `decodeHeartbeatData`, in steps. */
-export function* readingHeartbeatData(body: Buffer): Steps<HeartbeatData> {
-  const fields = yield* JsonFields.readingBody(body, 'heartbeat')
+export function* decodeHeartbeatDataInSteps(body: Buffer): Steps<HeartbeatData> {
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'heartbeat')
   return {
     clientID: fields.text('clientID'),
-    producerGroups: yield* fields.readingObjects('producerDataSet', (producer) => producer.text('groupName')),
-    consumers: yield* fields.readingLargeObjects('consumerDataSet', readingConsumerData),
+    producerGroups: yield* fields.objectsInSteps('producerDataSet', (producer) => producer.text('groupName')),
+    consumers: yield* fields.largeObjectsInSteps('consumerDataSet', readConsumerDataInSteps),
     heartbeatFingerprint: fields.int32('heartbeatFingerprint', 0),
     withoutSub: fields.flag('withoutSub', false),
   }
@@ -96,13 +95,16 @@ function consumerDataJson(consumer: ConsumerData): FastJson {
   }
 }
 
-function* readingConsumerData(fields: JsonFields): Steps<ConsumerData> {
+function* readConsumerDataInSteps(fields: JsonFields): Steps<ConsumerData> {
   return {
     groupName: fields.text('groupName'),
     consumeType: fields.word('consumeType', consumeTypes, 'CONSUME_PASSIVELY'),
     messageModel: fields.word('messageModel', messageModels, 'CLUSTERING'),
     consumeFromWhere: fields.word('consumeFromWhere', consumeFromWheres, 'CONSUME_FROM_LAST_OFFSET'),
     unitMode: fields.flag('unitMode', false),
-    subscriptionDataSet: yield* fields.readingLargeObjects('subscriptionDataSet', readingSubscriptionData),
+    subscriptionDataSet: yield* fields.largeObjectsInSteps(
+      'subscriptionDataSet',
+      readSubscriptionDataInSteps,
+    ),
   }
 }

@@ -8,29 +8,29 @@ export const IMPORT_ENTRIES_MAX = 500
 
 /** An entry of TERN_GET_IMPORT_PROGRESS. */
 export interface ProgressQuery extends TopicQueue {
-  /** The search goes back from this offset. Default: the end of the queue. */
+  /** The search for the last imported message goes back from this offset. Default: the end of the queue. */
   readonly before?: number | undefined
 }
 
 /** The last imported message of a queue. */
 export interface QueueProgress {
   readonly minOffset: number
-  /** Offset after that message. Without a mark: the offset from which on the queue has none. */
+  /** Offset after the last imported message. Without one: the offset from which the queue has no import marks. */
   readonly end: number
   readonly mark: ImportMark | undefined
-  /** Whether the search has passed messages that no import has brought, not even as delayed ones. */
+  /** Whether the search has passed messages that were not imported, not even as delayed messages. */
   readonly hasOthers: boolean
   /** End of the log when a topic of this name was last deleted, if its records can still be there. */
   readonly deletedEnd?: number | undefined
-  /** The earlier timers that are due up to this time are gone. Brokers before 0.12.0 still deliver later ones. */
+  /** The deleted topic's timers that were due up to this time are gone. Brokers before 0.12.0 deliver later ones. */
   readonly deletedMs?: number | undefined
 }
 
 /** An entry of the response to TERN_GET_COMMITTED_RANGES: the offsets of a queue that an import can copy now. */
 export interface CommittedRange {
-  /** Includes the records that were kept when their files were deleted. */
+  /** First offset, including the records that were retained when their log files were deleted. */
   readonly minOffset: number
-  /** Before an open transaction, and before the markers and aborted records at the end. */
+  /** End of the range: before any open transaction, and before trailing transaction markers and aborted records. */
   readonly maxOffset: number
   /** First offset of the oldest open transaction. */
   readonly openOffset?: number | undefined
@@ -40,32 +40,33 @@ export interface CommittedRange {
   readonly metadata?: ReadonlyMap<string, string> | undefined
 }
 
-/** Stands for the group in the offset before which Kafka clients get no records. No group has this name. */
-export const START_OF_KAFKA = ''
+/** Pseudo group whose offset is the start offset of a queue for Kafka clients. No real group has this name. */
+export const KAFKA_START_GROUP = ''
 
 /** An entry of TERN_IMPORT_OFFSETS. */
 export interface ImportedOffset extends TopicQueue {
-  /** `START_OF_KAFKA` for no group. */
+  /** The consumer group, or `KAFKA_START_GROUP` to set the queue's start offset for Kafka clients. */
   readonly group: string
   /** The group's offset at the source. */
   readonly sourceOffset: number
-  /** The text that a Kafka client has committed with it. */
+  /** The text that a Kafka client has committed with the offset. */
   readonly metadata?: string | undefined
-  /** See `QueueProgress`. */
+  /** Offset after the last imported message of the target queue. */
   readonly end: number
-  /** See `ImportMark`. */
+  /** Offset of the first message in the target queue that was not imported; -1 if there is none. */
   readonly firstOwn: number
 }
 
 /**
- * What has happened to an offset. `same`: it was right already. `ahead`: the group is further at the target.
- * `consuming`: it is not, but it has members there. `blocked`: it stays before a message that is not imported.
+ * Result of importing an offset. `same`: it was right already. `ahead`: the group is further at the target.
+ * `consuming`: the group is not, but has members there. `blocked`: the offset stays before a message that is not
+ * imported.
  */
 const offsetOutcomes = ['moved', 'same', 'ahead', 'consuming', 'blocked'] as const
 
 export type OffsetOutcome = (typeof offsetOutcomes)[number]
 
-/** Encodes the body of these requests, and of their responses. A response may cover only the first entries. */
+/** Encodes the body of an import request or response. A response may cover only the first entries. */
 export function encodeImportEntries(
   entries: readonly (ProgressQuery | QueueProgress | ImportedOffset | { readonly outcome: OffsetOutcome })[],
 ): Buffer {
@@ -120,7 +121,6 @@ export function decodeOffsetOutcomes(body: Buffer): OffsetOutcome[] {
   return entriesOf(body, (fields) => fields.word('outcome', offsetOutcomes))
 }
 
-/** Encodes the response to TERN_GET_COMMITTED_RANGES. */
 export function encodeCommittedRanges(ranges: readonly CommittedRange[]): Buffer {
   const entries = ranges.map(({ metadata, topicStart, ...rest }) => ({
     ...rest,

@@ -5,11 +5,11 @@ import { JsonFields } from '../json/json-fields.ts'
 export interface OpenKafkaTransaction {
   readonly topic: string
   readonly queueId: number
-  /** Of its first record. Consumers of committed records stop here. */
+  /** Offset of the transaction's first record. Consumers with read_committed stop here. */
   readonly offset: number
   /** End of the queue. */
   readonly maxOffset: number
-  /** Time and age of its first record. */
+  /** Store time of the transaction's first record. `ageMs` is that record's age. */
   readonly storedMs: number
   readonly ageMs: number
   /** The response for one topic omits `transactionalId` and `timeoutMs`. */
@@ -20,7 +20,7 @@ export interface OpenKafkaTransaction {
 /** The response to TERN_LIST_KAFKA_TRANSACTIONS. */
 export interface KafkaTransactionList {
   readonly entries: readonly OpenKafkaTransaction[]
-  /** Whether the broker still reads the marks of producers after its start, so that entries may be missing. */
+  /** Whether the broker is still loading producer state after its start, so that entries may be missing. */
   readonly isLoading: boolean
 }
 

@@ -5,13 +5,13 @@ import { JsonFields } from '../json/json-fields.ts'
 /** A new master, or a new leader of a Raft group. */
 export interface LeaderChange {
   readonly atMs: number
-  /** Only in a Raft group. */
+  /** The Raft term. Only in a Raft group. */
   readonly term?: number | undefined
-  /** dLegerSelfId in a Raft group; otherwise the address. */
+  /** The new leader: its dLegerSelfId in a Raft group, otherwise its address. */
   readonly leader: string
   /** `host:port` for clients. */
   readonly address: string
-  /** The master before it, if that is known. */
+  /** The previous master, if it is known. */
   readonly before?: string | undefined
 }
 

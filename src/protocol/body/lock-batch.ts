@@ -2,7 +2,7 @@ import { runToEnd, type Steps } from '../../base/steps.ts'
 import type { FastJsonObject } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields, QUEUES_BODY } from '../json/json-fields.ts'
-import { LazyList, mapped } from '../json/lazy-json.ts'
+import { LazyList, mapLazily } from '../json/lazy-json.ts'
 import { type MessageQueue, messageQueueJson, readMessageQueue } from '../model/message-queue.ts'
 
 /** Queues to lock for a client or to unlock: the body of LOCK_BATCH_MQ and UNLOCK_BATCH_MQ. */
@@ -21,17 +21,17 @@ export function encodeLockBatch({ consumerGroup, clientId, onlyThisBroker, queue
 
 /** @throws MqError badBody if a field is missing or has the wrong type */
 export function decodeLockBatch(body: Buffer): LockBatch {
-  return runToEnd(readingLockBatch(body))
+  return runToEnd(decodeLockBatchInSteps(body))
 }
 
 /** Like `decodeLockBatch`, in steps. */
-export function* readingLockBatch(body: Buffer): Steps<LockBatch> {
-  const fields = yield* JsonFields.readingBody(body, 'lock batch')
+export function* decodeLockBatchInSteps(body: Buffer): Steps<LockBatch> {
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'lock batch')
   return {
     consumerGroup: fields.text('consumerGroup'),
     clientId: fields.text('clientId'),
     onlyThisBroker: fields.flag('onlyThisBroker', false),
-    queues: yield* fields.readingObjects('mqSet', readMessageQueue),
+    queues: yield* fields.objectsInSteps('mqSet', readMessageQueue),
   }
 }
 
@@ -42,7 +42,7 @@ export function encodeLockedQueues(queues: readonly MessageQueue[]): Buffer {
 
 /** Returns the locked queues as a JSON body. Queues are converted as they are written. */
 export function lockedQueuesJson(queues: readonly MessageQueue[]): FastJsonObject {
-  return { lockOKMQSet: new LazyList(mapped(queues, messageQueueJson)) }
+  return { lockOKMQSet: new LazyList(mapLazily(queues, messageQueueJson)) }
 }
 
 /** @throws MqError badBody if a field is missing or has the wrong type */

@@ -11,7 +11,7 @@ export interface MessageProgress {
   readonly began?: number | undefined
   /** Time until which a member holds the popped message. */
   readonly heldUntilMs?: number | undefined
-  /** Time of the reset that has moved the group over the message. */
+  /** Time of the offset reset that made the group skip the message. */
   readonly resetMs?: number | undefined
   /** The group's filter for the topic. Without members, the last one. */
   readonly expression?: string | undefined
@@ -24,7 +24,7 @@ export interface MessageProgress {
   readonly isReadable?: boolean | undefined
   /** Whether copies of the message can be found by its id. */
   readonly hasIndex?: boolean | undefined
-  /** Further topics in which the group has offsets. A rescue may have copied the message to one of them. */
+  /** Other topics in which the group has offsets. A rescue command may have copied the message to one of them. */
   readonly otherTopics?: readonly string[] | undefined
 }
 

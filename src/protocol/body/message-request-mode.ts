@@ -32,7 +32,6 @@ export function decodeMessageRequestMode(body: JsonBody): MessageRequestModeSett
  */
 export type MessageRequestModeTable = ReadonlyMap<string, ReadonlyMap<string, MessageRequestModeSetting>>
 
-/** Converts the table to JSON. */
 export function messageRequestModeTableJson(
   table: Iterable<readonly [string, ReadonlyMap<string, MessageRequestModeSetting>]>,
 ): FastJsonObject {

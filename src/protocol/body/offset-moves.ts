@@ -1,6 +1,6 @@
 import type { FastJsonObject } from '../json/fastjson.ts'
 import { type JsonBody, JsonFields } from '../json/json-fields.ts'
-import { LazyList, mapped } from '../json/lazy-json.ts'
+import { LazyList, mapLazily } from '../json/lazy-json.ts'
 
 /** Offset of a group in one queue before and after a reset. */
 export interface QueueMove {
@@ -11,7 +11,7 @@ export interface QueueMove {
   readonly after: number | undefined
 }
 
-/** A change in a preview, with the bounds of the queue. */
+/** An offset change in a reset preview, with the bounds of the queue. */
 export interface PreviewedMove extends QueueMove {
   readonly minOffset: number
   readonly maxOffset: number
@@ -46,11 +46,11 @@ export function decodePreview(body: Buffer): PreviewedMove[] {
 /** The response to TERN_LIST_OFFSET_CHANGES and TERN_UNDO_OFFSET_CHANGE, and the stored changes. */
 export function offsetChangesJson(changes: readonly OffsetChange[]): FastJsonObject {
   const changeJson = (change: OffsetChange): FastJsonObject => ({ ...change, moves: movesJson(change.moves) })
-  return { changes: new LazyList(mapped(changes, changeJson)) }
+  return { changes: new LazyList(mapLazily(changes, changeJson)) }
 }
 
 function movesJson(moves: readonly QueueMove[]): LazyList {
-  return new LazyList(mapped(moves, (move) => ({ ...move })))
+  return new LazyList(mapLazily(moves, (move) => ({ ...move })))
 }
 
 /** @throws MqError badBody */

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { FastJson, FastJsonObject } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { CLIENT_BODY_BYTES_MAX, type JsonBody, JsonFields, readInteger } from '../json/json-fields.ts'
-import { LazyList, LazyTable, mapped } from '../json/lazy-json.ts'
+import { LazyList, LazyTable, mapLazily } from '../json/lazy-json.ts'
 import {
   type MessageQueue,
   type MessageQueueTable,
@@ -28,7 +28,7 @@ export function offsetTableJson(table: OffsetTable): FastJsonObject {
 
 /** The same offsets as a list, for C++ clients, which cannot parse objects as keys. */
 export function offsetListJsonForCpp(table: OffsetTable): FastJsonObject {
-  const items = mapped(table, ([{ brokerName, queueId, topic }, offset]) => ({
+  const items = mapLazily(table, ([{ brokerName, queueId, topic }, offset]) => ({
     brokerName,
     offset,
     queueId,

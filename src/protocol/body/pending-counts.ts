@@ -5,13 +5,13 @@ import { JsonFields } from '../json/json-fields.ts'
 export interface PendingCounts {
   /** Timers and messages with a delay level. */
   readonly delayed: number
-  /** Open and parked transactions. */
+  /** Transactional messages that are still open, or parked without an outcome. */
   readonly half: number
-  /** Popped and not acknowledged. */
+  /** Messages that were popped and not acknowledged. */
   readonly held: number
   /** Unread retries, and those that wait for their delay. */
   readonly retries: number
-  /** Whether there can be more. */
+  /** Whether the counts may be incomplete. */
   readonly isPartial: boolean
 }
 

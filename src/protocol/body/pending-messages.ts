@@ -38,12 +38,12 @@ export interface PendingTransaction extends PendingMessage {
   readonly checks: number
 }
 
-/** The body of these responses. */
+/** The response body of TERN_LIST_DELAYS, TERN_COUNT_DELAYS and TERN_LIST_TRANSACTIONS. */
 export interface PendingList<Entry> {
   readonly entries: readonly Entry[]
   /** Whether the broker has ended its search at a limit, so that entries may be missing. */
   readonly isPartial: boolean
-  /** A slave keeps no timers and no transactions. */
+  /** Whether the responding broker is a slave, which tracks no timers and no transactions. */
   readonly isSlave: boolean
 }
 

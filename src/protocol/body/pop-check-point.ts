@@ -15,7 +15,7 @@ export interface PopCheckPointBody {
   readonly startOffset: number
   /** Queue offsets of the messages, ascending. */
   readonly queueOffsets: readonly number[]
-  /** Wall clock. */
+  /** Wall-clock time of the pop. */
   readonly popTimeMs: number
   readonly invisibleMs: number
 }

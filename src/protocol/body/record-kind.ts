@@ -3,7 +3,7 @@ import { JsonFields } from '../json/json-fields.ts'
 
 const recordKinds = ['message', 'commitMarker', 'abortMarker', 'aborted', 'open'] as const
 
-/** What Kafka's transactions make of a stored record. A `message` is committed, or of no transaction. */
+/** A stored record's state in Kafka's transactions. A `message` is committed, or is in no transaction. */
 export type RecordKind = (typeof recordKinds)[number]
 
 /** The response to TERN_GET_RECORD_KIND. It is empty if the queue has no record at the offset. */

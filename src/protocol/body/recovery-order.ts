@@ -1,21 +1,21 @@
 import { type JsonBody, JsonFields, REQUEST_BODY } from '../json/json-fields.ts'
 
 /** Body of TERN_RECOVER_GROUP. */
-export interface RecoveryOrder {
-  /** The group of the member's store when the stores were compared. A repeated request does not match. */
+export interface RecoverGroupRequest {
+  /** Id of the Raft group in the member's store when the stores were compared. A repeated request fails to match. */
   readonly groupId: string
-  /** Whether that group has its majority, and only takes the name. Otherwise the store begins a new one. */
+  /** Whether that Raft group still has a majority and only takes the broker name. Otherwise a new group is formed. */
   readonly keepsGroup: boolean
-  /** Ids of the other groups that the tool has found. */
+  /** Ids of the other Raft groups with this broker name that the tool has found, and that are given up. */
   readonly givenUp: readonly string[]
 }
 
-export function encodeRecoveryOrder(order: RecoveryOrder): Buffer {
+export function encodeRecoverGroupRequest(order: RecoverGroupRequest): Buffer {
   return Buffer.from(JSON.stringify(order))
 }
 
 /** @throws MqError badBody */
-export function decodeRecoveryOrder(body: JsonBody): RecoveryOrder {
+export function decodeRecoverGroupRequest(body: JsonBody): RecoverGroupRequest {
   const fields = JsonFields.ofLimitedBody(body, 'order to recover a group', REQUEST_BODY)
   return {
     groupId: fields.text('groupId'),

@@ -22,14 +22,14 @@ import {
 /** Maximum size of a decompressed registration. */
 export const REGISTRATION_BYTES_MAX = 32 * 1024 * 1024
 
-/** As many as a NameServer keeps. */
+/** Maximum topics in a registration: as many as a NameServer keeps. */
 export const REGISTERED_TOPICS_MAX = 250_000
 const ATTRIBUTES_MAX = 2 * REGISTERED_TOPICS_MAX
 
 /** Bytes that are decoded in one step. */
 const STEP_BYTES = 32 * 1024
 
-/** Beginning of the topics, as brokers write it. It cannot be part of a string, whose quotes are escaped. */
+/** The text that begins the topic table in a registration. It cannot occur in a string, whose quotes are escaped. */
 const TOPICS_KEY = '"topicConfigTable":{'
 
 /** Topics of a broker: the body of REGISTER_BROKER. */
@@ -131,7 +131,7 @@ const EMPTY_TOPICS: TopicConfigTable = {
   topicQueueMappingDetailMap: new Map(),
 }
 
-/** A topic takes ten times its bytes in memory, so the size of a registration is no sufficient limit. */
+/** Collects a registration's topics and limits their number: in memory they take ten times their encoded size. */
 class DecodedTopics {
   readonly table = new Map<string, TopicConfig>()
   #attributeCount = 0

@@ -5,42 +5,39 @@ import { type GroupLineage, lineageIn } from '../model/group-lineage.ts'
 
 /** A broker of a replicated group, as the others see it. */
 export interface ReplicaStatus {
-  /** `host:port` for clients. For a RocketMQ slave, its end of the connection. */
+  /** `host:port` for clients. For a RocketMQ slave, its end of the replication connection. */
   readonly address: string
-  /**
-   * `host:port` of its end of the connection to the master. Only in the report of a master about a
-   * connected slave.
-   */
+  /** `host:port` of the slave's end of the replication connection. Only in a master's report on a connected slave. */
   readonly connectedFrom?: string
   /** -1 if it is unknown: a RocketMQ slave does not send its id. */
   readonly brokerId: number
-  /** 0 if it is unknown. */
+  /** The replica's process id; 0 if it is unknown. */
   readonly processId: number
-  /** End of the log that it has. */
+  /** End offset of the replica's log. */
   readonly logEnd: number
-  /** Bytes that it must still copy. */
+  /** Bytes that the replica must still copy. */
   readonly lagBytes: number
   /**
-   * Age of the oldest message that it must still copy. In its own report, the time since it has
-   * last heard from its master.
+   * Age of the oldest message that the replica must still copy. In its own report, the time since it last received
+   * anything from its master.
    */
   readonly lagMs: number
   readonly isInSync: boolean
   readonly bytesPerSecond: number
-  /** Why it does not copy the log. Empty if it does. */
+  /** Why the replica does not copy the log. Empty if it does. */
   readonly problem: string
-  /** Whether it has messages that the master does not have. */
+  /** Whether the replica has messages that the master does not have. */
   readonly isDiverged: boolean
-  /** Undefined if the broker that reports does not know it. */
+  /** The replica's software release. Undefined if the reporting broker does not know it. */
   readonly release?: Release | undefined
-  /** The feature level in its store. A master does not know that of its slaves. */
+  /** The feature level in the replica's store. A master does not know that of its slaves. */
   readonly features?: GroupFeatures | undefined
 }
 
 /**
- * What a member of a Raft group is. A `LEARNER` copies the log, and does not vote yet. `JOINING` runs, but
- * is not part of the group yet, and `REMOVED` not any more. `FAULTY` runs, but is refused, or cannot use its
- * store. `DOWN` has no connection to the member that reports.
+ * Roles of Raft members. A `LEARNER` copies the log, and does not vote yet. `JOINING` runs, but is not part of the
+ * group yet, and `REMOVED` not any more. `FAULTY` runs, but is refused, or cannot use its store. `DOWN` has no
+ * connection to the reporting member.
  */
 export const MEMBER_ROLES = ['LEADER', 'FOLLOWER', 'LEARNER', 'JOINING', 'REMOVED', 'FAULTY', 'DOWN'] as const
 
@@ -49,26 +46,27 @@ export function isMemberUp({ role }: MemberStatus): boolean {
   return role !== 'DOWN' && role !== 'FAULTY'
 }
 
-/** Whether a member is slower than the others, or so slow that sends would time out even if all were alike. */
+/** Whether a member syncs slower than the others, or so slowly that sends would time out even if all were alike. */
 export function hasSlowDisk({ isSlow = false, syncMs = 0 }: MemberStatus): boolean {
   return isSlow || syncMs >= 1000
 }
 
-/** Whether the group gives a member its entries when it runs. */
+/** Whether a member belongs to the Raft configuration, so that it receives log entries when it runs. */
 export function isInRoster({ role }: MemberStatus): boolean {
   return role !== 'JOINING' && role !== 'REMOVED'
 }
 
-/** What an operator can do when a Raft group cannot have a leader again. */
-export const IF_MAJORITY_LOST =
+/** Advice for the operator when a Raft group has lost its majority for good. */
+export const MAJORITY_LOST_ADVICE =
   'If a majority of the stores is lost for good, start the members that are left, and run: ternmq broker recover'
 
-/** What an operator must do first if two Raft groups have one name. */
-export const COMPARE_GROUPS = 'Delete nothing before you have compared both groups: ternmq broker replication'
+/** Advice for the operator when two Raft groups have the same name. */
+export const COMPARE_GROUPS_ADVICE =
+  'Delete nothing before you have compared both groups: ternmq broker replication'
 
-/** The store of a member, for the choice of the best one. */
-export interface StoreStanding {
-  /** The group that has written it, and the position of its last entry. Empty and 0 if they are unknown. */
+/** How up to date a member's store is. Used to choose the best store for a recovery. */
+export interface StoreSummary {
+  /** Id of the Raft group that wrote the store. Empty if unknown; `lastTerm` and `lastIndex` are then 0. */
   readonly groupId: string
   readonly lastTerm: number
   readonly lastIndex: number
@@ -77,28 +75,28 @@ export interface StoreStanding {
   readonly isDamaged: boolean
 }
 
-/** A member of a Raft group. Its `address` is empty if it has not run since the start of the one that reports. */
+/** A member of a Raft group. Its `address` is empty if it has not run since the reporting member started. */
 export interface MemberStatus extends ReplicaStatus {
-  /** Its dLegerSelfId. */
+  /** The member's dLegerSelfId. */
   readonly name: string
   /** `host:port` for the other members. */
   readonly raftAddress: string
   readonly role: (typeof MEMBER_ROLES)[number]
-  /** Set if its store belongs to another group of the same name: the id of that group. */
+  /** Set if the member's store belongs to another Raft group of the same name: the id of that group. */
   readonly otherGroup?: string | undefined
-  /** 0 if it is unknown. */
+  /** The member's Raft term; 0 if it is unknown. */
   readonly term: number
-  /** How long a sync of its log takes. Absent if it has not reported that. */
+  /** How long a sync of the member's log takes. Absent if it has not reported that. */
   readonly syncMs?: number
-  /** Present if its syncs are persistently slower than those of the others. */
+  /** Present if the member's syncs are persistently slower than those of the others. */
   readonly isSlow?: boolean
-  /** Present if it runs, and its `problem` is a broken link to another member. */
+  /** Present if the member runs, and its `problem` is a broken link to another member. */
   readonly isCutOff?: boolean
 }
 
 /** A Raft group, as one of its members sees it. */
 export interface RaftStatus {
-  /** dLegerGroup */
+  /** The Raft group's name: the setting dLegerGroup. */
   readonly group: string
   /** Name of the member that reports. */
   readonly name: string
@@ -110,15 +108,15 @@ export interface RaftStatus {
   readonly voterCount: number
   /** Voters that run and are connected to this member, including itself. */
   readonly reachableCount: number
-  /** Changes of the leader that this member has seen since its start, and those of the last ten minutes. */
+  /** Leader changes that this member has seen since its start. `recentElectionCount` covers ten minutes. */
   readonly electionCount: number
   readonly recentElectionCount: number
   /** All members, by name, including this one. */
   readonly members: readonly MemberStatus[]
-  /** These three are about the member that reports. Releases before 0.12.0 lack them. */
+  /** History of the reporting member's Raft group. Absent before 0.12.0, like `store` and `isFenced`. */
   readonly lineage?: GroupLineage | undefined
-  readonly store?: StoreStanding | undefined
-  /** Whether another group has the name. */
+  readonly store?: StoreSummary | undefined
+  /** Whether this Raft group is fenced, because another group holds its broker name. */
   readonly isFenced?: boolean | undefined
 }
 
@@ -128,7 +126,7 @@ export interface ReplicationStatus {
   readonly self: ReplicaStatus
   /** Address of the master that a slave copies. Empty for a master, or if there is none. */
   readonly masterAddress: string
-  /** Address at which a slave copies the log. Empty as above. */
+  /** The master's replication address. Empty for a master, or if there is none. */
   readonly masterHaAddress: string
   /** Wall-clock time at which a slave has last received something from its master; 0 if never. */
   readonly masterReadMs: number
@@ -140,7 +138,7 @@ export interface ReplicationStatus {
   readonly formerReplicas?: readonly string[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
-  /** The stored number of replicas of a master or leader, with itself. Undefined before 0.12.0. */
+  /** The stored number of replicas of a master or leader, including itself. Undefined before 0.12.0. */
   readonly replicaCount?: number
   /** Whether this master may have lost the end of its log, and waits for its slaves. */
   readonly isEndOpen?: boolean
@@ -148,16 +146,13 @@ export interface ReplicationStatus {
   readonly hasCaughtUp?: boolean
   /** The replica id of a slave that has caught up with its master, and has lost nothing since. */
   readonly caughtUpId?: string | undefined
-  /**
-   * Ids of the last periods (`Epoch`) of its log, oldest first. Empty if a RocketMQ broker has written
-   * it.
-   */
+  /** Ids of the last epochs of the broker's log, oldest first. Empty if a RocketMQ broker has written the log. */
   readonly epochs?: readonly string[]
-  /** Id of the last period from which it has messages. */
+  /** Id of the last epoch from which the broker has messages. */
   readonly lastWritten?: string | undefined
   /**
-   * Address of the broker that has the name of this master, or must be able to register first. Until
-   * then, this one is not registered.
+   * Address of a broker that holds this master's name, or must be able to register first. Until then, this master does
+   * not register.
    */
   readonly waitsFor?: string | undefined
   /**
@@ -172,7 +167,7 @@ export interface ReplicationStatus {
   readonly raft?: RaftStatus | undefined
 }
 
-/** @param status its `timeMs` is the broker's time, which only its slaves read */
+/** @param status its `timeMs` is the broker's current time, which only its slaves read */
 export function encodeReplicationStatus(status: ReplicationStatus & { readonly timeMs?: number }): Buffer {
   return Buffer.from(JSON.stringify(status))
 }
@@ -218,7 +213,7 @@ function readRaft(fields: JsonFields): RaftStatus {
     electionCount: fields.integer('electionCount'),
     recentElectionCount: fields.integer('recentElectionCount'),
     ...(fields.has('lineage') && { lineage: lineageIn(fields), isFenced: fields.flag('isFenced') }),
-    ...(fields.has('store') && { store: readStanding(fields.object('store')) }),
+    ...(fields.has('store') && { store: readStoreSummary(fields.object('store')) }),
     members: fields.objects('members', (member) => ({
       ...readReplica(member),
       name: member.text('name'),
@@ -233,7 +228,7 @@ function readRaft(fields: JsonFields): RaftStatus {
   }
 }
 
-function readStanding(fields: JsonFields): StoreStanding {
+function readStoreSummary(fields: JsonFields): StoreSummary {
   return {
     groupId: fields.text('groupId'),
     lastTerm: fields.integer('lastTerm'),
@@ -262,7 +257,7 @@ function readReplica(fields: JsonFields): ReplicaStatus {
   }
 }
 
-/** The fields of a broker that is not copying. */
+/** Default status of a broker that is not replicating. */
 export const NO_REPLICA: ReplicaStatus = {
   address: '',
   brokerId: -1,
@@ -276,7 +271,7 @@ export const NO_REPLICA: ReplicaStatus = {
   isDiverged: false,
 }
 
-/** What a broker reports that copies no master. */
+/** The master fields of a broker that replicates from no master. */
 export const NO_MASTER = {
   masterAddress: '',
   masterHaAddress: '',

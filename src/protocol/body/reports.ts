@@ -20,7 +20,7 @@ export function hasDetail(detail: ReportDetail, wanted: ReportDetail): boolean {
 /** A topic on one broker. In all reports, undefined means unknown. */
 export interface TopicReport {
   readonly topic: string
-  /** Its attribute `message.type`. */
+  /** The topic's attribute `message.type`. */
   readonly type: string | undefined
   readonly isSystem: boolean
   readonly isOrdered: boolean
@@ -30,26 +30,26 @@ export interface TopicReport {
   /** Only for a static topic: the number of its logical queues on all brokers. */
   readonly staticQueues: number | undefined
   readonly messages: number | undefined
-  /** Only if it has retained records: the number of their offsets, of which compaction may have emptied some. */
+  /** Only with records retained past their log files: the number of their offsets. Compaction may have emptied some. */
   readonly keptOffsets?: number | undefined
-  /** Bytes of its messages, and of deleted ones that still take space. Since TernMQ 0.12.0, as is the retention. */
+  /** Bytes of the messages. `deadBytes` are deleted ones that still take space. Since 0.12.0, like `retention`. */
   readonly sizeBytes?: number | undefined
   readonly deadBytes?: number | undefined
   /** Only with a bucket: the part of `sizeBytes` that is not on the disk. */
   readonly remoteBytes?: number | undefined
   readonly retention?: Retention | undefined
-  /** Only if it has settings with the effect of an older release: these, as `name=value`. */
+  /** Topic settings, as `name=value`, that still have the effect of an older release. Absent if there are none. */
   readonly unadopted?: string | undefined
   readonly inPerSecond: number | undefined
   readonly lastStoredMs: number | undefined
 }
 
-/** Unread messages of some queues. */
+/** The unread messages of a consumer group in one or more queues. */
 export interface Backlog {
   lag: number | undefined
-  /** Age of the oldest one. */
+  /** Age of the oldest unread message. */
   ageMs: number | undefined
-  /** The longest time in which one of the queues has had unread messages, and the same offset. */
+  /** The longest time for which one of the queues has had unread messages while its offset did not move. */
   stalledMs: number | undefined
 }
 
@@ -62,11 +62,11 @@ export interface QueueBacklog extends Backlog {
   readonly queue: number
   readonly committed: number | undefined
   readonly maxOffset: number
-  /** Index of the member that consumes it. */
+  /** Index of the group member that consumes the queue. */
   readonly member: number | undefined
   /** Messages that were popped, and are not acknowledged yet. */
   readonly inFlight?: number | undefined
-  /** Time since its offset has changed. */
+  /** Time since the group's offset in this queue last changed. */
   readonly unmovedMs?: number | undefined
 }
 
@@ -75,17 +75,17 @@ export interface MemberReport extends Backlog {
   readonly client: string
   readonly address: string
   readonly language: string
-  /** Such as `5.3.3`. */
+  /** The client's release, such as `5.3.3`. */
   readonly version: string | undefined
   readonly protocol: string
   readonly heartbeatMs: number | undefined
-  /** Undefined also for a member that pops or broadcasts, as it has no queues of its own. */
+  /** Number of the member's queues. Undefined if unknown, or if it pops or broadcasts and so owns none. */
   queues: number | undefined
   readonly isPopping?: boolean | undefined
-  /** Only for a member that pops: the messages that it works on, and for how long it has had the oldest. */
+  /** Only for a popping member: its unacknowledged messages. `inFlightMs` is how long it has had the oldest. */
   inFlight?: number | undefined
   inFlightMs?: number | undefined
-  /** Its filters by topic. */
+  /** The member's filter expressions, by topic. */
   readonly filters: Readonly<Record<string, string>> | undefined
 }
 
@@ -97,12 +97,12 @@ export interface GroupReport {
   readonly outPerSecond: number | undefined
   /** Messages that were popped, and are not acknowledged yet. */
   readonly inFlight: number | undefined
-  /** For how long the oldest of them has been held. Without ordered ones, which count as lag. */
+  /** How long the oldest in-flight message has been held. Ordered messages are left out, as they count as lag. */
   readonly inFlightMs?: number | undefined
   readonly deadLetters: number | undefined
   /** Dead letters that were not sent again. */
   readonly deadLettersOpen: number | undefined
-  /** With its retry topics. */
+  /** The group's backlog by topic, including its retry topics. */
   readonly topics: readonly TopicBacklog[]
   /** Topics with unread messages that only this group has offsets in, and that its members do not subscribe to. */
   readonly unsubscribed?: readonly TopicBacklog[] | undefined
@@ -131,9 +131,9 @@ export function addBacklog(sum: Backlog, { ageMs, lag, stalledMs }: Backlog): vo
 /** Entries of a list that are written in one step. */
 const ENTRIES_PER_STEP = 500
 
-/** Builds a page of reports, one by one: `{"reports":[...]}`. */
+/** Builds a page of reports incrementally: `{"reports":[...]}`. */
 export class ReportsWriter {
-  /** Characters so far. */
+  /** Number of characters written so far. */
   length = 0
   readonly #pieces: Buffer[] = []
   #text = '{"reports":['
@@ -214,7 +214,7 @@ export function decodeGroupReports(body: Buffer): GroupReport[] {
   }))
 }
 
-/** Only TernMQ writes these pages, in strict JSON. The built-in parser reads them several times faster. */
+/** Parses a page of reports with `JSON.parse`, which is several times faster. Only TernMQ writes these pages. */
 function pageOf(body: Buffer, what: string): JsonFields {
   try {
     return new JsonFields(JSON.parse(body.toString()), what)

@@ -2,11 +2,11 @@
 
 import { JsonFields } from '../json/json-fields.ts'
 
-/** Each field is a value of the runtime information: `url` is `tierUrl`. See `TierStatus`. */
+/** Tiered storage status as sent in the runtime information, where the field `url` has the key `tierUrl`. */
 export type TierInfo = {
   readonly url: string
   readonly role: string
-  /** False until the group has used the feature. Messages then expire as without a bucket. */
+  /** Whether tiered storage is active for the broker group. Until then, messages expire as without a bucket. */
   readonly isOn: boolean
   readonly problem: string | undefined
   readonly lagBytes: number
@@ -24,13 +24,13 @@ export type TierInfo = {
 
 export function tierPairsOf(tier: TierInfo): [string, string][] {
   return Object.entries(tier).flatMap(([field, value]): [string, string][] =>
-    value === undefined ? [] : [[nameOf(field), String(value)]],
+    value === undefined ? [] : [[infoKeyOf(field), String(value)]],
   )
 }
 
-/** Undefined for a broker without a bucket. */
+/** Reads the tiered storage status from the runtime information. Undefined for a broker without a bucket. */
 export function tierInfoOf(info: ReadonlyMap<string, string> | undefined): TierInfo | undefined {
-  const text = (field: keyof TierInfo): string | undefined => info?.get(nameOf(field))
+  const text = (field: keyof TierInfo): string | undefined => info?.get(infoKeyOf(field))
   const number = (field: keyof TierInfo): number => Number(text(field)) || 0
   const url = text('url')
   if (url === undefined) return undefined
@@ -51,23 +51,23 @@ export function tierInfoOf(info: ReadonlyMap<string, string> | undefined): TierI
   }
 }
 
-function nameOf(field: string): string {
+function infoKeyOf(field: string): string {
   return `tier${field.charAt(0).toUpperCase()}${field.slice(1)}`
 }
 
-/** Disk space that cannot move to the bucket now. Holds can overlap. */
+/** Local data that cannot move to the bucket now, for one cause. The bytes of several causes can overlap. */
 export interface LocalHold {
-  /** A noun phrase. */
+  /** Why the data must stay on the local disk, as a noun phrase. */
   readonly cause: string
   readonly bytes: number
 }
 
 export interface TierCheck {
-  /** Why the probe has failed. */
+  /** Why the test of the bucket failed. Undefined if it passed. */
   readonly failure: string | undefined
-  /** The largest first. */
+  /** The data that must stay on the local disk, largest first. */
   readonly holds: readonly LocalHold[]
-  /** The topics with `remote.storage.enable=false`, and those that are uploaded although they have it. */
+  /** Topics with `remote.storage.enable=false`. `ignoredTopics` have it too, but are uploaded anyway. */
   readonly localTopics?: readonly string[]
   readonly ignoredTopics?: readonly string[]
 }

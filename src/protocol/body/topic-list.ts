@@ -11,7 +11,6 @@ export interface TopicList {
   readonly brokerAddr?: string
 }
 
-/** Encodes a topic list. */
 export function encodeTopicList({ topics, brokerAddr }: TopicList): Buffer {
   return fastJsonBytes({ brokerAddr, topicList: topics })
 }

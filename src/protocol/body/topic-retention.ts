@@ -1,24 +1,24 @@
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
 
-/** What a topic keeps. */
+/** The effective retention of a topic. */
 export type Retention = {
-  /** -1: no limit. */
+  /** Retention time; -1 for no limit. */
   readonly ms: number
-  /** Per queue. Undefined: no limit. */
+  /** Retention size per queue; undefined for no limit. */
   readonly bytes: number | undefined
   readonly isCompacted: boolean
-  /** Whether a setting of the topic decides, so that a full disk deletes nothing early. */
+  /** Whether the topic's own setting decides the retention, so that a full disk deletes nothing early. */
   readonly isOwn: boolean
 }
 
 /** A topic whose stored settings get their full effect with an upgrade. */
-export type Adoption = {
+export type RetentionChange = {
   readonly topic: string
-  /** As `name=value`. */
+  /** The affected settings, as `name=value`. */
   readonly settings: readonly string[]
   readonly retention: Retention
-  /** Messages that some consumers get now, and none afterwards. Undefined if the time did not suffice to count them. */
+  /** Messages that some consumers can read now, and none after the upgrade. Undefined if counting timed out. */
   readonly deletedCount: number | undefined
 }
 
@@ -33,15 +33,15 @@ export function readRetention(fields: JsonFields): Retention {
 }
 
 /** Encodes the response to a dry run of TERN_RAISE_FEATURE_LEVEL. */
-export function encodeAdoptions(adoptions: readonly Adoption[]): Buffer {
+export function encodeRetentionChanges(adoptions: readonly RetentionChange[]): Buffer {
   return fastJsonBytes({ adoptions })
 }
 
 /**
- * Brokers before TernMQ 0.12.0 send no body.
+ * Decodes the response to a dry run. Brokers before TernMQ 0.12.0 send no body.
  * @throws MqError badBody
  */
-export function decodeAdoptions(body: Buffer): Adoption[] {
+export function decodeRetentionChanges(body: Buffer): RetentionChange[] {
   if (body.length === 0) return []
   return JsonFields.ofBody(body, 'adoptions').objects('adoptions', (fields) => ({
     topic: fields.text('topic'),

@@ -124,7 +124,7 @@ function readQueueData(fields: JsonFields): QueueData {
     readQueueNums: fields.int32('readQueueNums'),
     writeQueueNums: fields.int32('writeQueueNums'),
     perm: fields.int32('perm'),
-    // misspelt in RocketMQ 4.x, whose NameServers still send it
+    // RocketMQ 4.x misspells this field, and its NameServers still send that spelling.
     topicSysFlag: fields.int32('topicSysFlag', fields.int32('topicSynFlag', 0)),
   }
 }

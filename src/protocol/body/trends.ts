@@ -14,31 +14,31 @@ export const RANGE_SECONDS: Readonly<Record<TrendRange, number>> = {
   '7d': 604_800,
 }
 
-/** What one broker has seen of a subject during one step. */
+/** One broker's statistics for one time interval of a trend. */
 export interface TrendStep {
-  /** Its end, in seconds since 1970: a multiple of `Trend.stepSeconds`. */
+  /** End of the interval, in seconds since 1970: a multiple of `Trend.stepSeconds`. */
   readonly end: number
-  /** When its last sample was taken, in seconds since 1970. */
+  /** When the interval's last sample was taken, in seconds since 1970. */
   readonly sampled: number
-  /** The time in which this broker was the master or leader. */
+  /** How long this broker was the master or leader during the interval. */
   readonly ledMs: number
   readonly inCount: number
   readonly outCount: number
-  /** At the last sample. */
+  /** The lag at the interval's last sample. */
   readonly lag: number
   readonly lagMax: number
   readonly bytes: number | undefined
-  /** This field and the next are only in the trend of a broker. */
+  /** Used disk space. Like `diskBytes`, only in the trend of a broker. */
   readonly diskUsedBytes: number | undefined
   readonly diskBytes: number | undefined
 }
 
 export interface Trend {
-  /** Of any two such lengths, one is a multiple of the other. */
+  /** Length of one interval. Of any two possible lengths, one is a multiple of the other. */
   readonly stepSeconds: number
-  /** Oldest first, without those in which the broker did not run. */
+  /** The intervals, oldest first, without those in which the broker did not run. */
   readonly steps: readonly TrendStep[]
-  /** Whether the subject is not recorded because the history has no room. */
+  /** Whether no trend is recorded for this item, because the history is full. */
   readonly isLeftOut: boolean
 }
 

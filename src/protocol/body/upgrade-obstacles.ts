@@ -3,21 +3,21 @@ import { isRocketmq } from '../model/group-features.ts'
 import type { ReplicaStatus, ReplicationStatus } from './replication-status.ts'
 
 /** Fields of TERN_RAISE_FEATURE_LEVEL. */
-export interface Upgrade {
+export interface UpgradeRequest {
   readonly level: number
   /** Whether slaves that are not connected count as removed. Raft members always count. */
   readonly ignoresAbsent: boolean
-  /** Whether only table features are allowed, so that RocketMQ slaves can stay. */
+  /** Whether to enable only the features that are stored in tables, so that RocketMQ slaves can stay. */
   readonly isForTables?: boolean
 }
 
 /**
- * Returns why a group cannot go to a feature level, with what to do for each replica.
- * @param status of its master or leader
+ * Returns why a broker group cannot go to a feature level, with what to do for each replica.
+ * @param status the status of the group's master or leader
  */
 export function upgradeObstacles(
   status: ReplicationStatus,
-  { ignoresAbsent, isForTables, level }: Upgrade,
+  { ignoresAbsent, isForTables, level }: UpgradeRequest,
 ): string[] {
   const { formerReplicas = [], raft, self, slaves } = status
   const outdated = (who: string, { release }: ReplicaStatus): string[] =>

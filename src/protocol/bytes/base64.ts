@@ -2,10 +2,10 @@
 
 const DIGITS = Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/')
 
-const VALUES = new Int8Array(256).fill(-1)
-for (const [value, digit] of DIGITS.entries()) VALUES[digit] = value
+const DIGIT_VALUES = new Int8Array(256).fill(-1)
+for (const [value, digit] of DIGITS.entries()) DIGIT_VALUES[digit] = value
 
-/** Number of digits for so many bytes. */
+/** Number of base64 digits for this many bytes. */
 export function base64Length(bytes: number): number {
   return Math.ceil((4 * bytes) / 3)
 }
@@ -29,7 +29,7 @@ export function readBase64(target: Buffer, source: Buffer, from: number, end: nu
   let bits = 0
   let count = 0
   for (let index = from; index < end; index++) {
-    const value = VALUES[source[index] as number] as number
+    const value = DIGIT_VALUES[source[index] as number] as number
     if (value < 0) return -1
     bits = (bits << 6) | value
     count += 6

@@ -1,7 +1,7 @@
 /** For more bytes than this, `Buffer.copy` is faster than a loop. It creates an object for each call. */
 const LOOP_BYTES_MAX = 384
 
-/** The views of this many small buffers are kept, for a client whose sends and pulls alternate. */
+/** Number and maximum size of small buffers whose views are cached, for a client that alternates sends and pulls. */
 const [SMALL_KEPT, SMALL_BYTES_MAX] = [8, 2048]
 
 const EMPTY: Buffer = Buffer.alloc(0)
@@ -18,27 +18,27 @@ export class ByteView {
   of(buffer: Buffer): DataView {
     if (buffer !== this.buffer) {
       this.buffer = buffer
-      // several views process the same socket data one after the other
-      if (newest.buffer === buffer) this.view = newest.view
-      else this.view = newest.view = buffer.length > SMALL_BYTES_MAX ? viewOf(buffer) : smallViewOf(buffer)
-      newest.buffer = buffer
+      // Reuse the newest view: several instances process the same socket data one after the other.
+      if (lastUsed.buffer === buffer) this.view = lastUsed.view
+      else this.view = lastUsed.view = buffer.length > SMALL_BYTES_MAX ? viewOf(buffer) : smallViewOf(buffer)
+      lastUsed.buffer = buffer
     }
     return this.view
   }
 }
 
-/** The most recent buffer of all instances. */
-const newest = { buffer: EMPTY, view: viewOf(EMPTY) }
+/** The buffer that any `ByteView` has used last, with its view. */
+const lastUsed = { buffer: EMPTY, view: viewOf(EMPTY) }
 
-const small = { buffers: [] as Buffer[], views: [] as DataView[], next: 0 }
+const smallViewCache = { buffers: [] as Buffer[], views: [] as DataView[], next: 0 }
 
 function smallViewOf(buffer: Buffer): DataView {
-  const { buffers, views, next } = small
+  const { buffers, views, next } = smallViewCache
   for (let i = 0; i < buffers.length; i++) if (buffers[i] === buffer) return views[i] as DataView
   const view = viewOf(buffer)
   buffers[next] = buffer
   views[next] = view
-  small.next = (next + 1) % SMALL_KEPT
+  smallViewCache.next = (next + 1) % SMALL_KEPT
   return view
 }
 
@@ -55,11 +55,11 @@ export function copyBytes(target: ByteView, at: number, source: ByteView, from: 
   const into = target.view
   const outOf = source.view
   let done = 0
-  // in the processor's byte order, which saves two swaps
+  // Copy in little-endian, the processor's byte order, which saves two byte swaps.
   for (; done + 16 <= bytes; done += 16) {
     const first = outOf.getFloat64(from + done, true)
     const second = outOf.getFloat64(from + done + 8, true)
-    // only these numbers have eight bytes. V8 may change the bits of a NaN
+    // Doubles move eight bytes at once, but V8 may change the bits of a NaN. Copy the rest as integers.
     if (Number.isNaN(first) || Number.isNaN(second)) break
     into.setFloat64(at + done, first, true)
     into.setFloat64(at + done + 8, second, true)
@@ -69,17 +69,17 @@ export function copyBytes(target: ByteView, at: number, source: ByteView, from: 
   return at + bytes
 }
 
-/** The last buffer of `rangeOf`. To ask a buffer for its memory takes as long as to create the view. */
-const ranged = { buffer: EMPTY, memory: EMPTY.buffer, at: 0 }
+/** Cache for `rangeOf`: the last buffer and its memory. Reading `.buffer` takes as long as creating the view. */
+const rangeCache = { buffer: EMPTY, memory: EMPTY.buffer, at: 0 }
 
 /** Like `subarray`, in a third of the time. The range must be within the buffer. */
 export function rangeOf(buffer: Buffer, from: number, end: number): Uint8Array {
-  if (buffer !== ranged.buffer) {
-    ranged.buffer = buffer
-    ranged.memory = buffer.buffer
-    ranged.at = buffer.byteOffset
+  if (buffer !== rangeCache.buffer) {
+    rangeCache.buffer = buffer
+    rangeCache.memory = buffer.buffer
+    rangeCache.at = buffer.byteOffset
   }
-  return new Uint8Array(ranged.memory, ranged.at + from, end - from)
+  return new Uint8Array(rangeCache.memory, rangeCache.at + from, end - from)
 }
 
 /** Like `putInt64`, for a DataView. */
@@ -88,7 +88,6 @@ export function setInt64(view: DataView, at: number, value: number): void {
   view.setInt32(at + 4, value >>> 0)
 }
 
-/** A DataView of a buffer. */
 export function viewOf(buffer: Buffer): DataView {
   return new DataView(buffer.buffer, buffer.byteOffset, buffer.length)
 }

@@ -41,14 +41,14 @@ export function crc32Of(source: Buffer, at = 0, end: number = source.length): nu
   let crc = -1
   let index = at
   for (const last = end - STEP; index <= last; index += STEP) {
-    // the first word last: only it has to wait for the previous iteration
+    // Fold the first word in last: only it depends on the previous iteration, so the others can run ahead.
     crc =
-      folded(view.getInt32(index + 4, true), 8) ^
-      folded(view.getInt32(index + 8, true), 4) ^
-      folded(view.getInt32(index + 12, true), 0) ^
-      folded(crc ^ view.getInt32(index, true), 12)
+      crcOfWord(view.getInt32(index + 4, true), 8) ^
+      crcOfWord(view.getInt32(index + 8, true), 4) ^
+      crcOfWord(view.getInt32(index + 12, true), 0) ^
+      crcOfWord(crc ^ view.getInt32(index, true), 12)
   }
-  for (; index < end; index++) crc = (crc >>> 8) ^ entry((crc ^ view.getUint8(index)) & 0xff)
+  for (; index < end; index++) crc = (crc >>> 8) ^ tableEntry((crc ^ view.getUint8(index)) & 0xff)
   return ~crc >>> 0
 }
 
@@ -93,24 +93,24 @@ export function copyWithCrc(
     into.setInt32(to + 4, second, true)
     into.setInt32(to + 8, third, true)
     into.setInt32(to + 12, fourth, true)
-    crc = folded(second, 8) ^ folded(third, 4) ^ folded(fourth, 0) ^ folded(crc ^ first, 12)
+    crc = crcOfWord(second, 8) ^ crcOfWord(third, 4) ^ crcOfWord(fourth, 0) ^ crcOfWord(crc ^ first, 12)
   }
   for (; index < end; index++) {
     const byte = view.getUint8(index)
     into.setUint8(to++, byte)
-    crc = (crc >>> 8) ^ entry((crc ^ byte) & 0xff)
+    crc = (crc >>> 8) ^ tableEntry((crc ^ byte) & 0xff)
   }
   return ~crc >>> 0
 }
 
 /** Effect of four bytes on the CRC when `behind` more bytes of the iteration follow them. */
-function folded(word: number, behind: number): number {
+function crcOfWord(word: number, behind: number): number {
   const row = behind << 8
   return (
-    entry(row + 0x300 + (word & 0xff)) ^
-    entry(row + 0x200 + ((word >>> 8) & 0xff)) ^
-    entry(row + 0x100 + ((word >>> 16) & 0xff)) ^
-    entry(row + (word >>> 24))
+    tableEntry(row + 0x300 + (word & 0xff)) ^
+    tableEntry(row + 0x200 + ((word >>> 8) & 0xff)) ^
+    tableEntry(row + 0x100 + ((word >>> 16) & 0xff)) ^
+    tableEntry(row + (word >>> 24))
   )
 }
 
@@ -122,6 +122,6 @@ export function bodyCrc(source: Buffer, at = 0, end: number = source.length): nu
   return crc32Of(source, at, end) & 0x7fff_ffff
 }
 
-function entry(index: number): number {
+function tableEntry(index: number): number {
   return table[index] as number
 }

@@ -2,7 +2,7 @@ import type { Buffers } from '../../base/buffers.ts'
 
 const FIRST_REST_BYTES = 4096
 
-/** The memory for an incomplete frame doubles up to this size. After that it is taken for the whole frame. */
+/** The buffer for an incomplete frame doubles up to this size. Beyond it, the whole frame is allocated at once. */
 const GROWN_BYTES_MAX = 64 * 1024
 
 /** Memory for incomplete frames. */
@@ -19,12 +19,12 @@ export interface FrameMemory extends Buffers {
  * takes no memory.
  */
 export abstract class FrameSplitter {
-  /** Has the present frame. */
+  /** The buffer that contains the current frame. */
   buffer: Buffer = EMPTY
   #chunk: Buffer = EMPTY
   #chunkAt = 0
   readonly #memory: FrameMemory
-  /** The copy that `hold` has made. */
+  /** The copy of the unread input that `hold` has made. */
   #held: Buffer = EMPTY
   /** Beginning of an incomplete frame. */
   #rest: Buffer = EMPTY
@@ -34,14 +34,14 @@ export abstract class FrameSplitter {
     this.#memory = memory
   }
 
-  /** No frame is smaller. */
+  /** Bytes to wait for before a frame's size is read. No frame is smaller. */
   protected get prefixBytes(): number {
     return 8
   }
 
   /**
-   * Returns the size of the whole frame that begins here.
-   * @param knownBytes at least `prefixBytes`. If they do not show the size, the result is one more than this
+   * Returns the size of the whole frame that begins at `at`.
+   * @param knownBytes bytes received, at least `prefixBytes`. If they do not show the size, return one more
    * @throws MqError badFrame
    */
   protected abstract frameBytesAt(source: Buffer, at: number, knownBytes: number): number
@@ -96,7 +96,7 @@ export abstract class FrameSplitter {
     return true
   }
 
-  /** Like `next`, for a frame that ends with this byte. One that is too long is cut after `bytesMax`, and lacks the byte. */
+  /** Like `next`, for a frame that ends with the byte `last`. A longer frame is cut at `bytesMax`, and lacks it. */
   protected nextUntil(last: number, bytesMax: number): boolean {
     const at = this.#chunk.indexOf(last, this.#chunkAt)
     return this.nextOfSize(at < 0 ? bytesMax : Math.min(this.#restBytes + at + 1 - this.#chunkAt, bytesMax))
@@ -111,7 +111,7 @@ export abstract class FrameSplitter {
     return missing
   }
 
-  /** Copies the unread part of the chunk, whose owner will overwrite it. */
+  /** Copies the unread part of the current chunk, because the caller will overwrite the chunk. */
   hold(): void {
     if (this.#restBytes === 0 && this.#rest !== EMPTY) this.#dropRest()
     const bytes = this.#chunk.length - this.#chunkAt

@@ -2,16 +2,16 @@ import { crc32 } from 'node:zlib'
 import { nativeChecksums } from '../../base/host/real/native-checksums.ts'
 import { rangeOf } from './byte-view.ts'
 
-/** Loading the faster code takes some milliseconds, which a start or a nearly idle process never gets back. */
+/** Bytes left until the native CRC is loaded. Loading takes milliseconds, which only pays off under load. */
 let bytesUntilNative = 8 * 1024 * 1024
 let compute: (bytes: Uint8Array, before: number) => number = crc32
 
 /**
- * CRC-32 by zlib, and in a busy process by the instructions of the processor. It is unsigned.
+ * Unsigned CRC-32 by zlib, or by the processor's instructions once the process is busy.
  * @param before CRC-32 of the bytes that precede these
  */
 export function longCrc32(bytes: Uint8Array, before = 0): number {
-  // zlib can ignore `before` for an empty buffer
+  // Handle an empty buffer here, because zlib can ignore `before` for it.
   if (bytes.length === 0) return before >>> 0
   if (bytesUntilNative > 0) count(bytes.length)
   return compute(bytes, before >>> 0)

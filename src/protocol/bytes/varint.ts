@@ -22,7 +22,7 @@ export class VarintReader {
   at = 0
   end = 0
   isDamaged = false
-  /** Set by a varint with more bits than its type. Java ignores them, and Go's clients fail. `begin` keeps it. */
+  /** Set by a varint with more bits than its type, which Java ignores and Go rejects. `begin` does not reset it. */
   hasOverflow = false
 
   begin(buffer: Buffer, at: number, end: number): this {

@@ -2,34 +2,34 @@ import { RequestCode } from '../frame/request-code.ts'
 import { jsonCall } from './calls.ts'
 
 /** The digest of a key that the catalogue has deleted. */
-export const DELETED = 'deleted'
+export const DELETED_DIGEST = 'deleted'
 
-/** So many keys are adopted or resolved in one turn. Each can need two writes. */
+/** Keys that are imported into the catalogue, or resolved, in one turn. Each can need two writes. */
 export const KEYS_PER_COMMIT = 250
 
-/** What a group has of a key, without its secrets. */
-export type Version = {
-  /** See `disputeKey`. */
+/** A digest of one broker group's value for a catalogue key, without its secrets. */
+export type KeyVersion = {
+  /** The entry's kind and key, as `kind:key`. */
   readonly id: string
-  /** `field=hash` for each compared field, joined by spaces; or `DELETED`. */
+  /** `field=hash` for each compared field, joined by spaces; or `DELETED_DIGEST`. */
   readonly digest: string
 }
 
 export type VersionPage = {
-  readonly versions: readonly Version[]
-  /** For the next request. Undefined on the last page. */
+  readonly versions: readonly KeyVersion[]
+  /** Where the next request continues. Undefined on the last page. */
   readonly cursor: number | undefined
-  /** The kinds that need not exist at every group. */
+  /** The entry kinds that need not exist at every broker group. */
   readonly placedKinds: readonly string[]
-  /** Names the key that seals the passwords. Undefined without users. */
+  /** Id of the key that encrypts the passwords. Undefined without users. */
   readonly sealId: string | undefined
 }
 
-/** A key that must not be imported, and the groups that have a version of it. */
-export type Undecided = { readonly id: string; readonly groups: readonly string[] }
+/** A key on which broker groups conflict, so it is not imported, and the groups that have a version of it. */
+export type UndecidedKey = { readonly id: string; readonly groups: readonly string[] }
 
 /**
- * What `RESOLVE` asks of a group.
+ * What `RESOLVE_DISPUTES` asks of a broker group.
  * - `check`: refuse if it cannot yield
  * - `prevail`: record its version
  * - `yield`: take the recorded version, and keep its own queues
@@ -39,18 +39,18 @@ const RESOLUTIONS = ['check', 'prevail', 'yield', 'delete'] as const
 
 export type Resolution = (typeof RESOLUTIONS)[number]
 
-/** A command repeats the call until it is done. */
+/** Request to import a broker group's tables into the catalogue. The command repeats it until it is done. */
 export type AdoptCall = {
-  /** Equal in all calls of one command. */
+  /** Id of the command's execution, equal in all its calls. */
   readonly run: number
   readonly keeper: string
-  /** Whether the group first leaves another catalogue. */
+  /** Whether the broker group first leaves another catalogue. */
   readonly leaves: boolean
-  /** The next part of the list. The work begins with the first empty part. */
-  readonly undecided: readonly Undecided[]
+  /** The next page of conflicting keys. The import begins with the first empty page. */
+  readonly undecided: readonly UndecidedKey[]
 }
 
-export const VERSIONS = jsonCall(
+export const LIST_VERSIONS = jsonCall(
   RequestCode.TERN_LIST_VERSIONS,
   (fields) => ({ cursor: fields.optionalInteger('cursor') }),
   (fields): VersionPage => ({
@@ -61,14 +61,14 @@ export const VERSIONS = jsonCall(
   }),
 )
 
-/** Fails unless that group accepts the receiver as a broker of its cluster. */
+/** Fails unless the named broker group accepts the receiver as a broker of its cluster. */
 export const CHECK_TRUST = jsonCall(
   RequestCode.TERN_CHECK_TRUST,
   (fields) => ({ group: fields.text('group') }),
   () => ({}),
 )
 
-export const ADOPT = jsonCall(
+export const ADOPT_GROUP = jsonCall(
   RequestCode.TERN_ADOPT_GROUP,
   (fields): AdoptCall => ({
     run: fields.integer('run'),
@@ -79,20 +79,20 @@ export const ADOPT = jsonCall(
   (fields) => ({ isDone: fields.flag('isDone') }),
 )
 
-/** Sets these fields of `ClusterEntry`, unless it has that level. The caller has checked all groups. */
+/** Raises the catalogue's feature level, unless it has that level. The caller has checked all broker groups. */
 export const RAISE_LEVEL = jsonCall(
   RequestCode.TERN_RAISE_CATALOGUE_LEVEL,
   (fields) => ({ level: fields.integer('level'), first: fields.optionalText('first') }),
   () => ({}),
 )
 
-export const RESOLVE = jsonCall(
+export const RESOLVE_DISPUTES = jsonCall(
   RequestCode.TERN_RESOLVE_DISPUTES,
   (fields) => ({ ids: fields.texts('ids'), resolution: fields.word('resolution', RESOLUTIONS) }),
   () => ({}),
 )
 
-/** With `isForced`, the former keeper is not asked, and the receiver drops a copy that contradicts the new one's. */
+/** Names a new keeper group. With `isForced`, the former one is not asked, and a conflicting copy is dropped. */
 export const SET_KEEPER = jsonCall(
   RequestCode.TERN_SET_KEEPER,
   (fields) => ({ keeper: fields.text('keeper'), isForced: fields.flag('isForced') }),

@@ -1,54 +1,58 @@
 import { MqError } from '../../base/errors.ts'
-import type { HandlerFamily } from '../frame/request.ts'
+import type { HandlersByCode } from '../frame/request.ts'
 import { RequestCode, requestCodeName } from '../frame/request-code.ts'
 import { JsonFields, REQUEST_BODY } from '../json/json-fields.ts'
 import type { PeerCall } from '../peer/peer-call.ts'
-import { readCommit, readCommitted } from './commit.ts'
-import { type Position, readPage, readPosition } from './entry.ts'
+import { readCommit, readCommitResult } from './commit.ts'
+import { type CataloguePosition, readPage, readPosition } from './entry.ts'
 import { readOverview } from './overview.ts'
 import { readStatus } from './status.ts'
 
-/** The progress of a group's leader or of a watcher. */
-export type Report = {
+/** How far a broker group's leader, or a watcher, has applied the catalogue. */
+export type FollowerReport = {
   readonly name: string
   readonly isGroup: boolean
-  /** Empty for a watcher that no change waits for. */
+  /** The follower's address. Empty for a watcher that no catalogue change waits for. */
   readonly address: string
   readonly applied: number
   readonly isCleared: boolean
   readonly problem: string
 }
 
-/** See `Keeper.page`. */
+/** Request for the catalogue entries after `from`. It waits up to `waitMs` for new ones. */
 export type ReadCall = {
-  readonly from: Position
+  readonly from: CataloguePosition
   readonly kinds?: readonly string[] | undefined
-  /** The feature level of a watcher's program. Without it, a keeper of 0.12.0 reports level 7 instead of 8. */
+  /** The feature level that a watcher supports. Without it, a 0.12.0 keeper group reports level 7 instead of 8. */
   readonly level?: number | undefined
   readonly waitMs: number
-  readonly report?: Report | undefined
+  readonly report?: FollowerReport | undefined
 }
 
-/** `group` is empty for a watcher. */
-export type HeadCall = { readonly from: Position; readonly group: string }
+/** Request for the catalogue's newest revision. `group` is empty if a watcher sends it. */
+export type HeadCall = { readonly from: CataloguePosition; readonly group: string }
 
-/** `conflict` says why the caller's copy cannot continue. Otherwise it is empty. */
-export type Head = { readonly revision: number; readonly conflict: string; readonly isRemoved: boolean }
+/** The catalogue's newest revision. `conflict` says why the caller's copy cannot continue, or is empty. */
+export type CatalogueHead = {
+  readonly revision: number
+  readonly conflict: string
+  readonly isRemoved: boolean
+}
 
-export type ReachCall = { readonly revision: number; readonly isForAll: boolean }
+export type AwaitCall = { readonly revision: number; readonly isForAll: boolean }
 
-/** Each text names a group or watcher that may serve clients without the revision. */
-export type Reached = { readonly missed: readonly string[] }
+/** Result of waiting for a revision. `missed` names the groups and watchers that may serve clients without it. */
+export type AwaitResult = { readonly missed: readonly string[] }
 
-/** The keeper's leader at `address` asks a broker for a revision. */
-export type Probe = {
+/** Request in which the keeper group's leader, at `address`, asks a broker for a catalogue revision. */
+export type ProbeCall = {
   readonly clusterId: string
   readonly revision: number
   readonly keeper: string
   readonly address: string
 }
 
-export const READ = jsonCall(
+export const READ_CATALOGUE = jsonCall(
   RequestCode.TERN_READ_CATALOGUE,
   (fields): ReadCall => ({
     from: readPosition(fields.object('from')),
@@ -59,27 +63,27 @@ export const READ = jsonCall(
   readPage,
 )
 
-export const HEAD = jsonCall(
+export const GET_CATALOGUE_HEAD = jsonCall(
   RequestCode.TERN_GET_CATALOGUE_HEAD,
   (fields): HeadCall => ({ from: readPosition(fields.object('from')), group: fields.text('group') }),
-  (fields): Head => ({
+  (fields): CatalogueHead => ({
     revision: fields.integer('revision'),
     conflict: fields.text('conflict'),
     isRemoved: fields.flag('isRemoved'),
   }),
 )
 
-export const COMMIT = jsonCall(RequestCode.TERN_COMMIT_CATALOGUE, readCommit, readCommitted)
+export const COMMIT_CATALOGUE = jsonCall(RequestCode.TERN_COMMIT_CATALOGUE, readCommit, readCommitResult)
 
-export const REACH = jsonCall(
+export const AWAIT_CATALOGUE = jsonCall(
   RequestCode.TERN_AWAIT_CATALOGUE,
-  (fields): ReachCall => ({ revision: fields.integer('revision'), isForAll: fields.flag('isForAll') }),
-  (fields): Reached => ({ missed: fields.texts('missed') }),
+  (fields): AwaitCall => ({ revision: fields.integer('revision'), isForAll: fields.flag('isForAll') }),
+  (fields): AwaitResult => ({ missed: fields.texts('missed') }),
 )
 
-export const PROBE = jsonCall(
+export const PROBE_CATALOGUE = jsonCall(
   RequestCode.TERN_PROBE_CATALOGUE,
-  (fields): Probe => ({
+  (fields): ProbeCall => ({
     clusterId: fields.text('clusterId'),
     revision: fields.integer('revision'),
     keeper: fields.text('keeper'),
@@ -88,15 +92,15 @@ export const PROBE = jsonCall(
   readStatus,
 )
 
-/** Only the keeper responds to a forwarded call. */
-export const OVERVIEW = jsonCall(
+/** Returns the state of all broker groups and watchers. Only the keeper group answers a forwarded call. */
+export const GET_CATALOGUE_OVERVIEW = jsonCall(
   RequestCode.TERN_GET_CATALOGUE_OVERVIEW,
   (fields) => ({ isForwarded: fields.flag('isForwarded', false) }),
   readOverview,
 )
 
-/** Returns a page of one kind from the copy of any broker. */
-export const LIST = jsonCall(
+/** Returns a page of the entries of one kind, from any broker's copy of the catalogue. */
+export const LIST_CATALOGUE = jsonCall(
   RequestCode.TERN_LIST_CATALOGUE,
   (fields) => ({ kind: fields.text('kind'), after: fields.integer('after') }),
   readPage,
@@ -124,11 +128,11 @@ export function jsonCall<Call, Result>(
 export function handlerOf<Call, Result>(
   kind: PeerCall<Call, Result>,
   handle: (call: Call) => Result | Promise<Result>,
-): HandlerFamily {
+): HandlersByCode {
   return { [kind.code]: async (request) => ({ body: kind.encodeResult(await handle(kind.decode(request))) }) }
 }
 
-function readReport(fields: JsonFields): Report {
+function readReport(fields: JsonFields): FollowerReport {
   return {
     name: fields.text('name'),
     isGroup: fields.flag('isGroup'),

@@ -1,23 +1,23 @@
 import { MqError } from '../../base/errors.ts'
 import { RELEASE } from '../../base/release.ts'
-import type { Kind, Page } from './entry.ts'
+import type { CataloguePage, EntryKind } from './entry.ts'
 import { valueIn } from './entry-log.ts'
 
 export type ClusterEntry = {
   readonly id: string
-  /** The group whose leader decides changes. Writing another name hands the catalogue over. */
+  /** The broker group whose leader decides catalogue changes. Writing another name hands that role over. */
   readonly keeper: string
-  /** The feature level that a program needs to follow the entries. A group with RocketMQ slaves has a lower one. */
+  /** The feature level that a program needs to follow the catalogue. A group with RocketMQ slaves has a lower one. */
   readonly level: number
-  /** The group whose clients keep their cluster when a protocol begins to span the groups. Default: the keeper. */
+  /** The broker group whose clients keep their cluster when a protocol expands to all groups. Default: `keeper`. */
   readonly first?: string | undefined
 }
 
-/** From this `ClusterEntry.level`, all groups serve the protocols that only the first had. */
+/** From this catalogue level, all broker groups serve the protocols that only the first group served before. */
 export const SPANNING_LEVEL = 8
 
-/** Has one entry, with the empty key. */
-export const CLUSTER: Kind<ClusterEntry> = {
+/** Cluster-wide data of the catalogue. Has one entry, with the empty key. */
+export const CLUSTER: EntryKind<ClusterEntry> = {
   name: 'cluster',
   read: (fields) => ({
     id: fields.text('id'),
@@ -28,7 +28,7 @@ export const CLUSTER: Kind<ClusterEntry> = {
 }
 
 /** @throws MqError notSupported if the page names a level above that of this program */
-export function checkLevel({ entries }: Pick<Page, 'entries'>): void {
+export function checkLevel({ entries }: Pick<CataloguePage, 'entries'>): void {
   const level =
     valueIn(
       CLUSTER,

@@ -1,24 +1,24 @@
 import type { JsonFields } from '../json/json-fields.ts'
-import { type Kind, type Position, readPosition, readWrite, type Write } from './entry.ts'
+import { type CataloguePosition, type EntryKind, type EntryWrite, readPosition, readWrite } from './entry.ts'
 
 export const COMMIT_WRITES_MAX = 1000
 
 /** The revision of a key, or of its tombstone, when it was read. 0 if it had none. */
-export type Read = { readonly kind: string; readonly key: string; readonly revision: number }
+export type KeyRead = { readonly kind: string; readonly key: string; readonly revision: number }
 
-/** Writes that happen together, and only if nothing that was read has changed. */
+/** A catalogue transaction: writes that happen together, and only if nothing that was read has changed. */
 export type Commit = {
-  /** Of the copy that was read. */
-  readonly position: Position
-  readonly reads: readonly Read[]
-  readonly writes: readonly Write[]
+  /** Position of the catalogue copy from which `reads` were made. */
+  readonly position: CataloguePosition
+  readonly reads: readonly KeyRead[]
+  readonly writes: readonly EntryWrite[]
 }
 
-/** `revision` is the keeper's last one. After a conflict, nothing was written. */
-export type Committed = { readonly revision: number; readonly isConflict: boolean }
+/** Result of a commit, with the catalogue's newest revision. After a conflict, nothing was written. */
+export type CommitResult = { readonly revision: number; readonly isConflict: boolean }
 
 /** @param value undefined for a deletion */
-export function writeOf<Value>(kind: Kind<Value>, key: string, value: Value | undefined): Write {
+export function writeOf<Value>(kind: EntryKind<Value>, key: string, value: Value | undefined): EntryWrite {
   if (value !== undefined) return { kind: kind.name, key, text: JSON.stringify(value) }
   return { kind: kind.name, key, text: undefined, isKept: kind.keepsDeletions || undefined }
 }
@@ -35,6 +35,6 @@ export function readCommit(fields: JsonFields): Commit {
   }
 }
 
-export function readCommitted(fields: JsonFields): Committed {
+export function readCommitResult(fields: JsonFields): CommitResult {
   return { revision: fields.integer('revision'), isConflict: fields.flag('isConflict') }
 }

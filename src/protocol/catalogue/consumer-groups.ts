@@ -5,27 +5,27 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfigJson,
 } from '../model/subscription-group-config.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 import { recordOf } from './topics.ts'
 
-/** It also has the other fields of a group in subscriptionGroup.json. */
+/** A consumer group in the catalogue. It also has the other fields of a group in subscriptionGroup.json. */
 export type ConsumerGroupEntry = {
   readonly groupName: string
   /** The topics that the group must not read, sorted. */
   readonly unreadable: readonly string[]
 }
 
-/** The consumer groups that an admin has created or changed, by name. A tombstone leaves their offsets. */
-export const CONSUMER_GROUPS: Kind<ConsumerGroupEntry> = {
+/** The consumer groups that an admin has created or changed, by name. Deleting an entry leaves its offsets. */
+export const CONSUMER_GROUPS: EntryKind<ConsumerGroupEntry> = {
   name: 'consumer-group',
   read: (fields) => consumerGroupEntry(readSubscriptionGroupConfig(fields), fields.texts('unreadable')),
 }
 
-/** The time makes a second deletion differ from the first. */
-type LeftOffsets = { readonly consumerGroup: string; readonly group: string; readonly deletedMs: number }
+/** Offsets that a broker group must still delete. `deletedMs` makes a second deletion differ from the first. */
+type LeftoverOffsets = { readonly consumerGroup: string; readonly group: string; readonly deletedMs: number }
 
-/** The offsets of a deleted consumer group at a group that was down. That group deletes them, and then the entry. */
-export const LEFT_OFFSETS: Kind<LeftOffsets> = {
+/** Offsets of deleted consumer groups at a broker group that was down. That group deletes them, then the entry. */
+export const LEFTOVER_OFFSETS: EntryKind<LeftoverOffsets> = {
   name: 'left-offsets',
   read: (fields) => ({
     consumerGroup: fields.text('consumerGroup'),

@@ -1,10 +1,10 @@
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 
-/** These groups keep their own version of a key, or its absence, until an operator chooses one. */
+/** A conflict: these broker groups keep their own version of a key, or its absence, until an operator chooses. */
 export type Dispute = { readonly groups: readonly string[] }
 
-/** By `disputeKey`. */
-export const DISPUTES: Kind<Dispute> = {
+/** The unresolved conflicts between broker groups, by `disputeKey`. */
+export const DISPUTES: EntryKind<Dispute> = {
   name: 'dispute',
   read: (fields) => ({ groups: fields.texts('groups') }),
 }
@@ -14,7 +14,7 @@ export function disputeKey(kind: string, key: string): string {
 }
 
 /** The reverse of `disputeKey`. */
-export function disputedBy(key: string): [kind: string, key: string] {
+export function parseDisputeKey(key: string): [kind: string, key: string] {
   const at = key.indexOf(':')
   return [key.slice(0, at), key.slice(at + 1)]
 }

@@ -1,4 +1,4 @@
-// What the keeper asks the leaders of groups during a drain. All may be repeated.
+// Requests from the keeper group to the leaders of broker groups during a drain. All are idempotent.
 
 import { RequestCode } from '../frame/request-code.ts'
 import type { JsonFields } from '../json/json-fields.ts'
@@ -6,38 +6,38 @@ import { readWantedTopic, type WantedTopic } from '../peer/copy-calls.ts'
 import type { PeerCall } from '../peer/peer-call.ts'
 import { jsonCall } from './calls.ts'
 
-/** What speaks against a drain, by name. */
-export interface Obstacles {
+/** Names of the virtual hosts and topics that are obstacles to draining a broker group. */
+export interface DrainObstacles {
   readonly hosts: readonly string[]
-  /** Topics whose clients need all partitions on one group. */
+  /** Topics whose clients need all partitions on one broker group. */
   readonly pinned: readonly string[]
   readonly ordered: readonly string[]
 }
 
-export interface Readers {
+export interface TopicReaders {
   readonly readers: readonly { readonly topic: string; readonly groups: readonly string[] }[]
 }
 
-/** The durable positions of the feeds that read a group, and the number of messages in outboxes for it. */
-export interface Copies {
+/** The durable positions of the feeds that read from a broker group, and the messages queued for it in outboxes. */
+export interface CopyProgress {
   readonly feeds: readonly WantedTopic[]
   readonly outboxed: number
 }
 
 export interface RemainsQuery {
   readonly feeds: readonly WantedTopic[]
-  /** For this long, no client may have sent. */
+  /** No client may have sent a message for this long. */
   readonly quietMs: number
 }
 
-/** The leader applies the catalogue up to `revision` first. */
-export type DrainOrder<Call, Result> = PeerCall<Call & { readonly revision: number }, Result>
+/** A request during a drain. The receiving leader first applies the catalogue up to `revision`. */
+export type DrainCall<Call, Result> = PeerCall<Call & { readonly revision: number }, Result>
 
-const nothing = (): object => ({})
+const readEmptyObject = (): object => ({})
 
-export const GET_OBSTACLES: DrainOrder<object, Obstacles> = order(
+export const GET_OBSTACLES: DrainCall<object, DrainObstacles> = drainCall(
   RequestCode.TERN_GET_DRAIN_OBSTACLES,
-  nothing,
+  readEmptyObject,
   (fields) => ({
     hosts: fields.texts('hosts'),
     pinned: fields.texts('pinned'),
@@ -45,37 +45,41 @@ export const GET_OBSTACLES: DrainOrder<object, Obstacles> = order(
   }),
 )
 
-/** The consumer groups of topics. */
-export const GET_READERS: DrainOrder<{ topics: string[] }, Readers> = order(
+/** Returns the consumer groups of the given topics. */
+export const GET_READERS: DrainCall<{ topics: string[] }, TopicReaders> = drainCall(
   RequestCode.TERN_GET_READERS,
   (fields) => ({ topics: fields.texts('topics') }),
   readReaders,
 )
 
 /** Gives consumer groups an offset in the queues in which they have none. */
-export const ADD_READERS: DrainOrder<Readers, object> = order(
+export const ADD_READERS: DrainCall<TopicReaders, object> = drainCall(
   RequestCode.TERN_ADD_READERS,
   readReaders,
-  nothing,
+  readEmptyObject,
 )
 
-export const GET_COPIES: DrainOrder<{ group: string }, Copies> = order(
+export const GET_COPIES: DrainCall<{ group: string }, CopyProgress> = drainCall(
   RequestCode.TERN_GET_COPIES,
   (fields) => ({ group: fields.text('group') }),
   (fields) => ({ feeds: fields.objects('feeds', readWantedTopic), outboxed: fields.integer('outboxed') }),
 )
 
-/** One sentence for each thing that the removal of the group would lose. */
-export const GET_REMAINS: DrainOrder<RemainsQuery, { remains: string[] }> = order(
+/** Returns one sentence for each thing that would be lost by removing the broker group. */
+export const GET_REMAINS: DrainCall<RemainsQuery, { remains: string[] }> = drainCall(
   RequestCode.TERN_GET_REMAINS,
   (fields) => ({ feeds: fields.objects('feeds', readWantedTopic), quietMs: fields.integer('quietMs') }),
   (fields) => ({ remains: fields.texts('remains') }),
 )
 
-/** Lets a drained group move its unused virtual hosts away. */
-export const VACATE_HOSTS: DrainOrder<object, object> = order(RequestCode.TERN_VACATE_HOSTS, nothing, nothing)
+/** Lets a drained broker group move its unused virtual hosts away. */
+export const VACATE_VHOSTS: DrainCall<object, object> = drainCall(
+  RequestCode.TERN_VACATE_HOSTS,
+  readEmptyObject,
+  readEmptyObject,
+)
 
-function readReaders(fields: JsonFields): Readers {
+function readReaders(fields: JsonFields): TopicReaders {
   return {
     readers: fields.objects('readers', (each) => ({
       topic: each.text('topic'),
@@ -84,11 +88,11 @@ function readReaders(fields: JsonFields): Readers {
   }
 }
 
-function order<Call, Result>(
+function drainCall<Call, Result>(
   code: number,
   readCall: (fields: JsonFields) => Call,
   readResult: (fields: JsonFields) => Result,
-): DrainOrder<Call, Result> {
+): DrainCall<Call, Result> {
   return jsonCall(
     code,
     (fields) => ({ ...readCall(fields), revision: fields.integer('revision') }),

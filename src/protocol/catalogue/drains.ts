@@ -1,20 +1,20 @@
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 
 /** By broker name: the draining or removed groups whose queues are no longer writable in the routes. */
-export const CLOSED_GROUPS: Kind<object> = { name: 'closed', read: () => ({}) }
+export const CLOSED_GROUPS: EntryKind<object> = { name: 'closed', read: () => ({}) }
 
 /** The queues that take over the sends of a topic from a draining group. */
-export type Substitute = {
+export type SubstituteQueues = {
   readonly from: string
   readonly topic: string
   readonly to: string
-  /** Whether the drain has added the queues, and whether it has made them writable. */
+  /** Whether the drain has added these queues. `isOpen` is whether it has made them writable. */
   readonly isNew: boolean
   readonly isOpen: boolean
 }
 
-/** By `from` and `topic`, with a space between them. */
-export const SUBSTITUTES: Kind<Substitute> = {
+/** The replacement queues of drains, by `from` and `topic` with a space between them. */
+export const SUBSTITUTES: EntryKind<SubstituteQueues> = {
   name: 'substitute',
   read: (fields) => ({
     from: fields.text('from'),

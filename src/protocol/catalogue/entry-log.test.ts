@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
-import { READ } from './calls.ts'
-import { type Entry, entryOf, type Page } from './entry.ts'
+import { READ_CATALOGUE } from './calls.ts'
+import { type CataloguePage, type Entry, entryOf } from './entry.ts'
 import { EntryLog, isPrunable } from './entry-log.ts'
 
 /** A keeper's log, and a plain map of what it must have. */
@@ -21,7 +21,11 @@ class Source {
     const after = this.log.position.revision
     const entries = Array.from({ length: count }, (_, index) => this.#entry(after + 1 + index))
     const head = after + count
-    this.log.take({ after, entries, position: { clusterId: 'c', epoch: 'e', revision: head, head, pruned } })
+    this.log.applyPage({
+      after,
+      entries,
+      position: { clusterId: 'c', epoch: 'e', revision: head, head, pruned },
+    })
     for (const entry of entries) this.#model.set(`${entry.kind}:${entry.key}`, entry)
   }
 
@@ -34,7 +38,7 @@ class Source {
   }
 
   #entry(revision: number): Entry {
-    const draw = (count: number): number => below(this.#random, count)
+    const draw = (count: number): number => randomBelow(this.#random, count)
     const text = draw(4) === 0 ? undefined : 'x'.repeat(draw(800) === 0 ? 270_000 : 1)
     const isKept = (text === undefined && draw(3) === 0) || undefined
     return entryOf({ kind: draw(4) === 0 ? 'b' : 'a', key: String(draw(1500)), text, isKept }, revision)
@@ -45,7 +49,7 @@ function revisionsOf(entries: readonly Entry[]): number[] {
   return entries.map(({ revision }) => revision)
 }
 
-function checkLimits({ after, entries, position }: Page): void {
+function checkLimits({ after, entries, position }: CataloguePage): void {
   assert.ok(entries.length <= 500 && entries.slice(0, -1).every(({ text = '' }) => text.length < 256 * 1024))
   assert.ok(entries.every(({ revision }) => after < revision && revision <= position.revision))
   assert.ok(entries.length > 0 || position.revision === position.head, 'a page makes no progress')
@@ -54,21 +58,22 @@ function checkLimits({ after, entries, position }: Page): void {
 function follow(seed: number, kinds: string[] | undefined): void {
   const random = new SeededRandom(`pages ${seed}`)
   const [source, copy] = [new Source(random), new EntryLog()]
-  const pages: Page[] = []
+  const pages: CataloguePage[] = []
   source.write(1500, 0)
-  for (let step = 0; step < 20 || !copy.isWhole; step++) {
-    const pruned = below(random, 3) === 0 ? copy.position.revision : source.log.position.pruned
-    if (step < 20 && below(random, 2) === 0) source.write(1 + below(random, 700), pruned)
-    const old = pages[below(random, pages.length)]
-    if (old && old.after > 0) copy.take(old)
+  for (let step = 0; step < 20 || !copy.isConsistent; step++) {
+    const pruned = randomBelow(random, 3) === 0 ? copy.position.revision : source.log.position.pruned
+    if (step < 20 && randomBelow(random, 2) === 0) source.write(1 + randomBelow(random, 700), pruned)
+    const old = pages[randomBelow(random, pages.length)]
+    if (old && old.after > 0) copy.applyPage(old)
     const { revision } = copy.position
-    copy.take(source.log.pageAfter(revision + 1, kinds))
+    copy.applyPage(source.log.pageAfter(revision + 1, kinds))
     assert.equal(copy.position.revision, revision, `seed ${seed}: the copy took a page after a gap`)
     const page = source.log.pageAfter(revision, kinds)
     checkLimits(page)
-    pages.push(source.log.pageAfter(below(random, revision), kinds))
-    copy.take(step === 0 ? READ.decodeResult(READ.encodeResult(page)) : page)
-    if (copy.isWhole) assert.deepEqual(revisionsOf(copy.entries()), source.revisions(kinds), `seed ${seed}`)
+    pages.push(source.log.pageAfter(randomBelow(random, revision), kinds))
+    copy.applyPage(step === 0 ? READ_CATALOGUE.decodeResult(READ_CATALOGUE.encodeResult(page)) : page)
+    if (copy.isConsistent)
+      assert.deepEqual(revisionsOf(copy.entries()), source.revisions(kinds), `seed ${seed}`)
   }
   assert.deepEqual(
     copy.entries(),

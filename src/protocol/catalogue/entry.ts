@@ -1,8 +1,8 @@
 import type { JsonFields } from '../json/json-fields.ts'
 
-/** A family of entries, such as topics. Its values are plain JSON objects, and never change after they are written. */
-export interface Kind<Value> {
-  /** Stored. It has no colon. */
+/** A type of catalogue entry, such as topics. Values are plain JSON objects, and are immutable once written. */
+export interface EntryKind<Value> {
+  /** The kind's stored name. It contains no colon. */
   readonly name: string
   /** Whether its tombstones are never pruned, because a broker that missed one would grant access. Default: false. */
   readonly keepsDeletions?: boolean
@@ -10,7 +10,7 @@ export interface Kind<Value> {
   read(fields: JsonFields): Value
 }
 
-export type Write = {
+export type EntryWrite = {
   readonly kind: string
   readonly key: string
   /** The value as JSON. Undefined in a tombstone. */
@@ -20,38 +20,41 @@ export type Write = {
 }
 
 /** The last write of a key. Each write has its own revision, from 1. */
-export type Entry = Write & { readonly revision: number }
+export type Entry = EntryWrite & { readonly revision: number }
 
-/** How much of which history a copy has. */
-export type Position = {
+/** How far a copy of the catalogue has got, and which history it follows. */
+export type CataloguePosition = {
   readonly clusterId: string
   /** The revision after which the next page begins. */
   readonly revision: number
-  /** The keeper's last revision at that time. Below it, the copy can lack older values of keys that changed again. */
+  /**
+   * The catalogue's newest revision when the page was read. Until the copy reaches it, it can lack older values of keys
+   * that changed again.
+   */
   readonly head: number
-  /** A random name for the run of the keeper's leader that wrote `head`. */
+  /** Random id of the keeper group's leadership period in which `head` was written. */
   readonly epoch: string
   /** Tombstones up to this revision are gone. */
   readonly pruned: number
 }
 
-/** The position of an empty copy. */
-export const NOWHERE: Position = { clusterId: '', revision: 0, head: 0, epoch: '', pruned: 0 }
+/** The position of an empty copy of the catalogue. */
+export const EMPTY_POSITION: CataloguePosition = { clusterId: '', revision: 0, head: 0, epoch: '', pruned: 0 }
 
-/** Entries in the order of their revisions. */
-export type Page = {
+/** Catalogue entries in the order of their revisions. */
+export type CataloguePage = {
   /** The revision that a copy must have before this page. With 0, the page replaces the copy. */
   readonly after: number
   readonly entries: readonly Entry[]
-  readonly position: Position
+  readonly position: CataloguePosition
 }
 
-export function readWrite(fields: JsonFields): Write {
+export function readWrite(fields: JsonFields): EntryWrite {
   const isKept = fields.flag('isKept', false) || undefined
   return { kind: fields.text('kind'), key: fields.text('key'), text: fields.optionalText('text'), isKept }
 }
 
-export function entryOf({ isKept, key, kind, text }: Write, revision: number): Entry {
+export function entryOf({ isKept, key, kind, text }: EntryWrite, revision: number): Entry {
   return { kind, key, text, isKept, revision }
 }
 
@@ -59,7 +62,7 @@ export function readEntry(fields: JsonFields): Entry {
   return entryOf(readWrite(fields), fields.integer('revision'))
 }
 
-export function readPosition(fields: JsonFields): Position {
+export function readPosition(fields: JsonFields): CataloguePosition {
   return {
     clusterId: fields.text('clusterId'),
     revision: fields.integer('revision'),
@@ -69,7 +72,7 @@ export function readPosition(fields: JsonFields): Position {
   }
 }
 
-export function readPage(fields: JsonFields): Page {
+export function readPage(fields: JsonFields): CataloguePage {
   const position = readPosition(fields.object('position'))
   return { after: fields.integer('after'), entries: fields.objects('entries', readEntry), position }
 }

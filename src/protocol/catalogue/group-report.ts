@@ -5,13 +5,13 @@ import type { PeerCall } from '../peer/peer-call.ts'
 import { type GroupTraits, readTraits } from './machines.ts'
 import { readSafeguards, type Safeguards } from './safeguards.ts'
 
-/** A member that is in the roster, or is connected to the leader. */
+/** A Raft member that is in the group's configuration, or is connected to the leader. */
 export interface ReportedMember {
   readonly name: string
   readonly peerAddress: string
   readonly isSeated: boolean
   readonly isUp: boolean
-  /** False while it is down. */
+  /** Whether the member votes. False while it is down. */
   readonly isVoting: boolean
   /** Whether it votes, and has the whole log and all segments. */
   readonly isInSync: boolean
@@ -21,23 +21,23 @@ export interface ReportedMember {
 /** A Raft group, as its leader sees it. */
 export interface GroupState {
   readonly leader: string
-  /** `preferredLeaderId` */
+  /** The members that the setting `preferredLeaderId` names. */
   readonly preferred: readonly string[]
   readonly members: readonly ReportedMember[]
 }
 
-/** What operations must know about a Raft group. */
+/** What cluster operations, such as moving a member, need to know about a Raft group. */
 export interface GroupReport extends GroupState {
   readonly traits: GroupTraits
-  /** The leader's present ones. */
+  /** The leader's current durability and security settings. */
   readonly safeguards?: Safeguards | undefined
-  /** Those that were set at run time, which new members copy. */
+  /** The durability and security settings that were changed at run time, which new members copy. */
   readonly copied?: Safeguards | undefined
-  /** Bytes that the new member must still copy. Without one, the size of the leader's messages. */
+  /** Bytes that a joining member must still copy. Without one, the size of the leader's messages. */
   readonly bytesLeft: number
-  /** The new members of moves whose cancellation has reached this leader. */
+  /** The joining members of cancelled moves, once the cancellation has reached this leader. */
   readonly cancelled: readonly string[]
-  /** What the present move waits for. Empty if there is none. */
+  /** What the current member move waits for. Empty if there is none. */
   readonly waitsFor: string
 }
 
@@ -65,8 +65,8 @@ export const GROUP_REPORT: PeerCall<undefined, GroupReport> = {
   },
 }
 
-/** Undefined unless the roster has this member. */
-export function seatIn({ members }: GroupState, name: string): ReportedMember | undefined {
+/** Returns the named member if it is in the Raft group's configuration. */
+export function rosterMemberOf({ members }: GroupState, name: string): ReportedMember | undefined {
   return members.find((member) => member.name === name && member.isSeated)
 }
 

@@ -1,4 +1,4 @@
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 
 const GROUP_STATES = ['active', 'draining', 'drained'] as const
 
@@ -9,11 +9,11 @@ export type GroupMember = {
   /** `host:port` for the other members of a Raft group. */
   readonly peerAddress?: string | undefined
   readonly machine: string
-  /** Empty if it is not set. */
+  /** The member's availability zone. Empty if it is not set. */
   readonly zone: string
 }
 
-/** It names no leader: elections must not need the keeper. */
+/** A broker group in the catalogue. It names no leader, so that elections do not depend on the keeper group. */
 export type GroupEntry = {
   readonly state: (typeof GROUP_STATES)[number]
   readonly isRaft: boolean
@@ -21,8 +21,8 @@ export type GroupEntry = {
   readonly members: readonly GroupMember[]
 }
 
-/** By broker name. */
-export const GROUPS: Kind<GroupEntry> = {
+/** The broker groups of the cluster, by broker name. */
+export const GROUPS: EntryKind<GroupEntry> = {
   name: 'group',
   keepsDeletions: true,
   read: (fields) => ({

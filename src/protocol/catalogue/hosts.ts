@@ -1,42 +1,42 @@
 import { readInteger } from '../json/json-fields.ts'
 import { CLUSTER } from './cluster.ts'
 import { DISPUTES, disputeKey } from './disputes.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 import type { EntryLog } from './entry-log.ts'
 
-export const DEFAULT_HOST = '/'
+export const DEFAULT_VHOST = '/'
 
 export const QUEUE_TYPES = ['classic', 'quorum', 'stream'] as const
 
-export type HostSettings = {
+export type VhostSettings = {
   readonly description: string
   readonly tags: readonly string[]
   readonly defaultQueueType: (typeof QUEUE_TYPES)[number]
   /** `max-connections` and `max-queues`. Negative or absent: no limit. */
   readonly limits: Readonly<Record<string, number>>
-  /** Whether it cannot be deleted. All flags need `QUEUE_RULES`, and are stored only if they are true. */
+  /** Whether the virtual host cannot be deleted. All flags need `QUEUE_RULES`, and are stored only if true. */
   readonly isProtected?: boolean
-  /** Has no effect. Tools that have set it expect to read it. */
+  /** The virtual host's tracing flag. It has no effect, but tools that have set it expect to read it back. */
   readonly isTraced?: boolean
   /** Whether quorum queues have no default delivery limit, as in RabbitMQ 3. */
   readonly lacksDeliveryLimit?: boolean
 }
 
-export const HOST_FLAGS = ['isProtected', 'isTraced', 'lacksDeliveryLimit'] as const
+export const VHOST_FLAGS = ['isProtected', 'isTraced', 'lacksDeliveryLimit'] as const
 
-/** A virtual host. Its queues, exchanges, bindings and policies stay with its group. */
-export type HostEntry = {
-  /** Changes only with a deletion. */
+/** A virtual host. Its queues, exchanges, bindings and policies stay with its broker group. */
+export type VhostEntry = {
+  /** The virtual host's id. It changes only when the virtual host is deleted. */
   readonly id: string
   readonly group: string
-  /** Undefined if `/` is deleted. Its entry stays, because it also places the sessions. */
-  readonly settings?: HostSettings | undefined
-  /** Its exchanges, bindings and policies at its last move, as JSON. */
+  /** Undefined if the virtual host `/` is deleted. Its entry stays, because it also says where sessions are kept. */
+  readonly settings?: VhostSettings | undefined
+  /** The virtual host's exchanges, bindings and policies at its last move to another broker group, as JSON. */
   readonly carried?: string | undefined
 }
 
-/** By name. */
-export const HOSTS: Kind<HostEntry> = {
+/** The virtual hosts of the cluster, by name. */
+export const VHOSTS: EntryKind<VhostEntry> = {
   name: 'vhost',
   read(fields) {
     const settings = fields.optionalObject('settings')
@@ -49,7 +49,7 @@ export const HOSTS: Kind<HostEntry> = {
         defaultQueueType: settings.word('defaultQueueType', QUEUE_TYPES),
         limits: Object.fromEntries(settings.table('limits', readInteger)),
         ...Object.fromEntries(
-          HOST_FLAGS.filter((name) => settings.flag(name, false)).map((name) => [name, true]),
+          VHOST_FLAGS.filter((name) => settings.flag(name, false)).map((name) => [name, true]),
         ),
       },
       carried: fields.optionalText('carried'),
@@ -57,13 +57,16 @@ export const HOSTS: Kind<HostEntry> = {
   },
 }
 
-/** Where the clients of a host go, unless their own group disputes it. `/` is at the keeper until its first use records it. */
-export function groupOfHost(copy: Pick<EntryLog, 'get'>, name: string): string | undefined {
+/**
+ * Returns the broker group that serves a virtual host, unless the client's own group disputes that. `/` is at the
+ * keeper group until its first use records it.
+ */
+export function groupOfVhost(copy: Pick<EntryLog, 'get'>, name: string): string | undefined {
   return (
-    copy.get(HOSTS, name)?.group ??
-    copy.get(DISPUTES, disputeKey(HOSTS.name, name))?.groups[0] ??
-    (name === DEFAULT_HOST ? copy.get(CLUSTER, '')?.keeper : undefined)
+    copy.get(VHOSTS, name)?.group ??
+    copy.get(DISPUTES, disputeKey(VHOSTS.name, name))?.groups[0] ??
+    (name === DEFAULT_VHOST ? copy.get(CLUSTER, '')?.keeper : undefined)
   )
 }
 
-export const DEFAULT_HOST_DISPUTE = disputeKey(HOSTS.name, DEFAULT_HOST)
+export const DEFAULT_VHOST_DISPUTE = disputeKey(VHOSTS.name, DEFAULT_VHOST)

@@ -1,31 +1,32 @@
-import type { Feature } from '../../base/release.ts'
+import type { FormatFeature } from '../../base/release.ts'
 import { SPANNING_LEVEL } from './cluster.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 
-/** Both the group and its catalogue need this level. */
-export const KAFKA_MEMBERSHIP: Feature = { name: 'kafka-cluster', level: SPANNING_LEVEL }
+/** Lets a broker group join a Kafka cluster of several groups. Both it and the catalogue need this level. */
+export const KAFKA_MEMBERSHIP: FormatFeature = { name: 'kafka-cluster', level: SPANNING_LEVEL }
 
 export type KafkaClusterEntry = {
-  /** What clients get as the cluster id. It was the first group's. */
+  /** The cluster id that Kafka clients get. It was taken from the first broker group. */
   readonly id: string
-  /** For the next group that enters. */
+  /** The number for the next broker group that joins the Kafka cluster. */
   readonly nextNumber: number
 }
 
-/** Has one entry, with the empty key, once a group has entered. */
-export const KAFKA_CLUSTER: Kind<KafkaClusterEntry> = {
+/** The Kafka cluster. Has one entry, with the empty key, once a broker group has joined. */
+export const KAFKA_CLUSTER: EntryKind<KafkaClusterEntry> = {
   name: 'kafka-cluster',
   read: (fields) => ({ id: fields.text('id'), nextNumber: fields.integer('nextNumber') }),
 }
 
-/** Numbers are below this. */
+/** The numbers of the broker groups in a Kafka cluster are below this. */
 export const KAFKA_GROUPS_MAX = 1024
 
 /**
- * The groups that are one cluster to Kafka clients, by broker name. An entry counts only while its group is in `GROUPS`.
- * The number never changes, and makes node ids and producer ids unique. `lacksPort` is about the last leader.
+ * The broker groups that form one cluster for Kafka clients, by broker name. An entry counts only while its group is in
+ * `GROUPS`. The number never changes, and makes node ids and producer ids unique. `lacksPort`: the last leader had no
+ * Kafka port.
  */
-export const KAFKA_GROUPS: Kind<{ readonly number: number; readonly lacksPort?: boolean }> = {
+export const KAFKA_GROUPS: EntryKind<{ readonly number: number; readonly lacksPort?: boolean }> = {
   name: 'kafka-group',
   read: (fields) => ({
     number: fields.integer('number'),

@@ -1,54 +1,54 @@
 import { endpointText } from '../../base/written/address.ts'
 import type { JsonFields } from '../json/json-fields.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 import { readSafeguards, type Safeguards } from './safeguards.ts'
 
-/** Part of the refusal to forget a machine. */
+/** Part of the error text when an operator tries to remove a machine that is still running. */
 export const MACHINE_RUNS = 'runs, and would register again'
 
-/** Distance between the ports of two slots. It leaves room for the VIP port, replication and other protocols. */
+/** Distance between the ports of two brokers on a machine: room for the VIP port, replication and other protocols. */
 export const PORT_DISTANCE = 10
 
-/** What all members of a group must agree on. For a missing setting, a machine uses its own. */
+/** Settings on which all members of a broker group must agree. For a missing one, a machine uses its own. */
 export type GroupTraits = {
   readonly brokerClusterName?: string | undefined
   /** Default: the name of the group. */
   readonly dLegerGroup?: string | undefined
   readonly mappedFileSizeCommitLog?: number | undefined
-  /** Whether the group serves the protocols that only one group has below `SPANNING_LEVEL`. */
+  /** Whether this is the one broker group that serves the single-group protocols below `SPANNING_LEVEL`. */
   readonly isFirst: boolean
 }
 
 /** A broker that a machine runs. A new assignment begins with an empty store. */
 export type Assignment = {
   readonly group: string
-  /** `dLegerSelfId`. Empty outside of Raft groups. */
+  /** The member's `dLegerSelfId`. Empty outside of Raft groups. */
   readonly name: string
-  /** Differs from that of an earlier assignment with the same names. 0 if it comes from the command line. */
+  /** Distinguishes this assignment from earlier ones with the same names. 0 if it comes from the command line. */
   readonly serial: number
-  /** Selects its ports. */
+  /** The broker's index on its machine, which selects its ports. */
   readonly slot: number
   /** `dLegerPeers` until the catalogue lists the members of the group. Empty outside of Raft groups. */
   readonly peers: string
-  /** Limits the copy of the group's messages. 0: the setting of the machine applies. */
+  /** Rate limit for copying the group's messages to this broker. With 0, the machine's setting applies. */
   readonly copyBytesPerSecond: number
   readonly traits: GroupTraits
-  /** Why it cannot start; otherwise empty. The machine writes it. */
+  /** Why the broker cannot start; otherwise empty. The machine writes this field. */
   readonly problem: string
 }
 
-/** A supervisor. It writes its zone and its address. Operations write its state and its members. */
+/** A machine's supervisor process. It writes its zone and address; cluster operations write state and members. */
 export type Machine = {
   readonly zone: string
-  /** Where members of other machines reach it. */
+  /** The host at which brokers on other machines reach this machine. */
   readonly host: string
-  /** The port of slot 0 for other members. 0: it uses free ports, so its groups cannot span machines. */
+  /** The first broker's port for other group members. 0: free ports are used, so groups cannot span machines. */
   readonly peerPort: number
-  /** Its NameServer, with which all joined brokers register. */
+  /** Address of the machine's NameServer, with which all brokers of the catalogue register. */
   readonly namesrvAddr?: string | undefined
-  /** What its new members start with. */
+  /** The durability and security settings with which the machine's new brokers start. */
   readonly safeguards?: Safeguards | undefined
-  /** Those from flags and variables. At each start, they override what was set at run time. */
+  /** The safeguards set by flags and environment variables. At each start, they override run-time changes. */
   readonly overrides?: Safeguards | undefined
   readonly state: 'active' | 'draining'
   readonly lastSerial: number
@@ -56,9 +56,9 @@ export type Machine = {
 }
 
 /** The machines of a cluster, by name. */
-export const MACHINES: Kind<Machine> = {
+export const MACHINES: EntryKind<Machine> = {
   name: 'machine',
-  // a removed machine that returns must not start its former members
+  // Keep tombstones: a removed machine that returns must not start its former brokers.
   keepsDeletions: true,
   read: (fields) => ({
     zone: fields.text('zone'),
@@ -97,7 +97,10 @@ export function readTraits(fields: JsonFields): GroupTraits {
   }
 }
 
-/** Returns the slot of the next member. Only an empty machine has slot 0 free: a remaining member takes over its ports. */
+/**
+ * Returns the port slot for a machine's next broker. Slot 0 is free only on an empty machine, because a remaining
+ * broker takes over its ports.
+ */
 export function freeSlot({ members }: Pick<Machine, 'members'>): number {
   const taken = new Set(members.map(({ slot }) => slot))
   let slot = Math.min(members.length, 1)
@@ -105,7 +108,7 @@ export function freeSlot({ members }: Pick<Machine, 'members'>): number {
   return slot
 }
 
-/** Returns `host:port` of a slot for the other members of its group. */
+/** Returns the `host:port` at which other group members reach the broker in a port slot. */
 export function peerAddressOf({ host, peerPort }: Pick<Machine, 'host' | 'peerPort'>, slot: number): string {
   return endpointText({ host, port: peerPort && peerPort + PORT_DISTANCE * slot })
 }

@@ -1,5 +1,5 @@
 import { type JsonBody, JsonFields } from '../json/json-fields.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 
 const STATES = ['running', 'cancelling', 'done', 'cancelled'] as const
 
@@ -9,19 +9,19 @@ export interface Operation {
   readonly type: string
   readonly title: string
   readonly state: (typeof STATES)[number]
-  /** Such as `group broker-a` and `machine m1`. Until it ends, no other operation may change or need them. */
+  /** Exclusive locks, such as `group broker-a` and `machine m1`, held until the operation ends. */
   readonly changes: readonly string[]
-  /** What other operations may need too, but not change. */
+  /** Shared locks: resources that other operations may need too, but not change. */
   readonly needs: readonly string[]
-  /** JSON with its steps and their states. Only its type reads it. */
+  /** JSON with the operation's steps and their states. Only its `OperationType` reads it. */
   readonly plan: string
   readonly startedMs: number
-  /** 0 until it has ended. */
+  /** When the operation ended; 0 until then. */
   readonly endedMs: number
 }
 
-/** The keys count from 1. */
-export const OPERATIONS: Kind<Operation> = {
+/** The cluster operations, by their id, which counts from 1. */
+export const OPERATIONS: EntryKind<Operation> = {
   name: 'operation',
   read: (fields) => ({ ...readSummary(fields), plan: fields.text('plan') }),
 }
@@ -45,27 +45,27 @@ export function isCancelledGroup(operations: Iterable<[string, Operation]>, grou
   return last?.type === 'add-group' && last.state === 'cancelled'
 }
 
-/** How far an operation is. It is not stored. */
-export interface Progress {
+/** The progress of a cluster operation. It is not stored. */
+export interface OperationProgress {
   readonly doneCount: number
   readonly totalCount: number
   /** Bytes that must still be copied, as far as they are known. */
   readonly bytesLeft?: number | undefined
-  /** One sentence for each thing that it waits for. */
+  /** One sentence for each thing that the operation waits for. */
   readonly waitsFor: readonly string[]
 }
 
 /** An operation as the tools show it. It has no `progress` before its first step at the present leader. */
 export interface OperationStatus extends Omit<Operation, 'plan'> {
   readonly id: number
-  readonly progress?: Progress | undefined
-  /** Time since it has last advanced at the present leader. */
+  readonly progress?: OperationProgress | undefined
+  /** Time since the operation last advanced under the current leader. */
   readonly idleMs?: number | undefined
 }
 
 /** Response to TERN_PLAN_OPERATION and TERN_START_OPERATION. */
 export interface PlannedOperation {
-  /** Undefined in a dry run, and if there is nothing to do. */
+  /** The operation's id. Undefined in a dry run, and if there is nothing to do. */
   readonly id?: number | undefined
   readonly title: string
   readonly steps: readonly string[]
@@ -107,7 +107,7 @@ function readSummary(fields: JsonFields): Omit<Operation, 'plan'> {
   }
 }
 
-function readProgress(fields: JsonFields): Progress {
+function readProgress(fields: JsonFields): OperationProgress {
   return {
     doneCount: fields.integer('doneCount'),
     totalCount: fields.integer('totalCount'),

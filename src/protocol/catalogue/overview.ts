@@ -5,6 +5,7 @@ import type { SlotCounts } from './slot-plan.ts'
 const LIVENESS = ['live', 'waiting', 'down', 'unreachable'] as const
 
 /**
+ * Whether a broker group or watcher is running.
  * - `live`: it responds, and may serve clients
  * - `waiting`: it runs, and serves no clients before it has caught up
  * - `down`: all its members refuse connections
@@ -12,20 +13,20 @@ const LIVENESS = ['live', 'waiting', 'down', 'unreachable'] as const
  */
 export type Liveness = (typeof LIVENESS)[number]
 
-/** The last news of a group or watcher. None of it is stored. */
+/** The last known state of a broker group or watcher that follows the catalogue. It is not stored. */
 export type FollowerState = {
   readonly name: string
   readonly liveness: Liveness
-  /** 0 if it is unknown. */
+  /** The catalogue revision that the follower has applied; 0 if it is unknown. */
   readonly applied: number
   readonly problem: string
 }
 
-export type Overview = {
+export type CatalogueOverview = {
   readonly clusterId: string
   readonly keeper: string
   readonly revision: number
-  /** Why another broker than the keeper has responded. Otherwise empty. */
+  /** Why a broker outside the keeper group has responded instead. Otherwise empty. */
   readonly problem: string
   /** `leader` is `host:port`, or empty. Only the groups of a Kafka cluster have `slots`. */
   readonly groups: readonly (GroupEntry &
@@ -33,7 +34,7 @@ export type Overview = {
   readonly watchers: readonly (FollowerState & { readonly address: string })[]
 }
 
-export function readOverview(fields: JsonFields): Overview {
+export function readOverview(fields: JsonFields): CatalogueOverview {
   return {
     clusterId: fields.text('clusterId'),
     keeper: fields.text('keeper'),

@@ -1,17 +1,17 @@
-import { type PartitionRun, type Share, shareOf, type TopicEntry } from './topics.ts'
+import { type PartitionRange, type Share, shareOf, type TopicEntry } from './topics.ts'
 
-/** The queue that has a partition. */
-export type Place = { readonly group: string; readonly queueId: number }
+/** The broker group and queue that store a partition. */
+export type PartitionLocation = { readonly group: string; readonly queueId: number }
 
-/** Numbers the queues that a topic has at all groups. */
+/** Maps between a topic's partition numbers and its queues on all broker groups. */
 export class PartitionMap {
-  /** By partition. */
-  readonly places: readonly Place[]
+  /** The queue of each partition, by partition number. */
+  readonly places: readonly PartitionLocation[]
   /** The partitions of each group, by queue id. */
   readonly #byGroup = new Map<string, number[]>()
 
-  constructor(runs: readonly PartitionRun[]) {
-    const places: Place[] = []
+  constructor(runs: readonly PartitionRange[]) {
+    const places: PartitionLocation[] = []
     for (const { count, firstQueue, group } of runs) {
       const partitions = this.#byGroup.get(group) ?? []
       this.#byGroup.set(group, partitions)
@@ -25,7 +25,7 @@ export class PartitionMap {
     return [...this.#byGroup.keys()]
   }
 
-  /** -1 if the queue has no number. */
+  /** Returns a queue's partition number; -1 if it has none. */
   partitionOf(group: string, queueId: number): number {
     return this.#byGroup.get(group)?.[queueId] ?? -1
   }
@@ -35,13 +35,13 @@ export function queueCountOf({ read, write }: Share): number {
   return Math.max(read, write)
 }
 
-export function hasQueue(entry: TopicEntry, { group, queueId }: Place): boolean {
+export function hasQueue(entry: TopicEntry, { group, queueId }: PartitionLocation): boolean {
   const share = shareOf(entry, group)
   return share !== undefined && queueId < queueCountOf(share)
 }
 
-/** The partitions whose numbers are settled. An adoption or a drain adds queues without numbering them. */
-export function runsOf({ partitions, shares }: TopicEntry): readonly PartitionRun[] {
+/** The partitions whose numbers are fixed. A group's import or a drain adds queues without numbering them. */
+export function partitionRangesOf({ partitions, shares }: TopicEntry): readonly PartitionRange[] {
   const first = shares[0] as Share
   return partitions ?? [{ group: first.group, firstQueue: 0, count: queueCountOf(first) }]
 }

@@ -1,37 +1,37 @@
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 import { GROUPS } from './groups.ts'
 import { KAFKA_GROUPS } from './kafka-cluster.ts'
 import type { TopicEntry } from './topics.ts'
 
-/** Says that clients depend on the numbers of a topic's partitions. */
+/** Records that clients depend on a topic's partition numbers, so that these must not change. */
 export type Pin = {
-  /** That of the topic's entry. A pin with another id has no effect. */
+  /** The id of the topic's entry. A pin with another id has no effect. */
   readonly id: string
-  /** The topic's default at all groups. */
+  /** Whether the topic stores Kafka batches unsplit by default, at all broker groups. */
   readonly hasWholeBatches: boolean
 }
 
-/** By topic. */
-export const PINS: Kind<Pin> = {
+/** The pins of the topics whose partition numbers must not change, by topic. */
+export const PINS: EntryKind<Pin> = {
   name: 'topic-pin',
   read: (fields) => ({ id: fields.text('id'), hasWholeBatches: fields.flag('hasWholeBatches') }),
 }
 
-interface Entries {
-  get<Value>(kind: Kind<Value>, key: string): Value | undefined
+interface EntryReader {
+  get<Value>(kind: EntryKind<Value>, key: string): Value | undefined
 }
 
-export function pinOf(catalogue: Entries, name: string, entry: TopicEntry | undefined): Pin | undefined {
+export function pinOf(catalogue: EntryReader, name: string, entry: TopicEntry | undefined): Pin | undefined {
   const pin = entry && catalogue.get(PINS, name)
   return pin?.id === entry?.id ? pin : undefined
 }
 
 /**
- * Whether clients depend on the numbers of a topic's partitions at a group, which may be removed. They are refused a topic
- * while it has queues outside their cluster, so they have never seen the numbers of those.
+ * Returns a test of whether clients depend on a topic's partition numbers at a broker group, even a removed one. Kafka
+ * clients are refused a topic with queues outside their cluster, so they have never seen those numbers.
  */
-export function fixedIn(
-  catalogue: Entries,
+export function hasFixedNumbersAt(
+  catalogue: EntryReader,
   name: string,
   entry: TopicEntry | undefined,
 ): (group: string) => boolean {

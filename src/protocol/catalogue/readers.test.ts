@@ -1,24 +1,32 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../base/errors.ts'
-import { below } from '../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import type { Request } from '../frame/request.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import type { PeerCall } from '../peer/peer-call.ts'
 import { QUOTAS, USERS } from './access-kinds.ts'
-import { ADOPT, RESOLVE, SET_KEEPER, VERSIONS } from './adoption.ts'
-import { COMMIT, HEAD, LIST, OVERVIEW, PROBE, REACH, READ } from './calls.ts'
+import { ADOPT_GROUP, LIST_VERSIONS, RESOLVE_DISPUTES, SET_KEEPER } from './adoption.ts'
+import {
+  AWAIT_CATALOGUE,
+  COMMIT_CATALOGUE,
+  GET_CATALOGUE_HEAD,
+  GET_CATALOGUE_OVERVIEW,
+  LIST_CATALOGUE,
+  PROBE_CATALOGUE,
+  READ_CATALOGUE,
+} from './calls.ts'
 import { CLUSTER } from './cluster.ts'
-import { CONSUMER_GROUPS, LEFT_OFFSETS } from './consumer-groups.ts'
+import { CONSUMER_GROUPS, LEFTOVER_OFFSETS } from './consumer-groups.ts'
 import { DISPUTES } from './disputes.ts'
 import { GET_COPIES, GET_OBSTACLES, GET_READERS, GET_REMAINS } from './drain-orders.ts'
 import { SUBSTITUTES } from './drains.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 import { valueIn } from './entry-log.ts'
 import { GROUP_REPORT } from './group-report.ts'
 import { GROUPS } from './groups.ts'
-import { HOSTS } from './hosts.ts'
+import { VHOSTS } from './hosts.ts'
 import { MACHINES } from './machines.ts'
 import { decodeOperations, decodePlannedOperation, OPERATIONS } from './operations.ts'
 import { TOPICS } from './topics.ts'
@@ -26,13 +34,25 @@ import { WATCHERS } from './watchers.ts'
 
 type Reader = (text: string) => unknown
 
-const KINDS: readonly Kind<unknown>[] = [
+const KINDS: readonly EntryKind<unknown>[] = [
   ...[CLUSTER, GROUPS, DISPUTES, WATCHERS, USERS, QUOTAS, TOPICS],
-  ...[CONSUMER_GROUPS, LEFT_OFFSETS, SUBSTITUTES, HOSTS, MACHINES, OPERATIONS],
+  ...[CONSUMER_GROUPS, LEFTOVER_OFFSETS, SUBSTITUTES, VHOSTS, MACHINES, OPERATIONS],
 ]
 
 const CALLS: Readonly<Record<string, Pick<PeerCall<unknown, unknown>, 'decode' | 'decodeResult'>>> = {
-  ...{ READ, HEAD, COMMIT, REACH, PROBE, OVERVIEW, LIST, ADOPT, RESOLVE, SET_KEEPER, VERSIONS },
+  ...{
+    READ: READ_CATALOGUE,
+    HEAD: GET_CATALOGUE_HEAD,
+    COMMIT: COMMIT_CATALOGUE,
+    REACH: AWAIT_CATALOGUE,
+    PROBE: PROBE_CATALOGUE,
+    OVERVIEW: GET_CATALOGUE_OVERVIEW,
+    LIST: LIST_CATALOGUE,
+    ADOPT: ADOPT_GROUP,
+    RESOLVE: RESOLVE_DISPUTES,
+    SET_KEEPER,
+    VERSIONS: LIST_VERSIONS,
+  },
   ...{ GET_COPIES, GET_OBSTACLES, GET_READERS, GET_REMAINS },
 }
 
@@ -74,7 +94,7 @@ class Inputs {
       }
       Object.defineProperty(prototype, method, { value })
     }
-    Object.defineProperty(prototype, 'has', { value: () => below(this.#random, 4) > 0 })
+    Object.defineProperty(prototype, 'has', { value: () => randomBelow(this.#random, 4) > 0 })
     try {
       read('{}')
     } finally {
@@ -85,14 +105,15 @@ class Inputs {
 
   /** Replaces or removes one value at any depth. */
   damaged(text: string): string {
-    let left = below(this.#random, text.split(/[:[]/).length)
+    let left = randomBelow(this.#random, text.split(/[:[]/).length)
     return JSON.stringify(
       JSON.parse(text, (_, value) => (left-- === 0 ? this.#any([undefined, ...ODD]) : value)) ?? null,
     )
   }
 
   #makers(): Record<string, (words: string[]) => unknown> {
-    const some = <Item>(make: () => Item): Item[] => Array.from({ length: below(this.#random, 3) }, make)
+    const some = <Item>(make: () => Item): Item[] =>
+      Array.from({ length: randomBelow(this.#random, 3) }, make)
     return {
       optionalText: () => this.#any(TEXTS),
       optionalInteger: () => this.#any(INTEGERS),
@@ -107,7 +128,7 @@ class Inputs {
   }
 
   #any<Item>(items: readonly Item[]): Item {
-    return items[below(this.#random, items.length)] as Item
+    return items[randomBelow(this.#random, items.length)] as Item
   }
 }
 

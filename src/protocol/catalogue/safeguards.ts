@@ -4,24 +4,24 @@ import { type GroupFeatures, keepsMessagesAt } from '../model/group-features.ts'
 /** Values of the settings that protect messages or restrict access. A name that one side lacks is not compared. */
 export type Safeguards = Readonly<Record<string, string>>
 
-/** Returns a rank for the listed values, weakest first. All other values are below them. */
-function rising(...values: string[]): (value: string) => number {
+/** Returns a function that ranks the listed values, weakest first. All other values rank below them. */
+function rankByOrder(...values: string[]): (value: string) => number {
   return (value) => values.indexOf(value)
 }
 
-/** A higher rank is safer. */
+/** For each safeguard setting, a function that ranks its values. A higher rank is safer. */
 const RANKS = new Map<string, (value: string) => number>([
   ['fileReservedTime', Number],
-  ['cleanFileForciblyEnable', rising('auto', 'false')],
-  ['flushDiskType', rising('SYNC_FLUSH')],
-  ['raftAckFrom', rising('DISK')],
-  ['authenticationEnabled', rising('true')],
-  ['authorizationEnabled', rising('true')],
-  ['aclEnable', rising('true')],
-  ['mqttAllowAnonymous', rising('auto', 'false')],
+  ['cleanFileForciblyEnable', rankByOrder('auto', 'false')],
+  ['flushDiskType', rankByOrder('SYNC_FLUSH')],
+  ['raftAckFrom', rankByOrder('DISK')],
+  ['authenticationEnabled', rankByOrder('true')],
+  ['authorizationEnabled', rankByOrder('true')],
+  ['aclEnable', rankByOrder('true')],
+  ['mqttAllowAnonymous', rankByOrder('auto', 'false')],
   ['mqttCertificateUser', (value) => Number(value !== 'none')],
-  ['tlsServerMode', rising('enforcing')],
-  ['tlsServerNeedClientAuth', rising('require')],
+  ['tlsServerMode', rankByOrder('enforcing')],
+  ['tlsServerNeedClientAuth', rankByOrder('require')],
 ])
 
 export function safeguardsOf(settings: object): Safeguards {
@@ -29,7 +29,7 @@ export function safeguardsOf(settings: object): Safeguards {
   return Object.fromEntries(chosen.map(([name, value]) => [name, String(value)]))
 }
 
-/** What a group requires of a new broker. At the group's level, `auto` means the same as `true` or `false`. */
+/** The safeguards that a broker group requires of a new broker. `auto` equals `true` or `false` by feature level. */
 export function requiredSafeguards(settings: object, features: GroupFeatures): Safeguards {
   const own = safeguardsOf(settings)
   const [given, same] = keepsMessagesAt(features) ? ['false', 'auto'] : ['auto', 'true']

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { JsonFields } from '../json/json-fields.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 import { SlotPlan, withOwner } from './slot-plan.ts'
 import { FIRST_SLOT_MAP, SLOT_COUNT, type SlotMap, slotOf } from './slots.ts'
 
 /** Each group has its number as its name. */
 function planOf(map: SlotMap, count: number, withoutTopics: readonly number[] = []): SlotPlan {
-  const get = <Value>(kind: Kind<Value>, key: string): Value => {
+  const get = <Value>(kind: EntryKind<Value>, key: string): Value => {
     const number = Number(key)
     const group = {
       number,
@@ -39,7 +39,7 @@ describe('the plan of the coordinator slots', () => {
       for (let left = group; left > 0; left--)
         map = withOwner(map, planOf(map, group + 1).movesFor(group)[0]?.slots ?? [], group)
       const plan = planOf(map, group + 1)
-      for (const each of plan.heirs) {
+      for (const each of plan.eligibleGroups) {
         assert.ok(Math.abs(plan.ownedBy(each).length - SLOT_COUNT / (group + 1)) < 1)
         assert.deepEqual(plan.movesFor(each), [])
       }
@@ -47,8 +47,8 @@ describe('the plan of the coordinator slots', () => {
   })
 
   it('gives none to a group that takes no topics, unless all are like that', () => {
-    assert.deepEqual(planOf(FIRST_SLOT_MAP, 3, [0]).heirs, [1, 2])
-    assert.deepEqual(planOf(FIRST_SLOT_MAP, 2, [0, 1]).heirs, [0, 1])
+    assert.deepEqual(planOf(FIRST_SLOT_MAP, 3, [0]).eligibleGroups, [1, 2])
+    assert.deepEqual(planOf(FIRST_SLOT_MAP, 2, [0, 1]).eligibleGroups, [0, 1])
   })
 
   it('refuses runs that do not cover all slots', () => {

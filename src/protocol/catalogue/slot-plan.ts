@@ -1,36 +1,36 @@
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 import { GROUPS } from './groups.ts'
 import { KAFKA_GROUPS } from './kafka-cluster.ts'
 import {
   FIRST_SLOT_MAP,
-  NOBODY,
+  NO_OWNER,
   SLOT_COUNT,
   SLOTS,
   type SlotMap,
-  sealedSlotsOf,
-  type Tenure,
-  type Transfer,
-  tenuresOf,
+  type SlotOwnership,
+  type SlotTransfer,
+  slotOwnersOf,
+  slotsInTransferOf,
 } from './slots.ts'
 
-interface Entries {
-  get<Value>(kind: Kind<Value>, key: string): Value | undefined
+interface EntryReader {
+  get<Value>(kind: EntryKind<Value>, key: string): Value | undefined
 }
 
-/** `moving` slots are on their way from or to the group. */
+/** A broker group's slots: owned, its fair share, and those moving from or to it. */
 export type SlotCounts = { readonly owned: number; readonly share: number; readonly moving: number }
 
-/** Compares the owners of the slots with equal shares. All groups find the same shares. */
+/** Plans slot moves so that each broker group owns an equal share. All groups compute the same shares. */
 export class SlotPlan {
-  /** Names no removed group. */
+  /** The slot map, without references to removed broker groups. */
   readonly map: SlotMap
-  /** By number. */
+  /** Broker group names, by group number. */
   readonly names = new Map<number, string>()
-  /** The groups that get a share, in the order of their numbers. */
-  readonly heirs: readonly number[]
+  /** Numbers of the broker groups that get a share of the slots, ascending. */
+  readonly eligibleGroups: readonly number[]
 
-  /** @param groups the names of all members, and perhaps of others */
-  constructor(entries: Entries, groups: Iterable<string>) {
+  /** @param groups the names of all broker groups in the Kafka cluster, and perhaps of others */
+  constructor(entries: EntryReader, groups: Iterable<string>) {
     const active: { number: number; takesTopics: boolean }[] = []
     for (const name of groups) {
       const [member, group] = [entries.get(KAFKA_GROUPS, name), entries.get(GROUPS, name)]
@@ -40,11 +40,16 @@ export class SlotPlan {
         active.push({ number: member.number, takesTopics: group.takesTopics })
     }
     const preferred = active.filter(({ takesTopics }) => takesTopics)
-    this.heirs = (preferred.length > 0 ? preferred : active).map(({ number }) => number).sort((a, b) => a - b)
-    this.map = without(entries.get(SLOTS, '') ?? FIRST_SLOT_MAP, (number) => !this.names.has(number))
+    this.eligibleGroups = (preferred.length > 0 ? preferred : active)
+      .map(({ number }) => number)
+      .sort((a, b) => a - b)
+    this.map = withoutRemovedGroups(
+      entries.get(SLOTS, '') ?? FIRST_SLOT_MAP,
+      (number) => !this.names.has(number),
+    )
   }
 
-  /** Undefined unless the group is a member. */
+  /** Returns a broker group's slot counts. Undefined unless it is in the Kafka cluster. */
   countsOf(group: string): SlotCounts | undefined {
     const number = [...this.names].find(([, name]) => name === group)?.[0]
     if (number === undefined) return undefined
@@ -61,12 +66,12 @@ export class SlotPlan {
   }
 
   shareOf(group: number): number {
-    const [rank, count] = [this.heirs.indexOf(group), this.heirs.length]
+    const [rank, count] = [this.eligibleGroups.indexOf(group), this.eligibleGroups.length]
     return rank < 0 ? 0 : Math.floor(SLOT_COUNT / count) + Number(rank < SLOT_COUNT % count)
   }
 
   ownedBy(group: number): number[] {
-    return tenuresOf(this.map).flatMap(({ owner }, slot) => (owner === group ? slot : []))
+    return slotOwnersOf(this.map).flatMap(({ owner }, slot) => (owner === group ? slot : []))
   }
 
   /** The slots whose state a group must keep. */
@@ -77,8 +82,8 @@ export class SlotPlan {
     ])
   }
 
-  /** The merges into the slots of a group. */
-  mergesFor(group: number): Transfer[] {
+  /** The pending transfers of state from newly joined broker groups into the slots of this group. */
+  mergesFor(group: number): SlotTransfer[] {
     const kept = new Set(this.ownedBy(group))
     for (const { slots } of this.map.moves) for (const slot of slots) kept.delete(slot)
     return this.map.merges
@@ -87,18 +92,18 @@ export class SlotPlan {
   }
 
   /** The moves that a group can begin next, of which it may choose one. Slots without an owner come first. */
-  movesFor(group: number): Transfer[] {
-    const owners = tenuresOf(this.map).map(({ owner }) => owner)
+  movesFor(group: number): SlotTransfer[] {
+    const owners = slotOwnersOf(this.map).map(({ owner }) => owner)
     for (const { slots, to } of this.map.moves) for (const slot of slots) owners[slot] = to
     const slotsOf = (number: number): number[] =>
       owners.flatMap((owner, slot) => (owner === number ? slot : []))
     const lacking = this.shareOf(group) - slotsOf(group).length
-    const orphans = slotsOf(NOBODY)
-    // they are not served, so they do not wait for a group that lacks them and may be down
-    if (orphans.length > 0 && (this.heirs.includes(group) || this.heirs.length === 0))
-      return [{ from: NOBODY, slots: orphans }]
+    const orphans = slotsOf(NO_OWNER)
+    // Slots without an owner are not served, so take them now instead of waiting for a group that may be down.
+    if (orphans.length > 0 && (this.eligibleGroups.includes(group) || this.eligibleGroups.length === 0))
+      return [{ from: NO_OWNER, slots: orphans }]
     if (lacking <= 0) return []
-    const sealed = sealedSlotsOf(this.map)
+    const sealed = slotsInTransferOf(this.map)
     return [...new Set(owners)].flatMap((from) => {
       const owned = slotsOf(from)
       const count = Math.min(lacking, owned.length - this.shareOf(from))
@@ -108,10 +113,10 @@ export class SlotPlan {
   }
 }
 
-/** @param draft reads the values instead, so that the edit depends on them */
+/** Builds the slot plan. @param draft reads the values within an edit, so that it conflicts if they change */
 export function planOf(
-  catalogue: Entries & { all(kind: Kind<unknown>): Iterable<[string, unknown]> },
-  draft: Entries = catalogue,
+  catalogue: EntryReader & { all(kind: EntryKind<unknown>): Iterable<[string, unknown]> },
+  draft: EntryReader = catalogue,
 ): SlotPlan {
   return new SlotPlan(
     draft,
@@ -122,8 +127,8 @@ export function planOf(
 /** Gives slots an owner, and their next epoch. */
 export function withOwner(map: SlotMap, slots: readonly number[], owner: number): SlotMap {
   const changed = new Set(slots)
-  const runs: (Tenure & { count: number })[] = []
-  for (const [slot, before] of tenuresOf(map).entries()) {
+  const runs: (SlotOwnership & { count: number })[] = []
+  for (const [slot, before] of slotOwnersOf(map).entries()) {
     const tenure = changed.has(slot) ? { owner, epoch: before.epoch + 1 } : before
     const last = runs.at(-1)
     if (last?.owner === tenure.owner && last.epoch === tenure.epoch) last.count++
@@ -132,11 +137,11 @@ export function withOwner(map: SlotMap, slots: readonly number[], owner: number)
   return { ...map, runs }
 }
 
-function without(map: SlotMap, isRemoved: (group: number) => boolean): SlotMap {
+function withoutRemovedGroups(map: SlotMap, isRemoved: (group: number) => boolean): SlotMap {
   return {
     ...map,
-    runs: map.runs.map((run) => (isRemoved(run.owner) ? { ...run, owner: NOBODY } : run)),
-    moves: map.moves.filter(({ from, to }) => !isRemoved(to) && (from === NOBODY || !isRemoved(from))),
+    runs: map.runs.map((run) => (isRemoved(run.owner) ? { ...run, owner: NO_OWNER } : run)),
+    moves: map.moves.filter(({ from, to }) => !isRemoved(to) && (from === NO_OWNER || !isRemoved(from))),
     merges: map.merges.filter(({ from }) => !isRemoved(from)),
     declared: map.declared.filter((group) => !isRemoved(group)),
   }

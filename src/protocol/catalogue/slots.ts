@@ -1,36 +1,36 @@
-// Which group coordinates which ids (docs/internals/kafka-slots.md). Groups are given by their numbers in `KAFKA_GROUPS`.
+// Which broker group coordinates which Kafka ids (docs/internals/kafka-slots.md), by `KAFKA_GROUPS` number.
 
 import { MqError } from '../../base/errors.ts'
 import { type JsonFields, readInteger } from '../json/json-fields.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 
 export const SLOT_COUNT = 1024
 
-/** Owns the slots of a removed group, until others take them. */
-export const NOBODY = -1
+/** Placeholder owner of a removed broker group's slots, until other groups take them. */
+export const NO_OWNER = -1
 
-export type Tenure = { readonly owner: number; readonly epoch: number }
+export type SlotOwnership = { readonly owner: number; readonly epoch: number }
 
-/** Slots whose state is at `from` and must leave it. No group serves them. */
-export type Transfer = { readonly from: number; readonly slots: readonly number[] }
+/** Slots whose state is at the broker group `from` and must leave it. No group serves them meanwhile. */
+export type SlotTransfer = { readonly from: number; readonly slots: readonly number[] }
 
-/** `serial` differs for each attempt. */
-export type Move = Transfer & { readonly to: number; readonly serial: number }
+/** A transfer of slots to the broker group `to`. `serial` differs for each attempt. */
+export type SlotMove = SlotTransfer & { readonly to: number; readonly serial: number }
 
 export type SlotMap = {
-  /** Consecutive slots, from slot 0. */
-  readonly runs: readonly (Tenure & { readonly count: number })[]
-  /** At most one for each target. */
-  readonly moves: readonly Move[]
-  /** The state that groups had before they entered. It goes to the owners. */
-  readonly merges: readonly Transfer[]
-  /** The groups that have recorded their merge, or need none. */
+  /** The owners of all slots, run-length encoded from slot 0. */
+  readonly runs: readonly (SlotOwnership & { readonly count: number })[]
+  /** The moves in progress, at most one for each target group. */
+  readonly moves: readonly SlotMove[]
+  /** State that broker groups had before they joined the Kafka cluster, and must hand to the slots' owners. */
+  readonly merges: readonly SlotTransfer[]
+  /** The broker groups that have recorded their entry in `merges`, or need none. */
   readonly declared: readonly number[]
-  /** Of the last move. */
+  /** The serial number of the last move. */
   readonly serial: number
 }
 
-/** Holds while the catalogue has no entry, and for a group that is alone. */
+/** The slot map while the catalogue has none, and for a broker group that is alone: group 0 owns all slots. */
 export const FIRST_SLOT_MAP: SlotMap = {
   runs: [{ count: SLOT_COUNT, owner: 0, epoch: 0 }],
   moves: [],
@@ -39,8 +39,8 @@ export const FIRST_SLOT_MAP: SlotMap = {
   serial: 0,
 }
 
-/** Has one entry, with the empty key. */
-export const SLOTS: Kind<SlotMap> = {
+/** The slot map in the catalogue. Has one entry, with the empty key. */
+export const SLOTS: EntryKind<SlotMap> = {
   name: 'slots',
   read: (fields) => ({
     runs: readRuns(fields),
@@ -62,12 +62,12 @@ export function slotOf(id: string): number {
   return Math.imul(hash ^ (hash >>> 16), 0x9e3779b1) >>> 22
 }
 
-/** By slot. */
-export function tenuresOf({ runs }: SlotMap): Tenure[] {
-  return ([] as Tenure[]).concat(...runs.map((run) => Array<Tenure>(run.count).fill(run)))
+/** Returns the owner and epoch of each slot, by slot. */
+export function slotOwnersOf({ runs }: SlotMap): SlotOwnership[] {
+  return ([] as SlotOwnership[]).concat(...runs.map((run) => Array<SlotOwnership>(run.count).fill(run)))
 }
 
-export function sealedSlotsOf({ merges, moves }: SlotMap): Set<number> {
+export function slotsInTransferOf({ merges, moves }: SlotMap): Set<number> {
   return new Set([...moves, ...merges].flatMap(({ slots }) => slots))
 }
 
@@ -82,6 +82,6 @@ function readRuns(fields: JsonFields): SlotMap['runs'] {
   throw new MqError('badBody', `the runs must cover ${SLOT_COUNT} slots`)
 }
 
-function readTransfer(fields: JsonFields): Transfer {
+function readTransfer(fields: JsonFields): SlotTransfer {
   return { from: fields.integer('from'), slots: fields.list('slots', readInteger) }
 }

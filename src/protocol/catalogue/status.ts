@@ -1,13 +1,13 @@
 import type { JsonFields } from '../json/json-fields.ts'
-import { type Position, readPosition } from './entry.ts'
+import { type CataloguePosition, readPosition } from './entry.ts'
 
 /** NameServer namespace of the clusters that have a catalogue. Key: cluster name; value: cluster id. */
 export const CATALOGUE_NAMESPACE = 'TERNMQ_CATALOGUE'
 
-/** Begins each refusal of a broker that has not caught up. */
+/** Start of each error with which a broker refuses requests until it has caught up with the catalogue. */
 export const WAITS_FOR_CATALOGUE = 'this broker waits for the catalogue'
 
-/** Begins the problem of a leader whose calls to another one go through a follower. */
+/** Start of the problem text of a leader that reaches another leader only through a follower. */
 export const NO_LINK = 'cannot reach'
 
 export const NAMESRV_WAITS = 'this NameServer waits for the users of the catalogue'
@@ -20,18 +20,18 @@ export type CatalogueStatus = {
   readonly machine: string
   readonly zone: string
   readonly isLeader: boolean
-  /** `host:port` of its group's leader. */
+  /** `host:port` of the leader of this broker's group. */
   readonly leader: string
   readonly isJoined: boolean
-  /** Whether it serves clients. */
+  /** Whether the broker may serve clients. */
   readonly isCleared: boolean
-  /** According to its copy. Without one, its setting catalogueGroup. */
+  /** The keeper group according to this broker's catalogue copy, or else its setting catalogueGroup. */
   readonly keeper: string
-  readonly position: Position
+  readonly position: CataloguePosition
   readonly applied: number
-  /** Why it waits, or does not follow. */
+  /** Why the broker waits for the catalogue, or does not follow it. */
   readonly problem: string
-  /** See `PeerTrust.proofFor`. */
+  /** Proves, with the cluster's secret, that `address` belongs to this broker group. */
   readonly proof?: string | undefined
 }
 

@@ -1,20 +1,20 @@
 import { type JsonFields, readText } from '../json/json-fields.ts'
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 
-/** The queues that one group has of a topic. */
+/** The queues that one broker group has of a topic. */
 export type Share = {
   readonly group: string
   readonly read: number
   readonly write: number
   readonly perm: number
-  /** The topic's id at this group, if the group was adopted or added later. See `idOfShare`. */
+  /** The topic's id at this broker group, if the group was imported or added later. Default: the entry's id. */
   readonly id?: string | undefined
 }
 
 /** Consecutive partitions in consecutive queues of one group. */
-export type PartitionRun = { readonly group: string; readonly firstQueue: number; readonly count: number }
+export type PartitionRange = { readonly group: string; readonly firstQueue: number; readonly count: number }
 
-/** What is equal at all groups. Defaults are left out, and tables are sorted by name. */
+/** Topic settings that are equal at all broker groups. Defaults are left out, and tables are sorted by name. */
 export type TopicSettings = {
   readonly attributes?: Readonly<Record<string, string>> | undefined
   /** `retention.ms`, `max.message.bytes` and the like. */
@@ -26,16 +26,16 @@ export type TopicSettings = {
 
 export type TopicEntry = TopicSettings & {
   readonly id: string
-  /** At least one, in the order in which the groups got the topic. */
+  /** The topic's queues per broker group: at least one entry, in the order in which the groups got the topic. */
   readonly shares: readonly Share[]
-  /** From partition 0 on. Without it, the partitions are the queues of the first share. See `setTopic`. */
-  readonly partitions?: readonly PartitionRun[] | undefined
+  /** The queues of the partitions, from partition 0. Default: the queues of the first share. */
+  readonly partitions?: readonly PartitionRange[] | undefined
   /** When a client created the topic by using it. */
   readonly autoCreatedMs?: number | undefined
 }
 
-/** By stored name. Neither an entry nor its tombstone removes messages: see `DELETED_SHARES`. */
-export const TOPICS: Kind<TopicEntry> = {
+/** The topics, by stored name. Neither an entry nor its tombstone deletes messages; `DELETED_SHARES` does that. */
+export const TOPICS: EntryKind<TopicEntry> = {
   name: 'topic',
   read: (fields) => ({
     id: fields.text('id'),
@@ -45,19 +45,19 @@ export const TOPICS: Kind<TopicEntry> = {
     isOrdered: fields.flag('isOrdered', false) || undefined,
     isMultiTag: fields.flag('isMultiTag', false) || undefined,
     sysFlag: fields.optionalInteger('sysFlag'),
-    partitions: fields.has('partitions') ? fields.objects('partitions', readRun) : undefined,
+    partitions: fields.has('partitions') ? fields.objects('partitions', readPartitionRange) : undefined,
     autoCreatedMs: fields.optionalInteger('autoCreatedMs'),
   }),
 }
 
-/** The topics of streams and dead letters, which groups create by themselves. Each writes its share, and none applies it. */
-export const ANNOUNCED_TOPICS: Kind<TopicEntry> = { name: 'announced-topic', read: TOPICS.read }
+/** Stream and dead-letter topics that broker groups create by themselves. Each group only lists its share here. */
+export const ANNOUNCED_TOPICS: EntryKind<TopicEntry> = { name: 'announced-topic', read: TOPICS.read }
 
 /**
- * Has only tombstones, by `shareKey`. Each lets one group delete the messages of one id. A new topic of that name has
- * another key, so a group that was down still finds the deletion.
+ * Deletion orders, as tombstones by `shareKey`. Each lets one broker group delete the messages of one topic id. A new
+ * topic of that name has another key, so a group that was down still finds the deletion.
  */
-export const DELETED_SHARES: Kind<object> = { name: 'share', read: () => ({}) }
+export const DELETED_SHARES: EntryKind<object> = { name: 'share', read: () => ({}) }
 
 export function shareKey(topic: string, id: string, group: string): string {
   return `${topic} ${id} ${group}`
@@ -67,12 +67,12 @@ export function shareOf(entry: TopicEntry | undefined, group: string): Share | u
   return entry?.shares.find((share) => share.group === group)
 }
 
-/** The id in a group's topic table. It never changes. */
+/** Returns the topic's id in one broker group's topic table. It never changes. */
 export function idOfShare(entry: TopicEntry, share: Share): string {
   return share.id ?? entry.id
 }
 
-/** Undefined for an empty table. */
+/** Converts a map to an object with sorted keys. Undefined for an empty map. */
 export function recordOf(table: ReadonlyMap<string, string>): Record<string, string> | undefined {
   if (table.size === 0) return undefined
   return Object.fromEntries([...table].sort(([one], [other]) => (one < other ? -1 : 1)))
@@ -88,6 +88,6 @@ function readShare(fields: JsonFields): Share {
   }
 }
 
-export function readRun(fields: JsonFields): PartitionRun {
+export function readPartitionRange(fields: JsonFields): PartitionRange {
   return { group: fields.text('group'), firstQueue: fields.int32('firstQueue'), count: fields.int32('count') }
 }

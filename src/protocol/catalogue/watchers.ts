@@ -1,10 +1,10 @@
-import type { Kind } from './entry.ts'
+import type { EntryKind } from './entry.ts'
 
-/** A process that follows some kinds without being a group. It is recorded, so that the next keeper waits for it too. */
+/** A process other than a broker group that follows some entry kinds. Stored so the next keeper waits for it too. */
 export type WatcherEntry = { readonly address: string; readonly kinds: readonly string[] }
 
-/** By the watcher's name. */
-export const WATCHERS: Kind<WatcherEntry> = {
+/** The processes that watch the catalogue, by name. */
+export const WATCHERS: EntryKind<WatcherEntry> = {
   name: 'watcher',
   read: (fields) => ({ address: fields.text('address'), kinds: fields.texts('kinds') }),
 }

@@ -4,21 +4,21 @@
 import type { Endpoint } from '../../base/host.ts'
 import { JsonFields } from '../json/json-fields.ts'
 
-/** Field of a request: both ends of the connection as its client sees them. It asks for `LISTING_FIELD`. */
+/** Request field with both ends of the connection as the client sees them. It asks for `LISTING_FIELD`. */
 export const ENDS_FIELD = 'connectionEnds'
 
 /** Field of a request: `true` if a broker or its dashboard sends it. */
 export const FROM_BROKER_FIELD = 'fromBroker'
 
-/** Field of a response: the brokers that it is about. */
+/** Response field that lists how to reach the brokers that the response names. */
 export const LISTING_FIELD = 'brokerListing'
 
-/** What a NameServer knows about an address that clients get. */
+/** What a NameServer knows about a broker's advertised address. */
 export interface ListedBroker {
   readonly address: string
-  /** Where the one who has asked reaches this broker. Undefined if at `address`. */
+  /** The address at which the requester reaches this broker. Undefined if that is `address`. */
   readonly direct?: string | undefined
-  /** Tells the process of this broker from all others. Undefined for a RocketMQ broker. */
+  /** Distinguishes this broker's process from all others. Undefined for a RocketMQ broker. */
   readonly startId?: string | undefined
 }
 

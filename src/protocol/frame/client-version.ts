@@ -25,8 +25,8 @@ export const ClientVersion = {
  */
 export const BROKER_VERSION = ClientVersion.V5_5_0
 
-/** The first ordinals are irregular: 3.0.0 had alpha and beta releases, some without a snapshot. */
-const earliest = [
+/** Names of the first version ordinals, which are irregular: 3.0.0 had alphas and betas, some without a snapshot. */
+const earliestVersionNames = [
   'V3_0_0_SNAPSHOT',
   'V3_0_0_ALPHA1',
   'V3_0_0_BETA1',
@@ -49,7 +49,7 @@ const earliest = [
  * Minor releases in order, with their first and last patch. 3.3 to 3.9 begin with patch 1. Each
  * patch has two ordinals.
  */
-const minors = [
+const minorReleases = [
   { major: 3, minor: 0, first: 1, last: 15 },
   ...[1, 2].map((minor) => ({ major: 3, minor, first: 0, last: 9 })),
   ...[3, 4, 5, 6, 7, 8, 9].map((minor) => ({ major: 3, minor, first: 1, last: 9 })),
@@ -63,10 +63,10 @@ const minors = [
  * later ones.
  */
 export function versionName(ordinal: number): string {
-  const early = earliest[ordinal]
+  const early = earliestVersionNames[ordinal]
   if (early !== undefined) return early
-  let rest = ordinal - earliest.length
-  for (const { major, minor, first, last } of minors) {
+  let rest = ordinal - earliestVersionNames.length
+  for (const { major, minor, first, last } of minorReleases) {
     const ordinals = 2 * (last - first + 1)
     if (rest >= 0 && rest < ordinals) {
       const suffix = rest % 2 === 0 ? '_SNAPSHOT' : ''

@@ -50,7 +50,7 @@ export class FrameReader extends FrameSplitter {
     this.#headerBytesMax = headerBytesMax
   }
 
-  /** The whole present frame. Valid as long as the chunk. */
+  /** The whole current frame. Valid only as long as the chunk that was pushed. */
   get frame(): Buffer {
     return this.buffer.subarray(this.headerAt - FRAME_PREFIX_BYTES, this.bodyEnd)
   }

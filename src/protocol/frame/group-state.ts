@@ -1,4 +1,4 @@
-// Header fields with which TernMQ brokers and NameServers keep the queue of a key while its group has no
+// Header fields with which TernMQ brokers and NameServers keep a message key on its queue while the broker group has no
 // leader (docs/decisions/0069-a-group-keeps-its-queues.md). RocketMQ servers ignore them.
 
 import { ENDS_FIELD } from './broker-listing.ts'
@@ -7,28 +7,28 @@ import type { Request } from './request.ts'
 /** Field of a NameServer's response: `true` if it has no usable broker, and another NameServer may have. */
 export const ISOLATED_FIELD = 'isolated'
 
-/** Field of the cluster info: the groups outside of a catalogue that are down and keep their queues. */
+/** Field of the cluster info: the broker groups outside of a catalogue that are down and stay in the routes. */
 export const DOWN_GROUPS_FIELD = 'downGroups'
 
 /** Fields of a route request from a program that can handle the queues of a group that is down. */
 export const OWN_ROUTE_FIELDS = { acceptStandardJsonOnly: 'true', acceptKeptQueues: 'true' }
 
-/** Whether a route request is from TernMQ's client, tools or brokers. They get only true addresses. */
+/** Whether a route request is from TernMQ's client, tools or brokers, which get only brokers' real addresses. */
 export function readsListedRoutes(request: Pick<Request, 'optionalText'>): boolean {
   return (request.optionalText('acceptStandardJsonOnly') ?? request.optionalText(ENDS_FIELD)) !== undefined
 }
 
-/** What a broker states in its registrations and heartbeats, if its group keeps its queues while it is down. */
+/** What a broker sends in its registrations and heartbeats if its group's queues stay in routes while it is down. */
 export interface GroupState {
-  /** The cluster id of its catalogue. Empty without one, and undefined for 0.12.0, which does not state it. */
+  /** The cluster id of the broker's catalogue. Empty without one; undefined for 0.12.0, which does not send it. */
   readonly catalogue: string | undefined
-  /** Whether it leads, or reaches its leader. Undefined outside of a Raft group. */
+  /** Whether the broker is the leader, or reaches its leader. Undefined outside of a Raft group. */
   readonly hasLeader: boolean | undefined
-  /** All groups of the catalogue. Only the keeper states them. */
+  /** All broker groups of the catalogue. Only the keeper group sends them. */
   readonly groups: readonly string[] | undefined
   /** Whether a NameServer has accepted this process before. */
   readonly wasRegistered: boolean
-  /** Whether it registers with no other NameServer. */
+  /** Whether the broker registers with only this NameServer. */
   readonly hasOneNamesrv: boolean
 }
 
@@ -44,7 +44,7 @@ export function groupStateFields(state: GroupState): Record<string, string> {
   }
 }
 
-/** Raft members of 0.12.0 state only the id of their group. */
+/** Reads the group state from a broker's request. Raft members of 0.12.0 send only the id of their group. */
 export function groupStateOf(request: Request): GroupState | undefined {
   if (!request.boolean('keepsQueues') && request.optionalText('raftGroup') === undefined) return undefined
   return {

@@ -1,14 +1,14 @@
 import { MqError } from '../../base/errors.ts'
 import { byteAt, int32At } from '../bytes/big-endian.ts'
-import { RepeatedTexts } from '../bytes/repeated-text.ts'
+import { DecodedTextCache } from '../bytes/repeated-text.ts'
 import { Language } from './language.ts'
 
-/** Maximum number of entries in extFields. A request with more is rejected (reliability rule). */
+/** Maximum number of entries in extFields. A request with more is rejected. */
 export const HEADER_FIELDS_MAX = 256
 
 const LETTERS = 128
 
-/** Fields are listed by the length of their names, modulo this number. */
+/** Number of hash chains for field lookup. A field's chain is the length of its name modulo this number. */
 const NAME_LENGTHS = 32
 
 /** Values of a header outside extFields. */
@@ -35,11 +35,11 @@ export class HeaderLayout {
    * search.
    */
   readonly #letters = new Uint16Array(LETTERS)
-  /** Index + 1 of the last field for each length of a name, and of the one before each field. */
+  /** Heads of the hash chains: index + 1 of the last field for each name length. `#before` has the links. */
   readonly #lastOfLength = new Uint16Array(NAME_LENGTHS)
   readonly #before = new Uint16Array(HEADER_FIELDS_MAX)
   /** The values that were last read as text, by index. */
-  readonly texts = new RepeatedTexts()
+  readonly texts = new DecodedTextCache()
 
   clear(): void {
     this.fieldCount = 0
@@ -68,7 +68,7 @@ export class HeaderLayout {
     return (this.#lastOfLength[length % NAME_LENGTHS] as number) - 1
   }
 
-  /** Continues `lastOfLength` with the earlier fields. */
+  /** Returns the previous field in the same name-length chain as `index`; -1 if there is none. */
   before(index: number): number {
     return (this.#before[index] as number) - 1
   }
@@ -85,10 +85,10 @@ export class HeaderLayout {
 }
 
 /** Longer headers are rare and not cached. */
-const KNOWN_BYTES_MAX = 1024
+const CACHED_BYTES_MAX = 1024
 
 /** Length if no header is cached. */
-const UNKNOWN = -1
+const NOT_CACHED = -1
 
 /**
  * How a byte may differ in another header with the same layout: not at all, as text in a string, or
@@ -105,26 +105,26 @@ const [QUOTE, BACKSLASH, DIGIT_0, DIGIT_9, MINUS] = [34, 92, 48, 57, 45]
  * Two headers have the same layout if they have the same length, quotes and backslashes at the same
  * positions, and differ only in the strings of extFields and in the digits of the opaque number.
  */
-export class KnownHeader extends HeaderLayout implements HeaderValues {
+export class CachedHeader extends HeaderLayout implements HeaderValues {
   code = 0
   language: number = Language.JAVA
   version = 0
   opaque = 0
   flag = 0
   remark: string | undefined
-  readonly #bytes = Buffer.alloc(KNOWN_BYTES_MAX)
-  readonly #kinds = new Uint8Array(KNOWN_BYTES_MAX)
+  readonly #bytes = Buffer.alloc(CACHED_BYTES_MAX)
+  readonly #kinds = new Uint8Array(CACHED_BYTES_MAX)
   /** The bytes of the header, four per word, and the bits of each word that may differ as text. */
-  readonly #words = new Int32Array(KNOWN_BYTES_MAX / 4)
-  readonly #textBits = new Int32Array(KNOWN_BYTES_MAX / 4)
-  #length = UNKNOWN
+  readonly #words = new Int32Array(CACHED_BYTES_MAX / 4)
+  readonly #textBits = new Int32Array(CACHED_BYTES_MAX / 4)
+  #length = NOT_CACHED
   #opaqueAt = 0
   #opaqueEnd = 0
 
   /** Clears the cached header before another one is read. */
   override clear(): void {
     super.clear()
-    this.#length = UNKNOWN
+    this.#length = NOT_CACHED
   }
 
   /**
@@ -139,7 +139,7 @@ export class KnownHeader extends HeaderLayout implements HeaderValues {
     opaque: { readonly at: number; readonly end: number },
   ): void {
     const { at, end } = range
-    if (end - at > KNOWN_BYTES_MAX) return
+    if (end - at > CACHED_BYTES_MAX) return
     this.#length = end - at
     this.code = values.code
     this.language = values.language
@@ -148,12 +148,12 @@ export class KnownHeader extends HeaderLayout implements HeaderValues {
     this.remark = values.remark
     buffer.copy(this.#bytes, 0, at, end)
     this.#kinds.fill(SAME, 0, this.#length)
-    for (let index = 0; index < this.fieldCount; index++) this.#freeValue(index)
+    for (let index = 0; index < this.fieldCount; index++) this.#allowValueToDiffer(index)
     this.#opaqueAt = opaque.at - at
     this.#opaqueEnd = opaque.end - at
     for (let i = this.#opaqueAt; i < this.#opaqueEnd; i++)
       if (isDigit(byteAt(this.#bytes, i))) this.#kinds[i] = DIGIT
-    this.#noteWords()
+    this.#cacheWords()
   }
 
   /**
@@ -169,7 +169,7 @@ export class KnownHeader extends HeaderLayout implements HeaderValues {
       const known = this.#words[i] as number
       if (word === known) continue
       const differs = (word ^ known) & ~(this.#textBits[i] as number)
-      const isAlike = differs === 0 && marksIn(word) === marksIn(known)
+      const isAlike = differs === 0 && quoteMarksIn(word) === quoteMarksIn(known)
       if (!isAlike && !this.#mayDiffer(view, at, 4 * i, 4 * i + 4)) return false
     }
     if (!this.#mayDiffer(view, at, 4 * wordCount, bytes)) return false
@@ -177,13 +177,13 @@ export class KnownHeader extends HeaderLayout implements HeaderValues {
     return true
   }
 
-  #noteWords(): void {
+  #cacheWords(): void {
     const wordCount = this.#length >>> 2
     for (let i = 0; i < wordCount; i++) {
       let textBits = 0
       for (let at = 4 * i; at < 4 * i + 4; at++)
         textBits =
-          (textBits << 8) | (this.#kinds[at] === TEXT && !isNextToMark(byteAt(this.#bytes, at)) ? 0xff : 0)
+          (textBits << 8) | (this.#kinds[at] === TEXT && !resemblesQuote(byteAt(this.#bytes, at)) ? 0xff : 0)
       this.#textBits[i] = textBits
       this.#words[i] = int32At(this.#bytes, 4 * i)
     }
@@ -201,14 +201,14 @@ export class KnownHeader extends HeaderLayout implements HeaderValues {
   }
 
   /** Allows the text of a string to differ, except for its backslashes. */
-  #freeValue(index: number): void {
+  #allowValueToDiffer(index: number): void {
     const [at, end] = [this.valueAt[index] as number, this.valueEnd[index] as number]
     if (this.#bytes[at - 1] !== QUOTE) return
     for (let i = at; i < end; i++)
       if (this.#bytes[i] !== BACKSLASH && this.#bytes[i] !== QUOTE) this.#kinds[i] = TEXT
   }
 
-  /** Like JsonScan.integerValue. */
+  /** Parses the opaque number at its cached position, like `JsonScan.integerValue`. */
   #opaqueIn(view: DataView, at: number): number {
     let value = 0
     for (let i = this.#opaqueAt; i < this.#opaqueEnd; i++) {
@@ -223,7 +223,7 @@ export class KnownHeader extends HeaderLayout implements HeaderValues {
  * Marks the bytes of a word that are quotes or backslashes. None is missed, but a byte that differs
  * from one of them only in the lowest bit may be marked too if a real one follows it.
  */
-function marksIn(word: number): number {
+function quoteMarksIn(word: number): number {
   return zeroBytesIn(word ^ 0x22222222) | zeroBytesIn(word ^ 0x5c5c5c5c)
 }
 
@@ -231,8 +231,8 @@ function zeroBytesIn(word: number): number {
   return (word - 0x01010101) & ~word & 0x80808080
 }
 
-/** Whether `marksIn` may mistake this byte for a quote or backslash. */
-function isNextToMark(byte: number): boolean {
+/** Whether `quoteMarksIn` may mistake this byte for a quote or backslash. */
+function resemblesQuote(byte: number): boolean {
   return (byte ^ 1) === QUOTE || (byte ^ 1) === BACKSLASH
 }
 

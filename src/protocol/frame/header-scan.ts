@@ -2,21 +2,19 @@ import { MqError } from '../../base/errors.ts'
 import { byteAt, int32At, uint16At } from '../bytes/big-endian.ts'
 import { requestCodeOfBinary } from '../bytes/binary-code.ts'
 import { ByteView } from '../bytes/byte-view.ts'
-import { isAscii } from '../bytes/repeated-text.ts'
+import { equalsAscii } from '../bytes/repeated-text.ts'
 import { JsonScan } from '../json/json-scan.ts'
 import { SerializeType } from './frame.ts'
-import { HeaderLayout, type HeaderValues, KnownHeader } from './header-layout.ts'
+import { CachedHeader, HeaderLayout, type HeaderValues } from './header-layout.ts'
 import { Language, languageNumber } from './language.ts'
 
 /** Number of cached headers, each with another length. */
-const KNOWN_LENGTHS = 32
+const CACHED_HEADERS_MAX = 32
 
 /**
- * Reads the header of a frame in JSON or binary format without creating an object for it. It stores
- * the positions of the fields in `extFields`, and handlers read only the fields that they need. One
- * instance is reused for all frames; its values are valid until the next `read`.
- * (docs/protocol/remoting.md#header; measured in a prototype: 1.5 to 2 us less per message than
- * JSON.parse)
+ * Reads a frame's JSON or binary header without creating an object for it (docs/protocol/remoting.md#header), which
+ * saves 1.5 to 2 us per message over JSON.parse. It stores the positions of the fields in `extFields`, and handlers
+ * read only those that they need. One instance is reused for all frames; its values are valid until the next `read`.
  */
 export class HeaderScan implements HeaderValues {
   code = 0
@@ -34,7 +32,7 @@ export class HeaderScan implements HeaderValues {
   #layout = new HeaderLayout()
   readonly #binaryLayout = this.#layout
   /** Cached headers, by length modulo their number. Created when needed. */
-  readonly #known: (KnownHeader | undefined)[] = new Array(KNOWN_LENGTHS).fill(undefined)
+  readonly #cachedHeaders: (CachedHeader | undefined)[] = new Array(CACHED_HEADERS_MAX).fill(undefined)
   readonly #view = new ByteView()
   readonly #json = new JsonScan()
   /** Position of the opaque number in a JSON header. */
@@ -75,7 +73,7 @@ export class HeaderScan implements HeaderValues {
     const layout = this.#layout
     for (let index = layout.lastOfLength(length); index >= 0; index = layout.before(index)) {
       const at = this.nameAt(index)
-      if (this.nameEnd(index) - at === length && isAscii(this.buffer, at, name)) return index
+      if (this.nameEnd(index) - at === length && equalsAscii(this.buffer, at, name)) return index
     }
     return -1
   }
@@ -213,15 +211,15 @@ export class HeaderScan implements HeaderValues {
   }
 
   #readJson(buffer: Buffer, at: number, end: number): void {
-    const slot = (end - at) % KNOWN_LENGTHS
-    const known = this.#known[slot]
+    const slot = (end - at) % CACHED_HEADERS_MAX
+    const known = this.#cachedHeaders[slot]
     if (known?.fits(this.#view.of(buffer), at, end)) {
       this.#layout = known
       this.#setValues(known)
       return
     }
-    const layout = known ?? new KnownHeader()
-    this.#known[slot] = layout
+    const layout = known ?? new CachedHeader()
+    this.#cachedHeaders[slot] = layout
     this.#layout = layout
     layout.clear()
     this.#scanJson(buffer, at, end)
@@ -353,17 +351,17 @@ const [KEY_OTHER, KEY_CODE, KEY_FLAG, KEY_OPAQUE, KEY_VERSION, KEY_LANGUAGE, KEY
 function keyName(buffer: Buffer, at: number, end: number): number {
   switch (end - at) {
     case 4:
-      if (isAscii(buffer, at, 'code')) return KEY_CODE
-      return isAscii(buffer, at, 'flag') ? KEY_FLAG : KEY_OTHER
+      if (equalsAscii(buffer, at, 'code')) return KEY_CODE
+      return equalsAscii(buffer, at, 'flag') ? KEY_FLAG : KEY_OTHER
     case 6:
-      if (isAscii(buffer, at, 'opaque')) return KEY_OPAQUE
-      return isAscii(buffer, at, 'remark') ? KEY_REMARK : KEY_OTHER
+      if (equalsAscii(buffer, at, 'opaque')) return KEY_OPAQUE
+      return equalsAscii(buffer, at, 'remark') ? KEY_REMARK : KEY_OTHER
     case 7:
-      return isAscii(buffer, at, 'version') ? KEY_VERSION : KEY_OTHER
+      return equalsAscii(buffer, at, 'version') ? KEY_VERSION : KEY_OTHER
     case 8:
-      return isAscii(buffer, at, 'language') ? KEY_LANGUAGE : KEY_OTHER
+      return equalsAscii(buffer, at, 'language') ? KEY_LANGUAGE : KEY_OTHER
     case 9:
-      return isAscii(buffer, at, 'extFields') ? KEY_EXT_FIELDS : KEY_OTHER
+      return equalsAscii(buffer, at, 'extFields') ? KEY_EXT_FIELDS : KEY_OTHER
     default:
       return KEY_OTHER
   }

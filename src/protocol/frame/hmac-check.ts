@@ -2,11 +2,11 @@ import { createHash, type Hash, hash, timingSafeEqual } from 'node:crypto'
 import { ByteView, copyBytes, viewOf } from '../bytes/byte-view.ts'
 import { unescapeBetween, unescapeJson } from '../json/json-unescape.ts'
 
-/** Sizes of SHA-1. */
+/** Size of a SHA-1 digest. */
 export const DIGEST_BYTES = 20
 const BLOCK_BYTES = 64
 
-/** Longer input is hashed in place. */
+/** Input up to this size is gathered in one buffer. Longer input is hashed in place. */
 export const GATHERED_BYTES_MAX = 32 * 1024
 
 /**
@@ -22,8 +22,8 @@ export class HmacCheck {
   readonly #digest = Buffer.alloc(DIGEST_BYTES)
   readonly #source = new ByteView()
   #end = 0
-  /** Has all input before that in `#inner`, if the input is too long for it. */
-  #long: Hash | undefined
+  /** Streaming hash for input that is too long for `#inner`. It has consumed all input before `#inner`'s content. */
+  #streamingHash: Hash | undefined
 
   constructor() {
     this.#inner.of(Buffer.alloc(GATHERED_BYTES_MAX))
@@ -42,7 +42,7 @@ export class HmacCheck {
       this.#outerView.setInt32(at, word ^ 0x5c5c5c5c, true)
     }
     this.#end = BLOCK_BYTES
-    this.#long = undefined
+    this.#streamingHash = undefined
   }
 
   add(source: Buffer, at: number, end: number): void {
@@ -51,8 +51,8 @@ export class HmacCheck {
       this.#end = copyBytes(this.#inner, this.#end, this.#source, at, end)
       return
     }
-    this.#long ??= createHash('sha1')
-    this.#long.update(this.#gathered()).update(source.subarray(at, end))
+    this.#streamingHash ??= createHash('sha1')
+    this.#streamingHash.update(this.#gathered()).update(source.subarray(at, end))
     this.#end = 0
   }
 
@@ -73,8 +73,10 @@ export class HmacCheck {
   /** Ends the input, and compares its HMAC with these 20 bytes in constant time. */
   matches(given: Buffer): boolean {
     const rest = this.#gathered()
-    // as text, because a Buffer would take memory outside the heap
-    const inner = this.#long ? this.#long.update(rest).digest('binary') : hash('sha1', rest, 'binary')
+    // Get the digest as a string, because a Buffer would allocate memory outside the heap.
+    const inner = this.#streamingHash
+      ? this.#streamingHash.update(rest).digest('binary')
+      : hash('sha1', rest, 'binary')
     putDigest(this.#outer, BLOCK_BYTES, inner)
     putDigest(this.#digest, 0, hash('sha1', this.#outer, 'binary'))
     return timingSafeEqual(this.#digest, given)

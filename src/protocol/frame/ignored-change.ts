@@ -3,9 +3,8 @@ import type { Response } from './request.ts'
 const IS_IGNORED = 'isIgnored'
 
 /**
- * Response of a slave to a change that it gets from its master. RocketMQ's tools send changes of
- * users, and deletions of topics, to masters and slaves, and stop at the first error. So this is a
- * success for them.
+ * A slave's response to a change that it ignores, because it gets it from its master. It is a success: RocketMQ's tools
+ * send user changes and topic deletions to slaves too, and stop at the first error.
  */
 export function ignoredChange(what: string): Response {
   const remark = `this broker is a slave, and copies ${what} from its master: change them there`

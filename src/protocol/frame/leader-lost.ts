@@ -1,5 +1,5 @@
 /**
- * Remark of SYSTEM_ERROR from a member of a Raft group that had passed the request on. Clients repeat a send
- * after this code, as they do when DLedger has no majority.
+ * Remark of SYSTEM_ERROR from a Raft member that relayed the request and lost the leader. Clients retry a send after
+ * this code, as they do when DLedger has no majority.
  */
 export const LEADER_LOST = 'the connection to the leader was lost, so the result of this request is unknown'

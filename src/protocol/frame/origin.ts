@@ -9,14 +9,14 @@ import { RequestCode } from './request-code.ts'
 
 const TEXT_LENGTH_MAX = 64
 
-/** Returns the key for proofs. All processes with the same inner credentials have the same one. */
+/** Derives the key that signs origin proofs. All processes with the same inner credentials get the same key. */
 export function originKeyOf(innerSecret: string): string {
   return createHmac('sha256', innerSecret).update('origin of a connection').digest('base64')
 }
 
 /**
- * Returns the proof that a connection acts for an address.
- * @param from the client's end of the connection. So a proof is of no use on another connection
+ * Signs the claim that a tool's connection acts for a user's address.
+ * @param from the client's end of the connection, so that the proof is useless on another one
  */
 export function originProof(key: string, address: string, from: Endpoint): string {
   return createHmac('sha256', key).update(`${address} ${from.host} ${from.port}`).digest('base64')
@@ -40,7 +40,7 @@ export function originRequest({
   }
 }
 
-/** Accepts any texts: an address that is not valid matches no policy. */
+/** Reads a tool's origin from the header without validation: an invalid address matches no policy. */
 export function statedOriginOf(header: HeaderScan): StatedOrigin {
   const text = (name: string): string | undefined => header.optionalText(name)?.slice(0, TEXT_LENGTH_MAX)
   return { via: text('via') ?? '', address: text('address'), proof: text('proof') }

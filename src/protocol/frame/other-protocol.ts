@@ -1,6 +1,6 @@
 const HTTP_START = /^(GET|HEAD|POST|PUT|DELETE|OPTIONS|PATCH|CONNECT) /
 
-/** The key of ApiVersions, with which Kafka's clients begin. */
+/** The API key of ApiVersions, the first request of Kafka's clients. */
 const KAFKA_FIRST_KEY = 18
 
 /** Says which protocol the other side uses, if the eight bytes that should begin a frame show it. */

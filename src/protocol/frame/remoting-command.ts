@@ -81,7 +81,7 @@ export function encodeBeforeBody(command: CommandParts, serializeType: number): 
   return start
 }
 
-/** Keys in fastjson's order. Absent fields are left out, as Java does. */
+/** Encodes a JSON header with the keys in fastjson's order. Absent fields are left out, as Java does. */
 function jsonHeader(command: CommandParts): Buffer {
   const { extFields, remark } = command
   return Buffer.from(
@@ -99,8 +99,8 @@ function jsonHeader(command: CommandParts): Buffer {
 }
 
 /**
- * int16 code, int8 language, int16 version, int32 opaque, int32 flag, remark and fields with their
- * lengths in front.
+ * Encodes a binary header: int16 code, int8 language, int16 version, int32 opaque, int32 flag, then remark and fields,
+ * each after its length.
  */
 function binaryHeader(command: CommandParts): Buffer {
   const remark = Buffer.from(command.remark ?? '')

@@ -282,7 +282,7 @@ export function requestCodeName(code: number): RequestCodeName | undefined {
  */
 export const DELETED_COUNT = 'deletedCount'
 
-/** In the response to TERN_CLOSE_CONNECTION. */
+/** Header field with the number of closed connections, in the response to TERN_CLOSE_CONNECTION. */
 export const CLOSED_COUNT = 'closedCount'
 
 /**
@@ -294,7 +294,7 @@ export const ONLY_GROUP = 'onlyGroup'
 /** Header field that limits the pages of GET_ALL_TOPIC_CONFIG to static topics. A TernMQ extension. */
 export const ONLY_STATIC = 'onlyStatic'
 
-/** Header field with which a user without rights to the cluster gets its part of a list. A TernMQ extension. */
+/** Header field with which a user without cluster rights asks for the visible part of a list. A TernMQ extension. */
 export const VISIBLE_ONLY = 'visibleOnly'
 
 /** Header field that asks for `TopicConfig.kafka` in GET_ALL_TOPIC_CONFIG and GET_TOPIC_CONFIG. A TernMQ extension. */

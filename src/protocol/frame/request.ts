@@ -9,7 +9,7 @@ export class Request {
   readonly language: number
   /** Ordinal of the client's release (`ClientVersion`). */
   readonly version: number
-  /** Has no prototype. */
+  /** The header's extFields, in an object without a prototype. */
   readonly fields: Readonly<Record<string, string>>
   readonly body: Buffer
   readonly peer: Peer
@@ -74,7 +74,7 @@ export interface Response {
   readonly remark?: string
   readonly extFields?: Readonly<Record<string, string>>
   readonly body?: Buffer
-  /** Whether a Raft group has committed all that it reports, so that it needs no further entry. Default: false. */
+  /** Whether the Raft group has committed everything in this response, so it need not wait. Default: false. */
   readonly isCommitted?: boolean
 }
 
@@ -85,7 +85,7 @@ export interface Response {
 export type Handler = (request: Request) => Response | Promise<Response>
 
 /** Handlers by request code. */
-export type HandlerFamily = Readonly<Record<number, Handler>>
+export type HandlersByCode = Readonly<Record<number, Handler>>
 
 function integerOf(name: string, text: string): number {
   const value = /^-?\d{1,19}$/.test(text) ? Number(text) : Number.NaN

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { describe, it } from 'node:test'
-import { below } from '../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { FRAME_PREFIX_BYTES, SerializeType } from './frame.ts'
 import { HeaderScan } from './header-scan.ts'
@@ -46,8 +46,8 @@ function verdictOfJson(fields: string, signature: string): SignatureVerdict {
 
 function textOf(random: SeededRandom, letters: readonly string[], lengthMax: number): string {
   return Array.from(
-    { length: 1 + below(random, lengthMax) },
-    () => letters[below(random, letters.length)],
+    { length: 1 + randomBelow(random, lengthMax) },
+    () => letters[randomBelow(random, letters.length)],
   ).join('')
 }
 
@@ -56,12 +56,12 @@ describe('SignatureCheck', () => {
     for (let seed = 1; seed <= 400; seed++) {
       const random = new SeededRandom(seed)
       const sometimesLong = (): string =>
-        textOf(random, LETTERS, 30).repeat(below(random, 60) === 0 ? 1000 : 1)
-      const names = Array.from({ length: 1 + below(random, 8) }, () => textOf(random, NAME_LETTERS, 3))
+        textOf(random, LETTERS, 30).repeat(randomBelow(random, 60) === 0 ? 1000 : 1)
+      const names = Array.from({ length: 1 + randomBelow(random, 8) }, () => textOf(random, NAME_LETTERS, 3))
       const fields = Object.fromEntries(names.map((name) => [name, sometimesLong()]))
       const [secret, body] = [textOf(random, LETTERS, 70), Buffer.from(sometimesLong())]
       const signed = { ...fields, Signature: plainHmac(secret, fields, body) }
-      const name = names[below(random, names.length)] ?? ''
+      const name = names[randomBelow(random, names.length)] ?? ''
       const type = seed % 2
       const verdicts = [
         verdictOf(secret, signed, body, type),

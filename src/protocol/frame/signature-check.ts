@@ -9,19 +9,19 @@ const UNSIGNED_FIELD = '_UNIQUE_KEY_QUERY'
 
 const [NO_FIELD, EQUALS_SIGN] = [-1, 61]
 
-/** `ambiguous`: see `signedFieldsOf`. */
+/** `ambiguous`: a field name has escapes or conflicting duplicates, so the signed text is unclear. */
 export type SignatureVerdict = 'right' | 'wrong' | 'ambiguous'
 
 /** Checks the signatures of requests (docs/protocol/remoting.md#signature). */
 export class SignatureCheck {
   readonly #hmac = new HmacCheck()
-  readonly #given = Buffer.alloc(DIGEST_BYTES)
+  readonly #signature = Buffer.alloc(DIGEST_BYTES)
 
   /** Whether the request with this scanned header is signed with the secret. The comparison takes constant time. */
   verdict(header: HeaderScan, bodyAt: number, bodyEnd: number, secret: string): SignatureVerdict {
     const fields = signedFieldsOf(header)
     if (!fields) return 'ambiguous'
-    if (!this.#readGiven(header)) return 'wrong'
+    if (!this.#readSignature(header)) return 'wrong'
     this.#begin(secret, header, fields, NO_FIELD)
     if (this.#matchesWith(header.buffer, bodyAt, bodyEnd)) return 'right'
     const unsigned = header.find(UNSIGNED_FIELD)
@@ -30,8 +30,8 @@ export class SignatureCheck {
     return this.#matchesWith(header.buffer, bodyAt, bodyEnd) ? 'right' : 'wrong'
   }
 
-  /** @returns whether the request has a signature of the right form */
-  #readGiven(header: HeaderScan): boolean {
+  /** Reads the request's signature. @returns whether it has the right form */
+  #readSignature(header: HeaderScan): boolean {
     const index = header.find(SIGNATURE)
     if (index === NO_FIELD) return false
     if (!header.isEscaped(index))
@@ -42,7 +42,7 @@ export class SignatureCheck {
 
   #decode(text: Buffer, at: number, end: number): boolean {
     if (end - at !== SIGNATURE_LENGTH || text[end - 1] !== EQUALS_SIGN) return false
-    return readBase64(this.#given, text, at, end - 1) === DIGEST_BYTES
+    return readBase64(this.#signature, text, at, end - 1) === DIGEST_BYTES
   }
 
   #begin(secret: string, header: HeaderScan, fields: readonly number[], without: number): void {
@@ -58,6 +58,6 @@ export class SignatureCheck {
 
   #matchesWith(buffer: Buffer, bodyAt: number, bodyEnd: number): boolean {
     this.#hmac.add(buffer, bodyAt, bodyEnd)
-    return this.#hmac.matches(this.#given)
+    return this.#hmac.matches(this.#signature)
   }
 }

@@ -1,9 +1,9 @@
 import { byteAt } from '../bytes/big-endian.ts'
-import { isAscii } from '../bytes/repeated-text.ts'
+import { equalsAscii } from '../bytes/repeated-text.ts'
 import type { HeaderScan } from './header-scan.ts'
 import { SIGNATURE } from './signature.ts'
 
-/** What follows from the field names of a header. Clients repeat the same few lists of names. */
+/** Cached analysis of a header's field names. Clients repeat the same few lists of names. */
 interface NameList {
   readonly names: readonly string[]
   readonly hasEscape: boolean
@@ -12,9 +12,9 @@ interface NameList {
   readonly twins: readonly { readonly one: number; readonly other: number }[]
 }
 
-/** Names are read before the signature is checked, so any client can fill this cache. */
+/** Limits of the name cache. Names are read before the signature is checked, so any client can fill it. */
 const [SLOT_BITS, KEPT_CHARACTERS_MAX] = [8, 1024]
-const known = new Array<NameList | undefined>(1 << SLOT_BITS).fill(undefined)
+const nameListCache = new Array<NameList | undefined>(1 << SLOT_BITS).fill(undefined)
 
 /**
  * Returns the indices of the fields that a signature covers, ordered by name. Undefined if the fields are ambiguous:
@@ -23,10 +23,11 @@ const known = new Array<NameList | undefined>(1 << SLOT_BITS).fill(undefined)
  */
 export function signedFieldsOf(header: HeaderScan): readonly number[] | undefined {
   const slot = slotOf(header)
-  let list = known[slot]
+  let list = nameListCache[slot]
   if (!list || !hasNames(header, list.names)) {
     list = nameListOf(header)
-    if (list.names.reduce((sum, { length }) => sum + length, 0) <= KEPT_CHARACTERS_MAX) known[slot] = list
+    if (list.names.reduce((sum, { length }) => sum + length, 0) <= KEPT_CHARACTERS_MAX)
+      nameListCache[slot] = list
   }
   if (list.hasEscape) return undefined
   for (const { one, other } of list.twins) if (!isSameValue(header, one, other)) return undefined
@@ -45,7 +46,7 @@ function hasNames(header: HeaderScan, names: readonly string[]): boolean {
   for (let index = 0; index < names.length; index++) {
     const name = names[index] as string
     const at = header.nameAt(index)
-    if (header.nameEnd(index) - at !== name.length || !isAscii(header.buffer, at, name)) return false
+    if (header.nameEnd(index) - at !== name.length || !equalsAscii(header.buffer, at, name)) return false
   }
   return true
 }

@@ -6,7 +6,7 @@ export const PAGE_ENTRIES = 2000
 /** How a table of a broker is requested in pages. */
 export interface TablePages {
   readonly code: number
-  /** Fields of the request. */
+  /** Name of the request field with the position at which the page begins. */
   readonly seq: string
   readonly countMax: string
   /** Field of the response with the number of all entries. Brokers before 5.3.4 return no pages. */

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import { FAST_JSON_LIMITS, type FastJson, type FastJsonLimits, lineAt, readFastJson } from './fastjson.ts'
 
-/** Files written by this program are never rejected because of their size. */
+/** Parser limits for files. A file written by this program is never rejected because of its size. */
 const NO_LIMITS = { depthMax: 64, valuesMax: Number.POSITIVE_INFINITY }
 
 /** Bytes to parse in one step. */
@@ -11,8 +11,8 @@ const PIECE_BYTES = 16 * 1024
 const [DOUBLE_QUOTE, SINGLE_QUOTE, COMMA, COLON, BACKSLASH] = [0x22, 0x27, 0x2c, 0x3a, 0x5c]
 const [OPEN_BRACKET, CLOSE_BRACKET, OPEN_BRACE, CLOSE_BRACE] = [0x5b, 0x5d, 0x7b, 0x7d]
 
-/** Gets some entries of a large field of the outermost object. Returns whether the result may lack them. */
-export type PieceTaker = (field: string, entries: FastJson) => boolean
+/** Receives some entries of a large top-level field. Returns whether the parse result may omit them. */
+export type PieceConsumer = (field: string, entries: FastJson) => boolean
 
 /**
  * Reads a file written by this program or by a RocketMQ broker on this machine. Like
@@ -23,7 +23,7 @@ export type PieceTaker = (field: string, entries: FastJson) => boolean
 export function readFastJsonFile(
   content: Buffer,
   pieceBytes: number = PIECE_BYTES,
-  take: PieceTaker = () => false,
+  take: PieceConsumer = () => false,
 ): Steps<FastJson> {
   return new PieceReader(content, pieceBytes, NO_LIMITS).whole(take)
 }
@@ -51,12 +51,12 @@ export function readObjectPieces(
 }
 
 /** A value, and the position of the first byte after it that is no white space. */
-type Read = readonly [value: FastJson, end: number]
+type ParsedValue = readonly [value: FastJson, end: number]
 
-/** Place of a large value. */
+/** Where a large value is nested in the document. */
 interface Nesting {
   readonly depth: number
-  readonly take: PieceTaker
+  readonly take: PieceConsumer
   /** Set for a field of the outermost object. */
   readonly field?: string | undefined
 }
@@ -72,11 +72,11 @@ class PieceReader {
     this.#pieceBytes = pieceBytes
   }
 
-  *whole(take: PieceTaker): Steps<FastJson> {
+  *whole(take: PieceConsumer): Steps<FastJson> {
     const { length } = this.#content
     const at = this.#skipSpace(0)
     if (length <= this.#pieceBytes || !this.#hasPieces(at)) return this.#parse(0, length)
-    const [value, end] = yield* this.#large(at, { depth: 1, take })
+    const [value, end] = yield* this.#readLargeValue(at, { depth: 1, take })
     if (end < length) throw this.#fault(end, 'unexpected text after the value')
     return value
   }
@@ -99,7 +99,7 @@ class PieceReader {
   }
 
   /** Reads the array or object that begins here. */
-  *#large(at: number, nesting: Nesting): Steps<Read> {
+  *#readLargeValue(at: number, nesting: Nesting): Steps<ParsedValue> {
     const { depth, field, take } = nesting
     if (depth > this.#limits.depthMax) throw this.#fault(at, `nested deeper than ${depth - 1} levels`)
     const isArray = this.#content[at] === OPEN_BRACKET
@@ -120,15 +120,15 @@ class PieceReader {
     return [isArray ? items : object, this.#skipSpace(end + 1)]
   }
 
-  /** A piece without content must not be beside a comma. */
+  /** Rejects an empty piece next to a comma, which parsing piece by piece would miss. */
   #checkCommas(from: number, end: number): void {
     const hasComma = this.#content[from - 1] === COMMA || this.#content[end] === COMMA
     if (hasComma && this.#skipSpace(from) === end) throw this.#fault(end, 'expected a value')
   }
 
   /** Reads the next items as an array, or the next fields as an object: as many as fit, or a large one. */
-  *#piece(from: number, isArray: boolean, { depth, take }: Nesting): Steps<Read> {
-    const parsed = (end: number): Read => [
+  *#piece(from: number, isArray: boolean, { depth, take }: Nesting): Steps<ParsedValue> {
+    const parsed = (end: number): ParsedValue => [
       isArray ? this.#parse(from, end, '[', ']') : this.#parse(from, end, '{', '}'),
       end,
     ]
@@ -139,10 +139,10 @@ class PieceReader {
     const colon = isArray ? from - 1 : this.#keyEnd(from)
     const at = this.#skipSpace(colon + 1)
     if (!this.#hasPieces(at)) return parsed(this.#entryEnd(from))
-    // the search for the end of the piece may have passed a long string
+    // Yield here, because the search for the end of the piece may have crossed a long string.
     yield
     const [key] = isArray ? [] : Object.keys(this.#parse(from, colon, '{', ':0}') as object)
-    const [value, end] = yield* this.#large(at, {
+    const [value, end] = yield* this.#readLargeValue(at, {
       depth: depth + 1,
       take,
       field: depth === 1 ? key : undefined,

@@ -1,5 +1,5 @@
 import type { FastJson } from './fastjson.ts'
-import { eager, LazyList, LazyTable } from './lazy-json.ts'
+import { LazyList, LazyTable, materialize } from './lazy-json.ts'
 
 /** Writes a value without white space. Omits null and undefined fields, like fastjson. */
 export function writeFastJson(value: FastJson): string {
@@ -16,7 +16,7 @@ export function writeFastJson(value: FastJson): string {
     default:
   }
   if (value === null) return 'null'
-  if (value instanceof LazyTable || value instanceof LazyList) return writeFastJson(eager(value))
+  if (value instanceof LazyTable || value instanceof LazyList) return writeFastJson(materialize(value))
   if (Array.isArray(value) || value instanceof Set) return `[${Array.from(value, writeFastJson).join(',')}]`
   const parts: string[] = []
   for (const [key, field] of entriesOf(value)) {
@@ -31,9 +31,8 @@ export function fastJsonBytes(value: FastJson): Buffer {
 }
 
 /**
- * Writes a value in the RocketMQ format's configuration files: one field per line, indented by
- * tabs, no space after the colon. Lists of simple values and tables with numeric keys are written
- * in one line.
+ * Writes a value like RocketMQ's configuration files: one field per line, indented by tabs, no space after the colon.
+ * Lists of simple values and tables with numeric keys are written in one line.
  * @param indent of the line in which the value begins
  */
 export function prettyFastJson(value: FastJson, indent = ''): string {
@@ -58,16 +57,16 @@ export function prettyFastJsonBytes(value: FastJson): Buffer {
 
 const PIECE_LENGTH = 1024 * 1024
 
-type Put = (text: string) => void
+type TextSink = (text: string) => void
 
-function putPretty(value: FastJson, indent: string, put: Put): void {
+function putPretty(value: FastJson, indent: string, put: TextSink): void {
   if (typeof value !== 'object' || value === null) put(writeFastJson(value))
-  else if (value instanceof LazyTable || value instanceof LazyList) putPretty(eager(value), indent, put)
+  else if (value instanceof LazyTable || value instanceof LazyList) putPretty(materialize(value), indent, put)
   else if (Array.isArray(value) || value instanceof Set) putList(Array.from(value), indent, put)
   else putObject(value, indent, put)
 }
 
-function putList(items: readonly FastJson[], indent: string, put: Put): void {
+function putList(items: readonly FastJson[], indent: string, put: TextSink): void {
   if (!items.some((item) => typeof item === 'object' && item !== null)) {
     put(writeFastJson(items))
     return
@@ -80,7 +79,7 @@ function putList(items: readonly FastJson[], indent: string, put: Put): void {
   put(`\n${indent}]`)
 }
 
-function putObject(value: object, indent: string, put: Put): void {
+function putObject(value: object, indent: string, put: TextSink): void {
   const fields = entriesOf(value).filter(([, field]) => field !== null && field !== undefined)
   if (fields.length === 0) {
     put('{}')

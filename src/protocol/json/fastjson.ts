@@ -33,7 +33,7 @@ export interface FastJsonLimits {
   readonly valuesMax: number
 }
 
-/** Texts that are read with the same count share `valuesMax`. */
+/** Counter of parsed values. Texts that are parsed with the same counter share `valuesMax`. */
 interface ValueCount {
   values: number
 }
@@ -80,16 +80,16 @@ const CLOSE_BRACKET = 93
 const OPEN_BRACE = 123
 const CLOSE_BRACE = 125
 
-/** RocketMQ writes no longer numbers, and creating a bigint of a million digits takes minutes. */
+/** Longest accepted number. RocketMQ writes none longer, and a bigint of a million digits takes minutes to create. */
 const NUMBER_LENGTH_MAX = 64
 
-/** Each integer with so many digits has at most 53 bits. */
+/** An integer with at most this many digits is exact as a double. */
 const SAFE_DIGITS = 15
 
-/** Each `+=` keeps 32 bytes, so the pieces of a string with escapes are joined in groups. */
+/** The pieces of a string with escapes are joined in groups of this size, because each `+=` retains 32 bytes. */
 const PIECES_MAX = 1024
 
-/** A number as key is sparse if it exceeds the count of those before it by more than this. */
+/** A numeric key makes its object sparse if it exceeds the number of earlier keys by more than this. */
 const DENSE_KEY_MAX = 4
 const SPARSE_KEY = 2 ** 30 - 1
 
@@ -141,7 +141,7 @@ class FastJsonParser {
         return this.#array()
       case DOUBLE_QUOTE:
       case SINGLE_QUOTE:
-        // names are kept for longer than the whole text. Keys are copied by their object
+        // Copy the string, as it can outlive the whole text and would retain it. V8 copies object keys itself.
         return copiedString(this.#string())
       case 0x74: // t
         return this.#word('true', true)
@@ -156,11 +156,11 @@ class FastJsonParser {
 
   #array(): FastJson[] {
     this.#enter()
-    // a first `push` would take room for 17 items
-    const items: FastJson[] = this.#takes(CLOSE_BRACKET) ? [] : [this.#value()]
+    // Start with a literal, because the first `push` would allocate room for 17 items.
+    const items: FastJson[] = this.#skipIfNext(CLOSE_BRACKET) ? [] : [this.#value()]
     if (items.length > 0) {
-      while (this.#takes(COMMA)) items.push(this.#value())
-      if (!this.#takes(CLOSE_BRACKET)) throw this.#fault('expected "," or "]"')
+      while (this.#skipIfNext(COMMA)) items.push(this.#value())
+      if (!this.#skipIfNext(CLOSE_BRACKET)) throw this.#fault('expected "," or "]"')
     }
     this.#depth--
     return items
@@ -175,7 +175,7 @@ class FastJsonParser {
 
   #plainObject(): FastJson {
     const object: Record<string, FastJson> = Object.create(null)
-    if (this.#takes(CLOSE_BRACE)) return object
+    if (this.#skipIfNext(CLOSE_BRACE)) return object
     let denseMax = DENSE_KEY_MAX
     do {
       const key = this.#key()
@@ -183,10 +183,10 @@ class FastJsonParser {
         makeSparse(object)
         denseMax = Number.POSITIVE_INFINITY
       }
-      if (!this.#takes(COLON)) throw this.#fault('":" expected')
+      if (!this.#skipIfNext(COLON)) throw this.#fault('":" expected')
       object[key] = this.#value()
-    } while (this.#takes(COMMA))
-    if (!this.#takes(CLOSE_BRACE)) throw this.#fault('expected "," or "}"')
+    } while (this.#skipIfNext(COMMA))
+    if (!this.#skipIfNext(CLOSE_BRACE)) throw this.#fault('expected "," or "}"')
     return object
   }
 
@@ -196,10 +196,10 @@ class FastJsonParser {
       if (this.#skipSpace() !== OPEN_BRACE)
         throw this.#fault('expected an object as key, like the previous keys')
       const key = this.#value()
-      if (!this.#takes(COLON)) throw this.#fault('":" expected')
+      if (!this.#skipIfNext(COLON)) throw this.#fault('":" expected')
       map.set(key, this.#value())
-    } while (this.#takes(COMMA))
-    if (!this.#takes(CLOSE_BRACE)) throw this.#fault('expected "," or "}"')
+    } while (this.#skipIfNext(COMMA))
+    if (!this.#skipIfNext(CLOSE_BRACE)) throw this.#fault('expected "," or "}"')
     return map
   }
 
@@ -254,7 +254,7 @@ class FastJsonParser {
     const next = this.#text.charCodeAt(end)
     const isPlain =
       digits === 1 || (digits > 1 && digits <= SAFE_DIGITS && this.#text.charCodeAt(this.#at) !== ZERO)
-    // nearly all numbers of a table, without the cost of the pattern
+    // Fast path for plain integers, which are nearly all numbers of a table. It avoids the regular expression.
     if (isPlain && (next === COMMA || next === CLOSE_BRACE || next <= SPACE))
       return Number(this.#text.slice(this.#moveTo(end), end))
     const match = this.#match(numberPattern)
@@ -301,7 +301,7 @@ class FastJsonParser {
    * Skips white space and the given character. Returns false, and skips only the white space, if
    * another character follows.
    */
-  #takes(code: number): boolean {
+  #skipIfNext(code: number): boolean {
     if (this.#skipSpace() !== code) return false
     this.#at++
     return true
@@ -329,8 +329,8 @@ class FastJsonParser {
 }
 
 /**
- * V8 keeps numbers as keys in an array, so `{1000:0}` takes 12 KB. After a very large one it uses a hash table for
- * good. The object must not have that key.
+ * Makes V8 store an object's numeric keys in a hash table, by briefly setting a huge key that it must not have. In the
+ * default array, `{1000:0}` takes 12 KB.
  */
 function makeSparse(object: Record<string, FastJson>): void {
   object[SPARSE_KEY] = null

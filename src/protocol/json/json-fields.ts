@@ -27,20 +27,20 @@ export interface BodyLimits {
   readonly valuesMax: number
 }
 
-/** For routes and lists of brokers or clients. The route of a static topic has a value per queue. */
+/** Body limits for routes and lists of brokers or clients. The route of a static topic has a value per queue. */
 export const SHORT_BODY: BodyLimits = { bytesMax: 4 * 1024 * 1024, valuesMax: 200_000 }
 
-/** For the queues of a topic on one broker, with up to five values for each. */
+/** Body limits for the queues of a topic on one broker, with up to five values for each. */
 export const QUEUES_BODY: BodyLimits = { bytesMax: JSON_BODY_BYTES_MAX, valuesMax: 400_000 }
 
-/** For requests that may be larger than those that clients send regularly. */
+/** Body limits for requests that may be larger than those that clients send regularly. */
 export const REQUEST_BODY: BodyLimits & FastJsonLimits = { ...FAST_JSON_LIMITS, ...QUEUES_BODY }
 
 /** A body as received, or its fields if it is already parsed. */
 export type JsonBody = Buffer | JsonFields
 
-/** Gets an entry of a table with string keys. */
-export type EntryTaker = (key: string, value: FastJson, path: string) => void
+/** Callback that receives one entry of a table with string keys. */
+export type EntryConsumer = (key: string, value: FastJson, path: string) => void
 
 /**
  * Typed access to the fields of a JSON object. Null counts as missing. A missing field gets the
@@ -73,8 +73,8 @@ export class JsonFields {
     return new JsonFields(readFastJson(body.toString('utf8'), { ...FAST_JSON_LIMITS, valuesMax }), what)
   }
 
-  /** Like `ofBody`, in steps, for the request of a client. */
-  static *readingBody(body: Buffer, what: string): Steps<JsonFields> {
+  /** Like `ofBody`, for a client's request, as a generator that can be paused. */
+  static *ofBodyInSteps(body: Buffer, what: string): Steps<JsonFields> {
     checkSize(body, what, CLIENT_BODY_BYTES_MAX)
     return new JsonFields(yield* readFastJsonBody(body), what)
   }
@@ -85,17 +85,17 @@ export class JsonFields {
    * @throws MqError badBody if the content is not a single object
    */
   static ofFile(content: Buffer, what: string): JsonFields {
-    return runToEnd(JsonFields.readingFile(content, what))
+    return runToEnd(JsonFields.ofFileInSteps(content, what))
   }
 
   /**
    * Like `ofFile`, in steps.
    * @param takers get the entries of large tables, by field. The result may lack these entries
    */
-  static *readingFile(
+  static *ofFileInSteps(
     content: Buffer,
     what: string,
-    takers: Readonly<Record<string, EntryTaker>> = {},
+    takers: Readonly<Record<string, EntryConsumer>> = {},
   ): Steps<JsonFields> {
     const byField = new Map(Object.entries(takers))
     const takePiece = (field: string, entries: FastJson): boolean => {
@@ -200,18 +200,18 @@ export class JsonFields {
   }
 
   /** Like `list`, in steps. */
-  readingList<T>(name: string, read: (item: FastJson, path: string) => T): Steps<T[]> {
+  listInSteps<T>(name: string, read: (item: FastJson, path: string) => T): Steps<T[]> {
     const path = this.#pathOf(name)
     return mapInSteps(this.#items(name).entries(), ([index, item]) => read(item, `${path}[${index}]`))
   }
 
   /** Like `objects`, in steps. */
-  readingObjects<T>(name: string, read: (fields: JsonFields) => T): Steps<T[]> {
-    return this.readingList(name, (item, path) => read(new JsonFields(item, path)))
+  objectsInSteps<T>(name: string, read: (fields: JsonFields) => T): Steps<T[]> {
+    return this.listInSteps(name, (item, path) => read(new JsonFields(item, path)))
   }
 
-  /** Like `readingObjects`, for objects that can be large themselves. */
-  *readingLargeObjects<T>(name: string, reading: (fields: JsonFields) => Steps<T>): Steps<T[]> {
+  /** Like `objectsInSteps`, for objects that can be large themselves. */
+  *largeObjectsInSteps<T>(name: string, reading: (fields: JsonFields) => Steps<T>): Steps<T[]> {
     const path = this.#pathOf(name)
     const objects: T[] = []
     for (const item of this.#items(name)) {
@@ -254,7 +254,7 @@ export class JsonFields {
     return table
   }
 
-  #forEach(name: string, take: EntryTaker): void {
+  #forEach(name: string, take: EntryConsumer): void {
     const value = this.raw(name)
     if (value === undefined) return
     // a map with object keys is rejected; an empty object is accepted, as its type of keys is

@@ -51,7 +51,7 @@ export class JsonScan {
     let next = this.#peek()
     if (next === CLOSE) {
       this.#at++
-      // the surrounding object has at least this entry
+      // Back in the surrounding object, a comma must come next: that object has at least this entry.
       this.#first = false
       return false
     }

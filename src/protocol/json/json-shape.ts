@@ -1,4 +1,4 @@
-/** `JSON.parse` needs up to 60 times the size of a text that consists of brackets. */
+/** Maximum nesting. `JSON.parse` needs up to 60 times the size of a text that consists of brackets. */
 const DEPTH_MAX = 32
 const VALUES_MAX = 200_000
 
@@ -12,7 +12,7 @@ export function exceededLimitOf(json: Uint8Array, valuesMax: number = VALUES_MAX
   return count > valuesMax ? `${valuesMax} values` : undefined
 }
 
-/** Undefined if JSON is nested too deeply. */
+/** Counts the values in JSON without parsing it. Undefined if it is nested too deeply. */
 export function valueCountOf(json: Uint8Array): number | undefined {
   let [depth, count] = [0, 0]
   for (let at = 0; at < json.length && depth <= DEPTH_MAX; at++) {

@@ -1,12 +1,9 @@
 import type { FastJson } from './fastjson.ts'
 
-/** An entry of a table; undefined for a step of work that yields none. */
+/** An entry of a lazy table; undefined for a step of work that produces no entry. */
 export type LazyEntry = readonly [key: FastJson, value: FastJson] | undefined
 
-/**
- * A large table whose entries are converted to JSON only when they are written. What they are made
- * of must not change until then.
- */
+/** A large table whose entries are converted to JSON only when written. Their source must not change until then. */
 export class LazyTable {
   readonly lazy = 'table'
   readonly entries: Iterable<LazyEntry>
@@ -26,8 +23,8 @@ export class LazyList {
   }
 }
 
-/** Converts each item when it is needed, again in each iteration. */
-export function mapped<Item, Result>(
+/** Maps an iterable lazily: converts each item when it is needed, again in each iteration. */
+export function mapLazily<Item, Result>(
   items: Iterable<Item>,
   convert: (item: Item) => Result,
 ): Iterable<Result> {
@@ -43,7 +40,7 @@ export function lazyValues<Value>(
   table: Iterable<readonly [string, Value]>,
   jsonOf: (value: Value) => FastJson,
 ): LazyTable {
-  return new LazyTable(mapped(table, ([key, value]) => [key, jsonOf(value)]))
+  return new LazyTable(mapLazily(table, ([key, value]) => [key, jsonOf(value)]))
 }
 
 /** A table with one entry for all items that have the same key. */
@@ -68,7 +65,7 @@ export function lazyGroups<Item>(
 }
 
 /** Converts a lazy table or list at once. Returns other values as they are. */
-export function eager(value: FastJson): FastJson {
+export function materialize(value: FastJson): FastJson {
   if (value instanceof LazyList) return [...value.items]
   if (!(value instanceof LazyTable)) return value
   const table = new Map<FastJson, FastJson>()

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { prettyFastJson, writeFastJson } from './fastjson-writer.ts'
-import { LazyList, lazyGroups, lazyValues, mapped } from './lazy-json.ts'
+import { LazyList, lazyGroups, lazyValues, mapLazily } from './lazy-json.ts'
 import { bytesOf, writeInSlices } from './sliced-json.ts'
 
 describe('writeInSlices', () => {
@@ -44,7 +44,7 @@ describe('writeInSlices', () => {
   it('converts only a part of the entries in one turn, and none above the limit', async () => {
     const clock = new VirtualClock(0)
     let count = 0
-    const list = new LazyList(mapped(new Array(20_000), () => `${count++}`.padEnd(20)))
+    const list = new LazyList(mapLazily(new Array(20_000), () => `${count++}`.padEnd(20)))
     const written = writeInSlices({ list }, clock, { bytesMax: 200_000 })
     assert(count > 0 && count <= 2048, `${count}`)
     await clock.settle()

@@ -3,15 +3,14 @@ import type { Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { FastJson, FastJsonObject } from './fastjson.ts'
 import { prettyFastJson, writeFastJson } from './fastjson-writer.ts'
-import { type LazyEntry, LazyList, LazyTable, mapped } from './lazy-json.ts'
+import { type LazyEntry, LazyList, LazyTable, mapLazily } from './lazy-json.ts'
 
 const ENTRIES_PER_SLICE = 2048
 const PIECE_LENGTH = 64 * 1024
 
-/** An entry of this many characters costs as much as one more entry. */
+/** For time slicing, this many characters of an entry count as one more entry. */
 const STEP_LENGTH = 256
 
-/** Options of `writeInSlices`. */
 export interface SlicedOptions {
   /** Whether to use the format of RocketMQ's files. */
   readonly isPretty?: boolean
@@ -45,7 +44,7 @@ export function* writeInSteps(object: FastJsonObject, options: SlicedOptions): S
   }
 }
 
-/** Yields the weight of each entry: see `WorkSlices.isDue`. */
+/** Writes the pieces, and yields each entry's cost in steps for `WorkSlices`. */
 function* piecesOf(
   object: FastJsonObject,
   { isPretty = false, bytesMax = Number.POSITIVE_INFINITY }: SlicedOptions,
@@ -121,7 +120,7 @@ function lineOf(indent: string | undefined): string {
 function lazyTextsOf(value: LazyTable | LazyList, indent: string | undefined): Generator<string> {
   if (value instanceof LazyTable) return textsOf(value.entries, '{}', indent)
   return textsOf(
-    mapped(value.items, (item) => [undefined, item]),
+    mapLazily(value.items, (item) => [undefined, item]),
     '[]',
     indent,
   )

@@ -1,6 +1,6 @@
 import { byteAt } from '../bytes/big-endian.ts'
 
-/** Limited by the format of queue entries. */
+/** Maximum messages in a stored batch (property INNER_NUM), limited by the format of queue entries. */
 const INNER_NUM_MAX = 2 ** 27
 
 const NAME = Buffer.from('INNER_NUM\u0001')

@@ -10,7 +10,7 @@ export const GIVEN_CAUSE = 'TERN_GIVEN_CAUSE'
 const CONSUMER_CAUSES = ['exhausted', 'rejected', 'ordered'] as const
 const CAUSES = [...CONSUMER_CAUSES, 'unacknowledged', 'tooLarge', 'denied'] as const
 
-/** Why a consumer gives up a message. Its request looks the same in all these cases. */
+/** Why a consumer gives up a message. The broker cannot infer it, as the request is the same in all cases. */
 export type ConsumerCause = (typeof CONSUMER_CAUSES)[number]
 
 /** Why the broker has made a message a dead letter. */
@@ -18,7 +18,7 @@ export type DeadLetterCause = (typeof CAUSES)[number]
 
 const REASON_BYTES_MAX = 512
 
-/** Undefined for other texts, and for the causes that only the broker knows. */
+/** Parses a cause that a consumer may give. Undefined for other texts, including the broker's own causes. */
 export function consumerCauseOf(text: string | undefined): ConsumerCause | undefined {
   return CONSUMER_CAUSES.find((each) => each === text)
 }

@@ -24,7 +24,7 @@ export interface BatchEntry {
  * Clients send 0 as magic and CRC, and both are ignored. After `next()` has returned true, the
  * fields contain the positions in the entry.
  */
-export class BatchWalk {
+export class BatchCursor {
   flag = 0
   bodyAt = 0
   bodyEnd = 0
@@ -90,10 +90,10 @@ export class BatchWalk {
 
 /**
  * Returns the entries of a batch as views of its body.
- * @throws MqError messageIllegal like `BatchWalk.next`
+ * @throws MqError messageIllegal like `BatchCursor.next`
  */
 export function decodeBatch(source: Buffer): BatchEntry[] {
-  const walk = new BatchWalk()
+  const walk = new BatchCursor()
   walk.begin(source)
   const entries: BatchEntry[] = []
   while (walk.next()) {

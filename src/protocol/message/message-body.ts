@@ -20,8 +20,7 @@ export const COMPRESSION_FLAGS = {
 export type BodyCompression = keyof typeof COMPRESSION_FLAGS
 
 /**
- * Compresses a body in the RocketMQ format's clients: a zlib stream with header (RFC 1950), an
- * LZ4 frame or a Zstandard frame.
+ * Compresses a body like RocketMQ's clients: as a zlib stream (RFC 1950), an LZ4 frame or a Zstandard frame.
  * @throws MqError notSupported if the codec is not available
  */
 export function compressBody(body: Buffer, compression: BodyCompression): Buffer {

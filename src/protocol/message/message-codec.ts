@@ -10,7 +10,7 @@ import {
 } from '../bytes/host-address.ts'
 import { parseProperties } from './message-properties.ts'
 import { crcPropertyAt, PROPERTIES_BYTES_MAX, RecordDraft } from './record-draft.ts'
-import { RecordRun } from './record-run.ts'
+import { ResponseRecordCursor } from './record-run.ts'
 import { RecordScan } from './record-scan.ts'
 import { MessageSysFlag } from './sys-flag.ts'
 
@@ -64,7 +64,7 @@ const scan = new RecordScan()
 export function decodeMessages(source: Buffer, onDamaged?: (reason: string) => void): MessageExt[] {
   const messages: MessageExt[] = []
   if (onDamaged) {
-    const run = new RecordRun(source)
+    const run = new ResponseRecordCursor(source)
     while (run.next()) messages.push(decodeMessage(source, run.record.at))
     if (run.damagedCount > 0) onDamaged(run.reason)
     return messages

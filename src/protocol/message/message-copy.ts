@@ -5,15 +5,12 @@ import type { MessageExt } from './message-codec.ts'
 import { PropertyName, propertiesText } from './message-properties.ts'
 import { MessageSysFlag } from './sys-flag.ts'
 
-/**
- * Properties of a message that was sent again: offset id of the original, and how often that has
- * happened.
- */
+/** Property of a resent message with the offset id of the original. `COPIED_TIMES` counts the resends. */
 export const COPIED_FROM = 'COPIED_FROM'
 export const COPIED_TIMES = 'COPIED_TIMES'
 
 /** Properties about the delivery of the original. They would be wrong in a copy. */
-const passing: ReadonlySet<string> = new Set([
+const DELIVERY_PROPERTIES: ReadonlySet<string> = new Set([
   ...[PropertyName.TRAN_MSG, PropertyName.DELAY, PropertyName.REAL_TOPIC, PropertyName.REAL_QID],
   ...[PropertyName.RECONSUME_TIME, PropertyName.MAX_RECONSUME_TIMES, PropertyName.WAIT],
   ...[PropertyName.TIMER_DELAY_SEC, PropertyName.TIMER_DELAY_MS, PropertyName.TIMER_DELIVER_MS],
@@ -36,7 +33,7 @@ export const UNCONFIRMED_CODES: readonly number[] = [
 /** Where the copy of a message goes, and how its properties differ. */
 export interface CopyTarget {
   readonly topic: string
-  /** Negative: the broker chooses. */
+  /** The target queue. If it is negative, the broker chooses. */
   readonly queueId: number
   readonly drop: readonly string[]
   /** Additional properties. */
@@ -48,12 +45,12 @@ export function copyFields(
   { bornTimestamp, flag, properties, sysFlag }: MessageExt,
   { drop, queueId, set = [], topic }: CopyTarget,
 ): Readonly<Record<string, string | number | boolean>> & { readonly topic: string } {
-  const kept = [...properties].filter(([name]) => !passing.has(name) && !drop.includes(name))
+  const kept = [...properties].filter(([name]) => !DELIVERY_PROPERTIES.has(name) && !drop.includes(name))
   return {
     producerGroup: SystemGroup.CLIENT_INNER_PRODUCER,
     topic,
     queueId,
-    // an unknown topic is an error; it is not created from a template
+    // Name the topic as its own template, so that an unknown topic is an error and is not auto-created.
     defaultTopic: topic,
     defaultTopicQueueNums: 1,
     sysFlag: sysFlag & KEPT_FLAGS,

@@ -46,7 +46,7 @@ export function parseOffsetMessageId(id: string): OffsetMessageId {
   return { host: { ip: ipTextOf(bytes, ipBytes), port }, offset }
 }
 
-/** Undefined if it is no offset id. */
+/** Returns the commit log offset in an offset message id. Undefined if the text is no such id. */
 export function logOffsetOf(id: string | undefined): number | undefined {
   try {
     return id === undefined ? undefined : parseOffsetMessageId(id).offset
@@ -60,7 +60,7 @@ export function logOffsetOf(id: string | undefined): number | undefined {
 export interface UniqueKeyOrigin {
   /** An address of the client's machine. Only makes the ids unique. */
   readonly ip: string
-  /** Only the lower 16 bits are used. */
+  /** The process id. Only the lower 16 bits are used. */
   readonly pid: number
   /**
    * 32 random bits, to distinguish several clients in one process. Java uses the hash of a class

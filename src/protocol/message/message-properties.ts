@@ -68,11 +68,11 @@ export const PropertyName = {
   DLQ_ORIGIN_MESSAGE_ID: 'DLQ_ORIGIN_MESSAGE_ID',
   /** TernMQ only: the group that a record of a retry topic belongs to. */
   TERN_RETRY_GROUP: 'TERN_RETRY_GROUP',
-  /** TernMQ only: the retry outlives the deletion of its `RETRY_TOPIC` at this broker. */
+  /** TernMQ only: marks a retry that outlives the deletion of the topic in its `RETRY_TOPIC` at this broker. */
   TERN_RETRY_DETACHED: 'TERN_RETRY_DETACHED',
 } as const
 
-/** A producer sets the same value when it sends a message again. It is not reserved, unlike the names above. */
+/** Property for deduplication, which a producer repeats when it resends. Unlike `PropertyName`, not reserved. */
 export const DEDUP_KEY = 'TERN_DEDUP_KEY'
 
 /** Priority of a message. It is not in `PropertyName`, because programs set it as a property of their own. */

@@ -23,7 +23,7 @@ export type PopOrigin = (typeof popOrigins)[number]
 export interface PopHandle {
   /** First offset of the read that returned the message. */
   readonly startOffset: number
-  /** Wall clock of the broker. */
+  /** Time of the pop, by the broker's wall clock. */
   readonly popTimeMs: number
   readonly invisibleMs: number
   readonly reviveQueueId: number
@@ -36,7 +36,6 @@ export interface PopHandle {
 const HANDLE_START = /^(-?\d{1,16}) (-?\d{1,16}) (-?\d{1,16}) (-?\d{1,16})(?: |$)/
 const WHOLE_HANDLE = new RegExp(`${HANDLE_START.source}([012]) ([^ ]*) (\\d{1,10}) (\\d{1,16})(?: |$)`)
 
-/** Formats a handle. */
 export function popHandleText(handle: PopHandle): string {
   const { brokerName, invisibleMs, origin, popTimeMs, queueId, queueOffset, reviveQueueId, startOffset } =
     handle

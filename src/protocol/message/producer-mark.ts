@@ -16,7 +16,7 @@ const SEQUENCES = 2 ** 31
 /** `commit` and `abort` are markers: they have no content, and end the transaction of their producer. */
 export type MarkKind = 'plain' | 'transactional' | 'commit' | 'abort'
 
-/** The value of each kind begins with its first letter. */
+/** Mark kinds by their first letter, with which the property's value begins. */
 const KINDS: ReadonlyMap<number, MarkKind> = new Map(
   (['plain', 'transactional', 'commit', 'abort'] as const).map((kind) => [kind.charCodeAt(0), kind]),
 )
@@ -49,12 +49,12 @@ export function markerProperties({ epoch, isCommit, producerId }: TransactionMar
   return Buffer.from(`${PRODUCER_MARK}\u0001${isCommit ? 'c' : 'a'} ${producerId} ${epoch} 0 0\u0002`)
 }
 
-/** Writes the marks of the records of a batch. One instance is reused. */
+/** Writes the producer property (id, epoch, sequence) for each record of a batch. One instance is reused. */
 export class ProducerMarkWriter {
   readonly #common = new ByteView()
   readonly #target = new ByteView()
   #commonBytes = 0
-  /** What `#common` was written for. */
+  /** The producer id for which the cached prefix `#common` was written. */
   #producerId = -1
   #epoch = -1
   #isTransactional = false
@@ -93,7 +93,7 @@ export class ProducerMarkWriter {
   }
 }
 
-/** The mark of one record. One instance is reused. */
+/** Reads the Kafka producer property (id, epoch, sequence) of one record. One instance is reused. */
 export class ProducerMark {
   kind: MarkKind = 'plain'
   producerId = 0

@@ -1,20 +1,20 @@
-import { empty } from '../../base/empty.ts'
+import { clearList } from '../../base/empty.ts'
 import { MqError } from '../../base/errors.ts'
 import { byteAt } from '../bytes/big-endian.ts'
 import { ByteView } from '../bytes/byte-view.ts'
-import { RepeatedTexts } from '../bytes/repeated-text.ts'
+import { DecodedTextCache } from '../bytes/repeated-text.ts'
 
-/** Maximum number of properties per message (reliability rule). */
+/** Maximum number of properties per message. */
 export const PROPERTIES_MAX = 512
 
 const NAME_END = 1
 const VALUE_END = 2
 
 /** Longer texts are rare and not cached. */
-const KNOWN_BYTES_MAX = 512
+const CACHED_BYTES_MAX = 512
 
 /** Length if no text is cached. */
-const UNKNOWN = -1
+const NOT_CACHED = -1
 
 let lastLayout = 0
 
@@ -33,7 +33,7 @@ export class PropertyScan {
   /** Changes whenever the names or positions of the properties change. No two scans use the same number. */
   layout = 0
   readonly #view = new ByteView()
-  readonly #texts = new RepeatedTexts()
+  readonly #texts = new DecodedTextCache()
   /** Beginning of the text. All stored positions are relative to it. */
   #at = 0
   readonly #nameAt = new Int32Array(PROPERTIES_MAX)
@@ -46,31 +46,31 @@ export class PropertyScan {
    * the most frequent.
    */
   #nameBits = 0
-  /** The last search for each of these bits, and the bits that were searched in this layout. */
+  /** Search cache: the name that was last searched for each name bit, valid while the layout is the same. */
   readonly #searchedNames = new Array<string>(32).fill('')
   readonly #foundIndices = new Int32Array(32)
   #searchedBits = 0
   /** The cached text, four bytes per word, and the bits of each word that must be equal. */
-  readonly #words = new Int32Array(KNOWN_BYTES_MAX / 4)
-  readonly #fixed = new Int32Array(KNOWN_BYTES_MAX / 4)
-  #knownBytes = UNKNOWN
+  readonly #words = new Int32Array(CACHED_BYTES_MAX / 4)
+  readonly #fixed = new Int32Array(CACHED_BYTES_MAX / 4)
+  #cachedBytes = NOT_CACHED
   /**
    * Length of the last scanned text. A text is cached only if it has the length of the previous
    * one, because then a similar one is likely to follow.
    */
-  #walkedBytes = UNKNOWN
+  #walkedBytes = NOT_CACHED
 
   /** @throws MqError messageIllegal if there are more than 512 properties */
   read(buffer: Buffer, at: number, end: number): void {
     this.buffer = buffer
     this.#at = at
     const view = this.#view.of(buffer)
-    if (end - at === this.#knownBytes && this.#fits(view, at, end)) return
-    this.#knownBytes = UNKNOWN
+    if (end - at === this.#cachedBytes && this.#fits(view, at, end)) return
+    this.#cachedBytes = NOT_CACHED
     this.layout = ++lastLayout
     this.#walk(view, at, end)
     const bytes = end - at
-    if (bytes === this.#walkedBytes && bytes <= KNOWN_BYTES_MAX) this.#remember(view, at, end)
+    if (bytes === this.#walkedBytes && bytes <= CACHED_BYTES_MAX) this.#remember(view, at, end)
     this.#walkedBytes = bytes
   }
 
@@ -170,11 +170,11 @@ export class PropertyScan {
 
   #walk(view: DataView, at: number, end: number): void {
     this.count = 0
-    empty(this.#emptyAt)
+    clearList(this.#emptyAt)
     this.#nameBits = 0
     this.#searchedBits = 0
     let nameAt = at
-    let nameEnd = UNKNOWN
+    let nameEnd = NOT_CACHED
     for (let i = at; i < end; i++) {
       while (i + 4 <= end && below3In(view.getInt32(i)) === 0) i += 4
       if (i === end) break
@@ -185,7 +185,7 @@ export class PropertyScan {
       } else if (byte === VALUE_END) {
         this.#add(nameAt, nameEnd, i)
         nameAt = i + 1
-        nameEnd = UNKNOWN
+        nameEnd = NOT_CACHED
       }
     }
     this.#add(nameAt, nameEnd, end)
@@ -204,14 +204,14 @@ export class PropertyScan {
   }
 
   #remember(view: DataView, at: number, end: number): void {
-    this.#knownBytes = end - at
+    this.#cachedBytes = end - at
     const wordCount = Math.ceil((end - at) / 4)
     for (let i = 0; i < wordCount; i++) this.#words[i] = wordAt(view, at + 4 * i, end)
     this.#fixed.fill(-1, 0, wordCount)
     for (let index = 0; index < this.count; index++) {
       const valueEnd = this.#valueEnd[index] as number
       for (let i = (this.#nameEnd[index] as number) + 1; i < valueEnd; i++) {
-        // bytes with value 3 must be equal, because below3In may mistake them for separators
+        // A byte with the value 3 must stay equal, because `below3In` may mistake it for a separator.
         if (view.getUint8(at + i) > 3)
           this.#fixed[i >>> 2] = (this.#fixed[i >>> 2] as number) & ~(0xff000000 >>> (8 * (i & 3)))
       }

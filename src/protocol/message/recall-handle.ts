@@ -24,6 +24,6 @@ export function parseRecallHandle(text: string): RecallHandle {
     .toString()
     .split(' ')
   if (version !== VERSION || messageId === '') throw new MqError('badHandle', 'recall handle is invalid')
-  // an invalid time counts as passed
+  // An invalid time becomes -1, which counts as already passed.
   return { topic, brokerName, deliverMs: /^\d{1,15}$/.test(time) ? Number(time) : -1, messageId }
 }

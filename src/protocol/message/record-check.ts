@@ -16,7 +16,7 @@ const CRC_PROPERTY_HEAD = CRC_PROPERTY.readInt32BE(0)
  * then decide.
  */
 export class RecordCheck {
-  /** Set while another checksum has shown that the bodies are intact. */
+  /** Whether to skip the body CRC, because another checksum has shown that the bodies are intact. */
   skipsBodies = false
   readonly #view = new ByteView()
   #topic = viewOf(Buffer.alloc(0))
@@ -45,11 +45,11 @@ export class RecordCheck {
       view.getInt32(at + 12) === queueId &&
       view.getInt32(at + 20) * INT32_COUNT + view.getUint32(at + 24) === queueOffset &&
       view.getInt32(at + 28) * INT32_COUNT + view.getUint32(at + 32) === physicalOffset &&
-      this.#isRestWhole(view, at, at + bytes)
+      this.#isRestIntact(view, at, at + bytes)
     )
   }
 
-  #isRestWhole(view: DataView, at: number, end: number): boolean {
+  #isRestIntact(view: DataView, at: number, end: number): boolean {
     const sysFlag = view.getInt32(at + 36)
     const bornHostBytes = (sysFlag & MessageSysFlag.BORN_HOST_V6) === 0 ? 0 : HOST_V6_BYTES
     const storeHostBytes = (sysFlag & MessageSysFlag.STORE_HOST_V6) === 0 ? 0 : HOST_V6_BYTES
@@ -60,7 +60,7 @@ export class RecordCheck {
     if (bodyBytes < 0 || bodyEnd + 3 > end) return false
     const topicEnd = bodyEnd + 1 + view.getUint8(bodyEnd)
     if (topicEnd + 2 > end || topicEnd + 2 + view.getUint16(topicEnd) !== end) return false
-    // properties end with a zero if the disk has lost their end
+    // Properties that end with a zero byte mean that the disk has lost their end.
     if (topicEnd + 2 < end && view.getUint8(end - 1) === 0) return false
     if (!this.#isTopicAt(view, bodyEnd + 1, topicEnd) || hasCrcProperty(view, topicEnd, end)) return false
     return (

@@ -51,7 +51,7 @@ export class RecordDraft {
   queueId = 0
   flag = 0
   queueOffset = 0
-  /** Without the bits for IPv6 hosts, which are derived from the lengths of the hosts. */
+  /** The record's sysFlag without the bits for IPv6 hosts, which are derived from the lengths of the hosts. */
   sysFlag = 0
   bornTimestampMs = 0
   /** 4 or 16 bytes of address, then 4 bytes of port. */

@@ -1,4 +1,5 @@
-// What a record of Kafka has, and KEYS, properties and body cannot express (docs/kafka/records.md):
+// The extras property holds the parts of a Kafka record that KEYS, properties and body cannot express
+// (docs/kafka/records.md):
 //
 //     property   flags:digit  [base64 of the extras | their size in decimal, if they precede the value in the body]
 //     extras     keyLength:varint  key  count:varint  count x (position:varint  header)
@@ -18,21 +19,21 @@ const DIGIT_0 = 48
 const NONE: Buffer = Buffer.alloc(0)
 
 /**
- * Finds the key, the value and the extra headers of any message. One instance is reused.
+ * Finds the Kafka key, value and extra headers of any message. One instance is reused.
  *
- * A RocketMQ program may send the property on with another body or key. Then these apply, and extras that do not
- * fit are ignored.
+ * A RocketMQ program may forward the extras property with another body or key. These then take precedence, and extras
+ * that do not fit are ignored.
  */
 export class RecordExtras {
-  /** Has the key between `keyAt` and `keyEnd`, unless `isKeyNull`. */
+  /** Buffer with the key between `keyAt` and `keyEnd`, unless `isKeyNull`. */
   key = NONE
   keyAt = 0
   keyEnd = 0
   isKeyNull = true
-  /** The value is the body from here on. */
+  /** Position in the body at which the record's value begins. */
   valueAt = 0
   isValueNull = false
-  /** Has `headerCount` headers with their positions between `headersAt` and `headersEnd`. */
+  /** Buffer with `headerCount` headers and their positions, between `headersAt` and `headersEnd`. */
   headers = NONE
   headersAt = 0
   headersEnd = 0

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { encodeMessage } from './message-codec.ts'
-import { RecordRun } from './record-run.ts'
+import { ResponseRecordCursor } from './record-run.ts'
 
 const host = { ip: '10.0.0.1', port: 1 }
 
@@ -24,7 +24,7 @@ function recordOf(queueOffset: number): Buffer {
   })
 }
 
-function offsetsOf(run: RecordRun): number[] {
+function offsetsOf(run: ResponseRecordCursor): number[] {
   const offsets: number[] = []
   while (run.next()) offsets.push(run.record.queueOffset)
   return offsets
@@ -39,7 +39,7 @@ describe('RecordRun', () => {
       for (let at = 0; at < bytes; at++) {
         const answer = Buffer.concat(records)
         answer.writeUInt8(answer.readUInt8(index * bytes + at) ^ 0x95, index * bytes + at)
-        const run = new RecordRun(answer)
+        const run = new ResponseRecordCursor(answer)
         const offsets = offsetsOf(run)
         const others = [0, 1, 2, 3].filter((offset) => offset !== index)
         assert.deepEqual(
@@ -58,7 +58,7 @@ describe('RecordRun', () => {
 
   it('finds nothing in data without records, and ends', () => {
     for (const bytes of [Buffer.alloc(0), Buffer.alloc(5), Buffer.alloc(300), Buffer.alloc(300, 0xda)]) {
-      const run = new RecordRun(bytes)
+      const run = new ResponseRecordCursor(bytes)
       assert.deepEqual([offsetsOf(run), run.damagedCount], [[], bytes.length === 0 ? 0 : 1])
     }
   })

@@ -8,7 +8,7 @@ const HEAD_BYTES = 36
 /**
  * Iterates over the consecutive records of a response. Skips damaged records without losing others.
  */
-export class RecordRun {
+export class ResponseRecordCursor {
   /** The current record. Valid until the next call of `next`. */
   readonly record = new RecordScan()
   /** Number of skipped ranges. Each contains one or more consecutive damaged records. */
@@ -26,18 +26,18 @@ export class RecordRun {
   next(): boolean {
     while (this.#next < this.#bytes.length) {
       const at = this.#next
-      if (this.#isWhole(at)) {
+      if (this.#isIntact(at)) {
         this.#next = at + this.record.bytes
         return true
       }
       this.damagedCount++
       this.reason ||= this.record.reason || 'the data is not a message'
-      this.#next = this.#behindDamaged(at)
+      this.#next = this.#positionAfterDamage(at)
     }
     return false
   }
 
-  #isWhole(at: number): boolean {
+  #isIntact(at: number): boolean {
     const { length } = this.#bytes
     // a response does not contain the offset of a record in the commit log, so the offset in the
     // record itself is used
@@ -49,13 +49,13 @@ export class RecordRun {
    * Returns the position after a damaged record. Its length is used if a valid record follows
    * there; otherwise the next record is searched.
    */
-  #behindDamaged(at: number): number {
+  #positionAfterDamage(at: number): number {
     const bytes = this.#bytes
     const end = at + (bytes.length - at >= 4 ? int32At(bytes, at) : 0)
     const isPlausible = end >= at + RECORD_BYTES_MIN && end <= bytes.length
-    if (isPlausible && (end === bytes.length || this.#isWhole(end))) return end
+    if (isPlausible && (end === bytes.length || this.#isIntact(end))) return end
     let found = bytes.indexOf(MAGIC_BEGIN, at + MAGIC_AT + 1)
-    while (found >= 0 && !this.#isWhole(found - MAGIC_AT)) found = bytes.indexOf(MAGIC_BEGIN, found + 1)
+    while (found >= 0 && !this.#isIntact(found - MAGIC_AT)) found = bytes.indexOf(MAGIC_BEGIN, found + 1)
     return found < 0 ? bytes.length : found - MAGIC_AT
   }
 }

@@ -1,6 +1,6 @@
 import { byteAt, int32At, int64At, uint16At } from '../bytes/big-endian.ts'
 import { bodyCrc } from '../bytes/crc32.ts'
-import { RepeatedTexts } from '../bytes/repeated-text.ts'
+import { DecodedTextCache } from '../bytes/repeated-text.ts'
 import { batchCountIn } from './batch-count.ts'
 import { CRC_PROPERTY, crcPropertyAt, RECORD_BYTES_MIN, RecordMagic } from './record-draft.ts'
 import { MessageSysFlag } from './sys-flag.ts'
@@ -17,9 +17,9 @@ export const RECORD_BYTES_MAX = 512 * 1024 * 1024
 const CRC_DIGITS = 10
 
 /**
- * Checks a commit log record and stores the positions of its parts. One instance is reused. Checks
- * the whole record, not only its body (issue apache/rocketmq#7437): magic code, all lengths,
- * physical offset, topic, properties, the CRC of the body and the CRC property if there is one.
+ * Checks a commit log record and stores the positions of its parts. One instance is reused. Checks the whole record,
+ * not only its body: magic code, all lengths, physical offset, topic, properties, the CRC of the body and the CRC
+ * property if there is one.
  */
 export class RecordScan {
   buffer: Buffer = Buffer.alloc(0)
@@ -29,7 +29,7 @@ export class RecordScan {
    * Whether everything except the checksums is valid. The position and size of a 'bad' record can
    * then be trusted.
    */
-  isPlaced = false
+  hasValidLayout = false
   at = 0
   /**
    * Size of the record. For a blank record: bytes up to the end of the file. For an incomplete one:
@@ -57,7 +57,7 @@ export class RecordScan {
   topicEnd = 0
   propertiesAt = 0
   propertiesEnd = 0
-  readonly #texts = new RepeatedTexts()
+  readonly #texts = new DecodedTextCache()
 
   get topic(): string {
     return this.#texts.at(0, this.buffer, this.topicAt, this.topicEnd)
@@ -71,7 +71,7 @@ export class RecordScan {
     this.buffer = buffer
     this.at = at
     this.bytes = 0
-    this.isPlaced = false
+    this.hasValidLayout = false
     if (end - at < 8) return end > at && !isZero(buffer, at, end) ? this.#bad('fewer than 8 bytes') : 'cut'
     const bytes = int32At(buffer, at)
     const magic = int32At(buffer, at + 4)
@@ -89,7 +89,7 @@ export class RecordScan {
     this.buffer = buffer
     this.at = at
     this.bytes = int32At(buffer, at)
-    this.isPlaced = this.#readFixed(int32At(buffer, at + 4) === RecordMagic.V2)
+    this.hasValidLayout = this.#readFixed(int32At(buffer, at + 4) === RecordMagic.V2)
   }
 
   #readMessage(v2: boolean, physicalOffset: number): RecordKind {
@@ -140,10 +140,9 @@ export class RecordScan {
       return this.#fail('the topic contains invalid characters')
     if (!arePairs(buffer, this.propertiesAt, this.propertiesEnd))
       return this.#fail('the properties are invalid')
-    this.isPlaced = true
+    this.hasValidLayout = true
     const crc = bodyCrc(buffer, this.bodyAt, this.bodyEnd)
-    // an empty body has the CRC 0 by definition; no other value is an exception (issue
-    // apache/rocketmq#9121)
+    // An empty body has the CRC 0 by definition. For any other body, no CRC value is exempt from the check.
     if (this.bodyEnd > this.bodyAt && crc !== int32At(buffer, at + 8))
       return this.#fail('the body does not match its CRC')
     return this.#checkCrcProperty()

@@ -1,10 +1,10 @@
 import { crc32Of } from '../bytes/crc32.ts'
 import { RecordScan } from './record-scan.ts'
 
-/** The first field after the checksum of the body. */
+/** Position of the queue id, the first field after the body's checksum. */
 const QUEUE_ID_AT = 12
 
-/** Identifies a valid record by its offsets, times and hosts, without revealing its content. */
+/** Returns a fingerprint of a valid record's offsets, times and hosts, which does not reveal its content. */
 export function recordStampOf(record: Buffer): string {
   const scan = new RecordScan()
   scan.readChecked(record, 0)

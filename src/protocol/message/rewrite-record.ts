@@ -19,7 +19,7 @@ export function rewriteRecord(
 ): Buffer {
   const { buffer, propertiesAt } = record
   const propertiesEnd = crcPropertyAt(buffer, propertiesAt, record.propertiesEnd)
-  draftHeader(draft, record)
+  copyHeaderToDraft(draft, record)
   const isOpenEnded = property !== '' && propertiesEnd > propertiesAt && buffer[propertiesEnd - 1] !== 2
   draft.properties = Buffer.concat([
     buffer.subarray(propertiesAt, propertiesEnd),
@@ -31,24 +31,24 @@ export function rewriteRecord(
   draft.body = buffer
   draft.bodyAt = record.bodyAt
   draft.bodyEnd = record.bodyEnd
-  return drafted(record)
+  return encodeDraft(record)
 }
 
 /** Returns a copy of a record with another body. */
 export function recordWithBody(record: RecordScan, body: Buffer): Buffer {
   const { buffer, propertiesAt, propertiesEnd } = record
-  draftHeader(draft, record)
+  copyHeaderToDraft(draft, record)
   draft.topic = buffer.subarray(record.topicAt, record.topicEnd)
   draft.properties = buffer.subarray(propertiesAt, crcPropertyAt(buffer, propertiesAt, propertiesEnd))
   draft.propertiesEnd = draft.properties.length
   draft.body = body
   draft.bodyAt = 0
   draft.bodyEnd = body.length
-  return drafted(record)
+  return encodeDraft(record)
 }
 
-/** Gives a draft all fields of a record but body, topic and properties. Its hosts are views of the record. */
-export function draftHeader(target: RecordDraft, record: RecordScan): void {
+/** Copies all fields of a record but body, topic and properties to a draft. The hosts are views of the record. */
+export function copyHeaderToDraft(target: RecordDraft, record: RecordScan): void {
   const { buffer, propertiesAt, propertiesEnd } = record
   target.hasCrc = crcPropertyAt(buffer, propertiesAt, propertiesEnd) < propertiesEnd
   target.queueId = record.queueId
@@ -63,7 +63,7 @@ export function draftHeader(target: RecordDraft, record: RecordScan): void {
   target.preparedTransactionOffset = record.preparedTransactionOffset
 }
 
-function drafted(record: RecordScan): Buffer {
+function encodeDraft(record: RecordScan): Buffer {
   const rewritten = Buffer.allocUnsafe(draft.bytes)
   draft.put(rewritten, 0, record.physicalOffset)
   return rewritten

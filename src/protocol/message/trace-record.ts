@@ -81,7 +81,7 @@ export function traceLinesOf(body: string, part = ''): TraceLine[] {
   })
 }
 
-/** Returns the topic of each record in a body. Undefined if one names none, as those of consumers. */
+/** Returns the topic of each trace record in a body. Undefined if one has no topic, as consumer records do. */
 export function tracedTopicsOf(body: string): string[] | undefined {
   const records = body.split(RECORD_END).filter((text) => text !== '')
   const topics = records.flatMap((text) => {
@@ -109,7 +109,7 @@ function recordOf([kind, ...fields]: readonly string[]): TraceRecord | undefined
       costMs: Number(fields[9]),
       offsetMessageId: fields[11] ?? '',
       messageType: isMessageType(messageType) ? messageType : 'normal',
-      // clients before 4.5 omit this field
+      // Clients before 4.5 omit this field, which then counts as success.
       isSuccess: fields[12] !== 'false',
     }
   }

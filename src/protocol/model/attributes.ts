@@ -1,7 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { javaInteger } from '../bytes/java-integer.ts'
 
-/** Rules for an attribute. */
 interface AttributeRule {
   /** Whether the attribute of an existing topic may be changed or removed. */
   readonly isChangeable: boolean
@@ -17,29 +16,29 @@ export type AttributeRules = Readonly<Record<string, AttributeRule>>
  * support.
  */
 export const topicAttributeRules: AttributeRules = {
-  'queue.type': { isChangeable: false, faultOf: wordFault(['SimpleCQ', 'BatchCQ'], []) },
-  'cleanup.policy': { isChangeable: false, faultOf: wordFault(['DELETE'], ['COMPACTION']) },
+  'queue.type': { isChangeable: false, faultOf: enumValidator(['SimpleCQ', 'BatchCQ'], []) },
+  'cleanup.policy': { isChangeable: false, faultOf: enumValidator(['DELETE'], ['COMPACTION']) },
   'message.type': {
     isChangeable: true,
-    faultOf: wordFault(
+    faultOf: enumValidator(
       ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION', 'PRIORITY', 'LITE', 'MIXED'],
       [],
     ),
   },
-  'reserve.time': changeable(integerFault(-1)),
-  'lite.topic.expiration': changeable(integerFault(-1, 43_200)),
+  'reserve.time': changeable(integerValidator(-1)),
+  'lite.topic.expiration': changeable(integerValidator(-1, 43_200)),
 }
 
 /** Attributes of consumer groups (RocketMQ's SubscriptionGroupAttributes). */
 export const groupAttributeRules: AttributeRules = {
-  'priority.factor': changeable(integerFault(0, 100)),
-  'lite.bind.topic': changeable(textFault),
-  'lite.sub.model': changeable(wordFault(['Shared', 'Exclusive'], [])),
-  'lite.sub.reset.offset.exclusive': changeable(booleanFault),
-  'lite.sub.reset.offset.unsubscribe': changeable(booleanFault),
-  'lite.sub.client.quota': changeable(integerFault(-1)),
-  'lite.sub.client.max.event.cnt': changeable(integerFault(10)),
-  'lite.sub.wildcard': changeable(textFault),
+  'priority.factor': changeable(integerValidator(0, 100)),
+  'lite.bind.topic': changeable(validateText),
+  'lite.sub.model': changeable(enumValidator(['Shared', 'Exclusive'], [])),
+  'lite.sub.reset.offset.exclusive': changeable(validateBoolean),
+  'lite.sub.reset.offset.unsubscribe': changeable(validateBoolean),
+  'lite.sub.client.quota': changeable(integerValidator(-1)),
+  'lite.sub.client.max.event.cnt': changeable(integerValidator(10)),
+  'lite.sub.wildcard': changeable(validateText),
 }
 
 /**
@@ -54,8 +53,11 @@ export function parseAttributeChanges(text: string): Map<string, string> {
     const name = at < 0 ? part : part.slice(0, at)
     const sign = at < 0 ? '-' : '+'
     if (!name.startsWith(sign))
-      throw fault(name, at < 0 ? 'must have a value, or - before its name' : 'must have + before its name')
-    if (changes.has(name)) throw fault(name, 'is given twice')
+      throw attributeError(
+        name,
+        at < 0 ? 'must have a value, or - before its name' : 'must have + before its name',
+      )
+    if (changes.has(name)) throw attributeError(name, 'is given twice')
     changes.set(name, at < 0 ? '' : part.slice(at + 1))
   }
   return changes
@@ -76,7 +78,7 @@ export function alterAttributes(
   const seen = new Set<string>()
   for (const [signed, value] of changes) {
     const name = signed.slice(1)
-    if (seen.has(name)) throw fault(name, 'is given twice')
+    if (seen.has(name)) throw attributeError(name, 'is given twice')
     seen.add(name)
     checkChange(rules, current, signed, value)
     if (signed.startsWith('-')) altered.delete(name)
@@ -85,7 +87,7 @@ export function alterAttributes(
   return altered
 }
 
-/** Leaves out the changes that are in effect. A tool repeats them at each broker of a catalogue. */
+/** Drops attribute changes that are in effect already. A tool repeats them at each broker of a catalogue. */
 export function withoutRepeated(
   rules: AttributeRules,
   current: ReadonlyMap<string, string> | undefined,
@@ -109,23 +111,23 @@ function checkChange(
   const name = signed.slice(1)
   const rule = Object.hasOwn(rules, name) ? rules[name] : undefined
   if (!signed.startsWith('+') && !signed.startsWith('-'))
-    throw fault(signed, 'must have + or - before its name')
-  if (!rule) throw fault(name, 'does not exist')
-  if (current && !rule.isChangeable) throw fault(name, 'can only be set when the topic is created')
+    throw attributeError(signed, 'must have + or - before its name')
+  if (!rule) throw attributeError(name, 'does not exist')
+  if (current && !rule.isChangeable) throw attributeError(name, 'can only be set when the topic is created')
   if (signed.startsWith('-')) {
-    if (!current?.has(name)) throw fault(name, 'is not set and cannot be removed')
+    if (!current?.has(name)) throw attributeError(name, 'is not set and cannot be removed')
     return
   }
   const wrong = rule.faultOf(value)
-  if (wrong !== undefined) throw fault(name, wrong)
+  if (wrong !== undefined) throw attributeError(name, wrong)
 }
 
 function changeable(faultOf: AttributeRule['faultOf']): AttributeRule {
   return { isChangeable: true, faultOf }
 }
 
-/** @param max default: that of Java's long */
-function integerFault(min: number, max?: number): AttributeRule['faultOf'] {
+/** Returns a validator for an integer attribute. @param max default: the maximum of Java's long */
+function integerValidator(min: number, max?: number): AttributeRule['faultOf'] {
   const range = max === undefined ? `of ${min} or more` : `from ${min} to ${max}`
   return (value) => {
     const number = javaInteger(value)
@@ -134,17 +136,17 @@ function integerFault(min: number, max?: number): AttributeRule['faultOf'] {
   }
 }
 
-function booleanFault(value: string): string | undefined {
-  return wordFault(['true', 'false'], [])(value.toLowerCase())
+function validateBoolean(value: string): string | undefined {
+  return enumValidator(['true', 'false'], [])(value.toLowerCase())
 }
 
-function textFault(value: string): string | undefined {
+function validateText(value: string): string | undefined {
   return /^\P{Cc}{1,255}$/u.test(value)
     ? undefined
     : 'must have 1 to 255 characters, without control characters'
 }
 
-function wordFault(
+function enumValidator(
   words: readonly string[],
   unsupported: readonly string[],
 ): (value: string) => string | undefined {
@@ -155,6 +157,6 @@ function wordFault(
   }
 }
 
-function fault(name: string, what: string): MqError {
+function attributeError(name: string, what: string): MqError {
   return new MqError('invalidParameter', `attribute ${name.slice(0, 40)} ${what}`)
 }

@@ -3,8 +3,8 @@ import { MqError } from '../../base/errors.ts'
 const SCOPES = ['broker', 'cluster', 'spread'] as const
 
 /**
- * What a request about topics or consumer groups means in a catalogue. Other brokers ignore it. RocketMQ's tools send
- * none, and call each running master in turn.
+ * Which broker groups a topic or consumer group change affects. Brokers without a catalogue ignore it. RocketMQ's tools
+ * send none, and call each running master in turn.
  * - `broker`: only the queues or offsets of the broker that gets it
  * - `cluster`: those of all groups. A new topic is placed, and an existing one stays where it is
  * - `spread`: also adds a topic to all groups that take topics
@@ -12,10 +12,10 @@ const SCOPES = ['broker', 'cluster', 'spread'] as const
 export type ChangeScope = (typeof SCOPES)[number]
 
 /** Header field of a request: its `ChangeScope`. */
-export const SCOPE = 'ternScope'
+export const SCOPE_FIELD = 'ternScope'
 
-/** Header field of a request: those of `read,write,perm` that apply to all groups, also if this broker has the value. */
-export const STATED = 'ternStated'
+/** Request field that names which of `read,write,perm` apply to all groups, even if this broker has the value. */
+export const EXPLICIT_VALUES_FIELD = 'ternStated'
 
 /** Header field of a response: the groups to which a change applies, joined by `;`. */
 export const CHANGED_GROUPS = 'ternChanged'
@@ -26,19 +26,19 @@ export const JOINED_GROUPS = 'ternJoined'
 /** Header field of a response: the write queues of a topic in the catalogue, such as `broker-a:4;broker-b:4`. */
 export const SHARED_QUEUES = 'ternQueues'
 
-/** It stays out of the catalogue, so that `doctor` can test each broker while the keeper is down. */
+/** Test topic of `ternmq doctor`. It stays out of the catalogue, so tests work while the keeper group is down. */
 export const DOCTOR_TOPIC = 'TERNMQ_DOCTOR'
 
 /** @throws MqError invalidParameter */
 export function scopeOf(request: {
   optionalText(name: string): string | undefined
 }): ChangeScope | undefined {
-  const text = request.optionalText(SCOPE)
+  const text = request.optionalText(SCOPE_FIELD)
   const scope = SCOPES.find((each) => each === text)
   if (scope || text === undefined) return scope
   throw new MqError(
     'invalidParameter',
-    `${SCOPE} must be one of ${SCOPES.join(', ')}, got "${text.slice(0, 20)}"`,
+    `${SCOPE_FIELD} must be one of ${SCOPES.join(', ')}, got "${text.slice(0, 20)}"`,
   )
 }
 

@@ -20,7 +20,6 @@ export function nextDataVersion(version: DataVersion, nowMs: number): DataVersio
   return { counter: version.counter + 1, stateVersion: version.stateVersion, timestamp: nowMs }
 }
 
-/** Whether two versions are equal. */
 export function isSameVersion(left: DataVersion, right: DataVersion): boolean {
   return (
     left.counter === right.counter &&

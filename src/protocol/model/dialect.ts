@@ -5,52 +5,52 @@ export type NameKind = 'topic' | 'group'
 
 /**
  * What the command line, the HTTP API, MCP and the dashboard know of a protocol. It is pure and small, because each
- * command loads it. A protocol leaves out the parts in which it does not differ from the stored form.
+ * command loads it. A protocol omits the parts in which it does not differ from the stored form.
  */
 export interface Dialect {
-  /** The name of its protocol. */
+  /** The protocol's name. */
   readonly name: string
-  /** For sentences, such as `Kafka`. */
+  /** The protocol's name for messages to users, such as `Kafka`. */
   readonly title: string
-  /** Whether each broker serves it, so that tools need not ask. */
+  /** Whether every broker serves the protocol, so that tools need not ask. */
   readonly isAlwaysServed?: boolean
-  /** Whether its clients can use only topics that are on one broker, or whose partitions a catalogue numbers. */
+  /** Whether the protocol's clients can use only topics on one broker, or whose partitions a catalogue numbers. */
   readonly numbersPartitions?: boolean
   readonly checks?: PortChecks
   readonly names?: Names
-  readonly records?: Records
+  readonly records?: RecordMapping
   readonly partitioner?: Partitioner
   readonly topicSettings?: TopicSettings
 }
 
-/** For a protocol with names that brokers store under an alias. */
+/** Converts between a protocol's topic or group names and the aliases under which brokers store them. */
 interface Names {
-  /** Undefined for a name that needs no alias, or is invalid. */
+  /** Returns the stored alias of a name. Undefined for a name that needs none, or is invalid. */
   aliasOf(kind: NameKind, name: string): string | undefined
-  /** The reverse. Undefined if it is no alias. */
+  /** Returns the name for a stored alias. Undefined if the text is no alias. */
   nameOf(kind: NameKind, alias: string): string | undefined
 }
 
 /** A message as brokers store it. */
 export interface StoredMessage {
   readonly properties: ReadonlyMap<string, string>
-  /** Returns it without compression. */
+  /** Returns the decompressed body. */
   body(): Buffer
 }
 
 /** A message as the clients of a protocol see it. */
-export interface Content {
+export interface ClientMessageView {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly headers: readonly (readonly [name: string, value: Buffer | null])[]
-  /** The stored properties that are none of these. */
+  /** The stored properties that do not represent the key, the value or a header. */
   readonly properties: readonly (readonly [name: string, value: string])[]
 }
 
-/** For a protocol with keys or headers that plain properties cannot express. */
-interface Records {
-  /** Undefined if the properties and the body show all of it. */
-  contentOf(message: StoredMessage): Content | undefined
+/** Converts keys and headers for a protocol in which plain properties cannot express them. */
+interface RecordMapping {
+  /** Returns the message as the protocol's clients see it. Undefined if its properties and body show all of it. */
+  contentOf(message: StoredMessage): ClientMessageView | undefined
   /** The properties that give a message this key. */
   propertiesOfKey(key: Buffer): Record<string, string>
   /** Whether the key index of a broker finds this key. */
@@ -59,29 +59,29 @@ interface Records {
 
 /** How the default producer of a protocol chooses a queue. */
 interface Partitioner {
-  /** Undefined if the message can go to any queue. */
+  /** Returns the hash that selects the message's queue. Undefined if it can go to any queue. */
   hashOf(message: StoredMessage): number | undefined
   queueOf(hash: number, queueCount: number): number
 }
 
 interface TopicSettings {
-  /** Precedes their names in `topic describe`. */
+  /** Prefix of the settings' names in the output of `topic describe`. */
   readonly prefix: string
   /** The settings that a topic has. Undefined if its broker does not support them. */
   of(config: TopicConfig): ReadonlyMap<string, string> | undefined
   /** Says why a value is not fully honoured, such as `has no effect: ...`. Undefined if it is. */
-  noteOf?(name: string, value: string): string | undefined
-  /** For `topic create --config`, and for cluster files, where `prefix` is their key. */
+  caveatOf?(name: string, value: string): string | undefined
+  /** How to change the settings, for `topic create --config` and for cluster files, where `prefix` is their key. */
   readonly changes?: {
     readonly names: readonly string[]
-    /** The names that forms offer. */
+    /** The common setting names, which input forms offer. */
     readonly usual: readonly string[]
     /**
      * Returns the value as it is stored.
      * @throws MqError invalidParameter
      */
     check(name: string, value: string): string
-    /** Returns the change that replaces all of them. */
+    /** Returns the change to a topic's configuration that replaces all these settings by `values`. */
     replacing(values: ReadonlyMap<string, string>): Partial<TopicConfig>
   }
 }

@@ -1,17 +1,17 @@
 import { MqError } from '../../base/errors.ts'
 import {
-  CATALOGUE,
-  type Feature,
+  CATALOGUE_FEATURE,
   FIRST_VERSIONS,
+  type FormatFeature,
   programOf,
   programsSince,
   type Release,
-  ROCKETMQ,
+  ROCKETMQ_RELEASE,
   SHARE_GROUPS,
 } from '../../base/release.ts'
 import type { JsonFields } from '../json/json-fields.ts'
 
-/** What a broker and its replicas may store, and have stored. `format <= levelMin <= level`. */
+/** The format features that a broker group may store, and has stored. `format <= levelMin <= level`. */
 export interface GroupFeatures {
   /** The feature level: the group may use the features up to it. */
   readonly level: number
@@ -25,32 +25,32 @@ export interface GroupFeatures {
   readonly used: readonly string[]
 }
 
-/** A group of RocketMQ, or of TernMQ before 0.12.0. */
+/** The features of a broker group of RocketMQ, or of TernMQ before 0.12.0. */
 export const FIRST_LEVEL: GroupFeatures = { level: 1, levelMin: 1, format: 1, used: [] }
 
 /**
  * Features whose data is only in tables that RocketMQ slaves do not copy. Their use raises no level, so these slaves
  * stay. An older TernMQ replica is refused, because it lacks the feature's name.
  */
-export const TABLE_FEATURES: readonly Feature[] = [CATALOGUE, SHARE_GROUPS]
+export const TABLE_FEATURES: readonly FormatFeature[] = [CATALOGUE_FEATURE, SHARE_GROUPS]
 
 export function isTableFeature(name: string): boolean {
   return TABLE_FEATURES.some((feature) => feature.name === name)
 }
 
 /** From this level on, `cleanFileForciblyEnable=auto` deletes no message for space. */
-export const KEEPING_LEVEL = 12
+export const NO_FORCED_CLEAN_LEVEL = 12
 
 /** Whether a full disk deletes no message by default. A RocketMQ slave lowers `level`, but does not change this. */
 export function keepsMessagesAt({
   level,
   tableLevel = level,
 }: Pick<GroupFeatures, 'level' | 'tableLevel'>): boolean {
-  return tableLevel >= KEEPING_LEVEL
+  return tableLevel >= NO_FORCED_CLEAN_LEVEL
 }
 
 export function isRocketmq(release: Release | undefined): boolean {
-  return release?.version === ROCKETMQ.version
+  return release?.version === ROCKETMQ_RELEASE.version
 }
 
 /** Why a program cannot be part of a group, and what to do; undefined if it can. */

@@ -4,26 +4,26 @@ import { JsonFields, readText } from '../json/json-fields.ts'
 /** Namespace of the NameServers' key-value configuration: the `NameHolder` of each brokerName. */
 export const RAFT_GROUPS_NAMESPACE = 'TERNMQ_RAFT_GROUPS'
 
-/** A handshake must have room for the lists of a lineage. */
+/** Maximum group ids in each list of a lineage, so that the lists fit into a handshake. */
 const IDS_MAX = 32
 
-/** A Raft group, and the earlier groups of its name. */
+/** A Raft group's id, and its relation to earlier Raft groups with the same broker name. */
 export interface GroupLineage {
-  /** Empty for a store that was never in a group. */
+  /** The Raft group's id. Empty for a store that was never in a group. */
   readonly id: string
   /** Groups that an operator has given up for this one. They are fenced wherever they are found. */
   readonly replaces: readonly string[]
-  /** Groups that were absent when this one began. It may be a trial, so it takes no NameServer that they use. */
+  /** Groups that were absent when this one began. This one may be a trial, so it avoids the NameServers they use. */
   readonly follows: readonly string[]
   /** The group that replaces this one. Empty if none is known. */
   readonly replacedBy: string
-  /** Signatures of these claims. Members pass on those of the first store, which may be of an earlier haSecret. */
+  /** Signatures of this lineage. Members pass on those of the first store, which may use an earlier haSecret. */
   readonly proofs: readonly string[]
 }
 
 export const NO_LINEAGE: GroupLineage = { id: '', replaces: [], follows: [], replacedBy: '', proofs: [] }
 
-/** A group that has a brokerName. */
+/** The Raft group that currently holds a brokerName. */
 export interface NameHolder extends GroupLineage {
   /** `host:port` for clients, by dLegerSelfId. Empty if it is unknown. */
   readonly members: Readonly<Record<string, string>>
@@ -58,7 +58,7 @@ export function readHolder(fields: JsonFields): NameHolder {
   })
 }
 
-/** Operators can write any value to a NameServer. An invalid one counts as absent, and the group replaces it. */
+/** Parses a name holder from a NameServer, where operators can write anything. Undefined if it is invalid. */
 export function parseHolder(value: string | undefined): NameHolder | undefined {
   if (value === undefined) return undefined
   try {
@@ -70,7 +70,7 @@ export function parseHolder(value: string | undefined): NameHolder | undefined {
   }
 }
 
-/** Names a group for people. */
+/** Describes a Raft group for messages to operators. */
 export function holderText({ id, members }: NameHolder): string {
   const addresses = Object.values(members).filter((address) => address !== '')
   return `${id === '' ? 'a group of an earlier release' : `group ${id}`} at ${addresses.join(', ')}`

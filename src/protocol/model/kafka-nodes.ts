@@ -9,11 +9,11 @@ export interface KafkaAddress extends Endpoint {
 /** A broker, as Kafka clients know it. */
 export interface KafkaNode extends KafkaAddress {
   readonly id: number
-  /** Whether it has all confirmed messages. */
+  /** Whether the broker has all confirmed messages. */
   readonly isInSync: boolean
 }
 
-/** The brokers of one name, as one of them lists them for Kafka clients. */
+/** The brokers of one broker group, as one of them lists them for Kafka clients. */
 export interface KafkaNodes {
   /** The running brokers with a Kafka port, as far as this broker knows. */
   readonly nodes: readonly KafkaNode[]

@@ -8,7 +8,7 @@ import { BY_RECORD_TIME } from './reserve-time.ts'
 /** Kafka's numbers for the types of values. */
 export const ConfigType = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7 } as const
 
-/** The settings of a broker from which defaults follow. */
+/** The broker settings from which the defaults of topic settings are derived. */
 interface BrokerDefaults {
   readonly maxMessageSize: number
   readonly fileReservedHours: number
@@ -18,7 +18,7 @@ interface BrokerDefaults {
 interface Rule {
   readonly type: number
   readonly fallback: string | ((broker: BrokerDefaults) => number)
-  /** What a value must be, for the message. */
+  /** Describes the valid values, for the error message. */
   readonly expected: string
   isValid(value: string): boolean
 }
@@ -26,28 +26,28 @@ interface Rule {
 const LONG_MAX = '9223372036854775807'
 const VALUE_LENGTH_MAX = 256
 
-function whole(type: number, fallback: Rule['fallback'], min: number): Rule {
+function integerRule(type: number, fallback: Rule['fallback'], min: number): Rule {
   const max = BigInt(type === ConfigType.INT ? 2 ** 31 - 1 : LONG_MAX)
   const isValid = (value: string): boolean =>
     /^-?\d+$/.test(value) && BigInt(value) >= min && BigInt(value) <= max
   return { type, fallback, expected: `a whole number from ${min} to ${max}`, isValid }
 }
 
-const int = (fallback: Rule['fallback'], min = 0): Rule => whole(ConfigType.INT, fallback, min)
-const long = (fallback: Rule['fallback'], min = 0): Rule => whole(ConfigType.LONG, fallback, min)
+const int = (fallback: Rule['fallback'], min = 0): Rule => integerRule(ConfigType.INT, fallback, min)
+const long = (fallback: Rule['fallback'], min = 0): Rule => integerRule(ConfigType.LONG, fallback, min)
 
-/** The first word is the default. */
-function word(...words: [string, ...string[]]): Rule {
+/** Returns the rule for a setting that is one of these words. The first word is the default. */
+function enumRule(...words: [string, ...string[]]): Rule {
   const isValid = (value: string): boolean => words.includes(value)
   return { type: ConfigType.STRING, fallback: words[0], expected: words.join(' or '), isValid }
 }
 
 function flag(...words: [string, ...string[]]): Rule {
   const isValid = (value: string): boolean => words.includes(value.toLowerCase())
-  return { ...word(...words), type: ConfigType.BOOLEAN, isValid }
+  return { ...enumRule(...words), type: ConfigType.BOOLEAN, isValid }
 }
 
-const replicas: Rule = {
+const replicaListRule: Rule = {
   type: ConfigType.LIST,
   fallback: '',
   expected: 'a list of partition:broker, or *',
@@ -64,15 +64,15 @@ const RULES = {
   },
   'compression.gzip.level': int('-1', -1),
   'compression.lz4.level': int('9', 1),
-  'compression.type': word('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
+  'compression.type': enumRule('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
   'compression.zstd.level': int('3', -131_072),
   'delete.retention.ms': long('86400000'),
   'file.delete.delay.ms': long('60000'),
   'flush.messages': long(LONG_MAX, 1),
   'flush.ms': long(LONG_MAX),
-  'follower.replication.throttled.replicas': replicas,
+  'follower.replication.throttled.replicas': replicaListRule,
   'index.interval.bytes': int('4096'),
-  'leader.replication.throttled.replicas': replicas,
+  'leader.replication.throttled.replicas': replicaListRule,
   'local.retention.bytes': long('-2', -2),
   'local.retention.ms': long('-2', -2),
   'max.compaction.lag.ms': long(LONG_MAX, 1),
@@ -87,7 +87,7 @@ const RULES = {
   'message.timestamp.after.max.ms': long(LONG_MAX),
   'message.timestamp.before.max.ms': long(LONG_MAX),
   'message.timestamp.difference.max.ms': long(LONG_MAX),
-  'message.timestamp.type': word('CreateTime', 'LogAppendTime'),
+  'message.timestamp.type': enumRule('CreateTime', 'LogAppendTime'),
   'min.cleanable.dirty.ratio': {
     type: ConfigType.DOUBLE,
     fallback: '0.5',
@@ -106,7 +106,7 @@ const RULES = {
   'segment.index.bytes': int('10485760', 4),
   'segment.jitter.ms': long('0'),
   'segment.ms': long('604800000', 1),
-  // Kafka does not have these three
+  // The next three settings are TernMQ's own.
   'ternmq.key.index': flag('true', 'false'),
   [BY_RECORD_TIME]: flag('false', 'true'),
   'ternmq.whole.batches': flag('false', 'true'),
@@ -118,10 +118,10 @@ export type KafkaSettingName = keyof typeof RULES
 export const KAFKA_SETTINGS: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES))
 
 /**
- * Whether a setting stays if a request or file replaces all settings without it. In Kafka, a topic behaves like this
- * without any setting, so nobody expects the omission to upload it or to change its retention.
+ * Whether a setting is kept when a request or file replaces all settings and omits it. Such a value is Kafka's default,
+ * so nobody expects its omission to upload the topic or to change its retention.
  */
-export function outlivesOmission([name, value]: readonly [string, string]): boolean {
+export function isKeptIfOmitted([name, value]: readonly [string, string]): boolean {
   return value.toLowerCase() === (name === BY_RECORD_TIME ? 'true' : name === REMOTE_STORAGE && 'false')
 }
 

@@ -2,10 +2,10 @@ import { JsonFields } from '../json/json-fields.ts'
 
 /** A client in one of its groups: a row of `ternmq client list`. */
 export interface ListedClient {
-  /** Rows of several brokers with the same name, kind and group are one client. */
+  /** The client's name. Rows of several brokers with the same name, kind and group are one client. */
   readonly client: string
   readonly kind: 'producer' | 'consumer'
-  /** Empty if it has none. */
+  /** The client's group. Empty if it has none. */
   readonly group: string
   readonly address: string
   /** JAVA, GO, NODE_JS, OTHER ... */
@@ -20,7 +20,7 @@ export interface ListedClient {
 export const WITH_LISTED = 'withListed'
 
 /**
- * Reads them from the response. Brokers without the extension return none.
+ * Reads the gateways' clients from a producer info response. Brokers without the extension return none.
  * @throws MqError badBody
  */
 export function decodeListedClients(body: Buffer): ListedClient[] {

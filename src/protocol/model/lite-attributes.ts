@@ -6,11 +6,11 @@ interface Config {
 export interface LiteRules {
   readonly parent: string | undefined
   readonly isExclusive: boolean
-  /** Whether its clients get all lite topics of the parent. */
+  /** Whether the group's clients get all lite topics of the parent topic. */
   readonly isWildcard: boolean
   readonly resetsAtTakeover: boolean
   readonly resetsAtUnsubscribe: boolean
-  /** Subscriptions per client. */
+  /** Maximum lite topic subscriptions per client. */
   readonly quota: number
 }
 

@@ -15,7 +15,7 @@ export function lightNameOf(parent: string, liteTopic: string): string {
   return `${LITE_PREFIX}${parent}$${liteTopic}`
 }
 
-/** Undefined if the name is no result of `lightNameOf`. */
+/** Splits the LMQ name of a lite topic into parent and name. Undefined for other names. */
 export function parseLightName(name: string): { parent: string; liteTopic: string } | undefined {
   const at = name.startsWith(LITE_PREFIX) ? name.indexOf('$', LITE_PREFIX.length) : -1
   return at < 0 ? undefined : { parent: name.slice(LITE_PREFIX.length, at), liteTopic: name.slice(at + 1) }
@@ -25,12 +25,12 @@ export function isLiteTopicName(name: string): boolean {
   return name.length <= LITE_TOPIC_LENGTH_MAX && /^[\w-]+$/.test(name)
 }
 
-/** False for a lite topic, which only the producers of its parent may write. */
+/** Whether a name is a valid plain LMQ. False for a lite topic, which only its parent's producers may write. */
 export function isLmqName(name: string): boolean {
   return name.startsWith(LMQ_PREFIX) && !name.startsWith(LITE_PREFIX) && name.length <= LMQ_LENGTH_MAX
 }
 
-/** A refusal for which RocketMQ's protocols have a code of their own. */
+/** An invalid lite topic name or exceeded quota, for which RocketMQ's protocols have their own error codes. */
 export class LiteError extends MqError {
   readonly reason: 'name' | 'quota'
 

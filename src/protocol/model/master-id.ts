@@ -1,2 +1,2 @@
-/** The brokerId of masters, also of those that stand by. Slaves have higher ids. */
+/** The brokerId of masters, including standby masters. Slaves have higher ids. */
 export const MASTER_ID = 0

@@ -1,6 +1,6 @@
 import type { FastJson } from '../json/fastjson.ts'
 import type { JsonFields } from '../json/json-fields.ts'
-import { LazyTable, mapped } from '../json/lazy-json.ts'
+import { LazyTable, mapLazily } from '../json/lazy-json.ts'
 
 /** A queue identified across the cluster: one queue of a topic on one broker. */
 export interface MessageQueue {
@@ -57,5 +57,5 @@ export function messageQueueTableJson<T>(
   table: MessageQueueTable<T>,
   valueJson: (value: T) => FastJson,
 ): FastJson {
-  return new LazyTable(mapped(table, ([queue, value]) => [messageQueueJson(queue), valueJson(value)]))
+  return new LazyTable(mapLazily(table, ([queue, value]) => [messageQueueJson(queue), valueJson(value)]))
 }

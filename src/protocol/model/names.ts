@@ -4,7 +4,7 @@ import { MqError } from '../../base/errors.ts'
 export const TOPIC_LENGTH_MAX = 249
 export const RETRY_TOPIC_LENGTH_MAX = 512
 
-/** The same limits in RocketMQ, and in TernMQ up to 0.2.0. */
+/** The topic length limit of RocketMQ, and of TernMQ up to 0.2.0. */
 const SHORT_TOPIC_LENGTH_MAX = 127
 const SHORT_RETRY_TOPIC_LENGTH_MAX = 255
 
@@ -21,11 +21,11 @@ export const DLQ_TOPIC_PREFIX = '%DLQ%'
 /** Prefix of system topics that RocketMQ creates at run time (`rmq_sys_wheel_timer`). */
 export const SYSTEM_TOPIC_PREFIX = 'rmq_sys_'
 
-/** Begins the topics of the streams that other protocols can use. */
+/** Prefix of the topics that store streams which other protocols can use too. */
 export const PUBLIC_STREAM_PREFIX = 'amq%stream%'
 
-/** See `isHostTopic`. */
-export const HOST_TOPIC_PREFIX = 'rmq_sys_host_'
+/** Prefix of the topics that store a virtual host's streams and exchanges. */
+export const VHOST_TOPIC_PREFIX = 'rmq_sys_host_'
 
 /** RocketMQ's system topics. */
 export const SystemTopic = {
@@ -44,15 +44,15 @@ export const SystemTopic = {
   TIMER: 'rmq_sys_wheel_timer',
 } as const
 
-/** Has the records that outlive their log files (docs/operations/retention.md). It is in no table of topics. */
+/** Internal topic of the records that outlive their log files (docs/operations/retention.md). In no topic table. */
 export const RETAINED_TOPIC = 'rmq_sys_kept'
 
 /** States of the transactions of Kafka's producers. It has a queue, but is not in the table of topics. */
 export const PRODUCER_TRANSACTION_TOPIC = 'rmq_sys_kafka_transactions'
 
 /**
- * Has the messages and the journal of the queue engine. It is in no table of topics, and no client may use it.
- * A producer can create any valid name, so this one has a dot.
+ * Internal topic with the messages and the journal of the queue engine. It is in no topic table, and no client may use
+ * it. The dot makes the name invalid, so that no producer can create it.
  */
 export const QUEUES_TOPIC = 'rmq_sys_q.data'
 
@@ -120,13 +120,13 @@ export function isSystemTopic(topic: string): boolean {
 }
 
 /** Whether a topic belongs to a stream or an exchange. It is in the table of topics, without any permission. */
-export function isHostTopic(topic: string): boolean {
-  return topic.startsWith(HOST_TOPIC_PREFIX) && /_(due|out|stream)_[\w-]{22}$/.test(topic)
+export function isVhostTopic(topic: string): boolean {
+  return topic.startsWith(VHOST_TOPIC_PREFIX) && /_(due|out|stream)_[\w-]{22}$/.test(topic)
 }
 
 /** Whether no request may read or change a topic, because that would bypass the permissions of virtual hosts. */
 export function isPrivateTopic(topic: string): boolean {
-  return topic === QUEUES_TOPIC || isHostTopic(topic)
+  return topic === QUEUES_TOPIC || isVhostTopic(topic)
 }
 
 /**

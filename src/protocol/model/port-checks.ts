@@ -1,26 +1,29 @@
 export const MARK_BYTES = 8
 
-/** How `ternmq doctor` checks the port of a protocol. Keys are those of a broker's runtime information. */
+/** How `ternmq doctor` checks a protocol's port. The `...Key` fields name keys of a broker's runtime information. */
 export interface PortChecks {
-  /** See `Protocol`. */
+  /** The protocol's name for messages to users. */
   readonly title: string
   readonly clients: string
-  /** See `ListenerSpec`. A port with a mode may be unreachable, unless it is required or has an address. */
+  /**
+   * Name of the setting with the port's advertised address. A port with a mode setting may be unreachable, unless it is
+   * required or has an address.
+   */
   readonly addressSetting: string
   readonly modeSetting?: string
-  /** Has the `host:port` that clients get. Missing if the port is off. */
+  /** Runtime info key of the `host:port` that clients get. The key is missing if the port is off. */
   readonly addressKey: string
-  /** Has the reason why the port is off. */
+  /** Runtime info key of the reason why the port is off. */
   readonly offKey?: string
-  /** Has a warning about the settings for its clients. */
+  /** Runtime info key of a warning about the settings for this protocol's clients. */
   readonly warningKey?: string
-  /** Has the marks of the last probes, joined by spaces. */
+  /** Runtime info key of the ids of the last probes that the port received, joined by spaces. */
   readonly marksKey: string
-  /** `key` has the topics that are refused as static or on several brokers, joined by spaces. */
+  /** `key` is the runtime info key of the topics refused as static or on several brokers, joined by spaces. */
   readonly refusedTopics?: { readonly key: string; readonly portSetting: string }
   /** Whether a Raft member reads nothing at the port while there is no leader. */
   readonly needsLeader?: boolean
-  /** Returns the bytes from which the port reads a mark. */
+  /** Returns the bytes of a probe, from which the port reads the probe's id `mark`. */
   encodeProbe(mark: string): Buffer
   /** Returns the addresses in the routes of a master, if the protocol has routes. */
   routedAddresses?(brokerName: string, ask: AskBroker): Promise<readonly string[] | undefined>
@@ -28,7 +31,7 @@ export interface PortChecks {
   checkCoverage(brokers: readonly CheckedBroker[]): readonly Problem[]
 }
 
-/** A replica without the port cannot serve the clients when it takes over. */
+/** Reports replicas that lack the port, and so cannot serve the protocol's clients after a takeover. */
 export function replicasWithoutPort(
   brokers: readonly CheckedBroker[],
   { setting, title }: { readonly title: string; readonly setting: string },
@@ -48,18 +51,18 @@ type AskBroker = (code: number, fields?: Readonly<Record<string, string>>) => Pr
 
 export interface CheckedBroker {
   readonly cluster: string
-  /** Its runtime information. */
+  /** The broker's runtime information. */
   readonly info: ReadonlyMap<string, string>
   readonly brokerName: string
   readonly address: string
   readonly isMaster: boolean
   readonly hasPort: boolean
-  /** Whether clients of the protocol are connected to it. */
+  /** Whether clients of the protocol are connected to the broker. */
   readonly hasClients: boolean
 }
 
 export interface Problem {
-  /** Whether it can be intended, so that the command succeeds. */
+  /** Whether the finding may be intended, so that the command still succeeds. */
   readonly isHint?: boolean
   readonly what: string
   readonly finding: string

@@ -8,15 +8,15 @@ import { readTopicConfig, TOPIC_QUEUES_MAX, type TopicConfig, topicConfigJson } 
 /** Scope of all static topics that RocketMQ's tools create. */
 export const GLOBAL_SCOPE = '__global__'
 
-/** Logical queues have this, and their scope, as the name of their broker. */
+/** Prefix of the broker name of logical queues. The scope follows it. */
 const LOGICAL_PREFIX = '__syslo__'
 
-/** `logicOffset` of a segment while its queue moves, and other values that are not known. */
+/** `logicOffset` of a mapping item while its queue moves, and other values that are not known. */
 export const UNDECIDED = -1
 
 /** The part of a logical queue that one physical queue stores (RocketMQ's LogicQueueMappingItem). */
-export interface Segment {
-  /** Number of moves before this segment. */
+export interface MappingItem {
+  /** Number of times that the logical queue moved before this item. */
   readonly gen: number
   readonly bname: string
   /** The physical queue. */
@@ -25,7 +25,7 @@ export interface Segment {
   readonly logicOffset: number
   /** Physical offset of the first message. */
   readonly startOffset: number
-  /** These three are reserved. RocketMQ's tools leave them `UNDECIDED`. */
+  /** Reserved, like the next two fields. RocketMQ's tools leave them `UNDECIDED`. */
   readonly endOffset: number
   readonly timeOfStart: number
   readonly timeOfEnd: number
@@ -39,14 +39,14 @@ export interface QueueMapping {
   readonly totalQueues: number
   /** Name of the broker. */
   readonly bname: string
-  /** Increases with each change by a tool. */
+  /** Version of the mapping. It increases with each change by a tool. */
   readonly epoch: number
   readonly dirty: boolean
   /**
-   * Segments by logical queue, oldest first, never empty. The broker of the last one leads the queue.
-   * Includes queues that have moved away.
+   * Mapping items by logical queue, oldest first, never empty. The broker of the last one leads the queue. Includes
+   * queues that have moved away.
    */
-  readonly hostedQueues: ReadonlyMap<number, readonly Segment[]>
+  readonly hostedQueues: ReadonlyMap<number, readonly MappingItem[]>
 }
 
 /** The configuration of a topic on a broker. It has a mapping if it is static. */
@@ -62,26 +62,26 @@ export interface RoutedQueue {
   readonly leader: string | undefined
 }
 
-export function lastSegment(segments: readonly Segment[]): Segment {
-  return segments[segments.length - 1] as Segment
+export function lastMappingItem(segments: readonly MappingItem[]): MappingItem {
+  return segments[segments.length - 1] as MappingItem
 }
 
-/** Converts an offset of the physical queue. `UNDECIDED` while the segment has no start. */
-export function logicalOffset({ logicOffset, startOffset }: Segment, physical: number): number {
+/** Converts a physical offset to a logical one. `UNDECIDED` while the mapping item has no start. */
+export function logicalOffset({ logicOffset, startOffset }: MappingItem, physical: number): number {
   return logicOffset < 0 ? UNDECIDED : logicOffset + Math.max(physical - startOffset, 0)
 }
 
-export function physicalOffset({ logicOffset, startOffset }: Segment, logical: number): number {
+export function physicalOffset({ logicOffset, startOffset }: MappingItem, logical: number): number {
   return logical - logicOffset + startOffset
 }
 
-/** The logical queues that the broker of a mapping leads, with their newest segments. */
-export function ledQueues({ bname, hostedQueues }: QueueMapping): Map<number, Segment> {
-  const newest = Array.from(hostedQueues, ([id, segments]) => [id, lastSegment(segments)] as const)
+/** The logical queues that the broker of a mapping leads, with their newest mapping items. */
+export function ledQueues({ bname, hostedQueues }: QueueMapping): Map<number, MappingItem> {
+  const newest = Array.from(hostedQueues, ([id, segments]) => [id, lastMappingItem(segments)] as const)
   return new Map(newest.filter(([, segment]) => segment.bname === bname))
 }
 
-/** Number of physical queues that the segments on the broker of a mapping need. */
+/** Number of physical queues that the mapping's own broker needs for its items. */
 export function physicalQueueCount({ bname, hostedQueues }: QueueMapping): number {
   const own = [...hostedQueues.values()].flat().filter((segment) => segment.bname === bname)
   return own.reduce((count, { queueId }) => Math.max(count, queueId + 1), 0)
@@ -119,7 +119,7 @@ export function routedQueues(topic: string, mappingByBroker: FastJson): RoutedQu
 export function queueMappingJson(mapping: QueueMapping): FastJson {
   const { bname, dirty, epoch, scope, topic, totalQueues } = mapping
   const hostedQueues = new Map(
-    Array.from(mapping.hostedQueues, ([id, segments]) => [id, segments.map(segmentJson)]),
+    Array.from(mapping.hostedQueues, ([id, segments]) => [id, segments.map(mappingItemJson)]),
   )
   return { bname, currIdMap: new Map(), dirty, epoch, hostedQueues, scope, topic, totalQueues }
 }
@@ -134,7 +134,7 @@ export function queueMappingInfoJson(mapping: QueueMapping): FastJson {
 /** @throws MqError badBody if a field is missing or has the wrong type */
 export function readQueueMapping(fields: JsonFields): QueueMapping {
   const hosted = fields.numberedTable('hostedQueues', (segments, path) =>
-    new JsonFields({ segments }, path).objects('segments', readSegment),
+    new JsonFields({ segments }, path).objects('segments', readMappingItem),
   )
   const hostedQueues = new Map([...hosted].filter(([, segments]) => segments.length > 0))
   return {
@@ -180,7 +180,7 @@ function readHead(fields: JsonFields): Pick<QueueMapping, 'bname' | 'epoch' | 's
   return { bname: fields.text('bname'), epoch: fields.integer('epoch', 0), scope, totalQueues }
 }
 
-function readSegment(fields: JsonFields): Segment {
+function readMappingItem(fields: JsonFields): MappingItem {
   return {
     gen: fields.int32('gen', 0),
     bname: fields.text('bname'),
@@ -193,7 +193,7 @@ function readSegment(fields: JsonFields): Segment {
   }
 }
 
-function segmentJson(segment: Segment): FastJson {
+function mappingItemJson(segment: MappingItem): FastJson {
   const { bname, endOffset, gen, logicOffset, queueId, startOffset, timeOfEnd, timeOfStart } = segment
   return { bname, endOffset, gen, logicOffset, queueId, startOffset, timeOfEnd, timeOfStart }
 }

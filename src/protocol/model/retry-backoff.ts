@@ -1,7 +1,7 @@
 import { JsonFields, readInteger } from '../json/json-fields.ts'
 import type { GroupRetryPolicy } from './subscription-group-config.ts'
 
-/** The defaults are those of RocketMQ. */
+/** Default parameters of the exponential retry backoff, as in RocketMQ. */
 const EXPONENTIAL = { initial: 5000, max: 7_200_000, multiplier: 2 }
 const DELAYS_MS = [1, 5, 10, 30, 60, 120, 180, 240, 300, 360, 420, 480, 540, 600, 1200, 1800, 3600, 7200].map(
   (seconds) => seconds * 1000,

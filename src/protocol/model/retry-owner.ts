@@ -7,14 +7,14 @@ import {
   retryTopicOf,
 } from './names.ts'
 
-/** Whom a retry belongs to. */
+/** The consumer group, and for pops also the topic, that a retry message belongs to. */
 export interface RetryOwner {
   readonly group: string
   /** The topic that the group pops from. Undefined for the retries of its pulls. */
   readonly topic?: string | undefined
 }
 
-/** Returns the owner that a group is in a retry topic. Undefined if the name is not derived from the group. */
+/** Returns the owner of a retry topic if its name is derived from this group; otherwise undefined. */
 export function ownerIn(name: string, group: string): RetryOwner | undefined {
   if (name === retryTopicOf(group)) return { group }
   const topic = poppedTopicOf(group, name)

@@ -1,7 +1,7 @@
-/** Of a branch that has voted, and of a coordinator whose branches may lack its commit. JSON escapes them in a text. */
-const SIGNS = ['"isPrepared":true', '"isSettled":false']
+/** JSON fragments that mark a prepared branch, or a coordinator whose commit is not settled. Strings escape them. */
+const SHARED_COMMIT_MARKERS = ['"isPrepared":true', '"isSettled":false']
 
-/** Whether the body of a record in `PRODUCER_TRANSACTION_TOPIC` is a step of a commit that other groups take part in. */
+/** Whether a record in `PRODUCER_TRANSACTION_TOPIC` is a step of a commit that spans several broker groups. */
 export function isSharedCommit(body: Buffer): boolean {
-  return SIGNS.some((sign) => body.includes(sign))
+  return SHARED_COMMIT_MARKERS.some((sign) => body.includes(sign))
 }

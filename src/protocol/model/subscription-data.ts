@@ -70,16 +70,16 @@ export function subscriptionDataJson(subscription: SubscriptionData): FastJson {
  * @throws MqError badBody if a field is missing or has the wrong type
  */
 export function readSubscriptionData(fields: JsonFields): SubscriptionData {
-  return runToEnd(readingSubscriptionData(fields))
+  return runToEnd(readSubscriptionDataInSteps(fields))
 }
 
 /** Like `readSubscriptionData`, in steps. */
-export function* readingSubscriptionData(fields: JsonFields): Steps<SubscriptionData> {
+export function* readSubscriptionDataInSteps(fields: JsonFields): Steps<SubscriptionData> {
   return {
     topic: fields.text('topic'),
     subString: fields.text('subString', SUBSCRIBE_ALL),
-    tagsSet: yield* fields.readingList('tagsSet', readText),
-    codeSet: yield* fields.readingList('codeSet', readInteger),
+    tagsSet: yield* fields.listInSteps('tagsSet', readText),
+    codeSet: yield* fields.listInSteps('codeSet', readInteger),
     subVersion: fields.int64('subVersion', 0n),
     expressionType: fields.text('expressionType', ExpressionType.TAG),
     classFilterMode: fields.flag('classFilterMode', false),

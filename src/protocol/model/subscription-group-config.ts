@@ -2,7 +2,7 @@ import { runToEnd, type Steps } from '../../base/steps.ts'
 import type { FastJson, FastJsonObject } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { type JsonBody, JsonFields, readInteger, readText } from '../json/json-fields.ts'
-import { LazyTable, lazyValues, mapped } from '../json/lazy-json.ts'
+import { LazyTable, lazyValues, mapLazily } from '../json/lazy-json.ts'
 import { type DataVersion, dataVersionJson, readDataVersion } from './data-version.ts'
 
 /** Bit for reading in the table of forbidden actions (PermName.INDEX_PERM_READ). */
@@ -143,12 +143,14 @@ export interface SubscriptionGroupTable {
   readonly dataVersion: DataVersion
 }
 
-/** Converts the table to JSON. */
 export function subscriptionGroupTableJson(
   configs: readonly SubscriptionGroupConfig[],
   { dataVersion, forbiddenTable }: Omit<SubscriptionGroupTable, 'subscriptionGroupTable'>,
 ): FastJsonObject {
-  const groups = mapped(configs, (config) => [config.groupName, subscriptionGroupConfigJson(config)] as const)
+  const groups = mapLazily(
+    configs,
+    (config) => [config.groupName, subscriptionGroupConfigJson(config)] as const,
+  )
   return {
     dataVersion: dataVersionJson(dataVersion),
     forbiddenTable: lazyValues(forbiddenTable, (topics) => topics),
@@ -186,13 +188,13 @@ export function encodeSubscriptionGroupList(configs: readonly SubscriptionGroupC
 
 /** @throws MqError badBody like `readSubscriptionGroupConfig` */
 export function decodeSubscriptionGroupList(body: Buffer): SubscriptionGroupConfig[] {
-  return runToEnd(readingSubscriptionGroupList(body))
+  return runToEnd(decodeSubscriptionGroupListInSteps(body))
 }
 
 /** Like `decodeSubscriptionGroupList`, in steps. */
-export function* readingSubscriptionGroupList(body: Buffer): Steps<SubscriptionGroupConfig[]> {
-  const fields = yield* JsonFields.readingBody(body, 'subscription group list')
-  return yield* fields.readingObjects('groupConfigList', readSubscriptionGroupConfig)
+export function* decodeSubscriptionGroupListInSteps(body: Buffer): Steps<SubscriptionGroupConfig[]> {
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'subscription group list')
+  return yield* fields.objectsInSteps('groupConfigList', readSubscriptionGroupConfig)
 }
 
 function readGroupRetryPolicy(fields: JsonFields | undefined): GroupRetryPolicy {

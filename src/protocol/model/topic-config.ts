@@ -3,7 +3,7 @@ import { runToEnd, type Steps } from '../../base/steps.ts'
 import { type FastJson, type FastJsonObject, readFastJson } from '../json/fastjson.ts'
 import { fastJsonBytes, writeFastJson } from '../json/fastjson-writer.ts'
 import { type JsonBody, JsonFields, REQUEST_BODY, readText } from '../json/json-fields.ts'
-import { type LazyEntry, LazyTable, mapped } from '../json/lazy-json.ts'
+import { type LazyEntry, LazyTable, mapLazily } from '../json/lazy-json.ts'
 import { type DataVersion, dataVersionJson, readDataVersion } from './data-version.ts'
 import { PERMISSION_DEFAULT } from './permission.ts'
 
@@ -24,9 +24,9 @@ export interface TopicConfig {
   /** Settings such as `message.type`. Names and values cannot contain spaces. */
   readonly attributes: ReadonlyMap<string, string>
   /**
-   * The settings of Kafka clients, such as `cleanup.policy`. Only between TernMQ and its tools: in responses
-   * that were asked for them (`WITH_KAFKA`), and in a list of changes, where they replace all present ones.
-   * They are no attributes, because RocketMQ refuses unknown ones, and has a `cleanup.policy` of its own.
+   * The settings of Kafka clients, such as `cleanup.policy`. Only between TernMQ and its tools: in responses to
+   * `WITH_KAFKA`, and in a list of changes, where they replace all present ones. They are not attributes, because
+   * RocketMQ refuses unknown ones, and has its own `cleanup.policy`.
    */
   readonly kafka?: ReadonlyMap<string, string> | undefined
 }
@@ -154,7 +154,7 @@ export interface TopicConfigTable {
 
 /** Converts the table to JSON (RocketMQ's TopicConfigAndMappingSerializeWrapper). */
 export function topicConfigTableJson(table: TopicConfigTable): FastJson {
-  const topics = mapped(
+  const topics = mapLazily(
     [...table.topicConfigTable],
     ([key, config]): LazyEntry => [key, topicConfigJson(config)],
   )
@@ -179,7 +179,7 @@ export function topicTableJson(
 
 /** The topics as JSON, by name. */
 function topicConfigsJson(configs: readonly TopicConfig[]): LazyTable {
-  return new LazyTable(mapped(configs, (config) => [config.topicName, topicConfigJson(config)]))
+  return new LazyTable(mapLazily(configs, (config) => [config.topicName, topicConfigJson(config)]))
 }
 
 /** @throws MqError badBody if a field has the wrong type */
@@ -206,13 +206,13 @@ export function encodeTopicConfigList(configs: readonly TopicConfig[]): Buffer {
 
 /** @throws MqError badBody like `readTopicConfig` */
 export function decodeTopicConfigList(body: Buffer): TopicConfig[] {
-  return runToEnd(readingTopicConfigList(body))
+  return runToEnd(decodeTopicConfigListInSteps(body))
 }
 
 /** Like `decodeTopicConfigList`, in steps. */
-export function* readingTopicConfigList(body: Buffer): Steps<TopicConfig[]> {
-  const fields = yield* JsonFields.readingBody(body, 'topic config list')
-  return yield* fields.readingObjects('topicConfigList', readTopicConfig)
+export function* decodeTopicConfigListInSteps(body: Buffer): Steps<TopicConfig[]> {
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'topic config list')
+  return yield* fields.objectsInSteps('topicConfigList', readTopicConfig)
 }
 
 function int32Of(text: string | undefined): number | undefined {

@@ -3,19 +3,19 @@ import { nearestName } from '../../base/written/nearest-name.ts'
 import type { Response } from '../frame/request.ts'
 
 /**
- * Name under which a server lists the keys that have no effect: among its settings, in its response
- * to a change, and in its file. Their values are in a table of their own there, so that a later
- * version that knows such a key does not apply it (R24).
+ * Name under which a server lists the setting keys that have no effect: among its settings, in its response to a
+ * change, and in its file. The file keeps their values in a separate table, so that a later version that knows such a
+ * key does not apply it (R24).
  */
 export const WITHOUT_EFFECT = 'settingsWithoutEffect'
 
-/** Header field beside the settings of a broker: those that it changes while it runs, joined by commas. */
+/** Header field beside a broker's settings: the names of those that can change at run time, joined by commas. */
 export const DYNAMIC_SETTINGS = 'dynamicSettings'
 
 /** Keys that a server was given at run time and does not know, with their values. */
 export type UnusedSettings = ReadonlyMap<string, string>
 
-/** RocketMQ's broker has some 430 keys. */
+/** Maximum number of stored unknown settings. RocketMQ's broker has some 430 keys. */
 const COUNT_MAX = 512
 const NAME = /^[A-Za-z][\w.-]{0,99}$/
 const VALUE = /^\P{Cc}{0,1024}$/u
@@ -61,7 +61,7 @@ export function storedSettings(changed: Readonly<Record<string, string>>, unused
   return { ...changed, ...(unused.size > 0 && { [WITHOUT_EFFECT]: Object.fromEntries(unused) }) }
 }
 
-/** Returns the entries that show these keys to tools. */
+/** Returns the entries that show the settings without effect to tools. */
 export function shownUnused(unused: Iterable<readonly [string, string]>): Record<string, string> {
   const shown = Object.fromEntries(unused)
   const names = Object.keys(shown).sort()

@@ -12,13 +12,13 @@ export const NO_OFFSET = -1
 export interface WantedTopic {
   readonly name: string
   readonly id: string
-  /** Where queues without an offset begin, by the clock of the source. */
+  /** For queues without an offset: the time from which to read, by the source's clock. */
   readonly sinceMs: number
-  /** By queue id. */
+  /** The next offset to read, by queue id. */
   readonly offsets: readonly number[]
 }
 
-/** It ends an earlier poll of its group. Without topics, it returns at once. */
+/** A broker group's poll for new messages. It ends that group's earlier poll, and without topics returns at once. */
 export interface FeedPoll {
   readonly group: string
   readonly topics: readonly WantedTopic[]
@@ -27,7 +27,7 @@ export interface FeedPoll {
 export interface FeedPart {
   readonly topic: string
   readonly queueId: number
-  /** In the format of the log. */
+  /** The messages, as commit log records. */
   readonly records: Buffer
   readonly next: number
 }
@@ -40,12 +40,12 @@ export interface FeedBatch {
 export interface OutboxBatch {
   readonly topic: string
   readonly id: string
-  /** The id of the outbox. */
+  /** Id of the outbox at the source from which the records come. */
   readonly outbox: string
   readonly records: Buffer
 }
 
-/** The result is one line of JSON, and then the records of all parts. */
+/** Polls another broker group for messages. The result is one line of JSON, then the records of all parts. */
 export const POLL_FEEDS: PeerCall<FeedPoll, FeedBatch> = {
   code: RequestCode.TERN_POLL_FEEDS,
   encode: (poll) => ({ body: Buffer.from(JSON.stringify(poll)) }),
@@ -75,10 +75,10 @@ export const POLL_FEEDS: PeerCall<FeedPoll, FeedBatch> = {
       throw new MqError('badBody', `the batch has ${body.length} bytes instead of ${at}`)
     return { nowMs: head.number('nowMs'), parts }
   },
-  unserved,
+  unserved: refuseAsNonLeader,
 }
 
-/** Returns when the topic has all records durably. */
+/** Stores copies of messages at another broker group. Returns when all records are durable. */
 export const STORE_COPIES: PeerCall<OutboxBatch, void> = {
   code: RequestCode.TERN_STORE_COPIES,
   encode: ({ records, ...extFields }) => ({ extFields, body: records }),
@@ -90,7 +90,7 @@ export const STORE_COPIES: PeerCall<OutboxBatch, void> = {
   }),
   encodeResult: () => Buffer.alloc(0),
   decodeResult: () => undefined,
-  unserved,
+  unserved: refuseAsNonLeader,
 }
 
 export function readWantedTopic(fields: JsonFields): WantedTopic {
@@ -102,17 +102,17 @@ export function readWantedTopic(fields: JsonFields): WantedTopic {
   }
 }
 
-function unserved(): never {
+function refuseAsNonLeader(): never {
   throw new MqError('notMaster', 'this broker does not lead a group of a catalogue at present')
 }
 
-/** The source has verified the checksums. A copy outlives the buffer of the connection. */
+/** Checks the records' layout and copies them out of the connection's buffer. The source has checked the CRCs. */
 function checkedCopy(records: Buffer): Buffer {
   const record = new RecordScan()
   for (let at = 0; at < records.length; at += record.bytes) {
     const isLongEnough = records.length - at >= RECORD_BYTES_MIN
     if (isLongEnough) record.readChecked(records, at)
-    if (!isLongEnough || !record.isPlaced || at + record.bytes > records.length)
+    if (!isLongEnough || !record.hasValidLayout || at + record.bytes > records.length)
       throw new MqError('badBody', `the record at byte ${at} is invalid`)
   }
   return Buffer.from(records)

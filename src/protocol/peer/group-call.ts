@@ -16,10 +16,10 @@ export interface CallFailure {
   readonly code: number | undefined
 }
 
-interface Callee {
-  /** Throws if this broker does not serve the code now. */
+interface GroupCallTarget {
+  /** Returns the format of the call with this code. Throws if this broker does not serve it now. */
   kindOf(code: number): PeerCall<unknown, unknown>
-  /** Also waits for the commit, if the result needs that. */
+  /** Runs the call's handler, and waits for the Raft commit if the result needs that. */
   handle(kind: PeerCall<unknown, unknown>, call: unknown, withinMs: number): Promise<unknown>
   failureOf(error: unknown): CallFailure
 }
@@ -49,7 +49,7 @@ export function decodeGroupResult<Result>(
   })
 }
 
-export function groupCallHandler(callee: Callee): Handler {
+export function groupCallHandler(callee: GroupCallTarget): Handler {
   return async (request) => {
     const kind = callee.kindOf(request.integer('call'))
     let parts: Buffer[]

@@ -5,7 +5,7 @@ import { type KafkaNodes, NO_KAFKA_NODES } from '../model/kafka-nodes.ts'
 import { decodeKafkaNodes, encodeKafkaNodes } from './kafka-nodes.ts'
 import { type PeerCall, RAW_RESULT } from './peer-call.ts'
 
-/** Requests the brokers that a master or slave lists for Kafka clients. It has the last leader epoch of the caller. */
+/** Asks a master or slave for the brokers that it lists for Kafka clients. Sends the caller's last leader epoch. */
 export const KAFKA_NODES: PeerCall<number, KafkaNodes> = {
   code: RequestCode.TERN_GET_KAFKA_NODES,
   encode: (epoch) => ({ extFields: { epoch: String(epoch) } }),

@@ -16,7 +16,7 @@ export interface PeerCall<Call, Result> {
   unserved(): Result
 }
 
-/** For a result that is in the format of the client's protocol already. */
+/** Pass-through codec for a result that is already in the format of the client's protocol. */
 export const RAW_RESULT = {
   encodeResult: (result: Buffer): Buffer => result,
   decodeResult: (body: Buffer): Buffer => body,

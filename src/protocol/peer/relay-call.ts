@@ -5,28 +5,28 @@ import { RequestCode } from '../frame/request-code.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import type { PeerCall } from './peer-call.ts'
 
-/** Without fields, it only asks who leads. */
-export interface RelayOrder {
+/** Asks a broker group's leader for a ticket to relay a client. Without fields, it only asks who leads. */
+export interface RelayRequest {
   /** A client for which the caller needs a ticket, as JSON. */
   readonly client?: string | undefined
-  /** Shows that the sender of `client` knows haSecret. */
+  /** Proves that the sender of `client` knows the secret haSecret. */
   readonly proof?: string
   /** Set by the receiver: whether the sender is on its machine. */
   readonly isLocal?: boolean
-  /** The tickets of connections that must end. */
+  /** The tickets of relayed connections that must be closed. */
   readonly drained?: readonly string[]
 }
 
 export interface RelayGrant {
   /** `host:port` of the leader. */
   readonly address: string
-  /** Valid for one TERN_RELAY_CLIENT. Empty without a client. */
+  /** Ticket for one TERN_RELAY_CLIENT request. Empty if the request named no client. */
   readonly ticket: string
 }
 
 const bodyOf = (value: object): Buffer => Buffer.from(JSON.stringify(value))
 
-export const RELAY_CALL: PeerCall<RelayOrder, RelayGrant> = {
+export const RELAY_CALL: PeerCall<RelayRequest, RelayGrant> = {
   code: RequestCode.TERN_ORDER_RELAY,
   encode: (order) => ({ body: bodyOf(order) }),
   decode({ body, peer }) {

@@ -45,14 +45,14 @@ export class CompiledSql {
    */
   matches(properties: PropertyScan): boolean {
     this.#evaluation.begin(properties)
-    return this.#test(this.#evaluation) === Truth.TRUE && !this.#evaluation.isSpent
+    return this.#test(this.#evaluation) === Truth.TRUE && !this.#evaluation.isOutOfSteps
   }
 
   /** Same as `matches`, but returns the exact result. */
   evaluate(properties: PropertyScan): SqlResult {
     this.#evaluation.begin(properties)
     const truth = this.#test(this.#evaluation)
-    return this.#evaluation.isSpent ? 'error' : results[truth]
+    return this.#evaluation.isOutOfSteps ? 'error' : results[truth]
   }
 }
 

@@ -48,7 +48,7 @@ export function javaInteger(digits: string): JavaNumber | undefined {
   return { type: 'long', value: narrowed(value) }
 }
 
-/** Returns the negative. Literals cannot reach the only long whose negative is not a long. */
+/** Negates a number. Literals cannot reach Long.MIN_VALUE, the only long whose negation overflows. */
 export function negated({ type, value }: JavaNumber): JavaNumber {
   return { type, value: typeof value === 'bigint' ? -value : 0 - value }
 }

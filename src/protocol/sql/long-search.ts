@@ -3,7 +3,7 @@
  * Node.js can take the product of both lengths if the text has more than 250 bytes.
  */
 export function longSearch(text: Buffer): (source: Buffer, at: number, end: number) => boolean {
-  /** For each length of a match, the longest shorter match that it ends with. */
+  /** The KMP failure table: for each match length, the longest shorter match that it ends with. */
   const shorter = new Uint16Array(text.length + 1)
   const extended = (length: number, byte: number | undefined): number => {
     let matched = length

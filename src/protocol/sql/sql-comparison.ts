@@ -1,4 +1,4 @@
-import { keptBytes } from '../../base/own-memory.ts'
+import { unpooledCopy } from '../../base/own-memory.ts'
 import { byteAt } from '../bytes/big-endian.ts'
 import { compareDoubles, compareNumbers, compareText, doubleAt, type JavaNumber } from './java-number.ts'
 import { type SqlEvaluation, type SqlTest, Truth } from './sql-evaluation.ts'
@@ -11,7 +11,7 @@ export type SqlOperand =
   | { readonly kind: 'text'; readonly text: string; readonly bytes: Buffer }
   | { readonly kind: 'test'; readonly test: SqlTest }
 
-/** Value of an operand. Undefined is a fault. */
+/** Value of an operand. Undefined means an evaluation error. */
 type SqlValue = undefined | null | boolean | string | JavaNumber
 
 /** Results of an operator for less, equal, greater and `NO_NUMBER`, in this order. */
@@ -63,7 +63,7 @@ export function orderTest(order: SqlOrder, left: SqlOperand, right: SqlOperand):
       return () => truth
     }
   }
-  // only a minus before a value that is not a number is left: NULL unless it is a fault
+  // The only case left is a minus before a non-number. It gives NULL, unless its operand fails.
   return (message) => {
     if (left.kind === 'test') return left.test(message)
     if (left.kind === 'property' && message.find(left.slot) < 0) return NULL
@@ -169,6 +169,6 @@ function equalValues(left: SqlValue, right: SqlValue): Truth {
 function equalNumber(number: JavaNumber, other: boolean | string | JavaNumber): Truth {
   if (typeof other === 'object') return outcomeOf(outcomes['='], compareNumbers(number, other))
   if (typeof other === 'boolean') return FALSE
-  const bytes = keptBytes(other)
+  const bytes = unpooledCopy(other)
   return outcomeOf(outcomes['='], compareText(bytes, 0, bytes.length, number))
 }

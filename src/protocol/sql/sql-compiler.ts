@@ -1,4 +1,4 @@
-import { keptBytes } from '../../base/own-memory.ts'
+import { unpooledCopy } from '../../base/own-memory.ts'
 import { negated } from './java-number.ts'
 import { longSearch } from './long-search.ts'
 import { equalTest, isAt, orderTest, type SqlOperand } from './sql-comparison.ts'
@@ -69,7 +69,7 @@ export class SqlCompiler {
       case 'literal': {
         const { value } = node
         if (typeof value !== 'string') return { kind: 'number', number: value }
-        return { kind: 'text', text: value, bytes: keptBytes(value) }
+        return { kind: 'text', text: value, bytes: unpooledCopy(value) }
       }
       case 'minus':
         return minus(this.#operand(node.operand))
@@ -122,7 +122,7 @@ function searchTest(
   operand: SqlOperand,
 ): SqlTest {
   if (text === '') return () => FALSE
-  const bytes = keptBytes(text)
+  const bytes = unpooledCopy(text)
   const found = isNegated ? FALSE : TRUE
   const notFound = isNegated ? TRUE : FALSE
   const long = search === 'CONTAINS' && bytes.length > LONG_TEXT_BYTES ? longSearch(bytes) : undefined
@@ -159,7 +159,7 @@ function contains(bytes: Buffer, source: Buffer, at: number, end: number): boole
 function inTest(slot: number, values: readonly string[], isNegated: boolean): SqlTest {
   const byLength = new Map<number, Buffer[]>()
   for (const value of new Set(values)) {
-    const bytes = keptBytes(value)
+    const bytes = unpooledCopy(value)
     const known = byLength.get(bytes.length)
     if (known) known.push(bytes)
     else byLength.set(bytes.length, [bytes])

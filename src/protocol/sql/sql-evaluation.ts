@@ -1,6 +1,6 @@
 import { PropertyScan } from '../message/property-scan.ts'
 
-/** Result of a condition: one of three values, or a fault, which no operator can change. */
+/** Result of a condition: SQL's three truth values, or an evaluation error, which no operator can change. */
 export const Truth = { FALSE: 0, TRUE: 1, NULL: 2, FAULT: 3 } as const
 export type Truth = (typeof Truth)[keyof typeof Truth]
 
@@ -41,7 +41,7 @@ export class SqlEvaluation {
   }
 
   /** Whether the maximum number of steps was reached. The result is then invalid. */
-  get isSpent(): boolean {
+  get isOutOfSteps(): boolean {
     return this.#steps > STEPS_MAX
   }
 
@@ -57,7 +57,7 @@ export class SqlEvaluation {
    * @returns its index in `properties`, or -1 if the message does not have it
    */
   find(slot: number): number {
-    if (this.isSpent) return NONE
+    if (this.isOutOfSteps) return NONE
     let index = this.#found[slot] as number
     if (index === UNKNOWN) {
       index = this.properties.find(this.#names[slot] as string)

@@ -37,7 +37,7 @@ export interface SqlToken {
 }
 
 const words: ReadonlySet<string> = new Set(wordKinds)
-/** Two-character symbols first, because the longest match wins. */
+/** The symbols of the language. Two-character ones come first, because the longest match wins. */
 const signs = ['<>', '>=', '<=', '=', '>', '<', '(', ',', ')', '-', '+'] as const
 
 const blankPattern = /[ \t\n\r\f]+/y
@@ -101,10 +101,7 @@ export class SqlLexer {
     return text && { kind: text, text, at: this.#at }
   }
 
-  /**
-   * Two quotes stand for one quote in the string. If no closing quote follows, the last one closes
-   * the string.
-   */
+  /** Reads a string, in which two quotes stand for one. If no closing quote follows, the last one closes it. */
   #string(): SqlToken | undefined {
     const text = this.#text
     let end = -1
@@ -130,7 +127,7 @@ export class SqlLexer {
     const character = String.fromCodePoint(this.#text.codePointAt(this.#at) ?? 0)
     return new MqError(
       'subscriptionParseFailed',
-      `Lexical error at ${placeOf(this.#text, this.#at)}.  Encountered: ${JSON.stringify(character)}`,
+      `Lexical error at ${lineAndColumnOf(this.#text, this.#at)}.  Encountered: ${JSON.stringify(character)}`,
     )
   }
 }
@@ -141,13 +138,13 @@ export function stringValue(token: SqlToken): string {
 }
 
 /** Returns a position as line and column, both starting at 1. */
-export function placeOf(text: string, at: number): string {
+export function lineAndColumnOf(text: string, at: number): string {
   const lines = text.slice(0, at).split(/\r\n|\n|\r/)
   return `line ${lines.length}, column ${(lines.at(-1) ?? '').length + 1}`
 }
 
 /** Returns the name of a token kind in RocketMQ's errors. */
-export function imageOf(kind: SqlTokenKind): string {
+export function tokenNameOf(kind: SqlTokenKind): string {
   return images.get(kind) ?? `"${kind}"`
 }
 

@@ -3,12 +3,12 @@ import { pushAll } from '../../base/lists.ts'
 import { compareNumbers, type JavaNumber, javaInteger } from './java-number.ts'
 import {
   compareKinds,
-  imageOf,
-  placeOf,
+  lineAndColumnOf,
   SqlLexer,
   type SqlToken,
   type SqlTokenKind,
   stringValue,
+  tokenNameOf,
 } from './sql-lexer.ts'
 import { isCondition, type SqlCondition, type SqlNode, type SqlOrder } from './sql-node.ts'
 
@@ -19,35 +19,35 @@ import { isCondition, type SqlCondition, type SqlNode, type SqlOrder } from './s
 export const NESTING_MAX = 32
 
 /** Precedence of operators, lowest first. */
-const Power = { OR: 1, AND: 2, EQUALITY: 3, COMPARISON: 4 } as const
+const Precedence = { OR: 1, AND: 2, EQUALITY: 3, COMPARISON: 4 } as const
 
 /** Tokens that may follow an operand, or a NOT after an operand. */
-const containments = ['BETWEEN', 'IN', 'CONTAINS', 'STARTSWITH', 'ENDSWITH'] as const
+const containmentKeywords = ['BETWEEN', 'IN', 'CONTAINS', 'STARTSWITH', 'ENDSWITH'] as const
 
-type Containment = (typeof containments)[number]
+type Containment = (typeof containmentKeywords)[number]
 
 const infixPowers = {
-  OR: Power.OR,
-  AND: Power.AND,
-  '=': Power.EQUALITY,
-  '<>': Power.EQUALITY,
-  IS: Power.EQUALITY,
-  '>': Power.COMPARISON,
-  '>=': Power.COMPARISON,
-  '<': Power.COMPARISON,
-  '<=': Power.COMPARISON,
-  NOT: Power.COMPARISON,
-  BETWEEN: Power.COMPARISON,
-  IN: Power.COMPARISON,
-  CONTAINS: Power.COMPARISON,
-  STARTSWITH: Power.COMPARISON,
-  ENDSWITH: Power.COMPARISON,
+  OR: Precedence.OR,
+  AND: Precedence.AND,
+  '=': Precedence.EQUALITY,
+  '<>': Precedence.EQUALITY,
+  IS: Precedence.EQUALITY,
+  '>': Precedence.COMPARISON,
+  '>=': Precedence.COMPARISON,
+  '<': Precedence.COMPARISON,
+  '<=': Precedence.COMPARISON,
+  NOT: Precedence.COMPARISON,
+  BETWEEN: Precedence.COMPARISON,
+  IN: Precedence.COMPARISON,
+  CONTAINS: Precedence.COMPARISON,
+  STARTSWITH: Precedence.COMPARISON,
+  ENDSWITH: Precedence.COMPARISON,
 } as const
 
 type Infix = keyof typeof infixPowers
 
 /** Tokens that an operand may begin with. */
-const prefixes = [
+const operandStartKinds = [
   'NOT',
   'TRUE',
   'FALSE',
@@ -86,9 +86,9 @@ class SqlParser {
   /** End of the last consumed token. */
   #end = 0
   #nesting = 0
-  /** Token kinds accepted since the last consumed token: single kinds, */
+  /** Token kinds that the parser has tried since the last consumed token, for the error message. */
   readonly #expected: SqlTokenKind[] = []
-  /** and infix operators within a range of precedence. */
+  /** Precedence ranges of the infix operators tried since the last consumed token, for the error message. */
   readonly #expectedInfixes: { powerMin: number; powerMax: number }[] = []
 
   constructor(text: string) {
@@ -97,19 +97,19 @@ class SqlParser {
   }
 
   parse(): SqlCondition {
-    return this.#condition(this.#expression(Power.OR))
+    return this.#condition(this.#expression(Precedence.OR))
   }
 
   #expression(power: number): Operand {
     let left = this.#unary()
-    let powerMax: number = Power.COMPARISON
+    let powerMax: number = Precedence.COMPARISON
     for (let links = 0; ; ) {
       const kind = this.#infix(power, powerMax)
       if (!kind) return left
       // after `a IS NULL`, no operator with higher precedence than IS may follow
       powerMax = infixPowers[kind]
       // joined conditions are siblings; all other operators nest their left side
-      if (powerMax >= Power.EQUALITY && ++links > NESTING_MAX) throw this.#nestedTooDeep()
+      if (powerMax >= Precedence.EQUALITY && ++links > NESTING_MAX) throw this.#nestedTooDeep()
       left = { node: this.#infixed(kind, left), at: left.at, end: this.#end }
     }
   }
@@ -147,7 +147,7 @@ class SqlParser {
   }
 
   #joined(kind: 'OR' | 'AND', left: Operand): SqlCondition {
-    const right = this.#expression(Power[kind] + 1)
+    const right = this.#expression(Precedence[kind] + 1)
     const first = this.#condition(left)
     const next = this.#condition(right)
     if (first.kind !== kind) return { kind, operands: [first, next] }
@@ -156,12 +156,12 @@ class SqlParser {
   }
 
   #equal(left: Operand): SqlCondition {
-    const right = this.#expression(Power.COMPARISON)
+    const right = this.#expression(Precedence.COMPARISON)
     for (const { node } of [left, right]) {
-      if (node.kind === 'constant' && node.value === null) throw failed(`'NULL' cannot be compared.`)
+      if (node.kind === 'constant' && node.value === null) throw parseError(`'NULL' cannot be compared.`)
     }
     if (left.node.kind === 'constant' && right.node.kind === 'literal') {
-      throw failed(`'${this.#written(left)}' cannot be compared with '${this.#written(right)}'`)
+      throw parseError(`'${this.#written(left)}' cannot be compared with '${this.#written(right)}'`)
     }
     return { kind: 'equal', left: left.node, right: right.node }
   }
@@ -177,13 +177,14 @@ class SqlParser {
     for (const operand of [left, right]) {
       const { node } = operand
       const isText = node.kind === 'literal' && typeof node.value === 'string'
-      if (isText || isCondition(node)) throw failed(`Value '${this.#written(operand)}' cannot be compared.`)
+      if (isText || isCondition(node))
+        throw parseError(`Value '${this.#written(operand)}' cannot be compared.`)
     }
     return { kind: 'order', order, left: left.node, right: right.node }
   }
 
   #containmentKind(): Containment {
-    const kind = containments.find((each) => this.#isNext(each))
+    const kind = containmentKeywords.find((each) => this.#isNext(each))
     if (!kind) throw this.#unexpected()
     this.#take()
     return kind
@@ -204,7 +205,7 @@ class SqlParser {
     const operands = [this.#order('>=', value, low), this.#order('<=', value, high)]
     const [lowest, highest] = [numberOf(low.node), numberOf(high.node)]
     if (lowest && highest && compareNumbers(highest, lowest) < 0) {
-      throw failed(
+      throw parseError(
         `Illegal values of between, left value(${this.#written(low)}) must less than or equal to ` +
           `right value(${this.#written(high)})`,
       )
@@ -219,7 +220,7 @@ class SqlParser {
     this.#require(')')
     const { node } = left
     if (node.kind !== 'property')
-      throw failed(`Expected a property for In expression, got: ${this.#written(left)}`)
+      throw parseError(`Expected a property for In expression, got: ${this.#written(left)}`)
     return { kind: 'in', isNegated, name: node.name, values }
   }
 
@@ -265,14 +266,14 @@ class SqlParser {
         this.#take()
         return this.#unary().node
       default:
-        pushAll(this.#expected, prefixes)
+        pushAll(this.#expected, operandStartKinds)
         throw this.#unexpected()
     }
   }
 
   #parenthesized(): SqlNode {
     this.#take()
-    const { node } = this.#expression(Power.OR)
+    const { node } = this.#expression(Precedence.OR)
     this.#require(')')
     return node
   }
@@ -281,7 +282,7 @@ class SqlParser {
     const { node } = operand
     if (isCondition(node)) return node
     if (node.kind === 'property') return { kind: 'cast', name: node.name }
-    throw failed(`Expression will not result in a boolean value: ${this.#written(operand)}`)
+    throw parseError(`Expression will not result in a boolean value: ${this.#written(operand)}`)
   }
 
   #string(): string {
@@ -325,7 +326,7 @@ class SqlParser {
 
   #unexpected(): MqError {
     const { kind, text, at } = this.#peek()
-    const encountered = kind === 'end' ? imageOf(kind) : ` ${imageOf(kind)} "${text} "`
+    const encountered = kind === 'end' ? tokenNameOf(kind) : ` ${tokenNameOf(kind)} "${text} "`
     const infixes = Object.keys(infixPowers)
       .filter(isInfix)
       .filter((each) =>
@@ -335,14 +336,14 @@ class SqlParser {
       )
     const kinds = [...new Set([...this.#expected, ...infixes])].sort(compareKinds)
     const expecting = kinds.length > 1 ? 'Was expecting one of:' : 'Was expecting:'
-    return failed(
-      `Encountered "${encountered}" at ${placeOf(this.#text, at)}.\n${expecting}\n    ` +
-        kinds.map((each) => `${imageOf(each)} ...\n    `).join(''),
+    return parseError(
+      `Encountered "${encountered}" at ${lineAndColumnOf(this.#text, at)}.\n${expecting}\n    ` +
+        kinds.map((each) => `${tokenNameOf(each)} ...\n    `).join(''),
     )
   }
 
   #nestedTooDeep(): MqError {
-    return failed(`nested deeper than ${NESTING_MAX} at ${placeOf(this.#text, this.#end)}`)
+    return parseError(`nested deeper than ${NESTING_MAX} at ${lineAndColumnOf(this.#text, this.#end)}`)
   }
 }
 
@@ -356,19 +357,19 @@ function numberOf(node: SqlNode): JavaNumber | undefined {
 
 function integerOf(text: string): JavaNumber {
   const number = javaInteger(text.replace(/[lL]$/, ''))
-  if (!number) throw failed(`For input string: "${text}"`)
+  if (!number) throw parseError(`For input string: "${text}"`)
   return number
 }
 
-/** Rejects infinite values, and zero, because RocketMQ compares it with the smallest double. */
+/** Parses a floating point literal. Rejects infinity, and zero, which RocketMQ compares with the smallest double. */
 function floatOf(text: string): JavaNumber {
   const value = Number(text)
-  if (value > Number.MAX_VALUE) throw failed(`${text} is greater than 1.7976931348623157E308`)
-  if (value < Number.MIN_VALUE) throw failed(`${text} is less than 4.9E-324`)
+  if (value > Number.MAX_VALUE) throw parseError(`${text} is greater than 1.7976931348623157E308`)
+  if (value < Number.MIN_VALUE) throw parseError(`${text} is less than 4.9E-324`)
   return { type: 'double', value }
 }
 
-/** Uses RocketMQ's messages without the names of its exceptions, because users search for them. */
-function failed(message: string): MqError {
+/** Creates a parse error with RocketMQ's message text, which users search for, but without exception names. */
+function parseError(message: string): MqError {
   return new MqError('subscriptionParseFailed', message)
 }

@@ -27,7 +27,7 @@ describe('ReplicaCalls', () => {
     let group = 'other'
     const sides: ReplicaCalls[] = [() => 'one', () => group].map((groupOf, index) => {
       const send = (peer: string, message: Buffer): boolean => {
-        sides[1 - index]?.take(peer, message)
+        sides[1 - index]?.handleMessage(peer, message)
         return true
       }
       return new ReplicaCalls(host, { group: groupOf, peers: () => ['peer'], send })

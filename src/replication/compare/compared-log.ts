@@ -1,18 +1,18 @@
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
-import { type Mark, marksIn, type Span } from './record-marks.ts'
+import { type RecordChecksum, recordChecksumsIn, type Span } from './record-marks.ts'
 
-/** Longest spans of one call. */
-export const MARKS_BYTES_MAX = 32 * 1024
+/** The longest log spans that one call can compare: record by record, and by digest. */
+export const RECORD_SPAN_BYTES_MAX = 32 * 1024
 export const DIGEST_BYTES_MAX = 1024 * 1024 * 1024
 
-/** The confirmed part of a commit log, here or at another replica. Calls reject with errors of disk and network. */
+/** The confirmed part of a local or remote commit log. Methods reject with disk and network errors. */
 export interface ComparedLog {
   span(): Promise<Span>
-  /** If the log cannot tell now: the first gap in its checksums, or undefined. */
+  /** Returns a span's checksum. If that is not available now: the first gap in the checksums, or undefined. */
   digest(span: Span): Promise<number | Span | undefined>
-  marks(span: Span): Promise<readonly Mark[]>
+  marks(span: Span): Promise<readonly RecordChecksum[]>
 }
 
 export function localLog(store: MessageStore): ComparedLog {
@@ -25,7 +25,7 @@ export function localLog(store: MessageStore): ComparedLog {
   return {
     span: async () => ({ from: log.minOffset, end: log.files.isEmpty ? log.minOffset : store.confirmedEnd }),
     digest: async (span) => (has(span, DIGEST_BYTES_MAX) ? checksums.digest(span.from, span.end) : undefined),
-    marks: async (span) => (has(span, MARKS_BYTES_MAX) ? marksIn(store, span) : []),
+    marks: async (span) => (has(span, RECORD_SPAN_BYTES_MAX) ? recordChecksumsIn(store, span) : []),
   }
 }
 
@@ -61,12 +61,12 @@ function readSpan(fields: JsonFields): Span {
   return { from: fields.integer('from'), end: fields.integer('end') }
 }
 
-/** Reads the content of a call. */
+/** Parses the JSON body of a replica call. */
 export function fieldsOf(content: Buffer): JsonFields {
   return JsonFields.ofBody(content, 'comparison of logs')
 }
 
-/** Writes the content of a call. */
+/** Encodes the JSON body of a replica call. */
 export function jsonOf(value: object): Buffer {
   return Buffer.from(JSON.stringify(value))
 }

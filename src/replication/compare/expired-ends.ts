@@ -4,27 +4,29 @@ import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
 
-const CALL = 'expiredEnds'
+const EXPIRED_ENDS_CALL = 'expiredEnds'
 
 /** Responds to `callForExpiredEnds`. */
 export function serveExpiredEnds(calls: Pick<ReplicaCalls, 'serve'>, store: MessageStore): void {
-  calls.serve(CALL, (request) => {
+  calls.serve(EXPIRED_ENDS_CALL, (request) => {
     const fields = JsonFields.ofBody(request, 'request for the ends of queues')
     return store.expiredQueues.page({ logStart: fields.integer('logStart'), after: fields.text('after') })
   })
 }
 
-/** See `ExpiredQueues.completeFrom`. */
+/** Restores end offsets of expired queues from a replica. Returns false if the logs are too far apart. */
 export function callForExpiredEnds(
   calls: Pick<ReplicaCalls, 'call'>,
   peer: string,
   store: MessageStore,
 ): Promise<boolean> {
-  return store.expiredQueues.completeFrom((page) => calls.call(peer, CALL, Buffer.from(JSON.stringify(page))))
+  return store.expiredQueues.completeFrom((page) =>
+    calls.call(peer, EXPIRED_ENDS_CALL, Buffer.from(JSON.stringify(page))),
+  )
 }
 
-/** Asks a slave that has just connected, if its master has started with lost queues. */
-export async function takeLostEnds(
+/** Fetches the end offsets of expired queues from a new slave, if this master had to rebuild its queues. */
+export async function fetchLostQueueEnds(
   {
     calls,
     logger,

@@ -3,7 +3,11 @@ import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { endsWithText } from '../../store/checksums/record-survey.ts'
-import { lastWhole, nextWhole, wholeBytesAt } from '../../store/commit-log/whole-records.ts'
+import {
+  lastValidRecord,
+  nextValidRecordOffset,
+  validRecordSizeAt,
+} from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
 /** More than the largest record. It limits the search for a record's start in a long damaged range. */
@@ -14,33 +18,37 @@ export interface Span {
   readonly end: number
 }
 
-/** An intact record, or the unused end of a file. */
-export interface Mark extends Span {
+/** The span and CRC of an intact record, or of the unused end of a log file. */
+export interface RecordChecksum extends Span {
   readonly crc: number
 }
 
 /**
- * Returns the marks that overlap a short part of the log. Damaged records have none.
+ * Returns the checksums of the intact records that overlap a short log span.
  * @throws the disk's error
  */
-export function marksIn(store: MessageStore, { end, from }: Span): Mark[] {
+export function recordChecksumsIn(store: MessageStore, { end, from }: Span): RecordChecksum[] {
   const { files } = store.log
-  const marks: Mark[] = []
+  const marks: RecordChecksum[] = []
   if (from >= end) return marks
-  // includes a record that begins at `from`, which saves reading the one before it
+  // Include a record that begins at `from`, which saves reading the previous one.
   const limit = Math.min(from + 1, files.startOf(from) + files.fileBytes - 1)
-  const before = files.has(from) && lastWhole(files, limit, Number.POSITIVE_INFINITY, from - SEARCH_BYTES_MAX)
+  const before =
+    files.has(from) && lastValidRecord(files, limit, Number.POSITIVE_INFINITY, from - SEARCH_BYTES_MAX)
   let at = before ? before.at : from
   while (at < end) {
-    const mark = markAt(store, at)
+    const mark = recordChecksumAt(store, at)
     if (mark && mark.end > from && !files.isDamaged(at, mark.end)) marks.push(mark)
-    at = mark?.end ?? nextWhole(files, Math.max(at + 1, from), end)
+    at = mark?.end ?? nextValidRecordOffset(files, Math.max(at + 1, from), end)
   }
   return marks
 }
 
-/** Offset of the first own record in whose place the other log has another intact one; undefined if there is none. */
-export function firstConflict(own: readonly Mark[], other: readonly Mark[]): number | undefined {
+/** Offset of the first local record that overlaps a different intact record in the other log, if any. */
+export function firstConflict(
+  own: readonly RecordChecksum[],
+  other: readonly RecordChecksum[],
+): number | undefined {
   return own.find(({ crc, end, from }) =>
     other.some(
       (each) =>
@@ -49,14 +57,14 @@ export function firstConflict(own: readonly Mark[], other: readonly Mark[]): num
   )?.from
 }
 
-function markAt(store: MessageStore, from: number): Mark | undefined {
+function recordChecksumAt(store: MessageStore, from: number): RecordChecksum | undefined {
   const { files } = store.log
-  const size = wholeBytesAt(files, from)
+  const size = validRecordSizeAt(files, from)
   const bytes = Buffer.alloc(size || BLANK_BYTES)
   files.readSync(bytes, from)
   if (size > 0)
-    return isDoubted(store, bytes, from) ? undefined : { from, end: from + size, crc: crc32Of(bytes) }
-  // a file that is one blank stands for a lost one
+    return mayBeDamaged(store, bytes, from) ? undefined : { from, end: from + size, crc: crc32Of(bytes) }
+  // A file with only an end-of-file marker is a placeholder for a lost file.
   if (from === files.startOf(from)) return undefined
   const end = files.startOf(from) + files.fileBytes
   const isBlank =
@@ -64,8 +72,8 @@ function markAt(store: MessageStore, from: number): Mark | undefined {
   return isBlank ? { from, end, crc: 0 } : undefined
 }
 
-/** A record's own check passes old bytes, and damage at the end of its properties. Only a checksum rules these out. */
-function isDoubted({ checksums, damage }: MessageStore, bytes: Buffer, from: number): boolean {
+/** Whether a record may be stale or have damaged properties. Its own check misses both; the log checksums do not. */
+function mayBeDamaged({ checksums, damage }: MessageStore, bytes: Buffer, from: number): boolean {
   const record = new RecordScan()
   record.readChecked(bytes, 0)
   const mayBeTorn = !endsWithText(record)

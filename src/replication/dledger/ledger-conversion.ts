@@ -13,10 +13,10 @@ import { ledgerFolders } from './ledger-store.ts'
 const COPY_BYTES = 1024 * 1024
 
 /** The folders of a DLedger store. */
-export interface LedgerPlace {
+export interface LedgerFolders {
   readonly rootDir: string
   readonly ledgerLog: string
-  /** Folders of the log from before DLedger was switched on. They may be missing. */
+  /** Commit log folders from before DLedger was enabled. They may be missing. */
   readonly plainLogs: readonly string[]
 }
 
@@ -37,20 +37,20 @@ export function ledgerLogOf(disk: Disk, rootDir: string, given: string | undefin
 }
 
 /**
- * Writes a DLedger store again in the format of a single broker. Messages keep their queue offsets,
- * so the tables with the progress of groups, delays, timers and transactions stay correct. Each file of
- * the log keeps its name and its messages. Queues and key index must be rebuilt afterwards.
+ * Converts a DLedger store to the single-broker format. Messages keep their queue offsets, so the progress of groups,
+ * delays, timers and transactions stays correct. Each log file keeps its name and its messages. Queues and key index
+ * must be rebuilt afterwards.
  */
 export class LedgerConversion {
   readonly #disk: Disk
-  readonly #place: LedgerPlace
+  readonly #folders: LedgerFolders
   readonly #target: string
-  /** New offsets of the first parts of transactions by their old ones, until their ends refer to them. */
-  readonly #halves = new Map<number, number>()
+  /** Maps old to new log offsets of half messages, until the record that ends their transaction is converted. */
+  readonly #halfMessageOffsets = new Map<number, number>()
 
-  constructor(disk: Disk, place: LedgerPlace, target: string) {
+  constructor(disk: Disk, place: LedgerFolders, target: string) {
     this.#disk = disk
-    this.#place = place
+    this.#folders = place
     this.#target = target
   }
 
@@ -60,7 +60,7 @@ export class LedgerConversion {
    */
   run(): number | undefined {
     const disk = this.#disk
-    const { plainLogs, rootDir } = this.#place
+    const { plainLogs, rootDir } = this.#folders
     const logDir = `${this.#target}/commitlog`
     disk.mkdirSync(logDir)
     for (const dir of plainLogs)
@@ -73,12 +73,12 @@ export class LedgerConversion {
   }
 
   /**
-   * Copies the queues without a message in DLedger's log. Theirs may all have expired, and then only
-   * their files have the offset at which they continue. Other queues point to the old positions.
+   * Copies the queues that have no message in DLedger's log. If all their messages have expired, only these files have
+   * the next queue offset. Other queues are not copied, because they point to old log positions.
    */
   #copyOldQueues(): void {
     const disk = this.#disk
-    const { ledgerLog, rootDir } = this.#place
+    const { ledgerLog, rootDir } = this.#folders
     const ledgerBegin = Number(filesIn(disk, ledgerLog)[0])
     for (const topic of foldersIn(disk, `${rootDir}/consumequeue`))
       for (const queueId of foldersIn(disk, `${rootDir}/consumequeue/${topic}`)) {
@@ -90,20 +90,20 @@ export class LedgerConversion {
 
   #convertLog(logDir: string): number | undefined {
     const disk = this.#disk
-    const { ledgerLog } = this.#place
+    const { ledgerLog } = this.#folders
     // RocketMQ may have created files that it has not used yet
     const names = filesIn(disk, ledgerLog).filter((name) => disk.dataEndSync(`${ledgerLog}/${name}`, 0) > 0)
     for (const name of names) {
       const path = `${ledgerLog}/${name}`
       const { at, kind } = this.#convertFile(name, `${logDir}/${name}`)
       if (kind === 'blank') continue
-      if (name !== names.at(-1) || !this.#isLastEntry(path, at)) throw damaged(path, at)
+      if (name !== names.at(-1) || !this.#isLastEntry(path, at)) throw damagedLogError(path, at)
       if (kind === 'damage') return Number(name) + at
     }
     return undefined
   }
 
-  /** Whether nothing follows the entry at this position, as after a crash while it was written. */
+  /** Whether nothing follows the entry at this position, as after a crash during its write. */
   #isLastEntry(path: string, at: number): boolean {
     const head = bytesAt(this.#disk, path, at)
     const end = at + Math.max(head.readInt32BE(4), head.length)
@@ -112,10 +112,10 @@ export class LedgerConversion {
 
   #convertFile(name: string, to: string): LedgerEnd {
     const begin = Number(name)
-    return this.#write(`${this.#place.ledgerLog}/${name}`, to, (source, file) => {
+    return this.#write(`${this.#folders.ledgerLog}/${name}`, to, (source, file) => {
       let at = 0
       const end = readLedgerFile(source, begin, (message) => {
-        const record = this.#recordAt(begin + at, message)
+        const record = this.#encodeRecordAt(begin + at, message)
         writeAll(file, record, at)
         at += record.length
       })
@@ -124,11 +124,12 @@ export class LedgerConversion {
     })
   }
 
-  #recordAt(commitLogOffset: number, message: MessageExt): Buffer {
+  #encodeRecordAt(commitLogOffset: number, message: MessageExt): Buffer {
     const half = message.preparedTransactionOffset
-    const preparedTransactionOffset = this.#halves.get(half) ?? half
-    this.#halves.delete(half)
-    if (message.topic === SystemTopic.TRANS_HALF) this.#halves.set(message.commitLogOffset, commitLogOffset)
+    const preparedTransactionOffset = this.#halfMessageOffsets.get(half) ?? half
+    this.#halfMessageOffsets.delete(half)
+    if (message.topic === SystemTopic.TRANS_HALF)
+      this.#halfMessageOffsets.set(message.commitLogOffset, commitLogOffset)
     return encodeMessage({ ...message, commitLogOffset, preparedTransactionOffset })
   }
 
@@ -150,7 +151,7 @@ export class LedgerConversion {
     })
   }
 
-  /** Creates a durable file with the size of another one. */
+  /** Creates `to` with the size of `from`, fills it and syncs it. */
   #write<Result>(from: string, to: string, fill: (source: File, file: File) => Result): Result {
     const source = this.#disk.openSync(from, 'read')
     try {
@@ -183,7 +184,7 @@ function lastPosition(disk: Disk, queueDir: string): number {
   return Number.POSITIVE_INFINITY
 }
 
-/** Eight bytes of a file. */
+/** Reads eight bytes of a file. */
 function bytesAt(disk: Disk, path: string, at: number): Buffer {
   const bytes = Buffer.alloc(8)
   const file = disk.openSync(path, 'read')
@@ -195,7 +196,7 @@ function bytesAt(disk: Disk, path: string, at: number): Buffer {
   }
 }
 
-/** The beginning of the record that fills the rest of a file of the CommitLog. */
+/** The end-of-file marker (blank record) that pads the remaining `bytes` of a commit log file. */
 function blankOf(bytes: number): Buffer {
   const blank = Buffer.alloc(8)
   blank.writeInt32BE(bytes, 0)
@@ -203,7 +204,7 @@ function blankOf(bytes: number): Buffer {
   return blank
 }
 
-function damaged(path: string, at: number): MqError {
+function damagedLogError(path: string, at: number): MqError {
   return new MqError(
     'storeUnreadable',
     `${path} is damaged at byte ${at}, and more of the log follows: convert the store of another member of the group`,

@@ -61,7 +61,7 @@ function endKindOf(head: Buffer, restBytes: number): LedgerEnd['kind'] {
   return magic === 0 && bytes === 0 ? 'zeros' : 'damage'
 }
 
-/** Undefined if the record is damaged. */
+/** Decodes an entry's message; undefined if the record is damaged. */
 function messageIn(body: Buffer): MessageExt | undefined {
   try {
     const message = decodeMessage(body)

@@ -27,7 +27,7 @@ export function ledgerFolders(disk: Disk, rootDir: string): string[] {
  */
 export function refuseLedgerStore(disk: Disk, config: StartSettings, ledgerLog: string | undefined): void {
   const { acceptLostLog, storePathCommitLog, storePathRootDir: rootDir } = config
-  // next to TernMQ files, those of DLedger are outdated
+  // If the store has TernMQ files, its DLedger files are leftovers.
   if (acceptLostLog || JOURNAL_FOLDER.existsIn(disk, rootDir) || isMemberStore(disk, rootDir)) return
   const isElsewhere = ledgerLog !== undefined && ledgerLog !== '' && hasFiles(disk, ledgerLog)
   const found = isElsewhere ? ledgerLog : ledgerFolders(disk, rootDir)[0]

@@ -1,32 +1,32 @@
 import { changedBytes } from '../../store/checksums/changed-byte.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { usesSegments } from '../../store/segments/segment-files.ts'
-import { takesCalls } from '../calls/replica-calls.ts'
-import { commonEnd, type Epoch, lastWritten } from '../epochs.ts'
+import { supportsReplicaCalls } from '../calls/replica-calls.ts'
+import { commonEnd, type Epoch, lastWrittenEpoch } from '../epochs.ts'
 import { storeBytesOf } from '../segments/copy-start.ts'
-import type { Member, Refusal, SlaveHello } from '../stream/handshake.ts'
+import type { HaIdentity, Refusal, SlaveHello } from '../stream/handshake.ts'
 import { crcOfRecord } from '../stream/record-mark.ts'
 
-/** In more bytes, another message would look like a flipped bit too often. */
+/** Limits the search for a flipped bit. Over more bytes, a different message would too often match by chance. */
 const FLIP_SEARCH_BYTES = 32 * 1024
 
-/** What the master compares a slave with. */
-export interface Own {
-  readonly self: Member
+/** The master's identity, epochs and store, against which a connecting slave is checked. */
+export interface MasterState {
+  readonly self: HaIdentity
   readonly epochs: readonly Epoch[]
   readonly store: MessageStore
 }
 
-/** Why the log of a TernMQ slave cannot be continued; undefined if it can. */
-export function refusalOf(hello: SlaveHello, own: Own): Refusal | undefined {
-  const reason = differenceOf(hello, own)
+/** Why the master refuses a TernMQ slave; undefined if the slave may continue its log. */
+export function refusalOf(hello: SlaveHello, own: MasterState): Refusal | undefined {
+  const reason = settingsConflictOf(hello, own)
   if (reason !== undefined) return { reason, isDiverged: false, commonEnd: undefined }
   if (hello.end === 0) return undefined
-  return divergenceOf(hello, own) ?? delayOf(hello, own)
+  return divergenceOf(hello, own) ?? lagRefusalOf(hello, own)
 }
 
-/** Why two brokers do not belong together. */
-function differenceOf(hello: SlaveHello, { self, store }: Own): string | undefined {
+/** Why the slave's settings conflict with the master's; undefined if they do not. */
+function settingsConflictOf(hello: SlaveHello, { self, store }: MasterState): string | undefined {
   const { clusterName, brokerId, brokerName } = self
   const { fileBytes } = store.log.files
   if (hello.clusterName !== clusterName || hello.brokerName !== brokerName)
@@ -40,24 +40,24 @@ function differenceOf(hello: SlaveHello, { self, store }: Own): string | undefin
   return undefined
 }
 
-/** Whether the slave has messages that the master does not have. */
-function divergenceOf(hello: SlaveHello, { epochs, store }: Own): Refusal | undefined {
+/** Returns a refusal if the slave has messages that the master lacks. */
+function divergenceOf(hello: SlaveHello, { epochs, store }: MasterState): Refusal | undefined {
   const { storedEnd } = store
   // without a common epoch, only the last records can be compared
   const same = commonEnd(hello, { epochs, end: storedEnd })
-  // both brokers may have ended a file there: then only the last records can be compared too
+  // If the slave has no record after the common end, both may just have ended a file there.
   const hasMore = same !== undefined && same !== hello.end && (hello.lastRecord?.at ?? same) >= same
   const isAhead = hello.end > storedEnd || hasMore
-  if (!isAhead && hasRecord(hello, store, same !== undefined)) return undefined
+  if (!isAhead && hasSlavesLastRecord(hello, store, same !== undefined)) return undefined
   const since = isAhead && same !== undefined ? ` after log offset ${same}` : ''
-  // a master with an empty disk must not be copied over the last copy of its former messages
+  // A master with an empty disk must not overwrite the last copy of its former messages.
   const isNew = same === undefined && hello.epochs.length > 0
-  const last = lastWritten(hello.epochs, hello.end)
+  const last = lastWrittenEpoch(hello.epochs, hello.end)
   const isOfOther = last !== undefined && !epochs.some(({ id }) => id === last.id)
   const advice = isNew
     ? adviceForOnlyCopy(hello.address)
     : isOfOther
-      ? adviceForOther(hello.address)
+      ? adviceForOtherMaster(hello.address)
       : `Run: ternmq broker rebuild ${hello.address}`
   return {
     reason: `it has messages${since} that this master does not have. ${advice}`,
@@ -66,7 +66,7 @@ function divergenceOf(hello: SlaveHello, { epochs, store }: Own): Refusal | unde
   }
 }
 
-/** What to do about a slave if its master has none of its messages. */
+/** Advice for the operator if the master has none of a slave's messages. */
 export function adviceForOnlyCopy(slave: string): string {
   return (
     `If the master has lost its disk, stop it and run: ternmq broker promote ${slave}. ` +
@@ -74,8 +74,8 @@ export function adviceForOnlyCopy(slave: string): string {
   )
 }
 
-/** What to do about a slave with messages of another master. The newest message may be one that was never confirmed. */
-function adviceForOther(slave: string): string {
+/** Advice for the operator if a slave has another master's messages. The newest may never have been confirmed. */
+function adviceForOtherMaster(slave: string): string {
   return (
     `If the present master was started on an old copy of its store, or after another broker had replaced it, stop the master and its other slaves, and run: ternmq broker promote ${slave} --force. ` +
     'Then rebuild the stopped brokers as slaves, and send their saved messages with ternmq store restore. ' +
@@ -83,11 +83,11 @@ function adviceForOther(slave: string): string {
   )
 }
 
-function delayOf(hello: SlaveHello, { epochs, store }: Own): Refusal | undefined {
+function lagRefusalOf(hello: SlaveHello, { epochs, store }: MasterState): Refusal | undefined {
   const { end } = hello
   const { log, storedEnd } = store
   if (end >= log.minOffset) return undefined
-  // the last message of the slave is no longer here: only epochs can show that it was
+  // The master has deleted the slave's last message, so only epochs can show a common history.
   const same = commonEnd(hello, { epochs, end: storedEnd })
   if (same !== undefined && usesSegments(store)) {
     const mayStartOver = store.damage.problem === undefined
@@ -106,10 +106,10 @@ function delayOf(hello: SlaveHello, { epochs, store }: Own): Refusal | undefined
 }
 
 /**
- * Whether the last record of the slave is in this log too, or is no longer there.
- * @param hasCommonEpoch decides if one of the two logs is damaged there
+ * Whether the slave's last record is in this log too, or has already been deleted here.
+ * @param hasCommonEpoch the result if either log is damaged at that record
  */
-function hasRecord(
+function hasSlavesLastRecord(
   { end, epochs, lastRecord, release }: SlaveHello,
   store: MessageStore,
   hasCommonEpoch: boolean,
@@ -120,7 +120,8 @@ function hasRecord(
   if (crc === lastRecord.crc) return true
   if (!hasCommonEpoch) return false
   if (store.damage.overlaps(lastRecord.at, end)) return true
-  // the comparison of the logs decides about a flipped bit
-  const bytes = crc >= 0 && takesCalls(release) ? Math.min(end - lastRecord.at, FLIP_SEARCH_BYTES) : 0
+  // Accept a difference of one flipped bit, which the later log comparison handles.
+  const bytes =
+    crc >= 0 && supportsReplicaCalls(release) ? Math.min(end - lastRecord.at, FLIP_SEARCH_BYTES) : 0
   return changedBytes(crc ^ lastRecord.crc, bytes).some(({ isOneBit }) => isOneBit)
 }

@@ -3,7 +3,7 @@ import { usesSegments } from '../../store/segments/segment-files.ts'
 import { ControlKind, encodeControl } from '../stream/handshake.ts'
 import type { SlaveLink } from './slave-link.ts'
 
-/** Sends `LogBounds` to slaves, after the changes of tables that decide what outlives them. */
+/** Sends `LogBounds` to slaves, ordered after the table changes that decide which older records are retained. */
 export class BoundsSender {
   readonly #store: MessageStore
   readonly #sent = new WeakMap<SlaveLink, Buffer>()

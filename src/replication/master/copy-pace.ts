@@ -1,16 +1,15 @@
 /** Bytes that take about as long to read and send as one request takes to handle. */
 const STEP_BYTES = 64 * 1024
 
-/** Maximum bytes per turn. After a pause of the slave, it must not get everything at once. */
+/** Maximum bytes per turn, so that a slave does not get its whole backlog at once after a pause. */
 const TURN_BYTES_MAX = 4 * 1024 * 1024
 
 /**
- * How much of the log a slave that is behind gets in one turn of the event loop. Other clients wait
- * meanwhile, so it is little. But it is more than producers have added, so that the slave catches up
- * with a busy master too.
+ * Limits how much log a lagging slave gets per turn. The amount is small, because other clients wait meanwhile, but
+ * more than producers have added, so that the slave also catches up with a busy master.
  */
 export class CopyPace {
-  /** End of the log when the slave last had its turn. */
+  /** End of the log when the slave's last turn ended. */
   #logEnd: number
   #sentBytes = 0
 

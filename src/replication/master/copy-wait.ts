@@ -7,10 +7,10 @@ interface Waiting {
  * Decides which messages have enough copies, and which have waited too long. Has no clock or
  * connections: callers pass in the time and the offsets that the slaves have reported.
  */
-export class CopyWait {
+export class ReplicationWait {
   slavesNeeded: number
   readonly #timeoutMs: number
-  /** Ends of the writes that still wait, oldest first. */
+  /** The writes that still wait for replication, oldest first. */
   readonly #waiting: Waiting[] = []
 
   /**
@@ -22,7 +22,7 @@ export class CopyWait {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Called when the master itself has everything before `end`. */
+  /** Called when the master has stored the log up to `end`. Starts the replication timeout. */
   stored(end: number, nowMs: number): void {
     this.#waiting.push({ end, dueMs: nowMs + this.#timeoutMs })
   }
@@ -36,20 +36,20 @@ export class CopyWait {
     return [...acked].sort((one, other) => other - one)[this.slavesNeeded - 1] ?? 0
   }
 
-  /** Called when everything before `end` is confirmed. */
+  /** Stops waiting for the writes up to log offset `end`. */
   confirmed(end: number): void {
     let done = 0
     while ((this.#waiting[done]?.end ?? Number.POSITIVE_INFINITY) <= end) done++
     if (done > 0) this.#waiting.splice(0, done)
   }
 
-  /** Monotonic time at which the next message has waited too long. Undefined if none waits. */
+  /** Monotonic time of the next replication timeout. Undefined if no message waits. */
   get nextDueMs(): number | undefined {
     return this.#waiting[0]?.dueMs
   }
 
-  /** End of the messages that have waited too long; 0 when there are none. */
-  lateEnd(nowMs: number): number {
+  /** Log offset after the messages whose replication has timed out; 0 if there are none. */
+  timedOutEnd(nowMs: number): number {
     let end = 0
     for (const waiting of this.#waiting) {
       if (waiting.dueMs > nowMs) break

@@ -1,13 +1,13 @@
 import { DeadlineTimer } from '../../base/deadline-timer.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Timer } from '../../base/host.ts'
-import { ROCKETMQ } from '../../base/release.ts'
-import type { OwnCommit } from '../../protocol/model/own-commit.ts'
-import type { CopyRule } from '../../store/append/durability.ts'
+import { ROCKETMQ_RELEASE } from '../../base/release.ts'
+import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
+import type { ReplicationPolicy } from '../../store/append/durability.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { ReplicaCalls } from '../calls/replica-calls.ts'
 import { localLog, serveLog } from '../compare/compared-log.ts'
-import { takeLostEnds } from '../compare/expired-ends.ts'
+import { fetchLostQueueEnds } from '../compare/expired-ends.ts'
 import type { Epochs } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import { type EncodedTable, encodeTables } from '../replica-tables.ts'
@@ -17,30 +17,30 @@ import {
   ControlKind,
   encodeControl,
   encodeTable,
-  type Member,
+  type HaIdentity,
   type SlaveHello,
   type Welcome,
 } from '../stream/handshake.ts'
-import type { Own } from './admission.ts'
+import type { MasterState } from './admission.ts'
 import { BoundsSender } from './bounds-sender.ts'
-import { CopyWait } from './copy-wait.ts'
+import { ReplicationWait } from './copy-wait.ts'
 import { HeldMessages } from './held-messages.ts'
 import { type HandshakeResult, MasterHandshake } from './master-handshake.ts'
-import { Newcomers } from './newcomers.ts'
-import { Refusals, type RefusedSlave } from './refusals.ts'
+import { PendingConnections } from './newcomers.ts'
+import { type RefusedSlave, RefusedSlaves } from './refusals.ts'
 import { type RocketmqRefusal, RocketmqSlaves } from './rocketmq-slaves.ts'
 import { SlaveLink } from './slave-link.ts'
 import { slaveTransport } from './slave-transport.ts'
 
 const TICK_MS = 1000
 
-/** A new slave counts as a replica when it lacks no more than this, so that sends do not wait for its first copy. */
+/** A new slave counts as a replica once it lags by at most this much, so sends do not wait for its initial copy. */
 const CAUGHT_UP_BYTES = 4 * 1024 * 1024
 
 export interface MasterSettings extends ReplicationSettings {
   /** Number of copies that a message needs, including that of the master. 1: slaves do not count. */
   readonly copiesNeeded: number
-  /** Whether consumers get only messages that have these copies (strictReplication). */
+  /** Whether consumers get only messages that have `copiesNeeded` copies (strictReplication). */
   readonly isStrict?: boolean
   /** How long a message waits for its copies (slaveTimeout). */
   readonly slaveTimeoutMs: number
@@ -48,13 +48,13 @@ export interface MasterSettings extends ReplicationSettings {
   readonly frameBytesMax: number
 }
 
-interface Parts {
+interface HaMasterParts {
   readonly host: Host
   readonly store: MessageStore
   readonly epochs: Epochs
   readonly tables: ReplicaTables
   readonly settings: MasterSettings
-  readonly self: Member
+  readonly self: HaIdentity
   /** Called for an authenticated slave before its log is compared with this one. */
   readonly onProven?: (slave: SlaveHello) => void
   /** Called for each TernMQ slave that begins to copy. */
@@ -65,22 +65,22 @@ interface Parts {
   readonly onCaughtUp?: () => void
   /** Returns the addresses of all known replicas. */
   readonly replicas?: () => readonly string[]
-  /** The stored number of replicas. `seen` gets `caughtUpCount` when that may be higher. */
-  readonly count?: { readonly value: number; seen(count: number): void }
+  /** The stored replica count. `seen` is called with `caughtUpCount` whenever that may exceed it. */
+  readonly count?: { readonly value: number; raiseTo(count: number): void }
   /** Called when a TernMQ slave has messages that this master does not have. */
   readonly onDiverged?: (slave: SlaveHello) => void
-  /** Called before that. If this master steps back, the slave has the better log, and must not count as diverged. */
+  /** Called before `onDiverged`. Returns true if this master steps down because the slave has the better log. */
   readonly yieldsTo?: (slave: SlaveHello) => boolean
   /** Called when a RocketMQ slave begins to copy. */
   readonly onRocketmqSlave?: () => void
-  /** Compares a RocketMQ slave at this host, whose log has this end, with this master. */
+  /** Checks a RocketMQ slave, given by its host and log end, against this master. */
   readonly checkRocketmq?: (host: string, end: number) => Promise<RocketmqRefusal | undefined>
 }
 
-/** A slave that was accepted, as operators see it. */
+/** The status of an accepted slave, for operators. */
 export interface SlaveState {
   readonly address: string
-  readonly member: Member | undefined
+  readonly member: HaIdentity | undefined
   readonly ackedEnd: number
   readonly sentEnd: number
   readonly sentBytes: number
@@ -88,46 +88,46 @@ export interface SlaveState {
 }
 
 /** The master of a group of brokers: sends its log to the slaves, and waits for their copies. */
-export class HaMaster implements CopyRule {
+export class HaMaster implements ReplicationPolicy {
   readonly calls: ReplicaCalls
-  readonly #parts: Parts
+  readonly #parts: HaMasterParts
   readonly #links = new Set<SlaveLink>()
   readonly #caughtUp = new Set<SlaveLink>()
   readonly #handshakes = new Map<SlaveLink, MasterHandshake>()
   readonly #rocketmqSlaves = new RocketmqSlaves()
-  readonly #newcomers = new Newcomers<SlaveLink>()
-  readonly #refusals = new Refusals()
-  readonly #wait: CopyWait
+  readonly #pendingConnections = new PendingConnections<SlaveLink>()
+  readonly #refusals = new RefusedSlaves()
+  readonly #replicationWait: ReplicationWait
   readonly #sortLimit: SortLimit
   readonly #bounds: BoundsSender
   readonly #timer: DeadlineTimer
-  #held: HeldMessages | undefined
-  /** Whether `release` has left messages without their copies in the queues. */
-  #hasReleased = false
+  #heldMessages: HeldMessages | undefined
+  /** Whether `release` has left under-replicated messages in the queues. */
+  #hasUncopiedInQueues = false
   #listener: Listener | undefined
   #tick: Timer | undefined
   #unfollow: (() => void) | undefined
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: HaMasterParts) {
     this.#parts = parts
     this.#sortLimit = new SortLimit(parts.host.clock)
     this.#bounds = new BoundsSender(parts.store)
     this.calls = new ReplicaCalls(parts.host, slaveTransport(this.#links))
     serveLog(this.calls, localLog(parts.store))
     const { copiesNeeded, slaveTimeoutMs } = parts.settings
-    this.#wait = new CopyWait(copiesNeeded - 1, slaveTimeoutMs)
-    if (parts.settings.isStrict) this.#held = new HeldMessages(parts.store, parts.host.log)
-    this.#timer = new DeadlineTimer(parts.host.clock, () => this.#expire())
+    this.#replicationWait = new ReplicationWait(copiesNeeded - 1, slaveTimeoutMs)
+    if (parts.settings.isStrict) this.#heldMessages = new HeldMessages(parts.store, parts.host.log)
+    this.#timer = new DeadlineTimer(parts.host.clock, () => this.#expireWaits())
     parts.store.features.onChange = () => this.#sendFeatures()
   }
 
   get waits(): boolean {
-    return this.#wait.slavesNeeded > 0
+    return this.#replicationWait.slavesNeeded > 0
   }
 
   get copiesNeeded(): number {
-    return this.#wait.slavesNeeded + 1
+    return this.#replicationWait.slavesNeeded + 1
   }
 
   replicaEnds(): number[] {
@@ -153,37 +153,38 @@ export class HaMaster implements CopyRule {
   }
 
   get lacksSlaves(): boolean {
-    let missingCount = this.#wait.slavesNeeded
+    let missingCount = this.#replicationWait.slavesNeeded
     if (missingCount > 0) for (const { ackedEnd } of this.#links) if (ackedEnd >= 0) missingCount--
     return missingCount > 0
   }
 
   get uncopiedRefusal(): string | undefined {
-    return this.#held?.refusal
+    return this.#heldMessages?.refusal
   }
 
   get holdsReads(): boolean {
     return (
-      this.#hasReleased ||
-      (this.#held !== undefined && this.#held.recoveredEnd > 0) ||
+      this.#hasUncopiedInQueues ||
+      (this.#heldMessages !== undefined && this.#heldMessages.recoveredEnd > 0) ||
       this.#parts.store.damage.sorted.isIncomplete
     )
   }
 
-  /** Changes `copiesNeeded`, also for the messages that wait. */
-  need(copies: number): void {
-    this.#wait.slavesNeeded = copies - 1
+  /** Changes `copiesNeeded`, also for messages that are already waiting. */
+  setCopiesNeeded(copies: number): void {
+    this.#replicationWait.slavesNeeded = copies - 1
     this.#confirm(this.copiedEnd() ?? this.#parts.store.storedEnd)
   }
 
-  /** Ends `isStrict`. No consumer may be left. */
+  /** Ends strict replication and confirms the held messages. No consumer may be left. */
   release(): void {
-    if (this.#held) this.#hasReleased = this.#held.end > 0 || this.#held.recoveredEnd > 0
-    this.#confirm(this.#held?.end ?? 0)
-    this.#held = undefined
+    if (this.#heldMessages)
+      this.#hasUncopiedInQueues = this.#heldMessages.end > 0 || this.#heldMessages.recoveredEnd > 0
+    this.#confirm(this.#heldMessages?.end ?? 0)
+    this.#heldMessages = undefined
   }
 
-  /** Replicas that have nearly the whole log, with this master. A RocketMQ slave can have a stale second connection. */
+  /** Counts this master and its caught-up slaves, by address: a RocketMQ slave can have a stale second connection. */
   get caughtUpCount(): number {
     const links = [...this.#links].filter((link) => this.#isNearEnd(link))
     return 1 + new Set(links.map(({ connection, member }) => member?.address ?? connection.remote.host)).size
@@ -191,7 +192,7 @@ export class HaMaster implements CopyRule {
 
   /** Accepts slaves at an address. */
   async listen(at: Endpoint): Promise<Endpoint> {
-    if (this.#held && this.waits) this.#held.recoveredEnd = this.#parts.store.confirmedEnd
+    if (this.#heldMessages && this.waits) this.#heldMessages.recoveredEnd = this.#parts.store.confirmedEnd
     const listener = await this.#parts.host.net.listen(at, (connection) => this.#accept(connection))
     this.#listener = listener
     if (this.#isStopped) await listener.close()
@@ -213,7 +214,7 @@ export class HaMaster implements CopyRule {
     return [...this.#links].filter(({ ackedEnd }) => ackedEnd >= 0)
   }
 
-  /** Slaves that were refused and did not return since. */
+  /** Slaves that were refused recently and have not been accepted since. */
   get refused(): readonly RefusedSlave[] {
     return this.#refusals.list(this.#parts.host.clock.monoMs())
   }
@@ -230,30 +231,30 @@ export class HaMaster implements CopyRule {
     for (const link of this.#links) if (link.member && link.sentEnd >= 0) link.write(frame)
   }
 
-  /** Called when this machine has everything before `position`. */
+  /** Called when the master has stored the log up to `position`. Sends the new bytes to the slaves. */
   stored(position: number): void {
     const { host, store } = this.#parts
     if (this.waits) {
-      this.#wait.stored(position, host.clock.monoMs())
-      this.#timer.fireBy(this.#wait.nextDueMs as number)
+      this.#replicationWait.stored(position, host.clock.monoMs())
+      this.#timer.fireBy(this.#replicationWait.nextDueMs as number)
     } else store.confirm(position)
     for (const link of this.#links) link.send()
   }
 
   copiedEnd(): number | undefined {
-    return this.waits ? this.#wait.copiedEnd(this.replicaEnds()) : undefined
+    return this.waits ? this.#replicationWait.copiedEnd(this.replicaEnds()) : undefined
   }
 
-  #settle(): void {
+  #onSlaveProgress(): void {
     const { count } = this.#parts
-    if (count && this.#links.size >= count.value) count.seen(this.caughtUpCount)
+    if (count && this.#links.size >= count.value) count.raiseTo(this.caughtUpCount)
     const copied = this.copiedEnd()
     if (copied !== undefined) this.#confirm(copied)
     this.#parts.onCopied?.()
-    if (this.#caughtUp.size < this.#links.size) this.#noteCaughtUp()
+    if (this.#caughtUp.size < this.#links.size) this.#updateCaughtUp()
   }
 
-  #noteCaughtUp(): void {
+  #updateCaughtUp(): void {
     const before = this.#caughtUp.size
     for (const link of this.#links) if (this.#isNearEnd(link)) this.#caughtUp.add(link)
     if (this.#caughtUp.size > before) this.#parts.onCaughtUp?.()
@@ -266,22 +267,22 @@ export class HaMaster implements CopyRule {
   #confirm(copied: number): void {
     const { store } = this.#parts
     const end = Math.min(copied, store.storedEnd)
-    this.#held?.copied(end)
+    this.#heldMessages?.copied(end)
     if (end <= store.confirmedEnd) return
     store.confirm(end)
-    this.#wait.confirmed(end)
+    this.#replicationWait.confirmed(end)
   }
 
-  /** Answers producers whose messages have waited too long for their copies. */
-  #expire(): number | undefined {
+  /** Answers the producers whose replication has timed out. Returns the next deadline. */
+  #expireWaits(): number | undefined {
     const { host, store } = this.#parts
-    const end = this.#wait.lateEnd(host.clock.monoMs())
+    const end = this.#replicationWait.timedOutEnd(host.clock.monoMs())
     if (end > store.confirmedEnd) {
-      if (this.#held) this.#held.hold(end)
+      if (this.#heldMessages) this.#heldMessages.hold(end)
       else store.confirmUncopied(end)
     }
-    this.#wait.confirmed(end)
-    return this.#wait.nextDueMs
+    this.#replicationWait.confirmed(end)
+    return this.#replicationWait.nextDueMs
   }
 
   #accept(connection: Connection): void {
@@ -299,28 +300,30 @@ export class HaMaster implements CopyRule {
       plainFrameBytes: settings.frameBytesMax,
       events: {
         message: (from, content) =>
-          from.member ? this.calls.take(from.member.address, content) : this.#message(from, content),
+          from.member
+            ? this.calls.handleMessage(from.member.address, content)
+            : this.#onHandshakeMessage(from, content),
         stranger: ({ address }) => log.debug({ address }, 'closed a connection that is not from a slave'),
-        plainStart: (from, offset) => this.#plainStart(from, offset),
-        acked: () => this.#settle(),
+        rocketmqStart: (from, offset) => this.#admitRocketmqSlave(from, offset),
+        acked: () => this.#onSlaveProgress(),
         closed: (closed) => this.#closed(closed),
       },
     })
     this.#links.add(link)
-    this.#newcomers.add(link, clock.monoMs())
+    this.#pendingConnections.add(link, clock.monoMs())
     this.#armTick()
   }
 
   #closed(link: SlaveLink): void {
-    // the next process on its store can be a RocketMQ slave
+    // Remember how much was sent to any slave, because a RocketMQ slave may later run on that store.
     this.#rocketmqSlaves.sent(link.sentEnd)
     if (!this.#links.delete(link)) return
-    this.#newcomers.delete(link)
+    this.#pendingConnections.delete(link)
     this.#handshakes.delete(link)
     this.#caughtUp.delete(link)
     if (link.member) this.calls.disconnected(link.member.address)
     if (link.ackedEnd >= 0 && !this.#isStopped)
-      this.#parts.host.log.warn({ ...nameOf(link), ackedEnd: link.ackedEnd }, 'a slave has disconnected')
+      this.#parts.host.log.warn({ ...logFieldsOf(link), ackedEnd: link.ackedEnd }, 'a slave has disconnected')
     if (![...this.#links].some(({ member }) => member)) {
       this.#unfollow?.()
       this.#unfollow = undefined
@@ -331,18 +334,18 @@ export class HaMaster implements CopyRule {
     this.#tick ??= this.#parts.host.clock.after(TICK_MS, () => {
       this.#tick = undefined
       const nowMs = this.#parts.host.clock.monoMs()
-      this.#newcomers.tick(nowMs)
+      this.#pendingConnections.tick(nowMs)
       for (const link of [...this.#links]) link.tick(nowMs)
       for (const link of this.#links) this.#bounds.sendIfChanged(link)
       if (this.#links.size > 0 && !this.#isStopped) this.#armTick()
     })
   }
 
-  /** A RocketMQ slave has no identity. Its first report is the offset at which it begins. */
-  #plainStart(link: SlaveLink, reported: number): void {
+  /** Admits or refuses a RocketMQ slave. It sends no identity, only the offset at which it wants to begin. */
+  #admitRocketmqSlave(link: SlaveLink, reported: number): void {
     const { checkRocketmq, epochs, settings, store } = this.#parts
     const remoteHost = link.connection.remote.host
-    if (!settings.isPlainAllowed(remoteHost)) {
+    if (!settings.isRocketmqAllowed(remoteHost)) {
       this.#refuseHost(
         link,
         'it does not authenticate. If it is a RocketMQ broker, add its address to haRocketmqPeers',
@@ -350,62 +353,62 @@ export class HaMaster implements CopyRule {
       return
     }
     const rocketmqSlaves = this.#rocketmqSlaves
-    // a held master has begun no epoch, and its whole log is from before its start
+    // A master whose broker has not begun yet has no new epoch, so its whole log predates this start.
     rocketmqSlaves.sent(store.isUnused ? store.storedEnd : (epochs.list.at(-1)?.start ?? 0))
     // the slave's former connection may still be open
     for (const { isRocketmq, sentEnd } of this.#links) if (isRocketmq) rocketmqSlaves.sent(sentEnd)
     const start = rocketmqSlaves.startOf(reported, store.log.minOffset)
     if (typeof start !== 'number') this.#refuseHost(link, start.reason, start.isDiverged)
-    else if (!checkRocketmq) this.#beginPlain(link, start, reported)
+    else if (!checkRocketmq) this.#beginRocketmqStream(link, start, reported)
     else
       void checkRocketmq(remoteHost, reported).then((refusal) => {
         if (refusal) this.#refuseHost(link, refusal.reason, refusal.isDiverged)
-        else this.#beginPlain(link, start, reported)
+        else this.#beginRocketmqStream(link, start, reported)
       })
   }
 
-  #beginPlain(link: SlaveLink, start: number, reported: number): void {
+  #beginRocketmqStream(link: SlaveLink, start: number, reported: number): void {
     try {
-      this.#parts.store.features.admit(ROCKETMQ)
+      this.#parts.store.features.admit(ROCKETMQ_RELEASE)
     } catch (error) {
       this.#refuseHost(link, messageOf(error))
       return
     }
     this.#refusals.delete(link.connection.remote.host)
-    this.#newcomers.delete(link)
+    this.#pendingConnections.delete(link)
     this.#parts.host.log.info({ slave: link.address, from: start }, 'a RocketMQ slave copies the log')
-    link.beginPlain(start, reported)
+    link.beginRocketmq(start, reported)
     this.#parts.onRocketmqSlave?.()
-    this.#settle()
+    this.#onSlaveProgress()
   }
 
-  /** Refuses a slave of which only the host is known. */
+  /** Refuses a slave that is known only by its host. */
   #refuseHost(link: SlaveLink, reason: string, isDiverged = false): void {
     const { host } = link.connection.remote
-    this.#refused(host, { address: host, reason, isDiverged, commonEnd: undefined })
+    this.#recordRefusal(host, { address: host, reason, isDiverged, commonEnd: undefined })
     link.destroy()
   }
 
-  /** Reports a refused slave. It tries again and again, so only the first time is logged. */
-  #refused(key: string, slave: RefusedSlave): void {
+  /** Records a refused slave. Logs each reason only once, because the slave keeps retrying. */
+  #recordRefusal(key: string, slave: RefusedSlave): void {
     const { clock, log } = this.#parts.host
     if (this.#refusals.add(key, slave, clock.monoMs()))
       log.error({ slave: slave.address }, `refused a slave: ${slave.reason}`)
   }
 
-  #message(link: SlaveLink, content: Buffer): void {
-    const handshake = this.#handshakes.get(link) ?? this.#handshake(link)
+  #onHandshakeMessage(link: SlaveLink, content: Buffer): void {
+    const handshake = this.#handshakes.get(link) ?? this.#createHandshake(link)
     try {
-      const result = handshake.take(content)
+      const result = handshake.handleMessage(content)
       if (result) this.#handshakeEnded(link, result)
     } catch (error) {
       this.#refuseHost(link, messageOf(error))
     }
   }
 
-  #handshake(link: SlaveLink): MasterHandshake {
+  #createHandshake(link: SlaveLink): MasterHandshake {
     const { epochs, host, self, settings, store } = this.#parts
-    const own = (): Own => ({ epochs: epochs.list, self, store })
+    const own = (): MasterState => ({ epochs: epochs.list, self, store })
     const handshake = new MasterHandshake({
       link,
       settings,
@@ -419,7 +422,7 @@ export class HaMaster implements CopyRule {
 
   #handshakeEnded(link: SlaveLink, result: HandshakeResult): void {
     if ('commits' in result) {
-      this.#welcome(link, result.hello, result.commits)
+      this.#acceptSlave(link, result.hello, result.commits)
       return
     }
     const { hello, refusal } = result
@@ -430,20 +433,20 @@ export class HaMaster implements CopyRule {
       }
       this.#parts.onDiverged?.(hello)
     }
-    // a stranger can send the address of any slave
+    // Use only an authenticated address, because anybody can claim a slave's address.
     const key = hello?.address ?? link.connection.remote.host
-    this.#refused(key, { ...refusal, address: key })
+    this.#recordRefusal(key, { ...refusal, address: key })
     link.end(encodeControl(ControlKind.REFUSAL, refusal))
   }
 
-  #welcome(link: SlaveLink, hello: SlaveHello, commits: readonly OwnCommit[]): void {
+  #acceptSlave(link: SlaveLink, hello: SlaveHello, commits: readonly SlaveCommit[]): void {
     const { host, store, tables } = this.#parts
     store.features.admit(hello.release)
     if (hello.machineMs !== undefined) store.groupClock.compareStart(hello.machineMs)
     this.#refusals.delete(hello.address)
     this.#refusals.delete(link.connection.remote.host)
-    this.#newcomers.delete(link)
-    // a slave that connects again replaces its former connection, which no longer counts as a copy
+    this.#pendingConnections.delete(link)
+    // A reconnecting slave replaces its old connection, which must no longer count as a copy.
     for (const other of this.#links) {
       const hasSameId = hello.replicaId !== undefined && other.member?.replicaId === hello.replicaId
       if (other === link || !(hasSameId || other.member?.address === hello.address)) continue
@@ -453,11 +456,11 @@ export class HaMaster implements CopyRule {
     this.#parts.onSlave?.(hello)
     tables.takeCommits(commits)
     const contents = tables.contents()
-    // from now on, changes wait in the link until its stream begins
+    // From now on, table changes are queued in the link until its stream begins.
     link.member = hello
     this.#followTables()
     encodeTables(contents, host.clock)
-      .then((encoded) => this.#begin(link, hello, encoded))
+      .then((encoded) => this.#beginStream(link, hello, encoded))
       .catch((error) => {
         host.log.error(
           { err: error, slave: hello.address },
@@ -468,23 +471,26 @@ export class HaMaster implements CopyRule {
       })
   }
 
-  /** Sends all tables, then the log and the changes since. */
-  #begin(link: SlaveLink, hello: SlaveHello, tables: readonly EncodedTable[]): void {
+  /** Sends all tables to a slave, then streams the log and later table changes. */
+  #beginStream(link: SlaveLink, hello: SlaveHello, tables: readonly EncodedTable[]): void {
     const { epochs, host, self, store } = this.#parts
     if (!this.#links.has(link) || this.#isStopped) return
     const from = hello.end === 0 ? store.log.minOffset : hello.end
     const welcome: Welcome = { ...self, epochs: epochs.list, from, features: store.features.state }
     link.write(encodeControl(ControlKind.WELCOME, welcome))
     for (const [name, table] of tables) link.write(encodeTable(name, table))
-    host.log.info({ ...nameOf(link), from, behindBytes: store.storedEnd - from }, 'a slave copies the log')
+    host.log.info(
+      { ...logFieldsOf(link), from, behindBytes: store.storedEnd - from },
+      'a slave copies the log',
+    )
     link.begin(from)
     this.sendReplicas()
-    this.#settle()
+    this.#onSlaveProgress()
     if (hello.wantsExpired && store.log.minOffset > 0) void this.#sendExpired(link)
-    void takeLostEnds({ calls: this.calls, logger: host.log, store }, hello.address)
+    void fetchLostQueueEnds({ calls: this.calls, logger: host.log, store }, hello.address)
   }
 
-  /** The search opens all queues, so the log does not wait for it. */
+  /** Sends the end offsets of expired queues. Finding them opens all queues, so the log stream does not wait. */
   async #sendExpired(link: SlaveLink): Promise<void> {
     const { host, store } = this.#parts
     try {
@@ -492,23 +498,23 @@ export class HaMaster implements CopyRule {
     } catch (error) {
       if (this.#isStopped) return
       host.log.warn(
-        { ...nameOf(link), error: messageOf(error) },
+        { ...logFieldsOf(link), error: messageOf(error) },
         'could not send the ends of queues without messages to a slave; it asks again when it connects again',
       )
     }
   }
 
-  /** A slave that does not support the new state gets the reason when it connects again. */
+  /** Sends the group's features, and disconnects slaves that lack them. Those learn why when they reconnect. */
   #sendFeatures(): void {
     const { features } = this.#parts.store
     for (const link of [...this.#links]) {
-      const release = link.member?.release ?? (link.sentEnd >= 0 ? ROCKETMQ : undefined)
+      const release = link.member?.release ?? (link.sentEnd >= 0 ? ROCKETMQ_RELEASE : undefined)
       if (release && features.refusalOf(release) !== undefined) link.destroy()
     }
     this.#writeToAll(encodeControl(ControlKind.FEATURES, features.state))
   }
 
-  /** Sends changes of tables to all TernMQ slaves. */
+  /** Subscribes to table changes and forwards them to all TernMQ slaves. */
   #followTables(): void {
     const sendAll = (frame: Buffer): void => {
       for (const link of this.#links) if (link.member) link.sendChanges(frame)
@@ -520,6 +526,6 @@ export class HaMaster implements CopyRule {
   }
 }
 
-function nameOf({ address, member }: SlaveLink): object {
+function logFieldsOf({ address, member }: SlaveLink): object {
   return member ? { slave: member.address, brokerId: member.brokerId } : { slave: address }
 }

@@ -5,13 +5,13 @@ const REFUSAL =
   'too few slaves have the last messages (strictReplication). Start them, or continue with fewer copies: ternmq broker set-replicas'
 
 /**
- * Messages of a strict master that its slaves have not copied in time. A promotion would take them back, so consumers do
- * not get them. New messages are refused meanwhile, which limits their memory.
+ * With strict replication, the messages that slaves have not copied in time. A failover would lose them, so consumers
+ * do not get them. New messages are refused meanwhile, which bounds the memory.
  */
 export class HeldMessages {
-  /** Log offset after them; 0 if there are none. */
+  /** Log offset after the held messages; 0 if there are none. */
   end = 0
-  /** End of the log at the start, until that has its copies; then 0. Recovery puts held messages into the queues. */
+  /** The log end at startup until it is replicated, then 0. Needed because recovery puts held messages into queues. */
   recoveredEnd = 0
   readonly #store: MessageStore
   readonly #log: Logger
@@ -25,7 +25,7 @@ export class HeldMessages {
     return this.end > 0 ? REFUSAL : undefined
   }
 
-  /** Tells the producers of the messages before `end` that copies are missing. */
+  /** Holds the messages before `end`, and answers their producers that replication has failed. */
   hold(end: number): void {
     if (this.end === 0) this.#log.error({}, `refusing messages: ${REFUSAL}`)
     this.end = end
@@ -33,7 +33,7 @@ export class HeldMessages {
     this.#store.answerUncopied(end)
   }
 
-  /** Called before the log is confirmed up to `end`. */
+  /** Called when the log is replicated up to `end`, before it is confirmed. */
   copied(end: number): void {
     if (end >= this.recoveredEnd) this.recoveredEnd = 0
     if (this.end === 0 || end < this.end) return

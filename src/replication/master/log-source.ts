@@ -1,29 +1,26 @@
 import { MqError } from '../../base/errors.ts'
 import type { CommitLog } from '../../store/commit-log/commit-log.ts'
-import type { LogExcerpts, NextPart } from '../../store/damage/log-excerpts.ts'
+import type { LogExcerpts, NextCopyPart } from '../../store/damage/log-excerpts.ts'
 
 /** Maximum bytes read from a file at once, for a slave that is behind. */
 const BLOCK_BYTES_MAX = 1024 * 1024
 
 /** A part of the log, read from its file. One block is sent while the next is read. */
-interface Block extends NextPart {
+interface Block extends NextCopyPart {
   readonly buffer: Buffer
   readonly offset: number
 }
 
-/**
- * Reads the log for one slave: its newest part from memory, older parts from the files, one block
- * ahead.
- */
+/** Reads the log for one slave: the newest part from memory, older parts from files with one block of read-ahead. */
 export class LogSource {
-  /** Whether the slave can continue after lost records. */
+  /** Whether the slave supports skipping a range of lost records. */
   takesGaps = false
   readonly #log: CommitLog
   readonly #excerpts: LogExcerpts
   #block: Block | undefined
   #next: Promise<Block> | undefined
   #nextOffset = -1
-  #spare: Buffer | undefined
+  #spareBuffer: Buffer | undefined
 
   constructor({ excerpts, log }: { log: CommitLog; excerpts: LogExcerpts }) {
     this.#excerpts = excerpts
@@ -51,25 +48,25 @@ export class LogSource {
    * @param bytes size of a block
    * @throws the disk's error
    */
-  async load(offset: number, end: number, bytes: number): Promise<NextPart> {
+  async load(offset: number, end: number, bytes: number): Promise<NextCopyPart> {
     const ready = this.#nextOffset === offset ? this.#next : undefined
     this.#next = undefined
     const block = await (ready ?? this.#read(offset, end, bytes))
-    this.#spare = this.#block?.buffer
+    this.#spareBuffer = this.#block?.buffer
     this.#block = block
     const nextOffset = offset + block.bytes
     if (block.bytes === 0 || nextOffset >= end || this.#log.tail.find(nextOffset)) return block
     this.#nextOffset = nextOffset
     this.#next = this.#read(nextOffset, end, bytes)
-    // the call that needs the block gets the error
+    // Avoid an unhandled rejection. The `load` that needs the block gets the error.
     this.#next.catch(() => undefined)
     return block
   }
 
   async #read(offset: number, end: number, bytesMax: number): Promise<Block> {
     const { files } = this.#log
-    const buffer = this.#spare ?? Buffer.allocUnsafeSlow(BLOCK_BYTES_MAX)
-    this.#spare = undefined
+    const buffer = this.#spareBuffer ?? Buffer.allocUnsafeSlow(BLOCK_BYTES_MAX)
+    this.#spareBuffer = undefined
     const bytes = Math.min(
       BLOCK_BYTES_MAX,
       bytesMax,

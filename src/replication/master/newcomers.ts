@@ -1,25 +1,25 @@
-/** Time for the first messages. A RocketMQ slave can take 5 s to report where it begins. */
+/** Handshake timeout. A RocketMQ slave can take 5 s to report its start offset. */
 const HANDSHAKE_MS_MAX = 10_000
 
-/** Maximum number of connections that are not accepted as slaves yet. */
-const NEWCOMERS_MAX = 100
+/** Maximum number of connections with an unfinished handshake. */
+const PENDING_CONNECTIONS_MAX = 100
 
-interface Newcomer {
+interface PendingConnection {
   destroy(): void
 }
 
 /**
- * Connections that are not accepted as slaves yet. Anyone can open them, so their time and number
- * are limited. Slaves need milliseconds, so the oldest connection is closed first.
+ * Connections with an unfinished handshake. Anyone can open them, so their lifetime and number are limited. Real slaves
+ * need only milliseconds, so the oldest connection is closed first.
  */
-export class Newcomers<Link extends Newcomer> {
-  /** Time of each connection, oldest first. */
+export class PendingConnections<Link extends PendingConnection> {
+  /** When each connection was opened, oldest first. */
   readonly #since = new Map<Link, number>()
 
   add(link: Link, nowMs: number): void {
     this.#since.set(link, nowMs)
     const [oldest] = this.#since.keys()
-    if (this.#since.size > NEWCOMERS_MAX && oldest) this.#drop(oldest)
+    if (this.#since.size > PENDING_CONNECTIONS_MAX && oldest) this.#drop(oldest)
   }
 
   /** Called when the connection is accepted or closed. */

@@ -1,32 +1,28 @@
 import { setNewest } from '../../base/newest.ts'
 import type { Refusal } from '../stream/handshake.ts'
 
-/** A slave that is refused tries again every 5 s. One that has stopped is forgotten after this. */
+/** A refused slave retries every 5 s. Its entry is dropped after this long without a retry. */
 const FORGET_MS = 20_000
 
-/** Strangers can be refused too, so the number is limited. */
+/** Limits the list, because any unauthenticated connection can add a refusal. */
 const REFUSALS_MAX = 100
 
-/** A slave that was refused. */
 export interface RefusedSlave extends Refusal {
-  /**
-   * `host:port` for clients; only the host if it is not known, as the port of a connection changes with each
-   * attempt.
-   */
+  /** The slave's `host:port` for clients. If unknown, only the host, as the source port changes with each attempt. */
   readonly address: string
 }
 
 /** Slaves that were refused lately, and were not accepted since. */
-export class Refusals {
-  /** Oldest first. */
+export class RefusedSlaves {
+  /** The latest refusal of each slave, oldest first. */
   readonly #all = new Map<string, { readonly slave: RefusedSlave; readonly atMs: number }>()
 
   /**
    * @param key the same for each attempt of a slave
-   * @returns whether this is news, and not another attempt of the same slave
+   * @returns false if the slave was already refused for this reason
    */
   add(key: string, slave: RefusedSlave, nowMs: number): boolean {
-    this.#forget(nowMs)
+    this.#dropExpired(nowMs)
     const before = this.#all.get(key)
     setNewest(this.#all, key, { slave, atMs: nowMs }, REFUSALS_MAX)
     return before?.slave.reason !== slave.reason
@@ -38,11 +34,11 @@ export class Refusals {
   }
 
   list(nowMs: number): readonly RefusedSlave[] {
-    this.#forget(nowMs)
+    this.#dropExpired(nowMs)
     return [...this.#all.values()].map(({ slave }) => slave)
   }
 
-  #forget(nowMs: number): void {
+  #dropExpired(nowMs: number): void {
     for (const [key, { atMs }] of this.#all) {
       if (nowMs - atMs < FORGET_MS) return
       this.#all.delete(key)

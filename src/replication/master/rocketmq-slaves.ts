@@ -1,24 +1,23 @@
 /** Why a RocketMQ slave is refused. */
 export interface RocketmqRefusal {
   readonly reason: string
-  /** Whether it has messages that the master does not have. */
+  /** Whether the slave has messages that the master lacks. */
   readonly isDiverged: boolean
 }
 
-/** What to do about a diverged RocketMQ slave. */
+/** Advice for the operator of a diverged RocketMQ slave. */
 export const SAVE_OR_DELETE =
   'Delete its store. If it was the master, save its last messages first: see docs/operations/replication.md#move-from-rocketmq'
 
 /**
- * Decides where the log begins for RocketMQ slaves. They have no epochs and send no checksum. That
- * one has more than this master had at its start, and has sent since, is all that shows messages of
- * another master.
+ * Chooses the start offset for RocketMQ slaves, which send neither epochs nor checksums. The only sign of divergence is
+ * a slave log that is longer than what this master had at startup or has sent since.
  */
 export class RocketmqSlaves {
-  /** End of the log that a slave can have from this master. */
+  /** The highest log offset that a slave can have received from this master. */
   #sentEnd = 0
 
-  /** Called with the end of what a slave has got. */
+  /** Records that a slave may have the log up to `end`. */
   sent(end: number): void {
     this.#sentEnd = Math.max(this.#sentEnd, end)
   }
@@ -29,7 +28,7 @@ export class RocketmqSlaves {
    * @returns the offset at which its stream begins
    */
   startOf(reported: number, minOffset: number): number | RocketmqRefusal {
-    // no message ends at 1: an empty TernMQ slave reports it to get the whole log
+    // Allow offset 1: no message ends there, and an empty TernMQ slave reports it to get the whole log.
     if (reported > Math.max(this.#sentEnd, 1))
       return {
         reason:
@@ -37,7 +36,7 @@ export class RocketmqSlaves {
           `the log up to ${this.#sentEnd}. ${SAVE_OR_DELETE}`,
         isDiverged: true,
       }
-    // a new slave reports 0; RocketMQ would send it only the last file
+    // A new slave reports 0. Send it the whole log, although RocketMQ would send only the last file.
     const start = reported === 0 ? minOffset : reported
     if (start >= minOffset) return start
     return {

@@ -65,7 +65,7 @@ class FastConnection extends SlowConnection {
 const noEvents: LinkEvents = {
   message: () => undefined,
   stranger: () => undefined,
-  plainStart: (link) => link.destroy(),
+  rocketmqStart: (link) => link.destroy(),
   acked: () => undefined,
   closed: () => undefined,
 }

@@ -2,9 +2,9 @@ import { messageOf } from '../../base/errors.ts'
 import type { Clock, Connection, Logger } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { ByteRate } from '../byte-rate.ts'
-import { takesCalls } from '../calls/replica-calls.ts'
+import { supportsReplicaCalls } from '../calls/replica-calls.ts'
 import { FRAME_HEAD_BYTES, HEARTBEAT_MS, putFrameHead, SILENCE_MS_MAX } from '../stream/ha-frame.ts'
-import { ControlKind, encodeControl, type Member, SLAVE_MESSAGE_BYTES_MAX } from '../stream/handshake.ts'
+import { ControlKind, encodeControl, type HaIdentity, SLAVE_MESSAGE_BYTES_MAX } from '../stream/handshake.ts'
 import { SlaveReader } from '../stream/slave-reader.ts'
 import { ChangeQueue } from './change-queue.ts'
 import { CopyPace } from './copy-pace.ts'
@@ -13,27 +13,25 @@ import { LogSource } from './log-source.ts'
 /** Bytes sent at once. */
 const SEND_BYTES = 256 * 1024
 
-/** Maximum size of the changes of tables that wait for one slave. */
+/** Maximum total size of the table changes queued for one slave. */
 const CHANGES_BYTES_MAX = 64 * 1024 * 1024
 
-/** Pause of a stream that has reached damage which waits for its repair. */
+/** Retry delay when the stream reaches a damaged log range that awaits repair. */
 const REPAIR_PAUSE_MS = 50
 
-/** What the master does with the messages of a slave. */
+/** The master's callbacks for one slave connection. */
 export interface LinkEvents {
-  /** A TernMQ slave sent a message of the handshake, or later one of `ReplicaCalls`. */
+  /** Called with a TernMQ slave's handshake message or, later, a `ReplicaCalls` message. */
   message(link: SlaveLink, content: Buffer): void
-  /** The other side is no slave. The connection is closed. */
+  /** Called after closing a connection that does not speak the slave protocol. */
   stranger(link: SlaveLink): void
-  /**
-   * A RocketMQ slave has reported where the stream begins: answered by `beginPlain` or `destroy`.
-   */
-  plainStart(link: SlaveLink, offset: number): void
+  /** Called with a RocketMQ slave's start offset. The master must call `beginRocketmq` or `destroy`. */
+  rocketmqStart(link: SlaveLink, offset: number): void
   acked(link: SlaveLink): void
   closed(link: SlaveLink): void
 }
 
-interface Parts {
+interface SlaveLinkParts {
   readonly connection: Connection
   readonly clock: Clock
   readonly log: Logger
@@ -46,13 +44,13 @@ interface Parts {
 /** The master's side of the connection to one slave: sends the log and receives the reports. */
 export class SlaveLink {
   readonly address: string
-  /** The slave, if it is a TernMQ broker. */
-  member: Member | undefined
+  /** The slave's identity; undefined unless it is a TernMQ broker. */
+  member: HaIdentity | undefined
   /** Offset up to which the slave has the log; -1 until it copies. */
   ackedEnd = -1
   /** Bytes sent since the start of the connection. */
   sentBytes = 0
-  readonly #parts: Parts
+  readonly #parts: SlaveLinkParts
   readonly #source: LogSource
   #sendBuffer: Buffer | undefined
   readonly #changes = new ChangeQueue()
@@ -63,18 +61,18 @@ export class SlaveLink {
   #hasReported = false
   /** Whether a read from the files is under way. */
   #isLoading = false
-  /** Whether other connections come first until the next turn. */
+  /** Whether sending is paused until the next turn, so that other connections are served. */
   #isYielding = false
-  /** Whether the connection has not taken all output. Until then, it uses `#sendBuffer`. */
-  #isFull = false
+  /** Whether the connection has backpressure. Until it drains, it still uses `#sendBuffer`. */
+  #hasBackpressure = false
   /** Whether the connection is closed, or will be. */
-  #isOver = false
+  #isClosed = false
   readonly #reader: SlaveReader
   readonly #rate: ByteRate
   #receivedMs: number
   #sentMs: number
 
-  constructor(parts: Parts) {
+  constructor(parts: SlaveLinkParts) {
     this.#parts = parts
     const { connection, clock, store } = parts
     const { host, port } = connection.remote
@@ -86,7 +84,7 @@ export class SlaveLink {
     this.#rate = new ByteRate(this.#receivedMs)
     this.#reader = new SlaveReader({
       message: (content) => parts.events.message(this, content),
-      report: (offset) => this.#takeReport(offset),
+      report: (offset) => this.#onReport(offset),
       stranger: () => {
         this.destroy()
         parts.events.stranger(this)
@@ -95,10 +93,10 @@ export class SlaveLink {
     connection.start({
       data: (chunk) => {
         this.#receivedMs = clock.monoMs()
-        this.#reader.take(chunk)
+        this.#reader.consume(chunk)
       },
       drained: () => {
-        this.#isFull = false
+        this.#hasBackpressure = false
         this.send()
       },
       closed: () => this.#closed(),
@@ -124,38 +122,38 @@ export class SlaveLink {
     return this.#sentEnd
   }
 
-  /** Begins the stream of a TernMQ slave: from now on, the slave sends reports. */
+  /** Starts streaming to a TernMQ slave, which then reports its log end. */
   begin(offset: number): void {
     this.#reader.beginReports()
-    this.#source.takesGaps = takesCalls(this.member?.release)
+    this.#source.takesGaps = supportsReplicaCalls(this.member?.release)
     this.#sentEnd = offset
-    // the last messages of the slave may not be on its disk yet, so only its reports count. The first
-    // one follows at once
+    // Count only reported offsets, because the slave's last messages may not be on its disk yet. Its first report
+    // follows at once.
     this.ackedEnd = 0
     this.send()
   }
 
   /**
-   * Begins the stream of a RocketMQ slave.
-   * @param reported end of its log
+   * Starts streaming to a RocketMQ slave.
+   * @param reported the end of the slave's log
    */
-  beginPlain(offset: number, reported: number): void {
-    if (this.#isOver) return
+  beginRocketmq(offset: number, reported: number): void {
+    if (this.#isClosed) return
     this.#sentEnd = offset
     this.ackedEnd = Math.min(reported, offset)
     this.send()
   }
 
-  /** Sends a frame at once, whatever waits. */
+  /** Sends a frame at once, ahead of queued table changes. */
   write(frame: Buffer): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.#sentMs = this.#parts.clock.monoMs()
-    if (!this.#parts.connection.write(frame)) this.#isFull = true
+    if (!this.#parts.connection.write(frame)) this.#hasBackpressure = true
   }
 
-  /** Sends changes of tables after the log that precedes them. */
+  /** Queues table changes, to be sent after the log that precedes them. */
   sendChanges(frame: Buffer): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.#changes.add(frame, this.#parts.store.storedEnd)
     this.send()
     if (this.#changes.bytes <= CHANGES_BYTES_MAX) return
@@ -168,10 +166,10 @@ export class SlaveLink {
     this.#reader.messageBytesMax = SLAVE_MESSAGE_BYTES_MAX
   }
 
-  /** Sends what is due, then closes the connection. */
+  /** Sends `frame` and the table changes that are due, then closes the connection. */
   end(frame?: Buffer): void {
     if (frame) this.write(frame)
-    while (this.#changes.nextAfter <= this.#sentEnd) this.write(this.#changes.take())
+    while (this.#changes.nextAfter <= this.#sentEnd) this.write(this.#changes.dequeue())
     this.#stop()
     this.#parts.connection.end()
   }
@@ -183,7 +181,7 @@ export class SlaveLink {
   }
 
   #stop(): void {
-    this.#isOver = true
+    this.#isClosed = true
     this.#reader.stop()
     this.#changes.clear()
   }
@@ -194,11 +192,11 @@ export class SlaveLink {
     if (nowMs - this.#receivedMs > SILENCE_MS_MAX) {
       this.#parts.log.warn({ slave: this.address }, 'the slave sent nothing for 20 s: closing its connection')
       this.destroy()
-    } else if (nowMs - this.#sentMs >= HEARTBEAT_MS && this.#sentEnd >= 0 && !this.#isFull)
+    } else if (nowMs - this.#sentMs >= HEARTBEAT_MS && this.#sentEnd >= 0 && !this.#hasBackpressure)
       this.write(this.#idleFrame())
   }
 
-  /** A heartbeat tells a TernMQ slave that it has all messages. A stalled one gets a frame without effect instead. */
+  /** A keep-alive frame. A heartbeat means "caught up" to a TernMQ slave, so a stalled slave gets a no-op instead. */
   #idleFrame(): Buffer {
     const { damage, storedEnd } = this.#parts.store
     if (this.member && (this.#sentEnd < storedEnd || damage.isEndOpen))
@@ -208,16 +206,18 @@ export class SlaveLink {
     return heartbeat
   }
 
-  /** Whether the stream has begun, and the connection takes more. */
+  /** Whether the stream has begun and can accept more bytes now. */
   get #canSend(): boolean {
-    return this.#sentEnd >= 0 && !this.#isFull && !this.#isLoading && !this.#isYielding && !this.#isOver
+    return (
+      this.#sentEnd >= 0 && !this.#hasBackpressure && !this.#isLoading && !this.#isYielding && !this.#isClosed
+    )
   }
 
-  /** Sends new messages and changes of tables, as far as the connection takes them. */
+  /** Sends new messages and table changes until there is backpressure. */
   send(): void {
     const { store } = this.#parts
     while (this.#canSend) {
-      if (this.#changes.nextAfter <= this.#sentEnd) this.write(this.#changes.take())
+      if (this.#changes.nextAfter <= this.#sentEnd) this.write(this.#changes.dequeue())
       else if (this.#sentEnd >= store.storedEnd) return
       else this.#sendLog()
     }
@@ -226,7 +226,7 @@ export class SlaveLink {
   #sendLog(): void {
     const { storedEnd } = this.#parts.store
     const turnBytes = this.#pace.turnBytes(storedEnd)
-    const bytes = this.#fill(this.#sentEnd + turnBytes)
+    const bytes = this.#fillSendBuffer(this.#sentEnd + turnBytes)
     if (bytes === 0) {
       void this.#load(turnBytes)
       return
@@ -236,7 +236,7 @@ export class SlaveLink {
     if (this.#pace.sent(bytes, this.#sentEnd, storedEnd)) this.#yield()
   }
 
-  /** Lets other connections come first. */
+  /** Pauses sending until the end of the turn, so that other connections are served. */
   #yield(): void {
     this.#isYielding = true
     this.#parts.clock.endOfTurn(() => {
@@ -246,10 +246,10 @@ export class SlaveLink {
   }
 
   /**
-   * Fills the buffer with frames. None crosses the end of a file.
+   * Fills the send buffer with frames. No frame crosses the end of a log file.
    * @returns the number of bytes; 0 if the log must be read from its files first
    */
-  #fill(endMax: number): number {
+  #fillSendBuffer(endMax: number): number {
     const { plainFrameBytes, store } = this.#parts
     const { files } = store.log
     this.#sendBuffer ??= Buffer.allocUnsafeSlow(SEND_BYTES)
@@ -281,7 +281,7 @@ export class SlaveLink {
       } else if (part.bytes === 0)
         await new Promise<void>((resolve) => void clock.after(REPAIR_PAUSE_MS, resolve))
     } catch (error) {
-      if (this.#isOver) return
+      if (this.#isClosed) return
       log.error({ slave: this.address, error: messageOf(error) }, 'could not read the log for a slave')
       this.destroy()
     }
@@ -289,13 +289,13 @@ export class SlaveLink {
     this.send()
   }
 
-  #takeReport(offset: number): void {
+  #onReport(offset: number): void {
     if (this.#sentEnd < 0) {
-      // a slave that waits for the answer repeats its report
-      if (!this.#hasReported) this.#parts.events.plainStart(this, offset)
+      // Handle only the first report, because a waiting slave repeats it.
+      if (!this.#hasReported) this.#parts.events.rocketmqStart(this, offset)
       this.#hasReported = true
     } else {
-      // a wrong report must not confirm later messages
+      // Cap the offset, so that a wrong report cannot confirm unsent messages.
       this.ackedEnd = Math.min(offset, this.#sentEnd)
       this.#parts.events.acked(this)
     }

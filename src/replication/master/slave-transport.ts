@@ -1,11 +1,11 @@
-import { type CallTransport, takesCalls } from '../calls/replica-calls.ts'
+import { type CallTransport, supportsReplicaCalls } from '../calls/replica-calls.ts'
 import { ControlKind, encodeControl } from '../stream/handshake.ts'
 import type { SlaveLink } from './slave-link.ts'
 
-/** Carries calls between a master and the slaves that it has admitted. Their names are their addresses. */
+/** The `ReplicaCalls` transport from a master to its admitted slaves. A slave's name is its address. */
 export function slaveTransport(links: ReadonlySet<SlaveLink>): CallTransport {
   const callable = (): SlaveLink[] =>
-    [...links].filter(({ member, sentEnd }) => sentEnd >= 0 && takesCalls(member?.release))
+    [...links].filter(({ member, sentEnd }) => sentEnd >= 0 && supportsReplicaCalls(member?.release))
   return {
     peers: () => callable().flatMap(({ member }) => member?.address ?? []),
     send: (address, message) => {

@@ -42,7 +42,7 @@ describe('a master, when a stranger connects', () => {
 
   it('accepts slaves during a flood of idle connections, which it closes after 10 s', async () => {
     const group = new TestGroup()
-    const { test } = await group.master({ isPlainAllowed: () => false })
+    const { test } = await group.master({ isRocketmqAllowed: () => false })
     const strangers = await connect(group, Array(300).fill('10.0.0.66'))
     await group.clock.advance(500)
     assert.equal(strangers.filter(({ isClosed }) => !isClosed).length, 100)
@@ -58,7 +58,7 @@ describe('a master, when a stranger connects', () => {
 
   it('remembers few of the slaves that it has refused, for a minute', async () => {
     const group = new TestGroup()
-    const { master } = await group.master({ isPlainAllowed: () => false })
+    const { master } = await group.master({ isRocketmqAllowed: () => false })
     const hosts = Array.from({ length: 150 }, (_, index) => `10.0.1.${index}`)
     for (const part of [hosts.slice(0, 75), hosts.slice(75)]) {
       for (const { connection } of await connect(group, part)) connection.write(Buffer.alloc(8))

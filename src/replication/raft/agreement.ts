@@ -3,10 +3,10 @@ import type { Logger } from '../../base/host.ts'
 import { highestOf, lowestOf } from '../../base/lists.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { type ReplicaCalls, takesCalls } from '../calls/replica-calls.ts'
+import { type ReplicaCalls, supportsReplicaCalls } from '../calls/replica-calls.ts'
 import { localLog, remoteLog } from '../compare/compared-log.ts'
-import { COMPARE_MS, LogComparison } from '../compare/log-comparison.ts'
-import type { Ending } from './ending.ts'
+import { COMPARE_INTERVAL_MS, LogComparison } from '../compare/log-comparison.ts'
+import type { NodeEndReason } from './ending.ts'
 import { KnownCommits } from './known-commits.ts'
 import type { Envelope } from './links/envelope.ts'
 import type { Peer } from './links/peer.ts'
@@ -18,7 +18,7 @@ import { type Timing, ticksOf } from './timing.ts'
 
 const RETRY_TICKS = ticksOf(200)
 
-interface Parts {
+interface DivergenceCheckParts {
   readonly log: RaftLog
   readonly store: MessageStore
   readonly logger: Logger
@@ -27,46 +27,47 @@ interface Parts {
   readonly timing: Timing
   readonly peers: ReadonlyMap<string, Peer>
   readonly roster: () => Roster
-  readonly end: (ending: Ending) => void
+  readonly end: (ending: NodeEndReason) => void
 }
 
-/** The comparison with one member, until its connection or its store is closed. */
-interface Pair {
+/** The log comparison with one member. It lasts until that member's connection or store is closed. */
+interface PeerComparison {
   readonly peer: Peer
   readonly comparison: LogComparison
-  /** Whether the two have committed different entries. Their messages can still be the same. */
+  /** Whether the two members have committed different Raft entries. Their messages can still be the same. */
   readonly hasOtherEntries: boolean
   isRunning: boolean
   pauseTicks: number
 }
 
 /**
- * Checks that this member and the others have committed the same. Raft assumes that, but an old copy of a disk
- * breaks it. Members that differ ignore each other, and one that differs from a majority has diverged. Members
- * of earlier releases cannot be compared, and are trusted.
+ * Checks that all members have committed the same log. Raft assumes this, but restoring an old disk copy breaks it.
+ * Members that differ ignore each other, and a member that differs from a majority has diverged. Members of earlier
+ * releases cannot be compared and are trusted.
  */
-export class Agreement {
+export class DivergenceCheck {
   readonly commits: KnownCommits
-  readonly #parts: Parts
+  readonly #parts: DivergenceCheckParts
   readonly #queueEnds: QueueEndsCheck
-  readonly #pairs = new Map<Peer, Pair>()
+  readonly #comparisons = new Map<Peer, PeerComparison>()
 
-  constructor(parts: Parts) {
+  constructor(parts: DivergenceCheckParts) {
     this.#parts = parts
-    this.commits = new KnownCommits({ ...parts, peers: () => this.#others })
-    const compared = (): Peer[] => this.#others.filter((peer) => this.#pairs.get(peer)?.comparison.isTailSame)
+    this.commits = new KnownCommits({ ...parts, peers: () => this.#agreeingPeers })
+    const compared = (): Peer[] =>
+      this.#agreeingPeers.filter((peer) => this.#comparisons.get(peer)?.comparison.isTailSame)
     this.#queueEnds = new QueueEndsCheck({ ...parts, peers: compared }, parts.peers.values())
   }
 
-  /** See `QueueEndsCheck.isAwaited`. */
+  /** Whether this member must get the end offsets of expired queues from another member before it appends. */
   get awaitsQueueEnds(): boolean {
-    return this.#queueEnds.isAwaited(this.#others.filter((peer) => this.#pairs.has(peer)))
+    return this.#queueEnds.isAwaited(this.#agreeingPeers.filter((peer) => this.#comparisons.has(peer)))
   }
 
   /** Why this member follows no leader, and what to do; undefined if the logs are not the reason. */
   get problem(): string | undefined {
-    if (this.#others.some(({ report }) => report?.isLeader)) return undefined
-    const names = [...this.#pairs.values()].filter(differs).map(({ peer }) => peer.name)
+    if (this.#agreeingPeers.some(({ report }) => report?.isLeader)) return undefined
+    const names = [...this.#comparisons.values()].filter(differs).map(({ peer }) => peer.name)
     if (names.length === 0) return this.commits.problem
     return `its committed log differs from that of ${names.sort().join(' and ')}, and no majority shows which one has diverged. Start or upgrade the other members`
   }
@@ -76,8 +77,8 @@ export class Agreement {
     const { log } = this.#parts
     const { name, report } = peer
     if (report?.isDiverged) this.commits.forget(name)
-    if (!report?.committed || !takesCalls(peer.release) || report.groupId !== log.state.groupId) {
-      this.#pairs.delete(peer)
+    if (!report?.committed || !supportsReplicaCalls(peer.release) || report.groupId !== log.state.groupId) {
+      this.#comparisons.delete(peer)
       return
     }
     const { committed } = report
@@ -85,36 +86,36 @@ export class Agreement {
       contradicts(log.committed, committed) ||
       contradicts(log.endAt(Math.min(committed.index, log.applied)), committed)
     )
-      this.#contradicted(peer)
-    else if (!differs(this.#pairs.get(peer) ?? this.#begin(peer, false)))
+      this.#onConflictingEntries(peer)
+    else if (!differs(this.#comparisons.get(peer) ?? this.#beginComparison(peer, false)))
       this.commits.reported(name, committed)
   }
 
-  /** Whether the engine may get a message. */
+  /** Whether a member's message may be passed to the Raft engine. */
   admits(peer: Peer, { kind, position, term }: Envelope): boolean {
     const { log, store } = this.#parts
-    // its last report can be older than this node
-    if (!this.#pairs.has(peer)) this.peerChanged(peer)
-    const pair = this.#pairs.get(peer)
+    // The member's last report may have arrived before this node was created.
+    if (!this.#comparisons.has(peer)) this.peerChanged(peer)
+    const pair = this.#comparisons.get(peer)
     if (pair && differs(pair)) return false
     if (kind === 'vote') return this.commits.admits(position)
     if (!pair || (kind !== 'append' && kind !== 'snapshot') || term < log.state.term) return true
-    // the engine would reject this, and the leader would drop the rejection as a late one
+    // Detect a committed term mismatch here: the leader would ignore the engine's rejection as stale.
     const own = position.index <= log.applied ? log.endAt(position.index) : undefined
     if (own && own.term !== position.term) {
-      this.#contradicted(peer)
+      this.#onConflictingEntries(peer)
       return false
     }
     return pair.comparison.isTailSame || store.log.files.isEmpty
   }
 
-  /** Whether the messages of a snapshot may follow this log. If that is not known yet, the leader offers it again. */
+  /** Whether a snapshot's messages may be appended to this log. False while unknown; the leader offers it again. */
   mayCopy(peer: Peer, { logEnd }: EntryEnd): boolean {
     const { confirmedEnd, log } = this.#parts.store
-    const pair = this.#pairs.get(peer)
+    const pair = this.#comparisons.get(peer)
     if (!pair || log.files.isEmpty || pair.comparison.comparedEnd >= Math.min(confirmedEnd, logEnd))
       return true
-    // a leader whose whole log has expired has nothing to compare
+    // If the leader's log begins after this one ends, there is nothing to compare.
     if ((peer.report?.logStart ?? 0) >= confirmedEnd) return true
     void this.#compare(pair)
     return false
@@ -123,46 +124,46 @@ export class Agreement {
   tick(): void {
     this.commits.tick()
     this.#queueEnds.tick()
-    for (const pair of this.#pairs.values()) {
+    for (const pair of this.#comparisons.values()) {
       if (--pair.pauseTicks <= 0) void this.#compare(pair)
-      if (differs(pair)) this.#judge()
+      if (differs(pair)) this.#endIfDiverged()
     }
   }
 
-  /** The running members of this group that are not known to differ. */
-  get #others(): Peer[] {
+  /** The running members of this group whose logs are not known to differ. */
+  get #agreeingPeers(): Peer[] {
     const { log, peers } = this.#parts
     return [...peers.values()].filter((peer) => {
-      const pair = this.#pairs.get(peer)
+      const pair = this.#comparisons.get(peer)
       return peer.report?.groupId === log.state.groupId && !(pair && differs(pair))
     })
   }
 
-  #begin(peer: Peer, hasOtherEntries: boolean): Pair {
+  #beginComparison(peer: Peer, hasOtherEntries: boolean): PeerComparison {
     const { calls, store } = this.#parts
     const comparison = new LogComparison({ own: localLog(store), other: remoteLog(calls, peer.name) })
     const pair = { peer, comparison, hasOtherEntries, isRunning: false, pauseTicks: 0 }
-    this.#pairs.set(peer, pair)
+    this.#comparisons.set(peer, pair)
     void this.#compare(pair)
     return pair
   }
 
-  /** A new comparison finds the messages that both have. */
-  #contradicted(peer: Peer): void {
-    if (this.#pairs.get(peer)?.hasOtherEntries) return
+  /** Records that a member has committed other entries, and starts a new comparison to find the common messages. */
+  #onConflictingEntries(peer: Peer): void {
+    if (this.#comparisons.get(peer)?.hasOtherEntries) return
     this.#parts.logger.error(
       { member: peer.name },
       'another member has committed other entries than this one',
     )
     this.commits.forget(peer.name)
-    this.#begin(peer, true)
+    this.#beginComparison(peer, true)
   }
 
-  async #compare(pair: Pair): Promise<void> {
+  async #compare(pair: PeerComparison): Promise<void> {
     const { logger, store } = this.#parts
     const { comparison, peer } = pair
     if (pair.isRunning) return
-    pair.pauseTicks = ticksOf(COMPARE_MS)
+    pair.pauseTicks = ticksOf(COMPARE_INTERVAL_MS)
     if (!comparison.isDue(store.confirmedEnd)) return
     pair.isRunning = true
     try {
@@ -173,15 +174,15 @@ export class Agreement {
     }
     pair.isRunning = false
     const logOffset = comparison.divergedAt
-    if (logOffset === undefined || this.#pairs.get(peer) !== pair) return
+    if (logOffset === undefined || this.#comparisons.get(peer) !== pair) return
     logger.error({ member: peer.name, logOffset }, 'another member has other messages at the same log offset')
     this.commits.forget(peer.name)
   }
 
-  /** Ends the node if the group has another log. A leader that serves has a majority for its entries. */
-  #judge(): void {
+  /** Ends the node if its log differs from a majority's. A serving leader counts as a majority for its entries. */
+  #endIfDiverged(): void {
     const { end, log, roster } = this.#parts
-    const differing = [...this.#pairs.values()].filter(
+    const differing = [...this.#comparisons.values()].filter(
       (pair) => differs(pair) && pair.comparison.comparedEnd >= 0,
     )
     const leader = differing.find(
@@ -196,11 +197,11 @@ export class Agreement {
   }
 }
 
-function differs({ comparison, hasOtherEntries }: Pair): boolean {
+function differs({ comparison, hasOtherEntries }: PeerComparison): boolean {
   return hasOtherEntries || comparison.divergedAt !== undefined
 }
 
-/** Whether two committed entries cannot be in one log: its terms and offsets never decrease. */
+/** Whether two committed entries cannot be in the same log, where terms and offsets never decrease. */
 function contradicts(one: EntryEnd | undefined, other: EntryEnd): boolean {
   const falls = (first: EntryEnd, second: EntryEnd): boolean =>
     first.index <= second.index && (first.term > second.term || first.logEnd > second.logEnd)

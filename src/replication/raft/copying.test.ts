@@ -6,7 +6,7 @@ import { TestStore, testHost, testSettings } from '../../store/test-kit/test-sto
 import { CopyLimit } from '../copy-limit.ts'
 import { decodeOffsets, encodeOffsets } from './links/envelope.ts'
 import type { Peer } from './links/peer.ts'
-import { encodeEntry, LINES, withRange } from './log/entry.ts'
+import { CHANGE_LINES, encodeEntry, withRange } from './log/entry.ts'
 import type { RaftLog } from './log/raft-log.ts'
 import { NO_SNAPSHOT } from './log/snapshot.ts'
 import type { RaftTables } from './raft-tables.ts'
@@ -48,7 +48,7 @@ class Member {
   }
 
   constructor() {
-    this.store.refuseOwn()
+    this.store.refuseLocalAppends()
     this.store.open()
   }
 }
@@ -59,7 +59,7 @@ describe('a member with many messages of its leader', () => {
     const { changes, clock, slowClock, store, tables, test } = new Member()
     const follower = store.followLog()
     follower.append(bytes)
-    const data = encodeEntry({ from: 0, end: bytes.length, crc: 0 }, [[LINES, Buffer.from('offset')]])
+    const data = encodeEntry({ from: 0, end: bytes.length, crc: 0 }, [[CHANGE_LINES, Buffer.from('offset')]])
     const entry = withRange({ index: 1, term: 1, change: undefined, data }, 0)
     const log = { applied: 0, snapshot: NO_SNAPSHOT, entryAt: (_: number) => entry } as RaftLog
     const counts: number[] = []
@@ -89,7 +89,7 @@ describe('a member with many messages of its leader', () => {
     const parts = { clock: slowClock, store, tables, isFirst: true, run: (step: () => void) => step() }
     const copy = new SnapshotCopy({ ...parts, ...events, copyLimit: new CopyLimit(clock, () => 0) }, offer)
     const response = Buffer.concat([encodeOffsets(0, 0), bytes])
-    copy.take(response)
+    copy.handleLog(response)
     // a link uses its buffer again
     response.fill(0)
     copy.tick()
@@ -123,7 +123,7 @@ describe('a member with many messages of its leader', () => {
       }
       const copyLimit = new CopyLimit(clock, () => rate)
       const copy = new SnapshotCopy({ ...events, clock, store, tables, copyLimit, isFirst: true }, offer)
-      copy.take(Buffer.concat([encodeOffsets(0, 0), bytes]))
+      copy.handleLog(Buffer.concat([encodeOffsets(0, 0), bytes]))
       await clock.advance(9000)
       copy.tick()
       assert.equal(asked, 0)

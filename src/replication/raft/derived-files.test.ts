@@ -65,7 +65,7 @@ async function round(
   const paths: string[] = []
   const report = { ...NO_NODE, term, isServing: true } as MemberReport
   const sendBack = (_: number, parts: readonly Buffer[]): boolean => {
-    follower.derived.take(Buffer.concat(parts))
+    follower.derived.handleResponse(Buffer.concat(parts))
     return true
   }
   const send = (kind: number, parts: readonly Buffer[]): boolean => {

@@ -1,7 +1,7 @@
 import { readFile } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
-import { dropIfDamaged } from '../../base/file-checks.ts'
+import { deleteIfDamaged } from '../../base/file-checks.ts'
 import type { Host } from '../../base/host.ts'
 import { runToEnd, StepRunner, type Steps } from '../../base/steps.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
@@ -11,66 +11,66 @@ import { FrameKind } from './links/frame-link.ts'
 import type { Peer } from './links/peer.ts'
 import { ticksOf } from './timing.ts'
 
-/** The only file of a folder that may change. It names the others. */
+/** The index file of a derived folder. It lists the other files, and is the only one that may change. */
 const INDEX_NAME = 'snapshot'
 
 const PART_SUFFIX = '.part'
 const PART_BYTES = 256 * 1024
 
-/** Time between two rounds, and for a response. */
+/** The interval between copy rounds, and also the response timeout. */
 const ROUND_TICKS = ticksOf(5000)
 
 type Member = Pick<Peer, 'report' | 'send'>
 
-interface Listed {
+interface ListedFile {
   readonly path: string
   readonly bytes: number
-  /** The content of an index, from before the list was made. Empty for other files. */
+  /** The content of an index file, read before its folder was listed. Empty for other files. */
   readonly text: string
 }
 
 /**
- * Copies the leader's folders with `toFollowers`, such as the index of timers, to a follower. They are derived from
- * committed messages, so they need no consensus, and any older state is right. They save a new leader from
- * reading hours of its log before it can serve.
+ * Copies the leader's `foldersForFollowers`, such as the timer index, to a follower. They are derived from committed
+ * messages, so they need no consensus, and any older state is valid. They save a new leader from reading hours of its
+ * log before it can serve.
  */
 export class DerivedFiles {
   readonly #host: Pick<Host, 'clock' | 'disk' | 'log'>
   readonly #rootDir: string
   readonly #files: FileCatalogue
   readonly #folders: readonly string[]
-  /** The leader whose files this store has, and their sizes. Another one has other files of the same names. */
+  /** The term of the leader whose files were copied. Another leader has different files under the same names. */
   #term = 0
-  #copied = new Map<string, string>()
+  #copiedVersions = new Map<string, string>()
   #ticks = 0
   #isCopying = false
   #isStopped = false
-  #number = 0
+  #requestNumber = 0
   #onResponse: ((content: Buffer | undefined) => void) | undefined
 
   constructor(host: Pick<Host, 'clock' | 'disk' | 'log'>, rootDir: string, files: FileCatalogue) {
     this.#host = host
     this.#rootDir = rootDir
     this.#files = files
-    this.#folders = files.toFollowers
+    this.#folders = files.foldersForFollowers
   }
 
-  /** @param leader undefined unless another member serves */
+  /** @param leader the serving leader; undefined if there is none or it is this member */
   tick(leader: Member | undefined): void {
     if (++this.#ticks < ROUND_TICKS || this.#isStopped) return
     this.#ticks = 0
     if (this.#isCopying) this.#onResponse?.(undefined)
-    else if (leader) void this.#round(leader)
+    else if (leader) void this.#copyFromLeader(leader)
   }
 
-  /** Called when the broker of this member begins to use the files, or is closed. */
+  /** Stops copying. Called when the local broker begins to use the files, or is closed. */
   stop(): void {
     this.#isStopped = true
     this.#onResponse?.(undefined)
   }
 
   /**
-   * Handles READ_FILE at the leader.
+   * Handles a READ_FILE frame at the leader.
    * @throws MqError badFrame
    */
   respond(peer: Member, request: Buffer): void {
@@ -84,23 +84,23 @@ export class DerivedFiles {
     )
   }
 
-  /** Handles FILE at a follower. */
-  take(response: Buffer): void {
+  /** Handles a FILE frame at a follower. */
+  handleResponse(response: Buffer): void {
     const [number, isFound, bytes] = decodeOffsets(response)
-    if (number === this.#number) this.#onResponse?.(isFound === 1 ? Buffer.from(bytes) : undefined)
+    if (number === this.#requestNumber) this.#onResponse?.(isFound === 1 ? Buffer.from(bytes) : undefined)
   }
 
-  #list(): Listed[] {
+  #list(): ListedFile[] {
     const { disk } = this.#host
     return this.#folders.flatMap((folder) => {
       const index = `${folder}/${INDEX_NAME}`
       runToEnd(this.#dropIfDamaged(index))
-      const text = readFile(disk, this.#full(index))?.toString('latin1')
-      const paths = disk.listSync(this.#full(folder)).map((name) => `${folder}/${name}`)
+      const text = readFile(disk, this.#fullPath(index))?.toString('latin1')
+      const paths = disk.listSync(this.#fullPath(folder)).map((name) => `${folder}/${name}`)
       const others = paths.filter((path) => this.#isDerived(path) && path !== index)
       const listed = others.map((path) => ({
         path,
-        bytes: disk.statSync(this.#full(path))?.sizeBytes ?? 0,
+        bytes: disk.statSync(this.#fullPath(path))?.sizeBytes ?? 0,
         text: '',
       }))
       return text ? [...listed, { path: index, bytes: text.length, text }] : listed
@@ -111,7 +111,7 @@ export class DerivedFiles {
     if (path === '') return Buffer.from(JSON.stringify({ files: this.#list() }))
     if (!this.#isDerived(path)) throw new MqError('notFound', 'this is no derived file')
     if (from === 0) await new StepRunner(this.#host.clock).run(this.#dropIfDamaged(path))
-    const file = this.#host.disk.openSync(this.#full(path), 'read')
+    const file = this.#host.disk.openSync(this.#fullPath(path), 'read')
     try {
       const bytes = Buffer.allocUnsafe(Math.min(PART_BYTES, Math.max(file.sizeSync() - from, 0)))
       return bytes.subarray(0, await file.read(bytes, from))
@@ -121,14 +121,14 @@ export class DerivedFiles {
   }
 
   *#dropIfDamaged(path: string): Steps {
-    for (const _ of dropIfDamaged(this.#host, this.#rootDir, this.#files, path)) yield
+    for (const _ of deleteIfDamaged(this.#host, this.#rootDir, this.#files, path)) yield
   }
 
-  async #round(leader: Member): Promise<void> {
+  async #copyFromLeader(leader: Member): Promise<void> {
     const term = leader.report?.term ?? 0
     this.#isCopying = true
     try {
-      const fields = JsonFields.ofBody(await this.#ask(leader, '', 0), 'derived files')
+      const fields = JsonFields.ofBody(await this.#requestPart(leader, '', 0), 'derived files')
       const all = fields.objects('files', (each) => ({
         path: each.text('path'),
         bytes: each.integer('bytes'),
@@ -138,8 +138,8 @@ export class DerivedFiles {
       const missing = listed.filter(
         (each) =>
           term !== this.#term ||
-          this.#copied.get(each.path) !== versionOf(each) ||
-          !this.#host.disk.statSync(this.#full(each.path)),
+          this.#copiedVersions.get(each.path) !== versionOf(each) ||
+          !this.#host.disk.statSync(this.#fullPath(each.path)),
       )
       for (const each of missing) await this.#download(leader, each)
       const isUsable = listed.length > 0 && leader.report?.term === term && leader.report.isServing
@@ -154,15 +154,15 @@ export class DerivedFiles {
     }
   }
 
-  async #download(leader: Member, { bytes, path, text }: Listed): Promise<void> {
+  async #download(leader: Member, { bytes, path, text }: ListedFile): Promise<void> {
     const { disk } = this.#host
     if (this.#isStopped) return
-    disk.mkdirSync(this.#full(folderOf(path)))
-    const file = disk.openSync(this.#full(path) + PART_SUFFIX, 'create')
+    disk.mkdirSync(this.#fullPath(folderOf(path)))
+    const file = disk.openSync(this.#fullPath(path) + PART_SUFFIX, 'create')
     try {
       file.truncateSync(0)
       for (let at = 0; at < bytes; ) {
-        const part = text === '' ? await this.#ask(leader, path, at) : Buffer.from(text, 'latin1')
+        const part = text === '' ? await this.#requestPart(leader, path, at) : Buffer.from(text, 'latin1')
         if (part.length === 0) throw new MqError('notFound', `${path} has become shorter`)
         writeAll(file, part, at)
         at += part.length
@@ -173,8 +173,8 @@ export class DerivedFiles {
     }
   }
 
-  /** After a crash at any point, an index names only files of its own leader, or files that are missing. */
-  #install(listed: readonly Listed[], missing: readonly Listed[], term: number): void {
+  /** Moves downloaded files into place, so that a crash never leaves an index that names another leader's files. */
+  #install(listed: readonly ListedFile[], missing: readonly ListedFile[], term: number): void {
     const isNewLeader = term !== this.#term
     this.#term = 0
     for (const folder of this.#folders) {
@@ -182,23 +182,23 @@ export class DerivedFiles {
       for (const each of missing) if (folderOf(each.path) === folder) this.#putInPlace(each, isNewLeader)
       this.#delete(folder, (name) => listed.every(({ path }) => path !== `${folder}/${name}`))
     }
-    this.#copied = new Map(listed.map((each) => [each.path, versionOf(each)]))
+    this.#copiedVersions = new Map(listed.map((each) => [each.path, versionOf(each)]))
     this.#term = term
   }
 
-  #putInPlace({ path, text }: Listed, isNewLeader: boolean): void {
+  #putInPlace({ path, text }: ListedFile, isNewLeader: boolean): void {
     const { disk } = this.#host
-    if (isNewLeader || text !== '') disk.syncDirSync(this.#full(folderOf(path)))
-    disk.renameSync(this.#full(path) + PART_SUFFIX, this.#full(path))
+    if (isNewLeader || text !== '') disk.syncDirSync(this.#fullPath(folderOf(path)))
+    disk.renameSync(this.#fullPath(path) + PART_SUFFIX, this.#fullPath(path))
   }
 
   #delete(folder: string, isChosen: (name: string) => boolean): void {
     const { disk } = this.#host
-    for (const name of disk.listSync(this.#full(folder)).filter(isChosen))
-      disk.unlinkSync(this.#full(`${folder}/${name}`))
+    for (const name of disk.listSync(this.#fullPath(folder)).filter(isChosen))
+      disk.unlinkSync(this.#fullPath(`${folder}/${name}`))
   }
 
-  #ask(leader: Member, path: string, from: number): Promise<Buffer> {
+  #requestPart(leader: Member, path: string, from: number): Promise<Buffer> {
     this.#ticks = 0
     return new Promise((resolve, reject) => {
       this.#onResponse = (content) => {
@@ -206,7 +206,7 @@ export class DerivedFiles {
         if (content && !this.#isStopped) resolve(content)
         else reject(new MqError('notFound', `the leader has not sent ${path || 'its list'}`))
       }
-      leader.send(FrameKind.READ_FILE, [encodeOffsets(++this.#number, from), Buffer.from(path)])
+      leader.send(FrameKind.READ_FILE, [encodeOffsets(++this.#requestNumber, from), Buffer.from(path)])
     })
   }
 
@@ -214,7 +214,7 @@ export class DerivedFiles {
     return this.#folders.includes(folderOf(path)) && /\/[\w-]+$/.test(path)
   }
 
-  #full(path: string): string {
+  #fullPath(path: string): string {
     return `${this.#rootDir}/${path}`
   }
 }
@@ -223,6 +223,6 @@ function folderOf(path: string): string {
   return path.slice(0, path.lastIndexOf('/'))
 }
 
-function versionOf({ bytes, text }: Listed): string {
+function versionOf({ bytes, text }: ListedFile): string {
   return `${bytes} ${text}`
 }

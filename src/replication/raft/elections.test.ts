@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Elections } from './elections.ts'
+import { ElectionRules } from './elections.ts'
 import type { MemberReport } from './links/member-report.ts'
 import type { Peer } from './links/peer.ts'
 import { NO_POSITION } from './log/entry.ts'
@@ -25,14 +25,14 @@ function nodeWith(
   seats: readonly RosterMember[],
   reports: readonly Partial<MemberReport>[],
   { isInDoubt = false, reachesAll = true, weight = 0 },
-): { elections: Elections; state: RaftLog['state'] } {
+): { elections: ElectionRules; state: RaftLog['state'] } {
   const state = {
     ...{ groupId: 'g', name: 'n0', node: 1, term: 5, vote: 0 },
     ...{ positionMin: NO_POSITION, isInDoubt, unsyncedBoot: undefined },
   }
   const roster = { ...NO_ROSTER, seats }
   const nothing = (): void => undefined
-  const elections = new Elections({
+  const elections = new ElectionRules({
     log: {
       state,
       last: { index: 10, term: 5, logEnd: 0 },
@@ -86,14 +86,14 @@ describe('a member that may have lost entries', () => {
 })
 
 describe('a member that loads its queues', () => {
-  const beside = (other: Partial<MemberReport>): Elections =>
+  const beside = (other: Partial<MemberReport>): ElectionRules =>
     nodeWith(voters, [{ isFit: true, ...other }], { weight: 5 }).elections
 
   it('leaves the election to a fit voter, but not for ever', () => {
     const elections = beside(report(2, 10))
-    assert.equal(elections.mayStand, false)
+    assert.equal(elections.mayCampaign, false)
     for (let tick = 0; tick <= new Timing().ticks(3000); tick++) elections.tick(false)
-    assert.equal(elections.mayStand, true)
+    assert.equal(elections.mayCampaign, true)
   })
 
   it('stands at once if the other one is behind, unfit, the lost leader or no voter', () => {
@@ -103,6 +103,6 @@ describe('a member that loads its queues', () => {
       report(2, 10, { isLeader: true }),
       report(4, 10),
     ]
-    for (const other of others) assert.equal(beside(other).mayStand, true)
+    for (const other of others) assert.equal(beside(other).mayCampaign, true)
   })
 })

@@ -1,77 +1,78 @@
 import type { Logger } from '../../base/host.ts'
-import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
+import { MAJORITY_LOST_ADVICE } from '../../protocol/body/replication-status.ts'
 import type { LogPosition } from './engine/engine.ts'
-import { BARRED, type Fitness, isUnhealthy } from './fitness.ts'
+import { BARRED_WEIGHT, isUnhealthy, type LeaderFitness } from './fitness.ts'
 import type { Peer } from './links/peer.ts'
 import { isBefore, laterOf } from './log/entry.ts'
 import type { RaftLog } from './log/raft-log.ts'
 import { isReplaced, type Roster, votersOf } from './log/roster.ts'
 import type { Timing } from './timing.ts'
 
-/** When the leader is known to be gone, the engine gets this many ticks for each one, for a while. */
-const HURRY_FACTOR = 3
-const HURRY_MS = 1000
+/** For a short time after the leader is known to be gone, the election timer runs this many times faster. */
+const FAST_ELECTION_FACTOR = 3
+const FAST_ELECTION_MS = 1000
 
-/** A member that is not fit leaves the leadership to the others for this long. */
-const UNFIT_MS = 3000
+/** An unfit member waits this long without a leader before it campaigns. */
+const UNFIT_WAIT_MS = 3000
 
-interface Parts {
+interface ElectionRulesParts {
   readonly log: Pick<RaftLog, 'state' | 'last' | 'change'>
   readonly logger: Logger
   readonly roster: () => Roster
   readonly peers: () => readonly Peer[]
   /** Whether all members of the roster and of dLegerPeers are connected, and have opened their stores. */
   readonly reachesAll: () => boolean
-  readonly fitness: Pick<Fitness, 'weight'>
+  readonly fitness: Pick<LeaderFitness, 'weight'>
   readonly timing: Timing
 }
 
 /**
- * Adds rules to the elections of the engine. Raft assumes that a member keeps each entry that it has
- * confirmed. One that may have lost some compares candidates with `NodeState.positionMin` too.
+ * Adds rules to the engine's elections. Raft assumes that a member keeps each entry that it has acknowledged. A member
+ * that may have lost entries also compares candidates with `NodeState.positionMin`.
  */
-export class Elections {
-  readonly #parts: Parts
+export class ElectionRules {
+  readonly #parts: ElectionRulesParts
   #leaderlessTicks = 0
-  #hurryTicks = 0
-  /** Ticks for which this member may stand, because the leader has handed over to it. */
-  #invitedTicks = 0
-  /** Names of the voters that keep this member in doubt, although all members run. */
+  #fastElectionTicks = 0
+  /** Remaining ticks in which this member may campaign because the leader has transferred leadership to it. */
+  #transferTicks = 0
+  /** Voters whose previous store is missing, so that this member cannot learn which entries it has lost. */
   #lostVoters: readonly string[] = []
 
-  constructor(parts: Parts) {
+  constructor(parts: ElectionRulesParts) {
     this.#parts = parts
   }
 
-  /** See `Fitness.weight`. A member that may lack entries is barred too. */
+  /** This member's `LeaderFitness.weight`, or `BARRED_WEIGHT` if it may lack entries. */
   get weight(): number {
     const { fitness, log } = this.#parts
-    return this.mayVoteFor(log.last) ? fitness.weight : BARRED
+    return this.mayVoteFor(log.last) ? fitness.weight : BARRED_WEIGHT
   }
 
-  /** Why waiting for the other members does not end the doubt, and what to do; undefined if it does. */
+  /** Explains to the operator why this member stays in doubt about lost entries; undefined if waiting will help. */
   get problem(): string | undefined {
     if (this.#lostVoters.length === 0) return undefined
-    return `it may have lost messages that it had confirmed, and their other copy is missing: the previous store of ${this.#lostVoters.join(' and of ')}. Put that back if it exists. ${IF_MAJORITY_LOST}`
+    return `it may have lost messages that it had confirmed, and their other copy is missing: the previous store of ${this.#lostVoters.join(' and of ')}. Put that back if it exists. ${MAJORITY_LOST_ADVICE}`
   }
 
   /** Whether this member may ask for votes. */
-  get mayStand(): boolean {
+  get mayCampaign(): boolean {
     const { weight } = this
-    const isNeeded = this.#invitedTicks > 0 || this.#leaderlessTicks > this.#parts.timing.ticks(UNFIT_MS)
-    if (isUnhealthy(weight)) return weight < BARRED && isNeeded
+    const isNeeded =
+      this.#transferTicks > 0 || this.#leaderlessTicks > this.#parts.timing.ticks(UNFIT_WAIT_MS)
+    if (isUnhealthy(weight)) return weight < BARRED_WEIGHT && isNeeded
     return weight === 0 || isNeeded || !this.#hasFitCandidate
   }
 
-  /** Called when a leader of this weight hands over. @returns whether this member takes over */
-  invited(leaderWeight: number): boolean {
-    if (this.weight < leaderWeight) this.#invitedTicks = this.#parts.timing.electionTicks.min
-    return this.mayStand
+  /** Called when a leader with this handicap weight transfers leadership. Returns whether this member campaigns. */
+  acceptsTransfer(leaderWeight: number): boolean {
+    if (this.weight < leaderWeight) this.#transferTicks = this.#parts.timing.electionTicks.min
+    return this.mayCampaign
   }
 
-  /** Whether this member would win without asking anybody, and may. */
+  /** Whether this member is the only voter and is allowed to lead. */
   get mayLeadAlone(): boolean {
-    return this.#isOnlyVoter(this.#parts.roster()) && this.weight < BARRED
+    return this.#isOnlyVoter(this.#parts.roster()) && this.weight < BARRED_WEIGHT
   }
 
   /** @param last the last entry of the candidate */
@@ -80,29 +81,29 @@ export class Elections {
     return !isInDoubt && !isBefore(last, positionMin)
   }
 
-  /** Called when the leader has closed its connection, or has said that it leads no more. */
+  /** Speeds up the next election. Called when the leader has disconnected or stepped down. */
   leaderGone(): void {
-    if (this.#hurryTicks === 0) this.#hurryTicks = this.#parts.timing.ticks(HURRY_MS)
+    if (this.#fastElectionTicks === 0) this.#fastElectionTicks = this.#parts.timing.ticks(FAST_ELECTION_MS)
   }
 
   /** Called when a leader is known again. */
   leaderFound(): void {
-    this.#hurryTicks = 0
+    this.#fastElectionTicks = 0
   }
 
-  /** @returns the number of ticks for the engine */
+  /** Advances one tick, and returns how many ticks the Raft engine should advance. */
   tick(hasLeader: boolean): number {
     this.#leaderlessTicks = hasLeader ? 0 : this.#leaderlessTicks + 1
-    if (this.#invitedTicks > 0) this.#invitedTicks--
+    if (this.#transferTicks > 0) this.#transferTicks--
     if (this.#parts.log.state.isInDoubt) this.#findPositionMin()
-    // such an election has no messages that `mayStand` could hold back
+    // Stop the timer: a sole voter wins without vote requests, so `mayCampaign` could not block it.
     if (this.#isOnlyVoter(this.#parts.roster()) && !this.mayLeadAlone) return 0
-    if (this.#hurryTicks === 0) return 1
-    this.#hurryTicks--
-    return HURRY_FACTOR
+    if (this.#fastElectionTicks === 0) return 1
+    this.#fastElectionTicks--
+    return FAST_ELECTION_FACTOR
   }
 
-  /** Whether another voter is fit, and would get the vote of this member. A lost leader may still count as heard. */
+  /** Whether another voter is fit and would get this member's vote. Skips a leader, which may have just failed. */
   get #hasFitCandidate(): boolean {
     const { log, peers, roster } = this.#parts
     const voters = votersOf(roster())
@@ -122,8 +123,8 @@ export class Elections {
   }
 
   /**
-   * A leader has all committed entries. Without one, each is in the log of some other voter. A store that is
-   * being replaced has none of its own: the others have synced all entries when its successor joined.
+   * Finds `positionMin` after entry loss. A leader has all committed entries; without one, each is at some other voter.
+   * A store that is being replaced is not needed: the others synced all entries when its successor joined.
    */
   #findPositionMin(): void {
     const { log, logger, peers, reachesAll, roster } = this.#parts

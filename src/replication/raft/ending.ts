@@ -1,10 +1,10 @@
-/** Why a node has ended. Its store must be closed, and opened again for the next node. */
-export type Ending =
-  /** The node was the leader, so its broker may be ahead of the group. Or its engine no longer matches its log. */
+/** Why a `RaftNode` has ended. The store must then be closed, and reopened for the next node. */
+export type NodeEndReason =
+  /** The node lost its leadership, so its broker may have uncommitted state; or its engine and log no longer match. */
   | { readonly kind: 'outdated' }
-  /** The leader no longer has the messages that follow those here. */
+  /** The leader has deleted the messages that this member needs next. */
   | { readonly kind: 'tooFarBehind' }
-  /** Its group has committed other messages from this offset on. */
+  /** The group has committed different messages from this log offset on. */
   | { readonly kind: 'diverged'; readonly logOffset: number }
   /** MqError storeUnreadable means that the commit log is damaged. */
   | { readonly kind: 'failed'; readonly error: unknown }

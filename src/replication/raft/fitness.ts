@@ -1,34 +1,34 @@
 /**
- * How much each reason weighs against a leadership. A leader hands over only to a member of less weight, so
- * hand-overs end. Reports carry the weights, so they must keep their meaning.
+ * How strongly each handicap counts against leading. Leadership moves only to a member with a lower weight, so
+ * transfers cannot loop. Members send these numbers to each other, so they must keep their meaning.
  */
-const WEIGHTS = {
-  /** It could serve topics at once, but queues only later. */
+const HANDICAP_WEIGHTS = {
+  /** The member could serve topics at once, but is still loading its queues. */
   loading: 5,
   wrongClock: 10,
   slowDisk: 20,
-  /** It lacks committed data, and its readers wait for the repair. */
+  /** The member lacks committed data, and its readers wait for the repair. */
   incomplete: 30,
   fullDisk: 40,
   stopping: 50,
-  /** Its log differs from that of the group. */
+  /** The member's log differs from the group's. */
   diverged: 100,
-  /** Its group has been replaced, or another one has the name. */
+  /** The member's group has been replaced, or another group has its name. */
   fenced: 100,
 } as const
 
-/** From this weight on, a member never leads. With less, it leads if no better one is elected. */
-export const BARRED = 100
+/** A member with this handicap weight or more never leads. With less, it leads if no better member is elected. */
+export const BARRED_WEIGHT = 100
 
 /** A reason why a member should not lead. */
 export interface Handicap {
-  readonly kind: keyof typeof WEIGHTS
-  /** What is wrong, and what to do. It continues "n1 has a problem: ". */
+  readonly kind: keyof typeof HANDICAP_WEIGHTS
+  /** The problem and its remedy, worded to follow "n1 has a problem: ". */
   readonly text: string
 }
 
-/** Collects the reasons why this member should not lead. Elections, hand-overs and reports read only this. */
-export class Fitness {
+/** Collects the reasons why this member should not lead. The only source for elections, transfers and reports. */
+export class LeaderFitness {
   readonly #sources: (() => Handicap | undefined)[] = []
 
   /** @param source called several times per tick, so it must be cheap */
@@ -36,7 +36,7 @@ export class Fitness {
     this.#sources.push(source)
   }
 
-  /** The heaviest reason; undefined if the member is fit. */
+  /** The handicap with the highest weight; undefined if the member is fit to lead. */
   get handicap(): Handicap | undefined {
     let worst: Handicap | undefined
     for (const source of this.#sources) {
@@ -46,40 +46,40 @@ export class Fitness {
     return worst
   }
 
-  /** Whether its store lacks something that the group has committed. */
+  /** Whether this member's store lacks something that the group has committed. */
   get lacksData(): boolean {
     return this.#sources.some((source) => {
       const handicap = source()
-      return handicap?.kind === 'incomplete' || weightOf(handicap) >= BARRED
+      return handicap?.kind === 'incomplete' || weightOf(handicap) >= BARRED_WEIGHT
     })
   }
 
-  /** 0 if the member is fit. */
+  /** The weight of the worst handicap; 0 if the member is fit to lead. */
   get weight(): number {
     return weightOf(this.handicap)
   }
 }
 
-/** Whether a member of this weight waits before it stands, even if it knows no better candidate. */
+/** Whether a member with this handicap weight delays its campaign, even if it knows no better candidate. */
 export function isUnhealthy(weight: number): boolean {
-  return weight > WEIGHTS.loading
+  return weight > HANDICAP_WEIGHTS.loading
 }
 
-/** Whether a handicap is part of each start or stop, so that nobody needs to act. */
+/** Whether a handicap is a normal part of starting or stopping, and needs no operator. */
 export function isRoutine({ kind }: Handicap): boolean {
   return kind === 'loading' || kind === 'stopping'
 }
 
 /** Whether a leader with this handicap still handles all requests. */
 export function isMild(handicap: Handicap): boolean {
-  return weightOf(handicap) <= WEIGHTS.slowDisk
+  return weightOf(handicap) <= HANDICAP_WEIGHTS.slowDisk
 }
 
-/** Whether a member with this handicap is still ready for clients, because it passes their requests on. */
+/** Whether a member with this handicap still counts as ready, because it forwards its clients' requests. */
 export function staysReady(handicap: Handicap): boolean {
-  return weightOf(handicap) <= WEIGHTS.incomplete
+  return weightOf(handicap) <= HANDICAP_WEIGHTS.incomplete
 }
 
 function weightOf(handicap: Handicap | undefined): number {
-  return handicap ? WEIGHTS[handicap.kind] : 0
+  return handicap ? HANDICAP_WEIGHTS[handicap.kind] : 0
 }

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
-import { type Candidate, firstStep } from './founding.ts'
+import { type FoundingCandidate, nextBootstrapStep } from './founding.ts'
 
-const EMPTY: Candidate = {
+const EMPTY: FoundingCandidate = {
   standing: 'new',
   peers: ['n0', 'n1', 'n2'],
   hasTables: false,
@@ -13,13 +13,13 @@ const EMPTY: Candidate = {
   features: FIRST_LEVEL,
 }
 
-type Members = Readonly<Record<string, Partial<Candidate>>>
+type Members = Readonly<Record<string, Partial<FoundingCandidate>>>
 
 /** What a member does: `found`, `join <group>`, or why it waits. */
 function stepOf(name: string, members: Members): string {
   const others = new Map(Object.entries(members).map(([each, given]) => [each, { ...EMPTY, ...given }]))
   others.delete(name)
-  const step = firstStep(name, { ...EMPTY, ...members[name] }, others)
+  const step = nextBootstrapStep(name, { ...EMPTY, ...members[name] }, others)
   if (step.kind === 'wait') return step.problem
   return step.kind === 'join' ? `join ${step.leader.groupId}` : 'found'
 }

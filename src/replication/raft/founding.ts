@@ -1,24 +1,28 @@
-import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
+import { MAJORITY_LOST_ADVICE } from '../../protocol/body/replication-status.ts'
 import type { MemberReport } from './links/member-report.ts'
 
-/** What counts of a member while a group begins. */
-export type Candidate = Pick<
+/** The fields of a member's report that decide who founds a new Raft group. */
+export type FoundingCandidate = Pick<
   MemberReport,
   'standing' | 'peers' | 'hasTables' | 'logEnd' | 'isLeader' | 'groupId' | 'features'
 >
 
 /** What a member whose store belongs to no group does next. */
-export type FirstStep =
+export type BootstrapStep =
   | { readonly kind: 'found' }
-  | { readonly kind: 'join'; readonly leader: Candidate }
+  | { readonly kind: 'join'; readonly leader: FoundingCandidate }
   | { readonly kind: 'wait'; readonly problem: string }
 
 /**
- * Decides whether a member begins a group. All members must run for that: with only a majority, two empty
- * stores could begin a second group while the member with the messages is down.
+ * Decides whether a member founds a group, joins one or waits. Founding needs all members: with only a majority, two
+ * empty stores could found a second group while the member with the messages is down.
  * @param others the running members, by name
  */
-export function firstStep(name: string, self: Candidate, others: ReadonlyMap<string, Candidate>): FirstStep {
+export function nextBootstrapStep(
+  name: string,
+  self: FoundingCandidate,
+  others: ReadonlyMap<string, FoundingCandidate>,
+): BootstrapStep {
   const leader = [...others.values()].find(({ isLeader }) => isLeader)
   const begun = [...others].filter(([, { standing }]) => standing !== 'new').map(([each]) => each)
   if (leader && self.logEnd > 0)
@@ -26,13 +30,13 @@ export function firstStep(name: string, self: Candidate, others: ReadonlyMap<str
       'its store has messages, but the group exists already. Only the first member can bring messages. Compare both with ternmq broker replication; to join, move this store aside, and start with an empty folder',
     )
   if (leader) return { kind: 'join', leader }
-  if (begun.length > 0) return wait(withoutLeader(self, begun.sort().join(' and ')))
+  if (begun.length > 0) return wait(noLeaderProblem(self, begun.sort().join(' and ')))
   const missing = self.peers.filter((each) => each !== name && !others.has(each))
   if (missing.length > 0)
     return wait(
       `a new group begins when all its members run. Start ${missing.join(' and ')}, or correct dLegerPeers`,
     )
-  // further members join later
+  // Consider only the members in dLegerPeers. Others join after the group is founded.
   const all = [[name, self] as const, ...[...others].filter(([each]) => self.peers.includes(each))]
   const other = all.find(([, { peers }]) => peers.join() !== self.peers.join())
   if (other)
@@ -55,17 +59,17 @@ export function firstStep(name: string, self: Candidate, others: ReadonlyMap<str
   return founder === name ? { kind: 'found' } : wait(`${founder} is about to begin the group`)
 }
 
-/** @param begun the members whose stores belong to a group */
-function withoutLeader(self: Candidate, begun: string): string {
+/** Explains why a new member cannot join a leaderless group. `begun` names the members already in that group. */
+function noLeaderProblem(self: FoundingCandidate, begun: string): string {
   if (self.logEnd === 0)
-    return `its store is empty, and the group has no leader that it could copy. Start the other members. ${IF_MAJORITY_LOST}`
+    return `its store is empty, and the group has no leader that it could copy. Start the other members. ${MAJORITY_LOST_ADVICE}`
   return (
     `its store has messages, but the group exists already at ${begun}, without a leader. ` +
     `That group may have newer messages. To give them up and continue with this store, start ${begun} with an empty folder. ` +
-    `Otherwise start this member with one. ${IF_MAJORITY_LOST}`
+    `Otherwise start this member with one. ${MAJORITY_LOST_ADVICE}`
   )
 }
 
-function wait(problem: string): FirstStep {
+function wait(problem: string): BootstrapStep {
   return { kind: 'wait', problem }
 }

@@ -3,9 +3,9 @@ import type { Clock, Logger } from '../../base/host.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { CopyLimit } from '../copy-limit.ts'
-import type { Agreement } from './agreement.ts'
-import type { Elections } from './elections.ts'
-import type { Ending } from './ending.ts'
+import type { DivergenceCheck } from './agreement.ts'
+import type { ElectionRules } from './elections.ts'
+import type { NodeEndReason } from './ending.ts'
 import type { Engine } from './engine/engine.ts'
 import type { Envelope } from './links/envelope.ts'
 import type { Peer } from './links/peer.ts'
@@ -13,13 +13,13 @@ import { laterOf } from './log/entry.ts'
 import type { LogBytes, RaftLog } from './log/raft-log.ts'
 import { decodeSnapshot } from './log/snapshot.ts'
 import type { RaftTables } from './raft-tables.ts'
-import { type Offer, SnapshotCopy } from './snapshot-copy.ts'
+import { SnapshotCopy, type SnapshotOffer } from './snapshot-copy.ts'
 import type { StateMachine } from './state-machine.ts'
 
-/** A follower takes no more entries while this much is not synced, or less if it has little memory. */
+/** A follower refuses entries while this many bytes are unsynced. The limit is lower if memory is short. */
 const UNDURABLE_BYTES_MAX = 256 * 1024 * 1024
 
-interface Parts {
+interface RaftInboxParts {
   readonly clock: Clock
   readonly tables: RaftTables
   readonly copyLimit: CopyLimit
@@ -29,23 +29,23 @@ interface Parts {
   readonly store: MessageStore
   readonly follower: LogFollower
   readonly machine: StateMachine
-  readonly elections: Elections
-  readonly agreement: Agreement
+  readonly elections: ElectionRules
+  readonly agreement: DivergenceCheck
   readonly isServing: () => boolean
-  /** Handles the engine's readies after a message with entries or a snapshot. */
+  /** Processes the engine's pending work (`Ready`) after a message with entries or a snapshot. */
   readonly drain: (received: LogBytes) => void
-  /** Runs a step that follows a wait, unless the node has ended. */
+  /** Runs the continuation of asynchronous work, unless the Raft node has ended. */
   readonly run: (step: () => void) => void
-  readonly end: (ending: Ending) => void
+  readonly end: (ending: NodeEndReason) => void
 }
 
-/** Passes the messages of other members to the engine. It gets a snapshot only when its messages are here. */
-export class Inbox {
-  /** Set while these messages are copied. */
+/** Passes other members' messages to the Raft engine. Holds back a snapshot until its commit log is copied. */
+export class RaftInbox {
+  /** Set while a snapshot's commit log is being copied from the leader. */
   copy: SnapshotCopy | undefined
-  readonly #parts: Parts
+  readonly #parts: RaftInboxParts
 
-  constructor(parts: Parts) {
+  constructor(parts: RaftInboxParts) {
     this.#parts = parts
   }
 
@@ -59,8 +59,8 @@ export class Inbox {
     if (kind === 'append' || kind === 'snapshot') drain({ from: logFrom, bytes: beside })
   }
 
-  /** Called when the engine has taken a snapshot. It replaces the log. */
-  install(): void {
+  /** Replaces the Raft log with the snapshot that the engine has accepted. */
+  installSnapshot(): void {
     const { log, machine } = this.#parts
     const snapshot = this.copy?.offer.snapshot
     if (!snapshot) throw new MqError('internal', 'the engine has taken a snapshot whose messages are missing')
@@ -69,24 +69,24 @@ export class Inbox {
     machine.roster = snapshot.roster
   }
 
-  /** Raft allows to lose any message. */
+  /** Whether to pass a message to the engine. Dropping one is safe, because Raft tolerates message loss. */
   #admits({ report }: Peer, { beside, kind, position, term }: Envelope): boolean {
     const { elections, end, follower, isServing, store } = this.#parts
     if (kind === 'vote') return elections.mayVoteFor(position)
-    if (kind === 'timeoutNow') return elections.invited(report?.weight ?? 0)
+    if (kind === 'timeoutNow') return elections.acceptsTransfer(report?.weight ?? 0)
     if (kind === 'other') return true
-    // the next heartbeat ends this leader, whose commit log has more than its entries
+    // A serving leader's commit log is ahead of its entries, so it cannot follow. The next heartbeat ends it.
     if (isServing()) return false
     if (kind === 'snapshot') return true
     if (this.copy && (term > this.copy.offer.term || report?.isLeader !== true)) end({ kind: 'outdated' })
     if (this.copy) return false
-    // what the leader has accepted must be committed, or it could not even serve consumers
+    // A full follower refuses only while the leader accepts messages: it must commit its backlog to serve consumers.
     const isFull = follower.refusal !== undefined && report?.isAccepting === true
     const isBehind = store.log.undurableBytes > Math.min(UNDURABLE_BYTES_MAX, follower.undurableBytesMax)
     return beside.length === 0 || !(isFull || isBehind)
   }
 
-  /** @returns false if the engine can handle the snapshot without its messages */
+  /** Starts copying a snapshot's commit log. Returns false if the engine can handle the snapshot without a copy. */
   #beginsCopy(peer: Peer, { beside, bytes, position, term }: Envelope): boolean {
     const { agreement, clock, copyLimit, end, log, logger, run, store, tables } = this.#parts
     if (term < log.state.term) return true
@@ -97,7 +97,7 @@ export class Inbox {
     const offer = { snapshot, peer, node: peer.report?.node ?? 0, term, message: Buffer.from(bytes) }
     log.change({ positionMin: laterOf(log.state.positionMin, position) })
     if (!this.copy) log.cutAfter(log.applied)
-    const complete = (done: Offer): void => run(() => this.#copied(done))
+    const complete = (done: SnapshotOffer): void => run(() => this.#onSnapshotCopied(done))
     const tooFarBehind = (): void => end({ kind: 'tooFarBehind' })
     const failed = (error: unknown): void => end({ kind: 'failed', error })
     this.copy ??= new SnapshotCopy(
@@ -123,11 +123,11 @@ export class Inbox {
     return true
   }
 
-  #copied({ message, node, snapshot }: Offer): void {
+  #onSnapshotCopied({ message, node, snapshot }: SnapshotOffer): void {
     const { drain, end, engine, log } = this.#parts
     engine.step(node, message)
     drain({ from: 0, bytes: Buffer.alloc(0) })
-    // the engine still has the entries that were removed for the copy
+    // The engine ignored the snapshot, so it still has the entries that were removed for the copy.
     if (log.snapshot !== snapshot) end({ kind: 'outdated' })
   }
 }

@@ -1,4 +1,4 @@
-import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
+import { MAJORITY_LOST_ADVICE } from '../../protocol/body/replication-status.ts'
 import type { LogPosition } from './engine/engine.ts'
 import type { Peer } from './links/peer.ts'
 import { isBefore, laterOf, NO_POSITION } from './log/entry.ts'
@@ -6,12 +6,12 @@ import type { RaftLog } from './log/raft-log.ts'
 import { votersOf } from './log/roster.ts'
 import type { Timing } from './timing.ts'
 
-/** For this long after its start, a member votes only for the best log that it hears of. */
-const CHOOSY_MS = 3000
+/** For this long after its start, a member votes only for the most up-to-date log among the running voters. */
+const STRICT_VOTING_MS = 3000
 
-interface Parts {
+interface KnownCommitsParts {
   readonly log: Pick<RaftLog, 'last'>
-  /** Whether entries are confirmed before they are synced. Then a power loss may take commits back. */
+  /** Whether entries are acknowledged before they are synced, so that a power loss can undo commits. */
   readonly isLazy: boolean
   readonly timing: Timing
   /** The running members whose logs do not contradict this one. */
@@ -19,16 +19,16 @@ interface Parts {
 }
 
 /**
- * What the other members have reported as committed. A member whose whole disk was rolled back cannot know that, and
- * would vote for a log without these entries. So each member that has heard of them refuses such a log.
+ * The commit positions that other members have reported. A member whose disk was rolled back cannot know it, and would
+ * vote for a log without these entries. So each member that knows of them refuses to vote for such a log.
  */
 export class KnownCommits {
-  readonly #parts: Parts
-  /** By the names of the members, also after they have failed. */
+  readonly #parts: KnownCommitsParts
+  /** Each member's reported commit position, by name. It is kept after the member fails. */
   readonly #commits = new Map<string, LogPosition>()
   #ticks = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: KnownCommitsParts) {
     this.#parts = parts
   }
 
@@ -39,7 +39,7 @@ export class KnownCommits {
     const best = reports.map(({ last }) => last).reduce(laterOf, log.last)
     for (const [name, commit] of this.#commits)
       if (isBefore(best, commit))
-        return `no running member has entry ${commit.index}, which ${name} had as committed. Start the members that are down. ${IF_MAJORITY_LOST}`
+        return `no running member has entry ${commit.index}, which ${name} had as committed. Start the members that are down. ${MAJORITY_LOST_ADVICE}`
     return undefined
   }
 
@@ -52,7 +52,7 @@ export class KnownCommits {
     this.#commits.set(name, laterOf(before ?? NO_POSITION, committed))
   }
 
-  /** Called for a member whose commits are those of another history. */
+  /** Discards the commit position of a member whose log has diverged. */
   forget(name: string): void {
     this.#commits.delete(name)
   }
@@ -67,6 +67,6 @@ export class KnownCommits {
       report !== undefined &&
       votersOf(report.roster).includes(report.node) &&
       isBefore(last, report.last)
-    return this.#ticks > timing.ticks(CHOOSY_MS) || !peers().some(isBetter)
+    return this.#ticks > timing.ticks(STRICT_VOTING_MS) || !peers().some(isBetter)
   }
 }

@@ -5,7 +5,7 @@ import type { EngineMessage } from './engine/engine.ts'
 import { decodeEnvelope } from './links/envelope.ts'
 import type { RaftEntry } from './log/entry.ts'
 import { NO_SNAPSHOT } from './log/snapshot.ts'
-import { Outbox } from './outbox.ts'
+import { RaftOutbox } from './outbox.ts'
 
 const ENTRY_BYTES = 3_000_000
 
@@ -23,7 +23,7 @@ class Leader {
       return true
     },
   }))
-  readonly outbox = new Outbox({
+  readonly outbox = new RaftOutbox({
     engine: { unreachable: (node) => void this.unreachable.push(node), snapshotFailed: () => assert.fail() },
     log: { state: this.state, snapshot: NO_SNAPSHOT, entryAt: () => undefined, hasRange: () => true },
     store: new TestStore().store,
@@ -79,7 +79,7 @@ describe('the outbox of a leader', () => {
     mock.getter(store.log, 'minOffset', () => 4096)
     const entry = { index: 1, term: 1, logFrom: 4000, logEnd: 4200 } as RaftEntry
     const reports: boolean[] = []
-    const outbox = new Outbox({
+    const outbox = new RaftOutbox({
       engine: { unreachable: () => undefined, snapshotFailed: () => assert.fail() },
       log: { state: { term: 1 }, snapshot: NO_SNAPSHOT, entryAt: () => entry, hasRange: () => true },
       store,

@@ -1,6 +1,6 @@
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { takesCalls } from '../calls/replica-calls.ts'
+import { supportsReplicaCalls } from '../calls/replica-calls.ts'
 import type { Engine, EngineMessage } from './engine/engine.ts'
 import { decodeOffsets, encodeEnvelope, encodeOffsets } from './links/envelope.ts'
 import { FrameKind } from './links/frame-link.ts'
@@ -12,13 +12,13 @@ import { encodeSnapshot } from './log/snapshot.ts'
 /** Maximum part of the commit log in one response to a member that copies it. */
 const FETCH_BYTES = 512 * 1024
 
-/** Appends wait while this much is not sent to their member. So they take no memory, and delay no heartbeat. */
+/** Appends are queued while a member has this many unsent bytes. That saves memory and keeps heartbeats timely. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024
 
-/** More appends for one member are dropped. The engine has fewer under way, unless it repeats them. */
+/** Maximum queued appends per member; more are dropped. Only the engine's retries can exceed this. */
 const WAITING_MAX = 64
 
-interface Parts {
+interface RaftOutboxParts {
   readonly engine: Pick<Engine, 'unreachable' | 'snapshotFailed'>
   readonly log: Pick<RaftLog, 'entryAt' | 'hasRange' | 'snapshot'> & { readonly state: { term: number } }
   readonly store: MessageStore
@@ -28,13 +28,13 @@ interface Parts {
   readonly unreadable: (entry: RaftEntry, isDamaged: boolean) => void
 }
 
-/** Sends the messages of the engine, together with the ranges or the snapshot that they refer to. */
-export class Outbox {
-  readonly #parts: Parts
-  /** Appends that wait, by their receivers. */
+/** Sends the Raft engine's messages, with the commit log bytes or the snapshot that they refer to. */
+export class RaftOutbox {
+  readonly #parts: RaftOutboxParts
+  /** Queued appends, by the receiver's node id. */
   readonly #waiting = new Map<number, EngineMessage[]>()
 
-  constructor(parts: Parts) {
+  constructor(parts: RaftOutboxParts) {
     this.#parts = parts
   }
 
@@ -49,7 +49,7 @@ export class Outbox {
   }
 
   /**
-   * Sends the appends that have waited, as far as the connections take them.
+   * Sends the queued appends until their connections have backpressure.
    * @throws the disk's error
    */
   sendWaiting(): void {
@@ -57,7 +57,7 @@ export class Outbox {
     for (const [node, waiting] of this.#waiting) {
       while (waiting.length > 0 && !this.#isBackedUp(node)) {
         const message = waiting.shift() as EngineMessage
-        // in a later term, the log may have other entries in their place
+        // Drop appends of an earlier term, because the log may now have other entries at their indexes.
         if (message.term === this.#parts.log.state.term) this.#sendNow(message)
       }
       if (waiting.length === 0) this.#waiting.delete(node)
@@ -65,7 +65,7 @@ export class Outbox {
   }
 
   /**
-   * Responds to a member that copies committed messages.
+   * Answers a FETCH frame with a range of the commit log.
    * @throws the disk's error; MqError badFrame
    */
   async respondToFetch(peer: Peer, request: Buffer): Promise<void> {
@@ -80,11 +80,11 @@ export class Outbox {
       store.log.writtenEnd,
     )
     const bytes = Buffer.allocUnsafe(Math.max(end - from, 0))
-    const copy = { end: wantedEnd, takesGaps: takesCalls(peer.release) }
+    const copy = { end: wantedEnd, takesGaps: supportsReplicaCalls(peer.release) }
     const part = bytes.length > 0 ? await store.excerpts.readForCopy(bytes, from, copy) : undefined
     if (part?.gapEnd !== undefined && from === asked)
       peer.send(FrameKind.GAP, [encodeOffsets(asked, part.gapEnd)])
-    // one byte of a gap lets an empty log begin here
+    // If the log begins with lost records, send one byte of them, so that the member's empty log can begin there.
     else
       peer.send(FrameKind.LOG, [
         encodeOffsets(asked, from),
@@ -93,7 +93,7 @@ export class Outbox {
   }
 
   /**
-   * Responds to a member that has copied the log into an empty store.
+   * Sends the end offsets of expired queues to a member that has copied the log into an empty store.
    * @throws the disk's error
    */
   async respondWithExpired(peer: Peer): Promise<void> {
@@ -126,14 +126,14 @@ export class Outbox {
     return encodeEnvelope(message, first.logFrom, follower.read(first.logFrom, last.logEnd))
   }
 
-  /** Checks the ranges that must be read from files. */
+  /** Whether the entries' messages can be read. Verifies only those that must come from files. */
   #areReadable(first: RaftEntry, last: RaftEntry): boolean {
     const { log, store, unreadable } = this.#parts
     for (let index = first.index; index <= last.index; index++) {
       const entry = log.entryAt(index) as RaftEntry
       if (entry.logEnd === entry.logFrom) continue
       const isExpired = entry.logFrom < store.log.minOffset
-      // memory can have the records of a deleted file, but not its unused rest
+      // Check expiry first: memory can still have a deleted file's records, but not its padding.
       if (!isExpired && store.log.tail.find(entry.logFrom)) return true
       if (isExpired || !log.hasRange(entry)) {
         unreadable(entry, !isExpired)

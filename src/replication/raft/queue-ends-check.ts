@@ -8,7 +8,7 @@ import { ticksOf } from './timing.ts'
 
 const RETRY_TICKS = ticksOf(1000)
 
-/** A store without a sign of lost queues delays its first leadership for at most this long. */
+/** A new leader waits at most this long for queue end offsets, unless its store is known to have lost queues. */
 const WAIT_TICKS = ticksOf(3000)
 
 interface Parts {
@@ -20,14 +20,14 @@ interface Parts {
 }
 
 /**
- * Asks each other member once for the ends of queues whose messages have expired here. The log cannot restore
- * them, and a start cannot tell that their files are old.
+ * Asks each other member once for the end offsets of queues whose messages have expired here. The log cannot restore
+ * these offsets, and a start cannot detect that the queue files are outdated.
  */
 export class QueueEndsCheck {
   readonly #parts: Parts
-  readonly #hasLost: boolean
+  readonly #hasLostQueues: boolean
   readonly #isNeeded: boolean
-  /** By peer: the tick of the next call. */
+  /** For each peer, the tick at which it may be asked again. */
   readonly #nextTicks = new WeakMap<Peer, number>()
   #ticks = 0
 
@@ -35,18 +35,19 @@ export class QueueEndsCheck {
   constructor(parts: Parts, known: Iterable<Peer>) {
     this.#parts = parts
     this.#isNeeded = parts.store.log.minOffset > 0
-    this.#hasLost = parts.store.recovery?.wereQueuesRebuilt === true
-    for (const peer of known) if (this.#hasLost) peer.hasToldQueueEnds = false
+    this.#hasLostQueues = parts.store.recovery?.wereQueuesRebuilt === true
+    for (const peer of known) if (this.#hasLostQueues) peer.hasSentQueueEnds = false
   }
 
   /**
-   * Whether this member must not append yet.
-   * @param running the members that could tell
+   * Whether this member must wait for queue end offsets before it appends.
+   * @param running the members that could send them
    */
   isAwaited(running: readonly Peer[]): boolean {
     if (!this.#isNeeded || running.length === 0) return false
     return (
-      !running.some(({ hasToldQueueEnds }) => hasToldQueueEnds) && (this.#hasLost || this.#ticks < WAIT_TICKS)
+      !running.some(({ hasSentQueueEnds }) => hasSentQueueEnds) &&
+      (this.#hasLostQueues || this.#ticks < WAIT_TICKS)
     )
   }
 
@@ -54,16 +55,17 @@ export class QueueEndsCheck {
     const peers = this.#parts.peers()
     if (peers.length > 0) this.#ticks++
     for (const peer of peers) {
-      peer.hasToldQueueEnds ||= !this.#isNeeded
-      if (!peer.hasToldQueueEnds && this.#ticks >= (this.#nextTicks.get(peer) ?? 0)) void this.#ask(peer)
+      peer.hasSentQueueEnds ||= !this.#isNeeded
+      if (!peer.hasSentQueueEnds && this.#ticks >= (this.#nextTicks.get(peer) ?? 0))
+        void this.#requestEnds(peer)
     }
   }
 
-  async #ask(peer: Peer): Promise<void> {
+  async #requestEnds(peer: Peer): Promise<void> {
     const { calls, logger, store } = this.#parts
     this.#nextTicks.set(peer, Number.POSITIVE_INFINITY)
     try {
-      if (await callForExpiredEnds(calls, peer.name, store)) peer.hasToldQueueEnds = true
+      if (await callForExpiredEnds(calls, peer.name, store)) peer.hasSentQueueEnds = true
     } catch (error) {
       logger.debug(
         { member: peer.name, error: messageOf(error) },

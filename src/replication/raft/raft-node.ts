@@ -7,26 +7,26 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
 import type { CopyLimit } from '../copy-limit.ts'
 import { storeBytesOf } from '../segments/copy-start.ts'
-import { Agreement } from './agreement.ts'
-import { Elections } from './elections.ts'
-import type { Ending } from './ending.ts'
+import { DivergenceCheck } from './agreement.ts'
+import { ElectionRules } from './elections.ts'
+import type { NodeEndReason } from './ending.ts'
 import type { Engine, EngineMessage, Ready } from './engine/engine.ts'
-import type { Fitness } from './fitness.ts'
-import { Inbox } from './inbox.ts'
+import type { LeaderFitness } from './fitness.ts'
+import { RaftInbox } from './inbox.ts'
 import { Leadership } from './leader/leadership.ts'
 import { Proposals } from './leader/proposals.ts'
 import { decodeEnvelope } from './links/envelope.ts'
 import { FrameKind } from './links/frame-link.ts'
 import type { NodeReport } from './links/member-report.ts'
 import type { Peer } from './links/peer.ts'
-import { LINES, type RaftEntry } from './log/entry.ts'
-import { Persistence } from './log/persistence.ts'
+import { CHANGE_LINES, type RaftEntry } from './log/entry.ts'
+import { RaftPersistence } from './log/persistence.ts'
 import type { LogBytes, RaftLog } from './log/raft-log.ts'
 import type { Roster } from './log/roster.ts'
 import type { SyncTimes } from './log/sync-times.ts'
-import { Outbox } from './outbox.ts'
+import { RaftOutbox } from './outbox.ts'
 import { checkEntries, type RaftTables } from './raft-tables.ts'
-import { Snapshots } from './snapshots.ts'
+import { Snapshotter } from './snapshots.ts'
 import { startEngine } from './start-engine.ts'
 import { StateMachine } from './state-machine.ts'
 import type { Timing } from './timing.ts'
@@ -34,11 +34,11 @@ import type { Timing } from './timing.ts'
 const COMMIT_MS_MAX = 5000
 
 export interface NodeEvents {
-  /** Called when this member is the leader and has applied all earlier entries. Its broker begins to work. */
+  /** Called when this member is the leader and has applied all earlier entries, so its broker can serve clients. */
   serve(): void
-  /** Called when its term, role or leader has changed. */
+  /** Called when the member's term, role or leader has changed. */
   changed(): void
-  ended(ending: Ending): void
+  ended(ending: NodeEndReason): void
 }
 
 export interface NodeParts {
@@ -47,13 +47,13 @@ export interface NodeParts {
   readonly store: MessageStore
   readonly follower: LogFollower
   readonly tables: RaftTables
-  /** Whether entries are confirmed before they are synced. */
+  /** Whether entries are acknowledged before they are synced. */
   readonly isLazy: boolean
-  /** `host:port` of this member for the others. */
+  /** The `host:port` at which other members reach this one. */
   readonly address: string
   readonly peers: ReadonlyMap<string, Peer>
   readonly events: NodeEvents
-  readonly fitness: Fitness
+  readonly fitness: LeaderFitness
   readonly calls: ReplicaCalls
   readonly copyLimit: CopyLimit
   readonly syncTimes: SyncTimes
@@ -61,42 +61,42 @@ export interface NodeParts {
 }
 
 /**
- * Drives the engine for one member, from the opening of its store to the next close. Until it serves, its
- * broker only applies committed entries. Then it is the other way round: what the broker does becomes
- * entries, so the node ends with its leadership.
+ * Drives the Raft engine for one member, from opening the store to closing it. As a follower, the broker only applies
+ * committed entries. As a serving leader, the broker writes first and its writes become entries, so the node ends when
+ * it loses the leadership.
  */
 export class RaftNode {
   /** Undefined unless the engine has made this member the leader. */
   leadership: Leadership | undefined
   readonly #parts: NodeParts
   readonly #log: RaftLog
-  readonly #machine: StateMachine
+  readonly #stateMachine: StateMachine
   readonly #engine: Engine
-  readonly #persistence: Persistence
-  readonly #outbox: Outbox
-  readonly #snapshots: Snapshots
-  readonly #elections: Elections
-  readonly #agreement: Agreement
-  readonly #inbox: Inbox
-  /** Undefined until this member serves. */
+  readonly #persistence: RaftPersistence
+  readonly #outbox: RaftOutbox
+  readonly #snapshots: Snapshotter
+  readonly #elections: ElectionRules
+  readonly #divergenceCheck: DivergenceCheck
+  readonly #inbox: RaftInbox
+  /** Undefined until this member serves as leader. */
   #proposals: Proposals | undefined
   #leader = 0
   #leaderName: string | undefined
-  /** Number of the last ready, and of the last one that the engine knows to be persisted. */
-  #number = 0
-  #persisted = 0
-  /** Messages that wait until their ready is persisted. */
-  readonly #promises: { readonly number: number; readonly message: EngineMessage }[] = []
+  /** The number of the engine's last `Ready`, and of the last one reported as persisted. */
+  #lastReadyNumber = 0
+  #persistedReadyNumber = 0
+  /** Raft messages that must not be sent until their `Ready` is persisted. */
+  readonly #messagesAwaitingPersist: { readonly number: number; readonly message: EngineMessage }[] = []
   #lastReady: Ready | undefined
-  /** Whether this leader serves only after a repair of its log. */
-  #isHeld = false
+  /** Whether this leader must repair its log before it serves. */
+  #awaitsRepair = false
   #isScheduled = false
   #hasEnded = false
   /** False after an error, and when the journal is closed. */
   #isWritable = true
 
   /**
-   * The tables must be restored: see `restoreTables`.
+   * The tables must already be restored by `restoreTables`.
    * @param log must not be open yet
    * @throws the disk's error; MqError
    */
@@ -105,16 +105,16 @@ export class RaftNode {
     this.#parts = parts
     this.#log = log
     const run = (step: () => void): void => this.#run(step)
-    const resume = (): void => run(() => this.#follow(this.#lastReady as Ready, false))
+    const resume = (): void => run(() => this.#applyReady(this.#lastReady as Ready, false))
     try {
-      this.#machine = new StateMachine({ clock: host.clock, log, store, follower, tables, resume })
+      this.#stateMachine = new StateMachine({ clock: host.clock, log, store, follower, tables, resume })
       log.open()
       this.#engine = startEngine(host, log, this.roster, parts.timing)
     } catch (error) {
       log.close()
       throw error
     }
-    const end = (ending: Ending): void => this.end(ending)
+    const end = (ending: NodeEndReason): void => this.end(ending)
     const shared = {
       engine: this.#engine,
       log,
@@ -127,20 +127,21 @@ export class RaftNode {
     }
     const roster = (): Roster => this.roster
     const persisted = (number: number): void => run(() => this.#onPersisted(number))
-    const unreadable = (entry: RaftEntry, isDamaged: boolean): void => this.#unreadable(entry, isDamaged)
-    this.#persistence = new Persistence({
-      syncEnds: () => this.#release(),
+    const unreadable = (entry: RaftEntry, isDamaged: boolean): void =>
+      this.#onUnreadableEntry(entry, isDamaged)
+    this.#persistence = new RaftPersistence({
+      syncEnds: () => this.#proposeHeldMessages(),
       ...shared,
       clock: host.clock,
       isLazy,
       persisted,
       syncTimes: parts.syncTimes,
     })
-    this.#outbox = new Outbox({ ...shared, peerOf: (node) => this.#peerOf(node), unreadable })
-    this.#snapshots = new Snapshots({ ...shared, clock: host.clock, tables, roster })
+    this.#outbox = new RaftOutbox({ ...shared, peerOf: (node) => this.#peerOf(node), unreadable })
+    this.#snapshots = new Snapshotter({ ...shared, clock: host.clock, tables, roster })
     const reachesAll = (): boolean =>
       [...parts.peers.values()].every(({ report }) => report !== undefined && report.standing !== 'paused')
-    this.#elections = new Elections({
+    this.#elections = new ElectionRules({
       ...shared,
       roster,
       reachesAll,
@@ -148,31 +149,31 @@ export class RaftNode {
       fitness: parts.fitness,
       timing: parts.timing,
     })
-    this.#agreement = new Agreement({ ...parts, ...shared, roster })
-    this.#inbox = new Inbox({
+    this.#divergenceCheck = new DivergenceCheck({ ...parts, ...shared, roster })
+    this.#inbox = new RaftInbox({
       ...shared,
       copyLimit: parts.copyLimit,
-      agreement: this.#agreement,
+      agreement: this.#divergenceCheck,
       clock: host.clock,
       tables,
-      machine: this.#machine,
+      machine: this.#stateMachine,
       elections: this.#elections,
       isServing: () => this.#proposals !== undefined,
-      drain: (received) => this.#drain(received),
+      drain: (received) => this.#processReadies(received),
     })
   }
 
   get roster(): Roster {
-    return this.#machine.roster
+    return this.#stateMachine.roster
   }
 
   get isInDoubt(): boolean {
     return this.#log.state.isInDoubt
   }
 
-  /** See `Agreement.problem` and `Elections.problem`. */
+  /** Why diverged logs or lost entries keep this member from following or electing a leader, for operators. */
   get disagreement(): string | undefined {
-    return this.leadership ? undefined : (this.#agreement.problem ?? this.#elections.problem)
+    return this.leadership ? undefined : (this.#divergenceCheck.problem ?? this.#elections.problem)
   }
 
   get report(): NodeReport {
@@ -203,7 +204,7 @@ export class RaftNode {
     }
   }
 
-  /** Catches up with the reports of the others. Begins an election at once if this member is the only voter. */
+  /** Processes the members' existing reports. Begins an election at once if this member is the only voter. */
   start(): void {
     for (const peer of this.#peers()) this.peerChanged(peer)
     if (this.#elections.mayLeadAlone) this.#run(() => this.#engine.campaign())
@@ -213,16 +214,16 @@ export class RaftNode {
     this.#run(() => {
       const ticks = this.#elections.tick(this.#leader !== 0)
       for (let done = 0; done < ticks; done++) this.#engine.tick()
-      this.#drain()
+      this.#processReadies()
       this.#inbox.copy?.tick()
       this.leadership?.tick()
-      if (this.#isHeld) this.#tickHeld()
+      if (this.#awaitsRepair) this.#tickAwaitingRepair()
       this.#parts.store.refuseForGroup(this.leadership?.refusal, this.leadership?.spaceLeft)
       this.#snapshots.tick()
       this.#log.tick()
-      this.#agreement.tick()
-      // it may have waited for the ends of queues
-      if (this.leadership && !this.#proposals) this.#takeRole(this.#lastReady as Ready, false)
+      this.#divergenceCheck.tick()
+      // Try again to serve, because the leader may have been waiting for queue end offsets.
+      if (this.leadership && !this.#proposals) this.#updateRole(this.#lastReady as Ready, false)
       this.#persistence.tick()
       if (this.#proposals || this.#snapshots.isDue) this.#schedule()
     })
@@ -231,16 +232,16 @@ export class RaftNode {
   /** Called when a report of another member has arrived, or its connection is lost. */
   peerChanged(peer: Peer): void {
     if (peer.name === this.#leaderName && peer.report?.standing !== 'running') this.#elections.leaderGone()
-    if (!this.#hasEnded) this.#agreement.peerChanged(peer)
+    if (!this.#hasEnded) this.#divergenceCheck.peerChanged(peer)
     if (!this.#isOfGroup(peer)) return
     this.#run(() => {
-      this.#takeFeatures(peer)
+      this.#adoptFeatures(peer)
       this.leadership?.reported(peer)
     })
   }
 
-  /** A report precedes the entries that depend on it, so the store's format rises before they are stored. */
-  #takeFeatures({ release, report }: Peer): void {
+  /** Adopts a peer's reported features. Reports precede the entries that need them, so the format rises in time. */
+  #adoptFeatures({ release, report }: Peer): void {
     if (!release || !report) return
     const { features } = this.#parts.store
     if (report.isLeader && report.term >= this.#log.state.term) features.follow(report.features)
@@ -248,7 +249,7 @@ export class RaftNode {
     if (this.leadership) features.admit(release)
   }
 
-  /** @throws MqError badFrame */
+  /** Handles a frame from another member. @throws MqError badFrame */
   frame(peer: Peer, kind: number, content: Buffer): void {
     if (this.#hasEnded || !this.#isOfGroup(peer)) return
     if (kind === FrameKind.MESSAGE) {
@@ -258,29 +259,30 @@ export class RaftNode {
       this.#outbox.respondToFetch(peer, content).catch(this.#fetchFailed)
     else if (kind === FrameKind.LIST_EXPIRED && this.leadership)
       this.#outbox.respondWithExpired(peer).catch(this.#fetchFailed)
-    else if (kind === FrameKind.LOG) this.#run(() => this.#inbox.copy?.take(content))
-    else if (kind === FrameKind.GAP) this.#run(() => this.#inbox.copy?.takeGap(content))
-    else if (kind === FrameKind.EXPIRED) this.#inbox.copy?.takeExpired(Buffer.from(content))
+    else if (kind === FrameKind.LOG) this.#run(() => this.#inbox.copy?.handleLog(content))
+    else if (kind === FrameKind.GAP) this.#run(() => this.#inbox.copy?.handleGap(content))
+    else if (kind === FrameKind.EXPIRED) this.#inbox.copy?.handleExpiredQueues(Buffer.from(content))
   }
 
-  /** See `Proposals.whenCommitted`. It never calls back if this member loses the leadership before. */
+  /** Calls back when all writes up to the end of this turn are committed, but never if leadership is lost before. */
   whenCommitted(callback: () => void): void {
     this.#proposals?.whenCommitted(callback)
     this.#schedule()
   }
 
-  /** The entries after the snapshot need their ranges of the commit log. */
+  /** The snapshot's commit log offset. The log after it must be kept, because later entries refer to it. */
   get snapshotEnd(): number {
     return this.#log.snapshot.logEnd
   }
 
   /**
-   * See `CopyRule.whenCommitted`.
+   * Waits until the current tables are committed. Resolves to false if no data may be deleted based on them.
    * @throws the disk's error
    */
   async commitTables(): Promise<boolean> {
     const { host, store } = this.#parts
-    if (this.#inbox.copy || this.#log.snapshot.index === 0 || store.damage.sorted.holdsFiles) return false
+    if (this.#inbox.copy || this.#log.snapshot.index === 0 || store.damage.sorted.blocksReclaiming)
+      return false
     let isCommitted = this.#proposals === undefined
     if (!isCommitted)
       this.whenCommitted(() => {
@@ -288,16 +290,16 @@ export class RaftNode {
       })
     await waitUntil(host.clock, () => isCommitted || this.#hasEnded, COMMIT_MS_MAX)
     if (!isCommitted || this.#hasEnded) return false
-    this.keepApplied()
-    // a start must not return to tables that keep less
-    this.#run(() => this.#log.noteApplied())
+    this.syncApplied()
+    // Store the applied index, so that a restart cannot return to older tables that retain less.
+    this.#run(() => this.#log.syncAppliedIndex())
     return !this.#hasEnded
   }
 
   /** Asks another voter to take over. */
   transfer({ report }: Peer): void {
-    // the engine takes no entry during a transfer
-    this.#release()
+    // Propose the held messages first, because the engine accepts no entry during a transfer.
+    this.#proposeHeldMessages()
     if (report) this.#run(() => this.#engine.transfer(report.node))
   }
 
@@ -313,16 +315,16 @@ export class RaftNode {
     if (this.#proposals) this.#schedule()
   }
 
-  /** See `CopyRule.whenKept`. One disk is enough: after a power loss, members vote only for the best log of all. */
+  /** Calls back once confirmed messages are synced. One disk suffices: after a power loss, only the best log wins. */
   whenKept(callback: () => void): void {
     this.#persistence.whenKept(callback)
   }
 
   /**
-   * See `CopyRule.keepConfirmed`. Unless it is lazy, this member applies durable entries only.
+   * Syncs the applied entries. Only lazy mode needs this; otherwise entries are durable before they are applied.
    * @throws the disk's error
    */
-  keepApplied(): void {
+  syncApplied(): void {
     if (!this.#parts.isLazy || !this.#isWritable) return
     try {
       this.#log.syncNow()
@@ -336,7 +338,7 @@ export class RaftNode {
   /** Ends this node because of an error. */
   readonly failed = (error: unknown): void => this.end({ kind: 'failed', error })
 
-  end(ending: Ending): void {
+  end(ending: NodeEndReason): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
     this.#isWritable &&= ending.kind !== 'failed'
@@ -351,16 +353,16 @@ export class RaftNode {
    * @throws the disk's error
    */
   async close(isLast: boolean): Promise<void> {
-    // nothing waits for a one-way send
-    if (isLast) this.#release()
+    // Propose the held messages now: no client waits for a one-way send, so it could be lost.
+    if (isLast) this.#proposeHeldMessages()
     const isSound = !this.#hasEnded
     this.#hasEnded = true
     const stopped = this.#persistence.stop()
     try {
       this.#snapshots.stop()
       this.#inbox.copy?.stop()
-      // the store writes a checkpoint when it is closed
-      if (!isLast || !isSound) return this.keepApplied()
+      // Sync the applied entries, because closing the store writes a checkpoint.
+      if (!isLast || !isSound) return this.syncApplied()
       await stopped
       await this.#log.sync()
       this.#log.markSynced()
@@ -370,78 +372,78 @@ export class RaftNode {
     }
   }
 
-  /** Runs a step, and then handles the engine's readies. Any error ends the node. */
+  /** Runs a step, and then processes the engine's pending work. Any error ends the node. */
   #run(step: () => void): void {
     if (this.#hasEnded) return
     try {
       this.#outbox.sendWaiting()
       step()
-      this.#drain()
+      this.#processReadies()
     } catch (error) {
       this.failed(error)
     }
   }
 
   /**
-   * Handles the engine's readies: stores entries, sends messages and applies what is committed.
-   * @param received set after a message with entries or a snapshot. The responses to it are promises
+   * Processes each engine `Ready`: stores entries, sends messages and applies committed entries.
+   * @param received set after a message with entries or a snapshot, whose responses must wait for persistence
    */
-  #drain(received?: LogBytes): void {
+  #processReadies(received?: LogBytes): void {
     while (!this.#hasEnded) {
       const ready = this.#engine.ready()
       if (!ready) return
-      const isChanged = this.#store(ready, received)
+      const isChanged = this.#storeReady(ready, received)
       for (const message of ready.messages) this.#outbox.send(message)
       for (const message of ready.persistedMessages) this.#sendPersisted(message, received !== undefined)
-      this.#follow(ready, isChanged)
+      this.#applyReady(ready, isChanged)
     }
   }
 
-  #follow(ready: Ready, isNewTerm: boolean): void {
+  #applyReady(ready: Ready, isNewTerm: boolean): void {
     this.#lastReady = ready
     if (!this.#inbox.copy) this.#apply(ready.applicable)
-    this.#takeRole(ready, isNewTerm)
+    this.#updateRole(ready, isNewTerm)
   }
 
-  /** @returns whether the term has changed */
-  #store({ entries, number, snapshot, term, vote }: Ready, received: LogBytes | undefined): boolean {
+  /** Stores a `Ready`'s term, vote, snapshot and entries. Returns whether the term has changed. */
+  #storeReady({ entries, number, snapshot, term, vote }: Ready, received: LogBytes | undefined): boolean {
     const log = this.#log
     const isNewTerm = term !== log.state.term
-    const isIdle = this.#persisted === this.#number && entries.length === 0 && !snapshot
+    const isIdle = this.#persistedReadyNumber === this.#lastReadyNumber && entries.length === 0 && !snapshot
     if (isNewTerm || vote !== log.state.vote) log.change({ term, vote })
     if (snapshot) {
-      this.#inbox.install()
+      this.#inbox.installSnapshot()
       this.#snapshots.offer()
     }
     if (received) checkEntries(this.#parts.tables, entries)
     log.append(entries, received)
-    this.#number = number
+    this.#lastReadyNumber = number
     if (isIdle) {
-      this.#persisted = number
+      this.#persistedReadyNumber = number
       this.#engine.persisted(number)
     } else this.#schedule()
     return isNewTerm
   }
 
   /**
-   * Responses to heartbeats and votes promise only the term and the vote, which are durable. They do not wait
-   * for a slow disk.
+   * Sends a message once its `Ready` is persisted. Heartbeat and vote responses do not wait for a slow disk, because
+   * they depend only on the term and vote, which are already durable.
    */
   #sendPersisted(message: EngineMessage, isPromise: boolean): void {
     const isRequest = message.kind === 'vote'
-    if (isRequest && (this.#inbox.copy || !this.#elections.mayStand)) return
-    if (isRequest && !this.#agreement.commits.admits(this.#log.last)) return
-    if ((isPromise || isRequest) && this.#persisted < this.#number)
-      this.#promises.push({ number: this.#number, message })
+    if (isRequest && (this.#inbox.copy || !this.#elections.mayCampaign)) return
+    if (isRequest && !this.#divergenceCheck.commits.admits(this.#log.last)) return
+    if ((isPromise || isRequest) && this.#persistedReadyNumber < this.#lastReadyNumber)
+      this.#messagesAwaitingPersist.push({ number: this.#lastReadyNumber, message })
     else this.#outbox.send(message)
   }
 
   #onPersisted(number: number): void {
-    if (number <= this.#persisted) return
-    this.#persisted = number
+    if (number <= this.#persistedReadyNumber) return
+    this.#persistedReadyNumber = number
     this.#engine.persisted(number)
-    while ((this.#promises[0]?.number ?? Number.POSITIVE_INFINITY) <= number) {
-      const { message } = this.#promises.shift() as { message: EngineMessage }
+    while ((this.#messagesAwaitingPersist[0]?.number ?? Number.POSITIVE_INFINITY) <= number) {
+      const { message } = this.#messagesAwaitingPersist.shift() as { message: EngineMessage }
       this.#outbox.send(message)
     }
   }
@@ -450,7 +452,7 @@ export class RaftNode {
     const log = this.#log
     if (index <= log.applied) return
     while (log.applied < index && !this.#hasEnded) {
-      const entry = this.#machine.applyNext(this.#proposals !== undefined)
+      const entry = this.#stateMachine.applyNext(this.#proposals !== undefined)
       if (!entry) break
       this.#snapshots.applied(entry)
       this.#proposals?.applied(entry.index)
@@ -458,7 +460,7 @@ export class RaftNode {
     this.#engine.applied(log.applied)
   }
 
-  #takeRole({ leader, role }: Ready, isNewTerm: boolean): void {
+  #updateRole({ leader, role }: Ready, isNewTerm: boolean): void {
     const { address, events, host } = this.#parts
     const log = this.#log
     if (this.#proposals && (role !== 'leader' || isNewTerm)) {
@@ -482,24 +484,29 @@ export class RaftNode {
       if (leader !== 0) this.#elections.leaderFound()
     }
     const isReady = role === 'leader' && !this.#proposals && log.endAt(log.applied)?.term === log.state.term
-    this.#isHeld = isReady && this.#parts.store.damage.holdsMaster
-    if (isReady && !this.#isHeld && this.roster.votersAwaited === 0 && !this.#agreement.awaitsQueueEnds)
+    this.#awaitsRepair = isReady && this.#parts.store.damage.blocksMasterRole
+    if (
+      isReady &&
+      !this.#awaitsRepair &&
+      this.roster.votersAwaited === 0 &&
+      !this.#divergenceCheck.awaitsQueueEnds
+    )
       this.#serve()
     else if (isChanged) events.changed()
   }
 
-  #tickHeld(): void {
-    const [successor] = this.#parts.store.damage.holdsMaster ? (this.leadership?.successors ?? []) : []
+  #tickAwaitingRepair(): void {
+    const [successor] = this.#parts.store.damage.blocksMasterRole ? (this.leadership?.successors ?? []) : []
     if (successor) this.transfer(successor)
-    else this.#takeRole(this.#lastReady as Ready, false)
+    else this.#updateRole(this.#lastReady as Ready, false)
   }
 
   #serve(): void {
     const { events, follower, host, store, tables } = this.#parts
-    for (const peer of this.#peers()) this.#takeFeatures(peer)
+    for (const peer of this.#peers()) this.#adoptFeatures(peer)
     const propose = (data: Buffer): boolean => {
       if (!this.#engine.propose(data)) return false
-      this.#drain()
+      this.#processReadies()
       return true
     }
     const proposals = new Proposals({
@@ -516,17 +523,17 @@ export class RaftNode {
       this.#schedule()
     }
     this.#proposals = proposals
-    tables.follow((lines, isBorder) => add(LINES, Buffer.from(lines), isBorder), add)
+    tables.follow((lines, isBorder) => add(CHANGE_LINES, Buffer.from(lines), isBorder), add)
     follower.lead()
     events.serve()
   }
 
-  /** Adds the messages that wait for a sync to the next one. */
-  #release(): void {
+  /** Proposes the messages that were held during a sync, so that the next sync includes them. */
+  #proposeHeldMessages(): void {
     if (!this.#proposals || !this.#persistence.isSyncing) return
     this.#run(() => {
       this.#proposals?.release()
-      if (!this.#hasEnded) this.#persistence.flush(this.#number)
+      if (!this.#hasEnded) this.#persistence.flush(this.#lastReadyNumber)
     })
   }
 
@@ -538,7 +545,7 @@ export class RaftNode {
 
   readonly #endTurn = (): void => {
     const { turn } = this.#parts
-    // an entry must have all changes of the requests whose messages it has
+    // Wait for the turn's remaining work, so that a request's messages and table changes share one entry.
     if (turn.hasWork) turn.addSend(this.#endTurn)
     else this.#run(this.#flush)
   }
@@ -546,24 +553,24 @@ export class RaftNode {
   readonly #flush = (): void => {
     const proposals = this.#proposals
     if (this.#snapshots.isDue && !this.#inbox.copy)
-      this.#snapshots.take((callback) => (proposals ? proposals.whenCommitted(callback) : callback()))
+      this.#snapshots.takeSnapshot((callback) => (proposals ? proposals.whenCommitted(callback) : callback()))
     proposals?.flush()
     this.#isScheduled = false
-    // the followers work while this member syncs
+    // Send before syncing, so that the followers write in parallel with the leader.
     if (proposals) for (const peer of this.#parts.peers.values()) peer.flush()
-    if (!this.#hasEnded) this.#persistence.flush(this.#number)
+    if (!this.#hasEnded) this.#persistence.flush(this.#lastReadyNumber)
   }
 
-  /** A member that needs this entry gets a snapshot instead. Only committed entries can be repaired. */
-  #unreadable({ index, logFrom }: RaftEntry, isDamaged: boolean): void {
+  /** If an entry's messages are unreadable, members get a snapshot instead. Only committed entries can be repaired. */
+  #onUnreadableEntry({ index, logFrom }: RaftEntry, isDamaged: boolean): void {
     if (isDamaged && index > this.#log.applied && (this.leadership?.successors.length ?? 0) > 0)
       throw new MqError('storeUnreadable', `a message after log offset ${logFrom} is damaged`)
-    // a new snapshot would need a commit, and the majority may need that member
+    // Prefer the existing snapshot: a new one needs a commit, and the majority may need the lagging member.
     if (index <= this.#log.snapshot.index) this.#engine.compact(index)
-    else this.#snapshots.want()
+    else this.#snapshots.requestSnapshot()
   }
 
-  /** The file may just have expired. The other member asks again. */
+  /** Only logs a failed read for another member: the file may just have expired, and that member will ask again. */
   readonly #fetchFailed = (error: unknown): void => {
     if (!this.#hasEnded)
       this.#parts.host.log.warn({ error: messageOf(error) }, 'could not read messages for another member')

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd, type Steps } from '../../base/steps.ts'
-import { encodeChanges, encodeEntry, LINES, type TableChange } from './log/entry.ts'
+import { CHANGE_LINES, encodeChanges, encodeEntry, type TableChange } from './log/entry.ts'
 import { NO_SNAPSHOT } from './log/snapshot.ts'
-import { restoreTables, takeTables } from './raft-tables.ts'
+import { loadSnapshotTables, restoreTables } from './raft-tables.ts'
 
 class Tables {
   readonly seen: string[] = [];
@@ -23,7 +23,12 @@ const snapshot = { ...NO_SNAPSHOT, index: 7, tables: encodeChanges([change('t', 
 
 describe('the tables of a member', () => {
   it('are restored up to the last applied entry, without older versions of whole tables', () => {
-    const changes = [change(LINES, 'a'), change('users', '2'), change(LINES, 'b'), change('users', '3')]
+    const changes = [
+      change(CHANGE_LINES, 'a'),
+      change('users', '2'),
+      change(CHANGE_LINES, 'b'),
+      change('users', '3'),
+    ]
     const entries = changes.map((each, at) => ({
       ...{ index: 8 + at, term: 1, change: undefined },
       data: encodeEntry({ from: 0, end: 0, crc: 0 }, [each]),
@@ -35,7 +40,7 @@ describe('the tables of a member', () => {
 
   it('are replaced by those of a snapshot in one step', () => {
     const tables = new Tables()
-    const steps = takeTables(tables, snapshot)
+    const steps = loadSnapshotTables(tables, snapshot)
     while (!steps.next().done) assert.deepEqual(tables.seen, [])
     assert.deepEqual(tables.seen, ['t=1', 'users=1'])
   })

@@ -12,7 +12,7 @@ import { FrameKind } from './links/frame-link.ts'
 import type { Peer } from './links/peer.ts'
 import type { RaftLog } from './log/raft-log.ts'
 import type { Snapshot } from './log/snapshot.ts'
-import { type RaftTables, takeTables } from './raft-tables.ts'
+import { loadSnapshotTables, type RaftTables } from './raft-tables.ts'
 import { syncForSnapshot } from './snapshots.ts'
 import { ticksOf } from './timing.ts'
 
@@ -25,8 +25,8 @@ const LIST_AGAIN_TICKS = ticksOf(10_000)
 /** No more is requested while this much is not synced. */
 const UNDURABLE_BYTES_MAX = 48 * 1024 * 1024
 
-/** A snapshot of the leader, and the message that makes the engine take it. */
-export interface Offer {
+/** A snapshot from the leader, and the Raft message that makes the engine install it. */
+export interface SnapshotOffer {
   readonly snapshot: Snapshot
   readonly peer: Peer
   readonly node: number
@@ -34,32 +34,32 @@ export interface Offer {
   readonly message: Buffer
 }
 
-interface Parts {
+interface SnapshotCopyParts {
   readonly clock: Clock
   readonly log: Pick<RaftLog, 'prepareSynced'>
   readonly store: MessageStore
   readonly tables: RaftTables
   readonly copyLimit: CopyLimit
-  /** Runs a step that follows a wait, unless the node has ended. */
+  /** Runs the continuation of asynchronous work, unless the Raft node has ended. */
   readonly run: (step: () => void) => void
-  /** Whether the store was empty before. */
+  /** Whether this is the first copy into an empty store. */
   readonly isFirst: boolean
   /** Called when the commit log is durable up to the end of the snapshot. */
-  readonly complete: (offer: Offer) => void
-  /** Called when the leader no longer has the messages that follow those here. */
+  readonly complete: (offer: SnapshotOffer) => void
+  /** Called when the leader has deleted the messages that this member needs next. */
   readonly tooFarBehind: () => void
   readonly failed: (error: unknown) => void
 }
 
 /**
- * Copies the messages of a snapshot from the leader, as far as this member lacks them. They are committed,
- * so they go into the queues at once, and a copy that is given up was not in vain. The tables of the snapshot
- * are loaded before, because they tell which messages belong to deleted topics.
+ * Copies the missing commit log of a snapshot from the leader. The messages are committed, so they go into the queues
+ * at once, and an abandoned copy still counts. The snapshot's tables are loaded first, because they show which messages
+ * belong to deleted topics.
  */
 export class SnapshotCopy {
-  /** A newer one can replace it: see `begin`. */
-  offer: Offer
-  readonly #parts: Parts
+  /** The snapshot that is being copied. `begin` can replace it with a newer one. */
+  offer: SnapshotOffer
+  readonly #parts: SnapshotCopyParts
   readonly #copier: LogCopier
   readonly #slices: CopySlices
   readonly #writing: StepRunner
@@ -67,13 +67,13 @@ export class SnapshotCopy {
   #rest: Buffer | undefined
   /** Ticks until the next request. */
   #pauseTicks = 0
-  /** Set until the tables are those of the offer. */
+  /** Set while the snapshot's tables are being loaded. */
   #loading: StepRunner | undefined
   #isSyncing = false
-  #hasExpired = false
+  #hasExpiredQueueEnds = false
   #leaderEnd: number | undefined
 
-  constructor(parts: Parts, offer: Offer) {
+  constructor(parts: SnapshotCopyParts, offer: SnapshotOffer) {
     this.#parts = parts
     this.#copier = parts.store.copyLog()
     this.#slices = new CopySlices(parts.clock)
@@ -81,8 +81,8 @@ export class SnapshotCopy {
     this.offer = offer
   }
 
-  /** Loads the tables of an offer, and then copies its messages. */
-  begin(offer: Offer): void {
+  /** Loads a snapshot's tables, and then copies its messages. */
+  begin(offer: SnapshotOffer): void {
     const { clock, failed, run, tables } = this.#parts
     const loading = new StepRunner(clock)
     this.#loading?.stop()
@@ -92,25 +92,25 @@ export class SnapshotCopy {
     const loaded = (): void => {
       if (this.#loading !== loading) return
       this.#loading = undefined
-      run(() => this.#continue())
+      run(() => this.#requestNext())
     }
-    loading.run(takeTables(tables, offer.snapshot)).then(loaded, (error) => {
+    loading.run(loadSnapshotTables(tables, offer.snapshot)).then(loaded, (error) => {
       if (this.#loading === loading) failed(error)
     })
   }
 
-  /** Called when the node ends. No table changes any more. */
+  /** Called when the Raft node ends. No table is changed afterwards. */
   stop(): void {
     this.#loading?.stop()
     this.#writing.stop()
   }
 
   tick(): void {
-    if (!this.#loading && !this.#rest && --this.#pauseTicks <= 0) this.#continue()
+    if (!this.#loading && !this.#rest && --this.#pauseTicks <= 0) this.#requestNext()
   }
 
   /** Requests the next part, or completes the copy. */
-  #continue(): void {
+  #requestNext(): void {
     const { log, refusal } = this.#parts.store
     const { peer, snapshot } = this.offer
     this.#pauseTicks = 0
@@ -126,7 +126,7 @@ export class SnapshotCopy {
     }
   }
 
-  /** New messages of the leader raise the limit, so that the copy ends at any rate. */
+  /** Whether the copy rate limit is exceeded. The leader's new messages raise it, so that the copy always finishes. */
   #isTooFast(): boolean {
     const { copyLimit } = this.#parts
     const end = this.offer.peer.report?.logEnd
@@ -135,48 +135,48 @@ export class SnapshotCopy {
     return copyLimit.isExceeded()
   }
 
-  /** A full member that is too far behind may be unable to free space. It gives up its store only for a smaller one. */
+  /** Whether a full, lagging member, which may be unable to free space, would get a smaller store by starting over. */
   get #gainsByStartingOver(): boolean {
     const { store } = this.#parts
     const { logStart = 0, storeBytes = Number.POSITIVE_INFINITY } = this.offer.peer.report ?? {}
     if (!usesSegments(store) || logStart <= this.#copier.nextOffset) return false
-    // the replaced files are deleted only when the new copy has begun
+    // With an empty log, continue: the replaced files are deleted only once the new copy has begun.
     return store.log.files.isEmpty || storeBytes < storeBytesOf(store)
   }
 
   /**
-   * Takes the response to a request.
-   * @throws MqError refused if the bytes are no records
+   * Handles the leader's response to a FETCH.
+   * @throws MqError refused if the bytes are not valid records
    */
-  take(response: Buffer): void {
+  handleLog(response: Buffer): void {
     const { store, tooFarBehind } = this.#parts
     const [asked, from, bytes] = decodeOffsets(response)
     if (asked !== this.#copier.nextOffset || this.#isSyncing || this.#loading || this.#rest) return
     if (from > asked && !store.log.files.isEmpty) {
-      // this store may have the only copy of what the leader lacks
+      // Keep this store while the leader lacks data, because it may have the only copy.
       if (!usesSegments(store) || !this.offer.peer.report?.lacksData) tooFarBehind()
       return
     }
-    // a newer snapshot follows, or the leader repairs its log first
+    // An empty response means that a newer snapshot follows, or that the leader is repairing its log.
     if (bytes.length === 0 && from !== this.offer.snapshot.logEnd) return
     if (from > asked) beginCopyAt(store, from)
     this.#parts.copyLimit.count(bytes.length)
     this.#copy(bytes)
   }
 
-  /** Takes the response that the next records are lost. */
-  takeGap(response: Buffer): void {
+  /** Handles the leader's response that the next records are lost. */
+  handleGap(response: Buffer): void {
     const [asked, end] = decodeOffsets(response)
     if (asked !== this.#copier.nextOffset || this.#isSyncing || this.#loading || this.#rest) return
     if (this.#parts.store.refusal === undefined) this.#copier.skipTo(end)
-    this.#continue()
+    this.#requestNext()
   }
 
   #copy(bytes: Buffer): void {
     this.#rest = undefined
     try {
       for (let at = 0; at < bytes.length; ) {
-        this.#copier.take(bytes.subarray(at, at + COPY_STEP_BYTES))
+        this.#copier.append(bytes.subarray(at, at + COPY_STEP_BYTES))
         at += COPY_STEP_BYTES
         if (at >= bytes.length || !this.#slices.isDue(COPY_STEP_BYTES)) continue
         this.#copyLater(Buffer.from(bytes.subarray(at)))
@@ -190,7 +190,7 @@ export class SnapshotCopy {
       this.#copier.restart()
       return
     }
-    this.#continue()
+    this.#requestNext()
   }
 
   #copyLater(rest: Buffer): void {
@@ -200,17 +200,17 @@ export class SnapshotCopy {
     })
   }
 
-  /** Takes the list of the leader's expired queues. */
-  takeExpired(content: Buffer): void {
+  /** Stores the end offsets of the leader's expired queues. */
+  handleExpiredQueues(content: Buffer): void {
     const { failed, store } = this.#parts
-    if (this.#isSyncing || this.#hasExpired) return
+    if (this.#isSyncing || this.#hasExpiredQueueEnds) return
     this.#isSyncing = true
     const saved = (): void => {
       this.#isSyncing = false
-      this.#hasExpired = true
+      this.#hasExpiredQueueEnds = true
       this.#pauseTicks = 0
     }
-    store.expiredQueues.take(content).then(saved, failed)
+    store.expiredQueues.applyEnds(content).then(saved, failed)
   }
 
   #complete(): void {
@@ -218,7 +218,7 @@ export class SnapshotCopy {
     const { offer } = this
     if (this.#isSyncing) return
     const hasLostStart = store.log.files.isEmpty ? store.log.end > 0 : store.log.minOffset > 0
-    if (this.#parts.isFirst && hasLostStart && !this.#hasExpired) {
+    if (this.#parts.isFirst && hasLostStart && !this.#hasExpiredQueueEnds) {
       offer.peer.send(FrameKind.LIST_EXPIRED, [])
       this.#pauseTicks = LIST_AGAIN_TICKS
       return

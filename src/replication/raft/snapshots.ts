@@ -10,7 +10,7 @@ import type { Snapshot } from './log/snapshot.ts'
 import type { RaftTables } from './raft-tables.ts'
 import { ticksOf } from './timing.ts'
 
-/** Limits of the entries after a snapshot. Memory has twice as many, and a start applies them again. */
+/** Entry count and size that trigger a snapshot. Memory holds twice as much, and a start replays the entries. */
 const ENTRIES_MAX = 20_000
 const BYTES_MAX = 8 * 1024 * 1024
 
@@ -19,20 +19,20 @@ const TABLE_BYTES_PER_ENTRY = 256
 
 const TICKS_MAX = ticksOf(60_000)
 
-interface Parts {
+interface SnapshotterParts {
   readonly clock: Clock
   readonly engine: Engine
   readonly log: RaftLog
   readonly store: MessageStore
   readonly tables: RaftTables
   readonly roster: () => Roster
-  /** Runs a step that follows a wait, unless the node has ended. */
+  /** Runs the continuation of asynchronous work, unless the Raft node has ended. */
   readonly run: (step: () => void) => void
   readonly failed: (error: unknown) => void
 }
 
 /**
- * Makes the messages of a snapshot durable, with their checksums: these take the place of the CRCs in its entries.
+ * Syncs a snapshot's messages and their log checksums, which replace the CRCs of the compacted entries.
  * @throws the disk's error
  */
 export async function syncForSnapshot(store: MessageStore, logEnd: number): Promise<void> {
@@ -42,18 +42,18 @@ export async function syncForSnapshot(store: MessageStore, logEnd: number): Prom
 }
 
 /** Takes snapshots of this member, so that its Raft log stays short. */
-export class Snapshots {
-  readonly #parts: Parts
+export class Snapshotter {
+  readonly #parts: SnapshotterParts
   readonly #runner: StepRunner
   #bytes = 0
   #ticks = 0
-  #isWanted = false
+  #isRequested = false
   #isTaking = false
 
-  constructor(parts: Parts) {
+  constructor(parts: SnapshotterParts) {
     this.#parts = parts
     this.#runner = new StepRunner(parts.clock)
-    this.#isWanted = parts.roster() !== parts.log.snapshot.roster
+    this.#isRequested = parts.roster() !== parts.log.snapshot.roster
     this.offer()
   }
 
@@ -61,7 +61,7 @@ export class Snapshots {
     const { log, store } = this.#parts
     const { applied, snapshot } = log
     if (this.#isTaking || applied === 0) return false
-    if (this.#isWanted) return true
+    if (this.#isRequested) return true
     const { files } = store.log
     const isInNewFile = files.startOf(store.confirmedEnd) > snapshot.logEnd
     const entriesMax = Math.max(ENTRIES_MAX, snapshot.tables.length / TABLE_BYTES_PER_ENTRY)
@@ -75,12 +75,12 @@ export class Snapshots {
 
   applied({ change, data }: RaftEntry): void {
     this.#bytes += data.length
-    // a new member needs a snapshot that has it
-    if (change) this.want()
+    // A new member needs a snapshot whose roster includes it.
+    if (change) this.requestSnapshot()
   }
 
-  want(): void {
-    this.#isWanted = true
+  requestSnapshot(): void {
+    this.#isRequested = true
   }
 
   /** Offers the present snapshot to the engine. */
@@ -92,17 +92,17 @@ export class Snapshots {
 
   /**
    * Takes a snapshot. The broker must have no unfinished work.
-   * @param whenApplied calls back when the last applied entry is the one after which the tables are as
-   *   now. Those of a leader are ahead of it
+   * @param whenApplied calls back when the applied index matches the current tables. A leader's tables are ahead of
+   * that index
    */
-  take(whenApplied: (callback: () => void) => void): void {
+  takeSnapshot(whenApplied: (callback: () => void) => void): void {
     const { failed, run, log, roster, store, tables } = this.#parts
     const contents = tables.contents()
     this.#isTaking = true
     whenApplied(() => {
       const { index, logEnd, term } = log.endAt(log.applied) as EntryEnd
       const head = { index, term, logEnd, roster: roster() }
-      this.#isWanted = false
+      this.#isRequested = false
       this.#bytes = 0
       this.#ticks = 0
       Promise.all([this.#prepare(head, contents), syncForSnapshot(store, logEnd)]).then(
@@ -112,7 +112,7 @@ export class Snapshots {
     })
   }
 
-  /** Called when the node ends. A snapshot under way writes nothing more. */
+  /** Called when the Raft node ends. A snapshot in progress writes nothing more. */
   stop(): void {
     this.#runner.stop()
   }

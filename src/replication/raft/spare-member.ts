@@ -2,16 +2,16 @@ import { majorityOf } from '../../protocol/model/majority.ts'
 import type { MemberReport } from './links/member-report.ts'
 import { votersOf } from './log/roster.ts'
 
-/** What counts of another member. */
-export interface Other {
+/** The peer fields that `isQuorumWithoutSelf` reads. */
+export interface PeerStatus {
   readonly isHeard: boolean
   readonly report:
     | Pick<MemberReport, 'isCopying' | 'isFull' | 'isServing' | 'lacksData' | 'node' | 'roster'>
     | undefined
 }
 
-/** Whether a group has a leader and a majority of complete voters without this member, whose copy may then be slow. */
-export function isSpare(others: Iterable<Other>): boolean {
+/** Whether the group has a leader and a majority of complete voters without this member, so its copy may be slow. */
+export function isQuorumWithoutSelf(others: Iterable<PeerStatus>): boolean {
   const reports = [...others].flatMap(({ isHeard, report }) => (isHeard && report ? report : []))
   const roster = reports.find(({ isServing }) => isServing)?.roster
   if (!roster || roster.votersAwaited > 0) return false

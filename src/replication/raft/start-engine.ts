@@ -5,7 +5,7 @@ import type { RaftLog } from './log/raft-log.ts'
 import { learnersOf, type Roster, votersOf } from './log/roster.ts'
 import { HEARTBEAT_TICKS, type Timing } from './timing.ts'
 
-/** Together, they limit what is under way to one member. */
+/** The number and size of appends limit the data in flight to one member. */
 const IN_FLIGHT_MAX = 32
 const MESSAGE_BYTES_MAX = 512 * 1024
 
@@ -13,8 +13,8 @@ const MESSAGE_BYTES_MAX = 512 * 1024
 export function startEngine(host: Host, log: RaftLog, roster: Roster, timing: Timing): Engine {
   const { applied, snapshot, state } = log
   const entries = log.entriesAfter(snapshot.index)
-  // a leader proposes a change only after the one before it is committed. A member that had forgotten two
-  // of them could be elected by voters that no longer overlap with the present ones
+  // A membership change is proposed only after the previous one commits, so all but the last are committed. A member
+  // that forgot two changes could be elected by voters that do not overlap with the current ones.
   const changedBefore = entries.filter(({ change }) => change).at(-2)?.index ?? 0
   return new WasmEngine({
     node: state.node,

@@ -2,16 +2,16 @@ import type { Clock } from '../../base/host.ts'
 import { CopySlices } from '../../store/copy/copy-slices.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { takeTableSync } from '../replica-tables.ts'
-import { changesOf, LINES, type RaftEntry } from './log/entry.ts'
+import { replaceTableSync } from '../replica-tables.ts'
+import { CHANGE_LINES, changesOf, type RaftEntry } from './log/entry.ts'
 import type { RaftLog } from './log/raft-log.ts'
 import { decodeRoster, type Roster } from './log/roster.ts'
 import type { RaftTables } from './raft-tables.ts'
 
-/** An entry costs as much as this many bytes of messages, besides its content. */
+/** The fixed cost of applying an entry, in equivalent message bytes, for time slicing. */
 const ENTRY_BYTES = 256
 
-interface Parts {
+interface StateMachineParts {
   readonly clock: Clock
   readonly log: RaftLog
   readonly store: MessageStore
@@ -24,12 +24,12 @@ interface Parts {
 /** Applies committed entries to the queues, the tables and the roster of a member. */
 export class StateMachine {
   roster: Roster
-  readonly #parts: Parts
+  readonly #parts: StateMachineParts
   readonly #slices: CopySlices
   #isPaused = false
 
-  /** The tables must be those after the last applied entry: see `restoreTables`. */
-  constructor(parts: Parts) {
+  /** The tables must already be at the last applied entry (`restoreTables`). */
+  constructor(parts: StateMachineParts) {
     const { applied, snapshot } = parts.log
     this.#parts = parts
     this.#slices = new CopySlices(parts.clock)
@@ -39,8 +39,8 @@ export class StateMachine {
 
   /**
    * Applies the entry after the last applied one.
-   * @param isOwn whether the broker of this member has made it, and so has its changes already
-   * @returns undefined if the entry must wait for `resume`. The queues can have some of its messages then
+   * @param isOwn whether the local broker created the entry, and so already has its changes
+   * @returns undefined if the entry must wait for `resume`. Some of its messages may already be in the queues
    */
   applyNext(isOwn: boolean): RaftEntry | undefined {
     const { follower, log, store, tables } = this.#parts
@@ -54,11 +54,11 @@ export class StateMachine {
     this.#changeRoster(entry)
     if (!isOwn)
       for (const [name, content] of changesOf(entry)) {
-        if (name === LINES) tables.apply(content.toString())
-        else takeTableSync(tables, name, content)
+        if (name === CHANGE_LINES) tables.apply(content.toString())
+        else replaceTableSync(tables, name, content)
       }
     log.applied = entry.index
-    if (entry.change) log.noteApplied()
+    if (entry.change) log.syncAppliedIndex()
     if (!isOwn && this.#slices.isDue(ENTRY_BYTES + entry.data.length)) this.#pause()
     return entry
   }

@@ -1,4 +1,4 @@
-/** Interval of the one timer that drives a member. All other times of the group count its ticks. */
+/** Interval of the single timer that drives a Raft member. All other Raft timeouts count its ticks. */
 export const TICK_MS = 50
 
 export function ticksOf(ms: number): number {
@@ -7,12 +7,12 @@ export function ticksOf(ms: number): number {
 
 export const HEARTBEAT_TICKS = ticksOf(100)
 
-/** A leader that pauses for 500 ms stays the leader, and one that has failed is replaced within 2 s. */
+/** The election timeout. A leader survives a pause of 500 ms, and a failed leader is replaced within 2 s. */
 const ELECTION_MS = { min: 800, max: 1300 } as const
 
 /**
- * Scales the timeouts of a member with `raftElectionTimeoutMs`. Each is written as its value for the default.
- * Heartbeats and reports keep their pace, so members with different settings work together.
+ * Scales a member's timeouts with `raftElectionTimeoutMs`. Callers pass the value for the default setting. Heartbeat
+ * and report intervals are not scaled, so members with different settings work together.
  */
 export class Timing {
   readonly #factor: number

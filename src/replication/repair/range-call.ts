@@ -3,25 +3,25 @@ import { jsonLine } from '../../base/saved-state.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { readRange } from '../../store/commit-log/damage-file.ts'
-import { bytesIn, type Excerpt } from '../../store/damage/log-excerpts.ts'
+import { bytesIn, type LogExcerpt } from '../../store/damage/log-excerpts.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 
-/** The request is JSON. The response is a line of JSON, followed by the intact bytes only. */
+/** The call that fetches a log range. The request is JSON; the response is a JSON line and the intact bytes. */
 export const RANGE_CALL = 'range'
 
 const RANGE_BYTES_MAX = 1024 * 1024
 
 export interface RangeRequest extends Range {
-  /** False if the caller has already given up the range. */
+  /** False if the caller has already marked the range as lost. */
   readonly isWaiting: boolean
 }
 
 export interface RangeResponse {
-  readonly excerpt: Excerpt
+  readonly excerpt: LogExcerpt
   /** False if the replica may have more of the range later. */
   readonly isFinal: boolean
   readonly logStart: number
-  /** Set if the replica uses segments. They have the live records of its log before this offset. */
+  /** Set if the replica uses segments, which have the live records of its log before this offset. */
   readonly sortedEnd?: number | undefined
 }
 
@@ -29,7 +29,7 @@ export function encodeRangeRequest({ from, end }: Range, isWaiting: boolean): Bu
   return jsonLine({ from, end, isWaiting })
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the request is malformed or its range is invalid */
 export function decodeRangeRequest(content: Buffer): RangeRequest {
   const fields = JsonFields.ofBody(content, 'request for a part of the log')
   const { from, end } = readRange(fields)
@@ -44,7 +44,7 @@ export function encodeRangeResponse({ excerpt, ...state }: RangeResponse): Buffe
   return Buffer.concat([jsonLine({ intact, crc: crc32Of(bytes), ...state }), bytes])
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the response is malformed or damaged */
 export function decodeRangeResponse(content: Buffer, { from, end }: Range): RangeResponse {
   let at = content.indexOf('\n') + 1
   const fields = JsonFields.ofBody(content.subarray(0, at), 'part of the log')

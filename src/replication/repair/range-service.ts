@@ -11,23 +11,23 @@ import {
   type RangeResponse,
 } from './range-call.ts'
 
-/** A replica asks several times per second while it lacks something. */
-const LACKING_MS = 1000
+/** A replica counts as repairing for this long after a request. It asks several times per second. */
+const REPAIRING_MS = 1000
 
-interface Parts {
+interface RangeServiceParts {
   readonly store: MessageStore
   readonly calls: ReplicaCalls
-  /** Set for a master. All that it has stored is final, and its slaves reach each other only through its own repair. */
+  /** Set at a master. All that it has stored is final, and slaves get each other's data only through its repair. */
   readonly isMaster?: boolean
   readonly isDiverged?: () => boolean
 }
 
 /** Gives other replicas the intact and committed bytes of the ranges that they ask for. */
 export class RangeService {
-  readonly #parts: Parts
+  readonly #parts: RangeServiceParts
   readonly #askedMs = new Map<string, number>()
 
-  constructor(parts: Parts) {
+  constructor(parts: RangeServiceParts) {
     this.#parts = parts
     parts.calls.serve(RANGE_CALL, async (content, peer) => {
       const request = decodeRangeRequest(content)
@@ -37,9 +37,9 @@ export class RangeService {
   }
 
   /** Whether a replica is repairing its log. */
-  isLacking(peer: string): boolean {
+  isUnsupportedRequest(peer: string): boolean {
     const askedMs = this.#askedMs.get(peer)
-    return askedMs !== undefined && this.#parts.store.clock.monoMs() - askedMs < LACKING_MS
+    return askedMs !== undefined && this.#parts.store.clock.monoMs() - askedMs < REPAIRING_MS
   }
 
   async #read({ from, end }: RangeRequest): Promise<RangeResponse> {
@@ -49,7 +49,7 @@ export class RangeService {
     if (isDiverged?.()) return { excerpt: nothing, isFinal: true, logStart: 0 }
     const committedEnd = Math.min(
       isMaster ? store.storedEnd : store.confirmedEnd,
-      log.isSuspect ? log.durableEnd : log.writtenEnd,
+      log.hasFailedSync ? log.durableEnd : log.writtenEnd,
     )
     const range = { from, end: Math.min(end, committedEnd) }
     const isThere = (): boolean => from < range.end && log.files.has(from)

@@ -6,7 +6,7 @@ import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
-import type { Source } from './sources.ts'
+import type { SourceReplica } from './sources.ts'
 
 const CATCH_UP_MS = 5000
 
@@ -14,8 +14,8 @@ const CATCH_UP_MS = 5000
 const SLICE_QUEUES = 32
 
 /**
- * Copies the live records before a log offset into segments, as far as these lack them. So a second call continues
- * the first, also with another source.
+ * Copies the missing live records before a log offset from a replica into local segments. A second call continues the
+ * first, even with another source.
  * @returns whether nothing is missing
  */
 export async function backfill(parts: CopyParts, before: number): Promise<boolean> {
@@ -24,23 +24,23 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
   if (!source) return false
   let isComplete = !source.lacksSorted
   for (let after: string | undefined = ''; after !== undefined; ) {
-    const list = await reachedList(parts, source, after)
+    const list = await listAfterCatchUp(parts, source, after)
     if (!list) return false
-    await takeExpiredEnd(parts, source)
+    await adoptExpiredEnd(parts, source)
     if (store.tier) await store.tier.catchUp()
-    const queues = await wantedOf(parts, list)
+    const queues = await rangesToCopy(parts, list)
     const holes = await RangeCopy.run(parts, async (copy) => {
       const slices = new WorkSlices(store.clock, SLICE_QUEUES)
       for (const listed of queues) {
         if (slices.isDue()) await slices.pause()
-        if (store.isOpen) await copy.add(listed, lackingOf(parts, listed, { before, source }))
+        if (store.isOpen) await copy.add(listed, missingRangesOf(parts, listed, { before, source }))
       }
     })
     if (!store.isOpen) return false
-    await continueQueues(parts, list.queues, before)
+    await advanceQueueEnds(parts, list.queues, before)
     if (holes.length > 0) {
-      // the source may have deleted their topics during the copy
-      if (!(await reachedList(parts, source, after))) return false
+      // The source may have deleted the topics of the missing ranges during the copy, so catch up first.
+      if (!(await listAfterCatchUp(parts, source, after))) return false
       isComplete &&= holes.every(({ topic }) => isDeleted(parts, topic, before))
     }
     after = list.next
@@ -48,26 +48,26 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
   return isComplete
 }
 
-/** A source can have deleted records for a long time. A full disk must not get them again after it has freed them. */
-async function wantedOf({ store }: CopyParts, { queues }: QueueList): Promise<readonly QueueRange[]> {
-  const rules = store.damage.sorted.needsSpace ? store.keeper?.rules() : undefined
-  if (!rules || !(await store.keeper?.whenSettled())) return queues
+/** The ranges to copy. On a full disk, skips records that are already freed here but that the source still has. */
+async function rangesToCopy({ store }: CopyParts, { queues }: QueueList): Promise<readonly QueueRange[]> {
+  const rules = store.damage.sorted.needsSpace ? store.retentionRules?.rules() : undefined
+  if (!rules || !(await store.retentionRules?.whenSettled())) return queues
   return queues
     .map((queue) => ({ ...queue, from: Math.max(queue.from, rules.startOf(queue)) }))
     .filter(({ end, from }) => from < end)
 }
 
-/** This precedes the records. Those of a copy that is never completed would otherwise count as expired. */
-async function takeExpiredEnd({ store }: CopyParts, source: Source): Promise<void> {
+/** Stores the source's `expiredEnd` first, or the records of an unfinished copy would count as expired. */
+async function adoptExpiredEnd({ store }: CopyParts, source: SourceReplica): Promise<void> {
   const expiredEnd = Math.min(source.expiredEnd, store.expiredEnd)
   if (store.damage.sorted.isIncomplete && expiredEnd !== store.segments.expiredEnd)
     await store.segments.exclusive(() => store.segments.commit({ expiredEnd }))
 }
 
-/** The log comes first. Only then do the queues here show which of the listed offsets are before it. */
-async function reachedList(
+/** Lists the source's queues, once the local log has caught up. Only then are the local queue offsets comparable. */
+async function listAfterCatchUp(
   { logEnd, sources, store }: CopyParts,
-  source: Source,
+  source: SourceReplica,
   after: string,
 ): Promise<QueueList | undefined> {
   const reaches = async (end: number): Promise<boolean> => {
@@ -81,13 +81,13 @@ async function reachedList(
     sources.pending.add(source.name)
     return undefined
   }
-  // a power loss must not leave segments without their log
+  // Sync the log first, so that a power loss cannot leave segments without their log.
   if (store.log.durableEnd <= logEnd) await store.log.datasync()
   return list
 }
 
-/** A queue ends too early if its last records are not in the log here, or in a damaged part of it. */
-async function continueQueues(
+/** Advances local queues to the source's end offsets. They end early if their last records are missing or damaged. */
+async function advanceQueueEnds(
   parts: CopyParts,
   listed: readonly QueueRange[],
   before: number,
@@ -103,18 +103,18 @@ async function continueQueues(
     if ((queues.existing(topic, queueId)?.nextOffset ?? 0) >= end) continue
     const queue = queues.queue(queues.topic(topic), queueId)
     const lastRecordAt = store.expiredQueues.positionOf(topic)
-    if (!queues.continueAt(queue, { queueOffset: end, lastRecordAt })) queue.keepUpTo(end)
+    if (!queues.continueAt(queue, { queueOffset: end, lastRecordAt })) queue.extendTo(end)
     queues.markDirty(queue)
     hasChanged = true
   }
-  store.keeper?.copied()
+  store.retentionRules?.copied()
   if (hasChanged) await store.expiredQueues.save()
 }
 
-function lackingOf(
+function missingRangesOf(
   parts: CopyParts,
   listed: QueueRange,
-  { before, source }: { readonly before: number; readonly source: Source },
+  { before, source }: { readonly before: number; readonly source: SourceReplica },
 ): readonly Range[] {
   const { expiredEnd, queues, segments } = parts.store
   if (isDeleted(parts, listed.topic, before)) return []
@@ -129,7 +129,7 @@ function lackingOf(
       (offset) => (queue.logEntry(offset)?.physicalOffset ?? before) >= before,
     )
     if (later < queue.maxOffset) end = Math.min(end, later)
-    // a full disk may have forced the source to delete what is alive here
+    // Copy from an earlier offset, because a full disk may have forced the source to delete records that are live here.
     if (source.expiredEnd > expiredEnd && from < end) from = Math.min(from, queue.logStart)
   }
   return runs.outside({ from, end })

@@ -9,7 +9,7 @@ import {
   type RecordSource,
 } from '../../store/copy/record-source.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
-import { joinedRecords } from './joined-records.ts'
+import { mergedRecords } from './joined-records.ts'
 
 type Reader = RecordSource['read']
 
@@ -26,8 +26,8 @@ export class CompactedReads {
   }
 
   /**
-   * @param range begins at the `next` of the previous result
-   * @throws MqError busy if a replica has rewritten the queue meanwhile; as `RecordSource`
+   * @param range must begin at the `next` of the previous result
+   * @throws MqError busy if a replica has rewritten the queue meanwhile; the errors of `RecordSource`
    */
   async read(range: QueueRange): Promise<RecordPart> {
     for (const reader of this.#readers) await this.#load(reader, range)
@@ -42,19 +42,19 @@ export class CompactedReads {
       for (const { bytes, count, queueOffset } of recordsIn(page.records)) {
         if (queueOffset >= end) break
         usedBytes += bytes
-        // the page of another replica can end within a batch
+        // Skip past the whole batch, because another replica's page can end inside it.
         next = Math.max(next, queueOffset + count)
       }
       copies.push(page.records.subarray(0, usedBytes))
       this.#pages.set(reader, { ...page, records: page.records.subarray(usedBytes) })
     }
-    if (copies.length > 0) return { kind, next, records: await joinedRecords(copies, this.#slices) }
+    if (copies.length > 0) return { kind, next, records: await mergedRecords(copies, this.#slices) }
     return emptyPart(pages.some(({ kind }) => kind === 'expired') ? 'expired' : 'missing', end)
   }
 
   async #load(reader: Reader, range: QueueRange): Promise<void> {
     const last = this.#pages.get(reader)
-    // an undecided page is not used up while another replica has decided these records
+    // Reload a page with open transactions: it is not consumed while another replica has their outcome.
     if (last && last.next > range.from && last.kind !== 'undecided') return
     const page = await reader(range)
     if (last && page.version !== last.version)

@@ -7,7 +7,7 @@ export function storeBytesOf({ log, segments }: MessageStore): number {
 }
 
 /**
- * Moves an empty log to the start of another one, and durably notes that the records before it must follow.
+ * Starts an empty log at the source's offset, and durably records that older records must still be copied.
  * @throws the disk's error
  */
 export function beginCopyAt(store: MessageStore, offset: number): void {

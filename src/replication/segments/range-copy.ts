@@ -11,14 +11,14 @@ import type { MessageStore } from '../../store/message-store.ts'
 import { isUndecided, type QueueRange, UNDECIDED } from '../../store/segments/run.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
 import { CompactedReads } from './compacted-reads.ts'
-import type { Sources } from './sources.ts'
+import type { SourceReplicas } from './sources.ts'
 
-/** A crash repeats about this much of a copy. */
+/** Copied records are committed after about this many bytes, which bounds the work that a crash repeats. */
 const COMMIT_BYTES = 48 * 1024 * 1024
 
 export interface CopyParts {
   readonly store: MessageStore
-  readonly sources: Sources
+  readonly sources: SourceReplicas
   readonly own: LocalRecords
   readonly isCompacted: (topic: string) => boolean
   /** All copied records are before this log offset. */
@@ -29,44 +29,44 @@ export interface CopyParts {
 
 type Job = (copy: RangeCopy) => Promise<void>
 
-/** The best replica lacks a part of a compacted queue. */
-class NeedsJoin extends Error {}
+/** Thrown if the best replica lacks part of a compacted queue. The copy then restarts and merges all replicas. */
+class NeedsMergeError extends Error {}
 
 /** Writes ranges of queues from other replicas into new segments. */
 export class RangeCopy {
   readonly #parts: CopyParts
   /** Whether compacted queues are read from all replicas, and not only from the best one. */
-  readonly #joins: boolean
-  readonly #holes: QueueRange[] = []
+  readonly #mergesReplicas: boolean
+  readonly #missingRanges: QueueRange[] = []
   #writer: SegmentWriter
   #uncommittedBytes = 0
-  /** The run that the writer has begun. */
+  /** The queue range of the run that is being written. */
   #run: QueueRange | undefined
-  /** Whether the present queue has had an undecided part. */
+  /** Whether the current queue has had a part with open transactions (an undecided part). */
   #isUndecided = false
-  /** The log file of its records. */
+  /** Start offset of the log file that the current run's records came from. */
   #fileStart: number | undefined
 
   /**
-   * Commits what `job` copies, which may be called twice. No other job changes the segments meanwhile.
-   * @returns the ranges that no replica has given
+   * Runs `job`, possibly twice, and commits what it copies. No other job changes the segments meanwhile.
+   * @returns the ranges that no replica has supplied
    */
   static run(parts: CopyParts, job: Job): Promise<QueueRange[]> {
     return parts.store.segments.exclusive(() =>
       new RangeCopy(parts, false).#attempt(job).catch((error) => {
-        if (!(error instanceof NeedsJoin)) throw error
+        if (!(error instanceof NeedsMergeError)) throw error
         return new RangeCopy(parts, true).#attempt(job)
       }),
     )
   }
 
   private constructor(parts: CopyParts, joins: boolean) {
-    this.#joins = joins
+    this.#mergesReplicas = joins
     this.#parts = parts
     this.#writer = this.#newWriter()
   }
 
-  /** A full disk keeps space for one log file, so it could not rewrite a larger segment. */
+  /** Limits a segment to the size of a log file, because a full disk reserves only that much space for a rewrite. */
   #newWriter(): SegmentWriter {
     const { logEnd, store } = this.#parts
     const { fileBytes } = store.log.files
@@ -74,9 +74,9 @@ export class RangeCopy {
   }
 
   /**
-   * A compacted queue is replaced as a whole. A value from one replica would otherwise outlive the tombstone that
-   * the other has removed.
-   * @param wanted ascending. A queue can be copied once
+   * Copies ranges of a queue. A compacted queue is replaced as a whole, or one replica's value could outlive a
+   * tombstone that the other has removed.
+   * @param wanted ascending. Each queue can be added only once
    */
   async add({ topic, queueId }: TopicQueue, wanted: readonly Range[]): Promise<void> {
     const { isCompacted, store } = this.#parts
@@ -90,19 +90,20 @@ export class RangeCopy {
     }
     const holes = new RangeSet()
     const ranges = new RangeSet(isWhole ? [whole] : wanted)
-    // undecided runs need each other's markers, which the other replica may have dropped
+    // Recopy all undecided runs: they need each other's transaction markers, which the source may have dropped.
     const [undecided] = store.segments.undecidedOf(queue)
     if (undecided && undecided.from < last.end) ranges.add({ from: undecided.from, end: whole.end })
     this.#isUndecided = false
     for (const range of ranges.ranges) await this.#copy({ ...queue, ...range }, isWhole, holes)
-    for (const hole of wanted.flatMap((range) => holes.inside(range))) this.#holes.push({ ...queue, ...hole })
+    for (const hole of wanted.flatMap((range) => holes.inside(range)))
+      this.#missingRanges.push({ ...queue, ...hole })
   }
 
   async #attempt(job: Job): Promise<QueueRange[]> {
     try {
       await job(this)
       await this.#commit()
-      return this.#holes
+      return this.#missingRanges
     } finally {
       await this.#writer.abort()
     }
@@ -127,7 +128,7 @@ export class RangeCopy {
       const rest = { ...range, from }
       const { kind, next, records } = await (whole ? whole.read(rest) : this.#read(rest))
       this.#checkPart(range, kind, isWhole)
-      if (kind !== 'missing') this.#follow(rest, kind === 'undecided')
+      if (kind !== 'missing') this.#trackUndecided(rest, kind === 'undecided')
       if (kind === 'missing' || (kind === 'expired' && sources.pending.size > 0)) {
         this.#endRun()
         holes.add({ from, end: next })
@@ -139,13 +140,13 @@ export class RangeCopy {
   }
 
   #checkPart(range: QueueRange, kind: RecordPart['kind'], isWhole: boolean): void {
-    if (isWhole && !hasRecords(kind) && !this.#joins) throw new NeedsJoin()
+    if (isWhole && !hasRecords(kind) && !this.#mergesReplicas) throw new NeedsMergeError()
     if (!isWhole && hasRecords(kind) && this.#parts.isCompacted(range.topic))
       throw new MqError('busy', `the compacted topic ${range.topic} must be copied as a whole`)
   }
 
-  /** @throws MqError busy if decided records would follow undecided ones, which would then lack their markers */
-  #follow(range: QueueRange, isPartUndecided: boolean): void {
+  /** @throws MqError busy if decided records would follow undecided ones, which would lose their transaction markers */
+  #trackUndecided(range: QueueRange, isPartUndecided: boolean): void {
     if (isPartUndecided === this.#isUndecided) return
     const runs = this.#parts.store.segments.runsOf(range)
     if (!isPartUndecided || runs.some((run) => run.end > range.from && !isUndecided(run)))
@@ -158,7 +159,7 @@ export class RangeCopy {
     const { own, sources, store } = this.#parts
     const { readers } = sources
     return new CompactedReads(
-      this.#joins ? [...readers, (range) => own.readKnown(range)] : readers.slice(0, 1),
+      this.#mergesReplicas ? [...readers, (range) => own.readKnown(range)] : readers.slice(0, 1),
       new WorkSlices(store.clock),
     )
   }
@@ -167,7 +168,7 @@ export class RangeCopy {
     const { own, sources } = this.#parts
     const pages = await sources.read(range)
     const endOfPages = (): number => lowestOf([range.end, ...pages.map(({ next }) => next)])
-    // the new run hides the records that the log has here
+    // Fall back to the local log, because the new run would hide the records there.
     if (!hasRecords(pages.at(-1)?.kind) && this.#isInLog(range))
       pages.push(await own.read({ ...range, end: endOfPages() }))
     const last = pages.at(-1)
@@ -193,7 +194,7 @@ export class RangeCopy {
       if (record.physicalOffset >= logEnd)
         throw new MqError('busy', `another replica has newer messages at these offsets of ${range.topic}`)
       const fileStart = store.log.files.startOf(record.physicalOffset)
-      // a run expires as a whole, so it has records of one log file only
+      // A run expires as a whole, so start a new run for each log file.
       if (fileStart !== (this.#fileStart ?? fileStart)) {
         this.#writer.endRun(range, record.queueOffset)
         this.#writer.beginRun(range, record.queueOffset, note)
@@ -215,7 +216,7 @@ export class RangeCopy {
     this.#endRun()
     const add = await this.#writer.finish()
     if (add.length > 0) await store.segments.commit({ add })
-    store.keeper?.copied()
+    store.retentionRules?.copied()
     this.#writer = this.#newWriter()
     this.#uncommittedBytes = 0
   }

@@ -6,10 +6,10 @@ import { readSortedRange } from '../../store/commit-log/damage-file.ts'
 import { PAGE_KINDS, type RecordPage, type RecordSource } from '../../store/copy/record-source.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
 
-/** A page with a large record takes several calls. */
+/** Maximum record bytes per response. A page with a large record takes several calls. */
 const PIECE_BYTES = 2 * 1024 * 1024
 
-/** Responds to the calls of `remoteRecords`. All are JSON; the line of a page is followed by a piece of its records. */
+/** Serves the calls of `remoteRecords`. All use JSON; for a page, record bytes follow the JSON line. */
 export function serveRecords(
   calls: Pick<ReplicaCalls, 'serve'>,
   sourceFor: (peer: string) => RecordSource,
@@ -27,7 +27,7 @@ export function serveRecords(
   })
 }
 
-/** The records of another replica. */
+/** Returns a `RecordSource` that reads from another replica. */
 export function remoteRecords(calls: Pick<ReplicaCalls, 'call'>, peer: string): RecordSource {
   const ask = (name: string, request: object): Promise<Buffer> => calls.call(peer, name, jsonLine(request))
   return {

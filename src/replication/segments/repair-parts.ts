@@ -6,12 +6,12 @@ import type { CopyLimit } from '../copy-limit.ts'
 /** Time after which the replicas are asked again for what they did not have. */
 export const ASK_AGAIN_MS = 3_600_000
 
-/** What the repairs of the log and of segments need. */
+/** The dependencies of log repair and segment repair. */
 export interface RepairParts {
   readonly host: Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log'>
   readonly store: MessageStore
   readonly calls: Pick<ReplicaCalls, 'call' | 'peers' | 'serve'>
-  /** For the first copy of segments. Repairs have no limit. */
+  /** The rate limit for the initial copy of segments. Repairs have no limit. */
   readonly copyLimit?: CopyLimit
   readonly isMaster?: boolean
   readonly isCompacted: (topic: string) => boolean
@@ -21,8 +21,8 @@ export interface RepairParts {
   readonly waitsForAbsent: () => boolean
 }
 
-/** Continues `LogDamage.problem`. */
-export function awaiting(replicas: string): string {
+/** The text that follows `LogDamage.problem` while a repair waits for absent replicas. */
+export function awaitedReplicasText(replicas: string): string {
   return (
     `it waits for a copy from ${replicas}. Start all replicas, with TernMQ 0.12.0 or later. ` +
     'To skip the damaged messages instead, set waitForAbsentReplicas=false at this broker'

@@ -4,11 +4,11 @@ import type { MessageStore } from '../../store/message-store.ts'
 import { bytesBelow } from '../../store/retention/reclaim-plan.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
 
-const ROOM_CALL = 'diskRoom'
+const FREE_SPACE_CALL = 'diskRoom'
 
-/** Responds to the calls of `roomOfPeers`. */
-export function serveRoom(calls: Pick<ReplicaCalls, 'serve'>, store: MessageStore): void {
-  calls.serve(ROOM_CALL, () => {
+/** Answers the calls of `freeSpaceOfPeers` with this store's free disk space. */
+export function serveFreeSpace(calls: Pick<ReplicaCalls, 'serve'>, store: MessageStore): void {
+  calls.serve(FREE_SPACE_CALL, () => {
     const bytes = bytesBelow(store.diskSpace(), store.settings.retention.warningRatio)
     return jsonLine({ bytes: Math.max(Math.floor(bytes), 0) })
   })
@@ -18,10 +18,12 @@ export function serveRoom(calls: Pick<ReplicaCalls, 'serve'>, store: MessageStor
  * Returns the bytes that each connected replica can write below its diskSpaceWarningLevelRatio.
  * @throws MqError refused, connectionLost, timeout
  */
-export async function roomOfPeers(calls: Pick<ReplicaCalls, 'call' | 'peers'>): Promise<Map<string, number>> {
+export async function freeSpaceOfPeers(
+  calls: Pick<ReplicaCalls, 'call' | 'peers'>,
+): Promise<Map<string, number>> {
   const rooms = new Map<string, number>()
   for (const peer of calls.peers()) {
-    const response = await calls.call(peer, ROOM_CALL, Buffer.alloc(0))
+    const response = await calls.call(peer, FREE_SPACE_CALL, Buffer.alloc(0))
     rooms.set(peer, JsonFields.ofBody(response, 'free space of a replica').integer('bytes'))
   }
   return rooms

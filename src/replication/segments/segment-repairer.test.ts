@@ -108,10 +108,10 @@ describe('the segments of a replica', () => {
   it('hold a master that needs a damaged part, until no replica has it', async () => {
     const { copy, group, source } = await pair()
     for (const test of [source, copy]) damage(test, 1)
-    source.store.damage.need()
-    assert(source.store.damage.holdsMaster)
+    source.store.damage.requireRepair()
+    assert(source.store.damage.blocksMasterRole)
     await group.clock.advance(3000)
-    assert(!source.store.damage.holdsMaster)
+    assert(!source.store.damage.blocksMasterRole)
     assert.deepEqual(await source.bodies(QUEUE.topic, 0), ['c=1'])
   })
 

@@ -2,7 +2,7 @@ import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Timer } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
 import { waitUntil } from '../../base/wait-until.ts'
-import { LocalRecords, within } from '../../store/copy/local-records.ts'
+import { LocalRecords, overlappingRanges } from '../../store/copy/local-records.ts'
 import { deleteReplaced } from '../../store/copy/replaced-files.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
 import { pressureOf } from '../../store/retention/reclaim-plan.ts'
@@ -10,30 +10,30 @@ import type { QueueRange } from '../../store/segments/run.ts'
 import { backfill } from './backfill.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
 import { serveRecords } from './record-calls.ts'
-import { ASK_AGAIN_MS, awaiting, type RepairParts } from './repair-parts.ts'
-import { serveRoom } from './room-call.ts'
-import { type Calls, Sources } from './sources.ts'
+import { ASK_AGAIN_MS, awaitedReplicasText, type RepairParts } from './repair-parts.ts'
+import { serveFreeSpace } from './room-call.ts'
+import { type Calls, SourceReplicas } from './sources.ts'
 
 const ROUND_MS = 500
 
-/** Pause after a full disk. Each attempt fills it again, which can make other writes fail. */
-const FULL_MS = 15_000
+/** Retry delay after a full disk. Each attempt fills the disk again, which can make other writes fail. */
+const FULL_DISK_RETRY_MS = 15_000
 
-/** A replica that runs connects within this time after a start, so it does not count as absent before. */
+/** After a start, running replicas connect within this time. Until then, none counts as absent. */
 const CONNECT_MS_MAX = 10_000
 
-/** A replica asks at least this often while it lacks something. */
-const LACKING_MS = 2000
+/** A replica counts as repairing for this long after a request. It asks at least this often. */
+const REPAIRING_MS = 2000
 
-/** Fetches from other replicas what the segments of this store lack, and gives them what theirs lack. */
+/** Fetches missing segment data from other replicas, and serves their requests for such data. */
 export class SegmentRepairer {
   readonly #parts: RepairParts
-  readonly #own: LocalRecords
+  readonly #localRecords: LocalRecords
   readonly #failing = new Set<string>()
   readonly #askedMs = new Map<string, number>()
-  /** End of the damaged log files that another replica has sorted. */
-  #wantedEnd = 0
-  /** The replicas of the last round. */
+  /** End of the damaged log files whose live records another replica has moved into segments. */
+  #backfillEnd = 0
+  /** The replicas that were connected in the last repair round. */
   #peers: readonly string[] = []
   #askAgainMs = 0
   #startedMs = 0
@@ -46,20 +46,20 @@ export class SegmentRepairer {
   constructor(parts: RepairParts) {
     const { calls, host, isMaster = false, store } = parts
     this.#parts = parts
-    this.#own = new LocalRecords(store, isMaster)
+    this.#localRecords = new LocalRecords(store, isMaster)
     store.damage.sorted.waiting = () => store.segments.damage.waiting
-    serveRoom(calls, store)
+    serveFreeSpace(calls, store)
     serveRecords(calls, (peer) => {
       this.#askedMs.set(peer, host.clock.monoMs())
-      return this.#own
+      return this.#localRecords
     })
   }
 
-  /** The store must be open. While nothing is missing, no timer runs. */
+  /** Starts repairing. The store must be open. No timer runs while nothing is missing. */
   start(): void {
     this.#startedMs = this.#parts.host.clock.monoMs()
-    this.#parts.store.segments.damage.onWaiting = () => this.#arm(0)
-    this.#arm(0)
+    this.#parts.store.segments.damage.onWaiting = () => this.#scheduleRound(0)
+    this.#scheduleRound(0)
   }
 
   stop(): void {
@@ -67,24 +67,24 @@ export class SegmentRepairer {
     this.#timer?.cancel()
   }
 
-  /** How long damage has been waiting without a break. */
+  /** How long segment damage has been continuously waiting for repair. */
   get waitingMs(): number {
     return this.#waitingSinceMs === undefined ? 0 : this.#parts.host.clock.monoMs() - this.#waitingSinceMs
   }
 
   /** Whether a replica is copying or repairing segments. */
-  isLacking(peer: string): boolean {
+  isUnsupportedRequest(peer: string): boolean {
     const askedMs = this.#askedMs.get(peer)
-    return askedMs !== undefined && this.#parts.host.clock.monoMs() - askedMs < LACKING_MS
+    return askedMs !== undefined && this.#parts.host.clock.monoMs() - askedMs < REPAIRING_MS
   }
 
   /** Fetches the live records before a log offset into segments, and then raises `LogDamage.expiredEnd` to it. */
   replaceLogBefore(end: number): void {
-    this.#wantedEnd = Math.max(this.#wantedEnd, end)
-    this.#arm(0)
+    this.#backfillEnd = Math.max(this.#backfillEnd, end)
+    this.#scheduleRound(0)
   }
 
-  get #isOver(): boolean {
+  get #isStoppedOrClosed(): boolean {
     return this.#isStopped || !this.#parts.store.isOpen
   }
 
@@ -92,17 +92,17 @@ export class SegmentRepairer {
     const { damage } = this.#parts.store
     return (
       damage.sorted.isIncomplete ||
-      (this.#wantedEnd > damage.expiredEnd && damage.overlaps(0, this.#wantedEnd))
+      (this.#backfillEnd > damage.expiredEnd && damage.overlaps(0, this.#backfillEnd))
     )
   }
 
-  #arm(delayMs: number): void {
+  #scheduleRound(delayMs: number): void {
     const { host, store } = this.#parts
     const { isWaiting, lost } = store.segments.damage
     this.#waitingSinceMs = isWaiting ? (this.#waitingSinceMs ?? host.clock.monoMs()) : undefined
     const hasDamage =
       isWaiting || store.damage.sorted.needed.length > 0 || (lost.length > 0 && store.damage.hasReplicas())
-    if (!this.#isOver && (hasDamage || this.#needsBackfill))
+    if (!this.#isStoppedOrClosed && (hasDamage || this.#needsBackfill))
       this.#timer ??= host.clock.after(delayMs, () => void this.#run())
   }
 
@@ -112,48 +112,48 @@ export class SegmentRepairer {
     let obstacle: string | undefined
     let isFull = false
     for (const step of [() => this.#repair(), () => this.#backfill()]) {
-      if (this.#isOver) return
+      if (this.#isStoppedOrClosed) return
       try {
         const awaited = await step()
-        if (awaited !== undefined) obstacle ??= awaiting(awaited)
+        if (awaited !== undefined) obstacle ??= awaitedReplicasText(awaited)
       } catch (error) {
         obstacle = `the copy fails: ${messageOf(error)}. It is tried again`
         if (isDiskFull(error)) sorted.needsSpace = sorted.isIncomplete
         isFull ||= isDiskFull(error) || sorted.needsSpace
       }
     }
-    if (this.#isOver) return
+    if (this.#isStoppedOrClosed) return
     if (obstacle !== undefined && obstacle !== sorted.obstacle)
       host.log.warn({}, `messages in segments are missing, and ${obstacle}`)
     sorted.obstacle = obstacle
     store.damage.tryToSave()
     this.#wasFull = isFull
     this.#timer = undefined
-    this.#arm(isFull ? FULL_MS : ROUND_MS)
+    this.#scheduleRound(isFull ? FULL_DISK_RETRY_MS : ROUND_MS)
   }
 
-  /** @returns the absent replicas that it waits for */
+  /** Copies the records that are older than the local log. Returns the absent replicas that it must wait for. */
   async #backfill(): Promise<string | undefined> {
     if (!this.#needsBackfill) return undefined
     const { host, store } = this.#parts
     const { damage, log, segments } = store
-    this.#makeRoom()
+    this.#freeDiskSpace()
     if (this.#wasFull && damage.sorted.needsSpace) await store.deleteExpired()
-    if (this.#isOver) return undefined
-    const wantedEnd = this.#wantedEnd
+    if (this.#isStoppedOrClosed) return undefined
+    const wantedEnd = this.#backfillEnd
     const before = Math.max(log.files.isEmpty ? log.end : log.minOffset, wantedEnd)
     const end = highestOf([before, ...segments.all.map(({ logEnd }) => logEnd)])
     const parts = await this.#copyParts(end, this.#limitedCalls())
-    // the start of an empty log can still change
+    // Wait, because the start offset of an empty log can still change.
     if (log.files.isEmpty ? parts.sources.best : before < log.minOffset) return undefined
     const isComplete = await backfill(parts, before)
-    if (this.#isOver) return undefined
+    if (this.#isStoppedOrClosed) return undefined
     if (isComplete) {
       host.log.info({ before }, 'copied the segments of other replicas')
       deleteReplaced(host.disk, store.settings)
     } else {
       if (parts.sources.pending.size > 0) return undefined
-      const absent = this.#absent(parts.sources)
+      const absent = this.#awaitedReplicas(parts.sources)
       if (absent !== undefined) return absent
       host.log.error(
         { before },
@@ -166,7 +166,7 @@ export class SegmentRepairer {
     return undefined
   }
 
-  /** @returns the absent replicas that it waits for */
+  /** Repairs damaged segment ranges. Returns the absent replicas that it must wait for. */
   async #repair(): Promise<string | undefined> {
     const { host, isCompacted, store } = this.#parts
     const { damage, segments } = store
@@ -175,7 +175,7 @@ export class SegmentRepairer {
     const ranges = [...waiting, ...(this.#mayAskAgain() ? segments.damage.lost : [])]
     if (ranges.length === 0) return undefined
     const runs = ranges.flatMap((range) =>
-      isCompacted(range.topic) ? segments.runsOf(range) : within(range, segments.runsOf(range)),
+      isCompacted(range.topic) ? segments.runsOf(range) : overlappingRanges(range, segments.runsOf(range)),
     )
     const parts = await this.#copyParts(highestOf([0, ...runs.map(({ segment }) => segment.logEnd)]))
     const holes = await RangeCopy.run(parts, async (copy) => {
@@ -185,13 +185,13 @@ export class SegmentRepairer {
           new RangeSet(segments.runsOf(queue).flatMap((run) => damaged.inside(run))).ranges,
         )
     })
-    if (this.#isOver) return undefined
-    const left = holes.filter((hole) => within(hole, waiting).length > 0)
-    damage.sorted.needed = left.filter((hole) => within(hole, needed).length > 0)
+    if (this.#isStoppedOrClosed) return undefined
+    const left = holes.filter((hole) => overlappingRanges(hole, waiting).length > 0)
+    damage.sorted.needed = left.filter((hole) => overlappingRanges(hole, needed).length > 0)
     if (holes.length === 0)
       host.log.warn({ ranges: ranges.length }, 'repaired segments from other replicas; check the disk')
     if (left.length === 0 || parts.sources.pending.size > 0) return undefined
-    const absent = this.#absent(parts.sources)
+    const absent = this.#awaitedReplicas(parts.sources)
     if (absent === undefined) await this.#giveUp(left)
     return absent
   }
@@ -199,12 +199,12 @@ export class SegmentRepairer {
   async #giveUp(ranges: readonly QueueRange[]): Promise<void> {
     const { host, store } = this.#parts
     const { damage, segments } = store
-    for (const range of ranges) segments.damage.giveUp(range)
+    for (const range of ranges) segments.damage.markLost(range)
     host.log.error(
       { count: ranges.length, first: ranges[0] },
       'no replica has a damaged part of a segment: consumers skip its messages',
     )
-    // the next start would find them again, and be held again
+    // Drop these ranges, or the next start would find them again and wait for their repair.
     const drop = [...damage.sorted.needed]
     if (drop.length > 0) await segments.exclusive(() => segments.commit({ drop }))
     damage.sorted.needed = []
@@ -219,9 +219,9 @@ export class SegmentRepairer {
     return isDue
   }
 
-  #absent({ answered }: Sources): string | undefined {
+  #awaitedReplicas({ answered }: SourceReplicas): string | undefined {
     const { host, isMaster, othersThan, store, waitsForAbsent } = this.#parts
-    // a new replica must not pass for complete because its connection was lost for a moment
+    // A new replica must not count as complete just because it was briefly disconnected.
     const isCutOff = store.damage.sorted.isIncomplete && answered.length === 0 && !isMaster
     const isEarly = host.clock.monoMs() - this.#startedMs < CONNECT_MS_MAX
     return waitsForAbsent() || isCutOff || isEarly ? othersThan(answered) : undefined
@@ -233,7 +233,11 @@ export class SegmentRepairer {
     return {
       peers: () => calls.peers(),
       call: async (peer, name, request) => {
-        await waitUntil(host.clock, () => this.#isOver || !copyLimit.isExceeded(), Number.POSITIVE_INFINITY)
+        await waitUntil(
+          host.clock,
+          () => this.#isStoppedOrClosed || !copyLimit.isExceeded(),
+          Number.POSITIVE_INFINITY,
+        )
         const response = await calls.call(peer, name, request)
         copyLimit.count(response.length)
         return response
@@ -243,22 +247,22 @@ export class SegmentRepairer {
 
   async #copyParts(logEnd: number, calls: Calls = this.#parts.calls): Promise<CopyParts> {
     const { host, isCompacted, store } = this.#parts
-    const sources = await Sources.find({ store, calls, log: host.log, failing: this.#failing }, logEnd)
-    return { store, sources, logEnd, isCompacted, own: this.#own, beforeWrite: this.#beforeWrite }
+    const sources = await SourceReplicas.find({ store, calls, log: host.log, failing: this.#failing }, logEnd)
+    return { store, sources, logEnd, isCompacted, own: this.#localRecords, beforeWrite: this.#beforeWrite }
   }
 
   readonly #beforeWrite = (bytes: number): void => {
     const { host, store } = this.#parts
-    if (this.#isOver) throw new MqError('shuttingDown', 'the store is closed')
-    this.#makeRoom()
+    if (this.#isStoppedOrClosed) throw new MqError('shuttingDown', 'the store is closed')
+    this.#freeDiskSpace()
     if (!store.hasSomeSpace) throw new MqError('notWritable', 'the disk is full or fails')
     if (!host.fileRepairs || store.damage.sorted.isIncomplete) return
     host.fileRepairs.fetchedBytes += bytes
     host.fileRepairs.segmentBytes = (host.fileRepairs.segmentBytes ?? 0) + bytes
   }
 
-  /** @throws MqError busy once, because a running copy keeps the store from freeing space */
-  #makeRoom(): void {
+  /** Frees disk space for the initial copy. Throws MqError busy once, as a running copy blocks the freeing of space. */
+  #freeDiskSpace(): void {
     const { host, store } = this.#parts
     const { damage, settings } = store
     const isFull = (): boolean =>

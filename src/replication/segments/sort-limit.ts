@@ -4,10 +4,10 @@ import { lowestOf } from '../../base/lists.ts'
 /** Time for which the log is kept for an absent replica. After that, it may have to copy the whole store. */
 export const ABSENT_MS_MAX = 30 * 60_000
 
-/** Keeps the log that other replicas still have to copy from being sorted early. */
+/** Keeps log files that other replicas still have to copy from being sorted into segments early. */
 export class SortLimit {
   readonly #clock: Pick<Clock, 'monoMs'>
-  /** The lowest end when all replicas were connected last. */
+  /** The lowest replica log end at the last time when all replicas were connected. */
   #commonEnd = 0
   #absentSinceMs: number | undefined
 

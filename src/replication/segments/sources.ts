@@ -11,15 +11,15 @@ import type { QueueRange } from '../../store/segments/run.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
 import { remoteRecords } from './record-calls.ts'
 
-/** Another replica, as it was at the beginning of a repair. */
-export interface Source extends SourceState {
+/** Another replica and its state at the beginning of a repair. */
+export interface SourceReplica extends SourceState {
   readonly name: string
   readonly records: RecordSource
 }
 
 export type Calls = Pick<ReplicaCalls, 'call' | 'peers'>
 
-interface Parts {
+interface SourceReplicasParts {
   readonly store: MessageStore
   readonly calls: Calls
   readonly log: Logger
@@ -27,19 +27,19 @@ interface Parts {
   readonly failing: Set<string>
 }
 
-/** The replicas that one attempt of a repair asks, and which of them have given all that they have. */
-export class Sources {
+/** The replicas that one repair attempt reads from. Tracks which of them have sent all that they have. */
+export class SourceReplicas {
   /** Connected replicas that may have more at the next attempt. */
   readonly pending = new Set<string>()
-  readonly #parts: Parts
+  readonly #parts: SourceReplicasParts
   readonly #asked: string[] = []
-  #usable: Source[] = []
+  #usable: SourceReplica[] = []
 
   /** @param logEnd a replica with a shorter log can lack records, or have those of a deleted topic instead */
-  static async find(parts: Parts, logEnd: number): Promise<Sources> {
-    const sources = new Sources(parts)
+  static async find(parts: SourceReplicasParts, logEnd: number): Promise<SourceReplicas> {
+    const sources = new SourceReplicas(parts)
     await Promise.all(parts.calls.peers().map((name) => sources.#add(name, logEnd)))
-    const failures = ({ name }: Source): number => Number(parts.failing.has(name))
+    const failures = ({ name }: SourceReplica): number => Number(parts.failing.has(name))
     sources.#usable.sort(
       (one, other) =>
         Number(one.lacksSorted) - Number(other.lacksSorted) ||
@@ -50,12 +50,12 @@ export class Sources {
     return sources
   }
 
-  private constructor(parts: Parts) {
+  private constructor(parts: SourceReplicasParts) {
     this.#parts = parts
   }
 
-  /** The replica that has kept the most. It is incomplete only if all are. */
-  get best(): Source | undefined {
+  /** The replica that has retained the most records. It is incomplete only if all replicas are. */
+  get best(): SourceReplica | undefined {
     return this.#usable[0]
   }
 
@@ -63,7 +63,7 @@ export class Sources {
     return this.#asked.filter((name) => !this.pending.has(name))
   }
 
-  /** One for each replica, the best first. Each throws MqError busy if its replica fails. */
+  /** A read function for each replica, the best first. Each throws MqError busy if its replica fails. */
   get readers(): RecordSource['read'][] {
     return this.#usable.map((source) => async (range) => {
       const page = await this.#readFrom(source, range)
@@ -84,7 +84,7 @@ export class Sources {
   }
 
   async #readFrom(
-    { isMaster, lacksSorted, name, records }: Source,
+    { isMaster, lacksSorted, name, records }: SourceReplica,
     range: QueueRange,
   ): Promise<RecordPage | undefined> {
     const page = await records.read(range).catch((error) => void this.failed(name, error))
@@ -111,9 +111,9 @@ export class Sources {
     try {
       const state = await records.state()
       const { carriedFrom, confirmedEnd, isMaster, lacksSorted } = state
-      // later ones come with the log
+      // Only carried records before the local log are missing. Later ones arrive with the log.
       const lacksCarried = carriedFrom !== undefined && carriedFrom < store.log.minOffset
-      // it cannot catch up with this log, and counts as absent
+      // A replica that is too far behind to catch up with this log counts as absent.
       if (confirmedEnd > 0 && confirmedEnd < Math.min(logEnd, store.log.minOffset)) return
       this.#asked.push(name)
       if (confirmedEnd === 0) {

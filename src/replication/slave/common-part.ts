@@ -1,9 +1,9 @@
-import { nextWhole, wholeBytesAt } from '../../store/commit-log/whole-records.ts'
+import { nextValidRecordOffset, validRecordSizeAt } from '../../store/commit-log/whole-records.ts'
 import type { FileSequence } from '../../store/files/file-sequence.ts'
 
 /**
- * Finds up to where a log is the same as that of a master which has no epochs, by comparing records:
- * if both logs have one at the same offset, everything before it is the same too.
+ * Finds the offset up to which a log equals that of a master without epochs, by a binary search over records: if both
+ * logs have the same record at an offset, everything before it is the same too.
  * @param from start of the log that both have
  * @param end end of this log
  * @param masterHas whether the master has this record at this offset
@@ -18,8 +18,8 @@ export async function findCommonEnd(
   let [low, high] = [from, end]
   while (low < high) {
     const middle = low + Math.floor((high - low) / 2)
-    const at = nextWhole(files, middle, high)
-    const record = Buffer.alloc(at < high ? wholeBytesAt(files, at) : 0)
+    const at = nextValidRecordOffset(files, middle, high)
+    const record = Buffer.alloc(at < high ? validRecordSizeAt(files, at) : 0)
     files.readSync(record, at)
     if (at < high && (await masterHas(at, record))) {
       same = at + record.length

@@ -1,9 +1,9 @@
 /**
- * Ends of the frames that were received and not reported to the master yet. As RocketMQ slaves,
- * this one reports whole frames only.
+ * End offsets of received frames that are not yet reported to the master. Like RocketMQ slaves, this slave reports only
+ * whole frames.
  */
 export class FrameEnds {
-  /** Ascending. */
+  /** The frames' end offsets, ascending. */
   readonly #ends: number[] = []
 
   add(end: number): void {

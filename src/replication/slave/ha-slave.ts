@@ -1,71 +1,70 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Net, Timer } from '../../base/host.ts'
 import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
-import type { CopyRule } from '../../store/append/durability.ts'
+import type { ReplicationPolicy } from '../../store/append/durability.ts'
 import type { LogCopier } from '../../store/copy/log-copier.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { MASTER, ReplicaCalls, takesCalls } from '../calls/replica-calls.ts'
+import { MASTER, ReplicaCalls, supportsReplicaCalls } from '../calls/replica-calls.ts'
 import { serveExpiredEnds } from '../compare/expired-ends.ts'
 import type { Epochs } from '../epochs.ts'
-import { noteExclusion } from '../exclusion.ts'
+import { writeExclusion } from '../exclusion.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
 import { storeBytesOf } from '../segments/copy-start.ts'
-import type { KnownReplicas, LogBounds, Member, Refusal } from '../stream/handshake.ts'
+import type { HaIdentity, KnownReplicas, LogBounds, Refusal } from '../stream/handshake.ts'
 import { MasterComparison } from './master-comparison.ts'
 import { MasterLink } from './master-link.ts'
-import { PlainStart } from './plain-start.ts'
+import { RocketmqHandshake } from './plain-start.ts'
 import { SlaveHandshake } from './slave-handshake.ts'
 import { SlicedConfirms } from './sliced-confirms.ts'
 
 const CONNECT_TIMEOUT_MS = 3000
 const RETRY_MS = 1000
 
-/** Pause after a refusal, which only an operator can end. */
+/** Retry delay after a refusal. It is long, because an operator must fix the cause. */
 const REFUSED_RETRY_MS = 5000
 
 /** Pause between the connections of a slave that cannot store messages. */
 const FULL_RETRY_MS = 20_000
 
-/** Number of failed searches for a master, one per second, after which this is logged. */
-const MISSED_NOTED = 10
+/** A missing master is logged after this many failed lookups, at one per second. */
+const LOOKUPS_BEFORE_WARNING = 10
 
-/** How long a slave does not return to a master that another slave replaces. */
-const LEFT_MS = 30_000
+/** How long a slave avoids a master that another slave is replacing. */
+const AVOID_MASTER_MS = 30_000
 const NO_MASTER_YET = 'no master with the same brokerName is registered'
-const LEFT_MASTER =
+const MASTER_BEING_REPLACED =
   'another slave replaces the registered master. If that one stays the master, this slave copies it again within 30 s'
 
-/** The master as the NameServer or the settings name it. */
+/** The master's addresses, from the NameServer or the settings. */
 export interface MasterAddress {
-  /** `host:port` for requests. Undefined if only the address of the stream is known. */
+  /** The master's `host:port` for requests. Undefined if only its replication address is known. */
   readonly address: string | undefined
   readonly ha: Endpoint
 }
 
-/** What a slave asks of its master by requests. */
+/** The requests that a slave sends to its master outside the replication stream. */
 export interface MasterRequests {
   /**
-   * Whether the master is a TernMQ broker. RocketMQ brokers would take the handshake for an
-   * offset.
-   * @throws MqError when it does not respond
+   * Whether the master is a TernMQ broker. A RocketMQ broker would misread the handshake as an offset.
+   * @throws MqError when the master does not respond
    */
   isTernmq(address: string): Promise<boolean>
   /** Start of the log of a RocketMQ master. */
   logStart(address: string): Promise<number>
-  /** Size of the files of its log; undefined if it does not tell. */
+  /** The master's log file size; undefined if the master does not report it. */
   logFileBytes(address: string): Promise<number | undefined>
 }
 
-interface Parts {
+interface HaSlaveParts {
   readonly host: Host
   readonly store: MessageStore
   readonly epochs: Epochs
   readonly tables: ReplicaTables
   readonly settings: ReplicationSettings
-  readonly self: Member
+  readonly self: HaIdentity
   readonly requests: MasterRequests
-  /** Network for RocketMQ masters. Default: that of the host. */
+  /** The network for connecting to RocketMQ masters. Default: `host.net`. */
   readonly plainNet?: Net
   /** Returns the present master; undefined while there is none. */
   readonly findMaster: () => Promise<MasterAddress | undefined>
@@ -73,18 +72,18 @@ interface Parts {
   readonly onBegun?: () => void
   readonly onCaughtUp?: () => void
   readonly onReplicas?: (known: KnownReplicas) => void
-  /** See `Refusal.mayStartOver`. */
+  /** Called when this slave is too far behind and may copy the master's whole store again. */
   readonly onStartOver?: () => void
-  /** See `CopyRule.forcibleEnd`. */
+  /** Returns the offset up to which a full disk may delete unexpired messages. Default: no limit. */
   readonly forcibleEnd?: () => number
-  /** Called when the log of a RocketMQ master is copied, and with undefined when that ends. */
+  /** Called with a RocketMQ master's address when copying from it begins, and with undefined when it ends. */
   readonly onPlainMaster: (address: string | undefined) => void
 }
 
 export type SlaveStatus = 'connecting' | 'copying' | 'refused'
 
 /** Copies the log and the tables of the master. Connects again and again until it is stopped. */
-export class HaSlave implements CopyRule {
+export class HaSlave implements ReplicationPolicy {
   readonly waits = false
   readonly calls: ReplicaCalls
   status: SlaveStatus = 'connecting'
@@ -93,29 +92,29 @@ export class HaSlave implements CopyRule {
   master: MasterAddress | undefined
   /** Why this slave does not copy the master now. */
   problem = NO_MASTER_YET
-  /** Whether it has ever begun to copy. */
+  /** Whether this slave has ever begun to copy a master. */
   hasBegun = false
-  /** Those of the present or last master, if the group uses segments. */
+  /** The log bounds of the current or last master, if the group uses segments. */
   masterBounds: LogBounds = { logStart: 0, expiredEnd: 0 }
-  readonly #parts: Parts
+  readonly #parts: HaSlaveParts
   readonly #copier: LogCopier
   readonly #confirms: SlicedConfirms
   /** The present connection, or the last one. */
   #link: MasterLink | undefined
   #timer: Timer | undefined
-  /** The master that this slave has left. */
-  #left: { readonly address: string; readonly untilMs: number } | undefined
-  /** How often no master was found in a row. */
+  /** A master that is being replaced, and the time until which this slave avoids it. */
+  #avoidedMaster: { readonly address: string; readonly untilMs: number } | undefined
+  /** The number of consecutive lookups that found no master. */
   #missedCount = 0
-  /** See `SlaveHandshake`. */
-  #hasExpired = false
+  /** Whether this process has saved the end offsets of a master's expired queues. */
+  #hasExpiredQueueEnds = false
   #comparison: MasterComparison | undefined
-  /** The master whose log differs from this one in a part that its handshake does not compare. */
+  /** The master whose log was found to differ from this one, in a part that the handshake does not compare. */
   #divergedFrom: MasterAddress | undefined
   #isMasterCallable = false
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: HaSlaveParts) {
     this.#parts = parts
     const { host, store } = parts
     this.calls = new ReplicaCalls(host, {
@@ -140,22 +139,22 @@ export class HaSlave implements CopyRule {
   }
 
   /**
-   * Called when another slave replaces a master: confirms nothing for it from now on.
-   * @param master `host:port`; empty for the present one
+   * Stops acknowledging messages to a master that another slave is replacing.
+   * @param master `host:port`; empty for the current master
    */
   leave(master: string): void {
     const address = master || (this.master?.address ?? '')
-    this.#left = { address, untilMs: this.#parts.host.clock.monoMs() + LEFT_MS }
+    this.#avoidedMaster = { address, untilMs: this.#parts.host.clock.monoMs() + AVOID_MASTER_MS }
     if (this.master?.address === address) this.#link?.destroy()
   }
 
-  /** Returns a master that this slave may copy now. Otherwise notes the reason. */
-  #accepted(master: MasterAddress | undefined): MasterAddress | undefined {
+  /** Returns the master if this slave may copy it now. Otherwise `problem` has the reason. */
+  #copyableMaster(master: MasterAddress | undefined): MasterAddress | undefined {
     if (master && this.#divergedFrom && this.#divergedFrom.address === master.address) return undefined
-    const { address: left, untilMs } = this.#left ?? { address: undefined, untilMs: 0 }
+    const { address: left, untilMs } = this.#avoidedMaster ?? { address: undefined, untilMs: 0 }
     const hasLeft = master && left === master.address && this.#parts.host.clock.monoMs() < untilMs
     if (master && !hasLeft) return master
-    this.problem = hasLeft ? LEFT_MASTER : NO_MASTER_YET
+    this.problem = hasLeft ? MASTER_BEING_REPLACED : NO_MASTER_YET
     return undefined
   }
 
@@ -174,7 +173,7 @@ export class HaSlave implements CopyRule {
     return this.#link?.bytesPerSecond ?? 0
   }
 
-  /** Called when this machine has everything before `position`: reports it to the master. */
+  /** Called when the log is stored locally up to `position`. Confirms it and reports it to the master. */
   stored(position: number): void {
     this.#confirms.stored(position)
   }
@@ -183,12 +182,12 @@ export class HaSlave implements CopyRule {
     return this.#parts.forcibleEnd?.() ?? Number.POSITIVE_INFINITY
   }
 
-  /** After a promotion, the other slaves need the log that the master has kept for them. */
+  /** Keeps the log that the master still has unsorted, because other slaves need it if this one is promoted. */
   sortableEnd(isUrgent: boolean): number {
     return isUrgent ? Number.POSITIVE_INFINITY : this.masterBounds.logStart
   }
 
-  /** A diverged slave keeps what only it may have. */
+  /** Resolves to false at a diverged slave, which must not delete data that it alone may have. */
   async whenCommitted(): Promise<boolean> {
     return !this.refusal?.isDiverged
   }
@@ -197,38 +196,38 @@ export class HaSlave implements CopyRule {
     return this.#parts.store.damage.sorted.isIncomplete
   }
 
-  /** Only the master's tables can release what the topics keep on a full disk. They come before the log. */
+  /** Whether to connect despite a full disk. The master's tables arrive before the log, and can free retained data. */
   get #needsTables(): boolean {
     const { host, store } = this.#parts
-    return host.clock.monoMs() - this.receivedMs >= FULL_RETRY_MS && store.keeper?.hasRules === true
+    return host.clock.monoMs() - this.receivedMs >= FULL_RETRY_MS && store.retentionRules?.hasRules === true
   }
 
   async #connect(): Promise<void> {
     const { findMaster, host, plainNet = host.net, requests, store } = this.#parts
-    // a full disk, for example: each connection would end with the first message
+    // Wait while the store refuses writes, as on a full disk: each connection would fail at its first message.
     if (store.copyRefusal !== undefined && !this.#needsTables) return this.#waitForStore(store.copyRefusal)
-    // only confirmed messages are compared with the master's log
+    // Wait until all messages are confirmed, because only those are compared with the master's log.
     if (store.confirmedEnd < store.log.end) {
-      this.#again(RETRY_MS)
+      this.#scheduleConnect(RETRY_MS)
       return
     }
     try {
-      const master = this.#accepted(await findMaster())
+      const master = this.#copyableMaster(await findMaster())
       if (!master) {
-        this.#noteMissing()
-        this.#again(RETRY_MS)
+        this.#warnIfNoMaster()
+        this.#scheduleConnect(RETRY_MS)
         return
       }
       this.#missedCount = 0
       this.master = master
       this.#divergedFrom = undefined
       const isTernmq = master.address === undefined || (await requests.isTernmq(master.address))
-      const logStart = isTernmq ? 0 : await this.#plainLogStart(master)
-      const refusal = isTernmq ? undefined : await this.#plainRefusal(master)
+      const logStart = isTernmq ? 0 : await this.#rocketmqLogStart(master)
+      const refusal = isTernmq ? undefined : await this.#rocketmqRefusal(master)
       if (this.#isStopped) return
       if (refusal) {
         this.#refuse(refusal)
-        this.#again(REFUSED_RETRY_MS)
+        this.#scheduleConnect(REFUSED_RETRY_MS)
         return
       }
       const connection = await (isTernmq ? host.net : plainNet).connect(master.ha, CONNECT_TIMEOUT_MS)
@@ -239,7 +238,7 @@ export class HaSlave implements CopyRule {
     }
   }
 
-  /** Clients learn the master from this slave, also while it cannot copy. */
+  /** Retries later, but still looks up the master, because clients learn its address from this slave. */
   async #waitForStore(refusal: string): Promise<void> {
     const { findMaster, host } = this.#parts
     try {
@@ -250,9 +249,9 @@ export class HaSlave implements CopyRule {
     this.#failed(refusal)
   }
 
-  /** A master that starts a little later is normal. */
-  #noteMissing(): void {
-    if (this.problem !== NO_MASTER_YET || ++this.#missedCount !== MISSED_NOTED) return
+  /** Warns of a missing master only after several lookups, because a master may start a little later. */
+  #warnIfNoMaster(): void {
+    if (this.problem !== NO_MASTER_YET || ++this.#missedCount !== LOOKUPS_BEFORE_WARNING) return
     const { host, self } = this.#parts
     host.log.warn(
       { brokerName: self.brokerName },
@@ -260,7 +259,7 @@ export class HaSlave implements CopyRule {
     )
   }
 
-  /** The slave tries again and again, so a reason is logged once. */
+  /** Schedules a retry after a failure. Each reason is logged as a warning only once. */
   #failed(problem: string): void {
     if (this.#isStopped) return
     const { log } = this.#parts.host
@@ -268,10 +267,10 @@ export class HaSlave implements CopyRule {
     if (problem === this.problem) log.debug({ ...fields, error: problem }, 'still cannot copy the master')
     else log.warn(fields, `this slave cannot copy its master: ${problem}; retrying`)
     this.problem = problem
-    this.#again(RETRY_MS)
+    this.#scheduleConnect(RETRY_MS)
   }
 
-  #again(delayMs: number): void {
+  #scheduleConnect(delayMs: number): void {
     if (this.#isStopped) return
     this.#timer?.cancel()
     this.#timer = this.#parts.host.clock.after(delayMs, () => void this.#connect())
@@ -281,9 +280,9 @@ export class HaSlave implements CopyRule {
    * Returns the start of the log of a RocketMQ master, if this slave is empty.
    * @throws MqError refused, if that master may not be copied; connectionLost, timeout
    */
-  async #plainLogStart({ address, ha }: MasterAddress): Promise<number> {
+  async #rocketmqLogStart({ address, ha }: MasterAddress): Promise<number> {
     const { requests, settings, store } = this.#parts
-    if (!settings.isPlainAllowed(ha.host))
+    if (!settings.isRocketmqAllowed(ha.host))
       throw new MqError(
         'refused',
         `the master ${ha.host} is a RocketMQ broker, which does not authenticate: add its address to haRocketmqPeers`,
@@ -295,7 +294,7 @@ export class HaSlave implements CopyRule {
    * Why this slave must not copy a RocketMQ master, which does not compare settings itself.
    * @throws MqError connectionLost, timeout
    */
-  async #plainRefusal({ address }: MasterAddress): Promise<Refusal | undefined> {
+  async #rocketmqRefusal({ address }: MasterAddress): Promise<Refusal | undefined> {
     const { requests, store } = this.#parts
     const { fileBytes } = store.log.files
     const masterBytes = address === undefined ? undefined : await requests.logFileBytes(address)
@@ -304,7 +303,7 @@ export class HaSlave implements CopyRule {
     return { reason, isDiverged: false, commonEnd: undefined }
   }
 
-  /** @param plain set for a RocketMQ master */
+  /** @param plain set if the master is a RocketMQ broker */
   #open(
     connection: Connection,
     plain: { readonly address: string | undefined; readonly logStart: number } | undefined,
@@ -314,7 +313,7 @@ export class HaSlave implements CopyRule {
     const copier = this.#copier
     copier.restart()
     try {
-      const handshake = plain ? this.#plainStart(connection, plain) : this.#handshake(connection)
+      const handshake = plain ? this.#rocketmqHandshake(connection, plain) : this.#handshake(connection)
       const link = new MasterLink({
         ...{ connection, clock, log, store, copier },
         frames: handshake,
@@ -324,7 +323,7 @@ export class HaSlave implements CopyRule {
       this.#link = link
       handshake.begin()
     } catch (error) {
-      // an open connection counts as a slave at a RocketMQ master
+      // Close the connection, because a RocketMQ master counts any open one as a slave.
       connection.destroy()
       throw error
     }
@@ -335,29 +334,29 @@ export class HaSlave implements CopyRule {
       ...this.#parts,
       copier: this.#copier,
       connection,
-      hasExpired: this.#hasExpired,
+      hasExpired: this.#hasExpiredQueueEnds,
       onExpired: () => {
-        this.#hasExpired = true
+        this.#hasExpiredQueueEnds = true
       },
       onBounds: (bounds) => {
         this.masterBounds = bounds
       },
       onWelcome: ({ release }) => {
-        this.#isMasterCallable = takesCalls(release)
+        this.#isMasterCallable = supportsReplicaCalls(release)
         if (this.#isMasterCallable) this.#compare()
-        this.#begun()
+        this.#onCopyBegun()
       },
-      onCall: (message) => this.calls.take(MASTER, message),
+      onCall: (message) => this.calls.handleMessage(MASTER, message),
       onRefused: (refusal) => this.#refuse(refusal),
     })
   }
 
-  #plainStart(
+  #rocketmqHandshake(
     connection: Connection,
     { address, logStart }: { readonly address: string | undefined; readonly logStart: number },
-  ): PlainStart {
+  ): RocketmqHandshake {
     const { epochs, onPlainMaster, self, store } = this.#parts
-    return new PlainStart({
+    return new RocketmqHandshake({
       store,
       copier: this.#copier,
       connection,
@@ -366,7 +365,7 @@ export class HaSlave implements CopyRule {
       onBegun: () => {
         store.features.follow(FIRST_LEVEL)
         epochs.forget()
-        this.#begun()
+        this.#onCopyBegun()
         onPlainMaster(address)
       },
       onRefused: (refusal) => this.#refuse(refusal),
@@ -381,13 +380,13 @@ export class HaSlave implements CopyRule {
     this.#comparison = new MasterComparison({ ...this.#parts, calls: this.calls, onDiverged })
   }
 
-  #begun(): void {
+  #onCopyBegun(): void {
     const { host, store } = this.#parts
     this.status = 'copying'
     this.hasBegun = true
     this.problem = ''
     this.refusal = undefined
-    noteExclusion(host, store.settings.rootDir, undefined)
+    writeExclusion(host, store.settings.rootDir, undefined)
     host.log.info({ master: this.master?.address, from: store.log.end }, 'copying the log of the master')
     this.#link?.begin()
     this.#parts.onBegun?.()
@@ -398,10 +397,10 @@ export class HaSlave implements CopyRule {
     if (this.refusal?.reason !== refusal.reason)
       this.#parts.host.log.error(refusal, `this slave does not copy its master: ${refusal.reason}`)
     this.refusal = refusal
-    noteExclusion(this.#parts.host, this.#parts.store.settings.rootDir, refusal.reason)
+    writeExclusion(this.#parts.host, this.#parts.store.settings.rootDir, refusal.reason)
     this.#link?.destroy()
     const { onStartOver, store } = this.#parts
-    // a full slave must not give up its copy for one that cannot become complete
+    // A slave with a full disk must not discard its data for a copy that would not fit.
     const fits = store.refusal === undefined || (refusal.storeBytes ?? 0) < storeBytesOf(store)
     if (refusal.mayStartOver && fits) onStartOver?.()
   }
@@ -420,6 +419,6 @@ export class HaSlave implements CopyRule {
       this.status = 'connecting'
       this.problem = 'lost the connection to the master'
     }
-    this.#again(this.status === 'refused' ? REFUSED_RETRY_MS : RETRY_MS)
+    this.#scheduleConnect(this.status === 'refused' ? REFUSED_RETRY_MS : RETRY_MS)
   }
 }

@@ -3,24 +3,24 @@ import type { Host, Timer } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { MASTER, type ReplicaCalls } from '../calls/replica-calls.ts'
 import { localLog, remoteLog } from '../compare/compared-log.ts'
-import { COMPARE_MS, LogComparison } from '../compare/log-comparison.ts'
-import type { Member, Refusal } from '../stream/handshake.ts'
+import { COMPARE_INTERVAL_MS, LogComparison } from '../compare/log-comparison.ts'
+import type { HaIdentity, Refusal } from '../stream/handshake.ts'
 
-interface Parts {
+interface MasterComparisonParts {
   readonly host: Host
   readonly store: MessageStore
   readonly calls: ReplicaCalls
-  readonly self: Member
+  readonly self: HaIdentity
   readonly onDiverged: (refusal: Refusal) => void
 }
 
-/** Compares the log of a slave with that of its master, for one connection. The handshake compares only their ends. */
+/** Compares a slave's whole log with its master's during one connection. The handshake compares only the ends. */
 export class MasterComparison {
-  readonly #parts: Parts
+  readonly #parts: MasterComparisonParts
   readonly #comparison: LogComparison
   #timer: Timer | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: MasterComparisonParts) {
     this.#parts = parts
     this.#comparison = new LogComparison({
       own: localLog(parts.store),
@@ -50,8 +50,8 @@ export class MasterComparison {
     }
     if (!this.#timer) return
     const commonEnd = this.#comparison.divergedAt
-    if (commonEnd === undefined) return this.#runAfter(COMPARE_MS)
-    // a replica that has copied damage has a valid checksum for it, so only an operator can choose
+    if (commonEnd === undefined) return this.#runAfter(COMPARE_INTERVAL_MS)
+    // Only an operator can choose the right copy, because a replica that copied damage has a valid checksum for it.
     const reason =
       `its message at log offset ${commonEnd} differs from that of its master, and either may be damaged. ` +
       `Compare both with ternmq store dump. To keep the master's copy, run: ternmq broker rebuild ${self.address}`

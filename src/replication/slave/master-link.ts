@@ -17,16 +17,13 @@ import { FrameEnds } from './frame-ends.ts'
 
 const TICK_MS = 1000
 
-/**
- * Copied bytes that this machine has not synced or confirmed yet, from which on the slave stops
- * reading: the master's disk may be faster.
- */
+/** The slave stops reading above this many unsynced or unconfirmed bytes, as the master's disk may be faster. */
 const UNSAVED_BYTES_MAX = 64 * 1024 * 1024
 
 /** How often a slave that has stopped reading checks its disk. */
 const DISK_CHECK_MS = 5
 
-interface Parts {
+interface MasterLinkParts {
   readonly connection: Connection
   readonly clock: Clock
   readonly log: Logger
@@ -34,10 +31,10 @@ interface Parts {
   readonly copier: LogCopier
   /** Handles what the master sends. */
   readonly frames: Pick<FrameEvents, 'log' | 'heartbeat'> & {
-    /** @returns steps that must end before the next frame */
+    /** Handles a control frame. Returns work that must finish before the next frame, if any. */
     control(kind: number, content: Buffer): Steps | undefined
   }
-  /** Called when the master has sent state that this program cannot apply. */
+  /** Called when the master has sent state that this release cannot apply. */
   readonly onUnsupported: (reason: string) => void
   readonly onClosed: () => void
 }
@@ -48,24 +45,24 @@ export class MasterLink {
   receivedMs: number
   /** Monotonic time of the last report to the master; 0 before the first. */
   reportedMs = 0
-  readonly #parts: Parts
+  readonly #parts: MasterLinkParts
   readonly #frameEnds = new FrameEnds()
   readonly #reader: HaFrameReader
   readonly #runner: StepRunner
   readonly #slices: CopySlices
-  /** Bytes that wait for a later turn, or until the steps of a frame have ended. */
-  readonly #held: Buffer[] = []
-  /** Whether the connection has ended before these bytes were read. */
-  #isCloseHeld = false
-  /** The last report; -1 before the log follows. */
+  /** Received bytes that wait for a later turn, or for the work of a previous frame. */
+  readonly #unreadChunks: Buffer[] = []
+  /** Whether the connection closed while received bytes were still waiting to be read. */
+  #isCloseDeferred = false
+  /** The offset last reported to the master; -1 until the log stream begins. */
   #reportedEnd = -1
   #receivedBytes = 0
   readonly #rate: ByteRate
   #tick: Timer | undefined
   #diskCheck: Timer | undefined
-  #isOver = false
+  #isClosed = false
 
-  constructor(parts: Parts) {
+  constructor(parts: MasterLinkParts) {
     this.#parts = parts
     const { clock, connection, copier, frames } = parts
     this.receivedMs = clock.monoMs()
@@ -78,7 +75,7 @@ export class MasterLink {
       control: (kind, content) => {
         const steps = frames.control(kind, content)
         if (kind === ControlKind.GAP) this.#frameEnds.add(copier.nextOffset)
-        if (steps) this.#holdFor(this.#runner.run(steps))
+        if (steps) this.#pauseUntil(this.#runner.run(steps))
       },
       frameEnd: () => {
         this.#frameEnds.add(copier.nextOffset)
@@ -94,9 +91,9 @@ export class MasterLink {
       },
       drained: () => undefined,
       closed: () => {
-        // a master that stops sends its last changes, and closes
-        this.#isCloseHeld = this.#reader.isHeld && !this.#isOver
-        if (!this.#isCloseHeld) this.#closed()
+        // Read the waiting bytes first, because a stopping master sends its last changes just before it closes.
+        this.#isCloseDeferred = this.#reader.isHeld && !this.#isClosed
+        if (!this.#isCloseDeferred) this.#closed()
       },
     })
     this.#armTick()
@@ -104,24 +101,24 @@ export class MasterLink {
 
   /** Bytes received per second, measured over the last second. */
   get bytesPerSecond(): number {
-    return this.#isOver ? 0 : this.#rate.perSecond
+    return this.#isClosed ? 0 : this.#rate.perSecond
   }
 
-  /** The log follows: from now on, the master expects reports. */
+  /** Sends the first offset report. Called when the log stream begins. */
   begin(): void {
-    this.#send(this.#storedEnd)
+    this.#sendReport(this.#storedEnd)
   }
 
-  /** Reports the last frame that this machine has stored, if it is a new one. */
+  /** Reports the end of the last stored frame to the master, if it has advanced. */
   report(): void {
     if (this.#reportedEnd < 0) return
     const end = this.#frameEnds.takeUpTo(this.#storedEnd)
-    if (end !== undefined) this.#send(end)
+    if (end !== undefined) this.#sendReport(end)
   }
 
   /** Sends a message of `ReplicaCalls`. Returns false if the connection has ended. */
   sendCall(message: Buffer): boolean {
-    if (this.#isOver || this.#isCloseHeld) return false
+    if (this.#isClosed || this.#isCloseDeferred) return false
     this.#parts.connection.write(Buffer.concat([encodeReport(-message.length), message]))
     return true
   }
@@ -136,45 +133,45 @@ export class MasterLink {
       const reader = this.#reader
       let at = 0
       while (at < chunk.length && !reader.isHeld) {
-        const count = reader.take(chunk.subarray(at, at + COPY_STEP_BYTES))
+        const count = reader.consume(chunk.subarray(at, at + COPY_STEP_BYTES))
         at += count
-        if (!reader.isHeld && this.#slices.isDue(count)) this.#holdFor(this.#slices.pause())
+        if (!reader.isHeld && this.#slices.isDue(count)) this.#pauseUntil(this.#slices.pause())
       }
-      if (at < chunk.length) this.#held.push(Buffer.from(chunk.subarray(at)))
+      if (at < chunk.length) this.#unreadChunks.push(Buffer.from(chunk.subarray(at)))
     } catch (error) {
       this.#failed(error)
     }
   }
 
   /** Reads nothing more until this work has ended. */
-  #holdFor(work: Promise<void>): void {
+  #pauseUntil(work: Promise<void>): void {
     this.#reader.isHeld = true
     this.#parts.connection.pause()
     work
-      .then(() => this.#readHeld())
+      .then(() => this.#readWaitingChunks())
       .catch((error) => this.#failed(error))
       .finally(() => {
-        if (this.#isCloseHeld && (this.#isOver || !this.#reader.isHeld)) this.#closed()
+        if (this.#isCloseDeferred && (this.#isClosed || !this.#reader.isHeld)) this.#closed()
       })
   }
 
-  #readHeld(): void {
-    if (this.#isOver) return
-    // the master was not silent in the meantime
+  #readWaitingChunks(): void {
+    if (this.#isClosed) return
+    // Restart the silence timeout, because this slave had paused reading.
     this.receivedMs = this.#parts.clock.monoMs()
     this.#reader.isHeld = false
-    for (const chunk of this.#held.splice(0)) if (!this.#isOver) this.#read(chunk)
+    for (const chunk of this.#unreadChunks.splice(0)) if (!this.#isClosed) this.#read(chunk)
     if (!this.#diskCheck) this.#resume()
   }
 
   #resume(): void {
     if (this.#isDiskBehind) this.#awaitDisk()
-    else if (!this.#reader.isHeld && !this.#isOver) this.#parts.connection.resume()
+    else if (!this.#reader.isHeld && !this.#isClosed) this.#parts.connection.resume()
   }
 
   #failed(error: unknown): void {
-    // after a refusal, the rest of the chunk does not matter
-    if (this.#isOver) return
+    // Ignore errors from the rest of a chunk after a refusal has closed the link.
+    if (this.#isClosed) return
     if (error instanceof MqError && error.kind === 'storeTooNew') this.#parts.onUnsupported(error.message)
     else
       this.#parts.log.error(
@@ -185,27 +182,27 @@ export class MasterLink {
   }
 
   #closed(): void {
-    this.#isCloseHeld = false
+    this.#isCloseDeferred = false
     this.#stop()
     this.#parts.onClosed()
   }
 
   #stop(): void {
-    this.#isOver = true
+    this.#isClosed = true
     this.#runner.stop()
     this.#tick?.cancel()
     this.#diskCheck?.cancel()
   }
 
-  /** An incomplete record is in memory only, but no message is confirmed by it. */
+  /** The offset to report. It may include an incomplete record in memory, which confirms no message. */
   get #storedEnd(): number {
     const { copier, store } = this.#parts
     const { confirmedEnd, log } = store
     return confirmedEnd === log.end ? copier.nextOffset : confirmedEnd
   }
 
-  #send(end: number): void {
-    if (this.#isOver || this.#isCloseHeld) return
+  #sendReport(end: number): void {
+    if (this.#isClosed || this.#isCloseDeferred) return
     this.#reportedEnd = end
     this.reportedMs = this.#parts.clock.monoMs()
     this.#parts.connection.write(encodeReport(end))
@@ -213,7 +210,7 @@ export class MasterLink {
 
   get #isDiskBehind(): boolean {
     const { confirmedEnd, log } = this.#parts.store
-    return !this.#isOver && Math.max(log.undurableBytes, log.end - confirmedEnd) > UNSAVED_BYTES_MAX
+    return !this.#isClosed && Math.max(log.undurableBytes, log.end - confirmedEnd) > UNSAVED_BYTES_MAX
   }
 
   #awaitDisk(): void {
@@ -221,7 +218,7 @@ export class MasterLink {
     connection.pause()
     this.#diskCheck = clock.after(DISK_CHECK_MS, () => {
       this.#diskCheck = undefined
-      // the master was not silent in the meantime
+      // Restart the silence timeout, because this slave had paused reading.
       this.receivedMs = clock.monoMs()
       this.#resume()
     })
@@ -239,7 +236,8 @@ export class MasterLink {
         this.destroy()
         return
       }
-      if (this.#reportedEnd >= 0 && nowMs - this.reportedMs >= HEARTBEAT_MS) this.#send(this.#reportedEnd)
+      if (this.#reportedEnd >= 0 && nowMs - this.reportedMs >= HEARTBEAT_MS)
+        this.#sendReport(this.#reportedEnd)
       this.#armTick()
     })
   }

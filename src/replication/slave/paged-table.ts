@@ -6,41 +6,44 @@ import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { LazyTable } from '../../protocol/json/lazy-json.ts'
 import { encodeDataVersion, readDataVersion } from '../../protocol/model/data-version.ts'
 
-/** How often pages are requested again because the table has changed between them. */
+/** Maximum attempts to read a table that changes between its pages. */
 const ATTEMPTS_MAX = 5
 
 /** A table that a RocketMQ master returns in pages. */
 export interface PagedTable extends TablePages {
   readonly fileName: string
-  /** Tables in the body. The first has one entry per name. */
+  /** The names of the maps in the response body. The first map has one entry per topic or group. */
   readonly fields: readonly [string, ...string[]]
 }
 
 interface Page {
   readonly tables: readonly ReadonlyMap<string, FastJson>[]
-  /** Entries in the first of them. */
+  /** The number of entries in the page's first map. */
   readonly count: number
-  /** Entries on all pages. */
+  /** The number of entries on all pages together. */
   readonly total: number
   readonly dataVersion: FastJson
   /** `dataVersion` as text. */
   readonly version: string
 }
 
-export const TOPICS: PagedTable = {
+export const TOPIC_TABLE: PagedTable = {
   ...TOPIC_PAGES,
   fileName: 'topics.json',
   fields: ['topicConfigTable', 'topicQueueMappingDetailMap'],
 }
 
-export const GROUPS: PagedTable = {
+export const GROUP_TABLE: PagedTable = {
   ...GROUP_PAGES,
   fileName: 'subscriptionGroup.json',
   fields: ['subscriptionGroupTable', 'forbiddenTable'],
 }
 
 /** Sends a request to the master. */
-export type Request = (code: number, extFields?: Readonly<Record<string, string>>) => Promise<RemotingCommand>
+export type MasterRequester = (
+  code: number,
+  extFields?: Readonly<Record<string, string>>,
+) => Promise<RemotingCommand>
 
 /** A whole table, in the format of its file. */
 interface WholeTable {
@@ -49,15 +52,15 @@ interface WholeTable {
 }
 
 /**
- * Requests a table, all pages of it with the same version.
- * @param known version that this slave has
- * @returns undefined if the master has the same
- * @throws MqError busy when the table changes all the time; the error of the request
+ * Requests all pages of a table, and retries until they have the same version.
+ * @param known the version that this slave has
+ * @returns undefined if the master has the same version
+ * @throws MqError busy if the table keeps changing; the error of the request
  */
 export async function readTable(
   table: PagedTable,
   known: string | undefined,
-  request: Request,
+  request: MasterRequester,
 ): Promise<WholeTable | undefined> {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const whole = await readPages(table, known, request)
@@ -71,7 +74,7 @@ export async function readTable(
 async function readPages(
   table: PagedTable,
   known: string | undefined,
-  request: Request,
+  request: MasterRequester,
 ): Promise<WholeTable | 'changed' | 'same'> {
   // the first entry is enough to get the version
   const countMax = known === undefined ? PAGE_ENTRIES : 1
@@ -80,7 +83,7 @@ async function readPages(
   if (version === known) return 'same'
   const merged = page.tables.map((entries) => new Map(entries))
   let seq = page.count
-  // a RocketMQ slave stops one entry too early here, and deletes the last topic
+  // Read up to `total`. RocketMQ's own slave stops one entry early here, and so deletes the last topic.
   while (seq < page.total) {
     page = await readPage(table, { seq, countMax: PAGE_ENTRIES, version }, request)
     if (page.version !== version || page.count === 0) return 'changed'
@@ -97,7 +100,7 @@ async function readPages(
 async function readPage(
   table: PagedTable,
   { countMax, seq, version }: { readonly seq: number; readonly countMax: number; readonly version: string },
-  request: Request,
+  request: MasterRequester,
 ): Promise<Page> {
   const { body, extFields } = await request(table.code, {
     [table.seq]: String(seq),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { TestStore } from '../../store/test-kit/test-store.ts'
 import type { Refusal } from '../stream/handshake.ts'
-import { PlainStart } from './plain-start.ts'
+import { RocketmqHandshake } from './plain-start.ts'
 
 describe('the start of the stream of a master of RocketMQ', () => {
   it('ignores what follows in the same packet when the logs differ', async () => {
@@ -11,7 +11,7 @@ describe('the start of the stream of a master of RocketMQ', () => {
     await test.send({ topic: 'orders', body: 'only here' })
     const { end } = test.store.log
     const refusals: Refusal[] = []
-    const start = new PlainStart({
+    const start = new RocketmqHandshake({
       store: test.store,
       copier: test.store.copyLog(),
       connection: { write: () => true },

@@ -8,7 +8,7 @@ import { encodeReport } from '../stream/ha-frame.ts'
 import type { Refusal } from '../stream/handshake.ts'
 import { readLog } from '../stream/record-mark.ts'
 
-interface Parts {
+interface RocketmqHandshakeParts {
   readonly store: MessageStore
   readonly copier: LogCopier
   readonly connection: Pick<Connection, 'write'>
@@ -21,24 +21,24 @@ interface Parts {
 }
 
 /**
- * The slave's side of a connection to a RocketMQ master. That stream begins anywhere and has no
- * checksum, so the slave requests its last record again and compares it.
+ * The slave's side of a connection to a RocketMQ master. That protocol starts at any offset and has no checksum, so the
+ * slave requests its own last record again and compares it.
  */
-export class PlainStart {
-  readonly #parts: Parts
-  /** What the master must send first; its start is `#from`. */
-  #known: Buffer
+export class RocketmqHandshake {
+  readonly #parts: RocketmqHandshakeParts
+  /** The local log bytes from `#from` on, which the master must send first. */
+  #expectedBytes: Buffer
   readonly #from: number
   /**
-   * Bytes of the last record in `#known`, and of the head that marks the end of a file. What follows
-   * until the end of the file is undefined.
+   * How many bytes of `#expectedBytes` to compare: the last record and an end-of-file marker. The padding after that
+   * marker is undefined.
    */
   #comparedBytes = 0
   #isBegun = false
-  /** Whether the connection is about to close. What it has already received is ignored. */
+  /** Whether this slave has refused the master. Bytes that still arrive are ignored. */
   #isRefused = false
 
-  constructor(parts: Parts) {
+  constructor(parts: RocketmqHandshakeParts) {
     this.#parts = parts
     const { store } = parts
     const { end, files } = store.log
@@ -46,22 +46,22 @@ export class PlainStart {
     const isEmpty = files.isEmpty
     if (isEmpty) {
       if (parts.logStart !== end) store.beginAt(parts.logStart)
-      // a master sends only its last file to a slave that reports 0. The first byte of a log is
-      // always 0, so the log from its second byte on is enough
+      // Ask for offset 1, because a master sends only its last file to a slave that reports 0. Nothing is lost, because
+      // a log's first byte is always 0.
       this.#from = Math.max(parts.logStart, 1)
-      this.#known = Buffer.alloc(0)
-      if (parts.logStart === 0) parts.copier.take(Buffer.alloc(1))
+      this.#expectedBytes = Buffer.alloc(0)
+      if (parts.logStart === 0) parts.copier.append(Buffer.alloc(1))
     } else {
       this.#from = lastAt < 0 ? end : Math.max(lastAt, 1)
-      this.#known = readLog(store.log, this.#from, end - this.#from)
+      this.#expectedBytes = readLog(store.log, this.#from, end - this.#from)
       this.#comparedBytes = Math.max(lastAt, 0) + sizeOfRecord(store, lastAt) + BLANK_BYTES - this.#from
     }
   }
 
-  /** Reports where the stream begins. */
+  /** Reports the offset at which the stream must begin. */
   begin(): void {
     this.#parts.connection.write(encodeReport(this.#from))
-    if (this.#known.length === 0) this.#begun()
+    if (this.#expectedBytes.length === 0) this.#begun()
   }
 
   /** @throws MqError when the bytes do not continue the log */
@@ -69,29 +69,32 @@ export class PlainStart {
     if (this.#isRefused) return
     const { copier } = this.#parts
     const expected =
-      this.#known.length > 0 ? this.#parts.store.log.end - this.#known.length : copier.nextOffset
+      this.#expectedBytes.length > 0
+        ? this.#parts.store.log.end - this.#expectedBytes.length
+        : copier.nextOffset
     if (offset !== expected)
       throw new MqError('badFrame', `the master sent log offset ${offset} instead of ${expected}`)
-    const count = Math.min(this.#known.length, bytes.length)
+    const count = Math.min(this.#expectedBytes.length, bytes.length)
     const compared = Math.min(count, Math.max(this.#comparedBytes, 0))
-    if (!this.#known.subarray(0, compared).equals(bytes.subarray(0, compared))) {
-      this.#diverged('its last message differs from that of the master')
+    if (!this.#expectedBytes.subarray(0, compared).equals(bytes.subarray(0, compared))) {
+      this.#refuseAsDiverged('its last message differs from that of the master')
       return
     }
-    this.#known = this.#known.subarray(count)
+    this.#expectedBytes = this.#expectedBytes.subarray(count)
     this.#comparedBytes -= count
-    if (this.#known.length > 0) return
+    if (this.#expectedBytes.length > 0) return
     if (!this.#isBegun) this.#begun()
-    if (count < bytes.length) copier.take(bytes.subarray(count))
+    if (count < bytes.length) copier.append(bytes.subarray(count))
   }
 
   /**
-   * A master with the last message of this slave sends it at once, before any heartbeat.
-   * @throws MqError when this log lacks bytes, because a write has failed after their arrival
+   * Detects divergence: a master that has this slave's last message sends it before any heartbeat.
+   * @throws MqError when this log lacks received bytes because a write has failed
    */
   heartbeat(offset: number): void {
     if (this.#isRefused) return
-    if (this.#known.length > 0) this.#diverged('it has messages that its master does not have')
+    if (this.#expectedBytes.length > 0)
+      this.#refuseAsDiverged('it has messages that its master does not have')
     else this.#parts.copier.checkNext(offset)
   }
 
@@ -104,7 +107,7 @@ export class PlainStart {
     this.#parts.onBegun()
   }
 
-  #diverged(what: string): void {
+  #refuseAsDiverged(what: string): void {
     this.#isRefused = true
     const reason = `${what}. Run: ternmq broker rebuild ${this.#parts.ownAddress}`
     this.#parts.onRefused({ reason, isDiverged: true, commonEnd: undefined })

@@ -2,11 +2,11 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import type { OwnCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
 import { readRange } from '../../store/commit-log/damage-file.ts'
 import type { LogCopier } from '../../store/copy/log-copier.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { type Epochs, reached } from '../epochs.ts'
+import { type Epochs, epochsUpTo } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
 import { beginCopyAt } from '../segments/copy-start.ts'
@@ -19,11 +19,11 @@ import {
   decodeReplicas,
   decodeWelcome,
   encodeSlaveMessage,
-  HANDSHAKE,
-  isProof,
+  HANDSHAKE_MAGIC,
+  type HaIdentity,
+  isValidProof,
   type KnownReplicas,
   type LogBounds,
-  type Member,
   NOT_AUTHENTICATED,
   proofOf,
   type Refusal,
@@ -32,64 +32,64 @@ import { lastRecordOf } from '../stream/record-mark.ts'
 
 const LINE_FEED = 0x0a
 
-interface Parts {
+interface SlaveHandshakeParts {
   readonly host: Host
   readonly store: MessageStore
   readonly epochs: Epochs
   readonly tables: ReplicaTables
   readonly settings: ReplicationSettings
-  readonly self: Member
+  readonly self: HaIdentity
   readonly copier: LogCopier
   readonly connection: Connection
-  /** Whether this process has saved the ends of a master's expired queues. */
+  /** Whether this process has saved the end offsets of a master's expired queues. */
   readonly hasExpired: boolean
   readonly onExpired: () => void
-  /** Called for each frame that the master sends only after all messages that it had then. */
+  /** Called for each frame that proves that this slave has all messages that the master had when it sent the frame. */
   readonly onCaughtUp?: () => void
   readonly onReplicas?: (known: KnownReplicas) => void
   readonly onBounds: (bounds: LogBounds) => void
-  readonly onWelcome: (master: Member) => void
+  readonly onWelcome: (master: HaIdentity) => void
   readonly onCall: (message: Buffer) => void
   readonly onRefused: (refusal: Refusal) => void
 }
 
 /** The slave's side of a connection between two TernMQ brokers. */
 export class SlaveHandshake {
-  readonly #parts: Parts
+  readonly #parts: SlaveHandshakeParts
   readonly #nonce: string
-  readonly #commits: readonly OwnCommit[]
-  /** What the master must send next. Before its proof, nothing from it counts. */
+  readonly #commits: readonly SlaveCommit[]
+  /** What the master must send next. Nothing from the master is trusted before its proof. */
   #next: 'proof' | 'welcome' | 'log' = 'proof'
 
-  constructor(parts: Parts) {
+  constructor(parts: SlaveHandshakeParts) {
     this.#parts = parts
     this.#nonce = parts.host.random.bytes(16).toString('hex')
     this.#commits = parts.tables.ownCommits()
   }
 
-  /** Sends who this broker is and which log it has. */
+  /** Sends the `SlaveHello`, with this broker's identity and log state. */
   begin(): void {
     const { connection, epochs, hasExpired, self, store } = this.#parts
     const { files } = store.log
-    // a former master may have told where its log begins, and sent nothing of it
+    // Report an empty log as 0, even if a former master had already set its start offset.
     const end = files.isEmpty ? 0 : store.log.end
     const hello = {
       ...self,
       fileBytes: files.fileBytes,
       end,
-      epochs: reached(epochs.list, end),
+      epochs: epochsUpTo(epochs.list, end),
       lastRecord: lastRecordOf(store),
       wantsExpired: end === 0 || (store.log.minOffset > 0 && !hasExpired),
       machineMs: Math.round(store.groupClock.machine.nowMs()),
       nonce: this.#nonce,
     }
-    connection.write(Buffer.concat([HANDSHAKE, encodeSlaveMessage(hello)]))
+    connection.write(Buffer.concat([HANDSHAKE_MAGIC, encodeSlaveMessage(hello)]))
   }
 
   /** @throws MqError when the bytes do not continue the log */
   log(offset: number, bytes: Buffer): void {
     this.#checkNext(offset)
-    this.#parts.copier.take(bytes)
+    this.#parts.copier.append(bytes)
   }
 
   /** @throws MqError badFrame when this log lacks bytes that the master has sent */
@@ -99,38 +99,38 @@ export class SlaveHandshake {
   }
 
   #checkNext(offset: number): void {
-    if (this.#next !== 'log') throw unexpected('its log')
+    if (this.#next !== 'log') throw earlyFrameError('its log')
     this.#parts.copier.checkNext(offset)
   }
 
   /**
-   * @returns steps that must end before the next frame
+   * Handles a control frame. Returns work that must finish before the next frame, if any.
    * @throws MqError badBody, badFrame, storeTooNew
    */
   control(kind: number, content: Buffer): Steps | undefined {
     const { onRefused } = this.#parts
     if (this.#next === 'proof') {
-      if (kind !== ControlKind.CHALLENGE) throw unexpected(`frame ${-kind}`)
-      this.#prove(content)
+      if (kind !== ControlKind.CHALLENGE) throw earlyFrameError(`frame ${-kind}`)
+      this.#answerChallenge(content)
     } else if (kind === ControlKind.REFUSAL) onRefused(decodeRefusal(content))
     else if (this.#next === 'welcome') {
-      if (kind !== ControlKind.WELCOME) throw unexpected(`frame ${-kind}`)
-      this.#welcome(content)
-    } else return this.#takeState(kind, content)
+      if (kind !== ControlKind.WELCOME) throw earlyFrameError(`frame ${-kind}`)
+      this.#handleWelcome(content)
+    } else return this.#handleStateFrame(kind, content)
     return undefined
   }
 
-  /** Handles a control frame that follows the welcome. */
-  #takeState(kind: number, content: Buffer): Steps | undefined {
+  /** Handles a control frame that arrives after the handshake. */
+  #handleStateFrame(kind: number, content: Buffer): Steps | undefined {
     const { onReplicas, store, tables } = this.#parts
     if (kind === ControlKind.CHANGES) {
       tables.apply(content.toString())
       this.#parts.onCaughtUp?.()
-    } else if (kind === ControlKind.TABLE) return this.#takeTable(content)
-    else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
+    } else if (kind === ControlKind.TABLE) return this.#replaceTable(content)
+    else if (kind === ControlKind.EXPIRED) return this.#storeExpiredQueueEnds(content)
     else if (kind === ControlKind.FEATURES) store.features.follow(decodeFeatures(content))
     else if (kind === ControlKind.BOUNDS) this.#parts.onBounds(decodeBounds(content))
-    else if (kind === ControlKind.GAP) this.#skip(content)
+    else if (kind === ControlKind.GAP) this.#skipGap(content)
     else if (kind === ControlKind.CALL) this.#parts.onCall(content)
     else if (kind === ControlKind.REPLICAS) onReplicas?.(decodeReplicas(content))
     else
@@ -141,28 +141,28 @@ export class SlaveHandshake {
     return undefined
   }
 
-  #skip(content: Buffer): void {
+  #skipGap(content: Buffer): void {
     const { from, end } = readRange(JsonFields.ofBody(content, 'gap in the log'))
     this.#checkNext(from)
     this.#parts.copier.skipTo(end)
   }
 
-  /** A failure does not end the copying of the log. The next connection asks again. */
-  *#takeExpired(content: Buffer): Steps {
+  /** Stores the end offsets of expired queues. A failure does not stop replication; the next connection asks again. */
+  *#storeExpiredQueueEnds(content: Buffer): Steps {
     const { host, onExpired, store } = this.#parts
     const { expiredQueues, log } = store
     if (log.minOffset === 0) return
     const failed = (error: unknown): void =>
       host.log.warn({ error: messageOf(error) }, 'could not save the ends of queues without messages')
     try {
-      yield* expiredQueues.taking(content)
+      yield* expiredQueues.applyEndsInSteps(content)
       expiredQueues.save().then(onExpired, failed)
     } catch (error) {
       failed(error)
     }
   }
 
-  *#takeTable(frame: Buffer): Steps {
+  *#replaceTable(frame: Buffer): Steps {
     const nameEnd = frame.indexOf(LINE_FEED)
     const take = yield* this.#parts.tables.prepare(
       frame.toString('utf8', 0, nameEnd),
@@ -171,16 +171,16 @@ export class SlaveHandshake {
     take()
   }
 
-  #prove(content: Buffer): void {
+  #answerChallenge(content: Buffer): void {
     const { connection, onRefused, settings } = this.#parts
     const { nonce, proof } = decodeChallenge(content)
     const nonces = [this.#nonce, nonce]
-    const isSame = isProof(proof, proofOf(settings.secret, 'master', nonces))
-    // a stranger gets nothing from which it could guess the secret
+    const isSame = isValidProof(proof, proofOf(settings.secret, 'master', nonces))
+    // Send an empty proof to an unauthenticated master, so that it cannot guess the secret.
     const own = { proof: isSame ? proofOf(settings.secret, 'slave', nonces) : '' }
     const isUnknown = settings.secret === '' && !settings.isTrusted(connection)
     if (isUnknown || !isSame) {
-      // the master reports this slave too
+      // Send the proof anyway, so that the master reports the refusal too.
       connection.write(encodeSlaveMessage(own))
       const difference =
         settings.secret === ''
@@ -194,7 +194,7 @@ export class SlaveHandshake {
     connection.write(Buffer.concat([encodeSlaveMessage(own), encodeSlaveMessage({ commits: this.#commits })]))
   }
 
-  #welcome(content: Buffer): void {
+  #handleWelcome(content: Buffer): void {
     const { copier, epochs, onWelcome, store, tables } = this.#parts
     const welcome = decodeWelcome(content)
     store.features.follow(welcome.features)
@@ -207,6 +207,6 @@ export class SlaveHandshake {
   }
 }
 
-function unexpected(what: string): MqError {
+function earlyFrameError(what: string): MqError {
   return new MqError('badFrame', `the master sent ${what} before it had finished the handshake`)
 }

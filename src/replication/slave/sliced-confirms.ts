@@ -2,28 +2,28 @@ import type { Clock } from '../../base/host.ts'
 import { COPY_STEP_BYTES, CopySlices } from '../../store/copy/copy-slices.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
-interface Parts {
+interface SlicedConfirmsParts {
   readonly clock: Clock
   readonly store: Pick<MessageStore, 'confirm' | 'confirmedEnd'>
   /** Called after each slice. */
   readonly onConfirmed: () => void
 }
 
-/** Confirms what a slave has stored, in slices: one write or sync can cover the messages of many turns. */
+/** Confirms a slave's stored messages in time slices, because one write or sync can cover very many of them. */
 export class SlicedConfirms {
-  readonly #parts: Parts
+  readonly #parts: SlicedConfirmsParts
   readonly #slices: CopySlices
   #storedEnd = 0
-  /** End of the last step. It can be within a record. */
+  /** The log offset that the last step confirmed. It can be inside a record. */
   #at = 0
   #isPaused = false
 
-  constructor(parts: Parts) {
+  constructor(parts: SlicedConfirmsParts) {
     this.#parts = parts
     this.#slices = new CopySlices(parts.clock)
   }
 
-  /** Called when this machine has everything before `position`. */
+  /** Called when the log is stored locally up to `position`. */
   stored(position: number): void {
     this.#storedEnd = position
     if (!this.#isPaused) this.#confirm()

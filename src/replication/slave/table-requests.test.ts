@@ -4,7 +4,7 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { silentLog, TEST_START_MS } from '../../store/test-kit/test-store.ts'
-import { TableRequests } from './table-requests.ts'
+import { TablePoller } from './table-requests.ts'
 
 type Fields = Readonly<Record<string, string>>
 
@@ -20,11 +20,11 @@ class Run {
   /** Called before each response. */
   onRequest: (code: number, fields: Fields) => void = () => undefined
   readonly taken = new Map<string, string>()
-  readonly requests: TableRequests
+  readonly requests: TablePoller
 
   constructor(t: TestContext) {
     const { taken } = this
-    const requests = new TableRequests({
+    const requests = new TablePoller({
       clock: this.clock,
       log: silentLog,
       logEnd: () => this.logEnd,

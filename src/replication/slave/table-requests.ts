@@ -7,28 +7,28 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { writeInSlices } from '../../protocol/json/sliced-json.ts'
-import { type ReplicaTables, takeTableSync } from '../replica-tables.ts'
-import { GROUPS, type PagedTable, type Request, readTable, TOPICS } from './paged-table.ts'
+import { type ReplicaTables, replaceTableSync } from '../replica-tables.ts'
+import { GROUP_TABLE, type MasterRequester, type PagedTable, readTable, TOPIC_TABLE } from './paged-table.ts'
 
-/** A change arrives within two intervals at the latest, together less than 5 s. */
+/** The polling interval for tables. A change arrives within two intervals, which is less than 5 s. */
 const INTERVAL_MS = 2000
 
-/** How often the progress of services is compared with the log. */
+/** How often to check whether the local log has caught up with fetched delay and timer progress. */
 const PROGRESS_INTERVAL_MS = 100
 
 /** Tables that are requested as a whole. */
-const TABLES = [
+const UNPAGED_TABLES = [
   [RequestCode.GET_ALL_CONSUMER_OFFSET, 'consumerOffset.json'],
   [RequestCode.GET_ALL_MESSAGE_REQUEST_MODE, 'messageRequestMode.json'],
 ] as const
 
-/** Tables with the progress of services. They must not be ahead of the log. */
-const PROGRESS = [
+/** Tables with the delivery progress of delays and timers. They must not be ahead of the log. */
+const PROGRESS_TABLES = [
   [RequestCode.GET_ALL_DELAY_OFFSET, 'delayOffset.json'],
   [RequestCode.GET_TIMER_CHECK_POINT, 'timercheck'],
 ] as const
 
-interface Parts {
+interface TablePollerParts {
   readonly clock: Clock
   readonly log: Logger
   readonly tables: Pick<ReplicaTables, 'prepare'>
@@ -43,20 +43,17 @@ interface Parts {
   readonly plainMaster: () => string | undefined
 }
 
-/**
- * Copies the tables of a RocketMQ master. It does not send them with its log, so they are
- * requested every few seconds.
- */
-export class TableRequests {
-  readonly #parts: Parts
+/** Polls the tables of a RocketMQ master every few seconds, because that master does not send them with its log. */
+export class TablePoller {
+  readonly #parts: TablePollerParts
   readonly #runner: StepRunner
   /** Versions of the tables that this slave has, by file. */
   readonly #versions = new Map<string, string>()
   /** Contents of the tables that have no reliable version, by file. */
   readonly #contents = new Map<string, Buffer>()
   #knownMaster = ''
-  /** Progress of services that is newer than the log of this slave. */
-  #ahead:
+  /** Fetched delay and timer progress that waits until the local log has caught up. */
+  #pendingProgress:
     | { readonly logEnd: number; readonly tables: readonly (readonly [string, RemotingCommand])[] }
     | undefined
   #timer: Timer | undefined
@@ -65,13 +62,13 @@ export class TableRequests {
   #isStopped = false
   #failure = ''
 
-  constructor(parts: Parts) {
+  constructor(parts: TablePollerParts) {
     this.#parts = parts
     this.#runner = new StepRunner(parts.clock)
   }
 
   start(): void {
-    this.#arm()
+    this.#schedulePoll()
   }
 
   stop(): void {
@@ -81,12 +78,12 @@ export class TableRequests {
     this.#progressTimer?.cancel()
   }
 
-  /** Called when the log of another master is copied. */
-  renew(): void {
+  /** Polls the tables at once. Called when this slave begins to copy another master. */
+  pollNow(): void {
     if (!this.#isBusy) void this.#run()
   }
 
-  #arm(): void {
+  #schedulePoll(): void {
     if (this.#isStopped) return
     this.#timer?.cancel()
     this.#timer = this.#parts.clock.after(INTERVAL_MS, () => void this.#run())
@@ -110,26 +107,26 @@ export class TableRequests {
       this.#failure = failure
     }
     this.#isBusy = false
-    this.#arm()
+    this.#schedulePoll()
   }
 
   async #copy(address: string): Promise<void> {
     if (address !== this.#knownMaster) {
       this.#versions.clear()
       this.#contents.clear()
-      this.#ahead = undefined
+      this.#pendingProgress = undefined
       this.#knownMaster = address
     }
     const logEnd = await this.#logEndOf(address)
-    await this.#takePages(address, TOPICS, logEnd)
-    await this.#takePages(address, GROUPS)
-    for (const [code, fileName] of TABLES) {
+    await this.#copyPagedTable(address, TOPIC_TABLE, logEnd)
+    await this.#copyPagedTable(address, GROUP_TABLE)
+    for (const [code, fileName] of UNPAGED_TABLES) {
       const response = await this.#request(address, code)
       if (!this.#isNew(fileName, response)) continue
-      await this.#take(fileName, response.body)
+      await this.#replaceTable(fileName, response.body)
       this.#contents.set(fileName, response.body)
     }
-    if (!this.#ahead) await this.#requestProgress(address)
+    if (!this.#pendingProgress) await this.#requestProgress(address)
   }
 
   async #logEndOf(address: string): Promise<number> {
@@ -142,8 +139,8 @@ export class TableRequests {
     return code !== ResponseCode.REQUEST_CODE_NOT_SUPPORTED && !this.#contents.get(fileName)?.equals(body)
   }
 
-  /** Decodes a table in slices, and then takes it over. */
-  async #take(fileName: string, content: Buffer | FastJsonObject, logEnd?: number): Promise<void> {
+  /** Decodes a table in time slices, and then replaces the local one. */
+  async #replaceTable(fileName: string, content: Buffer | FastJsonObject, logEnd?: number): Promise<void> {
     const { clock, plainMaster, tables } = this.#parts
     const bytes = Buffer.isBuffer(content) ? content : Buffer.concat(await writeInSlices(content, clock))
     const take = await this.#runner.run(tables.prepare(fileName, bytes, logEnd))
@@ -154,43 +151,45 @@ export class TableRequests {
   }
 
   /** Requests a table if its version has changed. */
-  async #takePages(address: string, table: PagedTable, logEnd?: number): Promise<void> {
+  async #copyPagedTable(address: string, table: PagedTable, logEnd?: number): Promise<void> {
     const { fileName } = table
-    const request: Request = (code, extFields) => this.#request(address, code, extFields)
+    const request: MasterRequester = (code, extFields) => this.#request(address, code, extFields)
     const whole = await readTable(table, this.#versions.get(fileName), request)
     if (!whole) return
-    await this.#take(fileName, whole.content, logEnd)
+    await this.#replaceTable(fileName, whole.content, logEnd)
     // the mappings of static topics come with the topics
     const topicQueueMappingInfoMap = whole.content.topicQueueMappingDetailMap
-    if (table === TOPICS) await this.#take('topicQueueMapping.json', { topicQueueMappingInfoMap })
+    if (table === TOPIC_TABLE)
+      await this.#replaceTable('topicQueueMapping.json', { topicQueueMappingInfoMap })
     this.#versions.set(fileName, whole.version)
   }
 
   /**
-   * Requests how far the services of the master are. If this slave became the master with less of
-   * the log, it would skip messages that were delivered only there.
+   * Fetches the master's delay and timer progress. It is applied once the log has caught up: otherwise this slave, if
+   * promoted, would skip messages that only the old master delivered.
    */
   async #requestProgress(address: string): Promise<void> {
     const tables: (readonly [string, RemotingCommand])[] = []
-    for (const [code, fileName] of PROGRESS) tables.push([fileName, await this.#request(address, code)])
-    this.#ahead = { logEnd: await this.#logEndOf(address), tables }
-    this.#takeProgress()
+    for (const [code, fileName] of PROGRESS_TABLES)
+      tables.push([fileName, await this.#request(address, code)])
+    this.#pendingProgress = { logEnd: await this.#logEndOf(address), tables }
+    this.#applyProgress()
   }
 
-  readonly #takeProgress = (): void => {
+  readonly #applyProgress = (): void => {
     const { clock, logEnd, tables } = this.#parts
-    if (!this.#ahead || this.#isStopped) return
-    if (logEnd() < this.#ahead.logEnd) {
+    if (!this.#pendingProgress || this.#isStopped) return
+    if (logEnd() < this.#pendingProgress.logEnd) {
       this.#progressTimer?.cancel()
-      this.#progressTimer = clock.after(PROGRESS_INTERVAL_MS, this.#takeProgress)
+      this.#progressTimer = clock.after(PROGRESS_INTERVAL_MS, this.#applyProgress)
       return
     }
-    for (const [fileName, response] of this.#ahead.tables) {
+    for (const [fileName, response] of this.#pendingProgress.tables) {
       if (!this.#isNew(fileName, response)) continue
-      takeTableSync(tables, fileName, response.body)
+      replaceTableSync(tables, fileName, response.body)
       this.#contents.set(fileName, response.body)
     }
-    this.#ahead = undefined
+    this.#pendingProgress = undefined
   }
 
   /** @throws MqError refused when the master responds with an error */

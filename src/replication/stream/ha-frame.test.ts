@@ -23,15 +23,15 @@ describe('control frames of a master', () => {
   it('are refused by their head if the first one is large', () => {
     const sizes: number[] = []
     const head = controlFrame(1, LARGE).subarray(0, FRAME_HEAD_BYTES)
-    assert.throws(() => readerInto(sizes).take(head), /the master sent a frame of 1048576 bytes/)
+    assert.throws(() => readerInto(sizes).consume(head), /the master sent a frame of 1048576 bytes/)
     assert.deepEqual(sizes, [])
   })
 
   it('can be large after the first one', () => {
     const sizes: number[] = []
     const reader = readerInto(sizes)
-    reader.take(controlFrame(1, 100))
-    reader.take(controlFrame(2, LARGE))
+    reader.consume(controlFrame(1, 100))
+    reader.consume(controlFrame(2, LARGE))
     assert.deepEqual(sizes, [100, LARGE])
   })
 })

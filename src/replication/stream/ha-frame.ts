@@ -1,12 +1,12 @@
 import { int32At, int64At, putInt32, putInt64 } from '../../protocol/bytes/big-endian.ts'
 
-/** Size of the head of a frame from the master: an offset and the number of bytes that follow. */
+/** Size of a frame header from the master: an offset and the number of bytes that follow. */
 export const FRAME_HEAD_BYTES = 12
 
 /** Size of a report from the slave: the offset up to which it has the log. */
 export const REPORT_BYTES = 8
 
-/** A side that is silent for this long sends a heartbeat. */
+/** A master or slave sends a heartbeat after this long without sending anything. */
 export const HEARTBEAT_MS = 5000
 
 /** A connection on which nothing arrives for this long is closed. */
@@ -18,13 +18,13 @@ const CONTROL_BYTES_MAX = 512 * 1024 * 1024
 /** Maximum size of the first control frame. With it, the master proves that it knows `haSecret`. */
 const FIRST_CONTROL_BYTES_MAX = 64 * 1024
 
-/** Writes the head of a frame. Control frames have a negative offset: see `ControlKind`. */
+/** Writes a frame header. The offset of a control frame is its negated `ControlKind`. */
 export function putFrameHead(target: Buffer, at: number, offset: number, bytes: number): void {
   putInt64(target, at, offset)
   putInt32(target, at + 8, bytes)
 }
 
-/** A report for the master. */
+/** Encodes a slave's report of the offset up to which it has the log. */
 export function encodeReport(offset: number): Buffer {
   const report = Buffer.alloc(REPORT_BYTES)
   putInt64(report, 0, offset)
@@ -39,19 +39,19 @@ export interface FrameEvents {
   heartbeat(offset: number): void
   /** All bytes of a frame have arrived. */
   frameEnd(): void
-  /** A message between two TernMQ brokers. The content stays valid. */
+  /** Called with a control frame, which only TernMQ masters send. The content stays valid after the call. */
   control(kind: number, content: Buffer): void
 }
 
 /** Splits the master's stream, which arrives in pieces of any size, into frames. */
 export class HaFrameReader {
-  /** An event sets this to end `take` after the present frame. */
+  /** An event handler sets this to make `consume` stop after the current frame. */
   isHeld = false
   readonly #events: FrameEvents
   readonly #head = Buffer.alloc(FRAME_HEAD_BYTES)
   #headBytes = 0
   #offset = 0
-  #left = 0
+  #remainingBytes = 0
   #control: Buffer | undefined
   #controlBytesMax = FIRST_CONTROL_BYTES_MAX
 
@@ -60,50 +60,50 @@ export class HaFrameReader {
   }
 
   /**
-   * @returns the number of bytes that it has read: all, unless it is held
-   * @throws RangeError when the stream is invalid, and what the events throw
+   * @returns the number of bytes read: all of them, unless the reader is paused
+   * @throws RangeError when the stream is invalid, and what the event handlers throw
    */
-  take(chunk: Buffer): number {
+  consume(chunk: Buffer): number {
     let at = 0
     while (at < chunk.length && !this.isHeld) {
-      if (this.#left > 0) {
-        const end = Math.min(chunk.length, at + this.#left)
-        this.#takeBytes(chunk.subarray(at, end))
+      if (this.#remainingBytes > 0) {
+        const end = Math.min(chunk.length, at + this.#remainingBytes)
+        this.#consumeBody(chunk.subarray(at, end))
         at = end
         continue
       }
       const count = chunk.copy(this.#head, this.#headBytes, at)
       at += count
       this.#headBytes += count
-      if (this.#headBytes === FRAME_HEAD_BYTES) this.#begin()
+      if (this.#headBytes === FRAME_HEAD_BYTES) this.#beginFrame()
     }
     return at
   }
 
-  #begin(): void {
+  #beginFrame(): void {
     this.#headBytes = 0
     this.#offset = int64At(this.#head, 0)
     const bytes = int32At(this.#head, 8)
     const isControl = this.#offset < 0
     if (bytes < 0 || (isControl && bytes > this.#controlBytesMax))
       throw new RangeError(`the master sent a frame of ${bytes} bytes`)
-    this.#left = bytes
+    this.#remainingBytes = bytes
     if (isControl) this.#control = Buffer.alloc(bytes)
     if (bytes > 0) return
     if (isControl) this.#endControl()
     else this.#events.heartbeat(this.#offset)
   }
 
-  #takeBytes(bytes: Buffer): void {
+  #consumeBody(bytes: Buffer): void {
     const control = this.#control
     const offset = this.#offset
-    this.#left -= bytes.length
-    if (control) bytes.copy(control, control.length - this.#left - bytes.length)
+    this.#remainingBytes -= bytes.length
+    if (control) bytes.copy(control, control.length - this.#remainingBytes - bytes.length)
     else {
       this.#offset += bytes.length
       this.#events.log(offset, bytes)
     }
-    if (this.#left > 0) return
+    if (this.#remainingBytes > 0) return
     if (control) this.#endControl()
     else this.#events.frameEnd()
   }

@@ -10,7 +10,7 @@ import {
   readGroupFeatures,
   releaseIn,
 } from '../../protocol/model/group-features.ts'
-import type { OwnCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
 import { type Epoch, readEpochs } from '../epochs.ts'
 import { FRAME_HEAD_BYTES, putFrameHead } from './ha-frame.ts'
 
@@ -18,40 +18,40 @@ import { FRAME_HEAD_BYTES, putFrameHead } from './ha-frame.ts'
  * The first bytes of a TernMQ slave. A RocketMQ slave begins with an offset, whose first byte is
  * always 0.
  */
-export const HANDSHAKE = Buffer.from('TERNMQ01')
+export const HANDSHAKE_MAGIC = Buffer.from('TERNMQ01')
 
-/** Maximum size of a message from a slave that is not authenticated yet: mainly its epochs. */
+/** Maximum size of an unauthenticated slave's message, which consists mainly of its epochs. */
 export const FIRST_MESSAGE_BYTES_MAX = 256 * 1024
 
-/** Maximum size of a message from an authenticated slave: offsets of its groups. */
+/** Maximum size of an authenticated slave's message, which can contain its consumer offsets. */
 export const SLAVE_MESSAGE_BYTES_MAX = 64 * 1024 * 1024
 
 /**
- * Messages from the master to a TernMQ slave, in frames whose offset is the negative number. An
- * offset of the log is never negative.
+ * The kinds of control frames from a master to a TernMQ slave. The frame's offset field has the negated kind; a real
+ * log offset is never negative.
  */
 export const ControlKind = {
   /** `Challenge`, the answer to `SlaveHello`. */
   CHALLENGE: 1,
-  /** `Welcome`: the log follows. */
+  /** A `Welcome`: the slave is accepted, and the log follows. */
   WELCOME: 2,
-  /** `Refusal`: the connection is closed. */
+  /** A `Refusal`, after which the master closes the connection. */
   REFUSAL: 3,
   /** The content of a table: its name, a line feed, and its file. */
   TABLE: 4,
-  /** Changes of tables, one per line. */
+  /** Incremental table changes, one per line. */
   CHANGES: 5,
-  /** See `ExpiredQueues`. Only for a slave with `wantsExpired`, after the log that the master had then. */
+  /** End offsets of expired queues, for a slave with `wantsExpired`. Sent after the log that the master had then. */
   EXPIRED: 6,
   /** `GroupFeatures` after a change. It precedes all data that depends on the change. */
   FEATURES: 7,
   /** `replicas`: the addresses of all replicas that the master knows. A slave needs them after its promotion. */
   REPLICAS: 8,
-  /** A message of `ReplicaCalls`. A slave sends one after a report of its negated size. */
+  /** A `ReplicaCalls` message. In the other direction, a slave prefixes it with its negated size as a report. */
   CALL: 9,
-  /** `from`, `end`: the master has lost these records, and continues after them. See `LogCopier.skipTo`. */
+  /** `from`, `end`: the master has lost the records in this range, and continues after it. */
   GAP: 10,
-  /** `LogBounds`, in a group that uses segments. It follows the changes of tables before it. */
+  /** `LogBounds`, in a group that uses segments. Sent in order after earlier table changes. */
   BOUNDS: 11,
 } as const
 
@@ -61,28 +61,28 @@ export interface RecordMark {
   readonly crc: number
 }
 
-/** Who a broker is. */
-export interface Member {
+/** The identity that a master or slave sends in the handshake. */
+export interface HaIdentity {
   readonly clusterName: string
   readonly brokerName: string
   readonly brokerId: number
-  /** `host:port` for clients. */
+  /** The broker's `host:port` for clients. */
   readonly address: string
-  /** See `Replication`. Undefined before 0.12.0. */
+  /** Identifies the broker's store; a replacement store has another id. Undefined before 0.12.0. */
   readonly replicaId?: string | undefined
   readonly processId: number
   readonly release: Release
 }
 
-export interface SlaveHello extends Member {
-  /** mappedFileSizeCommitLog */
+export interface SlaveHello extends HaIdentity {
+  /** The slave's log file size: the setting mappedFileSizeCommitLog. */
   readonly fileBytes: number
   readonly end: number
   readonly epochs: readonly Epoch[]
   readonly lastRecord: RecordMark | undefined
-  /** Whether it may lack the ends of queues whose messages had all expired when it began. */
+  /** Whether the slave may lack the end offsets of queues whose messages had all expired before it began to copy. */
   readonly wantsExpired?: boolean
-  /** The clock of its machine. Undefined before 0.12.0. */
+  /** The wall clock time of the slave's machine. Undefined before 0.12.0. */
   readonly machineMs?: number | undefined
   readonly nonce: string
 }
@@ -92,7 +92,7 @@ export interface Challenge {
   readonly proof: string
 }
 
-export interface Welcome extends Member {
+export interface Welcome extends HaIdentity {
   readonly epochs: readonly Epoch[]
   /** Log offset at which the stream begins: the end of the slave, or the start of the master's log. */
   readonly from: number
@@ -106,9 +106,9 @@ export interface Refusal {
   readonly isDiverged: boolean
   /** Offset up to which both logs are the same, if that is known. */
   readonly commonEnd: number | undefined
-  /** Whether the slave is only too far behind a complete master with segments, and may copy all of it again. */
+  /** Whether the slave is merely too far behind and may copy everything again. Needs an intact master with segments. */
   readonly mayStartOver?: boolean
-  /** The size of that copy. */
+  /** The size of the master's store, which the slave would copy if it starts over. */
   readonly storeBytes?: number
 }
 
@@ -118,13 +118,13 @@ export interface LogBounds {
   readonly expiredEnd: number
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the content is malformed */
 export function decodeBounds(content: Buffer): LogBounds {
   const fields = JsonFields.ofBody(content, 'bounds of the log')
   return { logStart: fields.integer('logStart'), expiredEnd: fields.integer('expiredEnd') }
 }
 
-/** Why two TernMQ brokers refuse each other although their secrets are the same. */
+/** The refusal text for two TernMQ brokers that have neither a haSecret nor trusted certificates. */
 export const NOT_AUTHENTICATED =
   'haSecret is not set, and the other broker has shown no valid certificate. Brokers on different machines, and all brokers if clients must authenticate, need the same haSecret, ' +
   'or TLS with certificates on both sides'
@@ -140,17 +140,17 @@ export function proofOf(
     .digest('hex')
 }
 
-export function isProof(given: string, expected: string): boolean {
+export function isValidProof(given: string, expected: string): boolean {
   const [one, other] = [Buffer.from(given), Buffer.from(expected)]
   return one.length === other.length && timingSafeEqual(one, other)
 }
 
 /**
- * A message from the slave: its size, and JSON. The slave sends its `SlaveHello`, and after the
- * challenge its proof and the offsets that clients have committed there.
+ * Encodes a slave's handshake message as a size and JSON. The slave sends its `SlaveHello` and, after the challenge,
+ * its proof and the consumer offsets committed at the slave.
  */
 export function encodeSlaveMessage(
-  message: SlaveHello | { readonly proof: string } | { readonly commits: readonly OwnCommit[] },
+  message: SlaveHello | { readonly proof: string } | { readonly commits: readonly SlaveCommit[] },
 ): Buffer {
   const json = Buffer.from(JSON.stringify(message))
   const head = Buffer.alloc(4)
@@ -158,7 +158,7 @@ export function encodeSlaveMessage(
   return Buffer.concat([head, json])
 }
 
-/** A message from the master in a frame. */
+/** Encodes a control frame from the master. */
 export function encodeControl(kind: number, content: Buffer | object): Buffer {
   const bytes = content instanceof Buffer ? content : Buffer.from(JSON.stringify(content))
   const head = Buffer.alloc(FRAME_HEAD_BYTES)
@@ -166,7 +166,7 @@ export function encodeControl(kind: number, content: Buffer | object): Buffer {
   return Buffer.concat([head, bytes])
 }
 
-/** The content of a table in a frame. */
+/** Encodes a control frame with a table's whole content. */
 export function encodeTable(name: string, pieces: readonly Buffer[]): Buffer {
   const title = Buffer.from(`${name}\n`)
   const head = Buffer.alloc(FRAME_HEAD_BYTES)
@@ -174,12 +174,12 @@ export function encodeTable(name: string, pieces: readonly Buffer[]): Buffer {
   return Buffer.concat([head, title, ...pieces])
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the content is malformed */
 export function decodeHello(content: Buffer): SlaveHello {
   const fields = JsonFields.ofBody(content, 'hello of the slave')
   const lastRecord = fields.optionalObject('lastRecord')
   return {
-    ...readMember(fields),
+    ...readHaIdentity(fields),
     fileBytes: fields.integer('fileBytes'),
     end: fields.integer('end'),
     epochs: readEpochs(fields),
@@ -190,8 +190,8 @@ export function decodeHello(content: Buffer): SlaveHello {
   }
 }
 
-/** @throws MqError badBody */
-export function decodeCommits(content: Buffer): OwnCommit[] {
+/** @throws MqError badBody if the content is malformed */
+export function decodeCommits(content: Buffer): SlaveCommit[] {
   return JsonFields.ofBody(content, 'offsets of the slave').objects('commits', (each) => ({
     group: each.text('group'),
     topic: each.text('topic'),
@@ -201,42 +201,42 @@ export function decodeCommits(content: Buffer): OwnCommit[] {
   }))
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the content is malformed */
 export function decodeProof(content: Buffer): string {
   return JsonFields.ofBody(content, 'proof of the slave').text('proof')
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the content is malformed */
 export function decodeChallenge(content: Buffer): Challenge {
   const fields = JsonFields.ofBody(content, 'challenge of the master')
   return { nonce: fields.text('nonce'), proof: fields.text('proof') }
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the content is malformed */
 export function decodeWelcome(content: Buffer): Welcome {
   const fields = JsonFields.ofBody(content, 'welcome of the master')
   return {
-    ...readMember(fields),
+    ...readHaIdentity(fields),
     epochs: readEpochs(fields),
     from: fields.integer('from'),
     features: featuresIn(fields) ?? FIRST_LEVEL,
   }
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the content is malformed */
 export function decodeFeatures(content: Buffer): GroupFeatures {
   return readGroupFeatures(JsonFields.ofBody(content, 'features of the master'))
 }
 
-/** What a master knows of its group. */
+/** The replicas of a broker group, as its master knows them. */
 export interface KnownReplicas {
-  /** `host:port` of all brokers that have had a copy of its log. */
+  /** The `host:port` of each broker that has had a copy of the master's log. */
   readonly replicas: readonly string[]
   /** The stored number of replicas. Undefined before 0.12.0. */
   readonly count: number | undefined
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the content is malformed */
 export function decodeReplicas(content: Buffer): KnownReplicas {
   const fields = JsonFields.ofBody(content, 'replicas of the master')
   return {
@@ -245,7 +245,7 @@ export function decodeReplicas(content: Buffer): KnownReplicas {
   }
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the content is malformed */
 export function decodeRefusal(content: Buffer): Refusal {
   const fields = JsonFields.ofBody(content, 'refusal of the master')
   return {
@@ -259,7 +259,7 @@ export function decodeRefusal(content: Buffer): Refusal {
   }
 }
 
-function readMember(fields: JsonFields): Member {
+function readHaIdentity(fields: JsonFields): HaIdentity {
   return {
     clusterName: fields.text('clusterName'),
     brokerName: fields.text('brokerName'),

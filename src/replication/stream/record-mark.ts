@@ -7,9 +7,9 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { RecordMark } from './handshake.ts'
 
 /**
- * Checksum of the record at a log offset, whether it is confirmed or not; -1 if none begins there, or it is damaged.
- * @param end where the log ends that is compared. If it ends later than the record, the checksum
- *   includes the head of what follows: only one of two logs may have ended its file there.
+ * The CRC of the record at a log offset, confirmed or not; -1 if no record begins there or it is damaged.
+ * @param end the end of the compared log. If that is after the record, the CRC includes the next header, because
+ * perhaps only one of the two logs ended its file there
  */
 export function crcOfRecord({ damage, log }: MessageStore, at: number, end: number): number {
   if (at < log.minOffset || at + 8 > log.end) return -1

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { encodeCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { encodeReport } from './ha-frame.ts'
-import { encodeSlaveMessage, HANDSHAKE } from './handshake.ts'
+import { encodeSlaveMessage, HANDSHAKE_MAGIC } from './handshake.ts'
 import { SlaveReader } from './slave-reader.ts'
 
 /** What a reader reports for bytes that arrive in pieces of this size. */
@@ -17,7 +17,7 @@ function read(bytes: Buffer, pieceBytes: number): string[] {
     report: (offset) => seen.push(String(offset)),
     stranger: () => seen.push('stranger'),
   })
-  for (let at = 0; at < bytes.length; at += pieceBytes) reader.take(bytes.subarray(at, at + pieceBytes))
+  for (let at = 0; at < bytes.length; at += pieceBytes) reader.consume(bytes.subarray(at, at + pieceBytes))
   return seen
 }
 
@@ -25,7 +25,7 @@ describe('SlaveReader', () => {
   it('reads messages and reports in pieces of any size', () => {
     const messages = [{ proof: 'a' }, { proof: 'b' }]
     const reports = [5, 7, 9].map(encodeReport)
-    const bytes = Buffer.concat([HANDSHAKE, ...messages.map(encodeSlaveMessage), ...reports])
+    const bytes = Buffer.concat([HANDSHAKE_MAGIC, ...messages.map(encodeSlaveMessage), ...reports])
     for (let pieceBytes = 1; pieceBytes <= bytes.length; pieceBytes++) {
       const seen = read(bytes, pieceBytes)
       assert.deepEqual(
@@ -47,9 +47,9 @@ describe('SlaveReader', () => {
     size.writeInt32BE(1024 * 1024 * 1024)
     for (const bytes of ['GET / HTTP/1.1\r\n\r\n', '\xff\xff', 'TERNMQ99'])
       assert.deepEqual(read(Buffer.from(bytes, 'latin1'), 1), ['stranger'])
-    assert.deepEqual(read(Buffer.concat([HANDSHAKE, size, Buffer.alloc(100)]), 5), ['stranger'])
+    assert.deepEqual(read(Buffer.concat([HANDSHAKE_MAGIC, size, Buffer.alloc(100)]), 5), ['stranger'])
     const request = encodeCommand({ code: RequestCode.GET_BROKER_CONFIG, opaque: 1 })
     assert.deepEqual(read(request, request.length), ['stranger'], 'a client with the wrong port')
-    assert.deepEqual(read(Buffer.concat([HANDSHAKE, Buffer.alloc(4)]), 5), ['stranger'])
+    assert.deepEqual(read(Buffer.concat([HANDSHAKE_MAGIC, Buffer.alloc(4)]), 5), ['stranger'])
   })
 })

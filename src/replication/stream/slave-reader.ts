@@ -1,30 +1,30 @@
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { REPORT_BYTES } from './ha-frame.ts'
-import { FIRST_MESSAGE_BYTES_MAX, HANDSHAKE } from './handshake.ts'
+import { FIRST_MESSAGE_BYTES_MAX, HANDSHAKE_MAGIC } from './handshake.ts'
 
 const SIZE_BYTES = 4
 
-/** What a slave sends. */
+/** Callbacks for the data that a slave sends to its master. */
 export interface SlaveEvents {
-  /** A message of a TernMQ slave. After `beginReports`, a report of its negated size precedes it. */
+  /** Called with a TernMQ slave's message. After `beginReports`, each is prefixed with its negated size as a report. */
   message(content: Buffer): void
-  /** The log offset that the slave has reported last. Earlier reports do not matter any more. */
+  /** Called with the slave's latest reported log offset. Earlier reports may be skipped. */
   report(offset: number): void
-  /** The other side is no slave, or sends more than it may. Nothing is read any more. */
+  /** Called if the peer is not a slave or exceeds a size limit. Nothing more is read. */
   stranger(): void
 }
 
 /**
- * Splits the bytes of a slave, which arrive in pieces of any size. Anyone can connect, so it keeps
- * only as many bytes as the slave may send at that time.
+ * Parses a slave's byte stream, which arrives in chunks of any size. Anyone can connect, so the reader buffers only as
+ * many bytes as the slave may send at that stage.
  */
 export class SlaveReader {
   /** Maximum size of a message. It grows when the slave is authenticated. */
   messageBytesMax = FIRST_MESSAGE_BYTES_MAX
   readonly #events: SlaveEvents
   #part: 'start' | 'size' | 'message' | 'reports' | 'nothing' = 'start'
-  /** The part that is being read, and the number of its bytes that have arrived. */
-  #target = Buffer.alloc(HANDSHAKE.length)
+  /** The buffer for the part that is being read. `#filled` counts the bytes that have arrived. */
+  #target = Buffer.alloc(HANDSHAKE_MAGIC.length)
   #filled = 0
   #isRocketmq = false
   #hasBegun = false
@@ -38,30 +38,30 @@ export class SlaveReader {
     return this.#isRocketmq
   }
 
-  /** From now on, the slave sends reports. */
+  /** Switches from reading handshake messages to reading offset reports. */
   beginReports(): void {
     this.#hasBegun = true
     this.#expect('reports', REPORT_BYTES)
   }
 
-  /** Called when the connection ends. What has arrived already is ignored. */
+  /** Stops reading when the connection ends. Bytes that have already arrived are ignored. */
   stop(): void {
     this.#part = 'nothing'
   }
 
-  take(chunk: Buffer): void {
+  consume(chunk: Buffer): void {
     let at = 0
     while (at < chunk.length && this.#part !== 'nothing') {
       if (this.#part === 'reports' && this.#filled === 0) at = lastReportAt(chunk, at)
       const copied = chunk.copy(this.#target, this.#filled, at)
       at += copied
       this.#filled += copied
-      if (this.#part === 'start' && !isStart(this.#target, chunk[at])) this.#refuse()
-      else if (this.#filled === this.#target.length) this.#complete()
+      if (this.#part === 'start' && !isSlaveStart(this.#target, chunk[at])) this.#refuse()
+      else if (this.#filled === this.#target.length) this.#onPartComplete()
     }
   }
 
-  #complete(): void {
+  #onPartComplete(): void {
     const content = this.#target
     if (this.#part === 'reports') {
       this.#filled = 0
@@ -73,7 +73,7 @@ export class SlaveReader {
       else this.#expect('size', SIZE_BYTES)
       this.#events.message(content)
     } else if (this.#part === 'size') this.#expectMessage(int32At(content, 0))
-    else if (content.equals(HANDSHAKE)) this.#expect('size', SIZE_BYTES)
+    else if (content.equals(HANDSHAKE_MAGIC)) this.#expect('size', SIZE_BYTES)
     else if (content[0] === 0) {
       this.#isRocketmq = true
       this.beginReports()
@@ -98,7 +98,7 @@ export class SlaveReader {
   }
 }
 
-/** Skips reports that another complete one follows. */
+/** Returns the position of the last of several consecutive reports, because only the last one matters. */
 function lastReportAt(chunk: Buffer, from: number): number {
   let at = from
   while (at + 2 * REPORT_BYTES <= chunk.length && chunk[at] === 0 && chunk[at + REPORT_BYTES] === 0)
@@ -107,9 +107,9 @@ function lastReportAt(chunk: Buffer, from: number): number {
 }
 
 /**
- * Whether a slave can begin so: with the handshake, or with offsets, whose first byte is 0. A request of
- * a client begins with its length, which looks like one offset.
+ * Whether these can be a slave's first bytes: the handshake magic, or offsets, whose first byte is 0. `next` is checked
+ * too, because a client's request begins with its length, which looks like one offset.
  */
-function isStart(bytes: Buffer, next = 0): boolean {
-  return (bytes[0] === 0 && next === 0) || bytes[0] === HANDSHAKE[0]
+function isSlaveStart(bytes: Buffer, next = 0): boolean {
+  return (bytes[0] === 0 && next === 0) || bytes[0] === HANDSHAKE_MAGIC[0]
 }

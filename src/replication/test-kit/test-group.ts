@@ -11,7 +11,7 @@ import { Epochs } from '../epochs.ts'
 import { HaMaster, type MasterSettings } from '../master/ha-master.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import { HaSlave } from '../slave/ha-slave.ts'
-import type { Member } from '../stream/handshake.ts'
+import type { HaIdentity } from '../stream/handshake.ts'
 
 export const HA_PORT = 10_912
 /** Address of the master. */
@@ -34,7 +34,7 @@ const noTables: ReplicaTables = {
 const settings: MasterSettings = {
   secret: 'secret',
   isTrusted: () => false,
-  isPlainAllowed: () => true,
+  isRocketmqAllowed: () => true,
   copiesNeeded: 1,
   slaveTimeoutMs: 3000,
   frameBytesMax: 32 * 1024,
@@ -142,7 +142,7 @@ export class TestGroup {
     this.warnings.push(text)
   }
 
-  #member(brokerId: number): Member {
+  #member(brokerId: number): HaIdentity {
     const address = `10.0.0.${brokerId + 1}:10911`
     return { clusterName: 'c', brokerName: 'b', brokerId, address, processId: 1, release: RELEASE }
   }

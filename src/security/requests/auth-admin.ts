@@ -1,7 +1,7 @@
 import { type AccountAdmin, checkMayChange } from '../../auth/account-admin.ts'
 import { subjectOf, usernameOf } from '../../auth/acl-table.ts'
 import { aclJson, decodeAcl, parsePolicyType } from '../../auth/policy.ts'
-import { asLocalChange, asQuery, type Declarations } from '../../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../../auth/requests/declaration.ts'
 import { onCluster } from '../../auth/requests/rights.ts'
 import { parseResourcePattern } from '../../auth/resource.ts'
 import { checkUsername, decodeUserChange, type User, type UserChange, userInfoJson } from '../../auth/user.ts'
@@ -9,7 +9,7 @@ import type { UserEdit } from '../../auth/user-directory.ts'
 import { deleteUser, type UserTables } from '../../auth/user-entries.ts'
 import { MqError } from '../../base/errors.ts'
 import { ignoredChange } from '../../protocol/frame/ignored-change.ts'
-import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
 import { ACCESS_KEY } from '../../protocol/frame/signature.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
@@ -20,11 +20,13 @@ export interface AuthAdminPort extends AccountAdmin {
   readonly secretReads: SecretReads
   /** Name of the super user that the broker creates at each start. */
   readonly initialUser?: string | undefined
-  /** Whether this user, or each one, comes from a master or a catalogue: changes here would be lost. */
+  /**
+   * Whether a user (default: all users) is replicated from a master or catalogue, so that local changes would be lost.
+   */
   readonly isCopy: (username?: string) => boolean
-  /** The catalogues from which this server gets users. */
+  /** The ids of the catalogues from which this server gets users. */
   readonly clusterIds: () => readonly string[]
-  /** See `UserCopies.digest`. Undefined without `haSecret`. */
+  /** Returns a digest of the replicated users (`UserReplication.digest`). Undefined without `haSecret`. */
   readonly digest: () => string | undefined
 }
 
@@ -39,23 +41,25 @@ export const authAdminRequests = {
   AUTH_DELETE_ACL: asLocalChange(onCluster('Update')),
   AUTH_GET_ACL: asQuery(onCluster('Get')),
   AUTH_LIST_ACL: asQuery(onCluster('Get', 'List')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests for ACL 2.0 users and policies, AUTH_CREATE_USER to AUTH_LIST_ACL
  * (docs/protocol/requests.md#administration). Only `SecretReads` puts a password into a response (R25).
  */
-export function authAdminHandlers(port: AuthAdminPort): HandlerFamily {
+export function authAdminHandlers(port: AuthAdminPort): HandlersByCode {
   return { ...userHandlers(port), ...aclHandlers(port) }
 }
 
-/** RocketMQ's tools send a change to each broker. So in a catalogue, the edit must accept its own repetition. */
+/**
+ * Applies an edit to a user. With a catalogue, the edit must be idempotent: RocketMQ's tools send it to every broker.
+ */
 function changeUser(port: AuthAdminPort, username: string, edit: UserEdit): Response | Promise<Response> {
   if (port.isCopy(username)) return ignoredChange('users and permissions')
   return port.directory.change([username], edit)?.then(() => ({})) ?? {}
 }
 
-function userHandlers(port: AuthAdminPort): HandlerFamily {
+function userHandlers(port: AuthAdminPort): HandlersByCode {
   const { users, authority, directory } = port
   const changeFor = (request: Request, change: UserChange, edit: UserEdit): Response | Promise<Response> => {
     const by = request.optionalText(ACCESS_KEY) ?? ''
@@ -68,7 +72,7 @@ function userHandlers(port: AuthAdminPort): HandlerFamily {
     [RequestCode.AUTH_CREATE_USER]: (request) => {
       const change = decodeUserChange(request.body)
       return changeFor(request, change, (tables, username) => {
-        if (!(directory.isShared && isResultOf(change, tables.users.get(username))))
+        if (!(directory.isShared && isChangeApplied(change, tables.users.get(username))))
           tables.users.create(username, change)
       })
     },
@@ -98,7 +102,7 @@ function userHandlers(port: AuthAdminPort): HandlerFamily {
   }
 }
 
-function isResultOf(
+function isChangeApplied(
   { password, userStatus = 'enable', userType = 'Normal' }: UserChange,
   user?: User,
 ): boolean {
@@ -111,7 +115,7 @@ function userOf({ users }: UserTables, subject: string): string {
   throw new MqError('noPermission', `the subject of ${subject.slice(0, 140)} is not exist`)
 }
 
-function aclHandlers(port: AuthAdminPort): HandlerFamily {
+function aclHandlers(port: AuthAdminPort): HandlersByCode {
   const { acls, directory } = port
   const put = (request: Request): Response | Promise<Response> => {
     const { policies, subject } = decodeAcl(request.body, request.optionalText('subject') ?? '')
@@ -149,8 +153,8 @@ function usernameField(request: Request): string {
   return username
 }
 
-/** Handlers for these requests while authentication is off. All of them fail. */
-export function withoutAuthHandlers(): HandlerFamily {
+/** Returns handlers that reject all user and policy requests, for use while authentication is off. */
+export function withoutAuthHandlers(): HandlersByCode {
   const refuse = (): never => {
     throw new MqError('notSupported', 'users and permissions are disabled (authenticationEnabled is off)')
   }

@@ -1,8 +1,8 @@
 import type { PlainAccount } from '../../auth/plain-accounts.ts'
-import { asLocalChange, asQuery, type Declarations } from '../../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../../auth/requests/declaration.ts'
 import { onCluster } from '../../auth/requests/rights.ts'
 import { MqError } from '../../base/errors.ts'
-import type { HandlerFamily, Request } from '../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { fastJsonBytes, writeFastJson } from '../../protocol/json/fastjson-writer.ts'
 import { type DataVersion, dataVersionJson } from '../../protocol/model/data-version.ts'
@@ -14,7 +14,7 @@ export type PlainAccountChange = { readonly [Name in keyof PlainAccount]?: Plain
 export interface PlainAclPort {
   readonly version: DataVersion
   readonly accounts: readonly PlainAccount[]
-  /** Reads changes by others in slices. `put` and `delete` would read them in one turn. */
+  /** Loads external edits of the file in time slices. Otherwise `put` and `delete` would load them in one turn. */
   reload(): Promise<void>
   /**
    * Creates an account, or changes the given fields.
@@ -31,7 +31,7 @@ export const plainAclAdminRequests = {
   GET_BROKER_CLUSTER_ACL_INFO: asQuery(onCluster('Get'), { atMember: 'own' }),
   UPDATE_GLOBAL_WHITE_ADDRS_CONFIG: asLocalChange(onCluster('Update'), { atMember: 'own' }),
   GET_BROKER_CLUSTER_ACL_CONFIG: asQuery(onCluster('Get'), { atMember: 'own' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests for ACL 1.0 accounts: codes 50 to 54 of RocketMQ 4.4 to 5.3.2. Responses never
@@ -40,7 +40,7 @@ export const plainAclAdminRequests = {
 export function plainAclHandlers(
   acl: PlainAclPort,
   broker: { readonly brokerName: string; readonly clusterName: string; readonly brokerAddr: string },
-): HandlerFamily {
+): HandlersByCode {
   return {
     [RequestCode.UPDATE_AND_CREATE_ACL_CONFIG]: async (request) => {
       await acl.reload()

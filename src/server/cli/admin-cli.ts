@@ -8,28 +8,28 @@ import { reachWith } from '../../admin/reach.ts'
 import { replaceFileSync } from '../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
-import { readWrittenFile } from '../../base/host/real/written-file.ts'
+import { readUserFile } from '../../base/host/real/written-file.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
-import { writtenText } from '../../base/written/text.ts'
+import { decodeUserText } from '../../base/written/text.ts'
 import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
 import { allVerbs, loadModuleTools, nouns, shortcuts, verbsOf } from '../commands.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from '../config/home-dir.ts'
 import { DIALECTS } from '../dialects.ts'
-import { schemasOf } from '../schemas.ts'
+import { schemaLoaderOf } from '../schemas.ts'
 import { addBackupCommands } from './backup-commands.ts'
 import { addDashboardCommand } from './dashboard-command.ts'
 import { addMcpCommand } from './mcp-command.ts'
 import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
 import { addTierCommands } from './tier-commands.ts'
 
-/** Behind npx or timeout, one Ctrl+C arrives twice. Only a later one ends the command at once. */
-const ECHO_MS = 500
+/** Under npx or timeout, one Ctrl+C arrives twice. Only a signal after this delay ends the command at once. */
+const DUPLICATE_SIGINT_MS = 500
 
 /**
- * Adds the commands of operators, with this process as their environment.
- * @param word the noun or shortcut that is called: its verbs are loaded
+ * Adds the admin commands, which use this process's terminal, files and environment.
+ * @param word the noun or shortcut that was typed, whose verbs are loaded
  * @param isAlone leaves out all other commands
  */
 export async function addAdminCli(
@@ -51,14 +51,14 @@ export async function addAdminCli(
 }
 
 function processEnvironment(): CliEnvironment {
-  // commands print errors themselves, so the log of the client is off
+  // Turn the client's log off, because commands print their errors themselves.
   const host = realHost(SILENT_LOG)
   const { clock, disk } = host
   const { XDG_CONFIG_HOME } = process.env
   const interrupt = new AbortController()
   const onInterrupt = (): void => {
     interrupt.abort()
-    setTimeout(() => process.off('SIGINT', onInterrupt), ECHO_MS).unref()
+    setTimeout(() => process.off('SIGINT', onInterrupt), DUPLICATE_SIGINT_MS).unref()
   }
   process.on('SIGINT', onInterrupt)
   return {
@@ -87,19 +87,19 @@ function processEnvironment(): CliEnvironment {
       (await import('./rabbitmq-clients.ts')).rabbitmqClients(host, interrupt.signal, (side) =>
         securityOf(process.env, side === 'source' ? side : undefined),
       ),
-    schemas: schemasOf(process.env.TERNMQ_SCHEMAS_FILE, clock),
+    schemas: schemaLoaderOf(process.env.TERNMQ_SCHEMAS_FILE, clock),
     readParts: (path) => readParts(path, interrupt.signal),
-    readFile: (path) => readWrittenFile(path),
+    readFile: (path) => readUserFile(path),
     readFileIfThere: (path) => {
       try {
-        return readWrittenFile(path)
+        return readUserFile(path)
       } catch (error) {
         if (errnoOf(error) === 'ENOENT') return undefined
         throw error
       }
     },
     writeFile: (path, content) => {
-      // replacing it would rename the folder
+      // Refuse a folder here, because the atomic replace would rename it.
       if (statSync(path, { throwIfNoEntry: false })?.isDirectory())
         throw Object.assign(new Error(`${path} is a folder`), { code: 'EISDIR' })
       disk.mkdirSync(dirname(path))
@@ -114,10 +114,7 @@ function processEnvironment(): CliEnvironment {
   }
 }
 
-/**
- * Credentials from the environment. Other users can see the flags of a process, so there are none
- * for secrets.
- */
+/** Reads credentials and TLS options from the environment. Secrets have no flags, which other users could see. */
 function securityOf(
   variables: NodeJS.ProcessEnv,
   side?: 'source',
@@ -137,13 +134,13 @@ function securityOf(
   return {
     ...(accessKey && { accessKey }),
     ...(secretKey && { secretKey }),
-    ...(tls && { tls: booleanOf(tls) ?? { ca: authoritiesIn(tls, names.tls) } }),
+    ...(tls && { tls: booleanOf(tls) ?? { ca: readCaFile(tls, names.tls) } }),
   }
 }
 
-function authoritiesIn(path: string, variable: string): string {
+function readCaFile(path: string, variable: string): string {
   try {
-    return writtenText({ path, content: readWrittenFile(path), kind: 'invalidParameter' })
+    return decodeUserText({ path, content: readUserFile(path), kind: 'invalidParameter' })
   } catch (cause) {
     throw new MqError(
       'invalidParameter',

@@ -8,7 +8,7 @@ import type {
   BackupTerminal,
   OfflineCommand,
 } from '../../backup/backup-command.ts'
-import { BackupFolder, type BackupPlace } from '../../backup/backup-folder.ts'
+import { BackupFolder, type BackupLocation } from '../../backup/backup-folder.ts'
 import { checkBackups } from '../../backup/check-backup.ts'
 import { Job } from '../../backup/job.ts'
 import { makeBackup } from '../../backup/make-backup.ts'
@@ -24,12 +24,12 @@ import { SILENT_LOG } from '../../base/silent-log.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { loadConfig } from '../config/load-config.ts'
 import { bucketSettingsOf } from '../config/tier-settings.ts'
-import { refuseRoot, withOwnerAdvice } from './backup-owners.ts'
+import { refuseBackupAsRoot, withOwnerAdvice } from './backup-owners.ts'
 import { backupSettingsOf } from './backup-settings.ts'
 import { runTierCommand, type ToolParts } from './tier-runs.ts'
 
-/** What holds after a command has stopped halfway. */
-const AFTERMATH: Readonly<Record<OfflineCommand['kind'], string>> = {
+/** For each command, the text that tells the user the state of things after it has stopped halfway. */
+const INTERRUPTION_ADVICE: Readonly<Record<OfflineCommand['kind'], string>> = {
   backup: 'The earlier backups are intact, and the next one continues with what was copied',
   restore: 'The restore is not finished: run it again',
   check: 'The check is not finished',
@@ -39,15 +39,18 @@ const AFTERMATH: Readonly<Record<OfflineCommand['kind'], string>> = {
   list: 'The list is not complete',
 }
 
-/** After an interruption, the time to release a lease. Then requests that still wait for the server are ended. */
-const INTERRUPTED_MS = 3000
+/** The time to release a lease after an interruption. After that, pending bucket requests are aborted. */
+const INTERRUPT_GRACE_MS = 3000
 
-/** @throws MqError */
+/**
+ * Runs a backup, restore or tier command.
+ * @throws MqError
+ */
 export async function runBackupCommand(
   command: OfflineCommand,
   terminal: BackupTerminal,
 ): Promise<BackupOutcome> {
-  // other users of this machine may read neither messages nor secrets
+  // Create files as private, so that other users of this machine can read neither messages nor secrets.
   process.umask(0o077)
   const host = realHost(SILENT_LOG)
   const job = new Job({ ...terminal, clock: host.clock, bytesPerSecond: command.bytesPerSecond })
@@ -62,7 +65,7 @@ export async function runBackupCommand(
   }
   let timer: Timer | undefined
   const onAbort = (): void => {
-    timer = host.clock.after(INTERRUPTED_MS, close)
+    timer = host.clock.after(INTERRUPT_GRACE_MS, close)
   }
   terminal.signal.addEventListener('abort', onAbort)
   const parts = { host, job, openBucket, notify: terminal.notify }
@@ -71,7 +74,7 @@ export async function runBackupCommand(
       ? run(parts, command)
       : runTierCommand(parts, await configOf(host, command), command))
   } catch (cause) {
-    throw errnoOf(cause) === undefined && !terminal.signal.aborted ? cause : explained(cause, command)
+    throw errnoOf(cause) === undefined && !terminal.signal.aborted ? cause : errorWithAdvice(cause, command)
   } finally {
     terminal.signal.removeEventListener('abort', onAbort)
     timer?.cancel()
@@ -79,7 +82,7 @@ export async function runBackupCommand(
   }
 }
 
-function explained(cause: unknown, command: OfflineCommand): MqError {
+function errorWithAdvice(cause: unknown, command: OfflineCommand): MqError {
   if (errnoOf(cause) === 'EACCES')
     return new MqError(
       'notWritable',
@@ -97,12 +100,12 @@ function explained(cause: unknown, command: OfflineCommand): MqError {
   const fewer = command.kind === 'backup' ? other : ''
   const advice = isDiskFull(cause) ? ` Free space on that disk${fewer}.` : ''
   const text = cause instanceof BucketError ? 'interrupted' : messageOf(cause)
-  return new MqError('notWritable', `${text}.${advice} ${AFTERMATH[command.kind]}`, { cause })
+  return new MqError('notWritable', `${text}.${advice} ${INTERRUPTION_ADVICE[command.kind]}`, { cause })
 }
 
 async function run(parts: ToolParts, command: BackupCommand): Promise<BackupOutcome> {
   const { host, job } = parts
-  const place = command.isUrl ? await remotePlaceOf(parts, command) : { dir: command.place }
+  const place = command.isUrl ? await remoteLocationOf(parts, command) : { dir: command.place }
   if (command.kind !== 'backup' && command.kind !== 'restore') {
     const folder = await BackupFolder.open(host, place)
     return command.kind === 'list'
@@ -111,7 +114,7 @@ async function run(parts: ToolParts, command: BackupCommand): Promise<BackupOutc
   }
   const config = backupSettingsOf(host, (await configOf(host, command)).values)
   if (command.kind === 'backup') {
-    refuseRoot(place.dir, config.storePathRootDir)
+    refuseBackupAsRoot(place.dir, config.storePathRootDir)
     return backupOutcome(
       host.clock,
       command.place,
@@ -122,7 +125,10 @@ async function run(parts: ToolParts, command: BackupCommand): Promise<BackupOutc
   return withOwnerAdvice(restoreOutcome(host.clock, order, await restoreBackup(host, job, order)), config)
 }
 
-async function remotePlaceOf({ host, openBucket }: ToolParts, command: BackupCommand): Promise<BackupPlace> {
+async function remoteLocationOf(
+  { host, openBucket }: ToolParts,
+  command: BackupCommand,
+): Promise<BackupLocation> {
   const { values } = await configOf(host, command)
   const bucket = openBucket({ ...bucketSettingsOf(values), url: command.place })
   return {
@@ -132,6 +138,6 @@ async function remotePlaceOf({ host, openBucket }: ToolParts, command: BackupCom
 }
 
 function configOf(host: Host, { configFile: file, flags }: OfflineCommand): Promise<LiveConfig> {
-  // nothing listens, so no address is insecure
+  // This command opens no port, so skip the check for insecure listen addresses.
   return loadConfig(host, { flags, file, isInsecureOpen: true, environment: process.env, hasBroker: false })
 }

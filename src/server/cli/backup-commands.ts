@@ -8,16 +8,16 @@ import type { AmountBounds } from '../../base/written/amounts.ts'
 import {
   addRestoreFlags,
   addStoreFlags,
-  amount,
-  commonOf,
-  exitCodes,
+  commandBaseOf,
+  exitCodesHelp,
+  parseAmountFlag,
   type RestoreFlags,
   restoreChoicesOf,
   runnerOf,
 } from './offline-commands.ts'
 
-const KEEP = 7
-const COUNT: AmountBounds = { min: 1, max: 99_999_999 }
+const DEFAULT_KEEP_COUNT = 7
+const COUNT_RANGE: AmountBounds = { min: 1, max: 99_999_999 }
 
 interface Flags extends RestoreFlags {
   readonly keep?: string
@@ -38,35 +38,48 @@ export function addBackupCommands(program: Command, environment: CliEnvironment)
     'backup',
     'copy what is new in the store of this machine to a folder or bucket, also while the broker runs',
   )
-    .option('--keep <n>', `number of backups that stay in the folder (default ${KEEP})`)
+    .option('--keep <n>', `number of backups that stay in the folder (default ${DEFAULT_KEEP_COUNT})`)
     .addOption(new Option('--check', 'only check all files of the backups').conflicts(['list', 'keep']))
     .addOption(new Option('--list', 'only list the backups').conflicts('keep'))
     .addHelpText(
       'after',
-      exitCodes(
+      exitCodesHelp(
         'failed, or --check found damage',
         'complete, but the store has damage or does not copy its group',
       ),
     )
     .action((dir: string, flags: Flags) => {
-      const common = { ...placeOf(dir), ...commonOf(flags) }
+      const common = { ...parseBackupLocation(dir), ...commandBaseOf(flags) }
       if (flags.check || flags.list) return run({ ...common, kind: flags.check ? 'check' : 'list' }, flags)
-      return run({ ...common, kind: 'backup', keep: amount('--keep', flags.keep, COUNT) ?? KEEP }, flags)
+      return run(
+        {
+          ...common,
+          kind: 'backup',
+          keep: parseAmountFlag('--keep', flags.keep, COUNT_RANGE) ?? DEFAULT_KEEP_COUNT,
+        },
+        flags,
+      )
     })
   addRestoreFlags(add('restore', 'restore a backup into an empty store'))
     .option('--number <n>', 'number of the backup (default: the newest)')
-    .addHelpText('after', exitCodes('failed', 'complete, but without damaged parts of the backup'))
+    .addHelpText('after', exitCodesHelp('failed', 'complete, but without damaged parts of the backup'))
     .action((dir: string, flags: Flags) => {
-      const number = amount('--number', flags.number, COUNT)
+      const number = parseAmountFlag('--number', flags.number, COUNT_RANGE)
       return run(
-        { kind: 'restore', ...placeOf(dir), ...commonOf(flags), ...restoreChoicesOf(flags), number },
+        {
+          kind: 'restore',
+          ...parseBackupLocation(dir),
+          ...commandBaseOf(flags),
+          ...restoreChoicesOf(flags),
+          number,
+        },
         flags,
       )
     })
 }
 
-/** The message does not repeat a URL, which can have a password. */
-function placeOf(text: string): Pick<BackupCommand, 'isUrl' | 'place'> {
+/** Parses a backup location: a folder or a URL. The error does not quote a URL, which can contain a password. */
+function parseBackupLocation(text: string): Pick<BackupCommand, 'isUrl' | 'place'> {
   if (/^(s3|file):\/\//i.test(text)) return { place: text, isUrl: true }
   if (text === '' || /^[a-z][a-z0-9+]+:\/\//i.test(text))
     throw new MqError(

@@ -4,11 +4,11 @@ import type { BackupSettings } from '../../backup/backup-settings.ts'
 import { MqError } from '../../base/errors.ts'
 
 /**
- * Refuses a backup as root into a folder of the broker's user, who could not read what root adds. The store
- * must belong to the same user, because a network file system can give the files of root to another one.
+ * Refuses a backup as root into a folder of the broker's user, who could not read the new files. Applies only if that
+ * user also owns the store, as a network file system can map root to another user.
  * @throws MqError invalidParameter
  */
-export function refuseRoot(dir: string, rootDir: string): void {
+export function refuseBackupAsRoot(dir: string, rootDir: string): void {
   if (!isRoot()) return
   const [owner, broker] = [dir, rootDir].map((path) => statSync(path, { throwIfNoEntry: false })?.uid)
   if (owner === undefined || owner === 0 || owner !== broker) return
@@ -19,10 +19,10 @@ export function refuseRoot(dir: string, rootDir: string): void {
 }
 
 /**
- * Refuses changes as root in the store of another user.
+ * Refuses to let root modify a store that another user owns.
  * @throws MqError invalidParameter
  */
-export function refuseRootIn(rootDir: string): void {
+export function refuseStoreChangeAsRoot(rootDir: string): void {
   const owner = statSync(rootDir, { throwIfNoEntry: false })?.uid
   if (isRoot() && owner)
     throw new MqError(
@@ -31,7 +31,7 @@ export function refuseRootIn(rootDir: string): void {
     )
 }
 
-/** Adds what root has to do with the folders of a store that it has restored. */
+/** If root has restored the store, adds the advice to `chown` its folders to the broker's user. */
 export function withOwnerAdvice(outcome: BackupOutcome, config: BackupSettings): BackupOutcome {
   if (!isRoot()) return outcome
   const dirs = [config.storePathRootDir, config.storePathCommitLog].filter((path) => path !== '')

@@ -7,8 +7,8 @@ import { storeSettingsOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
 import { type MachineState, readMachineState } from '../machine/machine-state.ts'
 import { modules } from '../modules.ts'
-import { catalogueOf } from '../system/catalogue.ts'
-import { configAt } from '../system/store-places.ts'
+import { fileCatalogueOf } from '../system/catalogue.ts'
+import { configForFolder } from '../system/store-places.ts'
 
 const FILE_SETTING = /^(tls\w+Path|(amqp|mqtt)\w+File)$/
 
@@ -17,11 +17,11 @@ export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): B
   return {
     storePathRootDir,
     storePathCommitLog,
-    files: catalogueOf(modules),
+    files: fileCatalogueOf(modules),
     get namedFiles() {
       return {
         plainAclFile: aclEnable ? plainAclFile : '',
-        // the NameServer creates it with its first key
+        // The file may not exist yet: the NameServer creates it with its first key.
         kvConfigPath: kvConfigPath && disk.statSync(kvConfigPath) ? kvConfigPath : '',
         ...Object.fromEntries(
           Object.entries(config)
@@ -38,11 +38,14 @@ export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): B
         file.replaceSync(namespaces.set(CATALOGUE_NAMESPACE, new Map()))
     },
     fateOf: (dir) => fateOf(readMachineState(disk, storePathRootDir), dir),
-    storeAt: (dir) => storeSettingsOf(configAt(config, dir), { memoryBytes, processId: 0 }),
+    storeAt: (dir) => storeSettingsOf(configForFolder(config, dir), { memoryBytes, processId: 0 }),
   }
 }
 
-/** A backup has one folder for all members of a group. */
+/**
+ * Whether a backed-up store is assigned to this machine or was removed from it. A backup has one folder for all
+ * replicas.
+ */
 function fateOf(machine: MachineState | undefined, dir: string): 'assigned' | 'removed' | undefined {
   const isThere = (folder: string): boolean => folder.replace(/replica-\d+$/, 'replica-0') === dir
   const member = machine?.members.find(({ folder }) => isThere(folder))
@@ -50,7 +53,9 @@ function fateOf(machine: MachineState | undefined, dir: string): 'assigned' | 'r
   return machine?.formerFolders.some(isThere) ? 'removed' : undefined
 }
 
-/** Definitions can be a folder of JSON files. */
+/**
+ * Expands a folder to its JSON files, as a setting for definitions can name a folder. Returns other paths as they are.
+ */
 function filesAt(disk: Disk, path: string): string | string[] {
   try {
     if (path === '' || !disk.statSync(path)?.isDirectory) return path
@@ -60,7 +65,7 @@ function filesAt(disk: Disk, path: string): string | string[] {
       .map((name) => `${path}/${name}`)
   } catch (error) {
     if (!errnoOf(error)) throw error
-    // the backup reports a path that it cannot open
+    // Keep an unreadable path, so that the backup reports the error.
     return path
   }
 }

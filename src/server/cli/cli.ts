@@ -8,21 +8,21 @@ import { terminalMessage, terminalText } from '../../base/written/terminal-text.
 import { isVerbWord } from '../commands.ts'
 
 /** Exit code for a wrong command line, the same as that of the verbs (docs/tools/cli.md). */
-const USAGE = 2
+const USAGE_EXIT_CODE = 2
 
-/** Columns for a text beside the longest flag. With fewer, the text is printed below its flag. */
+/** The minimum width of the description column in help. If it is narrower, descriptions go below their flags. */
 const TEXT_WIDTH_MIN = 40
 
-/** Line breaks that commander puts into its errors. Others are from the arguments. */
-const OWN_BREAK = /\n(?=\(Did you mean |$)/
+/** Matches the line breaks that commander itself puts into errors. Other line breaks come from the user's arguments. */
+const COMMANDER_LINE_BREAK = /\n(?=\(Did you mean |$)/
 
-/** Nouns that are also commands to start a server. */
+/** The command groups whose names also start a server: `ternmq broker` and `ternmq namesrv`. */
 const serverNouns: ReadonlySet<string> = new Set(['broker', 'namesrv'])
 
 /** Runs the command line: `ternmq start | namesrv | broker`, and the commands for operators. */
 export async function runCli(words: readonly string[]): Promise<void> {
   const argv = withHelpFlag(words)
-  // the reader has closed the pipe: `ternmq topic list | head`
+  // Exit quietly if the reader has closed the pipe, as in `ternmq topic list | head`.
   process.stdout.on('error', (error) => {
     if (errnoOf(error) === 'EPIPE') process.exit()
     throw error
@@ -35,29 +35,29 @@ export async function runCli(words: readonly string[]): Promise<void> {
     .configureHelp({ formatItem, subcommandTerm })
     .configureOutput({
       outputError: (text, write) =>
-        write(text.split(OWN_BREAK).map(withoutValue).map(terminalMessage).join('\n')),
+        write(text.split(COMMANDER_LINE_BREAK).map(redactFlagValue).map(terminalMessage).join('\n')),
       getOutHelpWidth: () => terminalWidth(process.stdout),
       getErrHelpWidth: () => terminalWidth(process.stderr),
     })
     .showHelpAfterError('(See ternmq --help, or ternmq <command> --help.)')
     .addHelpText('after', EXAMPLES)
   const word = calledWord(argv)
-  // only what the command needs is loaded
+  // Load only the code that the called command needs.
   const isVerb = word !== undefined && isVerbWord(word) && !serverNouns.has(word)
   const isStart = !isVerb && (await import('./start-commands.ts')).addStartCommands(program, argv, word)
   if (!isStart) await (await import('./admin-cli.ts')).addAdminCli(program, word, isVerb)
   await parse(program, argv, word)
 }
 
-/** The value of an unknown `--flag=value` can be a secret, and errors reach logs. */
-function withoutValue(error: string): string {
+/** Hides the value in an error about an unknown `--flag=value`: it can be a secret, and errors reach logs. */
+function redactFlagValue(error: string): string {
   return error.replace(/^(error: unknown option '[^=]*)=.*/s, "$1=...'")
 }
 
-/** Replaces forms of help that commander does not have by the flag of a command. */
+/** Rewrites the ways of asking for help that commander lacks into a command with a help flag. */
 function withHelpFlag(words: readonly string[]): readonly string[] {
   if (words[0] === HELP_ALL) return ['start', HELP_ALL]
-  // `help topic list` is `topic list --help`: commander would print the help of `topic`
+  // Rewrite `help topic list` to `topic list --help`, because commander would print the help of `topic`.
   return words[0] === 'help' && words.length > 1 ? [...words.slice(1), '--help'] : words
 }
 
@@ -65,20 +65,20 @@ function withHelpFlag(words: readonly string[]): readonly string[] {
 async function parse(program: Command, argv: readonly string[], word: string | undefined): Promise<void> {
   if (word !== undefined && stopWords.has(word)) {
     process.stderr.write(`ternmq: unknown command ${word}. ${STOP_HELP}\n`)
-    process.exitCode = USAGE
+    process.exitCode = USAGE_EXIT_CODE
     return
   }
   try {
-    // with --help, commander would print the main help for an unknown command
+    // Pass an unknown command alone, because with --help commander would print the main help, not an error.
     const isUnknown = word !== undefined && !knownWords(program).includes(word)
     await program.parseAsync(isUnknown ? [word] : [...argv], { from: 'user' })
   } catch (error) {
     process.exitCode = exitCodeOf(error)
-    // commander has already printed the reason
+    // Commander has already printed its own errors.
     if (!(error instanceof CommanderError))
       process.stderr.write(`ternmq: ${terminalMessage(messageOf(error))}\n`)
     if (word !== 'check' || process.exitCode === 0) return
-    // monitoring systems read 1 and 2 as states, and show only standard output
+    // Report UNKNOWN on stdout: monitoring systems show only that, and read exit codes 1 and 2 as check states.
     const isHelp = error instanceof CommanderError && error.code === 'commander.help'
     const reason = isHelp ? 'name a check' : messageOf(error).replace(/^error: /, '')
     process.stdout.write(`UNKNOWN: ${terminalText(reason.split('\n')[0] ?? '')}\n`)
@@ -86,7 +86,7 @@ async function parse(program: Command, argv: readonly string[], word: string | u
   }
 }
 
-/** What users try in order to stop a server. */
+/** The commands that users guess for stopping a server. They do not exist, and print a hint. */
 const stopWords: ReadonlySet<string> = new Set(['shutdown', 'stop'])
 
 const STOP_HELP =
@@ -97,8 +97,8 @@ function knownWords(program: Command): string[] {
 }
 
 function exitCodeOf(error: unknown): number {
-  if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : USAGE
-  return error instanceof MqError && error.kind === 'invalidParameter' ? USAGE : 1
+  if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : USAGE_EXIT_CODE
+  return error instanceof MqError && error.kind === 'invalidParameter' ? USAGE_EXIT_CODE : 1
 }
 
 const EXAMPLES = `
@@ -118,7 +118,7 @@ ternmq --help-all shows all settings of the servers.`
 
 const HELP_ALL = '--help-all'
 
-/** A command in a list, without `[options]`: all commands have some. */
+/** Formats a command for the help's command list. Omits `[options]`, because all commands have options. */
 function subcommandTerm(command: Command): string {
   const words = command.registeredArguments.map((each) =>
     each.required ? `<${each.name()}>` : `[${each.name()}]`,
@@ -126,7 +126,7 @@ function subcommandTerm(command: Command): string {
   return [[command.name(), ...command.aliases()].join('|'), ...words].join(' ')
 }
 
-/** An entry of a help page. On a narrow terminal, the text is printed below a long flag. */
+/** Formats one help entry. On a narrow terminal, the description is printed below a long flag. */
 function formatItem(term: string, termWidth: number, text: string, helper: Help): string {
   const width = helper.helpWidth ?? 80
   if (text === '' || width - termWidth >= TEXT_WIDTH_MIN + 4)

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
-import type { Security } from '../dashboard/remote-settings.ts'
+import type { ConnectSecurity } from '../dashboard/remote-settings.ts'
 import { addClusterFlags, addHttpFlags, chosenNamesrv, type RemoteFlags } from './remote-flags.ts'
 
-const PORT = '8082'
+const DEFAULT_PORT = '8082'
 
 interface Flags extends RemoteFlags {
   readonly readOnly?: boolean
@@ -17,7 +17,7 @@ interface Flags extends RemoteFlags {
 export function addDashboardCommand(
   program: Command,
   environment: CliEnvironment,
-  security: () => Security,
+  security: () => ConnectSecurity,
 ): void {
   const command = program
     .command('dashboard')
@@ -26,12 +26,12 @@ export function addDashboardCommand(
     .option('--read-only', 'refuse all changes')
     .option('--idle-minutes <minutes>', 'time without activity after which a user is logged out (default 30)')
     .option('--schemas-file <file>', 'names the schemas of Avro and Protobuf (default: TERNMQ_SCHEMAS_FILE)')
-    .option('--port <port>', `port of the dashboard (default ${PORT}). 0: any free port`)
+    .option('--port <port>', `port of the dashboard (default ${DEFAULT_PORT}). 0: any free port`)
   addClusterFlags(command, program)
   addHttpFlags(command)
   command.action(async (own: Flags) => {
     const settings = {
-      http: { port: PORT, ...own },
+      http: { port: DEFAULT_PORT, ...own },
       namesrv: await chosenNamesrv(environment, program, own),
       security: security(),
       schemasFile: own.schemasFile ?? environment.variables.TERNMQ_SCHEMAS_FILE ?? '',

@@ -4,12 +4,12 @@ import type { Host } from '../../base/host.ts'
 import { GIT_IGNORE_FILE } from '../config/server-files.ts'
 
 /**
- * Keeps `git add .` from adding a store that a start creates in a project, with its log of 1 GiB. A folder
- * that exists before the start is the user's, and stays as it is.
+ * Arranges a .gitignore for a newly created store, so that `git add .` does not add its 1 GiB log. A folder that
+ * already exists is left alone.
  * @returns a function to call after the start
  */
 export function prepareGitIgnore({ disk, log }: Host, rootDir: string): () => void {
-  // the folder of a supervised broker is inside that of its supervisor
+  // A supervised broker needs no .gitignore, because its folder is inside its supervisor's.
   if (process.send || disk.statSync(rootDir)) return () => undefined
   return () => {
     try {

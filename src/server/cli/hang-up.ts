@@ -1,22 +1,22 @@
-/** What decides the meaning of SIGHUP for a process. */
+/** The facts about a process that decide whether SIGHUP stops it or reloads its files. */
 export interface HangUpState {
   readonly platform: string
-  /** Whether a supervisor has started it. */
+  /** Whether a supervisor has started the process. */
   readonly isSupervised: boolean
-  /** The terminal to which it writes its log. */
+  /** The state of the terminal to which the process logs. */
   readonly terminal: 'none' | 'open' | 'closed'
-  /** Whether it uses certificates or a file of accounts. */
+  /** Whether the process has certificates or an account file to reload. */
   readonly canReload: boolean
 }
 
 /**
- * Whether SIGHUP stops a server. Otherwise it reads its files again. The signal has both meanings: a server
- * that was started with `nohup` or as a service must survive it, and one in a terminal must end with it.
+ * Whether SIGHUP stops a server instead of reloading its files. A server under `nohup` or a service manager must
+ * survive the signal, but one in a terminal must end with the terminal.
  */
 export function stopsAtHangUp({ canReload, isSupervised, platform, terminal }: HangUpState): boolean {
-  // Windows sends it only when the console is closed
+  // Windows sends SIGHUP only when the console is closed.
   if (platform === 'win32') return true
-  // the supervisor gets the signal of a terminal too, and stops its brokers
+  // The supervisor also gets the terminal's signal, and stops its brokers itself.
   if (isSupervised) return false
   return terminal === 'closed' || (terminal === 'open' && !canReload)
 }

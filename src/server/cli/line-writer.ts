@@ -1,7 +1,7 @@
 import { errnoOf } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/host.ts'
 
-/** Most bytes that wait for a reader that does not read. Further lines are lost. */
+/** The most bytes that are buffered for a stalled reader. Further lines are dropped. */
 export const WAITING_BYTES_MAX = 1024 * 1024
 
 const RETRY_MS = 50
@@ -9,8 +9,8 @@ const LINE_END = Buffer.from('\n')
 
 /**
  * Writes without blocking.
- * @returns the number of bytes that were taken
- * @throws EAGAIN while the reader is behind; any other error of the system
+ * @returns the number of bytes written
+ * @throws EAGAIN while the reader is behind; any other system error
  */
 export type WriteSome = (bytes: Buffer) => number
 
@@ -21,12 +21,12 @@ export class LineWriter {
   onResumed: (lostCount: number) => void = () => undefined
   readonly #writeSome: WriteSome
   readonly #clock: Clock
-  /** Each line is written by itself, so that lines of processes that share a pipe do not mix. */
+  /** The unwritten lines. Each is written separately, so that lines of processes that share a pipe do not mix. */
   readonly #waiting: Buffer[] = []
   #waitingBytes = 0
-  /** Written bytes of the first waiting line. */
+  /** How many bytes of the first waiting line have already been written. */
   #written = 0
-  /** Whether the output ends with a part of a lost line. */
+  /** Whether the output ends in the middle of a lost line, and so needs a line break first. */
   #isTorn = false
   #reportedCount = 0
   #retry: Timer | undefined
@@ -46,14 +46,14 @@ export class LineWriter {
       this.lostCount++
       return
     }
-    // a slice of Node's shared pool would keep the whole pool alive while it waits
+    // Avoid Node's shared buffer pool: a waiting slice would keep the whole pool in memory.
     const bytes = Buffer.alloc(Buffer.byteLength(line), line)
     this.#waiting.push(bytes)
     this.#waitingBytes += bytes.length
     this.flush()
   }
 
-  /** Writes as many waiting lines as the output takes now. */
+  /** Writes as many waiting lines as the output accepts now. */
   flush(): void {
     let isWorking = false
     for (let line = this.#waiting[0]; line; line = this.#waiting[0]) {

@@ -10,10 +10,10 @@ export class LogOutput {
   readonly #isTerminal: boolean
   #isText: boolean
   #isEnded = false
-  /** Lines that wait for `setFormat`. */
+  /** The lines that are buffered until `setFormat` is called. */
   #held: string[] | undefined
 
-  /** @param isTerminal whether the format `auto` is text */
+  /** @param isTerminal whether the output is a terminal, for which the format `auto` means text */
   constructor(write: (text: string) => void, isTerminal: boolean) {
     this.#write = write
     this.#isTerminal = isTerminal
@@ -41,7 +41,7 @@ export class LogOutput {
     this.#isEnded = true
   }
 
-  /** Writes text for people between the lines of the log. */
+  /** Writes human-readable text, such as the startup banner, between the log lines. */
   print(text: string): void {
     this.#write(text)
   }
@@ -53,14 +53,14 @@ export class LogOutput {
   }
 }
 
-/** `12:00:01.250 INFO  broker registered brokerName=broker-a topics=10` */
+/** Formats a JSON log line as text, such as `12:00:01 INFO  broker registered brokerName=broker-a topics=10`. */
 function textOf(line: string): string {
   const { level, time, msg, err, ...fields }: Record<string, unknown> = JSON.parse(line)
   const clock = new Date(Number(time)).toTimeString().slice(0, 8)
   const pairs = Object.entries(fields).map(([name, value]) => ` ${name}=${valueText(value)}`)
   const stack =
     typeof err === 'object' && err !== null && 'stack' in err ? `\n${terminalMessage(String(err.stack))}` : ''
-  // a message can have names from clients, which must not control the terminal or begin a line
+  // Escape control characters: client-supplied names must not control the terminal or forge a log line.
   const text = terminalText(`${msg}${pairs.join('')}`)
   return `${clock} ${LEVELS[Number(level)] ?? level} ${text}${stack}\n`
 }

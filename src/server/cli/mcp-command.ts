@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import { flagOf } from '../../admin/option.ts'
 import { MqError } from '../../base/errors.ts'
-import type { HttpFlags, Security } from '../dashboard/remote-settings.ts'
+import type { ConnectSecurity, HttpFlags } from '../dashboard/remote-settings.ts'
 import { addClusterFlags, addHttpFlags, chosenNamesrv, type RemoteFlags } from './remote-flags.ts'
 
 interface Flags extends RemoteFlags {
@@ -13,7 +13,11 @@ interface Flags extends RemoteFlags {
  * Adds `ternmq mcp`. Its code is loaded when it runs.
  * @param security reads the credentials of the environment
  */
-export function addMcpCommand(program: Command, environment: CliEnvironment, security: () => Security): void {
+export function addMcpCommand(
+  program: Command,
+  environment: CliEnvironment,
+  security: () => ConnectSecurity,
+): void {
   const command = program
     .command('mcp')
     .helpGroup('Servers:')
@@ -36,7 +40,10 @@ export function addMcpCommand(program: Command, environment: CliEnvironment, sec
   })
 }
 
-/** @throws MqError invalidParameter for a flag that would have no effect */
+/**
+ * Returns the HTTP flags, or undefined without `--port`.
+ * @throws MqError invalidParameter for an HTTP flag without `--port`
+ */
 function httpFlagsOf({ allowChanges, context, namesrv, port, ...others }: Flags): HttpFlags | undefined {
   if (port !== undefined) return { ...others, port }
   const [name] = Object.keys(others)

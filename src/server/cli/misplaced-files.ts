@@ -3,18 +3,17 @@ import type { Disk, Host } from '../../base/host.ts'
 import { QUEUES_FOLDER } from '../../store/files/store-layout.ts'
 import { ASIDE_FOLDER } from '../config/server-files.ts'
 
-/** Names of the folders of topics, of the folders of queues, and of the files in them. */
-const LEVELS = [/^[%|!a-zA-Z0-9_.~-]+$/, /^\d+$/, /^\d{20}$/]
+/** The name patterns at each depth of the queues folder: topic folders, queue folders and queue files. */
+const NAME_PATTERNS_BY_DEPTH = [/^[%|!a-zA-Z0-9_.~-]+$/, /^\d+$/, /^\d{20}$/]
 
 /**
- * Moves files that are in the place of a topic's or queue's folder, and folders that are in the
- * place of a queue's file, to `ternmq/aside`. A rebuild then creates the queue again. Entries that
- * cannot be read stay where they are.
+ * Moves files found where a topic or queue folder belongs, and folders found where a queue file belongs, to
+ * `ternmq/aside`. A rebuild then recreates the queue. Unreadable entries stay.
  */
 export function moveMisplaced({ disk, log }: Pick<Host, 'disk' | 'log'>, storeDir: string): void {
   const asideDir = ASIDE_FOLDER.pathIn(storeDir)
   const check = (dir: string, level: number): void => {
-    for (const name of namesIn(disk, dir).filter((each) => LEVELS[level]?.test(each))) {
+    for (const name of namesIn(disk, dir).filter((each) => NAME_PATTERNS_BY_DEPTH[level]?.test(each))) {
       const path = `${dir}/${name}`
       const isFolder = disk.statSync(path)?.isDirectory ?? false
       if (isFolder !== level < 2) {
@@ -29,7 +28,7 @@ export function moveMisplaced({ disk, log }: Pick<Host, 'disk' | 'log'>, storeDi
   check(QUEUES_FOLDER.pathIn(storeDir), 0)
 }
 
-/** Empty if the disk cannot read the folder: the start reads it too, and reports the error. */
+/** Lists a folder. Empty after a disk error, which opening the store reports later. */
 function namesIn(disk: Disk, dir: string): string[] {
   try {
     return disk.listSync(dir)

@@ -1,4 +1,4 @@
-// What `ternmq backup`, `ternmq restore` and `ternmq tier` share.
+// Code that the commands `ternmq backup`, `ternmq restore` and `ternmq tier` share.
 import type { Command } from 'commander'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import { ProgressBar } from '../../admin/cli/progress-bar.ts'
@@ -8,17 +8,17 @@ import { MqError } from '../../base/errors.ts'
 import { type AmountBounds, amountForm, amountOf } from '../../base/written/amounts.ts'
 import { terminalText } from '../../base/written/terminal-text.ts'
 
-const RATE: AmountBounds = { min: 64 * 1024, max: 2 ** 40, unit: 'bytes' }
+const RATE_RANGE: AmountBounds = { min: 64 * 1024, max: 2 ** 40, unit: 'bytes' }
 
 /** Exit code of a backup or restore that is complete, although something was damaged. */
-const DAMAGE_FOUND = 3
+const DAMAGE_EXIT_CODE = 3
 
 const MIB = 1024 * 1024
 
-/** Maximum number of problems that people see. `--json` has all. */
+/** The maximum number of problems that are printed as text. `--json` lists all. */
 const PROBLEMS_MAX = 20
 
-const SETTINGS = {
+const SETTING_FLAGS = {
   storePathRootDir: ['<path>', 'folder of the store (default ./data)'],
   storePathCommitLog: ['<path>', 'folders of the log, if they are not in the store'],
   readOnlyCommitLogStorePaths: ['<path>', 'further folders of the log'],
@@ -45,7 +45,7 @@ export interface RestoreFlags extends StoreFlags {
 
 export function addStoreFlags(command: Command): Command {
   command.option('-c, --config-file <path>', 'settings file of the broker')
-  for (const [name, [value, about]] of Object.entries(SETTINGS))
+  for (const [name, [value, about]] of Object.entries(SETTING_FLAGS))
     command.option(`--${name.replace(/[A-Z]/g, '-$&').toLowerCase()} ${value}`, about)
   return command
     .option('--rate <size>', 'bytes to read per second, such as 50MiB (default: no limit)')
@@ -62,25 +62,27 @@ export function addRestoreFlags(command: Command): Command {
     .option(
       '--password-key <path>',
       'your copy of auth/secret.key, which no bucket has. Can be repeated',
-      collect,
+      collectRepeatedFlag,
     )
     .option('--without-users', 'leave out the users and their permissions if their key is lost')
 }
 
-export function collect(value: string, earlier: readonly string[] = []): readonly string[] {
+export function collectRepeatedFlag(value: string, earlier: readonly string[] = []): readonly string[] {
   return [...earlier, value]
 }
 
-export function exitCodes(failed: string, damaged?: string): string {
-  return `\nSettings also come from the environment, as for the broker (TERNMQ_STORE_PATH_ROOT_DIR).\nExit codes: 0 done; 1 ${failed}; 2 wrong command line${damaged ? `; ${DAMAGE_FOUND} ${damaged}` : ''}.`
+export function exitCodesHelp(failed: string, damaged?: string): string {
+  return `\nSettings also come from the environment, as for the broker (TERNMQ_STORE_PATH_ROOT_DIR).\nExit codes: 0 done; 1 ${failed}; 2 wrong command line${damaged ? `; ${DAMAGE_EXIT_CODE} ${damaged}` : ''}.`
 }
 
-export function commonOf(given: StoreFlags): CommandBase {
-  const settings = Object.entries(given).filter(([name]) => name in SETTINGS || name === 'tieredStoreUrl')
+export function commandBaseOf(given: StoreFlags): CommandBase {
+  const settings = Object.entries(given).filter(
+    ([name]) => name in SETTING_FLAGS || name === 'tieredStoreUrl',
+  )
   return {
     configFile: given.configFile,
     flags: Object.fromEntries(settings),
-    bytesPerSecond: amount('--rate', given.rate, RATE),
+    bytesPerSecond: parseAmountFlag('--rate', given.rate, RATE_RANGE),
   }
 }
 
@@ -101,8 +103,15 @@ export function runnerOf(
     runCommand(environment, command, json === true || program.opts().json === true)
 }
 
-/** @throws MqError invalidParameter */
-export function amount(flag: string, text: string | undefined, bounds: AmountBounds): number | undefined {
+/**
+ * Parses a flag's number or size, and checks its bounds.
+ * @throws MqError invalidParameter
+ */
+export function parseAmountFlag(
+  flag: string,
+  text: string | undefined,
+  bounds: AmountBounds,
+): number | undefined {
   const value = text === undefined ? undefined : amountOf(text, bounds)
   if (text === undefined || value !== undefined) return value
   throw new MqError('invalidParameter', `${flag} must be ${amountForm(text, bounds)}, got "${text}"`)
@@ -130,5 +139,5 @@ async function runCommand(
   const more = all.length > PROBLEMS_MAX ? [`${all.length - PROBLEMS_MAX} more; --json lists all`] : []
   for (const line of [...all.slice(0, PROBLEMS_MAX), ...more]) notify(line)
   const isDone = ['backup', 'restore', 'replace'].includes(command.kind)
-  if (problems.length > 0) process.exitCode = isDone ? DAMAGE_FOUND : 1
+  if (problems.length > 0) process.exitCode = isDone ? DAMAGE_EXIT_CODE : 1
 }

@@ -20,7 +20,7 @@ export class ProcessStop {
   readonly #streams: ServerStreams
   #sinceMs: number | undefined
 
-  /** @param lingerMs returns the additional time in which a member of a Raft group passes requests on */
+  /** @param lingerMs returns the extra time for which a stopping Raft member still forwards requests */
   constructor(stop: () => Promise<void>, lingerMs: () => number, streams: ServerStreams) {
     this.#streams = streams
     this.#stop = stop
@@ -31,10 +31,10 @@ export class ProcessStop {
     return this.#sinceMs !== undefined
   }
 
-  /** Stops at signals, and a broker when its supervisor stops it or has ended. */
+  /** Stops the process on SIGTERM or SIGINT, and a supervised broker when its channel to the supervisor closes. */
   listen(): void {
     const signals: NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
-    // Ctrl+Break on Windows
+    // Windows sends SIGBREAK for Ctrl+Break.
     if (process.platform === 'win32') signals.push('SIGBREAK')
     for (const signal of signals) process.on(signal, () => this.#onSignal(signal))
     const stopBroker = (): void => this.begin('the end of the channel to the supervisor')
@@ -42,7 +42,7 @@ export class ProcessStop {
     else if (process.send) stopBroker()
   }
 
-  /** A second call has no effect. */
+  /** Begins the shutdown. A second call has no effect. */
   begin(reason: string, onStopped: () => void = () => process.exit(0)): void {
     if (this.#sinceMs !== undefined) return
     this.#sinceMs = process.uptime() * 1000
@@ -63,7 +63,7 @@ export class ProcessStop {
     )
   }
 
-  /** A second signal ends the process at once. */
+  /** Begins the shutdown at the first signal. A second signal ends the process at once. */
   #onSignal(signal: string): void {
     const isSecond = this.#sinceMs !== undefined && process.uptime() * 1000 - this.#sinceMs > SAME_SIGNAL_MS
     if (isSecond) process.exit(1)

@@ -1,22 +1,22 @@
 import { type IncomingMessage, request as plainRequest } from 'node:http'
 import { request as tlsRequest } from 'node:https'
 import { buffer } from 'node:stream/consumers'
-import type { RabbitmqLinks, Side } from '../../admin/rabbitmq-links.ts'
+import type { ImportSide, RabbitmqLinks } from '../../admin/rabbitmq-links.ts'
 import { MqError } from '../../base/errors.ts'
 import type { ClientTls, Host } from '../../base/host.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { type ConnectOptions, clientTlsOf } from '../../client/connect.ts'
 
 const CONNECT_MS_MAX = 10_000
-const SILENCE_MS_MAX = 120_000
+const RESPONSE_TIMEOUT_MS = 120_000
 
-/** The scheme of a URL decides about TLS. */
+/** Creates the HTTP and AMQP clients for RabbitMQ commands. A URL's scheme decides whether TLS is used. */
 export function rabbitmqClients(
   { net }: Host,
   signal: AbortSignal,
-  securityOf: (side: Side) => Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>,
+  securityOf: (side: ImportSide) => Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>,
 ): RabbitmqLinks {
-  const tlsOf = (side: Side): ClientTls => clientTlsOf(securityOf(side).tls || true)
+  const tlsOf = (side: ImportSide): ClientTls => clientTlsOf(securityOf(side).tls || true)
   return {
     loginOf(side) {
       const { accessKey: user, secretKey: password } = securityOf(side)
@@ -27,14 +27,14 @@ export function rabbitmqClients(
         method: body ? 'POST' : 'GET',
         auth: `${user}:${password}`,
         ca: tlsOf(side).credentials.trusted,
-        timeout: SILENCE_MS_MAX,
-        // the answer to a change is needed also after Ctrl+C
+        timeout: RESPONSE_TIMEOUT_MS,
+        // Ctrl+C aborts only reads, because the outcome of a modifying request must be known.
         ...(body ? { headers: { 'content-type': 'application/octet-stream' } } : { signal }),
       }
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
         const sent = (url.protocol === 'https:' ? tlsRequest : plainRequest)(url, options, resolve)
         sent.on('timeout', () =>
-          sent.destroy(new MqError('timeout', `no response within ${SILENCE_MS_MAX} ms`)),
+          sent.destroy(new MqError('timeout', `no response within ${RESPONSE_TIMEOUT_MS} ms`)),
         )
         sent.on('error', reject).end(body)
       })

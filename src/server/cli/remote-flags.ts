@@ -9,13 +9,13 @@ export interface RemoteFlags extends Partial<HttpFlags> {
   readonly context?: string
 }
 
-/** Lets the flags that choose the cluster also follow the name of the command. */
+/** Allows `--namesrv` and `--context` after the command's name too. */
 export function addClusterFlags(command: Command, program: Command): void {
   for (const option of program.options)
     if (/^--(namesrv|context)$/.test(option.long ?? '')) command.addOption(option)
 }
 
-/** The NameServers that the flags choose. A flag after the name of the command overrides one before it. */
+/** Returns the NameServers that the flags select. A flag after the command's name overrides one before it. */
 export function chosenNamesrv(
   environment: CliEnvironment,
   program: Command,
@@ -25,7 +25,7 @@ export function chosenNamesrv(
   return namesrvOf(environment, { namesrv, context })
 }
 
-/** Adds `HttpFlags`, apart from the port. */
+/** Adds the flags of the HTTP listener, except `--port`. */
 export function addHttpFlags(command: Command): void {
   command
     .option('--bind-address <address>', 'address to listen on (default 127.0.0.1)')

@@ -1,66 +1,68 @@
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
 import {
+  heartbeatTextOf,
   type LockOwner,
   lockTextOf,
-  noteIn,
-  noteTextOf,
-  type OwnerNote,
+  type OwnerInfo,
   ownerId,
-  ownerIn,
+  parseLockOwner,
+  parseOwnerInfo,
 } from '../../base/host/lock/lock-owner.ts'
-import type { LockWorld } from '../../base/host/lock/lock-world.ts'
+import type { LockEnvironment } from '../../base/host/lock/lock-world.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from '../config/home-dir.ts'
 
 export type ServerPart = 'broker' | 'namesrv'
 
-/** What a process runs. */
+/** Which servers a process runs: a broker, a NameServer, or both. */
 export interface ServerRole {
   readonly parts: readonly string[]
-  /** For people: `broker-a in /var/lib/ternmq`. */
+  /** A human-readable description, such as `broker-a in /var/lib/ternmq`. */
   readonly about: string
 }
 
-/** A process of this user that has left a record, and has not ended. */
+/** A running server process of this user, found through its record file. */
 export interface RecordedServer extends ServerRole {
   readonly owner: LockOwner
-  /** Whether its process id certainly belongs to it. Otherwise it must not be signalled. */
+  /** Whether the pid certainly still belongs to this server. If not, the process must not be signalled. */
   readonly isCertain: boolean
 }
 
-const RECORD_END = '.server'
+const RECORD_SUFFIX = '.server'
 
-/** Records are not kept in a temporary folder, because the system empties that while servers run. */
+/**
+ * Returns the folder of the server records. It is not a temporary folder, which the system may empty while servers run.
+ */
 export function recordsDirOf(variables: NodeJS.ProcessEnv): string {
   return variables[clientVariables.runDir] || join(homeDir(), '.local', 'state', 'ternmq')
 }
 
 /**
- * The running servers of a user, for `ternmq mqshutdown`. Each has a file with three lines: its process
- * and its note as in the lock of a store, and its role. A socket beside it shows that the process still runs.
+ * Records a user's running servers, for `ternmq mqshutdown`. Each has a file with the two lines of a store lock and a
+ * line with its role. A socket beside the file shows that the process still runs.
  */
 export class ServerRecords {
-  readonly #world: LockWorld
+  readonly #environment: LockEnvironment
   readonly #dir: string
 
-  constructor(world: LockWorld, dir: string) {
-    this.#world = world
+  constructor(world: LockEnvironment, dir: string) {
+    this.#environment = world
     this.#dir = dir
   }
 
   /**
-   * Records this process.
+   * Writes the record file for this process.
    * @returns a function that removes the record
    * @throws the system's error
    */
   add({ about, parts }: ServerRole): () => void {
-    const world = this.#world
+    const world = this.#environment
     const path = join(this.#dir, ownerId(world.self))
     world.makeDirSync(this.#dir)
     const note = { ...world.note, hasSocket: world.listen(socketOf(path)) !== undefined }
     const role = `${parts.join(',')} ${about.replace(/\p{Cc}/gu, '?')}\n`
-    world.writeSync(path + RECORD_END, lockTextOf(world.self) + noteTextOf(note, 0) + role)
+    world.writeSync(path + RECORD_SUFFIX, lockTextOf(world.self) + heartbeatTextOf(note, 0) + role)
     return () => this.#remove(path)
   }
 
@@ -69,40 +71,42 @@ export class ServerRecords {
    * @throws the system's error
    */
   async running(): Promise<RecordedServer[]> {
-    const isThere = this.#world.modifiedMs(this.#dir) !== undefined
-    const names = isThere ? this.#world.listSync(this.#dir).filter((name) => name.endsWith(RECORD_END)) : []
+    const isThere = this.#environment.modifiedMs(this.#dir) !== undefined
+    const names = isThere
+      ? this.#environment.listSync(this.#dir).filter((name) => name.endsWith(RECORD_SUFFIX))
+      : []
     const servers: RecordedServer[] = []
     for (const name of names.sort()) {
-      const server = await this.#read(join(this.#dir, name.slice(0, -RECORD_END.length)))
+      const server = await this.#read(join(this.#dir, name.slice(0, -RECORD_SUFFIX.length)))
       if (server) servers.push(server)
     }
     return servers
   }
 
   async #read(path: string): Promise<RecordedServer | undefined> {
-    const world = this.#world
-    const text = isOwnFile(path + RECORD_END) ? world.readSync(path + RECORD_END) : undefined
+    const world = this.#environment
+    const text = isOwnFile(path + RECORD_SUFFIX) ? world.readSync(path + RECORD_SUFFIX) : undefined
     const [ownerLine, noteLine, roleLine = ''] = text?.split('\n') ?? []
-    const [owner, note] = [ownerIn(`${ownerLine}\n`), noteIn(noteLine)]
-    if (!owner || !note || !this.#isNear(note)) return undefined
+    const [owner, note] = [parseLockOwner(`${ownerLine}\n`), parseOwnerInfo(noteLine)]
+    if (!owner || !note || !this.#isSamePidNamespace(note)) return undefined
     const state = await world.stateOf(owner, note, socketOf(path))
-    if (state === 'ended' || !world.isProcess(owner)) {
+    if (state === 'ended' || !world.isRunningLocally(owner)) {
       this.#remove(path)
       return undefined
     }
     const [parts = '', about = ''] = roleLine.split(/ (.*)/s, 2)
-    // with a boot id, `isProcess` has compared the start time too
+    // If the record has a boot id, `isRunningLocally` has also compared the start time, which rules out pid reuse.
     return { owner, parts: parts.split(','), about, isCertain: state === 'running' || owner.boot !== '' }
   }
 
-  /** Other machines and containers can share a home folder. Their process ids mean nothing here. */
-  #isNear({ host, pidNamespace }: OwnerNote): boolean {
-    return host === this.#world.note.host && pidNamespace === this.#world.note.pidNamespace
+  /** Whether a record is from this host and pid namespace. Others can share the home folder, but not the pids. */
+  #isSamePidNamespace({ host, pidNamespace }: OwnerInfo): boolean {
+    return host === this.#environment.note.host && pidNamespace === this.#environment.note.pidNamespace
   }
 
   #remove(path: string): void {
-    this.#world.removeSync(path + RECORD_END)
-    this.#world.removeSync(socketOf(path))
+    this.#environment.removeSync(path + RECORD_SUFFIX)
+    this.#environment.removeSync(socketOf(path))
   }
 }
 
@@ -110,7 +114,7 @@ function socketOf(path: string): string {
   return `${path}.socket`
 }
 
-/** A record of another user could name any process. */
+/** Whether a record file belongs to this user. Another user's file could name any process. */
 function isOwnFile(path: string): boolean {
   const stat = lstatSync(path, { throwIfNoEntry: false })
   return stat?.isFile() === true && stat.uid === (process.getuid?.() ?? stat.uid)

@@ -3,23 +3,23 @@ import { isatty } from 'node:tty'
 import type { Clock } from '../../base/host.ts'
 import { LineWriter } from './line-writer.ts'
 
-/** Time at the end of the process for a slow reader to take the last lines. */
+/** How long the process waits at exit for a slow reader to take the last lines. */
 const LAST_LINES_MS = 1000
 const LAST_LINES_POLL_MS = 10
 
 /** Standard output or standard error. Pipes, sockets and terminals have a handle, files do not. */
-type Standard = NodeJS.WriteStream & {
+type StandardStream = NodeJS.WriteStream & {
   readonly fd: number
   readonly _handle?: { setBlocking?(isBlocking: boolean): number }
 }
 
-/** The standard streams of a server. None of them can block or end the process. */
+/** A server's stdout and stderr, wrapped so that neither can block or crash the process. */
 export class ServerStreams {
   readonly log: LineWriter
   readonly errors: LineWriter
-  readonly #logStream: Standard
+  readonly #logStream: StandardStream
 
-  /** @param isOutputTaken whether standard output has other content, so that the log uses standard error */
+  /** @param isOutputTaken whether standard output is used for other content, so that the log goes to standard error */
   constructor(clock: Clock, isOutputTaken: boolean) {
     this.errors = writerOf(process.stderr, clock)
     this.log = isOutputTaken ? this.errors : writerOf(process.stdout, clock)
@@ -27,12 +27,12 @@ export class ServerStreams {
     const terminals = [0, 1, 2].filter((fd) => isatty(fd))
     process.once('exit', () => {
       this.#writeLastLines()
-      // Node.js resets the mode of its terminals at the exit, and aborts if one was closed
+      // Close dead terminals first: at exit, Node.js resets their mode, and aborts if a terminal is gone.
       for (const fd of terminals) if (!isatty(fd)) closeSync(fd)
     })
   }
 
-  /** The terminal to which the log goes. */
+  /** The state of the terminal to which the log is written. */
   get terminal(): 'none' | 'open' | 'closed' {
     if (!this.#logStream.isTTY) return 'none'
     return isatty(this.#logStream.fd) ? 'open' : 'closed'
@@ -56,18 +56,19 @@ export class ServerStreams {
   }
 }
 
-function writerOf(stream: Standard, clock: Clock): LineWriter {
-  // other commands end when their reader does. Node.js also writes to the stream itself, such as warnings
+function writerOf(stream: StandardStream, clock: Clock): LineWriter {
+  // Remove the handler that exits on a closed pipe. Still catch errors, as Node.js writes warnings itself.
   stream.removeAllListeners('error')
   stream.on('error', () => writer.lostCount++)
   const isWindows = process.platform === 'win32'
   const writer: LineWriter = new LineWriter((bytes) => {
-    // only the stream can write Unicode and colours to a Windows console
+    // On a Windows console, only the stream can write Unicode and colours.
     if (isWindows && stream.isTTY) {
       stream.write(bytes)
       return bytes.length
     }
-    // Node.js makes terminals blocking. Pipes become so whenever a process that shares them starts or ends
+    // Set this for each write: Node.js makes terminals blocking, and pipes too when a process sharing them starts or
+    // ends.
     if (!isWindows) stream._handle?.setBlocking?.(false)
     return writeSync(stream.fd, bytes)
   }, clock)

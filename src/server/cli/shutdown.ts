@@ -1,18 +1,18 @@
 import { errnoOf, MqError } from '../../base/errors.ts'
-import type { LockWorld } from '../../base/host/lock/lock-world.ts'
-import { RealLockWorld } from '../../base/host/real/real-lock-world.ts'
+import type { LockEnvironment } from '../../base/host/lock/lock-world.ts'
+import { RealLockEnvironment } from '../../base/host/real/real-lock-world.ts'
 import { type RecordedServer, recordsDirOf, type ServerPart, ServerRecords } from './server-records.ts'
 
-/** A server ends itself after 10 s, the leader of a Raft group after `raftLingerMs` more. */
-const END_MS_MAX = 120_000
+/** How long to wait for a server to exit. It exits by itself after 10 s, or a Raft leader after `raftLingerMs` more. */
+const EXIT_WAIT_MS = 120_000
 const POLL_MS = 20
 
 /**
- * Stops the servers of this user that run a part, and waits until they have ended.
+ * Stops this user's processes that run a broker or a NameServer (`part`), and waits until they have exited.
  * @throws MqError notFound if there is none
  */
 export async function shutdown(part: ServerPart): Promise<void> {
-  const world = new RealLockWorld()
+  const world = new RealLockEnvironment()
   const dir = recordsDirOf(process.env)
   const servers = (await new ServerRecords(world, dir).running()).filter(({ parts }) => parts.includes(part))
   if (servers.length === 0)
@@ -34,19 +34,25 @@ export async function shutdown(part: ServerPart): Promise<void> {
   )
 }
 
-/** @returns why it has not ended */
-async function stop(world: LockWorld, { isCertain, owner }: RecordedServer): Promise<string | undefined> {
-  // never certain on Windows, where a signal would also end the process without a clean stop
+/**
+ * Sends SIGTERM to a server, and waits for its exit.
+ * @returns why it has not exited, or undefined on success
+ */
+async function stop(
+  world: LockEnvironment,
+  { isCertain, owner }: RecordedServer,
+): Promise<string | undefined> {
+  // The pid is never certain on Windows, where a signal would also kill the process without a clean stop.
   if (!isCertain) return 'cannot be stopped safely on this system: press Ctrl+C in its terminal'
   try {
     process.kill(owner.pid, 'SIGTERM')
   } catch (error) {
     if (errnoOf(error) !== 'ESRCH') throw error
   }
-  const untilMs = world.monoMs() + END_MS_MAX
-  while (world.isProcess(owner)) {
+  const untilMs = world.monoMs() + EXIT_WAIT_MS
+  while (world.isRunningLocally(owner)) {
     if (world.monoMs() > untilMs)
-      return `still runs after ${END_MS_MAX / 1000} s. Check its log, or end it: kill -9 ${owner.pid}`
+      return `still runs after ${EXIT_WAIT_MS / 1000} s. Check its log, or end it: kill -9 ${owner.pid}`
     await world.pause(POLL_MS)
   }
   return undefined

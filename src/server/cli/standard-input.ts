@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { addAbortSignal, Writable } from 'node:stream'
 
-/** `q`, and Ctrl+C, which sends no signal while keys are read singly. */
+/** The keys that quit: `q`, and Ctrl+C, which sends no signal while the terminal is in raw mode. */
 const QUIT_KEYS = ['q', 'Q', '\u0003']
 
 /** Prints a question and reads a line. */
@@ -15,7 +15,7 @@ export async function ask(question: string): Promise<string> {
   }
 }
 
-/** Reads a line without showing it. Empty after Ctrl+C. Undefined without a terminal. */
+/** Reads a line without echoing it. Empty after Ctrl+C. Undefined without a terminal. */
 export async function askSecret(question: string): Promise<string | undefined> {
   if (!process.stdin.isTTY) return undefined
   const output = new Writable({ write: (_chunk, _encoding, done) => done() })
@@ -30,7 +30,10 @@ export async function askSecret(question: string): Promise<string | undefined> {
   }
 }
 
-/** @returns a function that ends the listening */
+/**
+ * Calls `quit` when the user presses a quit key.
+ * @returns a function that stops listening
+ */
 export function listenForQuit(quit: () => void): () => void {
   const { stdin, stdout } = process
   if (!stdin.isTTY || !stdout.isTTY) return () => undefined

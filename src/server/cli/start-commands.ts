@@ -1,6 +1,6 @@
 import { Argument, type Command, Option } from 'commander'
 import { environmentName, flagName } from '../config/config.ts'
-import { refuseForeign, refuseMisspelt, withPresentNames } from '../config/foreign-settings.ts'
+import { refuseMisspelt, refuseUnsupported, withCurrentNames } from '../config/foreign-settings.ts'
 import {
   isSettingName,
   mainSettings,
@@ -11,15 +11,15 @@ import {
 } from '../config/settings.ts'
 import { settingNameOf } from '../config/settings-file.ts'
 import type { ServerPart } from './server-records.ts'
-import type { Parts, Printed } from './start.ts'
+import type { ConfigPrintMode, ServerSelection } from './start.ts'
 
-/** A command that starts a server, unless a verb follows. */
+/** A command that starts a server, unless a subcommand follows, as in `ternmq broker list`. */
 interface StartCommand {
   readonly name: string
   /** Name of RocketMQ's script without `.sh`; the same as `name` if there is none. */
   readonly alias: string
   readonly about: string
-  readonly parts: Parts
+  readonly parts: ServerSelection
 }
 
 const startCommands: readonly StartCommand[] = [
@@ -43,21 +43,21 @@ const startCommands: readonly StartCommand[] = [
   },
 ]
 
-const HELP_END = `
+const HELP_FOOTER = `
 Each setting is also an environment variable (--listen-port: TERNMQ_LISTEN_PORT) and a key of the file (listenPort).
 Order of precedence: flag, environment, change at run time, file, default.`
 
-const HELP_END_OF_NAMESRV = `
+const NAMESRV_HELP_FOOTER = `
 Each setting is also an environment variable (--namesrv-port: TERNMQ_NAMESRV_PORT) and a key of the file (namesrvPort).
 Order of precedence: flag, environment, change at run time, file, default.
 The flag --listen-port sets the port too, as listenPort does for RocketMQ's NameServer.`
 
 const HELP_ALL = '--help-all'
 
-/** Where `name=value` was given, for errors. */
-const placeOfWords = (): string => 'on the command line'
+/** Names the origin of `name=value` arguments in error messages. */
+const argumentOriginText = (): string => 'on the command line'
 
-/** Of the main settings, those that apply to a NameServer without a broker. */
+/** The main settings that apply to a NameServer without a broker. */
 const mainSettingsOfNamesrv: ReadonlySet<SettingName> = new Set<SettingName>([
   'bindAddress',
   'namesrvPort',
@@ -72,8 +72,8 @@ const mainSettingsOfNamesrv: ReadonlySet<SettingName> = new Set<SettingName>([
 ])
 
 /**
- * Adds the commands that start servers, with the settings of the called one.
- * @param word the command that is called. A script for completion needs all settings
+ * Adds the commands that start servers, with setting flags only for the called one.
+ * @param word the called command. `completion` needs the settings of all
  * @returns whether a server is started, which needs no other commands
  */
 export function addStartCommands(
@@ -83,7 +83,7 @@ export function addStartCommands(
 ): boolean {
   const [first = '', next = '-'] = argv
   const isCalled = ({ name, alias }: StartCommand): boolean => word === name || word === alias
-  // hidden options are left out of completions and suggestions too, so none are hidden there
+  // Hide options only in help, because hidden ones are also left out of completions and suggestions.
   const shown = argv.includes(HELP_ALL) || !isHelpWanted(argv) ? 'all' : 'main'
   for (const each of startCommands) {
     const command = addStart(program, each)
@@ -124,9 +124,9 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
     .option('-p, --print-config', 'print all settings as a properties file and exit')
     .option('-m, --print-main-config', 'like -p, for the main settings only')
     .option('--insecure-open', 'allow listening beyond loopback without authentication')
-    .addHelpText('after', parts.hasBroker ? HELP_END : HELP_END_OF_NAMESRV)
+    .addHelpText('after', parts.hasBroker ? HELP_FOOTER : NAMESRV_HELP_FOOTER)
   if (alias !== name) command.alias(alias)
-  // the quick start of RocketMQ 5 has it, and each broker serves gRPC anyway
+  // Accept and ignore this flag from RocketMQ 5's quick start: every broker serves gRPC anyway.
   if (parts.hasBroker) command.addOption(new Option('--enable-proxy').hideHelp())
   if (parts.hasNamesrv && parts.hasBroker) addMachineOptions(command)
   command.argument(
@@ -137,7 +137,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
   )
   return command.action(async (words: readonly string[], own: Record<string, unknown>) => {
     const other = words.find((each) => !each.includes('='))
-    if (other !== undefined) command.error(unknownVerb(command, other))
+    if (other !== undefined) command.error(unknownVerbText(command, other))
     const options = { ...command.parent?.opts(), ...own }
     const notes: string[] = []
     const { start } = await import('./server-parts.ts')
@@ -155,13 +155,13 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
         shards: typeof options.shards === 'string' ? options.shards : undefined,
         replicas: typeof options.replicas === 'string' ? options.replicas : undefined,
         joins: options.join === true,
-        printed: printedBy(options),
+        printed: printModeOf(options),
       },
     )
   })
 }
 
-/** The options of `start`, which runs all that a machine has. */
+/** Adds the options that only `ternmq start` has, which runs all servers of a machine. */
 function addMachineOptions(command: Command): void {
   command
     .option(
@@ -186,13 +186,13 @@ function addMachineOptions(command: Command): void {
     )
 }
 
-function printedBy({ printConfig, printMainConfig }: Record<string, unknown>): Printed {
+function printModeOf({ printConfig, printMainConfig }: Record<string, unknown>): ConfigPrintMode {
   if (printConfig === true) return 'all'
   return printMainConfig === true ? 'main' : undefined
 }
 
-/** `ternmq broker` starts a broker; `ternmq broker list` runs a verb. */
-function unknownVerb(command: Command, verb: string): string {
+/** Returns the error text for an unexpected argument of a start command, such as an unknown or misplaced subcommand. */
+function unknownVerbText(command: Command, verb: string): string {
   if (command.name() === 'start')
     return `error: ternmq start: unexpected argument ${verb}. Give settings as flags or as name=value`
   const known = command.commands.map((each) => each.name()).join(', ')
@@ -207,7 +207,11 @@ function unknownVerb(command: Command, verb: string): string {
  * Adds an option for each setting, under the headings of docs/reference/settings.md. Help shows all, or the
  * main ones.
  */
-function addSettings(command: Command, shown: 'all' | 'main', { hasBroker, hasNamesrv }: Parts): void {
+function addSettings(
+  command: Command,
+  shown: 'all' | 'main',
+  { hasBroker, hasNamesrv }: ServerSelection,
+): void {
   const isMain = (name: SettingName): boolean =>
     mainSettings.has(name) &&
     (hasNamesrv || name !== 'namesrvPort') &&
@@ -217,7 +221,7 @@ function addSettings(command: Command, shown: 'all' | 'main', { hasBroker, hasNa
     const { about, form, isSecret } = settingOf(name)
     heading = settingHeadings[name] ?? heading
     if (isSecret) {
-      refuseFlag(command, name)
+      refuseSecretFlag(command, name)
       continue
     }
     const flags = `--${flagName(name)} <${form.replace(/[<>]/g, '')}>`
@@ -225,14 +229,14 @@ function addSettings(command: Command, shown: 'all' | 'main', { hasBroker, hasNa
     command.addOption(option.hideHelp(shown === 'main' && !isMain(name)))
   }
   const all = `print help with all ${settingNames.length} settings`
-  // with the main settings, the last line of the help has it
+  // The short help hides this option, and mentions it in its last line instead.
   const option = new Option(HELP_ALL, all).hideHelp(shown === 'main')
   command.addOption(option).on('option:help-all', () => command.help())
   if (shown === 'main') command.addHelpText('after', `${HELP_ALL} shows all ${settingNames.length} settings.`)
 }
 
-/** Other users of the machine can see the command line, so a secret is no flag. */
-function refuseFlag(command: Command, name: SettingName): void {
+/** Adds a hidden flag that only raises an error, for a secret setting: other users can see the command line. */
+function refuseSecretFlag(command: Command, name: SettingName): void {
   const flag = flagName(name)
   command
     .addOption(new Option(`--${flag} [secret]`).hideHelp())
@@ -254,11 +258,10 @@ function detailsOf(name: SettingName, shown: 'all' | 'main'): string {
 }
 
 /**
- * Settings that were given as `name=value`, with the names of a settings file. Start commands of
- * RocketMQ's tutorials end with `autoCreateTopicEnable=true`. RocketMQ ignores all such words, so
- * unknown ones are no error here.
- * @param notes gets a warning for each word that is ignored
- * @throws MqError badSetting when one is refused in a settings file whatever else is set
+ * Parses settings given as `name=value` arguments, as in RocketMQ's tutorials (`autoCreateTopicEnable=true`). RocketMQ
+ * ignores all such arguments, so unknown names are no error here.
+ * @param notes receives a warning for each ignored argument
+ * @throws MqError badSetting for a setting that a settings file would always refuse
  */
 function settingsIn(words: readonly string[], notes: string[]): Record<string, string> {
   const texts: Record<string, string> = {}
@@ -266,12 +269,12 @@ function settingsIn(words: readonly string[], notes: string[]): Record<string, s
     const [name = '', value = ''] = word.split(/=(.*)/s, 2)
     texts[settingNameOf(name)] = value
   }
-  refuseForeign(texts, placeOfWords)
+  refuseUnsupported(texts, argumentOriginText)
   const unknown = Object.keys(texts).filter((name) => !isSettingName(name))
-  refuseMisspelt(unknown, placeOfWords)
+  refuseMisspelt(unknown, argumentOriginText)
   const settings: Record<string, string> = {}
-  for (const [name, value] of Object.entries(withPresentNames(texts))) {
-    // other users of the machine can see the command line
+  for (const [name, value] of Object.entries(withCurrentNames(texts))) {
+    // Ignore secret settings, because other users of the machine can see the command line.
     if (isSettingName(name) && !settingOf(name).isSecret) settings[name] = value
     else {
       const reason = isSettingName(name)

@@ -3,14 +3,14 @@ import { LogLockedError } from '../../base/log-locked-error.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 
-/** Node.js has no names for EBADMSG and EUCLEAN, by which Linux reports damaged metadata. */
+/** The errors that mean disk damage. Node.js has no names for Linux's EBADMSG and EUCLEAN (damaged metadata). */
 const DAMAGE_ERRORS: ReadonlySet<string | undefined> = new Set([
   'EIO',
   'Unknown system error -74',
   'Unknown system error -117',
 ])
 
-/** Advice for errors whose message has none. */
+/** What to do next, for the error kinds whose messages do not say so. */
 const advice: Readonly<Partial<Record<MqError['kind'], string>>> = {
   storeLocked: 'Stop that process, or choose another folder with --store-path-root-dir',
   storeTooNew: 'Install that version, or choose another folder with --store-path-root-dir',
@@ -19,7 +19,8 @@ const advice: Readonly<Partial<Record<MqError['kind'], string>>> = {
     'written with, restore the file, or choose an empty folder',
 }
 
-const LOG_ADVICE = 'Stop that process, or choose another folder for the log with --store-path-commit-log'
+const LOG_LOCKED_ADVICE =
+  'Stop that process, or choose another folder for the log with --store-path-commit-log'
 
 /** The text for a start that failed: one line, or a stack for internal errors. */
 export function startFailureText(error: unknown): string {
@@ -29,11 +30,11 @@ export function startFailureText(error: unknown): string {
 function textOf(error: unknown): string {
   if (error instanceof UnreadableQueueError) return error.message
   if (error instanceof MqError && error.kind !== 'internal') {
-    const toDo = error instanceof LogLockedError ? LOG_ADVICE : advice[error.kind]
+    const toDo = error instanceof LogLockedError ? LOG_LOCKED_ADVICE : advice[error.kind]
     return toDo === undefined ? error.message : `${error.message}. ${toDo}`
   }
   if (!(error instanceof Error)) return String(error)
-  // errors of the disk: missing permission, read-only file system, full disk
+  // System errors here come from the disk: a missing permission, a read-only file system or a full disk.
   if (errnoOf(error) !== undefined) {
     const isFolder = 'syscall' in error && error.syscall === 'mkdir'
     const what = isFolder ? 'cannot create a folder of the store' : 'cannot use the store'

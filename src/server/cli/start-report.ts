@@ -1,7 +1,7 @@
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
-import { dialText } from '../config/addresses.ts'
+import { connectAddressOf } from '../config/addresses.ts'
 import type { LogOutput } from './log-output.ts'
-import { dashboardAddress, type Started, type StartedPort, startupBanner } from './startup-banner.ts'
+import { dashboardAddress, type StartedPort, type StartupReport, startupBanner } from './startup-banner.ts'
 
 const READY_POLL_MS = 250
 
@@ -11,11 +11,13 @@ interface Parts {
   readonly output: LogOutput
   readonly isReady: () => Promise<boolean>
   /** Called once, when clients can use the servers. */
-  readonly onReady?: ((started: Started) => void) | undefined
+  readonly onReady?: ((started: StartupReport) => void) | undefined
 }
 
-/** Prints what has been started. Scripts wait for `ready`, so a broker that registers later prints it again then. */
-export function reportStart(started: Started, parts: Parts): void {
+/**
+ * Prints the startup report. If the broker is not registered yet, prints it again later, as scripts wait for `ready`.
+ */
+export function reportStart(started: StartupReport, parts: Parts): void {
   const check = async (): Promise<void> => {
     if (await parts.isReady()) print({ ...started, registrationProblem: undefined }, parts)
     else parts.clock.after(READY_POLL_MS, () => void check())
@@ -24,8 +26,8 @@ export function reportStart(started: Started, parts: Parts): void {
   if (started.registrationProblem !== undefined) void check()
 }
 
-/** A banner for people, or a line of the log for programs. */
-function print(started: Started, { log, onReady, output }: Parts): void {
+/** Prints the startup banner if the log format is text, or else one structured log line. */
+function print(started: StartupReport, { log, onReady, output }: Parts): void {
   if (started.registrationProblem === undefined) onReady?.(started)
   if (output.isText) {
     output.print(startupBanner(started))
@@ -59,6 +61,6 @@ function addressField({ addresses, protocol: { listener, name } }: StartedPort):
   return [listener.shown?.logField ?? `${name}Addresses`, addresses]
 }
 
-function clientsOf(namesrv: Endpoint | undefined, { config }: Started): string | undefined {
-  return namesrv && `NAMESRV_ADDR=${dialText(namesrv, config)}`
+function clientsOf(namesrv: Endpoint | undefined, { config }: StartupReport): string | undefined {
+  return namesrv && `NAMESRV_ADDR=${connectAddressOf(namesrv, config)}`
 }

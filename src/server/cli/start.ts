@@ -6,11 +6,11 @@ import { messageOf } from '../../base/errors.ts'
 import { lowerHelperThreads } from '../../base/host/real/helper-threads.ts'
 import { RealClock } from '../../base/host/real/real-clock.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
-import { RealLockWorld } from '../../base/host/real/real-lock-world.ts'
+import { RealLockEnvironment } from '../../base/host/real/real-lock-world.ts'
 import { realUsage } from '../../base/host/real/real-usage.ts'
 import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Host, Logger } from '../../base/host.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import { endpointText } from '../../base/written/address.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
 import { BROKER_NAME_FILE } from '../../broker/broker-name.ts'
@@ -21,14 +21,14 @@ import { machineNameOf } from '../config/addresses.ts'
 import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
-import { fileSharesOf } from '../config/open-files.ts'
+import { descriptorBudgetOf } from '../config/open-files.ts'
 import { MACHINE_FILE } from '../config/server-files.ts'
 import { type Config, isSettingName, mainSettings } from '../config/settings.ts'
 import { clusterAccessOf } from '../dashboard/cluster-access.ts'
 import { lazyDashboard } from '../dashboard/lazy-dashboard.ts'
 import { type HttpServer, startHttp } from '../http/http.ts'
 import { type MetricsExport, startMetricsExport } from '../http/metrics-export.ts'
-import type { Serving } from '../http/routes.ts'
+import type { HttpRouteState } from '../http/routes.ts'
 import type { BrokerPlan } from '../machine/broker-plans.ts'
 import type { RunningMachine } from '../machine/running-machine.ts'
 import type { StartOptions } from '../machine/state-at-start.ts'
@@ -36,7 +36,7 @@ import { checkServerRuntime } from '../runtime.ts'
 import { ProcessServers } from '../system/process-servers.ts'
 import { siblingsOf } from '../system/siblings.ts'
 import { replicasToStart } from '../system/stored-replicas.ts'
-import { checkForLogAtHome, noteOtherStore, shardsToStart } from '../system/stored-shards.ts'
+import { checkForLogAtHome, shardsToStart, warnOfOtherStore } from '../system/stored-shards.ts'
 import type { System } from '../system/system.ts'
 import { prepareGitIgnore } from './git-ignore.ts'
 import { stopsAtHangUp } from './hang-up.ts'
@@ -48,23 +48,23 @@ import { ServerStreams } from './server-streams.ts'
 import { startFailureText } from './start-failure.ts'
 import { endpointsOf, reportStart } from './start-report.ts'
 import type { StartedPort } from './startup-banner.ts'
-import { answerSupervisor, problemOf, tellSupervisor } from './supervised.ts'
+import { answerSupervisor, problemOf, sendToSupervisor } from './supervised.ts'
 import { beginTemporaryRun, printAddresses } from './temporary-run.ts'
 
-/** After the store was lost, time to send responses that refuse messages. */
-const REFUSALS_MS = 100
+/** After the store's lock is lost, the time for sending error responses before the process exits. */
+const EXIT_DELAY_MS = 100
 
-/** Servers that a process runs. */
-export interface Parts extends StartOptions {
+/** Which servers a process runs, and its start options. */
+export interface ServerSelection extends StartOptions {
   readonly hasNamesrv: boolean
   readonly hasBroker: boolean
 }
 
-/** The settings to print instead of a start. */
-export type Printed = 'all' | 'main' | undefined
+/** Which settings to print instead of starting a server. Undefined for a normal start. */
+export type ConfigPrintMode = 'all' | 'main' | undefined
 
-/** Servers to stop with the process, as far as they have started. */
-interface Running {
+/** The components that have started so far, and must stop with the process. */
+interface RunningComponents {
   servers?: ProcessServers
   http?: HttpServer
   metrics?: MetricsExport | undefined
@@ -79,15 +79,15 @@ interface Running {
  */
 export async function start(
   given: CommandLine,
-  parts: Parts & { printed: Printed; notes: readonly string[] },
+  parts: ServerSelection & { printed: ConfigPrintMode; notes: readonly string[] },
 ): Promise<void> {
-  // with --print-config, standard output contains only the properties file, and with --temporary only the addresses
+  // Log to stderr if stdout is reserved: for the settings (--print-config) or the addresses (--temporary).
   const streams = new ServerStreams(
     new RealClock(),
     parts.printed !== undefined || given.isTemporary === true,
   )
-  const running: Running = {}
-  process.on('SIGHUP', () => hangUp(running, streams))
+  const running: RunningComponents = {}
+  process.on('SIGHUP', () => handleSighup(running, streams))
   for (const note of parts.notes) streams.printError(note)
   const output = new LogOutput((text) => streams.log.write(text), streams.terminal !== 'none')
   output.hold()
@@ -98,12 +98,12 @@ export async function start(
       'lines of this log were lost: its output was full or not read',
     )
   try {
-    // other users of this machine may not read the store
+    // Create files as private, so that other users of this machine cannot read the store.
     process.umask(0o077)
     const line = given.isTemporary ? beginTemporaryRun(given, (reason) => end(running, reason)) : given
     const host = realHost(log)
     const machine = { hostName: hostname(), isForNewStores: !parts.hasNamesrv }
-    // a single broker that has become the first shard stays in this process
+    // A formerly single broker that has become the first shard keeps running in the supervisor's process.
     const hasBroker = (rootDir: string): boolean =>
       parts.hasBroker && (!isSupervisor(parts) || BROKER_NAME_FILE.existsIn(host.disk, rootDir))
     const config = await loadConfig(host, {
@@ -119,17 +119,17 @@ export async function start(
     refuseUnfinishedRestore(host.disk, config.values.storePathRootDir)
     log.level = config.values.logLevel
     const { brokerName, dLegerSelfId, enableDLegerCommitLog } = config.values
-    // the brokers of a supervisor write to one output, so each adds its name
+    // A supervisor's brokers share one log output, so each adds its name to its lines.
     if (process.send) log.setBindings({ brokerName, ...(enableDLegerCommitLog && { self: dLegerSelfId }) })
-    preferEventLoop(log)
+    prioritizeEventLoop(log)
     if (parts.printed) await printConfig(config, parts.printed)
-    else await startParts({ host, line, config, log, output, streams, parts, running })
+    else await startServers({ host, line, config, log, output, streams, parts, running })
   } catch (error) {
-    // a stop interrupts the start, and ends the process itself
+    // If a shutdown has interrupted the start, that shutdown ends the process.
     if (running.stop?.hasBegun) return
     const failure = startFailureText(error)
     streams.printError(failure)
-    await tellSupervisor({ failure })
+    await sendToSupervisor({ failure })
     await running.machine?.stop()
     await running.servers?.close()
     process.exit(1)
@@ -137,7 +137,7 @@ export async function start(
 }
 
 /** Handles SIGHUP. */
-function hangUp(running: Running, { terminal }: ServerStreams): void {
+function handleSighup(running: RunningComponents, { terminal }: ServerStreams): void {
   const { machine, servers } = running
   const canReload = servers?.system.canReload === true
   const isSupervised = process.send !== undefined
@@ -147,25 +147,25 @@ function hangUp(running: Running, { terminal }: ServerStreams): void {
   } else end(running, 'SIGHUP')
 }
 
-function end({ stop }: Running, reason: string): void {
+function end({ stop }: RunningComponents, reason: string): void {
   if (stop) stop.begin(reason)
-  // nothing is open yet
+  // Nothing is open yet, so exit at once.
   else process.exit(0)
 }
 
-/** Parts of a start. */
-interface Starting {
+/** The state that the steps of a server's startup share. */
+interface StartupContext {
   readonly host: Host
   readonly line: CommandLine
   readonly config: LiveConfig
   readonly log: Logger
   readonly output: LogOutput
   readonly streams: ServerStreams
-  readonly parts: Parts
-  readonly running: Running
+  readonly parts: ServerSelection
+  readonly running: RunningComponents
 }
 
-async function startParts(all: Starting): Promise<void> {
+async function startServers(all: StartupContext): Promise<void> {
   const { config, host, parts, running, streams } = all
   const { values, sources } = config
   checkServerRuntime()
@@ -174,7 +174,7 @@ async function startParts(all: Starting): Promise<void> {
   const machine = await planStores(all)
   const hasBroker = machine ? machine.ownSettings !== undefined : parts.hasBroker
   Object.assign(values, machine?.ownSettings)
-  const memoryBytes = machine?.memoryShare ?? (values.memoryBytesMax || host.memoryBytes)
+  const memoryBytes = machine?.memoryBytesPerBroker ?? (values.memoryBytesMax || host.memoryBytes)
   let onJoined = (): void => undefined
   const joined = new Promise<void>((resolve) => {
     onJoined = resolve
@@ -192,16 +192,16 @@ async function startParts(all: Starting): Promise<void> {
     hasAlerts: true,
     hasTrends: true,
     siblings: siblingsOf(host.random, all.line.environment),
-    onFailed: (reason) => endWithoutStore(reason, all),
+    onFailed: (reason) => exitAfterLosingStore(reason, all),
     onJoined,
   })
   running.servers = servers
   const lingerMs = (): number =>
-    values.enableDLegerCommitLog || running.machine?.lingers ? values.raftLingerMs : 0
-  running.stop = new ProcessStop(() => stopParts(all), lingerMs, streams)
+    values.enableDLegerCommitLog || running.machine?.lingersOnStop ? values.raftLingerMs : 0
+  running.stop = new ProcessStop(() => stopServers(all), lingerMs, streams)
   running.stop.listen()
   if (hasBroker) watchMemory(all, servers, memoryBytes)
-  // a supervisor stops its brokers itself
+  // Only an unsupervised server is recorded for mqshutdown, because a supervisor stops its brokers itself.
   if (process.send) answerSupervisor(servers)
   else if (!all.line.isTemporary) recordServer(all)
   const hasHttp = (parts.hasNamesrv && parts.hasBroker) || sources.get('httpPort') !== 'default'
@@ -210,7 +210,7 @@ async function startParts(all: Starting): Promise<void> {
     running.metrics = await startMetricsExport(
       host,
       values,
-      servingOf(all, servers),
+      httpServingOf(all, servers),
       handshakesOf(host, servers),
     )
   await servers.system.start()
@@ -222,7 +222,11 @@ async function startParts(all: Starting): Promise<void> {
     .catch((error) => all.log.error({}, `this machine cannot run further brokers: ${messageOf(error)}`))
 }
 
-function watchMemory({ host, log, running }: Starting, servers: ProcessServers, processBytes: number): void {
+function watchMemory(
+  { host, log, running }: StartupContext,
+  servers: ProcessServers,
+  processBytes: number,
+): void {
   watchHeap({
     log,
     processBytes,
@@ -234,30 +238,30 @@ function watchMemory({ host, log, running }: Starting, servers: ProcessServers, 
   })
 }
 
-async function stopParts({
+async function stopServers({
   config,
   log,
   running: { http, machine, metrics, servers },
-}: Starting): Promise<void> {
+}: StartupContext): Promise<void> {
   await http?.close()
   await metrics?.close()
-  // the NameServer stops last, unless a member in this process must pass requests on at the same time as the others
+  // Stop this process's NameServer last, unless its Raft member must forward requests at the same time as the others.
   const lingersToo = config.values.enableDLegerCommitLog && machine?.ownSettings !== undefined
   await Promise.all([machine?.stop(), lingersToo && servers?.close()])
   await servers?.close()
   log.info({}, 'stopped')
 }
 
-/** Called when the broker of this process is in a catalogue. From then on, `ternmq start` is a supervisor too. */
-async function followCatalogue(all: Starting): Promise<void> {
+/** Called when this process's broker has joined a catalogue. From then on, `ternmq start` is also a supervisor. */
+async function followCatalogue(all: StartupContext): Promise<void> {
   const { parts, running } = all
-  if (!parts.hasNamesrv) return tellSupervisor({ isJoined: true })
+  if (!parts.hasNamesrv) return sendToSupervisor({ isJoined: true })
   if (running.stop?.hasBegun) return
   if (!running.machine) await (await openMachine(all)).start()
   running.machine?.follow()
 }
 
-function serveHttp(all: Starting, servers: ProcessServers): Promise<HttpServer> {
+function serveHttp(all: StartupContext, servers: ProcessServers): Promise<HttpServer> {
   const {
     config: { values },
     host,
@@ -269,16 +273,16 @@ function serveHttp(all: Starting, servers: ProcessServers): Promise<HttpServer> 
     users: () => servers.system.users,
     access: (caller) => clusterAccessOf(servers.system, servers.siblings, caller),
   })
-  const serving = servingOf(all, servers, dashboard)
+  const serving = httpServingOf(all, servers, dashboard)
   const at = { host: values.bindAddress, port: values.httpPort }
-  return startHttp(serving, at, fileSharesOf(values).httpConnections, handshakesOf(host, servers))
+  return startHttp(serving, at, descriptorBudgetOf(values).httpConnections, handshakesOf(host, servers))
 }
 
-function servingOf(
-  { config, host, running, streams }: Starting,
+function httpServingOf(
+  { config, host, running, streams }: StartupContext,
   servers: ProcessServers,
-  dashboard?: Serving['dashboard'],
-): Serving {
+  dashboard?: HttpRouteState['dashboard'],
+): HttpRouteState {
   return {
     problem: async () => problemOf(servers.system) ?? running.machine?.problem(),
     get broker() {
@@ -291,7 +295,9 @@ function servingOf(
       return servers.system.connectionMemory
     },
     labels: Object.fromEntries(pairsOf(config.values.metricsLabel)),
-    rabbitmqVersion: config.values.metricsForRabbitmq ? () => config.shown().amqpVersion ?? '' : undefined,
+    rabbitmqVersion: config.values.metricsForRabbitmq
+      ? () => config.propertiesForTools().amqpVersion ?? ''
+      : undefined,
     dashboard,
   }
 }
@@ -301,17 +307,17 @@ function handshakesOf({ clock, log }: Host, servers: ProcessServers): TlsHandsha
   if (!first) return undefined
   const tls = {
     ...first,
-    // only the present system reloads certificates
+    // Look the credentials up each time, because only the current `System` reloads certificates.
     get credentials() {
       return (servers.system.tls?.server ?? first).credentials
     },
   }
-  return new TlsHandshakes(tls, new SparseLog(log, clock))
+  return new TlsHandshakes(tls, new RateLimitedLog(log, clock))
 }
 
 /** Tells the user or the supervisor what has been started. */
 async function announceStart(
-  { config: { protocols, values }, host, line, log, output, running }: Starting,
+  { config: { protocols, values }, host, line, log, output, running }: StartupContext,
   system: System,
 ): Promise<void> {
   const { machine } = running
@@ -326,7 +332,7 @@ async function announceStart(
     .map((protocol) => startedPort(protocol, system, running))
   const servers = { advertised: advertisedText(values, system, plans), namesrv, broker, http, ports, members }
   const started = { config: values, ...servers, startMs, registrationProblem }
-  // a member is not ready before its group has a leader, which its supervisor waits for
+  // A supervised Raft member is not ready until its group has a leader, so the supervisor reports readiness.
   if (process.connected && values.enableDLegerCommitLog)
     log.info({ broker, ...endpointsOf(ports), http }, 'listening')
   else {
@@ -336,10 +342,10 @@ async function announceStart(
     reportStart(started, { clock: host.clock, log, output, isReady, onReady })
   }
   const addresses = Object.fromEntries(ports.map((port) => [port.protocol.name, port.addresses]))
-  await tellSupervisor({ addresses })
+  await sendToSupervisor({ addresses })
 }
 
-function startedPort(protocol: Protocol, { listeners }: System, { machine }: Running): StartedPort {
+function startedPort(protocol: Protocol, { listeners }: System, { machine }: RunningComponents): StartedPort {
   const { address = '', endpoint, offReason } = listeners?.port(protocol.name) ?? {}
   const addresses = [address, ...(machine?.supervisor.addressesOf(protocol.name) ?? [])]
     .filter((each) => each !== '')
@@ -347,7 +353,7 @@ function startedPort(protocol: Protocol, { listeners }: System, { machine }: Run
   return { protocol, endpoint, addresses, offReason }
 }
 
-/** The addresses that clients get. For several brokers, only if the settings name them. */
+/** Returns the advertised broker addresses. With several brokers, only if `advertisedAddress` is set. */
 function advertisedText(
   { advertisedAddress }: Config,
   { broker }: System,
@@ -358,9 +364,9 @@ function advertisedText(
   return plans.map(({ settings }) => settings.advertisedAddress ?? advertisedAddress).join(';')
 }
 
-/** Lets `ternmq mqshutdown` find this process. A server also runs without that, as in a read-only container. */
-function recordServer({ config: { values }, log, parts: { hasBroker, hasNamesrv } }: Starting): void {
-  const records = new ServerRecords(new RealLockWorld(), recordsDirOf(process.env))
+/** Records this process for `ternmq mqshutdown`. A failure, as in a read-only container, is only logged. */
+function recordServer({ config: { values }, log, parts: { hasBroker, hasNamesrv } }: StartupContext): void {
+  const records = new ServerRecords(new RealLockEnvironment(), recordsDirOf(process.env))
   const parts = [...(hasNamesrv ? ['namesrv'] : []), ...(hasBroker ? ['broker'] : [])]
   const names = parts.map((part) => (part === 'broker' ? `broker ${values.brokerName}` : 'NameServer'))
   const note = (error: unknown): void =>
@@ -376,13 +382,13 @@ function recordServer({ config: { values }, log, parts: { hasBroker, hasNamesrv 
     const about = `${names.join(' and ')} in ${resolve(values.storePathRootDir)}`
     const remove = records.add({ parts, about })
     process.once('exit', () => noting(remove))
-    // removes the records of killed servers
+    // Listing the records also removes those of killed servers.
     records.running().catch(note)
   })
 }
 
-/** Warns about settings with which clients cannot find the server. */
-function warnOfPorts({ config: { protocols, sources, values }, log, parts }: Starting): void {
+/** Warns about settings that would keep clients from finding the server. */
+function warnOfPorts({ config: { protocols, sources, values }, log, parts }: StartupContext): void {
   if (parts.hasBroker && !parts.hasNamesrv && values.namesrvAddr === '')
     log.warn({}, 'no NameServer is set, so clients cannot find this broker: add -n host:9876')
   for (const { clients, listener } of protocols) {
@@ -402,13 +408,13 @@ function warnOfPorts({ config: { protocols, sources, values }, log, parts }: Sta
 
 /**
  * Checks the existing stores before anything is opened.
- * @returns undefined for a single broker in this process
+ * @returns the machine's supervisor, or undefined for a single broker in this process
  */
-async function planStores(all: Starting): Promise<RunningMachine | undefined> {
+async function planStores(all: StartupContext): Promise<RunningMachine | undefined> {
   const { config, host, log, parts } = all
   if (!parts.hasBroker) return undefined
   refuseLedgerStore(host.disk, config.values, config.properties().storePathDLedgerCommitLog)
-  if (!process.send) noteOtherStore(host.disk, config, homeDir(), log)
+  if (!process.send) warnOfOtherStore(host.disk, config, homeDir(), log)
   checkForLogAtHome(host.disk, config.values, homeDir())
   const isRecorded = parts.hasNamesrv && MACHINE_FILE.in(host.disk, config.values.storePathRootDir).read()
   if (isRecorded || isSupervisor(parts)) return openMachine(all)
@@ -422,7 +428,7 @@ function isSupervisor({ joins = false, replicas, shards }: StartOptions): boolea
   return joins || shards !== undefined || replicas !== undefined
 }
 
-async function openMachine({ config, host, line, parts, running }: Starting): Promise<RunningMachine> {
+async function openMachine({ config, host, line, parts, running }: StartupContext): Promise<RunningMachine> {
   const code = await import('../machine/machine-code.ts')
   const servers = (): ProcessServers => running.servers as ProcessServers
   running.machine = new code.RunningMachine({ host, config, line, options: parts, servers })
@@ -430,7 +436,7 @@ async function openMachine({ config, host, line, parts, running }: Starting): Pr
 }
 
 /** Prints a properties file that `-c` can read. */
-async function printConfig(config: LiveConfig, printed: Printed): Promise<void> {
+async function printConfig(config: LiveConfig, printed: ConfigPrintMode): Promise<void> {
   const { stringify } = await import('dot-properties')
   const format = { keySep: '=', latin1: false, lineWidth: null }
   const entries = Object.entries(config.properties()).filter(
@@ -440,18 +446,18 @@ async function printConfig(config: LiveConfig, printed: Printed): Promise<void> 
 }
 
 /**
- * Ends the process after another one has taken the store. A clean stop is not possible. A
- * supervisor that restarts this process then gets the name of the other process in the error.
+ * Exits without a clean stop, because another process has taken the store's lock. If a service manager restarts this
+ * process, the error names the other process.
  */
-function endWithoutStore(reason: string, { log, output, streams }: Starting): void {
+function exitAfterLosingStore(reason: string, { log, output, streams }: StartupContext): void {
   log.error({}, reason)
-  // pending work fails now, and would log that it retries
+  // Silence the log, because pending work fails now and would log that it retries.
   output.end()
   streams.printError(reason)
-  setTimeout(() => process.exit(1), REFUSALS_MS)
+  setTimeout(() => process.exit(1), EXIT_DELAY_MS)
 }
 
-function preferEventLoop(log: Logger): void {
+function prioritizeEventLoop(log: Logger): void {
   try {
     lowerHelperThreads()
   } catch (error) {

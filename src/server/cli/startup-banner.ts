@@ -4,33 +4,33 @@ import { RELEASE } from '../../base/release.ts'
 import { endpointText, isLoopback } from '../../base/written/address.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import type { Protocol } from '../../modules/contract/protocol.ts'
-import { bindingOf, dialText } from '../config/addresses.ts'
+import { bindingOf, connectAddressOf } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
 import type { BrokerPlan } from '../machine/broker-plans.ts'
 
-/** The port of a protocol after the start. */
+/** A protocol's port, as reported after startup. */
 export interface StartedPort {
   readonly protocol: Protocol
   /** Where this process listens. */
   readonly endpoint: Endpoint | undefined
-  /** `host:port` of each broker, joined as its clients expect. Empty if there is none. */
+  /** The `host:port` of each broker, joined as the protocol's clients expect. Empty if there is none. */
   readonly addresses: string
   readonly offReason: string | undefined
 }
 
-/** What has been started. */
-export interface Started {
+/** The servers and ports that a process has started, for the startup report. */
+export interface StartupReport {
   readonly config: Config
   readonly namesrv: Endpoint | undefined
   readonly broker: Endpoint | undefined
   readonly http: Endpoint | undefined
-  /** `host:port` that clients get for each broker, joined by `;`. */
+  /** The advertised `host:port` of each broker, joined by `;`. */
   readonly advertised?: string | undefined
-  /** The protocols besides that of the main port. */
+  /** The ports of the protocols that do not use the main port. */
   readonly ports: readonly StartedPort[]
-  /** The members of `--replicas`. Default: none. */
+  /** The Raft members that `--replicas` has started. Default: none. */
   readonly members?: readonly BrokerPlan[]
-  /** Time from the start of the process to the open ports. */
+  /** The time from the process start until the ports were open. */
   readonly startMs: number
   /** Why clients cannot find the broker. Undefined if they can. */
   readonly registrationProblem: string | undefined
@@ -47,7 +47,7 @@ export function startupBanner({
   members = [],
   namesrv,
   startMs,
-}: Started): string {
+}: StartupReport): string {
   const rows: (readonly [string, string])[] = []
   if (namesrv) rows.push(['NameServer', endpointText(namesrv)])
   if (broker) pushAll(rows, brokerRows(broker, config))
@@ -63,7 +63,7 @@ export function startupBanner({
   const dashboard = dashboardAddress({ config, http })
   if (dashboard) rows.push(['dashboard', dashboard])
   if (http) rows.push(['HTTP', `http://${endpointText(http)}/healthz, /readyz, /metrics`])
-  const next = nextText({ config, registrationProblem, namesrv })
+  const next = nextStepText({ config, registrationProblem, namesrv })
   const state = registrationProblem === undefined ? 'is ready' : 'is running, but not registered'
   return [
     `TernMQ ${RELEASE.version} ${state} (${startMs} ms)`,
@@ -74,13 +74,16 @@ export function startupBanner({
   ].join('\n')
 }
 
-/** Undefined if there is no dashboard. */
-export function dashboardAddress({ config, http }: Pick<Started, 'config' | 'http'>): string | undefined {
+/** Returns the dashboard's URL, or undefined if there is no dashboard. */
+export function dashboardAddress({
+  config,
+  http,
+}: Pick<StartupReport, 'config' | 'http'>): string | undefined {
   if (!http || config.dashboardMode === 'disabled') return undefined
   const { tlsServerCertPath, tlsServerMode } = config
   const hasTls = tlsServerCertPath !== '' && tlsServerMode !== 'disabled'
   const isHttps = tlsServerMode === 'enforcing' || (hasTls && !isLoopback(http.host))
-  return `${isHttps ? 'https' : 'http'}://${dialText(http, config)}`
+  return `${isHttps ? 'https' : 'http'}://${connectAddressOf(http, config)}`
 }
 
 function portRows(
@@ -99,12 +102,12 @@ function brokerRows(broker: Endpoint, config: Config): (readonly [string, string
   const safety = enableDLegerCommitLog ? `raftAckFrom=${config.raftAckFrom}` : flushDiskType
   return [
     ['broker', `${endpointText(broker)} (${brokerName} of ${brokerClusterName}, ${safety})`],
-    ...(enableDLegerCommitLog ? [['Raft group', groupText(config)] as const] : []),
+    ...(enableDLegerCommitLog ? [['Raft group', raftGroupText(config)] as const] : []),
     ['store', storePathRootDir],
   ]
 }
 
-function groupText(config: Config): string {
+function raftGroupText(config: Config): string {
   const names = [...raftPeersOf(config).keys()].join(', ')
   return `${config.dLegerGroup}, as member ${config.dLegerSelfId} of ${names}. Messages are accepted while it has a leader`
 }
@@ -115,14 +118,14 @@ function memberRow({ member, settings }: BrokerPlan): readonly [string, string] 
   return [`member ${member}`, `of ${brokerName}: ${port}store ${storePathRootDir}`]
 }
 
-function nextText({
+function nextStepText({
   config,
   registrationProblem,
   namesrv,
-}: Pick<Started, 'config' | 'registrationProblem' | 'namesrv'>): string {
+}: Pick<StartupReport, 'config' | 'registrationProblem' | 'namesrv'>): string {
   if (registrationProblem !== undefined)
     return `${registrationProblem.charAt(0).toUpperCase()}${registrationProblem.slice(1)}`
-  if (namesrv) return `Clients connect with NAMESRV_ADDR=${dialText(namesrv, config)}`
+  if (namesrv) return `Clients connect with NAMESRV_ADDR=${connectAddressOf(namesrv, config)}`
   return config.namesrvAddr === ''
     ? 'Clients cannot find this broker: no NameServer is set. Add -n host:9876.'
     : `Registers with NameServer ${config.namesrvAddr}`

@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path'
-import type { Conversion, ConversionReport, StoreTool } from '../../admin/store-tool.ts'
+import type { ConversionReport, DledgerConversion, StoreTool } from '../../admin/store-tool.ts'
 import { refuseUnfinishedRestore } from '../../backup/restore-mark.ts'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import { withSlashes } from '../../base/host/real/slashes.ts'
@@ -20,7 +20,7 @@ import { MessageStore } from '../../store/message-store.ts'
 import { LOG_FOLDERS_FILE } from '../../store/recovery/log-folders.ts'
 import type { RecoveryReport } from '../../store/recovery/recovery.ts'
 import { type StoreInspection, StoreInspector } from '../../store/store-inspector.ts'
-import { allLogDirs, type LogPlace, type StoreSettings } from '../../store/store-settings.ts'
+import { allLogDirs, type LogDirs, type StoreSettings } from '../../store/store-settings.ts'
 import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
 import { readConfig } from '../config/config.ts'
 import { WINDOWS_SIZES } from '../config/file-sizes.ts'
@@ -29,11 +29,11 @@ import { innerStores } from '../system/store-contents.ts'
 import { moveMisplaced } from './misplaced-files.ts'
 import { segmentsAside, setAsideMessages } from './set-aside.ts'
 
-/** Commands for the store of a broker that is stopped. */
+/** Implements the `ternmq store` commands, which work on the store of a stopped broker. */
 export function storeTool(host: Host): StoreTool {
   let { disk } = host
-  /** Place of the log of the locked store, if it is not in the store's folder. */
-  let log: LogPlace | undefined
+  /** The location of the locked store's commit log, if it is outside the store's folder. */
+  let log: LogDirs | undefined
   const inspectorOf = (dir: string): StoreInspector => {
     if (disk.statSync(dir)?.isDirectory === false)
       throw new MqError('storeUnreadable', `${dir} is a file: give the folder of storePathRootDir`)
@@ -41,7 +41,7 @@ export function storeTool(host: Host): StoreTool {
     const dirs = log ? allLogDirs(log) : [`${dir}/commitlog`]
     if (dirs.every((each) => disk.statSync(each)?.isDirectory))
       return new StoreInspector({ ...host, disk }, dir, log)
-    throw notAStore(disk, dir, dirs)
+    throw notAStoreError(disk, dir, dirs)
   }
   return {
     take: async ({ dir, log: folders }, notify) => {
@@ -49,7 +49,7 @@ export function storeTool(host: Host): StoreTool {
       inspectorOf(dir)
       const inner = innerStoresText(disk, dir)
       if (inner) notify(inner)
-      const taken = await takeDir(host.disk, { dir, log }, notify)
+      const taken = await lockStoreDir(host.disk, { dir, log }, notify)
       disk = taken
       return () => {
         disk = host.disk
@@ -57,9 +57,9 @@ export function storeTool(host: Host): StoreTool {
         taken.release()
       }
     },
-    copyAccounts: (dir, path) => privately(() => copyAccounts(host, dir, path)),
+    copyAccounts: (dir, path) => withPrivateUmask(() => copyAccounts(host, dir, path)),
     createCertificate: (dir, hosts) =>
-      privately(() => createTrialCertificate(host, withSlashes(resolve(dir)), hosts)),
+      withPrivateUmask(() => createTrialCertificate(host, withSlashes(resolve(dir)), hosts)),
     check: (dir) => inspectorOf(dir).inspect(),
     dump: (dir, from, visit, onRemote) =>
       inspectorOf(dir).visit(from, ({ buffer, at }) => visit(decodeMessage(buffer, at)), onRemote),
@@ -71,14 +71,14 @@ export function storeTool(host: Host): StoreTool {
     convert: (conversion, notify) => convert(host, conversion, notify),
     examine: (file, report, notify) => examineInstallation(host, { file, report, notify }),
     rebuild: async (dir, delayLevels) => {
-      refuseMember(disk, dir)
-      checkLevels(delayLevels)
+      refuseRaftMemberStore(disk, dir)
+      checkDelayLevels(delayLevels)
       const inspector = inspectorOf(dir)
       const settings = settingsFor(host, dir, inspector)
       const { batchedMessages, delays, gaps, isDamaged, misplaced } = inspector.inspect()
       const store = new MessageStore({ ...host, disk }, new Turn(host.clock), {
         ...settings,
-        // as it was locked: settings have other separators on Windows
+        // Use the path exactly as it was locked: on Windows, the settings have other separators.
         rootDir: dir,
         ...log,
         isRebuild: true,
@@ -86,18 +86,17 @@ export function storeTool(host: Host): StoreTool {
         delayLevels: delayLevels ?? withDelays(DELAY_LEVELS_DEFAULT, delays),
       })
       store.logGuard.check()
-      // the rebuild removes the evidence, and can be interrupted
+      // Record the loss first, because the rebuild removes the evidence and can be interrupted.
       if (isDamaged || gaps.length + misplaced.size > 0) markLoss(disk, dir)
-      // the folders of queues stay: they have the offsets of expired and damaged messages, which
-      // the log does not
+      // Keep the queue folders: unlike the log, they have the offsets of expired and damaged messages.
       deleteBelow(disk, `${dir}/index`)
       moveMisplaced({ disk, log: host.log }, dir)
       const { cut, gapCount, lostCountMax, scannedRecords } = openForRebuild(store)
-      // only a broker can tell its clients of a crash
+      // Keep the record of an earlier crash for the next start, because only a broker can tell its clients.
       store.isUnused = true
       if (lostCountMax > 0) markLoss(disk, dir)
       await store.close({ isPatient: true })
-      const assumedLevels = delayLevels === undefined ? unknownLevelsIn(delays) : []
+      const assumedLevels = delayLevels === undefined ? unknownDelayLevelsIn(delays) : []
       return {
         records: scannedRecords + batchedMessages,
         setAside: gapCount + (cut ? 1 : 0),
@@ -107,7 +106,7 @@ export function storeTool(host: Host): StoreTool {
   }
 }
 
-/** The default settings, with the sizes that the files of a store have. */
+/** Returns the default store settings, with the file sizes found in an existing store. */
 function settingsFor(
   host: Host,
   dir: string,
@@ -128,12 +127,15 @@ function settingsFor(
   return storeSettingsOf(config, { memoryBytes: host.memoryBytes, processId: 0 })
 }
 
-/** @throws MqError badSetting */
-function checkLevels(delayLevels: string | undefined): void {
+/**
+ * Validates a list of delay levels.
+ * @throws MqError badSetting
+ */
+function checkDelayLevels(delayLevels: string | undefined): void {
   new DelayLevels(delayLevels)
 }
 
-function unknownLevelsIn(delays: StoreInspection['delays']): number[] {
+function unknownDelayLevelsIn(delays: StoreInspection['delays']): number[] {
   const levels = [...delays].flatMap(([queueId, seconds]) => (seconds === undefined ? [queueId + 1] : []))
   return levels.sort((one, other) => one - other)
 }
@@ -143,8 +145,11 @@ function innerStoresText(disk: Disk, dir: string): string | undefined {
   return dirs.length > 0 ? `Run the command for each of these stores: ${dirs.join(', ')}` : undefined
 }
 
-/** @param logDirs folders in which its log was expected */
-function notAStore(disk: Disk, dir: string, logDirs: readonly string[]): MqError {
+/**
+ * Returns the error for a folder that is not a store, with advice.
+ * @param logDirs folders in which the commit log was expected
+ */
+function notAStoreError(disk: Disk, dir: string, logDirs: readonly string[]): MqError {
   if (ledgerFolders(disk, dir).length > 0)
     return new MqError(
       'storeUnreadable',
@@ -164,11 +169,11 @@ function notAStore(disk: Disk, dir: string, logDirs: readonly string[]): MqError
 }
 
 /**
- * A recovery would make the end of a member's log visible, which its group may never have committed, and
- * its log must stay equal to those of the others.
+ * Refuses to rebuild a Raft member's store: recovery could expose uncommitted entries, and the log must stay equal to
+ * the other members'.
  * @throws MqError notSupported
  */
-function refuseMember(disk: Disk, dir: string): void {
+function refuseRaftMemberStore(disk: Disk, dir: string): void {
   if (!isMemberStore(disk, dir)) return
   throw new MqError(
     'notSupported',
@@ -178,14 +183,14 @@ function refuseMember(disk: Disk, dir: string): void {
   )
 }
 
-/** The new store gets its name when it is complete, so that no broker starts with a part of it. */
+/** Converts a DLedger store. The new folder is renamed only when complete, so that no broker starts with part of it. */
 async function convert(
   host: Host,
-  { delayLevels, dir, dledgerLog, log: folders, target: given }: Conversion,
+  { delayLevels, dir, dledgerLog, log: folders, target: given }: DledgerConversion,
   notify: (text: string) => void,
 ): Promise<ConversionReport> {
   const { disk } = host
-  checkLevels(delayLevels)
+  checkDelayLevels(delayLevels)
   const ledgerLog = ledgerLogOf(disk, dir, dledgerLog)
   const target = given.replace(/(?<=.)[\\/]+$/, '')
   const unfinished = `${target}.unfinished`
@@ -194,7 +199,7 @@ async function convert(
     throw new MqError('invalidParameter', `${unfinished} is left from an earlier attempt: delete it first`)
   const log = folders === undefined ? undefined : logPlaceIn(dir, folders)
   const plainLogs = log ? allLogDirs(log) : [`${dir}/commitlog`]
-  const source = await takeDir(disk, { dir, log }, notify)
+  const source = await lockStoreDir(disk, { dir, log }, notify)
   try {
     const tornAt = new LedgerConversion(disk, { rootDir: dir, ledgerLog, plainLogs }, unfinished).run()
     const tool = storeTool(host)
@@ -208,7 +213,10 @@ async function convert(
   }
 }
 
-/** @throws MqError storeUnreadable with advice about a folder that every rebuild needs */
+/**
+ * Opens the store for a rebuild.
+ * @throws MqError storeUnreadable, with advice, if a queue folder that every rebuild needs is unreadable
+ */
 function openForRebuild(store: MessageStore): RecoveryReport {
   try {
     return store.open()
@@ -220,18 +228,18 @@ function openForRebuild(store: MessageStore): RecoveryReport {
   }
 }
 
-function logPlaceIn(storePathRootDir: string, storePathCommitLog: string): LogPlace {
+function logPlaceIn(storePathRootDir: string, storePathCommitLog: string): LogDirs {
   const rest = { readOnlyCommitLogStorePaths: '', acceptOddPaths: false }
   return logPlaceOf({ storePathRootDir, storePathCommitLog, ...rest })
 }
 
 /**
- * Locks the folder. A read-only file system cannot be locked. No other process writes there, unless
- * it is also mounted elsewhere, which `LockedDisk.take` has checked.
+ * Locks a store's folder. A read-only file system stays unlocked: no other process writes there, unless it is also
+ * mounted elsewhere, which `LockedDisk.take` has checked.
  */
-async function takeDir(
+async function lockStoreDir(
   disk: Disk,
-  { dir, log }: { readonly dir: string; readonly log: LogPlace | undefined },
+  { dir, log }: { readonly dir: string; readonly log: LogDirs | undefined },
   notify: (text: string) => void,
 ): Promise<LockedDisk> {
   const logger: Logger = {
@@ -249,8 +257,8 @@ async function takeDir(
   }
 }
 
-/** Writes secrets, which other users of this machine may not read. */
-async function privately<Result>(write: () => Promise<Result>): Promise<Result> {
+/** Runs `write` with a private umask, so that other users of this machine cannot read the secrets that it writes. */
+async function withPrivateUmask<Result>(write: () => Promise<Result>): Promise<Result> {
   const mask = process.umask(0o077)
   try {
     return await write()

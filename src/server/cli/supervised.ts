@@ -1,10 +1,10 @@
 import type { ProcessServers } from '../system/process-servers.ts'
 import {
-  BROKER_QUESTION,
-  type BrokerMessage,
   type BrokerUpdate,
-  RECOVERING,
-  STARTING,
+  type MessageToSupervisor,
+  READINESS_QUERY,
+  RECOVERING_REASON,
+  STARTING_REASON,
 } from '../system/supervisor-messages.ts'
 import type { System } from '../system/system.ts'
 
@@ -16,31 +16,31 @@ export function problemOf({
   refusal,
   registrationProblem,
 }: System): string | undefined {
-  if (isRecovering) return RECOVERING
-  return refusal ?? registrationProblem ?? (isReady ? listeners?.holdReason : STARTING)
+  if (isRecovering) return RECOVERING_REASON
+  return refusal ?? registrationProblem ?? (isReady ? listeners?.holdReason : STARTING_REASON)
 }
 
-/** Resolves when the message is sent, or at once without a supervisor. */
-export function tellSupervisor(message: BrokerMessage): Promise<void> {
+/** Sends a message to the supervisor. Resolves when it is sent, or at once without a supervisor. */
+export function sendToSupervisor(message: MessageToSupervisor): Promise<void> {
   return new Promise((resolve) => {
-    // an error means that the supervisor has ended: then `disconnect` stops this broker
+    // Ignore a send error: it means that the supervisor has exited, and then `disconnect` stops this broker.
     if (process.send) process.send(message, undefined, undefined, () => resolve())
     else resolve()
   })
 }
 
-/** Takes the updates of this broker's supervisor, and answers whether clients can use it. */
+/** Handles the supervisor's messages: applies its updates, and answers whether clients can use this broker. */
 export function answerSupervisor(servers: ProcessServers): void {
-  process.on('message', (message: typeof BROKER_QUESTION | BrokerUpdate) => {
-    if (message !== BROKER_QUESTION) return servers.update(message)
+  process.on('message', (message: typeof READINESS_QUERY | BrokerUpdate) => {
+    if (message !== READINESS_QUERY) return servers.update(message)
     const { system } = servers
     const isLeader = system.broker?.role.isSlave === false
     const cpu = process.cpuUsage()
     const usage = { cpuUs: cpu.user + cpu.system, residentBytes: process.memoryUsage.rss() }
-    void tellSupervisor({
+    void sendToSupervisor({
       problem: problemOf(system) ?? '',
       isLeader,
-      isWaiting: system.isWaiting,
+      isWaiting: system.isWaitingForCatalogue,
       usage,
     })
   })

@@ -3,9 +3,9 @@ import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import {
   addRestoreFlags,
   addStoreFlags,
-  collect,
-  commonOf,
-  exitCodes,
+  collectRepeatedFlag,
+  commandBaseOf,
+  exitCodesHelp,
   type RestoreFlags,
   restoreChoicesOf,
   runnerOf,
@@ -39,14 +39,14 @@ export function addTierCommands(program: Command, environment: CliEnvironment): 
   addRestoreFlags(
     add('restore', 'replace a broker from the bucket, in an empty store. The old broker then refuses sends'),
   )
-    .option(NAME_FLAG, `${NAME_HELP} the only one)`, collect)
+    .option(NAME_FLAG, `${NAME_HELP} the only one)`, collectRepeatedFlag)
     .option('--dry-run', 'only check, and show what would be missing')
-    .addHelpText('after', exitCodes('failed', 'complete, but without damaged objects'))
+    .addHelpText('after', exitCodesHelp('failed', 'complete, but without damaged objects'))
     .action((flags: Flags) =>
       run(
         {
           kind: 'replace',
-          ...commonOf(flags),
+          ...commandBaseOf(flags),
           ...restoreChoicesOf(flags),
           brokerNames: flags.brokerName,
           isDryRun: flags.dryRun === true,
@@ -60,12 +60,12 @@ export function addTierCommands(program: Command, environment: CliEnvironment): 
   )
     .option('--accept-loss', 'give up what only the bucket has')
     .option('--dry-run', 'only show what would be given up')
-    .addHelpText('after', exitCodes('failed or refused'))
+    .addHelpText('after', exitCodesHelp('failed or refused'))
     .action((flags: Flags) =>
       run(
         {
           kind: 'take-over',
-          ...commonOf(flags),
+          ...commandBaseOf(flags),
           acceptsLoss: flags.acceptLoss === true,
           isDryRun: flags.dryRun === true,
         },
@@ -73,12 +73,17 @@ export function addTierCommands(program: Command, environment: CliEnvironment): 
       ),
     )
   add('verify', 'check the objects in the bucket, also while the broker runs')
-    .option(NAME_FLAG, `${NAME_HELP} all)`, collect)
+    .option(NAME_FLAG, `${NAME_HELP} all)`, collectRepeatedFlag)
     .option('--full', 'read all objects, and compare their checksums')
-    .addHelpText('after', exitCodes('failed, or found damage'))
+    .addHelpText('after', exitCodesHelp('failed, or found damage'))
     .action((flags: Flags) =>
       run(
-        { kind: 'verify', ...commonOf(flags), brokerNames: flags.brokerName, isFull: flags.full === true },
+        {
+          kind: 'verify',
+          ...commandBaseOf(flags),
+          brokerNames: flags.brokerName,
+          isFull: flags.full === true,
+        },
         flags,
       ),
     )

@@ -1,17 +1,17 @@
-import { counted, isoText, localText, spanText } from '../../admin/output/rows.ts'
+import { countText, isoText, localText, spanText } from '../../admin/output/rows.ts'
 import type { BackupOutcome } from '../../backup/backup-command.ts'
 import { startAdvice } from '../../backup/outcomes.ts'
 import type { Clock } from '../../base/host.ts'
 import { sizeText } from '../../base/written/amounts.ts'
-import type { TierRestoreOrder, TierRestoreResult } from '../../tiering/tools/restore-tier.ts'
+import type { TierRestoreOptions, TierRestoreResult } from '../../tiering/tools/restore-tier.ts'
 import type { TakenStore } from '../../tiering/tools/take-over.ts'
-import type { Verified } from '../../tiering/tools/verify.ts'
+import type { TierVerifyResult } from '../../tiering/tools/verify.ts'
 
-const DRY_RUN = 'This was a dry run: nothing was changed.'
+const DRY_RUN_TEXT = 'This was a dry run: nothing was changed.'
 
 export function tierRestoreOutcome(
   clock: Clock,
-  { config, isDryRun = false }: TierRestoreOrder,
+  { config, isDryRun = false }: TierRestoreOptions,
   result: TierRestoreResult,
 ): BackupOutcome {
   const { problems, stores, warnings } = result
@@ -27,7 +27,7 @@ export function tierRestoreOutcome(
         : []),
     ]),
     ...(isDryRun
-      ? [DRY_RUN]
+      ? [DRY_RUN_TEXT]
       : [
           'The old broker can no longer write to the bucket. Stop it if it still runs.',
           ...startAdvice(places, config),
@@ -52,18 +52,22 @@ export function takeOverOutcome(stores: readonly TakenStore[], isDryRun: boolean
       losses.length > 0 ? `That gives up: ${losses.join('; ')}.` : 'That gives up no message of the bucket.',
     ]),
     isDryRun
-      ? DRY_RUN
+      ? DRY_RUN_TEXT
       : 'Start the broker. If its group has other machines, make it the master or leader once.',
   ]
   return { lines, record: { dryRun: isDryRun, stores }, problems: [], knownProblems: [] }
 }
 
-export function verifyOutcome(clock: Clock, brokers: readonly Verified[], isFull: boolean): BackupOutcome {
+export function verifyOutcome(
+  clock: Clock,
+  brokers: readonly TierVerifyResult[],
+  isFull: boolean,
+): BackupOutcome {
   const lines = [
     ...brokers.flatMap(({ bytes, objects, problems, snapshotMs, unneededBytes, unneededObjects, url }) => [
-      `${url}: ${problems.length > 0 ? counted(problems.length, 'problem') : 'no problems'} in ${counted(objects, 'object')}, ${sizeText(bytes)}.`,
+      `${url}: ${problems.length > 0 ? countText(problems.length, 'problem') : 'no problems'} in ${countText(objects, 'object')}, ${sizeText(bytes)}.`,
       `  Snapshot: ${snapshotMs === undefined ? 'none, so this broker cannot be restored yet' : timeText(clock, snapshotMs)}.`,
-      `  Not needed: ${counted(unneededObjects, 'object')}, ${sizeText(unneededBytes)}. The broker deletes such objects later.`,
+      `  Not needed: ${countText(unneededObjects, 'object')}, ${sizeText(unneededBytes)}. The broker deletes such objects later.`,
     ]),
     ...(isFull ? [] : ['Checked sizes and directories. --full also reads all content.']),
   ]

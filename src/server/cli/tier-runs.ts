@@ -10,19 +10,22 @@ import { takeOver } from '../../tiering/tools/take-over.ts'
 import { verifyTier } from '../../tiering/tools/verify.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { bucketSettingsOf } from '../config/tier-settings.ts'
-import { refuseRootIn, withOwnerAdvice } from './backup-owners.ts'
+import { refuseStoreChangeAsRoot, withOwnerAdvice } from './backup-owners.ts'
 import { backupSettingsOf } from './backup-settings.ts'
 import { takeOverOutcome, tierRestoreOutcome, verifyOutcome } from './tier-outcomes.ts'
 
 export interface ToolParts {
   readonly host: Host
   readonly job: Job
-  /** Its buckets are closed after the command. */
+  /** Opens a bucket. All opened buckets are closed after the command. */
   readonly openBucket: OpenBucket
   readonly notify: (text: string) => void
 }
 
-/** @throws MqError; the disk's error */
+/**
+ * Runs `ternmq tier restore`, `take-over` or `verify`.
+ * @throws MqError; the disk's error
+ */
 export async function runTierCommand(
   parts: ToolParts,
   { sources, values }: LiveConfig,
@@ -38,7 +41,7 @@ export async function runTierCommand(
   const config = backupSettingsOf(host, values)
   const common = { open, config, isSingleWriter: values.tieredStoreSingleWriter }
   if (command.kind === 'take-over') {
-    refuseRootIn(config.storePathRootDir)
+    refuseStoreChangeAsRoot(config.storePathRootDir)
     return takeOverOutcome(await takeOver(host, { ...command, ...common }), command.isDryRun)
   }
   const brokerNames =

@@ -5,26 +5,26 @@ import type { TrialFolder } from '../../base/host/real/trial-folder.ts'
 import { isSettingVariable } from '../config/client-variables.ts'
 import { flagName } from '../config/config.ts'
 import type { SettingName } from '../config/settings.ts'
-import { ownArguments } from '../own-command.ts'
-import { BROKER_QUESTION, type BrokerStarted, type BrokerState } from '../system/supervisor-messages.ts'
+import { relaunchArguments } from '../own-command.ts'
+import { type BrokerStarted, type BrokerState, READINESS_QUERY } from '../system/supervisor-messages.ts'
 
-/** How much of the end of its standard error explains why a process has ended. */
+/** How many trailing characters of a process's stderr are kept, to explain its exit. */
 const ERROR_CHARS = 1000
 
-/** A server that a measurement has started. Like the broker of a supervisor, it stops when this process ends. */
+/** A server process that the capacity benchmark has started. Like a supervised broker, it stops with its parent. */
 export class TrialProcess implements TrialServer {
   readonly started: Promise<unknown>
   readonly #child: ChildProcess
   readonly #waiting = new Set<(error: Error) => void>()
-  #end: Error | undefined
+  #exitError: Error | undefined
 
   constructor(folder: TrialFolder, command: 'namesrv' | 'broker', settings: Settings) {
     const flags = Object.entries({ ...settings, logLevel: 'silent' }).map(
       ([name, value]) => `--${flagName(name as SettingName)}=${value}`,
     )
-    // drop the variables that configure a real broker, such as the folder of its log
+    // Drop the environment variables that configure a real broker, such as its log folder.
     const variables = Object.entries(process.env).filter(([name]) => !isSettingVariable(name))
-    this.#child = spawn(process.execPath, [...ownArguments(), command, ...flags], {
+    this.#child = spawn(process.execPath, [...relaunchArguments(), command, ...flags], {
       cwd: folder.path,
       env: Object.fromEntries(variables),
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
@@ -38,18 +38,20 @@ export class TrialProcess implements TrialServer {
     this.#child.on('close', (code, signal) =>
       this.#fail(new MqError('refused', `a trial ${command} has ended (${errors.trim() || signal || code})`)),
     )
-    this.started = this.#next((message) => 'addresses' in message)
+    this.started = this.#nextMessage((message) => 'addresses' in message)
   }
 
-  ask(): Promise<BrokerState> {
-    const answer = this.#next((message) => 'problem' in message)
-    // if the process has ended, `close` has the reason
-    this.#child.send(BROKER_QUESTION, () => undefined)
+  queryState(): Promise<BrokerState> {
+    const answer = this.#nextMessage((message) => 'problem' in message)
+    // Ignore a send error: if the process has exited, the `close` event reports the reason.
+    this.#child.send(READINESS_QUERY, () => undefined)
     return answer as Promise<BrokerState>
   }
 
-  #next(isWanted: (message: BrokerState | BrokerStarted) => boolean): Promise<BrokerState | BrokerStarted> {
-    if (this.#end) return Promise.reject(this.#end)
+  #nextMessage(
+    isWanted: (message: BrokerState | BrokerStarted) => boolean,
+  ): Promise<BrokerState | BrokerStarted> {
+    if (this.#exitError) return Promise.reject(this.#exitError)
     return new Promise((resolve, reject) => {
       const onMessage = (message: BrokerState | BrokerStarted): void => {
         if (!isWanted(message)) return
@@ -63,7 +65,7 @@ export class TrialProcess implements TrialServer {
   }
 
   #fail(error: Error): void {
-    this.#end ??= error
+    this.#exitError ??= error
     for (const reject of this.#waiting) reject(error)
   }
 }

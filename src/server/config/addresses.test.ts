@@ -5,11 +5,11 @@ import { endpointText, isLoopback } from '../../base/written/address.ts'
 import { kafka } from '../../modules/kafka/gateway/protocol.ts'
 import {
   advertisedHost,
-  advertisedOf,
   checkBindAddress,
-  configFor,
-  dialText,
+  configForProtocol,
+  connectAddressOf,
   haAddressOf,
+  resolveAdvertised,
   warnOfOpenProxyRange,
 } from './addresses.ts'
 import { type Config, settingNames, settingOf } from './settings.ts'
@@ -42,9 +42,12 @@ describe('addresses', () => {
 
   it('are written in the form that clients connect to', () => {
     assert.equal(endpointText({ host: '::1', port: 9876 }), '[::1]:9876')
-    assert.equal(dialText({ host: '127.0.0.1', port: 1 }, configOf({})), '127.0.0.1:1')
-    assert.equal(dialText({ host: '0.0.0.0', port: 1 }, configOf({ brokerIP1: '10.1.2.3' })), '10.1.2.3:1')
-    assert.doesNotMatch(dialText({ host: '0.0.0.0', port: 1 }, configOf({})), /^0\.0\.0\.0/)
+    assert.equal(connectAddressOf({ host: '127.0.0.1', port: 1 }, configOf({})), '127.0.0.1:1')
+    assert.equal(
+      connectAddressOf({ host: '0.0.0.0', port: 1 }, configOf({ brokerIP1: '10.1.2.3' })),
+      '10.1.2.3:1',
+    )
+    assert.doesNotMatch(connectAddressOf({ host: '0.0.0.0', port: 1 }, configOf({})), /^0\.0\.0\.0/)
   })
 
   it('that clients use are brokerIP1, or the address listened on', () => {
@@ -72,13 +75,16 @@ describe('the bind address of a protocol', () => {
   })
 
   it('is the host for its clients, unless it is a wildcard', () => {
-    const hostOf = (given: object): string => advertisedHost(configFor(kafka, configOf(given)))
+    const hostOf = (given: object): string => advertisedHost(configForProtocol(kafka, configOf(given)))
     const broker = { bindAddress: '0.0.0.0', brokerIP1: 'mq' }
     assert.equal(hostOf(broker), 'mq')
     assert.equal(hostOf({ ...broker, kafkaBindAddress: '10.0.0.2' }), '10.0.0.2')
     assert.equal(hostOf({ ...broker, kafkaBindAddress: 'localhost' }), '127.0.0.1')
     assert.equal(hostOf({ bindAddress: '10.0.0.1', kafkaBindAddress: '0.0.0.0' }), '10.0.0.1')
-    assert.equal(`${hostOf({ kafkaBindAddress: '::' })}:1`, dialText({ host: '::', port: 1 }, configOf({})))
+    assert.equal(
+      `${hostOf({ kafkaBindAddress: '::' })}:1`,
+      connectAddressOf({ host: '::', port: 1 }, configOf({})),
+    )
   })
 })
 
@@ -121,7 +127,7 @@ describe('advertisedAddress', () => {
   it('leaves a direct address, and one for slaves', async () => {
     const addressesOf = async (given: Partial<Config>): Promise<string> => {
       const config = configOf({ ...OPEN, ...given })
-      const advertised = await advertisedOf({} as Host, config, 10_911)
+      const advertised = await resolveAdvertised({} as Host, config, 10_911)
       const direct = advertised.direct ?? assert.fail()
       return [direct, haAddressOf(config, { advertised, direct })].map(endpointText).join(' ')
     }

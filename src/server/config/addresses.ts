@@ -3,16 +3,16 @@ import { networkInterfaces } from 'node:os'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, Logger } from '../../base/host.ts'
 import { endpointOf, endpointText, isLoopback, isWildcard } from '../../base/written/address.ts'
-import type { Advertised } from '../../cluster/process-parts.ts'
+import type { AdvertisedAddress } from '../../cluster/process-parts.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { bindSettingOf, hasMainPort, listenerValues, type Protocol } from '../../modules/contract/protocol.ts'
 import { protocols } from '../protocols.ts'
 import { type Config, type SettingName, settingOf } from './settings.ts'
 
-/** Longest time for which a start waits for the address of its host name. */
+/** Timeout for the DNS lookup of the broker's host name at startup. */
 const LOOKUP_MS_MAX = 3000
 
-/** Warns if any client counts as a load balancer. */
+/** Warns if `proxyProtocolAddresses` has a /0 range, which lets every client claim any source address. */
 export function warnOfOpenProxyRange({ proxyProtocolAddresses }: Config, log: Logger): void {
   const range = proxyProtocolAddresses.split(',').find((each) => /\/0+$/.test(each))
   if (range !== undefined)
@@ -22,39 +22,45 @@ export function warnOfOpenProxyRange({ proxyProtocolAddresses }: Config, log: Lo
     )
 }
 
-/** Returns where the ports of a protocol listen, and the setting that decides it. */
+/** Returns the address that a protocol's ports bind to, and the name of the setting that gives it. */
 export function bindingOf(protocol: Protocol, config: Config): { host: string; addressSetting: string } {
   const own = bindSettingOf(protocol)
   const addressSetting = config[own as SettingName] ? own : 'bindAddress'
   const host = String(config[addressSetting as SettingName])
-  // on some systems localhost is ::1, which many clients do not try
+  // On some systems localhost resolves to ::1, which many clients do not try.
   return { host: host === 'localhost' ? '127.0.0.1' : host, addressSetting }
 }
 
-/** Returns the settings from which the hosts for the clients of a protocol follow. */
-export function configFor(protocol: Protocol, config: Config): Config {
+/** Returns the config with its address settings adjusted for a protocol that has its own bind address. */
+export function configForProtocol(protocol: Protocol, config: Config): Config {
   const { host } = bindingOf(protocol, config)
   if (host === config.bindAddress) return config
-  // the hosts of the broker lead to the port only if it listens on all addresses
+  // The broker's advertised hosts reach this port only if the port listens on all addresses.
   if (!isWildcard(host)) return { ...config, bindAddress: host, brokerIP1: '', advertisedAddress: '' }
-  const outer = isLoopback(config.bindAddress) ? outerAddress() : undefined
+  const outer = isLoopback(config.bindAddress) ? externalAddress() : undefined
   return outer === undefined ? config : { ...config, bindAddress: outer }
 }
 
-/** Returns the protocols that other machines reach, each with the setting that opens it, as `bindAddress 0.0.0.0`. */
-export function openPortsOf(config: Config, list: readonly Protocol[] = protocols): [Protocol, string][] {
+/** Returns the protocols that other machines can reach, each with the cause, such as `bindAddress 0.0.0.0`. */
+export function exposedProtocolsOf(
+  config: Config,
+  list: readonly Protocol[] = protocols,
+): [Protocol, string][] {
   return list.flatMap((protocol): [Protocol, string][] => {
     const { addressSetting, host } = bindingOf(protocol, config)
     const isOn = listenerValues(protocol.listener, config).mode !== 'disabled'
     if (isOn && !isLoopback(host)) return [[protocol, `${addressSetting} ${host}`]]
-    // a load balancer on this machine
-    const outer = config.proxyProtocolAddresses === '' ? undefined : outerSettingOf(config, [protocol])
+    // A loopback port can still be exposed through a load balancer on this machine.
+    const outer = config.proxyProtocolAddresses === '' ? undefined : externalHostSettingOf(config, [protocol])
     return outer === undefined ? [] : [[protocol, outer]]
   })
 }
 
-/** The first setting that names a host beyond loopback for a port on loopback, as `brokerIP1 10.0.0.1`. */
-export function outerSettingOf(config: Config, list: readonly Protocol[] = protocols): string | undefined {
+/** Returns the first setting that advertises an external host for a loopback port, such as `brokerIP1 10.0.0.1`. */
+export function externalHostSettingOf(
+  config: Config,
+  list: readonly Protocol[] = protocols,
+): string | undefined {
   for (const protocol of list) {
     if (!isLoopback(bindingOf(protocol, config).host)) continue
     const { address } = listenerValues(protocol.listener, config)
@@ -65,15 +71,14 @@ export function outerSettingOf(config: Config, list: readonly Protocol[] = proto
   }
   return undefined
 }
-/** Like `openPortsOf`, for those that accept any client. Returns the first setting. */
-export function unguardedSettingOf(config: Config, list?: readonly Protocol[]): string | undefined {
+/** Returns the first setting that exposes a protocol to other machines without access control. */
+export function insecureExposureOf(config: Config, list?: readonly Protocol[]): string | undefined {
   if (config.authenticationEnabled ? config.authorizationEnabled : config.aclEnable) return undefined
-  return openPortsOf(config, list).find(([{ listener }]) => !listener.requiresLogin?.(config))?.[1]
+  return exposedProtocolsOf(config, list).find(([{ listener }]) => !listener.requiresLogin?.(config))?.[1]
 }
 
 /**
- * Refuses to listen on other addresses than loopback without authentication, unless the user has
- * allowed it.
+ * Refuses to listen beyond loopback without authentication, unless the user has allowed it.
  * @throws MqError badSetting with the settings to change
  */
 export function checkBindAddress(
@@ -81,7 +86,7 @@ export function checkBindAddress(
   isInsecureOpen: boolean,
   list: readonly Protocol[] = protocols,
 ): void {
-  const place = isInsecureOpen ? undefined : unguardedSettingOf(config, list)
+  const place = isInsecureOpen ? undefined : insecureExposureOf(config, list)
   if (place !== undefined)
     throw new MqError(
       'badSetting',
@@ -90,7 +95,7 @@ export function checkBindAddress(
     )
   for (const protocol of config.proxyProtocolAddresses === '' ? list : []) {
     const [outer, { addressSetting, host }] = [
-      outerSettingOf(config, [protocol]),
+      externalHostSettingOf(config, [protocol]),
       bindingOf(protocol, config),
     ]
     if (outer !== undefined)
@@ -102,19 +107,16 @@ export function checkBindAddress(
   }
 }
 
-/**
- * Address that clients use to connect to a listener. If it listens on all addresses, one of this
- * machine.
- */
-export function dialText({ host, port }: Endpoint, config: Config): string {
+/** Returns the `host:port` at which clients reach a listener. A wildcard is replaced by a host of this machine. */
+export function connectAddressOf({ host, port }: Endpoint, config: Config): string {
   return endpointText({
-    host: isWildcard(host) ? namedHost(config) || (outerAddress() ?? '127.0.0.1') : host,
+    host: isWildcard(host) ? configuredHost(config) || (externalAddress() ?? '127.0.0.1') : host,
     port,
   })
 }
 
-/** The host for clients that the settings name. Empty if they name none. */
-export function namedHost({ advertisedAddress, brokerIP1 }: Config): string {
+/** Returns the host in `advertisedAddress`, or else `brokerIP1`. Empty if neither is set. */
+export function configuredHost({ advertisedAddress, brokerIP1 }: Config): string {
   return advertisedAddress === '' ? brokerIP1 : endpointOf(advertisedAddress).host
 }
 
@@ -129,11 +131,11 @@ export function localHostOf(bindAddress: string): string {
  */
 export function advertisedHost(config: Config): string {
   const { bindAddress } = config
-  const named = namedHost(config)
+  const named = configuredHost(config)
   if (named !== '') return named
   if (bindAddress === 'localhost') return '127.0.0.1'
   if (!isWildcard(bindAddress)) return bindAddress
-  const outer = outerAddress()
+  const outer = externalAddress()
   if (outer !== undefined) return outer
   throw new MqError(
     'badSetting',
@@ -142,7 +144,7 @@ export function advertisedHost(config: Config): string {
 }
 
 /**
- * Returns the name of a `ternmq start` in the catalogue. Several on one host get different ones.
+ * Returns this machine's name in the catalogue, unique for each `ternmq start` on a host.
  * @throws as `advertisedHost`
  */
 export function machineNameOf({ random }: Pick<Host, 'random'>, config: Config): string {
@@ -154,31 +156,36 @@ export function machineNameOf({ random }: Pick<Host, 'random'>, config: Config):
 }
 
 /**
- * Returns the address of a broker, and looks up its host name.
- * @param port the one that it listens on
+ * Returns the address that a broker advertises, with its host name resolved to an IP.
+ * @param port the broker's listening port
  * @throws MqError badSetting
  */
-export async function advertisedOf(machine: Host, config: Config, port: number): Promise<Advertised> {
+export async function resolveAdvertised(
+  machine: Host,
+  config: Config,
+  port: number,
+): Promise<AdvertisedAddress> {
   const host = advertisedHost(config)
-  const ip = await ipOf(machine, config, host)
+  const ip = await resolveIp(machine, config, host)
   if (config.advertisedAddress === '') return { host, port, ip }
   const own = directHostOf(config)
   const direct = {
     host: own,
     port,
-    ip: config.enableDLegerCommitLog ? await ipOf(machine, config, own) : own,
+    ip: config.enableDLegerCommitLog ? await resolveIp(machine, config, own) : own,
   }
   return { ...endpointOf(config.advertisedAddress), ip, direct }
 }
 
 /**
- * An address of the machine is no default here: containers on two machines often have the same one.
- * But members that clients reach through loopback share a machine, and so the network of `dLegerPeers`.
+ * Returns the broker's host in its own network. It never defaults to an interface address, which containers on two
+ * machines often share. Raft members advertised on loopback share a machine, so they use `dLegerPeers`.
  */
 export function directHostOf(config: Config): string {
   const { bindAddress, brokerIP1, dLegerSelfId, enableDLegerCommitLog } = config
   if (brokerIP1 !== '') return brokerIP1
-  const isBesideOthers = enableDLegerCommitLog && isWildcard(bindAddress) && isLoopback(namedHost(config))
+  const isBesideOthers =
+    enableDLegerCommitLog && isWildcard(bindAddress) && isLoopback(configuredHost(config))
   const asMember = isBesideOthers ? raftPeersOf(config).get(dLegerSelfId) : undefined
   return asMember === undefined ? localHostOf(bindAddress) : endpointOf(asMember).host
 }
@@ -196,15 +203,16 @@ export function haAddressOf(
   return { host: brokerIP2 || host, port: haListenPort || port + 1 }
 }
 
-async function ipOf(
+async function resolveIp(
   machine: Host,
   { advertisedAddress, bindAddress }: Config,
   host: string,
 ): Promise<string> {
   if (isIP(host) > 0) return host
-  const own = (isWildcard(bindAddress) ? outerAddress() : isIP(bindAddress) > 0 && bindAddress) || '127.0.0.1'
+  const own =
+    (isWildcard(bindAddress) ? externalAddress() : isIP(bindAddress) > 0 && bindAddress) || '127.0.0.1'
   try {
-    const found = await lookUp(machine, host)
+    const found = await lookUpWithTimeout(machine, host)
     return found.find((each) => each === own) ?? found.find(isIPv4) ?? found[0] ?? own
   } catch (error) {
     machine.log.warn(
@@ -215,7 +223,7 @@ async function ipOf(
   }
 }
 
-function lookUp({ clock, lookup }: Host, name: string): Promise<readonly string[]> {
+function lookUpWithTimeout({ clock, lookup }: Host, name: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     if (!lookup) return resolve([])
     const timer = clock.after(LOOKUP_MS_MAX, () => reject(new MqError('timeout', 'DNS does not respond')))
@@ -225,8 +233,8 @@ function lookUp({ clock, lookup }: Host, name: string): Promise<readonly string[
   })
 }
 
-/** The first address of this machine that is not internal. */
-function outerAddress(): string | undefined {
+/** Returns this machine's first non-loopback IPv4 address. */
+function externalAddress(): string | undefined {
   return Object.values(networkInterfaces())
     .flat()
     .find((one) => one !== undefined && !one.internal && isIP(one.address) === 4)?.address

@@ -2,34 +2,33 @@ import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import { featureOfQuotas } from '../../broker/tables/quotas/quota-rules.ts'
-import type { Advertised } from '../../cluster/process-parts.ts'
-import { KEEPING_LEVEL } from '../../protocol/model/group-features.ts'
+import type { AdvertisedAddress } from '../../cluster/process-parts.ts'
+import { NO_FORCED_CLEAN_LEVEL } from '../../protocol/model/group-features.ts'
 import { LOG_FOLDER } from '../../store/files/store-layout.ts'
-import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
+import type { LogDirs, StoreSettings } from '../../store/store-settings.ts'
 import type { LiveConfig } from './live-config.ts'
-import { fileSharesOf } from './open-files.ts'
+import { descriptorBudgetOf } from './open-files.ts'
 import { addQuotaSection } from './quota-section.ts'
 import type { Config } from './settings.ts'
 
 /**
- * Larger writes go through the thread pool. A write of 256 KiB into the page cache blocks the event
- * loop for 0.2 ms; the thread pool costs more than that for a turn of eight batches (`npm run bench
- * -- --scenarios send-batch`: 165,000 messages per second with a limit of 64 KiB, 190,000 with 256
- * KiB).
+ * The largest synchronous write; larger ones use the thread pool. Writing 256 KiB to the page cache blocks the event
+ * loop for 0.2 ms, less than the pool costs for eight batches (`npm run bench -- --scenarios send-batch`: 165,000
+ * messages per second with a limit of 64 KiB, 190,000 with 256 KiB).
  */
 const SYNC_WRITE_BYTES_MAX = 256 * 1024
 
 /**
- * Minimum of `timerRollWindowSec`: two thirds of an hour, the shortest `fileReservedTime` above 0.
- * Each roll writes the message again, so a short time would fill the disk.
+ * Minimum of `timerRollWindowSec`: two thirds of the shortest nonzero `fileReservedTime` (1 h). A timer message is
+ * rewritten once per window, so a shorter window would fill the disk.
  */
 const ROLL_WINDOW_SEC_MIN = 2400
 
-/** The settings of the broker core. Changes at run time are visible in them, so do not copy them. */
+/** Returns the broker core's settings. Their getters reflect runtime changes, so do not copy the object. */
 // biome-ignore lint/complexity/noExcessiveLinesPerFunction: one entry per setting
 export function brokerSettingsOf(
   config: Config,
-  { direct, host, ip, port }: Advertised,
+  { direct, host, ip, port }: AdvertisedAddress,
   sources?: LiveConfig['sources'],
 ): BrokerSettings {
   const [advertised, storeHost] = [
@@ -109,7 +108,7 @@ export function brokerSettingsOf(
       return config.timerMaxDelaySec
     },
     get timerRollWindowSec() {
-      // a message must be stored again well before its log file expires
+      // A timer message must be rewritten well before its log file expires.
       const longestSec = Math.floor((config.fileReservedTime * 3600 * 2) / 3)
       return Math.max(Math.min(config.timerRollWindowSlot, longestSec), ROLL_WINDOW_SEC_MIN)
     },
@@ -123,7 +122,7 @@ export function brokerSettingsOf(
     dedupWindowMs: config.dedupWindowMs,
     dedupKeysMax: config.dedupKeysMax,
     useServerSideResetOffset: config.useServerSideResetOffset,
-    // the names are the same, and changes at run time are visible
+    // The pop settings have the same names as in `config`, so passing it keeps runtime changes visible.
     pop: config,
     cold: config,
     regionId: config.regionId,
@@ -131,11 +130,11 @@ export function brokerSettingsOf(
   }
 }
 
-/** Passes a broker the settings that it does not read by itself, now and after each change. */
-export function followConfig(config: LiveConfig, broker: Broker): void {
+/** Pushes quota and permission settings to the broker, now and after each runtime change. */
+export function applyConfigChanges(config: LiveConfig, broker: Broker): void {
   config.onAccepted = ({ cleanFileForciblyEnable, quotas = '' }) => {
-    // an older program could not read the stored value
-    if (cleanFileForciblyEnable === 'auto' && broker.store.features.state.levelMin < KEEPING_LEVEL)
+    // An older TernMQ version could not read the stored value `auto`.
+    if (cleanFileForciblyEnable === 'auto' && broker.store.features.state.levelMin < NO_FORCED_CLEAN_LEVEL)
       throw new MqError(
         'badSetting',
         'cleanFileForciblyEnable must be true or false until you run: ternmq cluster upgrade',
@@ -151,7 +150,7 @@ export function followConfig(config: LiveConfig, broker: Broker): void {
   addQuotaSection(config, broker)
 }
 
-/** The settings of the store. Changes at run time are visible in them. */
+/** Returns the store's settings. Their getters reflect runtime changes. */
 export function storeSettingsOf(
   config: Config,
   machine: { memoryBytes: number; processId: number },
@@ -161,7 +160,7 @@ export function storeSettingsOf(
     rootDir,
     ...logPlaceOf(config),
     commitLogFileBytes: config.mappedFileSizeCommitLog,
-    // rounded up to whole entries, as in RocketMQ
+    // The size is rounded up to whole 20-byte entries, as in RocketMQ.
     consumeQueueFileBytes: Math.ceil(config.mappedFileSizeConsumeQueue / 20) * 20,
     flushDiskType: config.flushDiskType,
     flushIntervalMs: config.flushIntervalCommitLog,
@@ -177,7 +176,7 @@ export function storeSettingsOf(
     delayLevels: config.messageDelayLevel,
     tailBytesMax: config.tailMemoryBytes,
     cacheBytesMax: config.cacheMemoryBytes,
-    handlesMax: fileSharesOf(config).storeFiles,
+    handlesMax: descriptorBudgetOf(config).storeFiles,
     readLimits: {
       get readsAhead() {
         return config.dataReadAheadEnable
@@ -228,18 +227,17 @@ export function storeSettingsOf(
   }
 }
 
-/** Settings for the place of the commit log. */
-type LogSettings = Pick<
+/** The settings that determine the commit log's folders. */
+type LogFolderSettings = Pick<
   Config,
   'storePathRootDir' | 'storePathCommitLog' | 'readOnlyCommitLogStorePaths' | 'acceptOddPaths'
 >
 
 /**
- * Folders of the commit log. As in RocketMQ, there can be several, joined by commas, and others in
- * which no new files are created.
- * @throws MqError badSetting when no folder is left for new files
+ * Returns the commit log's writable and read-only folders, from comma-separated lists as in RocketMQ.
+ * @throws MqError badSetting when no folder is writable
  */
-export function logPlaceOf(config: LogSettings): LogPlace {
+export function logPlaceOf(config: LogFolderSettings): LogDirs {
   const readOnly = foldersOf(config, config.readOnlyCommitLogStorePaths)
   const { storePathCommitLog, storePathRootDir } = config
   const given = storePathCommitLog
@@ -257,15 +255,8 @@ export function logPlaceOf(config: LogSettings): LogPlace {
     : { commitLogDir }
 }
 
-/**
- * The folders in a setting, each once. With `acceptOddPaths` the whole text is one name, as it may
- * contain commas.
- */
+/** Splits a comma-separated setting into distinct folders. With `acceptOddPaths` the whole text is one folder. */
 export function foldersOf(config: Pick<Config, 'acceptOddPaths'>, text: string): string[] {
   const names = (config.acceptOddPaths ? [text] : text.split(',')).map((name) => name.trim())
   return [...new Set(names.map((name) => name.replace(/(?<=.)\/+$/, '')).filter((name) => name !== ''))]
 }
-
-/**
- * Message ids contain an IP address. If clients use a host name, this is the address listened on.
- */

@@ -5,11 +5,11 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import {
   brokerIdOf,
   brokerNameFor,
-  type MachineName,
-  nameOfMachine,
-  noteBrokerName,
+  brokerNameFromHostName,
+  type HostNameDefault,
+  saveBrokerName,
 } from './broker-identity.ts'
-import { type GivenSettings, readConfig } from './config.ts'
+import { type RawSettings, readConfig } from './config.ts'
 import { settings } from './settings.ts'
 
 /** A folder `./data`, and the warnings that were logged. */
@@ -26,17 +26,17 @@ class Trial {
   }
 
   config(flags: Record<string, string> = {}): ReturnType<typeof readConfig> {
-    const paths: GivenSettings['paths'] = { file: '', 'run time': '' }
+    const paths: RawSettings['paths'] = { file: '', 'run time': '' }
     return readConfig({ flags, environment: {}, runTime: {}, file: {}, paths }, this.log)
   }
 
-  name(machine: MachineName | undefined, flags?: Record<string, string>): string {
+  name(machine: HostNameDefault | undefined, flags?: Record<string, string>): string {
     const { config, sources } = this.config(flags)
     return brokerNameFor({ disk: this.disk, config, source: sources.get('brokerName'), machine })
   }
 
   note(name: string, rootDir = './data'): void {
-    noteBrokerName(this, rootDir, name)
+    saveBrokerName(this, rootDir, name)
   }
 }
 
@@ -93,7 +93,7 @@ describe('the name of a broker', () => {
 
   it('is valid for every host name, and differs between different host names', () => {
     const hostNames = ['über', 'öber', '服务器一', '服务器二', 'a b', 'a@b', 'x'.repeat(255), '']
-    const names = hostNames.map(nameOfMachine)
+    const names = hostNames.map(brokerNameFromHostName)
     for (const name of names)
       assert.equal(settings.brokerName.parse('brokerName', `${name}-255`), `${name}-255`)
     assert.equal(new Set(names).size, hostNames.length)

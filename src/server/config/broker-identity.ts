@@ -9,43 +9,40 @@ import { JOURNAL_FOLDER } from '../../store/files/store-layout.ts'
 import type { SettingSource } from './config.ts'
 import { type Config, settings } from './settings.ts'
 
-/** Warning for a default that surprises: the role suggests more. */
-export const WAITS_FOR_NO_SLAVE =
+/** Warning for a SYNC_MASTER whose default `inSyncReplicas` of 1 makes sends wait for no slave. */
+export const NO_SLAVE_WAIT_WARNING =
   'brokerRole SYNC_MASTER waits for no slave, because inSyncReplicas is 1: set it to 2, so that a message is on two brokers before its send is confirmed'
 
-/** Warning for a setting that has no effect in the role of the broker. */
-const ONLY_SYNC_MASTERS_WAIT =
+/** Warning for `inSyncReplicas` on an ASYNC_MASTER, where it has no effect. */
+const ASYNC_MASTER_WARNING =
   'inSyncReplicas has no effect, because brokerRole is ASYNC_MASTER: sends wait for no slave. To let them wait, set brokerRole to SYNC_MASTER'
 
-/** Longest name that leaves room for the number of a shard. */
+/** The longest default broker name, which leaves room for a shard number suffix. */
 const NAME_LENGTH_MAX = 120
 
 /**
  * The default name of a broker: the host name, as in RocketMQ. Invalid characters become dashes.
  * Then a checksum of the host name is added, to keep such names unique.
  */
-export function nameOfMachine(hostName: string): string {
+export function brokerNameFromHostName(hostName: string): string {
   const name = hostName.replace(/[^a-zA-Z0-9_.-]/g, '-').slice(0, NAME_LENGTH_MAX)
   if (name === '') return settings.brokerName.fallback
   if (name === hostName) return name
   return `${name.slice(0, NAME_LENGTH_MAX - 9)}-${crc32Of(Buffer.from(hostName)).toString(16)}`
 }
 
-/** What the name of a broker depends on. */
-export interface NameGrounds {
+/** The inputs from which a broker's name is chosen. */
+export interface BrokerNameInputs {
   readonly disk: Disk
   readonly config: Config
   readonly source: SettingSource | undefined
-  readonly machine: MachineName | undefined
+  readonly machine: HostNameDefault | undefined
 }
 
 /** The host name, as a default for the name of a broker. */
-export interface MachineName {
+export interface HostNameDefault {
   readonly hostName: string
-  /**
-   * Whether a new store uses the host name. Otherwise only a RocketMQ store keeps it, and a new
-   * one uses the default.
-   */
+  /** Whether a new store uses the host name as broker name. If false, only a store from RocketMQ does. */
   readonly isForNewStores: boolean
 }
 
@@ -53,19 +50,20 @@ export interface MachineName {
  * Returns the name of the broker: the setting, the name in its store, or the default.
  * @throws MqError storeUnreadable
  */
-export function brokerNameFor({ disk, config, source, machine }: NameGrounds): string {
+export function brokerNameFor({ disk, config, source, machine }: BrokerNameInputs): string {
   if (source !== 'default') return config.brokerName
   const { storePathRootDir: rootDir } = config
   const known = nameInGroup(disk, rootDir) ?? nameInGroup(disk, `${rootDir}/shard-0`)?.replace(/-0$/, '')
   if (known !== undefined) return known
   if (!machine) return config.brokerName
   const { hostName, isForNewStores } = machine
-  return isForNewStores || isOfRocketmq(disk, rootDir, hostName) ? nameOfMachine(hostName) : config.brokerName
+  return isForNewStores || wasUsedByRocketmq(disk, rootDir, hostName)
+    ? brokerNameFromHostName(hostName)
+    : config.brokerName
 }
 
 /**
- * Returns the id that the broker really has: masters have 0. Warns if no send waits for a
- * slave, although a setting suggests it.
+ * Returns the effective broker id: 0 for masters. Warns if the settings wrongly suggest that sends wait for a slave.
  * @throws MqError badSetting when a slave has no id
  */
 export function brokerIdOf(
@@ -83,18 +81,16 @@ export function brokerIdOf(
         'To copy the messages of a master, set brokerRole to SLAVE',
     )
   }
-  if (brokerRole === 'SYNC_MASTER' && inSyncReplicas === 1) log.warn({}, WAITS_FOR_NO_SLAVE)
-  if (brokerRole === 'ASYNC_MASTER' && inSyncReplicas > 1)
-    log.warn({ inSyncReplicas }, ONLY_SYNC_MASTERS_WAIT)
+  if (brokerRole === 'SYNC_MASTER' && inSyncReplicas === 1) log.warn({}, NO_SLAVE_WAIT_WARNING)
+  if (brokerRole === 'ASYNC_MASTER' && inSyncReplicas > 1) log.warn({ inSyncReplicas }, ASYNC_MASTER_WARNING)
   return { brokerId: MASTER_ID }
 }
 
 /**
- * Writes the name of the broker into its store, so that it stays the same when the host name
- * changes, as that of a container does at each start. The caller must own the store. Warns about
- * the consequences if the name was different.
+ * Saves the broker name in the store, so that it survives a host name change, as in a restarted container. Warns if the
+ * saved name differs. The caller must hold the store's lock.
  */
-export function noteBrokerName(
+export function saveBrokerName(
   { disk, log }: { readonly disk: Disk; readonly log: Logger },
   rootDir: string,
   brokerName: string,
@@ -112,25 +108,22 @@ export function noteBrokerName(
   BROKER_NAME_FILE.in(disk, rootDir).replaceSync(brokerName)
 }
 
-/** The name in a store, or in those of the members of `--replicas` in this folder. */
+/** Returns the broker name saved in the store `dir`, or in one of its `--replicas` subfolders. */
 function nameInGroup(disk: Disk, dir: string): string | undefined {
   const dirs = [dir, ...replicasIn(disk, dir).map((index) => replicaFolder(dir, index))]
   return dirs.map((each) => nameInStore(disk, each)).find((name) => name !== undefined)
 }
 
-/** The name that is written in a store. Undefined for a new store. */
+/** Returns the broker name saved in a store. Undefined for a new store. */
 function nameInStore(disk: Disk, rootDir: string): string | undefined {
   const noted = BROKER_NAME_FILE.in(disk, rootDir).read()
   if (noted !== undefined) return noted
-  // the first TernMQ versions wrote no name, and the default was broker-a
+  // Early TernMQ versions saved no name and used the default, broker-a.
   if (JOURNAL_FOLDER.existsIn(disk, rootDir)) return settings.brokerName.fallback
   return undefined
 }
 
-/**
- * Whether a RocketMQ broker with the host name as its name has used the store: each broker creates
- * a topic with its own name.
- */
-function isOfRocketmq(disk: Disk, rootDir: string, hostName: string): boolean {
+/** Whether a RocketMQ broker named `hostName` has used the store; each one creates a topic with its own name. */
+function wasUsedByRocketmq(disk: Disk, rootDir: string, hostName: string): boolean {
   return readFile(disk, `${rootDir}/config/topics.json`)?.includes(`"${hostName}"`) ?? false
 }

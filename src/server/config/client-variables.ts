@@ -1,7 +1,4 @@
-/**
- * Variables of the commands for a running server, which are no settings. A shell often has them when
- * a server is started there.
- */
+/** Environment variables for CLI commands. They are not server settings, but a server's shell often has them. */
 export const clientVariables = {
   accessKey: 'TERNMQ_ACCESS_KEY',
   secretKey: 'TERNMQ_SECRET_KEY',
@@ -13,7 +10,7 @@ export const clientVariables = {
   cacheDir: 'TERNMQ_CACHE_DIR',
 } as const
 
-/** Whether a variable of this name can configure a server. */
+/** Whether an environment variable with this name can configure a server. */
 export function isSettingVariable(name: string): boolean {
   return /^(TERNMQ_|NAMESRV_ADDR$)/i.test(name) && !Object.values<string>(clientVariables).includes(name)
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { environmentName, environmentSettings, flagName, type GivenSettings, readConfig } from './config.ts'
+import { environmentName, environmentSettings, flagName, type RawSettings, readConfig } from './config.ts'
 import { settingHeadings, settingNames, settingOf } from './settings.ts'
 
 class WarningLog {
@@ -17,7 +17,7 @@ class WarningLog {
   }
 }
 
-const nothing: GivenSettings = {
+const nothing: RawSettings = {
   flags: {},
   environment: {},
   runTime: {},
@@ -49,7 +49,7 @@ describe('readConfig', () => {
   })
 
   it('reports an invalid value, what it must be, and where it was given', () => {
-    const cases: [Partial<GivenSettings>, RegExp][] = [
+    const cases: [Partial<RawSettings>, RegExp][] = [
       [
         { flags: { listenPort: '65536' } },
         /listenPort must be an integer from 0 to 65535, got "65536" \(given by --listen-port\)/,

@@ -3,54 +3,52 @@ import type { Logger } from '../../base/host.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import {
   hasJoinedLine,
+  likelyMistakeOf,
   ODD_PATH_USED,
-  oddityOf,
   plainPath,
   unquoted,
   windowsPath,
   withSlashes,
 } from '../../base/written/odd-text.ts'
-import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
+import { REPLACEMENT_CHAR, SAVE_AS_UTF8 } from '../../base/written/text.ts'
 import type { SettingTable } from '../../modules/contract/protocol.ts'
 import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { clientVariables } from './client-variables.ts'
-import { meantSetting, presentNameOf, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
-import { isOfKubernetes } from './kubernetes-variables.ts'
+import { currentNameOf, refuseMisspelt, refuseUnsupported, suggestSetting } from './foreign-settings.ts'
+import { isKubernetesVariable } from './kubernetes-variables.ts'
 import {
   type Config,
   isSettingName,
   namesOf,
   type SettingName,
-  securityNames,
+  securitySettingNames,
   settingOf,
 } from './settings.ts'
 
-/** Where a value was given, for docs and errors. */
+/** Where a setting's value came from, for docs and errors. */
 export type SettingSource = 'flag' | 'environment' | 'run time' | 'file' | 'default'
 
-/** Given settings by their source, as texts. */
-export interface GivenSettings {
-  /** The settings that exist. Default: those of the server and its built-in protocols. */
+/** The unparsed setting values from each source: flags, environment, runtime changes and file. */
+export interface RawSettings {
+  /** The known settings. Default: those of the server and its built-in protocols. */
   readonly table?: SettingTable
-  /** Paths of the two files, for errors. */
+  /** Paths of the runtime changes file and the settings file, for error messages. */
   readonly paths: Readonly<Record<'run time' | 'file', string>>
   readonly flags: Readonly<Record<string, string>>
   readonly environment: Readonly<Record<string, string>>
   readonly runTime: Readonly<Record<string, string>>
   readonly file: Readonly<Record<string, string>>
-  /**
-   * Values of the file as they are written, if they contain a backslash that the format removes.
-   */
+  /** The raw text of file values that contain a backslash, which the properties format removes. */
   readonly backslashes?: Readonly<Record<string, string>>
   /** `line:column` of the settings in the file, for errors. */
   readonly places?: Readonly<Record<string, string>>
-  /** Keys of the file without a value. */
+  /** Keys in the settings file that have no value. */
   readonly empty?: readonly string[]
-  /** Keys of the file that an earlier line gives another value, with the `line:column` of that. */
+  /** Keys that the file sets twice with different values, each with the earlier `line:column`. */
   readonly repeated?: Readonly<Record<string, string>>
-  /** Whether a file or folder exists. Default: none does. */
+  /** Tests whether a file or folder exists. Default: always false. */
   readonly isThere?: (path: string) => boolean
-  /** Whether paths are those of Windows. Default: true on Windows. */
+  /** Whether to treat paths as Windows paths. Default: true on Windows. */
   readonly isWindows?: boolean
 }
 
@@ -62,11 +60,11 @@ export interface GivenSettings {
  *   given
  */
 export function readConfig(
-  given: GivenSettings,
+  given: RawSettings,
   log: Logger,
 ): { config: Config; sources: ReadonlyMap<SettingName, SettingSource> } {
-  const inFile = (name: string): string => `in ${placeInFile(name, given)}`
-  refuseForeign(given.file, inFile)
+  const inFile = (name: string): string => `in ${positionInFile(name, given)}`
+  refuseUnsupported(given.file, inFile)
   const unknown = [...Object.keys(given.file), ...(given.empty ?? [])].filter(
     (name) => !isSettingName(name, given.table) && !isNamesrvSetting(name),
   )
@@ -86,62 +84,62 @@ export function readConfig(
     const { source, value } = readSetting(name, given, log)
     found.set(name, source)
     config[name] = value
-    if (source === 'run time') warnOfChange(name, value, given, log)
-    if (source === 'default') refuseEmpty(name, given)
+    if (source === 'run time') warnOfRuntimeOverride(name, value, given, log)
+    if (source === 'default') refuseEmptySecuritySetting(name, given)
   }
-  warnOfRepeated(given, log)
+  warnOfRepeatedKeys(given, log)
   return { config: config as Config, sources: found }
 }
 
-/** The NameServer reads these itself, and does not know their lines. */
-function checkNamesrvKeys(given: GivenSettings): void {
+/** Validates the NameServer's keys here, because the NameServer cannot report their line numbers. */
+function checkNamesrvKeys(given: RawSettings): void {
   for (const [name, text] of Object.entries(given.file))
     try {
       namesrvValuesOf({ [name]: text })
     } catch (error) {
       if (!(error instanceof MqError)) throw error
-      throw new MqError(error.kind, `${error.message} (given in ${placeInFile(name, given)})`, {
+      throw new MqError(error.kind, `${error.message} (given in ${positionInFile(name, given)})`, {
         cause: error,
       })
     }
 }
 
-/** The default of such a setting leaves the broker open, so it is not what an empty value means. */
-function refuseEmpty(name: SettingName, given: GivenSettings): void {
-  if (!given.empty?.includes(name) || !securityNames.includes(name)) return
+/** Refuses a security setting with an empty value, because its default would leave the broker unprotected. */
+function refuseEmptySecuritySetting(name: SettingName, given: RawSettings): void {
+  if (!given.empty?.includes(name) || !securitySettingNames.includes(name)) return
   throw new MqError(
     'badSetting',
-    `${name} has no value: give it one, or remove the line. Put a value that begins with # in quotes (given in ${placeInFile(name, given)})`,
+    `${name} has no value: give it one, or remove the line. Put a value that begins with # in quotes (given in ${positionInFile(name, given)})`,
   )
 }
 
-/** The last line counts, as in RocketMQ. The values can be secrets. */
-function warnOfRepeated(given: GivenSettings, log: Logger): void {
+/** Warns of keys set twice; the last line wins, as in RocketMQ. Values are not logged, as they can be secrets. */
+function warnOfRepeatedKeys(given: RawSettings, log: Logger): void {
   for (const [name, place] of Object.entries(given.repeated ?? {}))
     log.warn(
       { name },
-      `${name} has different values in ${given.paths.file}:${place} and ${placeInFile(presentNameOf(name), given)}. The later one counts: remove one of the lines`,
+      `${name} has different values in ${given.paths.file}:${place} and ${positionInFile(currentNameOf(name), given)}. The later one counts: remove one of the lines`,
     )
 }
 
-/** RocketMQ writes such a change into the file, so people expect that a later edit of the file counts. */
-function warnOfChange(name: SettingName, value: unknown, given: GivenSettings, log: Logger): void {
+/** Warns if a runtime change overrides the file's value. RocketMQ users expect a later file edit to win. */
+function warnOfRuntimeOverride(name: SettingName, value: unknown, given: RawSettings, log: Logger): void {
   const [changed, written] = [settingOf(name, given.table).print(value), given.file[name]]
   if (written === undefined || unquoted(written.trim()).toLowerCase() === changed.toLowerCase()) return
   log.warn(
     { name },
-    `${name} is ${changed}, as it was changed at run time (${given.paths['run time']}), and not ${written.trim()} as in ${placeInFile(name, given)}. ` +
+    `${name} is ${changed}, as it was changed at run time (${given.paths['run time']}), and not ${written.trim()} as in ${positionInFile(name, given)}. ` +
       `Correct the file, or run: ternmq broker set ${name} <value>`,
   )
 }
 
-/** An unknown name, with the setting that it probably means. */
+/** Appends "did you mean ...?" to an unknown setting name, if a similar setting exists. */
 function withSuggestion(unknown: string): string {
-  const meant = meantSetting(unknown)
+  const meant = suggestSetting(unknown)
   return meant === undefined ? unknown : `${unknown} (did you mean ${meant}?)`
 }
 
-/** The first one that has a setting wins. */
+/** The sources of settings, highest precedence first. */
 const SOURCES = [
   { source: 'flag', field: 'flags' },
   { source: 'environment', field: 'environment' },
@@ -155,7 +153,7 @@ const SOURCES = [
  */
 export function readSetting<Name extends SettingName>(
   name: Name,
-  given: GivenSettings,
+  given: RawSettings,
   log?: Logger,
 ): { source: SettingSource; value: Config[Name] } {
   const found = SOURCES.find(({ field }) => given[field][name] !== undefined)
@@ -164,20 +162,20 @@ export function readSetting<Name extends SettingName>(
   const text = found && given[found.field][name]
   if (text === undefined) return { source, value: setting.fallback as Config[Name] }
   try {
-    const meantOf = setting.isSecret ? meantSecret : meantText
+    const meantOf = setting.isSecret ? normalizeSecret : normalizeValue
     const meant = meantOf(name, text.trim(), { given, source, log })
-    const value = setting.isPath && isWindowsOf(given) ? withSlashes(meant) : meant
+    const value = setting.isPath && usesWindowsPaths(given) ? withSlashes(meant) : meant
     return { source, value: setting.parse(name, value) as Config[Name] }
   } catch (error) {
     if (!(error instanceof MqError)) throw error
-    const place = placeOf(name, source, given)
+    const place = describeSource(name, source, given)
     throw new MqError(error.kind, `${error.message} (${place})`, { cause: error })
   }
 }
 
-/** Where a text was given. */
+/** The source of a setting's text, with the context for errors and warnings. */
 interface TextSource {
-  readonly given: GivenSettings
+  readonly given: RawSettings
   readonly source: SettingSource
   readonly log: Logger | undefined
 }
@@ -186,10 +184,10 @@ interface TextSource {
  * Removes quotes around a value, and refuses values that are certainly a mistake.
  * @throws MqError badSetting
  */
-function meantText(name: SettingName, parsed: string, from: TextSource): string {
+function normalizeValue(name: SettingName, parsed: string, from: TextSource): string {
   const isPath = settingOf(name, from.given.table).isPath ?? false
   const { backslashes } = from.given
-  const isWindows = isWindowsOf(from.given)
+  const isWindows = usesWindowsPaths(from.given)
   const source = isPath && from.source === 'file' ? backslashes?.[name] : undefined
   const isAsWritten = isWindows && source !== undefined && !hasJoinedLine(source)
   const text = isAsWritten ? windowsPath(source).trim() : parsed
@@ -197,26 +195,24 @@ function meantText(name: SettingName, parsed: string, from: TextSource): string 
   const plain = unquoted(text)
   const oddity =
     written === undefined
-      ? (oddityOf(plain, isPath, isWindows) ?? oddFolder(name, plain, from))
-      : backslashOddity(written)
+      ? (likelyMistakeOf(plain, isPath, isWindows) ?? likelyFolderMistake(name, plain, from))
+      : backslashMistake(written)
   if (oddity === undefined && plain === text) return text
-  if (isPath && isUsedUnchanged(name, text, from)) return text
+  if (isPath && isPathUsedLiterally(name, text, from)) return text
   if (oddity === undefined) return plain
   const hint = isPath ? '. To use the name unchanged, add --accept-odd-paths true' : ''
   const shown = (written ?? text).replace(/:\/\/.*@/s, '://***@')
   throw new MqError('badSetting', `${name} is "${shown.slice(0, 200)}": ${oddity}${hint}`)
 }
 
-/**
- * Removes quotes around a secret. Any text can be one, so what looks like a mistake only causes a
- * warning, without the secret.
- */
-function meantSecret(name: SettingName, text: string, { given, source, log }: TextSource): string {
-  if (text.includes(MISREAD)) throw new MqError('badSetting', `${name} cannot be read: ${SAVE_AS_UTF8}`)
+/** Removes quotes around a secret. Any text is valid, so a likely mistake only logs a warning, without the secret. */
+function normalizeSecret(name: SettingName, text: string, { given, source, log }: TextSource): string {
+  if (text.includes(REPLACEMENT_CHAR))
+    throw new MqError('badSetting', `${name} cannot be read: ${SAVE_AS_UTF8}`)
   const plain = unquoted(text)
   const warn = (problem: string): void =>
-    log?.warn({ name }, `${name} ${problem} (${placeOf(name, source, given)})`)
-  // a mistake in JSON is found when it is read
+    log?.warn({ name }, `${name} ${problem} (${describeSource(name, source, given)})`)
+  // JSON secrets are skipped, because parsing them reveals mistakes later.
   if (!plain.startsWith('{')) {
     if (/\s#/.test(plain))
       warn('has a #. The text after it is a part of the secret: write comments on their own line')
@@ -226,18 +222,22 @@ function meantSecret(name: SettingName, text: string, { given, source, log }: Te
   return settingOf(name, given.table).keepsQuotes ? text : plain
 }
 
-function isWindowsOf({ isWindows = process.platform === 'win32' }: GivenSettings): boolean {
+function usesWindowsPaths({ isWindows = process.platform === 'win32' }: RawSettings): boolean {
   return isWindows
 }
 
-function backslashOddity(written: string): string {
+function backslashMistake(written: string): string {
   return hasJoinedLine(written)
     ? 'the \\ at its end joins the next line. Remove it'
     : 'a single backslash is removed. Write / or \\\\'
 }
 
-/** Like `oddityOf`, for mistakes that depend on existing folders. */
-function oddFolder(name: SettingName, text: string, { given, source }: TextSource): string | undefined {
+/** Describes a likely mistake in a path setting, judging by which folders exist. Undefined if there is none. */
+function likelyFolderMistake(
+  name: SettingName,
+  text: string,
+  { given, source }: TextSource,
+): string | undefined {
   if (name === 'storePathRootDir' && text.includes(','))
     return 'only one folder is allowed. storePathCommitLog accepts several'
   const { isThere = () => false } = given
@@ -250,18 +250,15 @@ function oddFolder(name: SettingName, text: string, { given, source }: TextSourc
     isThere(before)
   )
     return `${before} exists, so this looks like a comment. Comments must be on their own line`
-  // Java reads a properties file in this encoding
+  // Java reads properties files as Latin-1, so RocketMQ may have used a garbled folder name.
   const inJava = Buffer.from(text).toString('latin1')
   const isMoved = settingOf(name, given.table).isPath && source === 'file' && inJava !== text
   if (!isMoved || isThere(text) || !isThere(inJava)) return undefined
   return `RocketMQ reads the file as ISO 8859-1 and has used the folder "${inJava}". Rename that folder`
 }
 
-/**
- * Whether a path with an unusual name is used unchanged: if the user allows it, or if it exists. It
- * may have been created by an earlier start, and contain messages.
- */
-function isUsedUnchanged(name: SettingName, text: string, { given, log }: TextSource): boolean {
+/** Whether a suspicious path is used literally: if the user allows it, or if it exists and so may hold messages. */
+function isPathUsedLiterally(name: SettingName, text: string, { given, log }: TextSource): boolean {
   if (readSetting('acceptOddPaths', given).value) return true
   const { isThere = () => false } = given
   if (!isThere(text)) return false
@@ -274,7 +271,7 @@ function isUsedUnchanged(name: SettingName, text: string, { given, log }: TextSo
 }
 
 /** Describes where a value was given, for errors. */
-function placeOf(name: SettingName, source: SettingSource, given: GivenSettings): string {
+function describeSource(name: SettingName, source: SettingSource, given: RawSettings): string {
   switch (source) {
     case 'flag':
       return `given by --${flagName(name)}`
@@ -283,39 +280,35 @@ function placeOf(name: SettingName, source: SettingSource, given: GivenSettings)
     case 'run time':
       return `given in ${given.paths[source]}`
     case 'file':
-      return `given in ${placeInFile(name, given)}`
+      return `given in ${positionInFile(name, given)}`
     case 'default':
       return 'the default'
   }
 }
 
-function placeInFile(name: string, { paths, places }: GivenSettings): string {
+function positionInFile(name: string, { paths, places }: RawSettings): string {
   return places?.[name] === undefined ? paths.file : `${paths.file}:${places[name]}`
 }
 
-/**
- * The environment variable of a setting: TERNMQ_ and its words in capitals, joined by underscores.
- */
+/** Returns a setting's environment variable, such as TERNMQ_LISTEN_PORT for `listenPort`. */
 export function environmentName(name: string): string {
   return `TERNMQ_${wordsOf(name).join('_').toUpperCase()}`
 }
 
-/** The flag of a setting without its dashes: its words, joined by dashes. */
+/** Returns a setting's flag without the leading dashes, such as listen-port for `listenPort`. */
 export function flagName(name: string): string {
   return wordsOf(name).join('-').toLowerCase()
 }
 
-/** Variables of a setting, in their order of precedence. NAMESRV_ADDR is that of RocketMQ. */
+/** Returns a setting's environment variables in order of precedence, including RocketMQ's NAMESRV_ADDR. */
 function environmentNames(name: SettingName): string[] {
   const own = environmentName(name)
   return name === 'namesrvAddr' ? [own, 'NAMESRV_ADDR'] : [own]
 }
 
 /**
- * Reads settings from the environment. Other variables that begin with TERNMQ_ are logged once, as
- * they may be misspelt.
- * @throws MqError badSetting when one is a RocketMQ setting that TernMQ refuses, or probably one
- *   for the place of the data
+ * Reads settings from the environment. Unknown TERNMQ_ variables are logged once, as they may be misspelt.
+ * @throws MqError badSetting for a refused RocketMQ setting, or a likely misspelling of a data folder setting
  */
 export function environmentSettings(
   environment: Readonly<Record<string, string | undefined>>,
@@ -326,7 +319,7 @@ export function environmentSettings(
   const given = Object.keys(environment).filter(
     (name) =>
       (name.startsWith('TERNMQ_') || name === 'NAMESRV_ADDR') &&
-      !isOfKubernetes(name, environment[name] ?? ''),
+      !isKubernetesVariable(name, environment[name] ?? ''),
   )
   if (given.length === 0) return found
   const known = new Set<string>(Object.values(clientVariables))
@@ -334,24 +327,27 @@ export function environmentSettings(
     for (const variable of environmentNames(name)) {
       known.add(variable)
       const value = environment[variable]
-      if (value !== undefined && !isOfKubernetes(variable, value)) found[name] ??= value
+      if (value !== undefined && !isKubernetesVariable(variable, value)) found[name] ??= value
     }
   }
   const unknown = given.filter((name) => !known.has(name))
-  for (const name of unknown) refuseForeign({ [name]: environment[name] ?? '' }, () => `by ${name}`)
+  for (const name of unknown) refuseUnsupported({ [name]: environment[name] ?? '' }, () => `by ${name}`)
   refuseMisspelt(unknown, () => 'in the environment')
   if (unknown.length > 0)
-    log.warn({ unknown }, `ignored unknown environment variables: ${unknown.map(withVariable).join(', ')}`)
+    log.warn(
+      { unknown },
+      `ignored unknown environment variables: ${unknown.map(withVariableSuggestion).join(', ')}`,
+    )
   return found
 }
 
-/** An unknown variable, with the one that it probably means. */
-function withVariable(unknown: string): string {
-  const meant = meantSetting(unknown)
+/** Appends "did you mean ...?" to an unknown environment variable, if a similar one exists. */
+function withVariableSuggestion(unknown: string): string {
+  const meant = suggestSetting(unknown)
   return meant === undefined ? unknown : `${unknown} (did you mean ${environmentName(meant)}?)`
 }
 
-/** `brokerIP1` is broker, ip1; `maxHashSlotNum` is max, hash, slot, num. */
+/** Splits a camelCase name into words: `maxHashSlotNum` gives max, Hash, Slot, Num. */
 function wordsOf(name: string): string[] {
   return name
     .replace(/^dLeger/, 'dleger')

@@ -7,7 +7,7 @@ import type { Config, SettingName } from './settings.ts'
 
 const MIB = 1024 * 1024
 
-/** Sizes for new stores on Windows. An index file takes 24 MB. */
+/** File sizes for new stores on Windows. An index file takes 24 MB. */
 export const WINDOWS_SIZES = {
   mappedFileSizeCommitLog: 128 * MIB,
   mappedFileSizeConsumeQueue: 600_000,
@@ -16,9 +16,8 @@ export const WINDOWS_SIZES = {
 } as const satisfies Partial<Record<SettingName, number>>
 
 /**
- * Sizes of store files on Windows, where new files are not sparse: with the other defaults, the
- * first message with a key takes 1.5 GB. Empty for a store that was written with other sizes, for
- * example on Linux, and if any size is set.
+ * Returns smaller file sizes for Windows, where files are not sparse and the first keyed message would take 1.5 GB.
+ * Empty if any size is set, or if the store was written with the usual sizes, as on Linux.
  */
 export function windowsFileSizes(
   disk: Disk,

@@ -1,26 +1,23 @@
 import { MqError } from '../../base/errors.ts'
 import { nearestName, plainName } from '../../base/written/nearest-name.ts'
 import { unquoted } from '../../base/written/odd-text.ts'
-import { securityNames, settingNames } from './settings.ts'
+import { securitySettingNames, settingNames } from './settings.ts'
 
-/**
- * A setting with which RocketMQ stores data in a place or format that TernMQ does not read, or
- * replicates in another way.
- */
-interface ForeignSetting {
-  /** Whether a value, in lower case, has no such effect. */
+/** A RocketMQ setting that selects a storage format, location or replication mode that TernMQ does not support. */
+interface UnsupportedSetting {
+  /** Whether a lowercased value leaves the unsupported feature off. */
   readonly isHarmless: (value: string) => boolean
   readonly reason: string
-  /** What to do instead. Default: convert the store, or begin with an empty one. */
+  /** The advice in the error message. Default: convert the store, or begin with an empty one. */
   readonly todo?: string
 }
 
 const isOff = (value: string): boolean => value !== 'true'
 
-const CONVERT =
+const CONVERT_STORE_ADVICE =
   "First convert the store back to RocketMQ's default, or remove this setting and start with an empty folder"
 
-const USE_ROLES =
+const USE_ROLES_ADVICE =
   'Remove this setting. Set brokerRole to SYNC_MASTER or ASYNC_MASTER on one broker of the group, and to SLAVE with a brokerId from 1 on the others. ' +
   'If the master fails, ternmq broker promote makes a slave the master. A Raft group (enableDLegerCommitLog) does that by itself'
 
@@ -28,11 +25,11 @@ const USE_ROLES =
  * From MessageStoreConfig and BrokerConfig of RocketMQ 4.0 to 5.5. All other settings leave the
  * data where TernMQ reads it.
  */
-const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
+const unsupportedSettings: Readonly<Record<string, UnsupportedSetting>> = {
   enableControllerMode: {
     isHarmless: isOff,
     reason: 'a controller elects the master, and TernMQ has no controllers',
-    todo: USE_ROLES,
+    todo: USE_ROLES_ADVICE,
   },
   enableControllerInNamesrv: {
     isHarmless: isOff,
@@ -42,7 +39,7 @@ const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
   enableSlaveActingMaster: {
     isHarmless: isOff,
     reason: 'TernMQ slaves do not take over tasks of the master by themselves',
-    todo: USE_ROLES,
+    todo: USE_ROLES_ADVICE,
   },
   storeType: {
     isHarmless: (value) => value === 'default' || value === '',
@@ -72,39 +69,36 @@ const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
   },
 }
 
-/** Names of the foreign settings, for the docs. */
-export const foreignNames: readonly string[] = Object.keys(foreignSettings)
+/** Names of the unsupported RocketMQ settings, for the docs. */
+export const unsupportedSettingNames: readonly string[] = Object.keys(unsupportedSettings)
 
-/** Names of settings up to RocketMQ 4.3, which most guides still use. */
-const formerNames: Readonly<Record<string, string>> = {
+/** Maps setting names of RocketMQ up to 4.3, which most guides still use, to their current names. */
+const legacyNames: Readonly<Record<string, string>> = {
   mapedFileSizeCommitLog: 'mappedFileSizeCommitLog',
   mapedFileSizeConsumeQueue: 'mappedFileSizeConsumeQueue',
 }
 
-export function presentNameOf(name: string): string {
-  return Object.hasOwn(formerNames, name) ? (formerNames[name] ?? name) : name
+export function currentNameOf(name: string): string {
+  return Object.hasOwn(legacyNames, name) ? (legacyNames[name] ?? name) : name
 }
 
-/**
- * Replaces former names of settings by the present ones. If a file has both, the present one is
- * used.
- */
-export function withPresentNames(texts: Readonly<Record<string, string>>): Record<string, string> {
+/** Replaces legacy setting names with current ones. If a file has both, the current one wins. */
+export function withCurrentNames(texts: Readonly<Record<string, string>>): Record<string, string> {
   const named: Record<string, string> = {}
   for (const [name, text] of Object.entries(texts)) {
-    const present = presentNameOf(name)
+    const present = currentNameOf(name)
     if (present === name || !Object.hasOwn(texts, present)) named[present] = text
   }
   return named
 }
 
-/** Removes the prefix of variables. */
+/** Removes the TERNMQ_ prefix of an environment variable. */
 function withoutPrefix(name: string): string {
   return name.replace(/^TERNMQ_/, '')
 }
 
-/** Settings of RocketMQ's tiered store, which have no effect there without `messageStorePlugIn`. */
-const tierNames: Readonly<Record<string, string>> = {
+/** TernMQ's equivalents of RocketMQ's tiered store settings, which RocketMQ ignores without `messageStorePlugIn`. */
+const tieredStoreEquivalents: Readonly<Record<string, string>> = {
   tieredBackendServiceProvider: 'tieredStoreUrl',
   tieredStoreFilePath: 'tieredStoreUrl',
   objectStoreBucket: 'tieredStoreUrl',
@@ -112,31 +106,30 @@ const tierNames: Readonly<Record<string, string>> = {
 }
 
 /** The setting that an unknown key or variable probably means. */
-export function meantSetting(unknown: string): string | undefined {
+export function suggestSetting(unknown: string): string | undefined {
   const name = withoutPrefix(unknown)
-  if (Object.hasOwn(tierNames, name)) return tierNames[name]
+  if (Object.hasOwn(tieredStoreEquivalents, name)) return tieredStoreEquivalents[name]
   return /^(enableauth|authenabled?)$/.test(plainName(name))
     ? 'authenticationEnabled'
     : nearestName(name, settingNames)
 }
 
 /** Returns where a setting was given, for errors: `in broker.conf:3:1`. */
-type PlaceOf = (name: string) => string
+type DescribeSource = (name: string) => string
 
-/** Settings for the place of the data. Without them a start would find an empty store. */
-const placeNames = ['storePathRootDir', 'storePathCommitLog', 'readOnlyCommitLogStorePaths']
+/** The settings that locate the data. If one is misspelt, the broker would start with an empty store. */
+const dataFolderSettings = ['storePathRootDir', 'storePathCommitLog', 'readOnlyCommitLogStorePaths']
 
 /**
- * Refuses names that are probably one of these, also with a prefix, or a setting of security.
- * @param names names that are not settings
+ * Refuses unknown names that resemble a data folder setting (even with a prefix) or a security setting.
  * @throws MqError badSetting
  */
-export function refuseMisspelt(names: readonly string[], placeOf: PlaceOf): void {
+export function refuseMisspelt(names: readonly string[], placeOf: DescribeSource): void {
   for (const name of names) {
-    const nearest = meantSetting(name)
+    const nearest = suggestSetting(name)
     const meant =
-      placeNames.find((each) => plainName(name).endsWith(plainName(each))) ??
-      [...placeNames, ...securityNames].find((each) => each === nearest)
+      dataFolderSettings.find((each) => plainName(name).endsWith(plainName(each))) ??
+      [...dataFolderSettings, ...securitySettingNames].find((each) => each === nearest)
     if (meant)
       throw new MqError(
         'badSetting',
@@ -146,19 +139,19 @@ export function refuseMisspelt(names: readonly string[], placeOf: PlaceOf): void
 }
 
 /**
- * Refuses settings with which RocketMQ stores data elsewhere, or replicates in another way. A start
- * without them would succeed, but messages or a new master would be missing.
- * @param texts values by name, also with other capitals and separators, or by variable
+ * Refuses RocketMQ storage and replication settings that TernMQ lacks. Ignoring them would hide messages or disable
+ * failover.
+ * @param texts values by setting or variable name, in any case and with any separators
  * @throws MqError badSetting
  */
-export function refuseForeign(texts: Readonly<Record<string, string>>, placeOf: PlaceOf): void {
+export function refuseUnsupported(texts: Readonly<Record<string, string>>, placeOf: DescribeSource): void {
   for (const [given, text] of Object.entries(texts)) {
-    const name = foreignNames.find((each) => plainName(each) === plainName(withoutPrefix(given)))
-    const foreign = name === undefined ? undefined : foreignSettings[name]
+    const name = unsupportedSettingNames.find((each) => plainName(each) === plainName(withoutPrefix(given)))
+    const foreign = name === undefined ? undefined : unsupportedSettings[name]
     if (!foreign || foreign.isHarmless(unquoted(text.trim()).toLowerCase())) continue
     throw new MqError(
       'badSetting',
-      `${name}=${text.trim().slice(0, 100)} is not supported: ${foreign.reason}. ${foreign.todo ?? CONVERT} (given ${placeOf(given)})`,
+      `${name}=${text.trim().slice(0, 100)} is not supported: ${foreign.reason}. ${foreign.todo ?? CONVERT_STORE_ADVICE} (given ${placeOf(given)})`,
     )
   }
 }

@@ -3,21 +3,17 @@ import type { Disk } from '../../base/host.ts'
 import { hasFiles } from '../../store/files/file-folders.ts'
 import type { Config } from './settings.ts'
 
-/**
- * Places that have an empty value in YAML. Earlier TernMQ versions used a folder named `null`
- * for them. If it exists, it has messages and is used.
- */
+/** Maps store paths left empty in YAML to the folder `null`, if it exists: earlier versions stored messages there. */
 export function formerNullFolders(disk: Disk, empty: readonly string[]): Record<string, string> {
   const names = ['storePathRootDir', 'storePathCommitLog'].filter((name) => empty.includes(name))
-  // a service may have no right to look into its working folder
+  // The names are checked first, because a service may lack permission to read its working folder.
   if (names.length === 0 || !disk.statSync('null')) return {}
   return Object.fromEntries(names.map((name) => [name, 'null']))
 }
 
 /**
- * Whether `storePathCommitLog` is one folder whose name has commas. Earlier TernMQ versions used
- * several folders as one.
- * @throws MqError badSetting when there are log files in both places
+ * Whether `storePathCommitLog` is one folder with commas in its name, as earlier versions created from a list.
+ * @throws MqError badSetting when both that folder and a listed one have log files
  */
 export function isOneLogFolder(disk: Disk, { storePathCommitLog: text }: Config): boolean {
   if (!text.includes(',') || !hasFiles(disk, text)) return false
@@ -31,10 +27,7 @@ export function isOneLogFolder(disk: Disk, { storePathCommitLog: text }: Config)
   )
 }
 
-/**
- * Whether `storePathCommitLog` lists several folders although `acceptOddPaths` is on, with which a
- * name may have commas.
- */
+/** Whether `storePathCommitLog` is a list of used folders, although `acceptOddPaths` allows commas in a name. */
 export function areSeveralLogFolders(disk: Disk, { storePathCommitLog: text }: Config): boolean {
   if (!text.includes(',') || disk.statSync(text)) return false
   return text.split(',').some((name) => hasFiles(disk, name.trim()))

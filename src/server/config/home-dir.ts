@@ -5,7 +5,7 @@ export function homeDir(): string {
   try {
     return homedir()
   } catch {
-    // neither HOME nor the user database has one
+    // Neither HOME nor the user database gives a home folder.
     return '/'
   }
 }

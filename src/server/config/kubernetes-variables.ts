@@ -1,9 +1,9 @@
-const OF_SERVICE = /_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_\w+)?$/
+const SERVICE_VARIABLE_PATTERN = /_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_\w+)?$/
 
 /**
- * Whether Kubernetes has set a variable, for a service in the namespace. Those of a service ternmq-namesrv
- * include TERNMQ_NAMESRV_PORT, which is the name of a setting.
+ * Whether Kubernetes injected this variable for a service. For a service named ternmq-namesrv it injects
+ * TERNMQ_NAMESRV_PORT, which collides with a setting.
  */
-export function isOfKubernetes(name: string, value: string): boolean {
-  return OF_SERVICE.test(name) || (name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value))
+export function isKubernetesVariable(name: string, value: string): boolean {
+  return SERVICE_VARIABLE_PATTERN.test(name) || (name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value))
 }

@@ -3,28 +3,27 @@ import type { Endpoint } from '../../base/host.ts'
 import { protocols } from '../protocols.ts'
 import { flagName } from './config.ts'
 
-/** Programs that listen on a port by default or by convention. */
-const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
+/** The programs that usually occupy well-known ports, for "port in use" errors. */
+const USUAL_PORT_OWNERS: ReadonlyMap<number, string> = new Map([
   ...protocols.flatMap(({ listener: { usual } }) => (usual ? [[usual.port, usual.holders] as const] : [])),
   [8082, "another TernMQ (its httpPort) or RocketMQ's dashboard"],
   [10912, 'another TernMQ or RocketMQ (its haListenPort)'],
 ])
 
-/** Purpose of a port, and its setting. */
+/** What a port is for and which setting selects it, for error messages. */
 export interface PortUse {
-  /** Name in errors: `the NameServer`. */
+  /** The listener's name in error messages, such as `the NameServer`. */
   readonly what: string
-  /** Name of a setting, or `port` for the flag of `ternmq dashboard` and `ternmq mcp`. */
+  /** The port's setting, or `port` for the flag of `ternmq dashboard` and `ternmq mcp`. */
   readonly setting: string
-  /** Default: bindAddress. */
+  /** The setting for the bind address. Default: bindAddress. */
   readonly addressSetting?: string
 }
 
 /**
- * Listens, and adds the setting to change to errors.
+ * Runs `listen`, and rewrites its errors to name the setting that the user should change.
  * @param platform the operating system, as in `process.platform`
- * @throws MqError portTaken; badSetting when this machine does not have the address, or the user
- *   may not use the port
+ * @throws MqError portTaken; badSetting when this machine does not have the address, or the user may not use the port
  */
 export async function listenFor<Result>(
   { what, setting, addressSetting = 'bindAddress' }: PortUse,
@@ -39,7 +38,7 @@ export async function listenFor<Result>(
     if (errno === 'EADDRINUSE' || (error instanceof MqError && error.kind === 'portTaken')) {
       throw new MqError(
         'portTaken',
-        `port ${port} on ${host} is in use, but ${what} needs it: ${KNOWN_USERS.get(port) ?? 'another TernMQ'} may hold it. Stop that program, or choose another port with --${flagName(setting)}`,
+        `port ${port} on ${host} is in use, but ${what} needs it: ${USUAL_PORT_OWNERS.get(port) ?? 'another TernMQ'} may hold it. Stop that program, or choose another port with --${flagName(setting)}`,
         { cause: error },
       )
     }

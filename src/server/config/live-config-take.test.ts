@@ -18,8 +18,8 @@ describe('the settings that a Raft group has changed', () => {
     const live = await start()
     const names: string[] = []
     live.onChange = (name) => names.push(name)
-    live.take({ transactionCheckMax: '4' })
-    live.take({ transactionCheckMax: '4', fileReservedTime: '5' })
+    live.replaceStored({ transactionCheckMax: '4' })
+    live.replaceStored({ transactionCheckMax: '4', fileReservedTime: '5' })
     assert.deepEqual(names, ['transactionCheckMax', 'fileReservedTime'])
     for (const { values } of [live, await start()])
       assert.deepEqual([values.transactionCheckMax, values.fileReservedTime], [4, 5])
@@ -29,7 +29,7 @@ describe('the settings that a Raft group has changed', () => {
     const start = machine()
     const live = await start()
     for (const text of ['4', '5']) live.change(new Map([['transactionCheckMax', text]]))
-    live.take({})
+    live.replaceStored({})
     for (const { values } of [live, await start()]) assert.equal(values.transactionCheckMax, 15)
   })
 
@@ -38,19 +38,19 @@ describe('the settings that a Raft group has changed', () => {
     const before = await start()
     before.change(new Map([['transactionCheckMax', '4']]))
     const live = await start()
-    live.take({})
+    live.replaceStored({})
     assert.equal(live.values.transactionCheckMax, 15)
   })
 
   it('do not include unknown settings, or those of the start', async () => {
     const live = await machine()()
-    live.take({ ofALaterVersion: '1', storePathRootDir: '/other', transactionCheckMax: '4' })
+    live.replaceStored({ ofALaterVersion: '1', storePathRootDir: '/other', transactionCheckMax: '4' })
     assert.deepEqual([live.stored, live.values.storePathRootDir], [{ transactionCheckMax: '4' }, '/store'])
   })
 
   it('change nothing if one is invalid', async () => {
     const live = await machine()()
-    assert.throws(() => live.take({ fileReservedTime: '5', transactionCheckMax: 'x' }), {
+    assert.throws(() => live.replaceStored({ fileReservedTime: '5', transactionCheckMax: 'x' }), {
       kind: 'badSetting',
     })
     assert.deepEqual([live.stored, live.values.fileReservedTime], [{}, 72])

@@ -4,7 +4,7 @@ import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { RELEASE_0_2 } from '../../base/release.ts'
 import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
-import { followConfig } from './broker-config.ts'
+import { applyConfigChanges } from './broker-config.ts'
 import { readConfig } from './config.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { isSettingName, settingNames, settingOf } from './settings.ts'
@@ -111,20 +111,23 @@ describe('R24: an unknown key of a change', () => {
     const { changed, unused } = readDynamicSettings(disk, PATH)
     assert.deepEqual(changed, { maxMessageSize: '1024' })
     assert.deepEqual(Object.fromEntries(unused), { sendMessageThreadPoolNums: '8', someToken: '(hidden)' })
-    assert.equal(live.shown().sendMessageThreadPoolNums, '8')
-    assert.equal(live.shown().settingsWithoutEffect, 'inFile,sendMessageThreadPoolNums,someToken')
+    assert.equal(live.propertiesForTools().sendMessageThreadPoolNums, '8')
+    assert.equal(
+      live.propertiesForTools().settingsWithoutEffect,
+      'inFile,sendMessageThreadPoolNums,someToken',
+    )
     assert.equal(live.properties().sendMessageThreadPoolNums, undefined, 'not printed as a file for -c')
     const member = liveConfig(t).live
-    member.take(live.stored)
+    member.replaceStored(live.stored)
     change(live, { someToken: '' })
-    member.take(live.stored)
-    assert.equal(member.shown().settingsWithoutEffect, 'sendMessageThreadPoolNums')
+    member.replaceStored(live.stored)
+    assert.equal(member.propertiesForTools().settingsWithoutEffect, 'sendMessageThreadPoolNums')
   })
 
   it('is not applied by a version that knows it', (t) => {
     const { live, disk } = liveConfig(t)
-    live.take({ settingsWithoutEffect: { fileReservedTime: '1' } })
-    assert.deepEqual([live.values.fileReservedTime, live.shown().fileReservedTime], [72, '72'])
+    live.replaceStored({ settingsWithoutEffect: { fileReservedTime: '1' } })
+    assert.deepEqual([live.values.fileReservedTime, live.propertiesForTools().fileReservedTime], [72, '72'])
     assert.deepEqual(readDynamicSettings(disk, PATH).changed, {})
   })
 
@@ -150,7 +153,7 @@ describe('a pull quota for a client', () => {
     t.after(() => test.close())
     const { features } = test.broker.store
     const { live } = liveConfig(t)
-    followConfig(live, test.broker)
+    applyConfigChanges(live, test.broker)
     const set = (rules: string) => live.change(new Map([['quotas', rules]]))
     features.admit(RELEASE_0_2)
     set('pull group:g 1/s')

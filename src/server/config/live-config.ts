@@ -15,13 +15,13 @@ import {
 import { modules } from '../modules.ts'
 import { protocolsOf } from '../protocols.ts'
 import type { SettingSource } from './config.ts'
-import { refuseForeign, refuseMisspelt } from './foreign-settings.ts'
+import { refuseMisspelt, refuseUnsupported } from './foreign-settings.ts'
 import { SETTINGS_FILE } from './server-files.ts'
 import { type Config, isSettingName, namesOf, type SettingName, settingOf, settingsWith } from './settings.ts'
 import type { BrokerRole } from './stored-role.ts'
 
-/** RocketMQ's settings that cannot be changed at run time there either (configBlackList). */
-const BLACK_LIST = ['configBlackList', 'brokerConfigPath', 'rocketmqHome']
+/** The settings that RocketMQ also refuses to change at run time (its configBlackList). */
+const STARTUP_ONLY_SETTINGS = ['configBlackList', 'brokerConfigPath', 'rocketmqHome']
 
 /**
  * The configuration of a running broker. `updateBrokerConfig` changes values in place. They are
@@ -32,32 +32,32 @@ export class LiveConfig {
   readonly values: Config
   readonly modules: readonly Module[]
   readonly protocols: readonly Protocol[]
-  /** The settings of the server and of `protocols`. */
+  /** The definitions of all settings of the server and its protocols. */
   readonly table: SettingTable
   /** Where each value came from at the start. */
   readonly sources: ReadonlyMap<string, SettingSource>
-  /** Called with the new values before a requested change. It can refuse the change by an error. */
+  /** Called with the new values before a requested change. It can throw to refuse the change. */
   onRequest: (values: Partial<Config>) => void = () => undefined
   /** Called after `onRequest` has accepted a change, before it is stored. It can still refuse. */
   onAccepted: (values: Partial<Config>) => void = () => undefined
   /** Called for each setting that has changed. */
   onChange: (name: SettingName) => void = () => undefined
-  /** Called when `stored` has changed. */
+  /** Called after the runtime changes were saved to disk. */
   onStored: () => void = () => undefined
   #disk: Disk
-  readonly #unchanged: (name: SettingName) => unknown
+  readonly #startupValueOf: (name: SettingName) => unknown
   readonly #clock: Clock
   readonly #path: string
-  /** Keys of the file that are no settings of the broker. Some are those of the NameServer. Tools can read all. */
+  /** Keys in the settings file that are not broker settings, such as the NameServer's. Admin tools can read them. */
   readonly otherKeys: Readonly<Record<string, string>>
   readonly #role: BrokerRole | undefined
   #version: DataVersion
-  #changed: Record<string, string> = {}
-  #unused: UnusedSettings
+  #runtimeChanges: Record<string, string> = {}
+  #ignoredKeys: UnusedSettings
 
   constructor(parts: {
     config: Config
-    /** Default: the built-in ones. */
+    /** The protocol modules. Default: the built-in ones. */
     modules?: readonly Module[]
     sources: ReadonlyMap<SettingName, SettingSource>
     disk: Disk
@@ -66,9 +66,9 @@ export class LiveConfig {
     unknown: Readonly<Record<string, string>>
     changed: Readonly<Record<string, string>>
     unused?: UnusedSettings
-    /** Returns the value that a setting has without changes at run time. Default: that in `config`. */
+    /** Returns a setting's value without runtime changes. Default: the value in `config`. */
     unchanged?: (name: SettingName) => unknown
-    /** Undefined in a process without a broker. */
+    /** The broker's master or slave role. Undefined in a process without a broker. */
     role?: BrokerRole | undefined
   }) {
     this.values = { ...parts.config }
@@ -80,30 +80,26 @@ export class LiveConfig {
     this.#clock = parts.clock
     this.#path = parts.path
     this.otherKeys = parts.unknown
-    this.#changed = { ...parts.changed }
-    this.#unused = parts.unused ?? new Map()
+    this.#runtimeChanges = { ...parts.changed }
+    this.#ignoredKeys = parts.unused ?? new Map()
     this.#role = parts.role
-    this.#unchanged = parts.unchanged ?? ((name) => parts.config[name])
+    this.#startupValueOf = parts.unchanged ?? ((name) => parts.config[name])
     this.#version = { counter: 0, stateVersion: 0, timestamp: parts.clock.nowMs() }
   }
 
-  /**
-   * Sets the disk for changes: that of the store, which fails if another process has taken the
-   * store.
-   */
+  /** Saves later changes through the store's locked disk, which fails if another process has taken the store. */
   useDisk(disk: Disk): void {
     this.#disk = disk
-    this.#role?.own(disk)
+    this.#role?.onStoreLocked(disk)
   }
 
-  /** The role in the settings, which `changeRole` can have replaced. */
+  /** The role according to the settings, ignoring any `changeRole`. */
   get givenRole(): Role {
-    return this.#role?.given ?? this.values
+    return this.#role?.configured ?? this.values
   }
 
   /**
-   * Stores another role of this broker durably. It applies from the next start of the broker on, in
-   * this process or in a later one.
+   * Durably saves a new role, which applies when the broker next starts, in this process or a later one.
    * @throws the disk's error
    */
   changeRole(role: Role): void {
@@ -132,32 +128,33 @@ export class LiveConfig {
     return properties
   }
 
-  /** Whether a name is that of a setting, and no secret. */
+  /** Whether `name` is a known setting that is not secret. */
   isShown(name: string): boolean {
     return isSettingName(name, this.table) && !settingOf(name, this.table).isSecret
   }
 
-  /** Like `properties`, for tools: with the unknown keys of changes, and the list of all keys without effect. */
-  shown(): Record<string, string> {
+  /** Returns `properties` for admin tools, plus unknown keys set at run time and a list of all ignored keys. */
+  propertiesForTools(): Record<string, string> {
     const properties = this.properties()
-    const unused = [...Object.entries(properties), ...this.#unused].filter(
+    const unused = [...Object.entries(properties), ...this.#ignoredKeys].filter(
       ([name]) => !isSettingName(name, this.table),
     )
     return { ...properties, ...shownUnused(unused) }
   }
 
   /**
-   * Changes settings at run time, all or none.
-   * @returns the names that are no settings
-   * @throws MqError badSetting when one is invalid, noPermission when one can only be
-   *   set at the start; the error of the disk when they cannot be stored, and then none has changed
+   * Changes settings at run time, atomically.
+   * @returns the names that are not settings
+   * @throws MqError badSetting for an invalid value, noPermission for a startup-only setting; the disk's error if
+   * saving fails, and then nothing has changed
    */
   change(texts: ReadonlyMap<string, string>): string[] {
     const parsed = new Map<SettingName, unknown>()
-    const changed = { ...this.#changed }
+    const changed = { ...this.#runtimeChanges }
     const unknown = new Map<string, string>()
     for (const [name, text] of texts) {
-      if (BLACK_LIST.includes(name)) throw new MqError('noPermission', `${name} can only be set at the start`)
+      if (STARTUP_ONLY_SETTINGS.includes(name))
+        throw new MqError('noPermission', `${name} can only be set at the start`)
       if (!isSettingName(name, this.table)) {
         unknown.set(name, text)
         continue
@@ -168,75 +165,78 @@ export class LiveConfig {
       parsed.set(name, value)
       changed[name] = setting.print(value)
     }
-    const unused = withUnused(this.#unused, unknown)
-    // these keys are refused, because users would rely on their effect
-    refuseForeign(Object.fromEntries(unknown), () => 'in the request')
+    const unused = withUnused(this.#ignoredKeys, unknown)
+    // These unknown keys are refused rather than ignored, because users would rely on their effect.
+    refuseUnsupported(Object.fromEntries(unknown), () => 'in the request')
     refuseMisspelt([...unknown.keys()], () => 'in the request')
     const values = Object.fromEntries(parsed)
     this.onRequest(values)
     this.onAccepted(values)
-    this.#store(changed, unused, parsed)
+    this.#saveAndApply(changed, unused, parsed)
     return [...unknown.keys()]
   }
 
   /**
-   * Stores a change that was checked elsewhere.
-   * @param text undefined takes the changes of this setting back
+   * Applies and saves a runtime change that was already validated elsewhere.
+   * @param text undefined reverts the setting's runtime change
    * @returns whether the former value came from a file, a flag or the default
-   * @throws as `take`
+   * @throws as `replaceStored`
    */
-  impose(name: SettingName, text: string | undefined): boolean {
+  forceChange(name: SettingName, text: string | undefined): boolean {
     const setting = settingOf(name, this.table)
-    const { [name]: former, ...changed } = this.#changed
+    const { [name]: former, ...changed } = this.#runtimeChanges
     const wasGiven = former !== setting.print(this.values[name])
-    const value = text === undefined ? this.#unchanged(name) : setting.parse(name, text)
-    this.#store(
+    const value = text === undefined ? this.#startupValueOf(name) : setting.parse(name, text)
+    this.#saveAndApply(
       { ...changed, ...(text !== undefined && { [name]: text }) },
-      this.#unused,
+      this.#ignoredKeys,
       new Map([[name, value]]),
     )
     return wasGiven
   }
 
-  /** `values` without the changes at run time. */
+  /** The setting values without runtime changes. */
   get givenValues(): object {
-    const changed = namesOf(this.table).filter((name) => name in this.#changed)
-    return { ...this.values, ...Object.fromEntries(changed.map((name) => [name, this.#unchanged(name)])) }
+    const changed = namesOf(this.table).filter((name) => name in this.#runtimeChanges)
+    return {
+      ...this.values,
+      ...Object.fromEntries(changed.map((name) => [name, this.#startupValueOf(name)])),
+    }
   }
 
-  /** All changes at run time, as in their file. */
+  /** All runtime changes, in the form in which they are saved. */
   get stored(): object {
-    return storedSettings(this.#changed, this.#unused)
+    return storedSettings(this.#runtimeChanges, this.#ignoredKeys)
   }
 
   /**
-   * Replaces the changes by those of a Raft group. Ignores settings that this version cannot change.
-   * @throws MqError badSetting; the error of the disk
+   * Replaces all runtime changes with those of the Raft group. Ignores settings that this version cannot change.
+   * @throws MqError badSetting; the disk's error
    */
-  take(given: object): void {
-    const changed = dynamicOf(given, this.table)
+  replaceStored(given: object): void {
+    const changed = pickDynamicSettings(given, this.table)
     const parsed = new Map<SettingName, unknown>()
     for (const name of namesOf(this.table)) {
       const text = changed[name]
-      if (text === this.#changed[name]) continue
+      if (text === this.#runtimeChanges[name]) continue
       parsed.set(
         name,
-        text === undefined ? this.#unchanged(name) : settingOf(name, this.table).parse(name, text),
+        text === undefined ? this.#startupValueOf(name) : settingOf(name, this.table).parse(name, text),
       )
     }
     const unused = unusedIn(given)
-    if (parsed.size > 0 || JSON.stringify([...unused]) !== JSON.stringify([...this.#unused]))
-      this.#store(changed, unused, parsed)
+    if (parsed.size > 0 || JSON.stringify([...unused]) !== JSON.stringify([...this.#ignoredKeys]))
+      this.#saveAndApply(changed, unused, parsed)
   }
 
-  #store(
+  #saveAndApply(
     changed: Record<string, string>,
     unused: UnusedSettings,
     parsed: ReadonlyMap<SettingName, unknown>,
   ): void {
     SETTINGS_FILE.at(this.#disk, this.#path).replaceSync(storedSettings(changed, unused))
-    this.#changed = changed
-    this.#unused = unused
+    this.#runtimeChanges = changed
+    this.#ignoredKeys = unused
     const values: Partial<Record<SettingName, unknown>> = this.values
     for (const [name, value] of parsed) values[name] = value
     this.#version = nextDataVersion(this.#version, this.#clock.nowMs())
@@ -252,13 +252,13 @@ export function readDynamicSettings(
   table?: SettingTable,
 ): { changed: Record<string, string>; unused: UnusedSettings } {
   const content: object = Object(SETTINGS_FILE.at(disk, path).read())
-  return { changed: dynamicOf(content, table), unused: unusedIn(content) }
+  return { changed: pickDynamicSettings(content, table), unused: unusedIn(content) }
 }
 
-function dynamicOf(given: object, table: SettingTable | undefined): Record<string, string> {
+function pickDynamicSettings(given: object, table: SettingTable | undefined): Record<string, string> {
   const settings: Record<string, string> = {}
   for (const [name, value] of Object.entries(given)) {
-    // a setting that can no longer be changed at run time, or no longer exists, is ignored here
+    // A saved setting is ignored if it no longer exists or can no longer be changed at run time.
     if (typeof value === 'string' && isSettingName(name, table) && settingOf(name, table).isDynamic)
       settings[name] = value
   }

@@ -5,13 +5,13 @@ import { checkMetricsTarget } from '../../monitoring/metrics-settings.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
 import { modules as builtIn } from '../modules.ts'
 import { protocolsOf } from '../protocols.ts'
-import { checkBindAddress, openPortsOf, warnOfOpenProxyRange } from './addresses.ts'
-import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.ts'
-import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
+import { checkBindAddress, exposedProtocolsOf, warnOfOpenProxyRange } from './addresses.ts'
+import { brokerIdOf, brokerNameFor, type HostNameDefault } from './broker-identity.ts'
+import { environmentSettings, type RawSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
-import { checkPorts, portDefaultsOf } from './ports.ts'
+import { checkPortConflicts, portDefaultsOf } from './ports.ts'
 import { ALL_PROTOCOLS } from './protocol-choice.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import { SETTINGS_FILE } from './server-files.ts'
@@ -22,35 +22,35 @@ import { checkTierSettings } from './tier-settings.ts'
 
 /** Settings and options of the command line. */
 export interface CommandLine {
-  /** Settings by name. */
+  /** The values of setting flags, by setting name. */
   readonly flags: Readonly<Record<string, string>>
-  /** Protocols besides the built-in ones. Default: none. */
+  /** Protocol modules in addition to the built-in ones. Default: none. */
   readonly moreModules?: readonly Module[] | undefined
-  /** The file of `-c`. */
+  /** The path of the settings file given with `-c`. */
   readonly file: string | undefined
-  /** Keys of that file that count as not given. Default: none. */
+  /** Keys to ignore in the settings file. Default: none. */
   readonly leftOut?: readonly string[]
   readonly isInsecureOpen: boolean
-  /** For `--temporary`: all protocols at free ports by default, and the log on standard error. Default: false. */
+  /** Whether `--temporary` is set: all protocols default to free ports, and logs go to stderr. Default: false. */
   readonly isTemporary?: boolean
   readonly environment: Readonly<Record<string, string | undefined>>
-  /** The host name for a broker without a name. Default: the default of `brokerName`. */
-  readonly machine?: MachineName | undefined
-  /** False for a process without a broker. It gets no warnings about settings of brokers. */
+  /** The host name to use if `brokerName` is not set. Default: none, so that setting's own default applies. */
+  readonly machine?: HostNameDefault | undefined
+  /** Whether the process runs a broker. If not, warnings about broker settings are skipped. */
   readonly hasBroker?: boolean | ((rootDir: string) => boolean)
   /** Whether the command starts no broker, not even in another process. */
   readonly isNamesrvOnly?: boolean
-  /** The operating system, as in `process.platform`, which is the default. */
+  /** The operating system. Default: `process.platform`. */
   readonly platform?: string
 }
 
-interface GivenRole {
-  /** Settings that follow from the role. */
+interface ResolvedRole {
+  /** The settings that the broker's role determines, such as `brokerId`. */
   readonly identity: Partial<Config>
   readonly role: BrokerRole | undefined
 }
 
-const NO_ROLE: GivenRole = { identity: {}, role: undefined }
+const NO_ROLE: ResolvedRole = { identity: {}, role: undefined }
 
 const TEMPORARY_DEFAULTS = { protocols: ALL_PROTOCOLS, namesrvPort: '0', listenPort: '0', httpPort: '0' }
 
@@ -63,7 +63,7 @@ const NO_FILE: SettingsFile = { texts: {}, backslashes: {}, empty: [], places: {
 export async function loadConfig(host: Host, line: CommandLine): Promise<LiveConfig> {
   const { disk, clock } = host
   const isWindows = (line.platform ?? process.platform) === 'win32'
-  const { texts, ...written } = await fileOf(line)
+  const { texts, ...written } = await loadSettingsFile(line)
   const kept = Object.entries(texts).filter(([name]) => !line.leftOut?.includes(name))
   const { isTemporary = false } = line
   const file: SettingsFile['texts'] = {
@@ -74,7 +74,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const modules = [...builtIn, ...(line.moreModules ?? [])]
   const protocols = protocolsOf(modules)
   const table = settingsWith(protocols)
-  const given: GivenSettings = {
+  const given: RawSettings = {
     table,
     flags: flagsOf(line),
     environment: environmentSettings(line.environment, host.log, table),
@@ -86,26 +86,26 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     isWindows,
   }
   const rootDir = readSetting('storePathRootDir', given).value
-  // files there may have the format of a newer version
+  // The format is checked first, because a newer version may have written the store's settings files.
   checkStoreFormat(host, rootDir)
   const path = SETTINGS_FILE.pathIn(rootDir)
   const { changed: runTime, unused } = readDynamicSettings(disk, path, table)
   const paths = { ...given.paths, 'run time': path }
   const { config, sources } = readConfig({ ...given, runTime, paths }, host.log)
-  warnAboutNamesrv(line, config.namesrvAddr, file.namesrvAddr, host.log)
+  warnOfNamesrvOverride(line, config.namesrvAddr, file.namesrvAddr, host.log)
   const isSet = (name: string): boolean => isSettingName(name, table) && sources.get(name) !== 'default'
-  // in place, because each copy of so many settings slows the start
-  checkPorts(protocols, Object.assign(config, portDefaultsOf(protocols, config, isSet, isTemporary)), isSet)
+  // The config is changed in place, because each copy of so many settings slows the start.
+  Object.assign(config, portDefaultsOf(protocols, config, isSet, isTemporary))
+  checkPortConflicts(protocols, config, isSet)
   checkBindAddress(config, line.isInsecureOpen, protocols)
   checkMetricsTarget(config)
   checkTierSettings(config)
   warnOfOpenProxyRange(config, host.log)
   const mayCreate = mayCreateTopics(config, isSet('autoCreateTopicEnable'), host.log)
   const unknown = Object.fromEntries(Object.entries(file).filter(([name]) => !isSettingName(name, table)))
-  const source = sources.get('brokerName')
-  const brokerName = brokerNameFor({ disk, config, source, machine: line.machine })
+  const brokerName = brokerNameFor({ disk, config, source: sources.get('brokerName'), machine: line.machine })
   const acceptOddPaths = acceptsOddPaths(host, config)
-  // on some systems localhost is ::1, which many clients do not try
+  // On some systems localhost resolves to ::1, which many clients do not try.
   const bindAddress = config.bindAddress === 'localhost' ? '127.0.0.1' : config.bindAddress
   const sizes = isWindows ? windowsFileSizes(disk, config, sources) : {}
   Object.assign(config, { brokerName })
@@ -131,7 +131,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
 }
 
 function mayCreateTopics(config: Config, isSet: boolean, log: Logger): boolean {
-  const isOpen = openPortsOf(config).length > 0
+  const isOpen = exposedProtocolsOf(config).length > 0
   const mayCreate = config.autoCreateTopicEnable && (!isOpen || isSet)
   if (isOpen && !mayCreate)
     log.info({}, 'autoCreateTopicEnable is off because other machines can reach the broker')
@@ -146,8 +146,8 @@ function acceptsOddPaths({ disk, log }: Host, config: Config): boolean {
 }
 
 /**
- * A NameServer alone takes the flag for listenPort as its own, unless it has one for namesrvPort too. The variable
- * stays that of brokers, because they often share their environment with it.
+ * Returns the flags. A standalone NameServer uses `--listen-port` as its port, unless `--namesrv-port` is given. The
+ * environment variable is not mapped, because brokers often share the environment.
  */
 function flagsOf({ flags, isNamesrvOnly }: CommandLine): CommandLine['flags'] {
   const { listenPort, ...others } = flags
@@ -155,8 +155,8 @@ function flagsOf({ flags, isNamesrvOnly }: CommandLine): CommandLine['flags'] {
   return { ...others, namesrvPort: listenPort }
 }
 
-/** In namesrv.conf, listenPort is the port of the NameServer. In a file that a broker uses too, it is not. */
-async function fileOf(line: CommandLine): Promise<SettingsFile> {
+/** Reads the settings file. In a NameServer-only file such as namesrv.conf, listenPort means namesrvPort. */
+async function loadSettingsFile(line: CommandLine): Promise<SettingsFile> {
   const file = line.file === undefined ? NO_FILE : await readSettingsFile(line.file)
   const { listenPort, ...texts } = file.texts
   const isShared = Object.keys(texts).some((name) => /^(broker|namesrv(Addr|Port)$)/.test(name))
@@ -165,23 +165,23 @@ async function fileOf(line: CommandLine): Promise<SettingsFile> {
   return { ...file, texts: { ...texts, namesrvPort: listenPort }, places }
 }
 
-/** What a broker is in its group. The group decides that for a member of a Raft group. */
-function roleOf({ disk, log }: Host, config: Config, { hasBroker = true }: CommandLine): GivenRole {
+/** Determines the broker's master or slave role. A Raft member stores none, as its group elects the leader. */
+function roleOf({ disk, log }: Host, config: Config, { hasBroker = true }: CommandLine): ResolvedRole {
   if (!(typeof hasBroker === 'function' ? hasBroker(config.storePathRootDir) : hasBroker)) return NO_ROLE
   warnOfRaftSettings(config, log)
   if (config.enableDLegerCommitLog) return { identity: raftIdentityOf(config), role: undefined }
   const role = new BrokerRole(disk, config.storePathRootDir, config, log)
   return {
     identity: {
-      ...role.present,
-      ...brokerIdOf({ inSyncReplicas: config.inSyncReplicas, ...role.present }, log),
+      ...role.current,
+      ...brokerIdOf({ inSyncReplicas: config.inSyncReplicas, ...role.current }, log),
     },
     role,
   }
 }
 
-/** NAMESRV_ADDR is often meant for clients, and may be left over from another cluster. */
-function warnAboutNamesrv(
+/** Warns if NAMESRV_ADDR overrides the file: it is often meant for clients, or left over from another cluster. */
+function warnOfNamesrvOverride(
   { environment, file }: CommandLine,
   used: string,
   inFile: string | undefined,

@@ -1,42 +1,45 @@
 import { openFilesLimit } from '../../base/host/real/real-usage.ts'
 
 /**
- * Files that no pool may use: those of Node.js, the key index, journals, timers, and connections for HTTP and
- * to other servers. This share of the limit, within these bounds.
+ * The fraction of the open file limit reserved for Node.js, the key index, journals, timers, and HTTP and
+ * server-to-server connections. The next line bounds the count.
  */
-const REST_PART = 1 / 8
+const RESERVED_FRACTION = 1 / 8
 const [REST_MIN, REST_MAX] = [48, 512]
 
-/** The store's largest share of the files for pools. Connections of clients get the others. */
-const STORE_PART = 3 / 7
+/** The store's largest fraction of the unreserved file descriptors. Client connections get the rest. */
+const STORE_FRACTION = 3 / 7
 
-/** Share of the rest for connections to the HTTP server. */
-const HTTP_PART = 1 / 4
+/** The fraction of the reserved file descriptors that HTTP connections may use. */
+const HTTP_FRACTION = 1 / 4
 
-/** Numbers of open files, from the settings. */
-interface Wishes {
+/** The settings that affect how many file descriptors a process needs. */
+interface FileLimitSettings {
   readonly openFilesMax: number
   readonly connectionsMax: number
   readonly enableDLegerCommitLog: boolean
 }
 
-/** How many files each pool of a process may have open. */
-interface FileShares {
+/** How many file descriptors the store, client connections and HTTP connections may each use. */
+interface DescriptorBudget {
   readonly storeFiles: number
   readonly connections: number
   readonly httpConnections: number
 }
 
-/** Divides the limit of open files, so that all pools together stay below it. */
-export function fileSharesOf(wishes: Wishes, limit: number = openFilesLimit()): FileShares {
-  const rest = Math.min(Math.max(Math.floor(limit * REST_PART), REST_MIN), REST_MAX)
-  const storeFiles = Math.max(1, Math.min(wishes.openFilesMax, Math.floor((limit - rest) * STORE_PART)))
-  // a follower passes each connection on to its leader
+/** Divides the process's open file limit among the store, client connections and HTTP connections. */
+export function descriptorBudgetOf(
+  wishes: FileLimitSettings,
+  limit: number = openFilesLimit(),
+): DescriptorBudget {
+  const rest = Math.min(Math.max(Math.floor(limit * RESERVED_FRACTION), REST_MIN), REST_MAX)
+  const storeFiles = Math.max(1, Math.min(wishes.openFilesMax, Math.floor((limit - rest) * STORE_FRACTION)))
+  // A Raft follower proxies each connection to its leader, which takes a second socket.
   const filesPerConnection = wishes.enableDLegerCommitLog ? 2 : 1
   const connections = Math.floor((limit - rest - storeFiles) / filesPerConnection)
   return {
     storeFiles,
     connections: Math.max(1, Math.min(wishes.connectionsMax, connections)),
-    httpConnections: Math.floor(rest * HTTP_PART),
+    httpConnections: Math.floor(rest * HTTP_FRACTION),
   }
 }

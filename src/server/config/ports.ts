@@ -8,19 +8,19 @@ import {
   type Protocol,
 } from '../../modules/contract/protocol.ts'
 import { protocols } from '../protocols.ts'
-import { isChosen } from './protocol-choice.ts'
+import { isProtocolListed } from './protocol-choice.ts'
 import type { Config } from './settings.ts'
 
 type IsSet = (name: string) => boolean
 
-/** The listeners of the built-in protocols, without that of the main port. */
+/** The listeners of the built-in protocols, except the one on the broker's main port. */
 export const otherListeners: readonly ListenerSpec[] = protocols
   .filter((protocol) => !hasMainPort(protocol))
   .map(({ listener }) => listener)
 
 /**
- * Returns the ports that follow from other settings. A chosen protocol has its usual port. A port that is open by
- * default is required if it is set. Both kinds are any free port if listenPort is, or if `areFree`.
+ * Returns derived port defaults. A protocol listed in `protocols` gets its usual port, and an optional port becomes
+ * required once set. With `listenPort` 0 or `areFree`, both kinds default to any free port.
  */
 export function portDefaultsOf(
   list: readonly Protocol[],
@@ -40,11 +40,11 @@ export function portDefaultsOf(
   return defaults
 }
 
-/** Undefined if the default of the setting applies. */
+/** Returns a protocol's derived port. Undefined if the port setting's own default applies. */
 function defaultPortOf(protocol: Protocol, config: Config, isAnyPort: boolean): number | undefined {
   const { modeSetting, usual } = protocol.listener
   if (modeSetting !== undefined) return isAnyPort ? 0 : undefined
-  if (!usual || !isChosen(protocol, config.protocols)) return undefined
+  if (!usual || !isProtocolListed(protocol, config.protocols)) return undefined
   return isAnyPort ? 0 : usual.port
 }
 
@@ -53,7 +53,7 @@ function defaultPortOf(protocol: Protocol, config: Config, isAnyPort: boolean): 
  * another program uses it.
  * @throws MqError badSetting
  */
-export function checkPorts(list: readonly Protocol[], config: Config, isSet: IsSet): void {
+export function checkPortConflicts(list: readonly Protocol[], config: Config, isSet: IsSet): void {
   const names = new Map<number, string>()
   const claim = (name: string, port: number): void => {
     const other = names.get(port)
@@ -77,11 +77,10 @@ export function checkPorts(list: readonly Protocol[], config: Config, isSet: IsS
 }
 
 /**
- * What else a broker needs a port for. It opens most of these later than those of other protocols, and the one for
- * slaves perhaps only after a change of its role.
- * @returns undefined if it does not need the port
+ * Describes the broker's own use of `port`, or returns undefined. The broker binds most such ports after the protocol
+ * ports, and the replication port perhaps only after a role change.
  */
-export function otherUseOf(config: Config, port: number): string | undefined {
+export function reservedUseOf(config: Config, port: number): string | undefined {
   if (port === 0) return undefined
   const { dLegerSelfId, enableDLegerCommitLog, haListenPort, listenPort } = config
   if (port === listenPort) return 'the port of the broker'

@@ -3,9 +3,9 @@ import type { Protocol } from '../../modules/contract/protocol.ts'
 
 export const ALL_PROTOCOLS = 'all'
 
-/** The setting that turns several protocols on. */
+/** Defines the `protocols` setting, which turns several protocols on at once. */
 export function protocolChoice(list: readonly Protocol[]): Setting<string> {
-  const words = list.map(wordOf)
+  const words = list.map(kebabNameOf)
   const one = `(${[ALL_PROTOCOLS, ...words].join('|')})`
   return text(
     '',
@@ -17,13 +17,13 @@ export function protocolChoice(list: readonly Protocol[]): Setting<string> {
   )
 }
 
-/** @param choice a value of `protocolChoice` */
-export function isChosen(protocol: Protocol, choice: string): boolean {
+/** Whether `choice`, the value of the `protocols` setting, turns a protocol on. */
+export function isProtocolListed(protocol: Protocol, choice: string): boolean {
   const words = choice.toLowerCase().split(/\s*,\s*/)
-  return words.includes(ALL_PROTOCOLS) || words.includes(wordOf(protocol))
+  return words.includes(ALL_PROTOCOLS) || words.includes(kebabNameOf(protocol))
 }
 
-/** `amqpManagement` is amqp-management. */
-function wordOf({ name }: Protocol): string {
+/** Returns a protocol's name in kebab case, such as amqp-management. */
+function kebabNameOf({ name }: Protocol): string {
   return name.replace(/[A-Z]/g, '-$&').toLowerCase()
 }

@@ -3,7 +3,7 @@ import type { Broker } from '../../broker/broker.ts'
 import { QUOTAS } from '../../protocol/catalogue/access-kinds.ts'
 import type { LiveConfig } from './live-config.ts'
 
-/** Makes the quotas of the catalogue a change at run time of this broker, in any role. */
+/** Keeps the broker's `quotas` setting in sync with the catalogue, on masters and slaves alike. */
 export function addQuotaSection(
   config: LiveConfig,
   { catalogue, host }: Pick<Broker, 'catalogue' | 'host'>,
@@ -11,10 +11,10 @@ export function addQuotaSection(
   const isChanged = (): boolean => 'quotas' in config.stored
   const apply = (): void => {
     const { log } = catalogue.table
-    if (!log.isWhole || !log.entry(QUOTAS.name, '') || catalogue.isDisputedHere(QUOTAS.name, '')) return
+    if (!log.isConsistent || !log.entry(QUOTAS.name, '') || catalogue.isDisputedHere(QUOTAS.name, '')) return
     const [before, text] = [config.values.quotas, catalogue.get(QUOTAS, '')?.text]
     if (isChanged() ? text === before : text === undefined) return
-    if (config.impose('quotas', text) && before !== '' && before !== text)
+    if (config.forceChange('quotas', text) && before !== '' && before !== text)
       host.log.warn(
         { replaced: before, quotas: text },
         'the quotas of the cluster replace those in the settings of this broker. Remove the setting, or run: ternmq broker set quotas <rules>',
@@ -26,7 +26,7 @@ export function addQuotaSection(
     local: () => (isChanged() ? { text: config.values.quotas } : undefined),
     apply,
   })
-  // a slave does not copy settings, and a flag has precedence over stored ones at each start
+  // Quotas are reapplied here, because slaves do not replicate settings and a flag overrides saved ones at startup.
   const follow = (): void => {
     try {
       apply()

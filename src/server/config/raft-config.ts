@@ -11,35 +11,35 @@ import {
 import type { Config } from './settings.ts'
 
 /**
- * Returns the settings that a member of a Raft group has, whatever is set.
+ * Validates the Raft settings, and returns the id, role and group name that a member starts with.
  * @throws MqError badSetting
  */
 export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'brokerRole' | 'dLegerGroup'> {
   const { brokerName, dLegerGroup, dLegerPeers, dLegerSelfId } = config
   const entries = peerEntriesOf(dLegerPeers)
   if (entries.length === 0 || dLegerSelfId === '')
-    throw bad(
+    throw badSettingError(
       'enableDLegerCommitLog needs dLegerPeers and dLegerSelfId, for example ' +
         'dLegerPeers=n0-host0:40911;n1-host1:40911;n2-host2:40911 and dLegerSelfId=n0',
     )
-  checkEntries(entries)
+  checkPeerEntries(entries)
   const names = entries.map(([name]) => name)
   if (!names.includes(dLegerSelfId))
-    throw bad(
+    throw badSettingError(
       `dLegerSelfId is ${dLegerSelfId}, but dLegerPeers has only ${names.join(', ')}: add it there, or correct it`,
     )
   const remote = entries.find(([, address]) => !isLoopback(endpointOf(address).host))
-  // a host name may be that of this machine
+  // Only IP addresses are known to be remote, because a host name may refer to this machine.
   if (remote && entries.length > 1 && isIP(endpointOf(remote[1]).host) > 0)
-    checkRemote(config, remote.join('-'))
+    checkRemotePeer(config, remote.join('-'))
   checkRaftSecret(config)
   return { brokerRole: 'SLAVE', brokerId: followerIdOf(dLegerSelfId), dLegerGroup: dLegerGroup || brokerName }
 }
 
-/** @throws MqError badSetting if a Raft group with these settings could not encrypt its users */
+/** @throws MqError badSetting if authentication is on without `haSecret`, which encrypts a Raft group's users */
 export function checkRaftSecret({ authenticationEnabled, haSecret }: Config): void {
   if (authenticationEnabled && haSecret === '')
-    throw bad(
+    throw badSettingError(
       'a Raft group with authenticationEnabled needs haSecret, which encrypts its users: set the same one on all members',
     )
 }
@@ -57,31 +57,35 @@ export function warnOfRaftSettings(config: Config, log: Logger): void {
     log.warn({}, `preferredLeaderId has ${unknown}, but dLegerPeers has no such member: correct one of them`)
 }
 
-function checkRemote({ bindAddress, haSecret, tlsServerCertPath }: Config, entry: string): void {
+function checkRemotePeer({ bindAddress, haSecret, tlsServerCertPath }: Config, entry: string): void {
   if (isLoopback(bindAddress))
-    throw bad(
+    throw badSettingError(
       `dLegerPeers has ${entry}, but bindAddress ${bindAddress} can only be reached from this machine. Set bindAddress too`,
     )
   if (haSecret === '' && tlsServerCertPath === '')
-    throw bad(
+    throw badSettingError(
       `dLegerPeers has ${entry}, but members beyond loopback must authenticate. Set the same haSecret on all of them, or use TLS with certificates`,
     )
 }
 
-function checkEntries(entries: readonly (readonly [string, string])[]): void {
+function checkPeerEntries(entries: readonly (readonly [string, string])[]): void {
   for (const [index, [name, address]] of entries.entries()) {
     const port = Number(address.slice(address.lastIndexOf(':') + 1))
     if (port < 1 || port > 65_535)
-      throw bad(`the port of ${name} in dLegerPeers must be from 1 to 65535, got ${port}`)
+      throw badSettingError(`the port of ${name} in dLegerPeers must be from 1 to 65535, got ${port}`)
     for (const [other, otherAddress] of entries.slice(0, index)) {
       if (followerIdOf(other) === followerIdOf(name))
-        throw bad(`${other} and ${name} in dLegerPeers have the same number: give each member its own`)
+        throw badSettingError(
+          `${other} and ${name} in dLegerPeers have the same number: give each member its own`,
+        )
       if (otherAddress === address)
-        throw bad(`${other} and ${name} in dLegerPeers are both at ${address}: give each member its own port`)
+        throw badSettingError(
+          `${other} and ${name} in dLegerPeers are both at ${address}: give each member its own port`,
+        )
     }
   }
 }
 
-function bad(message: string): MqError {
+function badSettingError(message: string): MqError {
   return new MqError('badSetting', message)
 }

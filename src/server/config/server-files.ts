@@ -46,7 +46,7 @@ export const GIT_IGNORE_FILE = new StoreFile('.gitignore', {
   backup: 'leftOut',
 })
 
-/** The files of this layer. */
+/** The store files that the server layer declares. */
 export const serverFiles: readonly StoreFile[] = [
   ROLE_FILE,
   SETTINGS_FILE,

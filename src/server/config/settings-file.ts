@@ -1,33 +1,33 @@
 import type { YamlValue } from '../../admin/formats/yaml/yaml-value.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
-import { readWrittenFile } from '../../base/host/real/written-file.ts'
+import { readUserFile } from '../../base/host/real/written-file.ts'
 import { hasLoneBackslash } from '../../base/written/odd-text.ts'
-import { Places, type WrittenFile, writtenText } from '../../base/written/text.ts'
-import { presentNameOf, withPresentNames } from './foreign-settings.ts'
+import { decodeUserText, LineIndex, type UserFile } from '../../base/written/text.ts'
+import { currentNameOf, withCurrentNames } from './foreign-settings.ts'
 import { isSettingName, settingOf } from './settings.ts'
 
-/** Settings of a file: values as texts, by name. */
+/** A parsed settings file, with its values as text by setting name. */
 export interface SettingsFile {
   readonly texts: Readonly<Record<string, string>>
-  /** Values as they are written, if they contain a backslash that the format removes. */
+  /** The raw text of values that contain a backslash, which the properties format removes. */
   readonly backslashes: Readonly<Record<string, string>>
-  /** Settings of a YAML file without a value. They count as not given. */
+  /** Keys in a YAML file that have no value. They count as not set. */
   readonly empty: readonly string[]
-  /** Keys of a properties file that an earlier line gives another value, with the `line:column` of that. */
+  /** Keys that a properties file sets twice with different values, each with the earlier `line:column`. */
   readonly repeated?: Readonly<Record<string, string>>
   /** `line:column` of each setting, for errors. */
   readonly places: Readonly<Record<string, string>>
 }
 
-/** Separators of settings with several values, which may be lists in YAML. */
-const LISTS: ReadonlyMap<string, string> = new Map([
+/** The separator of each multi-value setting, used to join a YAML list into one text. */
+const LIST_SEPARATORS: ReadonlyMap<string, string> = new Map([
   ['storePathCommitLog', ','],
   ['readOnlyCommitLogStorePaths', ','],
   ['namesrvAddr', ';'],
   ['deleteWhen', ';'],
 ])
 
-/** Most lines, and values within lines of YAML. RocketMQ has fewer than a thousand settings. */
+/** The limit on lines and inline YAML values in a settings file. RocketMQ has fewer than a thousand settings. */
 const ENTRIES_MAX = 100_000
 
 const JSON_SECRETS = ['initAuthenticationUser', 'innerClientAuthenticationCredentials']
@@ -40,14 +40,14 @@ const JSON_SECRETS = ['initAuthenticationUser', 'innerClientAuthenticationCreden
 export async function readSettingsFile(path: string, flag = '-c'): Promise<SettingsFile> {
   let content: Buffer
   try {
-    content = readWrittenFile(path)
+    content = readUserFile(path)
   } catch (error) {
     const isMissing = errnoOf(error) === 'ENOENT'
     const reason = isMissing ? 'does not exist' : `cannot be read: ${messageOf(error)}`
     throw new MqError('badSetting', `settings file ${path} ${reason} (given by ${flag})`, { cause: error })
   }
   const file = { path, content, kind: 'badSetting' } as const
-  const text = writtenText(file)
+  const text = decodeUserText(file)
   const isYaml = /\.(ya?ml|json)$/i.test(path) || /^\s*\{/.test(text)
   if (text.split(isYaml ? /,?\n|,/ : '\n', ENTRIES_MAX + 1).length > ENTRIES_MAX)
     throw new MqError(
@@ -73,17 +73,17 @@ async function parseProperties(content: string, path: string): Promise<SettingsF
   const backslashes: Record<string, string> = {}
   const places: Record<string, string> = {}
   const repeated: Record<string, string> = {}
-  const lines = new Places(content)
+  const lines = new LineIndex(content)
   for (const line of parseLines(content, true)) {
     if (!(line instanceof Pair)) continue
-    const { key, value } = exported(line)
+    const { key, value } = withoutExportPrefix(line)
     const name = settingNameOf(key)
     if (Object.hasOwn(texts, name) && texts[name]?.trim() !== value.trim())
       repeated[name] = places[name] ?? ''
     texts[name] = value
     const [begin = 0, , from = 0, end = 0] = line.range ?? []
     places[name] = lines.of(begin)
-    // Chinese keyboards type these, and they do not end a key
+    // Chinese keyboards type full-width separators, which the parser takes as part of the key.
     const [, meant = '', separator] = /^([\w.]+)([＝：])/.exec(key) ?? []
     if (isSettingName(settingNameOf(meant)))
       throw new MqError(
@@ -95,21 +95,21 @@ async function parseProperties(content: string, path: string): Promise<SettingsF
     else delete backslashes[name]
   }
   return {
-    texts: withPresentNames(texts),
+    texts: withCurrentNames(texts),
     backslashes,
     empty: [],
     repeated,
-    places: withPresentNames(places),
+    places: withCurrentNames(places),
   }
 }
 
 /** Removes `export` from `export name=value`: the file may also be used by shells. */
-function exported({ key, value }: { key: string; value: string }): { key: string; value: string } {
+function withoutExportPrefix({ key, value }: { key: string; value: string }): { key: string; value: string } {
   const [, name, text] = (key === 'export' && /^(\w+)\s*=(.*)$/s.exec(value)) || []
   return name === undefined || text === undefined ? { key, value } : { key: name, value: text.trim() }
 }
 
-async function parseYaml(file: WrittenFile): Promise<SettingsFile> {
+async function parseYaml(file: UserFile): Promise<SettingsFile> {
   const { readYaml } = await import('../../admin/formats/yaml/yaml-value.ts')
   const texts: Record<string, string> = {}
   const empty: string[] = []
@@ -117,22 +117,22 @@ async function parseYaml(file: WrittenFile): Promise<SettingsFile> {
   for (const [key, value] of readYaml(file).table()) {
     const name = settingNameOf(key)
     places[name] = value.place
-    if (value.given) texts[name] = textOf(presentNameOf(name), value)
-    else empty.push(presentNameOf(name))
+    if (value.given) texts[name] = propertyTextOf(currentNameOf(name), value)
+    else empty.push(currentNameOf(name))
   }
-  return { texts: withPresentNames(texts), backslashes: {}, empty, places: withPresentNames(places) }
+  return { texts: withCurrentNames(texts), backslashes: {}, empty, places: withCurrentNames(places) }
 }
 
-/** The value as a properties file would have it. */
-function textOf(name: string, value: YamlValue): string {
+/** Converts a YAML value to the text that a properties file would have. */
+function propertyTextOf(name: string, value: YamlValue): string {
   const setting = isSettingName(name) ? settingOf(name) : undefined
-  const separator = LISTS.get(name)
+  const separator = LIST_SEPARATORS.get(name)
   if (value.kind === 'list' && separator !== undefined)
     return value
       .list()
       .map((item) => item.given?.uncheckedText() ?? '')
       .join(separator)
-  // JSON without quotes around it
+  // YAML parses unquoted JSON as a table, so it is turned back into JSON text.
   if (value.kind === 'table' && JSON_SECRETS.includes(name)) return JSON.stringify(value.plain())
   if (setting?.form === 'true|false') return String(value.flag())
   return setting?.form === '<n>' ? value.numberText() : value.uncheckedText()

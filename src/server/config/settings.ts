@@ -39,34 +39,37 @@ const INT32_MAX = 2_147_483_647
 /** The least memory in which a broker can handle its largest requests. */
 export const MEMORY_BYTES_MIN: number = 256 * MIB
 
-const port = { min: 0, max: 65_535 }
-const percent = { min: 1, max: 100, unit: '%' }
+const PORT_RANGE = { min: 0, max: 65_535 }
+const PERCENT_RANGE = { min: 1, max: 100, unit: '%' }
 const name = {
   pattern: /^[%|a-zA-Z0-9_.-]{1,127}$/,
   expected: '1 to 127 characters of a-z A-Z 0-9 % | _ . -',
 }
-const optionalName = { ...BROKER_NAME_RULE, pattern: /^[%|@a-zA-Z0-9_.-]{0,127}$/ }
-const member = { pattern: /^([a-zA-Z]\d{1,5})?$/, expected: 'a letter and a number, such as n0' }
-const members = { pattern: /^(\s*[a-zA-Z]\d{1,5}\s*(;|$))*\s*$/, expected: 'names such as n0, joined by ";"' }
-const peers = {
+const OPTIONAL_NAME_RULE = { ...BROKER_NAME_RULE, pattern: /^[%|@a-zA-Z0-9_.-]{0,127}$/ }
+const MEMBER_NAME_RULE = { pattern: /^([a-zA-Z]\d{1,5})?$/, expected: 'a letter and a number, such as n0' }
+const MEMBER_LIST_RULE = {
+  pattern: /^(\s*[a-zA-Z]\d{1,5}\s*(;|$))*\s*$/,
+  expected: 'names such as n0, joined by ";"',
+}
+const PEER_LIST_RULE = {
   pattern: /^(\s*[a-zA-Z]\d{1,5}-[^\s;,/]+:\d{1,5}\s*(;|$))*\s*$/,
   expected: 'entries such as n0-host:40911, joined by ";"',
 }
-const address = {
+const ADDRESS_RULE = {
   pattern: new RegExp(`^(${HOST})?$`, 'i'),
   expected: 'one IP address or host name, without a port',
 }
-const webHosts = {
+const WEB_HOST_LIST_RULE = {
   pattern: /^(([\w.-]+|\[[\da-fA-F:.]+\])(:\d{1,5})?([,;\s]+|$))*$/,
   expected: 'hosts such as mq.example.com or mq.example.com:8443, joined by commas',
 }
-const hosts = {
+const HOST_LIST_RULE = {
   pattern: /^(([\w.-]+|[\da-fA-F.]*(:[\da-fA-F.]*){2,})([,;\s]+|$))*$/,
   expected: 'names or addresses without ports, joined by commas',
 }
 
 /** The settings for the addresses and ports of all protocols. */
-const listenerNames = protocols.flatMap(({ listener }) =>
+const listenerSettingNames = protocols.flatMap(({ listener }) =>
   [
     listener.addressSetting,
     listener.portSetting,
@@ -81,7 +84,7 @@ const listenerNames = protocols.flatMap(({ listener }) =>
  * environment, change at run time, file given with `-c`, the default here.
  */
 export const settings = {
-  // identity and addresses
+  // These settings give the broker's identity and addresses.
   brokerClusterName: text('DefaultCluster', 'name of the cluster', name),
   brokerName: text(
     'broker-a',
@@ -93,36 +96,36 @@ export const settings = {
     ['ASYNC_MASTER', 'SYNC_MASTER', 'SLAVE'],
     'SLAVE: copies the messages of the master with the same brokerName. SYNC_MASTER: sends wait until inSyncReplicas brokers have the message',
   ),
-  brokerId: brokerId(
+  brokerId: brokerIdSetting(
     'id of a slave among the brokers of the same name, from 1. Masters have 0, whatever is set',
   ),
   bindAddress: text(
     '127.0.0.1',
     'address to listen on. Addresses other than loopback require authentication or --insecure-open',
-    address,
+    ADDRESS_RULE,
   ),
-  ...bindSettings(protocols),
+  ...bindAddressSettings(protocols),
   protocols: protocolChoice(protocols),
-  ...protocolSettings((name) => listenerNames.includes(name)),
+  ...protocolSettings((name) => listenerSettingNames.includes(name)),
   brokerIP1: text(
     '',
     'address that other brokers use to connect, and clients too unless advertisedAddress is set. Empty: bindAddress',
-    address,
+    ADDRESS_RULE,
   ),
   brokerIP2: text(
     '',
     'address that slaves use to connect to this master. Empty: that of other brokers',
-    address,
+    ADDRESS_RULE,
   ),
-  namesrvPort: integer(9876, port, 'port of the NameServer. 0: any free port'),
+  namesrvPort: integer(9876, PORT_RANGE, 'port of the NameServer. 0: any free port'),
   namesrvDirectPort: integer(
     0,
-    port,
+    PORT_RANGE,
     'second port of the NameServer, for clients in the network of the brokers. They get brokerIP1 and listenPort instead of advertisedAddress. 0: none',
   ),
   httpPort: integer(
     8082,
-    port,
+    PORT_RANGE,
     'port of the dashboard, its API, /healthz, /readyz and /metrics. 0: any free port',
   ),
   namesrvAddr: addresses('NameServers to register the broker with', Number.POSITIVE_INFINITY),
@@ -130,7 +133,7 @@ export const settings = {
     '',
     'file with the keys and values of the NameServer. Empty: namesrv/kvConfig.json in the store',
   ),
-  haListenPort: integer(0, port, 'port of a master for its slaves. 0: listenPort + 1'),
+  haListenPort: integer(0, PORT_RANGE, 'port of a master for its slaves. 0: listenPort + 1'),
   haMasterAddress: addresses(
     "host:port of the master's haListenPort. Empty: the one that the NameServer names. If the master is not registered there, its listenPort must be one lower",
     1,
@@ -142,7 +145,7 @@ export const settings = {
   haRocketmqPeers: text(
     '',
     'hosts of RocketMQ brokers that may replicate from or to this one, by name or address, joined by commas. They cannot authenticate',
-    hosts,
+    HOST_LIST_RULE,
   ),
   inSyncReplicas: integer(
     1,
@@ -178,20 +181,20 @@ export const settings = {
     { min: 10_000, max: 60_000, unit: 'ms' },
     'interval of the registration with NameServers',
   ),
-  // Raft groups
+  // These settings configure Raft groups.
   enableDLegerCommitLog: flag(
     false,
     'run as a member of a Raft group, which elects its master. brokerRole, brokerId and flushDiskType are then ignored',
   ),
-  dLegerGroup: text('', 'name of the Raft group. Empty: brokerName', optionalName),
+  dLegerGroup: text('', 'name of the Raft group. Empty: brokerName', OPTIONAL_NAME_RULE),
   dLegerPeers: text(
     '',
     'members of the group with their ports for each other, this one included: n0-host:40911;n1-host:40912;n2-host:40913',
-    peers,
+    PEER_LIST_RULE,
   ),
-  dLegerSelfId: text('', 'name of this member in dLegerPeers', member),
+  dLegerSelfId: text('', 'name of this member in dLegerPeers', MEMBER_NAME_RULE),
   preferredLeaderId: dynamic(
-    text('', 'member that is the leader whenever it can be, or several joined by ";"', members),
+    text('', 'member that is the leader whenever it can be, or several joined by ";"', MEMBER_LIST_RULE),
   ),
   raftAckFrom: word(
     'DISK',
@@ -213,7 +216,7 @@ export const settings = {
     { min: 0, max: 600_000, unit: 'ms' },
     'longest time for which a stopping member that was the leader passes requests on. Official clients read their routes every 30 s',
   ),
-  // catalogue
+  // These settings configure the catalogue.
   catalogueGroup: text(
     '',
     'broker name of the group that founds the catalogue of a new cluster. Other new stores wait for it',
@@ -225,7 +228,7 @@ export const settings = {
     false,
     'whether a starting broker serves clients although it cannot catch up with the catalogue. It can then accept revoked credentials',
   ),
-  // store
+  // These settings configure the store.
   storePathRootDir: path('./data', 'folder of the store'),
   storePathCommitLog: path(
     '',
@@ -302,7 +305,7 @@ export const settings = {
     'memory for older parts of the store',
   ),
   openFilesMax: integer(512, { min: 16, max: 100_000 }, 'maximum number of open files of the store'),
-  // retention
+  // These settings control message retention.
   fileReservedTime: dynamic(
     integer(72, { min: 0, max: 1_000_000, unit: 'h' }, 'time for which messages are kept'),
   ),
@@ -313,17 +316,17 @@ export const settings = {
     }),
   ),
   diskMaxUsedSpaceRatio: dynamic(
-    integer(75, percent, 'disk usage above which expired files are deleted at any hour'),
+    integer(75, PERCENT_RANGE, 'disk usage above which expired files are deleted at any hour'),
   ),
   diskSpaceCleanForciblyRatio: dynamic(
     integer(
       85,
-      percent,
+      PERCENT_RANGE,
       'disk usage above which all dead space is freed. With cleanFileForciblyEnable, the oldest messages are deleted too',
     ),
   ),
   diskSpaceWarningLevelRatio: dynamic(
-    integer(90, percent, 'disk usage above which new messages are refused'),
+    integer(90, PERCENT_RANGE, 'disk usage above which new messages are refused'),
   ),
   cleanFileForciblyEnable: dynamic(
     autoFlag(
@@ -337,7 +340,7 @@ export const settings = {
     ),
   ),
   ...tierSettings,
-  // topics and groups
+  // These settings apply to topics and consumer groups.
   autoCreateTopicEnable: flag(
     true,
     'create a topic when a client sends to it. Off on a broker that other machines can reach (bindAddress), unless it is set',
@@ -373,7 +376,7 @@ export const settings = {
   msgTraceTopicName: text('RMQ_SYS_TRACE_TOPIC', 'name of the trace topic', name),
   traceOn: flag(true, 'report to clients that tracing is on'),
   regionId: text('DefaultRegion', 'name of the region, added to each message', name),
-  // delivery
+  // These settings control message delivery.
   longPollingEnable: dynamic(
     flag(
       true,
@@ -427,7 +430,7 @@ export const settings = {
   accessMessageInMemoryMaxRatio: dynamic(
     integer(
       40,
-      percent,
+      PERCENT_RANGE,
       'size of the recent part of the commit log, as a share of the memory of the machine',
     ),
   ),
@@ -446,7 +449,7 @@ export const settings = {
     'maximum number of deduplication keys in memory, about 100 bytes each. The oldest keys are removed first',
   ),
   storeReplyMessageEnable: dynamic(flag(true, 'store the replies of request-reply too')),
-  // pop
+  // These settings apply to pop consumption.
   popFromRetryProbability: dynamic(
     integer(20, { min: 0, max: 100, unit: '%' }, 'share of pops that read the retry topic first'),
   ),
@@ -493,7 +496,7 @@ export const settings = {
     { min: -1, max: 1_000_000 },
     'consumers that share a queue in POP mode. Less than 1: all',
   ),
-  messageDelayLevel: delayLevels('delays of the delay levels, from level 1'),
+  messageDelayLevel: delayLevelsSetting('delays of the delay levels, from level 1'),
   timerMaxDelaySec: dynamic(
     integer(
       3 * 24 * 3600,
@@ -509,7 +512,7 @@ export const settings = {
     ),
   ),
   recallMessageEnable: dynamic(flag(false, 'allow clients to recall timer messages')),
-  // lite topics
+  // These settings apply to lite topics.
   enableLmq: flag(false, 'also put messages into the light message queues that INNER_MULTI_DISPATCH names'),
   maxLiteSubscriptionCount: dynamic(
     integer(
@@ -518,7 +521,7 @@ export const settings = {
       'maximum number of subscriptions to lite topics, of all clients together',
     ),
   ),
-  // transactions
+  // These settings apply to transactions.
   rejectTransactionMessage: dynamic(flag(false, 'refuse transactional messages')),
   transactionTimeOut: dynamic(
     integer(
@@ -533,10 +536,10 @@ export const settings = {
   transactionCheckMax: dynamic(
     integer(15, { min: 1, max: 10_000 }, 'checks after which a transactional message is parked'),
   ),
-  ...protocolSettings((name) => !listenerNames.includes(name)),
-  // authentication and authorization
+  ...protocolSettings((name) => !listenerSettingNames.includes(name)),
+  // These settings control authentication and authorization.
   ...securitySettings,
-  // dashboard
+  // These settings configure the dashboard.
   dashboardMode: word(
     'enabled',
     ['disabled', 'readOnly', 'enabled'],
@@ -545,7 +548,7 @@ export const settings = {
   dashboardHosts: text(
     '',
     'hosts by which browsers and scripts reach the dashboard, besides loopback, bindAddress, brokerIP1 and the host of advertisedAddress. Others are refused',
-    webHosts,
+    WEB_HOST_LIST_RULE,
   ),
   dashboardTlsProxies: addressRanges(
     'proxies that provide TLS for the dashboard. Logins through them are allowed, and their X-Forwarded-For is used. Empty: none',
@@ -559,9 +562,9 @@ export const settings = {
     '',
     'YAML file that names a schema registry and schema files, with which the dashboard shows Avro and Protobuf as fields. Empty: none',
   ),
-  // limits
+  // These settings limit resource use.
   quotas: dynamic(
-    rules(
+    ruleListSetting(
       parseQuotaRules,
       'rules such as send topic:orders 100/s 1MiB/s, joined by ;',
       'limits of messages and bytes per second for clients, groups and topics',
@@ -573,7 +576,7 @@ export const settings = {
   accessMessageInMemoryHotRatio: dynamic(
     integer(
       26,
-      { ...percent, min: 0 },
+      { ...PERCENT_RANGE, min: 0 },
       'size of the end of the commit log whose messages are not old, as a share of the memory of the machine',
     ),
   ),
@@ -592,7 +595,7 @@ export const settings = {
     ),
   ),
   coldReadThresholds: dynamic(
-    rules(parseColdLimits, 'group:bytes, joined by ;', 'cgColdReadThreshold of single groups'),
+    ruleListSetting(parseColdLimits, 'group:bytes, joined by ;', 'cgColdReadThreshold of single groups'),
   ),
   dataReadAheadEnable: dynamic(
     flag(true, 'read the next part of the commit log before a consumer of old messages needs it'),
@@ -624,7 +627,7 @@ export const settings = {
   ...alertSettings,
   ...trendSettings,
   ...metricsSettings,
-  // operation
+  // These settings are for operating the server, such as logging.
   logLevel: word('info', ['debug', 'info', 'warn', 'error', 'silent'], 'lowest level that is logged'),
   auditLogBytesMax: integer(
     48 * MIB,
@@ -638,7 +641,7 @@ export const settings = {
   ),
 }
 
-/** The intersection of the settings of a union of protocols. */
+/** Merges the `settings` types of a union of protocols into one type. */
 type SettingsOf<Each> = (
   Each extends { readonly settings: infer Table }
     ? (table: Table) => void
@@ -662,7 +665,7 @@ export const mainSettings: ReadonlySet<SettingName> = new Set([
   'brokerName',
   'bindAddress',
   'protocols',
-  ...listenerNames.filter((each) => isSettingName(each)),
+  ...listenerSettingNames.filter((each) => isSettingName(each)),
   'brokerIP1',
   'namesrvPort',
   'httpPort',
@@ -681,7 +684,7 @@ export const mainSettings: ReadonlySet<SettingName> = new Set([
   'logFormat',
 ])
 
-/** Headings for help and docs, by the first setting below each. */
+/** Section headings for help and docs, keyed by the first setting of each section. */
 export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   brokerClusterName: 'Identity and addresses',
   enableDLegerCommitLog: 'Raft groups',
@@ -694,7 +697,7 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   rejectTransactionMessage: 'Transactions',
   ...Object.fromEntries(
     protocols.flatMap((protocol) => {
-      const first = Object.keys(protocol.settings).find((each) => !listenerNames.includes(each))
+      const first = Object.keys(protocol.settings).find((each) => !listenerSettingNames.includes(each))
       return first === undefined ? [] : [[first, protocol.clients]]
     }),
   ),
@@ -708,8 +711,8 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   logLevel: 'Operation',
 }
 
-/** The settings without which a broker is less protected. */
-export const securityNames: readonly SettingName[] = [
+/** The security settings: if one is missing, the broker is less protected. */
+export const securitySettingNames: readonly SettingName[] = [
   ...settingNames.slice(settingNames.indexOf('authenticationEnabled'), settingNames.indexOf('quotas')),
   'haSecret',
 ]
@@ -719,7 +722,7 @@ export const securityNames: readonly SettingName[] = [
  * @throws MqError internal if two settings have one name
  */
 export function settingsWith(list: readonly Protocol[]): SettingTable {
-  const table: Record<string, SettingTable[string]> = { ...settings, ...bindSettings(list) }
+  const table: Record<string, SettingTable[string]> = { ...settings, ...bindAddressSettings(list) }
   for (const protocol of list)
     for (const [each, setting] of Object.entries(protocol.settings)) {
       table[each] ??= setting
@@ -737,15 +740,15 @@ export function isSettingName(name: string, table: SettingTable = settings): nam
   return Object.hasOwn(table, name)
 }
 
-/** A setting by name, without its type. */
+/** Returns a setting's definition by name, with an unknown value type. */
 export function settingOf(name: SettingName, table: SettingTable = settings): Setting<unknown> {
   return table[name] as Setting<unknown>
 }
 
-function bindSettings(list: readonly Protocol[]): object {
+function bindAddressSettings(list: readonly Protocol[]): object {
   const own = list.filter((protocol) => !hasMainPort(protocol))
   const about = ({ clients }: Protocol): string => `address of the ports for ${clients}. Empty: bindAddress`
-  return Object.fromEntries(own.map((each) => [bindSettingOf(each), text('', about(each), address)]))
+  return Object.fromEntries(own.map((each) => [bindSettingOf(each), text('', about(each), ADDRESS_RULE)]))
 }
 
 function protocolSettings(isWanted: (name: string) => boolean): object {
@@ -753,15 +756,15 @@ function protocolSettings(isWanted: (name: string) => boolean): object {
   return Object.fromEntries(all.filter(([each]) => isWanted(each)))
 }
 
-/** A small value is a mistake, such as a number of MiB without its unit. */
+/** Defines a byte size that is 0 or at least `min`. A small value is a mistake, such as MiB without the unit. */
 function zeroOrAtLeast(min: number, about: string): Setting<number> {
   const setting = integer(0, { min, max: 1024 * GIB, unit: 'bytes' }, about)
   const parse = (name: string, given: string): number => (given === '0' ? 0 : setting.parse(name, given))
   return { ...setting, bounds: `0, or ${setting.bounds}`, parse }
 }
 
-/** RocketMQ has -1 for a broker whose group decides, as with DLedger. */
-function brokerId(about: string): Setting<number> {
+/** Defines `brokerId`. RocketMQ's -1, used when the group elects its master as with DLedger, is read as 0. */
+function brokerIdSetting(about: string): Setting<number> {
   const setting = integer(0, { min: 0, max: 1_000_000 }, about)
   return {
     ...setting,
@@ -769,7 +772,7 @@ function brokerId(about: string): Setting<number> {
   }
 }
 
-function delayLevels(about: string): Setting<string> {
+function delayLevelsSetting(about: string): Setting<string> {
   const setting = text(DELAY_LEVELS_DEFAULT, about)
   const parse = (settingName: string, given: string): string => {
     new DelayLevels(setting.parse(settingName, given))
@@ -778,7 +781,7 @@ function delayLevels(about: string): Setting<string> {
   return { ...setting, bounds: 'delays such as 1s 5m 2h, separated by spaces', parse }
 }
 
-function rules(check: (given: string) => unknown, bounds: string, about: string): Setting<string> {
+function ruleListSetting(check: (given: string) => unknown, bounds: string, about: string): Setting<string> {
   const setting = text('', about)
   const parse = (settingName: string, given: string): string => {
     check(setting.parse(settingName, given))

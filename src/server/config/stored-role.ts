@@ -9,7 +9,7 @@ import { JsonFields } from '../../protocol/json/json-fields.ts'
 /** A role that an operator gave to the running broker. */
 interface StoredRole {
   readonly role: Role
-  /** What the settings said then. */
+  /** The role in the settings at the time of the change. */
   readonly insteadOf: Role
   /** Wall clock time of the change, in ms since 1970. */
   readonly changedMs: number
@@ -24,17 +24,12 @@ export const ROLE_FILE = new StateFile<StoredRole>('ternmq/role.json', {
 })
 
 /**
- * The role of a broker from its settings, or from a change at run time (`ternmq broker promote`).
- *
- * The last decision counts. A change at run time remains after a restart, although the settings
- * still name the former role. As soon as brokerRole or brokerId in the settings differ from what
- * they were at the change, somebody has edited them since: then they decide again, and the change is
- * forgotten.
+ * A broker's role, from its settings or from a runtime change (`ternmq broker promote`); the later decision wins. A
+ * runtime change survives restarts, until somebody edits brokerRole or brokerId in the settings.
  */
 export class BrokerRole {
-  #present: Role
-  /** The role of the settings. */
-  readonly #given: Role
+  #current: Role
+  readonly #configured: Role
   #disk: Disk
   readonly #rootDir: string
   #isOutdated = false
@@ -44,12 +39,12 @@ export class BrokerRole {
     const given = { brokerRole, brokerId }
     this.#disk = disk
     this.#rootDir = rootDir
-    this.#given = given
+    this.#configured = given
     const stored = ROLE_FILE.in(disk, rootDir).read()
-    this.#isOutdated = stored !== undefined && !isSame(stored.insteadOf, given)
-    this.#present = stored && !this.#isOutdated ? stored.role : given
-    // an operator has followed the advice below
-    if (!stored || isSame(stored.role, given)) return
+    this.#isOutdated = stored !== undefined && !isSameRole(stored.insteadOf, given)
+    this.#current = stored && !this.#isOutdated ? stored.role : given
+    // No warning is needed if there was no role change, or the settings were updated to match it.
+    if (!stored || isSameRole(stored.role, given)) return
     const changed = new Date(stored.changedMs).toISOString()
     if (this.#isOutdated)
       log.warn(
@@ -57,10 +52,10 @@ export class BrokerRole {
         `brokerRole is ${given.brokerRole}, as in the settings: they were edited after ternmq broker promote had changed the role on ${changed}`,
       )
     else {
-      // shards share their settings, so an edit would change the role of every shard
+      // Shards share their settings, so an edit would change the role of every shard.
       const advice = isShardFolder(rootDir)
         ? 'Leave them as they are, because they are those of all shards'
-        : `If it shall stay so, set ${settingsOf(stored.role)} there too`
+        : `If it shall stay so, set ${roleSettingsText(stored.role)} there too`
       log.warn(
         { ...stored.role, settings: given },
         `brokerRole is ${stored.role.brokerRole} since ternmq broker promote on ${changed}, although the settings still say ${given.brokerRole}. ` +
@@ -69,19 +64,19 @@ export class BrokerRole {
     }
   }
 
-  get present(): Role {
-    return this.#present
+  get current(): Role {
+    return this.#current
   }
 
-  /** The role of the settings. */
-  get given(): Role {
-    return this.#given
+  /** The role according to the settings. */
+  get configured(): Role {
+    return this.#configured
   }
 
-  /** Called when this process owns the store. Forgets a change that the settings have replaced. */
-  own(disk: Disk): void {
+  /** Called once this process has locked the store. Deletes a saved role that edited settings have superseded. */
+  onStoreLocked(disk: Disk): void {
     this.#disk = disk
-    if (this.#isOutdated) this.#forget()
+    if (this.#isOutdated) this.#deleteSavedRole()
     this.#isOutdated = false
   }
 
@@ -90,30 +85,30 @@ export class BrokerRole {
    * @throws the disk's error
    */
   change(role: Role, nowMs: number): void {
-    // whether a master waits for slaves is up to the settings, from the next start on
-    const isMaster = role.brokerRole !== 'SLAVE' && this.#given.brokerRole !== 'SLAVE'
-    if (isMaster || isSame(role, this.#given)) this.#forget()
+    // After a restart the settings decide between sync and async master, so that difference is not saved.
+    const isMaster = role.brokerRole !== 'SLAVE' && this.#configured.brokerRole !== 'SLAVE'
+    if (isMaster || isSameRole(role, this.#configured)) this.#deleteSavedRole()
     else {
-      const stored: StoredRole = { role, insteadOf: this.#given, changedMs: nowMs }
+      const stored: StoredRole = { role, insteadOf: this.#configured, changedMs: nowMs }
       this.#disk.mkdirSync(dirname(ROLE_FILE.pathIn(this.#rootDir)))
-      ROLE_FILE.in(this.#disk, this.#rootDir).writeAloneSync(stored)
+      ROLE_FILE.in(this.#disk, this.#rootDir).writeWithoutBackupSync(stored)
     }
-    this.#present = role
+    this.#current = role
   }
 
-  #forget(): void {
+  #deleteSavedRole(): void {
     ROLE_FILE.deleteIn(this.#disk, this.#rootDir)
     const dir = dirname(ROLE_FILE.pathIn(this.#rootDir))
     if (this.#disk.statSync(dir)) this.#disk.syncDirSync(dir)
   }
 }
 
-function settingsOf({ brokerId, brokerRole }: Role): string {
+function roleSettingsText({ brokerId, brokerRole }: Role): string {
   return brokerRole === 'SLAVE' ? `brokerRole=SLAVE and brokerId=${brokerId}` : `brokerRole=${brokerRole}`
 }
 
-/** Masters have id 0, whatever is set. */
-function isSame(one: Role, other: Role): boolean {
+/** Whether two roles are equal. Ids count only for slaves, because masters always use id 0. */
+function isSameRole(one: Role, other: Role): boolean {
   const isSlave = one.brokerRole === 'SLAVE'
   return one.brokerRole === other.brokerRole && (!isSlave || one.brokerId === other.brokerId)
 }

@@ -3,12 +3,12 @@ import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import fc from 'fast-check'
 import { MqError } from '../../base/errors.ts'
-import { bucketPlaceOf, endpointUrlOf } from '../../base/host/bucket-url.ts'
+import { endpointUrlOf, parseBucketUrl } from '../../base/host/bucket-url.ts'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { maybeSecret } from '../../protocol/model/unused-settings.ts'
 import { testHost } from '../../store/test-kit/test-store.ts'
-import { meantSetting } from './foreign-settings.ts'
+import { suggestSetting } from './foreign-settings.ts'
 import { loadConfig } from './load-config.ts'
 import type { Config } from './settings.ts'
 
@@ -21,7 +21,7 @@ async function read(given: Record<string, string>): Promise<Config> {
 describe('The settings of tiered storage', () => {
   it('accept other spellings of a URL', async () => {
     for (const tieredStoreUrl of ['s3://shop/a/b', 'S3://shop//a/b/', ' "s3://shop/a/b//" ']) {
-      const place = bucketPlaceOf((await read({ tieredStoreUrl })).tieredStoreUrl, 'url')
+      const place = parseBucketUrl((await read({ tieredStoreUrl })).tieredStoreUrl, 'url')
       assert.deepEqual(place, { scheme: 's3', bucket: 'shop', prefix: 'a/b' })
     }
     await read({ tieredStoreUrl: `${pathToFileURL('/store')}-100%/`, tieredStoreEndpoint: 'HTTP://[::1]:9/' })
@@ -59,7 +59,7 @@ describe('The settings of tiered storage', () => {
     const parts = fc.array(fc.constantFrom(...'a/.:@%[\\é \n', '%2F', '%ff'))
     const property = fc.property(schemes, parts, (scheme, rest) => {
       try {
-        const parse = scheme === 'http://' ? endpointUrlOf : bucketPlaceOf
+        const parse = scheme === 'http://' ? endpointUrlOf : parseBucketUrl
         return parse(scheme + rest.join(''), 'url') !== undefined
       } catch (error) {
         return error instanceof MqError && error.kind === 'badSetting'
@@ -69,7 +69,7 @@ describe('The settings of tiered storage', () => {
   })
 
   it("are suggested for RocketMQ's, whose keys stay hidden", () => {
-    assert.equal(meantSetting('tieredStoreFilePath'), 'tieredStoreUrl')
+    assert.equal(suggestSetting('tieredStoreFilePath'), 'tieredStoreUrl')
     assert.ok(maybeSecret('objectStoreSecretKey'))
   })
 })

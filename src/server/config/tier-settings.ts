@@ -1,11 +1,11 @@
 import { resolve, sep } from 'node:path'
 import type { BucketSettings } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
-import { bucketPlaceOf, endpointUrlOf } from '../../base/host/bucket-url.ts'
+import { endpointUrlOf, parseBucketUrl } from '../../base/host/bucket-url.ts'
 import { dynamic, flag, integer, type Setting, text, type ValuesOf, word } from '../../base/setting.ts'
 
-/** Its errors do not quote the value, which may have a password. */
-function url(about: string, check: (given: string, name: string) => unknown): Setting<string> {
+/** Defines a URL setting. Its errors do not quote the value, which may contain a password. */
+function urlSetting(about: string, check: (given: string, name: string) => unknown): Setting<string> {
   const parse = (name: string, given: string): string => {
     if (given !== '') check(given, name)
     return given.replace(/^\w+:/, (scheme) => scheme.toLowerCase())
@@ -14,9 +14,9 @@ function url(about: string, check: (given: string, name: string) => unknown): Se
 }
 
 export const tierSettings = {
-  tieredStoreUrl: url(
+  tieredStoreUrl: urlSetting(
     'bucket or shared folder for old messages: s3://bucket/prefix or file:///folder',
-    bucketPlaceOf,
+    parseBucketUrl,
   ),
   tieredStoreFileReservedTime: dynamic(
     integer(
@@ -25,7 +25,7 @@ export const tierSettings = {
       'time for which the bucket keeps the messages of topics without a retention, at least fileReservedTime',
     ),
   ),
-  tieredStoreEndpoint: url(
+  tieredStoreEndpoint: urlSetting(
     'URL of an S3 server. Default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or AWS',
     endpointUrlOf,
   ),
@@ -74,7 +74,7 @@ export function checkTierSettings(
   const { tieredStoreUrl, tieredStoreEncryption, tieredStoreKmsKeyId, storePathRootDir } = values
   if (tieredStoreKmsKeyId && tieredStoreEncryption === 'AES256')
     throw new MqError('badSetting', 'tieredStoreKmsKeyId requires tieredStoreEncryption=aws:kms, got AES256')
-  const place = tieredStoreUrl ? bucketPlaceOf(tieredStoreUrl, 'tieredStoreUrl') : undefined
+  const place = tieredStoreUrl ? parseBucketUrl(tieredStoreUrl, 'tieredStoreUrl') : undefined
   if (place?.scheme !== 'file') return
   if (tieredStoreEncryption || tieredStoreKmsKeyId)
     throw new MqError(

@@ -7,10 +7,10 @@ import { replaceFileSync } from '../../base/atomic-file.ts'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { savedForms } from '../../base/written/test-kit/test-forms.ts'
-import { copyAccounts, warnOfForeignAccounts } from '../../security/foreign-accounts.ts'
+import { copyAccounts, warnOfUnreadRocketmqAccounts } from '../../security/foreign-accounts.ts'
 import { PlainAclFile } from '../../security/plain-acl-file.ts'
 import { silentLog, testHost } from '../../store/test-kit/test-store.ts'
-import { advertisedOf } from './addresses.ts'
+import { resolveAdvertised } from './addresses.ts'
 import { type CommandLine, loadConfig } from './load-config.ts'
 import type { Config } from './settings.ts'
 
@@ -176,9 +176,9 @@ describe('settings as people write them', () => {
   it('may have a host name, whose address goes into the ids of messages', async () => {
     const { host, warnings } = new Machine()
     const config = await read('bindAddress=10.0.0.5\nbrokerIP1=broker')
-    const found = await advertisedOf({ ...host, lookup: async () => ['fd00::7', '10.0.0.7'] }, config, 1)
+    const found = await resolveAdvertised({ ...host, lookup: async () => ['fd00::7', '10.0.0.7'] }, config, 1)
     assert.deepEqual(found, { host: 'broker', port: 1, ip: '10.0.0.7' })
-    const unknown = await advertisedOf(
+    const unknown = await resolveAdvertised(
       { ...host, lookup: () => Promise.reject(new Error('ENOTFOUND')) },
       config,
       1,
@@ -200,7 +200,7 @@ describe('settings as people write them', () => {
     const warn = async (text: string) => {
       const config = await read(text)
       const accounts = config.aclEnable ? await PlainAclFile.open(host, config.plainAclFile) : undefined
-      await warnOfForeignAccounts(host, config, accounts)
+      await warnOfUnreadRocketmqAccounts(host, config, accounts)
     }
     write('conf/plain_acl.yml', 'accounts:\n')
     write('conf/acl/shop.yml', 'accounts:\n- accessKey: shop-key\n  secretKey: shop-secret\n')

@@ -1,11 +1,11 @@
 import type { AccessRules } from '../../dashboard/access/visitor.ts'
-import { namedHost } from '../config/addresses.ts'
+import { configuredHost } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
 
-export function rulesOf(config: Config): AccessRules {
+export function accessRulesOf(config: Config): AccessRules {
   const { bindAddress, brokerIP1, dashboardHosts, dashboardTlsProxies, tlsServerMode } = config
   return {
-    addresses: [bindAddress, brokerIP1, namedHost(config)],
+    addresses: [bindAddress, brokerIP1, configuredHost(config)],
     hosts: dashboardHosts.split(/[,;\s]+/).filter(Boolean),
     proxies: dashboardTlsProxies.split(',').filter(Boolean),
     isTlsEnforced: tlsServerMode === 'enforcing',

@@ -1,4 +1,4 @@
-// The program of the thread that runs the verbs of the dashboard. scripts/bundle.mjs makes a bundle of it.
+// The entry point of the worker thread that runs the dashboard's admin commands. scripts/bundle.mjs bundles it.
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { callVerb } from '../../admin/calls/call-verb.ts'
@@ -7,46 +7,46 @@ import { realHost } from '../../base/host/real/real-host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { type AnswerParts, answer } from '../../dashboard/api/answer.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
-import { Refusal } from '../../dashboard/refusal.ts'
+import { HttpError } from '../../dashboard/refusal.ts'
 import { DIALECTS } from '../dialects.ts'
-import { api, offeredTools } from '../offers.ts'
-import { schemasOf } from '../schemas.ts'
+import { api, loadModuleTools } from '../offers.ts'
+import { schemaLoaderOf } from '../schemas.ts'
 import { CallerClients } from './caller-clients.ts'
 import type { FromWorker, ToWorker, WorkerStart } from './worker-messages.ts'
 
-// the response of a call has its errors, so the log of the clients is off
+// Client logging is off, because each API response already reports its errors.
 const host = realHost(SILENT_LOG)
 const clients = new CallerClients(host)
 const { schemasFile, version }: WorkerStart = workerData
-const schemas = schemasOf(schemasFile, host.clock)
+const schemas = schemaLoaderOf(schemasFile, host.clock)
 
-interface OpenCall {
+interface ActiveCall {
   readonly stop: AbortController
-  /** For each `write` that the connection has not taken yet. */
+  /** The callbacks of the writes that the HTTP connection has not yet confirmed, oldest first. */
   readonly unsent: ((() => void) | undefined)[]
 }
 
-const calls = new Map<number, OpenCall>()
+const calls = new Map<number, ActiveCall>()
 
 parentPort?.on('message', (message: ToWorker) => {
-  if (message.type === 'call') void serve(message)
+  if (message.type === 'call') void handleCall(message)
   else if (message.type === 'forget') clients.forget(message.owner)
   else if (message.type === 'sent') calls.get(message.id)?.unsent.shift()?.()
-  else calls.get(message.id)?.stop.abort(new Refusal(message.kind, message.message))
+  else calls.get(message.id)?.stop.abort(new HttpError(message.kind, message.message))
 })
 
-function post(message: FromWorker, moved: ArrayBuffer[] = []): void {
+function postToMainThread(message: FromWorker, moved: ArrayBuffer[] = []): void {
   parentPort?.postMessage(message, moved)
 }
 
-async function serve({ id, request, access }: ToWorker & { type: 'call' }): Promise<void> {
-  const open: OpenCall = { stop: new AbortController(), unsent: [] }
+async function handleCall({ id, request, access }: ToWorker & { type: 'call' }): Promise<void> {
+  const open: ActiveCall = { stop: new AbortController(), unsent: [] }
   const { signal } = open.stop
   const { caller } = request
   const { clock } = host
   const reach = reachWith(host, signal)
   const run: AnswerParts['run'] = (call, listener) => {
-    if (call.isChange) post({ id, type: 'change' })
+    if (call.isChange) postToMainThread({ id, type: 'change' })
     return clients.use({ caller, access, isOwn: call.isChange }, (client) =>
       callVerb(call, {
         ...listener,
@@ -56,7 +56,7 @@ async function serve({ id, request, access }: ToWorker & { type: 'call' }): Prom
         reach,
         schemas,
         dialects: DIALECTS,
-        modules: offeredTools,
+        modules: loadModuleTools,
         user: caller.credentials?.accessKey,
       }),
     )
@@ -64,19 +64,19 @@ async function serve({ id, request, access }: ToWorker & { type: 'call' }): Prom
   calls.set(id, open)
   await answer(request, replyOf(id, open), { api, clock, signal, run, version })
   calls.delete(id)
-  post({ id, type: 'done' })
+  postToMainThread({ id, type: 'done' })
 }
 
-function replyOf(id: number, { unsent }: OpenCall): Reply {
+function replyOf(id: number, { unsent }: ActiveCall): Reply {
   return {
-    head: (statusCode, headers) => post({ id, type: 'head', statusCode, headers }),
+    head: (statusCode, headers) => postToMainThread({ id, type: 'head', statusCode, headers }),
     write(given, onSent) {
-      // a copy can be moved to the other thread, which then copies nothing
+      // The bytes get their own buffer, which can be transferred to the main thread without another copy.
       const bytes = new Uint8Array(given)
       unsent.push(onSent)
-      post({ id, type: 'write', bytes }, [bytes.buffer])
+      postToMainThread({ id, type: 'write', bytes }, [bytes.buffer])
     },
-    end: () => post({ id, type: 'end' }),
-    destroy: () => post({ id, type: 'destroy' }),
+    end: () => postToMainThread({ id, type: 'end' }),
+    destroy: () => postToMainThread({ id, type: 'destroy' }),
   }
 }

@@ -5,37 +5,38 @@ import type { Client } from '../../client/index.ts'
 import type { Caller } from '../../dashboard/api/api-request.ts'
 import type { ClusterAccess } from './worker-messages.ts'
 
-/** A client is closed after this time without calls. It has the secret of its user. */
+/** A client is closed after this time without calls, because it holds its user's secret key. */
 const IDLE_MS = 60_000
 
-/** Each has a connection to every broker. */
-const KEPT_MAX = 16
+/** The limit on cached clients, each of which connects to every broker. */
+const CACHED_CLIENTS_MAX = 16
 
-/** Without an address, the process acts for itself. */
+/** The user that a client acts for. Without `address`, the process acts for itself. */
 export type ClientUser = Omit<Caller, 'address'> & { readonly address?: string }
 
-/** For questions of the process to the cluster. It never has the user of the environment. */
-export const UNSIGNED: ClientUser = { owner: '', credentials: undefined }
+/** The anonymous user for the process's own cluster queries, which never use credentials from the environment. */
+export const ANONYMOUS_USER: ClientUser = { owner: '', credentials: undefined }
 
-interface Kept {
+interface CachedClient {
   readonly owner: string
   readonly client: Promise<Client>
   calls: number
   idle?: Timer
 }
 
-/** The clients of the worker, or of `ternmq mcp`: one for each caller, which signs with that caller's key. */
+/** A cache of cluster clients for the dashboard or `ternmq mcp`: one per caller, signing with that caller's key. */
 export class CallerClients {
   readonly #host: Host
-  /** The one that was used last is last. */
-  readonly #kept = new Map<string, Kept>()
+  /** The cached clients, least recently used first. */
+  readonly #cache = new Map<string, CachedClient>()
 
   constructor(host: Host) {
     this.#host = host
   }
 
   /**
-   * @param isOwn whether the work gets a client of its own. The producers of a change end with it
+   * Runs `work` with the caller's client.
+   * @param isOwn whether to use a temporary client, so that producers created by `work` are closed afterwards
    * @throws MqError notFound without a NameServer; ClientError
    */
   async use<Result>(
@@ -47,50 +48,50 @@ export class CallerClients {
     work: (client: Client) => Promise<Result>,
   ): Promise<Result> {
     const key = JSON.stringify([caller, access])
-    const known = isOwn ? undefined : this.#kept.get(key)
+    const known = isOwn ? undefined : this.#cache.get(key)
     const kept = known ?? { owner: caller.owner, client: this.#connect(caller, access), calls: 0 }
     kept.calls++
     kept.idle?.cancel()
-    if (!isOwn) this.#keep(key, kept)
+    if (!isOwn) this.#addToCache(key, kept)
     try {
       const client = await kept.client.catch((error: unknown) => {
-        if (this.#kept.get(key) === kept) this.#drop(key)
+        if (this.#cache.get(key) === kept) this.#evict(key)
         throw error
       })
       return await work(client)
     } finally {
       if (--kept.calls === 0) {
-        if (this.#kept.get(key) === kept) kept.idle = this.#host.clock.after(IDLE_MS, () => this.#drop(key))
+        if (this.#cache.get(key) === kept) kept.idle = this.#host.clock.after(IDLE_MS, () => this.#evict(key))
         else this.#close(kept)
       }
     }
   }
 
-  /** Closes the clients of an owner, each after its last call. */
+  /** Closes the clients of a session or user, each after its last call. */
   forget(owner: string): void {
-    for (const [key, kept] of this.#kept) if (kept.owner === owner) this.#drop(key)
+    for (const [key, kept] of this.#cache) if (kept.owner === owner) this.#evict(key)
   }
 
   /** Closes all clients, each after its last call. */
   close(): void {
-    for (const key of this.#kept.keys()) this.#drop(key)
+    for (const key of this.#cache.keys()) this.#evict(key)
   }
 
-  #keep(key: string, kept: Kept): void {
-    this.#kept.delete(key)
-    this.#kept.set(key, kept)
-    const [oldest] = this.#kept.keys()
-    if (oldest !== undefined && this.#kept.size > KEPT_MAX) this.#drop(oldest)
+  #addToCache(key: string, kept: CachedClient): void {
+    this.#cache.delete(key)
+    this.#cache.set(key, kept)
+    const [oldest] = this.#cache.keys()
+    if (oldest !== undefined && this.#cache.size > CACHED_CLIENTS_MAX) this.#evict(oldest)
   }
 
-  #drop(key: string): void {
-    const kept = this.#kept.get(key)
-    this.#kept.delete(key)
+  #evict(key: string): void {
+    const kept = this.#cache.get(key)
+    this.#cache.delete(key)
     kept?.idle?.cancel()
     if (kept?.calls === 0) this.#close(kept)
   }
 
-  #close({ client }: Kept): void {
+  #close({ client }: CachedClient): void {
     client
       .then((each) => each.close())
       .catch((error: unknown) =>

@@ -6,7 +6,7 @@ import { decodeAcl } from '../../auth/policy.ts'
 import { SecretBox } from '../../auth/secret-box.ts'
 import { UserTable } from '../../auth/user-table.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
-import { needsAddress } from './cluster-access.ts'
+import { needsCallerAddress } from './cluster-access.ts'
 
 describe('needsAddress', () => {
   it('is true for a caller on another machine whose policy has addresses', () => {
@@ -19,7 +19,7 @@ describe('needsAddress', () => {
       acls.put(decodeAcl(Buffer.from(JSON.stringify({ policies: [{ entries }] })), `User:${name}`))
     }
     const needs = (accessKey: string, address: string): boolean =>
-      needsAddress(new UserAuthority(users, acls, true), {
+      needsCallerAddress(new UserAuthority(users, acls, true), {
         owner: '',
         address,
         credentials: { accessKey, secretKey: accessKey },

@@ -6,8 +6,8 @@ import type { System } from '../system/system.ts'
 import type { ClusterAccess } from './worker-messages.ts'
 
 /**
- * The dashboard reaches the cluster as the broker does: with TLS if `tlsEnable` is set. Otherwise the processes
- * of one start accept its plain connections by their secret, also if they enforce TLS.
+ * Returns how the dashboard connects to the cluster: with TLS if `tlsEnable` is set, like the broker. Otherwise
+ * processes of the same `ternmq start` accept its plain connections by a shared secret, even if they enforce TLS.
  */
 export function clusterAccessOf(system: System, siblings: Siblings, caller?: Caller): ClusterAccess {
   const { client, server } = system.tls ?? {}
@@ -17,19 +17,19 @@ export function clusterAccessOf(system: System, siblings: Siblings, caller?: Cal
     origin: {
       via: 'dashboard',
       key: system.originKey,
-      home: system.home,
-      isRequired: caller !== undefined && needsAddress(system.users, caller),
+      home: system.homeBroker,
+      isRequired: caller !== undefined && needsCallerAddress(system.users, caller),
     },
     security: {
-      // a thread gets only data
+      // The revocation lists are left out, because only plain data can be sent to a worker thread.
       client: client && { ...client, credentials: { ...client.credentials, revocations: undefined } },
       siblings: server?.siblings && { ...siblings, ports: [...siblings.ports, ...ownPorts] },
     },
   }
 }
 
-/** Whether a server that sees only the address of this machine could give the caller too many rights. */
-export function needsAddress(users: Authority | undefined, { address, credentials }: Caller): boolean {
+/** Whether the caller's rights depend on its source address, which the dashboard must then forward to servers. */
+export function needsCallerAddress(users: Authority | undefined, { address, credentials }: Caller): boolean {
   if (!credentials || isLoopback(address)) return false
   return users?.principal(credentials.accessKey)?.dependsOnAddress === true
 }

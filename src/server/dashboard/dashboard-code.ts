@@ -1,3 +1,3 @@
-// What only the dashboard needs. scripts/bundle.mjs puts it into a bundle of its own, so that a server starts
-// without it. Import it only with `import()`.
+// The entry point of the dashboard bundle (scripts/bundle.mjs). Import it only with `import()`, so that a server starts
+// without loading it.
 export { openDashboard } from './open-dashboard.ts'

@@ -4,13 +4,13 @@ import type { Caller } from '../../dashboard/api/api-request.ts'
 import type { Config } from '../config/settings.ts'
 import type { ClusterAccess } from './worker-messages.ts'
 
-/** What the dashboard needs of its server. */
+/** What the dashboard needs from the server that hosts it. */
 export interface DashboardSource {
   readonly host: Pick<Host, 'clock' | 'random' | 'log'>
   readonly config: Config
-  /** The folder with the built page. */
+  /** The folder with the dashboard's built web page. */
   readonly pageDir: URL
-  /** Undefined without authentication, and until they are read. */
+  /** Returns the users who can log in. Undefined without authentication, and until they are loaded. */
   readonly users: () => Authority | undefined
   readonly access: (caller?: Caller) => ClusterAccess
 }

@@ -5,12 +5,12 @@ import { isLoopback } from '../../base/written/address.ts'
 import type { AccessRules } from '../../dashboard/access/visitor.ts'
 import { environmentName, readConfig } from '../config/config.ts'
 import { type Config, type SettingName, settingOf } from '../config/settings.ts'
-import { rulesOf } from './access-rules.ts'
+import { accessRulesOf } from './access-rules.ts'
 import type { HttpFlags } from './remote-settings.ts'
 
 const FLAG_NAMES = { hosts: '--hosts', proxies: '--tls-proxies', certificate: '--tls-server-cert-path' }
 
-/** The flags as the settings of a server that has the same rules for its dashboard. */
+/** The HTTP flags of `ternmq dashboard` or `ternmq mcp`, converted to the equivalent server settings. */
 export interface HttpConfig {
   readonly port: number
   readonly config: Config
@@ -26,12 +26,12 @@ export function httpConfigOf(flags: HttpFlags, log: Logger): HttpConfig {
   const password = process.env[environmentName('tlsServerKeyPassword')]
   const given = {
     flags: {
-      ...checked('bindAddress', '--bind-address', bindAddress),
-      ...checked('dashboardHosts', FLAG_NAMES.hosts, hosts),
-      ...checked('dashboardTlsProxies', FLAG_NAMES.proxies, tlsProxies),
-      ...checked('dashboardIdleMinutes', '--idle-minutes', flags.idleMinutes),
-      ...checked('tlsServerCertPath', FLAG_NAMES.certificate, tlsServerCertPath),
-      ...checked('tlsServerKeyPath', '--tls-server-key-path', tlsServerKeyPath),
+      ...flagAsSetting('bindAddress', '--bind-address', bindAddress),
+      ...flagAsSetting('dashboardHosts', FLAG_NAMES.hosts, hosts),
+      ...flagAsSetting('dashboardTlsProxies', FLAG_NAMES.proxies, tlsProxies),
+      ...flagAsSetting('dashboardIdleMinutes', '--idle-minutes', flags.idleMinutes),
+      ...flagAsSetting('tlsServerCertPath', FLAG_NAMES.certificate, tlsServerCertPath),
+      ...flagAsSetting('tlsServerKeyPath', '--tls-server-key-path', tlsServerKeyPath),
     },
     environment: password ? { tlsServerKeyPassword: password } : {},
   }
@@ -41,11 +41,11 @@ export function httpConfigOf(flags: HttpFlags, log: Logger): HttpConfig {
       'invalidParameter',
       'A login from another machine needs TLS. Add --tls-server-cert-path and --tls-server-key-path, or --tls-proxies if a proxy provides it.',
     )
-  return { port, config, rules: { ...rulesOf(config), settingNames: FLAG_NAMES } }
+  return { port, config, rules: { ...accessRulesOf(config), settingNames: FLAG_NAMES } }
 }
 
-/** An error names the flag, and not the setting. */
-function checked(name: SettingName, flag: string, text: string | undefined): Record<string, string> {
+/** Validates a flag's value and returns it as a setting. Errors name the flag, not the setting. */
+function flagAsSetting(name: SettingName, flag: string, text: string | undefined): Record<string, string> {
   if (text === undefined) return {}
   try {
     settingOf(name).parse(flag, text)

@@ -1,7 +1,7 @@
 import type { ServedDashboard } from '../http/served-dashboard.ts'
 import type { DashboardSource } from './dashboard-source.ts'
 
-/** Loads the code of the dashboard for its first request. Undefined if `dashboardMode` turns it off. */
+/** Returns a dashboard that loads its code on the first request. Undefined if `dashboardMode` turns it off. */
 export function lazyDashboard(source: DashboardSource): ServedDashboard | undefined {
   if (source.config.dashboardMode === 'disabled') return undefined
   let opened: ServedDashboard | undefined

@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { plainAddress } from '../../base/host/real/socket-ends.ts'
 import type { Exchange, WebRequest } from '../../dashboard/exchange.ts'
-import { GUARD_HEADERS } from '../../dashboard/page-files.ts'
+import { SECURITY_HEADERS } from '../../dashboard/page-files.ts'
 
-/** A connection is closed if a body does not arrive, or a response is not read, for this time. */
+/** A connection is closed if its request body stalls, or its response is not read, for this long. */
 const STALL_MS = 60_000
 
-/** A request of node:http, for the rules of access. */
+/** Converts a node:http request to the form that the access rules check. */
 export function webRequestOf({ headers, method = '', socket, url = '' }: IncomingMessage): WebRequest {
   return {
     method,
@@ -21,14 +21,14 @@ export function webRequestOf({ headers, method = '', socket, url = '' }: Incomin
 export function exchangeOf(request: IncomingMessage, response: ServerResponse): Exchange {
   const { socket } = request
   const isOver = (): boolean => response.writableEnded || socket.destroyed
-  // a verb can be silent for long
+  // An admin command can run long without output, so only stalled transfers time out.
   response.setTimeout(STALL_MS, () => {
     if (!request.complete || socket.writableLength > 0) socket.destroy()
   })
   return {
     ...webRequestOf(request),
     closed: new Promise((resolve) => {
-      // a response that waits behind another one on its connection has no event of its own
+      // A response queued behind another one gets no close event, so the socket is watched too.
       const onClose = (): void => {
         socket.off('close', onClose)
         resolve()
@@ -41,9 +41,9 @@ export function exchangeOf(request: IncomingMessage, response: ServerResponse): 
     head(statusCode, headers) {
       if (response.headersSent) socket.destroy()
       if (isOver()) return
-      // the rest of the body is not read
+      // The connection cannot be reused, because the rest of the body is not read.
       if (!request.complete && request.method === 'POST') response.shouldKeepAlive = false
-      response.writeHead(statusCode, { ...GUARD_HEADERS, ...headers })
+      response.writeHead(statusCode, { ...SECURITY_HEADERS, ...headers })
     },
     write(bytes, onSent) {
       if (isOver()) onSent?.()

@@ -1,21 +1,24 @@
 import { readFile } from 'node:fs/promises'
 import { errnoOf } from '../../base/errors.ts'
 import { RELEASE } from '../../base/release.ts'
-import { ownUsers } from '../../dashboard/access/accounts.ts'
+import { localAuthenticator } from '../../dashboard/access/accounts.ts'
 import { type CallRunner, Dashboard, type DashboardParts } from '../../dashboard/dashboard.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
-import { placeOf } from '../http/http-port.ts'
+import { socketKeyOf } from '../http/http-port.ts'
 import type { ServedDashboard } from '../http/served-dashboard.ts'
-import { rulesOf } from './access-rules.ts'
+import { accessRulesOf } from './access-rules.ts'
 import type { DashboardSource } from './dashboard-source.ts'
 import { exchangeOf } from './node-exchange.ts'
 import { WorkerRunner } from './worker-runner.ts'
 
-/** The dashboard of a server, with that server's users. */
+/** Opens the dashboard that is built into a server, with that server's users. */
 export function openDashboard(source: DashboardSource): ServedDashboard {
   const { config, users } = source
   const needsLogin = config.authenticationEnabled || config.aclEnable
-  return connectDashboard(source, { rules: rulesOf(config), users: ownUsers(needsLogin, users) })
+  return connectDashboard(source, {
+    rules: accessRulesOf(config),
+    users: localAuthenticator(needsLogin, users),
+  })
 }
 
 /** Connects the dashboard to node:http, the files of its page, and its worker. */
@@ -48,15 +51,15 @@ export function connectDashboard(
     isReadOnly: config.dashboardMode === 'readOnly',
     idleMinutes: config.dashboardIdleMinutes,
     namesrv: () => access().namesrv,
-    readFile: (name) => fileIfThere(new URL(name, pageDir)),
+    readFile: (name) => readFileIfExists(new URL(name, pageDir)),
   })
   return {
     respond(request, response) {
       const exchange = exchangeOf(request, response)
-      places.set(exchange, placeOf(request.socket))
+      places.set(exchange, socketKeyOf(request.socket))
       return dashboard.respond(exchange)
     },
-    isBusy: (socket) => [...busy].some((reply) => places.get(reply) === placeOf(socket)),
+    isBusy: (socket) => [...busy].some((reply) => places.get(reply) === socketKeyOf(socket)),
     close() {
       dashboard.close()
       worker.close()
@@ -64,7 +67,7 @@ export function connectDashboard(
   }
 }
 
-async function fileIfThere(file: URL): Promise<Uint8Array | undefined> {
+async function readFileIfExists(file: URL): Promise<Uint8Array | undefined> {
   try {
     return await readFile(file)
   } catch (error) {

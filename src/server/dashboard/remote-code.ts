@@ -1,2 +1,2 @@
-// What only `ternmq dashboard` needs. scripts/bundle-commands.mjs puts it into a bundle of its own.
+// The entry point of the separate bundle for `ternmq dashboard` (scripts/bundle-commands.mjs).
 export { serveDashboard } from './remote-dashboard.ts'

@@ -4,10 +4,10 @@ import { MqError } from '../../base/errors.ts'
 import { ClusterLogins } from '../../dashboard/access/cluster-logins.ts'
 import { ClusterUsers } from '../../dashboard/access/cluster-users.ts'
 import { sendJson } from '../../dashboard/exchange.ts'
-import { Refusal } from '../../dashboard/refusal.ts'
+import { HttpError } from '../../dashboard/refusal.ts'
 import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
 import type { ServedDashboard } from '../http/served-dashboard.ts'
-import { UNSIGNED } from './caller-clients.ts'
+import { ANONYMOUS_USER } from './caller-clients.ts'
 import { httpConfigOf } from './http-config.ts'
 import { exchangeOf } from './node-exchange.ts'
 import { connectDashboard } from './open-dashboard.ts'
@@ -24,8 +24,8 @@ export function serveDashboard(settings: DashboardSettings, interrupt: AbortSign
     const { access, host } = remote
     const { isReadOnly, namesrv, schemasFile, security } = settings
     const http = httpConfigOf(settings.http, host.log)
-    const logins = new ClusterLogins(host.clock, (work) => remote.use(UNSIGNED, false, work))
-    const users = await usersOf(remote, logins, settings.http.insecureOpen === true)
+    const logins = new ClusterLogins(host.clock, (work) => remote.use(ANONYMOUS_USER, false, work))
+    const users = await loadClusterUsers(remote, logins, settings.http.insecureOpen === true)
     const dashboard = connectDashboard(
       {
         host,
@@ -45,8 +45,8 @@ export function serveDashboard(settings: DashboardSettings, interrupt: AbortSign
   })
 }
 
-/** Asks the cluster once, so that a wrong address is reported at the start. */
-async function usersOf(
+/** Returns the login check for the cluster's users. Queries the cluster once, so a wrong address fails early. */
+async function loadClusterUsers(
   { host, use }: RemoteProcess,
   logins: ClusterLogins,
   isInsecureOpen: boolean,
@@ -60,7 +60,7 @@ async function usersOf(
     { hasUsers, isInsecureOpen },
     {
       hasUsers: () => logins.needsLogin(),
-      // a client that is kept would still have the secret after a logout
+      // A temporary client is used, because a cached one would still hold the secret after a logout.
       accepts: (credentials, address) =>
         use({ owner: '', credentials, address }, true, (client) => logins.accepts(client)),
     },
@@ -81,11 +81,11 @@ async function respond(
   else if (path === '/readyz')
     await logins.needsLogin().then(
       () => sendJson(exchange, 200, { status: 'ready' }),
-      // this needs no login, so it has no addresses
+      // This route needs no login, so its response reveals no addresses.
       () => sendJson(exchange, 503, { status: 'not ready', reason: 'no NameServer responds' }),
     )
   else
-    new Refusal(
+    new HttpError(
       'notFound',
       'There is no such route. The dashboard is at /, and its API at /api/v1/openapi.json.',
     ).send(exchange)

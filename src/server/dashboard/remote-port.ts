@@ -3,22 +3,22 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { keyFiles } from '../../base/host/real/real-key-files.ts'
 import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/sparse-log.ts'
 import { TlsFiles } from '../../security/tls-files.ts'
-import { dialText } from '../config/addresses.ts'
+import { connectAddressOf } from '../config/addresses.ts'
 import { openHttpPort } from '../http/http-port.ts'
 import type { HttpConfig } from './http-config.ts'
 import type { RemoteProcess } from './remote-process.ts'
 
 const CONNECTIONS_MAX = 256
 
-interface Served {
-  /** Its name in errors. */
+interface HttpService {
+  /** The service's name in error messages. */
   readonly what: string
-  /** Never rejects. */
+  /** Handles a request. Never rejects. */
   readonly respond: (request: IncomingMessage, response: ServerResponse) => Promise<void>
   readonly isBusy: (socket: Socket) => boolean
-  /** What is printed when the port is open. */
+  /** Returns the line to print once the port is open. */
   readonly lineOf: (url: string) => string
 }
 
@@ -29,7 +29,7 @@ interface Served {
 export async function serveUntilStopped(
   { host, signal }: Pick<RemoteProcess, 'host' | 'signal'>,
   { config, port }: HttpConfig,
-  { isBusy, lineOf, respond, what }: Served,
+  { isBusy, lineOf, respond, what }: HttpService,
 ): Promise<void> {
   const files = new TlsFiles(config, host, keyFiles())
   const tls = files.security?.server
@@ -38,10 +38,10 @@ export async function serveUntilStopped(
     at: { host: config.bindAddress, port },
     connectionsMax: CONNECTIONS_MAX,
     isBusy,
-    tls: tls && new TlsHandshakes(tls, new SparseLog(host.log, host.clock)),
+    tls: tls && new TlsHandshakes(tls, new RateLimitedLog(host.log, host.clock)),
   })
   files.watch()
-  process.stdout.write(`${lineOf(`${tls ? 'https' : 'http'}://${dialText(endpoint, config)}`)}\n`)
+  process.stdout.write(`${lineOf(`${tls ? 'https' : 'http'}://${connectAddressOf(endpoint, config)}`)}\n`)
   if (!signal.aborted) await once(signal, 'abort')
   files.stop()
   server.close()

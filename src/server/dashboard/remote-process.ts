@@ -9,21 +9,21 @@ import { CallerClients, type ClientUser } from './caller-clients.ts'
 import type { ClusterSettings } from './remote-settings.ts'
 import type { ClusterAccess } from './worker-messages.ts'
 
-/** A process that serves a cluster without being a part of it. */
+/** A standalone `ternmq dashboard` or `ternmq mcp` process, which is only a client of the cluster. */
 export interface RemoteProcess {
   readonly host: Host
   readonly access: ClusterAccess
   /** Aborted when the process must end. */
   readonly signal: AbortSignal
   /**
-   * Lends a client of a user.
+   * Runs `work` with a cluster client that acts as `user`.
    * @param isOwn whether the client is closed after the work
    */
   use<Result>(user: ClientUser, isOwn: boolean, work: (client: Client) => Promise<Result>): Promise<Result>
 }
 
 interface RemoteOptions extends ClusterSettings {
-  /** The name for audit logs. */
+  /** The tool's name in audit logs: `dashboard` or `mcp`. */
   readonly via: string
   /** Ends the process, as SIGTERM does. */
   readonly interrupt: AbortSignal
@@ -34,17 +34,17 @@ function print(fields: object, text: string): void {
   process.stderr.write(`ternmq: ${terminalMessage(text + details)}\n`)
 }
 
-/** Writes to standard error. Standard output has the messages of MCP, or the address of the server. */
+/** Logs to standard error, because standard output carries MCP messages or the server's address. */
 const log: Logger = { ...SILENT_LOG, info: print, warn: print, error: print }
 
-/** Runs `serve`, and closes its clients afterwards. */
+/** Runs `serve` as a standalone dashboard or MCP process, and closes its cluster clients afterwards. */
 export async function runRemote(
   { interrupt, namesrv, security, via }: RemoteOptions,
   serve: (remote: RemoteProcess) => Promise<void>,
 ): Promise<void> {
   const ending = new AbortController()
   process.once('SIGTERM', () => ending.abort())
-  // the result of a call has its errors, so the log of the clients is off
+  // Client logging is off, because each call's result already reports its errors.
   const clients = new CallerClients(realHost(SILENT_LOG))
   const access: ClusterAccess = {
     namesrv: addressesOf(namesrv),

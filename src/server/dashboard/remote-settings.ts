@@ -1,16 +1,16 @@
-// Settings of the commands that serve a cluster without being a part of it: `ternmq dashboard` and `ternmq mcp`.
+// Settings of `ternmq dashboard` and `ternmq mcp`, which run outside the cluster as its clients.
 import type { ConnectOptions } from '../../client/index.ts'
 
-/** How this process connects to the cluster, from its environment. */
-export type Security = Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>
+/** The credentials and TLS options for connecting to the cluster, from environment variables. */
+export type ConnectSecurity = Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>
 
-/** The cluster that a command serves. */
+/** How `ternmq dashboard` or `ternmq mcp` connects to its cluster. */
 export interface ClusterSettings {
   readonly namesrv: string
-  readonly security: Security
+  readonly security: ConnectSecurity
 }
 
-/** The flags for HTTP, as they were typed. */
+/** The unparsed command-line flags for the HTTP listener. */
 export interface HttpFlags {
   readonly port: string
   readonly bindAddress?: string
@@ -19,14 +19,14 @@ export interface HttpFlags {
   readonly tlsServerCertPath?: string
   readonly tlsServerKeyPath?: string
   readonly insecureOpen?: boolean
-  /** Only `ternmq dashboard` has sessions. */
+  /** The idle timeout of login sessions. Only `ternmq dashboard` has sessions. */
   readonly idleMinutes?: string
 }
 
 /** The command line of `ternmq dashboard`. */
 export interface DashboardSettings extends ClusterSettings {
   readonly isReadOnly: boolean
-  /** Empty if there is none. */
+  /** The path of the file that lists message schemas. Empty if there is none. */
   readonly schemasFile: string
   readonly http: HttpFlags
 }

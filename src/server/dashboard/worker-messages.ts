@@ -2,23 +2,23 @@ import type { NetSecurity } from '../../base/host.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { ApiRequest } from '../../dashboard/api/api-request.ts'
 import type { Headers } from '../../dashboard/exchange.ts'
-import type { RefusalKind } from '../../dashboard/refusal.ts'
+import type { HttpErrorKind } from '../../dashboard/refusal.ts'
 
-/** How the worker reaches the cluster. It comes with each call, as certificates and ports can change. */
+/** How the dashboard worker connects to the cluster. Sent with each call, as certificates and ports can change. */
 export interface ClusterAccess {
   readonly namesrv: readonly string[]
   readonly security: Pick<NetSecurity, 'client' | 'siblings'>
-  /** How it reports the address of the caller to servers. */
+  /** How the worker reports the caller's address to servers. */
   readonly origin: Omit<ToolOrigin, 'address'>
 }
 
-/** What the worker is started with. */
+/** The `workerData` of the dashboard's worker thread. */
 export interface WorkerStart {
   readonly version: string
   readonly schemasFile?: string | undefined
 }
 
-/** From the event loop of the server to the worker. */
+/** A message from the server's main thread to the dashboard worker. */
 export type ToWorker =
   | {
       readonly type: 'call'
@@ -26,12 +26,12 @@ export type ToWorker =
       readonly request: ApiRequest
       readonly access: ClusterAccess
     }
-  /** The connection has taken the oldest `write` that was not confirmed yet. */
+  /** The HTTP connection has accepted the oldest unconfirmed `write`. */
   | { readonly type: 'sent'; readonly id: number }
-  | { readonly type: 'abort'; readonly id: number; readonly kind: RefusalKind; readonly message: string }
+  | { readonly type: 'abort'; readonly id: number; readonly kind: HttpErrorKind; readonly message: string }
   | { readonly type: 'forget'; readonly owner: string }
 
-/** The calls of `Reply`, and the state of the verb. `done` is the last message of a call. */
+/** A message from the dashboard worker: a `Reply` method call, or the command's state. `done` comes last. */
 export type FromWorker = { readonly id: number } & (
   | { readonly type: 'head'; readonly statusCode: number; readonly headers: Headers }
   | { readonly type: 'write'; readonly bytes: Uint8Array }

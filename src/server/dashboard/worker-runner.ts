@@ -4,41 +4,41 @@ import type { Clock, Logger, Timer } from '../../base/host.ts'
 import type { ApiRequest, Caller } from '../../dashboard/api/api-request.ts'
 import type { CallRunner } from '../../dashboard/dashboard.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
-import { Refusal } from '../../dashboard/refusal.ts'
+import { HttpError } from '../../dashboard/refusal.ts'
 import type { ClusterAccess, FromWorker, ToWorker, WorkerStart } from './worker-messages.ts'
 
-/** The worker ends after this time without calls, and its memory is free again. */
+/** The worker thread is stopped after this time without calls, to free its memory. */
 const IDLE_MS = 60_000
 
 const LIMITS = { maxOldGenerationSizeMb: 256, maxYoungGenerationSizeMb: 16 }
 
-type Control = Parameters<CallRunner['run']>[2]
+type CallControl = Parameters<CallRunner['run']>[2]
 
-interface OpenCall {
+interface ActiveCall {
   readonly reply: Reply
   readonly onChange: () => void
-  readonly settle: (failure?: Refusal) => void
+  readonly settle: (failure?: HttpError) => void
   hasHead: boolean
 }
 
-interface Parts extends WorkerStart {
+interface WorkerRunnerParts extends WorkerStart {
   readonly clock: Clock
   readonly log: Logger
-  /** The program of the worker. */
+  /** The worker thread's script. */
   readonly file: URL
   readonly access: (caller: Caller) => ClusterAccess
 }
 
-/** Runs verbs in a thread of their own: they read whole tables, which would hold up the messages of clients. */
+/** Runs the dashboard's admin commands in a worker thread, as reading whole tables would delay client messages. */
 export class WorkerRunner implements CallRunner {
-  readonly #parts: Parts
-  readonly #calls = new Map<number, OpenCall>()
+  readonly #parts: WorkerRunnerParts
+  readonly #calls = new Map<number, ActiveCall>()
   #worker: Worker | undefined
-  #idle: Timer | undefined
+  #idleTimer: Timer | undefined
   #lastId = 0
   #isClosed = false
 
-  constructor(parts: Parts) {
+  constructor(parts: WorkerRunnerParts) {
     this.#parts = parts
   }
 
@@ -46,15 +46,15 @@ export class WorkerRunner implements CallRunner {
     return this.#worker !== undefined
   }
 
-  run(request: ApiRequest, reply: Reply, { signal, onChange }: Control): Promise<void> {
+  run(request: ApiRequest, reply: Reply, { signal, onChange }: CallControl): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (this.#isClosed) throw stopping()
+      if (this.#isClosed) throw shuttingDownError()
       const id = ++this.#lastId
       const onAbort = (): void => {
-        const { kind, message }: Refusal = signal.reason
+        const { kind, message }: HttpError = signal.reason
         this.#post({ type: 'abort', id, kind, message })
       }
-      const settle = (failure?: Refusal): void => {
+      const settle = (failure?: HttpError): void => {
         signal.removeEventListener('abort', onAbort)
         this.#calls.delete(id)
         if (this.#calls.size === 0 && this.#worker) this.#stopWhenIdle()
@@ -63,7 +63,7 @@ export class WorkerRunner implements CallRunner {
       }
       const access = this.#parts.access(request.caller)
       this.#worker ??= this.#start()
-      this.#idle?.cancel()
+      this.#idleTimer?.cancel()
       this.#calls.set(id, { reply, onChange, settle, hasHead: false })
       signal.addEventListener('abort', onAbort)
       this.#post({ type: 'call', id, request, access })
@@ -82,11 +82,11 @@ export class WorkerRunner implements CallRunner {
 
   close(): void {
     this.#isClosed = true
-    this.#stop(stopping())
+    this.#stop(shuttingDownError())
   }
 
   #stopWhenIdle(): void {
-    this.#idle = this.#parts.clock.after(IDLE_MS, () => this.#stop())
+    this.#idleTimer = this.#parts.clock.after(IDLE_MS, () => this.#stop())
   }
 
   #post(message: ToWorker): void {
@@ -96,25 +96,25 @@ export class WorkerRunner implements CallRunner {
   #start(): Worker {
     const { file, log, schemasFile, version } = this.#parts
     const workerData: WorkerStart = { schemasFile, version }
-    // the environment of the server can contain its secrets
+    // The worker gets no environment variables, because they can contain the server's secrets.
     const worker = new Worker(file, { resourceLimits: LIMITS, workerData, env: {}, execArgv: [] })
     const onLost = (reason: string): void => {
       if (this.#worker !== worker) return
       log.error({ error: reason }, 'the worker of the dashboard has failed. The next call starts a new one')
       this.#stop(
-        new Refusal(
+        new HttpError(
           'internal',
           `The call was interrupted: ${reason}. If it changes something, check the result.`,
         ),
       )
     }
-    worker.on('message', (message: FromWorker) => this.#take(message))
+    worker.on('message', (message: FromWorker) => this.#onWorkerMessage(message))
     worker.on('error', (error) => onLost(messageOf(error)))
     worker.on('exit', (code) => onLost(`it has ended with code ${code}`))
     return worker
   }
 
-  #take(message: FromWorker): void {
+  #onWorkerMessage(message: FromWorker): void {
     const { id } = message
     const call = this.#calls.get(id)
     if (!call) return
@@ -129,9 +129,9 @@ export class WorkerRunner implements CallRunner {
     else call.settle()
   }
 
-  /** @param failure for the calls in progress */
-  #stop(failure?: Refusal): void {
-    this.#idle?.cancel()
+  /** Terminates the worker, and ends the calls in progress with `failure`. */
+  #stop(failure?: HttpError): void {
+    this.#idleTimer?.cancel()
     void this.#worker?.terminate()
     this.#worker = undefined
     for (const { hasHead, reply, settle } of this.#calls.values()) {
@@ -141,6 +141,6 @@ export class WorkerRunner implements CallRunner {
   }
 }
 
-function stopping(): Refusal {
-  return new Refusal('shuttingDown', 'The server is stopping.')
+function shuttingDownError(): HttpError {
+  return new HttpError('shuttingDown', 'The server is stopping.')
 }

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { cachePlaces, inFirstPlace } from './cache-folder.ts'
+import { cacheFolderCandidates, fillFirstUsableFolder } from './cache-folder.ts'
 
 function folderWith(t: TestContext, mode: number): string {
   const parent = realpathSync(mkdtempSync(join(tmpdir(), 'ternmq-places-')))
@@ -23,12 +23,12 @@ function folderWith(t: TestContext, mode: number): string {
   return folder
 }
 
-const chosen = (...places: string[]): string => inFirstPlace(places, 'v', () => undefined)
+const chosen = (...places: string[]): string => fillFirstUsableFolder(places, 'v', () => undefined)
 
 describe('the cache of the executable', { skip: process.platform === 'win32' }, () => {
   it('is only in the chosen place, if there is one', () => {
-    assert.deepEqual(cachePlaces({ TERNMQ_CACHE_DIR: '/a', XDG_CACHE_HOME: '/b' }), ['/a'])
-    assert.equal(cachePlaces({ XDG_CACHE_HOME: '/b' })[0], '/b/ternmq')
+    assert.deepEqual(cacheFolderCandidates({ TERNMQ_CACHE_DIR: '/a', XDG_CACHE_HOME: '/b' }), ['/a'])
+    assert.equal(cacheFolderCandidates({ XDG_CACHE_HOME: '/b' })[0], '/b/ternmq')
   })
 
   it('can be a private folder in one like /tmp', (t) => {

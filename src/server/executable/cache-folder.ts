@@ -7,15 +7,15 @@ import { homeDir } from '../config/home-dir.ts'
 
 const WRITABLE_BY_OTHERS = 0o022
 
-/** In such a folder, as in /tmp, only the owner of an entry can rename or remove it. */
+/** The sticky bit: in such a folder, like /tmp, only an entry's owner can rename or remove it. */
 const STICKY = 0o1000
 
-/** The folders in which the executable may keep its files, best first. */
-export function cachePlaces(variables: NodeJS.ProcessEnv): string[] {
+/** Returns the candidate folders for unpacking the single executable, best first. */
+export function cacheFolderCandidates(variables: NodeJS.ProcessEnv): string[] {
   const chosen = variables[clientVariables.cacheDir]
   if (chosen) return [chosen]
   const user = process.geteuid?.()
-  // Windows has no modes to check, and only this folder is certainly private
+  // Windows has no file modes to check, and only the local app data folder is certainly private.
   if (user === undefined)
     return [join(variables.LOCALAPPDATA || join(homeDir(), 'AppData', 'Local'), 'ternmq')]
   const { XDG_CACHE_HOME = '' } = variables
@@ -24,11 +24,11 @@ export function cachePlaces(variables: NodeJS.ProcessEnv): string[] {
 }
 
 /**
- * Calls `fill` with the folder `name` of the first place that is private and can be filled.
- * @returns that folder
- * @throws Error with the reason of each place
+ * Calls `fill` with the subfolder `name` of each private candidate folder, until one call succeeds.
+ * @returns the filled folder
+ * @throws Error with the reason why each candidate failed
  */
-export function inFirstPlace(
+export function fillFirstUsableFolder(
   places: readonly string[],
   name: string,
   fill: (folder: string) => void,
@@ -36,7 +36,7 @@ export function inFirstPlace(
   const reasons: string[] = []
   for (const place of places)
     try {
-      const folder = privateFolder(join(privateFolder(place), name))
+      const folder = ensurePrivateFolder(join(ensurePrivateFolder(place), name))
       fill(folder)
       return folder
     } catch (error) {
@@ -48,11 +48,11 @@ export function inFirstPlace(
 }
 
 /**
- * Creates a folder if it is missing.
- * @returns its path without links, which their owners could change later
- * @throws Error if another user than root could change its content, or replace it or a folder above
+ * Creates a folder if it is missing, and checks that it is private.
+ * @returns its real path, because the owner of a symlink could redirect it later
+ * @throws Error if another non-root user could change its content, or replace it or a parent folder
  */
-function privateFolder(path: string): string {
+function ensurePrivateFolder(path: string): string {
   mkdirSync(path, { recursive: true, mode: 0o700 })
   const folder = realpathSync.native(path)
   const user = process.geteuid?.()

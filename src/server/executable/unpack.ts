@@ -11,20 +11,20 @@ import {
 import { dirname, join } from 'node:path'
 import { crc32 } from 'node:zlib'
 
-/** The files in the executable. */
+/** The program files embedded in the single executable. */
 export interface Archive {
-  /** The paths are relative, with `/`. */
+  /** The file list. Paths are relative and use `/`. */
   readonly files: readonly (readonly [path: string, sizeBytes: number, crc: number])[]
-  /** The bytes of all files, in their order. */
+  /** The contents of all files, concatenated in list order. */
   readonly content: Buffer
 }
 
-/** Small enough to stay in the processor's cache between the read and the checksum. */
+/** A read buffer small enough to stay in the CPU cache until its checksum is computed. */
 const chunk = Buffer.allocUnsafe(128 * 1024)
 
 /**
- * Writes the files that are missing or damaged. Each appears by a rename, so concurrent starts need no lock.
- * Each start reads all files, so they need no sync either.
+ * Writes the files that are missing or damaged. Atomic renames let concurrent starts work without a lock. No fsync is
+ * needed, because each start verifies all files.
  * @throws the disk's error; Error if the archive is damaged
  */
 export function unpack({ content, files }: Archive, folder: string): void {
@@ -36,7 +36,7 @@ export function unpack({ content, files }: Archive, folder: string): void {
     const bytes = content.subarray(at - sizeBytes, at)
     if (crc32(bytes) !== crc) throw new Error(`${name} is damaged in the executable itself`)
     try {
-      replace(path, bytes)
+      replaceFileAtomically(path, bytes)
     } catch (error) {
       // Windows cannot replace a file that a concurrent start has written and opened
       if (!isIntact(path, sizeBytes, crc)) throw error
@@ -58,9 +58,9 @@ function isIntact(path: string, sizeBytes: number, crc: number): boolean {
   }
 }
 
-function replace(path: string, bytes: Buffer): void {
+function replaceFileAtomically(path: string, bytes: Buffer): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
-  // not the process id, which containers with a shared volume have in common
+  // The name is random, because containers that share a volume can have the same process id.
   const draft = join(dirname(path), `.${crypto.randomUUID()}`)
   try {
     writeFileSync(draft, bytes, { flag: 'wx', mode: 0o600 })

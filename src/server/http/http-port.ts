@@ -9,10 +9,10 @@ import { acceptTls } from './http-tls.ts'
 export interface HttpPortOptions {
   readonly use: PortUse
   readonly at: Endpoint
-  /** A further connection closes the oldest one that is not busy. */
+  /** The connection limit. A new connection beyond it closes the oldest idle one. */
   readonly connectionsMax: number
   readonly isBusy: (socket: Socket) => boolean
-  /** Undefined without a certificate. */
+  /** Performs the TLS handshakes for HTTPS. Undefined without a certificate. */
   readonly tls: TlsHandshakes | undefined
 }
 
@@ -38,11 +38,11 @@ export async function openHttpPort(
 }
 
 /** Returns a key that is equal for a socket and its TLS socket. */
-export function placeOf({ remoteAddress, remotePort }: Socket): string {
+export function socketKeyOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`
 }
 
-/** Idle connections must neither use up the open files of the process nor keep probes out, nor end a running verb. */
+/** Caps connections by closing the oldest idle one, which protects file descriptors, probes and running commands. */
 function limitConnections(server: Server, { connectionsMax, isBusy }: HttpPortOptions): void {
   const sockets = new Set<Socket>()
   server.on('connection', (socket) => {
@@ -62,7 +62,7 @@ function listen(server: Server, { host, port }: Endpoint): Promise<void> {
     server.once('error', reject)
     server.listen({ host, port }, () => {
       server.off('error', reject)
-      // a connection that could not be accepted, as with too many open files. Its client tries again
+      // Accept errors, such as too many open files, are ignored because the client retries.
       server.on('error', () => undefined)
       resolve()
     })

@@ -1,9 +1,9 @@
 import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Endpoint } from '../../base/host.ts'
-import { Scrapers } from '../../monitoring/scrapers.ts'
+import { ScrapeResponses } from '../../monitoring/scrapers.ts'
 import type { PortUse } from '../config/listening.ts'
 import { openHttpPort } from './http-port.ts'
-import { respond, type Serving } from './routes.ts'
+import { type HttpRouteState, respond } from './routes.ts'
 
 export const HTTP_PORT: PortUse = { what: 'the HTTP server', setting: 'httpPort' }
 
@@ -14,19 +14,19 @@ export interface HttpServer {
 }
 
 /**
- * Serves the routes of `routes.ts`. It listens before the broker starts, so that a long recovery is visible.
- * @param connectionsMax a further connection closes the oldest one
+ * Starts the HTTP server, before the broker, so that probes can see a long recovery.
+ * @param connectionsMax a connection beyond this limit closes the oldest one
  * @param tls undefined without a certificate
  * @throws MqError portTaken, badSetting
  */
 export async function startHttp(
-  serving: Serving,
+  serving: HttpRouteState,
   at: Endpoint,
   connectionsMax: number,
   tls?: TlsHandshakes,
   use = HTTP_PORT,
 ): Promise<HttpServer> {
-  const scrapers = new Scrapers()
+  const scrapers = new ScrapeResponses()
   const { server, endpoint } = await openHttpPort(
     (request, response) => void respond(request, response, serving, scrapers),
     {

@@ -3,7 +3,7 @@ import type { Host } from '../../base/host.ts'
 import type { PortUse } from '../config/listening.ts'
 import type { Config } from '../config/settings.ts'
 import { startHttp } from './http.ts'
-import type { Serving } from './routes.ts'
+import type { HttpRouteState } from './routes.ts'
 
 const PROM_PORT: PortUse = {
   what: 'metricsExporterType=PROM',
@@ -11,7 +11,7 @@ const PROM_PORT: PortUse = {
   addressSetting: 'metricsPromExporterHost',
 }
 
-/** Only scrapers and probes connect to this port. */
+/** The connection limit is low, because only scrapers and probes use the metrics port. */
 const CONNECTIONS_MAX = 16
 
 export interface MetricsExport {
@@ -19,15 +19,15 @@ export interface MetricsExport {
 }
 
 /**
- * Starts what metricsExporterType names, in the process of a broker.
- * @param serving without a dashboard
+ * Starts the Prometheus or OpenTelemetry exporter that `metricsExporterType` selects.
+ * @param serving the process state, without a dashboard
  * @param tls undefined without a certificate
  * @throws MqError portTaken, badSetting
  */
 export async function startMetricsExport(
   host: Host,
   config: Config,
-  serving: Serving,
+  serving: HttpRouteState,
   tls: TlsHandshakes | undefined,
 ): Promise<MetricsExport | undefined> {
   if (config.metricsExporterType === 'DISABLE') return undefined

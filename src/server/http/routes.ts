@@ -4,29 +4,33 @@ import { pipeline } from 'node:stream/promises'
 import { messageOf } from '../../base/errors.ts'
 import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
 import {
-  exporterParts,
+  exporterChunks,
   METRICS_CONTENT_TYPE,
   type MetricsSource,
-  metricsParts,
+  metricsChunks,
 } from '../../monitoring/metrics-page.ts'
-import type { Scrapers } from '../../monitoring/scrapers.ts'
+import type { ScrapeResponses } from '../../monitoring/scrapers.ts'
 import { loadProblem, syncProblem } from '../../monitoring/sync-problem.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
 
-/** State of a process for the HTTP server. */
-export interface Serving extends MetricsSource {
-  /** Why clients should use another broker. Undefined if they can use this one. */
+/** The process state that the HTTP routes report: metrics, readiness and the dashboard. */
+export interface HttpRouteState extends MetricsSource {
+  /** Returns why this broker is not ready for clients, or undefined if it is ready. */
   problem(): Promise<string | undefined>
-  /** Undefined if it is turned off. */
+  /** Undefined if the dashboard is turned off. */
   readonly dashboard?: ServedDashboard | undefined
 }
 
-type Route = (response: ServerResponse, serving: Serving, scrapers: Scrapers) => Promise<void> | void
+type Route = (
+  response: ServerResponse,
+  serving: HttpRouteState,
+  scrapers: ScrapeResponses,
+) => Promise<void> | void
 
-/** Characters of `/metrics` that are made before the first is sent. */
-const SHORT_PAGE_LENGTH = 256 * 1024
+/** How many characters of `/metrics` are buffered before the response is streamed. */
+const BUFFERED_METRICS_LENGTH = 256 * 1024
 
-/** The methods of all routes. */
+/** The HTTP methods that every route accepts. */
 export const METHODS: readonly string[] = ['GET', 'HEAD']
 
 /**
@@ -53,8 +57,8 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
 export async function respond(
   request: IncomingMessage,
   response: ServerResponse,
-  serving: Serving,
-  scrapers: Scrapers,
+  serving: HttpRouteState,
+  scrapers: ScrapeResponses,
 ): Promise<void> {
   const { method = '', url = '' } = request
   const { path } = targetOf(url)
@@ -64,14 +68,14 @@ export async function respond(
     else if (serving.dashboard && isDashboardRoute(method, path))
       await serving.dashboard.respond(request, response)
     else {
-      // the body of the request is not read
+      // The connection cannot be reused, because the request body is not read.
       response.shouldKeepAlive = false
       const others = serving.dashboard ? ['/ (the dashboard)', '/api/v1/openapi.json (the API)'] : []
       const message = `there is no such route; use GET with ${[...others, ...ROUTES.keys()].join(', ')}`
       sendJson(response, 404, { statusCode: 404, error: 'Not Found', message })
     }
   } catch (error) {
-    // a page that breaks off must not look complete. Usually its reader has left
+    // A truncated response must not look complete. Usually the client has disconnected.
     if (response.headersSent || response.destroyed) response.destroy()
     else
       sendJson(response, 500, { statusCode: 500, error: 'Internal Server Error', message: messageOf(error) })
@@ -92,17 +96,21 @@ function sendJson(response: ServerResponse, status: number, content: object): vo
   response.end(body)
 }
 
-/** A short page has its length in the header, and an error in it gets status 500. A long one is sent in parts. */
-async function sendMetrics(response: ServerResponse, serving: Serving, scrapers: Scrapers): Promise<void> {
+/** Sends `/metrics`. A short page gets a Content-Length, or status 500 on an error. A long one is streamed. */
+async function sendMetrics(
+  response: ServerResponse,
+  serving: HttpRouteState,
+  scrapers: ScrapeResponses,
+): Promise<void> {
   const styles = new URLSearchParams(targetOf(response.req.url ?? '').query).getAll('style')
   if (styles.some((style) => style !== 'exporter')) {
     const message =
       "style must be exporter, for the names of rocketmq-exporter. Omit it for RocketMQ 5's names"
     return sendJson(response, 400, { statusCode: 400, error: 'Bad Request', message })
   }
-  const parts = styles.length > 0 ? exporterParts(serving) : metricsParts(serving)
+  const parts = styles.length > 0 ? exporterChunks(serving) : metricsChunks(serving)
   let [start, isWhole] = ['', false]
-  while (!isWhole && start.length < SHORT_PAGE_LENGTH) {
+  while (!isWhole && start.length < BUFFERED_METRICS_LENGTH) {
     const part = await parts.next()
     if (part.done) isWhole = true
     else start += part.value

@@ -2,10 +2,10 @@ import type { Report } from '../../admin/doctor/report.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import type { Host, Logger } from '../../base/host.ts'
 
-const REFUSED = 'correct this first: the start is refused'
+const START_REFUSED_ADVICE = 'correct this first: the start is refused'
 
-/** What the checks of an installation share. They call the checks of a start, and report the results. */
-export class Examination {
+/** The shared context for checking a RocketMQ installation. Runs TernMQ's startup checks and reports the results. */
+export class InstallationCheck {
   /** Path of the settings file. */
   readonly file: string
   readonly report: Report
@@ -17,7 +17,7 @@ export class Examination {
     this.report = report
   }
 
-  /** Returns the machine, with a log whose warnings go to `onWarning`. */
+  /** Returns the `Host` with a logger that passes warnings to `onWarning`. */
   hostFor(onWarning: (text: string) => void): Host {
     const warn = (_fields: object, text: string): void => onWarning(text)
     const log: Logger = { debug: () => undefined, info: () => undefined, warn, error: warn }
@@ -25,13 +25,13 @@ export class Examination {
   }
 
   /**
-   * Runs a part of a start, and reports its warnings and its refusal.
-   * @returns undefined if it was refused
+   * Runs one startup step, and reports its warnings and its error.
+   * @returns undefined if the step failed
    */
   async attempt<Value>(
     what: string,
     part: (host: Host) => Value | Promise<Value>,
-    todo: string = REFUSED,
+    todo: string = START_REFUSED_ADVICE,
   ): Promise<{ readonly value: Value } | undefined> {
     try {
       return {

@@ -2,43 +2,43 @@ import { dirname, join } from 'node:path'
 import type { Report } from '../../admin/doctor/report.ts'
 import { keyFiles } from '../../base/host/real/real-key-files.ts'
 import type { Host } from '../../base/host.ts'
-import { storedUserCount, warnOfForeignAccounts } from '../../security/foreign-accounts.ts'
+import { storedUserCount, warnOfUnreadRocketmqAccounts } from '../../security/foreign-accounts.ts'
 import { PlainAclFile } from '../../security/plain-acl-file.ts'
 import { TlsFiles } from '../../security/tls-files.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
 import { readSettingsFile } from '../config/settings-file.ts'
-import { Examination } from './examination.ts'
-import { checkPorts, checkReach } from './network-checks.ts'
-import { checkSettings, isOfNamesrv, isOfOtherProgram } from './settings-checks.ts'
+import { InstallationCheck } from './examination.ts'
+import { checkPortsAreFree, checkReachability } from './network-checks.ts'
+import { checkSettings, isForUnsupportedProgram, isNamesrvFile } from './settings-checks.ts'
 import { checkStore } from './store-checks.ts'
 
 /**
- * Reports what a start would do with a RocketMQ settings file, and with its store. Changes nothing, so
- * RocketMQ may be running.
+ * Reports what TernMQ would do if started with a RocketMQ settings file and its store. Read-only, so RocketMQ may be
+ * running.
  * @throws MqError badSetting if the file cannot be read
  */
 export async function examineInstallation(
   host: Host,
   { file, notify, report }: { file: string; report: Report; notify: (text: string) => void },
 ): Promise<void> {
-  const examination = new Examination(host, file, report)
+  const examination = new InstallationCheck(host, file, report)
   const written = await readSettingsFile(file, '--from')
-  if (isOfOtherProgram(examination, written)) return
+  if (isForUnsupportedProgram(examination, written)) return
   const config = await checkSettings(examination, written)
   if (!config) {
     report('other checks', 'need valid settings', 'run this command again after the corrections')
     return
   }
-  const isNamesrv = isOfNamesrv(file, written)
+  const isNamesrv = isNamesrvFile(file, written)
   let hasMembers = false
   if (!isNamesrv) {
     reportIdentity(report, config)
     hasMembers = await checkStore(examination, config, notify)
     await checkUsers(examination, config)
   }
-  checkReach(examination, config, isNamesrv)
-  await checkPorts(examination, config.values, isNamesrv)
+  checkReachability(examination, config, isNamesrv)
+  await checkPortsAreFree(examination, config.values, isNamesrv)
   if (await examination.attempt('TLS', (each) => new TlsFiles(config.values, each, keyFiles())))
     reportTls(report, config.values)
   report('logs', 'go to standard output, not to ~/logs/rocketmqlogs')
@@ -61,10 +61,10 @@ function reportIdentity(report: Report, { sources, values }: LiveConfig): void {
   report('NameServers', namesrvAddr || 'the file has none: add -n HOST:9876 to the command, as with RocketMQ')
 }
 
-async function checkUsers(examination: Examination, { sources, values }: LiveConfig): Promise<void> {
+async function checkUsers(examination: InstallationCheck, { sources, values }: LiveConfig): Promise<void> {
   const { file, report } = examination
   const { aclEnable, authenticationEnabled } = values
-  // RocketMQ has it in the folder conf of its installation, as it has most settings files
+  // RocketMQ keeps plain_acl.yml in its conf folder, usually beside the settings file.
   const beside = join(dirname(file), 'plain_acl.yml')
   const { disk } = examination.hostFor(() => undefined)
   const isBeside =
@@ -84,7 +84,7 @@ async function checkUsers(examination: Examination, { sources, values }: LiveCon
   )
   if (opened?.value) report('users', `ACL 1.0 accounts in ${plainAclFile}: ${opened.value.accounts.length}`)
   await examination.attempt('users', (host) =>
-    warnOfForeignAccounts(host, { ...values, plainAclFile }, opened?.value),
+    warnOfUnreadRocketmqAccounts(host, { ...values, plainAclFile }, opened?.value),
   )
   if (authenticationEnabled) reportUsers(report, values, storedUserCount(disk, values.storePathRootDir))
   else if (!aclEnable) report('users', 'none are needed: authentication is off')

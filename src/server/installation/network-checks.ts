@@ -1,28 +1,29 @@
 import { ownAddressOf } from '../../cluster/raft/member-mesh.ts'
 import { listenerValues, type NamedPort, namedPorts } from '../../modules/contract/protocol.ts'
-import { openPortsOf, outerSettingOf, unguardedSettingOf } from '../config/addresses.ts'
+import { exposedProtocolsOf, externalHostSettingOf, insecureExposureOf } from '../config/addresses.ts'
 import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
 import { protocols } from '../protocols.ts'
-import type { Examination } from './examination.ts'
+import type { InstallationCheck } from './examination.ts'
 
-const OPEN = 'add bindAddress=0.0.0.0, and switch on authentication or start with --insecure-open'
-const NO_NEW_TOPICS = 'Sends then create no topics, unless autoCreateTopicEnable=true is set'
+const EXPOSE_SERVER_ADVICE =
+  'add bindAddress=0.0.0.0, and switch on authentication or start with --insecure-open'
+const NO_AUTO_CREATE_NOTICE = 'Sends then create no topics, unless autoCreateTopicEnable=true is set'
 
 /** Reports who can reach the server. RocketMQ listens on all addresses, also without authentication. */
-export function checkReach(
-  { report }: Examination,
+export function checkReachability(
+  { report }: InstallationCheck,
   { sources, values }: LiveConfig,
   isNamesrv: boolean,
 ): void {
-  const open = isNamesrv ? OPEN : `${OPEN}. ${NO_NEW_TOPICS}`
-  const places = new Set(openPortsOf(values).map(([, place]) => place.replace(/^bindAddress /, '')))
-  const unguarded = unguardedSettingOf(values)?.replace(/^bindAddress /, '')
+  const open = isNamesrv ? EXPOSE_SERVER_ADVICE : `${EXPOSE_SERVER_ADVICE}. ${NO_AUTO_CREATE_NOTICE}`
+  const places = new Set(exposedProtocolsOf(values).map(([, place]) => place.replace(/^bindAddress /, '')))
+  const unguarded = insecureExposureOf(values)?.replace(/^bindAddress /, '')
   if (sources.get('bindAddress') === 'flag')
     report(
       'network',
-      `${outerSettingOf({ ...values, bindAddress: '127.0.0.1' })?.replace(' ', ' is ')}, but TernMQ listens on this machine only, so the start is refused`,
+      `${externalHostSettingOf({ ...values, bindAddress: '127.0.0.1' })?.replace(' ', ' is ')}, but TernMQ listens on this machine only, so the start is refused`,
       open,
     )
   else if (places.size === 0)
@@ -37,14 +38,14 @@ export function checkReach(
     )
 }
 
-/** Listens on each port of loopback for a moment. That fails too if a program listens on all addresses. */
-export async function checkPorts(
-  examination: Examination,
+/** Checks that each port is free by binding it briefly on loopback, which also detects wildcard listeners. */
+export async function checkPortsAreFree(
+  examination: InstallationCheck,
   config: Config,
   isNamesrv: boolean,
 ): Promise<void> {
   const free: number[] = []
-  for (const use of portsOf(config, isNamesrv).filter(({ port }) => port > 0)) {
+  for (const use of requiredPortsOf(config, isNamesrv).filter(({ port }) => port > 0)) {
     const at = { host: '127.0.0.1', port: use.port }
     const listened = await examination.attempt(
       `port ${use.port}`,
@@ -56,7 +57,7 @@ export async function checkPorts(
   if (free.length > 0) examination.report('ports', `free: ${free.join(', ')}`)
 }
 
-function portsOf(config: Config, isNamesrv: boolean): NamedPort[] {
+function requiredPortsOf(config: Config, isNamesrv: boolean): NamedPort[] {
   const { brokerRole, enableDLegerCommitLog, haListenPort, listenPort, namesrvPort } = config
   if (isNamesrv) return [{ what: 'the NameServer', setting: 'namesrvPort', port: namesrvPort }]
   const ports = protocols.flatMap(({ listener }) => {

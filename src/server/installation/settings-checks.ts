@@ -5,17 +5,17 @@ import { isLoopback } from '../../base/written/address.ts'
 import { bindSettingOf } from '../../modules/contract/protocol.ts'
 import { isNamesrvSetting } from '../../nameserver/namesrv-config.ts'
 import { readConfig } from '../config/config.ts'
-import { meantSetting } from '../config/foreign-settings.ts'
+import { suggestSetting } from '../config/foreign-settings.ts'
 import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { loadConfig } from '../config/load-config.ts'
 import { isSettingName } from '../config/settings.ts'
 import type { SettingsFile } from '../config/settings-file.ts'
 import { protocols } from '../protocols.ts'
-import type { Examination } from './examination.ts'
+import type { InstallationCheck } from './examination.ts'
 
-/** Keys of RocketMQ's programs that TernMQ does not have, with what to do. */
-const otherPrograms = [
+/** Keys that identify the settings file of a RocketMQ program that TernMQ lacks, each with advice. */
+const unsupportedPrograms = [
   {
     key: 'brokerConfigPaths',
     finding: 'is the file of a broker container, which TernMQ does not have',
@@ -28,8 +28,8 @@ const otherPrograms = [
   },
 ] as const
 
-/** RocketMQ settings that users may rely on, and what happens without them. */
-const missed: Readonly<Record<string, string>> = {
+/** Ignored RocketMQ settings that users may rely on, each with what TernMQ does instead. */
+const ignoredSettingEffects: Readonly<Record<string, string>> = {
   storePathConsumeQueue: 'queues are always in storePathRootDir',
   storePathIndex: 'the index is always in storePathRootDir',
   storeCheckpoint: 'the checkpoint is always in storePathRootDir',
@@ -39,27 +39,30 @@ const missed: Readonly<Record<string, string>> = {
 }
 
 /** @returns whether the file is for a program that TernMQ does not have, which is then reported */
-export function isOfOtherProgram({ file, report }: Examination, { texts }: SettingsFile): boolean {
-  // such a NameServer works without its controller
+export function isForUnsupportedProgram(
+  { file, report }: InstallationCheck,
+  { texts }: SettingsFile,
+): boolean {
+  // A NameServer with an embedded controller still works without that controller.
   if (Object.hasOwn(texts, 'enableControllerInNamesrv')) return false
-  const other = otherPrograms.find(({ key }) => Object.hasOwn(texts, key))
+  const other = unsupportedPrograms.find(({ key }) => Object.hasOwn(texts, key))
   if (other) report('file', `${file} ${other.finding}`, other.todo)
   return other !== undefined
 }
 
-/** Files of both kinds have `listenPort`, so the name decides if no key does. */
-export function isOfNamesrv(file: string, { texts }: SettingsFile): boolean {
+/** Whether a settings file is for a NameServer rather than a broker. If no key shows it, the file name decides. */
+export function isNamesrvFile(file: string, { texts }: SettingsFile): boolean {
   const names = Object.keys(texts)
   if (names.some((name) => name.startsWith('broker'))) return false
   return names.includes('kvConfigPath') || /name_?s(rv|erver)/i.test(basename(file))
 }
 
 /**
- * Reports all keys that are refused or ignored; a start ends at the first refusal.
- * @returns the settings without those keys, with the store that RocketMQ uses. Undefined if they contradict each other
+ * Reports every refused or ignored key, whereas a real start stops at the first refusal.
+ * @returns the remaining settings, with RocketMQ's store path. Undefined if they conflict
  */
 export async function checkSettings(
-  examination: Examination,
+  examination: InstallationCheck,
   written: SettingsFile,
 ): Promise<LiveConfig | undefined> {
   const { file, report } = examination
@@ -67,21 +70,25 @@ export async function checkSettings(
   const silent = examination.hostFor(() => undefined)
   const refused: string[] = []
   for (const name of names)
-    if (!(await examination.attempt(`setting ${name}`, () => readAlone(silent, file, written, name))))
+    if (
+      !(await examination.attempt(`setting ${name}`, () =>
+        validateSingleSetting(silent, file, written, name),
+      ))
+    )
       refused.push(name)
   const unknown = names.filter(
     (name) => !isSettingName(name) && !isNamesrvSetting(name) && !refused.includes(name),
   )
   report('settings', `${names.length - refused.length - unknown.length} of ${names.length} are used`)
   reportIgnored(examination, written, unknown)
-  const isNamesrvOnly = isOfNamesrv(file, written)
+  const isNamesrvOnly = isNamesrvFile(file, written)
   const { bindAddress, brokerIP1 = '', proxyProtocolAddresses, storePathRootDir } = written.texts
   const addresses = protocols
     .filter((protocol) => !written.texts[bindSettingOf(protocol)])
     .map(({ listener }) => written.texts[listener.addressSetting ?? ''])
   const flags = {
     ...(storePathRootDir === undefined && !isNamesrvOnly && { storePathRootDir: `${homeDir()}/store` }),
-    // reported with the network
+    // This avoids an error here; the network check reports the missing bindAddress.
     ...(bindAddress === undefined &&
       proxyProtocolAddresses === undefined &&
       [brokerIP1, ...addresses.map((each = '') => each.replace(/^\[|\]?:\d+$/g, ''))].some(
@@ -95,8 +102,11 @@ export async function checkSettings(
   return (await examination.attempt('settings', (host) => loadConfig(host, line)))?.value
 }
 
-/** @throws MqError badSetting */
-function readAlone({ disk, log }: Host, file: string, written: SettingsFile, name: string): void {
+/**
+ * Validates one setting of the file in isolation.
+ * @throws MqError badSetting
+ */
+function validateSingleSetting({ disk, log }: Host, file: string, written: SettingsFile, name: string): void {
   const { backslashes, places, texts } = written
   const only = [name, 'acceptOddPaths'].flatMap((each) =>
     texts[each] === undefined ? [] : [[each, texts[each]]],
@@ -113,11 +123,18 @@ function readAlone({ disk, log }: Host, file: string, written: SettingsFile, nam
   readConfig({ ...given, isThere, paths: { file, 'run time': '' } }, log)
 }
 
-function reportIgnored({ report }: Examination, { texts }: SettingsFile, unknown: readonly string[]): void {
+function reportIgnored(
+  { report }: InstallationCheck,
+  { texts }: SettingsFile,
+  unknown: readonly string[],
+): void {
   const harmless: string[] = []
   for (const name of unknown) {
-    const effect = Object.hasOwn(missed, name) && texts[name] !== 'false' ? missed[name] : undefined
-    const meant = meantSetting(name)
+    const effect =
+      Object.hasOwn(ignoredSettingEffects, name) && texts[name] !== 'false'
+        ? ignoredSettingEffects[name]
+        : undefined
+    const meant = suggestSetting(name)
     if (effect) report(`setting ${name}`, `is ignored: ${effect}`)
     else harmless.push(meant === undefined ? name : `${name} (did you mean ${meant}?)`)
   }

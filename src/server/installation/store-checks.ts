@@ -15,39 +15,42 @@ import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type Config, settings } from '../config/settings.ts'
 import { holdsMessages, innerStores } from '../system/store-contents.ts'
-import { configAt } from '../system/store-places.ts'
+import { configForFolder } from '../system/store-places.ts'
 import { checkForLogAtHome } from '../system/stored-shards.ts'
-import type { Examination } from './examination.ts'
+import type { InstallationCheck } from './examination.ts'
 
 /**
- * Checks the store that RocketMQ uses with these settings: its place, its lock and its format.
- * @returns whether it has shards or members
+ * Checks the location, lock and format of the store that RocketMQ uses with these settings.
+ * @returns whether the store has shard or replica subfolders
  */
 export async function checkStore(
-  examination: Examination,
+  examination: InstallationCheck,
   config: LiveConfig,
   notify: (text: string) => void,
 ): Promise<boolean> {
   const { values } = config
   const found = await examination.attempt('store', ({ disk }) => [
-    ...(isUsed(disk, values) ? [''] : []),
+    ...(hasStoredData(disk, values) ? [''] : []),
     ...innerStores(disk, values.storePathRootDir),
   ])
   if (!found) return false
-  reportPlace(examination, config, found.value.length > 0)
+  reportStoreLocation(examination, config, found.value.length > 0)
   for (const dir of found.value) await checkFiles(examination, config, dir, notify)
   return found.value.some((dir) => dir !== '')
 }
 
-/** @param dir that of a shard or a member; empty for the store itself */
+/**
+ * Checks one store's lock and format.
+ * @param dir a shard or replica subfolder; empty for the root store
+ */
 async function checkFiles(
-  examination: Examination,
+  examination: InstallationCheck,
   config: LiveConfig,
   dir: string,
   notify: (text: string) => void,
 ): Promise<void> {
   const { report } = examination
-  const values = configAt(config.values, dir)
+  const values = configForFolder(config.values, dir)
   const { storePathRootDir: rootDir } = values
   const [lock, format] = dir === '' ? ['lock', 'format'] : [`lock of ${dir}`, `format of ${dir}`]
   const waiting = examination.hostFor(notify)
@@ -63,11 +66,15 @@ async function checkFiles(
   if (opened) report(format, `${opened.value}. ternmq store check ${rootDir} reads all messages`)
 }
 
-function isUsed(disk: Disk, config: Config): boolean {
+function hasStoredData(disk: Disk, config: Config): boolean {
   return holdsMessages(disk, config) || ledgerFolders(disk, config.storePathRootDir).length > 0
 }
 
-function reportPlace({ file, report }: Examination, { sources, values }: LiveConfig, isThere: boolean): void {
+function reportStoreLocation(
+  { file, report }: InstallationCheck,
+  { sources, values }: LiveConfig,
+  isThere: boolean,
+): void {
   const { storePathRootDir: rootDir } = values
   const own = settings.storePathRootDir.fallback
   if (sources.get('storePathRootDir') === 'file')
@@ -89,8 +96,8 @@ function reportPlace({ file, report }: Examination, { sources, values }: LiveCon
 }
 
 /**
- * The checks of a start that come before its first change.
- * @returns a description of the log
+ * Runs the read-only store checks that a broker runs at startup.
+ * @returns a description of the commit log
  * @throws MqError badSetting, storeUnreadable
  */
 function checkFormat(machine: Host, config: LiveConfig, values: Config): string {

@@ -4,12 +4,12 @@ import { endpointText } from '../../base/written/address.ts'
 import { otherListeners } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'
 import { type BrokerPlan, brokerPlans } from './broker-plans.ts'
-import { givenMembers, type Layout } from './given-members.ts'
+import { type BrokerCounts, commandLineMembers } from './given-members.ts'
 import { withLocalPeers } from './peer-lists.ts'
 import { configOf } from './test-kit/test-machine.ts'
 
-function plansOf(config: Config, layout: Layout, ports?: number[][]): BrokerPlan[] {
-  const members = givenMembers(config, layout)
+function plansOf(config: Config, layout: BrokerCounts, ports?: number[][]): BrokerPlan[] {
+  const members = commandLineMembers(config, layout)
   const addressOf = (slot: number): string =>
     endpointText({ host: config.bindAddress, port: ports?.flat()[slot] ?? 0 })
   return brokerPlans(config, {
@@ -183,7 +183,7 @@ describe('brokerPlans', () => {
 
 describe('the ports after moves', () => {
   const config = configOf({ kafkaListenPort: '9092', amqpListenPort: '5672' })
-  const members = givenMembers(config, { shards: 3, replicas: undefined })
+  const members = commandLineMembers(config, { shards: 3, replicas: undefined })
 
   it('are with the first group for Kafka until the upgrade, and with slot 0 for AMQP', () => {
     const plans = brokerPlans(config, {

@@ -2,32 +2,39 @@ import { endpointOf } from '../../base/written/address.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { PORT_DISTANCE } from '../../protocol/catalogue/machines.ts'
 import type { Config } from '../config/settings.ts'
-import { configAt } from '../system/store-places.ts'
+import { configForFolder } from '../system/store-places.ts'
 import type { BrokerUpdate } from '../system/supervisor-messages.ts'
 import { addressInSlot } from './given-members.ts'
-import { keyOf, type MachineState, type Member } from './machine-state.ts'
-import { isReplica, withOwnRanks } from './member-places.ts'
-import { orphanedPortsOf, portOf, portsOf, rankedPortsOf, type Texts, withoutClashes } from './slot-ports.ts'
+import { type MachineMember, type MachineState, memberKeyOf } from './machine-state.ts'
+import { isReplica, withDistinctRanks } from './member-places.ts'
+import {
+  memberPortSettings,
+  orphanedPortsOf,
+  rankedPortsOf,
+  type SettingTexts,
+  shiftPort,
+  withoutPortClashes,
+} from './slot-ports.ts'
 
-/** How a member runs. */
+/** The identity and settings with which the supervisor runs one broker. */
 export interface BrokerPlan {
-  /** See `keyOf`. */
+  /** The broker's unique key on this machine, from `memberKeyOf`. */
   readonly key: string
-  /** Whether an operation has added it. */
+  /** Whether a cluster operation added this broker, rather than the command line. */
   readonly isAssigned: boolean
-  /** The number of its folder. Undefined without `--shards`. */
+  /** The number in the broker's `shard-N` folder. Undefined without `--shards`. */
   readonly shard: number | undefined
-  /** Its name in its Raft group. Undefined unless the machine has several members of that group. */
+  /** The broker's Raft member name. Undefined unless this machine runs several members of its group. */
   readonly member: string | undefined
   /** The settings that differ from the supervisor's. */
-  readonly settings: Texts
+  readonly settings: SettingTexts
   readonly update: BrokerUpdate
 }
 
 /**
- * Returns a plan for each member.
- * @param ownPorts those of the supervisor's process
- * @param listenPorts by slot, in place of those of the settings
+ * Returns a launch plan for each broker of this machine.
+ * @param ownPorts the ports of the supervisor's process
+ * @param listenPorts overrides `listenPort`, by port slot
  */
 export function brokerPlans(
   config: Config,
@@ -35,19 +42,19 @@ export function brokerPlans(
   ownPorts: readonly number[] = [],
   listenPorts: ReadonlyMap<number, number> = new Map(),
 ): BrokerPlan[] {
-  const settings = withoutClashes(
+  const settings = withoutPortClashes(
     config,
-    members.map((member) => settingsOf(config, member, isSpanning, listenPorts.get(member.slot))),
+    members.map((member) => memberSettingsOf(config, member, isSpanning, listenPorts.get(member.slot))),
   )
   const siblingPorts = [...ownPorts, ...settings.flatMap(siblingPortsOf)]
   const later = isSpanning
     ? []
-    : withOwnRanks(members).map((each) => rankedPortsOf(portsOf(config, each, true)))
+    : withDistinctRanks(members).map((each) => rankedPortsOf(memberPortSettings(config, each, true)))
   return members.map((member, index) => {
     const [, shard] = /^shard-(\d+)/.exec(member.folder) ?? []
     const raftCopyBytesPerSecond = member.copyBytesPerSecond || config.raftCopyBytesPerSecond
     return {
-      key: keyOf(member),
+      key: memberKeyOf(member),
       isAssigned: member.serial > 0,
       shard: shard === undefined ? undefined : Number(shard),
       member: isReplica(member) ? member.name : undefined,
@@ -59,7 +66,7 @@ export function brokerPlans(
           ...rankedPortsOf(settings[index] ?? {}),
         },
         siblingPorts,
-        // the oldest member, so that a new one does not take the ports away
+        // The oldest broker inherits the ports of removed ones, so that adding a broker does not move them.
         morePorts: index === 0 ? orphanedPortsOf(config, { isSpanning, members }) : {},
         laterPorts: later[index] ?? {},
       },
@@ -67,15 +74,18 @@ export function brokerPlans(
   })
 }
 
-function settingsOf(
+function memberSettingsOf(
   config: Config,
-  member: Member,
+  member: MachineMember,
   isSpanning: boolean,
   listenPort: number | undefined,
-): Texts {
+): SettingTexts {
   const { folder, group, serial, traits } = member
   const { brokerClusterName, mappedFileSizeCommitLog: fileBytes } = traits
-  const { readOnlyCommitLogStorePaths, storePathCommitLog, storePathRootDir } = configAt(config, folder)
+  const { readOnlyCommitLogStorePaths, storePathCommitLog, storePathRootDir } = configForFolder(
+    config,
+    folder,
+  )
   return {
     brokerName: group,
     ...(brokerClusterName && brokerClusterName !== config.brokerClusterName && { brokerClusterName }),
@@ -83,26 +93,26 @@ function settingsOf(
       (serial > 0 || fileBytes !== config.mappedFileSizeCommitLog) && {
         mappedFileSizeCommitLog: String(fileBytes),
       }),
-    ...portsOf(config, member, isSpanning),
+    ...memberPortSettings(config, member, isSpanning),
     ...(listenPort && { listenPort: String(listenPort) }),
-    ...(member.name === '' ? singleSettings(config, member) : raftSettings(member)),
+    ...(member.name === '' ? nonRaftSettings(config, member) : raftSettings(member)),
     ...{ storePathRootDir, storePathCommitLog, readOnlyCommitLogStorePaths },
   }
 }
 
-function singleSettings(
+function nonRaftSettings(
   { brokerRole, enableDLegerCommitLog, haListenPort, haMasterAddress }: Config,
-  { serial, slot }: Member,
-): Texts {
+  { serial, slot }: MachineMember,
+): SettingTexts {
   return {
-    haListenPort: portOf(haListenPort, PORT_DISTANCE * slot),
+    haListenPort: shiftPort(haListenPort, PORT_DISTANCE * slot),
     haMasterAddress: serial > 0 ? '' : haMasterAddress && addressInSlot(haMasterAddress, slot),
     ...(enableDLegerCommitLog && { enableDLegerCommitLog: 'false', dLegerPeers: '' }),
     ...(serial > 0 && brokerRole !== 'ASYNC_MASTER' && { brokerRole: 'ASYNC_MASTER', brokerId: '0' }),
   }
 }
 
-function raftSettings(member: Member): Texts {
+function raftSettings(member: MachineMember): SettingTexts {
   const { copyBytesPerSecond, group, name, peers, traits } = member
   return {
     enableDLegerCommitLog: 'true',
@@ -110,12 +120,12 @@ function raftSettings(member: Member): Texts {
     dLegerPeers: peers,
     dLegerSelfId: name,
     ...(copyBytesPerSecond > 0 && { raftCopyBytesPerSecond: String(copyBytesPerSecond) }),
-    // all members stop together, so none could take the requests of another
+    // These replicas all stop together, so lingering to forward requests would be useless.
     ...(isReplica(member) && { raftLingerMs: '0' }),
   }
 }
 
-function siblingPortsOf({ dLegerPeers = '', dLegerSelfId = '', listenPort }: Texts): number[] {
+function siblingPortsOf({ dLegerPeers = '', dLegerSelfId = '', listenPort }: SettingTexts): number[] {
   const address = raftPeersOf({ dLegerPeers }).get(dLegerSelfId)
   return [Number(listenPort), ...(address ? [endpointOf(address).port] : [])]
 }

@@ -4,35 +4,35 @@ import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { flagName } from '../config/config.ts'
 import type { CommandLine } from '../config/load-config.ts'
 import type { SettingName } from '../config/settings.ts'
-import { ownArguments } from '../own-command.ts'
+import { relaunchArguments } from '../own-command.ts'
 import {
-  BROKER_QUESTION,
-  type BrokerMessage,
   type BrokerStarted,
   type BrokerState,
-  RECOVERING,
-  STARTING,
+  type MessageToSupervisor,
+  READINESS_QUERY,
+  RECOVERING_REASON,
+  STARTING_REASON,
 } from '../system/supervisor-messages.ts'
 import type { BrokerPlan } from './broker-plans.ts'
 
 /** Delay before a broker is restarted, so that one that always fails does not fill the log. */
-const RESTART_MS = 1000
+const RESTART_DELAY_MS = 1000
 
-/** The same for a broker that has never started. */
-const RETRY_MS = 5000
+/** Delay before retrying a broker that has never started successfully. */
+const START_RETRY_DELAY_MS = 5000
 
-/** Time for a broker to say whether clients can use it. */
-const ANSWER_MS = 1000
+/** How long a broker process has to answer a readiness query. */
+const READINESS_TIMEOUT_MS = 1000
 
-export interface ProcessParts {
+export interface BrokerProcessParts {
   readonly line: CommandLine
   /** Returns additional environment variables. */
   readonly variables: () => Readonly<Record<string, string>>
   readonly clock: Clock
   readonly log: Logger
-  /** Called when a start has ended, with or without a `failure`. */
+  /** Called when a start attempt has succeeded or failed. */
   readonly onStartEnded: () => void
-  /** Called when the broker is in a catalogue. */
+  /** Called when the broker reports that it has joined a catalogue. */
   readonly onJoined: () => void
 }
 
@@ -40,35 +40,35 @@ export interface ProcessParts {
 export class BrokerProcess {
   plan: BrokerPlan
   addresses: BrokerStarted['addresses'] = {}
-  /** Why its last start has failed; otherwise empty. */
+  /** Why the broker's last start failed; otherwise empty. */
   failure = ''
-  readonly #parts: ProcessParts
+  readonly #parts: BrokerProcessParts
   #child: ChildProcess | undefined
   #timer: Timer | undefined
-  #restartMs = RETRY_MS
+  #restartMs = START_RETRY_DELAY_MS
   #isReady = false
   #isStopping = false
 
-  constructor(parts: ProcessParts, plan: BrokerPlan) {
+  constructor(parts: BrokerProcessParts, plan: BrokerPlan) {
     this.#parts = parts
     this.plan = plan
   }
 
-  /** Resolves when its ports are open, or the first attempt has failed. */
+  /** Starts the broker process. Resolves when its ports are open, or the first attempt has failed. */
   async start(): Promise<void> {
     this.failure = await this.#spawn()
     if (this.failure !== '') this.#restartLater()
     this.#parts.onStartEnded()
   }
 
-  /** Passes on what can change at run time. The other settings apply from its next start. */
+  /** Sends the broker the settings that can change at run time. The others apply from its next start. */
   update(plan: BrokerPlan): void {
     this.plan = plan
-    // an error means that it has ended, and its next start uses the plan
+    // A send error means that the process has ended; its next start uses the new plan.
     if (this.#isReady) this.#child?.send(plan.update, () => undefined)
   }
 
-  /** Lets it read its certificates and accounts again. One that is starting reads them anyway. */
+  /** Makes the broker reload its certificates and accounts. A broker that is starting reads them anyway. */
   reload(): void {
     if (this.#isReady) this.#child?.kill('SIGHUP')
   }
@@ -79,52 +79,54 @@ export class BrokerProcess {
     this.#timer?.cancel()
     if (child?.pid === undefined) return
     const isOver = new Promise((resolve) => child.once('exit', resolve))
-    // disconnect instead of sending a signal, which would kill the process on Windows
+    // Disconnecting requests a clean stop; a signal would kill the process on Windows.
     if (child.connected) child.disconnect()
     await isOver
   }
 
-  /** Asks whether clients can use it. */
-  ask(): Promise<BrokerState> {
+  /** Asks the broker process whether it is ready for clients. */
+  queryReadiness(): Promise<BrokerState> {
     const [child, isReady] = [this.#child, this.#isReady]
-    const absence = (!this.#isStopping && this.failure) || STARTING
-    if (!child) return Promise.resolve(unusable(absence))
+    const absence = (!this.#isStopping && this.failure) || STARTING_REASON
+    if (!child) return Promise.resolve(notReadyState(absence))
     return new Promise((resolve) => {
-      const done = (state: BrokerMessage): void => {
+      const done = (state: MessageToSupervisor): void => {
         if (!('problem' in state)) return
         timer.cancel()
         child.off('message', done)
         child.off('exit', ended)
-        resolve(isReady || state.problem === RECOVERING ? state : unusable(absence))
+        resolve(isReady || state.problem === RECOVERING_REASON ? state : notReadyState(absence))
       }
-      const ended = (): void => done(unusable(STARTING))
-      const timer = this.#parts.clock.after(ANSWER_MS, () => done(unusable('its process does not respond')))
+      const ended = (): void => done(notReadyState(STARTING_REASON))
+      const timer = this.#parts.clock.after(READINESS_TIMEOUT_MS, () =>
+        done(notReadyState('its process does not respond')),
+      )
       child.on('message', done)
       child.on('exit', ended)
-      // without this function, an error would end the supervisor
-      child.send(BROKER_QUESTION, (error) => {
+      // Without this callback, a send error would crash the supervisor.
+      child.send(READINESS_QUERY, (error) => {
         if (error) ended()
       })
     })
   }
 
-  /** @returns see `failure` */
+  /** Spawns the broker process. Resolves to the reason why its start failed, or to an empty string. */
   #spawn(): Promise<string> {
-    const child = spawn(process.execPath, [...ownArguments(process.execArgv), ...this.#argv()], {
+    const child = spawn(process.execPath, [...relaunchArguments(process.execArgv), ...this.#argv()], {
       stdio: ['ignore', this.#parts.line.isTemporary ? process.stderr.fd : 'inherit', 'inherit', 'ipc'],
       env: { ...process.env, ...this.#parts.variables() },
     })
     this.#child = child
     let reported: string | undefined
     return new Promise((resolve) => {
-      child.on('message', (message: BrokerMessage) => {
+      child.on('message', (message: MessageToSupervisor) => {
         if ('failure' in message) reported = message.failure
         if ('isJoined' in message) this.#parts.onJoined()
         if (!('addresses' in message)) return
-        this.#started(message)
+        this.#onStarted(message)
         resolve('')
       })
-      // there is no `exit` event if the system could not create the process
+      // There is no `exit` event if the system could not create the process.
       child.on('error', (error) => {
         this.#log('error', { error: messageOf(error) }, 'process failed')
         if (child.pid !== undefined) return
@@ -132,23 +134,23 @@ export class BrokerProcess {
         resolve(messageOf(error))
       })
       child.once('exit', (code, signal) => {
-        // Node.js undoes `nohup`, so a new process has no protection until it has set its own handler
+        // Node.js undoes `nohup`, so SIGHUP kills a child that has not set its handler yet; spawn it again.
         if (!this.#isReady && signal === 'SIGHUP' && !this.#isStopping) return resolve(this.#spawn())
-        this.#ended({ code, signal })
+        this.#onExit({ code, signal })
         resolve(reported ?? `its process has ended during its start (${signal ?? code})`)
       })
     })
   }
 
-  #started({ addresses }: BrokerStarted): void {
+  #onStarted({ addresses }: BrokerStarted): void {
     this.addresses = addresses
     this.#isReady = true
-    this.#restartMs = RESTART_MS
+    this.#restartMs = RESTART_DELAY_MS
     this.#log('info', { pid: this.#child?.pid }, 'started')
     this.update(this.plan)
   }
 
-  #ended(end: { readonly code: number | null; readonly signal: string | null }): void {
+  #onExit(end: { readonly code: number | null; readonly signal: string | null }): void {
     const wasReady = this.#isReady
     this.#child = undefined
     this.#isReady = false
@@ -180,6 +182,6 @@ export class BrokerProcess {
   }
 }
 
-function unusable(problem: string): BrokerState {
+function notReadyState(problem: string): BrokerState {
   return { problem, isLeader: false }
 }

@@ -1,19 +1,19 @@
 import { peerEntriesOf } from '../../cluster/raft/raft-peers.ts'
 import { PORT_DISTANCE } from '../../protocol/catalogue/machines.ts'
 import type { Config } from '../config/settings.ts'
-import type { Member } from './machine-state.ts'
+import type { MachineMember } from './machine-state.ts'
 import { peersText } from './peer-lists.ts'
 
-/** The brokers of `ternmq start`. A count is undefined without its option. */
-export interface Layout {
+/** The `--shards` and `--replicas` counts of `ternmq start`. Each is undefined if not given. */
+export interface BrokerCounts {
   readonly shards: number | undefined
   readonly replicas: number | undefined
 }
 
-/** Returns the brokers that a command line describes, by shard and then by member. Those of `--replicas` lack their peers. */
-export function givenMembers(config: Config, { replicas, shards }: Layout): Member[] {
+/** Returns the brokers that the command line asks for, by shard and then replica. Replicas have no `peers` yet. */
+export function commandLineMembers(config: Config, { replicas, shards }: BrokerCounts): MachineMember[] {
   return Array.from({ length: shards ?? 1 }).flatMap((_, shard) => {
-    const single = shardOf(config, shards === undefined ? undefined : shard)
+    const single = shardMemberOf(config, shards === undefined ? undefined : shard)
     if (replicas === undefined) return single
     return Array.from({ length: replicas }, (_, index) => ({
       ...single,
@@ -26,12 +26,12 @@ export function givenMembers(config: Config, { replicas, shards }: Layout): Memb
   })
 }
 
-/** Returns the address of a slot on the machine whose slot 0 has this `host:port`. */
+/** Returns the `host:port` of a broker's port slot, by offsetting `first`, the address of slot 0. */
 export function addressInSlot(first: string, slot: number): string {
   return first.replace(/\d+$/, (port) => String(Number(port) && Number(port) + PORT_DISTANCE * slot))
 }
 
-function shardOf(config: Config, shard: number | undefined): Member {
+function shardMemberOf(config: Config, shard: number | undefined): MachineMember {
   const { brokerClusterName, brokerName, enableDLegerCommitLog: isRaft, mappedFileSizeCommitLog } = config
   const [slot, suffix] = shard === undefined ? [0, ''] : [shard, `-${shard}`]
   const peers = peerEntriesOf(isRaft ? config.dLegerPeers : '')

@@ -89,7 +89,7 @@ describe('a machine', () => {
   it('removes no member for a catalogue from an older backup', async () => {
     const machine = await started({ shards: '1' })
     const restored = new EntryLog()
-    restored.take(machine.log.pageAfter(0))
+    restored.applyPage(machine.log.pageAfter(0))
     await machine.add('b').settle()
     machine.log = restored
     await machine.settle()

@@ -1,66 +1,68 @@
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
-import type { Edit } from '../../broker/tables/catalogue/section.ts'
+import type { CatalogueEdit } from '../../broker/tables/catalogue/section.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
-import type { MachineState, Member } from './machine-state.ts'
+import type { MachineMember, MachineState } from './machine-state.ts'
 import type { MemberFolders } from './member-folders.ts'
-import { entryOf, reconciled, type Site } from './reconcile.ts'
+import { type MachineInfo, machineEntryOf, reconcileWithCatalogue } from './reconcile.ts'
 
 const RETRY_MS = 1000
 
-/** Runs brokers: as processes, or in a simulation. */
+/** Runs a machine's brokers, as processes or in a simulation. */
 export interface MemberRunner {
-  /** Starts the members that do not run, and passes changed peers and rates to the others. It does not wait for them. */
+  /** Starts missing brokers without waiting for them, and sends changed peers and copy rates to the running ones. */
   run(state: MachineState): void | Promise<void>
-  /** Resolves when the member has closed its store, or does not run. */
-  remove(member: Member): Promise<void>
-  /** Why a member cannot start; otherwise empty. */
-  failureOf(member: Member): string
+  /** Stops a broker. Resolves when it has closed its store, or if it is not running. */
+  remove(member: MachineMember): Promise<void>
+  /** Returns why a broker cannot start; otherwise empty. */
+  failureOf(member: MachineMember): string
 }
 
-/** A copy of the kinds `CLUSTER`, `GROUPS` and `MACHINES`, and the way to the keeper. */
+/** A machine's copy of the catalogue's cluster, group and machine entries, and a way to change them. */
 export interface MachineCatalogue {
-  /** Undefined unless it is whole. */
+  /** The local copy of the catalogue. Undefined until it is complete. */
   readonly log: EntryLog | undefined
-  change(edit: Edit<void>): Promise<void>
+  change(edit: CatalogueEdit<void>): Promise<void>
 }
 
-interface Parts {
+interface MachineAgentParts {
   readonly host: Pick<Host, 'clock' | 'log'>
-  readonly site: Site
+  readonly site: MachineInfo
   readonly runner: MemberRunner
   readonly folders: Pick<MemberFolders, 'isEmpty' | 'save' | 'setAside'>
   readonly catalogue: MachineCatalogue
 }
 
-/** Keeps a machine and its entry in the catalogue equal. Each decision is saved before it takes effect. */
+/** Keeps a machine's brokers and its catalogue entry in sync. Each decision is saved before it takes effect. */
 export class MachineAgent {
   state: MachineState
-  /** Why the machine does not follow its entry; otherwise empty. */
+  /** Why the machine cannot apply its catalogue entry; otherwise empty. */
   problem = ''
-  readonly #parts: Parts
-  /** Those of `state.leaving` that have been handled since the start. */
-  readonly #left = new WeakSet<Member>()
+  readonly #parts: MachineAgentParts
+  /** The brokers in `state.leaving` that this process has already stopped. */
+  readonly #stoppedMembers = new WeakSet<MachineMember>()
   readonly #startRevision: number | undefined
-  #hasRecorded = false
-  #working: Promise<void> = Promise.resolve()
-  #isDue = false
+  #hasSeenEntry = false
+  #syncChain: Promise<void> = Promise.resolve()
+  #isSyncScheduled = false
   #isStopped = false
   #timer: Timer | undefined
 
-  constructor(parts: Parts, state: MachineState) {
+  constructor(parts: MachineAgentParts, state: MachineState) {
     this.#parts = parts
     this.state = state
     this.#startRevision = state.seen.revision || undefined
   }
 
-  /** Called when the copy has changed, or a member has failed or started. */
-  readonly changed = (): void => {
-    if (this.#isDue) return
-    this.#isDue = true
-    this.#working = this.#working.then(() => this.#step()).catch((error) => this.#failed(messageOf(error)))
+  /** Schedules a sync. Called when the catalogue has changed, or a broker has failed or started. */
+  readonly scheduleSync = (): void => {
+    if (this.#isSyncScheduled) return
+    this.#isSyncScheduled = true
+    this.#syncChain = this.#syncChain
+      .then(() => this.#sync())
+      .catch((error) => this.#onSyncFailed(messageOf(error)))
   }
 
   stop(): void {
@@ -68,24 +70,24 @@ export class MachineAgent {
     this.#timer?.cancel()
   }
 
-  async #step(): Promise<void> {
+  async #sync(): Promise<void> {
     const {
       catalogue: { log },
       folders,
       runner,
       site,
     } = this.#parts
-    this.#isDue = false
+    this.#isSyncScheduled = false
     this.#timer?.cancel()
     if (this.#isStopped) return
     if (!log) return this.#retry()
-    this.#save(reconciled(this.state, site, log, folders.isEmpty))
-    const edit = this.#correction(log)
-    // a new member can have the ports of one that leaves
+    this.#save(reconcileWithCatalogue(this.state, site, log, folders.isEmpty))
+    const edit = this.#entryUpdate(log)
+    // Leaving brokers are stopped first, because a new broker can reuse their ports.
     await Promise.all(this.state.leaving.map((member) => this.#remove(member)))
     if (this.#isStopped) return
     await runner.run(this.state)
-    if (edit) await this.#record(edit)
+    if (edit) await this.#writeEntry(edit)
     this.problem = ''
   }
 
@@ -94,11 +96,11 @@ export class MachineAgent {
     this.state = state
   }
 
-  async #remove(member: Member): Promise<void> {
+  async #remove(member: MachineMember): Promise<void> {
     const { folders, host, runner } = this.#parts
-    if (this.#left.has(member)) return
+    if (this.#stoppedMembers.has(member)) return
     await runner.remove(member)
-    this.#left.add(member)
+    this.#stoppedMembers.add(member)
     try {
       await folders.setAside(member)
       this.#save({ ...this.state, leaving: this.state.leaving.filter((each) => each !== member) })
@@ -111,23 +113,23 @@ export class MachineAgent {
     }
   }
 
-  /** @returns undefined if the entry is right. A machine that was removed records itself again only at its next start */
-  #correction(log: EntryLog): Edit<void> | undefined {
+  /** Returns the edit that updates this machine's catalogue entry, if any. A removed entry returns only on restart. */
+  #entryUpdate(log: EntryLog): CatalogueEdit<void> | undefined {
     const { runner, site } = this.#parts
     const key = this.state.name
     const [entry, revision] = [log.get(MACHINES, key), log.entry(MACHINES.name, key)?.revision ?? 0]
-    this.#hasRecorded ||= entry !== undefined
+    this.#hasSeenEntry ||= entry !== undefined
     const isRemoved =
-      !entry && revision > 0 && (this.#hasRecorded || revision > (this.#startRevision ?? revision))
-    const next = entryOf(this.state, site, entry, (member) => runner.failureOf(member))
+      !entry && revision > 0 && (this.#hasSeenEntry || revision > (this.#startRevision ?? revision))
+    const next = machineEntryOf(this.state, site, entry, (member) => runner.failureOf(member))
     if (isRemoved || isDeepStrictEqual(next, entry)) return undefined
     return (draft) => {
       if (draft.revisionOf(MACHINES, key) === revision) draft.set(MACHINES, key, next)
     }
   }
 
-  /** Members keep running while the keeper is down, so a failure is no problem of this machine. */
-  async #record(edit: Edit<void>): Promise<void> {
+  /** Writes the edit to the catalogue. A failure is only logged, as brokers keep running while the keeper is down. */
+  async #writeEntry(edit: CatalogueEdit<void>): Promise<void> {
     const { catalogue, host } = this.#parts
     try {
       await catalogue.change(edit)
@@ -137,7 +139,7 @@ export class MachineAgent {
     this.#retry()
   }
 
-  #failed(problem: string): void {
+  #onSyncFailed(problem: string): void {
     if (problem !== this.problem)
       this.#parts.host.log.error({}, `this machine cannot follow the catalogue: ${problem}`)
     this.problem = problem
@@ -145,6 +147,6 @@ export class MachineAgent {
   }
 
   #retry(): void {
-    if (!this.#isStopped) this.#timer = this.#parts.host.clock.after(RETRY_MS, this.changed)
+    if (!this.#isStopped) this.#timer = this.#parts.host.clock.after(RETRY_MS, this.scheduleSync)
   }
 }

@@ -1,5 +1,5 @@
-import type { Edit } from '../../broker/tables/catalogue/section.ts'
-import { Watcher } from '../../cluster/catalogue/watcher.ts'
+import type { CatalogueEdit } from '../../broker/tables/catalogue/section.ts'
+import { CatalogueWatcher } from '../../cluster/catalogue/watcher.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
@@ -10,12 +10,12 @@ import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { System } from '../system/system.ts'
 import type { MachineCatalogue } from './machine-agent.ts'
 
-/** The connection of a machine to the catalogue. The keeper lists it as live, but changes do not wait for it. */
+/** A machine's connection to the catalogue. The keeper lists the machine as live, but changes do not wait for it. */
 export class MachineLink implements MachineCatalogue {
   readonly #name: string
   readonly #clusterName: string
   readonly #onChange: () => void
-  #watcher: Watcher | undefined
+  #watcher: CatalogueWatcher | undefined
   #client: RemotingClient | undefined
 
   constructor(name: string, clusterName: string, onChange: () => void) {
@@ -25,7 +25,7 @@ export class MachineLink implements MachineCatalogue {
   }
 
   get log(): EntryLog | undefined {
-    return this.#watcher?.isCaughtUp && this.#watcher.log.isWhole ? this.#watcher.log : undefined
+    return this.#watcher?.isCaughtUp && this.#watcher.log.isConsistent ? this.#watcher.log : undefined
   }
 
   get problem(): string | undefined {
@@ -38,7 +38,7 @@ export class MachineLink implements MachineCatalogue {
     const [dispatcher, direct] = [new RequestDispatcher(host.log), new DirectAddresses({})]
     const client = new RemotingClient({ ...host, turn, signer, dispatcher, direct })
     this.#client = client
-    this.#watcher = new Watcher({
+    this.#watcher = new CatalogueWatcher({
       ...{ host, client, timing, trust, namesrvAddrs: system.namesrvAddrs(), clusterName: this.#clusterName },
       name: `machine:${this.#name}`,
       kinds: [CLUSTER.name, GROUPS.name, MACHINES.name],
@@ -48,7 +48,7 @@ export class MachineLink implements MachineCatalogue {
     this.#watcher.start()
   }
 
-  async change(edit: Edit<void>): Promise<void> {
+  async change(edit: CatalogueEdit<void>): Promise<void> {
     await this.#watcher?.change(edit)
   }
 

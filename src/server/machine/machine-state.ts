@@ -3,50 +3,50 @@ import { type Assignment, readAssignment } from '../../protocol/catalogue/machin
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { MACHINE_FILE } from '../config/server-files.ts'
 
-/** A broker of this machine. Its `peers` are the latest that the machine has seen. */
-export interface Member extends Assignment {
-  /** Below `storePathRootDir`: `shard-1`, `replica-0` or `shard-1/replica-0`. Empty for the broker in the supervisor's process. */
+/** A broker on this machine. Its `peers` are the latest Raft peers that the machine has seen. */
+export interface MachineMember extends Assignment {
+  /** The store's subfolder, such as `shard-1` or `shard-1/replica-0`. Empty for the supervisor's own broker. */
   readonly folder: string
-  /** Added to the consecutive ports. Only the first group has those, unless the machine is `isSpanning`. */
+  /** The broker's offset for consecutive protocol ports. Unless `isSpanning`, only the first group has such ports. */
   readonly rank: number
 }
 
-/** What a machine needs to start without the catalogue. */
+/** The saved state that lets a machine start its brokers while the catalogue is unreachable. */
 export interface MachineState {
   readonly name: string
-  /** The beginning of the names of `--shards`. */
+  /** The prefix of the broker names that `--shards` creates. */
   readonly brokerName: string
-  readonly members: readonly Member[]
-  /** Members whose folders are not set aside yet. */
-  readonly leaving: readonly Member[]
-  /** The folders of all members that have left. Backups know stores by their folders, so none is used again. */
+  readonly members: readonly MachineMember[]
+  /** Removed brokers whose folders have not been moved to `removed/` yet. */
+  readonly leaving: readonly MachineMember[]
+  /** The folders of all removed brokers. None is reused, because backups identify stores by folder. */
   readonly formerFolders: readonly string[]
-  /** Whether the catalogue has added or removed a member. Until then, the command line decides which ones run. */
+  /** Whether the catalogue has added or removed a broker here. Until then, the command line decides which ones run. */
   readonly isManaged: boolean
   /** Whether the store was empty at the first start. */
   readonly wasBlank: boolean
-  /** Whether all groups have the consecutive ports. Older installations may publish only those of the first. */
+  /** Whether all broker groups open consecutive protocol ports. Older setups may expose only the first group's. */
   readonly isSpanning: boolean
-  /** The highest `--replicas` so far; 0 without it. */
+  /** The highest `--replicas` value used so far; 0 if it was never given. */
   readonly replicas: number
-  /** The setting `dLegerPeers` at the last start, and this machine's address in it. Both can be empty. */
+  /** The `dLegerPeers` setting at the last start; `givenAddress` is this machine's entry in it. Both can be empty. */
   readonly givenPeers: string
   readonly givenAddress: string
-  /** The group whose catalogue empty stores join, or which founds one. Can be empty. */
+  /** The keeper group: it creates the catalogue, which brokers with empty stores then join. Can be empty. */
   readonly keeper: string
-  /** The last version of this machine's entry that was followed, with `keyOf` each of its members. */
+  /** The last applied revision of this machine's catalogue entry, with the keys of the brokers it listed. */
   readonly seen: { readonly clusterId: string; readonly revision: number; readonly keys: readonly string[] }
-  /** The groups that the cluster has or had. The command line never begins them again. */
+  /** The broker groups that the cluster has or had. The command line never creates them again. */
   readonly knownGroups: readonly string[]
 }
 
-/** Identifies an assignment, and with it a store. */
-export function keyOf({ group, name, serial }: Assignment): string {
+/** Returns the unique key of a broker assigned to a machine, which also identifies its store. */
+export function memberKeyOf({ group, name, serial }: Assignment): string {
   return `${group}/${name}/${serial}`
 }
 
-/** Whether a member runs in the supervisor's process. */
-export function isOwn({ folder }: Member): boolean {
+/** Whether a broker runs in the supervisor's process rather than in a child process. */
+export function isInProcess({ folder }: MachineMember): boolean {
   return folder === ''
 }
 
@@ -81,6 +81,6 @@ export function saveMachineState(disk: Disk, rootDir: string, state: MachineStat
   MACHINE_FILE.in(disk, rootDir).replaceSync(state)
 }
 
-function readMember(fields: JsonFields): Member {
+function readMember(fields: JsonFields): MachineMember {
   return { ...readAssignment(fields), folder: fields.text('folder'), rank: fields.int32('rank') }
 }

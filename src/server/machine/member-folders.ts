@@ -4,9 +4,9 @@ import { LockedDisk } from '../../base/locked-disk.ts'
 import { foldersOf } from '../config/broker-config.ts'
 import { REMOVED_FOLDER } from '../config/server-files.ts'
 import type { Config } from '../config/settings.ts'
-import { isOwn, type MachineState, type Member, saveMachineState } from './machine-state.ts'
+import { isInProcess, type MachineMember, type MachineState, saveMachineState } from './machine-state.ts'
 
-/** The files of a machine. Each member has a folder in the store, and one in each folder of the log. */
+/** Manages the folders of a machine's brokers. Each has one in the store root, and one in each commit log folder. */
 export class MemberFolders {
   readonly #host: Pick<Host, 'clock' | 'disk' | 'log'>
   readonly #rootDir: string
@@ -29,14 +29,14 @@ export class MemberFolders {
   }
 
   /**
-   * Renames the folders of a member that has stopped. They may have the only copy of some messages.
+   * Moves a stopped broker's folders to `removed/`, as they may hold the only copy of some messages.
    * @throws MqError storeLocked; the disk's error
    */
-  async setAside(member: Member): Promise<void> {
+  async setAside(member: MachineMember): Promise<void> {
     const { clock, disk, log } = this.#host
     const { folder, group, name } = member
-    // the NameServer and the other members have their files in this store
-    if (isOwn(member) || this.isEmpty(folder)) return
+    // The in-process broker's folder stays, because it also holds the NameServer's and other brokers' files.
+    if (isInProcess(member) || this.isEmpty(folder)) return
     await LockedDisk.checkUnlocked(disk, { rootDir: `${this.#rootDir}/${folder}` }, log)
     const label = [group, name, clock.nowMs()]
       .filter((part) => part !== '')

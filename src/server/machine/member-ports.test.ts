@@ -4,7 +4,7 @@ import { RealNet } from '../../base/host/real/real-net.ts'
 import { RealRandom } from '../../base/host/real/real-random.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
-import { givenMembers } from './given-members.ts'
+import { commandLineMembers } from './given-members.ts'
 import { MemberPorts } from './member-ports.ts'
 import { configOf, log } from './test-kit/test-machine.ts'
 
@@ -17,7 +17,9 @@ async function portsOf(
     ...layout,
     givenAddress: '',
   })
-  const lists = new Set((await ports.addressed(givenMembers(config, layout))).map(({ peers }) => peers))
+  const lists = new Set(
+    (await ports.withPeerAddresses(commandLineMembers(config, layout))).map(({ peers }) => peers),
+  )
   return [...lists].map((dLegerPeers) =>
     [...raftPeersOf({ dLegerPeers }).values()].map((each) => endpointOf(each).port),
   )

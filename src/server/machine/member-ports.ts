@@ -4,16 +4,16 @@ import { peerAddressOf } from '../../protocol/catalogue/machines.ts'
 import { advertisedHost, localHostOf } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
 import { freePort } from '../system/free-ports.ts'
-import type { MachineState, Member } from './machine-state.ts'
+import type { MachineMember, MachineState } from './machine-state.ts'
 import { withLocalPeers } from './peer-lists.ts'
-import type { Site } from './reconcile.ts'
+import type { MachineInfo } from './reconcile.ts'
 
-/** The addresses at which the Raft members of a machine listen for their groups. */
+/** Chooses the addresses at which this machine's Raft members listen for their peers. */
 export class MemberPorts {
-  readonly site: Site
+  readonly site: MachineInfo
   readonly #host: Pick<Host, 'net' | 'random'>
   readonly #config: Config
-  /** By slot, if `listenPort` is 0. */
+  /** The free ports chosen for Raft traffic if `listenPort` is 0, by port slot. */
   readonly #peerPorts = new Map<number, number>()
   readonly #listenPorts = new Map<number, number>()
 
@@ -39,28 +39,28 @@ export class MemberPorts {
   }
 
   /**
-   * Returns the members with these addresses in their `peers`.
+   * Returns the members with this machine's Raft addresses filled into their `peers`.
    * @throws MqError portTaken
    */
-  async addressed(members: readonly Member[]): Promise<Member[]> {
+  async withPeerAddresses(members: readonly MachineMember[]): Promise<MachineMember[]> {
     const [site, ports] = [this.site, this.#peerPorts]
     if (site.peerPort > 0) return withLocalPeers(members, (slot) => peerAddressOf(site, slot))
-    for (const { name, slot } of members) if (name !== '') await this.#choose(ports, slot)
+    for (const { name, slot } of members) if (name !== '') await this.#chooseFreePort(ports, slot)
     return withLocalPeers(members, (slot) => endpointText({ host: site.host, port: ports.get(slot) ?? 0 }))
   }
 
   /**
-   * Returns ports for clients by slot, if `listenPort` is 0 and siblings must know them in advance to skip TLS.
+   * Picks client ports by slot, if `listenPort` is 0 and local processes must know them in advance to skip TLS.
    * @throws MqError portTaken
    */
-  async listenPorts(members: readonly Member[]): Promise<ReadonlyMap<number, number>> {
+  async listenPorts(members: readonly MachineMember[]): Promise<ReadonlyMap<number, number>> {
     const { listenPort, tlsServerMode } = this.#config
     if (listenPort === 0 && tlsServerMode === 'enforcing')
-      for (const { slot } of members) await this.#choose(this.#listenPorts, slot)
+      for (const { slot } of members) await this.#chooseFreePort(this.#listenPorts, slot)
     return this.#listenPorts
   }
 
-  async #choose(ports: Map<number, number>, slot: number): Promise<void> {
+  async #chooseFreePort(ports: Map<number, number>, slot: number): Promise<void> {
     const planned = new Set([...this.#peerPorts.values(), ...this.#listenPorts.values()])
     const port = ports.get(slot) ?? (await freePort(this.#host, this.#config.bindAddress, planned))
     if (!ports.has(slot)) ports.set(slot, port)

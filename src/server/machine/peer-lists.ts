@@ -2,11 +2,11 @@ import { peerEntriesOf } from '../../cluster/raft/raft-peers.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type Assignment, type Machine, peerAddressOf } from '../../protocol/catalogue/machines.ts'
-import type { Member } from './machine-state.ts'
+import type { MachineMember } from './machine-state.ts'
 
 type PeerEntry = readonly [name: string, address: string]
 
-/** Returns a value of `dLegerPeers`. The last address of a name counts. */
+/** Formats peers as a `dLegerPeers` value. If a name repeats, its last address wins. */
 export function peersText(entries: readonly PeerEntry[]): string {
   return [...new Map(entries)]
     .map((entry) => entry.join('-'))
@@ -14,17 +14,20 @@ export function peersText(entries: readonly PeerEntry[]): string {
     .join(';')
 }
 
-/** Puts the present addresses of a machine's members into their `peers`. */
-export function withLocalPeers(members: readonly Member[], addressOf: (slot: number) => string): Member[] {
+/** Updates each member's `peers` with the current addresses of the members on this machine. */
+export function withLocalPeers(
+  members: readonly MachineMember[],
+  addressOf: (slot: number) => string,
+): MachineMember[] {
   return members.map((member) => {
     const entries = [...peerEntriesOf(member.peers), ...entriesOf(member.group, members, addressOf)]
     return member.name === '' ? member : { ...member, peers: peersText(entries) }
   })
 }
 
-/** Returns those members of its group that have a seat or an assignment. A group that has not begun keeps its list. */
-export function recordedPeers(
-  { group, name, peers }: Member,
+/** Returns a member's `dLegerPeers` from the catalogue: current and assigned members. Unchanged for a new group. */
+export function peersFromCatalogue(
+  { group, name, peers }: MachineMember,
   log: EntryLog,
   machines: readonly Machine[],
 ): string {

@@ -3,19 +3,27 @@ import { CLUSTER, SPANNING_LEVEL } from '../../protocol/catalogue/cluster.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type Assignment, MACHINES, type Machine, peerAddressOf } from '../../protocol/catalogue/machines.ts'
-import { isOwn, keyOf, type MachineState, type Member } from './machine-state.ts'
-import { type IsEmpty, withOwnRanks, withPlaced } from './member-places.ts'
-import { recordedPeers } from './peer-lists.ts'
+import { isInProcess, type MachineMember, type MachineState, memberKeyOf } from './machine-state.ts'
+import { type IsFolderEmpty, withDistinctRanks, withNewMembers } from './member-places.ts'
+import { peersFromCatalogue } from './peer-lists.ts'
 
-/** What a machine states about itself. */
-export type Site = Pick<Machine, 'host' | 'namesrvAddr' | 'overrides' | 'peerPort' | 'safeguards' | 'zone'>
+/** The addresses, zone and settings that a machine reports in its catalogue entry. */
+export type MachineInfo = Pick<
+  Machine,
+  'host' | 'namesrvAddr' | 'overrides' | 'peerPort' | 'safeguards' | 'zone'
+>
 
 /**
- * Applies the changes of a machine's entry since the version that it has seen. Changes by the command line stay.
- * @param log a whole copy
- * @throws MqError badSetting if another machine has its name
+ * Applies what changed in the machine's catalogue entry since it was last seen. Command-line changes are kept.
+ * @param log a complete copy of the catalogue
+ * @throws MqError badSetting if another machine has the same name
  */
-export function reconciled(state: MachineState, site: Site, log: EntryLog, isEmpty: IsEmpty): MachineState {
+export function reconcileWithCatalogue(
+  state: MachineState,
+  site: MachineInfo,
+  log: EntryLog,
+  isEmpty: IsFolderEmpty,
+): MachineState {
   const entry = log.get(MACHINES, state.name)
   const { clusterId } = log.position
   if (entry && state.seen.clusterId !== clusterId && peerAddressOf(entry, 0) !== peerAddressOf(site, 0))
@@ -23,20 +31,22 @@ export function reconciled(state: MachineState, site: Site, log: EntryLog, isEmp
       'badSetting',
       `the machine at ${peerAddressOf(entry, 0)} has the name ${state.name} too: set another machineName`,
     )
-  const listed = new Map(entry?.members.map((member) => [keyOf(member), member]))
+  const listed = new Map(entry?.members.map((member) => [memberKeyOf(member), member]))
   const seen = {
     clusterId,
     revision: log.entry(MACHINES.name, state.name)?.revision ?? 0,
     keys: [...listed.keys()],
   }
-  const local = state.members.map(keyOf)
-  const before = keysBefore(state, seen)
+  const local = state.members.map(memberKeyOf)
+  const before = baselineKeys(state, seen)
   if (!before) return state
-  const removed = state.members.filter((each) => before.includes(keyOf(each)) && !listed.has(keyOf(each)))
-  const added = [...listed.values()].filter((each) => ![...before, ...local].includes(keyOf(each)))
+  const removed = state.members.filter(
+    (each) => before.includes(memberKeyOf(each)) && !listed.has(memberKeyOf(each)),
+  )
+  const added = [...listed.values()].filter((each) => ![...before, ...local].includes(memberKeyOf(each)))
   const formerFolders = [...state.formerFolders, ...removed.map(({ folder }) => folder)]
   const promoted = state.members.filter(
-    (each) => !each.traits.isFirst && listed.get(keyOf(each))?.traits.isFirst,
+    (each) => !each.traits.isFirst && listed.get(memberKeyOf(each))?.traits.isFirst,
   )
   const kept = state.members
     .filter((each) => !removed.includes(each))
@@ -50,15 +60,15 @@ export function reconciled(state: MachineState, site: Site, log: EntryLog, isEmp
         : each,
     )
   const isSpanning = (log.get(CLUSTER, '')?.level ?? 0) >= SPANNING_LEVEL
-  const members = isSpanning && !state.isSpanning ? withOwnRanks(kept) : kept
+  const members = isSpanning && !state.isSpanning ? withDistinctRanks(kept) : kept
   const machines = [...log.all(MACHINES)].map(([, machine]) => machine)
   const groups = [...log.entriesOf(GROUPS.name)].map(({ key }) => key)
   return {
     ...state,
-    members: withPlaced({ members, formerFolders, isSpanning }, added, isEmpty).map((member) => ({
+    members: withNewMembers({ members, formerFolders, isSpanning }, added, isEmpty).map((member) => ({
       ...member,
-      peers: recordedPeers(member, log, machines),
-      copyBytesPerSecond: listed.get(keyOf(member))?.copyBytesPerSecond ?? 0,
+      peers: peersFromCatalogue(member, log, machines),
+      copyBytesPerSecond: listed.get(memberKeyOf(member))?.copyBytesPerSecond ?? 0,
     })),
     leaving: [...state.leaving, ...removed],
     formerFolders,
@@ -71,31 +81,31 @@ export function reconciled(state: MachineState, site: Site, log: EntryLog, isEmp
 }
 
 /**
- * Returns the members against which an entry is compared.
- * @returns undefined if the entry is older than the store, or of another history. The machine then replaces it
+ * Returns the member keys to compare the catalogue entry with, to find added and removed brokers.
+ * @returns undefined if the entry is stale or from another catalogue. The machine then overwrites it
  */
-function keysBefore(
+function baselineKeys(
   { members, seen, wasBlank }: MachineState,
   next: MachineState['seen'],
 ): readonly string[] | undefined {
   if (seen.clusterId === next.clusterId && next.revision >= seen.revision) return seen.keys
-  const local = members.map(keyOf)
-  const hasNewDisk = wasBlank && seen.clusterId === '' && next.keys.length > 0 && !members.some(isOwn)
+  const local = members.map(memberKeyOf)
+  const hasNewDisk = wasBlank && seen.clusterId === '' && next.keys.length > 0 && !members.some(isInProcess)
   const isEqual = local.length === next.keys.length && local.every((key) => next.keys.includes(key))
   return hasNewDisk || isEqual ? local : undefined
 }
 
-/** Returns the entry that describes a machine. It keeps what operations have written. */
-export function entryOf(
+/** Builds a machine's catalogue entry, keeping the fields that cluster operations have written. */
+export function machineEntryOf(
   { members }: MachineState,
-  site: Site,
+  site: MachineInfo,
   entry: Machine | undefined,
-  problemOf: (member: Member) => string,
+  problemOf: (member: MachineMember) => string,
 ): Machine {
-  const assignmentOf = (member: Member): Assignment => {
+  const assignmentOf = (member: MachineMember): Assignment => {
     const { group, name, serial, slot, traits } = member
     const { copyBytesPerSecond, peers } =
-      entry?.members.find((each) => keyOf(each) === keyOf(member)) ?? member
+      entry?.members.find((each) => memberKeyOf(each) === memberKeyOf(member)) ?? member
     return { group, name, serial, slot, peers, copyBytesPerSecond, traits, problem: problemOf(member) }
   }
   return {

@@ -9,36 +9,42 @@ import type { CommandLine } from '../config/load-config.ts'
 import { type Config, MEMORY_BYTES_MIN } from '../config/settings.ts'
 import type { ProcessServers } from '../system/process-servers.ts'
 import { siblingVariables } from '../system/siblings.ts'
-import { STARTING } from '../system/supervisor-messages.ts'
+import { STARTING_REASON } from '../system/supervisor-messages.ts'
 import { type BrokerPlan, brokerPlans } from './broker-plans.ts'
 import { MachineAgent, type MemberRunner } from './machine-agent.ts'
 import { MachineLink } from './machine-link.ts'
-import { isOwn, keyOf, type MachineState, type Member, readMachineState } from './machine-state.ts'
+import {
+  isInProcess,
+  type MachineMember,
+  type MachineState,
+  memberKeyOf,
+  readMachineState,
+} from './machine-state.ts'
 import { MemberFolders } from './member-folders.ts'
 import { MemberPorts } from './member-ports.ts'
 import { type StartOptions, stateAtStart } from './state-at-start.ts'
 import { Supervisor } from './supervisor.ts'
 
-/** Time for an empty machine to find an entry of its name. */
-const LOOKUP_MS = 1500
+/** How long a machine with an empty store waits to find its entry in the catalogue. */
+const ENTRY_LOOKUP_WAIT_MS = 1500
 
-/** The NameServer finds the keeper within this time after its start. */
-const USERS_MS = 12_000
+/** How long startup waits for the NameServer to find the keeper and load the catalogue's users. */
+const USERS_WAIT_MS = 12_000
 
-interface Parts {
+interface RunningMachineParts {
   readonly host: Host
   readonly config: LiveConfig
   readonly line: CommandLine
   readonly options: StartOptions
-  /** Not called before `start`. */
+  /** Returns this process's own servers. Not called before `start`. */
   readonly servers: () => ProcessServers
 }
 
-/** The brokers of `ternmq start`: those of its command line, and later those of its entry in the catalogue. */
+/** Runs the brokers of `ternmq start`: first as the command line says, later as the catalogue assigns them. */
 export class RunningMachine implements MemberRunner {
   readonly supervisor: Supervisor
-  readonly #parts: Parts
-  /** A copy, because the broker of this process changes its settings. */
+  readonly #parts: RunningMachineParts
+  /** A copy of the settings, because the in-process broker changes the original. */
   readonly #config: Config
   readonly #folders: MemberFolders
   readonly #ports: MemberPorts
@@ -50,10 +56,10 @@ export class RunningMachine implements MemberRunner {
   #isStopped = false
 
   /**
-   * Checks the stores, and changes nothing.
+   * Checks the stores without changing them.
    * @throws MqError badSetting, storeUnreadable
    */
-  constructor(parts: Parts) {
+  constructor(parts: RunningMachineParts) {
     const {
       config: { sources, values },
       host,
@@ -73,52 +79,53 @@ export class RunningMachine implements MemberRunner {
     this.supervisor = new Supervisor({
       ...{ line, clock: host.clock, log: host.log },
       variables: () => siblingVariables(servers().siblings),
-      onStartEnded: () => this.#agent?.changed(),
+      onStartEnded: () => this.#agent?.scheduleSync(),
       onJoined: () => this.follow(),
     })
   }
 
-  /** What the broker of this process must start with. Undefined if there is none. */
+  /** Setting overrides for the in-process broker. Undefined if this process runs no broker. */
   get ownSettings(): Partial<Config> | undefined {
-    const own = this.#state.members.find(isOwn)
+    const own = this.#state.members.find(isInProcess)
     return own && { machineName: this.#state.name, dLegerPeers: own.peers }
   }
 
-  /** Whether a stop can take `raftLingerMs` longer. */
-  get lingers(): boolean {
+  /** Whether shutdown can take `raftLingerMs` longer, because a Raft member keeps forwarding requests. */
+  get lingersOnStop(): boolean {
     return this.#state.replicas === 0 && this.#state.members.some(({ name }) => name !== '')
   }
 
   /**
-   * Starts the other processes, after the servers of this one.
+   * Starts the child broker processes. Call it after this process's servers have started.
    * @throws MqError badSetting if one fails; the disk's error
    */
   async start(): Promise<void> {
     const { givenAddress, isManaged, members, wasBlank } = this.#state
-    this.#state = { ...this.#state, members: await this.#ports.addressed(members) }
-    // a full disk must not prevent a start that changes nothing
+    this.#state = { ...this.#state, members: await this.#ports.withPeerAddresses(members) }
+    // The state is saved only if it changed, so that a full disk does not prevent an ordinary start.
     if ((isManaged || this.#saved) && !isDeepStrictEqual(this.#state, this.#saved))
       this.#folders.save(this.#state)
     if (isManaged) this.follow()
     else if (!this.#saved && wasBlank && givenAddress !== '' && this.#config.namesrvAddr !== '') {
-      // after the loss of a disk, the command line can describe members that have moved away
+      // After a disk loss the command line can list brokers that have moved away, so the catalogue is asked first.
       this.follow()
-      await waitUntil(this.#parts.host.clock, () => this.#state.seen.clusterId !== '', LOOKUP_MS)
+      await waitUntil(this.#parts.host.clock, () => this.#state.seen.clusterId !== '', ENTRY_LOOKUP_WAIT_MS)
     }
-    const plans = await this.#plans()
+    const plans = await this.#updatePlans()
     this.#hasStarted = true
-    this.#agent?.changed()
-    // only an operation can remove a member that fails, and it needs the others
+    this.#agent?.scheduleSync()
+    // A managed machine tolerates a failing broker: removing it takes a cluster operation, which needs the others.
     await (this.#state.isManaged ? this.supervisor.run(plans) : this.supervisor.start(plans))
   }
 
   /**
-   * Waits for what needs no other machine.
-   * @returns the problem if that takes too long
+   * Waits until the brokers and the NameServer are ready, except for steps that need other machines.
+   * @returns the problem on timeout
    */
   async untilReady(): Promise<string | undefined> {
-    const problem = await this.#untilBrokers()
-    if (problem === undefined) await waitUntil(this.#parts.host.clock, () => !this.#userProblem, USERS_MS)
+    const problem = await this.#untilBrokersReady()
+    if (problem === undefined)
+      await waitUntil(this.#parts.host.clock, () => !this.#userProblem, USERS_WAIT_MS)
     return problem ?? this.#userProblem
   }
 
@@ -126,27 +133,27 @@ export class RunningMachine implements MemberRunner {
     return this.#parts.servers().system.userProblem
   }
 
-  async #untilBrokers(): Promise<string | undefined> {
+  async #untilBrokersReady(): Promise<string | undefined> {
     if (this.#state.replicas > 0) return this.supervisor.untilLeaders()
     if (this.#state.members.some((member) => this.failureOf(member) !== '')) return this.problem()
     if (this.#state.members.length > 0) return this.supervisor.untilServing()
-    await waitUntil(this.#parts.host.clock, () => this.#absence === undefined, LOOKUP_MS)
-    return this.#absence
+    await waitUntil(this.#parts.host.clock, () => this.#notJoinedReason === undefined, ENTRY_LOOKUP_WAIT_MS)
+    return this.#notJoinedReason
   }
 
-  /** Why clients cannot use some brokers in other processes. Undefined if they can use all. */
+  /** Returns why some child broker processes are not ready for clients. Undefined if all are. */
   async problem(): Promise<string | undefined> {
     return this.#hasStarted
-      ? (this.#absence ?? (await this.supervisor.problem()) ?? this.#userProblem)
-      : STARTING
+      ? (this.#notJoinedReason ?? (await this.supervisor.problem()) ?? this.#userProblem)
+      : STARTING_REASON
   }
 
-  /** Called when the machine is known to be in a catalogue. */
+  /** Starts syncing with the catalogue. Called once the machine is known to belong to one. */
   follow(): void {
     if (this.#agent || this.#isStopped) return
     const { config, host, servers } = this.#parts
     const catalogue = new MachineLink(this.#state.name, this.#config.brokerClusterName, () =>
-      this.#agent?.changed(),
+      this.#agent?.scheduleSync(),
     )
     this.#link = catalogue
     const port = servers().system.namesrvEndpoint?.port
@@ -170,24 +177,24 @@ export class RunningMachine implements MemberRunner {
 
   async run(state: MachineState): Promise<void> {
     this.#state = state
-    if (this.#hasStarted) void this.supervisor.run(await this.#plans())
+    if (this.#hasStarted) void this.supervisor.run(await this.#updatePlans())
     await this.#markNamesrv()
   }
 
-  async remove(member: Member): Promise<void> {
+  async remove(member: MachineMember): Promise<void> {
     const { host, servers } = this.#parts
     host.log.info(
       { group: member.group, member: member.name },
       'the catalogue has removed a member from this machine',
     )
-    if (!isOwn(member)) return this.supervisor.remove(keyOf(member))
+    if (!isInProcess(member)) return this.supervisor.remove(memberKeyOf(member))
     await servers().retireBroker()
     await this.#link?.close()
     if (!this.#isStopped) this.#link?.open(servers().system)
   }
 
-  failureOf(member: Member): string {
-    return this.supervisor.failureOf(keyOf(member))
+  failureOf(member: MachineMember): string {
+    return this.supervisor.failureOf(memberKeyOf(member))
   }
 
   async stop(): Promise<void> {
@@ -196,7 +203,7 @@ export class RunningMachine implements MemberRunner {
     await Promise.all([this.#link?.close(), this.supervisor.stop()])
   }
 
-  /** The mark makes a NameServer take its users from the catalogue. The keeper may not know the one of this machine. */
+  /** Tells the local NameServer to load its users from the catalogue, since the keeper may not know this NameServer. */
   async #markNamesrv(): Promise<void> {
     const kv = this.#parts.servers().system.namesrv?.nameServer.kv
     const [cluster, { clusterId }] = [this.#config.brokerClusterName, this.#state.seen]
@@ -204,24 +211,24 @@ export class RunningMachine implements MemberRunner {
       await kv?.put(CATALOGUE_NAMESPACE, cluster, clusterId)
   }
 
-  /** Why an empty machine is not in the catalogue yet. */
-  get #absence(): string | undefined {
+  /** Why a machine without brokers has not joined the catalogue yet. */
+  get #notJoinedReason(): string | undefined {
     const { members, seen } = this.#state
     if (members.length > 0 || seen.revision > 0) return undefined
     const reason = this.#agent?.problem || this.#link?.problem || 'its keeper has not responded'
     return `this machine is not in the catalogue of ${this.#config.brokerClusterName}: ${reason}. Check -n, brokerClusterName and the credentials`
   }
 
-  /** The part of `memoryBytesMax` for each broker. */
-  get memoryShare(): number {
+  /** Each broker's equal part of `memoryBytesMax`, in bytes. */
+  get memoryBytesPerBroker(): number {
     const bytes = this.#config.memoryBytesMax || this.#parts.host.memoryBytes
     return Math.max(Math.floor(bytes / Math.max(this.#state.members.length, 1)), MEMORY_BYTES_MIN)
   }
 
-  /** Updates this process, and returns the plans for the others. */
-  async #plans(): Promise<BrokerPlan[]> {
+  /** Applies this process's own broker plan, and returns the plans for the child processes. */
+  async #updatePlans(): Promise<BrokerPlan[]> {
     const { isSpanning, keeper, name } = this.#state
-    const members = await this.#ports.addressed(this.#state.members)
+    const members = await this.#ports.withPeerAddresses(this.#state.members)
     const servers = this.#parts.servers()
     const { system } = servers
     const ownPorts = [system.namesrvEndpoint, system.brokerEndpoint].flatMap((each) => each?.port ?? [])
@@ -231,13 +238,13 @@ export class RunningMachine implements MemberRunner {
       ownPorts,
       await this.#ports.listenPorts(members),
     )
-    const own = plans[members.findIndex(isOwn)]
+    const own = plans[members.findIndex(isInProcess)]
     servers.update(own?.update ?? { siblingPorts: plans[0]?.update.siblingPorts ?? ownPorts })
     const shared = {
       namesrvAddr: system.namesrvAddrs().join(';'),
       machineName: name,
       catalogueGroup: keeper,
-      memoryBytesMax: String(this.memoryShare),
+      memoryBytesMax: String(this.memoryBytesPerBroker),
     }
     return plans
       .filter((plan) => plan !== own)

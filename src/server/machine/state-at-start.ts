@@ -8,9 +8,9 @@ import type { Config } from '../config/settings.ts'
 import { isBlank } from '../system/store-contents.ts'
 import { replicaCount, replicasToStart } from '../system/stored-replicas.ts'
 import { shardCount, shardsToStart } from '../system/stored-shards.ts'
-import { givenMembers } from './given-members.ts'
-import { isOwn, keyOf, type MachineState, type Member } from './machine-state.ts'
-import { type IsEmpty, isReplica, withPlaced } from './member-places.ts'
+import { commandLineMembers } from './given-members.ts'
+import { isInProcess, type MachineMember, type MachineState, memberKeyOf } from './machine-state.ts'
+import { type IsFolderEmpty, isReplica, withNewMembers } from './member-places.ts'
 
 /** The values of `--shards`, `--replicas` and `--join`. */
 export interface StartOptions {
@@ -19,25 +19,25 @@ export interface StartOptions {
   readonly joins?: boolean
 }
 
-interface Start {
+interface StartContext {
   readonly host: Pick<Host, 'disk' | 'log' | 'random'>
   readonly config: Config
   readonly options: StartOptions
-  readonly isEmpty: IsEmpty
+  readonly isEmpty: IsFolderEmpty
 }
 
 /**
- * Decides which brokers a start runs. It changes no file.
+ * Decides which brokers to run at startup, without changing any file.
  * @param saved undefined unless the machine is in a catalogue
  * @throws MqError badSetting
  */
-export function stateAtStart(start: Start, saved: MachineState | undefined): MachineState {
+export function stateAtStart(start: StartContext, saved: MachineState | undefined): MachineState {
   const { config, options } = start
-  const known = saved ?? firstState(start)
-  // the catalogue knows a machine by its first recorded name
+  const known = saved ?? initialState(start)
+  // The name is fixed once recorded, because the catalogue identifies the machine by it.
   const state = { ...known, name: (known.seen.clusterId === '' && config.machineName) || known.name }
-  const getsShards = options.shards !== undefined && state.members.some(isOwn)
-  if (state.isManaged || options.joins || getsShards) return continued(start, state)
+  const getsShards = options.shards !== undefined && state.members.some(isInProcess)
+  if (state.isManaged || options.joins || getsShards) return resumeManagedState(start, state)
   const count = new Set(state.members.map(({ group }) => group)).size
   const shards = shardsToStart(
     start.host.disk,
@@ -46,29 +46,29 @@ export function stateAtStart(start: Start, saved: MachineState | undefined): Mac
   )
   const replicas = replicasToStart(start.host.disk, config, { replicas: options.replicas, shards })
   if (config.enableDLegerCommitLog && replicas === undefined) raftIdentityOf(config)
-  const members = givenMembers(config, { shards, replicas })
-  refuseLeftOut(start, state, members)
+  const members = commandLineMembers(config, { shards, replicas })
+  refuseOmittedGroup(start, state, members)
   const founder = shards === undefined ? undefined : members[0]?.group
   return {
     ...state,
-    ...givenOf(config),
+    ...configuredPeersOf(config),
     brokerName: config.brokerName,
     members:
-      replicas === undefined ? members.map((member) => withKnownPeers(member, state, config)) : members,
+      replicas === undefined ? members.map((member) => withSavedPeers(member, state, config)) : members,
     replicas: replicas ?? 0,
     keeper: state.keeper || (founder ?? ''),
   }
 }
 
-function firstState({ config, host, options }: Start): MachineState {
+function initialState({ config, host, options }: StartContext): MachineState {
   const { brokerName, catalogueGroup: keeper, namesrvAddr, storePathRootDir } = config
   const wasBlank = isBlank(host.disk, config)
   if (options.joins && !wasBlank)
-    throw bad(
+    throw badSettingError(
       `--join is for an empty machine, but ${storePathRootDir} has a store: start without --join, and run ternmq cluster upgrade`,
     )
   if (options.joins && namesrvAddr === '')
-    throw bad('--join needs the NameServers of the cluster: add -n host:9876')
+    throw badSettingError('--join needs the NameServers of the cluster: add -n host:9876')
   return {
     name: machineNameOf(host, config),
     ...{
@@ -79,7 +79,7 @@ function firstState({ config, host, options }: Start): MachineState {
       leaving: [],
       formerFolders: [],
       isManaged: false,
-      // new shards found a catalogue at the newest level. Any other machine learns the level from its catalogue
+      // New shards create a catalogue at the newest feature level. Other machines learn the level from their catalogue.
       isSpanning: wasBlank && options.shards !== undefined,
       replicas: 0,
     },
@@ -87,8 +87,12 @@ function firstState({ config, host, options }: Start): MachineState {
   }
 }
 
-/** The cluster also needs a group that has no messages. */
-function refuseLeftOut({ config, isEmpty }: Start, state: MachineState, members: readonly Member[]): void {
+/** Refuses a start that omits one of the cluster's broker groups, even a group without messages. */
+function refuseOmittedGroup(
+  { config, isEmpty }: StartContext,
+  state: MachineState,
+  members: readonly MachineMember[],
+): void {
   const leftOut = state.members.find(
     ({ folder, group }) =>
       state.knownGroups.includes(group) &&
@@ -96,27 +100,32 @@ function refuseLeftOut({ config, isEmpty }: Start, state: MachineState, members:
       members.every((each) => each.folder !== folder && each.group !== group),
   )
   if (leftOut && !config.acceptFewerShards)
-    throw bad(
+    throw badSettingError(
       `this start would leave out ${leftOut.group}: start as before, and run ternmq cluster drain-group ${leftOut.group}`,
     )
 }
 
-function givenOf(config: Config): Pick<MachineState, 'givenAddress' | 'givenPeers'> {
+function configuredPeersOf(config: Config): Pick<MachineState, 'givenAddress' | 'givenPeers'> {
   if (!config.enableDLegerCommitLog) return { givenPeers: '', givenAddress: '' }
   return { givenPeers: config.dLegerPeers, givenAddress: ownAddressOf(config) }
 }
 
-/** `dLegerPeers` becomes outdated when members move, so it counts only at the start after an edit. */
-function withKnownPeers(given: Member, { givenPeers, members }: MachineState, config: Config): Member {
-  const known = givenPeers === config.dLegerPeers && members.find((each) => keyOf(each) === keyOf(given))
+/** Keeps the saved Raft peers unless `dLegerPeers` was just edited, as that setting goes stale when members move. */
+function withSavedPeers(
+  given: MachineMember,
+  { givenPeers, members }: MachineState,
+  config: Config,
+): MachineMember {
+  const known =
+    givenPeers === config.dLegerPeers && members.find((each) => memberKeyOf(each) === memberKeyOf(given))
   return known ? { ...given, peers: known.peers } : given
 }
 
-/** The saved members run. The command line can only add new ones. */
-function continued(start: Start, state: MachineState): MachineState {
+/** Returns a catalogue-managed machine's state: all saved brokers run, and the command line can only add more. */
+function resumeManagedState(start: StartContext, state: MachineState): MachineState {
   const { config, isEmpty, options } = start
   if (options.replicas !== undefined && state.replicas === 0)
-    throw bad(
+    throw badSettingError(
       'this machine has its members from the catalogue, and began without --replicas: remove that option',
     )
   const replicas = Math.max(
@@ -125,22 +134,25 @@ function continued(start: Start, state: MachineState): MachineState {
   )
   const shards = (options.shards ?? 'auto') === 'auto' ? 0 : shardCount(String(options.shards))
   const kept = state.members.map((member) => withSettings(member, state, config))
-  const isNew = ({ group, traits }: Member): boolean =>
+  const isNew = ({ group, traits }: MachineMember): boolean =>
     !traits.isFirst && !state.knownGroups.includes(group) && kept.every((each) => each.group !== group)
-  const groups = givenMembers(config, { shards, replicas: replicas || undefined }).filter(isNew)
-  const added = inFreeSlots([...groups, ...moreReplicas(state, replicas)], kept)
-  const given = givenOf(config)
-  warnOfLowerNumbers(start, state)
+  const groups = commandLineMembers(config, { shards, replicas: replicas || undefined }).filter(isNew)
+  const added = assignFreeSlots([...groups, ...moreReplicas(state, replicas)], kept)
+  const given = configuredPeersOf(config)
+  warnOfIgnoredCounts(start, state)
   return {
     ...state,
-    ...(given.givenAddress !== '' && (state.givenAddress !== '' || kept.some(isOwn)) && given),
-    members: withPlaced({ ...state, members: kept }, added, isEmpty),
+    ...(given.givenAddress !== '' && (state.givenAddress !== '' || kept.some(isInProcess)) && given),
+    members: withNewMembers({ ...state, members: kept }, added, isEmpty),
     isManaged: true,
     replicas,
   }
 }
 
-function warnOfLowerNumbers({ host: { log }, options }: Start, { members, replicas }: MachineState): void {
+function warnOfIgnoredCounts(
+  { host: { log }, options }: StartContext,
+  { members, replicas }: MachineState,
+): void {
   const groups = [...new Set(members.map(({ group }) => group))]
   if (Number(options.shards) < groups.length)
     log.warn(
@@ -154,16 +166,16 @@ function warnOfLowerNumbers({ host: { log }, options }: Start, { members, replic
     )
 }
 
-/** The broker in the supervisor's process follows the settings. The shards take only corrected peers from them. */
-function withSettings(member: Member, state: MachineState, config: Config): Member {
-  const shards = isOwn(member) ? undefined : member.slot + 1
-  const given = givenMembers(config, { shards, replicas: undefined }).at(-1)
-  if (given && isOwn(member)) return withKnownPeers(given, state, config)
-  if (!given || keyOf(given) !== keyOf(member)) return member
-  return { ...member, peers: withKnownPeers(given, state, config).peers }
+/** Applies the settings to a saved broker: fully to the in-process one, and only edited Raft peers to shards. */
+function withSettings(member: MachineMember, state: MachineState, config: Config): MachineMember {
+  const shards = isInProcess(member) ? undefined : member.slot + 1
+  const given = commandLineMembers(config, { shards, replicas: undefined }).at(-1)
+  if (given && isInProcess(member)) return withSavedPeers(given, state, config)
+  if (!given || memberKeyOf(given) !== memberKeyOf(member)) return member
+  return { ...member, peers: withSavedPeers(given, state, config).peers }
 }
 
-function moreReplicas({ members, replicas }: MachineState, count: number): Member[] {
+function moreReplicas({ members, replicas }: MachineState, count: number): MachineMember[] {
   const groups = new Map(members.filter(isReplica).map((member) => [member.group, member]))
   return [...groups.values()].flatMap((member) => {
     const numbers = [...member.peers.matchAll(/(?:^|;)\D(\d+)-/g)].map(([, digits]) => Number(digits))
@@ -176,13 +188,16 @@ function moreReplicas({ members, replicas }: MachineState, count: number): Membe
   })
 }
 
-function inFreeSlots(added: readonly Member[], present: readonly Member[]): Member[] {
+function assignFreeSlots(
+  added: readonly MachineMember[],
+  present: readonly MachineMember[],
+): MachineMember[] {
   const members = [...present]
   for (const member of added) {
     const holder = members.find(({ slot }) => slot === member.slot)
-    // the other machines derive its port from dLegerPeers
+    // A Raft member cannot move to a free slot, because other machines derive its port from dLegerPeers.
     if (holder && member.name !== '' && !isReplica(member))
-      throw bad(
+      throw badSettingError(
         `--shards would add ${member.group} on the ports of ${holder.group}: start as before, and run ternmq cluster add-group`,
       )
     members.push(holder ? { ...member, slot: freeSlot({ members }) } : member)
@@ -190,6 +205,6 @@ function inFreeSlots(added: readonly Member[], present: readonly Member[]): Memb
   return members.slice(present.length)
 }
 
-function bad(message: string): MqError {
+function badSettingError(message: string): MqError {
   return new MqError('badSetting', message)
 }

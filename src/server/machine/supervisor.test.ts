@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { brokerPlans } from './broker-plans.ts'
-import { givenMembers } from './given-members.ts'
+import { commandLineMembers } from './given-members.ts'
 import { Supervisor } from './supervisor.ts'
 import { configOf, log } from './test-kit/test-machine.ts'
 
@@ -22,7 +22,7 @@ describe('Supervised brokers', () => {
     const config = configOf({})
     const plans = brokerPlans(config, {
       isSpanning: true,
-      members: givenMembers(config, { shards: 2, replicas: undefined }),
+      members: commandLineMembers(config, { shards: 2, replicas: undefined }),
     })
     await assert.rejects(shards.start(plans), { kind: 'badSetting' })
     assert.equal(await shards.problem(), 'shard 0: starting or stopping; shard 1: starting or stopping')

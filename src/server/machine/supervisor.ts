@@ -1,21 +1,21 @@
 import { MqError } from '../../base/errors.ts'
 import type { BrokerState } from '../system/supervisor-messages.ts'
 import type { BrokerPlan } from './broker-plans.ts'
-import { BrokerProcess, type ProcessParts } from './broker-process.ts'
+import { BrokerProcess, type BrokerProcessParts } from './broker-process.ts'
 
-/** How long a start waits for leaders and for the catalogue, and how often it asks for them. */
+/** How long startup waits for Raft leaders and the catalogue. The next constant is the polling interval. */
 const READY_MS_MAX = 30_000
 const READY_POLL_MS = 50
 
-/** Brokers on the same machine, each in its own process: shards, as a broker uses one event loop, and members of Raft groups. */
+/** Runs a machine's shards and Raft members as child processes, since one broker uses only one event loop. */
 export class Supervisor {
-  readonly #parts: ProcessParts
-  /** By `BrokerPlan.key`. */
+  readonly #parts: BrokerProcessParts
+  /** The child processes, by `BrokerPlan.key`. */
   readonly #brokers = new Map<string, BrokerProcess>()
   readonly #leaving = new Set<BrokerProcess>()
   #isStopping = false
 
-  constructor(parts: ProcessParts) {
+  constructor(parts: BrokerProcessParts) {
     this.#parts = parts
   }
 
@@ -28,21 +28,21 @@ export class Supervisor {
     return [...this.#brokers.values()].flatMap(({ addresses }) => addresses[protocol] || [])
   }
 
-  /** See `BrokerProcess.failure`. */
+  /** Returns why a broker's last start failed; otherwise empty. */
   failureOf(key: string): string {
     return this.#brokers.get(key)?.failure ?? ''
   }
 
-  /** Why clients cannot use some of the shards or groups. Undefined if they can use all. */
+  /** Returns why some shards or Raft groups are not ready for clients. Undefined if all are. */
   async problem(): Promise<string | undefined> {
-    const states = await this.#states()
-    // a Raft group does not need all of its members
+    const states = await this.#queryStates()
+    // A Raft group with a ready leader is usable, even if some members are not.
     const led = new Set(
       states.filter(({ isLeader, problem }) => isLeader && problem === '').map(({ plan }) => plan.shard),
     )
     const problems = states.flatMap(({ plan, problem }) => {
       const text = problem || (plan.member === undefined ? '' : 'not the leader')
-      return text === '' || led.has(plan.shard) ? [] : [`${nameOf(plan)}: ${text}`]
+      return text === '' || led.has(plan.shard) ? [] : [`${displayNameOf(plan)}: ${text}`]
     })
     return problems.length === 0 ? undefined : problems.join('; ')
   }
@@ -56,10 +56,10 @@ export class Supervisor {
     const failed = plans.find(({ key }) => this.failureOf(key) !== '')
     if (!failed) return
     await this.stop()
-    throw new MqError('badSetting', `${nameOf(failed)} did not start: see the error above`)
+    throw new MqError('badSetting', `${displayNameOf(failed)} did not start: see the error above`)
   }
 
-  /** Updates the brokers that run, and starts the others. See `BrokerProcess.start`. */
+  /** Updates the running brokers and starts the others. Resolves when each has started or failed once. */
   async run(plans: readonly BrokerPlan[]): Promise<void> {
     if (this.#isStopping) return
     const run = async (plan: BrokerPlan): Promise<void> => {
@@ -87,18 +87,18 @@ export class Supervisor {
    * @returns the problem if that takes too long
    */
   async untilLeaders(): Promise<string | undefined> {
-    const problem = await this.#until(() => this.problem())
+    const problem = await this.#pollUntilReady(() => this.problem())
     return problem && `there is no leader after ${READY_MS_MAX / 1000} s (${problem}). Run ternmq doctor`
   }
 
-  /** Like `untilLeaders`, until no broker `isWaiting`. It skips Raft members, which need other machines. */
+  /** Waits until no broker is waiting for the catalogue. Skips Raft members, which need other machines. */
   untilServing(): Promise<string | undefined> {
-    return this.#until(async () => {
-      const states = await this.#states()
+    return this.#pollUntilReady(async () => {
+      const states = await this.#queryStates()
       const waiting = states.find(
         ({ isWaiting, plan }) => isWaiting && plan.settings.dLegerSelfId === undefined,
       )
-      return waiting && `${nameOf(waiting.plan)}: ${waiting.problem}`
+      return waiting && `${displayNameOf(waiting.plan)}: ${waiting.problem}`
     })
   }
 
@@ -106,22 +106,25 @@ export class Supervisor {
     for (const broker of this.#brokers.values()) broker.reload()
   }
 
-  /** Stops all cleanly. */
+  /** Stops all brokers cleanly. */
   async stop(): Promise<void> {
     this.#isStopping = true
     await Promise.all([...this.#brokers.values(), ...this.#leaving].map((broker) => broker.stop()))
   }
 
-  #states(): Promise<(BrokerState & { readonly plan: BrokerPlan })[]> {
+  #queryStates(): Promise<(BrokerState & { readonly plan: BrokerPlan })[]> {
     return Promise.all(
-      [...this.#brokers.values()].map(async (broker) => ({ ...(await broker.ask()), plan: broker.plan })),
+      [...this.#brokers.values()].map(async (broker) => ({
+        ...(await broker.queryReadiness()),
+        plan: broker.plan,
+      })),
     )
   }
 
-  async #until(problemOf: () => Promise<string | undefined>): Promise<string | undefined> {
+  async #pollUntilReady(problemOf: () => Promise<string | undefined>): Promise<string | undefined> {
     const { clock } = this.#parts
     const untilMs = clock.monoMs() + READY_MS_MAX
-    // a broker registers right after it has begun to serve, so it must be seen twice
+    // Readiness must be seen twice in a row, because a broker registers just after it begins to serve.
     for (let wasReady = false; ; ) {
       const problem = await problemOf()
       if (problem === undefined ? wasReady : clock.monoMs() > untilMs) return problem
@@ -131,7 +134,7 @@ export class Supervisor {
   }
 }
 
-function nameOf({ isAssigned, member, settings, shard }: BrokerPlan): string {
+function displayNameOf({ isAssigned, member, settings, shard }: BrokerPlan): string {
   const group = isAssigned ? `group ${settings.brokerName}` : `shard ${shard}`
   if (member === undefined) return group
   return shard === undefined ? `member ${member}` : `member ${member} of ${group}`

@@ -1,2 +1,2 @@
-// What only `ternmq mcp` needs. scripts/bundle-commands.mjs puts it into a bundle of its own, with the SDK.
+// The entry point of the separate bundle for `ternmq mcp`, with the MCP SDK (scripts/bundle-commands.mjs).
 export { serveMcp } from './serve-mcp.ts'

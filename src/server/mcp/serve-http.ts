@@ -3,41 +3,41 @@ import { toNodeHandler } from '@modelcontextprotocol/node'
 import { createMcpHandler } from '@modelcontextprotocol/server'
 import { reasonText } from '../../admin/cli/error-text.ts'
 import { messageOf } from '../../base/errors.ts'
-import { GUARD_HEADERS } from '../../dashboard/page-files.ts'
-import { type Admitted, HttpGate, MCP_PATH } from '../../mcp/http-gate.ts'
+import { SECURITY_HEADERS } from '../../dashboard/page-files.ts'
+import { type AdmittedRequest, HttpGate, MCP_PATH } from '../../mcp/http-gate.ts'
 import type { Caller } from '../../mcp/tool-server.ts'
-import { UNSIGNED } from '../dashboard/caller-clients.ts'
+import { ANONYMOUS_USER } from '../dashboard/caller-clients.ts'
 import { httpConfigOf } from '../dashboard/http-config.ts'
 import { exchangeOf } from '../dashboard/node-exchange.ts'
 import { serveUntilStopped } from '../dashboard/remote-port.ts'
 import type { HttpFlags } from '../dashboard/remote-settings.ts'
-import { placeOf } from '../http/http-port.ts'
+import { socketKeyOf } from '../http/http-port.ts'
 import type { McpSettings } from './mcp-settings.ts'
-import type { Serving } from './serving.ts'
+import type { McpContext } from './serving.ts'
 
 /**
- * Serves Streamable HTTP until the signal. There are no sessions: each request has the user of its own header.
+ * Serves MCP over Streamable HTTP until shutdown. There are no sessions: each request carries its credentials.
  * @throws MqError invalidParameter, portTaken, badSetting
  */
-export async function serveHttp(serving: Serving, flags: HttpFlags, settings: McpSettings): Promise<void> {
+export async function serveHttp(serving: McpContext, flags: HttpFlags, settings: McpSettings): Promise<void> {
   const { host, use } = serving
   const http = httpConfigOf(flags, host.log)
   const gate = new HttpGate({
     host,
     rules: http.rules,
     isInsecureOpen: flags.insecureOpen === true,
-    use: (caller, work) => use(caller ?? UNSIGNED, false, work),
+    use: (caller, work) => use(caller ?? ANONYMOUS_USER, false, work),
   })
   const busy = new Set<string>()
   const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const exchange = exchangeOf(request, response)
     const admitted = await gate.admit(exchange)
     if (!admitted) return
-    const [place, closing] = [placeOf(request.socket), new AbortController()]
+    const [place, closing] = [socketKeyOf(request.socket), new AbortController()]
     void exchange.closed.then(() => closing.abort())
     busy.add(place)
     try {
-      await handle(serving, { ...admitted, request, response, signal: closing.signal })
+      await handleMcpRequest(serving, { ...admitted, request, response, signal: closing.signal })
     } catch (error) {
       host.log.error({ error: messageOf(error) }, 'a request has failed')
       exchange.destroy()
@@ -49,22 +49,22 @@ export async function serveHttp(serving: Serving, flags: HttpFlags, settings: Mc
   await serveUntilStopped(serving, http, {
     what: 'MCP',
     respond,
-    isBusy: (socket) => busy.has(placeOf(socket)),
+    isBusy: (socket) => busy.has(socketKeyOf(socket)),
     lineOf: (url) =>
       `MCP for ${settings.namesrv}, ${settings.allowsChanges ? 'with changes' : 'read-only'}: ${url}${MCP_PATH}`,
   })
 }
 
-interface Handled extends Admitted {
+interface Handled extends AdmittedRequest {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   /** Aborted when the connection has closed. */
   readonly signal: AbortSignal
 }
 
-/** Passes a request to the SDK. */
-async function handle(
-  { tools, use }: Serving,
+/** Passes an admitted HTTP request to the MCP SDK. */
+async function handleMcpRequest(
+  { tools, use }: McpContext,
   { caller, message, request, response, signal }: Handled,
 ): Promise<void> {
   const asCaller: Caller = {
@@ -73,7 +73,7 @@ async function handle(
     use: ({ isChange }, work) => use(caller, isChange, work),
     errorText: reasonText,
   }
-  for (const [name, value] of Object.entries(GUARD_HEADERS)) response.setHeader(name, value)
+  for (const [name, value] of Object.entries(SECURITY_HEADERS)) response.setHeader(name, value)
   const head = Object.assign(request, { method: 'POST', url: MCP_PATH })
   await toNodeHandler(createMcpHandler(() => tools.serverFor(asCaller)))(head, response, message)
 }

@@ -2,18 +2,18 @@ import { serveStdio } from '@modelcontextprotocol/server/stdio'
 import { errorText } from '../../admin/cli/error-text.ts'
 import type { Caller } from '../../mcp/tool-server.ts'
 import type { McpSettings } from './mcp-settings.ts'
-import type { Serving } from './serving.ts'
+import type { McpContext } from './serving.ts'
 
-/** Serves the program that has started this process, until it closes standard input. */
-export async function serveStandardStreams(serving: Serving, settings: McpSettings): Promise<void> {
+/** Serves MCP over stdio to the parent process, until it closes standard input. */
+export async function serveStandardStreams(serving: McpContext, settings: McpSettings): Promise<void> {
   const { host, signal, tools } = serving
   if (process.stdin.isTTY)
     process.stderr.write(
       'Waiting for an MCP client on standard input. Let your agent start this command, or add --port. Ctrl+C stops it.\n',
     )
-  const caller = ownUser(serving, settings)
+  const caller = environmentCaller(serving, settings)
   const server = serveStdio(() => tools.serverFor(caller), {
-    // the SDK describes an invalid message on many lines
+    // The SDK's error for an invalid message has many lines, so it is shortened.
     onerror: ({ message }) =>
       host.log.warn(
         {},
@@ -21,7 +21,7 @@ export async function serveStandardStreams(serving: Serving, settings: McpSettin
       ),
   })
   await new Promise((resolve) => {
-    // the SDK pauses the input when it stops reading, as after a message that is too large
+    // A pause counts as the end: the SDK pauses the input when it gives up, as after an oversized message.
     for (const event of ['end', 'close', 'pause']) process.stdin.once(event, resolve)
     signal.addEventListener('abort', resolve)
   })
@@ -29,8 +29,8 @@ export async function serveStandardStreams(serving: Serving, settings: McpSettin
   process.stdin.destroy()
 }
 
-/** The user of the environment, as for other commands. Only a call connects, so the cluster may start later. */
-function ownUser({ signal, use }: Serving, { namesrv, security }: McpSettings): Caller {
+/** Returns the caller with the environment's credentials. It connects on demand, so the cluster may start later. */
+function environmentCaller({ signal, use }: McpContext, { namesrv, security }: McpSettings): Caller {
   const { accessKey, secretKey, tls } = security
   const credentials = accessKey && secretKey ? { accessKey, secretKey } : undefined
   return {

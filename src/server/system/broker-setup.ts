@@ -5,33 +5,33 @@ import type { FeatureFactory } from '../../broker/broker.ts'
 import type { Alerting } from '../../broker/tables/alerts/alerting.ts'
 import type { BrokerSetup } from '../../cluster/process-parts.ts'
 import type { Auth } from '../../security/auth.ts'
-import { advertisedOf, haAddressOf } from '../config/addresses.ts'
-import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
-import { noteBrokerName } from '../config/broker-identity.ts'
+import { haAddressOf, resolveAdvertised } from '../config/addresses.ts'
+import { applyConfigChanges, brokerSettingsOf, storeSettingsOf } from '../config/broker-config.ts'
+import { saveBrokerName } from '../config/broker-identity.ts'
 import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
-import { catalogueOf } from './catalogue.ts'
+import { fileCatalogueOf } from './catalogue.ts'
 
-interface Parts {
+interface BrokerSetupParts {
   readonly host: Host
   readonly config: LiveConfig
   readonly auth: Auth
   readonly processId: number
-  /** See `ListedBroker`. */
+  /** Distinguishes this broker process from all others. */
   readonly startId: string
   readonly namesrvAddrs: readonly string[]
   /** Undefined if the process does not check for alerts. */
   readonly alerting: Alerting | undefined
   /** Undefined if the process records no history. */
   readonly trends: Trends | undefined
-  /** Undefined without a bucket. */
+  /** Creates the tiered storage feature. Undefined if no bucket is configured. */
   readonly tier: FeatureFactory | undefined
-  /** See `Monitors`. */
+  /** Returns a warning about certificates and revocation lists that must be replaced, or an empty string. */
   readonly tlsWarning: () => string
   readonly onJoined?: () => void
 }
 
-/** Called once per process: its brokers share the history of their registrations. */
+/** Builds what a broker needs to start. Call it once per process, so restarts share the registration history. */
 export function brokerSetupOf({
   alerting,
   trends,
@@ -44,15 +44,15 @@ export function brokerSetupOf({
   startId,
   tier,
   tlsWarning,
-}: Parts): BrokerSetup {
+}: BrokerSetupParts): BrokerSetup {
   const { values } = config
   const history = { wasAccepted: false }
   return {
     features: [...config.modules.flatMap(({ features }) => features), ...(tier ? [tier] : [])],
     monitors: { alerting, trends, tlsWarning },
     hasBucket: tier !== undefined,
-    files: catalogueOf(config.modules),
-    advertised: (port) => advertisedOf(host, values, port),
+    files: fileCatalogueOf(config.modules),
+    advertised: (port) => resolveAdvertised(host, values, port),
     storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),
     brokerSettings: (advertised) => brokerSettingsOf(values, advertised, config.sources),
     registration: ({ settings }) => ({
@@ -64,8 +64,8 @@ export function brokerSetupOf({
       haServerAddr: endpointText(haAddressOf(values, settings)),
     }),
     opened: (broker) => {
-      noteBrokerName(host, values.storePathRootDir, values.brokerName)
-      followConfig(config, broker)
+      saveBrokerName(host, values.storePathRootDir, values.brokerName)
+      applyConfigChanges(config, broker)
       auth.opened(broker)
       if (broker.catalogue.isJoined) onJoined?.()
       else broker.catalogue.listen(() => broker.catalogue.isJoined && onJoined?.())

@@ -3,9 +3,9 @@ import { describe, it } from 'node:test'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { modules } from '../modules.ts'
-import { catalogueOf } from './catalogue.ts'
+import { fileCatalogueOf } from './catalogue.ts'
 
-const catalogue = catalogueOf(modules)
+const catalogue = fileCatalogueOf(modules)
 
 const ABOUT_LOG = 'positions queues queue-ends queue-file-size log-folders settled-damage unsaved sync-failed'
 
@@ -14,7 +14,7 @@ function own(names: string): string[] {
 }
 
 function withFile(file: StoreFile): FileCatalogue {
-  return catalogueOf([...modules, { features: [{ name: 'test', files: [file], create: () => ({}) }] }])
+  return fileCatalogueOf([...modules, { features: [{ name: 'test', files: [file], create: () => ({}) }] }])
 }
 
 describe('the catalogue of store files', () => {
@@ -33,7 +33,7 @@ describe('the catalogue of store files', () => {
       ],
     }
     for (const [fate, paths] of Object.entries(pathsByFate))
-      for (const path of paths) assert.equal(catalogue.backupFateOf(path), fate, path)
+      for (const path of paths) assert.equal(catalogue.backupPolicyOf(path), fate, path)
   })
 
   it('names what replicas remove and copy', () => {
@@ -46,7 +46,7 @@ describe('the catalogue of store files', () => {
         `${ABOUT_LOG} holes epochs.json checksums entry-checksums time-index scrub damage.json segment-manifest segment-runs`,
       ).sort(),
     ])
-    assert.deepEqual(catalogue.toFollowers, own('timers dedup'))
+    assert.deepEqual(catalogue.foldersForFollowers, own('timers dedup'))
   })
 
   it("has the files of a protocol's features", () => {
@@ -59,8 +59,8 @@ describe('the catalogue of store files', () => {
         toFollowers: true,
       }),
     )
-    assert.equal(files.backupFateOf('ternmq/test/1'), 'leftOut')
-    assert.ok(files.toFollowers.includes('ternmq/test'))
+    assert.equal(files.backupPolicyOf('ternmq/test/1'), 'leftOut')
+    assert.ok(files.foldersForFollowers.includes('ternmq/test'))
   })
 
   it('refuses declarations that overlap or cannot be followed', () => {

@@ -9,8 +9,8 @@ import { securityFiles } from '../../security/security-files.ts'
 import { storeFiles } from '../../store/store-files.ts'
 import { serverFiles } from '../config/server-files.ts'
 
-/** All files of a store. The lists are imported here, so that no fate depends on which code has been loaded. */
-export function catalogueOf(modules: readonly Pick<Module, 'features'>[]): FileCatalogue {
+/** Lists all files of a store. Static imports keep a file's backup policy independent of which code is loaded. */
+export function fileCatalogueOf(modules: readonly Pick<Module, 'features'>[]): FileCatalogue {
   return new FileCatalogue([
     ...[storeFiles, replicationFiles, brokerFiles, clusterFiles].flat(),
     ...[nameServerFiles, securityFiles, backupFiles, serverFiles].flat(),

@@ -4,20 +4,20 @@ import type { ListenRequest, Sockets } from '../../modules/contract/port.ts'
 import { hasMainPort, type Protocol } from '../../modules/contract/protocol.ts'
 import { OwnCertificate } from '../../security/own-certificate.ts'
 import { securedNet } from '../../security/secured-net.ts'
-import { advertisedHost, bindingOf, configFor, directHostOf } from '../config/addresses.ts'
+import { advertisedHost, bindingOf, configForProtocol, directHostOf } from '../config/addresses.ts'
 import { flagName } from '../config/config.ts'
 import { listenFor } from '../config/listening.ts'
-import { otherUseOf } from '../config/ports.ts'
+import { reservedUseOf } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'
 
-/** Opens the ports of protocols with the addresses and certificates of the settings. */
+/** Opens the protocols' client ports with the configured addresses and certificates. */
 export class ClientSockets implements Sockets {
   readonly #host: Host
   readonly #config: Config
   readonly #tls: ServerTls | undefined
   #certificate: OwnCertificate | undefined
 
-  /** @param tls that of the operator, which `host.net` has already */
+  /** @param tls the operator's TLS configuration, which `host.net` already uses */
   constructor(host: Host, config: Config, tls: ServerTls | undefined) {
     this.#host = host
     this.#config = config
@@ -29,17 +29,17 @@ export class ClientSockets implements Sockets {
   }
 
   clientsHost(protocol: Protocol): string {
-    return advertisedHost(configFor(protocol, this.#config))
+    return advertisedHost(configForProtocol(protocol, this.#config))
   }
 
   directHost(protocol: Protocol): string {
-    const config = configFor(protocol, this.#config)
+    const config = configForProtocol(protocol, this.#config)
     return config.advertisedAddress === '' ? advertisedHost(config) : directHostOf(config)
   }
 
   async listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener> {
     const { port, protocol, setting } = request
-    const use = hasMainPort(protocol) ? undefined : otherUseOf(this.#config, port)
+    const use = hasMainPort(protocol) ? undefined : reservedUseOf(this.#config, port)
     if (use !== undefined)
       throw new MqError(
         'portTaken',
@@ -79,7 +79,7 @@ export class ClientSockets implements Sockets {
     return securedNet(this.#host.net, this.#config, { server })
   }
 
-  /** Returns a network that has TLS also without a certificate of the operator. */
+  /** Returns a network that accepts TLS, with a generated certificate if the operator has configured none. */
   #withTls(alpn: readonly string[], clientsHost: string): Net {
     const [config, given] = [this.#config, this.#tls]
     this.#certificate ??= new OwnCertificate(this.#host, config.storePathRootDir, clientsHost)

@@ -1,15 +1,15 @@
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 
-/** Systems use this range neither for outgoing connections, nor for listeners on port 0. */
-const CANDIDATES = { from: 16_384, count: 16_000 }
+/** A port range that operating systems use neither for outgoing connections nor for listeners on port 0. */
+const CANDIDATE_PORTS = { from: 16_384, count: 16_000 }
 
-/** Most ports in use before the search ends. */
-const TAKEN_MAX = 50
+/** The search for a free port gives up after this many ports in use. */
+const TAKEN_PORTS_MAX = 50
 
-/** A port that only a program which asks for this number can take. It may be in use. */
-export function somePort({ random }: Pick<Host, 'random'>): number {
-  return CANDIDATES.from + (random.u32() % CANDIDATES.count)
+/** Returns a random port outside the ephemeral range. The port may be in use. */
+export function randomPort({ random }: Pick<Host, 'random'>): number {
+  return CANDIDATE_PORTS.from + (random.u32() % CANDIDATE_PORTS.count)
 }
 
 /**
@@ -23,14 +23,14 @@ export async function freePort(
   planned: ReadonlySet<number>,
 ): Promise<number> {
   for (let taken = 0; ; ) {
-    const port = somePort(host)
+    const port = randomPort(host)
     if (planned.has(port)) continue
     try {
       const probe = await host.net.listen({ host: address, port }, (connection) => connection.destroy())
       await probe.close()
       return port
     } catch (error) {
-      if (!isPortTaken(error) || ++taken === TAKEN_MAX) throw error
+      if (!isPortTaken(error) || ++taken === TAKEN_PORTS_MAX) throw error
     }
   }
 }

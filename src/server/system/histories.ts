@@ -6,12 +6,12 @@ import { NAMESRV_AUDIT_FOLDER } from '../config/server-files.ts'
 import type { Config } from '../config/settings.ts'
 
 /**
- * The audit logs and the leader history of a process. They stay open while the broker starts again in another
- * role. A file exists only after its first entry.
+ * A process's audit logs and leader history. They stay open while the broker restarts in another role. Each file is
+ * created with its first entry.
  */
 export class Histories {
   readonly brokerAudit: AuditLog
-  /** In a folder of its own, because a NameServer may share the store with the broker of another process. */
+  /** The NameServer's audit log. It has its own folder, because another process's broker may share the store. */
   readonly namesrvAudit: AuditLog
   readonly leaders: LeaderHistory
 

@@ -5,14 +5,14 @@ import { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
 import { Listeners } from '../../modules/contract/listeners.ts'
 import type { Management } from '../../modules/contract/management.ts'
 import { START_ID_INFO } from '../../protocol/body/cluster-info.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../protocol/frame/request.ts'
 import { plainAclHandlers } from '../../security/requests/plain-acl-admin.ts'
-import { meantSetting } from '../config/foreign-settings.ts'
+import { suggestSetting } from '../config/foreign-settings.ts'
 import { namesOf, settingOf } from '../config/settings.ts'
 import { ClientSockets } from './client-sockets.ts'
 import type { SharedParts } from './shared-parts.ts'
 
-/** Connects the protocols to the parts of a server. */
+/** Creates the client listeners of all protocols, wired to the server's settings, authentication and audit log. */
 export function listenersOf(parts: SharedParts, tls: ServerTls | undefined): Listeners {
   const { auth, budget, config, histories, host, startId, turn } = parts
   const listeners: Listeners = new Listeners({
@@ -45,7 +45,7 @@ function managementOf(
         return config.version
       },
       dynamicNames: namesOf(config.table).filter((name) => settingOf(name, config.table).isDynamic),
-      properties: () => config.shown(),
+      properties: () => config.propertiesForTools(),
       change: (texts) => changeSettings(parts, texts),
       checkQuotas: (text) => void settingOf('quotas', config.table).parse('quotas', text),
       mayChange: mayChangeSettings,
@@ -63,18 +63,18 @@ function managementOf(
   }
 }
 
-/** Logs the keys without effect, because mqadmin does not print the remark that names them. */
+/** Applies a runtime settings change. Logs ignored keys, because mqadmin does not print the response's remark. */
 function changeSettings({ config, host }: SharedParts, texts: ReadonlyMap<string, string>): string[] {
   const unused = config.change(texts)
   for (const key of unused) {
-    const meant = meantSetting(key)
+    const meant = suggestSetting(key)
     const hint = meant === undefined ? '' : `. Did you mean ${meant}?`
     host.log.warn({ key }, `a changed key is not a TernMQ setting and has no effect${hint}`)
   }
   return unused
 }
 
-function accountHandlers({ auth }: SharedParts, { settings }: Broker): HandlerFamily[] {
+function accountHandlers({ auth }: SharedParts, { settings }: Broker): HandlersByCode[] {
   if (!auth.plainAcl) return [auth.handlers]
   const { advertised, brokerName, brokerClusterName: clusterName } = settings
   const brokerAddr = `${advertised.host}:${advertised.port}`

@@ -1,12 +1,12 @@
 import { AccessControl } from '../../access/access-control.ts'
 import type { Host } from '../../base/host.ts'
-import { Sources } from '../../modules/rocketmq/remoting/guard/sources.ts'
+import { SourceAddresses } from '../../modules/rocketmq/remoting/guard/sources.ts'
 import { NamesrvGateway } from '../../modules/rocketmq/remoting/namesrv-gateway.ts'
 import { RequestTable } from '../../modules/rocketmq/remoting/requests.ts'
 import { KV_FILE } from '../../nameserver/kv-config.ts'
 import { NAMESRV_SETTINGS_FILE, NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
-import { KEPT_FILE } from '../../nameserver/routes/kept-file.ts'
+import { KEPT_QUEUES_FILE } from '../../nameserver/routes/kept-file.ts'
 import { OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
 import { type Config, settingNames, settingOf } from '../config/settings.ts'
 import type { SharedParts } from './shared-parts.ts'
@@ -36,7 +36,7 @@ export function makeNamesrvGateway({
     directPort: namesrvDirectPort,
     kvConfigPath: kvConfigPathOf(host, config.values),
     settingsPath: NAMESRV_SETTINGS_FILE.pathIn(config.values.storePathRootDir),
-    keptPath: KEPT_FILE.pathIn(config.values.storePathRootDir),
+    keptPath: KEPT_QUEUES_FILE.pathIn(config.values.storePathRootDir),
     settings: namesrvValuesOf(config.otherKeys),
     mayChangeConfig: mayChangeSettings,
     startOnly: settingNames.filter((name) => !settingOf(name).isDynamic),
@@ -56,7 +56,7 @@ export function makeNamesrvGateway({
   const guard = {
     access,
     requests: new RequestTable(config.modules.flatMap(({ requests }) => requests?.calls ?? [])),
-    sources: new Sources(auth.originKey),
+    sources: new SourceAddresses(auth.originKey),
     showsSetting: (name: string): boolean => config.isShown(name),
   }
   const namesrv = new NamesrvGateway(nameServer, { guard, host, turn, budget, clusterName, users })
@@ -64,7 +64,7 @@ export function makeNamesrvGateway({
   return namesrv
 }
 
-/** Keys that the store has already are not left behind. */
+/** Returns the path of the NameServer's key-value file. Uses the store's file if only that one exists. */
 function kvConfigPathOf({ disk, log }: Host, { kvConfigPath, storePathRootDir }: Config): string {
   const inStore = KV_FILE.pathIn(storePathRootDir)
   if (kvConfigPath === '') return inStore

@@ -3,14 +3,14 @@ import type { Siblings } from '../../base/host.ts'
 import type { BrokerUpdate } from './supervisor-messages.ts'
 import { System, type SystemOptions } from './system.ts'
 
-/** The `System` of a process, with the changes that a supervisor makes while it runs. */
+/** Holds a process's NameServer and broker (`System`), and applies the supervisor's updates to them. */
 export class ProcessServers {
   system: System
   readonly siblings: { readonly secret: string; ports: readonly number[] }
   #options: SystemOptions
   #isClosed = false
 
-  /** @throws as `System` */
+  /** @throws MqError badSetting when a certificate or key is invalid */
   constructor(options: SystemOptions & { readonly siblings: Siblings }) {
     this.siblings = { ...options.siblings }
     this.#options = { ...options, siblings: this.siblings }
@@ -31,7 +31,7 @@ export class ProcessServers {
     void listeners.listenAlso(morePorts)
   }
 
-  /** Stops the broker. The NameServer starts again, because it has used the broker's users. */
+  /** Stops the broker for good, and restarts the NameServer, which was using the broker's user accounts. */
   async retireBroker(): Promise<void> {
     const { config, hasBroker, onFailed } = this.#options
     if (!hasBroker) return

@@ -14,7 +14,7 @@ export interface SharedParts {
   readonly config: LiveConfig
   readonly auth: Auth
   readonly histories: Histories
-  /** See `ListedBroker`. */
+  /** Distinguishes this server process from all others. */
   readonly startId: string
   /** Whether a client may change settings. */
   readonly mayChangeSettings: (peer: Peer) => boolean

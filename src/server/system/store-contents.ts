@@ -11,19 +11,19 @@ export function holdsMessages(disk: Disk, config: Config): boolean {
   return hasMessageFiles(disk, { rootDir: config.storePathRootDir, ...logPlaceOf(config) })
 }
 
-/** Whether a start has something to continue with here: messages, or a Raft group. */
-export function isUsed(disk: Disk, config: Config): boolean {
+/** Whether a store holds messages or the state of a Raft group. */
+export function isStoreInUse(disk: Disk, config: Config): boolean {
   return holdsOwnData(disk, config) || storedReplicas(disk, config).length > 0
 }
 
 /** Whether no broker has run in this store, or in its first shard. */
 export function isBlank(disk: Disk, config: Config): boolean {
   const hasRun = (each: Config): boolean =>
-    isUsed(disk, each) || JOURNAL_FOLDER.existsIn(disk, each.storePathRootDir)
+    isStoreInUse(disk, each) || JOURNAL_FOLDER.existsIn(disk, each.storePathRootDir)
   return ![config, withStoreOf(config, 'shard', 0)].some(hasRun) && storedShards(disk, config).length === 0
 }
 
-/** The folders of shards and of members below a store, such as `shard-1` or `shard-2/replica-0`. */
+/** Returns the shard and replica subfolders of a store, such as `shard-1` or `shard-2/replica-0`. */
 export function innerStores(disk: Disk, rootDir: string): string[] {
   const names = disk.listSync(rootDir).filter((name) => /^(shard|replica)-\d+$/.test(name))
   return names.flatMap((name) => {
@@ -32,18 +32,18 @@ export function innerStores(disk: Disk, rootDir: string): string[] {
   })
 }
 
-/** Numbers of the shards that are used. */
+/** Returns the numbers of the shards whose stores hold data. */
 export function storedShards(disk: Disk, config: Config): number[] {
   const numbers = disk.listSync(config.storePathRootDir).flatMap((name) => {
     const [, digits] = /^shard-(\d{1,6})$/.exec(name) ?? []
     return digits === undefined ? [] : [Number(digits)]
   })
   return numbers
-    .filter((index) => isUsed(disk, withStoreOf(config, 'shard', index)))
+    .filter((index) => isStoreInUse(disk, withStoreOf(config, 'shard', index)))
     .sort((one, other) => one - other)
 }
 
-/** Numbers of the members of `--replicas` that have a store. */
+/** Returns the numbers of the `--replicas` members whose stores hold data. */
 export function storedReplicas(disk: Disk, config: Config): number[] {
   return replicasIn(disk, config.storePathRootDir).filter((index) =>
     holdsOwnData(disk, withStoreOf(config, 'replica', index)),

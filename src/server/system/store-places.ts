@@ -3,13 +3,13 @@ import { replicaFolder } from '../../replication/replica-folder.ts'
 import { foldersOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
 
-/** The settings with the folders of each shard; without shards, the settings themselves. */
+/** Returns one config per shard, with that shard's folders. Without shards, returns just `config`. */
 export function groupConfigs(config: Config, shards: number | undefined): Config[] {
   if (shards === undefined) return [config]
   return Array.from({ length: shards }, (_, shard) => withStoreOf(config, 'shard', shard))
 }
 
-/** The settings with the store of a shard, or of a member of `--replicas`, in place of their own. */
+/** Returns the config with its store paths pointing to a shard's or replica's subfolder. */
 export function withStoreOf(config: Config, kind: 'shard' | 'replica', index: number): Config {
   const folderIn = kind === 'shard' ? shardFolder : replicaFolder
   const inEach = (text: string): string =>
@@ -24,8 +24,8 @@ export function withStoreOf(config: Config, kind: 'shard' | 'replica', index: nu
   }
 }
 
-/** The settings with the store in a folder such as `shard-1/replica-0`. */
-export function configAt(config: Config, dir: string): Config {
+/** Returns the config with its store paths pointing to a subfolder such as `shard-1/replica-0`. */
+export function configForFolder(config: Config, dir: string): Config {
   return [...dir.matchAll(/(shard|replica)-(\d+)/g)].reduce(
     (outer, [, kind, index]) => withStoreOf(outer, kind === 'shard' ? 'shard' : 'replica', Number(index)),
     config,

@@ -9,7 +9,7 @@ import { groupConfigs } from './store-places.ts'
 const REPLICAS_MAX = 9
 
 /**
- * Number of members of each group for `--replicas`.
+ * Parses `--replicas`, the number of members in each Raft group.
  * @throws MqError badSetting
  */
 export function replicaCount(text: string): number {
@@ -30,39 +30,39 @@ export function replicasToStart(
 ): number | undefined {
   const count = options.replicas === undefined ? undefined : replicaCount(options.replicas)
   if (count !== undefined) {
-    refuseOtherGroup(config)
-    // otherwise each member would report it
+    refuseConflictingSettings(config)
+    // The secret is checked here, or every member process would report the same error.
     checkRaftSecret(config)
   }
   for (const group of groupConfigs(config, options.shards)) {
-    refuseFewer(disk, group, count)
+    refuseTooFewReplicas(disk, group, count)
     if (count !== undefined) refuseSingleStore(disk, group)
   }
   return count
 }
 
-/** `--replicas` sets the members and their roles itself. */
-function refuseOtherGroup({ brokerRole, dLegerPeers }: Config): void {
+/** Refuses `dLegerPeers` and a slave role, because `--replicas` sets the members and their roles itself. */
+function refuseConflictingSettings({ brokerRole, dLegerPeers }: Config): void {
   const setting = dLegerPeers === '' ? brokerRole === 'SLAVE' && 'brokerRole=SLAVE' : 'dLegerPeers'
   if (!setting) return
-  throw bad(
+  throw badSettingError(
     `--replicas starts a whole group on this machine, but ${setting} is for a broker of another group: remove one of them`,
   )
 }
 
-function refuseFewer(disk: Disk, group: Config, count: number | undefined): void {
+function refuseTooFewReplicas(disk: Disk, group: Config, count: number | undefined): void {
   const stored = storedReplicas(disk, group)
   const leftOut = stored.filter((index) => index >= (count ?? 0))
   if (leftOut.length === 0) return
   const { storePathRootDir: rootDir } = group
-  // the folder of the last member may have been emptied
+  // Empty folders count too, because the last member's folder may have been emptied.
   const all = (replicasIn(disk, rootDir).at(-1) ?? 0) + 1
   const names = leftOut.map((index) => `replica-${index}`).join(', ')
   const smaller =
     count === undefined
       ? ''
       : '. For a smaller group, start it so, remove the last members with ternmq broker remove-member, stop it, and move their folders away'
-  throw bad(
+  throw badSettingError(
     `${rootDir} has members of a Raft group in ${names}, which this start would leave out: start with --replicas ${all}${smaller}`,
   )
 }
@@ -70,17 +70,17 @@ function refuseFewer(disk: Disk, group: Config, count: number | undefined): void
 function refuseSingleStore(disk: Disk, group: Config): void {
   const { storePathCommitLog, storePathRootDir: rootDir } = group
   if (isMemberStore(disk, rootDir))
-    throw bad(
+    throw badSettingError(
       `${rootDir} is the store of one member of a Raft group, which --replicas would leave out: start without --replicas, and with the dLegerPeers and dLegerSelfId of that member`,
     )
   if (!holdsMessages(disk, group)) return
   const log = storePathCommitLog === '' ? '' : `, and do the same in ${storePathCommitLog}`
-  throw bad(
+  throw badSettingError(
     `${rootDir} has messages of a single broker, which --replicas would leave out: start without --replicas. ` +
       `To continue with them as a group, move everything in ${rootDir} into a new folder ${replicaFolder(rootDir, 0)}${log}`,
   )
 }
 
-function bad(message: string): MqError {
+function badSettingError(message: string): MqError {
   return new MqError('badSetting', message)
 }

@@ -5,7 +5,7 @@ import { errnoError } from '../../base/host/errno-error.ts'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { readConfig } from '../config/config.ts'
-import { checkForLogAtHome, noteOtherStore, shardsToStart } from './stored-shards.ts'
+import { checkForLogAtHome, shardsToStart, warnOfOtherStore } from './stored-shards.ts'
 
 const log = { debug() {}, info() {}, warn() {}, error() {} }
 
@@ -87,7 +87,7 @@ describe('noteOtherStore', () => {
   function noted(disk: MemoryDisk, flags?: Record<string, string>): string[] {
     const texts: string[] = []
     const { config: values, sources } = configOf(flags)
-    noteOtherStore(disk, { values, sources }, '/home/u', { ...log, warn: (_, text) => texts.push(text) })
+    warnOfOtherStore(disk, { values, sources }, '/home/u', { ...log, warn: (_, text) => texts.push(text) })
     return texts
   }
 

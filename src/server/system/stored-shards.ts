@@ -6,7 +6,7 @@ import { hasFiles } from '../../store/files/file-folders.ts'
 import { LOG_FOLDER, QUEUES_FOLDER } from '../../store/files/store-layout.ts'
 import type { SettingSource } from '../config/config.ts'
 import type { Config } from '../config/settings.ts'
-import { holdsMessages, isUsed, storedShards } from './store-contents.ts'
+import { holdsMessages, isStoreInUse, storedShards } from './store-contents.ts'
 
 const SHARDS_MAX = 256
 
@@ -21,8 +21,8 @@ export function shardCount(text: string): number {
   throw new MqError('badSetting', `--shards must be auto or a number from 1 to ${SHARDS_MAX}, got "${text}"`)
 }
 
-/** Whether the user can read the home folder. In a container it may belong to another user. */
-function isReadable(disk: Disk, homeDir: string): boolean {
+/** Whether RocketMQ's default log folder in `homeDir` is readable. In a container it may belong to another user. */
+function isHomeLogReadable(disk: Disk, homeDir: string): boolean {
   try {
     disk.listSync(`${homeDir}/store/commitlog`)
     return true
@@ -58,7 +58,7 @@ export function shardsToStart(
         'no longer needed, add --accept-fewer-shards true',
     )
   }
-  if (count && isUsed(disk, config)) {
+  if (count && isStoreInUse(disk, config)) {
     const owner = holdsMessages(disk, config) ? 'broker' : 'Raft group'
     throw new MqError(
       'badSetting',
@@ -70,15 +70,14 @@ export function shardsToStart(
 }
 
 /**
- * Finds the log of a store if only its root folder was set. RocketMQ up to 4.9.3 has the log in the
- * home folder then.
- * @throws MqError badSetting when the log is only there, as the start would fail without naming it
+ * Detects a commit log in the home folder, where RocketMQ up to 4.9.3 puts it if only the store root is set.
+ * @throws MqError badSetting when the log is only there; the start would otherwise fail without naming it
  */
 export function checkForLogAtHome(disk: Disk, config: Config, homeDir: string): void {
   const { storePathRootDir: rootDir, storePathCommitLog, acceptLostLog } = config
   const home = `${homeDir}/store/commitlog`
   if (storePathCommitLog !== '' || acceptLostLog) return
-  if (!isReadable(disk, homeDir) || !hasFiles(disk, home)) return
+  if (!isHomeLogReadable(disk, homeDir) || !hasFiles(disk, home)) return
   if (hasFiles(disk, LOG_FOLDER.pathIn(rootDir)) || disk.listSync(QUEUES_FOLDER.pathIn(rootDir)).length === 0)
     return
   throw new MqError(
@@ -89,26 +88,25 @@ export function checkForLogAtHome(disk: Disk, config: Config, homeDir: string): 
 }
 
 /**
- * Warns if this start creates an empty store although there is another. That can be the store of a
- * RocketMQ broker with the same settings, which is `store` in the home folder if storePathRootDir
- * is not set, or a store directly above or below the folder that is set.
+ * Warns if this start creates an empty store although another exists: RocketMQ's default `~/store` (if storePathRootDir
+ * is not set), or a store directly above or below the configured folder.
  */
-export function noteOtherStore(
+export function warnOfOtherStore(
   disk: Disk,
   { values, sources }: { readonly values: Config; readonly sources: ReadonlyMap<string, SettingSource> },
   homeDir: string,
   log: Logger,
 ): void {
   const { storePathRootDir: rootDir } = values
-  if (isUsed(disk, values) || storedShards(disk, values).length > 0) return
+  if (isStoreInUse(disk, values) || storedShards(disk, values).length > 0) return
   const isDefault = sources.get('storePathRootDir') === 'default'
-  const atHome = isDefault && isReadable(disk, homeDir) ? [`${homeDir}/store`] : []
+  const atHome = isDefault && isHomeLogReadable(disk, homeDir) ? [`${homeDir}/store`] : []
   const found = [...atHome, `${rootDir}/store`, `${rootDir}/data`, dirname(rootDir)].find((dir) => {
     const place = { storePathRootDir: dir, storePathCommitLog: '', readOnlyCommitLogStorePaths: '' }
     try {
       return holdsMessages(disk, { ...values, ...place })
     } catch (error) {
-      // these folders can have anything, such as the executable under the name of a store's folder: ternmq
+      // These paths may be unreadable or not folders; for example, `ternmq` may be the executable.
       if (['ENOTDIR', 'EACCES'].includes(errnoOf(error) ?? '')) return false
       throw error
     }

@@ -2,45 +2,45 @@ import type { NamedPort } from '../../modules/contract/protocol.ts'
 import type { Config } from '../config/settings.ts'
 
 /** What a broker sends to its supervisor. `failure` is the reason why it cannot start. */
-export type BrokerMessage =
+export type MessageToSupervisor =
   | BrokerStarted
   | BrokerState
   | { readonly failure: string }
   | { readonly isJoined: true }
 
-/** What changes at a running broker when members come and go. */
+/** The update that the supervisor sends to a running broker when brokers are added or removed. */
 export interface BrokerUpdate {
   readonly settings: Partial<Config>
-  /** See `Siblings`. */
+  /** The ports of the processes under this supervisor, which need no TLS among each other. */
   readonly siblingPorts: readonly number[]
-  /** See `Listeners.listenAlso`. */
+  /** Ports to take over from a broker that has left this machine, by `portSetting`. */
   readonly morePorts: Readonly<Record<string, readonly NamedPort[]>>
-  /** See `Listeners.laterPorts`. */
+  /** The port settings that take effect once the catalogue reaches the feature level `SPANNING_LEVEL`. */
   readonly laterPorts: Readonly<Record<string, number | string>>
 }
 
-/** Sent after the start. */
+/** The message that a broker sends to its supervisor once it has started. */
 export interface BrokerStarted {
-  /** `host:port` for clients, by protocol. Empty for one that is off. */
+  /** The `host:port` for clients, by protocol. Empty for a protocol that is off. */
   readonly addresses: Readonly<Record<string, string>>
 }
 
-/** Question of the supervisor whether clients can use the broker. The answer is a `BrokerState`. */
-export const BROKER_QUESTION = 'usable?'
+/** The supervisor's readiness query to a broker process, which answers with a `BrokerState`. */
+export const READINESS_QUERY = 'usable?'
 
 export interface BrokerState {
-  /** Why clients cannot use it. Empty if they can. */
+  /** Why the broker is not ready for clients. Empty if it is ready. */
   readonly problem: string
-  /** Whether it is a master, or the leader of its group. */
+  /** Whether the broker is a master, or the leader of its Raft group. */
   readonly isLeader: boolean
-  /** Whether it waits for the catalogue, or registers its topics after that. */
+  /** Whether the broker is still waiting for the catalogue, or registering its topics afterwards. */
   readonly isWaiting?: boolean
-  /** What its process has used, for `ternmq bench --capacity`. Only in answers. */
+  /** The process's CPU and memory use, for `ternmq bench --capacity`. Only in answers to `READINESS_QUERY`. */
   readonly usage?: { readonly cpuUs: number; readonly residentBytes: number }
 }
 
-/** Why clients cannot use a process that is not ready yet, or not any more. */
-export const STARTING = 'starting or stopping'
+/** The not-ready reason of a process that is starting or stopping. */
+export const STARTING_REASON = 'starting or stopping'
 
-/** Why clients cannot use a broker that opens its store. */
-export const RECOVERING = 'recovering the store'
+/** The not-ready reason of a broker that is recovering its store. */
+export const RECOVERING_REASON = 'recovering the store'

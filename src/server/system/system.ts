@@ -1,7 +1,7 @@
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
-import { mendStateFiles } from '../../base/file-checks.ts'
+import { repairStateFiles } from '../../base/file-checks.ts'
 import { FileRepairs } from '../../base/file-repairs.ts'
 import { GroupClock } from '../../base/group-clock.ts'
 import { httpPost } from '../../base/host/real/http-calls.ts'
@@ -14,16 +14,16 @@ import { Turn } from '../../base/turn.ts'
 import { addressesOf, endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Broker, FeatureFactory } from '../../broker/broker.ts'
 import { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
-import { Clearance } from '../../cluster/clearance.ts'
+import { ServingClearance } from '../../cluster/clearance.ts'
 import type { Competitor } from '../../cluster/master-slave/competitor.ts'
 import type { ProcessParts } from '../../cluster/process-parts.ts'
-import type { Restart } from '../../cluster/promotion/role-parts.ts'
+import type { RestartOptions } from '../../cluster/promotion/role-parts.ts'
 import { type KnownMasters, RunningBroker } from '../../cluster/promotion/running-broker.ts'
 import type { RunningMember } from '../../cluster/raft/running-member.ts'
 import type { Listeners } from '../../modules/contract/listeners.ts'
 import type { NamesrvGateway } from '../../modules/rocketmq/remoting/namesrv-gateway.ts'
 import { LazyTrends } from '../../monitoring/trends/lazy-trends.ts'
-import { DirectAddresses, type HomeBroker } from '../../remoting/direct-addresses.ts'
+import { DirectAddresses, type LocalBroker } from '../../remoting/direct-addresses.ts'
 import { Timing } from '../../replication/raft/timing.ts'
 import { Auth } from '../../security/auth.ts'
 import { securedNet } from '../../security/secured-net.ts'
@@ -38,9 +38,9 @@ import { localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
-import { fileSharesOf } from '../config/open-files.ts'
+import { descriptorBudgetOf } from '../config/open-files.ts'
 import { brokerSetupOf } from './broker-setup.ts'
-import { catalogueOf } from './catalogue.ts'
+import { fileCatalogueOf } from './catalogue.ts'
 import { Histories } from './histories.ts'
 import { listenersOf } from './listeners-setup.ts'
 import { makeNamesrvGateway } from './name-server.ts'
@@ -51,28 +51,28 @@ export interface SystemOptions {
   readonly host: Host
   readonly config: LiveConfig
   readonly processId: number
-  /** This process's share of `memoryBytesMax`. Default: all of it. */
+  /** This process's part of `memoryBytesMax`. Default: all of it. */
   readonly memoryBytes?: number
   readonly hasNamesrv: boolean
   readonly hasBroker: boolean
-  /** Whether this process runs a broker or starts some. Default: `hasBroker`. */
+  /** Whether this process runs a broker itself or as child processes. Default: `hasBroker`. */
   readonly hasOwnBrokers?: boolean
-  /** Whether the brokers of other machines may not know this NameServer, so that it is asked last. Default: false. */
+  /** Whether other machines' brokers may not know this NameServer yet, so it is queried last. Default: false. */
   readonly isNamesrvNew?: boolean | undefined
-  /** Whether optional ports open although they are not set. Default: false, as in tests. */
+  /** Whether optional ports are opened even if they are not configured. Default: false, as in tests. */
   readonly hasDefaultPorts?: boolean
   /** Whether the broker checks for alerts. Default: false, as in tests. */
   readonly hasAlerts?: boolean
-  /** Whether the broker records the history of its figures. Default: false, as in tests. */
+  /** Whether the broker records a history of its metrics. Default: false, as in tests. */
   readonly hasTrends?: boolean
-  /** The other processes of `--shards` and `--replicas`. */
+  /** The secret and ports shared with the other processes of `--shards` and `--replicas`. */
   readonly siblings?: Siblings | undefined
   /**
    * Called when the broker cannot continue, and the process should end: another process has taken
    * the store while this one was suspended, or the broker could not start again in another role.
    */
   readonly onFailed?: (reason: string) => void
-  /** Called, perhaps repeatedly, when the broker is in a catalogue. */
+  /** Called, perhaps repeatedly, once the broker has joined a catalogue. */
   readonly onJoined?: () => void
 }
 
@@ -85,26 +85,26 @@ export class System {
   listeners: Listeners | undefined
   /** Whether the log is recovered and the broker has tried to register. */
   isReady = false
-  readonly clearance = new Clearance()
+  readonly clearance = new ServingClearance()
   #options: SystemOptions
   readonly #tls: TlsFiles
   readonly #turn: Turn
-  readonly #budget: ConnectionBudget
+  readonly #connectionBudget: ConnectionBudget
   #storeDisk: LockedDisk | undefined
   #auth: Auth | undefined
   #userGate: UserGate | undefined
   #histories: Histories | undefined
   #alerts: LazyAlerts | undefined
   #trends: LazyTrends | undefined
-  #tier: FeatureFactory | undefined
-  #running: RunningBroker | undefined
-  /** Runs instead of `#running` in a Raft group. */
-  #member: RunningMember | undefined
-  /** Resolves when the broker has started again. */
+  #tierFactory: FeatureFactory | undefined
+  #runningBroker: RunningBroker | undefined
+  /** The broker as a Raft member. Set instead of `#runningBroker` in a Raft group. */
+  #raftMember: RunningMember | undefined
+  /** The broker restart in progress, if any. */
   #restarting: Promise<void> | undefined
   #isClosing = false
   #closing: Promise<void> | undefined
-  #onStarted: (() => void) | undefined
+  #deferredAction: (() => void) | undefined
 
   /** @throws MqError badSetting when a certificate or key is invalid */
   constructor(options: SystemOptions) {
@@ -122,10 +122,10 @@ export class System {
       cacheBytes: cacheMemoryBytes + Math.max(config.values.tailMemoryBytes, undurableBytesOf(processBytes)),
       bufferBytesMax: config.values.connectionMemoryBytes,
     })
-    this.#budget = new ConnectionBudget(
+    this.#connectionBudget = new ConnectionBudget(
       host.clock,
       {
-        totalMax: fileSharesOf(config.values, host.socketFilesMax).connections,
+        totalMax: descriptorBudgetOf(config.values, host.socketFilesMax).connections,
         perAddressMax: connectionsPerAddressMax,
         perSecondMax: connectionsPerSecondMax,
         memory,
@@ -140,7 +140,7 @@ export class System {
    */
   async start(): Promise<void> {
     try {
-      if (this.#options.hasBroker) await this.#takeStore()
+      if (this.#options.hasBroker) await this.#lockStore()
       const shared = this.#sharedParts(await this.#openAuth())
       this.#userGate = new UserGate(
         shared,
@@ -158,36 +158,36 @@ export class System {
       this.#tls.watch()
       this.#alerts?.start()
       this.#trends?.start()
-      this.#started()
+      this.#markReady()
     } catch (error) {
       await this.close()
       throw error
     }
   }
 
-  get #present(): RunningMember | RunningBroker | undefined {
-    return this.#member ?? this.#running
+  get #brokerOrMember(): RunningMember | RunningBroker | undefined {
+    return this.#raftMember ?? this.#runningBroker
   }
 
   get broker(): Broker | undefined {
-    return this.#present?.broker
+    return this.#brokerOrMember?.broker
   }
 
   /** Whether the broker is opening its store, which can take minutes. */
   get isRecovering(): boolean {
-    return this.#present?.recovery.isRunning ?? false
+    return this.#brokerOrMember?.recovery.isRunning ?? false
   }
 
-  /** Whether the broker has not yet had all its state in memory, so that no client depends on this process. */
+  /** Whether the broker is still loading its state into memory, so that no client depends on this process yet. */
   get isLoading(): boolean {
-    return !this.#budget.memory.heap.hasLoaded && this.broker?.queues.isLoaded !== true
+    return !this.#connectionBudget.memory.heap.hasLoaded && this.broker?.queues.isLoaded !== true
   }
 
   get connectionMemory(): MemoryBudget {
-    return this.#budget.memory
+    return this.#connectionBudget.memory
   }
 
-  /** The users who can log in. Undefined without authentication, and until they are current. */
+  /** The users who can log in. Undefined without authentication, and until they are up to date. */
   get users(): Authority | undefined {
     return this.userProblem ? undefined : this.#auth?.users
   }
@@ -197,12 +197,12 @@ export class System {
     return this.#userGate?.isWaiting ? 'the NameServer waits for the users of the catalogue' : undefined
   }
 
-  /** See `Auth.originKey`. */
+  /** The key with which the dashboard proves its users' addresses. Undefined if requests need no signature. */
   get originKey(): string | undefined {
     return this.#auth?.originKey
   }
 
-  /** What a further client of this process needs to call the cluster. */
+  /** The dependencies for creating another cluster client in this process. */
   get clientParts(): Pick<ProcessParts, 'host' | 'signer' | 'turn'> & {
     readonly trust: PeerTrust | undefined
     readonly timing: Timing
@@ -213,24 +213,24 @@ export class System {
     return { host, signer, timing, turn: this.#turn, trust: PeerTrust.of(config.values, signer) }
   }
 
-  /** Undefined if TLS is off. */
+  /** The process's client and server TLS configuration. Undefined if TLS is off. */
   get tls(): NetSecurity | undefined {
     return this.#tls.security
   }
 
-  /** Why messages are refused. Undefined if they are accepted, or if there is no broker. */
+  /** Why the broker refuses messages. Undefined if it accepts them, or if there is no broker. */
   get refusal(): string | undefined {
-    return this.#present?.refusal ?? this.clearance.problem
+    return this.#brokerOrMember?.refusal ?? this.clearance.problem
   }
 
   /** Why clients cannot find the broker although it runs. Undefined if they can. */
   get registrationProblem(): string | undefined {
-    return this.#present?.cluster?.registration.problem
+    return this.#brokerOrMember?.cluster?.registration.problem
   }
 
-  /** See `BrokerState`. */
-  get isWaiting(): boolean {
-    const isRegistering = this.#present?.cluster?.registration.isPending === true
+  /** Whether the broker is still waiting for the catalogue, or registering its topics afterwards. */
+  get isWaitingForCatalogue(): boolean {
+    const isRegistering = this.#brokerOrMember?.cluster?.registration.isPending === true
     return !this.clearance.isCleared || isRegistering || this.listeners?.holdReason !== undefined
   }
 
@@ -253,7 +253,7 @@ export class System {
 
   /** Stops everything after all messages and tables are on disk. */
   close(): Promise<void> {
-    // a start that is stopped fails, and closes too
+    // The promise is shared, because an interrupted `start` also calls `close`.
     this.#closing ??= this.#close()
     return this.#closing
   }
@@ -262,16 +262,16 @@ export class System {
     this.isReady = false
     this.#tls.stop()
     this.#isClosing = true
-    this.#running?.recovery.stop()
+    this.#runningBroker?.recovery.stop()
     if (this.#alerts) await this.#alerts.stop()
     const trendsStopped = this.#trends?.stop()
-    // a member of a Raft group passes calls on for some time
-    if (!this.#member) await this.listeners?.stopListening()
+    // A Raft member keeps its ports open, because it forwards requests for a while.
+    if (!this.#raftMember) await this.listeners?.stopListening()
     await this.#restarting
     await this.#closeBroker()
-    await this.#member?.close()
+    await this.#raftMember?.close()
     await this.listeners?.close()
-    this.#member = undefined
+    this.#raftMember = undefined
     await this.namesrv?.close()
     await this.#userGate?.close()
     await this.#histories?.close()
@@ -280,36 +280,39 @@ export class System {
     this.#storeDisk?.release()
   }
 
-  /** See `RunningBroker.close`. */
+  /** Stops the broker. Returns whether the slave `handTo`, if given, received all messages. */
   async #closeBroker(handTo?: string): Promise<boolean> {
-    const isCopied = (await this.#running?.close(handTo)) ?? true
-    this.#running = undefined
+    const isCopied = (await this.#runningBroker?.close(handTo)) ?? true
+    this.#runningBroker = undefined
     return isCopied
   }
 
-  #started(): void {
+  #markReady(): void {
     this.isReady = true
-    if (!this.#restarting) this.#continue()
+    if (!this.#restarting) this.#runDeferredAction()
   }
 
-  /** Does what had to wait until the broker has started. */
-  #continue(): void {
-    const next = this.#onStarted
-    this.#onStarted = undefined
+  /** Runs the action that was deferred until the broker had started. */
+  #runDeferredAction(): void {
+    const next = this.#deferredAction
+    this.#deferredAction = undefined
     next?.()
   }
 
-  /** Called when this broker must not accept messages any more because of another one. */
+  /** Restarts this master so that it stops accepting messages, because another broker competes for its role. */
   #standBy(parts: ProcessParts, competitor: Competitor): void {
     const standBy = (): void => {
-      if (this.#running?.isMaster) this.#restart(parts, { competitor })
+      if (this.#runningBroker?.isMaster) this.#restart(parts, { competitor })
     }
     if (this.isReady) standBy()
-    else this.#onStarted = standBy
+    else this.#deferredAction = standBy
   }
 
   /** Starts the broker again in this process. */
-  #restart(parts: ProcessParts, { former, handTo, competitor, isEndSettled, role, searches }: Restart): void {
+  #restart(
+    parts: ProcessParts,
+    { former, handTo, competitor, isEndSettled, role, searches }: RestartOptions,
+  ): void {
     const { config, host } = this.#options
     const restart = async (): Promise<void> => {
       this.isReady = false
@@ -329,34 +332,34 @@ export class System {
           searches || !isCopied ? undefined : { competitor, former, followed, isDecided },
           isEndSettled,
         )
-        this.#started()
+        this.#markReady()
         host.log.info({ role: config.values.brokerRole }, 'the broker has started again')
       } catch (error) {
-        this.#couldNotRestart(error)
+        this.#onRestartFailed(error)
       }
     }
     if (this.#restarting || this.#isClosing) return
-    // the response to the request that caused this is sent first
+    // The restart is deferred, so that the request that caused it gets its response first.
     this.#restarting = new Promise<void>((resolve) => {
       host.clock.after(0, () => void restart().then(resolve))
     }).then(() => {
       this.#restarting = undefined
-      if (this.isReady) this.#continue()
+      if (this.isReady) this.#runDeferredAction()
     })
   }
 
-  #couldNotRestart(error: unknown): void {
-    if (!this.#isClosing) this.#failed(`the broker could not start again: ${messageOf(error)}`)
+  #onRestartFailed(error: unknown): void {
+    if (!this.#isClosing) this.#reportFailure(`the broker could not start again: ${messageOf(error)}`)
   }
 
-  #failed(reason: string): void {
+  #reportFailure(reason: string): void {
     const { host, onFailed } = this.#options
     if (onFailed) onFailed(reason)
     else host.log.error({}, reason)
   }
 
-  /** Locks the folder before anything in it is read, as another broker may use it. */
-  async #takeStore(): Promise<void> {
+  /** Locks the store before anything in it is read, as another broker may be using it. */
+  async #lockStore(): Promise<void> {
     const { host, config } = this.#options
     const rootDir = config.values.storePathRootDir
     const [commitLogDir, ...moreLogDirs] = allLogDirs(logPlaceOf(config.values))
@@ -367,16 +370,16 @@ export class System {
       startReserveOf(host.disk, rootDir).release()
       return take()
     })
-    disk.onLost = (reason) => this.#failed(reason)
+    disk.onLost = (reason) => this.#reportFailure(reason)
     this.#storeDisk = disk
-    // nothing is changed in the store of a newer version
+    // The format is checked before repairs, so that a newer version's store is never changed.
     checkStoreFormat(host, rootDir)
-    runToEnd(mendStateFiles({ ...host, disk }, rootDir, catalogueOf(config.modules)))
+    runToEnd(repairStateFiles({ ...host, disk }, rootDir, fileCatalogueOf(config.modules)))
     config.useDisk(disk)
     this.#options = { ...this.#options, host: { ...host, disk } }
   }
 
-  /** A NameServer without a broker has its own users, as a broker may use the same folder. */
+  /** Opens the user accounts. A NameServer without a broker keeps its own, as a broker may share its folder. */
   async #openAuth(): Promise<Auth> {
     const { host, config, hasBroker } = this.#options
     const rootDir = config.values.storePathRootDir
@@ -418,7 +421,7 @@ export class System {
 
   async #loadTier(): Promise<void> {
     const { tierFeatureOf } = await import('./tier-code.ts')
-    this.#tier = tierFeatureOf(this.#options.host, this.#options.config)
+    this.#tierFactory = tierFeatureOf(this.#options.host, this.#options.config)
   }
 
   async #startBroker(parts: ProcessParts, known?: KnownMasters, isEndSettled = false): Promise<void> {
@@ -428,16 +431,16 @@ export class System {
       onCompetitor: (competitor) => this.#standBy(parts, competitor),
       restart: (how) => this.#restart(parts, how),
     })
-    this.#running = running
+    this.#runningBroker = running
     await running.start(known)
     this.brokerEndpoint ??= running.endpoint
   }
 
   async #startMember(parts: ProcessParts): Promise<void> {
     const { RunningMember } = await import('../../cluster/raft/running-member.ts')
-    this.#member = new RunningMember(parts)
-    await this.#member.start()
-    this.brokerEndpoint = this.#member.endpoint
+    this.#raftMember = new RunningMember(parts)
+    await this.#raftMember.start()
+    this.brokerEndpoint = this.#raftMember.endpoint
   }
 
   #processParts({ auth, budget, histories, startId, turn }: SharedParts, ports: Listeners): ProcessParts {
@@ -453,7 +456,7 @@ export class System {
         namesrvAddrs,
         alerting: this.#alerts,
         trends: this.#trends,
-        tier: this.#tier,
+        tier: this.#tierFactory,
         tlsWarning: () => this.#tls.warning,
       }),
       ports,
@@ -477,7 +480,7 @@ export class System {
     const mayChangeSettings = (peer: Peer): boolean => this.#mayChangeSettings(peer)
     return {
       turn: this.#turn,
-      budget: this.#budget,
+      budget: this.#connectionBudget,
       config,
       auth,
       histories: this.#histories,
@@ -487,8 +490,8 @@ export class System {
     }
   }
 
-  /** The broker of this process, for its dashboard. Undefined if there is none. */
-  get home(): HomeBroker | undefined {
+  /** How the dashboard reaches this process's broker. Undefined if there is no broker. */
+  get homeBroker(): LocalBroker | undefined {
     const [at, address] = [this.brokerEndpoint, this.#options.config.values.advertisedAddress]
     if (!at || address === '') return at && {}
     return {
@@ -510,7 +513,7 @@ export class System {
   }
 }
 
-/** A tool that acts for a user on another machine is not local. */
+/** Whether a client is on this machine. A tool that acts for a user on another machine does not count. */
 function isLocalPeer(peer: Peer): boolean {
   const { ip } = remoteOf(peer)
   const stated = peer.origin?.address ?? ip

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import { endpointText } from '../../base/written/address.ts'
-import type { Clearance } from '../../cluster/clearance.ts'
+import type { ServingClearance } from '../../cluster/clearance.ts'
 import type { UserWatchers } from '../../cluster/users/user-watchers.ts'
 import type { KvConfig } from '../../nameserver/kv-config.ts'
 import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
@@ -8,23 +8,24 @@ import { Timing } from '../../replication/raft/timing.ts'
 import { advertisedHost } from '../config/addresses.ts'
 import type { SharedParts } from './shared-parts.ts'
 
-/** Keeps the NameServer and the dashboard from accepting users who were revoked while their process was down. */
+/** Blocks NameServer and dashboard logins until users are current, as some may have been revoked during downtime. */
 export class UserGate {
   readonly #parts: SharedParts
-  readonly #clearance: Clearance | undefined
-  #isExpecting: boolean
+  readonly #clearance: ServingClearance | undefined
+  #expectsCatalogue: boolean
   #watchers: UserWatchers | undefined
   #isOpen = false
   #isClosed = false
 
   /**
-   * @param clearance undefined without a broker
-   * @param joins whether the machine is added to a cluster with a catalogue
+   * @param clearance the broker's permission to serve; undefined without a broker
+   * @param joins whether the machine is joining a cluster with a catalogue
    */
-  constructor(parts: SharedParts, clearance: Clearance | undefined, joins = false) {
+  constructor(parts: SharedParts, clearance: ServingClearance | undefined, joins = false) {
     this.#parts = parts
     this.#clearance = clearance
-    this.#isExpecting = joins || parts.auth.directory.wasShared || parts.config.values.catalogueGroup !== ''
+    this.#expectsCatalogue =
+      joins || parts.auth.directory.wasShared || parts.config.values.catalogueGroup !== ''
   }
 
   get isWaiting(): boolean {
@@ -32,10 +33,10 @@ export class UserGate {
     if (this.#isOpen || !auth.accounts || config.values.startWithoutCatalogue) return false
     const clearance = this.#clearance?.isChecked ? this.#clearance : undefined
     this.#isOpen = (clearance?.isCleared ?? this.#watchers?.isCaughtUp) === true
-    return !this.#isOpen && (this.#isExpecting || clearance !== undefined)
+    return !this.#isOpen && (this.#expectsCatalogue || clearance !== undefined)
   }
 
-  /** Lets a NameServer without a broker follow the clusters whose keepers have marked it, now or later. */
+  /** Makes a NameServer without a broker load users from each catalogue in its key-value store, now or later. */
   follow(kv: KvConfig, port: number, namesrvAddrs: readonly string[]): void {
     const { auth, config, host } = this.#parts
     if (this.#clearance || !auth.accounts) return
@@ -59,7 +60,7 @@ export class UserGate {
       })
       this.#watchers.follow(clusterNames())
       auth.view = this.#watchers.view
-      if (clusterNames().length === 0) this.#isExpecting = false
+      if (clusterNames().length === 0) this.#expectsCatalogue = false
     }
     kv.onChange = (namespace) => {
       if (namespace === CATALOGUE_NAMESPACE)
@@ -67,9 +68,9 @@ export class UserGate {
           host.log.error({ error: messageOf(error) }, 'the NameServer cannot follow the catalogue'),
         )
     }
-    // an empty namespace shows that an operator or a restore has deleted the marks
+    // A missing namespace means no catalogue. An empty one means that an operator or a restore deleted its entries.
     if (!kv.list(CATALOGUE_NAMESPACE)) return
-    this.#isExpecting = true
+    this.#expectsCatalogue = true
     kv.onChange(CATALOGUE_NAMESPACE)
   }
 

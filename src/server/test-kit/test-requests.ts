@@ -1,9 +1,9 @@
-import type { Offer } from '../../admin/calls/offers.ts'
+import type { ApiVerb } from '../../admin/calls/offers.ts'
 import type { Module } from '../../modules/contract/module.ts'
 import { RequestTable } from '../../modules/rocketmq/remoting/requests.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { modules } from '../modules.ts'
-import { offers } from '../offers.ts'
+import { apiVerbs } from '../offers.ts'
 
 /** The admin calls of the built-in modules. */
 const calls = modules.flatMap((module: Module) => module.requests?.calls ?? [])
@@ -16,6 +16,6 @@ export const ALL_CODES: Readonly<Record<string, number>> = {
   ...Object.fromEntries(calls.map(({ code, name }) => [name, code])),
 }
 
-export function offerNamed(words: string): Offer | undefined {
-  return offers.find((offer) => offer.words === words)
+export function offerNamed(words: string): ApiVerb | undefined {
+  return apiVerbs.find((offer) => offer.words === words)
 }

@@ -1,4 +1,4 @@
-import { empty } from '../../base/empty.ts'
+import { clearList } from '../../base/empty.ts'
 import { errnoOf, isDiskFull, isOutOfFiles, MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
@@ -9,7 +9,7 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { CopiedEntry } from '../dispatch/redispatch.ts'
 import type { IndexService } from '../index/index-service.ts'
-import type { CopyRule, Durability } from './durability.ts'
+import type { Durability, ReplicationPolicy } from './durability.ts'
 import type { MessageDraft } from './message-draft.ts'
 import { type AppendOutcome, type AppendWaiter, PendingAppends } from './pending-appends.ts'
 import { StagedRecords, type StagedSize } from './staged-records.ts'
@@ -21,13 +21,13 @@ import type { StoreClock } from './store-clock.ts'
  */
 const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024
 
-/** Small messages may exceed the limits by a reserve, so that large ones of others do not get them rejected. */
-const SMALL_BYTES = 64 * 1024
+/** Messages up to this size may exceed the write limits by a reserve, so that large ones cannot starve them. */
+const SMALL_MESSAGE_BYTES = 64 * 1024
 const SMALL_RESERVE_BYTES = 8 * 1024 * 1024
 
 /**
- * Maximum number of bytes that a Raft group has not committed. It limits the memory that each member needs for them,
- * so a broker with less than 512 MiB allows fewer. Small messages may exceed the limit by this many.
+ * Maximum bytes that a Raft group has not committed yet. This limits each member's memory use; a broker with less than
+ * 512 MiB allows fewer. Small messages may exceed the limit by the same amount.
  */
 const UNCOMMITTED_BYTES_MAX = 24 * 1024 * 1024
 
@@ -41,19 +41,19 @@ export class AppendPipeline {
   /** Why no messages are accepted; undefined while they are. Set by the store. */
   refusal: string | undefined
   /**
-   * Whether the log is a copy of another one. Then nothing but `appendCopy` and `appendFiller` may
-   * append: a record of this machine would end up where the other log has its next one.
+   * Whether this log replicates another machine's log. Then only `appendCopy` and `appendFiller` may append, because a
+   * local record would take the offset of the other log's next record.
    */
   isCopy = false
   /** Why the other replicas cannot store messages; undefined while they can. */
   groupRefusal: string | undefined
-  /** Whether rolling back the log after a failed write has failed. Only `repair` or a restart ends that. */
+  /** Whether the rollback after a failed log write has failed too. Only `repair` or a restart clears this flag. */
   isBroken = false
-  /** End of the messages that are dispatched and may be read. */
+  /** Log offset up to which messages have their queue entries and may be read by consumers. */
   confirmedEnd = 0
   /** Store time of the last dispatched record. */
   confirmedMs = 0
-  /** Log offset of that record; -1 when there is none. */
+  /** Log offset of the last dispatched record; -1 when there is none. */
   confirmedRecordAt = -1
   /** Records that were copied from another log since the start, and their bytes. */
   readonly copied = { count: 0, bytes: 0 }
@@ -72,17 +72,17 @@ export class AppendPipeline {
   readonly #onRolledBack: () => void
   readonly #onExtendFailed: () => void
   readonly #pending = new PendingAppends()
-  readonly #touched: ConsumeQueue[] = []
+  readonly #queuesWithNewEntries: ConsumeQueue[] = []
   #durability: Durability | undefined
-  #copyRule: CopyRule | undefined
-  /** Whether messages that are not confirmed can still be removed, so that nobody may rely on them. */
+  #copyRule: ReplicationPolicy | undefined
+  /** Whether unconfirmed messages can still be removed (Raft), so that producers must get no early result. */
   #isRevocable = false
-  #isScheduled = false
-  /** Records that begin below this offset belong to a batch that was accepted as a whole, in this turn. */
+  #isWriteScheduled = false
+  /** End of the log space reserved for a batch in this turn. Appends below it skip the admission checks. */
   #reservedEnd = 0
   #isRollingBack = false
-  #mayRepair = false
-  /** End of the messages that were answered, except those that wait for the device. */
+  #canRetryRollback = false
+  /** Log offset up to which producers got their responses, except producers that wait for a disk sync. */
   #answeredEnd = 0
   #storeMs = 0
   #onIdle: (() => void) | undefined
@@ -102,10 +102,10 @@ export class AppendPipeline {
     syncWriteBytesMax: number
     undurableBytesMax: number
     onArrival: (queue: ConsumeQueue) => void
-    /** If it throws, the write counts as failed. */
+    /** Called before each log write. If this callback throws, the write counts as failed. */
     beforeWrite: () => void
     onWriteFailed: (error: unknown) => void
-    /** Called after that, when the queues have taken back the offsets of the rejected messages. */
+    /** Called after a failed write was rolled back and the queues have released the rejected messages' offsets. */
     onRolledBack: () => void
     /** Called when the next file of the log cannot be created. */
     onExtendFailed: () => void
@@ -126,8 +126,8 @@ export class AppendPipeline {
     this.#onExtendFailed = parts.onExtendFailed
   }
 
-  /** Begins at the end found by recovery. */
-  open(durability: Durability, copyRule: CopyRule | undefined): void {
+  /** Starts the pipeline at the log end that recovery has found. */
+  open(durability: Durability, copyRule: ReplicationPolicy | undefined): void {
     this.#durability = durability
     this.#copyRule = copyRule
     this.#isRevocable = copyRule?.isRevocable === true
@@ -135,17 +135,17 @@ export class AppendPipeline {
     this.#answeredEnd = this.confirmedEnd
   }
 
-  /** A copy has stored nothing with its own time, so that time may also go back. */
+  /** Called when the wall clock is set. A replica has stamped no records itself, so its store time may go back. */
   clockSet(): void {
     if (this.isCopy) this.#time.open(this.confirmedMs)
   }
 
   /**
-   * Store time at which the next start continues. If the store time is ahead of the wall clock, the
-   * current time is used, so that delays do not start again.
+   * Store time at which the next start continues: that of the last confirmed record, or the current store time if it is
+   * ahead of the wall clock, so that message delays do not restart.
    */
   get resumeMs(): number {
-    // this reading can notice a step, which changes `aheadMs`
+    // Read the clock first: the read can detect a clock change, which updates `aheadMs`.
     const nowMs = this.#time.nowMs()
     return this.#time.aheadMs > 0 ? nowMs : this.confirmedMs
   }
@@ -166,7 +166,7 @@ export class AppendPipeline {
     return this.appendAccepted(draft, waiter, token)
   }
 
-  /** Like `append`, after an `append` or `reserve` of this turn. It is not `busy`, whatever was appended since. */
+  /** Like `append`, but never throws `busy`. Requires an earlier `append` or `reserve` in this turn. */
   appendAccepted(draft: MessageDraft, waiter: AppendWaiter | undefined, token: number): number {
     const queue = draft.queue as ConsumeQueue
     if (queue.isDeleted) throw new MqError('topicNotExist', `topic ${queue.topic} was deleted`)
@@ -175,7 +175,7 @@ export class AppendPipeline {
     draft.queueOffset = isQueued ? queue.nextOffset : 0
     draft.storeTimestampMs = this.nextStoreMs
     draft.hasCrc = this.#appendsCrc
-    // each message of a batch needs a position of its own in the log
+    // Each message of a batch needs its own log offset, so a batch needs at least one byte per message.
     if (count > 1 && count > draft.bytes)
       throw new MqError('messageIllegal', `a batch of ${count} messages has only ${draft.bytes} bytes`)
     const physicalOffset = this.#appendToLog(draft)
@@ -187,7 +187,7 @@ export class AppendPipeline {
     return physicalOffset
   }
 
-  /** Begins a large batch. The caller must `release` the result. */
+  /** Starts a large batch that is encoded outside the log. The caller must `release` the result. */
   stage(size: StagedSize): StagedRecords {
     this.#pending.reserveMany(size.count)
     return new StagedRecords({
@@ -215,7 +215,7 @@ export class AppendPipeline {
       this.#pending.waiters[this.#pending.tail - 1] = waiter
       return offsets
     } catch (error) {
-      throw this.#asRefusal(error)
+      throw this.#toClientError(error)
     }
   }
 
@@ -226,13 +226,13 @@ export class AppendPipeline {
    */
   appendCopy(record: RecordScan, entry: CopiedEntry): void {
     this.#checkWritable()
-    if (!this.#isScheduled) this.#beginTurn()
+    if (!this.#isWriteScheduled) this.#beginTurn()
     this.#appendBytes(record.buffer, record.at, record.at + record.bytes)
     this.addCopy(record, entry, this.#log.end)
   }
 
   /**
-   * Adds a record of another machine's log that this log has already. `confirm` dispatches it.
+   * Adds a replicated record that is already in this log to the pending list. `confirm` dispatches it.
    * @param end log offset after the record
    */
   addCopy(record: RecordScan, { keys, queue, tagsCode }: CopiedEntry, end: number): void {
@@ -259,18 +259,18 @@ export class AppendPipeline {
   }
 
   /**
-   * Appends bytes of another machine's log that are no message: the end of a file.
+   * Appends replicated bytes that are not a message, such as the padding at the end of a file.
    * @throws MqError notWritable, busy
    */
   appendFiller(bytes: Buffer, at: number, end: number): void {
     this.#checkWritable()
-    if (!this.#isScheduled) this.#beginTurn()
+    if (!this.#isWriteScheduled) this.#beginTurn()
     this.#appendBytes(bytes, at, end)
   }
 
   /** Store time of a message appended now. */
   get nextStoreMs(): number {
-    return this.#isScheduled ? this.#storeMs : this.#beginTurn()
+    return this.#isWriteScheduled ? this.#storeMs : this.#beginTurn()
   }
 
   /**
@@ -278,7 +278,7 @@ export class AppendPipeline {
    * time.
    */
   renewStoreTime(): void {
-    if (this.#isScheduled) this.#storeMs = this.#time.nowMs()
+    if (this.#isWriteScheduled) this.#storeMs = this.#time.nowMs()
     else this.#beginTurn()
   }
 
@@ -288,31 +288,31 @@ export class AppendPipeline {
    */
   reserve(bytes: number): void {
     this.#checkAccepting(bytes)
-    if (!this.#isScheduled) this.#beginTurn()
+    if (!this.#isWriteScheduled) this.#beginTurn()
     try {
       this.#reservedEnd = this.#log.reserve(bytes) + bytes
     } catch (error) {
-      throw this.#asRefusal(error)
+      throw this.#toClientError(error)
     }
   }
 
   /**
-   * Ends the newest file of the log early, also while messages are refused. A copy cannot do that.
+   * Ends the newest log file early, even while messages are refused. Does nothing on a replica.
    * @throws the disk's error
    */
   endFile(): void {
     if (this.isCopy) return
-    if (!this.#isScheduled) this.#beginTurn()
+    if (!this.#isWriteScheduled) this.#beginTurn()
     this.#log.roll()
   }
 
-  /** Writes all appended bytes. If a write is under way, it continues with them when it is done. */
+  /** Writes all appended bytes to the log. If a write is under way, they are written after it. */
   readonly commit = (): void => {
-    this.#isScheduled = false
+    this.#isWriteScheduled = false
     this.#reservedEnd = 0
     if (this.#log.unwrittenBytes === 0) return
     if (this.#log.isWriting || this.#log.unwrittenBytes > this.#syncWriteBytesMax) {
-      if (!this.#log.isWriting) void this.#commitOffLoop()
+      if (!this.#log.isWriting) void this.#writeAsync()
       this.#copyRule?.writesLater?.()
       return
     }
@@ -323,7 +323,7 @@ export class AppendPipeline {
       this.#rollBack(error)
       return
     }
-    this.#written()
+    this.#onWritten()
   }
 
   /**
@@ -336,16 +336,16 @@ export class AppendPipeline {
     let end = this.confirmedEnd
     while (pending.head < pending.tail && (pending.ends[pending.head] as number) <= position) {
       end = pending.ends[pending.head] as number
-      this.#dispatchHead()
+      this.#dispatchOldestPending()
       pending.shift()
     }
-    // a start after a crash continues at the confirmed end, so a record must begin there
-    this.confirmedEnd = position > end && this.#isBorder(position) ? position : end
-    for (const queue of this.#touched) {
+    // Recovery after a crash continues at `confirmedEnd`, so that offset must be a record boundary.
+    this.confirmedEnd = position > end && this.#isRecordBoundary(position) ? position : end
+    for (const queue of this.#queuesWithNewEntries) {
       queue.isTouched = false
       if (queue.hasWaiters) this.#onArrival(queue)
     }
-    empty(this.#touched)
+    clearList(this.#queuesWithNewEntries)
     this.#notifyIdle()
   }
 
@@ -358,22 +358,16 @@ export class AppendPipeline {
     const pending = this.#pending
     for (let index = pending.head; index < pending.tail; index++) {
       if ((pending.ends[index] as number) > position) return
-      this.#answer(index, outcome)
+      this.#notifyWaiter(index, outcome)
     }
   }
 
-  /**
-   * Forgets the messages that are not confirmed, as a crash would: nobody learns their results. The
-   * caller must have set `refusal` before.
-   */
+  /** Drops the unconfirmed messages without answering their producers, as a crash would. Set `refusal` first. */
   dropUnconfirmed(): void {
     while (this.#pending.count > 0) this.#pending.shift()
   }
 
-  /**
-   * Writes all accepted messages and waits until they are dispatched. The caller must have set
-   * `refusal` before.
-   */
+  /** Writes all accepted messages and waits until they are dispatched. Set `refusal` first. */
   async drain(): Promise<void> {
     this.commit()
     if (this.#isIdle()) return
@@ -382,8 +376,8 @@ export class AppendPipeline {
     })
   }
 
-  /** Whether the next record that is not confirmed begins here, or will. */
-  #isBorder(position: number): boolean {
+  /** Whether the next unconfirmed record begins, or will begin, at this log offset. */
+  #isRecordBoundary(position: number): boolean {
     const { bytes, count, ends, head } = this.#pending
     return position === (count > 0 ? (ends[head] as number) - (bytes[head] as number) : this.#log.end)
   }
@@ -400,7 +394,7 @@ export class AppendPipeline {
     try {
       return this.#log.append(draft)
     } catch (error) {
-      throw this.#asRefusal(error)
+      throw this.#toClientError(error)
     }
   }
 
@@ -408,29 +402,29 @@ export class AppendPipeline {
     try {
       this.#log.appendBytes(bytes, at, end)
     } catch (error) {
-      throw this.#asRefusal(error)
+      throw this.#toClientError(error)
     }
   }
 
-  #asRefusal(error: unknown): unknown {
+  #toClientError(error: unknown): unknown {
     if (error instanceof MqError) return error
     this.#onExtendFailed()
     return new MqError('notWritable', `could not extend the log: ${messageOf(error)}`, { cause: error })
   }
 
-  /** Checks whether this machine may add records of its own. */
+  /** Throws unless this broker may append its own (not replicated) record of this size now. */
   #checkAccepting(bytes: number): void {
     if (this.isCopy)
       throw new MqError('notMaster', 'this broker is a slave: only its master accepts messages')
     if (this.groupRefusal !== undefined) throw new MqError('notWritable', this.groupRefusal)
-    const isSmall = bytes <= SMALL_BYTES
+    const isSmall = bytes <= SMALL_MESSAGE_BYTES
     this.#checkWritable(isSmall ? SMALL_RESERVE_BYTES : 0)
     if (!this.#isRevocable) return
     const bytesMax = Math.min(UNCOMMITTED_BYTES_MAX, this.undurableBytesMax / 2)
-    this.#checkCommitted(isSmall ? bytesMax + UNCOMMITTED_BYTES_MAX : bytesMax)
+    this.#checkUncommittedLimit(isSmall ? bytesMax + UNCOMMITTED_BYTES_MAX : bytesMax)
   }
 
-  #checkCommitted(bytesMax: number): void {
+  #checkUncommittedLimit(bytesMax: number): void {
     const bytes = this.#log.end - this.confirmedEnd
     if (bytes > bytesMax)
       throw new MqError('busy', `the group is too slow: ${bytes} bytes are not committed yet. Try again`)
@@ -450,13 +444,13 @@ export class AppendPipeline {
   }
 
   #beginTurn(): number {
-    this.#isScheduled = true
+    this.#isWriteScheduled = true
     this.#turn.addWork(this.commit)
     this.#storeMs = this.#time.nowMs()
     return this.#storeMs
   }
 
-  async #commitOffLoop(): Promise<void> {
+  async #writeAsync(): Promise<void> {
     try {
       this.#beforeWrite()
       await this.#log.write()
@@ -464,29 +458,29 @@ export class AppendPipeline {
       this.#rollBack(error)
       return
     }
-    this.#written()
+    this.#onWritten()
     this.commit()
   }
 
-  #written(): void {
+  #onWritten(): void {
     if (!this.#isRevocable && (this.#durability?.mayAnswerWritten || this.#copyRule?.waits))
       this.#answerWritten()
     this.#durability?.written(this.#log.writtenEnd)
   }
 
-  /** Answers the written messages that do not wait for the disk. */
+  /** Acknowledges the written messages whose producers do not wait for a disk sync (WAIT=false). */
   #answerWritten(): void {
     const pending = this.#pending
     const { writtenEnd } = this.#log
     let first = pending.tail
     while (first > pending.head && (pending.ends[first - 1] as number) > this.#answeredEnd) first--
     for (let index = first; index < pending.tail && (pending.ends[index] as number) <= writtenEnd; index++) {
-      if (pending.skipsSync[index] === 1) this.#answer(index, 'stored')
+      if (pending.skipsSync[index] === 1) this.#notifyWaiter(index, 'stored')
     }
     this.#answeredEnd = writtenEnd
   }
 
-  #dispatchHead(): void {
+  #dispatchOldestPending(): void {
     const pending = this.#pending
     const index = pending.head
     const queue = pending.queues[index]
@@ -498,14 +492,14 @@ export class AppendPipeline {
       const tagsCode = pending.tagsCodes[index] as number
       const count = pending.counts[index] as number
       if (count > 1) this.#queues.hasBatches = true
-      // the queue of a copy may begin later, or again after the topic was deleted
+      // On a replica, a queue may start at a later offset, or restart after its topic was deleted.
       if (this.isCopy) queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode, count)
       else queue.append(queueOffset, physicalOffset, bytes, tagsCode, count)
       queue.addTime(count, bytes, pending.latestMs[index] as number, storedMs)
       queue.lastStoreTimestampMs = storedMs
       if (!queue.isTouched) {
         queue.isTouched = true
-        this.#touched.push(queue)
+        this.#queuesWithNewEntries.push(queue)
         this.#queues.markDirty(queue)
       }
     }
@@ -515,10 +509,10 @@ export class AppendPipeline {
     }
     this.confirmedMs = storedMs
     this.confirmedRecordAt = physicalOffset
-    this.#answer(index, 'stored')
+    this.#notifyWaiter(index, 'stored')
   }
 
-  #answer(index: number, outcome: AppendOutcome): void {
+  #notifyWaiter(index: number, outcome: AppendOutcome): void {
     const pending = this.#pending
     const waiter = pending.waiters[index]
     if (!waiter) return
@@ -534,28 +528,27 @@ export class AppendPipeline {
     )
   }
 
-  /** Repeats the removal of rejected messages from the log, if a limit of the system has prevented it. */
+  /** Retries removing rejected messages from the log, if a system limit (open files, size, quota) prevented it. */
   repair(): void {
-    if (this.#mayRepair) this.#wipeRejected()
+    if (this.#canRetryRollback) this.#wipeRejected()
   }
 
   #wipeRejected(keepsBlocks = false): void {
     try {
       this.#log.rollBack(keepsBlocks)
       this.isBroken = false
-      this.#mayRepair = false
+      this.#canRetryRollback = false
     } catch (cause) {
       const before = this.refusal
       this.isBroken = true
-      this.#mayRepair = isLimit(cause)
-      this.refusal = brokenText(cause, this.#log.writtenEnd)
+      this.#canRetryRollback = isSystemLimitError(cause)
+      this.refusal = failedRollbackMessage(cause, this.#log.writtenEnd)
       if (this.refusal !== before) this.#logger.error({ error: messageOf(cause) }, this.refusal)
     }
   }
 
   /**
-   * Removes all messages that could not be written, and reports that to their producers, who cannot
-   * append during these calls.
+   * Removes the messages of a failed write and notifies their producers. Appends are refused during these callbacks.
    */
   #rollBack(error: unknown): void {
     const { writtenEnd, unwrittenBytes } = this.#log
@@ -572,9 +565,9 @@ export class AppendPipeline {
     while (first > pending.head && (pending.ends[first - 1] as number) > writtenEnd) first--
     for (let index = first; index < pending.tail; index++) {
       const queue = pending.queues[index]
-      // copies count only when they are confirmed
+      // A replicated record advances `nextOffset` only when it is confirmed, so there is nothing to undo.
       if (queue && !queue.isDeleted && !this.isCopy) queue.nextOffset -= pending.counts[index] as number
-      this.#answer(index, 'notWritable')
+      this.#notifyWaiter(index, 'notWritable')
     }
     while (pending.tail > first) pending.pop()
     this.#onRolledBack()
@@ -583,15 +576,16 @@ export class AppendPipeline {
   }
 }
 
-/** Whether a call failed at a limit for open files, their size or a quota. It can be repeated safely. */
-function isLimit(error: unknown): boolean {
+/** Whether an error comes from a limit on open files, file size or disk quota. A retry is safe then. */
+function isSystemLimitError(error: unknown): boolean {
   return isOutOfFiles(error) || errnoOf(error) === 'EFBIG' || errnoOf(error) === 'EDQUOT'
 }
 
-/** The refusal for clients after rejected messages could not be removed from the log. */
-function brokenText(cause: unknown, writtenEnd: number): string {
-  // another process uses the store
+/** Error text for clients after rejected messages could not be removed from the log. */
+function failedRollbackMessage(cause: unknown, writtenEnd: number): string {
+  // `notWritable` means that another process uses the store; its message already says so.
   if (cause instanceof MqError && cause.kind === 'notWritable') return cause.message
-  if (isLimit(cause)) return `a limit of the system prevents writing the log; raise it: ${messageOf(cause)}`
+  if (isSystemLimitError(cause))
+    return `a limit of the system prevents writing the log; raise it: ${messageOf(cause)}`
   return `could not remove incomplete messages after offset ${writtenEnd}; restart the broker to recover the log`
 }

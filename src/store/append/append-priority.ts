@@ -1,31 +1,31 @@
-/** What a store, or the majority of a Raft group, can still write on full disks. See `MessageStore`. */
-export interface SpaceLeft {
+/** Which disk space reserves a store, or the majority of a Raft group, can still use while its disks are full. */
+export interface SpaceReserves {
   readonly hasSomeSpace: boolean
   readonly hasSpareSpace: boolean
 }
 
-/** The space of this machine. See `DiskWatch`. */
-export interface OwnSpace extends SpaceLeft {
+/** The disk space reserves of this machine, as `DiskWatch` reports them. */
+export interface LocalSpaceReserves extends SpaceReserves {
   readonly isOnlyAboveLimit: boolean
   hasSpaceFor(step: 'timer' | 'routing'): boolean
 }
 
 interface SpaceRule {
-  /** Whether this machine takes the record although it refuses other messages. */
-  readonly own: (space: OwnSpace) => boolean
-  /** What the majority of a Raft group must have. Default: the group's refusal holds. */
-  readonly group?: keyof SpaceLeft
+  /** Whether this machine has enough disk space for the record, although it refuses ordinary messages. */
+  readonly own: (space: LocalSpaceReserves) => boolean
+  /** The space reserve that a Raft majority needs for the record. Default: refused whenever the group refuses. */
+  readonly group?: keyof SpaceReserves
 }
 
-/** The records that a full disk still takes, and the space that each kind may use. */
+/** The kinds of records that are still accepted on a full disk, and the space reserve that each may use. */
 const SPACE_BY_PRIORITY = {
-  /** A few small records that end what holds up consumers, such as the marker of a transaction. */
+  /** A few small records that unblock consumers, such as the commit or abort marker of a transaction. */
   ending: { own: (space) => space.hasSomeSpace, group: 'hasSomeSpace' },
   /** Receipts, retries and dead letters, without which consumers could not drain a full broker. */
   consuming: { own: (space) => space.hasSpareSpace, group: 'hasSpareSpace' },
-  /** A copy that lets old files be deleted. */
+  /** A copy of a record that is still needed, written so that old log files can be deleted. */
   reclaiming: { own: (space) => space.isOnlyAboveLimit },
-  /** Due messages, which hold their space until they are copied: first to their topic, then to its queues. */
+  /** Due timer messages. They occupy space until they are copied: first to their topic, then to its queues. */
   timer: { own: (space) => space.hasSpaceFor('timer'), group: 'hasSpareSpace' },
   routing: { own: (space) => space.hasSpaceFor('routing'), group: 'hasSpareSpace' },
 } as const satisfies Record<string, SpaceRule>

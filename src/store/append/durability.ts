@@ -11,64 +11,64 @@ export interface Durability {
   written(writtenEnd: number): void
   /** Whether messages with the property WAIT=false are answered as soon as they are written. */
   readonly mayAnswerWritten: boolean
-  /** Stops all work permanently. */
+  /** Stops all syncs and timers permanently. */
   stop(): void
 }
 
 interface DurabilityEvents {
-  /** All records before `position` are as durable as the mode requires. */
+  /** Called when all records before `position` are as durable as the flush mode requires. */
   confirmed(position: number): void
-  /** Records before `position` have waited longer than the mode allows. */
+  /** Called when the records before `position` have waited for their sync longer than the timeout. */
   late(position: number): void
   /** A datasync has failed. Nothing more can be confirmed with this file handle. */
   failed(error: unknown): void
 }
 
 /**
- * Decides when messages count as stored that this machine has: replication can wait until other
- * machines have a copy. It calls `MessageStore.confirm` for these.
+ * Replication's hook into the append path. It decides when locally stored messages count as stored, for example once
+ * other machines have a copy, and then calls `MessageStore.confirm`.
  */
-export interface CopyRule {
-  /** Whether producers wait for other machines. */
+export interface ReplicationPolicy {
+  /** Whether producers wait until other machines have a copy of their messages. */
   readonly waits: boolean
   /** Called when everything before `position` is as durable here as the flush mode requires. */
   stored(position: number): void
   /**
-   * Whether messages can be removed until they are confirmed, as in a Raft group. Then no producer gets
-   * a result before that, also not after a timeout.
+   * Whether unconfirmed messages can still be removed, as in a Raft group. Producers then get no result before the
+   * confirmation, not even after a timeout.
    */
   readonly isRevocable?: boolean
-  /** Offset before which enough slaves have everything, if messages without their copies are confirmed too. */
+  /** Log offset up to which enough slaves have the log, if messages are also confirmed without their copies. */
   copiedEnd?(): number | undefined
-  /** Copies that a stored message has, with that of this machine. Default: 2 if `waits`, else 1. */
+  /** Number of copies that a stored message has, including the local one. Default: 2 if `waits`, else 1. */
   readonly copiesNeeded?: number
-  /** The offset before which each connected replica has everything. */
+  /** For each connected replica, the log offset up to which it has the log. */
   replicaEnds?(): readonly number[]
-  /** Like `replicaEnds`, for the slave with this replica id. -1 if it is not connected. */
+  /** Log offset up to which the slave with this replica id has the log; -1 if it is not connected. */
   endOf?(replicaId: string): number
-  /** Replica ids of the connected slaves that have had nearly the whole log. */
+  /** Replica ids of the connected slaves that have caught up with nearly the whole log at some point. */
   caughtUpIds?(): readonly string[]
-  /** Whether consumers must wait, because the queues may have messages that lack their copies. */
+  /** Whether consumers must wait, because the queues may contain messages that are not replicated yet. */
   readonly holdsReads?: boolean
-  /** Why the store refuses messages, while earlier ones lack their copies. */
+  /** Why the store refuses new messages while earlier ones are not replicated yet. */
   readonly uncopiedRefusal?: string | undefined
-  /** Whether fewer slaves are connected than a message waits for. */
+  /** Whether fewer slaves are connected than are required to confirm a message. */
   readonly lacksSlaves?: boolean
-  /** Called at the end of a turn whose messages are written in a later one. */
+  /** Called at the end of a turn if the log write of its messages is deferred to a later turn. */
   writesLater?(): void
   /** Called when a write or a datasync of the log has failed. */
   failed?(error: unknown): void
   /** Called when the store begins to refuse messages, for example because its disk is full. */
   refuses?(): void
   /**
-   * Called before a checkpoint or a deletion of queues. Neither can be undone, so a power loss must not take
-   * back what is confirmed.
+   * Makes the confirmed position durable. Called before a checkpoint or a queue deletion, because neither can be undone
+   * after a power loss.
    * @throws the disk's error
    */
   keepConfirmed?(): void
   /**
-   * Resolves when a power loss cannot take back what is confirmed now. It never does if the role ends before.
-   * Default: a sync of the log is enough.
+   * Resolves when the messages confirmed so far survive a power loss. Never resolves if the replication role ends
+   * first. Default: a log sync is enough.
    */
   whenKept?(): Promise<void>
   /** Whether messages are confirmed before their sync. Default: with ASYNC_FLUSH. */
@@ -81,8 +81,8 @@ export interface CopyRule {
    */
   sortableEnd?(isUrgent: boolean): number
   /**
-   * Waits until the tables, as they are at the call, are committed in the group. Default: they are.
-   * @returns false if nothing may be destroyed because of them
+   * Waits until the broker group has committed the current state of the metadata tables. Default: no wait.
+   * @returns false if no data may be deleted on the basis of that state
    */
   whenCommitted?(): Promise<boolean>
 }
@@ -91,7 +91,7 @@ export interface CopyRule {
  * ASYNC_FLUSH: confirms messages when the kernel has the bytes. Syncs them every `intervalMs`, or
  * sooner if there are many.
  */
-class KernelDurability implements Durability {
+class AsyncFlushDurability implements Durability {
   readonly mayAnswerWritten = false
   readonly #log: CommitLog
   readonly #clock: Clock
@@ -140,7 +140,7 @@ class KernelDurability implements Durability {
  * SYNC_FLUSH: confirms messages when the device has the bytes. Runs one datasync at a time; the
  * next one includes all messages that arrived in the meantime.
  */
-class DiskDurability implements Durability {
+class SyncFlushDurability implements Durability {
   readonly mayAnswerWritten = true
   readonly #log: CommitLog
   readonly #clock: Clock
@@ -168,7 +168,7 @@ class DiskDurability implements Durability {
 
   async #sync(): Promise<void> {
     this.#isSyncing = true
-    this.#watch(this.#log.writtenEnd)
+    this.#startWatchdog(this.#log.writtenEnd)
     let end = 0
     try {
       end = await this.#log.datasync()
@@ -184,12 +184,12 @@ class DiskDurability implements Durability {
     if (this.#log.writtenEnd > this.#log.durableEnd) this.written(this.#log.writtenEnd)
   }
 
-  /** Limits the time that producers wait for a device that hangs. */
-  #watch(position: number): void {
+  /** Starts the timeout that limits how long producers wait for a sync that hangs. */
+  #startWatchdog(position: number): void {
     this.#watchdog?.cancel()
     this.#watchdog = this.#clock.after(this.#timeoutMs, () => {
       this.#events.late(position)
-      this.#watch(this.#log.writtenEnd)
+      this.#startWatchdog(this.#log.writtenEnd)
     })
   }
 }
@@ -201,6 +201,6 @@ export function durabilityFor(
   events: DurabilityEvents,
 ): Durability {
   return settings.flushDiskType === 'SYNC_FLUSH'
-    ? new DiskDurability({ log, clock, timeoutMs: settings.syncFlushTimeoutMs, events })
-    : new KernelDurability({ log, clock, intervalMs: settings.flushIntervalMs, events })
+    ? new SyncFlushDurability({ log, clock, timeoutMs: settings.syncFlushTimeoutMs, events })
+    : new AsyncFlushDurability({ log, clock, intervalMs: settings.flushIntervalMs, events })
 }

@@ -4,30 +4,30 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogRewriter } from '../commit-log/log-rewriter.ts'
 import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { AppendPipeline } from './append-pipeline.ts'
-import type { AppendPriority, OwnSpace, SpaceLeft } from './append-priority.ts'
+import type { AppendPriority, LocalSpaceReserves, SpaceReserves } from './append-priority.ts'
 import { spaceRuleOf } from './append-priority.ts'
 
 /**
  * Decides whether the store accepts messages. It does not when it is closed, while a disk is full,
  * or while the log may lack data because a datasync has failed.
  */
-export class Intake {
-  /** Set at a Raft leader. */
-  groupSpace: SpaceLeft | undefined
+export class AppendAdmission {
+  /** The disk space reserves of the Raft group's majority. Set only on the leader. */
+  groupSpace: SpaceReserves | undefined
   readonly #logger: Logger
   readonly #log: CommitLog
   readonly #pipeline: AppendPipeline
   readonly #rewriter: LogRewriter
-  readonly #mark: SyncFailureMark
+  readonly #syncFailureMark: SyncFailureMark
   readonly #fullDisk: () => string | undefined
   readonly #fenced: () => string | undefined
   readonly #onRefusal: () => void
-  readonly #space: OwnSpace
+  readonly #space: LocalSpaceReserves
   #isClosed = false
   #isRewriting = false
-  #reason: string | undefined
+  #refusalReason: string | undefined
 
-  /** @param parts `fullDisk`: returns which disk is full. `fenced`: returns who has replaced this store */
+  /** @param parts `fullDisk` returns which disk is full; `fenced` returns which store has replaced this one */
   constructor(parts: {
     logger: Logger
     log: CommitLog
@@ -37,14 +37,14 @@ export class Intake {
     fullDisk: () => string | undefined
     fenced: () => string | undefined
     onRefusal: () => void
-    space: OwnSpace
+    space: LocalSpaceReserves
   }) {
     this.#space = parts.space
     this.#logger = parts.logger
     this.#log = parts.log
     this.#pipeline = parts.pipeline
     this.#rewriter = parts.rewriter
-    this.#mark = parts.mark
+    this.#syncFailureMark = parts.mark
     this.#fullDisk = parts.fullDisk
     this.#fenced = parts.fenced
     this.#onRefusal = parts.onRefusal
@@ -62,20 +62,20 @@ export class Intake {
     pipeline.repair()
     if (pipeline.isBroken) return
     const before = pipeline.refusal
-    pipeline.refusal = this.#reason ?? this.#fenced() ?? this.#fullDisk()
+    pipeline.refusal = this.#refusalReason ?? this.#fenced() ?? this.#fullDisk()
     if (before === undefined && pipeline.refusal !== undefined) this.#onRefusal()
   }
 
-  /** Whether nothing but a full disk may keep it from accepting messages. */
-  get isSound(): boolean {
-    return !this.#pipeline.isBroken && (this.#reason ?? this.#fenced()) === undefined
+  /** Whether the store is healthy: only a full disk could make it refuse messages. */
+  get isHealthy(): boolean {
+    return !this.#pipeline.isBroken && (this.#refusalReason ?? this.#fenced()) === undefined
   }
 
-  /** Runs appends that a full disk does not refuse. Other reasons still do. */
+  /** Runs `append` without the full-disk check. Other reasons for a refusal still apply. */
   despiteFullDisk<Result>(append: () => Result): Result {
     const pipeline = this.#pipeline
     const { refusal } = pipeline
-    if (!this.isSound) return append()
+    if (!this.isHealthy) return append()
     pipeline.refusal = undefined
     try {
       return append()
@@ -84,7 +84,7 @@ export class Intake {
     }
   }
 
-  /** Runs appends that full disks refuse only if they lack the space of this priority, here or in a Raft group. */
+  /** Runs `append`; a full disk refuses it only if this priority's reserve is used up, locally or in the Raft group. */
   withPriority<Result>(priority: AppendPriority, append: () => Result): Result {
     const pipeline = this.#pipeline
     const { groupRefusal } = pipeline
@@ -98,14 +98,13 @@ export class Intake {
   }
 
   /**
-   * Called when a datasync has failed. Accepts no messages until the data that the device may have
-   * lost is written again and confirmed.
-   * @param onRewritten called then
+   * Called when a datasync has failed. Refuses messages until the possibly lost data is rewritten and synced.
+   * @param onRewritten called when that is done
    */
   diskFailed(error: unknown, onRewritten: () => void): void {
     const { durableEnd, writtenEnd } = this.#log
     this.#pipeline.answerUnconfirmed(writtenEnd, 'flushTimeout')
-    this.#mark.set(durableEnd)
+    this.#syncFailureMark.set(durableEnd)
     if (this.#isRewriting || this.#isClosed) return
     const reason = `could not sync the log to disk: ${messageOf(error)}`
     this.#logger.error({ error: messageOf(error), durableEnd }, reason)
@@ -123,7 +122,7 @@ export class Intake {
   }
 
   #refuse(reason: string | undefined): void {
-    this.#reason = reason
+    this.#refusalReason = reason
     this.update()
   }
 }

@@ -15,14 +15,14 @@ export class MessageDraft extends RecordDraft {
   queue: ConsumeQueue | undefined
   /** Hash of the tag, 0 without one. For delayed messages, the time at which they are due. */
   tagsCode = 0
-  /** Hash of the topic; see `topicKeyHash`. */
+  /** Hash of the prefix `topic#`, from which the hashes for the key index are computed. */
   keyHash = 0
   readonly keys = new IndexKeys()
   /**
    * With SYNC_FLUSH: whether the response waits for the disk (unless the property WAIT is "false").
    */
   waitsForDisk = true
-  /** Whether it ends a Kafka transaction. */
+  /** Whether the record is the commit or abort marker of a Kafka transaction. */
   isMarker = false
 
   /**

@@ -12,10 +12,7 @@ export type AppendOutcome =
    * not of the machine.
    */
   | 'flushTimeout'
-  /**
-   * Stored as the flush mode requires, but not enough slaves have it in time. Lost if this machine
-   * is.
-   */
+  /** Stored locally as the flush mode requires, but not replicated in time. Lost if this machine is lost. */
   | 'replicaTimeout'
   /** Not stored. */
   | 'notWritable'
@@ -51,11 +48,11 @@ export class PendingAppends {
   ends = new Float64Array(CAPACITY_MIN)
   bytes = new Int32Array(CAPACITY_MIN)
   queueOffsets = new Float64Array(CAPACITY_MIN)
-  /** Number of queue offsets of the record. */
+  /** Number of queue offsets that each record covers: more than 1 for a batch. */
   counts = new Int32Array(CAPACITY_MIN)
   tagsCodes = new Float64Array(CAPACITY_MIN)
   storedMs = new Float64Array(CAPACITY_MIN)
-  /** See `latestMsOf`. */
+  /** For each record, the latest timestamp that its producer has set. */
   latestMs = new Float64Array(CAPACITY_MIN)
   tokens = new Float64Array(CAPACITY_MIN)
   /**
@@ -111,15 +108,15 @@ export class PendingAppends {
     return index
   }
 
-  /** Adds the messages of another list, without their waiters. None must have been removed from it. */
+  /** Adds the messages of another list, without their waiters. No message may have been removed from `other`. */
   addAll(other: PendingAppends): void {
     const { count } = other
     this.reserveMany(count)
     if (this.keysEnd + other.keysEnd > this.keys.length) this.#growKeys(other.keysEnd)
     const { tail, keysEnd, keysAt, queues } = this
-    const sources = other.#columns()
-    for (const [at, column] of this.#columns().entries())
-      column.set((sources[at] as Column).subarray(0, count), tail)
+    const sources = other.#typedArrays()
+    for (const [at, column] of this.#typedArrays().entries())
+      column.set((sources[at] as TypedColumn).subarray(0, count), tail)
     this.keys.set(other.keys.subarray(0, other.keysEnd), keysEnd)
     for (let i = 0; i < count; i++) {
       keysAt[tail + i] = keysEnd + (other.keysAt[i] as number)
@@ -161,7 +158,7 @@ export class PendingAppends {
   #compact(): void {
     const { head, tail } = this
     const keysBegin = this.keysAt[head] as number
-    for (const column of this.#columns()) column.copyWithin(0, head, tail)
+    for (const column of this.#typedArrays()) column.copyWithin(0, head, tail)
     this.queues.copyWithin(0, head, tail)
     this.waiters.copyWithin(0, head, tail)
     this.queues.fill(undefined, tail - head)
@@ -174,26 +171,26 @@ export class PendingAppends {
   }
 
   #grow(capacity: number): void {
-    this.ends = grown(this.ends, new Float64Array(capacity))
-    this.bytes = grown(this.bytes, new Int32Array(capacity))
-    this.queueOffsets = grown(this.queueOffsets, new Float64Array(capacity))
-    this.counts = grown(this.counts, new Int32Array(capacity))
-    this.tagsCodes = grown(this.tagsCodes, new Float64Array(capacity))
-    this.storedMs = grown(this.storedMs, new Float64Array(capacity))
-    this.latestMs = grown(this.latestMs, new Float64Array(capacity))
-    this.tokens = grown(this.tokens, new Float64Array(capacity))
-    this.keysAt = grown(this.keysAt, new Int32Array(capacity))
-    this.queueIds = grown(this.queueIds, new Int32Array(capacity))
-    this.skipsSync = grown(this.skipsSync, new Uint8Array(capacity))
+    this.ends = copyInto(this.ends, new Float64Array(capacity))
+    this.bytes = copyInto(this.bytes, new Int32Array(capacity))
+    this.queueOffsets = copyInto(this.queueOffsets, new Float64Array(capacity))
+    this.counts = copyInto(this.counts, new Int32Array(capacity))
+    this.tagsCodes = copyInto(this.tagsCodes, new Float64Array(capacity))
+    this.storedMs = copyInto(this.storedMs, new Float64Array(capacity))
+    this.latestMs = copyInto(this.latestMs, new Float64Array(capacity))
+    this.tokens = copyInto(this.tokens, new Float64Array(capacity))
+    this.keysAt = copyInto(this.keysAt, new Int32Array(capacity))
+    this.queueIds = copyInto(this.queueIds, new Int32Array(capacity))
+    this.skipsSync = copyInto(this.skipsSync, new Uint8Array(capacity))
     this.queues.length = capacity
     this.waiters.length = capacity
   }
 
   #growKeys(keyCount: number): void {
-    this.keys = grown(this.keys, new Int32Array(Math.max(this.keys.length * 2, this.keysEnd + keyCount)))
+    this.keys = copyInto(this.keys, new Int32Array(Math.max(this.keys.length * 2, this.keysEnd + keyCount)))
   }
 
-  #columns(): Column[] {
+  #typedArrays(): TypedColumn[] {
     return [
       this.ends,
       this.bytes,
@@ -210,9 +207,9 @@ export class PendingAppends {
   }
 }
 
-type Column = Float64Array | Int32Array | Uint8Array
+type TypedColumn = Float64Array | Int32Array | Uint8Array
 
-function grown<Values extends Column>(from: Values, to: Values): Values {
+function copyInto<Values extends TypedColumn>(from: Values, to: Values): Values {
   to.set(from)
   return to
 }

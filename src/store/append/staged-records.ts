@@ -7,11 +7,11 @@ import type { IndexService } from '../index/index-service.ts'
 import type { MessageDraft } from './message-draft.ts'
 import { PendingAppends } from './pending-appends.ts'
 
-/** What will be staged. */
+/** The target queue and the size of a batch that is about to be staged. */
 export interface StagedSize {
   readonly queue: ConsumeQueue
   readonly count: number
-  /** The records must not be larger together. */
+  /** Upper limit for the total size of the batch's records. */
   readonly bytesMax: number
 }
 
@@ -21,14 +21,14 @@ export interface StagedSize {
  */
 export class StagedRecords {
   readonly queue: ConsumeQueue
-  /** Their offsets count from 0 until `moveTo`. */
+  /** The pending entries of the staged records. Their offsets are relative to 0 until `moveTo`. */
   readonly entries = new PendingAppends()
   bytes = 0
   readonly #memory: TailMemory
   readonly #index: IndexService | undefined
   readonly #buffer: Buffer
   readonly #hasCrc: boolean
-  #isLent = true
+  #ownsBuffer = true
 
   constructor(parts: StagedSize & { memory: TailMemory; index: IndexService | undefined; hasCrc: boolean }) {
     this.entries.reserveMany(parts.count)
@@ -56,7 +56,7 @@ export class StagedRecords {
   moveTo(log: CommitLog, storeMs: number): number[] {
     const buffer = this.#buffer
     const base = log.adopt(buffer, this.bytes)
-    this.#isLent = false
+    this.#ownsBuffer = false
     const view = new ByteView().of(buffer)
     const { count, ends, queueOffsets, storedMs } = this.entries
     const { nextOffset } = this.queue
@@ -74,9 +74,9 @@ export class StagedRecords {
     return offsets
   }
 
-  /** Returns the memory, unless the log has it. */
+  /** Returns the buffer to the pool, unless `moveTo` has handed it to the log. */
   release(): void {
-    if (this.#isLent) this.#memory.takeBack(this.#buffer)
-    this.#isLent = false
+    if (this.#ownsBuffer) this.#memory.takeBack(this.#buffer)
+    this.#ownsBuffer = false
   }
 }

@@ -70,7 +70,7 @@ describe('StoreClock', () => {
         const ageMs = clock.monoMs() - monoMs
         assert.ok(isNear(time.ageMs(storedMs), ageMs))
         assert.ok(isNear(time.wallMs(storedMs), clock.nowMs() - ageMs))
-        assert.ok(isNear(time.wallMs(storedMs) - time.setSinceMs(storedMs), wallMs))
+        assert.ok(isNear(time.wallMs(storedMs) - time.clockShiftSinceMs(storedMs), wallMs))
         assert.ok(isNear(time.ageMs(time.timeBefore(ageMs)), ageMs))
       }
     })

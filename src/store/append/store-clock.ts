@@ -6,20 +6,18 @@ import type { WatchedClock } from '../../base/watched-clock.ts'
  */
 const CHANGES_MAX = 64
 
-/**
- * A requested time this close to the current time means "now": the client has a clock of its own.
- */
-const PRESENT_MS = 5000
+/** A time from a client within this distance of the current time means "now", because client clocks differ. */
+const NOW_TOLERANCE_MS = 5000
 
-/** A smaller difference from the wall clock is not reported. */
+/** The store time is reported as ahead of the wall clock only from this difference on. */
 const AHEAD_MS_REPORTED = 60_000
 
 /** A change of the wall clock. */
-interface Change {
+interface ClockChange {
   /** Store time after the change. */
   readonly toMs: number
   readonly byMs: number
-  /** How far the store time has jumped because of it. */
+  /** How far this clock change made the store time jump. */
   readonly jumpMs: number
 }
 
@@ -32,16 +30,16 @@ interface Change {
  */
 export class StoreClock {
   readonly #clock: WatchedClock
-  #changes: Change[] = []
+  #changes: ClockChange[] = []
   #lastMs = 0
   #aheadMs = 0
 
   constructor(clock: WatchedClock) {
     this.#clock = clock
-    clock.onSet((byMs) => this.#set(byMs))
+    clock.onSet((byMs) => this.#onWallClockSet(byMs))
   }
 
-  /** Continues after the newest record of the log. */
+  /** Starts the store time at the later of the wall clock and the newest record's store time. */
   open(lastStoredMs: number): void {
     const nowMs = this.#clock.nowMs()
     this.#aheadMs = Math.max(lastStoredMs - nowMs, 0)
@@ -82,10 +80,7 @@ export class StoreClock {
     return storedMs
   }
 
-  /**
-   * The time that the wall clock would have shown at a store time, if it had always been set as it
-   * is now.
-   */
+  /** Converts a store time to wall clock time, as if the wall clock had always been set as it is now. */
   wallMs(storedMs: number): number {
     const asOfMs = this.nowMs()
     return asOfMs - this.#aheadMs - this.ageMs(storedMs, asOfMs)
@@ -95,22 +90,22 @@ export class StoreClock {
    * Converts a time requested by a client to store time. The current time means messages stored
    * from now on. Other times are used unchanged, because clients take them from messages.
    */
-  momentMs(askedMs: number): number {
-    const isPresent = Math.abs(this.#clock.nowMs() - askedMs) <= PRESENT_MS
+  toStoreTimeMs(askedMs: number): number {
+    const isPresent = Math.abs(this.#clock.nowMs() - askedMs) <= NOW_TOLERANCE_MS
     return isPresent ? askedMs + this.#aheadMs : askedMs
   }
 
   /** How far the wall clock was set since a store time, in total. Negative if it was set back. */
-  setSinceMs(storedMs: number): number {
+  clockShiftSinceMs(storedMs: number): number {
     let setMs = 0
     for (const { byMs, toMs } of this.#changes) if (storedMs < toMs) setMs += byMs
     return setMs
   }
 
-  #set(byMs: number): void {
+  #onWallClockSet(byMs: number): void {
     const nowMs = this.#clock.nowMs()
     const continuedMs = nowMs - byMs + this.#aheadMs
-    // a store time must always show whether it is before or after the change
+    // Advance by at least 1 ms, so that every store time is clearly before or after the clock change.
     const toMs = Math.max(nowMs, continuedMs, this.#lastMs + 1)
     this.#aheadMs = toMs - nowMs
     this.#lastMs = toMs

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
-import { CHECKED_BYTES } from '../files/read-check.ts'
+import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 
-/** Row k has the effect of byte k of a CRC after one more block. Filled by the first call. */
+/** Lookup table for `joinedCrc`: row k has the effect of a CRC's byte k after one more block. Filled lazily. */
 const table = new Int32Array(4 * 256)
 
 /** CRC-32 of some bytes and the full block after them, from the CRCs of both, like zlib's `crc32_combine`. All are signed. */
@@ -18,7 +18,7 @@ export function joinedCrc(before: number, ofBlock: number): number {
 
 /** A CRC is linear, so the effect of a byte is the xor of those of its bits. */
 function fillTable(): void {
-  const zeros = Buffer.alloc(CHECKED_BYTES)
+  const zeros = Buffer.alloc(CHECKSUM_BLOCK_BYTES)
   const ofZeros = crc32(zeros)
   for (let bit = 0; bit < 32; bit++) {
     const effect = crc32(zeros, 2 ** bit) ^ ofZeros

@@ -2,28 +2,28 @@ import { messageOf } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import type { CommitLog, WrittenBytes } from '../commit-log/commit-log.ts'
+import type { CommitLog, LogWriteObserver } from '../commit-log/commit-log.ts'
 import { isBlankFile, type LogBytes } from '../commit-log/whole-records.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import type { RangeSet } from '../files/range-set.ts'
-import { CHECKED_BYTES, type Verdict } from '../files/read-check.ts'
-import { BlockCheck, type CheckedStore, readingWith } from './block-check.ts'
+import { CHECKSUM_BLOCK_BYTES, type ChecksumVerdict } from '../files/read-check.ts'
+import { BlockCheck, type CheckedStore, withReadFunction } from './block-check.ts'
 import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
-import { SumTable } from './sum-table.ts'
-import { type SummedRange, suspectsIn } from './summed-range.ts'
+import { ChecksumTable } from './sum-table.ts'
+import { type ChecksummedRange, suspectsIn } from './summed-range.ts'
 
-/** Bytes that a scan reads at once. */
+/** Number of log bytes that a checksum scan reads at once. */
 export const SCAN_BYTES = 512 * 1024
 
-/** Maximum number of bytes without checksums that a start or a digest reads. The scrubber reads the rest. */
+/** Maximum log bytes that a start or `digest` reads to add missing checksums. The scrubber adds the rest. */
 const FILL_BYTES_MAX = 16 * 1024 * 1024
 
-/** Zeros at the end of a file that get checksums at once. A full disk that ends a file early has no space for more. */
+/** Maximum end-of-file padding that gets checksums at once. A full disk that ends a file early has no room for more. */
 const PADDING_BYTES_MAX = 16 * 1024 * 1024
 
 const BLOCKS_PER_SLICE = 16_384
 
-const ZEROS = Buffer.alloc(CHECKED_BYTES)
+const ZEROS = Buffer.alloc(CHECKSUM_BLOCK_BYTES)
 
 interface Parts extends CheckedStore {
   readonly clock: Clock
@@ -36,31 +36,31 @@ interface Parts extends CheckedStore {
  * Keeps the checksums of an open log (docs/decisions/0035-checksums-beside-the-log.md). New bytes get theirs from
  * memory. Other bytes get them from a scan, if their records pass their own checks.
  */
-export class LogChecksums implements WrittenBytes {
-  /** Called for damaged blocks, from the end of the recovery on. A scan can repeat a range. */
+export class LogChecksums implements LogWriteObserver {
+  /** Called for damaged blocks once recovery has ended. A scan can report the same range again. */
   onDamaged: (range: Span) => void = () => undefined
   readonly #parts: Parts
-  readonly #table: SumTable
+  readonly #table: ChecksumTable
   readonly #raw: LogBytes
   readonly #check: BlockCheck
   readonly #survey: RecordSurvey
-  /** Blocks that are about to get damaged bytes. */
-  readonly #spoiled = new Set<number>()
-  /** Changes whenever bytes of the files are replaced. */
+  /** Blocks that will receive bytes known to be damaged, and so must get no checksum. */
+  readonly #blocksWithDamagedAppends = new Set<number>()
+  /** Incremented whenever log bytes are replaced, so that a scan detects that its read is stale. */
   #version = 0
   #hasFailed = false
-  /** Whether damage was not reported, because its block extends beyond the end of the log. */
-  #isWithheld = false
+  /** Whether a damage report was deferred because its block extends beyond the end of the log. */
+  #isReportDeferred = false
   #saving: Promise<unknown> | undefined
-  #spare: Buffer | undefined
+  #spareBuffer: Buffer | undefined
 
-  /** Attaches itself to the log. */
+  /** Registers this object with the log as its read check and write observer. */
   constructor(parts: Parts) {
     const { log } = parts
     const { files } = log
     this.#parts = parts
-    this.#table = new SumTable({ ...parts, fileBytes: files.fileBytes })
-    const raw = readingWith(files, (target, offset) => this.#readRaw(target, offset))
+    this.#table = new ChecksumTable({ ...parts, fileBytes: files.fileBytes })
+    const raw = withReadFunction(files, (target, offset) => this.#readRaw(target, offset))
     this.#raw = raw
     this.#check = new BlockCheck(raw, this.#table, parts)
     this.#survey = new RecordSurvey({ ...raw, isDamaged: (from, end) => this.#check.isDamaged(from, end) })
@@ -74,16 +74,16 @@ export class LogChecksums implements WrittenBytes {
   }
 
   /**
-   * Called before the recovery. Checks the ranges whose checksums are lost, so that damage in them gets none.
+   * Verifies the ranges whose block checksums are lost, so that damaged bytes get no new ones. Call before recovery.
    * @throws the disk's error
    */
-  *checkRanges(ranges: readonly SummedRange[] = []): Steps {
+  *checkRanges(ranges: readonly ChecksummedRange[] = []): Steps {
     const survey = new RecordSurvey(this.#raw)
     const isUnproven = (record: Span): boolean => !this.#check.isProven(record)
     this.#check.clearProvenSuspects()
     for (const range of ranges) {
       const blocks = [...this.#partsOf(range.from, range.end)]
-      if (!blocks.some((part) => this.#lacksSums(part))) continue
+      if (!blocks.some((part) => this.#lacksChecksums(part))) continue
       const parts = blocks.map(({ from, end }) => ({ from: Math.max(from, range.from), end }))
       const bytes = Buffer.concat(parts.map((part) => this.#read(part)))
       const crc = bulkCrc(bytes, 0, bytes.length)
@@ -106,32 +106,36 @@ export class LogChecksums implements WrittenBytes {
   *open(scannedFrom: number, isEndKnown: boolean): Steps {
     const { log } = this.#parts
     this.expire(log.minOffset)
-    if (scannedFrom < log.end) this.#try(() => this.#table.doubtFrom(scannedFrom))
+    if (scannedFrom < log.end) this.#runLoggingErrors(() => this.#table.markUnsyncedFrom(scannedFrom))
     this.#check.validate(log.end, log.end + 1)
     if (isEndKnown) this.cut(log.end)
     for (const part of this.#partsOf(Math.max(scannedFrom, log.end - FILL_BYTES_MAX), log.end)) {
-      if (this.#fill(part)) yield
+      if (this.#addMissingChecksums(part)) yield
     }
-    // the recovery has also read bytes that it has removed or written again since
+    // Check these blocks again: recovery may have removed or rewritten them since it read them.
     for (const span of this.#check.damaged) this.#check.verify(this.#read(span), span.from)
-    this.#check.onDamaged = (range) => this.#report(range)
+    this.#check.onDamaged = (range) => this.#reportDamage(range)
     this.#check.onDirtyPadding = ({ from, end }) =>
-      this.#try(() => log.files.writeSync(ZEROS.subarray(0, end - from), from))
-    for (const span of [...this.#check.damaged, ...this.#check.suspects.ranges]) this.#report(span)
+      this.#runLoggingErrors(() => log.files.writeSync(ZEROS.subarray(0, end - from), from))
+    for (const span of [...this.#check.damaged, ...this.#check.suspects.ranges]) this.#reportDamage(span)
   }
 
   written(source: Buffer | undefined, sourceOffset: number, from: number, end: number): void {
     const table = this.#table
-    // a new file is examined while it has no checksums
+    // Look for outdated checksums of a new file now, before it gets new ones.
     if (from === this.#parts.log.files.startOf(from)) this.#check.validate(from, end)
     const summedEnd = source ? end : Math.min(end, from + PADDING_BYTES_MAX)
     for (let block = table.blockOf(from), next = 0; block < summedEnd; block = next) {
-      next = table.after(block)
+      next = table.nextBlockOffset(block)
       const at = Math.max(from, block)
       const partEnd = Math.min(end, next)
       const sumEnd = at === block ? block : block + table.find(block)
       if (sumEnd > at) table.set(block, 0, 0)
-      if ((this.#spoiled.size > 0 && this.#spoiled.delete(block)) || sumEnd !== at) continue
+      if (
+        (this.#blocksWithDamagedAppends.size > 0 && this.#blocksWithDamagedAppends.delete(block)) ||
+        sumEnd !== at
+      )
+        continue
       const before = at === block ? 0 : table.crc
       const crc = source
         ? bulkCrc(source, at - sourceOffset, partEnd - sourceOffset, before)
@@ -143,26 +147,27 @@ export class LogChecksums implements WrittenBytes {
   cut(end: number): void {
     this.#check.validate(end, end + 1)
     this.#check.suspects.delete({ from: end, end: Number.POSITIVE_INFINITY })
-    this.#replaced(end, Number.POSITIVE_INFINITY)
+    this.#onBytesReplaced(end, Number.POSITIVE_INFINITY)
     if (this.#table.cutAt(end)) this.write()
-    // new bytes continue the checksum of the last block
-    for (const part of this.#partsOf(end, end)) this.#fill(part)
-    if (!this.#isWithheld) return
-    this.#isWithheld = false
-    for (const span of this.#check.damaged) this.#report({ from: span.from, end: Math.min(span.end, end) })
+    // Recompute the checksum of the last block, because the next appends extend it.
+    for (const part of this.#partsOf(end, end)) this.#addMissingChecksums(part)
+    if (!this.#isReportDeferred) return
+    this.#isReportDeferred = false
+    for (const span of this.#check.damaged)
+      this.#reportDamage({ from: span.from, end: Math.min(span.end, end) })
   }
 
   /** Called for appended bytes that are known to be damaged. Their blocks get no checksums. */
   forget(from: number, end: number): void {
     const table = this.#table
-    for (let block = table.blockOf(from); block < end; block = table.after(block)) {
+    for (let block = table.blockOf(from); block < end; block = table.nextBlockOffset(block)) {
       table.set(block, 0, 0)
-      if (table.after(block) > this.#parts.log.durableEnd) this.#spoiled.add(block)
+      if (table.nextBlockOffset(block) > this.#parts.log.durableEnd) this.#blocksWithDamagedAppends.add(block)
     }
   }
 
   /**
-   * Called before a repair. Removes the checksums that a blank file got when it was copied from another replica.
+   * Called before a repair. Removes the checksums of a placeholder for a lost file that was copied from a replica.
    * @throws the disk's error
    */
   forgetBlank(offset: number): void {
@@ -175,23 +180,26 @@ export class LogChecksums implements WrittenBytes {
 
   /**
    * Called after a repair has written a range.
-   * @param intact its parts that lack nothing now
+   * @param intact the parts of the range that are fully repaired
    * @throws the disk's error
    */
   rewritten(from: number, end: number, intact: readonly Span[] = [{ from, end }]): void {
     for (const part of intact) this.#check.suspects.delete(part)
-    this.#replaced(this.#table.blockOf(from), end)
-    const blocksEnd = Math.min(this.#table.after(this.#table.blockOf(end - 1)), this.#parts.log.durableEnd)
-    for (const part of this.#partsOf(from, blocksEnd)) this.#fill(part)
+    this.#onBytesReplaced(this.#table.blockOf(from), end)
+    const blocksEnd = Math.min(
+      this.#table.nextBlockOffset(this.#table.blockOf(end - 1)),
+      this.#parts.log.durableEnd,
+    )
+    for (const part of this.#partsOf(from, blocksEnd)) this.#addMissingChecksums(part)
   }
 
-  /** See `BlockCheck.isProven`. */
+  /** Whether the block checksums prove that a log range is intact. */
   isProven(span: Span): boolean {
     return this.#check.isProven(span)
   }
 
-  /** See `BlockCheck.judge`. */
-  judge(bytes: Buffer, offset: number): Verdict {
+  /** Compares log bytes with their block checksums, without reporting damage. */
+  judge(bytes: Buffer, offset: number): ChecksumVerdict {
     return this.#check.judge(bytes, offset)
   }
 
@@ -201,18 +209,18 @@ export class LogChecksums implements WrittenBytes {
    */
   async scan(from: number, end: number): Promise<void> {
     const { log } = this.#parts
-    const buffer = this.#spare ?? Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, log.files.fileBytes))
-    this.#spare = undefined
+    const buffer = this.#spareBuffer ?? Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, log.files.fileBytes))
+    this.#spareBuffer = undefined
     for (const part of this.#partsOf(from, Math.min(end, log.durableEnd))) {
       const bytes = buffer.subarray(0, part.end - part.from)
       const version = this.#version
       bytes.fill(0, await log.files.readRaw(bytes, part.from))
       if (part.from < log.minOffset || part.end > log.durableEnd) continue
       if (version !== this.#version) this.#readRaw(bytes, part.from)
-      if (this.#check.verify(bytes, part.from) === 'intact' || !this.#lacksSums(part)) continue
-      for (const gap of this.#adopt(bytes, part)) this.#report(gap)
+      if (this.#check.verify(bytes, part.from) === 'intact' || !this.#lacksChecksums(part)) continue
+      for (const gap of this.#checksumValidBlocks(bytes, part)) this.#reportDamage(gap)
     }
-    this.#spare = buffer
+    this.#spareBuffer = buffer
   }
 
   /**
@@ -224,63 +232,67 @@ export class LogChecksums implements WrittenBytes {
   async digest(from: number, end: number): Promise<number | Span | undefined> {
     const { clock, log } = this.#parts
     const slices = new WorkSlices(clock, BLOCKS_PER_SLICE)
-    log.showWritten()
+    log.notifyObserver()
     if (from < log.minOffset || end > log.writtenEnd) return undefined
     let [digest, filledBytes] = [0, 0]
     for (const part of this.#partsOf(from, end)) {
-      if (filledBytes < FILL_BYTES_MAX && this.#fill(part)) filledBytes += part.end - part.from
-      for (let block = part.from; block < part.end; block += CHECKED_BYTES) {
+      if (filledBytes < FILL_BYTES_MAX && this.#addMissingChecksums(part)) filledBytes += part.end - part.from
+      for (let block = part.from; block < part.end; block += CHECKSUM_BLOCK_BYTES) {
         const crc = this.#crcIn(block, {
           from: Math.max(from, block),
-          end: Math.min(part.end, block + CHECKED_BYTES),
+          end: Math.min(part.end, block + CHECKSUM_BLOCK_BYTES),
         })
         if (crc === undefined)
           return { from: Math.max(from, block), end: await this.#gapEnd(block, end, slices) }
-        // each step can be reversed, so that one different block always changes the result
+        // Each step is invertible, so that a single different block always changes the digest.
         digest = Math.imul(((digest << 13) | (digest >>> 19)) ^ crc, 0x9e3779b1)
       }
-      if (slices.isDue(SCAN_BYTES / CHECKED_BYTES)) await slices.pause()
+      if (slices.isDue(SCAN_BYTES / CHECKSUM_BLOCK_BYTES)) await slices.pause()
     }
     return from < log.minOffset ? undefined : digest >>> 0
   }
 
   /** Passes new checksums to the kernel, so that they survive a kill. */
   write(): void {
-    this.#try(() => this.#table.write())
+    this.#runLoggingErrors(() => this.#table.write())
   }
 
   /** Makes the checksums durable. A failure is only logged: the log does not depend on them. */
   async save(): Promise<void> {
     this.write()
-    const sync = (): Promise<void> => this.#table.sync().catch((error) => this.#failed(error))
-    // a sync skips the files that another one is still syncing
+    const sync = (): Promise<void> => this.#table.sync().catch((error) => this.#logFailure(error))
+    // Run the syncs one after the other, because a sync skips the files that another sync is still working on.
     this.#saving = this.#saving?.then(sync) ?? sync()
     await this.#saving
   }
 
-  /** Like `save`, but no checkpoint must follow to make a new folder durable. */
+  /** Like `save`, but also syncs the parent folder, which is otherwise left to the next checkpoint. */
   async saveWithFolder(): Promise<void> {
     const { disk, rootDir } = this.#parts
     await this.save()
-    await disk.syncDir(`${rootDir}/ternmq`).catch((error) => this.#failed(error))
+    await disk.syncDir(`${rootDir}/ternmq`).catch((error) => this.#logFailure(error))
   }
 
-  /** Deletes the checksums before an offset. They must go before their log files, or these would count as lost. */
+  /** Deletes the checksums before an offset. Call before deleting their log files, or those would count as lost. */
   expire(minOffset: number): void {
     this.#check.expire(minOffset)
-    this.#try(() => this.#table.deleteBefore(minOffset))
+    this.#runLoggingErrors(() => this.#table.deleteBefore(minOffset))
   }
 
   /** Offset of the next block with a checksum; at most `end`. */
   async #gapEnd(block: number, end: number, slices: WorkSlices): Promise<number> {
-    for (let next = this.#table.after(block); next < end; next = this.#table.after(next)) {
+    for (
+      let next = this.#table.nextBlockOffset(block);
+      next < end;
+      next = this.#table.nextBlockOffset(next)
+    ) {
       if (this.#table.find(next) > 0) return next
       if (slices.isDue(1)) await slices.pause()
     }
     return end
   }
 
-  /** CRC of a part of a block, as it was written. */
+  /** CRC of a part of a block as originally written; undefined if the block is damaged or has no checksum. */
   #crcIn(block: number, span: Span): number | undefined {
     if (span.from >= span.end) return 0
     if (span.from === block && block + this.#table.find(block) === span.end) return this.#table.crc
@@ -288,7 +300,7 @@ export class LogChecksums implements WrittenBytes {
     return this.#check.verify(bytes, span.from) === 'intact' ? bulkCrc(bytes, 0, bytes.length) : undefined
   }
 
-  /** Splits a range into parts of one file that begin with a block. Leaves out what has expired. */
+  /** Splits a log range into block-aligned parts that each lie in one file. Leaves out expired files. */
   *#partsOf(first: number, rangeEnd: number): Generator<Span> {
     const { files } = this.#parts.log
     for (let from = this.#table.blockOf(Math.max(first, files.firstOffset)); from < rangeEnd; ) {
@@ -298,10 +310,10 @@ export class LogChecksums implements WrittenBytes {
     }
   }
 
-  #lacksSums({ from, end }: Span): boolean {
+  #lacksChecksums({ from, end }: Span): boolean {
     this.#check.validate(from, end)
-    for (let block = from; block < end; block += CHECKED_BYTES)
-      if (this.#table.find(block) < Math.min(CHECKED_BYTES, end - block)) return true
+    for (let block = from; block < end; block += CHECKSUM_BLOCK_BYTES)
+      if (this.#table.find(block) < Math.min(CHECKSUM_BLOCK_BYTES, end - block)) return true
     return false
   }
 
@@ -309,23 +321,23 @@ export class LogChecksums implements WrittenBytes {
    * Adds the missing checksums of a part, synchronously.
    * @returns whether any were missing
    */
-  #fill(part: Span): boolean {
-    if (!this.#lacksSums(part)) return false
-    this.#adopt(this.#read(part), part)
+  #addMissingChecksums(part: Span): boolean {
+    if (!this.#lacksChecksums(part)) return false
+    this.#checksumValidBlocks(this.#read(part), part)
     return true
   }
 
   /**
-   * Adds checksums for the blocks that have only whole records.
-   * @returns the gaps that keep other blocks from getting one
+   * Adds checksums for the blocks that contain only valid records.
+   * @returns the damaged ranges that keep the other blocks from getting one
    */
-  #adopt(bytes: Buffer, part: Span): Span[] {
-    // the checksums of a blank would contradict the real file
+  #checksumValidBlocks(bytes: Buffer, part: Span): Span[] {
+    // A placeholder for a lost file gets no checksums, because they would contradict the repaired file.
     if (isBlankFile(this.#raw, part.from)) return []
     const { gaps } = this.#survey.of(part)
     const found = new Set<Span>()
-    for (let at = 0; at < bytes.length; at += CHECKED_BYTES) {
-      const [block, count] = [part.from + at, Math.min(CHECKED_BYTES, bytes.length - at)]
+    for (let at = 0; at < bytes.length; at += CHECKSUM_BLOCK_BYTES) {
+      const [block, count] = [part.from + at, Math.min(CHECKSUM_BLOCK_BYTES, bytes.length - at)]
       const covered = this.#table.find(block)
       if (covered >= count || (covered > 0 && bulkCrc(bytes, at, at + covered) !== this.#table.crc)) continue
       const own = gaps.filter((gap) => overlaps(gap, block, block + count))
@@ -335,19 +347,19 @@ export class LogChecksums implements WrittenBytes {
     return [...found]
   }
 
-  #replaced(from: number, end: number): void {
+  #onBytesReplaced(from: number, end: number): void {
     this.#version++
     this.#survey.reset()
     this.#check.clear(from, end)
   }
 
-  /** A block that extends beyond the end of the log may only have a checksum that the next cut removes. */
-  #report(range: Span): void {
+  /** Reports damage, except in a block beyond the log end, whose checksum the next truncation may remove. */
+  #reportDamage(range: Span): void {
     const { log } = this.#parts
     const end = range.end > log.end ? this.#table.blockOf(log.end) : range.end
-    this.#isWithheld ||= end < range.end
+    this.#isReportDeferred ||= end < range.end
     if (range.from >= end || end <= log.minOffset) return
-    this.#try(() => log.files.restoreSize(range.from))
+    this.#runLoggingErrors(() => log.files.restoreSize(range.from))
     this.onDamaged({ from: range.from, end })
   }
 
@@ -357,7 +369,7 @@ export class LogChecksums implements WrittenBytes {
     return bytes
   }
 
-  /** Takes what is not durable from memory: after a failed sync, the files may not have it. */
+  /** Reads log bytes unchecked. Unsynced bytes come from memory, because a failed sync can drop them from files. */
   #readRaw(target: Buffer, offset: number): number {
     const { log } = this.#parts
     const count = log.files.readRawSync(target, offset)
@@ -370,16 +382,16 @@ export class LogChecksums implements WrittenBytes {
     return count
   }
 
-  #try(change: () => void): void {
+  #runLoggingErrors(change: () => void): void {
     try {
       change()
       this.#hasFailed = false
     } catch (error) {
-      this.#failed(error)
+      this.#logFailure(error)
     }
   }
 
-  #failed(error: unknown): void {
+  #logFailure(error: unknown): void {
     if (!this.#hasFailed)
       this.#parts.logger.warn({ error: messageOf(error) }, 'could not save checksums of the log')
     this.#hasFailed = true

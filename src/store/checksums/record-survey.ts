@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
-import { type LogBytes, lastWhole } from '../commit-log/whole-records.ts'
+import { type LogBytes, lastValidRecord } from '../commit-log/whole-records.ts'
 
 const READ_BYTES = 64 * 1024
 
@@ -12,20 +12,20 @@ export interface Span {
   readonly end: number
 }
 
-/** What the records' own checks show about a part of one file. The spans can extend beyond it. */
-export interface Survey {
+/** Result of validating the records in a part of one log file. The listed ranges can extend beyond that part. */
+export interface RecordSurveyResult {
   readonly whole: readonly Span[]
   readonly gaps: readonly Span[]
-  /** Whole records before a gap, whose properties look as if the damage began in them. */
+  /** Records just before a damaged range that pass their CRC check, but whose properties look damaged. */
   readonly frayed: readonly Span[]
-  /** Start of the unused rest of the file; not before the end of the part if it has none of that. */
+  /** Log offset at which the file's padding begins; at or after the end of the part if the part has no padding. */
   readonly paddingFrom: number
 }
 
-/** Checks the records in parts of a log that begin anywhere. */
+/** Validates the records in a log range that need not begin at a record boundary. */
 export class RecordSurvey {
   readonly #bytes: LogBytes
-  /** End of the last part, if it lies in a gap. Saves searching a long gap backwards for each of its parts. */
+  /** End of the last examined range if it lies in a damaged area. Avoids repeated backward searches in that area. */
   #gapAt = -1
 
   constructor(bytes: LogBytes) {
@@ -37,8 +37,8 @@ export class RecordSurvey {
     this.#gapAt = -1
   }
 
-  /** @throws the disk's error */
-  of({ from, end }: Span): Survey {
+  /** Lists the valid records and the damaged ranges in a part of one log file. @throws the disk's error */
+  of({ from, end }: Span): RecordSurveyResult {
     const [whole, gaps, frayed]: [Span[], Span[], Span[]] = [[], [], []]
     let usedEnd = from === this.#gapAt ? from : this.#recordBefore(from)
     let odd: Span | undefined
@@ -61,7 +61,7 @@ export class RecordSurvey {
   }
 
   #recordBefore(offset: number): number {
-    return lastWhole(this.#bytes, offset, Number.POSITIVE_INFINITY)?.at ?? this.#bytes.startOf(offset)
+    return lastValidRecord(this.#bytes, offset, Number.POSITIVE_INFINITY)?.at ?? this.#bytes.startOf(offset)
   }
 }
 
@@ -69,7 +69,7 @@ export function overlaps(span: Span, from: number, end: number): boolean {
   return span.from < end && span.end > from
 }
 
-/** Properties end with the separator 2, or with the text of the last value. */
+/** Whether a record's properties end plausibly: with the separator byte 2, or with the text of the last value. */
 export function endsWithText({ buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
   const last = buffer[propertiesEnd - 1] ?? 0
   if (propertiesAt === propertiesEnd || last === 2) return true

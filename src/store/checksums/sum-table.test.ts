@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { offsetName } from '../files/file-sequence.ts'
 import { TaggedStore } from '../test-kit/test-tagged.ts'
-import { SumTable } from './sum-table.ts'
+import { ChecksumTable } from './sum-table.ts'
 
 const SPAN = 80 * 4096
 const PAGES = [...Array(12).keys()]
@@ -12,10 +12,10 @@ const logger = { debug() {}, info() {}, warn() {}, error() {} }
 async function saved() {
   const disk = (await new TaggedStore().stop()).afterProcessKill()
   const parts = { disk, rootDir: '/store', fileBytes: 2 ** 30, logger }
-  const first = new SumTable(parts)
+  const first = new ChecksumTable(parts)
   for (const page of PAGES) first.set(page * SPAN, 4096, page + 1)
   first.write()
-  const table = new SumTable(parts)
+  const table = new ChecksumTable(parts)
   return { disk, table, sums: () => PAGES.map((page) => table.find(page * SPAN) && table.crc) }
 }
 

@@ -3,7 +3,7 @@ import type { Disk, Logger } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { int32At, int64At, putInt16, putInt32, putInt64, uint16At } from '../../protocol/bytes/big-endian.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
-import { CHECKED_BYTES } from '../files/read-check.ts'
+import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 import { SideFolder } from '../files/side-folder.ts'
 
 export const CHECKSUMS_FOLDER = new StoreFile('ternmq/checksums/', {
@@ -20,17 +20,17 @@ const ROW_BYTES = 6
 const OFFSET_AT = 500
 const CRC_AT = 508
 
-/** Bytes of the log that one page covers. */
-const PAGE_SPAN = PAGE_BLOCKS * CHECKED_BYTES
+/** Number of log bytes that one page of checksums covers. */
+const PAGE_SPAN = PAGE_BLOCKS * CHECKSUM_BLOCK_BYTES
 
-/** Number of saved pages in memory. */
+/** Maximum number of checksum pages that are cached in memory. */
 const CACHED_MAX = 2048
 
 /** Pages that are read together. Opening their file costs more than reading and checking them. */
 const READ_PAGES = 8
 
-/** Errors that say nothing about a file. */
-const PASSING_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
+/** Temporary errors, which do not mean that the checksum file is damaged. */
+const TRANSIENT_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
 
 /**
  * The checksums of a log's blocks. A block is named by its log offset, and each log file begins with a new one. A
@@ -43,21 +43,21 @@ const PASSING_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
  *
  * A page that is damaged, misplaced or unreadable counts as empty.
  */
-export class SumTable {
-  /** Result of `find`. */
+export class ChecksumTable {
+  /** The CRC that the last call of `find` has looked up. */
   crc = 0
   readonly #folder: SideFolder
   readonly #fileBytes: number
   readonly #logger: Logger
-  /** Both by the offset of the first block. */
+  /** Checksum pages in memory, by the log offset of their first block. `#unwritten` has the same keys. */
   readonly #cached = new Map<number, Buffer>()
   readonly #unwritten = new Map<number, Buffer>()
-  /** Number of valid pages in each file that was used, by its start. */
+  /** Number of valid pages in each checksum file used so far, by the start offset of its log file. */
   readonly #pageCounts = new Map<number, number>()
-  /** Files that have outdated pages after these. */
-  readonly #uncut = new Set<number>()
-  /** Pages that count as empty after a passing error, although their file may have checksums. */
-  readonly #unread = new Set<number>()
+  /** Checksum files that still have outdated pages after their valid ones, and must be truncated. */
+  readonly #filesToTruncate = new Set<number>()
+  /** Pages that count as empty after a temporary read error, although their file may have checksums. */
+  readonly #unreadablePages = new Set<number>()
   /** The page that was used last, and the log offsets that it covers. */
   #page: Buffer = Buffer.alloc(0)
   #pageFrom = 0
@@ -70,15 +70,15 @@ export class SumTable {
   }
 
   blockOf(offset: number): number {
-    return offset - ((offset % this.#fileBytes) % CHECKED_BYTES)
+    return offset - ((offset % this.#fileBytes) % CHECKSUM_BLOCK_BYTES)
   }
 
   /** Offset of the next block. The last one of a file can be shorter. */
-  after(block: number): number {
-    return Math.min(block + CHECKED_BYTES, this.#startOf(block) + this.#fileBytes)
+  nextBlockOffset(block: number): number {
+    return Math.min(block + CHECKSUM_BLOCK_BYTES, this.#startOf(block) + this.#fileBytes)
   }
 
-  /** Sets `crc`, and returns the number of bytes that it covers. */
+  /** Looks up a block's checksum: sets `crc`, and returns the number of bytes that it covers (0: no checksum). */
   find(block: number): number {
     const at = this.#rowOf(block)
     this.crc = int32At(this.#page, at)
@@ -95,7 +95,7 @@ export class SumTable {
   /** End of the last bytes of a log file that have a saved checksum. */
   savedEnd(start: number): number {
     const end = start + Math.min(this.#pageCountOf(start) * PAGE_SPAN, this.#fileBytes)
-    for (let block = this.blockOf(end - 1); block >= start && end > start; block -= CHECKED_BYTES) {
+    for (let block = this.blockOf(end - 1); block >= start && end > start; block -= CHECKSUM_BLOCK_BYTES) {
       const bytes = this.find(block)
       if (bytes > 0) return block + bytes
     }
@@ -117,8 +117,8 @@ export class SumTable {
     for (const start of starts) if (start > end) this.#dropPages(start)
     this.#rowOf(this.blockOf(end))
     const [page, from, pageEnd] = [this.#page, this.#pageFrom, this.#pageEnd]
-    let isChanged = this.#unread.delete(from)
-    for (let block = this.blockOf(end); block < pageEnd; block += CHECKED_BYTES) {
+    let isChanged = this.#unreadablePages.delete(from)
+    for (let block = this.blockOf(end); block < pageEnd; block += CHECKSUM_BLOCK_BYTES) {
       if (this.find(block) <= Math.max(end - block, 0)) continue
       this.set(block, 0, 0)
       isChanged = true
@@ -127,7 +127,7 @@ export class SumTable {
       this.#dropPages(from)
       this.#unwritten.set(from, page)
     } else if (this.#startOf(pageEnd) <= end) this.#dropPages(pageEnd)
-    return this.#uncut.size > 0
+    return this.#filesToTruncate.size > 0
   }
 
   /**
@@ -136,36 +136,42 @@ export class SumTable {
    * @throws the disk's error. The next call continues
    */
   write(): void {
-    for (const start of this.#uncut) {
+    for (const start of this.#filesToTruncate) {
       this.#folder.cut(start, this.#pageCountOf(start) * PAGE_BYTES)
-      this.#uncut.delete(start)
+      this.#filesToTruncate.delete(start)
     }
-    for (const from of this.#unwritten.keys()) this.#writeRun(from)
+    for (const from of this.#unwritten.keys()) this.#writeAdjacentPages(from)
   }
 
   /**
-   * Lets the next `sync` include what an earlier process has written for the log from an offset on.
+   * Adds the checksum files from this log offset on to the next `sync`, because an earlier process wrote them.
    * @throws the disk's error
    */
-  doubtFrom(offset: number): void {
-    this.#folder.doubtFrom(this.#startOf(offset))
+  markUnsyncedFrom(offset: number): void {
+    this.#folder.markUnsyncedFrom(this.#startOf(offset))
   }
 
-  /** @throws the disk's error */
+  /** Makes the written checksums durable. @throws the disk's error */
   sync(): Promise<void> {
     return this.#folder.sync()
   }
 
-  /** @throws the disk's error */
+  /** Deletes the checksums of the log files before an offset. @throws the disk's error */
   deleteBefore(offset: number): void {
-    for (const held of [this.#cached, this.#unwritten, this.#pageCounts, this.#uncut, this.#unread])
+    for (const held of [
+      this.#cached,
+      this.#unwritten,
+      this.#pageCounts,
+      this.#filesToTruncate,
+      this.#unreadablePages,
+    ])
       for (const key of held.keys()) if (key < offset) held.delete(key)
     this.#pageEnd = 0
     this.#folder.deleteBefore(offset)
   }
 
   /** Writes a page, and the changed ones that follow it in its file. */
-  #writeRun(first: number): void {
+  #writeAdjacentPages(first: number): void {
     const start = this.#startOf(first)
     const pages: Buffer[] = []
     for (let from = first; from < start + this.#fileBytes; from += PAGE_SPAN) {
@@ -190,7 +196,7 @@ export class SumTable {
     const count = (from - start) / PAGE_SPAN
     if (count >= this.#pageCountOf(start)) return
     this.#pageCounts.set(start, count)
-    this.#uncut.add(start)
+    this.#filesToTruncate.add(start)
   }
 
   /** Selects the page of a block, and returns the position of its row. */
@@ -202,7 +208,7 @@ export class SumTable {
       this.#pageFrom = from
       this.#pageEnd = Math.min(from + PAGE_SPAN, start + this.#fileBytes)
     }
-    return ((block - this.#pageFrom) / CHECKED_BYTES) * ROW_BYTES
+    return ((block - this.#pageFrom) / CHECKSUM_BLOCK_BYTES) * ROW_BYTES
   }
 
   #load(from: number): Buffer {
@@ -230,8 +236,8 @@ export class SumTable {
     try {
       return this.#folder.read(start, index * PAGE_BYTES, Math.max(count, 0) * PAGE_BYTES)
     } catch (error) {
-      if (PASSING_ERRORS.includes(errnoOf(error) ?? '')) this.#unread.add(from)
-      else this.#giveUp(start, error)
+      if (TRANSIENT_ERRORS.includes(errnoOf(error) ?? '')) this.#unreadablePages.add(from)
+      else this.#discardUnreadableFile(start, error)
       return Buffer.alloc(0)
     }
   }
@@ -241,15 +247,15 @@ export class SumTable {
       if (!this.#pageCounts.has(start))
         this.#pageCounts.set(start, Math.ceil(this.#folder.sizeOf(start) / PAGE_BYTES))
     } catch (error) {
-      this.#giveUp(start, error)
+      this.#discardUnreadableFile(start, error)
     }
     return this.#pageCounts.get(start) ?? 0
   }
 
-  /** Pages that could not be read may be outdated, so they must not appear later. */
-  #giveUp(start: number, error: unknown): void {
+  /** Discards all checksums of a log file after a read error. They may be outdated, so they must not reappear. */
+  #discardUnreadableFile(start: number, error: unknown): void {
     this.#pageCounts.set(start, 0)
-    this.#uncut.add(start)
+    this.#filesToTruncate.add(start)
     this.#logger.warn(
       { start, error: messageOf(error) },
       'the checksums of a log file are unreadable; ignoring them',

@@ -1,21 +1,21 @@
 import { changedBytes } from './changed-byte.ts'
-import { overlaps, type Span, type Survey } from './record-survey.ts'
+import { overlaps, type RecordSurveyResult, type Span } from './record-survey.ts'
 
-/** Whole records of the log, with a CRC-32 that was saved elsewhere. */
-export interface SummedRange extends Span {
+/** A log range of complete records, with a CRC-32 that was saved outside the checksum files. */
+export interface ChecksummedRange extends Span {
   readonly crc: number
 }
 
 /**
- * Returns the records of a changed range that pass their own checks, but must not be used.
- * @param crc of the bytes that the range has now
- * @param surveys of its parts
+ * Returns the records of a range with a wrong CRC that pass their own checks, but must not be used.
+ * @param crc CRC of the range's current bytes
+ * @param surveys validation results for the parts of the range
  * @param isUnproven whether no saved checksums show that a record is intact
  */
 export function suspectsIn(
-  range: SummedRange,
+  range: ChecksummedRange,
   crc: number,
-  surveys: readonly Survey[],
+  surveys: readonly RecordSurveyResult[],
   isUnproven: (record: Span) => boolean,
 ): Span[] {
   if (surveys.some(({ gaps }) => gaps.length > 0))
@@ -25,6 +25,6 @@ export function suspectsIn(
   if (!bit) return records.filter(isUnproven)
   const at = range.from + bit.at
   const changed = records.filter((record) => overlaps(record, at, at + 1))
-  // a larger change can look like one bit elsewhere
+  // Larger damage can look like one flipped bit in an intact record; then all unproven records are suspect.
   return changed.every(isUnproven) ? changed : records.filter(isUnproven)
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { CHECKED_BYTES } from '../files/read-check.ts'
+import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 import { type TestMessage, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 import { LOG_BLOCK_BYTES } from './log-reader.ts'
 
@@ -126,7 +126,7 @@ for (const [way, hotDistanceBytes] of [
           messagesOf(count, bytes, (index) => ['T', index % 4]),
         )
         assert.equal(cost.readCount, count)
-        assert.ok(cost.readBytes <= count * (bytes + 2 * CHECKED_BYTES), `${cost.readBytes} bytes`)
+        assert.ok(cost.readBytes <= count * (bytes + 2 * CHECKSUM_BLOCK_BYTES), `${cost.readBytes} bytes`)
         assert.equal(cost.checkedBytes, cost.readBytes)
       })
   })

@@ -6,25 +6,25 @@ import { type FileSequence, writeZeros } from '../files/file-sequence.ts'
 import { type TailChunk, TailMemory } from './tail-memory.ts'
 import { type LogPart, writeAgain } from './unsaved-copy.ts'
 
-/** Written bytes that are collected for the observer. They are still in the processor's cache then. */
-const SHOWN_BYTES = 64 * 1024
+/** Written bytes are passed to the observer in batches of this size, while they are still in the CPU cache. */
+const OBSERVER_BATCH_BYTES = 64 * 1024
 
-/** Unsynced bytes stay in memory. More than this would outgrow that of the tail. */
+/** Number of unsynced bytes that triggers a sync. They stay in memory, and more would overflow the tail buffer. */
 const SYNC_DUE_BYTES = 16 * 1024 * 1024
 
-/** Maximum size of the blocks after the end that a rollback keeps. */
+/** Maximum number of preallocated bytes after the log end that a rollback keeps allocated. */
 const KEPT_BYTES_MAX = 1024 * 1024
 
-/** Gets each written byte of a log once, in order, before it is durable. */
-export interface WrittenBytes {
-  /** @param source has the range, and begins at log offset `sourceOffset`. Undefined for the zeros that end a file */
+/** Observer that receives each written byte of a log once, in order, before the byte is durable. */
+export interface LogWriteObserver {
+  /** @param source contains the range and begins at log offset `sourceOffset`; undefined for end-of-file padding */
   written(source: Buffer | undefined, sourceOffset: number, from: number, end: number): void
-  /** The bytes from this offset on were removed. */
+  /** Called when the log was truncated at this offset. */
   cut(end: number): void
 }
 
 /** Bytes that go to one file in one write. */
-interface Segment {
+interface FileWrite {
   readonly start: number
   readonly position: number
   readonly buffers: Buffer[]
@@ -48,24 +48,21 @@ export class CommitLog {
   writtenEnd = 0
   /** Offset up to which a datasync has confirmed the bytes. */
   durableEnd = 0
-  /**
-   * Whether a datasync has failed and its bytes were not written again yet. Nothing is confirmed
-   * until `writeAgain`.
-   */
-  isSuspect = false
-  observer: WrittenBytes | undefined
+  /** Whether a datasync has failed and its bytes are not rewritten yet. Nothing is confirmed until `writeAgain`. */
+  hasFailedSync = false
+  observer: LogWriteObserver | undefined
   /** Offset up to which the disk has allocated the blocks after `end`. See `allocateAhead`. */
   allocatedEnd = 0
-  /** Offset up to which the observer has the bytes. */
-  #shownEnd = 0
+  /** Log offset up to which the written bytes were passed to the observer. */
+  #observedEnd = 0
   #chunk: TailChunk | undefined
   #isWriting = false
-  /** Lowest offset at which the log was cut during the datasync under way. */
+  /** Lowest offset at which the log was truncated during the running datasync. */
   #cutEnd = Number.POSITIVE_INFINITY
   /** The datasync under way. */
   #syncing: Promise<void> | undefined
 
-  /** @param undurableBytesMax messages are refused beyond this, so a sync must begin well before */
+  /** @param undurableBytesMax limit of unsynced bytes. Messages are refused beyond it, so syncs begin well before */
   constructor(
     files: FileSequence,
     tailBytesMax: number,
@@ -84,7 +81,7 @@ export class CommitLog {
     this.end = end
     this.writtenEnd = end
     this.durableEnd = durableEnd
-    this.#shownEnd = end
+    this.#observedEnd = end
     this.allocatedEnd = 0
   }
 
@@ -107,7 +104,7 @@ export class CommitLog {
     return this.end - this.durableEnd
   }
 
-  /** Whether a sync should begin at once, also if messages are confirmed without it. */
+  /** Whether so many bytes are unsynced that a sync should begin at once, even with ASYNC_FLUSH. */
   get isSyncDue(): boolean {
     return this.undurableBytes > this.#syncDueBytes
   }
@@ -133,7 +130,7 @@ export class CommitLog {
   reserve(bytes: number): number {
     this.#fitInFile(bytes)
     const chunk = this.#chunk
-    // eight bytes stay free in every chunk: a blank may have to follow
+    // Eight bytes stay free in every chunk, because an end-of-file marker (blank) may have to follow.
     if (!chunk || chunk.used + bytes + BLANK_BYTES > chunk.buffer.length) {
       this.#chunk = this.tail.begin(this.end, bytes + BLANK_BYTES, this.durableEnd)
     }
@@ -168,10 +165,8 @@ export class CommitLog {
   }
 
   /**
-   * Appends bytes of another machine's log as they are: a whole record, or a part of what follows
-   * the last record of a file.
-   * @throws MqError badSetting when they cross the end of a file; the disk's error when the next
-   *   file cannot be created
+   * Appends replicated bytes unchanged: a complete record, or a part of the padding after a file's last record.
+   * @throws MqError badSetting when they cross the end of a file; the disk's error when the next file cannot be created
    */
   appendBytes(bytes: Buffer, at: number, end: number): void {
     const { fileBytes } = this.files
@@ -183,7 +178,7 @@ export class CommitLog {
       )
     }
     if (this.end >= this.files.endOffset) this.#beginFile()
-    // a chunk has bytes of one file
+    // A chunk holds bytes of only one file, so a new file needs a new chunk.
     let chunk = this.end === this.files.startOf(this.end) ? undefined : this.#chunk
     if (!chunk || chunk.used + count + BLANK_BYTES > chunk.buffer.length) {
       chunk = this.tail.begin(this.end, count + BLANK_BYTES, this.durableEnd)
@@ -210,21 +205,21 @@ export class CommitLog {
    * @throws the disk's error; call `rollBack` then
    */
   writeSync(): void {
-    for (const segment of this.#segments()) {
+    for (const segment of this.#unwrittenByFile()) {
       const file = this.files.fileAt(segment.start)
       let done = 0
       while (done < segment.bytes)
-        done += file.writeSync(skip(segment.buffers, done), segment.position + done)
+        done += file.writeSync(skipBytes(segment.buffers, done), segment.position + done)
     }
-    this.#wrote(this.end)
+    this.#advanceWrittenEnd(this.end)
   }
 
-  /** Passes the written bytes to the observer that it lacks. */
-  showWritten(): void {
+  /** Passes the written bytes that the observer has not received yet to it. */
+  notifyObserver(): void {
     const { observer, writtenEnd } = this
-    let at = this.#shownEnd
+    let at = this.#observedEnd
     if (!observer || at >= writtenEnd) return
-    this.#shownEnd = writtenEnd
+    this.#observedEnd = writtenEnd
     for (const { base, buffer, used } of this.tail.between(at, writtenEnd)) {
       if (at < base) observer.written(undefined, 0, at, base)
       const from = Math.max(at, base)
@@ -234,9 +229,9 @@ export class CommitLog {
     if (at < writtenEnd) observer.written(undefined, 0, at, writtenEnd)
   }
 
-  #wrote(end: number): void {
+  #advanceWrittenEnd(end: number): void {
     this.writtenEnd = end
-    if (end - this.#shownEnd >= SHOWN_BYTES) this.showWritten()
+    if (end - this.#observedEnd >= OBSERVER_BATCH_BYTES) this.notifyObserver()
   }
 
   /**
@@ -246,13 +241,17 @@ export class CommitLog {
     const end = this.end
     this.#isWriting = true
     try {
-      for (const segment of this.#segments()) {
+      for (const segment of this.#unwrittenByFile()) {
         let done = 0
         while (done < segment.bytes) {
-          done += await this.files.write(segment.start, skip(segment.buffers, done), segment.position + done)
+          done += await this.files.write(
+            segment.start,
+            skipBytes(segment.buffers, done),
+            segment.position + done,
+          )
         }
       }
-      this.#wrote(end)
+      this.#advanceWrittenEnd(end)
     } finally {
       this.#isWriting = false
     }
@@ -272,12 +271,12 @@ export class CommitLog {
     this.end = this.writtenEnd
     const ownedEnd = keepsBlocks ? this.allocatedEnd : 0
     this.allocatedEnd = 0
-    this.allocatedEnd = this.#wipeKeeping(ownedEnd)
+    this.allocatedEnd = this.#wipeKeepingBlocks(ownedEnd)
     try {
       if (this.files.has(this.end)) this.files.datasyncSync(this.files.startOf(this.end))
     } catch {
-      // the next datasync reports this, and everything is written again
-      this.isSuspect = true
+      // The next datasync reports this failure, and all unsynced bytes are then written again.
+      this.hasFailedSync = true
     }
   }
 
@@ -290,15 +289,15 @@ export class CommitLog {
     this.writtenEnd = end
     this.durableEnd = Math.min(this.durableEnd, end)
     this.#cutEnd = Math.min(this.#cutEnd, end)
-    this.showWritten()
-    this.#shownEnd = end
+    this.notifyObserver()
+    this.#observedEnd = end
     try {
       this.rollBack()
     } finally {
       this.observer?.cut(end)
     }
     this.files.syncNames()
-    this.#checkNotSuspect()
+    this.#throwIfSyncFailed()
   }
 
   /**
@@ -318,7 +317,7 @@ export class CommitLog {
   }
 
   /**
-   * Like `datasync`, but blocking, for rare events. `durableEnd` stays.
+   * Like `datasync`, but blocking, for rare events. Does not advance `durableEnd`.
    * @throws the disk's error
    */
   datasyncNow(): void {
@@ -326,7 +325,7 @@ export class CommitLog {
       for (const start of this.#filesBetween(this.durableEnd, this.writtenEnd)) this.files.datasyncSync(start)
       this.files.syncNames()
     } catch (error) {
-      this.isSuspect = true
+      this.hasFailedSync = true
       throw error
     }
   }
@@ -338,11 +337,11 @@ export class CommitLog {
    * @throws the disk's error
    */
   writeAgain(): void {
-    // the sync may have failed for the zeros that were allocated ahead
+    // The sync may have failed only for the preallocated zeros after the log end, so remove them.
     if (this.durableEnd === this.writtenEnd) this.files.wipeAfter(this.writtenEnd)
     this.allocatedEnd = 0
     writeAgain(this.files, this.unsaved)
-    this.isSuspect = false
+    this.hasFailedSync = false
   }
 
   /**
@@ -356,7 +355,7 @@ export class CommitLog {
   }
 
   /**
-   * Syncs the file with this durable offset. It takes turns with `datasync`, whose failure it could hide.
+   * Syncs the file that has this already durable offset. Never overlaps `datasync`, whose failure it could hide.
    * @throws the disk's error
    */
   async datasyncOld(offset: number): Promise<void> {
@@ -366,7 +365,7 @@ export class CommitLog {
     while (this.#syncing) await this.#syncing
     const result = files.datasync(start)
     const finished = (hasFailed: boolean): void => {
-      this.isSuspect ||= hasFailed && Math.max(this.writtenEnd, this.allocatedEnd) > this.durableEnd
+      this.hasFailedSync ||= hasFailed && Math.max(this.writtenEnd, this.allocatedEnd) > this.durableEnd
       this.#syncing = undefined
     }
     this.#syncing = result.then(
@@ -377,7 +376,7 @@ export class CommitLog {
   }
 
   async #sync(): Promise<number> {
-    this.#checkNotSuspect()
+    this.#throwIfSyncFailed()
     const { writtenEnd } = this
     this.#cutEnd = Number.POSITIVE_INFINITY
     try {
@@ -385,15 +384,15 @@ export class CommitLog {
         if (start < this.#cutEnd) await this.files.datasync(start, true)
       this.files.syncNames()
     } catch (error) {
-      this.isSuspect = true
+      this.hasFailedSync = true
       throw error
     }
     // the kernel reports each failure once: `rollBack` may have received one that belongs to this
     // call
-    this.#checkNotSuspect()
+    this.#throwIfSyncFailed()
     const end = Math.min(writtenEnd, this.#cutEnd)
-    // memory may drop durable bytes
-    if (end > this.#shownEnd) this.showWritten()
+    // Notify the observer first, because durable bytes may be dropped from memory.
+    if (end > this.#observedEnd) this.notifyObserver()
     if (end > this.durableEnd) this.durableEnd = end
     this.tail.saved(this.durableEnd)
     return end
@@ -406,7 +405,7 @@ export class CommitLog {
    */
   allocateAhead(bytes: number): void {
     const { allocatedEnd, end, files } = this
-    if (!files.has(end) || this.isSuspect || allocatedEnd - end > bytes / 2) return
+    if (!files.has(end) || this.hasFailedSync || allocatedEnd - end > bytes / 2) return
     const start = files.startOf(end)
     const [from, to] = [Math.max(end, allocatedEnd), Math.min(end + bytes, start + files.fileBytes)]
     if (from >= to) return
@@ -414,8 +413,8 @@ export class CommitLog {
     this.allocatedEnd = to
   }
 
-  /** Wipes all after `end`, but keeps the blocks before an offset, within one file. @returns the end of those kept */
-  #wipeKeeping(wantedEnd: number): number {
+  /** Zeroes the log after `end`, keeping the disk blocks up to `wantedEnd` in one file. @returns the end of these */
+  #wipeKeepingBlocks(wantedEnd: number): number {
     const { end, files } = this
     const start = files.startOf(end)
     const bytes = Math.min(wantedEnd - end, start + files.fileBytes - 1 - end, KEPT_BYTES_MAX)
@@ -425,15 +424,15 @@ export class CommitLog {
       try {
         keptEnd += files.fileAt(start).writeSync([Buffer.alloc(bytes)], end - start)
       } catch {
-        // a copy-on-write file system needs space for this. Truncating wipes the bytes too
+        // Overwriting needs free space on a copy-on-write file system. The truncation below also wipes the bytes.
       }
     }
     files.truncate(keptEnd)
     return keptEnd
   }
 
-  #checkNotSuspect(): void {
-    if (!this.isSuspect) return
+  #throwIfSyncFailed(): void {
+    if (!this.hasFailedSync) return
     throw new MqError(
       'internal',
       `a disk sync failed; the log from offset ${this.durableEnd} must be written again first`,
@@ -457,7 +456,7 @@ export class CommitLog {
   #beginFile(): void {
     const isFirst = this.files.isEmpty
     this.files.create(this.files.startOf(this.end))
-    // a later file must never exist without the first: the start of the log would be unknown
+    // Sync the first file's name now. If only a later file survived a crash, the log's start would be unknown.
     if (isFirst) this.files.syncNames()
   }
 
@@ -484,8 +483,8 @@ export class CommitLog {
   }
 
   /** The unwritten bytes, grouped by file. */
-  #segments(): Segment[] {
-    const segments: Segment[] = []
+  #unwrittenByFile(): FileWrite[] {
+    const segments: FileWrite[] = []
     for (const chunk of this.tail.between(this.writtenEnd, this.end)) {
       const from = Math.max(chunk.base, this.writtenEnd)
       const part = chunk.buffer.subarray(from - chunk.base, chunk.used)
@@ -501,7 +500,7 @@ export class CommitLog {
 }
 
 /** Returns the buffers without their first `bytes`. */
-function skip(buffers: Buffer[], bytes: number): Buffer[] {
+function skipBytes(buffers: Buffer[], bytes: number): Buffer[] {
   if (bytes === 0) return buffers
   const rest: Buffer[] = []
   let toSkip = bytes

@@ -2,9 +2,9 @@ import { dirname } from 'node:path'
 import type { Clock, Disk } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { type FileSequence, offsetName, writeAll } from '../files/file-sequence.ts'
-import { passAll } from './log-gap.ts'
+import { skipAllGaps } from './log-gap.ts'
 import { LogWalk } from './log-walk.ts'
-import { nextWhole } from './whole-records.ts'
+import { nextValidRecordOffset } from './whole-records.ts'
 
 const READ_BYTES = 4 * 1024 * 1024
 
@@ -12,20 +12,20 @@ interface CopyParts {
   readonly disk: Disk
   readonly clock: Clock
   readonly files: FileSequence
-  /** Folder of the copies. */
+  /** Folder that receives the copies of removed or damaged log bytes. */
   readonly dir: string
 }
 
 /** Describes what recovery cut off the end of the log. */
 export interface CutReport {
-  /** Offset from which on the log was cut. */
+  /** Log offset at which the log was truncated. */
   readonly offset: number
   readonly reason: string
-  /** Bytes up to the last one that was not zero. */
+  /** Number of removed bytes, up to the last non-zero one. */
   readonly bytes: number
-  /** Whole records among them, after the first damaged one. */
+  /** Number of valid records in the removed bytes, after the first damaged record. */
   readonly recordCount: number
-  /** Path of the copy. */
+  /** Path of the file that has a copy of the removed bytes. */
   readonly copiedTo: string
 }
 
@@ -45,7 +45,7 @@ export function copyTail(parts: CopyParts, end: number, reason: string): CutRepo
   const { files } = parts
   const dataEnd = endOfData(files, end)
   if (dataEnd <= end) return undefined
-  const copiedTo = copyAside(parts, end, dataEnd)
+  const copiedTo = copyRangeToFile(parts, end, dataEnd)
   return {
     offset: end,
     reason,
@@ -59,21 +59,21 @@ export function copyTail(parts: CopyParts, end: number, reason: string): CutRepo
  * Copies a damaged part of the log, unless an earlier start has done so.
  * @returns the path of the copy
  */
-export function copyGap(parts: CopyParts, from: number, end: number): string {
+export function copyDamagedRange(parts: CopyParts, from: number, end: number): string {
   const { disk, dir, files } = parts
   const known =
     disk.statSync(dir) && disk.listSync(dir).find((name) => name.startsWith(`${offsetName(from)}-`))
   if (known) return `${dir}/${known}`
-  // the zeros after the last record of a file are left out
-  return copyAside(
+  // The copy leaves out the zeros after the last record of a file.
+  return copyRangeToFile(
     parts,
     from,
     Math.min(end, Math.max(files.dataEnd(files.startOf(from), from, false), from + 1)),
   )
 }
 
-/** @returns the path of the copy, which is durable */
-function copyAside({ clock, disk, dir, files }: CopyParts, from: number, end: number): string {
+/** Durably copies a log range to a new file in `dir`, and returns its path. */
+function copyRangeToFile({ clock, disk, dir, files }: CopyParts, from: number, end: number): string {
   disk.mkdirSync(dir)
   const copiedTo = `${dir}/${offsetName(from)}-${clock.nowMs()}`
   const copy = disk.openSync(copiedTo, 'create')
@@ -105,9 +105,9 @@ export function endOfData(files: FileSequence, from: number, isCached = false): 
   return from
 }
 
-/** Counts the messages of the whole records that are stored at their own offsets, and skips any other data. */
+/** Counts the messages of the valid records in a log range, and skips any other data. */
 export function countRecords(files: FileSequence, from: number, end: number): number {
-  const walk = new LogWalk(files, nextWhole(files, from, end), passAll(end))
+  const walk = new LogWalk(files, nextValidRecordOffset(files, from, end), skipAllGaps(end))
   let count = 0
   while (walk.end < end && walk.next()) count += walk.record.count
   return count

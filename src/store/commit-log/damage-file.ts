@@ -9,8 +9,8 @@ export interface SortedRange extends Range {
   readonly queueId: number
 }
 
-/** See `LogDamage` and `MissingSorted` for the fields. */
-export interface DamageNote {
+/** Content of `damage.json`: the saved state of `LogDamage` and `MissingSorted`, which describe the fields. */
+export interface DamageState {
   readonly waiting: readonly Range[]
   readonly lost: readonly Range[]
   readonly rewritten: readonly Range[]
@@ -23,7 +23,7 @@ export interface DamageNote {
   readonly undeleted: readonly string[]
 }
 
-export const DAMAGE_FILE = new StateFile<DamageNote>('ternmq/damage.json', {
+export const DAMAGE_FILE = new StateFile<DamageState>('ternmq/damage.json', {
   about:
     'parts of the log that wait for a repair, that no replica has, or that do not match their Raft entry; topics whose queues must be rebuilt',
   detectedBy: 'twin',
@@ -33,7 +33,7 @@ export const DAMAGE_FILE = new StateFile<DamageNote>('ternmq/damage.json', {
   codec: { encode: jsonLine, decode },
 })
 
-function decode(content: Buffer): DamageNote {
+function decode(content: Buffer): DamageState {
   const fields = JsonFields.ofFile(content, 'list of damage')
   return {
     waiting: fields.objects('waiting', readRange),
@@ -49,12 +49,12 @@ function decode(content: Buffer): DamageNote {
   }
 }
 
-/** @throws MqError badBody */
+/** Parses a range of queue offsets from the damage file. @throws MqError badBody */
 export function readSortedRange(fields: JsonFields): SortedRange {
   return { topic: fields.text('topic'), queueId: fields.integer('queueId'), ...readRange(fields) }
 }
 
-/** @throws MqError badBody */
+/** Parses a range of log offsets from the damage file. @throws MqError badBody */
 export function readRange(fields: JsonFields): Range {
   return { from: fields.integer('from'), end: fields.integer('end') }
 }

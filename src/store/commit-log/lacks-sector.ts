@@ -8,9 +8,9 @@ import { SECTOR_BYTES } from './log-gap.ts'
  * @param position position of the record in its file
  */
 export function lacksSector(record: RecordScan, position: number): boolean {
-  // without properties, the record ends with their length, which is zero
+  // A record without properties ends with a zero length field, which must not count as a lost sector.
   const recordEnd = record.propertiesAt < record.propertiesEnd ? record.propertiesEnd : record.topicEnd
-  // sectors begin at multiples of their size in the file
+  // Sectors are aligned to the file, not to the record.
   let sector = record.at + SECTOR_BYTES - (position % SECTOR_BYTES)
   while (sector < recordEnd) {
     const sectorEnd = Math.min(sector + SECTOR_BYTES, recordEnd)

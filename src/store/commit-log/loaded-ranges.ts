@@ -1,26 +1,26 @@
 import type { BlockCache } from '../files/block-cache.ts'
-import { CHECKED_BYTES } from '../files/read-check.ts'
+import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 import type { CommitLog } from './commit-log.ts'
 import type { UpcomingRecords } from './upcoming-records.ts'
 
-/** Limits of one load. Its first record may be larger. */
+/** Limits of one load: number of ranges and total bytes. The first record may exceed the byte limit. */
 const LOAD_RANGES_MAX = 64
 const LOAD_BYTES_MAX = 1024 * 1024
 
-/** Concurrent reads of one load. Writes need the other threads of the pool. */
-const LANES = 2
+/** Number of concurrent reads per load. The other threads of the thread pool stay free for writes. */
+const CONCURRENT_READS = 2
 
 /** Beyond this size the oldest loads are dropped. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024
 
-/** So many loads may wait for their readers, whatever their size. */
+/** Up to this many loads are kept until their first read, whatever their size. */
 const WAITING_LOADS_MAX = 8
 
-/** Ranges are indexed by parts of the log of this size. */
-const PART_BYTES = 128 * 1024
+/** Loaded ranges are indexed by log offset, in buckets of this size. */
+const INDEX_BUCKET_BYTES = 128 * 1024
 
-/** Whole pages of one log file, so that their check reads nothing else. The last page of the log may be shorter. */
-export interface Pages {
+/** A page-aligned range of one log file, so that verifying it needs no further read. It may end at the log's end. */
+export interface PageRange {
   readonly from: number
   end: number
 }
@@ -36,11 +36,11 @@ interface LoadedRange {
   readonly load: Load
   readonly from: number
   readonly buffer: Buffer
-  /** Set by its first reader. */
+  /** Whether the range matches its checksums; undefined until its first reader has checked it. */
   isVerified: boolean | undefined
 }
 
-/** What one read can take. */
+/** Maximum number and total size of the records that one read can return. */
 export interface LoadLimits {
   readonly countMax: number
   readonly bytesMax: number
@@ -51,12 +51,12 @@ export function durableEndOfFile({ durableEnd, files }: CommitLog, offset: numbe
   return Math.min(durableEnd, files.startOf(offset) + files.fileBytes)
 }
 
-/** Returns the durable pages of a range. */
-export function pagesOf(log: CommitLog, offset: number, bytes: number): Pages {
+/** Extends a log range to page boundaries, but not beyond the durable end. */
+export function pagesOf(log: CommitLog, offset: number, bytes: number): PageRange {
   const start = log.files.startOf(offset)
-  const end = start + Math.ceil((offset + bytes - start) / CHECKED_BYTES) * CHECKED_BYTES
+  const end = start + Math.ceil((offset + bytes - start) / CHECKSUM_BLOCK_BYTES) * CHECKSUM_BLOCK_BYTES
   return {
-    from: offset - ((offset - start) % CHECKED_BYTES),
+    from: offset - ((offset - start) % CHECKSUM_BLOCK_BYTES),
     end: Math.min(end, durableEndOfFile(log, offset)),
   }
 }
@@ -68,15 +68,15 @@ export function pagesOf(log: CommitLog, offset: number, bytes: number): Pages {
 export class LoadedRanges {
   readonly #log: CommitLog
   readonly #cache: Pick<BlockCache, 'clearCount'>
-  /** Oldest first. */
+  /** The loads that are in memory, oldest first. */
   readonly #loads = new Set<Load>()
-  readonly #byPart = new Map<number, Set<LoadedRange>>()
+  readonly #rangesByBucket = new Map<number, Set<LoadedRange>>()
   /** Memory of dropped loads, by size. New memory for each load would cause many major garbage collections. */
-  readonly #spares = new Map<number, Buffer>()
+  readonly #spareBuffers = new Map<number, Buffer>()
   #bytes = 0
   #clearCount = 0
 
-  /** @param cache when that is cleared, the log has changed */
+  /** @param cache the block cache; clearing it signals that log bytes have changed */
   constructor(log: CommitLog, cache: Pick<BlockCache, 'clearCount'>) {
     this.#log = log
     this.#cache = cache
@@ -84,8 +84,8 @@ export class LoadedRanges {
 
   find(offset: number, bytes: number): LoadedRange | undefined {
     if (this.#loads.size === 0) return undefined
-    this.#dropChanged()
-    const ranges = this.#byPart.get(partOf(offset))
+    this.#dropAllIfLogChanged()
+    const ranges = this.#rangesByBucket.get(indexBucketOf(offset))
     if (!ranges) return undefined
     for (const range of ranges) {
       if (offset < range.from || offset + bytes > range.from + range.buffer.length) continue
@@ -95,13 +95,13 @@ export class LoadedRanges {
     return undefined
   }
 
-  /** Drops what it has of the record at an offset. */
+  /** Drops the loaded data around the record at this log offset. */
   forget(offset: number): void {
-    for (const { load } of this.#byPart.get(partOf(offset)) ?? []) this.#drop(load)
+    for (const { load } of this.#rangesByBucket.get(indexBucketOf(offset)) ?? []) this.#drop(load)
   }
 
   /** Returns the pages of a record, and of the upcoming ones that the same read can take. */
-  plan(offset: number, bytes: number, upcoming: UpcomingRecords, limits: LoadLimits): Pages[] {
+  plan(offset: number, bytes: number, upcoming: UpcomingRecords, limits: LoadLimits): PageRange[] {
     const log = this.#log
     const end = durableEndOfFile(log, offset)
     const first = upcoming.indexOf(offset)
@@ -126,8 +126,8 @@ export class LoadedRanges {
     return planned
   }
 
-  /** @throws the disk's error for the first range. That of another one is reported when a load begins there */
-  async load(planned: readonly Pages[]): Promise<void> {
+  /** Reads the planned ranges into memory. @throws the disk's error, only for the first range */
+  async load(planned: readonly PageRange[]): Promise<void> {
     const { clearCount } = this.#cache
     const bytes = planned.reduce((sum, { end, from }) => sum + Math.max(end - from, 0), 0)
     const memory = this.#memoryFor(bytes)
@@ -142,35 +142,35 @@ export class LoadedRanges {
         load.ranges.push({ load, from, buffer, isVerified: undefined })
       }
     }
-    const [first] = await Promise.allSettled(Array.from({ length: LANES }, readOn))
+    const [first] = await Promise.allSettled(Array.from({ length: CONCURRENT_READS }, readOn))
     if (first?.status === 'rejected' && !load.ranges.some(({ from }) => from === planned[0]?.from))
       throw first.reason
-    if (clearCount === this.#cache.clearCount) this.#keep(load)
+    if (clearCount === this.#cache.clearCount) this.#addLoad(load)
   }
 
   #memoryFor(bytes: number): Buffer {
     const size = bytes > LOAD_BYTES_MAX ? bytes : 2 ** Math.ceil(Math.log2(bytes))
-    const spare = this.#spares.get(size)
-    this.#spares.delete(size)
+    const spare = this.#spareBuffers.get(size)
+    this.#spareBuffers.delete(size)
     return spare ?? Buffer.allocUnsafeSlow(size)
   }
 
-  #keep(load: Load): void {
-    this.#dropChanged()
+  #addLoad(load: Load): void {
+    this.#dropAllIfLogChanged()
     this.#loads.add(load)
     this.#bytes += load.bytes
     for (const range of load.ranges)
-      for (const part of partsOf(range))
-        this.#byPart.set(part, (this.#byPart.get(part) ?? new Set<LoadedRange>()).add(range))
+      for (const part of indexBucketsOf(range))
+        this.#rangesByBucket.set(part, (this.#rangesByBucket.get(part) ?? new Set<LoadedRange>()).add(range))
     for (const oldest of this.#loads) {
       if (this.#bytes <= KEPT_BYTES_MAX) break
       if (!oldest.isUsed && this.#loads.size <= WAITING_LOADS_MAX) continue
       this.#drop(oldest)
-      if (oldest.bytes <= LOAD_BYTES_MAX) this.#spares.set(oldest.memory.length, oldest.memory)
+      if (oldest.bytes <= LOAD_BYTES_MAX) this.#spareBuffers.set(oldest.memory.length, oldest.memory)
     }
   }
 
-  #dropChanged(): void {
+  #dropAllIfLogChanged(): void {
     if (this.#clearCount === this.#cache.clearCount) return
     this.#clearCount = this.#cache.clearCount
     for (const load of this.#loads) this.#drop(load)
@@ -180,17 +180,17 @@ export class LoadedRanges {
     this.#loads.delete(load)
     this.#bytes -= load.bytes
     for (const range of load.ranges)
-      for (const part of partsOf(range)) {
-        const ranges = this.#byPart.get(part)
-        if (ranges?.delete(range) && ranges.size === 0) this.#byPart.delete(part)
+      for (const part of indexBucketsOf(range)) {
+        const ranges = this.#rangesByBucket.get(part)
+        if (ranges?.delete(range) && ranges.size === 0) this.#rangesByBucket.delete(part)
       }
   }
 }
 
-function partOf(offset: number): number {
-  return Math.floor(offset / PART_BYTES)
+function indexBucketOf(offset: number): number {
+  return Math.floor(offset / INDEX_BUCKET_BYTES)
 }
 
-function* partsOf({ buffer, from }: LoadedRange): Iterable<number> {
-  for (let part = partOf(from); part <= partOf(from + buffer.length - 1); part++) yield part
+function* indexBucketsOf({ buffer, from }: LoadedRange): Iterable<number> {
+  for (let part = indexBucketOf(from); part <= indexBucketOf(from + buffer.length - 1); part++) yield part
 }

@@ -3,10 +3,10 @@ import type { Host } from '../../base/host.ts'
 import type { SavedState } from '../../base/saved-state.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
 import type { CommitLog } from './commit-log.ts'
-import { DAMAGE_FILE, type DamageNote } from './damage-file.ts'
+import { DAMAGE_FILE, type DamageState } from './damage-file.ts'
 import { MissingSorted } from './missing-sorted.ts'
 
-/** Thrown at a reader of damaged data that another replica may have. It must try again. */
+/** Thrown when a read hits damaged data that another replica may still repair. The reader must retry later. */
 export class AwaitsRepair extends MqError {
   constructor() {
     super('busy', 'a damaged part of the log waits for its repair from another replica; see ternmq doctor')
@@ -15,49 +15,51 @@ export class AwaitsRepair extends MqError {
 
 /** The parts of a log that are damaged or missing (docs/decisions/0036-repair-by-range.md). */
 export class LogDamage {
-  /** Whether other brokers have this log. Set before the store opens. */
+  /** Whether other brokers replicate this log. Set before the store opens. */
   hasReplicas: () => boolean = () => false
-  /** Called when a range begins to wait. */
+  /** Called when a damaged range is added to `waiting`, so that its repair can start. */
   onWaiting: () => void = () => undefined
-  /** Another replica may have these. Readers of their damaged records wait. */
+  /** Damaged ranges that another replica may still repair. Readers of their damaged records wait. */
   readonly waiting = new RangeSet()
-  /** No replica has these. Readers skip their damaged records. */
+  /** Damaged ranges that no replica can repair. Readers skip their damaged records. */
   readonly lost = new RangeSet()
-  /** The log before this offset has expired at another replica, or is in segments here. Its absence is no loss. */
+  /** Log data before this offset has expired at another replica or is in local segments, so it is not lost. */
   expiredEnd = 0
   readonly sorted = new MissingSorted()
   /** Topics whose queues this store has deleted, although its master has them. The next start rebuilds them. */
   undeleted: readonly string[] = []
-  /** Whether the log may have been longer than this store knows. */
+  /** Whether the end of the log may be missing, for example after damage or a power loss. */
   isEndOpen = false
-  /** Whether a master without a sign of a loss waits for one slave, because its store may be an old copy. Not saved. */
+  /**
+   * Whether a master with no sign of data loss waits for one slave, because its store may be a stale copy. Not saved.
+   */
   isEndUnchecked = false
   /** Whether the recovery must set `isEndOpen`, whatever the files show. Set before the store opens. */
   startsWithOpenEnd = false
-  /** Why the repair does not advance, and what to do. Set by the repairer. */
+  /** Why the repair is stuck, and what the operator should do. Set by the repairer. */
   obstacle: string | undefined
-  /** Since the store was opened. */
+  /** Number of log bytes repaired since the store was opened. */
   repairedBytes = 0
   readonly #host: Host
   readonly #log: CommitLog
-  readonly #file: SavedState<DamageNote>
-  /** Files whose time of modification may be that of a repair. */
+  readonly #file: SavedState<DamageState>
+  /** Log files whose modification time may come from a repair instead of an append. */
   readonly #rewritten = new RangeSet()
   readonly #suspects: RangeSet
   #isNeeded = false
-  /** See `lacksOf`. */
-  #savedLacks: string
-  #sinceMs = 0
-  #saved: string
+  /** The result of `missingDataKey` for the last saved state. */
+  #savedMissingDataKey: string
+  #waitingSinceMs = 0
+  #savedJson: string
 
-  /** @param suspects see `LogChecksums.suspects` */
+  /** @param suspects damaged records that pass their own checks; saved together with this state */
   constructor(host: Host, rootDir: string, log: CommitLog, suspects: RangeSet) {
     this.#suspects = suspects
     this.#host = host
     this.#log = log
     this.#file = DAMAGE_FILE.in(host.disk, rootDir)
-    this.#saved = JSON.stringify(this.#note)
-    this.#savedLacks = lacksOf(this.#note)
+    this.#savedJson = JSON.stringify(this.#state)
+    this.#savedMissingDataKey = missingDataKey(this.#state)
   }
 
   countRepaired(bytes: number): void {
@@ -77,44 +79,44 @@ export class LogDamage {
     return !this.waiting.isEmpty
   }
 
-  /** How long something has been waiting without a break. */
+  /** How long `waiting` has been non-empty without a break. */
   get waitingMs(): number {
-    return this.isWaiting ? this.#host.clock.monoMs() - this.#sinceMs : 0
+    return this.isWaiting ? this.#host.clock.monoMs() - this.#waitingSinceMs : 0
   }
 
-  /** Whether the queues, or the state of a master, depend on what waits. Then this store must not accept messages. */
+  /** Whether the queues or a master's state depend on an unrepaired range. Then the store must not accept messages. */
   get isNeeded(): boolean {
     return this.#isNeeded && this.isWaiting
   }
 
   /** Whether this store must not serve as a master or leader before a repair of its log or segments. */
-  get holdsMaster(): boolean {
-    return this.isNeeded || this.sorted.holdsMaster
+  get blocksMasterRole(): boolean {
+    return this.isNeeded || this.sorted.blocksMasterRole
   }
 
   get ranges(): readonly Range[] {
     return [...this.waiting.ranges, ...this.lost.ranges]
   }
 
-  /** What this replica lacks, and what to do; undefined if nothing waits. */
+  /** Operator text: what this replica lacks and what to do; undefined if no repair is pending. */
   get problem(): string | undefined {
     if (this.undeleted.length > 0)
       return `it lacks the queues of ${this.undeleted[0]}, which its master has not deleted. Its next start rebuilds them`
     const [first] = this.waiting.ranges
     const { obstacle, problem } = this.sorted
-    if (!first && !this.isEndInDoubt) return problem && withObstacle(problem, obstacle)
+    if (!first && !this.isEndInDoubt) return problem && withRepairAdvice(problem, obstacle)
     const what = first
       ? `${this.waiting.size} bytes of its log are damaged or missing, from offset ${first.from} on`
       : 'the end of its log may be missing'
-    return withObstacle(what, this.obstacle ?? obstacle)
+    return withRepairAdvice(what, this.obstacle ?? obstacle)
   }
 
   overlaps(from: number, end: number): boolean {
     return this.waiting.overlaps(from, end) || this.lost.overlaps(from, end)
   }
 
-  /** @throws AwaitsRepair */
-  refuseWaiting(from: number, end: number): void {
+  /** @throws AwaitsRepair if the log range overlaps damage that another replica may still repair */
+  throwIfAwaitingRepair(from: number, end: number): void {
     if (this.waiting.overlaps(from, end)) throw new AwaitsRepair()
   }
 
@@ -123,7 +125,7 @@ export class LogDamage {
     const { fileBytes } = this.#log.files
     for (const part of this.lost.outside(range)) {
       if (!this.isWaiting) {
-        this.#sinceMs = this.#host.clock.monoMs()
+        this.#waitingSinceMs = this.#host.clock.monoMs()
         this.#isNeeded = false
         this.#host.log.warn(part, 'a part of the log is damaged or missing; asking the other replicas for it')
       }
@@ -136,16 +138,16 @@ export class LogDamage {
     }
   }
 
-  /** Lets a whole record count as damaged until a replica confirms or replaces it. */
-  dispute(record: Range): void {
+  /** Treats a valid-looking record as damaged until another replica confirms or replaces it. */
+  markSuspect(record: Range): void {
     this.#suspects.add(record)
     this.add(record)
   }
 
-  /** Sets `holdsMaster` until nothing waits. */
-  need(): void {
+  /** Keeps this store from becoming master (`blocksMasterRole`) until all pending repairs are done. */
+  requireRepair(): void {
     this.#isNeeded = true
-    this.sorted.need()
+    this.sorted.requireRepair()
     this.tryToSave()
   }
 
@@ -155,7 +157,7 @@ export class LogDamage {
     this.lost.delete(range)
   }
 
-  /** Forgets what has expired, or was cut off. */
+  /** Forgets the damaged ranges that have expired or were truncated from the log. */
   trim(): void {
     const expired = { from: 0, end: this.#log.minOffset }
     this.#rewritten.delete(expired)
@@ -163,7 +165,7 @@ export class LogDamage {
     this.delete({ from: this.#log.end, end: Number.POSITIVE_INFINITY })
   }
 
-  /** Wall clock time of the last append to a file. After a repair, that of the next file is the best limit. */
+  /** Wall clock time of the last append to a log file. For a repaired file, the next file's time is the best bound. */
   appendedMs(start: number): number {
     const { files } = this.#log
     let at = start
@@ -172,7 +174,7 @@ export class LogDamage {
   }
 
   /**
-   * The ranges can be outdated, so a repair examines them first.
+   * Loads the saved damage state. Its ranges can be outdated, so a repair examines them first.
    * @throws MqError storeUnreadable
    */
   load(): void {
@@ -182,7 +184,7 @@ export class LogDamage {
     for (const range of note.suspects) this.#suspects.add(range)
     this.sorted.isIncomplete ||= note.lacksSorted
     this.undeleted = note.undeleted
-    this.#savedLacks = lacksOf(note)
+    this.#savedMissingDataKey = missingDataKey(note)
     if (!this.hasReplicas()) return
     this.sorted.needed = note.neededSorted
     for (const range of note.lost) this.lost.add(range)
@@ -190,26 +192,26 @@ export class LogDamage {
     this.expiredEnd = note.expiredEnd
     this.isEndOpen = note.isEndOpen
     this.#isNeeded = note.isNeeded
-    this.#saved = JSON.stringify(note)
+    this.#savedJson = JSON.stringify(note)
   }
 
   /** Whether the next start would find the present state. */
   get isSaved(): boolean {
-    return JSON.stringify(this.#note) === this.#saved
+    return JSON.stringify(this.#state) === this.#savedJson
   }
 
-  /** @throws the disk's error */
+  /** Saves the damage state durably if it has changed. @throws the disk's error */
   save(): void {
-    const note = this.#note
+    const note = this.#state
     const text = JSON.stringify(note)
     const isWanted = this.hasReplicas() || !this.#rewritten.isEmpty || !this.#suspects.isEmpty
-    if ((text === this.#saved || !isWanted) && lacksOf(note) === this.#savedLacks) return
+    if ((text === this.#savedJson || !isWanted) && missingDataKey(note) === this.#savedMissingDataKey) return
     this.#file.replaceSync(note)
-    this.#savedLacks = lacksOf(note)
-    this.#saved = text
+    this.#savedMissingDataKey = missingDataKey(note)
+    this.#savedJson = text
   }
 
-  /** A full disk must not prevent a repair in place, or a stop. */
+  /** Like `save`, but only logs errors: a full disk must not prevent an in-place repair or a stop. */
   tryToSave(): void {
     try {
       this.save()
@@ -218,7 +220,7 @@ export class LogDamage {
     }
   }
 
-  get #note(): DamageNote {
+  get #state(): DamageState {
     const { expiredEnd, isEndOpen, isNeeded, lost, waiting } = this
     return {
       waiting: waiting.ranges,
@@ -235,12 +237,12 @@ export class LogDamage {
   }
 }
 
-/** The part of a note that counts without replicas too. */
-function lacksOf({ lacksSorted, undeleted }: DamageNote): string {
+/** The part of the damage state that must be saved even without replicas, as a string for comparison. */
+function missingDataKey({ lacksSorted, undeleted }: DamageState): string {
   return `${lacksSorted} ${undeleted.join()}`
 }
 
-function withObstacle(what: string, obstacle: string | undefined): string {
+function withRepairAdvice(what: string, obstacle: string | undefined): string {
   return obstacle === undefined
     ? `${what}. Wait until it has them from another replica`
     : `${what}, and ${obstacle}`

@@ -4,7 +4,7 @@ import type { FileSequence } from '../files/file-sequence.ts'
 /** Unit that a disk writes completely or not at all. */
 export const SECTOR_BYTES = 512
 
-/** More zeros than the numbers in a record's header can have in a row. */
+/** This many consecutive zeros indicate a torn write: the numbers in a valid record header never have so many. */
 const TORN_ZEROS = 24
 
 /**
@@ -24,13 +24,13 @@ export interface LogGap {
   /** Offset at which the log continues. */
   readonly end: number
   readonly reason: string
-  /** The damaged record, if its queue and queue offset are reliable. Valid during the call. */
+  /** The damaged record, if its queue and queue offset are reliable. Valid only during the callback. */
   readonly record: RecordScan | undefined
 }
 
-/** Controls how a walk through the log handles gaps. */
+/** Controls how a `LogWalk` handles damaged ranges (gaps). */
 export interface GapRule {
-  /** Offset up to which there may be records. Read when the walk finds something else. */
+  /** Log offset up to which there may be records. Read only when the walk finds something that is not a record. */
   readonly end: number
   /**
    * Offset that the log is known to reach, so that its last records may be damaged too. Default:
@@ -39,12 +39,12 @@ export interface GapRule {
   readonly knownEnd?: number
   /** Called before `end` is read, if the walk finds bytes that are neither a whole record nor zeros. */
   onBad?(offset: number): void
-  /** Whether the walk continues after the gap. */
+  /** Whether the walk skips this damaged range and continues after it. */
   passes(gap: LogGap): boolean
 }
 
 /** Returns a rule that skips all gaps up to `end`. */
-export function passAll(end: number, onGap: (gap: LogGap) => void = () => undefined): GapRule {
+export function skipAllGaps(end: number, onGap: (gap: LogGap) => void = () => undefined): GapRule {
   return {
     end,
     passes: (gap) => {
@@ -60,16 +60,16 @@ export function passAll(end: number, onGap: (gap: LogGap) => void = () => undefi
  */
 export function isTorn(files: FileSequence, { from, end }: LogGap): boolean {
   const first = from - ((from - files.startOf(from)) % SECTOR_BYTES)
-  if (lacksLengthBegin(files, from, end, first + SECTOR_BYTES - from)) return true
+  if (hasTornLengthField(files, from, end, first + SECTOR_BYTES - from)) return true
   const buffer = Buffer.alloc(READ_BYTES + TORN_ZEROS)
-  // a lost sector can end within the first bytes of the next record, which are zeros anyway
+  // A lost sector can end within the first bytes of the next record, which are zeros anyway.
   const zerosEnd = end + LENGTH_ZEROS
   for (let at = first; at < end; at += READ_BYTES) {
     const part = buffer.subarray(0, files.readSync(buffer, at))
     const isZeroBetween = (begin: number, until: number): boolean =>
       at + begin >= from && at + until <= zerosEnd && isZero(part, begin, until)
     for (let border = 0; border < part.length; border += SECTOR_BYTES) {
-      // a record that begins just before the border has fewer zeros there
+      // A record that begins just before the sector boundary has room for fewer zeros.
       const zerosFrom = Math.max(border + SECTOR_BYTES - TORN_ZEROS, from - at)
       const isEndLost = border + SECTOR_BYTES - zerosFrom > LENGTH_ZEROS
       if (isZeroBetween(border, border + TORN_ZEROS)) return true
@@ -84,7 +84,7 @@ export function isTorn(files: FileSequence, { from, end }: LogGap): boolean {
  * sector that was saved before the record was written. They are too few to be recognised by their
  * zeros, because most lengths begin with zeros.
  */
-function lacksLengthBegin(files: FileSequence, from: number, end: number, lostBytes: number): boolean {
+function hasTornLengthField(files: FileSequence, from: number, end: number, lostBytes: number): boolean {
   if (lostBytes > LENGTH_ZEROS) return false
   const record = Buffer.alloc(Math.min(end - from, LENGTH_MAX))
   const bytes = files.readSync(record, from)

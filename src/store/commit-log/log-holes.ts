@@ -19,10 +19,10 @@ export const HOLES_FILE = new StateFile<readonly number[]>('ternmq/holes', {
 })
 
 /**
- * Lost files of the log that an operator has accepted as lost (`acceptHole`; R17). Each is replaced
- * by a file that consists of one blank, which RocketMQ and every walk skip. `<store>/ternmq/holes`
- * lists them. Readers skip queue entries that point into them, so that all other messages are
- * served. A replica makes such a file by itself, and its readers wait while another replica may have the real one.
+ * Log files that an operator has accepted as lost (`acceptHole`; R17), listed in `<store>/ternmq/holes`. Each is
+ * replaced by a file with only an end-of-file marker (blank), which RocketMQ and `LogWalk` skip. Readers skip queue
+ * entries that point there, so all other messages are served. A replica creates such a file by itself, and its readers
+ * wait while another replica may have the original.
  */
 export class LogHoles {
   readonly #file: SavedState<readonly number[]>
@@ -54,12 +54,12 @@ export class LogHoles {
     return this.has(physicalOffset) && !this.#damage?.waiting.overlaps(physicalOffset, physicalOffset + 1)
   }
 
-  /** Lets the next `load` replace a missing file. */
+  /** Records a log file as lost, so that the next `load` replaces it with a placeholder. */
   expect(start: number): void {
     this.#save([...new Set([...(this.#file.read() ?? []), start])])
   }
 
-  /** Makes a hole an ordinary file of zeros, before a repair writes to it. */
+  /** Turns the placeholder for a lost file into an ordinary file of zeros, before a repair writes to it. */
   reopen(start: number): void {
     if (!this.has(start)) return
     this.#files.wipeFrom(start)
@@ -93,18 +93,18 @@ export class LogHoles {
     this.#starts = this.#file.read() ?? []
     this.#files.load(repairsFrom, {
       has: (start) => this.#starts.includes(start) || (start >= known.from && start < known.end),
-      accepts: (start) => accepts && this.#accept(start),
+      accepts: (start) => accepts && this.#acceptLoss(start),
     })
     this.#files.cover(known)
     this.#starts = this.#starts.filter((start) => this.#files.has(start))
-    // restored files are removed from the list: if lost again, they must be accepted again
-    if (this.#starts.some((start) => this.#isBack(start)))
-      this.#save(this.#starts.filter((start) => !this.#isBack(start)))
-    // a kill may have come between creating the file and writing its blank
-    for (const start of this.#starts) this.#blank(start)
+    // Restored files leave the list, so that an operator must accept a second loss again.
+    if (this.#starts.some((start) => this.#isRestored(start)))
+      this.#save(this.#starts.filter((start) => !this.#isRestored(start)))
+    // Rewrite each placeholder: a kill may have come between creating the file and writing its blank.
+    for (const start of this.#starts) this.#writePlaceholder(start)
   }
 
-  #accept(start: number): true {
+  #acceptLoss(start: number): true {
     const { fileBytes } = this.#files
     this.#log.error(
       { path: this.#files.pathOf(start), from: start, end: start + fileBytes },
@@ -120,14 +120,14 @@ export class LogHoles {
   }
 
   /** Whether the lost file was restored. */
-  #isBack(start: number): boolean {
+  #isRestored(start: number): boolean {
     const head = Buffer.alloc(BLANK_BYTES)
     this.#files.readSync(head, start)
     return head.some((byte) => byte !== 0) && !head.equals(this.#blankHead)
   }
 
-  #blank(start: number): void {
-    // after a failed sync, ext4 saves nothing until the file is truncated
+  #writePlaceholder(start: number): void {
+    // After a failed sync, ext4 saves nothing until the file is truncated.
     this.#files.wipeFrom(start)
     writeAll(this.#files.fileAt(start), this.#blankHead, 0)
     this.#files.datasyncSync(start)
@@ -141,7 +141,7 @@ export class LogHoles {
   }
 }
 
-/** @throws MqError badBody */
+/** Parses the start offsets of the lost log files. @throws MqError badBody */
 function decode(content: Buffer): number[] {
   const starts = content
     .toString()

@@ -1,27 +1,27 @@
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
-import type { QuickReads } from '../files/quick-reads.ts'
-import { CHECKED_BYTES } from '../files/read-check.ts'
+import type { SyncReadPolicy } from '../files/quick-reads.ts'
+import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 import type { SliceList } from '../files/slice-list.ts'
 import type { CommitLog } from './commit-log.ts'
-import { durableEndOfFile, LoadedRanges, type LoadLimits, type Pages, pagesOf } from './loaded-ranges.ts'
-import { ReadDensity, RUN_BYTES_MIN } from './read-density.ts'
+import { durableEndOfFile, LoadedRanges, type LoadLimits, type PageRange, pagesOf } from './loaded-ranges.ts'
+import { ReadDensity, SEPARATE_READ_BYTES_MIN } from './read-density.ts'
 import { UpcomingRecords } from './upcoming-records.ts'
 
 /** Bytes read at once from a part of the log that is no longer in the tail's memory. */
 export const LOG_BLOCK_BYTES = 128 * 1024
 
-/** One bit for each page of a block. */
+/** Bit mask with one bit set for each page of a block. */
 const ALL_PAGES = -1
 
-/** Blocks that one read may load synchronously. */
-const QUICK_BLOCKS_MAX = 16
+/** Maximum number of blocks that one read may load synchronously. */
+const SYNC_BLOCKS_MAX = 16
 
 /** Maximum total size of the ranges that one read loads synchronously. It has room for a body of 1 MiB. */
-const RUNS_BYTES_MAX = 1152 * 1024
+const SYNC_RANGES_BYTES_MAX = 1152 * 1024
 
-/** Maximum number of such ranges. */
-const RUNS_MAX = 48
+/** Maximum number of ranges that one read loads synchronously without their blocks. */
+const SYNC_RANGES_MAX = 48
 
 /**
  * Reads records without copying them: from the tail's memory, or from blocks of the files. Blocks
@@ -32,49 +32,46 @@ const RUNS_MAX = 48
  * A cached block is compared with its checksums when it is first used: as a whole, or else page by page.
  */
 export class LogReader {
-  /** Set by the caller before it locates the records of these entries. */
+  /** The queue entries of the current read, as hints for loading. The caller sets them before `locate`. */
   readonly upcoming = new UpcomingRecords()
   readonly #log: CommitLog
   readonly #cache: BlockCache
-  readonly #quick: QuickReads
+  readonly #syncReadPolicy: SyncReadPolicy
   readonly #settings: { readonly readsAhead?: boolean }
   readonly #blocksPerFile: number
   readonly #density = new ReadDensity(this.upcoming, LOG_BLOCK_BYTES)
-  readonly #loaded: LoadedRanges
-  #runsLeft = 0
-  #quickBlocksLeft = 0
-  /**
-   * Memory of the ranges that this read has loaded on their own. Allocated with the first one, and
-   * reused by the next read.
-   */
-  #runs: Buffer | undefined
-  #runsEnd = 0
+  readonly #loadedRanges: LoadedRanges
+  #syncRangesLeft = 0
+  #syncBlocksLeft = 0
+  /** Buffer for the ranges that this read has loaded without their blocks. Allocated lazily and reused. */
+  #rangeBuffer: Buffer | undefined
+  #rangeBufferEnd = 0
   /** Memory in which the last record was found. The next record is most likely there too. */
-  #near: Buffer | undefined
+  #lastBuffer: Buffer | undefined
   /**
    * Whether the last range comes from the tail's memory, as this process wrote it. Data from files
    * may have changed since.
    */
   isFromTail = false
-  /** Whether all of the last range has matched checksums of the log. */
+  /** Whether the whole range that was located last has matched the log's checksums. */
   isVerified = false
-  /** The block that `#near` belongs to, unless that is the tail's memory. */
-  #nearCached: Block | undefined
-  /** Log offsets that `#near` covers, up to where the next block must be read ahead. */
-  #nearFrom = 0
-  #nearEnd = 0
+  /** The cached block that `#lastBuffer` belongs to; undefined if that buffer is in the in-memory tail. */
+  #lastBlock: Block | undefined
+  /** Log offsets that `#lastBuffer` covers. They end early where the next block must be read ahead. */
+  #lastBufferFrom = 0
+  #lastBufferEnd = 0
 
   constructor(
     log: CommitLog,
     cache: BlockCache,
-    quick: QuickReads,
+    quick: SyncReadPolicy,
     settings: { readonly readsAhead?: boolean } = {},
   ) {
     this.#settings = settings
     this.#log = log
     this.#cache = cache
-    this.#quick = quick
-    this.#loaded = new LoadedRanges(log, cache)
+    this.#syncReadPolicy = quick
+    this.#loadedRanges = new LoadedRanges(log, cache)
     this.#blocksPerFile = Math.ceil(log.files.fileBytes / LOG_BLOCK_BYTES)
   }
 
@@ -84,10 +81,10 @@ export class LogReader {
 
   /** Starts a new read and resets its limits. */
   begin(): void {
-    this.#quickBlocksLeft = QUICK_BLOCKS_MAX
-    this.#runsEnd = 0
-    this.#runsLeft = RUNS_MAX
-    this.#near = undefined
+    this.#syncBlocksLeft = SYNC_BLOCKS_MAX
+    this.#rangeBufferEnd = 0
+    this.#syncRangesLeft = SYNC_RANGES_MAX
+    this.#lastBuffer = undefined
     this.#cache.begin()
   }
 
@@ -98,34 +95,34 @@ export class LogReader {
    * @returns false if the range is not available; use `loaderOf` then, for its first record
    */
   locate(offset: number, bytes: number, slices: SliceList): boolean {
-    if (this.#near && offset >= this.#nearFrom && offset + bytes <= this.#nearEnd) {
-      const cached = this.#nearCached
+    if (this.#lastBuffer && offset >= this.#lastBufferFrom && offset + bytes <= this.#lastBufferEnd) {
+      const cached = this.#lastBlock
       this.isFromTail = !cached
       this.isVerified =
-        cached !== undefined && this.#verifyPages(cached, this.#nearFrom, offset, offset + bytes)
-      slices.add(this.#near, offset - this.#nearFrom, offset - this.#nearFrom + bytes)
+        cached !== undefined && this.#verifyPages(cached, this.#lastBufferFrom, offset, offset + bytes)
+      slices.add(this.#lastBuffer, offset - this.#lastBufferFrom, offset - this.#lastBufferFrom + bytes)
       return true
     }
     const chunk = this.#log.tail.find(offset)
     this.isFromTail = chunk !== undefined
     this.isVerified = !chunk
     if (chunk) {
-      // several records may continue in the next chunk
+      // A range of several records may continue in the next chunk.
       if (offset + bytes > chunk.base + chunk.used) return false
       slices.add(chunk.buffer, offset - chunk.base, offset - chunk.base + bytes)
-      this.#setNear(chunk.buffer, chunk.base, chunk.base + chunk.used, undefined)
+      this.#setLastBuffer(chunk.buffer, chunk.base, chunk.base + chunk.used, undefined)
       return true
     }
-    if (!this.#usesBlocks(offset, bytes)) return this.#takeAlone(offset, bytes, slices)
-    if (this.#takeLoaded(offset, bytes, slices)) return true
-    const isRun = bytes >= RUN_BYTES_MIN && !this.#cache.find(this.#blockOf(offset))
-    if (isRun && this.#takeRun(offset, bytes, slices)) return true
-    if (!this.#takeBlocks(offset, bytes, slices)) return false
+    if (!this.#usesBlocks(offset, bytes)) return this.#addWithoutBlocks(offset, bytes, slices)
+    if (this.#addFromLoadedRanges(offset, bytes, slices)) return true
+    const isRun = bytes >= SEPARATE_READ_BYTES_MIN && !this.#cache.find(this.#blockOf(offset))
+    if (isRun && this.#addBySyncRead(offset, bytes, slices)) return true
+    if (!this.#addFromBlocks(offset, bytes, slices)) return false
     this.#readAhead(offset + bytes)
     return true
   }
 
-  /** Each record lies in one chunk of memory or in the durable part of one file. Other ranges are no records. */
+  /** Whether a range can be a record: each record lies in one memory chunk or in the durable part of one file. */
   mayBeRecord(offset: number, bytes: number): boolean {
     const chunk = this.#log.tail.find(offset)
     return offset + bytes <= (chunk ? chunk.base + chunk.used : durableEndOfFile(this.#log, offset))
@@ -140,12 +137,13 @@ export class LogReader {
     )
   }
 
-  /** Takes a range without loading its blocks. */
-  #takeAlone(offset: number, bytes: number, slices: SliceList): boolean {
+  /** Adds a range to `slices` without loading the cache blocks around it. */
+  #addWithoutBlocks(offset: number, bytes: number, slices: SliceList): boolean {
     const isCached = bytes <= LOG_BLOCK_BYTES && this.#isCached(offset) && this.#isCached(offset + bytes - 1)
-    if (isCached && this.#takeBlocks(offset, bytes, slices)) return true
-    if (!this.#takeLoaded(offset, bytes, slices) && !this.#takeRun(offset, bytes, slices)) return false
-    if (bytes < RUN_BYTES_MIN) this.#density.noteRead(this.#blockOf(offset))
+    if (isCached && this.#addFromBlocks(offset, bytes, slices)) return true
+    if (!this.#addFromLoadedRanges(offset, bytes, slices) && !this.#addBySyncRead(offset, bytes, slices))
+      return false
+    if (bytes < SEPARATE_READ_BYTES_MIN) this.#density.recordPartialRead(this.#blockOf(offset))
     return true
   }
 
@@ -153,7 +151,7 @@ export class LogReader {
     return this.#cache.find(this.#blockOf(offset)) !== undefined
   }
 
-  #takeBlocks(offset: number, bytes: number, slices: SliceList): boolean {
+  #addFromBlocks(offset: number, bytes: number, slices: SliceList): boolean {
     const { count, bytes: bytesBefore } = slices
     const endBefore = slices.ends[count - 1] ?? 0
     const end = offset + bytes
@@ -168,7 +166,7 @@ export class LogReader {
       }
       if (!this.#verifyPages(cached, blockStart, at, partEnd)) this.isVerified = false
       slices.add(cached.buffer, at - blockStart, partEnd - blockStart)
-      this.#nearBlock(cached, blockStart, end)
+      this.#rememberBlock(cached, blockStart, end)
       at = partEnd
     }
     return true
@@ -186,17 +184,17 @@ export class LogReader {
   loaderOf(offset: number, bytes: number, limits: LoadLimits): () => Promise<void> {
     const planned = this.#usesBlocks(offset, bytes)
       ? undefined
-      : this.#loaded.plan(offset, bytes, this.upcoming, limits)
+      : this.#loadedRanges.plan(offset, bytes, this.upcoming, limits)
     return () => this.#load(offset, bytes, planned)
   }
 
-  async #load(offset: number, bytes: number, planned: readonly Pages[] | undefined): Promise<void> {
+  async #load(offset: number, bytes: number, planned: readonly PageRange[] | undefined): Promise<void> {
     const last = this.#blockOf(offset + bytes - 1)
     try {
-      if (planned) await this.#loaded.load(planned)
+      if (planned) await this.#loadedRanges.load(planned)
       else for (let block = this.#blockOf(offset); block <= last; block++) await this.#loadBlock(block)
     } catch (error) {
-      // the file has expired in the meantime: the next read reports that
+      // Ignore the error if the file has expired in the meantime; the next read reports the expiry.
       if (errnoOf(error) !== 'ENOENT' || offset >= this.#log.minOffset) throw error
     }
   }
@@ -208,8 +206,8 @@ export class LogReader {
   readSync(offset: number, bytes: number): Buffer {
     const known = this.inTail(offset, bytes)
     if (known) return known
-    const target = this.#targetFor(offset, bytes)
-    return this.#checked(target, offset, this.#log.files.readRawSync(target, offset))
+    const target = this.#allocateForRange(offset, bytes)
+    return this.#zeroIfDamaged(target, offset, this.#log.files.readRawSync(target, offset))
   }
 
   /**
@@ -228,17 +226,17 @@ export class LogReader {
    * @throws MqError notFound when the range is outside the durable log
    */
   async read(offset: number, bytes: number): Promise<Buffer> {
-    const target = this.#targetFor(offset, bytes)
-    return this.#checked(target, offset, await this.#log.files.readRaw(target, offset))
+    const target = this.#allocateForRange(offset, bytes)
+    return this.#zeroIfDamaged(target, offset, await this.#log.files.readRaw(target, offset))
   }
 
-  #checked(target: Buffer, offset: number, count: number): Buffer {
+  #zeroIfDamaged(target: Buffer, offset: number, count: number): Buffer {
     target.fill(0, count)
     if (target.length > 0 && this.#log.files.has(offset)) this.#verify(target, offset)
     return this.isDamaged(offset, target.length) ? target.fill(0) : target
   }
 
-  #targetFor(offset: number, bytes: number): Buffer {
+  #allocateForRange(offset: number, bytes: number): Buffer {
     if (offset + bytes > this.#log.durableEnd || offset < this.#log.minOffset)
       throw new MqError('notFound', `the log has no ${bytes} bytes at offset ${offset}`)
     return Buffer.allocUnsafe(bytes)
@@ -252,25 +250,25 @@ export class LogReader {
     const block = this.#blockOf(offset)
     this.#cache.drop(block)
     this.#cache.drop(block + 1)
-    this.#loaded.forget(offset)
+    this.#loadedRanges.forget(offset)
   }
 
-  /** Ends the range at the middle of the block, because the next block is requested there. */
-  #nearBlock(block: Block, start: number, end: number): void {
+  /** Remembers a block as `#lastBuffer`, only up to its middle if the reader is before it: read-ahead starts there. */
+  #rememberBlock(block: Block, start: number, end: number): void {
     const { buffer, bytes } = block
     const middle = start + LOG_BLOCK_BYTES / 2
-    this.#setNear(buffer, start, end <= middle ? Math.min(middle, start + bytes) : start + bytes, block)
+    this.#setLastBuffer(buffer, start, end <= middle ? Math.min(middle, start + bytes) : start + bytes, block)
   }
 
   /** @returns whether the pages with this range of a block are intact */
   #verifyPages(block: Block, start: number, from: number, end: number): boolean {
-    const first = ((from - start) / CHECKED_BYTES) | 0
-    const last = ((end - 1 - start) / CHECKED_BYTES) | 0
-    // a block has 32 pages
+    const first = ((from - start) / CHECKSUM_BLOCK_BYTES) | 0
+    const last = ((end - 1 - start) / CHECKSUM_BLOCK_BYTES) | 0
+    // A block has 32 pages, one bit each. Select the pages of the range that are not verified yet.
     const open = (-1 << first) & (-1 >>> (31 - last)) & ~block.checked
     if (open === 0) return true
-    const at = (31 - Math.clz32(open & -open)) * CHECKED_BYTES
-    const pagesEnd = Math.min((32 - Math.clz32(open)) * CHECKED_BYTES, block.bytes)
+    const at = (31 - Math.clz32(open & -open)) * CHECKSUM_BLOCK_BYTES
+    const pagesEnd = Math.min((32 - Math.clz32(open)) * CHECKSUM_BLOCK_BYTES, block.bytes)
     if (!this.#verify(block.buffer.subarray(at, pagesEnd), start + at)) return false
     const isFirstUse = block.checked === 0 && block.bytes === LOG_BLOCK_BYTES
     block.checked |= isFirstUse && this.#log.files.check?.isIntact?.(block.buffer, start) ? ALL_PAGES : open
@@ -281,11 +279,11 @@ export class LogReader {
     return this.#log.files.check?.verify(bytes, offset) === 'intact'
   }
 
-  #setNear(buffer: Buffer, from: number, end: number, cached: Block | undefined): void {
-    this.#near = buffer
-    this.#nearCached = cached
-    this.#nearFrom = from
-    this.#nearEnd = end
+  #setLastBuffer(buffer: Buffer, from: number, end: number, cached: Block | undefined): void {
+    this.#lastBuffer = buffer
+    this.#lastBlock = cached
+    this.#lastBufferFrom = from
+    this.#lastBufferEnd = end
   }
 
   /**
@@ -296,45 +294,47 @@ export class LogReader {
     if (cached && cached.bytes >= bytes) return cached
     const { files, durableEnd } = this.#log
     const start = this.#startOf(block)
-    if (this.#quickBlocksLeft === 0 || !this.#quick.allows(this.#log.writtenEnd - start)) return undefined
-    this.#quickBlocksLeft--
+    if (this.#syncBlocksLeft === 0 || !this.#syncReadPolicy.allows(this.#log.writtenEnd - start))
+      return undefined
+    this.#syncBlocksLeft--
     try {
       const read = this.#cache.loadSync(block, this.#bytesOf(start), (target) =>
-        this.#quick.run(() => Math.min(files.readRawSync(target, start), durableEnd - start)),
+        this.#syncReadPolicy.run(() => Math.min(files.readRawSync(target, start), durableEnd - start)),
       )
-      this.#density.noteLoaded(block)
+      this.#density.recordBlockLoad(block)
       return read.bytes >= bytes ? read : undefined
     } catch {
-      // the load meets the same error and reports it
+      // The asynchronous load hits the same error and reports it.
       return undefined
     }
   }
 
-  /** Reads a range into the memory of this read, if that can be done quickly. */
-  #takeRun(offset: number, bytes: number, slices: SliceList): boolean {
+  /** Reads a range synchronously into `#rangeBuffer` and adds it to `slices`, if the read is likely to be fast. */
+  #addBySyncRead(offset: number, bytes: number, slices: SliceList): boolean {
     const { files, writtenEnd } = this.#log
     const { end, from } = pagesOf(this.#log, offset, bytes)
-    const at = this.#runsEnd
-    if (this.#runsLeft === 0 || at + end - from > RUNS_BYTES_MAX || offset + bytes > end) return false
-    if (!this.#quick.allows(writtenEnd - offset)) return false
-    this.#runs ??= Buffer.allocUnsafeSlow(RUNS_BYTES_MAX)
-    const run = this.#runs.subarray(at, at + end - from)
+    const at = this.#rangeBufferEnd
+    if (this.#syncRangesLeft === 0 || at + end - from > SYNC_RANGES_BYTES_MAX || offset + bytes > end)
+      return false
+    if (!this.#syncReadPolicy.allows(writtenEnd - offset)) return false
+    this.#rangeBuffer ??= Buffer.allocUnsafeSlow(SYNC_RANGES_BYTES_MAX)
+    const run = this.#rangeBuffer.subarray(at, at + end - from)
     try {
-      if (this.#quick.run(() => files.readRawSync(run, from)) < run.length) return false
+      if (this.#syncReadPolicy.run(() => files.readRawSync(run, from)) < run.length) return false
     } catch {
-      // the load meets the same error and reports it
+      // The asynchronous load hits the same error and reports it.
       return false
     }
-    this.#runsLeft--
-    this.#runsEnd += run.length
+    this.#syncRangesLeft--
+    this.#rangeBufferEnd += run.length
     this.isVerified = this.#verify(run, from)
-    // the checks of records cache the view of their buffer
-    slices.add(this.#runs, at + offset - from, at + offset - from + bytes)
+    // Pass the shared buffer, not a subarray, because the record checks cache one view per buffer.
+    slices.add(this.#rangeBuffer, at + offset - from, at + offset - from + bytes)
     return true
   }
 
-  #takeLoaded(offset: number, bytes: number, slices: SliceList): boolean {
-    const range = this.#loaded.find(offset, bytes)
+  #addFromLoadedRanges(offset: number, bytes: number, slices: SliceList): boolean {
+    const range = this.#loadedRanges.find(offset, bytes)
     if (!range) return false
     range.isVerified ??= this.#verify(range.buffer, range.from)
     this.isVerified = range.isVerified
@@ -373,9 +373,9 @@ export class LogReader {
     const block = this.#blockOf(offset)
     if (offset - this.#startOf(block) < LOG_BLOCK_BYTES / 2 || this.#settings.readsAhead === false) return
     const next = this.#startOf(block + 1)
-    if (this.#quick.allows(this.#log.writtenEnd - next)) return
+    if (this.#syncReadPolicy.allows(this.#log.writtenEnd - next)) return
     if (this.#cache.has(block + 1) || next >= this.#log.durableEnd || this.#log.tail.find(next)) return
-    // the reader that needs the block meets the same error and reports it
+    // The reader that needs the block hits the same error and reports it.
     this.#loadBlock(block + 1).catch(() => undefined)
   }
 
@@ -389,6 +389,6 @@ export class LogReader {
       target.fill(0, await files.readRaw(target, start))
       return Math.min(bytes, durableEnd - start)
     })
-    this.#density.noteLoaded(block)
+    this.#density.recordBlockLoad(block)
   }
 }

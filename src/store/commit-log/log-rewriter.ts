@@ -49,17 +49,17 @@ export class LogRewriter {
   async #rewrite(): Promise<void> {
     const log = this.#log
     if (log.unwrittenBytes > 0) throw new MqError('busy', 'the log is still being written')
-    // check that the device accepts these bytes before changing the log
+    // Save a copy first. This also proves that the device accepts these bytes before the log is changed.
     await this.#copy.save(log.unsaved)
-    this.#checkOwner()
+    this.#throwIfStopped()
     log.writeAgain()
     await log.datasync()
-    this.#checkOwner()
+    this.#throwIfStopped()
     this.#copy.remove()
   }
 
-  /** After a stop, another process may own the folder. */
-  #checkOwner(): void {
+  /** Throws after a stop, because another process may own the store folder by then. */
+  #throwIfStopped(): void {
     if (this.#isStopped)
       throw new MqError('shuttingDown', 'the store was closed before the log was durable again')
   }

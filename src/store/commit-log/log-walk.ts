@@ -4,7 +4,7 @@ import { type RecordKind, RecordScan } from '../../protocol/message/record-scan.
 import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import { lacksSector } from './lacks-sector.ts'
 import type { GapRule } from './log-gap.ts'
-import { type LogBytes, nextWhole, wholeBytesAt } from './whole-records.ts'
+import { type LogBytes, nextValidRecordOffset, validRecordSizeAt } from './whole-records.ts'
 
 /** Default number of bytes read at once. */
 const READ_BYTES = 4 * 1024 * 1024
@@ -64,12 +64,12 @@ export class LogWalk {
       }
       if (reason === undefined) continue
       if (kind !== 'empty') this.#gaps?.onBad?.(this.end)
-      if (!this.#passGap(reason)) return this.#stop(kind !== 'empty', reason)
+      if (!this.#skipGap(reason)) return this.#stop(kind !== 'empty', reason)
     }
     return this.#stop(false, 'the end of the files')
   }
 
-  /** Why a record that passes its own check is not whole. */
+  /** Why a record that passes its own CRC check is still damaged; undefined if it is not. */
   #hiddenDamage(): string | undefined {
     const { end, record } = this
     if (lacksSector(record, end - this.#files.startOf(end)) || this.#isCutShort())
@@ -78,34 +78,34 @@ export class LogWalk {
   }
 
   /** Continues with the next whole record, if there is one and the rule allows it. */
-  #passGap(reason: string): boolean {
+  #skipGap(reason: string): boolean {
     const from = this.end
     const gaps = this.#gaps
     const dataEnd = gaps?.end ?? 0
     if (!gaps || from >= dataEnd) return false
     const { record } = this
-    // the length may be intact although another part is damaged: then the next record, or the end
-    // of the file, follows after it
+    // The length field may be intact although the record is damaged. Then the next record, or the end of the file,
+    // follows at that distance.
     const ownEnd = record.bytes > 0 ? from + record.bytes : from
     const { knownEnd = 0 } = gaps
-    const whole = nextWhole(this.#files, from + 1, dataEnd)
+    const whole = nextValidRecordOffset(this.#files, from + 1, dataEnd)
     if (whole === dataEnd && from >= knownEnd) return false
     const next = whole === dataEnd ? knownEnd : whole
-    const end = ownEnd > from && this.#isBorder(ownEnd) ? ownEnd : next
-    const isPlaced = record.isPlaced && end === ownEnd
+    const end = ownEnd > from && this.#isRecordBoundary(ownEnd) ? ownEnd : next
+    const isPlaced = record.hasValidLayout && end === ownEnd
     if (!gaps.passes({ from, end, reason, record: isPlaced ? record : undefined })) return false
     this.end = end
     return true
   }
 
   /** Whether a whole record, the blank at the end of the file, or the next file begins here. */
-  #isBorder(offset: number): boolean {
+  #isRecordBoundary(offset: number): boolean {
     const toFileEnd = this.#fileEnd - offset
     if (toFileEnd < HEAD_BYTES) return toFileEnd === 0
     const head = Buffer.alloc(HEAD_BYTES)
     this.#files.readSync(head, offset)
     const isBlank = int32At(head, 4) === RecordMagic.BLANK && int32At(head, 0) === toFileEnd
-    return isBlank || wholeBytesAt(this.#files, offset) > 0
+    return isBlank || validRecordSizeAt(this.#files, offset) > 0
   }
 
   /**

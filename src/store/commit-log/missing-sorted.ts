@@ -1,36 +1,38 @@
 import type { SortedRange } from './damage-file.ts'
 
-/** The sorted records that a replica must get from the others. `LogDamage` saves `isIncomplete` and `needed`. */
+/**
+ * Tracks the segment records that this replica must fetch from others. `LogDamage` saves `isIncomplete` and `needed`.
+ */
 export class MissingSorted {
-  /** Whether other replicas may have records from before the start of this log that its segments lack. */
+  /** Whether this store's segments may lack records from before its log start that other replicas have. */
   isIncomplete = false
-  /** Whether their copy has nearly filled the disk. Dead records are freed from then on, until it is complete. */
+  /** Whether copying segments has nearly filled the disk. Dead records are then freed until the copy is complete. */
   needsSpace = false
-  /** Returns the damaged parts of segments that another replica may have. Set by their repairer. */
+  /** Returns the damaged segment ranges that another replica may still repair. Set by the segment repairer. */
   waiting: () => readonly SortedRange[] = () => []
-  /** Those of them that the state of a master depends on. */
+  /** The damaged segment ranges that must be repaired before this store can be master. */
   needed: readonly SortedRange[] = []
-  /** Why the repair does not advance, and what to do. Set by the repairer. */
+  /** Why the segment repair is stuck, and what the operator should do. Set by the repairer. */
   obstacle: string | undefined
 
-  get holdsMaster(): boolean {
+  get blocksMasterRole(): boolean {
     return this.isIncomplete || this.needed.length > 0
   }
 
-  /** Whether nothing may be sorted or dropped. */
-  get holdsFiles(): boolean {
+  /** Whether no log file may be sorted and no segment dropped, because segments are still being copied. */
+  get blocksReclaiming(): boolean {
     return this.isIncomplete && !this.needsSpace
   }
 
-  /** What is missing; undefined if nothing is. */
+  /** Operator text about the missing segment records; undefined if none are missing. */
   get problem(): string | undefined {
     if (this.isIncomplete) return 'it lacks older messages that are in segments'
     const first = this.needed[0] ?? this.waiting()[0]
     return first && `messages of ${first.topic} in its segments are damaged or missing`
   }
 
-  /** Sets `holdsMaster` until what waits now is repaired. */
-  need(): void {
+  /** Keeps this store from becoming master (`blocksMasterRole`) until the currently damaged ranges are repaired. */
+  requireRepair(): void {
     const waiting = this.waiting()
     if (waiting.length > 0)
       this.needed = waiting.map(({ topic, queueId, from, end }) => ({ topic, queueId, from, end }))

@@ -4,33 +4,33 @@ import type { ReadQueue, UpcomingRecords } from './upcoming-records.ts'
  * Minimum size of a range that is read on its own, without the rest of its blocks. From this size
  * on, loading the block costs more, unless other readers need the rest of it soon.
  */
-export const RUN_BYTES_MIN = 8 * 1024
+export const SEPARATE_READ_BYTES_MIN = 8 * 1024
 
-/** A topic with a smaller share of the log is not read in blocks. */
+/** A topic with a smaller fraction of the log's bytes is read record by record instead of in blocks. */
 const TOPIC_SHARE_MIN = 1 / 8
 
-/** Records of this size are cheap to read alone, unless their own queue has `QUEUE_SHARE_MIN` of the log. */
+/** Records from this size on are read singly, unless their queue has `QUEUE_SHARE_MIN` of the log's bytes. */
 const BIG_RECORD_BYTES = 16 * 1024
 const QUEUE_SHARE_MIN = 7 / 8
 
-/** A queue with fewer records per block cannot pay for a block on its own. */
+/** Loading a whole block for one queue pays off only if the queue has at least this many records in it. */
 const BLOCK_RECORDS_MIN = 2
 
-/** Queues are read in step after so many turns, each within this distance in the log from the one before. */
-const TURNS_MIN = 8
-const TURN_BYTES_MAX = 6 * 1024 * 1024
+/** A topic's queues count as read in lockstep after this many queue switches, each within the distance below. */
+const QUEUE_SWITCHES_MIN = 8
+const SWITCH_DISTANCE_BYTES_MAX = 6 * 1024 * 1024
 
-/** Entries from which a share is estimated. */
+/** Number of queue entries sampled to estimate a queue's fraction of the log. */
 const SAMPLE_ENTRIES = 256
 
-/** A block is loaded when its reader has changed this often. So many reads of pages cost about as much. */
+/** A block is loaded whole once its reader has changed this often, because so many page reads cost about as much. */
 const READER_CHANGES_MIN = 8
 
-/** Blocks for which that is counted. */
-const SLOTS = 128
+/** Number of blocks for which reader changes are counted at a time. */
+const TRACKED_BLOCKS = 128
 
-/** How the records of a queue in `[from, end)` of the log are read. */
-interface Estimate {
+/** Estimate of how densely a queue's records lie in `[from, end)` of the log. It decides how they are read. */
+interface DensityEstimate {
   readonly from: number
   readonly end: number
   /**
@@ -47,11 +47,11 @@ interface Estimate {
 export class ReadDensity {
   readonly #upcoming: UpcomingRecords
   readonly #blockBytes: number
-  readonly #estimates = new WeakMap<ReadQueue, Estimate>()
-  readonly #totals = new WeakMap<object, { readonly count: number; usesLeft: number }>()
-  readonly #turns = new WeakMap<object, { queue: ReadQueue; offset: number; count: number }>()
-  readonly #slots = new Map<number, { block: number; reader: object | undefined; changes: number }>()
-  /** Who needs the record of the last `isScattered`: a thin queue, or else a topic. */
+  readonly #estimates = new WeakMap<ReadQueue, DensityEstimate>()
+  readonly #topicMessageCounts = new WeakMap<object, { readonly count: number; usesLeft: number }>()
+  readonly #queueSwitches = new WeakMap<object, { queue: ReadQueue; offset: number; count: number }>()
+  readonly #blockReaders = new Map<number, { block: number; reader: object | undefined; changes: number }>()
+  /** The reader in the last `isScattered` call: the queue if it has few records per block, else its topic. */
   #reader: object | undefined
 
   constructor(upcoming: UpcomingRecords, blockBytes: number) {
@@ -70,34 +70,39 @@ export class ReadDensity {
     }
     this.#reader = estimate.kind === 'thin' ? queue : queue.ofTopic
     return estimate.kind === 'interleaved'
-      ? this.#countTurns(queue, offset) < TURNS_MIN
+      ? this.#countQueueSwitches(queue, offset) < QUEUE_SWITCHES_MIN
       : estimate.kind !== 'dense'
   }
 
   /** Called when a small part of a block was read on its own. */
-  noteRead(block: number): void {
+  recordPartialRead(block: number): void {
     const reader = this.#reader
-    const slot = this.#slots.get(block % SLOTS)
-    if (slot?.block !== block) this.#slots.set(block % SLOTS, { block, reader, changes: 0 })
+    const slot = this.#blockReaders.get(block % TRACKED_BLOCKS)
+    if (slot?.block !== block) this.#blockReaders.set(block % TRACKED_BLOCKS, { block, reader, changes: 0 })
     else if (slot.reader !== reader) {
       slot.reader = reader
       slot.changes++
     }
   }
 
-  /** If the cache drops the block, its readers must pay for it again. */
-  noteLoaded(block: number): void {
-    const slot = this.#slots.get(block % SLOTS)
+  /** Resets a block's reader count after a load, so that an evicted block must qualify for loading again. */
+  recordBlockLoad(block: number): void {
+    const slot = this.#blockReaders.get(block % TRACKED_BLOCKS)
     if (slot?.block === block) slot.changes = 0
   }
 
   /** Whether many readers have recently needed parts of a block. */
   isShared(block: number): boolean {
-    const slot = this.#slots.get(block % SLOTS)
+    const slot = this.#blockReaders.get(block % TRACKED_BLOCKS)
     return slot?.block === block && slot.changes >= READER_CHANGES_MIN
   }
 
-  #estimate(queue: ReadQueue, from: number, logEnd: number, before: Estimate | undefined): Estimate {
+  #estimate(
+    queue: ReadQueue,
+    from: number,
+    logEnd: number,
+    before: DensityEstimate | undefined,
+  ): DensityEstimate {
     const upcoming = this.#upcoming
     const first = upcoming.indexOf(from)
     let count = Math.min(upcoming.count - first, SAMPLE_ENTRIES)
@@ -108,28 +113,28 @@ export class ReadDensity {
     for (let index = first; index <= last; index++) bytes += upcoming.bytesOf(index)
     const areBig = count > 0 && bytes >= count * BIG_RECORD_BYTES
     if (count < 2 || (count < SAMPLE_ENTRIES && end - from <= this.#blockBytes)) {
-      // the sample is too short. Near the end of the log, blocks cannot waste much
+      // The sample is too short for an estimate. Near the log end, loading whole blocks cannot waste much.
       const isFar = logEnd - from > this.#blockBytes / TOPIC_SHARE_MIN
       return { from, end, kind: before?.kind ?? (areBig || isFar ? 'sparse' : 'dense') }
     }
     const share = bytes / (end - from)
-    const topicShare = share * Math.max(this.#totalOf(queue) / queue.maxOffset, 1)
+    const topicShare = share * Math.max(this.#topicMessageCountOf(queue) / queue.maxOffset, 1)
     if (topicShare < TOPIC_SHARE_MIN) return { from, end, kind: 'sparse' }
     return { from, end, kind: this.#kindInDenseTopic(bytes / count, share) }
   }
 
-  /** @param share of the queue in the log */
-  #kindInDenseTopic(recordBytes: number, share: number): Estimate['kind'] {
+  /** @param share the queue's fraction of the log's bytes */
+  #kindInDenseTopic(recordBytes: number, share: number): DensityEstimate['kind'] {
     if (recordBytes >= BIG_RECORD_BYTES) return share < QUEUE_SHARE_MIN ? 'interleaved' : 'dense'
     const recordsPerBlock = (share * this.#blockBytes) / recordBytes
-    return recordBytes < RUN_BYTES_MIN && recordsPerBlock < BLOCK_RECORDS_MIN ? 'thin' : 'dense'
+    return recordBytes < SEPARATE_READ_BYTES_MIN && recordsPerBlock < BLOCK_RECORDS_MIN ? 'thin' : 'dense'
   }
 
-  /** Notes a read, and returns how often the queues of its topic have taken turns near it. */
-  #countTurns(queue: ReadQueue, offset: number): number {
-    const turn = this.#turns.get(queue.ofTopic)
-    if (!turn || Math.abs(offset - turn.offset) > TURN_BYTES_MAX) {
-      this.#turns.set(queue.ofTopic, { queue, offset, count: 0 })
+  /** Records a read, and returns how often reads near this offset have switched between the topic's queues. */
+  #countQueueSwitches(queue: ReadQueue, offset: number): number {
+    const turn = this.#queueSwitches.get(queue.ofTopic)
+    if (!turn || Math.abs(offset - turn.offset) > SWITCH_DISTANCE_BYTES_MAX) {
+      this.#queueSwitches.set(queue.ofTopic, { queue, offset, count: 0 })
       return 0
     }
     if (turn.queue === queue) return turn.count
@@ -138,12 +143,15 @@ export class ReadDensity {
     return ++turn.count
   }
 
-  /** Messages in the open queues of its topic. They are counted less often in a topic with many queues. */
-  #totalOf({ ofTopic }: ReadQueue): number {
-    const known = this.#totals.get(ofTopic)
+  /** Total messages in the open queues of a queue's topic. Cached longer for topics with many queues. */
+  #topicMessageCountOf({ ofTopic }: ReadQueue): number {
+    const known = this.#topicMessageCounts.get(ofTopic)
     if (known && known.usesLeft-- > 0) return known.count
     const count = ofTopic.queues.reduce((sum, queue) => sum + (queue?.maxOffset ?? 0), 0)
-    this.#totals.set(ofTopic, { count, usesLeft: Math.floor(ofTopic.queues.length / SAMPLE_ENTRIES) })
+    this.#topicMessageCounts.set(ofTopic, {
+      count,
+      usesLeft: Math.floor(ofTopic.queues.length / SAMPLE_ENTRIES),
+    })
     return count
   }
 }

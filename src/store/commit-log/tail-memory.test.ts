@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Slabs } from '../../base/slabs.ts'
+import { SlabAllocator } from '../../base/slabs.ts'
 import { TailMemory } from './tail-memory.ts'
 
 /**
@@ -27,7 +27,7 @@ describe('TailMemory', () => {
   it('frees the slabs of a burst of large messages, and keeps the newest of these', () => {
     const bytes = 4_000_000
     const freed = new Set<object>()
-    const tail = new TailMemory(3 * bytes, new Slabs((slab) => freed.add(slab)))
+    const tail = new TailMemory(3 * bytes, new SlabAllocator((slab) => freed.add(slab)))
     for (let index = 0; index < 17; index++) {
       const chunk = tail.begin(index * bytes, bytes, 0)
       chunk.used = chunk.buffer.fill(index).length

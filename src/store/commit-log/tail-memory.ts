@@ -2,7 +2,7 @@ import { type Buffers, NEW_BUFFERS } from '../../base/buffers.ts'
 
 /** Part of the log's tail in memory: bytes of one CommitLog file, from `base` on. */
 export interface TailChunk {
-  /** A datasync can replace it. */
+  /** The chunk's memory. `TailMemory.saved` can replace it with another buffer after a datasync. */
   buffer: Buffer
   /** Log offset of its first byte. */
   readonly base: number
@@ -32,12 +32,12 @@ export class TailMemory {
   /** Oldest first. Each chunk follows the one before, except for the unused rest of a file. */
   readonly #chunks: TailChunk[] = []
   #bytes = 0
-  readonly #spares: Buffer[] = []
-  readonly #large: Buffers
+  readonly #spareBuffers: Buffer[] = []
+  readonly #largeBuffers: Buffers
 
-  /** @param large has the chunks for large messages */
+  /** @param large pool that provides the chunks for large messages */
   constructor(bytesMax: number, large: Buffers = NEW_BUFFERS) {
-    this.#large = large
+    this.#largeBuffers = large
     this.#bytesMax = bytesMax
     this.#chunkBytes = Math.min(TAIL_CHUNK_BYTES, Math.ceil(bytesMax / 2))
   }
@@ -58,23 +58,23 @@ export class TailMemory {
    */
   begin(base: number, bytes: number, durableEnd: number): TailChunk {
     const capacity = Math.max(bytes, this.#chunkBytes)
-    const buffer = capacity > this.#chunkBytes ? this.#large.take(capacity) : this.#spares.pop()
-    // `adopt` drops chunks after the buffer is chosen: the next record may be copied from a dropped chunk
+    const buffer = capacity > this.#chunkBytes ? this.#largeBuffers.take(capacity) : this.#spareBuffers.pop()
+    // Choose the buffer before `adopt` drops chunks, because the next record may be copied from a dropped chunk.
     return this.adopt(base, buffer ?? Buffer.allocUnsafeSlow(capacity), durableEnd)
   }
 
   /** Lends a buffer of at least this size. It must go to `adopt` or to `takeBack`. */
   lend(bytes: number): Buffer {
-    return this.#large.take(Math.max(bytes, this.#chunkBytes + 1))
+    return this.#largeBuffers.take(Math.max(bytes, this.#chunkBytes + 1))
   }
 
   takeBack(buffer: Buffer): void {
-    this.#large.release(buffer)
+    this.#largeBuffers.release(buffer)
   }
 
   /** Like `begin`, with a buffer from `lend`. */
   adopt(base: number, buffer: Buffer, durableEnd: number): TailChunk {
-    this.#forget(durableEnd, this.#chunkBytes)
+    this.#evictDurableChunks(durableEnd, this.#chunkBytes)
     const chunk = { buffer, base, used: 0 }
     this.#chunks.push(chunk)
     this.#bytes += buffer.length
@@ -89,19 +89,19 @@ export class TailMemory {
    * page faults, and V8 would mark its whole heap again and again to free the old ones.
    */
   saved(durableEnd: number): void {
-    const spares = this.#spares
+    const spares = this.#spareBuffers
     const before = spares.length
-    this.#forget(durableEnd, 0)
+    this.#evictDurableChunks(durableEnd, 0)
     const { newest } = this
     const isBusy = newest !== undefined && newest.base + newest.used > durableEnd
     const needed = isBusy ? 2 * (spares.length - before) : 0
     spares.length = Math.min(spares.length, Math.max(needed, SPARES_KEPT))
-    this.#settle(durableEnd)
+    this.#releaseBurstMemory(durableEnd)
   }
 
-  /** Moves the last large messages of a burst out of the memory that it has needed, which they would keep. */
-  #settle(durableEnd: number): void {
-    const large = this.#large
+  /** Moves durable large messages out of the temporary memory of a burst, so that this memory can be freed. */
+  #releaseBurstMemory(durableEnd: number): void {
+    const large = this.#largeBuffers
     for (let i = this.#chunks.length - 1; i >= 0; i--) {
       const chunk = this.#chunks[i] as TailChunk
       const { base, buffer, used } = chunk
@@ -132,7 +132,7 @@ export class TailMemory {
 
   /** Returns the chunks with bytes between two log offsets, oldest first. */
   between(from: number, end: number): TailChunk[] {
-    // usually only the newest chunk matches
+    // Search backwards, because usually only the newest chunk matches.
     let first = this.#chunks.length
     for (let chunk = this.newest; chunk && chunk.base + chunk.used > from; chunk = this.#chunks[first - 1])
       first--
@@ -144,7 +144,7 @@ export class TailMemory {
     let newest = this.newest
     while (newest && newest.base >= offset && this.#chunks.length > 1) {
       this.#chunks.pop()
-      this.#dropped(newest)
+      this.#onChunkDropped(newest)
       newest = this.newest
     }
     if (newest && newest.base > offset) this.clear()
@@ -152,27 +152,26 @@ export class TailMemory {
   }
 
   clear(): void {
-    for (const chunk of this.#chunks.splice(0)) this.#dropped(chunk)
+    for (const chunk of this.#chunks.splice(0)) this.#onChunkDropped(chunk)
   }
 
-  #dropped({ buffer }: TailChunk): void {
+  #onChunkDropped({ buffer }: TailChunk): void {
     this.#bytes -= buffer.length
-    if (buffer.length > this.#chunkBytes) this.#large.release(buffer)
+    if (buffer.length > this.#chunkBytes) this.#largeBuffers.release(buffer)
   }
 
   /**
-   * @param roomBytes size of the chunk that will be added; 0 if none is, then the newest chunk is
-   *   kept for further messages
+   * Drops the oldest durable chunks until `roomBytes` more fit. With 0, keeps the newest chunk for further messages.
    */
-  #forget(durableEnd: number, roomBytes: number): void {
+  #evictDurableChunks(durableEnd: number, roomBytes: number): void {
     for (;;) {
       const oldest = this.#chunks[0]
       if (!oldest || this.#bytes + roomBytes <= this.#bytesMax) return
       if (roomBytes === 0 && this.#chunks.length === 1) return
       if (oldest.base + oldest.used > durableEnd) return
       this.#chunks.shift()
-      this.#dropped(oldest)
-      if (oldest.buffer.length === this.#chunkBytes) this.#spares.push(oldest.buffer)
+      this.#onChunkDropped(oldest)
+      if (oldest.buffer.length === this.#chunkBytes) this.#spareBuffers.push(oldest.buffer)
     }
   }
 }

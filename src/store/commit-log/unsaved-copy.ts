@@ -7,10 +7,10 @@ import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
 import { endOfData } from './cut-tail.ts'
 
-/** Bytes of the log in one part of the copy. */
+/** Maximum number of log bytes in one part of the copy file. */
 const PART_BYTES = 4 * 1024 * 1024
 
-/** CRC-32 of the rest of the part, length of the bytes, offset in the log. */
+/** Size of a part's header: CRC-32 of the rest of the part, data length, and log offset. */
 const HEAD_BYTES = 16
 
 /** Consecutive bytes of the log. */
@@ -54,7 +54,7 @@ export class UnsavedCopy {
     const file = this.#create()
     try {
       let at = 0
-      for (const part of withEnd(parts)) {
+      for (const part of withTerminator(parts)) {
         const bytes = encode(part)
         for (let done = 0; done < bytes.length; ) done += await file.write([bytes.subarray(done)], at + done)
         at += bytes.length
@@ -66,12 +66,12 @@ export class UnsavedCopy {
     this.#putInPlace()
   }
 
-  /** Like `save`, but synchronous, for the start. */
+  /** Like `save`, but synchronous, for recovery at start-up. */
   saveSync(parts: Iterable<LogPart>): void {
     const file = this.#create()
     try {
       let at = 0
-      for (const part of withEnd(parts)) {
+      for (const part of withTerminator(parts)) {
         const bytes = encode(part)
         writeAll(file, bytes, at)
         at += bytes.length
@@ -176,10 +176,7 @@ export class UnsavedCopy {
   }
 }
 
-/**
- * Cuts the log where the first part begins, then writes all parts. Without the cut, ext4 does not
- * save them after a failed datasync.
- */
+/** Truncates the log at the first part, then rewrites all parts. After a failed datasync, ext4 needs the truncation. */
 export function writeAgain(files: FileSequence, parts: Iterable<LogPart>): void {
   let isCut = false
   for (const { offset, bytes } of parts) {
@@ -199,7 +196,7 @@ export function* partsOf(files: FileSequence, from: number, end: number): Genera
   }
 }
 
-function* withEnd(parts: Iterable<LogPart>): Generator<LogPart, void> {
+function* withTerminator(parts: Iterable<LogPart>): Generator<LogPart, void> {
   yield* parts
   yield { offset: 0, bytes: Buffer.alloc(0) }
 }

@@ -1,6 +1,6 @@
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 
-/** A queue, as far as the reader of the log must know it. */
+/** The fields of a consume queue that `LogReader` needs. */
 export interface ReadQueue {
   readonly maxOffset: number
   readonly ofTopic: { readonly queues: readonly (ReadQueue | undefined)[] }
@@ -37,14 +37,14 @@ export class UpcomingRecords {
     return int32At(this.#buffer, this.#at + index * this.#entryBytes + 8)
   }
 
-  /** @returns `count` if no entry has this position */
+  /** Index of the entry that points to this log offset; `count` if there is none. */
   indexOf(offset: number): number {
     let index = 0
     while (index < this.count && this.offsetOf(index) !== offset) index++
     return index
   }
 
-  /** Whether there is such an entry, and its record lies within `[from, end)`. */
+  /** Whether the entry at `index` exists and its record lies within the log range `[from, end)`. */
   isWithin(index: number, from: number, end: number): boolean {
     if (index >= this.count) return false
     const offset = this.offsetOf(index)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MAGIC_AT, MAGIC_BEGIN } from '../../protocol/message/record-draft.ts'
-import { type LogBytes, lastWhole, nextWhole } from './whole-records.ts'
+import { type LogBytes, lastValidRecord, nextValidRecordOffset } from './whole-records.ts'
 
 describe('the search for whole records', () => {
   it('does not trust the size before a magic in a body', () => {
@@ -17,7 +17,7 @@ describe('the search for whole records', () => {
         return body.copy(target, 0, offset)
       },
     }
-    assert.equal(lastWhole(files, body.length, body.length), undefined)
-    assert.equal(nextWhole(files, 0, body.length), body.length)
+    assert.equal(lastValidRecord(files, body.length, body.length), undefined)
+    assert.equal(nextValidRecordOffset(files, 0, body.length), body.length)
   })
 })

@@ -25,7 +25,7 @@ const STEP_BYTES = 64 * 1024
  * record contains its own offset, and has a CRC.
  * @returns `end` when there is none
  */
-export function nextWhole(files: LogBytes, from: number, end: number): number {
+export function nextValidRecordOffset(files: LogBytes, from: number, end: number): number {
   const buffer = Buffer.allocUnsafe(
     Math.min(READ_BYTES, Math.max(end - from, 0) + MAGIC_AT + MAGIC_BEGIN.length),
   )
@@ -35,7 +35,7 @@ export function nextWhole(files: LogBytes, from: number, end: number): number {
     let found = part.indexOf(MAGIC_BEGIN, MAGIC_AT)
     for (; found >= 0; found = part.indexOf(MAGIC_BEGIN, found + 1)) {
       const start = at + found - MAGIC_AT
-      if (start < end && wholeBytesAt(files, start) > 0) return start
+      if (start < end && validRecordSizeAt(files, start) > 0) return start
     }
   }
   return end
@@ -46,8 +46,8 @@ export function nextWhole(files: LogBytes, from: number, end: number): number {
  * after `offset` if that is within the record, and before it if the log is damaged in between.
  * @returns the start of the file when there is none
  */
-export function endOfWholeBefore(files: LogBytes, offset: number): number {
-  const last = lastWhole(files, offset, Number.POSITIVE_INFINITY)
+export function endOfValidRecordBefore(files: LogBytes, offset: number): number {
+  const last = lastValidRecord(files, offset, Number.POSITIVE_INFINITY)
   return last ? last.at + last.bytes : files.startOf(offset)
 }
 
@@ -55,7 +55,7 @@ export function endOfWholeBefore(files: LogBytes, offset: number): number {
  * Finds the last whole record that begins before `offset` and ends at `end` or before it, in the
  * file of `offset`, and not before `fromMin`.
  */
-export function lastWhole(
+export function lastValidRecord(
   files: LogBytes,
   offset: number,
   endMax: number,
@@ -70,7 +70,7 @@ export function lastWhole(
     let found = part.lastIndexOf(MAGIC_BEGIN)
     for (; found >= MAGIC_AT; found = part.lastIndexOf(MAGIC_BEGIN, found - 1)) {
       const start = from + found - MAGIC_AT
-      const bytes = start < offset ? wholeBytesAt(files, start) : 0
+      const bytes = start < offset ? validRecordSizeAt(files, start) : 0
       if (bytes > 0 && start + bytes <= endMax) return { at: start, bytes }
     }
     end = from
@@ -78,12 +78,12 @@ export function lastWhole(
   return undefined
 }
 
-/** Whether the file of an offset is one blank. It stands for a lost file, here or at the replica that it came from. */
+/** Whether the file of this offset has only a blank: the placeholder for a file lost here or at the source replica. */
 export function isBlankFile(files: LogBytes, offset: number): boolean {
   return isBlankAt(files, files.startOf(offset))
 }
 
-/** Whether the unused rest of a file begins here. */
+/** Whether an end-of-file marker (blank) begins at this log offset. */
 export function isBlankAt(files: LogBytes, start: number): boolean {
   const head = Buffer.alloc(BLANK_BYTES)
   files.readSync(head, start)
@@ -92,13 +92,13 @@ export function isBlankAt(files: LogBytes, start: number): boolean {
 }
 
 /** Size of the whole record that begins here; 0 if there is none. */
-export function wholeBytesAt(files: LogBytes, start: number): number {
+export function validRecordSizeAt(files: LogBytes, start: number): number {
   const fileEnd = files.startOf(start) + files.fileBytes
   const head = Buffer.alloc(OWN_OFFSET_AT + 8)
   if (start + RECORD_BYTES_MIN > fileEnd || files.readSync(head, start) < head.length) return 0
   const bytes = int32At(head, 0)
   if (bytes < RECORD_BYTES_MIN || start + bytes > fileEnd) return 0
-  // a body can contain the magic by chance, after a size of up to a whole file
+  // A body can contain the magic number by chance, after a huge size. Check the offset before reading so much.
   if (int64At(head, OWN_OFFSET_AT) !== start) return 0
   const record = Buffer.allocUnsafe(bytes)
   record.fill(0, files.readSync(record, start))

@@ -1,8 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
-import { keptBytes } from '../../base/own-memory.ts'
+import { unpooledCopy } from '../../base/own-memory.ts'
 import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
-import { isInSequence } from '../files/file-folders.ts'
+import { isSequenceFileName } from '../files/file-folders.ts'
 import { topicKeyHash } from '../index/index-keys.ts'
 import { type ArrivalSource, ConsumeQueue, type QueueLog } from './consume-queue.ts'
 import type { QueueEnd } from './queue-ends.ts'
@@ -14,8 +14,8 @@ import { QueueWrites } from './queue-writes.ts'
 import { orIfUnreadable } from './unreadable-queues.ts'
 
 /**
- * Number of open queues of a topic from which on its folder is listed once. With very many queues,
- * most have no files, and the list avoids a look-up for each.
+ * From this many open queues on, a topic's folder is listed once. Most queues of a large topic have no files, and the
+ * list saves a disk lookup for each.
  */
 const QUEUES_TO_LIST = 16
 
@@ -24,15 +24,15 @@ export interface TopicQueues extends ArrivalSource {
   readonly topic: string
   /** The name in UTF-8, as written to records. */
   readonly topicBytes: Buffer
-  /** See `topicKeyHash`. */
+  /** Hash of the prefix `topic#`, from which the hashes for the key index are computed. */
   readonly keyHash: number
   /** By queue id, with holes for queues that were never used. */
   readonly queues: (ConsumeQueue | undefined)[]
   /** Number of queues, without the holes. */
   queueCount: number
-  /** Ids of the queues that had a folder when the list was read; see `QUEUES_TO_LIST`. */
+  /** Ids of the queues that had a folder when the topic's folder was listed. Only set for topics with many queues. */
   idsOnDisk: ReadonlySet<number> | undefined
-  /** Whether the store has dropped this entry, so that the name gets a new one. */
+  /** Whether the table has dropped this object. The next lookup of the topic creates a new one. */
   isForgotten: boolean
 }
 
@@ -47,13 +47,13 @@ export class ConsumeQueueTable {
   readonly reads: QueueReads
   readonly writes: QueueWrites
   readonly removal: QueueRemoval
-  /** Whether the log may have batches. Set by the start and by dispatch. */
+  /** Whether the log may contain batch records. Set by recovery and by dispatch. */
   hasBatches = false
   readonly #disk: Disk
   readonly #log: QueueLog
   readonly #topics = new Map<string, TopicQueues>()
-  /** Ids of the queues that had a folder when `finderOf` first looked. */
-  readonly #listed = new WeakMap<TopicQueues, ReadonlySet<number>>()
+  /** For each topic, the ids of the queues that had a folder when `finderOf` first listed it. */
+  readonly #listedQueueIds = new WeakMap<TopicQueues, ReadonlySet<number>>()
   #nextId = 0
 
   constructor(parts: QueueFolderParts & QueueReadParts) {
@@ -77,7 +77,7 @@ export class ConsumeQueueTable {
     this.#log = log
   }
 
-  /** The fewest bytes of the log that one queue offset takes. */
+  /** Minimum number of log bytes per queue offset: 1 with batches, else the size of the smallest record. */
   get offsetBytesMin(): number {
     return this.hasBatches ? 1 : RECORD_BYTES_MIN
   }
@@ -85,14 +85,13 @@ export class ConsumeQueueTable {
   topic(topic: string): TopicQueues {
     const known = this.#topics.get(topic)
     if (known) return known
-    // the gateways check names; this check prevents a damaged or foreign log from creating folders
-    // outside the store
+    // Gateways already check names. This check keeps a damaged or foreign log from creating folders outside the store.
     if (!isFolderName(topic)) {
       throw new MqError('invalidParameter', `topic "${topic}" is not a valid folder name`)
     }
     const queues: TopicQueues = {
       topic,
-      topicBytes: keptBytes(topic),
+      topicBytes: unpooledCopy(topic),
       keyHash: topicKeyHash(topic),
       queues: [],
       queueCount: 0,
@@ -108,18 +107,18 @@ export class ConsumeQueueTable {
   queue(topic: TopicQueues, queueId: number): ConsumeQueue {
     const known = topic.queues[queueId]
     if (known?.isOpen) return known
-    const queue = known ?? this.#make(topic, queueId)
+    const queue = known ?? this.#createQueue(topic, queueId)
     if (this.#mayHaveFiles(topic, queueId)) this.#open(queue, () => queue.open())
     else queue.openEmpty()
     return queue
   }
 
-  /** Whether `queue` would make an empty one. Only known in a topic of which many queues are in memory. */
+  /** Whether a queue has never had a message. Always false unless many queues of the topic are in memory. */
   isUnused(topic: TopicQueues, queueId: number): boolean {
     return topic.queues[queueId] === undefined && !this.#mayHaveFiles(topic, queueId)
   }
 
-  /** @throws UnreadableQueueError */
+  /** Runs `open` for a queue, and tracks whether its folder is readable. @throws UnreadableQueueError */
   #open({ topic, queueId }: ConsumeQueue, open: () => void): void {
     this.folders.access(topic, queueId, open)
     if (this.folders.unreadable.count > 0) this.folders.unreadable.forget(this.folders.dirOf(topic, queueId))
@@ -137,8 +136,8 @@ export class ConsumeQueueTable {
 
   /** Like `queue`, for a queue whose records are dispatched again from this one on. */
   queueAt(topic: TopicQueues, queueId: number, record: EntryPlace): ConsumeQueue {
-    const queue = topic.queues[queueId] ?? this.#make(topic, queueId)
-    // called for each record during a start
+    const queue = topic.queues[queueId] ?? this.#createQueue(topic, queueId)
+    // Avoid the closure if the queue is open, because recovery calls this for every record.
     if (!queue.isOpen) this.#open(queue, () => queue.openAt(record))
     return queue
   }
@@ -156,21 +155,21 @@ export class ConsumeQueueTable {
       this.#disk.statSync(this.folders.dirOf(topic, queueId)),
     )
     if (stat) return this.queue(this.topic(topic), queueId)
-    // a lookup below a file finds nothing either; listing reports the error
+    // If the topic's path is a file, the lookup above finds nothing. Listing it throws the proper error.
     if (this.#disk.statSync(this.folders.folderOf(topic))?.isDirectory === false)
       this.folders.queueIdsOnDisk(topic)
     return this.#hadMessages(topic, queueId) ? this.queue(this.topic(topic), queueId) : undefined
   }
 
-  /** Continues an open queue at its saved end, if it has lost the entries of its last messages after their expiry. */
+  /** Restores a queue's saved end offset if the entries of its last, already expired messages were lost. */
   restoreExpiredEnd(queue: ConsumeQueue): void {
     const { minOffset } = this.#log
-    const noted = queue.lastRecordAt < minOffset ? this.#log.notedEnd(queue) : undefined
+    const noted = queue.lastRecordAt < minOffset ? this.#log.savedEnd(queue) : undefined
     if (noted && noted.lastRecordAt < minOffset) this.continueAt(queue, noted)
   }
 
   /**
-   * Continues a queue after an expired message, unless it has messages in the log, confirmed or not.
+   * Moves a queue's end to just after an expired message, unless it has messages in the log, confirmed or not.
    * @returns whether its end has changed
    */
   continueAt(queue: ConsumeQueue, { lastRecordAt, queueOffset }: QueueEnd): boolean {
@@ -185,7 +184,7 @@ export class ConsumeQueueTable {
   #hadMessages(topic: string, queueId: number): boolean {
     const recordAt = this.#log.isRecovering
       ? -1
-      : (this.#log.notedEnd({ topic, queueId })?.lastRecordAt ?? -1)
+      : (this.#log.savedEnd({ topic, queueId })?.lastRecordAt ?? -1)
     return recordAt >= 0 && recordAt < this.#log.confirmedEnd
   }
 
@@ -199,7 +198,7 @@ export class ConsumeQueueTable {
     return (queueId) => {
       const queues = this.#topics.get(topic)
       if (queues?.queues[queueId]) return this.queue(queues, queueId)
-      onDisk ??= (queues && this.#listed.get(queues)) ?? this.#list(topic, queues)
+      onDisk ??= (queues && this.#listedQueueIds.get(queues)) ?? this.#list(topic, queues)
       return onDisk.has(queueId) || this.#hadMessages(topic, queueId)
         ? this.existing(topic, queueId)
         : undefined
@@ -209,7 +208,7 @@ export class ConsumeQueueTable {
   #list(topic: string, queues: TopicQueues | undefined): ReadonlySet<number> {
     const hasFolder = this.#disk.statSync(this.folders.folderOf(topic)) !== undefined
     const ids = hasFolder ? new Set(this.folders.queueIdsOnDisk(topic)) : NO_IDS
-    if (queues) this.#listed.set(queues, ids)
+    if (queues) this.#listedQueueIds.set(queues, ids)
     return ids
   }
 
@@ -219,7 +218,7 @@ export class ConsumeQueueTable {
    */
   reaches(topic: string, queueId: number, queueOffset: number): boolean {
     if (queueOffset <= 0) return true
-    const noted = this.#log.notedEnd({ topic, queueId })
+    const noted = this.#log.savedEnd({ topic, queueId })
     if (noted && noted.queueOffset >= queueOffset && noted.lastRecordAt < this.#log.confirmedEnd) return true
     return orIfUnreadable(true, () => queueOffset <= (this.existing(topic, queueId)?.maxOffset ?? 0))
   }
@@ -242,10 +241,10 @@ export class ConsumeQueueTable {
   hasFiles(topic: string, queueId: number): boolean {
     const known = this.#topics.get(topic)?.queues[queueId]
     if (known?.isOpen && known.maxOffset > 0) return true
-    return orIfUnreadable(true, () => this.folders.namesIn(topic, queueId).some(isInSequence))
+    return orIfUnreadable(true, () => this.folders.namesIn(topic, queueId).some(isSequenceFileName))
   }
 
-  /** See `QueueWrites.markDirty`. */
+  /** Schedules a queue's new entries for the next flush. */
   markDirty(queue: ConsumeQueue): void {
     this.writes.markDirty(queue)
   }
@@ -253,7 +252,7 @@ export class ConsumeQueueTable {
   /** Iterates over the open queues. */
   *open(): Generator<ConsumeQueue> {
     for (const { queues } of this.#topics.values()) {
-      // not by index: ids come from records and may be large, and `Object.values` skips holes
+      // Do not loop by index: queue ids come from records and may be huge. `Object.values` skips the holes.
       for (const queue of Object.values(queues)) if (queue?.isOpen) yield queue
     }
   }
@@ -313,18 +312,18 @@ export class ConsumeQueueTable {
     for (const queue of Object.values(this.#topics.get(topic)?.queues ?? []))
       if (queue) this.writes.forget(queue)
     this.#forgetTopic(topic)
-    if (this.removal.deleteFolder(topic)) this.writes.noteRemovedDir()
+    if (this.removal.deleteFolder(topic)) this.writes.markRootDirUnsynced()
   }
 
-  /** Removes folders that `deleteTopic` had to leave, unless their topic has messages again. */
+  /** Removes the folders that `deleteTopic` could not remove yet, unless their topic has messages again. */
   #finishDeletions(): void {
-    for (const topic of this.removal.takeHalfDeleted()) {
+    for (const topic of this.removal.takePartlyDeletedTopics()) {
       const queues = Object.values(this.#topics.get(topic)?.queues ?? [])
       if (queues.every((queue) => queue === undefined || queue.maxOffset === 0)) this.deleteTopic(topic)
     }
   }
 
-  #make(topic: TopicQueues, queueId: number): ConsumeQueue {
+  #createQueue(topic: TopicQueues, queueId: number): ConsumeQueue {
     this.folders.claim(topic.topic, queueId)
     const files = this.folders.filesOf(topic.topic, queueId)
     const queue = new ConsumeQueue({

@@ -4,7 +4,7 @@ import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import type { FileSequence, HoleRule } from '../files/file-sequence.ts'
 import { EntryFiles } from './entry-files.ts'
 import type { LogOfQueues } from './log-of-queues.ts'
-import { findCut, findCutOff, findStart } from './queue-bounds.ts'
+import { findEndAfterTruncation, findFirstTruncatedEntry, findStart } from './queue-bounds.ts'
 import {
   ANY_TAG,
   CQ_ENTRY_BYTES,
@@ -15,23 +15,20 @@ import {
   FILLER_SIZE,
   type QueueEntry,
 } from './queue-entry.ts'
-import { beginOf, entryOf, findEnd, findLast, followsGap, isPossible } from './queue-search.ts'
+import { beginOf, entryOf, findEnd, findLast, followsGap, isPlausibleEntry } from './queue-search.ts'
 import { QueueTail } from './queue-tail.ts'
 import type { QueueTimes } from './queue-times.ts'
 
-/**
- * Capacity from which on the older half of the entries is dropped from memory once the files have
- * it.
- */
+/** From this capacity on, a full in-memory ring drops its older half, once the files have those entries. */
 const TAIL_ENTRIES_KEPT = 64
 
-/** Capacity from which on the older half of the entries is written to the files. */
+/** From this capacity on, a full in-memory ring first writes its entries to the files. */
 const TAIL_ENTRIES_MAX = 1024
 
-/** Capacity from which on the older half is dropped even if the files are not durable yet. */
+/** From this capacity on, a full in-memory ring drops its older half even if the files are not synced yet. */
 const UNSYNCED_ENTRIES_MAX = 64 * 1024
 
-/** Short and missing files are filled with zeros, which readers repair from the log. */
+/** Accepts any short or missing queue file. It is filled with zeros, which readers repair from the log. */
 const ANY_HOLES: HoleRule = { has: () => true, accepts: () => true }
 
 export type QueueLog = LogOfQueues<ConsumeQueue>
@@ -61,7 +58,7 @@ export class ConsumeQueue implements ArrivalSource {
   /** All queues of its topic. */
   readonly ofTopic: ArrivalSource & { readonly queues: readonly (ConsumeQueue | undefined)[] }
   waiterCount = 0
-  /** Set by dispatch from a new entry until it is reported. */
+  /** Set by dispatch when the queue gets a new entry, and cleared when waiting consumers are notified. */
   isTouched = false
   /**
    * Whether the queue has received entries since the table last checked for idle queues. Set by the
@@ -77,14 +74,14 @@ export class ConsumeQueue implements ArrivalSource {
   maxOffset = 0
   /** Store time of the last message dispatched since the start; 0 when there was none. */
   lastStoreTimestampMs = 0
-  /** Belongs to the `TimeIndex`. */
+  /** This queue's in-memory state of the `TimeIndex`, which alone manages it. */
   times: QueueTimes | undefined
   readonly #log: QueueLog
   #isOpen = false
   #isDeleted = false
   #logStart = 0
-  /** Start of the log for which `#logStart` was computed. */
-  #logStartOf = -1
+  /** The log's `minOffset` at the time `#logStart` was computed; -1 if `#logStart` must be recomputed. */
+  #logStartComputedAt = -1
   /**
    * Log offset of the last entry's record, while no entry is in memory; -1 if there is none, or if
    * it is unknown.
@@ -94,15 +91,12 @@ export class ConsumeQueue implements ArrivalSource {
   flushedOffset = 0
   /** Entries below this offset are durable. */
   #syncedOffset = 0
-  /**
-   * Whether a datasync has failed since: what the files have from `#syncedOffset` on may vanish at
-   * any time.
-   */
-  #isInDoubt = false
+  /** Whether a datasync has failed, so that the entries in the files from `#syncedOffset` on may vanish at any time. */
+  #hasFailedSync = false
   /**
    * Whether the files have entries after the end of the queue, for records that are not in the log.
    */
-  #isEndStale = false
+  #hasStaleEntries = false
   #isStartChecked = false
 
   constructor(parts: {
@@ -139,14 +133,14 @@ export class ConsumeQueue implements ArrivalSource {
     return this.#isDeleted
   }
 
-  /** Entries from this offset on are in memory, and were made from whole records. */
+  /** Entries from this queue offset on need no verification: they are in memory and were built from valid records. */
   get trustedFrom(): number {
-    return Math.max(this.tail.from, this.entries.doubtedEnd)
+    return Math.max(this.tail.from, this.entries.unverifiedEnd)
   }
 
-  /** Called before an entry is made without its whole record. */
-  doubt(queueOffset: number): void {
-    this.entries.doubtedEnd = Math.max(this.entries.doubtedEnd, queueOffset + 1)
+  /** Marks the entries up to this queue offset as unverified. Call before adding an entry without a valid record. */
+  markUnverified(queueOffset: number): void {
+    this.entries.unverifiedEnd = Math.max(this.entries.unverifiedEnd, queueOffset + 1)
   }
 
   get hasUnflushed(): boolean {
@@ -163,24 +157,24 @@ export class ConsumeQueue implements ArrivalSource {
   open(): void {
     if (this.#isOpen) return
     this.#load()
-    const isHeld = (entry: QueueEntry | undefined): boolean => this.#isHeld(entry)
+    const isHeld = (entry: QueueEntry | undefined): boolean => this.#isRecordInLog(entry)
     const endFound = findEnd(this, this.#log, isHeld)
-    const endNoted = this.#log.notedEnd(this)?.queueOffset ?? 0
-    // a damaged entry looks like the end
-    const isLonger = endNoted > endFound && isPossible(this.entries.at(endNoted - 1), this.#log)
+    const endNoted = this.#log.savedEnd(this)?.queueOffset ?? 0
+    // A damaged entry looks like the end of the queue, so also consider the end saved at the last checkpoint.
+    const isLonger = endNoted > endFound && isPlausibleEntry(this.entries.at(endNoted - 1), this.#log)
     const endInFiles = isLonger ? endNoted : endFound
     const last = findLast(this, endInFiles, isHeld)
     const end = last ? endOf(last) : Math.min(endInFiles, beginOf(this))
-    this.#isEndStale = end < endInFiles
+    this.#hasStaleEntries = end < endInFiles
     this.#setEnd(end)
     if (last && last.bytes !== FILLER_SIZE) this.#lastRecordAt = last.physicalOffset
     this.#isOpen = true
-    // data lost by the device looks like the end, and there may be more entries than at any clean
-    // stop
+    // Data that the device has lost looks like the end of the queue, and the saved end may be too early. So rebuild the
+    // rest from the log.
     if (this.files.hasLost(this.maxOffset * CQ_ENTRY_BYTES))
       this.#dispatchAgain(Math.max(this.#lastRecordAt, this.#log.minOffset))
-    // during a recovery, the records are dispatched anyway
-    else if (!this.#log.isRecovering) this.#complete()
+    // During recovery, the missing records are dispatched anyway.
+    else if (!this.#log.isRecovering) this.#restoreMissingEntries()
   }
 
   /** Like `open`, for a queue without files. */
@@ -188,16 +182,19 @@ export class ConsumeQueue implements ArrivalSource {
     if (this.#isOpen) return
     this.#setEnd(0)
     this.#isOpen = true
-    if (!this.#log.isRecovering) this.#complete()
+    if (!this.#log.isRecovering) this.#restoreMissingEntries()
   }
 
-  /** Called after a recovery that has opened this queue. It has not dispatched the records before this log offset. */
+  /** Called after recovery. Adds the missing entries of records before `scannedFrom`, which recovery did not scan. */
   completeBefore(scannedFrom: number): void {
-    const noted = this.#log.notedEnd(this)
-    if (noted && noted.queueOffset > this.maxOffset && noted.lastRecordAt < scannedFrom) this.#complete()
+    const noted = this.#log.savedEnd(this)
+    if (noted && noted.queueOffset > this.maxOffset && noted.lastRecordAt < scannedFrom)
+      this.#restoreMissingEntries()
   }
 
-  /** Like `completeBefore`, if the saved end was cut off the log. Records before `deletedEnd` belong to a deleted topic. */
+  /**
+   * Like `completeBefore`, if the saved end's record was truncated. Records before `deletedEnd` are of a deleted topic.
+   */
   completeBetween(deletedEnd: number, scannedFrom: number): void {
     const from = Math.max(this.lastRecordAt, deletedEnd)
     if (from < scannedFrom) this.#dispatchAgain(from, scannedFrom)
@@ -216,12 +213,12 @@ export class ConsumeQueue implements ArrivalSource {
     return this.#log.sealed.startOf(this)
   }
 
-  /** Segments serve the offsets before this one, with gaps. 0 if they know nothing of this queue. */
+  /** Offsets before this one are read from segments, where gaps can occur. 0 if no segment knows this queue. */
   get sealedEnd(): number {
     return this.#log.sealed.endOf(this)
   }
 
-  /** At most `sealedEnd`. Before this offset, the queue has only committed records, without their markers. */
+  /** Before this offset, segments have only committed records and no transaction markers. At most `sealedEnd`. */
   get decidedEnd(): number {
     return this.#log.sealed.decidedEndOf(this)
   }
@@ -231,9 +228,9 @@ export class ConsumeQueue implements ArrivalSource {
     this.open()
     if (!this.#isStartChecked && !this.#log.isRecovering) this.#checkStart()
     const logMin = this.#log.minOffset
-    if (this.#logStartOf !== logMin) {
+    if (this.#logStartComputedAt !== logMin) {
       this.#logStart = findStart(this, this.#log)
-      this.#logStartOf = logMin
+      this.#logStartComputedAt = logMin
     }
     return this.#logStart
   }
@@ -255,7 +252,7 @@ export class ConsumeQueue implements ArrivalSource {
     this.maxOffset = queueOffset + count
   }
 
-  /** Called after the entry of an intact record was appended. See `latestMsOf`. */
+  /** Adds the record that was just appended to the time index. `latestMs` is its latest producer timestamp. */
   addTime(count: number, bytes: number, latestMs: number, storedMs: number): void {
     this.#log.timeIndex.add(this, this.maxOffset - count, count, bytes, latestMs, storedMs)
   }
@@ -267,9 +264,10 @@ export class ConsumeQueue implements ArrivalSource {
   openAt({ physicalOffset, queueOffset }: EntryPlace): void {
     if (this.#isOpen) return
     this.#load()
-    const isJoint = queueOffset > beginOf(this) ? this.#isJoint(queueOffset) : queueOffset === beginOf(this)
-    const noted = this.#log.notedEnd(this)
-    // the saved end contradicts this offset. The next record shows whether it is damaged, or the queue began again
+    const isJoint =
+      queueOffset > beginOf(this) ? this.#hasValidEntryEndingAt(queueOffset) : queueOffset === beginOf(this)
+    const noted = this.#log.savedEnd(this)
+    // The saved end contradicts this offset. The next record shows whether it is damaged or the queue restarted.
     const isBehind =
       noted !== undefined && noted.lastRecordAt < physicalOffset && noted.queueOffset > queueOffset
     if (!isJoint || isBehind) {
@@ -277,9 +275,9 @@ export class ConsumeQueue implements ArrivalSource {
       return
     }
     const before = queueOffset > beginOf(this) ? this.entries.at(queueOffset - 1) : undefined
-    // the filler entries of the first file may not be durable either
+    // The filler entries at the start of the first file may not be durable either, so recreate the file.
     if (before?.bytes === FILLER_SIZE) this.entries.clear()
-    this.#isEndStale = this.files.has(queueOffset * CQ_ENTRY_BYTES)
+    this.#hasStaleEntries = this.files.has(queueOffset * CQ_ENTRY_BYTES)
     this.#setEnd(queueOffset)
     this.#isOpen = true
   }
@@ -289,11 +287,12 @@ export class ConsumeQueue implements ArrivalSource {
    * it is cut first. A queue whose older entries are missing begins here.
    */
   appendAgain(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number, count = 1): void {
-    if (queueOffset > this.maxOffset && !this.#bridge(queueOffset, physicalOffset)) this.#beginAt(queueOffset)
+    if (queueOffset > this.maxOffset && !this.#fillLostOffsets(queueOffset, physicalOffset))
+      this.#beginAt(queueOffset)
     else if (queueOffset < this.maxOffset) this.#cutBefore(queueOffset)
     this.append(queueOffset, physicalOffset, bytes, tagsCode, count)
     this.nextOffset = this.maxOffset
-    if (bytes === EXPIRED_SIZE) this.#logStartOf = -1
+    if (bytes === EXPIRED_SIZE) this.#logStartComputedAt = -1
   }
 
   /**
@@ -302,7 +301,7 @@ export class ConsumeQueue implements ArrivalSource {
    * clean stop has saved the end.
    * @returns whether there were any
    */
-  keepDamaged(gaps: readonly { readonly from: number; readonly end: number }[]): boolean {
+  appendDamagedEntries(gaps: readonly { readonly from: number; readonly end: number }[]): boolean {
     const before = this.maxOffset
     for (;;) {
       const entry = this.entries.searchSync(this.maxOffset).found
@@ -310,27 +309,27 @@ export class ConsumeQueue implements ArrivalSource {
       const { physicalOffset, bytes, count, queueOffset, tagsCode } = entry
       if (!gaps.some(({ from, end }) => physicalOffset >= from && physicalOffset + bytes <= end)) break
       if (queueOffset < this.maxOffset) {
-        // the damaged record has shown too few offsets
+        // The damaged batch has claimed too few offsets. Replace its entry with the one from the file.
         if (physicalOffset !== this.lastRecordAt) break
         this.#cutBefore(queueOffset)
       }
-      this.doubt(endOf(entry) - 1)
+      this.markUnverified(endOf(entry) - 1)
       this.append(queueOffset, physicalOffset, bytes, tagsCode, count)
     }
-    const noted = this.#log.notedEnd(this)
+    const noted = this.#log.savedEnd(this)
     if (noted && gaps.some(({ from, end }) => noted.lastRecordAt >= from && noted.lastRecordAt < end))
-      this.keepUpTo(noted.queueOffset)
+      this.extendTo(noted.queueOffset)
     this.nextOffset = Math.max(this.nextOffset, this.maxOffset)
     return this.maxOffset > before
   }
 
   /**
-   * Extends the queue to this offset if it ends before. Lost messages keep their offsets, because
-   * consumers may already be past them. Used by the start.
+   * Extends the queue to this offset at start-up if it ends earlier. Lost messages keep their offsets, because
+   * consumers may already be past them.
    */
-  keepUpTo(queueOffset: number): void {
+  extendTo(queueOffset: number): void {
     if (queueOffset <= this.maxOffset) return
-    if (!this.#bridge(queueOffset, this.#log.confirmedEnd)) this.#beginAt(queueOffset)
+    if (!this.#fillLostOffsets(queueOffset, this.#log.confirmedEnd)) this.#beginAt(queueOffset)
     this.nextOffset = this.maxOffset
   }
 
@@ -341,7 +340,7 @@ export class ConsumeQueue implements ArrivalSource {
   repair(entry: QueueEntry): void {
     this.tail.replace(entry)
     this.entries.replace(entry, this.flushedOffset)
-    this.#logStartOf = -1
+    this.#logStartComputedAt = -1
   }
 
   /**
@@ -349,10 +348,10 @@ export class ConsumeQueue implements ArrivalSource {
    * @returns the first of them, unless it is missing or damaged
    */
   cutAfter(logEnd: number): QueueEntry | undefined {
-    const end = findCut(this, this.#log, logEnd)
-    const first = findCutOff(this, this.#log, { end, logEnd })
+    const end = findEndAfterTruncation(this, this.#log, logEnd)
+    const first = findFirstTruncatedEntry(this, this.#log, { end, logEnd })
     if (end < this.maxOffset) this.#cutTo(end)
-    if (this.#isEndStale) this.#wipeEnd()
+    if (this.#hasStaleEntries) this.#wipeStaleEntries()
     return first
   }
 
@@ -364,10 +363,10 @@ export class ConsumeQueue implements ArrivalSource {
    */
   flush(countMax: number = Number.POSITIVE_INFINITY): boolean {
     if (this.#isDeleted) return false
-    if (this.#isInDoubt) this.reloadUnsynced()
+    if (this.#hasFailedSync) this.reloadUnsynced()
     const durableOffset = this.#durableOffset()
     const end = Math.min(durableOffset, this.tail.endAfter(this.flushedOffset, countMax))
-    if (this.#isEndStale && this.flushedOffset < end) this.#wipeEnd()
+    if (this.#hasStaleEntries && this.flushedOffset < end) this.#wipeStaleEntries()
     while (this.flushedOffset < end)
       this.flushedOffset = this.entries.append(this.tail, this.flushedOffset, end)
     return end < durableOffset
@@ -383,14 +382,14 @@ export class ConsumeQueue implements ArrivalSource {
       try {
         await this.files.datasync(start)
       } catch (error) {
-        this.entries.noteUnsynced(start)
-        this.#isInDoubt = true
+        this.entries.markUnsynced(start)
+        this.#hasFailedSync = true
         throw error
       }
     }
-    // the queue may have been cut in the meantime
-    if (!this.#isInDoubt) this.#syncedOffset = Math.min(flushedOffset, this.flushedOffset)
-    if (!this.#isDeleted && this.files.hasNewNames) await this.files.syncNamesLater()
+    // The queue may have been truncated during the sync, so take the lower offset.
+    if (!this.#hasFailedSync) this.#syncedOffset = Math.min(flushedOffset, this.flushedOffset)
+    if (!this.#isDeleted && this.files.hasNewNames) await this.files.syncNamesAsync()
   }
 
   /** Entries below this offset are durable. Later ones in the files may be lost. */
@@ -412,23 +411,23 @@ export class ConsumeQueue implements ArrivalSource {
     const hasRecord = last !== undefined && last.bytes > 0 && last.bytes !== FILLER_SIZE
     if (synced < end) {
       const recordAt = end < this.maxOffset ? tail.recordAt(end) : this.#log.durableEnd
-      this.#log.recall(this, {
+      this.#log.reloadEntries(this, {
         first: synced,
         end,
         from: hasRecord ? last.physicalOffset : this.#log.minOffset,
         to: recordAt,
       })
     }
-    // the filler entries of the first file may be lost too
+    // The filler entries at the start of the first file may be lost too, so recreate the file.
     if (isBegun && !hasRecord) this.entries.clear()
     this.flushedOffset = synced
-    this.#isEndStale = true
-    this.#isInDoubt = false
+    this.#hasStaleEntries = true
+    this.#hasFailedSync = false
   }
 
   /**
-   * Frees the memory of the newest entries if the files have them durably.
-   * @returns whether they have
+   * Frees the in-memory entries if all of them are durable in the files.
+   * @returns whether they were freed
    */
   release(): boolean {
     if (this.#syncedOffset < this.maxOffset) return false
@@ -454,7 +453,7 @@ export class ConsumeQueue implements ArrivalSource {
     return offset < this.sealedEnd ? this.#log.sealed.entrySync(this, offset) : this.logEntry(offset)
   }
 
-  /** Like `entrySync`, but estimates what it would have to read from a segment. */
+  /** Like `entrySync`, but returns an estimate instead of reading from a segment. */
   roughEntry(offset: number): EntryFields | undefined {
     return offset < this.sealedEnd ? this.#log.sealed.roughEntry(this, offset) : this.logEntry(offset)
   }
@@ -477,11 +476,11 @@ export class ConsumeQueue implements ArrivalSource {
     this.files.load(this.#log.isRecovering ? 0 : undefined, ANY_HOLES)
   }
 
-  /** The first file usually begins with offset 0, with fillers or with expired entries. If not, files may be lost. */
+  /** Restores lost first files. Normally the first file begins at offset 0, with fillers or with expired entries. */
   #checkStart(): void {
     const first = this.files.firstOffset > 0 ? this.entries.at(beginOf(this)) : undefined
-    if (first && isPossible(first, this.#log)) {
-      // a batch can begin in the file before
+    if (first && isPlausibleEntry(first, this.#log)) {
+      // A batch can begin in the previous queue file; then the search must include its record.
       const to = first.physicalOffset + (first.queueOffset < beginOf(this) ? first.bytes : 0)
       if (to > this.#log.minOffset) this.#log.restoreStart(this, to)
     }
@@ -493,29 +492,31 @@ export class ConsumeQueue implements ArrivalSource {
     this.nextOffset = end
     this.flushedOffset = end
     this.#syncedOffset = end
-    this.#isInDoubt = false
+    this.#hasFailedSync = false
     this.tail.clear(end)
     this.times = undefined
-    this.#logStartOf = -1
+    this.#logStartComputedAt = -1
     this.#lastRecordAt = -1
   }
 
   /** Dispatches records again whose entries are missing at the end of the files. */
-  #complete(): void {
-    const noted = this.#log.notedEnd(this)
-    // a later record with a lower offset belongs to a topic that was created again
+  #restoreMissingEntries(): void {
+    const noted = this.#log.savedEnd(this)
+    // A later record with a lower queue offset than the saved end belongs to a topic that was created again.
     const isShort = noted && noted.queueOffset > this.maxOffset && noted.lastRecordAt > this.lastRecordAt
     if (!isShort) {
-      if (this.#isEndStale && this.#lastRecordAt >= 0) this.#dispatchAgain(this.#lastRecordAt)
+      if (this.#hasStaleEntries && this.#lastRecordAt >= 0) this.#dispatchAgain(this.#lastRecordAt)
       return
     }
     const from = noted.queueOffset === this.maxOffset + 1 ? noted.lastRecordAt : this.#lastRecordAt
-    // the files of a member can have whole records after the end of its log
+    // Stop at the confirmed end: the log files of a Raft member can have uncommitted records after it.
     const end = Math.min(noted.lastRecordAt + 1, this.#log.confirmedEnd)
-    this.#dispatchAgain(from, this.#isEndStale ? undefined : end)
+    this.#dispatchAgain(from, this.#hasStaleEntries ? undefined : end)
   }
 
-  /** @throws the disk's error: the queue stays closed then, because its end would be wrong */
+  /**
+   * Rebuilds entries from a log range. @throws the disk's error; the queue is then closed, as its end would be wrong
+   */
   #dispatchAgain(from: number, end: number = this.#log.confirmedEnd): void {
     const { maxOffset } = this
     try {
@@ -528,20 +529,25 @@ export class ConsumeQueue implements ArrivalSource {
   }
 
   /** Whether an entry in the files ends at this offset, and its record is, or was, in the log. */
-  #isJoint(end: number): boolean {
+  #hasValidEntryEndingAt(end: number): boolean {
     const entry = this.entries.at(end - 1)
-    return entry !== undefined && endOf(entry) === end && isPossible(entry, this.#log) && this.#isHeld(entry)
+    return (
+      entry !== undefined &&
+      endOf(entry) === end &&
+      isPlausibleEntry(entry, this.#log) &&
+      this.#isRecordInLog(entry)
+    )
   }
 
-  #isHeld(entry: QueueEntry | undefined): boolean {
+  #isRecordInLog(entry: QueueEntry | undefined): boolean {
     if (!entry || entry.bytes <= 0) return false
     if (entry.bytes === FILLER_SIZE) return true
-    const noted = this.#log.notedEnd(this)
-    const notedEnd = noted?.lastRecordAt === entry.physicalOffset ? noted.queueOffset : undefined
-    // only the saved end can contradict the numbers in the entry of an expired record
-    const isLonger = notedEnd !== undefined && notedEnd < endOf(entry)
+    const noted = this.#log.savedEnd(this)
+    const savedEnd = noted?.lastRecordAt === entry.physicalOffset ? noted.queueOffset : undefined
+    // An expired record cannot be read, so only the saved end can expose wrong offsets in its entry.
+    const isLonger = savedEnd !== undefined && savedEnd < endOf(entry)
     if (isLonger && (entry.tagsCode === ANY_TAG || followsGap(this, entry))) return false
-    return this.#log.holds(this, entry, notedEnd === endOf(entry))
+    return this.#log.holds(this, entry, savedEnd === endOf(entry))
   }
 
   /** End offset of the last entry whose record is durable. */
@@ -566,19 +572,19 @@ export class ConsumeQueue implements ArrivalSource {
     const isKept = tail.capacity < UNSYNCED_ENTRIES_MAX && !this.#log.isRecovering
     const savedOffset = isKept ? this.#syncedOffset : this.flushedOffset
     const isHalfSaved = tail.countFrom(savedOffset) < tail.capacity / 2
-    // keeps the newer half: most readers are close to the end
+    // Keep the newer half, because most readers are close to the end of the queue.
     if (tail.capacity >= TAIL_ENTRIES_KEPT && isHalfSaved) tail.keepLast(tail.capacity / 2)
   }
 
   /**
-   * Flushes. Entries stay in memory if the disk is full, or if their records are not durable yet.
-   * The ring grows then until the log stops accepting messages or becomes durable.
+   * Flushes, but ignores disk errors. Entries stay in memory if the disk is full or their records are not durable. The
+   * ring then grows until the log stops accepting messages or becomes durable.
    */
   #tryToFlush(): void {
     try {
       this.flush()
     } catch (error) {
-      // the table's next flush meets the same disk error and reports it
+      // Ignore disk errors here: the next periodic flush hits the same error and reports it.
       if (error instanceof MqError && !isOutOfFiles(error)) throw error
     }
   }
@@ -589,13 +595,13 @@ export class ConsumeQueue implements ArrivalSource {
    * to the previous record. Readers skip both.
    * @returns whether the gap was filled
    */
-  #bridge(queueOffset: number, physicalOffset: number): boolean {
+  #fillLostOffsets(queueOffset: number, physicalOffset: number): boolean {
     const last = this.maxOffset > beginOf(this) ? entryOf(this, this.maxOffset - 1) : undefined
     if (!last || last.bytes === FILLER_SIZE) return false
     const lost = this.#log.lostBetween(last.physicalOffset + last.bytes, physicalOffset)
     if (lost === undefined && last.physicalOffset < this.#log.minOffset) return false
     const { bytes, tagsCode } = lost === undefined ? last : { bytes: BLANK_BYTES, tagsCode: 0 }
-    this.doubt(queueOffset - 1)
+    this.markUnverified(queueOffset - 1)
     while (this.maxOffset < queueOffset)
       this.append(this.maxOffset, lost ?? last.physicalOffset, bytes, tagsCode === ANY_TAG ? 0 : tagsCode)
     return true
@@ -607,13 +613,13 @@ export class ConsumeQueue implements ArrivalSource {
     this.#setEnd(queueOffset)
   }
 
-  /** Like `cutTo`, for any offset. A batch that reaches beyond it has a damaged count, and is shortened. */
+  /** Like `#cutTo`, for any offset. A batch that reaches beyond the offset has a damaged count, and is shortened. */
   #cutBefore(end: number): void {
     const last = end > beginOf(this) ? entryOf(this, end - 1) : undefined
     const first = last && endOf(last) > end ? Math.max(last.queueOffset, beginOf(this)) : end
     this.#cutTo(first)
     if (!last || first === end) return
-    this.doubt(end - 1)
+    this.markUnverified(end - 1)
     this.append(first, last.physicalOffset, last.bytes, ANY_TAG, end - first)
   }
 
@@ -622,17 +628,17 @@ export class ConsumeQueue implements ArrivalSource {
     this.times = undefined
     this.maxOffset = end
     this.nextOffset = end
-    this.#logStartOf = -1
+    this.#logStartComputedAt = -1
     this.#lastRecordAt = -1
     this.#syncedOffset = Math.min(this.#syncedOffset, end)
     if (this.flushedOffset <= end) return
     this.flushedOffset = end
-    this.#wipeEnd()
+    this.#wipeStaleEntries()
   }
 
   /** Replaces everything after the last flushed entry in the files with zeros. */
-  #wipeEnd(): void {
+  #wipeStaleEntries(): void {
     this.entries.truncate(this.flushedOffset)
-    this.#isEndStale = false
+    this.#hasStaleEntries = false
   }
 }

@@ -26,7 +26,7 @@ export class DelayLevels {
   }
 }
 
-/** The delay from which a due time was computed, in seconds. Undefined if no level can have it. */
+/** The delay in seconds between a store time and a due time. Undefined if no delay level could produce it. */
 export function delaySecondsOf(dueMs: number, storedMs: number): number | undefined {
   const seconds = (dueMs - storedMs) / 1000
   return Number.isSafeInteger(dueMs) && Number.isInteger(seconds) && seconds >= 0 ? seconds : undefined
@@ -34,7 +34,7 @@ export function delaySecondsOf(dueMs: number, storedMs: number): number | undefi
 
 /**
  * Replaces some delays in a value of `messageDelayLevel`.
- * @param secondsByQueue the queue of level 1 is 0
+ * @param secondsByQueue new delays by queue id; queue 0 holds level 1
  */
 export function withDelays(text: string, secondsByQueue: ReadonlyMap<number, number | undefined>): string {
   const levels: (string | undefined)[] = text.trim().split(/\s+/)
@@ -43,7 +43,7 @@ export function withDelays(text: string, secondsByQueue: ReadonlyMap<number, num
 }
 
 function delayMsOf(text: string): number {
-  // RocketMQ, which may open the store with the same file, has no other forms
+  // Accept only the forms that RocketMQ accepts, because it may open the store with the same settings file.
   const ms = /^\d+[smhd]$/.test(text) ? durationMsOf(text) : undefined
   if (ms === undefined || !Number.isSafeInteger(ms))
     throw new MqError(

@@ -1,45 +1,52 @@
 import { isDiskFull } from '../../base/errors.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
-import { type EntryChecksums, groupEnd, type OpenGroup } from '../files/entry-checksums.ts'
+import { type EntryChecksums, groupEnd, type RunningChecksum } from '../files/entry-checksums.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
-import { entryInSlot, isNumbered, overruns, putInSlot, SlotSearch, spreadSlots } from './entry-slots.ts'
+import {
+  entryInSlot,
+  isNumbered,
+  overlapsNextEntry,
+  putInSlot,
+  SlotSearch,
+  spreadSlots,
+} from './entry-slots.ts'
 import { CQ_ENTRY_BYTES, covers, endOf, fillerEntries, lostEntry, type QueueEntry } from './queue-entry.ts'
 import type { QueueTail } from './queue-tail.ts'
 import { UnwrittenSpreads } from './unwritten-spreads.ts'
 
 const scratch = Buffer.alloc(CQ_ENTRY_BYTES)
-const encoded = Buffer.alloc(1024 * CQ_ENTRY_BYTES)
-const encodedView = viewOf(encoded)
+const encodeBuffer = Buffer.alloc(1024 * CQ_ENTRY_BYTES)
+const encodeBufferView = viewOf(encodeBuffer)
 
 /**
- * The entries in the files of a queue, by queue offset. It hides in which slots they are. A file is spread (see
- * `spreadSlots`) at the first sign of damage, so that recovery and repair are the same with and without batches.
- * All methods can throw the disk's error.
+ * Reads and writes the entries in a queue's files by queue offset, and hides their slots. At the first sign of damage,
+ * a file is expanded to one entry per offset (`spreadSlots`), so that recovery and repair are the same with and without
+ * batches. All methods can throw the disk's error.
  */
 export class EntryFiles {
-  /** Whether a numbered entry was read or written. */
+  /** Whether a numbered entry (one that stores its queue offset, as a batch's does) was read or written. */
   hasNumbered = false
-  /** Whether the first file was created since the table last checked. */
+  /** Whether the queue's first file was created since `QueueWrites` last checked. */
   isNew = false
-  /** Entries below this offset may stand for damaged records, and have any tags code. */
-  doubtedEnd = 0
+  /** Entries below this queue offset may point to damaged records, so their tags codes are unreliable. */
+  unverifiedEnd = 0
   /** Number of calls of `replaceFirst`, each of which moves entries to other slots. */
   packCount = 0
   readonly #files: FileSequence
   readonly #checksums: EntryChecksums
   /** Slot of the entry that was found last. */
   #foundSlot = 0
-  /** The last result of `slotAfter` for the end of the queue. */
+  /** Cache for `slotAfter`: the queue's end offset, and in `#endSlot` the slot after its last entry. */
   #endOffset = -1
   #endSlot = -1
   /** Whether only zeros follow the last entry. */
   #isWiped = false
-  /** First slots of the files that are known to be spread. */
-  #spread: Set<number> | undefined
+  /** First slots of the files that are known to be spread, that is to have one entry per queue offset. */
+  #spreadFiles: Set<number> | undefined
   /** Start offsets of files with entries that no datasync has confirmed. */
   #unsynced: Set<number> | undefined
   #unwritten: UnwrittenSpreads | undefined
-  #group: OpenGroup | undefined
+  #openChecksumGroup: RunningChecksum | undefined
 
   constructor(files: FileSequence, checksums: EntryChecksums) {
     this.#files = files
@@ -50,7 +57,7 @@ export class EntryFiles {
     return this.#unsynced !== undefined && this.#unsynced.size > 0
   }
 
-  /** Whether only memory has the content of a spread file. */
+  /** Whether a spread file's new content is only in memory, because the disk was full. */
   get hasUnwritten(): boolean {
     return (this.#unwritten?.contents.size ?? 0) > 0
   }
@@ -66,7 +73,7 @@ export class EntryFiles {
   }
 
   isSpread(queueOffset: number): boolean {
-    return this.#spread?.has(this.fileFirst(queueOffset)) === true
+    return this.#spreadFiles?.has(this.fileFirst(queueOffset)) === true
   }
 
   /** Decodes the content of a slot. */
@@ -75,16 +82,16 @@ export class EntryFiles {
     return entryInSlot(buffer, at, slot, this.fileFirst(slot))
   }
 
-  /** @returns undefined beyond the files */
+  /** Reads the entry in a slot. Undefined if the slot is beyond the files. */
   inSlot(slot: number): QueueEntry | undefined {
     const isRead = this.#files.readSync(scratch, slot * CQ_ENTRY_BYTES) === CQ_ENTRY_BYTES
     return isRead ? this.decode(scratch, 0, slot) : undefined
   }
 
-  /** Searches for an entry that need not exist. */
+  /** Searches the files for the entry of a queue offset. The entry need not exist. */
   searchSync(queueOffset: number, near = this.#foundSlot): SlotSearch {
     const search = new SlotSearch(queueOffset, this.fileFirst(queueOffset), near)
-    while (!search.isDone) search.take(this.inSlot(search.slot))
+    while (!search.isDone) search.step(this.inSlot(search.slot))
     this.#foundSlot = search.slot
     return search
   }
@@ -103,7 +110,7 @@ export class EntryFiles {
     while (!search.isDone) {
       const content = await read(search.slot * CQ_ENTRY_BYTES)
       if (this.packCount !== packCount) return this.search(queueOffset, read)
-      search.take(content && this.decode(content, 0, search.slot))
+      search.step(content && this.decode(content, 0, search.slot))
     }
     this.#foundSlot = search.slot
     return search
@@ -112,9 +119,9 @@ export class EntryFiles {
   /** Returns the entry that covers an offset, which may be damaged; undefined beyond the files. */
   at(queueOffset: number): QueueEntry | undefined {
     if (!this.#files.has(queueOffset * CQ_ENTRY_BYTES)) return undefined
-    const found = this.isSpread(queueOffset) ? undefined : this.#searchCredible(queueOffset)
-    const entry = found ?? this.#inOwnSlot(queueOffset)
-    if (queueOffset >= this.#endOffset) this.#noteEnd(queueOffset + 1, this.#foundSlot + 1)
+    const found = this.isSpread(queueOffset) ? undefined : this.#searchConsistent(queueOffset)
+    const entry = found ?? this.#readAfterSpreading(queueOffset)
+    if (queueOffset >= this.#endOffset) this.#cacheEnd(queueOffset + 1, this.#foundSlot + 1)
     return entry
   }
 
@@ -124,7 +131,7 @@ export class EntryFiles {
     return end === this.#endOffset ? this.#endSlot : this.slotOf(end - 1) + 1
   }
 
-  /** The slot in which `at` finds an entry. */
+  /** The slot that holds the entry of a queue offset. */
   slotOf(queueOffset: number): number {
     return this.at(queueOffset) ? this.#foundSlot : queueOffset
   }
@@ -135,7 +142,7 @@ export class EntryFiles {
    */
   append(tail: QueueTail, from: number, end: number): number {
     if (!tail.hasBatches && this.#slotFor(from) === from) return this.#appendPlain(tail, from, end)
-    // numbered entries do not overwrite what an earlier life of the queue has left in the slots of their offsets
+    // Numbered entries take fewer slots, so wipe what an earlier queue of this name has left in the later slots.
     if (!this.#isWiped && !this.#files.isEmpty) this.truncate(from)
     this.#isWiped = true
     this.hasNumbered = true
@@ -164,30 +171,30 @@ export class EntryFiles {
   /** Replaces the entries from this offset on with zeros. */
   truncate(queueOffset: number): void {
     const position = this.#slotFor(queueOffset) * CQ_ENTRY_BYTES
-    if (queueOffset !== this.#endOffset) this.#noteEnd(-1, -1)
+    if (queueOffset !== this.#endOffset) this.#cacheEnd(-1, -1)
     this.#unwritten?.from(position)?.fill(0)
     this.#files.truncate(position)
     this.#isWiped = true
-    if (this.#files.has(position)) this.noteUnsynced(this.#files.startOf(position))
+    if (this.#files.has(position)) this.markUnsynced(this.#files.startOf(position))
   }
 
   /** Replaces the first file by one with the result of `packSlots`. */
   replaceFirst(path: string): void {
     this.#files.replaceFirst(path)
-    this.#spread?.delete(this.#files.firstOffset / CQ_ENTRY_BYTES)
-    this.#noteEnd(-1, -1)
-    this.#group = undefined
+    this.#spreadFiles?.delete(this.#files.firstOffset / CQ_ENTRY_BYTES)
+    this.#cacheEnd(-1, -1)
+    this.#openChecksumGroup = undefined
     this.hasNumbered = true
     this.packCount++
   }
 
   /** Deletes all files. */
   clear(): void {
-    this.#noteEnd(-1, -1)
+    this.#cacheEnd(-1, -1)
     this.#files.clear()
   }
 
-  noteUnsynced(start: number): void {
+  markUnsynced(start: number): void {
     this.#unsynced ??= new Set()
     this.#unsynced.add(start)
   }
@@ -202,7 +209,7 @@ export class EntryFiles {
     if (!this.hasUnsynced) this.#unsynced = undefined
   }
 
-  #noteEnd(queueOffset: number, slot: number): void {
+  #cacheEnd(queueOffset: number, slot: number): void {
     this.#endOffset = queueOffset
     this.#endSlot = slot
   }
@@ -212,14 +219,14 @@ export class EntryFiles {
     return queueOffset === this.fileFirst(queueOffset) ? queueOffset : this.slotAfter(queueOffset)
   }
 
-  /** Other wrong numbers make a search fail, but not that of a batch that begins in an earlier file. */
-  #searchCredible(queueOffset: number): QueueEntry | undefined {
+  /** Like `searchSync`, but rejects a batch from an earlier file whose end contradicts the next entry. */
+  #searchConsistent(queueOffset: number): QueueEntry | undefined {
     const { found, slot } = this.searchSync(queueOffset)
     if (!found || slot !== this.fileFirst(slot) || found.queueOffset >= slot) return found
-    return overruns(found, this.inSlot(slot + 1), slot) ? undefined : found
+    return overlapsNextEntry(found, this.inSlot(slot + 1), slot) ? undefined : found
   }
 
-  #inOwnSlot(queueOffset: number): QueueEntry | undefined {
+  #readAfterSpreading(queueOffset: number): QueueEntry | undefined {
     this.spread(queueOffset)
     this.#foundSlot = queueOffset
     const entry = this.inSlot(queueOffset)
@@ -227,8 +234,8 @@ export class EntryFiles {
   }
 
   /**
-   * Spreads the file with this slot or offset. A crash can leave a mix of both forms. That is damage like any other,
-   * and the log has the records.
+   * Rewrites the file of this slot with one entry per queue offset. A crash can leave a mix of both forms, which is
+   * repaired from the log like any other damage.
    */
   spread(slot: number): void {
     if (this.isSpread(slot) || !this.#files.has(slot * CQ_ENTRY_BYTES)) return
@@ -236,21 +243,21 @@ export class EntryFiles {
     const content = Buffer.alloc(this.#files.fileBytes)
     this.#files.readSync(content, fileFirst * CQ_ENTRY_BYTES)
     const spread = spreadSlots(content, fileFirst)
-    // the end also moves if the disk has lost all numbered entries, so that the content stays
-    this.#noteEnd(-1, -1)
+    // Reset the cached end even if the content stays the same, as when the disk has lost all numbered entries.
+    this.#cacheEnd(-1, -1)
     if (!spread.equals(content)) {
       this.#isWiped = false
       this.#overwrite(fileFirst * CQ_ENTRY_BYTES, spread)
     }
-    this.#spread ??= new Set()
-    this.#spread.add(fileFirst)
+    this.#spreadFiles ??= new Set()
+    this.#spreadFiles.add(fileFirst)
   }
 
-  /** On a full disk, reads and repairs use the content in memory. Appends and syncs fail until it is written. */
+  /** Replaces a file's content. On a full disk it stays in memory for reads and repairs; appends and syncs fail. */
   #overwrite(start: number, content: Buffer): void {
     this.#unwritten ??= new UnwrittenSpreads(this.#files)
     this.#unwritten.contents.set(start, content)
-    this.noteUnsynced(start)
+    this.markUnsynced(start)
     try {
       this.#unwritten.write()
     } catch (error) {
@@ -262,10 +269,10 @@ export class EntryFiles {
     const { buffer, capacity } = tail
     const fileFirst = this.fileFirst(from)
     const count = Math.min(end - from, capacity - (from % capacity), fileFirst + this.fileSlots - from)
-    this.#provideFile(from)
+    this.#ensureFile(from)
     const at = tail.byteOf(from)
     const within = (from - fileFirst) * CQ_ENTRY_BYTES
-    this.noteUnsynced(fileFirst * CQ_ENTRY_BYTES)
+    this.markUnsynced(fileFirst * CQ_ENTRY_BYTES)
     const file = this.#files.fileAt(from * CQ_ENTRY_BYTES)
     const written = file.writeSync([buffer.subarray(at, at + count * CQ_ENTRY_BYTES)], within)
     // After a short write, its whole entries count, and the rest is written again. If it ends
@@ -274,8 +281,8 @@ export class EntryFiles {
     if (written < CQ_ENTRY_BYTES)
       writeAll(file, buffer.subarray(at + written, at + CQ_ENTRY_BYTES), within + written)
     const next = from + Math.max(Math.floor(written / CQ_ENTRY_BYTES), 1)
-    this.#noteEnd(next, next)
-    this.#addChecksums(buffer.subarray(at, at + (next - from) * CQ_ENTRY_BYTES), from, this.doubtedEnd)
+    this.#cacheEnd(next, next)
+    this.#addChecksums(buffer.subarray(at, at + (next - from) * CQ_ENTRY_BYTES), from, this.unverifiedEnd)
     return next
   }
 
@@ -285,28 +292,28 @@ export class EntryFiles {
     const fileEnd = fileFirst + this.fileSlots
     const firstSlot = this.#slotFor(from)
     let [next, slot, doubtedSlot, bytes] = [from, firstSlot, 0, 0]
-    for (; next < Math.min(end, fileEnd) && bytes < encoded.length; bytes += CQ_ENTRY_BYTES) {
+    for (; next < Math.min(end, fileEnd) && bytes < encodeBuffer.length; bytes += CQ_ENTRY_BYTES) {
       const entry = tail.entry(next)
-      putInSlot(encodedView, bytes, entry, slot++, fileFirst)
-      if (next < this.doubtedEnd) doubtedSlot = slot
+      putInSlot(encodeBufferView, bytes, entry, slot++, fileFirst)
+      if (next < this.unverifiedEnd) doubtedSlot = slot
       next = Math.min(endOf(entry), fileEnd)
     }
-    const entries = encoded.subarray(0, bytes)
-    this.#provideFile(firstSlot)
-    this.#spread?.delete(fileFirst)
+    const entries = encodeBuffer.subarray(0, bytes)
+    this.#ensureFile(firstSlot)
+    this.#spreadFiles?.delete(fileFirst)
     this.#write(entries, firstSlot)
-    this.#noteEnd(next, slot)
+    this.#cacheEnd(next, slot)
     this.#addChecksums(entries, firstSlot, doubtedSlot, next === fileEnd)
     return next
   }
 
   #write(entries: Buffer, slot: number): void {
-    this.noteUnsynced(this.fileFirst(slot) * CQ_ENTRY_BYTES)
+    this.markUnsynced(this.fileFirst(slot) * CQ_ENTRY_BYTES)
     this.#files.writeSync(entries, slot * CQ_ENTRY_BYTES)
   }
 
   /** Creates the file of a slot if needed. The first file of a queue gets filler entries before that slot. */
-  #provideFile(slot: number): void {
+  #ensureFile(slot: number): void {
     this.#unwritten?.write()
     if (slot * CQ_ENTRY_BYTES < this.#files.endOffset) return
     const isFirst = this.#files.isEmpty
@@ -316,12 +323,12 @@ export class EntryFiles {
     writeAll(file, fillerEntries((slot % this.fileSlots) * CQ_ENTRY_BYTES), 0)
   }
 
-  /** Passes on the entries of one write, except for groups with slots below `doubtedSlot`. */
+  /** Adds the entries of one write to `EntryChecksums`, except for groups with slots below `doubtedSlot`. */
   #addChecksums(written: Buffer, slot: number, doubtedSlot: number, endsFile = false): void {
     const first = slot < doubtedSlot ? groupEnd(doubtedSlot - 1, this.fileSlots) : slot
     const entries = written.subarray((first - slot) * CQ_ENTRY_BYTES)
     if (entries.length === 0) return
-    this.#group ??= { crc: 0, next: -1 }
-    this.#checksums.extend(this.#group, { entries, first, offsetAt: 0 }, this.fileSlots, endsFile)
+    this.#openChecksumGroup ??= { crc: 0, next: -1 }
+    this.#checksums.extend(this.#openChecksumGroup, { entries, first, offsetAt: 0 }, this.fileSlots, endsFile)
   }
 }

@@ -3,17 +3,17 @@ import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { entryInSlot, putInSlot } from './entry-slots.ts'
 import { ANY_TAG, CQ_ENTRY_BYTES, endOf, FILLER_SIZE } from './queue-entry.ts'
 
-/** The last used slots of a queue file. */
+/** The last used slots of a queue file, which are kept when its dead entries are removed. */
 export interface KeptSlots {
   readonly content: Buffer
   readonly firstSlot: number
   readonly fileFirst: number
-  /** The queue offset at which their entries, or the file, end. */
+  /** The queue offset at which the kept entries, or the file, end. */
   readonly end: number
 }
 
 /**
- * Returns the start of a file that has one filler for all earlier offsets, and then these entries.
+ * Builds the content of a packed queue file: one filler for all earlier offsets, then the kept entries.
  * @returns undefined if an entry is damaged
  */
 export async function packSlots(kept: KeptSlots, slices: WorkSlices): Promise<Buffer | undefined> {
@@ -29,7 +29,7 @@ export async function packSlots(kept: KeptSlots, slices: WorkSlices): Promise<Bu
     if (slices.isDue()) await slices.pause()
     const entry = entryInSlot(content, at, firstSlot + at / CQ_ENTRY_BYTES, fileFirst)
     const { bytes, queueOffset, tagsCode } = entry
-    // a spread file repeats the entry of a batch
+    // A spread file repeats a batch's entry for each of its offsets. Skip the repetitions.
     if (endOf(entry) === next) continue
     const hasHash = tagsCode === ANY_TAG || tagsCode === (tagsCode | 0)
     if (bytes <= 0 || queueOffset !== next || !hasHash) return undefined

@@ -21,16 +21,16 @@ import {
 const [BATCH, SINGLE] = [5, 6]
 const END_BITS = 28
 
-/** Steps of a search that assume batches of equal size. Later steps halve the range. */
-const GUESSES_MAX = 6
+/** Number of search steps that interpolate, assuming batches of equal size. Later steps use bisection. */
+const INTERPOLATION_STEPS_MAX = 6
 
 export function isNumbered(buffer: Buffer, at: number): boolean {
   const kind = byteAt(buffer, at + 12) >> 4
   return kind === BATCH || kind === SINGLE
 }
 
-/** Number of plain entries from `at` on, before `end`. */
-export function plainCount(buffer: Buffer, at: number, end: number): number {
+/** Number of consecutive plain (not numbered) entries from byte `at` on, before `end`. */
+export function countPlainEntries(buffer: Buffer, at: number, end: number): number {
   let next = at
   while (next + CQ_ENTRY_BYTES <= end && !isNumbered(buffer, next)) next += CQ_ENTRY_BYTES
   return (next - at) / CQ_ENTRY_BYTES
@@ -50,7 +50,7 @@ export function entryInSlot(buffer: Buffer, at: number, slot: number, fileFirst:
     const isBatch = high >> END_BITS === BATCH
     const end = fileFirst + (high & ((1 << END_BITS) - 1))
     const count = isBatch ? low : 1
-    // a filler has no record that could show its damage
+    // Validate a filler's fields here, because it has no record that could expose its damage.
     const isBadFiller =
       isBatch && bytes === FILLER_SIZE && (end - count !== fileFirst || physicalOffset !== 0)
     if (!isBadFiller && end > slot && count > 0 && count <= Math.min(end, bytes))
@@ -59,7 +59,7 @@ export function entryInSlot(buffer: Buffer, at: number, slot: number, fileFirst:
   return { physicalOffset, bytes, tagsCode: int64At(buffer, at + 12), queueOffset: slot, count: 1 }
 }
 
-/** The reverse of `entryInSlot`. */
+/** Encodes an entry for a slot; the inverse of `entryInSlot`. */
 export function putInSlot(
   view: DataView,
   at: number,
@@ -74,11 +74,11 @@ export function putInSlot(
   if (isBatch) view.setInt32(at + 16, entry.count)
 }
 
-/** Finds the entry of a queue offset in its file. The caller reads `slot` and calls `take`, until `isDone`. */
+/** Finds the entry of a queue offset in its file. The caller reads `slot` and calls `step`, until `isDone`. */
 export class SlotSearch {
   slot: number
   isDone = false
-  /** Stays undefined after the end of the queue. Damage can also hide an entry. */
+  /** The entry that was found. Stays undefined for an offset after the queue's end, or if damage hides the entry. */
   found: QueueEntry | undefined
   readonly #queueOffset: number
   readonly #near: number
@@ -86,7 +86,7 @@ export class SlotSearch {
   #high: number
   #stepCount = 0
 
-  /** @param near the slot to try after that of the offset itself */
+  /** @param near the slot to try second, after the slot with the same number as the offset */
   constructor(queueOffset: number, fileFirst: number, near: number) {
     this.slot = queueOffset
     this.#queueOffset = queueOffset
@@ -95,18 +95,18 @@ export class SlotSearch {
     this.#high = queueOffset
   }
 
-  take(read: QueueEntry | undefined): void {
+  step(read: QueueEntry | undefined): void {
     const entry = read && read.bytes > 0 ? read : undefined
     if (entry && covers(entry, this.#queueOffset)) this.found = entry
     else if (entry && entry.queueOffset < this.#queueOffset) this.#low = this.slot + 1
     else this.#high = this.slot - 1
     this.isDone = this.found !== undefined || this.#low > this.#high
-    if (!this.isDone) this.slot = Math.min(Math.max(this.#guess(entry), this.#low), this.#high)
+    if (!this.isDone) this.slot = Math.min(Math.max(this.#nextSlotToTry(entry), this.#low), this.#high)
   }
 
-  #guess(entry: QueueEntry | undefined): number {
+  #nextSlotToTry(entry: QueueEntry | undefined): number {
     if (this.#stepCount++ === 0) return this.#near
-    if (!entry || this.#stepCount > GUESSES_MAX) return Math.floor((this.#low + this.#high) / 2)
+    if (!entry || this.#stepCount > INTERPOLATION_STEPS_MAX) return Math.floor((this.#low + this.#high) / 2)
     return this.slot + Math.floor((this.#queueOffset - entry.queueOffset) / entry.count)
   }
 }
@@ -115,7 +115,11 @@ export class SlotSearch {
  * Whether the entry in the next slot contradicts the end of a numbered entry. A wrong number usually leaves a gap before
  * its entry, but not if that begins in an earlier file. Then any overlap counts.
  */
-export function overruns(entry: QueueEntry, next: QueueEntry | undefined, fileFirst: number): boolean {
+export function overlapsNextEntry(
+  entry: QueueEntry,
+  next: QueueEntry | undefined,
+  fileFirst: number,
+): boolean {
   if (!next || next.bytes <= 0) return false
   if (endOf(next) < endOf(entry)) return true
   const isOther = next.physicalOffset !== entry.physicalOffset
@@ -141,9 +145,9 @@ export function spreadSlots(content: Buffer, fileFirst: number): Buffer {
     if (!entry) continue
     const first = Math.max(entry.queueOffset, fileFirst)
     if (first < spreadEnd) continue
-    if (overruns(entry, entryIn(slot + 1), fileFirst)) {
+    if (overlapsNextEntry(entry, entryIn(slot + 1), fileFirst)) {
       if (entry.queueOffset >= fileFirst) continue
-      // either of the two can be the wrong one
+      // Either of the two overlapping entries can be the wrong one, so erase both.
       spread.fill(0, byteOf(slot), byteOf(slot + 2))
       slot++
       continue

@@ -23,12 +23,12 @@ export interface LogOfQueues<Queue> {
   readonly timeIndex: TimeIndex<Queue & IndexedQueue>
   /** Start of the first lost file of the log between two offsets; undefined if there is none. */
   lostBetween(from: number, end: number): number | undefined
-  /** See `RecordLookup.holds`. */
+  /** Whether the log has the entry's record, or a damaged record in its place. See `RecordLookup.holds`. */
   holds(queue: Queue, entry: QueueEntry, isNoted: boolean): boolean
-  /** See `RecordLookup.hasRecordOf`. */
+  /** Whether the log has a valid record that matches a guessed entry exactly. */
   hasRecordOf(queue: { readonly topic: string; readonly queueId: number }, entry: QueueEntry): boolean
   /** End of the queue at the last checkpoint; undefined if unknown. */
-  notedEnd(queue: { readonly topic: string; readonly queueId: number }): QueueEnd | undefined
+  savedEnd(queue: { readonly topic: string; readonly queueId: number }): QueueEnd | undefined
   /**
    * Dispatches the records again that begin between `from` and `end` and belong after the queue's
    * end.
@@ -40,8 +40,8 @@ export interface LogOfQueues<Queue> {
    *   before `to`
    * @throws MqError when that is too much to read
    */
-  recall(queue: Queue, range: EntryRange): void
-  /** Restores the entries before the first file, if the log has such records before the offset `to`. */
+  reloadEntries(queue: Queue, range: EntryRange): void
+  /** Recreates a queue's lost first files, if the log has records of the queue before the log offset `to`. */
   restoreStart(queue: Queue, to: number): void
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
-import { ROCKETMQ } from '../../base/release.ts'
+import { ROCKETMQ_RELEASE } from '../../base/release.ts'
 import { StoreInspector } from '../store-inspector.ts'
 import { TEST_START_MS, TestStore, testHost } from '../test-kit/test-store.ts'
 
@@ -51,7 +51,7 @@ describe('topics whose names are too long for a folder', () => {
 
   it('are refused below feature level 4, without harm to other topics', async () => {
     const test = opened(new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) }))
-    test.store.features.admit(ROCKETMQ)
+    test.store.features.admit(ROCKETMQ_RELEASE)
     assert.throws(() => test.append({ topic: LONGEST, body: 'refused' }), /ternmq cluster upgrade/)
     await test.send({ topic: `%RETRY%${'g'.repeat(248)}`, body: 'fits' })
     test.store.features.upgrade(4)

@@ -11,7 +11,7 @@ import { murmur2 } from '../../protocol/bytes/murmur2.ts'
 export interface QueueEnd {
   /** Queue offset after its last message. */
   readonly queueOffset: number
-  /** Log offset of that message's record. */
+  /** Log offset of the record of the queue's last message. */
   readonly lastRecordAt: number
 }
 
@@ -24,7 +24,7 @@ export interface QueueLength {
   readonly lastRecordAt: number
 }
 
-/** See `QueueInventory`. */
+/** The topics that have queues, and the deleted topics, as `QueueInventory` lists them. */
 interface KnownTopics {
   readonly topics: Iterable<string>
   readonly deletedTopics: ReadonlyMap<string, number>
@@ -41,14 +41,14 @@ interface KeyedQueue {
   readonly queue: QueueLength
 }
 
-const HALF_BYTES = 24
-const ROW_BYTES = 2 * HALF_BYTES
+const HALF_ROW_BYTES = 24
+const ROW_BYTES = 2 * HALF_ROW_BYTES
 const HASH_AT = 36
 const CRC_BYTES = 4
 
 const QUEUES_PER_STEP = 256
 
-/** Queues are sorted in parts, by the highest bits of their topic's CRC. */
+/** Queues are sorted in partitions, chosen by this many highest bits of their topic's CRC. */
 const PART_BITS = 10
 
 export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
@@ -57,7 +57,7 @@ export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
   repairedFrom: 'log',
   backup: 'leftOut',
   removedBy: 'logReset',
-  codec: { encode: withCrc, decode: checked },
+  codec: { encode: withCrc, decode: verifyAndStripCrc },
 })
 
 /**
@@ -77,7 +77,7 @@ export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
 export class QueueEnds {
   readonly #file: SavedState<Buffer>
   #rows: Buffer = Buffer.alloc(0)
-  /** Rows in the file. */
+  /** The rows as they were last saved to the file. */
   #savedRows = this.#rows
   #rowsBeforeCut = this.#rows
   /** For each `add` under way: the topics that were deleted since it began. */
@@ -100,17 +100,17 @@ export class QueueEnds {
         'the saved ends of queues are unreadable; continuing without them',
       )
     }
-    this.#rows = hasWholeRows(this.#savedRows) ? this.#savedRows : widened(this.#savedRows, topics)
+    this.#rows = hasWholeRows(this.#savedRows) ? this.#savedRows : upgradeLegacyRows(this.#savedRows, topics)
     for (const [topic, logEnd] of deletedTopics) this.forgetTopic(topic, logEnd)
   }
 
   of(topic: string, queueId: number): QueueEnd | undefined {
-    return endIn(this.#rows, topic, queueId)
+    return findEndInRows(this.#rows, topic, queueId)
   }
 
-  /** The end that a queue had before `forgetFrom`. */
+  /** The saved end that a queue had before `forgetFrom` removed the ends of truncated records. */
   beforeCut(topic: string, queueId: number): QueueEnd | undefined {
-    return endIn(this.#rowsBeforeCut, topic, queueId)
+    return findEndInRows(this.#rowsBeforeCut, topic, queueId)
   }
 
   /** Whether a queue had a record at this log offset, or after it. */
@@ -127,7 +127,7 @@ export class QueueEnds {
   forgetTopic(topic: string, logEnd: number): void {
     for (const deleted of this.#deletedSince) deleted.set(topic, logEnd)
     const key = keyOf(topic)
-    const from = find(this.#rows, key, 0)
+    const from = findRow(this.#rows, key, 0)
     const kept = [this.#rows.subarray(0, from)]
     let at = from
     for (; at < this.#rows.length && this.#rows.readUInt32BE(at) === key.crc; at += ROW_BYTES) {
@@ -154,8 +154,8 @@ export class QueueEnds {
     const parts = yield* sortedEnds(queues)
     for (;;) {
       const known = this.#rows
-      const rows = yield* merged(known, parts)
-      // a change between the steps must not be lost
+      const rows = yield* mergeRows(known, parts)
+      // Merge again if the rows have changed while this generator was paused, so that the change is not lost.
       if (this.#rows !== known) continue
       this.#rows = rows
       return
@@ -188,18 +188,18 @@ export class QueueEnds {
     }
   }
 
-  /** Removes the ends of records that were cut off the log. Once their place has expired, nothing would contradict them. */
+  /** Removes the saved ends whose records were truncated. After that log range expires, nothing would expose them. */
   forgetFrom(logEnd: number): void {
     this.#rowsBeforeCut = this.#rows
-    this.#keep((recordAt) => recordAt < logEnd)
+    this.#filterRows((recordAt) => recordAt < logEnd)
   }
 
   /** Removes the ends of expired records. */
   forgetBefore(logStart: number): void {
-    this.#keep((recordAt) => recordAt >= logStart)
+    this.#filterRows((recordAt) => recordAt >= logStart)
   }
 
-  #keep(isKept: (recordAt: number) => boolean): void {
+  #filterRows(isKept: (recordAt: number) => boolean): void {
     const rows = Buffer.alloc(this.#rows.length)
     let end = 0
     for (let at = 0; at < rows.length; at += ROW_BYTES)
@@ -208,16 +208,16 @@ export class QueueEnds {
   }
 }
 
-function endIn(rows: Buffer, topic: string, queueId: number): QueueEnd | undefined {
+function findEndInRows(rows: Buffer, topic: string, queueId: number): QueueEnd | undefined {
   if (rows.length === 0) return undefined
   const key = keyOf(topic)
-  const at = find(rows, key, queueId)
+  const at = findRow(rows, key, queueId)
   if (!hasKey(rows, at, key, queueId)) return undefined
   return { queueOffset: int64At(rows, at + 8), lastRecordAt: int64At(rows, at + 16) }
 }
 
-/** Returns the known rows together with those of the parts. */
-function* merged(known: Buffer, parts: readonly KeyedQueue[][]): Steps<Buffer> {
+/** Merges the sorted rows in `known` with the current ends of the queues in `parts`. */
+function* mergeRows(known: Buffer, parts: readonly KeyedQueue[][]): Steps<Buffer> {
   const count = parts.reduce((sum, part) => sum + part.length, 0)
   const rows = Buffer.alloc(known.length + count * ROW_BYTES)
   let [knownAt, end] = [0, 0]
@@ -228,9 +228,9 @@ function* merged(known: Buffer, parts: readonly KeyedQueue[][]): Steps<Buffer> {
   }
   for (const part of parts) {
     for (const { key, queue } of part) {
-      const at = find(known, key, queue.queueId)
+      const at = findRow(known, key, queue.queueId)
       keepUpTo(at)
-      // the current end replaces the saved one
+      // The queue's current end replaces its saved row.
       if (hasKey(known, at, key, queue.queueId)) knownAt = at + ROW_BYTES
       if (hasKey(rows, end - ROW_BYTES, key, queue.queueId)) continue
       putKey(rows, end, key, queue.queueId)
@@ -245,7 +245,7 @@ function* merged(known: Buffer, parts: readonly KeyedQueue[][]): Steps<Buffer> {
 }
 
 /** Position of the first row with this key or a higher one. */
-function find(rows: Buffer, { crc, hash }: TopicKey, queueId: number): number {
+function findRow(rows: Buffer, { crc, hash }: TopicKey, queueId: number): number {
   let low = 0
   let high = rows.length / ROW_BYTES
   while (low < high) {
@@ -304,12 +304,12 @@ function hasKey(rows: Buffer, at: number, { crc, hash }: TopicKey, queueId: numb
 
 /** Writes all fields of a row except the end of its queue. */
 function putKey(rows: Buffer, at: number, { crc, hash }: TopicKey, queueId: number): void {
-  for (let half = at; half < at + ROW_BYTES; half += HALF_BYTES) {
+  for (let half = at; half < at + ROW_BYTES; half += HALF_ROW_BYTES) {
     rows.writeUInt32BE(crc, half)
     putInt32(rows, half + 4, queueId)
   }
   putInt32(rows, at + HASH_AT, hash)
-  putInt64(rows, at + HALF_BYTES + 16, -1)
+  putInt64(rows, at + HALF_ROW_BYTES + 16, -1)
 }
 
 function keyOf(topic: string): TopicKey {
@@ -318,30 +318,31 @@ function keyOf(topic: string): TopicKey {
 }
 
 function hasWholeRows(rows: Buffer): boolean {
-  for (let at = HALF_BYTES; at < rows.length; at += ROW_BYTES) if (int64At(rows, at + 16) >= 0) return false
+  for (let at = HALF_ROW_BYTES; at < rows.length; at += ROW_BYTES)
+    if (int64At(rows, at + 16) >= 0) return false
   return rows.length % ROW_BYTES === 0
 }
 
-/** Completes the rows of an older release. Keeps those whose CRC belongs to exactly one of the topics. */
-function widened(halves: Buffer, topics: Iterable<string>): Buffer {
+/** Converts the half-size rows of an older release. Keeps those whose CRC matches exactly one of the topics. */
+function upgradeLegacyRows(halves: Buffer, topics: Iterable<string>): Buffer {
   const keys = new Map<number, TopicKey | undefined>()
   for (const key of Array.from(topics, keyOf)) keys.set(key.crc, keys.has(key.crc) ? undefined : key)
   const rows = Buffer.alloc(2 * halves.length)
   let end = 0
-  for (let at = 0; at < halves.length; at += HALF_BYTES) {
+  for (let at = 0; at < halves.length; at += HALF_ROW_BYTES) {
     const key = keys.get(halves.readUInt32BE(at))
     if (!key || int64At(halves, at + 16) < 0) continue
-    halves.copy(rows, end, at, at + HALF_BYTES)
+    halves.copy(rows, end, at, at + HALF_ROW_BYTES)
     putKey(rows, end, key, int32At(halves, at + 4))
     end += ROW_BYTES
   }
   return rows.subarray(0, end)
 }
 
-/** @throws MqError storeUnreadable */
-function checked(content: Buffer): Buffer {
+/** Verifies the file's CRC and returns its rows. @throws MqError storeUnreadable */
+function verifyAndStripCrc(content: Buffer): Buffer {
   const end = content.length - CRC_BYTES
-  if (end < 0 || end % HALF_BYTES !== 0 || crc32Of(content, 0, end) !== content.readUInt32BE(end)) {
+  if (end < 0 || end % HALF_ROW_BYTES !== 0 || crc32Of(content, 0, end) !== content.readUInt32BE(end)) {
     throw new MqError('storeUnreadable', 'the ends of queues have a wrong checksum')
   }
   return content.subarray(0, end)

@@ -22,7 +22,7 @@ export interface EntryFields {
 
 /** Position of a record of a queue in the CommitLog, and the queue offsets that it covers. */
 export interface QueueEntry extends EntryFields {
-  /** The first of these offsets. */
+  /** The first queue offset that the entry covers. */
   readonly queueOffset: number
   readonly count: number
 }
@@ -32,7 +32,7 @@ export function endOf({ count, queueOffset }: Pick<QueueEntry, 'count' | 'queueO
   return queueOffset + count
 }
 
-/** Log position of a message that an entry covers. Those of a batch have consecutive ones. */
+/** Log offset of one message of an entry. The messages of a batch have consecutive log offsets. */
 export function positionOf(entry: QueueEntry, queueOffset: number): number {
   return entry.physicalOffset + queueOffset - entry.queueOffset
 }
@@ -46,12 +46,12 @@ export function entryFor(record: Omit<QueueEntry, 'tagsCode'>, tagsCode: number)
   return { physicalOffset, bytes, tagsCode, queueOffset, count }
 }
 
-/** Stands for an entry that the disk has lost. */
+/** Returns a placeholder for an entry that the disk has lost. */
 export function lostEntry(queueOffset: number): QueueEntry {
   return { physicalOffset: 0, bytes: 0, tagsCode: 0, queueOffset, count: 1 }
 }
 
-/** Use `entryInSlot` for the tags code or the offsets of an entry in a file. */
+/** Decodes the raw fields of an entry. For a file with batches, only `entryInSlot` gives tags code and offsets. */
 export function entryAt(buffer: Buffer, at: number): EntryFields {
   return {
     physicalOffset: int64At(buffer, at),
@@ -79,7 +79,7 @@ export function fillerEntries(bytes: number): Buffer {
   return filler
 }
 
-/** Size in an entry that stands for an expired record. It points to offset 0, before the start of the log. */
+/** Record size that marks the placeholder for an expired record. It points to offset 0, before the log start. */
 export const EXPIRED_SIZE = 1
 
 /** Where a record is in the log, and in its queue. */

@@ -24,21 +24,21 @@ export function adoptQueueFileSize(
 ): void {
   const { disk, log, rootDir } = store
   const path = QUEUE_SIZE_FILE.pathIn(rootDir)
-  const noted = notedBytes(disk, path)
+  const noted = readSavedFileSize(disk, path)
   if (noted === setBytes) return
   const fileBytes = queues.folders.adoptFileBytes()
   const text = 'existing queue files differ from mappedFileSizeConsumeQueue; keeping their size'
   if (fileBytes !== setBytes) log.warn({ fileBytes, setBytes }, text)
   if (fileBytes === noted) return
   try {
-    note(disk, path, fileBytes)
+    saveFileSize(disk, path, fileBytes)
   } catch (error) {
-    // on a full disk, the next start checks the queues again
+    // The file is only a hint. If the disk is full, the next start checks the queues again.
     log.debug({ path, error: messageOf(error) }, 'could not save the size of queue files')
   }
 }
 
-function note(disk: Disk, path: string, fileBytes: number): void {
+function saveFileSize(disk: Disk, path: string, fileBytes: number): void {
   const file = disk.openSync(path, 'create')
   try {
     file.truncateSync(0)
@@ -48,7 +48,7 @@ function note(disk: Disk, path: string, fileBytes: number): void {
   }
 }
 
-function notedBytes(disk: Disk, path: string): number | undefined {
+function readSavedFileSize(disk: Disk, path: string): number | undefined {
   if (!disk.statSync(path)) return undefined
   const file = disk.openSync(path, 'read')
   try {

@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
-import { isInSequence } from '../files/file-folders.ts'
+import { isSequenceFileName } from '../files/file-folders.ts'
 import { FileSequence } from '../files/file-sequence.ts'
 import { sizeOfFiles } from '../files/file-size.ts'
 import type { HandlePool } from '../files/handle-pool.ts'
@@ -14,8 +14,8 @@ import {
   UnreadableQueues,
 } from './unreadable-queues.ts'
 
-/** Maximum number of topics whose files are checked for their size. */
-const TOPICS_TO_ASK = 16
+/** Maximum number of topics that are sampled to find the size of existing queue files. */
+const SAMPLED_TOPICS_MAX = 16
 
 export interface QueueFolderParts {
   readonly disk: Disk
@@ -25,7 +25,7 @@ export interface QueueFolderParts {
   readonly logger: Logger
   /** Called when the folder or a file of a queue cannot be opened. */
   readonly onAccessFailed?: (error: unknown) => void
-  /** Called before a queue with a shortened folder is used. It may refuse that with an error. */
+  /** Called before a queue is used whose topic name was too long for a folder name. May throw to refuse the use. */
   readonly beforeShortened?: () => void
 }
 
@@ -54,27 +54,30 @@ export class QueueFolders {
     this.#beforeShortened = parts.beforeShortened
   }
 
-  /** See `TopicFolders.unrecognized`. Lists of topics leave them out. */
+  /** Folders with a shortened name whose topic is unknown. Topic lists leave them out. */
   get unrecognized(): string[] {
     return this.#names.unrecognized
   }
 
   /**
-   * See `TopicFolders.claim`.
-   * @throws UnreadableQueueError if the folder must be shortened, and that is refused
+   * Reserves a folder name for a topic until `release`.
+   * @throws UnreadableQueueError if the name must be shortened, and that is refused
    */
   claim(topic: string, queueId: number): void {
-    if (this.#names.isShortened(topic)) this.#admitShortened(this.placeOf(topic, queueId))
+    if (this.#names.isShortened(topic)) this.#checkShortenedNameAllowed(this.placeOf(topic, queueId))
     this.#names.claim(topic)
   }
 
-  /** A refused queue counts as unreadable, so that requests and scans go on with the others. */
-  #admitShortened(place: QueueFolder): void {
+  /** Calls `beforeShortened`. A refused queue counts as unreadable, so that requests and scans go on with others. */
+  #checkShortenedNameAllowed(place: QueueFolder): void {
     try {
       this.#beforeShortened?.()
     } catch (cause) {
       if (!(cause instanceof MqError)) throw cause
-      throw this.unreadable.noted(place, new UnreadableQueueError(place, cause, 'or use a shorter name'))
+      throw this.unreadable.recordError(
+        place,
+        new UnreadableQueueError(place, cause, 'or use a shorter name'),
+      )
     }
   }
 
@@ -83,7 +86,7 @@ export class QueueFolders {
     this.#names.release(topic)
   }
 
-  /** Like `hasFolder`, for any name. The folder must not be that of another topic. */
+  /** Like `hasFolder`, but accepts any name, and returns false if the folder belongs to another topic. */
   hasOwnFolder(topic: string): boolean {
     if (this.#names.isShortened(topic)) return isFolderName(topic) && this.hasFolder(topic)
     const isOwn = isFolderName(topic) && this.#names.topicOf(this.#names.folderOf(topic)) === topic
@@ -110,7 +113,7 @@ export class QueueFolders {
       if (!this.#disk.statSync(this.folderOf(topic))?.isDirectory) continue
       const size = this.#fileBytesOf(topic)
       if (size !== undefined) sizes.add(size)
-      if (sizes.has(this.#fileBytes) || ++checked === TOPICS_TO_ASK) break
+      if (sizes.has(this.#fileBytes) || ++checked === SAMPLED_TOPICS_MAX) break
     }
     const [size] = sizes
     if (size !== undefined && !sizes.has(this.#fileBytes)) this.#fileBytes = size
@@ -124,9 +127,12 @@ export class QueueFolders {
   #fileBytesOf(topic: string): number | undefined {
     return orIfUnreadable(undefined, () => {
       const [queueId = 0] = this.queueIdsOnDisk(topic)
-      const [dir, names] = [this.dirOf(topic, queueId), this.namesIn(topic, queueId).filter(isInSequence)]
+      const [dir, names] = [
+        this.dirOf(topic, queueId),
+        this.namesIn(topic, queueId).filter(isSequenceFileName),
+      ]
       if (names.length === 0) return undefined
-      // a power loss can shorten a file. The names of two files show their size
+      // A power loss can shorten a file, so prefer the distance between two file names, which are offsets.
       const sizeBytes =
         names.length > 1
           ? sizeOfFiles(this.#disk, dir, names, { setBytes: this.#fileBytes, entryBytes: CQ_ENTRY_BYTES })
@@ -190,7 +196,7 @@ export class QueueFolders {
       return work()
     } catch (error) {
       this.#onAccessFailed?.(error)
-      throw this.unreadable.noted(this.placeOf(topic, queueId), error)
+      throw this.unreadable.recordError(this.placeOf(topic, queueId), error)
     }
   }
 
@@ -220,7 +226,7 @@ export class QueueFolders {
   }
 }
 
-/** Whether the name can be that of a folder, and so of a topic with queues. */
+/** Whether a topic name is a valid folder name. Only such topics can have queues. */
 export function isFolderName(topic: string): boolean {
   return topic !== '' && topic !== '.' && topic !== '..' && !/[/\0]/.test(topic)
 }

@@ -12,18 +12,16 @@ import type { ConsumeQueue } from './consume-queue.ts'
 import type { ConsumeQueueTable } from './consume-queue-table.ts'
 import type { TopicFolders } from './topic-folders.ts'
 
-/**
- * Minimum number of lines from which on a start rewrites the file, if most of them are outdated.
- */
-const LINES_MIN = 1000
+/** A start compacts the inventory file if it has more than this many lines and most are outdated. */
+const COMPACTION_LINES_MIN = 1000
 
 const LINES_PER_STEP = 1024
 
 /** Maximum number of earlier deletions that are kept for one name. */
-const EARLIER_MAX = 8
+const EARLIER_DELETIONS_MAX = 8
 
-/** Minimum size from which on a running broker shortens the file. */
-const BYTES_MIN = 16 * 1024
+/** A running broker compacts the inventory file only from this size on. */
+const COMPACTION_BYTES_MIN = 16 * 1024
 
 export const INVENTORY_FILE = new StateFile<Buffer>('ternmq/queues', {
   about: 'existing queues and deleted topics',
@@ -47,7 +45,7 @@ export function deletedTopicsIn(disk: Disk, rootDir: string): ReadonlyMap<string
   return deleted
 }
 
-/** Loads the folders of a store that is not open here. Only its inventory has the topics of shortened ones. */
+/** Loads the topic folders of a store that is not open. The topics of shortened names come from its inventory. */
 export function loadFolders(folders: TopicFolders, disk: Disk, rootDir: string): void {
   folders.load()
   if (folders.unrecognized.length === 0) return
@@ -66,28 +64,28 @@ export function loadFolders(folders: TopicFolders, disk: Disk, rootDir: string):
 export class QueueInventory {
   /** Deleted topics whose records can still be in the log, with the end of the log at that time. */
   readonly deletedTopics = new Map<string, number>()
-  /** The deletions that `started` has found after the end of the log. */
+  /** Topic deletions whose log offset was beyond the end of the recovered log. Set by `started`. */
   beyondLog: readonly (readonly [topic: string, logEnd: number])[] = []
-  /** The deletions that those in `deletedTopics` have replaced, ascending. */
-  readonly #earlier = new Map<string, readonly number[]>()
+  /** For each deleted topic, the log offsets of its earlier deletions, ascending. */
+  readonly #earlierDeletions = new Map<string, readonly number[]>()
   readonly #disk: Disk
   readonly #file: SavedState<Buffer>
   /** Ids of each topic's queues, during the start. */
   #idsByTopic: Map<string, Set<number>> | undefined
   /** Queues found to have no files. */
   #missing: { readonly topic: string; readonly queueId: number }[] = []
-  /** Shortened folders that were found without this file. Only the log has their topics. */
-  #nameless: string[] = []
+  /** Folders with shortened names that were found while the inventory was missing. Only the log has their topics. */
+  #foldersWithoutTopic: string[] = []
   /** End of the last complete line. */
   #end = 0
   /** Whether the file may have lines of a failed append. */
-  #hasMore = false
-  /** Size of the file when it was last found to have few outdated lines. */
-  #shortEnd = 0
+  #hasFailedAppend = false
+  /** Size of the file after it was last compacted. */
+  #compactedBytes = 0
   /** New content of the file, if replacing it has failed. Either version may be on the disk then. */
   #unwritten: Buffer | undefined
-  /** Lines of `lowerDeletions` that are not in the file yet. */
-  #lowered = ''
+  /** Lines from `lowerDeletions` that are not written to the file yet. */
+  #unwrittenDeletionLines = ''
 
   constructor(disk: Disk, path: string) {
     this.#disk = disk
@@ -102,11 +100,11 @@ export class QueueInventory {
   *load(queues: ConsumeQueueTable, isCrash: boolean): Steps {
     this.#idsByTopic = new Map()
     this.deletedTopics.clear()
-    this.#earlier.clear()
+    this.#earlierDeletions.clear()
     const newest = this.#file.newest()
     if (!newest) {
       queues.folders.load([])
-      this.#nameless = queues.folders.unrecognized
+      this.#foldersWithoutTopic = queues.folders.unrecognized
       for (const topic of queues.folders.topicsOnDisk()) {
         this.#idsByTopic.set(topic, new Set(queues.folders.queueIdsOnDisk(topic)))
         yield
@@ -115,27 +113,27 @@ export class QueueInventory {
       return
     }
     const content = newest.value
-    // bytes after the last line end were being written when the process died
+    // Ignore bytes after the last line end: the process died while it wrote them.
     this.#end = content.lastIndexOf('\n') + 1
     const lines = content.toString('utf8', 0, this.#end).split('\n').slice(0, -1)
     for (const [index, line] of lines.entries()) {
-      this.#read(line)
+      this.#parseLine(line)
       if (index % LINES_PER_STEP === LINES_PER_STEP - 1) yield
     }
     queues.folders.load(this.#idsByTopic.keys())
     const liveCount = [...this.#idsByTopic.values()].reduce((sum, ids) => sum + ids.size, 0)
-    const isStale = lines.length > LINES_MIN && lines.length > 2 * (liveCount + this.deletedTopics.size)
-    // a sync by the previous process may have failed: another sync of the same file would prove
-    // nothing
+    const isStale =
+      lines.length > COMPACTION_LINES_MIN && lines.length > 2 * (liveCount + this.deletedTopics.size)
+    // Rewrite the file, because a sync by the previous process may have failed. Syncing the same file again would prove
+    // nothing.
     if (newest.isBackup) this.#rewrite()
     else if ((isStale || isCrash) && !tryToWrite(() => this.#rewrite())) this.#writeInPlace()
   }
 
   /**
    * Finds the queues that should have files and have none, as `topic queueId`.
-   * @param isThorough whether to look into the folder of a topic too, which takes time with very
-   *   many topics
-   * @param hasExpired such a queue is always checked, because copies of the store find it only by its folder
+   * @param isThorough whether to look into a topic's folder too, which takes time with very many topics
+   * @param hasExpired selects queues that are always checked, because replicas learn of them only by their folder
    */
   *missing(
     queues: ConsumeQueueTable,
@@ -151,7 +149,7 @@ export class QueueInventory {
         yield
       }
     }
-    return [...this.#missing.map(({ topic, queueId }) => `${topic} ${queueId}`), ...this.#nameless]
+    return [...this.#missing.map(({ topic, queueId }) => `${topic} ${queueId}`), ...this.#foldersWithoutTopic]
   }
 
   /** The queues that `missing` has found. Valid until `started`. */
@@ -181,10 +179,10 @@ export class QueueInventory {
     this.beyondLog = [...this.deletedTopics].filter(([, offset]) => offset > log.end)
     const isOutdated = this.#forgetDeletions(log) || gone.length > 0
     if (this.beyondLog.length > 0) this.#rewrite()
-    // other outdated lines only cost time
+    // Other outdated lines only cost time, so a full disk need not stop the start.
     else if (isOutdated && !tryToWrite(() => this.#rewrite())) this.#writeInPlace()
     this.#missing = []
-    this.#nameless = []
+    this.#foldersWithoutTopic = []
     this.#idsByTopic = undefined
   }
 
@@ -205,26 +203,29 @@ export class QueueInventory {
     for (const [topic, logEnd] of deletions) {
       const last = this.deletedTopics.get(topic) ?? logEnd
       if (last < logEnd)
-        this.#earlier.set(copiedString(topic), [...this.#before(topic, last), last].slice(-EARLIER_MAX))
+        this.#earlierDeletions.set(
+          copiedString(topic),
+          [...this.#deletionsBefore(topic, last), last].slice(-EARLIER_DELETIONS_MAX),
+        )
     }
-    this.#append(deletions.map(([topic, logEnd]) => this.#lineOf(topic, logEnd)))
+    this.#append(deletions.map(([topic, logEnd]) => this.#deletionLineOf(topic, logEnd)))
     for (const [topic, logEnd] of deletions) this.deletedTopics.set(copiedString(topic), logEnd)
   }
 
-  /** The last replaced deletion of a topic at or before a log offset; 0 if there is none. */
+  /** Log offset of a topic's last earlier deletion at or before `logOffsetMax`; 0 if there is none. */
   earlierDeletion(topic: string, logOffsetMax: number): number {
-    return this.#before(topic, logOffsetMax + 1).at(-1) ?? 0
+    return this.#deletionsBefore(topic, logOffsetMax + 1).at(-1) ?? 0
   }
 
   /**
-   * Sets the deletions after the end of the log to that end. The next `append` saves that.
+   * Lowers the topic deletions that lie beyond the log end to that end. The next `append` saves them.
    * @returns whether there were any
    */
   lowerDeletions(logEnd: number): boolean {
     const beyond = [...this.deletedTopics].filter(([, offset]) => offset > logEnd)
     for (const [topic] of beyond) {
       this.deletedTopics.set(topic, logEnd)
-      this.#lowered += this.#lineOf(topic, logEnd)
+      this.#unwrittenDeletionLines += this.#deletionLineOf(topic, logEnd)
     }
     return beyond.length > 0
   }
@@ -240,17 +241,22 @@ export class QueueInventory {
       if (slices.isDue()) await slices.pause()
     }
     const end = this.#end
-    if (end < Math.max(2 * this.#shortEnd, BYTES_MIN) || this.#hasMore || this.#unwritten) return
+    if (
+      end < Math.max(2 * this.#compactedBytes, COMPACTION_BYTES_MIN) ||
+      this.#hasFailedAppend ||
+      this.#unwritten
+    )
+      return
     const lines = await currentLines(this.#content().subarray(0, end), logMinOffset, slices)
     const shorter = Buffer.concat([...lines, this.#content().subarray(end, this.#end)])
     this.#unwritten = shorter
     if (tryToWrite(() => this.#writeUnwritten())) return
-    // if the long file is still there, further lines need not wait for space
+    // If the uncompacted file is still intact, keep using it, so that appends need not wait for disk space.
     if (this.#disk.statSync(this.#file.path)?.sizeBytes === this.#end && shorter.length < this.#end)
       this.#unwritten = undefined
   }
 
-  /** @throws the disk's error; MqError storeUnreadable if lines are missing */
+  /** Reads the whole file. @throws the disk's error; MqError storeUnreadable if lines are missing */
   #content(): Buffer {
     const content = readFile(this.#disk, this.#file.path)
     if (content && content.length >= this.#end) return content
@@ -264,12 +270,12 @@ export class QueueInventory {
     if (!this.#unwritten) return
     this.#file.replaceSync(this.#unwritten)
     this.#end = this.#unwritten.length
-    this.#shortEnd = this.#end
-    this.#hasMore = false
+    this.#compactedBytes = this.#end
+    this.#hasFailedAppend = false
     this.#unwritten = undefined
   }
 
-  /** @returns whether anything was removed */
+  /** Drops deletions before the log start, and lowers those beyond its end. @returns whether any has changed */
   #forgetDeletions(log: { readonly minOffset: number; readonly end: number }): boolean {
     let isChanged = false
     for (const [topic, offset] of this.deletedTopics) {
@@ -283,25 +289,25 @@ export class QueueInventory {
 
   #forget(topic: string): void {
     this.deletedTopics.delete(topic)
-    this.#earlier.delete(topic)
+    this.#earlierDeletions.delete(topic)
   }
 
-  #lineOf(topic: string, logEnd: number): string {
-    return `- ${topic} ${[logEnd, ...this.#before(topic, logEnd)].join(' ')}\n`
+  #deletionLineOf(topic: string, logEnd: number): string {
+    return `- ${topic} ${[logEnd, ...this.#deletionsBefore(topic, logEnd)].join(' ')}\n`
   }
 
-  #before(topic: string, logOffset: number): number[] {
-    return this.#earlier.get(topic)?.filter((earlier) => earlier < logOffset) ?? []
+  #deletionsBefore(topic: string, logOffset: number): number[] {
+    return this.#earlierDeletions.get(topic)?.filter((earlier) => earlier < logOffset) ?? []
   }
 
-  #read(line: string): void {
+  #parseLine(line: string): void {
     const [first = '', second = '', third, ...earlier] = line.split(' ')
     if (third === undefined) this.#idsOf(first).add(Number(second))
     else {
       this.#idsByTopic?.delete(second)
       this.deletedTopics.set(copiedString(second), Number(third))
-      if (earlier.length > 0) this.#earlier.set(copiedString(second), earlier.map(Number))
-      else this.#earlier.delete(second)
+      if (earlier.length > 0) this.#earlierDeletions.set(copiedString(second), earlier.map(Number))
+      else this.#earlierDeletions.delete(second)
     }
   }
 
@@ -313,21 +319,21 @@ export class QueueInventory {
 
   #append(lines: readonly string[]): void {
     this.#writeUnwritten()
-    if (this.#hasMore) this.#removeFailedAppend()
-    if (lines.length === 0 && this.#lowered === '') return
-    const bytes = Buffer.from(this.#lowered + lines.join(''))
+    if (this.#hasFailedAppend) this.#removeFailedAppend()
+    if (lines.length === 0 && this.#unwrittenDeletionLines === '') return
+    const bytes = Buffer.from(this.#unwrittenDeletionLines + lines.join(''))
     const file = this.#disk.openSync(this.#file.path, 'write')
     try {
-      this.#hasMore = true
+      this.#hasFailedAppend = true
       writeAll(file, bytes, this.#end)
       file.datasyncSync()
       this.#file.appended(bytes, this.#end)
-      this.#hasMore = false
+      this.#hasFailedAppend = false
       this.#end += bytes.length
-      this.#lowered = ''
+      this.#unwrittenDeletionLines = ''
     } finally {
       file.closeSync()
-      if (this.#hasMore) this.#tryToRemoveFailedAppend()
+      if (this.#hasFailedAppend) this.#tryToRemoveFailedAppend()
     }
   }
 
@@ -339,7 +345,7 @@ export class QueueInventory {
   #removeFailedAppend(): void {
     const content = readFile(this.#disk, this.#file.path) ?? Buffer.alloc(0)
     if (!tryToWrite(() => this.#file.replaceSync(content.subarray(0, this.#end)))) this.#writeInPlace()
-    this.#hasMore = false
+    this.#hasFailedAppend = false
   }
 
   /**
@@ -364,13 +370,13 @@ export class QueueInventory {
     try {
       this.#removeFailedAppend()
     } catch {
-      // the next checkpoint tries again; the caller gets the first error
+      // The next checkpoint retries. The caller gets the original error.
     }
   }
 
   #rewrite(): void {
     const lines: string[] = []
-    for (const [topic, offset] of this.deletedTopics) lines.push(this.#lineOf(topic, offset))
+    for (const [topic, offset] of this.deletedTopics) lines.push(this.#deletionLineOf(topic, offset))
     for (const [topic, ids] of this.#idsByTopic ?? []) for (const id of ids) lines.push(`${topic} ${id}\n`)
     const content = Buffer.from(lines.join(''))
     this.#file.replaceSync(content)
@@ -378,7 +384,7 @@ export class QueueInventory {
   }
 }
 
-/** @returns false if the write has failed because the disk is full */
+/** Runs `write`, and returns false if it fails because the disk is full. Throws other errors. */
 function tryToWrite(write: () => void): boolean {
   try {
     write()

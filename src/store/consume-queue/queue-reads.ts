@@ -4,9 +4,9 @@ import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
 import { GROUP_ENTRIES, groupEnd, groupStart } from '../files/entry-checksums.ts'
-import type { QuickReads } from '../files/quick-reads.ts'
+import type { SyncReadPolicy } from '../files/quick-reads.ts'
 import type { ConsumeQueue, QueueLog } from './consume-queue.ts'
-import { isNumbered, plainCount } from './entry-slots.ts'
+import { countPlainEntries, isNumbered } from './entry-slots.ts'
 import {
   CQ_ENTRY_BYTES,
   covers,
@@ -26,11 +26,11 @@ const QUEUE_KEY_BASE = 2 ** 32
 export interface QueueReadParts {
   readonly log: QueueLog
   readonly cache: BlockCache
-  readonly quick: QuickReads
+  readonly quick: SyncReadPolicy
 }
 
 /** Consecutive slots of a cached block whose entries cover the queue offsets from `from` to `end`. */
-interface Stretch {
+interface SlotRange {
   readonly key: number
   readonly from: number
   readonly end: number
@@ -44,40 +44,44 @@ interface Stretch {
 
 type FoundEntries = Pick<QueueReads, 'foundAt' | 'foundBuffer' | 'foundCount'>
 
-/** Per queue. Readers at more places search more often. */
-const STRETCHES_MAX = 64
+/** Maximum number of slot ranges remembered per queue. With readers at more positions, more searches are needed. */
+const SLOT_RANGES_MAX = 64
 
-const NO_STRETCHES: readonly Stretch[] = []
+const NO_SLOT_RANGES: readonly SlotRange[] = []
 
 /** Finds the entries of queues in memory, and loads blocks of older ones into the cache. */
 export class QueueReads {
-  /** Results of `find`. */
+  /** Result of `find`: the buffer that holds the found entries, at byte `foundAt`. */
   foundBuffer: Buffer = Buffer.alloc(0)
   foundAt = 0
   foundCount = 0
   /** The found entry, if it is a batch or follows one. `foundCount` is then 1. */
   foundSpan: QueueEntry | undefined
-  readonly #span = Buffer.alloc(CQ_ENTRY_BYTES)
-  readonly #spanView = viewOf(this.#span)
-  readonly #spans: FoundEntries = { foundBuffer: this.#span, foundAt: 0, foundCount: 0 }
-  readonly #stretches = new WeakMap<ConsumeQueue, readonly Stretch[]>()
+  readonly #foundEntryBuffer = Buffer.alloc(CQ_ENTRY_BYTES)
+  readonly #foundEntryView = viewOf(this.#foundEntryBuffer)
+  readonly #followingEntries: FoundEntries = {
+    foundBuffer: this.#foundEntryBuffer,
+    foundAt: 0,
+    foundCount: 0,
+  }
+  readonly #slotRanges = new WeakMap<ConsumeQueue, readonly SlotRange[]>()
   #foundBlock: Block | undefined
   readonly #log: QueueLog
   readonly #cache: BlockCache
-  readonly #quick: QuickReads
+  readonly #syncReadPolicy: SyncReadPolicy
   readonly #onLost: (queue: ConsumeQueue) => void
 
   /** @param onLost called when the files of a queue lack entries that were written, but not synced */
   constructor(parts: QueueReadParts, onLost: (queue: ConsumeQueue) => void) {
     this.#log = parts.log
     this.#cache = parts.cache
-    this.#quick = parts.quick
+    this.#syncReadPolicy = parts.quick
     this.#onLost = onLost
   }
 
-  /** The found entry and those after it in memory, of which only the positions and sizes may be used. */
+  /** The found entry and the following ones in memory, as read-ahead hints. Only log offsets and sizes are valid. */
   get following(): FoundEntries {
-    return this.foundSpan ? this.#spans : this
+    return this.foundSpan ? this.#followingEntries : this
   }
 
   /**
@@ -95,11 +99,11 @@ export class QueueReads {
       if (!entries.hasNumbered && (await this.#loadBlock(queue, queueOffset, queueOffset))) return
       const { found, slot } = await entries.search(queueOffset, read, this.#slotNear(queue, queueOffset))
       if (found) await this.#loadBlock(queue, slot, queueOffset)
-      // the disk has lost data without reporting an error yet
+      // An unsynced entry is missing: the disk has lost data without reporting an error yet.
       else if (queueOffset >= queue.syncedOffset) this.#onLost(queue)
       else await this.#loadBlock(queue, entries.slotOf(queueOffset), queueOffset)
     } catch (error) {
-      // the file has expired, or the queue was deleted, in the meantime: the next read reports that
+      // Ignore the error if the file has expired or the queue was deleted meanwhile; the next read reports that.
       const isGone = queue.isDeleted || queueOffset < queue.logStart
       if (errnoOf(error) !== 'ENOENT' || !isGone) throw error
     }
@@ -113,11 +117,12 @@ export class QueueReads {
     const hasPrevious = queueOffset > 0 && this.find(queue, queueOffset - 1)
     const earlier = hasPrevious
       ? entryAt(this.foundBuffer, this.foundAt)
-      : this.#stretchAt(queue, queueOffset)
-    if (!earlier || !this.#quick.allows(this.#log.confirmedEnd - earlier.physicalOffset)) return false
+      : this.#slotRangeAt(queue, queueOffset)
+    if (!earlier || !this.#syncReadPolicy.allows(this.#log.confirmedEnd - earlier.physicalOffset))
+      return false
     const { entries, files } = queue
     try {
-      this.#quick.run(() => {
+      this.#syncReadPolicy.run(() => {
         const near = this.#slotNear(queue, queueOffset)
         const slot = entries.hasNumbered ? entries.searchSync(queueOffset, near).slot : queueOffset
         const { key, start, bytes, flushedEnd } = this.#blockOf(queue, slot)
@@ -125,11 +130,11 @@ export class QueueReads {
           Math.min(files.readSync(target, start), flushedEnd - start),
         )
         entries.hasNumbered ||= hasNumbered(block.buffer, block.bytes)
-        this.#noteBlock(queue, block, slot, queue.tail.from)
+        this.#rememberSlotRange(queue, block, slot, queue.tail.from)
         return block.bytes
       })
     } catch {
-      // `load` meets the same error and reports it
+      // The asynchronous `load` hits the same error and reports it.
       return false
     }
     return this.find(queue, queueOffset)
@@ -149,24 +154,25 @@ export class QueueReads {
       const toRingEnd = (tail.buffer.length - this.foundAt) / CQ_ENTRY_BYTES
       this.foundCount = Math.min(toRingEnd, tail.countFrom(queueOffset))
       return (
-        !tail.hasBatches || this.#setSpan(tail.entry(queueOffset), tail.buffer, this.foundAt, this.foundCount)
+        !tail.hasBatches ||
+        this.#setFoundEntry(tail.entry(queueOffset), tail.buffer, this.foundAt, this.foundCount)
       )
     }
-    if (entries.hasNumbered && this.#findInStretches(queue, queueOffset)) return true
+    if (entries.hasNumbered && this.#findInSlotRanges(queue, queueOffset)) return true
     const first = blockStart(queue, queueOffset)
     const cached = this.#cache.find(this.#keyOf(queue, first))
     const at = (queueOffset - first) * CQ_ENTRY_BYTES
     if (!cached || cached.bytes < at + CQ_ENTRY_BYTES) return false
     if (isNumbered(cached.buffer, at) || int32At(cached.buffer, at + 8) <= 0) {
       const entry = entries.decode(cached.buffer, at, queueOffset)
-      if (entry.bytes > 0 && covers(entry, queueOffset)) return this.#setSpan(entry)
-      return entries.isSpread(queueOffset) && this.#setSpan(lostEntry(queueOffset))
+      if (entry.bytes > 0 && covers(entry, queueOffset)) return this.#setFoundEntry(entry)
+      return entries.isSpread(queueOffset) && this.#setFoundEntry(lostEntry(queueOffset))
     }
     this.#foundBlock = cached
     this.foundBuffer = cached.buffer
     this.foundAt = at
     this.foundCount = entries.hasNumbered
-      ? plainCount(cached.buffer, at, cached.bytes)
+      ? countPlainEntries(cached.buffer, at, cached.bytes)
       : Math.floor((cached.bytes - at) / CQ_ENTRY_BYTES)
     return true
   }
@@ -198,7 +204,7 @@ export class QueueReads {
   /** Drops the cached entries between two offsets, so that the next read loads them from disk again. */
   forgetRead(queue: ConsumeQueue, from: number, end = from + 1): void {
     const { fileSlots } = queue.entries
-    this.#stretches.delete(queue)
+    this.#slotRanges.delete(queue)
     for (
       let at = blockStart(queue, from);
       at < end;
@@ -212,22 +218,22 @@ export class QueueReads {
     this.forgetRead(queue, queue.syncedOffset, queue.tail.from)
   }
 
-  /** @returns whether that slot has the entry of the offset */
+  /** Loads the block of a slot into the cache. @returns whether that slot has the entry of `queueOffset` */
   async #loadBlock(queue: ConsumeQueue, slot: number, queueOffset: number): Promise<boolean> {
     const { key, start, bytes, flushedEnd } = this.#blockOf(queue, slot)
     const block = await this.#cache.load(key, bytes, async (target) => {
       const read = Math.min(await queue.files.read(target, start), flushedEnd - start)
-      // before a reader can find the block
+      // Set the flag now, before another reader can find the block in the cache.
       queue.entries.hasNumbered ||= hasNumbered(target, read)
       return read
     })
-    this.#noteBlock(queue, block, slot, flushedEnd / CQ_ENTRY_BYTES)
+    this.#rememberSlotRange(queue, block, slot, flushedEnd / CQ_ENTRY_BYTES)
     const entry = entryIn(queue, block, slot)
     return entry !== undefined && covers(entry, queueOffset)
   }
 
-  /** Notes which offsets before `endMax` a loaded block has from a slot on, unless that slot has a plain entry. */
-  #noteBlock(queue: ConsumeQueue, block: Block, firstSlot: number, endMax: number): void {
+  /** Remembers which queue offsets a loaded block covers from `firstSlot` on, unless that slot has a plain entry. */
+  #rememberSlotRange(queue: ConsumeQueue, block: Block, firstSlot: number, endMax: number): void {
     const start = blockStart(queue, firstSlot)
     const first = entryIn(queue, block, firstSlot)
     if (!first || !isNumbered(block.buffer, (firstSlot - start) * CQ_ENTRY_BYTES)) return
@@ -238,7 +244,7 @@ export class QueueReads {
       if (entry?.queueOffset !== end) break
       end = endOf(entry)
     }
-    const others = (this.#stretches.get(queue) ?? NO_STRETCHES).filter(
+    const others = (this.#slotRanges.get(queue) ?? NO_SLOT_RANGES).filter(
       (other) => this.#cache.has(other.key) && (other.from < from || other.end > end),
     )
     const key = this.#keyOf(queue, start)
@@ -251,16 +257,16 @@ export class QueueReads {
       endSlot,
       nextSlot: firstSlot,
     }
-    this.#stretches.set(queue, [added, ...others.slice(0, STRETCHES_MAX - 1)])
+    this.#slotRanges.set(queue, [added, ...others.slice(0, SLOT_RANGES_MAX - 1)])
   }
 
-  #findInStretches(queue: ConsumeQueue, queueOffset: number): boolean {
-    for (const stretch of this.#stretches.get(queue) ?? NO_STRETCHES) {
+  #findInSlotRanges(queue: ConsumeQueue, queueOffset: number): boolean {
+    for (const stretch of this.#slotRanges.get(queue) ?? NO_SLOT_RANGES) {
       const block = queueOffset >= stretch.from && queueOffset < stretch.end && this.#cache.find(stretch.key)
-      const entry = block && takeFrom(queue, block, stretch, queueOffset)
+      const entry = block && entryInSlotRange(queue, block, stretch, queueOffset)
       if (!block || !entry) continue
       const slot = stretch.nextSlot - 1
-      return this.#setSpan(
+      return this.#setFoundEntry(
         entry,
         block.buffer,
         (slot - blockStart(queue, slot)) * CQ_ENTRY_BYTES,
@@ -272,25 +278,25 @@ export class QueueReads {
 
   /** The slot at which a sequential reader continues. */
   #slotNear(queue: ConsumeQueue, queueOffset: number): number | undefined {
-    const stretch = this.#stretchAt(queue, queueOffset)
-    // the last entry that a read has found is usually the one that did not fit
+    const stretch = this.#slotRangeAt(queue, queueOffset)
+    // Try the last found entry first: it usually did not fit into the previous read, and is needed again.
     return stretch && (stretch.end === queueOffset ? stretch.endSlot : stretch.nextSlot - 1)
   }
 
-  /** A stretch that has this offset, or ends there. The cache may have dropped its block. */
-  #stretchAt(queue: ConsumeQueue, queueOffset: number): Stretch | undefined {
-    return this.#stretches.get(queue)?.find(({ end, from }) => from <= queueOffset && queueOffset <= end)
+  /** The slot range that covers this queue offset or ends at it. The cache may have dropped its block. */
+  #slotRangeAt(queue: ConsumeQueue, queueOffset: number): SlotRange | undefined {
+    return this.#slotRanges.get(queue)?.find(({ end, from }) => from <= queueOffset && queueOffset <= end)
   }
 
-  /** The other parameters are for `following`. */
-  #setSpan(entry: QueueEntry, buffer: Buffer = this.#span, at = 0, count = 1): true {
-    this.#spans.foundBuffer = buffer
-    this.#spans.foundAt = at
-    this.#spans.foundCount = count
-    putEntry(this.#spanView, 0, entry.physicalOffset, entry.bytes, entry.tagsCode)
+  /** Sets the result of `find` to one decoded entry. `buffer`, `at` and `count` become the value of `following`. */
+  #setFoundEntry(entry: QueueEntry, buffer: Buffer = this.#foundEntryBuffer, at = 0, count = 1): true {
+    this.#followingEntries.foundBuffer = buffer
+    this.#followingEntries.foundAt = at
+    this.#followingEntries.foundCount = count
+    putEntry(this.#foundEntryView, 0, entry.physicalOffset, entry.bytes, entry.tagsCode)
     this.foundSpan = entry
     this.#foundBlock = undefined
-    this.foundBuffer = this.#span
+    this.foundBuffer = this.#foundEntryBuffer
     this.foundAt = 0
     this.foundCount = 1
     return true
@@ -322,21 +328,21 @@ function blockStart(queue: ConsumeQueue, slot: number): number {
 }
 
 function hasNumbered(buffer: Buffer, bytes: number): boolean {
-  return plainCount(buffer, 0, bytes) < Math.floor(bytes / CQ_ENTRY_BYTES)
+  return countPlainEntries(buffer, 0, bytes) < Math.floor(bytes / CQ_ENTRY_BYTES)
 }
 
-/** @returns undefined for an empty slot */
+/** Decodes the entry in a slot of a cached block; undefined for an empty slot. */
 function entryIn(queue: ConsumeQueue, { buffer, bytes }: Block, slot: number): QueueEntry | undefined {
   const at = (slot - blockStart(queue, slot)) * CQ_ENTRY_BYTES
   const isThere = at + CQ_ENTRY_BYTES <= bytes && int32At(buffer, at + 8) > 0
   return isThere ? queue.entries.decode(buffer, at, slot) : undefined
 }
 
-/** @returns undefined if the block was loaded again with other entries */
-function takeFrom(
+/** Finds an offset's entry in a slot range. Undefined if the block was reloaded with other entries. */
+function entryInSlotRange(
   queue: ConsumeQueue,
   block: Block,
-  stretch: Stretch,
+  stretch: SlotRange,
   queueOffset: number,
 ): QueueEntry | undefined {
   let slot = Math.min(stretch.nextSlot, stretch.endSlot - 1)

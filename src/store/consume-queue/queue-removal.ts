@@ -1,8 +1,8 @@
 import { errnoOf, messageOf } from '../../base/errors.ts'
 import { firstIndex } from '../../base/first-index.ts'
 import type { Disk, Logger } from '../../base/host.ts'
-import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
-import { isInSequence } from '../files/file-folders.ts'
+import { STEPS_PER_CLOCK_READ, type WorkSlices } from '../../base/work-slices.ts'
+import { isSequenceFileName } from '../files/file-folders.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { HandlePool } from '../files/handle-pool.ts'
 import type { ConsumeQueue, QueueLog } from './consume-queue.ts'
@@ -26,7 +26,7 @@ export class QueueRemoval {
   readonly #folders: QueueFolders
   readonly #queues: OpenQueues
   /** Deleted topics with folders that could not be removed yet. */
-  readonly #halfDeleted = new Set<string>()
+  readonly #partlyDeletedTopics = new Set<string>()
 
   constructor(parts: {
     disk: Disk
@@ -55,10 +55,10 @@ export class QueueRemoval {
     return isThere
   }
 
-  /** Returns the topics whose folders `deleteFolder` had to leave, each of them once. */
-  takeHalfDeleted(): string[] {
-    const topics = [...this.#halfDeleted]
-    this.#halfDeleted.clear()
+  /** Returns and clears the list of topics whose folders `deleteFolder` could not remove yet. */
+  takePartlyDeletedTopics(): string[] {
+    const topics = [...this.#partlyDeletedTopics]
+    this.#partlyDeletedTopics.clear()
     return topics
   }
 
@@ -73,7 +73,7 @@ export class QueueRemoval {
       return true
     } catch (error) {
       if (errnoOf(error) !== 'ENOTEMPTY') throw error
-      this.#halfDeleted.add(topic)
+      this.#partlyDeletedTopics.add(topic)
       return false
     }
   }
@@ -109,14 +109,14 @@ export class QueueRemoval {
         if (this.#beginsBefore(topic, queueId, logOffset)) this.#deleteFiles(topic, queueId)
       }
     } catch (error) {
-      // the topic's messages are no longer needed, and the next start tries again
+      // Ignore an unreadable folder: the topic's messages are no longer needed, and the next start tries again.
       if (!(error instanceof UnreadableQueueError)) throw error
     }
   }
 
   #beginsBefore(topic: string, queueId: number, logOffset: number): boolean {
     const dir = this.#folders.dirOf(topic, queueId)
-    const name = this.#folders.namesIn(topic, queueId).find(isInSequence)
+    const name = this.#folders.namesIn(topic, queueId).find(isSequenceFileName)
     if (name === undefined) return true
     const file = this.#handles.use(`${dir}/${name}`)
     const buffer = Buffer.alloc(CQ_ENTRY_BYTES)
@@ -124,13 +124,13 @@ export class QueueRemoval {
       file.readSync(buffer, index * CQ_ENTRY_BYTES)
       return entryAt(buffer, 0)
     }
-    // the first file of a queue that does not begin at offset 0 has filler entries before it
+    // Skip the filler entries that begin the first file of a queue that does not start at offset 0.
     const last = file.sizeSync() / CQ_ENTRY_BYTES - 1
     const { physicalOffset, bytes } = entryOf(
       firstIndex(0, last, (index) => entryOf(index).bytes !== FILLER_SIZE),
     )
-    // a damaged entry of zeros does not show when the queue began
-    const at = bytes > 0 ? physicalOffset : (this.#log.notedEnd({ topic, queueId })?.lastRecordAt ?? 0)
+    // A zeroed entry does not show when the queue began, so use the saved end instead.
+    const at = bytes > 0 ? physicalOffset : (this.#log.savedEnd({ topic, queueId })?.lastRecordAt ?? 0)
     return at < logOffset
   }
 
@@ -154,12 +154,12 @@ export class QueueRemoval {
   async deleteBefore(logMinOffset: number, slices: WorkSlices): Promise<number> {
     const failures: unknown[] = []
     let deleted = 0
-    // an unreadable queue was logged before, and must not stop the others
+    // An unreadable queue was already logged, and must not stop the cleanup of the others.
     const failed = (error: unknown): void => {
       if (!(error instanceof UnreadableQueueError)) failures.push(error)
     }
     for (const topic of await this.#folders.listNames(slices)) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       let queueIds: number[] = []
       try {
         if (this.#folders.hasFolder(topic)) queueIds = this.#folders.queueIdsOnDisk(topic)
@@ -181,7 +181,7 @@ export class QueueRemoval {
   async #deleteFilesBefore(topic: string, queueId: number, logMinOffset: number): Promise<number> {
     const folder = this.#folders.placeOf(topic, queueId)
     const names = await this.#disk.list(folder.dir).catch((error) => {
-      throw this.#folders.unreadable.noted(folder, error)
+      throw this.#folders.unreadable.recordError(folder, error)
     })
     if (names.length <= 1) return 0
     if (!this.#queues.isOpen(topic, queueId)) {
@@ -203,18 +203,18 @@ function hasExpiredFile(files: FileSequence, logMinOffset: number): boolean {
   const entries = Buffer.alloc(2 * CQ_ENTRY_BYTES)
   files.readSync(entries, files.firstOffset + files.fileBytes - CQ_ENTRY_BYTES)
   const [last, next] = [entryAt(entries, 0), entryAt(entries, CQ_ENTRY_BYTES)]
-  // a batch can begin in the first file
+  // The next file's first entry may be a live batch that begins in the first file, which must then stay.
   if (isNumbered(entries, CQ_ENTRY_BYTES) && next.physicalOffset >= logMinOffset) return false
-  // a slot of zeros is damaged or unused, so the other one decides
+  // A zeroed slot is damaged or unused, so the other slot decides. If both are zeroed, keep the file.
   if (last.bytes <= 0 && next.bytes <= 0) return false
   const isLastExpired = last.bytes <= 0 || last.physicalOffset + last.bytes <= logMinOffset
   return isLastExpired && (next.bytes <= 0 || next.physicalOffset <= logMinOffset)
 }
 
-/** @returns the number of deleted files */
+/** Deletes a queue's leading files whose entries have all expired, and returns their number. */
 async function deleteExpiredFiles(queue: ConsumeQueue, logMinOffset: number): Promise<number> {
   const { files } = queue
-  // the last slot of a packed file is unused, and one entry of the next file may be damaged
+  // Also check `logStart`: a packed file's last slot is unused, and the next file's first entry may be damaged.
   const isBeforeStart = (): boolean => files.firstOffset + files.fileBytes <= queue.logStart * CQ_ENTRY_BYTES
   let deleted = 0
   for (; hasExpiredFile(files, logMinOffset) && isBeforeStart(); deleted++) await files.deleteFirst()

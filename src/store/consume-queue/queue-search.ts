@@ -12,10 +12,10 @@ import {
 } from './queue-entry.ts'
 import type { QueueTail } from './queue-tail.ts'
 
-/** Number of entries read to look beyond a lost page. More than a page of a file has. */
+/** Number of entries read to look past a lost disk page. It is more than one page holds. */
 export const PAGE_ENTRIES = 256
 
-const nearby = Buffer.alloc(PAGE_ENTRIES * CQ_ENTRY_BYTES)
+const lookAheadBuffer = Buffer.alloc(PAGE_ENTRIES * CQ_ENTRY_BYTES)
 
 export interface Queue {
   readonly files: FileSequence
@@ -38,8 +38,8 @@ export function entryOf(queue: Queue, index: number): QueueEntry | undefined {
   return index < queue.tail.from ? queue.entries.at(index) : queue.tail.entry(index)
 }
 
-/** Whether this is a filler, or an entry that points before the end of the log. */
-export function isPossible(entry: EntryFields | undefined, log: Log): boolean {
+/** Whether an entry is plausible: it is a filler, or its record ends within the confirmed log. */
+export function isPlausibleEntry(entry: EntryFields | undefined, log: Log): boolean {
   if (!entry || entry.bytes <= 0 || entry.physicalOffset < 0) return false
   return entry.bytes === FILLER_SIZE || entry.physicalOffset + entry.bytes <= log.confirmedEnd
 }
@@ -52,14 +52,14 @@ export function isPossible(entry: EntryFields | undefined, log: Log): boolean {
  */
 export function findEnd(queue: Queue, log: Log, isHeld: (entry: QueueEntry | undefined) => boolean): number {
   const { entries, files } = queue
-  const isEnd = (slot: number): boolean => !isPossible(entries.inSlot(slot), log)
+  const isEnd = (slot: number): boolean => !isPlausibleEntry(entries.inSlot(slot), log)
   for (let i = files.fileCount - 1; i >= 0; i--) {
     const first = (files.starts[i] as number) / CQ_ENTRY_BYTES
     const fileEnd = first + files.fileBytes / CQ_ENTRY_BYTES
     let end = firstIndex(first, fileEnd, isEnd)
-    // entries that the disk has replaced with zeros look like the end
+    // Entries that the disk has zeroed look like the end of the queue, so look for valid ones after them.
     while (end < fileEnd) {
-      const next = nextInPage(queue, log, end, fileEnd)
+      const next = nextPlausibleSlot(queue, log, end, fileEnd)
       if (next === undefined || !isHeld(entries.inSlot(next))) break
       end = firstIndex(next, fileEnd, isEnd)
     }
@@ -68,7 +68,7 @@ export function findEnd(queue: Queue, log: Log, isHeld: (entry: QueueEntry | und
   return files.firstOffset / CQ_ENTRY_BYTES
 }
 
-/** The last entry in the files that ends at or before `endMax`. @param isHeld see `findEnd` */
+/** The last entry in the files that ends at or before `endMax`, and whose record `isHeld` finds in the log. */
 export function findLast(
   queue: Queue,
   endMax: number,
@@ -87,23 +87,27 @@ export function followsGap(queue: Queue, { queueOffset }: QueueEntry): boolean {
   return queueOffset > beginOf(queue) && !queue.entries.searchSync(queueOffset - 1).found
 }
 
-/** Queue offset after these slots of a file. If the last entry is out of order, it counts for one offset. */
+/** Queue offset after the slots `[first, end)` of a file. An out-of-order last entry counts as one offset. */
 function offsetAfter({ entries, files }: Queue, first: number, end: number): number {
   const from = Math.max(first, end - 2)
-  const read = nearby.subarray(0, (end - from) * CQ_ENTRY_BYTES).fill(0)
+  const read = lookAheadBuffer.subarray(0, (end - from) * CQ_ENTRY_BYTES).fill(0)
   files.readSync(read, from * CQ_ENTRY_BYTES)
   const before = endOf(entries.decode(read, 0, from))
   const last = endOf(entries.decode(read, read.length - CQ_ENTRY_BYTES, end - 1))
   return last < before ? before + 1 : last
 }
 
-/** Index of the next possible entry after this one, before `end` and within a page. */
-export function nextInPage({ files }: Queue, log: Log, index: number, end: number): number | undefined {
-  // queues are opened often, and a lost page is the usual damage, so that reading more is not
-  // worth it
-  const bytes = files.readSync(nearby, index * CQ_ENTRY_BYTES)
+/** Slot of the next plausible entry after `index`, before `end` and within one page. */
+export function nextPlausibleSlot(
+  { files }: Queue,
+  log: Log,
+  index: number,
+  end: number,
+): number | undefined {
+  // Read only one page ahead: queues are opened often, and one lost page is the usual damage.
+  const bytes = files.readSync(lookAheadBuffer, index * CQ_ENTRY_BYTES)
   const count = Math.min(Math.floor(bytes / CQ_ENTRY_BYTES), end - index)
   for (let ahead = 1; ahead < count; ahead++)
-    if (isPossible(entryAt(nearby, ahead * CQ_ENTRY_BYTES), log)) return index + ahead
+    if (isPlausibleEntry(entryAt(lookAheadBuffer, ahead * CQ_ENTRY_BYTES), log)) return index + ahead
   return undefined
 }

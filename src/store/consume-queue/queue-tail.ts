@@ -11,7 +11,7 @@ import {
   type QueueEntry,
 } from './queue-entry.ts'
 
-/** All capacities are powers of two. */
+/** Smallest capacity of the ring. All capacities are powers of two. */
 const ENTRIES_MIN = 16
 
 /**
@@ -26,16 +26,16 @@ export class QueueTail {
   capacity = 0
   /** First queue offset in the ring. */
   from = 0
-  /** Indexes of the first entry, and after the last one. */
+  /** Index of the first entry in the ring; `#next` is the index after the last one. */
   #head = 0
   #next = 0
-  /** The first offset and the end offset of each entry, from the first batch on. */
-  #spans: Float64Array | undefined
-  /** Result of the last search. Most readers need that entry again, or the next one. */
-  #found = 0
+  /** Start and end queue offset of each entry. Allocated with the first batch. */
+  #offsetRanges: Float64Array | undefined
+  /** Index found by the last search. Most readers need that entry again, or the next one. */
+  #lastFoundIndex = 0
 
   get hasBatches(): boolean {
-    return this.#spans !== undefined
+    return this.#offsetRanges !== undefined
   }
 
   get isFull(): boolean {
@@ -43,7 +43,7 @@ export class QueueTail {
   }
 
   byteOf(queueOffset: number): number {
-    return this.#placeOf(this.#indexOf(queueOffset)) * CQ_ENTRY_BYTES
+    return this.#ringPositionOf(this.#indexOf(queueOffset)) * CQ_ENTRY_BYTES
   }
 
   /** Adds an entry after the last one. */
@@ -114,14 +114,14 @@ export class QueueTail {
     for (const entry of entries) longer.#set(entry)
     longer.#fillTo(this.from)
     for (let index = this.#head; index < this.#next; index++) longer.#set(this.#entryAt(index))
-    this.#adopt(longer)
+    this.#takeContentOf(longer)
   }
 
   /** Frees the memory. The next entry will be `from`. */
   clear(from: number): void {
     this.buffer = EMPTY
     this.#view = EMPTY_VIEW
-    this.#spans = undefined
+    this.#offsetRanges = undefined
     this.capacity = 0
     this.from = from
     this.#head = from
@@ -132,22 +132,25 @@ export class QueueTail {
     return this.#endAt(this.#next - 1)
   }
 
-  /** `%` is slow for numbers that V8 keeps as doubles. */
-  #placeOf(index: number): number {
+  /** Position of an entry in the ring. Uses a mask, because `%` is slow for numbers that V8 keeps as doubles. */
+  #ringPositionOf(index: number): number {
     return index & (this.capacity - 1)
   }
 
   #endAt(index: number): number {
     if (index < this.#head) return this.from
-    return this.#spans ? (this.#spans[2 * this.#placeOf(index) + 1] as number) : index + 1
+    return this.#offsetRanges
+      ? (this.#offsetRanges[2 * this.#ringPositionOf(index) + 1] as number)
+      : index + 1
   }
 
   /** Index of the first entry that ends after an offset. */
   #indexOf(queueOffset: number): number {
-    if (!this.#spans) return queueOffset
-    if (this.#covers(this.#found, queueOffset) || this.#covers(++this.#found, queueOffset)) return this.#found
-    this.#found = this.#search(queueOffset)
-    return this.#found
+    if (!this.#offsetRanges) return queueOffset
+    if (this.#covers(this.#lastFoundIndex, queueOffset) || this.#covers(++this.#lastFoundIndex, queueOffset))
+      return this.#lastFoundIndex
+    this.#lastFoundIndex = this.#search(queueOffset)
+    return this.#lastFoundIndex
   }
 
   #covers(index: number, queueOffset: number): boolean {
@@ -161,9 +164,9 @@ export class QueueTail {
 
   #entryAt(index: number): QueueEntry {
     const { buffer } = this
-    const place = this.#placeOf(index)
+    const place = this.#ringPositionOf(index)
     const at = place * CQ_ENTRY_BYTES
-    const queueOffset = this.#spans?.[2 * place] ?? index
+    const queueOffset = this.#offsetRanges?.[2 * place] ?? index
     return {
       physicalOffset: int64At(buffer, at),
       bytes: int32At(buffer, at + 8),
@@ -181,18 +184,18 @@ export class QueueTail {
     tagsCode: number,
     count: number,
   ): void {
-    const place = this.#placeOf(index)
-    if (tagsCode === ANY_TAG) this.#spans ??= this.#spansFor(this.capacity)
+    const place = this.#ringPositionOf(index)
+    if (tagsCode === ANY_TAG) this.#offsetRanges ??= this.#offsetRangesFor(this.capacity)
     putEntry(this.#view, place * CQ_ENTRY_BYTES, physicalOffset, bytes, tagsCode)
-    if (!this.#spans) return
-    this.#spans[2 * place] = first
-    this.#spans[2 * place + 1] = first + count
+    if (!this.#offsetRanges) return
+    this.#offsetRanges[2 * place] = first
+    this.#offsetRanges[2 * place + 1] = first + count
   }
 
-  #spansFor(capacity: number): Float64Array {
+  #offsetRangesFor(capacity: number): Float64Array {
     const spans = new Float64Array(2 * capacity)
     for (let index = this.#head; index < this.#next; index++) {
-      spans[2 * (index % capacity)] = this.#spans?.[2 * this.#placeOf(index)] ?? index
+      spans[2 * (index % capacity)] = this.#offsetRanges?.[2 * this.#ringPositionOf(index)] ?? index
       spans[2 * (index % capacity) + 1] = this.#endAt(index)
     }
     return spans
@@ -201,15 +204,15 @@ export class QueueTail {
   #grow(): void {
     const capacity = Math.max(ENTRIES_MIN, this.capacity * 4)
     const grown = Buffer.allocUnsafeSlow(capacity * CQ_ENTRY_BYTES)
-    // copies ranges that are contiguous in both rings
+    // Copy in ranges that are contiguous in both the old and the new ring.
     for (let index = this.#head; index < this.#next; ) {
-      const before = this.#placeOf(index)
+      const before = this.#ringPositionOf(index)
       const count = Math.min(this.#next - index, this.capacity - before, capacity - (index % capacity))
       const at = before * CQ_ENTRY_BYTES
       this.buffer.copy(grown, (index % capacity) * CQ_ENTRY_BYTES, at, at + count * CQ_ENTRY_BYTES)
       index += count
     }
-    this.#spans &&= this.#spansFor(capacity)
+    this.#offsetRanges &&= this.#offsetRangesFor(capacity)
     this.buffer = grown
     this.#view = viewOf(grown)
     this.capacity = capacity
@@ -229,7 +232,7 @@ export class QueueTail {
     }
   }
 
-  /** Replaces the wrong entry of a batch with a lost entry for each of its offsets. */
+  /** Replaces the wrong entry of a batch with one lost-entry placeholder for each of its offsets. */
   #split(queueOffset: number): void {
     const wrongEnd = endOf(this.entry(queueOffset))
     const split = new QueueTail()
@@ -238,13 +241,13 @@ export class QueueTail {
       const entry = this.entry(split.#end)
       split.#set(endOf(entry) === wrongEnd ? lostEntry(split.#end) : entry)
     }
-    this.#adopt(split)
+    this.#takeContentOf(split)
   }
 
-  #adopt(other: QueueTail): void {
+  #takeContentOf(other: QueueTail): void {
     this.buffer = other.buffer
     this.#view = other.#view
-    this.#spans = other.#spans
+    this.#offsetRanges = other.#offsetRanges
     this.capacity = other.capacity
     this.from = other.from
     this.#head = other.#head

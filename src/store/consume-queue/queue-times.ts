@@ -1,18 +1,18 @@
 import { NEVER_MS } from '../../protocol/batch/latest-time.ts'
 
-/** A span is complete at this weight. A search by time reads about so much. */
+/** A time index span is complete at this weight in bytes. A search by time reads about this much. */
 const SPAN_BYTES = 2 * 1024 * 1024
-/** The weight of a record besides its size, because it can need a read of its own. */
+/** Bytes added to each record's size when a span is weighed, because each record can need its own disk read. */
 export const RECORD_WEIGHT = 1024
 
 /** Consecutive offsets of a queue, with the latest times of their records. */
 export class IndexedSpan {
   from: number
   end: number
-  /** Set by a producer. */
+  /** The latest producer timestamp among the span's records. */
   latestMs: number = NEVER_MS
   lastStoredMs = 0
-  /** The offset that has `lastStoredMs`; -1 without a record. */
+  /** Queue offset of the span's last record, whose store time is `lastStoredMs`; -1 without a record. */
   lastOffset = -1
   weight = 0
 
@@ -25,7 +25,7 @@ export class IndexedSpan {
     return this.weight >= SPAN_BYTES
   }
 
-  /** @param end the offset after the record */
+  /** Extends the span by one record. `end` is the queue offset after that record. */
   add(end: number, weight: number, latestMs: number, storedMs: number): void {
     if (latestMs > this.latestMs) this.latestMs = latestMs
     this.end = end
@@ -35,13 +35,13 @@ export class IndexedSpan {
   }
 }
 
-/** What the `TimeIndex` has of a queue in memory. A queue that goes back to an earlier offset begins with a new one. */
+/** In-memory `TimeIndex` state of one queue. A queue that is truncated gets a new instance. */
 export class QueueTimes {
-  /** The newest records. */
+  /** The open span, to which the queue's newest records are added. */
   growing: IndexedSpan | undefined
   unsaved: IndexedSpan[] = []
-  /** Resolves when the file has only spans of the queue's present records. */
+  /** Resolves when stale spans were removed from the queue's time index file. */
   checked: Promise<void> | undefined
-  /** The size at which the file is written again without its dead spans. */
+  /** Size at which the time index file is rewritten without the spans that are no longer needed. */
   fileBytesMax = 0
 }

@@ -13,11 +13,11 @@ export class QueueWindow {
   #first = -1
   #bytes = 0
 
-  /** The slot after the entry that was found last, if that was before the slot of its last offset. */
+  /** The slot after the last found entry, if batches have moved that entry to an earlier slot than its last offset. */
   #nextPacked: number | undefined
   /** The first slot that `pointsTo` has not passed yet. */
   #next: number
-  /** Queue offset after the last entry that it has passed. */
+  /** Queue offset after the last entry that `pointsTo` has passed. */
   #passedEnd: number
 
   constructor(files: FileSequence | undefined) {
@@ -45,13 +45,13 @@ export class QueueWindow {
 
   /** Returns the entry of a record; undefined if a file with some of its offsets lacks it, or has another one. */
   entry(record: RecordScan): QueueEntry | undefined {
-    const entry = this.#covering(record.queueOffset)
+    const entry = this.#entryCovering(record.queueOffset)
     for (
       let next = this.#fileEnd(record.queueOffset);
       entry && next < endOf(record);
       next = this.#fileEnd(next)
     ) {
-      const again = this.#covering(next)
+      const again = this.#entryCovering(next)
       if (again?.physicalOffset !== entry.physicalOffset || again.bytes !== entry.bytes) return undefined
       if (again.queueOffset !== entry.queueOffset || again.count !== entry.count) return undefined
     }
@@ -59,8 +59,8 @@ export class QueueWindow {
   }
 
   /**
-   * Whether an entry points to a record, and it or the entry before confirms the record's queue offset. If `entry` does
-   * not find it, the queue is damaged then, not the record. The order is as for `pointsTo`.
+   * Whether an entry points to a record, and it or its predecessor confirms the record's queue offset. If `entry` then
+   * fails, the queue is damaged, not the record. Pass records in log order.
    */
   confirms(record: RecordScan): boolean {
     const { queueOffset } = record
@@ -82,13 +82,13 @@ export class QueueWindow {
     return this.#fileFirst(slot) + this.#fileSlots
   }
 
-  #covering(queueOffset: number): QueueEntry | undefined {
+  #entryCovering(queueOffset: number): QueueEntry | undefined {
     const fileFirst = this.#fileFirst(queueOffset)
     const near = Math.max(this.#nextPacked ?? queueOffset, fileFirst)
     const next = this.#inSlot(near)
     const search = new SlotSearch(queueOffset, fileFirst, near)
     const isNext = next !== undefined && next.bytes > 0 && covers(next, queueOffset)
-    while (!isNext && !search.isDone) search.take(this.#inSlot(search.slot))
+    while (!isNext && !search.isDone) search.step(this.#inSlot(search.slot))
     const [entry, slot] = isNext ? [next, near] : [search.found, search.slot]
     if (entry) this.#nextPacked = endOf(entry) > slot + 1 ? slot + 1 : undefined
     return entry
@@ -108,8 +108,7 @@ export class QueueWindow {
   }
 
   #read(files: FileSequence, start: number): number {
-    // the first file need not begin at a multiple of the window: entries before it are never
-    // requested
+    // The first file need not begin at a multiple of the window size. Entries before it are never requested.
     const from = Math.max(start, files.firstOffset)
     if (!files.has(from)) return 0
     const target = this.#buffer.subarray(from - start)

@@ -13,7 +13,7 @@ import type { QueueReads } from './queue-reads.ts'
 const SYNCS_AT_ONCE = 3
 
 /** Entries of a queue that a checkpoint writes in one turn of the event loop. */
-const SLICE_ENTRIES = 8192
+const ENTRIES_PER_TURN = 8192
 
 /** Writes new entries of queues to their files, and makes the files and their folders durable. */
 export class QueueWrites {
@@ -28,7 +28,7 @@ export class QueueWrites {
   /** Folders in which queues were created since the last sync. */
   readonly #unsyncedDirs = new Set<string>()
   /** Queues that may have entries in memory. */
-  readonly #warm = new Set<ConsumeQueue>()
+  readonly #queuesWithCachedEntries = new Set<ConsumeQueue>()
   /** Queues that have received their first file. */
   #newQueues: ConsumeQueue[] = []
 
@@ -36,7 +36,7 @@ export class QueueWrites {
     disk: Disk
     folders: QueueFolders
     reads: QueueReads
-    /** Called by `save` when no file is being synced any more. */
+    /** Called by `save` after all file syncs have ended, before the folders are synced. */
     beforeDirSync: () => void
   }) {
     this.#disk = parts.disk
@@ -50,7 +50,7 @@ export class QueueWrites {
     if (queue.isDeleted) return
     queue.isUsed = true
     this.#dirty.add(queue)
-    this.#warm.add(queue)
+    this.#queuesWithCachedEntries.add(queue)
   }
 
   /**
@@ -70,7 +70,7 @@ export class QueueWrites {
     if (failures.length > 0) throw failures[0]
   }
 
-  /** @returns whether more than `countMax` entries can be written */
+  /** Flushes one queue. @returns whether entries are left because of `countMax` */
   #flush(queue: ConsumeQueue, countMax?: number): boolean {
     this.#dirty.delete(queue)
     try {
@@ -80,20 +80,20 @@ export class QueueWrites {
       if (queue.entries.isNew) {
         queue.entries.isNew = false
         this.#newQueues.push(queue)
-        this.noteDir(queue)
+        this.markDirsUnsynced(queue)
       }
       if (queue.entries.hasUnsynced) this.#unsynced.add(queue)
     }
   }
 
   /** Marks the parent folders of the queue's folder for the next sync. */
-  noteDir(queue: ConsumeQueue): void {
+  markDirsUnsynced(queue: ConsumeQueue): void {
     this.#unsyncedDirs.add(this.#folders.folderOf(queue.topic))
     this.#unsyncedDirs.add(this.#folders.dir)
   }
 
   /** Marks the parent of all topics' folders for the next sync. */
-  noteRemovedDir(): void {
+  markRootDirUnsynced(): void {
     this.#unsyncedDirs.add(this.#folders.dir)
   }
 
@@ -112,11 +112,11 @@ export class QueueWrites {
     const failures: unknown[] = []
     const queues = [...this.#unsynced].concat([...this.#dirty].filter((queue) => !this.#unsynced.has(queue)))
     await inParallel(queues, async (queue) => {
-      // a queue whose write fails, or that has nothing to sync, does not wait for the disk
+      // Yield here, because a queue whose write fails or that has nothing to sync never awaits the disk.
       if (slices.isDue()) await slices.pause()
       callbacks.beforeWrite()
       try {
-        while (this.#dirty.has(queue) && this.#flush(queue, SLICE_ENTRIES)) {
+        while (this.#dirty.has(queue) && this.#flush(queue, ENTRIES_PER_TURN)) {
           await slices.pause()
           callbacks.beforeWrite()
         }
@@ -139,8 +139,7 @@ export class QueueWrites {
       try {
         this.rewriteUnsynced(queue)
       } catch {
-        // the next flush meets the same error and reports it; until it succeeds, nothing more is
-        // synced
+        // The next flush hits the same error and reports it. Nothing more is synced until that flush succeeds.
       }
       throw error
     }
@@ -169,10 +168,7 @@ export class QueueWrites {
     queue.reloadUnsynced()
   }
 
-  /**
-   * Syncs the folders of topics and their parent. The store has made the latter durable
-   * itself.
-   */
+  /** Syncs the changed topic folders and their parent folder, whose own name the store has already synced. */
   async #syncDirs(): Promise<void> {
     const dirs = [...this.#unsyncedDirs]
     await inParallel(dirs, async (dir) => {
@@ -180,7 +176,7 @@ export class QueueWrites {
       try {
         await this.#disk.syncDir(dir)
       } catch (error) {
-        // the topic was deleted
+        // The folder is gone because its topic was deleted.
         if (errnoOf(error) === 'ENOENT') return
         this.#unsyncedDirs.add(dir)
         throw error
@@ -190,10 +186,10 @@ export class QueueWrites {
 
   /** The queues that have received entries lately, among them all that the last `save` has written. */
   get recent(): Iterable<ConsumeQueue> {
-    return this.#warm
+    return this.#queuesWithCachedEntries
   }
 
-  /** Whether queues are left for `takeNew`. */
+  /** Whether there are newly created queues that `takeNew` has not returned yet. */
   get hasNew(): boolean {
     return this.#newQueues.length > 0
   }
@@ -213,8 +209,8 @@ export class QueueWrites {
    * all durable.
    */
   async releaseIdle(slices: WorkSlices): Promise<void> {
-    for (const queue of this.#warm) {
-      if (!queue.isUsed && queue.release()) this.#warm.delete(queue)
+    for (const queue of this.#queuesWithCachedEntries) {
+      if (!queue.isUsed && queue.release()) this.#queuesWithCachedEntries.delete(queue)
       queue.isUsed = false
       if (slices.isDue()) await slices.pause()
     }
@@ -225,7 +221,7 @@ export class QueueWrites {
     queue.forget()
     this.#dirty.delete(queue)
     this.#unsynced.delete(queue)
-    this.#warm.delete(queue)
+    this.#queuesWithCachedEntries.delete(queue)
   }
 }
 

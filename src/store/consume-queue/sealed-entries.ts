@@ -1,6 +1,6 @@
 import type { EntryFields, QueueEntry } from './queue-entry.ts'
 
-/** The older part of a queue, which segments serve. See the members of `ConsumeQueue`. */
+/** Access to the older part of a queue, which is read from segments. `ConsumeQueue` documents the members. */
 export interface SealedEntries<Queue> {
   startOf(queue: Queue): number
   endOf(queue: Queue): number

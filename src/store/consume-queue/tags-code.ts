@@ -14,9 +14,7 @@ export class TagsCode {
     this.#delayLevels = delayLevels
   }
 
-  /**
-   * Returns `tagsHashOf`; for delay queues the time at which the message is due, in ms since 1970.
-   */
+  /** Returns a message's tags code: its tag hash or, in delay queues, its due time in ms since 1970. */
   of(topic: string, properties: PropertyScan, storedMs: number): number {
     if (topic === SystemTopic.SCHEDULE) {
       const level = Number(properties.optionalText('DELAY') ?? 0)

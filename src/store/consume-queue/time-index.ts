@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.ts'
 import { firstIndexAsync } from '../../base/first-index.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
-import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, type WorkSlices } from '../../base/work-slices.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
@@ -18,7 +18,7 @@ export const TIME_INDEX_FOLDER = new StoreFile('ternmq/time-index/', {
   removedBy: 'logReset',
 })
 
-/** A row has these fields as float64, and then their CRC-32, which begins with a hash of the file's name. */
+/** A row has these fields as float64, followed by their CRC-32, which is seeded with a hash of the file name. */
 const FIELDS = ['from', 'end', 'latestMs', 'lastStoredMs', 'lastOffset'] as const
 const CRC_AT = FIELDS.length * 8
 const ROW_BYTES = CRC_AT + 4
@@ -35,13 +35,13 @@ interface Parts<Queue> {
   readonly logger: Logger
   readonly slices: WorkSlices
   storedMsAt(queue: Queue, queueOffset: number): Promise<number | undefined>
-  /** False once the records are deleted, or in a segment that has their times. */
+  /** Whether a span is still needed: false once its records are deleted, or in a segment that has their times. */
   isNeeded(queue: Queue, span: IndexedSpan): boolean
 }
 
 /**
- * The times of the records that no segment describes (docs/internals/store.md#times-of-records). A search reads the
- * records of the offsets that have no span, and adds them. So a lost or damaged file only costs time, and is not synced.
+ * Sparse time index for the records that no segment covers (docs/internals/store.md#times-of-records). A search reads
+ * and adds the offsets that have no span. So a lost or damaged file only costs time, and is not synced.
  */
 export class TimeIndex<Queue extends IndexedQueue> {
   readonly #parts: Parts<Queue>
@@ -68,7 +68,7 @@ export class TimeIndex<Queue extends IndexedQueue> {
     span.add(from + count, bytes + RECORD_WEIGHT, latestMs, storedMs)
   }
 
-  /** Takes over a span whose records were all read. */
+  /** Adds a finished span, whose records were all read, to the spans to be saved. */
   keep(queue: Queue, span: IndexedSpan): void {
     queue.times ??= new QueueTimes()
     const { unsaved } = queue.times
@@ -81,11 +81,11 @@ export class TimeIndex<Queue extends IndexedQueue> {
   }
 
   /**
-   * The known spans by their first offsets. They can overlap.
+   * A queue's known spans, sorted by first offset. They can overlap.
    * @throws the disk's error; MqError busy
    */
   async spansOf(queue: Queue): Promise<IndexedSpan[]> {
-    const { growing, unsaved } = await this.#checked(queue)
+    const { growing, unsaved } = await this.#validatedTimesOf(queue)
     return [...this.#read(queue), ...unsaved, ...(growing ? [growing] : [])].sort(byFrom)
   }
 
@@ -98,13 +98,13 @@ export class TimeIndex<Queue extends IndexedQueue> {
     return this.#saving ?? Promise.resolve()
   }
 
-  /** @throws the disk's error */
+  /** Deletes the time index file of a queue. @throws the disk's error */
   delete(queue: TopicQueue): void {
     const path = this.#pathOf(queue)
     if (this.#parts.disk.statSync(path)) this.#parts.disk.unlinkSync(path)
   }
 
-  /** Nothing is written after this. */
+  /** Stops all further writes to the time index files. */
   close(): void {
     this.#isClosed = true
   }
@@ -112,44 +112,44 @@ export class TimeIndex<Queue extends IndexedQueue> {
   async #saveAll(): Promise<void> {
     const { slices } = this.#parts
     for (const queue of this.#unsaved) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (this.#isClosed) return
       try {
-        const times = await this.#checked(queue)
+        const times = await this.#validatedTimesOf(queue)
         this.#append(queue, times.unsaved.splice(0))
-        if (this.#sizeOf(queue) > times.fileBytesMax) this.#replace(queue, this.#neededOf(queue))
+        if (this.#sizeOf(queue) > times.fileBytesMax) this.#replace(queue, this.#neededSpansOf(queue))
       } catch (error) {
         queue.times?.unsaved.splice(0)
-        this.#failed(error)
+        this.#logFailure(error)
       }
       this.#unsaved.delete(queue)
     }
   }
 
-  #failed(error: unknown): void {
+  #logFailure(error: unknown): void {
     const text = 'could not save the times of records; a search by time reads these records instead'
     if (!this.#hasFailed) this.#parts.logger.warn({ error: messageOf(error) }, text)
     this.#hasFailed = true
   }
 
-  async #checked(queue: Queue): Promise<QueueTimes> {
+  async #validatedTimesOf(queue: Queue): Promise<QueueTimes> {
     queue.times ??= new QueueTimes()
     const { times } = queue
-    times.checked ??= this.#check(queue).catch((error) => {
+    times.checked ??= this.#dropStaleSpans(queue).catch((error) => {
       times.checked = undefined
       throw error
     })
     await times.checked
-    return times === queue.times ? times : this.#checked(queue)
+    return times === queue.times ? times : this.#validatedTimesOf(queue)
   }
 
   /**
-   * The log may have been cut, or the topic created again, also by a program that does not know these files. Both
-   * replace the end of a queue. So a span whose last record is still there confirms all spans before it.
+   * Removes stale spans. A log truncation or a recreated topic replaces the end of a queue, even if done by a program
+   * that ignores these files. So a span whose last record still exists confirms all earlier spans.
    */
-  async #check(queue: Queue): Promise<void> {
+  async #dropStaleSpans(queue: Queue): Promise<void> {
     const { times } = queue
-    const spans = this.#neededOf(queue).sort((one, other) => one.lastOffset - other.lastOffset)
+    const spans = this.#neededSpansOf(queue).sort((one, other) => one.lastOffset - other.lastOffset)
     const isStale = async (index: number): Promise<boolean> => {
       const { lastOffset, lastStoredMs } = spans[index] as IndexedSpan
       return (await this.#parts.storedMsAt(queue, lastOffset)) !== lastStoredMs
@@ -159,11 +159,11 @@ export class TimeIndex<Queue extends IndexedQueue> {
     if (times === queue.times) this.#replace(queue, spans)
   }
 
-  #neededOf(queue: Queue): IndexedSpan[] {
+  #neededSpansOf(queue: Queue): IndexedSpan[] {
     return this.#read(queue).filter((span) => this.#parts.isNeeded(queue, span))
   }
 
-  /** @param spans a part of those that the file has */
+  /** Rewrites a queue's file with only `spans`, which must be a subset of the spans in the file. */
   #replace(queue: Queue, spans: readonly IndexedSpan[]): void {
     const bytes = spans.length * ROW_BYTES
     if (queue.times) queue.times.fileBytesMax = Math.max(2 * bytes, FILE_BYTES_MIN)
@@ -185,7 +185,7 @@ export class TimeIndex<Queue extends IndexedQueue> {
     return spansIn(content, seedOf(queue))
   }
 
-  /** It does not throw, so that a search also works on a full disk. */
+  /** Appends spans to a queue's file. Never throws, so that a search also works on a full disk. */
   #append(queue: Queue, spans: readonly IndexedSpan[]): void {
     const { disk } = this.#parts
     if (this.#isClosed || queue.isDeleted || spans.length === 0) return
@@ -199,11 +199,11 @@ export class TimeIndex<Queue extends IndexedQueue> {
       }
       this.#hasFailed = false
     } catch (error) {
-      this.#failed(error)
+      this.#logFailure(error)
     }
   }
 
-  /** Without an incomplete row. */
+  /** Size of a queue's time index file, not counting an incomplete last row. */
   #sizeOf(queue: Queue): number {
     const bytes = this.#parts.disk.statSync(this.#pathOf(queue))?.sizeBytes ?? 0
     return bytes - (bytes % ROW_BYTES)
@@ -232,7 +232,7 @@ function rowsOf(spans: readonly IndexedSpan[], seed: number): Buffer {
   return rows
 }
 
-/** Leaves out damaged rows. */
+/** Decodes the spans in a file's rows, and leaves out damaged rows. */
 function spansIn(rows: Buffer, seed: number): IndexedSpan[] {
   const spans: IndexedSpan[] = []
   for (let at = 0; at < rows.length; at += ROW_BYTES) {

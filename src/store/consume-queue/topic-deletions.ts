@@ -8,9 +8,9 @@ import type { QueueEnds } from './queue-ends.ts'
 import type { QueueInventory } from './queue-inventory.ts'
 
 interface Parts {
-  /** Called before each deletion. */
+  /** Called before topics are deleted. */
   readonly before: () => void
-  /** See `Retention.deletionsFrom`. */
+  /** Returns the log offset before which topic deletions can be forgotten. */
   readonly deletionsFrom: () => number
   readonly log: CommitLog
   readonly damage: LogDamage
@@ -24,18 +24,15 @@ interface Parts {
  * same name begins at 0.
  */
 export class TopicDeletions {
-  /** Called when `rolledBack` has changed deletions. */
+  /** Called when `rolledBack` has lowered the log offsets of topic deletions. */
   onLowered: () => void = () => undefined
-  /** Called with `LogDamage.undeleted` when the master has these topics. The store must be opened again. */
+  /** Called with topics that this slave has deleted although its master has them. The store must be reopened. */
   onUndeleted: (topics: readonly string[]) => void = () => undefined
   readonly #parts: Parts
-  /**
-   * Topics that the master of this slave has deleted, with the end of its log at that time, if this
-   * log has not reached it yet.
-   */
-  readonly #ahead = new Map<string, number>()
-  /** The last of these offsets. */
-  #aheadEnd = 0
+  /** Topics that the master has deleted at a log offset that this slave has not reached yet, with that offset. */
+  readonly #deletionsAhead = new Map<string, number>()
+  /** The highest log offset in `#deletionsAhead`. */
+  #deletionsAheadEnd = 0
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -55,23 +52,22 @@ export class TopicDeletions {
   }
 
   /**
-   * Deletes topics as the master of this slave did. Messages that are still to come get no queue if
-   * they are older.
+   * Applies the master's topic deletions on this slave. Older messages that arrive later get no queue entry.
    * @param deletions topics, and the end of the master's log when they were deleted
-   * @returns the topics for which that was not done before
+   * @returns the topics that were newly deleted
    * @throws the disk's error
    */
   copy(deletions: ReadonlyMap<string, number>): string[] {
     const { log } = this.#parts
     const isNew = ([topic, before]: readonly [string, number]): boolean =>
       before > Math.max(this.all.get(topic) ?? 0, log.minOffset) && !this.#hasMessagesFrom(topic, before)
-    this.#noteSorted(deletions)
+    this.#saveDeletionsBeforeLog(deletions)
     const missed = [...deletions].filter(isNew)
     if (missed.length > 0) this.#deleteAll(missed)
     for (const [topic, before] of missed) {
       if (before <= log.end) continue
-      this.#ahead.set(topic, before)
-      this.#aheadEnd = Math.max(this.#aheadEnd, before)
+      this.#deletionsAhead.set(topic, before)
+      this.#deletionsAheadEnd = Math.max(this.#deletionsAheadEnd, before)
     }
     return missed.map(([topic]) => topic)
   }
@@ -88,23 +84,23 @@ export class TopicDeletions {
     const corrected = [...this.all].flatMap(([topic, before]) => {
       const end = Math.max(known.get(topic) ?? 0, Math.min(knownFrom, log.end))
       if (before <= end) return []
-      // no message here is concerned, or later ones at new offsets show that the master has only lost its mark
+      // No local message is affected, or newer messages show that the master has only lost its deletion record.
       if (end >= log.end || this.#hasMessagesFrom(topic, before)) return [[topic, end] as const]
       undeleted.push(topic)
-      // a mark at `knownFrom` would hide older segments, and the ends of expired queues
+      // Recording the deletion at `knownFrom` would hide older segments and the ends of expired queues.
       return [[topic, known.get(topic) ?? inventory.earlierDeletion(topic, knownFrom)] as const]
     })
     if (corrected.length === 0) return
     if (undeleted.length > 0) {
-      // saved before the marks change, because they are the only other sign of the missing queues
+      // Save this before changing the deletion records, which are the only other sign of the missing queues.
       damage.undeleted = [...new Set([...damage.undeleted, ...undeleted])]
       damage.save()
     }
     inventory.deleteTopics(corrected)
-    for (const [topic, end] of corrected) this.#ahead.set(topic, end)
+    for (const [topic, end] of corrected) this.#deletionsAhead.set(topic, end)
   }
 
-  /** Called when the master's table of topics arrives, after `correct`. Names that it lacks need no queues. */
+  /** Called after `correct`, with the master's topic table. Topics that the master lacks need no rebuilt queues. */
   settleUndeleted(isTopic: (name: string) => boolean): void {
     const { damage } = this.#parts
     if (damage.undeleted.length === 0) return
@@ -132,8 +128,8 @@ export class TopicDeletions {
   }
 
   /**
-   * Restores the deletions that the start has moved to the end of the log. For a store that may fetch its lost end, and
-   * starts again before it accepts messages.
+   * Restores the deletion offsets that recovery has lowered to the log end. For a store that may fetch the lost end of
+   * its log, and restarts before it accepts messages.
    * @throws the disk's error
    */
   expectLostEnd(): void {
@@ -141,16 +137,16 @@ export class TopicDeletions {
     if (inventory.beyondLog.length > 0) inventory.deleteTopics(inventory.beyondLog)
   }
 
-  /** Whether the master has deleted the topic of this record, which is copied now, since it stored it. */
+  /** Whether the master has deleted the topic of this replicated record after storing the record. */
   isDeleted(record: RecordScan): boolean {
-    if (this.#ahead.size === 0) return false
-    // records that are not written yet can be removed again, and then come a second time
-    if (this.#parts.log.writtenEnd >= this.#aheadEnd) this.#ahead.clear()
-    return record.physicalOffset < (this.#ahead.get(record.topic) ?? 0)
+    if (this.#deletionsAhead.size === 0) return false
+    // Compare with `writtenEnd`: unwritten records can be rolled back and then arrive a second time.
+    if (this.#parts.log.writtenEnd >= this.#deletionsAheadEnd) this.#deletionsAhead.clear()
+    return record.physicalOffset < (this.#deletionsAhead.get(record.topic) ?? 0)
   }
 
-  /** Deletions before the log of a new replica concern none of its queues, but the timers in its segments. */
-  #noteSorted(deletions: ReadonlyMap<string, number>): void {
+  /** Saves deletions from before a new replica's log start. They affect no queue, but do affect timers in segments. */
+  #saveDeletionsBeforeLog(deletions: ReadonlyMap<string, number>): void {
     const { deletionsFrom, inventory, log } = this.#parts
     const unknown = [...deletions].filter(
       ([topic, end]) => end <= log.minOffset && end > (this.all.get(topic) ?? 0),
@@ -170,7 +166,7 @@ export class TopicDeletions {
       try {
         queues.deleteTopic(topic)
       } catch (error) {
-        // the other topics are saved as deleted too, so their queues must go
+        // Continue after an error: the other topics are already saved as deleted, so their queues must go too.
         errors.push(error)
       }
     }

@@ -1,23 +1,23 @@
 import { createHash } from 'node:crypto'
 import type { Disk } from '../../base/host.ts'
-import type { Feature } from '../../base/release.ts'
+import type { FormatFeature } from '../../base/release.ts'
 
-/** Topic names above RocketMQ's limits, and shortened names of folders. */
-export const LONG_NAMES: Feature = { name: 'long-names', level: 4 }
+/** Format feature for topic names above RocketMQ's length limits, and for shortened folder names. */
+export const LONG_NAMES: FormatFeature = { name: 'long-names', level: 4 }
 
-/** The limit of common file systems. */
+/** Maximum length of a folder name on common file systems. */
 const FOLDER_LENGTH_MAX = 255
 
-/** A name of this length fits with any suffix. */
+/** A topic name up to this length fits in a folder name together with any suffix for letter case. */
 const FITTING_LENGTH_MAX = 203
 
-const SHORTENED = /~~[0-9a-f]{32}$/
+const SHORTENED_NAME_PATTERN = /~~[0-9a-f]{32}$/
 
-/** Character that topic names cannot contain. */
-const MARK = '~'
+/** Separates a topic name from the suffix of its folder name. Topic names cannot contain this character. */
+const SUFFIX_SEPARATOR = '~'
 
 /** Character that replaces `|` in names of folders on Windows. Topic names cannot contain it. */
-const PIPE = '!'
+const PIPE_REPLACEMENT = '!'
 
 /**
  * Finds the folder for the queues of a topic. It has the name of the topic, as in RocketMQ. But
@@ -29,8 +29,8 @@ const PIPE = '!'
 export class TopicFolders {
   readonly #disk: Disk
   readonly #dir: string
-  /** Topics whose folder has a suffix. */
-  readonly #marked = new Set<string>()
+  /** Topics whose folder name has a suffix that encodes letter case, such as `pay~0`. */
+  readonly #topicsWithCaseSuffix = new Set<string>()
   /** Topics, in lower case, whose folder was created on Windows and has `!` in place of `|`. */
   readonly #withoutPipes = new Set<string>()
   /**
@@ -54,7 +54,7 @@ export class TopicFolders {
    *   different case
    */
   load(topics: Iterable<string> = []): void {
-    this.#marked.clear()
+    this.#topicsWithCaseSuffix.clear()
     this.#owners.clear()
     this.#shortened.clear()
     this.#withoutPipes.clear()
@@ -62,13 +62,13 @@ export class TopicFolders {
     const inCapitals = this.#dir.slice(0, at) + this.#dir.slice(at).toUpperCase()
     this.#ignoresCase = this.#disk.statSync(inCapitals) !== undefined
     for (const name of this.#disk.listSync(this.#dir)) {
-      if (SHORTENED.test(name)) {
+      if (SHORTENED_NAME_PATTERN.test(name)) {
         this.#shortened.set(name, undefined)
         continue
       }
-      const topic = unmarked(withPipes(name))
-      if (topic !== undefined) this.#marked.add(topic)
-      if (name.includes(PIPE)) this.#withoutPipes.add(lowerCase(topic ?? withPipes(name)))
+      const topic = decodeCaseSuffix(withPipes(name))
+      if (topic !== undefined) this.#topicsWithCaseSuffix.add(topic)
+      if (name.includes(PIPE_REPLACEMENT)) this.#withoutPipes.add(lowerCase(topic ?? withPipes(name)))
     }
     for (const topic of topics) this.claim(topic)
   }
@@ -78,64 +78,67 @@ export class TopicFolders {
     return [...this.#shortened].filter(([, topic]) => topic === undefined).map(([folder]) => folder)
   }
 
-  /** Lets `topicOf` find a topic if its folder is shortened. */
+  /** Registers a topic with a shortened folder name, so that `topicOf` can map the folder back to it. */
   recognize(topic: string): void {
-    if (this.isShortened(topic)) this.#shortened.set(shortened(topic), topic)
+    if (this.isShortened(topic)) this.#shortened.set(shortenedFolderName(topic), topic)
   }
 
   isShortened(topic: string): boolean {
     if (topic.length <= FITTING_LENGTH_MAX) return false
-    return this.#nameOf(topic).length > FOLDER_LENGTH_MAX || this.#shortened.has(shortened(topic))
+    return this.#nameOf(topic).length > FOLDER_LENGTH_MAX || this.#shortened.has(shortenedFolderName(topic))
   }
 
   /** Assigns a folder to a topic. No other topic can have it until `release`. */
   claim(topic: string): void {
     this.recognize(topic)
-    if (!this.#ignoresCase || this.#marked.has(topic) || this.isShortened(topic)) return
+    if (!this.#ignoresCase || this.#topicsWithCaseSuffix.has(topic) || this.isShortened(topic)) return
     const name = lowerCase(topic)
     const owner = this.#owners.get(name)
     if (owner === undefined) this.#owners.set(name, topic)
-    else if (owner !== topic) this.#marked.add(topic)
+    else if (owner !== topic) this.#topicsWithCaseSuffix.add(topic)
   }
 
   /** Called after the folder of a topic was deleted. */
   release(topic: string): void {
-    if (this.isShortened(topic)) this.#shortened.delete(shortened(topic))
+    if (this.isShortened(topic)) this.#shortened.delete(shortenedFolderName(topic))
     const name = lowerCase(topic)
-    if (!this.#marked.delete(topic) && this.#owners.get(name) === topic) this.#owners.delete(name)
+    if (!this.#topicsWithCaseSuffix.delete(topic) && this.#owners.get(name) === topic)
+      this.#owners.delete(name)
   }
 
   /** Name of a topic's folder, whether it exists or not. */
   folderOf(topic: string): string {
-    if (this.isShortened(topic)) return shortened(topic)
+    if (this.isShortened(topic)) return shortenedFolderName(topic)
     const name = this.#nameOf(topic)
     if (!topic.includes('|')) return name
     const isReplaced = this.#disk.refusesPipes || this.#withoutPipes.has(lowerCase(topic))
-    return isReplaced ? name.replaceAll('|', PIPE) : name
+    return isReplaced ? name.replaceAll('|', PIPE_REPLACEMENT) : name
   }
 
   #nameOf(topic: string): string {
-    if (this.#marked.has(topic)) return marked(topic)
+    if (this.#topicsWithCaseSuffix.has(topic)) return withCaseSuffix(topic)
     if (!this.#ignoresCase) return topic
-    return (this.#owners.get(lowerCase(topic)) ?? topic) === topic ? topic : marked(topic)
+    return (this.#owners.get(lowerCase(topic)) ?? topic) === topic ? topic : withCaseSuffix(topic)
   }
 
   /** Topic of the folder with this name. Undefined if the folder is `unrecognized`. */
   topicOf(folder: string): string | undefined {
-    if (SHORTENED.test(folder)) return this.#shortened.get(folder)
+    if (SHORTENED_NAME_PATTERN.test(folder)) return this.#shortened.get(folder)
     const name = withPipes(folder)
-    return unmarked(name) ?? (this.#ignoresCase ? this.#owners.get(lowerCase(name)) : undefined) ?? name
+    return (
+      decodeCaseSuffix(name) ?? (this.#ignoresCase ? this.#owners.get(lowerCase(name)) : undefined) ?? name
+    )
   }
 }
 
-/** The result is the same on all disks: it has neither capitals nor `|`. */
-function shortened(topic: string): string {
-  const start = lowerCase(topic.slice(0, 64)).replaceAll('|', PIPE)
-  return `${start}${MARK}${MARK}${createHash('sha256').update(topic).digest().toString('hex', 0, 16)}`
+/** Folder name for a topic name that is too long: its start plus a hash. Portable: no capitals and no `|`. */
+function shortenedFolderName(topic: string): string {
+  const start = lowerCase(topic.slice(0, 64)).replaceAll('|', PIPE_REPLACEMENT)
+  return `${start}${SUFFIX_SEPARATOR}${SUFFIX_SEPARATOR}${createHash('sha256').update(topic).digest().toString('hex', 0, 16)}`
 }
 
 function withPipes(folder: string): string {
-  return folder.replaceAll(PIPE, '|')
+  return folder.replaceAll(PIPE_REPLACEMENT, '|')
 }
 
 /** Converts ASCII letters only: topic names have no others. */
@@ -144,14 +147,14 @@ function lowerCase(name: string): string {
 }
 
 /** `payOut` becomes `payout~8`: bit k of the hexadecimal number is set if letter k is a capital. */
-function marked(topic: string): string {
+function withCaseSuffix(topic: string): string {
   let capitals = 0n
   for (const [index, letter] of [...topic].entries())
     if (/[A-Z]/.test(letter)) capitals |= 1n << BigInt(index)
-  return `${lowerCase(topic)}${MARK}${capitals.toString(16)}`
+  return `${lowerCase(topic)}${SUFFIX_SEPARATOR}${capitals.toString(16)}`
 }
 
-function unmarked(folder: string): string | undefined {
+function decodeCaseSuffix(folder: string): string | undefined {
   const [, name, text] = /^(.+)~([0-9a-f]+)$/i.exec(folder) ?? []
   if (name === undefined || text === undefined) return undefined
   const capitals = BigInt(`0x${text}`)

@@ -2,11 +2,11 @@ import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 
 /** Error codes that do not mean that the folder itself is damaged. */
-const PASSING: ReadonlySet<string> = new Set([
+const UNRELATED_ERROR_CODES: ReadonlySet<string> = new Set([
   ...['EMFILE', 'ENFILE', 'ENOMEM', 'ENOENT', 'ENOSPC', 'EDQUOT', 'EROFS'],
 ])
 
-const NEXT_STEP =
+const OPERATOR_ADVICE =
   'its messages are still in the log. Check the file system with fsck and the permissions of this folder, then restart; ' +
   'if that does not help, run ternmq store rebuild'
 
@@ -19,12 +19,12 @@ export interface QueueFolder {
 
 /** Thrown when the files of a queue cannot be read. Clients must not see such a queue as empty. */
 export class UnreadableQueueError extends MqError {
-  /** The queue and the reason, without advice. */
+  /** Which queue is unreadable and why, without advice for the operator. */
   readonly finding: string
   /** Error code of the disk; see `errnoOf`. */
   readonly code: string | undefined
 
-  constructor({ topic, queueId }: QueueFolder, cause: unknown, nextStep = NEXT_STEP) {
+  constructor({ topic, queueId }: QueueFolder, cause: unknown, nextStep = OPERATOR_ADVICE) {
     const queue = queueId === undefined ? `the queues of ${topic}` : `queue ${queueId} of ${topic}`
     const finding = `${queue} cannot be read: ${messageOf(cause)}`
     super('storeUnreadable', `${finding}; ${nextStep}`, { cause })
@@ -37,18 +37,20 @@ export class UnreadableQueueError extends MqError {
  * Returns an `UnreadableQueueError` if the error shows that this folder, or a file in it, cannot be
  * read. Returns other errors unchanged.
  */
-export function explained(folder: QueueFolder, error: unknown): unknown {
+export function toUnreadableQueueError(folder: QueueFolder, error: unknown): unknown {
   if (error instanceof UnreadableQueueError || !messageOf(error).includes(folder.dir)) return error
   const errno = errnoOf(error)
   const isUnreadable =
-    errno === undefined ? error instanceof MqError && error.kind === 'storeUnreadable' : !PASSING.has(errno)
+    errno === undefined
+      ? error instanceof MqError && error.kind === 'storeUnreadable'
+      : !UNRELATED_ERROR_CODES.has(errno)
   return isUnreadable ? new UnreadableQueueError(folder, error) : error
 }
 
 /** Queues whose files could not be read when they were needed. Each is logged once. */
 export class UnreadableQueues {
   readonly #log: Logger
-  readonly #findings = new Map<string, string>()
+  readonly #reasonsByDir = new Map<string, string>()
 
   constructor(log: Logger) {
     this.#log = log
@@ -56,35 +58,32 @@ export class UnreadableQueues {
 
   /** Current number of unreadable folders. */
   get count(): number {
-    return this.#findings.size
+    return this.#reasonsByDir.size
   }
 
-  /** Description of the last one found. */
+  /** Description of the most recently found unreadable folder. */
   get newest(): string | undefined {
-    return [...this.#findings.values()].at(-1)
+    return [...this.#reasonsByDir.values()].at(-1)
   }
 
-  /**
-   * Returns the error to throw for one that occurred while accessing a queue, and logs it; see
-   * `explained`.
-   */
-  noted(folder: QueueFolder, cause: unknown): unknown {
-    const error = explained(folder, cause)
+  /** Converts an error from a queue access to the error to throw. Records and logs a newly unreadable folder. */
+  recordError(folder: QueueFolder, cause: unknown): unknown {
+    const error = toUnreadableQueueError(folder, cause)
     if (error instanceof UnreadableQueueError && !this.#isKnown(folder.dir)) {
-      this.#findings.set(folder.dir, error.finding)
+      this.#reasonsByDir.set(folder.dir, error.finding)
       this.#log.error(folder, error.message)
     }
     return error
   }
 
-  /** If the folder of a topic is unreadable, all its queues are. */
+  /** Whether this folder, or the topic folder above it, is already recorded as unreadable. */
   #isKnown(dir: string): boolean {
-    return [...this.#findings.keys()].some((known) => dir === known || dir.startsWith(`${known}/`))
+    return [...this.#reasonsByDir.keys()].some((known) => dir === known || dir.startsWith(`${known}/`))
   }
 
   /** Called after the folder was read successfully. */
   forget(dir: string): void {
-    this.#findings.delete(dir)
+    this.#reasonsByDir.delete(dir)
   }
 }
 

@@ -1,10 +1,10 @@
 import type { FileSequence } from '../files/file-sequence.ts'
-import type { ReadCheck, Verdict } from '../files/read-check.ts'
+import type { ChecksumVerdict, ReadCheck } from '../files/read-check.ts'
 import { CQ_ENTRY_BYTES } from './queue-entry.ts'
 
-/** The content of spread queue files until the disk has space for it. Reads of these files return this content. */
+/** Holds the new content of spread queue files in memory until the disk has space. Reads return this content. */
 export class UnwrittenSpreads implements ReadCheck {
-  /** By the start of the file. */
+  /** The unwritten content of each file, by the file's start offset. */
   readonly contents = new Map<number, Buffer>()
   readonly #files: FileSequence
 
@@ -13,13 +13,13 @@ export class UnwrittenSpreads implements ReadCheck {
     files.check = this
   }
 
-  /** The rest of a file from a position on; undefined if the disk has that file. */
+  /** The unwritten content of a file from a position on; undefined if that file is up to date on disk. */
   from(position: number): Buffer | undefined {
     const start = this.#files.startOf(position)
     return this.contents.get(start)?.subarray(position - start)
   }
 
-  verify(bytes: Buffer, position: number): Verdict {
+  verify(bytes: Buffer, position: number): ChecksumVerdict {
     for (const [start, content] of this.contents)
       if (start < position + bytes.length && position < start + content.length)
         content.copy(bytes, Math.max(start - position, 0), Math.max(position - start, 0))
@@ -30,7 +30,7 @@ export class UnwrittenSpreads implements ReadCheck {
     return false
   }
 
-  /** @throws the disk's error. A full disk leaves the file as it was */
+  /** Writes all pending content. @throws the disk's error; a full disk leaves the file unchanged */
   write(): void {
     for (const [start, content] of this.contents) {
       if (this.#files.has(start)) this.#writeFile(start, content)

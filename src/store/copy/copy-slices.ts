@@ -1,19 +1,19 @@
 import type { Clock } from '../../base/host.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 
-/** Bytes of another log that are copied in one step. They can have 170 records, and each can open a queue. */
+/** Replicated log bytes that are applied in one step. They can hold 170 records, and each can open a queue. */
 export const COPY_STEP_BYTES = 16 * 1024
 
-/** A slice ends after this many steps at the latest. */
+/** Maximum number of steps before the copy yields to the event loop. */
 const STEPS_MAX = 256
 
-/** Limits the work that records of another log cause in one turn of the event loop. */
+/** Limits the work that replicated records cause in one turn of the event loop. */
 export class CopySlices {
   readonly #slices: WorkSlices
   #bytes = 0
 
   constructor(clock: Clock) {
-    this.#slices = new WorkSlices(clock, STEPS_MAX * STEPS_PER_READING)
+    this.#slices = new WorkSlices(clock, STEPS_MAX * STEPS_PER_CLOCK_READ)
   }
 
   /**
@@ -24,7 +24,7 @@ export class CopySlices {
     this.#bytes += bytes
     if (this.#bytes < COPY_STEP_BYTES) return false
     this.#bytes = 0
-    return this.#slices.isDue(STEPS_PER_READING)
+    return this.#slices.isDue(STEPS_PER_CLOCK_READ)
   }
 
   pause(): Promise<void> {

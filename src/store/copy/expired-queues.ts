@@ -10,19 +10,19 @@ import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import { usesSegments } from '../segments/segment-files.ts'
 
 /** Queues that are opened per turn. */
-const SLICE_QUEUES = 32
+const QUEUES_PER_TURN = 32
 
-/** A page ends with the topic that reaches this number of queues. */
+/** A response page ends after the topic that reaches this number of queues. */
 const PAGE_QUEUES = 4096
 
-/** The offset at which a queue continues. */
+/** The end offset of a queue whose messages have all expired. Its next message gets this offset. */
 export interface ExpiredEnd {
   readonly topic: string
   readonly queueId: number
   readonly end: number
 }
 
-/** Asks for the queues without a message from a log offset on, of the topics after a name. */
+/** Requests the queues that have no message from `logStart` on, for the topics that sort after `after`. */
 interface PageRequest {
   readonly logStart: number
   readonly after: string
@@ -44,8 +44,8 @@ interface Parts {
 }
 
 /**
- * Queues whose messages have all expired. A copy of the log does not show them, but they must continue at
- * their offsets. So the copy gets the last entry of each.
+ * Transfers the end offsets of queues whose messages have all expired. The replicated log does not show these queues,
+ * but they must continue at their offsets, so the replica gets the last entry of each.
  */
 export class ExpiredQueues {
   readonly #parts: Parts
@@ -54,7 +54,7 @@ export class ExpiredQueues {
     this.#parts = parts
   }
 
-  /** @throws the disk's error */
+  /** Encodes the ends of all expired queues for another replica. @throws the disk's error */
   async encode(): Promise<Buffer> {
     const { ends } = await this.#find({ logStart: 0, after: '' }, Number.POSITIVE_INFINITY)
     return Buffer.from(JSON.stringify({ ends }))
@@ -71,14 +71,14 @@ export class ExpiredQueues {
   }
 
   /**
-   * Durably continues the queues that end later at another replica of this log, because this one has lost entries
-   * of expired messages.
+   * Fetches the ends of expired queues from another replica, and durably extends the local queues that end earlier
+   * because they have lost entries.
    * @returns false if the two logs are too far apart to tell
    * @throws what `ask` throws; MqError badBody; the disk's error
    */
   async completeFrom(ask: (request: PageRequest) => Promise<Buffer>): Promise<boolean> {
     const { clock, logger, store } = this.#parts
-    const slices = new WorkSlices(clock, SLICE_QUEUES)
+    const slices = new WorkSlices(clock, QUEUES_PER_TURN)
     for (let after: string | undefined = ''; after !== undefined; ) {
       const page = JsonFields.ofBody(await ask({ logStart: store.log.minOffset, after }), 'expired queues')
       const logEnd = page.integer('logEnd')
@@ -88,9 +88,9 @@ export class ExpiredQueues {
       const lost: ExpiredEnd[] = []
       for (const each of readEnds(page)) {
         if (slices.isDue()) await slices.pause()
-        // the other replica may not have got the deletion yet
+        // Skip a locally deleted topic: the other replica may not have received the deletion yet.
         const isDeleted = (store.deletions.all.get(each.topic) ?? -1) >= store.log.minOffset
-        if (isNear() && !isDeleted && orIfUnreadable(false, () => this.#continue(each))) lost.push(each)
+        if (isNear() && !isDeleted && orIfUnreadable(false, () => this.#extendQueue(each))) lost.push(each)
       }
       if (!isNear()) return false
       if (lost.length > 0) {
@@ -105,16 +105,16 @@ export class ExpiredQueues {
     return true
   }
 
-  /** @returns `next` if topics are left */
+  /** Collects the ends of expired queues for one page. `next` is set if topics are left. */
   async #find(
     { after, logStart }: PageRequest,
     countMax: number,
   ): Promise<{ ends: ExpiredEnd[]; next: string | undefined }> {
     const { clock, queues } = this.#parts
-    const slices = new WorkSlices(clock, SLICE_QUEUES)
+    const slices = new WorkSlices(clock, QUEUES_PER_TURN)
     const found = new Map<ConsumeQueue, number>()
     const names = await queues.folders.listNames(new WorkSlices(clock))
-    // a restored queue has no folder until the next checkpoint
+    // Include the topics in memory, because a restored queue has no folder until the next checkpoint.
     const topics = [...new Set([...names, ...queues.namesInMemory()])].filter((topic) => topic > after).sort()
     let [count, last] = [0, after]
     for (const topic of topics) {
@@ -124,13 +124,13 @@ export class ExpiredQueues {
       last = topic
     }
     const ends = [...found]
-      // a topic may have been deleted meanwhile
+      // A topic may have been deleted during the search.
       .filter(([queue]) => !queue.isDeleted)
       .map(([{ queueId, topic }, end]): ExpiredEnd => ({ topic, queueId, end }))
     return { ends, next: last === (topics.at(-1) ?? after) ? undefined : last }
   }
 
-  /** @returns the number of queues of the topic */
+  /** Adds a topic's expired queues to `found`, and returns the topic's number of queues. */
   async #findIn(
     { logStart, topic }: { readonly logStart: number; readonly topic: string },
     slices: WorkSlices,
@@ -147,36 +147,36 @@ export class ExpiredQueues {
   }
 
   /**
-   * Durably continues the queues of another log that are empty here. That log must begin after 0.
+   * Durably applies the queue ends from another replica's `encode` to empty queues. Its log must begin after 0.
    * @throws MqError badBody; the disk's error
    */
-  async take(content: Buffer): Promise<void> {
-    runToEnd(this.taking(content))
+  async applyEnds(content: Buffer): Promise<void> {
+    runToEnd(this.applyEndsInSteps(content))
     await this.save()
   }
 
-  /** Like `take`, in steps. `save` must follow. */
-  *taking(content: Buffer): Steps {
+  /** Like `applyEnds`, but yields between queues. `save` must follow. */
+  *applyEndsInSteps(content: Buffer): Steps {
     for (const each of readEnds(JsonFields.ofBody(content, 'expired queues'))) {
-      orIfUnreadable(false, () => this.#continue(each))
+      orIfUnreadable(false, () => this.#extendQueue(each))
       yield
     }
   }
 
-  /** Like `take`, for ends that this broker knows. The queues have them when this returns its promise. */
+  /** Like `applyEnds`, for decoded ends. The queues change at once; the promise resolves when they are durable. */
   async continueAt(ends: readonly ExpiredEnd[]): Promise<void> {
-    for (const each of ends) this.#continue(each)
+    for (const each of ends) this.#extendQueue(each)
     await this.save()
   }
 
-  /** @throws the disk's error */
+  /** Makes the entries of all queues durable. @throws the disk's error */
   save(): Promise<void> {
     return this.#parts.save()
   }
 
   /**
-   * The log offset for an entry that stands for a record before the log. A store with segments also remembers deletions
-   * before its log, and a start removes the queues that begin before the deletion of their topic.
+   * Log offset for the placeholder entry of an expired record. With segments it is just before the log start, because
+   * recovery removes queues that begin before their topic's deletion, which such a store remembers.
    */
   positionOf(topic: string): number {
     const { log } = this.#parts.store
@@ -184,8 +184,8 @@ export class ExpiredQueues {
     return mayFollowDeletion ? Math.max(log.minOffset - 1, 0) : 0
   }
 
-  /** @returns whether the queue ended earlier */
-  #continue({ end, queueId, topic }: ExpiredEnd): boolean {
+  /** Extends a queue to the given end offset. @returns whether the queue ended earlier */
+  #extendQueue({ end, queueId, topic }: ExpiredEnd): boolean {
     const { queues } = this.#parts
     const queue = queues.queue(queues.topic(topic), queueId)
     return queues.continueAt(queue, { queueOffset: end, lastRecordAt: this.positionOf(topic) })

@@ -26,21 +26,21 @@ const LIST_QUEUES = 4096
 const NEXT_PAGE_MS_MAX = 30_000
 
 /** Queues that are opened per turn. */
-const SLICE_QUEUES = 32
+const QUEUES_PER_TURN = 32
 
-/** The confirmed records of this store, from its segments and its log. Damage never passes for a gap. */
+/** Serves this store's confirmed records from segments and log. Damage is never reported as "no records". */
 export class LocalRecords implements RecordSource {
-  readonly #given: MessageStore
+  readonly #messageStore: MessageStore
   readonly #isMaster: boolean
 
   constructor(store: MessageStore, isMaster: boolean) {
-    this.#given = store
+    this.#messageStore = store
     this.#isMaster = isMaster
   }
 
   async state(): Promise<SourceState> {
-    const { keeper } = this.#store
-    const heldFrom = keeper?.hasRules ? await keeper.heldFrom(true) : undefined
+    const { retentionRules } = this.#store
+    const heldFrom = retentionRules?.hasRules ? await retentionRules.heldFrom(true) : undefined
     const { confirmedEnd, damage, expiredEnd, log } = this.#store
     return {
       logStart: log.minOffset,
@@ -57,7 +57,7 @@ export class LocalRecords implements RecordSource {
     const [lastTopic = '', lastId] = after.split(' ')
     const names = await table.folders.listNames(new WorkSlices(clock))
     const topics = [...new Set([...names, ...table.namesInMemory(), ...segments.topics()])]
-    const slices = new WorkSlices(clock, SLICE_QUEUES)
+    const slices = new WorkSlices(clock, QUEUES_PER_TURN)
     const traces = { ...TRACE_QUEUE, from: this.#store.expiredEnd, end: this.#store.confirmedEnd }
     const queues: QueueRange[] = after === '' ? [traces] : []
     const listed = (next?: string): QueueList => ({ queues, confirmedEnd: this.#store.confirmedEnd, next })
@@ -79,7 +79,7 @@ export class LocalRecords implements RecordSource {
     )
   }
 
-  /** Like `read`, but all offsets outside of runs and log are `missing`. */
+  /** Like `read`, but reports all offsets that neither a run nor the log covers as `missing`. */
   readKnown(range: QueueRange): Promise<RecordPage> {
     return this.#page(range, () => this.#readKnown(range))
   }
@@ -89,20 +89,20 @@ export class LocalRecords implements RecordSource {
       const version = this.#versionOf(range)
       const part = await read()
       if (!part || version !== this.#versionOf(range)) continue
-      if (part.next < range.end) this.#expectMore(range)
+      if (part.next < range.end) this.#expectNextPageRequest(range)
       return { ...part, version }
     }
   }
 
-  #expectMore({ queueId, topic }: QueueRange): void {
+  #expectNextPageRequest({ queueId, topic }: QueueRange): void {
     const { clock, queues, segments } = this.#store
     const queue = topic === TRACE_QUEUE.topic ? undefined : queues.existing(topic, queueId)
     if (queue) segments.damage.copiedUntilMs.set(queue, clock.monoMs() + NEXT_PAGE_MS_MAX)
   }
 
   get #store(): MessageStore {
-    if (!this.#given.isOpen) throw new MqError('shuttingDown', 'its store is closed')
-    return this.#given
+    if (!this.#messageStore.isOpen) throw new MqError('shuttingDown', 'its store is closed')
+    return this.#messageStore
   }
 
   #idsOf(topic: string): number[] {
@@ -116,7 +116,7 @@ export class LocalRecords implements RecordSource {
     return String(crc32Of(Buffer.from(runs.map(({ segment }) => segment.name).join())))
   }
 
-  /** An incomplete store has its runs and its log. It cannot tell whether other offsets have records. */
+  /** Reads only what runs and log cover: an incomplete store cannot tell whether other offsets have records. */
   async #readKnown(range: QueueRange): Promise<RecordPart | undefined> {
     const { log, queues, segments } = this.#store
     const { queueId, topic } = range
@@ -128,7 +128,7 @@ export class LocalRecords implements RecordSource {
     return part?.kind === 'expired' ? emptyPart('missing', part.next) : part
   }
 
-  /** @returns undefined if the read must be repeated */
+  /** Reads the first part of a range from segments or the log. Undefined if the read must be repeated. */
   async #read(range: QueueRange): Promise<RecordPart | undefined> {
     if (range.topic === TRACE_QUEUE.topic) return this.#readTraces(range)
     const { from, end } = range
@@ -147,13 +147,13 @@ export class LocalRecords implements RecordSource {
     return part?.kind === 'records' ? this.#committedOf(queue, from, part) : part
   }
 
-  /** Leaves out markers and aborted records, and ends before an open transaction, unless the part begins in one. */
+  /** Filters out markers and aborted records. Stops before an open transaction, unless the part begins inside one. */
   #committedOf(queue: ConsumeQueue, from: number, part: RecordPart): RecordPart {
-    const { features, keeper } = this.#store
-    if (!keeper) return part
+    const { features, retentionRules } = this.#store
+    if (!retentionRules) return part
     const kept: Buffer[] = []
     for (const record of recordsIn(part.records)) {
-      const fate = keeper.fateOf(queue, record)
+      const fate = retentionRules.transactionOutcomeOf(queue, record)
       if (fate === 'kept') kept.push(part.records.subarray(record.at, record.at + record.bytes))
       if (fate !== 'undecided') continue
       if (!features.state.used.includes(UNDECIDED_RUNS.name))
@@ -176,7 +176,7 @@ export class LocalRecords implements RecordSource {
 
   async #readSorted(range: QueueRange): Promise<RecordPart | undefined> {
     const { damage, reads } = this.#store.segments
-    const [waiting, lost] = [within(range, damage.waiting), within(range, damage.lost)]
+    const [waiting, lost] = [overlappingRanges(range, damage.waiting), overlappingRanges(range, damage.lost)]
     const bad = [...waiting, ...lost]
     const first = bad.find(({ from }) => from <= range.from)
     if (first)
@@ -219,17 +219,17 @@ export class LocalRecords implements RecordSource {
     }
     const records = Buffer.allocUnsafe(reader.slices.bytes)
     reader.slices.copyTo(records, 0)
-    return this.#completeOf(records, { from, end: reader.nextBeginOffset })
+    return this.#contiguousRecordsOf(records, { from, end: reader.nextBeginOffset })
   }
 
-  /** Offsets in the log have no gaps, except where the reader has skipped damage. */
-  #completeOf(records: Buffer, { from, end }: Range): RecordPart {
-    const { keeper } = this.#store
+  /** Keeps the records up to the first missing offset. In the log, that means the reader has skipped damage. */
+  #contiguousRecordsOf(records: Buffer, { from, end }: Range): RecordPart {
+    const { retentionRules } = this.#store
     const kept: Buffer[] = []
     let [next, bytes, resumesAt] = [from, 0, end]
     for (const stored of recordsIn(records)) {
       resumesAt = stored.queueOffset
-      const record = keeper ? keeper.completed(stored) : stored
+      const record = retentionRules ? retentionRules.completed(stored) : stored
       if (!record || resumesAt > next || bytes >= PAGE_BYTES) break
       next = record.queueOffset + record.count
       kept.push(record.buffer.subarray(record.at, record.at + record.bytes))
@@ -240,7 +240,10 @@ export class LocalRecords implements RecordSource {
   }
 }
 
-/** The ranges that overlap another one. */
-export function within<Each extends QueueRange>(range: QueueRange, ranges: readonly Each[]): Each[] {
+/** Returns those of `ranges` that overlap `range`. */
+export function overlappingRanges<Each extends QueueRange>(
+  range: QueueRange,
+  ranges: readonly Each[],
+): Each[] {
   return ranges.filter((each) => overlap(each, range))
 }

@@ -32,14 +32,14 @@ describe('a copy of a log', () => {
       recordsEnd + BLANK_BYTES + 1,
       fileBytes - 1,
     ]) {
-      copier.take(bytes.subarray(copier.nextOffset, cut))
+      copier.append(bytes.subarray(copier.nextOffset, cut))
       assert.equal(copier.nextOffset, cut)
       await copy.host.clock.settle()
       assert.equal(copy.store.log.end, recordsEnd)
       // the connection was lost
       copier.restart()
     }
-    for (let at = recordsEnd; at < bytes.length; at += 7) copier.take(bytes.subarray(at, at + 7))
+    for (let at = recordsEnd; at < bytes.length; at += 7) copier.append(bytes.subarray(at, at + 7))
     await copy.host.clock.settle()
     const copied = Buffer.alloc(bytes.length)
     copy.store.log.files.readSync(copied, 0)
@@ -54,12 +54,12 @@ describe('a copy of a log', () => {
     const copy = new TestStore(testHost(disk, clock))
     copy.store.open()
     const copier = copy.store.copyLog()
-    copier.take(bytes.subarray(0, recordsEnd))
+    copier.append(bytes.subarray(0, recordsEnd))
     await copy.host.clock.settle()
     const queue = copy.store.queues.existing('orders', 0)
     const end = queue?.maxOffset
     disk.fail(({ kind, path }) => kind === 'write' && path.includes('/commitlog/'), 'EIO')
-    copier.take(bytes.subarray(recordsEnd))
+    copier.append(bytes.subarray(recordsEnd))
     await copy.host.clock.settle()
     assert.deepEqual([queue?.maxOffset, queue?.nextOffset], [end, end])
   })

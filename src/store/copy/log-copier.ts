@@ -7,7 +7,7 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 
-/** Length and magic of a record. */
+/** Size of a record's first two fields: length and magic number. */
 const HEAD_BYTES = 8
 
 interface Parts {
@@ -16,9 +16,9 @@ interface Parts {
   readonly checksums: LogChecksums
   readonly pipeline: AppendPipeline
   readonly redispatch: Redispatch
-  /** Whether the master has deleted the record's topic since. */
+  /** Whether the master has deleted the record's topic after storing the record. */
   readonly isDeleted: (record: RecordScan) => boolean
-  /** Runs appends under `MessageStore.copyRefusal`. */
+  /** Runs `append`, on a full disk too if `MessageStore.copyRefusal` allows it. */
   readonly admit: (append: () => void) => void
   /** Called for a damaged record that no replica can repair. */
   readonly onDamaged: (record: RecordScan) => void
@@ -31,7 +31,7 @@ interface Parts {
 export class LogCopier {
   readonly #parts: Parts
   readonly #record = new RecordScan()
-  /** Bytes of a record, or of the end of a file, that are not complete yet. */
+  /** Buffer for a record, or end-of-file padding, that has only partly arrived. */
   #partial: Buffer = Buffer.alloc(0)
   #partialBytes = 0
 
@@ -39,7 +39,7 @@ export class LogCopier {
     this.#parts = parts
   }
 
-  /** Offset of the next byte. */
+  /** Log offset of the next byte that is expected from the master. */
   get nextOffset(): number {
     return this.#parts.log.end + this.#partialBytes
   }
@@ -67,16 +67,16 @@ export class LogCopier {
    * @throws MqError storeUnreadable when they are no records; notWritable or busy when the disk is
    *   full or slow. Call `restart` then
    */
-  take(bytes: Buffer): void {
-    this.#parts.admit(() => this.#take(bytes))
+  append(bytes: Buffer): void {
+    this.#parts.admit(() => this.#appendBytes(bytes))
   }
 
-  #take(bytes: Buffer): void {
-    let at = this.#partialBytes > 0 ? this.#complete(bytes) : 0
+  #appendBytes(bytes: Buffer): void {
+    let at = this.#partialBytes > 0 ? this.#continuePartial(bytes) : 0
     while (at < bytes.length) {
-      const taken = this.#takeWhole(bytes, at, bytes.length)
+      const taken = this.#appendIfComplete(bytes, at, bytes.length)
       if (taken === 0) {
-        this.#keep(bytes, at)
+        this.#beginPartial(bytes, at)
         return
       }
       at += taken
@@ -84,8 +84,8 @@ export class LogCopier {
   }
 
   /**
-   * Continues after records that the other log has lost. This one gets zeros, and asks all replicas for the range.
-   * @throws MqError badFrame; as `take`
+   * Skips records that the master has lost: appends zeros, and requests a repair of the range from all replicas.
+   * @throws MqError badFrame; as `append`
    */
   skipTo(end: number): void {
     const { damage, log, pipeline } = this.#parts
@@ -94,12 +94,12 @@ export class LogCopier {
       throw new MqError('badFrame', `this log ends at ${from}, and cannot continue at ${end}`)
     this.restart()
     pipeline.appendFiller(Buffer.alloc(end - from), 0, end - from)
-    this.#spoiled(from)
-    damage.need()
+    this.#markDamagedFrom(from)
+    damage.requireRepair()
   }
 
-  /** Notes the end of the log as damaged. */
-  #spoiled(from: number): void {
+  /** Marks the log from `from` to its end as damaged. */
+  #markDamagedFrom(from: number): void {
     const { checksums, damage, log } = this.#parts
     checksums.forget(from, log.end)
     damage.add({ from, end: log.end })
@@ -109,17 +109,17 @@ export class LogCopier {
    * Appends what begins at `at`, if it is complete.
    * @returns the number of bytes; 0 if more are needed
    */
-  #takeWhole(bytes: Buffer, at: number, end: number): number {
+  #appendIfComplete(bytes: Buffer, at: number, end: number): number {
     const { log } = this.#parts
     if (end - at < HEAD_BYTES) return 0
     const record = this.#record
     const kind = record.read(bytes, at, end, log.end)
     if (kind === 'cut') return 0
     if (kind === 'blank') return this.#endFile(bytes, at, end)
-    if (kind === 'message' || record.isPlaced) {
-      this.#append(record)
+    if (kind === 'message' || record.hasValidLayout) {
+      this.#appendRecord(record)
       if (kind !== 'message') {
-        this.#spoiled(record.physicalOffset)
+        this.#markDamagedFrom(record.physicalOffset)
         if (!this.#parts.damage.hasReplicas()) this.#parts.onDamaged(record)
       }
       return record.bytes
@@ -129,7 +129,7 @@ export class LogCopier {
   }
 
   /**
-   * Appends the rest of a file at once: a log that ended within it could not be continued.
+   * Appends the padding at the end of a file in one piece: a log that ended inside it could not be continued.
    * @returns the number of bytes; 0 if more are needed
    */
   #endFile(bytes: Buffer, at: number, end: number): number {
@@ -147,7 +147,7 @@ export class LogCopier {
     return left
   }
 
-  #append(record: RecordScan): void {
+  #appendRecord(record: RecordScan): void {
     const { isDeleted, pipeline, redispatch } = this.#parts
     pipeline.appendCopy(record, redispatch.copied(record, isDeleted(record)))
   }
@@ -156,35 +156,35 @@ export class LogCopier {
    * Adds bytes to the incomplete record, and appends it when it is complete.
    * @returns the number of bytes that belonged to it
    */
-  #complete(bytes: Buffer): number {
+  #continuePartial(bytes: Buffer): number {
     const before = this.#partialBytes
-    const wanted = before < HEAD_BYTES ? HEAD_BYTES : this.#wanted(this.#partial)
+    const wanted = before < HEAD_BYTES ? HEAD_BYTES : this.#expectedSizeOf(this.#partial)
     const count = Math.min(wanted - before, bytes.length)
-    this.#add(bytes, 0, count, wanted)
+    this.#addToPartial(bytes, 0, count, wanted)
     if (this.#partialBytes < wanted) return count
-    if (wanted === HEAD_BYTES && this.#wanted(this.#partial) > HEAD_BYTES)
-      return count + (count < bytes.length ? this.#complete(bytes.subarray(count)) : 0)
+    if (wanted === HEAD_BYTES && this.#expectedSizeOf(this.#partial) > HEAD_BYTES)
+      return count + (count < bytes.length ? this.#continuePartial(bytes.subarray(count)) : 0)
     this.#partialBytes = 0
-    this.#takeWhole(this.#partial, 0, wanted)
+    this.#appendIfComplete(this.#partial, 0, wanted)
     return count
   }
 
-  /** Size of what begins with these bytes: a record, or the end of a file. */
-  #wanted(head: Buffer): number {
+  /** Total size of the record, or end-of-file padding, that begins with these bytes. */
+  #expectedSizeOf(head: Buffer): number {
     return Math.max(HEAD_BYTES, Math.min(int32At(head, 0), RECORD_BYTES_MAX))
   }
 
-  #keep(bytes: Buffer, at: number): void {
+  #beginPartial(bytes: Buffer, at: number): void {
     const isHead = bytes.length - at < HEAD_BYTES
-    this.#add(
+    this.#addToPartial(
       bytes,
       at,
       bytes.length,
-      isHead ? HEAD_BYTES : this.#wanted(bytes.subarray(at, at + HEAD_BYTES)),
+      isHead ? HEAD_BYTES : this.#expectedSizeOf(bytes.subarray(at, at + HEAD_BYTES)),
     )
   }
 
-  #add(bytes: Buffer, at: number, end: number, capacity: number): void {
+  #addToPartial(bytes: Buffer, at: number, end: number, capacity: number): void {
     if (this.#partial.length < capacity) {
       const grown = Buffer.allocUnsafeSlow(capacity)
       this.#partial.copy(grown, 0, 0, this.#partialBytes)

@@ -30,7 +30,7 @@ function memberOf(
 ): { test: TestStore; follower: LogFollower } {
   const test = new TestStore(host, testSettings({ ...settings, committedEnd }))
   test.store.copyRule = { waits: true, isRevocable: true, stored() {} }
-  test.store.refuseOwn()
+  test.store.refuseLocalAppends()
   test.store.open()
   return { test, follower: test.store.followLog() }
 }

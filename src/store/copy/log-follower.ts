@@ -3,7 +3,7 @@ import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
-import type { Intake } from '../append/intake.ts'
+import type { AppendAdmission } from '../append/intake.ts'
 import type { StoreClock } from '../append/store-clock.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
@@ -11,7 +11,7 @@ import type { Redispatch } from '../dispatch/redispatch.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import { COPY_STEP_BYTES, type CopySlices } from './copy-slices.ts'
 
-/** Bytes that `adopt` writes at once. */
+/** Number of bytes that `adopt` rewrites at once. */
 const ADOPT_BYTES = 4 * 1024 * 1024
 
 interface Parts {
@@ -19,13 +19,13 @@ interface Parts {
   readonly time: StoreClock
   readonly pipeline: AppendPipeline
   readonly redispatch: Redispatch
-  readonly intake: Intake
+  readonly admission: AppendAdmission
   readonly mark: SyncFailureMark
 }
 
 /**
- * The end of the log of a member of a Raft group. It can have bytes that the group has not committed.
- * They are read only when it has, so queues and index never have to give anything back.
+ * Manages the log end of a Raft member, which can have uncommitted bytes. Records are dispatched only after the group
+ * has committed them, so queues and index never need a rollback.
  */
 export class LogFollower {
   readonly #parts: Parts
@@ -40,7 +40,7 @@ export class LogFollower {
     return this.#parts.pipeline.refusal
   }
 
-  /** Maximum number of bytes that are not synced, for the memory of this machine. */
+  /** Maximum number of unsynced bytes, derived from this machine's memory size. */
   get undurableBytesMax(): number {
     return this.#parts.pipeline.undurableBytesMax
   }
@@ -66,9 +66,8 @@ export class LogFollower {
   }
 
   /**
-   * Called once after the start. Keeps what the files have after the confirmed end, up to an offset, and
-   * removes the rest. It is written again, because a failed datasync may have left it in the page
-   * cache alone.
+   * Called once after the start. Keeps the log from the confirmed end up to `end`, and removes the rest. The kept bytes
+   * are rewritten, because after a failed datasync they may be only in the page cache.
    * @throws the disk's error
    */
   adopt(end: number): void {
@@ -100,16 +99,16 @@ export class LogFollower {
 
   /**
    * Adds the records before an offset to their queues and to the index.
-   * @returns false if the slice is full. Then the next call adds the rest, if there is any
-   * @throws MqError storeUnreadable if the bytes are no records
+   * @returns false if the time slice is used up; the next call then adds the rest
+   * @throws MqError storeUnreadable if the bytes are not records
    */
   confirm(end: number, slices?: Pick<CopySlices, 'isDue'>): boolean {
     const { pipeline } = this.#parts
     for (let at = pipeline.confirmedEnd; at < end; ) {
       const from = at
-      at = this.#addSome(from, end)
+      at = this.#addNextRecords(from, end)
       pipeline.confirm(at)
-      // the end of a file is confirmed only with the next record
+      // Do not pause after end-of-file padding, because it is confirmed only together with the next record.
       if (pipeline.confirmedEnd === at && slices?.isDue(at - from)) return false
     }
     return true
@@ -124,9 +123,9 @@ export class LogFollower {
 
   /** Accepts nothing more, and forgets what is not confirmed. The store must be closed next. */
   abandon(): void {
-    const { intake, log, mark, pipeline } = this.#parts
-    if (log.isSuspect) mark.set(log.durableEnd)
-    intake.close()
+    const { admission, log, mark, pipeline } = this.#parts
+    if (log.hasFailedSync) mark.set(log.durableEnd)
+    admission.close()
     pipeline.dropUnconfirmed()
   }
 
@@ -134,12 +133,12 @@ export class LogFollower {
    * Passes the records of one step to the pipeline: at least one.
    * @returns the offset after them
    */
-  #addSome(from: number, end: number): number {
+  #addNextRecords(from: number, end: number): number {
     const { pipeline, redispatch } = this.#parts
     const record = this.#record
-    let bytes = this.#joined(from, Math.min(end, from + COPY_STEP_BYTES))
+    let bytes = this.#readContiguous(from, Math.min(end, from + COPY_STEP_BYTES))
     if (bytes.length >= BLANK_BYTES && int32At(bytes, 0) > bytes.length)
-      bytes = this.#joined(from, Math.min(end, from + int32At(bytes, 0)))
+      bytes = this.#readContiguous(from, Math.min(end, from + int32At(bytes, 0)))
     let at = 0
     do {
       const kind = record.read(bytes, at, bytes.length, from + at)
@@ -152,7 +151,7 @@ export class LogFollower {
     return Math.min(from + at, end)
   }
 
-  #joined(from: number, end: number): Buffer {
+  #readContiguous(from: number, end: number): Buffer {
     const parts = this.read(from, end)
     return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)
   }

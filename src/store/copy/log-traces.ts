@@ -1,7 +1,7 @@
 import { lowestOf } from '../../base/lists.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
-import { lastWhole } from '../commit-log/whole-records.ts'
-import { neededWalk } from '../damage/needed-walk.ts'
+import { lastValidRecord } from '../commit-log/whole-records.ts'
+import { strictWalk } from '../damage/needed-walk.ts'
 import { RecordTraces } from '../damage/record-traces.ts'
 import type { Range } from '../files/range-set.ts'
 import type { MessageStore } from '../message-store.ts'
@@ -9,9 +9,9 @@ import { emptyPart, type RecordPart } from './record-source.ts'
 
 const WALK_BYTES = 512 * 1024
 
-/** Makes the traces that sorting would leave of the beginning of a range of the log. Undefined if it is gone. */
+/** Builds the traces that sorting would write for the first part of a log range. Undefined if it has been deleted. */
 export async function tracesInLog(store: MessageStore, range: Range): Promise<RecordPart | undefined> {
-  const { excerpts, keeper, log } = store
+  const { excerpts, retentionRules, log } = store
   const { from } = range
   const end = lowestOf([range.end, from + WALK_BYTES, log.files.startOf(from) + log.files.fileBytes])
   await excerpts.preload({ from, end })
@@ -19,9 +19,13 @@ export async function tracesInLog(store: MessageStore, range: Range): Promise<Re
   const traces = new RecordTraces()
   const found: Buffer[] = []
   try {
-    const walk = neededWalk(store, lastWhole(log.files, from, log.end)?.at ?? log.files.startOf(from), end)
+    const walk = strictWalk(
+      store,
+      lastValidRecord(log.files, from, log.end)?.at ?? log.files.startOf(from),
+      end,
+    )
     while (walk.end < end && walk.next() && walk.record.physicalOffset < end) {
-      if (walk.record.physicalOffset < from || !keeper?.isTraced(walk.record, true)) continue
+      if (walk.record.physicalOffset < from || !retentionRules?.isTraced(walk.record, true)) continue
       const { at, buffer, bytes } = traces.of(walk.record)
       found.push(Buffer.from(buffer.subarray(at, at + bytes)))
     }

@@ -19,23 +19,23 @@ import { REPLACED_FOLDER, setAside, setSegmentsAside } from './replaced-files.ts
 
 const READ_BYTES = 4 * 1024 * 1024
 
-interface Plan {
+interface TruncationPlan {
   /** Offset at which the log must end; 0 to begin again with an empty one. */
   readonly endsAt: number
   /** Whether the files of a log that is replaced are kept in `ternmq/cut`. */
   readonly isKept: boolean
-  /** Whether they are kept in `ternmq/expired` otherwise, because the master has deleted some of them. */
+  /** Whether old log files go to `ternmq/expired` (unless `isKept`), because the master has deleted some of them. */
   readonly isExpired?: boolean
-  /** Whether its segments are kept in `ternmq/expired`. They may have messages that the group lacks. */
+  /** Whether the old segments are kept in `ternmq/expired`. They may have messages that the group lacks. */
   readonly keepsSegments?: boolean
-  /** Whether its log and segments are kept in `ternmq/replaced`. */
+  /** Whether the old log and segments are kept in `ternmq/replaced`. */
   readonly isReplaced?: boolean
   readonly isCut: boolean
-  /** End of the master's log. Before this slave has reached it, it lacks messages that it had. */
+  /** End of the master's log. Until this slave has copied up to there, it lacks messages that it had before. */
   readonly completeAt: number
 }
 
-export const TRUNCATION_FILE = new StateFile<Plan>('ternmq/log-cut.json', {
+export const TRUNCATION_FILE = new StateFile<TruncationPlan>('ternmq/log-cut.json', {
   about: 'what a rebuild of a replica still has to do',
   detectedBy: 'twin',
   repairedFrom: 'twin',
@@ -57,9 +57,9 @@ export const EXPIRED_FOLDER = new StoreFile('ternmq/expired/', {
 export class LogTruncation {
   readonly #disk: Disk
   readonly #rootDir: string
-  #plan: Plan | undefined
+  #plan: TruncationPlan | undefined
 
-  /** @throws MqError storeUnreadable */
+  /** Loads the saved truncation plan, if any. @throws MqError storeUnreadable */
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
     this.#rootDir = rootDir
@@ -70,7 +70,7 @@ export class LogTruncation {
     return TRUNCATION_FILE.pathIn(this.#rootDir)
   }
 
-  /** Offset up to which this slave must copy its master before it may replace it. */
+  /** Log offset up to which this slave must copy its master before it may be promoted. */
   get completeAt(): number {
     return this.#plan?.completeAt ?? 0
   }
@@ -85,24 +85,24 @@ export class LogTruncation {
     return copyTail(parts, from, 'the master does not have it')
   }
 
-  /** Stores that the next start removes a part of the log. */
-  plan(plan: Omit<Plan, 'isCut'>): void {
-    this.#put({ ...plan, isCut: false })
+  /** Saves the plan, so that the next start removes a part of the log. */
+  plan(plan: Omit<TruncationPlan, 'isCut'>): void {
+    this.#savePlan({ ...plan, isCut: false })
   }
 
-  /** Like `plan`, for a replica whose next messages are in segments elsewhere. */
+  /** Plans to drop the whole log, for a replica so far behind that others have its next messages only in segments. */
   planStartOver(completeAt: number): void {
-    // the files from before an unfinished copy are worth more than that copy
+    // Keep files that were set aside earlier: they are worth more than the unfinished copy that replaced them.
     const isReplaced = !this.#disk.statSync(REPLACED_FOLDER.pathIn(this.#rootDir))
     this.plan({ endsAt: 0, isKept: false, isReplaced, completeAt })
   }
 
-  /** Tells an operator about `keepsSegments`. */
-  get segmentsNote(): string {
+  /** Operator text that says where the old segments are kept (`keepsSegments`). */
+  get keptSegmentsNotice(): string {
     return `Its segments may have messages that its group lacks, and are in ${this.expiredDir} now, or in expired/ of the log's folder if that is on another disk. Delete them when you do not need them.`
   }
 
-  /** Called when the slave is complete, or an operator accepts that it is not. */
+  /** Deletes the plan. Called when the slave has caught up, or an operator accepts that it has not. */
   forget(): void {
     this.#plan = undefined
     TRUNCATION_FILE.deleteIn(this.#disk, this.#rootDir)
@@ -126,19 +126,19 @@ export class LogTruncation {
     if (plan.endsAt === 0) {
       this.#setAside(plan, settings)
       this.#removeLog(host, settings, this.#keptIn(plan))
-      for (const dir of segmentDirs(settings)) this.#empty(dir)
+      for (const dir of segmentDirs(settings)) this.#emptyFolder(dir)
       this.#remove(files.removedBy('logReset'))
     } else {
       const store = new MessageStore(host, turn, { ...settings, endsAt: plan.endsAt })
       await recovery.run(store.opening())
       try {
-        // a segment that the cut has invalidated can have had older records too
+        // A segment that the truncation has dropped may also have had older records, which must be fetched again.
         store.damage.sorted.isIncomplete ||= usesSegments(store)
         if (store.damage.sorted.isIncomplete) store.damage.save()
       } finally {
         await store.close()
       }
-      // queues and positions must be durable before the plan is forgotten
+      // An `abort` file means that queues and positions are not durable, so the plan must not be deleted yet.
       if (ABORT_FILE.existsIn(this.#disk, this.#rootDir))
         throw new MqError(
           'storeUnreadable',
@@ -150,7 +150,7 @@ export class LogTruncation {
         ? 'the whole log, to copy it again'
         : 'the part of the log that the master does not have'
     host.log.warn({ end: plan.endsAt }, `removed ${text}`)
-    if (plan.completeAt > 0) this.#put({ ...plan, isCut: true })
+    if (plan.completeAt > 0) this.#savePlan({ ...plan, isCut: true })
     else this.forget()
   }
 
@@ -158,13 +158,13 @@ export class LogTruncation {
     return CUT_FOLDER.pathIn(this.#rootDir)
   }
 
-  /** Folder for the files of a log whose master has deleted its own. `ternmq store restore` ignores it. */
+  /** Folder for old log files that the master has already deleted. `ternmq store restore` ignores it. */
   get expiredDir(): string {
     return EXPIRED_FOLDER.pathIn(this.#rootDir)
   }
 
-  /** The folder gets the layout of a store. */
-  #setAside({ isReplaced, keepsSegments }: Plan, settings: StoreSettings): void {
+  /** Moves the old segments, and the log if the plan says so, to a folder with the layout of a store. */
+  #setAside({ isReplaced, keepsSegments }: TruncationPlan, settings: StoreSettings): void {
     if (!isReplaced && !keepsSegments) return
     const rootDir = this.#rootDir
     setSegmentsAside(this.#disk, settings, isReplaced ? REPLACED_FOLDER : EXPIRED_FOLDER)
@@ -172,15 +172,15 @@ export class LogTruncation {
       setAside(this.#disk, { rootDir, dir, target: `${REPLACED_FOLDER.pathIn(rootDir)}/commitlog` })
   }
 
-  #keptIn({ isExpired, isKept }: Plan): string | undefined {
+  #keptIn({ isExpired, isKept }: TruncationPlan): string | undefined {
     if (isKept) return this.#cutDir
     return isExpired ? this.expiredDir : undefined
   }
 
-  /** @param keptIn folder that gets the files of the log */
+  /** Deletes all log files, or moves them to the folder `keptIn`. */
   #removeLog({ clock }: Host, settings: StoreSettings, keptIn: string | undefined): void {
     const disk = this.#disk
-    // an operator can move expired files to the folder of cuts
+    // Also create `ternmq/cut`, so that an operator can move expired files there to restore them.
     if (keptIn) for (const dir of [keptIn, this.#cutDir]) disk.mkdirSync(dir)
     if (keptIn) disk.syncDirSync(dirname(keptIn))
     for (const dir of allLogDirs(settings).filter((each) => disk.statSync(each))) {
@@ -198,7 +198,7 @@ export class LogTruncation {
     const dirs = new Set<string>()
     for (const file of files) {
       const path = file.pathIn(this.#rootDir)
-      if (file.isFolder) this.#empty(path)
+      if (file.isFolder) this.#emptyFolder(path)
       else {
         file.deleteIn(this.#disk, this.#rootDir)
         dirs.add(dirname(path))
@@ -207,15 +207,15 @@ export class LogTruncation {
     for (const dir of dirs) if (this.#disk.statSync(dir)) this.#disk.syncDirSync(dir)
   }
 
-  #empty(dir: string): void {
+  #emptyFolder(dir: string): void {
     if (!this.#disk.statSync(dir)) return
     deleteBelow(this.#disk, dir)
     this.#disk.syncDirSync(dir)
   }
 
-  #put(plan: Plan): void {
+  #savePlan(plan: TruncationPlan): void {
     this.#plan = plan
-    TRUNCATION_FILE.in(this.#disk, this.#rootDir).writeAloneSync(plan)
+    TRUNCATION_FILE.in(this.#disk, this.#rootDir).writeWithoutBackupSync(plan)
   }
 }
 
@@ -238,11 +238,11 @@ function move(disk: Disk, from: string, to: string): void {
       target.closeSync()
     }
   }
-  // a power loss can leave both names of a file, and a rename between them does nothing
+  // A power loss can leave both names of a file, and a rename between them does nothing.
   if (disk.statSync(from)) disk.unlinkSync(from)
 }
 
-function decode(content: Buffer): Plan {
+function decode(content: Buffer): TruncationPlan {
   const fields = JsonFields.ofBody(content, 'plan to cut the log')
   return {
     endsAt: fields.integer('endsAt'),

@@ -3,7 +3,7 @@ import type { QueueRange } from '../segments/run.ts'
 /** A replica's records by queue and offset, wherever it stores them. Calls reject with errors of disk and network. */
 export interface RecordSource {
   state(): Promise<SourceState>
-  /** @param after the `next` of the previous part; empty for the first */
+  /** Lists the replica's queues page by page. `after` is the previous page's `next`, or empty for the first. */
   list(after: string): Promise<QueueList>
   /** Reads from the beginning of a range. */
   read(range: QueueRange): Promise<RecordPage>
@@ -13,20 +13,20 @@ export interface SourceState {
   readonly logStart: number
   readonly confirmedEnd: number
   readonly expiredEnd: number
-  /** See `MissingSorted.isIncomplete`. */
+  /** Whether the replica itself still has to copy older records from the segments of other replicas. */
   readonly lacksSorted: boolean
-  /** Log offset of its first carried records that are not in segments yet. It cannot give them by queue and offset. */
+  /** Log offset of the replica's first carried records outside segments. It cannot serve them by queue and offset. */
   readonly carriedFrom: number | undefined
-  /** Slaves reach each other only through the repair of their master, so they wait for that. */
+  /** Whether the replica is the master. Slaves cannot reach each other, so they wait for the master's repair. */
   readonly isMaster: boolean
 }
 
-/** The offsets that a replica has of some of its queues. */
+/** One page of a replica's queues, with the offset range that it has of each. */
 export interface QueueList {
   readonly queues: readonly QueueRange[]
-  /** All their records are before this log offset. */
+  /** All records of the listed queues are before this log offset. */
   readonly confirmedEnd: number
-  /** Undefined after the last queue. */
+  /** Cursor for the next page; undefined after the last queue. */
   readonly next: string | undefined
 }
 
@@ -37,7 +37,7 @@ export interface QueueList {
  */
 export const PAGE_KINDS = ['records', 'expired', 'waiting', 'missing', 'undecided'] as const
 
-/** What a replica has from an offset up to `next`. */
+/** A replica's answer for the queue offsets from the requested one up to `next`. */
 export interface RecordPart {
   readonly kind: (typeof PAGE_KINDS)[number]
   readonly next: number
@@ -46,7 +46,7 @@ export interface RecordPart {
 }
 
 export interface RecordPage extends RecordPart {
-  /** Changes when the replica rewrites the queue before the end of the range. */
+  /** Changes when the replica rewrites the queue's segments before the end of the range. */
   readonly version: string
 }
 

@@ -5,7 +5,7 @@ import { StoreFile } from '../../base/store-file.ts'
 import { deleteBelow } from '../files/delete-below.ts'
 import { LOG_FOLDER } from '../files/store-layout.ts'
 import { MANIFEST_FOLDER, RUNS_FOLDER, segmentDirIn } from '../segments/segment-files.ts'
-import { allLogDirs, type StorePlace } from '../store-settings.ts'
+import { allLogDirs, type StoreDirs } from '../store-settings.ts'
 
 export const REPLACED_FOLDER = new StoreFile('ternmq/replaced/', {
   about: 'old log and segments of a replica that was too far behind, until its new copy is complete',
@@ -36,7 +36,7 @@ export function setAside(
     if (errnoOf(error) !== 'EXDEV') throw error
   }
   disk.syncDirSync(target)
-  // a power loss can leave both names of a file, and a rename between them does nothing
+  // A power loss can leave both names of a file, and a rename between them does nothing.
   for (const name of disk.listSync(dir))
     if (disk.statSync(`${target}/${name}`)?.isDirectory === false) disk.unlinkSync(`${dir}/${name}`)
 }
@@ -45,7 +45,7 @@ export function setAside(
  * Durably moves all segments and their manifest into a folder, which gets the layout of a store. Those on another
  * file system move into a folder of the same name in their folder of the log.
  */
-export function setSegmentsAside(disk: Disk, place: StorePlace, folder: StoreFile): void {
+export function setSegmentsAside(disk: Disk, place: StoreDirs, folder: StoreFile): void {
   const { rootDir } = place
   const aside = folder.pathIn(rootDir)
   const moves = [
@@ -65,8 +65,8 @@ export function setSegmentsAside(disk: Disk, place: StorePlace, folder: StoreFil
   }
 }
 
-/** Frees the space of `REPLACED_FOLDER`. */
-export function deleteReplaced(disk: Disk, place: StorePlace): void {
+/** Deletes the old log and segments that were set aside in `REPLACED_FOLDER`. */
+export function deleteReplaced(disk: Disk, place: StoreDirs): void {
   const aside = REPLACED_FOLDER.pathIn(place.rootDir)
   if (!disk.statSync(aside)) return
   for (const dir of [...allLogDirs(place).map((logDir) => `${logDir}/${basename(aside)}`), aside]) {

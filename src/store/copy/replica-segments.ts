@@ -27,7 +27,7 @@ export function* openingSegments(
 ): Steps<boolean> {
   const { disk, log } = host
   const cutAt = settings.endsAt
-  // the store that cuts the log of a replica does not know its group
+  // A store that is opened only to truncate a replica's log does not know that it has replicas.
   const isReplica = damage.hasReplicas() || (cutAt !== undefined && !settings.isRebuild)
   try {
     yield* segments.opening()
@@ -49,13 +49,13 @@ export function* openingSegments(
     yield* segments.opening()
   }
   if (cutAt === undefined || (segments.isEmpty && segments.expiredEnd === undefined)) return false
-  // a commit checks the feature level
+  // Load the feature level first, because a segment commit checks it.
   features.open(checkStoreFormat(host, settings.rootDir), cutAt)
   segments.commitSync({ cutAt })
   return false
 }
 
-/** The disk of a missing segment may only be unmounted, and consumers would skip its messages for good. */
+/** Throws if a segment is missing: its disk may only be unmounted, and consumers would skip its messages for good. */
 function refuseMissing(segments: Segments): void {
   const [missing] = segments.missingPaths()
   if (missing)

@@ -1,27 +1,27 @@
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
-import { readingWith } from '../checksums/block-check.ts'
+import { withReadFunction } from '../checksums/block-check.ts'
 import type { LogChecksums } from '../checksums/log-checksums.ts'
 import { RecordSurvey } from '../checksums/record-survey.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
-import { isBlankFile, type LogBytes, nextWhole } from '../commit-log/whole-records.ts'
+import { isBlankFile, type LogBytes, nextValidRecordOffset } from '../commit-log/whole-records.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
-import { CHECKED_BYTES } from '../files/read-check.ts'
+import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 
-/** A part of one log file that begins with a block. */
-export interface Excerpt extends Range {
+/** The bytes of a block-aligned range of one log file. */
+export interface LogExcerpt extends Range {
   readonly bytes: Buffer
-  /** What neither a checksum nor a whole record shows to be intact. */
+  /** The parts of the excerpt that neither a checksum nor a valid record proves to be intact. */
   readonly bad: RangeSet
 }
 
-/** How a copy of the log continues. Without bytes and a gap, it must wait for a repair. */
-export interface NextPart {
+/** What a replica can copy next from this log. With neither bytes nor a gap, it must wait for a repair. */
+export interface NextCopyPart {
   readonly bytes: number
-  /** The records up to this offset are lost, also one that the copy has begun. */
+  /** The records up to this log offset are lost, including one that the replica has partly received. */
   readonly gapEnd?: number
 }
 
@@ -34,14 +34,14 @@ interface Parts {
 
 /** Reads the log for repairs and for other replicas. Its methods throw the disk's errors. */
 export class LogExcerpts {
-  /** The files, with the damage that is known. Reads search for no more, which takes long in a large gap. */
+  /** The log files, read without checksums. Known damage is flagged, but no slow search for more is made. */
   readonly unchecked: LogBytes
   readonly #parts: Parts
 
   constructor(parts: Parts) {
     const { files } = parts.log
     this.#parts = parts
-    const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
+    const raw = withReadFunction(files, (target, offset) => files.readRawSync(target, offset))
     this.unchecked = { ...raw, isDamaged: (from, end) => files.isDamaged(from, end) }
   }
 
@@ -51,7 +51,7 @@ export class LogExcerpts {
   }
 
   /** Reads a written range, and finds out which of its bytes are intact. */
-  examine({ from, end }: Range): Excerpt {
+  examine({ from, end }: Range): LogExcerpt {
     const { checksums, damage, log } = this.#parts
     const excerpt = { from, end, bytes: Buffer.alloc(end - from), bad: new RangeSet() }
     const count = log.files.readRawSync(excerpt.bytes, from)
@@ -75,41 +75,44 @@ export class LogExcerpts {
   }
 
   /**
-   * Reads a part of one file for a replica that continues its log, and stops before damage.
-   * @param copy `end`: a record begins there, and no gap passes it. `takesGaps`: older programs get lost records as they are
+   * Reads a part of one log file for a replica, and stops before damage.
+   * @param copy `end`: a record boundary that no gap may pass. `takesGaps`: false for older releases, which get the
+   * damaged bytes unchanged
    */
   async readForCopy(
     target: Buffer,
     from: number,
     copy: { end: number; takesGaps: boolean },
-  ): Promise<NextPart> {
+  ): Promise<NextCopyPart> {
     const { checksums, damage, holes, log } = this.#parts
     if (damage.waiting.overlaps(from, from + 1)) return { bytes: 0 }
     const { repairedBytes } = damage
     const end = from + (await log.files.readRaw(target, from))
     const bytes = target.subarray(0, end - from)
-    // the copy gets the checksums of the blank
+    // Drop the checksums of the lost file: the replica gets the placeholder, and checksums that instead.
     if (holes.isLost(from)) checksums.forget(from, end)
     else if (log.files.check?.verify(bytes, from) !== 'intact') await checksums.scan(from, end)
     if (damage.repairedBytes !== repairedBytes) return this.readForCopy(target, from, copy)
     const usable = { from, end: damage.waiting.inside({ from, end })[0]?.from ?? end }
     const hasLost = copy.takesGaps && damage.lost.overlaps(from, usable.end) && !holes.has(from)
-    const gap = hasLost ? this.#gapsIn(usable).find((each) => !this.#showsDamage(each)) : undefined
+    const gap = hasLost ? this.#gapsIn(usable).find((each) => !this.#isSingleBadRecord(each)) : undefined
     if (!gap || gap.from > from) return { bytes: (gap?.from ?? usable.end) - from }
     const limit = Math.min(copy.end, log.files.startOf(from) + log.files.fileBytes)
     const continues = gap.end < limit && damage.lost.overlaps(gap.end, gap.end + 1)
-    return { bytes: 0, gapEnd: continues ? gap.end : nextWhole(this.unchecked, gap.end, limit) }
+    return { bytes: 0, gapEnd: continues ? gap.end : nextValidRecordOffset(this.unchecked, gap.end, limit) }
   }
 
   #gapsIn(range: Range): readonly Range[] {
     return new RecordSurvey(this.unchecked).of(range).gaps
   }
 
-  /** Whether a gap is one record with a wrong CRC. No reader accepts it, and a copy needs it for its queue offset. */
-  #showsDamage({ from, end }: Range): boolean {
+  /** Whether a gap is one record with a wrong CRC. Readers reject it, but a replica needs it for its queue offset. */
+  #isSingleBadRecord({ from, end }: Range): boolean {
     if (this.#lengthAt(from) !== end - from) return false
     const [record, bytes] = [new RecordScan(), Buffer.alloc(end - from)]
-    return record.read(bytes, 0, this.unchecked.readSync(bytes, from), from) === 'bad' && record.isPlaced
+    return (
+      record.read(bytes, 0, this.unchecked.readSync(bytes, from), from) === 'bad' && record.hasValidLayout
+    )
   }
 
   #lengthAt(offset: number): number {
@@ -119,21 +122,21 @@ export class LogExcerpts {
   }
 }
 
-/** Splits a range that begins with a block. */
+/** Splits a block-aligned log range into checksum blocks. */
 export function blocksOf({ from, end }: Range): Range[] {
   const blocks: Range[] = []
-  for (let at = from; at < end; at += CHECKED_BYTES)
-    blocks.push({ from: at, end: Math.min(at + CHECKED_BYTES, end) })
+  for (let at = from; at < end; at += CHECKSUM_BLOCK_BYTES)
+    blocks.push({ from: at, end: Math.min(at + CHECKSUM_BLOCK_BYTES, end) })
   return blocks
 }
 
 /** A view of a part of an excerpt. */
-export function bytesIn(excerpt: Pick<Excerpt, 'bytes' | 'from'>, { from, end }: Range): Buffer {
+export function bytesIn(excerpt: Pick<LogExcerpt, 'bytes' | 'from'>, { from, end }: Range): Buffer {
   return excerpt.bytes.subarray(from - excerpt.from, end - excerpt.from)
 }
 
 /** Whether a damaged block has only zeros, so that the disk may not have allocated it. */
-export function hasEmptyBlock(excerpt: Excerpt): boolean {
+export function hasEmptyBlock(excerpt: LogExcerpt): boolean {
   return blocksOf(excerpt).some((block) => excerpt.bad.covers(block) && isZero(bytesIn(excerpt, block)))
 }
 

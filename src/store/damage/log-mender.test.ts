@@ -15,7 +15,7 @@ import {
   TestStore,
   testSettings,
 } from '../test-kit/test-store.ts'
-import type { Excerpt } from './log-excerpts.ts'
+import type { LogExcerpt } from './log-excerpts.ts'
 
 interface Flip {
   readonly number: number
@@ -72,13 +72,13 @@ async function filled(before: (number: number, source: TestStore) => Partial<Tes
 
 /** @param peer returns what another replica has in a range */
 async function repair(
-  { store: { damage, mender } }: TestStore,
-  peer: (own: Excerpt) => Excerpt,
+  { store: { damage, repairWriter } }: TestStore,
+  peer: (own: LogExcerpt) => LogExcerpt,
 ): Promise<void> {
-  for (const core of damage.ranges.flatMap((range) => [...mender.coresOf(range)])) {
-    const patch = (await mender.begin(core)) ?? assert.fail()
-    assert(patch.take(peer(patch.excerpt)))
-    await mender.finish(patch)
+  for (const core of damage.ranges.flatMap((range) => [...repairWriter.repairUnitsOf(range)])) {
+    const patch = (await repairWriter.begin(core)) ?? assert.fail()
+    assert(patch.merge(peer(patch.excerpt)))
+    await repairWriter.finish(patch)
   }
 }
 
@@ -98,12 +98,12 @@ it('a replica that rebuilds its index does not wait for the intact rest of a los
   writeAll(file, Buffer.alloc(96), 4000)
   file.closeSync()
   const copy = replicaOn(disk, clock)
-  copy.store.mender.giveUp({ from: 0, end: 4096 })
+  copy.store.repairWriter.markLost({ from: 0, end: 4096 })
   copy.store.damage.save()
   await clock.advanceUntilSettled(copy.store.close(), 10_000)
   for (const name of disk.listSync('/store/index')) disk.unlinkSync(`/store/index/${name}`)
   const { damage } = replicaOn(disk, clock).store
-  assert.deepEqual([damage.holdsMaster, damage.waiting.ranges], [false, []])
+  assert.deepEqual([damage.blocksMasterRole, damage.waiting.ranges], [false, []])
 })
 
 describe('a replica whose newest checksums are lost', () => {
@@ -119,7 +119,7 @@ describe('a replica whose newest checksums are lost', () => {
     it(`repairs a record with a damaged ${name}`, async () => {
       const { clock, damaged, source } = await filled()
       const copy = damaged(flip)
-      assert(copy.store.damage.holdsMaster)
+      assert(copy.store.damage.blocksMasterRole)
       await clock.advanceUntilSettled(
         repair(copy, (own) => source.store.excerpts.examine(own)),
         10_000,
@@ -157,10 +157,10 @@ describe('a replica whose newest checksums are lost', () => {
   it('repairs a record that was given up when a replica returns, also after a restart', async () => {
     const { clock, damaged, source } = await filled()
     const first = damaged({ number: 5, at: 26, bit: 4 })
-    first.store.mender.giveUp({ from: 0, end: first.store.log.end })
+    first.store.repairWriter.markLost({ from: 0, end: first.store.log.end })
     await clock.advanceUntilSettled(first.store.close(), 10_000)
     const copy = replicaOn(first.host.disk, clock)
-    assert(!copy.store.damage.holdsMaster)
+    assert(!copy.store.damage.blocksMasterRole)
     assert(!copy.store.excerpts.examine({ from: 0, end: copy.store.log.end }).bad.isEmpty)
     await clock.advanceUntilSettled(
       repair(copy, (own) => source.store.excerpts.examine(own)),
@@ -200,7 +200,7 @@ describe('a replica whose newest checksums are lost', () => {
       it(`repairs record ${number} ${name}`, async () => {
         const { clock, damaged, source } = await filled(before)
         const copy = damaged({ number, at: 22, bit: 1 })
-        assert(copy.store.damage.holdsMaster)
+        assert(copy.store.damage.blocksMasterRole)
         await clock.advanceUntilSettled(
           repair(copy, (own) => source.store.excerpts.examine(own)),
           10_000,
@@ -218,7 +218,7 @@ describe('a replica whose newest checksums are lost', () => {
     it(`skips a record whose offset is ${name} on all replicas`, async () => {
       const { clock, damaged } = await filled()
       const copy = damaged(flip)
-      assert(copy.store.damage.holdsMaster)
+      assert(copy.store.damage.blocksMasterRole)
       await clock.advanceUntilSettled(
         repair(copy, (own) => ({ ...own, bad: new RangeSet() })),
         10_000,

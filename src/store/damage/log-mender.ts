@@ -3,24 +3,24 @@ import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { LogChecksums } from '../checksums/log-checksums.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
-import { passAll } from '../commit-log/log-gap.ts'
+import { skipAllGaps } from '../commit-log/log-gap.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
-import { lastWhole } from '../commit-log/whole-records.ts'
+import { lastValidRecord } from '../commit-log/whole-records.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { entryFor } from '../consume-queue/queue-entry.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 import type { BlockCache } from '../files/block-cache.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
-import { CHECKED_BYTES } from '../files/read-check.ts'
+import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 import type { DamagedRecords } from '../read/damaged-records.ts'
 import { bytesIn, hasEmptyBlock, type LogExcerpts } from './log-excerpts.ts'
 import { LogPatch } from './log-patch.ts'
 import { isMisplaced, restoreEntry } from './restore-entry.ts'
 
 /** Maximum part of the log that is repaired at once. */
-const PATCH_BYTES = 128 * CHECKED_BYTES
+const PATCH_BYTES = 128 * CHECKSUM_BLOCK_BYTES
 
 interface Parts {
   readonly log: CommitLog
@@ -37,19 +37,19 @@ interface Parts {
   readonly indexAgain: (from: number) => Promise<void> | undefined
   readonly saveQueues: () => Promise<void>
   readonly isOpen: () => boolean
-  /** Why the log cannot take more space; undefined if it can. */
+  /** Returns why the log cannot use more disk space; undefined if it can. */
   readonly spaceProblem: () => string | undefined
 }
 
 /**
- * Repairs the log in place. A range waits until its bytes and queue entries are durable, so a crash only repeats the
- * repair. Its methods throw the disk's errors.
+ * Repairs the log in place. A range stays marked as damaged until its bytes and queue entries are durable, so a crash
+ * only repeats the repair. Its methods throw the disk's errors.
  */
-export class LogMender {
+export class LogRepairWriter {
   readonly #parts: Parts
-  /** After a failed sync, the files can seem to have these. */
+  /** Repaired ranges that are not synced yet. After a failed sync, the files may only appear to have them. */
   readonly #unsynced = new RangeSet()
-  /** Records that were suspects before a repair. A later repair can visit their block again. */
+  /** Records that were suspect before a repair. Kept, because a later repair can process their block again. */
   readonly #suspected = new RangeSet()
   #hasNewEntries = false
 
@@ -57,25 +57,30 @@ export class LogMender {
     this.#parts = parts
   }
 
-  /** Size of the lost parts, except those that have expired elsewhere or that `store rebuild` has settled. */
+  /** Lost log bytes, except those that have expired on other replicas or that `store rebuild` has accepted. */
   get lostBytes(): number {
     const { damage, damaged, log } = this.#parts
     const lost = new RangeSet(damage.lost.ranges)
     lost.delete({ from: 0, end: Math.max(damage.expiredEnd, log.minOffset) })
     for (const { from, end } of damaged.settled)
-      lost.delete({ from: from - CHECKED_BYTES, end: end + CHECKED_BYTES })
+      lost.delete({ from: from - CHECKSUM_BLOCK_BYTES, end: end + CHECKSUM_BLOCK_BYTES })
     return lost.size
   }
 
-  /** Splits a range into runs of whole blocks of one file. Leaves out what can still change. */
-  *coresOf(range: Range): Generator<Range> {
+  /** Splits a damaged range into block-aligned repair units within one file. Leaves out bytes that can still change. */
+  *repairUnitsOf(range: Range): Generator<Range> {
     const { files } = this.#parts.log
-    const blockOf = (offset: number): number => offset - ((offset - files.startOf(offset)) % CHECKED_BYTES)
+    const blockOf = (offset: number): number =>
+      offset - ((offset - files.startOf(offset)) % CHECKSUM_BLOCK_BYTES)
     for (
       let from = blockOf(range.from);
-      Math.max(from, range.from) < Math.min(range.end, this.#endAt(from));
+      Math.max(from, range.from) < Math.min(range.end, this.#repairableEndAt(from));
     ) {
-      const end = Math.min(blockOf(range.end - 1) + CHECKED_BYTES, from + PATCH_BYTES, this.#endAt(from))
+      const end = Math.min(
+        blockOf(range.end - 1) + CHECKSUM_BLOCK_BYTES,
+        from + PATCH_BYTES,
+        this.#repairableEndAt(from),
+      )
       if (files.has(from)) yield { from, end }
       if (blockOf(end) !== end) return
       from = end
@@ -83,13 +88,13 @@ export class LogMender {
   }
 
   /**
-   * @returns undefined if the store was closed meanwhile
+   * Reads a range and prepares its repair. @returns undefined if the store was closed meanwhile
    * @throws MqError busy if the repair would use up the space that is reserved for tables and the next start
    */
   async begin(core: Range): Promise<LogPatch | undefined> {
     const { checksums, damage, excerpts, isOpen, log, spaceProblem } = this.#parts
-    const from = Math.max(core.from - CHECKED_BYTES, log.files.startOf(core.from))
-    const window = { from, end: Math.min(core.end + CHECKED_BYTES, this.#endAt(from)) }
+    const from = Math.max(core.from - CHECKSUM_BLOCK_BYTES, log.files.startOf(core.from))
+    const window = { from, end: Math.min(core.end + CHECKSUM_BLOCK_BYTES, this.#repairableEndAt(from)) }
     await excerpts.preload(window)
     if (!isOpen()) return undefined
     checksums.forgetBlank(from)
@@ -99,7 +104,7 @@ export class LogMender {
     return new LogPatch(excerpt, core, checksums)
   }
 
-  /** Stores what a patch has got. The blocks that it has completed wait no longer. */
+  /** Writes the repaired bytes of a patch, and removes its fully repaired blocks from the damage list. */
   async finish(patch: LogPatch): Promise<void> {
     const { damage, indexAgain, isOpen, log, saveQueues } = this.#parts
     const { changed, core } = patch
@@ -108,7 +113,7 @@ export class LogMender {
     this.#suspected.delete({ from: 0, end: log.minOffset })
     for (const range of this.#parts.checksums.suspects.inside(core)) this.#suspected.add(range)
     this.#write(patch)
-    // also without a write: an earlier process may have ended before its sync
+    // Sync even if nothing was written now, because an earlier process may have died before its sync.
     await log.datasyncOld(core.from)
     this.#unsynced.delete(core)
     if (!isOpen()) return
@@ -120,48 +125,48 @@ export class LogMender {
     for (const range of complete) damage.delete(range)
   }
 
-  /** Lets readers skip the damaged records in a range. */
-  giveUp(range: Range): void {
+  /** Marks a range as lost for good, so that readers skip its damaged records. */
+  markLost(range: Range): void {
     const { checksums, damage, holes } = this.#parts
     damage.waiting.delete(range)
     damage.lost.add(range)
     if (holes.has(range.from)) checksums.forget(range.from, range.end)
   }
 
-  /** Prepares the idle log for the end that another replica has. The range up to it waits. */
+  /** Extends the idle log's files to another replica's log end, and marks the added range for repair. */
   extendTo(end: number): void {
     const { damage, log, pipeline } = this.#parts
     damage.add({ from: log.end, end })
-    damage.need()
+    damage.requireRepair()
     damage.save()
     log.files.cover({ from: log.end, end })
     pipeline.confirmedRecordAt = -1
   }
 
-  #endAt(offset: number): number {
+  #repairableEndAt(offset: number): number {
     const { log, pipeline } = this.#parts
     return Math.min(log.files.startOf(offset) + log.files.fileBytes, log.durableEnd, pipeline.confirmedEnd)
   }
 
-  #write({ changed, core, excerpt, misjudged }: LogPatch): void {
+  #write({ changed, core, excerpt, wrongChecksumBlocks }: LogPatch): void {
     const { cache, checksums, damage, holes, log } = this.#parts
     if (!changed.isEmpty) holes.reopen(log.files.startOf(core.from))
     for (const range of changed.ranges) this.#unsynced.add(range)
     for (const range of this.#unsynced.inside(core)) log.overwrite(bytesIn(excerpt, range), range.from)
-    for (const { from, end } of misjudged.ranges) checksums.forget(from, end)
+    for (const { from, end } of wrongChecksumBlocks.ranges) checksums.forget(from, end)
     checksums.rewritten(core.from, core.end, excerpt.bad.outside(core))
     cache.clear()
     damage.countRepaired(changed.size)
   }
 
-  /** @returns the offset of the first record */
+  /** Restores the queue entries of the records in a repaired range. @returns the log offset of the first record */
   #dispatch({ from, end }: Range): number {
     const { deletions, excerpts, pipeline, queues, redispatch } = this.#parts
-    // finds the records again that only their checksums show to be damaged
+    // Examine the range again, to flag the records whose damage only the block checksums reveal.
     excerpts.examine({ from, end })
     const files = excerpts.unchecked
-    const first = lastWhole(files, from, Number.POSITIVE_INFINITY)?.at ?? files.startOf(from)
-    const walk = new LogWalk(files, first, passAll(end), PATCH_BYTES)
+    const first = lastValidRecord(files, from, Number.POSITIVE_INFINITY)?.at ?? files.startOf(from)
+    const walk = new LogWalk(files, first, skipAllGaps(end), PATCH_BYTES)
     while (walk.end < end && walk.next() && walk.record.physicalOffset < end) {
       const { physicalOffset, storeTimestampMs } = walk.record
       const isDeleted = physicalOffset < (deletions.all.get(walk.record.topic) ?? 0)
@@ -176,13 +181,15 @@ export class LogMender {
     return first
   }
 
-  /** A reader meets only one block of a file that is zeroed or old. */
+  /**
+   * Marks adjacent ranges for repair if the damage continues. A reader finds only one block of a zeroed or old file.
+   */
   #suspectNeighbours({ core, excerpt }: LogPatch): void {
     const { damage, log } = this.#parts
     const { from, end } = core
     if (excerpt.bad.overlaps(excerpt.from, from))
       damage.add({ from: Math.max(from - PATCH_BYTES, log.files.startOf(from)), end: from })
     if (excerpt.bad.overlaps(end, excerpt.end))
-      damage.add({ from: end, end: Math.min(end + PATCH_BYTES, this.#endAt(from)) })
+      damage.add({ from: end, end: Math.min(end + PATCH_BYTES, this.#repairableEndAt(from)) })
   }
 }

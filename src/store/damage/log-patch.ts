@@ -1,35 +1,35 @@
 import type { LogChecksums } from '../checksums/log-checksums.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
-import { blocksOf, bytesIn, type Excerpt } from './log-excerpts.ts'
+import { blocksOf, bytesIn, type LogExcerpt } from './log-excerpts.ts'
 
 /** Completes a damaged excerpt of this log with the intact parts of other replicas, in memory. */
 export class LogPatch {
-  /** `core`, and a block on each side by which another log can be recognised. */
-  readonly excerpt: Excerpt
+  /** The bytes of `core`, plus one block on each side to check that another replica has the same log. */
+  readonly excerpt: LogExcerpt
   /** The blocks to repair. */
   readonly core: Range
-  /** Blocks that differ from the files. */
+  /** Blocks whose repaired content differs from the log files. */
   readonly changed = new RangeSet()
-  /** Blocks whose checksum is wrong, because another replica has the same bytes as intact ones. */
-  readonly misjudged = new RangeSet()
+  /** Blocks whose local checksum is wrong: another replica has the same bytes and reports them as intact. */
+  readonly wrongChecksumBlocks = new RangeSet()
   readonly #checksums: Pick<LogChecksums, 'judge'>
 
-  constructor(excerpt: Excerpt, core: Range, checksums: Pick<LogChecksums, 'judge'>) {
+  constructor(excerpt: LogExcerpt, core: Range, checksums: Pick<LogChecksums, 'judge'>) {
     this.excerpt = excerpt
     this.core = core
     this.#checksums = checksums
   }
 
-  /** The blocks of `core` that still lack something. */
+  /** The blocks of `core` that are not fully repaired yet. */
   get missing(): RangeSet {
     return new RangeSet(blocksOf(this.core).filter(({ from, end }) => this.excerpt.bad.overlaps(from, end)))
   }
 
   /**
-   * Takes the blocks that match the checksums of this log. Takes other bytes only if nothing contradicts them.
+   * Merges another replica's blocks that match the local checksums, and other bytes if nothing contradicts them.
    * @returns false if the logs differ
    */
-  take(other: Excerpt): boolean {
+  merge(other: LogExcerpt): boolean {
     const { core, excerpt } = this
     const merged = { from: excerpt.from, bytes: Buffer.from(excerpt.bytes) }
     const bad = new RangeSet(excerpt.bad.ranges)
@@ -52,7 +52,7 @@ export class LogPatch {
     )
     for (const { block, isProven, isWrong } of blocks) {
       if (block.from < core.from || block.end > core.end || !(isProven || isSameLog)) continue
-      if (isWrong) this.misjudged.add(block)
+      if (isWrong) this.wrongChecksumBlocks.add(block)
       if (!isKept(block)) this.changed.add(block)
       bytesIn(merged, block).copy(bytesIn(excerpt, block))
       for (const part of isProven ? [block] : bad.outside(block)) excerpt.bad.delete(part)

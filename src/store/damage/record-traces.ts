@@ -6,10 +6,10 @@ import type { Range } from '../files/range-set.ts'
 import { TRACE_TOPIC } from '../segments/run.ts'
 import type { Segments } from '../segments/segments.ts'
 
-/** Exists only in segments. Its offsets are log offsets, so they are the same at all replicas. */
+/** The queue of traces. It exists only in segments. Its offsets are log offsets, so all replicas agree on them. */
 export const TRACE_QUEUE = { topic: TRACE_TOPIC, queueId: 0 } as const
 
-/** All that a start reads of a copy that has the position of its original. */
+/** The only properties that recovery reads from a copy that points to its original, such as a delivered timer. */
 const COPY_PROPERTIES = [PropertyName.REAL_TOPIC, PropertyName.TIMER_DEL_UNIQKEY, PropertyName.UNIQ_KEY]
 
 /**
@@ -29,7 +29,7 @@ export class RecordTraces {
     draft.storeHost = draft.bornHost
   }
 
-  /** The result is valid until the next call. */
+  /** Encodes the trace of a record. The result is valid until the next call. */
   of(record: RecordScan): RecordScan {
     const { at, bodyAt, bodyEnd, buffer, bytes, physicalOffset, storeTimestampMs } = record
     const draft = this.#draft
@@ -46,13 +46,13 @@ export class RecordTraces {
     draft.body.writeInt32BE(0, headBytes - 4)
     draft.queueOffset = physicalOffset
     draft.storeTimestampMs = storeTimestampMs
-    // no message has the position of a record's last byte
+    // Give the trace the log offset of the record's last byte, because no message has that offset.
     draft.put(this.#buffer, 0, physicalOffset + bytes - 1)
     this.#trace.readChecked(this.#buffer, 0)
     return this.#trace
   }
 
-  /** With all its properties, a trace could be larger than the original that it lives for. @returns their end */
+  /** Writes only `COPY_PROPERTIES`, so that a trace is no larger than its original. @returns the end of them */
   #putCopyProperties({ buffer, propertiesAt, propertiesEnd }: RecordScan, at: number): number {
     const [{ body }, properties] = [this.#draft, this.#properties]
     properties.read(buffer, propertiesAt, propertiesEnd)
@@ -68,10 +68,13 @@ export class RecordTraces {
 }
 
 /**
- * Yields the traced records of a range of the log, without their bodies.
+ * Yields the bodiless records that the traces in segments preserve for a log range.
  * @throws the disk's error, AwaitsRepair
  */
-export function* tracedIn(segments: Segments, { end, from }: Range): Generator<RecordScan, void, void> {
+export function* tracedRecordsIn(
+  segments: Segments,
+  { end, from }: Range,
+): Generator<RecordScan, void, void> {
   if (from >= end || segments.isEmpty) return
   const record = new RecordScan()
   for (const block of segments.reads.recordsSync({ ...TRACE_QUEUE, from, end })) {

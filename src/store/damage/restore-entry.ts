@@ -1,5 +1,5 @@
 import { RecordScan } from '../../protocol/message/record-scan.ts'
-import { type LogBytes, wholeBytesAt } from '../commit-log/whole-records.ts'
+import { type LogBytes, validRecordSizeAt } from '../commit-log/whole-records.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import {
@@ -12,7 +12,7 @@ import {
 } from '../consume-queue/queue-entry.ts'
 
 /**
- * Gives a repaired record its entry, if its queue was built without it. Nobody may append own messages meanwhile.
+ * Adds the entry of a repaired record to a queue that was built without it. No local appends may run meanwhile.
  * @returns whether the queue has changed
  * @throws the disk's error
  */
@@ -22,13 +22,13 @@ export function restoreEntry(queues: ConsumeQueueTable, queue: ConsumeQueue, ent
   if (known?.physicalOffset === physicalOffset && known.bytes === bytes && known.count === count) return false
   const { files, maxOffset, tail } = queue
   if (endOf(entry) > maxOffset || (files.isEmpty && queueOffset < tail.from)) {
-    // a queue that is only in memory begins again
+    // Append the entry, then the later entries again: a queue that is only in memory restarts at this offset.
     const entries = [entry]
     for (let next = Math.max(endOf(entry), tail.from); next < maxOffset; next = endOf(tail.entry(next)))
       entries.push(tail.entry(next))
     for (const each of entries)
       queue.appendAgain(each.queueOffset, each.physicalOffset, each.bytes, each.tagsCode, each.count)
-    queue.keepUpTo(maxOffset)
+    queue.extendTo(maxOffset)
   } else {
     const { firstOffset } = files
     files.extendBack(queueOffset * CQ_ENTRY_BYTES)
@@ -39,7 +39,7 @@ export function restoreEntry(queues: ConsumeQueueTable, queue: ConsumeQueue, ent
   return true
 }
 
-/** Whether the queue contradicts the place that a record claims. All replicas can have the same damaged header. */
+/** Whether the queue contradicts the queue offset in a record's header, which can be damaged on all replicas. */
 export function isMisplaced(
   files: LogBytes,
   queues: ConsumeQueueTable,
@@ -47,13 +47,13 @@ export function isMisplaced(
   { physicalOffset, queueOffset }: QueueEntry,
 ): boolean {
   const { lastRecordAt, maxOffset } = queue
-  // the log has no room for the missing messages
+  // The offset is wrong if the skipped messages could not fit in the log since the queue's last record.
   if (queueOffset > maxOffset)
     return (
       lastRecordAt >= 0 && queueOffset - maxOffset > (physicalOffset - lastRecordAt) / queues.offsetBytesMin
     )
   const at = queue.logEntry(queueOffset)?.physicalOffset ?? physicalOffset
-  const size = at === physicalOffset || !files.has(at) ? 0 : wholeBytesAt(files, at)
+  const size = at === physicalOffset || !files.has(at) ? 0 : validRecordSizeAt(files, at)
   if (size === 0) return false
   const [bytes, holder] = [Buffer.alloc(size), new RecordScan()]
   holder.read(bytes, 0, files.readSync(bytes, at), at)

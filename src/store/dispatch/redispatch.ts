@@ -3,7 +3,7 @@ import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
-import { type LogGap, passAll } from '../commit-log/log-gap.ts'
+import { type LogGap, skipAllGaps } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
@@ -14,30 +14,30 @@ import type { TagsCode } from '../consume-queue/tags-code.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { Range } from '../files/range-set.ts'
 import { IndexKeys } from '../index/index-keys.ts'
-import { type Placed, Strays } from './strays.ts'
+import { type ClaimedEntry, Strays } from './strays.ts'
 
 /** Thrown when a queue lacks entries that the log still has. */
-export class QueueGap extends Error {}
+export class QueueGapError extends Error {}
 
-/** See `Redispatch.queue`. */
+/** Options for `Redispatch.queue`, which adds a log record to its queue again. */
 export interface RedispatchRules {
   readonly isWholeLog: boolean
-  /** Whether the queue files of deleted topics are gone. The slave of a RocketMQ master learns of deletions late. */
+  /** Whether the queue files of deleted topics are known to be gone. A RocketMQ master reports deletions late. */
   readonly knowsDeletions?: boolean
   readonly deletedTopics: ReadonlyMap<string, number>
   readonly gaps: readonly LogGap[]
   /** Size of the log's files. */
   readonly fileBytes: number
-  /** Offsets of whole records that claim the place of another one. */
+  /** Log offsets of valid-looking records whose queue or queue offset belongs to another record. */
   readonly misplaced: ReadonlySet<number>
-  /** Called before a queue continues beyond its end. Returns whether damage explains the missing records. */
+  /** Called before a queue skips offsets after its end. Returns whether log damage explains the missing records. */
   readonly onJump?: (queueOffset: number, physicalOffset: number, gaps: readonly LogGap[]) => boolean
 }
 
-/** See `MessageStore.onMark`. */
-export type MarkListener = (queue: ConsumeQueue, queueOffset: number) => void
+/** Called for a dispatched record with a `PRODUCER_MARK` (producer id and sequence). See `StoreOwner.marked`. */
+export type ProducerMarkListener = (queue: ConsumeQueue, queueOffset: number) => void
 
-/** See `Redispatch.copied`. */
+/** What a replicated record adds to its queue and to the key index. */
 export interface CopiedEntry {
   queue: ConsumeQueue | undefined
   tagsCode: number
@@ -55,8 +55,8 @@ export class Redispatch {
   lastRecordAt = -1
   readonly #queues: ConsumeQueueTable
   readonly #tagsCode: TagsCode
-  readonly #onMark: MarkListener | undefined
-  readonly #onCopiedMark: MarkListener | undefined
+  readonly #onMark: ProducerMarkListener | undefined
+  readonly #onCopiedMark: ProducerMarkListener | undefined
   readonly #properties = new PropertyScan()
   readonly #keys = new IndexKeys()
   readonly #copied: CopiedEntry = { queue: undefined, tagsCode: 0, keys: this.#keys }
@@ -67,12 +67,12 @@ export class Redispatch {
   #topic = Buffer.alloc(0)
   #canHaveQueues = false
 
-  /** @param parts `onMark` is called by `queue`, `onCopiedMark` by `copied` */
+  /** @param parts `onMark` is called by `queue`, `onCopiedMark` by `copied`, for records with a `PRODUCER_MARK` */
   constructor(parts: {
     queues: ConsumeQueueTable
     tagsCode: TagsCode
-    onMark?: MarkListener
-    onCopiedMark?: MarkListener
+    onMark?: ProducerMarkListener
+    onCopiedMark?: ProducerMarkListener
   }) {
     this.#onMark = parts.onMark
     this.#onCopiedMark = parts.onCopiedMark
@@ -85,7 +85,7 @@ export class Redispatch {
    * @param rules `isWholeLog`: a queue may begin at any offset, because none of its older records
    *   is in the log; `deletedTopics`: records below the given offset belong to a deleted topic;
    *   `gaps`: damaged parts of the log
-   * @throws QueueGap
+   * @throws QueueGapError
    */
   queue(record: RecordScan, rules: RedispatchRules): void {
     this.lastStoreMs = record.storeTimestampMs
@@ -100,48 +100,48 @@ export class Redispatch {
     if (record.isBatch) this.#queues.hasBatches = true
     const isPossible = this.#canHaveQueues && queueId >= 0 && queueId < TOPIC_QUEUES_MAX
     if (!isPossible || rules.misplaced.has(record.physicalOffset)) {
-      this.#strays.add(placed(undefined, record, tagsCode))
+      this.#strays.add(claimedEntryOf(undefined, record, tagsCode))
       return
     }
     const queue = this.#queues.queueAt(this.#queues.topic(name), queueId, record)
     if (this.#properties.find(PRODUCER_MARK) >= 0) this.#onMark?.(queue, queueOffset)
-    if (queueOffset > queue.maxOffset && !rules.onJump) queue.keepDamaged(rules.gaps)
+    if (queueOffset > queue.maxOffset && !rules.onJump) queue.appendDamagedEntries(rules.gaps)
     const isNext = this.#strays.isNoneWaiting && queueOffset === queue.maxOffset
-    if (isNext || this.#isTurnOf(queue, placed(queue, record, tagsCode), rules))
+    if (isNext || this.#isNextInQueue(queue, claimedEntryOf(queue, record, tagsCode), rules))
       this.#append(queue, record, tagsCode, rules)
     if (isNext) addTime(queue, record)
   }
 
   /**
-   * Adds the record that waited for this one to the queue.
+   * First adds the queue's held-back record, if this record confirms its offset.
    * @returns whether this record is the next one of the queue
    */
-  #isTurnOf(queue: ConsumeQueue, record: Placed, rules: RedispatchRules): boolean {
+  #isNextInQueue(queue: ConsumeQueue, record: ClaimedEntry, rules: RedispatchRules): boolean {
     const { physicalOffset, queueOffset } = record
     const { offsetBytesMin } = this.#queues
     const before = this.#strays.follow(queue, record, rules.gaps, offsetBytesMin)
     if (before) this.#append(queue, before, before.tagsCode, rules)
     const ahead = queueOffset - queue.maxOffset
-    // the queue offset is damaged if the log has no room for the missing messages
+    // The queue offset must be damaged if the skipped messages could not fit in the log since the last record.
     const aheadMax = (physicalOffset - Math.max(queue.lastRecordAt, 0)) / offsetBytesMin
     if (ahead > 0 && ahead > aheadMax) this.#strays.add(record)
     else if (ahead !== 0) this.#strays.wait(queue, record)
     return ahead === 0
   }
 
-  /** @throws QueueGap */
+  /** Appends a record's entry to its queue. @throws QueueGapError if earlier entries are missing without explanation */
   #append(
     queue: ConsumeQueue,
-    { bytes, count, physicalOffset, queueOffset, storeTimestampMs }: Omit<Placed, 'queue' | 'tagsCode'>,
+    { bytes, count, physicalOffset, queueOffset, storeTimestampMs }: Omit<ClaimedEntry, 'queue' | 'tagsCode'>,
     tagsCode: number,
     { gaps, isWholeLog, onJump }: RedispatchRules,
   ): void {
     const { lastRecordAt, maxOffset, queueId, topic } = queue
     if (queueOffset > maxOffset) {
       if (!onJump?.(queueOffset, physicalOffset, gaps) && !isWholeLog)
-        throw new QueueGap(`${topic}/${queueId} ends at ${maxOffset}, before ${queueOffset}`)
+        throw new QueueGapError(`${topic}/${queueId} ends at ${maxOffset}, before ${queueOffset}`)
       if (lastRecordAt >= 0)
-        this.#strays.noteHole({
+        this.#strays.addMissingOffsets({
           queue,
           first: maxOffset,
           end: queueOffset,
@@ -149,14 +149,14 @@ export class Redispatch {
           to: physicalOffset,
         })
     }
-    // two records claim this offset, and the queue continues after the second
+    // If two records claim this offset, the queue continues after the second, and the first becomes a stray.
     const other = queueOffset > 0 && queueOffset < maxOffset ? queue.logEntry(queueOffset) : undefined
     if (
       other?.queueOffset === queueOffset &&
       endOf(other) === maxOffset &&
       other.physicalOffset > this.#firstRecordAt &&
       other.physicalOffset !== physicalOffset &&
-      !isIn(gaps, other)
+      !isInGap(gaps, other)
     )
       this.#strays.add({ queue, storeTimestampMs, ...other }, true)
     queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode, count)
@@ -165,28 +165,34 @@ export class Redispatch {
   }
 
   /**
-   * Adds the records that were not followed by others to their queues.
-   * @throws QueueGap
+   * Adds the held-back records that no later record has confirmed to their queues.
+   * @throws QueueGapError
    */
-  #appendLast(rules: RedispatchRules): void {
-    for (const record of this.#strays.takeLast()) {
+  #appendHeldBack(rules: RedispatchRules): void {
+    for (const record of this.#strays.takeHeldBack()) {
       const { physicalOffset, queue, queueOffset } = record
       const end = queue?.maxOffset ?? 0
       const entry = queueOffset < end ? queue?.logEntry(queueOffset) : undefined
       const isThere = entry?.physicalOffset === physicalOffset
-      // a queue that was completed from the log already has this record and later ones
+      // A queue that was completed from the log already has this record and later ones.
       if (isThere && endOf(record) < end) continue
       const isLast = [record, entry].some((each) => each && endOf(each) === end)
-      // a damaged record is replaced
+      // The offset is free if it has this record, belongs to a recreated topic, or holds a damaged last record.
       const isFree =
-        isThere || this.#isCreatedAgain(record, entry, rules) || (isLast && isIn(rules.gaps, entry))
+        isThere || this.#isTopicRecreated(record, entry, rules) || (isLast && isInGap(rules.gaps, entry))
       if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record, isLast && this.#isScanned(entry))
       else this.#append(queue, record, record.tagsCode, rules)
     }
   }
 
-  /** A writer deletes a queue before it begins again. So there, an older `holder` of offset 0 shows the record to be damaged. */
-  #isCreatedAgain({ queueOffset }: Placed, holder: QueueEntry | undefined, rules: RedispatchRules): boolean {
+  /**
+   * Whether a record at offset 0 restarts a recreated topic. With known deletions, an older `holder` disproves that.
+   */
+  #isTopicRecreated(
+    { queueOffset }: ClaimedEntry,
+    holder: QueueEntry | undefined,
+    rules: RedispatchRules,
+  ): boolean {
     return queueOffset === 0 && (!rules.knowsDeletions || this.#isScanned(holder))
   }
 
@@ -196,13 +202,12 @@ export class Redispatch {
   }
 
   /**
-   * Fills missing offsets of queues with entries that point to damaged records, so that these are
-   * assigned to a queue.
-   * @returns the places of misplaced records
+   * Fills missing queue offsets with entries that point to damaged records, so that each such record has a queue.
+   * @returns the log ranges of misplaced records
    */
-  #settleStrays({ fileBytes, gaps }: RedispatchRules): LogGap[] {
-    for (const { queue, ...entry } of this.#strays.fillings(gaps, fileBytes)) {
-      queue.doubt(entry.queueOffset)
+  #assignStrays({ fileBytes, gaps }: RedispatchRules): LogGap[] {
+    for (const { queue, ...entry } of this.#strays.placeholderEntries(gaps, fileBytes)) {
+      queue.markUnverified(entry.queueOffset)
       this.#queues.writes.repair(queue, entry)
     }
     return this.#strays.found.map(({ bytes, physicalOffset, queue, queueOffset }) => {
@@ -224,25 +229,26 @@ export class Redispatch {
     const queue = this.#canHaveQueues ? this.#queues.existing(topic, record.queueId) : undefined
     if (!queue) return
     if (queue.maxOffset !== record.queueOffset && !this.#strays.isExpected(queue, record.queueOffset)) return
-    queue.doubt(endOf(record) - 1)
+    queue.markUnverified(endOf(record) - 1)
     this.queue(record, rules)
   }
 
   /**
    * Called after all records. Queues keep the entries of damaged last records.
    * @returns whole records that count as damaged, because they claim a wrong place
-   * @throws QueueGap
+   * @throws QueueGapError
    */
   finish(rules: RedispatchRules): LogGap[] {
-    this.#appendLast(rules)
-    const strays = this.#settleStrays(rules)
+    this.#appendHeldBack(rules)
+    const strays = this.#assignStrays(rules)
     const gaps = [...rules.gaps, ...strays]
     if (gaps.length > 0)
-      for (const queue of this.#queues.open()) if (queue.keepDamaged(gaps)) this.#queues.markDirty(queue)
+      for (const queue of this.#queues.open())
+        if (queue.appendDamagedEntries(gaps)) this.#queues.markDirty(queue)
     return strays
   }
 
-  /** See `Strays.disputed`. Complete after `finish`. */
+  /** Log ranges of the misplaced records that are clearly the damaged ones. Complete after `finish`. */
   get disputed(): Range[] {
     return this.#strays.disputed
   }
@@ -266,20 +272,20 @@ export class Redispatch {
     const walk = new LogWalk(
       files,
       from,
-      passAll(end, (gap) => gaps.push(gap)),
+      skipAllGaps(end, (gap) => gaps.push(gap)),
     )
     while (walk.end < end && walk.next()) {
       const { queueId, queueOffset, topic } = walk.record
       if (queueId !== queue.queueId || queueOffset < before || topic !== queue.topic) continue
       this.queue(walk.record, rules)
     }
-    this.#appendLast(rules)
+    this.#appendHeldBack(rules)
     return queue.maxOffset - before
   }
 
   /** Loads entries that a queue has dropped back into its memory. */
-  recall(queue: ConsumeQueue, files: FileSequence, range: EntryRange): void {
-    // if the topic was deleted since, newer records replace older ones
+  reloadEntries(queue: ConsumeQueue, files: FileSequence, range: EntryRange): void {
+    // If the topic was deleted and created again, newer records replace older ones with the same offsets.
     queue.tail.extendBack(range.first, this.#entriesIn(queue, files, range))
   }
 
@@ -288,7 +294,7 @@ export class Redispatch {
     files: FileSequence,
     { first, end, from, to }: EntryRange,
   ): Generator<QueueEntry> {
-    const walk = new LogWalk(files, Math.max(from, files.firstOffset), passAll(to))
+    const walk = new LogWalk(files, Math.max(from, files.firstOffset), skipAllGaps(to))
     while (walk.end < to && walk.next()) {
       const entry =
         endOf(walk.record) > first && endOf(walk.record) <= end && this.entryIn(queue, walk.record)
@@ -333,7 +339,7 @@ export class Redispatch {
     return this.#tagsCode.ofRecord(topic, this.#properties, record)
   }
 
-  /** Keys of the record. Valid until the next call. */
+  /** The record's key hashes for the key index. Valid until the next call. */
   keysOf(record: RecordScan): IndexKeys {
     this.#keys.count = 0
     const topic = this.#topicOf(record)
@@ -356,11 +362,11 @@ export class Redispatch {
   }
 }
 
-function placed(
+function claimedEntryOf(
   queue: ConsumeQueue | undefined,
   { bytes, count, physicalOffset, queueOffset, storeTimestampMs }: RecordScan,
   tagsCode: number,
-): Placed {
+): ClaimedEntry {
   return { queue, queueOffset, count, physicalOffset, bytes, storeTimestampMs, tagsCode }
 }
 
@@ -371,13 +377,13 @@ function hasBytes(buffer: Buffer, at: number, end: number, bytes: Buffer): boole
   return true
 }
 
-/** Whether the record of an entry is damaged. */
-function isIn(gaps: readonly LogGap[], entry: QueueEntry | undefined): boolean {
+/** Whether an entry's record begins in one of the damaged log ranges. */
+function isInGap(gaps: readonly LogGap[], entry: QueueEntry | undefined): boolean {
   return gaps.some(({ from, end }) => entry && entry.physicalOffset >= from && entry.physicalOffset < end)
 }
 
-/** The times of a damaged record may be wrong. */
+/** Adds a record to its queue's time index, unless the record is damaged and its times may be wrong. */
 function addTime(queue: ConsumeQueue, record: RecordScan): void {
-  if (record.queueOffset >= queue.entries.doubtedEnd)
+  if (record.queueOffset >= queue.entries.unverifiedEnd)
     queue.addTime(record.count, record.bytes, latestMsOf(record), record.storeTimestampMs)
 }

@@ -5,22 +5,22 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { type EntryPlace, endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { Range } from '../files/range-set.ts'
 
-/** A record of the log, and the place that it claims. */
-export interface Placed extends QueueEntry {
-  /** Undefined if no such queue can exist. */
+/** A log record, with the queue and queue offset that its header claims. */
+export interface ClaimedEntry extends QueueEntry {
+  /** The queue that the record claims; undefined if no such queue can exist. */
   readonly queue: ConsumeQueue | undefined
   readonly storeTimestampMs: number
 }
 
-/** An entry for an offset of a queue without a message. */
-interface Filling extends QueueEntry {
+/** A placeholder entry for a queue offset whose message is lost. */
+interface PlaceholderEntry extends QueueEntry {
   readonly queue: ConsumeQueue
 }
 
 /**
  * Offsets of a queue without a record in the log, and the log offsets of the records around them.
  */
-interface Hole {
+interface MissingOffsets {
   readonly queue: ConsumeQueue
   readonly first: number
   readonly end: number
@@ -36,37 +36,37 @@ interface Hole {
  * it must not replace others.
  */
 export class Strays {
-  /** Records whose successor has not been read yet. */
-  readonly #waiting = new Map<ConsumeQueue, Placed>()
-  readonly #found: Placed[] = []
-  readonly #rivalled = new Set<Placed>()
-  readonly #holes: Hole[] = []
+  /** For each queue, the out-of-sequence record that is held back until its successor has been read. */
+  readonly #heldBack = new Map<ConsumeQueue, ClaimedEntry>()
+  readonly #found: ClaimedEntry[] = []
+  readonly #straysWithRival = new Set<ClaimedEntry>()
+  readonly #missingOffsets: MissingOffsets[] = []
 
-  /** Whether no record waits for its successor. */
+  /** Whether no record is held back until its successor has been read. */
   get isNoneWaiting(): boolean {
-    return this.#waiting.size === 0
+    return this.#heldBack.size === 0
   }
 
   /** Keeps a record until the next one of its queue is read. */
-  wait(queue: ConsumeQueue, record: Placed): void {
-    this.#waiting.set(queue, record)
+  wait(queue: ConsumeQueue, record: ClaimedEntry): void {
+    this.#heldBack.set(queue, record)
   }
 
   /**
    * Called with the next record of a queue.
    * @param gaps damaged parts of the log so far: missing messages may have been there
-   * @param offsetBytesMin see `ConsumeQueueTable`
-   * @returns the record that waited for it, if both belong to the queue
+   * @param offsetBytesMin minimum number of log bytes per queue offset
+   * @returns the held-back record, if the next one confirms that it belongs to the queue
    */
   follow(
     queue: ConsumeQueue,
     { physicalOffset, queueOffset }: EntryPlace,
     gaps: readonly LogGap[],
     offsetBytesMin: number,
-  ): Placed | undefined {
-    const before = this.#waiting.get(queue)
+  ): ClaimedEntry | undefined {
+    const before = this.#heldBack.get(queue)
     if (!before) return undefined
-    this.#waiting.delete(queue)
+    this.#heldBack.delete(queue)
     const missing = queueOffset - endOf(before)
     if (missing === 0) return before
     const lostBytes = gaps
@@ -77,43 +77,43 @@ export class Strays {
     return undefined
   }
 
-  /** Whether a record waits for the one with this offset. */
+  /** Whether this queue offset directly follows the queue's held-back record. */
   isExpected(queue: ConsumeQueue, queueOffset: number): boolean {
-    const waiting = this.#waiting.get(queue)
+    const waiting = this.#heldBack.get(queue)
     return waiting !== undefined && endOf(waiting) === queueOffset
   }
 
-  /** @param hasRival whether another record got the place, and nothing shows which of the two is damaged */
-  add(stray: Placed, hasRival = false): void {
+  /** Adds a stray. `hasRival`: another record has the same queue offset, and either could be the damaged one. */
+  add(stray: ClaimedEntry, hasRival = false): void {
     this.#found.push(stray)
-    if (hasRival) this.#rivalled.add(stray)
+    if (hasRival) this.#straysWithRival.add(stray)
   }
 
-  noteHole(hole: Hole): void {
-    this.#holes.push(hole)
+  addMissingOffsets(hole: MissingOffsets): void {
+    this.#missingOffsets.push(hole)
   }
 
   /**
    * Returns the records without a successor, in the order of the log. A record that would begin a
    * queue counts as a stray if another queue lacks it.
    */
-  takeLast(): Placed[] {
-    const last = [...this.#waiting.values()].sort((one, other) => one.physicalOffset - other.physicalOffset)
-    this.#waiting.clear()
-    const strays = last.filter((record) => record.queue?.maxOffset === 0 && this.#holeOf(record))
+  takeHeldBack(): ClaimedEntry[] {
+    const last = [...this.#heldBack.values()].sort((one, other) => one.physicalOffset - other.physicalOffset)
+    this.#heldBack.clear()
+    const strays = last.filter((record) => record.queue?.maxOffset === 0 && this.#missingOffsetsFor(record))
     pushAll(this.#found, strays)
     const taken = new Set(strays)
     return last.filter((record) => !taken.has(record))
   }
 
-  get found(): readonly Placed[] {
+  get found(): readonly ClaimedEntry[] {
     return this.#found
   }
 
-  /** The strays without a rival. */
+  /** Log ranges of the strays that are clearly damaged, because no other record competes for their queue offset. */
   get disputed(): Range[] {
     return this.#found
-      .filter((stray) => !this.#rivalled.has(stray))
+      .filter((stray) => !this.#straysWithRival.has(stray))
       .map(({ bytes, physicalOffset }) => ({ from: physicalOffset, end: physicalOffset + bytes }))
   }
 
@@ -123,11 +123,11 @@ export class Strays {
    * @param gaps damaged parts, in the order of the log
    * @param fileBytes size of the log's files
    */
-  *fillings(gaps: readonly LogGap[], fileBytes: number): Generator<Filling> {
-    const strayHoles = this.#found.map((stray) => ({ stray, hole: this.#holeOf(stray) }))
-    for (const hole of this.#holes) {
+  *placeholderEntries(gaps: readonly LogGap[], fileBytes: number): Generator<PlaceholderEntry> {
+    const strayHoles = this.#found.map((stray) => ({ stray, hole: this.#missingOffsetsFor(stray) }))
+    for (const hole of this.#missingOffsets) {
       const next = gaps[firstIndex(0, gaps.length, (index) => (gaps[index]?.from ?? 0) > hole.from)]
-      const damaged = next && next.end <= hole.to ? fillingOf(next, fileBytes) : undefined
+      const damaged = next && next.end <= hole.to ? placeholderRangeOf(next, fileBytes) : undefined
       const strays = strayHoles.filter((each) => each.hole === hole).map(({ stray }) => stray)
       for (let queueOffset = hole.first; queueOffset < hole.end; ) {
         const own = strays.findIndex((stray) => stray.queueOffset === queueOffset)
@@ -143,8 +143,8 @@ export class Strays {
     }
   }
 
-  #holeOf({ physicalOffset, queue, queueOffset }: Placed): Hole | undefined {
-    const around = this.#holes.filter(({ from, to }) => physicalOffset > from && physicalOffset < to)
+  #missingOffsetsFor({ physicalOffset, queue, queueOffset }: ClaimedEntry): MissingOffsets | undefined {
+    const around = this.#missingOffsets.filter(({ from, to }) => physicalOffset > from && physicalOffset < to)
     return (
       around.find(({ first, end }) => queueOffset >= first && queueOffset < end) ??
       around.find((hole) => hole.queue === queue)
@@ -152,7 +152,10 @@ export class Strays {
   }
 }
 
-/** Limits the entry to one file, because readers cannot read across the end of a file. */
-function fillingOf({ from, end }: LogGap, fileBytes: number): Pick<Filling, 'physicalOffset' | 'bytes'> {
+/** The log range for a placeholder entry: the gap, cut at the file end, because reads cannot cross files. */
+function placeholderRangeOf(
+  { from, end }: LogGap,
+  fileBytes: number,
+): Pick<PlaceholderEntry, 'physicalOffset' | 'bytes'> {
   return { physicalOffset: from, bytes: Math.min(end - from, fileBytes - (from % fileBytes)) }
 }

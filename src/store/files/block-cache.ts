@@ -27,19 +27,19 @@ const DROPPED_MAX = 32
  * faults, garbage collection).
  */
 export class BlockCache {
-  /** Number of calls of `clear`, for those who keep other copies of the files. */
+  /** Number of `clear` calls so far. Other caches of the same files use it to detect changes. */
   clearCount = 0
   readonly #bytesMax: number
-  /** In order of use, least recently used first. */
+  /** The cached blocks by key, least recently used first. */
   readonly #blocks = new Map<number, Block>()
   readonly #loading = new Map<number, Loading>()
   /** Free buffers by size: blocks of the log and of queues are dropped at different rates. */
-  readonly #spares = new Map<number, Buffer[]>()
+  readonly #spareBuffers = new Map<number, Buffer[]>()
   /** Buffers of blocks dropped since the current read began, which may still use them. */
-  readonly #dropped: Buffer[] = []
+  readonly #droppedBuffers: Buffer[] = []
   #bytes = 0
   /** The most recently used block: a pull finds most of its messages in one block. */
-  #last: Block | undefined
+  #lastBlock: Block | undefined
   #lastKey = -1
 
   constructor(bytesMax: number) {
@@ -52,16 +52,17 @@ export class BlockCache {
 
   /** Starts a new read. Blocks returned by earlier `find` calls are no longer in use. */
   begin(): void {
-    for (let buffer = this.#dropped.pop(); buffer; buffer = this.#dropped.pop()) this.#spare(buffer)
+    for (let buffer = this.#droppedBuffers.pop(); buffer; buffer = this.#droppedBuffers.pop())
+      this.#recycleBuffer(buffer)
   }
 
   find(key: number): Block | undefined {
-    if (key === this.#lastKey) return this.#last
+    if (key === this.#lastKey) return this.#lastBlock
     const block = this.#blocks.get(key)
     if (block === undefined) return undefined
     this.#blocks.delete(key)
     this.#blocks.set(key, block)
-    this.#last = block
+    this.#lastBlock = block
     this.#lastKey = key
     return block
   }
@@ -89,7 +90,7 @@ export class BlockCache {
    */
   loadSync(key: number, bytes: number, read: (target: Buffer) => number): Block {
     const buffer = this.#bufferOf(bytes)
-    return this.#keep(key, { buffer, bytes: read(buffer), checked: 0 })
+    return this.#insert(key, { buffer, bytes: read(buffer), checked: 0 })
   }
 
   /** Whether the block is cached or being loaded. */
@@ -107,15 +108,15 @@ export class BlockCache {
     this.#blocks.clear()
     this.#bytes = 0
     this.#lastKey = -1
-    this.#last = undefined
+    this.#lastBlock = undefined
   }
 
   async #read(key: number, bytes: number, read: (target: Buffer) => Promise<number>): Promise<Block> {
     const buffer = this.#bufferOf(bytes)
-    return this.#keep(key, { buffer, bytes: await read(buffer), checked: 0 })
+    return this.#insert(key, { buffer, bytes: await read(buffer), checked: 0 })
   }
 
-  #keep(key: number, block: Block): Block {
+  #insert(key: number, block: Block): Block {
     this.#remove(key)
     this.#blocks.set(key, block)
     this.#bytes += block.buffer.length
@@ -127,12 +128,12 @@ export class BlockCache {
   }
 
   #bufferOf(bytes: number): Buffer {
-    return this.#spares.get(bytes)?.pop() ?? Buffer.allocUnsafeSlow(bytes)
+    return this.#spareBuffers.get(bytes)?.pop() ?? Buffer.allocUnsafeSlow(bytes)
   }
 
-  #spare(buffer: Buffer): void {
-    const spares = this.#spares.get(buffer.length)
-    if (!spares) this.#spares.set(buffer.length, [buffer])
+  #recycleBuffer(buffer: Buffer): void {
+    const spares = this.#spareBuffers.get(buffer.length)
+    if (!spares) this.#spareBuffers.set(buffer.length, [buffer])
     else if (spares.length < SPARES_MAX) spares.push(buffer)
   }
 
@@ -141,9 +142,9 @@ export class BlockCache {
     if (!block) return
     this.#blocks.delete(key)
     this.#bytes -= block.buffer.length
-    if (this.#dropped.length < DROPPED_MAX) this.#dropped.push(block.buffer)
+    if (this.#droppedBuffers.length < DROPPED_MAX) this.#droppedBuffers.push(block.buffer)
     if (key !== this.#lastKey) return
     this.#lastKey = -1
-    this.#last = undefined
+    this.#lastBlock = undefined
   }
 }

@@ -14,38 +14,38 @@ export const ENTRY_CHECKSUMS_FOLDER = new StoreFile('ternmq/entry-checksums/', {
   removedBy: 'logReset',
 })
 
-/** Entries with one checksum. Each file begins with a new group. */
+/** Number of entries that share one checksum. Each file begins with a new group. */
 export const GROUP_ENTRIES = 200
 
-/** The same in queues and in the key index. */
+/** Size of an entry, which is the same in consume queues and in the key index. */
 const ENTRY_BYTES = 20
 const CRC_BYTES = 4
 
-/** Number of lists in memory. */
+/** Maximum number of checksum lists in memory. There is one list per log file. */
 const LISTS_MAX = 16
 
 /** Consecutive entries of one file. */
-export interface EntryRun {
+export interface ConsecutiveEntries {
   readonly entries: Buffer
-  /** Number of the first one, counted from 0. */
+  /** Index of the first entry, counted from 0. */
   readonly first: number
   /** Position of the log offset in an entry. */
   readonly offsetAt: number
 }
 
-/** The checksum of the group that a queue or an index file is writing. */
-export interface OpenGroup {
+/** The running checksum of the entry group that a queue or an index file is currently writing. */
+export interface RunningChecksum {
   crc: number
-  /** Number of the entry that continues it. */
+  /** Index of the next entry that extends this checksum. */
   next: number
 }
 
-/** Number of the entry after the group of this one. */
+/** Index of the first entry after the checksum group that contains `index`. */
 export function groupEnd(index: number, fileEntries: number): number {
   return Math.min(groupStart(index, fileEntries) + GROUP_ENTRIES, index - (index % fileEntries) + fileEntries)
 }
 
-/** Number of the first entry in the group of this one. */
+/** Index of the first entry of the checksum group that contains `index`. */
 export function groupStart(index: number, fileEntries: number): number {
   return index - ((index % fileEntries) % GROUP_ENTRIES)
 }
@@ -59,11 +59,11 @@ export class EntryChecksums {
   readonly #folder: SideFolder
   readonly #files: FileSequence
   readonly #logger: Logger
-  /** By the start of the log file, in the order of loading. */
+  /** The checksum lists in memory, by the start offset of their log file, in the order of loading. */
   readonly #lists = new Map<number, Set<number>>()
   readonly #unwritten = new Map<number, number[]>()
 
-  /** @param parts `files`: those of the log */
+  /** @param parts `files` are the log's files */
   constructor(parts: { disk: Disk; rootDir: string; files: FileSequence; logger: Logger }) {
     this.#folder = new SideFolder(parts.disk, ENTRY_CHECKSUMS_FOLDER.pathIn(parts.rootDir))
     this.#files = parts.files
@@ -71,21 +71,21 @@ export class EntryChecksums {
   }
 
   /** Whether a group, or its first entries, are known to be right. */
-  has(group: EntryRun): boolean {
+  has(group: ConsecutiveEntries): boolean {
     const start = this.#startOf(group, group.entries.length)
     return this.#files.has(start) && this.#listOf(start).has(crcOf(group))
   }
 
-  /** Lists a group, or its first entries, after a comparison with the log. */
-  add(group: EntryRun): void {
+  /** Saves the checksum of a group, or of its first entries, after they were verified against the log. */
+  add(group: ConsecutiveEntries): void {
     this.#add(this.#startOf(group, group.entries.length), crcOf(group))
   }
 
   /**
-   * Continues a group with entries from memory, and lists the groups that they complete.
+   * Extends the running checksum with newly written entries, and saves it for each group that they complete.
    * @param endsFile whether their file gets no further entries, even if it has room
    */
-  extend(open: OpenGroup, run: EntryRun, fileEntries: number, endsFile = false): void {
+  extend(open: RunningChecksum, run: ConsecutiveEntries, fileEntries: number, endsFile = false): void {
     const { entries, first } = run
     const runEnd = first + entries.length / ENTRY_BYTES
     for (let from = first; from < runEnd; from = groupEnd(from, fileEntries)) {
@@ -105,14 +105,14 @@ export class EntryChecksums {
       if (!this.#files.has(start)) continue
       const content = Buffer.alloc(crcs.length * CRC_BYTES)
       for (const [index, crc] of crcs.entries()) putInt32(content, index * CRC_BYTES, crc)
-      this.#try(() => this.#folder.write(start, this.#sizeOf(start), content))
+      this.#runLoggingErrors(() => this.#folder.write(start, this.#sizeOf(start), content))
     }
   }
 
   /** Deletes the lists of log files that have expired. */
   expire(): void {
     for (const start of this.#lists.keys()) if (!this.#files.has(start)) this.#lists.delete(start)
-    this.#try(() => this.#folder.deleteBefore(this.#files.firstOffset))
+    this.#runLoggingErrors(() => this.#folder.deleteBefore(this.#files.firstOffset))
   }
 
   #add(start: number, crc: number): void {
@@ -122,7 +122,7 @@ export class EntryChecksums {
     else this.#unwritten.set(start, [crc])
   }
 
-  #startOf({ entries, offsetAt }: EntryRun, end: number): number {
+  #startOf({ entries, offsetAt }: ConsecutiveEntries, end: number): number {
     return this.#files.startOf(int64At(entries, end - ENTRY_BYTES + offsetAt))
   }
 
@@ -130,7 +130,7 @@ export class EntryChecksums {
     const known = this.#lists.get(start)
     if (known) return known
     const list = new Set(this.#unwritten.get(start))
-    this.#try(() => {
+    this.#runLoggingErrors(() => {
       const content = this.#folder.read(start, 0, this.#sizeOf(start))
       for (let at = 0; at < content.length; at += CRC_BYTES) list.add(int32At(content, at))
     })
@@ -143,7 +143,7 @@ export class EntryChecksums {
     return Math.floor(this.#folder.sizeOf(start) / CRC_BYTES) * CRC_BYTES
   }
 
-  #try(access: () => void): void {
+  #runLoggingErrors(access: () => void): void {
     try {
       access()
     } catch (error) {
@@ -153,7 +153,7 @@ export class EntryChecksums {
   }
 }
 
-/** Includes the group's place, so that the same entries are wrong elsewhere. */
-function crcOf({ entries, first }: EntryRun): number {
+/** CRC of a group, seeded with its first index, so that the same entries at another position do not match. */
+function crcOf({ entries, first }: ConsecutiveEntries): number {
   return bulkCrc(entries, 0, entries.length, first | 0)
 }

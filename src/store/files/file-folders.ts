@@ -5,17 +5,17 @@ import type { Disk } from '../../base/host.ts'
  * Whether the name is that of a file of a sequence. Folders may contain others: `lost+found` at the
  * top of a disk, the lock file of a log, or files such as `.DS_Store`.
  */
-export function isInSequence(name: string): boolean {
+export function isSequenceFileName(name: string): boolean {
   return /^\d{20}$/.test(name)
 }
 
 /** Names of the sequence files in a folder, ascending. Empty if the folder is missing. */
 export function filesIn(disk: Pick<Disk, 'listSync'>, dir: string): string[] {
-  return disk.listSync(dir).filter(isInSequence)
+  return disk.listSync(dir).filter(isSequenceFileName)
 }
 
 export function hasFiles(disk: Pick<Disk, 'listSync'>, dir: string): boolean {
-  return disk.listSync(dir).some(isInSequence)
+  return disk.listSync(dir).some(isSequenceFileName)
 }
 
 /**
@@ -24,7 +24,7 @@ export function hasFiles(disk: Pick<Disk, 'listSync'>, dir: string): boolean {
  * that are nearly full.
  */
 export class FileFolders {
-  /** Sorted: RocketMQ chooses a folder by its position in this order. */
+  /** The writable folders, sorted by name: RocketMQ chooses a folder by its position in this order. */
   readonly #writable: readonly string[]
   /** The writable folders, then the read-only ones. */
   readonly all: readonly string[]
@@ -53,7 +53,7 @@ export class FileFolders {
     const names: string[] = []
     for (const dir of this.all) {
       for (const name of disk.listSync(dir)) {
-        if (!isInSequence(name)) continue
+        if (!isSequenceFileName(name)) continue
         const other = this.#dirs.get(Number(name))
         if (other !== undefined) {
           throw new MqError(

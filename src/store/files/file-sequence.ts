@@ -1,7 +1,7 @@
 import { errnoOf, isOutOfFiles, MqError } from '../../base/errors.ts'
-import type { WornDisk } from '../../base/host/worn/worn-disk.ts'
+import type { LossTolerantDisk } from '../../base/host/worn/worn-disk.ts'
 import type { Disk, File } from '../../base/host.ts'
-import { type FileFolders, isInSequence } from './file-folders.ts'
+import { type FileFolders, isSequenceFileName } from './file-folders.ts'
 import { sizeOfFiles } from './file-size.ts'
 import type { HandlePool, HandleUse } from './handle-pool.ts'
 import type { Range } from './range-set.ts'
@@ -22,8 +22,8 @@ export interface HoleRule {
   readonly accepts: (start: number) => boolean
 }
 
-/** A disk that may be able to report lost data. */
-type MaybeWorn = Disk & Partial<Pick<WornDisk, 'hasLost'>>
+/** A disk that may also be able to report which data its device has lost. */
+type LossReportingDisk = Disk & Partial<Pick<LossTolerantDisk, 'hasLost'>>
 
 const NO_HOLES: HoleRule = { has: () => false, accepts: () => false }
 
@@ -34,9 +34,9 @@ const NO_HOLES: HoleRule = { has: () => false, accepts: () => false }
  */
 export class FileSequence {
   readonly dir: string
-  /** Sees all reads except the raw ones. Set for the files of a log. */
+  /** Verifies the bytes of every read except the raw ones. Set for the files of a log. */
   check: ReadCheck | undefined
-  readonly #disk: MaybeWorn
+  readonly #disk: LossReportingDisk
   readonly #handles: HandlePool
   readonly #entryBytes: number | undefined
   /** Set if the files are spread over several folders. */
@@ -53,14 +53,14 @@ export class FileSequence {
   /** Whether files were created or deleted since `syncNames`. */
   #hasNewNames = false
   /** Whether syncing the folder has failed: later syncs would not make these names durable. */
-  #hasLostNames = false
+  #hasFailedDirSync = false
 
   /**
    * @param parts `entryBytes`: existing files of another size are accepted if they hold whole
    *   entries
    */
   constructor(parts: {
-    disk: MaybeWorn
+    disk: LossReportingDisk
     handles: HandlePool
     dir: string
     fileBytes: number
@@ -92,7 +92,7 @@ export class FileSequence {
   load(repairsFrom = Number.POSITIVE_INFINITY, holes: HoleRule = NO_HOLES): void {
     this.#starts = []
     const found = this.#folders?.load(this.#disk) ?? this.#disk.listSync(this.dir)
-    const names = found.filter(isInSequence)
+    const names = found.filter(isSequenceFileName)
     if (this.#entryBytes !== undefined) {
       const rule = { setBytes: this.#fileBytes, entryBytes: this.#entryBytes }
       this.#fileBytes = sizeOfFiles(this.#disk, this.dir, names, rule)
@@ -110,12 +110,12 @@ export class FileSequence {
       const mayBeShort = index === names.length - 1 || start + this.fileBytes > repairsFrom
       this.#checkSize(start, mayBeShort || holes.has(start))
     }
-    // the previous process may have been killed after creating a file and before syncing its name
+    // The previous process may have been killed after creating a file and before syncing its name.
     if (repairsFrom !== Number.POSITIVE_INFINITY && !this.isEmpty) this.#hasNewNames = true
   }
 
   /** Lets the next `syncNames` sync the folders if a file begins at or after this offset. */
-  doubtNamesFrom(offset: number): void {
+  markNamesUnsyncedFrom(offset: number): void {
     if ((this.#starts.at(-1) ?? -1) >= offset) this.#hasNewNames = true
   }
 
@@ -212,14 +212,14 @@ export class FileSequence {
     if (this.isEmpty) this.#disk.mkdirSync(dir)
     const file = this.#handles.create(this.pathOf(start))
     file.truncateSync(this.fileBytes)
-    // copied to keep the array at its exact length: most queues have one file, and `push` would
-    // reserve room for 17 elements
+    // Copy the array to keep it at its exact length. Most queues have one file, and `push` would reserve room for 17
+    // elements.
     this.#starts = [...this.#starts, start]
     this.#hasNewNames = true
     return file
   }
 
-  /** Durably creates the files that a range lacks before the first one and after the last one. */
+  /** Durably creates the missing files before the first and after the last one, so that the sequence covers a range. */
   cover({ from, end }: Range): void {
     if (from >= end || (this.has(from) && this.has(end - 1))) return
     if (this.isEmpty) this.create(this.startOf(from))
@@ -245,12 +245,12 @@ export class FileSequence {
    * @throws the disk's error, and from then on at every call
    */
   syncNames(): void {
-    this.#checkNames()
+    this.#throwIfDirSyncFailed()
     if (!this.#hasNewNames) return
     try {
       for (const dir of this.#dirs) this.#disk.syncDirSync(dir)
     } catch (error) {
-      this.#hasLostNames = !isOutOfFiles(error)
+      this.#hasFailedDirSync = !isOutOfFiles(error)
       throw error
     }
     this.#hasNewNames = false
@@ -258,28 +258,28 @@ export class FileSequence {
 
   /** Whether created or deleted names are not yet durable. */
   get hasNewNames(): boolean {
-    return this.#hasNewNames || this.#hasLostNames
+    return this.#hasNewNames || this.#hasFailedDirSync
   }
 
   /** Like `syncNames`, but asynchronous. Calls must not overlap. */
-  async syncNamesLater(): Promise<void> {
-    this.#checkNames()
+  async syncNamesAsync(): Promise<void> {
+    this.#throwIfDirSyncFailed()
     if (!this.#hasNewNames) return
-    // names added from here on are left to the next call
+    // Clear the flag first, so that names added during the sync are left to the next call.
     this.#hasNewNames = false
     try {
       for (const dir of this.#dirs) await this.#disk.syncDir(dir)
     } catch (error) {
-      // the folder was deleted in the meantime
+      // The folder was deleted in the meantime, so there is nothing to sync.
       if (errnoOf(error) === 'ENOENT' && this.isEmpty) return
       if (isOutOfFiles(error)) this.#hasNewNames = true
-      else this.#hasLostNames = true
+      else this.#hasFailedDirSync = true
       throw error
     }
   }
 
-  #checkNames(): void {
-    if (!this.#hasLostNames) return
+  #throwIfDirSyncFailed(): void {
+    if (!this.#hasFailedDirSync) return
     throw new MqError(
       'internal',
       `could not sync the file names in ${this.dir}; restart the broker to recover them`,
@@ -303,11 +303,11 @@ export class FileSequence {
         throw error
       }
     }
-    this.#deleted(start)
+    this.#onFileDeleted(start)
     this.syncNames()
   }
 
-  /** Renames a file to the first one. Reads that are under way still get the former content. */
+  /** Replaces the first file with the file at `path`. Reads that are under way still get the old content. */
   replaceFirst(path: string): void {
     this.#handles.close(this.pathOf(this.firstOffset))
     this.#disk.renameSync(path, this.pathOf(this.firstOffset))
@@ -315,7 +315,7 @@ export class FileSequence {
   }
 
   /** Drops cached paths: a new file with the same start may be created in another folder. */
-  #deleted(start: number): void {
+  #onFileDeleted(start: number): void {
     this.#hasNewNames = true
     this.#folders?.forget(start)
     if (start === this.#usedStart) this.#usedStart = -1
@@ -326,7 +326,7 @@ export class FileSequence {
     for (const start of this.#starts) {
       this.#handles.close(this.pathOf(start))
       this.#disk.unlinkSync(this.pathOf(start))
-      this.#deleted(start)
+      this.#onFileDeleted(start)
     }
     this.#starts = []
   }
@@ -391,7 +391,7 @@ export class FileSequence {
       this.#handles.close(path)
       this.#disk.unlinkSync(path)
       this.#starts.pop()
-      this.#deleted(last)
+      this.#onFileDeleted(last)
       this.syncNames()
       deleted.push(path)
     }
@@ -428,15 +428,15 @@ export class FileSequence {
    * @returns bytes read; fewer at the end of the sequence
    */
   readSync(target: Buffer, offset: number): number {
-    return this.#checked(target, offset, this.readRawSync(target, offset))
+    return this.#verifyRead(target, offset, this.readRawSync(target, offset))
   }
 
-  /** See `ReadCheck.isDamaged`. */
+  /** Whether an earlier read has found a record in this range to mismatch the log's checksums. */
   isDamaged(from: number, end: number): boolean {
     return this.check?.isDamaged(from, end) ?? false
   }
 
-  #checked(target: Buffer, offset: number, bytes: number): number {
+  #verifyRead(target: Buffer, offset: number, bytes: number): number {
     if (bytes > 0 && this.has(offset)) this.check?.verify(target.subarray(0, bytes), offset)
     return bytes
   }
@@ -467,7 +467,7 @@ export class FileSequence {
 
   /** Like `readSync`, but asynchronous and within one file. */
   async read(target: Buffer, offset: number): Promise<number> {
-    return this.#checked(target, offset, await this.readRaw(target, offset))
+    return this.#verifyRead(target, offset, await this.readRaw(target, offset))
   }
 
   /** Like `read`, for callers that check the bytes themselves. */
@@ -530,10 +530,10 @@ export function writeAll(file: File, bytes: Buffer, position: number): void {
   while (done < bytes.length) done += file.writeSync([bytes.subarray(done)], position + done)
 }
 
-/** Shared, because each large buffer brings a full garbage collection closer. Nothing writes to it. */
+/** Shared read-only buffer of zeros. Each new large buffer would bring a full garbage collection closer. */
 let zeros = Buffer.alloc(0)
 
-/** Makes the disk allocate a part of a file. */
+/** Writes zeros to a part of a file, so that the file system allocates its blocks. */
 export function writeZeros(file: File, bytes: number, position: number): void {
   if (zeros.length < bytes) zeros = Buffer.alloc(bytes)
   writeAll(file, zeros.subarray(0, bytes), position)

@@ -14,7 +14,7 @@ interface Handle {
   readonly file: File
   readonly isWritable: boolean
   pins: number
-  /** Removed from the pool. The file is closed with the last pin. */
+  /** Whether the handle was removed from the pool. The file is closed when its last pin is released. */
   isClosed: boolean
 }
 
@@ -25,7 +25,7 @@ interface Handle {
 export class HandlePool {
   readonly #disk: Disk
   readonly #handlesMax: number
-  /** In order of use, least recently used first. */
+  /** The open files by path, least recently used first. */
   readonly #handles = new Map<string, Handle>()
   #newest: Handle | undefined
 

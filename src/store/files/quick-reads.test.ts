@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { QuickReads } from './quick-reads.ts'
+import { SyncReadPolicy } from './quick-reads.ts'
 
 describe('QuickReads', () => {
   it('allows reads near the end of the log only', () => {
-    const quick = new QuickReads({ monoMs: () => 0 }, { deviceReads: () => 0 }, () => 1000)
+    const quick = new SyncReadPolicy({ monoMs: () => 0 }, { deviceReads: () => 0 }, () => 1000)
     assert.deepEqual([quick.allows(0), quick.allows(1000), quick.allows(1001)], [true, true, false])
   })
 
@@ -35,7 +35,7 @@ describe('QuickReads', () => {
 })
 
 function timedReads(deviceReads: () => number | undefined): {
-  readonly quick: QuickReads
+  readonly quick: SyncReadPolicy
   readonly readFor: (ms: number) => number
   readonly pass: (ms: number) => void
 } {
@@ -43,7 +43,7 @@ function timedReads(deviceReads: () => number | undefined): {
   const pass = (ms: number): void => {
     nowMs += ms
   }
-  const quick = new QuickReads({ monoMs: () => nowMs }, { deviceReads }, () => 1000)
+  const quick = new SyncReadPolicy({ monoMs: () => nowMs }, { deviceReads }, () => 1000)
   const readFor = (ms: number): number =>
     quick.run(() => {
       pass(ms)

@@ -13,7 +13,7 @@ const PAUSE_MS = 1000
  * A slow read pauses synchronous reads, unless the device was not read: on a busy machine, a read
  * often only waits for a CPU core, many times per second.
  */
-export class QuickReads {
+export class SyncReadPolicy {
   readonly #clock: Pick<Clock, 'monoMs'>
   readonly #distanceMax: () => number
   readonly #disk: Pick<Disk, 'deviceReads'>
@@ -52,12 +52,12 @@ export class QuickReads {
       this.isReading = false
     }
     const endMs = this.#clock.monoMs()
-    if (endMs - beganMs > SLOW_MS && this.#mayBeDevice()) this.#pausedUntilMs = endMs + PAUSE_MS
+    if (endMs - beganMs > SLOW_MS && this.#mayHaveReadDevice()) this.#pausedUntilMs = endMs + PAUSE_MS
     return bytes
   }
 
   /** Whether this thread has read from the device since the previous slow read. */
-  #mayBeDevice(): boolean {
+  #mayHaveReadDevice(): boolean {
     const reads = this.#disk.deviceReads()
     const isSame = reads !== undefined && reads === this.#deviceReads
     this.#deviceReads = reads

@@ -14,7 +14,7 @@ export class RangeSet {
     for (const range of ranges) this.add(range)
   }
 
-  /** Ascending, and never adjacent. Later changes leave the result as it is. */
+  /** The ranges, ascending and never adjacent. The returned array is a snapshot that later changes do not affect. */
   get ranges(): readonly Range[] {
     return this.#ranges
   }

@@ -1,6 +1,6 @@
 import { errnoOf } from '../../base/errors.ts'
 import type { Disk, File } from '../../base/host.ts'
-import { replaceAloneSync } from '../../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../../base/lone-file.ts'
 import { filesIn } from './file-folders.ts'
 import { offsetName, writeAll } from './file-sequence.ts'
 
@@ -12,8 +12,8 @@ export class SideFolder {
   readonly dir: string
   readonly #disk: Disk
   readonly #unsynced = new Set<number>()
-  /** Files whose sync has failed. Another one could succeed without their pages, so they are replaced. */
-  readonly #failed = new Set<number>()
+  /** Files whose sync has failed. A second sync could succeed without their data, so they are rewritten instead. */
+  readonly #failedSyncs = new Set<number>()
   #hasNewNames = false
 
   constructor(disk: Disk, dir: string) {
@@ -26,12 +26,12 @@ export class SideFolder {
     return filesIn(this.#disk, this.dir).map(Number)
   }
 
-  /** 0 if there is no such file. */
+  /** Size of the side file for the log file that begins at `start`; 0 if there is none. */
   sizeOf(start: number): number {
     return this.#disk.statSync(this.#pathOf(start))?.sizeBytes ?? 0
   }
 
-  /** What the file lacks reads as zeros. */
+  /** Reads a part of a side file. Bytes beyond its end are returned as zeros. */
   read(start: number, position: number, bytes: number): Buffer {
     const content = Buffer.alloc(bytes)
     if (bytes === 0) return content
@@ -70,20 +70,20 @@ export class SideFolder {
     }
   }
 
-  /** Adds the files from this one on to the next `sync`. */
-  doubtFrom(first: number): void {
+  /** Adds the side files from this log offset on to the next `sync`. */
+  markUnsyncedFrom(first: number): void {
     for (const start of this.list().filter((each) => each >= first)) {
       this.#unsynced.add(start)
       this.#hasNewNames = true
     }
   }
 
-  /** Makes all writes durable, also those before a failure. */
+  /** Makes all writes durable, including those whose earlier sync has failed. */
   async sync(): Promise<void> {
-    for (const start of this.#failed) {
+    for (const start of this.#failedSyncs) {
       const bytes = this.sizeOf(start)
-      if (bytes > 0) replaceAloneSync(this.#disk, this.#pathOf(start), this.read(start, 0, bytes))
-      this.#failed.delete(start)
+      if (bytes > 0) replaceWithoutBackupSync(this.#disk, this.#pathOf(start), this.read(start, 0, bytes))
+      this.#failedSyncs.delete(start)
     }
     for (const start of [...this.#unsynced]) {
       if (!this.#unsynced.delete(start)) continue
@@ -92,7 +92,7 @@ export class SideFolder {
         file = this.#disk.openSync(this.#pathOf(start), 'write')
         await file.datasync()
       } catch (error) {
-        this.#failed.add(start)
+        this.#failedSyncs.add(start)
         throw error
       } finally {
         file?.closeSync()
@@ -108,7 +108,7 @@ export class SideFolder {
     }
   }
 
-  /** Deletes durably: a replica takes a file here as a sign that its log file should exist. */
+  /** Deletes side files durably, because a replica takes one as a sign that its log file should exist. */
   deleteBefore(offset: number): void {
     const starts = this.list().filter((each) => each < offset)
     for (const start of starts) {

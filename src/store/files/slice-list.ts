@@ -1,7 +1,7 @@
-import { empty } from '../../base/empty.ts'
+import { clearList } from '../../base/empty.ts'
 import { rangeOf } from '../../protocol/bytes/byte-view.ts'
 
-/** Memory for a larger copy is not kept. */
+/** Size of the reused buffer for joining slices. A larger copy gets a temporary buffer. */
 const JOINED_BYTES_MAX = 128 * 1024
 
 /** Ranges of buffers that form one run of bytes: the messages of a pull, without copying them. */
@@ -14,8 +14,8 @@ export class SliceList {
   #joined: Buffer | undefined
 
   clear(): void {
-    // drops the buffers, so that the last pull does not keep a chunk of the tail in memory
-    empty(this.buffers)
+    // Drop the buffer references, so that the last pull does not keep a chunk of the log's tail in memory.
+    clearList(this.buffers)
     this.count = 0
     this.bytes = 0
   }

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
-import { allLogDirs, type StorePlace } from '../store-settings.ts'
+import { allLogDirs, type StoreDirs } from '../store-settings.ts'
 import { INDEX_FOLDER, QUEUES_FOLDER } from './store-layout.ts'
 
 /**
@@ -10,7 +10,7 @@ import { INDEX_FOLDER, QUEUES_FOLDER } from './store-layout.ts'
  * @param wasCleanStop whether TernMQ has stopped cleanly here; existing folders are durable then
  * @throws the disk's error
  */
-export function makeStoreDirs({ disk, log }: Host, place: StorePlace, wasCleanStop: boolean): void {
+export function makeStoreDirs({ disk, log }: Host, place: StoreDirs, wasCleanStop: boolean): void {
   const { rootDir } = place
   const logDirs = allLogDirs(place)
   const dirs = [`${rootDir}/ternmq`, QUEUES_FOLDER.pathIn(rootDir), INDEX_FOLDER.pathIn(rootDir), ...logDirs]

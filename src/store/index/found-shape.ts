@@ -3,7 +3,7 @@ import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { HEADER_BYTES, IndexFile, type IndexShape, SLOT_BYTES } from './index-file.ts'
 import { ENTRY_BYTES } from './index-search.ts'
 
-/** Position of the next entry's number in the header. */
+/** Byte position of the entry counter in an index file's header. */
 const NEXT_ENTRY_AT = 36
 
 /**
@@ -14,7 +14,7 @@ const NEXT_ENTRY_AT = 36
  * @param narrow the `narrowShape` of the settings
  * @returns undefined if no shape fits
  */
-export function foundShape(
+export function detectIndexShape(
   disk: Disk,
   paths: readonly string[],
   set: IndexShape,
@@ -42,7 +42,7 @@ export function foundShape(
   }
 }
 
-/** Whether the slot of the newest entry points to that entry. */
+/** Whether a file has this shape (slot and entry counts): then the newest entry's hash slot points to that entry. */
 function isShapeOf(file: File, { slotCount, entryCount }: IndexShape, nextEntry: number): boolean {
   if (![slotCount, entryCount].every((count) => Number.isInteger(count) && count > 0)) return false
   if (nextEntry <= 1 || nextEntry > entryCount) return false

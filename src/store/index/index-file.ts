@@ -1,17 +1,17 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk, File } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
-import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, type WorkSlices } from '../../base/work-slices.ts'
 import { int32At, int64At, putInt32, putInt64 } from '../../protocol/bytes/big-endian.ts'
 import { setInt64, viewOf } from '../../protocol/bytes/byte-view.ts'
-import type { EntryChecksums, OpenGroup } from '../files/entry-checksums.ts'
+import type { EntryChecksums, RunningChecksum } from '../files/entry-checksums.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import { ENTRY_BYTES, type IndexHit, type IndexPeriod, IndexSearch, LOG_OFFSET_AT } from './index-search.ts'
 
 /** Number of slots and entries of an index file (settings maxHashSlotNum and maxIndexNum). */
 export interface IndexShape {
   readonly slotCount: number
-  /** Entry 0 is never used, so that a full file has one entry fewer. */
+  /** Number of entry positions. Entry 0 is never used, so a full file has one entry fewer. */
   readonly entryCount: number
 }
 
@@ -21,13 +21,13 @@ const PAGE_SLOTS = 1024
 const PAGE_BYTES = PAGE_SLOTS * SLOT_BYTES
 const TAIL_ENTRIES = 4096
 
-/** A narrow file has one slot for this many bytes of a log file, but enough for short chains. */
+/** An index file with the `narrowShape` has one hash slot per this many log file bytes, but enough for short chains. */
 const LOG_BYTES_PER_SLOT = 32
 const NARROW_SLOTS_MIN = 65_536
 
 /**
- * The shape of new files in a store that sorts its log. A few thousand keys write all pages of slots, which must
- * therefore be smaller than a log file. The size of a file tells its shape: an odd count is unlike the usual settings.
+ * Index shape with fewer hash slots, for a store that sorts its log. A few thousand keys dirty all slot pages, so these
+ * must be smaller than a log file. The slot count is odd, so that the file size identifies this shape.
  */
 export function narrowShape({ entryCount, slotCount }: IndexShape, logFileBytes: number): IndexShape {
   const narrow = Math.max(logFileBytes / LOG_BYTES_PER_SLOT, NARROW_SLOTS_MIN) | 1
@@ -60,7 +60,7 @@ export class IndexFile {
    * Whether a datasync has failed. On ext4 the file may never save new data again, and must be
    * deleted.
    */
-  isInDoubt = false
+  hasFailedSync = false
   beginMs = 0
   endMs = 0
   beginOffset = 0
@@ -68,20 +68,20 @@ export class IndexFile {
   usedSlotCount = 0
   /** Number of the next entry. The first is 1. */
   nextEntry = 1
-  /** Gets the entries that are written. */
+  /** Receives the written entries and computes their checksums. */
   checksums: EntryChecksums | undefined
-  readonly #group: OpenGroup = { crc: 0, next: -1 }
-  /** During `sumOfSlots`: the first page that it has not added yet, and its sum. */
-  #summing: { page: number; sum: number } | undefined
+  readonly #runningChecksum: RunningChecksum = { crc: 0, next: -1 }
+  /** During `sumOfSlots`: the next page to add, and the sum so far. */
+  #slotSumProgress: { page: number; sum: number } | undefined
   readonly #shape: IndexShape
   readonly #file: File
   /** Slots by page, in the file's format. */
   #pages: (Buffer | undefined)[] = []
   readonly #dirtyPages = new Set<number>()
-  /** 1 for the pages that `put` has added to that set. Much faster than a look at the set. */
-  readonly #isNoted: Uint8Array
+  /** 1 for each page that `put` has already added to `#dirtyPages`. Much faster than a lookup in that set. */
+  readonly #isPageDirty: Uint8Array
   /** Pages that the current flush still has to write, as they were when it began. */
-  #unsaved: Map<number, Buffer> | undefined
+  #pagesBeingFlushed: Map<number, Buffer> | undefined
   /** Whether the file is new, so that pages without entries need not be read. */
   #isNew = false
   /** Entries that are not in the file yet. Allocated with the first one. */
@@ -100,7 +100,7 @@ export class IndexFile {
     this.path = path
     this.#file = file
     this.#shape = shape
-    this.#isNoted = new Uint8Array(Math.ceil(shape.slotCount / PAGE_SLOTS))
+    this.#isPageDirty = new Uint8Array(Math.ceil(shape.slotCount / PAGE_SLOTS))
   }
 
   static bytesOf(shape: IndexShape): number {
@@ -137,15 +137,21 @@ export class IndexFile {
   }
 
   get isDirty(): boolean {
-    return this.#dirtyPages.size > 0 || this.#unsaved !== undefined || this.nextEntry !== this.#flushedEntry
+    return (
+      this.#dirtyPages.size > 0 ||
+      this.#pagesBeingFlushed !== undefined ||
+      this.nextEntry !== this.#flushedEntry
+    )
   }
 
   get isFull(): boolean {
     return this.#isEnded || this.nextEntry >= this.#shape.entryCount
   }
 
-  /** See `IndexService.endFileAbove`. */
-  endAbove(bytes: number, slotCountMax: number): void {
+  /**
+   * Marks the file as full if it has over `slotCountMax` slots, or its entries exceed both `bytes` and the slots' size.
+   */
+  markFullIfAbove(bytes: number, slotCountMax: number): void {
     const bytesMax = Math.max(bytes, this.#shape.slotCount * SLOT_BYTES)
     this.#isEnded ||= this.nextEntry * ENTRY_BYTES > bytesMax || this.#shape.slotCount > slotCountMax
     if (this.#isEnded && !this.isDirty) this.release()
@@ -153,7 +159,7 @@ export class IndexFile {
 
   /** Loads the slot of a key, so that a later `put` is fast. */
   prepare(keyHash: number): void {
-    this.#ownPage(((keyHash % this.#shape.slotCount) / PAGE_SLOTS) | 0)
+    this.#writablePage(((keyHash % this.#shape.slotCount) / PAGE_SLOTS) | 0)
   }
 
   /** Adds an entry. The file must not be full. */
@@ -193,16 +199,16 @@ export class IndexFile {
     const flush = ++this.#flushCount
     const header = this.#header()
     const unsaved = this.#takeDirty()
-    this.#unsaved = unsaved
+    this.#pagesBeingFlushed = unsaved
     this.#writeTail()
     await this.#sync()
     const writes = this.#savePages(unsaved)
-    // if the file becomes full in the meantime, a synchronous flush may write all of this
+    // Stop if a synchronous flush has written everything, which happens when the file becomes full meanwhile.
     while (flush === this.#flushCount && !writes.next().done) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     }
     if (flush !== this.#flushCount) return
-    this.#unsaved = undefined
+    this.#pagesBeingFlushed = undefined
     if (int32At(header, 36) > 1) writeAll(this.#file, header, 0)
     await this.#sync()
     this.#flushedEntry = int32At(header, 36)
@@ -211,8 +217,8 @@ export class IndexFile {
   /** Like `flush`, but synchronous. */
   flushSync(): void {
     this.#flushCount++
-    for (const page of this.#unsaved?.keys() ?? []) this.#dirtyPages.add(page)
-    this.#unsaved = undefined
+    for (const page of this.#pagesBeingFlushed?.keys() ?? []) this.#dirtyPages.add(page)
+    this.#pagesBeingFlushed = undefined
     this.#writeTail()
     this.#syncSync()
     runToEnd(this.#savePages(this.#takeDirty()))
@@ -247,7 +253,7 @@ export class IndexFile {
       for (let at = 0; at < slots.length; at += SLOT_BYTES) {
         const number = int32At(slots, at)
         if (number >= this.nextEntry) {
-          putInt32(slots, at, this.#counted(number))
+          putInt32(slots, at, this.#newestKeptEntry(number))
           this.#dirtyPages.add(page)
         }
         if (int32At(slots, at) !== 0) this.usedSlotCount++
@@ -278,13 +284,13 @@ export class IndexFile {
     const summing = { page: 0, sum: 0 }
     const slotsBytes = this.#shape.slotCount * SLOT_BYTES
     const buffer = Buffer.alloc(Math.min(slotsBytes, SUM_PAGES * PAGE_BYTES))
-    this.#summing = summing
+    this.#slotSumProgress = summing
     try {
       while (summing.page * PAGE_BYTES < slotsBytes) {
         const read = buffer.subarray(0, slotsBytes - summing.page * PAGE_BYTES)
         const pages = this.#pages
         await this.#file.read(read, this.#pageAt(summing.page))
-        // pages may have been written and released during the read
+        // Read again if pages were written and released during the read.
         if (pages !== this.#pages) continue
         for (let at = 0; at < read.length; at += PAGE_BYTES, summing.page++)
           summing.sum = (summing.sum + sumOf(pages[summing.page] ?? read.subarray(at, at + PAGE_BYTES))) | 0
@@ -292,11 +298,11 @@ export class IndexFile {
       }
       return summing.sum
     } finally {
-      this.#summing = undefined
+      this.#slotSumProgress = undefined
     }
   }
 
-  isInTime(range: { beginMs: number; endMs: number }): boolean {
+  overlapsPeriod(range: { beginMs: number; endMs: number }): boolean {
     return this.nextEntry > 1 && range.beginMs <= this.endMs && range.endMs >= this.beginMs
   }
 
@@ -313,7 +319,7 @@ export class IndexFile {
     try {
       await this.#file.datasync()
     } catch (error) {
-      this.isInDoubt = true
+      this.hasFailedSync = true
       throw error
     }
   }
@@ -322,7 +328,7 @@ export class IndexFile {
     try {
       this.#file.datasyncSync()
     } catch (error) {
-      this.isInDoubt = true
+      this.hasFailedSync = true
       throw error
     }
   }
@@ -360,34 +366,33 @@ export class IndexFile {
     if (known) return known
     const slots = Buffer.alloc(Math.min(PAGE_BYTES, this.#shape.slotCount * SLOT_BYTES - page * PAGE_BYTES))
     if (!this.#isNew) this.#file.readSync(slots, this.#pageAt(page))
-    // allocated at full length: filled from the middle, V8 would store the array as a slower
-    // dictionary
+    // Allocate the array at full length. If it were filled from the middle, V8 would store it as a slower dictionary.
     if (this.#pages.length === 0)
       this.#pages = new Array<undefined>(Math.ceil(this.#shape.slotCount / PAGE_SLOTS)).fill(undefined)
     this.#pages[page] = slots
     return slots
   }
 
-  /** Returns a page that may be changed. */
-  #ownPage(page: number): Buffer {
+  /** Returns a slot page that may be changed. Copies it first if a running flush still has to write it. */
+  #writablePage(page: number): Buffer {
     const slots = this.#page(page)
-    if (this.#unsaved?.get(page) !== slots) return slots
+    if (this.#pagesBeingFlushed?.get(page) !== slots) return slots
     const copy = Buffer.from(slots)
     this.#pages[page] = copy
     return copy
   }
 
-  /** @returns the previous value of the slot */
+  /** Points a hash slot to an entry. @returns the previous value of the slot */
   #setSlot(slot: number, number: number): number {
     const page = (slot / PAGE_SLOTS) | 0
-    const slots = this.#ownPage(page)
+    const slots = this.#writablePage(page)
     const at = (slot % PAGE_SLOTS) * SLOT_BYTES
     const before = int32At(slots, at)
     putInt32(slots, at, number)
-    const summing = this.#summing
+    const summing = this.#slotSumProgress
     if (summing && page >= summing.page) summing.sum = (summing.sum + before - number) | 0
-    if (this.#isNoted[page] === 0) this.#dirtyPages.add(page)
-    this.#isNoted[page] = 1
+    if (this.#isPageDirty[page] === 0) this.#dirtyPages.add(page)
+    this.#isPageDirty[page] = 1
     return before
   }
 
@@ -407,7 +412,7 @@ export class IndexFile {
   #takeDirty(): Map<number, Buffer> {
     const pages = [...this.#dirtyPages].sort((a, b) => a - b)
     this.#dirtyPages.clear()
-    this.#isNoted.fill(0)
+    this.#isPageDirty.fill(0)
     return new Map(pages.map((page) => [page, this.#page(page)]))
   }
 
@@ -437,11 +442,11 @@ export class IndexFile {
     const entries = this.#tail.subarray(0, count * ENTRY_BYTES)
     writeAll(this.#file, entries, this.#entryAt(this.#writtenEntry))
     const run = { entries, first: this.#writtenEntry - 1, offsetAt: LOG_OFFSET_AT }
-    this.checksums?.extend(this.#group, run, this.#shape.entryCount - 1)
+    this.checksums?.extend(this.#runningChecksum, run, this.#shape.entryCount - 1)
     this.#writtenEntry = this.nextEntry
   }
 
-  /** See `IndexEntries.upTo`. */
+  /** Returns the entry with this number and at most `countMax - 1` entries before it. */
   async #entriesUpTo(number: number, countMax: number): Promise<Buffer> {
     if (number >= this.#writtenEntry && this.#tail) {
       const end = (number + 1 - this.#writtenEntry) * ENTRY_BYTES
@@ -454,7 +459,7 @@ export class IndexFile {
   }
 
   /** Follows the chain of a dropped entry to the newest one that is kept. */
-  #counted(from: number): number {
+  #newestKeptEntry(from: number): number {
     const entry = Buffer.alloc(ENTRY_BYTES)
     let number = from
     while (number >= this.nextEntry) {

@@ -1,7 +1,7 @@
-import { temporaryOf } from '../../base/atomic-file.ts'
+import { temporaryPathOf } from '../../base/atomic-file.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import type { EntryChecksums } from '../files/entry-checksums.ts'
-import { foundShape } from './found-shape.ts'
+import { detectIndexShape } from './found-shape.ts'
 import { IndexFile, type IndexShape, narrowShape } from './index-file.ts'
 
 export interface IndexFolderParts {
@@ -16,7 +16,7 @@ export interface IndexFolderParts {
 
 /** Gives the files of the key index their names and shapes. All methods can throw the disk's error. */
 export class IndexFolder {
-  /** Whether new files have the `narrowShape`. */
+  /** Whether new index files get the `narrowShape`, which has fewer hash slots. */
   isNarrow = false
   /** Whether files were created since the last `sync`, by this process or by one that was killed. */
   hasNewNames = false
@@ -33,27 +33,27 @@ export class IndexFolder {
     return narrowShape(this.#shape, this.#parts.logFileBytes ?? 0)
   }
 
-  /** See `replace`. */
+  /** Path of the temporary packed copy that `replace` puts in place of the oldest index file. */
   get copyPath(): string {
-    return temporaryOf(this.#pathOf('packed'))
+    return temporaryPathOf(this.#pathOf('packed'))
   }
 
-  /** Oldest first. */
+  /** Names of the index files, oldest first. */
   names(): string[] {
     return this.#parts.disk.listSync(this.#parts.dir).filter((name) => /^\d{17}$/.test(name))
   }
 
-  /** '' without a file. */
+  /** Name of an index file; '' if `file` is undefined. */
   nameOf(file: IndexFile | undefined): string {
     return file?.path.slice(this.#parts.dir.length + 1) ?? ''
   }
 
-  /** Gives up a name. A saved position may have it, so new files get later ones. */
+  /** Marks a file name as used up. A saved index position may refer to it, so new files get later names. */
   retire(name: string): void {
     if (name > this.#retiredName) this.#retiredName = name
   }
 
-  /** Whether a later name was given up. */
+  /** Whether a name later than this file's was passed to `retire`. */
   isOutdated(file: IndexFile): boolean {
     return this.nameOf(file) < this.#retiredName
   }
@@ -61,7 +61,7 @@ export class IndexFolder {
   /** Creates new files with the shape of the existing ones: RocketMQ does not open a store with two shapes. */
   adoptShape(): void {
     const paths = this.names().map((name) => this.#pathOf(name))
-    const found = foundShape(this.#parts.disk, paths, this.#shape, this.narrowShape)
+    const found = detectIndexShape(this.#parts.disk, paths, this.#shape, this.narrowShape)
     if (found === undefined || found === this.#shape) return
     this.#shape = found
     const text = 'the existing key index differs from maxHashSlotNum and maxIndexNum; keeping its values'
@@ -103,7 +103,7 @@ export class IndexFolder {
     if (disk.statSync(this.copyPath)) disk.unlinkSync(this.copyPath)
   }
 
-  /** For a file whose messages are indexed again. */
+  /** Deletes an index file whose messages will be indexed again from the log. */
   delete(name: string): void {
     const path = this.#pathOf(name)
     this.#parts.log.info({ path }, 'deleted an index file; rebuilding it from the log')

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { Inflater } from '../../protocol/batch/batch-compression.ts'
 import { BatchAt } from '../../protocol/batch/batch-layout.ts'
 import { HeaderChoice, isPlainKey } from '../../protocol/batch/header-choice.ts'
-import { RecordWalk } from '../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../protocol/batch/record-walk.ts'
 import {
   batchCompressionOf,
   INDEXED,
@@ -12,7 +12,7 @@ import {
 } from '../../protocol/batch/stored-batch.ts'
 import { byteAt, int32At } from '../../protocol/bytes/big-endian.ts'
 import { javaHashCode, javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash.ts'
-import { BatchWalk } from '../../protocol/message/message-batch.ts'
+import { BatchCursor } from '../../protocol/message/message-batch.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 
@@ -22,10 +22,10 @@ const NUMBER_SIGN = 35
 
 const headers = new HeaderChoice()
 const inflater = new Inflater()
-const ofEntry = new PropertyScan()
+const batchEntryProperties = new PropertyScan()
 
-/** Where in `hashes` a hash with these low bits was added last. Only a hint, so all instances share it. */
-const lastPlaces = new Int32Array(1024)
+/** For the low bits of a hash, the index in `hashes` where such a hash was last added. A shared hint for dedup. */
+const lastIndexByHashBits = new Int32Array(1024)
 
 /** Hash of the prefix of every index key of a topic: `topic#`. */
 export function topicKeyHash(topic: string): number {
@@ -56,9 +56,9 @@ export class IndexKeys {
   count = 0
 
   /**
-   * @param topicHash see `topicKeyHash`
+   * @param topicHash hash of the prefix `topic#`
    * @param others properties that contain KEYS, if not `properties`
-   * @param tagged the same for TAGS
+   * @param tagged properties that contain TAGS, if not `properties`
    */
   collect(topicHash: number, properties: PropertyScan, others = properties, tagged = properties): void {
     this.count = 0
@@ -78,19 +78,19 @@ export class IndexKeys {
       const batch = properties.find(INDEXED) < 0 ? undefined : recordBatchOf(record)
       if (batch) this.#addRecords(topicHash, batch)
     } catch (error) {
-      // a machine that lacks a codec must still recover and copy its log. Readers of the batch report the error
+      // A machine without the batch's codec must still recover and replicate its log. Readers report the error.
       if (!(error instanceof MqError)) throw error
     }
   }
 
   /** Adds the keys of a message of a RocketMQ batch, whose properties are in `[at, end)`. */
   addEntry(topicHash: number, buffer: Buffer, at: number, end: number): void {
-    ofEntry.read(buffer, at, end)
-    this.#addAll(topicHash, ofEntry, ofEntry, ofEntry)
+    batchEntryProperties.read(buffer, at, end)
+    this.#addAll(topicHash, batchEntryProperties, batchEntryProperties, batchEntryProperties)
   }
 
   #addEntries(topicHash: number, entries: Buffer): void {
-    const walk = new BatchWalk()
+    const walk = new BatchCursor()
     walk.begin(entries)
     while (walk.next()) this.addEntry(topicHash, entries, walk.propertiesAt, walk.propertiesEnd)
   }
@@ -98,7 +98,7 @@ export class IndexKeys {
   #addRecords(topicHash: number, batch: Buffer): void {
     const compression = batchCompressionOf(batch)
     const records = inflater.inflate(compression, batch.subarray(BatchAt.RECORDS), INFLATED_BYTES_MAX)
-    const walk = new RecordWalk(true).begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
+    const walk = new KafkaRecordCursor(true).begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
     while (walk.next()) this.addRecord(topicHash, walk)
   }
 
@@ -113,7 +113,7 @@ export class IndexKeys {
   }
 
   /** Adds the keys of a record of a Kafka batch. All keys of a batch point to the batch. */
-  addRecord(topicHash: number, record: RecordWalk): void {
+  addRecord(topicHash: number, record: KafkaRecordCursor): void {
     const { buffer, keyAt, keyBytes } = record
     if (isPlainKey(buffer, keyAt, keyAt + keyBytes))
       this.#addOnce(hashOf(topicHash, buffer, keyAt, keyAt + keyBytes))
@@ -129,12 +129,12 @@ export class IndexKeys {
     )
   }
 
-  /** Leaves out most repetitions. The others do no harm. */
+  /** Adds a hash unless it was recently added. The duplicates that this misses do no harm. */
   #addOnce(hash: number): void {
-    const slot = hash & (lastPlaces.length - 1)
-    const place = lastPlaces[slot] as number
+    const slot = hash & (lastIndexByHashBits.length - 1)
+    const place = lastIndexByHashBits[slot] as number
     if (place < this.count && this.hashes[place] === hash) return
-    lastPlaces[slot] = this.count
+    lastIndexByHashBits[slot] = this.count
     this.#push(hash)
   }
 

@@ -6,13 +6,13 @@ import { ENTRY_BYTES, LOG_OFFSET_AT, lastEntryBefore } from './index-search.ts'
 
 const READ_ENTRIES = 4096
 
-interface Packing {
+interface PackingOptions {
   readonly disk: Disk
   readonly slices: WorkSlices
-  /** Of the copy. */
+  /** Path at which the packed copy is written. */
   readonly path: string
   readonly shape: IndexShape
-  /** Entries before this log offset are dead. */
+  /** Entries that point before this log offset are dead and are left out. */
   readonly minOffset: number
   readonly freedBytesMin: number
 }
@@ -25,14 +25,14 @@ interface Packing {
  */
 export async function packIndexFile(
   file: IndexFile,
-  packing: Packing,
+  packing: PackingOptions,
 ): Promise<'copied' | 'skipped' | 'damaged'> {
   const { disk, freedBytesMin, minOffset, path, shape, slices } = packing
   const { nextEntry, slotCount } = file
   const bytes = nextEntry * ENTRY_BYTES + slotCount * SLOT_BYTES
   if (nextEntry === 1 || bytes - shape.slotCount * SLOT_BYTES < freedBytesMin) return 'skipped'
   const lastDead = await lastEntryBefore(file, minOffset)
-  // the last dead entry stays: the scrubber checks whether it is a damaged live one
+  // Keep the last dead entry, because the scrubber checks whether it is really a damaged live one.
   const firstKept = Math.max(lastDead, 2)
   const keptBytes = (nextEntry - firstKept) * ENTRY_BYTES + shape.slotCount * SLOT_BYTES
   if (bytes - keptBytes < Math.max(freedBytesMin, keptBytes / 2)) return 'skipped'
@@ -40,7 +40,7 @@ export async function packIndexFile(
   if (!(await isInOrder(file, lastDead + 1))) return 'damaged'
   const copy = IndexFile.create(disk, path, shape, undefined)
   try {
-    // all times count from that of the first entry, so it stays
+    // Keep the first entry, because the times of all entries are relative to it.
     putAll(copy, await file.entries(1, 1), file.beginMs)
     copy.beginMs = file.beginMs
     for (let from = firstKept; from < nextEntry; from += READ_ENTRIES)
@@ -54,7 +54,7 @@ export async function packIndexFile(
   }
 }
 
-/** Checks the entries before `end`. A damaged one can pass for a dead one, and the copy would show no sign of that. */
+/** Whether the entries before `end` are in log order. A damaged entry could pass for dead and be dropped unnoticed. */
 async function isInOrder(file: IndexFile, end: number): Promise<boolean> {
   let last = file.beginOffset
   for (let from = 1; from < end; from += READ_ENTRIES) {
@@ -71,7 +71,7 @@ async function isInOrder(file: IndexFile, end: number): Promise<boolean> {
 
 function putAll(copy: IndexFile, entries: Buffer, beginMs: number): void {
   for (let at = 0; at < entries.length; at += ENTRY_BYTES) {
-    // a damaged hash must still have a slot
+    // Clear the sign bit, so that even a damaged hash maps to a slot.
     const hash = int32At(entries, at) & 0x7fffffff
     copy.put(hash, int64At(entries, at + LOG_OFFSET_AT), beginMs + 1000 * int32At(entries, at + 12))
   }

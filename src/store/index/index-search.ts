@@ -6,12 +6,9 @@ export const ENTRY_BYTES = 20
 /** Position of the log offset in an entry. */
 export const LOG_OFFSET_AT = 4
 
-/**
- * A tag can have millions of entries in one slot. A search that has made this many reads continues
- * with runs of entries.
- */
+/** After this many single-entry reads, a search reads entries in bulk. A tag can have millions in one slot. */
 const SINGLE_READS_MAX = 64
-const RUN_ENTRIES = 4096
+const BULK_READ_ENTRIES = 4096
 
 /** Position of a message that may have the requested key. */
 export interface IndexHit {
@@ -19,7 +16,7 @@ export interface IndexHit {
   readonly storedMs: number
 }
 
-/** Store times, both inclusive. */
+/** The range of store times to search, both ends inclusive. */
 export interface IndexPeriod {
   readonly beginMs: number
   readonly endMs: number
@@ -58,8 +55,8 @@ export class IndexSearch {
   readonly #file: IndexEntries
   readonly #keyHash: number
   readonly #period: IndexPeriod
-  /** Entries of the last read along the chain, and the number of the first. */
-  #run: Buffer = Buffer.alloc(0)
+  /** The entries from the last read along the hash chain. `#first` is the number of the first one. */
+  #loadedEntries: Buffer = Buffer.alloc(0)
   #first = Number.POSITIVE_INFINITY
   #readCount = 0
 
@@ -80,11 +77,11 @@ export class IndexSearch {
     while (number > 0 && hits.length < countMax) {
       if (number < this.#first) await this.#load(number)
       const at = (number - this.#first) * ENTRY_BYTES
-      const storedMs = this.#storedMs(number, this.#run, at)
+      const storedMs = this.#storedMs(number, this.#loadedEntries, at)
       if (this.#isEarlier(storedMs)) break
-      if (int32At(this.#run, at) === this.#keyHash && storedMs <= this.#period.endMs)
-        hits.push({ physicalOffset: int64At(this.#run, at + 4), storedMs })
-      number = this.#before(number)
+      if (int32At(this.#loadedEntries, at) === this.#keyHash && storedMs <= this.#period.endMs)
+        hits.push({ physicalOffset: int64At(this.#loadedEntries, at + 4), storedMs })
+      number = this.#previousInChain(number)
     }
     return hits
   }
@@ -99,9 +96,9 @@ export class IndexSearch {
     let [number, scanAt] = [newest, last]
     while (number > last && scanAt > 0) {
       await this.#load(number)
-      while (number > last && number >= this.#first) number = this.#before(number)
+      while (number > last && number >= this.#first) number = this.#previousInChain(number)
       if (number <= last || this.#readCount < SINGLE_READS_MAX) continue
-      const run = await this.#file.upTo(scanAt, RUN_ENTRIES)
+      const run = await this.#file.upTo(scanAt, BULK_READ_ENTRIES)
       const found = this.#newestIn(run, scanAt)
       if (found !== undefined) return found
       scanAt -= run.length / ENTRY_BYTES
@@ -109,7 +106,7 @@ export class IndexSearch {
     return number > last ? 0 : number
   }
 
-  /** @returns the newest entry of the slot in a run; 0 if the period begins after it; else undefined */
+  /** Returns the slot's newest entry among those read; 0 if the period begins after them; else undefined. */
   #newestIn(run: Buffer, last: number): number | undefined {
     for (let at = run.length - ENTRY_BYTES, number = last; at >= 0; at -= ENTRY_BYTES, number--) {
       if (this.#isEarlier(this.#storedMs(number, run, at))) return 0
@@ -126,24 +123,27 @@ export class IndexSearch {
     return ((await storedMsAt?.(int64At(entry, 4))) ?? storedMs) > endMs
   }
 
-  /** Seconds are rounded down, so the whole first second is included. */
+  /** Whether an entry is before the period. Entry times are rounded down, so the whole first second is included. */
   #isEarlier(storedMs: number): boolean {
     return storedMs + 999 < this.#period.beginMs
   }
 
-  /** RocketMQ counts the seconds of the first entry from the end of the previous file. */
+  /** Store time of an entry. Ignores the first entry's seconds, which RocketMQ counts from the previous file's end. */
   #storedMs(number: number, entries: Buffer, at: number): number {
     return this.#file.beginMs + (number === 1 ? 0 : int32At(entries, at + 12) * 1000)
   }
 
-  /** Follows the chain from an entry of the run. A damaged link ends it. */
-  #before(number: number): number {
-    const before = int32At(this.#run, (number - this.#first) * ENTRY_BYTES + 16)
+  /** Number of the previous entry in the hash chain of a loaded entry; 0 if the link is damaged. */
+  #previousInChain(number: number): number {
+    const before = int32At(this.#loadedEntries, (number - this.#first) * ENTRY_BYTES + 16)
     return before < number ? before : 0
   }
 
   async #load(number: number): Promise<void> {
-    this.#run = await this.#file.upTo(number, this.#readCount++ < SINGLE_READS_MAX ? 1 : RUN_ENTRIES)
-    this.#first = number + 1 - this.#run.length / ENTRY_BYTES
+    this.#loadedEntries = await this.#file.upTo(
+      number,
+      this.#readCount++ < SINGLE_READS_MAX ? 1 : BULK_READ_ENTRIES,
+    )
+    this.#first = number + 1 - this.#loadedEntries.length / ENTRY_BYTES
   }
 }

@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import type { IndexFile } from './index-file.ts'
 import { IndexFolder, type IndexFolderParts } from './index-folder.ts'
@@ -18,7 +18,7 @@ const UNFLUSHED_FULL_MAX = 4
 
 const WRITES_PER_SLICE = 64
 
-/** How often a rebuild or `pack` looks whether a flush has ended. */
+/** Interval at which a rebuild or `pack` polls whether a running flush has ended. */
 const FLUSH_POLL_MS = 50
 
 /** State up to which the index is durable. Saved with the store's positions. */
@@ -55,7 +55,7 @@ export class IndexService {
   readonly #folder: IndexFolder
   readonly #logFileBytes: number
   #packCount = 0
-  /** Oldest first. */
+  /** The open index files, oldest first. */
   #files: IndexFile[] = []
   #isFlushing = false
   #position = NO_POSITION
@@ -94,7 +94,7 @@ export class IndexService {
   reopen(): void {
     if (this.#isFlushing) throw new MqError('busy', 'a flush of the index is under way')
     const position = this.#position
-    const doubtful = this.#files.find(({ isInDoubt }) => isInDoubt)
+    const doubtful = this.#files.find(({ hasFailedSync }) => hasFailedSync)
     this.close()
     if (doubtful)
       for (const name of this.#folder.names())
@@ -102,7 +102,7 @@ export class IndexService {
     this.#open(position, true)
   }
 
-  /** Oldest first. */
+  /** The open index files, oldest first. */
   get files(): readonly IndexFile[] {
     return this.#files
   }
@@ -122,7 +122,7 @@ export class IndexService {
   }
 
   /**
-   * Stops the index, and lets it end before a log offset. `IndexCatchUp` then adds the rest again.
+   * Stops the index, and truncates it before a log offset. `IndexCatchUp` then adds the rest again.
    * @throws MqError busy during a flush; the disk's error
    */
   goBackTo(offset: number): void {
@@ -145,8 +145,7 @@ export class IndexService {
     const { file, nextEntry, logEnd } = this.#position
     if (!this.#files.some((each) => each.nextEntry > 1)) return logEnd
     const isUnchanged = file === this.#newestName && nextEntry === this.#files.at(-1)?.nextEntry
-    // if later files are gone, the last message may have lost some of its keys with them: it is
-    // indexed again
+    // If later files are gone, the last message may have lost some of its keys with them. So it is indexed again.
     return Math.max(isUnchanged ? this.endOffset : this.endOffset + 1, logEnd)
   }
 
@@ -178,7 +177,8 @@ export class IndexService {
    * @throws the disk's error
    */
   putAgain(hashes: Int32Array, at: number, count: number, physicalOffset: number, storedMs: number): void {
-    for (let i = 0; i < count; i++) this.#writable().put(hashes[at + i] as number, physicalOffset, storedMs)
+    for (let i = 0; i < count; i++)
+      this.#writableFile().put(hashes[at + i] as number, physicalOffset, storedMs)
   }
 
   /** Offset of the last message with a key. */
@@ -212,11 +212,11 @@ export class IndexService {
     const hits: IndexHit[] = []
     const packCount = this.#packCount
     for (const file of [...this.#files].reverse()) {
-      if (!file.isInTime(query) || file.isClosed) continue
+      if (!file.overlapsPeriod(query) || file.isClosed) continue
       try {
         pushAll(hits, await file.select(hash, query, query.countMax - hits.length))
       } catch (error) {
-        // the file may have expired during the read
+        // Ignore the error if the file was closed because it expired during the read.
         if (!file.isClosed) throw error
       }
       if (hits.length >= query.countMax) break
@@ -257,12 +257,12 @@ export class IndexService {
   }
 
   /**
-   * Ends the newest file if it is not narrow, or if its entries exceed this size and that of its slots, so that it can
-   * be deleted soon. Only for a store that has sorted its log: RocketMQ cannot read the files that follow.
+   * Marks the newest file as full if it lacks the `narrowShape`, or its entries exceed both `bytes` and the size of its
+   * slots. It can then be deleted soon. Only after the log was sorted: RocketMQ cannot read later files.
    */
   endFileAbove(bytes: number): void {
     this.#folder.isNarrow = true
-    this.#files.at(-1)?.endAbove(bytes, this.#folder.narrowShape.slotCount)
+    this.#files.at(-1)?.markFullIfAbove(bytes, this.#folder.narrowShape.slotCount)
   }
 
   /**
@@ -290,7 +290,7 @@ export class IndexService {
   }
 
   /**
-   * Replaces the oldest file by a narrow copy without its dead entries, if that frees enough. Call `trim` before.
+   * Replaces the oldest file by a copy with fewer slots and no dead entries, if that frees enough. Call `trim` first.
    * @throws the disk's error
    */
   async pack(minOffset: number, freedBytesMin: number): Promise<void> {
@@ -298,7 +298,7 @@ export class IndexService {
     const { copyPath: path, narrowShape: shape } = this.#folder
     this.#folder.deleteCopy()
     if (!file?.isFull || file.isDirty || file.endOffset < minOffset) return
-    const slices = new WorkSlices(this.#clock, WRITES_PER_SLICE * STEPS_PER_READING)
+    const slices = new WorkSlices(this.#clock, WRITES_PER_SLICE * STEPS_PER_CLOCK_READ)
     const packing = { disk: this.#disk, slices, path, shape, minOffset, freedBytesMin }
     try {
       const outcome = await packIndexFile(file, packing)
@@ -316,7 +316,7 @@ export class IndexService {
     this.#packCount++
     try {
       const copy = folder.replace(file)
-      copy.endAbove(0, 0)
+      copy.markFullIfAbove(0, 0)
       this.#files[0] = copy
       if (this.#position.file === folder.nameOf(file))
         this.#position = this.#positionAt(this.#position.logEnd, copy)
@@ -357,7 +357,7 @@ export class IndexService {
       this.#folder.delete(this.#folder.nameOf(newest))
     }
     this.#resetPosition()
-    // a file that a power loss brings back would pass for the index of the messages that follow the cut
+    // Sync the deletions: a file that reappeared after a power loss would pass for the index of newer messages.
     if (hasLater) this.#folder.sync()
     return true
   }
@@ -392,8 +392,7 @@ export class IndexService {
     }
     if (position === undefined) return
     const newest = this.#files.at(-1)
-    // the newest files are missing, as after a failed sync: their messages are indexed again after
-    // the remaining ones
+    // The newest files are missing, as after a failed sync. Their messages are indexed again after the remaining ones.
     if (this.#newestName !== position.file) this.#resetPosition()
     else if (newest && (isCrash || newest.nextEntry !== position.nextEntry)) newest.rewind(position)
     this.#endIfOutdated()
@@ -406,25 +405,25 @@ export class IndexService {
     this.#endIfOutdated()
   }
 
-  /** After a crash, a saved position with a later name could not undo a partial flush of the newest file. */
+  /** Marks the newest file as full if a saved position may name a later one, which could not undo a partial flush. */
   #endIfOutdated(): void {
     const newest = this.#files.at(-1)
-    if (newest && this.#folder.isOutdated(newest)) newest.endAbove(0, 0)
+    if (newest && this.#folder.isOutdated(newest)) newest.markFullIfAbove(0, 0)
   }
 
-  #writable(): IndexFile {
+  #writableFile(): IndexFile {
     const newest = this.#files.at(-1)
     if (newest && !newest.isFull) return newest
-    this.#boundUnflushed()
+    this.#limitUnflushedFiles()
     const next = this.#folder.createAfter(newest)
     this.#files.push(next)
     return next
   }
 
   async #flushFile(file: IndexFile): Promise<void> {
-    // the file's messages expired while other files were flushed
+    // The file's messages have expired while other files were flushed.
     if (file.isClosed) return
-    await file.flush(new WorkSlices(this.#clock, WRITES_PER_SLICE * STEPS_PER_READING))
+    await file.flush(new WorkSlices(this.#clock, WRITES_PER_SLICE * STEPS_PER_CLOCK_READ))
     if (file.isFull && !file.isDirty) file.release()
   }
 
@@ -432,7 +431,7 @@ export class IndexService {
    * Full files are written by the next asynchronous flush. If they are created faster than that,
    * writes the oldest synchronously.
    */
-  #boundUnflushed(): void {
+  #limitUnflushedFiles(): void {
     const unflushed = this.#files.filter(({ isDirty }) => isDirty)
     const [oldest] = unflushed
     if (!oldest || unflushed.length <= UNFLUSHED_FULL_MAX) return

@@ -9,7 +9,7 @@ import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { CQ_ENTRY_BYTES, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
-import type { QuickReads } from '../files/quick-reads.ts'
+import type { SyncReadPolicy } from '../files/quick-reads.ts'
 import type { MessageLookup } from './message-lookup.ts'
 import { HEAD_BYTES, type RecordLookup, storedMsIn } from './record-lookup.ts'
 import type { SealedRecords } from './sealed-records.ts'
@@ -24,7 +24,7 @@ interface Parts {
   readonly reader: LogReader
   readonly lookup: RecordLookup
   readonly messages: () => MessageLookup
-  readonly quick: QuickReads
+  readonly quick: SyncReadPolicy
 }
 
 /** Files of the log or of a queue. */
@@ -41,15 +41,15 @@ export class AsyncLookup {
     this.#parts = parts
   }
 
-  /** @returns undefined when there is none */
+  /** Returns the entry of a queue offset from the log or from segments; undefined if there is none. */
   async entry(queue: ConsumeQueue, queueOffset: number): Promise<QueueEntry | undefined> {
     const entry = queueOffset < queue.sealedEnd ? undefined : await this.#logEntry(queue, queueOffset)
-    // the record may have been sorted meanwhile
+    // Check again: the record may have been moved to a segment during the read.
     return queueOffset < queue.sealedEnd ? this.#parts.sealed.entry(queue, queueOffset) : entry
   }
 
   /**
-   * Log offset of the next record of a queue; a lower bound if it is remote.
+   * Log offset of a queue's first record from an offset on; a lower bound if the record is only in the bucket.
    * @returns undefined if there is none, or it waits for its repair
    */
   async positionFrom(queue: ConsumeQueue, queueOffset: number): Promise<number | undefined> {
@@ -61,7 +61,7 @@ export class AsyncLookup {
     if (!block) return undefined
     const [first] = recordsIn(block.records)
     if (!first) return this.positionFrom(queue, sealedEnd)
-    // a segment does not know the positions of a batch's deleted messages
+    // Skip the deleted first messages of a batch, because a segment cannot find a record by their log offsets.
     const skipped = this.hasLeftLog(first.physicalOffset) ? block.from - first.queueOffset : 0
     return first.physicalOffset + Math.max(skipped, 0)
   }
@@ -71,7 +71,7 @@ export class AsyncLookup {
     const { found } = await queue.entries.search(queueOffset, (at) =>
       this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0)),
     )
-    // a filler may have replaced the entry meanwhile
+    // A filler may have replaced the entry during the search, so look it up again.
     return found && found.bytes !== FILLER_SIZE ? found : queue.logEntry(queueOffset)
   }
 
@@ -79,7 +79,7 @@ export class AsyncLookup {
   async storedMs(physicalOffset: number, bytes = HEAD_BYTES): Promise<number | undefined> {
     const head = bytes >= HEAD_BYTES ? await this.#readLog(physicalOffset, HEAD_BYTES) : undefined
     if (head && int64At(head, 28) === physicalOffset) return storedMsIn(head)
-    const sorted = await this.#sortedAt(physicalOffset)?.catch(unlessWaiting)
+    const sorted = await this.#recordInSegmentsAt(physicalOffset)?.catch(unlessWaiting)
     if (sorted || physicalOffset < this.#parts.log.minOffset) return sorted && storedMsIn(sorted)
     return this.#parts.lookup.storedMsOf({ physicalOffset, bytes, tagsCode: 0 })
   }
@@ -95,8 +95,8 @@ export class AsyncLookup {
     return entry && this.storedMs(entry.physicalOffset, entry.bytes)
   }
 
-  /** Like `storedMsAt`, for reports. It estimates the time of a remote record. */
-  async roughMsAt(queue: ConsumeQueue, queueOffset: number): Promise<number | undefined> {
+  /** Like `storedMsAt`, for reports. Estimates the time of a record that is only in the bucket. */
+  async estimatedStoredMsAt(queue: ConsumeQueue, queueOffset: number): Promise<number | undefined> {
     return this.#parts.sealed.remoteMs(queue, queueOffset) ?? this.storedMsAt(queue, queueOffset)
   }
 
@@ -105,16 +105,16 @@ export class AsyncLookup {
     return this.#parts.messages().loadAt(physicalOffset, (at) => this.storedAt(at))
   }
 
-  /** The message of an offset before `queue.sealedEnd`, as compaction has left it. */
+  /** Reads the message at an offset before `queue.sealedEnd` from a segment, as compaction has left it. */
   async sealedMessage(queue: ConsumeQueue, queueOffset: number): Promise<Buffer | undefined> {
     const { messages, sealed } = this.#parts
     const { records } = await sealed.reads.block(queue, queueOffset, queueOffset + 1)
     if (records.length === 0) return undefined
     await messages().load(records)
-    return messages().within(records, queueOffset)
+    return messages().messageIn(records, queueOffset)
   }
 
-  /** See `MessageStore.loadRecord`. */
+  /** Reads a record of known length, unchecked. Undefined if it has expired or is only in the bucket. */
   async loadRecord(physicalOffset: number, bytes: number): Promise<Buffer | undefined> {
     const { log, reader } = this.#parts
     try {
@@ -122,21 +122,21 @@ export class AsyncLookup {
     } catch (error) {
       if (physicalOffset >= log.minOffset) throw error
     }
-    // as with the log, the caller waits when it needs the record
+    // Ignore a pending repair here. As with the log, the caller waits for it when it needs the record.
     return this.#parts.sealed.reads.recordAt(physicalOffset, true).catch(unlessWaiting)
   }
 
-  /** See `RecordLookup.hasLeftLog`. */
+  /** Whether the log no longer has this offset, so that only a segment can have its record. */
   hasLeftLog(position: number): boolean {
     return this.#parts.lookup.hasLeftLog(position)
   }
 
-  #sortedAt(position: number): Promise<Buffer | undefined> | undefined {
+  #recordInSegmentsAt(position: number): Promise<Buffer | undefined> | undefined {
     const { lookup, sealed } = this.#parts
     return lookup.hasLeftLog(position) ? sealed.reads.recordAt(position) : undefined
   }
 
-  /** See `MessageLookup.matching`. */
+  /** Yields the messages of a stored record whose properties `isWanted` accepts, last first. */
   matching(stored: Buffer, isWanted: (properties: PropertyScan) => boolean): AsyncGenerator<Buffer> {
     return this.#parts.messages().matching(stored, isWanted)
   }
@@ -144,7 +144,7 @@ export class AsyncLookup {
   /** Like `RecordLookup.recordAt`, but the result stays valid. */
   async storedAt(physicalOffset: number): Promise<Buffer | undefined> {
     const { lookup } = this.#parts
-    const sorted = await this.#sortedAt(physicalOffset)
+    const sorted = await this.#recordInSegmentsAt(physicalOffset)
     if (sorted) return Buffer.from(sorted)
     const head = await this.#readLog(physicalOffset, 8)
     if (head && !lookup.isHeadAt(physicalOffset, head)) return undefined
@@ -168,7 +168,7 @@ export class AsyncLookup {
     return isBeforeAll ? 0 : Math.max(last, 0)
   }
 
-  /** Store times never decrease along a queue, even if the wall clock was set back. */
+  /** Binary search for the first offset whose store time fulfils a condition. Store times never decrease in a queue. */
   async #firstStored(queue: ConsumeQueue, fulfils: (storedMs: number) => boolean): Promise<number> {
     const { sealedEnd } = queue
     const sorted = sealedEnd > 0 ? await this.#parts.sealed.reads.firstStored(queue, fulfils) : undefined
@@ -183,13 +183,13 @@ export class AsyncLookup {
         return storedMs !== undefined && fulfils(storedMs)
       },
     )
-    // records that were sorted meanwhile may have been in neither search
+    // Search again if records have moved to a segment meanwhile, because both searches may have missed them.
     if (queue.sealedEnd > sealedEnd && first <= queue.sealedEnd) return this.#firstStored(queue, fulfils)
-    // messages may have expired during the search
+    // Messages may have expired during the search, so clamp the result.
     return Math.min(Math.max(first, queue.logStart), queue.maxOffset)
   }
 
-  /** @returns undefined unless the range is to be read from the files of the log */
+  /** Reads a range from the log files. Undefined if the range is in memory, lost, or outside the durable log. */
   async #readLog(offset: number, bytes: number): Promise<Buffer | undefined> {
     const { holes, log, reader } = this.#parts
     const isInFiles = offset >= log.minOffset && offset + bytes <= log.durableEnd && !holes.has(offset)
@@ -199,14 +199,14 @@ export class AsyncLookup {
   }
 
   /**
-   * @param logOffset shows how old the data is
+   * @param logOffset shows the age of the data, which decides whether a synchronous read is tried
    * @returns undefined if the files do not have the range, or no longer
    */
   async #read(files: Files, offset: number, bytes: number, logOffset: number): Promise<Buffer | undefined> {
     if (!files.has(offset)) return undefined
     const target = Buffer.allocUnsafe(bytes)
     try {
-      const count = this.#readQuickly(files, target, offset, logOffset) ?? (await files.read(target, offset))
+      const count = this.#tryReadSync(files, target, offset, logOffset) ?? (await files.read(target, offset))
       return count === bytes ? target : undefined
     } catch (error) {
       if (files.has(offset)) throw error
@@ -214,12 +214,12 @@ export class AsyncLookup {
     }
   }
 
-  #readQuickly(files: Files, target: Buffer, offset: number, logOffset: number): number | undefined {
+  #tryReadSync(files: Files, target: Buffer, offset: number, logOffset: number): number | undefined {
     const { log, quick } = this.#parts
     try {
       return quick.allows(log.end - logOffset) ? quick.run(() => files.readSync(target, offset)) : undefined
     } catch {
-      // the asynchronous read meets the same error and reports it
+      // The asynchronous read hits the same error and reports it.
       return undefined
     }
   }

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import { inflatedLater } from '../../protocol/batch/batch-compression.ts'
-import { BatchFault } from '../../protocol/batch/batch-fault.ts'
+import { decompressRecordsAsync } from '../../protocol/batch/batch-compression.ts'
+import { BatchError } from '../../protocol/batch/batch-fault.ts'
 import { BatchAt } from '../../protocol/batch/batch-layout.ts'
 import { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import {
@@ -14,35 +14,35 @@ import {
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 
-/** Room for two of the largest batches. */
+/** Maximum size of the cache: room for two of the largest unpacked batches. */
 const CACHE_BYTES_MAX = 40 * 1024 * 1024
 const CACHE_COUNT_MAX = 2048
 
 const MESSAGES_PER_SLICE = 4096
 const BODY_CRC_AT = 8
 
-interface Cached {
+interface CachedBatch {
   readonly batch: BatchMessages
-  /** Of the stored record. Compaction puts another one at the same position. */
+  /** Size of the stored record. It tells the batch from a compacted version at the same log offset. */
   readonly bytes: number
   readonly crc: number
 }
 
 /**
  * The batches that were unpacked last, because a consumer needs many reads for one. Records that are passed must be
- * valid batches of this store. Unpacking throws BatchFault if a codec is missing.
+ * valid batches of this store. Unpacking throws BatchError if a codec is missing.
  */
 export class BatchCache {
   /** Memory in use. */
   bytes = 0
-  /** Whether the last batch has displaced another. Readers that have lost theirs then use `reload`. */
+  /** Whether the last added batch has evicted another. Readers whose batch was evicted then use `reload`. */
   isFull = false
-  /** For all long work on batches. */
+  /** Time slicer shared by all long work on batches, so that it yields to the event loop. */
   readonly slices: WorkSlices
-  /** By log position, least recently used first. */
-  readonly #cached = new Map<number, Cached>()
+  /** The unpacked batches by log offset, least recently used first. */
+  readonly #cached = new Map<number, CachedBatch>()
   /** Resolves when all loads so far have ended. */
-  #ended: Promise<unknown> = Promise.resolve()
+  #loadsEnded: Promise<unknown> = Promise.resolve()
 
   constructor(clock: Clock) {
     this.slices = new WorkSlices(clock, MESSAGES_PER_SLICE)
@@ -57,25 +57,25 @@ export class BatchCache {
     return cached.batch
   }
 
-  /** Like `find`, also for a record from outside the log. */
-  known({ at, buffer, bytes, physicalOffset }: RecordScan): BatchMessages | undefined {
+  /** Like `find`, but also compares the body CRC, so it is safe for a record from outside the log. */
+  findByRecord({ at, buffer, bytes, physicalOffset }: RecordScan): BatchMessages | undefined {
     const isSame = this.#cached.get(physicalOffset)?.crc === int32At(buffer, at + BODY_CRC_AT)
     return isSame ? this.find(physicalOffset, bytes) : undefined
   }
 
-  /** Unpacks a batch of any size now. */
+  /** Unpacks a batch of any size synchronously. */
   unpack(record: RecordScan): BatchMessages {
-    return this.known(record) ?? this.#add(record)
+    return this.findByRecord(record) ?? this.#add(record)
   }
 
-  /** @returns undefined if the batch needs `load` */
+  /** Unpacks a small batch synchronously. Undefined if the batch needs the asynchronous `load`. */
   unpackQuickly(record: RecordScan): BatchMessages | undefined {
     const batch = recordBatchOf(record)
     try {
-      return this.known(record) ?? this.#add(record, batch && recordsOf(batch, QUICK_BYTES_MAX))
+      return this.findByRecord(record) ?? this.#add(record, batch && recordsOf(batch, QUICK_BYTES_MAX))
     } catch (error) {
-      // `load` reports the faults other than the size
-      if (error instanceof BatchFault) return undefined
+      // The batch is too large or faulty. `load` handles the first case and reports the second.
+      if (error instanceof BatchError) return undefined
       throw error
     }
   }
@@ -85,26 +85,26 @@ export class BatchCache {
    * @param stored must not change meanwhile
    */
   load(stored: Buffer): Promise<BatchMessages> {
-    return this.#inTurn(() => this.#load(stored))
+    return this.#runSerially(() => this.#load(stored))
   }
 
   /**
-   * Like `load`, for a reader whose batch was displaced. While it waits, others finish their batches. Otherwise
-   * more readers than there is room for would unpack a batch for each read.
-   * @param read is called in its turn, so waiting needs no memory
+   * Like `load`, for a reader whose batch was evicted. Its wait lets other readers finish their batches. Otherwise,
+   * with more readers than the cache has room for, every read would unpack a batch.
+   * @param read is called only when this load starts, so waiting needs no memory
    */
   reload(read: () => Promise<Buffer | undefined>): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#runSerially(async () => {
       const stored = await read()
       if (stored) await this.#load(stored)
-      // its next read must not wait again, also if that needs another batch
+      // Clear the flag, so that this reader's next read does not wait again, even for another batch.
       this.isFull = false
     })
   }
 
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#ended.then(() => this.slices.pause()).then(work)
-    this.#ended = Promise.allSettled([result]).then(() => undefined)
+  #runSerially<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#loadsEnded.then(() => this.slices.pause()).then(work)
+    this.#loadsEnded = Promise.allSettled([result]).then(() => undefined)
     return result
   }
 
@@ -112,9 +112,12 @@ export class BatchCache {
     const record = new RecordScan()
     record.readChecked(stored, 0)
     const batch = recordBatchOf(record)
-    if (!batch || this.known(record)) return this.unpack(record)
+    if (!batch || this.findByRecord(record)) return this.unpack(record)
     const packed = batch.subarray(BatchAt.RECORDS)
-    return this.#add(record, await inflatedLater(batchCompressionOf(batch), packed, INFLATED_BYTES_MAX))
+    return this.#add(
+      record,
+      await decompressRecordsAsync(batchCompressionOf(batch), packed, INFLATED_BYTES_MAX),
+    )
   }
 
   #add(record: RecordScan, inflated?: Buffer): BatchMessages {

@@ -7,10 +7,10 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 /** Bytes of a record up to and including its sysFlag. */
 const HEAD_BYTES = 40
 
-/** Each head costs the caller a read. A batch with more forged ones hides only its own messages. */
+/** Maximum candidates to yield, as each costs a read. A batch with more forged headers hides only its own messages. */
 const HEADS_MAX = 4
 
-/** Few batches have more messages than the first distance. */
+/** How far to search backwards, in two steps. Few batches have more messages than the first distance. */
 const DISTANCES = [4096, BATCH_COUNT_MAX]
 
 /**
@@ -22,7 +22,7 @@ export function* batchHeadsBefore(
   log: CommitLog,
   position: number,
 ): Generator<{ at: number; bytes: number }, void, void> {
-  // a record is in one file, and in one chunk of the tail
+  // A record lies in one log file and in one memory chunk, so the search can stop at its start.
   const chunk = log.tail.find(position)
   const first = chunk?.base ?? log.files.startOf(position)
   let [end, left] = [position, HEADS_MAX]

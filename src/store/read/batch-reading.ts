@@ -10,20 +10,20 @@ import type { BatchCache } from './batch-cache.ts'
 /** One read unpacks and builds about this many bytes, also if its filter rejects them all. */
 const WORK_BYTES_MAX = 2 * 1024 * 1024
 
-/** The fixed cost of a message, as bytes. */
+/** Fixed cost of building one message, in bytes counted toward `WORK_BYTES_MAX`. */
 const MESSAGE_WORK_BYTES = 512
 
 const MEMORY_BYTES = 256 * 1024
 
 /** The part of a `MessageReader` that turns stored batches into messages, and limits that work for each read. */
 export class BatchReading {
-  /** Set if this read must end. The reader can continue after it. */
+  /** Set if this read must end early. The reader awaits this function and then continues. */
   load: (() => Promise<void>) | undefined
   readonly #cache: BatchCache
   readonly #log: LogReader
   readonly #scan = new RecordScan()
   #workBytes = 0
-  /** Has the messages of this read, and is reused by the next. */
+  /** Buffer for the messages that this read has built. The next read reuses it. */
   #memory: Buffer | undefined
   #memoryEnd = 0
 
@@ -54,37 +54,37 @@ export class BatchReading {
   mustWait(queue: TopicQueue, entry: QueueEntry, from: number): boolean {
     if (from === entry.queueOffset || !this.#cache.isFull) return false
     const kept = { ...entry }
-    this.load = () => this.#cache.reload(() => this.#storedOf(queue, kept))
+    this.load = () => this.#cache.reload(() => this.#readStoredBatch(queue, kept))
     return true
   }
 
-  async #storedOf(queue: TopicQueue, entry: QueueEntry): Promise<Buffer | undefined> {
+  async #readStoredBatch(queue: TopicQueue, entry: QueueEntry): Promise<Buffer | undefined> {
     const { bytes, physicalOffset } = entry
     try {
       const inTail = this.#log.inTail(physicalOffset, bytes)
       const stored = inTail ? Buffer.from(inTail) : await this.#log.read(physicalOffset, bytes)
-      return this.#validAt(stored, 0, queue, entry) && stored
+      return this.#validBatchAt(stored, 0, queue, entry) && stored
     } catch {
-      // the next read meets the same error and reports it, unless the record has left the log
+      // The next read hits the same error and reports it, unless the record has left the log.
       return undefined
     }
   }
 
   /** Returns the last record of `slices` if that is the valid batch of an entry. */
-  lastOf(slices: SliceList, queue: TopicQueue, entry: QueueEntry): RecordScan | undefined {
+  lastBatchOf(slices: SliceList, queue: TopicQueue, entry: QueueEntry): RecordScan | undefined {
     const { at, buffer } = slices.lastRange(entry.bytes)
-    return this.#validAt(buffer, at, queue, entry)
+    return this.#validBatchAt(buffer, at, queue, entry)
   }
 
-  #validAt(buffer: Buffer, at: number, queue: TopicQueue, entry: QueueEntry): RecordScan | undefined {
+  #validBatchAt(buffer: Buffer, at: number, queue: TopicQueue, entry: QueueEntry): RecordScan | undefined {
     const scan = this.#scan
     const isValid = scan.read(buffer, at, at + entry.bytes, entry.physicalOffset) === 'message'
     return isValid && scan.isBatch && isOfEntry(scan, queue, entry) ? scan : undefined
   }
 
-  /** @returns undefined if `load` must come first */
+  /** Unpacks a batch within this read's work limit. Undefined if the reader must await `load` first. */
   unpack(record: RecordScan): BatchMessages | undefined {
-    const known = this.#cache.known(record)
+    const known = this.#cache.findByRecord(record)
     if (known || !this.mayContinue()) return known
     const batch = this.#cache.unpackQuickly(record)
     if (batch) this.#workBytes += batch.bytes
@@ -92,7 +92,7 @@ export class BatchReading {
     return batch
   }
 
-  /** See `BatchMessages.draftOf`. */
+  /** Returns one message of a batch as a record draft, and counts the work for it. */
   draftOf(batch: BatchMessages, index: number): RecordDraft | undefined {
     const draft = batch.draftOf(index)
     if (draft) this.#workBytes += MESSAGE_WORK_BYTES + draft.propertiesEnd
@@ -124,7 +124,7 @@ export class BatchReading {
   }
 }
 
-/** A damaged entry can point to the batch of another one. */
+/** Whether a batch belongs to this queue entry. A damaged entry can point to another entry's batch. */
 function isOfEntry(
   batch: BatchMessages | RecordScan,
   { queueId, topic }: TopicQueue,

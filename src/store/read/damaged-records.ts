@@ -27,7 +27,7 @@ const KNOWN_MAX = 100_000
  * Maximum number of log lines about single records: more of them add nothing when a disk has lost
  * very many.
  */
-const LINES_MAX = 1000
+const LOG_LINES_MAX = 1000
 
 /**
  * Checks records read from the log's files, where a disk may have changed them. Readers skip
@@ -38,7 +38,7 @@ export class DamagedRecords {
   count = 0
   /** Why the last `isWhole` returned false. */
   reason = ''
-  /** The last record noted. */
+  /** The damaged record that was reported last. */
   newest: DamagedRecord | undefined
   /**
    * Parts of the log already known to be damaged. Records in them are skipped without a log line.
@@ -47,9 +47,9 @@ export class DamagedRecords {
   settled: readonly { readonly from: number; readonly end: number }[] = []
   readonly #log: Logger
   readonly #scan = new RecordScan()
-  /** By queue and offset, because several entries may point to the same record. */
-  readonly #known = new Map<string, RangeSet>()
-  #notedCount = 0
+  /** Queue offsets of the reported records, per queue. Not by log offset: several entries can point to one record. */
+  readonly #reportedOffsets = new Map<string, RangeSet>()
+  #reportedCount = 0
   #lineCount = 0
   readonly #check = new RecordCheck()
   #topic = ''
@@ -58,15 +58,15 @@ export class DamagedRecords {
     this.#log = log
   }
 
-  /** Whether a record was noted. Also true once so many were noted that no more are. */
+  /** Whether a record was reported as damaged. Always true once `KNOWN_MAX` records were reported. */
   isKnown({ topic, queueId }: TopicQueue, queueOffset: number): boolean {
-    if (this.#notedCount === KNOWN_MAX) return true
-    return this.#known.get(`${queueId}/${topic}`)?.overlaps(queueOffset, queueOffset + 1) === true
+    if (this.#reportedCount === KNOWN_MAX) return true
+    return this.#reportedOffsets.get(`${queueId}/${topic}`)?.overlaps(queueOffset, queueOffset + 1) === true
   }
 
   /**
-   * Whether `buffer` has the whole record of this place and queue at `at`. Sets `reason` if not.
-   * @param isVerified see `LogReader.isVerified`
+   * Whether `buffer` has the valid record of this queue entry at `at`. Sets `reason` if not.
+   * @param isVerified whether the bytes have matched the log's checksums, so that the body CRC can be skipped
    */
   isWhole(queue: TopicQueue, place: RecordPlace, buffer: Buffer, at: number, isVerified = false): boolean {
     this.#check.skipsBodies = isVerified
@@ -74,13 +74,13 @@ export class DamagedRecords {
     this.#setTopic(queue.topic)
     if (this.#check.isWhole(buffer, at, bytes, physicalOffset, queue.queueId, queueOffset))
       return this.#hasCount(buffer, at, place.count, place.tagsCode === ANY_TAG)
-    // records that the quick check does not recognise are checked in full
+    // Records that the quick check does not recognise are checked in full.
     const scan = this.#scan
     const kind = scan.read(buffer, at, at + bytes, physicalOffset)
     if (kind === 'message') {
       const isOfQueue = scan.queueId === queue.queueId && scan.queueOffset === queueOffset
       if (isOfQueue && scan.bytes === bytes && scan.topic === queue.topic) {
-        // files of the log begin at multiples of a sector
+        // Log files begin at multiples of the sector size, so the log offset can serve as the file position.
         if (!lacksSector(scan, physicalOffset))
           return this.#hasCount(buffer, at, place.count, place.tagsCode === ANY_TAG)
         this.reason = 'a part of it is lost'
@@ -93,7 +93,7 @@ export class DamagedRecords {
    * Whether `range` has the whole consecutive records of the queue's entries from `entries.at` on.
    * @param entries entries of the queue, the first that of `queueOffset`
    */
-  isRunWhole(
+  areRecordsWhole(
     queue: TopicQueue,
     queueOffset: number,
     entries: { readonly buffer: Buffer; readonly at: number; readonly count: number },
@@ -120,22 +120,22 @@ export class DamagedRecords {
   note(record: DamagedRecord): void {
     const { topic, queueId, queueOffset, physicalOffset } = record
     if (this.isKnown(record, queueOffset)) return
-    const known = this.#known.get(`${queueId}/${topic}`) ?? new RangeSet()
+    const known = this.#reportedOffsets.get(`${queueId}/${topic}`) ?? new RangeSet()
     const added = new RangeSet(known.outside({ from: queueOffset, end: endOf(record) }))
     known.add({ from: queueOffset, end: endOf(record) })
-    this.#known.set(`${queueId}/${topic}`, known)
-    this.#notedCount++
+    this.#reportedOffsets.set(`${queueId}/${topic}`, known)
+    this.#reportedCount++
     if (this.settled.some(({ from, end }) => physicalOffset >= from && physicalOffset < end)) return
     this.count += added.size
     this.newest = record
-    if (++this.#lineCount <= LINES_MAX)
+    if (++this.#lineCount <= LOG_LINES_MAX)
       this.#log.error(
         record,
         'skipped a message that is damaged on disk; check the whole store with ternmq store check',
       )
   }
 
-  /** Whether the whole record at `at` covers this many offsets. A batch of one message is no single record. */
+  /** Whether the record at `at` covers `count` offsets and matches `isBatch`. A batch of one is still a batch. */
   #hasCount(buffer: Buffer, at: number, count: number, isBatch: boolean): boolean {
     if (!isBatch && count === 1 && (int32At(buffer, at + SYS_FLAG_AT) & MessageSysFlag.INNER_BATCH) === 0)
       return true

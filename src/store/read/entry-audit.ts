@@ -11,13 +11,13 @@ import { entryFor, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 
 /** Maximum number of log lines about single entries. */
-const LINES_MAX = 100
+const LOG_LINES_MAX = 100
 
 interface Parts {
   readonly logger: Logger
   readonly queues: ConsumeQueueTable
   readonly tagsCode: TagsCode
-  /** See `MessageStore.recordOf`. */
+  /** Reads the stored record at a queue offset synchronously; undefined if it is damaged or gone. */
   readonly recordOf: (queue: ConsumeQueue, queueOffset: number) => Buffer | undefined
 }
 
@@ -45,14 +45,14 @@ export class EntryAudit {
   }
 
   /**
-   * Returns the right tags code of the whole record at `at`, and repairs its entry.
-   * @param found what the entry has
+   * Computes the correct tags code of the valid record at `at`, and repairs its entry if that differs.
+   * @param found the tags code in the entry
    */
   tagsCodeOf(queue: ConsumeQueue, found: number, buffer: Buffer, at: number): number {
     const record = this.#record
     record.readChecked(buffer, at)
     const { storeTimestampMs } = record
-    // the delays may have been others when the entry was written
+    // Accept any plausible due time, because the delay levels may have changed since the entry was written.
     if (queue.topic === SystemTopic.SCHEDULE && delaySecondsOf(found, storeTimestampMs) !== undefined)
       return found
     this.#properties.read(buffer, record.propertiesAt, record.propertiesEnd)
@@ -61,7 +61,7 @@ export class EntryAudit {
     return tagsCode
   }
 
-  /** Callers need a position also for a record that is lost, or waits for its repair. */
+  /** The entry of a record in a segment. Estimated if the record is lost or awaits repair: callers need a position. */
   #sealedEntry(queue: ConsumeQueue, queueOffset: number): QueueEntry | undefined {
     if (queueOffset < queue.localStart) return undefined
     try {
@@ -88,7 +88,7 @@ export class EntryAudit {
     const place = { topic: queue.topic, queueId: queue.queueId, queueOffset: entry.queueOffset }
     try {
       queues.writes.repair(queue, entry)
-      if (++this.repairedCount <= LINES_MAX)
+      if (++this.repairedCount <= LOG_LINES_MAX)
         logger.warn(place, 'repaired the tag hash or due time of a queue entry')
     } catch (error) {
       logger.warn(

@@ -35,7 +35,7 @@ export interface EntryReadingParts {
 /** Adds the log's records for the entries that `QueueReads` has just found to a selection, and checks them. */
 export class EntryReading {
   /** Whether the entries just found may have wrong tags codes. The filter then gets those of their records. */
-  isDoubted = false
+  areTagsUnverified = false
   readonly #selection: ReadSelection
   readonly #slices: SliceList
   readonly #entries: QueueReads
@@ -46,10 +46,10 @@ export class EntryReading {
   readonly #entryRepair: EntryRepair
   readonly #entryAudit: EntryAudit
   readonly #logEnd: () => number
-  /** Total size of the last run that was measured. */
-  #runBytes = 0
-  /** Whether this read has found a damaged record in a run. It then reads records one by one. */
-  #isCareful = false
+  /** Total size of the adjacent records that `#countAdjacent` has counted last. */
+  #adjacentBytes = 0
+  /** Whether this read has found damage among adjacent records. It then reads records one by one. */
+  #readsSingly = false
   /** Log offset of the last record that has failed its check in this read. All offsets of a lost batch may point there. */
   #failedAt = -1
   /** Log offset of the first lost record that this read has loaded and skipped, and the distance to the end of the last. */
@@ -71,7 +71,7 @@ export class EntryReading {
 
   /** Called before each read. */
   begin(): void {
-    this.#isCareful = false
+    this.#readsSingly = false
     this.#failedAt = -1
     this.#lostFrom = undefined
     this.#lostSpanBytes = 0
@@ -81,7 +81,7 @@ export class EntryReading {
    * Adds messages of the entries just found.
    * @returns the offset of the first message that was not taken, `end` when all were
    */
-  takeFound(queue: ConsumeQueue, from: number, end: number, request: ReadRequest): number {
+  addFoundMessages(queue: ConsumeQueue, from: number, end: number, request: ReadRequest): number {
     const { filter } = request
     const buffer = this.#entries.foundBuffer
     const holes = this.#holes.isNone ? undefined : this.#holes
@@ -91,56 +91,57 @@ export class EntryReading {
       const bytes = int32At(buffer, at + 8)
       if (bytes === FILLER_SIZE) continue
       const physicalOffset = int64At(buffer, at)
-      const isOther = filter && !this.isDoubted && !mayHave(filter, int64At(buffer, at + 12))
+      const isOther = filter && !this.areTagsUnverified && !mayMatchEntry(filter, int64At(buffer, at + 12))
       if (isOther && this.#isInLog(physicalOffset, bytes)) continue
       if (holes?.isLost(physicalOffset)) continue
-      const more = this.#takeRun(queue, offset, at, end - offset, request) - 1
+      const more = this.#addAdjacentRecords(queue, offset, at, end - offset, request) - 1
       if (more > 0) {
         offset += more
         at += more * CQ_ENTRY_BYTES
-      } else if (!this.#take(queue, offset, physicalOffset, bytes, at, request)) return offset
+      } else if (!this.#addMessage(queue, offset, physicalOffset, bytes, at, request)) return offset
     }
     return end
   }
 
   /**
-   * Adds a run of records at once, from an entry on: as many consecutive records as the limits
-   * allow, if all are in memory and none needs a look at its content.
+   * Adds records that are adjacent in the log in one step: as many as the limits allow, if all are in memory and no
+   * filter needs their content.
    * @returns the number of records; 0 if there would be only one
    */
-  #takeRun(
+  #addAdjacentRecords(
     queue: ConsumeQueue,
     queueOffset: number,
     entryAt: number,
     entryCount: number,
     request: ReadRequest,
   ): number {
-    if (this.#isCareful || this.isDoubted || request.filter?.matchesRecord || !this.#holes.isNone) return 0
-    if (!this.#isFollowed(entryAt, entryCount)) return 0
-    if (this.#selection.count < 2) this.#selection.noteLimits(request)
+    if (this.#readsSingly || this.areTagsUnverified || request.filter?.matchesRecord || !this.#holes.isNone)
+      return 0
+    if (!this.#isNextRecordAdjacent(entryAt, entryCount)) return 0
+    if (this.#selection.count < 2) this.#selection.setLimits(request)
     const offset = int64At(this.#entries.foundBuffer, entryAt)
     const countMax = this.#selection.countMaxAt(offset) - this.#selection.count
     const bytesMax = this.#selection.bytesMaxAt(offset) - this.#slices.bytes
-    const count = this.#measureRun(entryAt, Math.min(entryCount, countMax), bytesMax, request.filter)
+    const count = this.#countAdjacent(entryAt, Math.min(entryCount, countMax), bytesMax, request.filter)
     if (count < 2) return 0
     const slices = this.#slices
     const { count: countBefore, bytes: bytesBefore } = slices
     const endBefore = slices.lastEnd
-    if (!this.#log.locate(offset, this.#runBytes, slices)) return 0
+    if (!this.#log.locate(offset, this.#adjacentBytes, slices)) return 0
     const entries = { buffer: this.#entries.foundBuffer, at: entryAt, count }
     const isWhole =
-      this.#isAsWritten() ||
+      this.#isFromIntactMemory() ||
       !this.#damaged ||
-      this.#damaged.isRunWhole(
+      this.#damaged.areRecordsWhole(
         queue,
         queueOffset,
         entries,
-        slices.lastRange(this.#runBytes),
+        slices.lastRange(this.#adjacentBytes),
         this.#isVerified(),
       )
-    if (!isWhole || this.#failsChecksum(offset, this.#runBytes)) {
+    if (!isWhole || this.#failsChecksum(offset, this.#adjacentBytes)) {
       slices.cutTo(countBefore, endBefore, bytesBefore)
-      this.#isCareful = true
+      this.#readsSingly = true
       return 0
     }
     this.#selection.count += count
@@ -148,14 +149,14 @@ export class EntryReading {
   }
 
   /** Whether the record of the next entry directly follows that of this one. */
-  #isFollowed(entryAt: number, entryCount: number): boolean {
+  #isNextRecordAdjacent(entryAt: number, entryCount: number): boolean {
     const buffer = this.#entries.foundBuffer
     const end = int64At(buffer, entryAt) + int32At(buffer, entryAt + 8)
     return entryCount > 1 && int64At(buffer, entryAt + CQ_ENTRY_BYTES) === end
   }
 
-  /** Counts the consecutive records from an entry on, and sets `#runBytes` to their total size. */
-  #measureRun(
+  /** Counts the records that are adjacent in the log from an entry on, and sets `#adjacentBytes` to their size. */
+  #countAdjacent(
     entryAt: number,
     countMax: number,
     bytesMax: number,
@@ -174,7 +175,7 @@ export class EntryReading {
       if (filter && !filter.mayMatch(int64At(buffer, at + 12))) break
       runBytes += bytes
     }
-    this.#runBytes = runBytes
+    this.#adjacentBytes = runBytes
     return (at - entryAt) / CQ_ENTRY_BYTES
   }
 
@@ -182,7 +183,7 @@ export class EntryReading {
    * Adds one message, or skips a damaged one. Returns false when the batch is full, the message must
    * be loaded or repaired, or the filter has no time.
    */
-  #take(
+  #addMessage(
     queue: ConsumeQueue,
     queueOffset: number,
     physicalOffset: number,
@@ -197,21 +198,23 @@ export class EntryReading {
     const endBefore = slices.lastEnd
     if (!this.#mayAdd(physicalOffset, bytes, request)) return false
     if (!this.#log.locate(physicalOffset, bytes, slices))
-      return this.#awaitRecord(queue, { queueOffset, physicalOffset, bytes }, request)
+      return this.#scheduleLoadOrRepair(queue, { queueOffset, physicalOffset, bytes }, request)
     if (this.#failsChecksum(physicalOffset, bytes)) {
-      // zeros fail every check, also that of a caller
+      // Replace the record with zeros, which fail every later check, including the caller's own.
       slices.cutTo(count, endBefore, bytesBefore)
       slices.add(Buffer.alloc(bytes), 0, bytes)
     }
-    // an entry and a record that this process has written and still has in memory need no check
-    const isKnown = this.#isAsWritten() && queueOffset >= queue.trustedFrom
+    // An entry and a record that this process has written and still has in memory need no check.
+    const isKnown = this.#isFromIntactMemory() && queueOffset >= queue.trustedFrom
     const isWhole =
       isKnown ||
       this.#isLastWhole(queue, this.#entries.foundSpan ?? { queueOffset, count: 1, physicalOffset, bytes })
     const isOther =
-      isWhole && this.isDoubted && !mayHave(request.filter, this.#lastTagsCode(queue, bytes, entryAt))
+      isWhole &&
+      this.areTagsUnverified &&
+      !mayMatchEntry(request.filter, this.#lastTagsCode(queue, bytes, entryAt))
     const isShown = isWhole && !isOther && !this.#isLastWithheld(bytes, entryAt)
-    if (isShown && this.#selection.lastPasses(request, bytes)) this.#selection.count++
+    if (isShown && this.#selection.lastRecordPassesFilter(request, bytes)) this.#selection.count++
     else slices.cutTo(count, endBefore, bytesBefore)
     return isWhole || this.#skipsFailed(queue, queueOffset, physicalOffset, bytes)
   }
@@ -223,7 +226,7 @@ export class EntryReading {
     return isWithheld(buffer, at)
   }
 
-  /** Whether a record that has failed its check is known to be lost. */
+  /** Remembers a record that has failed its check, and returns whether it is known to be lost and can be skipped. */
   #skipsFailed(queue: ConsumeQueue, queueOffset: number, physicalOffset: number, bytes: number): boolean {
     this.#failedAt = physicalOffset
     this.#lostFrom ??= physicalOffset
@@ -234,7 +237,7 @@ export class EntryReading {
   /** Whether the limits of the read allow a record. */
   #mayAdd(physicalOffset: number, bytes: number, request: ReadRequest): boolean {
     if (this.#lostSpanBytes > LOST_SPAN_BYTES_MAX) return false
-    if (this.#selection.count === 1) this.#selection.noteLimits(request)
+    if (this.#selection.count === 1) this.#selection.setLimits(request)
     return this.#selection.hasRoom(physicalOffset, bytes) && !isOutOfTime(request)
   }
 
@@ -242,15 +245,21 @@ export class EntryReading {
    * Plans the load of a record that is not in memory, or the repair of its entry if no load can help.
    * @returns whether the record is known to be lost
    */
-  #awaitRecord(queue: ConsumeQueue, place: Omit<RecordPlace, 'count'>, request: ReadRequest): boolean {
+  #scheduleLoadOrRepair(
+    queue: ConsumeQueue,
+    place: Omit<RecordPlace, 'count'>,
+    request: ReadRequest,
+  ): boolean {
     const { bytes, physicalOffset, queueOffset } = place
     if (!this.#log.mayBeRecord(physicalOffset, bytes)) return this.isRecordLost(queue, queueOffset)
     if (this.#selection.count === 0) this.#loadRecords(physicalOffset, bytes, request)
     return false
   }
 
-  /** A copy of a damaged log has gaps in memory too. */
-  #isAsWritten(): boolean {
+  /**
+   * Whether the last range is from memory and the log has no damage. A replica can have copied damage in memory too.
+   */
+  #isFromIntactMemory(): boolean {
     return this.#log.isFromTail && this.#damage.isNone
   }
 
@@ -274,10 +283,7 @@ export class EntryReading {
     return bytes > 0 && physicalOffset >= this.#log.minOffset && physicalOffset + bytes <= this.#logEnd()
   }
 
-  /**
-   * Whether the record of an entry is known to be lost. As long as that is not known, `load` finds
-   * it out.
-   */
+  /** Whether the record of an entry is known to be lost. If not, schedules a repair attempt as the read's `load`. */
   isRecordLost(queue: ConsumeQueue, queueOffset: number): boolean {
     if (this.#entryRepair.isRecordLost(queue, queueOffset)) return true
     this.#selection.load ??= () => this.#entryRepair.repair(queue, queueOffset)
@@ -293,7 +299,7 @@ export class EntryReading {
   }
 
   #loadRecords(physicalOffset: number, bytes: number, request: ReadRequest): void {
-    this.#selection.noteLimits(request)
+    this.#selection.setLimits(request)
     this.#selection.load ??= this.#log.loaderOf(physicalOffset, bytes, {
       countMax: this.#selection.countMaxAt(physicalOffset),
       bytesMax: this.#selection.bytesMaxAt(physicalOffset),
@@ -301,7 +307,7 @@ export class EntryReading {
   }
 }
 
-/** The entry of a batch does not show the tags of its messages. */
-function mayHave(filter: MessageFilter | undefined, tagsCode: number): boolean {
+/** Whether a filter may accept an entry. Always true for a batch, whose entry does not show its messages' tags. */
+function mayMatchEntry(filter: MessageFilter | undefined, tagsCode: number): boolean {
   return tagsCode === ANY_TAG || !filter || filter.mayMatch(tagsCode)
 }

@@ -3,7 +3,7 @@ import type { Clock, Logger } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { AwaitsRepair, type LogDamage } from '../commit-log/log-damage.ts'
-import { passAll } from '../commit-log/log-gap.ts'
+import { skipAllGaps } from '../commit-log/log-gap.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -21,7 +21,7 @@ import type { RecordLookup } from './record-lookup.ts'
 const READS_MAX = 10
 
 /** Number of records checked before other work can run, and length of that pause. */
-const SLICE_RECORDS = 500
+const RECORDS_PER_SLICE = 500
 const PAUSE_MS = 1
 
 /** How long a reader waits for a repair from another replica before it gets an error, and tries again. */
@@ -56,7 +56,7 @@ export class EntryRepair {
   readonly #repairs = new Map<ConsumeQueue, Promise<void>>()
   /** The entry that was last found intact, and how often in a row. */
   #lastIntact: { readonly queue: ConsumeQueue; readonly queueOffset: number; count: number } | undefined
-  /** Records that were handed to the repairer. It can find them whole although they are not those of their entries. */
+  /** Log ranges already sent for repair. Not sent again: a range can be intact and still not match its entry. */
   readonly #reported = new RangeSet()
   #isStopped = false
 
@@ -88,7 +88,7 @@ export class EntryRepair {
 
   /** Like `repair`, but synchronous. */
   repairSync(queue: ConsumeQueue, queueOffset: number): void {
-    const steps = this.#steps(queue, queueOffset)
+    const steps = this.#repairSteps(queue, queueOffset)
     while (!steps.next().done);
   }
 
@@ -99,7 +99,7 @@ export class EntryRepair {
   async #repairOrWait(queue: ConsumeQueue, queueOffset: number): Promise<void> {
     const { clock, damage } = this.#parts
     try {
-      await this.#inSlices(this.#steps(queue, queueOffset))
+      await this.#inSlices(this.#repairSteps(queue, queueOffset))
     } catch (error) {
       if (!(error instanceof AwaitsRepair)) throw error
       const isOwn = this.#isWaiting(queue, queueOffset)
@@ -120,35 +120,35 @@ export class EntryRepair {
   async #inSlices(steps: Generator<void>): Promise<void> {
     for (let count = 1; !steps.next().done; count++) {
       if (this.#isStopped) throw new MqError('shuttingDown', 'the store is being closed')
-      if (count % SLICE_RECORDS !== 0) continue
+      if (count % RECORDS_PER_SLICE !== 0) continue
       await new Promise<void>((resolve) => {
         this.#parts.clock.after(PAUSE_MS, resolve)
       })
     }
   }
 
-  *#steps(queue: ConsumeQueue, queueOffset: number): Generator<void> {
+  *#repairSteps(queue: ConsumeQueue, queueOffset: number): Generator<void> {
     const { damaged, lookup } = this.#parts
     if (lookup.pointsToRecord(queue, queueOffset)) {
-      this.#readAgain(queue, queueOffset)
+      this.#dropCachedReads(queue, queueOffset)
       return
     }
     const { reason } = damaged
     if (lookup.isGapAt(queue, queueOffset)) {
-      this.markLost(queue, queueOffset, reason, yield* lastAlike(queue, queueOffset, 1))
+      this.markLost(queue, queueOffset, reason, yield* lastOffsetWithSameEntry(queue, queueOffset, 1))
       return
     }
-    // a disk loses whole sectors, so the entries next to this one may be damaged too
+    // A disk loses whole sectors, so the entries next to this one may be damaged too.
     let first = queueOffset
     while (first > queue.logStart && !lookup.pointsToRecord(queue, first - 1))
-      first = yield* lastAlike(queue, first - 1, -1)
+      first = yield* lastOffsetWithSameEntry(queue, first - 1, -1)
     let end = queueOffset + 1
     while (end < queue.maxOffset && !lookup.pointsToRecord(queue, end))
-      end = (yield* lastAlike(queue, end, 1)) + 1
+      end = (yield* lastOffsetWithSameEntry(queue, end, 1)) + 1
     yield* this.#repairBetween(queue, first, end)
     let repaired = 0
     for (let offset = first; offset < end; ) {
-      const last = yield* lastAlike(queue, offset, 1)
+      const last = yield* lastOffsetWithSameEntry(queue, offset, 1)
       if (lookup.pointsToRecord(queue, offset)) repaired += last + 1 - offset
       else this.markLost(queue, offset, 'the log has no whole record of it', last)
       offset = last + 1
@@ -162,7 +162,7 @@ export class EntryRepair {
    * Handles an intact entry: the caller has read it, or its record, before a repair or during a
    * temporary fault of the disk. Drops the cached data, so that the next read loads it again.
    */
-  #readAgain(queue: ConsumeQueue, queueOffset: number): void {
+  #dropCachedReads(queue: ConsumeQueue, queueOffset: number): void {
     const isAgain = this.#lastIntact?.queue === queue && this.#lastIntact.queueOffset === queueOffset
     const count = isAgain && this.#lastIntact ? this.#lastIntact.count + 1 : 1
     this.#lastIntact = { queue, queueOffset, count }
@@ -176,14 +176,14 @@ export class EntryRepair {
   *#repairBetween(queue: ConsumeQueue, first: number, end: number): Generator<void> {
     const { confirmedEnd, deletedEnd, log, queues, redispatch } = this.#parts
     const before = first > queue.logStart ? queue.logEntry(first - 1) : undefined
-    // the intact entries can be those of the same batch, in other slots
+    // The intact neighbours can be entries of the same batch in other slots; then the search must include it.
     const from = before ? searchStart(before, first) : Math.max(log.minOffset, deletedEnd(queue.topic))
     const after = end < queue.maxOffset ? queue.logEntry(end) : undefined
     const to = after && after.physicalOffset + (after.queueOffset < end ? after.bytes : 0)
-    const walk = new LogWalk(log.files, from, passAll(to ?? confirmedEnd()))
+    const walk = new LogWalk(log.files, from, skipAllGaps(to ?? confirmedEnd()))
     while (walk.end < (to ?? confirmedEnd()) && walk.next()) {
       const entry = redispatch.entryIn(queue, walk.record)
-      // a record with a damaged count or offset must not replace intact entries
+      // A record with a damaged count or offset must not replace intact entries.
       const isInside = entry && entry.queueOffset >= first && endOf(entry) <= end
       if (entry && (isInside || isSame(entry, before) || isSame(entry, after)))
         queues.writes.repair(queue, entry)
@@ -201,15 +201,15 @@ export class EntryRepair {
     const { physicalOffset, bytes } = queue.logEntry(queueOffset) ?? { physicalOffset: -1, bytes: 0 }
     const { damage, damaged, lookup } = this.#parts
     const range = { from: physicalOffset, end: physicalOffset + bytes }
-    // older parts of a log have no checksums, so that only a reader notices their damage
+    // Older parts of a log have no checksums, so only a reader notices their damage. Report it for repair.
     const isNew =
       damage.hasReplicas() && !damage.overlaps(range.from, range.end) && !this.#reported.covers(range)
     if (isNew && lookup.isGapAt(queue, queueOffset)) {
       this.#reported.add(range)
       damage.add(range)
     }
-    damage.refuseWaiting(range.from, range.end)
-    // an entry that only fills a gap does not show where its record was
+    damage.throwIfAwaitingRepair(range.from, range.end)
+    // A placeholder entry does not show where its record was, so wait for any pending repair.
     if (damage.isWaiting && !damage.lost.overlaps(range.from, range.end)) throw new AwaitsRepair()
     damaged.note({
       topic,
@@ -231,7 +231,7 @@ function isSame(entry: QueueEntry, other: QueueEntry | undefined): boolean {
  * Finds the farthest offset in a direction that needs no check of its own, because it has the same entry. So a batch is
  * read once, also if each of its offsets has a placeholder.
  */
-function* lastAlike(queue: ConsumeQueue, from: number, step: 1 | -1): Generator<void, number> {
+function* lastOffsetWithSameEntry(queue: ConsumeQueue, from: number, step: 1 | -1): Generator<void, number> {
   const entry = queue.logEntry(from)
   yield
   if (!entry || (!queue.entries.hasNumbered && !queue.tail.hasBatches)) return from
@@ -240,7 +240,7 @@ function* lastAlike(queue: ConsumeQueue, from: number, step: 1 | -1): Generator<
     if (!other || !isSame(entry, other) || other.bytes !== entry.bytes) return false
     return entry.count === 1 || other.queueOffset === entry.queueOffset
   }
-  // placeholders can repeat the entry before them, which is intact
+  // A placeholder can repeat the intact entry before it, which must not be skipped with the placeholders.
   const isRepetition = (offset: number): boolean =>
     isAlike(offset) && (entry.count > 1 || isAlike(offset - 1))
   if (!isRepetition(from)) return from
@@ -249,7 +249,7 @@ function* lastAlike(queue: ConsumeQueue, from: number, step: 1 | -1): Generator<
   return last
 }
 
-/** The log offset at which the search for a queue offset begins, from the intact entry before it. */
+/** Log offset at which the search for the record of `first` begins, given the intact entry before it. */
 function searchStart(before: QueueEntry, first: number): number {
   return before.physicalOffset + (endOf(before) > first ? 0 : before.bytes)
 }

@@ -31,10 +31,7 @@ export class FoundRecords {
     this.#at = 0
   }
 
-  /**
-   * Moves to the next record. After one that is damaged, or not at its place, no further record can
-   * be found.
-   */
+  /** Moves to the next record. After a damaged or misplaced record, no further record can be found. */
   next(): 'message' | 'damaged' | 'end' {
     const { record } = this
     if (this.#at === this.#bytes.length) {
@@ -55,10 +52,10 @@ export class FoundRecords {
    * otherwise its queue offset is damaged, and may be that of another message.
    */
   #isInPlace({ count, physicalOffset, queueOffset }: RecordScan): boolean {
-    // the checksum of a segment covers the offsets too
+    // Records from segments need no check, because the segment's checksum covers their offsets too.
     if (queueOffset === this.#next || this.#isSealed) return true
     const entry = queueOffset + count > this.#next ? this.#queue?.entrySync(queueOffset) : undefined
-    // the messages of a batch have consecutive positions
+    // The messages of a batch have consecutive log offsets.
     return entry !== undefined && entry.physicalOffset + queueOffset - entry.queueOffset === physicalOffset
   }
 }

@@ -19,7 +19,7 @@ export interface MessageLookupParts {
   readonly deletedEnd: (topic: string) => number
 }
 
-/** Finds single messages in stored records, which may be batches. All methods can throw BatchFault and the disk's error. */
+/** Finds single messages in stored records, which may be batches. All methods can throw BatchError and the disk's error. */
 export class MessageLookup {
   readonly #parts: MessageLookupParts
   readonly #batches: BatchCache
@@ -37,12 +37,12 @@ export class MessageLookup {
    * @throws AwaitsRepair
    */
   at(position: number): Buffer | undefined {
-    const stored = this.#parts.lookup.neededAt(position)
+    const stored = this.#parts.lookup.requiredRecordAt(position)
     const isSingle = stored !== undefined && this.#isMessage(stored)
     if (isSingle && this.#isOutsideBatches(stored)) return stored
-    const batch = this.#unpacked(stored) ?? this.#batchAround(position)
+    const batch = this.#unpackIfBatch(stored) ?? this.#batchAround(position)
     if (batch) return batch.recordOf(position - batch.physicalOffset)
-    // not each record has a queue entry
+    // Accept a record that no entry confirms, because some records have no queue entry.
     return isSingle ? stored : undefined
   }
 
@@ -67,18 +67,18 @@ export class MessageLookup {
   }
 
   /** Returns the message with a queue offset from the checked record that covers it. */
-  within(stored: Buffer, queueOffset: number): Buffer | undefined {
+  messageIn(stored: Buffer, queueOffset: number): Buffer | undefined {
     if (!this.#isBatch(stored)) return this.#isMessage(stored) ? stored : undefined
-    const batch = this.#batches.unpack(this.#scanned(stored))
+    const batch = this.#batches.unpack(this.#parse(stored))
     return batch.recordOf(queueOffset - batch.queueOffset)
   }
 
   /**
-   * Visits the messages of a valid record whose properties are wanted, last first.
+   * Yields the messages of a valid record whose properties `isWanted` accepts, last first.
    * @param stored must not change meanwhile
    */
   async *matching(stored: Buffer, isWanted: (properties: PropertyScan) => boolean): AsyncGenerator<Buffer> {
-    const { isBatch, propertiesAt, propertiesEnd } = this.#scanned(stored)
+    const { isBatch, propertiesAt, propertiesEnd } = this.#parse(stored)
     const { slices } = this.#batches
     const properties = this.#properties
     properties.read(stored, propertiesAt, propertiesEnd)
@@ -103,17 +103,18 @@ export class MessageLookup {
    */
   async load(stored: Buffer | undefined): Promise<BatchMessages | undefined> {
     if (!stored || !this.#isBatch(stored) || !this.#isGenuine(stored)) return undefined
-    return this.#batches.unpackQuickly(this.#scanned(stored)) ?? this.#batches.load(stored)
+    return this.#batches.unpackQuickly(this.#parse(stored)) ?? this.#batches.load(stored)
   }
 
-  /** False if a single record may be a forged one at the position of a batch's message. */
+  /** Whether a single record is certainly real, and not forged bytes inside the body of a batch. */
   #isOutsideBatches(stored: Buffer): boolean {
     return !this.#parts.queues.hasBatches || orIfUnreadable(false, () => this.#isGenuine(stored))
   }
 
   #batchAround(position: number): BatchMessages | undefined {
     for (const { at, bytes } of this.#headsBefore(position)) {
-      const batch = this.#batches.find(at, bytes) ?? this.#unpacked(this.#parts.lookup.neededAt(at))
+      const batch =
+        this.#batches.find(at, bytes) ?? this.#unpackIfBatch(this.#parts.lookup.requiredRecordAt(at))
       if (batch) return batch
     }
     return undefined
@@ -126,31 +127,31 @@ export class MessageLookup {
       : []
   }
 
-  #unpacked(stored: Buffer | undefined): BatchMessages | undefined {
+  #unpackIfBatch(stored: Buffer | undefined): BatchMessages | undefined {
     return stored && this.#isBatch(stored) && this.#isGenuine(stored)
-      ? this.#batches.unpack(this.#scanned(stored))
+      ? this.#batches.unpack(this.#parse(stored))
       : undefined
   }
 
   #isBatch(stored: Buffer): boolean {
-    return hasBatchFlag(stored) && this.#scanned(stored).isBatch && !isWithheld(stored, 0)
+    return hasBatchFlag(stored) && this.#parse(stored).isBatch && !isWithheld(stored, 0)
   }
 
   #isMessage(stored: Buffer): boolean {
     return !this.#isBatch(stored) && !isWithheld(stored, 0)
   }
 
-  /** False for a record within the body of another. Callers deliver no record of a deleted topic, so that needs no proof. */
+  /** False for a record forged inside another's body. Records of deleted topics pass, since nobody delivers them. */
   #isGenuine(stored: Buffer): boolean {
     const { deletedEnd, lookup, queues } = this.#parts
-    const { physicalOffset, queueId, queueOffset, count, topic } = this.#scanned(stored)
+    const { physicalOffset, queueId, queueOffset, count, topic } = this.#parse(stored)
     if (lookup.hasLeftLog(physicalOffset) || physicalOffset < deletedEnd(topic)) return true
     const queue = queues.existing(topic, queueId)
-    // the start of a queue can be within a batch
+    // Check the batch's last offset, because the queue can start in the middle of the batch.
     return queue?.logEntry(queueOffset + count - 1)?.physicalOffset === physicalOffset
   }
 
-  #scanned(stored: Buffer): RecordScan {
+  #parse(stored: Buffer): RecordScan {
     this.#scan.readChecked(stored, 0)
     return this.#scan
   }

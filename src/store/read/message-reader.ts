@@ -21,7 +21,7 @@ import type { SealedRecords } from './sealed-records.ts'
  */
 const SCAN_ENTRIES_MIN = 800
 
-/** A read of segments ends when its filter has rejected so much. */
+/** A read from segments ends when its filter has rejected this many bytes. */
 const SKIPPED_BYTES_MAX = 256 * 1024
 
 const ONE_RECORD: ReadRequest = { queueOffset: 0, countMax: 1, bytesMax: 0, filter: undefined, isWhole: true }
@@ -35,8 +35,8 @@ interface Parts extends EntryReadingParts {
 }
 
 /**
- * Reads messages of a queue as slices of memory. A store has one instance. Its result is valid
- * until the next read, which may be in the same turn: callers copy the slices at once.
+ * Reads messages of a queue as slices of memory. Its result is valid until the next read, which may be in the same
+ * turn, so callers copy the slices at once. A store has one shared instance.
  */
 export class MessageReader {
   status: ReadStatus = 'FOUND'
@@ -53,7 +53,7 @@ export class MessageReader {
   readonly #limits: ReadLimits
   readonly #logEnd: () => number
   /** Log offset of the last message that the last read has looked at; -1: none. */
-  #seenAt = -1
+  #lastExaminedAt = -1
 
   constructor(parts: Parts) {
     this.#selection = new ReadSelection(parts.limits, parts.logEnd)
@@ -67,7 +67,7 @@ export class MessageReader {
     this.#logEnd = parts.logEnd
   }
 
-  /** Messages found. */
+  /** Number of messages that the last read has found. */
   get count(): number {
     return this.#selection.count
   }
@@ -82,27 +82,27 @@ export class MessageReader {
 
   /** Distance from the last message that the last read has looked at to the end of the log; 0 if there was none. */
   get distanceBytes(): number {
-    return this.#seenAt < 0 ? 0 : this.#logEnd() - this.#seenAt
+    return this.#lastExaminedAt < 0 ? 0 : this.#logEnd() - this.#lastExaminedAt
   }
 
   /**
    * Reads messages. The result is in `status` and the other fields.
-   * @param end lets the queue end earlier for this read
-   * @param start lets it begin elsewhere. Offsets from there to `localStart` need `readBlock`
+   * @param end overrides the queue's end offset for this read
+   * @param start overrides its start offset. Offsets from there to `localStart` need `readBlock`
    */
   read(queue: ConsumeQueue, request: ReadRequest, end?: number, start?: number): ReadStatus {
     this.#log.begin()
     this.#begin(start ?? queue.localStart, end ?? queue.maxOffset)
     this.status = this.#statusOf(request.queueOffset, queue.nextOffset)
     if (this.status !== 'FOUND') return this.status
-    if (request.queueOffset < queue.sealedEnd && !request.isFromLog) this.#collectSealed(queue, request)
-    else this.#collect(queue, request)
+    if (request.queueOffset < queue.sealedEnd && !request.isFromLog) this.#collectFromSegments(queue, request)
+    else this.#collectFromLog(queue, request)
     return this.status
   }
 
   /**
    * Like `read`, for an offset that the log no longer has.
-   * @param block covers that offset. If it is not in memory: the function that `load` must call
+   * @param block the records around that offset or, if they are not in memory, the function that `load` must call
    */
   readBlock(
     block: RecordBlock | (() => Promise<void>),
@@ -114,7 +114,7 @@ export class MessageReader {
     if (typeof block === 'function') {
       this.#selection.load = block
       this.#finish(request.queueOffset)
-    } else this.#finish(this.#takeBlock(block, request))
+    } else this.#finish(this.#addBlock(block, request))
     return this.status
   }
 
@@ -130,46 +130,46 @@ export class MessageReader {
     this.#selection.clear()
     this.#records.begin()
     this.#batches.begin()
-    this.#seenAt = -1
+    this.#lastExaminedAt = -1
     this.minOffset = start
     this.maxOffset = end
   }
 
-  /** @returns the offset of the first message that was not taken */
-  #takeBlock({ next, records }: RecordBlock, request: ReadRequest): number {
-    this.#selection.noteLimits(request)
+  /** Adds a block's messages to the result. @returns the offset of the first message that was not added */
+  #addBlock({ next, records }: RecordBlock, request: ReadRequest): number {
+    this.#selection.setLimits(request)
     for (const record of recordsIn(records)) {
       if (record.queueOffset >= this.maxOffset) break
       if (endOf(record) <= request.queueOffset) continue
-      const taken = this.#takeOfBlock(record, request)
+      const taken = this.#addBlockRecord(record, request)
       if (taken < endOf(record)) return taken
     }
     return Math.min(next, this.maxOffset)
   }
 
-  /** @returns the offset of the first message that was not taken */
-  #takeOfBlock(record: RecordScan, request: ReadRequest): number {
+  /** Adds the messages of one record of a block. @returns the offset of the first message that was not added */
+  #addBlockRecord(record: RecordScan, request: ReadRequest): number {
     const { slices } = this
     const { at, buffer, bytes, isBatch } = record
     const from = Math.max(record.queueOffset, request.queueOffset)
     if (isBatch && !request.isWhole) {
       const batch = this.#mayUnpack(this.#selection.hotFrom) && this.#batches.unpack(record)
-      return batch ? this.#takeMessages(batch, from, this.#selection.hotFrom, request) : from
+      return batch ? this.#addBatchMessages(batch, from, this.#selection.hotFrom, request) : from
     }
     if (!isBatch && !mayMatch(request, buffer, record)) return endOf(record)
-    // the block is in memory, so the limits for hot messages apply
+    // The block is in memory, so the limits for recent (hot) messages apply.
     if (!this.#selection.hasRoom(this.#selection.hotFrom, bytes) || isOutOfTime(request)) return from
     const { count, bytes: bytesBefore, lastEnd } = slices
     slices.add(buffer, at, at + bytes)
-    if (this.#selection.lastPasses(request, bytes)) this.#selection.count++
+    if (this.#selection.lastRecordPassesFilter(request, bytes)) this.#selection.count++
     else slices.cutTo(count, lastEnd, bytesBefore)
     return endOf(record)
   }
 
-  /** @param appendedEnd end of the queue with the messages that are not confirmed yet */
+  /** Checks an offset against the queue's bounds. `appendedEnd` is the queue's end including unconfirmed messages. */
   #statusOf(offset: number, appendedEnd: number): ReadStatus {
     this.nextBeginOffset = offset
-    // a slave can confirm a message earlier than its master, whose consumers then wait here
+    // A slave can confirm a message before its master does, so a consumer can be slightly ahead. Let it wait.
     if (offset > this.maxOffset && offset <= appendedEnd) return 'OFFSET_OVERFLOW_ONE'
     if (this.maxOffset === 0) {
       this.nextBeginOffset = 0
@@ -187,7 +187,7 @@ export class MessageReader {
     return 'FOUND'
   }
 
-  #collectSealed(queue: ConsumeQueue, request: ReadRequest): void {
+  #collectFromSegments(queue: ConsumeQueue, request: ReadRequest): void {
     const { budget, bytesMax, countMax, filter, isWhole, queueOffset } = request
     const { maxOffset } = this
     const { reads } = this.#sealed
@@ -199,10 +199,10 @@ export class MessageReader {
         this.#selection.load = () =>
           reads.load(queue, queueOffset, { bytesMax, countMax: isWhole ? end : countMax })
       if (!block) break
-      if (block.records.length > 0) this.#seenAt = ownOffsetOf(block.records)
-      // a run can begin and end within a batch
+      if (block.records.length > 0) this.#lastExaminedAt = ownOffsetOf(block.records)
+      // Limit the read to this block's offsets, because a run can begin and end inside a batch.
       this.maxOffset = block.next
-      offset = this.#takeBlock(block, {
+      offset = this.#addBlock(block, {
         queueOffset: block.from,
         bytesMax,
         countMax,
@@ -217,7 +217,7 @@ export class MessageReader {
     this.#finish(offset)
   }
 
-  #collect(queue: ConsumeQueue, request: ReadRequest): void {
+  #collectFromLog(queue: ConsumeQueue, request: ReadRequest): void {
     let entriesLeft = Math.max(SCAN_ENTRIES_MIN, request.countMax)
     let offset = request.queueOffset
     let isOpen = true
@@ -226,18 +226,20 @@ export class MessageReader {
         this.#loadEntries(queue, offset)
         break
       }
-      this.#records.isDoubted = request.filter !== undefined && !this.#entries.verifyFound(queue, offset)
+      this.#records.areTagsUnverified =
+        request.filter !== undefined && !this.#entries.verifyFound(queue, offset)
       const end = Math.min(this.maxOffset, offset + Math.min(entriesLeft, this.#entries.foundCount))
       const { foundAt, foundBuffer, foundSpan } = this.#entries
       if (foundSpan?.tagsCode === ANY_TAG && !request.isWhole) {
-        const next = this.#takeBatch(queue, foundSpan, offset, request)
+        const next = this.#addBatch(queue, foundSpan, offset, request)
         isOpen = next === endOf(foundSpan)
         entriesLeft -= next - offset
         offset = next
         continue
       }
-      const taken = this.#records.takeFound(queue, offset, end, request)
-      if (taken > offset) this.#seenAt = int64At(foundBuffer, foundAt + (taken - offset - 1) * CQ_ENTRY_BYTES)
+      const taken = this.#records.addFoundMessages(queue, offset, end, request)
+      if (taken > offset)
+        this.#lastExaminedAt = int64At(foundBuffer, foundAt + (taken - offset - 1) * CQ_ENTRY_BYTES)
       isOpen = taken === end
       entriesLeft -= taken - offset
       offset = foundSpan && isOpen ? Math.min(endOf(foundSpan), this.maxOffset) : taken
@@ -249,27 +251,27 @@ export class MessageReader {
    * Adds messages of the batch whose entry was just found.
    * @returns the offset of the first message that was not taken
    */
-  #takeBatch(queue: ConsumeQueue, entry: QueueEntry, from: number, request: ReadRequest): number {
+  #addBatch(queue: ConsumeQueue, entry: QueueEntry, from: number, request: ReadRequest): number {
     const { count, slices } = this
-    this.#selection.noteLimits(request)
+    this.#selection.setLimits(request)
     if (!this.#mayUnpack(entry.physicalOffset)) return from
-    this.#seenAt = entry.physicalOffset
+    this.#lastExaminedAt = entry.physicalOffset
     let batch = this.#batches.find(queue, entry)
     if (!batch && this.#batches.mustWait(queue, entry, from)) return from
     if (!batch) {
-      // the stored record is read and checked like a first message, and then gives way to its messages
+      // Read and check the stored batch as if it were the first message, then replace it with its messages.
       const { count: sliceCount, bytes, lastEnd } = slices
       this.#selection.count = 0
-      const isPassed = this.#records.takeFound(queue, from, from + 1, ONE_RECORD) > from
+      const isPassed = this.#records.addFoundMessages(queue, from, from + 1, ONE_RECORD) > from
       const isFound = this.#selection.count > 0
-      const record = isFound ? this.#batches.lastOf(slices, queue, entry) : undefined
+      const record = isFound ? this.#batches.lastBatchOf(slices, queue, entry) : undefined
       this.#selection.count = count
       slices.cutTo(sliceCount, lastEnd, bytes)
       const isLost = isFound ? !record && this.#records.isRecordLost(queue, from) : isPassed
       if (isLost) return Math.min(endOf(entry), this.maxOffset)
       batch = record && this.#batches.unpack(record)
     }
-    return batch ? this.#takeMessages(batch, from, entry.physicalOffset, request) : from
+    return batch ? this.#addBatchMessages(batch, from, entry.physicalOffset, request) : from
   }
 
   #mayUnpack(physicalOffset: number): boolean {
@@ -277,10 +279,10 @@ export class MessageReader {
   }
 
   /**
-   * @param limitedAt the log offset whose limits apply
-   * @returns the offset of the first message that was not taken
+   * Adds a batch's messages. @param limitedAt log offset that selects the hot or the cold read limits
+   * @returns the offset of the first message that was not added
    */
-  #takeMessages(batch: BatchMessages, from: number, limitedAt: number, request: ReadRequest): number {
+  #addBatchMessages(batch: BatchMessages, from: number, limitedAt: number, request: ReadRequest): number {
     const { slices } = this
     const end = Math.min(endOf(batch), this.maxOffset)
     for (let offset = from; offset < end; offset++) {
@@ -292,7 +294,7 @@ export class MessageReader {
       if (!this.#selection.hasRoom(limitedAt, bytes) || isOutOfTime(request)) return offset
       const { count, bytes: bytesBefore, lastEnd } = slices
       this.#batches.add(draft, batch.physicalOffset + index, slices)
-      if (this.#selection.lastPasses(request, bytes)) this.#selection.count++
+      if (this.#selection.lastRecordPassesFilter(request, bytes)) this.#selection.count++
       else slices.cutTo(count, lastEnd, bytesBefore)
     }
     return end

@@ -15,7 +15,7 @@ interface Parts extends EntryRepairParts, MessageLookupParts {
   readonly tagsCode: TagsCode
 }
 
-/** Reads records through their queues. All readers share one repair and one audit of entries. */
+/** Reads records through their queues. All readers share one `EntryRepair` and one `EntryAudit`. */
 export class QueueRecords {
   readonly entryRepair: EntryRepair
   readonly entryAudit: EntryAudit
@@ -28,19 +28,19 @@ export class QueueRecords {
     this.#batches = new BatchCache(parts.clock)
     this.messages = new MessageLookup(parts, this.#batches)
     this.entryRepair = new EntryRepair(parts)
-    this.entryAudit = new EntryAudit({ ...parts, recordOf: this.#storedOf.bind(this) })
+    this.entryAudit = new EntryAudit({ ...parts, recordOf: this.#readStoredRecord.bind(this) })
   }
 
-  /** See `MessageStore.recordOf`. */
+  /** Reads the message at a queue offset synchronously; undefined if it is damaged or gone. */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
     const stored =
       queueOffset < queue.sealedEnd
         ? this.#parts.sealed.recordOf(queue, queueOffset)
-        : this.#storedOf(queue, queueOffset)
-    return stored && this.messages.within(stored, queueOffset)
+        : this.#readStoredRecord(queue, queueOffset)
+    return stored && this.messages.messageIn(stored, queueOffset)
   }
 
-  #storedOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
+  #readStoredRecord(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
     const { lookup } = this.#parts
     const record = lookup.recordOf(queue, queueOffset)
     if (record || this.entryRepair.isRecordLost(queue, queueOffset)) return record

@@ -7,7 +7,7 @@ export interface ReadLimits {
   readonly hotBytesMax: number
   readonly coldCountMax: number
   readonly coldBytesMax: number
-  /** Distance from the end of the log beyond which a message counts as cold. */
+  /** Distance from the log end beyond which a message counts as cold (on disk), so that the cold limits apply. */
   readonly hotDistanceBytes: number
   /** Whether the next block of the log is loaded before a reader needs it. Default: true. */
   readonly readsAhead?: boolean

@@ -25,7 +25,7 @@ export interface MessageFilter {
   readonly steps?: number
 }
 
-/** Limits the records that filters check. A read ends before the first one that it has no time for. */
+/** Time budget for record filters. A read ends before the first record that the budget has no time for. */
 export interface ReadBudget {
   isSpent(filter: MessageFilter): boolean
   /** Calls `matchesRecord` and counts its cost. */
@@ -41,13 +41,18 @@ export interface ReadRequest {
   readonly bytesMax: number
   readonly filter: MessageFilter | undefined
   readonly budget?: ReadBudget
-  /** Whether batches are returned, counted and filtered as they are stored. The first may begin before `queueOffset`. */
+  /**
+   * Whether batches are returned, counted and filtered as stored, not unpacked. The first may begin before
+   * `queueOffset`.
+   */
   readonly isWhole?: boolean | undefined
-  /** Whether to read records as they were before their compaction. The offset must be at least `logStart`. */
+  /**
+   * Whether to read the uncompacted records from the log instead of segments. The offset must be at least `logStart`.
+   */
   readonly isFromLog?: boolean
 }
 
-/** Records of a queue that come from outside the log, in its format. */
+/** Records of a queue that come from outside the log, such as from a segment, in the log's record format. */
 export interface RecordBlock {
   readonly records: Buffer
   /** Offset of the next block. Offsets before it that `records` lacks have no record any more. */

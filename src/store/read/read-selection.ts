@@ -6,9 +6,9 @@ import type { ReadRequest } from './read-request.ts'
 export class ReadSelection {
   count = 0
   readonly slices = new SliceList()
-  /** Loads what the read lacked. */
+  /** Loads the data that the read did not find in memory. */
   load: (() => Promise<void>) | undefined
-  /** Log offset from which on messages count as hot. */
+  /** Log offset from which on messages count as recent (hot), so that the hot limits apply. */
   hotFrom = 0
   #hotCountMax = 0
   #hotBytesMax = 0
@@ -31,7 +31,7 @@ export class ReadSelection {
   /**
    * Sets the limits that apply from the second message on. Settings may change between two reads.
    */
-  noteLimits({ bytesMax, countMax }: ReadRequest): void {
+  setLimits({ bytesMax, countMax }: ReadRequest): void {
     const limits = this.#limits
     this.hotFrom = this.#logEnd() - limits.hotDistanceBytes
     this.#hotCountMax = Math.min(countMax, limits.hotCountMax)
@@ -40,7 +40,7 @@ export class ReadSelection {
     this.#coldBytesMax = Math.min(bytesMax, limits.coldBytesMax)
   }
 
-  /** Messages far from the end of the log have limits of their own. */
+  /** Maximum message count of a read at this log offset. Old (cold) messages have their own limits. */
   countMaxAt(physicalOffset: number): number {
     return physicalOffset >= this.hotFrom ? this.#hotCountMax : this.#coldCountMax
   }
@@ -59,7 +59,7 @@ export class ReadSelection {
   }
 
   /** Whether the filter accepts the last record added. */
-  lastPasses({ budget, filter }: ReadRequest, bytes: number): boolean {
+  lastRecordPassesFilter({ budget, filter }: ReadRequest, bytes: number): boolean {
     if (!filter?.matchesRecord) return true
     const { buffer, at } = this.slices.lastRange(bytes)
     if (budget) return budget.matches(filter, buffer, at, at + bytes)

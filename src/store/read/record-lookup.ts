@@ -5,7 +5,12 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
-import { endOfWholeBefore, isBlankAt, nextWhole, wholeBytesAt } from '../commit-log/whole-records.ts'
+import {
+  endOfValidRecordBefore,
+  isBlankAt,
+  nextValidRecordOffset,
+  validRecordSizeAt,
+} from '../commit-log/whole-records.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { EntryFields, QueueEntry } from '../consume-queue/queue-entry.ts'
 import { WRONG_CHECKSUM } from '../files/read-check.ts'
@@ -15,8 +20,8 @@ import type { SealedRecords } from './sealed-records.ts'
 /** Bytes of a record up to and including its store time, with IPv6 hosts. */
 export const HEAD_BYTES = 80
 
-/** Bytes of log in which the offset for a time is not searched further. */
-const NEAR_BYTES = 1024 * 1024
+/** The binary search by time stops when the remaining log range is this small. */
+const TIME_SEARCH_PRECISION_BYTES = 1024 * 1024
 
 /**
  * Finds single records of the log by offset or time. It reads synchronously; `AsyncLookup` serves
@@ -76,16 +81,16 @@ export class RecordLookup {
   }
 
   /**
-   * Like `recordAt`, for a caller that takes a missing record for a lost one.
+   * Like `recordAt`, but throws if the record awaits repair, for callers that would treat it as lost.
    * @throws AwaitsRepair
    */
-  neededAt(physicalOffset: number): Buffer | undefined {
+  requiredRecordAt(physicalOffset: number): Buffer | undefined {
     const record = this.recordAt(physicalOffset)
     if (record || !this.#damage.isWaiting) return record
     const head = Buffer.alloc(8)
     this.#log.files.readRawSync(head, physicalOffset)
     const bytes = this.isHeadAt(physicalOffset, head) ? int32At(head, 0) : head.length
-    this.#damage.refuseWaiting(physicalOffset, physicalOffset + bytes)
+    this.#damage.throwIfAwaitingRepair(physicalOffset, physicalOffset + bytes)
     return undefined
   }
 
@@ -93,7 +98,7 @@ export class RecordLookup {
   isHeadAt(physicalOffset: number, head: Buffer): boolean {
     const bytes = int32At(head, 0)
     const magic = int32At(head, 4)
-    // a client may have sent the offset: do not trust a length found in the middle of a record
+    // A client may have sent this offset, so do not trust a length found in the middle of a record.
     if (magic !== RecordMagic.V1 && magic !== RecordMagic.V2) return false
     return bytes > 0 && bytes <= this.#log.files.fileBytes && physicalOffset + bytes <= this.#confirmedEnd()
   }
@@ -115,7 +120,7 @@ export class RecordLookup {
     return undefined
   }
 
-  /** Records that are not durable are in memory, each in one piece. */
+  /** Reads the bytes of an entry's record. A record that is not durable yet is in memory, in one piece. */
   #recordIn({ bytes, physicalOffset }: QueueEntry): Buffer | undefined {
     const isDurable = physicalOffset + bytes <= this.#log.durableEnd
     return isDurable
@@ -155,11 +160,11 @@ export class RecordLookup {
     if (physicalOffset < this.#log.minOffset || physicalOffset + bytes > this.#log.writtenEnd)
       return undefined
     const hole = this.#holes.around(physicalOffset)
-    // the only thing known about a lost record is that it is older than the one after the hole
+    // A lost record is only known to be older than the record after the lost file, so use that record's time.
     if (hole) return this.storedMsAt(hole.end)
     const head = this.#reader.readSync(physicalOffset, Math.min(bytes, HEAD_BYTES))
     if (bytes < HEAD_BYTES || int64At(head, 28) === physicalOffset) return storedMsIn(head)
-    return this.storedMsAt(nextWhole(this.#log.files, physicalOffset, this.#log.writtenEnd))
+    return this.storedMsAt(nextValidRecordOffset(this.#log.files, physicalOffset, this.#log.writtenEnd))
   }
 
   /** Store time of the record that begins at this offset, if there is one. */
@@ -173,14 +178,14 @@ export class RecordLookup {
     return this.#sealed.earliestStoredMs(this.storedMsAt(this.#log.minOffset))
   }
 
-  /** See `MessageStore.logOffsetByTime`. */
+  /** Approximate log offset for a time: all earlier records were stored before it, and the first later one is near. */
   logOffsetByTime(timestampMs: number): number {
     const { files, minOffset } = this.#log
     let from = minOffset
     let end = this.#confirmedEnd()
-    while (end - from > NEAR_BYTES) {
+    while (end - from > TIME_SEARCH_PRECISION_BYTES) {
       const middle = Math.floor((from + end) / 2)
-      const at = nextWhole(files, middle, end)
+      const at = nextValidRecordOffset(files, middle, end)
       const storedMs = at < end ? this.storedMsAt(at) : undefined
       if (storedMs !== undefined && storedMs < timestampMs) from = at
       else end = middle
@@ -200,7 +205,7 @@ export class RecordLookup {
     { physicalOffset, bytes, count, queueOffset }: QueueEntry,
     isNoted: boolean,
   ): boolean {
-    // nothing can contradict the entry of an expired record, so it is accepted
+    // The record has expired or its file is lost. Nothing can contradict the entry, so it is accepted.
     if (physicalOffset < this.#log.minOffset || this.#holes.has(physicalOffset)) return true
     if (physicalOffset + bytes > this.#log.writtenEnd || bytes > this.#log.files.fileBytes) return false
     const record = this.#reader.readSync(physicalOffset, bytes)
@@ -230,12 +235,12 @@ export class RecordLookup {
     const { files } = this.#log
     const end = offset + bytes
     if (this.#damage.overlaps(offset, end) && this.#damage.hasReplicas()) {
-      // an entry with a wrong size can reach beyond its whole record into the damage
-      const wholeBytes = wholeBytesAt(files, offset)
+      // An entry with a wrong size can reach from its valid record into the damage. That is no gap.
+      const wholeBytes = validRecordSizeAt(files, offset)
       return wholeBytes === 0 || wholeBytes >= bytes
     }
-    if (nextWhole(files, offset, end) < end) return false
-    const from = endOfWholeBefore(files, offset)
+    if (nextValidRecordOffset(files, offset, end) < end) return false
+    const from = endOfValidRecordBefore(files, offset)
     return from <= offset && (from === files.startOf(offset) || !isBlankAt(files, from))
   }
 }

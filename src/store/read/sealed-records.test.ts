@@ -194,7 +194,7 @@ describe('MessageStore with segments', () => {
     )
     const reading = test.records('T')
     await test.host.clock.advance(100)
-    segments.damage.giveUp(range)
+    segments.damage.markLost(range)
     assert.deepEqual(await test.settled(reading), kept.slice(3))
   })
 })

@@ -8,10 +8,10 @@ import type { TagsCode } from '../consume-queue/tags-code.ts'
 import type { Range } from '../files/range-set.ts'
 import { type Run, runIndexFrom } from '../segments/run.ts'
 import type { SegmentReads } from '../segments/segment-reads.ts'
-import type { SealedBlock } from '../segments/segment-search.ts'
+import type { SegmentBlock } from '../segments/segment-search.ts'
 import type { Segments } from '../segments/segments.ts'
 
-/** Shows the runs of a queue as its older part. Reads throw as those of `SegmentReads`. */
+/** Presents a queue's runs in segments as the older part of that queue. Reads throw as those of `SegmentReads`. */
 export class SealedRecords implements SealedEntries<ConsumeQueue> {
   readonly reads: SegmentReads
   readonly #segments: Segments
@@ -39,17 +39,17 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return this.#segments.undecidedOf(queue)[0]?.from ?? this.endOf(queue)
   }
 
-  /** See `SegmentReads.remoteRun`. */
+  /** The run with the next record from an offset on, if only the bucket has it. */
   remoteRun(queue: ConsumeQueue, queueOffset: number): Run | undefined {
     return queueOffset < queue.sealedEnd ? this.reads.remoteRun(queue, queueOffset) : undefined
   }
 
-  /** No record from this offset on needs the bucket. */
+  /** Queue offset from which on all records can be read without the bucket. */
   remoteEnd(queue: ConsumeQueue): number {
     return this.#segments.runsOf(queue).findLast(({ segment }) => segment.isRemote)?.end ?? 0
   }
 
-  /** The offset after the queue's history in the bucket, of which the disk may have a copy; 0 without one. */
+  /** Queue offset after the last record uploaded to the bucket, which may also be on disk; 0 if there is none. */
   tieredEnd(queue: ConsumeQueue): number {
     return this.#segments.runsOf(queue).findLast(({ segment }) => segment.object !== undefined)?.end ?? 0
   }
@@ -100,7 +100,7 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return first < end ? Math.max(this.entryFrom(queue, first)?.queueOffset ?? end, first) : end
   }
 
-  /** Whether a run with a time table has both ends of a range. */
+  /** Whether both ends of a range of queue offsets lie in runs that have a time table. */
   hasTimes(queue: ConsumeQueue, { end, from }: Range): boolean {
     const runs = this.#segments.runsOf(queue)
     return [from, end - 1].every((offset) => Number.isFinite(runs[runIndexFrom(runs, offset)]?.latestMs))
@@ -112,7 +112,7 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return records.length > 0 ? records : undefined
   }
 
-  /** @param inLogMs store time of the oldest record of the log */
+  /** Store time of the oldest record in segments or log. `inLogMs` is that of the oldest record in the log. */
   earliestStoredMs(inLogMs: number | undefined): number | undefined {
     let earliestMs = inLogMs
     for (const runs of this.#segments.queues()) {
@@ -122,20 +122,20 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return earliestMs
   }
 
-  /** What the queue entry of a record had. */
+  /** Computes the tags code that the record's queue entry had before the record moved to a segment. */
   tagsCodeOf(record: RecordScan): number {
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     return this.#tagsCode.ofRecord(record.topic, this.#properties, record)
   }
 
-  #firstEntry({ records }: SealedBlock): QueueEntry | undefined {
+  #firstEntry({ records }: SegmentBlock): QueueEntry | undefined {
     if (records.length === 0) return undefined
     this.#record.readChecked(records, 0)
     return entryFor(this.#record, this.tagsCodeOf(this.#record))
   }
 }
 
-/** The mean size of a run's blocks. The rows of a volume are whole runs, so its members give the estimate. */
+/** Mean size of a run's blocks. In a volume, each row is a whole run, so its member segments give the estimate. */
 function blockBytesOf({ bytes, end, endBlock, firstBlock, from, segment }: Run): number {
   const rowBytes = bytes / Math.max(endBlock - firstBlock, 1)
   const blockCount = segment.members?.reduce((sum, { layout }) => sum + layout.blockCount, 0)

@@ -28,7 +28,7 @@ export function* storedOffsets(
       }
       next = end
     } catch (error) {
-      // each remaining offset of the run may have a record
+      // The block awaits repair, so assume that each remaining offset of the run has a record.
       if (!(error instanceof AwaitsRepair)) throw error
     }
   }

@@ -8,14 +8,14 @@ import { SegmentTables } from '../segments/segment-tables.ts'
 import type { Segments } from '../segments/segments.ts'
 import { memberRun } from '../segments/volume.ts'
 
-/** Offsets of a queue, with limits for the times of their records. */
+/** A range of queue offsets, with upper bounds for the timestamps of its records. */
 export interface TimeSpan extends Range {
-  /** No producer has set a later time. */
+  /** Upper bound for the producer timestamps in the span. */
   readonly latestMs: number
   readonly lastStoredMs: number
-  /** Divides it into smaller spans. @throws the disk's error; MqError busy */
+  /** Divides the span into smaller spans. @throws the disk's error; MqError busy */
   readonly parts?: () => Promise<TimeSpan[]>
-  /** Set if nobody has indexed its records. Pass what they show to `TimeIndex.keep`. */
+  /** Set if the span's records are not indexed yet. Read them, and pass the result to `TimeIndex.keep`. */
   readonly isUnread?: boolean
 }
 
@@ -38,15 +38,21 @@ export class TimeSpans {
   }
 
   of(range: Range): TimeSpan[] {
-    const runs = this.#store.segments.runsOf(this.#queue).map((run) => this.#ofRun(run, run.segment))
-    return filled(runs, range, (gap) => ({ ...gap, ...NO_LIMITS, parts: () => this.#fromIndex(gap, unread) }))
+    const runs = this.#store.segments.runsOf(this.#queue).map((run) => this.#spanOfRun(run, run.segment))
+    return coverRange(runs, range, (gap) => ({
+      ...gap,
+      ...NO_LIMITS,
+      parts: () => this.#fromIndex(gap, unindexedSpan),
+    }))
   }
 
-  /** @param named the segment that the store names: that of the run, or its volume */
-  #ofRun(run: Run, named: Segment): TimeSpan {
+  /**
+   * Builds the span of a run. `named` is the segment in the manifest: the run's own, or the volume that contains it.
+   */
+  #spanOfRun(run: Run, named: Segment): TimeSpan {
     const inTables = (range: Range): TimeSpan => ({
       ...range,
-      ...limitsOf(run, run),
+      ...timeBoundsOf(run, run),
       parts: () => this.#fromTables(partOf(run, range.from, range.end)[0] ?? run, named),
     })
     const whole = inTables({ from: run.from, end: run.end })
@@ -55,38 +61,44 @@ export class TimeSpans {
 
   async #fromIndex(range: Range, ofGap: (gap: Range) => TimeSpan): Promise<TimeSpan[]> {
     this.#indexed ??= this.#store.timeIndex.spansOf(this.#queue).then(withoutOverlaps)
-    return filled(await this.#indexed, range, ofGap)
+    return coverRange(await this.#indexed, range, ofGap)
   }
 
   async #fromTables(run: Run, named: Segment): Promise<TimeSpan[]> {
     const { damage, reads } = this.#store.segments
     const rows = await reads.find(function* () {
-      // its files may be gone
+      // A segment without valid runs was dropped, so its files may be gone.
       return named.named.length === 0 ? [] : yield* new SegmentTables(run.segment, damage).timedRows(run)
     })
     const spans = rows.map((row, index): TimeSpan => {
-      if (run.segment.members) return this.#ofRun({ ...memberRun(run, row), latestMs: row.latestMs }, named)
-      // the offsets between two intact rows have no record
+      if (run.segment.members)
+        return this.#spanOfRun({ ...memberRun(run, row), latestMs: row.latestMs }, named)
+      // If all rows are intact, the offsets between two rows have no record, and can join the later span.
       const before = rows.length === run.endBlock - run.firstBlock ? (rows[index - 1]?.end ?? 0) : row.from
-      return { from: before, end: row.end, ...limitsOf(row, run), isUnread: !Number.isFinite(row.latestMs) }
+      return {
+        from: before,
+        end: row.end,
+        ...timeBoundsOf(row, run),
+        isUnread: !Number.isFinite(row.latestMs),
+      }
     })
-    return filled(spans, run, (gap) => ({ ...unread(gap), ...limitsOf(run, run) }))
+    return coverRange(spans, run, (gap) => ({ ...unindexedSpan(gap), ...timeBoundsOf(run, run) }))
   }
 }
 
-/** A segment without a time table still shows how far times are ahead of the store time. */
-function limitsOf(
+/** Time bounds of a span. Without a time table, `run.aheadMs` still bounds the producer timestamps. */
+function timeBoundsOf(
   { lastStoredMs, latestMs }: Omit<TimeSpan, keyof Range>,
   run: Run,
 ): Omit<TimeSpan, keyof Range> {
   return { lastStoredMs, latestMs: Math.min(latestMs, lastStoredMs + run.aheadMs) }
 }
 
-function unread(range: Range): TimeSpan {
+function unindexedSpan(range: Range): TimeSpan {
   return { ...range, ...NO_LIMITS, isUnread: true }
 }
 
-/** Copies the spans, because the newest ones still grow. */
+/** Returns the spans without overlaps, as copies, because the newest spans still grow. */
 function withoutOverlaps(spans: readonly IndexedSpan[]): TimeSpan[] {
   const disjoint: TimeSpan[] = []
   for (const { end, from, lastStoredMs, latestMs } of spans) {
@@ -97,7 +109,7 @@ function withoutOverlaps(spans: readonly IndexedSpan[]): TimeSpan[] {
 }
 
 /** Cuts ascending spans to a range, and adds one for each gap. */
-function filled(spans: readonly TimeSpan[], range: Range, ofGap: (gap: Range) => TimeSpan): TimeSpan[] {
+function coverRange(spans: readonly TimeSpan[], range: Range, ofGap: (gap: Range) => TimeSpan): TimeSpan[] {
   const all: TimeSpan[] = []
   let at = range.from
   const first = firstIndex(0, spans.length, (index) => (spans[index] as TimeSpan).end > at)

@@ -75,10 +75,10 @@ describe('a queue entry whose size has a flipped bit', () => {
     writeAll(disk.openSync(LOG_FILE, 'write'), Buffer.alloc(bytes), next.from)
     setSize(disk, bytes + 4096)
     const test = opened()
-    const { damage, mender } = test.store
+    const { damage, repairWriter } = test.store
     damage.hasReplicas = () => true
     damage.onWaiting = () => {
-      for (const range of [...damage.waiting.ranges]) mender.giveUp(range)
+      for (const range of [...damage.waiting.ranges]) repairWriter.markLost(range)
     }
     damage.add(next)
     assert.deepEqual(

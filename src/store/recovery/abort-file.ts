@@ -1,5 +1,5 @@
 import { readFile } from '../../base/atomic-file.ts'
-import { type BootHost, bootMarkOf, isPresentBoot } from '../../base/boot-mark.ts'
+import { type BootHost, bootMarkOf, isCurrentBoot } from '../../base/boot-mark.ts'
 import type { Disk } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 
@@ -10,13 +10,13 @@ export const ABORT_FILE = new StoreFile('abort', {
   backup: 'leftOut',
 })
 
-/** Follows the process id, which earlier releases do not read. */
-const SYNCED = ':synced'
+/** Appended to the process id in the `abort` file once all is synced. Earlier releases do not read that id. */
+const SYNCED_SUFFIX = ':synced'
 
 /**
- * RocketMQ's `abort` file. If it exists at a start, the previous process did not stop cleanly.
- * TernMQ also writes a mark of the boot to it: if the machine was not rebooted since, no written data is
- * torn. A stop adds another mark as soon as all confirmed data is durable, because its checkpoints can take long.
+ * RocketMQ's `abort` file. If it exists at a start, the previous process did not stop cleanly. TernMQ also writes a
+ * boot marker to it: without a reboot since, no written data is torn. A stop adds a `:synced` marker as soon as all
+ * confirmed data is durable, because its checkpoints can take long.
  */
 export class AbortFile {
   readonly #disk: Disk
@@ -36,12 +36,12 @@ export class AbortFile {
   /** Whether a power loss may have torn the end of the log. */
   get mayBeTorn(): boolean {
     if (!this.isThere) return false
-    const [, ...mark] = this.#words
-    return mark.length === 0 || !isPresentBoot(this.#host, mark.join(' '))
+    const [, ...mark] = this.#fields
+    return mark.length === 0 || !isCurrentBoot(this.#host, mark.join(' '))
   }
 
   get isMarkedSynced(): boolean {
-    return this.#words[0]?.endsWith(SYNCED) ?? false
+    return this.#fields[0]?.endsWith(SYNCED_SUFFIX) ?? false
   }
 
   /**
@@ -57,7 +57,7 @@ export class AbortFile {
       const mark = bootMarkOf(this.#host)
       const text = isIntact && mark !== '' ? `${processId} ${mark}` : processId
       file.writeSync([Buffer.from(text)], 0)
-      // a power loss must not bring that mark back
+      // Sync the file, so that a power loss cannot bring back the old `:synced` marker.
       if (wasMarked) file.datasyncSync()
     } finally {
       file.closeSync()
@@ -65,12 +65,12 @@ export class AbortFile {
     this.#disk.syncDirSync(this.#rootDir)
   }
 
-  /** @throws the disk's error */
+  /** Durably records in the file that all confirmed data is synced. @throws the disk's error */
   async markSynced(): Promise<void> {
-    const [processId, ...mark] = this.#words
+    const [processId, ...mark] = this.#fields
     const file = this.#disk.openSync(this.#path, 'write')
     try {
-      file.writeSync([Buffer.from([`${processId}${SYNCED}`, ...mark].join(' '))], 0)
+      file.writeSync([Buffer.from([`${processId}${SYNCED_SUFFIX}`, ...mark].join(' '))], 0)
       await file.datasync()
     } finally {
       file.closeSync()
@@ -82,7 +82,7 @@ export class AbortFile {
     this.#disk.syncDirSync(this.#rootDir)
   }
 
-  get #words(): string[] {
+  get #fields(): string[] {
     return readFile(this.#disk, this.#path)?.toString().split(' ') ?? []
   }
 

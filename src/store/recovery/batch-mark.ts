@@ -3,7 +3,7 @@ import { jsonLine } from '../../base/saved-state.ts'
 import { StateFile } from '../../base/store-file.ts'
 import { WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
 
-/** These batches come at any feature level. Marking the feature as used would exclude Java slaves. */
+/** Marks a log with batches from a RocketMQ broker. Marking the format feature instead would exclude Java slaves. */
 export const FOREIGN_BATCHES_FILE = new StateFile<true>('ternmq/foreign-batches', {
   about: 'marks that the log has had whole batches of a RocketMQ broker',
   detectedBy: 'twin',
@@ -17,7 +17,7 @@ export function hasBatchMark(disk: Disk, rootDir: string, usedFeatures: readonly
   return usedFeatures.includes(WHOLE_BATCHES.name) || FOREIGN_BATCHES_FILE.in(disk, rootDir).read() === true
 }
 
-/** Called before a checkpoint passes batches, which a start then no longer reads. */
+/** Saves that the log has batches. Called before a checkpoint, because recovery does not scan the log before it. */
 export function saveBatchMark(disk: Disk, rootDir: string, usedFeatures: readonly string[]): void {
   if (!hasBatchMark(disk, rootDir, usedFeatures)) FOREIGN_BATCHES_FILE.in(disk, rootDir).replaceSync(true)
 }

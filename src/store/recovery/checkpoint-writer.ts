@@ -14,7 +14,7 @@ import type { EntryChecksums } from '../files/entry-checksums.ts'
 import type { IndexPosition, IndexService } from '../index/index-service.ts'
 import type { DiskWatch } from '../retention/disk-watch.ts'
 import type { StoreSettings } from '../store-settings.ts'
-import { fittingPositions } from './foreign-log.ts'
+import { positionsMatchingLog } from './foreign-log.ts'
 import { POSITIONS_FILE, type Positions, usablePositions } from './recovery-positions.ts'
 import { CHECKPOINT_FILE, writeCheckpoint } from './rocketmq-checkpoint.ts'
 
@@ -24,24 +24,21 @@ const CHECK_INTERVAL_MS = 1000
 const QUEUES_PER_SLICE = 4096
 const CHECKPOINT_INTERVAL_MS = 10_000
 
-/**
- * Log bytes since the last checkpoint that make the next one due early: they are scanned after a
- * kill.
- */
+/** A checkpoint is due early after this many new log bytes, because recovery after a kill must scan them. */
 const CHECKPOINT_BYTES = 128 * 1024 * 1024
 
 /**
  * Maximum share of time for checkpoints. With very many queues they take long, and the disk has
  * other work.
  */
-const CHECKPOINT_PART = 1 / 4
+const CHECKPOINT_TIME_FRACTION = 1 / 4
 
 /**
- * Share of time while there are few new messages, and maximum pause that follows from it. A longer
- * pause would leave too much to save for a stop.
+ * Maximum fraction of time for checkpoints while few messages arrive, and the longest resulting pause. A longer pause
+ * would leave too much to save at a stop.
  */
-const CALM_CHECKPOINT_PART = 1 / 20
-const CALM_REST_MS_MAX = 30_000
+const IDLE_CHECKPOINT_TIME_FRACTION = 1 / 20
+const IDLE_PAUSE_MS_MAX = 30_000
 
 const NO_INDEX: IndexPosition = { file: '', nextEntry: 1, endOffset: 0, endMs: 0, logEnd: 0 }
 export const NOTHING_DISPATCHED: Positions = {
@@ -62,13 +59,13 @@ export class CheckpointWriter {
   readonly inventory: QueueInventory
   /** Ends of queues at the last checkpoint. */
   readonly queueEnds: QueueEnds
-  /** Reports a failed datasync to the next process, until the next checkpoint. */
+  /** Marker file that reports a failed datasync to the next process. The next successful checkpoint clears it. */
   readonly mark: SyncFailureMark
   /**
    * Log offset up to which all records are dispatched durably. No saved position is lower, so that
    * no recovery begins before it.
    */
-  notedOffset = 0
+  checkpointedOffset = 0
   /**
    * Why the last checkpoints have failed, and the monotonic time of the first of them; undefined if
    * the last one succeeded.
@@ -82,7 +79,7 @@ export class CheckpointWriter {
   readonly #queues: ConsumeQueueTable
   readonly #index: IndexService | undefined
   readonly #pipeline: AppendPipeline
-  readonly #watch: DiskWatch
+  readonly #diskWatch: DiskWatch
   readonly #settings: StoreSettings
   readonly #positions: SavedState<Positions>
   readonly #beforePositions: () => void
@@ -91,9 +88,9 @@ export class CheckpointWriter {
   #checkpointTimer: Timer | undefined
   #isRunning = false
   /** Whether the last checkpoint failed because the disk was full. */
-  #lacksRoom = false
+  #lacksDiskSpace = false
   /** Monotonic time before which no early checkpoint begins. */
-  #restsUntilMs = 0
+  #pausedUntilMs = 0
   #isStopped = false
   #isAbandoned = false
   #running: Promise<void> = Promise.resolve()
@@ -111,7 +108,7 @@ export class CheckpointWriter {
     settings: StoreSettings
     /** Called before the positions of a checkpoint are saved. */
     beforePositions: () => void
-    /** See `Retention.deletionsFrom`. */
+    /** Returns the log offset before which topic deletions can be forgotten. */
     deletionsFrom: () => number
   }) {
     this.#deletionsFrom = parts.deletionsFrom
@@ -124,7 +121,7 @@ export class CheckpointWriter {
     this.#queues = parts.queues
     this.#index = parts.index
     this.#pipeline = parts.pipeline
-    this.#watch = parts.watch
+    this.#diskWatch = parts.watch
     this.#settings = parts.settings
     const { disk, log } = parts.host
     const { rootDir } = parts.settings
@@ -141,12 +138,14 @@ export class CheckpointWriter {
    * position.
    */
   get neededFrom(): number {
-    return this.#lacksRoom ? Math.max(this.notedOffset, this.#log.files.starts[1] ?? 0) : this.notedOffset
+    return this.#lacksDiskSpace
+      ? Math.max(this.checkpointedOffset, this.#log.files.starts[1] ?? 0)
+      : this.checkpointedOffset
   }
 
   /** Called after files were deleted. Retries a checkpoint that had no space. */
-  roomMade(): void {
-    if (this.#lacksRoom && !this.#isRunning && !this.#isStopped) this.#begin()
+  onSpaceFreed(): void {
+    if (this.#lacksDiskSpace && !this.#isRunning && !this.#isStopped) this.#begin()
   }
 
   /** Writes a checkpoint now, because a log file waits for it. Never rejects. */
@@ -161,12 +160,12 @@ export class CheckpointWriter {
     return usablePositions(this.#positions, this.#host.log)
   }
 
-  /** Returns the positions if they belong to this log. */
-  fitting(positions: Positions | undefined): Positions | undefined {
+  /** Returns the saved positions if they belong to this log. Otherwise resets them and returns undefined. */
+  validPositions(positions: Positions | undefined): Positions | undefined {
     const store = { disk: this.#host.disk, place: this.#settings, files: this.#log.files }
-    if (!positions || fittingPositions(store, positions)) return positions
+    if (!positions || positionsMatchingLog(store, positions)) return positions
     this.#host.log.warn(positions, 'the saved positions belong to another log; scanning the store')
-    // if the scan is interrupted, the next start must not use these positions
+    // Reset the positions now, so that the next start does not use them if this scan is interrupted.
     this.replacePositions(NOTHING_DISPATCHED)
     return undefined
   }
@@ -195,15 +194,12 @@ export class CheckpointWriter {
 
   /** Saves positions durably and replaces all earlier ones. */
   replacePositions(positions: Positions): void {
-    // twice, to replace the `.bak` too
+    // Write twice, so that the `.bak` file is replaced too.
     this.#positions.replaceSync(positions)
     this.#positions.replaceSync(positions)
   }
 
-  /**
-   * Lowers the saved positions, before the log is cut at an offset: the next start then checks the
-   * file before it again.
-   */
+  /** Lowers the saved positions before the log is truncated, so that the next start checks the last file again. */
   goBackTo(logEnd: number): void {
     const { commitLogFileBytes } = this.#settings
     const from = Math.max(Math.ceil(logEnd / commitLogFileBytes) - 1, 0) * commitLogFileBytes
@@ -213,8 +209,8 @@ export class CheckpointWriter {
   }
 
   start(): void {
-    this.#armCheck()
-    this.#armCheckpoint(CHECKPOINT_INTERVAL_MS)
+    this.#scheduleCheck()
+    this.#scheduleCheckpoint(CHECKPOINT_INTERVAL_MS)
   }
 
   /**
@@ -223,15 +219,15 @@ export class CheckpointWriter {
    * @param noted positions that the next start would find; undefined when none fit the log
    */
   recovered(noted: Positions | undefined): void {
-    // the previous process may have been killed before it saved the folder of a queue
+    // The previous process may have been killed before it synced a queue's folder and listed the queue.
     const unlisted = [...this.#queues.open()].filter(
       (queue) => !queue.files.isEmpty && !this.inventory.has(queue),
     )
-    for (const queue of unlisted) this.#queues.writes.noteDir(queue)
+    for (const queue of unlisted) this.#queues.writes.markDirsUnsynced(queue)
     this.#queues.writes.putBackNew(unlisted)
     this.inventory.started({ minOffset: this.#deletionsFrom(), end: this.#log.end }, this.#queues)
     if (!noted) this.#positions.replaceSync(NOTHING_DISPATCHED)
-    this.notedOffset = noted?.dispatched ?? 0
+    this.checkpointedOffset = noted?.dispatched ?? 0
   }
 
   /**
@@ -245,7 +241,7 @@ export class CheckpointWriter {
     const saved = this.syncLog(this.#pipeline.confirmedEnd).then(() => this.#saveQueues())
     const ended = (): void => {
       this.#isRunning = false
-      this.#armCheckpoint(CHECKPOINT_INTERVAL_MS)
+      this.#scheduleCheckpoint(CHECKPOINT_INTERVAL_MS)
     }
     this.#running = saved.then(ended, ended)
     await saved
@@ -261,7 +257,7 @@ export class CheckpointWriter {
     this.#checkTimer?.cancel()
     this.#checkpointTimer?.cancel()
     await this.#running
-    await this.#round()
+    await this.#writeOneCheckpoint()
     await this.#timeIndex.save()
   }
 
@@ -276,25 +272,25 @@ export class CheckpointWriter {
     this.#checkpointTimer?.cancel()
   }
 
-  #armCheck(): void {
+  #scheduleCheck(): void {
     this.#checkTimer = this.#host.clock.after(CHECK_INTERVAL_MS, () => {
       this.#checksums.write()
       this.#entryChecksums.write()
       void this.#timeIndex.save()
-      if (this.#isDue) this.#begin()
-      this.#armCheck()
+      if (this.#isEarlyCheckpointDue) this.#begin()
+      this.#scheduleCheck()
     })
   }
 
-  #armCheckpoint(delayMs: number): void {
+  #scheduleCheckpoint(delayMs: number): void {
     if (this.#isStopped) return
     this.#checkpointTimer = this.#host.clock.after(delayMs, () => this.#begin())
   }
 
   /** Whether there are many new bytes since the last checkpoint, and the pause after it is over. */
-  get #isDue(): boolean {
-    const bytes = this.#pipeline.confirmedEnd - this.notedOffset
-    return bytes > CHECKPOINT_BYTES && !this.#isRunning && this.#host.clock.monoMs() >= this.#restsUntilMs
+  get #isEarlyCheckpointDue(): boolean {
+    const bytes = this.#pipeline.confirmedEnd - this.checkpointedOffset
+    return bytes > CHECKPOINT_BYTES && !this.#isRunning && this.#host.clock.monoMs() >= this.#pausedUntilMs
   }
 
   #begin(): void {
@@ -306,10 +302,10 @@ export class CheckpointWriter {
       this.#isRunning = false
       const endedMs = clock.monoMs()
       const restFor = (part: number): number => (isDone ? (endedMs - beganMs) * (1 / part - 1) : 0)
-      const restMs = restFor(CHECKPOINT_PART)
-      const calmMs = Math.min(restFor(CALM_CHECKPOINT_PART), CALM_REST_MS_MAX)
-      this.#restsUntilMs = endedMs + (isDone ? restMs : CHECKPOINT_INTERVAL_MS)
-      this.#armCheckpoint(Math.max(CHECKPOINT_INTERVAL_MS, restMs, calmMs))
+      const restMs = restFor(CHECKPOINT_TIME_FRACTION)
+      const calmMs = Math.min(restFor(IDLE_CHECKPOINT_TIME_FRACTION), IDLE_PAUSE_MS_MAX)
+      this.#pausedUntilMs = endedMs + (isDone ? restMs : CHECKPOINT_INTERVAL_MS)
+      this.#scheduleCheckpoint(Math.max(CHECKPOINT_INTERVAL_MS, restMs, calmMs))
     })
   }
 
@@ -317,17 +313,17 @@ export class CheckpointWriter {
   async #run(): Promise<boolean> {
     let isDone = true
     try {
-      await this.#round()
-      this.#lacksRoom = false
+      await this.#writeOneCheckpoint()
+      this.#lacksDiskSpace = false
       if (this.failure) this.#host.log.info({}, 'checkpoints succeed again')
       this.failure = undefined
     } catch (error) {
       isDone = false
-      this.#lacksRoom = isDiskFull(error)
+      this.#lacksDiskSpace = isDiskFull(error)
       const reason = messageOf(error)
       this.failure = { reason, sinceMs: this.failure?.sinceMs ?? this.#host.clock.monoMs() }
       this.#host.log.warn({ error: reason }, 'checkpoint failed; retrying')
-      this.#watch.checkpointFailed(error)
+      this.#diskWatch.checkpointFailed(error)
     }
     await this.#queues.writes.releaseIdle(new WorkSlices(this.#host.clock, QUEUES_PER_SLICE))
     return isDone
@@ -337,40 +333,42 @@ export class CheckpointWriter {
    * Writes one checkpoint. The log comes first, because queues get only entries of durable records.
    * The positions come last.
    */
-  async #round(): Promise<void> {
-    const positions = this.#current()
-    // an empty copy can be at the offset at which its master begins. A start would take that for a lost log
+  async #writeOneCheckpoint(): Promise<void> {
+    const positions = this.#currentPositions()
+    // An empty replica can start at its master's first offset. Recovery would mistake that position for a lost log.
     const hasLog = !this.#log.files.isEmpty
-    if (positions.dispatched === this.notedOffset && !this.mark.isSet && !this.#isStopped) return
+    if (positions.dispatched === this.checkpointedOffset && !this.mark.isSet && !this.#isStopped) return
     await this.syncLog(positions.dispatched)
     await this.#saveQueues()
     const changed = this.#isStopped ? this.#queues.open() : this.#queues.writes.recent
     await new StepRunner(this.#host.clock).run(this.queueEnds.add(changed))
     const indexedEnd = this.#pipeline.confirmedEnd
     await this.#index?.flush(indexedEnd)
-    // the index and the ends of queues may refer to records that were added since
+    // Sync again: the index and the queue ends may refer to records that were appended in the meantime.
     await this.syncLog(indexedEnd)
-    this.#checkOwner()
+    this.#throwIfAbandoned()
     this.#entryChecksums.write()
     await this.#checksums.save()
     await this.#saveQueueEnds()
-    this.#checkOwner()
+    this.#throwIfAbandoned()
     this.#beforePositions()
     await this.#positions.replace(
       hasLog
         ? { ...positions, index: this.#index?.position ?? NO_INDEX, logStart: this.#log.minOffset }
         : NOTHING_DISPATCHED,
     )
-    this.#checkOwner()
-    this.notedOffset = positions.dispatched
-    if (!this.#log.isSuspect) this.mark.clear()
+    this.#throwIfAbandoned()
+    this.checkpointedOffset = positions.dispatched
+    if (!this.#log.hasFailedSync) this.mark.clear()
     else if (this.#isStopped) this.mark.set(this.#log.durableEnd)
     this.#writeRocketMqCheckpoint(positions.lastStoreTimestampMs)
   }
 
-  /** A checkpoint is complete without them: the ends saved before remain valid. */
+  /**
+   * Saves the queue ends, and only logs a failure: the ends saved earlier stay valid, so the checkpoint still counts.
+   */
   async #saveQueueEnds(): Promise<void> {
-    this.#checkOwner()
+    this.#throwIfAbandoned()
     try {
       await this.queueEnds.save()
     } catch (error) {
@@ -386,7 +384,7 @@ export class CheckpointWriter {
     try {
       while (this.#log.durableEnd < end) await this.#log.datasync()
     } catch (error) {
-      if (this.#log.isSuspect) this.mark.set(this.#log.durableEnd)
+      if (this.#log.hasFailedSync) this.mark.set(this.#log.durableEnd)
       throw error
     }
   }
@@ -396,13 +394,12 @@ export class CheckpointWriter {
    * as lost.
    */
   async #saveQueues(): Promise<void> {
-    this.#checkOwner()
-    // even if the syncs fail, the files are complete for a process that opens the store after a
-    // stop
+    this.#throwIfAbandoned()
+    // At a stop, write everything first. Even if the syncs fail, the next process then finds complete files.
     if (this.#isStopped) this.#queues.writes.flush()
     const slices = new WorkSlices(this.#host.clock, QUEUES_PER_SLICE)
     await this.#queues.writes.save(slices, {
-      beforeWrite: () => this.#checkOwner(),
+      beforeWrite: () => this.#throwIfAbandoned(),
       onSyncFailed: () => this.mark.set(this.#log.durableEnd),
     })
     this.#listNewQueues()
@@ -414,7 +411,7 @@ export class CheckpointWriter {
 
   /** Adds some of the new queues to the inventory. */
   #listNewQueues(): void {
-    this.#checkOwner()
+    this.#throwIfAbandoned()
     const added = this.#queues.writes.takeNew(QUEUES_PER_SLICE)
     try {
       this.inventory.append(added)
@@ -424,12 +421,12 @@ export class CheckpointWriter {
     }
   }
 
-  #checkOwner(): void {
+  #throwIfAbandoned(): void {
     if (this.#isAbandoned)
       throw new MqError('shuttingDown', 'the store was closed without waiting for the disk')
   }
 
-  #current(): Positions {
+  #currentPositions(): Positions {
     const { confirmedEnd, confirmedRecordAt, isCopy, resumeMs } = this.#pipeline
     return {
       dispatched: confirmedEnd,

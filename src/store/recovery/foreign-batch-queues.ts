@@ -7,11 +7,11 @@ import type { QueueEnd } from '../consume-queue/queue-ends.ts'
 import { filesIn } from '../files/file-folders.ts'
 import { bytesAt } from './lost-log.ts'
 
-/** An entry begins with the position of its record. */
+/** Size of a BatchConsumeQueue entry. An entry begins with the log offset of its record. */
 const ENTRY_BYTES = 46
 const [SIZE_AT, FIRST_OFFSET_AT, COUNT_AT] = [8, 28, 36]
 
-/** Returns the ends of these queues. That of a queue without entries is 0. */
+/** Returns the ends of RocketMQ's batch consume queues in a store. A queue without entries ends at 0. */
 export function foreignBatchQueues(disk: Disk, rootDir: string): (TopicQueue & QueueEnd)[] {
   const root = `${rootDir}/batchconsumequeue`
   const foldersIn = (dir: string): string[] =>

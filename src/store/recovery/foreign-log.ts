@@ -6,7 +6,7 @@ import { CQ_ENTRY_BYTES, FILLER_SIZE, type QueueEntry } from '../consume-queue/q
 import { filesIn } from '../files/file-folders.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import { QUEUES_FOLDER } from '../files/store-layout.ts'
-import { allLogDirs, type StorePlace } from '../store-settings.ts'
+import { allLogDirs, type StoreDirs } from '../store-settings.ts'
 import { bytesAt } from './lost-log.ts'
 import { fitsLog, mayLackEnd, type Positions } from './recovery-positions.ts'
 
@@ -20,7 +20,7 @@ const ENTRIES_MAX = 8
  * @param isKnown whether there are topics, groups or offsets
  * @throws MqError badSetting
  */
-export function refuseForeignLog(disk: Disk, place: StorePlace, isKnown: () => boolean): void {
+export function refuseForeignLog(disk: Disk, place: StoreDirs, isKnown: () => boolean): void {
   const used = allLogDirs(place).find((dir) => {
     const [first] = filesIn(disk, dir)
     return first !== undefined && !bytesAt(disk, `${dir}/${first}`, 0, 8).equals(Buffer.alloc(8))
@@ -34,13 +34,11 @@ export function refuseForeignLog(disk: Disk, place: StorePlace, isKnown: () => b
   )
 }
 
-/**
- * Whether queues of a store point to messages of a log; undefined if none points into its files.
- */
-function pointsTo(disk: Disk, { rootDir }: StorePlace, files: FileSequence): boolean | undefined {
+/** Whether a store's queues point to messages of this log; undefined if no sampled entry points into its files. */
+function queuesMatchLog(disk: Disk, { rootDir }: StoreDirs, files: FileSequence): boolean | undefined {
   let isOther = false
-  for (const dir of someQueues(disk, QUEUES_FOLDER.pathIn(rootDir))) {
-    for (const { queueOffset, bytes, physicalOffset } of someEntries(disk, dir)) {
+  for (const dir of sampleQueueDirs(disk, QUEUES_FOLDER.pathIn(rootDir))) {
+    for (const { queueOffset, bytes, physicalOffset } of sampleEntries(disk, dir)) {
       if (!files.has(physicalOffset) || !files.has(physicalOffset + bytes - 1)) continue
       if (hasRecord(files, { physicalOffset, bytes, queueOffset })) return true
       isOther = true
@@ -54,13 +52,13 @@ function pointsTo(disk: Disk, { rootDir }: StorePlace, files: FileSequence): boo
  * lost its end, as long as queues point to the rest: the queues keep the offsets of the lost
  * messages.
  */
-export function fittingPositions(
-  store: { readonly disk: Disk; readonly place: StorePlace; readonly files: FileSequence },
+export function positionsMatchingLog(
+  store: { readonly disk: Disk; readonly place: StoreDirs; readonly files: FileSequence },
   noted: Positions | undefined,
 ): Positions | undefined {
   const { disk, files, place } = store
   if (!noted || fitsLog(noted, files)) return noted
-  return mayLackEnd(noted, files) && pointsTo(disk, place, files) ? noted : undefined
+  return mayLackEnd(noted, files) && queuesMatchLog(disk, place, files) ? noted : undefined
 }
 
 /**
@@ -68,9 +66,9 @@ export function fittingPositions(
  * messages. A log that another program has cut, or that was restored, still has some.
  * @throws MqError badSetting
  */
-export function refuseOtherLog(disk: Disk, place: StorePlace, files: FileSequence): void {
+export function refuseOtherLog(disk: Disk, place: StoreDirs, files: FileSequence): void {
   const { rootDir } = place
-  if (pointsTo(disk, place, files) !== false) return
+  if (queuesMatchLog(disk, place, files) !== false) return
   throw new MqError(
     'badSetting',
     `the log in ${allLogDirs(place).join(', ')} has none of the messages of the queues in ${rootDir}: it is empty or belongs to another store. ` +
@@ -88,8 +86,8 @@ function hasRecord(
   return scan.read(record, 0, bytes, physicalOffset) === 'message' && scan.queueOffset === queueOffset
 }
 
-/** Returns folders of queues, from as many topics as possible. */
-function someQueues(disk: Disk, root: string): string[] {
+/** Returns a sample of queue folders, from as many different topics as possible. */
+function sampleQueueDirs(disk: Disk, root: string): string[] {
   const queues: string[] = []
   for (const topic of disk.listSync(root)) {
     const isTopic = disk.statSync(`${root}/${topic}`)?.isDirectory
@@ -101,7 +99,7 @@ function someQueues(disk: Disk, root: string): string[] {
 }
 
 /** Returns entries spread over the newest non-empty file of a queue. */
-function* someEntries(disk: Disk, dir: string): Generator<QueueEntry> {
+function* sampleEntries(disk: Disk, dir: string): Generator<QueueEntry> {
   for (const name of filesIn(disk, dir).toReversed()) {
     const count = Math.ceil(disk.dataEndSync(`${dir}/${name}`, 0) / CQ_ENTRY_BYTES)
     const first = Number(name) / CQ_ENTRY_BYTES

@@ -11,11 +11,8 @@ import { allLogDirs, type StoreSettings } from '../store-settings.ts'
  */
 const LEDGER_MAGIC = 1
 
-/**
- * Folders in which RocketMQ stores queues, topics or offsets when it uses RocksDB, and a check for
- * the files that it has otherwise.
- */
-const databases = [
+/** RocksDB folders that RocketMQ may use for queues, topics or offsets, each with a check for the usual plain files. */
+const rocksDbFolders = [
   {
     dir: 'consumequeue',
     isElsewhere: (disk: Disk, rootDir: string) => hasFolders(disk, QUEUES_FOLDER.pathIn(rootDir)),
@@ -41,18 +38,18 @@ export function refuseForeignStore(disk: Disk, settings: StoreSettings, isOurs: 
   const logDirs = allLogDirs(settings)
   const hasLog = logDirs.some((dir) => hasFiles(disk, dir))
   const dirs = hasLog ? logDirs : ledgers.map((name) => `${rootDir}/${name}/data`)
-  const ledger = dirs.find((dir) => isLedger(disk, dir))
+  const ledger = dirs.find((dir) => isDledgerLog(disk, dir))
   if (ledger !== undefined)
-    throw foreign(
+    throw unsupportedStoreError(
       `the log in ${ledger} has the DLedger format`,
       'Copy its messages with ternmq store convert',
     )
-  // next to TernMQ files, the databases are outdated
+  // If TernMQ has used this store, any RocksDB databases in it are outdated and can be ignored.
   if (acceptsLostLog || isOurs) return
-  for (const { dir, isElsewhere } of databases) {
+  for (const { dir, isElsewhere } of rocksDbFolders) {
     const path = `${rootDir}/${dir}`
     if (disk.statSync(`${path}/CURRENT`) && !isElsewhere(disk, rootDir))
-      throw foreign(`${path} is a RocksDB database`)
+      throw unsupportedStoreError(`${path} is a RocksDB database`)
   }
   const lmqOffsets = `${rootDir}/config/lmqConsumerOffset.json`
   if (disk.statSync(lmqOffsets))
@@ -63,14 +60,14 @@ export function refuseForeignStore(disk: Disk, settings: StoreSettings, isOurs: 
     )
 }
 
-function foreign(what: string, todo = 'Consume these messages with RocketMQ'): MqError {
+function unsupportedStoreError(what: string, todo = 'Consume these messages with RocketMQ'): MqError {
   return new MqError(
     'badSetting',
     `${what}, which TernMQ cannot read. Nothing was changed. ${todo}, and set storePathRootDir to another folder`,
   )
 }
 
-function isLedger(disk: Disk, dir: string): boolean {
+function isDledgerLog(disk: Disk, dir: string): boolean {
   const [name] = filesIn(disk, dir)
   if (name === undefined) return false
   const file = disk.openSync(`${dir}/${name}`, 'read')

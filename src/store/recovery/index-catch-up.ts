@@ -3,7 +3,7 @@ import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
-import { neededWalk } from '../damage/needed-walk.ts'
+import { strictWalk } from '../damage/needed-walk.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 import type { IndexService } from '../index/index-service.ts'
 
@@ -28,7 +28,7 @@ export class IndexCatchUp {
   readonly #log: Logger
   #timer: Timer | undefined
   /** Log offset of the next step; undefined while the index is not reopened. */
-  #at: number | undefined
+  #nextLogOffset: number | undefined
   /** Records before this offset were in the index when it was reopened. */
   #indexedEnd = 0
 
@@ -51,7 +51,7 @@ export class IndexCatchUp {
   }
 
   start(): void {
-    this.#arm(INTERVAL_MS)
+    this.#scheduleStep(INTERVAL_MS)
   }
 
   stop(): void {
@@ -60,32 +60,33 @@ export class IndexCatchUp {
   }
 
   /**
-   * Called for repaired messages that the index may have passed. It waits for the end of the repair.
+   * Indexes the log again from an offset on, because repaired messages may have been skipped. Starts after the repair.
    * @throws as `IndexService.goBackTo`
    */
   async repeatFrom(offset: number): Promise<void> {
     const index = this.#index
     await waitUntil(this.#clock, () => !index.isFlushing, INTERVAL_MS)
-    const isBefore = index.failure !== undefined && this.#at === undefined && index.nextOffset <= offset
+    const isBefore =
+      index.failure !== undefined && this.#nextLogOffset === undefined && index.nextOffset <= offset
     if (!this.#timer || isBefore) return
-    this.#at = undefined
+    this.#nextLogOffset = undefined
     index.goBackTo(offset)
   }
 
-  #arm(delayMs: number): void {
+  #scheduleStep(delayMs: number): void {
     this.#timer = this.#clock.after(delayMs, () => {
-      this.#arm(this.#step() ? PAUSE_MS : INTERVAL_MS)
+      this.#scheduleStep(this.#step() ? PAUSE_MS : INTERVAL_MS)
     })
   }
 
-  /** @returns whether to continue at once */
+  /** Indexes the next records if the index is stopped. @returns whether to continue at once */
   #step(): boolean {
     if (this.#index.failure === undefined || this.#damage.isWaiting) return false
     try {
-      this.#at ??= this.#begin()
-      return this.#slice(this.#at)
+      this.#nextLogOffset ??= this.#begin()
+      return this.#indexNextRecords(this.#nextLogOffset)
     } catch (error) {
-      this.#at = undefined
+      this.#nextLogOffset = undefined
       this.#log.warn({ error: messageOf(error) }, 'the key index cannot catch up yet; retrying')
       return false
     }
@@ -97,10 +98,10 @@ export class IndexCatchUp {
     return this.#commitLog.files.startOf(this.#indexedEnd)
   }
 
-  #slice(from: number): boolean {
+  #indexNextRecords(from: number): boolean {
     const end = this.#confirmedEnd()
-    // a new walk each time: the previous one has buffered the end of the log as it was then
-    const walk = neededWalk({ damage: this.#damage, log: this.#commitLog }, from, end)
+    // Use a new walk each time, because the previous one has buffered an outdated end of the log.
+    const walk = strictWalk({ damage: this.#damage, log: this.#commitLog }, from, end)
     let count = 0
     while (walk.end < end && count < RECORDS_PER_SLICE && walk.next()) {
       const { record } = walk
@@ -110,11 +111,11 @@ export class IndexCatchUp {
       if (keys.count > 0) count += record.count - 1
       this.#index.putAgain(keys.hashes, 0, keys.count, record.physicalOffset, record.storeTimestampMs)
     }
-    this.#at = walk.end
+    this.#nextLogOffset = walk.end
     if (count >= RECORDS_PER_SLICE) return true
     if (walk.end < end)
       this.#log.error({ offset: walk.end, reason: walk.reason }, 'the log is damaged at its end')
-    this.#at = undefined
+    this.#nextLogOffset = undefined
     this.#index.recovered()
     this.#log.info({ indexedFrom: this.#indexedEnd, end }, 'the key index has caught up with the log')
     return false

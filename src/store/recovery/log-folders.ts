@@ -4,17 +4,17 @@ import { type FileSequence, offsetName } from '../files/file-sequence.ts'
 import { LOG_FOLDER } from '../files/store-layout.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 
-/** Replaces the name of the oldest file for an empty folder. */
+/** Written in place of the oldest file's name for a folder that has no file. */
 const NO_FILE = '-'
 
 /** A folder of the log at the last start. */
-export interface NotedFolder {
+export interface SavedLogFolder {
   readonly dir: string
   /** Name of its oldest file; undefined if it was empty, or if the log had only one folder. */
   readonly oldest: string | undefined
 }
 
-export const LOG_FOLDERS_FILE = new StateFile<readonly NotedFolder[]>('ternmq/log-folders', {
+export const LOG_FOLDERS_FILE = new StateFile<readonly SavedLogFolder[]>('ternmq/log-folders', {
   about: 'folders of the log at the last start, unless it was always in `commitlog/`',
   detectedBy: 'twin',
   repairedFrom: 'twin',
@@ -29,7 +29,7 @@ export const LOG_FOLDERS_FILE = new StateFile<readonly NotedFolder[]>('ternmq/lo
  * @param from offset below which all files are about to be deleted: a folder that becomes empty
  *   then must not look like a missing one
  */
-export function noteLogFolders(disk: Disk, settings: StoreSettings, files: FileSequence, from = 0): void {
+export function saveLogFolders(disk: Disk, settings: StoreSettings, files: FileSequence, from = 0): void {
   const { rootDir, commitLogDir, commitLogDirs } = settings
   const oldest = new Map(allLogDirs(settings).map((dir) => [dir, NO_FILE]))
   if (commitLogDirs) {
@@ -45,11 +45,11 @@ export function noteLogFolders(disk: Disk, settings: StoreSettings, files: FileS
 }
 
 /** Each line has the name of a folder's oldest file, then the folder. */
-function encode(folders: readonly NotedFolder[]): Buffer {
+function encode(folders: readonly SavedLogFolder[]): Buffer {
   return Buffer.from(folders.map(({ dir, oldest }) => `${oldest ?? NO_FILE} ${dir}`).join('\n'))
 }
 
-function decode(content: Buffer): NotedFolder[] {
+function decode(content: Buffer): SavedLogFolder[] {
   const lines = content.toString().split('\n')
   return lines.flatMap((line) => {
     const [, name, dir] = /^(\S+) (.+)$/.exec(line) ?? []

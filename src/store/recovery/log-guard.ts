@@ -8,7 +8,7 @@ import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 import { type CheckpointWriter, NOTHING_DISPATCHED } from './checkpoint-writer.ts'
 import { refuseOtherLog } from './foreign-log.ts'
 import { refuseForeignStore } from './foreign-store.ts'
-import { noteLogFolders } from './log-folders.ts'
+import { saveLogFolders } from './log-folders.ts'
 import { findLostLog, type LostLog, lostLogError } from './lost-log.ts'
 import { fitsLog, type Positions } from './recovery-positions.ts'
 
@@ -18,13 +18,13 @@ import { fitsLog, type Positions } from './recovery-positions.ts'
  */
 export class LogGuard {
   readonly #host: Host
-  readonly #worn: Disk
+  readonly #lossTolerantDisk: Disk
   readonly #settings: StoreSettings
   readonly #files: FileSequence
   readonly #holes: LogHoles
   readonly #checkpointer: CheckpointWriter
 
-  /** @param parts `worn`: the disk as readers of queues and index see it */
+  /** @param parts `worn`: the disk wrapper for queue and index files, which tolerates data lost by the device */
   constructor(parts: {
     host: Host
     worn: Disk
@@ -34,7 +34,7 @@ export class LogGuard {
     checkpointer: CheckpointWriter
   }) {
     this.#host = parts.host
-    this.#worn = parts.worn
+    this.#lossTolerantDisk = parts.worn
     this.#settings = parts.settings
     this.#files = parts.files
     this.#holes = parts.holes
@@ -50,18 +50,20 @@ export class LogGuard {
    */
   check(isFetching = false): LostLog | undefined {
     const { disk } = this.#host
-    const notedEnd = this.#checkpointer.readPositions()?.dispatched
-    const worn = this.#worn
-    refuseForeignStore(worn, this.#settings, notedEnd !== undefined)
-    if (isFetching && notedEnd !== undefined) return undefined
-    const lostLog = findLostLog({ disk, worn }, this.#settings, notedEnd)
-    // a damaged queue entry can point anywhere
+    const savedEnd = this.#checkpointer.readPositions()?.dispatched
+    const worn = this.#lossTolerantDisk
+    refuseForeignStore(worn, this.#settings, savedEnd !== undefined)
+    if (isFetching && savedEnd !== undefined) return undefined
+    const lostLog = findLostLog({ disk, worn }, this.#settings, savedEnd)
+    // Trust the lost end only near the checksummed end, because a damaged queue entry can point anywhere.
     if (lostLog && isFetching && lostLog.end <= this.checksummedEnd() + this.#files.fileBytes) return lostLog
     if (lostLog && !this.#settings.acceptsLostLog) throw lostLogError(allLogDirs(this.#settings), lostLog)
     return lostLog
   }
 
-  /** How far the last process has written the log at least. The recovery removes this evidence. */
+  /**
+   * Log offset up to which the last process has saved checksums, and so has written. Recovery destroys this evidence.
+   */
   checksummedEnd(): number {
     const { disk, log: logger } = this.#host
     return checksummedEnd({ disk, logger, rootDir: this.#settings.rootDir, fileBytes: this.#files.fileBytes })
@@ -73,7 +75,7 @@ export class LogGuard {
    * @throws MqError badSetting
    */
   checkQueues(noted: Positions | undefined): void {
-    if (!noted) this.#noteEmptyFolders()
+    if (!noted) this.#warnAboutEmptyFolders()
     if (this.#settings.acceptsLostLog || (noted && fitsLog(noted, this.#files))) return
     refuseOtherLog(this.#host.disk, this.#settings, this.#files)
   }
@@ -92,13 +94,13 @@ export class LogGuard {
     this.#host.log.error({ sign, start }, 'the log and its messages are lost; a new log begins after it')
     let positions = noted
     if (isPart && (noted?.dispatched ?? end) >= foundEnd) {
-      // queues that extend beyond the remaining part are complete; saved for the next start, in
-      // case this one is interrupted
+      // Queues that extend beyond the remaining log are complete. Save that for the next start, in case this one is
+      // interrupted.
       positions = { ...NOTHING_DISPATCHED, ...noted, dispatched: start, lastRecordAt: -1 }
       this.#checkpointer.replacePositions(positions)
     }
     files.create(start)
-    // the files between a remaining part and the new file are missing
+    // The files between the remaining part of the log and the new file are missing. Accept them as lost.
     if (isPart) this.#holes.load(undefined, true)
     files.syncNames()
     return positions
@@ -108,7 +110,7 @@ export class LogGuard {
    * Warns about empty folders. If only RocketMQ has used the log, nothing shows whether its oldest
    * files are missing: they may be on a disk that is not mounted.
    */
-  #noteEmptyFolders(): void {
+  #warnAboutEmptyFolders(): void {
     const { disk, log } = this.#host
     const { firstOffset, isEmpty } = this.#files
     const empty = allLogDirs(this.#settings).filter((dir) => !hasFiles(disk, dir))
@@ -120,8 +122,8 @@ export class LogGuard {
   }
 
   /** Saves the folders of the log: the next start checks them too. */
-  noteFolders(): void {
-    noteLogFolders(this.#host.disk, this.#settings, this.#files)
+  saveFolders(): void {
+    saveLogFolders(this.#host.disk, this.#settings, this.#files)
   }
 
   /**
@@ -130,19 +132,19 @@ export class LogGuard {
    * @param minOffset offset from which on files are kept
    * @throws the disk's error: fewer files can be deleted then
    */
-  noteDeletion(minOffset: number): void {
+  saveFoldersBeforeDeletion(minOffset: number): void {
     if (!this.#settings.commitLogDirs) return
     try {
-      noteLogFolders(this.#host.disk, this.#settings, this.#files, minOffset)
+      saveLogFolders(this.#host.disk, this.#settings, this.#files, minOffset)
     } catch (error) {
-      // a full disk gets space only by deletions, and a folder that keeps a file does not look like
-      // a missing one
-      if (this.#empties(minOffset)) throw error
+      // Throw only if a folder becomes empty and would look like a missing disk. Otherwise go on, because a full disk
+      // gets space only through deletions.
+      if (this.#wouldEmptyFolder(minOffset)) throw error
       this.#host.log.warn({ error: messageOf(error) }, 'could not save the folders of the log')
     }
   }
 
-  #empties(minOffset: number): boolean {
+  #wouldEmptyFolder(minOffset: number): boolean {
     const { starts } = this.#files
     const kept = new Set(
       starts.filter((start) => start >= minOffset).map((start) => this.#files.dirOf(start)),

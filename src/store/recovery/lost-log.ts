@@ -6,8 +6,8 @@ import { CQ_ENTRY_BYTES, EXPIRED_SIZE, entryAt, FILLER_SIZE } from '../consume-q
 import { filesIn } from '../files/file-folders.ts'
 import { INDEX_FOLDER, LOG_FOLDER, QUEUES_FOLDER } from '../files/store-layout.ts'
 import { logEndOf, segmentNamesIn } from '../segments/segment-files.ts'
-import { allLogDirs, type StorePlace } from '../store-settings.ts'
-import { LOG_FOLDERS_FILE, type NotedFolder } from './log-folders.ts'
+import { allLogDirs, type StoreDirs } from '../store-settings.ts'
+import { LOG_FOLDERS_FILE, type SavedLogFolder } from './log-folders.ts'
 
 /**
  * Position of the last message's offset in the header of an index file
@@ -17,9 +17,9 @@ const INDEX_END_AT = 24
 
 /** Describes a log that is missing. */
 export interface LostLog {
-  /** Text for the operator: what shows that the log exists. */
+  /** Text for the operator: the evidence that the missing log once existed. */
   readonly sign: string
-  /** An offset after everything known of the log. */
+  /** A log offset after everything that is known of the lost log. */
   readonly end: number
   /** Whether some files of the log exist. */
   readonly isPart: boolean
@@ -29,27 +29,27 @@ export interface LostLog {
 interface KnownLog {
   readonly rootDir: string
   readonly logDirs: readonly string[]
-  readonly noted: readonly NotedFolder[]
+  readonly noted: readonly SavedLogFolder[]
   /**
    * End of the log according to the store's saved positions; undefined if only RocketMQ has used
    * the store.
    */
-  readonly notedEnd: number | undefined
+  readonly savedEnd: number | undefined
 }
 
 /**
- * Searches for signs of missing log files if there are none, or too few. Only a new store has an
- * empty log: retention always keeps the newest file. So a missing log was moved, is not mounted, or
- * is in a folder that another setting names.
- * @param disks `worn`: the disk as readers of queues and index see it
- * @param notedEnd end of the log according to the store's saved positions; undefined if only
- *   RocketMQ has used the store
+ * Searches for signs of missing log files if there are none, or too few. Only a new store has an empty log: retention
+ * always keeps the newest file. So a missing log was moved, is not mounted, or is in a folder that another setting
+ * names.
+ * @param disks `worn`: the disk wrapper for queue and index files, which tolerates data lost by the device
+ * @param savedEnd end of the log according to the store's saved positions; undefined if only RocketMQ has used the
+ * store
  * @returns undefined when nothing is missing
  */
 export function findLostLog(
   { disk, worn }: { readonly disk: Disk; readonly worn: Disk },
-  place: StorePlace,
-  notedEnd: number | undefined,
+  place: StoreDirs,
+  savedEnd: number | undefined,
 ): LostLog | undefined {
   const { rootDir } = place
   const logDirs = allLogDirs(place)
@@ -57,16 +57,16 @@ export function findLostLog(
     rootDir,
     logDirs,
     noted: LOG_FOLDERS_FILE.in(disk, rootDir).read() ?? [],
-    notedEnd,
+    savedEnd,
   }
   const foundEnd = highestOf(logDirs.map((dir) => endOfLog(disk, dir)))
-  return foundEnd > 0 ? findLostPart(worn, known, foundEnd) : findWholeLog(worn, place, known)
+  return foundEnd > 0 ? findLostPart(worn, known, foundEnd) : findWhollyLostLog(worn, place, known)
 }
 
-function findWholeLog(
+function findWhollyLostLog(
   disk: Disk,
-  place: StorePlace,
-  { rootDir, logDirs, noted, notedEnd }: KnownLog,
+  place: StoreDirs,
+  { rootDir, logDirs, noted, savedEnd }: KnownLog,
 ): LostLog | undefined {
   const queues = queuesIn(disk, QUEUES_FOLDER.pathIn(rootDir))
   const others = [LOG_FOLDER.pathIn(rootDir), ...noted.map(({ dir }) => dir)]
@@ -77,7 +77,7 @@ function findWholeLog(
   const indexedEnd = indexEnd(disk, INDEX_FOLDER.pathIn(rootDir))
   const sortedEnd = highestOf([...segmentNamesIn(disk, place)].map(logEndOf), 0)
   const end = Math.max(
-    notedEnd ?? 0,
+    savedEnd ?? 0,
     queues.end,
     indexedEnd,
     sortedEnd,
@@ -93,29 +93,29 @@ function findWholeLog(
   return { end, sign, isPart: false }
 }
 
-/** Searches for signs that the existing files are not all. */
+/** Searches for signs that the log has more files than those that were found. */
 function findLostPart(disk: Disk, known: KnownLog, foundEnd: number): LostLog | undefined {
-  const { rootDir, logDirs, noted, notedEnd } = known
+  const { rootDir, logDirs, noted, savedEnd } = known
   const names = new Set(logDirs.flatMap((dir) => disk.listSync(dir)))
   for (const { dir, oldest } of noted) {
     const files = filesIn(disk, dir)
-    // a file after the end of the log was cut off by a recovery that was interrupted before it
-    // could save that
+    // A missing file after the log end is no loss. A recovery deleted it, and was interrupted before it could save
+    // that.
     const isEmptied =
       files.length === 0 && oldest !== undefined && !names.has(oldest) && Number(oldest) < foundEnd
-    // a folder that is no longer configured and has only files that also exist here was copied;
-    // these files may have grown since
-    const isMissing = (name: string): boolean => !names.has(name) && Number(name) < (notedEnd ?? 0)
+    // A folder that is no longer configured is fine if all its files also exist here: it was copied, and the copies may
+    // have grown since.
+    const isMissing = (name: string): boolean => !names.has(name) && Number(name) < (savedEnd ?? 0)
     const hasMore = !logDirs.includes(dir) && files.some(isMissing)
     if (!isEmptied && !hasMore) continue
     const sign = `${dir} ${hasMore ? 'has' : 'had'} more of its files`
-    return { sign, end: Math.max(foundEnd, notedEnd ?? 0, endOfLog(disk, dir)), isPart: true }
+    return { sign, end: Math.max(foundEnd, savedEnd ?? 0, endOfLog(disk, dir)), isPart: true }
   }
-  if (notedEnd !== undefined && notedEnd <= foundEnd) return undefined
-  // if another program has cut the log, no queue points beyond its end either
+  if (savedEnd !== undefined && savedEnd <= foundEnd) return undefined
+  // If another program has truncated the log on purpose, no queue points beyond its end either.
   const queuesEnd = queuesIn(disk, QUEUES_FOLDER.pathIn(rootDir)).end
   if (queuesEnd <= foundEnd) return undefined
-  const end = Math.max(notedEnd ?? 0, queuesEnd)
+  const end = Math.max(savedEnd ?? 0, queuesEnd)
   return { sign: `it ended at offset ${end}, and these files end before that`, end, isPart: true }
 }
 
@@ -133,7 +133,7 @@ export function lostLogError(logDirs: readonly string[], { sign, isPart }: LostL
 /** End offset of the last file of a log; 0 if there is none. */
 function endOfLog(disk: Disk, dir: string): number {
   const last = filesIn(disk, dir).at(-1)
-  // an empty file counts as well
+  // An empty file counts as one byte, so that it still shows that the log exists.
   return last === undefined ? 0 : Number(last) + Math.max(disk.statSync(`${dir}/${last}`)?.sizeBytes ?? 0, 1)
 }
 
@@ -158,13 +158,13 @@ function queuesIn(disk: Disk, root: string): { count: number; end: number } {
 function endOfQueue(disk: Disk, dir: string): number {
   if (!disk.statSync(dir)?.isDirectory) return 0
   const names = filesIn(disk, dir)
-  // the newest file may have been created for an entry that was never written
+  // Search backwards, because the newest file may have been created for an entry that was never written.
   for (const name of names.toReversed()) {
     const dataEnd = disk.dataEndSync(`${dir}/${name}`, 0)
     if (dataEnd === 0) continue
     const at = Math.floor((dataEnd - 1) / CQ_ENTRY_BYTES) * CQ_ENTRY_BYTES
     const { physicalOffset, bytes } = entryAt(bytesAt(disk, `${dir}/${name}`, at, CQ_ENTRY_BYTES), 0)
-    // a copy gets such entries before its first message
+    // A new replica gets placeholders for expired records before its first message. They do not prove a log.
     if (bytes === EXPIRED_SIZE && physicalOffset === 0) return 0
     return physicalOffset + (bytes === FILLER_SIZE ? 1 : bytes)
   }

@@ -60,7 +60,7 @@ export function* checkDevice(parts: DurableLogParts, from: number, end: number):
 function copyAndWriteAgain({ files, copy, logger }: DurableLogParts, from: number): void {
   const end = endOfData(files, from, true)
   if (end <= from) {
-    // the sync may have failed for the zeros that were allocated ahead
+    // The sync may have failed only for the preallocated zeros after the log end, so remove them.
     files.wipeAfter(from)
     return
   }

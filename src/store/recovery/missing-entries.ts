@@ -3,7 +3,7 @@ import type { Logger } from '../../base/host.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
-import { passAll } from '../commit-log/log-gap.ts'
+import { skipAllGaps } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue, QueueLog } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
@@ -16,13 +16,13 @@ import { type Range, RangeSet } from '../files/range-set.ts'
  * Maximum number of log bytes read at once to restore entries of a queue: all clients wait in the
  * meantime.
  */
-const RECALL_BYTES_MAX = 1024 * 1024 * 1024
+const RELOAD_BYTES_MAX = 1024 * 1024 * 1024
 
 interface Parts {
   readonly log: CommitLog
   readonly damage: LogDamage
-  readonly queueLog: Pick<QueueLog, 'holds' | 'lostBetween' | 'notedEnd'>
-  /** See `MessageStore.checkpointedEnd`. */
+  readonly queueLog: Pick<QueueLog, 'holds' | 'lostBetween' | 'savedEnd'>
+  /** Returns the log offset of the last checkpoint, before which a crash or power loss loses nothing. */
   readonly checkpointedEnd: () => number
   readonly logger: Logger
   readonly redispatch: Redispatch
@@ -44,16 +44,16 @@ export class MissingEntries {
    * Restores entries that a failed sync may have lost.
    * @throws MqError internal when too much of the log must be read
    */
-  recall(queue: ConsumeQueue, range: EntryRange): void {
+  reloadEntries(queue: ConsumeQueue, range: EntryRange): void {
     const { log, logger, redispatch } = this.#parts
     const { topic, queueId } = queue
-    if (range.to - range.from > RECALL_BYTES_MAX) {
+    if (range.to - range.from > RELOAD_BYTES_MAX) {
       throw new MqError(
         'internal',
         `entries of ${topic}/${queueId} may be lost since log offset ${range.from}; restart the broker to rebuild them`,
       )
     }
-    redispatch.recall(queue, log.files, range)
+    redispatch.reloadEntries(queue, log.files, range)
     logger.warn(
       { topic, queueId, from: range.first, end: range.end },
       'entries of a queue may be lost after a failed sync; read them again from the log',
@@ -70,13 +70,14 @@ export class MissingEntries {
     const gaps: Range[] = []
     const found = this.#firstMissing(queue, { from, end: to }, gaps)
     const missing = { from: 0, end: found?.queueOffset ?? files.firstOffset / CQ_ENTRY_BYTES }
-    const first = this.#firstAwaited(missing, { from, end: found?.physicalOffset ?? to }, gaps) ?? found
+    const first =
+      this.#firstAwaitingRepair(missing, { from, end: found?.physicalOffset ?? to }, gaps) ?? found
     if (!first) return
     const { queueOffset } = first
     const position = queueOffset * CQ_ENTRY_BYTES
     files.extendBack(position)
     files.writeSync(fillerEntries(position - files.firstOffset), files.firstOffset)
-    if (first !== found) queue.doubt(queueOffset)
+    if (first !== found) queue.markUnverified(queueOffset)
     queues.writes.repair(queue, first)
     logger.warn(
       { topic, queueId, queueOffset },
@@ -93,9 +94,9 @@ export class MissingEntries {
       end,
       isWholeLog: from <= log.minOffset,
       onJump: (queueOffset, physicalOffset, gaps) =>
-        this.#prepareJump(queue, queueOffset, physicalOffset, gaps),
+        this.#prepareOffsetJump(queue, queueOffset, physicalOffset, gaps),
     })
-    this.#keepNotedEnd(queue)
+    this.#keepSavedEnd(queue)
     queues.restoreExpiredEnd(queue)
     logger.warn(
       { topic, queueId, maxOffset, records },
@@ -106,7 +107,7 @@ export class MissingEntries {
   /** Finds the first whole record before the files of a queue, and collects the gaps before it. */
   #firstMissing(queue: ConsumeQueue, { from, end }: Range, gaps: Range[]): QueueEntry | undefined {
     const { log, redispatch } = this.#parts
-    const walk = new LogWalk(log.files, from, { ...passAll(end, (gap) => gaps.push(gap)), knownEnd: end })
+    const walk = new LogWalk(log.files, from, { ...skipAllGaps(end, (gap) => gaps.push(gap)), knownEnd: end })
     while (walk.end < end && walk.next()) {
       const isMissing = walk.record.queueOffset * CQ_ENTRY_BYTES < queue.files.firstOffset
       const entry = isMissing && redispatch.entryIn(queue, walk.record)
@@ -115,53 +116,55 @@ export class MissingEntries {
     return undefined
   }
 
-  /** New messages must not get the offsets of damaged last records. */
-  #keepNotedEnd(queue: ConsumeQueue): void {
+  /**
+   * Extends a queue to its saved end if its last records are damaged, so that new messages do not reuse their offsets.
+   */
+  #keepSavedEnd(queue: ConsumeQueue): void {
     const { checkpointedEnd, log, queueLog, queues } = this.#parts
-    const noted = queueLog.notedEnd(queue)
+    const noted = queueLog.savedEnd(queue)
     if (!noted || noted.queueOffset <= queue.maxOffset) return
     const { lastRecordAt: from, queueOffset } = noted
     if (from < log.minOffset || from <= queue.lastRecordAt) return
-    // after the checkpoint, a torn record may be in the place of one that a power loss has taken
+    // After the checkpoint, a torn record may have replaced one that a power loss has removed. Do not trust it.
     if (from >= checkpointedEnd()) return
-    // a log that was cut has other records there, or none
+    // A log that was truncated has other records at that offset, or none.
     if (!queueLog.holds(queue, placeholderAt(from, queueOffset - 1), false)) return
     const end = from + BLANK_BYTES
-    this.#prepareJump(queue, queueOffset, end, [{ from, end }])
-    queue.keepUpTo(queueOffset)
+    this.#prepareOffsetJump(queue, queueOffset, end, [{ from, end }])
+    queue.extendTo(queueOffset)
     queues.markDirty(queue)
   }
 
-  /** See `RedispatchRules.onJump`. A queue without a record in the log would begin after the missing ones. */
-  #prepareJump(queue: ConsumeQueue, queueOffset: number, end: number, gaps: readonly Range[]): boolean {
+  /** Implements `RedispatchRules.onJump`. A queue with no record in the log gets a placeholder to keep its start. */
+  #prepareOffsetJump(queue: ConsumeQueue, queueOffset: number, end: number, gaps: readonly Range[]): boolean {
     const { log, queueLog } = this.#parts
     const from = Math.max(queue.lastRecordAt, log.minOffset)
-    const first = this.#firstAwaited({ from: queue.maxOffset, end: queueOffset }, { from, end }, gaps)
+    const first = this.#firstAwaitingRepair({ from: queue.maxOffset, end: queueOffset }, { from, end }, gaps)
     if (first && queue.lastRecordAt < log.minOffset) {
-      queue.doubt(first.queueOffset)
+      queue.markUnverified(first.queueOffset)
       queue.appendAgain(first.queueOffset, first.physicalOffset, first.bytes, first.tagsCode)
     }
     return gaps.some((gap) => gap.end > from) || queueLog.lostBetween(from, end) !== undefined
   }
 
   /**
-   * Asks the replicas for the gaps in a part of the log.
-   * @returns a placeholder for the lowest of the missing queue offsets whose record can wait there
+   * Requests a repair of the gaps in a log range from the other replicas.
+   * @returns a placeholder entry for the lowest missing queue offset whose record may be in those gaps
    */
-  #firstAwaited(missing: Range, part: Range, gaps: readonly Range[]): QueueEntry | undefined {
+  #firstAwaitingRepair(missing: Range, part: Range, gaps: readonly Range[]): QueueEntry | undefined {
     const { damage, queues } = this.#parts
     if (!damage.hasReplicas() || missing.from >= missing.end) return undefined
     for (const gap of new RangeSet(gaps).inside(part)) damage.add(gap)
     const waiting = new RangeSet(damage.waiting.inside(part))
     const [first] = waiting.ranges
-    // the repair of a needed part writes the entries itself
+    // A repair that the store must wait for (`isNeeded`) writes the queue entries itself.
     if (!first || damage.isNeeded) return undefined
     const countMax = Math.ceil(waiting.size / queues.offsetBytesMin) + waiting.ranges.length
     return placeholderAt(first.from, Math.max(missing.from, missing.end - countMax))
   }
 }
 
-/** No record is this short. */
+/** Returns a placeholder entry. Its size is smaller than any record, so it cannot be mistaken for one. */
 function placeholderAt(physicalOffset: number, queueOffset: number): QueueEntry {
   return { physicalOffset, bytes: BLANK_BYTES, tagsCode: 0, queueOffset, count: 1 }
 }

@@ -1,10 +1,14 @@
 import type { Disk } from '../../base/host.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
-import { readingWith } from '../checksums/block-check.ts'
+import { withReadFunction } from '../checksums/block-check.ts'
 import { CHECKSUMS_FOLDER } from '../checksums/sum-table.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
-import { endOfWholeBefore, lastWhole, nextWhole } from '../commit-log/whole-records.ts'
+import {
+  endOfValidRecordBefore,
+  lastValidRecord,
+  nextValidRecordOffset,
+} from '../commit-log/whole-records.ts'
 import { filesIn } from '../files/file-folders.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
 import type { Range } from '../files/range-set.ts'
@@ -20,14 +24,14 @@ interface Parts {
   readonly files: FileSequence
   readonly holes: LogHoles
   readonly damage: LogDamage
-  /** End of missing files that only the queues know; otherwise 0. */
+  /** End offset of missing log files that only the queue entries reveal; otherwise 0. */
   readonly missingEnd: number
   readonly deletesForSpace: boolean
 }
 
 /**
- * Whether a replica may take absent log files for deleted ones. It must not if they may be in another folder, or on a
- * disk that is not mounted. An empty `commitlog/` in the store counts as deleted.
+ * Whether a replica may treat absent log files as deleted and fetch them. It must not if they may be in another folder
+ * or on an unmounted disk. An empty `commitlog/` in the store counts as deleted.
  */
 export function mayFetchFiles(disk: Disk, settings: StoreSettings): boolean {
   const { acceptsLostLog, rootDir } = settings
@@ -52,7 +56,7 @@ export function loadReplicaLog(
 ): void {
   const { damage, disk, files, holes, missingEnd, settings } = parts
   const { fileBytes } = files
-  const notedEnd = Math.max(noted?.dispatched ?? 0, settings.committedEnd ?? 0, missingEnd)
+  const savedEnd = Math.max(noted?.dispatched ?? 0, settings.committedEnd ?? 0, missingEnd)
   if (missingEnd > 0) damage.isEndOpen = true
   const sizes = new Map(
     allLogDirs(settings).flatMap((dir) =>
@@ -61,42 +65,43 @@ export function loadReplicaLog(
       ),
     ),
   )
-  // files of another size show a wrong setting
+  // Files of another size indicate a wrong file size setting, not damage.
   const isSized = [...sizes].every(([start, bytes]) => start % fileBytes === 0 && bytes <= fileBytes)
   const found = [...sizes.keys()].sort((one, other) => one - other)[0]
-  const first = isSized ? firstStart(parts, found, noted) : notedEnd
-  // lost first files can end after the last checkpoint
+  const first = isSized ? expectedLogStart(parts, found, noted) : savedEnd
+  // Lost first files can end after the last checkpoint, so the missing range extends to the first file found.
   const foundFrom = isSized && found !== undefined && first < found ? found : 0
-  const knownEnd = Math.max(notedEnd, foundFrom)
+  const knownEnd = Math.max(savedEnd, foundFrom)
   for (let start = first; start < knownEnd; start += fileBytes)
     damage.add({ from: start + (sizes.get(start) ?? 0), end: Math.min(start + fileBytes, knownEnd) })
   damage.save()
-  expectMissing(parts, sizes, { from: first, end: Math.max(notedEnd - fileBytes, foundFrom) })
-  if (isSized && noted && repairsFrom === undefined) expectLater(parts, sizes, Math.max(first, knownEnd))
+  markFilesLost(parts, sizes, { from: first, end: Math.max(savedEnd - fileBytes, foundFrom) })
+  if (isSized && noted && repairsFrom === undefined)
+    markLaterFilesLost(parts, sizes, Math.max(first, knownEnd))
   holes.load(repairsFrom, settings.acceptsHole, { from: first, end: knownEnd })
   for (const start of files.starts) if (holes.has(start)) damage.add({ from: start, end: start + fileBytes })
-  for (const [start, bytes] of sizes) spoilRecordAround(parts, start + bytes)
+  for (const [start, bytes] of sizes) invalidateCutRecord(parts, start + bytes)
   if (noted) checkLastRecord(parts, noted)
   damage.save()
 }
 
-/** A clean stop leaves no gap between files. So those missing after old positions are lost too. */
-function expectLater(parts: Parts, sizes: ReadonlyMap<number, number>, from: number): void {
+/** Marks the files missing after the saved positions as lost too, because a clean stop leaves no gap between files. */
+function markLaterFilesLost(parts: Parts, sizes: ReadonlyMap<number, number>, from: number): void {
   const { files } = parts
   const last = [...sizes.keys()].reduce((one, other) => Math.max(one, other), 0)
-  expectMissing(parts, sizes, { from: files.startOf(from + files.fileBytes - 1), end: last })
+  markFilesLost(parts, sizes, { from: files.startOf(from + files.fileBytes - 1), end: last })
 }
 
-function expectMissing({ files, holes }: Parts, sizes: ReadonlyMap<number, number>, starts: Range): void {
+function markFilesLost({ files, holes }: Parts, sizes: ReadonlyMap<number, number>, starts: Range): void {
   for (let start = starts.from; start < starts.end; start += files.fileBytes)
     if (!sizes.has(start)) holes.expect(start)
 }
 
 /**
- * Checksums are deleted before their log file, so they show which files are missing before the first one. These count as
- * expired if an older program has used the store since, or if the store would delete them again for space.
+ * Start offset that the log should have. Checksums are deleted before their log file, so they reveal missing first
+ * files. These count as expired if an older release has used the store since, or if they would be deleted for space.
  */
-function firstStart(parts: Parts, found: number | undefined, noted: Positions | undefined): number {
+function expectedLogStart(parts: Parts, found: number | undefined, noted: Positions | undefined): number {
   const { disk, files, settings } = parts
   const summed = filesIn(disk, CHECKSUMS_FOLDER.pathIn(settings.rootDir)).map(Number)
   let first = found ?? summed.at(-1) ?? 0
@@ -109,11 +114,13 @@ function firstStart(parts: Parts, found: number | undefined, noted: Positions | 
   return usedRatio > settings.retention.cleanForciblyRatio ? found : first
 }
 
-/** A record that was cut after its body passes its own check once zeros fill its file, and may have no checksum yet. */
-function spoilRecordAround({ damage, files }: Parts, cut: number): void {
+/**
+ * Invalidates the record at the end of a shortened file. Filled with zeros, it could pass its CRC without a checksum.
+ */
+function invalidateCutRecord({ damage, files }: Parts, cut: number): void {
   if (cut === files.startOf(cut) || !files.has(cut) || !damage.overlaps(cut, cut + 1)) return
-  const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
-  const { at: from, bytes } = lastWhole(raw, cut, Number.POSITIVE_INFINITY) ?? { at: cut, bytes: 0 }
+  const raw = withReadFunction(files, (target, offset) => files.readRawSync(target, offset))
+  const { at: from, bytes } = lastValidRecord(raw, cut, Number.POSITIVE_INFINITY) ?? { at: cut, bytes: 0 }
   if (from + bytes <= cut) return
   damage.add({ from, end: cut })
   damage.save()
@@ -122,11 +129,11 @@ function spoilRecordAround({ damage, files }: Parts, cut: number): void {
   files.datasyncSync(start)
 }
 
-/** Finds a last file that is zeroed or old. Whole records in the place of the last one show another log instead. */
+/** Detects a last log file that is zeroed or outdated. Valid records at the last record's offset mean another log. */
 function checkLastRecord({ damage, files }: Parts, { dispatched, lastRecordAt }: Positions): void {
   if (!files.has(lastRecordAt) || damage.overlaps(dispatched - 1, dispatched)) return
-  const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
-  if (nextWhole(raw, lastRecordAt, dispatched) < dispatched) return
-  const from = endOfWholeBefore(raw, lastRecordAt)
+  const raw = withReadFunction(files, (target, offset) => files.readRawSync(target, offset))
+  if (nextValidRecordOffset(raw, lastRecordAt, dispatched) < dispatched) return
+  const from = endOfValidRecordBefore(raw, lastRecordAt)
   if (from <= lastRecordAt) damage.add({ from, end: dispatched })
 }

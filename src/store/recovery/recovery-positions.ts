@@ -4,7 +4,11 @@ import type { SavedState } from '../../base/saved-state.ts'
 import { StateFile } from '../../base/store-file.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
-import { endOfWholeBefore, nextWhole, wholeBytesAt } from '../commit-log/whole-records.ts'
+import {
+  endOfValidRecordBefore,
+  nextValidRecordOffset,
+  validRecordSizeAt,
+} from '../commit-log/whole-records.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { IndexPosition } from '../index/index-service.ts'
 
@@ -15,14 +19,11 @@ export interface Positions {
   readonly index: IndexPosition
   /** Store time of the last record before `dispatched`, or a later store time. */
   readonly lastStoreTimestampMs: number
-  /**
-   * Log offset of that record, by which a start checks that the positions belong to this log; -1
-   * when there is none.
-   */
+  /** Log offset of the last dispatched record; -1 if none. A start uses it to match these positions to the log. */
   readonly lastRecordAt: number
-  /** Start of the log. Programs that keep no checksums do not write it. */
+  /** Start offset of the log. Older releases, which keep no checksums, do not write this field. */
   readonly logStart?: number
-  /** Whether the store wrote its records itself, instead of copying them. Older programs do not write it. */
+  /** Whether the store wrote its records itself instead of replicating them. Older releases do not write this field. */
   readonly isWriter?: boolean
 }
 
@@ -39,7 +40,7 @@ export const POSITIONS_FILE = new StateFile<Positions>('ternmq/positions', {
   codec: { encode, decode },
 })
 
-/** @returns undefined when there are none, or when they are damaged. A start scans the store then */
+/** Reads the saved positions. Undefined if they are missing or damaged; a start then scans the store. */
 export function usablePositions(file: SavedState<Positions>, log: Logger): Positions | undefined {
   try {
     return file.read()
@@ -53,7 +54,7 @@ export function usablePositions(file: SavedState<Positions>, log: Logger): Posit
 }
 
 /** Returns the saved positions, unless they are from a program that keeps no checksums. */
-export function summedPositions(disk: Disk, rootDir: string, log: Logger): Positions | undefined {
+export function positionsWithChecksums(disk: Disk, rootDir: string, log: Logger): Positions | undefined {
   const positions = usablePositions(POSITIONS_FILE.in(disk, rootDir), log)
   return positions?.logStart === undefined ? undefined : positions
 }
@@ -68,28 +69,30 @@ export function fitsLog(positions: Positions, files: FileSequence): boolean {
   if (lastRecordAt < files.firstOffset) return true
   const head = Buffer.alloc(HEAD_BYTES)
   if (files.readSync(head, lastRecordAt) < HEAD_BYTES) return false
-  // data lost by the device does not contradict the positions
+  // Data that the device has lost does not contradict the positions.
   if (files.hasLost(lastRecordAt, lastRecordAt + HEAD_BYTES)) return true
-  if (int64At(head, 28) !== lastRecordAt) return isDamagedThere(positions, files)
+  if (int64At(head, 28) !== lastRecordAt) return isLastRecordDamaged(positions, files)
   const end = lastRecordAt + int32At(head, 0)
-  // the last record of a file is followed by a blank
+  // The last record of a file is followed by an end-of-file marker (blank), so `dispatched` can be the file's end.
   const isBlankBetween =
     files.startOf(dispatched) === dispatched && files.startOf(lastRecordAt) + files.fileBytes === dispatched
-  return end === dispatched || (isBlankBetween && end < dispatched) || isDamagedThere(positions, files)
+  return end === dispatched || (isBlankBetween && end < dispatched) || isLastRecordDamaged(positions, files)
 }
 
 /**
  * Whether the last record, or the data after it, is damaged rather than from another log: there are
  * whole records up to it, and none in its place.
  */
-function isDamagedThere({ dispatched, lastRecordAt }: Positions, files: FileSequence): boolean {
-  const from = lastRecordAt + wholeBytesAt(files, lastRecordAt)
+function isLastRecordDamaged({ dispatched, lastRecordAt }: Positions, files: FileSequence): boolean {
+  const from = lastRecordAt + validRecordSizeAt(files, lastRecordAt)
   const head = Buffer.alloc(HEAD_BYTES)
   files.readSync(head, from)
-  // a log that ends here has zeros
+  // A log that simply ends here has zeros. Other bytes mean a damaged record.
   const isThere = from < dispatched && head.some((byte) => byte !== 0)
   return (
-    isThere && endOfWholeBefore(files, from) === from && nextWhole(files, from, dispatched) === dispatched
+    isThere &&
+    endOfValidRecordBefore(files, from) === from &&
+    nextValidRecordOffset(files, from, dispatched) === dispatched
   )
 }
 
@@ -99,8 +102,8 @@ function isDamagedThere({ dispatched, lastRecordAt }: Positions, files: FileSequ
  */
 export function mayLackEnd({ dispatched, lastRecordAt }: Positions, files: FileSequence): boolean {
   if (dispatched > files.endOffset || lastRecordAt < files.firstOffset) return false
-  const end = endOfWholeBefore(files, lastRecordAt)
-  return end <= lastRecordAt && nextWhole(files, end, dispatched) === dispatched
+  const end = endOfValidRecordBefore(files, lastRecordAt)
+  return end <= lastRecordAt && nextValidRecordOffset(files, end, dispatched) === dispatched
 }
 
 function encode(positions: Positions): Buffer {

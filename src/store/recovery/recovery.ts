@@ -2,9 +2,9 @@ import type { Clock, Disk, Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
-import { type CutReport, copyGap, copyTail } from '../commit-log/cut-tail.ts'
+import { type CutReport, copyDamagedRange, copyTail } from '../commit-log/cut-tail.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
-import { type LogGap, passAll } from '../commit-log/log-gap.ts'
+import { type LogGap, skipAllGaps } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
@@ -12,7 +12,7 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
-import { type MarkListener, QueueGap, Redispatch } from '../dispatch/redispatch.ts'
+import { type ProducerMarkListener, QueueGapError, Redispatch } from '../dispatch/redispatch.ts'
 import type { Range } from '../files/range-set.ts'
 import type { IndexService } from '../index/index-service.ts'
 import { checkDevice, makeDurable } from './make-durable.ts'
@@ -20,7 +20,7 @@ import type { Positions } from './recovery-positions.ts'
 import type { DamagedPlace } from './settled-damage.ts'
 import { startGapRule } from './start-gap-rule.ts'
 
-/** Limits of one step. Each record may have to open its queue. */
+/** Maximum records and bytes per recovery step. The count is low, because each record may have to open its queue. */
 const STEP_RECORDS = 64
 const STEP_BYTES = 1024 * 1024
 
@@ -55,20 +55,20 @@ export interface RecoveryParts {
   readonly queues: ConsumeQueueTable
   readonly index: IndexService | undefined
   readonly tagsCode: TagsCode
-  readonly onMark: MarkListener
+  readonly onMark: ProducerMarkListener
   /** The store's saved positions, if they are readable and fit the log. */
   readonly positions: Positions | undefined
-  /** Whether the saved ends of queues show records after them. */
+  /** Whether the saved positions are outdated: the saved queue ends show records after them. */
   readonly arePositionsOld: boolean
   /** End of the log at the deletion of each deleted topic. */
   readonly deletedTopics: ReadonlyMap<string, number>
   /** End of the log according to the last process, even if its positions do not fit the log. */
-  readonly notedEnd: number
-  /** End of missing files that only the queues know, and that other replicas may have; otherwise 0. */
+  readonly savedEnd: number
+  /** End of missing log files that only the queue entries reveal, and that other replicas may have; otherwise 0. */
   readonly missingEnd: number
   /** Whether the last process stopped cleanly, that is without an `abort` file. */
   readonly wasCleanStop: boolean
-  /** See `RecoveryReport`. */
+  /** Whether the last process stopped with all confirmed data durable. */
   readonly wasSynced: boolean
   /** Whether a power loss may have torn the last writes. */
   readonly mayBeTorn: boolean
@@ -83,13 +83,13 @@ export interface RecoveryParts {
    * one.
    */
   readonly isRebuild: boolean
-  /** See `StoreSettings.endsAt`. */
+  /** Log offset at which recovery must truncate the log, if any. */
   readonly endsAt: number | undefined
-  /** See `StoreSettings.committedEnd`. */
+  /** Log offset up to which a Raft group has committed the log. Recovery reads no further. */
   readonly committedEnd?: number | undefined
-  /** Offsets of records that claim the place of another one. */
+  /** Log offsets of records whose queue or queue offset belongs to another record. */
   readonly misplaced: ReadonlySet<number>
-  /** Called for each of `Strays.disputed`. */
+  /** Called for each record whose header is clearly damaged, because it claims a wrong queue or queue offset. */
   readonly onDisputed: (record: Range) => void
   /** Called by a rebuild with all damaged parts of the log. */
   readonly settle: (places: readonly DamagedPlace[]) => void
@@ -107,7 +107,7 @@ export interface RecoveryParts {
    * must not use saved data about them.
    */
   readonly onQueuesLost: () => void
-  /** Called with the result of `ConsumeQueue.cutAfter`. */
+  /** Called for each queue after a log truncation, with the first entry that was removed from it. */
   readonly onCut: (queue: ConsumeQueue, first: QueueEntry | undefined) => void
 }
 
@@ -118,7 +118,7 @@ interface Scan {
   readonly isAtLimit: boolean
   readonly redo: Redispatch
   readonly gaps: readonly LogGap[]
-  /** Number of gaps that are whole records with a wrong place. */
+  /** Number of gaps that are valid-looking records with a wrong queue or queue offset. */
   readonly strayCount: number
 }
 
@@ -136,27 +136,27 @@ export function* recover(parts: RecoveryParts): Steps<RecoveryReport> {
   const { log, positions, index, wasCleanStop } = parts
   const from = firstOffset(parts)
   if (!wasCleanStop || parts.mark.isSet) makeDurable({ ...parts, files: log.files }, from)
-  // a log that was closed cleanly is complete without the copy
+  // A log that was closed cleanly is complete, so the copy of unsynced bytes is not needed.
   else parts.copy.remove()
   if (parts.endsAt !== undefined) cutAt(parts, parts.endsAt)
   index?.open(positions?.index, !wasCleanStop)
-  const limit = limitOf(parts, from)
+  const limit = scanLimitOf(parts, from)
   let scan = parts.areQueuesMissing || parts.isRebuild ? undefined : yield* dispatchFrom(parts, from, limit)
   const wereQueuesRebuilt = scan === undefined
   if (!scan) {
-    // queues keep the entries that match the log: it no longer has the offsets of expired messages
+    // Queues keep the entries that match the log, because the log no longer has the offsets of expired messages.
     parts.onQueuesLost()
     scan = (yield* dispatchFrom(parts, log.files.firstOffset, limit)) as Scan
   }
   const { walk, redo, gaps } = scan
   if (!wasCleanStop && positions) yield* checkDevice({ ...parts, files: log.files }, from, walk.end)
-  for (const gap of gaps) setAside(parts, gap)
+  for (const gap of gaps) backUpDamagedRange(parts, gap)
   if (parts.isRebuild) parts.settle(gaps)
   const cut = yield* endLog(parts, scan)
   const storeMs = Math.max(redo.lastStoreMs, positions?.lastStoreTimestampMs ?? 0)
   const recordAt = redo.lastRecordAt >= 0 ? redo.lastRecordAt : (positions?.lastRecordAt ?? -1)
   parts.confirm(walk.end, { storeMs, recordAt })
-  const goneBytes = Math.max(parts.notedEnd - walk.end, 0)
+  const goneBytes = Math.max(parts.savedEnd - walk.end, 0)
   const lostBytes = gaps.reduce((sum, gap) => sum + gap.end - gap.from, goneBytes + (cut?.bytes ?? 0))
   return {
     wasCleanStop,
@@ -182,12 +182,12 @@ function cutAt({ copy, log: { files } }: RecoveryParts, end: number): void {
   copy.remove()
 }
 
-/** Offset after which nothing is read. A checkpoint has only committed records. */
-function limitOf({ committedEnd = Number.POSITIVE_INFINITY }: RecoveryParts, from: number): number {
+/** Log offset at which recovery stops reading. Never before `from`, because a checkpoint has only committed records. */
+function scanLimitOf({ committedEnd = Number.POSITIVE_INFINITY }: RecoveryParts, from: number): number {
   return Math.max(committedEnd, from)
 }
 
-/** A member keeps the place of all committed messages, because the others have them. */
+/** Offset that the log must reach. A Raft member keeps the space of all committed messages, which others can repair. */
 function knownEndOf({ committedEnd = 0, damage, log, missingEnd }: RecoveryParts): number {
   return Math.max(damage.hasReplicas() && log.files.has(committedEnd - 1) ? committedEnd : 0, missingEnd)
 }
@@ -198,8 +198,7 @@ function firstOffset(parts: RecoveryParts): number {
   const { positions } = parts
   if (positions) return Math.max(positions.dispatched, files.firstOffset)
   if (!parts.wasCleanStop || parts.queues.folders.topicsOnDisk().length === 0) return files.firstOffset
-  // RocketMQ closed the store: everything is dispatched, and the last three files are checked, as
-  // RocketMQ does
+  // RocketMQ closed the store, so everything is dispatched. Check the last three files, as RocketMQ itself does.
   return files.starts.at(-3) ?? files.firstOffset
 }
 
@@ -212,7 +211,7 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
   const redo = new Redispatch(parts)
   if (index) yield* indexUpTo(parts, index, from)
   const indexedEnd = index?.nextOffset ?? 0
-  // until the records are checked, queues may point to any part of the log
+  // Until the records are checked, queues may point to any part of the log.
   log.open(log.files.endOffset, log.files.endOffset)
   parts.confirm(log.files.endOffset, { storeMs: 0, recordAt: -1 })
   const gaps: LogGap[] = []
@@ -229,7 +228,7 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
     },
     from,
     (gap) => {
-      // the damaged record keeps its place in its queue, and consumers skip it
+      // The damaged record keeps its offset in its queue, and consumers skip it.
       if (gap.record) redo.damaged(gap.record, rules)
       if (parts.damage.hasReplicas()) parts.damage.add(gap)
       gaps.push({ ...gap, record: undefined })
@@ -238,13 +237,13 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
   const walk = new LogWalk(log.files, from, rule)
   let strays: readonly LogGap[]
   try {
-    yield* eachRecord(walk, limit, (record) => {
+    yield* forEachRecord(walk, limit, (record) => {
       redo.queue(record, rules)
       if (index && record.physicalOffset >= indexedEnd) indexRecord(index, redo, record)
     })
     strays = redo.finish(rules)
   } catch (error) {
-    if (!(error instanceof QueueGap)) throw error
+    if (!(error instanceof QueueGapError)) throw error
     parts.logger.warn({ reason: error.message }, 'queues lack entries; rebuilding them from the whole log')
     return undefined
   }
@@ -255,10 +254,10 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
 }
 
 /** Copies a damaged part of the log. The original stays in place until its file expires. */
-function setAside(parts: RecoveryParts, { from, end, reason }: LogGap): void {
-  // a replica repairs it instead
+function backUpDamagedRange(parts: RecoveryParts, { from, end, reason }: LogGap): void {
+  // No copy is needed if the range is on the damage list, because a replica repairs it.
   if (parts.damage.overlaps(from, end)) return
-  const copiedTo = copyGap({ ...parts, files: parts.log.files, dir: parts.cutDir }, from, end)
+  const copiedTo = copyDamagedRange({ ...parts, files: parts.log.files, dir: parts.cutDir }, from, end)
   parts.logger.error({ from, end, reason, copiedTo }, 'skipped a damaged part of the log')
 }
 
@@ -267,7 +266,7 @@ function* endLog(parts: RecoveryParts, { gaps, isAtLimit, walk }: Scan): Steps<C
   const { log, queues, logger } = parts
   const { files } = log
   const { end } = walk
-  // after a clean stop there are only zeros after the end, which need not be read
+  // After a clean stop there are only zeros after the end, which need not be read.
   const isSure = parts.wasCleanStop && !parts.arePositionsOld && !walk.isBad
   const cut =
     isSure || isAtLimit ? undefined : copyTail({ ...parts, files, dir: parts.cutDir }, end, walk.reason)
@@ -281,11 +280,11 @@ function* endLog(parts: RecoveryParts, { gaps, isAtLimit, walk }: Scan): Steps<C
     if (files.has(end)) files.datasyncSync(files.startOf(end))
   }
   log.open(end, end)
-  // otherwise the scan has indexed all records, and this would read the last file from its start
+  // Only needed after a cut or gaps. Otherwise the scan has indexed everything, and this would reread the last file.
   if (parts.index && (parts.index.cutAfter(end) || gaps.length > 0)) yield* indexUpTo(parts, parts.index, end)
   if (cut || parts.endsAt !== undefined) {
-    // RocketMQ would accept entries that point beyond the end once the log has grown past it
-    yield* openAll(queues)
+    // Truncate every queue now. RocketMQ would accept stale entries once the log has grown past their offsets.
+    yield* openAllQueues(queues)
     for (const queue of queues.open()) {
       parts.onCut(queue, queue.cutAfter(end))
       queues.markDirty(queue)
@@ -296,7 +295,7 @@ function* endLog(parts: RecoveryParts, { gaps, isAtLimit, walk }: Scan): Steps<C
 }
 
 /** Opens all queues that have a folder. */
-function* openAll(queues: ConsumeQueueTable): Steps {
+function* openAllQueues(queues: ConsumeQueueTable): Steps {
   for (const topic of queues.folders.topicsOnDisk()) {
     for (const queueId of queues.folders.queueIdsOnDisk(topic)) {
       queues.existing(topic, queueId)
@@ -311,22 +310,22 @@ function* indexUpTo(parts: RecoveryParts, index: IndexService, end: number): Ste
   const indexedEnd = index.nextOffset
   if (indexedEnd >= end) return
   const redo = new Redispatch(parts)
-  const rule = passAll(end, (gap) => {
+  const rule = skipAllGaps(end, (gap) => {
     const { damage } = parts
-    // the rest of a lost record can be in an intact block. A master would repair that, and start again without end
+    // Skip known lost ranges: a lost record can extend into an intact block, and a master would repair it forever.
     if (gap.end <= indexedEnd || !damage.hasReplicas() || damage.lost.overlaps(gap.from, gap.end)) return
     damage.add(gap)
-    // only a needed repair indexes its records
-    if (damage.waiting.overlaps(gap.from, gap.end)) damage.need()
+    // Make the repair mandatory, because only a mandatory repair indexes the repaired records.
+    if (damage.waiting.overlaps(gap.from, gap.end)) damage.requireRepair()
   })
   const walk = new LogWalk(files, Math.max(files.startOf(indexedEnd), files.firstOffset), rule)
-  yield* eachRecord(walk, end, (record) => {
+  yield* forEachRecord(walk, end, (record) => {
     if (record.physicalOffset >= indexedEnd) indexRecord(index, redo, record)
   })
 }
 
 /** Calls `act` for each record that begins before `end`. */
-function* eachRecord(walk: LogWalk, end: number, act: (record: RecordScan) => void): Steps {
+function* forEachRecord(walk: LogWalk, end: number, act: (record: RecordScan) => void): Steps {
   const step = (): boolean => {
     const stepEnd = walk.end + STEP_BYTES
     for (let count = 0; count < STEP_RECORDS && walk.end < stepEnd; count++) {

@@ -24,7 +24,7 @@ describe('a copy that was killed before it learned that a topic was created agai
       await clock.advance(60_000)
       const slaveDisk = new FaultyDisk({ clock })
       const written = readFile(disk, LOG_FILE)?.subarray(0, master.store.log.end) ?? assert.fail()
-      opened(slaveDisk, clock).store.copyLog().take(written)
+      opened(slaveDisk, clock).store.copyLog().append(written)
       await clock.advance(60_000)
       const copy = slaveDisk.copy()
       assert.equal((await opened(copy.copy(), clock).bodies('T')).length, 8)

@@ -13,11 +13,11 @@ interface Parts {
   readonly segments: Segments
 }
 
-/** Continues each queue that has lost its entries after its last run. Otherwise the run would hide new messages. */
+/** Extends each queue that has lost entries to the end of its last run. Otherwise the run would hide new messages. */
 export function* restoreSealedEnds({ damage, log, queues, segments }: Parts): Steps {
   for (const runs of segments.queues()) {
     const { end, lastPosition, queueId, segment, topic } = runs.at(-1) as Run
-    // another replica sends these records again
+    // Do not extend the queue if another replica will send these records again.
     const isAwaited = segment.logEnd > log.end && lastPosition >= log.minOffset && damage.hasReplicas()
     yield
     if (topic === TRACE_TOPIC || isAwaited || queues.reaches(topic, queueId, end)) continue
@@ -25,7 +25,7 @@ export function* restoreSealedEnds({ damage, log, queues, segments }: Parts): St
       const queue = queues.queue(queues.topic(topic), queueId)
       const lastRecordAt = Math.min(lastPosition, log.minOffset - 1)
       if (lastRecordAt >= 0 && queues.continueAt(queue, { queueOffset: end, lastRecordAt })) return
-      queue.keepUpTo(end)
+      queue.extendTo(end)
       queues.markDirty(queue)
     })
   }

@@ -1,4 +1,4 @@
-// The start of a broker without replicas that has lost segments, or their manifest (--accept-hole).
+// Start-up with --accept-hole, for a broker without replicas that has lost segments or their manifest.
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
@@ -14,7 +14,7 @@ import { ManifestFile } from '../segments/manifest-file.ts'
 import { partOf, type Run, type Segment } from '../segments/run.ts'
 import { RunChange } from '../segments/run-change.ts'
 import { RunTable } from '../segments/run-table.ts'
-import { DescribedSegment, type IsDeleted } from '../segments/segment-directory.ts'
+import { type IsDeleted, SegmentFromDirectory } from '../segments/segment-directory.ts'
 import { SegmentFolder } from '../segments/segment-folder.ts'
 import type { Segments } from '../segments/segments.ts'
 import type { StoreSettings } from '../store-settings.ts'
@@ -45,14 +45,14 @@ function* replacingManifest({ disk, log }: Host, store: Store, folder: SegmentFo
   const isDeleted: IsDeleted = ({ lastPosition, topic }) =>
     lastPosition < (store.deletions.all.get(topic) ?? -1)
   const copies = new ManifestFile(disk, store.settings.rootDir)
-  const manifest = unlessLost(() => copies.read())
+  const manifest = unlessUnreadable(() => copies.read())
   const entries = manifest?.segments ?? [...folder.list()].sort().map((name) => folder.guessEntry(name))
   const found = new Map<string, Segment>()
   for (const entry of entries) {
     const { directoryBytes, name } = entry
     const read =
-      (folder.isRemote(entry) || folder.sizeOf(name) > 0) && unlessLost(() => folder.directoryOf(entry))
-    if (read) found.set(name, new DescribedSegment(read.directory, directoryBytes, isDeleted))
+      (folder.isRemote(entry) || folder.sizeOf(name) > 0) && unlessUnreadable(() => folder.directoryOf(entry))
+    if (read) found.set(name, new SegmentFromDirectory(read.directory, directoryBytes, isDeleted))
     else log.error({ path: folder.pathOf(name) }, 'starting without a segment; its messages are lost')
     yield
   }
@@ -65,9 +65,9 @@ function* replacingManifest({ disk, log }: Host, store: Store, folder: SegmentFo
   }
 }
 
-/** @param add ascending by `logEnd`, so that newer runs replace older ones */
+/** Builds a manifest from the segments in `add`, which ascend by `logEnd`, so that newer runs replace older ones. */
 function* manifestOf(add: readonly Segment[], { log, queues }: Store): Steps<Manifest> {
-  // a run may be from before a forgotten deletion of its topic, so it must not hide the log
+  // A run may predate a forgotten deletion of its topic, so cut it where the queue's records in the log begin.
   const beforeLog = (run: Run): Run[] =>
     orIfUnreadable([run], () => {
       const queue = queues.existing(run.topic, run.queueId)
@@ -78,12 +78,12 @@ function* manifestOf(add: readonly Segment[], { log, queues }: Store): Steps<Man
     yield
   }
   const change = new RunChange(new RunTable(() => false))
-  yield* change.take({ add }, [])
+  yield* change.stage({ add }, [])
   const expiredEnd = lowestOf([log.minOffset, ...add.map(({ layout }) => layout.firstPosition)])
   return { ...(yield* change.result()), expiredEnd, notes: {} }
 }
 
-function unlessLost<Value>(read: () => Value): Value | undefined {
+function unlessUnreadable<Value>(read: () => Value): Value | undefined {
   try {
     return read()
   } catch (error) {

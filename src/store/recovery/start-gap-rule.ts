@@ -14,7 +14,7 @@ export function startGapRule(
     readonly files: FileSequence
     readonly positions: Positions | undefined
     readonly wasCleanStop: boolean
-    /** Whether other files show records after the positions. */
+    /** Whether the saved positions are outdated: other files show records after them. */
     readonly arePositionsOld: boolean
     /** The log was durable up to here, even if the positions are older. */
     readonly knownEnd?: number
@@ -38,7 +38,7 @@ export function startGapRule(
       return dataEnd
     },
     onBad: (offset) => {
-      // a clean stop leaves only zeros after its positions, so these are older
+      // A clean stop leaves only zeros after the saved positions. Other data there means that they are outdated.
       if (offset >= durableEnd) isEndKnown = false
     },
     passes: (gap) => {

@@ -17,7 +17,7 @@ import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import { adoptQueueFileSize } from '../consume-queue/queue-file-size.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
-import { type MarkListener, NONE_MISPLACED } from '../dispatch/redispatch.ts'
+import { NONE_MISPLACED, type ProducerMarkListener } from '../dispatch/redispatch.ts'
 import type { Range } from '../files/range-set.ts'
 import type { IndexService } from '../index/index-service.ts'
 import { deletesForSpace } from '../retention/retention-plan.ts'
@@ -52,13 +52,13 @@ interface Parts {
   readonly pipeline: AppendPipeline
   readonly checkpointer: CheckpointWriter
   readonly abort: AbortFile
-  readonly onMark: MarkListener
+  readonly onMark: ProducerMarkListener
   readonly watchedTopics: () => Steps<ReadonlySet<string>> | undefined
 }
 
 /** Reads what the last process has left in a store's folder, and recovers the store from it. */
 export class StoreStart {
-  /** See `QueueLog.isRecovering`. */
+  /** Whether the log is being dispatched again after a crash, so that queue files may be short, damaged or missing. */
   isRecovering = false
   readonly #parts: Parts
 
@@ -77,7 +77,7 @@ export class StoreStart {
     const { disk, clock, log: logger } = host
     const { endsAt, rootDir } = settings
     queues.hasBatches = hasBatchMark(disk, rootDir, features.used)
-    // the end of the log is checked and removed as after a crash
+    // A requested truncation (`endsAt`) is handled like a crash: the end of the log is checked and removed.
     const wasCleanStop = !abort.isThere && endsAt === undefined
     const wasSynced = wasCleanStop || (abort.isMarkedSynced && endsAt === undefined)
     const { mayBeTorn } = abort
@@ -85,11 +85,11 @@ export class StoreStart {
     const missingEnd = this.#missingEnd(lostLog)
     const noted = this.#loadLog(wasCleanStop, lostLog, features)
     const writtenEnd = this.#writtenEnd(noted, mayBeTorn)
-    const positions = this.#lacksEnd(noted) ? noted : checkpointer.fitting(noted)
-    checkpointer.notedOffset = positions?.dispatched ?? 0
+    const positions = this.#lacksEnd(noted) ? noted : checkpointer.validPositions(noted)
+    checkpointer.checkpointedOffset = positions?.dispatched ?? 0
     yield* this.#parts.checksums.checkRanges(settings.committedRanges)
     yield
-    // an interrupted rebuild leaves positions at 0
+    // Also look for RocketMQ's batch queues if the positions are 0, which an interrupted rebuild leaves behind.
     const foreign = positions?.dispatched || log.files.isEmpty ? [] : foreignBatchQueues(disk, rootDir)
     queues.hasBatches ||= foreign.length > 0
     const areQueuesMissing = yield* this.#loadQueues(wasCleanStop, positions, foreign.length > 0)
@@ -107,8 +107,8 @@ export class StoreStart {
       areQueuesMissing,
       endsAt,
       missingEnd,
-      arePositionsOld: checkpointer.queueEnds.reaches(checkpointer.notedOffset),
-      notedEnd: noted?.dispatched ?? 0,
+      arePositionsOld: checkpointer.queueEnds.reaches(checkpointer.checkpointedOffset),
+      savedEnd: noted?.dispatched ?? 0,
       deletedTopics: checkpointer.inventory.deletedTopics,
       mark: checkpointer.mark,
       copy: this.#parts.unsaved,
@@ -129,25 +129,27 @@ export class StoreStart {
       },
     })
     yield* this.#restoreExpiredEnds()
-    this.#continueForeign(foreign)
-    this.#endUndeletion(features.used)
+    this.#keepRocketMqBatchQueueEnds(foreign)
+    this.#finishTopicRestore(features.used)
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
-    this.#noteDamage(report, report.end < writtenEnd || this.#wasLonger(report, noted))
+    this.#updateDamageState(report, report.end < writtenEnd || this.#wasLogLonger(report, noted))
     this.#completeQueues(report, shortQueues)
     yield* restoreSealedEnds(this.#parts)
     if (mayBeTorn) this.#renewBootMark()
     return report
   }
 
-  /** A power loss can take the newest checksums. A damaged head must not get new ones while a replica has the right one. */
+  /**
+   * Requests repair of a record with a suspect header, lest it get new checksums after a power loss dropped the old.
+   */
   #awaitRepair(record: Range): void {
     const { checksums, damage } = this.#parts
-    if (damage.hasReplicas() && !checksums.isProven(record)) damage.dispute(record)
+    if (damage.hasReplicas() && !checksums.isProven(record)) damage.markSuspect(record)
   }
 
-  /** The log has given the topics their queues again. What the deletion has freed in segments must come from a replica. */
-  #endUndeletion(usedFeatures: readonly string[]): void {
+  /** Called once wrongly deleted topics have queues again. Their deleted segment records must come from a replica. */
+  #finishTopicRestore(usedFeatures: readonly string[]): void {
     const { damage } = this.#parts
     if (damage.undeleted.length === 0) return
     damage.undeleted = []
@@ -156,7 +158,7 @@ export class StoreStart {
   }
 
   /** Keeps the ends of RocketMQ's batch queues whose records have all expired. */
-  #continueForeign(foreign: ReturnType<typeof foreignBatchQueues>): void {
+  #keepRocketMqBatchQueueEnds(foreign: ReturnType<typeof foreignBatchQueues>): void {
     const { checkpointer, log, queues } = this.#parts
     const { inventory } = checkpointer
     for (const { queueId, topic, ...end } of foreign)
@@ -177,13 +179,13 @@ export class StoreStart {
    * Extends a queue to this offset if recovery has found damage that may have removed the messages
    * before it: consumers have already passed them.
    */
-  keepUpTo({ queueId, topic }: TopicQueue, queueOffset: number, lostMax: number): void {
+  extendQueueTo({ queueId, topic }: TopicQueue, queueOffset: number, lostMax: number): void {
     const { host, queues } = this.#parts
     const known = lostMax > 0 ? queues.existing(topic, queueId) : undefined
     const lost = queueOffset - (known?.maxOffset ?? 0)
     if (lost <= 0 || lost > lostMax) return
     const queue = known ?? queues.queue(queues.topic(topic), queueId)
-    queue.keepUpTo(queueOffset)
+    queue.extendTo(queueOffset)
     queues.markDirty(queue)
     host.log.warn(
       { topic, queueId, queueOffset, lost },
@@ -191,7 +193,7 @@ export class StoreStart {
     )
   }
 
-  /** Removes the sign of a power loss, unless the next start needs it to find the open end again. */
+  /** Writes the current boot marker to the `abort` file, unless the next start must still detect the power loss. */
   #renewBootMark(): void {
     const { abort, damage, host, settings } = this.#parts
     if (damage.startsWithOpenEnd && !damage.isSaved) return
@@ -200,7 +202,7 @@ export class StoreStart {
 
   *#restoreExpiredEnds(): Steps {
     const { checkpointer, queues } = this.#parts
-    // the scan has opened only the queues that have records
+    // The scan has opened only the queues that have records in the log, so open the expired ones here.
     for (const { topic, queueId } of checkpointer.inventory.lost) {
       if (!checkpointer.hasExpired(topic, queueId)) continue
       orIfUnreadable(undefined, () => queues.queue(queues.topic(topic), queueId))
@@ -212,12 +214,12 @@ export class StoreStart {
   #loadQueueEnds(positions: Positions): void {
     const { checkpointer, host, log } = this.#parts
     checkpointer.queueEnds.load(host.log, checkpointer.inventory)
-    // An older release saves the ends only at a clean stop. It may have deleted a topic, and forgotten that
-    // when its records expired.
+    // An older release saves queue ends only at a clean stop, so an expired end may belong to a topic that it has
+    // deleted and forgotten.
     if (isOfOlderRelease(positions)) checkpointer.queueEnds.forgetBefore(log.minOffset)
   }
 
-  /** See `RecoveryParts.missingEnd`. */
+  /** End of missing log files that only the queue entries reveal, and that other replicas may have; otherwise 0. */
   #missingEnd(lostLog: LostLog | undefined): number {
     return lostLog && !this.#parts.settings.acceptsLostLog ? lostLog.end : 0
   }
@@ -228,7 +230,7 @@ export class StoreStart {
     return log.files.has(end - 1) && damage.overlaps(end - 1, end)
   }
 
-  /** A queue that lacks the entries of the records that are cut off may lack earlier ones too. */
+  /** Whether a queue had no entries for the truncated records. It may then lack earlier entries too. */
   #lacksCutEntries(queue: ConsumeQueue, first: QueueEntry | undefined): boolean {
     const { checkpointer, log } = this.#parts
     const saved = checkpointer.queueEnds.beforeCut(queue.topic, queue.queueId)
@@ -237,44 +239,46 @@ export class StoreStart {
   }
 
   /** Whether this is a master or slave that must find the end of its log in its own files. */
-  get #seeksEnd(): boolean {
+  get #mustFindLogEnd(): boolean {
     const { damage, log, settings } = this.#parts
     const isEndGiven = settings.endsAt !== undefined || settings.committedEnd !== undefined
     return !isEndGiven && !log.files.isEmpty && damage.hasReplicas()
   }
 
-  /** Only a power loss or damage ends the log before this. An older release cuts the log without its checksums. */
+  /**
+   * Log end according to the saved checksums; 0 if unusable after a power loss, or a truncation by an older release.
+   */
   #writtenEnd(noted: Positions | undefined, mayBeTorn: boolean): number {
-    if (mayBeTorn || !this.#seeksEnd || (noted && isOfOlderRelease(noted))) return 0
+    if (mayBeTorn || !this.#mustFindLogEnd || (noted && isOfOlderRelease(noted))) return 0
     return this.#parts.logGuard.checksummedEnd()
   }
 
   /** Whether the positions are lost or old, and the saved ends of queues show that the log was longer. */
-  #wasLonger({ end, wasCleanStop }: RecoveryReport, noted: Positions | undefined): boolean {
+  #wasLogLonger({ end, wasCleanStop }: RecoveryReport, noted: Positions | undefined): boolean {
     const { checkpointer, host, settings } = this.#parts
-    if (!this.#seeksEnd) return false
+    if (!this.#mustFindLogEnd) return false
     if (noted) return wasCleanStop && noted.dispatched < end && checkpointer.queueEnds.reaches(end)
-    // without positions, the queues do not use these ends
+    // Load the saved queue ends separately, because without positions the queues have not loaded them.
     const ends = new QueueEnds(host.disk, QUEUE_ENDS_FILE.pathIn(settings.rootDir))
     ends.load(host.log, checkpointer.inventory)
     return ends.reaches(end)
   }
 
-  #noteDamage(report: RecoveryReport, wasLonger: boolean): void {
+  #updateDamageState(report: RecoveryReport, wasLonger: boolean): void {
     const { cut, end, scannedFrom, wasCleanStop } = report
     const { damage } = this.#parts
     damage.trim()
     if (!wasCleanStop && damage.waiting.overlaps(end - 1, end)) damage.isEndOpen = true
-    // a clean stop leaves no torn record, so the positions that knew the end are lost too
+    // A clean stop leaves no torn record. So a cut after one means that the log end and its positions were lost.
     const isShort = (wasCleanStop && cut) || wasLonger
     if (damage.startsWithOpenEnd || (isShort && this.isFetching)) {
       damage.isEndOpen = true
       damage.tryToSave()
     }
-    if (damage.waiting.overlaps(scannedFrom - 1, end)) damage.need()
+    if (damage.waiting.overlaps(scannedFrom - 1, end)) damage.requireRepair()
   }
 
-  /** @returns the positions that the last process has saved */
+  /** Loads and checks the log files. @returns the positions that the last process has saved */
   #loadLog(
     wasCleanStop: boolean,
     lostLog: LostLog | undefined,
@@ -303,21 +307,20 @@ export class StoreStart {
       else holes.load(repairsFrom, settings.acceptsHole || settings.acceptsLostLog)
       if (!damage.isEndOpen && !this.#lacksEnd(noted)) logGuard.checkQueues(noted)
     } catch (error) {
-      // the log is rejected unchanged, and the next start must still know that the last stop was
-      // clean
+      // The log is rejected unchanged, so the next start must still see that the last stop was clean.
       if (wasCleanStop) abort.remove()
       throw error
     }
-    // even a clean stop syncs only the files with confirmed messages
-    log.files.doubtNamesFrom(noted?.dispatched ?? 0)
+    // Even a clean stop syncs only the files with confirmed messages, so later file names may not be durable.
+    log.files.markNamesUnsyncedFrom(noted?.dispatched ?? 0)
     if (lostLog && settings.acceptsLostLog) noted = logGuard.continueAfter(lostLog, noted)
-    // if a recovery of RocketMQ's store is interrupted after deleting files at the end, the next
-    // start sees by these positions that none is missing
+    // Save positions now. If the recovery of a RocketMQ store is interrupted after it has deleted the last files, they
+    // show the next start that no file is missing.
     if (!noted && !log.files.isEmpty) checkpointer.replacePositions(NOTHING_DISPATCHED)
     return noted
   }
 
-  /** @returns whether queues have lost their files */
+  /** Loads the queue inventory and the saved queue ends. @returns whether queues have lost their files */
   *#loadQueues(
     wasCleanStop: boolean,
     positions: Positions | undefined,
@@ -334,7 +337,7 @@ export class StoreStart {
     const finding = wasCleanStop ? this.#parts.watchedTopics() : undefined
     const watched = finding && (yield* finding)
     const { undeleted } = this.#parts.damage
-    // messages that were copied since have begun these queues in the middle
+    // Rebuild wrongly deleted topics from scratch: messages replicated since have started their queues in the middle.
     for (const topic of undeleted) queues.deleteTopic(topic)
     const hasLostFiles = yield* checkpointer.areQueuesMissing((topic) => watched?.has(topic) ?? !wasCleanStop)
     const areQueuesMissing = hasLostFiles || hasForeignQueues || undeleted.length > 0

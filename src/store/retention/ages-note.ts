@@ -5,50 +5,50 @@ import { JsonFields, readInteger } from '../../protocol/json/json-fields.ts'
  * State of the clock that the next start needs to compute the ages of log files. Saved in
  * `<store>/ternmq/clock`.
  */
-export interface AgesNote {
+export interface SavedClockState {
   /** See `Host.bootId`. */
   readonly bootId: string | undefined
-  /** When the note was made, in ms since the boot. */
+  /** When this state was recorded, in ms since the boot. */
   readonly sinceBootMs: number
   /** Difference between the wall clock and the time since the boot. */
   readonly aheadMs: number
   /**
-   * How far the clock was set forward between the last write to a file and the last write to the
-   * next one, by the start offset of the former. For the newest file: until the note was made.
+   * How far the clock was set forward between the last write to a log file and the last write to the next one, by the
+   * start offset of the former. For the newest file: until this state was recorded.
    */
   readonly forwardMs: ReadonlyMap<number, number>
-  /** Programs before 0.12.0 drop it. */
-  readonly storeTime?: StoreTimeNote
+  /** The saved state of the store time. Releases before 0.12.0 drop this field. */
+  readonly storeTime?: SavedStoreTimeState
 }
 
-/** The state of `TimeGaps`. */
-export interface StoreTimeNote {
+/** The saved state of `TimeGaps`: the periods of store time that may not really have passed. */
+export interface SavedStoreTimeState {
   /** Difference between the store time and the time since the boot. */
   readonly aheadMs: number
-  /** Oldest first. */
+  /** The periods of store time that may not really have passed, oldest first. */
   readonly gaps: readonly TimeGap[]
 }
 
-/** A period of store time that a jump of the clock has skipped, or else one without writes that has a reboot. */
+/** A period of store time that a clock jump has skipped, or a period without writes that includes a reboot. */
 export interface TimeGap {
   readonly fromMs: number
   readonly toMs: number
   readonly isJump: boolean
 }
 
-export const AGES_FILE = new StateFile<AgesNote>('ternmq/clock', {
+export const AGES_FILE = new StateFile<SavedClockState>('ternmq/clock', {
   about: 'state of the clock, for the ages of log files',
   detectedBy: 'twin',
   repairedFrom: 'twin',
   codec: { encode, decode },
 })
 
-function encode({ forwardMs, storeTime, ...note }: AgesNote): Buffer {
+function encode({ forwardMs, storeTime, ...note }: SavedClockState): Buffer {
   const ofStore = { storeAheadMs: storeTime?.aheadMs, gaps: storeTime?.gaps }
   return Buffer.from(JSON.stringify({ ...note, ...ofStore, forwardMs: Object.fromEntries(forwardMs) }))
 }
 
-function decode(content: Buffer): AgesNote {
+function decode(content: Buffer): SavedClockState {
   const fields = JsonFields.ofFile(content, 'note of the clock')
   return {
     bootId: fields.optionalText('bootId'),

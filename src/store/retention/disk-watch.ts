@@ -15,40 +15,40 @@ import {
 
 const INTERVAL_MS = 1000
 
-/** See `checkIfGrown`. */
-const GROWTH_PART = 1 / 16
+/** The disk is checked early when the log has grown by this fraction of the free space. */
+const EARLY_CHECK_GROWTH_FRACTION = 1 / 16
 
-const OUT_OF_FILES =
+const TOO_MANY_OPEN_FILES_TEXT =
   'no file can be opened, as too many are open: raise ulimit -n, or the limit of the system'
 
 /** Maximum size of the space reserved for metadata, and its maximum share of the disk (1/256). */
 const RESERVE_BYTES_MAX = 4 * 1024 * 1024
-const RESERVE_PART = 256
+const RESERVE_DIVISOR = 256
 const PAGE_BYTES = 4096
 
 /** Maximum size of the reserve for a start. It takes at most half of the free space. */
-const START_BYTES_MAX = 64 * 1024
+const START_RESERVE_BYTES_MAX = 64 * 1024
 
-/** Maximum size of the blocks for offsets, and of those for acknowledgements. */
-const OWNED_BYTES_MAX = 1024 * 1024
-const OWNED_PAGES_MIN = 4
+/** Maximum space that is preallocated for consumer offsets, and again in the log for acknowledgements. */
+const PREALLOCATED_BYTES_MAX = 1024 * 1024
+const PREALLOCATED_PAGES_MIN = 4
 
-/** The last allocated bytes of the log are left to the records that are on their way. */
-const OWNED_BYTES_MIN = 64 * 1024
+/** The last this many preallocated log bytes are kept for the records that are already in flight. */
+const PREALLOCATED_BYTES_MIN = 64 * 1024
 
-/** Another program can take this much between two checks. */
-const TIGHT_BYTES = 1024 * 1024 * 1024
+/** With less free space, the log preallocates before each write: another program can use this much between checks. */
+const LOW_SPACE_BYTES = 1024 * 1024 * 1024
 
-/** See `hasSomeSpace`. The rest is left to tables and checkpoints. */
-const SOME_BYTES_MIN = 128 * 1024
+/** Free space needed to accept small urgent records (`hasSomeSpace`). The rest is left to tables and checkpoints. */
+const SMALL_RECORDS_FREE_BYTES_MIN = 128 * 1024
 
 /**
- * What each copy of a due message must leave: log files, or a part of the space above the limit if that is less. The
- * first leaves more, so that it cannot block the second.
+ * Free space that each step of delivering a due timer message must leave: some log files, or a fraction of the space
+ * above the usage limit if that is less. `timer` leaves more, so that it cannot block `routing`.
  */
-const LEFT_BY = { timer: { files: 2, part: 1 / 3 }, routing: { files: 1, part: 1 / 4 } } as const
+const FREE_SPACE_BY_STEP = { timer: { files: 2, part: 1 / 3 }, routing: { files: 1, part: 1 / 4 } } as const
 
-export type DueStep = keyof typeof LEFT_BY
+export type DueStep = keyof typeof FREE_SPACE_BY_STEP
 
 /**
  * Checks every second whether the store's disks have free space, and reserves some for metadata.
@@ -63,25 +63,25 @@ export class DiskWatch {
   readonly #log: CommitLog
   readonly #onChange: () => void
   readonly #onMeasured: ((freeBytes: number, isRefusing: boolean) => void) | undefined
-  readonly #ownsBlocks: (() => boolean) | undefined
+  readonly #shouldPreallocate: (() => boolean) | undefined
   readonly #sortBytes: (() => number) | undefined
   #timer: Timer | undefined
-  /** The last refusal, while the log says that messages are rejected. */
-  #reported: string | undefined
+  /** The refusal that was logged last; undefined once it was logged that messages are accepted again. */
+  #loggedRefusal: string | undefined
   /** Whether the log may be unable to grow although its disk has space. */
-  #isGrowthInDoubt = false
+  #mayBeUnableToGrow = false
   #growthRefusal: string | undefined
   /** Whether a call has failed because too many files were open, and no check has succeeded since. */
-  #areFilesInDoubt = false
+  #mayBeOutOfFiles = false
   #filesRefusal: string | undefined
-  /** At the last check; 0 if a write has lacked space since. */
+  /** Free disk space at the last check; 0 if a write has failed for lack of space since. */
   #freeBytes = 0
   #totalBytes = 0
   #checkedEnd = 0
 
   /**
-   * @param parts `onChange`: called whenever `refusal` may have changed. `sortBytes`: see `Retention.sortBytes`.
-   *   `ownsBlocks`: whether acknowledgements need no other file than this log
+   * @param parts `onChange`: called whenever `refusal` may have changed. `sortBytes`: free space needed to sort a log
+   * file. `ownsBlocks`: whether acknowledgements need no other file than this log
    */
   constructor(parts: {
     host: Host
@@ -99,7 +99,7 @@ export class DiskWatch {
     this.#reserve = new ReserveFile(parts.host.disk, RESERVE_FILE.pathIn(rootDir))
     this.#startReserve = startReserveOf(parts.host.disk, rootDir)
     this.journalReserve = new ReserveFile(parts.host.disk, JOURNAL_RESERVE_FILE.pathIn(rootDir))
-    this.#ownsBlocks = parts.ownsBlocks
+    this.#shouldPreallocate = parts.ownsBlocks
     this.#log = parts.log
     this.#onChange = parts.onChange
     this.#sortBytes = parts.sortBytes
@@ -129,54 +129,59 @@ export class DiskWatch {
   /** Whether a few small records can be written, although messages may be rejected. */
   get hasSomeSpace(): boolean {
     if (this.refusal === undefined || this.isOnlyAboveLimit) return true
-    const hasBlocks = this.#log.allocatedEnd - this.#log.end > OWNED_BYTES_MIN
+    const hasBlocks = this.#log.allocatedEnd - this.#log.end > PREALLOCATED_BYTES_MIN
     return (
-      (hasBlocks || this.#freeBytes >= SOME_BYTES_MIN) &&
-      !this.#isGrowthInDoubt &&
+      (hasBlocks || this.#freeBytes >= SMALL_RECORDS_FREE_BYTES_MIN) &&
+      !this.#mayBeUnableToGrow &&
       this.#filesRefusal === undefined
     )
   }
 
   /**
-   * Whether messages are rejected, but consumers may use the space above the limit. They must leave what it takes to
-   * free a log file: the size of that file, or half of that space if that is less.
+   * Whether messages are rejected, but consumers may use the space above the usage limit. They must leave enough to
+   * free a log file: its size, or half of that space if that is less.
    */
   get hasSpareSpace(): boolean {
     return (
       this.isOnlyAboveLimit &&
-      this.#leftBytes > Math.min(this.#log.files.fileBytes, this.#aboveLimitBytes / 2)
+      this.#estimatedFreeBytes > Math.min(this.#log.files.fileBytes, this.#aboveLimitBytes / 2)
     )
   }
 
-  /** Whether little or none of that is left: two log files, or three quarters of the space above the limit. */
+  /** Whether the space above the usage limit is down to two log files, or to three quarters of it if that is less. */
   get isSpareSpaceLow(): boolean {
-    return this.isOutOfSpace || (this.isOnlyAboveLimit && this.#leftBytes <= this.#lowBytes)
+    return (
+      this.isOutOfSpace || (this.isOnlyAboveLimit && this.#estimatedFreeBytes <= this.#lowSpareSpaceBytes)
+    )
   }
 
   /**
-   * Whether a copy of this size must wait, also while messages are accepted: the copies of one turn can exceed the space
-   * above the limit before the next check.
+   * Whether copying a message of this size must wait. This can be true while messages are accepted, because the copies
+   * of one turn can use up the space above the usage limit before the next check.
    */
   lacksSpaceToCopy(bytes: number): boolean {
-    return this.#totalBytes > 0 && this.#leftBytes <= Math.max(this.#lowBytes, bytes + SOME_BYTES_MIN)
+    return (
+      this.#totalBytes > 0 &&
+      this.#estimatedFreeBytes <= Math.max(this.#lowSpareSpaceBytes, bytes + SMALL_RECORDS_FREE_BYTES_MIN)
+    )
   }
 
-  get #lowBytes(): number {
+  get #lowSpareSpaceBytes(): number {
     return Math.min(2 * this.#log.files.fileBytes, 0.75 * this.#aboveLimitBytes)
   }
 
-  /** Whether messages are rejected, but this step may use the space above the limit. */
+  /** Whether messages are rejected, but this step of timer delivery may use the space above the usage limit. */
   hasSpaceFor(step: DueStep): boolean {
-    const { files, part } = LEFT_BY[step]
+    const { files, part } = FREE_SPACE_BY_STEP[step]
     const { fileBytes, fileCount } = this.#log.files
     const bytesMin = Math.min(files * fileBytes, part * this.#aboveLimitBytes)
-    // the copies can only be freed after all older log files are sorted
+    // Leave space for sorting, because the copies can only be freed after all older log files are sorted.
     const sortBytes = fileCount > 1 ? (1 + part) * fileBytes : 0
-    return this.isOnlyAboveLimit && this.#leftBytes > Math.max(bytesMin, sortBytes)
+    return this.isOnlyAboveLimit && this.#estimatedFreeBytes > Math.max(bytesMin, sortBytes)
   }
 
-  /** The free space without what the log has taken since the last check. */
-  get #leftBytes(): number {
+  /** Estimated free space: the last measurement minus the log's growth since then. */
+  get #estimatedFreeBytes(): number {
     return this.#freeBytes - (this.#log.end - this.#checkedEnd)
   }
 
@@ -189,15 +194,15 @@ export class DiskWatch {
    * `finishRecovery`: queues and the index take all space that they find.
    */
   prepareStart(): void {
-    if (this.#freeForStart()) this.#reserving(() => this.#keepStartReserve(0))
+    if (this.#freeForStart()) this.#tryToReserve(() => this.#keepStartReserve(0))
   }
 
-  /** Frees the rest, for the small files without which the start would fail. */
+  /** Frees the rest of the start reserve if the disk is full, for the small files that the start must write. */
   finishRecovery(): void {
     this.#freeForStart()
   }
 
-  /** @returns whether the disk is full */
+  /** Frees the reserve files if the disk is full. @returns whether the disk is full */
   #freeForStart(): boolean {
     this.#refuseIfFull()
     if (this.refusal === undefined) return false
@@ -207,20 +212,24 @@ export class DiskWatch {
 
   start(): void {
     this.#check()
-    // the disk can fill before the first interval ends. On a full disk, this start still needs the space
-    this.#reserving(() => this.#keepStartReserve(FREE_BYTES_MIN))
-    this.#arm()
+    // Reserve now, because the disk can fill before the first check. On a full disk, this start still needs the space.
+    this.#tryToReserve(() => this.#keepStartReserve(FREE_BYTES_MIN))
+    this.#scheduleCheck()
   }
 
   stop(): void {
     this.#timer?.cancel()
-    // the start may have freed its reserve less than a second ago
+    // Restore the reserves for the next start: this start may have freed them less than a second ago.
     if (this.#timer && this.#gate.refusal !== undefined) this.#keepReserves()
   }
 
   /** Checks early if the log has taken a part of the free space: a fast writer can fill a small disk within a second. */
   checkIfGrown(): void {
-    if (this.#timer && this.#log.writtenEnd - this.#checkedEnd > this.#freeBytes * GROWTH_PART) this.#check()
+    if (
+      this.#timer &&
+      this.#log.writtenEnd - this.#checkedEnd > this.#freeBytes * EARLY_CHECK_GROWTH_FRACTION
+    )
+      this.#check()
   }
 
   /**
@@ -228,28 +237,28 @@ export class DiskWatch {
    * @throws the disk's error
    */
   beforeWrite(): void {
-    if (this.#freeBytes < TIGHT_BYTES && this.refusal === undefined) this.#allocateLog()
+    if (this.#freeBytes < LOW_SPACE_BYTES && this.refusal === undefined) this.#allocateLog()
   }
 
   /** Called after a failed write of the log. Rejects messages from now on if the disk is full. */
   writeFailed(error: unknown): void {
     this.accessFailed(error)
-    if (errnoOf(error) === 'EFBIG' || errnoOf(error) === 'EDQUOT') this.#isGrowthInDoubt = true
+    if (errnoOf(error) === 'EFBIG' || errnoOf(error) === 'EDQUOT') this.#mayBeUnableToGrow = true
     if (!isDiskFull(error)) return
     this.#freeBytes = 0
     this.#refuse(this.#newestLogDir())
-    // the log may lack its blocks, and the reserve was just freed
-    this.#reserving(() => this.#allocateLog())
+    // The log may have lost its preallocated blocks. Allocate them again, now that the reserve file was freed.
+    this.#tryToReserve(() => this.#allocateLog())
   }
 
   /** Called when a file or folder could not be accessed. The next check finds out whether any can be opened. */
   accessFailed(error: unknown): void {
-    if (isOutOfFiles(error)) this.#areFilesInDoubt = true
+    if (isOutOfFiles(error)) this.#mayBeOutOfFiles = true
   }
 
   /** Called when the next file of the log could not be created. The next check reports the result. */
   extendFailed(): void {
-    this.#isGrowthInDoubt = true
+    this.#mayBeUnableToGrow = true
   }
 
   /**
@@ -263,28 +272,28 @@ export class DiskWatch {
     else if (isDiskFull(error)) this.#refuseIfFull()
   }
 
-  #arm(): void {
+  #scheduleCheck(): void {
     this.#timer = this.#host.clock.after(INTERVAL_MS, () => {
       this.#check()
       this.#keepReserves()
       this.#onMeasured?.(this.#freeBytes, this.#gate.refusal !== undefined)
-      this.#arm()
+      this.#scheduleCheck()
     })
   }
 
   #check(): void {
     this.#checkedEnd = this.#log.writtenEnd
-    if (this.#areFilesInDoubt) this.#checkFiles()
+    if (this.#mayBeOutOfFiles) this.#checkFiles()
     try {
       const space = this.#measure()
       this.#freeBytes = space.freeBytes
       this.#totalBytes = space.totalBytes
       const missingBytes = this.#reserve.sizeBytes > 0 ? 0 : reserveBytesOf(space)
-      this.#gate.measured(space, FREE_BYTES_MIN + missingBytes, this.#sortBytes?.())
+      this.#gate.updateFromSpace(space, FREE_BYTES_MIN + missingBytes, this.#sortBytes?.())
       if (space.freeBytes < FREE_BYTES_MIN) this.#refuse(space.dir)
-      if (this.#isGrowthInDoubt && this.#gate.refusal === undefined) {
+      if (this.#mayBeUnableToGrow && this.#gate.refusal === undefined) {
         this.#growthRefusal = growthProblem(this.#log, FREE_BYTES_MIN + missingBytes)
-        this.#isGrowthInDoubt = this.#growthRefusal !== undefined
+        this.#mayBeUnableToGrow = this.#growthRefusal !== undefined
       }
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not measure the free space of the disk')
@@ -295,11 +304,11 @@ export class DiskWatch {
   #checkFiles(): void {
     try {
       this.#host.disk.listSync(this.#settings.rootDir)
-      this.#areFilesInDoubt = false
+      this.#mayBeOutOfFiles = false
     } catch (error) {
-      this.#areFilesInDoubt = isOutOfFiles(error)
+      this.#mayBeOutOfFiles = isOutOfFiles(error)
     }
-    this.#filesRefusal = this.#areFilesInDoubt ? OUT_OF_FILES : undefined
+    this.#filesRefusal = this.#mayBeOutOfFiles ? TOO_MANY_OPEN_FILES_TEXT : undefined
   }
 
   #newestLogDir(): string {
@@ -333,57 +342,58 @@ export class DiskWatch {
   /** Logs when a refusal begins or ends, and calls `onChange` each time. */
   #report(): void {
     const { refusal } = this
-    const before = this.#reported
-    this.#reported = refusal
+    const before = this.#loggedRefusal
+    this.#loggedRefusal = refusal
     if (before === undefined && refusal !== undefined)
       this.#host.log.error({}, `rejecting messages: ${refusal}`)
     if (before !== undefined && refusal === undefined) {
-      const change = before === OUT_OF_FILES ? 'files can be opened again' : 'the disk has space again'
+      const change =
+        before === TOO_MANY_OPEN_FILES_TEXT ? 'files can be opened again' : 'the disk has space again'
       this.#host.log.info({}, `${change}; accepting messages`)
     }
     this.#onChange()
   }
 
   #keepReserves(): void {
-    this.#reserving(() => {
+    this.#tryToReserve(() => {
       if (this.refusal === undefined && this.#reserve.sizeBytes === 0)
-        this.#reserve.take(reserveBytesOf(this.#measure()))
+        this.#reserve.allocate(reserveBytesOf(this.#measure()))
       this.#keepStartReserve(0)
-      this.#keepPart(this.journalReserve, this.#ownedBytes, SOME_BYTES_MIN)
-      this.#allocateLog(Math.min(this.#ownedBytes, Math.floor(this.#freeBytes / 2)))
+      this.#growReserve(this.journalReserve, this.#preallocationBytes, SMALL_RECORDS_FREE_BYTES_MIN)
+      this.#allocateLog(Math.min(this.#preallocationBytes, Math.floor(this.#freeBytes / 2)))
     })
   }
 
-  get #ownedBytes(): number {
+  get #preallocationBytes(): number {
     const pages = Math.ceil(reserveBytesOf({ totalBytes: this.#totalBytes, freeBytes: 0 }) / 2 / PAGE_BYTES)
-    return Math.min(OWNED_BYTES_MAX, Math.max(pages, OWNED_PAGES_MIN) * PAGE_BYTES)
+    return Math.min(PREALLOCATED_BYTES_MAX, Math.max(pages, PREALLOCATED_PAGES_MIN) * PAGE_BYTES)
   }
 
-  #allocateLog(bytes = this.#ownedBytes): void {
-    const isUseful = bytes > OWNED_BYTES_MIN && this.#log.files.fileBytes >= OWNED_BYTES_MAX
-    if (isUseful && !this.#isGrowthInDoubt && !this.#areFilesInDoubt && this.#ownsBlocks?.())
+  #allocateLog(bytes = this.#preallocationBytes): void {
+    const isUseful = bytes > PREALLOCATED_BYTES_MIN && this.#log.files.fileBytes >= PREALLOCATED_BYTES_MAX
+    if (isUseful && !this.#mayBeUnableToGrow && !this.#mayBeOutOfFiles && this.#shouldPreallocate?.())
       this.#log.allocateAhead(bytes)
   }
 
   #keepStartReserve(freeBytesMin: number): void {
-    this.#keepPart(this.#startReserve, START_BYTES_MAX, freeBytesMin)
+    this.#growReserve(this.#startReserve, START_RESERVE_BYTES_MAX, freeBytesMin)
   }
 
   /**
    * Enlarges a reserve, to at most half of the free space.
    * @param freeBytesMin with less free space, the reserve stays as it is
    */
-  #keepPart(reserve: ReserveFile, bytesMax: number, freeBytesMin: number): void {
+  #growReserve(reserve: ReserveFile, bytesMax: number, freeBytesMin: number): void {
     const { sizeBytes } = reserve
-    if (sizeBytes >= bytesMax || this.#areFilesInDoubt || this.#isGrowthInDoubt) return
+    if (sizeBytes >= bytesMax || this.#mayBeOutOfFiles || this.#mayBeUnableToGrow) return
     const space = spaceOf(this.#host.disk, this.#settings.rootDir)
     if (space.freeBytes < freeBytesMin) return
     const halfBytes = Math.floor(space.freeBytes / 2 / PAGE_BYTES) * PAGE_BYTES
     const bytes = Math.min(halfBytes, reserveBytesOf(space), bytesMax)
-    if (bytes > sizeBytes) reserve.take(bytes)
+    if (bytes > sizeBytes) reserve.allocate(bytes)
   }
 
-  #reserving(take: () => void): void {
+  #tryToReserve(take: () => void): void {
     try {
       take()
     } catch (error) {
@@ -406,8 +416,8 @@ export class DiskWatch {
   }
 }
 
-/** Space for metadata. A full disk accepts messages again when it has this much above `FREE_BYTES_MIN`. */
+/** Size of the metadata reserve. A full disk accepts messages again with this much free above `FREE_BYTES_MIN`. */
 export function reserveBytesOf(space: DiskSpace): number {
-  const part = space.totalBytes / RESERVE_PART
+  const part = space.totalBytes / RESERVE_DIVISOR
   return Math.min(RESERVE_BYTES_MAX, Math.ceil(part / PAGE_BYTES) * PAGE_BYTES)
 }

@@ -3,11 +3,11 @@ import type { RetentionSettings } from '../store-settings.ts'
 import { pressureOf } from './reclaim-plan.ts'
 import { FREE_BYTES_MIN } from './retention-plan.ts'
 
-/** The newest file ends while this multiple of its records is free: producers continue until it is sorted. */
+/** The newest log file is ended when free space falls below this multiple of its size: sends go on during the sort. */
 const END_FILE_FACTOR = 3
 
-/** While messages are refused, the newest file ends if it has this share of the disk. */
-const REFUSING_PART = 1 / 200
+/** While messages are refused, the newest log file is ended early if it holds this fraction of the disk. */
+const END_FILE_DISK_FRACTION = 1 / 200
 
 /** Space for the checkpoint and the manifest that a sort writes. */
 const SORT_BYTES_MIN = 128 * 1024
@@ -16,9 +16,9 @@ export interface LogState {
   readonly space: DiskSpace
   readonly fileBytes: number
   readonly fileCount: number
-  /** Of the records in the newest file. */
+  /** Total size of the records in the newest log file. */
   readonly newestBytes: number
-  /** Of the dead ones among them, as far as they are known. */
+  /** Total size of the known dead records in the newest log file. */
   readonly deadBytes: number
   readonly isRefusing: boolean
 }
@@ -38,8 +38,8 @@ export function planEarlySort(
   const isTight = spareBytes < 2 * fileBytes && pressureOf(space, fileBytes, settings) !== 'none'
   const sorts = isTight && settings.freesDeletedTopics !== false
   const isLastChance = sorts && newestBytes > spareBytes / 2 && freeBytes < END_FILE_FACTOR * newestBytes
-  const isDue = newestBytes > REFUSING_PART * totalBytes && (isLastChance || isRefusing)
-  // the blocks for acknowledgements stay in the ended file, so a full disk ends it only if it can be freed
+  const isDue = newestBytes > END_FILE_DISK_FRACTION * totalBytes && (isLastChance || isRefusing)
+  // Preallocated blocks for acknowledgements stay in the ended file, so end it only if there is room to sort it.
   const keptBytes = Math.max(newestBytes - deadBytes, 0)
   const bytesMin = Math.min(2 * FREE_BYTES_MIN, SORT_BYTES_MIN + END_FILE_FACTOR * keptBytes)
   return { sorts, endsFile: isDue && fileCount === 1 && freeBytes > bytesMin }

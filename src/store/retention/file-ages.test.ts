@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import type { AgesNote } from './ages-note.ts'
+import type { SavedClockState } from './ages-note.ts'
 import { FileAges } from './file-ages.ts'
 
 const MINUTE_MS = 60_000
@@ -116,7 +116,7 @@ class AgesRun {
   #monoMs = 1000
   #aheadMs = NOW_MS
   #ages = new FileAges('boot')
-  #noted: AgesNote | undefined
+  #noted: SavedClockState | undefined
   #files: (TestFile & { writtenMs: number })[] = []
 
   constructor() {

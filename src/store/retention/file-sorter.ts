@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
-import type { Feature } from '../../base/release.ts'
+import type { FormatFeature } from '../../base/release.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
@@ -11,29 +11,29 @@ import type { LogGap } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { passLost } from '../damage/needed-walk.ts'
+import { skipOnlyLostGaps } from '../damage/needed-walk.ts'
 import { RecordTraces, TRACE_QUEUE } from '../damage/record-traces.ts'
 import { type Segment, UNDECIDED } from '../segments/run.ts'
 import { UNDECIDED_RUNS } from '../segments/segment-files.ts'
 import { storedKeysOf } from '../segments/segment-keys.ts'
-import { dryWriter, spaceOf } from '../segments/segment-space.ts'
+import { dryRunWriter, spaceOf } from '../segments/segment-space.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
 import type { Segments } from '../segments/segments.ts'
 import type { Tier } from '../segments/tier.ts'
 import type { LiveOffsets } from '../sizes/live-offsets.ts'
 import type { StoreSettings } from '../store-settings.ts'
-import { type Keeper, type KeepRules, TIERED_CLASS } from './keeper.ts'
+import { type RetentionRules, type RetentionSnapshot, TIERED_CLASS } from './keeper.ts'
 import { ReadAhead, STEP_BYTES } from './read-ahead.ts'
 
-/** Each class has a writer with a buffer. Further classes of protected topics share one. */
-const CLASSES_MAX = 8
+/** Maximum retention classes per sort, as each needs a write buffer. Further protected topics share one class. */
+const RETENTION_CLASSES_MAX = 8
 const SHARED_CLASS = 'mixed'
 
-/** Each segment in the bucket costs requests, and memory for its runs. */
+/** Segments for the bucket are this large, because each one costs requests and memory for its runs. */
 const TIERED_FILE_BYTES = 256 * 1024 * 1024
 const STEPS_PER_SLICE = 8192
-/** These steps of the walk and of a writer take about a quarter of a millisecond. */
-const GENTLE_STEPS = { walk: 128, writer: 16 }
+/** Steps per time slice for a low-priority sort. Each slice takes about a quarter of a millisecond. */
+const LOW_PRIORITY_STEPS = { walk: 128, writer: 16 }
 const BYTES_PER_STEP = 4096
 
 /** The parts of a store that sorting uses. */
@@ -43,7 +43,7 @@ export interface SortedStore {
   readonly damage: LogDamage
   readonly queues: ConsumeQueueTable
   readonly segments: Segments
-  readonly features: { use(feature: Feature): void }
+  readonly features: { use(feature: FormatFeature): void }
   readonly tier: Tier | undefined
   readonly isTiered: boolean
   readonly isOpen: boolean
@@ -54,28 +54,28 @@ export interface SortedStore {
 export interface SortJob {
   readonly host: Pick<Host, 'clock' | 'log' | 'random'>
   readonly store: SortedStore
-  readonly keeper: Keeper
-  readonly rules: KeepRules
-  /** Whether only protected topics keep their records. */
+  readonly retentionRules: RetentionRules
+  readonly rules: RetentionSnapshot
+  /** Whether the log file has expired, so that only topics with their own retention keep their records. */
   readonly isExpired: boolean
-  /** Whether sends must hardly notice it. Under a heavy load, it is then slower than they are. */
+  /** Whether to sort in small slices, so that sends hardly notice. Under heavy load the sort then falls behind. */
   readonly isGentle?: boolean
 }
 
 interface QueueState {
-  /** Offsets from this one on are dead only because the file expires. */
+  /** Records from this queue offset on are dropped only because the log file expires. */
   readonly expiresFrom: number
-  /** See `KeepRules.expiryOf`. */
+  /** Store time before which the topic's records expire; 0 if only its start offsets decide. */
   readonly expiryMs: number
-  /** Earlier offsets are dead. */
+  /** First queue offset that is kept. Earlier records are dead. */
   readonly start: number
   readonly live: LiveOffsets | undefined
-  /** Earlier offsets are dead, or in segments. */
+  /** Next queue offset to process. Earlier records are dead, or already in segments. */
   next: number
-  /** Set from the first live offset on. */
+  /** The queue; undefined until its first live record is found. */
   queue: ConsumeQueue | undefined
   writer: SegmentWriter | undefined
-  /** Whether all further records are kept as they are, because earlier ones need their markers. */
+  /** Whether the queue has had an open transaction, so that all further records, with markers, are kept unchanged. */
   isUndecided: boolean
 }
 
@@ -92,18 +92,18 @@ export class FileSorter {
   readonly #topics = new Map<string, Map<number, QueueState>>()
   readonly #writers = new Map<string, SegmentWriter>()
   readonly #traces = new RecordTraces()
-  readonly #full: SegmentWriter[] = []
-  #isDry = false
+  readonly #writersToFlush: SegmentWriter[] = []
+  #isDryRun = false
 
   constructor(job: SortJob) {
     const { files } = job.store.log
     this.#job = job
     this.#start = files.firstOffset
     this.#end = files.firstOffset + files.fileBytes
-    this.#slices = new WorkSlices(job.host.clock, job.isGentle ? GENTLE_STEPS.walk : STEPS_PER_SLICE)
+    this.#slices = new WorkSlices(job.host.clock, job.isGentle ? LOW_PRIORITY_STEPS.walk : STEPS_PER_SLICE)
   }
 
-  /** The topics to whose records the rules were applied. */
+  /** The topics that had records in the file, to which the retention rules were applied. */
   get topics(): Iterable<string> {
     return this.#topics.keys()
   }
@@ -113,7 +113,7 @@ export class FileSorter {
    * @throws as `write`
    */
   async measure(): Promise<number> {
-    this.#isDry = true
+    this.#isDryRun = true
     return (await this.write()).reduce((sum, segment) => sum + spaceOf(segment), 0)
   }
 
@@ -140,27 +140,29 @@ export class FileSorter {
   }
 
   async #walk(): Promise<void> {
-    const { isExpired, keeper, store } = this.#job
+    const { isExpired, retentionRules, store } = this.#job
     const tracedFrom = isExpired ? this.#end : store.segments.sealedEnd(TRACE_QUEUE)
     const file = new ReadAhead(store.log.files, this.#start)
-    const gaps = passLost(store.damage, { from: this.#start, end: this.#end }, (gap) => this.lost.push(gap))
+    const gaps = skipOnlyLostGaps(store.damage, { from: this.#start, end: this.#end }, (gap) =>
+      this.lost.push(gap),
+    )
     const walk = new LogWalk(file, this.#start, gaps, STEP_BYTES)
     const { record } = walk
     while (walk.end < this.#end) {
       if (!file.isLoaded(walk.end)) await file.load(walk.end)
       if (!store.isOpen) throw new MqError('busy', 'the store is closing')
       if (!walk.next()) break
-      const isKept = this.#take(record)
-      if (record.physicalOffset >= tracedFrom && keeper.isTraced(record, isKept))
+      const isKept = this.#sortRecord(record)
+      if (record.physicalOffset >= tracedFrom && retentionRules.isTraced(record, isKept))
         this.#add(this.#writerOf(TRACE_QUEUE), this.#traces.of(record))
-      while (this.#full.length > 0) await this.#full.pop()?.flush()
+      while (this.#writersToFlush.length > 0) await this.#writersToFlush.pop()?.flush()
       if (this.#slices.isDue(1 + record.bytes / BYTES_PER_STEP)) await this.#slices.pause()
     }
-    store.damage.refuseWaiting(this.#start, this.#end)
+    store.damage.throwIfAwaitingRepair(this.#start, this.#end)
   }
 
-  /** @returns whether the record is kept, or was compacted before */
-  #take(record: RecordScan): boolean {
+  /** Writes a record to a segment if it is live. @returns whether the record is kept, or was compacted before */
+  #sortRecord(record: RecordScan): boolean {
     const { rules } = this.#job
     const { count, physicalOffset, queueOffset, topic } = record
     if (physicalOffset < rules.deletedEnd(topic)) return false
@@ -171,14 +173,14 @@ export class FileSorter {
       if (queueOffset === state.next) state.next += count
       return false
     }
-    const queue = state.queue && queueOffset === state.next ? state.queue : this.#queueWith(record)
-    return queue !== undefined && this.#takeLive(record, queue, state)
+    const queue = state.queue && queueOffset === state.next ? state.queue : this.#queueListing(record)
+    return queue !== undefined && this.#writeLiveRecord(record, queue, state)
   }
 
-  #takeLive(record: RecordScan, queue: ConsumeQueue, state: QueueState): boolean {
-    const { keeper } = this.#job
+  #writeLiveRecord(record: RecordScan, queue: ConsumeQueue, state: QueueState): boolean {
+    const { retentionRules } = this.#job
     const { count, queueOffset, topic } = record
-    const fate = state.isUndecided ? 'undecided' : keeper.fateOf(queue, record)
+    const fate = state.isUndecided ? 'undecided' : retentionRules.transactionOutcomeOf(queue, record)
     if (!state.queue || (fate === 'undecided' && !state.isUndecided)) {
       state.writer?.endRun(queue, queueOffset)
       state.queue = queue
@@ -187,19 +189,19 @@ export class FileSorter {
       state.writer.beginRun(queue, queueOffset, state.isUndecided ? UNDECIDED : '')
     }
     state.next = queueOffset + count
-    if (fate !== 'dropped') this.#add(state.writer, keeper.completed(record))
+    if (fate !== 'dropped') this.#add(state.writer, retentionRules.completed(record))
     return fate !== 'dropped'
   }
 
   #undecidedWriter(topic: string): SegmentWriter {
-    const { keeper, store } = this.#job
-    if (!keeper.canSortUndecided) throw new MqError('busy', `topic ${topic} has an open transaction`)
-    if (!this.#isDry) store.features.use(UNDECIDED_RUNS)
+    const { retentionRules, store } = this.#job
+    if (!retentionRules.canSortUndecided) throw new MqError('busy', `topic ${topic} has an open transaction`)
+    if (!this.#isDryRun) store.features.use(UNDECIDED_RUNS)
     return this.#writers.get(UNDECIDED) ?? this.#newWriter(UNDECIDED, false)
   }
 
   #add(writer: SegmentWriter | undefined, record: RecordScan | undefined): void {
-    if (record && writer?.add(record)) this.#full.push(writer)
+    if (record && writer?.add(record)) this.#writersToFlush.push(writer)
   }
 
   #stateOf(topic: string, queueId: number): QueueState {
@@ -227,13 +229,13 @@ export class FileSorter {
     return state
   }
 
-  /** Undefined for a record that is in no queue, such as one of a topic that RocketMQ has deleted. */
-  #queueWith({ physicalOffset, queueId, queueOffset, topic }: RecordScan): ConsumeQueue | undefined {
+  /** The queue that lists this record. Undefined if none does, as for a topic that RocketMQ has deleted. */
+  #queueListing({ physicalOffset, queueId, queueOffset, topic }: RecordScan): ConsumeQueue | undefined {
     const { store } = this.#job
     const queue = store.queues.existing(topic, queueId)
     if (!queue || queueOffset >= queue.maxOffset) return undefined
     const isListed = (): boolean => queue.entrySync(queueOffset)?.physicalOffset === physicalOffset
-    // the entry may be damaged. `recordOf` repairs it
+    // The entry may be damaged. `recordOf` repairs it, so check again afterwards.
     return isListed() || !store.recordOf(queue, queueOffset) || isListed() ? queue : undefined
   }
 
@@ -241,7 +243,8 @@ export class FileSorter {
     const { topic } = queue
     const { rules } = this.#job
     const own = topic === TRACE_QUEUE.topic ? topic : rules.classOf(queue)
-    const isShared = this.#writers.size >= CLASSES_MAX && !this.#writers.has(own) && rules.isProtected(topic)
+    const isShared =
+      this.#writers.size >= RETENTION_CLASSES_MAX && !this.#writers.has(own) && rules.isProtected(topic)
     const isTiered = rules.isTiered(queue)
     const sharedClass = isTiered ? TIERED_CLASS : SHARED_CLASS
     const label = isShared ? sharedClass : own
@@ -252,9 +255,9 @@ export class FileSorter {
     const { host, store } = this.#job
     const options = { logEnd: this.#end, label, ...(isTiered && { fileBytes: TIERED_FILE_BYTES }) }
     const keysOf = store.settings.index && storedKeysOf
-    const writer = this.#isDry
-      ? dryWriter({ random: host.random, slices: this.#slices, keysOf }, options)
-      : store.segments.writer(options, this.#job.isGentle ? GENTLE_STEPS.writer : undefined)
+    const writer = this.#isDryRun
+      ? dryRunWriter({ random: host.random, slices: this.#slices, keysOf }, options)
+      : store.segments.writer(options, this.#job.isGentle ? LOW_PRIORITY_STEPS.writer : undefined)
     this.#writers.set(label, writer)
     return writer
   }

@@ -3,26 +3,28 @@ import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { Segment } from '../segments/run.ts'
 import type { LiveOffsets } from '../sizes/live-offsets.ts'
-import type { Pressure } from './reclaim-plan.ts'
+import type { DiskPressure } from './reclaim-plan.ts'
 
-/** Begins the classes of the topics that only the bucket protects. */
+/** Prefix of the retention classes of topics that outlive the log only because they are tiered to the bucket. */
 export const TIERED_CLASS = 'tiered'
 
-/** Decides which records are alive. The broker implements it. */
-export interface Keeper {
-  /** Whether the group lets this store write segments. */
+/** Tells the store which records must be kept. The broker implements it. */
+export interface RetentionRules {
+  /** Whether the broker group's feature level lets this store write segments. */
   readonly canSort: boolean
-  /** Whether these may have undecided runs. If not, an `undecided` record holds its file. */
-  readonly canSortUndecided: boolean
-  /** Whether a setting or a start offset decides how long some records live. */
-  readonly hasRules: boolean
-  /** Whether some records die only by further appends, so that the disk must not fill completely. */
-  readonly needsSpareSpace: boolean
-  /** Applies the retention of all topics now. */
-  moveStarts(): Promise<void>
   /**
-   * Updates `KeepRules.liveOf`.
-   * @returns false if records may be dead that the rules cannot give up yet
+   * Whether segments may hold records of open transactions. If not, such a record keeps its log file from being sorted.
+   */
+  readonly canSortUndecided: boolean
+  /** Whether some topic has its own retention setting or a raised start offset. */
+  readonly hasRules: boolean
+  /** Whether some records can only be freed by further appends, so that the disk must not fill completely. */
+  readonly needsSpareSpace: boolean
+  /** Advances the start offsets of all queues now, according to their topics' retention. */
+  advanceStartOffsets(): Promise<void>
+  /**
+   * Finds dead records, and so updates `RetentionSnapshot.liveOf`.
+   * @returns false if more records may be dead, but cannot be released yet
    * @throws the disk's error
    */
   findDead(urgency: Urgency): Promise<boolean>
@@ -30,77 +32,77 @@ export interface Keeper {
   compact(round: CompactionRound): Promise<boolean>
   /** Size of the live records in the log and in segments. */
   liveBytes(): Promise<number>
-  /** Returns the present rules. Later changes leave the result as it is. */
-  rules(): KeepRules
-  /** The topics that decide themselves how much of their uploaded history stays on the disk. */
-  localLimits(): ReadonlyMap<string, LocalLimit>
+  /** Returns a snapshot of the current rules, which later changes do not affect. */
+  rules(): RetentionSnapshot
+  /** The topics with their own limits for how much of their uploaded data stays on the local disk. */
+  localLimits(): ReadonlyMap<string, LocalRetentionLimit>
   /** Resolves with true when the present rules are durable here and committed in the group; with false after a timeout. */
   whenSettled(): Promise<boolean>
   /**
-   * Log offset from which on no file can be sorted now.
-   * @param isUrgent whether to try all files that may have `undecided` records
+   * Log offset from which on no log file can be sorted into segments now.
+   * @param isUrgent whether to also try the files that may have records of open transactions
    */
   heldFrom(isUrgent: boolean): Promise<number>
   /**
-   * Saves what a start would otherwise read from the records before a log offset, which may leave for the bucket.
+   * Saves the state that a start would otherwise rebuild from records before `end`, which may move to the bucket.
    * @returns false if it must be called again after a checkpoint
    */
   saveStateBefore(end: number): Promise<boolean>
-  /** Called when runs were copied from another replica. Undecided ones can have marks that this one has never read. */
+  /** Called when runs were copied from another replica. Undecided runs can have producer marks not yet read here. */
   copied(): void
-  /** Whether no record of a queue before an offset is `undecided`. */
+  /** Whether all transactions in a queue before this offset have ended. */
   isDecided(queue: ConsumeQueue, end: number): boolean
-  /** Decides about a record that the rules keep. */
-  fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided'
+  /** Whether a live record is kept, dropped (aborted, or a marker), or undecided (in an open transaction). */
+  transactionOutcomeOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided'
   /**
-   * Returns a kept record in a form that needs no other one of its log file. It is valid until the next call.
-   * @returns undefined if that other one is lost
+   * Returns a kept record in self-contained form, with a shared body copied in. Valid until the next call.
+   * @returns undefined if the record that has the body is lost
    * @throws AwaitsRepair; the disk's error
    */
   completed(record: RecordScan): RecordScan | undefined
-  /** Whether a start or a takeover looks for this record in the log. See `RecordTraces`. */
+  /** Whether sorting must leave a trace of this record, because a start or a takeover looks for it in the log. */
   isTraced(record: RecordScan, isKept: boolean): boolean
 }
 
-/** Infinity stands for no limit. */
-export interface LocalLimit {
-  /** Undefined: fileReservedTime. */
+/** How much of a topic's uploaded data stays on the local disk. Infinity means no limit. */
+export interface LocalRetentionLimit {
+  /** Maximum age of the local data. Undefined: the setting fileReservedTime applies. */
   readonly ms: number | undefined
-  /** For each queue. */
+  /** Maximum size of the local data per queue. */
   readonly bytes: number
 }
 
-/** `asked`: an operator wants all space that can be freed. */
-export type Urgency = Pressure | 'asked'
+/** How urgently space must be freed: the disk pressure, or `asked` if an operator has requested a cleanup. */
+export type Urgency = DiskPressure | 'asked'
 
 /** What the store gives to one round of compaction. */
 export interface CompactionRound {
   readonly urgency: Urgency
   /** Whether the disk has become `full` during the round. Nothing is freed until the round ends. */
   hasFilled(): boolean
-  /** Hurries a checkpoint up to a confirmed log offset. @returns whether there is one */
+  /** Triggers a checkpoint if needed. @returns whether a checkpoint covers this confirmed log offset */
   whenDurable(end: number): Promise<boolean>
 }
 
 /** The retention of all topics at one moment. */
-export interface KeepRules {
+export interface RetentionSnapshot {
   readonly hasProtected: boolean
-  /** The first offset that is kept. */
+  /** The first queue offset that retention keeps. */
   startOf(queue: TopicQueue): number
-  /** Undefined unless records after the start die singly. */
+  /** The live offsets of a queue whose records are deleted individually; undefined for other queues. */
   liveOf(queue: TopicQueue): LiveOffsets | undefined
-  /** Whether the records of a topic outlive `MessageStore.expiredEnd`. */
+  /** Whether a topic is protected: its records outlive the expiry of their log file (`MessageStore.expiredEnd`). */
   isProtected(topic: string): boolean
   /** Store time before which the runs of a protected topic expire; 0 if only its start offsets decide. */
   expiryOf(topic: string): number
   /** Whether the records of a queue, or of a run, may leave this machine for the bucket. */
   isTiered(queue: TopicQueue & { readonly note?: string }): boolean
-  /** Whether the file of a segment can have messages that no bucket may get, also in runs that it has lost. */
+  /** Whether a segment's file may contain messages that must not be uploaded, even in runs that were dropped. */
   mayHaveLocal(segment: Segment): boolean
-  /** Log offset before which the records of this name belong to a deleted topic. */
+  /** Log offset before which records with this topic name belong to a deleted topic. */
   deletedEnd(topic: string): number
-  /** Records of one class expire at about the same age, so they share files. */
+  /** A queue's retention class. Records of one class expire at about the same age, so they share segment files. */
   classOf(queue: TopicQueue): string
-  /** Whether a topic has been deleted since, or keeps more now. */
+  /** Whether a topic was deleted, or its retention extended, after this snapshot was taken. */
   isOutdated(topic: string): boolean
 }

@@ -3,12 +3,12 @@ import type { GroupClock } from '../../base/group-clock.ts'
 import type { Host } from '../../base/host.ts'
 import type { StoreClock } from '../append/store-clock.ts'
 import type { StoreSettings } from '../store-settings.ts'
-import { AGES_FILE, type AgesNote, type StoreTimeNote } from './ages-note.ts'
-import { BELIEVED_PART, FileAges, type WrittenFile } from './file-ages.ts'
+import { AGES_FILE, type SavedClockState, type SavedStoreTimeState } from './ages-note.ts'
+import { CREDIBLE_DOWNTIME_FRACTION, FileAges, type WrittenFile } from './file-ages.ts'
 import { reservedMsOf } from './retention-plan.ts'
 import { TimeGaps } from './time-gaps.ts'
 
-/** The parts of a store that tell its time. */
+/** The clocks and settings of a store that are needed to compute the age of its data. */
 export interface TimedStore {
   readonly settings: StoreSettings
   readonly time: StoreClock
@@ -21,13 +21,13 @@ interface State {
   readonly gaps: TimeGaps
 }
 
-/** Connects `FileAges` and `TimeGaps` with the clocks, and saves their notes. */
+/** Connects `FileAges` and `TimeGaps` with the clocks, and saves their state. */
 export class LogAges {
   readonly #host: Host
   readonly #store: TimedStore
   #state: State | undefined
-  #noted: AgesNote | undefined
-  #notedGaps: StoreTimeNote | undefined
+  #savedClockState: SavedClockState | undefined
+  #savedGaps: SavedStoreTimeState | undefined
 
   constructor(host: Host, store: TimedStore) {
     this.#host = host
@@ -39,29 +39,29 @@ export class LogAges {
     return clock.monoMs() + (clock.sleptMs?.() ?? 0)
   }
 
-  /** Whether a crash would now lose a gap. */
+  /** Whether `TimeGaps` has found a gap in the store time that is not saved yet, and that a crash would lose. */
   get hasNewGap(): boolean {
-    return this.#state?.gaps.note.gaps.at(-1) !== this.#notedGaps?.gaps.at(-1)
+    return this.#state?.gaps.note.gaps.at(-1) !== this.#savedGaps?.gaps.at(-1)
   }
 
   /** @returns the time since the last write to each file, in ms */
   of(files: readonly WrittenFile[]): number[] {
     const { groupClock, settings } = this.#store
-    const { ages } = this.#observed()
+    const { ages } = this.#updatedState()
     const time = { monoMs: this.#monoMs, nowMs: this.#host.clock.nowMs() }
     ages.startedAhead(groupClock.startedAheadMs)
-    return ages.agesOf(files, time, reservedMsOf(settings.retention) * BELIEVED_PART)
+    return ages.agesOf(files, time, reservedMsOf(settings.retention) * CREDIBLE_DOWNTIME_FRACTION)
   }
 
   /** The store time before which records have reached an age, even if the clock is wrong. */
   timeBefore(ageMs: number): number {
     const { groupClock, time } = this.#store
-    const limitMs = this.#observed().gaps.timeBefore(ageMs, time.nowMs(), groupClock.startedAheadMs > 0)
-    // the store's clock also knows the small jumps since the start
+    const limitMs = this.#updatedState().gaps.timeBefore(ageMs, time.nowMs(), groupClock.startedAheadMs > 0)
+    // Also ask the store clock, which knows the small clock jumps since the start.
     return Math.min(limitMs, time.timeBefore(ageMs))
   }
 
-  #observed(): State {
+  #updatedState(): State {
     this.#state ??= this.#load()
     this.#state.gaps.observe(Math.floor(this.#store.time.nowMs()), this.#monoMs)
     return this.#state
@@ -71,35 +71,35 @@ export class LogAges {
     const { bootId, disk, log } = this.#host
     const { lastStoreTimestampMs: newestMs, settings, time } = this.#store
     try {
-      this.#noted = AGES_FILE.in(disk, settings.rootDir).read()
+      this.#savedClockState = AGES_FILE.in(disk, settings.rootDir).read()
     } catch (error) {
       log.warn(
         { error: messageOf(error) },
         'could not read whether the clock was set; old messages are kept longer',
       )
     }
-    this.#notedGaps = this.#noted?.storeTime
-    const [ages, monoMs] = [new FileAges(bootId, this.#noted), this.#monoMs]
+    this.#savedGaps = this.#savedClockState?.storeTime
+    const [ages, monoMs] = [new FileAges(bootId, this.#savedClockState), this.#monoMs]
     const start = { monoMs, newestMs, nowMs: Math.floor(time.nowMs()), isSameBoot: ages.isSameBoot(monoMs) }
-    return { ages, gaps: new TimeGaps(this.#notedGaps, start) }
+    return { ages, gaps: new TimeGaps(this.#savedGaps, start) }
   }
 
   /** Saves the state of the clock for the next start. */
   async save(): Promise<void> {
-    const { ages, gaps } = this.#observed()
+    const { ages, gaps } = this.#updatedState()
     const [note, storeTime] = [ages.note, gaps.note]
-    if (!note || (note === this.#noted && storeTime === this.#notedGaps)) return
+    if (!note || (note === this.#savedClockState && storeTime === this.#savedGaps)) return
     try {
       await AGES_FILE.in(this.#host.disk, this.#store.settings.rootDir).replace({ ...note, storeTime })
-      this.#noted = note
-      this.#notedGaps = storeTime
+      this.#savedClockState = note
+      this.#savedGaps = storeTime
     } catch (error) {
-      // a full disk has no space for it until files are deleted
+      // A full disk has no space for this file until log files are deleted, so only log at debug level.
       this.#host.log.debug({ error: messageOf(error) }, 'could not save the state of the clock; retrying')
     }
   }
 
-  /** Called after the first `of`. */
+  /** Warns if time before the start was not counted because the clock may be wrong. Call after the first `of`. */
   warnAboutClock(): void {
     const hours = Math.round((this.#state?.ages.doubtedMs ?? 0) / 3_600_000)
     if (hours === 0) return

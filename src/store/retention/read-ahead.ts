@@ -6,7 +6,7 @@ const WINDOW_BYTES = 1024 * 1024
 /** Size of the reads that `ReadAhead` serves from memory. */
 export const STEP_BYTES = 128 * 1024
 
-/** One log file for a synchronous walk, whose user loads the next bytes asynchronously. */
+/** Buffers one log file for a synchronous `LogWalk`. The caller loads the next bytes asynchronously. */
 export class ReadAhead implements LogBytes {
   readonly fileBytes: number
   readonly #files: FileSequence
@@ -22,12 +22,12 @@ export class ReadAhead implements LogBytes {
     this.#window = Buffer.allocUnsafe(Math.min(WINDOW_BYTES, files.fileBytes))
   }
 
-  /** Whether a step from this offset on needs no disk. */
+  /** Whether the next `STEP_BYTES` from this offset on are in memory. */
   isLoaded(offset: number): boolean {
     return Math.min(offset + STEP_BYTES, this.#start + this.fileBytes) <= this.#end
   }
 
-  /** @throws the disk's error */
+  /** Reads the next window of the file into memory. @throws the disk's error */
   async load(offset: number): Promise<void> {
     const target = this.#window.subarray(0, this.#start + this.fileBytes - offset)
     this.#end = offset + (await this.#files.read(target, offset))

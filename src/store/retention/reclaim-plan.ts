@@ -3,8 +3,10 @@ import type { RetentionSettings } from '../store-settings.ts'
 import { reserveBytesOf } from './disk-watch.ts'
 import { FREE_BYTES_MIN } from './retention-plan.ts'
 
-/** `filling`: dead bytes are freed if that is cheap. `full`: the next step would cost messages. */
-export type Pressure = 'none' | 'filling' | 'full'
+/**
+ * Disk pressure. `filling`: dead bytes are freed if that is cheap. `full`: messages would be deleted or refused next.
+ */
+export type DiskPressure = 'none' | 'filling' | 'full'
 
 /**
  * The log is sorted when the store exceeds this multiple of its live bytes plus one file. It is below 2, because each
@@ -12,32 +14,32 @@ export type Pressure = 'none' | 'filling' | 'full'
  */
 const SORT_FACTOR = 1.5
 
-/** The same for rewriting segments, which writes records a third time. */
+/** Like `SORT_FACTOR`, for rewriting segments. It is higher, because a rewrite writes records a third time. */
 const REWRITE_FACTOR = 2
 
-/** Dead bytes in the log that justify sorting, in files. */
+/** Dead bytes in the log that justify sorting, in log files, for each level of disk pressure. */
 const DEAD_FILES_MIN = { none: 1 / 2, filling: 1 / 4, full: 1 / 16 } as const
 
-/** Dead share of a segment that justifies rewriting it. */
+/** Fraction of dead bytes that justifies rewriting a segment, for each level of disk pressure. */
 const DEAD_SHARE_MIN = { none: 1 / 2, filling: 1 / 2, full: 1 / 16 } as const
 
-/** Bytes of the records in a segment or in the log. */
+/** Live and dead record bytes in a segment or in the log. */
 export interface Usage {
   readonly liveBytes: number
   readonly deadBytes: number
 }
 
 export interface ReclaimState<Segment extends Usage> {
-  readonly pressure: Pressure
+  readonly pressure: DiskPressure
   /** Size of a log file. */
   readonly fileBytes: number
-  /** Size of the log, the entries of the key index, and all segment files. */
+  /** Total size of the log, the key index entries, and all segment files. */
   readonly storeBytes: number
   /** Size of the live messages. Traces do not count. */
   readonly liveBytes: number
   readonly log: Usage
   readonly segments: readonly Segment[]
-  /** Whether a full disk would have no space for the protected records of one log file. */
+  /** Whether a full disk would lack the space to sort one log file, whose protected records must be kept. */
   readonly isTight: boolean
 }
 
@@ -53,9 +55,9 @@ export function planReclaim<Segment extends Usage>(state: ReclaimState<Segment>)
   const { fileBytes, isTight, liveBytes, pressure, segments, storeBytes } = state
   const isDue = (factor: number): boolean =>
     pressure !== 'none' || storeBytes > factor * (liveBytes + fileBytes)
-  // the oldest file must go while its records still fit, or it blocks all files after it
+  // Sort the oldest file while its live records still fit on the disk. Otherwise it blocks all later files.
   const isLastChance = isTight && pressure !== 'none'
-  const sorts = isLastChance || (isDue(SORT_FACTOR) && hasDeadLog(state))
+  const sorts = isLastChance || (isDue(SORT_FACTOR) && isSortWorthwhile(state))
   let rewrite: Segment | undefined
   for (const segment of isDue(REWRITE_FACTOR) ? segments : [])
     if (deadShareOf(segment) >= (rewrite ? deadShareOf(rewrite) : DEAD_SHARE_MIN[pressure])) rewrite = segment
@@ -63,15 +65,15 @@ export function planReclaim<Segment extends Usage>(state: ReclaimState<Segment>)
 }
 
 /** Whether sorting the whole log would free enough. */
-export function hasDeadLog({ fileBytes, log, pressure }: ReclaimState<Usage>): boolean {
+export function isSortWorthwhile({ fileBytes, log, pressure }: ReclaimState<Usage>): boolean {
   return log.deadBytes >= fileBytes * DEAD_FILES_MIN[pressure]
 }
 
-/** A disk fills one log file before its lowest limit, because sorting needs up to that much space. */
-export function pressureOf(space: DiskSpace, fileBytes: number, settings: RetentionSettings): Pressure {
+/** Computes the disk pressure. `filling` begins one log file before the lowest limit, as sorting needs that space. */
+export function pressureOf(space: DiskSpace, fileBytes: number, settings: RetentionSettings): DiskPressure {
   const fullRatio = Math.min(settings.cleanForciblyRatio, settings.warningRatio)
   if (space.totalBytes === 0) return 'none'
-  // on a small disk, or with high ratios, messages are refused before any ratio is reached
+  // On a small disk, or with high ratios, messages are refused before any ratio is reached.
   const usableBytes = space.freeBytes - FREE_BYTES_MIN - reserveBytesOf(space)
   const leftBytes = Math.min(bytesBelow(space, fullRatio), usableBytes)
   if (leftBytes < 0) return 'full'

@@ -1,18 +1,18 @@
 import { MqError } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { type Run, runIndexFrom, type Segment, TRACE_TOPIC } from '../segments/run.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
 import type { Tier } from '../segments/tier.ts'
-import { lifeOfTrace } from './dead-traces.ts'
+import { traceLifetimeOf } from './dead-traces.ts'
 import { FileSorter, type SortJob } from './file-sorter.ts'
 import type { SegmentSurvey } from './segment-survey.ts'
 
 /** The state on which one change of the segments is based. */
-export interface StepBasis extends SortJob {
-  /** Its value after the change. */
+export interface ReclaimContext extends SortJob {
+  /** The store's `expiredEnd` after the change. */
   readonly expiredEnd: number
   readonly survey: SegmentSurvey
 }
@@ -22,25 +22,27 @@ export interface StepBasis extends SortJob {
  * Each method throws MqError busy if the change must wait, or the disk's error.
  */
 export class ReclaimStep {
-  readonly #basis: StepBasis
+  readonly #context: ReclaimContext
 
-  constructor(basis: StepBasis) {
-    this.#basis = basis
+  constructor(basis: ReclaimContext) {
+    this.#context = basis
   }
 
   async drop(): Promise<void> {
-    await this.#settle()
+    await this.#awaitRulesCommitted()
     await this.#commit([], [])
   }
 
-  /** Afterwards nothing needs the oldest log file. @returns `FileSorter.expiredTopics` */
+  /**
+   * Sorts the oldest log file into segments, so that it can be deleted. @returns the topics that lose expired records
+   */
   async sort(): Promise<ReadonlySet<string>> {
-    const { host, store } = this.#basis
-    await this.#settle()
-    const sorter = new FileSorter(this.#basis)
+    const { host, store } = this.#context
+    await this.#awaitRulesCommitted()
+    const sorter = new FileSorter(this.#context)
     try {
       const added = await sorter.write()
-      // a power loss must not take back the markers by which transactions were kept or dropped
+      // Sync the log first: a power loss must not undo the markers that decided which transactions were kept.
       if (added.length > 0) await store.log.datasync()
       await store.tier?.offer(added)
       await this.#commit(added, sorter.topics)
@@ -54,11 +56,11 @@ export class ReclaimStep {
 
   /**
    * Replaces a segment, or several of one queue, by their live records.
-   * @param isWanted is asked when they are read, which can find damage
+   * @param isWanted called after reading them, which can find damage; false cancels the rewrite
    * @returns the new segments
    */
   async rewrite(old: readonly Segment[], isWanted = (): boolean => true): Promise<Segment[]> {
-    const { host, store } = this.#basis
+    const { host, store } = this.#context
     const { segments } = store
     await this.drop()
     const slices = new WorkSlices(host.clock)
@@ -70,16 +72,17 @@ export class ReclaimStep {
     })
     try {
       for (const [index, run] of runs.entries()) {
-        // a segment without live traces vanishes
+        // Begin no explicit run for traces, so that a segment without live traces disappears.
         const mayVanish = run.topic === TRACE_TOPIC && runs.length === 1
-        if (!mayVanish && !this.#continues(run, runs[index - 1])) writer.beginRun(run, run.from, run.note)
+        if (!mayVanish && !this.#canMergeWithPrevious(run, runs[index - 1]))
+          writer.beginRun(run, run.from, run.note)
         await this.#copy(run, writer, slices)
         writer.endRun(run, run.end)
       }
       if (!isWanted()) return []
       const add = await writer.finish()
       if (store.tier) await this.#upload(store.tier, old, add)
-      this.#checkCurrent(runs.map(({ topic }) => topic))
+      this.#throwIfRulesOutdated(runs.map(({ topic }) => topic))
       await segments.commit({ add, dropSegments: old })
       return add
     } finally {
@@ -89,15 +92,15 @@ export class ReclaimStep {
 
   /** Moves some runs of a segment into a new one. */
   async separate(segment: Segment, runs: readonly Run[]): Promise<void> {
-    await this.#settle()
+    await this.#awaitRulesCommitted()
     await this.#replace(runs, segment, false)
   }
 
   /** Replaces undecided runs of one segment and class, whose transactions have ended, by their committed records. */
   async decide(segment: Segment, runs: readonly Run[]): Promise<void> {
-    const { rules, store } = this.#basis
-    await this.#settle()
-    // a power loss must not take back the markers
+    const { rules, store } = this.#context
+    await this.#awaitRulesCommitted()
+    // Sync the log first, so that a power loss cannot undo the transaction markers.
     await store.log.datasync()
     store.segments.decidedAt = store.confirmedEnd
     await this.#replace(runs, { logEnd: segment.logEnd, label: rules.classOf(runs[0] as Run) }, true)
@@ -109,7 +112,7 @@ export class ReclaimStep {
     { label, logEnd }: Pick<Segment, 'label' | 'logEnd'>,
     decides: boolean,
   ): Promise<void> {
-    const { host, store } = this.#basis
+    const { host, store } = this.#context
     const [slices, writer] = [new WorkSlices(host.clock), store.segments.writer({ logEnd, label })]
     try {
       for (const run of runs) {
@@ -123,66 +126,66 @@ export class ReclaimStep {
         writer.endRun(run, run.end)
       }
       const add = await writer.finish()
-      this.#checkCurrent(runs.map(({ topic }) => topic))
+      this.#throwIfRulesOutdated(runs.map(({ topic }) => topic))
       await store.segments.commit({ add })
     } finally {
       await writer.abort()
     }
   }
 
-  /** The next manifest of the bucket lacks the old segments, so it must be able to name the new ones. */
+  /** Uploads the replacements of uploaded segments, because the bucket's next manifest drops the old ones. */
   async #upload(tier: Tier, old: readonly Segment[], add: readonly Segment[]): Promise<void> {
-    await this.#basis.store.segments.settled()
+    await this.#context.store.segments.settled()
     if (old.some(({ isSuccessor, object }) => isSuccessor || object !== undefined)) await tier.replace(add)
   }
 
-  /** Whether two runs can become one. Other runs expire as a whole, so they stay apart. */
-  #continues(run: Run, previous: Run | undefined): boolean {
-    const { rules, store } = this.#basis
+  /** Whether two adjacent runs can be merged. Only if their records die individually; other runs expire as a whole. */
+  #canMergeWithPrevious(run: Run, previous: Run | undefined): boolean {
+    const { rules, store } = this.#context
     if (!previous || !rules.liveOf(run)) return false
     const runs = store.segments.runsOf(run)
     return runs[runIndexFrom(runs, run.from) - 1] === previous
   }
 
-  /** @param decided the queue of the run, if its markers and aborted records are left out */
+  /** Copies a run's live records. With `decided`, the run's queue, also drops markers and aborted records. */
   async #copy(run: Run, writer: SegmentWriter, slices: WorkSlices, decided?: ConsumeQueue): Promise<void> {
-    const live = this.#basis.rules.liveOf(run)
-    for await (const block of this.#basis.store.segments.reads.records(run)) {
+    const live = this.#context.rules.liveOf(run)
+    for await (const block of this.#context.store.segments.reads.records(run)) {
       for (const record of recordsIn(block)) {
         const isDead =
           run.topic === TRACE_TOPIC
-            ? lifeOfTrace(this.#basis, record) === 'dead'
+            ? traceLifetimeOf(this.#context, record) === 'dead'
             : live?.has(record.queueOffset) === false
         if (!isDead && this.#isCommitted(decided, record) && writer.add(record)) await writer.flush()
       }
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-      this.#checkCurrent([])
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
+      this.#throwIfRulesOutdated([])
     }
   }
 
   #isCommitted(queue: ConsumeQueue | undefined, record: RecordScan): boolean {
-    const fate = queue ? this.#basis.keeper.fateOf(queue, record) : 'kept'
+    const fate = queue ? this.#context.retentionRules.transactionOutcomeOf(queue, record) : 'kept'
     if (fate === 'undecided') throw new MqError('busy', `topic ${record.topic} has an open transaction`)
     return fate === 'kept'
   }
 
-  async #settle(): Promise<void> {
-    if (!(await this.#basis.keeper.whenSettled()))
+  async #awaitRulesCommitted(): Promise<void> {
+    if (!(await this.#context.retentionRules.whenSettled()))
       throw new MqError('busy', 'the group has not confirmed the retention of its topics')
   }
 
   async #commit(add: Segment[], topics: Iterable<string>): Promise<void> {
-    const { expiredEnd, isExpired, store, survey } = this.#basis
+    const { expiredEnd, isExpired, store, survey } = this.#context
     const { segments } = store
     const surveyed = [...survey.starts, ...survey.dyingSingly.flat()]
-    this.#checkCurrent([...topics, ...surveyed.map(({ topic }) => topic)])
-    // a store keeps RocketMQ's format as long as its files simply expire
+    this.#throwIfRulesOutdated([...topics, ...surveyed.map(({ topic }) => topic)])
+    // Write no manifest: a store keeps RocketMQ's format as long as its log files simply expire.
     if (isExpired && add.length === 0 && segments.isEmpty && segments.expiredEnd === undefined) return
     await segments.commit({ add, expiredEnd, starts: survey.starts, dropSegments: survey.dead })
   }
 
-  #checkCurrent(topics: readonly string[]): void {
-    const { rules, store } = this.#basis
+  #throwIfRulesOutdated(topics: readonly string[]): void {
+    const { rules, store } = this.#context
     if (!store.isOpen) throw new MqError('busy', 'the store is closing')
     for (const topic of new Set(topics))
       if (rules.isOutdated(topic))

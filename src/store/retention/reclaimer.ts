@@ -1,7 +1,7 @@
 import { isBusy, isDiskFull, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import type { CopyRule } from '../append/durability.ts'
+import type { ReplicationPolicy } from '../append/durability.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import type { IndexService } from '../index/index-service.ts'
 import { overlap, type Run, type Segment } from '../segments/run.ts'
@@ -9,28 +9,28 @@ import { SEGMENTS } from '../segments/segment-files.ts'
 import { spaceOf } from '../segments/segment-space.ts'
 import { DeadTraces } from './dead-traces.ts'
 import { FileSorter, type SortedStore } from './file-sorter.ts'
-import type { Keeper } from './keeper.ts'
+import type { RetentionRules } from './keeper.ts'
 import {
   bytesBelow,
-  hasDeadLog,
-  type Pressure,
+  type DiskPressure,
+  isSortWorthwhile,
   planReclaim,
   pressureOf,
   type ReclaimState,
   type Usage,
 } from './reclaim-plan.ts'
-import { ReclaimStep, type StepBasis } from './reclaim-step.ts'
+import { type ReclaimContext, ReclaimStep } from './reclaim-step.ts'
 import { logSpaceOf, usedRatioOf } from './retention-plan.ts'
 import { surveySegments } from './segment-survey.ts'
 import { smallSegmentsOf } from './small-segments.ts'
 import { TierSpace } from './tier-space.ts'
 
 /** How long dead bytes that cannot be freed yet delay the deletion of unexpired messages. */
-const PATIENCE_MS = 60_000
+const FORCED_DELETION_DELAY_MS = 60_000
 
-/** Share of the time for measuring a calm store, which takes long with very many queues, and the longest pause. */
-const MEASURING_PART = 1 / 100
-const REST_MS_MAX = 120_000
+/** Maximum fraction of time for measuring an idle store, which is slow with many queues; and the longest pause. */
+const MEASURING_TIME_FRACTION = 1 / 100
+const MEASURING_PAUSE_MS_MAX = 120_000
 
 /** Space for segments as a multiple of their records, if each is an empty message in a queue of its own. */
 const SPACE_FACTOR_MAX = 6
@@ -38,8 +38,8 @@ const SPACE_FACTOR_MAX = 6
 /** The parts of a store that reclaiming uses. */
 export interface ReclaimedStore extends SortedStore {
   readonly index: IndexService | undefined
-  readonly keeper: Keeper | undefined
-  readonly copyRule: CopyRule | undefined
+  readonly retentionRules: RetentionRules | undefined
+  readonly copyRule: ReplicationPolicy | undefined
   readonly deletions: TopicDeletions
   readonly expiredEnd: number
   readonly refusal: string | undefined
@@ -49,62 +49,62 @@ export interface ReclaimedStore extends SortedStore {
 export interface ReclaimerParts {
   readonly host: Host
   readonly store: ReclaimedStore
-  /** See `CheckpointWriter`. */
+  /** Gives the log offset that recovery still needs, and triggers a checkpoint to advance it. */
   readonly checkpointer: { readonly neededFrom: number; hurry(): Promise<void> }
 }
 
 /** What the expiry of one file has deleted. */
-export interface Loss {
+export interface ExpiryResult {
   /** The topics that had live records. Undefined if the file was deleted without reading it. */
   topics?: readonly string[]
 }
 
-/** `held`: dead bytes can be freed later. `growing`: they can when the newest log file is complete. */
-type Outcome = 'freed' | 'held' | 'growing' | 'exhausted'
+/** Result of a reclaim step. `held`: dead bytes can be freed later. `growing`: once the newest log file is full. */
+type ReclaimOutcome = 'freed' | 'held' | 'growing' | 'exhausted'
 
 /** Frees the space of dead records that share files with live ones (docs/internals/store.md#reclaiming-space). */
 export class Reclaimer {
-  /** See `planEarlySort`. */
+  /** Whether the log is sorted before the disk is full, because a full disk would lack the space for it. */
   sortsEarly = false
   /** Sizes of the live and dead records in the log, as of the last step. */
   liveLogBytes = 0
   deadLogBytes = 0
   readonly #parts: ReclaimerParts
   /** Dead bytes that a rewrite has left in a segment, as in a partly deleted batch. Undefined until the next survey. */
-  readonly #leftBytes = new WeakMap<Segment, number | undefined>()
-  /** Space for sorting the oldest file, by `isExpired`. It is valid while `state` is the same. */
-  readonly #measured = new Map<boolean, { readonly state: string; readonly bytes: number }>()
+  readonly #unreclaimableBytes = new WeakMap<Segment, number | undefined>()
+  /** Measured space for sorting the oldest log file, by `isExpired`. Valid while the `state` string is unchanged. */
+  readonly #measuredSortBytes = new Map<boolean, { readonly state: string; readonly bytes: number }>()
   readonly #traces = new DeadTraces()
   readonly #tierSpace: TierSpace
   #liveBytes = 0
   /** The confirmed end before `#liveBytes` was measured. Later records must not count as dead. */
   #measuredEnd = 0
-  #restsUntilMs = 0
+  #pausedUntilMs = 0
   #heldSinceMs: number | undefined
-  #reported: string | undefined
+  #loggedReason: string | undefined
 
   constructor(parts: ReclaimerParts) {
     this.#parts = parts
     this.#tierSpace = new TierSpace(parts)
   }
 
-  /** See `TierSpace.evict`. */
+  /** Deletes local copies of uploaded segments: those past their local retention, and more while the disk fills. */
   evict(): Promise<void> {
     return this.#tierSpace.evict(() => this.pressure() !== 'none')
   }
 
-  /** For a call beside a step, which may have just downloaded a segment. */
+  /** Like `evict`, only under disk pressure. It can run beside a reclaim step that has just downloaded a segment. */
   async evictIfFilling(): Promise<void> {
     if (this.pressure() !== 'none') await this.evict()
   }
 
-  /** The keeper, if records can die at another time than their log files. */
-  get keeper(): Keeper | undefined {
-    const { deletions, keeper, settings } = this.#parts.store
+  /** The broker's retention rules, if records can die before or after their log files expire; else undefined. */
+  get retentionRules(): RetentionRules | undefined {
+    const { deletions, retentionRules, settings } = this.#parts.store
     const hasDeleted = deletions.all.size > 0 && settings.retention.freesDeletedTopics !== false
     const isEarly = this.sortsEarly && this.#parts.store.log.files.fileCount > 1
-    return keeper?.canSort && (this.#hasSorted || hasDeleted || isEarly || keeper.hasRules)
-      ? keeper
+    return retentionRules?.canSort && (this.#hasSorted || hasDeleted || isEarly || retentionRules.hasRules)
+      ? retentionRules
       : undefined
   }
 
@@ -114,47 +114,56 @@ export class Reclaimer {
   }
 
   /**
-   * That of the fuller disk: sorting also frees queues and index, which may not be on that of the log.
+   * Pressure on the fuller of the store's and the log's disk, because sorting also frees queue and index files.
    * @throws the disk's error
    */
-  pressure(limits = this.#parts.store.settings.retention): Pressure {
+  pressure(limits = this.#parts.store.settings.retention): DiskPressure {
     const { disk } = this.#parts.host
     const { damage, settings } = this.#parts.store
     const [own, log] = [disk.space(settings.rootDir), logSpaceOf(disk, settings)]
     const space = usedRatioOf(own) > usedRatioOf(log) ? own : log
     const pressure = pressureOf(space, settings.commitLogFileBytes, limits)
-    // a failed copy gives its space back, but needs it again
+    // A segment copy that failed for lack of space has freed that space, but needs it again for its retry.
     return pressure === 'none' && damage.sorted.needsSpace ? 'filling' : pressure
   }
 
-  /** Like `pressure`. A replica that is left behind copies the whole store, so diskMaxUsedSpaceRatio is no reason for that. */
-  #shortage(): Pressure {
+  /** Like `pressure`, but ignores diskMaxUsedSpaceRatio, which does not justify making a lagging replica recopy all. */
+  #hardLimitPressure(): DiskPressure {
     return this.pressure({ ...this.#parts.store.settings.retention, maxUsedRatio: 1 })
   }
 
   /**
-   * Lets the log expire up to the end of a sorted file, or of the oldest one, which `deleteFile` then deletes.
+   * Expires the log up to `end`, the end of an already sorted file or of the oldest one, which `deleteFile` deletes.
    * @returns undefined if that must wait
    * @throws the disk's error
    */
-  async expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>): Promise<Loss | undefined> {
-    const loss: Loss = {}
-    const outcome = await this.#attempt(() => this.#expire(keeper, end, deleteFile, loss))
+  async expire(
+    retentionRules: RetentionRules,
+    end: number,
+    deleteFile: () => Promise<void>,
+  ): Promise<ExpiryResult | undefined> {
+    const loss: ExpiryResult = {}
+    const outcome = await this.#attempt(() => this.#expire(retentionRules, end, deleteFile, loss))
     return outcome === 'freed' ? loss : undefined
   }
 
-  async #expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>, loss: Loss): Promise<Outcome> {
+  async #expire(
+    retentionRules: RetentionRules,
+    end: number,
+    deleteFile: () => Promise<void>,
+    loss: ExpiryResult,
+  ): Promise<ReclaimOutcome> {
     const { log } = this.#parts.store
     const isInLog = end > log.minOffset
-    if (isInLog && end > (await keeper.heldFrom(true))) return 'held'
-    if (isInLog && this.#parts.store.tier && !(await this.#saveState(keeper, end))) return 'held'
-    if (isInLog) await keeper.findDead(this.#shortage())
-    const basis = await this.#basis(keeper, end, true)
+    if (isInLog && end > (await retentionRules.heldFrom(true))) return 'held'
+    if (isInLog && this.#parts.store.tier && !(await this.#saveState(retentionRules, end))) return 'held'
+    if (isInLog) await retentionRules.findDead(this.#hardLimitPressure())
+    const basis = await this.#buildContext(retentionRules, end, true)
     if (isInLog && basis.rules.hasProtected) {
       if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
       loss.topics = [...basis.survey.expiredTopics, ...(await new ReclaimStep(basis).sort())]
     } else if (this.#hasSorted) await new ReclaimStep(basis).drop()
-    if (isInLog && !basis.rules.hasProtected && keeper.rules().hasProtected) return 'held'
+    if (isInLog && !basis.rules.hasProtected && retentionRules.rules().hasProtected) return 'held'
     if (isInLog) await deleteFile()
     else loss.topics = [...basis.survey.expiredTopics]
     return 'freed'
@@ -166,44 +175,49 @@ export class Reclaimer {
    * @param deleteFile deletes the oldest log file
    * @returns whether only the deletion of unexpired messages can free more
    */
-  async reclaim(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<boolean> {
+  async reclaim(
+    retentionRules: RetentionRules,
+    isAsked: boolean,
+    deleteFile: () => Promise<void>,
+  ): Promise<boolean> {
     const { host, store } = this.#parts
-    // replicas sort only after their master has used the feature, and their disks may be smaller
-    if (store.copyRule && store.log.files.fileCount > 1 && keeper.canSort && keeper.hasRules)
+    // Enable segments now: replicas sort only after their master has used the feature, and may have smaller disks.
+    if (store.copyRule && store.log.files.fileCount > 1 && retentionRules.canSort && retentionRules.hasRules)
       store.features.use(SEGMENTS)
-    await this.#decide(keeper)
-    if (!isAsked && this.#isResting) return false
-    if (this.#traces.due(this.#parts).length > 0) await this.#attempt(() => this.#dropTraces(keeper))
-    let outcome: Outcome = 'freed'
-    // producers can add files as fast as they are sorted
+    await this.#resolveUndecidedRuns(retentionRules)
+    if (!isAsked && this.#isPaused) return false
+    if (this.#traces.runsToScan(this.#parts).length > 0)
+      await this.#attempt(() => this.#dropTraces(retentionRules))
+    let outcome: ReclaimOutcome = 'freed'
+    // Limit the number of steps, because producers can add files as fast as they are sorted.
     let left = 2 * store.log.files.fileCount + store.segments.all.length + 1
     for (; outcome === 'freed' && left > 0; left--) {
-      outcome = await this.#attempt(() => this.#step(keeper, isAsked, deleteFile))
+      outcome = await this.#attempt(() => this.#step(retentionRules, isAsked, deleteFile))
       if (outcome !== 'held') this.#heldSinceMs = undefined
     }
     if (outcome !== 'held') return outcome === 'exhausted'
     const nowMs = host.clock.monoMs()
     this.#heldSinceMs = this.pressure() === 'full' ? (this.#heldSinceMs ?? nowMs) : undefined
-    return nowMs - (this.#heldSinceMs ?? nowMs) >= PATIENCE_MS
+    return nowMs - (this.#heldSinceMs ?? nowMs) >= FORCED_DELETION_DELAY_MS
   }
 
-  /** Replaces the undecided runs whose transactions have ended. Those of a queue go in their order. */
-  async #decide(keeper: Keeper): Promise<void> {
+  /** Rewrites the undecided runs whose transactions have ended, in offset order for each queue. */
+  async #resolveUndecidedRuns(retentionRules: RetentionRules): Promise<void> {
     const { damage, queues, segments } = this.#parts.store
     if (damage.sorted.isIncomplete) return
     const isDue = (run: Run): boolean => {
       const queue = queues.existing(run.topic, run.queueId)
       return (
         queue !== undefined &&
-        keeper.isDecided(queue, run.end) &&
+        retentionRules.isDecided(queue, run.end) &&
         !segments.damage.waiting.some((each) => overlap(each, run))
       )
     }
-    const step = async (): Promise<Outcome> => {
+    const step = async (): Promise<ReclaimOutcome> => {
       const due = segments.firstUndecided().filter(isDue)
       const [first] = due
       if (!first) return 'exhausted'
-      const basis = await this.#basis(keeper, this.#parts.store.expiredEnd, false)
+      const basis = await this.#buildContext(retentionRules, this.#parts.store.expiredEnd, false)
       const { classOf } = basis.rules
       const runs = due.filter((run) => run.segment === first.segment && classOf(run) === classOf(first))
       const bytes = runs.reduce((sum, run) => sum + run.bytes, 0)
@@ -214,18 +228,18 @@ export class Reclaimer {
     while (segments.firstUndecided().length > 0 && (await this.#attempt(step)) === 'freed');
   }
 
-  async #dropTraces(keeper: Keeper): Promise<Outcome> {
-    const basis = await this.#basis(keeper, this.#parts.store.expiredEnd, false)
+  async #dropTraces(retentionRules: RetentionRules): Promise<ReclaimOutcome> {
+    const basis = await this.#buildContext(retentionRules, this.#parts.store.expiredEnd, false)
     for (const [segment, liveBytes] of await this.#traces.find(basis))
       if (this.#hasRoom(spaceOf(segment, liveBytes))) await new ReclaimStep(basis).rewrite([segment])
     return 'exhausted'
   }
 
-  async #attempt(job: () => Promise<Outcome>): Promise<Outcome> {
+  async #attempt(job: () => Promise<ReclaimOutcome>): Promise<ReclaimOutcome> {
     const { store } = this.#parts
     try {
       const outcome = await store.segments.exclusive(async () => (store.isOpen ? job() : 'held'))
-      if (outcome === 'freed') this.#reported = undefined
+      if (outcome === 'freed') this.#loggedReason = undefined
       return outcome
     } catch (error) {
       if (store.isOpen) this.#report(isBusy(error) ? 'info' : 'warn', messageOf(error))
@@ -234,19 +248,23 @@ export class Reclaimer {
   }
 
   #report(level: 'info' | 'warn', reason: string): void {
-    if (reason !== this.#reported)
+    if (reason !== this.#loggedReason)
       this.#parts.host.log[level]({ reason }, 'could not free the space of old messages; retrying')
-    this.#reported = reason
+    this.#loggedReason = reason
   }
 
-  async #step(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<Outcome> {
+  async #step(
+    retentionRules: RetentionRules,
+    isAsked: boolean,
+    deleteFile: () => Promise<void>,
+  ): Promise<ReclaimOutcome> {
     const { expiredEnd, log, segments } = this.#parts.store
     if (this.#parts.store.tier) await this.evict()
     const measured = this.pressure()
     const pressure = isAsked && measured === 'none' ? 'filling' : measured
     if (log.files.fileCount < 2 && segments.isEmpty && pressure === 'none') return 'exhausted'
-    const isCurrent = await this.#measure(keeper, isAsked)
-    const basis = await this.#basis(keeper, expiredEnd, false)
+    const isCurrent = await this.#measure(retentionRules, isAsked)
+    const basis = await this.#buildContext(retentionRules, expiredEnd, false)
     if (basis.survey.dead.length > 0) return new ReclaimStep(basis).drop().then(() => 'freed')
     const state = this.#stateOf(basis, pressure, measured !== 'none')
     this.liveLogBytes = state.log.liveBytes
@@ -259,31 +277,38 @@ export class Reclaimer {
       return deleteFile().then(() => sorted)
     }
     if (await this.#rewrite(basis, plan.rewrite?.segment)) return 'freed'
-    if (!sorts && hasDeadLog(state) && this.#canCompleteFile()) return 'growing'
+    if (!sorts && isSortWorthwhile(state) && this.#canCompleteFile()) return 'growing'
     return isCurrent ? sorted : 'held'
   }
 
-  /** Rewrites the planned segment, or else a worn one, or else small ones. @returns whether it has */
-  async #rewrite(basis: StepBasis, planned: Segment | undefined): Promise<boolean> {
+  /**
+   * Rewrites the planned segment, or else one with damaged tables, or else merges small ones. @returns whether it did
+   */
+  async #rewrite(basis: ReclaimContext, planned: Segment | undefined): Promise<boolean> {
     const { liveBytes } = basis.survey
     const { segments, tier } = basis.store
-    const worn = planned ? undefined : [...liveBytes.keys()].find((segment) => this.#needsRenewal(segment))
+    const worn = planned
+      ? undefined
+      : [...liveBytes.keys()].find((segment) => this.#needsRewriteForDamage(segment))
     const single = planned ?? worn ?? tier?.wasteful(liveBytes)
     const old = single ? [single] : smallSegmentsOf(basis)
     const bytes = old.reduce((sum, segment) => sum + spaceOf(segment, liveBytes.get(segment)), 0)
-    if (old.length === 0) return tier !== undefined && this.#separate(basis)
+    if (old.length === 0) return tier !== undefined && this.#separateTieredRuns(basis)
     if (!this.#hasRoom(bytes)) return false
-    // reading run by run would take a request for each
+    // Download the whole segment first, because reading it run by run would take one request per run.
     if (tier && single?.isRemote && this.#hasRoom(2 * (bytes + single.bytes)))
       await segments.remote.download(single, tier)
-    for (const added of await new ReclaimStep(basis).rewrite(old, () => !worn || this.#needsRenewal(worn)))
-      if (added.runs.some((run) => !basis.rules.liveOf(run))) this.#leftBytes.set(added, undefined)
+    for (const added of await new ReclaimStep(basis).rewrite(
+      old,
+      () => !worn || this.#needsRewriteForDamage(worn),
+    ))
+      if (added.runs.some((run) => !basis.rules.liveOf(run))) this.#unreclaimableBytes.set(added, undefined)
     return true
   }
 
-  /** See `TierSpace.holdingRuns`. @returns whether it has written a segment */
-  async #separate(basis: StepBasis): Promise<boolean> {
-    const runs = this.#tierSpace.holdingRuns(basis.rules)
+  /** Splits a segment that mixes tiered and local-only runs. @returns whether it has written a segment */
+  async #separateTieredRuns(basis: ReclaimContext): Promise<boolean> {
+    const runs = this.#tierSpace.runsToSeparate(basis.rules)
     const segment = runs[0]?.segment
     const bytes = runs.reduce((sum, run) => sum + run.bytes, 0)
     if (!segment || !this.#hasRoom(spaceOf(segment, bytes))) return false
@@ -291,46 +316,53 @@ export class Reclaimer {
     return true
   }
 
-  /** A worn file with lost records stays: it may still have their bytes, and an intact copy can take its place. */
-  #needsRenewal(segment: Segment): boolean {
+  /**
+   * Whether a segment with damaged tables should be rewritten. Not with lost records: they may still be recoverable.
+   */
+  #needsRewriteForDamage(segment: Segment): boolean {
     const { segments } = this.#parts.store
     const { damage } = segments
-    if (segment.object !== undefined || !damage.worn.includes(segment)) return false
+    if (segment.object !== undefined || !damage.needingRewrite.includes(segment)) return false
     const hasLost = segment.runs.some((run) => damage.stateOf(run, run) === 'lost')
     return !hasLost || segments.missingPaths().some((path) => path.endsWith(segment.name))
   }
 
-  /** @returns as `Keeper.findDead` */
-  async #measure(keeper: Keeper, isAsked: boolean): Promise<boolean> {
+  /** Finds dead records and measures the live bytes. @returns false if more records may be dead, but not free yet */
+  async #measure(retentionRules: RetentionRules, isAsked: boolean): Promise<boolean> {
     const { clock } = this.#parts.host
     const beganMs = clock.monoMs()
-    const shortage = this.#shortage()
-    const isCurrent = await keeper.findDead(isAsked && shortage === 'none' ? 'asked' : shortage)
+    const shortage = this.#hardLimitPressure()
+    const isCurrent = await retentionRules.findDead(isAsked && shortage === 'none' ? 'asked' : shortage)
     this.#measuredEnd = this.#parts.store.confirmedEnd
-    this.#liveBytes = await keeper.liveBytes()
-    this.#restsUntilMs = beganMs + Math.min((clock.monoMs() - beganMs) / MEASURING_PART, REST_MS_MAX)
+    this.#liveBytes = await retentionRules.liveBytes()
+    this.#pausedUntilMs =
+      beganMs + Math.min((clock.monoMs() - beganMs) / MEASURING_TIME_FRACTION, MEASURING_PAUSE_MS_MAX)
     return isCurrent
   }
 
-  get #isResting(): boolean {
+  get #isPaused(): boolean {
     const { host, store } = this.#parts
     const isCalm = store.confirmedEnd - this.#measuredEnd < store.log.files.fileBytes / 4
     if (this.#tierSpace.isSortDue('none')) return false
-    return isCalm && host.clock.monoMs() < this.#restsUntilMs && this.pressure() !== 'full'
+    return isCalm && host.clock.monoMs() < this.#pausedUntilMs && this.pressure() !== 'full'
   }
 
-  async #basis(keeper: Keeper, expiredEnd: number, isExpired: boolean): Promise<StepBasis> {
+  async #buildContext(
+    retentionRules: RetentionRules,
+    expiredEnd: number,
+    isExpired: boolean,
+  ): Promise<ReclaimContext> {
     const { host, store } = this.#parts
-    const rules = keeper.rules()
+    const rules = retentionRules.rules()
     const survey = await surveySegments(store.segments, { rules, expiredEnd }, new WorkSlices(host.clock))
-    // with a bucket, each log file is sorted
+    // With a bucket, every log file is sorted, so sort at low priority unless the disk is filling.
     const isGentle = store.tier !== undefined && this.pressure() === 'none'
-    return { host, store, keeper, rules, expiredEnd, isExpired, isGentle, survey }
+    return { host, store, retentionRules, rules, expiredEnd, isExpired, isGentle, survey }
   }
 
   #stateOf(
-    { rules, survey }: StepBasis,
-    pressure: Pressure,
+    { rules, survey }: ReclaimContext,
+    pressure: DiskPressure,
     isFilling: boolean,
   ): ReclaimState<Usage & { readonly segment: Segment }> {
     const { index, log, segments, settings } = this.#parts.store
@@ -357,23 +389,24 @@ export class Reclaimer {
   }
 
   #usageOf(segment: Segment, liveBytes: number): Usage {
-    const left = this.#leftBytes
+    const left = this.#unreclaimableBytes
     const deadBytes = segment.recordBytes - liveBytes
     if (left.has(segment)) left.set(segment, left.get(segment) ?? deadBytes)
     return { liveBytes, deadBytes: deadBytes - (left.get(segment) ?? 0) }
   }
 
   /** Sorts the oldest file before it expires. If it must stay, segments can still be rewritten. */
-  async #attemptSort(basis: StepBasis, isFilling: boolean): Promise<Outcome> {
+  async #attemptSort(basis: ReclaimContext, isFilling: boolean): Promise<ReclaimOutcome> {
     const { checkpointer, store } = this.#parts
     const { log } = store
     const end = log.minOffset + log.files.fileBytes
-    // a new owner of the bucket must not wait for the former one, which has sorted this file already
-    const isUrgent = (isFilling && this.#shortage() !== 'none') || end <= (store.tier?.sortedEnd ?? 0)
+    // A new owner of the bucket must not wait for the former owner, which has already sorted this file.
+    const isUrgent =
+      (isFilling && this.#hardLimitPressure() !== 'none') || end <= (store.tier?.sortedEnd ?? 0)
     const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isUrgent) ?? end)
-    if (end > store.confirmedEnd || !isCopied() || end > (await basis.keeper.heldFrom(isFilling)))
+    if (end > store.confirmedEnd || !isCopied() || end > (await basis.retentionRules.heldFrom(isFilling)))
       return 'held'
-    if (store.tier && !(await this.#saveState(basis.keeper, end))) return 'held'
+    if (store.tier && !(await this.#saveState(basis.retentionRules, end))) return 'held'
     if (end > checkpointer.neededFrom) await checkpointer.hurry()
     if (end > Math.min(checkpointer.neededFrom, log.durableEnd)) return 'held'
     try {
@@ -384,31 +417,33 @@ export class Reclaimer {
       this.#report('info', messageOf(error))
       return 'held'
     }
-    // a new replica may have begun to copy this file
+    // Check again, because a new replica may have begun to copy this file during the sort.
     return isCopied() ? 'freed' : 'held'
   }
 
-  /** The first checkpoint may only end the wait of an older state. */
-  async #saveState(keeper: Keeper, end: number, checkpoints = 2): Promise<boolean> {
-    if (await keeper.saveStateBefore(end)) return true
+  /**
+   * Saves the state derived from the log before `end`. Allows two checkpoints: the first may only release older state.
+   */
+  async #saveState(retentionRules: RetentionRules, end: number, checkpoints = 2): Promise<boolean> {
+    if (await retentionRules.saveStateBefore(end)) return true
     if (checkpoints === 0) return false
     await this.#parts.checkpointer.hurry()
-    return this.#saveState(keeper, end, checkpoints - 1)
+    return this.#saveState(retentionRules, end, checkpoints - 1)
   }
 
-  /** A sort that runs out of space would make other writes fail. So a nearly full disk reads the file twice. */
-  async #hasRoomToSort(basis: StepBasis): Promise<boolean> {
+  /** Whether the disk has room for the sort, which must not starve other writes. A nearly full disk needs a dry run. */
+  async #hasRoomToSort(basis: ReclaimContext): Promise<boolean> {
     const { index, log } = this.#parts.store
     const recordBytes = Math.min(log.files.fileBytes, this.#liveBytes + log.end - this.#measuredEnd)
-    // a compressed batch can have more keys than bytes
+    // Add the index size, because a compressed batch can have more keys than bytes.
     const bytesMax = SPACE_FACTOR_MAX * recordBytes + (index?.entryBytes ?? 0)
     if (this.#hasRoom(Math.max(bytesMax, log.files.fileBytes))) return true
-    // with a bucket, records also expire within the log
-    const period = basis.store.isTiered ? Math.floor(basis.host.clock.monoMs() / PATIENCE_MS) : 0
+    // With a bucket, records also expire inside the log, so the cached measurement is valid only for a period.
+    const period = basis.store.isTiered ? Math.floor(basis.host.clock.monoMs() / FORCED_DELETION_DELAY_MS) : 0
     const state = `${log.minOffset} ${log.end} ${this.#liveBytes} ${period}`
-    const known = this.#measured.get(basis.isExpired)
+    const known = this.#measuredSortBytes.get(basis.isExpired)
     const bytes = known?.state === state ? known.bytes : await new FileSorter(basis).measure()
-    this.#measured.set(basis.isExpired, { state, bytes })
+    this.#measuredSortBytes.set(basis.isExpired, { state, bytes })
     if (this.#hasRoom(bytes)) return true
     this.#report('warn', 'the disk has no space for the messages that the oldest log file must keep')
     return false

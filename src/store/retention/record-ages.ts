@@ -8,8 +8,8 @@ interface Parts {
 }
 
 /**
- * Confirms the expiry of log files by the store times of their records. These are times of the group,
- * whereas the times of files are from the machine's clock, which may have been wrong.
+ * Confirms the expiry of log files by the store times of their records. Store times follow the broker group's clock,
+ * whereas file times come from the machine's clock, which may have been wrong.
  */
 export class RecordAges {
   readonly #parts: Parts
@@ -20,7 +20,7 @@ export class RecordAges {
 
   /**
    * @param starts start offsets of all files, oldest first
-   * @param sorted the first of these files, which only segments still have
+   * @param sorted the leading files in `starts` that were already sorted into segments
    * @returns how many of the first `countMax` files have no record younger than `reservedMs`
    * @throws the disk's error
    */
@@ -40,10 +40,10 @@ export class RecordAges {
     const young = sorted.findIndex(({ storedMs }) => storedMs <= nowMs && !isExpired(storedMs))
     if (young >= 0) return Math.min(young, countMax)
     let count = sorted.findLastIndex(({ storedMs }) => storedMs <= nowMs) + 1
-    // the first record of a file is no older than any in the files before it
+    // The first record of a file is at least as new as all records in earlier files, so it bounds their age.
     for (let index = Math.max(sorted.length, 1); index < starts.length && count < countMax; index++) {
       const storedMs = storedMsAt(starts[index] as number)
-      // RocketMQ's store times go back with its clock, so one from the future shows nothing
+      // RocketMQ's store times go back when its clock does, so a time in the future proves nothing.
       if (storedMs === undefined || storedMs > nowMs) continue
       if (!isExpired(storedMs)) break
       count = index

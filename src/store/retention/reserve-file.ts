@@ -24,8 +24,8 @@ export const JOURNAL_RESERVE_FILE = new StoreFile('ternmq/reserve-journal', {
 })
 
 /**
- * The reserve for the lock and the first files of a start. Checkpoints can use up the one for metadata, so
- * only a start frees this one.
+ * Returns the reserve file for the lock and the first files of a start. Only a start frees it, because checkpoints can
+ * use up the metadata reserve.
  */
 export function startReserveOf(disk: Disk, rootDir: string): ReserveFile {
   return new ReserveFile(disk, START_RESERVE_FILE.pathIn(rootDir))
@@ -56,10 +56,10 @@ export class ReserveFile {
   }
 
   /**
-   * Creates the file.
+   * Creates the file and fills it with zeros.
    * @throws the disk's error, after deleting an incomplete file
    */
-  take(sizeBytes: number): void {
+  allocate(sizeBytes: number): void {
     const file = this.#disk.openSync(this.#path, 'create')
     try {
       writeZeros(file, sizeBytes, 0)
@@ -74,7 +74,7 @@ export class ReserveFile {
   }
 
   /**
-   * Gives the file to another user. Unlike after `release`, its blocks are never free.
+   * Renames the file for another use. Unlike with `release`, no other program can take its disk blocks.
    * @throws the disk's error
    */
   moveTo(path: string): void {

@@ -119,7 +119,7 @@ describe('DiskGate', () => {
       [0.9, true],
       [0.91, false],
     ] as const) {
-      gate.measured(space(usedRatio))
+      gate.updateFromSpace(space(usedRatio))
       assert.equal(gate.refusal === undefined, isOpen, `${usedRatio}`)
     }
     assert.match(
@@ -132,17 +132,17 @@ describe('DiskGate', () => {
     const gate = new DiskGate(settings)
     gate.refused('/b')
     assert.equal(gate.refusal, 'the disk of /b is full')
-    gate.measured({ dir: '/a', totalBytes: 10 ** 7, freeBytes: 1024 * 1024 - 1 })
+    gate.updateFromSpace({ dir: '/a', totalBytes: 10 ** 7, freeBytes: 1024 * 1024 - 1 })
     assert.notEqual(gate.refusal, undefined)
-    gate.measured({ dir: '/a', totalBytes: 10 ** 8, freeBytes: 50_000_000 }, 60_000_000)
+    gate.updateFromSpace({ dir: '/a', totalBytes: 10 ** 8, freeBytes: 50_000_000 }, 60_000_000)
     assert.equal(gate.refusal, 'the disk of /b is full')
-    gate.measured({ dir: '/a', totalBytes: 10 ** 8, freeBytes: 60_000_000 }, 60_000_000)
+    gate.updateFromSpace({ dir: '/a', totalBytes: 10 ** 8, freeBytes: 60_000_000 }, 60_000_000)
     assert.equal(gate.refusal, undefined)
   })
 
   it('accepts messages on a disk of unknown size', () => {
     const gate = new DiskGate(settings)
-    gate.measured({ dir: '/a', totalBytes: 0, freeBytes: 0 })
+    gate.updateFromSpace({ dir: '/a', totalBytes: 0, freeBytes: 0 })
     assert.equal(gate.refusal, undefined)
   })
 })

@@ -2,8 +2,8 @@ import type { Disk, DiskSpace } from '../../base/host.ts'
 import { type GroupFeatures, keepsMessagesAt } from '../../protocol/model/group-features.ts'
 import { type RetentionSettings, type StoreSettings, writableLogDirs } from '../store-settings.ts'
 
-/** Maximum number of files deleted in one run. */
-const FILES_PER_RUN = 10
+/** Maximum number of log files deleted in one retention pass. */
+const FILES_PER_PASS = 10
 
 /**
  * How far the used share of the disk must fall below its limit before messages are accepted again.
@@ -27,7 +27,7 @@ export interface RetentionPlan {
 export interface FileState {
   /** Time since the last write. */
   readonly ageMs: number
-  /** Whether the store can do without the file. */
+  /** Whether recovery no longer needs the log file. */
   readonly mayBeDeleted: boolean
 }
 
@@ -41,7 +41,7 @@ export function planRetention(
   settings: RetentionSettings,
 ): RetentionPlan {
   const free = files.findIndex(({ mayBeDeleted }, index) => !mayBeDeleted || index === files.length - 1)
-  const deletable = Math.min(Math.max(free, 0), FILES_PER_RUN)
+  const deletable = Math.min(Math.max(free, 0), FILES_PER_PASS)
   if (settings.isCleanForciblyEnabled === true && now.usedRatio > settings.cleanForciblyRatio) {
     return { count: deletable, reason: 'disk nearly full' }
   }
@@ -99,7 +99,7 @@ export class DiskGate {
     this.#settings = settings
   }
 
-  /** Whether it refuses although no write has lacked space. */
+  /** Whether messages are refused only because of a usage limit, although no write has failed for lack of space. */
   get isOnlyAboveLimit(): boolean {
     return this.refusal !== undefined && this.#fullDir === undefined
   }
@@ -107,14 +107,14 @@ export class DiskGate {
   /** Called after a write to this folder failed for lack of space. */
   refused(dir: string): void {
     this.#fullDir = dir
-    this.refusal = fullText(dir)
+    this.refusal = diskFullMessage(dir)
   }
 
   /**
    * @param freeBytesMin free bytes from which on a full disk accepts writes again
    * @param sortBytes space without which no log file could be freed any more
    */
-  measured(space: FolderSpace, freeBytesMin = FREE_BYTES_MIN, sortBytes = 0): void {
+  updateFromSpace(space: FolderSpace, freeBytesMin = FREE_BYTES_MIN, sortBytes = 0): void {
     const usedRatio = usedRatioOf(space)
     const { warningRatio } = this.#settings
     const limit = warningRatio - (this.refusal === undefined ? 0 : RATIO_HYSTERESIS)
@@ -126,10 +126,10 @@ export class DiskGate {
       this.refusal = `the disk of ${space.dir} is ${percent(usedRatio)} % full, ${rule} % (diskSpaceWarningLevelRatio)`
     } else if (space.freeBytes < sortBytes)
       this.refusal = `the disk of ${space.dir} needs its last ${Math.ceil(sortBytes / 2 ** 20)} MiB to sort the log`
-    else this.refusal = this.#fullDir === undefined ? undefined : fullText(this.#fullDir)
+    else this.refusal = this.#fullDir === undefined ? undefined : diskFullMessage(this.#fullDir)
   }
 }
 
-function fullText(dir: string): string {
+function diskFullMessage(dir: string): string {
   return `the disk of ${dir} is full`
 }

@@ -6,11 +6,11 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { StoreOwner } from '../store-owner.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
 import { planEarlySort } from './early-sort-plan.ts'
-import type { Keeper } from './keeper.ts'
+import type { RetentionRules } from './keeper.ts'
 import { LogAges, type TimedStore } from './log-ages.ts'
 import { QueuePacker } from './queue-packer.ts'
 import { bytesBelow } from './reclaim-plan.ts'
-import { type Loss, type ReclaimedStore, Reclaimer, type ReclaimerParts } from './reclaimer.ts'
+import { type ExpiryResult, type ReclaimedStore, Reclaimer, type ReclaimerParts } from './reclaimer.ts'
 import type { RecordAges } from './record-ages.ts'
 import {
   type FileState,
@@ -24,14 +24,14 @@ import { type SortedFile, sortedFilesOf } from './sorted-files.ts'
 
 const INTERVAL_MS = 10_000
 
-/** Growth of the log that makes a run due early, as a share of a file or of the free space. */
-const GROWTH_PART = 1 / 4
+/** Log growth that triggers an early retention pass, as a fraction of a log file or of the free space. */
+const EARLY_PASS_GROWTH_FRACTION = 1 / 4
 
-/** Size of the entries at which an index file ends while the log is sorted early, as a share of a log file. */
-const INDEX_PART = 1 / 8
+/** While the log is sorted early, an index file ends when its entries reach this fraction of a log file's size. */
+const INDEX_FILE_FRACTION = 1 / 8
 
-/** Dead bytes that an index file may keep, as a share of a log file. */
-const DEAD_INDEX_PART = 1 / 4
+/** Dead bytes that an index file may keep, as a fraction of a log file's size. */
+const DEAD_INDEX_FRACTION = 1 / 4
 
 /** Space for sorting records, as a multiple of their size. */
 const SORT_SPACE_FACTOR = 1.5
@@ -50,12 +50,12 @@ interface Parts extends ReclaimerParts {
   readonly beforeFile: (end: number) => void
   /** Called after files were deleted. */
   readonly afterDeletion: () => void
-  /** See `MessageStore.onDeleted`. */
+  /** Called after old messages were deleted, to clean up what depends on them. See `StoreOwner.deleted`. */
   readonly deleted: () => Promise<void>
 }
 
-/** The files that have not expired, oldest first: the sorted ones, and then those of the log. */
-interface Unexpired {
+/** The log files that have not expired, oldest first: those already sorted into segments, then those on disk. */
+interface UnexpiredFiles {
   readonly sorted: readonly SortedFile[]
   readonly starts: readonly number[]
   readonly agesMs: readonly number[]
@@ -66,7 +66,7 @@ interface Unexpired {
  * Then deletes the queue and index files that point only to them.
  */
 export class Retention {
-  /** Whether the disk was so full at the start or the last run that unexpired messages would have to go. */
+  /** Whether the disk was so full at the start or the last pass that unexpired messages would have to be deleted. */
   needsSpace = false
   readonly #parts: Parts
   readonly #host: Host
@@ -75,13 +75,13 @@ export class Retention {
   readonly #ages: LogAges
   readonly #reclaimer: Reclaimer
   readonly #packer: QueuePacker
-  /** Undefined during a periodic run. */
+  /** Timer for the next periodic pass; undefined while that pass runs. */
   #timer: Timer | undefined
-  #isHurried = false
+  #isNextPassUrgent = false
   #isStopped = false
   #running: Promise<unknown> = Promise.resolve()
-  /** End of the log when the last run began. */
-  #seenEnd = 0
+  /** End of the log when the last retention pass began. */
+  #logEndAtLastPass = 0
   #hasFreed = false
   #isFileTooLarge = false
   /** Whether the disk was so full at the last check that messages are refused. */
@@ -97,19 +97,19 @@ export class Retention {
     this.#packer = new QueuePacker(parts.host, parts.store)
   }
 
-  /** See `MessageStore.expiredEnd`. */
+  /** Log offset before which the records of topics without their own retention have expired. */
   get expiredEnd(): number {
     const { minOffset } = this.#log
     return Math.min(this.#parts.store.segments.expiredEnd ?? minOffset, minOffset)
   }
 
-  /** Deletions of topics before this log offset can be forgotten. Later ones still hide timers or runs. */
+  /** Topic deletions before this log offset can be forgotten. Later ones still hide timer messages or runs. */
   get deletionsFrom(): number {
     const { damage, segments } = this.#parts.store
     return damage.sorted.isIncomplete ? 0 : Math.min(this.expiredEnd, segments.deletionsNeededFrom())
   }
 
-  /** See `MessageStore.expiryTime`. */
+  /** Store time before which records are older than `retentionMs`. Time added by a wrong clock does not count. */
   expiryTime(retentionMs: number): number {
     return this.#ages.timeBefore(retentionMs)
   }
@@ -136,29 +136,29 @@ export class Retention {
 
   start(): void {
     try {
-      this.#unexpired()
+      this.#listUnexpiredFiles()
       this.#ages.warnAboutClock()
-      // the next record hides the gap from a later start
+      // Save a new gap in the store time now: after the next record, a later start could not detect it.
       if (this.#ages.hasNewGap) this.#running = this.#ages.save()
       const space = logSpaceOf(this.#host.disk, this.#settings)
-      this.needsSpace = this.#mustDelete(usedRatioOf(space)) && !this.#reclaimer.keeper
+      this.needsSpace = this.#mustDelete(usedRatioOf(space)) && !this.#reclaimer.retentionRules
       if (this.#log.files.isEmpty) this.#checkFileSize(space)
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not read the ages of log files; retrying')
     }
-    this.#arm(INTERVAL_MS)
+    this.#schedulePass(INTERVAL_MS)
   }
 
   #mustDelete(usedRatio: number): boolean {
     return this.#parts.store.deletesForSpace && usedRatio > this.#settings.retention.cleanForciblyRatio
   }
 
-  /** Whether the newest log file may end early. A replica would store its unused rest as zeros. */
+  /** Whether the newest log file may be ended early. Not with replicas, which would store its unused rest as zeros. */
   get #mayEndFile(): boolean {
-    const { copyRule, deletesForSpace, keeper } = this.#parts.store
+    const { copyRule, deletesForSpace, retentionRules } = this.#parts.store
     const isAlone =
       !copyRule || (!copyRule.isRevocable && (copyRule.sortableEnd?.(false) ?? 0) > this.#log.end)
-    return isAlone && !deletesForSpace && keeper?.canSort === true
+    return isAlone && !deletesForSpace && retentionRules?.canSort === true
   }
 
   #sortEarlyIfDue(): void {
@@ -173,7 +173,7 @@ export class Retention {
     if (endsFile && this.#mayEndFile) this.#parts.endFile()
   }
 
-  /** The newest log file is never freed, so it must be able to end. */
+  /** Warns if the disk cannot hold one full log file. The newest file is never freed, so it must be able to fill up. */
   #checkFileSize(space: DiskSpace): void {
     const { end, files, minOffset } = this.#log
     const ownBytes = end - minOffset + this.#parts.store.segments.bytes
@@ -192,16 +192,19 @@ export class Retention {
     this.#isFileTooLarge = isTooLarge
   }
 
-  /** Called each second. A busy topic can fill a disk between two periodic runs. */
-  measured(freeBytes: number, isRefusing: boolean): void {
+  /**
+   * Called each second with the free space. Starts a pass early, because a busy topic can fill a disk between passes.
+   */
+  onDiskMeasured(freeBytes: number, isRefusing: boolean): void {
     const { end, files } = this.#log
-    const hasGrown = end - this.#seenEnd > GROWTH_PART * Math.min(files.fileBytes, freeBytes)
+    const hasGrown =
+      end - this.#logEndAtLastPass > EARLY_PASS_GROWTH_FRACTION * Math.min(files.fileBytes, freeBytes)
     const isDue = hasGrown || (this.needsSpace && this.#hasFreed)
-    const isWatched = this.#reclaimer.keeper !== undefined || !this.#parts.store.deletesForSpace
-    // the refusal should soon name the holders
+    const isWatched = this.#reclaimer.retentionRules !== undefined || !this.#parts.store.deletesForSpace
+    // Also run when a refusal begins, so that its message soon names what fills the disk.
     if ((isDue && this.#timer && isWatched) || (isRefusing && !this.#isRefusing)) this.hurry()
     this.#isRefusing = isRefusing
-    // the run under way can be waiting for a bucket that does not respond
+    // Evict here too, because the running pass may be waiting for a bucket that does not respond.
     if (!this.#timer && this.#parts.store.tier?.isOn && !this.#isStopped)
       this.#reclaimer
         .evictIfFilling()
@@ -210,25 +213,25 @@ export class Retention {
         )
   }
 
-  /** Begins the next run as soon as possible. */
+  /** Starts the next retention pass as soon as possible. */
   hurry(): void {
-    this.#isHurried = !this.#timer
+    this.#isNextPassUrgent = !this.#timer
     if (!this.#timer) return
     this.#timer.cancel()
-    this.#arm(0)
+    this.#schedulePass(0)
   }
 
-  #arm(delayMs: number): void {
+  #schedulePass(delayMs: number): void {
     if (this.#isStopped) return
     this.#timer = this.#host.clock.after(delayMs, () => {
       this.#timer = undefined
-      this.#isHurried = false
+      this.#isNextPassUrgent = false
       this.run(false)
         .catch((error) => {
           if (!this.#isStopped)
             this.#host.log.warn({ error: messageOf(error) }, 'could not delete expired files; retrying')
         })
-        .finally(() => this.#arm(this.#isHurried ? 0 : INTERVAL_MS))
+        .finally(() => this.#schedulePass(this.#isNextPassUrgent ? 0 : INTERVAL_MS))
     })
   }
 
@@ -237,7 +240,7 @@ export class Retention {
     this.#timer?.cancel()
   }
 
-  /** Waits for the current run. */
+  /** Waits for the current retention pass to end. */
   async stopped(): Promise<void> {
     await this.#running
   }
@@ -247,7 +250,7 @@ export class Retention {
   }
 
   /**
-   * Deletes the files that are due. Only one run is active at a time.
+   * Deletes the files that are due. Only one pass is active at a time.
    * @param isAsked whether to delete expired files at any hour, and to free dead bytes as on a filling disk
    * @returns the number of deleted log files
    * @throws the disk's error
@@ -262,49 +265,50 @@ export class Retention {
     const { store } = this.#parts
     if (!this.#log.files.isEmpty) await this.#ages.save()
     if (store.tier) await this.#reclaimer.evict()
-    this.#seenEnd = this.#log.end
+    this.#logEndAtLastPass = this.#log.end
     this.#hasFreed = false
     const { minOffset } = this.#log
-    if (store.keeper?.hasRules || this.#isFileTooLarge)
+    if (store.retentionRules?.hasRules || this.#isFileTooLarge)
       this.#checkFileSize(logSpaceOf(this.#host.disk, this.#settings))
     this.#sortEarlyIfDue()
     const isFilling = this.#isRefusing || this.#reclaimer.pressure() !== 'none'
-    if (store.keeper?.hasRules && (isAsked || isFilling)) await store.keeper.moveStarts()
-    if (isFilling) await this.#findHolders()
-    const { keeper } = this.#reclaimer
-    if (keeper) return this.#runWith(keeper, isAsked)
+    if (store.retentionRules?.hasRules && (isAsked || isFilling))
+      await store.retentionRules.advanceStartOffsets()
+    if (isFilling) await this.#updateDiskUsageSurvey()
+    const { retentionRules } = this.#reclaimer
+    if (retentionRules) return this.#runWithRules(retentionRules, isAsked)
     await this.#expire({ isAsked, mayForce: true })
-    return this.#tidy(minOffset)
+    return this.#deleteDependentFiles(minOffset)
   }
 
-  async #findHolders(): Promise<void> {
+  async #updateDiskUsageSurvey(): Promise<void> {
     await this.#parts.store.owner.holders?.update().catch((error) => {
       if (!this.#isStopped)
         this.#host.log.warn({ error: messageOf(error) }, 'could not find out what fills the disk')
     })
   }
 
-  async #runWith(keeper: Keeper, isAsked: boolean): Promise<number> {
-    // a compaction can take long
-    let count = this.#reclaimer.pressure() === 'full' ? await this.#reclaim(keeper, isAsked) : 0
-    await this.#compact(keeper, isAsked)
-    count += await this.#reclaim(keeper, isAsked)
-    // a compaction may have lacked the space that is free now
+  async #runWithRules(retentionRules: RetentionRules, isAsked: boolean): Promise<number> {
+    // On a full disk, reclaim first, because a compaction can take long.
+    let count = this.#reclaimer.pressure() === 'full' ? await this.#reclaim(retentionRules, isAsked) : 0
+    await this.#compact(retentionRules, isAsked)
+    count += await this.#reclaim(retentionRules, isAsked)
+    // Repeat while the usage falls, because a compaction may have lacked the space that is free now.
     for (let before = Number.POSITIVE_INFINITY; this.needsSpace && this.usedRatio() < before; ) {
       before = this.usedRatio()
-      if (await this.#compact(keeper, isAsked)) count += await this.#reclaim(keeper, isAsked)
+      if (await this.#compact(retentionRules, isAsked)) count += await this.#reclaim(retentionRules, isAsked)
     }
-    // an incomplete replica would copy the deleted messages again
+    // A replica that is still copying segments deletes nothing for space, because it would copy the messages again.
     if (!this.needsSpace || this.#parts.store.damage.sorted.isIncomplete) return count
     const forcedFrom = this.#log.minOffset
     await this.#expire({ isAsked, mayForce: true })
-    return count + (await this.#tidy(forcedFrom))
+    return count + (await this.#deleteDependentFiles(forcedFrom))
   }
 
-  #compact(keeper: Keeper, isAsked: boolean): Promise<boolean> {
+  #compact(retentionRules: RetentionRules, isAsked: boolean): Promise<boolean> {
     const { checkpointer } = this.#parts
     const pressure = this.#reclaimer.pressure()
-    return keeper.compact({
+    return retentionRules.compact({
       urgency: isAsked ? 'asked' : pressure,
       hasFilled: () => pressure !== 'full' && this.#reclaimer.pressure() === 'full',
       whenDurable: async (end) => {
@@ -315,18 +319,18 @@ export class Retention {
   }
 
   /** Frees all that is dead, and sets `needsSpace`. @returns the number of deleted log files */
-  async #reclaim(keeper: Keeper, isAsked: boolean): Promise<number> {
+  async #reclaim(retentionRules: RetentionRules, isAsked: boolean): Promise<number> {
     const { files, minOffset } = this.#log
     await this.#expire({ isAsked, mayForce: false })
-    const isExhausted = await this.#reclaimer.reclaim(keeper, isAsked, async () => {
+    const isExhausted = await this.#reclaimer.reclaim(retentionRules, isAsked, async () => {
       this.#parts.beforeDeletion(files.firstOffset + files.fileBytes)
       await this.#deleteFirst('sorted')
-      this.#parts.store.index?.endFileAbove(files.fileBytes * INDEX_PART)
-      // passes on what is known about changes of the clock during this file
-      this.#unexpired()
+      this.#parts.store.index?.endFileAbove(files.fileBytes * INDEX_FILE_FRACTION)
+      // Update the file ages, so that the clock changes recorded for the deleted file carry over.
+      this.#listUnexpiredFiles()
     })
-    // queue and index files can free enough
-    const count = await this.#tidy(minOffset)
+    // Clean up first, because deleting queue and index files may already free enough space.
+    const count = await this.#deleteDependentFiles(minOffset)
     if (this.#parts.store.segments.expiredEnd !== undefined && !this.#isStopped) await this.#freeEntries()
     this.needsSpace = isExhausted && this.#mustDelete(this.usedRatio())
     return count
@@ -343,12 +347,12 @@ export class Retention {
           'could not free the entries of old messages; retrying',
         )
     }
-    await index?.trim(minOffset, files.fileBytes * INDEX_PART)
-    await index?.pack(minOffset, files.fileBytes * DEAD_INDEX_PART).catch(report)
+    await index?.trim(minOffset, files.fileBytes * INDEX_FILE_FRACTION)
+    await index?.pack(minOffset, files.fileBytes * DEAD_INDEX_FRACTION).catch(report)
     await this.#packer.run().catch(report)
   }
 
-  /** Moves `expiredEnd` over the files that are due. */
+  /** Expires the log files that are due, and advances `expiredEnd` past them. */
   async #expire({ isAsked, mayForce }: { isAsked: boolean; mayForce: boolean }): Promise<void> {
     const { checkpointer, recordAges } = this.#parts
     const { clock } = this.#host
@@ -356,7 +360,7 @@ export class Retention {
     const retention = this.#expirySettings()
     const { hour } = clock.localTime(clock.nowMs())
     const neededFrom = Math.max(checkpointer.neededFrom, files.firstOffset)
-    const { agesMs, sorted, starts } = this.#unexpired()
+    const { agesMs, sorted, starts } = this.#listUnexpiredFiles()
     const ends = starts.map((start) => start + files.fileBytes)
     const states = ends.map((end, index) => ({
       ageMs: agesMs[index] as number,
@@ -370,17 +374,17 @@ export class Retention {
     const { count: old, reason } = this.#plan(states, ends, hour, settings)
     const reservedMs = reservedMsOf(retention)
     const due = reason === 'expired' ? recordAges.expiredCount(starts, sorted, old, reservedMs) : old
-    // `waitingFrom` holds kept records only while they cannot be sorted, and an older replica can lower the level
-    const { keeper } = this.#parts.store
-    const couldSort = keeper?.canSort
-    const isOutdated = (): boolean => this.#isStopped || keeper?.canSort !== couldSort
-    // with a bucket, a full disk costs no waiting message either
+    // Stop if `canSort` changes, as when an older replica lowers the feature level: `waitingFrom` depends on it.
+    const { retentionRules } = this.#parts.store
+    const couldSort = retentionRules?.canSort
+    const isOutdated = (): boolean => this.#isStopped || retentionRules?.canSort !== couldSort
+    // With a bucket, even a full disk does not delete messages that still wait for their delivery.
     const isForced = reason !== 'expired' && !this.#parts.store.isTiered
-    const free = await this.#withoutWaiting(ends.slice(0, due), isForced)
-    // deletes no more unexpired files than the disk needs
+    const free = await this.#deletableFileEnds(ends.slice(0, due), isForced)
+    // Delete no more unexpired files than the disk needs.
     const isDue = (): boolean => reason === 'expired' || this.usedRatio() > retention.cleanForciblyRatio
     const dir = files.dirOf(files.firstOffset)
-    const losses: Loss[] = []
+    const losses: ExpiryResult[] = []
     try {
       for (const [index, end] of free.entries()) {
         const loss = !isOutdated() && isDue() && (await this.#expireTo(end, reason))
@@ -393,7 +397,7 @@ export class Retention {
     }
   }
 
-  /** Until the feature level allows a bucket that is set, the log must keep what the bucket would. */
+  /** Retention settings in effect. While the feature level blocks a configured bucket, the log keeps what it would. */
   #expirySettings(): RetentionSettings {
     const { retention } = this.#settings
     const { deletesForSpace, tier } = this.#parts.store
@@ -402,10 +406,10 @@ export class Retention {
     return { ...retention, fileReservedHours, isCleanForciblyEnabled: false }
   }
 
-  /** @returns undefined if the file must stay */
-  async #expireTo(end: number, reason: string): Promise<Loss | undefined> {
-    const { keeper } = this.#reclaimer
-    if (keeper) return this.#reclaimer.expire(keeper, end, () => this.#deleteFirst(reason))
+  /** Expires the log up to `end`. @returns what was deleted; undefined if the file must stay */
+  async #expireTo(end: number, reason: string): Promise<ExpiryResult | undefined> {
+    const { retentionRules } = this.#reclaimer
+    if (retentionRules) return this.#reclaimer.expire(retentionRules, end, () => this.#deleteFirst(reason))
     if (end <= this.#log.minOffset) return undefined
     await this.#deleteFirst(reason)
     return {}
@@ -421,10 +425,10 @@ export class Retention {
   }
 
   /**
-   * Deletes what has depended on deleted log files.
-   * @returns the number of these since the log began at `formerStart`
+   * Deletes the queue and index files that only pointed to deleted log files.
+   * @returns the number of log files deleted since the log began at `formerStart`
    */
-  async #tidy(formerStart: number): Promise<number> {
+  async #deleteDependentFiles(formerStart: number): Promise<number> {
     if (!this.#hasFreed) return 0
     const { afterDeletion, deleted, store } = this.#parts
     const { files, minOffset } = this.#log
@@ -456,8 +460,8 @@ export class Retention {
       : planRetention(states, now, { ...settings, isCleanForciblyEnabled: false })
   }
 
-  /** @throws the disk's error */
-  #unexpired(): Unexpired {
+  /** Lists the unexpired log files with their ages. @throws the disk's error */
+  #listUnexpiredFiles(): UnexpiredFiles {
     const { damage, segments } = this.#parts.store
     const { fileBytes, firstOffset, starts } = this.#log.files
     const sorted = sortedFilesOf(segments.all, { from: this.expiredEnd, end: firstOffset, fileBytes })
@@ -473,7 +477,7 @@ export class Retention {
   }
 
   /** Logs the deletion of unexpired messages: consumers may still need them. */
-  #warnAboutUnexpired(dir: string, losses: readonly Loss[]): void {
+  #warnAboutUnexpired(dir: string, losses: readonly ExpiryResult[]): void {
     const logFiles = losses.filter(({ topics }) => topics?.length !== 0).length
     if (logFiles === 0) return
     const names = [...new Set(losses.flatMap(({ topics }) => topics ?? []))]
@@ -483,16 +487,16 @@ export class Retention {
     this.#host.log.warn(
       { dir, logFiles, minOffset: this.#log.minOffset, ...named },
       `the disk was more than ${limit} full: deleted ${logFiles} log ${logFiles === 1 ? 'file' : 'files'} with messages ` +
-        `that were younger than ${fileReservedHours} hours (fileReservedTime)${this.#parts.store.keeper?.hasRules ? '. Topics with a retention of their own keep theirs' : ''}`,
+        `that were younger than ${fileReservedHours} hours (fileReservedTime)${this.#parts.store.retentionRules?.hasRules ? '. Topics with a retention of their own keep theirs' : ''}`,
     )
   }
 
   /**
-   * Returns those of these file ends before which no message waits for its delivery, and calls `beforeDeletion`. They
-   * are fewer if a full disk has no space for the data that this call saves.
+   * Returns the file ends before which no message waits for its delivery, and calls `beforeDeletion`. Returns fewer if
+   * a full disk has no space for the data that `beforeDeletion` saves.
    * @throws the disk's error when no file can be deleted
    */
-  async #withoutWaiting(ends: readonly number[], isForced: boolean): Promise<number[]> {
+  async #deletableFileEnds(ends: readonly number[], isForced: boolean): Promise<number[]> {
     const last = ends.at(-1)
     if (last === undefined) return []
     const waitingFrom = (await this.#parts.store.owner.waitingFrom?.(last, isForced)) ?? last

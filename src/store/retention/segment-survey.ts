@@ -1,22 +1,22 @@
-import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, type WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { TRACE_QUEUE } from '../damage/record-traces.ts'
 import type { Run, Segment } from '../segments/run.ts'
 import type { Segments } from '../segments/segments.ts'
 import { liveBytesOf } from '../sizes/live-bytes.ts'
 import type { LiveOffsets } from '../sizes/live-offsets.ts'
-import type { KeepRules } from './keeper.ts'
+import type { RetentionSnapshot } from './keeper.ts'
 
-/** What the rules keep of the segments. */
+/** The result of applying the retention rules to all segments: what is live and what is dead. */
 export interface SegmentSurvey {
   /** The first live offset of each queue that has dead ones in segments. */
   readonly starts: (TopicQueue & { readonly offset: number })[]
-  /** Has the segments with a live run. The size of a partly dead run is an estimate. */
+  /** Live bytes of each segment that has a live run. The size of a partly dead run is an estimate. */
   readonly liveBytes: ReadonlyMap<Segment, number>
-  /** The sum of these, without traces. */
+  /** Total live bytes in all segments, without traces. */
   readonly messageBytes: number
   readonly dead: Segment[]
-  /** The runs of each queue that has `LiveOffsets`. */
+  /** The runs of each queue whose records are deleted individually (`LiveOffsets`). */
   readonly dyingSingly: readonly (readonly Run[])[]
   /** The topics with records that are dead only because of `expiredEnd`. */
   readonly expiredTopics: ReadonlySet<string>
@@ -25,7 +25,7 @@ export interface SegmentSurvey {
 /** Applies rules to all runs. Call it in `Segments.exclusive`. */
 export async function surveySegments(
   segments: Segments,
-  { expiredEnd, rules }: { readonly rules: KeepRules; readonly expiredEnd: number },
+  { expiredEnd, rules }: { readonly rules: RetentionSnapshot; readonly expiredEnd: number },
   slices: WorkSlices,
 ): Promise<SegmentSurvey> {
   const starts: SegmentSurvey['starts'] = []
@@ -44,8 +44,8 @@ export async function surveySegments(
     const live = rules.liveOf(first)
     if (live) dyingSingly.push(runs)
     const bytes = live
-      ? await addSampled(liveBytes, runs, { live, segments, slices })
-      : addLive(liveBytes, runs, offset)
+      ? await addSampledLiveBytes(liveBytes, runs, { live, segments, slices })
+      : addLiveBytes(liveBytes, runs, offset)
     if (topic !== TRACE_QUEUE.topic) messageBytes += bytes
     if (slices.isDue()) await slices.pause()
   }
@@ -61,7 +61,7 @@ export async function surveySegments(
 }
 
 /** Adds the size of the runs from an offset on to their segments, and returns the sum. */
-function addLive(liveBytes: Map<Segment, number>, runs: readonly Run[], offset: number): number {
+function addLiveBytes(liveBytes: Map<Segment, number>, runs: readonly Run[], offset: number): number {
   let sum = 0
   for (const { bytes, end, from, segment } of runs) {
     if (end <= offset) continue
@@ -72,8 +72,8 @@ function addLive(liveBytes: Map<Segment, number>, runs: readonly Run[], offset: 
   return sum
 }
 
-/** Like `addLive`, for records that die singly. */
-async function addSampled(
+/** Like `addLiveBytes`, for a queue whose records are deleted individually. Estimates the size from samples. */
+async function addSampledLiveBytes(
   liveBytes: Map<Segment, number>,
   runs: readonly Run[],
   { live, segments, slices }: { live: LiveOffsets; segments: Segments; slices: WorkSlices },
@@ -83,13 +83,13 @@ async function addSampled(
     const bytes = await liveBytesOf(segments.reads, run, live)
     if (bytes > 0) liveBytes.set(run.segment, (liveBytes.get(run.segment) ?? 0) + bytes)
     sum += bytes
-    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
   }
   return sum
 }
 
 /** The offset after the last run that has only expired records. */
-function expiredOffsetOf(runs: readonly Run[], rules: KeepRules, expiredEnd: number): number {
+function expiredOffsetOf(runs: readonly Run[], rules: RetentionSnapshot, expiredEnd: number): number {
   const { topic } = runs[0] as Run
   if (rules.isProtected(topic)) {
     const expiryMs = rules.expiryOf(topic)

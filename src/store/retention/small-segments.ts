@@ -1,18 +1,18 @@
 import type { Run, Segment } from '../segments/run.ts'
-import type { StepBasis } from './reclaim-step.ts'
+import type { ReclaimContext } from './reclaim-step.ts'
 
 const MERGED_COUNT = 8
 
-/** Limits of a merge: as a share of a log file, and in bytes. Seven files are sorted for each merge. */
-const MERGED_PART = 1 / 4
+/** Maximum size of a merged segment: as a fraction of a log file, and in bytes. Seven files are sorted per merge. */
+const MERGED_FILE_FRACTION = 1 / 4
 const MERGED_BYTES_MAX = 16 * 1024 * 1024
 
 /**
- * Finds neighbouring segments of one queue that are worth merging. If records die singly, each log file can leave a
- * segment with a few of them, which never expires.
+ * Finds neighbouring segments of one queue that are worth merging. If records are deleted individually, each log file
+ * can leave a tiny segment that never expires.
  */
-export function smallSegmentsOf({ store, survey }: StepBasis): Segment[] {
-  const bytesMax = Math.min(store.log.files.fileBytes * MERGED_PART, MERGED_BYTES_MAX)
+export function smallSegmentsOf({ store, survey }: ReclaimContext): Segment[] {
+  const bytesMax = Math.min(store.log.files.fileBytes * MERGED_FILE_FRACTION, MERGED_BYTES_MAX)
   const bytesOf = ({ queueId, segment, topic }: Run): number =>
     segment.object === undefined &&
     !segment.isSuccessor &&

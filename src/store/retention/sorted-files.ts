@@ -1,9 +1,9 @@
 import type { Segment } from '../segments/run.ts'
 
-/** A log file that was sorted before it expired. It still expires in its turn. */
+/** A log file that was sorted into segments before it expired. Its records still expire at the file's normal time. */
 export interface SortedFile {
   readonly start: number
-  /** No record that segments have of this file was stored later. */
+  /** Latest store time of this file's records that are still in segments. */
   readonly storedMs: number
 }
 

@@ -1,18 +1,18 @@
 import type { Host } from '../../base/host.ts'
 import type { Run, Segment } from '../segments/run.ts'
 import type { SortedStore } from './file-sorter.ts'
-import type { Keeper, KeepRules } from './keeper.ts'
-import type { Pressure } from './reclaim-plan.ts'
+import type { RetentionRules, RetentionSnapshot } from './keeper.ts'
+import type { DiskPressure } from './reclaim-plan.ts'
 import { logSpaceOf, reservedMsOf } from './retention-plan.ts'
 
-/** A replacement restores all of the log. So that has a limit in time, in bytes, and as a share of its disk. */
-const WINDOW_MS = 3_600_000
-const WINDOW_BYTES = 8 * 1024 ** 3
-const WINDOW_PART = 1 / 8
+/** Limits for the unsorted log (age, bytes, fraction of the disk), because a replacement broker must restore it all. */
+const UNSORTED_LOG_MS_MAX = 3_600_000
+const UNSORTED_LOG_BYTES_MAX = 8 * 1024 ** 3
+const UNSORTED_LOG_DISK_FRACTION = 1 / 8
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'disk'>
-  readonly store: SortedStore & { readonly keeper: Keeper | undefined }
+  readonly store: SortedStore & { readonly retentionRules: RetentionRules | undefined }
 }
 
 /** Decides when a store with a bucket sorts its log, and deletes local segments. */
@@ -23,15 +23,18 @@ export class TierSpace {
     this.#parts = parts
   }
 
-  /** Whether the oldest log file should become history. */
-  isSortDue(pressure: Pressure): boolean {
+  /** Whether the oldest log file should be sorted now, so that its records can be uploaded to the bucket. */
+  isSortDue(pressure: DiskPressure): boolean {
     const { clock, disk } = this.#parts.host
     const { damage, log, settings, tier } = this.#parts.store
     const { fileBytes, fileCount, firstOffset } = log.files
     if (!tier?.isOn || fileCount < 2) return false
     if (pressure !== 'none' || firstOffset < tier.sortedEnd) return true
-    const bytesMax = Math.min(WINDOW_BYTES, logSpaceOf(disk, settings).totalBytes * WINDOW_PART)
-    const ageMsMax = Math.min(WINDOW_MS, reservedMsOf(settings.retention))
+    const bytesMax = Math.min(
+      UNSORTED_LOG_BYTES_MAX,
+      logSpaceOf(disk, settings).totalBytes * UNSORTED_LOG_DISK_FRACTION,
+    )
+    const ageMsMax = Math.min(UNSORTED_LOG_MS_MAX, reservedMsOf(settings.retention))
     return (
       log.end - firstOffset - fileBytes > bytesMax ||
       clock.nowMs() - damage.appendedMs(firstOffset) >= ageMsMax
@@ -39,10 +42,10 @@ export class TierSpace {
   }
 
   /**
-   * The runs that must leave a segment before the bucket can get those that are tiered. Copies of replicas and older
-   * segments can mix both kinds. A file keeps the bytes of runs that leave it.
+   * The runs to move out of a segment that mixes tiered and local-only runs, as replica copies and older segments can,
+   * before the tiered ones can be uploaded. A file keeps the bytes of runs that were moved out.
    */
-  holdingRuns({ isTiered, mayHaveLocal }: KeepRules): readonly Run[] {
+  runsToSeparate({ isTiered, mayHaveLocal }: RetentionSnapshot): readonly Run[] {
     const { segments, tier } = this.#parts.store
     for (const segment of tier?.isOn ? segments.all : []) {
       if (segment.object !== undefined || segment.isSuccessor) continue
@@ -55,28 +58,30 @@ export class TierSpace {
     return []
   }
 
-  /** Deletes the files that the bucket has: those that no topic keeps, and then the oldest ones while the disk fills. */
+  /**
+   * Deletes local copies of uploaded segments: those past their local retention, then the oldest while the disk fills.
+   */
   async evict(isFilling: () => boolean): Promise<void> {
     const { store } = this.#parts
     const { segments, tier } = store
     if (!tier) return
     const uploaded = segments.local.filter(({ object }) => object !== undefined)
-    const due = this.#dueAmong(uploaded.sort((one, other) => one.logEnd - other.logEnd))
+    const due = this.#pastLocalRetention(uploaded.sort((one, other) => one.logEnd - other.logEnd))
     for (const segment of new Set([...due, ...uploaded])) {
       if (!store.isOpen || !(due.has(segment) || isFilling())) return
-      // calls can overlap
+      // Check again, because an overlapping call may already have evicted the segment.
       if (!segment.isRemote && segment.named.length > 0) await segments.remote.evict(segment)
     }
   }
 
-  /** @param uploaded oldest first, as is the result */
-  #dueAmong(uploaded: readonly Segment[]): Set<Segment> {
-    const { keeper, segments, settings } = this.#parts.store
+  /** Returns the uploaded segments that are past their local retention. Input and result are oldest first. */
+  #pastLocalRetention(uploaded: readonly Segment[]): Set<Segment> {
+    const { retentionRules, segments, settings } = this.#parts.store
     const [nowMs, reservedMs] = [this.#parts.host.clock.nowMs(), reservedMsOf(settings.retention)]
     const isOld = ({ layout }: Segment, ms = reservedMs): boolean => layout.lastStoredMs <= nowMs - ms
-    const limits = keeper?.localLimits()
+    const limits = retentionRules?.localLimits()
     if (!limits?.size) return new Set(uploaded.filter((segment) => isOld(segment)))
-    // queues share their files, so they share their limits. Otherwise a quiet queue would keep all files
+    // A topic's queues share segment files, so pool their limits. Otherwise a quiet queue would keep all files.
     const leftBytes = new Map<string, number>()
     for (const [topic, { bytes }] of limits) leftBytes.set(topic, bytes * segments.queueIdsOf(topic).length)
     const due: Segment[] = []

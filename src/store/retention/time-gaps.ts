@@ -1,21 +1,21 @@
-import type { StoreTimeNote, TimeGap } from './ages-note.ts'
-import { BELIEVED_PART, SET_MS_MIN, SILENCE_MS_MAX } from './file-ages.ts'
+import type { SavedStoreTimeState, TimeGap } from './ages-note.ts'
+import { CLOCK_CHANGE_MS_MIN, CREDIBLE_DOWNTIME_FRACTION, CREDIBLE_IDLE_MS_MAX } from './file-ages.ts'
 
 const GAPS_MAX = 64
 
 /**
- * Remembers the periods of store time that may not have passed. It does for the retention of topics what `FileAges`
- * does for log files, which these topics can outlive. Has no side effects: the time is passed to each call.
+ * Remembers the periods of store time that may not really have passed, so that a wrong clock does not expire topics
+ * early. `FileAges` does the same for log files. Has no side effects: the time is passed to each call.
  */
 export class TimeGaps {
-  /** State that the next start needs. It stays the same object until it changes. */
-  note: StoreTimeNote
+  /** The state that must be saved for the next start. It stays the same object until it changes. */
+  note: SavedStoreTimeState
   /** Where the gap before this start begins, if the machine was rebooted. */
   readonly #rebootMs: number | undefined
 
   /** @param start `newestMs` is the store time of the newest record, or 0 */
   constructor(
-    note: StoreTimeNote | undefined,
+    note: SavedStoreTimeState | undefined,
     start: { nowMs: number; monoMs: number; newestMs: number; isSameBoot: boolean },
   ) {
     const { isSameBoot, monoMs, newestMs, nowMs } = start
@@ -25,12 +25,12 @@ export class TimeGaps {
     this.#add({ fromMs: this.#rebootMs, toMs: nowMs, isJump: false })
   }
 
-  /** Compares the store time with the time since the boot. */
+  /** Detects jumps of the store time by comparing it with the time since the boot, and records them as gaps. */
   observe(nowMs: number, monoMs: number): void {
     const aheadMs = Math.round(nowMs - monoMs)
     const jumpMs = aheadMs - this.note.aheadMs
-    if (Math.abs(jumpMs) < SET_MS_MIN && (this.note.gaps.at(-1)?.toMs ?? 0) <= nowMs) return
-    // the store time goes back if a wrong clock is corrected before a record has its time
+    if (Math.abs(jumpMs) < CLOCK_CHANGE_MS_MIN && (this.note.gaps.at(-1)?.toMs ?? 0) <= nowMs) return
+    // Clip the gaps to the present: the store time goes back if a wrong clock is corrected before a record uses it.
     const past = this.note.gaps.filter(({ fromMs }) => fromMs < nowMs)
     this.note = { aheadMs, gaps: past.map((gap) => ({ ...gap, toMs: Math.min(gap.toMs, nowMs) })) }
     this.#add({ fromMs: nowMs - jumpMs, toMs: nowMs, isJump: true })
@@ -41,7 +41,7 @@ export class TimeGaps {
    * @param isStartAhead whether other replicas contradict the clock of this start
    */
   timeBefore(ageMs: number, nowMs: number, isStartAhead: boolean): number {
-    const believedMs = Math.min(ageMs * BELIEVED_PART, SILENCE_MS_MAX)
+    const believedMs = Math.min(ageMs * CREDIBLE_DOWNTIME_FRACTION, CREDIBLE_IDLE_MS_MAX)
     let limitMs = nowMs - ageMs
     for (const { fromMs, isJump, toMs } of this.note.gaps.toReversed()) {
       const isWrong = isJump || (isStartAhead && fromMs === this.#rebootMs)
@@ -51,7 +51,7 @@ export class TimeGaps {
   }
 
   #add(gap: TimeGap): void {
-    if (gap.toMs - gap.fromMs >= SET_MS_MIN)
+    if (gap.toMs - gap.fromMs >= CLOCK_CHANGE_MS_MIN)
       this.note = { ...this.note, gaps: [...this.note.gaps, gap].slice(-GAPS_MAX) }
   }
 }

@@ -1,7 +1,7 @@
 import { isBusy, MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
-import { inTime } from '../../base/in-time.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { withTimeout } from '../../base/in-time.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import { indexHash, topicKeyHash, topicTagHash } from '../index/index-keys.ts'
@@ -10,13 +10,13 @@ import type { IndexQuery } from '../index/index-service.ts'
 import type { QueueRange, Run, Segment } from './run.ts'
 import { storedKeysOf } from './segment-keys.ts'
 import type { Segments } from './segments.ts'
-import { leavesOf } from './volume.ts'
+import { dataSegmentsOf } from './volume.ts'
 
-/** Segments in the bucket that are searched at a time. Consumers and uploads keep half of the connections. */
-const SEARCHES = 32
+/** Number of segments in the bucket that are searched at once. Half of the connections stay free for other work. */
+const CONCURRENT_REMOTE_SEARCHES = 32
 /**
- * RocketMQ's Java client waits 18 s, and reports "no message" after a timeout and after any error (MQAdminImpl).
- * Our tools wait 15 s. The rest of that time is for reading the messages.
+ * Time limit for searching the bucket. RocketMQ's Java client waits 18 s and reports "no message" after any error
+ * (MQAdminImpl); our tools wait 15 s. The remaining time is for reading the messages.
  */
 const BUDGET_MS = 10_000
 
@@ -28,22 +28,22 @@ export interface QueryBudget {
 }
 
 interface SegmentHit extends IndexHit {
-  /** Finds the record in its segment. That of a batch's first message does not, if the run begins after it. */
+  /** A log offset that finds the record in its segment, even if the run begins in the middle of its batch. */
   readonly position: number
 }
 
 type Period = Pick<Run, 'firstStoredMs' | 'lastStoredMs'>
 
-/** A segment with records, and the one whose runs lead to them. */
-interface Leaf extends Period {
+/** A segment to search (`leaf`), and the manifest's segment that leads to it: itself, or its volume. */
+interface SearchTarget extends Period {
   readonly leaf: Segment
   readonly segment: Segment
-  /** Of `segment`. It changes when records move to another one. */
+  /** Number of valid runs in `segment` when the search began. A change means that records have moved. */
   readonly runCount: number
 }
 
 /** A block that may have the key. */
-interface Candidate extends Period {
+interface CandidateBlock extends Period {
   range(): Promise<QueueRange | undefined> | QueueRange
 }
 
@@ -60,7 +60,7 @@ export async function querySegments(
   const unread = await search.run()
   if (search.error && !budget) throw search.error
   if (unread) budget?.onIncomplete(Math.min(unread.lastStoredMs, query.endMs), search.error)
-  // reads that have outlasted the budget can still add hits
+  // Return a copy, because reads that have outlasted the time limit can still add hits.
   return [...search.hits]
 }
 
@@ -71,12 +71,12 @@ class KeyQuery {
   readonly #query: IndexQuery
   readonly #hash: number
   readonly #deadline: { readonly clock: Clock; readonly atMs: number } | undefined
-  /** By name, which a segment keeps in a volume. */
+  /** Names of the segments already searched. A segment keeps its name when it joins a volume. */
   readonly #searched = new Set<string>()
   #skipsRemote = false
   #hasMoved = false
 
-  /** @param clock set if the query has a budget */
+  /** @param clock set if the query has a time limit */
   constructor(segments: Segments, query: IndexQuery, clock: Clock | undefined) {
     const topicHash = topicKeyHash(query.topic)
     this.#segments = segments
@@ -85,17 +85,18 @@ class KeyQuery {
     this.#hash = indexHash(javaHashCode(query.key, query.isTag ? topicTagHash(topicHash) : topicHash))
   }
 
-  /** Repeats itself for the new segments if records have moved meanwhile. @returns the newest part that it has left out */
+  /** Searches all segments, again if records have moved meanwhile. @returns the newest period that was not searched */
   async run(): Promise<Period | undefined> {
-    const leaves = newestFirst(this.#leaves())
-    const remote: Leaf[] = []
+    const leaves = newestFirst(this.#searchTargets())
+    const remote: SearchTarget[] = []
     this.#hasMoved = false
     for (const each of leaves) {
       if (each.leaf.isRemote) remote.push(each)
       else await this.#search(each)
     }
-    if (remote.length > 0) await this.#inBudget(sideBySide(remote, SEARCHES, (each) => this.#search(each)))
-    return this.#hasMoved ? this.run() : leaves.find((each) => this.#isOpen(each))
+    if (remote.length > 0)
+      await this.#inBudget(mapConcurrently(remote, CONCURRENT_REMOTE_SEARCHES, (each) => this.#search(each)))
+    return this.#hasMoved ? this.run() : leaves.find((each) => this.#needsSearch(each))
   }
 
   async #inBudget(work: Promise<unknown>): Promise<void> {
@@ -103,17 +104,17 @@ class KeyQuery {
     const { atMs, clock } = this.#deadline
     const late = new MqError('timeout', 'the query has used its time')
     try {
-      await inTime(clock, work, Math.max(atMs - clock.monoMs(), 0), () => late)
+      await withTimeout(clock, work, Math.max(atMs - clock.monoMs(), 0), () => late)
     } catch (error) {
       if (error !== late) throw error
       this.#skipsRemote = true
     }
   }
 
-  async #search(part: Leaf): Promise<void> {
+  async #search(part: SearchTarget): Promise<void> {
     const { leaf, runCount, segment } = part
     const isSkipped = (): boolean => leaf.isRemote && this.#skipsRemote
-    if (isSkipped() || !this.#isPromising(part)) return
+    if (isSkipped() || !this.#mayHaveHits(part)) return
     try {
       const candidates = await this.#candidatesIn(part)
       if (segment.named.length !== runCount) {
@@ -122,7 +123,7 @@ class KeyQuery {
       }
       for (const candidate of newestFirst(candidates)) {
         if (isSkipped()) return
-        if (this.#isPromising(candidate)) await this.#read(candidate)
+        if (this.#mayHaveHits(candidate)) await this.#read(candidate)
       }
       this.#searched.add(leaf.name)
     } catch (error) {
@@ -132,14 +133,14 @@ class KeyQuery {
     }
   }
 
-  #leaves(): Leaf[] {
+  #searchTargets(): SearchTarget[] {
     const [segments, { beginMs, endMs, topic }] = [this.#segments, this.#query]
     const runs = segments.queueIdsOf(topic).flatMap((queueId) => segments.runsOf({ topic, queueId }))
     const inTime = runs.filter(
       ({ firstStoredMs, lastStoredMs }) => firstStoredMs <= endMs && lastStoredMs >= beginMs,
     )
     return [...new Set(inTime.map(({ segment }) => segment))].flatMap((segment) =>
-      leavesOf(segment)
+      dataSegmentsOf(segment)
         .map((leaf) => ({
           leaf,
           segment,
@@ -147,11 +148,11 @@ class KeyQuery {
           firstStoredMs: leaf.layout.firstStoredMs,
           lastStoredMs: leaf.layout.lastStoredMs,
         }))
-        .filter((each) => this.#isOpen(each)),
+        .filter((each) => this.#needsSearch(each)),
     )
   }
 
-  async #candidatesIn({ firstStoredMs, leaf, segment }: Leaf): Promise<Candidate[]> {
+  async #candidatesIn({ firstStoredMs, leaf, segment }: SearchTarget): Promise<CandidateBlock[]> {
     const { reads } = this.#segments
     if (leaf === segment) {
       const blocks = await reads.find((search) =>
@@ -167,12 +168,12 @@ class KeyQuery {
     }))
   }
 
-  async #read(candidate: Candidate): Promise<void> {
+  async #read(candidate: CandidateBlock): Promise<void> {
     const { hits } = this
     const range = await candidate.range()
     if (range?.topic !== this.#query.topic) return
     for await (const records of this.#segments.reads.records(range)) {
-      // a record that has moved is in two of the searched segments
+      // Skip duplicates: a record that has moved is in two of the searched segments.
       const known = new Set(hits.map(({ position }) => position))
       for (const hit of hitsIn(records, range.from, this.#isHit)) if (!known.has(hit.position)) hits.push(hit)
       hits.sort((one, other) => other.physicalOffset - one.physicalOffset).splice(this.#query.countMax)
@@ -186,13 +187,13 @@ class KeyQuery {
     return hashes.subarray(0, count).includes(this.#hash)
   }
 
-  #isPromising({ firstStoredMs, lastStoredMs }: Period): boolean {
+  #mayHaveHits({ firstStoredMs, lastStoredMs }: Period): boolean {
     const { beginMs, countMax, endMs } = this.#query
     return firstStoredMs <= endMs && lastStoredMs >= (this.hits[countMax - 1]?.storedMs ?? beginMs)
   }
 
-  #isOpen(part: Leaf): boolean {
-    return !this.#searched.has(part.leaf.name) && this.#isPromising(part)
+  #needsSearch(part: SearchTarget): boolean {
+    return !this.#searched.has(part.leaf.name) && this.#mayHaveHits(part)
   }
 }
 

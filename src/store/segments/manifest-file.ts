@@ -1,15 +1,15 @@
 import { isDiskFull, MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
-import { replaceAloneSync } from '../../base/lone-file.ts'
-import { readWorn } from '../../base/twin.ts'
+import { replaceWithoutBackupSync } from '../../base/lone-file.ts'
+import { readOrEmptyIfDamaged } from '../../base/twin.ts'
 import { overwrite, overwriteSync } from './file-writes.ts'
 import type { Manifest } from './manifest.ts'
-import { sealJson, unsealJson } from './sealed-json.ts'
+import { decodeJsonFrame, encodeJsonFrame } from './sealed-json.ts'
 import { MANIFEST_FOLDER } from './segment-files.ts'
 
 const FILE_BYTES_MIN = 4096
 
-interface Version extends Manifest {
+interface VersionedManifest extends Manifest {
   readonly generation: number
 }
 
@@ -20,11 +20,11 @@ interface Version extends Manifest {
 export class ManifestFile {
   readonly dir: string
   readonly #disk: Disk
-  /** In the order of writing. The second copy is always intact and durable. */
+  /** Paths of the two copies, in the order of the next write. The second copy is always intact and durable. */
   #paths: readonly [string, string]
   #generation = 0
   /** Copies whose replacement has failed, perhaps after its rename. Only another replacement makes the name durable. */
-  readonly #doubted = new Set<string>()
+  readonly #failedReplacements = new Set<string>()
 
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
@@ -53,20 +53,22 @@ export class ManifestFile {
     )
   }
 
-  /** Returns the copies that differ from the last version. The next write begins with one of them. */
+  /** Returns the copies that differ from the current manifest. The next write begins with one of them. */
   findDamaged(): string[] {
     const damaged = this.#paths.filter((path) => this.#versionAt(path)?.generation !== this.#generation)
     if (damaged[0] === this.#paths[1]) this.#swap()
     return damaged
   }
 
-  /** A killed process may have left the newer copy in the page cache only. */
+  /**
+   * Syncs the manifest copy that `read` has found, because a killed process may have left it only in the page cache.
+   */
   syncFound(): void {
     overwriteSync(this.#disk, this.#paths[1], Buffer.alloc(0))
     this.#disk.syncDirSync(this.dir)
   }
 
-  /** After an error, a start finds this version or the one before. */
+  /** Writes both copies durably. After an error, a start finds this version or the previous one. */
   async write(manifest: Manifest): Promise<void> {
     for (const [path, content] of this.#writes(manifest)) await overwrite(this.#disk, path, content)
   }
@@ -75,27 +77,27 @@ export class ManifestFile {
     for (const [path, content] of this.#writes(manifest)) overwriteSync(this.#disk, path, content)
   }
 
-  /** Yields the writes in place. */
+  /** Yields the copies that the caller must overwrite in place, with their content. */
   *#writes(manifest: Manifest): Generator<[path: string, content: Buffer]> {
-    const content = sealJson({ ...manifest, generation: ++this.#generation })
+    const content = encodeJsonFrame({ ...manifest, generation: ++this.#generation })
     for (const path of this.#paths) {
       if (!this.#enlarge(path, content)) yield [path, content]
       this.#swap()
     }
   }
 
-  /** @returns whether it has replaced a copy that was missing or had little room left */
+  /** Replaces a missing or nearly full copy with a larger padded file. @returns whether it did */
   #enlarge(path: string, content: Buffer): boolean {
     const bytes = this.#disk.statSync(path)?.sizeBytes ?? 0
-    if (bytes >= 2 * content.length && !this.#doubted.has(path)) return false
+    if (bytes >= 2 * content.length && !this.#failedReplacements.has(path)) return false
     try {
       const padded = Buffer.alloc(Math.max(4 * content.length, FILE_BYTES_MIN), ' ')
       content.copy(padded)
-      replaceAloneSync(this.#disk, path, padded)
-      this.#doubted.delete(path)
+      replaceWithoutBackupSync(this.#disk, path, padded)
+      this.#failedReplacements.delete(path)
       return true
     } catch (error) {
-      this.#doubted.add(path)
+      this.#failedReplacements.add(path)
       if (!isDiskFull(error) || bytes < content.length) throw error
       return false
     }
@@ -105,7 +107,7 @@ export class ManifestFile {
     this.#paths = [this.#paths[1], this.#paths[0]]
   }
 
-  #versionAt(path: string): Version | undefined {
-    return unsealJson<Version>(readWorn(this.#disk, path))
+  #versionAt(path: string): VersionedManifest | undefined {
+    return decodeJsonFrame<VersionedManifest>(readOrEmptyIfDamaged(this.#disk, path))
   }
 }

@@ -1,8 +1,8 @@
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { partOf, type Run, type Segment } from './run.ts'
-import { DescribedSegment, type Directory, type IsDeleted } from './segment-directory.ts'
+import { type IsDeleted, type SegmentDirectory, SegmentFromDirectory } from './segment-directory.ts'
 
-/** Names the valid segments and runs of a store. */
+/** Lists the valid segments and runs of a store. */
 export interface Manifest {
   readonly segments: readonly ManifestEntry[]
   readonly starts: readonly QueueStart[]
@@ -16,41 +16,41 @@ export interface ManifestEntry {
   readonly name: string
   readonly bytes: number
   readonly directoryBytes: number
-  /** Ranges of the directory whose runs are valid as they were written. */
+  /** Index ranges, in the segment's directory, of the runs that are still valid in full. */
   readonly whole: readonly (readonly [firstIndex: number, endIndex: number])[]
-  /** What is left of other runs. */
+  /** The offset ranges that are still valid of partly dropped runs, with each run's directory index. */
   readonly parts: readonly (readonly [index: number, from: number, end: number])[]
-  /** See `Segment`. */
+  /** The segment's key in the bucket, once it is uploaded. */
   readonly object?: string | undefined
   readonly hasDeleted?: boolean | undefined
 }
 
-/** Hides the offsets before `offset`, as long as the log can have them. */
+/** A raised start offset of a queue. It hides the earlier offsets for as long as the log can have their records. */
 export interface QueueStart extends TopicQueue {
   readonly offset: number
-  /** No hidden record begins after this position. */
+  /** No record that this start offset hides begins after this log offset. */
   readonly lastPosition: number
 }
 
-/** Lists of runs never change, so a commit only visits the runs of the segments that it changes. */
-const entries = new WeakMap<readonly Run[], ManifestEntry>()
+/** Caches the manifest entry of each immutable run list, so that a commit only processes the changed segments. */
+const entryCache = new WeakMap<readonly Run[], ManifestEntry>()
 
 export function entryOf(segment: Segment, runs = segment.named, object = segment.object): ManifestEntry {
   const entry = runsEntryOf(segment, runs)
   return object === undefined ? entry : { ...entry, object, ...(segment.hasDeleted && { hasDeleted: true }) }
 }
 
-/** Returns a segment with the runs that an entry names. */
-export function segmentOf(entry: ManifestEntry, directory: Directory, isDeleted: IsDeleted): Segment {
-  const segment = new DescribedSegment(directory, entry.directoryBytes, isDeleted)
-  segment.named = namedRuns(segment.named, entry)
+/** Builds a segment from its directory, with the runs that its manifest entry lists as valid. */
+export function segmentOf(entry: ManifestEntry, directory: SegmentDirectory, isDeleted: IsDeleted): Segment {
+  const segment = new SegmentFromDirectory(directory, entry.directoryBytes, isDeleted)
+  segment.named = validRunsOf(segment.named, entry)
   segment.object = entry.object
   segment.hasDeleted = entry.hasDeleted === true
   return segment
 }
 
 function runsEntryOf({ bytes, layout, name }: Segment, runs: readonly Run[]): ManifestEntry {
-  const known = entries.get(runs)
+  const known = entryCache.get(runs)
   if (known) return known
   const whole: [number, number][] = []
   const parts: [number, number, number][] = []
@@ -61,12 +61,12 @@ function runsEntryOf({ bytes, layout, name }: Segment, runs: readonly Run[]): Ma
     else whole.push([index, index + 1])
   }
   const entry = { name, bytes, directoryBytes: layout.directoryBytes, whole, parts }
-  entries.set(runs, entry)
+  entryCache.set(runs, entry)
   return entry
 }
 
-/** Selects from all runs of a directory. */
-function namedRuns(written: readonly Run[], { parts, whole }: ManifestEntry): Run[] {
+/** Selects the runs, or parts of runs, that a manifest entry lists as valid. */
+function validRunsOf(written: readonly Run[], { parts, whole }: ManifestEntry): Run[] {
   return [
     ...whole.flatMap(([first, end]) => written.slice(first, end)),
     ...parts.flatMap(([index, from, end]) => partOf(written[index] as Run, from, end)),

@@ -3,7 +3,7 @@ import { SegmentTables } from './segment-tables.ts'
 import type { Segments } from './segments.ts'
 import { memberRun } from './volume.ts'
 
-/** The runs that a run of a volume stands for. */
+/** Expands a run of a volume into the runs of the member segments that it refers to. */
 export async function memberRunsOf({ damage, reads }: Segments, run: Run): Promise<Run[]> {
   const rows = await reads.find(() => new SegmentTables(run.segment, damage).timedRows(run))
   return rows

@@ -1,12 +1,12 @@
 import { MqError } from '../../base/errors.ts'
-import { WornDisk } from '../../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../../base/host/worn/worn-disk.ts'
 import type { Disk } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { messagesOf } from '../../protocol/batch/batch-messages.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import { HandlePool } from '../files/handle-pool.ts'
-import type { StorePlace } from '../store-settings.ts'
+import type { StoreDirs } from '../store-settings.ts'
 import { type Manifest, type ManifestEntry, segmentOf } from './manifest.ts'
 import { ManifestFile } from './manifest-file.ts'
 import { type Run, type Segment, TRACE_TOPIC } from './run.ts'
@@ -14,18 +14,18 @@ import { RunTable } from './run-table.ts'
 import { SegmentDamage } from './segment-damage.ts'
 import { segmentNamesIn } from './segment-files.ts'
 import { SegmentFolder } from './segment-folder.ts'
-import { type Search, SegmentPieces } from './segment-pieces.ts'
+import { type PieceSearch, SegmentPieces } from './segment-pieces.ts'
 import { indexPieces } from './segment-reads.ts'
-import { type SealedBlock, SegmentSearch } from './segment-search.ts'
+import { type SegmentBlock, SegmentSearch } from './segment-search.ts'
 
 const HANDLES_MAX = 64
 
 interface Options {
-  /** Default: all that the store's manifest names. */
+  /** The segments to read. Default: all that the store's manifest lists. */
   readonly entries?: readonly ManifestEntry[]
-  /** See `QueueInventory.deletedTopics`. */
+  /** Deleted topics, with the log end at their deletion. Their older runs are hidden. */
   readonly deletedTopics?: ReadonlyMap<string, number>
-  /** Where a segment is, if not in the store. */
+  /** Returns the path of a segment file, for segments outside the store's folders. */
   readonly pathOf?: (name: string) => string
 }
 
@@ -41,10 +41,10 @@ export class OfflineSegments {
   readonly #pieces: SegmentPieces
   readonly #search: SegmentSearch
 
-  /** @throws as `manifestIn` */
-  constructor(disk: Disk, place: StorePlace, options: Options = {}) {
+  /** Loads the directories of the segments. @throws MqError storeUnreadable if the manifest is lost */
+  constructor(disk: Disk, place: StoreDirs, options: Options = {}) {
     const { deletedTopics, entries = manifestIn(disk, place)?.segments ?? [], pathOf } = options
-    this.#handles = new HandlePool(new WornDisk(disk, SILENT_LOG), HANDLES_MAX)
+    this.#handles = new HandlePool(new LossTolerantDisk(disk, SILENT_LOG), HANDLES_MAX)
     const folder = new SegmentFolder({ disk, log: SILENT_LOG }, place, this.#handles, pathOf)
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedTopics?.get(topic) ?? -1))
     this.#pieces = new SegmentPieces(folder)
@@ -68,7 +68,7 @@ export class OfflineSegments {
     return queues.map((queue) => this.#messagesIn(this.#table.runsOf(queue), from, end))
   }
 
-  /** Whether a message is from an undecided run, and so can be aborted, open or a marker. */
+  /** Whether a message is from an undecided run, and so can be aborted, uncommitted or a transaction marker. */
   isUndecided(message: RecordScan): boolean {
     return message.queueOffset >= (this.#table.undecidedOf(message)[0]?.from ?? Number.POSITIVE_INFINITY)
   }
@@ -93,7 +93,7 @@ export class OfflineSegments {
   #segmentOf(folder: SegmentFolder, entry: ManifestEntry): Segment[] {
     try {
       const segment = segmentOf(entry, folder.directoryOf(entry).directory, this.#table.isDeleted)
-      // tools read only what this machine has
+      // Offline tools read only local segments, so list the remote ones separately.
       if (!folder.isRemote(entry)) return [segment]
       this.remote.push(segment)
       return []
@@ -109,7 +109,7 @@ export class OfflineSegments {
       for (const block of this.#blocksOf(run)) yield* messagesOfBlock(block, from, end)
   }
 
-  *#blocksOf(run: Run): Generator<SealedBlock> {
+  *#blocksOf(run: Run): Generator<SegmentBlock> {
     for (let { from } = run; from < run.end; ) {
       const block = this.#pieces.runSync(() => this.#search.block(run, from, run.end))
       yield block
@@ -119,22 +119,22 @@ export class OfflineSegments {
 }
 
 /**
- * @returns undefined if the store has never sorted
+ * Reads a store's segment manifest. @returns undefined if the store has never written segments
  * @throws MqError storeUnreadable if the manifest is lost
  */
-export function manifestIn(disk: Disk, place: StorePlace): Manifest | undefined {
+export function manifestIn(disk: Disk, place: StoreDirs): Manifest | undefined {
   const file = new ManifestFile(disk, place.rootDir)
   const manifest = file.read()
   if (!manifest && segmentNamesIn(disk, place).size > 0) throw file.lostError()
   return manifest
 }
 
-function* isIndexIntact(segment: Segment): Search<boolean> {
+function* isIndexIntact(segment: Segment): PieceSearch<boolean> {
   for (const piece of indexPieces(segment)) if (!(yield piece)) return false
   return true
 }
 
-function* messagesOfBlock(block: SealedBlock, from: number, end: number): Generator<RecordScan> {
+function* messagesOfBlock(block: SegmentBlock, from: number, end: number): Generator<RecordScan> {
   const message = new RecordScan()
   for (const record of recordsIn(block.records))
     for (const bytes of messagesOf(record)) {

@@ -1,34 +1,34 @@
 import type { Segment } from './run.ts'
 
-/** A part of a segment that has its own checksum. */
+/** A part of a segment that has its own checksum: a block of records, or a page of a table. */
 export interface Piece {
   readonly segment: Segment
   readonly kind: 'page' | 'block'
   readonly at: number
   readonly bytes: number
-  /** Whether a search has another piece with the same content. */
+  /** Whether the segment has a second copy of this piece, which a search can use if this one is damaged. */
   readonly hasCopy?: boolean
-  /** The adjacent pieces that a request to the bucket should get, with this one. */
+  /** Returns this piece and the adjacent ones that should be fetched from the bucket in the same request. */
   readonly group?: (() => Piece[]) | undefined
   isIntact(content: Buffer): boolean
 }
 
-/** Stands for the content of a damaged piece. */
+/** Sentinel that stands for the content of a damaged piece. */
 export const DAMAGED: Buffer = Buffer.alloc(0)
-/** A disk or a network can return wrong bytes once. */
-export const ATTEMPTS = 2
-/** What a cached piece costs besides its content. */
+/** Number of reads before a piece counts as damaged, because a disk or a network can return wrong bytes once. */
+export const READ_ATTEMPTS = 2
+/** Memory overhead of a cached piece besides its content. */
 const ENTRY_BYTES = 256
 
 export function keyOf({ at, segment }: Piece): string {
   return `${segment.name} ${at}`
 }
 
-/** Evicts the least recently used pieces, but never the newest one. Memory that pieces share counts until the last one goes. */
+/** LRU cache of segment pieces that never evicts the newest one. Shared buffers count until their last piece goes. */
 export class PieceCache {
   readonly #bytesMax: number
   readonly #pieces = new Map<string, Buffer>()
-  readonly #sharers = new Map<ArrayBufferLike, number>()
+  readonly #referenceCounts = new Map<ArrayBufferLike, number>()
   #bytes = 0
 
   constructor(bytesMax: number) {
@@ -65,10 +65,10 @@ export class PieceCache {
   }
 
   #count({ buffer }: Buffer, step: 1 | -1): void {
-    const before = this.#sharers.get(buffer) ?? 0
+    const before = this.#referenceCounts.get(buffer) ?? 0
     const after = before + step
-    if (after > 0) this.#sharers.set(buffer, after)
-    else this.#sharers.delete(buffer)
+    if (after > 0) this.#referenceCounts.set(buffer, after)
+    else this.#referenceCounts.delete(buffer)
     this.#bytes += step * (ENTRY_BYTES + (before === 0 || after === 0 ? buffer.byteLength : 0))
   }
 }

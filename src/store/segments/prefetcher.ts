@@ -5,16 +5,16 @@ import { REMOTE_BYTES_MAX, type RemotePieces } from './remote-pieces.ts'
 import type { BlockRow } from './segment-format.ts'
 
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024
-const GROWTH = 4
-/** The cache has the window that a reader is in, the next one, and blocks that it has read since these were loaded. */
-const WINDOWS = 3
-/** Further connections stay free for readers that wait. */
+const WINDOW_GROWTH_FACTOR = 4
+/** Prefetch windows that the cache must hold per reader: the current one, the next, and the blocks read since. */
+const WINDOWS_PER_READER = 3
+/** No prefetch starts above this many running requests, so that connections stay free for waiting readers. */
 const REQUESTS_MAX = 32
 const READERS_PER_QUEUE = 8
 const IDLE_MS = 10_000
 
 /** The next blocks of a queue that are in the bucket, and the offset after them. */
-export interface Window {
+export interface PrefetchWindow {
   readonly pieces: Piece[]
   end: number
 }
@@ -22,24 +22,24 @@ export interface Window {
 interface Parts {
   readonly clock: Clock
   readonly remote: RemotePieces
-  readonly windowAt: (queue: TopicQueue, from: number, bytesMax: number) => Promise<Window>
+  readonly windowAt: (queue: TopicQueue, from: number, bytesMax: number) => Promise<PrefetchWindow>
 }
 
 interface Reader {
-  /** The offsets from its last block to the end of its last window. */
+  /** The reader's queue offsets: from its last read block (`from`) to the end of its last prefetched window (`end`). */
   from: number
   end: number
-  /** The offset at which the next window is loaded. */
+  /** When the reader reaches this queue offset, the next window is prefetched. */
   due: number
   bytes: number
   readMs: number
 }
 
-/** Loads blocks from the bucket ahead of those who read a queue in order. Single lookups load nothing more. */
+/** Prefetches blocks from the bucket for readers that read a queue in order. Single lookups prefetch nothing. */
 export class Prefetcher {
   readonly #parts: Parts
   readonly #readers = new Map<string, Reader[]>()
-  /** The readers that have a window. They share the cache. */
+  /** The readers that have a prefetch window. The cache is divided among them. */
   readonly #active = new Set<Reader>()
   #prunedMs = 0
 
@@ -48,7 +48,7 @@ export class Prefetcher {
   }
 
   /** Called before each read of a block. */
-  reading(queue: TopicQueue, row: BlockRow): void {
+  onBlockRead(queue: TopicQueue, row: BlockRow): void {
     const { clock, remote } = this.#parts
     const nowMs = clock.monoMs()
     if (nowMs - this.#prunedMs > IDLE_MS) this.#prune(nowMs)
@@ -59,11 +59,11 @@ export class Prefetcher {
     if (row.from < reader.due || remote.requestCount >= REQUESTS_MAX) return
     this.#active.add(reader)
     reader.bytes = Math.min(
-      reader.bytes * GROWTH,
+      reader.bytes * WINDOW_GROWTH_FACTOR,
       WINDOW_BYTES_MAX,
-      REMOTE_BYTES_MAX / WINDOWS / this.#active.size,
+      REMOTE_BYTES_MAX / WINDOWS_PER_READER / this.#active.size,
     )
-    // the reader meets any error when it gets there
+    // Ignore prefetch errors: the reader gets the same error when it reaches that block.
     if (reader.bytes >= row.bytes) void Promise.allSettled([this.#load(queue, reader)])
   }
 
@@ -82,7 +82,7 @@ export class Prefetcher {
 
   #readerAt(key: string, { bytes, end, from }: BlockRow): Reader {
     const readers = this.#readers.get(key) ?? []
-    // dropped records can leave a gap between two blocks
+    // Allow one block of distance, because dropped records can leave a gap between two blocks.
     const known = readers.find((each) => from >= each.from && from <= each.end + (end - from))
     if (known) return known
     const reader = { from, end, due: end, bytes, readMs: 0 }

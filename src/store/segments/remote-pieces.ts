@@ -1,21 +1,21 @@
 import { MqError } from '../../base/errors.ts'
-import { ATTEMPTS, DAMAGED, keyOf, type Piece, PieceCache } from './piece-cache.ts'
+import { DAMAGED, keyOf, type Piece, PieceCache, READ_ATTEMPTS } from './piece-cache.ts'
 import type { Tier } from './tier.ts'
 
 export const REMOTE_BYTES_MAX = 32 * 1024 * 1024
 const PAGES_BYTES_MAX = 8 * 1024 * 1024
 const REQUEST_BYTES = 1024 * 1024
 
-export type ObjectReader = Pick<Tier, 'noteRead' | 'read'>
+export type ObjectReader = Pick<Tier, 'reportRead' | 'read'>
 
-/** Loads pieces from the bucket. Damage there is an error, so no reader skips what an operator can still put back. */
+/** Loads segment pieces from the bucket. Damage there throws instead of being skipped: an operator can restore it. */
 export class RemotePieces {
-  /** Requests under way. */
+  /** Number of bucket requests under way. */
   requestCount = 0
   readonly #reader: () => ObjectReader | undefined
-  /** Apart from those of local segments, whose readers must not wait for a backlog. */
+  /** Separate from the caches for local segments, so that reading a remote backlog does not slow down local readers. */
   readonly #caches = { page: new PieceCache(PAGES_BYTES_MAX), block: new PieceCache(REMOTE_BYTES_MAX) }
-  readonly #loading = new Map<string, Promise<Loaded>>()
+  readonly #loading = new Map<string, Promise<LoadedPieces>>()
 
   constructor(reader: () => ObjectReader | undefined) {
     this.#reader = reader
@@ -25,39 +25,39 @@ export class RemotePieces {
     return this.#caches[piece.kind].get(keyOf(piece))
   }
 
-  /** @throws MqError busy */
+  /** Loads one piece from the bucket. @throws MqError busy if it is missing, damaged or unreachable */
   async load(piece: Piece): Promise<Buffer> {
     const key = keyOf(piece)
-    let loaded: Loaded
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    let loaded: LoadedPieces
+    for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
       loaded = await (this.#loading.get(key) ?? this.#request((attempt === 0 && piece.group?.()) || [piece]))
       const content = loaded?.get(key)
       if (content) return content
     }
     const { object = '' } = piece.segment
     const fault = loaded ? `is damaged at byte ${piece.at}` : 'is missing'
-    this.#reader()?.noteRead(object, piece.at, fault)
+    this.#reader()?.reportRead(object, piece.at, fault)
     if (!loaded || !piece.hasCopy)
       throw new MqError('busy', `${object} in the bucket ${fault}; see ternmq doctor`)
     this.#caches.page.set(key, DAMAGED)
     return DAMAGED
   }
 
-  /** Begins to load pieces, adjacent ones together. A reader meets any error when it gets there. */
+  /** Starts loading pieces, adjacent ones in one request. Errors surface when a reader needs the piece. */
   prefetch(pieces: readonly Piece[]): void {
     const groups: Piece[][] = []
     for (const piece of pieces) {
       const key = keyOf(piece)
       if (this.#caches[piece.kind].has(key) || this.#loading.has(key)) continue
       const group = groups.at(-1)
-      if (group && isAfter(piece, group.at(-1)) && piece.at - (group[0] as Piece).at < REQUEST_BYTES)
+      if (group && directlyFollows(piece, group.at(-1)) && piece.at - (group[0] as Piece).at < REQUEST_BYTES)
         group.push(piece)
       else groups.push([piece])
     }
     void Promise.allSettled(groups.map((group) => this.#request(group)))
   }
 
-  #request(pieces: readonly Piece[]): Promise<Loaded> {
+  #request(pieces: readonly Piece[]): Promise<LoadedPieces> {
     const keys = pieces.map(keyOf)
     this.requestCount++
     const loading = this.#read(pieces).finally(() => {
@@ -68,7 +68,7 @@ export class RemotePieces {
     return loading
   }
 
-  async #read(pieces: readonly Piece[]): Promise<Loaded> {
+  async #read(pieces: readonly Piece[]): Promise<LoadedPieces> {
     const [{ at, segment }, last] = [pieces[0] as Piece, pieces.at(-1) as Piece]
     const [reader, { object }] = [this.#reader(), segment]
     if (!reader || object === undefined)
@@ -81,15 +81,15 @@ export class RemotePieces {
       if (part.length < piece.bytes || !piece.isIntact(part)) continue
       intact.set(keyOf(piece), part)
       this.#caches[piece.kind].set(keyOf(piece), part)
-      reader.noteRead(object, piece.at)
+      reader.reportRead(object, piece.at)
     }
     return intact
   }
 }
 
-/** The intact pieces of a response. Undefined if the object is missing. */
-type Loaded = ReadonlyMap<string, Buffer> | undefined
+/** The intact pieces of a bucket response, by cache key. Undefined if the object is missing. */
+type LoadedPieces = ReadonlyMap<string, Buffer> | undefined
 
-export function isAfter(piece: Piece, before: Piece | undefined): boolean {
+export function directlyFollows(piece: Piece, before: Piece | undefined): boolean {
   return piece.segment === before?.segment && piece.at === before.at + before.bytes
 }

@@ -1,17 +1,17 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { File, Logger, Random } from '../../base/host.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import { writeFully } from './file-writes.ts'
 import { entryOf, type ManifestEntry, segmentOf } from './manifest.ts'
 import type { ObjectReader } from './remote-pieces.ts'
 import type { Segment } from './run.ts'
 import type { RunTable } from './run-table.ts'
 import type { SegmentDamage } from './segment-damage.ts'
-import type { Directory } from './segment-directory.ts'
+import type { SegmentDirectory } from './segment-directory.ts'
 import type { SegmentFolder } from './segment-folder.ts'
 
 const CHUNK_BYTES = 4 * 1024 * 1024
-const STREAMS = 4
+const CONCURRENT_DOWNLOADS = 4
 
 interface Parts {
   readonly random: Random
@@ -35,10 +35,10 @@ export class RemoteSegments {
     return this.#parts.folder.pathOf(name)
   }
 
-  /** Returns a segment of the bucket, for a commit after `sync`. */
-  async take(
+  /** Saves the directory of a segment in the bucket locally, and returns the segment. Commit it after `sync`. */
+  async importSegment(
     entry: ManifestEntry,
-    { directory, sealed }: { directory: Directory; sealed: Buffer },
+    { directory, sealed }: { directory: SegmentDirectory; sealed: Buffer },
   ): Promise<Segment> {
     const { folder, prepare, table } = this.#parts
     prepare()
@@ -52,8 +52,10 @@ export class RemoteSegments {
     return this.#parts.folder.syncNames()
   }
 
-  /** Writes the second copy of a directory. A full disk must still be able to evict, so a failure is left to the scrubber. */
-  protect(segment: Segment): void {
+  /**
+   * Writes a second local copy of a segment's directory. Failures are left to the scrubber, so a full disk can evict.
+   */
+  backUpDirectory(segment: Segment): void {
     try {
       if (segment.named.length > 0) this.#parts.folder.copyDirectory(entryOf(segment))
     } catch (error) {
@@ -64,7 +66,7 @@ export class RemoteSegments {
     }
   }
 
-  /** The bucket replaces a damaged file, if it has the segment. */
+  /** Deletes a damaged local segment file if the bucket has the segment, so that reads use the bucket instead. */
   dropDamaged(segment: Segment): void {
     const { log } = this.#parts
     if (segment.object === undefined || segment.isRemote || segment.named.length === 0) return
@@ -74,12 +76,12 @@ export class RemoteSegments {
     )
   }
 
-  /** Gives a remote segment its file again, for a job that reads all of it. Each read checks the content. */
+  /** Downloads a remote segment for a job that reads all of it. The content is verified later, by each read. */
   async download(segment: Segment, reader: ObjectReader): Promise<void> {
     const { bytes, logEnd, name, object = '' } = segment
-    await this.withDraft(logEnd, async (draft) => {
+    await this.withTemporaryFile(logEnd, async (draft) => {
       const places = Array.from({ length: Math.ceil(bytes / CHUNK_BYTES) }, (_, index) => index * CHUNK_BYTES)
-      await sideBySide(places, STREAMS, async (at) => {
+      await mapConcurrently(places, CONCURRENT_DOWNLOADS, async (at) => {
         const chunk = await reader.read(object, { at, bytes: Math.min(CHUNK_BYTES, bytes - at) })
         if (!chunk) throw new MqError('busy', `${object} in the bucket is missing; see ternmq doctor`)
         await writeFully(draft.file, chunk, at)
@@ -89,8 +91,8 @@ export class RemoteSegments {
     segment.isRemote = false
   }
 
-  /** Lends a new file. A start deletes it if this call cannot. */
-  async withDraft<Result>(
+  /** Runs `use` with a temporary segment file, then deletes the file. If that fails, the next start deletes it. */
+  async withTemporaryFile<Result>(
     logEnd: number,
     use: (draft: { name: string; file: File }) => Promise<Result>,
   ): Promise<Result> {
@@ -104,10 +106,10 @@ export class RemoteSegments {
     }
   }
 
-  /** Deletes the file of a segment that has an `object`. */
+  /** Deletes the local file of a segment that was uploaded to the bucket. */
   async evict(segment: Segment): Promise<void> {
     const { damage, folder } = this.#parts
-    this.protect(segment)
+    this.backUpDirectory(segment)
     segment.isRemote = true
     damage.forget(segment)
     await folder.evict(segment.name)

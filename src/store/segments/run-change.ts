@@ -6,23 +6,23 @@ import { partOf, type QueueRange, type Run, runIndexFrom, type Segment } from '.
 import type { RunTable, SealedQueue } from './run-table.ts'
 
 export interface SegmentChange {
-  /** Each of their runs replaces what older runs have in its range. Only a segment of the bucket replaces such a one. */
+  /** New segments. Their runs replace older runs in the same range; only an uploaded one replaces an uploaded one. */
   readonly add?: readonly Segment[]
-  /** Applied before `add`. The log serves these offsets again if it has them, and no later run is left. */
+  /** Ranges to drop, before `add`. The log serves these offsets again if it has them and no later run is left. */
   readonly drop?: readonly QueueRange[]
   readonly dropSegments?: readonly Segment[]
-  /** The keys of segments that the bucket now has as history. */
+  /** The bucket keys of segments that have now been uploaded. */
   readonly objects?: ReadonlyMap<Segment, string>
   /** Raises the first offsets of queues, in segments and in the log. */
   readonly starts?: readonly (TopicQueue & { readonly offset: number })[]
-  /** The log is cut here. Drops the segments that depend on the rest. */
+  /** Log offset at which the log is truncated. Segments that depend on the log after it are dropped. */
   readonly cutAt?: number
   readonly expiredEnd?: number
-  /** Merged with the earlier ones. */
+  /** Key-value notes for the manifest, merged with the existing ones. */
   readonly notes?: Readonly<Record<string, string>>
 }
 
-/** Computes the runs after a change. The table stays as it is until the change is durable. */
+/** Computes the runs after a change of the segments. The `RunTable` is unchanged until the change is durable. */
 export class RunChange {
   readonly #table: RunTable
   readonly #queues = new Map<string, SealedQueue>()
@@ -35,37 +35,39 @@ export class RunChange {
     this.#table = table
   }
 
-  /** Drops the starts and the deleted topics that the log has left behind. No cut of the log undoes such a deletion. */
+  /**
+   * Drops the raised starts and deleted topics from before the log start. No log truncation can undo such a deletion.
+   */
   *forgetBefore(logStart: number): Steps {
     const table = this.#table
     for (const queue of table.queues()) {
       const { start, topic } = queue
       if (start) this.#starts.add(start)
       if (table.isHidden(queue) && !table.isDeleted({ topic, lastPosition: logStart }))
-        this.#clear(this.#edit(queue))
-      else if (start && start.lastPosition < logStart) this.#setStart(this.#edit(queue), undefined)
+        this.#clear(this.#editableQueue(queue))
+      else if (start && start.lastPosition < logStart) this.#setStart(this.#editableQueue(queue), undefined)
       yield
     }
   }
 
-  *take(
+  *stage(
     { add = [], cutAt, drop = [], dropSegments = [], objects = new Map() }: SegmentChange,
     starts: readonly QueueStart[],
   ): Steps {
     this.#objects = objects
     const cutOff = this.#table.segments.filter(({ logEnd }) => cutAt !== undefined && logEnd > cutAt)
     for (const ranges of [...[...dropSegments, ...cutOff].map(({ named }) => named), drop]) {
-      for (const range of ranges) yield this.#replace(this.#edit(range), range, [])
+      for (const range of ranges) yield this.#replace(this.#editableQueue(range), range, [])
     }
     for (const segment of add) {
       this.#changed.set(segment, new Set())
       for (const run of segment.named) yield this.#add(run)
     }
-    for (const start of starts) yield this.#raise(start)
+    for (const start of starts) yield this.#raiseStart(start)
     if (cutAt === undefined) return
     for (const start of [...this.#starts])
       if (start.lastPosition >= cutAt)
-        this.#setStart(this.#edit(start), { ...start, lastPosition: cutAt - 1 })
+        this.#setStart(this.#editableQueue(start), { ...start, lastPosition: cutAt - 1 })
   }
 
   *result(): Steps<Pick<Manifest, 'segments' | 'starts'>> {
@@ -81,7 +83,7 @@ export class RunChange {
     }
   }
 
-  /** @returns the segments that have no run left */
+  /** Applies the change to the `RunTable`. @returns the segments that have no run left */
   apply(): Segment[] {
     for (const [segment, object] of this.#objects) segment.object = object
     this.#table.update(this.#segments, this.#queues.values())
@@ -92,11 +94,11 @@ export class RunChange {
     const queue = this.#editFor(run)
     run.segment.hasDeleted ||= !queue
     if (!queue) return
-    for (const { end, from } of replacedBy(run, queue.runs))
+    for (const { end, from } of rangesReplacedBy(run, queue.runs))
       this.#replace(queue, { from, end }, partOf(run, Math.max(queue.start?.offset ?? 0, from), end))
   }
 
-  #raise(start: QueueStart): void {
+  #raiseStart(start: QueueStart): void {
     const queue = this.#editFor(start)
     if (!queue || start.offset <= (queue.start?.offset ?? 0)) return
     const run = queue.runs[runIndexFrom(queue.runs, start.offset - 1)]
@@ -105,9 +107,9 @@ export class RunChange {
     this.#setStart(queue, { ...start, lastPosition })
   }
 
-  /** A queue never mixes a deleted topic with its successor. The successor has priority. */
+  /** Returns the queue to edit. A deleted topic's runs never mix with those of a recreated one, which has priority. */
   #editFor(added: Run | QueueStart): SealedQueue | undefined {
-    const queue = this.#edit(added)
+    const queue = this.#editableQueue(added)
     const isHidden = this.#table.isHidden(queue)
     if (this.#table.isDeleted(added))
       return isHidden || (queue.runs.length === 0 && !queue.start) ? queue : undefined
@@ -115,11 +117,11 @@ export class RunChange {
     return queue
   }
 
-  #edit({ queueId, topic }: TopicQueue): SealedQueue {
+  #editableQueue({ queueId, topic }: TopicQueue): SealedQueue {
     const key = `${queueId} ${topic}`
     const edited = this.#queues.get(key)
     if (edited) return edited
-    const named = this.#table.named({ topic, queueId })
+    const named = this.#table.findIncludingDeleted({ topic, queueId })
     const queue = { topic, queueId, runs: [...(named?.runs ?? [])], start: named?.start }
     this.#queues.set(key, queue)
     return queue
@@ -157,8 +159,8 @@ export class RunChange {
   }
 }
 
-/** Other replicas rely on the runs in the bucket. A run that only this machine has must not displace them. */
-function replacedBy(run: Run, older: readonly Run[]): readonly Range[] {
+/** The offsets that a new run replaces. A local-only run must not displace uploaded runs, on which replicas rely. */
+function rangesReplacedBy(run: Run, older: readonly Run[]): readonly Range[] {
   if (run.segment.object !== undefined) return [run]
   const near = older.slice(runIndexFrom(older, run.from), runIndexFrom(older, run.end) + 1)
   const shared = near.filter(({ segment }) => segment.object !== undefined)

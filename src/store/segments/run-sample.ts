@@ -1,23 +1,23 @@
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { Run } from './run.ts'
 import type { BlockRow } from './segment-format.ts'
-import type { Search } from './segment-pieces.ts'
+import type { PieceSearch } from './segment-pieces.ts'
 import { blockPiece, type SegmentTables } from './segment-tables.ts'
 
 const SAMPLE_COUNT = 64
 
-/** Its multiples vary the distance between samples, so that no regular pattern of messages matches them. */
+/** Multiples of this vary the distance between samples, so that no regular message pattern can bias the sample. */
 const GOLDEN_RATIO = 0.618_033_988_75
 
-/** Records that each stand for the same share of a run's bytes. */
+/** A sample of a run's records, in which each record represents the same share of the run's bytes. */
 export interface RunSample {
   /** Size of the run's blocks. */
   readonly bytes: number
-  /** A large record can occur several times. Damaged blocks have none. */
+  /** Queue offsets of the sampled records. A large record can occur several times; damaged blocks are left out. */
   readonly offsets: readonly number[]
 }
 
-export function* sampleOf(tables: SegmentTables, run: Run): Search<RunSample> {
+export function* sampleOf(tables: SegmentTables, run: Run): PieceSearch<RunSample> {
   const rows = yield* rowsOf(tables, run)
   if (!rows) return { bytes: run.bytes, offsets: [] }
   const bytes = rows.reduce((sum, row) => sum + row.bytes, 0)
@@ -37,8 +37,8 @@ export function* sampleOf(tables: SegmentTables, run: Run): Search<RunSample> {
   return { bytes, offsets }
 }
 
-/** @returns undefined if the table is damaged, or its segment was dropped */
-function* rowsOf(tables: SegmentTables, run: Run): Search<BlockRow[] | undefined> {
+/** The block table rows of a run; undefined if the table is damaged or the segment was dropped. */
+function* rowsOf(tables: SegmentTables, run: Run): PieceSearch<BlockRow[] | undefined> {
   if (run.segment.named.length === 0) return undefined
   const rows: BlockRow[] = []
   for (let block = run.firstBlock; block < run.endBlock; block++) {

@@ -3,9 +3,9 @@ import type { QueueStart } from './manifest.ts'
 import { isUndecided, type Run, type Segment } from './run.ts'
 import type { IsDeleted } from './segment-directory.ts'
 
-/** What the manifest has of a queue. A deletion of the topic hides all of it. */
+/** A queue's runs and raised start offset in the manifest. Deleting the topic hides both. */
 export interface SealedQueue extends TopicQueue {
-  /** Ascending and disjoint. */
+  /** The queue's runs, ascending by offset and without overlaps. */
   readonly runs: Run[]
   start: QueueStart | undefined
 }
@@ -17,20 +17,21 @@ export class RunTable {
   segments: readonly Segment[] = []
   readonly topics = new Map<string, Map<number, SealedQueue>>()
   readonly isDeleted: IsDeleted
-  /** A change of a queue replaces its list of runs. */
+  /** Caches the undecided runs of each run list. A change of a queue replaces its list, and so its cache entry. */
   readonly #undecided = new WeakMap<readonly Run[], readonly Run[]>()
 
   constructor(isDeleted: IsDeleted) {
     this.isDeleted = isDeleted
   }
 
-  /** Replaces everything. */
+  /** Replaces the whole table with these segments and raised start offsets. */
   fill(segments: readonly Segment[], starts: readonly QueueStart[]): void {
     for (const segment of this.segments) segment.named = []
     this.segments = segments
     this.topics.clear()
     const queueOf = ({ queueId, topic }: TopicQueue): SealedQueue =>
-      this.named({ topic, queueId }) ?? this.#set({ topic, queueId, runs: [], start: undefined })
+      this.findIncludingDeleted({ topic, queueId }) ??
+      this.#set({ topic, queueId, runs: [], start: undefined })
     for (const { named } of segments) for (const run of named) queueOf(run).runs.push(run)
     for (const start of starts) queueOf(start).start = start
     for (const { runs } of this.queues()) runs.sort((one, other) => one.from - other.from)
@@ -47,18 +48,18 @@ export class RunTable {
     }
   }
 
-  /** Also those of deleted topics. */
+  /** Yields all queues, including those of deleted topics. */
   *queues(): Generator<SealedQueue> {
     for (const queues of this.topics.values()) yield* queues.values()
   }
 
-  /** Also finds a queue of a deleted topic. */
-  named(queue: TopicQueue): SealedQueue | undefined {
+  /** Looks up a queue, even if its topic was deleted. */
+  findIncludingDeleted(queue: TopicQueue): SealedQueue | undefined {
     return this.topics.size === 0 ? undefined : this.topics.get(queue.topic)?.get(queue.queueId)
   }
 
-  visible(queue: TopicQueue): SealedQueue | undefined {
-    const named = this.named(queue)
+  findLive(queue: TopicQueue): SealedQueue | undefined {
+    const named = this.findIncludingDeleted(queue)
     return named && !this.isHidden(named) ? named : undefined
   }
 
@@ -68,7 +69,7 @@ export class RunTable {
   }
 
   runsOf(queue: TopicQueue): readonly Run[] {
-    return this.visible(queue)?.runs ?? NO_RUNS
+    return this.findLive(queue)?.runs ?? NO_RUNS
   }
 
   undecidedOf(queue: TopicQueue): readonly Run[] {

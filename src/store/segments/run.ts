@@ -15,22 +15,22 @@ export function overlap(one: QueueRange, other: QueueRange): boolean {
   )
 }
 
-/** A run as the directory of its file describes it. Offsets without a record are gaps. */
+/** A run as its segment's directory describes it. Offsets without a record are gaps. */
 export interface WrittenRun extends QueueRange {
-  /** Size of its records; 0 if it has none. */
+  /** Total size of the run's records; 0 if it has none. */
   readonly bytes: number
-  /** Log positions of its first and last message. Without records: the position before `logEnd`. */
+  /** Log offsets of the run's first and last message. For a run without records, both are `logEnd - 1`. */
   readonly firstPosition: number
   readonly lastPosition: number
   readonly firstStoredMs: number
   readonly lastStoredMs: number
-  /** No time that a producer has set is further ahead of its store time. */
+  /** Maximum amount by which a producer timestamp in the run is ahead of its record's store time. */
   readonly aheadMs: number
-  /** No time that a producer has set is later. Infinity if a program before 0.13.0 has written some of its records. */
+  /** Latest producer timestamp in the run. Infinity if a release before 0.13.0 has written some of its records. */
   readonly latestMs: number
-  /** Belongs to the writer. */
+  /** A tag that the run's writer has chosen, such as `UNDECIDED`; usually empty. */
   readonly note: string
-  /** Its rows in the block table. */
+  /** The run's rows in the segment's block table are `[firstBlock, endBlock)`. */
   readonly firstBlock: number
   readonly endBlock: number
 }
@@ -38,15 +38,15 @@ export interface WrittenRun extends QueueRange {
 /** The records of one queue in one segment. */
 export interface Run extends WrittenRun {
   readonly segment: Segment
-  /** Its place in the directory. */
+  /** Index of the run in its segment's directory. */
   readonly index: number
-  /** Whether only a part is left. Then `bytes` is an estimate, and positions and times are bounds. */
+  /** Whether only a part of the run is still valid. Then `bytes` is an estimate, and positions and times are bounds. */
   readonly isCut: boolean
 }
 
 /**
- * The note of a run that has its records as the log had them, with markers and aborted records. A queue has such runs
- * from its first open transaction on, until `ReclaimStep.decide` replaces them.
+ * The `note` of a run that still has transaction markers and aborted records, as the log had them. A queue has such
+ * runs from its first open transaction on, until `ReclaimStep.decide` replaces them.
  */
 export const UNDECIDED = 'undecided'
 
@@ -54,38 +54,38 @@ export function isUndecided({ note }: Pick<Run, 'note'>): boolean {
   return note === UNDECIDED
 }
 
-/** An immutable file with runs. */
+/** An immutable file with log records sorted by queue, as one run per queue. */
 export interface Segment {
   readonly name: string
   /** Size of the file. */
   readonly bytes: number
-  /** Size of the records that were written, or that its members have. */
+  /** Total size of the records written to the segment or, for a volume, to its members. */
   readonly recordBytes: number
-  /** Its content depends on the log before this position. */
+  /** The segment's content was derived from the log before this offset. */
   readonly logEnd: number
-  /** Belongs to the writer. */
+  /** A label that the segment's writer has chosen, such as the retention class of its records. */
   readonly label: string
   readonly layout: SegmentLayout
   /** Unsigned CRC-32 of the file, if this process has written it. */
   readonly writtenCrc?: number | undefined
-  /** Set for a volume. */
+  /** For a volume, the segments in the bucket that it indexes; undefined for an ordinary segment. */
   readonly members: readonly Segment[] | undefined
-  /** Its key in the bucket, once the manifest there has it as history. */
+  /** The segment's key in the bucket, once it is uploaded and listed in the bucket's manifest. */
   object: string | undefined
-  /** Whether it has replaced history, so that the next manifest of the bucket must have it. */
+  /** Whether the segment replaces an uploaded one, so that the bucket's next manifest must list it. */
   isSuccessor?: boolean
-  /** Whether only the bucket has it. */
+  /** Whether the segment is only in the bucket, without a local file. */
   isRemote: boolean
-  /** Whether it has records of a topic whose deletion may be forgotten. */
+  /** Whether the segment's file has records of a deleted topic, whose deletion may be forgotten by now. */
   hasDeleted: boolean
-  /** The runs that the manifest names, in the order of the directory. Set by `RunTable`. */
+  /** The runs that the manifest lists as valid, in the order of the directory. Set by `RunTable`. */
   named: readonly Run[]
-  /** Those of them whose topic was not deleted. */
+  /** The valid runs, without those of deleted topics. */
   readonly runs: readonly Run[]
 }
 
-/** What a volume knows of one of its segments. */
-export type Member = Pick<Segment, 'bytes' | 'layout' | 'logEnd' | 'name' | 'object'>
+/** What a volume stores about one of the segments that it indexes. */
+export type VolumeMember = Pick<Segment, 'bytes' | 'layout' | 'logEnd' | 'name' | 'object'>
 
 /** Returns the part of a run within `[from, end)`, if there is one. */
 export function partOf(run: Run, from: number, end: number): Run[] {
@@ -101,5 +101,5 @@ export function runIndexFrom(runs: readonly Run[], offset: number): number {
   return firstIndex(0, runs.length, (index) => (runs[index] as Run).end > offset)
 }
 
-/** Its runs have no ConsumeQueue. */
+/** The system topic of traces. Its runs exist only in segments, without a ConsumeQueue. */
 export const TRACE_TOPIC = 'rmq_sys_TRACES'

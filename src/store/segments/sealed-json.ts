@@ -1,12 +1,12 @@
-// int32 magic, int32 length, JSON, int32 CRC-32 of all that, int32 length. It can be read from either end.
+// Frame: int32 magic, int32 length, JSON, int32 CRC-32 of all that, int32 length. Readable from either end.
 import { bulkCrc } from '../files/bulk-crc.ts'
 
-/** `TSG1` */
+/** The magic number of the frame: `TSG1` in ASCII. */
 const MAGIC = 0x54534731
 const HEAD_BYTES = 8
 const TAIL_BYTES = 8
 
-export function sealJson(value: unknown): Buffer {
+export function encodeJsonFrame(value: unknown): Buffer {
   const json = JSON.stringify(value)
   const length = Buffer.byteLength(json)
   const end = HEAD_BYTES + length
@@ -19,13 +19,13 @@ export function sealJson(value: unknown): Buffer {
   return sealed
 }
 
-/** Size of a sealed value. @param length begins with one of its two lengths */
-export function sealedBytes(length: Buffer): number {
+/** Total size of a frame. `length` must begin with one of the frame's two length fields. */
+export function frameBytes(length: Buffer): number {
   return HEAD_BYTES + length.readUInt32BE(0) + TAIL_BYTES
 }
 
-/** Whether the bytes begin with an intact value. */
-export function isSealed(sealed: Buffer): boolean {
+/** Whether the bytes begin with an intact JSON frame. */
+export function isIntactFrame(sealed: Buffer): boolean {
   if (sealed.length < HEAD_BYTES || sealed.readInt32BE(0) !== MAGIC) return false
   const length = sealed.readUInt32BE(4)
   const end = HEAD_BYTES + length
@@ -33,8 +33,8 @@ export function isSealed(sealed: Buffer): boolean {
   return sealed.readInt32BE(end) === bulkCrc(sealed, 0, end)
 }
 
-/** @returns undefined if the value is damaged or missing */
-export function unsealJson<Value>(sealed: Buffer | undefined): Value | undefined {
-  if (!sealed || !isSealed(sealed)) return undefined
+/** Verifies a frame and parses its JSON. Undefined if the frame is damaged or missing. */
+export function decodeJsonFrame<Value>(sealed: Buffer | undefined): Value | undefined {
+  if (!sealed || !isIntactFrame(sealed)) return undefined
   return JSON.parse(sealed.toString('utf8', HEAD_BYTES, HEAD_BYTES + sealed.readUInt32BE(4)))
 }

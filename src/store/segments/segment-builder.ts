@@ -6,8 +6,8 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import { writeFully } from './file-writes.ts'
 import type { QueueRange, WrittenRun } from './run.ts'
-import { sealJson } from './sealed-json.ts'
-import { type Directory, directoryOf } from './segment-directory.ts'
+import { encodeJsonFrame } from './sealed-json.ts'
+import { directoryOf, type SegmentDirectory } from './segment-directory.ts'
 import {
   BLOCKS_MAX,
   CELL_BYTES,
@@ -22,10 +22,10 @@ import {
 } from './segment-format.ts'
 import { sortedSet } from './sliced-sort.ts'
 
-const FENCES = 64
+const FENCE_COUNT = 64
 const WRITE_BYTES = 1024 * 1024
 
-/** These limit the memory for the tables of a file. */
+/** Maximum blocks and lookup values per segment file. They limit the memory for its tables. */
 const FILE_BLOCKS_MAX = BLOCKS_MAX / 4
 const FILE_LOOKUPS_MAX = 1_000_000
 
@@ -34,13 +34,13 @@ export type KeysOf = (record: RecordScan) => { readonly hashes: Int32Array; read
 
 /** A run whose blocks are being written. */
 export type GrowingRun = { -readonly [Name in keyof WrittenRun]: WrittenRun[Name] } & {
-  /** Numbers in the order of the file. */
+  /** Numbers of the run's blocks, counted in the order in which they were written to the file. */
   readonly blocks: number[]
 }
 
 interface Parts {
   readonly file: File
-  readonly head: Pick<Directory, 'name' | 'logEnd' | 'label'>
+  readonly head: Pick<SegmentDirectory, 'name' | 'logEnd' | 'label'>
   readonly slices: WorkSlices
   readonly keysOf: KeysOf | undefined
 }
@@ -58,7 +58,7 @@ export class SegmentBuilder {
   readonly #record = new RecordScan()
   #lookups = new Float64Array(256)
   #lookupCount = 0
-  /** Has the bytes after `#writtenBytes`. */
+  /** Buffer for the file's bytes after `#writtenBytes`. */
   #unwritten = Buffer.alloc(0)
   #writtenBytes = 0
 
@@ -98,7 +98,7 @@ export class SegmentBuilder {
     return run
   }
 
-  /** Returns the place of the next bytes. It is valid until the next call. */
+  /** Returns a buffer to fill with the file's next bytes. It is valid until the next call. */
   reserve(bytes: number): Buffer {
     const at = this.bytes - this.#writtenBytes
     if (at + bytes > this.#unwritten.length) {
@@ -109,7 +109,7 @@ export class SegmentBuilder {
     return this.#unwritten.subarray(at, at + bytes)
   }
 
-  /** @param records the last result of `reserve` */
+  /** Adds a block to a run. `records` must be the last result of `reserve`, filled with records. */
   addBlock(run: GrowingRun, records: Buffer): void {
     const record = this.#record
     const block = this.#rows.length / ROW_VALUES
@@ -128,7 +128,7 @@ export class SegmentBuilder {
       const timeMs = latestMsOf(record)
       latestMs = Math.max(latestMs, timeMs)
       run.aheadMs = Math.max(run.aheadMs, timeMs - record.storeTimestampMs)
-      this.#index(record, block)
+      this.#addLookupsFor(record, block)
     }
     run.end = record.queueOffset + record.count
     run.bytes += records.length
@@ -148,7 +148,7 @@ export class SegmentBuilder {
   }
 
   /** Writes the tables and the directory, and syncs the content. */
-  async finish(): Promise<{ directory: Directory; sealed: Buffer }> {
+  async finish(): Promise<{ directory: SegmentDirectory; sealed: Buffer }> {
     const { head, slices } = this.#parts
     const { rows, times } = await this.#orderBlocks()
     const lookups = await sortedSet(this.#lookups.subarray(0, this.#lookupCount), slices)
@@ -156,7 +156,7 @@ export class SegmentBuilder {
     const sizes = { recordBytes: this.bytes, timeCount: times.length, lookupCount: lookups.length }
     for (const table of [rows, lookups, rows]) await this.#appendTable(table)
     const directory = directoryOf({ ...head, ...sizes, fences: fencesOf(lookups) }, this.#runs)
-    const sealed = sealJson(directory)
+    const sealed = encodeJsonFrame(directory)
     this.#append(sealed)
     this.#append(sealed)
     await this.write()
@@ -177,7 +177,7 @@ export class SegmentBuilder {
     this.bytes += content.copy(this.reserve(content.length))
   }
 
-  #index(record: RecordScan, block: number): void {
+  #addLookupsFor(record: RecordScan, block: number): void {
     const { count, physicalOffset } = record
     for (
       let cell = Math.floor(physicalOffset / CELL_BYTES) * CELL_BYTES;
@@ -229,7 +229,7 @@ export class SegmentBuilder {
 function fencesOf(lookups: Float64Array): number[] | undefined {
   if (lookups.length <= GROUP_VALUES) return undefined
   return Array.from(
-    { length: FENCES },
-    (_, fence) => lookups[fenceIndex(fence, FENCES, lookups.length)] as number,
+    { length: FENCE_COUNT },
+    (_, fence) => lookups[fenceIndex(fence, FENCE_COUNT, lookups.length)] as number,
   )
 }

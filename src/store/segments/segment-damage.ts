@@ -7,40 +7,46 @@ type Offsets = Pick<QueueRange, 'from' | 'end'>
 type State = 'waiting' | 'lost'
 
 /**
- * The offsets whose blocks are damaged or missing. This is not saved: starts, reads and the scrubber find them again.
- * Damage ends when its run is replaced or dropped.
+ * Tracks the queue offsets whose segment blocks are damaged or missing. This is not saved: starts, reads and the
+ * scrubber find them again. Damage ends when its run is replaced or dropped.
  */
 export class SegmentDamage {
-  /** Called when a range begins to wait. */
+  /** Called when a damaged range starts to wait for its repair from another replica. */
   onWaiting: () => void = () => undefined
   /** Monotonic time until which another replica may ask for the next page of a `ConsumeQueue`. */
   readonly copiedUntilMs = new WeakMap<TopicQueue, number>()
   readonly #logger: Logger
   readonly #hasReplicas: () => boolean
-  /** By the index of the run. */
+  /** The damaged offsets of each segment, by the index of their run. */
   readonly #segments = new Map<Segment, Map<number, Record<State, RangeSet>>>()
-  readonly #worn = new Set<Segment>()
-  readonly #lostAlone = new Set<string>()
+  readonly #withDamagedTables = new Set<Segment>()
+  readonly #topicsLostWithoutReplicas = new Set<string>()
 
   constructor(logger: Logger, hasReplicas: () => boolean) {
     this.#logger = logger
     this.#hasReplicas = hasReplicas
   }
 
-  /** Another replica may have these. Their readers wait. */
+  /** Damaged ranges that another replica may still repair. Their readers wait. */
   get waiting(): QueueRange[] {
     return [...this.#ranges('waiting')]
   }
 
-  /** No replica has these. Readers skip them. */
+  /** Damaged ranges that no replica can repair. Readers skip them. */
   get lost(): QueueRange[] {
     return [...this.#ranges('lost')]
   }
 
-  /** Without replicas, only a loss can replace damage, as in a compaction. So a topic then stays until the next start. */
+  /**
+   * Topics with lost records. Without replicas, a topic stays listed until a restart, even if compaction drops the
+   * damage.
+   */
   get lostTopics(): string[] {
     return [
-      ...new Set([...this.lost.map(({ topic }) => topic), ...(this.#hasReplicas() ? [] : this.#lostAlone)]),
+      ...new Set([
+        ...this.lost.map(({ topic }) => topic),
+        ...(this.#hasReplicas() ? [] : this.#topicsLostWithoutReplicas),
+      ]),
     ]
   }
 
@@ -49,26 +55,26 @@ export class SegmentDamage {
   }
 
   /** Segments with a damaged table or directory, or whose damaged blocks are all replaced. They should be written again. */
-  get worn(): Segment[] {
+  get needingRewrite(): Segment[] {
     const repaired = [...this.#segments].filter(
       ([segment, runs]) =>
         [...runs.values()].some(({ lost, waiting }) => lost.size + waiting.size > 0) &&
         segment.runs.every((run) => this.stateOf(run, run) === undefined),
     )
-    return [...new Set([...this.#worn, ...repaired.map(([segment]) => segment)])]
+    return [...new Set([...this.#withDamagedTables, ...repaired.map(([segment]) => segment)])]
   }
 
   /** Whether no read has found damage. */
   isIntact(segment: Segment): boolean {
-    return !this.worn.includes(segment) && segment.named.every((run) => !this.stateOf(run, run))
+    return !this.needingRewrite.includes(segment) && segment.named.every((run) => !this.stateOf(run, run))
   }
 
   overlaps(range: QueueRange): boolean {
     return [...this.waiting, ...this.lost].some((each) => overlap(each, range))
   }
 
-  /** Called when no replica has a range. */
-  giveUp(range: QueueRange): void {
+  /** Marks a damaged range as lost, because no replica has it. */
+  markLost(range: QueueRange): void {
     for (const [run, { lost, waiting }] of this.#runs()) {
       for (const part of waiting.ranges.filter((each) => overlap({ ...run, ...each }, range))) {
         waiting.delete(part)
@@ -95,7 +101,7 @@ export class SegmentDamage {
     const { size } = sets.waiting
     for (const part of sets.lost.outside({ from, end }))
       sets[this.#hasReplicas() ? 'waiting' : 'lost'].add(part)
-    if (!this.#hasReplicas()) this.#lostAlone.add(topic)
+    if (!this.#hasReplicas()) this.#topicsLostWithoutReplicas.add(topic)
     if (sets.waiting.size > size) this.onWaiting()
   }
 
@@ -106,15 +112,15 @@ export class SegmentDamage {
     sets?.lost.delete(offsets)
   }
 
-  addWorn(segment: Segment): void {
-    if (segment.isRemote || this.#worn.has(segment) || segment.named.length === 0) return
-    this.#worn.add(segment)
+  markTablesDamaged(segment: Segment): void {
+    if (segment.isRemote || this.#withDamagedTables.has(segment) || segment.named.length === 0) return
+    this.#withDamagedTables.add(segment)
     this.#logger.warn({ segment: segment.name }, 'an index of a segment is damaged')
   }
 
   forget(segment: Segment): void {
     this.#segments.delete(segment)
-    this.#worn.delete(segment)
+    this.#withDamagedTables.delete(segment)
   }
 
   *#runs(): Generator<[Run, Record<State, RangeSet>]> {

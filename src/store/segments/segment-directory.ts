@@ -1,4 +1,4 @@
-import type { Member, Run, Segment, WrittenRun } from './run.ts'
+import type { Run, Segment, VolumeMember, WrittenRun } from './run.ts'
 import { tableEnd, tablesOf } from './segment-format.ts'
 import { memberSegment } from './volume.ts'
 
@@ -15,12 +15,12 @@ type RunRow = readonly [
   endBlock: number,
   note: string,
   aheadMs: number,
-  /** JSON has null for Infinity. */
+  /** The run's latest producer timestamp. JSON stores Infinity as null. */
   latestMs?: number | null,
 ]
 
-/** What a segment says about itself. */
-export interface Directory {
+/** A segment's table of contents: its runs and the sizes of its tables. Stored as JSON at the end of the file. */
+export interface SegmentDirectory {
   readonly name: string
   readonly logEnd: number
   readonly label: string
@@ -28,18 +28,18 @@ export interface Directory {
   readonly timeCount?: number | undefined
   readonly lookupCount: number
   readonly fences?: readonly number[] | undefined
-  readonly members?: readonly Member[]
+  readonly members?: readonly VolumeMember[]
   readonly topics: readonly string[]
   readonly runs: readonly RunRow[]
 }
 
-/** Whether something of a topic at a log position is from before the topic's deletion. */
+/** Whether data of a topic at a log offset predates the deletion of that topic. */
 export type IsDeleted = (what: Pick<Run, 'topic' | 'lastPosition'>) => boolean
 
 export function directoryOf(
-  head: Omit<Directory, 'topics' | 'runs'>,
+  head: Omit<SegmentDirectory, 'topics' | 'runs'>,
   written: readonly WrittenRun[],
-): Directory {
+): SegmentDirectory {
   const topics = new Map<string, number>()
   const runs = written.map((run): RunRow => {
     const topicIndex = topics.get(run.topic) ?? topics.size
@@ -63,8 +63,8 @@ export function directoryOf(
   return { ...head, topics: [...topics.keys()], runs }
 }
 
-/** A segment as its directory describes it. At first, all runs are named. */
-export class DescribedSegment implements Segment {
+/** A segment built from its directory. At first, all its runs count as valid. */
+export class SegmentFromDirectory implements Segment {
   readonly name: string
   readonly bytes: number
   readonly logEnd: number
@@ -79,7 +79,7 @@ export class DescribedSegment implements Segment {
   named: readonly Run[]
   readonly #isDeleted: IsDeleted
 
-  constructor(directory: Directory, directoryBytes: number, isDeleted: IsDeleted) {
+  constructor(directory: SegmentDirectory, directoryBytes: number, isDeleted: IsDeleted) {
     this.name = directory.name
     this.logEnd = directory.logEnd
     this.label = directory.label
@@ -113,7 +113,7 @@ export class DescribedSegment implements Segment {
   }
 }
 
-function runsIn({ runs, topics }: Directory, segment: Segment): Run[] {
+function runsIn({ runs, topics }: SegmentDirectory, segment: Segment): Run[] {
   return runs.map((row, index) => ({
     topic: topics[row[0]] as string,
     queueId: row[1],

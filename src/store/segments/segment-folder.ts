@@ -1,48 +1,55 @@
 import { dirname } from 'node:path'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import type { File, Host } from '../../base/host.ts'
-import { readWorn } from '../../base/twin.ts'
+import { readOrEmptyIfDamaged } from '../../base/twin.ts'
 import { offsetName } from '../files/file-sequence.ts'
 import type { HandlePool } from '../files/handle-pool.ts'
-import { type StorePlace, writableLogDirs } from '../store-settings.ts'
+import { type StoreDirs, writableLogDirs } from '../store-settings.ts'
 import { overwrite, overwriteSync } from './file-writes.ts'
 import type { ManifestEntry } from './manifest.ts'
-import { isSealed, sealedBytes, unsealJson } from './sealed-json.ts'
-import type { Directory } from './segment-directory.ts'
+import { decodeJsonFrame, frameBytes, isIntactFrame } from './sealed-json.ts'
+import type { SegmentDirectory } from './segment-directory.ts'
 import {
+  directoryCopyPath,
   MANIFEST_FOLDER,
   RUNS_FOLDER,
-  runsPath,
-  secondRunsPath,
+  secondDirectoryCopyPath,
   segmentDirIn,
   segmentDirs,
   segmentNamesIn,
 } from './segment-files.ts'
 
 type FileEntry = Pick<ManifestEntry, 'name' | 'bytes' | 'directoryBytes' | 'object'>
-type SegmentHost = Pick<Host, 'disk' | 'log'>
+type SegmentFolderHost = Pick<Host, 'disk' | 'log'>
 
 /** The files of segments, and the copies of their directories. Methods throw the disk's errors. */
 export class SegmentFolder {
   isClosed = false
-  /** Files that belong to a writer. */
-  readonly drafts = new Set<string>()
-  /** Files that no manifest on the disk names, until they are deleted. */
+  /** Names of uncommitted segment files that a writer still owns. */
+  readonly uncommitted = new Set<string>()
+  /** Names of segment files that no saved manifest lists, and that the next sweep deletes. */
   readonly obsolete = new Set<string>()
   readonly pathOf: (name: string) => string
-  /** New folders before their sync. If that fails, another one proves nothing, so they are created again. */
+  /**
+   * New folders that are not synced yet. After a failed sync they are created again, as a second sync proves nothing.
+   */
   readonly #unsyncedDirs = new Set<string>()
-  readonly #host: SegmentHost
-  readonly #place: StorePlace
+  readonly #host: SegmentFolderHost
+  readonly #place: StoreDirs
   readonly #handles: HandlePool
   readonly #segmentDirs: readonly string[]
   readonly #writableDirs: readonly string[]
-  /** The folders in which files were found, if there are several. */
+  /** For each segment, the folder in which its file was found. Only used if the log has several folders. */
   readonly #foundDirs = new Map<string, string>()
-  /** A segment of the bucket can return while its files are being deleted. */
+  /** The running deletion of obsolete files. Re-adding a segment from the bucket must wait for it. */
   #sweeping: Promise<void> | undefined
 
-  constructor(host: SegmentHost, place: StorePlace, handles: HandlePool, pathOf?: (name: string) => string) {
+  constructor(
+    host: SegmentFolderHost,
+    place: StoreDirs,
+    handles: HandlePool,
+    pathOf?: (name: string) => string,
+  ) {
     this.pathOf = pathOf ?? ((name) => `${this.#dirOf(name)}/${name}`)
     this.#host = host
     this.#place = place
@@ -55,17 +62,17 @@ export class SegmentFolder {
     if (this.isClosed) throw new MqError('shuttingDown', 'the store is being closed')
   }
 
-  /** Names in any folder. */
+  /** Names of all segments that have a file or a directory copy in any folder. */
   list(): Set<string> {
     return segmentNamesIn(this.#host.disk, this.#place)
   }
 
-  /** 0 if the file is missing. */
+  /** Size of a segment's file; 0 if the file is missing. */
   sizeOf(name: string): number {
     return this.#host.disk.statSync(this.pathOf(name))?.sizeBytes ?? 0
   }
 
-  /** See `Segment.isRemote`. */
+  /** Whether a segment is only in the bucket: it was uploaded, and its local file is missing or incomplete. */
   isRemote({ bytes, name, object }: FileEntry): boolean {
     return object !== undefined && this.sizeOf(name) < bytes
   }
@@ -106,7 +113,7 @@ export class SegmentFolder {
       disk.space(each).freeBytes > disk.space(best).freeBytes ? each : best,
     )
     const file = disk.openSync(`${dir}/${name}`, 'create')
-    this.drafts.add(name)
+    this.uncommitted.add(name)
     return { name, file }
   }
 
@@ -114,7 +121,7 @@ export class SegmentFolder {
     for (const dir of this.#writtenDirs) await this.#host.disk.syncDir(dir)
   }
 
-  /** @returns the number of bytes; 0 if the file is missing */
+  /** Reads from a segment's file, and returns the number of bytes; 0 if the file is missing. */
   readSync(name: string, target: Buffer, at: number): number {
     this.refuseClosed()
     try {
@@ -125,7 +132,7 @@ export class SegmentFolder {
     }
   }
 
-  /** Like `readSync`. */
+  /** Like `readSync`, but asynchronous. */
   async read(name: string, target: Buffer, at: number): Promise<number> {
     this.refuseClosed()
     try {
@@ -137,7 +144,7 @@ export class SegmentFolder {
     }
   }
 
-  /** An open handle hides that its file was deleted or replaced. */
+  /** Closes a segment's cached handle, which would hide that the file was deleted or replaced. */
   reopen(name: string): void {
     this.#handles.close(this.pathOf(name))
     this.#foundDirs.delete(name)
@@ -145,47 +152,50 @@ export class SegmentFolder {
 
   saveDirectory(name: string, sealed: Buffer): Promise<void> {
     this.refuseClosed()
-    return overwrite(this.#host.disk, runsPath(this.#place.rootDir, name), sealed)
+    return overwrite(this.#host.disk, directoryCopyPath(this.#place.rootDir, name), sealed)
   }
 
-  /** Writes both copies for a segment of the bucket. `syncNames` must follow. */
+  /** Writes both local copies of the directory of a segment in the bucket. `syncNames` must follow. */
   async saveRemoteDirectory(name: string, sealed: Buffer): Promise<void> {
     await this.#sweeping
     this.obsolete.delete(name)
-    this.drafts.add(name)
+    this.uncommitted.add(name)
     await this.saveDirectory(name, sealed)
-    await overwrite(this.#host.disk, secondRunsPath(this.#place.rootDir, name), sealed)
+    await overwrite(this.#host.disk, secondDirectoryCopyPath(this.#place.rootDir, name), sealed)
   }
 
-  /** Takes the place of a lost manifest. `directoryOf` shows whether the result is right. */
+  /** Guesses a segment's manifest entry when the manifest is lost. `directoryOf` shows whether the guess is right. */
   guessEntry(name: string): FileEntry {
     const bytes = this.sizeOf(name)
-    const copy = readWorn(this.#host.disk, runsPath(this.#place.rootDir, name))
-    if (copy && isSealed(copy)) return { name, bytes, directoryBytes: sealedBytes(copy.subarray(4)) }
+    const copy = readOrEmptyIfDamaged(this.#host.disk, directoryCopyPath(this.#place.rootDir, name))
+    if (copy && isIntactFrame(copy)) return { name, bytes, directoryBytes: frameBytes(copy.subarray(4)) }
     const length = Buffer.alloc(4)
     this.readSync(name, length, Math.max(bytes - length.length, 0))
-    return { name, bytes, directoryBytes: Math.min(sealedBytes(length), Math.floor(bytes / 2)) }
+    return { name, bytes, directoryBytes: Math.min(frameBytes(length), Math.floor(bytes / 2)) }
   }
 
-  /** @throws MqError storeUnreadable if all three copies are damaged */
-  directoryOf(entry: FileEntry): { directory: Directory; isCopied: boolean } {
+  /** Reads a segment's directory. @throws MqError storeUnreadable if all three copies are damaged */
+  directoryOf(entry: FileEntry): { directory: SegmentDirectory; isCopied: boolean } {
     const { name } = entry
-    const copy = unsealJson<Directory>(readWorn(this.#host.disk, runsPath(this.#place.rootDir, name)))
-    const directory = copy?.name === name ? copy : unsealJson<Directory>(this.#spareDirectory(entry))
+    const copy = decodeJsonFrame<SegmentDirectory>(
+      readOrEmptyIfDamaged(this.#host.disk, directoryCopyPath(this.#place.rootDir, name)),
+    )
+    const directory =
+      copy?.name === name ? copy : decodeJsonFrame<SegmentDirectory>(this.#spareDirectory(entry))
     if (directory?.name === name) return { directory, isCopied: directory === copy }
     throw new MqError(
       'storeUnreadable',
-      `${this.pathOf(name)} and ${runsPath(this.#place.rootDir, name)} are both damaged or missing. Put one of them back, restore a backup, or start without its messages with --accept-hole`,
+      `${this.pathOf(name)} and ${directoryCopyPath(this.#place.rootDir, name)} are both damaged or missing. Put one of them back, restore a backup, or start without its messages with --accept-hole`,
     )
   }
 
-  /** @returns the copies of the directory that had to be written */
+  /** Restores the missing or damaged copies of a segment's directory. @returns the paths that were written */
   copyDirectory(entry: ManifestEntry): string[] {
     const { disk } = this.#host
     const sealed = this.#spareDirectory(entry)
     if (!sealed) return []
     const paths = this.#copyPathsOf(entry).filter(
-      (path) => !readWorn(disk, path)?.subarray(0, sealed.length).equals(sealed),
+      (path) => !readOrEmptyIfDamaged(disk, path)?.subarray(0, sealed.length).equals(sealed),
     )
     for (const path of paths) {
       if (!disk.statSync(dirname(path))) this.makeDirs()
@@ -195,9 +205,9 @@ export class SegmentFolder {
     return paths
   }
 
-  /** Deletes those of these files that still belong to their writer. Never throws. */
+  /** Deletes those of these segment files that were not committed. Never throws. */
   async discard(names: readonly string[], open: File | undefined): Promise<void> {
-    for (const name of names) if (this.drafts.delete(name)) this.obsolete.add(name)
+    for (const name of names) if (this.uncommitted.delete(name)) this.obsolete.add(name)
     try {
       open?.closeSync()
     } catch (error) {
@@ -251,21 +261,25 @@ export class SegmentFolder {
   #spareDirectory(entry: FileEntry): Buffer | undefined {
     const copies = this.#copyPathsOf(entry)
     const read = (path: string): Buffer | undefined =>
-      readWorn(this.#host.disk, path)?.subarray(0, entry.directoryBytes)
-    const isOwn = (sealed: Buffer | undefined): boolean => unsealJson<Directory>(sealed)?.name === entry.name
+      readOrEmptyIfDamaged(this.#host.disk, path)?.subarray(0, entry.directoryBytes)
+    const isOwn = (sealed: Buffer | undefined): boolean =>
+      decodeJsonFrame<SegmentDirectory>(sealed)?.name === entry.name
     const inFile = this.#directoryInFile(entry)
     return isOwn(inFile) ? inFile : copies.map(read).find(isOwn)
   }
 
   #copyPathsOf({ name, object }: FileEntry): string[] {
     const { rootDir } = this.#place
-    return [runsPath(rootDir, name), ...(object === undefined ? [] : [secondRunsPath(rootDir, name)])]
+    return [
+      directoryCopyPath(rootDir, name),
+      ...(object === undefined ? [] : [secondDirectoryCopyPath(rootDir, name)]),
+    ]
   }
 
   #directoryInFile({ bytes, directoryBytes, name }: FileEntry): Buffer | undefined {
     const both = Buffer.alloc(2 * directoryBytes)
     this.readSync(name, both, bytes - both.length)
-    return [both.subarray(0, directoryBytes), both.subarray(directoryBytes)].find(isSealed)
+    return [both.subarray(0, directoryBytes), both.subarray(directoryBytes)].find(isIntactFrame)
   }
 
   #dirOf(name: string): string {
@@ -278,7 +292,7 @@ export class SegmentFolder {
   }
 
   #pathsOf(name: string): string[] {
-    return [secondRunsPath(this.#place.rootDir, name), ...this.#dirs.map((dir) => `${dir}/${name}`)]
+    return [secondDirectoryCopyPath(this.#place.rootDir, name), ...this.#dirs.map((dir) => `${dir}/${name}`)]
   }
 
   get #dirs(): string[] {

@@ -1,31 +1,32 @@
-// blocks | time table | block table | lookup table | block table | directory | directory (docs/internals/segments.md)
+// File layout: blocks | time table | block table | lookup table | block table | directory | directory
+// (docs/internals/segments.md)
 import { bulkCrc } from '../files/bulk-crc.ts'
 
 export interface SegmentLayout {
-  /** Size of all blocks. It includes the time table, so that programs before 0.13.0 find the other tables. */
+  /** Size of all blocks. It includes the time table, so that releases before 0.13.0 find the other tables. */
   readonly recordBytes: number
-  /** Number of values in the time table. Those programs write none. */
+  /** Number of values in the time table. Releases before 0.13.0 write no time table. */
   readonly timeCount?: number | undefined
   readonly blockCount: number
   readonly lookupCount: number
   readonly runCount: number
   readonly directoryBytes: number
-  /** The lowest and highest log position of its messages. */
+  /** The lowest and highest log offset of the segment's messages. */
   readonly firstPosition: number
   readonly lastPosition: number
   readonly firstStoredMs: number
   readonly lastStoredMs: number
-  /** Values of a large lookup table at equal distances, which save requests. See `fenceIndex`. */
+  /** Evenly spaced samples of a large lookup table. They narrow a search, which saves requests to the bucket. */
   readonly fences?: readonly number[] | undefined
 }
 
 /** A row of the block table. */
 export interface BlockRow {
-  /** The queue offsets of its records. */
+  /** The block's records cover the queue offsets `[from, end)`. */
   readonly from: number
   readonly end: number
   readonly lastStoredMs: number
-  /** Its place in the file. */
+  /** Byte position of the block in the segment file. */
   readonly at: number
   readonly bytes: number
   readonly crc: number
@@ -40,23 +41,23 @@ export interface Table {
 /** Space for a segment with its indexes, as a multiple of its records. */
 export const SPACE_FACTOR = 1.125
 
-/** Further space for each run: its rows in both block tables, and in three copies of the directory. */
+/** Extra space for each run: its rows in both block tables, and in three copies of the directory. */
 export const RUN_BYTES = 512
 
 export const ROW_VALUES = 6
 export const PAGE_VALUES = 85 * ROW_VALUES
-/** A search gets up to so many values of a table from the bucket at once. */
+/** Maximum number of table values that a search fetches from the bucket in one request. */
 export const GROUP_VALUES = 32 * PAGE_VALUES
 const VALUE_BYTES = 8
 const CRC_BYTES = 4
 
-/** A value of the lookup table is `key * BLOCKS_MAX + block`. */
+/** Maximum number of blocks in a segment. A value of the lookup table is `key * BLOCKS_MAX + block`. */
 export const BLOCKS_MAX = 2 ** 20
 
-/** Log positions share a key in cells of this size. No record is as small, so a cell has at most one head. */
+/** Log offsets share a lookup key in cells of this size. Every record is larger, so at most one begins in a cell. */
 export const CELL_BYTES = 64
 
-/** The keys of positions follow the hashes of the key index. */
+/** Lookup table key for a log offset. These keys start at 2^32, above the hashes of the key index. */
 export function positionKey(position: number): number {
   return 2 ** 32 + (Math.floor(position / CELL_BYTES) % 2 ** 32)
 }
@@ -101,14 +102,14 @@ export function tableEnd({ at, valueCount }: Table): number {
   return at + valueCount * VALUE_BYTES + Math.ceil(valueCount / PAGE_VALUES) * CRC_BYTES
 }
 
-/** Place of the page that has a value. */
+/** Byte position and size of the page that has the table value at `index`. */
 export function pageOf({ at, valueCount }: Table, index: number): { at: number; bytes: number } {
   const first = index - (index % PAGE_VALUES)
   const bytes = Math.min(valueCount - first, PAGE_VALUES) * VALUE_BYTES + CRC_BYTES
   return { at: tableEnd({ at, valueCount: first }), bytes }
 }
 
-/** @param seed see `pageSeed` */
+/** Encodes table values as a page, followed by a CRC that starts from `seed` (see `pageSeed`). */
 export function encodePage(values: Float64Array, seed: number): Buffer {
   const end = values.length * VALUE_BYTES
   const page = Buffer.allocUnsafe(end + CRC_BYTES)
@@ -123,7 +124,7 @@ export function isPageIntact(page: Buffer, seed: number): boolean {
   return page.readInt32BE(end) === bulkCrc(page, 0, end, seed)
 }
 
-/** Makes a page invalid at another place, or in another file. */
+/** CRC seed of a page, from the file name and position, so that a misplaced page fails its checksum. */
 export function pageSeed(name: string, at: number): number {
   return (Number.parseInt(name.slice(-8), 16) ^ at) >>> 1
 }

@@ -4,13 +4,13 @@ import { IndexKeys, topicKeyHash } from '../index/index-keys.ts'
 
 const keys = new IndexKeys()
 const properties = new PropertyScan()
-let last = { topic: '', hash: 0 }
+let lastTopicHash = { topic: '', hash: 0 }
 
-/** See `KeysOf`. The result is valid until the next call. */
+/** Returns the key index hashes of a stored record's messages. The result is valid until the next call. */
 export function storedKeysOf(record: RecordScan): IndexKeys {
   const { topic } = record
-  if (topic !== last.topic) last = { topic, hash: topicKeyHash(topic) }
+  if (topic !== lastTopicHash.topic) lastTopicHash = { topic, hash: topicKeyHash(topic) }
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-  keys.collectStored(last.hash, record, properties)
+  keys.collectStored(lastTopicHash.hash, record, properties)
   return keys
 }

@@ -1,8 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
-import { inTime } from '../../base/in-time.ts'
-import { NotLoaded } from '../../base/not-loaded.ts'
-import { ATTEMPTS, DAMAGED, keyOf, type Piece, PieceCache } from './piece-cache.ts'
+import { withTimeout } from '../../base/in-time.ts'
+import { NotLoadedError } from '../../base/not-loaded.ts'
+import { DAMAGED, keyOf, type Piece, PieceCache, READ_ATTEMPTS } from './piece-cache.ts'
 import { type ObjectReader, RemotePieces } from './remote-pieces.ts'
 import type { Segment } from './run.ts'
 import type { SegmentFolder } from './segment-folder.ts'
@@ -11,28 +11,28 @@ import type { SegmentFolder } from './segment-folder.ts'
  * A search that yields the pieces that it needs, and gets their content, or undefined for damage. So the same code
  * serves synchronous reads, asynchronous ones, and those from memory.
  */
-export type Search<Result> = Generator<Piece, Result, Buffer | undefined>
+export type PieceSearch<Result> = Generator<Piece, Result, Buffer | undefined>
 
 const PAGES_BYTES_MAX = 4 * 1024 * 1024
 const BLOCKS_BYTES_MAX = 16 * 1024 * 1024
 
-/** Clients get an error before their own timeout. The request continues, and fills the cache. */
+/** Timeout for a bucket read, so that clients get an error before their own. The request still fills the cache. */
 const REMOTE_MS_MAX = 8000
 
 /** The bucket of a running store. */
 interface Bucket {
   readonly clock: Clock
   readonly reader: () => ObjectReader | undefined
-  /** Called for a damaged file. It makes the segment remote if it can. */
+  /** Called for a damaged local segment file. Switches the segment to its copy in the bucket, if there is one. */
   readonly onDamaged: (segment: Segment) => void
 }
 
-/** Runs searches through a cache. Buffers are never reused, so results stay valid. */
+/** Runs segment searches, and loads the pieces they need through a cache. Results stay valid: no buffer is reused. */
 export class SegmentPieces {
   readonly remote: RemotePieces
   readonly #folder: SegmentFolder
   readonly #bucket: Bucket | undefined
-  /** Separate, so that a large block cannot evict the pages that lead to it. */
+  /** Pages and blocks have separate caches, so that a large block cannot evict the table pages that lead to it. */
   readonly #caches = { page: new PieceCache(PAGES_BYTES_MAX), block: new PieceCache(BLOCKS_BYTES_MAX) }
   readonly #loading = new Map<string, Promise<Buffer>>()
   #version = 0
@@ -44,15 +44,15 @@ export class SegmentPieces {
   }
 
   /** Called when segments are dropped. Searches under way begin again, because their files may be gone. */
-  changed(dropped: readonly Segment[]): void {
+  onSegmentsDropped(dropped: readonly Segment[]): void {
     if (dropped.length === 0) return
     this.#version++
     const names = new Set(dropped.map(({ name }) => name))
     for (const cache of Object.values(this.#caches)) cache.deleteAll(names)
   }
 
-  /** @returns undefined if a piece is not in memory */
-  runCached<Result>(search: Search<Result>): Result | undefined {
+  /** Runs a search from the cache only. Undefined if a piece is not in memory. */
+  runCached<Result>(search: PieceSearch<Result>): Result | undefined {
     for (let step = search.next(); ; ) {
       if (step.done) return step.value
       const content = this.#cached(step.value)
@@ -61,19 +61,19 @@ export class SegmentPieces {
     }
   }
 
-  /** @throws NotLoaded */
-  runSync<Result>(begin: () => Search<Result>): Result {
+  /** Runs a search with synchronous reads. @throws NotLoadedError if it needs an uncached piece from the bucket */
+  runSync<Result>(begin: () => PieceSearch<Result>): Result {
     const search = begin()
     for (let step = search.next(); ; ) {
       if (step.done) return step.value
       const content = this.#cached(step.value) ?? this.#loadSync(step.value)
-      if (!content) throw new NotLoaded(() => this.run(begin))
+      if (!content) throw new NotLoadedError(() => this.run(begin))
       step = search.next(unlessDamaged(content))
     }
   }
 
-  /** @param keepsBlocks false for a job that reads each block once */
-  async run<Result>(begin: () => Search<Result>, keepsBlocks = true): Promise<Result> {
+  /** Runs a search with asynchronous reads. Pass `keepsBlocks` = false for a job that reads each block once. */
+  async run<Result>(begin: () => PieceSearch<Result>, keepsBlocks = true): Promise<Result> {
     const version = this.#version
     const search = begin()
     for (let step = search.next(); ; ) {
@@ -87,10 +87,10 @@ export class SegmentPieces {
     }
   }
 
-  /** Whether the file has a piece intact, whatever the cache has. True if the bucket has replaced the file. */
+  /** Rereads a piece from its file, and returns whether it is intact. Also true if the segment is now remote. */
   async verify(piece: Piece): Promise<boolean> {
     const content = await this.#read(piece)
-    if (this.#cached(piece) === DAMAGED) this.#keep(piece, content)
+    if (this.#cached(piece) === DAMAGED) this.#addToCache(piece, content)
     return content !== DAMAGED || piece.segment.isRemote
   }
 
@@ -98,7 +98,7 @@ export class SegmentPieces {
     return piece.segment.isRemote ? this.remote.cached(piece) : this.#caches[piece.kind].get(keyOf(piece))
   }
 
-  #keep(piece: Piece, content: Buffer): Buffer {
+  #addToCache(piece: Piece, content: Buffer): Buffer {
     const { isRemote, named } = piece.segment
     if (named.length > 0 && !isRemote) this.#caches[piece.kind].set(keyOf(piece), content)
     return content
@@ -111,25 +111,27 @@ export class SegmentPieces {
 
   #loadInTime(piece: Piece): Promise<Buffer> {
     const loading = this.remote.load(piece)
-    return this.#bucket ? inTime(this.#bucket.clock, loading, REMOTE_MS_MAX, lateError) : loading
+    return this.#bucket
+      ? withTimeout(this.#bucket.clock, loading, REMOTE_MS_MAX, bucketTimeoutError)
+      : loading
   }
 
   async #load(piece: Piece): Promise<Buffer> {
     const key = keyOf(piece)
     const loading = this.#loading.get(key) ?? this.#read(piece).finally(() => this.#loading.delete(key))
     this.#loading.set(key, loading)
-    return this.#keep(piece, await loading)
+    return this.#addToCache(piece, await loading)
   }
 
-  /** @returns undefined if the segment is remote, also because of this read */
+  /** Reads a piece from the local file. Undefined if the segment is remote, or has become so because of damage. */
   #loadSync(piece: Piece): Buffer | undefined {
     const content = piece.segment.isRemote ? DAMAGED : this.#readSync(piece)
-    return piece.segment.isRemote ? undefined : this.#keep(piece, content)
+    return piece.segment.isRemote ? undefined : this.#addToCache(piece, content)
   }
 
   async #read({ at, bytes, isIntact, segment }: Piece): Promise<Buffer> {
     const content = Buffer.allocUnsafeSlow(bytes)
-    for (let attempt = 0; attempt < ATTEMPTS && !segment.isRemote; attempt++)
+    for (let attempt = 0; attempt < READ_ATTEMPTS && !segment.isRemote; attempt++)
       if ((await this.#folder.read(segment.name, content, at)) === bytes && isIntact(content)) return content
     this.#bucket?.onDamaged(segment)
     return DAMAGED
@@ -137,7 +139,7 @@ export class SegmentPieces {
 
   #readSync({ at, bytes, isIntact, segment }: Piece): Buffer {
     const content = Buffer.allocUnsafeSlow(bytes)
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++)
+    for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++)
       if (this.#folder.readSync(segment.name, content, at) === bytes && isIntact(content)) return content
     this.#bucket?.onDamaged(segment)
     return DAMAGED
@@ -148,6 +150,6 @@ function unlessDamaged(content: Buffer): Buffer | undefined {
   return content === DAMAGED ? undefined : content
 }
 
-function lateError(): MqError {
+function bucketTimeoutError(): MqError {
   return new MqError('busy', `the bucket has not responded for ${REMOTE_MS_MAX / 1000} s; try again`)
 }

@@ -7,18 +7,18 @@ import { Prefetcher } from './prefetcher.ts'
 import { type QueueRange, type Run, runIndexFrom, type Segment } from './run.ts'
 import { type RunSample, sampleOf } from './run-sample.ts'
 import type { RunTable } from './run-table.ts'
-import { isSealed } from './sealed-json.ts'
+import { isIntactFrame } from './sealed-json.ts'
 import type { SegmentDamage } from './segment-damage.ts'
 import type { SegmentFolder } from './segment-folder.ts'
 import { tablesOf } from './segment-format.ts'
-import type { Search, SegmentPieces } from './segment-pieces.ts'
-import { type SealedBlock, SegmentSearch } from './segment-search.ts'
+import type { PieceSearch, SegmentPieces } from './segment-pieces.ts'
+import { type SegmentBlock, SegmentSearch } from './segment-search.ts'
 import { blockPiece, pagePieces, SegmentTables } from './segment-tables.ts'
 
 /** How long a reader waits for a repair before it gets an error, and tries again. */
 const WAIT_MS_MAX = 2000
 
-/** Limits of one `load`. */
+/** Maximum bytes and blocks that one `load` reads. */
 const LOAD_BYTES_MAX = 1024 * 1024
 const LOAD_BLOCKS_MAX = 32
 
@@ -32,7 +32,7 @@ interface Parts {
 
 /**
  * Reads stored records: see `SegmentSearch`. Results stay valid, and must not be changed. Methods throw `AwaitsRepair`
- * and the disk's errors. For remote records, they throw MqError busy, and synchronous ones `NotLoaded`.
+ * and the disk's errors. For remote records, they throw MqError busy, and synchronous ones `NotLoadedError`.
  */
 export class SegmentReads {
   readonly #parts: Parts
@@ -51,8 +51,8 @@ export class SegmentReads {
     this.#search = new SegmentSearch(parts.table, parts.damage, prefetcher)
   }
 
-  /** Runs any search. It may begin several times. */
-  find<Result>(begin: (search: SegmentSearch) => Search<Result>): Promise<Result> {
+  /** Runs a custom search. `begin` is called again if segments change during the search. */
+  find<Result>(begin: (search: SegmentSearch) => PieceSearch<Result>): Promise<Result> {
     return this.#pieces.run(() => begin(this.#search))
   }
 
@@ -64,7 +64,7 @@ export class SegmentReads {
     return runs[index]?.segment.isRemote ? runs[index] : undefined
   }
 
-  /** The records that overlap a range, block by block. They do not displace those of consumers from the cache. */
+  /** Yields the records that overlap a range, block by block. Does not evict the blocks of consumers from the cache. */
   async *records(range: QueueRange): AsyncGenerator<Buffer> {
     for (let { from } = range; from < range.end; ) {
       const { next, records } = await this.#pieces.run(
@@ -84,16 +84,16 @@ export class SegmentReads {
     }
   }
 
-  block(queue: TopicQueue, from: number, end?: number): Promise<SealedBlock> {
+  block(queue: TopicQueue, from: number, end?: number): Promise<SegmentBlock> {
     return this.#pieces.run(() => this.#search.block(queue, from, end))
   }
 
-  blockSync(queue: TopicQueue, from: number, end?: number): SealedBlock {
+  blockSync(queue: TopicQueue, from: number, end?: number): SegmentBlock {
     return this.#pieces.runSync(() => this.#search.block(queue, from, end))
   }
 
-  /** @returns undefined if `load` is needed. Does not throw */
-  blockInMemory(queue: TopicQueue, from: number, end: number): SealedBlock | undefined {
+  /** Returns the next block of a range from the cache only; undefined if `load` is needed. Does not throw. */
+  blockInMemory(queue: TopicQueue, from: number, end: number): SegmentBlock | undefined {
     try {
       return this.#pieces.runCached(this.#search.block(queue, from, end))
     } catch (error) {
@@ -102,7 +102,9 @@ export class SegmentReads {
     }
   }
 
-  /** Loads the next block, and more if a reader wants them. Waits some time for the repair of the first. */
+  /**
+   * Loads the next block into the cache, and more up to the reader's limits. Waits briefly if the first needs repair.
+   */
   async load(
     queue: TopicQueue,
     from: number,
@@ -123,12 +125,12 @@ export class SegmentReads {
         !this.remoteRun(queue, offset)
       )
     } catch (error) {
-      // the reader meets the error of a later block when it gets there
+      // Ignore an error in a later block: the reader gets it when it reaches that block.
       if (count > 0) return
       if (!(error instanceof AwaitsRepair)) throw error
       await waitUntil(clock, () => folder.isClosed || !damage.isWaiting, WAIT_MS_MAX)
     }
-    // the other blocks may have evicted the first
+    // Load the first block again, because the later blocks may have evicted it.
     if (count !== 1) await this.block(queue, from)
   }
 
@@ -144,7 +146,7 @@ export class SegmentReads {
     return this.#pieces.run(() => this.#search.firstStored(queue, fulfils))
   }
 
-  /** Only the first call for a run reads the disk. */
+  /** Returns a sample of a run's records. Only the first call for a run reads the disk. */
   async sample(run: Run): Promise<RunSample> {
     const sample =
       this.#samples.get(run) ??
@@ -153,14 +155,14 @@ export class SegmentReads {
     return sample
   }
 
-  /** Verifies a file, notes its damage, and yields the sizes of the reads. Ends if the segment is dropped. */
+  /** Verifies a segment file, records its damage, and yields the size of each read. Ends if the segment is dropped. */
   async *check(segment: Segment): AsyncGenerator<number> {
     const { damage, folder } = this.#parts
     const isOver = (): boolean => segment.named.length === 0 || segment.isRemote
     folder.reopen(segment.name)
     for (const piece of indexPieces(segment)) {
       if (isOver()) return
-      if (!(await this.#pieces.verify(piece))) damage.addWorn(segment)
+      if (!(await this.#pieces.verify(piece))) damage.markTablesDamaged(segment)
       yield piece.bytes
     }
     for (const run of segment.runs) {
@@ -186,5 +188,5 @@ export function* indexPieces(segment: Segment): Generator<Piece> {
   for (const table of Object.values(tablesOf(segment.layout))) yield* pagePieces(segment, table)
   const bytes = segment.layout.directoryBytes
   for (const at of [segment.bytes - 2 * bytes, segment.bytes - bytes])
-    yield { segment, kind: 'page', at, bytes, isIntact: isSealed }
+    yield { segment, kind: 'page', at, bytes, isIntact: isIntactFrame }
 }

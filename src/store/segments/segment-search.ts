@@ -4,21 +4,21 @@ import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { Range } from '../files/range-set.ts'
-import type { Prefetcher, Window } from './prefetcher.ts'
-import { isAfter } from './remote-pieces.ts'
+import type { Prefetcher, PrefetchWindow } from './prefetcher.ts'
+import { directlyFollows } from './remote-pieces.ts'
 import { type QueueRange, type Run, runIndexFrom, type Segment } from './run.ts'
 import type { RunTable } from './run-table.ts'
 import type { SegmentDamage } from './segment-damage.ts'
 import { type BlockRow, positionKey } from './segment-format.ts'
-import type { Search } from './segment-pieces.ts'
+import type { PieceSearch } from './segment-pieces.ts'
 import { blockPiece, SegmentTables } from './segment-tables.ts'
-import { leavesOf, memberRun } from './volume.ts'
+import { dataSegmentsOf, memberRun } from './volume.ts'
 
 /** Stored records of a queue. The first and the last one can be batches that exceed `[from, next)`. */
-export interface SealedBlock {
+export interface SegmentBlock {
   readonly records: Buffer
   readonly from: number
-  /** Offsets before this one that `records` lacks have no record. */
+  /** Queue offset at which the next block begins. Earlier offsets that `records` lacks have no record. */
   readonly next: number
 }
 
@@ -28,13 +28,17 @@ const POSITION_AT = 28
 
 const scan = new RecordScan()
 
-/** A window ends with so many blocks that need a request of their own. */
+/** A prefetch window ends when its blocks need this many separate bucket requests. */
 const WINDOW_REQUESTS = 16
 
-/** Looks at a block of a run that is not of a volume. A result ends the walk. */
-type Visit<Result> = (tables: SegmentTables, run: Run, block: number) => Search<Result | undefined>
+/** Callback for each block of a run with records (not a volume's run). A defined result ends the walk. */
+type BlockVisitor<Result> = (
+  tables: SegmentTables,
+  run: Run,
+  block: number,
+) => PieceSearch<Result | undefined>
 
-/** Finds stored records in segments. Searches skip lost blocks, and throw `AwaitsRepair` at those that wait. */
+/** Finds stored records in segments. Searches skip lost blocks, and throw `AwaitsRepair` at blocks awaiting repair. */
 export class SegmentSearch {
   readonly #table: RunTable
   readonly #damage: SegmentDamage
@@ -47,7 +51,7 @@ export class SegmentSearch {
   }
 
   /** The next records of `[from, end)`. There are none only if the range has none; `next` is `end` then. */
-  *block(queue: TopicQueue, from: number, end = Number.POSITIVE_INFINITY): Search<SealedBlock> {
+  *block(queue: TopicQueue, from: number, end = Number.POSITIVE_INFINITY): PieceSearch<SegmentBlock> {
     const runs = this.#table.runsOf(queue)
     for (let index = runIndexFrom(runs, from); (runs[index]?.from ?? end) < end; index++) {
       const run = runs[index] as Run
@@ -62,15 +66,15 @@ export class SegmentSearch {
     return { records: NO_RECORDS, from, next: end }
   }
 
-  /** The blocks from an offset on, as far as they are in the bucket. */
-  *window(queue: TopicQueue, from: number, bytesMax: number): Search<Window> {
-    const window: Window = { pieces: [], end: from }
+  /** Collects the next blocks to prefetch from an offset on, as far as they are only in the bucket. */
+  *window(queue: TopicQueue, from: number, bytesMax: number): PieceSearch<PrefetchWindow> {
+    const window: PrefetchWindow = { pieces: [], end: from }
     let [bytes, requests] = [0, 0]
-    function* add(tables: SegmentTables, run: Run, block: number): Search<true | undefined> {
+    function* add(tables: SegmentTables, run: Run, block: number): PieceSearch<true | undefined> {
       const row = yield* tables.row(block)
       if (!row || row.from >= run.end) return true
       const piece = blockPiece(run.segment, row)
-      if (!isAfter(piece, window.pieces.at(-1))) requests++
+      if (!directlyFollows(piece, window.pieces.at(-1))) requests++
       window.pieces.push(piece)
       window.end = row.end
       bytes += row.bytes
@@ -82,14 +86,14 @@ export class SegmentSearch {
     return window
   }
 
-  /** The record that has the message of a log position. */
-  *recordAt(position: number, skipsRemote = false): Search<Buffer | undefined> {
+  /** Finds the stored record that contains the message at this log offset. */
+  *recordAt(position: number, skipsRemote = false): PieceSearch<Buffer | undefined> {
     const has = ({ layout }: Segment): boolean =>
       position >= layout.firstPosition && position <= layout.lastPosition
     const near = this.#table.segments.filter((each) => has(each) && !(skipsRemote && each.isRemote))
-    // timers and transactions find their records without the bucket
+    // Search local segments first, so that timers and transactions find their records without the bucket.
     for (const segment of near.sort((one, other) => Number(one.isRemote) - Number(other.isRemote))) {
-      for (const leaf of leavesOf(segment).filter(has)) {
+      for (const leaf of dataSegmentsOf(segment).filter(has)) {
         const record = yield* leaf === segment
           ? this.#recordIn(segment, position)
           : this.#recordInMember(leaf, position)
@@ -100,7 +104,7 @@ export class SegmentSearch {
   }
 
   /** The first offset of a queue whose store time fulfils a condition that changes from false to true once. */
-  *firstStored(queue: TopicQueue, fulfils: (storedMs: number) => boolean): Search<number | undefined> {
+  *firstStored(queue: TopicQueue, fulfils: (storedMs: number) => boolean): PieceSearch<number | undefined> {
     for (const run of this.#table.runsOf(queue)) {
       if (run.bytes === 0 || !fulfils(run.lastStoredMs)) continue
       const offset = yield* this.#walk(
@@ -114,7 +118,7 @@ export class SegmentSearch {
   }
 
   /** The blocks of a topic that may have a hash of the key index, with bounds of their store times. */
-  *blocksWithKey(segment: Segment, topic: string, hash: number): Search<KeyedBlock[]> {
+  *blocksWithKey(segment: Segment, topic: string, hash: number): PieceSearch<KeyedBlock[]> {
     const tables = new SegmentTables(segment, this.#damage)
     const found: KeyedBlock[] = []
     for (const block of segment.named.length > 0 ? yield* tables.blocksWith(hash) : []) {
@@ -134,8 +138,8 @@ export class SegmentSearch {
     return found
   }
 
-  /** The rows of a member's blocks that may have a key of its lookup table. */
-  *rowsWith(member: Segment, key: number): Search<BlockRow[]> {
+  /** The rows of the blocks that may have a lookup key, in a member segment of a volume. */
+  *rowsWith(member: Segment, key: number): PieceSearch<BlockRow[]> {
     const tables = new SegmentTables(member, this.#damage)
     const rows: BlockRow[] = []
     for (const block of yield* tables.blocksWith(key)) {
@@ -145,8 +149,8 @@ export class SegmentSearch {
     return rows
   }
 
-  /** Only the records of a member's block show its queue. They may be dead, so read the result again by its offsets. */
-  *rangeOf(member: Segment, row: BlockRow): Search<QueueRange | undefined> {
+  /** Queue and offsets of a volume member's block, from its records. They may be dead, so reread them by offset. */
+  *rangeOf(member: Segment, row: BlockRow): PieceSearch<QueueRange | undefined> {
     const [first] = recordsIn((yield blockPiece(member, row)) ?? NO_RECORDS)
     return first && { topic: first.topic, queueId: first.queueId, from: row.from, end: row.end }
   }
@@ -155,8 +159,8 @@ export class SegmentSearch {
   *#walk<Result>(
     run: Run,
     fulfils: (row: BlockRow) => boolean,
-    visit: Visit<Result>,
-  ): Search<Result | undefined> {
+    visit: BlockVisitor<Result>,
+  ): PieceSearch<Result | undefined> {
     const tables = new SegmentTables(run.segment, this.#damage)
     const first = yield* tables.firstBlock(run, (row) => row.end > run.from && fulfils(row))
     for (let block = first; block < run.endBlock; block++) {
@@ -168,11 +172,11 @@ export class SegmentSearch {
     return undefined
   }
 
-  /** @returns undefined if a later block may have records of the range */
+  /** Reads the records of a range from one block. Undefined if it has none, and a later block may have some. */
   *#recordsIn(
-    [tables, run, block]: Parameters<Visit<never>>,
+    [tables, run, block]: Parameters<BlockVisitor<never>>,
     { end, from }: Range,
-  ): Search<SealedBlock | undefined> {
+  ): PieceSearch<SegmentBlock | undefined> {
     const found = yield* this.#read(tables, run, block, {
       from: Math.max(from, run.from),
       end: Math.min(end, run.end),
@@ -181,16 +185,16 @@ export class SegmentSearch {
   }
 
   *#firstIn(
-    [tables, run, block]: Parameters<Visit<never>>,
+    [tables, run, block]: Parameters<BlockVisitor<never>>,
     fulfils: (storedMs: number) => boolean,
-  ): Search<number | undefined> {
+  ): PieceSearch<number | undefined> {
     const { from, records } = yield* this.#read(tables, run, block, run)
     for (const record of recordsIn(records))
       if (fulfils(record.storeTimestampMs)) return Math.max(record.queueOffset, from)
     return undefined
   }
 
-  *#recordIn(segment: Segment, position: number): Search<Buffer | undefined> {
+  *#recordIn(segment: Segment, position: number): PieceSearch<Buffer | undefined> {
     const isMeant = (run: Run): boolean => position >= run.firstPosition && position <= run.lastPosition
     const tables = new SegmentTables(segment, this.#damage)
     for (const block of yield* tables.blocksWith(positionKey(position))) {
@@ -202,7 +206,7 @@ export class SegmentSearch {
     return undefined
   }
 
-  *#recordInMember(member: Segment, position: number): Search<Buffer | undefined> {
+  *#recordInMember(member: Segment, position: number): PieceSearch<Buffer | undefined> {
     for (const row of yield* this.rowsWith(member, positionKey(position))) {
       const range = yield* this.rangeOf(member, row)
       for (let { from } = row; range && from < row.end; ) {
@@ -215,7 +219,7 @@ export class SegmentSearch {
     return undefined
   }
 
-  /** A run that was split shares its blocks. */
+  /** The valid runs that use a block. There can be several, because the parts of a split run share its blocks. */
   #runsWith({ named }: Segment, block: number): Run[] {
     const first = firstIndex(0, named.length, (index) => (named[index] as Run).endBlock > block)
     const end = firstIndex(first, named.length, (index) => (named[index] as Run).firstBlock > block)
@@ -227,12 +231,12 @@ export class SegmentSearch {
     run: Run,
     block: number,
     range: Pick<Run, 'from' | 'end'>,
-  ): Search<SealedBlock> {
+  ): PieceSearch<SegmentBlock> {
     const row = yield* tables.row(block)
     const offsets = row ?? (yield* tables.offsetsAround(run, block))
     const [from, next] = [Math.max(offsets.from, range.from), Math.min(offsets.end, range.end)]
     if (from >= next) return { records: NO_RECORDS, from, next }
-    if (row && run.segment.isRemote) this.#prefetcher?.reading(run, row)
+    if (row && run.segment.isRemote) this.#prefetcher?.onBlockRead(run, row)
     const content = row && (yield blockPiece(run.segment, row))
     if (content) {
       const at = from > offsets.from ? startOf(content, from) : 0
@@ -250,20 +254,20 @@ export class SegmentSearch {
 
 type KeyedBlock = Pick<Run, 'topic' | 'queueId' | 'from' | 'end' | 'firstStoredMs' | 'lastStoredMs'>
 
-/** Place of the first record that ends after a queue offset. */
+/** Byte position of the first record that ends after a queue offset. */
 function startOf(records: Buffer, offset: number): number {
   scan.readChecked(records, lastUpTo(records, QUEUE_OFFSET_AT, offset))
   return scan.queueOffset + scan.count > offset ? scan.at : scan.at + scan.bytes
 }
 
-/** Place of the first record that begins at a queue offset or later. */
+/** Byte position of the first record that begins at a queue offset or later. */
 function endOf(records: Buffer, from: number, offset: number): number {
   let at = from
   while (at < records.length && int64At(records, at + QUEUE_OFFSET_AT) < offset) at += int32At(records, at)
   return at
 }
 
-/** Place of the last record in which an ascending field is at most `value`; else 0. */
+/** Byte position of the last record whose ascending field at `fieldAt` is at most `value`; else 0. */
 function lastUpTo(records: Buffer, fieldAt: number, value: number): number {
   let last = 0
   for (let at = 0; at < records.length && int64At(records, at + fieldAt) <= value; at += int32At(records, at))
@@ -271,7 +275,7 @@ function lastUpTo(records: Buffer, fieldAt: number, value: number): number {
   return last
 }
 
-function recordIn({ from, next, records }: SealedBlock, position: number): Buffer | undefined {
+function recordIn({ from, next, records }: SegmentBlock, position: number): Buffer | undefined {
   if (records.length === 0) return undefined
   scan.readChecked(records, lastUpTo(records, POSITION_AT, position))
   const index = position - scan.physicalOffset

@@ -6,10 +6,10 @@ import type { KeysOf } from './segment-builder.ts'
 import { ROW_VALUES, tableEnd } from './segment-format.ts'
 import { SegmentWriter, type WriterOptions } from './segment-writer.ts'
 
-/** A directory is twice in its segment, and once in a file of its own. */
+/** A segment's directory is stored three times: twice in the segment, and once in a separate file. */
 const DIRECTORY_COPIES = 3
 
-/** Each of these two files ends within a page. */
+/** Allowance for rounding up to whole disk pages: one page each for the segment and for its directory copy. */
 const ROUNDING_BYTES = 2 * 4096
 
 const sizeOf = (buffers: readonly Buffer[]): number => buffers.reduce((sum, { length }) => sum + length, 0)
@@ -26,8 +26,8 @@ const NULL_FILE: File = {
   closeSync: () => undefined,
 }
 
-/** Returns a writer that discards its output. Its segments only show their sizes. */
-export function dryWriter(
+/** Returns a segment writer that discards its output, to measure how large the segments would be. */
+export function dryRunWriter(
   parts: {
     readonly random: Host['random']
     readonly slices: WorkSlices

@@ -18,7 +18,7 @@ import {
   tablesOf,
   valueIn,
 } from './segment-format.ts'
-import type { Search } from './segment-pieces.ts'
+import type { PieceSearch } from './segment-pieces.ts'
 
 export type TimedRow = BlockRow & Pick<Run, 'latestMs'>
 
@@ -27,8 +27,8 @@ export class SegmentTables {
   readonly #segment: Segment
   readonly #damage: SegmentDamage
   readonly #tables: ReturnType<typeof tablesOf>
-  #last: { readonly table: Table; readonly number: number; readonly page: Buffer | undefined } | undefined
-  /** The values that the present search can still need. */
+  #lastPage: { readonly table: Table; readonly number: number; readonly page: Buffer | undefined } | undefined
+  /** Range of table values that the current search may still read. One bucket request can fetch them together. */
   #from = 0
   #end = 0
 
@@ -38,14 +38,14 @@ export class SegmentTables {
     this.#tables = tablesOf(segment.layout)
   }
 
-  /** Names values that will be read, so that one request to the bucket gets them. */
+  /** Announces which table values will be read, so that one request to the bucket fetches them all. */
   expect(from: number, end: number): void {
     this.#from = from
     this.#end = end
   }
 
-  /** @returns undefined if both copies are damaged */
-  *row(block: number): Search<BlockRow | undefined> {
+  /** Reads a block's row from the block table. Undefined if both copies of the table are damaged there. */
+  *row(block: number): PieceSearch<BlockRow | undefined> {
     const { blocks, blocksCopy } = this.#tables
     const index = block * ROW_VALUES
     const page = (yield* this.#page(blocks, index)) ?? (yield* this.#page(blocksCopy, index))
@@ -53,9 +53,9 @@ export class SegmentTables {
   }
 
   /** The rows of a run's blocks with their latest times. A time that is not stored, or damaged, is that of the run. */
-  *timedRows({ endBlock, firstBlock, latestMs }: Run): Search<TimedRow[]> {
+  *timedRows({ endBlock, firstBlock, latestMs }: Run): PieceSearch<TimedRow[]> {
     const { times } = this.#tables
-    // a fold reads the runs of a volume one after the other
+    // In a volume, read ahead past this run, because merging volumes reads their runs one after the other.
     const endRead = this.#segment.members ? Number.POSITIVE_INFINITY : endBlock
     const latest: number[] = []
     for (let block = firstBlock; block < endBlock; block++) {
@@ -73,26 +73,26 @@ export class SegmentTables {
   }
 
   /** The first block of a run that may fulfil a condition which changes from false to true once; else `endBlock`. */
-  *firstBlock(run: Run, fulfils: (row: BlockRow) => boolean): Search<number> {
+  *firstBlock(run: Run, fulfils: (row: BlockRow) => boolean): PieceSearch<number> {
     let [low, high] = [run.firstBlock, run.endBlock]
     while (low < high) {
       const middle = (low + high) >>> 1
       this.expect(low * ROW_VALUES, high * ROW_VALUES)
-      const row = yield* this.#nearest(run, middle, 1)
+      const row = yield* this.#nearestIntactRow(run, middle, 1)
       if (!row || fulfils(row)) high = middle
       else low = middle + 1
     }
     return low
   }
 
-  /** The offsets between the intact rows around a damaged one. */
-  *offsetsAround(run: Run, block: number): Search<{ from: number; end: number }> {
-    const from = (yield* this.#nearest(run, block, -1))?.end ?? run.from
-    return { from, end: (yield* this.#nearest(run, block, 1))?.from ?? run.end }
+  /** The queue offsets that a block with a damaged row may cover: those between the intact rows around it. */
+  *offsetsAround(run: Run, block: number): PieceSearch<{ from: number; end: number }> {
+    const from = (yield* this.#nearestIntactRow(run, block, -1))?.end ?? run.from
+    return { from, end: (yield* this.#nearestIntactRow(run, block, 1))?.from ?? run.end }
   }
 
   /** The blocks that may have a key, in ascending order. If the lookup table is damaged, these are all blocks. */
-  *blocksWith(key: number): Search<number[]> {
+  *blocksWith(key: number): PieceSearch<number[]> {
     const { lookups } = this.#tables
     const first = key * BLOCKS_MAX
     const { fences = [0] } = this.#segment.layout
@@ -122,7 +122,7 @@ export class SegmentTables {
     return Array.from({ length: this.#segment.layout.blockCount }, (_, block) => block)
   }
 
-  *#nearest(run: Run, from: number, step: 1 | -1): Search<BlockRow | undefined> {
+  *#nearestIntactRow(run: Run, from: number, step: 1 | -1): PieceSearch<BlockRow | undefined> {
     for (let block = from; block >= run.firstBlock && block < run.endBlock; block += step) {
       const row = yield* this.row(block)
       if (row) return row
@@ -130,17 +130,17 @@ export class SegmentTables {
     return undefined
   }
 
-  *#page(table: Table, index: number): Search<Buffer | undefined> {
+  *#page(table: Table, index: number): PieceSearch<Buffer | undefined> {
     const number = Math.floor(index / PAGE_VALUES)
-    if (this.#last?.table === table && this.#last.number === number) return this.#last.page
+    if (this.#lastPage?.table === table && this.#lastPage.number === number) return this.#lastPage.page
     const piece = pagePiece(this.#segment, table, index)
-    const page = yield this.#segment.isRemote ? this.#forBucket(piece, table, index) : piece
-    if (!page) this.#damage.addWorn(this.#segment)
-    this.#last = { table, number, page }
+    const page = yield this.#segment.isRemote ? this.#withRequestGroup(piece, table, index) : piece
+    if (!page) this.#damage.markTablesDamaged(this.#segment)
+    this.#lastPage = { table, number, page }
     return page
   }
 
-  #forBucket({ at, bytes, isIntact, kind, segment }: Piece, table: Table, index: number): Piece {
+  #withRequestGroup({ at, bytes, isIntact, kind, segment }: Piece, table: Table, index: number): Piece {
     const [from, end] = [this.#from, Math.min(this.#end, table.valueCount)]
     const isExpected = index >= from && index < end && end - from <= GROUP_VALUES
     const group = (): Piece[] => [...pagePieces(this.#segment, table, from, end)]

@@ -1,20 +1,20 @@
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
-import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, type WorkSlices } from '../../base/work-slices.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { Segment } from './run.ts'
 import { type GrowingRun, type KeysOf, SegmentBuilder } from './segment-builder.ts'
-import { DescribedSegment, type IsDeleted } from './segment-directory.ts'
+import { type IsDeleted, SegmentFromDirectory } from './segment-directory.ts'
 import type { SegmentFolder } from './segment-folder.ts'
 
 export interface WriterOptions {
-  /** See `Segment`. */
+  /** The new segments are derived from the log before this offset. */
   readonly logEnd: number
   readonly label?: string
   /** Size of the records that are sorted in memory. */
   readonly bufferBytes?: number
-  /** Maximum size of the records of a file and of a block, unless one record is larger. See `FILE_QUEUES`. */
+  /** Maximum record bytes per file and per block, unless one record is larger. Files grow with `FILE_QUEUES`. */
   readonly fileBytes?: number
   readonly blockBytes?: number
 }
@@ -27,8 +27,8 @@ const DEFAULTS = {
 }
 
 /**
- * Each run needs memory as long as it exists. So if the records of more queues than this are mixed, files grow in
- * proportion, up to a factor.
+ * With more queues than this, segment files grow in proportion, up to a limit. That means fewer runs, each of which
+ * needs memory for as long as it exists.
  */
 const FILE_QUEUES = 64
 const FILE_FACTOR_MAX = 16
@@ -43,16 +43,16 @@ interface Parts {
   readonly prepare: () => void
 }
 
-/** A range of a queue. It becomes one run in each file that gets some of its records. */
-interface Stream extends TopicQueue {
+/** A range of a queue that is being written. It becomes one run in each file that gets some of its records. */
+interface PendingRange extends TopicQueue {
   readonly note: string
-  /** The offsets that no run covers yet. */
+  /** The queue offsets `[from, end)` that are not yet covered by a written run. */
   from: number
   end: number
   hasRecords: boolean
-  /** Place and size of each of its records in the buffer. */
+  /** Byte position and size of each of this range's records in the sort buffer, as pairs. */
   places: number[]
-  /** Its run in the open file. */
+  /** This range's run in the segment file that is being written. */
   run: GrowingRun | undefined
 }
 
@@ -60,9 +60,9 @@ interface Stream extends TopicQueue {
 export class SegmentWriter {
   readonly #parts: Parts
   readonly #options: Required<WriterOptions>
-  readonly #streams: Stream[] = []
-  /** The last stream of each queue. */
-  readonly #topics = new Map<string, Map<number, Stream>>()
+  readonly #pendingRanges: PendingRange[] = []
+  /** The range that is currently being written for each queue, by topic and queue id. */
+  readonly #topics = new Map<string, Map<number, PendingRange>>()
   readonly #names: string[] = []
   readonly #finished: Segment[] = []
   #buffer = Buffer.alloc(0)
@@ -76,7 +76,7 @@ export class SegmentWriter {
 
   /** Number of runs that were begun. */
   get runCount(): number {
-    return this.#streams.length
+    return this.#pendingRanges.length
   }
 
   get writtenBytes(): number {
@@ -85,13 +85,13 @@ export class SegmentWriter {
 
   /** Begins a run at an offset. Without this call, a queue's run begins at its first record. */
   beginRun(queue: TopicQueue, from: number, note = ''): void {
-    if (from < (this.#streamOf(queue)?.end ?? 0)) throw outOfOrder(queue, from)
+    if (from < (this.#pendingRangeOf(queue)?.end ?? 0)) throw outOfOrderError(queue, from)
     this.#begin(queue, from, note)
   }
 
   /** Extends a queue's run beyond its last record. */
   endRun(queue: TopicQueue, end: number): void {
-    const stream = this.#streamOf(queue)
+    const stream = this.#pendingRangeOf(queue)
     if (stream) stream.end = Math.max(stream.end, end)
   }
 
@@ -101,10 +101,10 @@ export class SegmentWriter {
    */
   add(record: RecordScan): boolean {
     const { at, bytes, count, queueOffset } = record
-    const stream = this.#streamOf(record) ?? this.#begin(record, queueOffset, '')
-    // a run can begin within its first batch
+    const stream = this.#pendingRangeOf(record) ?? this.#begin(record, queueOffset, '')
+    // A run can begin in the middle of its first batch, so check only that batch's last offset.
     if ((stream.hasRecords ? queueOffset : queueOffset + count - 1) < stream.end)
-      throw outOfOrder(record, queueOffset)
+      throw outOfOrderError(record, queueOffset)
     if (this.#bufferedBytes + bytes > this.#buffer.length) this.#grow(this.#bufferedBytes + bytes)
     stream.places.push(this.#bufferedBytes, bytes)
     stream.end = queueOffset + count
@@ -113,18 +113,19 @@ export class SegmentWriter {
     return this.#bufferedBytes >= this.#options.bufferBytes
   }
 
-  /** Empties the buffer. */
+  /** Writes the buffered records to segment files. */
   async flush(): Promise<void> {
-    const buffered = this.#streams.filter(({ places }) => places.length > 0)
+    const buffered = this.#pendingRanges.filter(({ places }) => places.length > 0)
     const factor = Math.min(Math.ceil(buffered.length / FILE_QUEUES), FILE_FACTOR_MAX)
     for (const stream of buffered) await this.#writeBlocks(stream, factor * this.#options.fileBytes)
     this.#bufferedBytes = 0
   }
 
-  /** Returns the segments, which are durable. They count once they are committed. */
+  /** Returns the new segments, which are durable. Readers see them only after `Segments.commit`. */
   async finish(): Promise<Segment[]> {
     await this.flush()
-    for (const stream of this.#streams) if (stream.from < stream.end) this.#runOf(stream).end = stream.end
+    for (const stream of this.#pendingRanges)
+      if (stream.from < stream.end) this.#runOf(stream).end = stream.end
     await this.#finishFile()
     if (this.#finished.length > 0) await this.#parts.folder.syncNames()
     return this.#finished
@@ -137,12 +138,12 @@ export class SegmentWriter {
     await this.#parts.folder.discard(this.#names.splice(0), file)
   }
 
-  #streamOf({ queueId, topic }: TopicQueue): Stream | undefined {
+  #pendingRangeOf({ queueId, topic }: TopicQueue): PendingRange | undefined {
     return this.#topics.get(topic)?.get(queueId)
   }
 
-  #begin({ queueId, topic }: TopicQueue, from: number, note: string): Stream {
-    const stream: Stream = {
+  #begin({ queueId, topic }: TopicQueue, from: number, note: string): PendingRange {
+    const stream: PendingRange = {
       topic,
       queueId,
       note,
@@ -152,8 +153,8 @@ export class SegmentWriter {
       places: [],
       run: undefined,
     }
-    this.#topics.set(topic, (this.#topics.get(topic) ?? new Map<number, Stream>()).set(queueId, stream))
-    this.#streams.push(stream)
+    this.#topics.set(topic, (this.#topics.get(topic) ?? new Map<number, PendingRange>()).set(queueId, stream))
+    this.#pendingRanges.push(stream)
     return stream
   }
 
@@ -164,22 +165,22 @@ export class SegmentWriter {
     this.#buffer = grown
   }
 
-  async #writeBlocks(stream: Stream, fileBytes: number): Promise<void> {
+  async #writeBlocks(stream: PendingRange, fileBytes: number): Promise<void> {
     const { folder, slices } = this.#parts
     for (const { bytes, end, first } of blocksOf(stream.places, this.#options.blockBytes)) {
       folder.refuseClosed()
       const open = this.#builder
       if (open && (open.areTablesFull || open.bytes + bytes > fileBytes)) await this.#finishFile()
       const [builder, run] = [this.#open(), this.#runOf(stream)]
-      builder.addBlock(run, joined(builder.reserve(bytes), this.#buffer, stream.places.slice(first, end)))
+      builder.addBlock(run, fillBlock(builder.reserve(bytes), this.#buffer, stream.places.slice(first, end)))
       stream.from = run.end
       if (builder.isWriteDue) await builder.write()
-      else if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      else if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     }
     stream.places = []
   }
 
-  #runOf(stream: Stream): GrowingRun {
+  #runOf(stream: PendingRange): GrowingRun {
     stream.run ??= this.#open().addRun(stream, stream.note)
     return stream.run
   }
@@ -201,14 +202,14 @@ export class SegmentWriter {
     this.#builder = undefined
     builder.file.closeSync()
     await this.#parts.folder.saveDirectory(directory.name, sealed)
-    const segment = new DescribedSegment(directory, sealed.length, this.#parts.isDeleted)
+    const segment = new SegmentFromDirectory(directory, sealed.length, this.#parts.isDeleted)
     segment.writtenCrc = builder.crc
     this.#finished.push(segment)
-    for (const stream of this.#streams) stream.run = undefined
+    for (const stream of this.#pendingRanges) stream.run = undefined
   }
 }
 
-/** Divides pairs of place and size into blocks. */
+/** Divides records, given as pairs of position and size, into blocks of at most `bytesMax`. */
 function* blocksOf(
   places: readonly number[],
   bytesMax: number,
@@ -224,8 +225,8 @@ function* blocksOf(
   }
 }
 
-/** Fills a block with the records at these pairs of place and size. Adjacent ones take one copy. */
-function joined(block: Buffer, buffer: Buffer, places: readonly number[]): Buffer {
+/** Copies the records at these pairs of position and size into a block. Adjacent records take one copy. */
+function fillBlock(block: Buffer, buffer: Buffer, places: readonly number[]): Buffer {
   for (let index = 0, at = 0; index < places.length; ) {
     const from = places[index] as number
     let end = from
@@ -235,6 +236,6 @@ function joined(block: Buffer, buffer: Buffer, places: readonly number[]): Buffe
   return block
 }
 
-function outOfOrder({ queueId, topic }: TopicQueue, offset: number): MqError {
+function outOfOrderError({ queueId, topic }: TopicQueue, offset: number): MqError {
   return new MqError('internal', `offset ${offset} of ${topic}/${queueId} is before the end of its run`)
 }

@@ -33,7 +33,7 @@ async function examine(image: FaultyDisk, allowed: number[], where: string): Pro
   assert(allowed.includes(expiredEnd), where)
   await test.check()
   assert.deepEqual(
-    [test.texts(), test.files().length, damage.worn],
+    [test.texts(), test.files().length, damage.needingRewrite],
     [STATES[expiredEnd], all.length, []],
     where,
   )
@@ -91,7 +91,7 @@ async function withBucket(isRecorded = false) {
   const content = readFile(test.disk, remote.pathOf(segment))
   const bucket: NonNullable<TestSegments['bucket']> = {
     read: async (_, { at, bytes }) => content?.subarray(at, at + bytes),
-    noteRead: (_, __, fault) => assert.equal(fault, undefined),
+    reportRead: (_, __, fault) => assert.equal(fault, undefined),
   }
   const move = async () => {
     await test.commit({ objects: new Map([[segment, 'key']]) })

@@ -9,7 +9,7 @@ import { emptyStoreDisk, randomRecords, TestSegments, textsOf } from '../test-ki
 import { testSettings } from '../test-kit/test-store.ts'
 import { querySegments } from './key-query.ts'
 import type { QueueRange } from './run.ts'
-import { runsPath } from './segment-files.ts'
+import { directoryCopyPath } from './segment-files.ts'
 import { sortedSet } from './sliced-sort.ts'
 
 const MANIFESTS = ['/store/ternmq/segment-manifest/a', '/store/ternmq/segment-manifest/b']
@@ -91,8 +91,8 @@ describe('Segments', () => {
       disk.corrupt(test.files()[0] as string, at, 1 << (at % 8))
       const next = new TestSegments(disk)
       await next.check()
-      const { lost, worn } = next.segments.damage
-      assert.deepEqual([lost.length, worn.length], at < recordBytes ? [1, 0] : [0, 1], `byte ${at}`)
+      const { lost, needingRewrite } = next.segments.damage
+      assert.deepEqual([lost.length, needingRewrite.length], at < recordBytes ? [1, 0] : [0, 1], `byte ${at}`)
       const gone = records.filter((each) => lost.some((range) => isIn(range, each)))
       assert(gone.length === 1 || gone.reduce((sum, each) => sum + each.bytes, 0) <= 500)
       await assertHas(
@@ -116,7 +116,7 @@ describe('Segments', () => {
     )
     const repaired = records.filter(({ queueId }) => queueId > 0)
     await next.add(repaired)
-    damage.giveUp(damage.waiting[0] ?? assert.fail())
+    damage.markLost(damage.waiting[0] ?? assert.fail())
     assert.deepEqual(next.texts(), textsOf(repaired))
     assert.deepEqual([damage.isWaiting, damage.lost.length], [false, 1])
   })
@@ -128,7 +128,7 @@ describe('Segments', () => {
       (path: string) => disk.corrupt(path, 30, 1),
       (path: string) => disk.unlinkSync(path),
     ]) {
-      for (const path of [...MANIFESTS, runsPath('/store', test.segments.all[0]?.name ?? '')]) {
+      for (const path of [...MANIFESTS, directoryCopyPath('/store', test.segments.all[0]?.name ?? '')]) {
         spoil(path)
         assert.deepEqual(new TestSegments(disk).texts(), textsOf(records))
         assert(disk.statSync(path))

@@ -4,7 +4,7 @@ import { runToEnd, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { HandlePool } from '../files/handle-pool.ts'
-import type { StorePlace } from '../store-settings.ts'
+import type { StoreDirs } from '../store-settings.ts'
 import {
   EMPTY_MANIFEST,
   entryOf,
@@ -28,17 +28,17 @@ import type { Tier } from './tier.ts'
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log' | 'random'>
-  readonly place: StorePlace
+  readonly place: StoreDirs
   readonly handles?: HandlePool
   readonly log?: { readonly minOffset: number; readonly end: number }
   /** End of the log when a topic was last deleted. */
   readonly deletedEnd?: (topic: string) => number | undefined
-  /** Whether a queue has come as far as an offset. */
+  /** Whether a queue's end offset has reached `offset`. */
   readonly reaches?: (queue: TopicQueue, offset: number) => boolean
   readonly hasReplicas?: () => boolean
-  readonly tier?: () => Pick<Tier, 'deletionsFrom' | 'hurry' | 'noteRead' | 'read'> | undefined
+  readonly tier?: () => Pick<Tier, 'deletionsFrom' | 'hurry' | 'reportRead' | 'read'> | undefined
   readonly keysOf?: KeysOf | undefined
-  /** Called before anything is written. */
+  /** Called before any segment file or manifest is written. */
   readonly beforeUse?: () => void
 }
 
@@ -46,7 +46,7 @@ const RUNS_PER_SLICE = 4096
 
 /** The records of a store that were sorted by queue (docs/internals/segments.md). */
 export class Segments {
-  /** End of the log when this process last replaced undecided runs. Their successors depend on the markers before it. */
+  /** Log end when this process last rewrote undecided runs. The new runs depend on transaction markers before it. */
   decidedAt = 0
   readonly reads: SegmentReads
   readonly damage: SegmentDamage
@@ -54,18 +54,18 @@ export class Segments {
   readonly #parts: Parts
   readonly #handles: HandlePool
   readonly #folder: SegmentFolder
-  readonly #copies: ManifestFile
+  readonly #manifestFile: ManifestFile
   readonly #table: RunTable
   readonly #pieces: SegmentPieces
-  /** Files of failed commits. The disk may name them until another commit succeeds. */
-  readonly #doubted = new Set<string>()
-  /** Segments whose directory has no intact copy. */
-  #uncopied: Segment[] = []
+  /** Segment files of failed commits. The manifest on disk may list them until another commit succeeds. */
+  readonly #filesOfFailedCommits = new Set<string>()
+  /** Segments whose separate directory copy is missing or damaged, and must be written again. */
+  #lackingDirectoryCopy: Segment[] = []
   #manifest: Manifest | undefined
   #lastJob: Promise<unknown> | undefined
   #lastCommit: Promise<unknown> | undefined
   #commitCount = 0
-  readonly #awaited = new Set<Promise<void>>()
+  readonly #externalJobs = new Set<Promise<void>>()
   #isStopping = false
 
   constructor(parts: Parts) {
@@ -73,7 +73,7 @@ export class Segments {
     this.#parts = parts
     this.#handles = parts.handles ?? new HandlePool(host.disk)
     this.#folder = new SegmentFolder(host, place, this.#handles)
-    this.#copies = new ManifestFile(host.disk, place.rootDir)
+    this.#manifestFile = new ManifestFile(host.disk, place.rootDir)
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedEnd?.(topic) ?? -1))
     this.#pieces = new SegmentPieces(this.#folder, {
       clock: host.clock,
@@ -106,12 +106,12 @@ export class Segments {
     return this.all.length === 0
   }
 
-  /** Those that have a file on this machine. */
+  /** The segments that have a file on this machine. */
   get local(): readonly Segment[] {
     return this.all.filter(({ isRemote }) => !isRemote)
   }
 
-  /** Size of `local`. */
+  /** Total size of the local segment files. */
   get bytes(): number {
     return this.local.reduce((sum, { bytes }) => sum + bytes, 0)
   }
@@ -120,7 +120,7 @@ export class Segments {
     return this.#manifest?.expiredEnd
   }
 
-  /** Each commit replaces it. Undefined if the store has never sorted. */
+  /** The current manifest; each commit replaces it. Undefined if the store has never written segments. */
   get manifest(): Manifest | undefined {
     return this.#manifest
   }
@@ -136,7 +136,9 @@ export class Segments {
   /** Paths of the segments whose file is missing or empty. */
   missingPaths(): string[] {
     const folder = this.#folder
-    return this.damage.worn.flatMap(({ name }) => (folder.sizeOf(name) === 0 ? folder.pathOf(name) : []))
+    return this.damage.needingRewrite.flatMap(({ name }) =>
+      folder.sizeOf(name) === 0 ? folder.pathOf(name) : [],
+    )
   }
 
   /** The runs of each queue that has some. */
@@ -153,12 +155,12 @@ export class Segments {
     return queueIds.filter((queueId) => this.sealedEnd({ topic, queueId }) > 0)
   }
 
-  /** Whether a queue has runs, or a raised start. */
+  /** Whether the manifest has runs or a raised start offset for this queue. */
   knows(queue: TopicQueue): boolean {
-    return this.#table.visible(queue) !== undefined
+    return this.#table.findLive(queue) !== undefined
   }
 
-  /** Ascending and disjoint. */
+  /** A queue's runs, ascending by offset and without overlaps. */
   runsOf(queue: TopicQueue): readonly Run[] {
     return this.#table.runsOf(queue)
   }
@@ -168,7 +170,7 @@ export class Segments {
     return this.runsOf(queue).at(-1)?.end ?? 0
   }
 
-  /** Ascending. See `UNDECIDED`. */
+  /** A queue's runs that still have transaction markers and aborted records (`UNDECIDED`), ascending. */
   undecidedOf(queue: TopicQueue): readonly Run[] {
     return this.#table.undecidedOf(queue)
   }
@@ -178,19 +180,19 @@ export class Segments {
     return [...this.#table.queues()].flatMap((queue) => this.undecidedOf(queue)[0] ?? [])
   }
 
-  /** No run can begin before this offset, which a commit has set. */
+  /** A queue's start offset as raised by a commit; 0 if none has. No run can begin before it. */
   raisedStartOf(queue: TopicQueue): number {
-    return this.#table.visible(queue)?.start?.offset ?? 0
+    return this.#table.findLive(queue)?.start?.offset ?? 0
   }
 
   /** First offset of a queue on this machine. */
   startOf(queue: TopicQueue & { readonly maxOffset: number }, logStart: number): number {
-    const sealed = this.#table.visible(queue)
+    const sealed = this.#table.findLive(queue)
     if (!sealed) return logStart
     return Math.min(sealed.runs[0]?.from ?? Math.max(sealed.start?.offset ?? 0, logStart), queue.maxOffset)
   }
 
-  /** Deletions of topics after this log position still hide something, and must not be forgotten. */
+  /** Topic deletions after this log offset still hide runs or records, and must not be forgotten. */
   deletionsNeededFrom(): number {
     const { deletedEnd, log } = this.#parts
     let from = Math.min(log?.minOffset ?? 0, this.#parts.tier?.()?.deletionsFrom ?? Number.POSITIVE_INFINITY)
@@ -209,16 +211,16 @@ export class Segments {
     const { fileRepairs, log } = this.#parts.host
     try {
       this.#folder.makeDirs()
-      this.#copies.syncFound()
-      const damaged = this.#copies.findDamaged()
-      // also if the copies look equal: after a failed sync, the device may have other content
-      this.#copies.writeSync(this.#manifest)
+      this.#manifestFile.syncFound()
+      const damaged = this.#manifestFile.findDamaged()
+      // Rewrite both copies even if they look equal: after a failed sync, the device may have other content.
+      this.#manifestFile.writeSync(this.#manifest)
       for (const path of damaged) fileRepairs?.add(path)
-      this.#sweepUnnamed()
-      for (const segment of this.#uncopied.splice(0)) yield this.mendDirectory(segment)
+      this.#deleteUnlistedFiles()
+      for (const segment of this.#lackingDirectoryCopy.splice(0)) yield this.repairDirectoryCopy(segment)
     } catch (error) {
       log.warn({ error: messageOf(error) }, 'could not write the manifest of the segments; retrying later')
-      for (const name of this.#folder.list()) this.#doubted.add(name)
+      for (const name of this.#folder.list()) this.#filesOfFailedCommits.add(name)
     }
   }
 
@@ -228,20 +230,20 @@ export class Segments {
   }
 
   /**
-   * Runs disk work for a caller outside of the store. The next store of this process may use the same files.
+   * Runs outside disk work that `stop` waits for, because the next store of this process may use the same files.
    * @throws MqError shuttingDown after `stop`
    */
   async beforeStop(job: () => Promise<void>): Promise<void> {
     if (this.#isStopping) throw new MqError('shuttingDown', 'the store is being closed')
     const work = job()
-    this.#awaited.add(work)
-    await work.finally(() => this.#awaited.delete(work))
+    this.#externalJobs.add(work)
+    await work.finally(() => this.#externalJobs.delete(work))
   }
 
   /** Waits for commits, and for the jobs of `beforeStop`. */
   async stop(): Promise<void> {
     this.#isStopping = true
-    if (this.#awaited.size > 0) await Promise.allSettled(this.#awaited)
+    if (this.#externalJobs.size > 0) await Promise.allSettled(this.#externalJobs)
     await this.settled()
   }
 
@@ -279,61 +281,61 @@ export class Segments {
    * @throws the disk's error. Readers see no change then, but the next start may find all of it
    */
   async commit(change: SegmentChange): Promise<void> {
-    const steps = this.#planning(change, this.#startsOf(change))
-    await this.#inOrder(async () => {
+    const steps = this.#planChange(change, this.#startsOf(change))
+    await this.#runCommitSerially(async () => {
       const slices = new WorkSlices(this.#parts.host.clock, RUNS_PER_SLICE)
       let step = steps.next()
       for (; !step.done; step = steps.next()) if (slices.isDue()) await slices.pause()
       const { manifest, runs } = step.value
       this.#prepareFor(change)
-      await this.#copies.write(manifest)
-      this.#committed(manifest, runs.apply())
+      await this.#manifestFile.write(manifest)
+      this.#onCommitted(manifest, runs.apply())
     })
     if (change.add?.length) this.#parts.tier?.()?.hurry()
     await this.#folder.sweep()
   }
 
-  /** Like `commit`, while no other is under way. */
+  /** Like `commit`, but synchronous. No other commit may be under way. */
   commitSync(change: SegmentChange): void {
-    this.#refuseBusy()
-    const { manifest, runs } = runToEnd(this.#planning(change, this.#startsOf(change)))
+    this.#throwIfCommitting()
+    const { manifest, runs } = runToEnd(this.#planChange(change, this.#startsOf(change)))
     this.#prepareFor(change)
-    this.#copies.writeSync(manifest)
-    this.#committed(manifest, runs.apply())
+    this.#manifestFile.writeSync(manifest)
+    this.#onCommitted(manifest, runs.apply())
     this.#folder.sweepSync()
   }
 
   /** Writes the manifest again if a copy is damaged. */
-  async mendManifest(): Promise<void> {
-    await this.#inOrder(async () => {
+  async repairManifest(): Promise<void> {
+    await this.#runCommitSerially(async () => {
       const manifest = this.#manifest
-      const damaged = manifest ? this.#copies.findDamaged() : []
+      const damaged = manifest ? this.#manifestFile.findDamaged() : []
       if (!manifest || damaged.length === 0) return
       this.#folder.makeDirs()
-      await this.#copies.write(manifest)
-      for (const path of damaged) this.#repaired(path)
+      await this.#manifestFile.write(manifest)
+      for (const path of damaged) this.#reportRepairedFile(path)
     })
   }
 
   /** Writes the copy of a directory again if it is damaged. */
-  mendDirectory(segment: Segment): void {
+  repairDirectoryCopy(segment: Segment): void {
     if (segment.named.length === 0) return
-    for (const path of this.#folder.copyDirectory(entryOf(segment))) this.#repaired(path)
+    for (const path of this.#folder.copyDirectory(entryOf(segment))) this.#reportRepairedFile(path)
   }
 
-  #repaired(path: string): void {
+  #reportRepairedFile(path: string): void {
     const { fileRepairs, log } = this.#parts.host
     log.warn({ path }, 'the file was damaged or missing; restored it from its copy')
     fileRepairs?.add(path)
   }
 
   *#loading(): Steps {
-    const manifest = this.#copies.read()
-    // the first manifest is durable before the first segment is created
-    if (!manifest && this.#folder.list().size > 0) throw this.#copies.lostError()
+    const manifest = this.#manifestFile.read()
+    // The first manifest is durable before the first segment is created, so segments without one mean it is lost.
+    if (!manifest && this.#folder.list().size > 0) throw this.#manifestFile.lostError()
     if (!manifest) return
     const segments: Segment[] = []
-    this.#uncopied = []
+    this.#lackingDirectoryCopy = []
     for (const entry of manifest.segments) {
       segments.push(this.#segmentOf(entry))
       yield
@@ -345,18 +347,18 @@ export class Segments {
     const { directory, isCopied } = this.#folder.directoryOf(entry)
     const segment = segmentOf(entry, directory, this.#table.isDeleted)
     segment.isRemote = this.#folder.isRemote(entry)
-    if (!isCopied) this.#uncopied.push(segment)
+    if (!isCopied) this.#lackingDirectoryCopy.push(segment)
     return segment
   }
 
   #fill(manifest: Manifest, segments: readonly Segment[]): void {
     const dropped = this.all
     this.#table.fill(segments, manifest.starts)
-    this.#committed(manifest, dropped)
+    this.#onCommitted(manifest, dropped)
     for (const segment of this.local) {
       const bytes = this.#folder.sizeOf(segment.name)
-      if (bytes < segment.bytes) this.damage.addWorn(segment)
-      // no table is left
+      if (bytes < segment.bytes) this.damage.markTablesDamaged(segment)
+      // The file is so short that no table is left, so all its runs count as damaged.
       if (bytes <= segment.layout.recordBytes)
         for (const run of segment.named) if (run.bytes > 0) this.damage.add(run, run)
     }
@@ -365,20 +367,20 @@ export class Segments {
   #startsOf({ starts = [] }: SegmentChange): QueueStart[] {
     const { deletedEnd, log, reaches } = this.#parts
     const lastPosition = (log?.end ?? Number.MAX_SAFE_INTEGER) - 1
-    // the start of a topic that was deleted meanwhile must not hide the messages of its successor
+    // The raised start of a topic that was deleted meanwhile must not hide the messages of a recreated topic.
     const reached = starts.filter(
       (start) => deletedEnd?.(start.topic) === undefined || reaches?.(start, start.offset),
     )
     return reached.map(({ offset, queueId, topic }) => ({ topic, queueId, offset, lastPosition }))
   }
 
-  *#planning(
+  *#planChange(
     change: SegmentChange,
     starts: readonly QueueStart[],
   ): Steps<{ manifest: Manifest; runs: RunChange }> {
     const runs = new RunChange(this.#table)
     yield* runs.forgetBefore(this.#parts.log?.minOffset ?? 0)
-    yield* runs.take(change, starts)
+    yield* runs.stage(change, starts)
     const { expiredEnd = this.expiredEnd, notes } = change
     return { runs, manifest: { ...(yield* runs.result()), expiredEnd, notes: { ...this.notes, ...notes } } }
   }
@@ -387,41 +389,42 @@ export class Segments {
     this.#folder.refuseClosed()
     this.#parts.beforeUse?.()
     if (this.#manifest) return
-    if (this.#copies.read()?.segments.length)
-      throw new MqError('internal', `${this.#copies.dir} names segments that were not loaded`)
+    if (this.#manifestFile.read()?.segments.length)
+      throw new MqError('internal', `${this.#manifestFile.dir} names segments that were not loaded`)
     this.#folder.makeDirs()
-    this.#copies.writeSync(EMPTY_MANIFEST)
+    this.#manifestFile.writeSync(EMPTY_MANIFEST)
     this.#manifest = EMPTY_MANIFEST
   }
 
   #prepareFor({ add = [] }: SegmentChange): void {
     this.#prepare()
     for (const { name } of add) {
-      if (!this.#folder.drafts.delete(name) && !this.#doubted.has(name))
+      if (!this.#folder.uncommitted.delete(name) && !this.#filesOfFailedCommits.has(name))
         throw new MqError('internal', `the segment ${name} was committed or deleted before`)
-      this.#doubted.add(name)
+      this.#filesOfFailedCommits.add(name)
     }
   }
 
-  #committed(manifest: Manifest, dropped: readonly Segment[]): void {
+  #onCommitted(manifest: Manifest, dropped: readonly Segment[]): void {
     const { obsolete } = this.#folder
     this.#manifest = manifest
-    this.#pieces.changed(dropped)
+    this.#pieces.onSegmentsDropped(dropped)
     for (const segment of dropped) this.damage.forget(segment)
-    for (const name of [...this.#doubted, ...dropped.map((segment) => segment.name)]) obsolete.add(name)
+    for (const name of [...this.#filesOfFailedCommits, ...dropped.map((segment) => segment.name)])
+      obsolete.add(name)
     for (const { name } of this.all) obsolete.delete(name)
-    this.#doubted.clear()
+    this.#filesOfFailedCommits.clear()
   }
 
-  #sweepUnnamed(): void {
+  #deleteUnlistedFiles(): void {
     const folder = this.#folder
     const named = new Set(this.all.map(({ name }) => name))
     for (const name of folder.list())
-      if (!named.has(name) && !folder.drafts.has(name)) folder.obsolete.add(name)
+      if (!named.has(name) && !folder.uncommitted.has(name)) folder.obsolete.add(name)
     folder.sweepSync()
   }
 
-  #inOrder(write: () => Promise<void>): Promise<void> {
+  #runCommitSerially(write: () => Promise<void>): Promise<void> {
     this.#commitCount++
     const done = Promise.resolve(this.#lastCommit)
       .then(write)
@@ -430,7 +433,7 @@ export class Segments {
     return done
   }
 
-  #refuseBusy(): void {
+  #throwIfCommitting(): void {
     if (this.#commitCount > 0) throw new MqError('busy', 'the manifest of the segments is being written')
   }
 }

@@ -1,22 +1,22 @@
-import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, type WorkSlices } from '../../base/work-slices.ts'
 
 const SORTED_PER_STEP = 2048
 const MERGED_PER_STEP = 16 * 1024
 
-/** Sorts without a long turn, and leaves out repeated values. Overwrites `values`. */
+/** Sorts and deduplicates numbers, yielding to the event loop in between. Overwrites `values`. */
 export async function sortedSet(
   values: Float64Array,
   slices: WorkSlices,
   spare: Float64Array = new Float64Array(values.length >>> 1),
 ): Promise<Float64Array> {
-  if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+  if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
   if (values.length <= SORTED_PER_STEP) return distinct(values.sort())
   const middle = values.length >>> 1
   const left = await sortedSet(values.subarray(0, middle), slices, spare)
   const right = await sortedSet(values.subarray(middle), slices, spare)
   spare.set(left)
   const merge = { values, left: spare.subarray(0, left.length), right, count: 0, leftAt: 0, rightAt: 0 }
-  while (mergeSome(merge)) if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+  while (mergeSome(merge)) if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
   const rest = merge.leftAt < left.length ? merge.left.subarray(merge.leftAt) : right.subarray(merge.rightAt)
   values.set(rest, merge.count)
   return values.subarray(0, merge.count + rest.length)
@@ -32,7 +32,7 @@ function distinct(sorted: Float64Array): Float64Array {
 type Merge = Record<'values' | 'left' | 'right', Float64Array> &
   Record<'count' | 'leftAt' | 'rightAt', number>
 
-/** @returns false when one side has ended */
+/** Runs a limited number of merge steps. @returns false when one input is exhausted */
 function mergeSome(merge: Merge): boolean {
   const { left, right, values } = merge
   let { count, leftAt, rightAt } = merge

@@ -1,25 +1,25 @@
 import type { ByteRange } from '../../base/bucket.ts'
-import type { Feature } from '../../base/release.ts'
+import type { FormatFeature } from '../../base/release.ts'
 import type { Segment } from './run.ts'
 
-export const TIERED: Feature = { name: 'tiered', level: 9 }
+export const TIERED: FormatFeature = { name: 'tiered', level: 9 }
 
 /** What a store needs of its bucket (docs/internals/tiering.md). */
 export interface Tier {
-  /** Whether records stay until they are uploaded. False below the feature level. */
+  /** Whether tiering is active, so that records stay until they are uploaded. False below its feature level. */
   readonly isOn: boolean
-  /** The owner of the bucket has sorted its log up to this offset. */
+  /** The replica that owns the bucket has sorted its log into segments up to this offset. */
   readonly sortedEnd: number
-  /** The bucket can still name runs of the topics that were deleted after this log offset. */
+  /** The bucket's manifest can still list runs of topics that were deleted after this log offset. */
   readonly deletionsFrom: number
-  /** Why the store must refuse messages. */
+  /** Why tiering requires the store to refuse messages; undefined if it does not. */
   readonly refusal: string | undefined
-  /** Why nothing is uploaded. */
+  /** Why uploads to the bucket are not working; undefined while they are. */
   readonly problem: string | undefined
-  /** See `Bucket.get`. */
+  /** Reads a byte range of an object in the bucket; undefined if the object is missing. */
   read(object: string, range: ByteRange): Promise<Buffer | undefined>
-  /** Called with what a read has found wrong at a place of an object, or without a fault after an intact read. */
-  noteRead(object: string, at: number, fault?: string): void
+  /** Reports the result of reading an object at byte `at`: what was wrong, or no `fault` after an intact read. */
+  reportRead(object: string, at: number, fault?: string): void
   /** Uploads new segments before their commit, if that is possible now. Never rejects. */
   offer(segments: readonly Segment[]): Promise<void>
   /**
@@ -27,9 +27,9 @@ export interface Tier {
    * @throws MqError busy
    */
   replace(segments: readonly Segment[]): Promise<void>
-  /** Chooses a segment of the bucket that should be written again. @param liveBytes see `SegmentSurvey` */
+  /** Chooses an uploaded segment that wastes space and should be rewritten, given each segment's live bytes. */
   wasteful(liveBytes: ReadonlyMap<Segment, number>): Segment | undefined
-  /** Called after each commit of new segments, and each deletion of a log file. */
+  /** Triggers the next upload round. Called after each commit of new segments, and each deletion of a log file. */
   hurry(): void
   /**
    * Adds the segments of the bucket to this store. Do not call it in `Segments.exclusive`.
@@ -37,8 +37,8 @@ export interface Tier {
    */
   catchUp(): Promise<void>
   /**
-   * Continues the log and the tables of a slave from the archive.
-   * @returns the new bytes of the log
+   * Fetches the rest of a slave's log and metadata tables from the archive in the bucket.
+   * @returns the number of new log bytes
    * @throws MqError refused if the archive is known to have more; else busy
    */
   fetchRest(): Promise<number>

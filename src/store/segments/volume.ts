@@ -1,14 +1,14 @@
 // A volume is a segment without records. Each row of its block table stands for a run of another segment in the bucket.
-import type { Member, Run, Segment } from './run.ts'
+import type { Run, Segment, VolumeMember } from './run.ts'
 import { BLOCKS_MAX, type BlockRow, tablesOf } from './segment-format.ts'
 
-/** The members of a volume; any other segment itself. */
-export function leavesOf(segment: Segment): readonly Segment[] {
+/** The segments that hold the records: a volume's members, or an ordinary segment itself. */
+export function dataSegmentsOf(segment: Segment): readonly Segment[] {
   return segment.members ?? [segment]
 }
 
-/** A member has no runs in memory. */
-export function memberSegment(member: Member, label: string): Segment {
+/** Builds a `Segment` for a member of a volume. It has no runs in memory; the volume's rows describe them. */
+export function memberSegment(member: VolumeMember, label: string): Segment {
   return {
     ...member,
     label,
@@ -21,7 +21,7 @@ export function memberSegment(member: Member, label: string): Segment {
   }
 }
 
-/** @param member the index of the run's segment */
+/** Encodes a run as a row of a volume's block table. `member` is the index of the run's segment in the volume. */
 export function memberRow(
   { bytes, end, endBlock, firstBlock, from, lastStoredMs }: Run,
   member: number,
@@ -29,11 +29,11 @@ export function memberRow(
   return { from, end, lastStoredMs, bytes, at: member * BLOCKS_MAX + firstBlock, crc: endBlock }
 }
 
-/** The run that a row stands for, within the offsets and with the `latestMs` of the volume's run. It can be empty. */
+/** Decodes a volume's row as a member's run, clipped to `run` and with its `latestMs`. The result can be empty. */
 export function memberRun(run: Run, { at, bytes, crc, end, from, lastStoredMs }: BlockRow): Run {
   return {
     ...run,
-    segment: leavesOf(run.segment)[Math.floor(at / BLOCKS_MAX)] as Segment,
+    segment: dataSegmentsOf(run.segment)[Math.floor(at / BLOCKS_MAX)] as Segment,
     from: Math.max(from, run.from),
     end: Math.min(end, run.end),
     bytes,

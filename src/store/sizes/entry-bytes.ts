@@ -4,16 +4,16 @@ import { CQ_ENTRY_BYTES, covers, endOf, FILLER_SIZE, type QueueEntry } from '../
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { LiveOffsets } from './live-offsets.ts'
 
-/** A size in a file is believed up to this, or up to twice one that the log has confirmed. */
-const BELIEVED_BYTES = 64 * 1024
+/** A record size in a queue file is trusted up to this, or up to twice a size that the log has confirmed. */
+const TRUSTED_RECORD_BYTES = 64 * 1024
 
-/** Offsets that are left out at an entry that cannot be found. */
+/** Number of queue offsets that are skipped when an entry cannot be found. */
 const SKIPPED_OFFSETS = 64
 
 export interface SummedRange {
   readonly from: number
   readonly end: number
-  /** Default: all. */
+  /** The offsets whose records are counted. Default: all. */
   readonly live?: LiveOffsets
 }
 
@@ -27,12 +27,12 @@ export async function entryBytes(
   queue: ConsumeQueue,
   { end, from, live }: SummedRange,
 ): Promise<number> {
-  const sum: Sum = { bytes: 0, believedBytes: BELIEVED_BYTES, lastAt: -1 }
+  const sum: Sum = { bytes: 0, believedBytes: TRUSTED_RECORD_BYTES, lastAt: -1 }
   for (let offset = from; offset < Math.min(end, queue.maxOffset); ) {
     const isInMemory = offset >= queue.tail.from
     const entries = isInMemory
-      ? inMemory(queue, offset, end)
-      : await inFile(queue, offset, Math.min(end, queue.tail.from))
+      ? entriesInMemory(queue, offset, end)
+      : await entriesInFile(queue, offset, Math.min(end, queue.tail.from))
     const last = entries.at(-1)
     offset = last ? endOf(last) : offset + SKIPPED_OFFSETS
     const counted = live ? entries.filter(({ queueOffset }) => live.has(queueOffset)) : entries
@@ -57,7 +57,7 @@ async function addEntries(
 ): Promise<void> {
   for (const entry of entries) {
     const { bytes, physicalOffset } = entry
-    // the entries of lost records repeat the one before them
+    // The entries of lost records repeat the previous entry, so count each log offset only once.
     if (endOf(entry) > end || bytes <= 0 || bytes === FILLER_SIZE || physicalOffset === sum.lastAt) continue
     if (log && bytes > sum.believedBytes) {
       const head = await read(log, physicalOffset, 4)
@@ -69,7 +69,7 @@ async function addEntries(
   }
 }
 
-function inMemory({ maxOffset, tail }: ConsumeQueue, from: number, end: number): QueueEntry[] {
+function entriesInMemory({ maxOffset, tail }: ConsumeQueue, from: number, end: number): QueueEntry[] {
   const found: QueueEntry[] = []
   for (let offset = from; offset < Math.min(end, maxOffset); ) {
     const entry = tail.entry(offset)
@@ -79,8 +79,12 @@ function inMemory({ maxOffset, tail }: ConsumeQueue, from: number, end: number):
   return found
 }
 
-/** The first entries of a range, from one read. */
-async function inFile({ entries, files }: ConsumeQueue, from: number, end: number): Promise<QueueEntry[]> {
+/** Reads the first entries of a range from the queue's files, with one read. */
+async function entriesInFile(
+  { entries, files }: ConsumeQueue,
+  from: number,
+  end: number,
+): Promise<QueueEntry[]> {
   const { found: first, slot } = await entries.search(from, (at) => read(files, at, CQ_ENTRY_BYTES))
   if (!first) return []
   const count = Math.min(
@@ -99,7 +103,7 @@ async function inFile({ entries, files }: ConsumeQueue, from: number, end: numbe
   return found
 }
 
-/** @returns undefined if the files do not have the range, or no longer */
+/** Reads a byte range from the files; undefined if they do not have it, or no longer. */
 async function read(files: FileSequence, position: number, bytes: number): Promise<Buffer | undefined> {
   const target = Buffer.allocUnsafe(bytes)
   try {

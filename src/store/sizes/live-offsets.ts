@@ -1,6 +1,6 @@
-/** The records that are alive in a queue whose records die singly, in any order. It never changes. */
+/** Immutable snapshot of the live offsets of a queue whose records are deleted individually, in any order. */
 export interface LiveOffsets {
-  /** All earlier offsets are dead. */
+  /** The first queue offset that can be live. All earlier offsets are dead. */
   readonly first: number
   has(offset: number): boolean
   countIn(from: number, end: number): number

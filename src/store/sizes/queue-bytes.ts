@@ -1,12 +1,12 @@
 import type { Clock } from '../../base/host.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { SummedRange } from './entry-bytes.ts'
 
-/** Offsets whose entries are read at once, and whose sum is remembered. */
+/** Number of queue offsets per piece. A piece's entries are read at once, and their total size is cached. */
 const PIECE_OFFSETS = 8192
 
-/** A size that may be estimated reads about so many new pieces. */
+/** A size estimate reads about this many uncached pieces as samples. */
 const SAMPLES = 8
 
 /** The size of the records with the offsets from `from` up to `end`. */
@@ -16,10 +16,10 @@ export interface SizedRange {
   readonly bytes: number
 }
 
-/** See `entryBytes`. */
+/** Sums the sizes of a queue's log records in a range of offsets, as `entryBytes` does. */
 export type EntrySum = (queue: ConsumeQueue, range: SummedRange) => Promise<number>
 
-/** The sums of one queue, by the index of their piece. */
+/** The cached sizes of one queue's pieces (fixed ranges of offsets), by piece index. */
 type Pieces = Map<number, SizedRange>
 
 /**
@@ -30,7 +30,7 @@ type Pieces = Map<number, SizedRange>
 export class QueueBytes {
   readonly #entrySum: EntrySum
   readonly #slices: WorkSlices
-  readonly #known = new WeakMap<ConsumeQueue, Pieces>()
+  readonly #cachedPieces = new WeakMap<ConsumeQueue, Pieces>()
 
   constructor(clock: Clock, entrySum: EntrySum) {
     this.#entrySum = entrySum
@@ -41,7 +41,7 @@ export class QueueBytes {
   async between(queue: ConsumeQueue, from: number, end: number): Promise<number> {
     if (from >= end) return 0
     const pieces = this.#piecesFrom(queue, from)
-    const [first, last] = [indexOf(from), indexOf(end - 1)]
+    const [first, last] = [pieceIndexOf(from), pieceIndexOf(end - 1)]
     const stride = Math.max(Math.ceil((last - first - pieces.size) / SAMPLES), 1)
     let [bytes, sampleBytes, newCount] = [0, 0, 0]
     for (let index = first; index <= last; index++) {
@@ -58,24 +58,26 @@ export class QueueBytes {
     return bytes
   }
 
-  /** The result of `between` for a short range that it has measured before. Else undefined. */
-  remembered(queue: ConsumeQueue, from: number, end: number): number | undefined {
+  /** The cached result of `between` for a short range that was measured before; otherwise undefined. */
+  cachedBetween(queue: ConsumeQueue, from: number, end: number): number | undefined {
     if (from >= end) return 0
-    const piece = this.#known.get(queue)?.get(indexOf(from))
+    const piece = this.#cachedPieces.get(queue)?.get(pieceIndexOf(from))
     return piece?.from === from && piece.end === end ? piece.bytes : undefined
   }
 
-  /** Finds the fewest newest records that have `bytesMin`, or else all from an offset on. It estimates nothing. */
+  /**
+   * Finds the fewest newest records that total at least `bytesMin`, or else all from `from` on. The result is exact.
+   */
   async newest(queue: ConsumeQueue, from: number, bytesMin: number): Promise<SizedRange> {
     const end = queue.maxOffset
     if (from >= end || bytesMin === 0) return { from: end, end, bytes: 0 }
     const pieces = this.#piecesFrom(queue, from)
     let bytes = 0
-    for (let index = indexOf(end - 1); index >= indexOf(from); index--) {
+    for (let index = pieceIndexOf(end - 1); index >= pieceIndexOf(from); index--) {
       if (this.#slices.isDue()) await this.#slices.pause()
       const piece = await this.#measure(queue, pieces, pieceOf(index, from, end))
       if (bytes + piece.bytes >= bytesMin) {
-        const rest = await this.#shortened(queue, piece, bytesMin - bytes)
+        const rest = await this.#trimPieceStart(queue, piece, bytesMin - bytes)
         return { from: rest.from, end, bytes: bytes + rest.bytes }
       }
       bytes += piece.bytes
@@ -84,9 +86,9 @@ export class QueueBytes {
   }
 
   /** Leaves out the first records of a piece, as long as `bytesMin` remain. */
-  async #shortened(queue: ConsumeQueue, piece: SizedRange, bytesMin: number): Promise<SizedRange> {
+  async #trimPieceStart(queue: ConsumeQueue, piece: SizedRange, bytesMin: number): Promise<SizedRange> {
     let { bytes, end, from } = piece
-    // the first step ends the search in a queue that has not grown
+    // Binary search. The first probe drops one record, which ends the search at once if the queue has not grown.
     for (let next = from + 1; end - from > 1; next = Math.floor((from + end) / 2)) {
       const rest = bytes - (await this.#sum(queue, from, next))
       if (rest >= bytesMin) [from, bytes] = [next, rest]
@@ -96,29 +98,29 @@ export class QueueBytes {
   }
 
   #piecesFrom(queue: ConsumeQueue, from: number): Pieces {
-    const pieces: Pieces = this.#known.get(queue) ?? new Map()
-    this.#known.set(queue, pieces)
-    for (const index of pieces.keys()) if (index < indexOf(from)) pieces.delete(index)
+    const pieces: Pieces = this.#cachedPieces.get(queue) ?? new Map()
+    this.#cachedPieces.set(queue, pieces)
+    for (const index of pieces.keys()) if (index < pieceIndexOf(from)) pieces.delete(index)
     return pieces
   }
 
   async #measure(queue: ConsumeQueue, pieces: Pieces, [from, end]: [number, number]): Promise<SizedRange> {
-    const known = pieces.get(indexOf(from))
+    const known = pieces.get(pieceIndexOf(from))
     const begun = known?.from === from && known.end <= end ? known : { from, end: from, bytes: 0 }
     if (begun.end === end) return begun
     const piece = { from, end, bytes: begun.bytes + (await this.#sum(queue, begun.end, end)) }
-    pieces.set(indexOf(from), piece)
+    pieces.set(pieceIndexOf(from), piece)
     return piece
   }
 
   async #sum(queue: ConsumeQueue, from: number, end: number): Promise<number> {
-    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
     return this.#entrySum(queue, { from, end })
   }
 }
 
-/** The index of the piece that has an offset. */
-export function indexOf(offset: number): number {
+/** Index of the piece that contains a queue offset. */
+export function pieceIndexOf(offset: number): number {
   return Math.floor(offset / PIECE_OFFSETS)
 }
 

@@ -1,4 +1,4 @@
-// JSON in gzip, twice. So damage of one half loses nothing.
+// A bucket document is gzipped JSON, stored twice in a row, so that damage to one half loses nothing.
 import { constants, gunzipSync, gzipSync } from 'node:zlib'
 
 export function encodeDocument(value: unknown): Buffer {
@@ -16,7 +16,7 @@ function decodeHalf<Value>(half: Buffer): Value | undefined {
   try {
     return JSON.parse(gunzipSync(half).toString())
   } catch {
-    // the caller reports the damage, with the key
+    // Return nothing: the caller reports the damage, together with the object's key.
     return undefined
   }
 }

@@ -1,26 +1,26 @@
 import { type Bucket, BucketError } from '../../base/bucket.ts'
-import { createOwn } from '../../base/conditional-writes.ts'
+import { createIdempotently } from '../../base/conditional-writes.ts'
 import { MqError } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
-import { unsealJson } from '../../store/segments/sealed-json.ts'
-import type { Directory } from '../../store/segments/segment-directory.ts'
+import { decodeJsonFrame } from '../../store/segments/sealed-json.ts'
+import type { SegmentDirectory } from '../../store/segments/segment-directory.ts'
 import { isSegmentName } from '../../store/segments/segment-files.ts'
 import { decodeDocument, encodeDocument } from './document.ts'
 import {
-  formatOf,
+  formatVersionOf,
   type HistoryEntry,
-  MANIFESTS,
+  type LoadedManifest,
+  MANIFESTS_PREFIX,
   manifestKeyOf,
-  numberOf,
-  type Published,
+  manifestNumberOf,
   TIER_FORMAT,
   type TierManifest,
 } from './tier-manifest.ts'
 
-/** The bucket has responded, but an object is not as it was written. */
+/** Error for an object that is missing or damaged, although the bucket itself responds. */
 export class ObjectFault extends BucketError {
-  /** The message without advice. */
+  /** The error message without the advice on what to run. */
   readonly finding: string
 
   constructor(bucket: Bucket, key: string, content: Buffer | undefined) {
@@ -30,7 +30,7 @@ export class ObjectFault extends BucketError {
   }
 }
 
-/** Returns damage, and rejects with all other errors. */
+/** Awaits a read, and returns an `ObjectFault` instead of throwing it. Other errors still reject. */
 export async function orFault<Value>(read: Promise<Value>): Promise<Value | ObjectFault> {
   try {
     return await read
@@ -40,36 +40,39 @@ export async function orFault<Value>(read: Promise<Value>): Promise<Value | Obje
   }
 }
 
-/** The highest number of a manifest, if that is at least `from`; else 0. */
-export async function lastNumberIn(bucket: Bucket, from = 0): Promise<number> {
-  const listed = await bucket.list(MANIFESTS, from > 1 ? manifestKeyOf(from - 1) : undefined)
+/** Returns the highest manifest number in the bucket if it is at least `from`, and otherwise 0. */
+export async function lastManifestNumberIn(bucket: Bucket, from = 0): Promise<number> {
+  const listed = await bucket.list(MANIFESTS_PREFIX, from > 1 ? manifestKeyOf(from - 1) : undefined)
   return highestOf(
-    listed.flatMap(({ key }) => numberOf(key) ?? []),
+    listed.flatMap(({ key }) => manifestNumberOf(key) ?? []),
     0,
   )
 }
 
 /**
- * Reads the last manifest with its history, but without its base.
- * @param known an earlier result, which is returned if there is no later one
+ * Reads the newest manifest and its history list, but not its `SnapshotBase`.
+ * @param known an earlier result, which is returned if there is no newer manifest
  * @throws BucketError; MqError storeTooNew
  */
-export async function readPublished(bucket: Bucket, known?: Published): Promise<Published | undefined> {
+export async function readLatestManifest(
+  bucket: Bucket,
+  known?: LoadedManifest,
+): Promise<LoadedManifest | undefined> {
   const knownNumber = known?.manifest.number ?? 0
-  const number = await lastNumberIn(bucket, knownNumber)
+  const number = await lastManifestNumberIn(bucket, knownNumber)
   if (number <= knownNumber) return known
   try {
     const manifest = await readManifest(bucket, number)
     const isKnown = known && known.manifest.history === manifest.history
     return { manifest, history: isKnown ? known.history : await readHistory(bucket, manifest) }
   } catch (error) {
-    // the owner may have replaced and deleted it
-    if (!(error instanceof ObjectFault) || (await lastNumberIn(bucket, number)) <= number) throw error
-    return readPublished(bucket, known)
+    // Retry if there is a newer manifest: the owner may have replaced and deleted this one meanwhile.
+    if (!(error instanceof ObjectFault) || (await lastManifestNumberIn(bucket, number)) <= number) throw error
+    return readLatestManifest(bucket, known)
   }
 }
 
-/** @throws as `readPublished` */
+/** @throws BucketError; MqError storeTooNew */
 export async function readManifest(bucket: Bucket, number: number): Promise<TierManifest> {
   const { format, ...manifest } = await readDocument<TierManifest & { format: number }>(
     bucket,
@@ -96,14 +99,14 @@ export async function readDocument<Value>(bucket: Bucket, key: string): Promise<
 }
 
 /**
- * Creates a manifest. After an error, only the same one may be written with its number.
- * @returns whether it is now the last one
+ * Creates a manifest. After an error, a retry with this number must have the same content.
+ * @returns whether it is now the newest manifest
  */
 export async function writeManifest(bucket: Bucket, manifest: TierManifest): Promise<boolean> {
-  const content = encodeDocument({ ...manifest, format: formatOf(manifest) })
-  const isOwn = await createOwn(bucket, manifestKeyOf(manifest.number), content)
-  // the number may have been free only because a later owner has deleted it
-  return isOwn && (await lastNumberIn(bucket, manifest.number)) <= manifest.number
+  const content = encodeDocument({ ...manifest, format: formatVersionOf(manifest) })
+  const isOwn = await createIdempotently(bucket, manifestKeyOf(manifest.number), content)
+  // Check for newer manifests: the number may have been free only because a later owner deleted that manifest.
+  return isOwn && (await lastManifestNumberIn(bucket, manifest.number)) <= manifest.number
 }
 
 /** Reads the directory at the end of a segment. @throws BucketError */
@@ -111,11 +114,11 @@ export async function readDirectory(
   bucket: Bucket,
   key: string,
   { bytes, directoryBytes, name }: ManifestEntry,
-): Promise<{ directory: Directory; sealed: Buffer }> {
+): Promise<{ directory: SegmentDirectory; sealed: Buffer }> {
   let sealed: Buffer | undefined
   for (const at of [bytes - directoryBytes, bytes - 2 * directoryBytes]) {
     sealed = await bucket.get(key, { at, bytes: directoryBytes })
-    const directory = unsealJson<Directory>(sealed)
+    const directory = decodeJsonFrame<SegmentDirectory>(sealed)
     if (sealed && directory?.name === name && isSegmentName(name)) return { directory, sealed }
   }
   throw new ObjectFault(bucket, key, sealed)

@@ -1,46 +1,46 @@
 import type { Bucket } from '../../base/bucket.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import { readDirectory } from './manifest-log.ts'
 import { spareKeysOf } from './spares.ts'
-import { keysOf, type Published } from './tier-manifest.ts'
+import { type LoadedManifest, listedKeysOf } from './tier-manifest.ts'
 
-const READS = 4
+const PARALLEL_READS = 4
 
-/** Finds the objects that only volumes name. It reads each volume once. */
-export class MemberKeys {
+/** Finds the keys of member segments, which only their volumes list. Reads each volume once. */
+export class VolumeMemberKeys {
   readonly #bucket: Bucket
-  readonly #own: Segments | undefined
-  readonly #known = new Map<string, readonly string[]>()
+  readonly #localSegments: Segments | undefined
+  readonly #keysByVolume = new Map<string, readonly string[]>()
 
-  /** @param own its volumes need no request */
+  /** @param own the store's segments, whose volumes need not be read from the bucket */
   constructor(bucket: Bucket, own?: Segments) {
-    this.#own = own
+    this.#localSegments = own
     this.#bucket = bucket
   }
 
-  /** All objects that a manifest needs. @throws BucketError */
-  async neededBy(published: Published): Promise<Set<string>> {
-    const keys = new Set([...keysOf(published), ...spareKeysOf(published)])
+  /** Returns the keys of all objects that a manifest needs. @throws BucketError */
+  async neededBy(published: LoadedManifest): Promise<Set<string>> {
+    const keys = new Set([...listedKeysOf(published), ...spareKeysOf(published)])
     const entries = new Map(
       [...published.history, ...(published.base?.segments?.segments ?? [])].map((entry) => [
         entry.object ?? '',
         entry,
       ]),
     )
-    const unknown = [...entries].filter(([key]) => key.includes('-volume-') && !this.#known.has(key))
-    await sideBySide(unknown, READS, async ([key, entry]) => {
+    const unknown = [...entries].filter(([key]) => key.includes('-volume-') && !this.#keysByVolume.has(key))
+    await mapConcurrently(unknown, PARALLEL_READS, async ([key, entry]) => {
       const { members = [] } =
-        this.#own?.all.find(({ object }) => object === key) ??
+        this.#localSegments?.all.find(({ object }) => object === key) ??
         (await readDirectory(this.#bucket, key, entry)).directory
-      this.#known.set(
+      this.#keysByVolume.set(
         key,
         members.flatMap(({ object }) => object ?? []),
       )
     })
-    for (const [key, members] of this.#known) {
+    for (const [key, members] of this.#keysByVolume) {
       if (entries.has(key)) for (const member of members) keys.add(member)
-      else this.#known.delete(key)
+      else this.#keysByVolume.delete(key)
     }
     return keys
   }

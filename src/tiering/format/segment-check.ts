@@ -11,9 +11,9 @@ import { ObjectFault, orFault, readDirectory } from './manifest-log.ts'
 
 const CHUNK_BYTES = 8 * 1024 * 1024
 
-export interface CheckParts {
+export interface SegmentCheckParts {
   readonly bucket: Bucket
-  /** The sizes of all objects. */
+  /** The sizes of all objects in the bucket, by key. */
   readonly listed: ReadonlyMap<string, number>
   /** Whether to read all content, and not only the directory. */
   readonly isFull: boolean
@@ -26,7 +26,7 @@ export interface CheckParts {
  * @throws BucketError
  */
 export async function checkSegment(
-  parts: CheckParts,
+  parts: SegmentCheckParts,
   key: string,
   entry: ManifestEntry,
 ): Promise<{ segment?: Segment; faults: string[] }> {
@@ -54,8 +54,8 @@ export async function checkSegment(
   return { segment, faults }
 }
 
-async function contentFaults(parts: CheckParts, key: string, segment: Segment): Promise<string[]> {
-  const read = readerOf(parts, key)
+async function contentFaults(parts: SegmentCheckParts, key: string, segment: Segment): Promise<string[]> {
+  const read = pieceReaderOf(parts, key)
   const pages = new Map<number, Buffer>()
   let isWorn = false
   for (const piece of indexPieces(segment)) {
@@ -66,7 +66,7 @@ async function contentFaults(parts: CheckParts, key: string, segment: Segment): 
   const lost: string[] = []
   const blocks = segment.members
     ? []
-    : segment.named.flatMap((run) => rowsOf(run, pages).map((row) => ({ run, row })))
+    : segment.named.flatMap((run) => blockRowsOf(run, pages).map((row) => ({ run, row })))
   for (const { row, run } of blocks.sort((one, other) => (one.row?.at ?? 0) - (other.row?.at ?? 0))) {
     const { end, from } = row ?? run
     if (!row || !(await read(blockPiece(segment, row))))
@@ -76,8 +76,8 @@ async function contentFaults(parts: CheckParts, key: string, segment: Segment): 
   return isWorn ? [`${key} has a damaged index`] : []
 }
 
-/** Undefined for a row of which both copies are damaged. */
-function rowsOf(
+/** Returns a run's rows of the block table. A row is undefined if both of its copies are damaged. */
+function blockRowsOf(
   { end, endBlock, firstBlock, from, segment }: Run,
   pages: ReadonlyMap<number, Buffer>,
 ): (BlockRow | undefined)[] {
@@ -91,9 +91,9 @@ function rowsOf(
   return rows.filter((row) => !row || (row.end > from && row.from < end))
 }
 
-/** Reads ascending pieces in large requests. Its result is undefined for a damaged one. */
-function readerOf(
-  { bucket, onRead }: CheckParts,
+/** Returns a reader for ascending pieces of an object, which fetches large chunks. A damaged piece is undefined. */
+function pieceReaderOf(
+  { bucket, onRead }: SegmentCheckParts,
   key: string,
 ): (piece: Piece) => Promise<Buffer | undefined> {
   let [chunk, chunkAt]: [Buffer, number] = [Buffer.alloc(0), 0]

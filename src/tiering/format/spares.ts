@@ -1,29 +1,29 @@
-// A volume and the base of a snapshot say what other objects mean. So a second object, the spare, repeats that.
+// Volume directories and snapshot bases index other objects, so each has a second copy in the bucket: its spare.
 import { type Bucket, bodyOf } from '../../base/bucket.ts'
 import { encodeDocument } from './document.ts'
 import { ObjectFault, orFault, readDirectory, readDocument } from './manifest-log.ts'
-import type { HistoryEntry, Published, Snapshot, SnapshotBase } from './tier-manifest.ts'
+import type { HistoryEntry, LoadedManifest, Snapshot, SnapshotBase } from './tier-manifest.ts'
 
 export function spareKeyOf(key: string): string {
   return key.replace(/-(list|volume)-/, '-spare-')
 }
 
-/** The spares of a manifest. A bucket can lack them until the next sweep. */
-export function spareKeysOf({ base, history, manifest: { snapshot } }: Published): string[] {
+/** Returns the keys of the spare copies for a manifest. The bucket may lack them until the next sweep. */
+export function spareKeysOf({ base, history, manifest: { snapshot } }: LoadedManifest): string[] {
   const volumes = [...history, ...(base?.segments?.segments ?? [])].flatMap(({ object }) =>
     object?.includes('-volume-') ? object : [],
   )
   return [...volumes, ...(snapshot ? [snapshot.base] : [])].map(spareKeyOf)
 }
 
-/** Its content never changes, so it may be written twice. @param key of the original */
+/** Writes the spare copy of the object at `key`. Its content never changes, so writing it twice is safe. */
 export async function writeSpare(bucket: Bucket, key: string, value: unknown): Promise<void> {
   await bucket.put(spareKeyOf(key), bodyOf(encodeDocument(value)))
 }
 
 export async function writeMissingSpares(
   bucket: Bucket,
-  { base, history, manifest: { snapshot } }: Published,
+  { base, history, manifest: { snapshot } }: LoadedManifest,
   listed: ReadonlySet<string>,
 ): Promise<void> {
   const lacksSpare = ({ object }: HistoryEntry): boolean =>
@@ -36,7 +36,7 @@ export async function writeMissingSpares(
   }
 }
 
-/** @returns undefined if it is lost too */
+/** Reads the spare copy of the object at `key`. Undefined if the spare is lost too. */
 export async function readSpare<Value>(bucket: Bucket, key: string): Promise<Value | undefined> {
   const read = await orFault(readDocument<Value>(bucket, spareKeyOf(key)))
   return read instanceof ObjectFault ? undefined : read

@@ -1,65 +1,65 @@
-// The content of a bucket (docs/internals/tiering.md#format).
+// The format of the objects in a tiered storage bucket (docs/internals/tiering.md#format).
 import type { LogMark, SavedLog } from '../../backup/manifest.ts'
-import type { TableCut } from '../../broker/tables/tier/tier-state.ts'
+import type { TableSnapshotPosition } from '../../broker/tables/tier/tier-state.ts'
 import type { ManifestEntry, Manifest as SegmentList } from '../../store/segments/manifest.ts'
 
-/** Increases with each change that an earlier version would misread. */
+/** Version of the bucket format. Increases with each change that an earlier release would misread. */
 export const TIER_FORMAT = 2
-export const MANIFESTS = 'manifests/'
-export const OBJECTS = 'objects/'
+export const MANIFESTS_PREFIX = 'manifests/'
+export const OBJECTS_PREFIX = 'objects/'
 
-/** The one with the highest number names all that is valid. */
+/** The root document of a bucket. The manifest with the highest number lists all valid objects. */
 export interface TierManifest {
   readonly number: number
   readonly brokerName: string
   readonly storeId: string
-  /** The stores from which operators have taken the bucket. */
+  /** Ids of the stores that had the bucket before an operator's restore or take-over. */
   readonly formerIds: readonly string[]
-  /** Increases with each claim. */
+  /** Increases each time a new owner claims the bucket. */
   readonly epoch: number
-  /** See `Owner`. */
+  /** Id of the master or leader that wrote this manifest (`BucketOwner.id`). */
   readonly owner: string
-  /** Key of the list of `HistoryEntry`. */
+  /** Key of the object with the list of history segments (`HistoryEntry`). */
   readonly history?: string | undefined
-  /** Start of the owner's log when that list was current. */
+  /** Log offset up to which the owner had sorted its log into segments when it published the history. */
   readonly sortedEnd: number
   readonly snapshot?: Snapshot | undefined
 }
 
-/** A segment that brokers need not keep. No two have the same offset of a queue. */
+/** A segment in the bucket that brokers may delete locally. No two entries cover the same offset of a queue. */
 export interface HistoryEntry extends ManifestEntry {
   readonly object: string
 }
 
-/** A store as a kill could have left it. */
+/** A crash-consistent copy of a store: the state that killing the process could have left. */
 export interface Snapshot {
-  /** Wall clock time of the cut. */
+  /** Wall clock time at which the snapshot was taken. */
   readonly atMs: number
-  /** For operators. Its end shows a shard or a member of `--replicas`. */
+  /** The store's folder, for operators. Its last parts show whether it is a shard or a member of `--replicas`. */
   readonly rootDir: string
   readonly isRaftMember: boolean
-  /** Whether a later owner has continued the log from before its end. */
+  /** Whether a later owner continued the log from before this snapshot's end, so that the two logs differ. */
   readonly isOutdated?: boolean
-  /** Without it, the objects of its files can have password hashes, and no later snapshot uses them. */
+  /** Whether password hashes are encrypted. If not, later snapshots do not reuse this one's file objects. */
   readonly hidesHashes?: boolean
-  /** Undefined in a Raft group, and in older buckets. */
-  readonly cut?: TableCut | undefined
-  /** The local topics whose messages it lacks. */
+  /** The snapshot's position among the table changes. Undefined in a Raft group, and in older buckets. */
+  readonly cut?: TableSnapshotPosition | undefined
+  /** The local-only topics whose messages were left out of the snapshot. */
   readonly withheld?: readonly string[] | undefined
   readonly log: ArchivedLog
   readonly files: readonly ArchivedFile[]
-  /** Key of its `SnapshotBase`. */
+  /** Key of the object with the snapshot's `SnapshotBase`. */
   readonly base: string
 }
 
 export interface ArchivedLog extends Pick<SavedLog, 'end' | 'fileBytes' | 'files' | 'shape'> {
-  /** Ascending. Each is within one file, and can end within a record. */
+  /** The uploaded log ranges, in ascending order. Each is within one log file, and can end within a record. */
   readonly pieces: readonly LogPiece[]
-  /** The last bytes. Undefined if the log is empty. */
+  /** Range and checksum of the log's last bytes. Undefined if the log is empty. */
   readonly tail?: LogMark | undefined
 }
 
-/** A whole object. */
+/** An uploaded object, with its size and checksum. */
 export interface StoredObject {
   readonly key: string
   readonly bytes: number
@@ -69,18 +69,18 @@ export interface StoredObject {
 
 export interface LogPiece extends StoredObject {
   readonly from: number
-  /** Set if it can differ from the log: the local topics whose messages it lacks. */
+  /** The local-only topics whose messages were left out. Set whenever the piece can differ from the log. */
   readonly withheld?: readonly string[]
 }
 
-/** A table, a journal or another file besides messages. */
+/** The bucket's copy of a table, a journal or another store file that holds no messages. */
 export interface ArchivedFile {
-  /** Below the folder of the store. */
+  /** Path relative to the store's folder. */
   readonly path: string
   readonly bytes: number
   readonly sha256: string
   readonly extents: readonly Extent[]
-  /** See `hidingHashes`. */
+  /** Set if the file's password hashes were encrypted for the upload. */
   readonly hasHiddenHashes?: true
 }
 
@@ -88,11 +88,11 @@ export type Extent = readonly [key: string, at: number, bytes: number]
 
 /** The large part of a snapshot, which changes only with the segments. */
 export interface SnapshotBase extends Pick<SavedLog, 'deletedTopics' | 'queueStarts'> {
-  /** Undefined if the store has never sorted. */
+  /** The store's segment list. Undefined if the store has never sorted its log into segments. */
   readonly segments?: SegmentList | undefined
-  /** The copies of the segments without an `object`, by name. A restore downloads them. */
+  /** Uploaded copies of the segments that are not part of the history, by name. A restore downloads them. */
   readonly copies: Readonly<Record<string, SegmentCopy>>
-  /** The names of the stand-ins among them, by the segment that they replace. Only the next owner reads this. */
+  /** Which copies are filtered stand-ins, by the name of the segment they replace. Only the next owner reads this. */
   readonly standIns?: Readonly<Record<string, SavedStandIn>> | undefined
 }
 
@@ -106,43 +106,43 @@ export interface SegmentCopy extends StoredObject {
   readonly isIntact: boolean
 }
 
-/** A manifest with its lists. */
-export interface Published {
+/** A manifest together with the lists that it refers to. */
+export interface LoadedManifest {
   readonly manifest: TierManifest
   readonly history: readonly HistoryEntry[]
-  /** Undefined without a snapshot, or if it was not read. */
+  /** The snapshot's segment list and queue starts. Undefined without a snapshot, or if it was not read. */
   readonly base?: SnapshotBase | undefined
 }
 
 export type ObjectKind = 'segment' | 'volume' | 'log' | 'files' | 'list' | 'probe'
 
-/** Stored as its field `format`. It is the lowest one that fits, so that older programs read what they can. */
-export function formatOf({ snapshot }: TierManifest): number {
+/** Returns the lowest format version that fits a manifest, so that older releases can read as much as possible. */
+export function formatVersionOf({ snapshot }: TierManifest): number {
   return snapshot?.files.some(({ hasHiddenHashes }) => hasHiddenHashes) ? TIER_FORMAT : 1
 }
 
 export function manifestKeyOf(number: number): string {
-  return MANIFESTS + String(number).padStart(16, '0')
+  return MANIFESTS_PREFIX + String(number).padStart(16, '0')
 }
 
-/** Undefined for another key. */
-export function numberOf(key: string): number | undefined {
-  return /^manifests\/\d{16}$/.test(key) ? Number(key.slice(MANIFESTS.length)) : undefined
+/** Returns the manifest number in a key; undefined if it is not a manifest's key. */
+export function manifestNumberOf(key: string): number | undefined {
+  return /^manifests\/\d{16}$/.test(key) ? Number(key.slice(MANIFESTS_PREFIX.length)) : undefined
 }
 
 /** @param unique 16 hexadecimal digits */
 export function objectKeyOf(epoch: number, kind: ObjectKind, unique: string): string {
-  return `${OBJECTS}${String(epoch).padStart(8, '0')}-${kind}-${unique}`
+  return `${OBJECTS_PREFIX}${String(epoch).padStart(8, '0')}-${kind}-${unique}`
 }
 
-/** Undefined for a key that TernMQ has not written. */
+/** Returns the owner epoch in an object's key; undefined for a key that TernMQ has not written. */
 export function epochOf(key: string): number | undefined {
   const digits = /^objects\/(\d{8})-[a-z]+-[0-9a-f]{16}$/.exec(key)?.[1]
   return digits === undefined ? undefined : Number(digits)
 }
 
-/** The objects that a manifest names. It also needs `MemberKeys`. */
-export function keysOf({ base, history, manifest }: Published): Set<string> {
+/** Returns the keys that a manifest lists directly. `VolumeMemberKeys` adds those of volume members. */
+export function listedKeysOf({ base, history, manifest }: LoadedManifest): Set<string> {
   const { snapshot } = manifest
   const keys = [
     [manifest.history, snapshot?.base],

@@ -1,40 +1,42 @@
 import { groupedBy, highestOf, lowestOf } from '../../base/lists.ts'
 import type { Segment } from '../../store/segments/run.ts'
 
-/** Each segment costs a request when a replica or a replacement begins. */
+/** Remote segments above this count are merged into volumes: each costs a request when a new replica starts. */
 const SEGMENTS_MAX = 256
-const FOLDED_MAX = 16
-/** A volume expires as a whole. So it has at most this share of its class, in bytes and in time. */
-const VOLUME_PART = 1 / 8
-/** Each row is written again whenever its volume grows, so it must grow by half. */
+const SEGMENTS_PER_FOLD_MAX = 16
+/** Largest fraction of a segment class, in bytes and in time, that one volume covers: it only expires as a whole. */
+const VOLUME_FRACTION_MAX = 1 / 8
+/** Minimum factor by which a merge must grow a volume, because each merge rewrites all of its rows. */
 const GROWTH_MIN = 1.5
 
 /**
- * Chooses neighbours of one class, preferring many small ones.
- * @param runsMax limit for the history, because each run costs memory
+ * Chooses adjacent segments of one class to merge (fold) into a volume, preferring many small ones.
+ * @param runsMax limit for the runs of the history, because each run costs memory
  * @param rowsMax limit for the size of the volume
- * @returns nothing if no fold is due
+ * @returns an empty list if no merge is needed
  */
 export function planFold(history: readonly Segment[], runsMax: number, rowsMax: number): Segment[] {
   const hasManyRuns = sumOf(history, ({ named }) => named.length) > runsMax
   if (!hasManyRuns && history.filter(({ isRemote }) => isRemote).length <= SEGMENTS_MAX) return []
-  const windows = [...groupedBy(history, ({ label }) => label).values()].flatMap((all) => [...windowsIn(all)])
-  // a fold also deletes the local files
+  const windows = [...groupedBy(history, ({ label }) => label).values()].flatMap((all) => [
+    ...foldCandidatesIn(all),
+  ])
+  // Merge segments with local files only if there are too many runs, because a merge deletes those files.
   const allowed = windows.filter(
-    (each) => rowsOf(each) <= rowsMax && (hasManyRuns || each.every(({ isRemote }) => isRemote)),
+    (each) => rowCountOf(each) <= rowsMax && (hasManyRuns || each.every(({ isRemote }) => isRemote)),
   )
   const costOf = (window: readonly Segment[]): number => bytesOf(window) / (window.length - 1) ** 2
   return allowed.reduce((best, each) => (costOf(each) < costOf(best) ? each : best), allowed[0] ?? [])
 }
 
-function* windowsIn(all: Segment[]): Generator<Segment[]> {
+function* foldCandidatesIn(all: Segment[]): Generator<Segment[]> {
   all.sort((one, other) => one.layout.lastPosition - other.layout.lastPosition)
-  const [bytesMax, msMax] = [bytesOf(all) * VOLUME_PART, spanMsOf(all) * VOLUME_PART]
+  const [bytesMax, msMax] = [bytesOf(all) * VOLUME_FRACTION_MAX, spanMsOf(all) * VOLUME_FRACTION_MAX]
   for (let first = 0; first < all.length; first++) {
-    for (let end = first + 2; end <= Math.min(first + FOLDED_MAX, all.length); end++) {
+    for (let end = first + 2; end <= Math.min(first + SEGMENTS_PER_FOLD_MAX, all.length); end++) {
       const window = all.slice(first, end)
       if (bytesOf(window) > bytesMax || spanMsOf(window) > msMax) break
-      if (rowsOf(window) >= GROWTH_MIN * highestOf(window.map((each) => rowsOf([each])))) yield window
+      if (rowCountOf(window) >= GROWTH_MIN * highestOf(window.map((each) => rowCountOf([each])))) yield window
     }
   }
 }
@@ -44,7 +46,7 @@ function spanMsOf(segments: readonly Segment[]): number {
   return highestOf(times) - lowestOf(times)
 }
 
-function rowsOf(segments: readonly Segment[]): number {
+function rowCountOf(segments: readonly Segment[]): number {
   return sumOf(segments, ({ layout, members }) => (members ? layout.blockCount : layout.runCount))
 }
 

@@ -4,7 +4,7 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { putRecord, queueOf } from '../../broker/test-kit/test-retention.ts'
 import { TimeScan } from '../../broker/topics/view/time-scan.ts'
 import { BY_RECORD_TIME } from '../../protocol/model/reserve-time.ts'
-import { leavesOf } from '../../store/segments/volume.ts'
+import { dataSegmentsOf } from '../../store/segments/volume.ts'
 import { TestTier } from '../test-kit/test-tier.ts'
 
 const DAY_MS = 86_400_000
@@ -53,7 +53,8 @@ async function search(tier: TestTier, timeMs: number) {
 function hideTimes({ store }: TestTier): void {
   for (const segment of store.segments.all) {
     for (const run of segment.named) Object.assign(run, { latestMs: Number.POSITIVE_INFINITY })
-    for (const { layout } of [segment, ...leavesOf(segment)]) Object.assign(layout, { timeCount: undefined })
+    for (const { layout } of [segment, ...dataSegmentsOf(segment)])
+      Object.assign(layout, { timeCount: undefined })
   }
 }
 

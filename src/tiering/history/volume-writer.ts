@@ -1,14 +1,14 @@
 import { MqError } from '../../base/errors.ts'
 import type { File } from '../../base/host.ts'
 import { highestOf, lowestOf, pushAll } from '../../base/lists.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { writeFully } from '../../store/segments/file-writes.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
 import { memberRunsOf } from '../../store/segments/member-runs.ts'
-import type { Member, Run, Segment, WrittenRun } from '../../store/segments/run.ts'
-import { sealJson } from '../../store/segments/sealed-json.ts'
-import { type Directory, directoryOf } from '../../store/segments/segment-directory.ts'
+import type { Run, Segment, VolumeMember, WrittenRun } from '../../store/segments/run.ts'
+import { encodeJsonFrame } from '../../store/segments/sealed-json.ts'
+import { directoryOf, type SegmentDirectory } from '../../store/segments/segment-directory.ts'
 import { logEndOf } from '../../store/segments/segment-files.ts'
 import {
   encodePage,
@@ -24,18 +24,18 @@ import {
 } from '../../store/segments/segment-format.ts'
 import { memberRow } from '../../store/segments/volume.ts'
 
-/** A member keeps each eighth fence. */
+/** A volume keeps every eighth fence (sampled lookup table value) of each member segment. */
 const FENCE_STEP = 8
 
-/** Writes one volume over segments of the bucket (docs/internals/tiering.md#volumes). */
+/** Writes a volume: one index over several segments in the bucket (docs/internals/tiering.md#volumes). */
 export class VolumeWriter {
   readonly #store: MessageStore
   readonly #name: string
   readonly #file: File
   readonly #members = new Map<Segment, number>()
   readonly #runs: WrittenRun[] = []
-  readonly #unwritten: number[] = []
-  /** One for each row. */
+  readonly #unwrittenValues: number[] = []
+  /** The latest timestamp of each row of the block table. A row stands for one run of a member segment. */
   readonly #times: number[] = []
   #bytes = 0
 
@@ -46,30 +46,30 @@ export class VolumeWriter {
   }
 
   /** @throws MqError busy; the disk's error */
-  async write(folded: readonly Segment[]): Promise<{ entry: ManifestEntry; directory: Directory }> {
+  async write(folded: readonly Segment[]): Promise<{ entry: ManifestEntry; directory: SegmentDirectory }> {
     const { clock, segments } = this.#store
     const [name, slices, chosen] = [this.#name, new WorkSlices(clock), new Set(folded)]
-    // the time table comes first, so it gets room for all rows that the runs can have
+    // The time table comes first in the file, so reserve room for the most rows that the runs can have.
     const timeCount = folded.reduce(
       (sum, { layout, members, runs }) => sum + runs.length + (members ? layout.blockCount : 0),
       0,
     )
     const recordBytes = tableEnd({ at: 0, valueCount: timeCount })
     this.#bytes = recordBytes
-    // all volumes have their queues in this order, so a later fold reads them from start to end
+    // Sort the queues the same way in all volumes, so that a later merge reads each volume sequentially.
     for (const topic of segments.topics().sort()) {
       for (const queueId of segments.queueIdsOf(topic).sort((one, other) => one - other)) {
-        for (const chain of chainsIn(segments.runsOf({ topic, queueId }), chosen)) await this.#add(chain)
-        if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+        for (const chain of chainsIn(segments.runsOf({ topic, queueId }), chosen)) await this.#addChain(chain)
+        if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       }
     }
-    await this.#writePages(this.#unwritten)
+    await this.#writePages(this.#unwrittenValues)
     await this.#copyTable(recordBytes)
     await this.#writeTimes(timeCount)
     const label = folded[0]?.label ?? ''
     const head = { name, logEnd: logEndOf(name), label, recordBytes, timeCount, lookupCount: 0 }
     const directory = directoryOf({ ...head, members: [...this.#members.keys()].map(memberOf) }, this.#runs)
-    const sealed = sealJson(directory)
+    const sealed = encodeJsonFrame(directory)
     await this.#append([sealed, sealed])
     const entry: ManifestEntry = {
       name,
@@ -81,7 +81,7 @@ export class VolumeWriter {
     return { entry, directory }
   }
 
-  async #add(chain: readonly Run[]): Promise<void> {
+  async #addChain(chain: readonly Run[]): Promise<void> {
     const firstBlock = this.#times.length
     let [bytes, lastStoredMs] = [0, 0]
     for (const outer of chain) {
@@ -89,9 +89,9 @@ export class VolumeWriter {
         const member = this.#members.get(run.segment) ?? this.#members.size
         this.#members.set(run.segment, member)
         bytes += run.bytes
-        // a run without records has no time
+        // Carry the previous time forward, because a run without records has none.
         lastStoredMs = Math.max(lastStoredMs, run.lastStoredMs)
-        pushAll(this.#unwritten, rowValues({ ...memberRow(run, member), lastStoredMs }))
+        pushAll(this.#unwrittenValues, rowValues({ ...memberRow(run, member), lastStoredMs }))
         this.#times.push(run.latestMs)
       }
     }
@@ -105,8 +105,8 @@ export class VolumeWriter {
       firstStoredMs: chain.find((run) => run.bytes > 0)?.firstStoredMs ?? 0,
       ...{ bytes, lastStoredMs, firstBlock, endBlock: this.#times.length },
     })
-    while (this.#unwritten.length >= GROUP_VALUES)
-      await this.#writePages(this.#unwritten.splice(0, GROUP_VALUES))
+    while (this.#unwrittenValues.length >= GROUP_VALUES)
+      await this.#writePages(this.#unwrittenValues.splice(0, GROUP_VALUES))
   }
 
   async #writeTimes(count: number): Promise<void> {
@@ -153,7 +153,7 @@ export class VolumeWriter {
   }
 }
 
-/** The runs of the chosen segments that follow each other in a queue. */
+/** Groups a queue's runs in the chosen segments into chains of consecutive runs. */
 function chainsIn(runs: readonly Run[], chosen: ReadonlySet<Segment>): Run[][] {
   const chains: Run[][] = []
   for (const [index, run] of runs.entries()) {
@@ -165,7 +165,7 @@ function chainsIn(runs: readonly Run[], chosen: ReadonlySet<Segment>): Run[][] {
   return chains
 }
 
-function memberOf({ bytes, layout, logEnd, name, object }: Segment): Member {
+function memberOf({ bytes, layout, logEnd, name, object }: Segment): VolumeMember {
   const { fences } = layout
   const thinned =
     fences && fences.length > FENCE_STEP ? fences.filter((_, index) => index % FENCE_STEP === 0) : fences

@@ -7,36 +7,36 @@ import type { GroupClaim } from '../../broker/tables/tier/tier-state.ts'
 import { highestLogEndOf } from '../../store/segments/segment-files.ts'
 import { ObjectFault, orFault, writeManifest } from '../format/manifest-log.ts'
 import { readBase } from '../format/spares.ts'
-import type { Published, SnapshotBase } from '../format/tier-manifest.ts'
+import type { LoadedManifest, SnapshotBase } from '../format/tier-manifest.ts'
 import { historyUpTo } from '../history/unfold.ts'
 import { ObjectWriter } from '../upload/object-writer.ts'
 import { probeBucket } from './probe.ts'
-import { SavedSeat } from './seat.ts'
-import { archiveEndOf, judge, REFUSALS } from './verdict.ts'
+import { SavedTierIdentity } from './seat.ts'
+import { archiveEndOf, CLAIM_REFUSALS, evaluateClaim } from './verdict.ts'
 
-interface Parts {
+interface BucketOwnershipParts {
   readonly broker: Broker
   readonly bucket: Bucket
   readonly random: Random
   readonly isSingleWriter: boolean
 }
 
-/** Connects the bucket's owner with the master or leader of the group. */
-export class Ownership {
-  readonly #parts: Parts
-  readonly #seat: SavedSeat
-  readonly #id: string
+/** Makes the group's master or leader the bucket's owner, which is the only broker that may write to it. */
+export class BucketOwnership {
+  readonly #parts: BucketOwnershipParts
+  readonly #identity: SavedTierIdentity
+  readonly #ownerId: string
   #isElected = false
   #isProbed = false
   #isOwner = false
-  /** End of the log when this replica first looked at the bucket. */
+  /** The end of the log when this replica first polled the bucket. */
   #followedFrom: number | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: BucketOwnershipParts) {
     const { host, store } = parts.broker
     this.#parts = parts
-    this.#seat = new SavedSeat(host.disk, store.settings.rootDir)
-    this.#id = this.#newId()
+    this.#identity = new SavedTierIdentity(host.disk, store.settings.rootDir)
+    this.#ownerId = this.#newId()
   }
 
   /** Called when this broker begins to lead. @throws MqError notSupported below the feature level */
@@ -44,22 +44,22 @@ export class Ownership {
     const { tierState } = this.#parts.broker
     this.#isElected = isElected
     const known = tierState.claim ?? { storeId: this.#newId(), owners: [], grant: '', isReplaced: false }
-    const { grant } = this.#seat.value
+    const { grant } = this.#identity.value
     const granted = ['', known.grant, known.storeId].includes(grant)
       ? known
       : { ...known, grant, isReplaced: false }
-    // a slave that has messages of this master must know it, also if it misses the claim
-    const claim = granted.owners.length > 0 ? this.#withOwn(granted) : granted
+    // Add this owner id now: a slave with this master's messages must know it, even if it misses the bucket claim.
+    const claim = granted.owners.length > 0 ? this.#withOwnId(granted) : granted
     if (claim !== tierState.claim) tierState.set(claim)
     return claim
   }
 
-  /** Called at a replica, before and after each look at the bucket. */
-  follow(isSlave: boolean, published: Published | undefined): void {
+  /** Updates the store's saved `TierIdentity`. Called at a replica each time it polls the bucket. */
+  follow(isSlave: boolean, published: LoadedManifest | undefined): void {
     const { store, tierState } = this.#parts.broker
-    const seat = this.#seat
+    const seat = this.#identity
     this.#followedFrom ??= store.log.end
-    // a moved store is no copy if it gets messages from the owner
+    // A store in a new folder stops counting as a copy once it replicates messages from the bucket's owner.
     const isInGroup =
       published &&
       this.sharedEndWith(published) === Number.POSITIVE_INFINITY &&
@@ -71,62 +71,62 @@ export class Ownership {
     })
   }
 
-  /** Up to where a manifest is about this log. Undefined if this group has not written it. */
-  sharedEndWith({ manifest }: Published): number | undefined {
+  /** Returns the offset up to which a manifest matches this log. Undefined if this group did not write it. */
+  sharedEndWith({ manifest }: LoadedManifest): number | undefined {
     const owner = this.#parts.broker.tierState.claim?.owners.find(({ id }) => id === manifest.owner)
     return owner && (owner.until ?? Number.POSITIVE_INFINITY)
   }
 
   /**
-   * Makes this broker the owner.
-   * @param last the last manifest
-   * @param seenNumber the highest one that this store has ever seen
-   * @returns the next manifest
+   * Makes this broker the bucket's owner.
+   * @param last the newest manifest
+   * @param seenNumber the highest manifest number that this store has ever seen
+   * @returns the new manifest
    * @throws MqError refused, busy
    */
-  async claim(last: Published | undefined, seenNumber: number): Promise<Published> {
+  async claim(last: LoadedManifest | undefined, seenNumber: number): Promise<LoadedManifest> {
     const { broker, bucket, isSingleWriter, random } = this.#parts
     const claim = this.lead()
-    const validEnd = await this.#judge(last, claim)
+    const validEnd = await this.#checkClaim(last, claim)
     if (!this.#isProbed) await probeBucket(bucket, random, isSingleWriter)
     this.#isProbed = true
-    const own = { id: this.#id }
-    // the next leader must know this owner. A leader without its majority gets no further
-    if (claim.owners.length === 0) this.#set(this.#withOwn(claim))
-    if (!(await broker.retention.keeper.whenSettled()))
+    const own = { id: this.#ownerId }
+    // Commit the owner id first, so that the next leader knows it. A leader without a quorum fails here.
+    if (claim.owners.length === 0) this.#saveClaim(this.#withOwnId(claim))
+    if (!(await broker.retention.rules.whenSettled()))
       throw new MqError('busy', 'the group has not confirmed this broker as the owner of the bucket')
     const storeId = last?.manifest.storeId ?? claim.storeId
-    this.#seat.change({ storeId, folderId: this.#seat.folderId })
-    const next = await this.#successorOf(last, { storeId, validEnd, seenNumber })
+    this.#identity.change({ storeId, folderId: this.#identity.folderId })
+    const next = await this.#nextManifestOf(last, { storeId, validEnd, seenNumber })
     if (!(await writeManifest(bucket, next.manifest)))
       throw new MqError('busy', `another broker has just written to ${bucket.url}`)
     this.#isOwner = true
     const cut = broker.settings.isRaftMember ? undefined : { epoch: next.manifest.epoch, count: 0 }
-    this.#set({ storeId, owners: [own], grant: '', isReplaced: false, cut })
-    this.#seat.change({ grant: '', wasSlave: false })
+    this.#saveClaim({ storeId, owners: [own], grant: '', isReplaced: false, cut })
+    this.#identity.change({ grant: '', wasSlave: false })
     return next
   }
 
-  async #judge(last: Published | undefined, claim: GroupClaim): Promise<number> {
+  async #checkClaim(last: LoadedManifest | undefined, claim: GroupClaim): Promise<number> {
     const { broker, bucket } = this.#parts
     const remote = broker.store.segments.all.filter(({ object }) => object !== undefined)
-    const verdict = judge(last, {
+    const verdict = evaluateClaim(last, {
       claim,
-      isCopy: this.#seat.isCopy,
-      wasSlave: this.#seat.value.wasSlave && !this.#isOwner,
+      isCopy: this.#identity.isCopy,
+      wasSlave: this.#identity.value.wasSlave && !this.#isOwner,
       isElected: this.#isElected,
       remoteEnd: highestLogEndOf(remote),
-      hasTail: last && (await this.#hasTail(last)),
+      hasTail: last && (await this.#hasArchiveTail(last)),
     })
     if (typeof verdict === 'number') return verdict
     if (verdict === 'replaced' && !claim.isReplaced) {
-      this.#set({ ...claim, isReplaced: true })
+      this.#saveClaim({ ...claim, isReplaced: true })
       broker.store.tierChanged()
     }
-    throw new MqError('refused', `${bucket.url} ${REFUSALS[verdict]}`)
+    throw new MqError('refused', `${bucket.url} ${CLAIM_REFUSALS[verdict]}`)
   }
 
-  async #hasTail({ manifest: { snapshot } }: Published): Promise<boolean | undefined> {
+  async #hasArchiveTail({ manifest: { snapshot } }: LoadedManifest): Promise<boolean | undefined> {
     const { log } = this.#parts.broker.store
     const tail = snapshot?.log.tail
     if (!tail || tail.from < log.minOffset) return undefined
@@ -136,12 +136,12 @@ export class Ownership {
     return crc32(bytes) === tail.crc
   }
 
-  async #successorOf(
-    last: Published | undefined,
+  async #nextManifestOf(
+    last: LoadedManifest | undefined,
     { seenNumber, storeId, validEnd }: { storeId: string; validEnd: number; seenNumber: number },
-  ): Promise<Published> {
+  ): Promise<LoadedManifest> {
     const { broker, bucket, random } = this.#parts
-    const own = { brokerName: broker.settings.brokerName, storeId, owner: this.#id }
+    const own = { brokerName: broker.settings.brokerName, storeId, owner: this.#ownerId }
     if (!last) return { manifest: { ...own, number: 1, epoch: 1, formerIds: [], sortedEnd: 0 }, history: [] }
     if (last.manifest.number < seenNumber)
       throw new MqError(
@@ -152,7 +152,7 @@ export class Ownership {
     const history = await historyUpTo(bucket, last.history, validEnd)
     const historyKey =
       highestLogEndOf(last.history) > validEnd
-        ? await new ObjectWriter(bucket, random, epoch).document(history)
+        ? await new ObjectWriter(bucket, random, epoch).writeDocument(history)
         : last.manifest.history
     const lostBytes = archiveEndOf(last) - validEnd
     if (lostBytes > 0)
@@ -167,7 +167,7 @@ export class Ownership {
     return { manifest, history, base }
   }
 
-  async #baseOf({ manifest: { snapshot } }: Published): Promise<SnapshotBase | undefined> {
+  async #baseOf({ manifest: { snapshot } }: LoadedManifest): Promise<SnapshotBase | undefined> {
     const { broker, bucket } = this.#parts
     const base = snapshot && (await orFault(readBase(bucket, snapshot)))
     if (!(base instanceof ObjectFault)) return base
@@ -175,14 +175,14 @@ export class Ownership {
     return undefined
   }
 
-  #withOwn(claim: GroupClaim): GroupClaim {
+  #withOwnId(claim: GroupClaim): GroupClaim {
     const { owners } = claim
-    return owners.some(({ id }) => id === this.#id)
+    return owners.some(({ id }) => id === this.#ownerId)
       ? claim
-      : { ...claim, owners: [...owners, { id: this.#id }] }
+      : { ...claim, owners: [...owners, { id: this.#ownerId }] }
   }
 
-  #set(claim: GroupClaim): void {
+  #saveClaim(claim: GroupClaim): void {
     const { scope, tierState } = this.#parts.broker
     if (scope.isClosed) throw new MqError('shuttingDown', 'the broker is shutting down')
     tierState.set(claim)

@@ -1,11 +1,11 @@
 import { type Bucket, BucketError, bodyOf } from '../../base/bucket.ts'
-import { requireConditions } from '../../base/conditional-writes.ts'
+import { checkConditionalWrites } from '../../base/conditional-writes.ts'
 import type { Random } from '../../base/host.ts'
 import { objectKeyOf } from '../format/tier-manifest.ts'
 
 /**
- * Writes, reads and deletes an object.
- * @param isSingleWriter whether a server may ignore conditional writes
+ * Tests a bucket by writing, reading and deleting an object.
+ * @param isSingleWriter whether to accept a server that ignores conditional writes
  * @throws BucketError
  */
 export async function probeBucket(bucket: Bucket, random: Random, isSingleWriter: boolean): Promise<void> {
@@ -15,7 +15,7 @@ export async function probeBucket(bucket: Bucket, random: Random, isSingleWriter
   try {
     if (!(await bucket.get(key))?.equals(content))
       throw new BucketError(`${bucket.url} does not return an object that was just written`)
-    if (!isSingleWriter) await requireConditions(bucket, key, 'broker')
+    if (!isSingleWriter) await checkConditionalWrites(bucket, key, 'broker')
   } finally {
     await bucket.delete(key)
   }

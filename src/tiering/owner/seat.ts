@@ -1,19 +1,19 @@
 import type { Disk } from '../../base/host.ts'
-import { SEAT_FILE, type Seat } from '../../broker/tables/tier/tier-state.ts'
+import { TIER_IDENTITY_FILE, type TierIdentity } from '../../broker/tables/tier/tier-state.ts'
 
-/** The `Seat` of a store. All members can throw the disk's error. */
-export class SavedSeat {
+/** Reads and writes a store's `TierIdentity` file. All methods can throw the disk's error. */
+export class SavedTierIdentity {
   readonly #disk: Disk
   readonly #rootDir: string
-  #saved: Seat | undefined
+  #saved: TierIdentity | undefined
 
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
     this.#rootDir = rootDir
   }
 
-  get value(): Seat {
-    this.#saved ??= SEAT_FILE.in(this.#disk, this.#rootDir).read()
+  get value(): TierIdentity {
+    this.#saved ??= TIER_IDENTITY_FILE.in(this.#disk, this.#rootDir).read()
     return this.#saved ?? { folderId: this.folderId, storeId: '', grant: '', wasSlave: false }
   }
 
@@ -25,10 +25,10 @@ export class SavedSeat {
     return this.value.folderId !== this.folderId
   }
 
-  change(change: Partial<Seat>): void {
+  change(change: Partial<TierIdentity>): void {
     const seat = { ...this.value, ...change }
     if (JSON.stringify(seat) === JSON.stringify(this.#saved)) return
-    SEAT_FILE.in(this.#disk, this.#rootDir).replaceSync(seat)
+    TIER_IDENTITY_FILE.in(this.#disk, this.#rootDir).replaceSync(seat)
     this.#saved = seat
   }
 }

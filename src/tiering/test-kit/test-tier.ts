@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { TEST_AUTH_FOLDER } from '../../backup/test-kit/test-backups.ts'
 import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
-import { MemoryObjects, type RequestFate } from '../../base/host/simulated/memory-bucket.ts'
+import { type InjectedFault, MemoryObjects } from '../../base/host/simulated/memory-bucket.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -15,9 +15,9 @@ import type { RetentionSettings, StoreSettings } from '../../store/store-setting
 import { imageOf } from '../../store/test-kit/test-crash.ts'
 import { silentLog, TEST_START_MS, testHost, testSettings } from '../../store/test-kit/test-store.ts'
 import { type TierSettings, tierFeature } from '../broker-tier.ts'
-import { readDocument, readPublished } from '../format/manifest-log.ts'
-import { MemberKeys } from '../format/member-keys.ts'
-import { manifestKeyOf, type Published, type SnapshotBase } from '../format/tier-manifest.ts'
+import { readDocument, readLatestManifest } from '../format/manifest-log.ts'
+import { VolumeMemberKeys } from '../format/member-keys.ts'
+import { type LoadedManifest, manifestKeyOf, type SnapshotBase } from '../format/tier-manifest.ts'
 
 interface Options
   extends Pick<NonNullable<Parameters<typeof ModuleFixture.open>[0]>, 'features' | 'settings'> {
@@ -153,7 +153,7 @@ export class TestTier {
   }
 
   /** Gives a fate to each read of history, and counts them. */
-  setReads(fate: RequestFate): { readonly count: number } {
+  setReads(fate: InjectedFault): { readonly count: number } {
     const reads = { count: 0 }
     this.bucket.fateOf = (kind, key) => {
       if (kind !== 'get' || !/-(segment|volume)-/.test(key)) return undefined
@@ -163,9 +163,9 @@ export class TestTier {
     return reads
   }
 
-  async published(): Promise<Published> {
+  async published(): Promise<LoadedManifest> {
     const bucket = this.bucket.open(this.broker.settings.brokerName)
-    const published = await readPublished(bucket)
+    const published = await readLatestManifest(bucket)
     assert.ok(published)
     const { snapshot } = published.manifest
     return { ...published, base: snapshot && (await readDocument<SnapshotBase>(bucket, snapshot.base)) }
@@ -181,7 +181,7 @@ export class TestTier {
       listed.map(({ key }) => key),
       [
         manifestKeyOf(published.manifest.number),
-        ...(await new MemberKeys(bucket).neededBy(published)),
+        ...(await new VolumeMemberKeys(bucket).neededBy(published)),
       ].sort(),
     )
   }

@@ -5,8 +5,8 @@ import type { Host } from '../../base/host.ts'
 import { BROKER_NAME_FILE } from '../../broker/broker-name.ts'
 import type { OpenFolder } from '../tools/broker-folders.ts'
 import { describeFromStores } from '../tools/local-directories.ts'
-import { restoreFromTier, type TierRestoreOrder, type TierRestoreResult } from '../tools/restore-tier.ts'
-import { type TakenStore, type TakeOverOrder, takeOver } from '../tools/take-over.ts'
+import { restoreFromTier, type TierRestoreOptions, type TierRestoreResult } from '../tools/restore-tier.ts'
+import { type TakenStore, type TakeOverOptions, takeOver } from '../tools/take-over.ts'
 import { verifyTier } from '../tools/verify.ts'
 import type { TestTier } from './test-tier.ts'
 
@@ -26,12 +26,12 @@ export class TestTools {
     this.#tier = tier
   }
 
-  restore(order: Partial<TierRestoreOrder> = {}): Promise<TierRestoreResult> {
+  restore(order: Partial<TierRestoreOptions> = {}): Promise<TierRestoreResult> {
     const usual = { config: configOf('/store'), configFile: undefined, acceptsDamage: false, open: this.open }
     return this.#tier.done(restoreFromTier(this.host, this.job, { ...usual, ...order }))
   }
 
-  takeOver(order: Partial<TakeOverOrder> = {}): Promise<TakenStore[]> {
+  takeOver(order: Partial<TakeOverOptions> = {}): Promise<TakenStore[]> {
     // only a whole server writes it
     BROKER_NAME_FILE.in(this.disk, '/store').replaceSync(this.#tier.broker.settings.brokerName)
     return this.#tier.done(

@@ -1,19 +1,20 @@
 import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import { type Survey, surveyOf } from './survey.ts'
+import { type ManifestSurvey, surveyManifests } from './survey.ts'
 
-/** Opens the folder of a broker name, or with an empty one the whole prefix. The caller closes all of them. */
+/** Opens a broker name's folder in the bucket, or the whole prefix for ''. The caller closes all opened folders. */
 export type OpenFolder = (folder: string) => Bucket
 
 export interface BrokerFolder {
   readonly name: string
   readonly bucket: Bucket
-  readonly survey: Survey
+  readonly survey: ManifestSurvey
 }
 
 /**
- * @param names each is that of a broker, or else that of a machine with shards. Empty for all
+ * Finds the bucket folders of brokers.
+ * @param names broker names, or the base names of sharded brokers. Empty for all
  * @throws MqError notFound; BucketError
  */
 export async function findFolders(open: OpenFolder, names: readonly string[]): Promise<BrokerFolder[]> {
@@ -39,43 +40,43 @@ async function foldersOf(
 ): Promise<BrokerFolder[]> {
   const exact = all.filter((name) => name === (wanted ?? name))
   const found: BrokerFolder[] = []
-  for (const name of exact.length > 0 ? exact : all.filter((each) => stemOf(each) === wanted)) {
+  for (const name of exact.length > 0 ? exact : all.filter((each) => withoutShardSuffix(each) === wanted)) {
     const bucket = open(name)
-    const folder = { name, bucket, survey: await surveyOf(bucket) }
+    const folder = { name, bucket, survey: await surveyManifests(bucket) }
     if (folder.survey.number > 0 && (exact.length > 0 || isShard(folder))) found.push(folder)
   }
   return found
 }
 
-/** Whether these are one broker, or the shards of one broker name. */
+/** Whether the folders belong to one broker, or to the shards of one broker name. */
 export function isOneMachine(folders: readonly BrokerFolder[]): boolean {
   return (
     folders.length === 1 ||
-    (folders.every(isShard) && new Set(folders.map(({ name }) => stemOf(name))).size === 1)
+    (folders.every(isShard) && new Set(folders.map(({ name }) => withoutShardSuffix(name))).size === 1)
   )
 }
 
 /**
- * Where a store goes below the folder of a restore: see `SavedStore.dir`.
+ * Returns the subfolder of a restore's target into which a store goes, such as `shard-1/replica-0`.
  * @param target may itself be the folder of a shard or member
  */
-export function dirFor(formerDir: string, target: string): string {
-  const [was, is] = [placeOf(formerDir), placeOf(target)]
+export function restoreSubdirFor(formerDir: string, target: string): string {
+  const [was, is] = [parseStoreDir(formerDir), parseStoreDir(target)]
   if (is.isMember) return ''
   return [is.shard === undefined && was.shard, was.isMember && 'replica-0'].filter(Boolean).join('/')
 }
 
-function placeOf(rootDir: string): { shard: string | undefined; isMember: boolean } {
+function parseStoreDir(rootDir: string): { shard: string | undefined; isMember: boolean } {
   const [, shard, member] = /(?:[\\/](shard-\d+))?([\\/]replica-\d+)?[\\/]*$/.exec(`/${rootDir}`) ?? []
   return { shard, isMember: member !== undefined }
 }
 
-/** One without a snapshot counts, so that a restore does not leave it out in silence. */
+/** Whether a folder is a shard's. One without a snapshot counts, so that a restore does not silently skip it. */
 function isShard({ survey }: BrokerFolder): boolean {
   const snapshot = survey.manifest?.snapshot
-  return !snapshot || placeOf(snapshot.rootDir).shard !== undefined
+  return !snapshot || parseStoreDir(snapshot.rootDir).shard !== undefined
 }
 
-function stemOf(name: string): string {
+function withoutShardSuffix(name: string): string {
   return name.replace(/-\d+$/, '')
 }

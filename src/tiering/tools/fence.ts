@@ -2,37 +2,43 @@ import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Random } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
-import { SEAT_FILE } from '../../broker/tables/tier/tier-state.ts'
+import { TIER_IDENTITY_FILE } from '../../broker/tables/tier/tier-state.ts'
 import { writeManifest } from '../format/manifest-log.ts'
-import { epochOf, type HistoryEntry, type Published, type TierManifest } from '../format/tier-manifest.ts'
-import { SavedSeat } from '../owner/seat.ts'
+import {
+  epochOf,
+  type HistoryEntry,
+  type LoadedManifest,
+  type TierManifest,
+} from '../format/tier-manifest.ts'
+import { SavedTierIdentity } from '../owner/seat.ts'
 import { ObjectWriter } from '../upload/object-writer.ts'
-import { type Survey, sizesIn, surveyOf } from './survey.ts'
+import { type ManifestSurvey, objectSizesIn, surveyManifests } from './survey.ts'
 
 const ATTEMPTS_MAX = 100
 
-interface Parts {
+interface FenceParts {
   readonly bucket: Bucket
   readonly random: Random
 }
 
 /**
- * Gives the bucket to a new store id. The old owner can publish nothing afterwards.
- * @param continued returns what stays valid. It is called again if the owner writes first
+ * Fences off the old owner by giving the bucket to a new store id. The old owner can publish nothing afterwards.
+ * @param continued returns the content that stays valid. It is called again if the owner writes first
  * @throws MqError busy; BucketError
  */
-export async function fence(
-  parts: Parts,
-  known: Survey,
-  continued: (survey: Survey) => Published | Promise<Published>,
-): Promise<Published> {
+export async function fenceOwner(
+  parts: FenceParts,
+  known: ManifestSurvey,
+  continued: (survey: ManifestSurvey) => LoadedManifest | Promise<LoadedManifest>,
+): Promise<LoadedManifest> {
   const { bucket, random } = parts
   let survey = known
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    survey = await surveyOf(bucket, survey)
+    survey = await surveyManifests(bucket, survey)
     const { history, manifest: last } = await continued(survey)
-    // a lost manifest may have had a later epoch, whose objects no sweep would delete
-    const keys = last === survey.manifest && !survey.fault ? [] : [...(await sizesIn(bucket)).keys()]
+    // Find the highest epoch in the keys: a lost manifest may have had a later one, whose objects no sweep would
+    // delete.
+    const keys = last === survey.manifest && !survey.fault ? [] : [...(await objectSizesIn(bucket)).keys()]
     const next = {
       ...last,
       number: Math.max(last.number, survey.number) + 1,
@@ -49,17 +55,24 @@ export async function fence(
   )
 }
 
-/** Uploads another list for a manifest that is not written yet. */
+/** Uploads a history list, and returns the (not yet written) manifest with that list's key. */
 export async function withHistory(
-  { bucket, random }: Parts,
+  { bucket, random }: FenceParts,
   manifest: TierManifest,
   history: readonly HistoryEntry[],
 ): Promise<TierManifest> {
-  return { ...manifest, history: await new ObjectWriter(bucket, random, manifest.epoch).document(history) }
+  return {
+    ...manifest,
+    history: await new ObjectWriter(bucket, random, manifest.epoch).writeDocument(history),
+  }
 }
 
-/** Lets the broker of a store claim the bucket. @param ids see `Seat` */
-export function writeSeat(disk: Disk, rootDir: string, ids: { storeId: string; grant: string }): void {
-  const { folderId } = new SavedSeat(disk, rootDir)
-  SEAT_FILE.in(disk, rootDir).replaceSync({ folderId, ...ids, wasSlave: false })
+/** Writes a store's `TierIdentity` with a grant, which lets its broker claim the bucket. */
+export function writeTierIdentity(
+  disk: Disk,
+  rootDir: string,
+  ids: { storeId: string; grant: string },
+): void {
+  const { folderId } = new SavedTierIdentity(disk, rootDir)
+  TIER_IDENTITY_FILE.in(disk, rootDir).replaceSync({ folderId, ...ids, wasSlave: false })
 }

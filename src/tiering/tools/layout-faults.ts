@@ -4,7 +4,7 @@ import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { QueueRange, Run, Segment } from '../../store/segments/run.ts'
 import type { ArchivedLog } from '../format/tier-manifest.ts'
 
-/** The parts of the log's files that no piece has. */
+/** Returns the log ranges that no uploaded piece covers. */
 export function archiveGapsIn({ end, fileBytes, files, pieces }: ArchivedLog): Range[] {
   const covered = new RangeSet(pieces.map(({ bytes, from }) => ({ from, end: from + bytes })))
   return files
@@ -12,7 +12,7 @@ export function archiveGapsIn({ end, fileBytes, files, pieces }: ArchivedLog): R
     .flatMap(({ start }) => covered.outside({ from: start, end: Math.min(start + fileBytes, end) }))
 }
 
-/** Describes offsets that two runs have. Each text begins with a key. */
+/** Describes the queue offsets that two runs both have. Each text begins with an object key. */
 export function overlapsIn(segments: readonly Segment[]): string[] {
   const furthest = new Map<string, Run>()
   const faults: string[] = []
@@ -32,7 +32,7 @@ export function rangeText({ end, from, queueId, topic }: QueueRange): string {
   return `${topic}/${queueId} from offset ${from} to ${end - 1}${hint}`
 }
 
-/** The parts of ranges that no other one covers. Neighbours are joined. */
+/** Returns the parts of `ranges` that `others` do not cover. Adjacent parts are joined. */
 export function rangesOutside(ranges: readonly QueueRange[], others: readonly QueueRange[]): QueueRange[] {
   const queueOf = ({ queueId, topic }: QueueRange): string => `${topic}/${queueId}`
   const byQueue = groupedBy(others, queueOf)

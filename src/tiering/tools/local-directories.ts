@@ -2,15 +2,15 @@ import type { BackupSettings } from '../../backup/backup-settings.ts'
 import { sourcesOf } from '../../backup/store-layout.ts'
 import { errnoOf } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
-import { readWorn } from '../../base/twin.ts'
+import { readOrEmptyIfDamaged } from '../../base/twin.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { type ManifestEntry, segmentOf } from '../../store/segments/manifest.ts'
-import { unsealJson } from '../../store/segments/sealed-json.ts'
-import type { Directory } from '../../store/segments/segment-directory.ts'
-import { runsPath } from '../../store/segments/segment-files.ts'
+import { decodeJsonFrame } from '../../store/segments/sealed-json.ts'
+import type { SegmentDirectory } from '../../store/segments/segment-directory.ts'
+import { directoryCopyPath } from '../../store/segments/segment-files.ts'
 import { rangeText } from './layout-faults.ts'
 
-/** Names the messages of a lost object, from the copy of its directory in a store of this machine. */
+/** Returns a function that lists a lost segment's queue ranges, from its directory copy in a local store. */
 export function describeFromStores(
   disk: Disk,
   config: BackupSettings,
@@ -20,7 +20,9 @@ export function describeFromStores(
     try {
       rootDirs ??= sourcesOf(disk, config).map(({ settings }) => settings.rootDir)
       const [directory] = rootDirs.flatMap(
-        (dir) => unsealJson<Directory>(readWorn(disk, runsPath(dir, entry.name))) ?? [],
+        (dir) =>
+          decodeJsonFrame<SegmentDirectory>(readOrEmptyIfDamaged(disk, directoryCopyPath(dir, entry.name))) ??
+          [],
       )
       return directory && firstFew(segmentOf(entry, directory, () => false).named.map(rangeText)).join(', ')
     } catch (error) {

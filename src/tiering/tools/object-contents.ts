@@ -3,27 +3,31 @@ import { crc32 } from 'node:zlib'
 import type { Job } from '../../backup/job.ts'
 import { objectChunks } from '../../backup/object-chunks.ts'
 import {
-  type Content,
+  type ChunkConsumer,
   presenceOf,
+  type SourceContent,
   type SourceFile,
   type SourcePiece,
-  type Take,
 } from '../../backup/restore-source.ts'
 import type { Bucket } from '../../base/bucket.ts'
 import type { ArchivedFile, LogPiece, StoredObject } from '../format/tier-manifest.ts'
-import type { Sizes } from './survey.ts'
+import type { ObjectSizes } from './survey.ts'
 
-export interface Objects {
+export interface BucketObjects {
   readonly bucket: Bucket
   readonly job: Job
-  readonly sizes: Sizes
+  readonly sizes: ObjectSizes
 }
 
-/** @param what it has, for messages */
-export function objectContent(objects: Objects, { bytes, crc, key }: StoredObject, what: string): Content {
+/** @param what describes the object's content in error messages */
+export function objectContent(
+  objects: BucketObjects,
+  { bytes, crc, key }: StoredObject,
+  what: string,
+): SourceContent {
   const presence = presenceOf(objects.sizes.get(key), bytes)
   const name = `${objects.bucket.url}/${key} (${what})`
-  const read = async (take?: Take): Promise<string | undefined> => {
+  const read = async (take?: ChunkConsumer): Promise<string | undefined> => {
     let [at, foundCrc] = [0, 0]
     for await (const chunk of objectChunks(objects, key, { at: 0, bytes })) {
       take?.(chunk, at)
@@ -36,16 +40,16 @@ export function objectContent(objects: Objects, { bytes, crc, key }: StoredObjec
   return { bytes, presence, read }
 }
 
-export function pieceContent(objects: Objects, piece: LogPiece): SourcePiece {
+export function pieceContent(objects: BucketObjects, piece: LogPiece): SourcePiece {
   const { bytes, from } = piece
   return { from, ...objectContent(objects, piece, `log offsets ${from} to ${from + bytes}`) }
 }
 
-/** The file ends at its first missing byte. */
-export function fileContent(objects: Objects, file: ArchivedFile): SourceFile {
+/** Returns an archived file as a source for a restore. Reading stops at its first missing byte. */
+export function fileContent(objects: BucketObjects, file: ArchivedFile): SourceFile {
   const { bucket, sizes } = objects
   const { extents, path } = file
-  const read = async (take?: Take): Promise<string | undefined> => {
+  const read = async (take?: ChunkConsumer): Promise<string | undefined> => {
     const hash = createHash('sha256')
     let position = 0
     for (const [key, at, bytes] of extents) {

@@ -5,8 +5,8 @@ import type { Disk } from '../../base/host.ts'
 import { sizeText } from '../../base/written/amounts.ts'
 import { writableLogDirs } from '../../store/store-settings.ts'
 
-/** Queues and key index depend on the number of messages, which a snapshot does not show. */
-const INDEX_SHARE = 0.1
+/** Estimated size of the queue and key indexes, as a fraction of the data: a snapshot has no message count. */
+const INDEX_FRACTION = 0.1
 
 /** @throws MqError notWritable */
 export function checkSpace(disk: Disk, config: BackupSettings, restoredBytes: number): void {
@@ -14,7 +14,7 @@ export function checkSpace(disk: Disk, config: BackupSettings, restoredBytes: nu
   const existing = (dir: string): string =>
     disk.statSync(dir) || dirname(dir) === dir ? dir : existing(dirname(dir))
   const freeBytes = [...new Set(dirs.map(existing))].reduce((sum, dir) => sum + disk.space(dir).freeBytes, 0)
-  const bytes = Math.ceil(restoredBytes * (1 + INDEX_SHARE))
+  const bytes = Math.ceil(restoredBytes * (1 + INDEX_FRACTION))
   if (bytes > freeBytes)
     throw new MqError(
       'notWritable',

@@ -2,62 +2,68 @@ import { AcceptedDamage } from '../../backup/accepted-damage.ts'
 import type { Job } from '../../backup/job.ts'
 import { bytesIn } from '../../backup/manifest.ts'
 import { DOWNLOADS } from '../../backup/object-chunks.ts'
-import { type Restored, RestoreRun, type RunOrder } from '../../backup/restore-run.ts'
-import { bulkOf, type SourceStore } from '../../backup/restore-source.ts'
+import { RestoreRun, type RestoreRunOptions, type RestoreSummary } from '../../backup/restore-run.ts'
+import { messageContentsOf, type SourceStore } from '../../backup/restore-source.ts'
 import { RestoreTarget } from '../../backup/restore-target.ts'
 import { readTable, replaceTable } from '../../backup/saved-table.ts'
 import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import { CLAIM_KEY, newClaimTable } from '../../broker/tables/tier/tier-state.ts'
 import { writeManifest } from '../format/manifest-log.ts'
 import { readBase } from '../format/spares.ts'
-import type { Published, Snapshot } from '../format/tier-manifest.ts'
+import type { LoadedManifest, Snapshot } from '../format/tier-manifest.ts'
 import { withoutLostVolumes } from '../history/unfold.ts'
 import { probeBucket } from '../owner/probe.ts'
-import { type BrokerFolder, dirFor, findFolders, isOneMachine, type OpenFolder } from './broker-folders.ts'
-import { fence, withHistory, writeSeat } from './fence.ts'
+import {
+  type BrokerFolder,
+  findFolders,
+  isOneMachine,
+  type OpenFolder,
+  restoreSubdirFor,
+} from './broker-folders.ts'
+import { fenceOwner, withHistory, writeTierIdentity } from './fence.ts'
 import { checkSpace } from './restore-space.ts'
 import { isRemoteEntry, SnapshotSource, snapshotOf } from './snapshot-source.ts'
-import { type Survey, surveyOf } from './survey.ts'
+import { type ManifestSurvey, surveyManifests } from './survey.ts'
 
-export interface TierRestoreOrder extends RunOrder {
+export interface TierRestoreOptions extends RestoreRunOptions {
   readonly open: OpenFolder
-  /** See `findFolders`. Default: the only machine in the bucket. */
+  /** The brokers to restore, or base names of sharded brokers. Default: the only machine in the bucket. */
   readonly brokerNames?: readonly string[]
   readonly isDryRun?: boolean
   readonly isSingleWriter?: boolean
-  /** Called when the old broker of a name has lost the bucket. */
+  /** Called once the old broker of this name can no longer write to the bucket. */
   readonly onFenced?: (brokerName: string) => void
 }
 
-export interface TierRestoreResult extends Pick<Restored, 'problems' | 'warnings'> {
+export interface TierRestoreResult extends Pick<RestoreSummary, 'problems' | 'warnings'> {
   readonly stores: readonly {
     readonly brokerName: string
-    /** See `SavedStore.dir`. */
+    /** The store's folder below `storePathRootDir`: empty, `shard-1`, `replica-0` or `shard-1/replica-0`. */
     readonly dir: string
     readonly snapshot: Snapshot
-    /** What is downloaded. */
+    /** Number of bytes to download. */
     readonly bytes: number
   }[]
 }
 
 /** One store to restore. */
-interface Plan extends BrokerFolder {
-  readonly published: Published
+interface StoreRestorePlan extends BrokerFolder {
+  readonly published: LoadedManifest
   readonly source: SnapshotSource
   readonly store: SourceStore
 }
 
 /**
- * Replaces brokers by their snapshots, in an empty store. The old brokers lose the bucket only after all checks.
- * @throws MqError; the disk's error. It can be repeated then
+ * Restores brokers from their snapshots into an empty store. The old brokers are fenced only after all checks.
+ * @throws MqError; the disk's error. The restore can then be repeated
  */
 export async function restoreFromTier(
   host: Host,
   job: Job,
-  order: TierRestoreOrder,
+  order: TierRestoreOptions,
 ): Promise<TierRestoreResult> {
   const { brokerNames = [], open } = order
   const folders = await findFolders(open, brokerNames)
@@ -72,23 +78,23 @@ export async function restoreFromTier(
 class TierRestore {
   readonly #host: Host
   readonly #job: Job
-  readonly #order: TierRestoreOrder
+  readonly #options: TierRestoreOptions
   readonly #damage: AcceptedDamage
 
-  constructor(host: Host, job: Job, order: TierRestoreOrder) {
+  constructor(host: Host, job: Job, order: TierRestoreOptions) {
     this.#host = host
     this.#job = job
-    this.#order = order
-    this.#damage = new AcceptedDamage(order.acceptsDamage, refusalOf)
+    this.#options = order
+    this.#damage = new AcceptedDamage(order.acceptsDamage, damageMessageOf)
   }
 
   async run(folders: readonly BrokerFolder[]): Promise<TierRestoreResult> {
-    const { config, configFile, isDryRun, isSingleWriter = false } = this.#order
+    const { config, configFile, isDryRun, isSingleWriter = false } = this.#options
     const host = this.#host
-    const plans = await sideBySide(folders, 1, async (folder) => {
-      const published = await this.#publishedIn(folder.bucket, folder.survey)
+    const plans = await mapConcurrently(folders, 1, async (folder) => {
+      const published = await this.#intactManifestIn(folder.bucket, folder.survey)
       const { rootDir } = snapshotOf(folder.bucket, published.manifest)
-      return this.#plan(folder, published, dirFor(rootDir, config.storePathRootDir))
+      return this.#plan(folder, published, restoreSubdirFor(rootDir, config.storePathRootDir))
     })
     const dirs = plans.map(({ store }) => store.dir)
     if (new Set(dirs).size < dirs.length)
@@ -99,26 +105,29 @@ class TierRestore {
     const target = new RestoreTarget(config, dirs, configFile)
     const bytes = plans.reduce((sum, { store }) => sum + bytesOf(store), 0)
     target.checkEmpty(host.disk)
-    if (!target.isBegun(host.disk)) checkSpace(host.disk, config, bytes)
-    const checked = await this.#checked(plans)
+    if (!target.hasUnfinishedRestore(host.disk)) checkSpace(host.disk, config, bytes)
+    const checked = await this.#createCheckedRun(plans)
     if (isDryRun) return this.#resultOf(plans, checked.findings)
     for (const { bucket } of plans) await probeBucket(bucket, host.random, isSingleWriter)
     return target.fill(host, async (disk) => {
       checkSpace(disk, config, bytes)
-      const fenced = await sideBySide(plans, 1, (plan) => this.#fence(plan))
+      const fenced = await mapConcurrently(plans, 1, (plan) => this.#fence(plan))
       const isSame = fenced.every(({ source }, index) => source === plans[index]?.source)
-      const run = isSame ? checked : await this.#checked(fenced)
+      const run = isSame ? checked : await this.#createCheckedRun(fenced)
       const result = this.#resultOf(fenced, await run.write(disk))
       for (const plan of fenced) {
-        await this.#confirm(plan, result.problems.length > 0)
-        this.#grant(disk, plan)
+        await this.#confirmOwnership(plan, result.problems.length > 0)
+        this.#writeGrant(disk, plan)
       }
       return result
     })
   }
 
-  /** After damage, this is the newest intact manifest, if necessary with the history that its snapshot knows. */
-  async #publishedIn(bucket: Bucket, { fault, history, manifest }: Survey): Promise<Published> {
+  /** Returns the newest intact manifest. If its history list is lost, uses the segment list of its snapshot. */
+  async #intactManifestIn(
+    bucket: Bucket,
+    { fault, history, manifest }: ManifestSurvey,
+  ): Promise<LoadedManifest> {
     if (!manifest)
       throw new MqError(
         'storeUnreadable',
@@ -131,15 +140,17 @@ class TierRestore {
     return { manifest, history: await withoutLostVolumes(bucket, listed) }
   }
 
-  async #plan(folder: BrokerFolder, published: Published, dir: string): Promise<Plan> {
+  async #plan(folder: BrokerFolder, published: LoadedManifest, dir: string): Promise<StoreRestorePlan> {
     const source = await SnapshotSource.read(folder.bucket, this.#job, published, this.#damage)
-    await sideBySide(source.newer, DOWNLOADS, async (directory) => this.#damage.add(await directory.read()))
+    await mapConcurrently(source.newerDirectories, DOWNLOADS, async (directory) =>
+      this.#damage.add(await directory.read()),
+    )
     return { ...folder, published, source, store: source.storeAt(dir) }
   }
 
-  #checked(plans: readonly Plan[]): Promise<RestoreRun> {
-    const stores = withNameServer(plans.map(({ store }) => store))
-    return RestoreRun.checked(this.#host, this.#job, this.#order, {
+  #createCheckedRun(plans: readonly StoreRestorePlan[]): Promise<RestoreRun> {
+    const stores = withNameServerUsers(plans.map(({ store }) => store))
+    return RestoreRun.createChecked(this.#host, this.#job, this.#options, {
       stores,
       settingFiles: [],
       streams: DOWNLOADS,
@@ -147,20 +158,23 @@ class TierRestore {
     })
   }
 
-  async #fence(plan: Plan): Promise<Plan> {
+  async #fence(plan: StoreRestorePlan): Promise<StoreRestorePlan> {
     const { bucket, survey } = plan
-    await this.#job.breathe()
-    const published = await fence({ bucket, random: this.#host.random }, survey, (last) =>
-      this.#publishedIn(bucket, last),
+    await this.#job.yieldToEventLoop()
+    const published = await fenceOwner({ bucket, random: this.#host.random }, survey, (last) =>
+      this.#intactManifestIn(bucket, last),
     )
-    this.#order.onFenced?.(plan.name)
+    this.#options.onFenced?.(plan.name)
     return published.manifest.number === survey.number + 1
       ? { ...plan, published }
       : this.#plan(plan, published, plan.store.dir)
   }
 
-  /** After damage, the new owner must upload its log again, and must not wait for lost history. */
-  async #confirm({ bucket, published, source }: Plan, isDamaged: boolean): Promise<void> {
+  /** Checks that this restore still has the bucket. After damage, drops lost history and outdates the snapshot. */
+  async #confirmOwnership(
+    { bucket, published, source }: StoreRestorePlan,
+    isDamaged: boolean,
+  ): Promise<void> {
     const { history, manifest } = published
     if (isDamaged) {
       const next = {
@@ -171,7 +185,7 @@ class TierRestore {
       const left = history.filter(({ object }) => !source.lost.has(object))
       await writeManifest(bucket, await withHistory({ bucket, random: this.#host.random }, next, left))
     }
-    const last = await surveyOf(bucket, { number: manifest.number, manifest, history })
+    const last = await surveyManifests(bucket, { number: manifest.number, manifest, history })
     if (last.manifest?.storeId !== manifest.storeId)
       throw new MqError(
         'refused',
@@ -179,9 +193,11 @@ class TierRestore {
       )
   }
 
-  /** The table has the grant too, because another member can be the first leader of a new Raft group. */
-  #grant(disk: Disk, { published: { manifest }, source, store }: Plan): void {
-    const { rootDir } = this.#order.config.storeAt(store.dir)
+  /**
+   * Lets the restored store claim the bucket. The claim table gets the grant too: another Raft member may lead first.
+   */
+  #writeGrant(disk: Disk, { published: { manifest }, source, store }: StoreRestorePlan): void {
+    const { rootDir } = this.#options.config.storeAt(store.dir)
     const { formerIds, owner, storeId: grant } = manifest
     const table = readTable(disk, rootDir, newClaimTable) ?? newClaimTable()
     const { owners, storeId } = table.get(CLAIM_KEY) ?? {
@@ -190,10 +206,13 @@ class TierRestore {
     }
     table.set(CLAIM_KEY, { storeId, owners, grant, isReplaced: false })
     replaceTable(disk, rootDir, table)
-    writeSeat(disk, rootDir, { storeId, grant })
+    writeTierIdentity(disk, rootDir, { storeId, grant })
   }
 
-  #resultOf(plans: readonly Plan[], { problems, warnings }: RestoreRun['findings']): TierRestoreResult {
+  #resultOf(
+    plans: readonly StoreRestorePlan[],
+    { problems, warnings }: RestoreRun['findings'],
+  ): TierRestoreResult {
     const stores = plans.map(({ name, source, store }) => ({
       brokerName: name,
       dir: store.dir,
@@ -204,19 +223,21 @@ class TierRestore {
   }
 }
 
-/** The NameServer above shards or members has its own users, but no snapshot. Without them, it would refuse the clients. */
-function withNameServer(stores: readonly SourceStore[]): readonly SourceStore[] {
+/**
+ * Copies the first store's users for the NameServer of shards or members: it has no snapshot, and would refuse clients.
+ */
+function withNameServerUsers(stores: readonly SourceStore[]): readonly SourceStore[] {
   if (stores.some(({ dir }) => dir === '')) return stores
   const users = stores[0]?.files.filter(({ path }) => path.startsWith('auth/')) ?? []
   return [...stores, { dir: '', files: users.map((file) => ({ ...file, path: `namesrv/${file.path}` })) }]
 }
 
-function refusalOf(problem: string): string {
+function damageMessageOf(problem: string): string {
   return `the bucket is damaged: ${problem}. Add --accept-damage to restore all that is intact. ternmq tier verify --full lists all damage`
 }
 
 function bytesOf(store: SourceStore): number {
-  return bytesIn([...store.files, ...bulkOf(store)])
+  return bytesIn([...store.files, ...messageContentsOf(store)])
 }
 
 function namesOf(folders: readonly BrokerFolder[]): string {

@@ -2,12 +2,17 @@ import type { AcceptedDamage } from '../../backup/accepted-damage.ts'
 import type { Job } from '../../backup/job.ts'
 import { isBelow } from '../../backup/manifest.ts'
 import { DOWNLOADS } from '../../backup/object-chunks.ts'
-import { presenceOf, type SourceFile, type SourceStore, type Take } from '../../backup/restore-source.ts'
+import {
+  type ChunkConsumer,
+  presenceOf,
+  type SourceFile,
+  type SourceStore,
+} from '../../backup/restore-source.ts'
 import { pathsOf } from '../../backup/segment-copies.ts'
 import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import { STATE_DIRS } from '../../base/file-catalogue.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { EMPTY_MANIFEST, type ManifestEntry } from '../../store/segments/manifest.ts'
 import { isSegmentName, logEndOf } from '../../store/segments/segment-files.ts'
@@ -15,28 +20,28 @@ import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
 import { readBase } from '../format/spares.ts'
 import type {
   HistoryEntry,
-  Published,
+  LoadedManifest,
   Snapshot,
   SnapshotBase,
   TierManifest,
 } from '../format/tier-manifest.ts'
-import { spareVolumeOf, withoutLostVolumes } from '../history/unfold.ts'
+import { volumeFromSpare, withoutLostVolumes } from '../history/unfold.ts'
 import { rangeText } from './layout-faults.ts'
-import { fileContent, type Objects, objectContent, pieceContent } from './object-contents.ts'
-import { sizesIn } from './survey.ts'
+import { type BucketObjects, fileContent, objectContent, pieceContent } from './object-contents.ts'
+import { objectSizesIn } from './survey.ts'
 
 /** The snapshot of a manifest as the source of a restore. */
 export class SnapshotSource {
   readonly snapshot: Snapshot
   /** Objects whose directory could not be read. */
   readonly lost = new Set<string>()
-  readonly #objects: Objects
+  readonly #objects: BucketObjects
   readonly #base: SnapshotBase
   readonly #history: readonly HistoryEntry[]
   #orphans: Promise<string[]> | undefined
 
   private constructor(
-    objects: Objects,
+    objects: BucketObjects,
     snapshot: Snapshot,
     base: SnapshotBase,
     history: readonly HistoryEntry[],
@@ -51,7 +56,7 @@ export class SnapshotSource {
   static async read(
     bucket: Bucket,
     job: Job,
-    { history, manifest }: Published,
+    { history, manifest }: LoadedManifest,
     damage: AcceptedDamage,
   ): Promise<SnapshotSource> {
     const snapshot = snapshotOf(bucket, manifest)
@@ -62,15 +67,15 @@ export class SnapshotSource {
       ) && [...history, ...(base.segments?.segments ?? [])].every(({ name }) => isSegmentName(name))
     if (!isSafe)
       throw new MqError('storeUnreadable', `the snapshot in ${bucket.url} names files outside of a store`)
-    return new SnapshotSource({ bucket, job, sizes: await sizesIn(bucket) }, snapshot, base, history)
+    return new SnapshotSource({ bucket, job, sizes: await objectSizesIn(bucket) }, snapshot, base, history)
   }
 
-  /** @param dir see `SavedStore.dir` */
+  /** Returns the snapshot as a store to restore into `dir`, a folder below `storePathRootDir`. */
   storeAt(dir: string): SourceStore {
     const { files, log } = this.snapshot
     const { deletedTopics, queueStarts, segments: list } = this.#base
     const current = new Set(this.#history.map(({ object }) => object))
-    // the first start adopts what has replaced the others
+    // Skip segments that are gone from the bucket: the broker adopts their replacements at its first start.
     const segments = (list?.segments ?? []).filter(
       ({ object }) => object === undefined || current.has(object) || this.#objects.sizes.has(object),
     )
@@ -87,16 +92,16 @@ export class SnapshotSource {
     }
   }
 
-  /** The directories that the first start needs, because the history is newer than the snapshot. */
-  get newer(): SourceFile[] {
+  /** The directories of history segments that are newer than the snapshot. The broker needs them at its first start. */
+  get newerDirectories(): SourceFile[] {
     const names = new Set(this.#base.segments?.segments.map(({ name }) => name))
     return this.#history.filter(({ name }) => !names.has(name)).map((entry) => this.#fileOf(entry))
   }
 
-  /** The segments that nothing readable names. Only a volume knows its members, so this can include replaced ones. */
+  /** Finds segment objects that no readable list has. Only a volume lists its members, so some may be obsolete. */
   async #findOrphans(): Promise<string[]> {
     const { bucket, sizes } = this.#objects
-    const named = await sideBySide(this.#history, DOWNLOADS, async (entry) => {
+    const named = await mapConcurrently(this.#history, DOWNLOADS, async (entry) => {
       if (!entry.object.includes('-volume-')) return [entry.object]
       const read = await orFault(readDirectory(bucket, entry.object, entry))
       return read instanceof ObjectFault ? [] : (read.directory.members ?? []).map(({ object }) => object)
@@ -119,13 +124,13 @@ export class SnapshotSource {
         read: async () => `${bucket.url} has no copy of the segment ${name}`,
       }
     }
-    const read = async (take?: Take): Promise<string | undefined> => {
+    const read = async (take?: ChunkConsumer): Promise<string | undefined> => {
       const found = await orFault(readDirectory(bucket, object, entry))
       await job.advance(directoryBytes)
       if (!(found instanceof ObjectFault)) return void take?.(found.sealed, 0)
       this.lost.add(object)
       if (!object.includes('-volume-')) return found.finding
-      const rest = await spareVolumeOf(bucket, entry)
+      const rest = await volumeFromSpare(bucket, entry)
       if (rest)
         return `${found.finding}, and its segments with these messages are lost: ${firstFew(rest.runs.map(rangeText)).join(', ')}`
       this.#orphans ??= this.#findOrphans()
@@ -135,7 +140,7 @@ export class SnapshotSource {
   }
 }
 
-/** If its list is lost with the spare, the history stands in for it. */
+/** Reads a snapshot's base. If both it and its spare copy are lost, builds a substitute from the history. */
 async function usableBase(
   bucket: Bucket,
   snapshot: Snapshot,

@@ -5,7 +5,12 @@ import { openStateFiles } from '../../backup/state-files.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Disk } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
-import { CLAIM_KEY, endedAt, type GroupClaim, newClaimTable } from '../../broker/tables/tier/tier-state.ts'
+import {
+  CLAIM_KEY,
+  type GroupClaim,
+  newClaimTable,
+  withOwnersEndedAt,
+} from '../../broker/tables/tier/tier-state.ts'
 import { deletedTopicsIn } from '../../store/consume-queue/queue-inventory.ts'
 import {
   EMPTY_MANIFEST,
@@ -17,39 +22,39 @@ import { manifestIn, OfflineSegments } from '../../store/segments/offline-segmen
 import type { Run } from '../../store/segments/run.ts'
 import { highestLogEndOf, segmentDirs } from '../../store/segments/segment-files.ts'
 import { allLogDirs, type StoreSettings } from '../../store/store-settings.ts'
-import { SEEN_NOTE } from '../adoption.ts'
-import type { HistoryEntry, Published } from '../format/tier-manifest.ts'
-import { judge } from '../owner/verdict.ts'
+import { SEEN_MANIFEST_KEY } from '../adoption.ts'
+import type { HistoryEntry, LoadedManifest } from '../format/tier-manifest.ts'
+import { evaluateClaim } from '../owner/verdict.ts'
 import { isRemoteEntry } from './snapshot-source.ts'
 
-/** What a locked store knows about its bucket. All members can throw the disk's error. */
+/** Reads the tiering state of a stopped, locked store. All methods can throw the disk's error. */
 export class StoppedStore {
   readonly settings: StoreSettings
-  /** Undefined if it has never used a bucket. */
+  /** The group's record of who owns the bucket. Undefined if the store has never used a bucket. */
   readonly claim: GroupClaim | undefined
   readonly #disk: Disk
-  readonly #list: SegmentList
+  readonly #segmentList: SegmentList
 
   constructor(disk: Disk, settings: StoreSettings, catalogue: FileCatalogue) {
     this.settings = settings
     this.#disk = disk
-    this.#list = manifestIn(disk, settings) ?? EMPTY_MANIFEST
+    this.#segmentList = manifestIn(disk, settings) ?? EMPTY_MANIFEST
     const end = this.#withLog((log) => log.lastRecordFrom(log.findLastRecord())?.end ?? log.firstOffset)
     const files = openStateFiles(disk, settings.rootDir, catalogue)
     try {
       const claim = tableIn(files, newClaimTable())?.get(CLAIM_KEY)
-      this.claim = claim && endedAt(claim, end)
+      this.claim = claim && withOwnersEndedAt(claim, end)
     } finally {
       for (const { file } of files) file.closeSync()
     }
   }
 
   get history(): HistoryEntry[] {
-    return this.#list.segments.filter(isRemoteEntry)
+    return this.#segmentList.segments.filter(isRemoteEntry)
   }
 
-  get seenNumber(): number {
-    return Number(this.#list.notes[SEEN_NOTE] ?? 0)
+  get seenManifestNumber(): number {
+    return Number(this.#segmentList.notes[SEEN_MANIFEST_KEY] ?? 0)
   }
 
   get remoteEnd(): number {
@@ -70,18 +75,19 @@ export class StoppedStore {
     )
   }
 
-  /** The log offset up to which its broker, with a grant, would keep the content of the bucket. */
-  validEndIn(published: Published): number {
+  /** Returns the log offset up to which the bucket's content would stay valid if this store took it over. */
+  validEndIn(published: LoadedManifest): number {
     const { claim, remoteEnd } = this
     const { snapshot, storeId: grant } = published.manifest
     const tail = snapshot?.log.tail
     const hasTail =
       tail &&
       this.#withLog((log) =>
-        tail.from < log.firstOffset ? undefined : !snapshot.isOutdated && log.holds(tail),
+        tail.from < log.firstOffset ? undefined : !snapshot.isOutdated && log.matchesMark(tail),
       )
     const role = { isCopy: false, isElected: false, wasSlave: false }
-    const verdict = claim && judge(published, { claim: { ...claim, grant }, hasTail, remoteEnd, ...role })
+    const verdict =
+      claim && evaluateClaim(published, { claim: { ...claim, grant }, hasTail, remoteEnd, ...role })
     return typeof verdict === 'number' ? verdict : 0
   }
 
@@ -90,10 +96,10 @@ export class StoppedStore {
     if (entries.length === 0) return
     const chosen = new Set(entries)
     const file = new ManifestFile(this.#disk, this.settings.rootDir)
-    const segments = this.#list.segments.map((entry) =>
+    const segments = this.#segmentList.segments.map((entry) =>
       chosen.has(entry) ? { ...entry, object: undefined } : entry,
     )
-    file.writeSync({ ...(file.read() ?? this.#list), segments })
+    file.writeSync({ ...(file.read() ?? this.#segmentList), segments })
   }
 
   #withLog<Result>(read: (log: LiveLog) => Result): Result {

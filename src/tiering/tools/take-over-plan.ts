@@ -2,33 +2,33 @@ import { bytesIn } from '../../backup/manifest.ts'
 import { DOWNLOADS } from '../../backup/object-chunks.ts'
 import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import { sizeText } from '../../base/written/amounts.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { segmentOf } from '../../store/segments/manifest.ts'
 import { highestLogEndOf } from '../../store/segments/segment-files.ts'
 import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
-import { MemberKeys } from '../format/member-keys.ts'
+import { VolumeMemberKeys } from '../format/member-keys.ts'
 import { checkSegment } from '../format/segment-check.ts'
-import type { HistoryEntry, Published } from '../format/tier-manifest.ts'
+import type { HistoryEntry, LoadedManifest } from '../format/tier-manifest.ts'
 import { historyUpTo } from '../history/unfold.ts'
 import { archiveEndOf } from '../owner/verdict.ts'
 import type { BrokerFolder } from './broker-folders.ts'
 import { rangesOutside, rangeText } from './layout-faults.ts'
 import type { StoppedStore } from './stopped-store.ts'
-import { sizesIn } from './survey.ts'
+import { objectSizesIn } from './survey.ts'
 
-/** Replicas may have seen more of the lost manifests than this store. A broker needs years for so many. */
-const LOST_NUMBERS = 1_000_000_000
+/** Manifest numbers that a repair skips, as replicas may have seen lost ones. A broker needs years for so many. */
+const MANIFEST_NUMBER_GAP = 1_000_000_000
 
 export interface TakeOverPlan {
-  /** What the fence continues. */
-  readonly published: Published
-  /** Why the history is replaced by that of the store. */
+  /** The manifest and history that stay valid after the take-over. */
+  readonly published: LoadedManifest
+  /** The damage because of which the store's history replaces the bucket's. Undefined if there is none. */
   readonly fault: string | undefined
-  /** What is given up. */
+  /** Descriptions of the data that the take-over would give up. */
   readonly losses: readonly string[]
-  /** Segments that only the store still has. */
+  /** Segments that the bucket has lost, but whose files the store still has. */
   readonly local: readonly HistoryEntry[]
 }
 
@@ -42,7 +42,7 @@ export async function planTakeOver(folder: BrokerFolder, store: StoppedStore): P
       'refused',
       `${store.settings.rootDir} has never owned ${bucket.url}. Check tieredStoreUrl. To replace the broker of that bucket, run ternmq tier restore with an empty folder`,
     )
-  const isBehind = number < Math.max(store.seenNumber, 1)
+  const isBehind = number < Math.max(store.seenManifestNumber, 1)
   const fault =
     survey.fault ??
     (isBehind ? `${bucket.url} has no manifest${number > 0 ? ` after number ${number}` : ''}` : undefined)
@@ -50,23 +50,23 @@ export async function planTakeOver(folder: BrokerFolder, store: StoppedStore): P
     return { fault, ...(await planRepair(folder, store, storeId)) }
   const published = { manifest, history }
   const validEnd = store.validEndIn(published)
-  // the claim of the broker needs the same objects
+  // Check now that the kept history is readable, because the broker needs it later to claim the bucket.
   const kept = await orFault(historyUpTo(bucket, history, validEnd))
   if (kept instanceof ObjectFault)
     return { fault: kept.finding, ...(await planRepair(folder, store, storeId)) }
-  const losses = [...lossesOf(published, validEnd), ...(await droppedFrom(store, bucket, kept))]
+  const losses = [...lossesOf(published, validEnd), ...(await describeDroppedMessages(store, bucket, kept))]
   return { published, fault, losses, local: [] }
 }
 
-/** Names the messages that a store drops when it adopts a history. */
-async function droppedFrom(
+/** Describes the messages that a store would drop by adopting a history. */
+async function describeDroppedMessages(
   store: StoppedStore,
   bucket: Bucket,
   history: readonly HistoryEntry[],
 ): Promise<string[]> {
-  const own = store.runsOf(without(store.history, history))
+  const own = store.runsOf(entriesNotIn(store.history, history))
   if (own.length === 0) return []
-  const successors = await sideBySide(without(history, store.history), DOWNLOADS, async (entry) => {
+  const successors = await mapConcurrently(entriesNotIn(history, store.history), DOWNLOADS, async (entry) => {
     const read = await orFault(readDirectory(bucket, entry.object, entry))
     return read instanceof ObjectFault ? [] : segmentOf(entry, read.directory, () => false).named
   })
@@ -77,13 +77,13 @@ async function droppedFrom(
   ]
 }
 
-function without(entries: readonly HistoryEntry[], others: readonly HistoryEntry[]): HistoryEntry[] {
+function entriesNotIn(entries: readonly HistoryEntry[], others: readonly HistoryEntry[]): HistoryEntry[] {
   const idOf = ({ object, parts, whole }: HistoryEntry): string => JSON.stringify([object, whole, parts])
   const ids = new Set(others.map(idOf))
   return entries.filter((entry) => !ids.has(idOf(entry)))
 }
 
-function lossesOf(published: Published, validEnd: number): string[] {
+function lossesOf(published: LoadedManifest, validEnd: number): string[] {
   const logBytes = archiveEndOf(published) - validEnd
   const historyEnd = highestLogEndOf(published.history)
   return [
@@ -94,29 +94,29 @@ function lossesOf(published: Published, validEnd: number): string[] {
   ]
 }
 
-/** A store drops the segments that the history lacks, and replicas wait for those that it names in vain. */
+/** Plans a history from the store's intact objects: stores drop unlisted segments, and wait for listed lost ones. */
 async function planRepair(
   { bucket, name, survey }: BrokerFolder,
   store: StoppedStore,
   storeId: string,
 ): Promise<Omit<TakeOverPlan, 'fault'>> {
-  const sizes = await sizesIn(bucket)
+  const sizes = await objectSizesIn(bucket)
   const last = survey.manifest
   const manifest = {
     ...{ brokerName: name, storeId, formerIds: [], epoch: 0, owner: '', ...last },
-    number: Math.max(survey.number, store.seenNumber) + LOST_NUMBERS,
+    number: Math.max(survey.number, store.seenManifestNumber) + MANIFEST_NUMBER_GAP,
     sortedEnd: store.remoteEnd,
-    // its objects may be deleted, so the next owner must not build on it
+    // Drop the snapshot: its objects may have been deleted, so the next owner must not build on it.
     snapshot: undefined,
   }
-  const checked = await sideBySide(store.history, DOWNLOADS, async (entry) => ({
+  const checked = await mapConcurrently(store.history, DOWNLOADS, async (entry) => ({
     entry,
     ...(await checkSegment({ bucket, listed: sizes, isFull: false }, entry.object, entry)),
   }))
   const history = checked.flatMap(({ entry, segment }) => (segment ? entry : []))
   const missing = checked.flatMap(({ entry, segment }) => (segment ? [] : entry))
   const lost = missing.filter((entry) => !store.hasFileOf(entry))
-  const needed = await new MemberKeys(bucket).neededBy({ manifest, history })
+  const needed = await new VolumeMemberKeys(bucket).neededBy({ manifest, history })
   const unknown = [...sizes].flatMap(([key, bytes]) =>
     key.includes('-segment-') && !needed.has(key) ? { bytes } : [],
   )
@@ -125,9 +125,13 @@ async function planRepair(
       ? lossesOf({ manifest: last, history: [] }, store.validEndIn({ manifest: last, history: [] }))
       : ['all else in this folder of the bucket, whose owner is unknown']),
     ...(unknown.length > 0
-      ? [`objects that this store does not name, which can have newer history (${amountOf(unknown)})`]
+      ? [
+          `objects that this store does not name, which can have newer history (${describeCountAndSize(unknown)})`,
+        ]
       : []),
-    ...(lost.length > 0 ? [`history of this store that is missing in the bucket (${amountOf(lost)})`] : []),
+    ...(lost.length > 0
+      ? [`history of this store that is missing in the bucket (${describeCountAndSize(lost)})`]
+      : []),
   ]
   return {
     published: { manifest, history },
@@ -136,6 +140,6 @@ async function planRepair(
   }
 }
 
-function amountOf(segments: readonly { readonly bytes: number }[]): string {
+function describeCountAndSize(segments: readonly { readonly bytes: number }[]): string {
   return `${segments.length} ${segments.length === 1 ? 'segment' : 'segments'}, ${sizeText(bytesIn(segments))}`
 }

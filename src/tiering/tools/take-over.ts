@@ -1,24 +1,24 @@
 import type { BackupSettings } from '../../backup/backup-settings.ts'
 import { lockFolder } from '../../backup/folder-lock.ts'
 import { refuseUnfinishedRestore } from '../../backup/restore-mark.ts'
-import { refuseIncomplete, type Source, sourcesOf } from '../../backup/store-layout.ts'
+import { type BackupSource, refuseIncomplete, sourcesOf } from '../../backup/store-layout.ts'
 import { readFile } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
 import type { LockedDisk } from '../../base/locked-disk.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import { BROKER_NAME_FILE } from '../../broker/broker-name.ts'
-import { SEAT_FILE } from '../../broker/tables/tier/tier-state.ts'
+import { TIER_IDENTITY_FILE } from '../../broker/tables/tier/tier-state.ts'
 import { replicaFolder, replicasIn } from '../../replication/replica-folder.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
 import { probeBucket } from '../owner/probe.ts'
 import type { BrokerFolder, OpenFolder } from './broker-folders.ts'
-import { fence, writeSeat } from './fence.ts'
+import { fenceOwner, writeTierIdentity } from './fence.ts'
 import { StoppedStore } from './stopped-store.ts'
-import { surveyOf } from './survey.ts'
+import { surveyManifests } from './survey.ts'
 import { planTakeOver, type TakeOverPlan } from './take-over-plan.ts'
 
-export interface TakeOverOrder {
+export interface TakeOverOptions {
   readonly config: BackupSettings
   readonly open: OpenFolder
   /** Whether content of the bucket may be given up. */
@@ -34,9 +34,9 @@ export interface TakenStore extends Pick<TakeOverPlan, 'fault' | 'losses'> {
 }
 
 /** The stores of one broker name on this machine. */
-interface Group {
+interface LocalStoreGroup {
   readonly folder: BrokerFolder
-  /** The one with the newest log. */
+  /** The store with the newest log. */
   readonly store: StoppedStore
   readonly rootDirs: readonly string[]
   plan: TakeOverPlan
@@ -44,9 +44,9 @@ interface Group {
 
 /**
  * Gives the bucket to the stopped stores of a machine.
- * @throws MqError; the disk's error. It can be repeated then
+ * @throws MqError; the disk's error. The take-over can then be repeated
  */
-export async function takeOver(host: Host, order: TakeOverOrder): Promise<TakenStore[]> {
+export async function takeOver(host: Host, order: TakeOverOptions): Promise<TakenStore[]> {
   const { config, isDryRun } = order
   refuseUnfinishedRestore(host.disk, config.storePathRootDir)
   const sources = sourcesOf(host.disk, config).filter(({ hasBroker }) => hasBroker)
@@ -59,10 +59,10 @@ export async function takeOver(host: Host, order: TakeOverOrder): Promise<TakenS
   try {
     for (const dir of sources.flatMap((source) => rootDirsOf(host.disk, config, source)))
       locks.push(await lockFolder(host, dir, `a broker uses ${dir}: stop it first`))
-    const groups = await sideBySide(sources, 1, (source) => groupOf(host.disk, order, source))
+    const groups = await mapConcurrently(sources, 1, (source) => groupOf(host.disk, order, source))
     if (!isDryRun) {
       refuseLosses(order, groups)
-      for (const group of groups) await take(host, order, group)
+      for (const group of groups) await takeOverGroup(host, order, group)
     }
     return groups.map(({ folder, plan: { fault, losses }, store }) => ({
       brokerName: folder.name,
@@ -76,15 +76,19 @@ export async function takeOver(host: Host, order: TakeOverOrder): Promise<TakenS
   }
 }
 
-/** Any member of `--replicas` can be the next leader. */
-function rootDirsOf(disk: Disk, config: BackupSettings, { dir, settings }: Source): string[] {
+/** Returns the store folders that get the grant: with `--replicas` each member's, since any can lead next. */
+function rootDirsOf(disk: Disk, config: BackupSettings, { dir, settings }: BackupSource): string[] {
   if (!dir.endsWith('replica-0')) return [settings.rootDir]
   const { rootDir } = config.storeAt(dir.replace(/\/?replica-0$/, ''))
   const members = replicasIn(disk, rootDir).map((index) => replicaFolder(rootDir, index))
-  return members.filter((member) => member === settings.rootDir || SEAT_FILE.existsIn(disk, member))
+  return members.filter((member) => member === settings.rootDir || TIER_IDENTITY_FILE.existsIn(disk, member))
 }
 
-async function groupOf(disk: Disk, { config, open }: TakeOverOrder, source: Source): Promise<Group> {
+async function groupOf(
+  disk: Disk,
+  { config, open }: TakeOverOptions,
+  source: BackupSource,
+): Promise<LocalStoreGroup> {
   const { rootDir } = source.settings
   checkStoreFormat({ disk }, rootDir)
   refuseIncomplete(disk, rootDir)
@@ -96,7 +100,7 @@ async function groupOf(disk: Disk, { config, open }: TakeOverOrder, source: Sour
     )
   const store = new StoppedStore(disk, source.settings, config.files)
   const bucket = open(name)
-  const folder = { name, bucket, survey: await surveyOf(bucket) }
+  const folder = { name, bucket, survey: await surveyManifests(bucket) }
   return {
     folder,
     store,
@@ -105,7 +109,7 @@ async function groupOf(disk: Disk, { config, open }: TakeOverOrder, source: Sour
   }
 }
 
-function refuseLosses({ acceptsLoss }: TakeOverOrder, groups: readonly Group[]): void {
+function refuseLosses({ acceptsLoss }: TakeOverOptions, groups: readonly LocalStoreGroup[]): void {
   const texts = groups.flatMap(({ folder, plan: { fault, losses } }) =>
     losses.length > 0
       ? `${fault ? `${fault}. A` : 'a'} take-over of ${folder.bucket.url} would give up: ${losses.join('; ')}`
@@ -118,16 +122,20 @@ function refuseLosses({ acceptsLoss }: TakeOverOrder, groups: readonly Group[]):
     )
 }
 
-async function take({ disk, random }: Host, order: TakeOverOrder, group: Group): Promise<void> {
+async function takeOverGroup(
+  { disk, random }: Host,
+  order: TakeOverOptions,
+  group: LocalStoreGroup,
+): Promise<void> {
   const { folder, rootDirs, store } = group
   const { bucket } = folder
   await probeBucket(bucket, random, order.isSingleWriter ?? false)
-  const { manifest } = await fence({ bucket, random }, folder.survey, async (survey) => {
+  const { manifest } = await fenceOwner({ bucket, random }, folder.survey, async (survey) => {
     group.plan = await planTakeOver({ ...folder, survey }, store)
     refuseLosses(order, [group])
     store.forgetObjects(group.plan.local)
     return group.plan.published
   })
   for (const dir of rootDirs)
-    writeSeat(disk, dir, { storeId: store.claim?.storeId ?? '', grant: manifest.storeId })
+    writeTierIdentity(disk, dir, { storeId: store.claim?.storeId ?? '', grant: manifest.storeId })
 }

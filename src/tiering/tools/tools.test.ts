@@ -5,10 +5,10 @@ import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { encodeDocument } from '../format/document.ts'
 import { spareKeyOf, spareKeysOf } from '../format/spares.ts'
-import { keysOf, manifestKeyOf } from '../format/tier-manifest.ts'
+import { listedKeysOf, manifestKeyOf } from '../format/tier-manifest.ts'
 import { TestTier } from '../test-kit/test-tier.ts'
 import { TestTools } from '../test-kit/test-tools.ts'
-import { dirFor } from './broker-folders.ts'
+import { restoreSubdirFor } from './broker-folders.ts'
 
 /** A broker with messages in the history and in the archive. */
 async function filled(tier = new TestTier()) {
@@ -185,7 +185,7 @@ describe('tier restore', () => {
       ['/a/shard-1/replica-2', '/b/shard-1/', 'replica-0'],
       ['/a/replica-2', 'replica-1', ''],
     ] as const)
-      assert.equal(dirFor(was, target), dir)
+      assert.equal(restoreSubdirFor(was, target), dir)
   })
 })
 
@@ -333,7 +333,7 @@ describe('tier verify', () => {
     const [tools, published] = [new TestTools(tier, tier.disk), await tier.published()]
     tier.bucket.fateOf = (kind) => void assert.match(kind, /get|list/)
     for (const key of [
-      ...keysOf(published),
+      ...listedKeysOf(published),
       ...spareKeysOf(published),
       manifestKeyOf(published.manifest.number),
     ]) {

@@ -2,54 +2,59 @@ import type { Job } from '../../backup/job.ts'
 import { bytesIn } from '../../backup/manifest.ts'
 import { DOWNLOADS } from '../../backup/object-chunks.ts'
 import { pushAll } from '../../base/lists.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
 import type { Segment } from '../../store/segments/run.ts'
 import { ObjectFault, orFault, readDocument } from '../format/manifest-log.ts'
 import { checkSegment } from '../format/segment-check.ts'
 import { readSpare, spareKeysOf } from '../format/spares.ts'
-import { keysOf, type Published, type Snapshot, type SnapshotBase } from '../format/tier-manifest.ts'
+import {
+  type LoadedManifest,
+  listedKeysOf,
+  type Snapshot,
+  type SnapshotBase,
+} from '../format/tier-manifest.ts'
 import { type BrokerFolder, findFolders, type OpenFolder } from './broker-folders.ts'
 import { archiveGapsIn, overlapsIn } from './layout-faults.ts'
-import { fileContent, type Objects, pieceContent } from './object-contents.ts'
-import { sizesIn, surveyOf } from './survey.ts'
+import { type BucketObjects, fileContent, pieceContent } from './object-contents.ts'
+import { objectSizesIn, surveyManifests } from './survey.ts'
 
-/** How often a check begins again because the owner has deleted what it was about to read. */
+/** Maximum number of passes. A check is repeated because the owner may have deleted objects during it. */
 const ATTEMPTS_MAX = 5
 
-export interface VerifyOrder {
+export interface TierVerifyOptions {
   readonly open: OpenFolder
-  /** See `findFolders`. */
+  /** The brokers to check, or base names of sharded brokers. Empty for all. */
   readonly brokerNames: readonly string[]
-  /** Whether to read all content. */
+  /** Whether to read all content, and not only object sizes and directories. */
   readonly isFull: boolean
-  /** Says which messages a segment had, if a store of this machine knows it. */
+  /** Describes the queue ranges of a lost segment, if a store on this machine knows them. */
   readonly describe?: (entry: ManifestEntry) => string | undefined
 }
 
-export interface Verified {
+export interface TierVerifyResult {
   readonly brokerName: string
   readonly url: string
-  /** Undefined without a snapshot. */
+  /** When the snapshot was taken. Undefined without a snapshot. */
   readonly snapshotMs: number | undefined
   readonly objects: number
   readonly bytes: number
-  /** Uploads under way, and what a sweep will delete. */
+  /** Number of objects that the manifest does not need: uploads in progress, and garbage that a sweep will delete. */
   readonly unneededObjects: number
   readonly unneededBytes: number
   readonly problems: readonly string[]
 }
 
-/** Checks what the last manifests name. Changes nothing. @throws MqError notFound; BucketError */
-export async function verifyTier(job: Job, order: VerifyOrder): Promise<Verified[]> {
+/** Checks the objects that the newest manifests list. Changes nothing. @throws MqError notFound; BucketError */
+export async function verifyTier(job: Job, order: TierVerifyOptions): Promise<TierVerifyResult[]> {
   const folders = await findFolders(order.open, order.brokerNames)
-  return sideBySide(folders, 1, (folder) => new Verification(folder, job, order).run())
+  return mapConcurrently(folders, 1, (folder) => new Verification(folder, job, order).run())
 }
 
-/** A missing spare is no fault: a sweep writes it. */
-async function spareFaultsIn({ bucket, sizes }: Objects, published: Published): Promise<string[]> {
+/** Describes the damaged spare copies. A missing one is no fault, because the next sweep writes it. */
+async function spareFaultsIn({ bucket, sizes }: BucketObjects, published: LoadedManifest): Promise<string[]> {
   const keys = [...new Set(spareKeysOf(published))].filter((key) => sizes.has(key))
-  const faults = await sideBySide(keys, DOWNLOADS, async (key) => {
+  const faults = await mapConcurrently(keys, DOWNLOADS, async (key) => {
     const read = await orFault(readDocument(bucket, key))
     return read instanceof ObjectFault
       ? [`${read.finding}. Delete this spare, so that its broker writes it again`]
@@ -63,19 +68,19 @@ type SegmentResult = Awaited<ReturnType<typeof checkSegment>>
 class Verification {
   readonly #folder: BrokerFolder
   readonly #job: Job
-  readonly #order: VerifyOrder
-  /** Results of earlier attempts, by the JSON of what a manifest says. */
-  readonly #segments = new Map<string, SegmentResult>()
-  readonly #contents = new Map<string, string | undefined>()
+  readonly #options: TierVerifyOptions
+  /** Cached segment results of earlier passes, keyed by the JSON of object key and manifest entry. */
+  readonly #segmentResults = new Map<string, SegmentResult>()
+  readonly #contentProblems = new Map<string, string | undefined>()
 
-  constructor(folder: BrokerFolder, job: Job, order: VerifyOrder) {
+  constructor(folder: BrokerFolder, job: Job, order: TierVerifyOptions) {
     this.#folder = folder
     this.#job = job
-    this.#order = order
+    this.#options = order
   }
 
-  /** A problem counts if the manifest after the check has it too. */
-  async run(): Promise<Verified> {
+  /** Runs the check. Repeats it while it finds new problems, which concurrent changes by the owner can cause. */
+  async run(): Promise<TierVerifyResult> {
     let last = await this.#check()
     for (let attempt = 1; attempt < ATTEMPTS_MAX && last.problems.length > 0; attempt++) {
       const known = new Set(last.problems)
@@ -85,12 +90,12 @@ class Verification {
     return last
   }
 
-  async #check(): Promise<Verified> {
+  async #check(): Promise<TierVerifyResult> {
     const { bucket, name } = this.#folder
-    const { fault, history = [], manifest } = await surveyOf(bucket)
+    const { fault, history = [], manifest } = await surveyManifests(bucket)
     const snapshot = manifest?.snapshot
     const read = snapshot && (await orFault(readDocument<SnapshotBase>(bucket, snapshot.base)))
-    const objects = { bucket, job: this.#job, sizes: await sizesIn(bucket) }
+    const objects = { bucket, job: this.#job, sizes: await objectSizesIn(bucket) }
     const problems =
       fault === undefined
         ? []
@@ -112,21 +117,25 @@ class Verification {
     }
   }
 
-  /** @returns all needed keys */
-  async #checkSegments(objects: Objects, published: Published, problems: string[]): Promise<Set<string>> {
+  /** Checks all segments, adds faults to `problems`, and returns the keys of all objects that the manifest needs. */
+  async #checkSegments(
+    objects: BucketObjects,
+    published: LoadedManifest,
+    problems: string[],
+  ): Promise<Set<string>> {
     const { base, history } = published
     const { bucket, sizes } = objects
     const names = new Set(history.map(({ name }) => name))
-    // a restore does without a segment that has left the history
+    // Skip a snapshot segment that is gone from both the history and the bucket: a restore does not need it.
     const others = (base?.segments?.segments ?? []).filter(
       ({ name, object }) => !names.has(name) && (object === undefined || sizes.has(object)),
     )
     const entries = [...history, ...others]
     this.#job.begin(
       `checking the segments of ${this.#folder.name}`,
-      this.#order.isFull ? bytesIn(entries) : 0,
+      this.#options.isFull ? bytesIn(entries) : 0,
     )
-    const results = await sideBySide(entries, DOWNLOADS, (entry) =>
+    const results = await mapConcurrently(entries, DOWNLOADS, (entry) =>
       this.#checkSegment(objects, entry.object ?? base?.copies[entry.name]?.key ?? entry.name, entry),
     )
     const segmentsOf = (some: readonly SegmentResult[]): Segment[] =>
@@ -138,40 +147,42 @@ class Verification {
     for (const fault of new Set(faults)) problems.push(`${bucket.url}/${fault}`)
     const members = segmentsOf(results).flatMap((segment) => segment.members ?? [])
     return new Set([
-      ...keysOf(published),
+      ...listedKeysOf(published),
       ...spareKeysOf(published),
       ...members.flatMap(({ object }) => object ?? []),
     ])
   }
 
   async #checkSegment(
-    { bucket, job, sizes }: Objects,
+    { bucket, job, sizes }: BucketObjects,
     key: string,
     entry: ManifestEntry,
   ): Promise<SegmentResult> {
-    const { describe, isFull } = this.#order
+    const { describe, isFull } = this.#options
     const id = JSON.stringify([key, entry])
     const parts = { bucket, listed: sizes, isFull, onRead: (bytes: number) => job.advance(bytes) }
-    const result = this.#segments.get(id) ?? (await checkSegment(parts, key, entry))
-    this.#segments.set(id, result)
-    await job.breathe()
+    const result = this.#segmentResults.get(id) ?? (await checkSegment(parts, key, entry))
+    this.#segmentResults.set(id, result)
+    await job.yieldToEventLoop()
     const content = result.segment ? undefined : describe?.(entry)
     return content ? { faults: result.faults.map((fault) => `${fault}: ${content}`) } : result
   }
 
-  async #checkSnapshot(objects: Objects, { files, log }: Snapshot): Promise<string[]> {
+  async #checkSnapshot(objects: BucketObjects, { files, log }: Snapshot): Promise<string[]> {
     const due = [
       ...log.pieces.map((piece) => ({ id: piece.key, ...pieceContent(objects, piece) })),
       ...files.map((file) => ({ id: JSON.stringify(file), ...fileContent(objects, file) })),
-    ].filter(({ presence }) => this.#order.isFull || presence !== 'whole')
-    const unread = due.filter(({ id }) => !this.#contents.has(id))
+    ].filter(({ presence }) => this.#options.isFull || presence !== 'whole')
+    const unread = due.filter(({ id }) => !this.#contentProblems.has(id))
     this.#job.begin(`checking the snapshot of ${this.#folder.name}`, bytesIn(unread))
-    await sideBySide(unread, DOWNLOADS, async ({ id, read }) => this.#contents.set(id, await read()))
+    await mapConcurrently(unread, DOWNLOADS, async ({ id, read }) =>
+      this.#contentProblems.set(id, await read()),
+    )
     return [
       ...archiveGapsIn(log).map(
         ({ end, from }) => `the snapshot in ${objects.bucket.url} lacks the log offsets ${from} to ${end}`,
       ),
-      ...due.flatMap(({ id }) => this.#contents.get(id) ?? []),
+      ...due.flatMap(({ id }) => this.#contentProblems.get(id) ?? []),
     ]
   }
 }

@@ -1,22 +1,22 @@
 import { createHash } from 'node:crypto'
-import { canHaveHashes, hidingHashes, KeptKeys } from '../../backup/hidden-hashes.ts'
+import { canHaveHashes, encryptingHashes, KeyFileCache } from '../../backup/hidden-hashes.ts'
 import { type OpenFile, openStateFiles } from '../../backup/state-files.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Clock, Logger } from '../../base/host.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { ArchivedFile, Extent } from '../format/tier-manifest.ts'
-import { chunksOf, type FilePart, type ObjectWriter, STREAMS } from './object-writer.ts'
+import { chunksOf, type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import type { OpenFiles } from './open-files.ts'
 
-/** Smaller changes of one round share an object, and smaller files are always compared by their content. */
+/** Changes below this size share one object per round. Files below it are always compared by their content. */
 const LARGE_BYTES = 1024 * 1024
-/** A restore needs a request for each extent. A file with more is uploaded whole. */
+/** A file with more extents (uploaded parts) is uploaded whole, because a restore needs a request for each. */
 const EXTENTS_MAX = 64
-/** A file can change again within the resolution of its time. */
-const SETTLED_MS = 2000
+/** Age from which a modification time is trusted: a file can change again within the timestamp's resolution. */
+const MTIME_TRUSTED_AFTER_MS = 2000
 
-interface Parts {
+interface FileArchiveParts {
   readonly clock: Clock
   readonly log: Logger
   readonly rootDir: string
@@ -24,32 +24,34 @@ interface Parts {
   readonly writer: ObjectWriter
 }
 
-interface CutFile extends FilePart {
+interface SnapshotFile extends FilePart {
   readonly path: string
-  /** Equal for an unchanged file that is large or can have hashes. */
+  /**
+   * A fingerprint that stays equal while the file is unchanged. Only for large files and those with password hashes.
+   */
   readonly stamp: string | undefined
   readonly hasHiddenHashes?: true | undefined
 }
 
-interface Change {
+interface FileChange {
   readonly file: ArchivedFile & { readonly extents: Extent[] }
-  /** What its extents lack. */
+  /** The end of the file that its extents do not cover yet, and that must be uploaded. */
   readonly rest: FilePart
 }
 
-/** The copies of tables, journals and the other files besides messages. Of a file that has grown, it uploads the end. */
+/** Uploads tables, journals and the other files without messages. If a file has only grown, uploads just its end. */
 export class FileArchive {
   files: readonly ArchivedFile[]
-  readonly #parts: Parts
-  readonly #keys = new KeptKeys()
+  readonly #parts: FileArchiveParts
+  readonly #keys = new KeyFileCache()
   readonly #stamps = new WeakMap<ArchivedFile, string | undefined>()
 
-  constructor(parts: Parts, known: readonly ArchivedFile[]) {
+  constructor(parts: FileArchiveParts, known: readonly ArchivedFile[]) {
     this.#parts = parts
     this.files = known
   }
 
-  /** Opens the files as they are now. @returns the upload of their changes */
+  /** Opens the files as they are now, and returns a function that uploads their changes. */
   prepare(open: OpenFiles): () => Promise<void> {
     const { catalogue, clock, rootDir } = this.#parts
     const slices = new WorkSlices(clock)
@@ -57,12 +59,12 @@ export class FileArchive {
     for (const { file } of all) open.add(file)
     const cut = all
       .filter(({ path }) => !catalogue.isSecret(path))
-      .map(({ bytes, file, path }): CutFile => {
+      .map(({ bytes, file, path }): SnapshotFile => {
         const modifiedMs =
           bytes >= LARGE_BYTES ? open.disk.statSync(`${rootDir}/${path}`)?.modifiedMs : undefined
-        const isSettled = modifiedMs !== undefined && clock.nowMs() - modifiedMs > SETTLED_MS
+        const isSettled = modifiedMs !== undefined && clock.nowMs() - modifiedMs > MTIME_TRUSTED_AFTER_MS
         const read = async (target: Buffer, at: number): Promise<number> => {
-          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+          if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
           return file.readSync(target, at)
         }
         return { path, bytes, read, stamp: isSettled ? `${bytes} ${modifiedMs}` : undefined }
@@ -71,12 +73,12 @@ export class FileArchive {
     return () => this.#upload(cut, keys)
   }
 
-  async #upload(cut: readonly CutFile[], keys: readonly OpenFile[]): Promise<void> {
+  async #upload(cut: readonly SnapshotFile[], keys: readonly OpenFile[]): Promise<void> {
     const known = new Map(this.files.map((file) => [file.path, file]))
-    const changes: Change[] = []
+    const changes: FileChange[] = []
     for (const each of cut) {
       const file = canHaveHashes(each.path)
-        ? await this.#withoutHashes(each, known.get(each.path), keys)
+        ? await this.#withEncryptedHashes(each, known.get(each.path), keys)
         : each
       const change = await this.#changeOf(file, known.get(file.path))
       this.#stamps.set(change.file, file.stamp)
@@ -85,7 +87,7 @@ export class FileArchive {
     const small = changes.filter(({ rest }) => rest.bytes > 0 && rest.bytes < LARGE_BYTES)
     const large = changes.filter(({ rest }) => rest.bytes >= LARGE_BYTES)
     const groups = [small, ...large.map((each) => [each])].filter(({ length }) => length > 0)
-    await sideBySide(groups, STREAMS, async (group) => {
+    await mapConcurrently(groups, PARALLEL_UPLOADS, async (group) => {
       const { key } = await this.#parts.writer.parts(
         'files',
         group.map(({ rest }) => rest),
@@ -99,12 +101,12 @@ export class FileArchive {
     this.files = changes.map(({ file }) => file)
   }
 
-  /** Of an unchanged file, only the stamp and the size count: encrypting it again would cost too much. */
-  async #withoutHashes(
-    cut: CutFile,
+  /** Encrypts a file's password hashes. That is costly, so for an unchanged file only stamp and size are returned. */
+  async #withEncryptedHashes(
+    cut: SnapshotFile,
     known: ArchivedFile | undefined,
     keys: readonly OpenFile[],
-  ): Promise<CutFile> {
+  ): Promise<SnapshotFile> {
     const { clock, log } = this.#parts
     const stamp = cut.stamp ?? (await digestOf(cut))
     if (known && stamp === this.#stamps.get(known))
@@ -112,13 +114,13 @@ export class FileArchive {
     const plain = Buffer.allocUnsafe(cut.bytes)
     let filled = 0
     for await (const chunk of chunksOf([cut])) filled += chunk.copy(plain, filled)
-    const [steps, slices] = [hidingHashes(cut.path, plain, keys), new WorkSlices(clock)]
+    const [steps, slices] = [encryptingHashes(cut.path, plain, keys), new WorkSlices(clock)]
     let step = steps.next()
     for (; !step.done; step = steps.next()) if (slices.isDue()) await slices.pause()
     const { content, problem } = step.value
     if (problem) log.error({}, problem)
     const read = async (target: Buffer, at: number): Promise<number> => {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       return content.copy(target, 0, at)
     }
     const hasHiddenHashes = !content.equals(plain) || undefined
@@ -131,9 +133,9 @@ export class FileArchive {
     }
   }
 
-  async #changeOf(cut: CutFile, known: ArchivedFile | undefined): Promise<Change> {
+  async #changeOf(cut: SnapshotFile, known: ArchivedFile | undefined): Promise<FileChange> {
     const { bytes, hasHiddenHashes, path, stamp } = cut
-    const change = (sha256: string, kept?: ArchivedFile): Change => ({
+    const change = (sha256: string, kept?: ArchivedFile): FileChange => ({
       file: {
         path,
         bytes,
@@ -152,7 +154,7 @@ export class FileArchive {
       (knownBytes === bytes || known.extents.length < EXTENTS_MAX)
     for await (const chunk of chunksOf([restOf(cut, knownBytes)])) hash.update(chunk)
     const sha256 = hash.digest('hex')
-    // a table becomes its own .bak
+    // Reuse the extents of a file with the same content: a rewritten table's old version becomes its .bak file.
     return change(sha256, hasGrown ? known : this.files.find((file) => file.sha256 === sha256))
   }
 }

@@ -1,27 +1,27 @@
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { LogBytes } from '../../store/commit-log/whole-records.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { LogPiece } from '../format/tier-manifest.ts'
-import { type FilePart, type ObjectWriter, STREAMS } from './object-writer.ts'
+import { type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import type { OpenFiles } from './open-files.ts'
-import { lacksUploadable, Withholding } from './withholding.ts'
+import { LocalTopicFilter, omitsUploadableTopic } from './withholding.ts'
 
 const PIECE_BYTES = 32 * 1024 * 1024
-/** A slow log leaves a small piece in each round. So many of them are uploaded again as one. */
+/** Pieces below this size, which a slow log leaves in each round, are uploaded again as one when there are many. */
 const SMALL_BYTES = 512 * 1024
 const SMALL_COUNT_MAX = 64
 
 /** The copy of the local log in the bucket. */
 export class LogArchive {
-  /** Ascending. */
+  /** The uploaded pieces of the log, in ascending order. */
   pieces: readonly LogPiece[]
   readonly #broker: Broker
   readonly #store: MessageStore
   readonly #writer: ObjectWriter
 
-  /** @param known pieces of this log */
+  /** @param known the pieces of this log that are already in the bucket */
   constructor(broker: Broker, writer: ObjectWriter, known: readonly LogPiece[]) {
     this.#broker = broker
     this.#store = broker.store
@@ -29,11 +29,11 @@ export class LogArchive {
     this.pieces = known
   }
 
-  /** Forgets the pieces that the next snapshot does not need. @returns those that it lacks before an offset */
-  plan(end: number): Range[] {
+  /** Drops the pieces that the next snapshot does not need, and returns the ranges before `end` still to upload. */
+  planUploads(end: number): Range[] {
     const { files, minOffset } = this.#store.log
     const kept = this.pieces.filter(
-      ({ from, withheld = [] }) => from >= minOffset && !lacksUploadable(this.#broker, withheld),
+      ({ from, withheld = [] }) => from >= minOffset && !omitsUploadableTopic(this.#broker, withheld),
     )
     const lastFileAt = files.startOf(kept.at(-1)?.from ?? 0)
     const firstSmall = kept.findLastIndex(({ bytes, from }) => bytes >= SMALL_BYTES || from < lastFileAt) + 1
@@ -45,10 +45,10 @@ export class LogArchive {
       .flatMap(piecesOf)
   }
 
-  /** Opens written ranges. @returns their upload, for the time when they are committed and durable */
+  /** Opens written log ranges. Returns their upload function, to call once they are committed and durable. */
   prepare(ranges: readonly Range[], files: OpenFiles): () => Promise<void> {
     const uploads = ranges.map((range) => this.#prepare(range, files))
-    return async () => void (await sideBySide(uploads, STREAMS, (upload) => upload()))
+    return async () => void (await mapConcurrently(uploads, PARALLEL_UPLOADS, (upload) => upload()))
   }
 
   partOf({ end, from }: Range, open: OpenFiles): FilePart {
@@ -61,11 +61,11 @@ export class LogArchive {
     const { damage, log } = this.#store
     const check = (chunk: Buffer, at: number): void => {
       if (this.#store.isOpen && log.files.has(from)) log.files.check?.verify(chunk, from + at)
-      damage.refuseWaiting(from, end)
+      damage.throwIfAwaitingRepair(from, end)
     }
     const part = this.partOf({ from, end }, open)
     const file = this.#fileOf(from, open)
-    const withholding = new Withholding(this.#broker, from)
+    const withholding = new LocalTopicFilter(this.#broker, from)
     const read: FilePart['read'] = async (target, at) => {
       check(target.fill(0, await part.read(target, at)), at)
       withholding.apply(target, from + at, file)

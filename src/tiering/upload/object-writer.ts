@@ -6,20 +6,20 @@ import { writeSpare } from '../format/spares.ts'
 import { type ObjectKind, objectKeyOf, type StoredObject } from '../format/tier-manifest.ts'
 
 const CHUNK_BYTES = 1024 * 1024
-/** Uploads of one kind at a time. */
-export const STREAMS = 4
+/** Number of parallel uploads of one kind of object. */
+export const PARALLEL_UPLOADS = 4
 
-/** Bytes of a file that do not change. */
+/** A byte range of a file whose content does not change. */
 export interface FilePart {
   readonly bytes: number
-  /** As `File.read`, from the start of the part. */
+  /** Like `File.read`, with `at` relative to the start of the part. */
   read(target: Buffer, at: number): Promise<number>
 }
 
 /** Uploads the objects of one owner. No key is used twice, so a request that arrives late replaces nothing. */
 export class ObjectWriter {
-  /** Keys that are being written. */
-  readonly begun = new Set<string>()
+  /** Keys of the objects whose upload is in progress. */
+  readonly keysInProgress = new Set<string>()
   readonly #bucket: Bucket
   readonly #random: Random
   readonly #epoch: number
@@ -30,22 +30,22 @@ export class ObjectWriter {
     this.#epoch = epoch
   }
 
-  /** @returns its key */
-  async document(value: unknown): Promise<string> {
+  /** Uploads a value as a JSON document, and returns its object key. */
+  async writeDocument(value: unknown): Promise<string> {
     const key = this.#newKey('list')
     await this.#bucket.put(key, bodyOf(encodeDocument(value)))
     return key
   }
 
-  /** Like `document`, and writes its spare too. */
-  async sparedDocument(value: unknown): Promise<string> {
-    const key = await this.document(value)
+  /** Like `writeDocument`, but also writes a spare copy. */
+  async writeDocumentWithSpare(value: unknown): Promise<string> {
+    const key = await this.writeDocument(value)
     await writeSpare(this.#bucket, key, value)
     return key
   }
 
   /**
-   * Joins parts of files. It reads them twice, because the checksum precedes them.
+   * Uploads file parts as one object. Reads them twice, because the checksum is sent before the content.
    * @param check gets the chunks of the first pass
    */
   async parts(
@@ -59,19 +59,19 @@ export class ObjectWriter {
       crc = longCrc32(chunk, crc)
       bytes += chunk.length
     }
-    return this.summed(kind, parts, crc)
+    return this.writePartsWithCrc(kind, parts, crc)
   }
 
-  /** Like `parts`, with a known checksum. Other content is an error. */
-  async summed(kind: ObjectKind, parts: readonly FilePart[], crc: number): Promise<StoredObject> {
+  /** Like `parts`, with a known checksum. The upload fails if the content does not match it. */
+  async writePartsWithCrc(kind: ObjectKind, parts: readonly FilePart[], crc: number): Promise<StoredObject> {
     const bytes = parts.reduce((sum, part) => sum + part.bytes, 0)
     const key = this.#newKey(kind)
-    this.begun.add(key)
+    this.keysInProgress.add(key)
     try {
       await this.#bucket.put(key, { bytes, crc, chunks: () => chunksOf(parts) })
       return { key, bytes, crc }
     } finally {
-      this.begun.delete(key)
+      this.keysInProgress.delete(key)
     }
   }
 
@@ -80,7 +80,7 @@ export class ObjectWriter {
   }
 }
 
-/** What a file lacks of its size reads as zeros. A chunk is valid until the next one. */
+/** Reads the parts in chunks, with zeros past the end of a file. A chunk is valid until the next one. */
 export async function* chunksOf(parts: readonly FilePart[]): AsyncGenerator<Buffer> {
   for (const part of parts) {
     const buffer = Buffer.allocUnsafe(Math.min(part.bytes, CHUNK_BYTES))

@@ -1,16 +1,19 @@
-import { WornDisk } from '../../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../../base/host/worn/worn-disk.ts'
 import type { Disk, File } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import type { FilePart } from './object-writer.ts'
 
 /** Keeps files readable during their upload, although the store may delete them. */
 export class OpenFiles {
-  /** Reads a lost page as zeros, so that it does not stop all uploads. */
+  /** A disk that returns zeros for an unreadable page, so that one bad page does not stop all uploads. */
   readonly disk: Disk
   readonly #byPath = new Map<string, File>()
   readonly #all: Pick<File, 'closeSync'>[] = []
 
-  static async during<Result>(disk: Disk, use: (files: OpenFiles) => Promise<Result>): Promise<Result> {
+  static async withOpenFiles<Result>(
+    disk: Disk,
+    use: (files: OpenFiles) => Promise<Result>,
+  ): Promise<Result> {
     const files = new OpenFiles(disk)
     try {
       return await use(files)
@@ -20,7 +23,7 @@ export class OpenFiles {
   }
 
   private constructor(disk: Disk) {
-    this.disk = new WornDisk(disk, SILENT_LOG)
+    this.disk = new LossTolerantDisk(disk, SILENT_LOG)
   }
 
   fileAt(path: string): File {

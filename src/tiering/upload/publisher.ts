@@ -6,25 +6,25 @@ import type { Broker } from '../../broker/broker.ts'
 import { COMPACTED_CLASS } from '../../broker/retention/keep-rules.ts'
 import { tierRulesOf } from '../../broker/retention/tier-rules.ts'
 import type { Segment } from '../../store/segments/run.ts'
-import { lastNumberIn, writeManifest } from '../format/manifest-log.ts'
-import type { HistoryEntry, Published, Snapshot } from '../format/tier-manifest.ts'
-import { historyOf } from '../history/history-entries.ts'
-import { Upkeep } from '../history/upkeep.ts'
+import { lastManifestNumberIn, writeManifest } from '../format/manifest-log.ts'
+import type { HistoryEntry, LoadedManifest, Snapshot } from '../format/tier-manifest.ts'
+import { historyEntriesOf } from '../history/history-entries.ts'
+import { HistoryMaintenance } from '../history/upkeep.ts'
 import { FileArchive } from './file-archive.ts'
 import { LogArchive } from './log-archive.ts'
 import { ObjectWriter } from './object-writer.ts'
 import { OpenFiles } from './open-files.ts'
 import { SegmentUploads } from './segment-uploads.ts'
-import { Snapshots } from './snapshots.ts'
+import { SnapshotUploader } from './snapshots.ts'
 import { StandIns } from './stand-ins.ts'
-import { Sweeper } from './sweeper.ts'
-import { forgettingDeleted } from './withholding.ts'
+import { BucketSweeper } from './sweeper.ts'
+import { prepareDeletedTopicCleanup } from './withholding.ts'
 
-/** Limits of one step. Its files stay open, and nothing is freed before it ends. */
+/** Size limit of one upload step. A step's files stay open, so their disk space is not freed before it ends. */
 const STEP_BYTES = 512 * 1024 * 1024
 const STEP_FILES = 64
 
-interface Parts {
+interface BucketPublisherParts {
   readonly broker: Broker
   readonly bucket: Bucket
   readonly random: Random
@@ -32,35 +32,38 @@ interface Parts {
   readonly settings: { readonly deleteDelayMs: number; readonly runsMax: number }
 }
 
-/** Another owner has written a manifest. */
-export class Superseded extends Error {}
+/** Thrown when another owner has written a newer manifest, so that this broker has lost the bucket. */
+export class SupersededError extends Error {}
 
-/** Writes the manifests of one epoch. Only `offer` and `replace` may run beside other calls. All throw `Superseded` and `BucketError`. */
-export class Publisher {
-  published: Published
-  readonly sweeper: Sweeper
-  readonly upkeep: Upkeep
-  readonly #parts: Parts
+/**
+ * Uploads and writes manifests for one owner epoch. Only `offer` and `replace` may overlap with other calls. All
+ * methods can throw `SupersededError` and `BucketError`.
+ */
+export class BucketPublisher {
+  published: LoadedManifest
+  readonly sweeper: BucketSweeper
+  readonly maintenance: HistoryMaintenance
+  readonly #parts: BucketPublisherParts
   readonly #writer: ObjectWriter
   readonly #uploads: SegmentUploads
   readonly #standIns: StandIns
-  readonly #log: LogArchive
-  readonly #files: FileArchive
-  readonly #snapshots: Snapshots
-  /** A manifest that the bucket may have. */
-  #doubted: Published | undefined
-  /** The segments and deletions from which the published history follows. */
-  #basis: { readonly segments: unknown; readonly rest: string } | undefined
+  readonly #logArchive: LogArchive
+  readonly #fileArchive: FileArchive
+  readonly #snapshots: SnapshotUploader
+  /** A manifest whose write was not confirmed, so the bucket may or may not have it. */
+  #unconfirmedManifest: LoadedManifest | undefined
+  /** The segments and topic deletions from which the published history was built, to detect changes. */
+  #historyInputs: { readonly segments: unknown; readonly rest: string } | undefined
 
   /** @param claimed the first manifest of the epoch */
-  constructor(parts: Parts, claimed: Published) {
+  constructor(parts: BucketPublisherParts, claimed: LoadedManifest) {
     const { broker, bucket, catalogue, random, settings } = parts
     const { host, store } = broker
     const { epoch, snapshot } = claimed.manifest
     const writer = new ObjectWriter(bucket, random, epoch)
     this.published = claimed
-    this.sweeper = new Sweeper({ clock: host.clock, segments: store.segments, bucket, settings })
-    this.upkeep = new Upkeep({
+    this.sweeper = new BucketSweeper({ clock: host.clock, segments: store.segments, bucket, settings })
+    this.maintenance = new HistoryMaintenance({
       store,
       bucket,
       settings,
@@ -81,32 +84,38 @@ export class Publisher {
       claimed.base?.copies ?? {},
     )
     this.#standIns = new StandIns(broker, this.#uploads)
-    this.#log = new LogArchive(broker, writer, snapshot && !snapshot.isOutdated ? snapshot.log.pieces : [])
-    this.#files = new FileArchive(
+    this.#logArchive = new LogArchive(
+      broker,
+      writer,
+      snapshot && !snapshot.isOutdated ? snapshot.log.pieces : [],
+    )
+    this.#fileArchive = new FileArchive(
       { clock: host.clock, log: host.log, rootDir: store.settings.rootDir, catalogue, writer },
       snapshot?.hidesHashes ? snapshot.files : [],
     )
-    this.#snapshots = new Snapshots({
+    this.#snapshots = new SnapshotUploader({
       broker,
       writer,
-      log: this.#log,
-      files: this.#files,
+      log: this.#logArchive,
+      files: this.#fileArchive,
       uploads: this.#uploads,
       standIns: this.#standIns,
     })
   }
 
-  /** Begins each round. Afterwards `published` is the last manifest. */
-  async confirm(): Promise<void> {
+  /**
+   * Checks that this broker still owns the bucket, at the start of each round. `published` is then the newest manifest.
+   */
+  async confirmOwnership(): Promise<void> {
     const { number } = this.published.manifest
-    if (this.#doubted) return this.#write(this.#doubted)
-    const last = await lastNumberIn(this.#parts.bucket, number)
-    if (last > number) throw new Superseded()
+    if (this.#unconfirmedManifest) return this.#write(this.#unconfirmedManifest)
+    const last = await lastManifestNumberIn(this.#parts.bucket, number)
+    if (last > number) throw new SupersededError()
     if (last < number) await this.#publish(this.published)
   }
 
   offer(segments: readonly Segment[]): Promise<void> {
-    return this.#uploads.upload(this.#uploads.allowedOf(segments))
+    return this.#uploads.upload(this.#uploads.uploadableOf(segments))
   }
 
   async replace(segments: readonly Segment[]): Promise<void> {
@@ -117,47 +126,47 @@ export class Publisher {
   }
 
   /**
-   * Publishes the segments that may leave this machine. The store must have all of the last history.
-   * @returns whether more is left
+   * Publishes the segments that may be deleted locally. The store must have adopted all published history.
+   * @returns whether more segments are waiting
    */
   async publishHistory(): Promise<boolean> {
     const { deletions, log, segments } = this.#parts.broker.store
     const lost = segments.local.filter(
       (each) => this.sweeper.lost.has(each.object) && !this.#uploads.copies.has(each),
     )
-    const waiting = [...lost, ...this.#uploads.missing.filter(this.#historyTest())]
-    const step = firstOf(waiting, ({ bytes }) => bytes)
+    const waiting = [...lost, ...this.#uploads.missing.filter(this.#historyFilter())]
+    const step = itemsOfOneStep(waiting, ({ bytes }) => bytes)
     await this.#uploads.upload(step)
-    const isHistory = this.#historyTest()
+    const isHistory = this.#historyFilter()
     const added = new Map(
       [...this.#uploads.copies].filter(([segment, { isIntact }]) => isIntact && isHistory(segment)),
     )
     const basis = { segments: segments.all, rest: `${log.minOffset} ${[...deletions.all].join()}` }
-    const isSame = basis.segments === this.#basis?.segments && basis.rest === this.#basis.rest
-    const { entries = [], old = [] } = this.upkeep.take() ?? {}
-    // the two differ if this store could not adopt its own regrouping
+    const isSame = basis.segments === this.#historyInputs?.segments && basis.rest === this.#historyInputs.rest
+    const { entries = [], old = [] } = this.maintenance.pollRegrouping() ?? {}
+    // The counts differ if this store could not adopt a volume change that it published itself.
     const isAdopted =
       this.published.history.length === segments.all.filter(({ object }) => object !== undefined).length
     if (added.size > 0 || old.length > 0 || !isSame || !isAdopted) {
       const kept = segments.all.filter((segment) => !old.includes(segment))
       const history = [
         ...kept.flatMap((segment) =>
-          historyOf(segment, { object: added.get(segment)?.key ?? segment.object }),
+          historyEntriesOf(segment, { object: added.get(segment)?.key ?? segment.object }),
         ),
         ...entries,
       ]
       await this.#publishHistory(history, log.minOffset)
-      this.#basis = basis
+      this.#historyInputs = basis
     }
     return step.length < waiting.length
   }
 
-  /** Whether new history could have records whose commit a replacement would not find in the archive. */
-  get lacksMarkers(): boolean {
+  /** Whether new history could have transactional records whose commit markers are not in the archived log yet. */
+  get lacksCommitMarkers(): boolean {
     return this.#parts.broker.store.segments.decidedAt > (this.published.manifest.snapshot?.log.end ?? 0)
   }
 
-  /** Whether the store must first sort as far as the former owner. Until then, it names objects that may be deleted. */
+  /** Whether the store must first sort its log as far as the former owner. Until then, it uses obsolete objects. */
   get isBehind(): boolean {
     const { log, segments } = this.#parts.broker.store
     const { history, manifest } = this.published
@@ -166,64 +175,67 @@ export class Publisher {
     return segments.all.some(({ object }) => object !== undefined && !listed.has(object))
   }
 
-  /** Publishes the store as it is now. @returns false if it has only come closer to that */
+  /** Publishes a snapshot of the store. Returns false if it has only uploaded a part of a large backlog. */
   async publishSnapshot(): Promise<boolean> {
-    const forget = forgettingDeleted(this.#parts.broker)
+    const forget = prepareDeletedTopicCleanup(this.#parts.broker)
     if (await this.#uploadAhead()) return false
     const { manifest } = this.published
     const last = manifest.snapshot
     const { base, snapshot } = await this.#snapshots.take(
       this.sweeper.lost.has(last?.base) ? undefined : last?.base,
     )
-    if (!last || contentOf(last) !== contentOf(snapshot))
+    if (!last || fingerprintOf(last) !== fingerprintOf(snapshot))
       await this.#publish({ ...this.published, base, manifest: { ...manifest, snapshot } })
     forget(snapshot)
     return true
   }
 
-  /** Call it after `confirm`. */
+  /** Runs a step of deleting unneeded objects, and schedules lost ones for upload. Call it after `confirmOwnership`. */
   async sweep(): Promise<void> {
     const { sweeper } = this
     const { lost } = sweeper
     this.#uploads.prune()
-    await sweeper.step(this.published, () => this.#unpublished())
+    await sweeper.step(this.published, () => this.#unpublishedKeys())
     if (sweeper.lost !== lost && sweeper.lost.size > 0) this.#uploadAgain(sweeper.lost)
   }
 
-  #unpublished(): string[] {
-    const stored = [...this.#uploads.copies.values(), ...this.#log.pieces]
-    const extents = this.#files.files.flatMap((file) => file.extents)
+  #unpublishedKeys(): string[] {
+    const stored = [...this.#uploads.copies.values(), ...this.#logArchive.pieces]
+    const extents = this.#fileArchive.files.flatMap((file) => file.extents)
     return [
-      this.upkeep.volumeKey ?? '',
-      ...this.#writer.begun,
+      this.maintenance.volumeKey ?? '',
+      ...this.#writer.keysInProgress,
       ...this.#standIns.keys,
       ...stored.map(({ key }) => key),
       ...extents.map(([key]) => key),
     ]
   }
 
-  #uploadAgain(lost: Sweeper['lost']): void {
+  #uploadAgain(lost: BucketSweeper['lost']): void {
     const { broker, bucket } = this.#parts
     broker.host.log.error(
       { count: lost.size, first: [...lost][0] },
       `${bucket.url} has lost objects. Remove any rule that expires them`,
     )
-    this.#log.pieces = this.#log.pieces.filter(({ key }) => !lost.has(key))
-    this.#files.files = this.#files.files.filter(({ extents }) => !extents.some(([key]) => lost.has(key)))
+    this.#logArchive.pieces = this.#logArchive.pieces.filter(({ key }) => !lost.has(key))
+    this.#fileArchive.files = this.#fileArchive.files.filter(
+      ({ extents }) => !extents.some(([key]) => lost.has(key)),
+    )
     for (const [segment, { key }] of this.#uploads.copies)
       if (lost.has(key) && !segment.isSuccessor) this.#uploads.copies.delete(segment)
-    this.#basis = undefined
+    this.#historyInputs = undefined
   }
 
-  #historyTest(): (segment: Segment) => boolean {
+  #historyFilter(): (segment: Segment) => boolean {
     const { store } = this.#parts.broker
-    const { keeper } = this.#parts.broker.retention
+    const { rules: keeper } = this.#parts.broker.retention
     let rules: ReturnType<typeof keeper.rules> | undefined
     return (segment) => {
       if (segment.isSuccessor || segment.object !== undefined) return true
-      // replicas compact by themselves, and a mix of their results could bring back deleted keys
+      // Compacted topics never become history: replicas compact separately, and mixed results could revive deleted
+      // keys.
       if (segment.logEnd > store.log.minOffset || segment.label === COMPACTED_CLASS) return false
-      if (this.lacksMarkers) return false
+      if (this.lacksCommitMarkers) return false
       rules ??= keeper.rules()
       return segment.runs.every(rules.isTiered) && !rules.mayHaveLocal(segment)
     }
@@ -234,52 +246,52 @@ export class Publisher {
     const isSame =
       !this.sweeper.lost.has(manifest.history) && JSON.stringify(history) === JSON.stringify(last.history)
     if (isSame && sortedEnd === manifest.sortedEnd) return
-    const key = isSame ? manifest.history : await this.#writer.document(history)
+    const key = isSame ? manifest.history : await this.#writer.writeDocument(history)
     await this.#publish({ ...last, history, manifest: { ...manifest, history: key, sortedEnd } })
   }
 
-  /** Uploads a part of what a snapshot needs, if that is too much for one step. @returns whether it has */
+  /** Uploads one step of a snapshot's data in advance, if there is more than one step. Returns whether it did. */
   async #uploadAhead(): Promise<boolean> {
     const { host, store } = this.#parts.broker
-    await this.#standIns.recall(this.#parts.bucket, this.published.base)
+    await this.#standIns.loadUploaded(this.#parts.bucket, this.published.base)
     this.#standIns.prune(this.sweeper.lost)
     const replaced = this.#standIns.missing
-    const step = firstOf(replaced, ({ bytes }) => bytes)
+    const step = itemsOfOneStep(replaced, ({ bytes }) => bytes)
     for (const segment of step) await this.#standIns.upload(segment)
     if (step.length < replaced.length) return true
     const { missing } = this.#uploads
-    const segments = firstOf(missing, ({ bytes }) => bytes)
-    const ranges = this.#log.plan(Math.min(store.confirmedEnd, store.log.durableEnd))
-    // the oldest files may be sorted before their turn
-    const newest = firstOf(ranges.toReversed(), ({ end, from }) => end - from)
+    const segments = itemsOfOneStep(missing, ({ bytes }) => bytes)
+    const ranges = this.#logArchive.planUploads(Math.min(store.confirmedEnd, store.log.durableEnd))
+    // Upload the newest ranges first: the oldest log files may be sorted into segments before they are reached.
+    const newest = itemsOfOneStep(ranges.toReversed(), ({ end, from }) => end - from)
     if (segments.length < missing.length) await this.#uploads.upload(segments)
     else if (newest.length < ranges.length)
-      await OpenFiles.during(host.disk, (files) => this.#log.prepare(newest, files)())
+      await OpenFiles.withOpenFiles(host.disk, (files) => this.#logArchive.prepare(newest, files)())
     else return false
     return true
   }
 
-  #publish(next: Published): Promise<void> {
+  #publish(next: LoadedManifest): Promise<void> {
     return this.#write({
       ...next,
       manifest: { ...next.manifest, number: this.published.manifest.number + 1 },
     })
   }
 
-  async #write(next: Published): Promise<void> {
-    this.#doubted = next
-    if (!(await writeManifest(this.#parts.bucket, next.manifest))) throw new Superseded()
-    this.#doubted = undefined
+  async #write(next: LoadedManifest): Promise<void> {
+    this.#unconfirmedManifest = next
+    if (!(await writeManifest(this.#parts.bucket, next.manifest))) throw new SupersededError()
+    this.#unconfirmedManifest = undefined
     this.published = next
   }
 }
 
-function contentOf(snapshot: Snapshot): string {
+function fingerprintOf(snapshot: Snapshot): string {
   return JSON.stringify({ ...snapshot, atMs: 0 })
 }
 
-/** The items of one step. */
-function firstOf<Item>(items: readonly Item[], bytesOf: (item: Item) => number): Item[] {
+/** Returns the first items that fit into one upload step. */
+function itemsOfOneStep<Item>(items: readonly Item[], bytesOf: (item: Item) => number): Item[] {
   let bytes = 0
   return items.slice(0, STEP_FILES).filter((item) => {
     const fits = bytes < STEP_BYTES

@@ -1,10 +1,10 @@
 import type { QueueStart } from '../../backup/manifest.ts'
 import { MqError } from '../../base/errors.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 
-/** The first offsets that queues have in the log, unless a run ends there. A restored log does not show them. */
+/** Returns each queue's first offset in the log, unless a run ends there. A restore cannot derive it from the log. */
 export async function queueStartsOf(broker: Broker): Promise<QueueStart[]> {
   const { store } = broker
   const { sizes } = broker.retention
@@ -12,16 +12,16 @@ export async function queueStartsOf(broker: Broker): Promise<QueueStart[]> {
   const starts: QueueStart[] = []
   if (log.minOffset === 0) return starts
   const slices = new WorkSlices(clock)
-  const breathe = async (): Promise<void> => {
-    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+  const yieldToEventLoop = async (): Promise<void> => {
+    if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     if (!store.isOpen) throw new MqError('shuttingDown', 'the store is closed')
   }
   for (const topic of new Set([...(await queues.folders.listNames(slices)), ...queues.namesInMemory()])) {
-    await breathe()
+    await yieldToEventLoop()
     for (const queueId of queues.has(topic) ? sizes.queueIdsOf(topic) : []) {
       const start = orIfUnreadable(0, () => queues.existing(topic, queueId)?.logStart ?? 0)
       if (start > segments.sealedEnd({ topic, queueId })) starts.push([topic, queueId, start])
-      await breathe()
+      await yieldToEventLoop()
     }
   }
   return starts

@@ -1,28 +1,28 @@
 import type { Disk } from '../../base/host.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
-import type { KeepRules } from '../../store/retention/keeper.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
+import type { RetentionSnapshot } from '../../store/retention/keeper.ts'
 import type { Segment } from '../../store/segments/run.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import type { SegmentCopy } from '../format/tier-manifest.ts'
-import { type FilePart, type ObjectWriter, STREAMS } from './object-writer.ts'
+import { type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import { OpenFiles } from './open-files.ts'
 
-interface Parts {
+interface SegmentUploadsParts {
   readonly disk: Disk
   readonly segments: Segments
   readonly writer: ObjectWriter
-  readonly rules: () => Pick<KeepRules, 'mayHaveLocal'>
+  readonly rules: () => Pick<RetentionSnapshot, 'mayHaveLocal'>
 }
 
-/** The copies of local segments in the bucket, until they are history. */
+/** Uploads local segments, and tracks their copies in the bucket until they become part of the history. */
 export class SegmentUploads {
   readonly copies = new Map<Segment, SegmentCopy>()
-  readonly #parts: Parts
-  /** A second attempt looks for damage, which may have ended the first. */
-  readonly #tried = new WeakSet<Segment>()
+  readonly #parts: SegmentUploadsParts
+  /** Segments whose upload was tried before. A retry checks for damage first, which may have caused the failure. */
+  readonly #attempted = new WeakSet<Segment>()
 
-  /** @param known those of an earlier owner, by name */
-  constructor(parts: Parts, known: Readonly<Record<string, SegmentCopy>>) {
+  /** @param known the copies that an earlier owner uploaded, by segment name */
+  constructor(parts: SegmentUploadsParts, known: Readonly<Record<string, SegmentCopy>>) {
     this.#parts = parts
     for (const segment of parts.segments.all) {
       const copy = known[segment.name]
@@ -30,12 +30,12 @@ export class SegmentUploads {
     }
   }
 
-  /** The segments of the store that the bucket lacks and may get, oldest first. */
+  /** The segments that are not uploaded yet and may be, oldest first. */
   get missing(): Segment[] {
-    return this.allowedOf(this.#uncopied).sort((one, other) => one.logEnd - other.logEnd)
+    return this.uploadableOf(this.#uncopied).sort((one, other) => one.logEnd - other.logEnd)
   }
 
-  /** The others that it lacks. See `StandIns`. */
+  /** The segments that must not be uploaded, because they may have messages of local-only topics (see `StandIns`). */
   get withheld(): Segment[] {
     const missing = new Set(this.missing)
     return this.#uncopied.filter((segment) => !missing.has(segment))
@@ -45,14 +45,14 @@ export class SegmentUploads {
     return this.#parts.segments.all.filter((each) => each.object === undefined && !this.copies.has(each))
   }
 
-  /** The bucket has had the records of a successor before. */
-  allowedOf(segments: readonly Segment[]): Segment[] {
+  /** Returns the segments that may be uploaded: without local-only topics, or rewritten from uploaded segments. */
+  uploadableOf(segments: readonly Segment[]): Segment[] {
     const rules = segments.length > 0 ? this.#parts.rules() : undefined
     return segments.filter((segment) => segment.isSuccessor || !rules?.mayHaveLocal(segment))
   }
 
-  /** Uploads a segment that the store will not commit. */
-  async uploadOnce(segment: Segment): Promise<SegmentCopy> {
+  /** Uploads a temporary segment that the store will not commit, and does not track its copy. */
+  async uploadUntracked(segment: Segment): Promise<SegmentCopy> {
     await this.upload([segment])
     const copy = this.copies.get(segment) as SegmentCopy
     this.copies.delete(segment)
@@ -60,10 +60,10 @@ export class SegmentUploads {
   }
 
   upload(segments: readonly Segment[]): Promise<void> {
-    return OpenFiles.during(this.#parts.disk, (files) => this.prepare(segments, files)())
+    return OpenFiles.withOpenFiles(this.#parts.disk, (files) => this.prepare(segments, files)())
   }
 
-  /** Opens segments. @returns their upload */
+  /** Opens the segments' files, and returns a function that uploads them. */
   prepare(segments: readonly Segment[], files: OpenFiles): () => Promise<void> {
     const { remote } = this.#parts.segments
     const opened = segments.map((segment) => ({
@@ -71,15 +71,17 @@ export class SegmentUploads {
       part: files.partOf(remote.pathOf(segment), 0, segment.bytes),
     }))
     return async () =>
-      void (await sideBySide(opened, STREAMS, ({ part, segment }) => this.#upload(segment, part)))
+      void (await mapConcurrently(opened, PARALLEL_UPLOADS, ({ part, segment }) =>
+        this.#upload(segment, part),
+      ))
   }
 
-  /** Forgets the copies that no later manifest needs, and those of damage that has passed. */
+  /** Forgets the copies that no later manifest needs, and damaged copies of segments that are intact again. */
   prune(): void {
     const { disk, segments } = this.#parts
     const all = new Set(segments.all)
     for (const [segment, { isIntact, key }] of this.copies) {
-      // one that is not committed yet has its file
+      // A segment that is not committed yet is not listed either, but still has its file.
       const isGone = !all.has(segment) && !disk.statSync(segments.remote.pathOf(segment))
       if (isGone || segment.object === key || (!isIntact && segments.damage.isIntact(segment)))
         this.copies.delete(segment)
@@ -88,11 +90,11 @@ export class SegmentUploads {
 
   async #upload(segment: Segment, part: FilePart): Promise<void> {
     const { segments, writer } = this.#parts
-    // all replicas replace their own segments with this one, so it must be as it was written
-    if (segment.writtenCrc !== undefined && !this.#tried.has(segment)) {
-      this.#tried.add(segment)
+    // Upload with the checksum from when the segment was written, because all replicas replace their own with it.
+    if (segment.writtenCrc !== undefined && !this.#attempted.has(segment)) {
+      this.#attempted.add(segment)
       this.copies.set(segment, {
-        ...(await writer.summed('segment', [part], segment.writtenCrc)),
+        ...(await writer.writePartsWithCrc('segment', [part], segment.writtenCrc)),
         isIntact: true,
       })
       return

@@ -1,10 +1,10 @@
 import { crc32 } from 'node:zlib'
-import { StoreMoved } from '../../backup/live-log.ts'
+import { StoreChangedError } from '../../backup/live-log.ts'
 import type { LogMark } from '../../backup/manifest.ts'
 import { MqError } from '../../base/errors.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { TableCut } from '../../broker/tables/tier/tier-state.ts'
+import type { TableSnapshotPosition } from '../../broker/tables/tier/tier-state.ts'
 import type { Range } from '../../store/files/range-set.ts'
 import type { Snapshot, SnapshotBase } from '../format/tier-manifest.ts'
 import type { FileArchive } from './file-archive.ts'
@@ -13,12 +13,12 @@ import type { FilePart, ObjectWriter } from './object-writer.ts'
 import { OpenFiles } from './open-files.ts'
 import { queueStartsOf } from './queue-starts.ts'
 import type { SegmentUploads } from './segment-uploads.ts'
-import { type StandIns, savedOf } from './stand-ins.ts'
+import { type StandIns, savedStandInsOf } from './stand-ins.ts'
 
 const COMMIT_MS_MAX = 5000
 const TAIL_BYTES = 4096
 
-interface Parts {
+interface SnapshotUploaderParts {
   readonly broker: Broker
   readonly writer: ObjectWriter
   readonly log: LogArchive
@@ -28,56 +28,61 @@ interface Parts {
 }
 
 /** A snapshot whose objects are in the bucket. */
-export interface Taken {
+export interface UploadedSnapshot {
   readonly snapshot: Snapshot
   readonly base: SnapshotBase
 }
 
 type Facts = Omit<SnapshotBase, 'copies'>
 
-/** Uploads the store as it is between two turns. */
-export class Snapshots {
-  readonly #parts: Parts
-  /** The last base, and what it follows from. */
-  #last:
-    | (Pick<Taken, 'base'> & { readonly key: string; readonly facts: Facts; readonly logStart: number })
+/** Takes and uploads snapshots of the store, each consistent as of one moment between two turns. */
+export class SnapshotUploader {
+  readonly #parts: SnapshotUploaderParts
+  /** The last uploaded `SnapshotBase`, and the inputs from which it was built. */
+  #lastBase:
+    | (Pick<UploadedSnapshot, 'base'> & {
+        readonly key: string
+        readonly facts: Facts
+        readonly logStart: number
+      })
     | undefined
-  /** `changeCount` of the tables after the last cut. */
-  #cutChanges: number | undefined
+  /** The tables' `changeCount` at the last snapshot. */
+  #lastTableChangeCount: number | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: SnapshotUploaderParts) {
     this.#parts = parts
   }
 
   /**
-   * @param publishedBase key of the base of the last manifest. No other one is sure to exist
-   * @throws StoreMoved; MqError busy; the disk's error
+   * Takes a snapshot, and uploads its objects.
+   * @param publishedBase key of the newest manifest's `SnapshotBase`. No other base is sure to exist
+   * @throws StoreChangedError; MqError busy; the disk's error
    */
-  async take(publishedBase: string | undefined): Promise<Taken> {
+  async take(publishedBase: string | undefined): Promise<UploadedSnapshot> {
     const { host, store } = this.#parts.broker
-    if (this.#last?.key !== publishedBase) this.#last = undefined
-    // the journal then has the changes that have preceded the written records
+    if (this.#lastBase?.key !== publishedBase) this.#lastBase = undefined
+    // Wait for the end of the turn, so that the journal has all table changes that preceded the written records.
     await new Promise<void>((resolve) => host.clock.endOfTurn(resolve))
     if (!store.isOpen) throw new MqError('shuttingDown', 'the store is closed')
-    return OpenFiles.during(host.disk, (open) => this.#take(open))
+    return OpenFiles.withOpenFiles(host.disk, (open) => this.#captureAndUpload(open))
   }
 
-  async #take(open: OpenFiles): Promise<Taken> {
+  async #captureAndUpload(open: OpenFiles): Promise<UploadedSnapshot> {
     const { broker, files, log: archive, standIns, uploads, writer } = this.#parts
     const { store } = broker
     const replaced = standIns.cut()
     const { minOffset: logStart, writtenEnd: end } = store.log
-    const head = this.#head()
+    const head = this.#snapshotHeader()
     const own = store.segments.all.filter(({ object }) => object === undefined)
     const tail = { from: Math.max(end - TAIL_BYTES, store.log.files.startOf(end - 1), logStart), end }
     const tailPart = tail.from < end ? archive.partOf(tail, open) : undefined
     const jobs = [
-      archive.prepare(archive.plan(end), open),
+      archive.prepare(archive.planUploads(end), open),
       uploads.prepare(uploads.missing, open),
       files.prepare(open),
     ]
-    // the cut ends with the first wait
-    const facts = await this.#facts()
+    // All state must be captured above this line: the store can change from the first await on.
+    const facts = await this.#baseInputs()
     await this.#whenCommitted(end)
     for (const job of jobs) await job()
     const saved = [...replaced.values()].flat()
@@ -88,42 +93,47 @@ export class Snapshots {
       }),
       ...saved.map(({ copy, entry }) => [entry.name, copy]),
     ])
-    if (facts !== this.#last?.facts || JSON.stringify(copies) !== JSON.stringify(this.#last.base.copies)) {
+    if (
+      facts !== this.#lastBase?.facts ||
+      JSON.stringify(copies) !== JSON.stringify(this.#lastBase.base.copies)
+    ) {
       const segments = facts.segments && {
         ...facts.segments,
         segments: facts.segments.segments.flatMap(
           (each) => replaced.get(each.name)?.map(({ entry }) => entry) ?? each,
         ),
       }
-      const base = { ...facts, segments, copies, standIns: savedOf(replaced) }
-      this.#last = { base, facts, logStart, key: await writer.sparedDocument(base) }
+      const base = { ...facts, segments, copies, standIns: savedStandInsOf(replaced) }
+      this.#lastBase = { base, facts, logStart, key: await writer.writeDocumentWithSpare(base) }
     }
     const topics = new Set([...saved, ...archive.pieces].flatMap(({ withheld = [] }) => withheld))
     const withheld = topics.size > 0 ? [...topics].sort() : undefined
-    const log = { ...head.log, pieces: archive.pieces, tail: tailPart && (await markOf(tail, tailPart)) }
+    const log = { ...head.log, pieces: archive.pieces, tail: tailPart && (await logMarkOf(tail, tailPart)) }
     return {
-      snapshot: { ...head, log, withheld, files: files.files, base: this.#last.key },
-      base: this.#last.base,
+      snapshot: { ...head, log, withheld, files: files.files, base: this.#lastBase.key },
+      base: this.#lastBase.base,
     }
   }
 
-  /** Unchanged tables keep their cut, so that an idle broker uploads nothing. */
-  #markCut(): TableCut | undefined {
+  /**
+   * Numbers the tables' state for a snapshot. Unchanged tables keep their number, so an idle broker uploads nothing.
+   */
+  #numberTableState(): TableSnapshotPosition | undefined {
     const { tableCopies, tierState } = this.#parts.broker
     const { claim } = tierState
-    if (claim?.cut && tableCopies.changeCount !== this.#cutChanges)
+    if (claim?.cut && tableCopies.changeCount !== this.#lastTableChangeCount)
       tierState.set({ ...claim, cut: { ...claim.cut, count: claim.cut.count + 1 } })
-    this.#cutChanges = tableCopies.changeCount
+    this.#lastTableChangeCount = tableCopies.changeCount
     return tierState.claim?.cut
   }
 
-  #head(): Omit<Snapshot, 'base' | 'files'> {
+  #snapshotHeader(): Omit<Snapshot, 'base' | 'files'> {
     const { host, settings, store } = this.#parts.broker
     const { consumeQueueFileBytes, delayLevels, index, rootDir } = store.settings
     const { files, writtenEnd: end } = store.log
     return {
       atMs: host.clock.nowMs(),
-      cut: this.#markCut(),
+      cut: this.#numberTableState(),
       rootDir,
       hidesHashes: true,
       isRaftMember: settings.isRaftMember ?? false,
@@ -139,23 +149,23 @@ export class Snapshots {
     }
   }
 
-  /** Returns the last ones if they are still right. */
-  async #facts(): Promise<Facts> {
+  /** Returns the deleted topics, queue starts and segment list, reusing the last result if it is still valid. */
+  async #baseInputs(): Promise<Facts> {
     const { broker } = this.#parts
     const { deletions, log, segments } = broker.store
     const [deletedTopics, { manifest }, { minOffset, writtenEnd }] = [[...deletions.all], segments, log]
-    const last = this.#last
+    const last = this.#lastBase
     const isSame = last?.logStart === minOffset && last.facts.segments === manifest
     if (isSame && last.facts.deletedTopics.join() === deletedTopics.join()) return last.facts
     const queueStarts = await queueStartsOf(broker)
-    // a start counts only for a queue without records in the cut, and only these two events can have moved that
+    // Queue starts matter only for queues without records in the snapshot, and only these two events can move them.
     const known = new Map(deletedTopics)
     if (log.minOffset > writtenEnd || [...deletions.all].some(([topic, end]) => known.get(topic) !== end))
-      throw new StoreMoved('the queues have changed')
+      throw new StoreChangedError('the queues have changed')
     return { deletedTopics, queueStarts, segments: manifest }
   }
 
-  /** No failover and no power loss may take back what the bucket has. */
+  /** Waits until the log up to `end` is replicated and durable, so no failover or power loss can undo uploaded data. */
   async #whenCommitted(end: number): Promise<void> {
     const { host, store } = this.#parts.broker
     const isKept = (): boolean => Math.min(store.confirmedEnd, store.log.durableEnd) >= end
@@ -166,7 +176,7 @@ export class Snapshots {
   }
 }
 
-async function markOf({ end, from }: Range, part: FilePart): Promise<LogMark> {
+async function logMarkOf({ end, from }: Range, part: FilePart): Promise<LogMark> {
   const bytes = Buffer.alloc(part.bytes)
   await part.read(bytes, 0)
   return { from, end, crc: crc32(bytes) }

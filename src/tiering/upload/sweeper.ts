@@ -1,16 +1,16 @@
 import type { Bucket } from '../../base/bucket.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/side-by-side.ts'
 import type { Segments } from '../../store/segments/segments.ts'
-import { MemberKeys } from '../format/member-keys.ts'
+import { VolumeMemberKeys } from '../format/member-keys.ts'
 import { spareKeyOf, spareKeysOf, writeMissingSpares } from '../format/spares.ts'
-import { epochOf, numberOf, type Published, type TierManifest } from '../format/tier-manifest.ts'
+import { epochOf, type LoadedManifest, manifestNumberOf, type TierManifest } from '../format/tier-manifest.ts'
 
-const DELETES = 8
+const PARALLEL_DELETES = 8
 const PAUSE_MS_MAX = 3_600_000
 
-interface Parts {
+interface BucketSweeperParts {
   readonly clock: Clock
   readonly bucket: Bucket
   readonly segments: Segments
@@ -18,51 +18,53 @@ interface Parts {
 }
 
 /**
- * Deletes the objects that nothing has needed for some time. No later owner can name such an object again, so this is
- * safe even if the owner has been replaced without knowing.
+ * Deletes bucket objects that no manifest has needed for some time. No later owner can list such an object again, so
+ * this is safe even if this owner was replaced without knowing it.
  */
-export class Sweeper {
-  /** Of the last sweep. */
+export class BucketSweeper {
+  /** Why the last sweep failed; undefined if it succeeded. */
   problem: string | undefined
-  /** The objects that the bucket lacked at the last sweep. */
+  /** Keys of the needed objects that were missing from the bucket at the last sweep. */
   lost: ReadonlySet<string | undefined> = new Set()
-  readonly #parts: Parts
-  readonly #members: MemberKeys
+  readonly #parts: BucketSweeperParts
+  readonly #memberKeys: VolumeMemberKeys
   #unneededSinceMs = new Map<string, number>()
   #listing: { readonly keys: ReadonlySet<string>; readonly expected: ReadonlySet<string> } | undefined
   #listedMs = Number.NEGATIVE_INFINITY
   #isBusy = false
 
-  constructor(parts: Parts) {
+  constructor(parts: BucketSweeperParts) {
     this.#parts = parts
-    this.#members = new MemberKeys(parts.bucket, parts.segments)
+    this.#memberKeys = new VolumeMemberKeys(parts.bucket, parts.segments)
   }
 
   /**
-   * Begins a listing, or the deletions that follow from the last one. Both run beside the next rounds.
-   * @param published the last manifest. No other may be written during this call
-   * @param unpublished returns the objects that a later one may name
+   * Starts to list the bucket, or to delete what the last listing showed as unneeded. Both run in the background.
+   * @param published the newest manifest. No other may be written during this call
+   * @param unpublished returns the keys that a later manifest may list
    */
-  async step(published: Published, unpublished: () => readonly string[]): Promise<void> {
+  async step(published: LoadedManifest, unpublished: () => readonly string[]): Promise<void> {
     const { clock, settings } = this.#parts
     const listing = this.#listing
     if (this.#isBusy) return
     this.#listing = undefined
     if (listing) {
-      const needed = await this.#members.neededBy(published).catch(this.#failed)
+      const needed = await this.#memberKeys.neededBy(published).catch(this.#failed)
       if (!needed) return
       this.lost = new Set([...listing.expected].filter((key) => needed.has(key) && !listing.keys.has(key)))
       for (const key of unpublished()) needed.add(key).add(spareKeyOf(key))
-      const unneeded = [...listing.keys].filter((key) => !needed.has(key) && isOld(key, published.manifest))
-      this.#begin(this.#delete(unneeded))
+      const unneeded = [...listing.keys].filter(
+        (key) => !needed.has(key) && isDeletableKey(key, published.manifest),
+      )
+      this.#runInBackground(this.#delete(unneeded))
     } else if (clock.monoMs() - this.#listedMs >= Math.min(settings.deleteDelayMs / 2, PAUSE_MS_MAX)) {
       this.#listedMs = clock.monoMs()
-      this.#begin(this.#list(published))
+      this.#runInBackground(this.#list(published))
     }
   }
 
-  async #list(published: Published): Promise<void> {
-    const expected = await this.#members.neededBy(published)
+  async #list(published: LoadedManifest): Promise<void> {
+    const expected = await this.#memberKeys.neededBy(published)
     const listed = await this.#parts.bucket.list('')
     const keys = new Set(listed.map(({ key }) => key))
     for (const key of spareKeysOf(published)) expected.delete(key)
@@ -75,11 +77,11 @@ export class Sweeper {
     const nowMs = clock.monoMs()
     this.#unneededSinceMs = new Map(unneeded.map((key) => [key, this.#unneededSinceMs.get(key) ?? nowMs]))
     const due = [...this.#unneededSinceMs].filter(([, sinceMs]) => nowMs - sinceMs >= settings.deleteDelayMs)
-    await sideBySide(due, DELETES, ([key]) => bucket.delete(key))
+    await mapConcurrently(due, PARALLEL_DELETES, ([key]) => bucket.delete(key))
     this.problem = undefined
   }
 
-  #begin(work: Promise<void>): void {
+  #runInBackground(work: Promise<void>): void {
     this.#isBusy = true
     void work.catch(this.#failed).finally(() => {
       this.#isBusy = false
@@ -92,7 +94,7 @@ export class Sweeper {
   }
 }
 
-/** False for what a later owner has written, and for the objects of other programs. */
-function isOld(key: string, { epoch, number }: TierManifest): boolean {
-  return (numberOf(key) ?? number) < number || (epochOf(key) ?? Number.POSITIVE_INFINITY) <= epoch
+/** Whether a key is an older manifest or an object up to this epoch. False for later owners and other programs. */
+function isDeletableKey(key: string, { epoch, number }: TierManifest): boolean {
+  return (manifestNumberOf(key) ?? number) < number || (epochOf(key) ?? Number.POSITIVE_INFINITY) <= epoch
 }

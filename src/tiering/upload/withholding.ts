@@ -8,115 +8,120 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { withheldFormOf } from '../../protocol/message/withheld-record.ts'
 import { hasCopies } from '../../protocol/model/copy-topics.ts'
 import { isRetryTopic, poppedTopicOf, QUEUES_TOPIC } from '../../protocol/model/names.ts'
-import { passAll } from '../../store/commit-log/log-gap.ts'
+import { skipAllGaps } from '../../store/commit-log/log-gap.ts'
 import { LogWalk } from '../../store/commit-log/log-walk.ts'
-import { type LogBytes, lastWhole } from '../../store/commit-log/whole-records.ts'
+import { type LogBytes, lastValidRecord } from '../../store/commit-log/whole-records.ts'
 import { TRACE_TOPIC } from '../../store/segments/run.ts'
 import type { Snapshot } from '../format/tier-manifest.ts'
 import { SharedBodies } from './shared-bodies.ts'
 
-const ORIGINS = [PropertyName.REAL_TOPIC, PropertyName.RETRY_TOPIC, PropertyName.DLQ_ORIGIN_TOPIC]
+const ORIGIN_PROPERTIES = [PropertyName.REAL_TOPIC, PropertyName.RETRY_TOPIC, PropertyName.DLQ_ORIGIN_TOPIC]
 const READ_BYTES = 256 * 1024
 
 const [properties, mark, traced] = [new PropertyScan(), new ProducerMark(), new RecordScan()]
 
-/** Decides what one object may not have, by the settings at its creation (docs/internals/tiering.md#local-topics). */
-export class Withholding {
-  /** The local topics of which it has met a message. */
+/**
+ * Keeps messages of local-only topics out of one uploaded object, by the settings at its creation
+ * (docs/internals/tiering.md#local-topics).
+ */
+export class LocalTopicFilter {
+  /** The local-only topics of which this filter has found a message. */
   readonly topics = new Set<string>()
-  readonly #local: ReadonlySet<string>
+  readonly #localTopics: ReadonlySet<string>
   readonly #deletions: ReadonlyMap<string, number>
   readonly #sharedBodies: SharedBodies | undefined
   readonly #deletedLocal: ReturnType<typeof deletedLocalTopics>
 
   /**
-   * @param from log offset of the first record. A topic that was deleted after it may have been local
-   * @throws MqError notSupported if the catalogue has brought a local topic to a group below its level
+   * @param from log offset of the first record. A topic that was deleted after it may have been local-only
+   * @throws MqError notSupported if the group has a local-only topic but too low a feature level
    */
   constructor({ policies, store, topics }: Broker, from: number) {
-    this.#local = policies.localTopics()
-    if (this.#local.size > 0) store.features.use(LOCAL_TOPICS)
+    this.#localTopics = policies.localTopics()
+    if (this.#localTopics.size > 0) store.features.use(LOCAL_TOPICS)
     const isUsed = store.features.state.used.includes(LOCAL_TOPICS.name)
     this.#deletions = new Map(isUsed ? [...store.deletions.all].filter(([, end]) => end > from) : [])
     this.#sharedBodies = store.queues.existing(QUEUES_TOPIC, 0) && new SharedBodies(store.confirmedEnd)
     this.#deletedLocal = deletedLocalTopics(policies)
-    // retries go on after the deletion. Only a later topic of the name makes their age matter
+    // Retries continue after a topic's deletion, so filter all of them unless a new topic has the same name.
     for (const [topic, deletion] of this.#deletedLocal)
       if (!topics.get(topic) && (store.deletions.all.get(topic) ?? 0) <= deletion.logEnd)
         deletion.atMs = Number.POSITIVE_INFINITY
   }
 
   get isNeeded(): boolean {
-    return this.#local.size + this.#deletions.size > 0
+    return this.#localTopics.size + this.#deletions.size > 0
   }
 
-  /** Whether a record is a message of a local topic, or a copy of one. */
-  covers(record: RecordScan): boolean {
+  /** Whether a record must not be uploaded: a message of a local-only topic, or a copy of one such as a retry. */
+  mustWithhold(record: RecordScan): boolean {
     const { bodyAt, bodyEnd, buffer, physicalOffset, topic } = record
     if (topic === TRACE_TOPIC && record !== traced) {
       traced.readChecked(buffer, bodyAt)
-      return this.covers(traced)
+      return this.mustWithhold(traced)
     }
     if (physicalOffset < (this.#deletions.get(topic) ?? 0)) return true
-    const isOwn = this.#local.has(topic)
+    const isOwn = this.#localTopics.has(topic)
     if (!isOwn && !hasCopies(topic)) return false
     properties.read(buffer, record.propertiesAt, record.propertiesEnd)
-    // without its marker, a transaction would stay open
+    // Upload transaction markers, because the transaction would stay open without them.
     if (bodyAt === bodyEnd && mark.read(properties) && mark.isMarker) return false
     const origins = isOwn ? [topic] : originsOf(topic)
-    const origin = origins.map((each) => this.#nameAt(record, each)).find((each) => this.#local.has(each))
+    const origin = origins
+      .map((each) => this.#policyNameFor(record, each))
+      .find((each) => this.#localTopics.has(each))
     if (origin !== undefined) this.topics.add(origin)
     return origin !== undefined
   }
 
-  /** The name of the policy that an origin had for a record. */
-  #nameAt({ bornTimestampMs, physicalOffset }: RecordScan, origin: string): string {
+  /** Returns the policy name of a record's origin topic: its "deleted" name if the record predates the deletion. */
+  #policyNameFor({ bornTimestampMs, physicalOffset }: RecordScan, origin: string): string {
     const deletion = this.#deletedLocal.get(origin)
     const isOld = deletion && (physicalOffset < deletion.logEnd || bornTimestampMs <= deletion.atMs)
     return isOld ? deletedNameOf(origin) : origin
   }
 
-  /** Replaces these records in a chunk of the log. Damaged parts become zeros, because their topic is unknown. */
+  /** Replaces the filtered records in a log chunk by placeholders. Zeroes damaged parts, whose topic is unknown. */
   apply(chunk: Buffer, from: number, log: LogBytes): void {
     const end = from + chunk.length
     const placeOf = (offset: number): number => Math.min(Math.max(offset - from, 0), chunk.length)
-    const gaps = passAll(end, (gap) => chunk.fill(0, placeOf(gap.from), placeOf(gap.end)))
-    const first = lastWhole(log, from, Number.POSITIVE_INFINITY)?.at ?? log.startOf(from)
+    const gaps = skipAllGaps(end, (gap) => chunk.fill(0, placeOf(gap.from), placeOf(gap.end)))
+    const first = lastValidRecord(log, from, Number.POSITIVE_INFINITY)?.at ?? log.startOf(from)
     const walk = new LogWalk(log, first, gaps, READ_BYTES)
     const isShared = (record: RecordScan): boolean => this.#sharedBodies?.has(record, log) ?? false
     while (walk.end < end && walk.next()) {
       const at = walk.record.physicalOffset
-      if (walk.end > from && at < end && this.covers(walk.record) && !isShared(walk.record))
+      if (walk.end > from && at < end && this.mustWithhold(walk.record) && !isShared(walk.record))
         withheldFormOf(walk.record).copy(chunk, placeOf(at), Math.max(from - at, 0))
     }
     chunk.fill(0, placeOf(walk.end))
   }
 }
 
-/** The topics from which the copy in `properties` may come. The retry of a pop has its origin only in its topic's name. */
+/** Returns the topics that the scanned record may be a copy from. A pop retry shows that only in its topic's name. */
 function originsOf(topic: string): string[] {
-  const named = ORIGINS.map((name) => properties.optionalText(name) ?? '')
+  const named = ORIGIN_PROPERTIES.map((name) => properties.optionalText(name) ?? '')
   const group = properties.optionalText(PropertyName.TERN_RETRY_GROUP)
   const popped = [topic, ...named].filter(isRetryTopic).flatMap((retry) => {
     if (group !== undefined) return poppedTopicOf(group, retry)
     if (properties.find(PropertyName.FIRST_POP_TIME) < 0) return []
-    // older releases did not note the group, so each separator may end it
+    // Older releases did not store the group name, so try each separator as its end.
     return Array.from(retry.matchAll(/[_+]/g), ({ index }) => retry.slice(index + 1))
   })
   return [...named, ...popped]
 }
 
-/** Whether an object lacks messages that the bucket may have by now. */
-export function lacksUploadable({ policies }: Broker, withheld: readonly string[]): boolean {
+/** Whether an object omits a topic that is no longer local-only, and so should be uploaded again. */
+export function omitsUploadableTopic({ policies }: Broker, withheld: readonly string[]): boolean {
   return withheld.some((topic) => !policies.of(topic).isLocal)
 }
 
-/** Call it before a cut. @returns forgets the deleted local topics of which that snapshot has met no copy */
-export function forgettingDeleted(broker: Broker): (snapshot: Snapshot) => void {
+/** Call it before a snapshot. The returned callback forgets deleted local-only topics that left no copy in it. */
+export function prepareDeletedTopicCleanup(broker: Broker): (snapshot: Snapshot) => void {
   const { policies, scope } = broker
   const before = deletedLocalTopics(policies)
   return ({ log, withheld = [] }) => {
-    if (before.size === 0 || scope.isClosed || lacksUploadable(broker, withheld)) return
+    if (before.size === 0 || scope.isClosed || omitsUploadableTopic(broker, withheld)) return
     for (const [topic, { atMs, logEnd }] of deletedLocalTopics(policies)) {
       const isMet = withheld.includes(topic) || withheld.includes(deletedNameOf(topic))
       if (!isMet && logEnd <= log.end && before.get(topic)?.atMs === atMs)

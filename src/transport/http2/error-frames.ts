@@ -1,10 +1,10 @@
-// The frames that nghttp2 does not send: after it has failed, or for a stream that it has forgotten.
+// Builds the frames that nghttp2 does not send: after it has failed, or for a stream that it has forgotten.
 
-/** The head of a frame: length, type, flags and stream (RFC 9113, section 4.1). */
+/** The size of a frame header: length, type, flags and stream id (RFC 9113, section 4.1). */
 const HEAD_BYTES = 9
 const [RST_STREAM, GOAWAY] = [3, 7]
 
-/** By their codes (RFC 9113, section 7). */
+/** The names of HTTP/2 errors, indexed by error code (RFC 9113, section 7). */
 export const ERROR_NAMES: readonly string[] = [
   ...['NO_ERROR', 'PROTOCOL_ERROR', 'INTERNAL_ERROR', 'FLOW_CONTROL_ERROR', 'SETTINGS_TIMEOUT'],
   ...['STREAM_CLOSED', 'FRAME_SIZE_ERROR', 'REFUSED_STREAM', 'CANCEL', 'COMPRESSION_ERROR'],
@@ -13,7 +13,7 @@ export const ERROR_NAMES: readonly string[] = [
 
 export const Http2Error = { NONE: 0, PROTOCOL: 1, INTERNAL: 2, CANCEL: 8, ENHANCE_YOUR_CALM: 11 } as const
 
-/** Returns a GOAWAY with the highest id of a stream, so that each call may have been served. */
+/** Returns a GOAWAY with the highest possible stream id, which tells the client that any call may have been served. */
 export function goawayFrame(code: number, text = ''): Buffer {
   return frameOf(GOAWAY, 0, [2 ** 31 - 1, code], text)
 }

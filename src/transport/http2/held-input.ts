@@ -1,38 +1,38 @@
 import type { Buffers } from '../../base/buffers.ts'
 
-/** The bytes of a connection that its session has not read yet. */
-export class HeldInput {
+/** A queue of received bytes that the HTTP/2 session has not read yet. */
+export class InputQueue {
   bytes = 0
   readonly #memory: Buffers
-  /** In order. Without `copy`, a part is lent. */
+  /** The chunks in order. A chunk without `copy` is borrowed from the socket. */
   readonly #parts: { rest: Buffer; copy: Buffer | undefined }[] = []
-  /** The copy that the last result of `take` was in, if that was its end. */
-  #used: Buffer | undefined
+  /** The copy that the last `take` has used up. The next call releases it. */
+  #exhaustedCopy: Buffer | undefined
 
   constructor(memory: Buffers) {
     this.#memory = memory
   }
 
-  /** Adds a chunk, which is valid until `keep`. */
+  /** Adds a borrowed chunk, which must stay valid until `copyBorrowed`. */
   add(chunk: Buffer): void {
     this.#parts.push({ rest: chunk, copy: undefined })
     this.bytes += chunk.length
   }
 
-  /** Returns the next bytes, which are valid until the next call. There must be some. */
+  /** Returns the next bytes, which are valid until the next call. The queue must not be empty. */
   take(bytesMax: number): Buffer {
     this.#releaseUsed()
     const [first] = this.#parts
     if (!first) return Buffer.alloc(0)
     const taken = first.rest.length <= bytesMax ? first.rest : first.rest.subarray(0, bytesMax)
-    if (taken === first.rest) this.#used = this.#parts.shift()?.copy
+    if (taken === first.rest) this.#exhaustedCopy = this.#parts.shift()?.copy
     else first.rest = first.rest.subarray(bytesMax)
     this.bytes -= taken.length
     return taken
   }
 
-  /** Copies what is left of the last chunk, because its owner will overwrite it. */
-  keep(): void {
+  /** Copies what is left of the last chunk, because the socket will overwrite it. */
+  copyBorrowed(): void {
     this.#releaseUsed()
     const last = this.#parts.at(-1)
     if (!last || last.copy) return
@@ -47,7 +47,7 @@ export class HeldInput {
   }
 
   #releaseUsed(): void {
-    if (this.#used) this.#memory.release(this.#used)
-    this.#used = undefined
+    if (this.#exhaustedCopy) this.#memory.release(this.#exhaustedCopy)
+    this.#exhaustedCopy = undefined
   }
 }

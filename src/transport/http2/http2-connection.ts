@@ -1,55 +1,55 @@
 import type { Logger, Timer } from '../../base/host.ts'
-import type { ResponseRoom } from '../../base/peer.ts'
+import type { ResponseBackpressure } from '../../base/peer.ts'
 import { InputMemory } from '../memory-account.ts'
 import { PeerConnection } from '../peer-connection.ts'
 import type { PeerLink } from '../peer-link.ts'
-import { HeldInput } from './held-input.ts'
+import { InputQueue } from './held-input.ts'
 import { type Http2Engine, INPUT_BYTES } from './http2-engine.ts'
 import { Http2Session, STREAM_WINDOW_BYTES, STREAMS_MAX } from './http2-session.ts'
 import type { Http2Stream } from './http2-stream.ts'
 import { mayBeHttp2, refusalOfHttp1 } from './preface.ts'
 
-/** A session at rest has less memory. The limit of connections bounds this part, and the budget all beyond it. */
-const RESTING_SESSION_BYTES = 48 * 1024
+/** An idle session needs less than this. The connection limit bounds this much; the memory budget counts the rest. */
+const IDLE_SESSION_BYTES = 48 * 1024
 
-/** A connection with more memory than this gets no more while that of all connections is almost used up. */
-const FEW_STREAMS_BYTES = 128 * 1024
+/** While the memory budget is almost used up, a connection that holds more than this gets no more. */
+const FAIR_SHARE_BYTES = 128 * 1024
 
-/** A request that needs memory before the rest of it is read. */
+/** A request that must be granted memory before the rest of it is read. */
 export interface LargeRequest {
   readonly bytes: number
   admitted(): void
 }
 
-/** A request that is complete, or a response that has waited for room. */
+/** Work that is ready to run: a complete request, or a response that was deferred by backpressure. */
 export interface ReadyWork {
   run(): void
 }
 
 /**
- * A connection with HTTP/2. Its session reads and writes the frames, within the memory and the time that all
- * connections share. Subclasses serve the streams.
+ * An HTTP/2 connection. Its session reads and writes frames, within the memory and time budgets that all connections
+ * share. Subclasses serve the streams.
  */
-export abstract class Http2Connection extends PeerConnection implements ResponseRoom {
-  /** Logs each text only now and then. */
+export abstract class Http2Connection extends PeerConnection implements ResponseBackpressure {
+  /** A rate-limited logger. */
   readonly log: Logger
   readonly #link: PeerLink
-  readonly #held = new HeldInput(this.input)
+  readonly #inputQueue = new InputQueue(this.input)
   readonly #engine: Http2Engine
   #session: Http2Session | undefined
-  /** The part of its memory that is counted. */
+  /** The part of the session's memory that is counted in the budget. */
   #sessionBytes = 0
   #streamCount = 0
   readonly #ready: ReadyWork[] = []
   /** Large requests, which are read one at a time. */
-  readonly #large: LargeRequest[] = []
+  readonly #largeRequests: LargeRequest[] = []
   #isLargeAdmitted = false
   #unreadBytes = 0
-  /** Monotonic time at which the client has last read a whole response, or had none to read. */
+  /** Monotonic time at which the client last read a whole response, or had none to read. */
   #readMs = 0
   #isRunning = false
-  /** Whether a call of `#sendLater` will follow. */
-  #hasFrames = false
+  /** Whether a call of `#sendLater` is scheduled. */
+  #isSendScheduled = false
   /** Whether frames wait until the client has read the output. */
   #awaitsReader = false
   #isEnded = false
@@ -67,13 +67,13 @@ export abstract class Http2Connection extends PeerConnection implements Response
   /** Called with each new stream. */
   protected abstract opened(stream: Http2Stream): void
 
-  /** Tells a client of another protocol what to do. */
-  protected abstract get advice(): string
+  /** The text that tells a client of another protocol what to do. */
+  protected abstract get wrongProtocolAdvice(): string
 
-  /** Ends the streams that would stay open for long, because the client must connect again. */
+  /** Ends the long-lived streams, because the client must reconnect. */
   protected abstract endLongStreams(): void
 
-  /** Whether it serves no more streams. Its socket may still be open. */
+  /** Whether the connection serves no more streams. Its socket may still be open. */
   get isEnded(): boolean {
     return this.#isEnded
   }
@@ -88,7 +88,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     this.#streamCount += count
   }
 
-  /** Called for a stream that is refused for lack of memory. Such streams never reach the limit of open ones. */
+  /** Counts a stream refused for lack of memory. These have their own limit, since they never count as open. */
   countRefusal(): void {
     if (++this.#refusedCount > STREAMS_MAX)
       this.#session?.fail(
@@ -103,18 +103,18 @@ export abstract class Http2Connection extends PeerConnection implements Response
     return hasEnded
   }
 
-  /** Whether requests that need more memory must be refused, so that other connections have some. */
+  /** Whether requests that need more memory must be refused, to leave some for other connections. */
   get hasUsedItsShare(): boolean {
-    return this.#link.budget?.memory.isNearlyFull === true && this.heldBytes > FEW_STREAMS_BYTES
+    return this.#link.budget?.memory.isNearlyFull === true && this.heldBytes > FAIR_SHARE_BYTES
   }
 
-  /** Runs the work for a request when there is time, and when the client has read enough of its responses. */
+  /** Runs a request's work when the turn has time left and the client has read enough of its responses. */
   whenReady(work: ReadyWork): void {
     this.#ready.push(work)
     this.handleMore()
   }
 
-  /** Whether the client must read first. Unlike `room`, this knows what waits for HTTP/2's flow control. */
+  /** Whether the client must read first. Unlike `room`, it counts the bytes that wait for HTTP/2 flow control. */
   get isTight(): boolean {
     const { budget, limits } = this.#link
     return this.#unreadBytes > (budget?.memory.isScarce ? STREAM_WINDOW_BYTES : limits.unreadBytesMax)
@@ -125,24 +125,24 @@ export abstract class Http2Connection extends PeerConnection implements Response
     return !this.#isRunning
   }
 
-  /** Asks for the memory of a request. `leaveLarge` must follow. */
+  /** Asks for a large request's memory. Call `releaseLarge` afterwards. */
   admitLarge(request: LargeRequest): void {
-    this.#large.push(request)
+    this.#largeRequests.push(request)
     if (!this.#admitNext()) this.handleMore()
   }
 
   /** Called when a large request is complete, or its stream is closed. */
-  leaveLarge(request: LargeRequest): void {
-    const index = this.#large.indexOf(request)
+  releaseLarge(request: LargeRequest): void {
+    const index = this.#largeRequests.indexOf(request)
     if (index < 0) return
-    this.#large.splice(index, 1)
+    this.#largeRequests.splice(index, 1)
     if (index > 0) return
     this.#isLargeAdmitted = false
     if (this.input instanceof InputMemory) this.input.handled()
     this.handleMore()
   }
 
-  /** Counts the bytes of a response, or with a negative number, that they are sent or dropped. */
+  /** Counts response bytes as unread. A negative number means that they were sent or dropped. */
   countUnread(bytes: number): void {
     if (bytes < 0) this.#readMs = this.lastActiveMs
     else if (this.#unreadBytes === 0 && !this.#awaitsReader) this.#readMs = this.#link.clock.monoMs()
@@ -154,7 +154,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   /** Whether all responses are sent, other than those of long polls. */
   get isIdle(): boolean {
     return (
-      !this.#hasFrames &&
+      !this.#isSendScheduled &&
       this.inFlightCount + this.#ready.length + this.#unreadBytes + this.output.bytes === 0
     )
   }
@@ -181,7 +181,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     super.end()
   }
 
-  /** Calls `finish` if no stream is open after a time. Each call replaces the one before. */
+  /** Calls `finish` if no stream is open after a delay. Each call replaces the previous timer. */
   finishIfUnused(afterMs: number): void {
     this.#unusedTimer?.cancel()
     if (this.isClosed) return
@@ -190,15 +190,19 @@ export abstract class Http2Connection extends PeerConnection implements Response
     })
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     const headerBytes = this.#sessionBytes > 0 && this.#session?.readsHeaders ? this.#sessionBytes : 0
-    return this.#held.bytes + headerBytes + (this.#isLargeAdmitted ? (this.#large[0]?.bytes ?? 0) : 0)
+    return (
+      this.#inputQueue.bytes +
+      headerBytes +
+      (this.#isLargeAdmitted ? (this.#largeRequests[0]?.bytes ?? 0) : 0)
+    )
   }
 
   protected override waitsForPeer(): boolean {
     if (super.waitsForPeer()) return true
-    // nothing is read while a request waits for memory, not even that the client has room for responses
-    if (this.#large.length > 0 && !this.#isLargeAdmitted) return false
+    // While a request waits for memory, not even window updates are read, so the client is not at fault.
+    if (this.#largeRequests.length > 0 && !this.#isLargeAdmitted) return false
     return (
       this.#unreadBytes > 0 ||
       [...(this.#session?.streams.values() ?? [])].some(({ listener }) => listener?.isIncomplete)
@@ -207,33 +211,33 @@ export abstract class Http2Connection extends PeerConnection implements Response
 
   protected override received(chunk: Buffer): void {
     if (this.#isEnded) return
-    if (this.#session || this.#held.bytes > 0 || mayBeHttp2(chunk)) this.#held.add(chunk)
+    if (this.#session || this.#inputQueue.bytes > 0 || mayBeHttp2(chunk)) this.#inputQueue.add(chunk)
     else this.#refuse(chunk)
   }
 
   protected override handleNext(): boolean {
     if (this.#isEnded) {
-      this.#held.clear()
+      this.#inputQueue.clear()
       return false
     }
     if (this.#admitNext() || this.#runNext()) return true
-    if (this.#held.bytes === 0) {
-      this.#held.keep()
+    if (this.#inputQueue.bytes === 0) {
+      this.#inputQueue.copyBorrowed()
       return false
     }
     this.countSlowRequest()
-    this.#session ??= this.#begin()
-    this.#session.receive(this.#held.take(INPUT_BYTES))
-    this.#countSession()
+    this.#session ??= this.#createSession()
+    this.#session.receive(this.#inputQueue.take(INPUT_BYTES))
+    this.#countSessionMemory()
     return true
   }
 
-  protected override keepRest(): void {
-    this.#held.keep()
+  protected override copyUnhandledInput(): void {
+    this.#inputQueue.copyBorrowed()
   }
 
-  protected override dropRest(): void {
-    this.#held.clear()
+  protected override releaseInputBuffers(): void {
+    this.#inputQueue.clear()
   }
 
   protected override closed(): void {
@@ -242,7 +246,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     for (const callback of this.#onClosed) callback()
   }
 
-  #begin(): Http2Session {
+  #createSession(): Http2Session {
     return new Http2Session(this.#engine, {
       opened: (stream) => this.opened(stream),
       hasFrames: () => this.#scheduleSend(),
@@ -254,17 +258,20 @@ export abstract class Http2Connection extends PeerConnection implements Response
   }
 
   #scheduleSend(): void {
-    if (this.#hasFrames || (this.#awaitsReader && this.isBackedUp(this.#link.limits.unreadBytesMax / 2)))
+    if (
+      this.#isSendScheduled ||
+      (this.#awaitsReader && this.isBackedUp(this.#link.limits.unreadBytesMax / 2))
+    )
       return
-    this.#hasFrames = true
+    this.#isSendScheduled = true
     this.#link.turn.addSend(this.#sendLater)
   }
 
   readonly #sendLater = (): void => {
     const session = this.#session
     const isDone = this.#sendFrames()
-    this.#hasFrames = false
-    this.#countSession()
+    this.#isSendScheduled = false
+    this.#countSessionMemory()
     if (session?.isOver) this.end()
     else if (!isDone && !this.#awaitsReader) {
       this.#awaitsReader = true
@@ -276,14 +283,14 @@ export abstract class Http2Connection extends PeerConnection implements Response
     }
   }
 
-  /** @returns false if the client must read first */
+  /** Writes the pending frames. @returns false if the client must read first */
   #sendFrames(): boolean {
     while (this.#session?.send()) if (this.isBackedUp()) return false
     return true
   }
 
-  #countSession(): void {
-    const bytes = Math.max((this.#session?.bytes ?? 0) - RESTING_SESSION_BYTES, 0)
+  #countSessionMemory(): void {
+    const bytes = Math.max((this.#session?.bytes ?? 0) - IDLE_SESSION_BYTES, 0)
     this.countMemory(bytes - this.#sessionBytes)
     this.#sessionBytes = bytes
   }
@@ -295,7 +302,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     this.#ready.length = 0
     if (!session) return
     session.close()
-    this.#countSession()
+    this.#countSessionMemory()
     const { error, fault } = session
     const peer = this.address
     if (fault)
@@ -304,14 +311,17 @@ export abstract class Http2Connection extends PeerConnection implements Response
   }
 
   #refuse(first: Buffer): void {
-    const response = refusalOfHttp1(first, this.advice)
+    const response = refusalOfHttp1(first, this.wrongProtocolAdvice)
     if (response) this.output.append(response)
-    this.log.warn({ peer: this.address }, `closed a connection that does not use HTTP/2. ${this.advice}`)
+    this.log.warn(
+      { peer: this.address },
+      `closed a connection that does not use HTTP/2. ${this.wrongProtocolAdvice}`,
+    )
     this.end()
   }
 
   #admitNext(): boolean {
-    const [first] = this.#large
+    const [first] = this.#largeRequests
     if (!first || this.#isLargeAdmitted) return false
     if (this.input instanceof InputMemory && !this.input.admits(first.bytes)) return false
     this.#isLargeAdmitted = true
@@ -322,7 +332,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #runNext(): boolean {
     const work = this.isTight ? undefined : this.#ready.shift()
     if (!work) return false
-    // a request of a few bytes can take long, for example with a compressed body
+    // Even a small request can take long, for example if its body is compressed.
     if (this.#ready.length > 0) this.countSlowRequest()
     this.#isRunning = true
     try {

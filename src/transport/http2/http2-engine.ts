@@ -1,76 +1,76 @@
 import { engineFile } from '../../base/host/real/engine-files.ts'
 import type { Host } from '../../base/host.ts'
 
-/** A function of the module for one session. A negative result is an error of nghttp2. */
+/** A WebAssembly function that acts on one session. A negative result is an nghttp2 error code. */
 export type SessionCall = (session: number, first: number, second: number) => number
 
-/** The exports of engine/http2. */
+/** The exports of the WebAssembly module in engine/http2. */
 interface Exports {
   readonly memory: { readonly buffer: ArrayBuffer }
   _initialize(): void
   input(): number
   output(): number
-  /** Adds the input to the names of the headers that are reported. */
+  /** Registers the header name in the input buffer, so that the module reports that header's values. */
   want(length: number): void
-  /** @returns the address of a text that ends with a zero */
+  /** Describes an nghttp2 error. @returns the address of a zero-terminated string */
   errorText(error: number): number
   open(streamsMax: number, streamWindowBytes: number, connectionWindowBytes: number): number
   close(session: number): number
   allocatedBytes(session: number): number
   isOver(session: number): number
   readsHeaders(session: number): number
-  /** Parses the input. */
+  /** Parses `length` bytes from the input buffer. */
   receive(session: number, length: number): number
-  /** Lets the client send as many bytes again. */
+  /** Reopens a stream's flow-control window by `length` bytes. */
   consume(session: number, id: number, length: number): number
-  /** Queues the `headerList` in the input. */
+  /** Queues the headers in the input buffer, as encoded by `headerList`. */
   headers(session: number, id: number, then: number): number
-  /** Queues bytes that `fill` provides. The earlier ones of the stream must have been sent. */
+  /** Queues `length` bytes that the `fill` event provides. The stream's earlier bytes must have been sent. */
   data(session: number, id: number, length: number): number
   reset(session: number, id: number, code: number): number
   ping(session: number): number
   goaway(session: number): number
-  /** Writes whole frames to the output. @returns their size, 0 if none can be sent */
+  /** Writes whole frames to the output buffer. @returns their size; 0 if none can be sent */
   send(session: number): number
 }
 
-/** What the module reports during a call. These functions must not throw, and must not call the module. */
+/** The WebAssembly module's callbacks during a call. They must not throw, and must not call the module. */
 export interface EngineEvents {
-  /** A wanted header differs from that of the request before. A missing one is empty. */
+  /** Reports a registered header whose value differs from the previous request's. A missing header is empty. */
   header(index: number, value: string): void
   opened(id: number): void
-  /** Names a part of the input. */
+  /** Reports a stream's data as a range of the input buffer. */
   data(id: number, from: number, end: number): void
   ended(id: number): void
   closed(id: number, code: number): void
-  /** The host must send RST_STREAM. */
+  /** Reports a stream error, for which the JavaScript side must send RST_STREAM. */
   rejected(id: number, code: number): void
   ponged(): void
-  /** The input has a GOAWAY with an error. */
+  /** Reports that the client has sent a GOAWAY with an error. */
   abandoned(code: number): void
   fill(id: number, into: Buffer, at: number, length: number): void
-  /** The output has a GOAWAY with an error. */
+  /** Reports that the output contains a GOAWAY with an error. */
   failed(code: number, reason: string): void
 }
 
-/** The part of the JavaScript API that is used here. Node's types lack it. */
+/** The part of the WebAssembly API that is used here. Node's types lack it. */
 declare const WebAssembly: {
   Module: new (bytes: Buffer) => object
   Instance: new (module: object, imports: object) => { readonly exports: Exports }
 }
 
-/** Size of the module's input. */
+/** The size of the WebAssembly module's input buffer. */
 export const INPUT_BYTES = 32 * 1024
 
-/** The memory of an instance never shrinks. With few sessions in each, most of them can be dropped after a peak. */
+/** An instance's memory never shrinks. With few sessions in each, most instances can be dropped after a peak. */
 const INSTANCE_SESSIONS_MAX = 128
 
-/** The last instance stays without sessions if it is no larger. */
+/** The last instance is kept without sessions if its memory is no larger than this. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024
 
 type EngineHost = Pick<Host, 'clock' | 'random' | 'trimMemory'>
 
-let shipped: object | undefined
+let compiledModule: object | undefined
 
 /** nghttp2 as WebAssembly (engine/README.md), for the connections of one server. */
 export class Http2Engine {
@@ -79,23 +79,21 @@ export class Http2Engine {
   readonly #module: object
   readonly #instances = new Set<EngineInstance>()
 
-  /**
-   * @param names of the headers that streams get, in this order
-   */
+  /** @param names the headers that streams get, in this order */
   constructor(host: EngineHost, names: readonly string[]) {
-    shipped ??= new WebAssembly.Module(engineFile('http2.wasm'))
+    compiledModule ??= new WebAssembly.Module(engineFile('http2.wasm'))
     this.#host = host
     this.#names = names
-    this.#module = shipped
+    this.#module = compiledModule
   }
 
-  /** Memory of all instances. */
+  /** The memory of all WebAssembly instances. */
   get bytes(): number {
     return [...this.#instances].reduce((sum, { heap }) => sum + heap.length, 0)
   }
 
-  /** Returns an instance for one more session. `leave` must follow. */
-  join(): EngineInstance {
+  /** Returns an instance for one more session. Call `releaseInstance` when the session ends. */
+  acquireInstance(): EngineInstance {
     const instance =
       [...this.#instances].find(
         ({ fault, sessionCount }) => !fault && sessionCount < INSTANCE_SESSIONS_MAX,
@@ -105,7 +103,7 @@ export class Http2Engine {
     return instance
   }
 
-  leave(instance: EngineInstance): void {
+  releaseInstance(instance: EngineInstance): void {
     if (--instance.sessionCount > 0) return
     const bytes = instance.heap.length
     if (!instance.fault && this.#instances.size === 1 && bytes <= KEPT_BYTES_MAX) return
@@ -119,10 +117,10 @@ export class EngineInstance {
   readonly inputAt: number
   readonly outputAt: number
   sessionCount = 0
-  /** Set if a call has thrown. The memory is then in an unknown state, so no code runs on it again. */
+  /** The error, if a call has thrown. The memory is then in an unknown state, so the instance is never run again. */
   fault: unknown
   #heap: Buffer = Buffer.alloc(0)
-  /** Of the call that is under way. */
+  /** The callbacks for the running call. */
   #events: EngineEvents | undefined
 
   constructor(module: object, { clock, random }: EngineHost, names: readonly string[]) {
@@ -148,13 +146,13 @@ export class EngineInstance {
     for (const name of names) this.exports.want(this.heap.write(name, this.inputAt))
   }
 
-  /** Valid until the next call, because a view becomes empty when the memory grows. */
+  /** A view of the instance's memory, valid until the next call: it becomes empty when the memory grows. */
   get heap(): Buffer {
     if (this.#heap.length === 0) this.#heap = Buffer.from(this.exports.memory.buffer)
     return this.#heap
   }
 
-  /** @returns -1 if there is a `fault` */
+  /** Runs an exported function with the given callbacks. @returns its result; -1 if the instance has a `fault` */
   call(events: EngineEvents, run: SessionCall, session: number, first: number, second: number): number {
     if (this.fault) return -1
     this.#events = events

@@ -2,42 +2,42 @@ import { ERROR_NAMES, goawayFrame, Http2Error, resetFrame } from './error-frames
 import type { EngineEvents, EngineInstance, Http2Engine, SessionCall } from './http2-engine.ts'
 import { type FrameQueue, type Http2Headers, Http2Stream } from './http2-stream.ts'
 
-/** A client holds further requests back. It must be more than the long polls of one client. */
+/** The limit on concurrent streams; a client holds further requests back. It must exceed one client's long polls. */
 export const STREAMS_MAX = 1024
 
-/** What a client may send on one stream before it is read. */
+/** A stream's flow-control window: how much a client may send before the server reads it. */
 export const STREAM_WINDOW_BYTES = 128 * 1024
 
 const CONNECTION_WINDOW_BYTES = 1024 * 1024
 
-/** What nghttp2 means by errors that do not say it. */
-const CAUSES: Readonly<Record<number, string>> = {
+/** Explanations for the error codes that nghttp2 reports without a reason. */
+const CAUSE_BY_ERROR_CODE: Readonly<Record<number, string>> = {
   [Http2Error.PROTOCOL]: 'the client has sent an invalid frame or header',
   [Http2Error.INTERNAL]: 'the client has reset too many streams',
   [Http2Error.ENHANCE_YOUR_CALM]: `the client has sent too many useless frames, or streams beyond the limit of ${STREAMS_MAX}`,
 }
 
-/** An event is its kind, its stream, and two numbers. */
+/** The event kinds. A queued event is four numbers: its kind, its stream id and two arguments. */
 const [OPENED, DATA, ENDED, SENT, CLOSED, REJECTED, PONGED] = [0, 1, 2, 3, 4, 5, 6]
 const EVENT_LENGTH = 4
 
 const NO_INPUT = Buffer.alloc(0)
 
-/** The connection of a session. */
+/** The connection, as its HTTP/2 session sees it. */
 export interface SessionOwner {
   opened(stream: Http2Stream): void
-  /** Asks for calls of `send`, which must not happen at once. */
+  /** Asks the owner to call `send` later, but not from within this call. */
   hasFrames(): void
-  /** Takes frames, which are valid during the call. It must not call the session. */
+  /** Takes encoded frames, which are valid only during the call. It must not call the session. */
   write(bytes: Buffer, from: number, end: number): void
 }
 
 /**
- * The server's side of HTTP/2, without a socket. What the engine reports is noted, and passed on when its call has
+ * The server side of HTTP/2, without a socket. The engine's events are queued, and dispatched after its call has
  * returned. So listeners may call any session, and their errors do not pass through the engine.
  */
 export class Http2Session implements EngineEvents, FrameQueue {
-  /** By id. */
+  /** The open streams, by id. */
   readonly streams = new Map<number, Http2Stream>()
   /** Set when the session has ended with an error. Its client has got a GOAWAY. */
   error: string | undefined
@@ -46,15 +46,15 @@ export class Http2Session implements EngineEvents, FrameQueue {
   readonly #owner: SessionOwner
   readonly #address: number
   #events: number[] = []
-  /** Of the last request, and of the next one if they differ. */
+  /** The headers of the last request. `#changedHeaders` has those of the next request if they differ. */
   #headers: Http2Headers = []
   #changedHeaders: string[] | undefined
   #onPong: (() => void) | undefined
   #isClosed = false
 
-  /** Writes the settings. `close` must follow. */
+  /** Opens a session and writes its SETTINGS frame. The caller must call `close` later. */
   constructor(engine: Http2Engine, owner: SessionOwner) {
-    const instance = engine.join()
+    const instance = engine.acquireInstance()
     const { open } = instance.exports
     this.#engine = engine
     this.#instance = instance
@@ -68,7 +68,7 @@ export class Http2Session implements EngineEvents, FrameQueue {
     return this.#instance.fault
   }
 
-  /** Whether it will neither read nor send any more. */
+  /** Whether the session will neither read nor send any more. */
   get isOver(): boolean {
     return this.#call(this.#instance.exports.isOver) !== 0
   }
@@ -78,17 +78,17 @@ export class Http2Session implements EngineEvents, FrameQueue {
     return this.#call(this.#instance.exports.readsHeaders) > 0
   }
 
-  /** Its memory in the engine. */
+  /** The session's memory in the WebAssembly instance. */
   get bytes(): number {
     return Math.max(this.#call(this.#instance.exports.allocatedBytes), 0)
   }
 
-  /** @param chunk at most `INPUT_BYTES` */
+  /** Parses received bytes. @param chunk at most `INPUT_BYTES` */
   receive(chunk: Buffer): void {
     const instance = this.#instance
     instance.heap.set(chunk, instance.inputAt)
-    this.#queue(instance.exports.receive, chunk.length)
-    this.#passEvents(chunk)
+    this.#callAndScheduleSend(instance.exports.receive, chunk.length)
+    this.#dispatchEvents(chunk)
   }
 
   /** Writes some frames. @returns whether there may be more */
@@ -96,25 +96,25 @@ export class Http2Session implements EngineEvents, FrameQueue {
     const instance = this.#instance
     const bytes = this.#call(instance.exports.send)
     if (bytes > 0) this.#owner.write(instance.heap, instance.outputAt, instance.outputAt + bytes)
-    this.#passEvents(NO_INPUT)
+    this.#dispatchEvents(NO_INPUT)
     return bytes > 0
   }
 
   /**
-   * Tells the client to open no more streams. Those under way are still served: the last one is named only after a
+   * Tells the client to open no more streams. Those under way are still served: the last stream id is only sent after a
    * round trip (RFC 9113, section 6.8).
    * @param onLastStream called at that time
    */
   finish(onLastStream: () => void): void {
     const { goaway, ping } = this.#instance.exports
-    // nghttp2 would send its own notice after the PING
+    // Write the first GOAWAY directly, because nghttp2 would send its own after the PING.
     this.#write(goawayFrame(Http2Error.NONE))
-    this.#queue(ping)
+    this.#callAndScheduleSend(ping)
     this.#onPong = () => {
       this.#onPong = undefined
       onLastStream()
-      this.#queue(goaway)
-      // nghttp2 accepts further streams until it is sent
+      this.#callAndScheduleSend(goaway)
+      // Send at once, because nghttp2 accepts new streams until the GOAWAY is sent.
       this.send()
     }
   }
@@ -131,7 +131,7 @@ export class Http2Session implements EngineEvents, FrameQueue {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#instance.call(this, this.#instance.exports.close, this.#address, 0, 0)
-    this.#engine.leave(this.#instance)
+    this.#engine.releaseInstance(this.#instance)
     const streams = [...this.streams.values()]
     this.streams.clear()
     for (const stream of streams) stream.isClosed = true
@@ -141,19 +141,19 @@ export class Http2Session implements EngineEvents, FrameQueue {
   queueHeaders(id: number, list: Buffer, then: number): void {
     const instance = this.#instance
     instance.heap.set(list, instance.inputAt)
-    this.#queue(instance.exports.headers, id, then)
+    this.#callAndScheduleSend(instance.exports.headers, id, then)
   }
 
   queueData(id: number, bytes: number): void {
-    this.#queue(this.#instance.exports.data, id, bytes)
+    this.#callAndScheduleSend(this.#instance.exports.data, id, bytes)
   }
 
   queueReset(id: number, code: number): void {
-    this.#queue(this.#instance.exports.reset, id, code)
+    this.#callAndScheduleSend(this.#instance.exports.reset, id, code)
   }
 
   queueWindow(id: number, bytes: number): void {
-    this.#queue(this.#instance.exports.consume, id, bytes)
+    this.#callAndScheduleSend(this.#instance.exports.consume, id, bytes)
   }
 
   header(index: number, value: string): void {
@@ -201,18 +201,18 @@ export class Http2Session implements EngineEvents, FrameQueue {
   }
 
   failed(code: number, reason: string): void {
-    this.error ??= `${ERROR_NAMES[code]} ${reason || (CAUSES[code] ?? '')}`.trim()
+    this.error ??= `${ERROR_NAMES[code]} ${reason || (CAUSE_BY_ERROR_CODE[code] ?? '')}`.trim()
   }
 
-  #passEvents(input: Buffer): void {
+  #dispatchEvents(input: Buffer): void {
     const events = this.#events
     if (events.length === 0) return
     this.#events = []
     for (let at = 0; at < events.length && this.error === undefined; at += EVENT_LENGTH)
-      this.#passEvent(events, at, input)
+      this.#dispatchEvent(events, at, input)
   }
 
-  #passEvent(events: readonly number[], at: number, input: Buffer): void {
+  #dispatchEvent(events: readonly number[], at: number, input: Buffer): void {
     const kind = events[at]
     const id = events[at + 1] as number
     const value = events[at + 2] as number
@@ -234,12 +234,12 @@ export class Http2Session implements EngineEvents, FrameQueue {
     if (!this.#isClosed && this.error === undefined) this.#owner.write(frame, 0, frame.length)
   }
 
-  #queue(run: SessionCall, first = 0, second = 0): void {
+  #callAndScheduleSend(run: SessionCall, first = 0, second = 0): void {
     this.#call(run, first, second)
     this.#owner.hasFrames()
   }
 
-  /** @returns a negative number if the session has ended */
+  /** Runs an engine function for this session. @returns a negative number if the session has ended */
   #call(run: SessionCall, first = 0, second = 0): number {
     if (this.#isClosed || this.error !== undefined) return -1
     const instance = this.#instance

@@ -1,9 +1,9 @@
 import { Http2Error } from './error-frames.ts'
 
-/** The values of the headers whose names the engine has got. A missing one is undefined or empty. */
+/** A request's header values, in the order of the names given to the engine. A missing one is undefined or empty. */
 export type Http2Headers = readonly string[]
 
-/** What follows a list of headers: data, nothing, or a reset if the client still sends. */
+/** What follows a header block: data, the end of the stream, or the end plus a reset if the client still sends. */
 const [MORE, END, RESET] = [0, 1, 2]
 
 /** Encodes headers for a stream. They must be printable ASCII, and fit into one frame. */
@@ -11,18 +11,18 @@ export function headerList(fields: Readonly<Record<string, string | number>>): B
   return Buffer.from(`${Object.entries(fields).flat().join('\0')}\0\0`, 'latin1')
 }
 
-/** Serves a stream. No method of the stream calls back at once. */
+/** Serves an HTTP/2 stream. The stream's methods never call the listener synchronously. */
 export interface StreamListener {
-  /** Whether its client has begun a request, and must send more of it. */
+  /** Whether the client has begun a request, and must send more of it. */
   readonly isIncomplete: boolean
-  /** Called every few seconds. @returns whether it has ended, because its client is too slow */
+  /** Called every few seconds. @returns whether it has ended the stream, because the client is too slow */
   endIfLate(nowMs: number): boolean
-  /** The chunk is valid during the call. */
+  /** Receives request data. The chunk is valid only during the call. */
   read(chunk: Buffer, from: number, end: number): void
   inputEnded(): void
   /** Called when the connection has taken the bytes of a `write`. */
   sent(bytes: number): void
-  /** @param isComplete whether the whole response was sent */
+  /** Called when the stream is closed. @param isComplete whether the whole response was sent */
   streamClosed(isComplete: boolean): void
 }
 
@@ -34,21 +34,21 @@ export interface FrameQueue {
   queueWindow(id: number, bytes: number): void
 }
 
-/** A request with its response. */
+/** An HTTP/2 stream: one request with its response. */
 export class Http2Stream {
   readonly headers: Http2Headers
   listener: StreamListener | undefined
-  /** The session sets both flags before it calls the listener. */
+  /** The session sets `isClosed` and `isInputEnded` before it calls the listener. */
   isClosed = false
   isInputEnded = false
   readonly #id: number
   readonly #queue: FrameQueue
-  /** The write that is being sent, how much of it is, and those after it. */
+  /** The write that is being sent. The next two fields are its progress and the writes queued behind it. */
   #sending: Buffer | undefined
   #sentBytes = 0
   #waiting: Buffer[] | undefined
   #trailers: Buffer | undefined
-  /** Set while the window is closed: what has arrived since. */
+  /** Set while the flow-control window is closed: the number of bytes that have arrived since then. */
   #withheldBytes: number | undefined
 
   constructor(queue: FrameQueue, id: number, headers: Http2Headers) {
@@ -57,17 +57,17 @@ export class Http2Stream {
     this.headers = headers
   }
 
-  /** Begins the response. */
+  /** Sends the response headers. */
   respond(headers: Buffer): void {
     if (!this.isClosed) this.#queue.queueHeaders(this.#id, headers, MORE)
   }
 
-  /** Sends the whole response of a stream without a listener, and closes it. */
+  /** Sends a headers-only response on a stream without a listener, and closes the stream. */
   refuse(headers: Buffer): void {
     if (!this.isClosed) this.#queue.queueHeaders(this.#id, headers, RESET)
   }
 
-  /** @param bytes at least one. They must not change any more */
+  /** Queues response data. @param bytes must not be empty, and must not change afterwards */
   write(bytes: Buffer): void {
     if (this.#sending) {
       this.#waiting ??= []
@@ -75,7 +75,7 @@ export class Http2Stream {
     } else this.#send(bytes)
   }
 
-  /** Ends the response after its writes. Without `respond`, these are its only headers. */
+  /** Sends the trailers after all writes. Without `respond`, they are the response's only headers. */
   end(trailers: Buffer): void {
     this.#trailers = trailers
     if (!this.#sending) this.#send(undefined)
@@ -86,7 +86,7 @@ export class Http2Stream {
     this.isClosed = true
   }
 
-  /** From the chunk that is being read on, the client may send at most one window. */
+  /** Stops window updates, so that the client can send at most one more window, counted from the current chunk. */
   closeWindow(): void {
     this.#withheldBytes ??= 0
   }
@@ -97,14 +97,14 @@ export class Http2Stream {
     if (bytes) this.#consume(bytes)
   }
 
-  /** This and the following methods are for its session. */
+  /** Only the session calls this method and the following ones. */
   received(chunk: Buffer, from: number, end: number): void {
     this.listener?.read(chunk, from, end)
     if (this.#withheldBytes === undefined) this.#consume(end - from)
     else this.#withheldBytes += end - from
   }
 
-  /** Copies the next bytes of a write. @returns whether they were its last, so that `sent` must follow */
+  /** Copies the next bytes of the current write. @returns whether they were its last, so that `sent` must follow */
   fill(into: Buffer, at: number, length: number): boolean {
     const bytes = this.#sending as Buffer
     if (length === bytes.length) into.set(bytes, at)

@@ -7,7 +7,7 @@ export function mayBeHttp2(first: Buffer): boolean {
   return PREFACE.compare(first, 0, bytes, 0, bytes) === 0
 }
 
-/** Returns a response if the first bytes are a request of HTTP/1, so that a browser or curl shows the reason. */
+/** Returns an error response if the first bytes are an HTTP/1 request, so that a browser or curl shows the reason. */
 export function refusalOfHttp1(first: Buffer, reason: string): Buffer | undefined {
   if (!/^[A-Z]{3,7} [/*]/.test(first.toString('latin1', 0, 10))) return undefined
   const head = ['HTTP/1.1 505 HTTP Version Not Supported', 'content-type: text/plain', 'connection: close']

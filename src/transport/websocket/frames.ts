@@ -9,7 +9,7 @@ import { Utf8Check } from './utf8-check.ts'
 
 export const Opcode = { CONTINUATION: 0, TEXT: 1, BINARY: 2, CLOSE: 8, PING: 9, PONG: 10 } as const
 
-/** RFC 6455 §7.4.1 */
+/** The WebSocket close codes that are used here (RFC 6455 §7.4.1). */
 export const CloseCode = {
   NORMAL: 1000,
   PROTOCOL_ERROR: 1002,
@@ -20,14 +20,14 @@ export const CloseCode = {
 
 const FIN = 0x80
 const MASKED = 0x80
-const SHORT_MAX = 125
+const SHORT_LENGTH_MAX = 125
 const HEAD_BYTES_MAX = 14
 
-/** Returns the head of a server's frame with this many bytes, followed by a copy of `payload` if that is given. */
+/** Returns the header of a server frame with `bytes` of payload, followed by a copy of `payload` if that is given. */
 export function frameOf(opcode: number, bytes: number, payload?: Buffer): Buffer {
   const length = bytes > 0xffff ? 127 : Math.min(bytes, 126)
   const payloadAt = lengthEnd(length)
-  // a head that waits for a slow client must not keep a slab of the Node.js pool
+  // Allocate a lone header outside the Node.js pool, so that a slow client does not pin a whole slab.
   const frame = payload ? Buffer.allocUnsafe(payloadAt + bytes) : Buffer.alloc(payloadAt)
   frame[0] = FIN | opcode
   frame[1] = length
@@ -38,11 +38,11 @@ export function frameOf(opcode: number, bytes: number, payload?: Buffer): Buffer
 }
 
 export function lengthEnd(length: number): number {
-  if (length <= SHORT_MAX) return 2
+  if (length <= SHORT_LENGTH_MAX) return 2
   return length === 126 ? 4 : 10
 }
 
-/** Turns the frames of a client into a byte stream. It keeps no data, however large a frame is. */
+/** Converts a client's frames to a byte stream. It buffers no data, however large a frame is. */
 export class FrameReader {
   /** The payload of the latest ping. The caller resets it. */
   ping: Buffer | undefined
@@ -50,23 +50,23 @@ export class FrameReader {
   closeCode: number | undefined
   /** The payload of a valid close frame: nothing, or a code and a reason. */
   close: Buffer | undefined
-  /** Undefined if text is not accepted. */
+  /** The UTF-8 validator for text frames. Undefined if text frames are not accepted. */
   readonly #utf8: Utf8Check | undefined
   readonly #head = Buffer.alloc(HEAD_BYTES_MAX)
   #headBytes = 0
   #leftBytes = 0
-  /** Rotated so that its lowest byte applies to the next one. */
+  /** The masking key, rotated so that its lowest byte applies to the next payload byte. */
   #mask = 0
   #isInMessage = false
   #isText = false
-  /** The payload of the present control frame. */
+  /** The payload of the current control frame. */
   #control: Buffer | undefined
 
   constructor(acceptsText: boolean) {
     this.#utf8 = acceptsText ? new Utf8Check() : undefined
   }
 
-  /** Moves the data of the frames to the start of the chunk, and returns its length. */
+  /** Moves the unmasked payload of the data frames to the start of the chunk, and returns its length. */
   read(chunk: Buffer, from: number): number {
     let dataBytes = 0
     for (let at = from; at < chunk.length && this.closeCode === undefined; ) {
@@ -92,7 +92,7 @@ export class FrameReader {
     if (this.#headBytes < lengthEnd(length) + 4) return
     this.#headBytes = 0
     this.#mask = head.readInt32LE(lengthEnd(length))
-    if (length <= SHORT_MAX) this.#leftBytes = length
+    if (length <= SHORT_LENGTH_MAX) this.#leftBytes = length
     else if (length === 126) this.#leftBytes = head.readUInt16BE(2)
     else if (head.readUInt32BE(2) === 0) this.#leftBytes = head.readUInt32BE(6)
     else this.closeCode = CloseCode.TOO_BIG
@@ -106,12 +106,12 @@ export class FrameReader {
 
   #closeCodeOf(first: number, second: number): number | undefined {
     if (second < MASKED) return CloseCode.PROTOCOL_ERROR
-    // with a reserved bit, it is no known opcode
+    // Keep the reserved bits, so that a frame with one of them has an unknown opcode.
     const opcode = first & ~FIN
     if (opcode === Opcode.TEXT && !this.#utf8) return CloseCode.UNSUPPORTED
     const isValid =
       opcode >= Opcode.CLOSE && opcode <= Opcode.PONG
-        ? first >= FIN && second - MASKED <= SHORT_MAX
+        ? first >= FIN && second - MASKED <= SHORT_LENGTH_MAX
         : opcode <= Opcode.BINARY && this.#isInMessage === (opcode === Opcode.CONTINUATION)
     return isValid ? undefined : CloseCode.PROTOCOL_ERROR
   }
@@ -127,7 +127,7 @@ export class FrameReader {
     this.#leftBytes -= bytes
   }
 
-  /** Text counts up to its first invalid byte, so the result does not depend on the chunks. */
+  /** Returns the end of the valid text. It counts up to the first invalid byte, so chunk boundaries do not matter. */
   #textEnd(data: Buffer, from: number, end: number): number {
     const validEnd = this.#utf8?.validEnd(data, from, end) ?? from
     if (validEnd < end) this.closeCode = CloseCode.NOT_UTF8
@@ -142,14 +142,14 @@ export class FrameReader {
         this.closeCode ??= CloseCode.NOT_UTF8
     } else if (this.#head[0] === (FIN | Opcode.PING)) this.ping = control
     else if (this.#head[0] === (FIN | Opcode.CLOSE)) {
-      this.closeCode = verdictOfClose(control)
+      this.closeCode = closeCodeOfPayload(control)
       if (this.closeCode === CloseCode.NORMAL) this.close = control
     }
   }
 }
 
-/** RFC 6455 §7.4, with the codes up to 1014 that IANA has added. 1004 to 1006 are never sent. */
-function verdictOfClose(payload: Buffer): number {
+/** Validates a close frame by RFC 6455 §7.4, with IANA's added codes up to 1014. 1004 to 1006 are never sent. */
+function closeCodeOfPayload(payload: Buffer): number {
   if (payload.length === 0) return CloseCode.NORMAL
   const code = payload.length > 1 ? payload.readUInt16BE() : 0
   const isKnown = (code >= 1000 && code <= 1003) || (code >= 1007 && code <= 1014)

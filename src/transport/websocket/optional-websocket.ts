@@ -3,20 +3,20 @@ import { SMALL_BYTES } from '../buffer-pool.ts'
 import { WrappedConnection } from '../wrapped-connection.ts'
 import { CloseCode, FrameReader, frameOf, Opcode } from './frames.ts'
 import { UpgradeRequest, type WebSocketRules } from './upgrade.ts'
-import { WrittenFrames } from './written-frames.ts'
+import { FrameBoundaryTracker } from './written-frames.ts'
 
-const FIRST_OF_GET = 0x47
+const FIRST_BYTE_OF_GET = 0x47
 
 /**
- * The byte stream inside a WebSocket, if the client begins with `GET`. Otherwise the connection is unchanged.
- * The client must speak first, and the owner must limit the time until its first data.
+ * Unwraps a WebSocket if the client begins with `GET`, and otherwise passes the bytes on unchanged. The client must
+ * send first, and the owner must limit the time until its first data.
  */
 export class OptionalWebSocket extends WrappedConnection implements ConnectionEvents {
   readonly #rules: WebSocketRules
   #events: ConnectionEvents | undefined
   #state: 'new' | 'plain' | UpgradeRequest | FrameReader | 'ended' = 'new'
   #hasUnsentPong = false
-  #written: WrittenFrames | undefined
+  #written: FrameBoundaryTracker | undefined
 
   constructor(inner: Connection, rules: WebSocketRules) {
     super(inner)
@@ -37,7 +37,7 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
     if (this.#state === 'plain') return inner.write(bytes)
     if (!(this.#state instanceof FrameReader)) return inner.bufferedBytes === 0
     if (this.#rules.writesFrames) return this.#writeFrames(bytes)
-    // a small copy saves a system call, but copies that pile up would not count in the memory budget
+    // A small copy saves a system call. Copy only for an idle socket, as queued copies escape the memory budget.
     if (bytes.length <= SMALL_BYTES && inner.bufferedBytes === 0)
       return inner.write(frameOf(Opcode.BINARY, bytes.length, bytes))
     inner.write(frameOf(Opcode.BINARY, bytes.length))
@@ -55,7 +55,7 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
   }
 
   data(chunk: Buffer): void {
-    if (this.#state === 'new') this.#state = chunk[0] === FIRST_OF_GET ? new UpgradeRequest() : 'plain'
+    if (this.#state === 'new') this.#state = chunk[0] === FIRST_BYTE_OF_GET ? new UpgradeRequest() : 'plain'
     const state = this.#state
     if (state === 'plain') this.#events?.data(chunk)
     else if (state instanceof FrameReader) this.#readFrames(state, chunk, 0)
@@ -73,7 +73,7 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
   }
 
   #writeFrames(bytes: Buffer): boolean {
-    this.#written ??= new WrittenFrames()
+    this.#written ??= new FrameBoundaryTracker()
     this.#written.add(bytes)
     const isAccepted = this.inner.write(bytes)
     this.#pong()
@@ -94,7 +94,7 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
     }
   }
 
-  /** One event per chunk, so nothing is left here if the owner pauses. */
+  /** Emits one data event per chunk, so that nothing stays buffered here if the owner pauses. */
   #readFrames(reader: FrameReader, chunk: Buffer, from: number): void {
     const bytes = reader.read(chunk, from)
     if (bytes > 0) this.#events?.data(chunk.subarray(0, bytes))
@@ -106,7 +106,7 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
     this.end()
   }
 
-  /** Only the latest ping needs a pong (RFC 6455 §5.5.3), so pongs do not pile up. */
+  /** Answers the latest ping. Earlier ones need no pong (RFC 6455 §5.5.3), so pongs do not pile up. */
   #pong(): void {
     const reader = this.#state
     if (!(reader instanceof FrameReader) || !reader.ping || this.#hasUnsentPong || this.#written?.isInFrame)

@@ -25,13 +25,13 @@ export function isAllowedOrigin(
   connection: Pick<Connection, 'local' | 'tls'>,
   listed: string,
 ): boolean {
-  // other schemes belong to installed programs. Any page can get `null` with a sandboxed frame
+  // Other schemes belong to installed programs. `null` is checked, as any page can get it with a sandboxed frame.
   if (!/^(https?:|null$)/i.test(origin)) return true
   if (listed.split(',').some((each) => ['*', origin].includes(each.trim().toLowerCase()))) return true
   const name = hostNameOf(origin)
   if (name === undefined) return false
   if (isLoopback(name)) return true
-  // a foreign name can resolve to loopback (DNS rebinding), but the broker has no certificate for it
+  // On loopback, trust Host only with TLS: a foreign name can resolve there (DNS rebinding), but has no certificate.
   const isOwnName = !isLoopback(connection.local.host) || connection.tls !== undefined
   return isOwnName && name === hostNameOf(`http://${host}`)
 }

@@ -2,30 +2,30 @@ import { createHash } from 'node:crypto'
 import type { Connection, Logger } from '../../base/host.ts'
 import { isAllowedOrigin } from './origins.ts'
 
-/** RFC 6455 §1.3 */
+/** The GUID that is appended to the client's key to compute `Sec-WebSocket-Accept` (RFC 6455 §1.3). */
 const KEY_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
 const VERSION = '13'
 
 const REQUEST_BYTES_MAX = 64 * 1024
 
-/** The rest of a longer line, such as one with cookies, is skipped. An origin has less than 300. */
+/** The rest of a longer header line, such as one with cookies, is skipped. An origin has under 300 bytes. */
 const LINE_BYTES_MAX = 512
 
 const USED_HEADER = /^(connection|host|origin|upgrade|sec-websocket-(?:key|protocol|version)):(.*)/is
 
 /** How a protocol uses WebSocket. */
 export interface WebSocketRules {
-  /** A client may also name none. */
+  /** The accepted subprotocols. A client may also request none. */
   readonly subprotocols: readonly string[]
   /** Whether text frames count as data too. They must be UTF-8. */
   readonly acceptsText: boolean
-  /** Whether the protocol writes the heads of its frames (`frameOf`). Default: each write is a binary message. */
+  /** Whether the protocol writes its own frame headers (`frameOf`). Default: each write is one binary message. */
   readonly writesFrames?: boolean
-  /** Name of the setting that `origins` returns. */
+  /** The name of the setting whose value `origins` returns, for error messages. */
   readonly originsSetting: string
-  /** See `isAllowedOrigin`. */
+  /** Returns the further allowed origins, joined by commas, or `*`. */
   origins(): string
-  /** Must limit its rate. */
+  /** A logger, which must be rate-limited. */
   readonly log: Logger
 }
 
@@ -58,19 +58,31 @@ export class UpgradeRequest {
     const header = (name: string): string => this.#headers.get(name) ?? ''
     const [key, origin] = [header('sec-websocket-key'), header('origin')]
     if (this.#bytes > REQUEST_BYTES_MAX)
-      return refused('431 Request Header Fields Too Large', `the request exceeds ${REQUEST_BYTES_MAX} bytes`)
+      return refusalResponse(
+        '431 Request Header Fields Too Large',
+        `the request exceeds ${REQUEST_BYTES_MAX} bytes`,
+      )
     if (!/^websocket$/i.test(header('upgrade')) || header('sec-websocket-version') !== VERSION)
-      return refused('426 Upgrade Required', `this port serves no HTTP but WebSocket version ${VERSION}`)
+      return refusalResponse(
+        '426 Upgrade Required',
+        `this port serves no HTTP but WebSocket version ${VERSION}`,
+      )
     if (!/(^|,)\s*upgrade\s*(,|$)/i.test(header('connection')))
-      return refused('400 Bad Request', 'the header Connection must list Upgrade. A proxy has to set it too')
+      return refusalResponse(
+        '400 Bad Request',
+        'the header Connection must list Upgrade. A proxy has to set it too',
+      )
     if (!/^[A-Za-z\d+/]{22}==$/.test(key))
-      return refused('400 Bad Request', 'Sec-WebSocket-Key must be 16 bytes in base64')
+      return refusalResponse('400 Bad Request', 'Sec-WebSocket-Key must be 16 bytes in base64')
     if (!isAllowedOrigin({ origin, host: header('host') }, connection, rules.origins()))
-      return refused('403 Forbidden', `origin ${JSON.stringify(origin)} is not in ${rules.originsSetting}`)
+      return refusalResponse(
+        '403 Forbidden',
+        `origin ${JSON.stringify(origin)} is not in ${rules.originsSetting}`,
+      )
     const offered = header('sec-websocket-protocol').split(/\s*,\s*/)
     const chosen = offered.find((name) => name === '' || rules.subprotocols.includes(name))
     if (chosen === undefined)
-      return refused('400 Bad Request', `the subprotocol must be ${rules.subprotocols.join(' or ')}`)
+      return refusalResponse('400 Bad Request', `the subprotocol must be ${rules.subprotocols.join(' or ')}`)
     const accept = createHash('sha1').update(`${key}${KEY_SUFFIX}`).digest('base64')
     const lines = ['Connection: Upgrade', `Sec-WebSocket-Accept: ${accept}`]
     if (chosen !== '') lines.push(`Sec-WebSocket-Protocol: ${chosen}`)
@@ -88,7 +100,7 @@ export class UpgradeRequest {
   }
 }
 
-function refused(status: string, refusal: string): Response {
+function refusalResponse(status: string, refusal: string): Response {
   const lines = ['Connection: close', 'Content-Type: text/plain', `Sec-WebSocket-Version: ${VERSION}`]
   return { refusal, text: `${headOf(status, lines)}${refusal}\n` }
 }

@@ -1,4 +1,4 @@
-/** By the previous byte: the range of a further one. It excludes overlong forms, surrogates, and code points above U+10FFFF. */
+/** The range of a continuation byte, by previous byte. Excludes overlong forms, surrogates and values over U+10FFFF. */
 const MIN_AFTER = new Uint8Array(256).fill(0x80)
 const MAX_AFTER = new Uint8Array(256).fill(0xbf)
 MIN_AFTER[0xe0] = 0xa0
@@ -6,9 +6,9 @@ MAX_AFTER[0xed] = 0x9f
 MIN_AFTER[0xf0] = 0x90
 MAX_AFTER[0xf4] = 0x8f
 
-/** Checks UTF-8 that arrives in parts (RFC 3629 §4). `TextDecoder` would create a string for each of them. */
+/** Validates UTF-8 that arrives in chunks (RFC 3629 §4). `TextDecoder` would create a string for each chunk. */
 export class Utf8Check {
-  /** The bytes that the present character still needs. */
+  /** The number of bytes that the current character still needs. */
   #leftBytes = 0
   #last = 0
 
@@ -20,17 +20,17 @@ export class Utf8Check {
   validEnd(bytes: Buffer, from: number, end: number): number {
     for (let at = from; at < end; at++) {
       const byte = bytes[at] as number
-      if ((byte >= 0x80 || this.#leftBytes > 0) && !this.#takes(byte)) return at
+      if ((byte >= 0x80 || this.#leftBytes > 0) && !this.#acceptByte(byte)) return at
     }
     return end
   }
 
-  #takes(byte: number): boolean {
+  #acceptByte(byte: number): boolean {
     const last = this.#last
     this.#last = byte
     if (this.#leftBytes-- > 0)
       return byte >= (MIN_AFTER[last] as number) && byte <= (MAX_AFTER[last] as number)
-    // the leading ones of a first byte count the bytes of its character
+    // The number of leading one bits in a first byte is the length of its character.
     this.#leftBytes = Math.clz32(~byte << 24) - 1
     return byte >= 0xc2 && byte <= 0xf4
   }

@@ -1,7 +1,7 @@
 import { lengthEnd } from './frames.ts'
 
-/** Follows the frames of a server through writes of any size, because a control frame fits only between two of them. */
-export class WrittenFrames {
+/** Tracks the server's frame boundaries across writes, because a control frame can only go between two frames. */
+export class FrameBoundaryTracker {
   #headBytes = 0
   #headEnd = 0
   #leftBytes = 0

@@ -1,4 +1,4 @@
-import { mapTogether, requestParts } from '#ternmq/admin/cluster/many-requests.ts'
+import { mapConcurrently, splitIntoRequests } from '#ternmq/admin/cluster/many-requests.ts'
 import type { Admin, Producer } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import {
@@ -38,8 +38,8 @@ export async function addManyTopics(shop: Shop): Promise<void> {
   })
 
   const producer = client.producer({ group: 'sellers', timeoutMs: 30_000 })
-  await mapTogether([...USED_TOPICS.entries()], ([index, topic]) => send(producer, topic, index))
-  await mapTogether([...READ_TOPICS.entries()], async ([index, topic]) => {
+  await mapConcurrently([...USED_TOPICS.entries()], ([index, topic]) => send(producer, topic, index))
+  await mapConcurrently([...READ_TOPICS.entries()], async ([index, topic]) => {
     for (const queue of await admin.queues(topic)) {
       const offset = index % 10 === 0 ? 0 : await admin.maxOffset(queue)
       const extFields = {
@@ -62,7 +62,7 @@ async function create(admin: Admin, address: string, queueCount: number): Promis
   const topics = TOPICS.map((topic) =>
     topicConfig(topic, { readQueueNums: queueCount, writeQueueNums: queueCount }),
   )
-  for (const part of requestParts(topics, encodeTopicConfigList))
+  for (const part of splitIntoRequests(topics, encodeTopicConfigList))
     await admin.ask(address, {
       code: RequestCode.UPDATE_AND_CREATE_TOPIC_LIST,
       body: encodeTopicConfigList(part),

@@ -1,4 +1,4 @@
-import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow, randomFraction } from '#ternmq/base/host/simulated/random-range.ts'
 import type { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { AdminRequest, Client } from '#ternmq/client/index.ts'
 import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts'
@@ -30,11 +30,11 @@ export class FeatureContext {
 
   /** Random integer from `from` to `to` - 1. */
   pick(from: number, to: number): number {
-    return from + below(this.#random, to - from)
+    return from + randomBelow(this.#random, to - from)
   }
 
   /** True with this probability (0 to 1). */
   chance(share: number): boolean {
-    return fraction(this.#random) < share
+    return randomFraction(this.#random) < share
   }
 }

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { ClientError } from '#ternmq/client/index.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
@@ -52,12 +52,12 @@ async function killed(cluster: Cluster, role: Role, random: Random): Promise<voi
   const { reader } = cluster
   const site = cluster[role]
   // without held commits, the group continues at the slave, and commits there
-  const isChecked = role === 'master' && below(random, 2) === 0
+  const isChecked = role === 'master' && randomBelow(random, 2) === 0
   if (isChecked) await reader.holdCommits()
   try {
     const committed = reader.committedBefore(monotonicMs())
     await site.broker.kill()
-    await pause(below(random, DOWN_MS_MAX))
+    await pause(randomBelow(random, DOWN_MS_MAX))
     await site.start()
     if (isChecked) await assertCommitted(cluster, committed)
   } finally {
@@ -100,5 +100,5 @@ function isFull({ responseCode }: ClientError): boolean {
 
 export function shuffled<Each>(faults: readonly Each[], random: Random): Each[] {
   const left = [...faults]
-  return faults.flatMap(() => left.splice(below(random, left.length), 1))
+  return faults.flatMap(() => left.splice(randomBelow(random, left.length), 1))
 }

@@ -7,7 +7,7 @@ import { randomInt } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow, randomFraction } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { Lab } from '../../faults/lab.ts'
 import { DISK_NEEDS } from '../../faults/small-disk.ts'
@@ -74,13 +74,13 @@ async function runCycles(lab: Lab, report: Report, hasDisks: boolean): Promise<v
   const cluster = await Cluster.start(lab, { hasDisks, ports })
   try {
     for (let cycle = 1; cycle <= cycleCount && !report.hasFailed; cycle++) {
-      await cluster.begin(cycle, below(random, 2) === 0 ? 'ASYNC_FLUSH' : 'SYNC_FLUSH')
+      await cluster.begin(cycle, randomBelow(random, 2) === 0 ? 'ASYNC_FLUSH' : 'SYNC_FLUSH')
       for (const { run, title } of faultsOf(cluster, random, cycle)) {
         await lab.check(`cycle ${cycle}, ${title}`, async () => {
           await run()
-          if (fraction(random) < AT_ONCE_SHARE) return 'the next fault follows at once'
+          if (randomFraction(random) < AT_ONCE_SHARE) return 'the next fault follows at once'
           const backMs = await cluster.untilCopied()
-          await pause(below(random, CALM_MS_MAX))
+          await pause(randomBelow(random, CALM_MS_MAX))
           return `messages are copied again after ${backMs} ms`
         })
       }

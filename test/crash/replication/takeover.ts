@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { Auditor, assertNothingLost, assertSound } from '../../faults/audit.ts'
 import { until } from '../../harness/eventually.ts'
@@ -26,14 +26,14 @@ const RECEIVED_MS_MAX = 60_000
  */
 export async function takeOver(cluster: Cluster, random: Random): Promise<string> {
   const { link, load, master, slave } = cluster
-  const state = LAST_STATES[below(random, LAST_STATES.length)] as LinkState
+  const state = LAST_STATES[randomBelow(random, LAST_STATES.length)] as LinkState
   link.set(state)
-  await pause(below(random, LAST_MS_MAX))
+  await pause(randomBelow(random, LAST_MS_MAX))
   await master.broker.kill()
   await cluster.reader.holdCommits()
   await load.stop()
   master.erase()
-  const isPromoted = below(random, 2) === 0
+  const isPromoted = randomBelow(random, 2) === 0
   if (isPromoted) await promote(slave)
   else {
     await slave.broker.kill()

@@ -54,7 +54,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
       channel.sendToQueue('q', Buffer.from('x'), {}, (error) => error || confirmed++)
     await cluster.stop('c')
     assert.match(String(await closed), /320.*shutdown/)
-    const { queues } = cluster.broker('b').feature(amqpModel).hosts.get('shop')
+    const { queues } = cluster.broker('b').feature(amqpModel).vhosts.get('shop')
     assert.deepEqual(
       [...queues.all()].map((queue) => queues.statusOf(queue).ready),
       [confirmed],
@@ -171,13 +171,13 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     writeSparse(member.disk, '/definitions.json', DEFINITIONS)
     await cluster.start('b')
     await eventually(() => assert.ok(member.log.includes('definitions imported')))
-    const { hostDirectory } = cluster.broker('a').feature(amqpModel)
-    assert.equal(hostDirectory.elsewhere('shop'), 'b')
+    const { vhostDirectory } = cluster.broker('a').feature(amqpModel)
+    assert.equal(vhostDirectory.otherGroupOf('shop'), 'b')
     await cluster.stop('b')
-    await hostDirectory.delete('shop')
+    await vhostDirectory.delete('shop')
     await cluster.start('b')
     await cluster.settled()
-    assert.equal(hostDirectory.has('shop'), false)
+    assert.equal(vhostDirectory.has('shop'), false)
   })
 
   it('take clients only from a broker [sweep]', async (t) => {

@@ -58,11 +58,11 @@ describe('definitions', () => {
       writeWhole(disk.openSync('/definitions.json', 'create'), DEFINITIONS)
     const first = await group.startAll()
     await eventually(() => first.log.some((line) => line.includes('definitions imported')))
-    assert.ok(await first.broker?.feature(amqpModel).hosts.delete('shop'))
+    assert.ok(await first.broker?.feature(amqpModel).vhosts.delete('shop'))
     await new Promise((resolve) => first.broker?.queues.whenStored(resolve, true))
     await group.crashLeader()
     await eventually(() => group.leader?.broker?.queues.isServing === true)
-    assert.equal(group.leader?.broker?.feature(amqpModel).hosts.find('shop'), undefined)
+    assert.equal(group.leader?.broker?.feature(amqpModel).vhosts.find('shop'), undefined)
   })
 
   it('survive an export and an import as UTF-16', async (t) => {

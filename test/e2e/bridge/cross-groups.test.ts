@@ -20,7 +20,7 @@ describe('bindings and filters in a catalogue', () => {
     await cluster
       .broker('keeper')
       .feature(amqpModel)
-      .hostDirectory.put('/', () => ({}), 'home')
+      .vhostDirectory.put('/', () => ({}), 'home')
     await cluster.cli.json('topic', 'create', 'orders', '--broker', 'far', '--queues', '1')
     await cluster.stop('keeper')
     const urlOf = (protocol: string): string =>

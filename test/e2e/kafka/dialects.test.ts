@@ -12,7 +12,7 @@ import { javaHashCode } from '#ternmq/protocol/bytes/java-hash.ts'
 import { jumpHash } from '#ternmq/protocol/bytes/jump-hash.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
-import { offeredTools } from '#ternmq/server/offers.ts'
+import { loadModuleTools } from '#ternmq/server/offers.ts'
 import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { until } from '../../harness/eventually.ts'
 import { GROUP, kafkaUser, STACK_TRACE, TOPIC } from '../../harness/kafka-user.ts'
@@ -35,7 +35,7 @@ async function setUp(t: TestContext) {
   await cli.json('offset', 'reset', GROUP, TOPIC, '--to', 'earliest')
   const call = (words: string, options: Record<string, unknown>) =>
     callVerb(callOf(offerNamed(words) ?? assert.fail(), options), {
-      ...{ client, user: undefined, clock: cli.clock, dialects: DIALECTS, modules: offeredTools },
+      ...{ client, user: undefined, clock: cli.clock, dialects: DIALECTS, modules: loadModuleTools },
       ...{ signal: cli.interruption.signal, reach: async () => undefined },
     })
   /** Checks that each message of a topic is in the partition that KafkaJS chooses. */

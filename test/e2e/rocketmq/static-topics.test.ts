@@ -7,7 +7,11 @@ import {
 } from '#ternmq/modules/rocketmq/model/bodies/query-assignment.ts'
 import { decodeLockedQueues, encodeLockBatch } from '#ternmq/protocol/body/lock-batch.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { decodeMappedTopic, encodeQueueMapping, lastSegment } from '#ternmq/protocol/model/queue-mapping.ts'
+import {
+  decodeMappedTopic,
+  encodeQueueMapping,
+  lastMappingItem,
+} from '#ternmq/protocol/model/queue-mapping.ts'
 import { until } from '../../harness/eventually.ts'
 import { RaftGroup } from '../../harness/raft-group.ts'
 import { queueOf, StaticCluster, topic } from '../static-cluster.ts'
@@ -272,7 +276,7 @@ describe('a static topic', { concurrency: 3 }, () => {
       (await cluster.ask('broker-a', RequestCode.GET_TOPIC_CONFIG, { lo: 'true' })).body,
     )
     assert.ok(mapping)
-    const old = lastSegment(mapping.hostedQueues.get(0) ?? [])
+    const old = lastMappingItem(mapping.hostedQueues.get(0) ?? [])
     const hostedQueues = new Map([[0, [old, { ...old, gen: 1, bname: 'broker-b', logicOffset: -1 }]]])
     const body = encodeQueueMapping({ ...mapping, bname: 'broker-b', epoch: mapping.epoch + 1, hostedQueues })
     const fields = { readQueueNums: '1', writeQueueNums: '1', perm: '6' }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Channel, type ChannelModel, connect, type Message } from 'amqplib'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { idOf } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
 import { eventually, until } from '../../harness/eventually.ts'
@@ -64,7 +64,7 @@ export class AmqpLoad implements QueueLoad {
     const { members, restMs = REST_MS } = this.#group
     for (const session of [this.#publish, this.#consume, this.#move].flatMap((each) => [each, each]))
       loops.add(restMs, () =>
-        this.#at(members[below(this.#random, members.length)] as Member, session).catch(this.#lost),
+        this.#at(members[randomBelow(this.#random, members.length)] as Member, session).catch(this.#lost),
       )
   }
 
@@ -111,7 +111,7 @@ export class AmqpLoad implements QueueLoad {
     const channel = await connection.createConfirmChannel()
     const number = this.ledger.tick()
     while (await this.#rest()) {
-      for (let left = 1 + below(this.#random, BURST); left > 0; left--) {
+      for (let left = 1 + randomBelow(this.#random, BURST); left > 0; left--) {
         const sent = this.ledger.add(number, left % 2 === 0 ? 'shared' : 'plain')
         const { priority, routingKey, text } = sent
         const body = Buffer.from(text.padEnd(routingKey === 'plain' ? 2000 : 100))
@@ -131,7 +131,7 @@ export class AmqpLoad implements QueueLoad {
   readonly #move: Session = (connection) =>
     this.#receive(connection, 'work', async (channel, messages, reading) => {
       await transact(channel, 'select')
-      const acked = messages.filter(() => below(this.#random, 5) > 0)
+      const acked = messages.filter(() => randomBelow(this.#random, 5) > 0)
       for (const message of messages) if (!acked.includes(message)) channel.reject(message, false)
       for (const message of acked) {
         channel.ack(message)
@@ -187,7 +187,7 @@ export class AmqpLoad implements QueueLoad {
 
   /** @returns whether to continue */
   async #rest(): Promise<boolean> {
-    await pause(below(this.#random, 2 * (this.#group.restMs ?? REST_MS)))
+    await pause(randomBelow(this.#random, 2 * (this.#group.restMs ?? REST_MS)))
     return !this.#isStopped
   }
 

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { Group, Member } from './group.ts'
 import { HUB, type Machine, type Network } from './network.ts'
@@ -65,7 +65,7 @@ export async function killed({ group, random }: Scene): Promise<void> {
   const { site } = group.leader
   await site.broker.kill()
   // otherwise it returns during the election
-  if (below(random, 4) > 0) await group.untilReplaced()
+  if (randomBelow(random, 4) > 0) await group.untilReplaced()
   await site.start()
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { connect, type IClientOptions, type IPublishPacket, type MqttClient } from 'mqtt'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { eventually } from '../../harness/eventually.ts'
 import type { TestEnd } from '../../harness/test-end.ts'
@@ -114,7 +114,7 @@ export class MqttLoad implements QueueLoad {
         isReady = false
       })
     loops.add(REST_MS, async () => {
-      for (let left = below(this.#random, BURST); left > 0 && isReady && openCount < BURST; left--) {
+      for (let left = randomBelow(this.#random, BURST); left > 0 && isReady && openCount < BURST; left--) {
         const sent = this.#ledger.add(device)
         openCount++
         this.#unansweredCount++
@@ -157,7 +157,7 @@ export class MqttLoad implements QueueLoad {
     client.on('connect', () => {
       will.isConfirmed = true
     })
-    await pause(below(this.#random, 1000))
+    await pause(randomBelow(this.#random, 1000))
     this.#clients.delete(client.end(true))
   }
 
@@ -175,7 +175,7 @@ export class MqttLoad implements QueueLoad {
   /** Begins at any member, and tries them in turn. */
   #connect(options: IClientOptions): MqttClient {
     const servers = this.#group.members.map(({ machine }) => ({ host: machine.host, port: MQTT_PORT }))
-    servers.push(...servers.splice(0, below(this.#random, servers.length)))
+    servers.push(...servers.splice(0, randomBelow(this.#random, servers.length)))
     const client = connect({
       servers,
       protocol: 'mqtt',

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { TestEnd } from '../../harness/test-end.ts'
 import { pathOf } from '../tool.ts'
@@ -87,7 +87,7 @@ export class Network {
       const timer = setInterval(() => {
         for (const to of receivers)
           batch.stdin.write(
-            `${lineTo(from, to, below(how.random, 100) < how.percent ? NOWHERE : hardwareAddressOf(to))}\n`,
+            `${lineTo(from, to, randomBelow(how.random, 100) < how.percent ? NOWHERE : hardwareAddressOf(to))}\n`,
           )
       }, LOSS_SLICE_MS)
       this.#losses.push(() => {

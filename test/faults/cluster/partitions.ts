@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { eventually } from '../../harness/eventually.ts'
@@ -54,7 +54,7 @@ const FAULTS: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
   },
   async flapping({ network, places, random }) {
     for (let left = 16; left > 0; left--) {
-      const at = below(random, 3)
+      const at = randomBelow(random, 3)
       const [one, others] = [places.slice(at, at + 1), places.filter((_, index) => index !== at)]
       const cuts = [
         () => network.cut(one, others),
@@ -63,8 +63,8 @@ const FAULTS: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
         () => network.cut(one, others.slice(1)),
       ]
       network.repair()
-      cuts[below(random, cuts.length + 2)]?.()
-      await pause(1000 + below(random, 6000))
+      cuts[randomBelow(random, cuts.length + 2)]?.()
+      await pause(1000 + randomBelow(random, 6000))
     }
   },
   async loss({ load, network, places: [first, ...others], random }) {

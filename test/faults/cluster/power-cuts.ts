@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { eventually } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
@@ -42,7 +42,7 @@ export async function powerCuts(lab: Lab, plan: Plan): Promise<void> {
     return { list, names }
   })
   for (const names of CUTS) {
-    await pause(5000 + below(random, 10_000))
+    await pause(5000 + randomBelow(random, 10_000))
     const beganMs = performance.now()
     const victims = names.map((name) => machines.find(name))
     await cutAndBoot(lab, victims)

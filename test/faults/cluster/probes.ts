@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { AdminRequest } from '#ternmq/client/index.ts'
 import { decodeLockedQueues, encodeLockBatch } from '#ternmq/protocol/body/lock-batch.ts'
@@ -78,8 +78,8 @@ export class Probes {
   }
 
   #read(): Probe {
-    const choice = below(this.#random, 3)
-    const key = String(below(this.#random, LOAD.queueCount))
+    const choice = randomBelow(this.#random, 3)
+    const key = String(randomBelow(this.#random, LOAD.queueCount))
     const offsetOf = ifSuccess(({ extFields }) => ({ value: Number(extFields.offset) }))
     if (choice === 0) {
       const request = { code: RequestCode.GET_MAX_OFFSET, extFields: { topic: LOAD.topic, queueId: key } }
@@ -105,7 +105,7 @@ export class Probes {
   }
 
   #write(): Probe {
-    const isCommit = this.#lastValues.offset < this.#queueEnd && below(this.#random, 3) > 0
+    const isCommit = this.#lastValues.offset < this.#queueEnd && randomBelow(this.#random, 3) > 0
     const value = ++this.#lastValues[isCommit ? 'offset' : 'topic']
     const write = { key: '0', kind: 'write', value } as const
     if (isCommit) {
@@ -136,7 +136,7 @@ export class Probes {
     }
     const body = encodeLockBatch(batch)
     const probe = { model: 'lock', key: String(period), value: client } as const
-    if (below(this.#random, 4) === 0)
+    if (randomBelow(this.#random, 4) === 0)
       return { ...probe, kind: 'unlock', request: { code: RequestCode.UNLOCK_BATCH_MQ, body } }
     return {
       ...probe,

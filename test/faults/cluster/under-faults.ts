@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { shuffled } from '../../crash/replication/faults.ts'
 import { until } from '../../harness/eventually.ts'
@@ -88,7 +88,7 @@ async function causeFaults(
   const due = shuffled(first, random)
   let faultCount = 0
   for (let fault = due.shift(); fault; fault = due.shift()) {
-    await pause(below(random, CALM_MS_MAX))
+    await pause(randomBelow(random, CALM_MS_MAX))
     await group.untilWhole()
     const { name } = group.leader
     print(

@@ -1,4 +1,4 @@
-import { FAILURE, REASONS } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
+import { FIRST_FAILURE_CODE, REASONS } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
 import type { TestConnect } from '#ternmq/modules/mqtt/gateway/test-kit/client-packets.ts'
 import { TestMqttClient, type TestPacket } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
 import { CLOSED, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
@@ -84,5 +84,5 @@ function leave(client: TestMqttClient): Promise<void> {
 }
 
 function isRefusal({ codes }: TestPacket): boolean {
-  return codes.some((code) => code >= FAILURE)
+  return codes.some((code) => code >= FIRST_FAILURE_CODE)
 }

@@ -1,5 +1,5 @@
 import { MqError } from '#ternmq/base/errors.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Timer } from '#ternmq/base/host.ts'
 import { Turn } from '#ternmq/base/turn.ts'
 import { reasonIfIgnored } from '#ternmq/protocol/frame/ignored-change.ts'
@@ -33,7 +33,7 @@ export class Caller extends Machine {
   /** Begins a step after each random pause, also while earlier steps still wait. */
   repeat(pauseMsMax: number, step: () => Promise<void>): void {
     this.#restart = () => {
-      this.#next = this.clock.after(below(this.host.random, pauseMsMax), () => {
+      this.#next = this.clock.after(randomBelow(this.host.random, pauseMsMax), () => {
         this.#restart()
         void step()
       })

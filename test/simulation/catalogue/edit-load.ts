@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { messageOf } from '#ternmq/base/errors.ts'
-import type { Draft } from '#ternmq/broker/tables/catalogue/section.ts'
-import type { Kind } from '#ternmq/protocol/catalogue/entry.ts'
+import type { CatalogueDraft } from '#ternmq/broker/tables/catalogue/section.ts'
+import type { EntryKind } from '#ternmq/protocol/catalogue/entry.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { brokerOf } from './joined-groups.ts'
 import { anyOf, note, type Stage } from './stage.ts'
 
-const LISTS: Kind<{ text: string }> = { name: 'list', read: (fields) => ({ text: fields.text('text') }) }
+const LISTS: EntryKind<{ text: string }> = { name: 'list', read: (fields) => ({ text: fields.text('text') }) }
 
 /**
  * I49: leaders read one entry, or append a unique word to it. The last value shows the order of all writes, so the check
@@ -46,7 +46,7 @@ export class EditLoad {
 
   async #edit({ address, process, system }: ServerMachine, word: string): Promise<void> {
     const before = this.#known
-    const append = (draft: Draft): string => {
+    const append = (draft: CatalogueDraft): string => {
       const text = (draft.get(LISTS, '')?.text ?? '') + word
       if (word !== '') draft.set(LISTS, '', { text })
       return text

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { draw } from '../draw.ts'
 import type { Crash, World } from '../machine/machine.ts'
@@ -73,7 +73,7 @@ export class GroupFaults {
     const { log, random, site } = this.#stage
     const group = anyOf(random, [site.keeper, undefined]) ?? anyOf(random, site.groups)
     const member = anyOf(random, [leadingOf(group), undefined]) ?? anyOf(random, group.machines)
-    const machine = below(random, 8) === 0 ? site.namesrv : member
+    const machine = randomBelow(random, 8) === 0 ? site.namesrv : member
     const fault = draw(random, groupFaults)
     log.info({ group: group.name, machine: machine.address }, 'TARGET')
     this.#begin(fault, group, machine)
@@ -92,7 +92,7 @@ export class GroupFaults {
       if (machine.disk.hasCrashed) this.#crash(machine)
       if (this.#slowed.has(machine.disk)) continue
       this.#slowed.add(machine.disk)
-      slowSyncs(machine.disk, clock, () => below(random, 20))
+      slowSyncs(machine.disk, clock, () => randomBelow(random, 20))
     }
   }
 

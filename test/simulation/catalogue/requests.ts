@@ -1,7 +1,7 @@
 import { SET_KEEPER } from '#ternmq/protocol/catalogue/adoption.ts'
 import type { CommandParts } from '#ternmq/protocol/frame/remoting-command.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { type ChangeScope, SCOPE } from '#ternmq/protocol/model/change-scope.ts'
+import { type ChangeScope, SCOPE_FIELD } from '#ternmq/protocol/model/change-scope.ts'
 import { creationOf } from '../raft/administering.ts'
 
 export type Command = Omit<CommandParts, 'opaque'>
@@ -11,11 +11,14 @@ export const PASSWORD = 'first-secret'
 export function putTopic(topic: string, scope: ChangeScope, queueCount = 1): Command {
   const { code, extFields } = creationOf(topic)
   const count = String(queueCount)
-  return { code, extFields: { ...extFields, readQueueNums: count, writeQueueNums: count, [SCOPE]: scope } }
+  return {
+    code,
+    extFields: { ...extFields, readQueueNums: count, writeQueueNums: count, [SCOPE_FIELD]: scope },
+  }
 }
 
 export function deleteTopic(topic: string): Command {
-  return { code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic, [SCOPE]: 'cluster' } }
+  return { code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic, [SCOPE_FIELD]: 'cluster' } }
 }
 
 export function send(topic: string, body: string): Command {

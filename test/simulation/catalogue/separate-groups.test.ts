@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { Metadata } from '#ternmq/modules/kafka/gateway/topics/metadata.ts'
-import { FAILURE } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
+import { FIRST_FAILURE_CODE } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { send } from './requests.ts'
 import { type Subscriber, TestSite } from './test-site.ts'
@@ -22,7 +22,7 @@ async function started() {
 }
 
 function isRefused({ packets }: Subscriber): boolean {
-  return packets.find(({ type }) => type === 'suback')?.codes[0] === FAILURE
+  return packets.find(({ type }) => type === 'suback')?.codes[0] === FIRST_FAILURE_CODE
 }
 
 describe('groups without a catalogue', () => {

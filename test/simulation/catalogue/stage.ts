@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { World } from '../machine/machine.ts'
 import type { Notes } from '../schedule-kind.ts'
@@ -13,7 +13,7 @@ export interface Stage extends Notes {
 }
 
 export function anyOf<Item>(random: Random, items: readonly Item[]): Item {
-  return items[below(random, items.length)] as Item
+  return items[randomBelow(random, items.length)] as Item
 }
 
 export function note({ tally, trail }: Notes, event: string): void {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { shareOf, TOPICS } from '#ternmq/protocol/catalogue/topics.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
@@ -58,12 +58,12 @@ export class TopicLoad {
   async change(): Promise<void> {
     const { random, site } = this.#stage
     const ledger = anyOf(random, this.#ledgers)
-    if (ledger.name !== KEPT && below(random, 3) === 0) await this.#delete(ledger)
-    if (below(random, 4) === 0) return
+    if (ledger.name !== KEPT && randomBelow(random, 3) === 0) await this.#delete(ledger)
+    if (randomBelow(random, 4) === 0) return
     const command = putTopic(
       ledger.name,
       anyOf(random, ['spread', 'cluster', 'broker'] as const),
-      1 + below(random, 3),
+      1 + randomBelow(random, 3),
     )
     if (await this.admin.succeeds(anyOf(random, site.machines), command)) note(this.#stage, 'topic changed')
   }

@@ -1,4 +1,4 @@
-import { fraction } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomFraction } from '#ternmq/base/host/simulated/random-range.ts'
 import type { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { Machine, type World } from '../machine/machine.ts'
@@ -72,6 +72,6 @@ export class ClientMachine extends Machine {
 
   /** True with this probability (0 to 1). */
   happens(chance: number): boolean {
-    return fraction(this.random) < chance
+    return randomFraction(this.random) < chance
   }
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Endpoint, Logger } from '#ternmq/base/host.ts'
@@ -138,7 +138,7 @@ export class ClusterSchedule {
     }
     this.#log = { ...log, warn }
     this.#random = new SeededRandom(`cluster ${seed}`)
-    this.#isSync = below(this.#random, 2) === 0
+    this.#isSync = randomBelow(this.#random, 2) === 0
     this.#network = new SimulatedNetwork(this.#clock, this.#random.fork('network'))
     const world: World = {
       clock: this.#clock,
@@ -153,7 +153,7 @@ export class ClusterSchedule {
       flags,
       capacityBytes: CAPACITY_BYTES,
     })
-    const hasSlave = below(this.#random.fork('slave'), 4) === 0
+    const hasSlave = randomBelow(this.#random.fork('slave'), 4) === 0
     this.#brokerAt = (address, more) => {
       const isMaster = (): boolean => this.#broker.address === address
       const flushDiskType = this.#isSync ? 'SYNC_FLUSH' : 'ASYNC_FLUSH'
@@ -208,9 +208,9 @@ export class ClusterSchedule {
     this.#slave?.start()
     await this.#until(() => this.#broker.system !== undefined, 'the broker is ready')
     for (const client of this.#clients) client.start()
-    const steps = 4 + below(this.#random, 6)
+    const steps = 4 + randomBelow(this.#random, 6)
     for (let step = 0; step < steps; step++) await this.#step()
-    if (below(this.#random, 2) === 0) await this.#takeOverLate()
+    if (randomBelow(this.#random, 2) === 0) await this.#takeOverLate()
     await this.#finish()
   }
 
@@ -219,10 +219,10 @@ export class ClusterSchedule {
     this.#notes.trail.note(event)
     if (this.#slave && event === 'damagedFile')
       for (const each of [this.#broker, this.#slave]) this.#damage.remember(each)
-    await this.#advance(below(this.#random, 2000))
+    await this.#advance(randomBelow(this.#random, 2000))
     this.#begin(event)
-    await this.#advance(200 + below(this.#random, 4000))
-    if (below(this.#random, 3) > 0) this.#endFaults()
+    await this.#advance(200 + randomBelow(this.#random, 4000))
+    if (randomBelow(this.#random, 3) > 0) this.#endFaults()
   }
 
   /** Advances the time, restarts crashed machines and checks offsets. */
@@ -232,7 +232,8 @@ export class ClusterSchedule {
       await this.#clock.advance(Math.min(100, endMs - this.#clock.monoMs()))
       this.#notes.trail.count(this.#broker.disk.opCount)
       if (this.#slave?.disk.hasCrashed) this.#slave.crash('kill')
-      if (this.#broker.disk.hasCrashed) this.#crash(below(this.#random, 2) === 0 ? 'kill' : this.#powerLoss())
+      if (this.#broker.disk.hasCrashed)
+        this.#crash(randomBelow(this.#random, 2) === 0 ? 'kill' : this.#powerLoss())
       this.#rebuildSlave()
       this.#promoteSlave()
       this.#stage.histories.watchBroker(this.#stage.isCalm)
@@ -283,16 +284,16 @@ export class ClusterSchedule {
    */
   #powerLoss(): 'kill' | 'lost' | 'torn' {
     if (!this.#isSync) return 'kill'
-    return below(this.#random, 2) === 0 ? 'lost' : 'torn'
+    return randomBelow(this.#random, 2) === 0 ? 'lost' : 'torn'
   }
 
   /**
    * Backward jumps are short, as delayed messages wait longer by this time after the next start.
    */
   #jumpMs(): number {
-    return below(this.#random, 2) === 0
-      ? -below(this.#random, BACK_MS_MAX)
-      : below(this.#random, 49) * HOUR_MS
+    return randomBelow(this.#random, 2) === 0
+      ? -randomBelow(this.#random, BACK_MS_MAX)
+      : randomBelow(this.#random, 49) * HOUR_MS
   }
 
   #begin(event: Event): void {
@@ -300,7 +301,7 @@ export class ClusterSchedule {
     const isUp = this.#broker.system !== undefined
     tally.add(`${event} ${isUp ? 'of a running broker' : 'of a stopped broker'}`)
     this.#log.info({ event, isUp }, 'EVENT')
-    const client = this.#clients[below(this.#random, this.#clients.length)] as ClientMachine
+    const client = this.#clients[randomBelow(this.#random, this.#clients.length)] as ClientMachine
     const { disk } = this.#broker
     switch (event) {
       case 'none':
@@ -312,7 +313,7 @@ export class ClusterSchedule {
         this.#crash(this.#powerLoss())
         break
       case 'crashSoon':
-        disk.crashAt(disk.opCount + below(this.#random, 60), below(this.#random, 3) / 2)
+        disk.crashAt(disk.opCount + randomBelow(this.#random, 60), randomBelow(this.#random, 3) / 2)
         break
       case 'restart':
         if (isUp) this.#restart(this.#broker)
@@ -324,7 +325,7 @@ export class ClusterSchedule {
         break
       }
       case 'failedSync': {
-        let left = 1 + below(this.#random, 2)
+        let left = 1 + randomBelow(this.#random, 2)
         this.#ends.push(
           disk.fail((op) => {
             return op.kind === 'datasync' && op.path.includes('/commitlog/') && left-- > 0
@@ -371,8 +372,8 @@ export class ClusterSchedule {
 
   #damagePair(event: PairEvent, slave: ServerMachine): boolean {
     if (event === 'decayedLogs') return this.#damage.decay([this.#broker, slave], LOG_FOLDER)
-    const machine = below(this.#random, 2) === 0 ? this.#broker : slave
-    return this.#damage.strike(machine, below(this.#random, 2) === 0 ? LOG_FOLDER : undefined)
+    const machine = randomBelow(this.#random, 2) === 0 ? this.#broker : slave
+    return this.#damage.strike(machine, randomBelow(this.#random, 2) === 0 ? LOG_FOLDER : undefined)
   }
 
   /** Interrupts the path from the broker to an address, or both directions. */
@@ -404,7 +405,7 @@ export class ClusterSchedule {
     next.clock.setAhead(old.clock.aheadMs)
     this.#slave = this.#brokerAt(NEW_SLAVE, { ...pairFlags, ...slaveFlags })
     this.#slave.start()
-    if (next.system && below(this.#random, 2) === 0) this.#restart(next)
+    if (next.system && randomBelow(this.#random, 2) === 0) this.#restart(next)
     else next.crash('kill')
   }
 
@@ -417,14 +418,14 @@ export class ClusterSchedule {
     if (!this.#slave || this.#hasChanged || !this.#damage.isRepaired) return
     this.#endFaults()
     this.#cut(this.#slave.address, 'both')
-    await this.#advance(3000 + below(this.#random, 3000))
+    await this.#advance(3000 + randomBelow(this.#random, 3000))
     this.#notes.tally.add('late takeover')
     this.#takeOver(true)
     await this.#advance(ROUTES_MS)
   }
 
   #fillDisk(): void {
-    const free = fillDisk(this.#broker, below(this.#random, 20))
+    const free = fillDisk(this.#broker, randomBelow(this.#random, 20))
     this.#stage.isDiskFull = true
     this.#ends.push(() => {
       this.#stage.isDiskFull = false
@@ -525,7 +526,7 @@ export class ClusterSchedule {
     await this.#advance(ARRIVAL_MS)
     const { broker } = this.#broker.system ?? {}
     assert.deepEqual(broker && clientLeftovers(broker), [], 'I13: data of closed clients remains')
-    const client = this.#clients[below(this.#random, this.#clients.length)] as ClientMachine
+    const client = this.#clients[randomBelow(this.#random, this.#clients.length)] as ClientMachine
     const flood = new Flood(client.host.net, this.#endpoint)
     await this.#advance(ARRIVAL_MS)
     assert.equal(flood.openCount, CONNECTIONS_MAX, 'I13: number of connections from one address')
@@ -537,8 +538,8 @@ export class ClusterSchedule {
    * again.
    */
   async #untilLocksRunOut(): Promise<void> {
-    if (below(this.#random, 12) > 0) return
-    await this.#advance(LOCK_MS - CALM_MS + below(this.#random, 2 * CALM_MS))
+    if (randomBelow(this.#random, 12) > 0) return
+    await this.#advance(LOCK_MS - CALM_MS + randomBelow(this.#random, 2 * CALM_MS))
     this.#stage.isOperating = true
     await this.#advance(CALM_MS)
     this.#stage.isOperating = false

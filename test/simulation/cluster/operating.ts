@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { type Client, ClientError } from '#ternmq/client/index.ts'
 import { decodeLockedQueues, encodeLockBatch } from '#ternmq/protocol/body/lock-batch.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -29,7 +29,7 @@ interface RequestContext {
 export function operating(stage: Stage, broker: () => string, pauseMsMax = 2000) {
   return async (client: Client, machine: ClientMachine): Promise<void> => {
     while (!machine.isStopped) {
-      await machine.pause(below(machine.random, pauseMsMax))
+      await machine.pause(randomBelow(machine.random, pauseMsMax))
       if (!stage.isSending && !stage.isOperating) continue
       const request = draw(machine.random, requests)
       const context = { client, machine, broker: broker() }
@@ -46,7 +46,7 @@ async function askTopic(
   { broker, client, machine }: RequestContext,
   request: 'put' | 'delete' | 'read',
 ): Promise<void> {
-  const topic = TOPICS[below(machine.random, TOPICS.length)] ?? TOPICS[0]
+  const topic = TOPICS[randomBelow(machine.random, TOPICS.length)] ?? TOPICS[0]
   // a unique number, and others derived from it, so that a mixture of two settings is detected
   const number = stage.histories.nextNumber()
   const settings = { topicSysFlag: number, readQueueNums: 1 + (number % 3), writeQueueNums: 1 + (number % 2) }

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Clock, Logger } from '#ternmq/base/host.ts'
 import {
   type Client,
@@ -55,11 +55,11 @@ export function producing(stage: Stage) {
       }
       const kind =
         (['send', 'send', 'send', 'batch', 'oneway', 'delay', 'ordered'] as const)[
-          below(machine.random, 7)
+          randomBelow(machine.random, 7)
         ] ?? 'send'
       const sending = sendOne(stage, machine, { producer, kind })
       if (kind === 'ordered' || machine.happens(0.5)) await sending
-      await machine.pause(below(machine.random, 400))
+      await machine.pause(randomBelow(machine.random, 400))
     }
   }
 }
@@ -72,7 +72,7 @@ async function sendOne(
   const { isCalm } = stage
   const count = kind === 'batch' ? 3 : 1
   const isPoison = kind === 'send' && machine.happens(0.05)
-  const delayMs = kind === 'delay' ? ([1000, 2000, 3500][below(machine.random, 3)] ?? 0) : 0
+  const delayMs = kind === 'delay' ? ([1000, 2000, 3500][randomBelow(machine.random, 3)] ?? 0) : 0
   const topic = kind === 'ordered' ? 'Order' : 'Plain'
   const sent = Array.from({ length: count }, () =>
     stage.ledger.send(
@@ -83,7 +83,7 @@ async function sendOne(
   const messages = sent.map(
     ({ id }): Message => ({
       topic,
-      body: stage.ledger.bodyOf(id, below(machine.random, 600)),
+      body: stage.ledger.bodyOf(id, randomBelow(machine.random, 600)),
       keys: id,
       // 1 s is level 1, 2 s is level 3
       ...(delayMs === 3500 ? { delayMs } : delayMs > 0 && { delayLevel: delayMs === 1000 ? 1 : 3 }),
@@ -168,7 +168,7 @@ export function transacting(stage: Stage) {
       })
       // the local transaction was not executed
       if (sent.outcome !== 'ok') sent.decision ??= 'rollback'
-      await machine.pause(below(machine.random, 1500))
+      await machine.pause(randomBelow(machine.random, 1500))
     }
   }
 }
@@ -237,7 +237,7 @@ async function handle(
   stage.tally.add(`${group} received ${sent.kind}`)
   stage.trail.note(`${group} ${sent.id} ${message.reconsumeTimes}`)
   stage.log.info({ group, id: sent.id, reconsumeTimes: message.reconsumeTimes }, 'DELIVERED')
-  if (machine.happens(0.3)) await machine.pause(below(machine.random, 300))
+  if (machine.happens(0.3)) await machine.pause(randomBelow(machine.random, 300))
   const fails = message.reconsumeTimes < RETRIES_MAX - 1 && machine.happens(0.08)
   if (sent.isPoison || fails) stage.ledger.fail(group, sent)
   if (sent.isPoison) throw new Error('the handler of this message always fails')

@@ -78,7 +78,7 @@ function* keptLines(
   bytes: Buffer,
 ): Generator<string> {
   for (const record of recordsIn(bytes))
-    if (store.keeper?.fateOf(queue, record) !== 'dropped')
+    if (store.retentionRules?.transactionOutcomeOf(queue, record) !== 'dropped')
       yield `${queue.topic}/${queue.queueId} ${offset} with CRC ${crc32Of(bytes)}`
 }
 

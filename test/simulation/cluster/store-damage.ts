@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { basename } from 'node:path'
 import { PAGE_BYTES } from '#ternmq/base/host/simulated/page-image.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Disk } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { checksummedEnd } from '#ternmq/store/checksums/saved-checksums.ts'
@@ -124,7 +124,7 @@ export class StoreDamage {
     const { disk, process, system } = machine
     const store = system?.broker?.store
     if (!store || process.isDead || (folder !== LOG_FOLDER && this.#hit.has(machine))) return undefined
-    const anyOf = <Item>(items: readonly Item[]): Item | undefined => items[below(random, items.length)]
+    const anyOf = <Item>(items: readonly Item[]): Item | undefined => items[randomBelow(random, items.length)]
     const paths = pathsIn(disk).filter(
       (path) =>
         (folder === LOG_FOLDER ? isLogFile(path) : path.startsWith(folder ?? '')) &&

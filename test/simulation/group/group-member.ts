@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { readLog } from '#ternmq/replication/stream/record-mark.ts'
-import type { CopyRule } from '#ternmq/store/append/durability.ts'
+import type { ReplicationPolicy } from '#ternmq/store/append/durability.ts'
 import type { StoreSettings } from '#ternmq/store/store-settings.ts'
 import { TestStore } from '#ternmq/store/test-kit/test-store.ts'
 import { type Crash, Machine, type World } from '../machine/machine.ts'
@@ -12,7 +12,7 @@ const RESTART_MS = 1000
 /** The protocol by which a member replicates, on top of its store. */
 export interface Replication {
   /** Decides when messages are confirmed. */
-  readonly rule: CopyRule
+  readonly rule: ReplicationPolicy
   /** Whether this member accepts messages from producers. */
   readonly isLeader: boolean
   /** Called when the store is open. */

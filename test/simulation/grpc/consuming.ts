@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { ClientType, Code, type Message } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
 import { timeOf } from '#ternmq/modules/rocketmq/grpc/codec/times.ts'
 import { parseReceiptHandle } from '#ternmq/modules/rocketmq/grpc/receive/receipt-handle.ts'
@@ -64,7 +64,7 @@ export class Consumer {
     const askedMs = clock.monoMs()
     const { code, how, responses } = await this.#link.call('ReceiveMessage', {
       ...{ group: this.#names.group, messageQueue: { topic: this.#names.topic } },
-      ...{ batchSize: 1 + below(this.#machine.random, 8), longPollingTimeout: timeOf(POLLING_MS) },
+      ...{ batchSize: 1 + randomBelow(this.#machine.random, 8), longPollingTimeout: timeOf(POLLING_MS) },
       ...(this.#group === 'popped' ? { invisibleDuration: timeOf(INVISIBLE_MS) } : { autoRenew: true }),
       attemptId: this.#attemptId,
     })

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Host } from '#ternmq/base/host.ts'
 import { type Codec, type Draft, decode, encodeFramed } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
 import { Code, type Settings } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
@@ -51,7 +51,7 @@ export class GrpcLink {
   constructor(stage: LinkStage, host: Host) {
     this.#stage = stage
     this.#host = host
-    this.clientId = `client-${below(host.random, 1e9)}`
+    this.clientId = `client-${randomBelow(host.random, 1e9)}`
   }
 
   async call<Name extends MethodName>(name: Name, request: Draft<RequestOf<Name>>): Promise<Result<Name>> {
@@ -104,7 +104,8 @@ export class GrpcLink {
     const channel = this.#channel
     if (!channel?.isUsable) return 'unprocessed'
     const staysOpen = name === 'Telemetry'
-    const limitMs = !this.#stage.isCalm && below(random, 40) === 0 ? below(random, 10) : CALL_MS_MAX
+    const limitMs =
+      !this.#stage.isCalm && randomBelow(random, 40) === 0 ? randomBelow(random, 10) : CALL_MS_MAX
     return new Promise((resolve) => {
       const timer = staysOpen ? undefined : clock.after(limitMs, () => cancel())
       const cancel = channel.open({
@@ -127,7 +128,7 @@ export class GrpcLink {
   async #connect(): Promise<void> {
     const { net, random } = this.#host
     const hosts = this.#stage.hosts()
-    const to = { host: hosts[below(random, hosts.length)] ?? '', port: GRPC_PORT }
+    const to = { host: hosts[randomBelow(random, hosts.length)] ?? '', port: GRPC_PORT }
     const connection = await net
       .connect(to, CONNECT_MS_MAX)
       .catch(() => this.#stage.tally.add('not connected'))
@@ -137,7 +138,7 @@ export class GrpcLink {
     if (!connection) return
     this.#channel = new Channel(
       connection,
-      WINDOWS_BYTES[below(random, WINDOWS_BYTES.length)] ?? 0,
+      WINDOWS_BYTES[randomBelow(random, WINDOWS_BYTES.length)] ?? 0,
       this.#stage,
     )
     void this.#keepAlive(this.#channel)

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Draft } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
 import {
   ClientType,
@@ -50,7 +50,7 @@ export class Producer {
     await this.#link.start({ clientType: ClientType.PRODUCER, publishing }, (command) =>
       watch(stage, this.#check(command)),
     )
-    for (; ; await this.#link.pause(below(random, 1000)))
+    for (; ; await this.#link.pause(randomBelow(random, 1000)))
       if (stage.isSending) void watch(stage, this.#send(draw(random, sendKinds)))
   }
 
@@ -58,7 +58,7 @@ export class Producer {
     const { clock, isCalm, ledger, log, tally } = this.#stage
     const order = {
       ...{ kind, isCalm, topic: kind === 'ordered' ? 'Order' : 'Plain' },
-      delayMs: kind === 'delay' ? 500 + below(this.#machine.random, 3000) : 0,
+      delayMs: kind === 'delay' ? 500 + randomBelow(this.#machine.random, 3000) : 0,
       isPoison: kind === 'send' && this.#machine.happens(0.05),
     }
     const all = Array.from({ length: kind === 'batch' ? 3 : 1 }, () =>
@@ -80,10 +80,10 @@ export class Producer {
   #messageOf({ delayMs, id, isPoison, kind, topic }: Sent): Draft<Message> {
     const { brokerMs, ledger } = this.#stage
     const { random } = this.#machine
-    const bytes = !isPoison && this.#machine.happens(0.01) ? LARGE_BYTES : below(random, 900)
+    const bytes = !isPoison && this.#machine.happens(0.01) ? LARGE_BYTES : randomBelow(random, 900)
     const systemProperties = {
       messageId: id,
-      ...(kind === 'ordered' && { messageGroup: `order-${below(random, 4)}` }),
+      ...(kind === 'ordered' && { messageGroup: `order-${randomBelow(random, 4)}` }),
       ...(kind === 'delay' && { deliveryTimestamp: timeOf(brokerMs() + delayMs + 1) }),
       ...(kind === 'transaction' && { messageType: MessageType.TRANSACTION }),
     }

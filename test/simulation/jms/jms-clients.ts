@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { IN_TRANSACTION } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { draw } from '../draw.ts'
@@ -40,11 +40,11 @@ abstract class JmsProcess {
   /** The large messages are consumed, and leave log files that are worth sorting. */
   protected addTo(unit: Unit, route: Route): Sent {
     const [{ clock, random }, { isCalm, ledger, tally }] = [this.machine, this.stage]
-    const delayMs = this.machine.happens(0.1) ? 1 + below(random, DELAY_MS_MAX) : 0
+    const delayMs = this.machine.happens(0.1) ? 1 + randomBelow(random, DELAY_MS_MAX) : 0
     if (delayMs > 0) tally.add('delayed send')
     return ledger.add(unit, {
       ...{ producer: this.name, route, delayMs, color: draw(random, { red: 1, blue: 1 }) },
-      bytes: below(random, route === 'work' ? 12_000 : 100),
+      bytes: randomBelow(random, route === 'work' ? 12_000 : 100),
       ...(isCalm && delayMs > 0 && { dueMs: clock.nowMs() + delayMs }),
     })
   }
@@ -60,7 +60,7 @@ abstract class JmsProcess {
 
   /** Faults at random times seldom hit the write of a request. */
   protected aimCrash(chance: number): void {
-    if (this.machine.happens(chance)) this.stage.crashLeader((1 + below(this.machine.random, 4)) / 4)
+    if (this.machine.happens(chance)) this.stage.crashLeader((1 + randomBelow(this.machine.random, 4)) / 4)
   }
 
   /** A missing resource can be a slave, and then the master has the messages. */
@@ -82,10 +82,10 @@ class Sending extends JmsProcess {
   protected async work(link: OpenWireLink): Promise<void> {
     const [machine, stage, unanswered] = [this.machine, this.stage, this.#unanswered]
     stage.tally.add('repeated send', unanswered.length)
-    for (; ; await link.arrivals(below(machine.random, 1200))) {
+    for (; ; await link.arrivals(randomBelow(machine.random, 1200))) {
       if (stage.isSending && unanswered.length === 0) this.#addSome()
       for (const sent of unanswered.flatMap(({ sends }) => sends)) link.send(sent, { needsResponse: true })
-      if (!stays(machine, stage)) return machine.pause(below(machine.random, 10))
+      if (!stays(machine, stage)) return machine.pause(randomBelow(machine.random, 10))
       for (let unit = unanswered[0]; unit; unit = unanswered[0]) {
         await this.settle(link, unit, 'send')
         unanswered.shift()
@@ -95,7 +95,7 @@ class Sending extends JmsProcess {
 
   #addSome(): void {
     const { random } = this.machine
-    for (let left = 1 + below(random, 3); left > 0; left--) {
+    for (let left = 1 + randomBelow(random, 3); left > 0; left--) {
       const unit = this.stage.ledger.begin('unknown')
       this.addTo(unit, draw(random, ROUTE_WEIGHTS))
       this.#unanswered.push(unit)
@@ -116,7 +116,7 @@ class Transacting extends JmsProcess {
       for (const sent of [...sends, ...sends.slice(-1)]) link.send(sent, IN_TRANSACTION)
       this.stage.tally.add('replayed transaction')
     }
-    for (; stays(this.machine, this.stage); await link.arrivals(below(this.machine.random, 700)))
+    for (; stays(this.machine, this.stage); await link.arrivals(randomBelow(this.machine.random, 700)))
       if (this.#open || this.stage.isSending) await this.#continue(link)
   }
 
@@ -124,7 +124,7 @@ class Transacting extends JmsProcess {
     const { random } = this.machine
     if (!this.#open) link.client.transact('begin')
     const unit = this.#open ?? this.stage.ledger.begin('absent')
-    for (let left = 1 + below(random, 4); left > 0; left--)
+    for (let left = 1 + randomBelow(random, 4); left > 0; left--)
       link.send(this.addTo(unit, draw(random, ROUTE_WEIGHTS)), IN_TRANSACTION)
     this.#open = this.machine.happens(0.4) ? unit : undefined
     if (!this.#open) await this.endTransaction(link, unit)
@@ -151,7 +151,7 @@ class Forwarding extends JmsProcess {
     const check = ledger.reading(this.#place, this.#source)
     const held: Message[] = []
     await link.consume(this.#source, Number(draw(machine.random, { 8: 1, 50: 2 })))
-    for (; stays(machine, this.stage); await machine.pause(below(machine.random, 1200))) {
+    for (; stays(machine, this.stage); await machine.pause(randomBelow(machine.random, 1200))) {
       for (const message of await link.arrivals(held.length === 0 ? 1000 : 0)) {
         const [text, isRedelivered] = [textOf(message), Boolean(message.redeliveries)]
         log.debug({ place: this.#place, text, isRedelivered }, 'received')

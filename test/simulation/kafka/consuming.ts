@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { Fetch, type PartitionResponse } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
 import { fetchedBatches, fetchedRecords, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import { committedRecords } from '#ternmq/modules/kafka/test-kit/test-transactions.ts'
 import type { Content, Read } from './kafka-ledger.ts'
@@ -25,7 +25,7 @@ export class Reader {
   /** A partition begins above 0 if a power loss has taken its first records. */
   async seekToEarliest(): Promise<void> {
     for (const list of await this.#link.partitionsByLeader(this.#topic)) {
-      const partitions = list.map((partition) => ({ partition, timestamp: Wanted.EARLIEST }))
+      const partitions = list.map((partition) => ({ partition, timestamp: SpecialTimestamp.EARLIEST }))
       const { topics } = await this.#link.get(
         ListOffsets,
         { topics: [{ topic: this.#topic, partitions }] },

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { Heartbeat, JoinGroup, SyncGroup } from '#ternmq/modules/kafka/gateway/groups/member-calls.ts'
 import { OffsetFetch } from '#ternmq/modules/kafka/gateway/groups/offset-fetch.ts'
@@ -72,7 +72,7 @@ class Worker {
     if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) this.#member = { memberId: '', generation }
     else if (memberId !== '') this.#member = { memberId, generation }
     if (errorCode !== ErrorCode.NONE) return undefined
-    const owner = members[below(this.#machine.random, Math.max(members.length, 1))]
+    const owner = members[randomBelow(this.#machine.random, Math.max(members.length, 1))]
     const assignments = owner ? [{ memberId: owner.memberId, assignment: OWNER }] : []
     const synced = await link.get(SyncGroup, { groupId, ...this.#member, assignments }, codeOf)
     this.#stage.log.info(
@@ -131,6 +131,6 @@ class Worker {
   /** Now and then for so long that the other worker gets the partitions. */
   #dawdle(): Promise<void> {
     const isSlow = !this.#stage.isCalm && this.#machine.happens(0.04)
-    return this.#link.pause(below(this.#machine.random, isSlow ? 3 * SESSION_MS : 150))
+    return this.#link.pause(randomBelow(this.#machine.random, isSlow ? 3 * SESSION_MS : 150))
   }
 }

@@ -402,7 +402,9 @@ describe('min.insync.replicas', () => {
       for (const what of ['a commit', 'its repetition'])
         assert.equal(await scene.producer.end(true), COORDINATOR_NOT_AVAILABLE, what)
       scene.world.network.healAll()
-      await scene.until(() => scene.broker?.confirmations.lacks(scene.machines.length) === false)
+      await scene.until(
+        () => scene.broker?.confirmations.lacksInSyncReplicas(scene.machines.length) === false,
+      )
       assert.deepEqual([await scene.producer.end(true), await plain.send('out', 0, ['b'])], [NONE, NONE])
       assert.deepEqual(await scene.committed(), ['a', 'b'])
     })

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { draw } from '../draw.ts'
@@ -49,7 +49,7 @@ export class FaultSteps {
   async run(): Promise<void> {
     const { random, servers, world } = this.#parts
     this.isStriking = true
-    for (let left = 5 + below(random, 6); left > 0; left--) await this.#step()
+    for (let left = 5 + randomBelow(random, 6); left > 0; left--) await this.#step()
     this.isStriking = false
     await this.advance(500)
     this.#endFaults()
@@ -60,21 +60,21 @@ export class FaultSteps {
   async #step(): Promise<void> {
     const { log, tally, trail } = this.#parts.stage
     const random = this.#parts.random
-    await this.advance(below(random, 3000))
-    const isOfServer = below(random, 4) > 0
+    await this.advance(randomBelow(random, 3000))
+    const isOfServer = randomBelow(random, 4) > 0
     const fault = isOfServer ? this.#parts.servers.strike() : this.#strikeClient()
     log.info({ fault }, 'EVENT')
     trail.note(fault)
     this.#parts.check?.()
     tally.add(isOfServer ? `${fault} of a ${this.#parts.servers.shape}` : fault)
-    await this.advance(200 + below(random, 3000))
-    if (below(random, 4) > 0) this.#endFaults()
+    await this.advance(200 + randomBelow(random, 3000))
+    if (randomBelow(random, 4) > 0) this.#endFaults()
   }
 
   #strikeClient(): string {
     const { network } = this.#parts.world
     const fault = draw(this.#parts.random, clientFaults)
-    const client = this.#parts.clients[below(this.#parts.random, this.#parts.clients.length)] as Client
+    const client = this.#parts.clients[randomBelow(this.#parts.random, this.#parts.clients.length)] as Client
     const { address, process } = client
     const leader = this.#parts.servers.leading?.address ?? NAMESRV
     if (fault === 'clientCrash') client.crash()

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { draw } from '../draw.ts'
@@ -37,7 +37,7 @@ export class GroupServers implements Servers {
     flags: Readonly<Record<string, string>>,
     { commands, failed, firstFault, isStressed }: Options,
   ) {
-    const isLazy = below(world.random, 3) === 0
+    const isLazy = randomBelow(world.random, 3) === 0
     const group = new SimulatedGroup(world, 3, { ...flags, raftAckFrom: isLazy ? 'PAGE_CACHE' : 'DISK' })
     this.#world = world
     this.#isLazy = isLazy

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Api } from '#ternmq/modules/kafka/gateway/codec/api.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import type { Draft } from '#ternmq/modules/kafka/gateway/codec/schema.ts'
@@ -55,7 +55,7 @@ export class KafkaLink {
         // what the network still holds arrives all the same
         this.#drop(host)?.connection.end()
       }
-      await this.pause(50 + below(this.#machine.random, 400))
+      await this.pause(50 + randomBelow(this.#machine.random, 400))
     }
   }
 
@@ -129,7 +129,7 @@ export class KafkaLink {
     // the request is stuck on its way, so it arrives after its repetition
     this.#drop(host)
     this.#stage.tally.add(`late ${api.name}`)
-    void this.pause(below(this.#machine.random, 1500))
+    void this.pause(randomBelow(this.#machine.random, 1500))
       .then(() => this.#answer(client, client.ask(api, request)))
       .then(() => client.close())
     return undefined
@@ -164,7 +164,7 @@ export class KafkaLink {
     request: Draft<Request>,
   ): Promise<Response | undefined> {
     const hosts = this.#stage.hosts()
-    const host = hosts[below(this.#machine.random, hosts.length)] ?? ''
+    const host = hosts[randomBelow(this.#machine.random, hosts.length)] ?? ''
     const client = await this.#clientAt(host)
     const response = client && (await this.#answer(client, client.ask(api, request)))
     if (!response) this.#drop(host)?.close()

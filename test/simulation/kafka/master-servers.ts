@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { flags as serverFlags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
@@ -52,11 +52,11 @@ export class MasterServers implements Servers {
     this.#world = world
     this.#failed = failed
     if (isStressed) this.#stressed = STRESSED[this.shape]
-    this.#isSyncFlush = !isStressed && below(random, 2) === 0
+    this.#isSyncFlush = !isStressed && randomBelow(random, 2) === 0
     // a master that has lost what its slave has waits for an operator
-    this.#mayLose = !hasSlave && (isStressed || below(random, 3) > 0)
-    const isSync = hasSlave && (isStressed || below(random, 2) === 0)
-    const isByTopic = hasSlave && !isSync && 'kafkaListenPort' in flags && below(random, 2) === 0
+    this.#mayLose = !hasSlave && (isStressed || randomBelow(random, 3) > 0)
+    const isSync = hasSlave && (isStressed || randomBelow(random, 2) === 0)
+    const isByTopic = hasSlave && !isSync && 'kafkaListenPort' in flags && randomBelow(random, 2) === 0
     this.#masterFlags = { brokerRole: isSync ? 'SYNC_MASTER' : 'ASYNC_MASTER', brokerId: '0' }
     this.#flags = {
       ...{ ...serverFlags, ...flags, flushDiskType: this.#isSyncFlush ? 'SYNC_FLUSH' : 'ASYNC_FLUSH' },
@@ -108,12 +108,12 @@ export class MasterServers implements Servers {
     if (this.#slave?.system?.broker?.role.isSlave === false)
       [this.leading, this.#slave] = [this.#slave, this.leading]
     if (!this.leading.disk.hasCrashed) return
-    if (below(this.#world.random, 2) === 0) this.leading.crash('kill')
+    if (randomBelow(this.#world.random, 2) === 0) this.leading.crash('kill')
     else this.#losePower()
   }
 
   #losePower(): void {
-    const how = below(this.#world.random, 2) === 0 ? 'lost' : 'torn'
+    const how = randomBelow(this.#world.random, 2) === 0 ? 'lost' : 'torn'
     const isLoss = !this.#isSyncFlush && this.#mayLose
     // a torn end looks like damage
     this.mayRetire = true

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
 import { batchOf, produceOf } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
@@ -94,10 +94,10 @@ export function sendingIdempotently(stage: KafkaStage): Program {
     const name = `p${stage.ledger.next()}`
     assert.equal(await producer.init(), NONE)
     stage.ledger.gotId(producer.producerId, name)
-    for (let number = 0; !machine.isStopped; await link.pause(below(machine.random, 600))) {
+    for (let number = 0; !machine.isStopped; await link.pause(randomBelow(machine.random, 600))) {
       await link.whenSending()
-      const values = Array.from({ length: 1 + below(machine.random, 4) }, () => `${name}/${number++}`)
-      const partition = below(machine.random, stage.partitionCounts.in)
+      const values = Array.from({ length: 1 + randomBelow(machine.random, 4) }, () => `${name}/${number++}`)
+      const partition = randomBelow(machine.random, stage.partitionCounts.in)
       const code = await producer.send('in', partition, values)
       stage.log.info({ values, code, partition, offset: producer.baseOffset }, 'SENT')
       stage.trail.count(producer.baseOffset)
@@ -114,7 +114,7 @@ export function filling(stage: KafkaStage, topic: string): Program {
   return watched(stage, async (machine) => {
     const link = new KafkaLink(stage, machine)
     const request = produceOf(topic, [batchOf(['x'.repeat(50_000)])])
-    for (; !machine.isStopped; await link.pause(below(machine.random, 600))) {
+    for (; !machine.isStopped; await link.pause(randomBelow(machine.random, 600))) {
       await link.whenSending()
       await link.ask(PRODUCE, request, firstCodeOf)
     }
@@ -130,7 +130,7 @@ export function transacting(stage: KafkaStage, id: string, onCommit: () => void,
     const link = new KafkaLink(stage, machine)
     const session = new Session(stage, link, id)
     await session.renew()
-    for (; !machine.isStopped; await link.pause(below(machine.random, 400))) {
+    for (; !machine.isStopped; await link.pause(randomBelow(machine.random, 400))) {
       await link.whenSending()
       const transaction = stage.ledger.begin()
       const isFilled = await fill(stage, { machine, link, session }, transaction)
@@ -141,7 +141,7 @@ export function transacting(stage: KafkaStage, id: string, onCommit: () => void,
       if (transaction.outcome === 'committed') onCommit()
       if (isEnded) continue
       // the other producer of the id gets its turn
-      await link.pause(below(machine.random, 3000))
+      await link.pause(randomBelow(machine.random, 3000))
       await session.renew()
     }
   })
@@ -155,21 +155,21 @@ export async function fill(
 ): Promise<boolean> {
   const { random } = machine
   const added = new Set<number>()
-  for (let left = 1 + below(random, 4); left > 0; left--) {
-    const partition = below(random, stage.partitionCounts.out)
+  for (let left = 1 + randomBelow(random, 4); left > 0; left--) {
+    const partition = randomBelow(random, stage.partitionCounts.out)
     if (!added.has(partition) && !(await session.does((producer) => producer.add('out', [partition]))))
       return false
     added.add(partition)
     const first = transaction.values.length
     const values = Array.from(
-      { length: 1 + below(random, 3) },
+      { length: 1 + randomBelow(random, 3) },
       (_, index) => `${transaction.name}/${first + index}`,
     )
     transaction.values.push(...values)
     if (!(await session.does((producer) => producer.send('out', partition, values)))) return false
     stage.ledger.acknowledged(values, partition, session.producer.baseOffset)
     const isSlow = !stage.isCalm && machine.happens(0.01)
-    await link.pause(isSlow ? stage.transactionTimeoutMs : below(random, 200))
+    await link.pause(isSlow ? stage.transactionTimeoutMs : randomBelow(random, 200))
   }
   return true
 }

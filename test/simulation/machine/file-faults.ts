@@ -1,7 +1,7 @@
 import { readFile, writeWhole } from '#ternmq/base/atomic-file.ts'
 import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import { PAGE_BYTES } from '#ternmq/base/host/simulated/page-image.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { lengthOfData } from '#ternmq/base/host/zero-tail.ts'
 import type { Disk, Random } from '#ternmq/base/host.ts'
 import { STORE } from '../declared-files.ts'
@@ -51,16 +51,16 @@ export function planDamage(
     const copies = earlier
       .flatMap((each) => contentOf(each, path) ?? [])
       .filter((old) => !old.equals(content))
-    const old = copies[below(random, copies.length)]
+    const old = copies[randomBelow(random, copies.length)]
     return old && { path, fault, at: firstDifference(old, content), content: old }
   }
   const usedBytes = usedBytesOf(content)
   const cut = (at: number): Damage => ({ path, fault, at, content: content.subarray(0, at) })
   if (usedBytes === 0) return fault === 'truncated' && content.length > 0 ? cut(0) : undefined
-  let at = below(random, usedBytes)
+  let at = randomBelow(random, usedBytes)
   while (content[at] === 0) at++
   if (fault === 'truncated') return cut(at)
-  if (fault === 'flipped') content.writeUInt8(content.readUInt8(at) ^ (1 << below(random, 8)), at)
+  if (fault === 'flipped') content.writeUInt8(content.readUInt8(at) ^ (1 << randomBelow(random, 8)), at)
   else {
     at -= at % PAGE_BYTES
     content.fill(0, at, Math.min(at + PAGE_BYTES, content.length))

@@ -1,5 +1,5 @@
 import type { DiskOp } from '#ternmq/base/host/simulated/disk-faults.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { Machine } from './machine.ts'
 
@@ -26,14 +26,14 @@ export type MachineFault = keyof typeof machineFaults
 export function beginFault(fault: MachineFault, machine: Machine, random: Random): () => void {
   const { clock, disk, process } = machine
   const nothing = (): void => undefined
-  const isOfLog = below(random, 3) > 0
+  const isOfLog = randomBelow(random, 3) > 0
   const some = (kind: DiskOp['kind']): ((op: DiskOp) => boolean) => {
-    let left = 1 + below(random, 3)
+    let left = 1 + randomBelow(random, 3)
     return (op) => op.kind === kind && (!isOfLog || op.path.includes('/commitlog/')) && left-- > 0
   }
   switch (fault) {
     case 'crashSoon':
-      disk.crashAt(disk.opCount + below(random, 30), below(random, 3) / 2)
+      disk.crashAt(disk.opCount + randomBelow(random, 30), randomBelow(random, 3) / 2)
       return nothing
     case 'pause':
       process.pause()
@@ -41,13 +41,13 @@ export function beginFault(fault: MachineFault, machine: Machine, random: Random
     case 'failedSync':
       return disk.fail(some('datasync'), 'EIO')
     case 'failedWrite':
-      return disk.fail(some(below(random, 3) === 0 ? 'create' : 'write'), 'EIO')
+      return disk.fail(some(randomBelow(random, 3) === 0 ? 'create' : 'write'), 'EIO')
     case 'shortWrite':
-      return disk.shorten(some('write'), below(random, 400))
+      return disk.shorten(some('write'), randomBelow(random, 400))
     case 'fullDisk':
-      return fillDisk(machine, below(random, 12))
+      return fillDisk(machine, randomBelow(random, 12))
     case 'slowDisk': {
-      const slowMs = 10 + below(random, below(random, 4) === 0 ? 4000 : 400)
+      const slowMs = 10 + randomBelow(random, randomBelow(random, 4) === 0 ? 4000 : 400)
       return disk.slowDown(
         ({ kind }) => kind === 'datasync' || kind === 'write',
         // a restart changes the clock, but not the disk
@@ -55,7 +55,9 @@ export function beginFault(fault: MachineFault, machine: Machine, random: Random
       )
     }
     case 'wallJump':
-      clock.setAhead(clock.aheadMs + (below(random, 2) === 0 ? -HOUR_MS : below(random, 400) * 24 * HOUR_MS))
+      clock.setAhead(
+        clock.aheadMs + (randomBelow(random, 2) === 0 ? -HOUR_MS : randomBelow(random, 400) * 24 * HOUR_MS),
+      )
       return nothing
   }
 }

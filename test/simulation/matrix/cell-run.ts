@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Logger } from '#ternmq/base/host.ts'
-import type { TableCut } from '#ternmq/broker/tables/tier/tier-state.ts'
+import type { TableSnapshotPosition } from '#ternmq/broker/tables/tier/tier-state.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
 import { ROLE_FILE } from '#ternmq/server/config/stored-role.ts'
@@ -120,8 +120,8 @@ async function promoteSlave(replicas: Replicas): Promise<void> {
   assert.equal(await promoteOnEvidence(replicas, slave), undefined)
 }
 
-/** See `TableCut`. */
-function cutIn(lines: readonly string[]): TableCut {
+/** See `TableSnapshotPosition`. */
+function cutIn(lines: readonly string[]): TableSnapshotPosition {
   const numberOf = (field: string): number =>
     Number(
       lines.find((line) => line.startsWith(`tierClaim.json/entries/claim/value/${field} =`))?.split('=')[1] ??

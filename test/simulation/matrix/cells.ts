@@ -1,5 +1,5 @@
 import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { StoreFile } from '#ternmq/base/store-file.ts'
 import { LOG_FOLDER } from '#ternmq/store/files/store-layout.ts'
@@ -37,7 +37,7 @@ export const WITH_LOG = 'with-log'
 export function cellsOf(role: Role, images: StoreImages, seed: number, wanted = /./): Cell[] {
   const cells = new Map<string, Cell>()
   for (const cell of ENDINGS.flatMap((ending) => cellsAfter({ role, images, ending }, seed, wanted)))
-    if (!cells.has(cell.name) || (below(new SeededRandom(cell.name), 2) + seed) % 2 === 0)
+    if (!cells.has(cell.name) || (randomBelow(new SeededRandom(cell.name), 2) + seed) % 2 === 0)
       cells.set(cell.name, cell)
   return [...cells.values()]
 }
@@ -51,7 +51,7 @@ export function withLogFaults(cells: readonly Cell[], seed: number): Cell[] {
     const choices = ofLog.filter(
       ({ ending, images, role }) => images === cell.images && role === cell.role && ending === cell.ending,
     )
-    const logDamage = choices[below(new SeededRandom(`${name} ${seed}`), choices.length)]?.damage
+    const logDamage = choices[randomBelow(new SeededRandom(`${name} ${seed}`), choices.length)]?.damage
     return logDamage ? [{ ...cell, name, logDamage }] : []
   })
 }

@@ -1,5 +1,5 @@
 import type { Disk } from '#ternmq/base/host.ts'
-import type { EntryRun } from '#ternmq/store/files/entry-checksums.ts'
+import type { ConsecutiveEntries } from '#ternmq/store/files/entry-checksums.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, pathsIn, usedBytesOf } from '../machine/file-faults.ts'
 import { INDEX_ENTRIES } from './replicas.ts'
@@ -20,7 +20,7 @@ export function unlistedFile({ disk, system }: ServerMachine, before: Disk): str
 }
 
 /** The files of the matrix have one group each. Entry 0 of an index file is unused. */
-function groupIn(path: string, content: Buffer): EntryRun {
+function groupIn(path: string, content: Buffer): ConsecutiveEntries {
   const used = (all: Buffer): Buffer =>
     all.subarray(0, Math.ceil(usedBytesOf(all) / ENTRY_BYTES) * ENTRY_BYTES)
   return path.startsWith('index/')

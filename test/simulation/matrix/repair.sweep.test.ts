@@ -189,7 +189,7 @@ for (const shape of ['group', 'pair'] as const)
       await stage.until(() => stage.problem)
       await stage.handTo(last)
       await stage.expect(left)
-      assert(stage.leader.store.mender.lostBytes > 0)
+      assert(stage.leader.store.repairWriter.lostBytes > 0)
     })
 
     for (const [what, keptCount] of [

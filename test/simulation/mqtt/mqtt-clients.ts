@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { TestPacket } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { repeat, type Stage, stays, type Use } from '../queues/stage.ts'
@@ -44,7 +44,7 @@ abstract class SessionClient<Kind extends Device> {
     return repeat(machine, stage, this.use, async (link) => {
       assert(link.isResumed || isClean, `I44: the session of ${clientId} is lost`)
       this.begin(link)
-      for (; stays(machine, stage); await machine.pause(below(machine.random, 200)))
+      for (; stays(machine, stage); await machine.pause(randomBelow(machine.random, 200)))
         for (const packet of await this.exchange(link, machine, stage)) {
           stage.log.debug(
             { clientId, packetId: packet.packetId, isDuplicate: packet.isDuplicate },
@@ -80,7 +80,7 @@ export class PublishingClient extends SessionClient<Device> {
     machine: ClientMachine,
     { isSending, ledger }: MqttStage,
   ): Promise<TestPacket[]> {
-    const count = isSending ? below(machine.random, machine.happens(0.02) ? WINDOW : 2) : 0
+    const count = isSending ? randomBelow(machine.random, machine.happens(0.02) ? WINDOW : 2) : 0
     for (let left = Math.min(count, WINDOW - this.#flights.size); left > 0; left--) {
       const sent = ledger.add(this.device)
       // a broker that has lost a PUBREL takes the next message with its id for a repetition
@@ -141,11 +141,11 @@ export function leavingWills(machine: ClientMachine, stage: MqttStage): Promise<
   const use = MqttLink.using(() => {
     will = stage.isSending ? stage.ledger.addWill() : undefined
     if (!will) return {}
-    const properties = { sessionExpiry: below(machine.random, 2) }
+    const properties = { sessionExpiry: randomBelow(machine.random, 2) }
     return { clientId: will.clientId, properties, will: { ...will, properties: { willDelay: 1 } } }
   })
   return repeat(machine, stage, use, async (link) => {
     if (will) will.isConfirmed = true
-    await link.packets(below(machine.random, 4000))
+    await link.packets(randomBelow(machine.random, 4000))
   })
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Clock, Connection } from '#ternmq/base/host.ts'
-import { FAILURE } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
+import { FIRST_FAILURE_CODE } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/modules/mqtt/gateway/gateway-code.ts'
 import type { TestConnect } from '#ternmq/modules/mqtt/gateway/test-kit/client-packets.ts'
@@ -73,7 +73,7 @@ export class MqttLink extends Link {
     else if (type === 'disconnect' || (type === 'connack' && code > 0))
       this.end(new (FAULT_CODES.includes(code) ? LinkLost : Error)(text))
     // a repeated PUBREL finds no packet id
-    else if (code >= FAILURE && type !== 'pubcomp') this.end(new Error(text))
+    else if (code >= FIRST_FAILURE_CODE && type !== 'pubcomp') this.end(new Error(text))
     else this.#packets.push(packet)
     this.wake?.()
   }

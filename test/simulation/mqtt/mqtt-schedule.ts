@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { MqError } from '#ternmq/base/errors.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { TestPacket } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
 import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
@@ -86,7 +86,7 @@ export class MqttSchedule {
     for (
       const { process } = machine;
       this.#stage.isSending && !process.isDead;
-      await machine.pause(below(machine.random, 1000))
+      await machine.pause(randomBelow(machine.random, 1000))
     )
       await producer.send({ topic: TOPIC, body: `${PRODUCED} ${this.#producedCount++}` }).catch((error) => {
         if (!(error instanceof MqError)) this.#stage.failure ??= error

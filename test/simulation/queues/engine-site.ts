@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
@@ -220,7 +220,7 @@ export class EngineSite {
   /** The periodic passes of a broker are too rare for so short a run. */
   #sort(): void {
     for (const { process, system } of this.servers.machines)
-      if (below(this.#random, 30) === 0) process.run(() => void system?.broker?.store.deleteExpired())
+      if (randomBelow(this.#random, 30) === 0) process.run(() => void system?.broker?.store.deleteExpired())
   }
 
   /** A planned change loses nothing under load, even with an asynchronous slave. */

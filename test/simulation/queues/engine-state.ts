@@ -1,8 +1,8 @@
 import { JOURNAL_QUEUE_ID } from '#ternmq/broker/queues/journal/queue-topic.ts'
 import type { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
 import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
-import { MARKS_KIND } from '#ternmq/modules/amqp/model/jms/producer-marks.ts'
-import { KINDS } from '#ternmq/modules/mqtt/model/state/parts.ts'
+import { SEQUENCES_KIND } from '#ternmq/modules/amqp/model/jms/producer-marks.ts'
+import { JOURNAL_KINDS } from '#ternmq/modules/mqtt/model/state/parts.ts'
 import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
 import type { TopicQueue } from '#ternmq/protocol/model/topic-queue.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -11,7 +11,7 @@ import type { ServerMachine } from '../cluster/server-machine.ts'
 export function engineStateOf({ address, system }: ServerMachine): string[] {
   if (!system?.broker?.queues.isLoaded) return [`no queues at ${address}: ${system?.broker?.queues.problem}`]
   const { queues } = system.broker
-  const { hosts } = system.broker.feature(amqpModel)
+  const { vhosts } = system.broker.feature(amqpModel)
   const { coveredEnd, doubtedEnd, nextQueueId, shiftMs } = queues.state
   const items: unknown[] = [{ coveredEnd, doubtedEnd, nextQueueId, shiftMs }]
   for (const queue of queues.state.all()) {
@@ -25,11 +25,11 @@ export function engineStateOf({ address, system }: ServerMachine): string[] {
         mark,
         mayExpire,
         [...returns].sort(),
-        list.runsFrom(0, list.count),
+        list.rangesFrom(0, list.count),
       ])
     }
   }
-  for (const { bindings, exchanges } of hosts.all()) {
+  for (const { bindings, exchanges } of vhosts.all()) {
     for (const { name, type } of exchanges.all()) items.push([name, type])
     for (const { destination, key, source } of bindings.all()) items.push([source, key, destination])
   }
@@ -37,8 +37,8 @@ export function engineStateOf({ address, system }: ServerMachine): string[] {
 }
 
 function* clientStateOf({ definitions }: QueueEngine): Generator<string> {
-  for (const [name, kind] of Object.entries({ ...KINDS, producer: MARKS_KIND }))
-    for (const text of definitions.get(kind)?.restate() ?? []) if (text) yield `${name} ${text}`
+  for (const [name, kind] of Object.entries({ ...JOURNAL_KINDS, producer: SEQUENCES_KIND }))
+    for (const text of definitions.get(kind)?.checkpointItems() ?? []) if (text) yield `${name} ${text}`
 }
 
 /** Whether a record belongs to the engine, and a replica may have dropped it. */
@@ -46,5 +46,5 @@ export function isDeadFor(engine: QueueEngine, { queueId, topic }: TopicQueue, o
   if (topic !== QUEUES_TOPIC || !engine.exactBases) return false
   if (queueId === JOURNAL_QUEUE_ID) return offset < engine.exactBases.spareBase
   const lists = [...engine.state.all()].flatMap((queue) => queue.lists())
-  return lists.every((list) => list.runsFrom(offset, 1)[0] !== offset)
+  return lists.every((list) => list.rangesFrom(offset, 1)[0] !== offset)
 }

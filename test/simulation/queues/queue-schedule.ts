@@ -60,7 +60,7 @@ export class QueueSchedule {
   async #audit(): Promise<void> {
     const { declarations, ledger, tally } = this.#stage
     tally.add('repeated delivery', ledger.repeatCount)
-    declarations.check(this.#site.leader.feature(amqpModel).hosts.get('/'))
+    declarations.check(this.#site.leader.feature(amqpModel).vhosts.get('/'))
     const drain = (queue: string): Promise<string[]> =>
       this.#site.atLeader(AmqpLink.use, (link) => link.drain(queue))
     ledger.check({ kept: await drain('kept'), moved: await drain('moved'), dead: await drain('dead') })

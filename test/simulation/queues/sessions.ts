@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Method } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { draw } from '../draw.ts'
@@ -41,14 +41,14 @@ async function publishing(link: AmqpLink, machine: ClientMachine, stage: QueueSt
   const channel = ledger.tick()
   const unconfirmed = new Map<number, Sent>()
   await link.call('confirm.select')
-  for (let lastTag = 0; stage.isSending; await machine.pause(below(random, 700))) {
-    for (let left = 1 + below(random, machine.happens(0.04) ? 80 : 4); left > 0; left--) {
+  for (let lastTag = 0; stage.isSending; await machine.pause(randomBelow(random, 700))) {
+    for (let left = 1 + randomBelow(random, machine.happens(0.04) ? 80 : 4); left > 0; left--) {
       const sent = ledger.add(channel, draw(random, { shared: 1, plain: 1 }))
       const { priority, routingKey, text } = sent
-      const bytes = below(random, { plain: 5000, shared: 100 }[routingKey])
+      const bytes = randomBelow(random, { plain: 5000, shared: 100 }[routingKey])
       unconfirmed.set(++lastTag, sent)
       link.publish({ exchange: EXCHANGE, routingKey, mandatory: true }, text, { bytes, priority })
-      if (machine.happens(0.2)) await machine.pause(below(random, 10))
+      if (machine.happens(0.2)) await machine.pause(randomBelow(random, 10))
     }
     while (unconfirmed.size > 0) {
       const method = await link.response()
@@ -76,7 +76,11 @@ async function consuming(link: AmqpLink, machine: ClientMachine, stage: QueueSta
   const isPolling = !stage.isCalm && machine.happens(0.25)
   await watch(link, 'plain', stage)
   if (!isPolling) await subscribe(link, 'plain', machine)
-  for (let held: Arrival[] = []; stays(machine, stage); await machine.pause(below(machine.random, 150))) {
+  for (
+    let held: Arrival[] = [];
+    stays(machine, stage);
+    await machine.pause(randomBelow(machine.random, 150))
+  ) {
     if (isPolling) stage.tally.add((await link.call('basic.get', { queue: 'plain' })).name)
     held = [...held, ...(await link.arrivals(500))].filter(({ deliveryTag }) => {
       const verdict = draw(machine.random, { 'basic.ack': 7, 'basic.nack': 1, hold: stage.isCalm ? 0 : 2 })
@@ -90,7 +94,11 @@ async function moving(link: AmqpLink, machine: ClientMachine, stage: QueueStage)
   const reading = await watch(link, 'work', stage)
   await link.call('tx.select')
   await subscribe(link, 'work', machine)
-  for (let held: Arrival[] = []; stays(machine, stage); await machine.pause(below(machine.random, 300))) {
+  for (
+    let held: Arrival[] = [];
+    stays(machine, stage);
+    await machine.pause(randomBelow(machine.random, 300))
+  ) {
     if (held.length === 0) held = await link.arrivals(1000)
     if (held.length === 0) continue
     const acked = held.filter(({ deliveryTag, text }) => {
@@ -110,8 +118,8 @@ async function moving(link: AmqpLink, machine: ClientMachine, stage: QueueStage)
 
 async function declaring(link: AmqpLink, machine: ClientMachine, stage: QueueStage): Promise<void> {
   await link.call('tx.select')
-  for (; stage.isSending; await machine.pause(below(machine.random, 2000)))
-    await stage.declarations.add(link, 1 + below(machine.random, STEP_COUNT))
+  for (; stage.isSending; await machine.pause(randomBelow(machine.random, 2000)))
+    await stage.declarations.add(link, 1 + randomBelow(machine.random, STEP_COUNT))
 }
 
 async function watch(

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Host } from '#ternmq/base/host.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import type { Notes } from '../schedule-kind.ts'
@@ -31,10 +31,10 @@ export async function repeat<Link>(
   for (
     const { host, process, random } = machine;
     !process.isDead;
-    await machine.pause(100 + below(random, 400))
+    await machine.pause(100 + randomBelow(random, 400))
   ) {
     const hosts = stage.hosts()
-    const address = hosts[below(random, hosts.length)] as string
+    const address = hosts[randomBelow(random, hosts.length)] as string
     const mustLast = stage.isCalm
     let isOpen = false
     await use(host, address, (link) => {

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { type Client, ClientError } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
@@ -32,7 +32,7 @@ export function administering(
     // a later deletion would hide what that of the schedule has done
     let mayDelete = true
     while (!machine.isStopped) {
-      await machine.pause(below(machine.random, 300))
+      await machine.pause(randomBelow(machine.random, 300))
       const given = commands.shift()
       if (given?.code === DELETION.code) mayDelete = false
       if (!given && !stage.isSending) continue
@@ -62,6 +62,6 @@ function filling(machine: ClientMachine, bytesMax: number): Command {
   return {
     code: RequestCode.SEND_MESSAGE,
     extFields,
-    body: Buffer.alloc(1 + below(machine.random, bytesMax), 'c'),
+    body: Buffer.alloc(1 + randomBelow(machine.random, bytesMax), 'c'),
   }
 }

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { readFile } from '#ternmq/base/atomic-file.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import { replaceAloneSync } from '#ternmq/base/lone-file.ts'
+import { replaceWithoutBackupSync } from '#ternmq/base/lone-file.ts'
 import { Turn } from '#ternmq/base/turn.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { connect } from '#ternmq/client/index.ts'
@@ -138,7 +138,7 @@ describe('a Raft member that has lost the end of its journal', () => {
       const { bytes, path } = journalOf(witness)
       await scene.send('late')
       for (const machine of [leader, witness]) machine.retire()
-      replaceAloneSync(witness.disk, path, bytes)
+      replaceWithoutBackupSync(witness.disk, path, bytes)
       for (const machine of [witness, behind]) machine.start()
       await scene.clock.advance(8000)
       assert.equal(scene.group.leaders.length, 0)
@@ -195,7 +195,7 @@ describe('a Raft member whose message is damaged outside of its body, just befor
         const content = Buffer.from(contentOf(hit.disk, path) ?? assert.fail())
         const position = content.indexOf('damaged') + at
         content.writeInt32LE(content.readInt32LE(position) ^ mask, position)
-        replaceAloneSync(hit.disk, `/store/${path}`, content)
+        replaceWithoutBackupSync(hit.disk, `/store/${path}`, content)
         await scene.until(() => scene.group.isWhole && !logDifferenceOf([leader, hit]))
         await scene.send('last')
         await scene.assertAllHave(['first', 'damaged', 'next', 'last'])

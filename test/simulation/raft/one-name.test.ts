@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Client } from '#ternmq/client/index.ts'
-import { encodeRecoveryOrder } from '#ternmq/protocol/body/recovery-order.ts'
+import { encodeRecoverGroupRequest } from '#ternmq/protocol/body/recovery-order.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { exclusionOf } from '#ternmq/replication/exclusion.ts'
 import { copyFolder } from '../../harness/raft-member.ts'
@@ -189,7 +189,7 @@ describe('ternmq broker recover', () => {
     await site.start([n0, n1, n2, behind, newest])
     await site.send('first')
     assert.match((await site.run('broker recover broker-a --yes')).error, /n0 leads the group/)
-    const body = encodeRecoveryOrder({ groupId: '', keepsGroup: false, givenUp: [] })
+    const body = encodeRecoverGroupRequest({ groupId: '', keepsGroup: false, givenUp: [] })
     const order = ({ admin }: Client) =>
       admin.ask('10.0.0.2:10911', { code: RequestCode.TERN_RECOVER_GROUP, body })
     await assert.rejects(site.asClient(order), /only be changed on the machine/)

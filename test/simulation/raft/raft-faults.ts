@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { LOG_FOLDER } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -120,7 +120,9 @@ export class RaftFaults {
     disk.slowDown(
       ({ kind }) => kind === 'datasync',
       () =>
-        new Promise((resolve) => void clock.after(this.#syncMs.get(machine) ?? below(random, 20), resolve)),
+        new Promise(
+          (resolve) => void clock.after(this.#syncMs.get(machine) ?? randomBelow(random, 20), resolve),
+        ),
     )
   }
 
@@ -131,7 +133,7 @@ export class RaftFaults {
   /** Kills the process, in some cases with a power loss. */
   crash(machine: ServerMachine, mayLosePower: boolean): void {
     const kinds = mayLosePower ? (['kill', 'lost', 'torn'] as const) : (['kill'] as const)
-    machine.crash(kinds[below(this.#parts.world.random, kinds.length)] ?? 'kill')
+    machine.crash(kinds[randomBelow(this.#parts.world.random, kinds.length)] ?? 'kill')
   }
 
   /** A member notices a damaged message only when it reads it. */
@@ -141,7 +143,7 @@ export class RaftFaults {
 
   #hit(fault: RaftFault, machine: ServerMachine): boolean {
     const { failed, group, world } = this.#parts
-    const powerLoss = (): 'lost' | 'torn' => (below(world.random, 2) === 0 ? 'lost' : 'torn')
+    const powerLoss = (): 'lost' | 'torn' => (randomBelow(world.random, 2) === 0 ? 'lost' : 'torn')
     if (!machine.system) return false
     if (fault === 'kill') machine.crash('kill')
     else if (fault === 'powerLoss') machine.crash(powerLoss())
@@ -151,7 +153,7 @@ export class RaftFaults {
     else if (fault === 'lostWitness') this.#loseWitness()
     else if (fault === 'lostDeletion') this.#loseCommand(machine, DELETION)
     else if (fault === 'lostCreation')
-      this.#loseCommand(machine, creationOf(`Lost${below(world.random, 1e6)}`))
+      this.#loseCommand(machine, creationOf(`Lost${randomBelow(world.random, 1e6)}`))
     else if (fault === 'lostDisk') machine.loseDisk()
     else return this.#damage(fault, machine)
     return true
@@ -204,13 +206,13 @@ export class RaftFaults {
   #impair(fault: RaftFault, machine: ServerMachine): boolean {
     const { group, world } = this.#parts
     if (fault === 'slowSyncs') {
-      this.#syncMs.set(machine, 400 + below(world.random, 1000))
+      this.#syncMs.set(machine, 400 + randomBelow(world.random, 1000))
       this.#ends.push(() => this.#syncMs.delete(machine))
       return true
     }
     if (!group.isWhole || (this.#skewed ?? machine) !== machine) return false
     this.#skewed = machine
-    machine.clock.setAhead(SKEWS_MS[below(world.random, SKEWS_MS.length)] ?? 0)
+    machine.clock.setAhead(SKEWS_MS[randomBelow(world.random, SKEWS_MS.length)] ?? 0)
     return true
   }
 
@@ -218,9 +220,11 @@ export class RaftFaults {
     const { group, world } = this.#parts
     const { network } = world
     const others = group.machines.filter((each) => each !== machine)
-    const isOutward = below(world.random, 2) === 0
+    const isOutward = randomBelow(world.random, 2) === 0
     const some =
-      fault === 'isolation' || fault === 'oneWayCut' ? others : [others[below(world.random, others.length)]]
+      fault === 'isolation' || fault === 'oneWayCut'
+        ? others
+        : [others[randomBelow(world.random, others.length)]]
     for (const { address } of some as ServerMachine[]) {
       if (fault === 'reset') network.reset(machine.address, address)
       else if (fault !== 'oneWayCut') network.partition(machine.address, address)

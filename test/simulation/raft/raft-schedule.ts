@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Logger } from '#ternmq/base/host.ts'
@@ -99,18 +99,20 @@ export class RaftSchedule {
     this.#random = random
     this.#notes = notes
     this.#world = world
-    this.#isLazy = below(random, 3) === 0
-    this.#hasConsumers = below(random, 4) === 0
-    this.#hasLargeMessages = below(random, 8) === 0
-    this.#expires = !this.#hasConsumers && below(random, 3) === 0
-    this.#losesTime = !this.#hasConsumers && below(random, 2) === 0
-    this.#impairment = ([this.#isLazy ? undefined : 'slowSyncs', 'clockSkew'] as const)[below(random, 12)]
+    this.#isLazy = randomBelow(random, 3) === 0
+    this.#hasConsumers = randomBelow(random, 4) === 0
+    this.#hasLargeMessages = randomBelow(random, 8) === 0
+    this.#expires = !this.#hasConsumers && randomBelow(random, 3) === 0
+    this.#losesTime = !this.#hasConsumers && randomBelow(random, 2) === 0
+    this.#impairment = ([this.#isLazy ? undefined : 'slowSyncs', 'clockSkew'] as const)[
+      randomBelow(random, 12)
+    ]
     this.#namesrv = new ServerMachine(world, NAMESRV, {
       part: 'namesrv',
       flags,
       capacityBytes: CAPACITY_BYTES,
     })
-    const preferredLeaderId = below(random, 5) === 0 ? 'n1' : ''
+    const preferredLeaderId = randomBelow(random, 5) === 0 ? 'n1' : ''
     this.#stressed = stressedOf(seed, this.#isLazy)
     const group = new SimulatedGroup(world, hasSpare(seed) ? 4 : 3, {
       namesrvAddr: namesrv,
@@ -167,10 +169,10 @@ export class RaftSchedule {
     await this.#until(() => this.#namesrv.system !== undefined, 'the NameServer is ready')
     for (const machine of this.#group.machines) machine.start()
     // otherwise, faults meet the beginning of the group
-    if (below(this.#random, 5) > 0) await this.#until(() => this.#group.isWhole, 'the group has begun')
+    if (randomBelow(this.#random, 5) > 0) await this.#until(() => this.#group.isWhole, 'the group has begun')
     for (const client of this.#clients) client.start()
     if (this.#impairment) await this.#impairLeader(this.#impairment)
-    const steps = 6 + below(this.#random, 8)
+    const steps = 6 + randomBelow(this.#random, 8)
     for (let step = 0; step < steps; step++) await this.#step()
     await this.#finish()
   }
@@ -198,8 +200,9 @@ export class RaftSchedule {
       ...this.#stressed,
       ...(!this.#losesTime && { wallJump: 0 }),
     })
-    if (below(random, 3) === 0) for (const each of this.#group.machines) this.#faults.damage.remember(each)
-    await this.#advance(below(random, below(random, 2) === 0 ? 100 : 1500))
+    if (randomBelow(random, 3) === 0)
+      for (const each of this.#group.machines) this.#faults.damage.remember(each)
+    await this.#advance(randomBelow(random, randomBelow(random, 2) === 0 ? 100 : 1500))
     if (LOSSES.includes(fault)) await this.#awaitComplete()
     const machine = this.#group.drawTarget()
     const role = machine === this.#group.leaders[0] ? 'the leader' : 'another member'
@@ -207,8 +210,8 @@ export class RaftSchedule {
     this.#world.log.info({ fault, member: this.#group.nameOf(machine), role, isBegun }, 'EVENT')
     trail.note(fault)
     if (isBegun) tally.add(`${fault} of ${role}`)
-    await this.#advance(below(random, below(random, 3) === 0 ? 300 : 3500))
-    if (below(random, 2) > 0) return
+    await this.#advance(randomBelow(random, randomBelow(random, 3) === 0 ? 300 : 3500))
+    if (randomBelow(random, 2) > 0) return
     this.#world.log.info({}, 'FAULTS END')
     this.#faults.endAll()
   }
@@ -234,7 +237,7 @@ export class RaftSchedule {
       this.#ledger.checkRecords(
         this.#losesTime ? Number.POSITIVE_INFINITY : this.#clock.nowMs() + DRIFT_MS_MAX,
       )
-      if (this.#expires && below(this.#random, 20) === 0) this.#expire(group.drawTarget())
+      if (this.#expires && randomBelow(this.#random, 20) === 0) this.#expire(group.drawTarget())
       if (this.#stage.failure !== undefined) throw this.#stage.failure
     }
   }

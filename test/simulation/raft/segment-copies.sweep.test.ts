@@ -18,11 +18,11 @@ async function sorted(shape: Shape, sorts = (_: number): boolean => true): Promi
 }
 
 async function untilLacking({ clock }: SortedReplicas, machine: ServerMachine): Promise<void> {
-  const isLacking = (): boolean => {
+  const isUnsupportedRequest = (): boolean => {
     const store = machine.system?.broker?.store
     return store?.damage.sorted.isIncomplete === true && !store.log.files.isEmpty
   }
-  assert(await clock.advanceUntil(isLacking, 30_000))
+  assert(await clock.advanceUntil(isUnsupportedRequest, 30_000))
 }
 
 for (const shape of ['pair', 'group'] as const) {
@@ -148,7 +148,7 @@ it('a repair works between a log and segments, in both directions', async () => 
   await site.clock.advanceUntilSettled(site.second.restart(), 60_000)
   site.damage(site.second, 'commitlog', 'order 4.')
   await site.expectComplete()
-  assert.equal(brokerOn(site.second).store.mender.lostBytes, 0)
+  assert.equal(brokerOn(site.second).store.repairWriter.lostBytes, 0)
   assert((await site.sort([site.second])) > 0)
   await site.expectComplete()
 })

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import type { RaftStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { flags } from '../cluster/server-flags.ts'
@@ -103,11 +103,11 @@ export class SimulatedGroup {
   /** Mostly the leader. */
   drawTarget(): ServerMachine {
     const { random } = this.#world
-    const leader = below(random, 5) < 3 ? this.leaders[0] : undefined
+    const leader = randomBelow(random, 5) < 3 ? this.leaders[0] : undefined
     return leader ?? this.drawAny()
   }
 
   drawAny(): ServerMachine {
-    return this.machines[below(this.#world.random, this.machines.length)] as ServerMachine
+    return this.machines[randomBelow(this.#world.random, this.machines.length)] as ServerMachine
   }
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { ABSENT_MS_MAX } from '#ternmq/replication/segments/sort-limit.ts'
-import { tracedIn } from '#ternmq/store/damage/record-traces.ts'
+import { tracedRecordsIn } from '#ternmq/store/damage/record-traces.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import type { CliRun } from '../../harness/test-cli.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -106,7 +106,7 @@ export function brokerOn({ system }: ServerMachine): Broker {
 /** The traces of delivered timers in segments. */
 export function tracesOn(machine: ServerMachine): number {
   const { log, segments } = brokerOn(machine).store
-  return [...tracedIn(segments, { from: 0, end: log.end })].length
+  return [...tracedRecordsIn(segments, { from: 0, end: log.end })].length
 }
 
 /** Undefined while a message waits for its repair. */

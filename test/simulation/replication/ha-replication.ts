@@ -3,7 +3,7 @@ import { Epochs } from '#ternmq/replication/epochs.ts'
 import { HaMaster } from '#ternmq/replication/master/ha-master.ts'
 import type { ReplicaTables } from '#ternmq/replication/replica-tables.ts'
 import { HaSlave } from '#ternmq/replication/slave/ha-slave.ts'
-import type { Member } from '#ternmq/replication/stream/handshake.ts'
+import type { HaIdentity } from '#ternmq/replication/stream/handshake.ts'
 import type { TestStore } from '#ternmq/store/test-kit/test-store.ts'
 import type { GroupMember, Replication } from '../group/group-member.ts'
 
@@ -52,7 +52,7 @@ export function haReplication(
   const settings = {
     secret: 'secret',
     isTrusted: () => false,
-    isPlainAllowed: () => true,
+    isRocketmqAllowed: () => true,
     copiesNeeded,
     slaveTimeoutMs: 3000,
     frameBytesMax,
@@ -96,7 +96,7 @@ export function haReplication(
   }
 }
 
-function memberAt(address: string): Member {
+function memberAt(address: string): HaIdentity {
   return {
     clusterName: 'c',
     brokerName: 'b',

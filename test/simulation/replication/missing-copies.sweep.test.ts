@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { RocketmqCopies } from '#ternmq/cluster/master-slave/rocketmq-copies.ts'
+import { RocketmqSlaveCheck } from '#ternmq/cluster/master-slave/rocketmq-copies.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { GroupRequests } from '#ternmq/cluster/registration/group-requests.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -63,7 +63,7 @@ function mockRocketmq(mock: TestContext['mock']): void {
   }
   mock.method(RemotingClient.prototype, 'invoke', asRocketmq)
   // TernMQ reports the start of its last record, not the end
-  mock.method(RocketmqCopies.prototype, 'check', async () => undefined)
+  mock.method(RocketmqSlaveCheck.prototype, 'check', async () => undefined)
 }
 
 describe('a strict master whose slave hangs', () => {

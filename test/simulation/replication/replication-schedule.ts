@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { MqError } from '#ternmq/base/errors.ts'
-import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow, randomFraction } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { TEST_START_MS, type TestStore, testSettings } from '#ternmq/store/test-kit/test-store.ts'
@@ -78,12 +78,12 @@ export class ReplicationSchedule {
     this.#notes = notes
     this.#random = new SeededRandom(`replication ${seed}`)
     const random = this.#random.fork('settings')
-    this.#isSync = below(random, 2) === 0
-    const count = 2 + below(random, 3)
+    this.#isSync = randomBelow(random, 2) === 0
+    const count = 2 + randomBelow(random, 3)
     this.#network = new SimulatedNetwork(this.#clock, this.#random.fork('network'), {
-      delayMsMax: below(random, 4) === 0 ? 10 : 1,
-      slowShare: below(random, 4) === 0 ? 0.1 : 0.01,
-      bufferBytesMax: 1024 << below(random, 9),
+      delayMsMax: randomBelow(random, 4) === 0 ? 10 : 1,
+      slowShare: randomBelow(random, 4) === 0 ? 0.1 : 0.01,
+      bufferBytesMax: 1024 << randomBelow(random, 9),
     })
     const world: World = {
       clock: this.#clock,
@@ -93,13 +93,13 @@ export class ReplicationSchedule {
     }
     const settings = testSettings({
       flushDiskType: this.#isSync ? 'SYNC_FLUSH' : 'ASYNC_FLUSH',
-      commitLogFileBytes: 4096 << below(random, 3),
-      consumeQueueFileBytes: 20 * (4 + below(random, 20)),
-      appendsCrc: below(random, 2) === 0,
-      syncWriteBytesMax: 2048 << below(random, 4),
-      tailBytesMax: 8192 << below(random, 4),
+      commitLogFileBytes: 4096 << randomBelow(random, 3),
+      consumeQueueFileBytes: 20 * (4 + randomBelow(random, 20)),
+      appendsCrc: randomBelow(random, 2) === 0,
+      syncWriteBytesMax: 2048 << randomBelow(random, 4),
+      tailBytesMax: 8192 << randomBelow(random, 4),
       cacheBytesMax: 128 * 1024,
-      index: { slotCount: 10, entryCount: 16 + below(random, 30) },
+      index: { slotCount: 10, entryCount: 16 + randomBelow(random, 30) },
       retention: { ...testSettings().retention, isCleanForciblyEnabled: false },
     })
     this.#members = Array.from(
@@ -121,9 +121,9 @@ export class ReplicationSchedule {
     const [master] = this.#members as [GroupMember]
     this.#candidates = [master]
     this.#group = {
-      isRocketmq: below(random, 3) === 0,
-      copiesNeeded: 1 + below(random, Math.min(count, 3)),
-      frameBytesMax: 256 << below(random, 8),
+      isRocketmq: randomBelow(random, 3) === 0,
+      copiesNeeded: 1 + randomBelow(random, Math.min(count, 3)),
+      frameBytesMax: 256 << randomBelow(random, 8),
       masterAddress: master.address,
     }
     const { copiesNeeded, isRocketmq } = this.#group
@@ -137,7 +137,7 @@ export class ReplicationSchedule {
     this.#note(`${form}, ${copiesNeeded} copies, ${this.#isSync ? 'SYNC_FLUSH' : 'ASYNC_FLUSH'}`)
     for (const member of this.#members) member.start()
     await this.#load(500)
-    const steps = 3 + below(this.#random, 5)
+    const steps = 3 + randomBelow(this.#random, 5)
     for (let step = 0; step < steps; step++) await this.#step()
     await this.#finish()
   }
@@ -181,23 +181,23 @@ export class ReplicationSchedule {
 
   async #step(): Promise<void> {
     const event = draw(this.#random, events)
-    await this.#load(below(this.#random, 500))
+    await this.#load(randomBelow(this.#random, 500))
     const master = this.#master
     // half of the faults are those of the master
     const member =
-      below(this.#random, 2) === 0
+      randomBelow(this.#random, 2) === 0
         ? master
-        : (this.#members[below(this.#random, this.#members.length)] ?? master)
+        : (this.#members[randomBelow(this.#random, this.#members.length)] ?? master)
     if (event !== 'none') this.#note(`${event} of a ${member === master ? 'master' : 'slave'}`)
     if (event === 'slowDisk') this.#wasSlow = true
     this.#begin(event, member)
-    await this.#load(100 + below(this.#random, below(this.#random, 5) === 0 ? 8000 : 1500))
-    if (below(this.#random, 3) > 0) this.#endFaults()
+    await this.#load(100 + randomBelow(this.#random, randomBelow(this.#random, 5) === 0 ? 8000 : 1500))
+    if (randomBelow(this.#random, 3) > 0) this.#endFaults()
   }
 
   #begin(event: Event, member: GroupMember): void {
     const others = this.#members.filter((each) => each !== member)
-    const other = others[below(this.#random, others.length)] ?? member
+    const other = others[randomBelow(this.#random, others.length)] ?? member
     switch (event) {
       case 'none':
         break
@@ -209,7 +209,7 @@ export class ReplicationSchedule {
         void member.restart()
         break
       case 'takeover':
-        if (below(this.#random, 2) === 0) this.#crash(this.#master, this.#randomCrash(), false)
+        if (randomBelow(this.#random, 2) === 0) this.#crash(this.#master, this.#randomCrash(), false)
         else void this.#master.restart()
         this.#choose(this.#members.filter((each) => each !== this.#master))
         break
@@ -249,18 +249,19 @@ export class ReplicationSchedule {
   }
 
   #powerLoss(): Crash {
-    return below(this.#random, 4) === 0 ? 'lost' : below(this.#random, 8) === 0 ? 'kept' : 'torn'
+    return randomBelow(this.#random, 4) === 0 ? 'lost' : randomBelow(this.#random, 8) === 0 ? 'kept' : 'torn'
   }
 
   #randomCrash(): Crash {
-    return below(this.#random, 2) === 0 ? 'kill' : this.#powerLoss()
+    return randomBelow(this.#random, 2) === 0 ? 'kill' : this.#powerLoss()
   }
 
   /** @param mayChoose whether another machine can become the master if this was the master */
   #crash(member: GroupMember, how: Crash, mayChoose = true): void {
     this.#note(`${how} of a ${member === this.#master ? 'master' : 'slave'}`)
     member.crash(how)
-    if (member === this.#master && mayChoose && below(this.#random, 2) === 0) this.#choose(this.#members)
+    if (member === this.#master && mayChoose && randomBelow(this.#random, 2) === 0)
+      this.#choose(this.#members)
   }
 
   /**
@@ -277,7 +278,7 @@ export class ReplicationSchedule {
     this.#ledger.noteCopies(sound)
     this.#group.masterAddress = best.address
     this.#candidates = sound
-    if (best.running && below(this.#random, 2) === 0) void best.restart()
+    if (best.running && randomBelow(this.#random, 2) === 0) void best.restart()
     else best.crash('kill')
   }
 
@@ -286,17 +287,20 @@ export class ReplicationSchedule {
     const endMs = this.#clock.monoMs() + forMs
     while (this.#clock.monoMs() < endMs) {
       for (const member of this.#members)
-        if (member.isLeader) for (let left = below(this.#random, 4); left > 0; left--) this.#append(member)
-      await this.#advance(Math.min(1 + below(this.#random, 600), endMs - this.#clock.monoMs()))
+        if (member.isLeader)
+          for (let left = randomBelow(this.#random, 4); left > 0; left--) this.#append(member)
+      await this.#advance(Math.min(1 + randomBelow(this.#random, 600), endMs - this.#clock.monoMs()))
     }
   }
 
-  #append(member: GroupMember, queue = queues[below(this.#random, queues.length)] as Queue): void {
+  #append(member: GroupMember, queue = queues[randomBelow(this.#random, queues.length)] as Queue): void {
     const { process, running } = member
     const number = this.#count++
     const bodyBytes =
-      below(this.#random, 12) === 0 ? 1500 + below(this.#random, 1000) : below(this.#random, 300)
-    const waits = below(this.#random, 6) > 0
+      randomBelow(this.#random, 12) === 0
+        ? 1500 + randomBelow(this.#random, 1000)
+        : randomBelow(this.#random, 300)
+    const waits = randomBelow(this.#random, 6) > 0
     const body = `${number} `.padEnd(bodyBytes, String(number))
     process.run(() => {
       if (!running || running !== member.running) return
@@ -336,7 +340,7 @@ export class ReplicationSchedule {
     const { image, running } = member
     const master = this.#master
     if (!running || member.isLeader || !master.isLeader || !this.#isRefused(member)) return
-    if (image.isStartOf(master.image) || (!this.#isCalm && fraction(this.#random) < 0.9)) return
+    if (image.isStartOf(master.image) || (!this.#isCalm && randomFraction(this.#random) < 0.9)) return
     this.#note('a diverged slave is refused')
     member.rebuild()
   }

@@ -77,7 +77,7 @@ for (const shape of ['pair', 'group'] as const) {
       if (place === 'segments') await site.put('clicks', 6)
       await site.expire()
       // the others have space, and free nothing from now on
-      for (const machine of machines) brokerOn(machine).retention.keeper.whenSettled = async () => false
+      for (const machine of machines) brokerOn(machine).retention.rules.whenSettled = async () => false
       if (place === 'log') await site.put('clicks', 6)
       second.loseDisk()
       second.disk.capacityBytes = 10 * MIB

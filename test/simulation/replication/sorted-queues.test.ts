@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { PLAIN_RULES } from '#ternmq/broker/queues/model/queue-rules.ts'
+import { DEFAULT_QUEUE_RULES } from '#ternmq/broker/queues/model/queue-rules.ts'
 import { publishTo, queueAt, TestBacklog } from '#ternmq/broker/test-kit/test-backlog.ts'
 import { TestReceiver } from '#ternmq/broker/test-kit/test-queues.ts'
 import type { Shape } from '../matrix/replicas.ts'
@@ -66,7 +66,7 @@ class Site extends SortedReplicas {
       const { queues } = broker
       assert(this.clock.monoMs() < endMs, `${name} keeps ${left} messages: ${queues.refusal}`)
       queues.owner = {
-        rulesOf: () => ({ ...PLAIN_RULES, hasDeadLetters: true }),
+        rulesOf: () => ({ ...DEFAULT_QUEUE_RULES, hasDeadLetters: true }),
         deadLetter: (_, message) => queues.publish(message.copy(), [queueAt(broker, 'dead')]),
       }
       queues.refreshRules()

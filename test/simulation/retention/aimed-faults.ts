@@ -1,6 +1,6 @@
 import type { DiskOp } from '#ternmq/base/host/simulated/disk-faults.ts'
 import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
-import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow, randomFraction } from '#ternmq/base/host/simulated/random-range.ts'
 import { RUNS_FOLDER } from '#ternmq/store/segments/segment-files.ts'
 import { LOG_FOLDER } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -72,7 +72,7 @@ export class AimedFaults {
     this.#world = world
     this.#site = site
     this.#tally = tally
-    this.#victim = site.machines[below(world.random, site.machines.length)]
+    this.#victim = site.machines[randomBelow(world.random, site.machines.length)]
   }
 
   /** Called often. */
@@ -98,7 +98,8 @@ export class AimedFaults {
       isStep,
       () =>
         new Promise(
-          (resolve) => void clock.after(below(random, this.#held.delete(disk) ? HOLD_MS_MAX : 20), resolve),
+          (resolve) =>
+            void clock.after(randomBelow(random, this.#held.delete(disk) ? HOLD_MS_MAX : 20), resolve),
         ),
     )
   }
@@ -118,7 +119,7 @@ export class AimedFaults {
     for (const what of [fault, `fault in a ${aim.job}`, `${fault} in a ${aim.job}`]) this.#tally.add(what)
     this.#restsUntilMs = clock.monoMs() + REST_MS
     if (fault === 'kill' || fault === 'powerLoss' || fault === 'blackout')
-      machine.disk.crashAt(op.index, below(random, 3) / 2)
+      machine.disk.crashAt(op.index, randomBelow(random, 3) / 2)
     else this.#held.add(machine.disk)
     this.#due.push(() => this.#isAllowed(fault) && this.#begin(fault, machine))
     return fault === 'diskError'
@@ -129,8 +130,8 @@ export class AimedFaults {
     const isResting = clock.monoMs() < this.#restsUntilMs && job !== 'copy' && job !== 'migration'
     this.#tally.add(`${job} in a ${this.#site.plan.shape}`)
     this.#aims.delete(machine.disk)
-    if (!isResting && fraction(random) < CHANCES[job])
-      this.#aims.set(machine.disk, { job, stepsLeft: below(random, STEPS_MAX) })
+    if (!isResting && randomFraction(random) < CHANCES[job])
+      this.#aims.set(machine.disk, { job, stepsLeft: randomBelow(random, STEPS_MAX) })
   }
 
   #isAllowed(fault: Fault): boolean {
@@ -173,7 +174,7 @@ export class AimedFaults {
     for (const other of this.#site.machines)
       if (other !== machine) network.partition(machine.address, other.address)
     this.#openCount++
-    clock.after(1000 + below(random, 4000), () => {
+    clock.after(1000 + randomBelow(random, 4000), () => {
       network.healAll()
       this.#openCount--
     })
@@ -200,7 +201,7 @@ export class AimedFaults {
           .filter((each) => !each.includes('/', folder.length))
           .slice(0, isOfLog ? -3 : undefined)
       : []
-    const path = paths[below(random, paths.length)]
+    const path = paths[randomBelow(random, paths.length)]
     const damage = path === undefined ? undefined : planDamage({ disk, earlier: [] }, { fault, path }, random)
     if (!damage) return
     log.info({ on: machine.address, fault, path, at: damage.at }, 'DAMAGE')

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { type ClientParts, TopicClient } from './topic-client.ts'
 import { HELD_PLAN, TOPIC_PLANS } from './topic-plans.ts'
 
@@ -36,7 +36,7 @@ export class RetentionLoad {
     this.#isSending = true
     this.#loops = this.#clients.slice(0, -1).map(async (client) => {
       try {
-        for (; this.#isSending; await client.link.pause(below(this.#parts.random, pauseMsMax)))
+        for (; this.#isSending; await client.link.pause(randomBelow(this.#parts.random, pauseMsMax)))
           await client.act()
       } catch (error) {
         this.#failure ??= error

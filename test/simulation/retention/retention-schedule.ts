@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -41,7 +41,7 @@ export class RetentionSchedule {
     const plan = {
       shape: SHAPES[seed % SHAPES.length] ?? 'single',
       isOld,
-      isExpiring: isOld || below(random, 4) === 0,
+      isExpiring: isOld || randomBelow(random, 4) === 0,
       capacityBytes: (seed % 4 === 1 ? 3 : 32) * MIB,
     }
     log.info(plan, 'PLAN')
@@ -103,7 +103,7 @@ export class RetentionSchedule {
     await this.#finish(this.#load.stop())
     const machine = site.machines.find((each) => each !== site.leading) ?? site.leading
     assert(machine)
-    const isReplaced = machine !== site.leading && below(this.#random, 2) === 0
+    const isReplaced = machine !== site.leading && randomBelow(this.#random, 2) === 0
     if (isReplaced) site.replace(machine)
     else machine.crash('kill')
     await this.#until(async () => {
@@ -119,9 +119,9 @@ export class RetentionSchedule {
   /** The periodic passes of a broker are too rare for so short a run, so this requests more. */
   async #operate(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round++) {
-      await this.#advance(1000 + below(this.#random, 3000))
+      await this.#advance(1000 + randomBelow(this.#random, 3000))
       for (const machine of this.#site.machines)
-        if (below(this.#random, 2) === 0) void this.#site.cleanLog(machine)
+        if (randomBelow(this.#random, 2) === 0) void this.#site.cleanLog(machine)
     }
   }
 

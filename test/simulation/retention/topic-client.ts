@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
@@ -57,10 +57,10 @@ export class TopicClient {
   readonly #actions: Readonly<Record<Action, () => Promise<boolean>>> = {
     produce: () => this.#produce(),
     idempotent: () => this.#sendBatch('', this.#newBatch()),
-    transact: () => this.transact(() => this.link.pause(below(this.#parts.random, 1000))),
+    transact: () => this.transact(() => this.link.pause(randomBelow(this.#parts.random, 1000))),
     idle: () => this.transact(() => this.#idle()),
     send: () => this.#send(0),
-    timer: () => this.#send(1000 + below(this.#parts.random, TIMER_MS_MAX)),
+    timer: () => this.#send(1000 + randomBelow(this.#parts.random, TIMER_MS_MAX)),
     trim: () => this.#trim(),
     recreate: () => this.#recreate(),
   }
@@ -74,7 +74,7 @@ export class TopicClient {
 
   async create(): Promise<void> {
     const { name } = this.plan
-    const configs = configsOf(this.plan, below(this.#parts.random, 3) > 0)
+    const configs = configsOf(this.plan, randomBelow(this.#parts.random, 3) > 0)
     const code = await this.link.ask(
       CreateTopics,
       { topics: [{ name, partitionCount: 1, configs }] },
@@ -98,7 +98,7 @@ export class TopicClient {
     )
     if (!isDone) return this.link.drop()
     tally.add(action)
-    if (seat !== this.link.seat || below(random, 12) === 0) await this.read()
+    if (seat !== this.link.seat || randomBelow(random, 12) === 0) await this.read()
   }
 
   /** Reads and checks the topic. @returns a text if that must be tried again */
@@ -113,15 +113,15 @@ export class TopicClient {
   #newRecord(mayDelete: boolean): Sent {
     const { host, random } = this.#parts
     const value = random.bytes(
-      mayDelete && below(random, 4) === 0 ? 0 : 1 + below(random, this.plan.valueBytesMax),
+      mayDelete && randomBelow(random, 4) === 0 ? 0 : 1 + randomBelow(random, this.plan.valueBytesMax),
     )
     // some keys are rare, so that their records pass through many compactions
-    const key = `key-${below(random, 1 + below(random, KEY_COUNT))}`
+    const key = `key-${randomBelow(random, 1 + randomBelow(random, KEY_COUNT))}`
     return this.ledger.add({ key, value, sentMs: host.clock.nowMs() })
   }
 
   #newBatch(): Sent[] {
-    return Array.from({ length: 1 + below(this.#parts.random, 5) }, () =>
+    return Array.from({ length: 1 + randomBelow(this.#parts.random, 5) }, () =>
       this.#newRecord(this.plan.isCompacted === true),
     )
   }
@@ -172,8 +172,8 @@ export class TopicClient {
   async #idle(): Promise<void> {
     const { random } = this.#parts
     for (let round = 0; round < 3; round++) {
-      await this.link.pause(below(random, IDLE_MS_MAX))
-      if (below(random, 2) === 0) await this.#sendBatch('', this.#newBatch())
+      await this.link.pause(randomBelow(random, IDLE_MS_MAX))
+      if (randomBelow(random, 2) === 0) await this.#sendBatch('', this.#newBatch())
       else await this.transact(async () => undefined, `${this.plan.name}-other`)
     }
   }
@@ -189,7 +189,7 @@ export class TopicClient {
     if (!(await this.#as(id, (producer) => producer.add(name, [0]))) || !(await this.#sendBatch(id, records)))
       return false
     await wait()
-    const isCommit = below(this.#parts.random, 3) > 0
+    const isCommit = randomBelow(this.#parts.random, 3) > 0
     const isEnded = await this.#as(id, (producer) => producer.end(isCommit))
     if (isCommit) mark(isEnded ? 'stored' : 'unknown')
     return isEnded
@@ -214,7 +214,7 @@ export class TopicClient {
 
   async #trim(): Promise<boolean> {
     const { ledger, link, plan } = this
-    const offset = Math.max(ledger.start, ledger.end - below(this.#parts.random, 10))
+    const offset = Math.max(ledger.start, ledger.end - randomBelow(this.#parts.random, 10))
     const code = await link.ask(
       DeleteRecords,
       { topics: [{ name: plan.name, partitions: [{ partition: 0, offset }] }] },

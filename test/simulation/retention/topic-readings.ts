@@ -1,7 +1,7 @@
 import type { Clock } from '#ternmq/base/host.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
 import { fetchedBatches, fetchOf, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import { committedRecords } from '#ternmq/modules/kafka/test-kit/test-transactions.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -52,7 +52,7 @@ export async function readTopic(link: LeaderLink, topic: string, clock: Clock): 
 type Content = Pick<Reading, 'end' | 'records'>
 
 async function startOf(link: LeaderLink, topic: string): Promise<number | undefined> {
-  const partitions = [{ partition: 0, timestamp: Wanted.EARLIEST }]
+  const partitions = [{ partition: 0, timestamp: SpecialTimestamp.EARLIEST }]
   const found = (await link.kafka(ListOffsets, { topics: [{ topic, partitions }] }))?.topics[0]?.partitions[0]
   return found?.errorCode === ErrorCode.NONE ? found.offset : undefined
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Transaction } from '../kafka/kafka-ledger.ts'
 import { KafkaLink } from '../kafka/kafka-link.ts'
 import { type KafkaStage, type Program, watched } from '../kafka/kafka-stage.ts'
@@ -38,7 +38,7 @@ export function sinking(stage: KafkaStage, id: string): Program {
       if (!(await fill(stage, { link, machine, session }, transaction))) continue
       const { producerEpoch, producerId } = session.producer
       checkpoint = { transaction, producerId, producerEpoch }
-      await link.pause(below(machine.random, stage.isCalm ? 100 : 3000))
+      await link.pause(randomBelow(machine.random, stage.isCalm ? 100 : 3000))
       link.close()
     }
   })

@@ -1,5 +1,5 @@
 import { messageOf } from '#ternmq/base/errors.ts'
-import type { Draft } from '#ternmq/broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '#ternmq/broker/tables/catalogue/section.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
 import { leadingOf } from '../catalogue/joined-groups.ts'
 import { anyOf, type Stage } from '../catalogue/stage.ts'
@@ -17,7 +17,7 @@ export async function moveSlots({ log, random, site }: Stage): Promise<void> {
     random,
     names.filter((name) => catalogue.get(GROUPS, name)?.state === 'active'),
   )
-  const edit = (draft: Draft): void => {
+  const edit = (draft: CatalogueDraft): void => {
     for (const name of names) {
       const [entry, state] = [draft.get(GROUPS, name), name === source ? 'draining' : 'active'] as const
       if (entry && entry.state !== state) draft.set(GROUPS, name, { ...entry, state })

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { slowSyncs } from '../catalogue/group-faults.ts'
 import { type Group, leadingOf } from '../catalogue/joined-groups.ts'
 import { anyOf, note, type Stage } from '../catalogue/stage.ts'
@@ -33,7 +33,7 @@ export class SpreadFaults {
     this.aim = undefined
     const strike = (): void => this.#strike(aim, occurrence)
     // before or after the writes and responses of this turn
-    if (below(random, 2) === 0) queueMicrotask(strike)
+    if (randomBelow(random, 2) === 0) queueMicrotask(strike)
     else world.clock.after(0, strike)
   }
 
@@ -50,7 +50,7 @@ export class SpreadFaults {
       if (!system || this.#slowed.has(disk)) continue
       this.#slowed.add(disk)
       this.mayRetire ||= system.broker?.store.recovery?.cut !== undefined
-      slowSyncs(disk, clock, () => 2 + below(random, below(random, 10) === 0 ? 60 : 6))
+      slowSyncs(disk, clock, () => 2 + randomBelow(random, randomBelow(random, 10) === 0 ? 60 : 6))
     }
   }
 
@@ -60,7 +60,7 @@ export class SpreadFaults {
     const targets = role === 'all' ? site.machines : [this.#targetOf(aim, step)]
     log.info({ ...step, fault, role, targets: targets.map(({ address }) => address) }, 'EVENT')
     note(this.#stage, nameOf(aim))
-    if (fault === 'late' && step.hold) world.clock.after(below(random, 1500), step.hold())
+    if (fault === 'late' && step.hold) world.clock.after(randomBelow(random, 1500), step.hold())
     for (const machine of targets) {
       if (fault === 'kill') machine.crash('kill')
       else if (fault === 'powerLoss') this.#losePower(machine)

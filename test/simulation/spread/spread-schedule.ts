@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { DescribeTransactions } from '#ternmq/modules/kafka/gateway/transactions/list-transactions.ts'
 import { leaderOf } from '../catalogue/joined-groups.ts'
@@ -85,13 +85,13 @@ export class SpreadSchedule {
     const stage = this.#stage
     await this.#until(() => stage.site.isSettled, 'the brokers are ready')
     for (const client of this.#clients) client.start()
-    await this.#advance(below(stage.random, 700))
+    await this.#advance(randomBelow(stage.random, 700))
     await this.#runFaults()
     stage.isCalm = true
     await this.#until(() => this.#hasCalmCommit && stage.site.isSettled, 'transactions are committed again')
     stage.isSending = false
     // they vanish within their transactions
-    for (const client of below(stage.random, 4) === 0 ? this.#producers : []) {
+    for (const client of randomBelow(stage.random, 4) === 0 ? this.#producers : []) {
       client.crashAs('kill')
       this.#senders.delete(client)
     }
@@ -102,7 +102,7 @@ export class SpreadSchedule {
   /** The ids have the seed, so that their coordinators vary. */
   #addClients(seed: number): void {
     const stage = this.#stage
-    const isOneOf = (count: number): boolean => below(stage.random, count) === 0
+    const isOneOf = (count: number): boolean => randomBelow(stage.random, count) === 0
     const idOf = (name: string): string => {
       this.#transactionalIds.push(`${name}-${seed}`)
       return `${name}-${seed}`
@@ -145,7 +145,7 @@ export class SpreadSchedule {
   async #strike(aim: Aim): Promise<boolean> {
     const [stage, faults] = [this.#stage, this.#faults]
     faults.aim = aim
-    if (aim.step.needs === 'move' || below(stage.random, 8) === 0) void moveSlots(stage)
+    if (aim.step.needs === 'move' || randomBelow(stage.random, 8) === 0) void moveSlots(stage)
     for (let leftMs = 4000; faults.aim && leftMs > 0; leftMs -= STEP_MS) {
       stage.isSending = aim.step.needs !== 'idle producer' || leftMs > 3000
       await this.#advance(STEP_MS)
@@ -159,15 +159,15 @@ export class SpreadSchedule {
   /** Lets the faults last, sometimes beyond the timeouts of calls and transactions. */
   async #endure({ blow: { fault } }: Aim): Promise<void> {
     const [stage, { random }] = [this.#stage, this.#stage]
-    if (below(random, 5) === 0) {
+    if (randomBelow(random, 5) === 0) {
       const client = anyOf(random, this.#clients)
       stage.log.info({ client: client.address }, 'CLIENT CRASH')
       note(stage, 'clientCrash')
       client.crash()
     }
     const lasts = fault === 'pause' || fault === 'partition'
-    await this.#advance(1 + below(random, lasts ? anyOf(random, [1000, 3000, 8000]) : 1200))
-    if (below(random, 8) === 0) void moveSlots(stage)
+    await this.#advance(1 + randomBelow(random, lasts ? anyOf(random, [1000, 3000, 8000]) : 1200))
+    if (randomBelow(random, 8) === 0) void moveSlots(stage)
     this.#faults.endFaults()
   }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { errnoOf, MqError } from '#ternmq/base/errors.ts'
 import type { DiskOp } from '#ternmq/base/host/simulated/disk-faults.ts'
 import { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { PowerLossOutcome } from '#ternmq/base/host/simulated/unsynced.ts'
 import type { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
@@ -113,18 +113,18 @@ export class StoreSchedule {
     this.#pageRandom = this.#random.fork('lost pages')
     const random = this.#random.fork('settings')
     this.#settings = testSettings({
-      flushDiskType: below(random, 2) === 0 ? 'SYNC_FLUSH' : 'ASYNC_FLUSH',
-      commitLogFileBytes: 4096 << below(random, 3),
-      consumeQueueFileBytes: 20 * (4 + below(random, 20)),
-      appendsCrc: below(random, 2) === 0,
-      syncWriteBytesMax: 2048 << below(random, 4),
-      tailBytesMax: 16_384 << below(random, 4),
-      cacheBytesMax: (1 + below(random, 8)) * 128 * 1024,
-      handlesMax: 4 + below(random, 12),
-      index: { slotCount: 10, entryCount: 16 + below(random, 30) },
+      flushDiskType: randomBelow(random, 2) === 0 ? 'SYNC_FLUSH' : 'ASYNC_FLUSH',
+      commitLogFileBytes: 4096 << randomBelow(random, 3),
+      consumeQueueFileBytes: 20 * (4 + randomBelow(random, 20)),
+      appendsCrc: randomBelow(random, 2) === 0,
+      syncWriteBytesMax: 2048 << randomBelow(random, 4),
+      tailBytesMax: 16_384 << randomBelow(random, 4),
+      cacheBytesMax: (1 + randomBelow(random, 8)) * 128 * 1024,
+      handlesMax: 4 + randomBelow(random, 12),
+      index: { slotCount: 10, entryCount: 16 + randomBelow(random, 30) },
       retention: { ...testSettings().retention, isCleanForciblyEnabled: false },
       // one in four schedules has the log in two directories
-      ...(below(this.#random.fork('folders'), 4) === 0 && { commitLogDirs: LOG_DIRS }),
+      ...(randomBelow(this.#random.fork('folders'), 4) === 0 && { commitLogDirs: LOG_DIRS }),
     })
     const clock = new SimulationClock(TEST_START_MS)
     this.#disk = new FaultyDisk({
@@ -138,7 +138,7 @@ export class StoreSchedule {
   /** @throws AssertionError if an invariant is violated */
   async run(): Promise<void> {
     await this.#runUntilCrash(() => this.#test.store.open())
-    const steps = 8 + below(this.#random, 18)
+    const steps = 8 + randomBelow(this.#random, 18)
     for (let step = 0; step < steps; step++) await this.#step()
     await this.#finish()
   }
@@ -188,13 +188,13 @@ export class StoreSchedule {
     this.#trail.note(`${event} ${work}`)
     this.#log.debug({}, `NEXT: ${event} during ${work}`)
     this.#begin(event)
-    if (below(this.#pageRandom, STEPS_PER_LOST_PAGE) === 0) this.#losePage()
+    if (randomBelow(this.#pageRandom, STEPS_PER_LOST_PAGE) === 0) this.#losePage()
     if (await this.#runUntilCrash(() => this.#do(work))) {
       if (event === 'kill') await this.#crash('kill')
       if (event === 'powerLoss') await this.#crash(this.#powerLoss())
       if (event === 'restart') await this.#restart()
     }
-    if (below(this.#random, 3) > 0) this.#endFaults()
+    if (randomBelow(this.#random, 3) > 0) this.#endFaults()
     this.#noteRecovery()
     this.#checkMemory()
   }
@@ -215,11 +215,11 @@ export class StoreSchedule {
   }
 
   #randomCrash(): Crash {
-    return below(this.#random, 2) === 0 ? 'kill' : this.#powerLoss()
+    return randomBelow(this.#random, 2) === 0 ? 'kill' : this.#powerLoss()
   }
 
   #powerLoss(): PowerLossOutcome {
-    return below(this.#random, 4) === 0 ? 'lost' : below(this.#random, 8) === 0 ? 'kept' : 'torn'
+    return randomBelow(this.#random, 4) === 0 ? 'lost' : randomBelow(this.#random, 8) === 0 ? 'kept' : 'torn'
   }
 
   #begin(event: Event): void {
@@ -235,7 +235,7 @@ export class StoreSchedule {
         this.#failSome('failedWrite', (op) => op.kind === kind && when(op), 'EIO')
         break
       case 'shortWrite': {
-        const keepBytes = below(this.#random, 400)
+        const keepBytes = randomBelow(this.#random, 400)
         let left = 1
         this.#wasWriteShort = true
         this.#ends.push(
@@ -248,7 +248,7 @@ export class StoreSchedule {
       }
       case 'fullDisk': {
         const { totalBytes, freeBytes } = this.#disk.space('/store')
-        this.#disk.capacityBytes = totalBytes - freeBytes + below(this.#random, 12) * 4096
+        this.#disk.capacityBytes = totalBytes - freeBytes + randomBelow(this.#random, 12) * 4096
         this.#tally.add(`fullDisk in ${this.#work}`)
         this.#ends.push(() => {
           this.#disk.capacityBytes = CAPACITY_BYTES
@@ -258,7 +258,7 @@ export class StoreSchedule {
       case 'wallJump':
         this.#clock.setWallMs(
           this.#clock.nowMs() +
-            (below(this.#random, 2) === 0 ? -HOUR_MS : below(this.#random, 400) * 24 * HOUR_MS),
+            (randomBelow(this.#random, 2) === 0 ? -HOUR_MS : randomBelow(this.#random, 400) * 24 * HOUR_MS),
         )
         this.#tally.add(`wallJump in ${this.#work}`)
         break
@@ -274,30 +274,30 @@ export class StoreSchedule {
    */
   #damage(): void {
     const { sent } = this.#ledger
-    const message = sent[below(this.#random, sent.length)]
+    const message = sent[randomBelow(this.#random, sent.length)]
     const { files } = this.#test.store.log
     const isStored = message?.outcome === 'stored' || message?.outcome === 'found'
     if (!message || !isStored || !files.has(message.physicalOffset) || this.#ledger.damaged.has(message))
       return
     const bodyBytes = Buffer.byteLength(message.body)
     const [from, end] = this.#settings.appendsCrc ? [0, BODY_AT + bodyBytes] : [BODY_AT, BODY_AT + bodyBytes]
-    const at = message.physicalOffset + from + below(this.#random, end - from)
+    const at = message.physicalOffset + from + randomBelow(this.#random, end - from)
     const start = files.startOf(at)
-    this.#disk.corrupt(files.pathOf(start), at - start, 1 << below(this.#random, 8))
+    this.#disk.corrupt(files.pathOf(start), at - start, 1 << randomBelow(this.#random, 8))
     this.#ledger.damage(message)
     this.#log.debug({ at, ...message }, 'DAMAGE')
     this.#tally.add(`damage in ${this.#work}`)
   }
 
   #losePage(): void {
-    const place = queues[below(this.#pageRandom, queues.length)]
+    const place = queues[randomBelow(this.#pageRandom, queues.length)]
     const { log, queues: table } = this.#test.store
-    const isOfLog = below(this.#pageRandom, 2) === 0
+    const isOfLog = randomBelow(this.#pageRandom, 2) === 0
     const files = isOfLog || !place ? log.files : table.existing(place.topic, place.queueId)?.files
     if (!files || files.isEmpty) return
     // queue files are shorter than a page in this test
     const pages = isOfLog ? this.#oldPages() : files.starts
-    const at = pages[below(this.#pageRandom, Math.max(pages.length, 1))]
+    const at = pages[randomBelow(this.#pageRandom, Math.max(pages.length, 1))]
     if (at === undefined) return
     const start = files.startOf(at)
     if (!this.#disk.lose(files.pathOf(start), at - start)) return
@@ -320,21 +320,25 @@ export class StoreSchedule {
 
   /** Crashes the process in one of the next calls that change the disk. */
   #crashWithin(opCount: number): void {
-    this.#disk.crashAt(this.#disk.opCount + below(this.#random, opCount), below(this.#random, 3) / 2)
+    this.#disk.crashAt(
+      this.#disk.opCount + randomBelow(this.#random, opCount),
+      randomBelow(this.#random, 3) / 2,
+    )
   }
 
   /** Selects the files that a fault affects, mostly those of the log. */
   #target(): { kind: 'write' | 'create'; when: (op: DiskOp) => boolean } {
     const part =
-      ['/commitlog/', '/commitlog/', '/consumequeue/', '/index/', '/store/'][below(this.#random, 5)] ?? ''
+      ['/commitlog/', '/commitlog/', '/consumequeue/', '/index/', '/store/'][randomBelow(this.#random, 5)] ??
+      ''
     return {
-      kind: below(this.#random, 3) === 0 ? 'create' : 'write',
+      kind: randomBelow(this.#random, 3) === 0 ? 'create' : 'write',
       when: ({ path }) => path.includes(part),
     }
   }
 
   #failSome(name: string, when: (op: DiskOp) => boolean, errno: string): void {
-    let left = 1 + below(this.#random, 3)
+    let left = 1 + randomBelow(this.#random, 3)
     this.#ends.push(this.#disk.fail((op) => when(op) && left-- > 0 && this.#struck(name, op), errno))
   }
 
@@ -370,23 +374,27 @@ export class StoreSchedule {
   async #do(work: Work): Promise<void> {
     switch (work) {
       case 'append':
-        for (let left = 1 + below(this.#random, 6); left > 0; left--) this.#append(below(this.#random, 300))
+        for (let left = 1 + randomBelow(this.#random, 6); left > 0; left--)
+          this.#append(randomBelow(this.#random, 300))
         await this.#clock.settle()
         break
       case 'large':
-        for (let left = 4; left > 0; left--) this.#append(1500 + below(this.#random, 1000))
+        for (let left = 4; left > 0; left--) this.#append(1500 + randomBelow(this.#random, 1000))
         await this.#clock.settle()
         break
       case 'batch':
         await this.#batch()
         break
       case 'read': {
-        const queue = queues[below(this.#random, queues.length)]
-        if (queue) await this.#ledger.checkRead(this.#test, queue, below(this.#random, 12), this.#isSync)
+        const queue = queues[randomBelow(this.#random, queues.length)]
+        if (queue)
+          await this.#ledger.checkRead(this.#test, queue, randomBelow(this.#random, 12), this.#isSync)
         break
       }
       case 'wait':
-        await this.#clock.advance(below(this.#random, below(this.#random, 2) === 0 ? 1500 : 15_000))
+        await this.#clock.advance(
+          randomBelow(this.#random, randomBelow(this.#random, 2) === 0 ? 1500 : 15_000),
+        )
         break
       case 'expire':
         await this.#expire()
@@ -432,8 +440,8 @@ export class StoreSchedule {
       return
     }
     const before = this.#ledger.sent.length
-    const queue = queues[below(this.#random, queues.length)]
-    for (let left = 4; left > 0; left--) this.#append(below(this.#random, 100), queue)
+    const queue = queues[randomBelow(this.#random, queues.length)]
+    for (let left = 4; left > 0; left--) this.#append(randomBelow(this.#random, 100), queue)
     await this.#clock.settle()
     const files = this.#ledger.sent
       .slice(before)
@@ -446,11 +454,11 @@ export class StoreSchedule {
     )
   }
 
-  #append(bodyBytes: number, queue = queues[below(this.#random, queues.length)]): void {
+  #append(bodyBytes: number, queue = queues[randomBelow(this.#random, queues.length)]): void {
     if (!queue) return
     const number = this.#count++
     const key = `key${number % 7}`
-    const waits = below(this.#random, 6) > 0
+    const waits = randomBelow(this.#random, 6) > 0
     const sent = this.#ledger.add({
       ...queue,
       body: `${number} `.padEnd(bodyBytes, String(number)),
@@ -528,7 +536,7 @@ export class StoreSchedule {
     const clock = new SimulationClock(this.#clock.nowMs() + START_MS)
     this.#earlierUptimeMs = this.#uptimeMs + START_MS
     this.#disk = left
-    if (below(this.#random, 5) === 0) this.#crashWithin(40)
+    if (randomBelow(this.#random, 5) === 0) this.#crashWithin(40)
     this.#test = this.#process(clock)
     try {
       this.#test.store.open()
@@ -570,7 +578,7 @@ export class StoreSchedule {
     const { scannedRecords } = this.#test.store.open()
     assert.equal(scannedRecords, 0, 'I10: after a clean stop there is nothing to recover')
     await this.#ledger.checkStart(this.#test, queues, noLoss)
-    if (below(this.#random, 4) === 0) await this.#rebuild()
+    if (randomBelow(this.#random, 4) === 0) await this.#rebuild()
   }
 
   /**

@@ -2,23 +2,23 @@ import assert from 'node:assert/strict'
 import type { Bucket } from '#ternmq/base/bucket.ts'
 import { MemoryObjects } from '#ternmq/base/host/simulated/memory-bucket.ts'
 import { readDocument, readHistory, readManifest } from '#ternmq/tiering/format/manifest-log.ts'
-import { MemberKeys } from '#ternmq/tiering/format/member-keys.ts'
+import { VolumeMemberKeys } from '#ternmq/tiering/format/member-keys.ts'
 import {
+  type LoadedManifest,
   manifestKeyOf,
-  numberOf,
-  type Published,
+  manifestNumberOf,
   type SnapshotBase,
 } from '#ternmq/tiering/format/tier-manifest.ts'
 import { failRun, type Stage } from './stage.ts'
 
 /** Checks each change of the bucket (I57). Injected damage does not reach it. */
 export class BucketLedger {
-  last: Published | undefined
+  last: LoadedManifest | undefined
   readonly #stage: Stage
   /** All that was ever written. */
   readonly #written: MemoryObjects
   readonly #reader: Bucket
-  readonly #members: MemberKeys
+  readonly #members: VolumeMemberKeys
   readonly #present = new Set<string>()
   #needed = new Set<string>()
   #checks = Promise.resolve()
@@ -27,7 +27,7 @@ export class BucketLedger {
     this.#stage = stage
     this.#written = new MemoryObjects(stage.clock)
     this.#reader = this.#written.open()
-    this.#members = new MemberKeys(this.#reader)
+    this.#members = new VolumeMemberKeys(this.#reader)
   }
 
   get orphans(): string[] {
@@ -48,7 +48,7 @@ export class BucketLedger {
       assert(this.contentOf(key)?.equals(content) !== false, `I57: ${key} was overwritten`)
       this.#written.objects.set(key, content)
       this.#present.add(key)
-      const number = numberOf(key) ?? 0
+      const number = manifestNumberOf(key) ?? 0
       if (number > (this.last?.manifest.number ?? 0)) await this.#published(number)
     })
   }
@@ -91,7 +91,7 @@ export class BucketLedger {
       assert(this.#present.has(key), `I57: manifest ${number} needs the missing ${key}`)
   }
 
-  #count(last: Published, next: Published): void {
+  #count(last: LoadedManifest, next: LoadedManifest): void {
     const { log, tally } = this.#stage
     const named = new Set([
       ...last.history.map(({ object }) => object),

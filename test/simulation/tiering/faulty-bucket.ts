@@ -1,6 +1,6 @@
 import type { Bucket, OpenBucket, RequestKind } from '#ternmq/base/bucket.ts'
-import { MemoryObjects, type RequestFate } from '#ternmq/base/host/simulated/memory-bucket.ts'
-import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
+import { type InjectedFault, MemoryObjects } from '#ternmq/base/host/simulated/memory-bucket.ts'
+import { randomBelow, randomFraction } from '#ternmq/base/host/simulated/random-range.ts'
 import { draw } from '../draw.ts'
 import type { Machine } from '../machine/machine.ts'
 import type { SimulatedProcess } from '../machine/simulated-process.ts'
@@ -74,12 +74,12 @@ export class FaultyBucket extends MemoryObjects {
   /** Damages some needed objects, until an operator puts them back. A manifest or list keeps one intact half. */
   damage(forMs: number): void {
     const { clock, random } = this.#stage
-    for (const key of this.ledger.needed.filter(() => below(random, 2) === 0)) {
+    for (const key of this.ledger.needed.filter(() => randomBelow(random, 2) === 0)) {
       const content = Buffer.from(this.ledger.contentOf(key) ?? [0])
       const fault = /manifests|-list-/.test(key)
         ? 'flipped'
         : draw(random, { flipped: 3, truncated: 1, missing: 1 })
-      const at = Math.floor(fraction(random) * content.length)
+      const at = Math.floor(randomFraction(random) * content.length)
       content.writeUInt8(content.readUInt8(at) ^ 16, at)
       this.damaged.add(key)
       noteEvent(this.#stage, `${fault} object`, { key })
@@ -92,17 +92,17 @@ export class FaultyBucket extends MemoryObjects {
     this.#disturb(forMs)
   }
 
-  #fateOf(kind: RequestKind, path: string, client: Bucket): RequestFate {
+  #fateOf(kind: RequestKind, path: string, client: Bucket): InjectedFault {
     const { clock, log, random, trail } = this.#stage
     const { machine } = this.#clients.get(client) ?? {}
-    const delayMs = 1 + below(random, this.#delayMsMax)
+    const delayMs = 1 + randomBelow(random, this.#delayMsMax)
     trail.note(path)
     log.debug({ on: machine?.address, kind, path }, 'REQUEST')
     if (!machine || clock.monoMs() < (this.#downUntilMs.get(machine) ?? 0))
       return { delayMs: 100, fault: 'failed' }
     this.onRequest(machine, kind, path)
     const isManifest = kind === 'put' && path.includes('manifests/')
-    if (fraction(random) >= this.faultShare * (isManifest ? 4 : 1)) return { delayMs }
+    if (randomFraction(random) >= this.faultShare * (isManifest ? 4 : 1)) return { delayMs }
     const fault = draw(random, requestFaults)
     noteEvent(this.#stage, `${fault} ${isManifest ? 'manifest' : 'request'}`, {
       on: machine.address,
@@ -110,7 +110,7 @@ export class FaultyBucket extends MemoryObjects {
       path,
     })
     if (fault !== 'slow' && fault !== 'late') return { delayMs, fault }
-    const longMs = below(random, (fault === 'late' ? 4 : 2) * DELETE_DELAY_MS)
+    const longMs = randomBelow(random, (fault === 'late' ? 4 : 2) * DELETE_DELAY_MS)
     this.#disturb(longMs)
     return { delayMs: longMs, ...(fault === 'late' && { fault }) }
   }

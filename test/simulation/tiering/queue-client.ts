@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { MqError } from '#ternmq/base/errors.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
 import { messageWith, TestReceiver, textOf } from '#ternmq/broker/test-kit/test-queues.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -67,7 +67,7 @@ export class QueueClient {
       subscription.cancel()
       for (const { body, delivery } of receiver.got.toReversed()) {
         const id = this.#idOf(body, before)
-        if (this.#states[id] !== 'ready' || below(random, 2) === 0) {
+        if (this.#states[id] !== 'ready' || randomBelow(random, 2) === 0) {
           delivery.release(false)
           continue
         }

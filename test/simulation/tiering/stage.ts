@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { World } from '../machine/machine.ts'
 import type { SitePlan } from '../retention/retention-site.ts'
@@ -26,7 +26,7 @@ export function failRun(error: unknown): void {
 }
 
 export function oneOf<Item>(random: Random, items: readonly Item[]): Item | undefined {
-  return items[below(random, items.length)]
+  return items[randomBelow(random, items.length)]
 }
 
 export function noteEvent({ log, tally }: Stage, event: string, fields: object = {}): void {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { Job } from '#ternmq/backup/job.ts'
 import { MqError } from '#ternmq/base/errors.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { backupSettingsOf } from '#ternmq/server/cli/backup-settings.ts'
 import { bucketSettingsOf } from '#ternmq/server/config/tier-settings.ts'
 import type { Run, Segment } from '#ternmq/store/segments/run.ts'
@@ -29,7 +29,7 @@ async function stranger(run: TieringRun): Promise<void> {
   await run.begin()
   await untilArchived(run)
   const { machine } = spareOf(run)
-  const isCopy = below(stage.random, 3) > 0
+  const isCopy = randomBelow(stage.random, 3) > 0
   noteEvent(stage, isCopy ? 'copied store' : 'empty store')
   if (isCopy) machine.replaceDisk(run.leader.disk)
   machine.start()
@@ -116,7 +116,7 @@ async function emptyReplica(run: TieringRun): Promise<void> {
   // another replica may still have the records of a damaged object
   const runs = history.flatMap((segment) => (bucket.damaged.has(segment.object) ? [] : segment.runs))
   noteEvent(stage, runs.length > 0 ? 'empty replica with history' : 'empty replica', { on: machine.address })
-  if (below(stage.random, 3) === 0) bucket.cutOff([machine], SWEEP_MS)
+  if (randomBelow(stage.random, 3) === 0) bucket.cutOff([machine], SWEEP_MS)
   site.replace(machine)
   await run.until(() => {
     const local = segmentsOf(machine).flatMap((each) => (each.isRemote ? [] : each.runs))
@@ -153,7 +153,7 @@ async function failover(run: TieringRun): Promise<void> {
   const lags = (slave.system?.broker?.store.log.end ?? 0) < log.end
   stage.network.refuse(master.address, true)
   // the slave's connection can stay open
-  for (const other of [slave, site.namesrv].slice(below(stage.random, 2)))
+  for (const other of [slave, site.namesrv].slice(randomBelow(stage.random, 2)))
     stage.network.reset(master.address, other.address)
   const { process, system } = master
   master.system = undefined

@@ -1,5 +1,5 @@
 import type { RequestKind } from '#ternmq/base/bucket.ts'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { draw } from '../draw.ts'
 import type { Machine } from '../machine/machine.ts'
@@ -59,7 +59,7 @@ export class TieringFaults {
 
   start(): void {
     const { clock, random } = this.#stage
-    this.#nextMs = clock.monoMs() + below(random, REST_MS_MAX / 2)
+    this.#nextMs = clock.monoMs() + randomBelow(random, REST_MS_MAX / 2)
     this.#bucket.faultShare = oneOf(random, [0, 0.01, 0.04]) ?? 0
   }
 
@@ -78,8 +78,8 @@ export class TieringFaults {
     if (!machine) return
     let fault = draw(random, faults)
     while (!this.#isAllowed(fault)) fault = draw(random, faults)
-    this.#nextMs = clock.monoMs() + 1000 + below(random, REST_MS_MAX)
-    if (below(random, 3) === 0) this.#begin(fault, machine)
+    this.#nextMs = clock.monoMs() + 1000 + randomBelow(random, REST_MS_MAX)
+    if (randomBelow(random, 3) === 0) this.#begin(fault, machine)
     else this.aim(fault, () => this.#isOn && this.#isAllowed(fault) && this.#begin(fault, machine))
   }
 
@@ -115,7 +115,7 @@ export class TieringFaults {
     const { random } = this.#stage
     const site = this.#site()
     const { leading = machine, machines } = site
-    const forMs = 200 + below(random, 2500)
+    const forMs = 200 + randomBelow(random, 2500)
     const actions: Record<Fault, () => unknown> = {
       crash: () => this.#crash(machine),
       diskCrash: () => this.#crashInJob(machine),
@@ -149,9 +149,9 @@ export class TieringFaults {
     // `tend` would not start a replaced machine again
     const isTended = (): boolean => this.#isOn && this.#site().machines.includes(machine)
     const { random } = this.#stage
-    let stepsLeft = below(random, DISK_STEPS_MAX)
+    let stepsLeft = randomBelow(random, DISK_STEPS_MAX)
     disk.fail((op) => {
-      if (isTended() && isStep(op) && stepsLeft-- === 0) disk.crashAt(op.index, below(random, 3) / 2)
+      if (isTended() && isStep(op) && stepsLeft-- === 0) disk.crashAt(op.index, randomBelow(random, 3) / 2)
       return false
     }, 'EIO')
   }

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { decodeMessages } from '#ternmq/protocol/message/message-codec.ts'
@@ -50,7 +50,7 @@ export class TieringLoad {
     const { tally } = stage
     const random = new RepeatingRandom(stage.random.u32())
     const left = [...OTHERS]
-    const drawn = (isBrief ? [7] : [2, 6]).flatMap((count) => left.splice(below(random, count), 1))
+    const drawn = (isBrief ? [7] : [2, 6]).flatMap((count) => left.splice(randomBelow(random, count), 1))
     const plans = folds ? ONE_CLASS : [{ ...forever, name: 'all' }, ...drawn]
     const parts = {
       host: site().access.host,
@@ -60,7 +60,7 @@ export class TieringLoad {
     this.#stage = stage
     this.#site = site
     this.#clients = plans.map((plan) => new TopicClient({ ...parts, random, tally }, plan))
-    this.#queue = below(random, isBrief ? 8 : 2) === 0 ? new QueueClient(stage) : undefined
+    this.#queue = randomBelow(random, isBrief ? 8 : 2) === 0 ? new QueueClient(stage) : undefined
     for (const { ledger } of this.#clients) this.#mark(ledger)
     if (this.#queue) this.#mark(this.#queue)
   }
@@ -120,7 +120,7 @@ export class TieringLoad {
       await this.#actions.get(client)
       this.#mark(client.ledger)
       if (this.#queue) this.#mark(this.#queue)
-      await client.link.pause(below(this.#stage.random, PAUSE_MS_MAX))
+      await client.link.pause(randomBelow(this.#stage.random, PAUSE_MS_MAX))
     }
   }
 

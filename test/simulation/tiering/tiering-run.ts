@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/server/system/tier-code.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -69,7 +69,7 @@ export class TieringRun {
         bucket.ledger.needed.some((key) => key.includes('-volume-')) ? undefined : 'nothing is folded',
       )
     load.deletes = true
-    await this.advance((this.#plan.isBrief ? 1 : 3) * (1400 + below(this.stage.random, 1000)))
+    await this.advance((this.#plan.isBrief ? 1 : 3) * (1400 + randomBelow(this.stage.random, 1000)))
   }
 
   /** Starts the clients and the faults. */
@@ -94,7 +94,7 @@ export class TieringRun {
     stage.log.info({}, 'FAULTS END')
     await this.finish(load.stop())
     await this.recover()
-    if (below(stage.random, 4) === 0) await this.#readDamaged()
+    if (randomBelow(stage.random, 4) === 0) await this.#readDamaged()
     await this.advance(bucket.calmFromMs - stage.clock.monoMs())
     await this.until(() => site.problem ?? this.#unsettled())
     await this.until(() => this.finish(load.audit()))
@@ -135,7 +135,7 @@ export class TieringRun {
         // other jobs act between the steps of a commit
         disk.slowDown(
           isStep,
-          () => new Promise((resolve) => void machine.clock.after(below(random, 10), resolve)),
+          () => new Promise((resolve) => void machine.clock.after(randomBelow(random, 10), resolve)),
         )
       }
     }

@@ -1,4 +1,4 @@
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { FAILURE } from '../kafka/kafka-schedule.ts'
@@ -75,10 +75,10 @@ async function runSchedule(seed: number, notes: Notes): Promise<void> {
     LONE[seed % LONE.length] ?? 'plain',
   ]
   const folds = isLong
-    ? below(random, shape === 'single' ? 2 : 6) === 0
+    ? randomBelow(random, shape === 'single' ? 2 : 6) === 0
     : seed % FOLD_CYCLE === REPLICATED.length
-  const isBrief = shape === 'single' && !isLong && !folds && below(random, 16) > 0
-  const plan = { shape, folds, isBrief, isSmall: !isBrief && below(random, 3) === 0 }
+  const isBrief = shape === 'single' && !isLong && !folds && randomBelow(random, 16) > 0
+  const plan = { shape, folds, isBrief, isSmall: !isBrief && randomBelow(random, 3) === 0 }
   log.info({ ...plan, story }, 'PLAN')
   const run = new TieringRun({ ...notes, clock, log, network, random }, plan)
   await stories[story](run)

@@ -4,15 +4,15 @@ import { basename, dirname } from 'node:path'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { Dialects } from '#ternmq/admin/dialects/dialects.ts'
-import { Spelling } from '#ternmq/admin/dialects/spelling.ts'
-import type { Decoded, Origin } from '#ternmq/admin/formats/schemas/body-schemas.ts'
+import { NameTranslator } from '#ternmq/admin/dialects/spelling.ts'
+import type { BodyOrigin, DecodeResult } from '#ternmq/admin/formats/schemas/body-schemas.ts'
 import { OperatorSchemas } from '#ternmq/admin/formats/schemas/operator-schemas.ts'
 import { BUILT_IN_FILES } from '#ternmq/admin/formats/schemas/protobuf-built-ins.ts'
 import { DecodedRows } from '#ternmq/admin/messages/decoded-rows.ts'
 import { displayed } from '#ternmq/admin/output/displayed.ts'
 import type { VerbContext } from '#ternmq/admin/verb.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
-import type { Get } from '#ternmq/base/http-client.ts'
+import type { HttpGet } from '#ternmq/base/http-client.ts'
 import type { MessageExt } from '#ternmq/protocol/message/message-codec.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { FOLDER, ORDER, PAYMENT, recorded, responses } from './recorded.ts'
@@ -34,7 +34,7 @@ class Setup {
   readonly files = new Map<string, string | Buffer>([['schemas.yaml', CONFIG]])
   readonly responses: Record<string, object> = { ...responses }
   readonly asked: string[] = []
-  get: Get = async (url, { headers }) => {
+  get: HttpGet = async (url, { headers }) => {
     assert.equal(headers.authorization, `Basic ${btoa('ann:top-secret')}`)
     const response = this.responses[url.href.slice(BASE.length).replace('?deleted=true', '')]
     return { status: response ? 200 : 404, body: Buffer.from(JSON.stringify(response ?? {})) }
@@ -53,8 +53,8 @@ class Setup {
   })
   #lastId = 1000
 
-  decode(whole: Buffer, topic = 'other'): Promise<Decoded | undefined> {
-    const origin: Origin = { kind: 'topics', names: [topic], part: 'body' }
+  decode(whole: Buffer, topic = 'other'): Promise<DecodeResult | undefined> {
+    const origin: BodyOrigin = { kind: 'topics', names: [topic], part: 'body' }
     return this.schemas.decode({ whole }, origin, { left: 100_000 })
   }
 
@@ -465,7 +465,7 @@ describe('DecodedRows', () => {
     const dialects = new Dialects(DIALECTS, setup.clock, undefined)
     const parts: Partial<VerbContext> = {
       ...{ dialects, warn, isJson: false, signal: new AbortController().signal },
-      spelling: new Spelling(dialects, warn),
+      spelling: new NameTranslator(dialects, warn),
       schemas: async () => setup.schemas,
     }
     return new DecodedRows(parts as VerbContext)

@@ -1,18 +1,21 @@
 import { basename } from 'node:path'
 import { messageOf } from '../../../base/errors.ts'
-import { writtenJson } from '../../../base/written/json.ts'
-import { MISREAD, Places, SAVE_AS_UTF8 } from '../../../base/written/text.ts'
+import { parseUserJson } from '../../../base/written/json.ts'
+import { LineIndex, REPLACEMENT_CHAR, SAVE_AS_UTF8 } from '../../../base/written/text.ts'
 import type { AvroImports } from './avro-imports.ts'
 import { AvroNames } from './avro-names.ts'
-import { undecodable } from './budget.ts'
+import { decodeError } from './budget.ts'
 import type { SchemaText } from './schema.ts'
 
 const TYPES_MAX = 10_000
 const NAME_LENGTH_MAX = 1000
 const PRIMITIVE = /^(null|boolean|int|long|float|double|bytes|string)$/
-const NAMED = /^(record|error|enum|fixed)$/
+const NAMED_TYPE_KINDS = /^(record|error|enum|fixed)$/
 
-/** Avro for Java allows comments. A string without its end matches too, so that the search stays linear. */
+/**
+ * Matches strings and comments, which Java's Avro allows. An unterminated string matches too, to keep the search
+ * linear.
+ */
 const STRING_OR_COMMENT = /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\/[^\n\r]*|\/\*.*?(?:\*\/|$)/gs
 
 interface Definition {
@@ -20,11 +23,11 @@ interface Definition {
   readonly file: string
 }
 
-/** Named types by the substitute of their full name. They refer to other named types only by name. */
+/** Named Avro types, keyed by the safe substitute for their full name. They refer to each other only by name. */
 type Definitions = Map<string, Definition>
 
-/** The file that is read, and where its named types go. */
-interface Target {
+/** The schema file being parsed, and the map that receives its named types. */
+interface ParseTarget {
   readonly file: string
   readonly defined: Definitions
 }
@@ -44,19 +47,19 @@ export class AvroFiles {
     this.#imports = imports
   }
 
-  /** Keeps the named types of a file. @returns its schema @throws MqError */
+  /** Parses a schema file, registers its named types, and returns its schema. @throws MqError */
   add({ name, text }: SchemaText, defined = this.#defined): unknown {
     const file = basename(name)
     try {
       const json = text.replace(STRING_OR_COMMENT, (part) =>
         part[0] === '"' ? part : part.replace(/[^\n]/g, ' '),
       )
-      const schema = writtenJson(json, (problem, at) =>
-        undecodable(`line ${new Places(text).of(at)}: ${problem}`),
+      const schema = parseUserJson(json, (problem, at) =>
+        decodeError(`line ${new LineIndex(text).of(at)}: ${problem}`),
       )
-      return this.#copy(schema, '', { defined, file })
+      return this.#convertType(schema, '', { defined, file })
     } catch (cause) {
-      throw undecodable(`${file} is not a valid Avro schema: ${messageOf(cause)}`, cause)
+      throw decodeError(`${file} is not a valid Avro schema: ${messageOf(cause)}`, cause)
     }
   }
 
@@ -66,12 +69,12 @@ export class AvroFiles {
     const found = this.#defined.get(name)
     if (found) return found.schema
     const advice = this.#imports ? '. Add the folder of its .avsc file to importPaths' : ''
-    throw undecodable(`the type ${this.names.real(name)} is not defined${advice}`)
+    throw decodeError(`the type ${this.names.originalName(name)} is not defined${advice}`)
   }
 
-  /** Only the first folder that has the type counts, and its files must agree on the type. */
+  /** Imports a named type from the first folder that defines it. The files in that folder must agree on the type. */
   #import(name: string): void {
-    for (const files of this.#imports?.(this.names.real(name)) ?? []) {
+    for (const files of this.#imports?.(this.names.originalName(name)) ?? []) {
       const having = files.map((file) => this.#definedIn(file)).filter((each) => each.has(name))
       for (const [each, definition] of having[0] ?? []) this.#define(this.#defined, each, definition)
       for (const defined of having) this.#define(this.#defined, name, defined.get(name) as Definition)
@@ -89,36 +92,36 @@ export class AvroFiles {
   #define(defined: Definitions, name: string, given: Definition): void {
     const before = defined.get(name)
     if (before && JSON.stringify(before.schema) !== JSON.stringify(given.schema))
-      throw undecodable(
-        `${this.names.real(name)} has different definitions in ${before.file} and ${given.file}`,
+      throw decodeError(
+        `${this.names.originalName(name)} has different definitions in ${before.file} and ${given.file}`,
       )
     if (!before) defined.set(name, given)
   }
 
-  #copy(schema: unknown, space: string, target: Target): unknown {
-    if (++this.#typeCount > TYPES_MAX) throw undecodable(`it has more than ${TYPES_MAX} types`)
+  #convertType(schema: unknown, space: string, target: ParseTarget): unknown {
+    if (++this.#typeCount > TYPES_MAX) throw decodeError(`it has more than ${TYPES_MAX} types`)
     if (typeof schema === 'string')
       return PRIMITIVE.test(schema) ? schema : this.names.substitute(fullNameOf(schema, space))
-    if (Array.isArray(schema)) return schema.map((branch) => this.#copy(branch, space, target))
+    if (Array.isArray(schema)) return schema.map((branch) => this.#convertType(branch, space, target))
     const table = tableOf(schema)
     const { type } = table
-    if (type === 'array') return { type, items: this.#copy(table.items, space, target) }
-    if (type === 'map') return { type, values: this.#copy(table.values, space, target) }
+    if (type === 'array') return { type, items: this.#convertType(table.items, space, target) }
+    if (type === 'map') return { type, values: this.#convertType(table.values, space, target) }
     if (type === 'int' || type === 'long' || type === 'bytes') return { type, ...logicalOf(table) }
     if (typeof type === 'string' && PRIMITIVE.test(type)) return type
-    const isNamed = typeof type === 'string' && NAMED.test(type)
-    return isNamed ? this.#named(table, space, target) : this.#copy(type, space, target)
+    const isNamed = typeof type === 'string' && NAMED_TYPE_KINDS.test(type)
+    return isNamed ? this.#registerNamedType(table, space, target) : this.#convertType(type, space, target)
   }
 
-  /** Avro specification 1.12, "Names". @returns the substitute of its name */
-  #named(table: Readonly<Record<string, unknown>>, space: string, target: Target): string {
+  /** Registers a named type (Avro specification 1.12, "Names"), and returns the substitute for its name. */
+  #registerNamedType(table: Readonly<Record<string, unknown>>, space: string, target: ParseTarget): string {
     const { type, namespace, fields, symbols, size } = table
     const fullName = fullNameOf(nameOf(table.name), typeof namespace === 'string' ? namespace : space)
     const name = this.names.substitute(fullName)
     const inner = fullName.slice(0, Math.max(0, fullName.lastIndexOf('.')))
     const fieldOf = (field: unknown): object => ({
       name: this.names.substitute(nameOf(tableOf(field).name)),
-      type: this.#copy(tableOf(field).type, inner, target),
+      type: this.#convertType(tableOf(field).type, inner, target),
     })
     const copy = {
       ...{ type, name },
@@ -133,13 +136,13 @@ export class AvroFiles {
 
 function fullNameOf(name: string, space: string): string {
   const fullName = space === '' || name.includes('.') ? name : `${space}.${name}`
-  // each type inside of a namespace repeats it
+  // Limit the name length, because every type inside a namespace repeats the namespace.
   if (fullName.length > NAME_LENGTH_MAX)
-    throw undecodable(`a full name has more than ${NAME_LENGTH_MAX} characters`)
+    throw decodeError(`a full name has more than ${NAME_LENGTH_MAX} characters`)
   return fullName
 }
 
-/** The attributes that `Logical` reads. */
+/** Extracts the logical type attributes that `LogicalTypeInfo` reads. */
 function logicalOf({ logicalType, scale = 0 }: Readonly<Record<string, unknown>>): object {
   return typeof logicalType === 'string'
     ? { logicalType: 'logical', meaning: logicalType, scale: Number(scale) }
@@ -147,12 +150,12 @@ function logicalOf({ logicalType, scale = 0 }: Readonly<Record<string, unknown>>
 }
 
 function tableOf(value: unknown): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null) throw undecodable('a "type" is missing')
+  if (typeof value !== 'object' || value === null) throw decodeError('a "type" is missing')
   return value as Record<string, unknown>
 }
 
 function nameOf(name: unknown): string {
-  if (typeof name === 'string' && name.includes(MISREAD)) throw undecodable(SAVE_AS_UTF8)
+  if (typeof name === 'string' && name.includes(REPLACEMENT_CHAR)) throw decodeError(SAVE_AS_UTF8)
   if (typeof name === 'string') return name
-  throw undecodable(name === undefined ? 'a name is missing' : `${JSON.stringify(name)} is not a valid name`)
+  throw decodeError(name === undefined ? 'a name is missing' : `${JSON.stringify(name)} is not a valid name`)
 }

@@ -1,26 +1,29 @@
 import { join } from 'node:path'
-import { encodingOf, type WrittenFile } from '../../../base/written/text.ts'
+import { encodingOf, type UserFile } from '../../../base/written/text.ts'
 import type { SchemaText } from './schema.ts'
 
 /** For each folder in turn, the files that may define the type with this full name. */
 export type AvroImports = (fullName: string) => Iterable<readonly SchemaText[]>
 
-interface Folders {
+interface SchemaFolders {
   list(folder: string): readonly string[]
-  /** Unlike `take`, it does not count towards the size of the schema. */
-  peek(path: string): WrittenFile | undefined
+  /** Reads a file without counting it towards the schema size limit, as `take` would. */
+  peek(path: string): UserFile | undefined
   take(path: string): SchemaText | undefined
 }
 
-/** The last part of a name that is defined, as a type or as a field. */
+/** Captures the last part of each type or field name that a schema text defines. */
 const DEFINED_NAME = /"name"\s*:\s*"(?:[^"]*\.)?([^".]*)"/g
 
 /**
  * Avro has no import statement, and no rule for file names. So all `.avsc` files of a folder are searched, then those of its
  * subfolder for the namespace. Only files that have the name are parsed, so a mistake in another one has no effect.
  */
-export function avroImports(importPaths: readonly string[], { list, peek, take }: Folders): AvroImports {
-  const indexOf = remembered((folder) =>
+export function avroImports(
+  importPaths: readonly string[],
+  { list, peek, take }: SchemaFolders,
+): AvroImports {
+  const indexOf = memoize((folder) =>
     list(folder)
       .filter((name) => /^[^.].*\.avsc$/i.test(name))
       .sort()
@@ -30,7 +33,7 @@ export function avroImports(importPaths: readonly string[], { list, peek, take }
         return { path, names: new Set(Array.from(found, ([, name]) => name)) }
       }),
   )
-  const textOf = remembered(take)
+  const textOf = memoize(take)
   return function* (fullName) {
     const space = fullName.split('.')
     const name = space.pop()
@@ -39,7 +42,7 @@ export function avroImports(importPaths: readonly string[], { list, peek, take }
   }
 }
 
-function remembered<Result>(read: (path: string) => Result): (path: string) => Result {
+function memoize<Result>(read: (path: string) => Result): (path: string) => Result {
   const results = new Map<string, Result>()
   return (path) => {
     const result = results.get(path) ?? read(path)

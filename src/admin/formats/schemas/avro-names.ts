@@ -17,13 +17,13 @@ export class AvroNames {
     return this.#names.has(substitute)
   }
 
-  /** Words such as `int` and `array` stand for themselves. */
-  real(substitute: string): string {
+  /** Returns the original name for a substitute. Built-in words such as `int` and `array` are returned unchanged. */
+  originalName(substitute: string): string {
     return this.#names.get(substitute) ?? substitute
   }
 
-  /** Puts the names into a message of avsc. Only its start is shown, and each name can be long. */
+  /** Restores the original names in an avsc error message. Only its start is shown, as each name can be long. */
   restore(message: string): string {
-    return message.slice(0, 400).replace(/_\d+_/g, (each) => this.real(each))
+    return message.slice(0, 400).replace(/_\d+_/g, (each) => this.originalName(each))
   }
 }

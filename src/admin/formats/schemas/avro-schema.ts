@@ -3,8 +3,8 @@ import avro from 'avsc'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { AvroFiles } from './avro-files.ts'
 import type { AvroImports } from './avro-imports.ts'
-import { AvroReader, Logical } from './avro-reader.ts'
-import { spend, undecodable } from './budget.ts'
+import { AvroReader, LogicalTypeInfo } from './avro-reader.ts'
+import { chargeBudget, decodeError } from './budget.ts'
 import { hexText } from './readable-values.ts'
 import type { Schema, SchemaText } from './schema.ts'
 
@@ -25,7 +25,7 @@ export function avroSchema(
   const typeOf = (schema: unknown): avro.Type => avro.Type.forSchema(schema as avro.Schema, options)
   const typeHook = (schema: unknown): avro.Type | undefined =>
     names.has(schema) && !registry[schema] ? typeOf(files.definitionOf(schema)) : undefined
-  const options = { registry, typeHook, wrapUnions: true, logicalTypes: { logical: Logical } }
+  const options = { registry, typeHook, wrapUnions: true, logicalTypes: { logical: LogicalTypeInfo } }
   for (const reference of references) files.add(reference)
   const whole = files.add(main)
   let root: avro.Type
@@ -34,9 +34,9 @@ export function avroSchema(
   } catch (cause) {
     if (cause instanceof MqError) throw cause
     const problem = names.restore(messageOf(cause))
-    throw undecodable(`${basename(main.name)} is not a valid Avro schema: ${problem}`, cause)
+    throw decodeError(`${basename(main.name)} is not a valid Avro schema: ${problem}`, cause)
   }
-  const about = { format: 'avro', type: names.real(root.branchName ?? 'union') } as const
+  const about = { format: 'avro', type: names.originalName(root.branchName ?? 'union') } as const
   const plain: Schema['plain'] = (bytes, allowance) => ({
     ...about,
     value: new AvroReader(bytes, allowance, names).whole(root),
@@ -44,9 +44,9 @@ export function avroSchema(
   return {
     plain,
     framed(bytes, allowance) {
-      // Confluent's serializers write these without their length
+      // Confluent's serializers write a top-level `bytes` value without its length prefix.
       if (root.typeName !== 'bytes') return plain(bytes, allowance)
-      spend(allowance, 2 * bytes.length)
+      chargeBudget(allowance, 2 * bytes.length)
       return { ...about, value: hexText(bytes) }
     },
   }

@@ -1,52 +1,58 @@
 import type { Clock } from '../../../base/host.ts'
-import type { Get } from '../../../base/http-client.ts'
+import type { HttpGet } from '../../../base/http-client.ts'
 
-/** A body or key as JSON. Integers of 64 bits are strings. */
-export type Field = string | number | boolean | null | readonly Field[] | { readonly [name: string]: Field }
+/** A decoded message body or key, as a JSON value. 64-bit integers are strings. */
+export type DecodedValue =
+  | string
+  | number
+  | boolean
+  | null
+  | readonly DecodedValue[]
+  | { readonly [name: string]: DecodedValue }
 
-/** A body or key as fields, or the reason why it has none. */
-export type Decoded =
+/** The result of decoding a body or key with a schema: its fields, or the reason for the failure. */
+export type DecodeResult =
   | {
       readonly format: 'avro' | 'protobuf'
-      /** Full name of the record or message. */
+      /** The full name of the Avro record or Protobuf message. */
       readonly type: string
       readonly schemaId?: number
-      readonly value: Field
+      readonly value: DecodedValue
     }
   | { readonly error: string }
 
-/** Where bytes come from. The first of the names that has a schema file counts. */
-export interface Origin {
+/** The topic or queue that the bytes come from. The first of its names that has a schema file is used. */
+export interface BodyOrigin {
   readonly kind: 'topics' | 'queues'
   readonly names: readonly string[]
   readonly part: 'body' | 'key'
 }
 
-/** Limits the work for one body, and the size of its fields. */
-export interface Allowance {
-  /** About the characters of the JSON. Decoding subtracts from it. */
+/** Limits the work for decoding one body, and the size of the result. */
+export interface DecodeBudget {
+  /** The remaining budget, roughly in characters of JSON output. Decoding subtracts from it. */
   left: number
 }
 
-/** The operator's schemas. Its implementation and the libraries are loaded for the first message. */
+/** Decodes bodies with the schemas that the operator configured. Loaded, with its libraries, for the first message. */
 export interface BodySchemas {
   /**
-   * @param bytes `cut` is the start of a longer body
+   * @param bytes `whole`, or `cut` for the start of a truncated body
    * @returns undefined if the bytes have no schema
    */
   decode(
     bytes: { readonly whole: Buffer } | { readonly cut: Buffer },
-    origin: Origin,
-    allowance: Allowance,
-  ): Promise<Decoded | undefined>
+    origin: BodyOrigin,
+    allowance: DecodeBudget,
+  ): Promise<DecodeResult | undefined>
 }
 
-/** What schemas are loaded with. */
+/** The dependencies for loading schemas. */
 export interface SchemaSources {
   readonly clock: Clock
-  readonly get: Get
-  /** @throws the error of the disk */
+  readonly get: HttpGet
+  /** @throws the file system error */
   readFile(path: string): Buffer
-  /** The names in a folder. @throws the error of the disk */
+  /** Lists the file names in a folder. @throws the file system error */
   listFolder(path: string): readonly string[]
 }

@@ -1,29 +1,32 @@
 import { basename, resolve } from 'node:path'
 import { errnoOf, messageOf } from '../../../base/errors.ts'
-import { type WrittenFile, writtenText } from '../../../base/written/text.ts'
+import { decodeUserText, type UserFile } from '../../../base/written/text.ts'
 import { avroImports } from './avro-imports.ts'
-import type { Allowance, BodySchemas, Decoded, Origin, SchemaSources } from './body-schemas.ts'
-import { undecodable } from './budget.ts'
+import type { BodyOrigin, BodySchemas, DecodeBudget, DecodeResult, SchemaSources } from './body-schemas.ts'
+import { decodeError } from './budget.ts'
 import { SCHEMA_CHARACTERS_MAX, type Schema, type SchemaText } from './schema.ts'
-import { type Loaded, RETRY_MS, SchemaCache } from './schema-cache.ts'
+import { type LoadedSchema, RETRY_MS, SchemaCache } from './schema-cache.ts'
 import { SchemaRegistry } from './schema-registry.ts'
 import { readSchemasFile, type SchemaFile, type SchemasFile } from './schemas-file.ts'
 
 /** Confluent's wire format begins with a zero byte, and the id of the schema as int32, big-endian. */
 const HEADER_BYTES = 5
 
-/** Kafka's LongSerializer writes keys that begin with a zero byte too. */
+/** The size of a key from Kafka's LongSerializer, which begins with a zero byte like Confluent's header. */
 const LONG_BYTES = 8
 
 const BODY_BYTES_MAX = 1024 * 1024
 const REASON_LENGTH_MAX = 400
 
-/** The schemas that a schemas file names. Changes of the files apply within `RETRY_MS`. Users see the errors, so these name no folders. */
+/**
+ * Decodes with the schemas listed in the operator's schemas file. File changes apply within `RETRY_MS`. Errors are
+ * shown to users, so they name no folders.
+ */
 export class OperatorSchemas implements BodySchemas {
   readonly #path: string
   readonly #sources: SchemaSources
   readonly #files: SchemaCache<string>
-  #read: { readonly untilMs: number; readonly content: Promise<SchemasFile> } | undefined
+  #cachedFile: { readonly untilMs: number; readonly content: Promise<SchemasFile> } | undefined
   #registry: SchemaRegistry | undefined
 
   constructor(path: string, sources: SchemaSources) {
@@ -34,56 +37,56 @@ export class OperatorSchemas implements BodySchemas {
 
   async decode(
     given: Parameters<BodySchemas['decode']>[0],
-    { kind, names, part }: Origin,
-    allowance: Allowance,
-  ): Promise<Decoded | undefined> {
+    { kind, names, part }: BodyOrigin,
+    allowance: DecodeBudget,
+  ): Promise<DecodeResult | undefined> {
     const bytes = 'whole' in given ? given.whole : given.cut
     try {
-      const content = await this.#content()
+      const content = await this.#schemasFile()
       const file = names.map((name) => content[kind].get(name)?.[part]).find(Boolean)
       const [id, registry] = [schemaIdOf(bytes), this.#registry]
-      if (!file && !(registry && id)) return mistakeOf(content.registry)
-      if ('cut' in given) throw undecodable('only the start of the body is loaded')
-      if (bytes.length > BODY_BYTES_MAX) throw undecodable('it is larger than 1 MiB')
-      // plain Avro can begin with a zero byte too, so the file comes first
+      if (!file && !(registry && id)) return failureIfError(content.registry)
+      if ('cut' in given) throw decodeError('only the start of the body is loaded')
+      if (bytes.length > BODY_BYTES_MAX) throw decodeError('it is larger than 1 MiB')
+      // Try the configured schema file before the registry, because plain Avro can begin with a zero byte too.
       const plain = file && (await this.#plain(file, bytes, allowance).catch(failure))
       if (!(registry && id) || (plain && !('error' in plain))) return plain
       const mayBeLong = part === 'key' && bytes.length === LONG_BYTES
-      const registered = await framed(registry.schemaOf(id, mayBeLong), bytes, allowance).catch(failure)
+      const registered = await decodeFramed(registry.schemaOf(id, mayBeLong), bytes, allowance).catch(failure)
       return mayBeLong && 'error' in registered ? plain : registered
     } catch (error) {
       return failure(error)
     }
   }
 
-  async #plain(file: SchemaFile | Error, bytes: Buffer, allowance: Allowance): Promise<Decoded> {
+  async #plain(file: SchemaFile | Error, bytes: Buffer, allowance: DecodeBudget): Promise<DecodeResult> {
     if (file instanceof Error) throw file
     const schema = await this.#files.get(JSON.stringify(file), () => this.#load(file))
-    return matched(basename(file.path), () => schema.plain(bytes, allowance))
+    return decodeOrMismatch(basename(file.path), () => schema.plain(bytes, allowance))
   }
 
-  #content(): Promise<SchemasFile> {
+  #schemasFile(): Promise<SchemasFile> {
     const nowMs = this.#sources.clock.monoMs()
-    if (!this.#read || nowMs >= this.#read.untilMs)
-      this.#read = { untilMs: nowMs + RETRY_MS, content: this.#readContent() }
-    return this.#read.content
+    if (!this.#cachedFile || nowMs >= this.#cachedFile.untilMs)
+      this.#cachedFile = { untilMs: nowMs + RETRY_MS, content: this.#readContent() }
+    return this.#cachedFile.content
   }
 
   async #readContent(): Promise<SchemasFile> {
-    const content = readSchemasFile(this.#fileIfThere(this.#path) ?? missing(this.#path))
+    const content = readSchemasFile(this.#fileIfThere(this.#path) ?? throwMissingFile(this.#path))
     const access = content.registry instanceof Error ? undefined : content.registry
     if (JSON.stringify(access) !== JSON.stringify(this.#registry?.access))
       this.#registry = access && new SchemaRegistry(access, this.#sources)
     return content
   }
 
-  async #load({ importPaths, path, type }: SchemaFile): Promise<Loaded> {
+  async #load({ importPaths, path, type }: SchemaFile): Promise<LoadedSchema> {
     let characters = 0
     const textOf = (name: string): SchemaText | undefined => {
       const file = this.#fileIfThere(name)
-      const text = file && writtenText(file)
+      const text = file && decodeUserText(file)
       characters += text?.length ?? 0
-      if (characters > SCHEMA_CHARACTERS_MAX) throw undecodable(`${basename(path)} is too large`)
+      if (characters > SCHEMA_CHARACTERS_MAX) throw decodeError(`${basename(path)} is too large`)
       return text === undefined ? undefined : { name, text }
     }
     const imported = (name: string): SchemaText | undefined =>
@@ -91,9 +94,9 @@ export class OperatorSchemas implements BodySchemas {
         (found, folder) => found ?? textOf(resolve(folder, name)),
         undefined,
       )
-    const main = textOf(path) ?? missing(path)
+    const main = textOf(path) ?? throwMissingFile(path)
     const defining = avroImports(importPaths, {
-      list: (folder) => ifThere(folder, () => this.#sources.listFolder(folder)) ?? [],
+      list: (folder) => readIfExists(folder, () => this.#sources.listFolder(folder)) ?? [],
       peek: (name) => this.#fileIfThere(name),
       take: textOf,
     })
@@ -103,47 +106,55 @@ export class OperatorSchemas implements BodySchemas {
     return { schema, characters }
   }
 
-  #fileIfThere(path: string): WrittenFile | undefined {
-    return ifThere(path, () => ({ path, content: this.#sources.readFile(path), kind: 'invalidParameter' }))
+  #fileIfThere(path: string): UserFile | undefined {
+    return readIfExists(path, () => ({
+      path,
+      content: this.#sources.readFile(path),
+      kind: 'invalidParameter',
+    }))
   }
 }
 
-function ifThere<Result>(path: string, read: () => Result): Result | undefined {
+function readIfExists<Result>(path: string, read: () => Result): Result | undefined {
   try {
     return read()
   } catch (cause) {
     if (errnoOf(cause) === 'ENOENT' || errnoOf(cause) === 'ENOTDIR') return undefined
-    throw undecodable(`cannot read ${basename(path)}: ${errnoOf(cause) ?? messageOf(cause)}`, cause)
+    throw decodeError(`cannot read ${basename(path)}: ${errnoOf(cause) ?? messageOf(cause)}`, cause)
   }
 }
 
-/** 0 if there is none. Ids begin at 1, so small binary numbers are not mistaken for a header. */
+/** Reads the schema id from Confluent's header, or 0. Ids begin at 1, so small binary numbers are not taken for one. */
 function schemaIdOf(bytes: Buffer): number {
   return bytes.length >= HEADER_BYTES && bytes[0] === 0 ? Math.max(0, bytes.readInt32BE(1)) : 0
 }
 
-async function framed(loading: Promise<Schema>, bytes: Buffer, allowance: Allowance): Promise<Decoded> {
+async function decodeFramed(
+  loading: Promise<Schema>,
+  bytes: Buffer,
+  allowance: DecodeBudget,
+): Promise<DecodeResult> {
   const [schemaId, schema] = [schemaIdOf(bytes), await loading]
   const rest = bytes.subarray(HEADER_BYTES)
-  return { schemaId, ...matched(`schema ${schemaId}`, () => schema.framed(rest, allowance)) }
+  return { schemaId, ...decodeOrMismatch(`schema ${schemaId}`, () => schema.framed(rest, allowance)) }
 }
 
-function matched(schema: string, read: () => Decoded): Decoded {
+function decodeOrMismatch(schema: string, read: () => DecodeResult): DecodeResult {
   try {
     return read()
   } catch (cause) {
-    throw undecodable(`it cannot be read with ${schema}: ${messageOf(cause)}`, cause)
+    throw decodeError(`it cannot be read with ${schema}: ${messageOf(cause)}`, cause)
   }
 }
 
-function mistakeOf(part: unknown): Decoded | undefined {
+function failureIfError(part: unknown): DecodeResult | undefined {
   return part instanceof Error ? failure(part) : undefined
 }
 
-function failure(error: unknown): Decoded {
+function failure(error: unknown): DecodeResult {
   return { error: messageOf(error).slice(0, REASON_LENGTH_MAX) }
 }
 
-function missing(path: string): never {
-  throw undecodable(`file ${basename(path)} does not exist`)
+function throwMissingFile(path: string): never {
+  throw decodeError(`file ${basename(path)} does not exist`)
 }

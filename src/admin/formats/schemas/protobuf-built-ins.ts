@@ -1,7 +1,7 @@
 // Imports that Confluent's registry has built in, so that schemas name no reference for them.
 // protobufjs has the well-known types of google/protobuf.
 
-/** By the name of the file in google/type. */
+/** The definitions of Google's common Protobuf types, by file name in google/type. */
 const GOOGLE_TYPES: Readonly<Record<string, string>> = {
   calendar_period: enumOf(
     'CalendarPeriod',
@@ -46,7 +46,7 @@ const GOOGLE_TYPES: Readonly<Record<string, string>> = {
   timeofday: 'message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }',
 }
 
-/** The text of each file, by the name in its import. */
+/** The text of each built-in .proto file, by import path. */
 export const BUILT_IN_FILES: ReadonlyMap<string, string> = new Map([
   ...Object.entries(GOOGLE_TYPES).map(([name, text]) => fileOf('google', name, text)),
   fileOf(
@@ -60,7 +60,7 @@ function fileOf(owner: string, name: string, text: string): [string, string] {
   return [`${owner}/type/${name}.proto`, `syntax = "proto3"; package ${owner}.type; ${text}`]
 }
 
-/** @param values numbered from 0 */
+/** Builds the .proto text of an enum whose values are numbered from 0. */
 function enumOf(name: string, values: string): string {
   const lines = values.split(' ').map((value, number) => `${value} = ${number};`)
   return `enum ${name} { ${lines.join(' ')} }`

@@ -8,21 +8,21 @@ import descriptors, {
   type IFileDescriptorProto,
 } from 'protobufjs/ext/descriptor.js'
 import { messageOf } from '../../../base/errors.ts'
-import { undecodable } from './budget.ts'
+import { decodeError } from './budget.ts'
 import type { SchemaText } from './schema.ts'
 
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/
 
-/** A message with those nested in it, in the order that message indexes count. */
-export interface Outline {
-  /** With its package. */
+/** A Protobuf message type with its nested types, in the order that Confluent's message indexes count them. */
+export interface MessageOutline {
+  /** The full type name, including the package. */
   readonly name: string
-  readonly nested: readonly Outline[]
+  readonly nested: readonly MessageOutline[]
 }
 
 export interface ProtobufFile {
   readonly imports: readonly string[]
-  readonly messages: readonly Outline[]
+  readonly messages: readonly MessageOutline[]
 }
 
 /**
@@ -33,12 +33,12 @@ export function addFile(file: SchemaText, root: protobuf.Root): ProtobufFile {
   try {
     return BASE64.test(file.text) ? addDescriptor(file.text, root) : addText(file.text, root)
   } catch (cause) {
-    throw invalid(file, cause)
+    throw invalidSchemaError(file, cause)
   }
 }
 
-export function invalid({ name }: SchemaText, cause: unknown): Error {
-  return undecodable(`${basename(name)} is not a valid Protobuf schema: ${messageOf(cause)}`, cause)
+export function invalidSchemaError({ name }: SchemaText, cause: unknown): Error {
+  return decodeError(`${basename(name)} is not a valid Protobuf schema: ${messageOf(cause)}`, cause)
 }
 
 function addText(text: string, root: protobuf.Root): ProtobufFile {
@@ -46,17 +46,17 @@ function addText(text: string, root: protobuf.Root): ProtobufFile {
   return { imports: [...imports, ...weakImports], messages: outlinesIn(name ? root.define(name) : root) }
 }
 
-function outlinesIn({ nestedArray }: protobuf.NamespaceBase): Outline[] {
+function outlinesIn({ nestedArray }: protobuf.NamespaceBase): MessageOutline[] {
   return nestedArray
     .filter((each) => each instanceof protobuf.Type)
     .map((type) => ({ name: type.fullName.slice(1), nested: outlinesIn(type) }))
 }
 
-/** `Root.fromDescriptor` would resolve the types before their imports are there. */
+/** Adds a Base64 file descriptor to `root`. `Root.fromDescriptor` would resolve types before their imports load. */
 function addDescriptor(text: string, root: protobuf.Root): ProtobufFile {
   const file = descriptors.FileDescriptorProto.decode(Buffer.from(text, 'base64')) as IFileDescriptorProto
   const { dependency = [], enumType = [], messageType = [], package: name, syntax } = file
-  // editions differ in options that only writers and defaults need
+  // Treat other editions as proto2: they differ only in options that writers and defaults need.
   const context = { edition: syntax === 'proto3' ? syntax : 'proto2', keepCase: true }
   const messages = outlinesOf(messageType, enumType, name ? `${name}.` : '')
   const scope = name ? root.define(name) : root
@@ -65,13 +65,13 @@ function addDescriptor(text: string, root: protobuf.Root): ProtobufFile {
   return { imports: dependency, messages }
 }
 
-/** In a descriptor, the entry of each map is a nested message too. */
+/** Lists the message types in index order. In a descriptor, each map's entry type counts as a nested message. */
 function outlinesOf(
   messages: readonly IDescriptorProto[],
   enums: readonly IEnumDescriptorProto[],
   prefix: string,
-): Outline[] {
-  // protobufjs would invent names, and two bytes would then make a whole type
+): MessageOutline[] {
+  // Reject unnamed types: protobufjs would invent names, so two bytes could define a whole type.
   if ([...messages, ...enums].some(({ name }) => !name)) throw new Error('a message or enum has no name')
   return messages.map(({ enumType = [], name, nestedType = [] }) => ({
     name: `${prefix}${name}`,

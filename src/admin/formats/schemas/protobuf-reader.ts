@@ -1,19 +1,19 @@
-// Reads a body with the types and the Reader of protobufjs. Its own decoders are code that it generates from the
-// text of the schema, so they are not used. Layout: protobuf.dev, "Encoding".
+// Decodes a body with the types and the Reader of protobufjs. Its own decoders are not used, because they are code
+// generated from the schema text. Layout: protobuf.dev, "Encoding".
 import protobuf from 'protobufjs'
-import type { Allowance, Field } from './body-schemas.ts'
-import { spend, undecodable } from './budget.ts'
+import type { DecodeBudget, DecodedValue } from './body-schemas.ts'
+import { chargeBudget, decodeError } from './budget.ts'
 import { decimalText, doubleValue, floatValue, hexText, instantText, utf8Text } from './readable-values.ts'
 
 const Wire = { VARINT: 0, SIZED: 2, GROUP: 3 } as const
 
-/** Scanning this many bytes costs as much as one character of the result. */
+/** Scanning this many bytes uses as much of the decode budget as one character of the result. */
 const BYTES_PER_COST = 16
 
-type Read = (reader: protobuf.Reader) => Field
+type Read = (reader: protobuf.Reader) => DecodedValue
 
 /** The wire type of each scalar that can be packed, and how it is read. */
-const NUMBERS = new Map<string, readonly [number, Read]>([
+const PACKABLE_SCALARS = new Map<string, readonly [number, Read]>([
   ['int32', [0, (reader) => reader.int32()]],
   ['uint32', [0, (reader) => reader.uint32()]],
   ['sint32', [0, (reader) => reader.sint32()]],
@@ -29,12 +29,12 @@ const NUMBERS = new Map<string, readonly [number, Read]>([
   ['float', [5, (reader) => floatValue(reader.float())]],
 ])
 
-/** Gives the default of each number. */
+/** Zero bytes, which decode to the default value of any numeric type. */
 const ZEROS = Buffer.alloc(8)
-const NOTHING = Buffer.alloc(0)
+const EMPTY_BYTES = Buffer.alloc(0)
 
 /** One occurrence of a field, without its tag and length. */
-interface Part {
+interface WireField {
   readonly id: number
   readonly wire: number
   readonly bytes: Buffer
@@ -43,22 +43,27 @@ interface Part {
 type Kind = Pick<protobuf.Field, 'type' | 'resolvedType'>
 
 /**
- * Fields that the schema lacks, or has with another wire type, are named by their number: `#7`.
+ * Decodes a message. Fields that are unknown or have the wrong wire type are named by their number: `#7`.
  * @throws Error
  */
-export function readMessage(type: protobuf.Type, bytes: Buffer, allowance: Allowance, depth: number): Field {
-  const known = new Map<protobuf.Field, Part[]>()
-  const unknown: Record<string, Field[]> = {}
+export function readMessage(
+  type: protobuf.Type,
+  bytes: Buffer,
+  allowance: DecodeBudget,
+  depth: number,
+): DecodedValue {
+  const known = new Map<protobuf.Field, WireField[]>()
+  const unknown: Record<string, DecodedValue[]> = {}
   const chosen = new Map<protobuf.OneOf | null, protobuf.Field>()
-  for (const part of partsOf(bytes, allowance, depth)) {
+  for (const part of splitWireFields(bytes, allowance, depth)) {
     const field = type.fieldsById[part.id]
-    if (!field || !fits(field, part)) {
+    if (!field || !matchesWireType(field, part)) {
       const values = unknown[`#${part.id}`] ?? []
       unknown[`#${part.id}`] = values
       values.push(readValue(unknownKind(part), part.bytes, allowance, depth))
       continue
     }
-    // the last field of a oneof replaces the others
+    // In a oneof, the last field read replaces the others.
     const rival = chosen.get(field.partOf) ?? field
     if (rival !== field) known.delete(rival)
     if (field.partOf) chosen.set(field.partOf, field)
@@ -67,16 +72,16 @@ export function readMessage(type: protobuf.Type, bytes: Buffer, allowance: Allow
     parts.push(part)
   }
   const entries = type.fieldsArray.flatMap((field) => {
-    spend(allowance, field.name.length)
+    chargeBudget(allowance, field.name.length)
     const parts = known.get(field) ?? []
     if (parts.length === 0 && !showsDefault(field)) return []
     return [[field.name, readField(field, parts, allowance, depth + 1)] as const]
   })
   const fields = { ...Object.fromEntries(entries), ...unknown }
-  return (Object.keys(unknown).length === 0 ? wellKnown(type.fullName, fields) : undefined) ?? fields
+  return (Object.keys(unknown).length === 0 ? wellKnownValue(type.fullName, fields) : undefined) ?? fields
 }
 
-function unknownKind({ wire }: Part): Kind {
+function unknownKind({ wire }: WireField): Kind {
   return { type: wire === Wire.VARINT ? 'uint64' : 'bytes', resolvedType: null }
 }
 
@@ -84,20 +89,20 @@ function showsDefault(field: protobuf.Field): boolean {
   return field.repeated || field.map || !(field.hasPresence || isMessage(field))
 }
 
-function partsOf(bytes: Buffer, allowance: Allowance, depth: number): Part[] {
-  spend(allowance, bytes.length / BYTES_PER_COST, depth)
+function splitWireFields(bytes: Buffer, allowance: DecodeBudget, depth: number): WireField[] {
+  chargeBudget(allowance, bytes.length / BYTES_PER_COST, depth)
   const reader = protobuf.Reader.create(bytes)
-  const parts: Part[] = []
+  const parts: WireField[] = []
   while (reader.pos < reader.len) {
-    spend(allowance, 0)
+    chargeBudget(allowance, 0)
     const tagAt = reader.pos
     const tag = reader.uint32()
     const [id, wire, start] = [tag >>> 3, tag & 7, reader.pos]
-    if (id === 0) throw undecodable('a field has the number 0')
+    if (id === 0) throw decodeError('a field has the number 0')
     if (wire === Wire.SIZED) parts.push({ id, wire, bytes: reader.bytes() as Buffer })
     else {
       reader.skipType(wire)
-      // a group ends with a tag of the same length as its first one
+      // Leave out the end tag of a Protobuf group, which is as long as its start tag.
       const end = wire === Wire.GROUP ? reader.pos - (start - tagAt) : reader.pos
       parts.push({ id, wire, bytes: bytes.subarray(start, end) })
     }
@@ -105,7 +110,7 @@ function partsOf(bytes: Buffer, allowance: Allowance, depth: number): Part[] {
   return parts
 }
 
-function fits(field: protobuf.Field, { wire }: Part): boolean {
+function matchesWireType(field: protobuf.Field, { wire }: WireField): boolean {
   if (field.map) return wire === Wire.SIZED
   if (isMessage(field)) return wire === Wire.SIZED || wire === Wire.GROUP
   return wire === wireOf(field) || (field.repeated && wire === Wire.SIZED)
@@ -113,15 +118,15 @@ function fits(field: protobuf.Field, { wire }: Part): boolean {
 
 function readField(
   field: protobuf.Field,
-  parts: readonly Part[],
-  allowance: Allowance,
+  parts: readonly WireField[],
+  allowance: DecodeBudget,
   depth: number,
-): Field {
+): DecodedValue {
   if (field instanceof protobuf.MapField) {
     const key = { type: field.keyType, resolvedType: null }
     const entries = parts.map(({ bytes }) => {
-      const entry = partsOf(bytes, allowance, depth)
-      const read = (kind: Kind, id: number): Field =>
+      const entry = splitWireFields(bytes, allowance, depth)
+      const read = (kind: Kind, id: number): DecodedValue =>
         readSingle(
           kind,
           entry.filter((part) => part.id === id && part.wire === wireOf(kind)),
@@ -137,29 +142,34 @@ function readField(
     const number = numberOf(field)
     if (!number) return [readValue(field, bytes, allowance, depth)]
     const reader = protobuf.Reader.create(bytes)
-    const values: Field[] = []
-    while (reader.pos < reader.len) values.push(counted(number[1](reader), allowance))
+    const values: DecodedValue[] = []
+    while (reader.pos < reader.len) values.push(chargeValue(number[1](reader), allowance))
     return values
   })
 }
 
-/** Of several occurrences, the last scalar counts, and messages are merged. */
-function readSingle(kind: Kind, parts: readonly Part[], allowance: Allowance, depth: number): Field {
+/** Decodes a non-repeated field. If it occurs several times, the last scalar wins and messages are merged. */
+function readSingle(
+  kind: Kind,
+  parts: readonly WireField[],
+  allowance: DecodeBudget,
+  depth: number,
+): DecodedValue {
   const all = parts.map(({ bytes }) => bytes)
   const bytes = isMessage(kind) && all.length > 1 ? Buffer.concat(all) : all.at(-1)
-  return readValue(kind, bytes ?? (numberOf(kind) ? ZEROS : NOTHING), allowance, depth)
+  return readValue(kind, bytes ?? (numberOf(kind) ? ZEROS : EMPTY_BYTES), allowance, depth)
 }
 
-function readValue(kind: Kind, bytes: Buffer, allowance: Allowance, depth: number): Field {
+function readValue(kind: Kind, bytes: Buffer, allowance: DecodeBudget, depth: number): DecodedValue {
   if (kind.resolvedType instanceof protobuf.Type)
     return readMessage(kind.resolvedType, bytes, allowance, depth)
   const number = numberOf(kind)
-  if (number) return counted(number[1](protobuf.Reader.create(bytes)), allowance)
-  return counted(kind.type === 'string' ? utf8Text(bytes) : hexText(bytes), allowance)
+  if (number) return chargeValue(number[1](protobuf.Reader.create(bytes)), allowance)
+  return chargeValue(kind.type === 'string' ? utf8Text(bytes) : hexText(bytes), allowance)
 }
 
-function counted(value: Field, allowance: Allowance): Field {
-  spend(allowance, typeof value === 'string' ? value.length : 0)
+function chargeValue(value: DecodedValue, allowance: DecodeBudget): DecodedValue {
+  chargeBudget(allowance, typeof value === 'string' ? value.length : 0)
   return value
 }
 
@@ -172,7 +182,7 @@ function wireOf(kind: Kind): number {
 }
 
 function numberOf({ resolvedType, type }: Kind): readonly [number, Read] | undefined {
-  if (!(resolvedType instanceof protobuf.Enum)) return NUMBERS.get(type)
+  if (!(resolvedType instanceof protobuf.Enum)) return PACKABLE_SCALARS.get(type)
   const read: Read = (reader) => {
     const number = reader.int32()
     return resolvedType.valuesById[number] ?? number
@@ -180,8 +190,11 @@ function numberOf({ resolvedType, type }: Kind): readonly [number, Read] | undef
   return [Wire.VARINT, read]
 }
 
-/** Timestamps, wrappers and decimals as one value. */
-function wellKnown(name: string, fields: Readonly<Record<string, Field>>): Field | undefined {
+/** Converts a well-known type (timestamp, wrapper or decimal) to a single value. */
+function wellKnownValue(
+  name: string,
+  fields: Readonly<Record<string, DecodedValue>>,
+): DecodedValue | undefined {
   const { seconds = '0', nanos = 0, value, scale = 0 } = fields
   if (name === '.google.protobuf.Timestamp')
     return instantText(BigInt(String(seconds)) * 1_000_000_000n + BigInt(Number(nanos)), 9)?.replace(

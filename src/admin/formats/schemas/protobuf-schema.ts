@@ -1,9 +1,9 @@
 import { basename } from 'node:path'
 import protobuf from 'protobufjs'
-import type { Allowance, Decoded } from './body-schemas.ts'
-import { undecodable } from './budget.ts'
+import type { DecodeBudget, DecodeResult } from './body-schemas.ts'
+import { decodeError } from './budget.ts'
 import { BUILT_IN_FILES } from './protobuf-built-ins.ts'
-import { addFile, invalid, type Outline } from './protobuf-file.ts'
+import { addFile, invalidSchemaError, type MessageOutline } from './protobuf-file.ts'
 import { readMessage } from './protobuf-reader.ts'
 import { SCHEMA_PARTS_MAX, type Schema, type SchemaText } from './schema.ts'
 
@@ -12,7 +12,7 @@ const BUILT_IN = /^(google|confluent)\//
 
 const INDEXES_MAX = 32
 
-/** The time that protobufjs needs for a message grows with the square of its fields. */
+/** Field count limits, because the time that protobufjs needs for a message is quadratic in its fields. */
 const [MESSAGE_FIELDS_MAX, FIELDS_MAX] = [2000, 10_000]
 
 /**
@@ -33,31 +33,31 @@ export function protobufSchema(
   })
   try {
     readUnknownTypesAsBytes(root, root)
-    // options extend the messages of descriptor.proto, which bodies do not need
+    // Drop unresolved extensions: options extend descriptor.proto, which decoding does not need.
     root.deferred = []
     root.resolveAll()
   } catch (cause) {
-    throw invalid(main, cause)
+    throw invalidSchemaError(main, cause)
   }
   return {
     plain(bytes, allowance) {
       const names = messages.map(({ name }) => name)
       const type =
         typeName === undefined ? names.length === 1 && root.lookup(`.${names[0]}`) : root.lookup(typeName)
-      if (type instanceof protobuf.Type) return decoded(type, bytes, allowance)
-      throw undecodable(
+      if (type instanceof protobuf.Type) return decodeMessage(type, bytes, allowance)
+      throw decodeError(
         `set type to one of the messages of ${basename(main.name)}: ${names.join(', ') || 'none'}`,
       )
     },
     framed(bytes, allowance) {
       const reader = protobuf.Reader.create(bytes)
       const type = root.lookupType(`.${indexedMessage(messages, reader).name}`)
-      return decoded(type, bytes.subarray(reader.pos), allowance)
+      return decodeMessage(type, bytes.subarray(reader.pos), allowance)
     },
   }
 }
 
-/** protobufjs has no hook for this, and texts, descriptors and extensions all add their fields with this method. */
+/** Enforces the field limits during `parse` by patching `Type.add`, which all fields pass: protobufjs has no hook. */
 function limitingFields<Result>(parse: () => Result): Result {
   const { prototype } = protobuf.Type
   const { add } = prototype
@@ -68,8 +68,8 @@ function limitingFields<Result>(parse: () => Result): Result {
       const count = (counts.get(this) ?? 0) + 1
       counts.set(this, count)
       if (count > MESSAGE_FIELDS_MAX)
-        throw undecodable(`${this.name} has more than ${MESSAGE_FIELDS_MAX} fields`)
-      if (++sum > FIELDS_MAX) throw undecodable(`it has more than ${FIELDS_MAX} fields`)
+        throw decodeError(`${this.name} has more than ${MESSAGE_FIELDS_MAX} fields`)
+      if (++sum > FIELDS_MAX) throw decodeError(`it has more than ${FIELDS_MAX} fields`)
     }
     return add.call(this, object)
   }
@@ -80,18 +80,20 @@ function limitingFields<Result>(parse: () => Result): Result {
   }
 }
 
-function decoded(type: protobuf.Type, bytes: Buffer, allowance: Allowance): Decoded {
+function decodeMessage(type: protobuf.Type, bytes: Buffer, allowance: DecodeBudget): DecodeResult {
   return { format: 'protobuf', type: type.fullName.slice(1), value: readMessage(type, bytes, allowance, 0) }
 }
 
-/** Confluent's message indexes: their count, then the position at each level of nesting. No indexes mean [0]. */
-function indexedMessage(messages: readonly Outline[], reader: protobuf.Reader): Outline {
+/**
+ * Reads Confluent's message indexes (a count, then a position per nesting level; none means [0]) and finds the type.
+ */
+function indexedMessage(messages: readonly MessageOutline[], reader: protobuf.Reader): MessageOutline {
   const count = reader.sint32()
-  if (count < 0 || count > INDEXES_MAX) throw undecodable(`it announces ${count} message indexes`)
+  if (count < 0 || count > INDEXES_MAX) throw decodeError(`it announces ${count} message indexes`)
   const [first = 0, ...inner] = Array.from({ length: count }, () => reader.sint32())
   let type = messages[first]
   for (const index of inner) type = type?.nested[index]
-  if (!type) throw undecodable(`there is no message with the indexes ${[first, ...inner].join(', ')}`)
+  if (!type) throw decodeError(`there is no message with the indexes ${[first, ...inner].join(', ')}`)
   return type
 }
 
@@ -102,26 +104,26 @@ function addImports(
 ): void {
   const names = new Set(imports)
   const added = new Set([main.name])
-  // the loop also visits the names that it adds
+  // The loop also iterates over the names that it adds.
   for (const name of names) {
     if (names.size > SCHEMA_PARTS_MAX)
-      throw undecodable(`${basename(main.name)} has more than ${SCHEMA_PARTS_MAX} imports`)
+      throw decodeError(`${basename(main.name)} has more than ${SCHEMA_PARTS_MAX} imports`)
     const common = BUILT_IN.test(name) && protobuf.common.get(name)
     if (common) {
       root.addJSON(common.nested ?? {})
       continue
     }
-    const file = imported(name) ?? standIn(name, main)
+    const file = imported(name) ?? stubImport(name, main)
     if (added.has(file.name)) continue
     added.add(file.name)
     for (const each of addFile(file, root).imports) names.add(each)
   }
 }
 
-/** Most other files of Google and Confluent declare only options. Their messages are read as bytes. */
-function standIn(name: string, main: SchemaText): SchemaText {
+/** A stub for a missing Google or Confluent import. Most declare only options; their messages are read as bytes. */
+function stubImport(name: string, main: SchemaText): SchemaText {
   if (BUILT_IN.test(name)) return { name, text: BUILT_IN_FILES.get(name) ?? '' }
-  throw undecodable(`${basename(main.name)} needs the import ${name}, which was not found`)
+  throw decodeError(`${basename(main.name)} needs the import ${name}, which was not found`)
 }
 
 function readUnknownTypesAsBytes(root: protobuf.Root, object: protobuf.ReflectionObject): void {

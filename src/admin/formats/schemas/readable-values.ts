@@ -1,7 +1,7 @@
-// Values that JSON has no type for, as Avro and Protobuf share them.
+// Converts Avro and Protobuf values that JSON has no type for.
 import { isUtf8 } from 'node:buffer'
 import { utcText } from '../../../base/host/utc-text.ts'
-import { undecodable } from './budget.ts'
+import { decodeError } from './budget.ts'
 
 /** The years 0 to 9999, in seconds since 1970. */
 const [SECONDS_MIN, SECONDS_MAX] = [-62_167_219_200n, 253_402_300_799n]
@@ -15,16 +15,16 @@ export function hexText(bytes: Buffer): string {
 
 /** @throws MqError */
 export function utf8Text(bytes: Buffer): string {
-  if (!isUtf8(bytes)) throw undecodable('a string is not UTF-8')
+  if (!isUtf8(bytes)) throw decodeError('a string is not UTF-8')
   return bytes.toString()
 }
 
-/** NaN and the infinities become strings. */
+/** Converts a double for JSON: NaN and the infinities become strings. */
 export function doubleValue(value: number): number | string {
   return Number.isFinite(value) ? value : String(value)
 }
 
-/** With the fewest digits that give the same 32 bits: 0.1 instead of 0.10000000149011612. */
+/** Converts a float to the fewest digits that give the same 32 bits: 0.1 instead of 0.10000000149011612. */
 export function floatValue(value: number): number | string {
   for (let digits = 1; digits <= 9 && Number.isFinite(value); digits++) {
     const short = Number(value.toPrecision(digits))
@@ -34,9 +34,9 @@ export function floatValue(value: number): number | string {
 }
 
 /**
- * ISO 8601 in UTC. Undefined outside of the years 0 to 9999.
+ * Formats a time as ISO 8601 in UTC. Undefined outside the years 0 to 9999.
  * @param count units since 1970
- * @param digits of a second that a unit has: 3 for milliseconds
+ * @param digits decimal places of a second per unit: 3 for milliseconds
  */
 export function instantText(count: bigint, digits: number): string | undefined {
   const perSecond = 10n ** BigInt(digits)
@@ -48,7 +48,7 @@ export function instantText(count: bigint, digits: number): string | undefined {
 }
 
 /**
- * Undefined for sizes that no database has.
+ * Formats a decimal. Undefined if it is larger than any database supports.
  * @param unscaled big-endian, in two's complement
  */
 export function decimalText(unscaled: Buffer, scale: number): string | undefined {

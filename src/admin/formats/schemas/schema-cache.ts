@@ -2,28 +2,28 @@ import type { Clock } from '../../../base/host.ts'
 import type { Schema } from './schema.ts'
 
 /** A parsed schema, with the length of its texts. */
-export interface Loaded {
+export interface LoadedSchema {
   readonly schema: Schema
   readonly characters: number
 }
 
 interface Entry {
-  readonly loading: Promise<Loaded>
+  readonly loading: Promise<LoadedSchema>
   characters: number
   untilMs: number
 }
 
-/** Failures and files are used for this time, and then tried again. */
+/** How long load failures and schema files are cached before they are loaded again. */
 export const RETRY_MS = 30_000
 
 const ENTRIES_MAX = 500
 const CHARACTERS_MAX = 4 * 1024 * 1024
 
-/** Keeps the schemas and the failures that were used last. Calls for the same key share one load. */
+/** An LRU cache of schemas and load failures. Concurrent calls for the same key share one load. */
 export class SchemaCache<Key> {
   readonly #clock: Clock
   readonly #keepMs: number
-  /** The least recently used comes first. */
+  /** The cache entries, the least recently used first. */
   readonly #entries = new Map<Key, Entry>()
 
   constructor(clock: Clock, keepMs: number) {
@@ -31,8 +31,8 @@ export class SchemaCache<Key> {
     this.#keepMs = keepMs
   }
 
-  /** @throws what `load` has thrown. It is kept only if the promise was rejected */
-  async get(key: Key, load: () => Promise<Loaded>): Promise<Schema> {
+  /** @throws the error of `load`. A rejected promise is cached, but a synchronous throw is not */
+  async get(key: Key, load: () => Promise<LoadedSchema>): Promise<Schema> {
     const kept = this.#entries.get(key)
     const entry = kept && this.#clock.monoMs() < kept.untilMs ? kept : this.#start(load)
     this.#entries.delete(key)
@@ -40,7 +40,7 @@ export class SchemaCache<Key> {
     return (await entry.loading).schema
   }
 
-  #start(load: () => Promise<Loaded>): Entry {
+  #start(load: () => Promise<LoadedSchema>): Entry {
     const entry = { loading: load(), characters: 0, untilMs: Number.POSITIVE_INFINITY }
     const settle = (characters: number, keepMs: number): void => {
       entry.characters = characters

@@ -1,20 +1,20 @@
-import type { Allowance, Decoded } from './body-schemas.ts'
+import type { DecodeBudget, DecodeResult } from './body-schemas.ts'
 
-/** A schema, or one that it refers to. */
+/** The source text of a schema, or of a schema that it refers to. */
 export interface SchemaText {
-  /** Its path, or the name that it is imported by. */
+  /** The schema's file path, or the name that it is imported by. */
   readonly name: string
   readonly text: string
 }
 
 /** A parsed schema. Its methods throw if the bytes do not match it. */
 export interface Schema {
-  /** Reads bytes that have nothing but the fields. */
-  plain(bytes: Buffer, allowance: Allowance): Decoded
-  /** Reads what follows the id in Confluent's wire format. */
-  framed(bytes: Buffer, allowance: Allowance): Decoded
+  /** Decodes bytes that have no header before the encoded fields. */
+  plain(bytes: Buffer, allowance: DecodeBudget): DecodeResult
+  /** Decodes the bytes that follow the schema id in Confluent's wire format. */
+  framed(bytes: Buffer, allowance: DecodeBudget): DecodeResult
 }
 
-/** Limits for a schema together with all that it refers to. */
+/** Size limits for a schema including all its references. */
 export const SCHEMA_CHARACTERS_MAX = 1024 * 1024
 export const SCHEMA_PARTS_MAX = 100

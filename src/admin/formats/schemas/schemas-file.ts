@@ -1,28 +1,28 @@
 import { dirname, resolve } from 'node:path'
 import { MqError } from '../../../base/errors.ts'
-import type { WrittenFile } from '../../../base/written/text.ts'
+import type { UserFile } from '../../../base/written/text.ts'
 import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
-import type { Origin } from './body-schemas.ts'
+import type { BodyOrigin } from './body-schemas.ts'
 import type { RegistryAccess } from './schema-registry.ts'
 
-/** A file with the schema of plain bodies or keys. */
+/** A schema file for bodies or keys that have no Confluent header. */
 export interface SchemaFile {
   readonly path: string
   readonly type: string | undefined
-  /** Where its imports are looked for, in this order. */
+  /** The folders that are searched for the schema's imports, in this order. */
   readonly importPaths: readonly string[]
 }
 
-type Entry = { readonly [Part in Origin['part']]?: SchemaFile | Error | undefined }
+type Entry = { readonly [Part in BodyOrigin['part']]?: SchemaFile | Error | undefined }
 type Mapped = ReadonlyMap<string, Entry>
 
-/** The content of the file that `schemasFile` names. A wrong part is an error in its place, so that the others work. */
-export interface SchemasFile extends Readonly<Record<Origin['kind'], Mapped>> {
+/** The parsed file of the `schemasFile` setting. An invalid section holds an Error, so that the others still work. */
+export interface SchemasFile extends Readonly<Record<BodyOrigin['kind'], Mapped>> {
   readonly registry: RegistryAccess | Error | undefined
 }
 
-/** @throws MqError with line and column, and without values */
-export function readSchemasFile(file: WrittenFile): SchemasFile {
+/** @throws MqError with line and column, but without values, which may be secret */
+export function readSchemasFile(file: UserFile): SchemasFile {
   const folder = dirname(file.path)
   const { registry, topics, queues, importPaths } = readYaml(file).fields([
     'registry',
@@ -30,7 +30,7 @@ export function readSchemasFile(file: WrittenFile): SchemasFile {
     'queues',
     'importPaths',
   ])
-  const folders = orMistake(() => importPaths.list().map((each) => resolve(folder, each.text())))
+  const folders = resultOrError(() => importPaths.list().map((each) => resolve(folder, each.text())))
   const fileOf = (schema: YamlValue, type?: YamlValue): SchemaFile | undefined => {
     if (!schema.given && !type?.given) return undefined
     const path = resolve(folder, schema.text())
@@ -42,22 +42,25 @@ export function readSchemasFile(file: WrittenFile): SchemasFile {
     if (!entry.given) throw entry.error('needs the path of a schema file')
     if (entry.kind === 'text') return { body: fileOf(entry) }
     const { schema, type, keySchema, keyType } = entry.fields(['schema', 'type', 'keySchema', 'keyType'])
-    return { body: orMistake(() => fileOf(schema, type)), key: orMistake(() => fileOf(keySchema, keyType)) }
+    return {
+      body: resultOrError(() => fileOf(schema, type)),
+      key: resultOrError(() => fileOf(keySchema, keyType)),
+    }
   }
   const mapped = (table: YamlValue): Mapped => {
     const mistakes = new Map<string, Error>()
     return new Map(
       [...table.table((name, error) => mistakes.set(name, error))].map(([name, value]) => {
-        const entry = mistakes.get(name) ?? orMistake(() => entryOf(value))
+        const entry = mistakes.get(name) ?? resultOrError(() => entryOf(value))
         return [name, entry instanceof Error ? { body: entry } : entry]
       }),
     )
   }
-  const access = registry.given && orMistake(() => accessOf(registry))
+  const access = registry.given && resultOrError(() => accessOf(registry))
   return { registry: access, topics: mapped(topics), queues: mapped(queues) }
 }
 
-function orMistake<Result>(read: () => Result): Result | Error {
+function resultOrError<Result>(read: () => Result): Result | Error {
   try {
     return read()
   } catch (error) {

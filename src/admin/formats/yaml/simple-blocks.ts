@@ -3,25 +3,25 @@ import { type Node, Pair, Scalar, YAMLMap, YAMLSeq } from 'yaml'
 /** A word without quotes, or a text in double quotes without escapes. */
 const TEXT = String.raw`(?:-?[\w+/](?:[\w.+/*|%@=-]|:(?=[\w*%]))*|"[ !#-\[\]-~]*")`
 
-/** Indent; key or dash; spaces; value. A comment may follow, or be alone. */
+/** Matches a YAML line: indent, key or dash, spaces, value. A comment may follow, or stand alone. */
 const LINE = new RegExp(
   String.raw`^( *)(?:(${TEXT}:|-)(?:( +)(${TEXT}|\{\}|\[\]))?)?(?:(?<=^| ) *#.*| +#.*| *)$`,
 )
 
-/** Keys and lines of YAML have limits. */
+/** Longer lines are left to the full YAML parser, because YAML limits the length of keys and lines. */
 const LINE_LENGTH_MAX = 1000
 const LEVELS_MAX = 8
 
-/** A table or list whose lines are being read. */
+/** A YAML mapping or list whose lines are being parsed. */
 interface Block {
   readonly node: YAMLMap | YAMLSeq
   readonly indent: number
 }
 
 /**
- * Reads YAML of the simple form that `ternmq export` writes: one key or list item in each line. The result
- * is that of the library, which needs many times the time and memory.
- * @returns undefined for any other text, also if it has a mistake
+ * A fast parser for the simple YAML that `ternmq export` writes: one key or list item per line. The result is the same
+ * as from the YAML library, which needs many times the time and memory.
+ * @returns undefined for any other text, also for invalid YAML
  */
 export function readSimpleBlocks(text: string): Node | undefined {
   const blocks: Block[] = []
@@ -44,7 +44,7 @@ export function readSimpleBlocks(text: string): Node | undefined {
   return open ? undefined : blocks[0]?.node
 }
 
-/** A table takes only keys, and a list only values. */
+/** Adds an item if it fits its parent: a mapping takes only key-value pairs, and a list only values. */
 function tryToAdd(parent: Block['node'] | undefined, item: Pair | Node | undefined): boolean {
   if (!parent || !item || parent instanceof YAMLMap !== item instanceof Pair) return false
   const items: unknown[] = parent.items
@@ -52,7 +52,7 @@ function tryToAdd(parent: Block['node'] | undefined, item: Pair | Node | undefin
   return true
 }
 
-/** Begins or ends blocks for a line. Returns the one that has the line, if its indent fits. */
+/** Opens or closes blocks for a line's indent. Returns the block that the line belongs to, if the indent fits. */
 function blockFor(
   blocks: Block[],
   open: Pair | undefined,
@@ -60,7 +60,7 @@ function blockFor(
 ): Block['node'] | undefined {
   if (open || blocks.length === 0) {
     if (indent <= (blocks.at(-1)?.indent ?? -1) || blocks.length === LEVELS_MAX) return undefined
-    const node = placed(isItem ? new YAMLSeq() : new YAMLMap(), at)
+    const node = withPosition(isItem ? new YAMLSeq() : new YAMLMap(), at)
     if (open) open.value = node
     blocks.push({ node, indent })
   }
@@ -71,16 +71,16 @@ function blockFor(
 
 function nodeOf(text: string | undefined, at: number): Node | undefined {
   if (text === undefined) return undefined
-  if (text === '{}') return placed(new YAMLMap(), at)
-  if (text === '[]') return placed(new YAMLSeq(), at)
+  if (text === '{}') return withPosition(new YAMLMap(), at)
+  if (text === '[]') return withPosition(new YAMLSeq(), at)
   const isQuoted = text.startsWith('"')
   const scalar = new Scalar(isQuoted ? text.slice(1, -1) : text)
   scalar.type = isQuoted ? 'QUOTE_DOUBLE' : 'PLAIN'
-  return placed(scalar, at)
+  return withPosition(scalar, at)
 }
 
-/** Errors name only the place where a value begins. */
-function placed<Placed extends Node>(node: Placed, at: number): Placed {
+/** Sets a node's source position. Only its start is needed for error messages. */
+function withPosition<Placed extends Node>(node: Placed, at: number): Placed {
   node.range = [at, at, at]
   return node
 }

@@ -14,17 +14,17 @@ import {
 } from 'yaml'
 import { MqError } from '../../../base/errors.ts'
 import { pushAll } from '../../../base/lists.ts'
-import { Places, type WrittenFile, writtenText } from '../../../base/written/text.ts'
+import { decodeUserText, LineIndex, type UserFile } from '../../../base/written/text.ts'
 import { readSimpleBlocks } from './simple-blocks.ts'
 
-/** Steps from the top of a file to a value: two for each table, one for each list. */
+/** Maximum nesting depth of a file. Each mapping counts as two levels, and each list as one. */
 const DEPTH_MAX = 32
 
 const TOO_DEEP = 'lists and tables are nested too deeply'
 
 const USE_QUOTES = 'Put a value that begins with * & ! % @ or `, or contains ": " or " #", in quotes'
 
-/** The messages of the parser can contain secrets. */
+/** Replacement texts for YAML syntax errors, because the parser's own messages can quote secrets. */
 const SYNTAX_PROBLEMS: Readonly<Partial<Record<ErrorCode, string>>> = {
   BAD_ALIAS: `a * or & must be followed by a name. ${USE_QUOTES}`,
   TAB_AS_INDENT: 'the line is indented with a tab. Use spaces',
@@ -38,20 +38,20 @@ const SYNTAX_PROBLEMS: Readonly<Partial<Record<ErrorCode, string>>> = {
 
 /** A parsed file of YAML or JSON. All scalars are texts, so that a name 007 does not become 7. */
 export class YamlFile {
-  /** The value at the top. */
+  /** The root value of the file. */
   readonly contents: unknown
   #document: Document | undefined
-  readonly #file: WrittenFile
+  readonly #file: UserFile
   readonly #text: string
-  #places: Places | undefined
-  readonly #aliased = new Map<Alias, Node>()
-  /** Aliases let a short file have very many values. */
+  #places: LineIndex | undefined
+  readonly #aliasTargets = new Map<Alias, Node>()
+  /** How many more values may be read. Limited because YAML aliases let a short file expand to very many values. */
   #readsLeft: number
 
   /** @throws MqError with the place of the first mistake */
-  constructor(file: WrittenFile) {
+  constructor(file: UserFile) {
     this.#file = file
-    this.#text = writtenText(file)
+    this.#text = decodeUserText(file)
     this.#readsLeft = 100_000 + 10 * this.#text.length
     this.contents = readSimpleBlocks(this.#text) ?? this.#checkedContents()
   }
@@ -63,8 +63,8 @@ export class YamlFile {
   }
 
   /**
-   * The library composes values by recursion. Near the end of the stack, V8 can end the process instead of
-   * throwing an error. So the depth is checked before.
+   * Parses the file, checking its depth first: the YAML library recurses, and near the end of the stack V8 can end the
+   * process instead of throwing.
    */
   #parsed(): Document {
     const parser = new Parser()
@@ -73,7 +73,7 @@ export class YamlFile {
       pushAll(tokens, parser.next(lexeme))
       if (parser.stack.length > 2 * DEPTH_MAX) throw this.error(parser.offset, TOO_DEEP)
     }
-    // the library's own search for repeated keys is quadratic
+    // Turn off the YAML library's duplicate key check, which takes quadratic time.
     const composer = new Composer({ schema: 'failsafe', uniqueKeys: false })
     const [first, second] = composer.compose([...tokens, ...parser.end()], true, this.#text.length)
     if (second && first?.errors.length === 0)
@@ -94,9 +94,9 @@ export class YamlFile {
     return this.document.contents
   }
 
-  /** `line:column` */
+  /** Formats an offset in the file as `line:column`. */
   placeOf(offset: number): string {
-    this.#places ??= new Places(this.#text)
+    this.#places ??= new LineIndex(this.#text)
     return this.#places.of(offset)
   }
 
@@ -105,13 +105,13 @@ export class YamlFile {
   }
 
   /**
-   * Returns a node, or what it stands for.
+   * Returns a node, or the target of a YAML alias.
    * @throws MqError
    */
   resolve(node: unknown): Node | undefined {
     if (!isNode(node)) return undefined
     if (--this.#readsLeft < 0) throw this.error(offsetOf(node), 'aliases repeat too many values')
-    return isAlias(node) ? this.#aliased.get(node) : node
+    return isAlias(node) ? this.#aliasTargets.get(node) : node
   }
 
   #findAliases(): void {
@@ -119,8 +119,8 @@ export class YamlFile {
     const anchored: Node[] = []
     visit(this.document, {
       Node: (_, node, path) => {
-        if (path.length > DEPTH_MAX) this.#refuse(node, TOO_DEEP)
-        if (node.tag?.startsWith('!')) this.#refuse(node, `a ! is not a part of the value. ${USE_QUOTES}`)
+        if (path.length > DEPTH_MAX) this.#throwAt(node, TOO_DEEP)
+        if (node.tag?.startsWith('!')) this.#throwAt(node, `a ! is not a part of the value. ${USE_QUOTES}`)
         if (isAlias(node)) this.#alias(node, anchors.get(node.source), path)
         else if (node.anchor) {
           anchors.set(node.anchor, node)
@@ -128,17 +128,17 @@ export class YamlFile {
         }
       },
     })
-    const used = new Set(this.#aliased.values())
+    const used = new Set(this.#aliasTargets.values())
     const unused = anchored.find((node) => isScalar(node) && !used.has(node))
-    if (unused) this.#refuse(unused, `a word after & is not a part of the value. ${USE_QUOTES}`)
+    if (unused) this.#throwAt(unused, `a word after & is not a part of the value. ${USE_QUOTES}`)
   }
 
   #alias(node: Alias, target: Node | undefined, path: readonly unknown[]): void {
-    if (!target || path.includes(target)) this.#refuse(node, `a * names an earlier value. ${USE_QUOTES}`)
-    this.#aliased.set(node, target)
+    if (!target || path.includes(target)) this.#throwAt(node, `a * names an earlier value. ${USE_QUOTES}`)
+    this.#aliasTargets.set(node, target)
   }
 
-  #refuse(node: Node, problem: string): never {
+  #throwAt(node: Node, problem: string): never {
     throw this.error(offsetOf(node), problem)
   }
 }

@@ -1,12 +1,11 @@
 import { stringify } from 'yaml'
 import { terminalText } from '../../../base/written/terminal-text.ts'
 
-/** Texts that need no quotes. The library decides about all others. */
+/** Matches strings that never need YAML quotes. The YAML library formats all others. */
 const WORD = /^(?!(true|false|null)$)[a-z_][\w.-]*$/i
 
 /**
- * Writes a table of texts, numbers, switches, lists and tables as YAML. The library takes several times as
- * long, and writes characters that a terminal must not get.
+ * Serializes an object as YAML. The YAML library is several times slower, and writes characters unsafe for terminals.
  */
 export function yamlLines(table: object): string[] {
   const lines: string[] = []

@@ -2,7 +2,7 @@ import { type Document, isMap, isScalar, isSeq, type Node } from 'yaml'
 import { MqError } from '../../../base/errors.ts'
 import { nearestName } from '../../../base/written/nearest-name.ts'
 import { terminalText } from '../../../base/written/terminal-text.ts'
-import { MISREAD, SAVE_AS_UTF8, type WrittenFile } from '../../../base/written/text.ts'
+import { REPLACEMENT_CHAR, SAVE_AS_UTF8, type UserFile } from '../../../base/written/text.ts'
 import { type Bounds, booleanOf, integerOf, wordOf } from '../../../base/written/values.ts'
 import { offsetOf, YamlFile } from './yaml-file.ts'
 
@@ -11,30 +11,30 @@ const NUMBER = /^([-+]?\d+(\.\d*)?(e[-+]?\d+)?|0x[\da-f]+|0o[0-7]+)$/i
 
 const NO_COLON = 'a key needs a colon and a space after it. Put a value with a comma in quotes'
 
-/** Longest name in an error. */
+/** The longest key name that an error message quotes. */
 const NAME_LENGTH_MAX = 100
 
-/** Texts, lists and tables, without their places. */
-export type Plain = string | null | readonly Plain[] | { readonly [name: string]: Plain }
+/** A YAML value as plain strings, arrays and objects, without source positions. */
+export type PlainValue = string | null | readonly PlainValue[] | { readonly [name: string]: PlainValue }
 
 /**
  * Reads a file of YAML or JSON.
  * @throws MqError
  */
-export function readYaml(file: WrittenFile): YamlValue {
+export function readYaml(file: UserFile): YamlValue {
   const parsed = new YamlFile(file)
   const node = parsed.resolve(parsed.contents)
   return new YamlValue(parsed, node, '', node ? offsetOf(node) : 0)
 }
 
 /**
- * A value in a file of YAML or JSON. Its reader decides what type it has. Methods throw MqError with file,
- * line and column, and never with the value, which may be a secret.
+ * A value in a YAML or JSON file. The caller chooses which type to read it as. Methods throw MqError with file, line
+ * and column, and never with the value, which may be a secret.
  */
 export class YamlValue {
   readonly #file: YamlFile
   readonly #node: Node | undefined
-  /** The keys that lead to it: `topics.orders`. */
+  /** The key path of this value, such as `topics.orders`. */
   readonly #name: string
   /** Position in the file. For a value with a key, the position of the key. */
   readonly #offset: number
@@ -51,7 +51,7 @@ export class YamlValue {
     return this.#file.document
   }
 
-  /** `line:column` */
+  /** The value's position in the file, as `line:column`. */
   get place(): string {
     return this.#file.placeOf(this.#offset)
   }
@@ -64,19 +64,19 @@ export class YamlValue {
     return node.type === 'PLAIN' && NOTHING.test(String(node.value)) ? 'nothing' : 'text'
   }
 
-  /** Like `given`, for a list or table whose key may have lost its items by mistake. */
+  /** Like `given`, but throws if the key has no value: a list or mapping may have lost its items by mistake. */
   get whole(): YamlValue | undefined {
     if (this.#node && !this.given)
       throw this.error('has no value. Write [] or {} to empty it, or remove the key to keep it')
     return this.given
   }
 
-  /** Undefined if its key is missing, or has no value. */
+  /** This value, or undefined if its key is missing or has no value. */
   get given(): YamlValue | undefined {
     return this.kind === 'nothing' ? undefined : this
   }
 
-  /** Like `text`, but it can have `MISREAD`. */
+  /** Like `text`, but does not reject the `MISREAD` character, which marks wrongly decoded text. */
   uncheckedText(): string {
     if (this.kind === 'text' && isScalar(this.#node)) return String(this.#node.value)
     throw this.#mustBe('one value')
@@ -84,11 +84,11 @@ export class YamlValue {
 
   text(): string {
     const text = this.uncheckedText()
-    if (text.includes(MISREAD)) throw this.error(`cannot be read: ${SAVE_AS_UTF8}`)
+    if (text.includes(REPLACEMENT_CHAR)) throw this.error(`cannot be read: ${SAVE_AS_UTF8}`)
     return text
   }
 
-  /** YAML 1.1, which RocketMQ reads, has `yes`, `on`, `no` and `off` too. */
+  /** Reads a boolean. Also accepts `yes`, `on`, `no` and `off`, like the YAML 1.1 that RocketMQ reads. */
   flag(): boolean {
     const text = this.kind === 'text' ? this.text().trim() : ''
     const value = booleanOf(text.replace(/^(yes|on)$/i, 'true').replace(/^(no|off)$/i, 'false'))
@@ -96,7 +96,7 @@ export class YamlValue {
     return value
   }
 
-  /** Like `text`, but a number such as 0x10 or 4e6 has its usual form. */
+  /** Like `text`, but converts a number such as 0x10 or 4e6 to plain decimal. */
   numberText(): string {
     const text = this.text().trim()
     return NUMBER.test(text) ? String(Number(text)) : text
@@ -114,7 +114,7 @@ export class YamlValue {
     return value
   }
 
-  /** Empty if it is not given. */
+  /** Reads a list. Empty if the value is missing. */
   list(): YamlValue[] {
     const node = this.#node
     if (!isSeq(node) && this.given) throw this.#mustBe('a list, with "- " before each item')
@@ -126,8 +126,8 @@ export class YamlValue {
   }
 
   /**
-   * Empty if it is not given.
-   * @param onRepeated gets the error for a name that is given twice. Default: throws it
+   * Reads a mapping. Empty if the value is missing.
+   * @param onRepeated gets the error for a duplicate key. Default: throws it
    */
   table(onRepeated: (name: string, error: MqError) => void = refuse): Map<string, YamlValue> {
     const node = this.#node
@@ -138,18 +138,18 @@ export class YamlValue {
       const offset = key ? offsetOf(key) : this.#offset
       if (!isScalar(key))
         throw this.#file.error(offset, 'a key must be a name. Put a value with { or [ in quotes')
-      // the key may contain a secret then
+      // If the colon is missing, the key may contain a secret, so the error does not quote it.
       if (pair.value === null) throw this.#file.error(offset, NO_COLON)
       const name = String(key.value)
       const value = this.#child(name, this.#file.resolve(pair.value), offset)
-      if (name.includes(MISREAD)) throw value.error(`cannot be read: ${SAVE_AS_UTF8}`)
+      if (name.includes(REPLACEMENT_CHAR)) throw value.error(`cannot be read: ${SAVE_AS_UTF8}`)
       if (table.has(name)) onRepeated(name, value.error('is given twice'))
       table.set(name, value)
     }
     return withMerged(table)
   }
 
-  /** Reads a table that may have these keys only. */
+  /** Reads a mapping that may have only these keys. */
   fields<const Key extends string>(keys: readonly Key[]): Record<Key, YamlValue> {
     const table = this.table()
     for (const [name, value] of table) {
@@ -161,7 +161,7 @@ export class YamlValue {
     return Object.fromEntries(entries) as Record<Key, YamlValue>
   }
 
-  plain(): Plain {
+  plain(): PlainValue {
     const { kind } = this
     if (kind === 'list') return this.list().map((item) => item.plain())
     if (kind === 'table')
@@ -169,7 +169,7 @@ export class YamlValue {
     return kind === 'text' ? this.text() : null
   }
 
-  /** Runs a function, and adds the place of this value to its MqError. */
+  /** Runs a function, and adds this value's file position to any MqError that it throws. */
   check<Result>(read: () => Result): Result {
     try {
       return read()
@@ -178,7 +178,7 @@ export class YamlValue {
     }
   }
 
-  /** @param problem continues the name of the value: `is too long` */
+  /** Builds an error about this value. `problem` follows the value's name, such as `is too long`. */
   error(problem: string): MqError {
     return this.#file.error(this.#offset, `${this.#name || 'the content'} ${problem}`)
   }
@@ -197,7 +197,7 @@ function refuse(_: string, error: MqError): never {
   throw error
 }
 
-/** Replaces the key `<<` by the entries of its tables, unless the table has them itself. */
+/** Applies the YAML merge key `<<`. The mapping's own entries take precedence over merged ones. */
 function withMerged(table: Map<string, YamlValue>): Map<string, YamlValue> {
   const merged = table.get('<<')
   if (!merged) return table

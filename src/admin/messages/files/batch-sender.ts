@@ -2,23 +2,23 @@ import { ClientError } from '../../../client/client-error.ts'
 import type { Message, SendOptions } from '../../../client/index.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import type { VerbContext } from '../../verb.ts'
-import { Pace } from '../resend/resend.ts'
+import { StepRateLimiter } from '../resend/resend.ts'
 import type { Destination } from './destination.ts'
 
 const COUNT_MAX = 256
 const BYTES_MAX = 256 * 1024
 
-/** A message with its first line in the file. */
+/** A message with the number of its first line in the input file. */
 export interface NumberedMessage {
   readonly line: number
   readonly message: Message
   readonly hashKey: string | undefined
 }
 
-/** Takes the messages of a file in their order. After an error, the first `count` of them are done. */
+/** Receives the messages of a file in order. After an error, the first `count` of them have been processed. */
 export interface MessageSink {
   readonly count: number
-  /** Line of the first message that was added and is not done. */
+  /** The line number of the first message that was added but not yet processed. */
   readonly waitingLine: number | undefined
   add(next: NumberedMessage): Promise<void>
   flush(): Promise<void>
@@ -31,26 +31,26 @@ export function isBadMessage(error: unknown): boolean {
   )
 }
 
-/** Sends batches, one at a time: so it is known which messages were sent when one fails. */
+/** Sends message batches one at a time, so that after a failure it is known which messages were sent. */
 export class BatchSender implements MessageSink {
   count = 0
-  /** Messages that were stored, but not flushed or copied in time. */
-  unsureCount = 0
+  /** The number of messages that were stored, but not flushed or replicated in time. */
+  unconfirmedCount = 0
   readonly #context: VerbContext
   readonly #destination: Destination
-  readonly #pace: Pace
+  readonly #rateLimiter: StepRateLimiter
   readonly #countMax: number
   #waiting: NumberedMessage[] = []
   #waitingBytes = 0
-  /** The queue for the keys of the waiting messages. */
+  /** The queue that the keys of the buffered messages map to. */
   #queue: MessageQueue | undefined
-  #turn = 0
+  #roundRobinIndex = 0
 
   /** @param rate messages per second */
   constructor(context: VerbContext, destination: Destination, rate: number | undefined) {
     this.#context = context
     this.#destination = destination
-    this.#pace = new Pace(context, rate)
+    this.#rateLimiter = new StepRateLimiter(context, rate)
     this.#countMax = rate === undefined ? COUNT_MAX : Math.min(COUNT_MAX, Math.ceil(rate / 10))
   }
 
@@ -72,12 +72,12 @@ export class BatchSender implements MessageSink {
 
   async flush(): Promise<void> {
     if (this.#waiting.length === 0) return
-    await this.#pace.step(this.#waiting.length)
+    await this.#rateLimiter.step(this.#waiting.length)
     try {
       await this.#send(this.#waiting.length)
     } catch (error) {
       if (this.#waiting.length === 1 || !isBadMessage(error)) throw error
-      // finds the message, or gets by a limit that only the batch exceeds
+      // Resend singly, to find the bad message or to get under a limit that only the batch exceeds.
       while (this.#waiting.length > 0) await this.#send(1)
     }
     this.#waitingBytes = 0
@@ -87,20 +87,20 @@ export class BatchSender implements MessageSink {
     if (this.#context.signal.aborted) throw new ClientError('refused', 'interrupted')
     const messages = this.#waiting.slice(0, count).map(({ message }) => message)
     const [first] = messages
-    const options = this.#choice()
+    const options = this.#nextSendOptions()
     const { status } = await (first && count === 1
       ? this.#destination.producer.send(first, options)
       : this.#destination.producer.sendBatch(messages, options))
     this.#waiting = this.#waiting.slice(count)
     this.count += count
-    if (status !== 'SEND_OK') this.unsureCount += count
+    if (status !== 'SEND_OK') this.unconfirmedCount += count
   }
 
-  #choice(): SendOptions {
+  #nextSendOptions(): SendOptions {
     if (this.#queue) return { queue: this.#queue }
     const { queues } = this.#destination
     const hashKey = this.#waiting[0]?.hashKey
-    const queue = queues?.[this.#turn++ % queues.length]
+    const queue = queues?.[this.#roundRobinIndex++ % queues.length]
     if (hashKey === undefined) return queue ? { queue } : {}
     if (queue)
       throw new ClientError(

@@ -1,7 +1,7 @@
 import { ClientError } from '../../../client/client-error.ts'
 import { NEW_TOPIC_QUEUES } from '../../../client/cluster/topic-route.ts'
 import type { Message, Producer } from '../../../client/index.ts'
-import type { Place } from '../../../protocol/catalogue/partition-map.ts'
+import type { PartitionLocation } from '../../../protocol/catalogue/partition-map.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
@@ -12,7 +12,7 @@ import type { Partitioning, QueueRange } from '../../dialects/partitioning.ts'
 /** The producer of `message send`, and the queues for its messages. */
 export class Destination {
   readonly producer: Producer
-  /** Those that `--broker` and `--queue` leave. Undefined: all. */
+  /** The queues selected by `--broker` and `--queue`. Undefined means all queues. */
   readonly queues: readonly MessageQueue[] | undefined
   readonly #partitioning: Partitioning
   readonly #cluster: Cluster
@@ -37,7 +37,7 @@ export class Destination {
     { body, keys, properties: own, topic }: Message,
     hashKey: string | undefined,
   ): Promise<MessageQueue | undefined> {
-    if (hashKey !== undefined && (this.queues || !this.#partitioning.isChosen)) return undefined
+    if (hashKey !== undefined && (this.queues || !this.#partitioning.isProtocolChosen)) return undefined
     const properties = new Map(Object.entries(own ?? {}))
     if (keys?.length) properties.set(PropertyName.KEYS, [keys].flat().join(' '))
     if (hashKey !== undefined) properties.set(PropertyName.SHARDING_KEY, hashKey)
@@ -60,7 +60,7 @@ export class Destination {
     const indexes = new Map(
       queues.map(({ brokerName, queueId }, index) => [`${queueId} ${brokerName}`, index]),
     )
-    const indexOf = ({ group, queueId }: Place): number | undefined => {
+    const indexOf = ({ group, queueId }: PartitionLocation): number | undefined => {
       const index = indexes.get(`${queueId} ${group}`)
       if (index !== undefined || !spread.isPinned) return index
       throw new ClientError(
@@ -71,7 +71,7 @@ export class Destination {
     return { ...range, partitions: { places: spread.map.places, indexOf } }
   }
 
-  /** For a topic that the first send creates, the queues that it will get. */
+  /** Loads a topic's queues. If the first send will create the topic, returns the queues that it will get. */
   async #load(topic: string): Promise<readonly MessageQueue[]> {
     try {
       return await this.producer.queues(topic)

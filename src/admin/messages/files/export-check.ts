@@ -3,15 +3,15 @@ import { type Line, LineError } from '../../../base/written/lines.ts'
 import { EXPORT_KEY, NO_VALUE } from './exported-message.ts'
 import { messageReader } from './message-formats.ts'
 
-/** The lines wait in memory, because a file may be a pipe, which cannot be read twice. */
+/** How much of a file is checked ahead. The lines are buffered in memory, as a pipe cannot be read twice. */
 const CHECKED_CHARACTERS_MAX = 64 * 1024 * 1024
 
-/** A mistake that was found before the first message was sent. */
+/** An error in the input file that was found before the first message was sent. */
 export class EarlyLineError extends LineError {}
 
 /**
- * Passes on the lines of an NDJSON file. Those of an export wait until they are known to have no record without a
- * value, so that a topic is not copied in part.
+ * Yields the lines of an NDJSON file. Lines of an export are buffered until it is known that no record lacks a value,
+ * so that a topic is not copied in part.
  * @throws EarlyLineError
  */
 export async function* withExportChecked(
@@ -27,7 +27,7 @@ export async function* withExportChecked(
       if (check.isOver) yield* waiting.splice(0)
     }
   } catch (error) {
-    // as in other files, the lines before one that cannot be read are sent
+    // As for any other file, the lines before an unreadable one are still sent.
     if (!(error instanceof EarlyLineError)) yield* waiting
     throw error
   }
@@ -35,7 +35,7 @@ export async function* withExportChecked(
 }
 
 class ExportCheck {
-  /** The file is no export, or the rest of it is too much to keep. */
+  /** Whether checking has stopped, because the file is not an export or is too large to buffer. */
   isOver = false
   readonly #fromLine: number
   #characters = 0
@@ -47,7 +47,7 @@ class ExportCheck {
   /** @throws EarlyLineError */
   add(line: Line): void {
     if (this.isOver) return
-    // skipped lines wait too, so they count
+    // Skipped lines are buffered too, so they count towards the limit.
     this.#characters += line.text.length + 1
     const isOther = line.text.trim() !== '' && !line.text.includes(`"${EXPORT_KEY}"`)
     this.isOver = isOther || this.#characters > CHECKED_CHARACTERS_MAX
@@ -62,7 +62,7 @@ function lacksValue(line: Line): boolean {
     return false
   } catch (error) {
     if (!(error instanceof MqError)) throw error
-    // other mistakes are reported when their turn comes
+    // Other errors in a line are reported later, when that line is sent.
     return error.message === NO_VALUE
   }
 }

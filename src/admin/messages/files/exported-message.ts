@@ -3,18 +3,18 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { jsonMembers, jsonText } from '../../formats/json-members.ts'
 import { bodyOf, type FileMessage } from '../../formats/message-fields.ts'
 
-/** Only rows of messages have this key. */
+/** The JSON key that identifies a line as an exported message. */
 export const EXPORT_KEY = 'propertyMap'
 
 const reservedNames: ReadonlySet<string> = new Set(Object.values(PropertyName))
 
-/** Why a line of an export has no body: RocketMQ's producers cannot send such a record. */
+/** The error text for an exported record with a null value, which RocketMQ producers cannot send. */
 export const NO_VALUE =
   'this Kafka record has a null or empty value, which this command cannot send. ' +
   `To copy the topic to another cluster, use ternmq import. To leave such records out: jq -c 'select(.body != "" or .bodyBase64)'`
 
 /**
- * Reads a line of `message export` as a new message. It keeps what the sender has chosen, except a delay.
+ * Parses a line of `message export` as a new message. Keeps what the original sender set, except a delay.
  * @throws MqError invalidParameter
  */
 export function exportedMessage(members: ReadonlyMap<string, string>): FileMessage {
@@ -28,7 +28,7 @@ export function exportedMessage(members: ReadonlyMap<string, string>): FileMessa
   if (base64 === '' && textOf('body') === '') throw new MqError('invalidParameter', NO_VALUE)
   const messageGroup = all.find(([name]) => name === PropertyName.SHARDING_KEY)?.[1]
   return {
-    // beside Base64, the text is only for people
+    // If the line has a Base64 body, its text body is only for display.
     body: base64 === '' ? bodyOf(textOf('body'), undefined) : bodyOf('', base64),
     flag: Number(textOf('flag')),
     properties: Object.fromEntries(all.filter(([name, value]) => !reservedNames.has(name) && value !== '')),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { describe, it } from 'node:test'
 import { messageOf } from '../../../base/errors.ts'
-import { LineError, writtenLines } from '../../../base/written/lines.ts'
+import { LineError, readUserLines } from '../../../base/written/lines.ts'
 import { savedForms } from '../../../base/written/test-kit/test-forms.ts'
 import type { FileMessage } from '../../formats/message-fields.ts'
 import { type MessageFormat, messageReader } from './message-formats.ts'
@@ -21,7 +21,7 @@ async function read(
   const messages: FileMessage[] = []
   let at = 0
   try {
-    for await (const lines of writtenLines(Readable.from(parts)))
+    for await (const lines of readUserLines(Readable.from(parts)))
       for (const line of lines) {
         at = line.number
         if (line.problem !== undefined) throw new LineError(at, line.problem)

@@ -19,12 +19,12 @@ export type MessageFormat = (typeof messageFormats)[number]
 
 const AS_LINES = 'To send each line as it is, add --format lines'
 
-/** Name of a column with one property. */
+/** Matches the name of a CSV column that holds one message property. */
 const PROPERTY = /^propert(?:y|ies)\.(.+)$/i
 
-/** The place of a message in a file. */
-interface Entry {
-  /** Its first line. */
+/** A message found in a file, not yet parsed. */
+interface MessageEntry {
+  /** The number of the message's first line. */
   readonly line: number
   /** @throws MqError invalidParameter */
   readonly read: (nowMs: number) => FileMessage
@@ -33,7 +33,7 @@ interface Entry {
 /** Finds the messages in the lines of a file. Its methods throw LineError. */
 export interface MessageReader {
   /** @returns the message that the line completes */
-  add(line: Line): Entry | undefined
+  add(line: Line): MessageEntry | undefined
   /** First line of a message that is not complete yet. */
   readonly openLine?: number | undefined
   end?(): void
@@ -61,7 +61,7 @@ export function messageReader(format: MessageFormat, isGuessed = false): Message
   }
 }
 
-/** Whether a line names several known columns, one of them the body. */
+/** Whether a line is a CSV header: it names several known columns, including the body. */
 function isHeader(text: string): boolean {
   const cells = text.split(/[,;\t|]/).map((cell) => cell.replaceAll('"', '').trim())
   const names = cells.filter((name) => name !== '')
@@ -76,13 +76,15 @@ function jsonMessage(json: string, nowMs: number): FileMessage {
   const texts = new Map<Field, string>()
   let properties: [string, string][] = []
   if (/^\s*(\[|\{\s*$)/.test(json))
-    throw invalid("each line must be one JSON object. Convert the file with jq -c '.[]', or jq -c .")
+    throw invalidParameterError(
+      "each line must be one JSON object. Convert the file with jq -c '.[]', or jq -c .",
+    )
   const members = jsonMembers(json, 'each line')
   if (members.some(([name]) => name === EXPORT_KEY)) return exportedMessage(new Map(members))
   for (const [name, value] of members) {
     const field = fieldOf(name)
-    if (!field) throw invalid(`key ${unknownField(name, AS_LINES)}`)
-    if (texts.has(field)) throw invalid(`${field} is given twice`)
+    if (!field) throw invalidParameterError(`key ${unknownField(name, AS_LINES)}`)
+    if (texts.has(field)) throw invalidParameterError(`${field} is given twice`)
     texts.set(field, fieldText(field, value))
     if (field === 'properties' && value !== 'null') properties = jsonProperties(value)
   }
@@ -92,17 +94,17 @@ function jsonMessage(json: string, nowMs: number): FileMessage {
 function fieldText(field: Field, value: string): string {
   if (field === 'body' || field === 'properties' || !/^[[{]/.test(value)) return jsonText(value)
   const keys: unknown = field === 'keys' ? JSON.parse(value) : undefined
-  if (!Array.isArray(keys)) throw invalid(`${field} must be one value`)
+  if (!Array.isArray(keys)) throw invalidParameterError(`${field} must be one value`)
   if (keys.every((key) => Number.isSafeInteger(key) || (typeof key === 'string' && !/\s/.test(key))))
     return keys.join(' ')
-  throw invalid('keys must be strings without spaces')
+  throw invalidParameterError('keys must be strings without spaces')
 }
 
 function jsonProperties(json: string): [string, string][] {
   return jsonMembers(json, 'properties').map(([name, value]) => [name, jsonText(value)])
 }
 
-/** What a column has. Undefined if it has no name. */
+/** The message field or property that a CSV column holds. Undefined for a column without a name. */
 type Column = Field | { readonly property: string } | undefined
 
 class CsvMessages implements MessageReader {
@@ -113,7 +115,7 @@ class CsvMessages implements MessageReader {
     return this.#csv.openLine
   }
 
-  add(line: Line): Entry | undefined {
+  add(line: Line): MessageEntry | undefined {
     const row = this.#csv.add(line)
     const { header } = this.#csv
     this.#columns ??= header && columnsOf(header)
@@ -147,16 +149,18 @@ function columnsOf({ cells, line }: CsvRow): Column[] {
 function csvMessage(cells: readonly string[], columns: readonly Column[], nowMs: number): FileMessage {
   const texts = new Map<Field, string>()
   const properties: [string, string][] = []
-  // a footer, a cut line, or another separator than in the header
+  // A single cell suggests a footer, a truncated line, or a different separator than in the header.
   if (cells.length === 1 && columns.length > 1)
-    throw invalid(
+    throw invalidParameterError(
       `the row has one cell, but the header has ${columns.length}. Add its separators, or remove it`,
     )
   for (const [at, cell] of cells.entries()) {
     const column = columns[at]
     if (cell.trim() === '') continue
     if (column === undefined)
-      throw invalid(`cell ${at + 1} has no column name. Put a text that contains the separator in quotes`)
+      throw invalidParameterError(
+        `cell ${at + 1} has no column name. Put a text that contains the separator in quotes`,
+      )
     if (typeof column === 'object') properties.push([column.property, cell.trim()])
     else if (column === 'properties') pushAll(properties, cellProperties(cell.trim()))
     else texts.set(column, column === 'keys' ? cell.replace(/[,;](\s+|$)/g, ' ') : cell)
@@ -168,6 +172,6 @@ function cellProperties(cell: string): [string, string][] {
   return cell.startsWith('{') ? jsonProperties(cell) : propertyPairs('properties', cell)
 }
 
-function invalid(problem: string): MqError {
+function invalidParameterError(problem: string): MqError {
   return new MqError('invalidParameter', problem)
 }

@@ -1,12 +1,12 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
-import { type Line, LineError, writtenLines } from '../../../base/written/lines.ts'
+import { type Line, LineError, readUserLines } from '../../../base/written/lines.ts'
 import { ClientError } from '../../../client/client-error.ts'
 import type { Message } from '../../../client/index.ts'
 import { MessagePreparer, PREPARE_DEFAULTS } from '../../../client/message/prepared-message.ts'
 import { UniqueKeyMaker } from '../../../protocol/message/message-id.ts'
-import { isSilence } from '../../cluster/cluster.ts'
+import { isUnreachableError } from '../../cluster/cluster.ts'
 import type { FileMessage } from '../../formats/message-fields.ts'
-import { counted } from '../../output/rows.ts'
+import { countText } from '../../output/rows.ts'
 import { done, type Output, type VerbContext } from '../../verb.ts'
 import {
   BatchSender,
@@ -19,16 +19,16 @@ import type { Destination } from './destination.ts'
 import { EarlyLineError, withExportChecked } from './export-check.ts'
 import { type MessageFormat, type MessageReader, messageReader } from './message-formats.ts'
 
-/** What to send. */
-export interface FileOrder {
-  /** `-` is standard input. */
+/** Describes which file to send as messages, and how to read it. */
+export interface SendFileOptions {
+  /** The file path. `-` is standard input. */
   readonly path: string
   readonly format: MessageFormat
-  /** Whether the user has not named the format. */
+  /** Whether the format was guessed because the user did not specify it. */
   readonly isGuessed?: boolean
   /** Messages that begin before this line are skipped. */
   readonly fromLine: number
-  /** The topic, and what messages get that do not have it themselves. */
+  /** The topic, and default values for fields that a message does not set. */
   readonly shared: Omit<Message, 'body'>
 }
 
@@ -38,48 +38,48 @@ export interface FileOrder {
  */
 export async function sendFile(
   context: VerbContext,
-  order: FileOrder,
+  order: SendFileOptions,
   destination: Destination,
   rate: number | undefined,
 ): Promise<Output> {
   const { topic } = order.shared
   const sender = new BatchSender(context, destination, rate)
-  const stop = await new FileWalk(context, order, sender).run(isStoredNdjson(order))
-  const { count: sent, unsureCount: unsure } = sender
-  // such errors have hints, and no line is their cause
+  const stop = await new FileFeeder(context, order, sender).run(isStoredNdjson(order))
+  const { count: sent, unconfirmedCount: unsure } = sender
+  // Rethrow an error that no input line caused, so that it is printed with its usual hint.
   if (stop && sent === 0 && !isAboutLine(stop.error)) throw stop.error
   const note = unsure === 0 ? '' : ` Of these, ${unsure} were not flushed or copied to a slave in time.`
-  const output = done(`Sent ${counted(sent, 'message')} to ${topic}.${note}`, {
+  const output = done(`Sent ${countText(sent, 'message')} to ${topic}.${note}`, {
     topic,
     sent,
     unsure,
     nextLine: stop?.error instanceof EarlyLineError ? order.fromLine : stop?.line,
   })
   if (!stop) return output
-  const doubt = isSilence(stop.error) ? ' The last batch may have been stored too.' : ''
+  const doubt = isUnreachableError(stop.error) ? ' The last batch may have been stored too.' : ''
   const next = `The messages before this line were sent.${doubt} To continue, add --from-line ${stop.line}`
   return { ...output, failure: `${problemOf(order, stop)}${sent === 0 ? '' : `\n  ${next}`}` }
 }
 
 /** Checks a file as `sendFile` does, except for the limits of brokers. */
-export async function checkFile(context: VerbContext, order: FileOrder): Promise<Output> {
+export async function checkFile(context: VerbContext, order: SendFileOptions): Promise<Output> {
   const checker = new MessageChecker(context)
-  const stop = await new FileWalk(context, order, checker).run(false)
+  const stop = await new FileFeeder(context, order, checker).run(false)
   if (stop && !isAboutLine(stop.error)) throw stop.error
   const valid = checker.count
-  const output = done(`Found ${counted(valid, 'valid message')}. Nothing was sent.`, { valid, sent: 0 })
+  const output = done(`Found ${countText(valid, 'valid message')}. Nothing was sent.`, { valid, sent: 0 })
   return { ...output, failure: stop && problemOf(order, stop) }
 }
 
-/** Why a file was not read to its end. */
-interface Stop {
-  /** All messages before it are done. */
+/** Why and where sending a file stopped before its end. */
+interface SendStop {
+  /** The line at which sending stopped. All messages before it were processed. */
   readonly line: number
   readonly error: MqError
 }
 
-/** Lines of standard input, or of a pipe in /dev, are sent as they arrive. */
-function isStoredNdjson({ format, path }: FileOrder): boolean {
+/** Whether the input is a regular NDJSON file. Lines from standard input or a pipe in /dev are sent as they arrive. */
+function isStoredNdjson({ format, path }: SendFileOptions): boolean {
   return format === 'ndjson' && path !== '-' && !path.startsWith('/dev/')
 }
 
@@ -87,37 +87,37 @@ function isAboutLine(error: MqError): boolean {
   return error instanceof LineError || isBadMessage(error)
 }
 
-function problemOf({ path }: FileOrder, { error, line }: Stop): string {
+function problemOf({ path }: SendFileOptions, { error, line }: SendStop): string {
   return `${path === '-' ? 'standard input' : path}:${line}: ${error.message}`
 }
 
 /** Passes the messages of a file to a sink. */
-class FileWalk {
+class FileFeeder {
   readonly #context: VerbContext
-  readonly #order: FileOrder
+  readonly #order: SendFileOptions
   readonly #sink: MessageSink
   readonly #reader: MessageReader
   #nextLine = 1
 
-  constructor(context: VerbContext, order: FileOrder, sink: MessageSink) {
+  constructor(context: VerbContext, order: SendFileOptions, sink: MessageSink) {
     this.#context = context
     this.#order = order
     this.#sink = sink
     this.#reader = messageReader(order.format, order.isGuessed)
   }
 
-  async run(checksExport: boolean): Promise<Stop | undefined> {
+  async run(checksExport: boolean): Promise<SendStop | undefined> {
     const { fromLine, path } = this.#order
     try {
-      const parts = writtenLines(this.#context.readParts(path))
+      const parts = readUserLines(this.#context.readParts(path))
       for await (const lines of checksExport ? withExportChecked(parts, fromLine) : parts)
-        await this.#pass(lines)
+        await this.#feedLines(lines)
       this.#reader.end?.()
-      // a command that was interrupted at the end names the line after the last one
+      // The line just after the last one is valid: a command that was interrupted at the end reports it.
       if (this.#order.fromLine > this.#nextLine)
         throw new MqError(
           'invalidParameter',
-          `--from-line is beyond the end: the input has ${counted(this.#nextLine - 1, 'line')}.`,
+          `--from-line is beyond the end: the input has ${countText(this.#nextLine - 1, 'line')}.`,
         )
       return undefined
     } catch (error) {
@@ -127,7 +127,7 @@ class FileWalk {
     }
   }
 
-  async #pass(lines: readonly Line[]): Promise<void> {
+  async #feedLines(lines: readonly Line[]): Promise<void> {
     try {
       for (const line of lines) {
         const next = this.#read(line)
@@ -138,7 +138,7 @@ class FileWalk {
       if (error instanceof LineError) await this.#sink.flush()
       throw error
     }
-    // a pipe may have its next line much later
+    // Send now, because a pipe may deliver its next line much later.
     await this.#sink.flush()
   }
 
@@ -151,14 +151,14 @@ class FileWalk {
     if (!entry || entry.line < fromLine) return undefined
     try {
       const { hashKey = shared.messageGroup, ...own } = entry.read(this.#context.clock.nowMs())
-      return { line: entry.line, hashKey, message: withShared(own, shared) }
+      return { line: entry.line, hashKey, message: withDefaults(own, shared) }
     } catch (error) {
       throw error instanceof MqError ? new LineError(entry.line, error.message) : error
     }
   }
 }
 
-function withShared(own: FileMessage, all: FileOrder['shared']): Message {
+function withDefaults(own: FileMessage, all: SendFileOptions['shared']): Message {
   const { delayLevel, delayMs, deliverAtMs, ...shared } = all
   return {
     ...(isDelayed({ message: own }) ? shared : all),
@@ -167,7 +167,7 @@ function withShared(own: FileMessage, all: FileOrder['shared']): Message {
   }
 }
 
-/** Checks messages as a producer does. */
+/** Validates messages as a producer does, without sending them. */
 class MessageChecker implements MessageSink {
   count = 0
   readonly waitingLine = undefined
@@ -188,6 +188,6 @@ class MessageChecker implements MessageSink {
   }
 
   async flush(): Promise<void> {
-    // nothing waits
+    // This sink buffers nothing, so there is nothing to flush.
   }
 }

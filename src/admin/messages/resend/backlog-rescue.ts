@@ -7,30 +7,30 @@ import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 import { type MessageQueue, messageQueueKey } from '../../../protocol/model/message-queue.ts'
 import { groupOfTopic, isSystemTopic } from '../../../protocol/model/names.ts'
 import type { BrokerAddress, Cluster } from '../../cluster/cluster.ts'
-import { Failover, type QueuePlace } from '../../cluster/failover.ts'
-import { mapTogether } from '../../cluster/many-requests.ts'
+import { Failover, type QueueLocation } from '../../cluster/failover.ts'
+import { mapConcurrently } from '../../cluster/many-requests.ts'
 import { statusAt } from '../../cluster/refused-brokers.ts'
 import { spreadPartitionsOf } from '../../cluster/topic-partitions.ts'
-import { storedOf } from '../../dialects/message-content.ts'
+import { storedMessageOf } from '../../dialects/message-content.ts'
 import type { Partitioning, QueueRange } from '../../dialects/partitioning.ts'
 import { clientCount, consumeStatsOf } from '../../groups/group-progress.ts'
-import { holdsAmong, warnOfHolds } from '../../groups/held-queues.ts'
+import { findBlockedQueues, warnOfBlockedQueues } from '../../groups/held-queues.ts'
 import { QueueReader } from '../../groups/queue-reader.ts'
-import { counted } from '../../output/rows.ts'
+import { countText } from '../../output/rows.ts'
 import type { Row, VerbContext } from '../../verb.ts'
-import { ownAmong } from './own-messages.ts'
-import { copyOf, Pace, resend } from './resend.ts'
+import { filterGroupMessages } from './own-messages.ts'
+import { findCopy, resend, StepRateLimiter } from './resend.ts'
 
 /** Messages that are moved before the offset of the group is committed. */
 const BATCH_COUNT = 32
 
-/** What to move, and how. */
-export interface RescueOrder {
+/** The options of a backlog rescue, which moves a group's unread messages to a topic with more queues. */
+export interface RescueOptions {
   readonly group: string
   readonly topic: string
-  /** Topic with more queues. Created on every broker with unread messages. */
+  /** The target topic, which has more queues. It is created on every broker with unread messages. */
   readonly into: string
-  /** Queues of that topic per broker. */
+  /** The target topic's queue count per broker. */
   readonly queueCount: number
   readonly partitioning: Partitioning
   /** Messages per second. Undefined: no limit. */
@@ -40,45 +40,42 @@ export interface RescueOrder {
 }
 
 /** Position of a message. */
-interface Place {
+interface MessagePosition {
   readonly queue: MessageQueue
   readonly queueOffset: number
 }
 
 /** Result of a rescue. */
-interface Rescued {
+interface RescueResult {
   /** One row per queue. */
   readonly rows: Row[]
-  /**
-   * Messages that an earlier run has moved and the group has consumed since. The group does not get
-   * them again.
-   */
+  /** How many messages an earlier run moved and the group has since consumed. The group does not get them again. */
   readonly consumed: number
   /** Whether unread messages are left behind an open Kafka transaction. */
   readonly isHeld: boolean
 }
 
-/** Unread messages of a group in a queue, up to its end at the start. */
-interface Backlog extends QueuePlace {
+/** A group's unread messages in one queue, up to the queue's end when the rescue started. */
+interface Backlog extends QueueLocation {
   readonly from: number
   readonly end: number
-  /** Whether it ends at an open Kafka transaction. */
+  /** Whether the backlog ends at an open Kafka transaction. */
   readonly isHeld: boolean
 }
 
 /**
- * Finds the unread messages of a group in the queues that these brokers have of a topic. Warns of those that an open
- * Kafka transaction holds up, and leaves them out.
+ * Finds a group's unread messages in a topic's queues on these brokers. Skips, with a warning, those behind an open
+ * Kafka transaction.
  * @throws ClientError invalidParameter if the group has unread retained records
  */
 export async function backlogsOf(
   { cluster, warn }: VerbContext,
-  { group, topic }: Pick<RescueOrder, 'group' | 'topic'>,
+  { group, topic }: Pick<RescueOptions, 'group' | 'topic'>,
   brokers: readonly BrokerAddress[],
 ): Promise<Backlog[]> {
   const { admin } = cluster.client
   const addresses = new Map(brokers.map(({ brokerName, address }) => [brokerName, address]))
-  const backlogs = await mapTogether(await cluster.physicalQueues(topic), async (queue) => {
+  const backlogs = await mapConcurrently(await cluster.physicalQueues(topic), async (queue) => {
     const address = addresses.get(queue.brokerName)
     if (address === undefined) return []
     const min = await admin.minOffset(queue)
@@ -88,14 +85,14 @@ export async function backlogsOf(
     return [{ queue, address, from, end: await admin.maxOffset(queue), isHeld: false }]
   })
   const unread = backlogs.flat().filter(({ end, from }) => end > from)
-  const holds = (await holdsAmong({ cluster, warn }, unread)).filter(
+  const holds = (await findBlockedQueues({ cluster, warn }, unread)).filter(
     ({ offset, place }) => offset < place.end,
   )
   for (const { offset, place } of holds) {
     place.end = Math.max(offset, place.from)
     place.isHeld = true
   }
-  warnOfHolds(
+  warnOfBlockedQueues(
     { warn },
     holds,
     'The messages from there on are not moved. Run the rescue again after its end.',
@@ -103,17 +100,17 @@ export async function backlogsOf(
   return backlogs.flat()
 }
 
-/** A rescue reads only the log, and its commits would skip the records that a Kafka group gets before `min`. */
+/** Refuses a rescue if a Kafka group has unread retained records before `min`, which its commits would skip. */
 async function refuseRetained(
   cluster: Cluster,
   group: string,
-  { address, queue }: QueuePlace,
+  { address, queue }: QueueLocation,
   min: number,
 ): Promise<void> {
   const { brokerName, queueId, topic } = queue
   const stats = await consumeStatsOf(cluster, address, { consumerGroup: group, topic })
   const next = [...(stats?.offsetTable ?? [])].find(([each]) => each.queueId === queueId)?.[1].consumerOffset
-  // RocketMQ reports the offset of a group also if its message has expired
+  // RocketMQ reports a group's offset even if the message there has expired, so only TernMQ is checked.
   if (next === undefined || next >= min || (await statusAt(cluster, address)) === undefined) return
   throw new ClientError(
     'invalidParameter',
@@ -129,21 +126,21 @@ async function refuseRetained(
  * @throws ClientError invalidParameter while clients of the group are connected, as they would
  *   consume the same messages
  */
-export async function rescue(context: VerbContext, order: RescueOrder): Promise<Rescued> {
+export async function rescue(context: VerbContext, order: RescueOptions): Promise<RescueResult> {
   const { cluster } = context
   const clients = await clientCount(cluster, order.group, {})
   if (clients > 0 && !order.isForced)
     throw new ClientError(
       'invalidParameter',
-      `${counted(clients, 'client')} of ${order.group} ${clients === 1 ? 'is' : 'are'} connected. Stop ${clients === 1 ? 'it' : 'them'} first, or add --force`,
+      `${countText(clients, 'client')} of ${order.group} ${clients === 1 ? 'is' : 'are'} connected. Stop ${clients === 1 ? 'it' : 'them'} first, or add --force`,
     )
   const backlogs = await backlogsOf(context, order, await cluster.mastersOf(order.topic))
   const total = backlogs.reduce((sum, { from, end }) => sum + Math.max(end - from, 0), 0)
-  const pace = new Pace(context, order.rate)
+  const pace = new StepRateLimiter(context, order.rate)
   const failover = new Failover(context)
   const rows: Row[] = []
-  const skipped: Place[] = []
-  // a low rate stays even: at most a tenth of a second's messages are moved together
+  const skipped: MessagePosition[] = []
+  // To keep a low rate even, a batch holds at most a tenth of a second's messages.
   const count = Math.min(Math.ceil((order.rate ?? Number.POSITIVE_INFINITY) / 10), BATCH_COUNT)
   let done = 0
   context.progress(0, total, `messages of ${order.topic}`)
@@ -154,7 +151,7 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
       backlog.queue.brokerName,
       await failover.run(backlog, () => prepareTarget(context, order, backlog)),
     )
-  // Kafka's producers keep each key on one broker
+  // Kafka producers keep each key on one broker.
   const keepsKeysTogether =
     new Set(backlogs.map(({ queue }) => queue.brokerName)).size === 1 ||
     (await spreadPartitionsOf(cluster, order.topic))?.isPinned === true
@@ -170,10 +167,10 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
     rows.push(mover.row)
     pushAll(skipped, mover.skipped)
   }
-  if (failover.hasRepeated) await mapTogether(movers, (mover) => mover.commitAgain())
+  if (failover.hasRetried) await mapConcurrently(movers, (mover) => mover.commitAgain())
   return {
     rows,
-    consumed: await consumedOf(context, order.group, skipped),
+    consumed: await countConsumed(context, order.group, skipped),
     isHeld: backlogs.some(({ isHeld }) => isHeld),
   }
 }
@@ -185,13 +182,13 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
  */
 async function prepareTarget(
   { cluster }: VerbContext,
-  { group, into, queueCount }: RescueOrder,
+  { group, into, queueCount }: RescueOptions,
   { address, queue: { brokerName } }: Backlog,
 ): Promise<number> {
   const known = await cluster.topicConfig(address, into)
   if (!known) await cluster.client.admin.createTopic({ topic: into, queueCount, brokerName })
   const queueIds = Array.from({ length: known?.readQueueNums ?? queueCount }, (_, queueId) => queueId)
-  await mapTogether(queueIds, async (queueId) => {
+  await mapConcurrently(queueIds, async (queueId) => {
     const fields = { consumerGroup: group, topic: into, queueId, lo: false }
     try {
       await cluster.broker(address, RequestCode.QUERY_CONSUMER_OFFSET, {
@@ -207,10 +204,10 @@ async function prepareTarget(
 }
 
 /** Counts how many of these messages the group has consumed. */
-async function consumedOf(
+async function countConsumed(
   { cluster }: VerbContext,
   group: string,
-  places: readonly Place[],
+  places: readonly MessagePosition[],
 ): Promise<number> {
   const committed = new Map<string, number>()
   let consumed = 0
@@ -223,13 +220,13 @@ async function consumedOf(
   return consumed
 }
 
-/** Whether a policy can hide single messages of a topic. */
+/** Whether an access policy can hide individual messages of a topic. */
 function mayHide(topic: string): boolean {
   return groupOfTopic(topic) !== undefined || isSystemTopic(topic)
 }
 
 /**
- * Reads up to the next message that may be hidden from this user. The group would lose it with a commit behind it.
+ * Reads up to the next message that may be hidden from this user, since committing past it would lose it.
  * @throws ClientError refused if that message is the first
  */
 async function nextToMove(reader: QueueReader, countMax: number): Promise<MessageExt[]> {
@@ -246,25 +243,25 @@ async function nextToMove(reader: QueueReader, countMax: number): Promise<Messag
   )
 }
 
-const WITHOUT_MESSAGES: readonly (number | undefined)[] = [
+const EMPTY_PULL_CODES: readonly (number | undefined)[] = [
   ResponseCode.PULL_OFFSET_MOVED,
   ResponseCode.PULL_NOT_FOUND,
   ResponseCode.PULL_RETRY_IMMEDIATELY,
 ]
 
-/** An order with the queues that its target has on one broker. */
-type MoverOrder = RescueOrder & { readonly range: QueueRange }
+/** The rescue options, plus the target topic's queues on one broker. */
+type MoverOptions = RescueOptions & { readonly range: QueueRange }
 
 /** Moves the unread messages of one queue. */
 class BacklogMover {
   /** Positions of messages that an earlier run has moved. */
-  readonly skipped: Place[] = []
+  readonly skipped: MessagePosition[] = []
   readonly #context: VerbContext
-  readonly #order: MoverOrder
+  readonly #options: MoverOptions
   readonly #backlog: Backlog
   readonly #reader: QueueReader
   readonly #failover: Failover
-  /** Offsets of the current batch that were sent, and those that are completed. */
+  /** The offsets in the current batch that were sent (`#sent`) and that are complete (`#handled`). */
   readonly #sent = new Set<number>()
   readonly #handled = new Set<number>()
   #committed: number | undefined
@@ -273,13 +270,13 @@ class BacklogMover {
    * commit after them failed.
    */
   #mayBeCopied = true
-  #moved = 0
+  #movedCount = 0
   #isAtEnd = false
 
-  constructor(context: VerbContext, order: MoverOrder, backlog: Backlog, failover: Failover) {
+  constructor(context: VerbContext, order: MoverOptions, backlog: Backlog, failover: Failover) {
     this.#failover = failover
     this.#context = context
-    this.#order = order
+    this.#options = order
     this.#backlog = backlog
     const { queue, address, from } = backlog
     this.#reader = new QueueReader(context.cluster, address, { queue, offset: from })
@@ -293,13 +290,13 @@ class BacklogMover {
       queue: queueId,
       from,
       to: Math.max(Math.min(this.#reader.offset, this.#backlog.end), from),
-      moved: this.#moved,
+      moved: this.#movedCount,
       skipped: this.skipped.length,
     }
   }
 
-  /** Moves the messages in parts, until the user interrupts it. Yields the number of messages of each. */
-  async *moveAll(pace: Pace, countMax: number): AsyncGenerator<number> {
+  /** Moves the messages in batches until done or interrupted. Yields the size of each batch. */
+  async *moveAll(pace: StepRateLimiter, countMax: number): AsyncGenerator<number> {
     const { signal } = this.#context
     const { from, end } = this.#backlog
     if (end > from && !signal.aborted) await this.#failover.run(this.#reader, () => this.#acceptReset())
@@ -319,13 +316,13 @@ class BacklogMover {
     }
   }
 
-  /** A broker that has crashed, or its successor, may lack the last commit. */
+  /** Repeats the last offset commit, which a crashed broker or its successor may have lost. */
   async commitAgain(): Promise<void> {
     const { admin } = this.#context.cluster.client
     const offset = this.#committed
     if (offset === undefined) return
     await this.#failover.run(this.#reader, async () => {
-      const known = await admin.committedOffset(this.#order.group, this.#backlog.queue)
+      const known = await admin.committedOffset(this.#options.group, this.#backlog.queue)
       if ((known ?? 0) < offset) await this.#commit(offset)
     })
   }
@@ -336,7 +333,7 @@ class BacklogMover {
    */
   async #acceptReset(): Promise<void> {
     const { queue, from } = this.#backlog
-    // the group's pull would postpone a hidden retry, which the group would then get twice
+    // Check first: pulling as the group would postpone a hidden retry, which the group would then get twice.
     if (mayHide(queue.topic))
       await nextToMove(
         new QueueReader(this.#context.cluster, this.#reader.address, { queue, offset: from }),
@@ -344,7 +341,7 @@ class BacklogMover {
       )
     try {
       await this.#context.cluster.broker(this.#reader.address, RequestCode.PULL_MESSAGE, {
-        consumerGroup: this.#order.group,
+        consumerGroup: this.#options.group,
         topic: queue.topic,
         queueId: queue.queueId,
         queueOffset: from,
@@ -359,7 +356,7 @@ class BacklogMover {
       })
     } catch (error) {
       const code = error instanceof ClientError ? error.responseCode : undefined
-      if (!WITHOUT_MESSAGES.includes(code)) throw error
+      if (!EMPTY_PULL_CODES.includes(code)) throw error
     }
   }
 
@@ -374,23 +371,23 @@ class BacklogMover {
       this.#isAtEnd = true
       return this.#backlog.end - before
     }
-    const own = await ownAmong(this.#context.cluster, this.#order.group, this.#reader, messages)
-    await this.#moveTogether(own)
+    const own = await filterGroupMessages(this.#context.cluster, this.#options.group, this.#reader, messages)
+    await this.#moveConcurrently(own)
     await this.#commit(last.queueOffset + 1)
     if (this.#committed === undefined) await this.#checkCommitted(last.queueOffset + 1)
     this.#committed = last.queueOffset + 1
-    // a run that was killed may have moved any of the messages of a whole batch
+    // A run that was killed may already have moved any message of the first batch.
     const isNearStart = last.queueOffset + 1 < this.#backlog.from + BATCH_COUNT
     if (own.length > 0) this.#mayBeCopied = isNearStart || this.#handled.size > this.#sent.size
     return last.queueOffset + 1 - before
   }
 
-  /** Messages with keys are moved one by one into each queue, to keep their order. */
-  async #moveTogether(messages: readonly MessageExt[]): Promise<void> {
-    const { partitioning, range } = this.#order
+  /** Moves messages concurrently, except that keyed messages go into each queue one by one to keep their order. */
+  async #moveConcurrently(messages: readonly MessageExt[]): Promise<void> {
+    const { partitioning, range } = this.#options
     const lanes = new Map<number | MessageExt, { queueId: number; waiting: MessageExt[] }>()
     for (const message of messages) {
-      const chosen = await partitioning.indexOf(storedOf(message), () => range)
+      const chosen = await partitioning.indexOf(storedMessageOf(message), () => range)
       const lane = lanes.get(chosen ?? message) ?? {
         queueId: chosen ?? message.queueOffset % range.count,
         waiting: [],
@@ -398,19 +395,19 @@ class BacklogMover {
       lane.waiting.push(message)
       lanes.set(chosen ?? message, lane)
     }
-    await mapTogether([...lanes.values()], async ({ queueId, waiting }) => {
+    await mapConcurrently([...lanes.values()], async ({ queueId, waiting }) => {
       for (const message of waiting) await this.#move(message, queueId)
     })
   }
 
   async #move(message: MessageExt, queueId: number): Promise<void> {
     const { cluster } = this.#context
-    const { into } = this.#order
+    const { into } = this.#options
     const offset = message.queueOffset
     if (this.#handled.has(offset)) return
     const where = { address: this.#reader.address, topic: into }
     const wasSent = this.#sent.has(offset)
-    const copy = this.#mayBeCopied || wasSent ? await copyOf(cluster, message, where) : undefined
+    const copy = this.#mayBeCopied || wasSent ? await findCopy(cluster, message, where) : undefined
     if (copy && !wasSent) {
       this.#handled.add(offset)
       const { queueId, queueOffset } = copy
@@ -421,7 +418,7 @@ class BacklogMover {
     this.#sent.add(offset)
     if (!copy) await resend(cluster, message, { ...where, queueId, drop: [] })
     this.#handled.add(offset)
-    this.#moved++
+    this.#movedCount++
   }
 
   /**
@@ -429,7 +426,7 @@ class BacklogMover {
    *   everything twice
    */
   async #checkCommitted(offset: number): Promise<void> {
-    const { group, topic } = this.#order
+    const { group, topic } = this.#options
     const committed = await this.#context.cluster.client.admin.committedOffset(group, this.#backlog.queue)
     if (committed === offset || ((committed ?? 0) > offset && (await this.#isEmpty(offset, committed ?? 0))))
       return
@@ -440,7 +437,7 @@ class BacklogMover {
     )
   }
 
-  /** Brokers report an offset after the markers and aborted records of Kafka producers that follow it. */
+  /** Whether an offset range has no messages. Brokers report commits past Kafka markers and aborted records. */
   async #isEmpty(offset: number, end: number): Promise<boolean> {
     const { address, queue } = this.#reader
     const [next] = await new QueueReader(this.#context.cluster, address, { queue, offset }).next(1)
@@ -450,7 +447,7 @@ class BacklogMover {
   async #commit(offset: number): Promise<void> {
     const { queue, address } = this.#reader
     await this.#context.cluster.broker(address, RequestCode.UPDATE_CONSUMER_OFFSET, {
-      consumerGroup: this.#order.group,
+      consumerGroup: this.#options.group,
       topic: queue.topic,
       queueId: queue.queueId,
       commitOffset: offset,

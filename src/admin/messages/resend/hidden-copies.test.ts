@@ -10,8 +10,8 @@ import type { Fields } from '../../cluster/cluster.ts'
 import { Failover } from '../../cluster/failover.ts'
 import type { VerbContext } from '../../verb.ts'
 import { rescue } from './backlog-rescue.ts'
-import { lettersOf } from './redrive.ts'
-import { withSameKey } from './resend.ts'
+import { readDeadLetters } from './redrive.ts'
+import { findWithSameId } from './resend.ts'
 
 const HOST = { ip: '10.0.0.1', port: 1 }
 const END = 3
@@ -112,7 +112,7 @@ describe('a redrive', () => {
     const choice = { group: 'g', fromMs: undefined, toMs: undefined, key: undefined, id: undefined, max: END }
     for (const shown of [[0, 1, 2], [0, 2], [0], []]) {
       const { context, seen, warnings } = siteOf('%DLQ%g', shown)
-      for await (const { messages } of lettersOf(context, choice, new Failover(context), () => 0))
+      for await (const { messages } of readDeadLetters(context, choice, new Failover(context), () => 0))
         assert.equal(messages.length, shown.length)
       assert.deepEqual([warnings.length, seen.committed], [Number(shown.length < END), 0])
     }
@@ -129,7 +129,7 @@ describe('the search for a copy in a bucket', () => {
           throw new ClientError('notFound', unsearchedRemark(untilMs, 'budget'))
         return { ...(await cluster.broker(address, code, fields)), body }
       }
-      return withSameKey({ broker }, decodeMessage(body, 0), { address: '', topic: 't' })
+      return findWithSameId({ broker }, decodeMessage(body, 0), { address: '', topic: 't' })
     }
     assert.equal((await search(5)).length, 1)
     await assert.rejects(search(6), { message: /unknown whether t has a copy/, retriable: false })

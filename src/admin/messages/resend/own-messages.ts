@@ -2,18 +2,18 @@ import { ClientError } from '../../../client/client-error.ts'
 import type { MessageExt } from '../../../protocol/message/message-codec.ts'
 import { ownerIn } from '../../../protocol/model/retry-owner.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { QueuePlace } from '../../cluster/failover.ts'
+import type { QueueLocation } from '../../cluster/failover.ts'
 import { QueueReader } from '../../groups/queue-reader.ts'
 
 /**
- * Returns those of a queue's messages that a group would get. A retry topic can also have retries of other groups, and
- * dropped ones. Only the broker can tell them apart, so this pulls as the group.
+ * Keeps the messages that a group would really get. A retry topic can also hold other groups' retries and dropped ones.
+ * Only the broker can tell them apart, so this pulls as the group.
  * @throws ClientError
  */
-export async function ownAmong(
+export async function filterGroupMessages(
   cluster: Cluster,
   group: string,
-  { address, queue }: QueuePlace,
+  { address, queue }: QueueLocation,
   messages: readonly MessageExt[],
 ): Promise<readonly MessageExt[]> {
   const [first, last] = [messages[0], messages.at(-1)]

@@ -1,28 +1,28 @@
 import { messageOf } from '../../../base/errors.ts'
 import { ClientError, clientErrorOf } from '../../../client/client-error.ts'
-import type { Place } from '../../../protocol/catalogue/partition-map.ts'
+import type { PartitionLocation } from '../../../protocol/catalogue/partition-map.ts'
 import type { MessageExt } from '../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { dlqTopicOf } from '../../../protocol/model/names.ts'
 import { allowMissingTopic, type Cluster } from '../../cluster/cluster.ts'
-import { Failover, isOutage, type QueuePlace } from '../../cluster/failover.ts'
-import { mapTogether } from '../../cluster/many-requests.ts'
+import { Failover, isOutage, type QueueLocation } from '../../cluster/failover.ts'
+import { mapConcurrently } from '../../cluster/many-requests.ts'
 import { statusAt, statusIfSupported } from '../../cluster/refused-brokers.ts'
 import { spreadPartitionsOf } from '../../cluster/topic-partitions.ts'
-import { hasKey, storedOf } from '../../dialects/message-content.ts'
+import { hasKey, storedMessageOf } from '../../dialects/message-content.ts'
 import type { Partitioning, QueueRange } from '../../dialects/partitioning.ts'
-import { type QueueReader, readersIfThere } from '../../groups/queue-reader.ts'
+import { type QueueReader, readersIfTopicExists } from '../../groups/queue-reader.ts'
 import type { VerbContext } from '../../verb.ts'
 import { RedrivenCopies, type RedriveTarget, targetTopicOf } from './redriven-copies.ts'
-import { idOf, Pace, placesOf, resend } from './resend.ts'
+import { idOf, offsetIdsOf, resend, StepRateLimiter } from './resend.ts'
 
-/** Brokers return fewer if they are large. */
+/** Dead letters requested per pull. Brokers return fewer if the messages are large. */
 const LETTERS_PER_PULL = 256
 
-const NO_ORIGIN = 'the dead letter does not contain the topic it came from. Use --target retry'
+const NO_ORIGIN_TOPIC_TEXT = 'the dead letter does not contain the topic it came from. Use --target retry'
 
 /** Selects dead letters. They must match all given fields. */
-export interface LetterChoice {
+export interface DeadLetterFilter {
   readonly group: string
   /**
    * Time at which the message became a dead letter: from `fromMs`, before `toMs`, in ms since 1970.
@@ -31,37 +31,37 @@ export interface LetterChoice {
   readonly toMs: number | undefined
   /** One of the message's keys. */
   readonly key: string | undefined
-  /** Unique id, or the offset id in the first topic or in the dead-letter topic. */
+  /** The unique id, or the offset id in the original topic or in the dead-letter topic. */
   readonly id: string | undefined
   readonly max: number
 }
 
-/** Results by number of dead letters. */
+/** The numbers of dead letters by redrive outcome. */
 export interface RedriveCounts {
-  /** Selected ones. */
+  /** Dead letters that matched the filter. */
   matched: number
   redriven: number
-  /** Skipped, as they had already been sent. */
+  /** Dead letters that were skipped because they had already been redriven. */
   skipped: number
   failed: number
 }
 
 interface RedriveResult {
   readonly counts: RedriveCounts
-  /** Failed dead letters that the same command can never send. */
+  /** The number of dead letters that failed permanently: repeating the command cannot send them. */
   readonly hopeless: number
   /** Why the last of the failed dead letters was not sent. */
   readonly reason: string | undefined
 }
 
-/** Dead letters that follow each other in a queue. */
-interface Letters {
+/** A batch of consecutive dead letters from one queue. */
+interface DeadLetterBatch {
   readonly messages: readonly MessageExt[]
-  readonly place: QueuePlace
+  readonly place: QueueLocation
 }
 
 /** A queue with dead letters, up to an offset. */
-interface LetterQueue {
+interface DeadLetterQueue {
   readonly reader: QueueReader
   readonly end: number
 }
@@ -76,19 +76,18 @@ interface RedriveRules {
 }
 
 /**
- * Returns the selected dead letters, the oldest first in each queue. Messages that become dead
- * letters meanwhile are not included.
- * @param taken how many of them count towards `choice.max` so far. Skipped ones do not, so that the next
- *   run sends the next ones
- * @param countMax maximum number at a time
+ * Yields the selected dead letters, the oldest first in each queue. Ignores those that arrive meanwhile.
+ * @param taken how many count towards `choice.max` so far. Skipped ones do not, so that the next run sends the next
+ * ones
+ * @param countMax the maximum batch size
  */
-export async function* lettersOf(
+export async function* readDeadLetters(
   context: VerbContext,
-  choice: LetterChoice,
+  choice: DeadLetterFilter,
   failover: Failover,
   taken: () => number,
   countMax = LETTERS_PER_PULL,
-): AsyncGenerator<Letters> {
+): AsyncGenerator<DeadLetterBatch> {
   const { signal } = context
   const { max } = choice
   const { queues, count: all } = await queuesOf(context.cluster, choice)
@@ -100,7 +99,7 @@ export async function* lettersOf(
   const isOver = (): boolean => signal.aborted || taken() >= max
   let seen = 0
   report(0)
-  for await (const { messages: pulled, place } of pullsOf(context, queues, failover)) {
+  for await (const { messages: pulled, place } of pullBatches(context, queues, failover)) {
     const selected = pulled.filter((message) => isSelected(context, message, choice))
     for (let at = 0; at < selected.length && !isOver(); ) {
       const messages = selected.slice(at, at + Math.min(countMax, max - taken()))
@@ -115,15 +114,15 @@ export async function* lettersOf(
   if (!signal.aborted) context.progress(total, total, 'dead letters')
 }
 
-/** The queues with dead letters, and their number. */
+/** Returns the queues that have dead letters, and the number of dead letters. */
 async function queuesOf(
   cluster: Cluster,
-  { group, fromMs, toMs }: LetterChoice,
-): Promise<{ queues: LetterQueue[]; count: number }> {
+  { group, fromMs, toMs }: DeadLetterFilter,
+): Promise<{ queues: DeadLetterQueue[]; count: number }> {
   const { admin } = cluster.client
   const from = fromMs === undefined ? 'begin' : { timestampMs: fromMs }
-  const queues = await mapTogether(
-    await readersIfThere(cluster, dlqTopicOf(group), { from }),
+  const queues = await mapConcurrently(
+    await readersIfTopicExists(cluster, dlqTopicOf(group), { from }),
     async (reader) => ({
       reader,
       end: await (toMs === undefined
@@ -141,20 +140,20 @@ async function queuesOf(
  */
 export async function redrive(
   context: VerbContext,
-  choice: LetterChoice,
+  choice: DeadLetterFilter,
   rules: RedriveRules,
 ): Promise<RedriveResult> {
   const failover = new Failover(context)
   const run = new Redrive(context, { ...rules, group: choice.group }, failover)
-  // a low rate stays even: at most a tenth of a second's letters are sent together
+  // To keep a low rate even, a batch holds at most a tenth of a second's dead letters.
   const countMax = rules.rate === undefined ? undefined : Math.ceil(rules.rate / 10)
   const taken = (): number => run.counts.redriven + run.counts.failed - run.hopeless
-  for await (const letters of lettersOf(context, choice, failover, taken, countMax))
+  for await (const letters of readDeadLetters(context, choice, failover, taken, countMax))
     if (!(await run.send(letters))) break
   return run
 }
 
-/** One run of the command. */
+/** The state of one redrive run, which resends dead letters. */
 class Redrive implements RedriveResult {
   readonly counts: RedriveCounts = { matched: 0, redriven: 0, skipped: 0, failed: 0 }
   hopeless = 0
@@ -162,11 +161,11 @@ class Redrive implements RedriveResult {
   readonly #context: VerbContext
   readonly #group: string
   readonly #rules: RedriveRules
-  readonly #pace: Pace
+  readonly #rateLimiter: StepRateLimiter
   readonly #failover: Failover
-  /** The dead letters of the present part that have no result yet. */
-  #open = new Set<MessageExt>()
-  /** The open dead letters whose copies a broker may have stored. */
+  /** The dead letters of the current batch that have no result yet. */
+  #pending = new Set<MessageExt>()
+  /** The pending dead letters whose copies a broker may already have stored. */
   readonly #sent = new Set<MessageExt>()
   /** By address: whether a broker stores the messages of a connection in their order. */
   readonly #keepsOrder = new Map<string, boolean>()
@@ -181,38 +180,38 @@ class Redrive implements RedriveResult {
     this.#context = context
     this.#group = group
     this.#rules = rules
-    this.#pace = new Pace(context, rules.rate)
+    this.#rateLimiter = new StepRateLimiter(context, rules.rate)
   }
 
-  /** @returns false if their broker remains unavailable */
-  async send({ place, messages }: Letters): Promise<boolean> {
-    this.#open = new Set(messages)
+  /** Resends a batch of dead letters. Returns false if their broker remains unavailable. */
+  async send({ place, messages }: DeadLetterBatch): Promise<boolean> {
+    this.#pending = new Set(messages)
     this.#sent.clear()
     try {
-      await this.#failover.run(place, () => this.#sendOpen(place.address))
+      await this.#failover.run(place, () => this.#sendPending(place.address))
       return true
     } catch (error) {
       if (!isOutage(error)) throw error
-      for (const message of [...this.#open]) this.#fail(message, error)
+      for (const message of [...this.#pending]) this.#fail(message, error)
       return false
     }
   }
 
-  async #sendOpen(address: string): Promise<void> {
+  async #sendPending(address: string): Promise<void> {
     const { cluster, signal } = this.#context
     const { again, target } = this.#rules
     const copies = new RedrivenCopies(cluster, this.#group)
-    await mapTogether([...this.#open], (message) =>
+    await mapConcurrently([...this.#pending], (message) =>
       this.#attempt(message, async () => {
         if (signal.aborted || again || !(await copies.has({ address, message }, target))) return
-        this.#count(message, this.#sent.has(message) ? 'redriven' : 'skipped')
+        this.#recordResult(message, this.#sent.has(message) ? 'redriven' : 'skipped')
       }),
     )
     const queueIds = target === 'retry' ? undefined : await this.#chooseQueues(address)
-    const due = [...this.#open]
+    const due = [...this.#pending]
     if (due.length === 0 || signal.aborted) return
-    await this.#pace.step(due.length)
-    // consumers of the retry topic read the message's own topic from this property
+    await this.#rateLimiter.step(due.length)
+    // Keep RETRY_TOPIC only for the retry topic, whose consumers read the message's original topic from it.
     const drop = target === 'retry' ? [] : [PropertyName.RETRY_TOPIC]
     const sendOne = (message: MessageExt): Promise<void> =>
       this.#attempt(message, async (topic) => {
@@ -225,25 +224,27 @@ class Redrive implements RedriveResult {
           drop,
           set: target === 'retry' ? popMarkOf(message) : [],
         })
-        this.#count(message, 'redriven')
+        this.#recordResult(message, 'redriven')
       })
-    await mapTogether(due, sendOne, (await this.#isInOrder(address)) ? undefined : 1)
+    await mapConcurrently(due, sendOne, (await this.#isInOrder(address)) ? undefined : 1)
   }
 
-  /** The queues of the open dead letters in their first topics. They are chosen before the sends, which must stay in order. */
+  /** Chooses each pending dead letter's queue in its original topic. Done before sending, which must stay in order. */
   async #chooseQueues(address: string): Promise<Map<MessageExt, number | undefined>> {
     const queueIds = new Map<MessageExt, number | undefined>()
-    for (const message of [...this.#open])
+    for (const message of [...this.#pending])
       await this.#attempt(message, async (topic) => {
         queueIds.set(
           message,
-          await this.#rules.partitioning.indexOf(storedOf(message), () => this.#rangeOf(topic, address)),
+          await this.#rules.partitioning.indexOf(storedMessageOf(message), () =>
+            this.#rangeOf(topic, address),
+          ),
         )
       })
     return queueIds
   }
 
-  /** A copy stays on its broker. So in a topic that is on several, only a partition of that broker can be chosen. */
+  /** Returns the target queues on one broker. A copy stays on its broker, even if the topic spans several. */
   async #rangeOf(topic: string, address: string): Promise<QueueRange> {
     const key = `${address} ${topic}`
     const known = this.#ranges.get(key)
@@ -252,7 +253,7 @@ class Redrive implements RedriveResult {
     const [only, second] = route?.queueDatas ?? []
     const own = route?.brokerDatas.find(({ brokerAddrs }) => [...brokerAddrs.values()].includes(address))
     const places = route && (await spreadPartitionsOf(this.#context.cluster, topic))?.map.places
-    const indexOf = ({ group, queueId }: Place): number | undefined =>
+    const indexOf = ({ group, queueId }: PartitionLocation): number | undefined =>
       group === own?.brokerName ? queueId : undefined
     const range = {
       count: only && !second ? only.writeQueueNums : 0,
@@ -263,7 +264,7 @@ class Redrive implements RedriveResult {
     return range
   }
 
-  /** RocketMQ stores the messages of one connection in several threads. */
+  /** Whether a broker stores one connection's messages in order. RocketMQ does not, as it uses several threads. */
   async #isInOrder(address: string): Promise<boolean> {
     const isInOrder =
       this.#keepsOrder.get(address) ?? (await statusAt(this.#context.cluster, address)) !== undefined
@@ -278,7 +279,7 @@ class Redrive implements RedriveResult {
   async #attempt(message: MessageExt, step: (topic: string) => Promise<void>): Promise<void> {
     const topic = targetTopicOf(message, this.#group, this.#rules.target)
     try {
-      if (topic === undefined) throw new ClientError('messageIllegal', NO_ORIGIN)
+      if (topic === undefined) throw new ClientError('messageIllegal', NO_ORIGIN_TOPIC_TEXT)
       await step(topic)
     } catch (error) {
       if (isOutage(error)) throw error
@@ -287,20 +288,20 @@ class Redrive implements RedriveResult {
   }
 
   #fail(message: MessageExt, error: unknown): void {
-    this.#count(message, 'failed')
+    this.#recordResult(message, 'failed')
     this.hopeless += Number(clientErrorOf(error).code === 'messageIllegal')
     this.reason = messageOf(error)
     printFailure(this.#context, message, targetTopicOf(message, this.#group, this.#rules.target), error)
   }
 
-  #count(message: MessageExt, result: Exclude<keyof RedriveCounts, 'matched'>): void {
-    this.#open.delete(message)
+  #recordResult(message: MessageExt, result: Exclude<keyof RedriveCounts, 'matched'>): void {
+    this.#pending.delete(message)
     this.counts.matched++
     this.counts[result]++
   }
 }
 
-/** After a restart, only this shows a broker that the group of a dead letter pops. */
+/** Returns the FIRST_POP_TIME property to copy. After a restart, a broker can tell only from it that the group pops. */
 function popMarkOf({ properties }: MessageExt): [string, string][] {
   const time = properties.get(PropertyName.FIRST_POP_TIME)
   return time === undefined ? [] : [[PropertyName.FIRST_POP_TIME, time]]
@@ -309,9 +310,9 @@ function popMarkOf({ properties }: MessageExt): [string, string][] {
 /** Warns if the broker runs RocketMQ, which does not deliver its retry topic to every kind of group. */
 export async function checkRetryTarget(context: VerbContext, group: string): Promise<void> {
   const { cluster } = context
-  const readers = await readersIfThere(cluster, dlqTopicOf(group), { from: { offset: 0 } })
+  const readers = await readersIfTopicExists(cluster, dlqTopicOf(group), { from: { offset: 0 } })
   const addresses = [...new Set(readers.map(({ address }) => address))]
-  const statuses = await mapTogether(addresses, (address) => statusIfSupported(cluster, address))
+  const statuses = await mapConcurrently(addresses, (address) => statusIfSupported(cluster, address))
   if (statuses.includes('notSupported'))
     context.warn(
       'RocketMQ brokers do not deliver these to 5.x clients, nor to consumers that keep the order. For those, use --target origin',
@@ -321,7 +322,7 @@ export async function checkRetryTarget(context: VerbContext, group: string): Pro
 /** Warns of brokers with dead letters that have no master: a dry run reads them at a slave, but none can be sent. */
 export async function checkMasters({ cluster }: VerbContext, group: string): Promise<void> {
   try {
-    cluster.changeable(await cluster.readableOf(dlqTopicOf(group)))
+    cluster.changeableBrokers(await cluster.readableBrokersOf(dlqTopicOf(group)))
   } catch (error) {
     if (!(error instanceof ClientError) || error.code !== 'topicNotExist') throw error
   }
@@ -338,12 +339,12 @@ function printFailure(
   context.print({ id, topic, error }, `Could not send ${id} to ${topic ?? 'its first topic'}: ${error}`)
 }
 
-/** Warns once of gaps, so that nobody deletes the topic in the belief that all its letters were handled. */
-async function* pullsOf(
+/** Pulls dead letters. Warns once of gaps, so that nobody deletes the topic believing that all were handled. */
+async function* pullBatches(
   context: VerbContext,
-  queues: readonly LetterQueue[],
+  queues: readonly DeadLetterQueue[],
   failover: Failover,
-): AsyncGenerator<Letters> {
+): AsyncGenerator<DeadLetterBatch> {
   let hasWarned = false
   for (const { reader, end } of queues)
     while (reader.offset < end) {
@@ -361,11 +362,11 @@ async function* pullsOf(
     }
 }
 
-/** Whether a dead letter matches all fields of a choice. */
+/** Whether a dead letter matches all fields of the filter. */
 export function isSelected(
   { dialects }: VerbContext,
   message: MessageExt,
-  { fromMs = 0, toMs = Number.POSITIVE_INFINITY, key, id }: LetterChoice,
+  { fromMs = 0, toMs = Number.POSITIVE_INFINITY, key, id }: DeadLetterFilter,
 ): boolean {
   const { properties, storeTimestamp } = message
   if (storeTimestamp < fromMs || storeTimestamp >= toMs) return false
@@ -373,7 +374,7 @@ export function isSelected(
   const ids = [
     properties.get(PropertyName.UNIQ_KEY),
     properties.get(PropertyName.ORIGIN_MESSAGE_ID),
-    ...placesOf(message),
+    ...offsetIdsOf(message),
   ]
   return id === undefined || ids.includes(id)
 }

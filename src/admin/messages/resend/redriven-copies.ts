@@ -6,31 +6,28 @@ import { retryTopicOf } from '../../../protocol/model/names.ts'
 import { retryTopicsOf } from '../../../protocol/model/retry-owner.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { isOutage } from '../../cluster/failover.ts'
-import { copyOf } from './resend.ts'
+import { findCopy } from './resend.ts'
 
-/**
- * Where dead letters are sent: `retry` is only their group, `origin` the topic they came from, with all its
- * groups.
- */
+/** Redrive targets: `retry` reaches only the dead letter's group, `origin` its original topic with all its groups. */
 export const redriveTargets = ['retry', 'origin'] as const
 
 export type RedriveTarget = (typeof redriveTargets)[number]
 
-/** The first topic of a dead letter; undefined if the message does not contain it. */
+/** The topic that a dead letter was originally sent to. Undefined if the message does not record it. */
 export function originTopicOf({ properties }: MessageExt): string | undefined {
   return properties.get(PropertyName.RETRY_TOPIC) ?? properties.get(PropertyName.DLQ_ORIGIN_TOPIC)
 }
 
-/** Undefined if the dead letter cannot be sent there. */
+/** The topic to redrive a dead letter to. Undefined if it cannot be sent to this target. */
 export function targetTopicOf(message: MessageExt, group: string, target: RedriveTarget): string | undefined {
   return target === 'retry' ? retryTopicOf(group) : originTopicOf(message)
 }
 
-/** Finds the copies of a group's dead letters. It may miss those that are sent after its first call. */
+/** Finds the copies that earlier redrives made of a group's dead letters. May miss copies sent after its first call. */
 export class RedrivenCopies {
   readonly #cluster: Cluster
   readonly #group: string
-  /** By address and first topic. */
+  /** Caches the pop retry topics, by broker address and original topic. */
   readonly #popTopics = new Map<string, Promise<string[]>>()
 
   constructor(cluster: Cluster, group: string) {
@@ -45,10 +42,10 @@ export class RedrivenCopies {
   ): Promise<boolean> {
     const [group, origin] = [this.#group, originTopicOf(message)]
     const topic = targetTopicOf(message, group, target)
-    if (topic !== undefined && (await copyOf(this.#cluster, message, { address, topic }))) return true
+    if (topic !== undefined && (await findCopy(this.#cluster, message, { address, topic }))) return true
     if (target === 'origin' || origin === undefined) return false
     for (const name of await this.#popTopicsOf(address, origin))
-      if (await copyOf(this.#cluster, message, { address, topic: name, group })) return true
+      if (await findCopy(this.#cluster, message, { address, topic: name, group })) return true
     return false
   }
 
@@ -72,7 +69,7 @@ export class RedrivenCopies {
         Number((await this.#cluster.broker(address, RequestCode.GET_MAX_OFFSET, fields)).extFields.offset) > 0
       )
     } catch (error) {
-      // a redrive for a group that pulls needs no right to these topics
+      // Ignore refusals, because a redrive for a pull group needs no right to the pop retry topics.
       if (error instanceof ClientError && error.responseCode !== undefined && !isOutage(error)) return false
       throw error
     }

@@ -4,33 +4,33 @@ import { RESERVE_TIME, RETENTION_MS, retentionOfHours } from '../../../protocol/
 import { topicAt } from '../../cluster/broker-tables.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../../cluster/cluster.ts'
 import { isOutage } from '../../cluster/failover.ts'
-import { mapTogether } from '../../cluster/many-requests.ts'
+import { mapConcurrently } from '../../cluster/many-requests.ts'
 import { groupsOfTopic } from '../../groups/topic-groups.ts'
 import type { VerbContext } from '../../verb.ts'
 
-interface Target {
+interface RescueTarget {
   readonly group: string
   readonly topic: string
   readonly into: string
-  /** False for the default name. */
+  /** Whether the user named the target topic, instead of using the default name. */
   readonly isChosen: boolean
 }
 
 /**
- * Checks the target of a rescue. If two groups of a topic share one, each also gets the messages that only the
- * other had left. That is refused, or only a warning if the user has chosen the target. Also warns of a target that
- * lacks the retention of a Kafka topic.
+ * Checks the target topic of a backlog rescue. Two groups that share a target would also get each other's messages:
+ * that is refused, or only a warning if the user named the target. Also warns if the target lacks the retention of a
+ * Kafka topic.
  * @throws MqError invalidParameter
  */
 export async function checkTarget(
   { cluster, warn }: VerbContext,
-  { group, into, isChosen, topic }: Target,
+  { group, into, isChosen, topic }: RescueTarget,
   brokers: readonly BrokerAddress[],
 ): Promise<void> {
   checkTopic(into)
   if (into === topic)
     throw new ClientError('invalidParameter', `The target must be another topic than ${topic}.`)
-  const [settings, ofInto] = await mapTogether([topic, into], (name) =>
+  const [settings, ofInto] = await mapConcurrently([topic, into], (name) =>
     kafkaSettingsOf(cluster, brokers, name),
   )
   const lacking = settings?.filter((name) => !ofInto?.includes(name)) ?? []
@@ -39,7 +39,7 @@ export async function checkTarget(
       `${into} does not get these Kafka settings of ${topic}: ${lacking.join(', ')}. Its messages can expire earlier. Set them with ternmq topic create --config`,
     )
   const ofTarget = await groupsAt(cluster, brokers, into)
-  // an interrupted rescue must be able to continue
+  // Accept a target that this group already uses, so that an interrupted rescue can continue.
   if (ofTarget.size === 0 || ofTarget.has(group)) return
   const other = [...(await groupsAt(cluster, brokers, topic))].find((each) => ofTarget.has(each))
   if (other === undefined) return
@@ -57,13 +57,13 @@ async function groupsAt(
   brokers: readonly BrokerAddress[],
   topic: string,
 ): Promise<Set<string>> {
-  const lists = await mapTogether(brokers, ({ address }) =>
+  const lists = await mapConcurrently(brokers, ({ address }) =>
     groupsOfTopic(cluster, address, topic).catch(noneIfUnavailable),
   )
   return new Set(lists.flat())
 }
 
-/** The names of those that decide how long records are kept. They are equal at all groups of a Kafka cluster. */
+/** Names the Kafka retention settings that a topic has. They are the same on all broker groups of a Kafka cluster. */
 async function kafkaSettingsOf(
   cluster: Cluster,
   [broker]: readonly BrokerAddress[],
@@ -81,7 +81,7 @@ async function kafkaSettingsOf(
   )
 }
 
-/** The rescue itself needs no right to these lists, and waits for a broker that restarts. */
+/** Treats a denied request or an outage as an empty list: the rescue needs no such right, and waits out restarts. */
 function noneIfUnavailable(error: unknown): string[] {
   if (isForbidden(error) || isOutage(error)) return []
   throw error

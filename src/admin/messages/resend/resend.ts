@@ -15,19 +15,19 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { pause, type VerbContext } from '../../verb.ts'
 
-/** The offset id of a message. */
-export function placeOf({ storeHost, commitLogOffset }: MessageExt): string {
+/** Returns a message's offset id: its broker address and log offset. */
+export function offsetIdOf({ storeHost, commitLogOffset }: MessageExt): string {
   return offsetMessageIdText({ host: storeHost, offset: commitLogOffset })
 }
 
-/** The id that consumers see. A record of a Kafka producer has no unique id: it and its copies have its offset id. */
+/** The message id that consumers see. A Kafka record has no unique id, so it and its copies use its offset id. */
 export function idOf(message: MessageExt): string {
-  return message.properties.get(PropertyName.UNIQ_KEY) ?? placeOf(message)
+  return message.properties.get(PropertyName.UNIQ_KEY) ?? offsetIdOf(message)
 }
 
-/** The offset ids of a message. An imported dead letter also has those of its earlier clusters. */
-export function placesOf(message: MessageExt): string[] {
-  return [placeOf(message), ...formerIdsOf(message, (name) => message.properties.get(name))]
+/** The offset ids of a message. An imported dead letter also has the ids from its earlier clusters. */
+export function offsetIdsOf(message: MessageExt): string[] {
+  return [offsetIdOf(message), ...formerIdsOf(message, (name) => message.properties.get(name))]
 }
 
 /**
@@ -48,7 +48,7 @@ export async function resend(
   const fields = copyFields(message, {
     ...target,
     drop: [...drop, COPIED_FROM, COPIED_TIMES],
-    set: [...id, ...set, [COPIED_FROM, placeOf(message)], [COPIED_TIMES, String(times)]],
+    set: [...id, ...set, [COPIED_FROM, offsetIdOf(message)], [COPIED_TIMES, String(times)]],
   })
   try {
     await cluster.broker(address, RequestCode.SEND_MESSAGE, { ...fields, copyOf: auditName }, message.body)
@@ -60,26 +60,26 @@ export async function resend(
 interface SearchPlace {
   readonly address: string
   readonly topic: string
-  /** For a retry topic of pops: its group, whose rights then apply. */
+  /** For a pop retry topic: the consumer group whose permissions apply. */
   readonly group?: string | undefined
 }
 
 /** Finds the copy of a message in a topic, by the unique id that both have. */
-export async function copyOf(
+export async function findCopy(
   cluster: Cluster,
   message: MessageExt,
   place: SearchPlace,
 ): Promise<MessageExt | undefined> {
-  const there = await withSameKey(cluster, message, place)
+  const there = await findWithSameId(cluster, message, place)
   return there.find((each) => isCopyOf(each, message))
 }
 
 export function isCopyOf({ properties }: MessageExt, message: MessageExt): boolean {
-  return placesOf(message).includes(properties.get(COPIED_FROM) ?? '')
+  return offsetIdsOf(message).includes(properties.get(COPIED_FROM) ?? '')
 }
 
-/** Messages of a topic with the same id. @throws ClientError if a part of the bucket cannot be searched */
-export async function withSameKey(
+/** Finds a topic's messages with the same id. @throws ClientError if part of the tiered storage cannot be searched */
+export async function findWithSameId(
   cluster: Pick<Cluster, 'broker'>,
   message: MessageExt,
   place: SearchPlace,
@@ -126,7 +126,7 @@ async function searchUpTo(
 }
 
 /** Limits the number of steps per second. */
-export class Pace {
+export class StepRateLimiter {
   readonly #context: VerbContext
   readonly #perSecond: number | undefined
   #startMs = Number.NaN

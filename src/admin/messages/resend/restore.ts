@@ -17,10 +17,10 @@ import {
 import type { SetAsideMessage } from '../../store-tool.ts'
 import type { VerbContext } from '../../verb.ts'
 import { popOwnerOf } from './pop-owner.ts'
-import { isCopyOf, Pace, resend, withSameKey } from './resend.ts'
+import { findWithSameId, isCopyOf, resend, StepRateLimiter } from './resend.ts'
 
 /** Topic and queue to restore a message to. */
-interface Target {
+interface RestoreTarget {
   readonly topic: string
   readonly queueId: number
   /** Property for the delay of a delayed message: its delivery time, or its delay level. */
@@ -37,25 +37,22 @@ export interface RestoreCounts {
   firstStoredMs: number
   lastStoredMs: number
   restored: number
-  /** Skipped, as the topic already has them. */
+  /** Messages that were skipped because the topic already has them. */
   skipped: number
   failed: number
-  /** Whether the brokers do not have the topic: then another run would fail too. */
+  /** Whether the topic does not exist on the brokers, so that another run would fail too. */
   isMissing: boolean
 }
 
-/**
- * Log offsets of delayed messages that were already delivered: their copies refer to them, and are set
- * aside too.
- */
-export function deliveredIn(messages: Iterable<SetAsideMessage>): ReadonlySet<number> {
+/** Finds the log offsets of set-aside delayed messages that were already delivered: their copies refer to them. */
+export function deliveredDelayOffsets(messages: Iterable<SetAsideMessage>): ReadonlySet<number> {
   const delivered = new Set<number>()
   for (const { message } of messages)
     if (message.preparedTransactionOffset > 0) delivered.add(message.preparedTransactionOffset - 1)
   return delivered
 }
 
-/** Leaves out the markers of Kafka transactions, and the records that no marker commits. It reads the messages twice. */
+/** Filters out Kafka transaction markers and uncommitted records. Iterates over the messages twice. */
 export function* committedOnly(
   { warn }: Pick<VerbContext, 'warn'>,
   read: () => Iterable<SetAsideMessage>,
@@ -71,7 +68,7 @@ export function* committedOnly(
   for (const each of read()) if (!uncommitted.has(index++)) yield each
 }
 
-/** `uncommitted` has indexes, because two cuts can have the same offsets. */
+/** Finds the uncommitted Kafka records, by index, because two log truncations can set aside the same offsets. */
 function transactionsIn(messages: Iterable<SetAsideMessage>): {
   committedCount: number
   unendedCount: number
@@ -83,7 +80,7 @@ function transactionsIn(messages: Iterable<SetAsideMessage>): {
   let [index, markedCount, unendedCount] = [-1, 0, 0]
   for (const { isCommitted, message } of messages) {
     const { propertiesBytes } = message
-    const open = openBefore(message, queues)
+    const open = openTransactionsBefore(message, queues)
     index++
     properties.read(propertiesBytes, 0, propertiesBytes.length)
     if (!mark.read(properties) || mark.kind === 'plain') continue
@@ -97,8 +94,8 @@ function transactionsIn(messages: Iterable<SetAsideMessage>): {
   return { committedCount: markedCount - uncommitted.size, unendedCount, uncommitted }
 }
 
-/** A gap in a queue can have had an abort, so the transactions before it never end. */
-function openBefore(
+/** Returns the transactions open before a message. A gap in the queue may hide an abort, so earlier ones never end. */
+function openTransactionsBefore(
   { queueId, queueOffset, topic }: MessageExt,
   queues: Map<string, { next: number; open: OpenIndexes }>,
 ): OpenIndexes {
@@ -134,12 +131,12 @@ export async function restore(
     readonly isPreview: boolean
     readonly topic: string | undefined
     readonly rate: number | undefined
-    /** See `deliveredIn`. */
+    /** The log offsets of delayed messages that were already delivered. */
     readonly delivered: ReadonlySet<number>
   },
 ): Promise<RestoreCounts[]> {
   const byTopic = new Map<string, RestoreCounts>()
-  const pace = new Pace(context, how.rate)
+  const pace = new StepRateLimiter(context, how.rate)
   let hasFailed = false
   for (const { message, restored } of messages) {
     if (context.signal.aborted) break
@@ -147,7 +144,7 @@ export async function restore(
     if (!target || (how.topic !== undefined && how.topic !== target.topic)) continue
     const counts = countsOf(byTopic, target.topic, message)
     if (how.isPreview) continue
-    // with a selected topic, or after a failure, earlier messages are still missing
+    // Do not save progress with a topic filter or after a failure, because earlier messages are still missing.
     const isNoted = how.topic === undefined && !hasFailed
     try {
       counts[await restoreOne(context, message, { target, pace, isNoted })]++
@@ -172,25 +169,25 @@ function isMissingTopic(error: unknown): boolean {
 async function restoreOne(
   context: VerbContext,
   message: MessageExt,
-  { target, pace, isNoted }: { target: Target; pace: Pace; isNoted: boolean },
+  { target, pace, isNoted }: { target: RestoreTarget; pace: StepRateLimiter; isNoted: boolean },
 ): Promise<'restored' | 'skipped'> {
   if (!isNoted && !message.properties.has(PropertyName.UNIQ_KEY))
     throw new ClientError(
       'notSupported',
       'the message has no unique id, so all messages before it must be sent first',
     )
-  const owner = await popOwnerOf(message, (topic) => exists(context, topic))
+  const owner = await popOwnerOf(message, (topic) => topicExists(context, topic))
   const address = await addressOf(context, owner?.topic ?? target.topic, message)
-  // a delayed message waits in a topic of the broker until it is due
+  // A delayed message waits in a system topic until it is due, so search that topic too.
   const topics = target.delay ? [target.topic, message.topic] : [target.topic]
   if (owner)
     for (const nameOf of [retryTopicOf, popRetryTopicOf, popRetryTopicV2Of])
       topics.push(nameOf(owner.group, owner.topic))
   for (const topic of new Set(topics))
-    if (await isThere(context, message, { address, topic })) return 'skipped'
+    if (await isAlreadyStored(context, message, { address, topic })) return 'skipped'
   await pace.step()
   if (owner) {
-    // as in a redrive: a send to the retry topic of pops would belong to the group with that whole name
+    // Send to the group's plain retry topic: a pop retry topic's whole name would be taken for a group name.
     const popTime = message.properties.get(PropertyName.FIRST_POP_TIME) ?? String(message.storeTimestamp)
     await resend(context.cluster, message, {
       ...{ address, topic: retryTopicOf(owner.group), queueId: -1, drop: [PropertyName.RETRY_TOPIC] },
@@ -203,7 +200,7 @@ async function restoreOne(
   return 'restored'
 }
 
-async function exists({ cluster }: VerbContext, topic: string): Promise<boolean> {
+async function topicExists({ cluster }: VerbContext, topic: string): Promise<boolean> {
   try {
     return (await cluster.mastersOf(topic)).length > 0
   } catch (error) {
@@ -233,21 +230,18 @@ function countsOf(
   return counts
 }
 
-/**
- * @returns undefined for system messages, delayed ones that were delivered, and transactions without
- *   an end
- */
+/** Returns where to restore a message. Undefined for system messages, delivered delayed ones and open transactions. */
 function targetOf(
   { commitLogOffset, properties, queueId, sysFlag, topic }: MessageExt,
   delivered: ReadonlySet<number>,
-): Target | undefined {
+): RestoreTarget | undefined {
   const transaction = sysFlag & MessageSysFlag.TRANSACTION_MASK
   const hasEnded = transaction === 0 || transaction === MessageSysFlag.TRANSACTION_COMMIT
   if (topic === SystemTopic.SCHEDULE || topic === SystemTopic.TIMER) {
     const realTopic = properties.get(PropertyName.REAL_TOPIC)
     if (realTopic === undefined || delivered.has(commitLogOffset)) return undefined
     const outMs = properties.get(PropertyName.TIMER_OUT_MS)
-    // TIMER_OUT_MS is one second before the second in which the message is due
+    // TIMER_OUT_MS is one second before the second in which the message is due.
     const dueMs = properties.get(PropertyName.TIMER_DELIVER_MS) ?? String(Number(outMs) + 1000)
     return {
       topic: realTopic,
@@ -277,7 +271,7 @@ async function addressOf(
 async function send(
   { clock, cluster }: VerbContext,
   message: MessageExt,
-  { address, delay, queueId, topic }: Target & { address: string },
+  { address, delay, queueId, topic }: RestoreTarget & { address: string },
 ): Promise<void> {
   const isOver = delay?.[0] === PropertyName.TIMER_DELIVER_MS && Number(delay[1]) <= clock.nowMs()
   const set = delay && !isOver ? [delay] : []
@@ -287,19 +281,18 @@ async function send(
 }
 
 /**
- * Whether the topic already has the message: its producer may have sent it again, or an earlier run
- * has. An earlier retry of the message does not count.
+ * Whether the topic already has the message, resent by its producer or an earlier run. Earlier retries do not count.
  */
-async function isThere(
+async function isAlreadyStored(
   { cluster }: VerbContext,
   message: MessageExt,
   place: { address: string; topic: string },
 ): Promise<boolean> {
-  // an offset id proves nothing: after a cut, another message gets the same one
+  // An offset id proves nothing: after a log truncation, another message gets the same one.
   if (!message.properties.has(PropertyName.UNIQ_KEY)) return false
-  const found = await withSameKey(cluster, message, place)
-  // the original record may still be in the log, although no queue refers to it. Another master can
-  // have stored the same message at the same offset
+  const found = await findWithSameId(cluster, message, place)
+  // The original record may still be in the log, although no queue refers to it. Another master can have stored the
+  // same message at the same offset.
   const there = found.filter(
     ({ commitLogOffset, storeTimestamp }) =>
       commitLogOffset !== message.commitLogOffset || storeTimestamp !== message.storeTimestamp,

@@ -1,20 +1,22 @@
 import { MqError } from '../../../base/errors.ts'
 import { durationMsOf } from '../../../base/written/amounts.ts'
 import { type InputOf, type Option, optionalInteger, optionalOneOf, text } from '../../option.ts'
-import type { Question } from './capacity.ts'
+import type { CapacityQuery } from './capacity.ts'
 import { DAY_S } from './sizing.ts'
 
-/** The default of `fileReservedTime`. */
-const DAYS = 3
+/** The default retention in days, the same as the default of `fileReservedTime`. */
+const DEFAULT_RETENTION_DAYS = 3
 const DAYS_MAX = 36_500
 const PRODUCERS = 64
 const LOAD_PERCENT = 60
-/** Bodies in flight. A Raft group refuses sends while 24 MiB of its log are not committed. */
+/** The limit for body bytes in flight. A Raft group refuses sends while 24 MiB of its log are not committed. */
 const RAFT_BYTES_MAX = 20 * 1024 * 1024
 
-/** The options of `ternmq bench` that require `--capacity`. None has a default, so that one without it is noticed. */
+/** The `ternmq bench` options that require `--capacity`. They have no defaults, so that stray use is detected. */
 export const capacityOptions = {
-  days: days(`capacity: days for which messages are kept, or a time such as 12h (default ${DAYS})`),
+  days: days(
+    `capacity: days for which messages are kept, or a time such as 12h (default ${DEFAULT_RETENTION_DAYS})`,
+  ),
   replicas: optionalInteger(
     { min: 1, max: 9 },
     'capacity: copies of each message. 2 is a master with a slave, more is a Raft group (default 1)',
@@ -54,10 +56,11 @@ export const capacityOptions = {
   ),
 } as const
 
-type Input = InputOf<typeof capacityOptions> & Pick<Question, 'rate' | 'size' | 'seconds' | 'warmSeconds'>
+type Input = InputOf<typeof capacityOptions> &
+  Pick<CapacityQuery, 'rate' | 'size' | 'seconds' | 'warmSeconds'>
 
 /** @throws MqError invalidParameter */
-export function questionOf(input: Input): Question {
+export function questionOf(input: Input): CapacityQuery {
   const { cores, diskSize, networkMbit, rate, seconds, size, warmSeconds, peakRate = rate } = input
   if (peakRate < rate)
     throw new MqError(
@@ -68,7 +71,7 @@ export function questionOf(input: Input): Question {
     rate,
     peakRate,
     size,
-    days: input.days ?? DAYS,
+    days: input.days ?? DEFAULT_RETENTION_DAYS,
     replicas: input.replicas ?? 1,
     groups: input.groups ?? 1,
     producers: producersOf(input),

@@ -1,10 +1,10 @@
 import { tableText } from '../../output/table-text.ts'
 import { done, JsonOnly, type Output, type Row, table } from '../../verb.ts'
-import type { Capacity, Question } from './capacity.ts'
+import type { Capacity, CapacityQuery } from './capacity.ts'
 import { DAY_S, DISK_SHARE, type Resource } from './sizing.ts'
 import type { SendFigures } from './trial-load.ts'
 
-/** Other programs that use more of the CPU change the result. */
+/** If other programs use more than this share of the CPU, they distort the result. */
 const BUSY_SHARE_MAX = 0.25
 
 const RESOURCES: Readonly<Record<Resource, string>> = {
@@ -21,7 +21,7 @@ const NETWORK_SOURCES: Readonly<Record<Capacity['networkFrom'], string>> = {
   loopback: 'no more than on loopback',
 }
 
-/** The measurements, the calculation and the answer. JSON has the figures without rounding. */
+/** Builds the capacity report: measurements, calculation and recommendation. JSON has the unrounded figures. */
 export function capacityReport(capacity: Capacity): Output {
   const parts = [machineLines, tableLines, loadLines, calculationLines, answerLines]
   const lines = parts.flatMap((part, index) => [...(index > 0 ? [''] : []), ...part(capacity)])
@@ -31,11 +31,11 @@ export function capacityReport(capacity: Capacity): Output {
 
 function machineLines({ disk, facts, loopbackBytesPerS }: Capacity): string[] {
   const { cores, dir, diskBytes, isDiskInMemory, link, memoryBytes } = facts
-  const stated = link ? `${link.name} has ${figure(link.mbit)} Mbit/s` : 'no interface states its speed'
+  const stated = link ? `${link.name} has ${numberText(link.mbit)} Mbit/s` : 'no interface states its speed'
   return [
     'This machine',
-    `  CPU      ${amount(cores, 'core')}, ${bytesText(memoryBytes)} of memory`,
-    `  disk     ${bytesText(diskBytes)} in ${dir}; writes ${bytesText(disk.writeBytesPerS)}/s; ${figure(disk.syncsPerS)} syncs/s`,
+    `  CPU      ${countText(cores, 'core')}, ${bytesText(memoryBytes)} of memory`,
+    `  disk     ${bytesText(diskBytes)} in ${dir}; writes ${bytesText(disk.writeBytesPerS)}/s; ${numberText(disk.syncsPerS)} syncs/s`,
     ...(isDiskInMemory
       ? ['           This folder is in memory. Choose one on the disk of the store with --dir.']
       : []),
@@ -48,11 +48,11 @@ function tableLines({ question, table: rows }: Capacity): string[] {
 }
 
 function loadLines({ cost, load, question }: Capacity): string[] {
-  const shape = shapeText(question, 1).replace(/^1 /, 'a ')
+  const shape = deploymentText(question, 1).replace(/^1 /, 'a ')
   return [
     `Your messages, sent to ${shape} on this machine`,
     ...sendLines([load]),
-    `  Reading a message costs ${figure(cost.readUs)} us. The broker had ${bytesText(load.residentBytes)} of memory.`,
+    `  Reading a message costs ${numberText(cost.readUs)} us. The broker had ${bytesText(load.residentBytes)} of memory.`,
   ]
 }
 
@@ -73,7 +73,7 @@ function sendLines(all: readonly SendFigures[]): string[] {
 function calculationLines({ cost, networkFrom, question, sizing, supply }: Capacity): string[] {
   const { days, groups, loadShare, peakRate, rate, size } = question
   const { copiesOut, limits, storedBytes } = sizing
-  const [peak, share] = [`${whole(peakRate)}/s`, `${Math.round(loadShare * 100)} %`]
+  const [peak, share] = [`${withThousandsCommas(peakRate)}/s`, `${Math.round(loadShare * 100)} %`]
   const perSecond = (bytes: number): string => `${bytesText(bytes)}/s`
   const steps = (resource: Resource, text: (value: number) => string, from: readonly string[]): string[] => {
     const { machines, needed, perMachine } = limits[resource]
@@ -83,65 +83,65 @@ function calculationLines({ cost, networkFrom, question, sizing, supply }: Capac
       `              machines     ${(Math.ceil(machines * 100) / 100).toFixed(2)}`,
     ]
   }
-  const atPeak = peakRate === rate ? '' : ` (peak ${whole(peakRate)})`
+  const atPeak = peakRate === rate ? '' : ` (peak ${withThousandsCommas(peakRate)})`
   return [
-    `Calculation for ${whole(rate)} messages/s${atPeak} of ${bytesText(size)}, kept for ${amount(days, 'day')}, read by ${amount(groups, 'group')}`,
-    ...steps('cpu', (cores) => amount(cores, 'core'), [
-      `${peak} x (${figure(cost.sendUs)} us + ${groups} x ${figure(cost.readUs)} us)`,
-      `${amount(supply.cores, 'core')} x ${share}`,
+    `Calculation for ${withThousandsCommas(rate)} messages/s${atPeak} of ${bytesText(size)}, kept for ${countText(days, 'day')}, read by ${countText(groups, 'group')}`,
+    ...steps('cpu', (cores) => countText(cores, 'core'), [
+      `${peak} x (${numberText(cost.sendUs)} us + ${groups} x ${numberText(cost.readUs)} us)`,
+      `${countText(supply.cores, 'core')} x ${share}`,
     ]),
     ...steps('diskSpace', bytesText, [
-      `${whole(rate)}/s x ${whole(Math.round(DAY_S * days))} s x ${whole(storedBytes)} B`,
+      `${withThousandsCommas(rate)}/s x ${withThousandsCommas(Math.round(DAY_S * days))} s x ${withThousandsCommas(storedBytes)} B`,
       `${bytesText(supply.diskBytes)} x ${DISK_SHARE * 100} %`,
     ]),
     ...steps('diskSpeed', perSecond, [
-      `${peak} x ${whole(storedBytes)} B`,
+      `${peak} x ${withThousandsCommas(storedBytes)} B`,
       `${perSecond(supply.writeBytesPerS)} x ${share}`,
     ]),
     ...steps('network', mbitText, [
-      `${peak} x ${whole(cost.recordBytes)} B x ${copiesOut}`,
+      `${peak} x ${withThousandsCommas(cost.recordBytes)} B x ${copiesOut}`,
       `${mbitText(supply.networkBytesPerS)} (${NETWORK_SOURCES[networkFrom]}) x ${share}`,
     ]),
-    `  The highest number, rounded up, times the replicas: ${whole(sizing.sets)} x ${question.replicas} = ${amount(sizing.machines, 'machine')}`,
+    `  The highest number, rounded up, times the replicas: ${withThousandsCommas(sizing.sets)} x ${question.replicas} = ${countText(sizing.machines, 'machine')}`,
   ]
 }
 
 function answerLines(capacity: Capacity): string[] {
   const { question, sizing } = capacity
   const { brokers, limits, machines, sets, shards, tightest } = sizing
-  const shape = question.replicas === 1 ? '' : `: ${shapeText(question, sets * shards)}`
+  const shape = question.replicas === 1 ? '' : `: ${deploymentText(question, sets * shards)}`
   const start = shards === 1 ? '' : ` Start each machine with --shards ${shards}.`
   return [
-    `You need ${amount(brokers, 'broker')} on ${amount(machines, 'machine')}${shape}.${start}`,
+    `You need ${countText(brokers, 'broker')} on ${countText(machines, 'machine')}${shape}.${start}`,
     `The first limit is the ${RESOURCES[tightest]}. Each machine stores ${bytesText(limits.diskSpace.needed / sets)}.`,
     ...largerDiskHint(capacity),
     ...producersHint(capacity),
-    ...doubts(capacity),
+    ...accuracyWarnings(capacity),
   ]
 }
 
-/** Disks are cheaper than machines. */
+/** Suggests larger disks if they would reduce the number of machines, since disks are cheaper. */
 function largerDiskHint({ question, sizing: { limits, sets } }: Capacity): string[] {
   const fewer = Math.ceil(Math.max(limits.cpu.machines, limits.diskSpeed.machines, limits.network.machines))
   if (fewer >= sets) return []
   const gib = Math.ceil(limits.diskSpace.needed / fewer / DISK_SHARE / 1024 ** 3)
   return [
-    `With disks of ${whole(gib)} GiB you need ${amount(fewer * question.replicas, 'machine')} (--disk-size ${gib}GiB).`,
+    `With disks of ${withThousandsCommas(gib)} GiB you need ${countText(fewer * question.replicas, 'machine')} (--disk-size ${gib}GiB).`,
   ]
 }
 
-/** The calculation is from CPU time, so it can expect more of a broker than the trial has shown. */
+/** Warns if the sizing, which is based on CPU time, expects more throughput of a broker than the trial reached. */
 function producersHint({ load, question, sizing: { sets, shards } }: Capacity): string[] {
   const perBroker = question.peakRate / sets / shards
   if (load.messagesPerS >= perBroker) return []
   return [
-    `Each broker must take ${whole(Math.round(perBroker))} messages/s, and the trial reached ${whole(Math.round(load.messagesPerS))} with ${amount(load.producers, 'producer')}.`,
+    `Each broker must take ${withThousandsCommas(Math.round(perBroker))} messages/s, and the trial reached ${withThousandsCommas(Math.round(load.messagesPerS))} with ${countText(load.producers, 'producer')}.`,
     'There, producers and brokers shared the cores, and each producer waited for each send.',
     'Try more --producers, and confirm the result on the real cluster with ternmq bench TOPIC.',
   ]
 }
 
-function doubts({ facts, question }: Capacity): string[] {
+function accuracyWarnings({ facts, question }: Capacity): string[] {
   const isShort = question.warmSeconds < 2 || question.seconds < 5
   return [
     ...(isShort
@@ -155,11 +155,11 @@ function doubts({ facts, question }: Capacity): string[] {
   ]
 }
 
-function shapeText({ replicas }: Question, count: number): string {
-  if (replicas === 1) return amount(count, 'single broker')
+function deploymentText({ replicas }: CapacityQuery, count: number): string {
+  if (replicas === 1) return countText(count, 'single broker')
   return replicas === 2
-    ? `${amount(count, 'master')} with ${count === 1 ? 'a slave' : 'a slave each'}`
-    : `${amount(count, 'Raft group')} of ${replicas}`
+    ? `${countText(count, 'master')} with ${count === 1 ? 'a slave' : 'a slave each'}`
+    : `${countText(count, 'Raft group')} of ${replicas}`
 }
 
 function linesOf(rows: readonly Row[]): string[] {
@@ -167,33 +167,33 @@ function linesOf(rows: readonly Row[]): string[] {
   return text.split('\n').map((line) => `  ${line}`)
 }
 
-function amount(count: number, what: string): string {
-  return `${figure(count)} ${what}${count === 1 ? '' : 's'}`
+function countText(count: number, what: string): string {
+  return `${numberText(count)} ${what}${count === 1 ? '' : 's'}`
 }
 
 function bytesText(bytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
   const power = Math.min(Math.max(Math.floor(Math.log2(bytes) / 10), 0), units.length - 1)
-  return `${figure(bytes / 1024 ** power)} ${units[power]}`
+  return `${numberText(bytes / 1024 ** power)} ${units[power]}`
 }
 
 function mbitText(bytesPerS: number): string {
-  return `${figure((bytesPerS * 8) / 1e6)} Mbit/s`
+  return `${numberText((bytesPerS * 8) / 1e6)} Mbit/s`
 }
 
-/** Three significant digits, or all before the point. */
+/** Rounds to three significant digits, but keeps all digits before the decimal point. */
 function rounded(value: number): number {
   return value >= 100 ? Math.round(value) : Number(value.toPrecision(3))
 }
 
-function figure(value: number): string {
+function numberText(value: number): string {
   return value >= 100
-    ? whole(rounded(value))
+    ? withThousandsCommas(rounded(value))
     : rounded(value)
         .toFixed(10)
         .replace(/\.?0+$/, '')
 }
 
-function whole(value: number): string {
+function withThousandsCommas(value: number): string {
   return String(value).replace(/\B(?=(\d{3})+$)/g, ',')
 }

@@ -2,48 +2,48 @@ import { MqError, messageOf } from '../../../base/errors.ts'
 import type { MachineFacts } from '../../../base/machine-facts.ts'
 import type { VerbContext } from '../../verb.ts'
 import type { DiskSpeed, Machine, TrialShape } from './machine.ts'
-import { type Cost, type Demand, type Sizing, type Supply, sizingOf } from './sizing.ts'
+import { type MachineResources, type MessageCost, type Sizing, sizingOf, type Workload } from './sizing.ts'
 import { type SendFigures, TrialLoad } from './trial-load.ts'
 
 const MIB = 1024 ** 2
 
-/** The table has a row for each size with each number of producers. */
+/** The message sizes to benchmark. The result table has a row for each size and producer count. */
 const SIZES = [128, 1024, 16 * 1024, 256 * 1024]
 const PRODUCERS = [1, 8, 64]
 
-/** Most bytes of bodies for a row of the table, for the user's load with its warm-up, and for the disk. */
+/** Limits for the bytes written: per table row, for the user's load with its warm-up, and for the disk test. */
 const ROW_BYTES = 128 * MIB
 const LOAD_BYTES = 512 * MIB
 const DISK_BYTES = 1024 * MIB
 
-/** Used if neither the system nor the user states the speed of the network. */
+/** The network speed assumed if neither the system nor the user states one. */
 const ASSUMED_MBIT = 1000
 
-/** What the user wants to know. */
-export interface Question extends Demand, TrialShape {
+/** The workload for which the user wants a cluster sized. */
+export interface CapacityQuery extends Workload, TrialShape {
   readonly size: number
   readonly producers: number
   readonly dir: string
-  /** Duration of the user's load. The other measurements take a part of it. */
+  /** How long to run the user's load. The other measurements each take a fraction of this time. */
   readonly seconds: number
   readonly warmSeconds: number
-  /** Of the planned machines, where they differ from this one. */
+  /** The core count of the planned machines, if it differs from this machine's. */
   readonly cores: number | undefined
   readonly diskBytes: number | undefined
   readonly networkMbit: number | undefined
 }
 
 export interface Capacity {
-  readonly question: Question
+  readonly question: CapacityQuery
   readonly facts: MachineFacts
   readonly disk: DiskSpeed
   readonly loopbackBytesPerS: number
-  /** Of a single broker. */
+  /** The send measurements of a single broker. */
   readonly table: readonly SendFigures[]
-  /** Of the user's size, producers and replicas. */
+  /** The measurement with the user's message size, producer count and replica count. */
   readonly load: SendFigures
-  readonly cost: Cost
-  readonly supply: Supply
+  readonly cost: MessageCost
+  readonly supply: MachineResources
   /** Where the speed of the network in `supply` comes from. */
   readonly networkFrom: 'option' | 'link' | 'assumed' | 'loopback'
   readonly sizing: Sizing
@@ -53,17 +53,17 @@ export interface Capacity {
 export class CapacityRun {
   readonly #context: VerbContext
   readonly #machine: Machine
-  readonly #question: Question
+  readonly #query: CapacityQuery
   #steps = 0
 
-  constructor(context: VerbContext, machine: Machine, question: Question) {
+  constructor(context: VerbContext, machine: Machine, question: CapacityQuery) {
     this.#context = context
     this.#machine = machine
-    this.#question = question
+    this.#query = question
   }
 
-  async go(): Promise<Capacity> {
-    const question = this.#question
+  async run(): Promise<Capacity> {
+    const question = this.#query
     const facts = await this.#machine.facts(question.dir)
     refuseFullDisk(facts, question)
     try {
@@ -75,7 +75,7 @@ export class CapacityRun {
   }
 
   async #measure(facts: MachineFacts): Promise<Capacity> {
-    const question = this.#question
+    const question = this.#query
     const ms = question.seconds * 1000
     const disk = await this.#step(() =>
       this.#machine.measureDisk(facts.dir, { ms: ms / 3, bytesMax: DISK_BYTES }),
@@ -96,7 +96,7 @@ export class CapacityRun {
   }
 
   async #table(trial: TrialLoad, ms: number): Promise<SendFigures[]> {
-    await this.#warm(trial, { size: 128, producers: 64 })
+    await this.#warmUp(trial, { size: 128, producers: 64 })
     const rows: SendFigures[] = []
     for (const size of SIZES) {
       const body = this.#machine.randomBytes(size)
@@ -107,8 +107,8 @@ export class CapacityRun {
   }
 
   async #load(trial: TrialLoad, ms: number): Promise<{ load: SendFigures; readUs: number }> {
-    const { producers, size, warmSeconds } = this.#question
-    await this.#warm(trial, { size, producers })
+    const { producers, size, warmSeconds } = this.#query
+    await this.#warmUp(trial, { size, producers })
     const body = this.#machine.randomBytes(size)
     const load = await this.#step(() => trial.send({ body, producers, ms, bytesMax: LOAD_BYTES - ROW_BYTES }))
     const readUs = await this.#step(async () => {
@@ -118,15 +118,18 @@ export class CapacityRun {
     return { load, readUs }
   }
 
-  /** V8 compiles the code of a broker during its first messages. */
-  async #warm(trial: TrialLoad, { producers, size }: Pick<Question, 'size' | 'producers'>): Promise<void> {
+  /** Runs a warm-up load, because V8 compiles a broker's code during its first messages. */
+  async #warmUp(
+    trial: TrialLoad,
+    { producers, size }: Pick<CapacityQuery, 'size' | 'producers'>,
+  ): Promise<void> {
     const body = this.#machine.randomBytes(size)
-    const ms = this.#question.warmSeconds * 1000
+    const ms = this.#query.warmSeconds * 1000
     await this.#step(() => trial.send({ body, producers, ms, bytesMax: ROW_BYTES }))
   }
 
   async #withBrokers<Result>(replicas: number, use: (trial: TrialLoad) => Promise<Result>): Promise<Result> {
-    const { dir, flushDiskType } = this.#question
+    const { dir, flushDiskType } = this.#query
     const brokers = await this.#machine.startBrokers(dir, { replicas, flushDiskType })
     try {
       return await use(new TrialLoad(brokers, this.#context))
@@ -136,7 +139,7 @@ export class CapacityRun {
   }
 
   async #step<Result>(measure: () => Promise<Result>): Promise<Result> {
-    // besides the table: disk, loopback, two warm-ups, sends and reads
+    // Six steps follow besides the table: disk, loopback, two warm-ups, sends and reads.
     this.#context.progress(this.#steps++, SIZES.length * PRODUCERS.length + 6, 'measurements')
     const result = await measure()
     this.#context.signal.throwIfAborted()
@@ -144,9 +147,12 @@ export class CapacityRun {
   }
 }
 
-/** The measurement must not fill a disk that other programs use. */
-function refuseFullDisk({ dir, freeBytes }: MachineFacts, { producers, replicas, size }: Question): void {
-  // each producer may have a message in flight when the limit is reached
+/** Refuses to measure if the test data could fill a disk that other programs use. */
+function refuseFullDisk(
+  { dir, freeBytes }: MachineFacts,
+  { producers, replicas, size }: CapacityQuery,
+): void {
+  // Each producer may have a message in flight when the limit is reached.
   const loadBytes = LOAD_BYTES + 2 * producers * size
   const written = Math.max(SIZES.length * PRODUCERS.length * ROW_BYTES, replicas * loadBytes)
   const neededGib = Math.ceil((written * 2) / 1024 / MIB)
@@ -158,13 +164,13 @@ function refuseFullDisk({ dir, freeBytes }: MachineFacts, { producers, replicas,
 }
 
 function networkOf(
-  { networkMbit }: Question,
+  { networkMbit }: CapacityQuery,
   { link }: MachineFacts,
   loopbackBytesPerS: number,
 ): { bytesPerS: number; from: Capacity['networkFrom'] } {
   const bytesPerS = ((networkMbit ?? link?.mbit ?? ASSUMED_MBIT) * 1e6) / 8
   if (networkMbit !== undefined) return { bytesPerS, from: 'option' }
-  // virtual interfaces state speeds that the machine cannot reach
+  // Cap at the loopback speed, because virtual interfaces report speeds that the machine cannot reach.
   if (loopbackBytesPerS < bytesPerS) return { bytesPerS: loopbackBytesPerS, from: 'loopback' }
   return { bytesPerS, from: link ? 'link' : 'assumed' }
 }

@@ -6,7 +6,7 @@ const BLOCK_BYTES = 1024 ** 2
 /** Blocks between two syncs. Without syncs, the result would be the speed of the page cache. */
 const BLOCKS_PER_SYNC = 16
 
-/** Writes a file: large blocks for two thirds of the time, then single pages. */
+/** Measures disk speed by writing a file: large blocks for two thirds of the time, then single pages. */
 export async function measureDisk(
   { clock, disk, random }: Pick<Host, 'clock' | 'disk' | 'random'>,
   path: string,

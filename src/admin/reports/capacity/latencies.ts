@@ -1,6 +1,6 @@
 import { build } from 'hdr-histogram-js'
 
-/** Microseconds up to one minute, with three significant digits. */
+/** The histogram range: microseconds up to one minute, with three significant digits. */
 const HISTOGRAM = {
   lowestDiscernibleValue: 1,
   highestTrackableValue: 60_000_000,

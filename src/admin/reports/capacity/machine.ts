@@ -2,9 +2,9 @@ import type { MachineFacts } from '../../../base/machine-facts.ts'
 import type { Client } from '../../../client/index.ts'
 
 export interface DiskSpeed {
-  /** Of one large file, until the disk has confirmed it. */
+  /** The sequential write speed for one large file, including the sync to disk. */
   readonly writeBytesPerS: number
-  /** Appends of 4 KiB that the disk confirms one after the other. */
+  /** The rate of consecutive 4 KiB appends, each synced to disk. */
   readonly syncsPerS: number
 }
 
@@ -14,13 +14,13 @@ export interface TrialShape {
   readonly flushDiskType: 'ASYNC_FLUSH' | 'SYNC_FLUSH'
 }
 
-/** What the process of a master or leader has used since its start. */
+/** The resources that a master's or leader's process has used since it started. */
 export interface Usage {
   readonly cpuUs: number
   readonly residentBytes: number
 }
 
-/** Brokers on loopback, with stores of their own. */
+/** Temporary brokers for a capacity benchmark, on loopback and with their own stores. */
 export interface TrialBrokers {
   /** Returns a client with its own connections. `stop` closes it. */
   connect(): Promise<Client>
@@ -30,16 +30,16 @@ export interface TrialBrokers {
   stop(): Promise<void>
 }
 
-/** The machine on which a command runs. `server` implements it. Nothing stays in the folder of a measurement. */
+/** Benchmarks the machine that the command runs on; implemented in `server`. Leaves no files behind. */
 export interface Machine {
   /** @throws MqError notFound if `dir` is not a folder */
   facts(dir: string): Promise<MachineFacts>
-  /** Writes for about `ms`, but at most `bytesMax`. */
+  /** Measures disk speed by writing for about `ms`, but at most `bytesMax`. */
   measureDisk(dir: string, limits: { readonly ms: number; readonly bytesMax: number }): Promise<DiskSpeed>
   /** Bytes per second through one TCP connection on loopback. */
   measureLoopback(ms: number): Promise<number>
-  /** Returns when the brokers accept messages. */
+  /** Starts temporary brokers, and resolves when they accept messages. */
   startBrokers(dir: string, shape: TrialShape): Promise<TrialBrokers>
-  /** Bytes that no disk can compress. */
+  /** Returns random bytes, which no disk can compress. */
   randomBytes(count: number): Buffer
 }

@@ -1,13 +1,13 @@
-/** An entry in a consume queue, and one in the key index for the id of the message. */
+/** Index bytes per message: one consume queue entry, and one key index entry for the message id. */
 const ENTRY_BYTES = 20 + 20
 
-/** The default of `diskMaxUsedSpaceRatio`. Above it, the disk counts as a problem. */
+/** The usable share of a disk: the default of `diskMaxUsedSpaceRatio`, above which the disk counts as a problem. */
 export const DISK_SHARE = 0.75
 
 export const DAY_S = 86_400
 
-/** What a cluster must carry. */
-export interface Demand {
+/** The workload that a planned cluster must handle. */
+export interface Workload {
   /** Messages per second, as the average of a day. */
   readonly rate: number
   readonly peakRate: number
@@ -19,15 +19,15 @@ export interface Demand {
   readonly loadShare: number
 }
 
-/** What one message costs its master or leader. */
-export interface Cost {
+/** The resources that one message costs its master or leader. */
+export interface MessageCost {
   readonly sendUs: number
   readonly readUs: number
   readonly recordBytes: number
 }
 
-/** What one machine has. */
-export interface Supply {
+/** The resources that one machine provides. */
+export interface MachineResources {
   readonly cores: number
   readonly diskBytes: number
   readonly writeBytesPerS: number
@@ -36,40 +36,40 @@ export interface Supply {
 
 export type Resource = 'cpu' | 'diskSpace' | 'diskSpeed' | 'network'
 
-/** In cores, bytes, or bytes per second. */
-export interface Limit {
-  /** What all masters or leaders need together. */
+/** Demand and capacity for one resource, in cores, bytes, or bytes per second. */
+export interface ResourceLimit {
+  /** The amount that all masters or leaders need together. */
   readonly needed: number
-  /** What one machine may give. */
+  /** The amount that one machine may supply. */
   readonly perMachine: number
-  /** Their ratio: machines for one copy of the messages. */
+  /** `needed / perMachine`: the number of machines for one copy of the messages. */
   readonly machines: number
 }
 
 export interface Sizing {
-  readonly limits: Readonly<Record<Resource, Limit>>
+  readonly limits: Readonly<Record<Resource, ResourceLimit>>
   /** The resource that needs the most machines. */
   readonly tightest: Resource
   /** Bytes on disk per message. */
   readonly storedBytes: number
-  /** How often a master or leader sends each message. */
+  /** How many times a master or leader sends each message, to consumers and replicas. */
   readonly copiesOut: number
-  /** Sets of `replicas` machines. Each has a share of the messages. */
+  /** The number of replica sets, each with `replicas` machines and a part of the messages. */
   readonly sets: number
-  /** Brokers on each machine. */
+  /** The number of brokers on each machine. */
   readonly shards: number
   readonly machines: number
   readonly brokers: number
 }
 
 /**
- * Calculates the size of a cluster. After a failure one machine of a set can lead all its shards, so each
- * must carry the load of a leader. A follower needs less of everything but the disk.
+ * Calculates the size of a cluster. After a failure, one machine of a replica set can lead all its shards, so each must
+ * handle a leader's load. A follower needs less of everything except disk.
  */
-export function sizingOf(demand: Demand, cost: Cost, supply: Supply): Sizing {
+export function sizingOf(demand: Workload, cost: MessageCost, supply: MachineResources): Sizing {
   const { days, groups, loadShare, peakRate, rate, replicas } = demand
   const storedBytes = cost.recordBytes + ENTRY_BYTES
-  // a link carries both directions at once, and each message comes in once
+  // Links are full duplex and each message comes in once, so the busier direction carries at least one copy.
   const copiesOut = Math.max(groups + replicas - 1, 1)
   const limits = {
     cpu: limit((peakRate * (cost.sendUs + groups * cost.readUs)) / 1e6, supply.cores * loadShare),
@@ -80,18 +80,18 @@ export function sizingOf(demand: Demand, cost: Cost, supply: Supply): Sizing {
   const tightest = (Object.keys(limits) as Resource[]).reduce((one, other) =>
     limits[other].machines > limits[one].machines ? other : one,
   )
-  const sets = wholeOf(limits[tightest].machines)
-  // a broker uses one core
-  const shards = wholeOf(limits.cpu.needed / sets / loadShare)
+  const sets = ceilWithTolerance(limits[tightest].machines)
+  // A broker process uses one core, so each needed core takes one shard.
+  const shards = ceilWithTolerance(limits.cpu.needed / sets / loadShare)
   const machines = sets * replicas
   return { limits, tightest, storedBytes, copiesOut, sets, shards, machines, brokers: machines * shards }
 }
 
-function limit(needed: number, perMachine: number): Limit {
+function limit(needed: number, perMachine: number): ResourceLimit {
   return { needed, perMachine, machines: needed / perMachine }
 }
 
-/** Rounds up, but not for an error of floating-point numbers. */
-function wholeOf(ratio: number): number {
+/** Rounds up, ignoring floating-point error. */
+function ceilWithTolerance(ratio: number): number {
   return Math.max(Math.ceil(ratio - 1e-9), 1)
 }

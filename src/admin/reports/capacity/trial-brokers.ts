@@ -8,19 +8,19 @@ import type { TrialBrokers, TrialShape, Usage } from './machine.ts'
 
 const LOOPBACK = '127.0.0.1'
 
-/** How long the brokers have to become usable, and how often they are asked. */
+/** How long to wait for the trial brokers to become usable, and how often to poll them. */
 const READY_MS_MAX = 60_000
 const POLL_MS = 50
 
-/** The command has checked the free space, so a disk that is nearly full by its share does not matter. */
-const COMMON: Settings = {
+/** Settings for all trial brokers. They tolerate a nearly full disk, as the command has checked the free space. */
+const COMMON_SETTINGS: Settings = {
   listenPort: 0,
   grpcServerMode: 'disabled',
   autoCreateTopicEnable: true,
   diskMaxUsedSpaceRatio: 100,
   diskSpaceCleanForciblyRatio: 100,
   diskSpaceWarningLevelRatio: 100,
-  // the largest body, and its properties
+  // Leave room for the largest test body plus its properties.
   maxMessageSize: '5MiB',
 }
 
@@ -29,12 +29,12 @@ export type Settings = Readonly<Record<string, string | number | boolean>>
 /** The process of a NameServer or broker. */
 export interface TrialServer {
   readonly started: Promise<unknown>
-  /** `problem` is empty if clients can use the broker. */
-  ask(): Promise<{ readonly problem: string; readonly isLeader: boolean; readonly usage?: Usage }>
+  /** Queries the server's state. `problem` is empty if clients can use the broker. */
+  queryState(): Promise<{ readonly problem: string; readonly isLeader: boolean; readonly usage?: Usage }>
 }
 
-/** A temporary folder in which servers run. */
-export interface TrialSite {
+/** A temporary folder in which the benchmark starts its servers. */
+export interface TrialSandbox {
   start(command: 'namesrv' | 'broker', settings: Settings): TrialServer
   freePort(address: string, planned: ReadonlySet<number>): Promise<number>
   /** Ends the servers, and deletes the folder. */
@@ -42,12 +42,12 @@ export interface TrialSite {
 }
 
 interface Trial {
-  readonly site: TrialSite
+  readonly site: TrialSandbox
   readonly shape: TrialShape
   readonly signal: AbortSignal
 }
 
-/** Starts a NameServer and the brokers of a shape, each in a process. */
+/** Starts a NameServer and the requested brokers, each in its own process. */
 export async function startTrialBrokers(host: Host, { shape, signal, site }: Trial): Promise<TrialBrokers> {
   const clients: Client[] = []
   const stop = async (): Promise<void> => {
@@ -61,7 +61,7 @@ export async function startTrialBrokers(host: Host, { shape, signal, site }: Tri
     const brokers = settingsOf(shape, peerPorts).map((own, index) => {
       const { flushDiskType } = shape
       const place = { namesrvAddr: namesrv, storePathRootDir: `broker-${index}`, brokerName: 'trial' }
-      return site.start('broker', { ...COMMON, ...place, flushDiskType, ...own })
+      return site.start('broker', { ...COMMON_SETTINGS, ...place, flushDiskType, ...own })
     })
     await Promise.all(brokers.map(({ started }) => started))
     const connect = async (): Promise<Client> => {
@@ -77,7 +77,7 @@ export async function startTrialBrokers(host: Host, { shape, signal, site }: Tri
   }
 }
 
-/** The settings in which the brokers differ. */
+/** Returns the settings that differ between the trial brokers, one entry per broker. */
 function settingsOf({ replicas }: TrialShape, ports: readonly number[]): Settings[] {
   const [haListenPort = 0] = ports
   if (replicas === 1) return [{ haListenPort }]
@@ -99,11 +99,11 @@ async function whenUsable(
   const untilMs = clock.monoMs() + READY_MS_MAX
   for (;;) {
     signal.throwIfAborted()
-    const states = await Promise.all(brokers.map((broker) => broker.ask()))
+    const states = await Promise.all(brokers.map((broker) => broker.queryState()))
     const leader = brokers[states.findIndex(({ isLeader }) => isLeader)]
     const problem = states.find((state) => state.problem !== '')?.problem
     const listed = await cluster.brokers()
-    // a new leader can still be listed as a follower, and then no topic has a route to it
+    // Wait until a master is listed: a new leader can still be listed as a follower, and then no route leads to it.
     if (leader && !problem && listed.length === brokers.length && listed.some(isMaster)) return leader
     if (clock.monoMs() > untilMs)
       throw new MqError(
@@ -115,7 +115,7 @@ async function whenUsable(
 }
 
 async function usageOf(leader: TrialServer): Promise<Usage> {
-  const { isLeader, usage } = await leader.ask()
+  const { isLeader, usage } = await leader.queryState()
   if (isLeader && usage) return usage
   throw new MqError(
     'refused',
@@ -123,7 +123,7 @@ async function usageOf(leader: TrialServer): Promise<Usage> {
   )
 }
 
-async function freePorts(site: TrialSite, count: number): Promise<number[]> {
+async function freePorts(site: TrialSandbox, count: number): Promise<number[]> {
   const ports = new Set<number>()
   while (ports.size < count) ports.add(await site.freePort(LOOPBACK, ports))
   return [...ports]

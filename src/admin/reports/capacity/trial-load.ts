@@ -8,21 +8,21 @@ import type { TrialBrokers } from './machine.ts'
 
 const TOPIC = 'capacity'
 
-/** A slow machine must give a slow result, not an error. */
+/** The send timeout is long, so that a slow machine gives a slow result instead of an error. */
 const SEND_MS_MAX = 30_000
 
-/** Longest wait for messages that are known to be there. */
+/** The longest wait for messages that are known to be stored. */
 const PULL_MS_MAX = 30_000
 
-/** Messages of one pull, as official clients ask for. */
+/** Messages per pull, the same number that the official clients request. */
 const PULL_MESSAGES = 32
 
-/** Each producer has its own connection, and sends the next message when the last one is acknowledged. */
+/** A closed-loop send load: each producer has its own connection, and waits for each acknowledgement. */
 export interface SendLoad {
   readonly body: Buffer
   readonly producers: number
   readonly ms: number
-  /** The load ends early when it has sent so many bytes of bodies. */
+  /** The load ends early once it has sent this many body bytes. */
   readonly bytesMax: number
 }
 
@@ -46,7 +46,7 @@ export class TrialLoad {
   readonly #signal: AbortSignal
   readonly #producers: Producer[] = []
   #cluster: Cluster | undefined
-  #stored = 0
+  #storedCount = 0
 
   constructor(
     brokers: TrialBrokers,
@@ -57,7 +57,7 @@ export class TrialLoad {
     this.#signal = signal
   }
 
-  /** Each producer sends at least one message. */
+  /** Runs a send load and measures it. Each producer sends at least one message. */
   async send({ body, bytesMax, ms, producers }: SendLoad): Promise<SendFigures> {
     await this.#addProducers(producers)
     const latencies = new Latencies()
@@ -92,20 +92,20 @@ export class TrialLoad {
   }
 
   /**
-   * Reads what was sent as a new group, for at most `ms`.
+   * Reads the sent messages as a new consumer group, for at most `ms`.
    * @returns the CPU time of the master or leader per message, in microseconds
    */
   async read(group: string, ms: number): Promise<number> {
     const consumer = (await this.#brokers.connect()).consumer({ group, topic: TOPIC, from: 'earliest' })
     const before = await this.#brokers.usage()
     let [count, untilMs] = [0, Number.POSITIVE_INFINITY]
-    while (count < this.#stored && this.#clock.monoMs() < untilMs) {
+    while (count < this.#storedCount && this.#clock.monoMs() < untilMs) {
       const { length } = await consumer.pull({
         max: PULL_MESSAGES,
         waitMs: PULL_MS_MAX,
         signal: this.#signal,
       })
-      if (length === 0) throw new MqError('timeout', `only ${count} of ${this.#stored} messages arrived`)
+      if (length === 0) throw new MqError('timeout', `only ${count} of ${this.#storedCount} messages arrived`)
       if (count === 0) untilMs = this.#clock.monoMs() + ms
       count += length
     }
@@ -117,7 +117,7 @@ export class TrialLoad {
   async #sendOne(producer: Producer, body: Buffer): Promise<void> {
     const { status } = await producer.send({ topic: TOPIC, body })
     if (status !== 'SEND_OK') throw new MqError('timeout', `a send ended with ${status}`)
-    this.#stored++
+    this.#storedCount++
   }
 
   async #addProducers(count: number): Promise<void> {
@@ -126,7 +126,7 @@ export class TrialLoad {
       this.#cluster ??= new Cluster(client)
       const options = { timeoutMs: SEND_MS_MAX, compressBytesMin: Number.MAX_SAFE_INTEGER }
       const producer = client.producer(options)
-      // the first send opens the connection before the measurement
+      // Send once now, so that opening the connection is not measured.
       await this.#sendOne(producer, Buffer.alloc(1))
       this.#producers.push(producer)
     }

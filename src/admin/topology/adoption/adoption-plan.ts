@@ -1,12 +1,12 @@
 import { ClientError } from '../../../client/client-error.ts'
-import { ADOPT, CHECK_TRUST, KEYS_PER_COMMIT } from '../../../protocol/catalogue/adoption.ts'
+import { ADOPT_GROUP, CHECK_TRUST, KEYS_PER_COMMIT } from '../../../protocol/catalogue/adoption.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { type Cluster, isForbidden } from '../../cluster/cluster.ts'
-import { mapTogether } from '../../cluster/many-requests.ts'
+import { mapConcurrently } from '../../cluster/many-requests.ts'
 import { statusAt } from '../../cluster/refused-brokers.ts'
 import type { VerbContext } from '../../verb.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
-import { type Census, joinedIn } from './census.ts'
+import { type ClusterGroups, joinedLeaders } from './census.ts'
 import {
   type Difference,
   differencesOf,
@@ -15,8 +15,8 @@ import {
   partialTopicNotes,
 } from './differences.ts'
 
-/** What happens to one group. `rejoins`: it leaves another catalogue. */
-export interface Step {
+/** The action that brings one broker group into a catalogue. `rejoins` means that it leaves another catalogue. */
+export interface AdoptionStep {
   readonly leader: CatalogueReader
   readonly action: 'founds' | 'joins' | 'rejoins' | 'keeper' | 'joined'
 }
@@ -24,19 +24,21 @@ export interface Step {
 /** How `cluster upgrade` brings the groups of one cluster into one catalogue. */
 export interface AdoptionPlan {
   readonly keeper: string
-  /** Undefined if the catalogue is new. */
+  /** Reads the existing catalogue. Undefined if a new one will be created. */
   readonly reader: CatalogueReader | undefined
-  /** All that respond, including those that stay outside. */
+  /** All broker groups that respond, including those that stay outside the catalogue. */
   readonly groups: readonly string[]
-  /** The keeper is first. Joined groups take part to complete an interrupted run. */
-  readonly steps: readonly Step[]
+  /**
+   * The steps, with the keeper group first. Groups that have already joined are included to finish an interrupted run.
+   */
+  readonly steps: readonly AdoptionStep[]
   readonly differences: readonly Difference[]
   readonly obstacles: readonly string[]
   readonly notes: readonly string[]
 }
 
-interface Wish {
-  /** The groups that may change. */
+interface AdoptionOptions {
+  /** The broker groups that the plan may change. */
   readonly groups: ReadonlySet<string>
   readonly keeper: string | undefined
 }
@@ -47,10 +49,10 @@ interface Wish {
  */
 export async function planAdoption(
   cluster: Cluster,
-  census: Census,
-  wish: Wish,
+  census: ClusterGroups,
+  wish: AdoptionOptions,
 ): Promise<AdoptionPlan | undefined> {
-  const joined = joinedIn(census, wish.keeper)
+  const joined = joinedLeaders(census, wish.keeper)
   const chosen = [...census.leaders.values()].filter(({ status }) => wish.groups.has(status.group))
   const reader = joined.find(({ isKeeper }) => isKeeper) ?? joined[0]
   const keeper = reader?.status.keeper ?? wish.keeper ?? (await bestKeeper(cluster, chosen))
@@ -89,23 +91,24 @@ export async function planAdoption(
   }
 }
 
-export function isNew({ action }: Step): boolean {
+export function isNew({ action }: AdoptionStep): boolean {
   return action !== 'keeper' && action !== 'joined'
 }
 
-/** Returns when the group has applied the catalogue. @throws ClientError */
+/** Makes a broker group join the catalogue, and resolves when the group has applied it. @throws ClientError */
 export async function adoptGroup(
   { clock, signal }: VerbContext,
   plan: AdoptionPlan,
-  { action, leader }: Step,
+  { action, leader }: AdoptionStep,
 ): Promise<void> {
   const call = { run: Math.floor(clock.nowMs()), keeper: plan.keeper, leaves: action === 'rejoins' }
   const differences = leader === plan.steps[0]?.leader ? plan.differences : []
   for (let at = 0; ; at += KEYS_PER_COMMIT) {
     signal.throwIfAborted()
     const undecided = differences.slice(at, at + KEYS_PER_COMMIT).map(({ groups, id }) => ({ groups, id }))
-    const { isDone } = await leader.call(ADOPT, { ...call, undecided }).catch((error) => {
-      // without users, a joined group of another machine refuses
+    const { isDone } = await leader.call(ADOPT_GROUP, { ...call, undecided }).catch((error) => {
+      // Ignore a refusal by a group that has already joined: without users, a group on another machine refuses this
+      // call.
       if (isNew({ action, leader }) || !isForbidden(error)) throw error
       return { isDone: true }
     })
@@ -113,13 +116,13 @@ export async function adoptGroup(
   }
 }
 
-/** Prefers the largest Raft group. A lone group needs no catalogue. */
+/** Chooses the broker group to keep the catalogue, preferring the largest Raft group. A lone group needs none. */
 async function bestKeeper(
   cluster: Cluster,
   leaders: readonly CatalogueReader[],
 ): Promise<string | undefined> {
   if (leaders.length < 2) return undefined
-  const sizes = await mapTogether(leaders, async ({ address, status }) => ({
+  const sizes = await mapConcurrently(leaders, async ({ address, status }) => ({
     group: status.group,
     size: (await statusAt(cluster, address))?.raft?.members.length ?? 0,
   }))
@@ -130,15 +133,15 @@ function actionOf(
   leader: CatalogueReader,
   keeper: string,
   joined: readonly CatalogueReader[],
-): Step['action'] {
+): AdoptionStep['action'] {
   const { group, isJoined } = leader.status
   if (joined.includes(leader)) return group === keeper ? 'keeper' : 'joined'
   if (isJoined) return 'rejoins'
   return group === keeper && joined.length === 0 ? 'founds' : 'joins'
 }
 
-/** The keeper of another catalogue leaves it last. */
-function rankOf({ action, leader }: Step): number {
+/** Sort key for the steps: this catalogue's keeper goes first, and the keeper of another catalogue last. */
+function rankOf({ action, leader }: AdoptionStep): number {
   return action === 'founds' || action === 'keeper' ? -1 : Number(leader.isKeeper)
 }
 
@@ -147,7 +150,7 @@ async function inventoriesOf(
   keeper: string,
 ): Promise<{ inventories: Inventory[]; failures: Map<CatalogueReader, string> }> {
   const failures = new Map<CatalogueReader, string>()
-  const found = await mapTogether(leaders, async (leader) => {
+  const found = await mapConcurrently(leaders, async (leader) => {
     try {
       await leader.call(CHECK_TRUST, { group: keeper })
       return [await inventoryOf(leader)]
@@ -164,7 +167,7 @@ async function inventoriesOf(
 }
 
 async function absenceNotes(
-  { failures, foreign, leaders }: Census,
+  { failures, foreign, leaders }: ClusterGroups,
   reader: CatalogueReader | undefined,
 ): Promise<string[]> {
   const recorded = reader ? (await reader.all(GROUPS)).keys() : []

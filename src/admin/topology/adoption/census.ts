@@ -1,29 +1,29 @@
 import { groupedBy } from '../../../base/lists.ts'
 import { ClientError } from '../../../client/client-error.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { mapTogether } from '../../cluster/many-requests.ts'
+import { mapConcurrently } from '../../cluster/many-requests.ts'
 import { CatalogueReader, catalogueStatus } from '../catalogue/catalogue-reader.ts'
 
-/** The registered groups of one cluster, in or outside a catalogue. */
-export interface Census {
+/** The registered broker groups of one cluster, whether or not they are in a catalogue. */
+export interface ClusterGroups {
   /** The masters and leaders that support catalogues, by group. */
   readonly leaders: ReadonlyMap<string, CatalogueReader>
-  /** The groups with a RocketMQ master, or one of an earlier release. */
+  /** The broker groups whose master runs RocketMQ or an earlier TernMQ release. */
   readonly foreign: readonly string[]
-  /** Why each other group cannot be asked. */
+  /** For each remaining broker group, the reason why it could not be queried. */
   readonly failures: ReadonlyMap<string, string>
 }
 
 /**
- * @param name may be left out if only one cluster is registered
+ * @param name the cluster name; may be omitted if only one cluster is registered
  * @throws ClientError
  */
-export async function censusOf(cluster: Cluster, name: string | undefined): Promise<Census> {
-  const brokers = await cluster.chosen({ cluster: name })
+export async function fetchClusterGroups(cluster: Cluster, name: string | undefined): Promise<ClusterGroups> {
+  const brokers = await cluster.selectedBrokers({ cluster: name })
   const names = [...new Set(brokers.map((each) => each.cluster))]
   if (names.length > 1)
     throw new ClientError('invalidParameter', `Choose one of ${names.join(', ')} with --cluster.`)
-  const found = await mapTogether(
+  const found = await mapConcurrently(
     [...groupedBy(brokers, (each) => each.brokerName)],
     async ([group, members]) => {
       const master = members.find(({ brokerId }) => brokerId === 0)
@@ -46,7 +46,7 @@ export async function censusOf(cluster: Cluster, name: string | undefined): Prom
   return census
 }
 
-/** @returns a text if that fails */
+/** Opens a catalogue reader at a master or leader. Returns an error text on failure. */
 async function leaderAt(cluster: Cluster, address: string): Promise<CatalogueReader | string | undefined> {
   try {
     const status = await catalogueStatus(cluster, address)
@@ -60,9 +60,9 @@ async function leaderAt(cluster: Cluster, address: string): Promise<CatalogueRea
 
 /**
  * Returns the leaders that share one catalogue.
- * @param group chooses among several catalogues. Default: the one with most running groups
+ * @param group selects the catalogue that this broker group is in. Default: the one with most running groups
  */
-export function joinedIn({ leaders }: Census, group = ''): CatalogueReader[] {
+export function joinedLeaders({ leaders }: ClusterGroups, group = ''): CatalogueReader[] {
   const joined = [...leaders.values()].filter(({ status }) => status.isJoined)
   const byId = groupedBy(joined, ({ status }) => status.position.clusterId)
   const chosen = byId.get(leaders.get(group)?.status.position.clusterId ?? '')
@@ -70,11 +70,12 @@ export function joinedIn({ leaders }: Census, group = ''): CatalogueReader[] {
 }
 
 /**
- * @param group default: any group
+ * Returns a leader that has joined a catalogue.
+ * @param group default: any broker group
  * @throws ClientError notFound
  */
-export function requireJoined(census: Census, group?: string): CatalogueReader {
-  const leader = group === undefined ? joinedIn(census)[0] : census.leaders.get(group)
+export function requireJoined(census: ClusterGroups, group?: string): CatalogueReader {
+  const leader = group === undefined ? joinedLeaders(census)[0] : census.leaders.get(group)
   if (leader?.status.isJoined) return leader
   const [failure] = [...census.failures].filter(([name]) => name === (group ?? name))
   if (failure) throw new ClientError('notFound', `${failure[0]} cannot be asked: ${failure[1]}`)

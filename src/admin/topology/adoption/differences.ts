@@ -1,7 +1,12 @@
 import { groupedBy } from '../../../base/lists.ts'
 import { firstFew } from '../../../base/written/first-few.ts'
-import { DELETED, type Undecided, VERSIONS, type VersionPage } from '../../../protocol/catalogue/adoption.ts'
-import { disputedBy } from '../../../protocol/catalogue/disputes.ts'
+import {
+  DELETED_DIGEST,
+  LIST_VERSIONS,
+  type UndecidedKey,
+  type VersionPage,
+} from '../../../protocol/catalogue/adoption.ts'
+import { parseDisputeKey } from '../../../protocol/catalogue/disputes.ts'
 import { TOPICS } from '../../../protocol/catalogue/topics.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 
@@ -9,43 +14,43 @@ const MISSING = 'missing'
 
 const FIELD_WORDS: Readonly<Record<string, string>> = { secret: 'password', text: 'content', group: 'owner' }
 
-/** The digests of all that one group has. */
+/** The digests of all entries that one broker group has, for comparing groups before they share a catalogue. */
 export interface Inventory extends Pick<VersionPage, 'placedKinds' | 'sealId'> {
   readonly group: string
   readonly digests: ReadonlyMap<string, string>
 }
 
-export type Difference = Undecided & { readonly finding: string }
+export type Difference = UndecidedKey & { readonly finding: string }
 
 export async function inventoryOf(leader: CatalogueReader): Promise<Inventory> {
   const digests = new Map<string, string>()
   for (let cursor: number | undefined; ; ) {
-    const page: VersionPage = await leader.call(VERSIONS, { cursor })
+    const page: VersionPage = await leader.call(LIST_VERSIONS, { cursor })
     for (const { digest, id } of page.versions) digests.set(id, digest)
     cursor = page.cursor
     if (cursor === undefined) return { ...page, group: leader.status.group, digests }
   }
 }
 
-/** Returns the keys that are not equal at all groups, sorted. */
+/** Returns the keys whose values differ between broker groups, sorted. */
 export function differencesOf(inventories: readonly Inventory[]): Difference[] {
   const placed = new Set(inventories.flatMap(({ placedKinds }) => placedKinds))
   const ids = new Set(inventories.flatMap(({ digests }) => [...digests.keys()]))
   return [...ids].sort().flatMap((id) => {
     const digestAt = ({ digests }: Inventory): string => digests.get(id) ?? MISSING
     const byDigest = groupedBy(inventories, digestAt)
-    if (placed.has(disputedBy(id)[0])) byDigest.delete(MISSING)
+    if (placed.has(parseDisputeKey(id)[0])) byDigest.delete(MISSING)
     const groups = inventories.filter((each) => hasValue(each, id)).map(({ group }) => group)
     if (byDigest.size < 2 || groups.length === 0) return []
-    return { id, groups, finding: `${titleOf(id)} ${contrastOf(byDigest)}.` }
+    return { id, groups, finding: `${titleOf(id)} ${describeDifference(byDigest)}.` }
   })
 }
 
-/** Such a topic is no difference, but it may have been deleted while a group was down. */
+/** Notes the topics that only some groups have. That is no conflict, but a group may have missed their deletion. */
 export function partialTopicNotes(inventories: readonly Inventory[]): string[] {
   const ids = new Set(inventories.flatMap(({ digests }) => [...digests.keys()]))
   const topics = [...ids].sort().flatMap((id) => {
-    const [kind, name] = disputedBy(id)
+    const [kind, name] = parseDisputeKey(id)
     const groups = inventories.filter((each) => hasValue(each, id)).map(({ group }) => group)
     const isPartial = kind === TOPICS.name && groups.length > 0 && groups.length < inventories.length
     return isPartial ? `${name} on ${firstFew(groups).join(', ')}` : []
@@ -60,22 +65,22 @@ export function hasValue({ digests }: Inventory, id: string): boolean {
   return isValue(digests.get(id) ?? MISSING)
 }
 
-/** `user alice` for the key of a dispute. */
+/** Formats the key of a conflicting entry for display, such as `user alice`. */
 export function titleOf(id: string): string {
-  return disputedBy(id).join(' ').trimEnd()
+  return parseDisputeKey(id).join(' ').trimEnd()
 }
 
 function isValue(digest: string): boolean {
-  return digest !== MISSING && digest !== DELETED
+  return digest !== MISSING && digest !== DELETED_DIGEST
 }
 
-function contrastOf(byDigest: ReadonlyMap<string, readonly Inventory[]>): string {
+function describeDifference(byDigest: ReadonlyMap<string, readonly Inventory[]>): string {
   const names = (digest: string): string => (byDigest.get(digest) ?? []).map(({ group }) => group).join(', ')
   const values = [...byDigest.keys()].filter(isValue)
   const places = values.map(names).join(' and ')
   const present =
     values.length > 1 ? `differs in ${unequalFields(values)} between ${places}` : `exists on ${places}`
-  if (byDigest.has(DELETED)) return `${present}, but the catalogue has deleted it`
+  if (byDigest.has(DELETED_DIGEST)) return `${present}, but the catalogue has deleted it`
   return byDigest.has(MISSING) ? `${present}, but is missing on ${names(MISSING)}` : present
 }
 

@@ -5,25 +5,25 @@ import { CLUSTER, SPANNING_LEVEL } from '../../../protocol/catalogue/cluster.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { KAFKA_USE_INFO, LATER_PORT_INFO } from '../../../protocol/model/port-facts.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../../cluster/cluster.ts'
-import { mapTogether } from '../../cluster/many-requests.ts'
+import { mapConcurrently } from '../../cluster/many-requests.ts'
 import { statusAt } from '../../cluster/refused-brokers.ts'
 import { extendedInfo } from '../../cluster/runtime-info.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import type { UpgradePlan } from '../replication/group-upgrade.ts'
 import type { AdoptionPlan } from './adoption-plan.ts'
 
-/** How `cluster upgrade` raises the level of a catalogue, whose groups then become one cluster to Kafka clients. */
+/** The plan for raising a catalogue's feature level, after which its groups appear as one cluster to Kafka clients. */
 export interface LevelPlan {
-  /** Undefined if the level stays. */
+  /** The feature level change to make. Undefined if the level stays. */
   readonly raise?: { readonly leader: CatalogueReader; readonly first: string | undefined } | undefined
   readonly obstacles: readonly string[]
   readonly notes: readonly string[]
 }
 
-interface Informed extends BrokerAddress {
-  /** Empty if it does not respond. */
+interface BrokerLevelInfo extends BrokerAddress {
+  /** The broker's runtime info. Empty if it does not respond. */
   readonly info: ReadonlyMap<string, string>
-  /** Of a master or leader, after the command. Otherwise 0. */
+  /** For a master or leader, its feature level after the command. Otherwise 0. */
   readonly level: number
   readonly tableLevel: number
 }
@@ -39,10 +39,10 @@ export async function planLevel(
   const isRaised = ((await reader?.all(CLUSTER))?.get('')?.level ?? 0) >= SPANNING_LEVEL
   const recorded = (await reader?.all(GROUPS))?.keys() ?? []
   const groups = new Set([keeper, ...recorded, ...steps.map((step) => step.leader.status.group)])
-  const registered = await cluster.chosen({ cluster: leader.status.clusterName })
-  const brokers = await mapTogether(
+  const registered = await cluster.selectedBrokers({ cluster: leader.status.clusterName })
+  const brokers = await mapConcurrently(
     [...groups].flatMap((group) => registered.filter(({ brokerName }) => brokerName === group)),
-    (broker) => informed(cluster, broker, upgrades),
+    (broker) => fetchLevelInfo(cluster, broker, upgrades),
   )
   const behind = [...groups].filter(
     (group) =>
@@ -53,7 +53,7 @@ export async function planLevel(
       obstacles: [],
       notes: [`The catalogue keeps its level until these groups run and are upgraded: ${behind.join(', ')}.`],
     }
-  const { first, notes, obstacles } = mergeOf(brokers.filter(({ level }) => level >= SPANNING_LEVEL))
+  const { first, notes, obstacles } = planKafkaMerge(brokers.filter(({ level }) => level >= SPANNING_LEVEL))
   return {
     obstacles,
     notes: [...notes, ...portNotes(brokers)],
@@ -66,11 +66,11 @@ export async function raiseLevel({ raise }: LevelPlan): Promise<void> {
   await raise?.leader.call(RAISE_LEVEL, { level: SPANNING_LEVEL, first: raise.first })
 }
 
-async function informed(
+async function fetchLevelInfo(
   cluster: Cluster,
   broker: BrokerAddress,
   upgrades: readonly UpgradePlan[],
-): Promise<Informed> {
+): Promise<BrokerLevelInfo> {
   try {
     const info = await extendedInfo(cluster, broker.address)
     const features = isMaster(broker) && (await statusAt(cluster, broker.address))?.self.features
@@ -86,8 +86,10 @@ async function informed(
   }
 }
 
-/** The clients of only one group can keep their cluster id, their node ids and their producer ids. */
-function mergeOf(leaders: readonly Informed[]): Omit<LevelPlan, 'raise'> & { first: string | undefined } {
+/** Plans the merge into one Kafka cluster. Only one group's clients can keep their cluster, node and producer ids. */
+function planKafkaMerge(
+  leaders: readonly BrokerLevelInfo[],
+): Omit<LevelPlan, 'raise'> & { first: string | undefined } {
   const byUse = groupedBy(leaders, ({ info }) => info.get(KAFKA_USE_INFO) ?? '')
   const namesOf = (...uses: string[]): string[] =>
     uses.flatMap((use) => byUse.get(use) ?? []).map(({ brokerName }) => brokerName)
@@ -107,7 +109,7 @@ function mergeOf(leaders: readonly Informed[]): Omit<LevelPlan, 'raise'> & { fir
   return { first, notes: notes.filter(Boolean), obstacles: busy ? [obstacle] : [] }
 }
 
-function portNotes(brokers: readonly Informed[]): string[] {
+function portNotes(brokers: readonly BrokerLevelInfo[]): string[] {
   const ports = brokers.flatMap(({ address, brokerName, info }) => {
     const port = info.get(`${LATER_PORT_INFO}kafkaListenPort`)
     if (port === undefined || info.has(KAFKA_USE_INFO)) return []

@@ -1,9 +1,9 @@
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { WAITS_FOR_CATALOGUE } from '../../../protocol/catalogue/status.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
-import { type Census, joinedIn, requireJoined } from './census.ts'
+import { type ClusterGroups, joinedLeaders, requireJoined } from './census.ts'
 
-/** With whose copy a cluster continues after the loss or the restore of its keeper. */
+/** The plan for which catalogue copy a cluster continues with after its keeper group was lost or restored. */
 export interface CatalogueRecovery {
   readonly source: CatalogueReader
   /** The leaders of all running groups, with the newest copy first. */
@@ -13,11 +13,13 @@ export interface CatalogueRecovery {
 
 /** @throws ClientError */
 export async function planRecovery(
-  census: Census,
+  census: ClusterGroups,
   { ignoreAbsent, to }: { readonly ignoreAbsent: boolean; readonly to: string | undefined },
 ): Promise<CatalogueRecovery> {
   const named = requireJoined(census, to)
-  const leaders = joinedIn(census, to).sort((one, other) => wholeRevisionOf(other) - wholeRevisionOf(one))
+  const leaders = joinedLeaders(census, to).sort(
+    (one, other) => wholeRevisionOf(other) - wholeRevisionOf(one),
+  )
   const source = to === undefined ? (leaders[0] ?? named) : named
   const serving = leaders.filter(({ isKeeper }) => isKeeper).map(({ status }) => status.group)
   const planWith = (obstacle: string | undefined): CatalogueRecovery => ({ source, leaders, obstacle })
@@ -28,7 +30,7 @@ export async function planRecovery(
     return planWith(
       `The keeper ${serving[0]} works, and all running groups follow it. To choose another one: ternmq cluster move-catalogue`,
     )
-  // revisions of two histories cannot be compared
+  // Revisions of diverged histories cannot be compared, so the user must choose.
   if (serving.length > 0 && to === undefined)
     return planWith(
       `${serving.join(' and ')} can have changes that the others lack, and the reverse. Choose the copy with --to.`,

@@ -1,16 +1,16 @@
 import { ClientError } from '../../../client/client-error.ts'
-import { LIST, OVERVIEW } from '../../../protocol/catalogue/calls.ts'
-import type { Kind } from '../../../protocol/catalogue/entry.ts'
+import { GET_CATALOGUE_OVERVIEW, LIST_CATALOGUE } from '../../../protocol/catalogue/calls.ts'
+import type { EntryKind } from '../../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../../protocol/catalogue/entry-log.ts'
-import type { Overview } from '../../../protocol/catalogue/overview.ts'
+import type { CatalogueOverview } from '../../../protocol/catalogue/overview.ts'
 import { type CatalogueStatus, readStatus } from '../../../protocol/catalogue/status.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { PeerCall } from '../../../protocol/peer/peer-call.ts'
-import { type BrokerChoice, type Cluster, isForbidden, isSilence } from '../../cluster/cluster.ts'
-import { mapTogether } from '../../cluster/many-requests.ts'
+import { type BrokerChoice, type Cluster, isForbidden, isUnreachableError } from '../../cluster/cluster.ts'
+import { mapConcurrently } from '../../cluster/many-requests.ts'
 
-/** Reads the catalogue at one joined broker. All methods throw ClientError. */
+/** Reads the catalogue from one broker that has joined it. All methods throw ClientError. */
 export class CatalogueReader {
   readonly address: string
   readonly status: CatalogueStatus
@@ -23,45 +23,45 @@ export class CatalogueReader {
   }
 
   /**
-   * Chooses the keeper's leader, or else the best copy.
-   * @returns undefined if no chosen broker reports a catalogue to this user
+   * Finds the leader of the catalogue's keeper group, or else the broker with the best copy.
+   * @returns undefined if no selected broker reports a catalogue to this user
    */
   static async find(cluster: Cluster, choice: BrokerChoice = {}): Promise<CatalogueReader | undefined> {
-    const brokers = await cluster.chosen(choice)
+    const brokers = await cluster.selectedBrokers(choice)
     return new Promise((resolve, reject) => {
       let best: CatalogueReader | undefined
-      mapTogether(brokers, async ({ address }) => {
+      mapConcurrently(brokers, async ({ address }) => {
         if (best?.isKeeper) return
         const status = await catalogueStatus(cluster, address).catch(skipUnavailable)
         if (status?.isJoined && (!best || isBetter(status, best.status)))
           best = new CatalogueReader(cluster, address, status)
-        // a silent broker must not delay the command
+        // Resolve as soon as the keeper answers, so that an unresponsive broker does not delay the command.
         if (best?.isKeeper) resolve(best)
       }).then(() => resolve(best), reject)
     })
   }
 
-  /** Otherwise, its copy can be behind. */
+  /** Whether this broker leads the group that keeps the catalogue. If not, its copy can be out of date. */
   get isKeeper(): boolean {
-    return keeps(this.status)
+    return isKeeperLeader(this.status)
   }
 
-  overview(): Promise<Overview> {
-    return this.call(OVERVIEW, { isForwarded: false })
+  overview(): Promise<CatalogueOverview> {
+    return this.call(GET_CATALOGUE_OVERVIEW, { isForwarded: false })
   }
 
-  /** The groups that get changes at their start. */
+  /** Names the broker groups that are down or waiting, and so get catalogue changes when they start. */
   async downGroups(): Promise<string[]> {
     const { groups } = await this.overview()
     return groups.flatMap(({ liveness, name }) => (liveness === 'down' || liveness === 'waiting' ? name : []))
   }
 
-  /** Brokers refuse kinds that can have secrets. */
-  async all<Value>(kind: Kind<Value>): Promise<Map<string, Value>> {
+  /** Reads all catalogue entries of one kind. Brokers refuse kinds that can contain secrets. */
+  async all<Value>(kind: EntryKind<Value>): Promise<Map<string, Value>> {
     const log = new EntryLog()
-    for (let after = -1; after < 0 || (!log.isWhole && after < log.position.revision); ) {
+    for (let after = -1; after < 0 || (!log.isConsistent && after < log.position.revision); ) {
       after = log.position.revision
-      log.take(await this.call(LIST, { kind: kind.name, after }))
+      log.applyPage(await this.call(LIST_CATALOGUE, { kind: kind.name, after }))
     }
     return new Map(log.all(kind))
   }
@@ -72,7 +72,7 @@ export class CatalogueReader {
   }
 }
 
-/** Undefined for a RocketMQ broker or an earlier release. */
+/** Fetches a broker's catalogue status. Undefined for RocketMQ or an earlier TernMQ release. */
 export async function catalogueStatus(
   cluster: Cluster,
   address: string,
@@ -86,19 +86,19 @@ export async function catalogueStatus(
   }
 }
 
-/** With users, an earlier release forbids a request that it does not know. */
+/** Ignores busy, unreachable and denying brokers. With users enabled, an earlier release denies unknown requests. */
 function skipUnavailable(error: unknown): undefined {
   const isBusy = error instanceof ClientError && error.code === 'busy'
-  if (isBusy || isForbidden(error) || isSilence(error)) return undefined
+  if (isBusy || isForbidden(error) || isUnreachableError(error)) return undefined
   throw error
 }
 
-function keeps({ group, isCleared, isLeader, keeper }: CatalogueStatus): boolean {
+function isKeeperLeader({ group, isCleared, isLeader, keeper }: CatalogueStatus): boolean {
   return isCleared && isLeader && group === keeper
 }
 
 function isBetter(one: CatalogueStatus, other: CatalogueStatus): boolean {
   const rankOf = (status: CatalogueStatus): number =>
-    [keeps(status), status.isCleared, status.isLeader].filter(Boolean).length
+    [isKeeperLeader(status), status.isCleared, status.isLeader].filter(Boolean).length
   return (rankOf(one) - rankOf(other) || one.applied - other.applied) > 0
 }

@@ -2,18 +2,18 @@ import { groupedBy } from '../../../base/lists.ts'
 import type { GroupMember } from '../../../protocol/catalogue/groups.ts'
 import type { Machine } from '../../../protocol/catalogue/machines.ts'
 import type { OperationStatus } from '../../../protocol/catalogue/operations.ts'
-import type { Overview } from '../../../protocol/catalogue/overview.ts'
+import type { CatalogueOverview } from '../../../protocol/catalogue/overview.ts'
 import type { CatalogueStatus } from '../../../protocol/catalogue/status.ts'
 
-type OverviewGroup = Overview['groups'][number]
+type OverviewGroup = CatalogueOverview['groups'][number]
 
 /** What is known about the machines and groups of one catalogue. */
 export interface Topology {
-  readonly overview: Overview
+  readonly overview: CatalogueOverview
   readonly machines: ReadonlyMap<string, Machine>
-  /** Empty while the keeper is down. */
+  /** The cluster operations. Empty while the catalogue's keeper group is down. */
   readonly operations: readonly OperationStatus[]
-  /** By address, for the members that were asked. A text is the reason of a silence. */
+  /** The catalogue status of each queried member, by address. A string is the reason why it did not answer. */
   readonly answers: ReadonlyMap<string, CatalogueStatus | string>
 }
 
@@ -45,7 +45,7 @@ export function groupStates({ answers, overview }: Topology): GroupState[] {
   })
 }
 
-/** Sorted by name. Brokers without a supervisor name their machines too. */
+/** Returns the state of each machine, sorted by name. Includes machines whose brokers have no supervisor. */
 export function machineStates(topology: Topology): MachineState[] {
   const { machines, overview } = topology
   const placed = groupedBy(
@@ -69,15 +69,15 @@ export function machineStates(topology: Topology): MachineState[] {
   })
 }
 
-/** Without the keeper, the last revision is unknown. */
+/** Whether a live group lags behind the catalogue. False while the keeper is down, as the last revision is unknown. */
 export function isBehind(
-  { problem, revision }: Overview,
+  { problem, revision }: CatalogueOverview,
   { applied, leader, liveness }: OverviewGroup,
 ): boolean {
   return problem === '' && liveness === 'live' && leader !== '' && applied < revision
 }
 
-/** Such as `broker-a/n1`. A master has only the name of its group. */
+/** Formats a member's name, such as `broker-a/n1`. A master has only the name of its group. */
 export function memberTitle({ group, name }: Pick<MemberState, 'group' | 'name'>): string {
   return name === '' ? group : `${group}/${name}`
 }
@@ -98,26 +98,26 @@ function memberState(
 }
 
 function groupHealth(
-  overview: Overview,
+  overview: CatalogueOverview,
   group: OverviewGroup,
   members: readonly MemberState[],
 ): GroupState['health'] {
   if (group.liveness !== 'live') return group.liveness
-  // the keeper notices a paused leader only after some seconds
+  // Trust the members' own state: the keeper notices a paused leader only after some seconds.
   if (members.every(isDown)) return 'unreachable'
   if (group.leader === '') return 'noLeader'
   if (isBehind(overview, group)) return 'behind'
-  return members.some(isOut) ? 'degraded' : 'up'
+  return members.some(isDownOrWaiting) ? 'degraded' : 'up'
 }
 
-/** @param reports whether its supervisor polls the keeper. Undefined if one of the two is lacking */
+/** @param reports whether the machine's supervisor polls the keeper. Undefined without a supervisor or a keeper */
 function machineHealth(
   members: readonly MemberState[],
   reports: boolean | undefined,
 ): MachineState['health'] {
-  // members stop with their supervisor, which needs some seconds to find a new leader of the keeper
+  // A running member proves that its supervisor runs, even while that is still looking for the keeper's new leader.
   if (reports || members.some(({ applied }) => applied !== undefined))
-    return members.some(isOut) ? 'degraded' : 'up'
+    return members.some(isDownOrWaiting) ? 'degraded' : 'up'
   return reports === false || (members.length > 0 && members.every(isDown)) ? 'down' : 'unknown'
 }
 
@@ -125,6 +125,6 @@ function isDown({ health }: MemberState): boolean {
   return health === 'down'
 }
 
-function isOut({ health }: MemberState): boolean {
+function isDownOrWaiting({ health }: MemberState): boolean {
   return health === 'down' || health === 'waiting'
 }

@@ -4,12 +4,12 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { Cluster, Fields } from '../../cluster/cluster.ts'
 import { CatalogueReader, catalogueStatus } from '../catalogue/catalogue-reader.ts'
 
-/** Sends requests to the leader of the keeper. After an error, the next request looks for it again. */
+/** Sends cluster operation requests to the keeper group's leader. After an error, it looks the leader up again. */
 export class OperationCalls {
   readonly #cluster: Cluster
   #address: string | undefined
 
-  /** @param address of the leader, if it is known */
+  /** @param address the leader's address, if it is known */
   constructor(cluster: Cluster, address?: string) {
     this.#address = address
     this.#cluster = cluster
@@ -17,7 +17,7 @@ export class OperationCalls {
 
   /** @throws ClientError refused if the cluster has no catalogue; busy while its keeper has no leader */
   async ask(code: number, fields?: Fields, body?: Buffer): Promise<Buffer> {
-    const address = this.#address ?? (await this.#find())
+    const address = this.#address ?? (await this.#findLeader())
     this.#address = undefined
     const response = await this.#cluster.broker(address, code, fields, body)
     this.#address = address
@@ -28,10 +28,10 @@ export class OperationCalls {
     return decodeOperations(await this.ask(RequestCode.TERN_GET_OPERATIONS))
   }
 
-  async #find(): Promise<string> {
+  async #findLeader(): Promise<string> {
     const reader = await CatalogueReader.find(this.#cluster)
     if (reader) return reader.address
-    // the search skips brokers that are silent or refuse this user, and that is the better reason
+    // The search skips unresponsive or denying brokers. Ask one directly, because its error is the better explanation.
     await catalogueStatus(this.#cluster, (await this.#cluster.firstMaster()).address)
     throw new ClientError(
       'refused',

@@ -5,13 +5,13 @@ import { done, JsonOnly, type Output, type VerbContext } from '../../verb.ts'
 import { OperationCalls } from './operation-calls.ts'
 import { awaitOperation, runningText } from './operation-wait.ts'
 
-/** Of every verb that starts an operation. */
+/** The options shared by all commands that start a cluster operation. */
 export const OPERATION_OPTIONS: Readonly<Record<'dryRun' | 'wait', Option<boolean>>> = {
   dryRun: flag('only show the plan'),
   wait: flag('show the progress until the operation has ended'),
 }
 
-/** The `run` of such a verb. Its other options reach `OperationType.propose` as JSON. */
+/** Runs a command that starts a cluster operation. Its other options are passed to `OperationType.propose` as JSON. */
 export async function startOperation<Input extends InputOf<typeof OPERATION_OPTIONS>>(
   context: VerbContext,
   type: string,

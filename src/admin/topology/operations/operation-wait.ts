@@ -1,13 +1,17 @@
 import { messageOf } from '../../../base/errors.ts'
 import { sizeText } from '../../../base/written/amounts.ts'
 import { ClientError } from '../../../client/client-error.ts'
-import { hasEnded, type OperationStatus, type Progress } from '../../../protocol/catalogue/operations.ts'
+import {
+  hasEnded,
+  type OperationProgress,
+  type OperationStatus,
+} from '../../../protocol/catalogue/operations.ts'
 import { done, type Output, pause, type VerbContext } from '../../verb.ts'
 import { OperationCalls } from './operation-calls.ts'
 
 const POLL_MS = 300
 
-/** The keeper can change its leader or restart during an operation. */
+/** How long to tolerate an outage: the keeper group can change its leader or restart during an operation. */
 const OUTAGE_MS_MAX = 60_000
 
 /** An operation that waits for the same thing this long may need the operator. */
@@ -51,7 +55,7 @@ export function runningText(id: number): string {
   return `Operation ${id} runs in the cluster. To follow it: ternmq cluster wait ${id}`
 }
 
-function progressDisplay(context: VerbContext): (progress: Progress) => void {
+function progressDisplay(context: VerbContext): (progress: OperationProgress) => void {
   let warningsMs = new Map<string, number>()
   return ({ bytesLeft, doneCount, totalCount, waitsFor }) => {
     context.progress(doneCount, totalCount, bytesLeft ? `steps, ${sizeText(bytesLeft)} left` : 'steps')

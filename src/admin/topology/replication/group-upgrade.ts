@@ -2,8 +2,8 @@ import { highestOf, pushAll } from '../../../base/lists.ts'
 import { RELEASE } from '../../../base/release.ts'
 import { ClientError } from '../../../client/client-error.ts'
 import { isInRoster, type ReplicationStatus } from '../../../protocol/body/replication-status.ts'
-import { type Adoption, decodeAdoptions } from '../../../protocol/body/topic-retention.ts'
-import { type Upgrade, upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
+import { decodeRetentionChanges, type RetentionChange } from '../../../protocol/body/topic-retention.ts'
+import { type UpgradeRequest, upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { isRocketmq } from '../../../protocol/model/group-features.ts'
 import { awaitChange } from '../../cluster/awaited-change.ts'
@@ -12,27 +12,27 @@ import { statusAt } from '../../cluster/refused-brokers.ts'
 import type { BrokerAddress } from '../../cluster/servers.ts'
 import type { VerbContext } from '../../verb.ts'
 import { raftGroupOf } from './raft-groups.ts'
-import { type Registered, reportOf } from './replication-report.ts'
+import { type BrokerWithReport, reportOf } from './replication-report.ts'
 
-/** What `ternmq cluster upgrade` would do with one group. */
-export interface UpgradePlan extends Upgrade {
+/** What `ternmq cluster upgrade` would do with one broker group. */
+export interface UpgradePlan extends UpgradeRequest {
   readonly brokerName: string
   readonly state: 'ready' | 'blocked' | 'current' | 'RocketMQ'
-  /** Undefined if no master or leader responds. */
+  /** The group's current feature level. Undefined if no master or leader responds. */
   readonly presentLevel: number | undefined
   /** `host:port` of the master or leader. */
   readonly address: string
   readonly obstacles: readonly string[]
-  readonly adoptions: readonly Adoption[]
+  readonly adoptions: readonly RetentionChange[]
   /** A sentence for each queue whose rules change. */
   readonly queueChanges?: readonly string[]
-  /** Set if the upgrade ends the deletion of messages for space. */
+  /** Set if the upgrade stops the broker from deleting messages to free disk space. */
   readonly fullDisk?: { readonly hasDeletedEarly: boolean } | undefined
 }
 
-interface UpgradeOrder {
+interface UpgradeOptions {
   readonly ignoresAbsent: boolean
-  /** The groups whose cluster has a catalogue after the command. With a RocketMQ broker, they keep their level. */
+  /** The broker groups that will have a catalogue after the command. Those with a RocketMQ broker keep their level. */
   readonly withCatalogue: ReadonlySet<string>
 }
 
@@ -40,7 +40,7 @@ interface UpgradeOrder {
 export async function planUpgrades(
   { clock, cluster }: VerbContext,
   brokers: readonly BrokerAddress[],
-  { ignoresAbsent, withCatalogue }: UpgradeOrder,
+  { ignoresAbsent, withCatalogue }: UpgradeOptions,
 ): Promise<UpgradePlan[]> {
   const reports = await Promise.all(brokers.map((broker) => reportOf(cluster, clock, broker)))
   const plans = [...new Set(reports.map(({ brokerName }) => brokerName))].map((brokerName) => ({
@@ -52,15 +52,17 @@ export async function planUpgrades(
     ),
   }))
   return Promise.all(
-    plans.map((plan) => (plan.state === 'ready' || plan.state === 'current' ? checked(cluster, plan) : plan)),
+    plans.map((plan) =>
+      plan.state === 'ready' || plan.state === 'current' ? dryRunUpgrade(cluster, plan) : plan,
+    ),
   )
 }
 
-/** Asks the master or leader whether it would accept the request of this user, and which topics would change. */
-async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan> {
+/** Dry-runs the upgrade at the master or leader, to learn whether it is accepted and which topics would change. */
+async function dryRunUpgrade(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan> {
   const { address, ignoresAbsent, isForTables, level } = plan
   const fields = { level, isForTables, ignoresAbsent, isDryRun: true, adoptsRetention: true }
-  const adoptions: Adoption[] = []
+  const adoptions: RetentionChange[] = []
   const queueChanges: string[] = []
   try {
     for (;;) {
@@ -69,7 +71,7 @@ async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan
         ...fields,
         afterTopic,
       })
-      const page = decodeAdoptions(body)
+      const page = decodeRetentionChanges(body)
       const { hasDeletedEarly } = extFields
       const fullDisk = hasDeletedEarly ? { hasDeletedEarly: hasDeletedEarly === 'true' } : undefined
       pushAll(queueChanges, JSON.parse(extFields.queueChanges ?? '[]'))
@@ -84,8 +86,8 @@ async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan
 }
 
 /**
- * Raises the level of a group, and waits until its replicas have saved it.
- * @throws ClientError with the reason of the group, or timeout
+ * Raises a group's feature level, and waits until its replicas have saved it.
+ * @throws ClientError with the group's reason, or timeout
  */
 export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Promise<void> {
   const { cluster } = context
@@ -97,7 +99,7 @@ export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Pro
     isDryRun: false,
     adoptsRetention: plan.adoptions.length > 0,
   })
-  // replicas get this level before the first data that needs it
+  // There is nothing to wait for: replicas get a table-only level just before the first data that needs it.
   if (isForTables) return
   const isSaved = async (): Promise<boolean> => {
     const status = await statusAt(cluster, address)
@@ -116,7 +118,7 @@ export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Pro
 }
 
 function planOf(
-  group: readonly Registered[],
+  group: readonly BrokerWithReport[],
   ignoresAbsent: boolean,
   keepsRocketmq: boolean,
 ): Omit<UpgradePlan, 'brokerName' | 'ignoresAbsent' | 'adoptions'> {
@@ -125,7 +127,7 @@ function planOf(
   const master = group.find(({ status }) => status && status.role !== 'SLAVE')
   const features = master?.status?.self.features
   const plan = { level, presentLevel: features?.level, address: master?.address ?? '', obstacles: [] }
-  if (!master?.status) return { ...plan, state: 'blocked', obstacles: [withoutMaster(group)] }
+  if (!master?.status) return { ...plan, state: 'blocked', obstacles: [planWithoutMaster(group)] }
   if (releases.every(isRocketmq) || (keepsRocketmq && isRocketmq(master.status.self.release)))
     return { ...plan, state: 'RocketMQ' }
   if (group.every(({ status }) => !status || status.self.features?.levelMin === level))
@@ -133,7 +135,7 @@ function planOf(
   const isForTables = keepsRocketmq && releases.some(isRocketmq)
   if (isForTables && features?.tableLevel === level) return { ...plan, isForTables, state: 'current' }
   const relevant = group.filter(({ status }) => !(isForTables && isRocketmq(status?.self.release)))
-  const obstacles = upgradeObstacles(completed(master.status, relevant), {
+  const obstacles = upgradeObstacles(completeStatus(master.status, relevant), {
     level,
     ignoresAbsent,
     isForTables,
@@ -141,8 +143,10 @@ function planOf(
   return { ...plan, isForTables, state: obstacles.length > 0 ? 'blocked' : 'ready', obstacles }
 }
 
-/** Adds what only the registered brokers know: a master of 0.2.0 reports no releases, and none knows all slaves. */
-function completed(master: ReplicationStatus, group: readonly Registered[]): ReplicationStatus {
+/**
+ * Completes a master's status from the registered brokers: 0.2.0 reports no releases, and no master knows all slaves.
+ */
+function completeStatus(master: ReplicationStatus, group: readonly BrokerWithReport[]): ReplicationStatus {
   return {
     ...master,
     raft: raftGroupOf(group),
@@ -157,7 +161,7 @@ function completed(master: ReplicationStatus, group: readonly Registered[]): Rep
   }
 }
 
-function withoutMaster(group: readonly Registered[]): string {
+function planWithoutMaster(group: readonly BrokerWithReport[]): string {
   const silent = group.find(({ failure }) => failure !== '')
   return silent
     ? `${silent.address} ${silent.failure}`

@@ -8,8 +8,8 @@ export async function leaderChangesAt(cluster: Cluster, address: string): Promis
 }
 
 /**
- * Combines what the brokers of one name have seen, the oldest change first. Each member of a Raft group
- * notes a term, and does so again after a restart.
+ * Merges the leader changes seen by a group's brokers, the oldest first. Each Raft member records a term, and records
+ * it again after a restart.
  */
 export function mergedChanges(seen: readonly LeaderChange[]): LeaderChange[] {
   const merged: LeaderChange[] = []

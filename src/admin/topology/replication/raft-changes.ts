@@ -18,10 +18,10 @@ export async function transferLeader(context: VerbContext, address: string, name
 }
 
 /**
- * Removes a member, and waits until its group has done that.
- * @param address of a member that stays
- * @returns the group without it
- * @throws ClientError with the reason of the group, or timeout
+ * Removes a Raft member, and waits until the group has applied the removal.
+ * @param address a member that stays
+ * @returns the group without the removed member
+ * @throws ClientError with the group's reason, or timeout
  */
 export async function removeMember(context: VerbContext, address: string, name: string): Promise<RaftStatus> {
   await context.cluster.broker(address, RequestCode.TERN_REMOVE_MEMBER, { name })

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import type { MemberStatus, RaftStatus } from '../../../protocol/body/replication-status.ts'
 import { raftFindings } from './raft-findings.ts'
 import { raftGroupOf } from './raft-groups.ts'
-import type { Registered } from './replication-report.ts'
+import type { BrokerWithReport } from './replication-report.ts'
 
 function member(number: number, given: Partial<MemberStatus> = {}): MemberStatus {
   return {
@@ -14,7 +14,7 @@ function member(number: number, given: Partial<MemberStatus> = {}): MemberStatus
   }
 }
 
-function report(given: Partial<RaftStatus> = {}): Registered {
+function report(given: Partial<RaftStatus> = {}): BrokerWithReport {
   const raft: RaftStatus = {
     ...{ group: 'g', name: 'n0', leader: 'n0', term: 2, voterCount: 3, reachableCount: 3 },
     ...{ electionCount: 1, recentElectionCount: 1, members: [member(0), member(1), member(2)] },
@@ -25,7 +25,7 @@ function report(given: Partial<RaftStatus> = {}): Registered {
   return { cluster: 'c', brokerName: 'b', brokerId: 0, address: 'host0:10911', failure: '', status }
 }
 
-function problems(...reports: Registered[]): string {
+function problems(...reports: BrokerWithReport[]): string {
   const group = raftGroupOf(reports)
   assert.ok(group)
   return raftFindings(group)

@@ -1,21 +1,21 @@
 import { highestOf } from '../../../base/lists.ts'
 import { hasSlowDisk, isInRoster, type MemberStatus } from '../../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../../cluster/problem-text.ts'
-import { adviceForLeader, hasLeader, withoutLeader } from '../../cluster/raft-leader.ts'
-import { counted } from '../../output/rows.ts'
+import { adviceForLeader, hasLeader, noLeaderReason } from '../../cluster/raft-leader.ts'
+import { countText } from '../../output/rows.ts'
 import type { RaftGroup } from './raft-groups.ts'
 
-/** More leader changes in ten minutes than a start and a rolling upgrade of three members cause. */
+/** The threshold for leader changes in ten minutes: more than a start and a rolling upgrade of three members cause. */
 const ELECTIONS_MAX = 4
 
-/** Something about a Raft group, for people. Without `todo`, it is in order. */
+/** A diagnostic finding about a Raft group. `todo` is the remedy; without it, all is well. */
 export interface RaftFinding {
   readonly what: string
   readonly finding: string
   readonly todo?: string
 }
 
-/** What to know about a group: its leader, each other member, and frequent elections. */
+/** Lists the findings about a Raft group: its leader, each other member, and frequent elections. */
 export function raftFindings(group: RaftGroup): RaftFinding[] {
   const { brokerName, leader, members, recentElectionCount } = group
   const elections: RaftFinding = {
@@ -25,7 +25,7 @@ export function raftFindings(group: RaftGroup): RaftFinding[] {
   }
   return [
     leaderFinding(group),
-    ...rivalFindings(group),
+    ...splitGroupFindings(group),
     ...members
       .filter(({ name, problem }) => name !== leader || problem !== '')
       .map((member) => memberFinding(group, member)),
@@ -44,8 +44,10 @@ function diskFinding({ brokerName }: RaftGroup, { name, syncMs = 0 }: MemberStat
   }
 }
 
-/** Describes both groups before any advice, because each can have messages that the other lacks. */
-export function rivalFindings(group: RaftGroup): RaftFinding[] {
+/**
+ * Reports Raft groups that share a name. Describes each before any advice, as each can have messages the other lacks.
+ */
+export function splitGroupFindings(group: RaftGroup): RaftFinding[] {
   const { brokerName, rivals = [] } = group
   const recover = `ternmq broker recover ${brokerName} --from ADDRESS`
   return rivals.map((rival) => ({
@@ -75,9 +77,9 @@ function leaderFinding(group: RaftGroup): RaftFinding {
   if (hasLeader(group))
     return {
       what,
-      finding: `${leader} is the leader in term ${term}, ${reachableCount} of ${counted(voterCount, 'voter')} can be reached`,
+      finding: `${leader} is the leader in term ${term}, ${reachableCount} of ${countText(voterCount, 'voter')} can be reached`,
     }
-  return { what, finding: withoutLeader(group), todo: adviceForLeader(group) }
+  return { what, finding: noLeaderReason(group), todo: adviceForLeader(group) }
 }
 
 function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
@@ -100,7 +102,7 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
   }
   if (problem !== '')
     return { what, finding: `${at} has a problem${reason}`, todo: advice ?? 'check its log' }
-  // without a leader, a member's lag is unknown
+  // Without a leader, a member's lag is unknown.
   if (!hasLeader(group)) return { what, finding: `${at} runs` }
   if (isInSync && role !== 'LEARNER') return { what, finding: `${at} is in sync` }
   return {

@@ -1,12 +1,12 @@
 import { highestOf } from '../../../base/lists.ts'
 import type { MemberStatus, RaftStatus } from '../../../protocol/body/replication-status.ts'
 import { NO_LINEAGE } from '../../../protocol/model/group-lineage.ts'
-import type { Registered } from './replication-report.ts'
+import type { BrokerWithReport } from './replication-report.ts'
 
 /** A Raft group, from the reports of all members that were asked. */
 export interface RaftGroup extends RaftStatus {
   readonly brokerName: string
-  /** Further groups of this name. */
+  /** Other Raft groups that use the same broker name. */
   readonly rivals?: readonly RaftGroup[]
 }
 
@@ -14,11 +14,11 @@ export interface RaftGroup extends RaftStatus {
  * Combines the reports of the brokers with one name. If they form several groups, the result is the one in service.
  * @returns undefined if none is a member of a Raft group
  */
-export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefined {
+export function raftGroupOf(brokers: readonly BrokerWithReport[]): RaftGroup | undefined {
   const members = brokers.filter(({ status }) => status?.raft)
   const known = members.flatMap(({ status }) => status?.raft?.members ?? [])
-  // a member of 0.2.0 does not state its group, but one of another group may
-  const idOf = ({ address, status }: Registered): string =>
+  // A 0.2.0 member does not report its Raft group id, but a member of another group may report it.
+  const idOf = ({ address, status }: BrokerWithReport): string =>
     status?.raft?.lineage?.id ??
     known.find((each) => each.address === address && each.otherGroup)?.otherGroup ??
     ''
@@ -33,20 +33,20 @@ export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefin
   )
   const first = ids.find((id) => !isFenced(id)) ?? ''
   const [group, ...rivals] = [...new Set([first, ...ids])].flatMap((id) => {
-    const view = combined(members.filter((each) => (idOf(each) || first) === id))
+    const view = mergeMemberViews(members.filter((each) => (idOf(each) || first) === id))
     return view ? [id === '' || view.lineage?.id ? view : { ...view, lineage: { ...NO_LINEAGE, id } }] : []
   })
   return group && rivals.length > 0 ? { ...group, rivals } : group
 }
 
-/** The leader knows most. */
-function combined(brokers: readonly Registered[]): RaftGroup | undefined {
+/** Merges the members' views of one Raft group, preferring the leader's, which is the most complete. */
+function mergeMemberViews(brokers: readonly BrokerWithReport[]): RaftGroup | undefined {
   const views = brokers.flatMap(({ status }) => status?.raft ?? [])
-  // with a slow connection, a member can still report a leader that has stepped down
+  // Over a slow connection, a member can still report a leader that has stepped down.
   const isOutdated = ({ leader, term }: RaftStatus): boolean =>
     views.some((view) => view.name === leader && view.leader !== leader && view.term >= term)
   const [best] = views.toSorted(
-    (one, other) => Number(isOutdated(one)) - Number(isOutdated(other)) || byKnowledge(one, other),
+    (one, other) => Number(isOutdated(one)) - Number(isOutdated(other)) || byBestInformed(one, other),
   )
   if (!best) return undefined
   const members = best.members.map((member) => {
@@ -59,7 +59,7 @@ function combined(brokers: readonly Registered[]): RaftGroup | undefined {
       features: own?.features ?? member.features,
     }
   })
-  // members that are not part of the group yet, or not any more, know only themselves
+  // Members that have not joined the group yet, or have left it, know only themselves.
   const outside = views.flatMap((view) =>
     members.some(({ name }) => name === view.name)
       ? []
@@ -79,7 +79,7 @@ function combined(brokers: readonly Registered[]): RaftGroup | undefined {
   }
 }
 
-function byKnowledge(one: RaftStatus, other: RaftStatus): number {
+function byBestInformed(one: RaftStatus, other: RaftStatus): number {
   const rank = ({ leader, name }: RaftStatus): number => (leader === name ? 2 : Number(leader !== ''))
   return other.term - one.term || rank(other) - rank(one) || other.reachableCount - one.reachableCount
 }

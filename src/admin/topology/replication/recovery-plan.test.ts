@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { NO_REPLICA, type StoreStanding } from '../../../protocol/body/replication-status.ts'
+import { NO_REPLICA, type StoreSummary } from '../../../protocol/body/replication-status.ts'
 import { planRecovery, type Survivor } from './recovery-plan.ts'
 
 function survivor(
   name: string,
   logEnd: number,
-  store: Partial<StoreStanding> = {},
+  store: Partial<StoreSummary> = {},
   reachableCount = 2,
 ): Survivor {
   const counts = { voterCount: 5, reachableCount, electionCount: 0, recentElectionCount: 0 }

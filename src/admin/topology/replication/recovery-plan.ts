@@ -1,46 +1,46 @@
 import { ClientError } from '../../../client/client-error.ts'
-import type { RaftStatus, ReplicaStatus, StoreStanding } from '../../../protocol/body/replication-status.ts'
+import type { RaftStatus, ReplicaStatus, StoreSummary } from '../../../protocol/body/replication-status.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
 import { hasLeader } from '../../cluster/raft-leader.ts'
 
-/** A running member. */
+/** A Raft member that is still running, and whose store a recovery can use. */
 export interface Survivor {
   readonly address: string
   readonly self: ReplicaStatus
   readonly raft: RaftStatus
-  readonly store: StoreStanding
+  readonly store: StoreSummary
 }
 
 export interface RecoveryPlan {
-  /** The best store first. */
+  /** The running members, the one with the best store first. */
   readonly survivors: readonly Survivor[]
   readonly chosen: Survivor
-  /** See `RecoveryOrder`. */
+  /** Whether the chosen Raft group has its majority and only takes over the name. Otherwise a new group is started. */
   readonly keepsGroup: boolean
   /** Members of the chosen group whose stores could not be compared. */
   readonly lost: readonly string[]
-  /** Running members whose messages are given up: those of other groups, and those with a newer log. */
+  /** Running members whose messages are discarded: those of other Raft groups, and those with a newer log. */
   readonly passedOver: readonly Survivor[]
 }
 
 /**
- * Chooses the store that continues.
- * @param from address or name of the member that the operator has chosen
+ * Chooses the member whose store the recovered group continues with.
+ * @param from the address or name of the member that the operator chose
  * @throws ClientError refused, notFound
  */
 export function planRecovery(found: readonly Survivor[], from: string | undefined): RecoveryPlan {
   const led = found.find(({ raft }) => hasLeader(raft))
   if (led)
-    throw refused(
+    throw refusedError(
       `${led.raft.leader} leads the group at ${led.address}, so nothing needs a recovery. To replace a lost member, start it with an empty folder. To give up that group, stop its members first`,
     )
   const survivors = found.toSorted(byNewestLog)
   const filled = survivors.filter(({ self, store }) => self.logEnd > 0 || store.lastIndex > 0)
-  const chosen = from === undefined ? bestOf(filled) : named(survivors, from)
+  const chosen = from === undefined ? bestOf(filled) : findSurvivor(survivors, from)
   const isOfGroup = ({ store }: Survivor): boolean => store.groupId === chosen.store.groupId
   const keepsGroup = hasMajority(chosen) && chosen.raft.isFenced === true && !chosen.raft.lineage?.replacedBy
   if (from === undefined && hasMajority(chosen) && !chosen.raft.isFenced)
-    throw refused(
+    throw refusedError(
       'A majority of the group runs, and should elect a leader. See: ternmq broker replication. To recover anyway, choose a store with --from',
     )
   const compared = [chosen, ...filled.filter(isOfGroup)].map(({ raft }) => raft.name)
@@ -53,7 +53,7 @@ export function planRecovery(found: readonly Survivor[], from: string | undefine
   }
 }
 
-/** Raft's order. A deposed leader can have the longest log, and lack committed messages. */
+/** Compares logs as Raft elections do. A deposed leader can have the longest log and still lack committed messages. */
 function byNewestLog(one: Survivor, other: Survivor): number {
   return (
     Number(one.self.isDiverged) - Number(other.self.isDiverged) ||
@@ -68,26 +68,26 @@ function bestOf(filled: readonly Survivor[]): Survivor {
   const current = filled.filter(({ raft }) => !raft.lineage?.replacedBy)
   const [best] = current
   if (filled.length === 0)
-    throw refused(
+    throw refusedError(
       'The running members have empty stores. Start a member that has messages, or restore a backup',
     )
   const stores = filled.map(storeText).join('; ')
   if (!best || best.raft.isFenced)
-    throw refused(
+    throw refusedError(
       `Another group has taken over, and may have newer messages. Start it, or choose a store with --from: ${stores}`,
     )
   const isComparable = ({ store }: Survivor): boolean =>
     store.groupId === best.store.groupId && store.lastIndex > 0
   if (current.length > 1 && !current.every(isComparable))
-    throw refused(
+    throw refusedError(
       `The stores cannot be compared, because they lack a common Raft log. Choose one with --from: ${stores}`,
     )
   if (best.store.isDamaged && current.some(({ store }) => !store.isDamaged))
-    throw refused(`The newest store is damaged. Choose one with --from: ${stores}`)
+    throw refusedError(`The newest store is damaged. Choose one with --from: ${stores}`)
   return best
 }
 
-function named(survivors: readonly Survivor[], from: string): Survivor {
+function findSurvivor(survivors: readonly Survivor[], from: string): Survivor {
   const [first, second] = survivors.filter(({ address, raft }) => address === from || raft.name === from)
   if (first && !second) return first
   throw new ClientError(
@@ -108,6 +108,6 @@ export function storeText({ address, raft, self, store }: Survivor): string {
   return `${raft.name} at ${address} (${place}, log end ${self.logEnd}${store.isDamaged ? ', damaged' : ''})`
 }
 
-function refused(text: string): ClientError {
+function refusedError(text: string): ClientError {
   return new ClientError('refused', text)
 }

@@ -4,9 +4,14 @@ import { MASTER_ID } from '../../../protocol/model/master-id.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { newNameProblem } from '../../cluster/problem-text.ts'
 import type { BrokerAddress } from '../../cluster/servers.ts'
-import { counted } from '../../output/rows.ts'
+import { countText } from '../../output/rows.ts'
 import { type RaftGroup, raftGroupOf } from './raft-groups.ts'
-import { type BrokerReport, isChosenByAddress, type Registered, reportOf } from './replication-report.ts'
+import {
+  type BrokerReport,
+  type BrokerWithReport,
+  isChosenByAddress,
+  reportOf,
+} from './replication-report.ts'
 import { slaveEntries } from './slave-entries.ts'
 
 /** A broker of a group, from its own report and that of its master. */
@@ -22,10 +27,10 @@ export interface GroupMember extends Pick<ReplicaStatus, 'release' | 'features'>
   readonly lagMs: number | undefined
   readonly isInSync: boolean
   readonly bytesPerSecond: number
-  /** Why it does not copy the log, or does not respond. Empty if there is no problem. */
+  /** Why the broker does not replicate or does not respond. Empty if there is no problem. */
   readonly problem: string
   readonly isDiverged: boolean
-  /** Address at which a slave copies the log. Empty for others. */
+  /** The master address that a slave replicates from. Empty for other roles. */
   readonly masterHaAddress: string
 }
 
@@ -33,13 +38,13 @@ export interface GroupMember extends Pick<ReplicaStatus, 'release' | 'features'>
 export interface ReplicationGroup {
   readonly cluster: string
   readonly brokerName: string
-  /** The master first. Empty for a Raft group. */
+  /** The master, followed by its slaves. Empty for a Raft group. */
   readonly members: readonly GroupMember[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
-  /** See `ReplicationStatus.replicaCount`. */
+  /** The group's stored replica count, including the master or leader. Undefined before 0.12.0. */
   readonly replicaCount?: number | undefined
-  /** Undefined for a master and its slaves. */
+  /** The Raft state. Undefined for a master-slave group. */
   readonly raft?: RaftGroup
 }
 
@@ -55,41 +60,41 @@ export async function replicationGroups(
     [...names].map(async (name) => {
       const registered = all.filter(({ brokerName }) => brokerName === name)
       const raft = raftGroupOf(
-        await withStrangers(cluster, clock, await withLeader(cluster, clock, registered)),
+        await withOtherGroupMembers(cluster, clock, await withLeader(cluster, clock, registered)),
       )
       if (raft)
         return { cluster: registered[0]?.cluster ?? '', brokerName: name, members: [], copiesNeeded: 1, raft }
-      return groupOf(registered, await masterElsewhere(cluster, clock, registered))
+      return groupOf(registered, await fetchUnlistedMaster(cluster, clock, registered))
     }),
   )
 }
 
-/** A group as one of its brokers knows it. */
-export function groupSeenBy(broker: Registered): ReplicationGroup {
+/** Builds a replication group from the report of just one of its brokers. */
+export function groupSeenBy(broker: BrokerWithReport): ReplicationGroup {
   const { brokerName, cluster } = broker
   const raft = raftGroupOf([broker])
   return raft ? { cluster, brokerName, members: [], copiesNeeded: 1, raft } : groupOf([broker], undefined)
 }
 
-/** Adds the leader of members of a Raft group that were chosen without it. */
+/** Adds the Raft leader if only its followers were selected. */
 async function withLeader(
   cluster: Cluster,
   clock: Clock,
-  registered: readonly Registered[],
-): Promise<readonly Registered[]> {
+  registered: readonly BrokerWithReport[],
+): Promise<readonly BrokerWithReport[]> {
   const follower = registered.find(({ status }) => status?.raft && status.masterAddress !== '')
   const address = follower?.status?.masterAddress ?? ''
   if (!follower || registered.some((broker) => broker.address === address)) return registered
   return [...registered, await reportOf(cluster, clock, { ...follower, brokerId: 0, address })]
 }
 
-/** Adds the members of other groups that these members are connected to. */
-async function withStrangers(
+/** Adds the members of other Raft groups that these members are connected to. */
+async function withOtherGroupMembers(
   cluster: Cluster,
   clock: Clock,
-  known: readonly Registered[],
-): Promise<readonly Registered[]> {
-  const [first] = known as [Registered]
+  known: readonly BrokerWithReport[],
+): Promise<readonly BrokerWithReport[]> {
+  const [first] = known as [BrokerWithReport]
   const members = known.flatMap(({ status }) => status?.raft?.members ?? [])
   const strangers = new Set(members.filter(({ otherGroup }) => otherGroup).map(({ address }) => address))
   for (const { address } of known) strangers.delete(address)
@@ -99,16 +104,16 @@ async function withStrangers(
   ]
 }
 
-/** The master of slaves that were chosen without it, or that are registered without it. */
-async function masterElsewhere(
+/** Fetches the master's report if only its slaves were selected or are registered. */
+async function fetchUnlistedMaster(
   cluster: Cluster,
   clock: Clock,
-  registered: readonly Registered[],
+  registered: readonly BrokerWithReport[],
 ): Promise<BrokerReport | undefined> {
   if (registered.some(isMaster)) return undefined
   const slave = registered.find((broker) => {
     const { masterAddress, self } = broker.status ?? {}
-    // a master that is down would only cost time
+    // Ask only a master that is probably up, to avoid waiting for a timeout.
     return masterAddress && (self?.isInSync || isChosenByAddress(broker))
   })
   if (!slave) return undefined
@@ -117,29 +122,34 @@ async function masterElsewhere(
   return status?.role === 'SLAVE' ? undefined : status
 }
 
-/** What is wrong while a SYNC_MASTER has fewer slaves than its sends wait for; '' if that is not so. */
-export function missingCopies({ copiesNeeded, members }: ReplicationGroup): string {
+/** Describes the problem if a SYNC_MASTER has fewer slaves than its sends wait for. Otherwise returns ''. */
+export function missingCopiesText({ copiesNeeded, members }: ReplicationGroup): string {
   const available = members.filter(({ problem, role }) => role === 'SLAVE' && problem === '').length
   if (!members.some(({ role }) => role === 'SYNC_MASTER') || available >= copiesNeeded - 1) return ''
   return (
-    `sends wait for ${counted(copiesNeeded - 1, 'slave')}, but ${available || 'none'} can confirm them: ` +
+    `sends wait for ${countText(copiesNeeded - 1, 'slave')}, but ${available || 'none'} can confirm them: ` +
     'each send ends with FLUSH_SLAVE_TIMEOUT after slaveTimeout (default: 2.5 s) or is refused (strictReplication), ' +
     'and a Kafka client with acks=all gets NOT_ENOUGH_REPLICAS'
   )
 }
 
-/** A master that its group has refused reports itself as a slave. It refuses clients as one does, but copies nothing. */
+/**
+ * Whether a broker is a master that its group refused. It reports as a slave and rejects clients, but copies nothing.
+ */
 export function isRefusedMaster({ brokerId, role }: GroupMember): boolean {
   return role === 'SLAVE' && brokerId === MASTER_ID
 }
 
-function isMaster({ brokerId, status }: Registered): boolean {
+function isMaster({ brokerId, status }: BrokerWithReport): boolean {
   return status ? status.role !== 'SLAVE' : brokerId === 0
 }
 
-/** @param elsewhere the master, if it is not one of these brokers */
-function groupOf(registered: readonly Registered[], elsewhere: BrokerReport | undefined): ReplicationGroup {
-  const [first] = registered as [Registered]
+/** @param elsewhere the master's report, if the master is not among these brokers */
+function groupOf(
+  registered: readonly BrokerWithReport[],
+  elsewhere: BrokerReport | undefined,
+): ReplicationGroup {
+  const [first] = registered as [BrokerWithReport]
   const masters = registered.filter(isMaster)
   const master = masters.find(({ status }) => status)?.status
   const known = master ?? elsewhere
@@ -149,13 +159,13 @@ function groupOf(registered: readonly Registered[], elsewhere: BrokerReport | un
   return {
     cluster: first.cluster,
     brokerName: first.brokerName,
-    members: [...masters.map(masterOf), ...slaves, ...(master ? unmatched.map(unregistered) : [])],
+    members: [...masters.map(masterOf), ...slaves, ...(master ? unmatched.map(unregisteredSlave) : [])],
     copiesNeeded: master?.copiesNeeded ?? 1,
     replicaCount: master?.replicaCount,
   }
 }
 
-function masterOf({ address, brokerId, failure, status }: Registered): GroupMember {
+function masterOf({ address, brokerId, failure, status }: BrokerWithReport): GroupMember {
   return {
     role: status?.role,
     address,
@@ -176,7 +186,7 @@ function masterOf({ address, brokerId, failure, status }: Registered): GroupMemb
 
 /** @param copied what the master reports about this slave; undefined if it is not connected */
 function slaveOf(
-  broker: Registered,
+  broker: BrokerWithReport,
   master: ReplicationStatus | undefined,
   copied: ReplicaStatus | undefined,
 ): GroupMember {
@@ -190,11 +200,12 @@ function slaveOf(
     features: status?.self.features,
     masterHaAddress: status?.masterHaAddress ?? '',
   }
-  // a RocketMQ master does not notice it, and lists the slave at each attempt
+  // Trust the slave here: a RocketMQ master does not notice divergence, and lists the slave at each attempt.
   const isDiverged = status?.self.isDiverged === true
-  if (copied?.problem !== '' || isDiverged) return { ...common, ...notCopying(broker, master, copied) }
+  if (copied?.problem !== '' || isDiverged)
+    return { ...common, ...disconnectedSlaveState(broker, master, copied) }
   const { bytesPerSecond, isInSync, lagBytes, lagMs, logEnd } = copied
-  // only the slave knows what it lacks before the end of its log
+  // Only the slave knows of gaps before the end of its log.
   const problem = failure || (status?.self.lagMs === 0 ? status.self.problem : '')
   return {
     ...{ ...common, logEnd, lagBytes, lagMs, bytesPerSecond, problem, isDiverged },
@@ -202,26 +213,25 @@ function slaveOf(
   }
 }
 
-/** The state of a slave that its master does not send the log to, from its own report. */
-function notCopying(
-  { address, failure, status }: Registered,
+/** Builds the state of a slave that its master does not replicate to, from the slave's own report. */
+function disconnectedSlaveState(
+  { address, failure, status }: BrokerWithReport,
   master: ReplicationStatus | undefined,
   refused: ReplicaStatus | undefined,
 ): Omit<GroupMember, 'role' | 'address' | 'brokerId' | 'processId' | 'masterHaAddress'> {
   const self = status?.self
-  // the slave's master can be registered elsewhere
+  // The slave's master may be registered elsewhere, so trust the slave's own report.
   const isInSync = master === undefined && self?.isInSync === true
   const reason = refused?.problem || (master ? 'not connected to its master' : 'it has no running master')
-  // a refusal without an address can be that of another slave on the same machine, and a TernMQ slave
-  // knows its own
+  // A refusal without an address may concern another slave on the same machine. A TernMQ slave knows its own state.
   const isOwn = refused?.address === address || !self?.processId
   const isDiverged = self?.isDiverged === true || (isOwn && refused?.isDiverged === true)
   const newName = status?.groupBefore && newNameProblem(status.groupBefore, address)
   return {
     logEnd: self?.logEnd,
-    // the length of a log with other messages does not tell what it lacks
+    // The length of a diverged log does not show how much it lacks.
     lagBytes: isDiverged ? undefined : bytesBehind(master, self),
-    // a refused slave reaches its master at each attempt, so the last contact is not the age of its log
+    // A refused slave contacts its master at each attempt, so the last contact does not show the age of its log.
     lagMs: isInSync ? self.lagMs : refused || isDiverged ? undefined : self?.lagMs || undefined,
     isInSync,
     bytesPerSecond: 0,
@@ -237,8 +247,8 @@ function bytesBehind(
   return master && slave && Math.max(master.self.logEnd - slave.logEnd, 0)
 }
 
-/** A slave that only its master knows. */
-function unregistered(slave: ReplicaStatus): GroupMember {
+/** Builds the entry for a slave that only its master knows. */
+function unregisteredSlave(slave: ReplicaStatus): GroupMember {
   const isCopying = slave.problem === ''
   return {
     ...slave,

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/host.ts'
-import { RELEASE_0_1, type Release, ROCKETMQ } from '../../../base/release.ts'
+import { RELEASE_0_1, type Release, ROCKETMQ_RELEASE } from '../../../base/release.ts'
 import { ClientError } from '../../../client/client-error.ts'
 import { decodeReplicationStatus, type ReplicationStatus } from '../../../protocol/body/replication-status.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
@@ -11,28 +11,32 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { runtimeInfo } from '../../cluster/runtime-info.ts'
 import type { BrokerAddress } from '../../cluster/servers.ts'
 
-/** The state of a TernMQ or RocketMQ broker, as far as its requests tell. */
+/** The replication state of a TernMQ or RocketMQ broker, as far as the broker reports it. */
 export interface BrokerReport extends ReplicationStatus {
-  /** Whether it tells nothing about its connections to master and slaves, as RocketMQ 4 brokers. */
+  /** Whether the broker reports only its log end, and nothing about replication connections, like RocketMQ 4. */
   readonly hasLogEndOnly?: boolean
 }
 
-/** A registered broker and its report, or why there is none. */
-export interface Registered extends BrokerAddress {
+/** A registered broker with its replication report, or the reason why there is none. */
+export interface BrokerWithReport extends BrokerAddress {
   readonly status: BrokerReport | undefined
   readonly failure: string
 }
 
-/** Such a broker has no name and id yet. */
+/** Whether the user selected a broker by address, so that its name and id are not known yet. */
 export function isChosenByAddress({ address, brokerName }: BrokerAddress): boolean {
   return brokerName === address
 }
 
 /** Start of the failure text of a broker that runs, but does not show its state to this user. */
-export const REFUSES = 'refuses this user'
+export const ACCESS_DENIED_PREFIX = 'refuses this user'
 
 /** Asks a broker for its state as a master or slave. */
-export async function reportOf(cluster: Cluster, clock: Clock, broker: BrokerAddress): Promise<Registered> {
+export async function reportOf(
+  cluster: Cluster,
+  clock: Clock,
+  broker: BrokerAddress,
+): Promise<BrokerWithReport> {
   try {
     const own = await bodyIfSupported(cluster, broker, RequestCode.TERN_GET_REPLICATION)
     const status = own ? decodeReplicationStatus(own) : await rocketmqReport(cluster, clock, broker)
@@ -41,10 +45,10 @@ export async function reportOf(cluster: Cluster, clock: Clock, broker: BrokerAdd
   } catch (error) {
     const isUnknown =
       error instanceof ClientError && /request is not signed|signature failed/.test(error.message)
-    // if a master refuses the user, all brokers would. A slave may not have copied a new user yet
+    // If a master refuses the user, all brokers would. A slave may just not have replicated a new user yet.
     if (isUnknown && broker.brokerId === MASTER_ID) throw error
     const isRefused = isUnknown || (error instanceof ClientError && error.code === 'noPermission')
-    const failure = `${isRefused ? REFUSES : 'does not respond'}: ${messageOf(error)}`
+    const failure = `${isRefused ? ACCESS_DENIED_PREFIX : 'does not respond'}: ${messageOf(error)}`
     return { ...broker, status: undefined, failure }
   }
 }
@@ -63,15 +67,15 @@ async function bodyIfSupported(
   }
 }
 
-/** What RocketMQ brokers do not report. */
-const UNKNOWN = { processId: 0, lagBytes: 0, lagMs: 0, problem: '', isDiverged: false }
+/** Default values for the status fields that RocketMQ brokers do not report. */
+const UNREPORTED_FIELDS = { processId: 0, lagBytes: 0, lagMs: 0, problem: '', isDiverged: false }
 
 async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddress): Promise<BrokerReport> {
   const { address, brokerId } = broker
   const settings = parseJavaProperties(
     (await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)).body.toString(),
   )
-  // with DLedger, this request fails
+  // With DLedger, the replication status request fails.
   const hasLedger = settings.get('enableDLegerCommitLog') === 'true'
   const body = hasLedger
     ? undefined
@@ -86,7 +90,7 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
   return {
     role: isMaster ? (isSync ? 'SYNC_MASTER' : 'ASYNC_MASTER') : 'SLAVE',
     self: {
-      ...{ ...UNKNOWN, address, logEnd, release: await unstatedRelease(cluster, broker) },
+      ...{ ...UNREPORTED_FIELDS, address, logEnd, release: await detectRelease(cluster, broker) },
       brokerId: isMaster ? 0 : Number(settings.get('brokerId') ?? brokerId),
       lagMs: masterReadMs === 0 ? 0 : Math.max(clock.nowMs() - masterReadMs, 0),
       isInSync: isMaster,
@@ -97,25 +101,25 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
     masterReadMs,
     masterWriteMs: ofSlave.integer('lastWriteTimestamp', 0),
     slaves: info.objects('haConnectionInfo', (slave) => ({
-      ...UNKNOWN,
+      ...UNREPORTED_FIELDS,
       address: slave.text('addr', ''),
       brokerId: -1,
-      // an empty TernMQ slave reports 1, to get the whole log
+      // Cap the offset, because an empty TernMQ slave reports 1 in order to get the whole log.
       logEnd: Math.min(slave.integer('slaveAckOffset', 0), logEnd),
       lagBytes: Math.max(slave.integer('diff', 0), 0),
       isInSync: slave.flag('inSync', false),
       bytesPerSecond: slave.integer('transferredByteInSecond', 0),
     })),
-    // a SYNC_MASTER of RocketMQ 4 always waits for one slave
+    // A RocketMQ 4 SYNC_MASTER always waits for one slave.
     copiesNeeded: isSync && !hasLedger ? Number(settings.get('inSyncReplicas') ?? (body ? 1 : 2)) : 1,
     hasLogEndOnly: body === undefined,
   }
 }
 
-/** TernMQ 0.1.0 reports its replication as RocketMQ does, but has some requests of its own. */
-async function unstatedRelease(cluster: Cluster, broker: BrokerAddress): Promise<Release> {
+/** Tells TernMQ 0.1.0 from RocketMQ, which report replication alike, by sending a request that only TernMQ has. */
+async function detectRelease(cluster: Cluster, broker: BrokerAddress): Promise<Release> {
   const body = await bodyIfSupported(cluster, broker, RequestCode.TERN_LIST_OFFSET_CHANGES)
-  return body ? RELEASE_0_1 : ROCKETMQ
+  return body ? RELEASE_0_1 : ROCKETMQ_RELEASE
 }
 
 async function logEndOf(cluster: Cluster, address: string): Promise<number> {

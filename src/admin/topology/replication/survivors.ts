@@ -12,7 +12,7 @@ import type { Survivor } from './recovery-plan.ts'
 export async function findSurvivors(cluster: Cluster, broker: string): Promise<Survivor[]> {
   const asked = new Set<string>()
   const survivors = new Map<string, Survivor>()
-  /** Members that another one is connected to. */
+  /** The members known to be running because another member is connected to them. */
   const running = new Set<string>()
   let next = broker.includes(':') ? broker.split(',') : await listedAs(cluster, broker)
   while (next.length > 0) {

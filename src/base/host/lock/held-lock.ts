@@ -1,13 +1,13 @@
 import { errnoOf, MqError, messageOf } from '../../errors.ts'
 import type { DiskLock, LogFolder, Logger, Timer } from '../../host.ts'
-import { describeOwner, lockTextOf, noteTextOf, ownerIn } from './lock-owner.ts'
-import type { LockWorld } from './lock-world.ts'
+import { describeOwner, heartbeatTextOf, lockTextOf, parseLockOwner } from './lock-owner.ts'
+import type { LockEnvironment } from './lock-world.ts'
 import {
+  heartbeatPathOf,
   isInLog,
-  notePathOf,
   ownerDirOf,
   ownerPrefixOf,
-  readNote,
+  readOwnerInfo,
   socketPathOf,
   timerWheelOf,
 } from './owner-files.ts'
@@ -26,10 +26,10 @@ const LOG_CHECK_HEARTBEATS = 5
  * without a heartbeat at the earliest, so an operation that begins within this time is complete
  * before that.
  */
-const VALID_MS = 3000
+const CHECK_VALID_MS = 3000
 
-/** Clients see this text too. The new owner is named only in the log. */
-const LOST_TEXT = 'another process has taken the store; this broker accepts no more messages'
+/** Error text after the store lock is lost. Clients see it too, so only the log names the new owner. */
+const LOCK_LOST_TEXT = 'another process has taken the store; this broker accepts no more messages'
 
 /**
  * Maximum time that a RocketMQ broker needs between opening a store and locking it. If it has not
@@ -37,7 +37,6 @@ const LOST_TEXT = 'another process has taken the store; this broker accepts no m
  */
 const ROCKETMQ_START_MS = 60_000
 
-/** Options for taking a lock. */
 export interface LockRequest {
   readonly path: string
   readonly log: Logger
@@ -48,17 +47,17 @@ export interface LockRequest {
 }
 
 /**
- * A lock held by this process. It consists of the lock file, which names the owner; a socket, which
- * the kernel closes when the process ends; and a note file that is rewritten every second as a
- * heartbeat. After a long pause (stopped process, suspended machine) others may have considered
- * this process dead: `check` verifies the lock, and throws from the first loss on.
+ * A lock held by this process. It consists of the lock file, which names the owner; a socket, which the kernel closes
+ * when the process ends; and a heartbeat file that is rewritten every second. After a long pause (stopped process,
+ * suspended machine) others may have considered this process dead: `check` verifies the lock, and throws from the first
+ * loss on.
  */
 export class HeldLock implements DiskLock {
   onLost: ((reason: string) => void) | undefined
-  readonly #world: LockWorld
+  readonly #env: LockEnvironment
   readonly #path: string
   readonly #dir: string
-  readonly #notePath: string
+  readonly #heartbeatPath: string
   readonly #text: string
   readonly #log: Logger
   readonly #logs: readonly LogFolder[]
@@ -75,14 +74,14 @@ export class HeldLock implements DiskLock {
   #verifiedMonoMs = 0
   #verifiedMs = 0
 
-  private constructor(world: LockWorld, { path, log, logs = [], onReleased }: LockRequest) {
-    this.#world = world
+  private constructor(world: LockEnvironment, { path, log, logs = [], onReleased }: LockRequest) {
+    this.#env = world
     this.#path = path
     this.#log = log
     this.#logs = logs
     this.#onReleased = onReleased
     this.#dir = ownerDirOf(path)
-    this.#notePath = notePathOf(path, world.self)
+    this.#heartbeatPath = heartbeatPathOf(path, world.self)
     this.#text = lockTextOf(world.self)
   }
 
@@ -90,14 +89,18 @@ export class HeldLock implements DiskLock {
    * Takes the lock if its file still contains `before`, whose owner has ended.
    * @returns undefined if another process was faster
    */
-  static take(world: LockWorld, request: LockRequest, before: string | undefined): HeldLock | undefined {
+  static tryAcquire(
+    world: LockEnvironment,
+    request: LockRequest,
+    before: string | undefined,
+  ): HeldLock | undefined {
     const lock = new HeldLock(world, request)
-    lock.#announce()
+    lock.#createOwnerFiles()
     let isTaken = false
     try {
       isTaken = world.swapSync(request.path, before, lock.#text)
     } finally {
-      if (!isTaken) lock.#withdraw()
+      if (!isTaken) lock.#removeOwnerFiles()
     }
     if (!isTaken) return undefined
     lock.#scheduleHeartbeat()
@@ -106,76 +109,74 @@ export class HeldLock implements DiskLock {
   }
 
   /** Removes files of previous owners. Call it only when none of them can still be running. */
-  sweep(): void {
+  removeStaleFiles(): void {
     const prefix = `${this.#dir}/${ownerPrefixOf(this.#path)}`
-    for (const name of this.#world.listSync(this.#dir)) {
+    for (const name of this.#env.listSync(this.#dir)) {
       const path = `${this.#dir}/${name}`
-      if (path.startsWith(prefix) && !path.startsWith(this.#notePath)) this.#world.removeSync(path)
+      if (path.startsWith(prefix) && !path.startsWith(this.#heartbeatPath)) this.#env.removeSync(path)
     }
   }
 
   /** Restores the previous lock file, because its owner turned out to be running. */
   restore(before: string): void {
     this.#end()
-    this.#world.swapSync(this.#path, this.#text, before)
+    this.#env.swapSync(this.#path, this.#text, before)
   }
 
   release(): void {
     if (!this.#isHeld) return
-    // clear the lock before deleting the note: as long as the lock names this process, a changed
-    // note looks like a heartbeat
+    // Clear the lock before deleting the heartbeat file: while the lock names this process, any change of that file
+    // looks like a heartbeat.
     if (!this.#isLost) this.#clear()
     this.#end()
     this.#onReleased()
   }
 
   check(isDone = false): void {
-    if (this.#isLost || this.#isRefusingWrites) throw new MqError('notWritable', LOST_TEXT)
+    if (this.#isLost || this.#isRefusingWrites) throw new MqError('notWritable', LOCK_LOST_TEXT)
     // reads only one clock per call, because that is most of the cost. Before a write it is the
     // wall clock, as the monotonic clock stops while the machine is suspended. After it, it is the
     // monotonic clock, as the wall clock may be set back.
-    const ageMs = isDone
-      ? this.#world.monoMs() - this.#verifiedMonoMs
-      : this.#world.nowMs() - this.#verifiedMs
-    if (ageMs >= VALID_MS && this.#isHeld) this.#verify()
+    const ageMs = isDone ? this.#env.monoMs() - this.#verifiedMonoMs : this.#env.nowMs() - this.#verifiedMs
+    if (ageMs >= CHECK_VALID_MS && this.#isHeld) this.#verify()
   }
 
-  #announce(): void {
-    const world = this.#world
+  #createOwnerFiles(): void {
+    const world = this.#env
     this.#isDirOurs = world.makeDirSync(this.#dir)
     this.#stopListening = world.listen(socketPathOf(this.#path, world.self))
-    world.writeSync(this.#notePath, this.#nextNote())
-    this.#verified(world.monoMs(), world.nowMs())
+    world.writeSync(this.#heartbeatPath, this.#nextHeartbeatText())
+    this.#markVerified(world.monoMs(), world.nowMs())
   }
 
-  #withdraw(): void {
+  #removeOwnerFiles(): void {
     for (const stopWatching of this.#watches.splice(0)) stopWatching?.()
     this.#stopListening?.()
     this.#stopListening = undefined
-    this.#world.removeSync(this.#notePath)
-    if (this.#isDirOurs || isInLog(this.#path)) this.#world.removeDirSync(this.#dir)
+    this.#env.removeSync(this.#heartbeatPath)
+    if (this.#isDirOurs || isInLog(this.#path)) this.#env.removeDirSync(this.#dir)
   }
 
   #clear(): void {
-    if (isInLog(this.#path)) this.#world.clearSync(this.#path, this.#text)
-    else this.#world.swapSync(this.#path, this.#text, '')
+    if (isInLog(this.#path)) this.#env.clearSync(this.#path, this.#text)
+    else this.#env.swapSync(this.#path, this.#text, '')
   }
 
   #end(): void {
     this.#isHeld = false
     this.#timer?.cancel()
-    this.#withdraw()
+    this.#removeOwnerFiles()
   }
 
-  #nextNote(): string {
-    return noteTextOf(
-      { ...this.#world.note, hasSocket: this.#stopListening !== undefined },
+  #nextHeartbeatText(): string {
+    return heartbeatTextOf(
+      { ...this.#env.note, hasSocket: this.#stopListening !== undefined },
       ++this.#heartbeats,
     )
   }
 
   #scheduleHeartbeat(): void {
-    this.#timer = this.#world.after(HEARTBEAT_MS, () => void this.#heartbeat())
+    this.#timer = this.#env.after(HEARTBEAT_MS, () => void this.#heartbeat())
   }
 
   /**
@@ -183,14 +184,14 @@ export class HeldLock implements DiskLock {
    * opposite order, so at least one of the two notices the other.
    */
   async #heartbeat(): Promise<void> {
-    const [monoMs, nowMs] = [this.#world.monoMs(), this.#world.nowMs()]
+    const [monoMs, nowMs] = [this.#env.monoMs(), this.#env.nowMs()]
     try {
-      await this.#renewNote()
-      const text = await this.#world.read(this.#path)
+      await this.#writeHeartbeat()
+      const text = await this.#env.read(this.#path)
       if (!this.#isHeld) return
       this.#checkOwner(text)
       if (this.#heartbeats % LOG_CHECK_HEARTBEATS === 0) this.#checkLogUsers()
-      this.#verified(monoMs, nowMs)
+      this.#markVerified(monoMs, nowMs)
       this.#isHeartbeatFailing = false
     } catch (error) {
       this.#heartbeatFailed(error)
@@ -198,45 +199,41 @@ export class HeldLock implements DiskLock {
     if (this.#isHeld && !this.#isLost) this.#scheduleHeartbeat()
   }
 
-  async #renewNote(): Promise<void> {
-    const text = this.#nextNote()
+  async #writeHeartbeat(): Promise<void> {
+    const text = this.#nextHeartbeatText()
     try {
-      await this.#world.rewrite(this.#notePath, text)
+      await this.#env.rewrite(this.#heartbeatPath, text)
     } catch (error) {
       if (errnoOf(error) !== 'ENOENT' || !this.#isHeld) throw error
-      // the note was deleted
-      this.#world.writeSync(this.#notePath, text)
+      // The heartbeat file was deleted, so create it again.
+      this.#env.writeSync(this.#heartbeatPath, text)
     }
   }
 
-  /** Does the same synchronously, before a write after a long pause. */
+  /** Writes a heartbeat and reads the lock synchronously. Used before a write that follows a long pause. */
   #verify(): void {
-    const [monoMs, nowMs] = [this.#world.monoMs(), this.#world.nowMs()]
+    const [monoMs, nowMs] = [this.#env.monoMs(), this.#env.nowMs()]
     let isNoteWritten = false
     try {
-      this.#world.writeSync(this.#notePath, this.#nextNote())
+      this.#env.writeSync(this.#heartbeatPath, this.#nextHeartbeatText())
       isNoteWritten = true
     } catch (error) {
-      // for example because the disk is full: this process may still own the lock, and the next
-      // call checks again
+      // The disk may be full. This process may still own the lock, and the next call checks again.
       this.#heartbeatFailed(error)
     }
     this.#checkOwner(this.#readLock())
-    if (this.#isLost) throw new MqError('notWritable', LOST_TEXT)
-    if (isNoteWritten) this.#verified(monoMs, nowMs)
+    if (this.#isLost) throw new MqError('notWritable', LOCK_LOST_TEXT)
+    if (isNoteWritten) this.#markVerified(monoMs, nowMs)
   }
 
-  /**
-   * Socket and note only keep out processes that look for them. Others are detected by their
-   * changes to files.
-   */
+  /** Watches for file changes by processes that ignore the socket and the heartbeat file, such as RocketMQ. */
   #watch(): void {
     const timerWheel = timerWheelOf(this.#path)
-    const wheelMs = this.#world.modifiedMs(timerWheel)
+    const wheelMs = this.#env.modifiedMs(timerWheel)
     this.#watches = [
-      this.#world.watch(this.#path, () => this.#lockFileChanged()),
-      this.#world.watch(timerWheel, () => {
-        if (this.#world.modifiedMs(timerWheel) !== wheelMs) this.#stopForRocketMq()
+      this.#env.watch(this.#path, () => this.#lockFileChanged()),
+      this.#env.watch(timerWheel, () => {
+        if (this.#env.modifiedMs(timerWheel) !== wheelMs) this.#stopForRocketMq()
       }),
     ]
   }
@@ -253,7 +250,7 @@ export class HeldLock implements DiskLock {
       { path: this.#path },
       'a RocketMQ broker is opening the store; messages are refused from now on',
     )
-    this.#world.after(ROCKETMQ_START_MS, () => this.#lose('a RocketMQ broker'))
+    this.#env.after(ROCKETMQ_START_MS, () => this.#markLost('a RocketMQ broker'))
   }
 
   /**
@@ -264,11 +261,11 @@ export class HeldLock implements DiskLock {
   #checkLogUsers(): void {
     if (this.#isLost || this.#isRefusingWrites) return
     for (const { dir } of this.#logs) {
-      const user = this.#world.logUser(dir)
+      const user = this.#env.commitLogUser(dir)
       if (user === undefined) continue
       this.#isRefusingWrites = true
       this.onLost?.(`the commit log folder ${dir} was taken by ${user}; this process stops writing`)
-      // that broker may take the lock as well
+      // Report the loss only once: the RocketMQ broker may take the store lock as well.
       this.onLost = undefined
       return
     }
@@ -281,7 +278,7 @@ export class HeldLock implements DiskLock {
   #lockFileChanged(): void {
     if (!this.#isHeld) return
     try {
-      const text = this.#world.readSync(this.#path)
+      const text = this.#env.readSync(this.#path)
       if (text) this.#checkOwner(text)
     } catch (error) {
       this.#heartbeatFailed(error)
@@ -290,14 +287,14 @@ export class HeldLock implements DiskLock {
 
   #readLock(): string | undefined {
     try {
-      return this.#world.readSync(this.#path)
+      return this.#env.readSync(this.#path)
     } catch (error) {
       const why = `cannot verify that this process still owns the store: ${messageOf(error)}`
       throw new MqError('notWritable', why, { cause: error })
     }
   }
 
-  #verified(monoMs: number, nowMs: number): void {
+  #markVerified(monoMs: number, nowMs: number): void {
     this.#verifiedMonoMs = monoMs
     this.#verifiedMs = nowMs
   }
@@ -308,29 +305,29 @@ export class HeldLock implements DiskLock {
     this.#isHeartbeatFailing = true
     const text =
       'could not renew the store lock; retrying (if this continues, another machine may take the store)'
-    this.#log.warn({ error: messageOf(error), path: this.#notePath }, text)
+    this.#log.warn({ error: messageOf(error), path: this.#heartbeatPath }, text)
   }
 
   #checkOwner(text: string | undefined): void {
     if (text === this.#text || this.#isLost) return
-    // the file was deleted by hand: TernMQ never does that
-    if (text === undefined && this.#world.swapSync(this.#path, undefined, this.#text)) return
-    this.#lose(this.#describeTaker(text ?? this.#readLock() ?? ''))
+    // Someone deleted the lock file by hand (TernMQ never does), so try to create it again.
+    if (text === undefined && this.#env.swapSync(this.#path, undefined, this.#text)) return
+    this.#markLost(this.#describeNewOwner(text ?? this.#readLock() ?? ''))
   }
 
-  #lose(taker: string): void {
+  #markLost(taker: string): void {
     if (!this.#isHeld || this.#isLost) return
     this.#isLost = true
     this.#timer?.cancel()
-    this.#withdraw()
+    this.#removeOwnerFiles()
     this.onLost?.(`${this.#path} was taken by ${taker}; this process stops writing`)
   }
 
-  #describeTaker(text: string): string {
-    const taker = ownerIn(text)
+  #describeNewOwner(text: string): string {
+    const taker = parseLockOwner(text)
     if (!taker)
       return text.startsWith('lock') ? 'a RocketMQ broker' : 'another process, which has ended since'
-    const { self, note } = this.#world
-    return describeOwner(taker, readNote(this.#world, this.#path, taker), { ...self, ...note })
+    const { self, note } = this.#env
+    return describeOwner(taker, readOwnerInfo(this.#env, this.#path, taker), { ...self, ...note })
   }
 }

@@ -11,8 +11,8 @@ export interface LockOwner {
   readonly boot: string
 }
 
-/** Content of a second file, for processes that cannot see the owner's process, and for people. */
-export interface OwnerNote {
+/** Content of the heartbeat file, for processes that cannot see the owner's process, and for operators. */
+export interface OwnerInfo {
   /** Host name of the machine or container. */
   readonly host: string
   /** Short container id. Empty outside a container. */
@@ -28,13 +28,13 @@ export interface OwnerNote {
   readonly hasSocket: boolean
 }
 
-/** Earlier TernMQ versions recognise an owner only by exactly this text. */
+/** Formats the lock file. Earlier TernMQ versions recognise an owner only by exactly this text. */
 export function lockTextOf({ pid, start, boot }: LockOwner): string {
   return `${JSON.stringify({ pid, start, boot })}\n`
 }
 
-/** @returns undefined if the text names no owner, such as the text `lock` that RocketMQ writes */
-export function ownerIn(lockText: string): LockOwner | undefined {
+/** Parses a lock file. @returns undefined if it names no owner, such as RocketMQ's text `lock` */
+export function parseLockOwner(lockText: string): LockOwner | undefined {
   const match = /^\{"pid":(\d+),"start":"(\d*)","boot":"([\w-]*)"\}\n$/.exec(lockText)
   if (!match) return undefined
   const [, pid = '', start = '', boot = ''] = match
@@ -49,15 +49,13 @@ export function ownerId({ pid, start, boot }: LockOwner): string {
   return `${boot.slice(0, 8)}-${start}-${pid}`
 }
 
-/**
- * The text has the same length for every heartbeat, so that the file can be overwritten in place.
- */
-export function noteTextOf(note: OwnerNote, beat: number): string {
+/** Formats the heartbeat file. The length is constant, so that the file can be overwritten in place. */
+export function heartbeatTextOf(note: OwnerInfo, beat: number): string {
   return `${JSON.stringify({ ...note, beat: String(beat).padStart(12, '0') })}\n`
 }
 
-/** @returns undefined if the text is not a valid note */
-export function noteIn(text: string | undefined): OwnerNote | undefined {
+/** Parses a heartbeat file. @returns undefined if the text is invalid */
+export function parseOwnerInfo(text: string | undefined): OwnerInfo | undefined {
   if (text === undefined) return undefined
   let fields: unknown
   try {
@@ -84,8 +82,8 @@ const INITIAL_PID_NAMESPACE = 'pid:[4026531836]'
 /** Describes the owner for error messages. */
 export function describeOwner(
   { pid, boot }: LockOwner,
-  note: OwnerNote | undefined,
-  own: LockOwner & Pick<OwnerNote, 'pidNamespace'>,
+  note: OwnerInfo | undefined,
+  own: LockOwner & Pick<OwnerInfo, 'pidNamespace'>,
 ): string {
   if (!note) return `process ${pid}`
   const isBeside = boot === own.boot && note.pidNamespace !== own.pidNamespace

@@ -1,5 +1,5 @@
 import type { Timer } from '../../host.ts'
-import type { LockOwner, OwnerNote } from './lock-owner.ts'
+import type { LockOwner, OwnerInfo } from './lock-owner.ts'
 
 /**
  * Whether an owner is still running. `unseen`: not visible from here, so its files must be watched.
@@ -11,9 +11,9 @@ export type OwnerState = 'running' | 'ended' | 'unseen'
  * real machine, and by simulated ones that share a disk in tests. For small files only. Paths as in
  * `Disk`.
  */
-export interface LockWorld {
+export interface LockEnvironment {
   readonly self: LockOwner
-  readonly note: Omit<OwnerNote, 'hasSocket'>
+  readonly note: Omit<OwnerInfo, 'hasSocket'>
   /** Returns undefined if the file does not exist. */
   readSync(path: string): string | undefined
   /** Like `readSync`, without blocking the event loop. */
@@ -56,24 +56,24 @@ export interface LockWorld {
    */
   activity(logDirs: readonly string[], rootDir?: string): { readonly text: string; readonly ageMs: number }
   /**
-   * Shows other processes that this one is running.
-   * @returns a function that stops it; undefined if the file system does not support it
+   * Listens on a socket, so that other processes can see that this one is running.
+   * @returns a function that stops listening; undefined if the file system does not support sockets
    */
   listen(path: string): (() => void) | undefined
   /** Whether the owner is running. `socketPath` is the path of its socket, if it has one. */
-  stateOf(owner: LockOwner, note: OwnerNote, socketPath: string): Promise<OwnerState>
+  stateOf(owner: LockOwner, note: OwnerInfo, socketPath: string): Promise<OwnerState>
   /** Whether the owner is a running process of this machine, judging by its process id. */
-  isProcess(owner: LockOwner): boolean
+  isRunningLocally(owner: LockOwner): boolean
   /**
    * Describes another process that holds a kernel lock on the file, as a running RocketMQ broker
    * does. Undefined if there is none.
    */
-  kernelOwner(path: string): string | undefined
+  kernelLockOwner(path: string): string | undefined
   /**
    * Describes another process that has files of this commit log mapped into memory, as a running
    * RocketMQ broker does. Undefined if there is none.
    */
-  logUser(logDir: string): string | undefined
+  commitLogUser(logDir: string): string | undefined
   monoMs(): number
   nowMs(): number
   pause(ms: number): Promise<void>

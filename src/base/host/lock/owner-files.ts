@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path'
-import { type LockOwner, noteIn, type OwnerNote, ownerId } from './lock-owner.ts'
-import type { LockWorld } from './lock-world.ts'
+import { type LockOwner, type OwnerInfo, ownerId, parseOwnerInfo } from './lock-owner.ts'
+import type { LockEnvironment } from './lock-world.ts'
 
 /** Returns the directory that a lock file protects. */
 export function rootDirOf(lockPath: string): string {
@@ -22,12 +22,12 @@ export function isInLog(lockPath: string): boolean {
   return basename(rootDirOf(lockPath)) === LOG_LOCK_DIR
 }
 
-/** Directory for the notes and sockets of owners. Other programs do not touch files there. */
+/** Directory for the heartbeat files and sockets of lock owners. Other programs do not touch files there. */
 export function ownerDirOf(lockPath: string): string {
   return isInLog(lockPath) ? rootDirOf(lockPath) : `${rootDirOf(lockPath)}/ternmq`
 }
 
-/** The first file that a RocketMQ broker writes in a store, seconds before it takes the lock. */
+/** Path of the timer wheel file, which a RocketMQ broker writes first, seconds before it takes the lock. */
 export function timerWheelOf(lockPath: string): string {
   return `${rootDirOf(lockPath)}/timerwheel`
 }
@@ -37,14 +37,18 @@ export function ownerPrefixOf(lockPath: string): string {
   return `${basename(lockPath)}-owner-`
 }
 
-export function notePathOf(lockPath: string, owner: LockOwner): string {
+export function heartbeatPathOf(lockPath: string, owner: LockOwner): string {
   return `${ownerDirOf(lockPath)}/${ownerPrefixOf(lockPath)}${ownerId(owner)}`
 }
 
 export function socketPathOf(lockPath: string, owner: LockOwner): string {
-  return `${notePathOf(lockPath, owner)}.sock`
+  return `${heartbeatPathOf(lockPath, owner)}.sock`
 }
 
-export function readNote(world: LockWorld, lockPath: string, owner: LockOwner): OwnerNote | undefined {
-  return noteIn(world.readSync(notePathOf(lockPath, owner)))
+export function readOwnerInfo(
+  world: LockEnvironment,
+  lockPath: string,
+  owner: LockOwner,
+): OwnerInfo | undefined {
+  return parseOwnerInfo(world.readSync(heartbeatPathOf(lockPath, owner)))
 }

@@ -2,45 +2,39 @@ import { MqError } from '../../errors.ts'
 import type { DiskLock, LogFolder } from '../../host.ts'
 import { LogLockedError } from '../../log-locked-error.ts'
 import { HeldLock, type LockRequest } from './held-lock.ts'
-import { describeOwner, type LockOwner, type OwnerNote, ownerIn } from './lock-owner.ts'
-import type { LockWorld } from './lock-world.ts'
-import { LOG_LOCK_DIR, notePathOf, readNote, rootDirOf, socketPathOf } from './owner-files.ts'
+import { describeOwner, type LockOwner, type OwnerInfo, parseLockOwner } from './lock-owner.ts'
+import type { LockEnvironment } from './lock-world.ts'
+import { heartbeatPathOf, LOG_LOCK_DIR, readOwnerInfo, rootDirOf, socketPathOf } from './owner-files.ts'
 
 /** Attempts before giving up because other processes were faster. */
 const ATTEMPTS_MAX = 20
 
-/**
- * An owner that is not visible from here must update its note every second. Without an update for
- * this long it counts as dead.
- */
+/** A lock owner whose process is not visible counts as dead after this long without a heartbeat (one per second). */
 export const WATCH_MS = 5000
 
-/**
- * A RocketMQ broker rewrites files every 10 s, and so does an earlier TernMQ version while it
- * has traffic.
- */
+/** How long a store is watched for writes. RocketMQ, and an older TernMQ with traffic, rewrite files every 10 s. */
 const STORE_WATCH_MS = 12_000
 
 /**
- * RocketMQ flushes the commit log at least every 10 s. The first message after that changes the
- * modification time of the file.
+ * How long a commit log is watched for writes. RocketMQ flushes it at least every 10 s, and the next message changes
+ * the file's modification time.
  */
 const LOG_WATCH_MS = 15_000
 
 /** Files of the store may be this much newer than the released lock, for example in a copy. */
-const CLOSE_MS = 1000
+const CLOSE_TOLERANCE_MS = 1000
 
 /** A running broker has no files older than this. Includes a margin for clock differences. */
 const RECENT_MS_MAX = 20_000
 
 const POLL_MS = 250
 
-/** A running process on another machine cannot be distinguished from a killed one. */
-const EARLIER_HINT =
+/** Error hint for the lock of an older TernMQ, which may be running on another machine or have been killed. */
+const OLD_VERSION_HINT =
   '. If that process is still running in another container or on another machine, stop it and start this one again: ' +
   'it cannot be detected while it is idle, and messages sent to it from now on are lost'
 
-/** Note of an owner that was watched and wrote no heartbeat. */
+/** A lock owner that was watched and wrote no heartbeat. */
 interface SilentOwner {
   readonly notePath: string
   readonly noteText: string | undefined
@@ -52,19 +46,19 @@ interface SilentOwner {
  * is logged.
  * @throws MqError storeLocked, with the owner in its message
  */
-export async function takeLock(world: LockWorld, request: LockRequest): Promise<DiskLock> {
+export async function takeLock(world: LockEnvironment, request: LockRequest): Promise<DiskLock> {
   const { path } = request
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const before = world.readSync(path)
     const search = new OwnerSearch(world, request, before ?? '')
     const silent = await search.run()
-    const lock = HeldLock.take(world, request, before)
+    const lock = HeldLock.tryAcquire(world, request, before)
     if (!lock) continue
     if (silent && world.readSync(silent.notePath) !== silent.noteText) {
       lock.restore(before ?? '')
       continue
     }
-    lock.sweep()
+    lock.removeStaleFiles()
     return lock
   }
   throw new MqError('storeLocked', `could not lock ${path}: other processes keep taking it`)
@@ -74,7 +68,7 @@ export async function takeLock(world: LockWorld, request: LockRequest): Promise<
  * Searches for an owner as `takeLock` does, without a change.
  * @throws MqError storeLocked
  */
-export async function checkUnlocked(world: LockWorld, request: LockRequest): Promise<void> {
+export async function checkUnlocked(world: LockEnvironment, request: LockRequest): Promise<void> {
   await new OwnerSearch(world, request, world.readSync(request.path) ?? '').run()
 }
 
@@ -82,14 +76,14 @@ export async function checkUnlocked(world: LockWorld, request: LockRequest): Pro
  * Like `takeLock`, but synchronous. Detects only processes in the same process id namespace.
  * @throws MqError storeLocked
  */
-export function takeLockSync(world: LockWorld, request: LockRequest): DiskLock {
+export function takeLockSync(world: LockEnvironment, request: LockRequest): DiskLock {
   const { path } = request
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const before = world.readSync(path)
-    const owner = ownerIn(before ?? '')
-    if (owner && world.isProcess(owner))
-      throw lockedBy(path, ownerText(world, path, owner) + deleteHint(path, owner))
-    const lock = HeldLock.take(world, request, before)
+    const owner = parseLockOwner(before ?? '')
+    if (owner && world.isRunningLocally(owner))
+      throw lockedError(path, ownerText(world, path, owner) + deleteHint(path, owner))
+    const lock = HeldLock.tryAcquire(world, request, before)
     if (lock) return lock
   }
   throw new MqError('storeLocked', `could not lock ${path}: other processes keep taking it`)
@@ -97,16 +91,16 @@ export function takeLockSync(world: LockWorld, request: LockRequest): DiskLock {
 
 /** Searches for a running owner of a lock file with the content `before`. */
 class OwnerSearch {
-  readonly #world: LockWorld
+  readonly #world: LockEnvironment
   readonly #path: string
-  readonly #before: string
+  readonly #previousLockText: string
   readonly #log: LockRequest['log']
   readonly #logs: readonly LogFolder[]
 
-  constructor(world: LockWorld, { path, log, logs = [] }: LockRequest, before: string) {
+  constructor(world: LockEnvironment, { path, log, logs = [] }: LockRequest, before: string) {
     this.#world = world
     this.#path = path
-    this.#before = before
+    this.#previousLockText = before
     this.#log = log
     this.#logs = logs
   }
@@ -116,34 +110,34 @@ class OwnerSearch {
    * @throws MqError storeLocked if an owner is running
    */
   async run(): Promise<SilentOwner | undefined> {
-    const [world, path, before] = [this.#world, this.#path, this.#before]
-    const kernelOwner = world.kernelOwner(path)
-    if (kernelOwner !== undefined) throw lockedBy(path, kernelOwner)
+    const [world, path, before] = [this.#world, this.#path, this.#previousLockText]
+    const kernelOwner = world.kernelLockOwner(path)
+    if (kernelOwner !== undefined) throw lockedError(path, kernelOwner)
     for (const { dir } of this.#logs) {
-      const user = world.logUser(dir)
+      const user = world.commitLogUser(dir)
       if (user !== undefined) throw new LogLockedError(`the commit log folder ${dir} is in use by ${user}`)
     }
-    // there was no lock file, or the lock was released
+    // The lock was released, or there was no lock file.
     if (before === '') {
       await this.#watchLog()
       return undefined
     }
-    const owner = ownerIn(before)
-    const note = owner && readNote(world, path, owner)
+    const owner = parseLockOwner(before)
+    const note = owner && readOwnerInfo(world, path, owner)
     if (owner && note) return this.#checkRecordedOwner(owner, note)
-    if (owner && world.isProcess(owner)) throw lockedBy(path, earlierText(path, owner))
-    if (owner) await this.#watchStore(`an earlier TernMQ version (process ${owner.pid})`, EARLIER_HINT)
+    if (owner && world.isRunningLocally(owner)) throw lockedError(path, oldVersionOwnerText(path, owner))
+    if (owner) await this.#watchStore(`an earlier TernMQ version (process ${owner.pid})`, OLD_VERSION_HINT)
     else await this.#watchStore('RocketMQ')
     return undefined
   }
 
-  async #checkRecordedOwner(owner: LockOwner, note: OwnerNote): Promise<SilentOwner | undefined> {
+  async #checkRecordedOwner(owner: LockOwner, note: OwnerInfo): Promise<SilentOwner | undefined> {
     const [world, path] = [this.#world, this.#path]
     const state = await world.stateOf(owner, note, socketPathOf(path, owner))
     const ownerName = ownerText(world, path, owner)
-    if (state === 'running') throw lockedBy(path, ownerName)
+    if (state === 'running') throw lockedError(path, ownerName)
     if (state === 'ended') return undefined
-    const notePath = notePathOf(path, owner)
+    const notePath = heartbeatPathOf(path, owner)
     const noteText = world.readSync(notePath)
     const seconds = WATCH_MS / 1000
     this.#log.warn(
@@ -154,13 +148,13 @@ class OwnerSearch {
       const text = world.readSync(notePath)
       return text !== undefined && text !== noteText
     })
-    if (hasChanged) throw lockedBy(path, ownerName)
+    if (hasChanged) throw lockedError(path, ownerName)
     return { notePath, noteText }
   }
 
   /**
-   * Handles owners without a note. If the store was not closed and its files are recent, it may be
-   * in use in another container.
+   * Handles lock owners without a heartbeat file. If the store was not closed and its files are recent, it may be in
+   * use in another container.
    */
   async #watchStore(ownerName: string, hint = ''): Promise<void> {
     const [world, path] = [this.#world, this.#path]
@@ -181,7 +175,10 @@ class OwnerSearch {
       return world.activity(logDirs, rootDir).text !== before.text
     })
     if (hasChanged)
-      throw lockedBy(path, `${ownerName} in another container or on another machine: its files are changing`)
+      throw lockedError(
+        path,
+        `${ownerName} in another container or on another machine: its files are changing`,
+      )
   }
 
   /**
@@ -195,7 +192,7 @@ class OwnerSearch {
     for (const dir of dirs) await this.#checkLogLock(dir)
     const before = world.activity(dirs)
     const isOld = Math.abs(before.ageMs) > RECENT_MS_MAX
-    if (isOld || world.nowMs() - before.ageMs < this.#closedMs() + CLOSE_MS) return
+    if (isOld || world.nowMs() - before.ageMs < this.#closedMs() + CLOSE_TOLERANCE_MS) return
     const [names, seconds] = [dirs.join(', '), LOG_WATCH_MS / 1000]
     this.#log.warn(
       { path: names, waitMs: LOG_WATCH_MS },
@@ -217,8 +214,8 @@ class OwnerSearch {
   async #checkLogLock(dir: string): Promise<void> {
     const world = this.#world
     for (const path of [`${dir}/${LOG_LOCK_DIR}/lock`, `${dir}.lock`, `${rootDirOf(dir)}/lock`]) {
-      const owner = path === this.#path ? undefined : ownerIn(world.readSync(path) ?? '')
-      const note = owner && readNote(world, path, owner)
+      const owner = path === this.#path ? undefined : parseLockOwner(world.readSync(path) ?? '')
+      const note = owner && readOwnerInfo(world, path, owner)
       if (!owner || !note) continue
       if ((await world.stateOf(owner, note, socketPathOf(path, owner))) === 'running')
         throw new LogLockedError(`${path} is locked by ${ownerText(world, path, owner)}`)
@@ -233,7 +230,7 @@ class OwnerSearch {
     const isNew = ['abort', 'checkpoint'].every((name) => {
       return this.#world.modifiedMs(`${rootDir}/${name}`) === undefined
     })
-    // without a lock file the time is unknown
+    // Without a lock file, the time of the close is unknown.
     return isNew ? 0 : (this.#world.modifiedMs(this.#path) ?? Number.POSITIVE_INFINITY)
   }
 
@@ -246,26 +243,26 @@ class OwnerSearch {
     const endMs = world.monoMs() + limitMs
     while (world.monoMs() < endMs) {
       await world.pause(Math.min(POLL_MS, endMs - world.monoMs()))
-      if ((world.readSync(this.#path) ?? '') !== this.#before) return false
+      if ((world.readSync(this.#path) ?? '') !== this.#previousLockText) return false
       if (isActive()) return true
     }
     return false
   }
 }
 
-function ownerText(world: LockWorld, path: string, owner: LockOwner): string {
-  return describeOwner(owner, readNote(world, path, owner), { ...world.self, ...world.note })
+function ownerText(world: LockEnvironment, path: string, owner: LockOwner): string {
+  return describeOwner(owner, readOwnerInfo(world, path, owner), { ...world.self, ...world.note })
 }
 
-function earlierText(path: string, owner: LockOwner): string {
+function oldVersionOwnerText(path: string, owner: LockOwner): string {
   return `process ${owner.pid}${deleteHint(path, owner)}`
 }
 
-/** Without `/proc`, another program that now has the owner's process id looks like the owner. */
+/** Error hint to delete the lock file: without `/proc`, a program that reuses the owner's pid looks like it. */
 function deleteHint(path: string, { boot }: LockOwner): string {
   return boot === '' ? `; if that is another program, delete ${path}` : ''
 }
 
-function lockedBy(path: string, ownerName: string): MqError {
+function lockedError(path: string, ownerName: string): MqError {
   return new MqError('storeLocked', `${path} is locked by ${ownerName}`)
 }

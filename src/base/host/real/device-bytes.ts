@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import { errnoOf, isOutOfFiles } from '../../errors.ts'
-import { alignedBuffer, BLOCK_BYTES, touched } from '../zero-tail.ts'
+import { alignedBuffer, BLOCK_BYTES, prefaulted } from '../zero-tail.ts'
 
-/** Errors of a device. Direct reads on Linux can return others than EIO. */
+/** Error codes that mean a device failure. Direct reads on Linux can return others than EIO. */
 export const DEVICE_ERRORS: ReadonlySet<string | undefined> = new Set(['EIO', 'ENODATA', 'EILSEQ'])
 
 /**
@@ -17,17 +17,17 @@ export function isOnDevice(path: string, from: number, end: number): boolean {
   let direct: number | undefined
   try {
     direct = fs.openSync(path, O_RDONLY | O_DIRECT)
-    return isSame(direct, path, from, end)
+    return matchesPageCache(direct, path, from, end)
   } catch (error) {
     if (isOutOfFiles(error)) throw error
-    // mostly EINVAL; errors of the file itself are reported by other calls
+    // Direct reads are unsupported (mostly EINVAL). Other calls report errors of the file itself.
     return true
   } finally {
     if (direct !== undefined) fs.closeSync(direct)
   }
 }
 
-function isSame(direct: number, path: string, from: number, end: number): boolean {
+function matchesPageCache(direct: number, path: string, from: number, end: number): boolean {
   const onDevice = alignedBuffer()
   const shown = Buffer.allocUnsafeSlow(onDevice.length)
   const cached = fs.openSync(path, fs.constants.O_RDONLY)
@@ -36,10 +36,10 @@ function isSame(direct: number, path: string, from: number, end: number): boolea
       const count = tryRead(cached, shown, at)
       if (count === 0) return true
       const length = Math.ceil((count ?? 1) / BLOCK_BYTES) * BLOCK_BYTES
-      // a block that is not even in the page cache cannot be saved
+      // Skip a block that the page cache cannot read either, because it cannot be written again.
       if (count !== undefined) {
         // Linux can report the failed write once more, to a direct read
-        if (tryRead(direct, touched(onDevice, length), at) === undefined) return false
+        if (tryRead(direct, prefaulted(onDevice, length), at) === undefined) return false
         const last = Math.min(end - at, count)
         const first = Math.min(Math.max(from - at, 0), last)
         if (onDevice.compare(shown, first, last, first, last) !== 0) return false
@@ -57,7 +57,7 @@ function tryRead(handle: number, target: Buffer, position: number): number | und
   try {
     return fs.readSync(handle, target, 0, target.length, position)
   } catch (error) {
-    // ENOSPC is the failed write of a thin volume
+    // On a thin-provisioned volume, ENOSPC reports an earlier failed write.
     if (DEVICE_ERRORS.has(errnoOf(error)) || errnoOf(error) === 'ENOSPC') return undefined
     throw error
   }

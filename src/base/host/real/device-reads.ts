@@ -10,7 +10,7 @@ export function deviceReadsOfThread(
     const bytes = /^read_bytes: (\d+)/m.exec(read('/proc/thread-self/io', 'latin1'))?.[1]
     return bytes === undefined ? process.resourceUsage().fsRead : Number(bytes) / SECTOR_BYTES
   } catch {
-    // a sandbox may hide the file. The count of the process includes that of the thread
+    // A sandbox may hide the per-thread file. Use the process's count, which includes this thread.
     return process.resourceUsage().fsRead
   }
 }

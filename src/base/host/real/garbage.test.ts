@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import v8 from 'node:v8'
-import { collectBetweenAccepts, collectWhenIdle, Growth } from './garbage.ts'
+import { collectBetweenAccepts, collectWhenIdle, GrowthDetector } from './garbage.ts'
 
 it('memory that is used again and again causes one collection, after its last use', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
@@ -31,8 +31,8 @@ it('many accepts cause a collection only when the heap has grown by a fifth', (t
 
 describe('Growth', () => {
   const dueOf = (sizes: number[], wantedFrom = 0) => {
-    const growth = new Growth(10)
-    return sizes.filter((bytes, index) => growth.isDue(bytes, () => index >= wantedFrom))
+    const growth = new GrowthDetector(10)
+    return sizes.filter((bytes, index) => growth.hasGrown(bytes, () => index >= wantedFrom))
   }
 
   it('is due once for memory that stays in use, and again after each collection that has freed some', () => {

@@ -1,7 +1,7 @@
-/** Unused memory stays this long, because the load may come back. */
+/** Delay before unused memory is collected, because the load may come back. */
 const DELAY_MS = 3000
 
-/** V8 begins to mark its heap, in small steps, when buffers have grown by 64 MiB. */
+/** Size of a dummy buffer that triggers a collection: V8 begins incremental marking after 64 MiB of new buffers. */
 const PRESSURE_BYTES = 80 * 1024 * 1024
 
 /** Makes V8 collect its whole heap, in small steps. */
@@ -10,62 +10,62 @@ export function beginCollection(): void {
   Buffer.allocUnsafeSlow(PRESSURE_BYTES)
 }
 
-let isPlanned = false
+let isCollectionPlanned = false
 
 /**
  * Causes a garbage collection in a few seconds. An idle process has none by itself, and `gc()`
  * would stop the event loop for the whole collection.
  */
 function collectGarbageSoon(): void {
-  if (isPlanned) return
-  isPlanned = true
+  if (isCollectionPlanned) return
+  isCollectionPlanned = true
   setTimeout(() => {
-    isPlanned = false
+    isCollectionPlanned = false
     beginCollection()
   }, DELAY_MS).unref()
 }
 
-const KEPT_MS = 2000
-const kept = new Map<object, NodeJS.Timeout>()
+const RETAIN_MS = 2000
+const retainedMemory = new Map<object, NodeJS.Timeout>()
 
 /**
- * Keeps memory from the garbage collector until it was not passed here for a while. A steady load would otherwise lose
- * it in each collection, and cause the next one by allocating it again.
+ * Holds a reference to `memory` until it has not been passed here for a while. Under steady load, each collection would
+ * otherwise free it, and allocating it again would cause the next one.
  */
 export function collectWhenIdle(memory: object): void {
-  clearTimeout(kept.get(memory))
+  clearTimeout(retainedMemory.get(memory))
   const timeout = setTimeout(() => {
-    kept.delete(memory)
+    retainedMemory.delete(memory)
     collectGarbageSoon()
-  }, KEPT_MS)
-  kept.set(memory, timeout.unref())
+  }, RETAIN_MS)
+  retainedMemory.set(memory, timeout.unref())
 }
 
 /** A process may grow by this much before `trimMemorySoon` causes a collection. */
 const GROWTH_BYTES = 64 * 1024 * 1024
 
-let settledBytes = 0
+let baselineRssBytes = 0
 
 /** Plans a collection only after `GROWTH_BYTES` were added or dropped, so frequent calls are cheap. */
 export function trimMemorySoon(droppedBytes = 0): void {
-  settledBytes -= droppedBytes
+  baselineRssBytes -= droppedBytes
   const bytes = process.memoryUsage.rss()
-  const hasGrown = bytes > settledBytes + GROWTH_BYTES
-  if (hasGrown || bytes < settledBytes) settledBytes = bytes
+  const hasGrown = bytes > baselineRssBytes + GROWTH_BYTES
+  if (hasGrown || bytes < baselineRssBytes) baselineRssBytes = bytes
   if (hasGrown) collectGarbageSoon()
 }
 
-type Collect = (options?: { type: 'minor' }) => void
+type GcFunction = (options?: { type: 'minor' }) => void
 
-let collect: Collect | undefined
+let collect: GcFunction | undefined
 
 /** Collects garbage at once, which stops the event loop. `minor` frees only young objects, and takes a few milliseconds. */
 export function collectNow(type: 'minor' | 'major'): void {
   if (!collect) {
     process.getBuiltinModule('node:v8').setFlagsFromString('--expose-gc')
-    collect = process.getBuiltinModule('node:vm').runInNewContext('gc') as Collect
+    collect = process.getBuiltinModule('node:vm').runInNewContext('gc') as GcFunction
   }
-  // Node.js 20 takes any argument for `minor`
+  // Node.js 20 treats any argument of `gc` as `minor`, so a major collection passes none.
   if (type === 'minor') collect({ type })
   else collect()
 }
@@ -75,8 +75,8 @@ const CHECK_MS = 20
 /** The collection of a larger heap would take more than about 100 ms, so it is done in small steps. */
 const STOPPING_HEAP_BYTES_MAX = 128 * 1024 * 1024
 
-/** Tells when the memory in use has grown by a step from its lowest value since the last time. */
-export class Growth {
+/** Detects that memory use has grown by `stepBytes` above its lowest value since the last detection. */
+export class GrowthDetector {
   readonly #stepBytes: number
   #leastBytes = Number.POSITIVE_INFINITY
 
@@ -84,8 +84,8 @@ export class Growth {
     this.#stepBytes = stepBytes
   }
 
-  /** @param isWanted while it returns false, nothing is due, and the lowest value is kept */
-  isDue(bytes: number, isWanted: () => boolean): boolean {
+  /** Whether memory has grown by a step. While `isWanted` returns false, reports nothing and keeps the minimum. */
+  hasGrown(bytes: number, isWanted: () => boolean): boolean {
     this.#leastBytes = Math.min(this.#leastBytes, bytes)
     if (bytes - this.#leastBytes < this.#stepBytes || !isWanted()) return false
     this.#leastBytes = bytes
@@ -94,31 +94,31 @@ export class Growth {
 }
 
 /**
- * V8 lets 64 MiB of unused buffers pile up, and as much of young objects. A process below 1 GiB cannot afford that:
- * here each gets a sixteenth of the limit. Young garbage is collected above 70 % of the limit, and all above 85 %.
+ * Collects garbage early in a process limited to less than 1 GiB. V8 lets 64 MiB each of unused buffers and young
+ * objects pile up; here each gets 1/16 of the limit. Minor collections run above 70 % of the limit, major above 85 %.
  */
 export function collectEarly(processBytes: number): void {
   const stepBytes = processBytes / 16
   if (stepBytes >= GROWTH_BYTES) return
   const v8 = process.getBuiltinModule('node:v8')
-  const [young, old] = [new Growth(stepBytes), new Growth(stepBytes)]
+  const [young, old] = [new GrowthDetector(stepBytes), new GrowthDetector(stepBytes)]
   const isAbove = (part: number) => (): boolean => process.memoryUsage.rss() > processBytes * part
   let isYoungFixed = false
   setInterval(() => {
-    const isYoungFull = spaceOf('new_space').space_size >= stepBytes
+    const isYoungFull = heapSpaceOf('new_space').space_size >= stepBytes
     if (isYoungFull !== isYoungFixed) {
       isYoungFixed = isYoungFull
       v8.setFlagsFromString(`--semi-space-growth-factor=${isYoungFixed ? 1 : 2}`)
     }
     const { external_memory: bufferBytes, used_heap_size: heapBytes } = v8.getHeapStatistics()
-    if (old.isDue(bufferBytes + heapBytes, isAbove(0.85))) {
+    if (old.hasGrown(bufferBytes + heapBytes, isAbove(0.85))) {
       if (heapBytes > STOPPING_HEAP_BYTES_MAX) beginCollection()
       else collectNow('major')
-    } else if (young.isDue(bufferBytes + heapBytes, isAbove(0.7))) collectNow('minor')
+    } else if (young.hasGrown(bufferBytes + heapBytes, isAbove(0.7))) collectNow('minor')
   }, CHECK_MS).unref()
 }
 
-function spaceOf(name: string): { space_size: number; space_used_size: number } {
+function heapSpaceOf(name: string): { space_size: number; space_used_size: number } {
   const spaces = process.getBuiltinModule('node:v8').getHeapSpaceStatistics()
   return spaces.find((space) => space.space_name === name) ?? { space_size: 0, space_used_size: 0 }
 }
@@ -126,7 +126,7 @@ function spaceOf(name: string): { space_size: number; space_used_size: number } 
 let collections: FinalizationRegistry<undefined> | undefined
 
 /** Calls back after each full garbage collection, with the size of the objects that have survived it. */
-export function followLiveHeap(callback: (bytes: number) => void): void {
+export function watchLiveHeap(callback: (bytes: number) => void): void {
   collections = new FinalizationRegistry(() => {
     collections?.register({}, undefined)
     const spaces = process.getBuiltinModule('node:v8').getHeapSpaceStatistics()
@@ -148,7 +148,7 @@ let collectedBytes = Number.POSITIVE_INFINITY
  */
 export function collectBetweenAccepts(): void {
   if (++acceptCount % ACCEPTS_PER_CHECK !== 0) return
-  const bytes = spaceOf('old_space').space_used_size
+  const bytes = heapSpaceOf('old_space').space_used_size
   const hasGrown = bytes > ACCEPTS_GROWTH * collectedBytes
   if (hasGrown || bytes < collectedBytes) collectedBytes = bytes
   if (hasGrown) beginCollection()

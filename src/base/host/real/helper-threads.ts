@@ -5,7 +5,7 @@ import { availableParallelism, constants, getPriority, setPriority } from 'node:
 const FIRST_HELPER = 2
 const HELPER_COUNT = 4
 
-/** With this much more niceness, all helpers together weigh less than the event loop. */
+/** Niceness added to V8's helper threads, so that together they get less CPU than the event loop. */
 const NICENESS = 7
 
 /**
@@ -18,7 +18,7 @@ export function lowerHelperThreads(cores: number = availableParallelism()): void
   // only Linux has a priority for each thread
   if (process.platform !== 'linux' || isPoolChosen || cores > HELPER_COUNT) return
   const ids = readdirSync('/proc/self/task').map(Number)
-  // the ids ascend from that of the process, and can wrap around
+  // Sort the threads by start order: their ids ascend from the process id, and can wrap around.
   const started = ids.toSorted(
     (one, other) => Number(one < process.pid) - Number(other < process.pid) || one - other,
   )

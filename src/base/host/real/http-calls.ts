@@ -1,12 +1,12 @@
-// Single requests, each with a connection of its own. They follow no redirect. A user in the URL is sent by HTTP Basic.
+// One-off HTTP requests, each on its own connection, without redirects. A user in the URL is sent by HTTP Basic.
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
-import type { Get, Post } from '../../http-client.ts'
+import type { HttpGet, HttpPost } from '../../http-client.ts'
 
-const POSTED_BYTES_MAX = 4096
+const POST_RESPONSE_BYTES_MAX = 4096
 
-interface Call {
+interface CallOptions {
   readonly headers: OutgoingHttpHeaders
-  /** Makes it a POST. */
+  /** The request body. If it is set, the method is POST. */
   readonly sent?: string
   readonly bytesMax: number
   readonly signal: AbortSignal
@@ -15,23 +15,28 @@ interface Call {
 interface Outcome {
   readonly response: IncomingMessage
   readonly body: Buffer
-  /** Why the body is cut off, unless it has exceeded `bytesMax`. */
+  /** The error that cut off the body. Not set if the body was cut at `bytesMax`. */
   readonly error?: Error
 }
 
-export const httpGet: Get = async (url, options) => {
-  const { body, error, response } = await call(url, options)
+export const httpGet: HttpGet = async (url, options) => {
+  const { body, error, response } = await sendRequest(url, options)
   if (error) throw error
   return { status: response.statusCode ?? 0, body }
 }
 
-/** The status counts even if the body is cut off. */
-export const httpPost: Post = async (url, sent, signal) => {
+/** Posts JSON. Returns the status even if the response body is cut off. */
+export const httpPost: HttpPost = async (url, sent, signal) => {
   const headers = {
     'content-type': 'application/json; charset=utf-8',
     'content-length': Buffer.byteLength(sent),
   }
-  const { body, response } = await call(url, { headers, sent, bytesMax: POSTED_BYTES_MAX, signal })
+  const { body, response } = await sendRequest(url, {
+    headers,
+    sent,
+    bytesMax: POST_RESPONSE_BYTES_MAX,
+    signal,
+  })
   return {
     status: response.statusCode ?? 0,
     text: body.toString(),
@@ -39,7 +44,7 @@ export const httpPost: Post = async (url, sent, signal) => {
   }
 }
 
-async function call(url: URL, { bytesMax, headers, sent, signal }: Call): Promise<Outcome> {
+async function sendRequest(url: URL, { bytesMax, headers, sent, signal }: CallOptions): Promise<Outcome> {
   const { request } = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
   const method = sent === undefined ? 'GET' : 'POST'
   const options = { method, headers: { ...headers, 'user-agent': 'TernMQ' }, agent: false, signal }

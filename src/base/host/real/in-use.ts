@@ -8,7 +8,7 @@ const PAUSES_MS = [5, 10, 20, 40, 80, 160]
 /** Windows errors for a file that another program has open. */
 const IN_USE: ReadonlySet<string | undefined> = new Set(['EPERM', 'EACCES', 'EBUSY'])
 
-const pauser = new Int32Array(new SharedArrayBuffer(4))
+const sleepCell = new Int32Array(new SharedArrayBuffer(4))
 
 /**
  * Renames or deletes a file. Windows refuses that while another program, mostly a virus scanner,
@@ -23,7 +23,7 @@ export function retryInUse<Result>(call: () => Result, platform: string = proces
     } catch (error) {
       if (!IN_USE.has(errnoOf(error))) throw error
     }
-    Atomics.wait(pauser, 0, 0, pauseMs)
+    Atomics.wait(sleepCell, 0, 0, pauseMs)
   }
   return call()
 }

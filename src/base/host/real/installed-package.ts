@@ -2,7 +2,7 @@ import { createRequire } from 'node:module'
 import { errnoOf } from '../../errors.ts'
 
 /** Loads an optional package. Undefined if it is not installed. */
-export function installed(name: string): unknown {
+export function loadOptionalPackage(name: string): unknown {
   try {
     return createRequire(import.meta.url)(name)
   } catch (error) {

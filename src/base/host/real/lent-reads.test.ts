@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Connection } from '../../host.ts'
-import { below } from '../simulated/random-range.ts'
+import { randomBelow } from '../simulated/random-range.ts'
 import { SeededRandom } from '../simulated/seeded-random.ts'
 import { testPem } from '../test-kit/test-pem.ts'
-import { LentReads } from './lent-reads.ts'
+import { SharedBufferReads } from './lent-reads.ts'
 import { RealNet } from './real-net.ts'
 
 const credentials = { certificate: testPem('server.pem'), privateKey: testPem('server.key') }
@@ -43,7 +43,7 @@ for (const side of ['server', 'client']) {
       const { reader, writer } = await endsOf(t, side)
       const chunk = new Promise<Buffer>((data) => reader.start({ ...IGNORED, data }))
       writer.write(Buffer.from('word'))
-      assert.ok((await chunk).buffer === (new LentReads().onread.buffer as Buffer).buffer)
+      assert.ok((await chunk).buffer === (new SharedBufferReads().onread.buffer as Buffer).buffer)
     })
 
     it('stop while the reader pauses again right after each resume [sweep]', async (t) => {
@@ -63,7 +63,7 @@ for (const side of ['server', 'client']) {
         const random = new SeededRandom(seed)
         const { reader, writer } = await endsOf(t, side)
         const sent = Array.from({ length: 40 }, () =>
-          random.bytes(1 + below(random, seed % 2 ? 200 : 20_000)),
+          random.bytes(1 + randomBelow(random, seed % 2 ? 200 : 20_000)),
         )
         const received: Buffer[] = []
         let [isPaused, isClosed] = [false, false]
@@ -71,7 +71,7 @@ for (const side of ['server', 'client']) {
           ...IGNORED,
           data: (chunk) => {
             if (!isPaused) received.push(Buffer.from(chunk))
-            isPaused = below(random, 3) === 0
+            isPaused = randomBelow(random, 3) === 0
             if (isPaused) reader.pause()
           },
           closed: () => {
@@ -83,8 +83,8 @@ for (const side of ['server', 'client']) {
           if (bytes) writer.write(bytes)
           else writer.end()
           await nextTurn()
-          if (below(random, 6) > 0) continue
-          isPaused = below(random, 4) === 0
+          if (randomBelow(random, 6) > 0) continue
+          isPaused = randomBelow(random, 4) === 0
           reader.resume()
           if (isPaused) reader.pause()
         }

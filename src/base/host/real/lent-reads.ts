@@ -11,7 +11,7 @@ export const READ_BYTES = 256 * 1024
 /** Read buffer of all sockets. The data of one read is handled before the next read. */
 const sharedBuffer = Buffer.allocUnsafeSlow(READ_BYTES)
 
-/** Single requests and TLS records mostly have the same few sizes, so their chunks are used again. */
+/** Cached views of the shared buffer, by length. Single requests and TLS records mostly have a few sizes. */
 const smallChunks = new Array<Buffer | undefined>(2048).fill(undefined)
 
 function chunkOf(bytes: number): Buffer {
@@ -33,7 +33,7 @@ interface AcceptedSocketOptions extends SocketConstructorOpts {
  * whole heap ten times per second to free them: a seventh of the CPU time of a broker that receives
  * batches.
  */
-export class LentReads {
+export class SharedBufferReads {
   /**
    * Receives each chunk, and returns whether to continue reading before the socket is resumed. Must
    * be set before the socket reads.
@@ -51,22 +51,22 @@ export class LentReads {
    * Lets a socket with a finished handshake decrypt into the shared buffer. Node.js ignores `onread` for accepted TLS
    * sockets, so this sets what that option sets. Returns undefined, and changes nothing, if a later version differs.
    */
-  static ofSecured(socket: TLSSocket): LentReads | undefined {
+  static ofSecured(socket: TLSSocket): SharedBufferReads | undefined {
     const { _handle: handle } = socket as { _handle?: { useUserBuffer?(buffer: Buffer): void } | null }
     const symbols = Object.getOwnPropertySymbols(socket)
     const [bufferKey, callbackKey] = ['kBuffer', 'kBufferCb'].map((name) =>
       symbols.find(({ description }) => description === name),
     )
     if (!handle?.useUserBuffer || !bufferKey || !callbackKey) return undefined
-    const reads = new LentReads()
+    const reads = new SharedBufferReads()
     const callback = (bytes: number): boolean => {
-      // Node.js decrypts all records of a read, also after a pause. They wait in the stream, before its end
+      // Node.js decrypts all records of a read even after a pause. Queue the data in the stream, ahead of its end.
       if (!reads.receiver || !socket.readableFlowing || socket.readableLength > 0)
         return socket.push(Buffer.from(chunkOf(bytes)))
       reads.receiver(chunkOf(bytes))
       return true
     }
-    // the stream must decide when to read. With `onread`, these methods of a socket ignore how much waits there
+    // Use the plain stream methods: with `onread`, the socket's own ones ignore how much data is buffered.
     const { pause, read, resume } = Readable.prototype
     Object.assign(socket, { [bufferKey]: sharedBuffer, [callbackKey]: callback, pause, read, resume })
     handle.useUserBuffer(sharedBuffer)

@@ -1,10 +1,10 @@
 import { MqError, messageOf } from '../../errors.ts'
-import { installed } from './installed-package.ts'
+import { loadOptionalPackage } from './installed-package.ts'
 
-/** Compilation and each match block the thread for a time that grows with the cost. A plain character costs 1. */
+/** Limit of a pattern's cost, which bounds how long compiling and matching block. A plain character costs 1. */
 const COST_MAX = 10_000
 const REPEAT_COST = 8
-/** Unicode classes are large, and case folding visits each character of a range. */
+/** Cost of a Unicode item. It is high: such classes are large, and case folding walks a whole range. */
 const UNICODE_COST = 1000
 
 interface Compiled {
@@ -21,16 +21,16 @@ interface Re2Package {
  * @returns a test of whole texts
  * @throws MqError invalidParameter; notSupported without the package re2js
  */
-export function linearPattern(pattern: string): (text: string) => boolean {
+export function compileLinearPattern(pattern: string): (text: string) => boolean {
   const compiled = compile(pattern)
   return (text) => compiled.testExact(text)
 }
 
-/** Like `linearPattern`, but searches anywhere in a text. Undefined if that function would throw. */
+/** Like `compileLinearPattern`, but searches anywhere in a text. Undefined if that function would throw. */
 export function linearSearch(pattern: string): ((text: string) => boolean) | undefined {
   try {
     const compiled = compile(pattern)
-    // `test` would keep up to 8 MiB of states for each pattern
+    // Avoid re2js's `test`, which would cache up to 8 MiB of states for each pattern.
     return (text) => compiled.matcher(text).find()
   } catch (error) {
     if (error instanceof MqError) return undefined
@@ -41,7 +41,7 @@ export function linearSearch(pattern: string): ((text: string) => boolean) | und
 function compile(pattern: string): Compiled {
   if (costOf(pattern) > COST_MAX)
     throw new MqError('invalidParameter', 'it is too long, or has too many repetitions or Unicode classes')
-  const re2 = installed('re2js') as Re2Package | undefined
+  const re2 = loadOptionalPackage('re2js') as Re2Package | undefined
   if (!re2) throw new MqError('notSupported', 'regular expressions require the package re2js')
   try {
     return re2.RE2JS.compile(pattern)
@@ -50,7 +50,7 @@ function compile(pattern: string): Compiled {
   }
 }
 
-/** An upper bound that needs no parser: a repeated group counts as the whole pattern. An empty `\Q\E` can follow one. */
+/** Upper bound of a pattern's cost, without parsing: a repeated group (or `\Q\E`) counts as the whole pattern. */
 function costOf(pattern: string): number {
   const unicodeCount = pattern.match(/\\[pP]|\\x\{|[^ -~]/g)?.length ?? 0
   const repeatCount = pattern.match(/[?*+]/g)?.length ?? 0

@@ -52,7 +52,7 @@ function asideNameOf(path: string): string {
   return `${path}.${process.pid}-${randomBytes(4).toString('hex')}`
 }
 
-/** @returns false if the name exists */
+/** Creates a hard link. @returns false if `to` exists */
 function linkIfFree(from: string, to: string): boolean {
   try {
     fs.linkSync(from, to)
@@ -65,7 +65,7 @@ function linkIfFree(from: string, to: string): boolean {
   }
 }
 
-/** The file is briefly visible without its content. */
+/** Fallback without hard links: copies unless `to` exists. The new file is briefly visible without content. */
 function copyIfFree(from: string, to: string): boolean {
   try {
     fs.copyFileSync(from, to, fs.constants.COPYFILE_EXCL)

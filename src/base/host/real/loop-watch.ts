@@ -1,17 +1,17 @@
 import { type IntervalHistogram, monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks'
 import { highestOf } from '../../lists.ts'
-import type { LoopFigures } from '../../process-usage.ts'
+import type { EventLoopStats } from '../../process-usage.ts'
 
 /** Interval of the measurement. It is subtracted from each reading, which includes it. */
 const RESOLUTION_MS = 5
 
-/** Figures are taken for periods of this length, and reported for the last minute. */
+/** Length of one measuring period. The periods of the last minute are reported. */
 const PERIOD_MS = 10_000
 const PERIODS_KEPT = 6
 
-type Period = LoopFigures['lag'] & { readonly gcMax: number }
+type Period = EventLoopStats['lag'] & { readonly gcMax: number }
 
-/** Measures the event loop of this process from its construction on. A reading changes nothing, so there may be several readers. */
+/** Measures event loop delays and GC pauses once constructed. Reading resets nothing, so several may read. */
 export class LoopWatch {
   readonly #lag: Pick<IntervalHistogram, 'max' | 'percentile' | 'reset'>
   /** Completed periods, the oldest first. */
@@ -37,7 +37,7 @@ export class LoopWatch {
    * Returns the highest delays and the longest pause of the recent periods. Count and total time of
    * pauses are since the start.
    */
-  read(): LoopFigures {
+  read(): EventLoopStats {
     const periods = [...this.#periods, this.#current()]
     const highest = (name: keyof Period): number => highestOf(periods.map((period) => period[name]))
     return {

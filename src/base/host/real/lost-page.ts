@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import { errnoOf } from '../../errors.ts'
 import { PAGE_BYTES } from '../../host.ts'
-import { either, runBlocking, runPromised, type Waits } from '../waits.ts'
-import { alignedBuffer, touched } from '../zero-tail.ts'
+import { type IoSteps, runAsync, runBlocking, syncOrAsync } from '../waits.ts'
+import { alignedBuffer, prefaulted } from '../zero-tail.ts'
 import { DEVICE_ERRORS } from './device-bytes.ts'
 
 /**
@@ -17,8 +17,8 @@ const NEIGHBOURS = [-1, 1, -16, 16, -256, 256] as const
  */
 const FAILURES_MAX = 4
 
-/** An aligned buffer that no read uses now. Each one reserves gigabytes of addresses. */
-let spare: Buffer | undefined
+/** Cached aligned buffer for direct reads. Reused because each one reserves gigabytes of address space. */
+let spareBuffer: Buffer | undefined
 
 interface Page {
   readonly path: string
@@ -29,61 +29,61 @@ interface Page {
  * Result of a direct read. Zeros do not prove that the device works: the file system may have
  * returned them for space that was never written.
  */
-type Outcome = 'data' | 'zeros' | 'lost' | 'failed'
+type ReadOutcome = 'data' | 'zeros' | 'lost' | 'failed'
 
 /** The bytes of a page, or why there are none. */
-type Read = Buffer | 'lost' | 'failed'
+type PageRead = Buffer | 'lost' | 'failed'
 
-/** See `Disk.isLostSync`. */
+/** Whether the device has permanently lost this page but still works. Implements `Disk.isLostSync`. */
 export function isPageLostSync(path: string, at: number, others: readonly string[]): boolean {
   return runBlocking(probe({ path, at }, others))
 }
 
 /** Like `isPageLostSync`, without blocking the event loop. */
 export function isPageLost(path: string, at: number, others: readonly string[]): Promise<boolean> {
-  return runPromised(probe({ path, at }, others))
+  return runAsync(probe({ path, at }, others))
 }
 
-/** Reads a page past the page cache. */
-export function readDirectSync({ path, at }: Page): Read {
+/** Reads a page from the device, bypassing the page cache. */
+export function readDirectSync({ path, at }: Page): PageRead {
   const { O_RDONLY, O_DIRECT } = fs.constants
   // O_DIRECT is not available on every system
   if (O_DIRECT === undefined) return 'failed'
-  const buffer = spare ?? alignedBuffer()
+  const buffer = spareBuffer ?? alignedBuffer()
   let handle: number | undefined
   try {
     handle = fs.openSync(path, O_RDONLY | O_DIRECT)
     return Buffer.from(
-      buffer.subarray(0, fs.readSync(handle, touched(buffer, PAGE_BYTES), 0, PAGE_BYTES, at)),
+      buffer.subarray(0, fs.readSync(handle, prefaulted(buffer, PAGE_BYTES), 0, PAGE_BYTES, at)),
     )
   } catch (error) {
     return failureOf(error)
   } finally {
-    spare = buffer
+    spareBuffer = buffer
     if (handle !== undefined) fs.closeSync(handle)
   }
 }
 
 /** Like `readDirectSync`, without blocking the event loop. */
-export async function readDirect({ path, at }: Page): Promise<Read> {
+export async function readDirect({ path, at }: Page): Promise<PageRead> {
   const { O_RDONLY, O_DIRECT } = fs.constants
   if (O_DIRECT === undefined) return 'failed'
-  const buffer = spare ?? alignedBuffer()
-  spare = undefined
+  const buffer = spareBuffer ?? alignedBuffer()
+  spareBuffer = undefined
   let handle: fs.promises.FileHandle | undefined
   try {
     handle = await fs.promises.open(path, O_RDONLY | O_DIRECT)
-    const { bytesRead } = await handle.read(touched(buffer, PAGE_BYTES), 0, PAGE_BYTES, at)
+    const { bytesRead } = await handle.read(prefaulted(buffer, PAGE_BYTES), 0, PAGE_BYTES, at)
     return Buffer.from(buffer.subarray(0, bytesRead))
   } catch (error) {
     return failureOf(error)
   } finally {
-    spare = buffer
+    spareBuffer = buffer
     await handle?.close()
   }
 }
 
-function failureOf(error: unknown): Read {
+function failureOf(error: unknown): PageRead {
   return DEVICE_ERRORS.has(errnoOf(error)) ? 'lost' : 'failed'
 }
 
@@ -91,7 +91,7 @@ function failureOf(error: unknown): Read {
  * Reads pages until the result is clear. The page is lost if the device can read another
  * page both before and after failing to read this one.
  */
-function* probe(page: Page, others: readonly string[]): Waits<boolean> {
+function* probe(page: Page, others: readonly string[]): IoSteps<boolean> {
   const { path, at } = page
   const neighbours = NEIGHBOURS.map((distance) => ({ path, at: at + distance * PAGE_BYTES }))
   let failures = 0
@@ -100,8 +100,7 @@ function* probe(page: Page, others: readonly string[]): Waits<boolean> {
     if (outcome === 'data') return yield* isLostNextTo(page, neighbour)
     if (outcome === 'lost' && ++failures === FAILURES_MAX) return false
   }
-  // other files may be on a different device of the volume, so they prove nothing if neighbours
-  // fail too
+  // If neighbouring pages fail too, other files prove nothing: they may be on another device of the volume.
   if (failures > 0) return false
   for (const other of others.filter((each) => isOnSameDevice(path, each))) {
     const reference = { path: other, at: 0 }
@@ -110,12 +109,12 @@ function* probe(page: Page, others: readonly string[]): Waits<boolean> {
   return false
 }
 
-function* isLostNextTo(page: Page, reference: Page): Waits<boolean> {
+function* isLostNextTo(page: Page, reference: Page): IoSteps<boolean> {
   return (yield* outcomeAt(page)) === 'lost' && (yield* outcomeAt(reference)) === 'data'
 }
 
-function* outcomeAt(page: Page): Waits<Outcome> {
-  const read = yield* either(
+function* outcomeAt(page: Page): IoSteps<ReadOutcome> {
+  const read = yield* syncOrAsync(
     () => readDirectSync(page),
     () => readDirect(page),
   )

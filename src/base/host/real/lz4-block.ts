@@ -1,6 +1,6 @@
 import { engineFile } from './engine-files.ts'
 
-/** Limit of a block, and of its content. */
+/** Maximum size of an LZ4 block, both compressed and decompressed. */
 export const LZ4_BLOCK_BYTES_MAX = 64 * 1024
 
 /** The exports of engine/lz4. */

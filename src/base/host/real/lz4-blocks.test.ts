@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { decodePlainLz4, isPortableLz4 } from './lz4-frame.ts'
-import { isBeyondLimit, optionalCodec } from './optional-codecs.ts'
+import { isOutputTooLarge, optionalCodec } from './optional-codecs.ts'
 
 const { compress, decompress } = optionalCodec('lz4') ?? assert.fail()
 
@@ -43,7 +43,7 @@ describe('a plain LZ4 frame', () => {
         one.subarray(-4),
       ])
     assert.ok(decoded(frameOf(2)).equals(Buffer.concat([content, content])))
-    assertRefused(frameOf(5), isBeyondLimit)
+    assertRefused(frameOf(5), isOutputTooLarge)
     assert.deepEqual(
       [frameOf(2), Buffer.concat([one, one])].map((bytes) => isPortableLz4(bytes, content)),
       [true, false],

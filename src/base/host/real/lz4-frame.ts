@@ -1,25 +1,25 @@
 import { LZ4_BLOCK_BYTES_MAX, lz4BlockContent } from './lz4-block.ts'
 
 const MAGIC = 0x184d2204
-/** The magic numbers of frames without content differ in their last four bits. */
+/** Magic number of skippable frames, without its last four bits, which vary. */
 const SKIPPABLE_MAGIC = 0x184d2a5
 const [HAS_DICTIONARY, HAS_CHECKSUM, HAS_SIZE, HAS_BLOCK_CHECKSUMS] = [0x01, 0x04, 0x08, 0x10]
 const HAS_INDEPENDENT_BLOCKS = 0x20
 const MATCH_BYTES_MIN = 4
-/** A block must end with so many literals. The package does not check that, but lz4-java does. */
+/** An LZ4 block must end with this many literals. lz4-napi does not check that, but lz4-java does. */
 const LAST_LITERAL_BYTES = 5
 
-/** Of Java's Kafka client and librdkafka: independent blocks of 64 KiB without checksums. */
+/** The frame header of Java's Kafka client and librdkafka: independent 64 KiB blocks without checksums. */
 const PLAIN_HEADER = Buffer.from('04224d18604082', 'hex')
 
 interface Lz4Frame {
   readonly bytes: Buffer
-  /** The sum of the lengths in its blocks. The size in the header is optional and may be false: it counts if it is larger. */
+  /** Decompressed size: the sum over all blocks, or the header's optional and untrusted size if that is larger. */
   readonly contentBytes: number
 }
 
 /**
- * Returns the frames that have content. The package decodes only the first frame, without an error.
+ * Yields the LZ4 frames that have content. Needed because lz4-napi silently decodes only the first frame.
  * @throws RangeError if the bytes are not complete frames
  */
 export function* lz4Frames(bytes: Buffer): Generator<Lz4Frame> {
@@ -64,7 +64,7 @@ export function isPortableLz4(bytes: Buffer, content: Buffer): boolean {
   }
   if (at + (flags & HAS_CHECKSUM ? 8 : 4) !== bytes.length) return false
   const end = at - (flags & HAS_BLOCK_CHECKSUMS ? 4 : 0)
-  // a short block has a token before its literals
+  // Check the final literals. In a short block, the first byte is a token and is left out.
   for (let back = Math.min(LAST_LITERAL_BYTES, blockBytes - 1); back > 0; back--)
     if (bytes[end - back] !== content[content.length - back]) return false
   return true
@@ -113,7 +113,7 @@ class FrameReader {
     return total
   }
 
-  /** A sequence has a token, literal bytes, and a match, except for the last one of a block. */
+  /** Returns the decompressed size of a block. Each sequence has a token, literals and, except the last, a match. */
   #sequences(end: number): number {
     let total = 0
     while (this.#at < end) {
@@ -129,7 +129,7 @@ class FrameReader {
     return total
   }
 
-  /** 15 in the token is followed by more bytes, up to the first one below 255. */
+  /** Reads an LZ4 length: the value 15 in a token is followed by more bytes, up to the first one below 255. */
   #length(inToken: number): number {
     let length = inToken
     for (let hasMore = inToken === 15; hasMore; ) {

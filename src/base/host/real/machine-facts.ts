@@ -13,8 +13,8 @@ const MEMORY_FILE_SYSTEMS = [0x0102_1994, 0x8584_58f6]
 /** How long the CPU time of other programs is watched. */
 const WATCH_MS = 300
 
-/** @throws MqError notFound if `dir` is not a folder */
-export async function factsOf({ clock, disk, memoryBytes }: Host, dir: string): Promise<MachineFacts> {
+/** Measures the machine's CPU, memory, disk and network. @throws MqError notFound if `dir` is not a folder */
+export async function measureMachine({ clock, disk, memoryBytes }: Host, dir: string): Promise<MachineFacts> {
   if (!disk.statSync(dir)?.isDirectory)
     throw new MqError(
       'notFound',
@@ -23,7 +23,7 @@ export async function factsOf({ clock, disk, memoryBytes }: Host, dir: string): 
   const { freeBytes, totalBytes } = disk.space(dir)
   return {
     cores: Math.min(availableParallelism(), coresOfQuota(readProc('/sys/fs/cgroup/cpu.max'))),
-    busyShare: await busyShare(clock),
+    busyShare: await measureCpuLoad(clock),
     memoryBytes,
     dir: realpathSync(dir),
     diskBytes: totalBytes,
@@ -33,11 +33,11 @@ export async function factsOf({ clock, disk, memoryBytes }: Host, dir: string): 
   }
 }
 
-async function busyShare(clock: Clock): Promise<number> {
+async function measureCpuLoad(clock: Clock): Promise<number> {
   const before = cpuTimes()
   await new Promise<void>((resolve) => clock.after(WATCH_MS, resolve))
   const { all, idle } = cpuTimes()
-  // some systems hide these times
+  // Some systems hide the CPU times, so they do not change.
   return all === before.all ? 0 : 1 - (idle - before.idle) / (all - before.all)
 }
 
@@ -50,13 +50,13 @@ function cpuTimes(): { all: number; idle: number } {
   return sums
 }
 
-/** @param text `cpu.max` of a control group: the CPU time for each period, and the period */
+/** Converts a cgroup's `cpu.max` (CPU time per period, and the period) to a number of cores. */
 export function coresOfQuota(text: string): number {
   const [, quota, period] = /^(\d+) (\d+)/.exec(text) ?? []
   return quota === undefined ? Number.POSITIVE_INFINITY : Number(quota) / Number(period)
 }
 
-/** The interface with the highest speed that Linux states. Bridges and tunnels do not count. */
+/** The network interface with the highest speed that Linux reports. Bridges and tunnels do not count. */
 function fastestLink(disk: Disk): MachineFacts['link'] {
   const names = disk.listSync(INTERFACES)
   const devices = names.filter(
@@ -70,7 +70,7 @@ function isDevice(disk: Disk, name: string): boolean {
   return disk.statSync(`${INTERFACES}/${name}/device`) !== undefined
 }
 
-/** In Mbit/s. 0 or less if the interface is down, or has no speed. */
+/** Speed of a network interface in Mbit/s. 0 or less if it is down, or reports no speed. */
 function speedOf(name: string): number {
   return Number(readProc(`${INTERFACES}/${name}/speed`))
 }

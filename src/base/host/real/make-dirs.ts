@@ -19,7 +19,7 @@ export function makeDirs(path: string): boolean {
   return makeDir(path)
 }
 
-/** @returns false if it exists */
+/** Creates one directory. @returns false if it exists */
 function makeDir(path: string): boolean {
   try {
     fs.mkdirSync(path)

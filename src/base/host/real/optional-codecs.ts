@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { errnoOf, messageOf } from '../../errors.ts'
-import { installed } from './installed-package.ts'
+import { loadOptionalPackage } from './installed-package.ts'
 import { decodePlainLz4, lz4Frames } from './lz4-frame.ts'
 import { zstdFrames, zstdStatedBytes } from './zstd-frame.ts'
 import { zstdPackage } from './zstd-package.ts'
@@ -9,11 +9,11 @@ import { zstdPackage } from './zstd-package.ts'
 export interface OptionalCodec {
   /** @param level only the library of zstd has levels */
   compress(bytes: Buffer, level?: number): Buffer
-  /** @throws Error if the data is damaged or would be larger than `bytesMax` when decompressed (`isBeyondLimit`) */
+  /** @throws Error if the data is damaged, or would exceed `bytesMax` when decompressed (`isOutputTooLarge`) */
   decompress(bytes: Buffer, bytesMax: number): Buffer
   /**
-   * A shortcut for usual data, without new memory.
-   * @returns the size of the content; undefined if `decompress` must decide
+   * Fast path that decompresses common data into `target` without allocating.
+   * @returns the content's size; undefined if the caller must use `decompress`
    */
   decompressInto?(bytes: Buffer, target: Buffer): number | undefined
 }
@@ -26,7 +26,7 @@ export const CODEC_SOURCES = {
 } as const
 
 /** The code with which node:zlib reports that `maxOutputLength` is exceeded. */
-const BEYOND_LIMIT = 'ERR_BUFFER_TOO_LARGE'
+const OUTPUT_TOO_LARGE = 'ERR_BUFFER_TOO_LARGE'
 
 /** ZSTD_error_dstSize_tooSmall, at the end of an error text of the package. */
 const ZSTD_FULL = 'code -70'
@@ -37,7 +37,7 @@ export const ZSTD_LEVEL = 3
 /** ZSTD_c_compressionLevel. */
 const ZSTD_LEVEL_PARAMETER = 100
 
-/** A frame counts as at least this much content, because node:zlib takes a buffer of this size for each. */
+/** Each frame counts as at least this much output, because node:zlib allocates a buffer of this size for it. */
 const FRAME_BYTES_MIN = 16 * 1024
 
 interface Lz4Package {
@@ -55,28 +55,29 @@ interface ZlibWithZstd {
   zstdDecompressSync(bytes: Buffer, options: { readonly maxOutputLength: number }): Buffer
 }
 
-/** Filled on first use. */
-const found = new Map<keyof typeof CODEC_SOURCES, OptionalCodec | undefined>()
+/** Cache of the loaded codecs, filled on first use. */
+const loadedCodecs = new Map<keyof typeof CODEC_SOURCES, OptionalCodec | undefined>()
 
 /** Returns the codec. Undefined if neither Node.js nor an installed package provides it. */
 export function optionalCodec(name: keyof typeof CODEC_SOURCES): OptionalCodec | undefined {
-  if (!found.has(name)) found.set(name, { lz4: lz4Codec, snappy: snappyCodec, zstd: zstdCodec }[name]())
-  return found.get(name)
+  if (!loadedCodecs.has(name))
+    loadedCodecs.set(name, { lz4: lz4Codec, snappy: snappyCodec, zstd: zstdCodec }[name]())
+  return loadedCodecs.get(name)
 }
 
 /** Whether a codec or node:zlib has refused data because of the size of its content. */
-export function isBeyondLimit(error: unknown): boolean {
-  return errnoOf(error) === BEYOND_LIMIT
+export function isOutputTooLarge(error: unknown): boolean {
+  return errnoOf(error) === OUTPUT_TOO_LARGE
 }
 
 /** LZ4 frames in the format of lz4-java's LZ4FrameOutputStream. */
 function lz4Codec(): OptionalCodec | undefined {
-  const lz4 = installed('lz4-napi') as Lz4Package | undefined
+  const lz4 = loadOptionalPackage('lz4-napi') as Lz4Package | undefined
   if (!lz4) return undefined
   return {
     compress: (bytes) => lz4.compressFrameSync(bytes),
     decompress: frameByFrame(lz4Frames, ({ bytes, contentBytes }, bytesMax) => {
-      // the package has no size limit
+      // Check the size here, because the LZ4 package has no output limit.
       checkSize(contentBytes, bytesMax)
       return lz4.decompressFrameSync(bytes)
     }),
@@ -86,7 +87,7 @@ function lz4Codec(): OptionalCodec | undefined {
 
 /** One block of Snappy, without a framing. It begins with the size of its content, as a varint. */
 function snappyCodec(): OptionalCodec | undefined {
-  const snappy = installed('snappy') as SnappyPackage | undefined
+  const snappy = loadOptionalPackage('snappy') as SnappyPackage | undefined
   return (
     snappy && {
       compress: (bytes) => snappy.compressSync(bytes),
@@ -131,7 +132,7 @@ function zstdOfPackage(): OptionalCodec | undefined {
         return bufferOf(zstd.decompress(bytes, { defaultHeapSize: bytesMax }))
       } catch (cause) {
         if (stated === 0 && messageOf(cause).endsWith(ZSTD_FULL))
-          throw beyondLimit(`more bytes than the limit of ${bytesMax}`)
+          throw outputTooLargeError(`more bytes than the limit of ${bytesMax}`)
         throw new Error('invalid Zstandard data', { cause })
       }
     }),
@@ -152,7 +153,8 @@ function frameByFrame<Frame>(
     const contents: Buffer[] = []
     let left = bytesMax
     for (const frame of framesOf(bytes)) {
-      if (left <= 0) throw beyondLimit(`more bytes or frames than the limit of ${bytesMax} bytes allows`)
+      if (left <= 0)
+        throw outputTooLargeError(`more bytes or frames than the limit of ${bytesMax} bytes allows`)
       const content = decompress(frame, left)
       contents.push(content)
       left -= Math.max(content.length, FRAME_BYTES_MIN)
@@ -166,12 +168,12 @@ function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
 }
 
 function checkSize(bytes: number, bytesMax: number): void {
-  if (bytes > bytesMax) throw beyondLimit(`${bytes} bytes, more than the limit of ${bytesMax}`)
+  if (bytes > bytesMax) throw outputTooLargeError(`${bytes} bytes, more than the limit of ${bytesMax}`)
 }
 
-function beyondLimit(size: string): Error {
+function outputTooLargeError(size: string): Error {
   const error = new RangeError(`the decompressed data has ${size}`)
-  return Object.assign(error, { code: BEYOND_LIMIT })
+  return Object.assign(error, { code: OUTPUT_TOO_LARGE })
 }
 
 function hasZstd(module: object): module is ZlibWithZstd {

@@ -4,7 +4,7 @@ import { basename, dirname } from 'node:path'
 import { errnoOf } from '../../errors.ts'
 import type { OwnerState } from '../lock/lock-world.ts'
 
-/** `unix(7)`: 108 bytes on Linux and 104 on macOS, including the terminating zero. */
+/** Maximum length of a socket path. `unix(7)`: 108 bytes on Linux, 104 on macOS, with the terminating zero. */
 const PATH_BYTES_MAX = 103
 
 /**
@@ -17,9 +17,9 @@ export function listenAt(path: string): (() => void) | undefined {
   const short = shortPath(path)
   if (!short) return undefined
   const server = createServer((socket) => socket.destroy())
-  // errors are emitted in a later turn; `listening` shows them below
+  // Ignore errors, which are emitted in a later turn. The check of `listening` below detects a failure.
   server.on('error', () => undefined)
-  // binds synchronously; with `exclusive` also in a worker of node:cluster
+  // This call binds synchronously, and `exclusive` ensures that in a node:cluster worker too.
   server.listen({ path: short.path, exclusive: true })
   if (!server.listening) {
     short.close()

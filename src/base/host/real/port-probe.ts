@@ -2,7 +2,7 @@ import { connect } from 'node:net'
 import { MqError } from '../../errors.ts'
 import type { Endpoint } from '../../host.ts'
 
-/** Windows repeats refused connections for 2 s. Servers of this machine accept much earlier. */
+/** Timeout of the test connection. Windows retries refused connections for 2 s; a local server accepts sooner. */
 const PROBE_MS_MAX = 300
 
 /**

@@ -1,12 +1,9 @@
 import fs from 'node:fs'
 import { hostname } from 'node:os'
 import { errnoOf } from '../../errors.ts'
-import type { LockOwner, OwnerNote } from '../lock/lock-owner.ts'
+import type { LockOwner, OwnerInfo } from '../lock/lock-owner.ts'
 
-/**
- * False on Windows, where `/proc` could be any folder of the current drive. Wine shows that of
- * Linux.
- */
+/** Whether `/proc` may be read. On Windows it could be any folder of the drive, or under Wine that of Linux. */
 const HAS_PROC = process.platform !== 'win32'
 
 /** Describes this process for the lock file. */
@@ -17,7 +14,7 @@ export function ownProcess(): LockOwner {
 }
 
 /** Describes this process for processes in other process id namespaces. */
-export function ownNote(): Omit<OwnerNote, 'hasSocket'> {
+export function ownOwnerInfo(): Omit<OwnerInfo, 'hasSocket'> {
   const since = `${new Date().toISOString().slice(0, 19).replace('T', ' ')} UTC`
   return { host: hostname(), container: containerId(), pidNamespace: pidNamespace(), since }
 }
@@ -105,11 +102,11 @@ export function processStartIn(stat: string): string | undefined {
   // the program name in brackets may itself contain spaces and brackets
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const [state, threadCount, start] = [fields[0], Number(fields[17]), fields[19]]
-  // the state is that of the main thread. Files stay open until the others have ended too
+  // The state is only the main thread's. Files stay open until the other threads have ended too.
   return (state === 'Z' || state === 'X') && threadCount <= 1 ? 'dead' : start
 }
 
-/** Process ids can be compared only between processes with the same namespace. */
+/** Returns this process's pid namespace. Process ids are comparable only within one namespace. */
 function pidNamespace(): string {
   if (!HAS_PROC) return ''
   try {
@@ -120,7 +117,7 @@ function pidNamespace(): string {
   }
 }
 
-/** Container engines mount a file from a path with the container id over `/etc/hostname`. */
+/** Finds the container id in the mount table: engines mount `/etc/hostname` from a path that contains it. */
 function containerId(): string {
   const match = /\/([0-9a-f]{12})[0-9a-f]{52}\/hostname \/etc\/hostname /.exec(
     readProc('/proc/self/mountinfo'),

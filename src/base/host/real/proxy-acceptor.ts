@@ -3,26 +3,26 @@ import { messageOf } from '../../errors.ts'
 import type { Endpoint, Logger } from '../../host.ts'
 import { isLoopback } from '../../written/address.ts'
 import { type ProxyHeader, readProxyHeader } from './proxy-header.ts'
-import { type Ends, endsOf } from './socket-ends.ts'
+import { endsOf, type SocketEnds } from './socket-ends.ts'
 
-/** Load balancers send the header right after they have connected. */
+/** Timeout for the PROXY header. Load balancers send it right after they have connected. */
 const HEADER_MS_MAX = 5000
 
-/** The limits for connections do not count those that wait here. Beyond this, the oldest stops waiting. */
+/** Limit of sockets that wait for a header, which no connection limit counts. Beyond it, the oldest times out. */
 const WAITING_MAX = 256
 
-/** Stands for a client that has nothing but loopback addresses. */
+/** Placeholder address of a proxied client for which only loopback addresses are known. */
 const NO_ADDRESS = '0.0.0.0'
 
 /** Reads the PROXY headers of the connections that one port accepts from load balancers. */
 export class ProxyAcceptor {
   readonly #log: Logger
-  readonly #onAccepted: (socket: Socket, ends: Ends) => void
-  /** The oldest comes first. Each has a function that ends its wait. */
+  readonly #onAccepted: (socket: Socket, ends: SocketEnds) => void
+  /** Sockets that wait for their header, oldest first, each with a function that ends its wait. */
   readonly #waiting = new Map<Socket, () => void>()
 
   /** @param onAccepted gets a paused socket, whose next bytes are those of the client */
-  constructor(log: Logger, onAccepted: (socket: Socket, ends: Ends) => void) {
+  constructor(log: Logger, onAccepted: (socket: Socket, ends: SocketEnds) => void) {
     this.#log = log
     this.#onAccepted = onAccepted
   }
@@ -40,7 +40,7 @@ export class ProxyAcceptor {
       this.#waiting.delete(socket)
       socket.off('data', onData).off('close', stopWaiting).pause()
     }
-    const pass = (ends: Ends, rest: Buffer): void => {
+    const pass = (ends: SocketEnds, rest: Buffer): void => {
       stopWaiting()
       if (rest.length > 0) socket.unshift(rest)
       this.#onAccepted(socket, ends)
@@ -54,13 +54,14 @@ export class ProxyAcceptor {
       first = Buffer.concat([first, chunk])
       const header = headerOf(first, refuse)
       if (header === 'none') pass(direct, first)
-      else if (typeof header === 'object') pass(proxied(direct, header.client), first.subarray(header.bytes))
+      else if (typeof header === 'object')
+        pass(proxiedEndpoints(direct, header.client), first.subarray(header.bytes))
     }
     const giveUp = (): void => (first.length === 0 ? pass(direct, first) : refuse('its end has not arrived'))
     const timer = setTimeout(giveUp, HEADER_MS_MAX)
     if (this.#waiting.size >= WAITING_MAX) this.#waiting.values().next().value?.()
     this.#waiting.set(socket, giveUp)
-    // health checks end with a reset
+    // Log at debug level only, because health checks end with a reset.
     socket.on('error', (error) =>
       this.#log.debug({ error: messageOf(error) }, 'connection of a proxy failed'),
     )
@@ -82,10 +83,10 @@ function headerOf(first: Buffer, refuse: (reason: string) => void): ProxyHeader 
 }
 
 /**
- * These ends never look like those of a client on this machine, so no later check can trust them as such.
- * A loopback address in a header means the machine of the load balancer.
+ * Returns the endpoints of a proxied connection. They are never loopback addresses, so no later check trusts the client
+ * as local. A loopback address in a header means the load balancer's machine.
  */
-function proxied({ local, remote }: Ends, client: Endpoint = remote): Ends {
+function proxiedEndpoints({ local, remote }: SocketEnds, client: Endpoint = remote): SocketEnds {
   const host = [client.host, remote.host].find((each) => !isLoopback(each)) ?? NO_ADDRESS
   return { remote: { host, port: client.port }, local: { host: '', port: local.port } }
 }

@@ -9,10 +9,10 @@ import type { Endpoint } from '../../host.ts'
 import { PROXY_V1, PROXY_V2 } from '../../proxy-signature.ts'
 import { plainAddress } from './socket-ends.ts'
 
-/** The limit of the protocol. */
+/** Maximum size of a version 1 header, as set by the PROXY protocol. */
 const V1_BYTES_MAX = 107
 
-/** The protocol allows 64 KiB. The extensions of load balancers have a few hundred bytes. */
+/** Maximum size of a version 2 header. The protocol allows 64 KiB, but real extensions have a few hundred bytes. */
 const V2_BYTES_MAX = 4096
 const V2_HEAD_BYTES = 16
 const V2_LOCAL = 0x20
@@ -28,7 +28,7 @@ const V1_LINE = /^PROXY TCP([46]) ([\da-fA-F.:]+) ([\da-fA-F.:]+) (\d{1,5}) (\d{
 
 export interface ProxyHeader {
   readonly bytes: number
-  /** Undefined for a health check, and for a client without an IP address. */
+  /** The client's address. Undefined for a health check, and for a client without an IP address. */
   readonly client: Endpoint | undefined
 }
 
@@ -47,37 +47,39 @@ export function readProxyHeader(first: Buffer): ProxyHeader | 'none' | 'incomple
 function readVersion1(first: Buffer): ProxyHeader | 'incomplete' {
   const end = first.subarray(0, V1_BYTES_MAX).indexOf('\r\n')
   if (end < 0 && first.length < V1_BYTES_MAX) return 'incomplete'
-  if (end < 0) throw invalid(`its line has more than ${V1_BYTES_MAX} bytes`)
+  if (end < 0) throw invalidHeaderError(`its line has more than ${V1_BYTES_MAX} bytes`)
   const [line, bytes] = [first.toString('latin1', 0, end), end + 2]
   if (/^PROXY UNKNOWN( |$)/.test(line)) return { bytes, client: undefined }
   const [, version, source = '', destination = '', ...ports] = V1_LINE.exec(line) ?? []
   const areAddresses = [source, destination].every((each) => isIP(each) === Number(version))
   if (!areAddresses || ports.some((port) => Number(port) > 65_535))
-    throw invalid('its line does not have TCP4 or TCP6, two addresses of that kind and two ports')
+    throw invalidHeaderError('its line does not have TCP4 or TCP6, two addresses of that kind and two ports')
   return { bytes, client: { host: canonical(source), port: Number(ports[0]) } }
 }
 
 function readVersion2(first: Buffer): ProxyHeader | 'incomplete' {
   if (first.length < V2_HEAD_BYTES) return 'incomplete'
   const command = first.readUInt8(12)
-  if (command !== V2_LOCAL && command !== V2_PROXY) throw invalid('its version or command is unknown')
+  if (command !== V2_LOCAL && command !== V2_PROXY)
+    throw invalidHeaderError('its version or command is unknown')
   const bytes = V2_HEAD_BYTES + first.readUInt16BE(14)
-  if (bytes > V2_BYTES_MAX) throw invalid(`it has ${bytes} bytes, and the limit is ${V2_BYTES_MAX}`)
+  if (bytes > V2_BYTES_MAX)
+    throw invalidHeaderError(`it has ${bytes} bytes, and the limit is ${V2_BYTES_MAX}`)
   if (first.length < bytes) return 'incomplete'
   const addressBytes = V2_ADDRESS_BYTES.get(first.readUInt8(13))
   if (command === V2_LOCAL || addressBytes === undefined) return { bytes, client: undefined }
   const portAt = V2_HEAD_BYTES + 2 * addressBytes
-  if (bytes < portAt + 4) throw invalid('it is too short for its addresses')
+  if (bytes < portAt + 4) throw invalidHeaderError('it is too short for its addresses')
   const source = first.subarray(V2_HEAD_BYTES, V2_HEAD_BYTES + addressBytes)
   const text = addressBytes === 4 ? source.join('.') : source.toString('hex').replace(/.{4}(?!$)/g, '$&:')
   return { bytes, client: { host: canonical(text), port: first.readUInt16BE(portAt) } }
 }
 
-/** The text that a socket has for this address. */
+/** Normalizes an IP address to the form that a socket reports. */
 function canonical(address: string): string {
   return isIP(address) === 4 ? address : plainAddress(new SocketAddress({ address, family: 'ipv6' }).address)
 }
 
-function invalid(reason: string): MqError {
+function invalidHeaderError(reason: string): MqError {
   return new MqError('badFrame', reason)
 }

@@ -10,13 +10,13 @@ import {
   type TlsFacts,
 } from '../../host.ts'
 import { PacedWork } from '../../paced-work.ts'
-import { STEPS_PER_READING } from '../../work-slices.ts'
-import { type LentReads, READ_BYTES } from './lent-reads.ts'
+import { STEPS_PER_CLOCK_READ } from '../../work-slices.ts'
+import { READ_BYTES, type SharedBufferReads } from './lent-reads.ts'
 import { RealClock } from './real-clock.ts'
-import { type Ends, endsOf } from './socket-ends.ts'
+import { endsOf, type SocketEnds } from './socket-ends.ts'
 
 /** Errors of a write after which Node.js can wait until the socket takes bytes again. */
-const RETRIED: ReadonlySet<string | undefined> = new Set(['EAGAIN', 'ENOBUFS', 'EINTR'])
+const RETRYABLE_WRITE_ERRORS: ReadonlySet<string | undefined> = new Set(['EAGAIN', 'ENOBUFS', 'EINTR'])
 
 const clock = new RealClock()
 
@@ -24,14 +24,14 @@ const clock = new RealClock()
  * Ends the sockets whose peers have closed, a limited number per turn. Each takes two system calls, and
  * Node.js would make them for thousands of sockets in one turn.
  */
-const endings = new PacedWork(clock, 128)
+const socketEndQueue = new PacedWork(clock, 128)
 
-/** Reports closed sockets for some milliseconds of each turn. Each owner may end sessions and consumers then. */
-const closings = new PacedWork(clock, Number.POSITIVE_INFINITY)
+/** Delivers close events for only some milliseconds per turn, because each may end sessions and consumers. */
+const closeEventQueue = new PacedWork(clock, Number.POSITIVE_INFINITY)
 
-/** For a second `end`, Node.js would create an error with its stack. */
+/** Queues `end` for a socket, and skips a second call, for which Node.js would create a costly error. */
 function endSoon(this: Socket): void {
-  if (this.writable) endings.run(() => this.end())
+  if (this.writable) socketEndQueue.run(() => this.end())
 }
 
 /** A connection that uses a `node:net` socket. */
@@ -39,7 +39,7 @@ export class RealConnection implements Connection {
   readonly remote: Endpoint
   readonly local: Endpoint
   readonly #socket: Socket
-  readonly #reads: LentReads | undefined
+  readonly #reads: SharedBufferReads | undefined
   #events: ConnectionEvents | undefined
   #error: Error | undefined
   /** Data received while paused. */
@@ -47,13 +47,13 @@ export class RealConnection implements Connection {
   #isPaused = false
   #isEnded = false
   #isClosed = false
-  #owesDrained = false
+  #mustCallDrained = false
 
   /**
    * @param socket connected, and nothing has been read from it yet
    * @param reads set if the socket passes its data to `reads` instead of emitting it
    */
-  constructor(socket: Socket, reads?: LentReads, ends: Ends = endsOf(socket)) {
+  constructor(socket: Socket, reads?: SharedBufferReads, ends: SocketEnds = endsOf(socket)) {
     this.#socket = socket
     this.#reads = reads
     this.remote = ends.remote
@@ -66,9 +66,9 @@ export class RealConnection implements Connection {
       const events = this.#events
       this.#isClosed = true
       if (!events) return
-      closings.run(() => {
+      closeEventQueue.run(() => {
         events.closed(this.#error)
-        closings.count(STEPS_PER_READING)
+        closeEventQueue.count(STEPS_PER_CLOCK_READ)
       })
     })
   }
@@ -83,7 +83,7 @@ export class RealConnection implements Connection {
     const socket = this.#socket
     if (!isSecured(socket)) return undefined
     const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined
-    // Node.js escapes the values, and puts each part on a line
+    // Convert the subject to RFC 4514. Node.js has escaped the values, and put each part on its own line.
     const subject = certificate?.subject?.split('\n').reverse().join() ?? ''
     return { subject, commonName: String(certificate?.toLegacyObject().subject?.CN ?? '') }
   }
@@ -98,12 +98,12 @@ export class RealConnection implements Connection {
       queueMicrotask(() => events.closed(this.#error))
       return
     }
-    if (this.#reads) this.#reads.receiver = this.#take
-    this.#socket.on('data', this.#take)
+    if (this.#reads) this.#reads.receiver = this.#onChunk
+    this.#socket.on('data', this.#onChunk)
     this.#socket.allowHalfOpen = true
     this.#socket.on('end', endSoon)
     this.#socket.resume()
-    if (this.#owesDrained) queueMicrotask(() => this.#onWritten())
+    if (this.#mustCallDrained) queueMicrotask(() => this.#onWritten())
   }
 
   write(bytes: Buffer): boolean {
@@ -114,7 +114,7 @@ export class RealConnection implements Connection {
     // immediately
     this.#socket.write(done > 0 ? bytes.subarray(done) : bytes, this.#onWritten)
     if (this.#socket.writableLength === 0) return true
-    this.#owesDrained = true
+    this.#mustCallDrained = true
     return false
   }
 
@@ -129,7 +129,7 @@ export class RealConnection implements Connection {
     try {
       return writeSync(descriptor, bytes, 0, bytes.length)
     } catch (error) {
-      if (RETRIED.has(errnoOf(error))) return 0
+      if (RETRYABLE_WRITE_ERRORS.has(errnoOf(error))) return 0
       this.#socket.destroy(error as Error)
       return bytes.length
     }
@@ -146,7 +146,7 @@ export class RealConnection implements Connection {
     this.#isPaused = false
     const held = this.#held
     this.#held = undefined
-    if (held) this.#take(held)
+    if (held) this.#onChunk(held)
     if (!this.#isPaused) this.#socket.resume()
   }
 
@@ -165,14 +165,14 @@ export class RealConnection implements Connection {
   destroy(resets = false): void {
     const socket = this.#socket
     this.#isEnded = true
-    this.#owesDrained = false
+    this.#mustCallDrained = false
     // Node.js can reset only a plain socket that has not begun to close
     if (resets && socket.writable && !isSecured(socket)) socket.resetAndDestroy()
     else socket.destroy()
   }
 
-  /** @returns whether to continue reading */
-  readonly #take = (chunk: Buffer): boolean => {
+  /** Handles a received chunk. @returns whether to continue reading */
+  readonly #onChunk = (chunk: Buffer): boolean => {
     if (this.#isEnded) return true
     if (!this.#isPaused) this.#events?.data(chunk)
     // bytes from before `start` wait in the stream of the socket, and must not be overtaken
@@ -180,25 +180,24 @@ export class RealConnection implements Connection {
     // a socket that was resumed in this turn may read once more after a pause
     else this.#held = Buffer.from(chunk)
     if (this.#isPaused) return false
-    // more data waits after a full read. The other connections come first: Node.js would read up to
-    // 32 times in a row
+    // A full read means that more data waits. Yield to other connections: Node.js would read up to 32 times in a row.
     if (chunk.length < READ_BYTES) return true
-    setImmediate(RealConnection.#readOn, this)
+    setImmediate(RealConnection.#resumeReading, this)
     return false
   }
 
-  static #readOn(connection: RealConnection): void {
+  static #resumeReading(connection: RealConnection): void {
     if (!connection.#isPaused) connection.#socket.resume()
   }
 
   readonly #onWritten = (): void => {
-    if (!this.#owesDrained || !this.#events || this.#isClosed || this.#socket.writableLength > 0) return
-    this.#owesDrained = false
+    if (!this.#mustCallDrained || !this.#events || this.#isClosed || this.#socket.writableLength > 0) return
+    this.#mustCallDrained = false
     this.#events.drained()
   }
 }
 
-/** Without `instanceof`, which would load node:tls for a plain connection. */
+/** Whether the socket uses TLS. Avoids `instanceof`, which would load node:tls for a plain connection. */
 function isSecured(socket: Socket): socket is TLSSocket {
   return 'encrypted' in socket
 }

@@ -3,11 +3,11 @@ import { basename, dirname } from 'node:path'
 import { MqError } from '../../errors.ts'
 import type { DiskLock, LogFolder, Logger } from '../../host.ts'
 import { checkUnlocked, takeLock, takeLockSync } from '../lock/take-lock.ts'
-import { RealLockWorld } from './real-lock-world.ts'
+import { RealLockEnvironment } from './real-lock-world.ts'
 import { withSlashes } from './slashes.ts'
 
 /** Real paths of the lock files held by this process. */
-const held = new Set<string>()
+const heldLockPaths = new Set<string>()
 
 const silent: Logger = {
   debug: () => undefined,
@@ -20,7 +20,7 @@ const silent: Logger = {
 export async function lockFile(path: string, log: Logger, logs?: readonly LogFolder[]): Promise<DiskLock> {
   const { realPath, onReleased } = hold(path)
   try {
-    return await takeLock(new RealLockWorld(), { path: realPath, log, logs, onReleased })
+    return await takeLock(new RealLockEnvironment(), { path: realPath, log, logs, onReleased })
   } catch (error) {
     onReleased()
     throw error
@@ -34,14 +34,16 @@ export async function checkFileUnlocked(
   logs?: readonly LogFolder[],
 ): Promise<void> {
   const { realPath, onReleased } = hold(path)
-  await checkUnlocked(new RealLockWorld(), { path: realPath, log, logs, onReleased }).finally(onReleased)
+  await checkUnlocked(new RealLockEnvironment(), { path: realPath, log, logs, onReleased }).finally(
+    onReleased,
+  )
 }
 
 /** @throws MqError storeLocked if a visible process holds the lock, including this one */
 export function lockFileSync(path: string): DiskLock {
   const { realPath, onReleased } = hold(path)
   try {
-    return takeLockSync(new RealLockWorld(), { path: realPath, log: silent, onReleased })
+    return takeLockSync(new RealLockEnvironment(), { path: realPath, log: silent, onReleased })
   } catch (error) {
     onReleased()
     throw error
@@ -50,7 +52,7 @@ export function lockFileSync(path: string): DiskLock {
 
 function hold(path: string): { readonly realPath: string; onReleased(): void } {
   const realPath = `${withSlashes(fs.realpathSync(dirname(path)))}/${basename(path)}`
-  if (held.has(realPath)) throw new MqError('storeLocked', `${path} is locked by this process`)
-  held.add(realPath)
-  return { realPath, onReleased: () => void held.delete(realPath) }
+  if (heldLockPaths.has(realPath)) throw new MqError('storeLocked', `${path} is locked by this process`)
+  heldLockPaths.add(realPath)
+  return { realPath, onReleased: () => void heldLockPaths.delete(realPath) }
 }

@@ -15,7 +15,7 @@ import { makeDirs } from './make-dirs.ts'
 import { mountOf } from './mount-table.ts'
 import { checkFileUnlocked, lockFile, lockFileSync } from './real-disk-lock.ts'
 import { withSlashes } from './slashes.ts'
-import { SyncGate } from './sync-gate.ts'
+import { SyncLimiter } from './sync-gate.ts'
 
 const { O_CREAT, O_DIRECTORY, O_RDONLY, O_RDWR } = fs.constants
 
@@ -25,8 +25,8 @@ const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
   create: O_RDWR | O_CREAT,
 }
 
-/** One for all disks, as the process has one pool of threads. */
-const backgroundSyncs = new SyncGate(process.env.UV_THREADPOOL_SIZE)
+/** Limits background syncs. Shared by all disks, because the process has one thread pool. */
+const backgroundSyncs = new SyncLimiter(process.env.UV_THREADPOOL_SIZE)
 
 /**
  * The disks of the machine, accessed with `node:fs`. libuv repeats calls that write only a part or
@@ -85,7 +85,7 @@ export class RealDisk implements Disk {
   }
 
   setModifiedSync(path: string, modifiedMs: number): void {
-    // half a millisecond keeps the rounding of seconds from taking one away
+    // Add half a millisecond, so that rounding the seconds cannot lower the time by one millisecond.
     const seconds = (modifiedMs + 0.5) / 1000
     fs.utimesSync(path, seconds, seconds)
   }
@@ -141,7 +141,7 @@ export class RealDisk implements Disk {
     try {
       fs.fsyncSync(handle)
     } catch (error) {
-      if (!this.#isDirSyncMissing(error)) throw named(error, path)
+      if (!this.#isDirSyncMissing(error)) throw withPathInError(error, path)
     } finally {
       fs.closeSync(handle)
     }
@@ -156,13 +156,13 @@ export class RealDisk implements Disk {
     try {
       await handle.sync()
     } catch (error) {
-      if (!this.#isDirSyncMissing(error)) throw named(error, path)
+      if (!this.#isDirSyncMissing(error)) throw withPathInError(error, path)
     } finally {
       await handle.close()
     }
   }
 
-  /** Windows cannot sync a directory. NTFS has a journal for names. */
+  /** Whether the error only means that Windows cannot sync a directory. That is safe: NTFS journals names. */
   #isDirSyncMissing(error: unknown): boolean {
     return this.#platform === 'win32' && errnoOf(error) === 'EPERM'
   }
@@ -212,7 +212,7 @@ class RealFile implements File {
       if (buffers.length === 1) return fs.writeSync(this.#handle, first, 0, first.length, position)
       return fs.writevSync(this.#handle, buffers, position)
     } catch (error) {
-      throw named(error, this.#path)
+      throw withPathInError(error, this.#path)
     }
   }
 
@@ -234,7 +234,7 @@ class RealFile implements File {
         if (count === 0) break
         done += count
       } catch (error) {
-        if (errnoOf(error) !== 'EINTR') throw named(error, this.#path)
+        if (errnoOf(error) !== 'EINTR') throw withPathInError(error, this.#path)
       }
     }
     return done
@@ -258,15 +258,15 @@ class RealFile implements File {
   }
 
   readPageSync(at: number): Buffer | undefined {
-    return this.#ifOwn(readDirectSync({ path: this.#path, at }))
+    return this.#ifSameFile(readDirectSync({ path: this.#path, at }))
   }
 
   async readPage(at: number): Promise<Buffer | undefined> {
-    return this.#ifOwn(await readDirect({ path: this.#path, at }))
+    return this.#ifSameFile(await readDirect({ path: this.#path, at }))
   }
 
-  /** A direct read opens the path again, and another file may have taken it. */
-  #ifOwn(read: Buffer | string): Buffer | undefined {
+  /** Returns a direct read's data only if the path, which that read reopens, still names this file. */
+  #ifSameFile(read: Buffer | string): Buffer | undefined {
     if (typeof read === 'string' || !this.#open) return undefined
     const own = fs.fstatSync(this.#handle, { bigint: true })
     const there = fs.statSync(this.#path, { bigint: true, throwIfNoEntry: false })
@@ -274,7 +274,7 @@ class RealFile implements File {
   }
 
   datasync(isUrgent = false): Promise<void> {
-    // a sync that waits for its turn is under way: the file stays open for it
+    // A queued sync counts as a pending call, so the file stays open for it.
     return this.#call('fdatasync', (done) => {
       if (isUrgent) fs.fdatasync(this.#handle, done)
       else backgroundSyncs.run(() => promisify(fs.fdatasync)(this.#handle)).then(() => done(null), done)
@@ -286,7 +286,7 @@ class RealFile implements File {
     try {
       fs.fdatasyncSync(this.#handle)
     } catch (error) {
-      throw named(error, this.#path)
+      throw withPathInError(error, this.#path)
     }
   }
 
@@ -295,7 +295,7 @@ class RealFile implements File {
     try {
       fs.ftruncateSync(this.#handle, sizeBytes)
     } catch (error) {
-      throw named(error, this.#path)
+      throw withPathInError(error, this.#path)
     }
   }
 
@@ -320,7 +320,7 @@ class RealFile implements File {
       begin((error, result) => {
         this.#callsUnderWay--
         if (!this.#open && this.#callsUnderWay === 0) fs.closeSync(this.#handle)
-        if (error) reject(named(error, this.#path))
+        if (error) reject(withPathInError(error, this.#path))
         else resolve(result)
       })
     })
@@ -335,7 +335,7 @@ class RealFile implements File {
  * Adds the path to errors of open files and folders. Node.js includes it only when it opens the
  * file itself.
  */
-function named(error: unknown, path: string): unknown {
+function withPathInError(error: unknown, path: string): unknown {
   if (errnoOf(error) !== undefined && error instanceof Error && !('path' in error)) {
     error.message += ` '${path}'`
     Object.assign(error, { path })

@@ -1,7 +1,7 @@
 import { hostname, totalmem, uptime } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import type { Host, Logger } from '../../host.ts'
-import { Slabs } from '../../slabs.ts'
+import { SlabAllocator } from '../../slabs.ts'
 import { collectWhenIdle, trimMemorySoon } from './garbage.ts'
 import { bootId } from './process-table.ts'
 import { RealClock } from './real-clock.ts'
@@ -10,7 +10,7 @@ import { realLookup } from './real-lookup.ts'
 import { RealNet } from './real-net.ts'
 import { RealRandom } from './real-random.ts'
 
-/** The machine on which this process runs. */
+/** Creates the `Host` with the real clock, disk and network of this machine. */
 export function realHost(log: Logger): Host {
   return {
     clock: new RealClock(),
@@ -21,7 +21,7 @@ export function realHost(log: Logger): Host {
     log,
     memoryBytes: memoryBytes(),
     heapBytesMax: getHeapStatistics().heap_size_limit,
-    largeBuffers: () => new Slabs(collectWhenIdle),
+    largeBuffers: () => new SlabAllocator(collectWhenIdle),
     trimMemory: trimMemorySoon,
     bootId: bootId() || undefined,
     bootTime: () => ({ machine: hostname(), atMs: Math.round(Date.now() - uptime() * 1000) }),

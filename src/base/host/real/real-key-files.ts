@@ -2,14 +2,14 @@ import { statSync } from 'node:fs'
 import { messageOf } from '../../errors.ts'
 import type { KeyFiles } from '../../key-files.ts'
 import { secureContextOf } from './tls-credentials.ts'
-import { readWrittenFile } from './written-file.ts'
+import { readUserFile } from './written-file.ts'
 
-/** The certificates and keys on this machine. */
+/** Returns access to the certificate and key files on this machine. */
 export function keyFiles(platform: string = process.platform): KeyFiles {
   return {
-    read: readWrittenFile,
+    read: readUserFile,
     stampOf,
-    // Windows has access lists instead of modes
+    // Windows has access control lists instead of permission bits.
     modeOf: (path) => (platform === 'win32' ? undefined : statSync(path).mode & 0o777),
     check: secureContextOf,
   }
@@ -21,7 +21,7 @@ function stampOf(path: string): string {
     const { mtimeMs, size, ino } = statSync(path)
     return `${mtimeMs}:${size}:${ino}`
   } catch (error) {
-    // the next read of the file throws the error
+    // Use the error as the file's stamp. The next read of the file throws it.
     return messageOf(error)
   }
 }

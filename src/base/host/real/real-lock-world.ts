@@ -2,8 +2,8 @@ import fs from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { errnoOf } from '../../errors.ts'
 import type { Timer } from '../../host.ts'
-import type { LockOwner, OwnerNote } from '../lock/lock-owner.ts'
-import type { LockWorld, OwnerState } from '../lock/lock-world.ts'
+import type { LockOwner, OwnerInfo } from '../lock/lock-owner.ts'
+import type { LockEnvironment, OwnerState } from '../lock/lock-world.ts'
 import { retryInUse } from './in-use.ts'
 import { clearText, readText, swapText } from './lock-file.ts'
 import { logFilesIn, mappingProcess, namesIn } from './log-users.ts'
@@ -14,15 +14,15 @@ import {
   fcntlOwner,
   fcntlOwners,
   isRunning,
-  ownNote,
+  ownOwnerInfo,
   ownProcess,
   programOf,
 } from './process-table.ts'
 
 /** Implements locking on the machine on which this process runs. */
-export class RealLockWorld implements LockWorld {
+export class RealLockEnvironment implements LockEnvironment {
   readonly self = ownProcess()
-  readonly note = ownNote()
+  readonly note = ownOwnerInfo()
 
   readSync(path: string): string | undefined {
     return readText(path)
@@ -65,7 +65,7 @@ export class RealLockWorld implements LockWorld {
       const watcher = fs.watch(dirname(path), { persistent: false }, (_event, changed) => {
         if (changed === null || changed === name) onChange()
       })
-      // for example if the directory was deleted: the next heartbeat detects that
+      // An error, such as a deleted directory, only ends the watch. The next heartbeat detects the problem.
       watcher.on('error', () => watcher.close())
       return () => watcher.close()
     } catch {
@@ -110,30 +110,30 @@ export class RealLockWorld implements LockWorld {
   }
 
   listen(path: string): (() => void) | undefined {
-    // an existing file is from a process that has ended
+    // Remove an existing socket file, which is left over from a process that has ended.
     this.removeSync(path)
     return listenAt(path)
   }
 
-  async stateOf(owner: LockOwner, note: OwnerNote, socketPath: string): Promise<OwnerState> {
+  async stateOf(owner: LockOwner, note: OwnerInfo, socketPath: string): Promise<OwnerState> {
     const isHere = owner.boot === bootId() && (owner.boot !== '' || note.host === this.note.host)
     if (!isHere) return 'unseen'
     const state = note.hasSocket ? await ownerStateAt(socketPath) : 'unseen'
     if (state !== 'unseen') return state
-    // a running process may own another copy of this directory: its heartbeats decide
+    // A running process may own another copy of this directory, so `unseen` lets its heartbeats decide.
     return note.pidNamespace === this.note.pidNamespace && !isRunning(owner) ? 'ended' : 'unseen'
   }
 
-  isProcess(owner: LockOwner): boolean {
+  isRunningLocally(owner: LockOwner): boolean {
     return isRunning(owner)
   }
 
-  kernelOwner(path: string): string | undefined {
+  kernelLockOwner(path: string): string | undefined {
     const pid = fcntlOwner(path)
     return pid === undefined ? undefined : `process ${pid} (${programOf(pid)}), probably a RocketMQ broker`
   }
 
-  logUser(logDir: string): string | undefined {
+  commitLogUser(logDir: string): string | undefined {
     const files = logFilesIn(logDir)
     const pid = files.length > 0 ? mappingProcess(fcntlOwners(), files) : undefined
     return pid === undefined ? undefined : `process ${pid} (${programOf(pid)}), probably a RocketMQ broker`

@@ -1,19 +1,19 @@
 import dns from 'node:dns'
 
 /**
- * Lookups under way. A process runs two at a time, and cannot cancel them. If DNS does not respond for one name, as
- * for a stopped container, each attempt to connect would add one more, and all other names would wait behind these.
+ * Pending DNS lookups, shared by name. A process runs two at a time and cannot cancel them. If DNS hangs for one name,
+ * as for a stopped container, each reconnect would add a lookup and delay all other names.
  */
-const running = new Map<string, Promise<readonly string[]>>()
+const pendingLookups = new Map<string, Promise<readonly string[]>>()
 
 /**
- * See `Host.lookup`. It calls `dns.lookup` as `net.connect` does, because programs replace that function.
+ * Resolves a host name. Calls `dns.lookup` as `net.connect` does, because programs replace that function.
  * @param hints flags of getaddrinfo
  */
 export function realLookup(name: string, hints = 0): Promise<readonly string[]> {
   const key = `${hints} ${name}`
-  const lookup = running.get(key) ?? lookUp(name, hints).finally(() => running.delete(key))
-  running.set(key, lookup)
+  const lookup = pendingLookups.get(key) ?? lookUp(name, hints).finally(() => pendingLookups.delete(key))
+  pendingLookups.set(key, lookup)
   return lookup
 }
 

@@ -26,18 +26,18 @@ import type {
   NetSecurity,
   Siblings,
 } from '../../host.ts'
-import { SparseLog } from '../../sparse-log.ts'
-import { connectEnded } from '../connect-ended.ts'
+import { RateLimitedLog } from '../../sparse-log.ts'
+import { connectAbortedError } from '../connect-ended.ts'
 import { firstConnected } from './address-race.ts'
 import { collectBetweenAccepts } from './garbage.ts'
-import { LentReads } from './lent-reads.ts'
+import { SharedBufferReads } from './lent-reads.ts'
 import { checkPortIsFree, portTaken } from './port-probe.ts'
 import { ProxyAcceptor } from './proxy-acceptor.ts'
 import { RealClock } from './real-clock.ts'
 import { RealConnection } from './real-connection.ts'
 import { realLookup } from './real-lookup.ts'
-import { passFor } from './sibling-pass.ts'
-import { type Ends, endsOf, plainAddress } from './socket-ends.ts'
+import { siblingTokenFor } from './sibling-pass.ts'
+import { endsOf, plainAddress, type SocketEnds } from './socket-ends.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
 import { certificatesOf, secureContextOf, TLS_VERSION_MIN } from './tls-credentials.ts'
 
@@ -47,7 +47,7 @@ import { certificatesOf, secureContextOf, TLS_VERSION_MIN } from './tls-credenti
  */
 const KEEP_ALIVE_MS = 30_000
 
-/** After a restart, all clients connect at once. The system lowers this to its limit (`net.core.somaxconn`). */
+/** Listen backlog, large because all clients connect at once after a restart. `net.core.somaxconn` caps it. */
 const BACKLOG = 65_535
 
 /** The network of the machine, accessed with `node:net` and `node:tls`. */
@@ -59,8 +59,8 @@ export class RealNet implements Net {
   readonly #siblings: Siblings | undefined
   readonly #isProxy: NetSecurity['isProxy']
   readonly #platform: string
-  /** Open connections from here, if the listeners have TLS. */
-  readonly #opened = new Set<Socket>()
+  /** Open outgoing sockets. Tracked only if the listeners use TLS, to recognize this process's own connections. */
+  readonly #outgoing = new Set<Socket>()
 
   /**
    * `log` receives errors of connections that could not be accepted.
@@ -73,7 +73,7 @@ export class RealNet implements Net {
     platform: string = process.platform,
   ) {
     this.#log = log
-    this.#acceptLog = new SparseLog(log, new RealClock())
+    this.#acceptLog = new RateLimitedLog(log, new RealClock())
     this.#platform = platform
     this.#acceptor = server && new TlsAcceptor(server, this.#acceptLog)
     this.#clientTls = client
@@ -93,7 +93,7 @@ export class RealNet implements Net {
   ): Promise<Listener> {
     await checkPortIsFree(at, this.#platform)
     const proxies = new ProxyAcceptor(this.#acceptLog, (socket, ends) =>
-      onConnection(this.#sniffed(socket, ends) ?? new RealConnection(socket, undefined, ends)),
+      onConnection(this.#acceptWithTlsDetection(socket, ends) ?? new RealConnection(socket, undefined, ends)),
     )
     return new Promise((resolve, reject) => {
       const server = createServer({ allowHalfOpen: false, noDelay: true, pauseOnConnect: true }, (socket) => {
@@ -103,7 +103,7 @@ export class RealNet implements Net {
         // a health check that has ended with a reset has no address any more
         if (isProxy && socket.remoteAddress === undefined) socket.destroy()
         else if (isProxy?.(plainAddress(socket.remoteAddress))) proxies.accept(socket)
-        else onConnection(this.#direct(socket))
+        else onConnection(this.#acceptDirect(socket))
       })
       const onFailure = (error: Error): void => {
         reject(errnoOf(error) === 'EADDRINUSE' ? portTaken(at, error) : error)
@@ -132,7 +132,7 @@ export class RealNet implements Net {
         ended.abort()
         reject(error)
       }
-      const onAbort = (): void => give(connectEnded(place))
+      const onAbort = (): void => give(connectAbortedError(place))
       const timeout = setTimeout(
         () => give(new MqError('timeout', `could not connect to ${place} within ${timeoutMs} ms`)),
         timeoutMs,
@@ -145,7 +145,7 @@ export class RealNet implements Net {
           else resolve(connection)
         },
         (error: unknown) => {
-          const cause = mostTelling(error)
+          const cause = mostUsefulError(error)
           const reason = errnoOf(cause) ?? messageOf(cause)
           give(new MqError('connectionLost', `could not connect to ${place}: ${reason}`, { cause }))
         },
@@ -160,12 +160,12 @@ export class RealNet implements Net {
     return firstConnected(addresses, (address, lost) => this.#connectTo(to, address, [ended, lost]))
   }
 
-  /** @param ends each of them ends the attempt */
+  /** @param ends signals, any of which aborts the attempt */
   #connectTo(to: Endpoint, address: string, ends: readonly AbortSignal[]): Promise<Connection> {
     return new Promise((resolve, reject) => {
       for (const end of ends) end.throwIfAborted()
       const tls = this.#clientTls
-      const reads = tls ? undefined : new LentReads()
+      const reads = tls ? undefined : new SharedBufferReads()
       const socket = tls
         ? openSecureSocket(to, address, tls)
         : openSocket({ ...socketOptions(address, to.port), ...(reads && { onread: reads.onread }) })
@@ -183,38 +183,42 @@ export class RealNet implements Net {
       socket.once(tls ? 'secureConnect' : 'connect', () => {
         settled()
         socket.setKeepAlive(true, KEEP_ALIVE_MS)
-        if (this.#acceptor) this.#opened.add(socket.once('close', () => this.#opened.delete(socket)))
+        if (this.#acceptor) this.#outgoing.add(socket.once('close', () => this.#outgoing.delete(socket)))
         const connection = new RealConnection(
           socket,
-          // the first use of `TLSSocket` loads its module
-          tls && socket instanceof TLSSocket ? LentReads.ofSecured(socket) : reads,
+          // Test `tls` first, because the first use of `TLSSocket` loads node:tls.
+          tls && socket instanceof TLSSocket ? SharedBufferReads.ofSecured(socket) : reads,
         )
         socket.off('error', onFailure)
-        const pass = this.#siblings && !tls ? passFor(this.#siblings, connection) : undefined
+        const pass = this.#siblings && !tls ? siblingTokenFor(this.#siblings, connection) : undefined
         if (pass) socket.write(pass)
         resolve(connection)
       })
     })
   }
 
-  /** @param accepted a new connection from which nothing has been read */
-  #direct(accepted: Socket): Connection {
-    const reads = new LentReads()
+  /** Wraps a newly accepted, unread socket that does not come from a load balancer. */
+  #acceptDirect(accepted: Socket): Connection {
+    const reads = new SharedBufferReads()
     const socket = reads.takeOver(accepted)
     const ends = endsOf(socket)
-    return this.#sniffed(socket, ends, reads) ?? new RealConnection(socket, reads, ends)
+    return this.#acceptWithTlsDetection(socket, ends, reads) ?? new RealConnection(socket, reads, ends)
   }
 
-  /** Undefined without TLS. */
-  #sniffed(accepted: Socket, ends: Ends, reads?: LentReads): Connection | undefined {
+  /** Wraps an accepted socket so that its first byte selects TLS or plain. Undefined if TLS is off. */
+  #acceptWithTlsDetection(
+    accepted: Socket,
+    ends: SocketEnds,
+    reads?: SharedBufferReads,
+  ): Connection | undefined {
     return this.#acceptor?.accept(accepted, ends, () => this.#isOwn(accepted), reads)
   }
 
-  /** Whether this is the other end of a connection from here, such as that of a broker to its own NameServer. */
+  /** Whether this process opened the accepted connection itself, as a broker does to its own NameServer. */
   #isOwn(accepted: Socket): boolean {
     const isSame = (one?: string, other?: string): boolean =>
       one !== undefined && one.replace('::ffff:', '') === other?.replace('::ffff:', '')
-    return [...this.#opened].some(
+    return [...this.#outgoing].some(
       (each) =>
         each.localPort === accepted.remotePort &&
         each.remotePort === accepted.localPort &&
@@ -224,8 +228,8 @@ export class RealNet implements Net {
   }
 }
 
-/** Of the errors of several addresses, that of a server which was reached, such as a wrong certificate. */
-function mostTelling(error: unknown): unknown {
+/** Picks the most useful error of several addresses: one from a reached server, such as a wrong certificate. */
+function mostUsefulError(error: unknown): unknown {
   if (!(error instanceof AggregateError)) return error
   const isUnreached = (each: unknown): boolean =>
     each instanceof Error && 'syscall' in each && each.syscall === 'connect'
@@ -241,7 +245,7 @@ function openSecureSocket(to: Endpoint, address: string, tls: ClientTls): TLSSoc
   const socket: TLSSocket = openTlsSocket({
     ...socketOptions(address, to.port),
     ...tlsOptions(to, tls),
-    // called only if a trusted authority has signed the certificate
+    // Node.js calls this only if a trusted authority has signed the certificate.
     checkServerIdentity: (name, certificate) => {
       let revoked: Error | undefined
       const forget = tls.credentials.revocations?.watch(certificatesOf(certificate), 'server', (reason) => {
@@ -249,15 +253,15 @@ function openSecureSocket(to: Endpoint, address: string, tls: ClientTls): TLSSoc
         socket.destroy(revoked)
       })
       if (forget) socket.once('close', forget)
-      const isHere = isOwn(certificate, tls) && socket.remoteAddress === socket.localAddress
+      const isHere = isOwnCertificate(certificate, tls) && socket.remoteAddress === socket.localAddress
       return revoked ?? (isHere ? undefined : checkServerIdentity(name, certificate))
     },
   })
   return socket
 }
 
-/** Whether a server has the key of this process. */
-function isOwn({ raw }: PeerCertificate, { ownCertificate }: ClientTls): boolean {
+/** Whether a server presents the certificate of this process. */
+function isOwnCertificate({ raw }: PeerCertificate, { ownCertificate }: ClientTls): boolean {
   return ownCertificate !== undefined && new X509Certificate(ownCertificate).raw.equals(raw)
 }
 

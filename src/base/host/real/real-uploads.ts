@@ -1,7 +1,7 @@
 import { type ClientHttp2Session, connect } from 'node:http2'
 import type { Uploads } from '../../http-client.ts'
 
-/** Reading ends with the chunk that reaches this size. */
+/** A response body is read up to the chunk that reaches this size. */
 const RESPONSE_BYTES = 64 * 1024
 
 /** Uploads by the HTTP clients of Node.js. */

@@ -7,7 +7,7 @@ const OPEN_FILES = '/proc/self/fd'
 
 let loopWatch: LoopWatch | undefined
 
-/** The usage of this process. */
+/** CPU, memory, file and event loop figures of this process. */
 export const realUsage: ProcessUsage = {
   uptimeMs: () => Math.round(process.uptime() * 1000),
   cpuSeconds() {
@@ -18,7 +18,7 @@ export const realUsage: ProcessUsage = {
   files() {
     const countMax = openFilesLimit()
     if (!Number.isFinite(countMax)) return undefined
-    // since Linux 6.2, the size is the count
+    // Since Linux 6.2, the size of /proc/self/fd is the number of open files.
     return unlessOutOfFiles(() => ({
       count: statSync(OPEN_FILES).size || readdirSync(OPEN_FILES).length,
       countMax,
@@ -30,7 +30,7 @@ export const realUsage: ProcessUsage = {
   },
 }
 
-/** Linux has these figures in files. */
+/** Reads a figure that Linux keeps in a file. Undefined if the process cannot open another file. */
 function unlessOutOfFiles<Figure>(read: () => Figure): Figure | undefined {
   try {
     return read()
@@ -46,7 +46,7 @@ export function openFilesLimit(): number {
     const [, text] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
     return text === undefined ? Number.POSITIVE_INFINITY : Number(text)
   } catch {
-    // not Linux: only the settings apply
+    // The system is not Linux, so only the configured limits apply.
     return Number.POSITIVE_INFINITY
   }
 }

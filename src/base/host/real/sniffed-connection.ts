@@ -1,18 +1,18 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Connection, ConnectionEvents, Endpoint, TlsFacts } from '../../host.ts'
-import { LentReads } from './lent-reads.ts'
+import { SharedBufferReads } from './lent-reads.ts'
 import { RealConnection } from './real-connection.ts'
-import type { Ends } from './socket-ends.ts'
+import type { SocketEnds } from './socket-ends.ts'
 import { TLS_HANDSHAKE } from './tls-handshakes.ts'
 
-/** How a connection handles its first byte. */
-export interface Sniffing {
+/** Callbacks with which a `SniffedConnection` continues as TLS or plain after its first byte. */
+export interface SniffHandlers {
   /** Set if the socket passes its data to `reads` instead of emitting it. */
-  readonly reads: LentReads | undefined
-  /** Returns the bytes to serve of a plain connection that begins with these; undefined to close it. */
+  readonly reads: SharedBufferReads | undefined
+  /** Returns the payload in the first chunk of a plain connection; undefined to close the connection. */
   plainPartOf(first: Buffer): Buffer | undefined
-  /** Starts the handshake on the socket, and calls `isSecured` after it. */
+  /** Starts the TLS handshake on the socket, and calls `onSecured` after it. */
   secure(connection: SniffedConnection): void
 }
 
@@ -25,7 +25,7 @@ export class SniffedConnection implements Connection {
   readonly remote: Endpoint
   readonly local: Endpoint
   readonly #socket: Socket
-  readonly #sniffing: Sniffing
+  readonly #handlers: SniffHandlers
   /** The original socket. It becomes `#inner` if the connection is plain. */
   readonly #plain: RealConnection
   #inner: RealConnection | undefined
@@ -37,13 +37,13 @@ export class SniffedConnection implements Connection {
   #isEnded = false
   #isClosed = false
 
-  constructor(socket: Socket, ends: Ends, sniffing: Sniffing) {
+  constructor(socket: Socket, ends: SocketEnds, sniffing: SniffHandlers) {
     this.#socket = socket
-    this.#sniffing = sniffing
+    this.#handlers = sniffing
     this.#plain = new RealConnection(socket, sniffing.reads)
     this.remote = ends.remote
     this.local = ends.local
-    if (sniffing.reads) sniffing.reads.receiver = this.#lentChunk
+    if (sniffing.reads) sniffing.reads.receiver = this.#bufferChunk
     socket.once('data', this.#firstChunk)
     socket.once('close', this.#closedEarly)
     socket.resume()
@@ -72,9 +72,9 @@ export class SniffedConnection implements Connection {
     else if (this.#isClosed) queueMicrotask(() => events.closed(undefined))
   }
 
-  /** Called after the handshake. */
-  isSecured(socket: TLSSocket): void {
-    this.#begin(new RealConnection(socket, LentReads.ofSecured(socket)))
+  /** Called after the TLS handshake. */
+  onSecured(socket: TLSSocket): void {
+    this.#begin(new RealConnection(socket, SharedBufferReads.ofSecured(socket)))
   }
 
   write(bytes: Buffer): boolean {
@@ -109,10 +109,10 @@ export class SniffedConnection implements Connection {
   }
 
   /**
-   * Until a plain connection is started, its data passes the stream of the socket, which keeps it.
-   * @returns false: further data must not overtake this
+   * Until a plain connection is started, copies each chunk into the socket's stream, which buffers it.
+   * @returns false, so that later data cannot overtake the chunk
    */
-  readonly #lentChunk = (chunk: Buffer): boolean => {
+  readonly #bufferChunk = (chunk: Buffer): boolean => {
     this.#socket.push(Buffer.from(chunk))
     return false
   }
@@ -121,9 +121,9 @@ export class SniffedConnection implements Connection {
     this.#socket.pause()
     if (this.#isEnded) return
     const isTls = chunk[0] === TLS_HANDSHAKE
-    const served = isTls ? chunk : this.#sniffing.plainPartOf(chunk)
+    const served = isTls ? chunk : this.#handlers.plainPartOf(chunk)
     if (served?.length) this.#socket.unshift(served)
-    if (isTls) this.#sniffing.secure(this)
+    if (isTls) this.#handlers.secure(this)
     else if (served) this.#begin(this.#plain)
     else this.#socket.destroy()
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import { SyncGate } from './sync-gate.ts'
+import { SyncLimiter } from './sync-gate.ts'
 
 describe('SyncGate', () => {
   for (const [threads, atOnce] of [
@@ -10,7 +10,7 @@ describe('SyncGate', () => {
     ['1', 1],
   ] as const)
     it(`runs ${atOnce} syncs at once with ${threads ?? 'four'} threads, also after failures`, async () => {
-      const gate = new SyncGate(threads)
+      const gate = new SyncLimiter(threads)
       const begun: number[] = []
       let [running, most] = [0, 0]
       const sync = async (index: number): Promise<void> => {

@@ -1,14 +1,14 @@
 /** Default size of the Node.js thread pool, which runs all asynchronous file calls. */
 const POOL_THREADS = 4
 
-/** One thread for syncs of the log, and one for reads and writes. */
+/** Pool threads that background syncs leave free: one for log syncs, and one for reads and writes. */
 const THREADS_KEPT_FREE = 2
 
 /**
  * Limits the number of syncs that run in the background at once. On a slow disk they would occupy all
  * threads of the pool, and messages would wait for them.
  */
-export class SyncGate {
+export class SyncLimiter {
   readonly #waiting: (() => void)[] = []
   #free: number
 

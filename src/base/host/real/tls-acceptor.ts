@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
 import type { Connection, Logger, ServerTls } from '../../host.ts'
 import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../../proxy-signature.ts'
-import type { LentReads } from './lent-reads.ts'
-import { passBytesIn } from './sibling-pass.ts'
+import type { SharedBufferReads } from './lent-reads.ts'
+import { siblingTokenBytesIn } from './sibling-pass.ts'
 import { SniffedConnection } from './sniffed-connection.ts'
-import type { Ends } from './socket-ends.ts'
+import type { SocketEnds } from './socket-ends.ts'
 import { secureContextOf } from './tls-credentials.ts'
 import { TlsHandshakes } from './tls-handshakes.ts'
 
@@ -30,21 +30,21 @@ export class TlsAcceptor {
    * @param isOwn returns whether this process has opened it. Its bytes then do not leave the machine
    * @param reads see `RealConnection`
    */
-  accept(socket: Socket, ends: Ends, isOwn: () => boolean, reads?: LentReads): Connection {
+  accept(socket: Socket, ends: SocketEnds, isOwn: () => boolean, reads?: SharedBufferReads): Connection {
     return new SniffedConnection(socket, ends, {
       reads,
       plainPartOf: (first) => this.#plainPartOf(first, ends, isOwn),
       secure: (connection) =>
         this.#handshakes.begin(socket, {
           peer: ends.remote,
-          onSecured: (secured) => connection.isSecured(secured),
+          onSecured: (secured) => connection.onSecured(secured),
         }),
     })
   }
 
-  #plainPartOf(first: Buffer, ends: Ends, isOwn: () => boolean): Buffer | undefined {
+  #plainPartOf(first: Buffer, ends: SocketEnds, isOwn: () => boolean): Buffer | undefined {
     const { enforcedBy = 'tlsServerMode is enforcing', mode, siblings } = this.#tls
-    const passBytes = siblings ? passBytesIn(first, siblings, ends) : 0
+    const passBytes = siblings ? siblingTokenBytesIn(first, siblings, ends) : 0
     if (passBytes > 0 || mode === 'permissive' || isOwn()) return first.subarray(passBytes)
     this.#log.warn(
       { peer: ends.remote, port: ends.local.port },

@@ -38,7 +38,7 @@ export function secureContextOptions(credentials: TlsCredentials): SecureContext
   const { certificate, privateKey, passphrase, revocations, trusted } = credentials
   return {
     minVersion: TLS_VERSION_MIN,
-    // the certificate of a second handshake would not be checked
+    // Refuse TLS renegotiation, because the certificate of a second handshake would not be checked.
     ...(revocations && {
       secureOptions:
         constants.SSL_OP_NO_RENEGOTIATION | (revocations.needsSentChain ? constants.SSL_OP_NO_TICKET : 0),

@@ -25,20 +25,20 @@ export class TlsHandshakes {
   /** Handshakes in progress, by address. */
   readonly #handshakes = new Map<string, Handshake>()
   #server: Server | undefined
-  #used: TlsCredentials | undefined
+  #usedCredentials: TlsCredentials | undefined
 
   constructor(tls: ServerTls, log: Logger) {
     this.#tls = tls
     this.#log = log
   }
 
-  /** A failed handshake is logged, and closes the socket. */
+  /** Starts a handshake. A failure is logged, and closes the socket. */
   begin(socket: Socket, handshake: Handshake): void {
     const place = placeOf(socket)
     this.#handshakes.set(place, handshake)
     socket.once('close', () => this.#handshakes.delete(place))
     try {
-      this.#presentServer().emit('connection', socket)
+      this.#currentServer().emit('connection', socket)
     } catch (error) {
       this.#failed(socket, messageOf(error))
     }
@@ -53,7 +53,7 @@ export class TlsHandshakes {
     this.#handshakes.delete(place)
   }
 
-  /** A resumed session has the certificate of its first handshake. Only the first call of Node.js returns the chain. */
+  /** Checks a client's certificate. A resumed session keeps its first one; Node.js returns the chain only once. */
   #checkCertificate(socket: TLSSocket, peer: Endpoint | undefined): void {
     const certificate = socket.getPeerX509Certificate()
     if (!certificate) return
@@ -61,10 +61,14 @@ export class TlsHandshakes {
       this.#failed(socket, `untrusted certificate: ${messageOf(socket.authorizationError)}`)
       return
     }
-    const forget = this.#used?.revocations?.watch(certificatesOf(certificate), 'client', (reason) => {
-      this.#log.warn({ peer, reason }, 'connection closed: certificate refused')
-      socket.destroy()
-    })
+    const forget = this.#usedCredentials?.revocations?.watch(
+      certificatesOf(certificate),
+      'client',
+      (reason) => {
+        this.#log.warn({ peer, reason }, 'connection closed: certificate refused')
+        socket.destroy()
+      },
+    )
     if (forget) socket.once('close', forget)
   }
 
@@ -75,12 +79,13 @@ export class TlsHandshakes {
     socket.destroy()
   }
 
-  /** Uses changed credentials for this and all later handshakes. */
-  #presentServer(): Server {
+  /** Returns the TLS server, updated to the current credentials. */
+  #currentServer(): Server {
     const { credentials } = this.#tls
     if (!this.#server) this.#server = this.#newServer(credentials)
-    else if (credentials !== this.#used) this.#server.setSecureContext(secureContextOptions(credentials))
-    this.#used = credentials
+    else if (credentials !== this.#usedCredentials)
+      this.#server.setSecureContext(secureContextOptions(credentials))
+    this.#usedCredentials = credentials
     return this.#server
   }
 

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { constants } from 'node:os'
 import { resolve } from 'node:path'
 
-/** The command line handles SIGINT. */
+/** Signals that trigger the cleanup. The command line handles SIGINT itself. */
 const SIGNALS = ['SIGTERM', 'SIGHUP'] as const
 
-/** A temporary folder, and the processes that write in it. A signal that ends this process removes them too. */
+/** A temporary folder for a capacity test, with its writer processes. A terminating signal removes both. */
 export class TrialFolder {
   readonly path: string
   readonly #writers: ChildProcess[] = []
@@ -15,7 +15,7 @@ export class TrialFolder {
   }
 
   constructor(parent: string) {
-    // first, because a signal without a listener ends the process at once
+    // Listen before creating the folder, because a signal without a listener ends the process at once.
     for (const signal of SIGNALS) process.on(signal, this.#onSignal)
     try {
       this.path = mkdtempSync(resolve(parent, 'ternmq-capacity-'))

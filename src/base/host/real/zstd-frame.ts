@@ -1,4 +1,4 @@
-/** Bytes of the dictionary id and of the content size, by the two bits of each in the descriptor. */
+/** Field sizes of the dictionary id and the content size, indexed by their two bits in the frame descriptor. */
 const DICTIONARY_BYTES = [0, 1, 2, 4]
 const SIZE_BYTES = [0, 2, 4, 8]
 
@@ -7,24 +7,24 @@ const BLOCK_HEADER_BYTES = 3
 const RLE_BLOCK = 1
 const IS_ONE_SEGMENT = 0x20
 
-/** The magic numbers of frames without content differ in their last four bits. */
+/** Magic number of skippable frames, without its last four bits, which vary. */
 const SKIPPABLE_MAGIC = 0x184d2a5
 
-/** Even an empty or skippable frame has so many bytes. */
+/** Minimum size of a zstd frame, even an empty or skippable one. */
 const FRAME_BYTES_MIN = 8
 
 /**
- * Returns the frames of Zstandard, without the skippable ones (RFC 8878, 3.1). Node.js 22 and 24 decode only the
- * first frame, and a part of one that is cut, without an error.
+ * Yields the Zstandard frames, without skippable ones (RFC 8878, 3.1). Needed because Node.js 22 and 24 silently decode
+ * only the first frame, and accept a truncated one.
  * @throws RangeError if the bytes are not complete frames
  */
 export function* zstdFrames(bytes: Buffer): Generator<Buffer, undefined> {
   let at = 0
   do {
-    if (at + FRAME_BYTES_MIN > bytes.length) throw cut()
+    if (at + FRAME_BYTES_MIN > bytes.length) throw truncatedError()
     const isSkippable = bytes.readUInt32LE(at) >>> 4 === SKIPPABLE_MAGIC
     const end = isSkippable ? at + 8 + bytes.readUInt32LE(at + 4) : frameEnd(bytes, at)
-    if (end > bytes.length) throw cut()
+    if (end > bytes.length) throw truncatedError()
     if (!isSkippable) yield bytes.subarray(at, end)
     at = end
   } while (at < bytes.length)
@@ -40,10 +40,10 @@ function frameEnd(bytes: Buffer, from: number): number {
     const isLast = (header & 1) !== 0
     if (isLast) return at + (descriptor & 4 ? 4 : 0)
   }
-  throw cut()
+  throw truncatedError()
 }
 
-function cut(): RangeError {
+function truncatedError(): RangeError {
   return new RangeError('unexpected end of the compressed data')
 }
 
@@ -62,7 +62,7 @@ export function zstdWindowBytes(frame: Buffer): number {
   return 2 ** (10 + (window >> 3)) * (1 + (window & 7) / 8)
 }
 
-/** The size of the content is the last field of the header. */
+/** Returns the position of the content size, which is the last field of a frame header. */
 function sizeFieldOf(descriptor: number): { readonly at: number; readonly end: number } {
   const isOneSegment = (descriptor & IS_ONE_SEGMENT) !== 0
   const at = 5 + Number(!isOneSegment) + (DICTIONARY_BYTES[descriptor & 3] ?? 0)

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
-import { installed } from './installed-package.ts'
+import { loadOptionalPackage } from './installed-package.ts'
 
 const NAME = '@bokuweb/zstd-wasm'
 
@@ -37,12 +37,12 @@ interface EmscriptenModule {
  * asynchronous, but recovery cannot wait, so this uses Emscripten's hook `instantiateWasm`.
  */
 export function zstdPackage(): Zstd | undefined {
-  const zstd = installed(NAME) as ZstdPackage | undefined
+  const zstd = loadOptionalPackage(NAME) as ZstdPackage | undefined
   if (!zstd) return undefined
   const load = createRequire(import.meta.url)
   const dir = dirname(load.resolve(NAME))
   const { Module: runtime } = load(join(dir, 'module.js')) as { Module: EmscriptenModule }
-  // another bundle of this process may have started it
+  // Another bundle in this process may have started the WebAssembly runtime already.
   if (!('calledRun' in runtime)) {
     const code = new WebAssembly.Module(readFileSync(join(dir, 'zstd.wasm')))
     runtime.instantiateWasm = (imports, receive) => receive(new WebAssembly.Instance(code, imports))

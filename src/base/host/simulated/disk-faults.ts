@@ -56,7 +56,7 @@ interface Fault {
   readonly errno?: string
   readonly keepBytes?: number
   readonly until?: (op: DiskOp) => Promise<void>
-  /** Whether synchronous calls are not delayed, instead of failing the test. */
+  /** Whether synchronous calls skip the delay. Otherwise a delayed synchronous call fails the test. */
   readonly skipsSync?: boolean
 }
 
@@ -69,7 +69,7 @@ export interface DiskCall {
 }
 
 /** How the faults affect a call. */
-interface Permit {
+interface FaultEffect {
   /** Maximum bytes that a write may write. */
   readonly sizeBytes: number
   /** Returns the promise to await before the call takes effect. */
@@ -91,7 +91,7 @@ export class DiskFaults {
   #opCount = 0
   #faults: Fault[] = []
   #crashIndex: number | undefined
-  #crashShare = 0
+  #crashFraction = 0
   #crashed: string | undefined
 
   constructor(record: boolean) {
@@ -108,7 +108,7 @@ export class DiskFaults {
 
   crashAt(index: number, share: number): void {
     this.#crashIndex = index
-    this.#crashShare = share
+    this.#crashFraction = share
   }
 
   crash(subject: string): void {
@@ -146,35 +146,35 @@ export class DiskFaults {
     return this.#finish(call, permit, effect)
   }
 
-  #begin(call: DiskCall): Permit {
+  #begin(call: DiskCall): FaultEffect {
     this.#check()
     const index = READ_ONLY_CALLS.has(call.kind) ? -1 : this.#opCount++
-    const permit = this.#permit(call, index)
+    const permit = this.#effectOf(call, index)
     if (index !== this.#crashIndex) return permit
-    if (this.#crashShare >= 1) return { ...permit, dies: true }
-    const sizeBytes = call.kind === 'write' ? Math.floor(permit.sizeBytes * this.#crashShare) : 0
-    if (sizeBytes <= 0) this.#die(call)
+    if (this.#crashFraction >= 1) return { ...permit, dies: true }
+    const sizeBytes = call.kind === 'write' ? Math.floor(permit.sizeBytes * this.#crashFraction) : 0
+    if (sizeBytes <= 0) this.#crashNow(call)
     return { ...permit, sizeBytes, dies: true }
   }
 
-  #finish<Result>(call: DiskCall, permit: Permit, effect: (sizeBytes: number) => Result): Result {
+  #finish<Result>(call: DiskCall, permit: FaultEffect, effect: (sizeBytes: number) => Result): Result {
     if (!permit.dies) return effect(permit.sizeBytes)
     try {
       effect(permit.sizeBytes)
     } catch (error) {
-      this.#die(call, error)
+      this.#crashNow(call, error)
     }
-    this.#die(call)
+    this.#crashNow(call)
   }
 
-  #permit(call: DiskCall, index: number): Permit {
+  #effectOf(call: DiskCall, index: number): FaultEffect {
     let sizeBytes = call.sizeBytes ?? 0
     const recording = this.#record && index >= 0
     if (!recording && this.#faults.length === 0) return { sizeBytes, until: undefined, dies: false }
     const { kind, path, to = '' } = call
     const op: DiskOp = { index, kind, path, to, sizeBytes, site: this.#record ? callSite() : '' }
     if (recording) this.ops.push(op)
-    let until: Permit['until']
+    let until: FaultEffect['until']
     let skipsSync = true
     for (const fault of this.#faults) {
       if (!fault.when(op)) continue
@@ -192,7 +192,7 @@ export class DiskFaults {
     if (this.#crashed !== undefined) throw new CrashError(this.#crashed)
   }
 
-  #die(call: DiskCall, cause?: unknown): never {
+  #crashNow(call: DiskCall, cause?: unknown): never {
     this.crash(`${call.kind} ${call.path}`)
     throw new CrashError(`${call.kind} ${call.path}`, { cause })
   }

@@ -5,8 +5,8 @@ import { CrashError, type DiskCall, DiskFaults, type DiskOp, type FaultFilter } 
 import { type DirectoryNode, FileNode, FileTree, type LetterCase, namesOf } from './file-tree.ts'
 import { MemoryDisk, type MemoryFile } from './memory-disk.ts'
 import { PAGE_BYTES } from './page-image.ts'
-import { below } from './random-range.ts'
-import { type NameEdit, type PowerLossOutcome, Unsynced } from './unsynced.ts'
+import { randomBelow } from './random-range.ts'
+import { type NameEdit, type PowerLossOutcome, UnsyncedChanges } from './unsynced.ts'
 
 /**
  * What happens to data whose datasync has failed. The kernel treats it as clean, so no later
@@ -22,9 +22,9 @@ export type FailedSync = 'rewritable' | 'spoiled' | 'reverted'
 export interface FaultyDiskOptions {
   /** Provides modification times. */
   readonly clock: Pick<Clock, 'nowMs'>
-  /** Begins the `FileStat.id` of its folders. Default: they have none. */
+  /** Prefix of the `FileStat.id` of this disk's folders. Default: folders have no id. */
   readonly id?: string
-  /** See `MemoryDisk`. */
+  /** How the disk treats upper and lower case in names, as in `MemoryDisk`. */
   readonly letterCase?: LetterCase | undefined
   /**
    * Capacity for file content in bytes, as in `MemoryDisk`. When it is exceeded, writes are
@@ -43,10 +43,10 @@ export interface FaultyDiskOptions {
 }
 
 /** Initial content of a faulty disk. */
-interface Contents {
+interface DiskContents {
   readonly root: DirectoryNode
-  /** Default: everything is durable. */
-  readonly unsynced?: Unsynced
+  /** The changes that are not durable yet. Default: everything is durable. */
+  readonly unsynced?: UnsyncedChanges
 }
 
 /**
@@ -65,14 +65,14 @@ export class FaultyDisk implements Disk {
   readonly falselySynced = new Set<string>()
   readonly #options: FaultyDiskOptions
   readonly #live: MemoryDisk
-  readonly #unsynced: Unsynced
+  readonly #unsynced: UnsyncedChanges
   readonly #faults: DiskFaults
 
   /** `contents` comes from another faulty disk after a crash. Default: an empty disk. */
-  constructor(options: FaultyDiskOptions, contents?: Contents) {
+  constructor(options: FaultyDiskOptions, contents?: DiskContents) {
     this.#options = options
     this.#live = new MemoryDisk(options, new FileTree(contents?.root, options.letterCase))
-    this.#unsynced = contents?.unsynced ?? new Unsynced(options.failedSync !== 'rewritable')
+    this.#unsynced = contents?.unsynced ?? new UnsyncedChanges(options.failedSync !== 'rewritable')
     this.#faults = new DiskFaults(options.record ?? false)
   }
 
@@ -99,7 +99,7 @@ export class FaultyDisk implements Disk {
     this.#live.capacityBytes = capacityBytes
   }
 
-  /** See `MemoryDisk.isFilledExternally`. It is false for a copy of the disk. */
+  /** Sets whether another program takes each block as soon as it is free. A copy of the disk starts with false. */
   set isFilledExternally(isFilled: boolean) {
     this.#live.isFilledExternally = isFilled
   }
@@ -160,7 +160,7 @@ export class FaultyDisk implements Disk {
    * @param random removes each page with a probability of one half. Default: all pages are removed.
    */
   dropClean(random?: Random): void {
-    for (const node of this.#unsynced.files) this.#drop(node, () => !random || below(random, 2) === 0)
+    for (const node of this.#unsynced.files) this.#drop(node, () => !random || randomBelow(random, 2) === 0)
   }
 
   /**
@@ -195,7 +195,7 @@ export class FaultyDisk implements Disk {
    */
   afterProcessKill(): FaultyDisk {
     this.crash()
-    return this.#successor(this.#unsynced.copy(this.#live.tree.root))
+    return this.#nextDisk(this.#unsynced.copy(this.#live.tree.root))
   }
 
   /** Returns another disk with the present content, and without faults. This one continues. */
@@ -207,7 +207,7 @@ export class FaultyDisk implements Disk {
   afterPowerLoss(outcome: PowerLossOutcome, random: Random): FaultyDisk {
     this.crash()
     const root = this.#unsynced.afterPowerLoss(this.#live.tree.root, outcome, random)
-    return this.#successor({ root })
+    return this.#nextDisk({ root })
   }
 
   openSync(path: string, mode: OpenMode): File {
@@ -255,7 +255,7 @@ export class FaultyDisk implements Disk {
   dataEndSync(path: string, position: number, isCached = false): number {
     return this.#faults.perform({ kind: 'read', path }, () => {
       const node = this.#live.tree.find(path, 'open')
-      if (node instanceof FileNode) checkThere(node, path, position, node.image.sizeBytes - position)
+      if (node instanceof FileNode) checkNotLost(node, path, position, node.image.sizeBytes - position)
       if (isCached || !(node instanceof FileNode)) return this.#live.dataEndSync(path, position)
       return this.#unsynced.onDevice(node).dataEnd(position)
     })
@@ -265,7 +265,7 @@ export class FaultyDisk implements Disk {
     return this.#faults.perform({ kind: 'read', path }, () => {
       const node = this.#live.tree.find(path, 'open')
       if (!(node instanceof FileNode)) return true
-      // cannot be determined, as on a real disk
+      // With a lost page the answer is unknown, so return true as a real disk does.
       if (node.image.hasLost(from, end - from)) return true
       const [shown, onDevice] = [Buffer.alloc(end - from), Buffer.alloc(end - from)]
       node.image.read(shown, from)
@@ -278,7 +278,7 @@ export class FaultyDisk implements Disk {
     try {
       return this.#faults.perform({ kind: 'read', path }, () => this.#isLost(path, position))
     } catch (error) {
-      return isAway(error)
+      return notLostIfUnavailable(error)
     }
   }
 
@@ -286,7 +286,7 @@ export class FaultyDisk implements Disk {
     try {
       return await this.#faults.performLater({ kind: 'read', path }, () => this.#isLost(path, position))
     } catch (error) {
-      return isAway(error)
+      return notLostIfUnavailable(error)
     }
   }
 
@@ -392,7 +392,7 @@ export class FaultyDisk implements Disk {
   }
 
   #dirSyncFailed(directory: DirectoryNode, error: unknown): never {
-    // these errors occur when the directory or the store's lock is opened, so nothing is lost
+    // These errors come from opening the directory or the store's lock, before the sync, so nothing is lost.
     const isSynced = !(error instanceof CrashError) && !isOutOfFiles(error)
     if (isSynced) this.#unsynced.directorySyncFailed(directory)
     throw error
@@ -405,7 +405,7 @@ export class FaultyDisk implements Disk {
     this.#unsynced.namesChanged([directory, [[name, undefined]]])
   }
 
-  #successor(contents: Contents): FaultyDisk {
+  #nextDisk(contents: DiskContents): FaultyDisk {
     return new FaultyDisk({ ...this.#options, capacityBytes: this.capacityBytes }, contents)
   }
 }
@@ -415,7 +415,7 @@ class FaultyFile implements File {
   readonly #live: MemoryFile
   readonly #path: string
   readonly #faults: DiskFaults
-  readonly #unsynced: Unsynced
+  readonly #unsynced: UnsyncedChanges
   readonly #onLost: (node: FileNode) => void
   readonly #onFalselySynced: () => void
 
@@ -424,7 +424,7 @@ class FaultyFile implements File {
     live: MemoryFile
     path: string
     faults: DiskFaults
-    unsynced: Unsynced
+    unsynced: UnsyncedChanges
     onLost: (node: FileNode) => void
     onFalselySynced: () => void
   }) {
@@ -478,7 +478,7 @@ class FaultyFile implements File {
   truncateSync(sizeBytes: number): void {
     this.#faults.perform({ kind: 'truncate', path: this.#path }, () => {
       // the kernel fills the rest of the last page with zeros, so it must read that page
-      if (sizeBytes % PAGE_BYTES !== 0) checkThere(this.#live.node, this.#path, sizeBytes, 1)
+      if (sizeBytes % PAGE_BYTES !== 0) checkNotLost(this.#live.node, this.#path, sizeBytes, 1)
       this.#unsynced.watchFile(this.#live.node)
       this.#live.truncateSync(sizeBytes)
       this.#unsynced.truncated(this.#live.node, sizeBytes)
@@ -494,7 +494,7 @@ class FaultyFile implements File {
   }
 
   #read(target: Buffer, position: number): number {
-    checkThere(this.#live.node, this.#path, position, target.length)
+    checkNotLost(this.#live.node, this.#path, position, target.length)
     return this.#live.readSync(target, position)
   }
 
@@ -503,8 +503,8 @@ class FaultyFile implements File {
     if (bytes.length === 0 && bytesIn(buffers) > 0) throw errnoError('ENOSPC', 'write', this.#path)
     // the kernel must read pages that are written in part
     const end = position + bytes.length
-    if (position % PAGE_BYTES !== 0) checkThere(this.#live.node, this.#path, position, 1)
-    if (end % PAGE_BYTES !== 0) checkThere(this.#live.node, this.#path, end, 1)
+    if (position % PAGE_BYTES !== 0) checkNotLost(this.#live.node, this.#path, position, 1)
+    if (end % PAGE_BYTES !== 0) checkNotLost(this.#live.node, this.#path, end, 1)
     this.#unsynced.watchFile(this.#live.node)
     const written = this.#live.writeSync([bytes], position)
     if (written > 0) this.#unsynced.written(this.#live.node, position, bytes.subarray(0, written))
@@ -524,14 +524,14 @@ class FaultyFile implements File {
   }
 }
 
-/** If all reads fail, the device is unavailable, and no page counts as lost. */
-function isAway(error: unknown): false {
+/** Handles a failed test read: if all reads fail, the device is unavailable, and no page counts as lost. */
+function notLostIfUnavailable(error: unknown): false {
   if (errnoOf(error) === undefined) throw error
   return false
 }
 
 /** @throws EIO if the device has lost any of these bytes */
-function checkThere({ image }: FileNode, path: string, position: number, length: number): void {
+function checkNotLost({ image }: FileNode, path: string, position: number, length: number): void {
   if (image.hasLost(position, length)) throw errnoError('EIO', 'read', path)
 }
 
@@ -541,10 +541,10 @@ function bytesIn(buffers: readonly Buffer[]): number {
   return sizeBytes
 }
 
-/** Never written. */
+/** Shared read-only zeros. */
 const ZEROS = Buffer.alloc(4 * 1024 * 1024)
 
-/** Returns a copy for reading only. Zeros are not copied: each new store writes megabytes of them as its reserve. */
+/** Returns a read-only copy. Zeros are not copied, because each new store writes megabytes of them as reserve. */
 function copyOf(buffers: readonly Buffer[]): Buffer {
   const [first] = buffers
   if (first && buffers.length === 1 && first.length > PAGE_BYTES) {

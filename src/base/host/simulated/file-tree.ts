@@ -24,7 +24,7 @@ export type TreeNode = FileNode | DirectoryNode
 /**
  * A position in the tree. `directory` exists; `node` is the entry with this name, if there is one.
  */
-export interface Place {
+export interface TreePosition {
   readonly directory: DirectoryNode
   readonly name: string
   readonly node: TreeNode | undefined
@@ -37,7 +37,7 @@ export interface Place {
  */
 export type LetterCase = 'exact' | 'ignored' | 'small'
 
-/** The names of a simulated disk, in one tree. Errors are those of Linux. */
+/** The directory tree of a simulated disk. Its errors are those of Linux. */
 export class FileTree {
   readonly root: DirectoryNode
   readonly #letterCase: LetterCase
@@ -66,7 +66,7 @@ export class FileTree {
   }
 
   /** @throws ENOENT or ENOTDIR if the directory does not exist, EINVAL for the root */
-  place(path: string, syscall: string): Place {
+  place(path: string, syscall: string): TreePosition {
     const names = namesOf(path)
     const name = names.pop()
     if (name === undefined) throw errnoError('EINVAL', syscall, path)

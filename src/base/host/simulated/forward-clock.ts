@@ -6,7 +6,7 @@ import { TimerQueue } from '../timer-queue.ts'
  * The clock of the machine, which a test can also advance. Otherwise time passes normally, so that
  * programs with a clock of their own (an official client in another process) do not wait forever.
  */
-export class ForwardClock implements Clock {
+export class AdvanceableClock implements Clock {
   readonly #real = new RealClock()
   readonly #timers = new TimerQueue()
   #aheadMs = 0
@@ -46,7 +46,7 @@ export class ForwardClock implements Clock {
   }
 
   /** Whether end-of-turn callbacks are pending. */
-  get hasTurnEnds(): boolean {
+  get hasEndOfTurnCallbacks(): boolean {
     return this.#turnEndCount > 0
   }
 
@@ -88,10 +88,10 @@ export class ForwardClock implements Clock {
     const nowMs = this.monoMs()
     // timers added by these callbacks belong to the next turn
     const { sequence } = this.#timers
-    let fire = this.#timers.take(nowMs, sequence)
+    let fire = this.#timers.takeDueCallback(nowMs, sequence)
     while (fire) {
       fire()
-      fire = this.#timers.take(nowMs, sequence)
+      fire = this.#timers.takeDueCallback(nowMs, sequence)
     }
   }
 

@@ -1,17 +1,17 @@
 import { crc32 } from 'node:zlib'
 import {
-  type Body,
   type Bucket,
   BucketError,
   type ByteRange,
   type ListedObject,
-  noRequests,
+  type ObjectBody,
   type RequestKind,
+  zeroRequestCounts,
 } from '../../bucket.ts'
 import type { Clock } from '../../host.ts'
 
-/** What happens to one request. */
-export interface RequestFate {
+/** The fault and delay that a test injects into one bucket request. */
+export interface InjectedFault {
   readonly delayMs?: number
   /**
    * - `failed`: it has no effect.
@@ -26,7 +26,7 @@ export interface RequestFate {
 export class MemoryObjects {
   readonly objects = new Map<string, Buffer>()
   readonly clock: Pick<Clock, 'after'>
-  fateOf: (kind: RequestKind, key: string, client: Bucket) => RequestFate | undefined = () => undefined
+  fateOf: (kind: RequestKind, key: string, client: Bucket) => InjectedFault | undefined = () => undefined
   ignoresConditions = false
 
   constructor(clock: Pick<Clock, 'after'>) {
@@ -40,7 +40,7 @@ export class MemoryObjects {
 
 class MemoryBucket implements Bucket {
   readonly url: string
-  readonly requests = noRequests()
+  readonly requests = zeroRequestCounts()
   readonly #server: MemoryObjects
   readonly #prefix: string
   readonly #aborts = new Set<() => void>()
@@ -52,11 +52,11 @@ class MemoryBucket implements Bucket {
     this.#prefix = prefix
   }
 
-  async put(key: string, body: Body): Promise<void> {
+  async put(key: string, body: ObjectBody): Promise<void> {
     await this.#write(key, body, true)
   }
 
-  create(key: string, body: Body): Promise<boolean> {
+  create(key: string, body: ObjectBody): Promise<boolean> {
     return this.#write(key, body, this.#server.ignoresConditions)
   }
 
@@ -64,7 +64,7 @@ class MemoryBucket implements Bucket {
     return this.#request('get', key, (path) => {
       const part = this.#server.objects.get(path)?.subarray(range?.at, range && range.at + range.bytes)
       this.requests.get.bytes += part?.length ?? 0
-      // caches count the memory behind a buffer, so it must not come from the pool
+      // Copy into unpooled memory, because caches count the whole allocation behind a buffer.
       return part && Buffer.from(new Uint8Array(part).buffer)
     })
   }
@@ -91,7 +91,7 @@ class MemoryBucket implements Bucket {
     for (const abort of this.#aborts) abort()
   }
 
-  async #write(key: string, body: Body, replaces: boolean): Promise<boolean> {
+  async #write(key: string, body: ObjectBody, replaces: boolean): Promise<boolean> {
     const chunks: Buffer[] = []
     for await (const chunk of body.chunks()) chunks.push(Buffer.from(chunk))
     const content = Buffer.concat(chunks)

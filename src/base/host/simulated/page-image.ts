@@ -5,7 +5,7 @@ export const PAGE_BYTES = 4096
 
 interface Page {
   readonly bytes: Buffer
-  /** The image that may write to the page. Undefined once a clone shares it. */
+  /** The image that may write to the page. Undefined once a clone shares the page (copy on write). */
   owner: PageImage | undefined
 }
 
@@ -37,7 +37,7 @@ export class PageImage {
   }
 
   /** Copies a page and its state from another image. */
-  takePage(index: number, from: PageImage): void {
+  copyPage(index: number, from: PageImage): void {
     const page = from.#pages.get(index)
     if (page) {
       page.owner = undefined
@@ -88,7 +88,7 @@ export class PageImage {
   read(target: Buffer, position: number): number {
     const length = Math.max(0, Math.min(target.length, this.#sizeBytes - position))
     for (let done = 0; done < length; ) {
-      const { index, within, count } = step(position + done, length - done)
+      const { index, within, count } = firstPagePart(position + done, length - done)
       const page = this.#pages.get(index)
       if (page) page.bytes.copy(target, done, within, within + count)
       else target.fill(0, done, done + count)
@@ -116,7 +116,7 @@ export class PageImage {
     const pageCountMax = this.#pages.size + newPagesMax
     let done = 0
     while (done < bytes.length) {
-      const { index, within, count } = step(position + done, bytes.length - done)
+      const { index, within, count } = firstPagePart(position + done, bytes.length - done)
       if (this.#pages.size >= pageCountMax && !this.#pages.has(index)) break
       if (count === PAGE_BYTES && ZERO_PAGE.bytes.compare(bytes, done, done + count) === 0) {
         this.#lost.delete(index)
@@ -151,7 +151,7 @@ export class PageImage {
 }
 
 /** Returns the part of a range that is in its first page. */
-function step(position: number, length: number): { index: number; within: number; count: number } {
+function firstPagePart(position: number, length: number): { index: number; within: number; count: number } {
   const within = position % PAGE_BYTES
   return { index: (position - within) / PAGE_BYTES, within, count: Math.min(length, PAGE_BYTES - within) }
 }

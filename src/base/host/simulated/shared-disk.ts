@@ -2,10 +2,14 @@ import type { Clock, DiskLock, LogFolder, Logger } from '../../host.ts'
 import { takeLock } from '../lock/take-lock.ts'
 import type { FileNode, FileTree } from './file-tree.ts'
 import { MemoryDisk } from './memory-disk.ts'
-import { type OpenThings, SimulatedLockWorld, type SimulatedProcess } from './simulated-lock-world.ts'
+import {
+  type OpenResources,
+  SimulatedLockEnvironment,
+  type SimulatedProcess,
+} from './simulated-lock-world.ts'
 
 /** Open files of all processes that share a tree. */
-const openOn = new WeakMap<FileTree, OpenThings>()
+const openResourcesByTree = new WeakMap<FileTree, OpenResources>()
 
 /**
  * The view of one process on a disk in memory. Processes with the same `tree` share its files and
@@ -22,7 +26,7 @@ export class SharedDisk extends MemoryDisk {
   }
 
   async lock(path: string, log: Logger, logs?: readonly LogFolder[]): Promise<DiskLock> {
-    const world = new SimulatedLockWorld({
+    const world = new SimulatedLockEnvironment({
       disk: this,
       clock: this.#clock,
       process: this.#process,
@@ -46,7 +50,7 @@ export class SharedDisk extends MemoryDisk {
     for (const watch of watches) if (watch.process === this.#process) watches.delete(watch)
   }
 
-  /** Also notifies processes on the same machine that watch the file. */
+  /** Changes a file, and notifies the processes on the same machine that watch it. */
   override change<Result>(node: FileNode, change: (newPagesMax: number) => Result): Result {
     const result = super.change(node, change)
     for (const { process, path, onChange } of this.#open.watches) {
@@ -55,9 +59,13 @@ export class SharedDisk extends MemoryDisk {
     return result
   }
 
-  get #open(): OpenThings {
-    const open = openOn.get(this.tree) ?? { sockets: new Map(), watches: new Set(), logs: new Map() }
-    openOn.set(this.tree, open)
+  get #open(): OpenResources {
+    const open = openResourcesByTree.get(this.tree) ?? {
+      sockets: new Map(),
+      watches: new Set(),
+      logs: new Map(),
+    }
+    openResourcesByTree.set(this.tree, open)
     return open
   }
 }

@@ -15,7 +15,7 @@ export const RETRY_MS = 1000
 const INVALID_BYTE = 0xdb
 
 /** The functions of the network that a connection uses. */
-export interface Link {
+export interface NetworkLink {
   readonly clock: Clock
   /** Capacity of the kernel buffers of both ends, for one direction. */
   readonly bufferBytesMax: number
@@ -29,7 +29,7 @@ export interface Link {
 }
 
 /** Data in transit, or the end of the stream. */
-interface Parcel {
+interface Packet {
   readonly bytes: Buffer | undefined
   readonly atMs: number
 }
@@ -43,8 +43,8 @@ export class SimulatedConnection implements Connection {
   readonly remote: Endpoint
   readonly local: Endpoint
   isVerified = false
-  readonly #link: Link
-  readonly #incoming: Parcel[] = []
+  readonly #link: NetworkLink
+  readonly #incoming: Packet[] = []
   #incomingBytes = 0
   #peer: SimulatedConnection | undefined
   #events: ConnectionEvents | undefined
@@ -55,16 +55,20 @@ export class SimulatedConnection implements Connection {
   #isPaused = false
   #isEnded = false
   #isClosed = false
-  #owesDrained = false
+  #mustCallDrained = false
 
-  constructor(link: Link, local: Endpoint, remote: Endpoint) {
+  constructor(link: NetworkLink, local: Endpoint, remote: Endpoint) {
     this.#link = link
     this.local = local
     this.remote = remote
   }
 
   /** Creates both ends of a new connection. */
-  static pair(link: Link, client: Endpoint, server: Endpoint): [SimulatedConnection, SimulatedConnection] {
+  static pair(
+    link: NetworkLink,
+    client: Endpoint,
+    server: Endpoint,
+  ): [SimulatedConnection, SimulatedConnection] {
     const near = new SimulatedConnection(link, client, server)
     const far = new SimulatedConnection(link, server, client)
     near.#peer = far
@@ -80,7 +84,7 @@ export class SimulatedConnection implements Connection {
     this.#events = events
     if (this.#isClosed) this.#link.clock.after(0, () => events.closed(this.#error))
     else this.pump()
-    this.#noteDrained()
+    this.#emitDrained()
   }
 
   write(bytes: Buffer): boolean {
@@ -91,7 +95,7 @@ export class SimulatedConnection implements Connection {
     }
     for (const piece of this.#link.pieces(bytes)) this.#peer.#take(Buffer.from(piece))
     if (this.bufferedBytes === 0) return true
-    this.#owesDrained = true
+    this.#mustCallDrained = true
     return false
   }
 
@@ -187,7 +191,7 @@ export class SimulatedConnection implements Connection {
     }
     if (chunks.length > 0) {
       if (!this.#isEnded) this.#passData(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks))
-      if (this.#peer) this.#peer.#noteDrained()
+      if (this.#peer) this.#peer.#emitDrained()
     } else if (this.#incoming[0] && this.#incoming[0].atMs <= nowMs) {
       this.#peerEnded()
     }
@@ -232,9 +236,9 @@ export class SimulatedConnection implements Connection {
     }
   }
 
-  #noteDrained(): void {
-    if (!this.#owesDrained || !this.#events || this.bufferedBytes > 0) return
-    this.#owesDrained = false
+  #emitDrained(): void {
+    if (!this.#mustCallDrained || !this.#events || this.bufferedBytes > 0) return
+    this.#mustCallDrained = false
     this.#link.clock.after(0, () => {
       if (!this.#isClosed) this.#events?.drained()
     })

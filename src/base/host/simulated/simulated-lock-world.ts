@@ -2,8 +2,8 @@ import { readFile } from '../../atomic-file.ts'
 import { errnoOf } from '../../errors.ts'
 import type { Clock, Disk, OpenMode, Timer } from '../../host.ts'
 import { highestOf } from '../../lists.ts'
-import type { LockOwner, OwnerNote } from '../lock/lock-owner.ts'
-import type { LockWorld, OwnerState } from '../lock/lock-world.ts'
+import type { LockOwner, OwnerInfo } from '../lock/lock-owner.ts'
+import type { LockEnvironment, OwnerState } from '../lock/lock-world.ts'
 
 /** A process that shares a disk with others. */
 export interface SimulatedProcess {
@@ -20,25 +20,25 @@ export interface FileWatch {
 }
 
 /** Everything that the processes sharing a disk have open. */
-export interface OpenThings {
-  /** By path. */
+export interface OpenResources {
+  /** Listening processes, by socket path. */
   readonly sockets: Map<string, SimulatedProcess>
   readonly watches: Set<FileWatch>
-  /** RocketMQ brokers, by commit log folder. */
+  /** The simulated RocketMQ brokers that have mapped a commit log, by its folder. */
   readonly logs: Map<string, SimulatedProcess>
 }
 
 /** Simulates locking between several processes on a disk in memory. */
-export class SimulatedLockWorld implements LockWorld {
+export class SimulatedLockEnvironment implements LockEnvironment {
   readonly self: LockOwner
-  readonly note: Omit<OwnerNote, 'hasSocket'>
+  readonly note: Omit<OwnerInfo, 'hasSocket'>
   readonly #disk: Disk
   readonly #clock: Clock
   readonly #process: SimulatedProcess
-  /** Shared by all processes. */
-  readonly #open: OpenThings
+  /** The sockets and other resources that all simulated processes have open. */
+  readonly #open: OpenResources
 
-  constructor(parts: { disk: Disk; clock: Clock; process: SimulatedProcess; open: OpenThings }) {
+  constructor(parts: { disk: Disk; clock: Clock; process: SimulatedProcess; open: OpenResources }) {
     const { machine, pid } = parts.process
     this.#disk = parts.disk
     this.#clock = parts.clock
@@ -124,20 +124,20 @@ export class SimulatedLockWorld implements LockWorld {
     return () => this.#open.sockets.delete(path)
   }
 
-  async stateOf(owner: LockOwner, _note: OwnerNote, socketPath: string): Promise<OwnerState> {
+  async stateOf(owner: LockOwner, _note: OwnerInfo, socketPath: string): Promise<OwnerState> {
     if (owner.boot !== this.self.boot) return 'unseen'
     return this.#open.sockets.has(socketPath) ? 'running' : 'ended'
   }
 
-  isProcess(owner: LockOwner): boolean {
+  isRunningLocally(owner: LockOwner): boolean {
     return owner.boot === this.self.boot && owner.pid === this.self.pid
   }
 
-  kernelOwner(): undefined {
+  kernelLockOwner(): undefined {
     return undefined
   }
 
-  logUser(logDir: string): string | undefined {
+  commitLogUser(logDir: string): string | undefined {
     const user = this.#open.logs.get(logDir)
     return user?.machine === this.#process.machine ? `process ${user.pid}` : undefined
   }

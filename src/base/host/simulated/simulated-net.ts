@@ -1,8 +1,8 @@
 import { MqError } from '../../errors.ts'
 import type { Clock, Connection, Endpoint, Listener, Net, NetSecurity, Random } from '../../host.ts'
-import { connectEnded } from '../connect-ended.ts'
-import { below, fraction } from './random-range.ts'
-import { type Link, RETRY_MS, SimulatedConnection } from './simulated-connection.ts'
+import { connectAbortedError } from '../connect-ended.ts'
+import { randomBelow, randomFraction } from './random-range.ts'
+import { type NetworkLink, RETRY_MS, SimulatedConnection } from './simulated-connection.ts'
 import { handshake } from './simulated-tls.ts'
 
 export interface SimulatedNetworkOptions {
@@ -32,16 +32,16 @@ const TICK_MS = 0.1
 const FREE_PORT_MIN = 40_000
 
 /** Host names that refer to the machine itself. */
-const SELF = new Set(['localhost', '127.0.0.1', '0.0.0.0', '::', '::1', ''])
+const LOCAL_HOSTS = new Set(['localhost', '127.0.0.1', '0.0.0.0', '::', '::1', ''])
 
-/** A listener. */
+/** A listening port in the simulated network. */
 interface Acceptor {
   readonly accept: (connection: Connection) => void
   readonly security: NetSecurity
 }
 
-/** How a machine connects. */
-interface Connecting {
+/** The client's side of a simulated connection attempt. */
+interface ConnectAttempt {
   readonly timeoutMs: number
   readonly signal: AbortSignal | undefined
   readonly security: NetSecurity
@@ -60,7 +60,7 @@ export class SimulatedNetwork {
   readonly #connections = new Set<SimulatedConnection>()
   readonly #cuts = new Set<string>()
   readonly #refusing = new Set<string>()
-  readonly #link: Link
+  readonly #link: NetworkLink
   #portNext = FREE_PORT_MIN
 
   constructor(clock: Clock, random: Random, options: SimulatedNetworkOptions = {}) {
@@ -123,7 +123,7 @@ export class SimulatedNetwork {
       const { local, remote } = connection
       const isBetween = local.host === one && remote.host === other
       if (isBetween || (local.host === other && remote.host === one))
-        connection.reset(below(this.#random, 65_536))
+        connection.reset(randomBelow(this.#random, 65_536))
     }
   }
 
@@ -156,7 +156,11 @@ export class SimulatedNetwork {
     }
   }
 
-  #connect(address: string, to: Endpoint, { security, signal, timeoutMs }: Connecting): Promise<Connection> {
+  #connect(
+    address: string,
+    to: Endpoint,
+    { security, signal, timeoutMs }: ConnectAttempt,
+  ): Promise<Connection> {
     const host = hostFor(address, to.host)
     const place = `${to.host}:${to.port}`
     return new Promise((resolve, reject) => {
@@ -170,14 +174,14 @@ export class SimulatedNetwork {
       const timeout = this.#clock.after(timeoutMs, () =>
         settle(() => reject(new MqError('timeout', `could not connect to ${place} within ${timeoutMs} ms`))),
       )
-      const onAbort = (): void => settle(() => reject(connectEnded(place)))
+      const onAbort = (): void => settle(() => reject(connectAbortedError(place)))
       signal?.addEventListener('abort', onAbort)
-      this.#travel(address, host, attempt, () => {
+      this.#sendPacket(address, host, attempt, () => {
         const acceptor = this.#acceptorAt(host, to.port)
         const outcome = acceptor ? handshake(security, acceptor.security) : { refusal: 'ECONNREFUSED' }
         if ('refusal' in outcome) {
           const refusal = new MqError('connectionLost', `could not connect to ${place}: ${outcome.refusal}`)
-          this.#travel(host, address, attempt, () => settle(() => reject(refusal)))
+          this.#sendPacket(host, address, attempt, () => settle(() => reject(refusal)))
           return
         }
         const ends = SimulatedConnection.pair(
@@ -189,7 +193,7 @@ export class SimulatedNetwork {
         const [near, far] = ends
         near.isVerified = outcome.isServerVerified
         far.isVerified = outcome.isClientVerified
-        this.#travel(
+        this.#sendPacket(
           host,
           address,
           attempt,
@@ -210,7 +214,7 @@ export class SimulatedNetwork {
    * Calls `arrived` when a packet has arrived, with retries while the path is interrupted. Calls
    * `late` instead if the attempt is over by then.
    */
-  #travel(
+  #sendPacket(
     from: string,
     to: string,
     attempt: { readonly isOver: boolean },
@@ -221,14 +225,14 @@ export class SimulatedNetwork {
     this.#clock.after(waitMs, () => {
       if (attempt.isOver) late()
       else if (!this.#isCut(from, to)) arrived()
-      else this.#clock.after(RETRY_MS, () => this.#travel(from, to, attempt, arrived, late))
+      else this.#clock.after(RETRY_MS, () => this.#sendPacket(from, to, attempt, arrived, late))
     })
   }
 
   #arrivalMs(): number {
     const { delayMsMin, delayMsMax, slowShare } = this.#options
-    const isSlow = fraction(this.#random) < slowShare
-    const delayMs = delayMsMin + fraction(this.#random) * ((isSlow ? 100 : 1) * delayMsMax - delayMsMin)
+    const isSlow = randomFraction(this.#random) < slowShare
+    const delayMs = delayMsMin + randomFraction(this.#random) * ((isSlow ? 100 : 1) * delayMsMax - delayMsMin)
     const ticks = Math.ceil((this.#clock.monoMs() + delayMs) / TICK_MS)
     return Math.round(ticks * TICK_MS * 1000) / 1000 // same rounding as in the virtual clock
   }
@@ -238,8 +242,11 @@ export class SimulatedNetwork {
   }
 
   #pieces(bytes: Buffer): Buffer[] {
-    if (bytes.length < 2 || fraction(this.#random) >= this.#options.cutShare) return [bytes]
-    const [one, other] = [below(this.#random, bytes.length + 1), below(this.#random, bytes.length + 1)]
+    if (bytes.length < 2 || randomFraction(this.#random) >= this.#options.cutShare) return [bytes]
+    const [one, other] = [
+      randomBelow(this.#random, bytes.length + 1),
+      randomBelow(this.#random, bytes.length + 1),
+    ]
     const [first, second] = [Math.min(one, other), Math.max(one, other)]
     return [bytes.subarray(0, first), bytes.subarray(first, second), bytes.subarray(second)].filter(
       (piece) => piece.length > 0,
@@ -248,7 +255,7 @@ export class SimulatedNetwork {
 }
 
 function hostFor(address: string, name: string): string {
-  return SELF.has(name) ? address : name
+  return LOCAL_HOSTS.has(name) ? address : name
 }
 
 function listenerName(address: string, port: number): string {

@@ -2,13 +2,13 @@ import { X509Certificate } from 'node:crypto'
 import { messageOf } from '../../errors.ts'
 import type { ClientTls, NetSecurity, ServerTls, TlsCredentials } from '../../host.ts'
 
-/** The outcome of a handshake. A connection that is not served is opened and then closed. */
+/** The outcome of a simulated TLS handshake. A refused connection is opened and then closed. */
 export type Handshake =
   | { readonly refusal: string }
   | { readonly isServed: boolean; readonly isClientVerified: boolean; readonly isServerVerified: boolean }
 
 /**
- * Decides a TLS handshake in a `SimulatedNetwork`. Nothing is encrypted, as keys would make runs differ. A
+ * Decides a TLS handshake in a `SimulatedNetwork`. Nothing is encrypted, because random keys would make runs differ. A
  * certificate counts as verified if the first trusted one has signed it; names and dates are not checked.
  */
 export function handshake(connecting: NetSecurity, listening: NetSecurity): Handshake {

@@ -1,7 +1,7 @@
 import type { Random } from '../../host.ts'
 import { DirectoryNode, FileNode, type TreeNode } from './file-tree.ts'
 import { PAGE_BYTES, type PageImage } from './page-image.ts'
-import { below } from './random-range.ts'
+import { randomBelow } from './random-range.ts'
 
 /**
  * Effect of a power loss on unsynced changes. `lost`: all are lost. `kept`: all were saved. `torn`:
@@ -46,7 +46,7 @@ interface DirectoryState {
  * of a failed sync counts as clean, so no later sync saves it; it remains visible until
  * `dropClean`.
  */
-export class Unsynced {
+export class UnsyncedChanges {
   #files = new Map<FileNode, FileState>()
   #directories = new Map<DirectoryNode, DirectoryState>()
   #sequence = 0
@@ -65,7 +65,7 @@ export class Unsynced {
     return this.#sequence
   }
 
-  /** Must be called before the first change of a file. Later calls have no effect. */
+  /** Starts tracking a file. Must be called before its first change; later calls have no effect. */
   watchFile(node: FileNode): FileState {
     let state = this.#files.get(node)
     if (!state) {
@@ -75,7 +75,7 @@ export class Unsynced {
     return state
   }
 
-  /** Must be called before the first change of names in a directory. Later calls have no effect. */
+  /** Starts tracking a directory. Must be called before its names first change; later calls have no effect. */
   watchDirectory(node: DirectoryNode): DirectoryState {
     let state = this.#directories.get(node)
     if (!state) {
@@ -85,7 +85,7 @@ export class Unsynced {
     return state
   }
 
-  /** `bytes` must not change afterwards. */
+  /** Records a write. `bytes` must not change afterwards. */
   written(node: FileNode, position: number, bytes: Buffer): void {
     this.watchFile(node).pending.push({ sequence: this.#sequence++, position, bytes })
   }
@@ -138,7 +138,7 @@ export class Unsynced {
     const device = this.onDevice(node)
     const dirty = new Set(state.pending.flatMap(pagesOf))
     for (const page of new Set([...node.image.pageIndexes, ...device.pageIndexes])) {
-      if (!dirty.has(page) && leaves()) node.image.takePage(page, device)
+      if (!dirty.has(page) && leaves()) node.image.copyPage(page, device)
     }
   }
 
@@ -193,8 +193,8 @@ export class Unsynced {
   /**
    * Copies the tree below `root` with its unsynced changes, for another process on the same kernel.
    */
-  copy(root: DirectoryNode): { root: DirectoryNode; unsynced: Unsynced } {
-    const unsynced = new Unsynced(this.#spoils)
+  copy(root: DirectoryNode): { root: DirectoryNode; unsynced: UnsyncedChanges } {
+    const unsynced = new UnsyncedChanges(this.#spoils)
     unsynced.#sequence = this.#sequence
     const copies = new Map<TreeNode, TreeNode>()
     const copyNames = (names: Iterable<readonly [string, TreeNode]>): [string, TreeNode][] =>
@@ -239,7 +239,7 @@ export class Unsynced {
     const survivors = new Map<TreeNode, TreeNode>()
     const fates = new Map<number, boolean>()
     const isKept = (call: number): boolean => {
-      const kept = fates.get(call) ?? below(random, 2) === 0
+      const kept = fates.get(call) ?? randomBelow(random, 2) === 0
       fates.set(call, kept)
       return kept
     }
@@ -295,10 +295,7 @@ export class Unsynced {
   }
 }
 
-/**
- * Truncating a file frees the blocks after its new end. Later writes there use other blocks, which
- * are not spoiled.
- */
+/** Clears the spoiled pages after a truncation point: later writes there get new blocks. */
 function freeBlocks(spoiled: Set<number>, sizeBytes: number): void {
   for (const page of spoiled) if (page * PAGE_BYTES >= sizeBytes) spoiled.delete(page)
 }
@@ -319,7 +316,7 @@ function apply(image: PageImage, change: FileChange, spoiled: ReadonlySet<number
     const end = Math.min(position + bytes.length, (page + 1) * PAGE_BYTES)
     if (!spoiled.has(page)) image.write(bytes.subarray(from - position, end - position), from)
   }
-  // the size of the file is still changed
+  // A write to spoiled pages still changes the file's size.
   image.truncate(Math.max(image.sizeBytes, position + bytes.length))
 }
 
@@ -355,7 +352,7 @@ function applyTorn(
 ): void {
   if (!('bytes' in change)) {
     cached.truncate(change.sizeBytes)
-    if (below(random, 2) === 0) image.truncate(change.sizeBytes)
+    if (randomBelow(random, 2) === 0) image.truncate(change.sizeBytes)
     return
   }
   const { bytes, position } = change
@@ -363,20 +360,20 @@ function applyTorn(
   const end = position + bytes.length
   const firstSector = Math.floor(position / SECTOR_BYTES)
   const sectorCount = Math.ceil(end / SECTOR_BYTES) - firstSector
-  const isKept = sectorFate(sectorCount, random)
+  const isKept = chooseSavedSectors(sectorCount, random)
   const content = Buffer.alloc(SECTOR_BYTES)
   for (let sector = 0; sector < sectorCount; sector++) {
     const at = (firstSector + sector) * SECTOR_BYTES
     if (!isKept(sector) || spoiled.has(Math.floor(at / PAGE_BYTES))) continue
     image.write(content.subarray(0, cached.read(content, at)), at)
   }
-  if (image.sizeBytes < end && below(random, 2) === 0) image.truncate(end)
+  if (image.sizeBytes < end && randomBelow(random, 2) === 0) image.truncate(end)
 }
 
 /** Selects all, none, the first, the last or random sectors, with equal probability. */
-function sectorFate(sectorCount: number, random: Random): (sector: number) => boolean {
-  const border = below(random, sectorCount + 1)
-  switch (below(random, 5)) {
+function chooseSavedSectors(sectorCount: number, random: Random): (sector: number) => boolean {
+  const border = randomBelow(random, sectorCount + 1)
+  switch (randomBelow(random, 5)) {
     case 0:
       return () => true
     case 1:
@@ -386,7 +383,7 @@ function sectorFate(sectorCount: number, random: Random): (sector: number) => bo
     case 3:
       return (sector) => sector >= border
     default:
-      return () => below(random, 2) === 0
+      return () => randomBelow(random, 2) === 0
   }
 }
 

@@ -129,7 +129,7 @@ export class VirtualClock implements Clock {
     return settled
   }
 
-  /** Resolves when all promises have settled that a callback has let settle. */
+  /** Resolves once all promise callbacks that a timer has triggered have run. */
   protected afterPromises(): Promise<void> {
     return microtasks()
   }
@@ -149,11 +149,11 @@ export class VirtualClock implements Clock {
         this.#monoMs = Math.max(this.#monoMs, instantMs)
         // timers that these callbacks add for the same time belong to the next turn
         const { sequence } = this.#timers
-        let fire = this.#timers.take(instantMs, sequence)
+        let fire = this.#timers.takeDueCallback(instantMs, sequence)
         while (fire) {
           fire()
           await this.afterPromises()
-          fire = this.#timers.take(instantMs, sequence)
+          fire = this.#timers.takeDueCallback(instantMs, sequence)
         }
         if (this.#turnEnd.length > 0) await this.#endTurns()
       }

@@ -5,7 +5,7 @@ import type { Connection, ConnectionEvents, Endpoint, Listener, Net, NetSecurity
  * before it advances the time.
  */
 export class WatchedNet implements Net {
-  /** Increases with every event. */
+  /** A counter that increases with every network event. */
   activity = 0
   /** Bytes written to other processes. */
   outsideBytes = 0
@@ -28,7 +28,7 @@ export class WatchedNet implements Net {
     return this.#net.connect(to, timeoutMs, signal)
   }
 
-  /** Its data is counted here too, as it is before encryption. */
+  /** Returns this network with TLS. Its traffic is counted here too, before encryption. */
   secured(security: NetSecurity): Net {
     return this.#net.secured(security)
   }

@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { type Body, type Bucket, BucketError, bodyOf } from '../../bucket.ts'
+import { type Bucket, BucketError, bodyOf, type ObjectBody } from '../../bucket.ts'
 
 /** Each call returns a new client of the same prefix, which is empty at first. */
 export type OpenFolder = (folder?: string) => Bucket
 
 export type BucketChecks = Readonly<Record<string, (open: OpenFolder) => Promise<void>>>
 
-export function textBody(text: string): Body {
+export function textBody(text: string): ObjectBody {
   return bodyOf(Buffer.from(text))
 }
 
 /** All chunks share one buffer. */
-export function streamedBody(content: Buffer): Body {
+export function streamedBody(content: Buffer): ObjectBody {
   const shared = Buffer.alloc(300_001)
   return {
     ...bodyOf(content),

@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { errnoOf, MqError } from '../../errors.ts'
 import type { Disk, File } from '../../host.ts'
 import { readText, textOf, writeText } from '../disk-text.ts'
-import { below } from '../simulated/random-range.ts'
+import { randomBelow } from '../simulated/random-range.ts'
 import { SeededRandom } from '../simulated/seeded-random.ts'
 
 /** The disk to test, with an existing empty directory. */
@@ -294,12 +294,12 @@ function sizesContract(makeDisk: DiskMaker): void {
       const file = openAt(t, disk, `${root}/f${seed}`)
       let model = Buffer.alloc(0)
       for (let round = 0; round < 40; round++) {
-        const position = below(random, 30_000)
-        if (below(random, 4) === 0) {
+        const position = randomBelow(random, 30_000)
+        if (randomBelow(random, 4) === 0) {
           file.truncateSync(position)
           model = resized(model, position)
         } else {
-          const bytes = random.bytes(below(random, 12_000))
+          const bytes = random.bytes(randomBelow(random, 12_000))
           file.writeSync([bytes.subarray(0, 100), bytes.subarray(100)], position)
           if (bytes.length > 0) model = resized(model, Math.max(model.length, position + bytes.length))
           bytes.copy(model, position)

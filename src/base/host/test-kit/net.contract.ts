@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../errors.ts'
 import type { Connection, Endpoint, Net } from '../../host.ts'
-import { below } from '../simulated/random-range.ts'
+import { randomBelow } from '../simulated/random-range.ts'
 import { SeededRandom } from '../simulated/seeded-random.ts'
 
 /** Two machines, or the same machine twice, that can connect to each other. */
@@ -160,8 +160,8 @@ function streamContract(makeNet: NetMaker): void {
     const random = new SeededRandom(1)
     const sent = { near: [] as Buffer[], far: [] as Buffer[] }
     for (let round = 0; round < 300; round++) {
-      const side = below(random, 2) === 0 ? 'near' : 'far'
-      const bytes = random.bytes(1 + below(random, 3000))
+      const side = randomBelow(random, 2) === 0 ? 'near' : 'far'
+      const bytes = random.bytes(1 + randomBelow(random, 3000))
       sent[side].push(bytes)
       const connection = side === 'near' ? near.connection : far.connection
       connection.write(bytes)

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import type { Bucket, BucketSettings } from '../../bucket.ts'
 import type { Clock } from '../../host.ts'
 import { realBuckets } from '../real/buckets/open-bucket.ts'
-import type { Variables } from '../real/buckets/s3-packages.ts'
+import type { EnvVariables } from '../real/buckets/s3-packages.ts'
 import { RealRandom } from '../real/real-random.ts'
 import { VirtualClock } from '../simulated/virtual-clock.ts'
 
@@ -75,7 +75,7 @@ export class HastyClock extends VirtualClock {
 }
 
 interface BucketOptions {
-  readonly variables?: Variables
+  readonly variables?: EnvVariables
   readonly clock?: Clock
   /** Makes it the bucket of a command. */
   readonly notify?: (text: string) => void

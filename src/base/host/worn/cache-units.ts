@@ -1,55 +1,56 @@
-// Newer kernels hold several pages of a file as one unit of the page cache. If the device has lost one of them, each
-// call for the unit waits for that page, and fails. A unit's size is a power of two, and it begins at a multiple of it.
+// Newer kernels cache several pages of a file as one unit (a folio). If the device has lost one page, each call for the
+// unit waits for it and fails. A unit's size is a power of two, and its start is a multiple of its size.
 import { PAGE_BYTES } from '../../host.ts'
 
 const UNIT_BYTES_MAX = 2 * 1024 * 1024
 
-/** All pages that can be in one unit with this one. */
+/** Returns all pages that can share a page cache unit (folio) with this page. */
 export function pagesNear(page: number): number[] {
   const start = page - (page % UNIT_BYTES_MAX)
   return Array.from({ length: UNIT_BYTES_MAX / PAGE_BYTES }, (_, index) => start + index * PAGE_BYTES)
 }
 
-/** Saves one read from asking the page cache for each page of a unit that fails. */
+/** Tracks a failing page cache unit (folio) during one read, to avoid a slow failure for each of its pages. */
 export class FailingUnit {
-  /** Whether the page cache has failed for the last page that it was asked for. The device is then asked first. */
+  /** Whether the last read from the page cache failed. The next page is then read from the device first. */
   isFailing = false
-  /** The first page that has failed although the device has it. */
-  #first: number | undefined
-  /** The end of the smallest block with all such pages. A device that fails only for a moment does not move it far. */
+  /** The first page whose cached read has failed although the device can read it. */
+  #firstFailedPage: number | undefined
+  /** End of the smallest aligned block with all such failed pages. A brief device outage does not move it far. */
   #likelyEnd = 0
-  /** A block that begins with such a page. Its unit has a lost page, so it has all of the block until one is met. */
+  /** Aligned block that starts at a failed but intact page. The unit covers all of it until a lost page is found. */
   #block = { start: 0, bytes: 0 }
 
-  noteSuccess(): void {
+  recordSuccess(): void {
     this.isFailing = false
-    this.#first = undefined
+    this.#firstFailedPage = undefined
     this.#block = { start: 0, bytes: 0 }
   }
 
-  noteFailure(page: number, isOnDevice: boolean): void {
+  recordFailure(page: number, isOnDevice: boolean): void {
     this.isFailing = true
     if (!isOnDevice) {
-      this.noteLost(page)
+      this.recordLostPage(page)
       return
     }
-    if (this.#first === undefined || this.#first < page - (page % UNIT_BYTES_MAX)) this.#first = page
+    if (this.#firstFailedPage === undefined || this.#firstFailedPage < page - (page % UNIT_BYTES_MAX))
+      this.#firstFailedPage = page
     let bytes = PAGE_BYTES
-    while (page - (page % bytes) > this.#first) bytes *= 2
+    while (page - (page % bytes) > this.#firstFailedPage) bytes *= 2
     this.#likelyEnd = page - (page % bytes) + bytes
     if (this.#isInBlock(page)) return
     this.#block = { start: page, bytes: UNIT_BYTES_MAX }
     while (page % this.#block.bytes !== 0) this.#block.bytes /= 2
   }
 
-  /** The unit may end with the smallest block that has this page. */
-  noteLost(page: number): void {
+  /** Records a lost page. The failing unit may end with the smallest aligned block that contains it. */
+  recordLostPage(page: number): void {
     while (page < this.#block.start + this.#block.bytes / 2) this.#block.bytes /= 2
   }
 
   /**
-   * Whether the page cache need not be asked for a page of the device. After a failed sync, only the cache has what was
-   * appended, and the device's page ends early or with zeros. A failed change in the middle of a page is not noticed.
+   * Whether a page read from the device can be used without asking the page cache. After a failed sync, only the cache
+   * has appended data, and the device's page ends early or with zeros. A failed mid-page change is not detected.
    */
   isCurrent(page: number, onDevice: Buffer): boolean {
     return (page < this.#likelyEnd && this.#isInBlock(page)) || (onDevice[PAGE_BYTES - 1] ?? 0) !== 0

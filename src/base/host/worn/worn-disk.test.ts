@@ -4,7 +4,7 @@ import { type Disk, type File, type Logger, type OpenMode, PAGE_BYTES } from '..
 import { FaultyDisk } from '../simulated/faulty-disk.ts'
 import { SeededRandom } from '../simulated/seeded-random.ts'
 import { VirtualClock } from '../simulated/virtual-clock.ts'
-import { WornDisk } from './worn-disk.ts'
+import { LossTolerantDisk } from './worn-disk.ts'
 
 const ignore = (): void => undefined
 const silentLog: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
@@ -41,7 +41,7 @@ function worn(...pages: number[]): { disk: CheckedDisk; seen: Disk; file: File; 
   for (const page of pages) assert(disk.lose('/f', page * PAGE_BYTES))
   const lines: object[] = []
   const log: Logger = { ...silentLog, error: (fields) => lines.push(fields) }
-  const seen = new WornDisk(disk, log)
+  const seen = new LossTolerantDisk(disk, log)
   return { disk, seen, file: seen.openSync('/f', 'write'), lines }
 }
 
@@ -107,7 +107,7 @@ class CoarseDisk extends FaultyDisk {
 
 function coarse(content: Buffer, ...pages: number[]): { disk: CoarseDisk; file: File } {
   const disk = new CoarseDisk({ clock: new VirtualClock(0) })
-  const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
+  const file = new LossTolerantDisk(disk, silentLog).openSync('/f', 'create')
   file.writeSync([content], 0)
   file.datasyncSync()
   for (const page of pages) assert(disk.lose('/f', page * PAGE_BYTES))
@@ -211,7 +211,7 @@ describe('WornDisk', () => {
       for (const syncedBytes of [2 * PAGE_BYTES, 3 * PAGE_BYTES - 1]) {
         const disk = new StaleDisk({ clock: new VirtualClock(0) })
         CONTENT.copy(disk.onDevice, 0, 0, syncedBytes)
-        const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
+        const file = new LossTolerantDisk(disk, silentLog).openSync('/f', 'create')
         file.writeSync([CONTENT], 0)
         assert.deepEqual(await readAll(file), CONTENT)
       }
@@ -225,7 +225,7 @@ describe('WornDisk', () => {
       const content = Buffer.alloc(pages.length * PAGE_BYTES)
       for (const page of pages) content[page * PAGE_BYTES] = 1
       const disk = new StaleDisk({ clock: new VirtualClock(0) })
-      const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
+      const file = new LossTolerantDisk(disk, silentLog).openSync('/f', 'create')
       file.writeSync([content], 0)
       file.datasyncSync()
       const failing = unitsOf(pages, random).filter(() => random.u32() % 3 > 0)
@@ -331,7 +331,7 @@ describe('WornDisk', () => {
   it('does not check pages for reads that must be fast', async () => {
     const { disk } = worn(1)
     let isQuick = true
-    const file = new WornDisk(disk, silentLog, () => !isQuick).openSync('/f', 'read')
+    const file = new LossTolerantDisk(disk, silentLog, () => !isQuick).openSync('/f', 'read')
     assert.throws(() => readSync(file), { code: 'EIO' })
     assert.deepEqual(disk.checked, [])
     assert.deepEqual(await read(file), without(1))

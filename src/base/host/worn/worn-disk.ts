@@ -1,20 +1,20 @@
 import { errnoOf } from '../../errors.ts'
 import type { Disk, DiskLock, DiskSpace, File, FileStat, Logger, OpenMode } from '../../host.ts'
 import { LostPages } from './lost-pages.ts'
-import { WornFile } from './worn-file.ts'
+import { LossTolerantFile } from './worn-file.ts'
 
 const READ_BYTES = 1024 * 1024
 
 /**
- * Disk for commit log, consume queues and index. Lost pages read as zeros, see `WornFile`. Only for
- * files whose readers verify the data.
+ * A disk whose lost pages read as zeros, for commit log, consume queues and index. Only for files whose readers verify
+ * the data.
  */
-export class WornDisk implements Disk {
+export class LossTolerantDisk implements Disk {
   readonly #disk: Disk
   readonly #lost: LostPages
   readonly #mayWait: () => boolean
 
-  /** @param mayWait see `WornFile`. Default: always true. */
+  /** @param mayWait whether a synchronous read may wait to find out which pages are lost. Default: always. */
   constructor(disk: Disk, log: Logger, mayWait: () => boolean = () => true) {
     this.#disk = disk
     this.#lost = new LostPages(disk, log)
@@ -24,7 +24,7 @@ export class WornDisk implements Disk {
   openSync(path: string, mode: OpenMode): File {
     const file = this.#disk.openSync(path, mode)
     this.#lost.opened(path)
-    return new WornFile(file, path, this.#lost, this.#mayWait)
+    return new LossTolerantFile(file, path, this.#lost, this.#mayWait)
   }
 
   /** Whether a page of a file between two positions is known to be lost. */

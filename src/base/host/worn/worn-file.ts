@@ -1,6 +1,6 @@
 import { errnoOf } from '../../errors.ts'
 import { type File, PAGE_BYTES } from '../../host.ts'
-import { either, runBlocking, runPromised, type Waits } from '../waits.ts'
+import { type IoSteps, runAsync, runBlocking, syncOrAsync } from '../waits.ts'
 import { FailingUnit, pagesNear } from './cache-units.ts'
 import type { LostPages } from './lost-pages.ts'
 
@@ -11,7 +11,7 @@ const ZEROS = Buffer.alloc(PAGE_BYTES)
  * other damage, and are readable again after they are written. If the whole device is unavailable,
  * nothing is lost, and its error is thrown.
  */
-export class WornFile implements File {
+export class LossTolerantFile implements File {
   readonly #file: File
   readonly #path: string
   readonly #lost: LostPages
@@ -47,7 +47,7 @@ export class WornFile implements File {
         if (errnoOf(error) !== 'EIO') throw error
       }
     }
-    return runPromised(this.#readPages(target, position, () => true))
+    return runAsync(this.#readPages(target, position, () => true))
   }
 
   writeSync(buffers: readonly Buffer[], position: number): number {
@@ -55,7 +55,7 @@ export class WornFile implements File {
     try {
       written = this.#file.writeSync(buffers, position)
     } catch (error) {
-      runBlocking(this.#renewCauses(error, edgesOf(position, endOf(buffers, position))))
+      runBlocking(this.#repairAfterWriteError(error, partialPagesOf(position, endOf(buffers, position))))
       written = this.#file.writeSync(buffers, position)
     }
     this.#lost.forget(this.#path, position, position + written)
@@ -67,7 +67,7 @@ export class WornFile implements File {
     try {
       written = await this.#file.write(buffers, position)
     } catch (error) {
-      await runPromised(this.#renewCauses(error, edgesOf(position, endOf(buffers, position))))
+      await runAsync(this.#repairAfterWriteError(error, partialPagesOf(position, endOf(buffers, position))))
       written = await this.#file.write(buffers, position)
     }
     this.#lost.forget(this.#path, position, position + written)
@@ -86,8 +86,10 @@ export class WornFile implements File {
     try {
       this.#file.truncateSync(sizeBytes)
     } catch (error) {
-      // the kernel fills the rest of the last page with zeros
-      runBlocking(this.#renewCauses(error, edgesOf(Math.min(sizeBytes, this.#file.sizeSync()))))
+      // Truncating zeroes the rest of the last page, which fails if that page is lost. Rewrite it and retry.
+      runBlocking(
+        this.#repairAfterWriteError(error, partialPagesOf(Math.min(sizeBytes, this.#file.sizeSync()))),
+      )
       this.#file.truncateSync(sizeBytes)
     }
     this.#lost.forget(this.#path, sizeBytes)
@@ -102,7 +104,7 @@ export class WornFile implements File {
   }
 
   /** @returns bytes read; fewer than requested only at the end of the file */
-  *#readPages(target: Buffer, position: number, mayWait: () => boolean): Waits<number> {
+  *#readPages(target: Buffer, position: number, mayWait: () => boolean): IoSteps<number> {
     const unit = new FailingUnit()
     for (let done = 0; done < target.length; ) {
       const at = position + done
@@ -115,22 +117,22 @@ export class WornFile implements File {
   }
 
   /** Reads within one page. */
-  *#readPart(target: Buffer, position: number, unit: FailingUnit, mayWait: () => boolean): Waits<number> {
+  *#readPart(target: Buffer, position: number, unit: FailingUnit, mayWait: () => boolean): IoSteps<number> {
     const page = pageOf(position)
-    if (this.#lost.isKnown(this.#path, page)) {
-      unit.noteLost(page)
+    if (this.#lost.isKnownLost(this.#path, page)) {
+      unit.recordLostPage(page)
       return this.#zeros(target, position)
     }
     let onDevice = unit.isFailing ? yield* this.#readDevice(page) : undefined
     if (onDevice && unit.isCurrent(page, onDevice)) return onDevice.subarray(position - page).copy(target)
     try {
       const bytes = yield* this.#readCache(target, position)
-      unit.noteSuccess()
+      unit.recordSuccess()
       return bytes
     } catch (error) {
       if (errnoOf(error) !== 'EIO' || !mayWait()) throw error
       onDevice ??= yield* this.#readDevice(page)
-      unit.noteFailure(page, onDevice !== undefined)
+      unit.recordFailure(page, onDevice !== undefined)
       if (!onDevice && !(yield* this.#isLost(page))) throw error
       return onDevice?.subarray(position - page).copy(target) ?? this.#zeros(target, position)
     }
@@ -142,18 +144,18 @@ export class WornFile implements File {
     return bytes
   }
 
-  /** Renews the lost pages that can have failed a change of these edges. Throws the error if there are none. */
-  *#renewCauses(error: unknown, edges: readonly number[]): Waits<void> {
+  /** Rewrites the lost pages that can have failed a write or truncation. Throws `error` if there are none. */
+  *#repairAfterWriteError(error: unknown, edges: readonly number[]): IoSteps<void> {
     if (errnoOf(error) !== 'EIO') throw error
     const lost: number[] = []
     for (const edge of edges)
-      for (const page of yield* this.#suspects(edge)) if (yield* this.#isLost(page)) lost.push(page)
+      for (const page of yield* this.#suspectPages(edge)) if (yield* this.#isLost(page)) lost.push(page)
     if (lost.length === 0) throw error
-    this.#renew(lost)
+    this.#rewriteLostPages(lost)
   }
 
-  /** If the device has the edge itself, the cause is in its unit. A page that only the cache has must be kept. */
-  *#suspects(edge: number): Waits<number[]> {
+  /** Pages that may have failed a partial write of `edge`: itself, or else its cache unit. Cached pages are kept. */
+  *#suspectPages(edge: number): IoSteps<number[]> {
     if (!(yield* this.#readDevice(edge))) return (yield* this.#isCached(edge)) ? [] : [edge]
     const pages: number[] = []
     for (const page of pagesNear(edge))
@@ -161,8 +163,8 @@ export class WornFile implements File {
     return pages
   }
 
-  *#isCached(page: number): Waits<boolean> {
-    if (this.#lost.isKnown(this.#path, page)) return false
+  *#isCached(page: number): IoSteps<boolean> {
+    if (this.#lost.isKnownLost(this.#path, page)) return false
     try {
       yield* this.#readCache(Buffer.alloc(1), page)
       return true
@@ -172,22 +174,22 @@ export class WornFile implements File {
     }
   }
 
-  #readCache(target: Buffer, position: number): Waits<number> {
-    return either(
+  #readCache(target: Buffer, position: number): IoSteps<number> {
+    return syncOrAsync(
       () => this.#file.readSync(target, position),
       () => this.#file.read(target, position),
     )
   }
 
-  #readDevice(page: number): Waits<Buffer | undefined> {
-    return either(
+  #readDevice(page: number): IoSteps<Buffer | undefined> {
+    return syncOrAsync(
       () => this.#file.readPageSync?.(page),
       () => this.#file.readPage?.(page),
     )
   }
 
-  #isLost(page: number): Waits<boolean> {
-    return either(
+  #isLost(page: number): IoSteps<boolean> {
+    return syncOrAsync(
       () => this.#lost.isLostSync(this.#path, page),
       () => this.#lost.isLost(this.#path, page),
     )
@@ -197,13 +199,13 @@ export class WornFile implements File {
    * Overwrites lost pages completely, which makes them readable again, unless that has already
    * happened.
    */
-  #renew(pages: readonly number[]): void {
+  #rewriteLostPages(pages: readonly number[]): void {
     for (const start of pages) {
-      if (!this.#lost.isKnown(this.#path, start)) continue
+      if (!this.#lost.isKnownLost(this.#path, start)) continue
       const sizeBytes = this.#file.sizeSync()
       if (start + PAGE_BYTES <= sizeBytes) this.#file.writeSync([ZEROS], start)
       else {
-        // the last page of the file: it must not grow
+        // The last page of the file is reset by truncation, because a whole page would grow the file.
         this.#file.truncateSync(start)
         this.#file.truncateSync(sizeBytes)
       }
@@ -221,6 +223,6 @@ function endOf(buffers: readonly Buffer[], position: number): number {
 }
 
 /** The pages that a change with these ends covers only in part. The kernel must read them first. */
-function edgesOf(...ends: number[]): number[] {
+function partialPagesOf(...ends: number[]): number[] {
   return [...new Set(ends.filter((at) => at % PAGE_BYTES !== 0).map(pageOf))]
 }

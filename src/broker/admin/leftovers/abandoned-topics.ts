@@ -29,12 +29,12 @@ export interface AbandonedParts {
   readonly views: QueueViews
 }
 
-/** See `Deletions.deleteTopicSafely`. */
+/** The signature of `Deletions.deleteTopicSafely`. */
 type DeleteTopic = (topic: string, isStillWanted: () => boolean) => Promise<void> | undefined
 
 /**
- * Deletes what no admin would: the topics of deleted groups, and the queues that delayed messages
- * have created for a missing topic. It waits until they have no message left to read.
+ * Cleans up the topics of deleted consumer groups, and the queues that delayed messages have created for a missing
+ * topic. Each is deleted once it has no unread message.
  */
 export class AbandonedTopics {
   /** Whether the broker works as a master, so that it has its tables and may change them. */
@@ -51,18 +51,18 @@ export class AbandonedTopics {
    * Returns the retry topics that a deleted group has read to their end. Must be called while the
    * group still has its offsets.
    */
-  finishedBy(group: string): string[] {
+  drainedRetryTopicsOf(group: string): string[] {
     const { clients, offsets, topics } = this.#broker
-    // the members' next heartbeat would create the group again
+    // Keep the topics of an online group, because its next heartbeat would create the group again.
     if (clients.consumerGroup(group)) return []
     const ofPops = offsets.topicsOf(group).flatMap((topic) => retryTopicsOf({ group, topic }))
     return [retryTopicOf(group), ...ofPops].filter(
-      (name) => topics.get(name) && this.#isAbandoned(name) && this.#isRead(name, group),
+      (name) => topics.get(name) && this.#isAbandoned(name) && this.#isFullyConsumed(name, group),
     )
   }
 
   /**
-   * Deletes a topic, unless it is used again before a Raft group has committed that.
+   * Deletes a topic, unless it is used again before a Raft group has committed the deletion.
    * @returns undefined if it is done already
    */
   delete(name: string): Promise<void> | undefined {
@@ -81,7 +81,7 @@ export class AbandonedTopics {
       const queues = this.#queuesOf(name)
       if (!queues?.every((queue) => views.of(queue).start === queue.nextOffset)) continue
       host.log.info({ topic: name }, 'deleting the expired queues of a deleted topic or group')
-      // the store must not wait for a Raft group, which may have lost its majority
+      // Not awaited: the store must not wait for a Raft group, which may have lost its majority.
       this.delete(name)?.catch((error) =>
         host.log.warn({ topic: name, error: messageOf(error) }, 'could not delete expired queues'),
       )
@@ -95,11 +95,11 @@ export class AbandonedTopics {
     const owners = this.#possibleOwners(name)
     if (topics.get(name) && owners.length === 0) return false
     if (owners.some((group) => this.#broker.groups.get(group))) return false
-    // the deletion would drop the timers
+    // A topic with pending timer messages stays, because deleting it would drop them.
     return clients.groupsSubscribedTo(name).length === 0 && this.#broker.timers.counts().of(name) === 0
   }
 
-  /** `%RETRY%a_b` can belong to the group `a_b`, or to the group `a` that pops from the topic `b`. */
+  /** Lists the groups that may own a topic: `%RETRY%a_b` can belong to group `a_b`, or to `a` popping topic `b`. */
   #possibleOwners(name: string): string[] {
     const rest = groupOfTopic(name)
     if (rest === undefined) return []
@@ -108,8 +108,8 @@ export class AbandonedTopics {
     return [rest, ...popping.map((at) => rest.slice(0, at))]
   }
 
-  /** Whether this group, and each other one with offsets in the topic, has settled all its messages. */
-  #isRead(name: string, group: string): boolean {
+  /** Whether this consumer group, and every other one with offsets in the topic, has consumed all its messages. */
+  #isFullyConsumed(name: string, group: string): boolean {
     const { offsets, inFlight, views } = this.#broker
     const queues = this.#queuesOf(name)
     return [group, ...offsets.groupsOf(name)].every((reader) => {
@@ -122,12 +122,12 @@ export class AbandonedTopics {
     })
   }
 
-  /** Changes with each message that a topic gets. */
+  /** The number of messages ever stored in a topic. Used to detect new messages. */
   storedCount(name: string): number {
     return this.#queuesOf(name)?.reduce((sum, { nextOffset }) => sum + nextOffset, 0) ?? Number.NaN
   }
 
-  /** Undefined if the disk cannot read them, which the store has logged. */
+  /** Returns a topic's queues; undefined if the disk cannot read them, which the store has logged. */
   #queuesOf(name: string): ConsumeQueue[] | undefined {
     try {
       return this.#broker.store.queues.allOf(name)

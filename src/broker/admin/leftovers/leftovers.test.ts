@@ -17,7 +17,7 @@ function open(t: TestContext, settings: Partial<BrokerSettings> = {}) {
   const test = ModuleFixture.open({ settings, store })
   t.after(() => test.close())
   test.topic('orders', 1)
-  test.broker.groups.forUse('billing')
+  test.broker.groups.getOrCreate('billing')
   return { test, broker: test.broker, clock: test.clock }
 }
 
@@ -56,7 +56,7 @@ describe('a deleted group', () => {
     assert.equal((await pops.pop())?.length, 1)
     const topics = [RETRY, '%DLQ%billing', '%RETRY%other']
     for (const topic of topics) await test.send({ topic: test.topic(topic, 1).name })
-    broker.groups.forUse('other')
+    broker.groups.getOrCreate('other')
     await broker.deletions.deleteGroup('billing', false)
     const left = (): string[] => [POP_RETRY, ...topics].filter((name) => broker.topics.get(name))
     assert.deepEqual(left(), [POP_RETRY, ...topics])
@@ -140,9 +140,9 @@ describe('a broker', () => {
     const { broker } = open(t, { autoCreatedTopicsMax: 1, autoCreatedGroupsMax: 2 })
     for (const name of ['a', 'b']) {
       broker.topics.forSend(name, 'TBW102', 1)
-      broker.groups.forUse(name)
+      broker.groups.getOrCreate(name)
       assert.throws(() => broker.topics.forSend('c', 'TBW102', 1), /autoCreatedTopicsMax/)
-      assert.throws(() => broker.groups.forUse('c'), /autoCreatedGroupsMax/)
+      assert.throws(() => broker.groups.getOrCreate('c'), /autoCreatedGroupsMax/)
       broker.deletions.deleteTopic(name)
       await broker.deletions.deleteGroup(name, true)
     }

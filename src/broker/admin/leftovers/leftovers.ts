@@ -13,12 +13,12 @@ import type { BrokerStats } from '../../topics/stats/broker-stats.ts'
 
 const INTERVAL_MS = 60_000
 
-/** Time from a deletion to the next sweep, which then serves all deletions of that time. */
+/** Delay from a deletion to the next memory sweep, so that one sweep covers several deletions. */
 const AFTER_DELETION_MS = 1000
 
 const ENTRIES_PER_SLICE = 4096
 
-interface Parts {
+interface LeftoverSweeperParts {
   readonly clock: Clock
   readonly scope: Scope
   readonly log: Logger
@@ -35,12 +35,12 @@ interface Parts {
  * Frees what the broker still has in memory for topics and groups that do not exist
  * (docs/internals/owners.md). It deletes no message and no offset.
  */
-export class Leftovers implements BrokerFeature {
-  readonly #parts: Parts
+export class LeftoverSweeper implements BrokerFeature {
+  readonly #parts: LeftoverSweeperParts
   #timer: Timer | undefined
-  #isSoon = false
+  #isEarlySweepScheduled = false
 
-  constructor(parts: Parts) {
+  constructor(parts: LeftoverSweeperParts) {
     this.#parts = parts
     parts.topics.followRemovals(() => this.#sweepSoon())
   }
@@ -50,7 +50,7 @@ export class Leftovers implements BrokerFeature {
   }
 
   start(): void {
-    this.#arm(INTERVAL_MS)
+    this.#scheduleSweep(INTERVAL_MS)
   }
 
   groupDeleted(): void {
@@ -58,15 +58,15 @@ export class Leftovers implements BrokerFeature {
   }
 
   #sweepSoon(): void {
-    if (this.#timer && !this.#isSoon) this.#arm(AFTER_DELETION_MS)
+    if (this.#timer && !this.#isEarlySweepScheduled) this.#scheduleSweep(AFTER_DELETION_MS)
   }
 
-  #arm(delayMs: number): void {
+  #scheduleSweep(delayMs: number): void {
     const { log, scope } = this.#parts
-    this.#isSoon = delayMs === AFTER_DELETION_MS
+    this.#isEarlySweepScheduled = delayMs === AFTER_DELETION_MS
     this.#timer?.cancel()
     this.#timer = scope.after(delayMs, () => {
-      this.#arm(INTERVAL_MS)
+      this.#scheduleSweep(INTERVAL_MS)
       this.#sweep().catch((error) =>
         log.warn({ error: messageOf(error) }, 'could not free the memory of deleted topics; retrying'),
       )
@@ -77,7 +77,11 @@ export class Leftovers implements BrokerFeature {
     const { clients, clock, features, groups, offsets, stats, store, topics } = this.#parts
     const slices = new WorkSlices(clock, ENTRIES_PER_SLICE)
     for (const state of offsets.all()) {
-      if (state.offsets.length === 0 && !isSystemGroup(state.group) && !this.#exist(state.group, state.topic))
+      if (
+        state.offsets.length === 0 &&
+        !isSystemGroup(state.group) &&
+        !this.#groupAndTopicExist(state.group, state.topic)
+      )
         offsets.release(state)
       if (slices.isDue()) await slices.pause()
     }
@@ -88,11 +92,11 @@ export class Leftovers implements BrokerFeature {
     if (this.#parts.scope.isClosed) return
     stats.forgetDeleted()
     clients.lastSubscriptions.forgetDeleted((group) => groups.get(group) !== undefined)
-    // a copy gets these changes from its master
+    // A replica gets these changes from its master.
     if (topics.isCopy) return
     for (const feature of features) feature.forgetDeleted?.()
   }
 
-  readonly #exist = (group: string, topic: string): boolean =>
+  readonly #groupAndTopicExist = (group: string, topic: string): boolean =>
     this.#parts.groups.get(group) !== undefined && this.#parts.topics.get(topic) !== undefined
 }

@@ -1,5 +1,5 @@
 import { messageOf } from '../../../base/errors.ts'
-import { STEPS_PER_READING } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ } from '../../../base/work-slices.ts'
 import { formerIdsOf } from '../../../protocol/message/import-mark.ts'
 import { COPIED_FROM } from '../../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
@@ -12,69 +12,69 @@ import type { Topic } from '../../tables/metadata/topic-table.ts'
 import type { QueueView } from '../../topics/view/queue-view.ts'
 import { ReportSlices } from './report-page.ts'
 
-/** Open dead letters of all groups that are kept in memory. Beyond it, their number is unknown. */
+/** Limit of open (not yet redriven) dead letters tracked in memory. Beyond it, their count is reported as unknown. */
 const OPEN_MAX = 500_000
 
-/** How long a report waits for the search of copies. After that, the search continues in the background. */
+/** How long a report waits for the search for redriven copies. The search then continues in the background. */
 const WAIT_MS = 200
 
-/** The dead letters of one group. */
-interface Letters {
+/** The counting state for the dead letters of one consumer group. */
+interface GroupDeadLetters {
   readonly topic: Topic
-  /** Offset of the first letter that was not looked at, by queue id. */
+  /** By queue id: the offset of the first dead letter that has not been checked for a redriven copy. */
   readonly ends: Map<number, number>
   open: number
-  /** Sum of the starts of its queues when deleted letters were last removed. */
+  /** Sum of the dead-letter queues' start offsets at the last sweep. A change shows that letters were deleted. */
   sweptStarts: number
-  /** Whether a search has reached the end. */
+  /** Whether a search for redriven copies has gone through all the group's dead letters once. */
   isSearched: boolean
-  /** Value of `#importCount` when the search has begun at the first letter. */
+  /** The value of `#importCount` when the search last started from the first dead letter. */
   importCount: number
-  /** The search that is under way. */
+  /** The running search for redriven copies, if any. */
   search: Promise<void> | undefined
 }
 
 interface OpenLetter {
-  readonly letters: Letters
+  readonly letters: GroupDeadLetters
   readonly queue: ConsumeQueue
   readonly offset: number
 }
 
 /**
- * Counts dead letters, and those that `dlq redrive` has not sent again. It looks for the copy of each letter
- * once, in the key index. The sender reports later copies.
+ * Counts dead letters, and the open ones: those that `dlq redrive` has not sent again. Each letter's redriven copy is
+ * looked up once in the key index. `MessageSender` reports later copies.
  */
 export class DeadLetterCounts {
   readonly #broker: Broker
-  readonly #letters = new WeakMap<Topic, Letters>()
-  /** Letters without a copy, by their offset in the log. */
+  readonly #letters = new WeakMap<Topic, GroupDeadLetters>()
+  /** The dead letters that have not been redriven, by log offset. */
   readonly #open = new Map<number, OpenLetter>()
-  /** How often an import has brought copies. They do not name the places that their letters have here. */
+  /** Number of imports with redriven copies. Those lack this log's offsets, so each import forces a new search. */
   #importCount = 0
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
 
   constructor(broker: Broker) {
     this.#broker = broker
-    broker.sender.onCopy = (original) => this.#close(logOffsetOf(original))
+    broker.sender.onCopy = (original) => this.#removeOpenLetter(logOffsetOf(original))
     broker.sender.onImportedCopies = () => this.#importCount++
   }
 
-  /** @returns `open` is undefined while it is unknown */
+  /** Counts a group's dead letters. `open` (not yet redriven) is undefined while it is unknown. */
   async of(group: string): Promise<{ all: number; open: number | undefined }> {
     const { store, topics } = this.#broker
     const topic = topics.get(dlqTopicOf(group))
     const views = topic ? this.#viewsOf(topic) : []
     const all = views.reduce((sum, { end, start }) => sum + end - start, 0)
     if (!topic || all === 0) return { all, open: 0 }
-    // a slave does not notice the copies that arrive
+    // A slave is not notified of redriven copies, so it cannot count open dead letters.
     if (topics.isCopy || !store.index) return { all, open: undefined }
     if (!views.every((view) => this.#canSearch(topic, view))) return { all, open: undefined }
     const letters = this.#letters.get(topic) ?? {
       topic,
       ends: new Map(),
       open: 0,
-      sweptStarts: startsOf(views),
+      sweptStarts: sumOfStartOffsets(views),
       isSearched: false,
       importCount: this.#importCount,
       search: undefined,
@@ -85,17 +85,20 @@ export class DeadLetterCounts {
       letters.isSearched = false
       letters.importCount = this.#importCount
     }
-    if (!letters.search && (this.#uncheckedOf(letters) > 0 || letters.sweptStarts !== startsOf(views))) {
+    if (
+      !letters.search &&
+      (this.#uncheckedOf(letters) > 0 || letters.sweptStarts !== sumOfStartOffsets(views))
+    ) {
       letters.search = this.#search(group, letters)
       await this.#waitFor(letters.search)
     }
-    // new letters can arrive all the time. Only those of an unfinished first search are likely to have copies
+    // Unchecked letters count as open, except during the first search: only old ones are likely to be redriven.
     const unchecked = this.#uncheckedOf(letters)
     const isKnown = unchecked === 0 || (letters.isSearched && this.#open.size < OPEN_MAX)
     return { all, open: isKnown ? Math.min(letters.open + unchecked, all) : undefined }
   }
 
-  /** The key index covers no source, and each remote letter would take several requests. */
+  /** Whether the letters are local. The key index omits carried records, and bucket reads cost several requests. */
   #canSearch(topic: Topic, view: QueueView): boolean {
     const checkedEnd = this.#letters.get(topic)?.ends.get(view.queue.queueId) ?? 0
     return view.isLocal(view.start) && !view.isRemote(Math.max(checkedEnd, view.start))
@@ -108,7 +111,7 @@ export class DeadLetterCounts {
     return queues.map((queue) => this.#broker.views.of(queue, 'log', 'uncommitted'))
   }
 
-  #uncheckedOf({ ends, topic }: Letters): number {
+  #uncheckedOf({ ends, topic }: GroupDeadLetters): number {
     return this.#viewsOf(topic).reduce(
       (sum, { end, queue, start }) => sum + end - Math.max(ends.get(queue.queueId) ?? 0, start),
       0,
@@ -125,7 +128,7 @@ export class DeadLetterCounts {
     })
   }
 
-  async #search(group: string, letters: Letters): Promise<void> {
+  async #search(group: string, letters: GroupDeadLetters): Promise<void> {
     const { host, store } = this.#broker
     const slices = new ReportSlices(this.#broker)
     try {
@@ -134,9 +137,9 @@ export class DeadLetterCounts {
         const { queueId } = queue
         let offset = Math.max(letters.ends.get(queueId) ?? 0, start)
         for (; offset < end && !letters.topic.isDeleted && this.#open.size < OPEN_MAX; offset++) {
-          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+          if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
           const entry = await store.search.entry(queue, offset)
-          if (entry) await this.#check(group, { letters, queue, offset }, entry.physicalOffset)
+          if (entry) await this.#checkForRedrivenCopy(group, { letters, queue, offset }, entry.physicalOffset)
           letters.ends.set(queueId, offset + 1)
         }
       }
@@ -148,21 +151,22 @@ export class DeadLetterCounts {
     }
   }
 
-  /** Forgets letters that have expired, or whose topic was deleted. */
-  async #sweep(asked: Letters, slices: ReportSlices): Promise<void> {
+  /** Forgets dead letters that have expired, or whose topic was deleted. */
+  async #sweep(asked: GroupDeadLetters, slices: ReportSlices): Promise<void> {
     const { views } = this.#broker
-    const starts = startsOf(this.#viewsOf(asked.topic))
+    const starts = sumOfStartOffsets(this.#viewsOf(asked.topic))
     if (starts === asked.sweptStarts && this.#open.size < OPEN_MAX) return
     for (const [physicalOffset, { letters, offset, queue }] of this.#open) {
       if (slices.isDue()) await slices.pause()
-      if (letters.topic.isDeleted || offset < views.of(queue, 'log').start) this.#close(physicalOffset)
+      if (letters.topic.isDeleted || offset < views.of(queue, 'log').start)
+        this.#removeOpenLetter(physicalOffset)
     }
     asked.sweptStarts = starts
   }
 
-  async #check(group: string, letter: OpenLetter, physicalOffset: number): Promise<void> {
+  async #checkForRedrivenCopy(group: string, letter: OpenLetter, physicalOffset: number): Promise<void> {
     const { messages, retryOwners, store, topics } = this.#broker
-    // the dead letter counts as open now, so that a copy that arrives during the search closes it
+    // Count the dead letter as open first, so that a redriven copy that arrives during the search closes it.
     if (!this.#open.has(physicalOffset)) letter.letters.open++
     this.#open.set(physicalOffset, letter)
     const record = await store.search.recordAt(physicalOffset)
@@ -173,12 +177,12 @@ export class DeadLetterCounts {
       properties.optionalText(PropertyName.RETRY_TOPIC) ??
       properties.optionalText(PropertyName.DLQ_ORIGIN_TOPIC)
     const formerIds = formerIdsOf(this.#record, (name) => properties.optionalText(name))
-    // an import may store the copy before its letter
+    // Search from time 0 for an imported dead letter, because an import may store its copy first.
     const times = {
       beginMs: formerIds.length > 0 ? 0 : this.#record.storeTimestampMs,
       endMs: Number.MAX_SAFE_INTEGER,
     }
-    const others = origin === undefined ? [] : [origin, ...retryOwners.namesOf(group, origin)]
+    const others = origin === undefined ? [] : [origin, ...retryOwners.popRetryTopicsOf(group, origin)]
     for (const topic of [retryTopicOf(group), ...others.filter((name) => topics.get(name))]) {
       const found = await messages.byKey({
         topic,
@@ -190,11 +194,11 @@ export class DeadLetterCounts {
       })
       const originals = found.map((each) => this.#propertiesOf(each)?.optionalText(COPIED_FROM) ?? '')
       if (originals.some((id) => logOffsetOf(id) === physicalOffset || formerIds.includes(id)))
-        return this.#close(physicalOffset)
+        return this.#removeOpenLetter(physicalOffset)
     }
   }
 
-  /** The result is valid until the next call. */
+  /** Parses a record's properties. The result is valid until the next call. */
   #propertiesOf(bytes: Buffer): PropertyScan | undefined {
     const record = this.#record
     if (record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
@@ -202,18 +206,18 @@ export class DeadLetterCounts {
     return this.#properties
   }
 
-  #close(physicalOffset: number): void {
+  #removeOpenLetter(physicalOffset: number): void {
     const letters = this.#open.get(physicalOffset)?.letters
     if (letters) letters.open--
     this.#open.delete(physicalOffset)
   }
 }
 
-function startsOf(views: readonly QueueView[]): number {
+function sumOfStartOffsets(views: readonly QueueView[]): number {
   return views.reduce((sum, { start }) => sum + start, 0)
 }
 
-/** Returns the log offset in an offset id: its last 16 digits. Not a number for other texts. */
+/** Returns the log offset in an offset message id: its last 16 hex digits. NaN for other texts. */
 function logOffsetOf(offsetId: string | undefined): number {
   return Number(`0x${offsetId?.slice(-16)}`)
 }

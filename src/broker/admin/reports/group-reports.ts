@@ -20,41 +20,41 @@ import type { Topic } from '../../tables/metadata/topic-table.ts'
 import type { VisibleNames } from '../../tables/metadata/visible-names.ts'
 import type { Client, ConsumerGroup } from '../../topics/clients/consumer-group.ts'
 import type { GroupTopicState } from '../../topics/offsets/consumer-offsets.ts'
-import { hasLag, isSubscribed, lagIn } from '../../topics/offsets/unread.ts'
+import { isLagKnown, isSubscribed, lagIn } from '../../topics/offsets/unread.ts'
 import { ownLagIn } from '../../topics/retries/retry-lags.ts'
 import { DeadLetterCounts } from './dead-letter-counts.ts'
-import { type ReportPage, ReportSlices, rateOf, reportPage } from './report-page.ts'
-import { StoredTimes } from './stored-times.ts'
+import { type ReportPage, ReportSlices, reportPage, roundedRate } from './report-page.ts'
+import { StoreTimeCache } from './stored-times.ts'
 
 const UNSUBSCRIBED_MAX = 20
 
 interface GroupsRequest {
-  /** Undefined: all groups. */
+  /** The consumer group to report on. Undefined: all groups. */
   readonly group: string | undefined
-  /** Only the groups of this topic, and only their backlog in it and in their retry topics. */
+  /** Limits the report to the groups that consume this topic, and to their backlog in it and its retry topics. */
   readonly topic: string | undefined
   readonly detail: ReportDetail
-  /** Index of the first group. */
+  /** Index of the first consumer group of the page. */
   readonly seq: number
-  /** Default: all names. */
+  /** The topic and group names that the caller may see. Default: all. */
   readonly visible?: VisibleNames | undefined
 }
 
-/** What all readings of one request share. */
-interface Parts {
+/** What the reports of all groups in one request share. */
+interface GroupReportParts {
   readonly broker: Broker
   readonly request: GroupsRequest
-  /** Of first unread messages. Groups without offsets have the topic as their owner. */
-  readonly times: StoredTimes<GroupTopicState | Topic>
+  /** Cached store times of the first unread messages, keyed by a group's offsets, or by the topic if it has none. */
+  readonly times: StoreTimeCache<GroupTopicState | Topic>
   readonly letters: DeadLetterCounts
 }
 
 /** Reports on the consumer groups of a broker (docs/protocol/requests.md#administration). */
 export class GroupReports {
   static readonly #byBroker = new WeakMap<Broker, GroupReports>()
-  readonly #parts: Omit<Parts, 'request'>
+  readonly #parts: Omit<GroupReportParts, 'request'>
 
-  /** A broker has one, because its sender reports copies of dead letters to one listener. */
+  /** Returns the broker's only instance. There is one, as the sender reports redriven copies to one listener. */
   static of(broker: Broker): GroupReports {
     const reports = GroupReports.#byBroker.get(broker) ?? new GroupReports(broker)
     GroupReports.#byBroker.set(broker, reports)
@@ -62,7 +62,7 @@ export class GroupReports {
   }
 
   private constructor(broker: Broker) {
-    this.#parts = { broker, times: new StoredTimes(broker), letters: new DeadLetterCounts(broker) }
+    this.#parts = { broker, times: new StoreTimeCache(broker), letters: new DeadLetterCounts(broker) }
   }
 
   get letters(): DeadLetterCounts {
@@ -75,12 +75,12 @@ export class GroupReports {
     const items = request.group === undefined ? broker.groups.configs() : [broker.groups.get(request.group)]
     return reportPage(broker, { items, seq: request.seq }, async (config, slices) =>
       config && request.visible?.hasGroup(config.groupName) !== false
-        ? new GroupReading(parts, config, slices).read()
+        ? new GroupReportBuilder(parts, config, slices).read()
         : undefined,
     )
   }
 
-  /** The reports with ages of the groups of applications, read in slices, for callers in this process. */
+  /** Yields the reports of all non-system groups, with message ages, in time slices. For in-process callers. */
   async *each(isWanted: (group: string) => boolean): AsyncGenerator<GroupReport> {
     const { broker } = this.#parts
     const request = { group: undefined, topic: undefined, detail: 'ages', seq: 0 } as const
@@ -88,21 +88,21 @@ export class GroupReports {
     for (const config of broker.groups.configs()) {
       if (slices.isDue()) await slices.pause()
       if (isSystemGroup(config.groupName) || !isWanted(config.groupName)) continue
-      const report = await new GroupReading(parts, config, slices).read()
+      const report = await new GroupReportBuilder(parts, config, slices).read()
       if (report) yield report
     }
   }
 }
 
-/** Reads the report of one group. */
-class GroupReading {
-  readonly #parts: Parts
+/** Builds the report of one consumer group. */
+class GroupReportBuilder {
+  readonly #parts: GroupReportParts
   readonly #config: SubscriptionGroupConfig
   readonly #slices: ReportSlices
-  readonly #online: ConsumerGroup | undefined
+  readonly #onlineGroup: ConsumerGroup | undefined
   readonly #members: MemberReport[] = []
   /** Index in `#members` by connection id. */
-  readonly #indexes = new Map<number, number>()
+  readonly #memberIndexes = new Map<number, number>()
   readonly #queues: QueueBacklog[] = []
   readonly #withAges: boolean
   readonly #withQueues: boolean
@@ -111,12 +111,12 @@ class GroupReading {
   #inFlightMs = 0
   readonly #nowMs: number
 
-  constructor(parts: Parts, config: SubscriptionGroupConfig, slices: ReportSlices) {
+  constructor(parts: GroupReportParts, config: SubscriptionGroupConfig, slices: ReportSlices) {
     this.#parts = parts
     this.#config = config
     this.#slices = slices
     this.#nowMs = parts.broker.host.clock.nowMs()
-    this.#online = parts.broker.clients.consumerGroup(config.groupName)
+    this.#onlineGroup = parts.broker.clients.consumerGroup(config.groupName)
     this.#withAges = hasDetail(parts.request.detail, 'ages')
     this.#withQueues = hasDetail(parts.request.detail, 'queues')
   }
@@ -125,7 +125,7 @@ class GroupReading {
   async read(): Promise<GroupReport | undefined> {
     const { broker, letters, request } = this.#parts
     const { consumeEnable, groupName: group } = this.#config
-    const online = this.#online
+    const online = this.#onlineGroup
     const names = request.detail === 'members' ? new Set<string>() : await this.#topicNames()
     const isOther = request.topic !== undefined && !names.has(request.topic)
     if (request.group === undefined && (isOther || (request.detail === 'members' && !online)))
@@ -137,16 +137,16 @@ class GroupReading {
       group,
       isEnabled: consumeEnable,
       isBroadcasting: online?.isBroadcasting ?? false,
-      outPerSecond: rateOf(this.#outPerSecond),
+      outPerSecond: roundedRate(this.#outPerSecond),
       inFlight: this.#inFlight,
       inFlightMs: Math.round(this.#inFlightMs),
       deadLetters: counts?.all,
       deadLettersOpen: counts?.open,
       topics,
-      unsubscribed: online && this.#withAges ? await this.#unsubscribed(names) : undefined,
+      unsubscribed: online && this.#withAges ? await this.#unsubscribedBacklogs(names) : undefined,
       queues: this.#queues,
       members: this.#members,
-      // their texts name topics
+      // Hide subscription conflicts from restricted callers, because their texts name topics.
       contradictions: online && !request.visible ? online.contradictions(broker.host.clock.nowMs()) : [],
     }
   }
@@ -168,36 +168,36 @@ class GroupReading {
       if (this.#slices.isDue()) await this.#slices.pause()
       if (isSubscribed(broker, group, name)) add(name)
     }
-    // members that contradict each other replace the group's subscriptions in turn
-    for (const { connectionId } of this.#online?.clients ?? [])
-      for (const name of this.#online?.declarationOf(connectionId)?.filters.keys() ?? []) {
+    // Read each member's own subscriptions, because conflicting members keep overwriting the group's.
+    for (const { connectionId } of this.#onlineGroup?.clients ?? [])
+      for (const name of this.#onlineGroup?.declarationOf(connectionId)?.filters.keys() ?? []) {
         if (this.#slices.isDue()) await this.#slices.pause()
         add(name)
       }
     return names
   }
 
-  /** Adds the backlog in each topic, and in the retry topics that belong to it. */
+  /** Returns the group's backlog in each of these topics, and in their retry topics. */
   async #backlogsIn(names: Set<string>): Promise<TopicBacklog[]> {
     const { groups, inFlight, retryOwners, topics } = this.#parts.broker
     const group = this.#config.groupName
     const backlogs: TopicBacklog[] = []
-    // the loop also reaches the names that it adds
+    // The loop also visits the retry topics that it adds to the set.
     for (const name of names.add(retryTopicOf(group))) {
       const topic = topics.get(name)
       if (!topic) continue
       backlogs.push(await this.#backlogIn(topic))
       if (topic.isRetry) continue
-      // the name of the first version can also be that of the retry topic of another group
-      for (const retry of retryOwners.namesOf(group, name))
+      // A version 1 retry topic name can also be the retry topic of another group.
+      for (const retry of retryOwners.popRetryTopicsOf(group, name))
         if (topics.get(retry) && (!groups.get(groupOfTopic(retry) ?? '') || inFlight.hasPopped(group, name)))
           names.add(retry)
     }
     return backlogs
   }
 
-  /** See `GroupReport.unsubscribed`. The target of a rescue is such a topic until the consumers are changed. */
-  async #unsubscribed(subscribed: ReadonlySet<string>): Promise<TopicBacklog[] | undefined> {
+  /** Finds backlog in topics that only this group has offsets in but no member subscribes to, e.g. after a rescue. */
+  async #unsubscribedBacklogs(subscribed: ReadonlySet<string>): Promise<TopicBacklog[] | undefined> {
     const { broker, request } = this.#parts
     const group = this.#config.groupName
     if (request.topic !== undefined) return undefined
@@ -212,7 +212,7 @@ class GroupReading {
     return backlogs.length > 0 ? backlogs : undefined
   }
 
-  /** Only the lag, which does not count for the group. */
+  /** Returns only the lag in a topic, without adding anything to the group's totals. */
   async #plainLagIn(topic: Topic): Promise<TopicBacklog> {
     const { offsets: table, store } = this.#parts.broker
     const offsets = table.find(this.#config.groupName, topic.name)
@@ -229,13 +229,13 @@ class GroupReading {
     for (const client of online.clients) {
       if (this.#slices.isDue()) await this.#slices.pause()
       byId.set(client.clientId, this.#members.length)
-      this.#indexes.set(client.connectionId, this.#members.length)
+      this.#memberIndexes.set(client.connectionId, this.#members.length)
       this.#members.push(this.#memberOf(online, client))
     }
-    // a client of a Raft group can also pull through another member
+    // In a Raft group, a client can also pull through another broker, so match its connections by client id.
     for (const { clientId, connectionId } of online.connections) {
-      const index = this.#indexes.get(connectionId) ?? byId.get(clientId)
-      if (index !== undefined) this.#indexes.set(connectionId, index)
+      const index = this.#memberIndexes.get(connectionId) ?? byId.get(clientId)
+      if (index !== undefined) this.#memberIndexes.set(connectionId, index)
     }
   }
 
@@ -287,23 +287,31 @@ class GroupReading {
     return sum
   }
 
-  #lagIn({ offsets, queue, queueId, topic }: Place): Backlog {
+  #lagIn({ offsets, queue, queueId, topic }: GroupQueue): Backlog {
     const backlog = noBacklog()
-    // members that broadcast keep their offsets themselves
-    if (!this.#online?.isBroadcasting && (topic.isRetry || hasLag(this.#parts.broker, offsets, queueId)))
+    // Broadcasting consumers keep their own offsets, so the broker knows no lag for them.
+    if (
+      !this.#onlineGroup?.isBroadcasting &&
+      (topic.isRetry || isLagKnown(this.#parts.broker, offsets, queueId))
+    )
       backlog.lag = queue ? lagIn(this.#parts.broker, offsets, queue) : 0
     return backlog
   }
 
-  /** @returns undefined if it is done already */
-  #addAges(place: Place, backlog: Backlog, monoMs: number, firstOwn?: number): Promise<void> | undefined {
+  /** Sets the age and stall time of a backlog. @returns undefined if no read was needed */
+  #addAges(
+    place: GroupQueue,
+    backlog: Backlog,
+    monoMs: number,
+    firstOwn?: number,
+  ): Promise<void> | undefined {
     const { offsets, queue, queueId, topic } = place
     if (backlog.lag === 0) backlog.ageMs = 0
     if (!queue || !backlog.lag) return undefined
     const { times } = this.#parts
     const [owner, next] = [offsets ?? topic, firstOwn ?? queue.maxOffset - backlog.lag]
-    const unmovedMs = offsets?.activity.unmovedMs(queueId, monoMs)
-    const known = times.known(owner, queue, next)
+    const unmovedMs = offsets?.activity.msSinceOffsetChange(queueId, monoMs)
+    const known = times.cached(owner, queue, next)
     if (known === undefined)
       return times.read(owner, queue, next).then((storedMs) => this.#setAges(backlog, storedMs, unmovedMs))
     this.#setAges(backlog, known, unmovedMs)
@@ -317,7 +325,7 @@ class GroupReading {
   }
 
   /** @returns the number of messages of this queue that are in flight */
-  #addInFlight({ offsets, queueId, topic }: Place, { lag }: Backlog): number {
+  #addInFlight({ offsets, queueId, topic }: GroupQueue, { lag }: Backlog): number {
     if (!offsets) return 0
     const { inFlight } = this.#parts.broker
     const [group, nowMs] = [this.#config.groupName, this.#nowMs]
@@ -325,28 +333,28 @@ class GroupReading {
     const count = inFlight.heldCount(offsets, queueId) + ordered
     this.#inFlight += count
     this.#inFlightMs = Math.max(this.#inFlightMs, nowMs - (inFlight.heldSinceMs(offsets, queueId) ?? nowMs))
-    if (count > 0 && this.#withAges) inFlight.forEachHeld(offsets, queueId, this.#addHeld)
+    if (count > 0 && this.#withAges) inFlight.forEachHeld(offsets, queueId, this.#addMemberInFlight)
     return count
   }
 
-  readonly #addHeld = (connectionId: number, count: number, sinceMs: number): void => {
-    const member = this.#members[this.#indexes.get(connectionId) ?? -1]
+  readonly #addMemberInFlight = (connectionId: number, count: number, sinceMs: number): void => {
+    const member = this.#members[this.#memberIndexes.get(connectionId) ?? -1]
     if (member?.inFlight === undefined) return
     member.inFlight += count
     member.inFlightMs = Math.max(member.inFlightMs ?? 0, Math.round(this.#nowMs - sinceMs))
   }
 
-  #addQueue(place: Place, backlog: Backlog, monoMs: number): void {
+  #addQueue(place: GroupQueue, backlog: Backlog, monoMs: number): void {
     const { offsets, queue, queueId, topic } = place
     const inFlight = this.#addInFlight(place, backlog)
-    const index = this.#indexes.get(offsets?.activity.pullerOf(queueId) ?? -1)
+    const index = this.#memberIndexes.get(offsets?.activity.pullerOf(queueId) ?? -1)
     const member = index === undefined ? undefined : this.#members[index]
-    if (member && !topic.isRetry && !this.#online?.isBroadcasting) {
+    if (member && !topic.isRetry && !this.#onlineGroup?.isBroadcasting) {
       member.queues = (member.queues ?? 0) + 1
       addBacklog(member, backlog)
     }
     if (!this.#withQueues) return
-    const unmovedMs = offsets?.activity.unmovedMs(queueId, monoMs) ?? Number.POSITIVE_INFINITY
+    const unmovedMs = offsets?.activity.msSinceOffsetChange(queueId, monoMs) ?? Number.POSITIVE_INFINITY
     this.#queues.push({
       inFlight,
       unmovedMs: Number.isFinite(unmovedMs) ? Math.max(Math.round(unmovedMs), 0) : undefined,
@@ -354,17 +362,17 @@ class GroupReading {
       queue: queueId,
       committed: offsets?.get(queueId),
       maxOffset: queue?.maxOffset ?? 0,
-      member: this.#online?.isBroadcasting ? undefined : index,
+      member: this.#onlineGroup?.isBroadcasting ? undefined : index,
       ...backlog,
     })
   }
 }
 
-/** A queue of a group. */
-interface Place {
+/** One queue of a topic, with the consumer group's offsets in that topic. */
+interface GroupQueue {
   readonly topic: Topic
   readonly queueId: number
-  /** Undefined if it has never had a message. */
+  /** The stored queue. Undefined if it has never had a message. */
   readonly queue: ConsumeQueue | undefined
   readonly offsets: GroupTopicState | undefined
 }

@@ -2,8 +2,8 @@ import type { ProcessUsage } from '../../../base/process-usage.ts'
 import { logSpaceOf } from '../../../store/retention/retention-plan.ts'
 import type { Broker } from '../../broker.ts'
 
-/** The resources of a process, by the names that RabbitMQ's API has for a node. What the system does not tell is missing. */
-export function nodeFiguresOf({ host, store }: Broker, usage: ProcessUsage): NodeFigures {
+/** Returns process resource usage under the field names of RabbitMQ's node API. Unavailable values are omitted. */
+export function rabbitNodeStatsOf({ host, store }: Broker, usage: ProcessUsage): RabbitNodeStats {
   const { freeBytes, totalBytes } = logSpaceOf(host.disk, store.settings)
   const [residentBytes, files] = [usage.residentBytes(), usage.files()]
   return {
@@ -16,10 +16,10 @@ export function nodeFiguresOf({ host, store }: Broker, usage: ProcessUsage): Nod
   }
 }
 
-export type NodeFigures = Record<'uptime' | 'disk_free' | 'disk_free_limit' | 'mem_limit', number> &
+export type RabbitNodeStats = Record<'uptime' | 'disk_free' | 'disk_free_limit' | 'mem_limit', number> &
   Partial<Record<'mem_used' | 'fd_used' | 'fd_total', number>>
 
 /** The name of a broker group for RabbitMQ's clients and tools. */
-export function nodeOf(group: string): string {
+export function rabbitNodeNameOf(group: string): string {
   return `ternmq@${group}`
 }

@@ -1,15 +1,15 @@
-import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../base/work-slices.ts'
 import { type GroupReport, ReportsWriter, type TopicReport } from '../../../protocol/body/reports.ts'
 import type { Broker } from '../../broker.ts'
 import { shuttingDown } from '../../shutting-down.ts'
 
-/** Characters after which a page ends. Its caller reads it in one turn. */
+/** A report page ends after this many characters, because its caller parses it in one turn. */
 const PAGE_LENGTH = 128 * 1024
 
-/** A page also ends after this time, so that it comes in time while queues must be opened. */
+/** A page also ends after this time, so that the response is not late when many queues must be opened. */
 const PAGE_MS = 300
 
-/** The state of a queue is usually in memory, so a slice can read many. */
+/** Queues to read before yielding to the event loop. Many, because their state is usually in memory. */
 const QUEUES_PER_SLICE = 4096
 
 export interface ReportPage {
@@ -18,7 +18,7 @@ export interface ReportPage {
   readonly nextSeq: number | undefined
 }
 
-/** The slices of one request for reports. */
+/** Splits the work of one report request into time slices. */
 export class ReportSlices {
   readonly #broker: Broker
   readonly #slices: WorkSlices
@@ -35,14 +35,14 @@ export class ReportSlices {
   /** @throws MqError busy if the broker has stopped meanwhile */
   async pause(): Promise<void> {
     await this.#slices.pause()
-    // a member of a Raft group that is no longer the leader has opened these files again
+    // A Raft member that has lost its leadership has reopened the files in a new store, so stop using this one.
     if (!this.#broker.store.isOpen) throw shuttingDown()
   }
 }
 
 /**
- * Reports on items from an index on, as far as a page reaches.
- * @param reportOf undefined leaves the item out
+ * Builds one page of reports, starting at item index `seq`.
+ * @param reportOf returns undefined to leave the item out
  */
 export async function reportPage<Item>(
   broker: Broker,
@@ -56,13 +56,13 @@ export async function reportPage<Item>(
     if (slices.isDue()) await slices.pause()
     const report = await reportOf(items[next++] as Item, slices)
     const steps = report && writer.add(report)
-    while (steps && !steps.next().done) if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    while (steps && !steps.next().done) if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     if (writer.length >= PAGE_LENGTH || clock.monoMs() >= endMs) break
   }
   return { body: writer.body, nextSeq: next < items.length ? next : undefined }
 }
 
 /** Rounds a rate to hundredths. */
-export function rateOf(perSecond: number): number {
+export function roundedRate(perSecond: number): number {
   return Math.round(perSecond * 100) / 100
 }

@@ -5,22 +5,22 @@ import { isSystemTopic, SystemTopic } from '../../../protocol/model/names.ts'
 import type { Broker } from '../../broker.ts'
 import { localBytesOf } from '../../retention/topic-sizes.ts'
 import { shuttingDown } from '../../shutting-down.ts'
-import { hasIgnoredFalse } from '../../tables/tier/local-topics.ts'
+import { hasIgnoredLocalSetting } from '../../tables/tier/local-topics.ts'
 
-/** Clients wait 15 s. */
+/** Timeout of a bucket check. It is below the 15 s that clients wait. */
 const WAIT_MS_MAX = 10_000
-const HOLDS_MAX = 10
+const REPORTED_CAUSES_MAX = 10
 
-const CAUSES = new Map<string, string>([
+const SYSTEM_TOPIC_DESCRIPTIONS = new Map<string, string>([
   [SystemTopic.TIMER, 'timer messages'],
   [SystemTopic.SCHEDULE, 'delayed messages and retries'],
   [SystemTopic.TRANS_HALF, 'half messages of transactions'],
 ])
 
-/** Probes the bucket of a broker, and finds what cannot leave its disk. */
+/** Probes a broker's bucket, and finds the data that cannot be moved there from the local disk. */
 export class TierChecks {
   readonly #broker: Broker
-  /** By `isReadOnly`. Checks share them, so that a silent bucket does not collect requests. */
+  /** The running probes, by `isReadOnly`. Checks share them, so requests do not pile up at a hanging bucket. */
   readonly #probes = new Map<boolean, Promise<string | undefined>>()
 
   constructor(broker: Broker) {
@@ -43,26 +43,28 @@ export class TierChecks {
     })
     await scope.sleep(WAIT_MS_MAX, Promise.all([probed, sizes.recent()]))
     if (scope.isClosed) throw shuttingDown()
-    const holds = [...(await logHolds(this.#broker)), ...topicHolds(this.#broker)]
+    const holds = [...(await logRetentionCauses(this.#broker)), ...topicsKeptOnDisk(this.#broker)]
     return {
       failure,
-      holds: holds.sort((one, other) => other.bytes - one.bytes).slice(0, HOLDS_MAX),
+      holds: holds.sort((one, other) => other.bytes - one.bytes).slice(0, REPORTED_CAUSES_MAX),
       localTopics: [...policies.localTopics()],
-      ignoredTopics: [...policies.topics()].filter((topic) => hasIgnoredFalse(policies.of(topic).configs)),
+      ignoredTopics: [...policies.topics()].filter((topic) =>
+        hasIgnoredLocalSetting(policies.of(topic).configs),
+      ),
     }
   }
 }
 
-/** What keeps complete log files from being sorted. */
-async function logHolds({ producers, role, store }: Broker): Promise<LocalHold[]> {
-  const { copyRule, keeper, log } = store
+/** Lists what keeps full log files from being sorted into segments. */
+async function logRetentionCauses({ producers, role, store }: Broker): Promise<LocalHold[]> {
+  const { copyRule, retentionRules, log } = store
   const copiedEnd = (isUrgent: boolean): number => copyRule?.sortableEnd?.(isUrgent) ?? log.end
-  // a replica always keeps as much as its master
+  // Report lagging replicas only at the master, because a replica always keeps as much log as its master.
   const isBehind = !role.isSlave && copiedEnd(false) < copiedEnd(true)
   const starts = {
-    'an open transaction': keeper?.canSortUndecided ? log.end : producers.retainFrom(),
+    'an open transaction': retentionRules?.canSortUndecided ? log.end : producers.retainFrom(),
     'a replica that is behind or absent': isBehind ? copiedEnd(false) : log.end,
-    'records that an older release has kept in the log': (await keeper?.heldFrom(true)) ?? log.end,
+    'records that an older release has kept in the log': (await retentionRules?.heldFrom(true)) ?? log.end,
   }
   return Object.entries(starts).flatMap(([cause, start]) => {
     const from = Math.max(start, log.minOffset)
@@ -70,16 +72,16 @@ async function logHolds({ producers, role, store }: Broker): Promise<LocalHold[]
   })
 }
 
-function topicHolds(broker: Broker): LocalHold[] {
+function topicsKeptOnDisk(broker: Broker): LocalHold[] {
   const { policies, store } = broker
   const { sizes } = broker.retention
-  const rules = store.tier?.isOn ? store.keeper?.rules() : undefined
+  const rules = store.tier?.isOn ? store.retentionRules?.rules() : undefined
   return [...(sizes.last?.topics ?? [])].flatMap(([topic, size]) => {
     const bytes = localBytesOf(size)
     if (!rules || bytes === 0 || rules.isTiered({ topic, queueId: 0 })) return []
     const { isCompacted, isLocal } = policies.of(topic)
     const other = isLocal || (hasCopies(topic) && !isSystemTopic(topic)) ? 'local' : 'system'
     const kind = isCompacted ? 'compacted' : other
-    return { cause: CAUSES.get(topic) ?? `the ${kind} topic ${topic}`, bytes }
+    return { cause: SYSTEM_TOPIC_DESCRIPTIONS.get(topic) ?? `the ${kind} topic ${topic}`, bytes }
   })
 }

@@ -5,28 +5,28 @@ import type { Broker } from '../../broker.ts'
 import { shownRetention } from '../../retention/retention-rule.ts'
 import type { Topic } from '../../tables/metadata/topic-table.ts'
 import type { VisibleNames } from '../../tables/metadata/visible-names.ts'
-import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
-import { StoredTimes } from './stored-times.ts'
+import { type ReportPage, type ReportSlices, reportPage, roundedRate } from './report-page.ts'
+import { StoreTimeCache } from './stored-times.ts'
 
 interface TopicsRequest {
-  /** Undefined: all topics. */
+  /** The topic to report on. Undefined: all topics. */
   readonly topic: string | undefined
-  /** Whether all topics include system, retry and dead-letter topics. */
+  /** Whether a report on all topics includes system, retry and dead-letter topics. */
   readonly withSystem: boolean
-  /** Index of the first topic. */
+  /** Index of the first topic of the page. */
   readonly seq: number
-  /** Default: all names. */
+  /** The topic names that the caller may see. Default: all. */
   readonly visible?: VisibleNames | undefined
 }
 
 /** Reports on the topics of a broker (docs/protocol/requests.md#administration). */
 export class TopicReports {
   readonly #broker: Broker
-  readonly #times: StoredTimes<Topic>
+  readonly #times: StoreTimeCache<Topic>
 
   constructor(broker: Broker) {
     this.#broker = broker
-    this.#times = new StoredTimes(broker)
+    this.#times = new StoreTimeCache(broker)
   }
 
   page({ seq, topic, visible, withSystem }: TopicsRequest): Promise<ReportPage> {
@@ -78,13 +78,13 @@ export class TopicReports {
       deadBytes,
       retention: shownRetention(policies.of(name), store.keptMs),
       unadopted: topicRetention.unadoptedOf(name).join(' ') || undefined,
-      inPerSecond: rateOf(puts.tps(host.clock.monoMs())),
+      inPerSecond: roundedRate(puts.tps(host.clock.monoMs())),
       lastStoredMs: newest && (await this.#lastStoredMs(topic, newest)),
     }
   }
 
   async #lastStoredMs(topic: Topic, queue: ConsumeQueue): Promise<number | undefined> {
     const last = queue.maxOffset - 1
-    return this.#times.known(topic, queue, last) ?? this.#times.read(topic, queue, last)
+    return this.#times.cached(topic, queue, last) ?? this.#times.read(topic, queue, last)
   }
 }

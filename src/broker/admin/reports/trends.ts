@@ -8,14 +8,14 @@ export type TrendSubject =
   | { readonly kind: 'topic' | 'group'; readonly name: string }
   | { readonly kind: 'queue'; readonly vhost: string; readonly name: string }
 
-/** The past figures of this process, as requests see them. `server` connects the implementation. */
+/** The metric and alert history of this process, for request handlers. `server` provides the implementation. */
 export interface Trends {
   read(subject: TrendSubject, range: TrendRange): Promise<Trend>
-  /** The oldest first. */
+  /** Returns the alerts that have ended, oldest first. */
   endedAlerts(): Promise<readonly Alert[]>
 }
 
-/** @throws MqError notSupported if the process records none */
+/** Returns the broker's metric history. @throws MqError notSupported if the process records none */
 export function trendsOf({
   monitors: { trends },
 }: {

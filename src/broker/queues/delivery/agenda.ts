@@ -3,45 +3,45 @@ import type { Clock } from '../../../base/host.ts'
 import type { Queue } from '../model/queue.ts'
 import { DueQueues } from './due-queues.ts'
 
-/** A step is about the delivery of a small message. */
+/** The dispatch budget per turn. One step is roughly the work of delivering a small message. */
 const STEPS_PER_TURN = 4096
-const STEPS_PER_VISIT = 512
+const STEPS_PER_SLICE = 512
 
-/** Selectors and dead letters make steps slow, so a visit counts as at least so many steps for its time. */
+/** A queue's time slice costs at least this many steps per ms, because selectors and dead letters make steps slow. */
 const STEPS_PER_MS = 512
-const VISIT_MS_MAX = 2
+const SLICE_MS_MAX = 2
 
-/** Node.js has no timers beyond 24 days. */
+/** Longest timer delay. Node.js does not support delays beyond 24 days. */
 const DELAY_MS_MAX = 86_400_000
 
-interface Parts {
+interface ReadyQueuesParts {
   readonly clock: Clock
   readonly addWork: (callback: () => void) => void
 }
 
-/** Visits the queues that have work in rotation, and limits the work of a turn. */
-export class Agenda {
-  readonly #parts: Parts
-  readonly #visit: (queue: Queue, stepsMax: number) => number
+/** Gives time slices to the queues that have work, round-robin, and limits the work per turn. */
+export class ReadyQueues {
+  readonly #parts: ReadyQueuesParts
+  readonly #serveQueue: (queue: Queue, stepsMax: number) => number
   readonly #woken = new Set<Queue>()
-  readonly #due = new DueQueues()
+  readonly #scheduledWakeups = new DueQueues()
   readonly #timer: DeadlineTimer
   #stepsLeft = STEPS_PER_TURN
-  #visitEndMs = 0
+  #sliceEndMs = 0
   #isScheduled = false
-  #isRenewing = false
+  #isBudgetResetScheduled = false
   #isStopped = false
 
-  /** @param visit returns the steps that it has used. If these are all, it is called again */
-  constructor(parts: Parts, visit: (queue: Queue, stepsMax: number) => number) {
+  /** @param visit serves a queue and returns the steps used. If it used all, the queue gets another slice */
+  constructor(parts: ReadyQueuesParts, visit: (queue: Queue, stepsMax: number) => number) {
     this.#parts = parts
-    this.#visit = visit
-    this.#timer = new DeadlineTimer(parts.clock, () => this.#wakeDue())
+    this.#serveQueue = visit
+    this.#timer = new DeadlineTimer(parts.clock, () => this.#wakeDueQueues())
   }
 
-  /** Whether the present visit has used up its time. It reads the clock. */
-  get isVisitLate(): boolean {
-    return this.#parts.clock.monoMs() >= this.#visitEndMs
+  /** Whether the current queue has used up its time slice. Reads the clock. */
+  get isSliceOver(): boolean {
+    return this.#parts.clock.monoMs() >= this.#sliceEndMs
   }
 
   wake(queue: Queue): void {
@@ -51,17 +51,17 @@ export class Agenda {
     this.#parts.addWork(this.run)
   }
 
-  /** Wakes a queue after this time at the latest. Only its earliest time is kept, so each visit must ask again. */
+  /** Wakes a queue after this delay at the latest. Only its earliest time is kept, so each slice must ask again. */
   wakeWithin(queue: Queue, delayMs: number): void {
     if (this.#isStopped || delayMs === Number.POSITIVE_INFINITY) return
     const dueMs = this.#parts.clock.monoMs() + Math.min(Math.ceil(delayMs), DELAY_MS_MAX)
-    this.#due.add(queue, dueMs)
+    this.#scheduledWakeups.add(queue, dueMs)
     this.#timer.fireBy(dueMs)
   }
 
   forget(queue: Queue): void {
     this.#woken.delete(queue)
-    this.#due.remove(queue)
+    this.#scheduledWakeups.remove(queue)
   }
 
   stop(): void {
@@ -69,7 +69,7 @@ export class Agenda {
     this.#timer.cancel()
   }
 
-  /** Visits the woken queues now. */
+  /** Serves the woken queues now. */
   readonly run = (): void => {
     const { clock } = this.#parts
     let nowMs = clock.monoMs()
@@ -77,31 +77,31 @@ export class Agenda {
       if (this.#stepsLeft <= 0 || this.#isStopped) break
       this.#woken.delete(queue)
       const beganMs = nowMs
-      this.#visitEndMs = beganMs + VISIT_MS_MAX
-      const steps = this.#visit(queue, STEPS_PER_VISIT)
-      if (steps >= STEPS_PER_VISIT) this.#woken.add(queue)
+      this.#sliceEndMs = beganMs + SLICE_MS_MAX
+      const steps = this.#serveQueue(queue, STEPS_PER_SLICE)
+      if (steps >= STEPS_PER_SLICE) this.#woken.add(queue)
       nowMs = clock.monoMs()
       this.#stepsLeft -= Math.max(1 + steps, (nowMs - beganMs) * STEPS_PER_MS)
     }
     this.#isScheduled = false
-    if (this.#stepsLeft > STEPS_PER_TURN / 2 || this.#isRenewing) return
-    this.#isRenewing = true
-    clock.endOfTurn(this.#renew)
+    if (this.#stepsLeft > STEPS_PER_TURN / 2 || this.#isBudgetResetScheduled) return
+    this.#isBudgetResetScheduled = true
+    clock.endOfTurn(this.#resetStepBudget)
   }
 
-  readonly #renew = (): void => {
-    this.#isRenewing = false
+  readonly #resetStepBudget = (): void => {
+    this.#isBudgetResetScheduled = false
     this.#stepsLeft = STEPS_PER_TURN
     this.run()
   }
 
-  #wakeDue(): number | undefined {
+  #wakeDueQueues(): number | undefined {
     const nowMs = this.#parts.clock.monoMs()
     for (let left = STEPS_PER_TURN; left > 0; left--) {
-      const queue = this.#due.take(nowMs)
+      const queue = this.#scheduledWakeups.popDue(nowMs)
       if (!queue) break
       this.wake(queue)
     }
-    return this.#due.nextMs
+    return this.#scheduledWakeups.nextMs
   }
 }

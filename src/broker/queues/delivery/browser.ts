@@ -7,7 +7,7 @@ import { firstCursor, ignoresPriorityFor, type QueueCursor } from './queue-curso
 
 const ignore = (): void => undefined
 
-/** Shows each message of a queue to a receiver at most once, also those that consumers hold. It acquires none. */
+/** A queue browser: shows each message at most once, including unacknowledged ones, and consumes none. */
 export class Browser {
   readonly #parts: DeliveryParts
   readonly #queue: Queue
@@ -27,10 +27,10 @@ export class Browser {
     const id = this.#positions.get(cursor) ?? 0
     if (id >= cursor.position) return cursor.nextFrom(id)
     this.#parts.edits.completeRemovals(cursor.list)
-    return cursor.list.runsFrom(id, 1)[0] ?? NO_ID
+    return cursor.list.rangesFrom(id, 1)[0] ?? NO_ID
   }
 
-  /** Looks at one message. @returns false if there is no work now */
+  /** Examines the next message. @returns false if there is no work now */
   step(nowMs: number): boolean {
     if (this.isCancelled || this.#receiver.credit <= 0) return false
     const { journal, rulesOf } = this.#parts

@@ -32,7 +32,7 @@ describe('Consumers', () => {
 
   it('that rest come first within their priority when they wake, and not before', () => {
     const { at, consumers, turns } = lineOf([0, 0, 0, 0])
-    for (const index of [2, 1, 3]) consumers.rest(at(index))
+    for (const index of [2, 1, 3]) consumers.suspend(at(index))
     consumers.resume(at(2))
     consumers.remove(at(3))
     assert.deepEqual([turns(2), consumers.isWaiting(at(2))], [[0, 0], false])

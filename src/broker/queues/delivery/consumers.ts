@@ -1,24 +1,24 @@
-import { Chain, Link } from '../../../base/chain.ts'
+import { LinkedList, ListNode } from '../../../base/chain.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
 import type { Receiver } from '../model/receiver.ts'
 
 /** Decides which consumer of a queue gets the next message. */
 export class Consumers {
-  /** In the order of their arrival. Each has its link for `#line`. */
-  readonly #all = new Map<Receiver, Link<Receiver>>()
-  /** Those that may have credit: the highest priority first, and within it the one that has waited longest. */
-  readonly #line = new Chain<Receiver>()
-  /** Those that have skipped all ready messages. */
-  #resting: Set<Receiver> | undefined
+  /** All consumers in subscription order, each with its list node for `#waitingLine`. */
+  readonly #all = new Map<Receiver, ListNode<Receiver>>()
+  /** The consumers that may have credit, ordered by priority and then by longest wait. */
+  readonly #waitingLine = new LinkedList<Receiver>()
+  /** The consumers that have skipped all ready messages, and are left out until `wake`. */
+  #suspended: Set<Receiver> | undefined
   #exclusiveCount = 0
-  #grouper: Receiver | undefined
-  readonly #single: QueueRules['singleConsumer']
-  /** The single consumer, and the one that should be. */
+  #groupingConsumer: Receiver | undefined
+  readonly #singleConsumerRule: QueueRules['singleConsumer']
+  /** In single-consumer mode: the active consumer, and the one that should take over from it. */
   #active: Receiver | undefined
-  #chosen: Receiver | undefined
+  #nextActive: Receiver | undefined
 
   constructor(single: QueueRules['singleConsumer']) {
-    this.#single = single
+    this.#singleConsumerRule = single
   }
 
   get count(): number {
@@ -29,21 +29,22 @@ export class Consumers {
     return this.#all.keys()
   }
 
-  /** How many messages all of them take now, without those that have a selector. */
+  /** The total credit of the consumers that have no selector. */
   get credit(): number {
-    if (this.#active) return sureCreditOf(this.#active)
+    if (this.#active) return creditWithoutSelector(this.#active)
     let sum = 0
-    for (let link = this.#line.firstLink; link; link = link.after) sum += sureCreditOf(link.value)
+    for (let link = this.#waitingLine.firstNode; link; link = link.after)
+      sum += creditWithoutSelector(link.value)
     return sum
   }
 
-  get hasResting(): boolean {
-    return this.#resting !== undefined
+  get hasSuspended(): boolean {
+    return this.#suspended !== undefined
   }
 
-  /** The one whose `groupOf` applies to all. A single consumer needs no groups. */
-  get grouper(): Receiver | undefined {
-    return this.#active ? undefined : this.#grouper
+  /** The consumer whose `groupOf` assigns message groups for all. Undefined in single-consumer mode. */
+  get groupingConsumer(): Receiver | undefined {
+    return this.#active ? undefined : this.#groupingConsumer
   }
 
   has(receiver: Receiver): boolean {
@@ -55,92 +56,94 @@ export class Consumers {
   }
 
   isActive(receiver: Receiver): boolean {
-    return this.#active ? receiver === this.#active : !this.#single
+    return this.#active ? receiver === this.#active : !this.#singleConsumerRule
   }
 
   add(receiver: Receiver): void {
-    this.#all.set(receiver, new Link(receiver))
+    this.#all.set(receiver, new ListNode(receiver))
     if (receiver.isExclusive) this.#exclusiveCount++
-    if (receiver.groupOf) this.#grouper ??= receiver
+    if (receiver.groupOf) this.#groupingConsumer ??= receiver
     this.resume(receiver)
-    this.#choose()
+    this.#chooseActive()
   }
 
-  /** @returns whether it was a consumer */
+  /** @returns whether the receiver was a consumer of this queue */
   remove(receiver: Receiver): boolean {
     this.#all.get(receiver)?.remove()
-    this.#resting?.delete(receiver)
+    this.#suspended?.delete(receiver)
     if (!this.#all.delete(receiver)) return false
     if (receiver.isExclusive) this.#exclusiveCount--
-    if (receiver === this.#grouper) this.#grouper = [...this.all].findLast((each) => each.groupOf)
+    if (receiver === this.#groupingConsumer)
+      this.#groupingConsumer = [...this.all].findLast((each) => each.groupOf)
     if (receiver === this.#active) this.#active = undefined
-    this.#choose()
+    this.#chooseActive()
     return true
   }
 
-  /** Leaves the result of `next` out until `wake`. */
-  rest(receiver: Receiver): void {
+  /** Suspends the consumer that `next` has returned, until `wake` is called. */
+  suspend(receiver: Receiver): void {
     this.#all.get(receiver)?.remove()
-    this.#resting ??= new Set()
-    this.#resting.add(receiver)
+    this.#suspended ??= new Set()
+    this.#suspended.add(receiver)
   }
 
-  /** The resting consumers have waited longest, so they get the next new groups. */
+  /** Resumes the suspended consumers. They have waited longest, so they get the next new message groups. */
   wake(): void {
-    if (!this.#resting) return
-    const all = [...this.#resting, ...this.#line].sort((one, other) => other.priority - one.priority)
-    this.#resting = undefined
-    while (this.#line.firstLink) this.#line.firstLink.remove()
+    if (!this.#suspended) return
+    const all = [...this.#suspended, ...this.#waitingLine].sort((one, other) => other.priority - one.priority)
+    this.#suspended = undefined
+    while (this.#waitingLine.firstNode) this.#waitingLine.firstNode.remove()
     for (const receiver of all) this.resume(receiver)
   }
 
   resume(receiver: Receiver): void {
     const link = this.#all.get(receiver)
-    if (link && !link.chain && !this.#resting?.has(receiver)) this.#enter(link)
+    if (link && !link.chain && !this.#suspended?.has(receiver)) this.#joinWaitingLine(link)
   }
 
-  /** @param isSettled whether no consumer holds a message. Only then can a single consumer be displaced */
+  /** @param isSettled whether no message is unacknowledged. Only then can the single active consumer be replaced */
   next(isSettled: boolean): Receiver | undefined {
     if (this.#active) {
-      if (isSettled) this.#active = this.#chosen
+      if (isSettled) this.#active = this.#nextActive
       const active = this.#active
-      return active && active === this.#chosen && active.credit > 0 && !this.#resting?.has(active)
+      return active && active === this.#nextActive && active.credit > 0 && !this.#suspended?.has(active)
         ? active
         : undefined
     }
-    let link = this.#line.firstLink
-    for (; link && link.value.credit <= 0; link = this.#line.firstLink) link.remove()
+    let link = this.#waitingLine.firstNode
+    for (; link && link.value.credit <= 0; link = this.#waitingLine.firstNode) link.remove()
     return link?.value
   }
 
-  /** Called when a waiting consumer has had its turn. */
+  /** Moves a consumer that has just been served behind the others of its priority. */
   rotate(receiver: Receiver): void {
-    if (this.#line.size < 2 || this.#active) return
-    const link = this.#line.first === receiver ? this.#line.firstLink : this.#all.get(receiver)
+    if (this.#waitingLine.size < 2 || this.#active) return
+    const link = this.#waitingLine.first === receiver ? this.#waitingLine.firstNode : this.#all.get(receiver)
     if (!link?.chain) return
     link.remove()
-    this.#enter(link)
+    this.#joinWaitingLine(link)
   }
 
-  #enter(link: Link<Receiver>): void {
-    let before = this.#line.lastLink
+  #joinWaitingLine(link: ListNode<Receiver>): void {
+    let before = this.#waitingLine.lastNode
     while (before && before.value.priority < link.value.priority) before = before.before
-    this.#line.insert(link, before)
+    this.#waitingLine.insert(link, before)
   }
 
-  #choose(): void {
-    this.#chosen = this.#active
-    if (!this.#single && this.#exclusiveCount === 0) return
-    for (const each of this.all) if (!this.#chosen || this.#displaces(each, this.#chosen)) this.#chosen = each
-    this.#active ??= this.#chosen
+  #chooseActive(): void {
+    this.#nextActive = this.#active
+    if (!this.#singleConsumerRule && this.#exclusiveCount === 0) return
+    for (const each of this.all)
+      if (!this.#nextActive || this.#displaces(each, this.#nextActive)) this.#nextActive = each
+    this.#active ??= this.#nextActive
   }
 
   #displaces(one: Receiver, other: Receiver): boolean {
     if (Boolean(one.isExclusive) !== Boolean(other.isExclusive)) return !other.isExclusive
-    return this.#single === 'highest' && one.priority > other.priority
+    return this.#singleConsumerRule === 'highest' && one.priority > other.priority
   }
 }
 
-function sureCreditOf({ accepts, credit }: Receiver): number {
+function creditWithoutSelector({ accepts, credit }: Receiver): number {
   return accepts ? 0 : credit
 }

@@ -1,27 +1,27 @@
-import { NO_ID, pushRun, type Runs } from '../model/runs.ts'
+import { type IdRanges, NO_ID, pushRange } from '../model/runs.ts'
 
-export const RUNS_AHEAD = 128
+export const PREFETCHED_RANGES = 128
 
-/** Messages of other queues that are read in passing, instead of beginning another read. */
+/** A read may span this many consecutive messages of other queues. A larger gap starts a new read. */
 export const SKIPPED_MAX = 8
 
-/** The ids of unfinished messages, in ascending order. */
+/** The ids of a queue's unacknowledged messages, in ascending order. */
 export interface IdList {
   readonly count: number
-  /** Returns the first ranges of the ids from `id` on. */
-  runsFrom(id: number, runsMax: number): Runs
+  /** Returns up to `runsMax` id ranges, starting at `id`. */
+  rangesFrom(id: number, runsMax: number): IdRanges
 }
 
-/** Which messages of a list are ready, and in which order. It does no I/O, and does not change the list. */
+/** Tracks which messages of a list are ready for delivery, and in which order. No I/O; never changes the list. */
 export class Cursor<List extends IdList = IdList> {
   readonly list: List
-  /** The owner of the list adds new messages to it. */
+  /** Number of ready messages. The list's owner increments it for new messages. */
   readyCount: number
-  /** Messages below this id have been acquired. */
+  /** Messages below this id have been taken for delivery at least once. */
   #position = 0
-  #ahead: Runs = []
-  #aheadAt = 0
-  /** The lowest id last, if `#isSorted`. */
+  #prefetchedRanges: IdRanges = []
+  #prefetchedAt = 0
+  /** The ids that were put back for redelivery. In descending order if `#isSorted`. */
   #released: number[] = []
   #isSorted = true
 
@@ -34,7 +34,7 @@ export class Cursor<List extends IdList = IdList> {
     return this.#position
   }
 
-  /** The ready messages below the position, the highest first. */
+  /** The ids of the messages that were put back for redelivery, highest first. */
   get released(): readonly number[] {
     if (!this.#isSorted) this.#released.sort((one, other) => other - one)
     this.#isSorted = true
@@ -45,20 +45,20 @@ export class Cursor<List extends IdList = IdList> {
   get head(): number {
     if (this.readyCount === 0) return NO_ID
     if (this.#released.length > 0) return this.released[this.#released.length - 1] as number
-    if (this.#aheadAt === this.#ahead.length) {
-      this.#ahead = this.list.runsFrom(this.#position, RUNS_AHEAD)
-      this.#aheadAt = 0
+    if (this.#prefetchedAt === this.#prefetchedRanges.length) {
+      this.#prefetchedRanges = this.list.rangesFrom(this.#position, PREFETCHED_RANGES)
+      this.#prefetchedAt = 0
     }
-    return this.#ahead[this.#aheadAt] as number
+    return this.#prefetchedRanges[this.#prefetchedAt] as number
   }
 
   /** The number of ids from `head` on that one read should cover, for up to `wanted` messages. */
-  spanOf(wanted: number): number {
+  readSpanOf(wanted: number): number {
     if (this.#released.length > 0) return 1
-    const ahead = this.#ahead
-    const from = ahead[this.#aheadAt] as number
+    const ahead = this.#prefetchedRanges
+    const from = ahead[this.#prefetchedAt] as number
     let end = from
-    for (let at = this.#aheadAt, left = wanted; left > 0 && at < ahead.length; at += 2) {
+    for (let at = this.#prefetchedAt, left = wanted; left > 0 && at < ahead.length; at += 2) {
       const next = ahead[at] as number
       if (next - end > SKIPPED_MAX) break
       end = Math.min(ahead[at + 1] as number, next + left)
@@ -67,7 +67,7 @@ export class Cursor<List extends IdList = IdList> {
     return end - from
   }
 
-  /** Takes the head. @returns its id */
+  /** Takes the first ready message for delivery. @returns its id */
   take(): number {
     const id = this.head
     this.readyCount--
@@ -76,14 +76,16 @@ export class Cursor<List extends IdList = IdList> {
   }
 
   /** Takes all ready messages below an id. */
-  takeBelow(end: number): Runs {
-    const runs: Runs = []
+  takeBelow(end: number): IdRanges {
+    const runs: IdRanges = []
     for (let id = this.head; id < end; id = this.head) {
       const isReleased = this.#released.pop() !== undefined
-      const next = isReleased ? id + 1 : Math.min(end, this.#ahead[this.#aheadAt + 1] as number)
+      const next = isReleased
+        ? id + 1
+        : Math.min(end, this.#prefetchedRanges[this.#prefetchedAt + 1] as number)
       if (!isReleased) this.#moveTo(next)
       this.readyCount -= next - id
-      pushRun(runs, id, next)
+      pushRange(runs, id, next)
     }
     return runs
   }
@@ -98,13 +100,13 @@ export class Cursor<List extends IdList = IdList> {
   /** Called when all ready messages have left the list. */
   purged(): void {
     this.#released = []
-    this.#aheadAt = this.#ahead.length
+    this.#prefetchedAt = this.#prefetchedRanges.length
     this.readyCount = 0
   }
 
   #moveTo(position: number): void {
     this.#position = position
-    this.#ahead[this.#aheadAt] = position
-    if (position === this.#ahead[this.#aheadAt + 1]) this.#aheadAt += 2
+    this.#prefetchedRanges[this.#prefetchedAt] = position
+    if (position === this.#prefetchedRanges[this.#prefetchedAt + 1]) this.#prefetchedAt += 2
   }
 }

@@ -5,19 +5,19 @@ import type { ListEdits } from '../journal/list-edits.ts'
 import type { QueueTotals } from '../model/queue-counts.ts'
 import type { QueueOwner } from '../model/queue-owner.ts'
 import type { QueueState } from '../model/queue-state.ts'
-import type { Agenda } from './agenda.ts'
+import type { ReadyQueues } from './agenda.ts'
 import type { MessageSource } from './message-source.ts'
 
-/** What the dispatchers of all queues share. Its `deadLetter` does not throw. */
+/** The services that the dispatchers of all queues share. Here, `deadLetter` never throws. */
 export interface DeliveryParts extends QueueOwner {
   readonly state: QueueState
   readonly journal: JournalWriter
   readonly edits: ListEdits
-  readonly agenda: Agenda
+  readonly readyQueues: ReadyQueues
   readonly source: MessageSource
   readonly totals: QueueTotals
   readonly scope: Scope
   readonly log: Logger
-  /** See `QueueEngine.nowMs`. */
+  /** The engine time: the wall clock without its jumps. */
   nowMs(): number
 }

@@ -1,43 +1,43 @@
 import type { Clock } from '../../../base/host.ts'
-import { STEPS_PER_READING } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ } from '../../../base/work-slices.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { MessageList, Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
-import type { Receiver, Subscription, Taker } from '../model/receiver.ts'
-import { Agenda } from './agenda.ts'
+import type { GetRequest, Receiver, Subscription } from '../model/receiver.ts'
+import { ReadyQueues } from './agenda.ts'
 import { Browser } from './browser.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { Dispatcher } from './dispatcher.ts'
-import { mayDie, mayOverflow } from './expiry.ts'
+import { mayExpireOrOverflow, mayOverflow } from './expiry.ts'
 import { MessageSource } from './message-source.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
-/** A dispatcher outlasts its last client by this time, so that a series of takes shares its marks. */
+/** A dispatcher outlives its last client by this time, so that repeated single gets reuse its delivery marks. */
 const LINGER_MS = 1000
 
-const HELD_MS = 100
+const BLOCKED_RETRY_MS = 100
 const BYTES_PER_STEP = 4096
 
-interface Parts extends Omit<DeliveryParts, 'agenda' | 'source'> {
+interface DispatchersParts extends Omit<DeliveryParts, 'readyQueues' | 'source'> {
   readonly store: MessageStore
   readonly clock: Clock
   readonly addWork: (callback: () => void) => void
-  /** Whether no message may be read now. */
-  isHeld(): boolean
+  /** Whether reads are blocked at the moment, so that no message may be delivered. */
+  areReadsBlocked(): boolean
   delete(queue: Queue): void
 }
 
 /** Gives a dispatcher to each queue that has work, and deletes the queues that nobody uses. */
 export class Dispatchers {
-  readonly #parts: Parts & DeliveryParts
+  readonly #parts: DispatchersParts & DeliveryParts
   readonly #all = new Map<Queue, Dispatcher>()
-  /** The last use of each queue with `unusedMsMax`. */
-  readonly #usedMs = new Map<Queue, number>()
+  /** The time of last use of each queue that is deleted when unused (`unusedMsMax`). */
+  readonly #lastUsedMs = new Map<Queue, number>()
 
-  constructor(parts: Parts) {
-    const agenda = new Agenda(parts, (queue, stepsMax) => this.#visit(queue, stepsMax))
-    const source = new MessageSource({ ...parts, agenda }, parts.journal.messages.queue)
-    this.#parts = { ...parts, agenda, source }
+  constructor(parts: DispatchersParts) {
+    const readyQueues = new ReadyQueues(parts, (queue, stepsMax) => this.#serveQueue(queue, stepsMax))
+    const source = new MessageSource({ ...parts, readyQueues }, parts.journal.messages.queue)
+    this.#parts = { ...parts, readyQueues, source }
   }
 
   find(queue: Queue): Dispatcher | undefined {
@@ -52,57 +52,57 @@ export class Dispatchers {
   }
 
   subscribe(queue: Queue, receiver: Receiver): Subscription {
-    const { agenda, scope } = this.#parts
+    const { readyQueues, scope } = this.#parts
     const dispatcher = this.#open(queue)
     const { consumers } = dispatcher
     dispatcher.add(receiver)
-    agenda.wake(queue)
+    readyQueues.wake(queue)
     return {
       get isActive() {
         return consumers.isActive(receiver)
       },
       resume: () => {
         consumers.resume(receiver)
-        agenda.wake(queue)
+        readyQueues.wake(queue)
       },
-      whenDry: (callback) => dispatcher.whenDry(receiver, callback),
+      whenDrained: (callback) => dispatcher.whenDrained(receiver, callback),
       cancel: () => {
         if (queue.isDeleted || scope.isClosed || !dispatcher.remove(receiver)) return
-        this.#used(dispatcher)
+        this.#markUsed(dispatcher)
         if (consumers.count === 0 && queue.shape.isAutoDelete) this.#parts.delete(queue)
       },
     }
   }
 
   watch(queue: Queue, receiver: Receiver): Subscription {
-    const { agenda, scope } = this.#parts
-    const dispatcher = this.#used(this.#open(queue))
+    const { readyQueues, scope } = this.#parts
+    const dispatcher = this.#markUsed(this.#open(queue))
     const browser = new Browser(this.#parts, queue, dispatcher.cursors, receiver)
     dispatcher.browsers ??= new Map()
     dispatcher.browsers.set(receiver, browser)
     return {
       isActive: true,
-      resume: () => agenda.wake(queue),
-      whenDry: (callback) => dispatcher.whenDry(receiver, callback),
+      resume: () => readyQueues.wake(queue),
+      whenDrained: (callback) => dispatcher.whenDrained(receiver, callback),
       cancel: () => {
         browser.isCancelled = true
-        if (!queue.isDeleted && !scope.isClosed && dispatcher.remove(receiver)) this.#used(dispatcher)
+        if (!queue.isDeleted && !scope.isClosed && dispatcher.remove(receiver)) this.#markUsed(dispatcher)
       },
     }
   }
 
-  take(queue: Queue, taker: Taker): void {
+  getOne(queue: Queue, taker: GetRequest): void {
     const { addWork, journal, scope } = this.#parts
     const enter = (): void => {
       if (queue.isDeleted || scope.isClosed) addWork(() => taker.empty())
-      else this.#used(this.#open(queue)).takers.push(taker)
+      else this.#markUsed(this.#open(queue)).getRequests.push(taker)
     }
     if (journal.readableEnd < journal.messages.queue.nextOffset) journal.whenStored(enter)
     else enter()
   }
 
   purge(queue: Queue): number {
-    this.#parts.agenda.wake(queue)
+    this.#parts.readyQueues.wake(queue)
     return this.#open(queue).purge()
   }
 
@@ -112,38 +112,38 @@ export class Dispatchers {
     for (const dispatcher of paused) dispatcher.pauseCount++
     return () => {
       for (const dispatcher of paused)
-        if (--dispatcher.pauseCount === 0) this.#parts.agenda.wake(dispatcher.queue)
+        if (--dispatcher.pauseCount === 0) this.#parts.readyQueues.wake(dispatcher.queue)
     }
   }
 
   touch(queue: Queue): void {
-    const { agenda, nowMs, rulesOf } = this.#parts
+    const { readyQueues, nowMs, rulesOf } = this.#parts
     const { unusedMsMax } = rulesOf(queue)
-    if (Number.isFinite(unusedMsMax)) this.#usedMs.set(queue, nowMs())
-    agenda.wakeWithin(queue, unusedMsMax)
+    if (Number.isFinite(unusedMsMax)) this.#lastUsedMs.set(queue, nowMs())
+    readyQueues.wakeWithin(queue, unusedMsMax)
   }
 
-  /** Called when the rules of a queue may be new. */
-  review(queue: Queue): void {
+  /** Reschedules a queue whose rules may have changed. */
+  rulesChanged(queue: Queue): void {
     const { unusedMsMax } = this.#parts.rulesOf(queue)
-    if (!Number.isFinite(unusedMsMax)) this.#usedMs.delete(queue)
-    if (Number.isFinite(unusedMsMax) || this.#hasWork(queue)) this.#parts.agenda.wake(queue)
+    if (!Number.isFinite(unusedMsMax)) this.#lastUsedMs.delete(queue)
+    if (Number.isFinite(unusedMsMax) || this.#hasWork(queue)) this.#parts.readyQueues.wake(queue)
   }
 
   deleted(queue: Queue): void {
     const dispatcher = this.#all.get(queue)
     this.#all.delete(queue)
-    this.#usedMs.delete(queue)
-    this.#parts.agenda.forget(queue)
+    this.#lastUsedMs.delete(queue)
+    this.#parts.readyQueues.forget(queue)
     for (const receiver of dispatcher?.consumers.all ?? []) receiver.cancelled()
     for (const receiver of dispatcher?.browsers?.keys() ?? []) receiver.cancelled()
-    for (const taker of dispatcher?.takers.splice(0) ?? []) taker.empty()
+    for (const taker of dispatcher?.getRequests.splice(0) ?? []) taker.empty()
   }
 
-  /** Moves the marks of the lists that an entry changes. @returns a function for the time when the entry is stored */
+  /** Advances the delivery marks of the lists in the open journal entry. @returns a callback for when it is stored */
   sealing(): () => void {
-    const { agenda, edits } = this.#parts
-    const edited = edits.open
+    const { readyQueues, edits } = this.#parts
+    const edited = edits.changedLists
     const marks: { cursor: QueueCursor; mark: number }[] = []
     for (const [list, { queue }] of edited) {
       const dispatcher = this.#all.get(queue)
@@ -154,23 +154,26 @@ export class Dispatchers {
     }
     return () => {
       for (const { cursor, mark } of marks) cursor.storedMark = mark
-      for (const { queue } of edited.values()) if (this.#hasWork(queue)) agenda.wake(queue)
-      agenda.run()
+      for (const { queue } of edited.values()) if (this.#hasWork(queue)) readyQueues.wake(queue)
+      readyQueues.run()
     }
   }
 
   stop(): void {
-    this.#parts.agenda.stop()
+    this.#parts.readyQueues.stop()
     for (const dispatcher of this.#all.values()) {
       dispatcher.close()
-      for (const taker of dispatcher.takers) this.#parts.addWork(() => taker.empty())
+      for (const taker of dispatcher.getRequests) this.#parts.addWork(() => taker.empty())
     }
     this.#all.clear()
   }
 
   #hasWork(queue: Queue): boolean {
     if (queue.isDeleted) return false
-    return this.#all.has(queue) || queue.lists().some((list) => mayDie(this.#parts.rulesOf(queue), list))
+    return (
+      this.#all.has(queue) ||
+      queue.lists().some((list) => mayExpireOrOverflow(this.#parts.rulesOf(queue), list))
+    )
   }
 
   #open(queue: Queue): Dispatcher {
@@ -179,17 +182,17 @@ export class Dispatchers {
     return dispatcher
   }
 
-  #used(dispatcher: Dispatcher): Dispatcher {
-    dispatcher.usedMs = this.#parts.nowMs()
+  #markUsed(dispatcher: Dispatcher): Dispatcher {
+    dispatcher.lastUsedMs = this.#parts.nowMs()
     this.touch(dispatcher.queue)
-    this.#parts.agenda.wake(dispatcher.queue)
+    this.#parts.readyQueues.wake(dispatcher.queue)
     return dispatcher
   }
 
-  #visit(queue: Queue, stepsMax: number): number {
-    const { agenda, isHeld, source } = this.#parts
+  #serveQueue(queue: Queue, stepsMax: number): number {
+    const { readyQueues, areReadsBlocked, source } = this.#parts
     let steps = 0
-    if (isHeld()) agenda.wakeWithin(queue, HELD_MS)
+    if (areReadsBlocked()) readyQueues.wakeWithin(queue, BLOCKED_RETRY_MS)
     else if (!queue.isDeleted) steps = this.#run(this.#open(queue), stepsMax)
     source.wakeParked()
     return steps
@@ -199,13 +202,14 @@ export class Dispatchers {
     const { browsers, pauseCount, queue } = dispatcher
     if (pauseCount > 0) return 0
     const nowMs = this.#parts.nowMs()
-    let steps = this.#repeat(queue, dispatcher, nowMs, stepsMax)
+    let steps = this.#runSteps(queue, dispatcher, nowMs, stepsMax)
     if (browsers) steps += this.#browse(queue, browsers, nowMs, stepsMax)
-    dispatcher.reportDry()
+    dispatcher.notifyDrained()
     if (steps < stepsMax && !queue.isDeleted && !dispatcher.hasReaders && !dispatcher.browsers?.size) {
       this.#closeIfIdle(dispatcher, nowMs)
-      // the visit after the last acknowledgement starts the time
-      if (dispatcher.hasDelivered && this.#parts.rulesOf(queue).isUsedWhileHeld) this.#usedMs.delete(queue)
+      // Unacknowledged messages count as use, so the idle time starts only after the last acknowledgement.
+      if (dispatcher.hasUnackedDeliveries && this.#parts.rulesOf(queue).isUsedWhileHeld)
+        this.#lastUsedMs.delete(queue)
       else this.#deleteIfUnused(queue, nowMs)
     }
     return steps
@@ -214,31 +218,31 @@ export class Dispatchers {
   #browse(queue: Queue, browsers: Map<Receiver, Browser>, nowMs: number, stepsMax: number): number {
     let steps = 0
     for (const [receiver, browser] of browsers) {
-      steps += this.#repeat(queue, browser, nowMs, stepsMax - steps)
+      steps += this.#runSteps(queue, browser, nowMs, stepsMax - steps)
       if (steps < stepsMax) continue
-      // the others come first in the next visit
+      // Move this browser to the back, so that the others come first in the next time slice.
       if (browsers.delete(receiver)) browsers.set(receiver, browser)
       break
     }
     return steps
   }
 
-  #repeat(queue: Queue, worker: Dispatcher | Browser, nowMs: number, stepsMax: number): number {
-    const { agenda, source } = this.#parts
+  #runSteps(queue: Queue, worker: Dispatcher | Browser, nowMs: number, stepsMax: number): number {
+    const { readyQueues, source } = this.#parts
     let steps = 0
     source.forget()
-    for (let readAt = STEPS_PER_READING; steps < stepsMax && !queue.isDeleted && worker.step(nowMs); ) {
+    for (let readAt = STEPS_PER_CLOCK_READ; steps < stepsMax && !queue.isDeleted && worker.step(nowMs); ) {
       steps += 1 + source.lastBytes / BYTES_PER_STEP
       if (steps < readAt) continue
-      if (agenda.isVisitLate) return Math.max(steps, stepsMax)
-      readAt = steps + STEPS_PER_READING
+      if (readyQueues.isSliceOver) return Math.max(steps, stepsMax)
+      readAt = steps + STEPS_PER_CLOCK_READ
     }
     return steps
   }
 
   #closeIfIdle(dispatcher: Dispatcher, nowMs: number): void {
-    const leftMs = dispatcher.usedMs + LINGER_MS - nowMs
-    if (leftMs > 0) this.#parts.agenda.wakeWithin(dispatcher.queue, leftMs)
+    const leftMs = dispatcher.lastUsedMs + LINGER_MS - nowMs
+    if (leftMs > 0) this.#parts.readyQueues.wakeWithin(dispatcher.queue, leftMs)
     else if (dispatcher.mayClose) {
       dispatcher.close()
       this.#all.delete(dispatcher.queue)
@@ -246,10 +250,10 @@ export class Dispatchers {
   }
 
   #deleteIfUnused(queue: Queue, nowMs: number): void {
-    const { agenda, rulesOf } = this.#parts
-    const leftMs = (this.#usedMs.get(queue) ?? nowMs) + rulesOf(queue).unusedMsMax - nowMs
-    if (!this.#usedMs.has(queue)) this.touch(queue)
-    else if (leftMs > 0) agenda.wakeWithin(queue, leftMs)
+    const { readyQueues, rulesOf } = this.#parts
+    const leftMs = (this.#lastUsedMs.get(queue) ?? nowMs) + rulesOf(queue).unusedMsMax - nowMs
+    if (!this.#lastUsedMs.has(queue)) this.touch(queue)
+    else if (leftMs > 0) readyQueues.wakeWithin(queue, leftMs)
     else this.#parts.delete(queue)
   }
 }

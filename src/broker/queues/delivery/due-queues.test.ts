@@ -16,7 +16,7 @@ describe('DueQueues', () => {
       model.set(added, Math.min(model.get(added) ?? dueMs, dueMs))
       due.remove(removed)
       model.delete(removed)
-      for (let queue = due.take(nowMs); queue; queue = due.take(nowMs)) {
+      for (let queue = due.popDue(nowMs); queue; queue = due.popDue(nowMs)) {
         assert.equal(model.get(queue), nowMs)
         model.delete(queue)
       }

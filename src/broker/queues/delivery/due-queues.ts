@@ -1,6 +1,6 @@
 import type { Queue } from '../model/queue.ts'
 
-/** Queues by the time at which they need attention: a binary heap with each queue at most once. */
+/** Queues ordered by their next wake-up time: a binary heap that has each queue at most once. */
 export class DueQueues {
   readonly #queues: Queue[] = []
   readonly #times: number[] = []
@@ -9,27 +9,28 @@ export class DueQueues {
     return this.#times[0]
   }
 
-  /** An earlier time of the queue stays. */
+  /** Schedules a queue. If it already has an earlier time, that time stays. */
   add(queue: Queue, dueMs: number): void {
-    if (queue.dueIndex < 0) this.#place(queue, dueMs, this.#queues.length)
-    else if (dueMs < (this.#times[queue.dueIndex] as number)) this.#place(queue, dueMs, queue.dueIndex)
+    if (queue.dueIndex < 0) this.#siftIntoPlace(queue, dueMs, this.#queues.length)
+    else if (dueMs < (this.#times[queue.dueIndex] as number))
+      this.#siftIntoPlace(queue, dueMs, queue.dueIndex)
   }
 
   remove(queue: Queue): void {
     if (queue.dueIndex < 0) return
     const [last, lastMs] = [this.#queues.pop() as Queue, this.#times.pop() as number]
-    if (last !== queue) this.#place(last, lastMs, queue.dueIndex)
+    if (last !== queue) this.#siftIntoPlace(last, lastMs, queue.dueIndex)
     queue.dueIndex = -1
   }
 
-  take(nowMs: number): Queue | undefined {
+  popDue(nowMs: number): Queue | undefined {
     const [first] = this.#queues
     if (!first || (this.#times[0] as number) > nowMs) return undefined
     this.remove(first)
     return first
   }
 
-  #place(queue: Queue, dueMs: number, free: number): void {
+  #siftIntoPlace(queue: Queue, dueMs: number, free: number): void {
     const times = this.#times
     let at = free
     while (at > 0 && (times[(at - 1) >> 1] as number) > dueMs) at = this.#move((at - 1) >> 1, at)

@@ -12,8 +12,8 @@ export function expiryOf(rules: QueueRules, cursor: QueueCursor, message: QueueM
   return storedMs + (ttlMs < 0 ? queueMs : Math.min(ttlMs, queueMs))
 }
 
-/** Whether messages can leave a list without a consumer. */
-export function mayDie(rules: QueueRules, list: MessageList): boolean {
+/** Whether messages of a list can be removed without a consumer, by expiry or overflow. */
+export function mayExpireOrOverflow(rules: QueueRules, list: MessageList): boolean {
   return list.count > 0 && (mayOverflow(rules) || mayExpire(rules, list))
 }
 

@@ -1,27 +1,27 @@
-import { Chain, Link } from '../../../base/chain.ts'
+import { LinkedList, ListNode } from '../../../base/chain.ts'
 import type { Receiver } from '../model/receiver.ts'
 
-/** So many groups without an unacknowledged message keep their consumers. ActiveMQ remembers 1,024. */
+/** This many message groups without unacknowledged messages keep their consumers. ActiveMQ remembers 1,024. */
 const IDLE_MAX = 4096
 
-/** A message group that belongs to consumers. */
-export class Group {
+/** A message group (as in JMS), and the consumers that it is assigned to. */
+export class MessageGroup {
   readonly hash: number
-  /** The oldest first. A consumer joins with a message that none of them accepts. */
+  /** The assigned consumers, oldest first. Another one is added for a message that no owner's selector accepts. */
   owners: readonly Receiver[] = []
-  heldCount = 0
-  readonly link: Link<Group> = new Link(this)
+  unackedCount = 0
+  readonly link: ListNode<MessageGroup> = new ListNode(this)
 
   constructor(hash: number) {
     this.hash = hash
   }
 }
 
-/** The owners of the message groups of one queue. */
-export class Groups {
-  readonly #all = new Map<number, Group>()
-  /** The one that was used least recently is first. */
-  readonly #idle = new Chain<Group>()
+/** Assigns the message groups of one queue to consumers. */
+export class MessageGroups {
+  readonly #all = new Map<number, MessageGroup>()
+  /** The message groups without unacknowledged messages, least recently used first. */
+  readonly #idle = new LinkedList<MessageGroup>()
   readonly #onFreed: (hash: number) => void
 
   /** @param onFreed called when a group loses an owner */
@@ -29,28 +29,28 @@ export class Groups {
     this.#onFreed = onFreed
   }
 
-  find(hash: number): Group | undefined {
+  find(hash: number): MessageGroup | undefined {
     return this.#all.get(hash)
   }
 
-  /** Called when a consumer gets a message. Pass the result to `settled`. */
-  hold(hash: number, consumer: Receiver): Group {
-    const group = this.#all.get(hash) ?? new Group(hash)
+  /** Assigns a group to the consumer that gets one of its messages. Pass the result to `settled` later. */
+  assign(hash: number, consumer: Receiver): MessageGroup {
+    const group = this.#all.get(hash) ?? new MessageGroup(hash)
     if (group.owners.length === 0) this.#all.set(hash, group)
     if (!group.owners.includes(consumer)) group.owners = [...group.owners, consumer]
     group.link.remove()
-    group.heldCount++
+    group.unackedCount++
     return group
   }
 
-  settled(group: Group): void {
-    if (--group.heldCount > 0 || group.owners.length === 0) return
+  settled(group: MessageGroup): void {
+    if (--group.unackedCount > 0 || group.owners.length === 0) return
     this.#idle.add(group.link)
-    if (this.#idle.size > IDLE_MAX) this.free(this.#idle.first as Group)
+    if (this.#idle.size > IDLE_MAX) this.free(this.#idle.first as MessageGroup)
   }
 
-  /** @param owner default: all */
-  free(group: Group, owner?: Receiver): void {
+  /** Unassigns a message group. @param owner the consumer to remove. Default: all */
+  free(group: MessageGroup, owner?: Receiver): void {
     if (owner && !group.owners.includes(owner)) return
     group.owners = owner ? group.owners.filter((each) => each !== owner) : []
     if (group.owners.length === 0) {
@@ -60,7 +60,7 @@ export class Groups {
     this.#onFreed(group.hash)
   }
 
-  /** @param owner default: all */
+  /** Unassigns all message groups. @param owner the consumer to remove. Default: all */
   freeAll(owner?: Receiver): void {
     for (const group of this.#all.values()) this.free(group, owner)
   }

@@ -1,31 +1,31 @@
-import type { DeathReason } from '../model/queue-rules.ts'
+import type { DeadLetterReason } from '../model/queue-rules.ts'
 import type { Delivery, Receiver } from '../model/receiver.ts'
-import type { Group } from './groups.ts'
+import type { MessageGroup } from './groups.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
 export type Outcome = 'acked' | 'released' | 'flagged' | 'returned' | 'requeued' | 'rejected'
 
-interface Lender {
+interface LeaseOwner {
   settle(lease: Lease, outcome: Outcome): void
 }
 
-/** A message that is neither ready nor removed. */
+/** An in-flight message: taken from the ready messages, but not yet settled. */
 export class Lease implements Delivery {
   readonly cursor: QueueCursor
   readonly id: number
   readonly bytes: number
   readonly isRedelivered: boolean
   readonly returnCount: number
-  /** Those of its consumer. */
+  /** The JMS defaults of the consumer that holds the message. */
   jmsDefaults: Receiver['jmsDefaults']
-  group: Group | undefined
-  /** See `Delivery.reject`. */
+  group: MessageGroup | undefined
+  /** The reason that the client gave for rejecting the message. */
   cause: string | undefined
-  #lender: Lender | undefined
+  #owner: LeaseOwner | undefined
 
-  /** Acquires the message. */
-  constructor(lender: Lender, cursor: QueueCursor, id: number, bytes: number) {
-    this.#lender = lender
+  /** Takes the message out of the cursor's ready messages. */
+  constructor(lender: LeaseOwner, cursor: QueueCursor, id: number, bytes: number) {
+    this.#owner = lender
     this.cursor = cursor
     this.bytes = bytes
     this.id = id
@@ -53,15 +53,15 @@ export class Lease implements Delivery {
   }
 
   #settle(outcome: Outcome): void {
-    const lender = this.#lender
-    this.#lender = undefined
+    const lender = this.#owner
+    this.#owner = undefined
     lender?.settle(this, outcome)
   }
 }
 
-export interface Death {
+export interface PendingDeadLetter {
   readonly lease: Lease
-  readonly reason: DeathReason
-  /** Whether its dead letter has been refused before. */
+  readonly reason: DeadLetterReason
+  /** Whether publishing this message as a dead letter has been refused before. */
   readonly isHeld?: true
 }

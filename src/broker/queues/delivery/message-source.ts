@@ -6,50 +6,50 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import { MessageLookup } from '../journal/message-lookup.ts'
 import type { Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
-import type { Agenda } from './agenda.ts'
+import type { ReadyQueues } from './agenda.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
-/** More loads at a time would displace each other from the caches. */
+/** Limit of parallel loads. More would evict each other from the caches. */
 const LOADS_MAX = 8
 
 const RETRY_MS = 500
 
-interface Parts {
+interface MessageSourceParts {
   readonly store: MessageStore
   readonly log: Logger
-  readonly agenda: Agenda
+  readonly readyQueues: ReadyQueues
   readonly scope: Scope
   nowMs(): number
 }
 
-/** The queues that wait for the disk, or those that wait for the bucket. */
-class Lane {
+/** The queues that wait for one kind of storage: the disk, or the bucket. */
+class LoadLane {
   readonly loading = new Set<Queue>()
-  /** These wait until fewer are loading. */
+  /** The queues that wait for their load to start, because `LOADS_MAX` loads are running. */
   readonly parked = new Set<Queue>()
 
-  wakeParked(agenda: Agenda): void {
+  wakeParked(readyQueues: ReadyQueues): void {
     if (this.parked.size === 0 || this.loading.size === LOADS_MAX) return
     const [queue] = this.parked
-    if (queue && this.parked.delete(queue)) agenda.wake(queue)
+    if (queue && this.parked.delete(queue)) readyQueues.wake(queue)
   }
 }
 
-/** Reads messages for queues. If one is not in memory, it wakes the queue later. */
+/** Reads messages for queues. If a message is not in memory, it is loaded and the queue is woken afterwards. */
 export class MessageSource {
-  readonly #parts: Parts
+  readonly #parts: MessageSourceParts
   readonly #window: MessageLookup
   readonly #messages: ConsumeQueue
-  readonly #local = new Lane()
-  readonly #remote = new Lane()
-  /** The first id and the time of this term. */
-  readonly #began: { readonly id: number; readonly atMs: number }
+  readonly #local = new LoadLane()
+  readonly #remote = new LoadLane()
+  /** The next message id and the time when this `EngineRun` began. */
+  readonly #runStart: { readonly id: number; readonly atMs: number }
 
-  constructor(parts: Parts, messages: ConsumeQueue) {
+  constructor(parts: MessageSourceParts, messages: ConsumeQueue) {
     this.#parts = parts
     this.#messages = messages
     this.#window = new MessageLookup(parts.store, messages)
-    this.#began = { id: messages.nextOffset, atMs: parts.nowMs() }
+    this.#runStart = { id: messages.nextOffset, atMs: parts.nowMs() }
   }
 
   /** Size of the last message that was read. */
@@ -57,20 +57,24 @@ export class MessageSource {
     return this.#window.message.bodyBytes
   }
 
-  /** See `RecordWindow`. */
+  /** Discards the buffered records. Call it when other code may have used the store. */
   forget(): void {
     this.#window.forget()
   }
 
   /**
-   * The message is valid until the next call.
-   * @param cursor has the message ready, if `wanted` messages are likely to be read from there
+   * Reads a message, which is valid until the next call.
+   * @param cursor the cursor that has the message ready. If given, up to `wanted` of its messages are read ahead
    */
   read(queue: Queue, id: number, cursor?: QueueCursor, wanted = 1): QueueMessage | 'lost' | 'later' {
     const window = this.#window
     try {
-      const result = window.read(id, cursor && !window.covers(id) ? cursor.spanOf(id, wanted) : 1, queue.id)
-      if (result !== 'cold') return result === 'lost' ? result : this.#inTime(result)
+      const result = window.read(
+        id,
+        cursor && !window.covers(id) ? cursor.readSpanOf(id, wanted) : 1,
+        queue.id,
+      )
+      if (result !== 'cold') return result === 'lost' ? result : this.#withCappedStoreTime(result)
       const lane = this.#parts.store.sealed.remoteRun(this.#messages, id) ? this.#remote : this.#local
       if (lane.loading.size === LOADS_MAX) lane.parked.add(queue)
       else if (!lane.loading.has(queue)) void this.#load(queue, lane)
@@ -80,40 +84,40 @@ export class MessageSource {
     return 'later'
   }
 
-  /** Called after each visit of a queue. */
+  /** Wakes queues that wait for their load to start. Called after each time slice of a queue. */
   wakeParked(): void {
-    this.#local.wakeParked(this.#parts.agenda)
-    this.#remote.wakeParked(this.#parts.agenda)
+    this.#local.wakeParked(this.#parts.readyQueues)
+    this.#remote.wakeParked(this.#parts.readyQueues)
   }
 
-  /** The clock of an earlier term may have been ahead, and a head that does not expire holds up its whole list. */
-  #inTime(message: QueueMessage): QueueMessage {
-    if (message.id < this.#began.id) message.storedMs = Math.min(message.storedMs, this.#began.atMs)
+  /** Caps a store time from an earlier run, whose clock may have been ahead. It would block expiry of the list. */
+  #withCappedStoreTime(message: QueueMessage): QueueMessage {
+    if (message.id < this.#runStart.id) message.storedMs = Math.min(message.storedMs, this.#runStart.atMs)
     return message
   }
 
-  async #load(queue: Queue, lane: Lane): Promise<void> {
+  async #load(queue: Queue, lane: LoadLane): Promise<void> {
     lane.loading.add(queue)
     try {
       await this.#window.load()
-      this.#parts.agenda.wake(queue)
+      this.#parts.readyQueues.wake(queue)
     } catch (error) {
-      // each publish wakes the queue, and would cause another request
+      // Keep the queue in `loading` for a while, or each publish would wake it and cause another bucket request.
       if (lane === this.#remote) await this.#parts.scope.sleep(RETRY_MS)
       this.#failed(queue, error)
     }
     lane.loading.delete(queue)
     this.wakeParked()
-    this.#parts.agenda.run()
+    this.#parts.readyQueues.run()
   }
 
   #failed(queue: Queue, error: unknown): void {
-    const { agenda, log, store } = this.#parts
+    const { readyQueues, log, store } = this.#parts
     if (store.isOpen)
       log.warn(
         { queue: queue.name, error: messageOf(error) },
         'could not read a message of a queue; retrying',
       )
-    agenda.wakeWithin(queue, RETRY_MS)
+    readyQueues.wakeWithin(queue, RETRY_MS)
   }
 }

@@ -4,78 +4,78 @@ import { IdBits } from '../model/id-bits.ts'
 import type { MessageList } from '../model/queue.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
 import { type Receiver, redeliveriesOf } from '../model/receiver.ts'
-import { NO_ID, type Runs, unionOf, without } from '../model/runs.ts'
-import { Cursor, RUNS_AHEAD, SKIPPED_MAX } from './cursor.ts'
-import { type Place, Requeued } from './requeued.ts'
+import { type IdRanges, NO_ID, subtractRanges, unionOf } from '../model/runs.ts'
+import { Cursor, PREFETCHED_RANGES, SKIPPED_MAX } from './cursor.ts'
+import { RequeuedMessages, type RequeuePlace } from './requeued.ts'
 
-/** How many messages a mark is ahead. A crash flags them as redelivered, so it grows only when consumers wait for it. */
+/** How many messages the delivery mark runs ahead. A crash flags them as redelivered, so it grows only on demand. */
 const [LEAD_MIN, LEAD_MAX] = [32, 8192]
 
-/** The cursor of a queue's list, with the size of its ready messages and its delivery mark. */
+/** The cursor of one message list of a queue, with the size of its ready messages and its delivery mark. */
 export class QueueCursor {
   readonly list: MessageList
   readyCount: number
   readyBytes: number
-  /** The mark that the log has. Only messages below it may be delivered. */
+  /** The delivery mark that is stored in the log. Only messages below this id may be delivered. */
   storedMark: number
-  /** Those below this id may have been delivered before this cursor existed. */
-  readonly #earlierEnd: number
+  /** Messages below this id may have been delivered before this cursor existed. */
+  readonly #deliveredBeforeEnd: number
   readonly #flagsOnlyReturns: boolean
-  readonly #all: readonly QueueCursor[]
-  /** The messages that no consumer has looked at. */
-  readonly #fresh: Cursor
-  /** The ready messages below the position. No id is in two of them. */
+  readonly #queueCursors: readonly QueueCursor[]
+  /** The messages that no consumer has examined yet. */
+  readonly #unseen: Cursor
+  /** The ready messages below the position are in exactly one of three sets: released, skipped or requeued. */
   #released: IdBits | undefined
   #skipped: IdBits | undefined
-  #requeued: Requeued | undefined
-  /** A part of the list beyond the position, for browsers. */
-  #far: { readonly from: number; readonly runs: Runs } | undefined
-  #lead = LEAD_MIN
-  /** Messages between the position and the list's mark. */
+  #requeued: RequeuedMessages | undefined
+  /** Cached id ranges beyond the position, for queue browsers. */
+  #lookahead: { readonly from: number; readonly runs: IdRanges } | undefined
+  #markLead = LEAD_MIN
+  /** Number of messages between the position and the list's delivery mark. */
   #markedCount = 0
 
-  /** @param all the cursors of its queue, if messages can be requeued */
+  /** @param all all cursors of the queue. Needed only if messages can be requeued */
   constructor(list: MessageList, doubtedEnd: number, rules: QueueRules, all: readonly QueueCursor[] = []) {
-    this.#all = all
+    this.#queueCursors = all
     this.list = list
-    this.#fresh = new Cursor(list)
+    this.#unseen = new Cursor(list)
     this.#flagsOnlyReturns = rules.flagsOnlyReturns === true
     this.readyCount = list.count
     this.readyBytes = list.bytes
     this.storedMark = list.mark
-    this.#earlierEnd = Math.max(list.mark, doubtedEnd)
+    this.#deliveredBeforeEnd = Math.max(list.mark, doubtedEnd)
   }
 
   /** Messages below this id have been acquired or skipped. */
   get position(): number {
-    return this.#fresh.position
+    return this.#unseen.position
   }
 
   /** The id of the next message to deliver, or `NO_ID`. */
   get head(): number {
-    if (this.readyCount === this.#fresh.readyCount) return this.#fresh.head
+    if (this.readyCount === this.#unseen.readyCount) return this.#unseen.head
     return this.#requeuedHead?.id ?? this.#inPlaceFrom(0)
   }
 
-  /** Whether the order of the ready messages would be lost with this cursor. */
+  /** Whether messages were requeued at the back. Only this cursor knows their order. */
   get hasRequeued(): boolean {
     return this.#requeued !== undefined
   }
 
   /** No message from this id on has been delivered. */
   get deliveredEnd(): number {
-    return Math.max(this.position, this.#earlierEnd)
+    return Math.max(this.position, this.#deliveredBeforeEnd)
   }
 
-  /** The mark that the list needs after this cursor. */
-  get lastMark(): number {
-    return this.#flagsOnlyReturns ? this.#earlierEnd : this.deliveredEnd
+  /** The delivery mark to store in the list when this cursor is dropped. */
+  get finalMark(): number {
+    return this.#flagsOnlyReturns ? this.#deliveredBeforeEnd : this.deliveredEnd
   }
 
   /** The first ready id from this one on, or `NO_ID`. */
   nextFrom(id: number): number {
-    const { head, position } = this.#fresh
-    if (id >= position) return id <= head ? head : this.#farFrom(id)
+    const { head, position } = this.#unseen
+    if (id >= position) return id <= head ? head : this.#lookaheadFrom(id)
     return Math.min(this.#inPlaceFrom(id), this.#requeued?.ids.nextFrom(id) ?? NO_ID)
   }
 
@@ -83,20 +83,20 @@ export class QueueCursor {
     return this.nextFrom(id) === id
   }
 
-  /** For a ready message. */
+  /** Whether a ready message may have been delivered before. */
   isRedelivered(id: number): boolean {
-    if (id < this.#earlierEnd || this.list.returns?.has(id)) return true
+    if (id < this.#deliveredBeforeEnd || this.list.returns?.has(id)) return true
     return !this.#flagsOnlyReturns && this.#released?.has(id) === true
   }
 
-  /** For a ready message. */
+  /** How often a ready message may have been delivered before. */
   redeliveriesAt(id: number): number {
     return redeliveriesOf(this.list.returns?.get(id) ?? 0, this.isRedelivered(id))
   }
 
   /** The number of ids from a ready one on that one read should cover, for up to `wanted` messages. */
-  spanOf(id: number, wanted: number): number {
-    if (id === this.#fresh.head) return this.#fresh.spanOf(wanted)
+  readSpanOf(id: number, wanted: number): number {
+    if (id === this.#unseen.head) return this.#unseen.readSpanOf(wanted)
     if (this.#released?.has(id)) return 1
     let end = id + 1
     for (let left = wanted - 1; left > 0 && end - id < COUNT_MAX; left--) {
@@ -107,28 +107,31 @@ export class QueueCursor {
     return end - id
   }
 
-  /** The ready ids below the position. */
-  passedRuns(): Runs {
+  /** The ranges of the ready ids below the position. */
+  readyRangesBelowPosition(): IdRanges {
     const sets = [this.#released, this.#skipped, this.#requeued?.ids]
-    return sets.reduce((all: Runs, ids) => unionOf(all, ids?.runs() ?? []), [])
+    return sets.reduce((all: IdRanges, ids) => unionOf(all, ids?.ranges() ?? []), [])
   }
 
-  /** The ids of the list that are acquired, and that `lastMark` does not flag. */
-  unmarkedRuns(): Runs {
-    const { lastMark, list, position } = this
-    if (lastMark >= position) return []
-    const passedCount = list.count - this.#fresh.readyCount
-    return without(list.runsFrom(lastMark, passedCount), unionOf(this.passedRuns(), [position, NO_ID]))
+  /** The ids of the in-flight messages that `finalMark` does not flag as redelivered. */
+  unflaggedInFlightRanges(): IdRanges {
+    const { finalMark, list, position } = this
+    if (finalMark >= position) return []
+    const passedCount = list.count - this.#unseen.readyCount
+    return subtractRanges(
+      list.rangesFrom(finalMark, passedCount),
+      unionOf(this.readyRangesBelowPosition(), [position, NO_ID]),
+    )
   }
 
   /** Called when the list has a new message. */
   added(bytes: number): void {
-    this.#fresh.readyCount++
+    this.#unseen.readyCount++
     this.readyCount++
     this.readyBytes += bytes
   }
 
-  /** @param id a ready one below the position, or the first one from there on */
+  /** Takes a message for delivery. @param id a ready id below the position, or the first ready id from there on */
   acquire(id: number, bytes: number): void {
     if (id >= this.position) this.#advance()
     else if (this.#requeued?.ids.delete(id)) {
@@ -137,7 +140,7 @@ export class QueueCursor {
     this.readyBytes = --this.readyCount === 0 ? 0 : Math.max(this.readyBytes - bytes, 0)
   }
 
-  /** Leaves a message ready, and lets consumers reach the next one. @param id as for `acquire` */
+  /** Moves past a message but leaves it ready, so that consumers reach the next one. @param id as for `acquire` */
   skip(id: number): void {
     if (id < this.position) return
     this.#advance()
@@ -145,13 +148,13 @@ export class QueueCursor {
     this.#skipped.add(id)
   }
 
-  /** @param place default: it returns to its own */
-  release(id: number, bytes: number, place?: Place): void {
+  /** Makes a message ready again. @param place its place at the back of the queue. Default: its original place */
+  release(id: number, bytes: number, place?: RequeuePlace): void {
     if (!place) {
       this.#released ??= new IdBits()
       this.#released.add(id)
     } else {
-      this.#requeued ??= new Requeued()
+      this.#requeued ??= new RequeuedMessages()
       this.#requeued.add(place)
     }
     this.readyCount++
@@ -160,41 +163,41 @@ export class QueueCursor {
 
   /** Called when all ready messages have left the list. */
   purged(): void {
-    this.#fresh.purged()
+    this.#unseen.purged()
     this.#released = undefined
     this.#skipped = undefined
     this.#requeued = undefined
-    this.#far = undefined
+    this.#lookahead = undefined
     this.readyCount = 0
     this.#markedCount = 0
     this.readyBytes = 0
   }
 
-  /** Whether `moveMark` should be called before consumers reach the mark. */
+  /** Whether `moveMark` should be called now, so that consumers do not have to wait at the delivery mark. */
   get isMarkDue(): boolean {
-    return 2 * this.#markedCount <= this.#lead && this.#markedCount < this.#fresh.readyCount
+    return 2 * this.#markedCount <= this.#markLead && this.#markedCount < this.#unseen.readyCount
   }
 
-  /** Called when consumers have used up a mark before the next one was stored. */
-  widenLead(): void {
-    if (this.#fresh.readyCount > this.#markedCount) this.#lead = Math.min(2 * this.#lead, LEAD_MAX)
+  /** Doubles how far the delivery mark runs ahead. Called when consumers reach it before the next one is stored. */
+  widenMarkLead(): void {
+    if (this.#unseen.readyCount > this.#markedCount) this.#markLead = Math.min(2 * this.#markLead, LEAD_MAX)
   }
 
   moveMark(): void {
     const { list } = this
-    const runs = list.runsFrom(Math.max(list.mark, this.position), this.#lead - this.#markedCount)
-    for (let at = 0; at < runs.length && this.#markedCount < this.#lead; at += 2) {
+    const runs = list.rangesFrom(Math.max(list.mark, this.position), this.#markLead - this.#markedCount)
+    for (let at = 0; at < runs.length && this.#markedCount < this.#markLead; at += 2) {
       const from = runs[at] as number
-      list.mark = Math.min(runs[at + 1] as number, from + this.#lead - this.#markedCount)
+      list.mark = Math.min(runs[at + 1] as number, from + this.#markLead - this.#markedCount)
       this.#markedCount += list.mark - from
     }
   }
 
-  /** Its first requeued message, unless that waits for a message of any list. */
-  get #requeuedHead(): Place | undefined {
+  /** The first requeued message, unless a message of any list of the queue must be delivered before it. */
+  get #requeuedHead(): RequeuePlace | undefined {
     const first = this.#requeued?.first
     if (!first) return undefined
-    for (const each of this.#all)
+    for (const each of this.#queueCursors)
       if (each.#inPlaceFrom(0) < first.end || (each.#requeued?.first ?? first).serial < first.serial)
         return undefined
     return first
@@ -205,19 +208,19 @@ export class QueueCursor {
     return Math.min(
       this.#released?.nextFrom(id) ?? NO_ID,
       this.#skipped?.nextFrom(id) ?? NO_ID,
-      this.#fresh.head,
+      this.#unseen.head,
     )
   }
 
   #advance(): void {
     if (this.#markedCount > 0) this.#markedCount--
-    this.#fresh.take()
+    this.#unseen.take()
   }
 
-  #farFrom(id: number): number {
-    if (!this.#far || id < this.#far.from || id >= (this.#far.runs.at(-1) ?? 0))
-      this.#far = { from: id, runs: this.list.runsFrom(id, RUNS_AHEAD) }
-    const { runs } = this.#far
+  #lookaheadFrom(id: number): number {
+    if (!this.#lookahead || id < this.#lookahead.from || id >= (this.#lookahead.runs.at(-1) ?? 0))
+      this.#lookahead = { from: id, runs: this.list.rangesFrom(id, PREFETCHED_RANGES) }
+    const { runs } = this.#lookahead
     const at = firstIndex(0, runs.length, (index) => (runs[index] as number) > id)
     return at % 2 === 1 ? id : (runs[at] ?? NO_ID)
   }
@@ -228,9 +231,9 @@ export function ignoresPriorityFor(rules: QueueRules, receiver?: Receiver): bool
 }
 
 /**
- * The cursor whose head a browser shows first.
- * @param cursors the highest level first
- * @param end heads from this id on do not count
+ * Returns the cursor whose next message a queue browser shows first.
+ * @param cursors ordered by priority level, highest first
+ * @param end messages from this id on are ignored
  */
 export function firstCursor(
   cursors: readonly QueueCursor[],

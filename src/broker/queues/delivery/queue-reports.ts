@@ -1,5 +1,5 @@
 import type { WorkSlices } from '../../../base/work-slices.ts'
-import { STEPS_PER_READING } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ } from '../../../base/work-slices.ts'
 import type { Queue } from '../model/queue.ts'
 import type { QueueStatus } from '../model/queue-counts.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
@@ -11,7 +11,7 @@ import { firstCursor, ignoresPriorityFor, type QueueCursor } from './queue-curso
 export interface BrowseRequest {
   readonly skip: number
   readonly countMax: number
-  /** The message that reaches this size of all heads and bodies is the last one. */
+  /** Size limit of the heads and bodies. The message that reaches it is the last one returned. */
   readonly bytesMax: number
 }
 
@@ -55,9 +55,9 @@ export async function browse(
 ): Promise<BrowsedMessage[]> {
   const found: BrowsedMessage[] = []
   let [passed, bytes] = [0, 0]
-  for (const { id, isRedelivered } of readyOf(cursors, rules)) {
+  for (const { id, isRedelivered } of readyMessagesOf(cursors, rules)) {
     if (found.length >= countMax || bytes >= bytesMax) break
-    if (slices.isDue(passed < skip ? 1 / 64 : STEPS_PER_READING)) await slices.pause()
+    if (slices.isDue(passed < skip ? 1 / 64 : STEPS_PER_CLOCK_READ)) await slices.pause()
     if (passed++ < skip) continue
     const message = await read(id)
     if (message) found.push({ id, message, isRedelivered })
@@ -66,7 +66,7 @@ export async function browse(
   return found
 }
 
-function* readyOf(
+function* readyMessagesOf(
   cursors: readonly QueueCursor[],
   rules: QueueRules,
 ): Generator<Omit<BrowsedMessage, 'message'>> {

@@ -1,33 +1,35 @@
 import { IdBits } from '../model/id-bits.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
-/** The messages of one list that one consumer has not looked at. */
-export class Scan {
+/** Tracks which messages of one list a consumer has not examined yet. */
+export class ConsumerScan {
   readonly #cursor: QueueCursor
   #position = 0
-  /** Ids below the position that need another look. Others may have taken them since. */
-  readonly #again = new IdBits()
-  /** The groups of those that `repeat` got with one. */
+  /** Ids below the position that must be examined again. Other consumers may have taken them since. */
+  readonly #idsToRevisit = new IdBits()
+  /** By id: the message group hash that was passed to `revisit`, if any. */
   readonly #groups = new Map<number, number>()
 
   constructor(cursor: QueueCursor) {
     this.#cursor = cursor
   }
 
-  /** The next id, which may no longer be ready; or `NO_ID`. */
+  /** The next id to examine, which may no longer be ready; or `NO_ID`. */
   get head(): number {
-    return this.#again.count > 0 ? this.#again.nextFrom(0) : this.#cursor.nextFrom(this.#position)
+    return this.#idsToRevisit.count > 0
+      ? this.#idsToRevisit.nextFrom(0)
+      : this.#cursor.nextFrom(this.#position)
   }
 
-  repeat(id: number, group = 0): void {
+  revisit(id: number, group = 0): void {
     if (id >= this.#position) return
-    this.#again.add(id)
+    this.#idsToRevisit.add(id)
     if (group > 0) this.#groups.set(id, group)
   }
 
-  /** Moves past the head. @returns the group that `repeat` got with it, or 0 */
-  pass(id: number): number {
-    if (!this.#again.delete(id)) {
+  /** Moves past the next id. @returns the message group hash that `revisit` got with it, or 0 */
+  advancePast(id: number): number {
+    if (!this.#idsToRevisit.delete(id)) {
       this.#position = id + 1
       return 0
     }

@@ -3,39 +3,39 @@ import type { QueueMessage } from '../model/queue-message.ts'
 import type { Receiver } from '../model/receiver.ts'
 import { NO_ID } from '../model/runs.ts'
 import type { Consumers } from './consumers.ts'
-import { type Group, Groups } from './groups.ts'
+import { type MessageGroup, MessageGroups } from './groups.ts'
 import type { QueueCursor } from './queue-cursor.ts'
-import { Scan } from './scan.ts'
+import { ConsumerScan } from './scan.ts'
 
-/** A consumer skips so many messages before the next one has its turn. */
+/** After this many skipped messages, the next consumer is served. */
 const SKIPS_PER_TURN = 256
 
-/** An id further ahead begins another series of reads. */
-const NEAR_IDS = 64
+/** A message id at least this far from the previous one restarts the read-ahead. */
+const READ_AHEAD_GAP_MAX = 64
 
 const NO_OWNERS: readonly Receiver[] = []
 
 interface ListState {
-  /** Only of consumers that have skipped a message. The others read the head of the list. */
-  readonly scans: Map<Receiver, Scan>
-  /** By group: ids that were skipped because of an owner. Some may no longer be ready. */
+  /** Scan positions of the consumers that have skipped a message. The others read the head of the list. */
+  readonly scans: Map<Receiver, ConsumerScan>
+  /** By message group: ids skipped because another consumer owns the group. Some may no longer be ready. */
   readonly parked: Map<number, IdBits>
 }
 
-/** Applies selectors and message groups. A dispatcher has none until a message meets one of these. */
+/** Applies selectors and message groups. A dispatcher creates it when a message first meets one of them. */
 export class Selection {
-  readonly groups: Groups = new Groups((hash) => this.#offerParked(hash))
+  readonly groups: MessageGroups = new MessageGroups((hash) => this.#offerParked(hash))
   readonly #consumers: Consumers
   readonly #lists = new Map<QueueCursor, ListState>()
   #skips = 0
   #lastId = 0
-  #streak = 0
+  #sequentialReads = 0
 
   constructor(consumers: Consumers) {
     this.#consumers = consumers
   }
 
-  /** See `Scan.head`. */
+  /** The next id that a consumer should examine, which may no longer be ready; or `NO_ID`. */
   headOf(cursor: QueueCursor, consumer: Receiver): number {
     return this.#lists.get(cursor)?.scans.get(consumer)?.head ?? cursor.nextFrom(0)
   }
@@ -47,16 +47,17 @@ export class Selection {
   }
 
   /** How many messages to read ahead. Consumers at different depths would discard each other's long reads. */
-  wantedAt(id: number): number {
-    this.#streak = id >= this.#lastId && id < this.#lastId + NEAR_IDS ? this.#streak + 1 : 1
+  readAheadCountAt(id: number): number {
+    this.#sequentialReads =
+      id >= this.#lastId && id < this.#lastId + READ_AHEAD_GAP_MAX ? this.#sequentialReads + 1 : 1
     this.#lastId = id
-    return this.#streak
+    return this.#sequentialReads
   }
 
   /**
-   * Decides on the consumer's head. `pass` must follow.
-   * @param owner from `ownerOf`
-   * @returns whether the consumer gets it
+   * Checks a consumer's next message against its selector and the message groups. `advancePast` must follow.
+   * @param owner the result of `ownerOf`
+   * @returns whether the consumer gets the message
    */
   admits(
     cursor: QueueCursor,
@@ -75,26 +76,27 @@ export class Selection {
     return isAdmitted
   }
 
-  /** Called when `admits` has allowed a message of a group. @returns the group, unless the message closes it */
-  assign(group: number, consumer: Receiver): Group | undefined {
-    if (group > 0) return this.groups.hold(group, consumer)
+  /** Assigns a message group after `admits` has accepted a message. @returns the group, unless the message ends it */
+  assign(group: number, consumer: Receiver): MessageGroup | undefined {
+    if (group > 0) return this.groups.assign(group, consumer)
     const closed = this.groups.find(-group)
     if (closed) this.groups.free(closed, consumer)
     return undefined
   }
 
-  /** Moves past the consumer's head. A parked id leads to the next one, until another consumer owns all of the group. */
-  pass(cursor: QueueCursor, consumer: Receiver, id: number): void {
+  /** Moves past the consumer's next id. After a parked id, the group's next follows unless another owner gets it. */
+  advancePast(cursor: QueueCursor, consumer: Receiver, id: number): void {
     const list = this.#lists.get(cursor)
     const scan = list?.scans.get(consumer)
-    const hash = scan?.pass(id) ?? 0
+    const hash = scan?.advancePast(id) ?? 0
     if (hash === 0) return
     if (!cursor.isReady(id)) this.#unpark(cursor, hash, id)
-    if (this.#isOpen(hash, consumer)) scan?.repeat(list?.parked.get(hash)?.nextFrom(id + 1) ?? NO_ID, hash)
+    if (this.#isGroupOpenTo(hash, consumer))
+      scan?.revisit(list?.parked.get(hash)?.nextFrom(id + 1) ?? NO_ID, hash)
   }
 
   released(cursor: QueueCursor, id: number): void {
-    for (const scan of this.#lists.get(cursor)?.scans.values() ?? []) scan.repeat(id)
+    for (const scan of this.#lists.get(cursor)?.scans.values() ?? []) scan.revisit(id)
     this.#consumers.wake()
   }
 
@@ -102,10 +104,10 @@ export class Selection {
     this.#lists.clear()
   }
 
-  /** Called when a consumer has come or left. */
-  changed(consumer: Receiver): void {
+  /** Called when a consumer has subscribed or unsubscribed. */
+  consumerChanged(consumer: Receiver): void {
     for (const { scans } of this.#lists.values()) scans.delete(consumer)
-    if (!this.#consumers.grouper) this.groups.freeAll()
+    if (!this.#consumers.groupingConsumer) this.groups.freeAll()
     else if (!this.#consumers.has(consumer)) this.groups.freeAll(consumer)
   }
 
@@ -113,8 +115,8 @@ export class Selection {
     return this.groups.find(hash)?.owners ?? NO_OWNERS
   }
 
-  /** Whether the owners before the consumer may leave a message to it. */
-  #isOpen(hash: number, consumer: Receiver): boolean {
+  /** Whether a consumer can get messages of a group: all earlier owners have selectors that may reject them. */
+  #isGroupOpenTo(hash: number, consumer: Receiver): boolean {
     for (const owner of this.#ownersOf(hash))
       if (owner === consumer || !owner.accepts) return owner === consumer
     return true
@@ -122,7 +124,7 @@ export class Selection {
 
   #skip(cursor: QueueCursor, consumer: Receiver, id: number): void {
     const { scans } = this.#stateOf(cursor)
-    if (!scans.has(consumer)) scans.set(consumer, new Scan(cursor))
+    if (!scans.has(consumer)) scans.set(consumer, new ConsumerScan(cursor))
     cursor.skip(id)
     if (++this.#skips % SKIPS_PER_TURN === 0) this.#consumers.rotate(consumer)
   }
@@ -132,7 +134,7 @@ export class Selection {
     const ids = parked.get(hash) ?? new IdBits()
     parked.set(hash, ids)
     ids.add(id)
-    // expiry and takers do not know the group of what they remove
+    // Prune stale ids here, because expiry and single gets remove messages without knowing their group.
     for (let left = 2; left > 0 && !cursor.isReady(ids.nextFrom(0)); left--) ids.delete(ids.nextFrom(0))
   }
 
@@ -148,7 +150,7 @@ export class Selection {
       for (; id !== NO_ID && !cursor.isReady(id); id = parked.get(hash)?.nextFrom(0) ?? NO_ID)
         this.#unpark(cursor, hash, id)
       if (id === NO_ID) continue
-      for (const scan of scans.values()) scan.repeat(id, hash)
+      for (const scan of scans.values()) scan.revisit(id, hash)
       this.#consumers.wake()
     }
   }

@@ -11,11 +11,11 @@
 //     TTLS        queue id, level, count, (end, ttlMs + 1 or 0 for none)*      needs the feature `queue-rules`
 import { malformed, Packer, type Unpacker } from '../model/packing.ts'
 import { type KeptTtl, LIFETIMES, type MessageList, type Queue, type QueueShape } from '../model/queue.ts'
-import type { Definitions } from '../model/queue-owner.ts'
+import type { JournaledState } from '../model/queue-owner.ts'
 import type { QueueState } from '../model/queue-state.ts'
-import type { Runs } from '../model/runs.ts'
+import type { IdRanges } from '../model/runs.ts'
 
-const Kind = {
+const ChangeKind = {
   FACTS: 1,
   SHAPE: 2,
   QUEUE: 3,
@@ -27,8 +27,8 @@ const Kind = {
   TTLS: 9,
 } as const
 
-/** Collects the changes of one entry. */
-export class Changes {
+/** Collects the changes of one journal entry. */
+export class JournalChanges {
   readonly #out = new Packer()
   #shape: QueueShape | undefined
 
@@ -36,8 +36,8 @@ export class Changes {
     return this.#out.end
   }
 
-  /** Ends the entry. The result is valid until the next change. */
-  take(): Buffer {
+  /** Returns the encoded changes and starts a new entry. The result is valid until the next change. */
+  finishEntry(): Buffer {
     const bytes = this.#out.buffer.subarray(0, this.#out.end)
     this.#out.clear()
     this.#shape = undefined
@@ -45,83 +45,86 @@ export class Changes {
   }
 
   facts({ bootMark, doubtedEnd, lossEpoch, nextQueueId, shiftMs }: QueueState): void {
-    this.#out.number(Kind.FACTS).number(nextQueueId).number(doubtedEnd).number(lossEpoch)
+    this.#out.number(ChangeKind.FACTS).number(nextQueueId).number(doubtedEnd).number(lossEpoch)
     this.#out.signed(shiftMs).text(bootMark)
   }
 
   queue({ id, name, shape }: Queue): void {
     if (shape !== this.#shape) {
-      this.#out.number(Kind.SHAPE).text(shape.space).number(LIFETIMES.indexOf(shape.lifetime))
+      this.#out.number(ChangeKind.SHAPE).text(shape.space).number(LIFETIMES.indexOf(shape.lifetime))
       this.#out.number(Number(shape.isAutoDelete)).text(shape.details)
       this.#shape = shape
     }
-    this.#out.number(Kind.QUEUE).number(id).text(name)
+    this.#out.number(ChangeKind.QUEUE).number(id).text(name)
   }
 
   deletion(queue: Queue): void {
-    this.#out.number(Kind.DELETION).number(queue.id)
+    this.#out.number(ChangeKind.DELETION).number(queue.id)
   }
 
-  list(queue: Queue, list: MessageList, added: Runs, removed: Runs): void {
-    this.#about(Kind.LIST, queue, list).number(list.bytes).number(list.mark).number(Number(list.mayExpire))
-    this.#out.runs(added).runs(removed)
+  list(queue: Queue, list: MessageList, added: IdRanges, removed: IdRanges): void {
+    this.#beginListChange(ChangeKind.LIST, queue, list)
+      .number(list.bytes)
+      .number(list.mark)
+      .number(Number(list.mayExpire))
+    this.#out.ranges(added).ranges(removed)
   }
 
   cut(queue: Queue, list: MessageList, id: number): void {
-    this.#about(Kind.CUT, queue, list).number(id)
+    this.#beginListChange(ChangeKind.CUT, queue, list).number(id)
   }
 
   returns(queue: Queue, list: MessageList, id: number, count: number): void {
-    this.#about(Kind.RETURNS, queue, list).number(id).number(count)
+    this.#beginListChange(ChangeKind.RETURNS, queue, list).number(id).number(count)
   }
 
   ttls(queue: Queue, list: MessageList, ttls: readonly KeptTtl[]): void {
-    this.#about(Kind.TTLS, queue, list).number(ttls.length)
+    this.#beginListChange(ChangeKind.TTLS, queue, list).number(ttls.length)
     for (const { end, ttlMs } of ttls) this.#out.number(end).number(Number.isFinite(ttlMs) ? ttlMs + 1 : 0)
   }
 
   definition(kind: number, text: string): void {
-    this.#out.number(Kind.DEFINITION).number(kind).text(text)
+    this.#out.number(ChangeKind.DEFINITION).number(kind).text(text)
   }
 
-  #about(kind: number, queue: Queue, list: MessageList): Packer {
+  #beginListChange(kind: number, queue: Queue, list: MessageList): Packer {
     return this.#out.number(kind).number(queue.id).number(list.level)
   }
 }
 
-/** @throws MqError badRecord; the error of a `Definitions` */
+/** Applies a journal entry to the state. @throws MqError badRecord; the error of a `JournaledState` */
 export function applyChanges(
   input: Unpacker,
   state: QueueState,
-  all: ReadonlyMap<number, Definitions>,
+  all: ReadonlyMap<number, JournaledState>,
 ): void {
   let shape: QueueShape | undefined
   while (!input.isAtEnd) {
     const kind = input.number()
     switch (kind) {
-      case Kind.FACTS:
+      case ChangeKind.FACTS:
         state.nextQueueId = Math.max(state.nextQueueId, input.number())
         state.doubtedEnd = input.number()
         state.lossEpoch = input.number()
         state.shiftMs = input.signed()
         state.bootMark = input.text()
         break
-      case Kind.SHAPE:
-        shape = state.shared({
+      case ChangeKind.SHAPE:
+        shape = state.internShape({
           space: input.text(),
-          lifetime: known(LIFETIMES[input.number()]),
+          lifetime: requireDefined(LIFETIMES[input.number()]),
           isAutoDelete: input.number() === 1,
           details: input.text(),
         })
         break
-      case Kind.QUEUE:
-        state.define(input.number(), input.text(), known(shape))
+      case ChangeKind.QUEUE:
+        state.define(input.number(), input.text(), requireDefined(shape))
         break
-      case Kind.DELETION:
+      case ChangeKind.DELETION:
         state.delete(state.byId(input.number()))
         break
-      case Kind.DEFINITION:
-        known(all.get(input.number())).apply(input.text())
+      case ChangeKind.DEFINITION:
+        requireDefined(all.get(input.number())).apply(input.text())
         break
       default:
         applyToList(kind, input, state.byId(input.number()).listAt(input.number()))
@@ -130,15 +133,15 @@ export function applyChanges(
 }
 
 function applyToList(kind: number, input: Unpacker, list: MessageList): void {
-  if (kind === Kind.CUT) list.cut(input.number())
-  else if (kind === Kind.RETURNS) list.setReturns(input.number(), input.number())
-  else if (kind === Kind.TTLS) list.ttls = readTtls(input)
-  else if (kind === Kind.LIST) {
+  if (kind === ChangeKind.CUT) list.cut(input.number())
+  else if (kind === ChangeKind.RETURNS) list.setReturns(input.number(), input.number())
+  else if (kind === ChangeKind.TTLS) list.ttls = readTtls(input)
+  else if (kind === ChangeKind.LIST) {
     list.bytes = input.number()
     list.mark = input.number()
     list.mayExpire = input.number() === 1
-    list.add(input.runs())
-    list.remove(input.runs())
+    list.add(input.ranges())
+    list.remove(input.ranges())
   } else throw malformed()
 }
 
@@ -149,7 +152,7 @@ function readTtls(input: Unpacker): KeptTtl[] {
   return ttls
 }
 
-function known<Value>(value: Value | undefined): Value {
+function requireDefined<Value>(value: Value | undefined): Value {
   if (value === undefined) throw malformed()
   return value
 }

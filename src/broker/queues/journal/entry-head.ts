@@ -1,18 +1,18 @@
 import type { Packer, Unpacker } from '../model/packing.ts'
 
-/** Where the journal has its restatements. */
-export interface Bases {
-  /** The offset at which the last complete one began. A load begins here. */
+/** Where the journal has its checkpoints (full copies of the queue state). */
+export interface CheckpointOffsets {
+  /** The journal offset at which the last complete checkpoint begins. Loading starts here. */
   readonly base: number
-  /** That of the one before it. No earlier record is needed. */
+  /** The journal offset of the previous checkpoint, as a fallback. No earlier record is needed. */
   readonly spareBase: number
-  /** By how much the journal may grow until the next one. */
+  /** How many bytes the journal may grow before the next checkpoint. */
   readonly leftBytes: number
 }
 
-/** Begins each record of the journal. A large entry has several records, and counts only with all of them. */
-export interface EntryHead extends Bases {
-  /** The entry decides about the messages with these ids. */
+/** The header of each journal record. A large entry has several records, and is valid only if all are present. */
+export interface EntryHead extends CheckpointOffsets {
+  /** The entry records the queues of the messages from this id up to `coveredEnd`. */
   readonly coveredFrom: number
   readonly coveredEnd: number
   readonly partIndex: number

@@ -7,7 +7,7 @@ import { QueueMessage } from '../model/queue-message.ts'
 import { QueueState } from '../model/queue-state.ts'
 import { applyChanges } from './changes.ts'
 import { packMessage, unpackMessage } from './message-record.ts'
-import { namedTargets, Targets } from './targets.ts'
+import { listedTargets, Targets } from './targets.ts'
 
 /** As in stores of format 6. */
 const MESSAGE = Buffer.from(
@@ -25,7 +25,11 @@ const ENTRY = Buffer.from(
 function applied(bytes: Buffer) {
   const [state, texts] = [new QueueState(), [] as string[]]
   const apply = (text: string) => void texts.push(text)
-  applyChanges(new Unpacker(bytes), state, new Map([[1, { kind: 1, apply, clear() {}, restate: () => [] }]]))
+  applyChanges(
+    new Unpacker(bytes),
+    state,
+    new Map([[1, { kind: 1, apply, clear() {}, checkpointItems: () => [] }]]),
+  )
   return { state, texts }
 }
 
@@ -43,7 +47,7 @@ describe('the records of the queues', () => {
       [format, priority, ttlMs, storedMs, exchange, key, moreKeys, `${head}`, `${body}`],
       [1, 5, 10, 64, 'x', 'ä', ['c'], 'h', 'bd'],
     )
-    const named = [...namedTargets(new Unpacker(MESSAGE))].map(
+    const named = [...listedTargets(new Unpacker(MESSAGE))].map(
       ({ level, queueId }) => [queueId, level, unpacked(MESSAGE, queueId).note] as const,
     )
     assert.deepEqual(named.flat(), [300, 2, 1, 7, 0, 9])
@@ -72,7 +76,7 @@ describe('the records of the queues', () => {
       [list?.bytes, list?.mark, list?.mayExpire, list?.returns],
       [10, 5, true, new Map([[3, 2]])],
     )
-    assert.deepEqual(list?.runsFrom(0, 9), [3, 4, 5, 6])
+    assert.deepEqual(list?.rangesFrom(0, 9), [3, 4, 5, 6])
   })
 
   it('are read or refused if they are cut or changed', () => {

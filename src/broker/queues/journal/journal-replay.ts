@@ -8,14 +8,14 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import { shuttingDown } from '../../shutting-down.ts'
 import { Unpacker } from '../model/packing.ts'
 import { QueueMessage } from '../model/queue-message.ts'
-import type { Definitions } from '../model/queue-owner.ts'
+import type { JournaledState } from '../model/queue-owner.ts'
 import { QueueState } from '../model/queue-state.ts'
 import { applyChanges } from './changes.ts'
-import { type Bases, type EntryHead, unpackHead } from './entry-head.ts'
+import { type CheckpointOffsets, type EntryHead, unpackHead } from './entry-head.ts'
 import { unpackMessage } from './message-record.ts'
 import { MESSAGES_QUEUE_ID } from './queue-topic.ts'
 import { RecordWindow } from './record-window.ts'
-import { namedTargets } from './targets.ts'
+import { listedTargets } from './targets.ts'
 
 const STEPS_PER_SLICE = 16_384
 const BYTES_PER_STEP = 256
@@ -28,51 +28,51 @@ export interface ReplayParts {
 }
 
 interface ReplayEvents {
-  /** Called when the state begins again. */
+  /** Called when the queue state was discarded, to be loaded again. */
   cleared(): void
-  /** Called when an entry uses ids again. */
+  /** Called when an entry reuses message ids, so that the old messages with those ids were dropped. */
   cut(): void
 }
 
 /**
- * Builds the state from the journal, and keeps it current at a replica. Its methods throw AwaitsRepair, MqError
- * shuttingDown or the disk's error, and can be called again then.
+ * Builds the queue state from the journal, and keeps it current at a replica. Its methods throw AwaitsRepair, MqError
+ * shuttingDown or the disk's error, and can then be called again.
  */
 export class JournalReplay {
   state = new QueueState()
-  /** Those of the last entry. Undefined before the first one. */
-  bases: Bases | undefined
-  /** The last offset without a record; -1 if there was none. */
+  /** The checkpoint offsets from the last entry that was read. Undefined before the first one. */
+  bases: CheckpointOffsets | undefined
+  /** The last journal offset whose record is lost; -1 if none is. */
   lostAt = -1
   readonly #parts: ReplayParts
-  readonly #definitions: ReadonlyMap<number, Definitions>
+  readonly #definitions: ReadonlyMap<number, JournaledState>
   readonly #events: ReplayEvents
   readonly #slices: WorkSlices
-  /** Undefined until the beginning is chosen. */
-  #next: number | undefined
-  /** Base and end of the journal when a gap made the load begin at the spare base. Gaps before that end are accepted. */
+  /** The next journal offset to read. Undefined until the starting checkpoint is chosen. */
+  #nextOffset: number | undefined
+  /** Last checkpoint and journal end when a gap forced a reload from the fallback. Earlier gaps are then accepted. */
   #acceptedBase = 0
   #acceptedEnd = 0
-  /** Whether an entry is missing after the last one. */
+  /** Whether journal entries are lost after the last applied one. */
   #hasGap = false
-  /** The first parts of an entry. */
-  #begun: Buffer[] = []
+  /** The records read so far of a journal entry that spans several. */
+  #partialEntry: Buffer[] = []
 
-  constructor(parts: ReplayParts, definitions: ReadonlyMap<number, Definitions>, events: ReplayEvents) {
+  constructor(parts: ReplayParts, definitions: ReadonlyMap<number, JournaledState>, events: ReplayEvents) {
     this.#parts = parts
     this.#definitions = definitions
     this.#events = events
     this.#slices = new WorkSlices(parts.clock, STEPS_PER_SLICE)
   }
 
-  /** Whether no record since the last restatement is lost. */
+  /** Whether no journal record since the last checkpoint is lost. */
   get isExact(): boolean {
     return this.lostAt < this.#acceptedBase
   }
 
   /** The offset of the next record to read. */
   get offset(): number {
-    return this.#next ?? 0
+    return this.#nextOffset ?? 0
   }
 
   /** Forgets all that was read. */
@@ -80,56 +80,56 @@ export class JournalReplay {
     this.state = new QueueState()
     this.bases = undefined
     this.lostAt = -1
-    this.#next = undefined
+    this.#nextOffset = undefined
     this.#acceptedEnd = 0
     this.#hasGap = false
-    this.#begun = []
+    this.#partialEntry = []
     this.#events.cleared()
     for (const each of this.#definitions.values()) each.clear()
   }
 
   /** Applies all records that the journal has. */
   async catchUp(journal: ConsumeQueue): Promise<void> {
-    // a restatement after the damage is exact again
+    // Reload if a checkpoint was written after the damage, because that checkpoint is complete.
     if (this.lostAt >= this.#acceptedBase && this.lostAt < (this.bases?.base ?? 0)) this.clear()
-    if ((this.#next ?? 0) === journal.maxOffset) return
+    if ((this.#nextOffset ?? 0) === journal.maxOffset) return
     const window = new RecordWindow(this.#parts.store, journal)
-    this.#next ??= (await this.#lastHead(journal, window))?.base ?? 0
-    while (this.#next < journal.maxOffset) {
-      await this.#readSome(journal, window, this.#next)
+    this.#nextOffset ??= (await this.#lastHead(journal, window))?.base ?? 0
+    while (this.#nextOffset < journal.maxOffset) {
+      await this.#readSome(journal, window, this.#nextOffset)
       if (this.#parts.scope.isClosed) throw shuttingDown()
     }
   }
 
-  /** Called before new entries are written. */
+  /** Recovers the messages of entries lost at the journal's end. Called before new entries are written. */
   async finish(): Promise<void> {
     if (this.#hasGap) await this.#salvage(Number.POSITIVE_INFINITY)
   }
 
-  /** Reads until it has to wait. */
+  /** Applies journal records until it has to wait for a load or a pause. */
   async #readSome(journal: ConsumeQueue, window: RecordWindow, from: number): Promise<void> {
     window.forget()
     for (let offset = from; offset < journal.maxOffset; offset++) {
       const result = window.find(offset)
       if (result === 'cold') return window.load()
-      if (result === 'missing') return this.#passGap(journal, window, offset)
+      if (result === 'missing') return this.#handleGap(journal, window, offset)
       const input = bodyOf(window.record)
       const head = unpackHead(input)
       if (this.#hasGap && head.partIndex === 0) return this.#salvage(head.coveredFrom)
-      this.#take(head, input)
-      this.#next = offset + 1
+      this.#applyRecord(head, input)
+      this.#nextOffset = offset + 1
       if (this.#slices.isDue(1 + window.record.bytes / BYTES_PER_STEP)) return this.#slices.pause()
     }
   }
 
-  #take(head: EntryHead, input: Unpacker): void {
+  #applyRecord(head: EntryHead, input: Unpacker): void {
     const { state } = this
-    // a crash can leave the first parts of an entry, and damage the last ones
-    if (head.partIndex !== this.#begun.length) this.#begun = []
-    if (head.partIndex !== this.#begun.length) return
+    // Skip incomplete entries: a crash can leave only an entry's first records, and damage only its last ones.
+    if (head.partIndex !== this.#partialEntry.length) this.#partialEntry = []
+    if (head.partIndex !== this.#partialEntry.length) return
     if (
       head.partCount > 1 &&
-      this.#begun.push(Buffer.from(input.bytes.subarray(input.at, input.end))) < head.partCount
+      this.#partialEntry.push(Buffer.from(input.bytes.subarray(input.at, input.end))) < head.partCount
     )
       return
     if (head.coveredFrom < state.coveredEnd) {
@@ -137,11 +137,11 @@ export class JournalReplay {
       this.#events.cut()
     }
     applyChanges(
-      head.partCount > 1 ? new Unpacker(Buffer.concat(this.#begun)) : input,
+      head.partCount > 1 ? new Unpacker(Buffer.concat(this.#partialEntry)) : input,
       state,
       this.#definitions,
     )
-    if (head.partCount > 1) this.#begun = []
+    if (head.partCount > 1) this.#partialEntry = []
     state.coveredEnd = head.coveredEnd
     this.bases = head
   }
@@ -154,20 +154,20 @@ export class JournalReplay {
     return undefined
   }
 
-  async #passGap(journal: ConsumeQueue, window: RecordWindow, offset: number): Promise<void> {
+  async #handleGap(journal: ConsumeQueue, window: RecordWindow, offset: number): Promise<void> {
     if (offset >= this.#acceptedEnd) {
-      // the lost record may have restated something that only the restatement before it has
+      // Reload from the previous checkpoint, because the lost record may have been part of the last one.
       const head = await this.#lastHead(journal, window)
       this.clear()
-      this.#next = head?.spareBase ?? 0
+      this.#nextOffset = head?.spareBase ?? 0
       this.#acceptedBase = head?.base ?? 0
       this.#acceptedEnd = journal.maxOffset
       return
     }
-    this.#next = window.next
-    this.#begun = []
+    this.#nextOffset = window.next
+    this.#partialEntry = []
     this.lostAt = window.next - 1
-    // the last restatement has the messages of all earlier entries
+    // A gap before the last checkpoint loses no messages, because the checkpoint lists them all.
     this.#hasGap = this.lostAt >= this.#acceptedBase
     this.#parts.log.error(
       { from: offset, end: window.next },
@@ -175,14 +175,14 @@ export class JournalReplay {
     )
   }
 
-  /** Adds the messages of lost entries to the queues that their own records name. */
+  /** Recovers the messages of lost journal entries, using the queue ids in each message's own record. */
   async #salvage(end: number): Promise<void> {
     const { scope, store } = this.#parts
     const { state } = this
     const messages = store.queues.queue(store.topic(QUEUES_TOPIC), MESSAGES_QUEUE_ID)
     const window = new RecordWindow(store, messages)
     while (state.coveredEnd < Math.min(end, messages.maxOffset)) {
-      const next = await window.fetch(state.coveredEnd, (record) => restore(state, record))
+      const next = await window.fetch(state.coveredEnd, (record) => restoreMessage(state, record))
       state.coveredEnd = next ?? Math.min(window.next, end)
       if (this.#slices.isDue()) await this.#slices.pause()
       if (scope.isClosed) throw shuttingDown()
@@ -195,12 +195,12 @@ function bodyOf({ bodyAt, bodyEnd, buffer }: RecordScan): Unpacker {
   return new Unpacker(buffer, bodyAt, bodyEnd)
 }
 
-/** @returns the next id */
-function restore(state: QueueState, record: RecordScan): number {
+/** Adds a message to the queues that its record names. @returns the next message id */
+function restoreMessage(state: QueueState, record: RecordScan): number {
   const id = record.queueOffset
   const message = new QueueMessage()
   unpackMessage(record, message)
-  for (const { level, queueId } of namedTargets(bodyOf(record)))
+  for (const { level, queueId } of listedTargets(bodyOf(record)))
     state.byId(queueId).listAt(level).push(id, message)
   return id + 1
 }

@@ -7,22 +7,24 @@ import type { Confirmations } from '../../topics/replication/confirmations.ts'
 import { Packer } from '../model/packing.ts'
 import type { QueueState } from '../model/queue-state.ts'
 import type { SyncNeed } from '../model/sync-need.ts'
-import { Changes } from './changes.ts'
-import { type Bases, packHead } from './entry-head.ts'
+import { JournalChanges } from './changes.ts'
+import { type CheckpointOffsets, packHead } from './entry-head.ts'
 import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID, TopicDrafts } from './queue-topic.ts'
 
 const PART_BYTES_MAX = 32 * 1024
 
-/** About the size of a record without changes. */
+/** Approximate size of a journal record without changes. */
 const RECORD_BYTES = 128
 
-/** How long changes wait that nobody waits for. On a full disk, a record for each ack could use up the last space. */
+/**
+ * Delay before non-urgent changes are written. Longer on a full disk, where a record per ack could use up the space.
+ */
 const LAZY_MS = { usual: 50, refusing: 1000 } as const
 
-/** Interval for appends that were refused, and for entries whose sync or copy is late. */
+/** Retry interval for refused appends, and for entries whose sync or replication is late. */
 const RETRY_MS = 20
 
-/** Demands for more copies share the last bit. */
+/** Number of bits for durability demands, one per copy count. Higher counts share the last bit. */
 const DEMAND_BITS = 16
 
 export interface JournalParts {
@@ -35,16 +37,16 @@ export interface JournalParts {
 }
 
 interface JournalEvents {
-  /** Makes the last changes of an entry. @returns a function for the time when consumers may see it */
+  /** Adds the last changes to a journal entry. @returns a callback for when consumers may see the entry */
   sealing(): () => void
-  /** See `QueueListener`. */
+  /** Called right after a journal entry was closed. See `QueueListener`. */
   sealed(): void
-  /** Called when the log has taken back records, so that the state is ahead of it for good. */
+  /** Called when the log has dropped appended records, so that the state in memory can never match it again. */
   failed(): void
 }
 
-/** What a record needs beyond the broker's usual durability. See `Requirement`. */
-interface Demand {
+/** A requirement for more copies or a sync, beyond the broker's usual durability. See `DurabilityRequirement`. */
+interface DurabilityDemand {
   readonly copies: number
   needsSync: boolean
 }
@@ -52,7 +54,7 @@ interface Demand {
 interface Waiter {
   readonly callback: (isStored: boolean) => void
   readonly needsSync: boolean
-  readonly demand?: Demand
+  readonly demand?: DurabilityDemand
 }
 
 interface Entry {
@@ -61,46 +63,46 @@ interface Entry {
   readonly coveredEnd: number
   readonly onReadable: () => void
   readonly waiters: Waiter[]
-  /** Of its last record. */
+  /** The journal offset of the entry's last record. */
   offset: number
   logEnd: number
   outcome: AppendOutcome | undefined
 }
 
-/** Writes the changes of a turn as one entry, and reports when that is stored. */
+/** Writes the queue changes of one turn as one journal entry, and reports when the entry is stored. */
 export class JournalWriter implements AppendWaiter {
   readonly messages: TopicDrafts
-  /** The content of one record. */
+  /** Maximum bytes of changes in one journal record. */
   readonly partBytes: number
-  /** Identifies the entry that gets the next change. */
+  /** The sequence number of the journal entry that gets the next change. */
   entryNumber = 0
-  /** Messages below this id are stored, and so are their entries. */
+  /** Messages below this id may be delivered: they and their journal entries are stored. */
   readableEnd: number
-  /** Why an entry waits for the log; undefined if none does. */
+  /** The error that keeps an entry from being appended to the log; undefined if there is none. */
   obstacle: MqError | undefined
-  /** For the next entry. */
-  bases: Bases
+  /** The checkpoint offsets for the header of the next entry. */
+  bases: CheckpointOffsets
   readonly #parts: JournalParts
   readonly #state: QueueState
   readonly #events: JournalEvents
   readonly #drafts: TopicDrafts
-  readonly #changes = new Changes()
+  readonly #changes = new JournalChanges()
   readonly #record = new Packer()
-  /** The entries that wait for their append, for its outcome, and for consumers to see them. */
+  /** The entries waiting to be appended, for the append's outcome, and to become visible to consumers. */
   readonly #unsent: Entry[] = []
-  readonly #unanswered: Entry[] = []
-  readonly #unreadable: Entry[] = []
+  readonly #awaitingOutcome: Entry[] = []
+  readonly #awaitingVisibility: Entry[] = []
   #waiters: Waiter[] = []
-  /** Those of the open entry by their copies, and the results of all that are not decided with their bits. */
-  #demands: Map<number, Demand> | undefined
-  readonly #demanded = new Map<Promise<boolean>, number>()
-  #last: Pick<Entry, 'logEnd' | 'offset'>
+  /** The open entry's durability demands by copy count, and the pending results of all demands with their bits. */
+  #demands: Map<number, DurabilityDemand> | undefined
+  readonly #demandResults = new Map<Promise<boolean>, number>()
+  #lastEntry: Pick<Entry, 'logEnd' | 'offset'>
   #urgency: 'none' | 'lazy' | 'urgent' = 'none'
   #lazyTimer: Timer | undefined
   #retryTimer: Timer | undefined
   #isEnded = false
 
-  constructor(parts: JournalParts, state: QueueState, bases: Bases, events: JournalEvents) {
+  constructor(parts: JournalParts, state: QueueState, bases: CheckpointOffsets, events: JournalEvents) {
     this.#parts = parts
     this.#state = state
     this.#events = events
@@ -108,25 +110,25 @@ export class JournalWriter implements AppendWaiter {
     this.partBytes = Math.min(PART_BYTES_MAX, parts.store.settings.commitLogFileBytes >>> 2)
     this.messages = new TopicDrafts(parts, MESSAGES_QUEUE_ID)
     this.#drafts = new TopicDrafts(parts, JOURNAL_QUEUE_ID)
-    this.#last = { offset: this.#drafts.queue.nextOffset - 1, logEnd: parts.store.confirmedEnd }
+    this.#lastEntry = { offset: this.#drafts.queue.nextOffset - 1, logEnd: parts.store.confirmedEnd }
     this.readableEnd = state.coveredEnd
   }
 
-  /** Whether the log will get all changes of the state. */
+  /** Whether the writer still works, so that the log will get all changes of the queue state. */
   get isExact(): boolean {
     return !this.#isEnded
   }
 
   /** The offset at which the entry with the next change begins. */
   get offset(): number {
-    return this.#last.offset + 1
+    return this.#lastEntry.offset + 1
   }
 
   /**
-   * Opens an entry. Call this before a message is appended, so that one write has both.
-   * @param isUrgent whether it is written in this turn
+   * Opens a journal entry. Call this before appending a message, so that one write has both.
+   * @param isUrgent whether the entry must be written in this turn
    */
-  open(isUrgent = true): Changes {
+  open(isUrgent = true): JournalChanges {
     const { addWork, scope, store } = this.#parts
     if (this.#urgency === 'urgent') return this.#changes
     this.#urgency = isUrgent ? 'urgent' : 'lazy'
@@ -135,7 +137,7 @@ export class JournalWriter implements AppendWaiter {
     return this.#changes
   }
 
-  /** See `QueueEngine.demand`. */
+  /** Requires more copies or a sync for the open entry. See `QueueEngine.demand`. */
   demand(copies: number, needsSync: boolean): number {
     const bit = 1 << (Math.min(copies, DEMAND_BITS) - 1)
     const demand = this.#demands?.get(copies) ?? this.#openDemand(copies, bit)
@@ -143,7 +145,7 @@ export class JournalWriter implements AppendWaiter {
     return bit
   }
 
-  /** See `QueueEngine.whenStored`. */
+  /** Calls back when all changes so far are stored. See `QueueEngine.whenStored`. */
   whenStored(callback: (isStored: boolean) => void, need: SyncNeed = false): void {
     const waiter = {
       callback: typeof need === 'number' ? this.#afterDemands(callback, need) : callback,
@@ -154,22 +156,22 @@ export class JournalWriter implements AppendWaiter {
       this.open()
       this.#waiters.push(waiter)
     } else {
-      // this call does not cover later changes
+      // Change the entry number, so that callers know that this call does not cover later changes.
       this.entryNumber++
-      const last = this.#unreadable.at(-1)
+      const last = this.#awaitingVisibility.at(-1)
       if (last) last.waiters.push(waiter)
-      else this.#answer(waiter, true, this.#last.logEnd)
+      else this.#notifyWaiter(waiter, true, this.#lastEntry.logEnd)
     }
   }
 
-  /** Ends the open entry. No operation may be half done. */
+  /** Closes the open journal entry and appends it. No operation may be half done. */
   readonly seal = (): void => {
     if (this.#urgency === 'none' || this.#isEnded) return
     this.#urgency = 'urgent'
     const onReadable = this.#events.sealing()
     const coveredEnd = this.messages.queue.nextOffset
-    const parts = this.#split(this.#changes.take(), coveredEnd)
-    const offset = this.#last.offset + parts.length
+    const parts = this.#splitIntoRecords(this.#changes.finishEntry(), coveredEnd)
+    const offset = this.#lastEntry.offset + parts.length
     const entry = {
       parts,
       coveredEnd,
@@ -180,32 +182,35 @@ export class JournalWriter implements AppendWaiter {
       outcome: undefined,
     }
     this.#state.coveredEnd = coveredEnd
-    this.#last = entry
+    this.#lastEntry = entry
     this.#waiters = []
     this.#demands = undefined
     this.#urgency = 'none'
     this.entryNumber++
     this.#unsent.push(entry)
-    this.#unreadable.push(entry)
+    this.#awaitingVisibility.push(entry)
     this.#send()
     this.#events.sealed()
   }
 
-  /** For all records on which an entry depends. */
+  /** Called with the append outcome of each record that an entry depends on. */
   appended(outcome: AppendOutcome): void {
     if (outcome !== 'notWritable' || this.#isEnded) return
     this.#isEnded = true
     this.#parts.addWork(() => this.#events.failed())
   }
 
-  /** Writes nothing more, and fails all that wait. */
+  /** Stops writing, and reports failure to all waiters. */
   end(): void {
     this.#isEnded = true
-    const lists = [...this.#unreadable.splice(0).map(({ waiters }) => waiters), this.#waiters.splice(0)]
+    const lists = [
+      ...this.#awaitingVisibility.splice(0).map(({ waiters }) => waiters),
+      this.#waiters.splice(0),
+    ]
     for (const { callback } of lists.flat()) callback(false)
   }
 
-  #openDemand(copies: number, bit: number): Demand {
+  #openDemand(copies: number, bit: number): DurabilityDemand {
     const demand = { copies, needsSync: false }
     this.#demands ??= new Map()
     this.#demands.set(copies, demand)
@@ -213,14 +218,16 @@ export class JournalWriter implements AppendWaiter {
       this.#waiters.push({ callback, needsSync: true, demand }),
     )
     this.open()
-    this.#demanded.set(result, bit)
-    void result.then(() => this.#demanded.delete(result))
+    this.#demandResults.set(result, bit)
+    void result.then(() => this.#demandResults.delete(result))
     return demand
   }
 
   #afterDemands(callback: Waiter['callback'], bits: number): Waiter['callback'] {
-    if (this.#demanded.size === 0) return callback
-    const results = Promise.all(Array.from(this.#demanded, ([result, bit]) => (bits & bit) === 0 || result))
+    if (this.#demandResults.size === 0) return callback
+    const results = Promise.all(
+      Array.from(this.#demandResults, ([result, bit]) => (bits & bit) === 0 || result),
+    )
     return (isStored) => void results.then((all) => callback(isStored && all.every(Boolean)))
   }
 
@@ -229,7 +236,7 @@ export class JournalWriter implements AppendWaiter {
     this.seal()
   }
 
-  #split(content: Buffer, coveredEnd: number): Buffer[] {
+  #splitIntoRecords(content: Buffer, coveredEnd: number): Buffer[] {
     const { base, spareBase } = this.bases
     const leftBytes = Math.max(this.bases.leftBytes - content.length - RECORD_BYTES, 0)
     const coveredFrom = this.#state.coveredEnd
@@ -250,42 +257,47 @@ export class JournalWriter implements AppendWaiter {
     try {
       for (let entry = this.#unsent[0]; entry; entry = this.#unsent[0]) {
         for (const { parts } = entry; parts[0]; parts.shift())
-          store.append(this.#drafts.of(parts[0]), parts.length === 1 ? this.#lastPart : this, 0, 'ending')
+          store.append(
+            this.#drafts.of(parts[0]),
+            parts.length === 1 ? this.#lastRecordWaiter : this,
+            0,
+            'ending',
+          )
         entry.logEnd = store.log.end
-        this.#unanswered.push(entry)
+        this.#awaitingOutcome.push(entry)
         this.#unsent.shift()
       }
       this.obstacle = undefined
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       this.obstacle = error
-      // unlike a full disk, the replacement of a broker does not pass
+      // Fail instead of retrying: unlike a full disk, being replaced by another broker is permanent.
       if (store.tier?.refusal) this.appended('notWritable')
       this.#retryLater()
     }
   }
 
-  readonly #lastPart: AppendWaiter = {
+  readonly #lastRecordWaiter: AppendWaiter = {
     appended: (outcome) => {
-      const entry = this.#unanswered.shift()
+      const entry = this.#awaitingOutcome.shift()
       if (entry) entry.outcome = outcome
       this.appended(outcome)
-      this.#parts.addWork(this.#passOn)
+      this.#parts.addWork(this.#releaseStoredEntries)
     },
   }
 
-  readonly #passOn = (): void => {
-    const entries = this.#unreadable
+  readonly #releaseStoredEntries = (): void => {
+    const entries = this.#awaitingVisibility
     while (!this.#isEnded && entries[0] && entries[0].offset < this.#drafts.queue.maxOffset) {
       this.readableEnd = entries[0].coveredEnd
       entries[0].onReadable()
-      this.#answerAll(entries[0])
+      this.#notifyWaiters(entries[0])
       entries.shift()
     }
-    // the store does not report the end of a wait that it has reported as late
+    // Poll, because the store does not call back again after it has reported a wait as late.
     for (const entry of entries) {
       if (this.#isEnded || entry.outcome === undefined) return
-      this.#answerAll(entry)
+      this.#notifyWaiters(entry)
       this.#retryLater()
     }
   }
@@ -294,22 +306,22 @@ export class JournalWriter implements AppendWaiter {
     this.#retryTimer ??= this.#parts.scope.after(RETRY_MS, () => {
       this.#retryTimer = undefined
       if (!this.#isEnded) this.#send()
-      this.#passOn()
+      this.#releaseStoredEntries()
     })
   }
 
-  #answerAll({ logEnd, outcome, waiters }: Entry): void {
-    for (const waiter of waiters) this.#answer(waiter, outcome === 'stored', logEnd)
+  #notifyWaiters({ logEnd, outcome, waiters }: Entry): void {
+    for (const waiter of waiters) this.#notifyWaiter(waiter, outcome === 'stored', logEnd)
     waiters.length = 0
   }
 
-  #answer({ callback, demand, needsSync }: Waiter, isStored: boolean, end: number): void {
+  #notifyWaiter({ callback, demand, needsSync }: Waiter, isStored: boolean, end: number): void {
     const { clock, confirmations, store } = this.#parts
     if (!demand && (!needsSync || confirmations.usualCopies > 1)) {
       callback(isStored)
       return
     }
-    // earlier waiters must get their results first
+    // Earlier waiters must get their results first.
     if (store.log.durableEnd >= end) confirmations.check()
     confirmations.wait({
       end,

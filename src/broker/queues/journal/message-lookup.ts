@@ -7,7 +7,7 @@ import { readBody } from './shared-bodies.ts'
 
 /** Reads stored messages by their ids. */
 export class MessageLookup extends RecordWindow {
-  /** The result of each `read`, valid until the store is used again. */
+  /** The object that each `read` fills and returns. Valid until the store is used again. */
   readonly message = new QueueMessage()
   readonly #store: MessageStore
 
@@ -17,8 +17,8 @@ export class MessageLookup extends RecordWindow {
   }
 
   /**
-   * Like `find`.
-   * @param queueId the queue whose note the message gets
+   * Like `find`, but returns the decoded message.
+   * @param queueId the queue whose `queueData` the message gets
    */
   read(id: number, count = 1, queueId = -1): QueueMessage | 'lost' | 'cold' {
     const { message } = this
@@ -29,7 +29,7 @@ export class MessageLookup extends RecordWindow {
     return sharedAt < 0 || readBody(this.#store, message, sharedAt) ? message : 'lost'
   }
 
-  /** Returns a message with its own memory, wherever it is; undefined if it is lost. */
+  /** Loads a message and returns a copy with its own memory; undefined if the message is lost. */
   async copyOf(id: number, queueId = -1): Promise<QueueMessage | undefined> {
     for (this.forget(); ; await this.load()) {
       const message = this.read(id, 1, queueId)

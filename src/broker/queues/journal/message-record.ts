@@ -4,19 +4,19 @@
 //     format, priority, ttlMs + 1, storedMs, exchange, key, count, more keys
 //     length, head
 //     0, body                       or, for a shared body: its length, the log position of its message
-import { RepeatedTexts } from '../../../protocol/bytes/repeated-text.ts'
+import { DecodedTextCache } from '../../../protocol/bytes/repeated-text.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { type Packer, Unpacker } from '../model/packing.ts'
 import { NO_KEYS, type QueueMessage } from '../model/queue-message.ts'
-import { readNote, Targets } from './targets.ts'
+import { readQueueData, Targets } from './targets.ts'
 
 const TTL_MS_MAX = 2 ** 48
 
 const NO_TARGETS = new Targets()
 
-const texts = new RepeatedTexts()
+const texts = new DecodedTextCache()
 
-/** @param sharedAt the log position of a message whose body ends with this one */
+/** Encodes a message. @param sharedAt for a shared body: the log position of a message whose body ends with it */
 export function packMessage(out: Packer, message: QueueMessage, targets = NO_TARGETS, sharedAt = -1): Packer {
   targets.pack(out.clear())
   out.number(message.format).number(message.priority)
@@ -29,8 +29,8 @@ export function packMessage(out: Packer, message: QueueMessage, targets = NO_TAR
 }
 
 /**
- * @param queueId the queue whose note the message gets
- * @returns `sharedAt`. Unless that is -1, the body has only its size, and no bytes
+ * @param queueId the queue whose `queueData` the message gets
+ * @returns the log position of a shared body, or -1. A shared body is not read; only its size is set
  * @throws MqError badRecord
  */
 export function unpackMessage(
@@ -39,17 +39,17 @@ export function unpackMessage(
   queueId = -1,
 ): number {
   const input = new Unpacker(buffer, bodyAt, bodyEnd)
-  message.note = readNote(input, queueId)
+  message.note = readQueueData(input, queueId)
   message.format = input.number()
   message.priority = input.number()
   message.lacksPriority = false
   message.ttlMs = input.number() - 1
   message.storedMs = input.signed()
-  message.exchange = texts.at(0, buffer, input.field(), input.at)
-  message.key = texts.at(1, buffer, input.field(), input.at)
+  message.exchange = texts.at(0, buffer, input.skipField(), input.at)
+  message.key = texts.at(1, buffer, input.skipField(), input.at)
   const keyCount = input.number()
   message.moreKeys = keyCount === 0 ? NO_KEYS : readKeys(input, keyCount)
-  message.setHead(buffer, input.field(), input.at)
+  message.setHead(buffer, input.skipField(), input.at)
   const sharedBytes = input.number()
   if (sharedBytes === 0) message.setBody(buffer, input.at, bodyEnd)
   else message.setBody(buffer, buffer.length, buffer.length + sharedBytes)

@@ -1,10 +1,10 @@
-import type { Feature } from '../../../base/release.ts'
+import type { FormatFeature } from '../../../base/release.ts'
 import { QUEUES_TOPIC } from '../../../protocol/model/names.ts'
 import { MessageDraft } from '../../../store/append/message-draft.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 
-export const QUEUES: Feature = { name: 'queues', level: 6 }
+export const QUEUES_FORMAT_FEATURE: FormatFeature = { name: 'queues', level: 6 }
 
 export const MESSAGES_QUEUE_ID = 0
 export const JOURNAL_QUEUE_ID = 1
@@ -23,7 +23,7 @@ export class TopicDrafts {
     this.#draft.storeHost = storeHost
   }
 
-  /** The result is valid until the next call. */
+  /** Returns a record draft with this body. It is valid until the next call. */
   of(body: Buffer, end = body.length): MessageDraft {
     this.#draft.body = body
     this.#draft.bodyEnd = end

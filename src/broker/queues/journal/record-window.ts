@@ -8,20 +8,20 @@ import { RecordCursor } from '../../topics/view/record-cursor.ts'
 export const COUNT_MAX = 256
 const BYTES_MAX = 256 * 1024
 
-/** Finds records by their offsets. One read of the store serves several ascending ones. */
+/** Finds a queue's records by offset. It reads ahead, so that one store read serves several ascending offsets. */
 export class RecordWindow {
-  /** The result of `find`, valid until the store is used again. */
+  /** The record that the last `find` has found. Valid until the store is used again. */
   readonly record = new RecordScan()
   readonly #store: MessageStore
   readonly #queue: ConsumeQueue
   readonly #reader: MessageReader
   readonly #cursor: RecordCursor
-  /** The offsets about which the last read can still tell. */
+  /** The range of offsets that the buffered read still covers. */
   #from = 0
   #end = 0
   /** The offset of `record`, and the number of records after it. */
   #offset = -1
-  #left = 0
+  #remainingCount = 0
 
   constructor(store: MessageStore, queue: ConsumeQueue) {
     this.#store = store
@@ -30,34 +30,34 @@ export class RecordWindow {
     this.#cursor = new RecordCursor(this.#reader.slices)
   }
 
-  /** No earlier offset has a record, as of the last read. */
+  /** The queue's lowest offset that may have a record, as of the last read. */
   get start(): number {
     return this.#reader.minOffset
   }
 
-  /** After `missing`: the next offset that may have a record. */
+  /** After `find` has returned `missing`: the next offset that may have a record. */
   get next(): number {
     return this.#offset > this.#from ? this.#offset : this.#end
   }
 
-  /** Whether `find` needs no read. */
+  /** Whether an offset is buffered, so that `find` needs no read. */
   covers(offset: number): boolean {
     return offset >= this.#from && offset < this.#end
   }
 
-  /** Must be called when others may have used the store. */
+  /** Discards the buffered records. Must be called when other code may have used the store. */
   forget(): void {
     this.#end = 0
   }
 
   /**
-   * @param count how many offsets from this one on are worth reading
+   * @param count how many offsets to read ahead, starting at this one
    * @returns `cold` if `load` must be called first
    * @throws AwaitsRepair; the disk's error
    */
   find(offset: number, count = COUNT_MAX): 'found' | 'missing' | 'cold' {
     if (!this.covers(offset) && !this.#read(offset, count)) return 'cold'
-    for (this.#from = offset; this.#offset < offset && this.#left > 0; this.#left--) {
+    for (this.#from = offset; this.#offset < offset && this.#remainingCount > 0; this.#remainingCount--) {
       this.#cursor.next(this.record)
       this.#offset = this.record.queueOffset
     }
@@ -71,7 +71,7 @@ export class RecordWindow {
   }
 
   /**
-   * Converts one record, wherever it is.
+   * Loads one record if necessary, and passes it to `convert`. Undefined if the record is missing.
    * @throws as `load`
    */
   async fetch<Value>(offset: number, convert: (record: RecordScan) => Value): Promise<Value | undefined> {
@@ -89,7 +89,7 @@ export class RecordWindow {
     if (status === 'loading') return false
     this.#cursor.rewind()
     this.#offset = -1
-    this.#left = reader.count
+    this.#remainingCount = reader.count
     this.#end = Math.max(reader.nextBeginOffset, queueOffset + 1)
     return true
   }

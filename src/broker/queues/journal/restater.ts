@@ -2,45 +2,45 @@ import type { Scope } from '../../../base/scope.ts'
 import type { Steps } from '../../../base/steps.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { MessageList, Queue } from '../model/queue.ts'
-import type { Definitions } from '../model/queue-owner.ts'
+import type { JournaledState } from '../model/queue-owner.ts'
 import type { QueueState } from '../model/queue-state.ts'
-import type { Changes } from './changes.ts'
+import type { JournalChanges } from './changes.ts'
 import type { JournalWriter } from './journal-writer.ts'
 
-const RUNS_PER_CHANGE = 1024
+const RANGES_PER_CHANGE = 1024
 const STEPS_PER_PART = 8192
 
 /**
- * The journal of a small state grows by this much, or by a share of a log file. That is up to 4,096 records. They lie
- * between the messages, so a start needs one read for each.
+ * Journal growth between checkpoints of a small state, unless a share of a log file is less. That is up to 4,096
+ * records. They lie between the messages, so startup needs one read for each.
  */
 const GROWTH_BYTES = 512 * 1024
-const GROWTH_FILES = 1 / 8
+const GROWTH_LOG_FILE_RATIO = 1 / 8
 
-/** The pause between two parts, and that while the store refuses messages. */
+/** The pause between two parts of a checkpoint: normally, and while the store refuses messages. */
 const PAUSE_MS = { usual: 1, refusing: 1000 } as const
 
-interface Parts {
+interface CheckpointWriterParts {
   readonly store: MessageStore
   readonly scope: Scope
   readonly state: QueueState
   readonly journal: JournalWriter
-  readonly definitions: ReadonlyMap<number, Definitions>
+  readonly definitions: ReadonlyMap<number, JournaledState>
 }
 
 export function growthBytesOf(store: MessageStore): number {
-  return Math.min(GROWTH_BYTES, Math.floor(store.settings.commitLogFileBytes * GROWTH_FILES))
+  return Math.min(GROWTH_BYTES, Math.floor(store.settings.commitLogFileBytes * GROWTH_LOG_FILE_RATIO))
 }
 
 /**
- * Writes the whole state into the journal, so that older entries are not needed. Other changes continue meanwhile:
- * each item is restated as it is at its place in the journal.
+ * Writes the whole queue state into the journal, so that older entries are not needed. Other changes continue
+ * meanwhile: each item is written with the value that it has at that point of the journal.
  */
-export class Restater {
-  readonly #parts: Parts
+export class CheckpointWriter {
+  readonly #parts: CheckpointWriterParts
   #isRunning = false
 
-  constructor(parts: Parts) {
+  constructor(parts: CheckpointWriterParts) {
     this.#parts = parts
   }
 
@@ -52,13 +52,13 @@ export class Restater {
     const { journal, scope, store } = this.#parts
     this.#isRunning = true
     const base = journal.offset
-    const steps = this.#restating(journal.open(false))
+    const steps = this.#checkpointSteps(journal.open(false))
     let bytes = 0
     for (let isDone = false; !isDone; ) {
       do await scope.sleep(store.refusal ? PAUSE_MS.refusing : PAUSE_MS.usual)
       while (!scope.isClosed && (journal.obstacle || (store.refusal && !store.hasSpareSpace)))
       if (scope.isClosed) return
-      // damage to a restated part then loses nothing else
+      // Give the checkpoint part its own entry, so that damage to it loses no other change.
       journal.seal()
       const changes = journal.open()
       for (
@@ -75,19 +75,19 @@ export class Restater {
     this.#isRunning = false
   }
 
-  *#restating(changes: Changes): Steps {
+  *#checkpointSteps(changes: JournalChanges): Steps {
     const { definitions, state } = this.#parts
     const { coveredEnd } = state
     changes.facts(state)
     for (const queue of state.all()) {
-      // equal empty names would replace each other
+      // Skip nameless queues, because their equal empty names would replace each other on load.
       if (!state.nameless.has(queue)) changes.queue(queue)
       for (const list of queue.lists())
-        if (list.count > 0) yield* restatingList(changes, queue, list, coveredEnd)
+        if (list.count > 0) yield* listCheckpointSteps(changes, queue, list, coveredEnd)
       yield
     }
     for (const each of definitions.values()) {
-      for (const text of each.restate()) {
+      for (const text of each.checkpointItems()) {
         if (text !== undefined) changes.definition(each.kind, text)
         yield
       }
@@ -95,12 +95,12 @@ export class Restater {
   }
 }
 
-/** @param end entries since the beginning of the restatement have the ids from this one on */
-function* restatingList(changes: Changes, queue: Queue, list: MessageList, end: number): Steps {
+/** @param end ids from here on are left out, because the entries since the checkpoint began have them */
+function* listCheckpointSteps(changes: JournalChanges, queue: Queue, list: MessageList, end: number): Steps {
   for (let from = 0; from < end && !queue.isDeleted; yield) {
-    const runs = list.runsFrom(from, RUNS_PER_CHANGE)
+    const runs = list.rangesFrom(from, RANGES_PER_CHANGE)
     changes.list(queue, list, runs, [])
-    from = runs.length < 2 * RUNS_PER_CHANGE ? end : (runs.at(-1) as number)
+    from = runs.length < 2 * RANGES_PER_CHANGE ? end : (runs.at(-1) as number)
   }
   if (list.ttls && !queue.isDeleted) changes.ttls(queue, list, list.ttls)
   for (const [id, count] of list.returns ?? []) {

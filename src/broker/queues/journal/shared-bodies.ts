@@ -8,25 +8,25 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import { QueueMessage } from '../model/queue-message.ts'
 import { unpackMessage } from './message-record.ts'
 
-/** A smaller body is no larger than a reference. */
+/** Smallest body worth sharing. A smaller one takes no more space than a reference. */
 const BODY_BYTES_MIN = 8
 
-/** Bodies are read synchronously, so they should be in the page cache when their references are. */
+/** Maximum log distance to a shared body. It is read synchronously, so it should still be in the page cache. */
 export const DISTANCE_BYTES_MAX = 16 * 1024 * 1024
 
-/** More than a record needs beside its body. */
+/** An upper bound on a record's size without its body. */
 const RECORD_BYTES = 256
 
 const OWN_BODY = Buffer.of(0)
 
-const holder = new RecordScan()
-const completed = new RecordScan()
-const sorted = new QueueMessage()
+const bodyRecord = new RecordScan()
+const inlinedRecord = new RecordScan()
+const scratchMessage = new QueueMessage()
 
-/** Decides which messages refer to a body that the log has already. */
-export class BodyPlaces {
+/** Decides which messages refer to a body already in the log, instead of storing it again. */
+export class BodySharing {
   readonly #store: MessageStore
-  /** The last log file with references, and the size of their bodies. */
+  /** The last log file with references to shared bodies, and the total size of those bodies. */
   #file = -1
   #sharedBytes = 0
 
@@ -34,10 +34,12 @@ export class BodyPlaces {
     this.#store = store
   }
 
-  /** Whether the next record may refer to that body. Its copies must fit into one more file when they are sorted. */
-  take({ bodyBytes, storedAt }: QueueMessage, packedBytes: number): boolean {
+  /**
+   * Whether the next record may share its body; counts it if so. Sorting expands shared bodies, by one file at most.
+   */
+  tryShare({ bodyBytes, storedAt }: QueueMessage, packedBytes: number): boolean {
     const { features, log } = this.#store
-    // the body may be in the record of a topic that stays out of the bucket, also out of a later one
+    // Never share once local topics are used: the body may be in a record that must never reach a bucket.
     if (features.state.used.includes(LOCAL_TOPICS.name)) return false
     const { end, files } = log
     const file = files.startOf(end + packedBytes + RECORD_BYTES)
@@ -51,30 +53,30 @@ export class BodyPlaces {
 }
 
 /**
- * Completes a result of `unpackMessage`.
+ * Reads the shared body of a message that `unpackMessage` has decoded.
  * @returns false if the body is lost
  * @throws AwaitsRepair; the disk's error
  */
 export function readBody(store: MessageStore, message: QueueMessage, sharedAt: number): boolean {
   const record = store.recordAt(sharedAt)
   if (!record) return false
-  holder.readChecked(record, 0)
-  message.setBody(record, holder.bodyEnd - message.bodyBytes, holder.bodyEnd)
-  return message.bodyAt >= holder.bodyAt
+  bodyRecord.readChecked(record, 0)
+  message.setBody(record, bodyRecord.bodyEnd - message.bodyBytes, bodyRecord.bodyEnd)
+  return message.bodyAt >= bodyRecord.bodyAt
 }
 
-/** The log position of the message whose body a record of the log shares; -1 if it is no such record. */
+/** Returns the log position of the message whose body a record shares; -1 if the record shares none. */
 export function sharedAtOf(record: RecordScan): number {
-  return record.topic === QUEUES_TOPIC && record.queueId === 0 ? unpackMessage(record, sorted) : -1
+  return record.topic === QUEUES_TOPIC && record.queueId === 0 ? unpackMessage(record, scratchMessage) : -1
 }
 
-/** See `Keeper.completed`. */
+/** Returns a record with its shared body inlined, for a segment. Undefined if that body is lost. */
 export function withOwnBody(store: MessageStore, record: RecordScan): RecordScan | undefined {
-  const sharedAt = unpackMessage(record, sorted)
+  const sharedAt = unpackMessage(record, scratchMessage)
   if (sharedAt < 0) return record
-  if (!readBody(store, sorted, sharedAt)) return undefined
-  const { body, bodyAt, bodyEnd, headEnd } = sorted
+  if (!readBody(store, scratchMessage, sharedAt)) return undefined
+  const { body, bodyAt, bodyEnd, headEnd } = scratchMessage
   const parts = [record.buffer.subarray(record.bodyAt, headEnd), OWN_BODY, body.subarray(bodyAt, bodyEnd)]
-  completed.readChecked(recordWithBody(record, Buffer.concat(parts)), 0)
-  return completed
+  inlinedRecord.readChecked(recordWithBody(record, Buffer.concat(parts)), 0)
+  return inlinedRecord
 }

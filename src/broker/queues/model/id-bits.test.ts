@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { IdBits } from './id-bits.ts'
-import { NO_ID, runsOf } from './runs.ts'
+import { NO_ID, rangesOf } from './runs.ts'
 
 describe('IdBits', () => {
   for (const range of [100, 30_000])
@@ -18,7 +18,7 @@ describe('IdBits', () => {
         }
       }
       const ids = [...model].sort((one, other) => one - other)
-      assert.deepEqual([bits.count, bits.runs()], [ids.length, runsOf(ids)])
+      assert.deepEqual([bits.count, bits.ranges()], [ids.length, rangesOf(ids)])
       for (const [at, id] of ids.entries()) {
         assert.equal(bits.nextFrom(id + 1), ids[at + 1] ?? NO_ID)
         assert.ok(bits.delete(id))

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { IdSet } from './id-set.ts'
-import { idsOf, runsOf } from './runs.ts'
+import { idsOf, rangesOf } from './runs.ts'
 
 describe('IdSet', () => {
   it('behaves like a sorted set, also beyond 32 bits', () => {
@@ -23,28 +23,28 @@ describe('IdSet', () => {
         return ids
       }
       const add = (ids: number[]) => {
-        set.add(runsOf(ids))
+        set.add(rangesOf(ids))
         for (const id of ids) model.add(id)
       }
       const drop = (ids: number[]) => {
         for (const id of ids) model.delete(id)
-        return runsOf(ids)
+        return rangesOf(ids)
       }
       const steps = [
         () => add(some(end)),
         (at: number) => add(some(at)),
         (at: number) => set.remove(drop(some(at))),
         () => set.remove(drop([...model].filter(() => below(9) === 0))),
-        () => set.remove(drop([...idsOf(set.runsFrom(0, 1))].slice(0, 3))),
+        () => set.remove(drop([...idsOf(set.rangesFrom(0, 1))].slice(0, 3))),
         (at: number) => drop([...model].filter((id) => id >= at)) && set.cut(at),
       ]
       for (let step = 0; step < 60; step++) {
         steps[below(steps.length)]?.(first + below(end - first))
         const from = first + below(end - first)
         const rest = [...model].filter((id) => id >= from).sort((one, other) => one - other)
-        const firstOnes = [...idsOf(set.runsFrom(from, 3))]
+        const firstOnes = [...idsOf(set.rangesFrom(from, 3))]
         assert.equal(set.count, model.size, `seed ${seed}`)
-        assert.equal(set.runsFrom(0, 1e9).join(), runsOf([...model]).join(), `seed ${seed}`)
+        assert.equal(set.rangesFrom(0, 1e9).join(), rangesOf([...model]).join(), `seed ${seed}`)
         assert.deepEqual(firstOnes, rest.slice(0, Math.max(firstOnes.length, 3)), `seed ${seed}`)
       }
     }

@@ -1,16 +1,16 @@
-// A number has seven bits per byte, the least significant first. A text is its length and UTF-8.
-// A run is `2 * distance from the run before + isLong`, and for more than one id its length.
+// A number has seven bits per byte, the least significant first. A text is its length and UTF-8. An id range is `2 *
+// distance from the previous range + isLong`, followed by its length if it has more than one id.
 import { MqError } from '../../../base/errors.ts'
-import { pushRun, type Runs } from './runs.ts'
+import { type IdRanges, pushRange } from './runs.ts'
 
-export const RUN_BYTES_MAX = 16
+export const RANGE_BYTES_MAX = 16
 
-const NONE: Buffer = Buffer.alloc(0)
+const EMPTY_BUFFER: Buffer = Buffer.alloc(0)
 
-/** A larger buffer is used again only until a garbage collection takes it. */
+/** A larger buffer is held only weakly, so it is reused only until the garbage collector frees it. */
 const KEPT_BYTES_MAX = 256 * 1024
 
-/** @returns the end of the number */
+/** Writes a varint. @returns the position after it */
 function putNumber(target: Uint8Array, at: number, value: number): number {
   let to = at
   let rest = value
@@ -25,22 +25,22 @@ export function numberBytes(value: number): number {
   return bytes
 }
 
-/** @returns the end of the run */
-export function putRun(target: Uint8Array, at: number, distance: number, count: number): number {
+/** Writes one id range. @returns the position after it */
+export function putRange(target: Uint8Array, at: number, distance: number, count: number): number {
   if (count === 1) return putNumber(target, at, 2 * distance)
   return putNumber(target, putNumber(target, at, 2 * distance + 1), count)
 }
 
 /** Writes values into a buffer that grows. */
 export class Packer {
-  buffer = NONE
+  buffer = EMPTY_BUFFER
   end = 0
-  #large: WeakRef<Buffer> | undefined
+  #largeBuffer: WeakRef<Buffer> | undefined
 
   clear(): this {
     if (this.buffer.length > KEPT_BYTES_MAX) {
-      this.#large = new WeakRef(this.buffer)
-      this.buffer = NONE
+      this.#largeBuffer = new WeakRef(this.buffer)
+      this.buffer = EMPTY_BUFFER
     }
     this.end = 0
     return this
@@ -48,7 +48,7 @@ export class Packer {
 
   /** @param value a safe integer that is not negative */
   number(value: number): this {
-    this.end = putNumber(this.#room(8), this.end, value)
+    this.end = putNumber(this.#ensureCapacity(8), this.end, value)
     return this
   }
 
@@ -60,29 +60,29 @@ export class Packer {
     if (text.length < 0x80 && this.#putAscii(text)) return this
     const bytes = Buffer.byteLength(text)
     this.number(bytes)
-    this.end += this.#room(bytes).write(text, this.end)
+    this.end += this.#ensureCapacity(bytes).write(text, this.end)
     return this
   }
 
   bytes(source: Buffer, at: number, end: number): this {
-    this.end += source.copy(this.#room(end - at), this.end, at, end)
+    this.end += source.copy(this.#ensureCapacity(end - at), this.end, at, end)
     return this
   }
 
-  runs(runs: Runs): this {
+  ranges(runs: IdRanges): this {
     this.number(runs.length / 2)
     for (let at = 0, before = 0; at < runs.length; at += 2) {
       const from = runs[at] as number
       const end = runs[at + 1] as number
-      this.end = putRun(this.#room(RUN_BYTES_MAX), this.end, from - before, end - from)
+      this.end = putRange(this.#ensureCapacity(RANGE_BYTES_MAX), this.end, from - before, end - from)
       before = end
     }
     return this
   }
 
-  /** Saves two calls into Node.js. @returns false for another text */
+  /** Writes an ASCII text without two calls into Node.js. @returns false if the text is not ASCII */
   #putAscii(text: string): boolean {
-    const buffer = this.#room(1 + text.length)
+    const buffer = this.#ensureCapacity(1 + text.length)
     let to = this.end
     buffer[to++] = text.length
     for (let i = 0; i < text.length; i++) {
@@ -94,10 +94,10 @@ export class Packer {
     return true
   }
 
-  #room(bytes: number): Buffer {
+  #ensureCapacity(bytes: number): Buffer {
     const { buffer, end } = this
     if (end + bytes <= buffer.length) return buffer
-    const large = end + bytes > KEPT_BYTES_MAX ? this.#large?.deref() : undefined
+    const large = end + bytes > KEPT_BYTES_MAX ? this.#largeBuffer?.deref() : undefined
     this.buffer =
       large && large.length >= end + bytes ? large : Buffer.allocUnsafeSlow(2 * end + bytes + 4096)
     buffer.copy(this.buffer, 0, 0, end)
@@ -135,8 +135,8 @@ export class Unpacker<Bytes extends Uint8Array = Buffer> {
     return value % 2 === 0 ? value / 2 : -(value + 1) / 2
   }
 
-  /** Passes a length and that many bytes. @returns where they begin */
-  field(): number {
+  /** Skips a length-prefixed field. @returns the position of its content */
+  skipField(): number {
     const length = this.number()
     if (length > this.end - this.at) throw malformed()
     this.at += length
@@ -144,21 +144,21 @@ export class Unpacker<Bytes extends Uint8Array = Buffer> {
   }
 
   text(this: Unpacker): string {
-    return this.bytes.toString('utf8', this.field(), this.at)
+    return this.bytes.toString('utf8', this.skipField(), this.at)
   }
 
-  /** Adds one run. @param before the end of the run before it @returns its own end */
-  run(runs: Runs, before: number): number {
+  /** Reads one id range into `runs`. @param before the end of the previous range @returns this range's end */
+  readRange(runs: IdRanges, before: number): number {
     const token = this.number()
     const from = before + Math.floor(token / 2)
     const end = from + ((token & 1) === 0 ? 1 : this.number())
-    pushRun(runs, from, end)
+    pushRange(runs, from, end)
     return end
   }
 
-  runs(): Runs {
-    const runs: Runs = []
-    for (let left = this.number(), end = 0; left > 0; left--) end = this.run(runs, end)
+  ranges(): IdRanges {
+    const runs: IdRanges = []
+    for (let left = this.number(), end = 0; left > 0; left--) end = this.readRange(runs, end)
     return runs
   }
 }

@@ -1,32 +1,32 @@
-import type { DeathReason } from './queue-rules.ts'
+import type { DeadLetterReason } from './queue-rules.ts'
 
-/** Bytes are those of bodies. */
+/** The message counts of one queue. Byte counts cover only the bodies. */
 export interface QueueStatus {
   readonly ready: number
   readonly readyBytes: number
-  /** Includes the dead letters that could not be published yet. */
+  /** Number of unacknowledged messages, including dead letters that could not be published yet. */
   readonly unacked: number
   readonly unackedBytes: number
   /** The part of `unacked` whose dead letters were refused. */
   readonly deadLettersHeld: number
   readonly consumers: number
-  /** Since this broker began to serve. */
+  /** Number of messages published since this broker began to serve. */
   readonly published: number
   readonly delivered: number
   readonly acked: number
 }
 
-/** Messages of all queues since the broker was opened. One that goes to several queues counts for each. */
+/** Message counters of all queues since the broker was opened. A message counts once for each of its queues. */
 export class QueueTotals {
   published = 0
   delivered = 0
   redelivered = 0
   acked = 0
-  /** By a full queue. */
+  /** Messages refused by a full queue. */
   refused = 0
-  /** Dead letters and due messages that were dropped without a destination. */
+  /** Dead letters and due delayed messages that were dropped because they had no destination. */
   unroutable = 0
-  /** Their records were damaged. */
+  /** Messages lost because their records were damaged. */
   lost = 0
-  readonly deaths: Record<DeathReason, number> = { rejected: 0, expired: 0, overflow: 0, returned: 0 }
+  readonly deaths: Record<DeadLetterReason, number> = { rejected: 0, expired: 0, overflow: 0, returned: 0 }
 }

@@ -7,30 +7,30 @@ export const NO_KEYS: readonly string[] = []
  * one that is passed to a function is valid only during that call.
  */
 export class QueueMessage {
-  /** Names the encoding of the head, 1 to 255. */
+  /** Identifies the protocol encoding of `head`, 1 to 255. */
   format = 0
-  /** 0 to 255. */
+  /** The message priority, 0 to 255. */
   priority = 0
-  /** Not stored: its sender has given none, so `priority` is 0. */
+  /** Whether the sender gave no priority, so that `priority` is 0. Not stored. */
   lacksPriority = false
-  /** -1: the message has no time to live of its own. */
+  /** The message's own time to live; -1 if it has none. */
   ttlMs = -1
-  /** `QueueEngine.nowMs` when it was stored. Set by the engine. */
+  /** The engine time (`QueueEngine.nowMs`) at which the message was stored. Set by the engine. */
   storedMs = 0
-  /** Set by the engine. -1 if no queue has taken it. */
+  /** The message id, set by the engine. -1 if no queue has accepted the message. */
   id = -1
-  /** What `publish` got for the queue from which it was read. */
+  /** The 32-bit value that `publish` got for the queue from which the message was read, such as its MQTT QoS. */
   note = 0
-  /** Where the log has the body, or -1: see `QueueEngine.shareBody`. */
+  /** The log position of a record that already has this body, or -1. See `QueueEngine.shareBody`. */
   storedAt = -1
-  /** Not stored: how long its routing waits, and the client that sends it. */
+  /** How long routing is delayed, and (`origin`) the sending client. Neither is stored. */
   delayMs = 0
   origin = ''
   exchange = ''
   key = ''
   /** Further routing keys. */
   moreKeys = NO_KEYS
-  /** The properties, as their protocol encodes them. The engine does not read them. */
+  /** The message properties, as their protocol encodes them. The engine does not read them. */
   head = NO_BYTES
   headAt = 0
   headEnd = 0
@@ -42,7 +42,7 @@ export class QueueMessage {
     return this.bodyEnd - this.bodyAt
   }
 
-  /** About the size of key, head and body. */
+  /** The approximate total size of key, head and body. */
   get wholeBytes(): number {
     return this.key.length + this.headEnd - this.headAt + this.bodyBytes
   }
@@ -60,8 +60,8 @@ export class QueueMessage {
     this.bodyEnd = end
   }
 
-  /** Keeps its time of expiry when it is stored again. */
-  age(nowMs: number): void {
+  /** Subtracts the elapsed time from the TTL, so that the message keeps its expiry time when it is stored again. */
+  deductElapsedTtl(nowMs: number): void {
     if (this.ttlMs >= 0) this.ttlMs = Math.max(this.storedMs + this.ttlMs - nowMs, 0)
     this.storedMs = nowMs
   }

@@ -1,45 +1,45 @@
 import type { Queue } from './queue.ts'
 import type { QueueMessage } from './queue-message.ts'
-import { type DeathFacts, PLAIN_RULES, type QueueRules } from './queue-rules.ts'
+import { DEFAULT_QUEUE_RULES, type DeadLetterInfo, type QueueRules } from './queue-rules.ts'
 
-/** The layer above the engine, which gives a meaning to `QueueShape.details`. */
+/** The protocol layer above the queue engine. It interprets `QueueShape.details` and routes dead letters. */
 export interface QueueOwner {
   rulesOf(queue: Queue): QueueRules
   /**
-   * Publishes a message that has died.
+   * Publishes a rejected, expired, overflowed or too often returned message as a dead letter.
    * @returns false if the queue must keep it for another attempt. A thrown MqError means the same
    */
-  deadLetter(queue: Queue, message: QueueMessage, death: DeathFacts): boolean
+  deadLetter(queue: Queue, message: QueueMessage, death: DeadLetterInfo): boolean
 }
 
-const SHELF_RULES: QueueRules = { ...PLAIN_RULES, expires: false }
+const STORAGE_ONLY_RULES: QueueRules = { ...DEFAULT_QUEUE_RULES, expires: false }
 
-/** For queues from which the engine removes nothing by itself. */
-export const SHELF_OWNER: QueueOwner = { rulesOf: () => SHELF_RULES, deadLetter: () => true }
+/** The owner for queues that only store messages: the engine never expires or drops any. */
+export const STORAGE_ONLY_OWNER: QueueOwner = { rulesOf: () => STORAGE_ONLY_RULES, deadLetter: () => true }
 
 /**
- * State of a higher layer that the journal keeps. Each text sets or deletes one item, and must be valid without any
- * other: a load begins in the middle of the journal, and gets the older items later.
+ * Higher-layer state that the queue journal persists as texts. Each text sets or deletes one item, and must be valid on
+ * its own, because a load begins in the middle of the journal and gets older items later.
  */
-export interface Definitions {
-  /** Stored with each text. */
+export interface JournaledState {
+  /** A number that identifies this state in the journal. It is stored with each text. */
   readonly kind: number
-  /** Called during a load, and at replicas. It can get the same text again. */
+  /** Applies one journaled text, during a load or at a replica. The same text can arrive twice. */
   apply(text: string): void
   clear(): void
-  /** Is read over many turns, and must yield each item as it is at that moment. Undefined is a step without an item. */
-  restate(): Iterable<string | undefined>
+  /** Yields each item's current text for a checkpoint, over many turns. Undefined is a step without an item. */
+  checkpointItems(): Iterable<string | undefined>
 }
 
 export interface QueueListener {
   serving?(isElected: boolean): void
-  /** Called when all queues, definitions and deliveries have become void. They are loaded again. */
+  /** Called when all queues, definitions and deliveries have become invalid, and will be reloaded. */
   reset?(): void
-  /** Both are called at the serving broker only. */
+  /** `created` and `deleted` are called only at the serving broker. */
   created?(queue: Queue): void
   deleted?(queue: Queue): void
-  /** The last call in which changes join the present entry of the journal. */
+  /** Called before a journal entry is closed: the last chance to add changes to it. */
   sealing?(): void
-  /** Called right after that. What it appends follows the entry, unless `QueueEngine.seal` throws. */
+  /** Called after a journal entry is closed. Appends made here follow it, unless `QueueEngine.seal` throws. */
   sealed?(): void
 }

@@ -2,51 +2,51 @@ import type { QueueMessage } from './queue-message.ts'
 
 /** How the engine treats the messages of a queue. Queues with equal rules should share the object. */
 export interface QueueRules {
-  /** See `QueueEngine.keepTtls` for a change. */
+  /** The queue's message TTL. Call `QueueEngine.keepTtls` before changing it. */
   readonly ttlMs: number
-  /** False: no time to live applies, not even that of a message. */
+  /** If false, messages never expire, even if they have their own time to live. */
   readonly expires?: boolean
   /** Whether a message no longer expires once it may have been delivered. */
   keepsDelivered?(message: QueueMessage): boolean
-  /** The queue is deleted after this time without a consumer, a `take` or a `touch`. */
+  /** The queue is deleted after this time without a consumer, a `getOne` or a `touch`. */
   readonly unusedMsMax: number
-  /** Whether an unacknowledged message counts as a use too. */
+  /** Whether unacknowledged messages also keep the queue from being deleted as unused. */
   readonly isUsedWhileHeld?: boolean
-  /** Limits of the ready messages, and of their bodies. */
+  /** Limits on the number of ready messages, and on the total size of their bodies. */
   readonly countMax: number
   readonly bytesMax: number
   readonly overflow: 'dropOldest' | 'refuse' | 'refuseAsDeadLetter'
-  /** Whether a queue that refuses still takes the message that exceeds its limit. */
+  /** Whether a queue that refuses overflow still accepts the one message that exceeds its limit. */
   readonly mayOvershoot: boolean
-  /** Maps the priority of a message to a list, 0 to 255. Higher lists are delivered first. */
+  /** Maps a message's priority to the level of its list, 0 to 255. Higher levels are delivered first. */
   levelOf(priority: number, lacksPriority?: boolean): number
-  /** Whether all lists deliver in the order of arrival instead. */
+  /** Whether messages are delivered in arrival order, regardless of their priority. */
   readonly ignoresPriority?: boolean
-  /** See `Receiver.jmsDefaults`. */
+  /** Whether the queue's delivery order also applies to JMS consumers, which otherwise get arrival order. */
   readonly hasOwnOrder?: boolean
-  /** After so many messages of a higher list, a waiting lower list delivers one. */
+  /** After this many consecutive higher-priority deliveries, a waiting lower-priority message is delivered. */
   readonly overtakesMax: number
-  /** Whether a waiting consumer gets new messages in the order of their arrival, also those of one commit. */
+  /** Whether a waiting consumer gets new messages in arrival order, even if they were committed together. */
   readonly servesOnArrival?: boolean
   /** Whether only one consumer gets messages: the oldest one, or the oldest one with the highest priority. */
   readonly singleConsumer: 'oldest' | 'highest' | undefined
-  /** Whether `Delivery.returnCount` is kept. */
+  /** Whether the queue counts how often each message was returned (`Delivery.returnCount`). */
   readonly countsReturns: boolean
-  /** Whether a release that is not counted leaves `isRedelivered` as it is. Requires `countsReturns`, and never changes. */
+  /** Whether only counted releases set `isRedelivered`. Requires `countsReturns`, and must never change. */
   readonly flagsOnlyReturns?: boolean
-  /** A message dies when it returns more often. Requires `countsReturns`. */
+  /** A message that is returned more often is dead-lettered or dropped. Requires `countsReturns`. */
   readonly returnsMax: number
-  /** See `Receiver.jmsDefaults`. */
+  /** Whether the queue's `returnsMax` overrides that of `Receiver.jmsDefaults`. */
   readonly hasOwnReturnsMax?: boolean
   /** Whether a requeued message waits behind the others, so that it cannot block them. */
   readonly requeuesAtBack?: boolean
-  /** Whether messages that die are passed to `QueueOwner.deadLetter`. */
+  /** Whether discarded messages are passed to `QueueOwner.deadLetter`. */
   readonly hasDeadLetters: boolean
-  /** Whether that holds in any case for this message, which has expired. */
+  /** Whether this expired message is passed to `QueueOwner.deadLetter` even without `hasDeadLetters`. */
   reportsExpired?(message: QueueMessage): boolean
 }
 
-export const PLAIN_RULES: QueueRules = {
+export const DEFAULT_QUEUE_RULES: QueueRules = {
   ttlMs: Number.POSITIVE_INFINITY,
   unusedMsMax: Number.POSITIVE_INFINITY,
   countMax: Number.POSITIVE_INFINITY,
@@ -61,11 +61,11 @@ export const PLAIN_RULES: QueueRules = {
   hasDeadLetters: false,
 }
 
-export type DeathReason = 'rejected' | 'expired' | 'overflow' | 'returned'
+export type DeadLetterReason = 'rejected' | 'expired' | 'overflow' | 'returned'
 
-/** Why a message has died. */
-export interface DeathFacts {
-  readonly reason: DeathReason
-  /** The text of the consumer that has rejected it. */
+/** Why a message became a dead letter. */
+export interface DeadLetterInfo {
+  readonly reason: DeadLetterReason
+  /** The reason given by the consumer that rejected the message. */
   readonly cause?: string | undefined
 }

@@ -1,43 +1,43 @@
-import { SplitMap } from '../../../base/split-map.ts'
+import { ShardedMap } from '../../../base/split-map.ts'
 import { Queue, type QueueShape } from './queue.ts'
 
-/** Queues with consecutive ids share an array, which is smaller and faster than a map. */
+/** This many queues with consecutive ids share an array, which is smaller and faster than a map. */
 const PAGE_SIZE = 32
 
-/** An estimate of a queue with a list of messages. */
+/** Estimated memory of a queue with one message list. */
 const QUEUE_BYTES = 320
 
 const SHAPES_MAX = 1024
 
-/** The shape of a queue whose definition has not been read. */
-const UNDEFINED: QueueShape = { space: '/', lifetime: 'durable', isAutoDelete: false, details: '' }
+/** The placeholder for a queue whose definition has not been read from the journal. */
+const UNDEFINED_SHAPE: QueueShape = { space: '/', lifetime: 'durable', isAutoDelete: false, details: '' }
 
-/** Equal shapes share their memory, but each queue may have its own. */
+/** Estimates a queue's memory. It counts `details` in full, because a queue may not share its `QueueShape`. */
 export function queueBytesOf(name: string, { details }: Pick<QueueShape, 'details'>): number {
   return QUEUE_BYTES + name.length + 2 * details.length
 }
 
-/** What the journal says about all queues. */
+/** The state of all queues, as built from the journal. */
 export class QueueState {
   nextQueueId = 0
-  /** A message below this id is dead unless a list has it. The journal has not decided about the others. */
+  /** The journal covers the messages below this id: any of them that no list has is removed. */
   coveredEnd = 0
-  /** All messages below this id count as redelivered, because the log may have lost their marks. */
+  /** All messages below this id count as redelivered, because the log may have lost their delivery marks. */
   doubtedEnd = 0
-  /** The last `Takeover.lossEpoch` that `doubtedEnd` covers. */
+  /** The last log loss (`Takeover.lossEpoch`) that `doubtedEnd` accounts for. */
   lossEpoch = 0
-  /** Sum of the steps by which the wall clock was set. */
+  /** Sum of all jumps of the wall clock. Subtracting it gives the engine time. */
   shiftMs = 0
-  /** The boot of the machine whose page cache may have the last marks. Empty after a clean stop. */
+  /** Identifies the machine boot during which delivery marks may be unsynced. Empty after a clean stop. */
   bootMark = ''
-  /** An estimate of the queues, without their messages. */
+  /** Estimated memory of the queues, without their messages. */
   memoryBytes = 0
-  /** Queues that were mentioned, but not defined. After a complete journal, only damage leaves some. */
+  /** Queues that the journal mentions but has not defined. After a full replay, only damage leaves any. */
   readonly nameless = new Set<Queue>()
   /** The queues that are not durable. */
   readonly temporary = new Set<Queue>()
   readonly #pages = new Map<number, (Queue | undefined)[]>()
-  readonly #spaces = new Map<string, SplitMap<Queue>>()
+  readonly #spaces = new Map<string, ShardedMap<Queue>>()
   readonly #shapes = new Map<string, QueueShape>()
 
   find(space: string, name: string): Queue | undefined {
@@ -56,32 +56,32 @@ export class QueueState {
     return this.#spaces.get(space)?.size ?? 0
   }
 
-  /** Can be read over many turns. It may leave out the queues that are created meanwhile. */
+  /** Yields all queues, and can be read over many turns. It may omit queues that are created meanwhile. */
   *all(): Generator<Queue> {
     for (const page of [...this.#pages.values()]) for (const queue of page) if (queue) yield queue
   }
 
-  /** Returns a nameless queue if the id is unknown. */
+  /** Returns the queue with this id. For an unknown id, it creates a nameless placeholder. */
   byId(id: number): Queue {
     const page = this.#pageOf(id)
-    const queue = page[id % PAGE_SIZE] ?? new Queue(id, '', UNDEFINED)
+    const queue = page[id % PAGE_SIZE] ?? new Queue(id, '', UNDEFINED_SHAPE)
     page[id % PAGE_SIZE] = queue
-    if (queue.shape === UNDEFINED) this.nameless.add(queue)
+    if (queue.shape === UNDEFINED_SHAPE) this.nameless.add(queue)
     return queue
   }
 
-  /** @param shape a result of `shared` */
+  /** Adds or names a queue. @param shape a result of `internShape` */
   define(id: number, name: string, shape: QueueShape): Queue {
     const holder = this.find(shape.space, name)
     if (holder?.id === id) return holder
-    // its deletion was lost
+    // Another queue still has this name, so the journal entry with its deletion was lost.
     if (holder) this.delete(holder)
     const page = this.#pageOf(id)
     const known = page[id % PAGE_SIZE]
-    if (known) this.#unlist(known)
+    if (known) this.#removeFromIndexes(known)
     const queue = known ? Object.assign(known, { name, shape }) : new Queue(id, name, shape)
     page[id % PAGE_SIZE] = queue
-    const names = this.#spaces.get(shape.space) ?? new SplitMap()
+    const names = this.#spaces.get(shape.space) ?? new ShardedMap()
     this.#spaces.set(shape.space, names)
     names.set(name, queue)
     this.memoryBytes += queueBytesOf(name, shape)
@@ -91,14 +91,14 @@ export class QueueState {
 
   delete(queue: Queue): void {
     queue.isDeleted = true
-    this.#unlist(queue)
+    this.#removeFromIndexes(queue)
     const page = this.#pageOf(queue.id)
     page[queue.id % PAGE_SIZE] = undefined
     if (!page.some(Boolean)) this.#pages.delete(Math.floor(queue.id / PAGE_SIZE))
   }
 
-  /** Returns one object for equal shapes, as long as there are few. */
-  shared({ details, isAutoDelete, lifetime, space }: QueueShape): QueueShape {
+  /** Returns one shared object for equal shapes, as long as there are few distinct ones. */
+  internShape({ details, isAutoDelete, lifetime, space }: QueueShape): QueueShape {
     const key = `${lifetime} ${isAutoDelete} ${space.length} ${space}${details}`
     const shape = this.#shapes.get(key) ?? { space, lifetime, isAutoDelete, details }
     if (this.#shapes.size === SHAPES_MAX) this.#shapes.clear()
@@ -106,13 +106,13 @@ export class QueueState {
     return shape
   }
 
-  /** Forgets the messages from an id on, which the log has lost. New messages get their ids. */
+  /** Forgets the messages from an id on, because the log has lost them. New messages reuse their ids. */
   cut(id: number): void {
     for (const queue of this.all()) for (const list of queue.lists()) list.cut(id)
     this.coveredEnd = id
   }
 
-  #unlist(queue: Queue): void {
+  #removeFromIndexes(queue: Queue): void {
     if (this.nameless.delete(queue)) return
     const { space } = queue.shape
     this.memoryBytes -= queueBytesOf(queue.name, queue.shape)

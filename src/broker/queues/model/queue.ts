@@ -1,42 +1,42 @@
 import { IdSet } from './id-set.ts'
 import type { QueueMessage } from './queue-message.ts'
 import type { QueueRules } from './queue-rules.ts'
-import { countOf, idsOf, type Runs } from './runs.ts'
+import { countOf, type IdRanges, idsOf } from './runs.ts'
 
-/** `transient` queues survive only a leader change, and `connection` ones not even that. The indexes are stored. */
+/** `transient` queues survive a leader change but no restart; `connection` ones neither. Array indexes are stored. */
 export const LIFETIMES = ['durable', 'transient', 'connection'] as const
 
 /** The definition of a queue, without its name. */
 export interface QueueShape {
-  /** Names are unique within it. */
+  /** The namespace in which the queue's name is unique, such as a virtual host. */
   readonly space: string
   readonly lifetime: (typeof LIFETIMES)[number]
-  /** Whether the queue ends with its last consumer. */
+  /** Whether the queue is deleted when its last consumer leaves. */
   readonly isAutoDelete: boolean
-  /** For the `QueueOwner`. */
+  /** Protocol-specific settings. Only the `QueueOwner` interprets them. */
   readonly details: string
 }
 
-/** The messages below an id have entered while their queue had this time to live, unless an earlier item covers them. */
+/** A former queue TTL, which still applies to the messages below the id `end` that no earlier item covers. */
 export interface KeptTtl {
   readonly end: number
   readonly ttlMs: number
 }
 
-/** The unacknowledged messages of one priority of a queue. */
+/** The ids of a queue's ready and unacknowledged messages at one priority level. */
 export class MessageList extends IdSet {
   readonly level: number
-  /** Size of their bodies. */
+  /** Total size of the messages' bodies. */
   bytes = 0
-  /** No id from this one on has been delivered, except as `QueueRules.flagsOnlyReturns` allows. */
+  /** The delivery mark: no id from here on has been delivered, except as `QueueRules.flagsOnlyReturns` allows. */
   mark = 0
-  /** Whether one of them may have its own time to live. */
+  /** Whether any message in the list may have its own time to live. */
   mayExpire = false
-  /** By id. See `QueueRules.countsReturns`. 0: a consumer held it at a stop. */
+  /** Return counts by message id (`QueueRules.countsReturns`). 0 means that it was unacknowledged at a stop. */
   returns: Map<number, number> | undefined
-  /** By ascending id. */
+  /** The former queue TTLs that still apply to older messages, by ascending id. */
   ttls: readonly KeptTtl[] | undefined
-  /** What `ListEdits` has counted for it in the memory budget. */
+  /** The bytes that `ListEdits` has charged to the memory budget for this list. */
   chargedBytes = 0
 
   constructor(level: number) {
@@ -48,22 +48,22 @@ export class MessageList extends IdSet {
     return super.memoryBytes + 48 * ((this.returns?.size ?? 0) + (this.ttls?.length ?? 0))
   }
 
-  /** Whether an earlier time to live of the queue lets a message expire. */
+  /** Whether a former TTL of the queue can still expire a message. */
   get hasKeptTtl(): boolean {
     return this.ttls?.some(({ ttlMs }) => Number.isFinite(ttlMs)) === true
   }
 
-  /** Undefined if the present one of the queue applies. */
+  /** Returns the former queue TTL that applies to a message; undefined if the current TTL applies. */
   ttlAt(id: number): number | undefined {
     if (this.ttls) for (const { end, ttlMs } of this.ttls) if (id < end) return ttlMs
     return undefined
   }
 
-  /** Returns `ttls` with a further item, and without those that no message needs. */
+  /** Returns `ttls` with `last` appended, and without the items that apply to no message. */
   ttlsWith(last: KeptTtl): KeptTtl[] {
     const all = [...(this.ttls ?? []), last]
     return all
-      .filter(({ end }, at) => (this.runsFrom(all[at - 1]?.end ?? 0, 1)[0] ?? end) < end)
+      .filter(({ end }, at) => (this.rangesFrom(all[at - 1]?.end ?? 0, 1)[0] ?? end) < end)
       .filter(({ ttlMs }, at, needed) => ttlMs !== needed[at + 1]?.ttlMs)
   }
 
@@ -79,14 +79,14 @@ export class MessageList extends IdSet {
     this.returns.set(id, count)
   }
 
-  override remove(runs: Runs): void {
+  override remove(runs: IdRanges): void {
     super.remove(runs)
     const { returns } = this
     if (returns && countOf(runs) <= this.count) for (const id of idsOf(runs)) returns.delete(id)
     else if (returns) {
-      // after a purge, far fewer stay than leave
+      // Rebuild the map from the remaining ids, because a purge removes far more than it leaves.
       this.returns = undefined
-      for (const id of idsOf(this.runsFrom(0, this.count)))
+      for (const id of idsOf(this.rangesFrom(0, this.count)))
         if (returns.has(id)) this.setReturns(id, returns.get(id) as number)
     }
     if (this.returns?.size === 0) this.returns = undefined
@@ -99,18 +99,18 @@ export class MessageList extends IdSet {
   }
 }
 
-/** All that an idle queue has in memory. Each field costs 8 MB for a million queues. */
+/** A queue of the engine. It is all that an idle queue has in memory: each field costs 8 MB per million queues. */
 export class Queue {
-  /** Never used again. */
+  /** The queue's id, which is never reused. */
   readonly id: number
   name: string
   shape: QueueShape
   isDeleted = false
   /** The cache of `QueueEngine.rulesOf`. */
   rules: QueueRules | undefined
-  /** Belongs to `DueQueues`. */
+  /** The queue's position in the `DueQueues` heap; -1 if it is not in it. */
   dueIndex = -1
-  /** Messages since this broker began to serve. */
+  /** Number of messages published since this broker began to serve. */
   published = 0
   delivered = 0
   acked = 0
@@ -122,17 +122,17 @@ export class Queue {
     this.shape = shape
   }
 
-  /** Of the bodies of its messages, with those in flight. */
+  /** Total body size of the queue's messages, including those in flight. */
   get bytes(): number {
     return this.lists().reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** The highest level first. */
+  /** The queue's message lists, highest priority level first. */
   lists(): readonly MessageList[] {
     return this.#lists instanceof MessageList ? [this.#lists] : (this.#lists ?? [])
   }
 
-  /** Creates the list if it is missing. */
+  /** Returns the message list of a priority level, and creates it if it is missing. */
   listAt(level: number): MessageList {
     this.#lists ??= new MessageList(level)
     if (this.#lists instanceof MessageList && this.#lists.level === level) return this.#lists

@@ -1,2 +1,2 @@
-/** Whether a wait needs a sync. A number does, and also waits for demands: it has the bits from `QueueEngine.demand`. */
+/** Whether a wait requires a sync. A number means yes, and is a mask of `QueueEngine.demand` bits to wait for too. */
 export type SyncNeed = boolean | number

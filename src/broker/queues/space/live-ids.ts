@@ -3,12 +3,12 @@ import type { LiveOffsets } from '../../../store/sizes/live-offsets.ts'
 const PAGE_IDS = 65_536
 const WORD_IDS = 32
 
-/** A page lists up to so many ids. With more, it has a bit for each. */
+/** A page keeps up to this many ids as a list. With more, it becomes a bitmap. */
 const LISTED_MAX = 256
 
 type Page = number[] | Int32Array
 
-/** A union of ids that are added in any order, and of all from `end` on. */
+/** The set of live message ids: ranges added in any order, plus all ids from `end` on. */
 export class LiveIds implements LiveOffsets {
   first: number
   readonly #end: number
@@ -72,12 +72,12 @@ function nextWord(at: number): number {
   return (at | (WORD_IDS - 1)) + 1
 }
 
-/** The bits of a range in its first word. Shifts count modulo 32. */
+/** Returns the bit mask of a range within its first 32-bit word. Shifts count modulo 32. */
 function maskOf(from: number, end: number): number {
   return (-1 >>> (WORD_IDS - Math.min(end - from, WORD_IDS))) << from
 }
 
-/** Hacker's Delight, 5-1. */
+/** Counts the set bits of a word (Hacker's Delight, 5-1). */
 function bitCount(word: number): number {
   const pairs = word - ((word >>> 1) & 0x5555_5555)
   const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333)

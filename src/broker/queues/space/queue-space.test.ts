@@ -88,7 +88,7 @@ describe('the space of queues', () => {
   it('uses no census while the state is behind the journal', async (t) => {
     const { backlog, broker, clock } = setUp()
     const findDead = (): Promise<boolean> =>
-      clock.advanceUntilSettled(broker.retention.keeper.findDead('asked'), 5000)
+      clock.advanceUntilSettled(broker.retention.rules.findDead('asked'), 5000)
     await backlog.add(broker, clock, 3)
     const behind = t.mock.method(broker.queues, 'hasApplied', (offset: number) => offset === 0)
     assert.equal(await findDead(), false)
@@ -103,7 +103,7 @@ describe('the space of queues', () => {
     broker.queues.purge(queueAt(broker, 'idle'))
     await clock.settle()
     assert.ok(store.log.durableEnd < store.log.end)
-    assert.ok(await clock.advanceUntilSettled(broker.retention.keeper.findDead('asked'), 100))
+    assert.ok(await clock.advanceUntilSettled(broker.retention.rules.findDead('asked'), 100))
     assert.equal(store.log.durableEnd, store.log.end)
   })
 

@@ -1,69 +1,69 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Random } from '../../../base/host.ts'
 import type { WorkSlices } from '../../../base/work-slices.ts'
-import type { KeyWalk } from '../../../protocol/batch/key-walk.ts'
+import type { KeyCursor } from '../../../protocol/batch/key-walk.ts'
 import { RecordScan, recordsIn } from '../../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { Producers } from '../../topics/producers/producers.ts'
-import { haveTombstonesExpired, roomOf } from '../compaction/compaction-rules.ts'
+import { haveTombstonesExpired, writableBytesOf } from '../compaction/compaction-rules.ts'
 import type { TopicPolicy } from '../topic-policies.ts'
 import type { BlockReader } from './block-reader.ts'
-import { PartWriter, type WriterParts } from './part-writer.ts'
+import { PartWriter, type PartWriterParts } from './part-writer.ts'
 import { type KeyVisitor, ReplacedRecords } from './replaced-records.ts'
-import type { Part } from './retained-format.ts'
-import { unmarked } from './unmarked.ts'
+import type { CarriedPart } from './retained-format.ts'
+import { withoutProducerMark } from './unmarked.ts'
 
-/** What becomes one new part: consecutive parts of a queue, and then records that the queue itself has. */
-export interface Carry {
+/** The input for one new carried part: consecutive old parts of a queue, followed by records not yet carried. */
+export interface CarryPlan {
   readonly queue: ConsumeQueue
   readonly policy: TopicPolicy
-  readonly parts: readonly Part[]
+  readonly parts: readonly CarriedPart[]
   /** Records before this offset are dropped. */
   readonly from: number
   readonly queueFrom: number
   readonly end: number
-  /** Size of the new part from which on it takes no more records of the queue. */
+  /** Once the new part has this size, it takes no more records from the queue. */
   readonly bytesMax: number
 }
 
-export interface JobParts extends WriterParts {
+export interface CarryJobParts extends PartWriterParts {
   readonly blocks: BlockReader
-  readonly walk: KeyWalk
+  readonly walk: KeyCursor
   readonly producers: Producers
   readonly slices: WorkSlices
   readonly random: Random
   readonly keyMemoryBytes: number
 }
 
-/** Records, and a function that numbers them. The numbers rise, and do not depend on what is damaged. */
-interface Run {
+/** A block of input records, and a function that numbers them. The numbers rise, and are unaffected by damage. */
+interface InputBlock {
   readonly records: Buffer
   readonly isOfQueue: boolean
   indexOf(record: RecordScan, place: number): number
 }
 
-/** Writes one part at the end of the log. If it fails or is killed, the old parts stay valid. */
+/** Writes one part of carried records at the end of the log. If it fails or is killed, the old parts stay valid. */
 export class CarryJob {
-  readonly #parts: JobParts
-  readonly #carry: Carry
+  readonly #parts: CarryJobParts
+  readonly #plan: CarryPlan
   readonly #record = new RecordScan()
   readonly #replaced: ReplacedRecords | undefined
-  /** Tombstones below this offset have had their time. */
+  /** Tombstones below this offset have expired, and are dropped. */
   readonly #tombstonesEnd: number
-  readonly #alone: Pick<Part, 'aloneEnd' | 'aloneSinceMs'>
+  readonly #tombstoneExpiry: Pick<CarriedPart, 'aloneEnd' | 'aloneSinceMs'>
 
-  constructor(parts: JobParts, carry: Carry) {
+  constructor(parts: CarryJobParts, carry: CarryPlan) {
     const { end, from, policy, queue, queueFrom } = carry
     this.#parts = parts
-    this.#carry = carry
+    this.#plan = carry
     const count = carry.parts.reduce((sum, part) => sum + part.count, end - queueFrom)
     this.#replaced = policy.isCompacted ? new ReplacedRecords(count) : undefined
     const { aloneEnd = 0, aloneSinceMs = 0 } = (policy.isCompacted && carry.parts[0]) || {}
     const isWaiting = aloneEnd > from && !haveTombstonesExpired(parts.store, aloneSinceMs, policy)
     this.#tombstonesEnd = isWaiting ? 0 : aloneEnd
-    // a consumer that has just read an older value must still find its tombstone
+    // Tombstones still in the queue do not start to expire: a consumer that just read an older value must see them.
     const nextEnd = policy.isCompacted ? Math.min(queue.localStart, end) : 0
-    this.#alone = isWaiting ? { aloneEnd, aloneSinceMs } : { aloneEnd: nextEnd, aloneSinceMs: 0 }
+    this.#tombstoneExpiry = isWaiting ? { aloneEnd, aloneSinceMs } : { aloneEnd: nextEnd, aloneSinceMs: 0 }
   }
 
   /**
@@ -72,7 +72,7 @@ export class CarryJob {
    */
   async run(): Promise<number> {
     const { keyMemoryBytes, random, store } = this.#parts
-    const { bytesMax, end, from, parts, queueFrom } = this.#carry
+    const { bytesMax, end, from, parts, queueFrom } = this.#plan
     let bytes = parts.reduce((sum, { logBytes }) => sum + logBytes, queueFrom < end ? bytesMax : 0)
     if (this.#replaced) {
       const scan = async (visit: KeyVisitor): Promise<void> => {
@@ -81,23 +81,23 @@ export class CarryJob {
       await this.#replaced.find(scan, keyMemoryBytes, random.u32())
       bytes -= this.#replaced.bytes
     }
-    if (bytes > roomOf(store.diskSpace()))
+    if (bytes > writableBytesOf(store.diskSpace()))
       throw new MqError('notWritable', `the disk has no space for ${bytes} bytes`)
-    const writer = new PartWriter(this.#parts, this.#carry.queue)
+    const writer = new PartWriter(this.#parts, this.#plan.queue)
     const reached = await this.#write(writer)
-    const aloneSinceMs = this.#alone.aloneSinceMs || store.time.nowMs()
-    await writer.seal({ from, end: reached, aloneEnd: this.#alone.aloneEnd, aloneSinceMs })
+    const aloneSinceMs = this.#tombstoneExpiry.aloneSinceMs || store.time.nowMs()
+    await writer.seal({ from, end: reached, aloneEnd: this.#tombstoneExpiry.aloneEnd, aloneSinceMs })
     return writer.logBytes
   }
 
-  /** @returns the size of the records that count */
+  /** Passes each record's key to `visit`. @returns the size of the records that are not deleted or aborted */
   async #scanKeys(visit: KeyVisitor): Promise<number> {
     let bytes = 0
-    for await (const run of this.#runs()) {
+    for await (const run of this.#inputBlocks()) {
       let place = 0
       for (const record of recordsIn(run.records, this.#record)) {
         const index = run.indexOf(record, place++)
-        if (!this.#counts(record, run)) continue
+        if (!this.#isLive(record, run)) continue
         const { key } = this.#parts.walk.read(record)
         if (key && !visit(key, index, record.bytes)) return bytes
         bytes += record.bytes
@@ -106,26 +106,27 @@ export class CarryJob {
     return bytes
   }
 
-  /** @returns the offset up to which the new part has all that survives */
+  /** Writes the surviving records. @returns the queue offset up to which the new part is complete */
   async #write(writer: PartWriter): Promise<number> {
-    const { bytesMax, end, queueFrom } = this.#carry
-    for await (const run of this.#runs()) {
+    const { bytesMax, end, queueFrom } = this.#plan
+    for await (const run of this.#inputBlocks()) {
       let place = 0
       for (const record of recordsIn(run.records, this.#record)) {
         const index = run.indexOf(record, place++)
         if (record.queueOffset > queueFrom && writer.logBytes >= bytesMax) return record.queueOffset
-        if (!this.#counts(record, run) || !this.#survives(record, index)) continue
+        if (!this.#isLive(record, run) || !this.#survives(record, index)) continue
         if (writer.isFullFor(record.bytes)) await writer.flush()
-        writer.add(record, unmarked(record))
+        writer.add(record, withoutProducerMark(record))
       }
     }
     return end
   }
 
-  #counts(record: RecordScan, { isOfQueue }: Run): boolean {
-    const { from, queue } = this.#carry
+  #isLive(record: RecordScan, { isOfQueue }: InputBlock): boolean {
+    const { from, queue } = this.#plan
     return (
-      record.queueOffset >= from && (!isOfQueue || this.#parts.producers.fateOf(queue, record) !== 'dropped')
+      record.queueOffset >= from &&
+      (!isOfQueue || this.#parts.producers.transactionOutcomeOf(queue, record) !== 'dropped')
     )
   }
 
@@ -133,12 +134,12 @@ export class CarryJob {
     const { store, walk } = this.#parts
     const isExpired = record.queueOffset < this.#tombstonesEnd && walk.read(record).isTombstone
     if (!isExpired && !this.#replaced?.has(index)) return true
-    return store.time.ageMs(record.storeTimestampMs) < this.#carry.policy.compactionLagMs
+    return store.time.ageMs(record.storeTimestampMs) < this.#plan.policy.compactionLagMs
   }
 
-  async *#runs(): AsyncGenerator<Run, void, void> {
+  async *#inputBlocks(): AsyncGenerator<InputBlock, void, void> {
     const { blocks } = this.#parts
-    const { end, parts, queue, queueFrom } = this.#carry
+    const { end, parts, queue, queueFrom } = this.#plan
     let base = 0
     for (const part of parts) {
       let block = await blocks.next(part, part.firstPiece)

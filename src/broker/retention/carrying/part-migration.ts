@@ -3,7 +3,7 @@ import type { Logger } from '../../../base/host.ts'
 import { lowestOf } from '../../../base/lists.ts'
 import type { Scope } from '../../../base/scope.ts'
 import type { StepRunner, Steps } from '../../../base/steps.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../base/work-slices.ts'
 import { recordsIn } from '../../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
@@ -12,16 +12,16 @@ import { bytesBelow } from '../../../store/retention/reclaim-plan.ts'
 import { SPACE_FACTOR } from '../../../store/segments/segment-format.ts'
 import type { TopicTable } from '../../tables/metadata/topic-table.ts'
 import type { Replication } from '../../topics/replication/replication.ts'
-import { roomOf } from '../compaction/compaction-rules.ts'
+import { writableBytesOf } from '../compaction/compaction-rules.ts'
 import { SegmentOutput } from '../compaction/segment-output.ts'
 import { usedQueuesOf } from '../retained-queues.ts'
 import { BlockReader } from './block-reader.ts'
-import type { Part } from './retained-format.ts'
+import type { CarriedPart } from './retained-format.ts'
 import type { RetainedRecords } from './retained-records.ts'
 
 const MIB = 1024 * 1024
 
-interface Parts {
+interface PartMigrationParts {
   readonly store: MessageStore
   readonly scope: Scope
   readonly log: Logger
@@ -30,51 +30,54 @@ interface Parts {
   readonly retained: RetainedRecords
 }
 
-/** A queue that still needs parts. */
-interface Carried {
+/** A queue that still has carried parts to migrate. */
+interface CarriedQueue {
   readonly queue: ConsumeQueue
-  readonly parts: readonly Part[]
-  /** The lowest log offset of these. */
+  readonly parts: readonly CarriedPart[]
+  /** The lowest log offset of the queue's carried parts. */
   readonly logAt: number
 }
 
 /**
- * Moves carried records into segments, at each replica. One commit lowers the `localStart` of a queue over all its parts,
- * which are not needed from then on. There is no other state, so a crash, a late replica or a restored backup only
- * finds parts that are still needed.
+ * Moves carried records into segments, at each replica. One commit lowers a queue's `localStart` to cover all its
+ * parts, which makes them obsolete. There is no other state, so a crash, a late replica or a restored backup only finds
+ * parts that are still needed.
  */
 export class PartMigration {
-  readonly #parts: Parts
+  readonly #parts: PartMigrationParts
   readonly #steps: StepRunner
   readonly #blocks: BlockReader
   readonly #slices: WorkSlices
-  /** A store time after which nothing was carried. */
-  #sinceMs: number | undefined
+  /** A store time after which no record was carried forward. */
+  #carryingEndedMs: number | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: PartMigrationParts) {
     this.#parts = parts
     this.#steps = parts.scope.runner()
     this.#blocks = new BlockReader(parts, { awaitsRepairs: false })
     this.#slices = new WorkSlices(parts.store.clock)
   }
 
-  /** Log offset of the first part that is needed; infinite if there is none. */
+  /** Log offset of the first carried part that is still needed; infinite if there is none. */
   async carriedFrom(): Promise<number> {
-    return (await this.#steps.run(this.#finding()))[0]?.logAt ?? Number.POSITIVE_INFINITY
+    return (await this.#steps.run(this.#findCarriedQueues()))[0]?.logAt ?? Number.POSITIVE_INFINITY
   }
 
   /**
-   * The parts of queues are mixed in the log, so it may not shrink before all have moved.
-   * @throws MqError refused if the move has not begun, and would fill the disk of a replica
+   * Checks for space to migrate all carried parts at once: they are interleaved, so the log may not shrink earlier.
+   * @throws MqError refused if the migration has not begun, and would fill the disk of a replica
    */
   async requireRoom(replication?: Replication): Promise<void> {
     const { store } = this.#parts
-    if (store.keeper?.canSort) return
-    const carried = await this.#steps.run(this.#finding())
+    if (store.retentionRules?.canSort) return
+    const carried = await this.#steps.run(this.#findCarriedQueues())
     const neededBytes = sizeOf(carried.flatMap(({ parts }) => parts)) * SPACE_FACTOR
     if (neededBytes === 0) return
     const space = store.diskSpace()
-    const ownBytes = Math.min(roomOf(space), bytesBelow(space, store.settings.retention.warningRatio))
+    const ownBytes = Math.min(
+      writableBytesOf(space),
+      bytesBelow(space, store.settings.retention.warningRatio),
+    )
     const others = (await replication?.roomOfOthers?.()) ?? []
     const lacking = [['this broker', Math.max(ownBytes, 0)] as const, ...others]
       .filter(([, bytes]) => bytes < neededBytes)
@@ -87,13 +90,13 @@ export class PartMigration {
     )
   }
 
-  /** Never rejects. @returns whether it has moved anything */
+  /** Migrates carried records into segments. Never rejects. @returns whether it has moved anything */
   async run(round: CompactionRound): Promise<boolean> {
     const { log, scope, store } = this.#parts
     let output: SegmentOutput | undefined
     try {
       await store.segments.exclusive(async () => {
-        const carried = await this.#movable()
+        const carried = await this.#movableQueues()
         if (carried.length === 0) return
         await this.#continueQueues(carried)
         output = await SegmentOutput.open(store, round, 'carried')
@@ -113,14 +116,14 @@ export class PartMigration {
     return output?.hasCommitted ?? false
   }
 
-  /** A replica that is catching up can lack parts, which then follow later in the log. */
-  async #movable(): Promise<Carried[]> {
+  /** The queues to migrate now. A replica that is catching up skips those whose parts may still follow in the log. */
+  async #movableQueues(): Promise<CarriedQueue[]> {
     const { role, store } = this.#parts
-    const carried = store.damage.sorted.isIncomplete ? [] : await this.#steps.run(this.#finding())
+    const carried = store.damage.sorted.isIncomplete ? [] : await this.#steps.run(this.#findCarriedQueues())
     if (carried.length === 0 || !role.isSlave) return carried
-    this.#sinceMs ??= store.time.nowMs()
+    this.#carryingEndedMs ??= store.time.nowMs()
     const lastFileMs = await store.search.storedMs(store.log.files.startOf(store.confirmedEnd - 1))
-    if ((lastFileMs ?? 0) > this.#sinceMs) return this.#steps.run(this.#finding())
+    if ((lastFileMs ?? 0) > this.#carryingEndedMs) return this.#steps.run(this.#findCarriedQueues())
     return carried.filter(
       ({ logAt, parts, queue }) =>
         logAt >= store.log.minOffset &&
@@ -128,10 +131,10 @@ export class PartMigration {
     )
   }
 
-  /** The queues that hold the oldest files come first. */
-  *#finding(): Steps<Carried[]> {
+  /** Finds the queues with carried parts. Those that need the oldest log files come first. */
+  *#findCarriedQueues(): Steps<CarriedQueue[]> {
     const { retained } = this.#parts
-    const found: Carried[] = []
+    const found: CarriedQueue[] = []
     yield* retained.parts.updating()
     for (const topic of [...retained.parts.topics]) {
       for (const queue of usedQueuesOf(this.#parts, topic)) {
@@ -143,21 +146,21 @@ export class PartMigration {
     return found.sort((one, other) => one.logAt - other.logAt)
   }
 
-  /** A replica can have the parts of a queue that it has never seen. */
-  async #continueQueues(carried: readonly Carried[]): Promise<void> {
+  /** Advances queues to the end of their carried parts: a replica can have parts of a queue it has never seen. */
+  async #continueQueues(carried: readonly CarriedQueue[]): Promise<void> {
     const ends = carried.flatMap(({ parts, queue }) =>
       parts.slice(-1).filter(({ end }) => !queue.isDeleted && end > queue.maxOffset),
     )
     if (ends.length > 0) await this.#parts.store.expiredQueues.continueAt(ends)
   }
 
-  async #move({ parts, queue }: Carried, output: SegmentOutput): Promise<void> {
+  async #move({ parts, queue }: CarriedQueue, output: SegmentOutput): Promise<void> {
     const end = queue.localStart
     const moved = parts.filter(({ from }) => from < end)
     const bytes = sizeOf(moved)
     if (output.isFullFor(bytes)) {
       await output.commit()
-      output.refuseGrown()
+      output.checkSpaceGrowth()
     }
     if (queue.isDeleted || !moved[0]) return
     if (!output.hasRoomFor(bytes))
@@ -168,10 +171,10 @@ export class PartMigration {
     output.writer.endRun(queue, end)
   }
 
-  async #copy(part: Part, end: number, output: SegmentOutput): Promise<void> {
+  async #copy(part: CarriedPart, end: number, output: SegmentOutput): Promise<void> {
     let block = await this.#blocks.next(part, part.firstPiece)
     for (; block; block = await this.#blocks.next(part, block.nextPiece)) {
-      if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+      if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
       for (const record of recordsIn(block.records)) {
         if (record.queueOffset >= end) return
         if (output.add(record)) await output.writer.flush()
@@ -180,6 +183,6 @@ export class PartMigration {
   }
 }
 
-function sizeOf(parts: readonly Part[]): number {
+function sizeOf(parts: readonly CarriedPart[]): number {
   return parts.reduce((sum, { logBytes }) => sum + logBytes, 0)
 }

@@ -6,42 +6,42 @@ import { MessageDraft } from '../../../store/append/message-draft.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
-import { encodePiece, encodeSeal, RetainedQueue, type Seal } from './retained-format.ts'
+import { encodePiece, encodeSeal, type PartSeal, RetainedQueue } from './retained-format.ts'
 
-/** A block ends when it has this size. A fetch reads whole blocks. */
+/** Target size of a block of carried records. A fetch reads whole blocks. */
 const BLOCK_BYTES = 64 * 1024
 
-/** Maximum size of a piece, and its maximum share of a log file, whose end it could leave unused. */
+/** A block is stored in pieces up to this size, and up to a fraction of a log file, to waste little at its end. */
 const PIECE_BYTES_MAX = 1024 * 1024
 const PIECES_PER_FILE = 8
 
-/** The writer waits when so much is not confirmed, so that producers are not told that the broker is busy. */
+/** The writer pauses at this many unconfirmed bytes, so that producers do not get busy errors. */
 const UNCONFIRMED_BYTES_MAX = 1024 * 1024
 
-/** What a writer needs of its job. */
-export interface WriterParts {
+/** What a `PartWriter` needs from its carry job. */
+export interface PartWriterParts {
   readonly store: MessageStore
   readonly storeHost: Buffer
   /**
-   * Waits for a condition that the end of a turn, the disk or other brokers fulfil.
+   * Waits until `isDone` returns true, which can depend on the end of a turn, the disk or other brokers.
    * @throws MqError if the job must end
    */
   until(isDone: () => boolean): Promise<void>
-  /** Lets `until` check its condition. */
+  /** Makes a waiting `until` call check its condition again. */
   wake(): void
 }
 
-/** Appends the blocks of one part, and then its seal. Only one writer may be active. */
+/** Appends the blocks of one carried part, then the seal record that commits it. Only one writer may be active. */
 export class PartWriter implements AppendWaiter {
-  /** Size of the pieces in the log. */
+  /** Size of the part's pieces in the log so far. */
   logBytes = 0
-  readonly #parts: WriterParts
+  readonly #parts: PartWriterParts
   readonly #queue: ConsumeQueue
   readonly #blocks: ConsumeQueue
   readonly #draft = new MessageDraft()
   readonly #pieceBytes: number
   readonly #firstPiece: number
-  readonly #reach = { end: 0, storedMs: 0 }
+  readonly #lastRecordEnd = { end: 0, storedMs: 0 }
   #logAt: number | undefined
   #records: Buffer[] = []
   #blockBytes = 0
@@ -49,8 +49,8 @@ export class PartWriter implements AppendWaiter {
   #unconfirmedBytes = 0
   #hasFailed = false
 
-  /** @param queue whose records it gets */
-  constructor(parts: WriterParts, queue: ConsumeQueue) {
+  /** @param queue the queue whose records are carried */
+  constructor(parts: PartWriterParts, queue: ConsumeQueue) {
     const { store, storeHost } = parts
     const topic = store.topic(RETAINED_TOPIC)
     this.#parts = parts
@@ -62,28 +62,28 @@ export class PartWriter implements AppendWaiter {
     draft.topic = topic.topicBytes
     draft.bornHost = storeHost
     draft.storeHost = storeHost
-    // a query for such a message by its id requires the permission for that topic
+    // Name the real topic, so that a query for this message by id requires the permission for that topic.
     draft.properties = Buffer.from(`${PropertyName.REAL_TOPIC}\u0001${queue.topic}\u0002`)
     draft.propertiesEnd = draft.properties.length
   }
 
-  /** Whether `flush` is due before a record of this size. */
+  /** Whether the block must be flushed before a record of this size is added. */
   isFullFor(bytes: number): boolean {
     return this.#blockBytes > 0 && this.#blockBytes + bytes > Math.min(BLOCK_BYTES, this.#pieceBytes)
   }
 
-  /** @param bytes what is stored of the record. Copied, so that it does not keep all of a read in memory */
+  /** @param bytes the record as it is to be stored. It is copied, so that the whole read buffer is not retained */
   add(record: RecordScan, bytes: Buffer): void {
     this.#records.push(Buffer.from(bytes))
     this.#blockBytes += bytes.length
-    this.#reach.end = record.queueOffset + 1
-    this.#reach.storedMs = record.storeTimestampMs
+    this.#lastRecordEnd.end = record.queueOffset + 1
+    this.#lastRecordEnd.storedMs = record.storeTimestampMs
   }
 
   /** @throws MqError if the store refuses the block, or the job must end */
   async flush(): Promise<void> {
     const block = Buffer.concat(this.#records)
-    const head = { ...this.#reach, firstIndex: this.#count }
+    const head = { ...this.#lastRecordEnd, firstIndex: this.#count }
     const pieceCount = Math.ceil(block.length / this.#pieceBytes)
     this.#count += this.#records.length
     this.#records = []
@@ -92,26 +92,26 @@ export class PartWriter implements AppendWaiter {
       const bytes = block.subarray(piece * this.#pieceBytes, (piece + 1) * this.#pieceBytes)
       await this.#append(this.#blocks, encodePiece({ ...head, piece, pieceCount, bytes }))
       this.logBytes += this.#draft.bytes
-      await this.#confirmed(UNCONFIRMED_BYTES_MAX)
+      await this.#awaitConfirmation(UNCONFIRMED_BYTES_MAX)
     }
   }
 
   /**
-   * Resolves when readers get the part.
+   * Appends the seal record that commits the part. Resolves when readers can see the part.
    * @throws as `flush`
    */
-  async seal(given: Pick<Seal, 'from' | 'end' | 'aloneEnd' | 'aloneSinceMs'>): Promise<void> {
+  async seal(given: Pick<PartSeal, 'from' | 'end' | 'aloneEnd' | 'aloneSinceMs'>): Promise<void> {
     const { store, until } = this.#parts
     await this.flush()
-    await this.#confirmed(0)
+    await this.#awaitConfirmation(0)
     const { queueId, topic } = this.#queue
     const seals = store.queues.queue(store.topic(RETAINED_TOPIC), RetainedQueue.SEALS)
     const pieces = { firstPiece: this.#firstPiece, endPiece: this.#blocks.nextOffset }
     const place = { logAt: this.#logAt ?? store.log.end, logBytes: this.logBytes }
-    const seal = { topic, queueId, ...this.#reach, ...given, ...pieces, ...place, count: this.#count }
+    const seal = { topic, queueId, ...this.#lastRecordEnd, ...given, ...pieces, ...place, count: this.#count }
     await this.#append(seals, encodeSeal(seal))
-    await this.#confirmed(0)
-    // after a timeout of the disk or of a slave, a message is answered before it is in its queue
+    await this.#awaitConfirmation(0)
+    // After a disk or slave timeout, an append is answered before it is in its queue, so wait for the queue too.
     await until(() => seals.maxOffset === seals.nextOffset)
   }
 
@@ -121,7 +121,7 @@ export class PartWriter implements AppendWaiter {
     this.#parts.wake()
   }
 
-  async #confirmed(bytesMax: number): Promise<void> {
+  async #awaitConfirmation(bytesMax: number): Promise<void> {
     await this.#parts.until(() => this.#unconfirmedBytes <= bytesMax)
     if (this.#hasFailed) throw new MqError('notWritable', 'writing the log has failed')
   }
@@ -137,7 +137,7 @@ export class PartWriter implements AppendWaiter {
   /** @returns false while the store is busy */
   #tryAppend(bytes: number): boolean {
     const { store } = this.#parts
-    // a seal after the deletion would count for the next topic of this name
+    // Stop if the topic was deleted: a later seal record would apply to the next topic of this name.
     if (this.#queue.isDeleted) throw new MqError('topicNotExist', `topic ${this.#queue.topic} was deleted`)
     this.#draft.bornTimestampMs = store.time.nowMs()
     try {

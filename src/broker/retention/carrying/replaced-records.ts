@@ -4,14 +4,14 @@ import { hashOf, KeyTable } from '../compaction/key-table.ts'
 /** Visits a record with a key. @returns false to end the scan */
 export type KeyVisitor = (key: Buffer, index: number, bytes: number) => boolean
 
-/** Finds the records that a later one of the same key replaces. It needs one bit for each, and a `KeyTable`. */
+/** Finds the records that a later record with the same key replaces. It needs one bit per record and a `KeyTable`. */
 export class ReplacedRecords {
   /** Total size of the replaced records. */
   bytes = 0
   readonly #count: number
   readonly #bits: Uint8Array
 
-  /** @param count records are numbered from 0 to this */
+  /** @param count the number of records, which are numbered from 0 */
   constructor(count: number) {
     this.#count = count
     this.#bits = new Uint8Array(Math.ceil(count / 8))
@@ -22,7 +22,7 @@ export class ReplacedRecords {
   }
 
   /**
-   * If the keys do not fit in the memory, each scan takes only those of one range of hashes.
+   * Marks the replaced records. If the keys do not fit in memory, it scans once for each range of key hashes.
    * @param scan visits all records in their order, and gives each the same number every time
    */
   async find(scan: (visit: KeyVisitor) => Promise<void>, memoryBytes: number, seed: number): Promise<void> {

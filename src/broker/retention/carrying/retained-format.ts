@@ -1,12 +1,12 @@
-// The messages of the topic `rmq_sys_kept`.
+// The format of carried records in the topic `rmq_sys_kept`. A part is a range of carried records of one queue.
 //
-// Queue 0 has blocks: records of one queue in the format of the log, by rising offset. A large block is split
-// into pieces. Each piece is a message whose body begins with the head of its block:
+// Queue 0 has blocks: records of one queue in the format of the log, by rising offset. A large block is split into
+// pieces. Each piece is a message whose body begins with the head of its block:
 //
 //     end:f64  firstIndex:f64  storedMs:f64  piece:u32  pieceCount:u32  bytes
 //
-// Queue 1 has seals, as JSON. A seal follows the blocks of a part. From then on, that part replaces all
-// earlier ones with which it shares offsets. Blocks without a seal mean nothing.
+// Queue 1 has seals: JSON records that follow the blocks of a part and commit it. From then on, that part replaces all
+// earlier ones with which it shares offsets. Blocks without a seal are ignored.
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
@@ -16,47 +16,47 @@ export const RetainedQueue = { BLOCKS: 0, SEALS: 1 } as const
 
 const HEAD_BYTES = 32
 
-/** What searches compare. Each value rises from block to block within a part. */
-export interface Reach {
+/** Where a block ends, by offset and time. Both rise from block to block within a part, for binary searches. */
+export interface BlockEnd {
   /** Offset after the last record. */
   readonly end: number
   /** Store time of the last record. */
   readonly storedMs: number
 }
 
-export interface BlockHead extends Reach {
-  /** Number of records of the part before this block. */
+export interface BlockHead extends BlockEnd {
+  /** Number of records in the carried part before this block. */
   readonly firstIndex: number
 }
 
-export interface Piece extends BlockHead {
+export interface BlockPiece extends BlockHead {
   readonly piece: number
   readonly pieceCount: number
   readonly bytes: Buffer
 }
 
-/** The records that are kept of the offsets from `from` to `end`. */
-export interface Seal extends TopicQueue, Reach {
+/** The commit record of a carried part: the records that are kept from the queue offsets `from` to `end`. */
+export interface PartSeal extends TopicQueue, BlockEnd {
   readonly from: number
   readonly count: number
-  /** Offsets of its pieces in the queue of the blocks. */
+  /** The range of the part's pieces in the block queue. */
   readonly firstPiece: number
   readonly endPiece: number
-  /** Where its first message is in the log, or a little before; and the size of its pieces there. */
+  /** The log offset of the part's first message, or slightly less; and the size of its pieces in the log. */
   readonly logAt: number
   readonly logBytes: number
-  /** At the store time `aloneSinceMs`, no reader could get an older record of a key below this offset any more. */
+  /** Tombstones below this offset expire counting from `aloneSinceMs`, when no older value was readable any more. */
   readonly aloneEnd: number
   readonly aloneSinceMs: number
 }
 
-/** A seal that was found in the log. */
-export interface Part extends Seal {
+/** A carried part: its seal, with the seal's log offset and store time. */
+export interface CarriedPart extends PartSeal {
   readonly sealAt: number
   readonly sealedMs: number
 }
 
-export function encodePiece(piece: Piece): Buffer {
+export function encodePiece(piece: BlockPiece): Buffer {
   const head = Buffer.allocUnsafe(HEAD_BYTES)
   head.writeDoubleBE(piece.end, 0)
   head.writeDoubleBE(piece.firstIndex, 8)
@@ -66,7 +66,7 @@ export function encodePiece(piece: Piece): Buffer {
   return Buffer.concat([head, piece.bytes])
 }
 
-export function decodePiece({ bodyAt, bodyEnd, buffer }: RecordScan): Piece {
+export function decodePiece({ bodyAt, bodyEnd, buffer }: RecordScan): BlockPiece {
   return {
     end: buffer.readDoubleBE(bodyAt),
     firstIndex: buffer.readDoubleBE(bodyAt + 8),
@@ -77,12 +77,12 @@ export function decodePiece({ bodyAt, bodyEnd, buffer }: RecordScan): Piece {
   }
 }
 
-export function encodeSeal(seal: Seal): Buffer {
+export function encodeSeal(seal: PartSeal): Buffer {
   return Buffer.from(writeFastJson({ ...seal }))
 }
 
 /** @throws MqError badBody */
-export function decodeSeal(record: RecordScan): Part {
+export function decodeSeal(record: RecordScan): CarriedPart {
   const fields = JsonFields.ofBody(record.buffer.subarray(record.bodyAt, record.bodyEnd), 'a seal')
   return {
     topic: fields.text('topic'),

@@ -5,43 +5,44 @@ import { RETAINED_TOPIC } from '../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
-import { decodeSeal, type Part, RetainedQueue } from './retained-format.ts'
+import { type CarriedPart, decodeSeal, RetainedQueue } from './retained-format.ts'
 
-const NONE: readonly Part[] = []
+const NO_PARTS: readonly CarriedPart[] = []
 
 /**
- * The parts of all queues, read from the seals in the log. A table could name blocks that a slave does not
- * have yet, or that a power loss has taken. A seal cannot: it follows them.
+ * The carried parts of all queues, read from their seal records in the log. A table could name blocks that a slave
+ * lacks or that a power loss has lost. A seal cannot, because it follows its blocks.
  */
 export class RetainedParts {
   readonly blockQueue: TopicQueue = { topic: RETAINED_TOPIC, queueId: RetainedQueue.BLOCKS }
   readonly #store: MessageStore
   readonly #log: Logger
   readonly #record = new RecordScan()
-  /** By topic and queue id, each list by offset. */
-  readonly #byTopic = new Map<string, Map<number, readonly Part[]>>()
+  /** The carried parts by topic and queue id, each list in offset order. */
+  readonly #byTopic = new Map<string, Map<number, readonly CarriedPart[]>>()
   #seals: ConsumeQueue | undefined
-  #next = 0
-  /** Log offset of the last seal that was read. */
-  #lastAt = -1
+  #nextSealOffset = 0
+  /** Log offset of the last seal record that was read. */
+  #lastSealAt = -1
 
   constructor(parts: { store: MessageStore; log: Logger }) {
     this.#store = parts.store
     this.#log = parts.log
   }
 
-  /** @throws the disk's error */
-  of({ queueId, topic }: TopicQueue): readonly Part[] {
-    const seals = this.#queue
-    if (this.#next !== seals.maxOffset || seals.lastRecordAt > this.#lastAt) runToEnd(this.#readingSeals())
-    const parts = this.#byTopic.get(topic)?.get(queueId) ?? NONE
+  /** Returns the carried parts of a queue. @throws the disk's error */
+  of({ queueId, topic }: TopicQueue): readonly CarriedPart[] {
+    const seals = this.#sealQueue
+    if (this.#nextSealOffset !== seals.maxOffset || seals.lastRecordAt > this.#lastSealAt)
+      runToEnd(this.#readingSeals())
+    const parts = this.#byTopic.get(topic)?.get(queueId) ?? NO_PARTS
     const validFrom = parts.length === 0 ? 0 : this.#validFrom(topic)
     return parts.some(({ sealAt }) => sealAt < validFrom)
       ? parts.filter(({ sealAt }) => sealAt >= validFrom)
       : parts
   }
 
-  /** Reads new seals, and forgets the parts of deleted files and topics. */
+  /** Reads new seal records, and forgets the carried parts of deleted log files and topics. */
   *updating(): Steps {
     yield* this.#readingSeals()
     for (const [topic, queues] of this.#byTopic) {
@@ -55,7 +56,7 @@ export class RetainedParts {
     }
   }
 
-  /** The queues of a topic that had parts at the last `updating`. */
+  /** The ids of a topic's queues that had carried parts at the last `updating`. */
   queueIdsOf(topic: string): Iterable<number> {
     return this.#byTopic.get(topic)?.keys() ?? []
   }
@@ -64,26 +65,27 @@ export class RetainedParts {
     return this.#byTopic.keys()
   }
 
-  get #queue(): ConsumeQueue {
+  get #sealQueue(): ConsumeQueue {
     this.#seals ??= this.#store.queues.queue(this.#store.topic(RETAINED_TOPIC), RetainedQueue.SEALS)
     return this.#seals
   }
 
-  /** A seal from before the deletion of its topic does not belong to a new topic of that name. */
+  /** The first log offset with valid seals for a topic. Seals from before its deletion do not apply to a new one. */
   #validFrom(topic: string): number {
     return Math.max(this.#store.log.minOffset, this.#store.deletions.all.get(topic) ?? 0)
   }
 
   *#readingSeals(): Steps {
-    const queue = this.#queue
-    const recordAt = (offset: number): number => queue.entrySync(offset)?.physicalOffset ?? this.#lastAt
-    // a master or leader that has lost this queue begins it at 0 again if its log has no seal
-    if (this.#next > queue.maxOffset || recordAt(this.#next - 1) > this.#lastAt) this.#next = 0
-    for (; Math.max(this.#next, queue.localStart) < queue.maxOffset; yield) {
-      const offset = Math.max(this.#next, queue.localStart)
+    const queue = this.#sealQueue
+    const recordAt = (offset: number): number => queue.entrySync(offset)?.physicalOffset ?? this.#lastSealAt
+    // Start over if the seal queue has restarted at 0, as it does at a master that has lost it and has no seal left.
+    if (this.#nextSealOffset > queue.maxOffset || recordAt(this.#nextSealOffset - 1) > this.#lastSealAt)
+      this.#nextSealOffset = 0
+    for (; Math.max(this.#nextSealOffset, queue.localStart) < queue.maxOffset; yield) {
+      const offset = Math.max(this.#nextSealOffset, queue.localStart)
       const bytes = this.#store.recordOf(queue, offset)
-      this.#next = offset + 1
-      this.#lastAt = recordAt(offset)
+      this.#nextSealOffset = offset + 1
+      this.#lastSealAt = recordAt(offset)
       if (bytes) {
         this.#record.readChecked(bytes, 0)
         this.#add(decodeSeal(this.#record))
@@ -93,13 +95,13 @@ export class RetainedParts {
           'a seal of retained records is damaged; the records that it names are lost',
         )
     }
-    this.#next = queue.maxOffset
-    this.#lastAt = Math.max(this.#lastAt, queue.lastRecordAt)
+    this.#nextSealOffset = queue.maxOffset
+    this.#lastSealAt = Math.max(this.#lastSealAt, queue.lastRecordAt)
   }
 
-  #add(part: Part): void {
-    const queues = this.#byTopic.get(part.topic) ?? new Map<number, readonly Part[]>()
-    const before = queues.get(part.queueId) ?? NONE
+  #add(part: CarriedPart): void {
+    const queues = this.#byTopic.get(part.topic) ?? new Map<number, readonly CarriedPart[]>()
+    const before = queues.get(part.queueId) ?? NO_PARTS
     const [lower, higher] = [
       before.filter(({ end }) => end <= part.from),
       before.filter(({ from }) => from >= part.end),

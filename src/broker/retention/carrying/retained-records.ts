@@ -9,13 +9,15 @@ import type { OffsetRange, QueueSource } from '../../topics/view/queue-source.ts
 import { StartOffsets } from '../start-offsets.ts'
 import type { TopicPolicies, TopicPolicy } from '../topic-policies.ts'
 import { type Block, BlockReader } from './block-reader.ts'
-import type { Part, Reach } from './retained-format.ts'
+import type { BlockEnd, CarriedPart } from './retained-format.ts'
 import { RetainedParts } from './retained-parts.ts'
 
-const NO_PARTS: readonly Part[] = []
+const NO_PARTS: readonly CarriedPart[] = []
 const NO_RECORDS = Buffer.alloc(0)
 
-/** The records that topics have kept when their log files were deleted (docs/operations/retention.md). */
+/**
+ * Reads the carried records, which topics keep beyond the deletion of their log files (docs/operations/retention.md).
+ */
 export class RetainedRecords implements QueueSource {
   readonly scope = 'topic'
   readonly starts = new StartOffsets()
@@ -23,8 +25,8 @@ export class RetainedRecords implements QueueSource {
   readonly blocks: BlockReader
   readonly #store: MessageStore
   readonly #policies: TopicPolicies
-  /** Where the last read of a part has ended. It saves the search for the next block. */
-  readonly #cursors = new WeakMap<Part, Pick<Block, 'end' | 'nextPiece'>>()
+  /** Where the last read of each carried part has ended. This saves the search for the next block. */
+  readonly #cursors = new WeakMap<CarriedPart, Pick<Block, 'end' | 'nextPiece'>>()
 
   constructor(parts: { store: MessageStore; log: Logger; policies: TopicPolicies }) {
     this.#store = parts.store
@@ -33,36 +35,36 @@ export class RetainedRecords implements QueueSource {
     this.blocks = new BlockReader(parts)
   }
 
-  /** Whether the records of a topic must outlive their files. */
-  isKeeping({ isCompacted, isProtected, retentionMs = 0 }: TopicPolicy): boolean {
+  /** Whether a topic's records must outlive their log files. */
+  mustOutliveLogFiles({ isCompacted, isProtected, retentionMs = 0 }: TopicPolicy): boolean {
     return isProtected || isCompacted || retentionMs > reservedMsOf(this.#store.settings.retention)
   }
 
-  /** @throws the disk's error */
+  /** The first carried offset of a queue, if any. @throws the disk's error */
   startOf(queue: ConsumeQueue): number | undefined {
     return this.partsOf(queue)[0]?.from
   }
 
   /**
-   * The parts that are still needed, by offset.
+   * The carried parts of a queue that are still needed, in offset order.
    * @throws the disk's error
    */
-  partsOf(queue: ConsumeQueue): readonly Part[] {
+  partsOf(queue: ConsumeQueue): readonly CarriedPart[] {
     const policy = this.#policies.of(queue.topic)
     if (!policy.ownsExpiry || queue.isDeleted) return NO_PARTS
     const parts = this.parts.of(queue)
-    // fileReservedTime was raised, and a full disk has then taken records that are younger than these
-    if (!this.isKeeping(policy) && (parts.at(-1)?.end ?? 0) < queue.localStart) return NO_PARTS
+    // Drop the parts if fileReservedTime was raised and a full disk has since deleted younger records.
+    if (!this.mustOutliveLogFiles(policy) && (parts.at(-1)?.end ?? 0) < queue.localStart) return NO_PARTS
     const start = this.starts.of(queue)
     if (this.#areObsolete(queue, parts, start)) return NO_PARTS
     return (parts[0]?.end ?? 0) > start ? parts : parts.filter(({ end }) => end > start)
   }
 
-  /** A store that sorts its log keeps all from `localStart` on without parts. */
-  #areObsolete(queue: ConsumeQueue, parts: readonly Part[], start: number): boolean {
-    const { keeper, segments } = this.#store
+  /** Whether carried parts are unnecessary, because a store with segments keeps all from `localStart` on anyway. */
+  #areObsolete(queue: ConsumeQueue, parts: readonly CarriedPart[], start: number): boolean {
+    const { retentionRules, segments } = this.#store
     const first = parts.find(({ end }) => end > start)
-    if (!first || !keeper?.canSort) return false
+    if (!first || !retentionRules?.canSort) return false
     const { localStart, maxOffset } = queue
     const isUnseen = localStart === maxOffset && parts.some(({ end }) => end > maxOffset)
     return !isUnseen && Math.max(first.from, start, segments.raisedStartOf(queue)) >= localStart
@@ -77,7 +79,7 @@ export class RetainedRecords implements QueueSource {
   }
 
   /**
-   * Finds the first retained record from the start on that was stored at this time or later.
+   * Finds the first carried record, from the start offset on, that was stored at this time or later.
    * @returns undefined if there is none below `queue.localStart`
    * @throws the disk's error
    */
@@ -91,7 +93,7 @@ export class RetainedRecords implements QueueSource {
     for (const { queueOffset, storeTimestampMs } of recordsIn(block?.records ?? NO_RECORDS))
       if (storeTimestampMs >= timeMs && queueOffset < end)
         return { offset: Math.max(queueOffset, start), storedMs: storeTimestampMs }
-    // the record's block is damaged, or the part was replaced meanwhile
+    // No block means that it is damaged or the part was replaced meanwhile, so use the part's start.
     return part && !block ? { offset: Math.max(part.from, start), storedMs: 0 } : undefined
   }
 
@@ -101,13 +103,13 @@ export class RetainedRecords implements QueueSource {
    */
   async endBefore(queue: ConsumeQueue, timeMs: number): Promise<number> {
     let end = 0
-    // a search always looks at the neighbour before its result
-    const isSince = (reach: Reach): boolean => {
+    // Track the end as a side effect: a binary search always probes the block just before its result.
+    const isSince = (reach: BlockEnd): boolean => {
       if (reach.storedMs < timeMs) end = Math.max(end, reach.end)
       return reach.storedMs >= timeMs
     }
     const parts = this.partsOf(queue).filter(({ count }) => count > 0)
-    // a part can end with offsets that have no record, so only its blocks tell
+    // A part can end with offsets that have no record, so only its blocks show the last record's offset.
     const before = parts.findLast(({ storedMs }) => storedMs < timeMs)
     if (before) await this.blocks.find(before, isSince)
     const part = parts.find(({ storedMs }) => storedMs >= timeMs)
@@ -121,7 +123,7 @@ export class RetainedRecords implements QueueSource {
     for (const part of this.partsOf(queue)) {
       if (part.end <= range.from || part.from >= range.end) continue
       const after = await this.blocks.afterDamage(part, range.from)
-      // the part was replaced meanwhile, and its files may be gone
+      // Retry if the part was replaced meanwhile, because its log files may be gone.
       if (!this.partsOf(queue).includes(part)) return this.afterDamage(queue, range)
       if (after !== undefined) return Math.min(after, range.end)
     }
@@ -136,19 +138,19 @@ export class RetainedRecords implements QueueSource {
       const block = await (cursor?.end === from
         ? this.blocks.next(part, cursor.nextPiece)
         : this.blocks.find(part, ({ end }) => end > from))
-      // the part was replaced meanwhile, and its files may be gone
+      // Retry if the part was replaced meanwhile, because its log files may be gone.
       if (!this.partsOf(queue).includes(part)) return this.load(queue, range)
       if (!block) continue
       this.#cursors.set(part, { end: block.end, nextPiece: block.nextPiece })
-      return { records: between(block.records, range), next: Math.min(block.end, range.end) }
+      return { records: recordsInRange(block.records, range), next: Math.min(block.end, range.end) }
     }
-    // the parts may have moved into segments meanwhile
+    // The carried records may have moved into segments meanwhile.
     const { next, records } = await this.#store.segments.reads.block(queue, from, range.end)
     return { records, next: Math.min(next, range.end) }
   }
 }
 
-function between(records: Buffer, { end, from }: OffsetRange): Buffer {
+function recordsInRange(records: Buffer, { end, from }: OffsetRange): Buffer {
   let [firstAt, endAt] = [0, 0]
   for (const { at, bytes, queueOffset } of recordsIn(records)) {
     if (queueOffset >= end) break

@@ -5,8 +5,8 @@ import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 
 const properties = new PropertyScan()
 
-/** Returns a record without the mark of its producer, because the marker of its transaction is not kept. */
-export function unmarked(record: RecordScan): Buffer {
+/** Returns a record without its producer mark property, because its transaction's marker is not carried along. */
+export function withoutProducerMark(record: RecordScan): Buffer {
   const { at, buffer, propertiesAt, propertiesEnd } = record
   properties.read(buffer, propertiesAt, propertiesEnd)
   const index = properties.find(PRODUCER_MARK)

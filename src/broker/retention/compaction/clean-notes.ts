@@ -1,4 +1,4 @@
-// Compaction keeps its state in the notes of runs, so that state and records change in one commit.
+// Compaction keeps its state in the `note` field of runs, so that state and records change in one commit.
 //
 //     clean          no other clean run has a key of this one
 //     clean <ms>     the same, but it may have tombstones. Their older values were removed at this store time
@@ -6,20 +6,20 @@
 // A run without a note is dirty, as are all runs after it. So a copy from another replica is compacted again.
 import type { Run } from '../../../store/segments/run.ts'
 
-const CLEAN = 'clean'
+const CLEAN_PREFIX = 'clean'
 
-/** @param aloneMs undefined for a run without tombstones */
-export function cleanNote(aloneMs: number | undefined): string {
-  return aloneMs === undefined ? CLEAN : `${CLEAN} ${aloneMs}`
+/** Builds a compacted run's `note`. @param aloneMs when its tombstones began to expire; undefined if it has none */
+export function compactedRunAnnotation(aloneMs: number | undefined): string {
+  return aloneMs === undefined ? CLEAN_PREFIX : `${CLEAN_PREFIX} ${aloneMs}`
 }
 
-/** The time in the note of a clean run. */
-export function aloneMsOf({ note }: Run): number | undefined {
-  return note === CLEAN ? undefined : Number(note.slice(CLEAN.length))
+/** The store time at which a compacted run's tombstones began to expire; undefined if it has none. */
+export function tombstonesSinceMsOf({ note }: Run): number | undefined {
+  return note === CLEAN_PREFIX ? undefined : Number(note.slice(CLEAN_PREFIX.length))
 }
 
-/** The clean ones among the runs of a queue. */
+/** Returns the leading runs of a queue that are already compacted. */
 export function cleanRunsOf(runs: readonly Run[]): readonly Run[] {
-  const firstDirty = runs.findIndex(({ note }) => !note.startsWith(CLEAN))
+  const firstDirty = runs.findIndex(({ note }) => !note.startsWith(CLEAN_PREFIX))
   return firstDirty < 0 ? runs : runs.slice(0, firstDirty)
 }

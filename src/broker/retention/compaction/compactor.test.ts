@@ -205,13 +205,13 @@ describe('compaction', () => {
     await kept.clock.advance(11_000)
     const round = { urgency: 'asked', hasFilled: () => true, whenDurable: async () => true } as const
     const { producers } = kept.broker
-    const fateOf = producers.fateOf.bind(producers)
-    producers.fateOf = (queue, record) => {
+    const transactionOutcomeOf = producers.transactionOutcomeOf.bind(producers)
+    producers.transactionOutcomeOf = (queue, record) => {
       if (record.queueOffset === 0) kept.put(queueOf(kept.broker, 'filler'), undefined, 'x'.repeat(1000))
-      return fateOf(queue, record)
+      return transactionOutcomeOf(queue, record)
     }
     for (const left of [sent, lastOfKeys(sent)]) {
-      await kept.clock.advanceUntilSettled(kept.broker.retention.keeper.compact(round), 5000)
+      await kept.clock.advanceUntilSettled(kept.broker.retention.rules.compact(round), 5000)
       assert.equal((await kept.read('T')).length, left.length)
     }
   })

@@ -1,36 +1,36 @@
 import { isBusy, MqError, messageOf } from '../../../base/errors.ts'
 import type { Logger, Random } from '../../../base/host.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import { KeyWalk } from '../../../protocol/batch/key-walk.ts'
+import { KeyCursor } from '../../../protocol/batch/key-walk.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { CompactionRound } from '../../../store/retention/keeper.ts'
 import type { Producers } from '../../topics/producers/producers.ts'
-import { keyMemoryOf, roomOf } from './compaction-rules.ts'
-import { type DueParts, DueQueues, type Plan } from './due-queues.ts'
+import { keyMemoryOf, writableBytesOf } from './compaction-rules.ts'
+import { type CompactionPlan, CompactionPlanner, type CompactionPlannerParts } from './due-queues.ts'
 import { type CompactionParts, QueueCompaction } from './queue-compaction.ts'
 import { QueueReads } from './queue-reads.ts'
 import { SegmentOutput } from './segment-output.ts'
 
-/** A round begins no further queue after this time, because the deletion of files waits for it. */
+/** A compaction round starts no further queue after this time, because file deletion waits for the round. */
 const ROUND_MS_MAX = 10_000
 
-/** The pause after a round is as long as that round, and at least this. */
-const REST_MS_MIN = 5000
+/** The pause after a compaction round is as long as that round took, but at least this long. */
+const PAUSE_MS_MIN = 5000
 
-/** Pause of a queue after a failure. */
+/** Delay before a queue whose compaction has failed is tried again. */
 const RETRY_MS = 60_000
 
-/** A queue that had too little to drop is read again after this growth, or at this multiple of the time of that read. */
+/** A compaction that freed too little is retried after this growth factor, or after a multiple of its duration. */
 const FUTILE_GROWTH = 1.25
-const FUTILE_REST_FACTOR = 100
+const FUTILE_PAUSE_FACTOR = 100
 
-/** Growth of the log after which a round looks at the disk, as a share of a log file. */
-const CHECK_PART = 1 / 64
+/** A round checks the disk space each time the log has grown by this fraction of a log file. */
+const DISK_CHECK_RATIO = 1 / 64
 
 const STEPS_PER_SLICE = 8192
 const STEPS_PER_QUEUE = 32
 
-interface Parts extends DueParts {
+interface CompactorParts extends CompactionPlannerParts {
   readonly producers: Producers
   readonly log: Logger
   readonly random: Random
@@ -41,34 +41,34 @@ interface Parts extends DueParts {
 interface Attempt {
   readonly beganMs: number
   hasFailed?: boolean
-  /** Set if it would have freed too little. */
+  /** Set if the attempt was skipped because it would have freed too little space. */
   futile?: { readonly end: number; readonly bytes: number; readonly untilMs: number }
 }
 
 /** Compacts queues into segments, in any role (docs/operations/retention.md#compaction). */
 export class Compactor {
-  readonly #parts: Parts
+  readonly #parts: CompactorParts
   readonly #attempts = new WeakMap<ConsumeQueue, Attempt>()
-  #due: DueQueues | undefined
-  #restsUntilMs = 0
-  /** Whether the last round was ended for a full disk. The next one is not, or a large queue might never finish. */
-  #hasGivenWay = false
+  #planner: CompactionPlanner | undefined
+  #pausedUntilMs = 0
+  /** Whether the last round was aborted for a full disk. The next one is not, or a large queue might never finish. */
+  #wasAbortedForSpace = false
 
-  constructor(parts: Parts) {
+  constructor(parts: CompactorParts) {
     this.#parts = parts
   }
 
-  /** See `Keeper.compact`. */
+  /** Compacts the queues that are due. Never rejects. @returns whether segments have changed */
   async run(round: CompactionRound): Promise<boolean> {
     const { policies, store } = this.#parts
     const { clock, segments } = store
     const beganMs = clock.monoMs()
     const isUrgent = round.urgency === 'full' || round.urgency === 'asked'
-    if (!isUrgent && beganMs < this.#restsUntilMs) return false
+    if (!isUrgent && beganMs < this.#pausedUntilMs) return false
     if (![...policies.topics()].some((topic) => policies.of(topic).isCompacted)) return false
     const deadlineMs = isUrgent ? Number.POSITIVE_INFINITY : beganMs + ROUND_MS_MAX
     const hasChanged = await segments.exclusive(() => this.#round(round, deadlineMs))
-    this.#restsUntilMs = clock.monoMs() + Math.max(clock.monoMs() - beganMs, REST_MS_MIN)
+    this.#pausedUntilMs = clock.monoMs() + Math.max(clock.monoMs() - beganMs, PAUSE_MS_MIN)
     return hasChanged
   }
 
@@ -78,43 +78,43 @@ export class Compactor {
     try {
       const plans = await this.#plans(round)
       if (plans.length === 0) return false
-      if (roomOf(store.diskSpace()) <= 0)
+      if (writableBytesOf(store.diskSpace()) <= 0)
         throw new MqError('notWritable', 'the disk has no space for a segment')
       output = await SegmentOutput.open(store, round, 'compacted')
       const parts = this.#compactionParts(round)
       for (const plan of plans) {
         if (parts.slices.isDue(STEPS_PER_QUEUE)) await parts.slices.pause()
         if (store.isOpen && !plan.queue.isDeleted) await this.#compact(parts, plan, output)
-        if (this.#hasGivenWay || store.clock.monoMs() > deadlineMs) break
+        if (this.#wasAbortedForSpace || store.clock.monoMs() > deadlineMs) break
       }
       await output.commit()
     } catch (error) {
-      this.#report(undefined, error)
+      this.#logFailure(undefined, error)
     }
     await output?.discard()
     return output?.hasCommitted ?? false
   }
 
-  /** The queues that have waited longest come first. */
-  async #plans({ urgency }: CompactionRound): Promise<Plan[]> {
+  /** Plans the compactions of a round. The queues that have waited longest come first. */
+  async #plans({ urgency }: CompactionRound): Promise<CompactionPlan[]> {
     const { store } = this.#parts
     if (!store.isOpen || store.damage.sorted.isIncomplete) return []
-    this.#due ??= new DueQueues(this.#parts)
-    const plans = await this.#due.find(urgency, (topic, error) => this.#report(topic, error))
-    const lastMsOf = ({ queue }: Plan): number => this.#attempts.get(queue)?.beganMs ?? -1
+    this.#planner ??= new CompactionPlanner(this.#parts)
+    const plans = await this.#planner.find(urgency, (topic, error) => this.#logFailure(topic, error))
+    const lastMsOf = ({ queue }: CompactionPlan): number => this.#attempts.get(queue)?.beganMs ?? -1
     return plans
-      .filter((plan) => urgency === 'asked' || !this.#isResting(plan))
+      .filter((plan) => urgency === 'asked' || !this.#isBackingOff(plan))
       .filter(({ queue }) => urgency === 'full' || !this.#isBeingCopied(queue))
       .sort((one, other) => lastMsOf(one) - lastMsOf(other))
   }
 
-  /** Each compaction makes another replica begin its copy of the queue again. */
+  /** Whether another replica is copying the queue's segments. A compaction would make it start over. */
   #isBeingCopied(queue: ConsumeQueue): boolean {
     const { clock, segments } = this.#parts.store
     return clock.monoMs() < (segments.damage.copiedUntilMs.get(queue) ?? 0)
   }
 
-  #isResting({ dirty, dirtyBytes, queue, reason }: Plan): boolean {
+  #isBackingOff({ dirty, dirtyBytes, queue, reason }: CompactionPlan): boolean {
     const { beganMs = 0, futile, hasFailed } = this.#attempts.get(queue) ?? {}
     const nowMs = this.#parts.store.clock.monoMs()
     if (hasFailed) return nowMs < beganMs + RETRY_MS
@@ -122,8 +122,8 @@ export class Compactor {
     return dirty.end === futile.end || (dirtyBytes < futile.bytes * FUTILE_GROWTH && nowMs < futile.untilMs)
   }
 
-  /** A queue that cannot be read is left out. A failure during its writing ends the round. */
-  async #compact(parts: CompactionParts, plan: Plan, output: SegmentOutput): Promise<void> {
+  /** Compacts one queue. A read error only skips the queue, but a write error ends the round. */
+  async #compact(parts: CompactionParts, plan: CompactionPlan, output: SegmentOutput): Promise<void> {
     const { clock } = parts.store
     const { dirty, dirtyBytes, queue } = plan
     const attempt: Attempt = { beganMs: clock.monoMs() }
@@ -133,36 +133,37 @@ export class Compactor {
     try {
       isWriting = await compaction.prepare()
       if (isWriting) return await compaction.write(output)
-      const untilMs = attempt.beganMs + (clock.monoMs() - attempt.beganMs) * FUTILE_REST_FACTOR
+      const untilMs = attempt.beganMs + (clock.monoMs() - attempt.beganMs) * FUTILE_PAUSE_FACTOR
       attempt.futile = { end: dirty.end, bytes: dirtyBytes, untilMs }
     } catch (error) {
       attempt.hasFailed = !isBusy(error)
       if (isWriting) throw error
-      this.#report(queue.topic, error)
+      this.#logFailure(queue.topic, error)
     }
   }
 
   #compactionParts(round: CompactionRound): CompactionParts {
     const { memoryBytes, random, store } = this.#parts
-    let checkedEnd = this.#hasGivenWay ? Number.POSITIVE_INFINITY : store.log.end
-    this.#hasGivenWay = false
+    let checkedEnd = this.#wasAbortedForSpace ? Number.POSITIVE_INFINITY : store.log.end
+    this.#wasAbortedForSpace = false
     return {
       ...this.#parts,
       reads: new QueueReads(store, { awaitsRepairs: false }),
-      walk: new KeyWalk(),
+      walk: new KeyCursor(),
       slices: new WorkSlices(store.clock, STEPS_PER_SLICE),
       keyMemoryBytes: keyMemoryOf(memoryBytes),
       seed: random.u32(),
       giveWay: () => {
-        if (store.log.end - checkedEnd < store.log.files.fileBytes * CHECK_PART) return
+        if (store.log.end - checkedEnd < store.log.files.fileBytes * DISK_CHECK_RATIO) return
         checkedEnd = store.log.end
-        this.#hasGivenWay = round.hasFilled()
-        if (this.#hasGivenWay) throw new MqError('busy', 'the disk is nearly full, so files are freed first')
+        this.#wasAbortedForSpace = round.hasFilled()
+        if (this.#wasAbortedForSpace)
+          throw new MqError('busy', 'the disk is nearly full, so files are freed first')
       },
     }
   }
 
-  #report(topic: string | undefined, error: unknown): void {
+  #logFailure(topic: string | undefined, error: unknown): void {
     const { log, store } = this.#parts
     if (store.isOpen)
       log[isBusy(error) ? 'info' : 'warn']({ topic, error: messageOf(error) }, 'could not compact; retrying')

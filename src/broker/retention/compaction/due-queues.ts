@@ -9,45 +9,50 @@ import { shuttingDown } from '../../shutting-down.ts'
 import type { OffsetRange } from '../../topics/view/queue-source.ts'
 import type { QueueViews } from '../../topics/view/queue-views.ts'
 import type { TopicPolicies, TopicPolicy } from '../topic-policies.ts'
-import { aloneMsOf, cleanRunsOf } from './clean-notes.ts'
-import { type Dirt, haveTombstonesExpired, type Reason, reasonOf } from './compaction-rules.ts'
+import { cleanRunsOf, tombstonesSinceMsOf } from './clean-notes.ts'
+import {
+  type CompactionReason,
+  compactionReasonOf,
+  type DirtyRecords,
+  haveTombstonesExpired,
+} from './compaction-rules.ts'
 
-/** Queues that become due one by one would each get a file. So small files are merged when there are so many. */
+/** Small segment files are merged when there are this many. Queues compacted one by one would each leave a file. */
 const SMALL_FILES_MAX = 16
 const SMALL_FILE_BYTES = 1024 * 1024
 
 const QUEUES_PER_SLICE = 256
 
-/** What to compact of one queue. */
-export interface Plan {
+/** What to compact in one queue. */
+export interface CompactionPlan {
   readonly queue: ConsumeQueue
   readonly policy: TopicPolicy
   /** Records before this offset are deleted. */
   readonly start: number
-  /** Whether runs in the bucket precede the clean ones. They are never compacted, so they can have deleted values. */
+  /** Whether tombstones must stay, because older runs in the bucket are never compacted and may have their values. */
   readonly keepsTombstones: boolean
   readonly clean: readonly Run[]
-  /** Follows the clean runs. It is empty if only these are written again. */
+  /** The offsets to compact, after the clean runs. Empty if only the clean runs are rewritten. */
   readonly dirty: OffsetRange
   readonly dirtyBytes: number
-  readonly reason: Reason | undefined
+  readonly reason: CompactionReason | undefined
 }
 
-export interface DueParts {
+export interface CompactionPlannerParts {
   readonly store: MessageStore
   readonly policies: TopicPolicies
   readonly views: QueueViews
   readonly sizes: { queueIdsOf(topic: string): number[] }
 }
 
-/** Finds the queues to compact. An idle queue costs no disk call after the first look. */
-export class DueQueues {
-  readonly #parts: DueParts
+/** Finds the queues to compact. An idle queue costs no disk access after its first check. */
+export class CompactionPlanner {
+  readonly #parts: CompactionPlannerParts
   readonly #logBytes: QueueBytes
   readonly #slices: WorkSlices
   readonly #firstDirty = new WeakMap<ConsumeQueue, { readonly offset: number; readonly storedMs: number }>()
 
-  constructor(parts: DueParts) {
+  constructor(parts: CompactionPlannerParts) {
     const { store } = parts
     this.#parts = parts
     this.#slices = new WorkSlices(store.clock, QUEUES_PER_SLICE)
@@ -56,10 +61,10 @@ export class DueQueues {
     )
   }
 
-  /** Call it in `Segments.exclusive`. */
-  async find(urgency: Urgency, onError: (topic: string, error: unknown) => void): Promise<Plan[]> {
+  /** Plans the compactions that are due. Call it inside `Segments.exclusive`. */
+  async find(urgency: Urgency, onError: (topic: string, error: unknown) => void): Promise<CompactionPlan[]> {
     const { policies, store } = this.#parts
-    const plans: Plan[] = []
+    const plans: CompactionPlan[] = []
     for (const topic of policies.topics()) {
       for (const queueId of this.#compactedIdsOf(topic)) {
         if (this.#slices.isDue()) await this.#slices.pause()
@@ -69,7 +74,9 @@ export class DueQueues {
       }
     }
     const due = plans.filter(({ reason }) => reason !== undefined)
-    return due.length > 0 ? [...due, ...scatteredOf(plans.filter(({ reason }) => reason === undefined))] : due
+    return due.length > 0
+      ? [...due, ...plansWithSmallFiles(plans.filter(({ reason }) => reason === undefined))]
+      : due
   }
 
   #compactedIdsOf(topic: string): number[] {
@@ -77,34 +84,34 @@ export class DueQueues {
     return policies.of(topic).isCompacted ? sizes.queueIdsOf(topic) : []
   }
 
-  async #planOf(topic: string, queueId: number, urgency: Urgency): Promise<Plan | undefined> {
+  async #planOf(topic: string, queueId: number, urgency: Urgency): Promise<CompactionPlan | undefined> {
     const { policies, store, views } = this.#parts
     const [queue, policy] = [store.queues.existing(topic, queueId), policies.of(topic)]
     if (!queue || !policy.isCompacted) return undefined
     const { isReady, stableEnd, start } = views.of(queue, 'topic', 'stable')
-    // a value in another source would outlive its tombstone
+    // Skip a queue that has older records elsewhere, because a value there would outlive its tombstone.
     if (!isReady || start < queue.localStart) return undefined
     const runs = store.segments.runsOf(queue)
     const ownFrom = Math.max(start, store.sealed.tieredEnd(queue))
     const keepsTombstones = ownFrom > start
     const clean = cleanRunsOf(runs.filter(({ end }) => end > ownFrom))
-    // min.compaction.lag.ms was raised
+    // A compacted run can be too young only if min.compaction.lag.ms was raised. Wait until it is old enough.
     if (clean.some(({ bytes, lastStoredMs }) => bytes > 0 && this.#isYoung(lastStoredMs, policy)))
       return undefined
     const from = clean.at(-1)?.end ?? ownFrom
     const isExpired =
-      !keepsTombstones && clean.some((run) => haveTombstonesExpired(store, aloneMsOf(run), policy))
+      !keepsTombstones && clean.some((run) => haveTombstonesExpired(store, tombstonesSinceMsOf(run), policy))
     const idle = { queue, policy, start, keepsTombstones, clean, dirty: { from, end: from }, dirtyBytes: 0 }
-    const dirt = from < stableEnd ? await this.#dirtOf(idle, stableEnd) : undefined
-    const reason = dirt && reasonOf(dirt, policy, urgency)
+    const dirt = from < stableEnd ? await this.#dirtyRecordsOf(idle, stableEnd) : undefined
+    const reason = dirt && compactionReasonOf(dirt, policy, urgency)
     const plan = dirt && reason ? { ...idle, dirty: { from, end: dirt.end }, dirtyBytes: dirt.bytes } : idle
     return { ...plan, reason: isExpired ? 'due' : reason }
   }
 
-  async #dirtOf(
-    plan: Omit<Plan, 'reason'>,
+  async #dirtyRecordsOf(
+    plan: Omit<CompactionPlan, 'reason'>,
     stableEnd: number,
-  ): Promise<(Dirt & { end: number }) | undefined> {
+  ): Promise<(DirtyRecords & { end: number }) | undefined> {
     const { search, segments, time } = this.#parts.store
     const { clean, policy, queue } = plan
     const { from } = plan.dirty
@@ -128,7 +135,7 @@ export class DueQueues {
     return compactionLagMs > 0 && storedMs > this.#parts.store.expiryTime(compactionLagMs)
   }
 
-  /** A damaged record counts as stored when it was first looked up. */
+  /** Returns the cached store time of the first dirty record. A damaged one gets the time of its first lookup. */
   async #storedMsFrom(queue: ConsumeQueue, offset: number): Promise<number> {
     const { search, time } = this.#parts.store
     const known = this.#firstDirty.get(queue)
@@ -139,9 +146,9 @@ export class DueQueues {
   }
 }
 
-/** The plans that have runs in small files, if these are too many. */
-function scatteredOf(plans: readonly Plan[]): Plan[] {
-  const smallOf = ({ clean }: Plan): Segment[] =>
+/** Returns the plans that have runs in small segment files, if there are too many such files. */
+function plansWithSmallFiles(plans: readonly CompactionPlan[]): CompactionPlan[] {
+  const smallOf = ({ clean }: CompactionPlan): Segment[] =>
     clean.flatMap(({ segment }) => (segment.bytes < SMALL_FILE_BYTES ? segment : []))
   const isDue = new Set(plans.flatMap(smallOf)).size >= SMALL_FILES_MAX
   return isDue ? plans.filter((plan) => smallOf(plan).length > 0) : []

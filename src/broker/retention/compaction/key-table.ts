@@ -2,15 +2,15 @@ import { createHash } from 'node:crypto'
 
 /** A longer key is replaced by its SHA-256. */
 const KEY_BYTES_MAX = 64
-const HASHED = 255
+const HASHED_KEY_LENGTH = 255
 
 /** An entry is `index:u32 bytes:u32 length:u8 key`. */
 const ENTRY_HEAD_BYTES = 9
 
-/** Memory for entries per slot, of which at most half are used. A slot has four bytes. */
+/** Entry memory to reserve per hash slot. A slot itself has four bytes, and at most half the slots are used. */
 const ENTRY_BYTES_PER_SLOT = 12
 
-/** A table has room for at least one key per this much of its memory. */
+/** A table has room for at least one key per this many bytes of its memory. */
 export const MEMORY_BYTES_PER_KEY = 100
 
 /** Returns a hash of 32 bits (FNV-1a, and the last step of MurmurHash3). */
@@ -23,14 +23,14 @@ export function hashOf(key: Buffer, seed: number): number {
 }
 
 /**
- * The last record of each key, in memory of a fixed size that the garbage collector need not walk. Keys are
- * compared, so equal hashes lose nothing.
+ * A hash table from each key to its last record, in fixed-size buffers that the garbage collector need not scan. It
+ * compares whole keys, so hash collisions lose nothing.
  */
 export class KeyTable {
-  /** The record that the last `put` has replaced. */
+  /** The number and size of the record that the last `put` has replaced. */
   replacedIndex = 0
   replacedBytes = 0
-  /** Positions of entries plus one. */
+  /** The hash slots. Each has the position of its entry plus one, or 0 if it is empty. */
   readonly #slots: Uint32Array
   readonly #entries: Buffer
   #end = 0
@@ -50,7 +50,7 @@ export class KeyTable {
     this.#count = 0
   }
 
-  /** Notes a record, by its number and size. */
+  /** Stores a record's number and size as the latest for its key. */
   put(key: Buffer, hash: number, index: number, bytes: number): 'new' | 'replaced' | 'full' {
     const [entries, slots] = [this.#entries, this.#slots]
     const length = lengthOf(key)
@@ -100,7 +100,7 @@ export class KeyTable {
 }
 
 function lengthOf(key: Buffer): number {
-  return key.length > KEY_BYTES_MAX ? HASHED : key.length
+  return key.length > KEY_BYTES_MAX ? HASHED_KEY_LENGTH : key.length
 }
 
 function storedFormOf(key: Buffer): Buffer {

@@ -1,48 +1,48 @@
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import type { Run } from '../../../store/segments/run.ts'
 import type { TopicPolicies } from '../topic-policies.ts'
-import { aloneMsOf, cleanNote } from './clean-notes.ts'
-import { haveTombstonesExpired, isStillAllowed } from './compaction-rules.ts'
-import type { Plan } from './due-queues.ts'
-import { type FilterParts, QueueFilter, type Stretch } from './queue-filter.ts'
+import { compactedRunAnnotation, tombstonesSinceMsOf } from './clean-notes.ts'
+import { haveTombstonesExpired, isCompactionStillValid } from './compaction-rules.ts'
+import type { CompactionPlan } from './due-queues.ts'
+import { type FilterParts, type FilterRange, QueueFilter } from './queue-filter.ts'
 import type { SegmentOutput } from './segment-output.ts'
 
-/** A clean run of this share of a log file stays as it is, unless it loses a record. Smaller ones are merged. */
-const LARGE_RUN_PART = 1 / 128
+/** A clean run of this fraction of a log file is rewritten only if it loses a record. Smaller ones are merged. */
+const LARGE_RUN_RATIO = 1 / 128
 const LARGE_RUN_BYTES_MIN = 64 * 1024
 
-/** Tombstones expire together if their times are within this share of `delete.retention.ms`. */
-const TOGETHER_PART = 1 / 8
+/** Tombstones share a run and expire together if their times are within this fraction of `delete.retention.ms`. */
+const TOMBSTONE_GROUPING_RATIO = 1 / 8
 
-/** Share of the dirty bytes that a compaction for space must drop. It needs space before it frees any. */
-const GAIN_MIN = 1 / 8
+/** Fraction of the dirty bytes that a compaction for space must drop, because it uses space before it frees any. */
+const FREED_RATIO_MIN = 1 / 8
 
 export interface CompactionParts extends FilterParts {
   readonly policies: TopicPolicies
 }
 
-/** Adjacent stretches that become one run. */
+/** Adjacent offset ranges that are rewritten as one run. */
 interface NewRun {
   readonly from: number
-  readonly stretches: Stretch[]
+  readonly stretches: FilterRange[]
   end: number
-  /** See `cleanNote`. */
+  /** The store time at which the run's tombstones began to expire; undefined if it has none. */
   aloneMs: number | undefined
-  /** Whether this compaction gives it new tombstones. */
+  /** Whether this compaction adds new tombstones to the run. */
   isFresh: boolean
 }
 
 /**
- * One compaction of one queue. It writes from the start on, and can commit at any record. So a tombstone never goes
+ * One compaction of one queue. It writes in offset order, and can commit at any record. So a tombstone is never dropped
  * before the values that it deletes, and a large queue needs no space for a second copy.
  */
 export class QueueCompaction {
   readonly #parts: CompactionParts
-  readonly #plan: Plan
+  readonly #plan: CompactionPlan
   readonly #filter: QueueFilter
   readonly #runs: NewRun[] = []
 
-  constructor(parts: CompactionParts, plan: Plan) {
+  constructor(parts: CompactionParts, plan: CompactionPlan) {
     this.#parts = parts
     this.#plan = plan
     this.#filter = new QueueFilter(parts, plan)
@@ -59,13 +59,13 @@ export class QueueCompaction {
     const filter = this.#filter
     await filter.readKeys()
     if (reason === 'space' && !(await this.#freesEnough())) return false
-    const largeBytes = Math.max(log.files.fileBytes * LARGE_RUN_PART, LARGE_RUN_BYTES_MIN)
+    const largeBytes = Math.max(log.files.fileBytes * LARGE_RUN_RATIO, LARGE_RUN_BYTES_MIN)
     for (const run of clean) {
-      const stretch = this.#stretchOf(run)
+      const stretch = this.#filterRangeOf(run)
       const mayStay = run.bytes >= largeBytes && !stretch.dropsTombstones
-      // a damaged block can become readable again, with values that were deleted meanwhile
+      // Always rewrite a damaged run: a block could become readable again, with values that were deleted meanwhile.
       if (mayStay && (await filter.droppedBytes(stretch, 0)) === 0 && !segments.damage.overlaps(run)) continue
-      this.#add(stretch, stretch.dropsTombstones ? undefined : aloneMsOf(run))
+      this.#add(stretch, stretch.dropsTombstones ? undefined : tombstonesSinceMsOf(run))
     }
     if (dirty.from < filter.dirtyEnd) {
       const stretch = { from: dirty.from, end: filter.dirtyEnd, dropsTombstones: false }
@@ -77,7 +77,7 @@ export class QueueCompaction {
   /** @throws as `QueueFilter` and `SegmentOutput` */
   async write(output: SegmentOutput): Promise<void> {
     const { queue, start } = this.#plan
-    // a power loss can take back the start offset. Deleted values must not return then without their tombstones
+    // Commit the start offset too. If a power loss reverted it, deleted values would return without tombstones.
     if (start > queue.localStart)
       output.starts.push({ topic: queue.topic, queueId: queue.queueId, offset: start })
     output.conditions.add(this.#isValid)
@@ -86,7 +86,7 @@ export class QueueCompaction {
 
   readonly #isValid = (): boolean => {
     const { policy, queue } = this.#plan
-    return !queue.isDeleted && isStillAllowed(policy, this.#parts.policies.of(queue.topic))
+    return !queue.isDeleted && isCompactionStillValid(policy, this.#parts.policies.of(queue.topic))
   }
 
   async #writeRun(run: NewRun, output: SegmentOutput): Promise<void> {
@@ -96,7 +96,7 @@ export class QueueCompaction {
       output.writer.beginRun(
         queue,
         from,
-        cleanNote(run.isFresh ? this.#parts.store.time.nowMs() : run.aloneMs),
+        compactedRunAnnotation(run.isFresh ? this.#parts.store.time.nowMs() : run.aloneMs),
       )
     }
     const add = (record: RecordScan): Promise<void> | undefined =>
@@ -104,7 +104,7 @@ export class QueueCompaction {
     const addAfterCommit = async (record: RecordScan): Promise<void> => {
       output.writer.endRun(queue, record.queueOffset)
       await output.commit()
-      output.refuseGrown()
+      output.checkSpaceGrowth()
       begin(Math.max(record.queueOffset, run.from))
       await add(record)
     }
@@ -116,16 +116,16 @@ export class QueueCompaction {
     output.writer.endRun(queue, run.end)
   }
 
-  #stretchOf(run: Run): Stretch {
+  #filterRangeOf(run: Run): FilterRange {
     const { keepsTombstones, policy, start } = this.#plan
     const dropsTombstones =
-      !keepsTombstones && haveTombstonesExpired(this.#parts.store, aloneMsOf(run), policy)
+      !keepsTombstones && haveTombstonesExpired(this.#parts.store, tombstonesSinceMsOf(run), policy)
     return { from: Math.max(run.from, start), end: run.end, dropsTombstones }
   }
 
-  #add(stretch: Stretch, aloneMs: number | undefined): NewRun {
+  #add(stretch: FilterRange, aloneMs: number | undefined): NewRun {
     const periodOf = (ms: number): number =>
-      Math.floor(ms / Math.max(this.#plan.policy.tombstoneMs * TOGETHER_PART, 1))
+      Math.floor(ms / Math.max(this.#plan.policy.tombstoneMs * TOMBSTONE_GROUPING_RATIO, 1))
     const fits = (other: number | undefined): boolean =>
       aloneMs === undefined || other === undefined || periodOf(aloneMs) === periodOf(other)
     let run = this.#runs.at(-1)
@@ -143,9 +143,9 @@ export class QueueCompaction {
     const { clean, dirty, dirtyBytes } = this.#plan
     const filter = this.#filter
     const readBytes = (dirtyBytes * (filter.dirtyEnd - dirty.from)) / (dirty.end - dirty.from)
-    let lackingBytes = readBytes * GAIN_MIN - filter.droppedDirtyBytes
+    let lackingBytes = readBytes * FREED_RATIO_MIN - filter.droppedDirtyBytes
     for (const run of clean)
-      if (lackingBytes > 0) lackingBytes -= await filter.droppedBytes(this.#stretchOf(run), lackingBytes)
+      if (lackingBytes > 0) lackingBytes -= await filter.droppedBytes(this.#filterRangeOf(run), lackingBytes)
     return lackingBytes <= 0
   }
 }

@@ -10,13 +10,13 @@ import type { OffsetRange } from '../../topics/view/queue-source.ts'
 const COUNT_MAX = 512
 const BYTES_MAX = 128 * 1024
 
-/** Reads stored records into memory that stays valid. The store counts and logs lost ones, which are skipped. */
+/** Reads stored records into buffers of their own. Lost records are skipped; the store counts and logs them. */
 export class QueueReads {
   readonly #store: MessageStore
   readonly #awaitsRepairs: boolean
   #reader: MessageReader | undefined
 
-  /** @param awaitsRepairs must be false in `Segments.exclusive`, which a repair may need too */
+  /** @param awaitsRepairs must be false inside `Segments.exclusive`, because a repair may need that lock too */
   constructor(store: MessageStore, { awaitsRepairs }: { readonly awaitsRepairs: boolean }) {
     this.#store = store
     this.#awaitsRepairs = awaitsRepairs

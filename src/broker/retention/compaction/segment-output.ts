@@ -5,19 +5,19 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { CompactionRound } from '../../../store/retention/keeper.ts'
 import { RUN_BYTES, SPACE_FACTOR } from '../../../store/segments/segment-format.ts'
 import type { SegmentWriter } from '../../../store/segments/segment-writer.ts'
-import { roomOf } from './compaction-rules.ts'
+import { writableBytesOf } from './compaction-rules.ts'
 
-/** A commit is due at this size. It is a little less than one file, and bounds the extra space of a compaction. */
+/** Output size at which to commit. It is a little less than one file, and bounds a compaction's extra space. */
 const COMMIT_BYTES = 56 * 1024 * 1024
 
-/** Share of the free space that one round may take. */
-const GROWTH_PART = 1 / 8
+/** Fraction of the free disk space that one compaction round may use. */
+const GROWTH_RATIO_MAX = 1 / 8
 
-/** Collects the runs of many queues in shared files. Use it in `Segments.exclusive`, and call `discard` at the end. */
+/** Writes the runs of many queues into shared segment files. Use it in `Segments.exclusive`; call `discard` last. */
 export class SegmentOutput {
-  /** Committed along with the runs. */
+  /** Queue start offsets to commit together with the runs. */
   readonly starts: (TopicQueue & { readonly offset: number })[] = []
-  /** Each returns whether the runs of a queue may still be committed. */
+  /** Checks made before a commit. Each returns whether the runs of one queue are still valid. */
   readonly conditions = new Set<() => boolean>()
   writer: SegmentWriter
   hasCommitted = false
@@ -28,12 +28,12 @@ export class SegmentOutput {
   #bytes = 0
 
   /**
-   * Waits until no crash or leader change can take back the present log and tables.
+   * Creates an output, once no crash or leader change can revert the current log and tables.
    * @throws MqError busy
    */
   static async open(store: MessageStore, round: CompactionRound, label: string): Promise<SegmentOutput> {
     const output = new SegmentOutput(store, label)
-    if ((await round.whenDurable(output.#options.logEnd)) && (await store.keeper?.whenSettled()))
+    if ((await round.whenDurable(output.#options.logEnd)) && (await store.retentionRules?.whenSettled()))
       return output
     throw new MqError('busy', 'the log or the settings of topics are not durable yet')
   }
@@ -41,19 +41,19 @@ export class SegmentOutput {
   private constructor(store: MessageStore, label: string) {
     this.#store = store
     this.#options = { logEnd: store.confirmedEnd, label }
-    this.#roomBytes = roomOf(store.diskSpace())
+    this.#roomBytes = writableBytesOf(store.diskSpace())
     this.#firstRoomBytes = this.#roomBytes
     this.writer = store.segments.writer(this.#options)
   }
 
   /** @throws MqError busy if the commits have taken so much space that log files should be freed first */
-  refuseGrown(): void {
+  checkSpaceGrowth(): void {
     const takenBytes = this.#firstRoomBytes - this.#roomBytes
-    if (takenBytes > Math.max(this.#firstRoomBytes * GROWTH_PART, 0))
+    if (takenBytes > Math.max(this.#firstRoomBytes * GROWTH_RATIO_MAX, 0))
       throw new MqError('busy', 'log files must be freed before more segments are written')
   }
 
-  /** Whether `commit` is due before records of this size, which may begin a run. */
+  /** Whether `commit` must be called before adding records of this size, which may begin a new run. */
   isFullFor(bytes: number): boolean {
     return this.#bytes > 0 && (this.#bytes + bytes > COMMIT_BYTES || !this.hasRoomFor(bytes + RUN_BYTES))
   }
@@ -63,7 +63,7 @@ export class SegmentOutput {
   }
 
   /**
-   * See `SegmentWriter.add`.
+   * Adds a record. Returns true if `writer.flush` must be called.
    * @throws MqError notWritable
    */
   add(record: RecordScan): boolean {
@@ -74,7 +74,7 @@ export class SegmentOutput {
   }
 
   /**
-   * Shows the runs to readers, and begins a new `writer`.
+   * Makes the written runs visible to readers, and begins a new `writer`.
    * @throws MqError busy; the disk's error
    */
   async commit(): Promise<void> {
@@ -90,7 +90,7 @@ export class SegmentOutput {
     this.hasCommitted = true
     this.conditions.clear()
     this.writer = this.#store.segments.writer(this.#options)
-    this.#roomBytes = roomOf(this.#store.diskSpace())
+    this.#roomBytes = writableBytesOf(this.#store.diskSpace())
     this.#bytes = 0
   }
 

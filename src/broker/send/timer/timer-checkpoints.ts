@@ -14,12 +14,12 @@ const SNAPSHOT_INTERVAL_MS = 5000
  */
 const SNAPSHOT_BYTES = 16 * 1024 * 1024
 
-/** Writes snapshots of the timers, merges the files of their index, and restores both at a start. */
+/** Writes snapshots of the timers, merges the files of their index, and restores both at startup. */
 export class TimerCheckpoints {
   readonly #state: TimerState
   readonly #delivery: TimerDelivery
   readonly #onSaved: () => void
-  /** See `TimerSnapshot.logOffset`. */
+  /** The log offset from which startup must search for delivered timers (`TimerSnapshot.logOffset`). */
   #logOffset = 0
   #saving: Promise<void> | undefined
   #merging: Promise<void> | undefined
@@ -40,7 +40,7 @@ export class TimerCheckpoints {
     disk.mkdirSync(dir)
     const snapshot = isDamaged ? undefined : this.#usableSnapshot(queue)
     if (!snapshot) index.open([], TIMER_BEGIN)
-    const from = snapshot?.logOffset ?? copies.readForeign(queue.maxOffset)
+    const from = snapshot?.logOffset ?? copies.readRocketmqPosition(queue.maxOffset)
     const firstCopyAt = queue.entrySync(queue.localStart)?.physicalOffset ?? store.confirmedEnd
     this.#logOffset = Math.max(from, firstCopyAt)
     if (queue.maxOffset > 0) copies.search(this.#logOffset)
@@ -49,9 +49,9 @@ export class TimerCheckpoints {
 
   start(): void {
     this.#state.scope.every(SNAPSHOT_INTERVAL_MS, () => {
-      const { feed, index, isChanged, store } = this.#state
+      const { topicReader, index, isChanged, store } = this.#state
       index.checkFiles()
-      const isUsed = (feed?.next ?? 0) > 0
+      const isUsed = (topicReader?.next ?? 0) > 0
       const isOld = store.confirmedEnd - this.#logOffset > SNAPSHOT_BYTES
       if (isChanged || (isUsed && isOld)) this.saveNow()
     })
@@ -64,16 +64,16 @@ export class TimerCheckpoints {
 
   /** Writes the last snapshot, and closes the index. */
   async stop(): Promise<void> {
-    await this.#state.moving
+    await this.#state.rewriting
     await this.whenIdle()
-    const { feed, index, isChanged, moving } = this.#state
-    // if timers still have to be moved, the last snapshot remains valid
-    if (feed && isChanged && !moving) await this.#save()
+    const { topicReader, index, isChanged, rewriting } = this.#state
+    // Do not save while timers still have to be shifted. The last snapshot remains valid then.
+    if (topicReader && isChanged && !rewriting) await this.#save()
     index.close()
   }
 
   saveNow(): void {
-    if (this.#saving || this.#state.moving) return
+    if (this.#saving || this.#state.rewriting) return
     this.#saving = this.#save().finally(() => {
       this.#saving = undefined
       this.#onSaved()
@@ -114,11 +114,10 @@ export class TimerCheckpoints {
     const { confirmedEnd } = store
     this.#state.settle()
     const others = flights.entries()
-    // keep the old offset until all copies from before the start are matched, because they must be
-    // found again
+    // Keep the old offset until all copies from before startup are matched, so that a restart finds them again.
     if (copies.count === 0 && !copies.hasUnmarked) this.#logOffset = confirmedEnd
     const state = {
-      indexed: this.#state.feed?.next ?? 0,
+      indexed: this.#state.topicReader?.next ?? 0,
       done: others[0] ?? index.position,
       logOffset: this.#logOffset,
       deleted: this.#delivery.deleted,
@@ -129,7 +128,7 @@ export class TimerCheckpoints {
       const runs = await index.save(state.done)
       await new SavedState(disk, `${dir}/snapshot`, SNAPSHOT_CODEC).replace({ ...state, runs })
       index.release(runs)
-      if (!scope.isClosed && !this.#state.moving) this.#merge()
+      if (!scope.isClosed && !this.#state.rewriting) this.#merge()
     } catch (error) {
       this.#state.isChanged = true
       log.warn({ error: messageOf(error) }, 'could not write the timer snapshot; retrying')
@@ -147,7 +146,7 @@ export class TimerCheckpoints {
     try {
       if (await index.merge(() => this.#state.endOfTurn())) this.#state.isChanged = true
     } catch (error) {
-      // the next start deletes the incomplete file
+      // Ignore the error during shutdown. The next startup deletes the incomplete file.
       if (scope.isClosed) return
       log.warn({ error: messageOf(error) }, 'could not merge timer files; retrying')
     }

@@ -8,10 +8,10 @@ import { forEachCopied } from '../copied-records.ts'
 import { UnmarkedCopies } from '../unmarked-copies.ts'
 import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import type { TimerIndex } from './index/timer-index.ts'
-import type { TimerCounts, TimerWeight } from './timer-counts.ts'
-import { TIMER_PRECISION_MS, timerWeightOf } from './timer-message.ts'
+import type { TimerCountChange, TimerCounts } from './timer-counts.ts'
+import { TIMER_PRECISION_MS, timerCountChangeOf } from './timer-message.ts'
 
-interface Parts {
+interface AlreadyDeliveredParts {
   readonly store: MessageStore
   readonly clock: Clock
   readonly disk: Disk
@@ -19,32 +19,25 @@ interface Parts {
   readonly counts: TimerCounts
 }
 
-/** The timers that were delivered before this start, but after the last snapshot. They must not be delivered again. */
-export class TimerCopies {
-  readonly #parts: Parts
-  /**
-   * Records that were copied after the snapshot, by log offset, and their changes of the counts.
-   */
-  readonly #copied = new Map<number, TimerWeight | undefined>()
-  /**
-   * Copies that RocketMQ made after the snapshot. Their originals are due before `#unmarkedEndMs`.
-   */
+/** The timers delivered after the last snapshot but before this startup. They must not be delivered again. */
+export class AlreadyDeliveredTimers {
+  readonly #parts: AlreadyDeliveredParts
+  /** The timer records delivered after the snapshot, by log offset, with their effect on the pending counts. */
+  readonly #copied = new Map<number, TimerCountChange | undefined>()
+  /** Delivered copies that RocketMQ made after the snapshot. Their originals are due before `#unmarkedEndMs`. */
   readonly #unmarked = new UnmarkedCopies()
   #unmarkedEndMs = 0
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
-  /**
-   * RocketMQ has delivered all timers in the topic below `#foreignEnd` that were due before this
-   * time.
-   */
-  #foreignEndMs = 0
-  #foreignEnd = 0
+  /** RocketMQ has delivered all timers below the queue offset `#rocketmqEnd` that were due before this time. */
+  #rocketmqEndMs = 0
+  #rocketmqEnd = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: AlreadyDeliveredParts) {
     this.#parts = parts
   }
 
-  /** Copies of this broker whose timers have not been taken yet. */
+  /** Number of timers that this broker has already delivered, and that are not yet removed from the index. */
   get count(): number {
     return this.#copied.size
   }
@@ -57,18 +50,18 @@ export class TimerCopies {
    * Reads RocketMQ's progress, for a start without a snapshot.
    * @returns log offset from which on copies must be searched
    */
-  readForeign(queueEnd: number): number {
+  readRocketmqPosition(queueEnd: number): number {
     const { disk, store } = this.#parts
-    this.#foreignEndMs = readRocketmqProgress(disk, store.settings.rootDir) ?? 0
-    this.#foreignEnd = queueEnd
-    // RocketMQ may have delivered a message earlier in its second than this broker would
-    return this.#foreignEndMs > 0 ? store.logOffsetByTime(this.#foreignEndMs - TIMER_PRECISION_MS) : 0
+    this.#rocketmqEndMs = readRocketmqProgress(disk, store.settings.rootDir) ?? 0
+    this.#rocketmqEnd = queueEnd
+    // Start one second earlier, because RocketMQ may deliver a message earlier in its second than this broker.
+    return this.#rocketmqEndMs > 0 ? store.logOffsetByTime(this.#rocketmqEndMs - TIMER_PRECISION_MS) : 0
   }
 
-  /** Finds the copies in the log from an offset on. */
+  /** Finds the delivered copies of timers in the log, from an offset on. */
   search(from: number): void {
     const visit = ({ physicalOffset }: RecordScan, copied: PropertyScan): void =>
-      void this.#copied.set(physicalOffset, timerWeightOf(copied, physicalOffset))
+      void this.#copied.set(physicalOffset, timerCountChangeOf(copied, physicalOffset))
     forEachCopied(this.#parts.store, SystemTopic.TIMER, from, visit, this.#unmarked)
     this.#unmarkedEndMs =
       this.#parts.store.time.wallMs(this.#parts.store.lastStoreTimestampMs) + 2 * TIMER_PRECISION_MS
@@ -80,28 +73,27 @@ export class TimerCopies {
       )
   }
 
-  /** Whether a timer that is not in the index yet was delivered. Forgets its copy. */
+  /** Whether a timer that is not in the index yet was already delivered. Forgets its copy. */
   takeNew({ dueMs, physicalOffset, queueOffset }: TimerEntry): boolean {
     return (
-      this.#copied.delete(physicalOffset) || (queueOffset < this.#foreignEnd && dueMs < this.#foreignEndMs)
+      this.#copied.delete(physicalOffset) || (queueOffset < this.#rocketmqEnd && dueMs < this.#rocketmqEndMs)
     )
   }
 
-  /** Like `takeNew`, for a timer of the index. Corrects the counts. */
+  /** Like `takeNew`, for a timer from the index. It also corrects the pending counts. */
   take(entry: TimerEntry): boolean {
     const weight = this.#copied.get(entry.physicalOffset)
     if (weight) this.#parts.counts.remove(weight, this.#parts.clock.nowMs())
     return this.#copied.delete(entry.physicalOffset) || this.#wasCopiedByRocketmq(entry)
   }
 
-  /** Called when all timers before this time were taken. */
-  passed(nowMs: number): void {
+  /** Called when all timers due before this time were taken from the index. */
+  takenUntil(nowMs: number): void {
     if (nowMs > this.#unmarkedEndMs) this.#unmarked.clear()
   }
 
   /**
-   * Removes timers that are not due yet, although a copy of them is in the log: they were stored
-   * again before a crash, because their log files expired.
+   * Removes timers that are not due but already have a copy: they were rolled before a crash, as their files expired.
    */
   async dropFrom(index: TimerIndex, pause: () => Promise<void>): Promise<void> {
     const isCopied = ({ physicalOffset }: TimerEntry): boolean => this.#copied.has(physicalOffset)
@@ -117,7 +109,7 @@ export class TimerCopies {
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return false
     if (!this.#unmarked.take(record, kind === TimerKind.ROLL)) return false
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-    const weight = timerWeightOf(this.#properties, physicalOffset)
+    const weight = timerCountChangeOf(this.#properties, physicalOffset)
     if (weight) this.#parts.counts.remove(weight, this.#parts.clock.nowMs())
     return true
   }

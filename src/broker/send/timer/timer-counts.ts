@@ -9,8 +9,8 @@ export interface TimerCount {
   readonly changedMs: number
 }
 
-/** How a timer message changes the count of its topic: 1, or -1 for a recall. */
-export interface TimerWeight {
+/** How a timer message changes its topic's pending count: by 1, or by -1 for a recall. */
+export interface TimerCountChange {
   readonly topic: string
   readonly weight: number
   readonly physicalOffset: number
@@ -35,7 +35,7 @@ export class TimerCounts {
     this.#marks = marks
   }
 
-  /** Changes with every count. */
+  /** A version that changes whenever a count changes. */
   get version(): DataVersion {
     return this.#version
   }
@@ -75,12 +75,12 @@ export class TimerCounts {
   }
 
   /** Called when a timer was added to the index. */
-  add(timer: TimerWeight, nowMs: number): void {
+  add(timer: TimerCountChange, nowMs: number): void {
     this.#change(timer, timer.weight, nowMs)
   }
 
   /** Called when a timer was removed from the index. */
-  remove(timer: TimerWeight, nowMs: number): void {
+  remove(timer: TimerCountChange, nowMs: number): void {
     this.#change(timer, -timer.weight, nowMs)
   }
 
@@ -91,7 +91,7 @@ export class TimerCounts {
     this.#version = nextDataVersion(this.#version, nowMs)
   }
 
-  /** Forgets a count from before the deletion of its topic. */
+  /** Returns a topic's count, and discards one that dates from before the topic's deletion. */
   #current(topic: string): KeptCount | undefined {
     const kept = this.#counts.get(topic)
     if (!kept || kept.lastAt >= this.#marks.ofDestination(topic)) return kept
@@ -99,7 +99,7 @@ export class TimerCounts {
     return undefined
   }
 
-  #change({ topic, physicalOffset }: TimerWeight, change: number, nowMs: number): void {
+  #change({ topic, physicalOffset }: TimerCountChange, change: number, nowMs: number): void {
     const kept = this.#current(topic)
     if (physicalOffset < this.#marks.ofDestination(topic)) return
     const count = (kept?.count ?? 0) + change

@@ -12,19 +12,16 @@ import type { BrokerStats } from '../../topics/stats/broker-stats.ts'
 import type { CopyChanges, MessageCopier } from '../message-copier.ts'
 import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import { recallKeyOf, recallKeysFor } from './recall-key.ts'
-import type { TimerWeight } from './timer-counts.ts'
-import { TIMER_PRECISION_MS, timerOutMsNow, timerWeightOf } from './timer-message.ts'
+import type { TimerCountChange } from './timer-counts.ts'
+import { TIMER_PRECISION_MS, timerCountChangeOf, timerOutMsNow } from './timer-message.ts'
 
-/** Minimum time for which keys of deleted messages are kept. */
-const DELETED_MS_MIN = 60_000
+/** Minimum time for which the keys of recalled messages are kept. */
+const RECALL_KEY_MS_MIN = 60_000
 
-/** Property of a message that deletes another one. */
-const DELETES = PropertyName.TIMER_DEL_UNIQKEY
+/** The property of a recall message that names the message to delete. */
+const RECALL_PROPERTY = PropertyName.TIMER_DEL_UNIQKEY
 
-/**
- * Handles due timer messages: copies them to their topic, stores them again (rolls them), or
- * deletes others.
- */
+/** Handles due timer messages: copies them to their topic, stores them again (rolls them), or applies recalls. */
 export class TimerDelivery {
   readonly #store: MessageStore
   readonly #marks: DeletionMarks
@@ -38,19 +35,13 @@ export class TimerDelivery {
   readonly #properties = new PropertyScan()
   /** Records that were loaded from disk, by log offset. */
   readonly #loaded = new Map<number, Buffer>()
-  /**
-   * Change of the counts caused by the last `deliver`; undefined if a recall has already changed
-   * them.
-   */
-  weight: TimerWeight | undefined
-  /** Keys of deleted messages, by their TIMER_OUT_MS. */
+  /** The pending count change caused by the last `deliver`; undefined if a recall has already counted it. */
+  weight: TimerCountChange | undefined
+  /** Keys of recalled messages, by their TIMER_OUT_MS. */
   readonly #deleted = new Map<number, Set<string>>()
   /** Monotonic time at which the last key of each TIMER_OUT_MS was added. */
   readonly #deletedMs = new Map<number, number>()
-  /**
-   * Maximum time by which a message can be later than its TIMER_OUT_MS: messages with a delay are
-   * moved when the wall clock is set.
-   */
+  /** How much later than its TIMER_OUT_MS a message can be due, because clock jumps shift delayed messages. */
   #lateMsMax = 0
 
   constructor(parts: {
@@ -60,7 +51,7 @@ export class TimerDelivery {
     copier: MessageCopier
     counters: BrokerCounters
     stats: BrokerStats
-    /** Called with the token of each copy. */
+    /** Notified of each copy's append outcome, with the copy's token. */
     waiter: AppendWaiter
   }) {
     this.#store = parts.store
@@ -73,7 +64,7 @@ export class TimerDelivery {
     this.#waiter = parts.waiter
   }
 
-  /** Keys of deleted messages that are not due yet. */
+  /** Keys of recalled messages that are not due yet. */
   get deleted(): [number, string[]][] {
     return [...this.#deleted].map(([outMs, keys]) => [outMs, [...keys]])
   }
@@ -82,7 +73,7 @@ export class TimerDelivery {
     return this.#deleted.get(outMs)?.has(key) === true
   }
 
-  /** Restores the keys from a snapshot. */
+  /** Restores the keys of recalled messages from a snapshot. */
   restoreDeleted(deleted: Iterable<readonly [number, readonly string[]]>): void {
     for (const [outMs, keys] of deleted) for (const key of keys) this.#addDeleted(outMs, key)
   }
@@ -92,7 +83,7 @@ export class TimerDelivery {
   }
 
   /** Whether the message can be delivered without reading from disk. */
-  has({ physicalOffset, bytes }: TimerEntry): boolean {
+  isInMemory({ physicalOffset, bytes }: TimerEntry): boolean {
     return this.#store.recordInMemory(physicalOffset, bytes) !== undefined || this.#loaded.has(physicalOffset)
   }
 
@@ -103,7 +94,7 @@ export class TimerDelivery {
   async load(entries: readonly TimerEntry[]): Promise<void> {
     const load = async ({ physicalOffset, bytes }: TimerEntry): Promise<void> => {
       const record = await this.#store.loadRecord(physicalOffset, bytes)
-      // a damaged one is read again when it is due, because it may be repaired by then
+      // Do not cache a damaged record. It is read again when it is due, and may be repaired by then.
       if (record && this.#record.read(record, 0, bytes, physicalOffset) === 'message')
         this.#loaded.set(physicalOffset, record)
     }
@@ -124,18 +115,18 @@ export class TimerDelivery {
       this.#store.localRecordAt(physicalOffset)
     const record = this.#record
     const isThere = bytes && record.read(bytes, 0, bytes.length, physicalOffset) === 'message'
-    // log files with waiting messages are kept, so another master has delivered it since the snapshot.
-    // Only a full disk deletes them earlier, and `Retention` reports that
+    // Files with waiting messages are kept, so another master has delivered this one since the snapshot. Only a full
+    // disk deletes them earlier, and `Retention` reports that.
     if (!isThere && physicalOffset < this.#store.expiredEnd) return undefined
     if (!isThere) return this.#skipUndeliverable(entry, this.#reportMissing(entry))
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     if (this.#marks.isWaitingObsolete(physicalOffset, this.#properties)) {
-      this.weight = timerWeightOf(this.#properties, physicalOffset)
+      this.weight = timerCountChangeOf(this.#properties, physicalOffset)
       this.#loaded.delete(physicalOffset)
       return undefined
     }
     const outMs = Number(this.#properties.optionalText(PropertyName.TIMER_OUT_MS))
-    if (this.#noteDeletion(entry.kind, outMs)) {
+    if (this.#recordRecall(entry.kind, outMs)) {
       this.#loaded.delete(physicalOffset)
       return undefined
     }
@@ -144,7 +135,7 @@ export class TimerDelivery {
       this.#loaded.delete(physicalOffset)
       return undefined
     }
-    this.weight = timerWeightOf(this.#properties, physicalOffset)
+    this.weight = timerCountChangeOf(this.#properties, physicalOffset)
     if (!changes) return this.#skipUndeliverable(entry, 'the message has no destination')
     return this.#copy(entry, changes, token)
   }
@@ -155,7 +146,7 @@ export class TimerDelivery {
     try {
       const copyAt = this.#copier.copy(record, changes, this.#waiter, token)
       this.#loaded.delete(physicalOffset)
-      if (this.weight) this.#stats.happened(this.weight.topic, 'timerOut')
+      if (this.weight) this.#stats.countEvent(this.weight.topic, 'timerOut')
       if (entry.kind !== TimerKind.ROLL)
         this.#stats.delivered(changes.topic.topic, changes.queueId, record.bytes, 'due')
       return copyAt
@@ -166,19 +157,19 @@ export class TimerDelivery {
   }
 
   /**
-   * Stores the key of the message to delete if this entry is a deletion.
-   * @returns whether it is one
+   * Remembers the key of the message to delete, if this entry is a recall.
+   * @returns whether it is a recall
    */
-  #noteDeletion(kind: TimerEntry['kind'], outMs: number): boolean {
+  #recordRecall(kind: TimerEntry['kind'], outMs: number): boolean {
     const isLate = kind === TimerKind.ROLL && outMs < this.#clock.nowMs()
-    // after a long downtime, a deletion that was stored again would come after its message
-    const isDeletion = kind === TimerKind.DELETE || (isLate && this.#properties.find(DELETES) >= 0)
+    // Apply an overdue recall now: rolling it after a long downtime would put it behind its message.
+    const isDeletion = kind === TimerKind.DELETE || (isLate && this.#properties.find(RECALL_PROPERTY) >= 0)
     if (!isDeletion) return false
-    if (!isLate) this.#dropPastDeletions(outMs)
+    if (!isLate) this.#dropPastRecalls(outMs)
     this.#addDeleted(
       outMs,
       recallKeyOf(
-        this.#properties.optionalText(DELETES) ?? '',
+        this.#properties.optionalText(RECALL_PROPERTY) ?? '',
         this.#properties.optionalText(PropertyName.REAL_TOPIC),
       ),
     )
@@ -186,14 +177,13 @@ export class TimerDelivery {
   }
 
   /**
-   * Drops keys of messages that are no longer pending. All messages due before this time are done.
-   * Those of the second before may still be due, and after a downtime those that were just stored
-   * again.
+   * Drops the recall keys of messages that are done: those due before this time. It keeps the previous second, whose
+   * messages may still be due, and recent keys, whose messages may just have been rolled after a downtime.
    */
-  #dropPastDeletions(outMs: number): void {
+  #dropPastRecalls(outMs: number): void {
     const monoMs = this.#clock.monoMs()
     for (const [passedMs, deletedMs] of this.#deletedMs) {
-      if (passedMs >= outMs - TIMER_PRECISION_MS - this.#lateMsMax || monoMs - deletedMs < DELETED_MS_MIN)
+      if (passedMs >= outMs - TIMER_PRECISION_MS - this.#lateMsMax || monoMs - deletedMs < RECALL_KEY_MS_MIN)
         continue
       this.#deleted.delete(passedMs)
       this.#deletedMs.delete(passedMs)
@@ -213,30 +203,27 @@ export class TimerDelivery {
     const uniqueKey = this.#properties.optionalText(PropertyName.UNIQ_KEY) ?? ''
     const deleted = this.#deleted.get(outMs)
     if (deleted && isRecalled(deleted, topic, uniqueKey)) return 'deleted'
-    return this.#changes(topic, queueId, [])
+    return this.#copyChanges(topic, queueId, [])
   }
 
   #rollChanges(): CopyChanges {
     const times = Number(this.#properties.optionalText(PropertyName.TIMER_ROLL_TIMES) ?? 0) + 1
     const outMs = timerOutMsNow(this.#record, this.#properties, this.#store.time)
-    return this.#changes(SystemTopic.TIMER, 0, [
+    return this.#copyChanges(SystemTopic.TIMER, 0, [
       [PropertyName.TIMER_ROLL_TIMES, String(times)],
       [PropertyName.TIMER_OUT_MS, String(outMs)],
     ])
   }
 
-  /**
-   * Sets the properties that RocketMQ adds to copies of timer messages: when they were added to the
-   * index, and when they left it.
-   */
-  #changes(topic: string, queueId: number, more: readonly [string, string][]): CopyChanges {
+  /** Describes a timer's copy, with RocketMQ's properties for when it entered and left the index. */
+  #copyChanges(topic: string, queueId: number, more: readonly [string, string][]): CopyChanges {
     const { physicalOffset, storeTimestampMs } = this.#record
     const storedMs = this.#store.time.wallMs(storeTimestampMs)
     const enqueuedMs = storedMs - (storedMs % TIMER_PRECISION_MS)
     return {
       topic: this.#store.topic(topic),
       queueId,
-      // lets a restart find out that the record was delivered, see `forEachCopied`
+      // This reference lets a restart find out that the record was delivered (`forEachCopied`).
       preparedTransactionOffset: physicalOffset + 1,
       transaction: 0,
       set: new Map([
@@ -253,14 +240,11 @@ export class TimerDelivery {
    */
   #reportMissing({ queueOffset }: TimerEntry): string {
     const queue = this.#store.queues.existing(SystemTopic.TIMER, 0)
-    if (queue) this.#store.noteDamaged(queue, queueOffset, this.#record.reason)
+    if (queue) this.#store.reportDamagedRecord(queue, queueOffset, this.#record.reason)
     return 'the record is damaged'
   }
 
-  /**
-   * Skips a message that can never be delivered, so that it does not block the following ones
-   * (R14).
-   */
+  /** Skips a message that can never be delivered, so that it does not block the following ones. */
   #skipUndeliverable({ queueOffset, physicalOffset }: TimerEntry, reason: string): undefined {
     this.#loaded.delete(physicalOffset)
     this.#counters.skipped++

@@ -6,10 +6,7 @@ import type { TimerEntry } from './index/timer-entry.ts'
 import { TimerDelivery } from './timer-delivery.ts'
 import { RETRY_INTERVAL_MS, type TimerParts, type TimerState } from './timer-state.ts'
 
-/**
- * Maximum number of timers taken per turn, of pending ones, and of their bytes. The first timer is
- * always taken.
- */
+/** Limits on the timers taken per turn, on those in flight, and on their bytes. The first timer is always taken. */
 const TURN_COUNT_MAX = 256
 const IN_FLIGHT_MAX = 8192
 const IN_FLIGHT_BYTES_MAX = 16 * 1024 * 1024
@@ -28,7 +25,7 @@ export class TimerDispatch implements AppendWaiter {
   #isBlocked = false
   #willRunAgain = false
 
-  /** @param onOldCopies called if copies are left after all due timers were taken */
+  /** @param onOldCopies called if already delivered timers remain in the index after all due ones were taken */
   constructor(parts: TimerParts, state: TimerState, onOldCopies: () => void) {
     this.delivery = new TimerDelivery({ ...parts, waiter: this })
     this.#state = state
@@ -47,10 +44,12 @@ export class TimerDispatch implements AppendWaiter {
     this.#timer?.cancel()
     this.#timer = undefined
     const tokens = flights.takeFailed()
-    if (tokens.length === 0 && !this.#state.moving) this.#takeDue(tokens)
+    if (tokens.length === 0 && !this.#state.rewriting) this.#takeDue(tokens)
     if (tokens.length === 0) return
     this.#state.isChanged = true
-    const absent = tokens.map((token) => flights.entry(token)).filter((entry) => !this.delivery.has(entry))
+    const absent = tokens
+      .map((token) => flights.entry(token))
+      .filter((entry) => !this.delivery.isInMemory(entry))
     if (absent.length === 0) this.#deliver(tokens)
     else this.#loadThen(this.delivery.load(absent), () => this.#deliver(tokens), tokens)
   }
@@ -69,26 +68,26 @@ export class TimerDispatch implements AppendWaiter {
 
   /** Takes due timers from the index. If there are none, sets a timer or loads the next ones. */
   #takeDue(tokens: number[]): void {
-    const { copies, feed, flights, index, store } = this.#state
+    const { copies, topicReader, flights, index, store } = this.#state
     if (flights.openCount >= IN_FLIGHT_MAX || flights.bytes >= IN_FLIGHT_BYTES_MAX) {
       this.#sleep(1)
       return
     }
-    // copies are stamped with the time at which the turn began, and must not look early
+    // Use the turn's start time, because copies are stamped with it and must not appear to be early.
     const turnMs = store.time.wallMs(store.nextStoreTimestampMs)
-    // reading the time may have shown that the clock was set
-    if (this.#state.moving) return
-    // a message that is not in the index yet may be the deletion of a due one
-    const nowMs = Math.min(turnMs, feed?.readUntilMs ?? 0)
+    // Reading the time may have revealed a clock jump, which starts a rewrite of the index.
+    if (this.#state.rewriting) return
+    // Do not pass the unread part of the timer topic, because it may have the recall of a due message.
+    const nowMs = Math.min(turnMs, topicReader?.readUntilMs ?? 0)
     const next = this.#takeUntil(nowMs, tokens)
     if (tokens.length > 0) return
-    if (next !== 'absent' && copies.count > 0 && !feed?.hasMore) {
+    if (next !== 'absent' && copies.count > 0 && !topicReader?.hasMore) {
       this.#onOldCopies()
       return
     }
     if (next === 'absent') this.#loadThen(index.load(), () => undefined, tokens)
     else if (next) this.#sleep(Math.max(next.dueMs + 1 - turnMs, 1))
-    // the copies are forgotten later
+    // Wake up again later, so that RocketMQ's copies can be forgotten.
     else if (copies.hasUnmarked) this.#sleep(SLEEP_MS_MAX)
   }
 
@@ -98,10 +97,9 @@ export class TimerDispatch implements AppendWaiter {
     while (tokens.length < TURN_COUNT_MAX && flights.bytes < IN_FLIGHT_BYTES_MAX) {
       if (!index.isLoaded) return 'absent'
       const { first } = index
-      // the message arrived within the millisecond from which its delay counts, so the millisecond
-      // `dueMs` must have ended
+      // Wait until the millisecond `dueMs` has ended: the message arrived partway through its first millisecond.
       if (!first || first.dueMs >= nowMs) {
-        copies.passed(nowMs)
+        copies.takenUntil(nowMs)
         return first
       }
       index.take()
@@ -115,8 +113,10 @@ export class TimerDispatch implements AppendWaiter {
     const mustDrain = this.#state.mustDrain()
     for (const [index, token] of tokens.entries()) {
       try {
-        const copyAt = mustDrain ? this.#drain(token) : this.delivery.deliver(flights.entry(token), token)
-        flights.setWeight(token, this.delivery.weight)
+        const copyAt = mustDrain
+          ? this.#deliverOnFullDisk(token)
+          : this.delivery.deliver(flights.entry(token), token)
+        flights.setCountChange(token, this.delivery.weight)
         if (copyAt === undefined) flights.done(token)
         else flights.copied(token, copyAt)
       } catch (error) {
@@ -129,7 +129,7 @@ export class TimerDispatch implements AppendWaiter {
     this.#runAgain()
   }
 
-  #drain(token: number): number | undefined {
+  #deliverOnFullDisk(token: number): number | undefined {
     const { flights, store } = this.#state
     return store.withPriority('timer', () => this.delivery.deliver(flights.entry(token), token))
   }

@@ -7,8 +7,8 @@ import { FoundRecords } from '../../../store/read/found-records.ts'
 import type { MessageReader } from '../../../store/read/message-reader.ts'
 import type { BrokerCounters } from '../../topics/stats/broker-counters.ts'
 import type { TimerEntry } from './index/timer-entry.ts'
-import type { TimerWeight } from './timer-counts.ts'
-import { timerEntryOf, timerWeightOf } from './timer-message.ts'
+import type { TimerCountChange } from './timer-counts.ts'
+import { timerCountChangeOf, timerEntryOf } from './timer-message.ts'
 
 /**
  * Maximum number of messages read per turn, and of their bytes. The first message is always read.
@@ -17,7 +17,7 @@ const TURN_COUNT_MAX = 512
 const TURN_BYTES_MAX = 1024 * 1024
 
 /** Reads new messages of the timer topic, in order. */
-export class TimerFeed {
+export class TimerTopicReader {
   readonly #store: MessageStore
   readonly #log: Logger
   readonly #counters: BrokerCounters
@@ -34,7 +34,7 @@ export class TimerFeed {
   /**
    * Whether the next read is limited to one record, because the last one found a damaged record.
    */
-  #isCareful = false
+  #readsSingleRecord = false
   /** Whether to repair the record at `#next` before the next read. */
   #needsRepair = false
 
@@ -80,22 +80,22 @@ export class TimerFeed {
 
   /**
    * Reads as many messages as are allowed per turn.
-   * @param take is called with each timer and its change of the counts
+   * @param take is called with each timer and its change of the pending counts
    * @returns false if data must be loaded first
    */
-  read(take: (entry: TimerEntry, weight: TimerWeight | undefined) => void): boolean {
+  read(take: (entry: TimerEntry, weight: TimerCountChange | undefined) => void): boolean {
     this.#next = Math.max(this.#next, this.#queue.localStart)
     if (!this.hasMore) return true
     const request = {
       queueOffset: this.#next,
-      countMax: this.#isCareful ? 1 : TURN_COUNT_MAX,
+      countMax: this.#readsSingleRecord ? 1 : TURN_COUNT_MAX,
       bytesMax: TURN_BYTES_MAX,
       filter: undefined,
     }
     const status = this.#reader.read(this.#queue, request)
     if (status === 'loading') return false
     if (status === 'FOUND' && !this.#takeFound(take)) return this.#handleDamaged()
-    this.#isCareful = false
+    this.#readsSingleRecord = false
     this.#next = Math.max(this.#next, this.#reader.nextBeginOffset)
     return true
   }
@@ -108,7 +108,7 @@ export class TimerFeed {
   }
 
   /** @returns false if a record cannot be read; it is at `#next` or after it */
-  #takeFound(take: (entry: TimerEntry, weight: TimerWeight | undefined) => void): boolean {
+  #takeFound(take: (entry: TimerEntry, weight: TimerCountChange | undefined) => void): boolean {
     const found = this.#found
     const { record } = found
     found.copy(this.#reader.slices, this.#queue, this.#next)
@@ -116,7 +116,7 @@ export class TimerFeed {
     for (; kind === 'message'; kind = found.next()) {
       this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
       const entry = timerEntryOf(record, this.#properties, this.#time, this.#rollWindowMs())
-      if (entry) take(entry, timerWeightOf(this.#properties, record.physicalOffset))
+      if (entry) take(entry, timerCountChangeOf(this.#properties, record.physicalOffset))
       else this.#skipUndeliverable({ queueOffset: record.queueOffset, reason: 'the message has no due time' })
       this.#next = record.queueOffset + 1
       this.#readUntilMs = record.storeTimestampMs
@@ -125,24 +125,20 @@ export class TimerFeed {
   }
 
   /**
-   * Handles an unreadable record. The position in a damaged record cannot be trusted, so it is read
-   * again alone before it is skipped.
+   * Handles an unreadable record. Its stored offset cannot be trusted, so it is reread alone before it is skipped.
    * @returns false if it must be repaired first
    */
   #handleDamaged(): boolean {
-    if (!this.#isCareful) this.#isCareful = true
+    if (!this.#readsSingleRecord) this.#readsSingleRecord = true
     else if (this.#store.isRecordLost(this.#queue, this.#next)) {
       this.#counters.skipped++
       this.#next++
-      this.#isCareful = false
+      this.#readsSingleRecord = false
     } else this.#needsRepair = true
     return !this.#needsRepair
   }
 
-  /**
-   * Skips a message that can never be delivered, so that it does not block the following ones
-   * (R14).
-   */
+  /** Skips a message that can never be delivered, so that it does not block the following ones. */
   #skipUndeliverable(what: { readonly queueOffset: number; readonly reason: string }): void {
     this.#counters.skipped++
     this.#log.error(what, 'cannot deliver a timer message; skipping it')

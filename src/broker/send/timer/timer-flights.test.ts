@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
-import { TimerFlights } from './timer-flights.ts'
+import { InFlightTimers } from './timer-flights.ts'
 
 const count = fc.integer({ min: 1, max: 6 })
 
@@ -21,7 +21,7 @@ type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never
  * plain list.
  */
 class FlightsRun {
-  #flights = new TimerFlights()
+  #flights = new InFlightTimers()
   /** All timers by offset: the timer topic. */
   readonly #topic: TimerEntry[] = []
   /** Timers in the index, the next one first. */
@@ -121,7 +121,7 @@ class FlightsRun {
     for (const token of this.#pending.splice(0, written))
       this.#log.push({ of: this.#flights.entry(token).queueOffset, atMs: this.#nowMs })
     this.#pending = []
-    this.#flights = new TimerFlights()
+    this.#flights = new InFlightTimers()
     this.#copied = new Set(this.#log.slice(logOffset).map(({ of }) => of))
     this.#logOffset = logOffset
     this.#index = []

@@ -1,25 +1,22 @@
 import type { TimerEntry } from './index/timer-entry.ts'
-import type { TimerWeight } from './timer-counts.ts'
+import type { TimerCountChange } from './timer-counts.ts'
 
-/** A timer that was taken from the index and whose copy is not confirmed yet. */
-interface Flight {
+/** A timer that was taken from the index, and whose delivered copy is not confirmed yet. */
+interface InFlightTimer {
   readonly entry: TimerEntry
   state: 'open' | 'failed' | 'done'
-  /** Log offset of its copy; -1 if it needs none. */
+  /** Log offset of the timer's copy; -1 if it needs none. */
   copyAt: number
-  /** Change of the counts when it is confirmed. */
-  weight: TimerWeight | undefined
+  /** The change of the pending counts to apply when the copy is confirmed. */
+  weight: TimerCountChange | undefined
 }
 
-/**
- * Timers that were taken from the index and are not confirmed yet, in this order. All timers before
- * the first one are done. Each timer has a token.
- */
-export class TimerFlights {
-  #flights: Flight[] = []
+/** The timers taken from the index but not confirmed yet, in order, each with a token. All earlier ones are done. */
+export class InFlightTimers {
+  #timers: InFlightTimer[] = []
   /** Token of the first timer. */
-  #first = 0
-  /** Record bytes of the open timers. */
+  #firstToken = 0
+  /** Total record size of the timers whose delivery is in progress. */
   #bytes = 0
   #openCount = 0
   #failedCount = 0
@@ -30,7 +27,7 @@ export class TimerFlights {
 
   /** Whether all taken timers are confirmed. */
   get isEmpty(): boolean {
-    return this.#flights.length === 0
+    return this.#timers.length === 0
   }
 
   get bytes(): number {
@@ -42,24 +39,24 @@ export class TimerFlights {
    * @returns its token
    */
   begin(entry: TimerEntry): number {
-    this.#flights.push({ entry, state: 'open', copyAt: -1, weight: undefined })
+    this.#timers.push({ entry, state: 'open', copyAt: -1, weight: undefined })
     this.#openCount++
     this.#bytes += entry.bytes
-    return this.#first + this.#flights.length - 1
+    return this.#firstToken + this.#timers.length - 1
   }
 
   entry(token: number): TimerEntry {
-    return this.#flight(token).entry
+    return this.#timerOf(token).entry
   }
 
   /** Called when the copy was appended to the log. It may still fail. */
   copied(token: number, copyAt: number): void {
-    this.#flight(token).copyAt = copyAt
+    this.#timerOf(token).copyAt = copyAt
   }
 
-  /** Sets the change of the counts for this timer. */
-  setWeight(token: number, weight: TimerWeight | undefined): void {
-    this.#flight(token).weight = weight
+  /** Sets this timer's change of the pending counts. */
+  setCountChange(token: number, weight: TimerCountChange | undefined): void {
+    this.#timerOf(token).weight = weight
   }
 
   /** Called when the copy is stored, or if the timer needs none. */
@@ -69,7 +66,7 @@ export class TimerFlights {
 
   /** Called when the timer must be retried. */
   failed(token: number): void {
-    const flight = this.#flight(token)
+    const flight = this.#timerOf(token)
     if (flight.state !== 'open') return
     flight.copyAt = -1
     this.#end(token, 'failed')
@@ -84,37 +81,37 @@ export class TimerFlights {
     const tokens: number[] = []
     if (this.#failedCount === 0) return tokens
     this.#failedCount = 0
-    for (const [index, flight] of this.#flights.entries()) {
+    for (const [index, flight] of this.#timers.entries()) {
       if (flight.state !== 'failed') continue
       flight.state = 'open'
       this.#openCount++
       this.#bytes += flight.entry.bytes
-      tokens.push(this.#first + index)
+      tokens.push(this.#firstToken + index)
     }
     return tokens
   }
 
   /**
-   * Removes confirmed timers from the front, whose copies are before this log offset.
-   * @returns their changes of the counts
+   * Removes the leading timers whose copies are before `confirmedEnd`.
+   * @returns their changes of the pending counts
    */
-  settle(confirmedEnd: number): TimerWeight[] {
-    const isOpen = ({ state, copyAt }: Flight): boolean => state !== 'done' || copyAt >= confirmedEnd
-    const firstOpen = this.#flights.findIndex(isOpen)
-    const count = firstOpen < 0 ? this.#flights.length : firstOpen
-    const weights = this.#flights.slice(0, count).flatMap(({ weight }) => weight ?? [])
-    this.#flights = this.#flights.slice(count)
-    this.#first += count
+  settle(confirmedEnd: number): TimerCountChange[] {
+    const isOpen = ({ state, copyAt }: InFlightTimer): boolean => state !== 'done' || copyAt >= confirmedEnd
+    const firstOpen = this.#timers.findIndex(isOpen)
+    const count = firstOpen < 0 ? this.#timers.length : firstOpen
+    const weights = this.#timers.slice(0, count).flatMap(({ weight }) => weight ?? [])
+    this.#timers = this.#timers.slice(count)
+    this.#firstToken += count
     return weights
   }
 
   /** Timers that are not confirmed. */
   entries(): TimerEntry[] {
-    return this.#flights.map(({ entry }) => entry)
+    return this.#timers.map(({ entry }) => entry)
   }
 
   #end(token: number, state: 'done' | 'failed'): void {
-    const flight = this.#flight(token)
+    const flight = this.#timerOf(token)
     if (flight.state === 'open') {
       this.#openCount--
       this.#bytes -= flight.entry.bytes
@@ -122,7 +119,7 @@ export class TimerFlights {
     flight.state = state
   }
 
-  #flight(token: number): Flight {
-    return this.#flights[token - this.#first] as Flight
+  #timerOf(token: number): InFlightTimer {
+    return this.#timers[token - this.#firstToken] as InFlightTimer
   }
 }

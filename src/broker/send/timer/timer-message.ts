@@ -12,7 +12,7 @@ import type { TopicTable } from '../../tables/metadata/topic-table.ts'
 import type { Divert } from '../../topics/message/diversion.ts'
 import type { IncomingMessage } from '../../topics/message/incoming-message.ts'
 import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
-import type { TimerWeight } from './timer-counts.ts'
+import type { TimerCountChange } from './timer-counts.ts'
 
 /**
  * RocketMQ's `timerPrecisionMs`: TIMER_OUT_MS is the second before the one in which a message is
@@ -30,8 +30,8 @@ const REQUEST_PREFIX = 'TIMER_DEL'
 export function timerDiversion(settings: BrokerSettings, store: MessageStore, topics: TopicTable): Divert {
   return (message, properties) => {
     const { scan } = properties
-    if (!scan.hasPrefix(REQUEST_PREFIX) || !isWhole(message)) return undefined
-    // a message that has already waited is not delayed again
+    if (!scan.hasPrefix(REQUEST_PREFIX) || !isOutsideOpenTransaction(message)) return undefined
+    // A message with TIMER_OUT_MS has already waited, and is not delayed again.
     if (scan.find(PropertyName.TIMER_OUT_MS) >= 0) return undefined
     store.renewStoreTime()
     const nowMs = store.time.wallMs(store.nextStoreTimestampMs)
@@ -48,7 +48,7 @@ export function timerDiversion(settings: BrokerSettings, store: MessageStore, to
 }
 
 /** Whether the message does not belong to an open transaction. */
-function isWhole({ sysFlag }: IncomingMessage): boolean {
+function isOutsideOpenTransaction({ sysFlag }: IncomingMessage): boolean {
   const transaction = sysFlag & MessageSysFlag.TRANSACTION_MASK
   return transaction === 0 || transaction === MessageSysFlag.TRANSACTION_COMMIT
 }
@@ -90,7 +90,7 @@ function asksForDelay(properties: PropertyScan): boolean {
  */
 export function timerOutMsNow(record: RecordScan, properties: PropertyScan, time: StoreClock): number {
   const outMs = Number(properties.optionalText(PropertyName.TIMER_OUT_MS) ?? Number.NaN)
-  return asksForDelay(properties) ? outMs + time.setSinceMs(record.storeTimestampMs) : outMs
+  return asksForDelay(properties) ? outMs + time.clockShiftSinceMs(record.storeTimestampMs) : outMs
 }
 
 /**
@@ -106,7 +106,7 @@ export function timerEntryOf(
   time: StoreClock,
   rollWindowMs: number,
 ): TimerEntry | undefined {
-  // read the time first: this call may notice that the clock was set
+  // Read the time first, because this call may detect a jump of the wall clock.
   const storedMs = time.wallMs(record.storeTimestampMs)
   const outMs = timerOutMsNow(record, properties, time)
   if (!Number.isSafeInteger(outMs)) return undefined
@@ -114,28 +114,27 @@ export function timerEntryOf(
   const place = { queueOffset, physicalOffset, bytes }
   const waitMs = outMs - storedMs
   if (waitMs >= rollWindowMs) {
-    // roll early enough that the next wait is not very short
+    // Roll after half the window if the remaining wait would otherwise be very short.
     const isNearlyTwo = waitMs - rollWindowMs < rollWindowMs / 3
     const rollMs = isNearlyTwo ? rollWindowMs / 2 : rollWindowMs
     return { ...place, dueMs: storedMs + rollMs, kind: TimerKind.ROLL }
   }
-  // deletions precede all messages of their second
+  // A recall is due at the start of its second, so that it precedes all messages of that second.
   if (properties.find(PropertyName.TIMER_DEL_UNIQKEY) >= 0)
     return { ...place, dueMs: outMs, kind: TimerKind.DELETE }
   const latestMs = outMs + TIMER_PRECISION_MS
   const exactMs = deliverMsOf(properties, storedMs) ?? latestMs
-  // if the record was rolled, or written by RocketMQ, its store time is not the time from which the
-  // delay counts
+  // The delay of a rolled or RocketMQ-written record does not count from its store time, so check the result.
   const isOfSecond = exactMs > outMs && exactMs <= latestMs
   const kind = asksForDelay(properties) ? TimerKind.DELIVER_AFTER : TimerKind.DELIVER
   return { ...place, dueMs: isOfSecond ? exactMs : latestMs, kind }
 }
 
-/**
- * Returns how a timer message with these properties changes the counts: one more pending message,
- * or one less for a recall.
- */
-export function timerWeightOf(properties: PropertyScan, physicalOffset: number): TimerWeight | undefined {
+/** Returns how a timer message changes the pending counts: one more, or one less for a recall. */
+export function timerCountChangeOf(
+  properties: PropertyScan,
+  physicalOffset: number,
+): TimerCountChange | undefined {
   const topic = properties.optionalText(PropertyName.REAL_TOPIC)
   return topic === undefined
     ? undefined

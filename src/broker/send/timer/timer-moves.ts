@@ -1,5 +1,5 @@
 import { messageOf } from '../../../base/errors.ts'
-import { movesBy, type TimerEntry, TimerKind } from './index/timer-entry.ts'
+import { dueTimeShiftOf, type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import type { TimerCheckpoints } from './timer-checkpoints.ts'
 import type { TimerDispatch } from './timer-dispatch.ts'
 import { HEAP_SIZE_MAX, RETRY_INTERVAL_MS, type TimerState } from './timer-state.ts'
@@ -7,25 +7,25 @@ import { HEAP_SIZE_MAX, RETRY_INTERVAL_MS, type TimerState } from './timer-state
 /** Maximum number of timers whose expiring records are stored again at once. */
 const EXPIRING_MAX = HEAP_SIZE_MAX / 2
 
-/** Milliseconds between two checks for pending copies. */
-const REST_INTERVAL_MS = 5
+/** Interval at which an index rewrite checks whether the in-flight timers are done. */
+const IDLE_POLL_MS = 5
 
-/** Changes many entries of the index at once: after the wall clock was set, and before log files expire. */
-export class TimerMoves {
+/** Rewrites many entries of the timer index at once: after a wall clock jump, and before log files expire. */
+export class TimerIndexRewriter {
   readonly #state: TimerState
   readonly #dispatch: TimerDispatch
   readonly #checkpoints: TimerCheckpoints
-  readonly #onMoved: () => void
-  /** Sum of all times by which the wall clock was set back since the start. */
+  readonly #onRewritten: () => void
+  /** Sum of all backward jumps of the wall clock since startup. */
   #setBackMs = 0
-  /** Whether the wall clock was set, and the time by which the timers still have to be moved. */
+  /** Whether the wall clock has jumped, and by how much the timers still have to be shifted. */
   #isClockSet = false
-  #unmovedMs = 0
+  #pendingShiftMs = 0
   /** Log offset before which records expire and must be stored again; 0 if there are none. */
   #expiringEnd = 0
-  /** Whether copies are left after all due timers were taken. */
+  /** Whether already delivered timers remain in the index after all due ones were taken. */
   #hasOldCopies = false
-  /** Set while the index is damaged. */
+  /** The function that rebuilds the index. Set while the index is damaged. */
   #rebuild: (() => void) | undefined
 
   constructor(
@@ -37,10 +37,10 @@ export class TimerMoves {
     this.#state = state
     this.#dispatch = dispatch
     this.#checkpoints = checkpoints
-    this.#onMoved = onMoved
+    this.#onRewritten = onMoved
   }
 
-  /** Whether a move cannot begin before a full disk has taken some copies. The index can be read meanwhile. */
+  /** Whether a rewrite is blocked until a full disk accepts the in-flight copies. The index stays readable. */
   get waitsForSpace(): boolean {
     return !this.#rebuild && this.#state.mustDrain() && !this.#dispatch.isIdle
   }
@@ -50,61 +50,60 @@ export class TimerMoves {
    * messages with a delivery time follow the new clock.
    */
   clockSet(byMs: number): void {
-    if (this.#state.scope.isClosed || !this.#state.feed) return
+    if (this.#state.scope.isClosed || !this.#state.topicReader) return
     this.#isClockSet = true
     this.#setBackMs += Math.max(-byMs, 0)
-    this.#unmovedMs += byMs
+    this.#pendingShiftMs += byMs
     this.#dispatch.delivery.clockSet(byMs)
-    this.#state.moving ??= this.#move()
+    this.#state.rewriting ??= this.#rewriteWhenIdle()
   }
 
   /** Stores the waiting messages before this log offset again. */
   rollBefore(logOffset: number): void {
     this.#expiringEnd = logOffset
-    this.#state.moving ??= this.#move()
+    this.#state.rewriting ??= this.#rewriteWhenIdle()
   }
 
   /** Calls `rebuild` when all taken timers have their copies in the log. */
   replaceIndex(rebuild: () => void): void {
     this.#rebuild = rebuild
-    this.#state.moving ??= this.#move()
+    this.#state.rewriting ??= this.#rewriteWhenIdle()
   }
 
-  /** See `TimerCopies.dropFrom`. */
+  /** Removes the timers from the index that were already rolled before a crash. */
   dropOldCopies(): void {
     this.#hasOldCopies = true
-    this.#state.moving ??= this.#move()
+    this.#state.rewriting ??= this.#rewriteWhenIdle()
   }
 
-  /** The time under which a new timer enters the index. */
+  /** The due time with which a new timer enters the index, adjusted for clock jumps. */
   indexedMsOf(entry: TimerEntry): number {
-    // the message to delete may have arrived before the clock was set back
+    // Make a recall due earlier, because its message may have arrived before the clock was set back.
     const earlyMs = entry.kind === TimerKind.DELETE ? this.#setBackMs : 0
-    return entry.dueMs - earlyMs - movesBy(entry, this.#unmovedMs)
+    return entry.dueMs - earlyMs - dueTimeShiftOf(entry, this.#pendingShiftMs)
   }
 
   /**
    * Changes the index as soon as no other operation uses it. No operation begins meanwhile.
    */
-  async #move(): Promise<void> {
+  async #rewriteWhenIdle(): Promise<void> {
     let isDone = false
-    // the caller may have noticed the change while it was about to save or to merge: let it finish
-    // first
+    // Yield first: the caller may have noticed the change just before a save or merge, which must finish.
     await Promise.resolve()
     while (!isDone && !this.#state.scope.isClosed) {
       await this.#checkpoints.whenIdle()
       this.#state.settle()
-      if (this.#dispatch.isIdle) isDone = await this.#tryMove()
+      if (this.#dispatch.isIdle) isDone = await this.#tryRewrite()
       else if (this.#cancelRoll()) isDone = true
-      else await this.#state.scope.sleep(REST_INTERVAL_MS)
+      else await this.#state.scope.sleep(IDLE_POLL_MS)
     }
     if (!isDone) return
-    this.#state.moving = undefined
+    this.#state.rewriting = undefined
     this.#state.isChanged = true
-    this.#onMoved()
+    this.#onRewritten()
   }
 
-  /** Refused copies wait for space, and a waiting move stops the feed. `retainFrom` asks for the roll again. */
+  /** Cancels a roll on a full disk, where waiting would stop the indexing. `retainFrom` requests it again. */
   #cancelRoll(): boolean {
     if (this.#isClockSet || this.#hasOldCopies || this.#rebuild || !this.#state.mustDrain()) return false
     this.#expiringEnd = 0
@@ -112,7 +111,7 @@ export class TimerMoves {
   }
 
   /** @returns whether nothing is left to change */
-  async #tryMove(): Promise<boolean> {
+  async #tryRewrite(): Promise<boolean> {
     const { copies, index, log, scope } = this.#state
     try {
       this.#rebuild?.()
@@ -132,17 +131,17 @@ export class TimerMoves {
   }
 
   async #followClock(): Promise<void> {
-    const byMs = this.#unmovedMs
+    const byMs = this.#pendingShiftMs
     await this.#state.index.clockSet(byMs, () => this.#state.endOfTurn())
-    this.#unmovedMs -= byMs
-    this.#isClockSet = this.#unmovedMs !== 0
+    this.#pendingShiftMs -= byMs
+    this.#isClockSet = this.#pendingShiftMs !== 0
   }
 
-  /** Makes expiring timers due now, to be stored again. */
+  /** Makes the timers in expiring log files due now, so that they are stored again. */
   async #rollExpiring(): Promise<void> {
     const { clock, index, log } = this.#state
     const before = this.#expiringEnd
-    // after an error, the next call of `retainFrom` asks for them again
+    // Clear the request first. After an error, the next `retainFrom` call repeats it.
     this.#expiringEnd = 0
     const isExpiring = ({ physicalOffset }: TimerEntry): boolean => physicalOffset < before
     const entries = await index.takeWhere(isExpiring, EXPIRING_MAX, () => this.#state.endOfTurn())

@@ -4,13 +4,13 @@ import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
 import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import { TimerCheckpoints } from './timer-checkpoints.ts'
-import type { TimerCounts, TimerWeight } from './timer-counts.ts'
+import type { TimerCountChange, TimerCounts } from './timer-counts.ts'
 import { TimerDispatch } from './timer-dispatch.ts'
-import { TimerFeed } from './timer-feed.ts'
-import { TimerMoves } from './timer-moves.ts'
+import { TimerTopicReader } from './timer-feed.ts'
+import { TimerIndexRewriter } from './timer-moves.ts'
 import { HEAP_SIZE_MAX, RETRY_INTERVAL_MS, type TimerParts, TimerState } from './timer-state.ts'
 
-/** Milliseconds between two looks at an index that is not complete. */
+/** Polling interval while waiting for the timer index to become complete. */
 const WAIT_MS = 5
 
 /**
@@ -29,32 +29,29 @@ export class TimerSchedule implements BrokerFeature {
   readonly #state: TimerState
   readonly #dispatch: TimerDispatch
   readonly #checkpoints: TimerCheckpoints
-  readonly #moves: TimerMoves
-  #isFeeding = false
+  readonly #indexRewriter: TimerIndexRewriter
+  #isIndexing = false
 
   constructor(parts: TimerParts) {
     const state = new TimerState(parts, () => this.#mustDrain)
     this.#parts = parts
     this.#state = state
-    this.#dispatch = new TimerDispatch(parts, state, () => this.#moves.dropOldCopies())
-    this.#checkpoints = new TimerCheckpoints(state, this.#dispatch.delivery, () => this.#feedOn())
-    this.#moves = new TimerMoves(state, this.#dispatch, this.#checkpoints, () => {
-      this.#feedOn()
+    this.#dispatch = new TimerDispatch(parts, state, () => this.#indexRewriter.dropOldCopies())
+    this.#checkpoints = new TimerCheckpoints(state, this.#dispatch.delivery, () => this.#indexNewTimers())
+    this.#indexRewriter = new TimerIndexRewriter(state, this.#dispatch, this.#checkpoints, () => {
+      this.#indexNewTimers()
       this.#dispatch.run()
     })
   }
 
-  /**
-   * Number of messages in the timer topic, how many of them were added to the index, and the delay
-   * of the next one in ms.
-   */
+  /** The timer topic's message count, how many of them are indexed, and how late the next due timer is in ms. */
   get progress(): { readonly indexed: number; readonly end: number; readonly lateMs: number } {
     const { clock, flights, index, store } = this.#state
     const end = store.queues.existing(SystemTopic.TIMER, 0)?.maxOffset ?? 0
     this.#state.settle()
     const next = flights.entries()[0] ?? index.first
     const lateMs = next ? Math.max(clock.nowMs() - next.dueMs, 0) : 0
-    return { indexed: this.#state.feed?.next ?? 0, end, lateMs }
+    return { indexed: this.#state.topicReader?.next ?? 0, end, lateMs }
   }
 
   /** Number of pending messages by topic. */
@@ -63,19 +60,19 @@ export class TimerSchedule implements BrokerFeature {
     return this.#state.counts
   }
 
-  /** The entries of the index, the next one first. */
+  /** Yields the entries of the timer index in due order. */
   upcoming(): AsyncIterable<TimerEntry> {
     return this.#state.index.upcoming()
   }
 
   /**
-   * Like `upcoming`, but with all timers that were stored before the call, also those that are being stored again.
+   * Like `upcoming`, but includes all timers stored before the call, even those that are being rolled.
    * @throws MqError shuttingDown
    */
   async *waiting(): AsyncGenerator<TimerEntry> {
     const state = this.#state
     const { end } = this.progress
-    while (state.moving || this.progress.indexed < end) {
+    while (state.rewriting || this.progress.indexed < end) {
       await state.scope.sleep(WAIT_MS)
       await state.endOfTurn()
     }
@@ -84,7 +81,7 @@ export class TimerSchedule implements BrokerFeature {
     yield* rolling
   }
 
-  /** Whether a recall that has left the index deletes a message. */
+  /** Whether an already processed recall deletes the message with this key. */
   isDeleted(outMs: number, key: string): boolean {
     return this.#dispatch.delivery.isDeleted(outMs, key)
   }
@@ -94,14 +91,14 @@ export class TimerSchedule implements BrokerFeature {
     return { heapSize: this.#state.index.heapSize, runCount: this.#state.index.runCount }
   }
 
-  /** Restores the state of the last run and begins to deliver. The store must be open. */
+  /** Restores the state from before the last stop, and begins to deliver. The store must be open. */
   start(): void {
     const { clock, index, store } = this.#state
     const { queues } = store
     const queue = queues.queue(queues.topic(SystemTopic.TIMER), 0)
     this.#restore(queue, false)
     index.onDamaged = (path) =>
-      this.#moves.replaceIndex(() => {
+      this.#indexRewriter.replaceIndex(() => {
         this.#state.log.error(
           { path },
           'a file of the timer index is damaged; building the index from the log',
@@ -109,47 +106,47 @@ export class TimerSchedule implements BrokerFeature {
         this.#state.counts.clear(clock.nowMs())
         this.#restore(queue, true)
       })
-    this.#parts.arrivals.follow(queue, () => this.#feedOn())
-    // the clock was set back while the broker was down
+    this.#parts.arrivals.follow(queue, () => this.#indexNewTimers())
+    // A position in the future means that the clock was set back while the broker was down.
     if (index.position.dueMs > clock.nowMs()) this.clockSet(0)
-    this.#feedOn()
+    this.#indexNewTimers()
     this.#dispatch.run()
     this.#checkpoints.start()
   }
 
   /**
-   * Called before the log files up to an offset expire. Stores their waiting messages again, as
-   * after a change of `fileReservedTime`, which the due times in the index do not follow.
+   * Called before the log files up to an offset expire. Stores their waiting messages again. That is needed after a
+   * change of `fileReservedTime`, because the roll times in the index are not updated.
    * @returns log offset of the first waiting message; ask again later if it is before `minOffset`
    * @throws the disk's error
    */
   async retainFrom(minOffset: number): Promise<number> {
     const { clock, flights, index, scope, store } = this.#state
-    if (!this.#state.feed) return minOffset
-    if (scope.isClosed || (this.#state.moving && !this.#moves.waitsForSpace)) return 0
+    if (!this.#state.topicReader) return minOffset
+    if (scope.isClosed || (this.#state.rewriting && !this.#indexRewriter.waitsForSpace)) return 0
     const places = flights.entries().map(({ physicalOffset }) => physicalOffset)
-    places.push(this.#state.feed.firstRecordAt ?? minOffset)
+    places.push(this.#state.topicReader.firstRecordAt ?? minOffset)
     const pause = (): Promise<void> => new Promise((resolve) => clock.endOfTurn(resolve))
     places.push(await index.firstRecordAt(pause))
     const first = places.reduce((lowest, place) => Math.min(lowest, place), minOffset)
-    // without a retention time, files expire at once: their messages wait for the usual time
+    // With a retention of 0, every file expires at once, so roll the messages only at their usual time.
     if (first < minOffset && store.settings.retention.fileReservedHours > 0) this.#roll(first, minOffset)
     return first
   }
 
-  /** Whether durable timers may wait. It uses a replicated table, so it works in any role. */
-  get usesDurable(): boolean {
+  /** Whether any topic has timers that must survive a full disk. It reads a replicated table, so works in any role. */
+  get usesDurableTimers(): boolean {
     return [...this.#parts.policies.topics()].some((topic) => this.#isDurable(topic))
   }
 
-  /** Like `usesDurable`, but exact once all timers are indexed. Only for a master or leader. */
-  get holdsDurable(): boolean {
-    if (!this.usesDurable) return false
+  /** Whether timers that must survive a full disk are waiting. Exact once all are indexed. Only for a master. */
+  get hasWaitingDurableTimers(): boolean {
+    if (!this.usesDurableTimers) return false
     const { end, indexed } = this.progress
     return indexed < end || this.counts().all.some(({ topic }) => this.#isDurable(topic))
   }
 
-  /** See `TimerFeature.cancelledTimers`. */
+  /** How many of the waiting timers for a topic were cancelled by features, and will not be delivered. */
   cancelledIn(topic: string): number {
     return this.#parts.features.reduce((sum, each) => sum + (each.cancelledTimers?.(topic) ?? 0), 0)
   }
@@ -160,24 +157,24 @@ export class TimerSchedule implements BrokerFeature {
 
   get #mustDrain(): boolean {
     const { store } = this.#parts
-    return store.refusal !== undefined && (!store.deletesForSpace || this.holdsDurable)
+    return store.refusal !== undefined && (!store.deletesForSpace || this.hasWaitingDurableTimers)
   }
 
-  /** A full disk has space for one file at a time, and gains little unless most stored timers are delivered. */
+  /** Rolls expiring timers. On a full disk, it rolls one file at a time, and only if most timers are delivered. */
   #roll(first: number, end: number): void {
     const { log, queues } = this.#state.store
     if (!this.#state.mustDrain()) {
-      this.#moves.rollBefore(end)
+      this.#indexRewriter.rollBefore(end)
       return
     }
     const { fileBytes } = log.files
     const queue = queues.existing(SystemTopic.TIMER, 0)
     if (queue && 2 * this.counts().total <= queue.maxOffset - queue.localStart)
-      this.#moves.rollBefore(first - (first % fileBytes) + fileBytes)
+      this.#indexRewriter.rollBefore(first - (first % fileBytes) + fileBytes)
   }
 
   clockSet(byMs: number): void {
-    this.#moves.clockSet(byMs)
+    this.#indexRewriter.clockSet(byMs)
   }
 
   stop(): Promise<void> {
@@ -187,49 +184,49 @@ export class TimerSchedule implements BrokerFeature {
   #restore(queue: ConsumeQueue, isDamaged: boolean): void {
     const next = this.#checkpoints.restore(queue, isDamaged)
     const rollWindowMs = (): number => this.#parts.settings.timerRollWindowSec * 1000
-    this.#state.feed = new TimerFeed({ ...this.#parts, queue, next, rollWindowMs })
+    this.#state.topicReader = new TimerTopicReader({ ...this.#parts, queue, next, rollWindowMs })
   }
 
   /** Adds new messages to the index, some per turn. */
-  #feedOn(): void {
-    const feed = this.#state.feed
-    if (!feed || this.#state.scope.isClosed || this.#isFeeding || this.#isHeapFull || this.#state.moving)
+  #indexNewTimers(): void {
+    const feed = this.#state.topicReader
+    if (!feed || this.#state.scope.isClosed || this.#isIndexing || this.#isHeapFull || this.#state.rewriting)
       return
     if (!feed.hasMore) return
-    this.#isFeeding = true
+    this.#isIndexing = true
     const feedAgain = (): void => {
-      this.#isFeeding = false
-      this.#feedOn()
+      this.#isIndexing = false
+      this.#indexNewTimers()
     }
     try {
-      const isRead = feed.read(this.#take)
+      const isRead = feed.read(this.#addToIndex)
       this.#state.isChanged = true
       if (isRead) this.#state.clock.endOfTurn(feedAgain)
-      else feed.load().then(feedAgain, (error) => this.#feedLater(error))
+      else feed.load().then(feedAgain, (error) => this.#retryIndexingLater(error))
     } catch (error) {
-      this.#feedLater(error)
+      this.#retryIndexingLater(error)
       return
     }
     if (this.#isHeapFull) this.#checkpoints.saveNow()
     this.#dispatch.run()
   }
 
-  #feedLater(error: unknown): void {
+  #retryIndexingLater(error: unknown): void {
     this.#state.log.warn({ error: messageOf(error) }, 'cannot read the timer topic; retrying')
     this.#state.scope.after(RETRY_INTERVAL_MS, () => {
-      this.#isFeeding = false
-      this.#feedOn()
+      this.#isIndexing = false
+      this.#indexNewTimers()
     })
   }
 
-  readonly #take = (entry: TimerEntry, weight: TimerWeight | undefined): void => {
+  readonly #addToIndex = (entry: TimerEntry, weight: TimerCountChange | undefined): void => {
     const { clock, copies, counts, index } = this.#state
     if (copies.takeNew(entry)) return
-    index.add({ ...entry, dueMs: this.#moves.indexedMsOf(entry) })
+    index.add({ ...entry, dueMs: this.#indexRewriter.indexedMsOf(entry) })
     this.#parts.counters.timersIn++
     if (!weight) return
     counts.add(weight, clock.nowMs())
-    this.#parts.stats.happened(weight.topic, 'timerIn')
+    this.#parts.stats.countEvent(weight.topic, 'timerIn')
   }
 
   get #isHeapFull(): boolean {

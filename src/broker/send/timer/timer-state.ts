@@ -10,16 +10,16 @@ import type { BrokerCounters } from '../../topics/stats/broker-counters.ts'
 import type { BrokerStats } from '../../topics/stats/broker-stats.ts'
 import type { MessageCopier } from '../message-copier.ts'
 import { TimerIndex } from './index/timer-index.ts'
-import { TimerCopies } from './timer-copies.ts'
+import { AlreadyDeliveredTimers } from './timer-copies.ts'
 import { TimerCounts } from './timer-counts.ts'
-import type { TimerFeed } from './timer-feed.ts'
-import { TimerFlights } from './timer-flights.ts'
+import type { TimerTopicReader } from './timer-feed.ts'
+import { InFlightTimers } from './timer-flights.ts'
 import { TIMERS_FOLDER } from './timer-snapshot.ts'
 
 /** Number of timers in memory above which they are written to a run. */
 export const HEAP_SIZE_MAX = 65_536
 
-/** Milliseconds until a failed operation is retried. */
+/** Milliseconds until a failed timer operation is retried. */
 export const RETRY_INTERVAL_MS = 1000
 
 export interface TimerParts {
@@ -39,7 +39,7 @@ export interface TimerParts {
 
 /** A feature that has timers of its own. */
 export interface TimerFeature extends BrokerFeature {
-  /** Whether the timers for this topic must outlast a full disk, which may delete the others. */
+  /** Whether the timers for this topic must survive a full disk, which may delete other timers. */
   hasDurableTimers?(topic: string): boolean
   /** Returns how many of the waiting timers for this topic will not be delivered. */
   cancelledTimers?(topic: string): number
@@ -47,7 +47,7 @@ export interface TimerFeature extends BrokerFeature {
 
 /** What the parts of `TimerSchedule` share. */
 export class TimerState {
-  /** Whether the store refuses messages, and timers wait that it must not delete. All timers use its spare space then. */
+  /** Whether the disk is full while timers wait that must not be deleted. All timers then use its spare space. */
   readonly mustDrain: () => boolean
   readonly store: MessageStore
   readonly clock: Clock
@@ -56,15 +56,15 @@ export class TimerState {
   readonly log: Logger
   readonly dir: string
   readonly index: TimerIndex
-  readonly flights = new TimerFlights()
+  readonly flights = new InFlightTimers()
   readonly counts: TimerCounts
-  readonly copies: TimerCopies
-  /** Undefined before the start. */
-  feed: TimerFeed | undefined
+  readonly copies: AlreadyDeliveredTimers
+  /** Reads new messages of the timer topic. Undefined before the start. */
+  topicReader: TimerTopicReader | undefined
   /** Whether the last snapshot is outdated. */
   isChanged = false
-  /** Set while `TimerMoves` changes the index or waits for it. No other operation on the index begins meanwhile. */
-  moving: Promise<void> | undefined
+  /** Set while `TimerIndexRewriter` changes the index or waits for it. No other index operation begins meanwhile. */
+  rewriting: Promise<void> | undefined
 
   constructor(parts: TimerParts, mustDrain: () => boolean) {
     this.mustDrain = mustDrain
@@ -76,14 +76,14 @@ export class TimerState {
     this.dir = TIMERS_FOLDER.pathIn(parts.store.settings.rootDir)
     this.index = new TimerIndex(parts.disk, this.dir)
     this.counts = new TimerCounts(new DeletionMarks(parts.store))
-    this.copies = new TimerCopies({ ...parts, counts: this.counts })
+    this.copies = new AlreadyDeliveredTimers({ ...parts, counts: this.counts })
   }
 
-  /** Removes confirmed timers. */
+  /** Removes the in-flight timers whose copies are confirmed, and updates the pending counts. */
   settle(): void {
     const nowMs = this.clock.nowMs()
     for (const weight of this.flights.settle(this.store.confirmedEnd)) this.counts.remove(weight, nowMs)
-    // timers whose records had expired were never subtracted from the counts
+    // Reset the counts when no timer is left, because timers whose records had expired were never subtracted.
     if (this.flights.isEmpty && this.index.isLoaded && !this.index.first) this.counts.clear(nowMs)
   }
 

@@ -1,7 +1,7 @@
 import { highestOf } from '../../../base/lists.ts'
 import { type Alert, readAlert } from '../../../protocol/body/alerts.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../../../protocol/json/lazy-json.ts'
+import { LazyList, mapLazily } from '../../../protocol/json/lazy-json.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import type { TableCodec } from '../metadata/table-codec.ts'
 
@@ -13,9 +13,9 @@ const codec: TableCodec<Alert, number> = {
       ? [Number(text.slice(1)), undefined]
       : readEntry(JsonFields.ofBody(Buffer.from(text.slice(1)), 'alert')),
   encodeFile: (entries) => ({
-    alerts: new LazyList(mapped(entries, ([number, alert]) => ({ number, ...alert }))),
+    alerts: new LazyList(mapLazily(entries, ([number, alert]) => ({ number, ...alert }))),
   }),
-  decodeFile: (fields) => fields.readingObjects('alerts', readEntry),
+  decodeFile: (fields) => fields.objectsInSteps('alerts', readEntry),
 }
 
 /**
@@ -25,7 +25,7 @@ const codec: TableCodec<Alert, number> = {
 export class AlertTable extends KeyedTable<Alert, number> {
   #lastNumber = 0
 
-  /** @param scope `own`: about the disk and the state of this process. `shared`: about what replicas have in common */
+  /** @param scope `own`: alerts about this process and its disk. `shared`: about what all replicas have in common */
   constructor(scope: 'own' | 'shared') {
     const isOwn = scope === 'own'
     const name = isOwn
@@ -44,7 +44,7 @@ export class AlertTable extends KeyedTable<Alert, number> {
     return [...this.all.values()].filter(({ end }) => end === undefined)
   }
 
-  /** @returns its number */
+  /** Stores an alert. @returns its sequence number */
   add(alert: Alert): number {
     this.set(++this.#lastNumber, alert)
     return this.#lastNumber

@@ -1,17 +1,17 @@
 import type { AlertList } from '../../../protocol/body/alerts.ts'
 
-/** Figures for the metrics. */
+/** Alert counts for the metrics. */
 export interface AlertCounts {
-  /** Open alerts by kind. */
+  /** Number of open alerts by kind. */
   readonly open: ReadonlyMap<string, number>
-  /** Starts and ends that the webhook has not accepted yet. */
+  /** Number of alert start and end notifications that the webhook has not accepted yet. */
   readonly waiting: number
   readonly failedDeliveries: number
-  /** Alerts that have started and ended while the webhook was down, and that were given up. */
+  /** Number of alerts that were never sent, because they started and ended while the webhook was down. */
   readonly dropped: number
 }
 
-/** The alerts of this process, as requests and metrics see them. `server` connects the implementation. */
+/** The alerts of this process, for request handlers and metrics. `server` provides the implementation. */
 export interface Alerting {
   readonly counts: AlertCounts
   list(countMax: number): Promise<AlertList>

@@ -10,26 +10,32 @@ import {
 } from '../../../protocol/body/audit-entries.ts'
 import { LineFiles, type LineFilesParts } from './line-files.ts'
 
-/** An entry ends after this time without a repeat. Counts are written at this interval. */
-const PAUSE_MS = 60_000
+/** An audit entry stops counting repeats after this idle time. Counts are also written at this interval. */
+const REPEAT_IDLE_MS = 60_000
 
-/** An entry counts repeats for this long at most. */
+/** An audit entry counts repeated events for at most this long. */
 const ENTRY_MS_MAX = 3_600_000
 
-/** Entries of a part that can count repeats at the same time. Each takes more than 1 KiB of memory. */
-const OPEN_MAX = { changes: 0, messages: 100, refusals: 1000 } as const
+/** Per category: how many entries can count repeats at the same time. Each takes more than 1 KiB of memory. */
+const OPEN_ENTRIES_MAX = { changes: 0, messages: 100, refusals: 1000 } as const
 
-/** From this number of open entries for refusals on, further ones are only counted for their address. */
+/** Beyond this many open entries for refused requests, further refusals are only counted per client address. */
 const DETAILED_REFUSALS_MAX = 100
 
-/** Maximum number of reads per request. Each has 64 KiB. */
+/** Maximum number of file reads per audit query. Each reads 64 KiB. */
 const CHUNKS_MAX = 32
 
 const SUBJECT_LENGTH_MAX = 4000
 const DETAILS_LENGTH_MAX = 2000
 const NAME_LENGTH_MAX = 256
 
-const SUMMED = { user: '', via: '', request: '*', subject: '', details: 'too many to list each one' } as const
+const SUMMARY_FIELDS = {
+  user: '',
+  via: '',
+  request: '*',
+  subject: '',
+  details: 'too many to list each one',
+} as const
 
 /** Selects a page of entries. */
 export interface AuditQuery extends AuditFilter {
@@ -37,7 +43,7 @@ export interface AuditQuery extends AuditFilter {
   /** The search ends at this number of entries. The page can have more. */
   readonly countMax: number
   readonly cursor?: string | undefined
-  /** Removes what the reader may not see. The filter applies to the result, so that it reveals nothing else. */
+  /** Redacts what the reader may not see. The filter runs on the redacted entry, so it reveals nothing hidden. */
   readonly shownOf?: (entry: AuditEntry) => AuditEntry
 }
 
@@ -47,27 +53,27 @@ export const AUDIT_FOLDER = new StoreFile('ternmq/audit/', {
   repairedFrom: 'nowhere',
 })
 
-/** Records the changes, reads and refusals of a server with their users (docs/tools/audit-log.md). */
+/** Records who made changes, read messages or was refused at a server (docs/tools/audit-log.md). */
 export class AuditLog {
-  readonly #parts: Readonly<Record<AuditPart, Part>>
+  readonly #categories: Readonly<Record<AuditPart, AuditCategoryLog>>
   readonly #clock: Clock
   #count = 0
 
   constructor(parts: Omit<LineFilesParts, 'name'>) {
     const { clock } = parts.host
     const bytesMax = parts.bytesMax / 3
-    const part = (name: AuditPart): Part =>
-      new Part(new LineFiles({ ...parts, name, bytesMax }), clock, OPEN_MAX[name])
-    this.#parts = { changes: part('changes'), messages: part('messages'), refusals: part('refusals') }
+    const part = (name: AuditPart): AuditCategoryLog =>
+      new AuditCategoryLog(new LineFiles({ ...parts, name, bytesMax }), clock, OPEN_ENTRIES_MAX[name])
+    this.#categories = { changes: part('changes'), messages: part('messages'), refusals: part('refusals') }
     this.#clock = clock
   }
 
   /**
-   * Each change has its own entry, because their order matters. Other events are counted in the entry of the
-   * same user, address, request and subject.
+   * Records an event. Each change gets its own entry, because their order matters. Other events are counted in one
+   * entry per user, address, request and subject.
    */
   add(event: AuditEvent, kind: 'changes' | 'messages'): void {
-    const { changes, messages, refusals } = this.#parts
+    const { changes, messages, refusals } = this.#categories
     if (event.outcome !== 'ok') this.#merge(refusals, this.#refusalOf(event))
     else if (kind === 'messages') this.#merge(messages, event)
     else changes.files.add(this.#entryOf(event))
@@ -75,7 +81,7 @@ export class AuditLog {
 
   /** @throws MqError invalidParameter for a wrong cursor; the disk's error */
   async page(query: AuditQuery): Promise<AuditPage> {
-    const { files, unwritten } = this.#parts[query.part]
+    const { files, unwritten } = this.#categories[query.part]
     const matches = matcherOf(query)
     const found = new Map<string, AuditEntry>()
     const take = (entries: readonly AuditEntry[]): void => {
@@ -84,11 +90,11 @@ export class AuditLog {
     }
     let { cursor } = query
     for (let count = 0; count < CHUNKS_MAX; count++) {
-      const chunk = await files.before(cursor, readAuditEntry)
+      const chunk = await files.readBefore(cursor, readAuditEntry)
       if (cursor === undefined) take(unwritten)
       take(chunk.values)
       cursor = isBefore(chunk.values, query.fromMs) ? undefined : chunk.cursor
-      // the first chunk has only lines in memory, which need not be the newest
+      // Always read past the first chunk: it has only the lines in memory, which need not be the newest.
       if (cursor === undefined || (count > 0 && found.size >= query.countMax)) break
     }
     return { entries: [...found.values()], cursor }
@@ -96,20 +102,22 @@ export class AuditLog {
 
   /** Resolves when all entries are durable, unless the disk fails. */
   async close(): Promise<void> {
-    await Promise.all(Object.values(this.#parts).map((part) => part.close()))
+    await Promise.all(Object.values(this.#categories).map((part) => part.close()))
   }
 
   #refusalOf(event: AuditEvent): AuditEvent {
-    const { open } = this.#parts.refusals
-    if (open.size < DETAILED_REFUSALS_MAX || open.has(keyOf(event))) return event
-    const summed = { ...event, ...SUMMED }
-    // there is room for the two entries without an address
-    return open.size < OPEN_MAX.refusals - 2 || open.has(keyOf(summed)) ? summed : { ...summed, address: '' }
+    const { open } = this.#categories.refusals
+    if (open.size < DETAILED_REFUSALS_MAX || open.has(repeatKeyOf(event))) return event
+    const summed = { ...event, ...SUMMARY_FIELDS }
+    // Two slots stay free for the summary entries that have no address.
+    return open.size < OPEN_ENTRIES_MAX.refusals - 2 || open.has(repeatKeyOf(summed))
+      ? summed
+      : { ...summed, address: '' }
   }
 
-  #merge(part: Part, event: AuditEvent): void {
-    const key = keyOf(event)
-    if (!part.repeat(key)) part.begin(key, this.#entryOf(event))
+  #merge(part: AuditCategoryLog, event: AuditEvent): void {
+    const key = repeatKeyOf(event)
+    if (!part.countRepeat(key)) part.begin(key, this.#entryOf(event))
   }
 
   #entryOf({ address, details, outcome, request, subject, user, via }: AuditEvent): AuditEntry {
@@ -119,32 +127,32 @@ export class AuditLog {
       atMs,
       lastMs: atMs,
       count: 1,
-      user: cut(user, NAME_LENGTH_MAX),
+      user: truncateText(user, NAME_LENGTH_MAX),
       address,
       via,
       request,
       outcome,
-      subject: cut(subject, SUBJECT_LENGTH_MAX),
-      details: cut(details, DETAILS_LENGTH_MAX),
+      subject: truncateText(subject, SUBJECT_LENGTH_MAX),
+      details: truncateText(details, DETAILS_LENGTH_MAX),
     }
   }
 }
 
-/** An entry that counts its repeats. */
-interface Open {
+/** An audit entry that is still counting repeats of its event. */
+interface OpenAuditEntry {
   readonly first: AuditEntry
   readonly beganMs: number
   count: number
   lastMs: number
   writtenCount: number
-  /** Whether there was no event since the last tick. */
+  /** Whether the event has not repeated since the last timer tick. */
   isQuiet: boolean
 }
 
-/** The files of one part, and its entries that count repeats. */
-class Part {
+/** One category of the audit log: its files, and its entries that are still counting repeats. */
+class AuditCategoryLog {
   readonly files: LineFiles
-  readonly open = new Map<string, Open>()
+  readonly open = new Map<string, OpenAuditEntry>()
   readonly #clock: Clock
   readonly #openMax: number
   #timer: Timer | undefined
@@ -161,8 +169,8 @@ class Part {
     return [...this.open.values()].filter(({ count, writtenCount }) => count > writtenCount).map(entryOf)
   }
 
-  /** @returns false if no entry is open for this key */
-  repeat(key: string): boolean {
+  /** Counts a repeated event. @returns false if no entry is open for this key */
+  countRepeat(key: string): boolean {
     const open = this.open.get(key)
     if (!open) return false
     open.count++
@@ -181,7 +189,7 @@ class Part {
     const beganMs = this.#clock.monoMs()
     this.open.set(key, { first, beganMs, count: 1, lastMs: first.atMs, writtenCount: 1, isQuiet: false })
     this.files.add(first)
-    this.#timer ??= this.#clock.after(PAUSE_MS, this.#tick)
+    this.#timer ??= this.#clock.after(REPEAT_IDLE_MS, this.#tick)
   }
 
   close(): Promise<void> {
@@ -198,32 +206,40 @@ class Part {
       if (open.isQuiet || nowMs - open.beganMs >= ENTRY_MS_MAX) this.open.delete(key)
       open.isQuiet = true
     }
-    this.#timer = this.open.size > 0 ? this.#clock.after(PAUSE_MS, this.#tick) : undefined
+    this.#timer = this.open.size > 0 ? this.#clock.after(REPEAT_IDLE_MS, this.#tick) : undefined
   }
 
-  #write(open: Open): void {
+  #write(open: OpenAuditEntry): void {
     if (open.count > open.writtenCount) this.files.add(entryOf(open))
     open.writtenCount = open.count
   }
 }
 
-function entryOf({ count, first, lastMs }: Open): AuditEntry {
+function entryOf({ count, first, lastMs }: OpenAuditEntry): AuditEntry {
   return { ...first, count, lastMs }
 }
 
-/** Reads of a topic differ in their offsets. Refusals with different reasons are different events. */
-function keyOf({ address, details, outcome, request, subject, user, via }: AuditEvent): string {
-  const reason = outcome === 'ok' ? '' : cut(details, DETAILS_LENGTH_MAX)
-  return JSON.stringify([user, address, via, request, outcome, cut(subject, SUBJECT_LENGTH_MAX), reason])
+/** The key under which repeats are counted. Details count only for refusals, as reads differ in their offsets. */
+function repeatKeyOf({ address, details, outcome, request, subject, user, via }: AuditEvent): string {
+  const reason = outcome === 'ok' ? '' : truncateText(details, DETAILS_LENGTH_MAX)
+  return JSON.stringify([
+    user,
+    address,
+    via,
+    request,
+    outcome,
+    truncateText(subject, SUBJECT_LENGTH_MAX),
+    reason,
+  ])
 }
 
-/** Whether the lines before these are too old as well. Counts are written late, so the order is not exact. */
+/** Whether these lines and all earlier ones predate `fromMs`. It allows a margin, as counts are written late. */
 function isBefore(entries: readonly AuditEntry[], fromMs: number | undefined): boolean {
   if (fromMs === undefined || entries.length === 0) return false
   return entries.every(({ lastMs }) => lastMs < fromMs - ENTRY_MS_MAX)
 }
 
-function cut(text: string, lengthMax: number): string {
+function truncateText(text: string, lengthMax: number): string {
   return text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text
 }
 

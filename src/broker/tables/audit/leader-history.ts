@@ -2,7 +2,7 @@ import { pushAll } from '../../../base/lists.ts'
 import { type LeaderChange, readLeaderChange } from '../../../protocol/body/leader-changes.ts'
 import { LineFiles, type LineFilesParts } from './line-files.ts'
 
-/** Enough for more than a thousand changes. */
+/** Size limit of the leader history. It is enough for more than a thousand changes. */
 const BYTES_MAX = 256 * 1024
 
 /** The changes of master or leader that a broker has seen. */
@@ -25,7 +25,7 @@ export class LeaderHistory {
     const changes: LeaderChange[] = []
     let cursor: string | undefined
     do {
-      const chunk = await this.#files.before(cursor, readLeaderChange)
+      const chunk = await this.#files.readBefore(cursor, readLeaderChange)
       pushAll(changes, chunk.values)
       cursor = chunk.cursor
     } while (cursor !== undefined)

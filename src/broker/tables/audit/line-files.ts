@@ -6,8 +6,8 @@ import { JsonFields } from '../../../protocol/json/json-fields.ts'
 /** Number of files that are kept. The oldest is deleted when another one begins. */
 const FILES_MAX = 4
 
-/** Time until written lines are synced, and until a failed write is tried again. */
-const SETTLE_MS = 1000
+/** Delay until written lines are synced, and until a failed write is retried. */
+const SYNC_DELAY_MS = 1000
 
 /** Size of the lines that are kept in memory while the disk fails. Further ones are dropped. */
 const WAITING_BYTES_MAX = 1024 * 1024
@@ -21,22 +21,22 @@ export interface LineFilesParts {
   readonly host: Pick<Host, 'clock' | 'disk' | 'log'>
   readonly turn: Turn
   readonly dir: string
-  /** Start of the names of the files. */
+  /** The prefix of the file names. */
   readonly name: string
   /** Size of all files together. */
   readonly bytesMax: number
 }
 
-/** Some lines, the last written first. */
+/** The decoded lines of one read, newest first. */
 export interface Chunk<Value> {
   readonly values: readonly Value[]
-  /** Where the lines before them end. Undefined if there are none. */
+  /** The cursor for reading the preceding lines. Undefined if there are none. */
   readonly cursor: string | undefined
 }
 
 /**
- * JSON objects, one per line, in the files `NAME-000001.ndjson`, ... A line is written before the responses
- * of its turn are sent, so it survives the end of the process. `add` does not throw the disk's errors.
+ * Rotating files `NAME-000001.ndjson`, ... with one JSON object per line. A line is written before the responses of its
+ * turn are sent, so it survives a process crash. `add` does not throw the disk's errors.
  */
 export class LineFiles {
   readonly #parts: LineFilesParts
@@ -44,8 +44,8 @@ export class LineFiles {
   #waitingBytes = 0
   #droppedCount = 0
   #isFailing = false
-  /** Number of the file that is written. 0 before the first write. */
-  #number = 0
+  /** Number of the file that is being written. 0 before the first write. */
+  #fileNumber = 0
   readonly #unsynced = new Set<number>()
   #syncing = Promise.resolve()
   #timer: Timer | undefined
@@ -73,11 +73,11 @@ export class LineFiles {
    * @param decode throws MqError if a line is not complete
    * @throws MqError invalidParameter for a wrong cursor; the disk's error
    */
-  async before<Value>(
+  async readBefore<Value>(
     cursor: string | undefined,
     decode: (fields: JsonFields) => Value,
   ): Promise<Chunk<Value>> {
-    const numbers = this.#numbers()
+    const numbers = this.#fileNumbers()
     if (cursor === undefined) {
       const values = valuesOf(Buffer.concat(this.#waiting), decode)
       return { values, cursor: this.#endOf(numbers.at(-1)) }
@@ -85,12 +85,12 @@ export class LineFiles {
     const [, numberText, endText] = /^(\d{1,15}):(\d{1,15})$/.exec(cursor) ?? []
     if (endText === undefined) throw new MqError('invalidParameter', 'the cursor is not one of this server')
     const [number, end] = [Number(numberText), Number(endText)]
-    // the file was deleted meanwhile, and so were the older ones
+    // The cursor's file was deleted meanwhile, and so were all older ones.
     if (!numbers.includes(number)) return { values: [], cursor: undefined }
     const from = Math.max(end - CHUNK_BYTES, 0)
     const bytes = await this.#read(number, from, end)
     const firstEnd = from === 0 ? 0 : bytes.indexOf(NEWLINE) + 1
-    // without a whole line, the chunk is damaged and is skipped
+    // A chunk without a whole line is damaged, so skip all of it.
     const at = firstEnd < bytes.length ? firstEnd : 0
     return {
       values: valuesOf(bytes.subarray(at), decode),
@@ -102,11 +102,11 @@ export class LineFiles {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
-    this.#settle()
+    this.#writeAndSync()
     await this.#syncing
   }
 
-  #settle(): void {
+  #writeAndSync(): void {
     this.#timer = undefined
     this.#write()
     this.#syncing = this.#syncing.then(() => this.#sync())
@@ -115,7 +115,7 @@ export class LineFiles {
   #write(): void {
     if (this.#waiting.length === 0) return
     const { clock, log } = this.#parts.host
-    if (!this.#isClosed) this.#timer ??= clock.after(SETTLE_MS, () => this.#settle())
+    if (!this.#isClosed) this.#timer ??= clock.after(SYNC_DELAY_MS, () => this.#writeAndSync())
     try {
       while (this.#waiting.length > 0) this.#writeSome()
     } catch (error) {
@@ -132,20 +132,20 @@ export class LineFiles {
   /** Writes the lines that fit into the present file, or begins the next file. */
   #writeSome(): void {
     const { bytesMax, dir, host } = this.#parts
-    if (this.#number === 0 || this.#isFailing) {
+    if (this.#fileNumber === 0 || this.#isFailing) {
       host.disk.mkdirSync(dir)
-      this.#number = this.#numbers().at(-1) ?? 1
+      this.#fileNumber = this.#fileNumbers().at(-1) ?? 1
     }
     for (;;) {
-      const file = host.disk.openSync(this.#pathOf(this.#number), 'create')
+      const file = host.disk.openSync(this.#pathOf(this.#fileNumber), 'create')
       try {
         if (this.#append(file, bytesMax / FILES_MAX)) return
       } finally {
         file.closeSync()
       }
-      this.#number++
-      for (const old of this.#numbers())
-        if (old <= this.#number - FILES_MAX) host.disk.unlinkSync(this.#pathOf(old))
+      this.#fileNumber++
+      for (const old of this.#fileNumbers())
+        if (old <= this.#fileNumber - FILES_MAX) host.disk.unlinkSync(this.#pathOf(old))
     }
   }
 
@@ -161,11 +161,11 @@ export class LineFiles {
     const lines = fitting < 0 ? this.#waiting : this.#waiting.slice(0, fitting)
     const bytes = Buffer.concat(lines)
     const at = endsLine(file, size) ? size : size + file.writeSync([Buffer.of(NEWLINE)], size)
-    this.#unsynced.add(this.#number)
+    this.#unsynced.add(this.#fileNumber)
     try {
       for (let done = 0; done < bytes.length; ) done += file.writeSync([bytes.subarray(done)], at + done)
     } catch (error) {
-      // otherwise each attempt would add the same lines
+      // Remove the partial write, or each retry would add the same lines again.
       file.truncateSync(at)
       throw error
     }
@@ -180,7 +180,7 @@ export class LineFiles {
     this.#unsynced.clear()
     try {
       for (const number of numbers) {
-        if (number <= this.#number - FILES_MAX) continue
+        if (number <= this.#fileNumber - FILES_MAX) continue
         const file = host.disk.openSync(this.#pathOf(number), 'write')
         await file.datasync().finally(() => file.closeSync())
       }
@@ -211,7 +211,7 @@ export class LineFiles {
   }
 
   /** Returns the numbers of the existing files, the oldest first. */
-  #numbers(): number[] {
+  #fileNumbers(): number[] {
     const { dir, host, name } = this.#parts
     const pattern = new RegExp(`^${name}-(\\d{6,15})\\.ndjson$`)
     const numbers = host.disk.listSync(dir).flatMap((each) => pattern.exec(each)?.[1] ?? [])
@@ -238,7 +238,7 @@ function valuesOf<Value>(bytes: Buffer, decode: (fields: JsonFields) => Value): 
     try {
       values.push(decode(JsonFields.ofBody(bytes.subarray(at, end), 'line')))
     } catch (error) {
-      // a crash or a full disk has torn this line
+      // Skip a line that a crash or a full disk has left incomplete.
       if (!(error instanceof MqError)) throw error
     }
   }

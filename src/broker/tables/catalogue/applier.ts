@@ -1,39 +1,39 @@
 import { messageOf } from '../../../base/errors.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
-import { DISPUTES, disputedBy } from '../../../protocol/catalogue/disputes.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../base/work-slices.ts'
+import { DISPUTES, parseDisputeKey } from '../../../protocol/catalogue/disputes.ts'
 import type { Entry } from '../../../protocol/catalogue/entry.ts'
 import { type EntryLog, valueIn } from '../../../protocol/catalogue/entry-log.ts'
-import { type CatalogueHolder, DurableCopy } from './durable-copy.ts'
-import type { Section } from './section.ts'
+import { CatalogueDurability, type CatalogueHolder } from './durable-copy.ts'
+import type { CatalogueSection } from './section.ts'
 
 const RETRY_MS = 1000
 
-/** Writes the entries of a leader's copy into its tables, from its creation until the broker closes. */
-export class Applier {
-  /** Why `applied` does not advance. */
+/** At a leader, applies the catalogue's entries to the broker's tables, until the broker closes. */
+export class CatalogueApplier {
+  /** The error that keeps the applied revision from advancing, if any. */
   problem: string | undefined
   readonly #broker: CatalogueHolder
-  readonly #durable: DurableCopy
+  readonly #durable: CatalogueDurability
   readonly #slices: WorkSlices
   #log: EntryLog | undefined
   /** The entries of `#log` up to this revision are applied, replaced, or in `#failed`. */
   #cursor = 0
-  /** They hold back `applied`, but not the other entries: a broken topic must not delay a revocation. */
+  /** Entries that could not be applied. They block only `applied`: a broken topic must not delay a revocation. */
   #failed: Entry[] = []
   #isRunning = false
 
   constructor(broker: CatalogueHolder) {
     this.#broker = broker
-    this.#durable = new DurableCopy(broker)
+    this.#durable = new CatalogueDurability(broker)
     this.#slices = new WorkSlices(broker.host.clock, 2048)
     broker.catalogue.listen(() => void this.#run())
     void this.#run()
   }
 
-  /** An incomplete copy can have an entry, but lack its dispute. */
+  /** Whether entries wait to be applied. An incomplete catalogue copy must wait, as it can lack an entry's dispute. */
   get #hasWork(): boolean {
     const { applied, log } = this.#broker.catalogue.table
-    return !this.#broker.scope.isClosed && log.isWhole && applied < log.position.revision
+    return !this.#broker.scope.isClosed && log.isConsistent && applied < log.position.revision
   }
 
   async #run(): Promise<void> {
@@ -53,8 +53,8 @@ export class Applier {
     const { applied, log } = catalogue.table
     if (log !== this.#log) [this.#log, this.#cursor, this.#failed] = [log, applied, []]
     const { entries, position } = log.pageAfter(this.#cursor)
-    const due = this.#dueOf(log, [...this.#failed, ...entries])
-    await this.#durable.reached()
+    const due = this.#entriesToApply(log, [...this.#failed, ...entries])
+    await this.#durable.whenDurable()
     this.#failed = await this.#applyAll(due)
     this.#cursor = position.revision
     if (scope.isClosed || log !== catalogue.table.log || position.revision < position.head) return
@@ -66,25 +66,25 @@ export class Applier {
     catalogue.table.setApplied(position.revision)
   }
 
-  /** Returns the present entries of these keys. The end of a dispute makes the entry of its key due. */
-  #dueOf(log: EntryLog, entries: readonly Entry[]): Entry[] {
+  /** Returns the current entries to apply for these changes. A resolved dispute adds the entry of its key. */
+  #entriesToApply(log: EntryLog, entries: readonly Entry[]): Entry[] {
     const present = entries.flatMap(({ key, kind }) => [
       log.entry(kind, key),
-      kind === DISPUTES.name ? log.entry(...disputedBy(key)) : undefined,
+      kind === DISPUTES.name ? log.entry(...parseDisputeKey(key)) : undefined,
     ])
     return [...new Set(present)].flatMap((entry) =>
       entry && !this.#broker.catalogue.isDisputedHere(entry.kind, entry.key) ? [entry] : [],
     )
   }
 
-  /** @returns those that have failed */
+  /** Applies entries to the tables. @returns the entries that have failed */
   async #applyAll(entries: readonly Entry[]): Promise<Entry[]> {
     const { catalogue, scope } = this.#broker
     const failed: Entry[] = []
-    const used = new Set<Section<unknown> | undefined>()
+    const used = new Set<CatalogueSection<unknown> | undefined>()
     if (entries.length > 1) await this.#applyTogether(entries)
     for (const entry of entries) {
-      if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+      if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
       if (scope.isClosed) return failed
       const section = catalogue.sections.get(entry.kind)
       used.add(section)
@@ -101,7 +101,7 @@ export class Applier {
     return failed
   }
 
-  /** After an error, `apply` finds the entry that has caused it. */
+  /** Applies entries in bulk where a section can. After an error, applying them one by one finds the cause. */
   async #applyTogether(entries: readonly Entry[]): Promise<void> {
     for (const [name, section] of this.#broker.catalogue.sections) {
       const keys = section.applyTogether ? entries.flatMap(({ key, kind }) => (kind === name ? key : [])) : []

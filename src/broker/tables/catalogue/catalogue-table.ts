@@ -1,9 +1,9 @@
-import { CATALOGUE } from '../../../base/release.ts'
+import { CATALOGUE_FEATURE } from '../../../base/release.ts'
 import type { Steps } from '../../../base/steps.ts'
 import {
-  NOWHERE,
-  type Page,
-  type Position,
+  type CataloguePage,
+  type CataloguePosition,
+  EMPTY_POSITION,
   readEntry,
   readPage,
   readPosition,
@@ -14,76 +14,76 @@ import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { LazyList } from '../../../protocol/json/lazy-json.ts'
 import type { LargeMetadataTable } from '../metadata/metadata.ts'
 
-/** A group's copy of the catalogue. A line of the journal is a whole page, so that a crash splits no commit. */
+/** A broker group's copy of the catalogue. Each journal line is a whole page, so a crash never splits a commit. */
 export class CatalogueTable implements LargeMetadataTable {
   readonly fileName = 'catalogue.json'
   readonly about = 'the copy of the catalogue, and the revision that the other tables have'
   readonly journalKind = 'k'
   readonly syncsAtOnce = true
-  readonly requires = CATALOGUE
+  readonly requires = CATALOGUE_FEATURE
   isUnused = true
   log = new EntryLog()
-  /** The other tables have all changes up to this revision. */
+  /** The catalogue revision up to which all changes are applied to the other tables. */
   applied = 0
-  /** Set by a restore, until the group's leader has found its cluster. */
+  /** Set by a restore from a backup, until the broker group's leader has found its cluster. */
   isRestored = false
-  /** Set by a restore that could not decrypt some entries, until the copy is replaced. */
+  /** Set by a restore that could not decrypt some entries, until this catalogue copy is replaced. */
   lacksSecrets = false
   onChange: (text: string) => void = () => undefined
   beforeSet: () => void = () => undefined
-  readonly #onMoved: () => void
+  readonly #onUpdated: () => void
 
   /** @param onMoved called after each change, also at a replica */
   constructor(onMoved: () => void) {
-    this.#onMoved = onMoved
+    this.#onUpdated = onMoved
   }
 
-  /** Where the keeper's next page must begin. It always names the history, which the keeper checks. */
-  get fetchFrom(): Position {
+  /** The position from which to fetch the next catalogue page. It always has the epoch, which the keeper checks. */
+  get fetchFrom(): CataloguePosition {
     return this.lacksSecrets ? { ...this.log.position, revision: 0 } : this.log.position
   }
 
   /**
-   * See `EntryLog.take`.
+   * Adds a page of entries, if it continues this copy (`EntryLog.addPage`).
    * @throws MqError notSupported below the feature level
    */
-  take(page: Page): void {
-    if (!this.log.continuesWith(page)) return
+  addPage(page: CataloguePage): void {
+    if (!this.log.canApply(page)) return
     this.beforeSet()
     this.onChange(JSON.stringify(page))
-    this.#take(page)
-    this.#onMoved()
+    this.#addPage(page)
+    this.#onUpdated()
   }
 
   /** Leaves the catalogue. The other tables stay as they are. */
   clear(): void {
-    this.take({ after: 0, entries: [], position: NOWHERE })
+    this.addPage({ after: 0, entries: [], position: EMPTY_POSITION })
   }
 
   setApplied(applied: number): void {
     this.applied = applied
     this.onChange(JSON.stringify({ applied }))
-    this.#onMoved()
+    this.#onUpdated()
   }
 
   endRestore(): void {
     this.isRestored = false
     this.onChange(JSON.stringify({ isRestored: false }))
-    this.#onMoved()
+    this.#onUpdated()
   }
 
   replay(text: string): void {
     const fields = new JsonFields(JSON.parse(text), this.fileName)
     if (fields.has('applied')) this.applied = fields.integer('applied')
     else if (fields.has('isRestored')) this.isRestored = fields.flag('isRestored')
-    else this.#take(readPage(fields))
-    this.#onMoved()
+    else this.#addPage(readPage(fields))
+    this.#onUpdated()
   }
 
   *prepare(content: Buffer): Steps<() => void> {
-    const fields = yield* JsonFields.readingFile(content, this.fileName)
+    const fields = yield* JsonFields.ofFileInSteps(content, this.fileName)
     const [log, applied] = [new EntryLog(), fields.integer('applied')]
-    yield* fields.readingObjects('entries', (entry) => log.add(readEntry(entry)))
+    yield* fields.objectsInSteps('entries', (entry) => log.add(readEntry(entry)))
     log.position = readPosition(fields.object('position'))
     const isRestored = fields.flag('isRestored', false)
     const lacksSecrets = fields.flag('lacksSecrets', false)
@@ -93,7 +93,7 @@ export class CatalogueTable implements LargeMetadataTable {
       this.isUnused = false
       this.log = log
       this.applied = applied
-      this.#onMoved()
+      this.#onUpdated()
     }
   }
 
@@ -108,10 +108,10 @@ export class CatalogueTable implements LargeMetadataTable {
   }
 
   clearedContent(): FastJsonObject | undefined {
-    return this.log.position.revision > 0 ? { applied: 0, position: NOWHERE } : undefined
+    return this.log.position.revision > 0 ? { applied: 0, position: EMPTY_POSITION } : undefined
   }
 
-  #take(page: Page): void {
+  #addPage(page: CataloguePage): void {
     this.isUnused = false
     if (page.after === 0) {
       this.log = new EntryLog()
@@ -119,6 +119,6 @@ export class CatalogueTable implements LargeMetadataTable {
       this.lacksSecrets = false
       this.isRestored = false
     }
-    this.log.take(page)
+    this.log.applyPage(page)
   }
 }

@@ -3,15 +3,15 @@ import { describe, it } from 'node:test'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { CLUSTER } from '../../../protocol/catalogue/cluster.ts'
 import { DISPUTES } from '../../../protocol/catalogue/disputes.ts'
-import { type Kind, NOWHERE } from '../../../protocol/catalogue/entry.ts'
+import { EMPTY_POSITION, type EntryKind } from '../../../protocol/catalogue/entry.ts'
 import { imageOf } from '../../../store/test-kit/test-crash.ts'
 import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
-import type { Draft, Edit } from './section.ts'
+import type { CatalogueDraft, CatalogueEdit } from './section.ts'
 import { TestCatalogue } from './test-kit/test-catalogue.ts'
 
 type Count = { count: number }
-const COUNTS: Kind<Count> = { name: 'count', read: (fields) => ({ count: fields.integer('count') }) }
-const raise = (key: string) => (draft: Draft) => {
+const COUNTS: EntryKind<Count> = { name: 'count', read: (fields) => ({ count: fields.integer('count') }) }
+const raise = (key: string) => (draft: CatalogueDraft) => {
   const count = (draft.get(COUNTS, key)?.count ?? 0) + 1
   draft.set(COUNTS, key, { count })
   return count
@@ -37,7 +37,7 @@ async function setUp() {
   await test.start('b')
   const of = (group: string) => test.running.get(group) ?? assert.fail(`${group} is down`)
   const copy = (group: string) => of(group).fixture.broker.catalogue
-  const change = <Result>(group: string, edit: Edit<Result>) => test.run(copy(group).change(edit))
+  const change = <Result>(group: string, edit: CatalogueEdit<Result>) => test.run(copy(group).change(edit))
   return { test, counts, disk, of, copy, change }
 }
 
@@ -148,7 +148,7 @@ describe('the catalogue', () => {
       )
     await test.run(of('a').keeper.prune(copy('a').applied))
     assert.equal([...copy('a').table.log.entriesOf('count')].length, 10_001)
-    assert.equal((await test.run(of('a').keeper.page(NOWHERE))).entries.length, 500)
+    assert.equal((await test.run(of('a').keeper.page(EMPTY_POSITION))).entries.length, 500)
     await test.start('b')
     assert.deepEqual(copy('b').table.log.entries(), copy('a').table.log.entries())
     assert.deepEqual([...counts.b.keys()], ['pruned'])

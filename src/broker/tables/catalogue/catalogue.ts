@@ -2,32 +2,34 @@ import { MqError } from '../../../base/errors.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { CLUSTER } from '../../../protocol/catalogue/cluster.ts'
 import { DISPUTES, disputeKey } from '../../../protocol/catalogue/disputes.ts'
-import type { Kind, Position } from '../../../protocol/catalogue/entry.ts'
+import type { CataloguePosition, EntryKind } from '../../../protocol/catalogue/entry.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { CatalogueTable } from './catalogue-table.ts'
 import { LocalDraft } from './local-draft.ts'
 import type { CatalogueObserver } from './observer.ts'
-import type { Edit, Reach, Section } from './section.ts'
+import type { ApplyScope, CatalogueEdit, CatalogueSection } from './section.ts'
 
 interface ChangeOptions {
-  readonly reach?: Reach
-  /** Until this monotonic time, the change waits for a keeper that is slow or down. Default: a few seconds. */
+  readonly reach?: ApplyScope
+  /** Monotonic time until which the change waits for a slow or absent keeper group. Default: a few seconds. */
   readonly untilMs?: number | undefined
 }
 
-/** What all groups of a cluster share (docs/internals/catalogue.md). Reads use this broker's copy. */
+/** The state that all broker groups of a cluster share (docs/internals/catalogue.md). Reads use the local copy. */
 export class Catalogue implements BrokerFeature {
   readonly table: CatalogueTable = new CatalogueTable(() => {
     for (const listener of [...this.#listeners]) listener()
   })
   readonly tables = [this.table]
-  /** By the name of their kind. */
-  readonly sections = new Map<string, Section<unknown>>()
+  /** The handlers that apply entries to the tables, by the name of their entry kind. */
+  readonly sections = new Map<string, CatalogueSection<unknown>>()
   /** The name of this broker's group. */
   readonly group: string
-  /** Set while this broker leads a joined group. */
-  changes: { run<Result>(edit: Edit<Result>, reach: Reach, untilMs?: number): Promise<Result> } | undefined
-  /** Set when this broker has joined, or tries to. */
+  /** Runs catalogue edits. Set while this broker leads a group that has joined a catalogue. */
+  changes:
+    | { run<Result>(edit: CatalogueEdit<Result>, reach: ApplyScope, untilMs?: number): Promise<Result> }
+    | undefined
+  /** Catalogue status for metrics and alerts. Set when this broker has joined a catalogue, or tries to. */
   observer: CatalogueObserver | undefined
   readonly #scope: Scope
   readonly #listeners = new Set<() => void>()
@@ -39,7 +41,7 @@ export class Catalogue implements BrokerFeature {
     this.#scope = scope
   }
 
-  get position(): Position {
+  get position(): CataloguePosition {
     return this.table.log.position
   }
 
@@ -52,30 +54,30 @@ export class Catalogue implements BrokerFeature {
   }
 
   get isKeeper(): boolean {
-    return this.table.log.isWhole && this.get(CLUSTER, '')?.keeper === this.group
+    return this.table.log.isConsistent && this.get(CLUSTER, '')?.keeper === this.group
   }
 
-  /** Can be ahead of the tables. At the keeper, it can return a value that is not durable yet. */
-  get<Value>(kind: Kind<Value>, key: string): Value | undefined {
+  /** Reads an entry. It may not be applied to the tables yet, and at the keeper group not even be durable. */
+  get<Value>(kind: EntryKind<Value>, key: string): Value | undefined {
     return this.table.log.get(kind, key)
   }
 
-  all<Value>(kind: Kind<Value>): Iterable<[string, Value]> {
+  all<Value>(kind: EntryKind<Value>): Iterable<[string, Value]> {
     return this.table.log.all(kind)
   }
 
-  /** Whether this group keeps its own version of a key. */
+  /** Whether this broker group keeps its own version of a key, because it conflicts with the catalogue's. */
   isDisputedHere(kind: string, key: string): boolean {
     return this.get(DISPUTES, disputeKey(kind, key))?.groups.includes(this.group) ?? false
   }
 
-  /** Must be called before entries are applied. Those of a kind without a section are only stored. */
-  add<Value>(section: Section<Value>): void {
+  /** Registers a kind's section. Call it before entries are applied. Kinds without a section are only stored. */
+  add<Value>(section: CatalogueSection<Value>): void {
     this.sections.set(section.kind.name, section)
   }
 
-  /** Calls back at the leader when it has applied an entry. A new leader does not repeat the earlier ones. */
-  watch({ name }: Kind<unknown>, watcher: (key: string) => void): () => void {
+  /** Calls back at the leader after it has applied an entry of this kind. A new leader does not replay earlier ones. */
+  watch({ name }: EntryKind<unknown>, watcher: (key: string) => void): () => void {
     this.#watchers.set(name, [...this.watchersOf(name), watcher])
     return () =>
       this.#watchers.set(
@@ -89,8 +91,8 @@ export class Catalogue implements BrokerFeature {
   }
 
   /**
-   * Calls back when the copy or `applied` has changed, also at a replica.
-   * @returns stops it
+   * Calls back when the catalogue copy or `applied` has changed, also at a replica.
+   * @returns a function that removes the listener
    */
   listen(listener: () => void): () => void {
     this.#listeners.add(listener)
@@ -98,7 +100,7 @@ export class Catalogue implements BrokerFeature {
   }
 
   /**
-   * Waits for a condition on the copy or on `applied`.
+   * Waits for a condition on the catalogue copy or on `applied`.
    * @returns false after the time, or if the broker closes
    */
   async until(isMet: () => boolean, withinMs: number): Promise<boolean> {
@@ -112,12 +114,12 @@ export class Catalogue implements BrokerFeature {
     return isMet()
   }
 
-  /** Resolves at the end of the present `hold`. Undefined without one. */
+  /** Resolves when the current `hold` ends. Undefined if there is none. */
   get held(): Promise<unknown> | undefined {
     return this.#hold
   }
 
-  /** Lets changes at this broker, and other holds, wait until the work has ended. */
+  /** Runs `work` exclusively: catalogue changes at this broker, and other holds, wait until it has ended. */
   async hold<Result>(work: () => Promise<Result>): Promise<Result> {
     while (this.#hold) await this.#hold
     const working = work().finally(() => {
@@ -128,11 +130,11 @@ export class Catalogue implements BrokerFeature {
   }
 
   /**
-   * Changes the catalogue, or only this broker's tables if it is in none. The latter needs no promise, unless a section does.
-   * @throws the error of the edit; MqError busy if the keeper is down; see `Reach`
+   * Changes the catalogue. Outside one, changes only this broker's tables, synchronously unless a section is async.
+   * @throws the error of the edit; MqError busy if the keeper group is down; see `ApplyScope`
    */
   change<Result>(
-    edit: Edit<Result>,
+    edit: CatalogueEdit<Result>,
     { reach = 'all', untilMs }: ChangeOptions = {},
   ): Result | Promise<Result> {
     if (this.#hold) return this.#hold.then(() => this.change(edit, { reach, untilMs }))

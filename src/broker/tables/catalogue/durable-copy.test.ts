@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { Scope } from '../../../base/scope.ts'
 import { testHost } from '../../test-kit/broker-fixture.ts'
 import { Catalogue } from './catalogue.ts'
-import { DurableCopy } from './durable-copy.ts'
+import { CatalogueDurability } from './durable-copy.ts'
 
 describe('the copy of the catalogue at a Raft leader', () => {
   it('is durable only when the journal was synced after the commit', async () => {
@@ -15,13 +15,13 @@ describe('the copy of the catalogue at a Raft leader', () => {
       await scope.sleep(10)
       events.push(`${name} done`)
     }
-    const copy = new DurableCopy({
+    const copy = new CatalogueDurability({
       ...{ host, scope, catalogue: new Catalogue('a', scope), lifecycle: { syncTables: async () => true } },
       replication: { committed: slowly('commit') },
       store: { copyRule: { whenKept: slowly('sync') } },
     })
     await host.clock.advanceUntilSettled(
-      copy.reached().then(() => events.push('reached')),
+      copy.whenDurable().then(() => events.push('reached')),
       1000,
     )
     assert.deepEqual(events, ['commit', 'commit done', 'sync', 'sync done', 'reached'])

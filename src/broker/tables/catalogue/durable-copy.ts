@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
-import type { Position } from '../../../protocol/catalogue/entry.ts'
+import type { CataloguePosition } from '../../../protocol/catalogue/entry.ts'
 import { type MaybeLeader, syncRaftJournal } from '../metadata/raft-sync.ts'
 import type { Catalogue } from './catalogue.ts'
 
@@ -15,23 +15,26 @@ export interface CatalogueHolder extends MaybeLeader {
   readonly lifecycle: { syncTables(withinMs: number): Promise<boolean> }
 }
 
-/** Nothing may act on an entry before it is durable: the next leader could give its revision to another one. */
-export class DurableCopy {
+/**
+ * Waits until the catalogue copy is durable. Nothing may act on an entry earlier: a new leader could reuse its
+ * revision.
+ */
+export class CatalogueDurability {
   readonly #broker: CatalogueHolder
-  #last: { readonly position: Position; readonly done: Promise<void> } | undefined
+  #last: { readonly position: CataloguePosition; readonly done: Promise<void> } | undefined
 
   constructor(broker: CatalogueHolder) {
     this.#broker = broker
   }
 
   /**
-   * Resolves when the present copy is synced and committed. Costs nothing if it was before.
+   * Resolves when the current catalogue copy is synced and committed. Costs nothing if it already was.
    * @throws MqError timeout
    */
-  reached(): Promise<void> {
+  whenDurable(): Promise<void> {
     const { position } = this.#broker.catalogue
     if (this.#last?.position !== position) {
-      const done = this.#inTime(this.#sync()).catch((error) => {
+      const done = this.#withTimeout(this.#sync()).catch((error) => {
         this.#last = undefined
         throw error
       })
@@ -40,10 +43,10 @@ export class DurableCopy {
     return this.#last.done
   }
 
-  /** Like `reached`, and proves that this broker still led its group after the call. */
-  confirmed(): Promise<void> {
-    return this.#inTime(
-      Promise.all([this.reached(), this.#broker.replication?.committed?.()]).then(() => true),
+  /** Like `whenDurable`, and also proves that this broker was still its group's leader after the call. */
+  whenDurableAsLeader(): Promise<void> {
+    return this.#withTimeout(
+      Promise.all([this.whenDurable(), this.#broker.replication?.committed?.()]).then(() => true),
     )
   }
 
@@ -55,7 +58,7 @@ export class DurableCopy {
     return isSynced
   }
 
-  async #inTime(syncing: Promise<boolean>): Promise<void> {
+  async #withTimeout(syncing: Promise<boolean>): Promise<void> {
     const { catalogue, scope } = this.#broker
     let isDone = false
     const all = syncing.then((isSynced) => {

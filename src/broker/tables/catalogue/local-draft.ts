@@ -1,16 +1,16 @@
-import type { Kind } from '../../../protocol/catalogue/entry.ts'
-import type { Draft, Section } from './section.ts'
+import type { EntryKind } from '../../../protocol/catalogue/entry.ts'
+import type { CatalogueDraft, CatalogueSection } from './section.ts'
 
-/** An edit at a broker outside a catalogue. It reads and writes the broker's own tables. */
-export class LocalDraft implements Draft {
-  readonly #sections: ReadonlyMap<string, Section<unknown>>
+/** A catalogue edit at a broker that has joined no catalogue. It reads and writes the broker's own tables. */
+export class LocalDraft implements CatalogueDraft {
+  readonly #sections: ReadonlyMap<string, CatalogueSection<unknown>>
   readonly #written = new Map<string, Map<string, unknown>>()
 
-  constructor(sections: ReadonlyMap<string, Section<unknown>>) {
+  constructor(sections: ReadonlyMap<string, CatalogueSection<unknown>>) {
     this.#sections = sections
   }
 
-  get<Value>({ name }: Kind<Value>, key: string): Value | undefined {
+  get<Value>({ name }: EntryKind<Value>, key: string): Value | undefined {
     const written = this.#written.get(name)
     return (written?.has(key) ? written.get(key) : this.#sections.get(name)?.local(key)) as Value | undefined
   }
@@ -19,15 +19,15 @@ export class LocalDraft implements Draft {
     return 0
   }
 
-  set<Value>({ name }: Kind<Value>, key: string, value: Value): void {
+  set<Value>({ name }: EntryKind<Value>, key: string, value: Value): void {
     this.#written.set(name, (this.#written.get(name) ?? new Map()).set(key, value))
   }
 
-  delete(kind: Kind<unknown>, key: string): void {
+  delete(kind: EntryKind<unknown>, key: string): void {
     this.set(kind, key, undefined)
   }
 
-  /** @returns undefined if it is done already */
+  /** Writes the edit into the tables. @returns undefined if it is done already */
   apply(): Promise<unknown> | undefined {
     const results: (Promise<void> | void)[] = []
     for (const [name, values] of this.#written) {

@@ -1,12 +1,12 @@
 import type { OperationStatus } from '../../../protocol/catalogue/operations.ts'
-import type { Overview } from '../../../protocol/catalogue/overview.ts'
+import type { CatalogueOverview } from '../../../protocol/catalogue/overview.ts'
 
-/** What metrics and alerts need from the layer `cluster`. */
+/** The catalogue status that metrics and alerts need from the `cluster` layer. */
 export interface CatalogueObserver {
   isWaiting(): boolean
-  /** Why the last poll at the keeper has failed. Only leaders of other groups poll. */
+  /** Why the last poll of the catalogue's keeper group has failed. Only the leaders of other groups poll. */
   keeperProblem(): string | undefined
-  overview(): Promise<Overview>
-  /** Empty unless this broker leads the keeper. */
+  overview(): Promise<CatalogueOverview>
+  /** The status of the cluster's operations. Empty unless this broker leads the catalogue's keeper group. */
   operations(): readonly OperationStatus[]
 }

@@ -1,64 +1,67 @@
-import type { Kind } from '../../../protocol/catalogue/entry.ts'
+import type { EntryKind } from '../../../protocol/catalogue/entry.ts'
 
-/** Connects one kind of entries with the tables from which a broker serves. */
-export interface Section<Value> extends AdoptionRules<Value> {
-  readonly kind: Kind<Value>
-  /** The keys that have a `local` value. */
+/** Connects one kind of catalogue entries with the broker tables that they are applied to. */
+export interface CatalogueSection<Value> extends JoinRules<Value> {
+  readonly kind: EntryKind<Value>
+  /** The keys for which this broker's tables have a value. */
   keys(): Iterable<string>
-  /** Whether the tables have only what a new store has. Asked only while the log is empty. Default: there are no keys. */
+  /** Whether the tables have only a new store's content. Asked only while the log is empty. Default: no keys exist. */
   isBlank?(): boolean
-  /** Describes what the tables have now. */
+  /** Returns the value that this broker's tables have for a key. */
   local(key: string): Value | undefined
   /**
-   * Makes the tables match an entry. It can be repeated, and can miss earlier values. It must not refuse a value:
-   * the edit has checked it. After an error, it is called again.
+   * Makes the tables match an entry. A call can be repeated, and earlier values can be skipped. It must not refuse a
+   * value, because the edit has checked it. After an error, it is called again.
    * @param value undefined after a recorded deletion. There is no call for a key that the catalogue lacks
    */
   apply(key: string, value: Value | undefined): Promise<void> | void
-  /** Does the work of several keys at less cost, before the other entries of their page. `apply` follows for each. */
+  /** Applies several keys in bulk, before the other entries of their page. `apply` is still called for each. */
   applyTogether?(keys: readonly string[]): Promise<void>
-  /** Makes what `apply` has changed outside the metadata journal durable. Called after each run of `apply`. */
+  /** Syncs what `apply` has changed outside the metadata journal. Called after each series of `apply` calls. */
   sync?(): Promise<void> | void
 }
 
-/** How the values of a group that joins with content are compared with the entries. */
-interface AdoptionRules<Value> {
-  /** The fields that must be equal at all groups. Default: all. */
+/** How the existing values of a broker group that joins a catalogue are compared with its entries. */
+interface JoinRules<Value> {
+  /** Returns the fields that must be equal at all broker groups. Default: all. */
   compared?(value: Value): object
-  /** Also has the defaults that `local` leaves out. They are not imported, but no other version may overwrite them. */
+  /** Like `keys` and `local`, but with default values. Those are not imported, but must not be overwritten. */
   readonly withDefaults?: { keys(): Iterable<string>; local(key: string): Value | undefined }
-  /** For kinds that need not exist at every group. Otherwise absence is a difference. */
+  /** For kinds that need not exist at every broker group. Without it, a missing value counts as a difference. */
   readonly placement?: {
-    /** Whether an entry says that this group has it. */
+    /** Whether an entry places the item at this broker group. */
     isHere(value: Value): boolean
     /**
-     * Adds this group's part to an entry, or makes the first entry.
+     * Adds this broker group's value to an entry, or creates the entry.
      * @param prevails whether the compared fields of `local` replace the recorded ones
      */
     merge(recorded: Value | undefined, local: Value, prevails: boolean): Value
   }
-  /** Why this group cannot give up its version of a disputed key. */
+  /** Why this broker group cannot give up its version of a disputed key, if it cannot. */
   obstacle?(key: string): string | undefined
-  /** Called before the group leaves its catalogue. The tables must work without the copy afterwards. */
+  /** Called before the broker group leaves its catalogue. The tables must work without it afterwards. */
   forget?(): Promise<void> | void
 }
 
 /** The catalogue during an edit. Reads see the earlier writes of that edit. */
-export interface Draft {
-  get<Value>(kind: Kind<Value>, key: string): Value | undefined
-  /** The revision of the entry or its tombstone before this edit. 0 if there is none, or no catalogue. */
-  revisionOf(kind: Kind<unknown>, key: string): number
-  set<Value>(kind: Kind<Value>, key: string, value: Value): void
-  delete(kind: Kind<unknown>, key: string): void
+export interface CatalogueDraft {
+  get<Value>(kind: EntryKind<Value>, key: string): Value | undefined
+  /** The revision of an entry or its tombstone before this edit. 0 if there is none, or no catalogue. */
+  revisionOf(kind: EntryKind<unknown>, key: string): number
+  set<Value>(kind: EntryKind<Value>, key: string, value: Value): void
+  delete(kind: EntryKind<unknown>, key: string): void
 }
 
-/** Decides a change. It has no other effect, because it runs again if what it has read is outdated. An error writes nothing. */
-export type Edit<Result> = (draft: Draft) => Result
+/**
+ * Makes a catalogue change on a draft. It must have no side effects, as it reruns on a conflict. An error writes
+ * nothing.
+ */
+export type CatalogueEdit<Result> = (draft: CatalogueDraft) => Result
 
 /**
- * Who must have applied a change before it returns. The change stays recorded in any case.
+ * Which brokers must have applied a change before it returns. The change stays recorded in any case.
  * - `all`: each broker that may be running. Otherwise it fails, and names them
  * - `live`: those that respond in time
  * - `here`: this broker
  */
-export type Reach = 'all' | 'live' | 'here'
+export type ApplyScope = 'all' | 'live' | 'here'

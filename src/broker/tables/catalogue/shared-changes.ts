@@ -1,35 +1,39 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Commit, Committed, Read } from '../../../protocol/catalogue/commit.ts'
-import { type CatalogueHolder, DurableCopy } from './durable-copy.ts'
-import type { Edit, Reach } from './section.ts'
+import type { Commit, CommitResult, KeyRead } from '../../../protocol/catalogue/commit.ts'
+import { CatalogueDurability, type CatalogueHolder } from './durable-copy.ts'
+import type { ApplyScope, CatalogueEdit } from './section.ts'
 import { SharedDraft } from './shared-draft.ts'
 
-/** For each wait of a change, and for its conflicts together, unless the caller has more time. */
+/** Timeout for each wait of a catalogue change, and for all its conflict retries, unless the caller allows more. */
 const WAIT_MS = 5000
 const RETRY_MS = 100
 
-/** The way to the keeper's leader, which can be this broker. The calls throw MqError busy if there is none. */
+/** Calls the leader of the catalogue's keeper group, possibly this broker. Throws MqError busy if there is none. */
 export interface KeeperLink {
-  /** See `Keeper.head`. The copy must follow by itself. */
+  /** Returns the latest revision (`CatalogueServer.head`). The local copy catches up separately. */
   head(): Promise<number>
-  /** See `Keeper.commit`. It must not repeat a commit whose outcome is unknown, but throw MqError timeout. */
-  commit(commit: Commit): Promise<Committed>
-  reach(revision: number, reach: Exclude<Reach, 'here'>): Promise<unknown>
+  /** See `CatalogueServer.commit`. If the outcome is unknown, it must throw MqError timeout instead of retrying. */
+  commit(commit: Commit): Promise<CommitResult>
+  reach(revision: number, reach: Exclude<ApplyScope, 'here'>): Promise<unknown>
 }
 
-/** Runs the edits of a joined broker. They are linearizable, also those that only read or that throw. */
+/** Runs the catalogue edits of a joined broker. They are linearizable, even those that only read or that throw. */
 export class SharedChanges {
   readonly #broker: CatalogueHolder
   readonly #link: KeeperLink
-  readonly #durable: DurableCopy
+  readonly #durable: CatalogueDurability
 
   constructor(broker: CatalogueHolder, link: KeeperLink) {
     this.#broker = broker
     this.#link = link
-    this.#durable = new DurableCopy(broker)
+    this.#durable = new CatalogueDurability(broker)
   }
 
-  async run<Result>(edit: Edit<Result>, reach: Reach, untilMs = Number.NEGATIVE_INFINITY): Promise<Result> {
+  async run<Result>(
+    edit: CatalogueEdit<Result>,
+    reach: ApplyScope,
+    untilMs = Number.NEGATIVE_INFINITY,
+  ): Promise<Result> {
     const { clock } = this.#broker.host
     let head = await this.#head(untilMs)
     for (const dueMs = clock.monoMs() + this.#waitMs(untilMs); clock.monoMs() < dueMs; ) {
@@ -41,7 +45,7 @@ export class SharedChanges {
       head = revision
       if (isConflict) continue
       await Promise.all([
-        this.#applied(revision, untilMs),
+        this.#awaitApplied(revision, untilMs),
         reach !== 'here' && this.#link.reach(revision, reach),
       ])
       return result
@@ -49,8 +53,8 @@ export class SharedChanges {
     throw new MqError('busy', 'others keep changing the same entries of the catalogue. Nothing was changed')
   }
 
-  /** Repeats a commit with an unknown outcome only if it has guards. So the keeper records it at most once. */
-  async #commit(commit: Commit, untilMs: number): Promise<Committed> {
+  /** Commits. After an unknown outcome it retries only if `guardsOf` is not empty, so it is recorded at most once. */
+  async #commit(commit: Commit, untilMs: number): Promise<CommitResult> {
     let doubt: unknown
     for (;;) {
       try {
@@ -63,16 +67,20 @@ export class SharedChanges {
         if (!(await this.#mayRetry(error, untilMs, commit))) throw doubt ?? error
       }
     }
-    // another change has replaced either this one or what it has read
+    // The outcome stays unknown: another change has overwritten either this one or what it has read.
     throw doubt
   }
 
-  /** A repeated commit can conflict with its first attempt. @returns undefined if the copy does not show that */
-  async #outcomeOf(commit: Commit, repeated: Committed, untilMs: number): Promise<Committed | undefined> {
+  /** Checks whether a retry has conflicted with its own first attempt. @returns undefined if that cannot be told */
+  async #outcomeOf(
+    commit: Commit,
+    repeated: CommitResult,
+    untilMs: number,
+  ): Promise<CommitResult | undefined> {
     if (!repeated.isConflict) return repeated
-    while (!this.#hasCopied(repeated.revision)) await this.#copied(repeated.revision, untilMs)
+    while (!this.#hasCopied(repeated.revision)) await this.#awaitCopy(repeated.revision, untilMs)
     const { log } = this.#broker.catalogue.table
-    const isUnwritten = ({ key, kind, revision }: Read): boolean =>
+    const isUnwritten = ({ key, kind, revision }: KeyRead): boolean =>
       (log.entry(kind, key)?.revision ?? 0) === revision
     if (guardsOf(commit).some(isUnwritten)) return repeated
     const isWritten = commit.writes.every(({ key, kind, text }) => log.entry(kind, key)?.text === text)
@@ -89,7 +97,7 @@ export class SharedChanges {
     }
   }
 
-  /** Pauses before it returns true. */
+  /** Whether to retry after an error. It waits for the retry delay before it returns true. */
   async #mayRetry(error: unknown, untilMs: number, commit?: Commit): Promise<boolean> {
     if (commit && isTimeout(error) && guardsOf(commit).length === 0) return false
     const { catalogue, host, scope } = this.#broker
@@ -105,39 +113,39 @@ export class SharedChanges {
 
   #hasCopied(head: number): boolean {
     const { position, table } = this.#broker.catalogue
-    return table.log.isWhole && position.revision >= head
+    return table.log.isConsistent && position.revision >= head
   }
 
-  async #copied(head: number, untilMs: number): Promise<void> {
+  async #awaitCopy(head: number, untilMs: number): Promise<void> {
     const { catalogue } = this.#broker
     if (!(await catalogue.until(() => this.#hasCopied(head), this.#waitMs(untilMs))))
       throw new MqError('busy', `${catalogue.group} is behind the catalogue. Nothing was changed`)
   }
 
-  async #edit<Result>(edit: Edit<Result>, head: number, untilMs: number): Promise<[Result, Commit]> {
+  async #edit<Result>(edit: CatalogueEdit<Result>, head: number, untilMs: number): Promise<[Result, Commit]> {
     const { catalogue } = this.#broker
-    while (!this.#hasCopied(head)) await this.#copied(head, untilMs)
+    while (!this.#hasCopied(head)) await this.#awaitCopy(head, untilMs)
     const draft = new SharedDraft(catalogue.table.log, (kind, key) =>
       catalogue.isDisputedHere(kind, key) ? catalogue.sections.get(kind)?.local(key) : undefined,
     )
     try {
       return [edit(draft), draft.commit]
     } catch (error) {
-      // at the keeper, the reason can be an entry that a crash would undo
-      if (catalogue.position.revision > head) await this.#durable.reached()
+      // At the keeper group, the error can stem from an entry that a crash would undo, so wait until it is durable.
+      if (catalogue.position.revision > head) await this.#durable.whenDurable()
       throw error
     }
   }
 
-  async #applied(revision: number, untilMs: number): Promise<void> {
+  async #awaitApplied(revision: number, untilMs: number): Promise<void> {
     const { catalogue } = this.#broker
     if (await catalogue.until(() => catalogue.applied >= revision, this.#waitMs(untilMs))) return
     throw new MqError('timeout', `the change is recorded, but ${catalogue.group} has not applied it yet`)
   }
 }
 
-/** The reads that a commit overwrites. Once it is recorded, they make its repetition a conflict. */
-function guardsOf({ reads, writes }: Commit): Read[] {
+/** The reads whose keys a commit also writes. Once the commit is recorded, they make a repetition conflict. */
+function guardsOf({ reads, writes }: Commit): KeyRead[] {
   return reads.filter((read) => writes.some(({ key, kind }) => key === read.key && kind === read.kind))
 }
 

@@ -1,15 +1,15 @@
 import type { BrokerStats as BrokerStatsItems } from '../../../protocol/body/broker-stats-data.ts'
-import { type Counted, StatsWindows } from './stats-windows.ts'
+import { StatsWindows, type SumAndCount } from './stats-windows.ts'
 import { Traffic } from './traffic.ts'
 
-/** Indexes of a queue's numbers: messages, bytes, requests. */
-const COUNT = 0
-const BYTES = 1
-const TIMES = 2
-/** Total milliseconds that timed requests took, and their number. */
-const MS = 3
-const TIMED = 4
-const NUMBERS = 5
+/** Indexes into a queue's counters: messages, bytes, requests. */
+const COUNT_INDEX = 0
+const BYTES_INDEX = 1
+const REQUESTS_INDEX = 2
+/** Indexes of the total milliseconds of timed requests, and of their number. */
+const MS_INDEX = 3
+const TIMED_REQUESTS_INDEX = 4
+const COUNTERS_PER_QUEUE = 5
 
 /**
  * Statistic of a queue: messages or bytes per request, or milliseconds per request. `timedMs` is
@@ -17,11 +17,11 @@ const NUMBERS = 5
  */
 export type QueueTrafficUnit = 'count' | 'bytes' | 'ms' | 'timedMs'
 
-const PLACES: Readonly<Record<QueueTrafficUnit, readonly [sum: number, times: number]>> = {
-  count: [COUNT, TIMES],
-  bytes: [BYTES, TIMES],
-  ms: [MS, TIMES],
-  timedMs: [MS, TIMED],
+const INDEXES_BY_UNIT: Readonly<Record<QueueTrafficUnit, readonly [sum: number, times: number]>> = {
+  count: [COUNT_INDEX, REQUESTS_INDEX],
+  bytes: [BYTES_INDEX, REQUESTS_INDEX],
+  ms: [MS_INDEX, REQUESTS_INDEX],
+  timedMs: [MS_INDEX, TIMED_REQUESTS_INDEX],
 }
 
 /**
@@ -36,7 +36,7 @@ const QUEUE_ID_MAX = 4095
  * it. An unchanged array is not copied again, so idle topics take no memory.
  */
 export class QueueTraffic extends Traffic {
-  readonly #numbers: number[] = []
+  readonly #counters: number[] = []
   #isChanged = false
   #lastSample: readonly number[] = []
   readonly #queueWindows = new StatsWindows<readonly number[]>()
@@ -45,11 +45,11 @@ export class QueueTraffic extends Traffic {
   addIn(queueId: number, count: number, bytes: number): void {
     this.add(count, bytes)
     if (queueId > QUEUE_ID_MAX) return
-    const at = this.#placeOf(queueId)
-    const numbers = this.#numbers
-    numbers[at + COUNT] = (numbers[at + COUNT] as number) + count
-    numbers[at + BYTES] = (numbers[at + BYTES] as number) + bytes
-    numbers[at + TIMES] = (numbers[at + TIMES] as number) + 1
+    const at = this.#firstCounterOf(queueId)
+    const numbers = this.#counters
+    numbers[at + COUNT_INDEX] = (numbers[at + COUNT_INDEX] as number) + count
+    numbers[at + BYTES_INDEX] = (numbers[at + BYTES_INDEX] as number) + bytes
+    numbers[at + REQUESTS_INDEX] = (numbers[at + REQUESTS_INDEX] as number) + 1
   }
 
   /**
@@ -58,42 +58,42 @@ export class QueueTraffic extends Traffic {
   subtractRequests(queueId: number, times: number): void {
     this.times -= times
     if (queueId > QUEUE_ID_MAX) return
-    const at = this.#placeOf(queueId) + TIMES
-    this.#numbers[at] = (this.#numbers[at] as number) - times
+    const at = this.#firstCounterOf(queueId) + REQUESTS_INDEX
+    this.#counters[at] = (this.#counters[at] as number) - times
   }
 
   /** Adds the duration of a request. */
   took(queueId: number, ms: number): void {
     if (queueId > QUEUE_ID_MAX) return
-    const at = this.#placeOf(queueId)
-    const numbers = this.#numbers
-    numbers[at + MS] = (numbers[at + MS] as number) + ms
-    numbers[at + TIMED] = (numbers[at + TIMED] as number) + 1
+    const at = this.#firstCounterOf(queueId)
+    const numbers = this.#counters
+    numbers[at + MS_INDEX] = (numbers[at + MS_INDEX] as number) + ms
+    numbers[at + TIMED_REQUESTS_INDEX] = (numbers[at + TIMED_REQUESTS_INDEX] as number) + 1
   }
 
   override sample(tick: number, monoMs: number): void {
     super.sample(tick, monoMs)
-    if (this.#isChanged) this.#lastSample = this.#numbers.slice()
+    if (this.#isChanged) this.#lastSample = this.#counters.slice()
     this.#isChanged = false
     this.#queueWindows.add(tick, monoMs, this.#lastSample)
   }
 
   /** Returns the statistics of a queue, or undefined if nothing was ever counted for it. */
   queueStats(queueId: number, unit: QueueTrafficUnit, monoMs: number): BrokerStatsItems | undefined {
-    const [sum, times] = PLACES[unit]
-    const at = queueId * NUMBERS
-    const countedIn = (numbers: readonly number[]): Counted => ({
+    const [sum, times] = INDEXES_BY_UNIT[unit]
+    const at = queueId * COUNTERS_PER_QUEUE
+    const countedIn = (numbers: readonly number[]): SumAndCount => ({
       sum: numbers[at + sum] ?? 0,
       times: numbers[at + times] ?? 0,
     })
-    const now = countedIn(this.#numbers)
+    const now = countedIn(this.#counters)
     return now.times > 0 ? this.#queueWindows.stats(now, countedIn, monoMs) : undefined
   }
 
-  /** Returns the index of a queue's first number. The caller is expected to change the numbers. */
-  #placeOf(queueId: number): number {
-    const at = queueId * NUMBERS
-    while (this.#numbers.length < at + NUMBERS) this.#numbers.push(0)
+  /** Returns the index of a queue's first counter, and marks the counters as changed. */
+  #firstCounterOf(queueId: number): number {
+    const at = queueId * COUNTERS_PER_QUEUE
+    while (this.#counters.length < at + COUNTERS_PER_QUEUE) this.#counters.push(0)
     this.#isChanged = true
     return at
   }

@@ -8,27 +8,27 @@ import type {
  * statistic covers the time from the oldest sample until now, so that it is current and its rate is
  * exact.
  */
-const MINUTE = { intervalMs: 10_000, samplesMax: 6 } as const
-const HOUR = { intervalMs: 600_000, samplesMax: 6 } as const
-const DAY = { intervalMs: 3_600_000, samplesMax: 24 } as const
+const MINUTE_WINDOW = { intervalMs: 10_000, samplesMax: 6 } as const
+const HOUR_WINDOW = { intervalMs: 600_000, samplesMax: 6 } as const
+const DAY_WINDOW = { intervalMs: 3_600_000, samplesMax: 24 } as const
 
-/** Number of `MINUTE` ticks between two samples of the longer windows. */
-const HOUR_TICKS = HOUR.intervalMs / MINUTE.intervalMs
-const DAY_TICKS = DAY.intervalMs / MINUTE.intervalMs
+/** Number of 10 s ticks between two samples of the hour and day windows. */
+const HOUR_TICKS = HOUR_WINDOW.intervalMs / MINUTE_WINDOW.intervalMs
+const DAY_TICKS = DAY_WINDOW.intervalMs / MINUTE_WINDOW.intervalMs
 
-/** A sum since the start, and the number of values in it. */
-export interface Counted {
+/** A running sum, and the number of values in it. */
+export interface SumAndCount {
   readonly sum: number
   readonly times: number
 }
 
-const NOTHING: Counted = { sum: 0, times: 0 }
+const ZERO_COUNT: SumAndCount = { sum: 0, times: 0 }
 
 /** Samples of one counter over the last minute, hour and day. */
 export class StatsWindows<Sample> {
-  readonly #minute = new StatsWindow<Sample>(MINUTE)
-  readonly #hour = new StatsWindow<Sample>(HOUR)
-  readonly #day = new StatsWindow<Sample>(DAY)
+  readonly #minute = new StatsWindow<Sample>(MINUTE_WINDOW)
+  readonly #hour = new StatsWindow<Sample>(HOUR_WINDOW)
+  readonly #day = new StatsWindow<Sample>(DAY_WINDOW)
 
   /** Adds a sample. `tick` counts from 0 and increases every 10 s. */
   add(tick: number, monoMs: number, sample: Sample): void {
@@ -41,7 +41,7 @@ export class StatsWindows<Sample> {
    * Returns what was counted between the oldest samples and now.
    * @param countedIn extracts the counter's value from a sample
    */
-  stats(now: Counted, countedIn: (sample: Sample) => Counted, monoMs: number): BrokerStatsItems {
+  stats(now: SumAndCount, countedIn: (sample: Sample) => SumAndCount, monoMs: number): BrokerStatsItems {
     return {
       statsMinute: this.#minute.item(now, countedIn, monoMs),
       statsHour: this.#hour.item(now, countedIn, monoMs),
@@ -52,7 +52,7 @@ export class StatsWindows<Sample> {
 
 interface TimedSample<Sample> {
   readonly monoMs: number
-  /** undefined: before anything was counted. */
+  /** Undefined for the empty sample that stands for the time before anything was counted. */
   readonly sample: Sample | undefined
 }
 
@@ -60,7 +60,7 @@ interface TimedSample<Sample> {
 class StatsWindow<Sample> {
   readonly #intervalMs: number
   readonly #samplesMax: number
-  /** Oldest first. */
+  /** The samples, oldest first. */
   readonly #samples: TimedSample<Sample>[] = []
 
   constructor({ intervalMs, samplesMax }: { readonly intervalMs: number; readonly samplesMax: number }) {
@@ -70,19 +70,19 @@ class StatsWindow<Sample> {
 
   add(sample: Sample, monoMs: number): void {
     const samples = this.#samples
-    if (samples.length === 0) samples.push(this.#nothing(monoMs))
+    if (samples.length === 0) samples.push(this.#emptySample(monoMs))
     samples.push({ monoMs, sample })
     if (samples.length > this.#samplesMax) samples.shift()
   }
 
-  item(now: Counted, countedIn: (sample: Sample) => Counted, nowMonoMs: number): BrokerStatsItem {
-    const { monoMs, sample } = this.#samples[0] ?? this.#nothing(nowMonoMs)
-    const before = sample === undefined ? NOTHING : countedIn(sample)
+  item(now: SumAndCount, countedIn: (sample: Sample) => SumAndCount, nowMonoMs: number): BrokerStatsItem {
+    const { monoMs, sample } = this.#samples[0] ?? this.#emptySample(nowMonoMs)
+    const before = sample === undefined ? ZERO_COUNT : countedIn(sample)
     const [sum, times, elapsedMs] = [now.sum - before.sum, now.times - before.times, nowMonoMs - monoMs]
     return { sum, tps: elapsedMs > 0 ? (sum * 1000) / elapsedMs : 0, avgpt: times > 0 ? sum / times : 0 }
   }
 
-  #nothing(monoMs: number): TimedSample<Sample> {
+  #emptySample(monoMs: number): TimedSample<Sample> {
     return { monoMs: monoMs - this.#intervalMs, sample: undefined }
   }
 }

@@ -1,5 +1,5 @@
 import type { BrokerStats as BrokerStatsItems } from '../../../protocol/body/broker-stats-data.ts'
-import { type Counted, StatsWindows } from './stats-windows.ts'
+import { StatsWindows, type SumAndCount } from './stats-windows.ts'
 
 /** What a RocketMQ statistic counts: messages (`..._NUMS`) or bytes (`..._SIZE`). */
 export type TrafficUnit = 'count' | 'bytes'
@@ -12,10 +12,10 @@ type Sample = Readonly<Record<TrafficUnit | 'times', number>>
  * takes.
  */
 export class Traffic {
-  /** Messages since the start. */
+  /** Number of messages since startup. */
   count = 0
   bytes = 0
-  /** Requests that stored or fetched these messages. */
+  /** Number of requests that stored or fetched the messages. */
   times = 0
   #windows: StatsWindows<Sample> | undefined
 
@@ -34,7 +34,7 @@ export class Traffic {
 
   /** Returns the statistics in the form of a VIEW_BROKER_STATS_DATA response. */
   stats(unit: TrafficUnit, monoMs: number): BrokerStatsItems {
-    const countedIn = (sample: Sample): Counted => ({ sum: sample[unit], times: sample.times })
+    const countedIn = (sample: Sample): SumAndCount => ({ sum: sample[unit], times: sample.times })
     const windows = this.#windows ?? new StatsWindows<Sample>()
     return windows.stats(countedIn(this), countedIn, monoMs)
   }

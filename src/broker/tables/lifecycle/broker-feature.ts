@@ -1,4 +1,4 @@
-import type { Estimates } from '../../../base/heap-budget.ts'
+import type { HeapEstimators } from '../../../base/heap-budget.ts'
 import type { Steps } from '../../../base/steps.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { LogEnd } from '../metadata/logged-table.ts'
@@ -6,26 +6,26 @@ import type { DeletionListener, StoredTable } from '../metadata/metadata.ts'
 
 /** What a broker knows when it begins to work as a master or leader. */
 export interface Takeover extends LogEnd {
-  /** Whether the broker has won a Raft election. Clients have stayed connected to its group then. */
+  /** Whether the broker has won a Raft election. If so, clients have stayed connected to its broker group. */
   readonly isElected: boolean
-  /** Wall clock time of that election, or else of the opening of the store. */
+  /** Wall clock time of the election, or else of the opening of the store. */
   readonly beganMs: number
 }
 
 /** Something whose messages take disk space until an operator or a consumer frees them. */
 export interface SpaceHolder {
-  /** Such as `queue`. The largest holders of each kind are shown. */
+  /** The kind of holder, such as `queue`. The largest holders of each kind are shown. */
   readonly kind: string
   readonly name: string
-  /** An estimate. A message can count for several holders. */
+  /** Estimated disk use. A message can count for several holders. */
   readonly bytes: number
   /** The words of the command that frees the space, without quotes. A `--` before the last one is shown only if necessary. */
   readonly command: readonly string[]
-  /** Where a user needs rights to see the name. Without it, `Get` on the cluster is enough. */
+  /** The vhost or topics on which a user needs rights to see the name. If unset, `Get` on the cluster is enough. */
   readonly owner?: { readonly vhost: string } | { readonly topics: readonly string[] }
 }
 
-/** A `slave` serves consumers. A Raft `follower` changes nothing but what its group commits. */
+/** A `slave` serves consumers. A Raft `follower` changes nothing except what its group commits. */
 export type ReplicaKind = 'slave' | 'follower'
 
 /**
@@ -38,47 +38,47 @@ export type ReplicaKind = 'slave' | 'follower'
  * Any other role change creates a new broker. Timers belong in `Broker.scope`, which closes before `stop`.
  */
 export interface BrokerFeature extends DeletionListener {
-  /** The broker loads, journals and replicates them. Backups include them. */
+  /** The feature's tables. The broker loads, journals and replicates them, and backups include them. */
   readonly tables?: readonly StoredTable[]
   /**
-   * Topics whose lost queue files the store must find before their log files expire, or their offsets are used again.
+   * Topics whose lost queue files the store must detect before their log files expire, or offsets would be reused.
    * @param load reads the file of a table, because the tables are not open yet
    */
   watchedTopics?(load: (table: StoredTable) => Steps): Steps<Iterable<string>>
-  /** Throws MqError storeUnreadable if the tables do not fit the store. Nothing has expired yet. */
+  /** Throws MqError storeUnreadable if the tables do not match the store. Called before anything expires. */
   checkTables?(): void
   /** Called when the store and the tables are open. Nothing may be added to the log yet. */
   opened?(): void
   follow?(kind: ReplicaKind): void
   start?(takeover: Takeover): void
-  /** Called when the wall clock was set. Stored times must move by the same amount. */
+  /** Called when the wall clock has jumped. Stored times must move by the same amount. */
   clockSet?(byMs: number): void
-  /** Whether `clockSet` is called at a replica too. Times in copied tables move only at their master. */
+  /** Whether `clockSet` is also called at a replica. Times in replicated tables are moved only by the master. */
   readonly hasOwnTimes?: boolean
   /** Called when an admin sets or deletes the offset of a group. */
   offsetReplaced?(group: string, queue: TopicQueue): void
   /** Called at a master now and then, to free the memory of topics and groups that no longer exist. */
   forgetDeleted?(): void
-  /** Whether it has users or rules of its own. Refusals of a full disk then name no topics and queues. */
+  /** Whether the feature has its own users or access rules. Disk-full errors then name no topics or queues. */
   readonly restrictsAccess?: boolean
   connectionClosed?(connectionId: number): void
   /**
-   * Called at a master before the log files below `minOffset` expire. A store that deletes for space does not ask.
+   * Called at a master before the log files below `minOffset` expire, but not for deletions forced by a full disk.
    * @returns log offset of the first record that the feature still needs
    */
   retainFrom?(minOffset: number): number | Promise<number>
-  /** Called in any role while the disk fills, and read over many turns. */
+  /** Lists what uses disk space in this feature. Called in any role while the disk fills; read over many turns. */
   holders?(): Iterable<SpaceHolder> | AsyncIterable<SpaceHolder>
-  /** Returns its entries of the runtime information that RocketMQ's tools read. */
+  /** Returns the feature's entries for the runtime information that RocketMQ's tools read. */
   runtimeInfo?(): readonly (readonly [name: string, value: string])[]
   /** Like `runtimeInfo`, for entries that only TernMQ's tools get. */
   toolInfo?(): readonly (readonly [name: string, value: string])[]
-  /** The memory that its state takes, in any role. See `HeapBudget.track`. */
-  readonly estimates?: Estimates
+  /** Estimates of the memory that the feature's state takes, in any role. See `HeapBudget.track`. */
+  readonly estimates?: HeapEstimators
   /** Ends waiting requests and refuses new ones. May be called several times. */
   drain?(): void
-  /** Log and tables are still writable. */
+  /** Stops a feature that was started. The log and the tables are still writable. */
   stop?(): Promise<void> | void
-  /** The tables are still writable. */
+  /** The last hook of a shutdown, in every role. The tables are still writable. */
   close?(): void
 }

@@ -16,11 +16,11 @@ import type { Metadata } from '../metadata/metadata.ts'
 import { type MaybeLeader, syncRaftJournal } from '../metadata/raft-sync.ts'
 import type { BrokerFeature } from './broker-feature.ts'
 
-/** On a full disk, each attempt begins journals and logs warnings. */
+/** Interval between sync attempts. It is long because, on a full disk, each one creates journals and logs warnings. */
 const SYNC_RETRY_MS = 1000
 
 /** The parts of a broker that its lifecycle uses. */
-interface Parts extends MaybeLeader {
+interface LifecycleParts extends MaybeLeader {
   readonly host: Host
   readonly turn: Turn
   readonly memory: HeapBudget
@@ -36,35 +36,35 @@ interface Parts extends MaybeLeader {
 }
 
 interface Start {
-  /** A Raft election changes this object. */
+  /** The broker's role. A Raft election changes this object in place. */
   readonly role: { isSlave: boolean; brokerId: number }
   /** The broker's callbacks for the store, besides those that open the tables. */
   readonly storeOwner: StoreOwner
-  /** Monotonic time of the start, if the server has had another broker before. */
+  /** Monotonic time of the server's start. Set if the server has run another broker before this one. */
   readonly bootMonoMs: number | undefined
 }
 
-/** Takes the features of a broker through its opening, its roles and its stop. It names none of them. */
+/** Calls the hooks of a broker's features as it opens, changes its role and stops. It knows no specific feature. */
 export class Lifecycle {
-  readonly #parts: Parts
+  readonly #parts: LifecycleParts
   readonly #role: Start['role']
   readonly #storeOwner: StoreOwner
   readonly #features: readonly BrokerFeature[]
   readonly #started: BrokerFeature[] = []
-  readonly #untrack: (() => void)[] = []
+  readonly #memoryUntrackers: (() => void)[] = []
   readonly #bootMonoMs: number | undefined
   #startedMs = 0
   #roleBeganMs = 0
 
   /** @throws as `Metadata.add` */
-  constructor(parts: Parts, { bootMonoMs, role, storeOwner }: Start) {
+  constructor(parts: LifecycleParts, { bootMonoMs, role, storeOwner }: Start) {
     this.#parts = parts
     this.#features = parts.features
     this.#role = role
     this.#storeOwner = storeOwner
     this.#bootMonoMs = bootMonoMs
     for (const table of parts.features.flatMap(({ tables = [] }) => tables)) parts.metadata.add(table)
-    if (role.isSlave) parts.store.refuseOwn()
+    if (role.isSlave) parts.store.refuseLocalAppends()
     parts.store.clock.onSet((byMs) => this.#clockSet(byMs))
   }
 
@@ -102,7 +102,7 @@ export class Lifecycle {
     this.#parts.store.scrubber.add({ name: 'tables', check: () => this.#parts.metadata.scrub() })
     for (const feature of this.#features) {
       feature.opened?.()
-      if (feature.estimates) this.#untrack.push(this.#parts.memory.track(feature.estimates))
+      if (feature.estimates) this.#memoryUntrackers.push(this.#parts.memory.track(feature.estimates))
     }
     return report
   }
@@ -135,7 +135,7 @@ export class Lifecycle {
   }
 
   /**
-   * Waits until the changes so far of the tables with `syncsAtOnce` are on the disk.
+   * Waits until all changes so far to the tables with `syncsAtOnce` are on the disk.
    * @returns false after the time, or if the broker closes
    */
   async syncTables(withinMs: number): Promise<boolean> {
@@ -153,7 +153,7 @@ export class Lifecycle {
    * @returns false after the time, if the disk fails, or if the broker closes
    */
   async syncAllTables(withinMs: number): Promise<boolean> {
-    // the journal has the changes only then, and a timer could come earlier
+    // Wait for the turn's send phase: only then does the journal have the changes, and a timer could fire earlier.
     await new Promise<void>((resolve) => this.#parts.turn.addSend(resolve))
     if (this.#parts.scope.isClosed) return false
     let isStored = false
@@ -178,11 +178,11 @@ export class Lifecycle {
 
   /** Writes everything to disk and stops. The gateways must have stopped accepting requests. */
   async close(): Promise<void> {
-    for (const untrack of this.#untrack.splice(0)) untrack()
+    for (const untrack of this.#memoryUntrackers.splice(0)) untrack()
     this.#parts.longRequests.stop()
     this.#parts.scope.close()
     this.refuseWaiting()
-    // runs beside the rest, which can take longer than a supervisor waits
+    // Mark the store as synced in parallel, because the rest of the shutdown can outlast a supervisor's timeout.
     const marking = this.#parts.store.markSynced(() => this.#parts.metadata.storeAll())
     for (const feature of this.#started.splice(0)) {
       const stopping = feature.stop?.()
@@ -201,7 +201,7 @@ export class Lifecycle {
     }
     for (const feature of this.#features) {
       feature.start?.(takeover)
-      // a start that has failed has no state to save
+      // Add it only after a successful start, because a feature whose start has failed has no state to save.
       this.#started.push(feature)
     }
     this.#parts.history.tookOver((withinMs) => this.syncAllTables(withinMs))

@@ -9,7 +9,7 @@ export interface PasswordTable extends KeyedTable<string> {
   names(): Iterable<string>
   /** Sets or deletes an entry, at any feature level. */
   apply(name: string, value: { readonly text: string } | undefined): void
-  /** Returns an empty table of this format, whose changes have no effect. */
+  /** Returns an empty table with the same format, whose changes do not affect the broker. */
   detached(): KeyedTable<string>
 }
 

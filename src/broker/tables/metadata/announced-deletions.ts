@@ -11,8 +11,8 @@ const codec: TableCodec<number> = {
 }
 
 /**
- * Topics that the leader of a Raft group is about to delete. It cannot take back the deletion of queues, so
- * the group commits the announcement first. If the leader fails in between, the next one deletes them.
+ * Topics that a Raft leader is about to delete. Deleting queues cannot be undone, so the group commits this
+ * announcement first. If the leader fails in between, the next one deletes them.
  */
 export class AnnouncedDeletions extends KeyedTable<number> {
   constructor() {
@@ -26,7 +26,7 @@ export class AnnouncedDeletions extends KeyedTable<number> {
     })
   }
 
-  /** @param cancelledFrom log offset from which on a message in a topic cancels its deletion */
+  /** @param cancelledFrom a message in a topic at or after this log offset cancels the topic's deletion */
   add(topics: readonly string[], cancelledFrom = NEVER): void {
     for (const topic of topics) this.set(topic, cancelledFrom)
   }

@@ -4,22 +4,22 @@ import type { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { isRetryTopic, RETRY_TOPIC_PREFIX } from '../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 
-/** No topic has this in its name. */
+/** Separates group and topic in a deletion mark's name. No topic name contains it. */
 const SEPARATOR = '++'
 
-/** Longer marks are hashed, because the store looks for a folder with the name of each mark. */
+/** Longer mark names are hashed, because the store looks for a folder with the name of each mark. */
 const MARK_LENGTH_MAX = 127
 
-/** A topic, the pull retries of a group, or a group's retries of one topic. */
+/** What a deletion mark applies to: a topic, a group's pull retries, or a group's retries of one topic. */
 export interface MarkScope {
   readonly group?: string | undefined
   readonly topic?: string | undefined
 }
 
 /**
- * Decides which pending messages have lost their owner. A mark is the end of the log at a deletion, and a record below
- * its owner's mark is obsolete. Ask before each copy, which would lift the record above the mark. A missing topic is no
- * deletion. All state is in the store, so each part can have its own instance.
+ * Decides which pending messages belong to a deleted topic or group. A mark is the log's end at the deletion, and
+ * records below it are obsolete. Check before copying a record, as the copy would be above the mark. A topic that is
+ * merely missing has no mark. All state is in the store, so each component can have its own instance.
  */
 export class DeletionMarks {
   readonly #marks: ReadonlyMap<string, number>
@@ -32,7 +32,7 @@ export class DeletionMarks {
     return this.#marks.size === 0
   }
 
-  /** Log offset below which the records of a scope are obsolete; 0 if none is. A pair ends with its topic too. */
+  /** Log offset below which a scope's records are obsolete; 0 if none is. A topic's mark covers its retries too. */
   obsoleteBefore({ group, topic }: MarkScope): number {
     if (this.isEmpty) return 0
     return Math.max(
@@ -41,7 +41,7 @@ export class DeletionMarks {
     )
   }
 
-  /** No record from this log offset on is obsolete. */
+  /** The highest deletion mark. No record from this log offset on is obsolete. */
   highest(): number {
     let highest = 0
     for (const mark of this.#marks.values()) highest = Math.max(highest, mark)
@@ -53,24 +53,24 @@ export class DeletionMarks {
   }
 
   /**
-   * Like `ofTopic`, for messages on their way there. A retry topic has none: it can have been deleted for another owner
-   * of its name, or only because it was empty.
+   * Like `ofTopic`, for messages waiting to be delivered there. Returns 0 for a retry topic, which can have been
+   * deleted for another group that shares its name, or only because it was empty.
    */
   ofDestination(topic: string): number {
     return this.isEmpty || isRetryTopic(topic) ? 0 : this.ofTopic(topic)
   }
 
-  /** The mark of a group's pull retries, or that of a pair without the mark of its topic. */
+  /** The deletion mark of a group's pull retries, or of its retries of one topic. The topic's own mark is ignored. */
   ofGroup(group: string, topic?: string): number {
     return this.#marks.get(markNameOf(group, topic)) ?? 0
   }
 
-  /** See `popMarkNameOf`. */
+  /** The log offset below which a group's pop check points and acks for a topic are obsolete. */
   ofPops(group: string, topic: string): number {
     return this.isEmpty ? 0 : (this.#marks.get(popMarkNameOf(group, topic)) ?? 0)
   }
 
-  /** For a timer, a delayed message or a half message. */
+  /** Whether the destination of a timer, delayed or half message was deleted after the message was stored. */
   isWaitingObsolete(physicalOffset: number, properties: PropertyScan): boolean {
     if (this.isEmpty) return false
     const topic = properties.optionalText(PropertyName.REAL_TOPIC) ?? ''
@@ -79,7 +79,7 @@ export class DeletionMarks {
       : physicalOffset < this.ofTopic(topic)
   }
 
-  /** For a record in `%RETRY%<group>`, or on its way there. */
+  /** Whether a deletion has made a record obsolete that is in `%RETRY%<group>` or waits to be delivered there. */
   isPullRetryObsolete(group: string, physicalOffset: number, properties: PropertyScan): boolean {
     if (this.isEmpty) return false
     if (physicalOffset < this.ofGroup(group)) return true
@@ -94,14 +94,14 @@ export class DeletionMarks {
   }
 }
 
-/** The name under which the store keeps the mark of a group, as if it were a deleted topic. */
+/** The name under which the store keeps a consumer group's deletion mark, as if it were a deleted topic. */
 export function markNameOf(group: string, topic = ''): string {
   const name = `${RETRY_TOPIC_PREFIX}${group}${SEPARATOR}${topic}`
   if (name.length <= MARK_LENGTH_MAX) return name
   return `${RETRY_TOPIC_PREFIX}${SEPARATOR}${createHash('sha256').update(name).digest('hex')}`
 }
 
-/** Like `markNameOf`, for a mark that ends only the check points and acknowledgements of pops, and no retries. */
+/** Like `markNameOf`, for a mark that invalidates only pop check points and acks, but no retries. */
 export function popMarkNameOf(group: string, topic: string): string {
   return markNameOf(group, `${topic}${SEPARATOR}pops`)
 }

@@ -6,7 +6,7 @@ export const CRC_DIGITS = 8
 
 export const LINE_FEED = 0x0a
 
-/** Returns the texts of a journal up to its first invalid line. */
+/** Yields the payload of each journal line, up to the first invalid line. */
 export function* textsOf(content: Buffer): Generator<Buffer> {
   for (let at = 0; at < content.length; ) {
     const feed = content.indexOf(LINE_FEED, at)
@@ -19,7 +19,7 @@ export function* textsOf(content: Buffer): Generator<Buffer> {
   }
 }
 
-/** A journal up to its first invalid line. */
+/** Returns a journal's content up to its first invalid line. */
 export function validPartOf(content: Buffer): Buffer {
   let end = 0
   for (const text of textsOf(content)) end += CRC_DIGITS + text.length + 2

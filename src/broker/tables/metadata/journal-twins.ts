@@ -1,14 +1,14 @@
 import { writeWhole } from '../../../base/atomic-file.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Disk, File, Host } from '../../../base/host.ts'
-import { readWorn } from '../../../base/twin.ts'
+import { readOrEmptyIfDamaged } from '../../../base/twin.ts'
 import { startsWith } from '../../../base/twin-verdict.ts'
 import { JOURNAL_FOLDER, TWINS_FOLDER } from '../../../store/files/store-layout.ts'
 import { journalsIn, validPartOf } from './journal-lines.ts'
 
 /**
- * Second copies of the journals. The checksums of lines show neither a lost end nor a lost file, and repair nothing.
- * A twin gets each write after its journal and is never synced, so its valid part is a state that the journal had.
+ * Second copies of the metadata journals. Line checksums cannot detect a lost end or file, or repair anything. A twin
+ * is written after its journal and never synced, so its valid part is always a state that the journal had.
  */
 export class JournalTwins {
   readonly #host: Pick<Host, 'disk' | 'log'>
@@ -23,10 +23,10 @@ export class JournalTwins {
   }
 
   /**
-   * Completes the journals before they are read, and deletes outdated twins.
+   * Restores incomplete journals from their twins before they are read, and deletes outdated twins.
    * @throws the disk's error
    */
-  mend(): void {
+  repairJournals(): void {
     const { disk, log } = this.#host
     const dir = JOURNAL_FOLDER.pathIn(this.#rootDir)
     for (const [name] of longerTwins(disk, this.#rootDir)) {
@@ -38,7 +38,7 @@ export class JournalTwins {
       } finally {
         twin.closeSync()
       }
-      // unlike a copy, this works on a full disk
+      // Rename instead of copying, because that also works on a full disk.
       disk.renameSync(`${this.#dir}/${name}`, `${dir}/${name}`)
       for (const each of [dir, this.#dir]) disk.syncDirSync(each)
     }
@@ -56,7 +56,7 @@ export class JournalTwins {
       this.#host.disk.mkdirSync(this.#dir)
       this.#file = this.#host.disk.openSync(`${this.#dir}/${name}`, 'create')
     } catch (error) {
-      this.#failed(error)
+      this.#handleWriteError(error)
     }
   }
 
@@ -64,11 +64,14 @@ export class JournalTwins {
     try {
       if (this.#file) writeWhole(this.#file, bytes, at)
     } catch (error) {
-      this.#failed(error)
+      this.#handleWriteError(error)
     }
   }
 
-  /** @returns whether there were any. Sync `dir` before deleting their journals, or a start could restore these */
+  /**
+   * Deletes twins. Sync `dir` before deleting their journals, or startup could restore those. @returns whether any
+   * existed
+   */
   delete(isChosen: (name: string) => boolean): boolean {
     const names = journalsIn(this.#host.disk, this.#dir).filter(isChosen)
     for (const name of names) this.#host.disk.unlinkSync(`${this.#dir}/${name}`)
@@ -88,22 +91,22 @@ export class JournalTwins {
     this.#file = undefined
   }
 
-  #failed(error: unknown): void {
+  #handleWriteError(error: unknown): void {
     this.close()
     this.#host.log.debug({ error: messageOf(error) }, 'could not write the twin of the metadata journal')
   }
 }
 
-/** The right content of each journal that lacks lines of its twin, by name. Changes nothing. */
+/** Yields the name and full content of each journal that lacks lines of its twin. Changes nothing. */
 export function* longerTwins(disk: Disk, rootDir: string): Generator<readonly [string, Buffer]> {
   const [dir, twinsDir] = [JOURNAL_FOLDER.pathIn(rootDir), TWINS_FOLDER.pathIn(rootDir)]
   const twins = journalsIn(disk, twinsDir)
   const newest = journalsIn(disk, dir).at(-1)
-  // an older program has run since, and has written the tables without these lines or after them
+  // A journal newer than all twins means that an older release has run since, so the twins are outdated.
   if (newest !== undefined && Number(newest) > Number(twins.at(-1))) return
   for (const name of twins) {
-    const twin = readWorn(disk, `${twinsDir}/${name}`) ?? Buffer.alloc(0)
-    const journal = readWorn(disk, `${dir}/${name}`) ?? Buffer.alloc(0)
+    const twin = readOrEmptyIfDamaged(disk, `${twinsDir}/${name}`) ?? Buffer.alloc(0)
+    const journal = readOrEmptyIfDamaged(disk, `${dir}/${name}`) ?? Buffer.alloc(0)
     if (journal.equals(twin)) continue
     const [whole, rest] = [validPartOf(twin), validPartOf(journal)]
     if (whole.length > rest.length && startsWith(whole, rest)) yield [name, whole]

@@ -1,15 +1,15 @@
-import type { Feature } from '../../../base/release.ts'
+import type { FormatFeature } from '../../../base/release.ts'
 import { forEachInSteps, type Steps } from '../../../base/steps.ts'
-import { WeighedMap } from '../../../base/weighed-map.ts'
+import { SizeTrackingMap } from '../../../base/weighed-map.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { LargeMetadataTable } from './metadata.ts'
 import type { TableCodec } from './table-codec.ts'
 
-/** Finds the topic or group to which an entry belongs. `key`: the key is its name. */
-type Owner<Value, Key> = ((key: Key, value: Value) => string) | (Key extends string ? 'key' : never)
+/** Returns the topic or consumer group to which an entry belongs. `'key'` means that the key is that name. */
+type EntryOwnerOf<Value, Key> = ((key: Key, value: Value) => string) | (Key extends string ? 'key' : never)
 
-/** Declares a table. `JournaledTable` describes the fields without a comment. */
+/** Declares a `KeyedTable`. Fields without a comment are described in `JournaledTable`. */
 export interface TableSpec<Value, Key = string> {
   readonly fileName: string
   readonly about?: string | undefined
@@ -18,21 +18,21 @@ export interface TableSpec<Value, Key = string> {
   readonly isOwn?: boolean
   readonly logTopic?: string
   readonly codec: TableCodec<Value, Key>
-  /** A replicated table that TernMQ 0.2.0 lacks needs a feature level: that release would drop the table. */
-  readonly requires?: Feature | undefined
-  /** Whether the table has a file and a copy before its first entry. Default: false. */
+  /** The format feature of a replicated table that TernMQ 0.2.0 lacks. That release would drop the table. */
+  readonly requires?: FormatFeature | undefined
+  /** Whether the table is written and replicated even before its first entry. Default: false. */
   readonly isAlwaysStored?: boolean
-  /** The entries of a topic are deleted with it. */
-  readonly topicOf?: Owner<Value, Key>
-  /** The entries of a group are deleted with it. */
-  readonly groupOf?: Owner<Value, Key>
-  /** Estimates an entry for `memoryBytes`. */
+  /** Maps an entry to its topic, so that deleting the topic deletes the entry. */
+  readonly topicOf?: EntryOwnerOf<Value, Key>
+  /** Maps an entry to its consumer group, so that deleting the group deletes the entry. */
+  readonly groupOf?: EntryOwnerOf<Value, Key>
+  /** Estimates the memory of an entry, for `memoryBytes`. */
   readonly bytesOf?: (value: Value, key: Key) => number
 }
 
 /**
- * A table of values by a key. Each change is one line of the journal. A value must not be changed after
- * `set`, because files are written in slices.
+ * A persistent key-value table. Each change is one journal line. A value must not be changed after `set`, because files
+ * are written over several turns.
  */
 export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
   readonly fileName: string
@@ -41,7 +41,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
   readonly syncsAtOnce: boolean
   readonly isOwn: boolean
   readonly logTopic: string | undefined
-  readonly requires: Feature | undefined
+  readonly requires: FormatFeature | undefined
   isUnused: boolean
   onChange: (text: string) => void = () => undefined
   beforeSet: () => void = () => undefined
@@ -50,7 +50,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
    * @param key undefined if the whole content was replaced
    */
   onLoaded: (key: Key | undefined) => void = () => undefined
-  /** A change of this map writes no line. */
+  /** The table's content. Changing this map directly writes no journal line. */
   protected entries: Map<Key, Value>
   readonly #spec: TableSpec<Value, Key>
 
@@ -68,7 +68,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
   }
 
   get memoryBytes(): number {
-    return this.entries instanceof WeighedMap ? this.entries.bytes : 0
+    return this.entries instanceof SizeTrackingMap ? this.entries.bytes : 0
   }
 
   get all(): ReadonlyMap<Key, Value> {
@@ -103,7 +103,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
   }
 
   *prepare(content: Buffer): Steps<() => void> {
-    const decoded = this.#spec.codec.decodeFile(yield* JsonFields.readingFile(content, this.fileName))
+    const decoded = this.#spec.codec.decodeFile(yield* JsonFields.ofFileInSteps(content, this.fileName))
     const entries = this.#newEntries()
     yield* forEachInSteps('next' in decoded ? yield* decoded : decoded, (entry) => entries.set(...entry))
     return () => {
@@ -130,10 +130,10 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
   }
 
   #newEntries(): Map<Key, Value> {
-    return this.#spec.bytesOf ? new WeighedMap(this.#spec.bytesOf) : new Map()
+    return this.#spec.bytesOf ? new SizeTrackingMap(this.#spec.bytesOf) : new Map()
   }
 
-  #deleteOwned(owner: Owner<Value, Key> | undefined, name: string): void {
+  #deleteOwned(owner: EntryOwnerOf<Value, Key> | undefined, name: string): void {
     if (typeof owner === 'function') {
       for (const [key, value] of this.entries) if (owner(key, value) === name) this.delete(key)
     } else if (owner) this.delete(name as Key)

@@ -1,23 +1,23 @@
-import { bootMarkOf, isMarkOutdated, isPresentBoot } from '../../../base/boot-mark.ts'
-import type { Feature } from '../../../base/release.ts'
+import { bootMarkOf, isBootMarkOutdated, isCurrentBoot } from '../../../base/boot-mark.ts'
+import type { FormatFeature } from '../../../base/release.ts'
 import type { AppendOutcome } from '../../../store/append/pending-appends.ts'
 import { KeyedTable } from './keyed-table.ts'
 import type { StoredTable } from './metadata.ts'
 import { type Logged, StateLog, type StateLogParts, type StateLogSpec } from './state-log.ts'
 import { jsonEntries } from './table-codec.ts'
 
-/** Records that are searched for the last value of a key. A key whose record is further back is forgotten. */
-const SEARCHED_MAX = 100_000
+/** How many records recovery searches for a key's last value. A key whose record is further back is forgotten. */
+const SEARCHED_RECORDS_MAX = 100_000
 
-const KEY = 'progress'
+const PROGRESS_KEY = 'progress'
 
-/** What a start knows about the end of the log. */
+/** What a starting master knows about possible losses at the end of the log. */
 export interface LogEnd {
   /** Whether confirmed messages may be missing. */
   readonly mayHaveLost: boolean
-  /** The last epoch that began with `mayHaveLost`, or 0. It outlasts a takeover that stores nothing. */
+  /** The last epoch that began with `mayHaveLost`, or 0. It survives a takeover that stores nothing. */
   readonly lossEpoch: number
-  /** Whether they may be if the machine has been booted since they were written. */
+  /** Whether confirmed messages were unsynced, so that they may be missing if the machine has rebooted since. */
   readonly isUnsynced: boolean
   /** Whether the tables come from the journal of a process that has crashed. */
   readonly hasCrashed: boolean
@@ -30,48 +30,48 @@ type TableName = Pick<StoredTable, 'fileName' | 'about' | 'journalKind'>
 export interface LoggedSpec<Value> extends StateLogSpec<Value> {
   readonly values: TableName
   readonly progress: TableName
-  /** See `TableSpec`. */
-  readonly requires?: Feature
+  /** The format feature that replicas need for this table. See `TableSpec`. */
+  readonly requires?: FormatFeature
   keyOf(value: Value): string
-  /** What the table keeps of a record. Default: all of it. */
+  /** Returns the part of a record that the table keeps. Default: all of it. */
   summaryOf?(value: Logged<Value>): Logged<Value>
 }
 
-/** The changes that records make in other tables. */
+/** The changes that a `LoggedTable`'s records make in other tables. */
 export interface LoggedEffects<Value> {
   apply(value: Logged<Value>): void
-  /** Like `apply`, for an earlier record whose effects the journal may have lost. Later changes must stay. */
+  /** Like `apply`, for an earlier record whose effects the journal may have lost. It must not undo later changes. */
   applyMissing(value: Logged<Value>): void
   /** Finds the effects of the records from `end` on, which the log has lost. Undefined if there are none. */
   findLost(end: number): LostEffects<Value> | undefined
 }
 
 export interface LostEffects<Value> {
-  takeBack(log: StateLog<Value>): void
-  /** Called at the end of that turn, when the journal has the changes of `takeBack`. */
+  undo(log: StateLog<Value>): void
+  /** Called at the end of the turn that ran `undo`, when the journal has its changes. */
   forget(): void
 }
 
-interface Hooks<Value> {
+interface LoggedTableHooks<Value> {
   readonly effects?: LoggedEffects<Value>
-  /** Corrects the value of a new record by what has happened since `put`. */
+  /** Adjusts the value of a newly stored record for what has happened since `put`. */
   revise?(value: Logged<Value>): Logged<Value>
-  /** Called when the table has a new record, in the order of the log. */
+  /** Called when the table has applied a new record, in log order. */
   stored?(value: Logged<Value>): void
 }
 
 interface Progress {
-  /** The tables have the effects of all records before this one. */
+  /** The queue offset of the first record whose effects the tables do not have yet. */
   readonly next: number
-  /** The last of these records is at this offset of the log, or before it. */
+  /** An upper bound for the log offset of the last applied record. */
   readonly logOffset: number
-  /** The boot of the machine in which the log was last written. */
+  /** Identifies the machine boot during which the log was last written. */
   readonly bootId: string
-  /** Sum of the steps by which the wall clock was set. */
+  /** Sum of all jumps of the wall clock. */
   readonly shiftMs: number
 }
 
-const PROGRESS = jsonEntries<Progress>({
+const PROGRESS_CODEC = jsonEntries<Progress>({
   read: (fields) => ({
     next: fields.integer('next'),
     logOffset: fields.integer('logOffset', Number.MAX_SAFE_INTEGER),
@@ -82,36 +82,36 @@ const PROGRESS = jsonEntries<Progress>({
 })
 
 /**
- * A table whose changes commit in order with messages, because each is a record of the log. The log decides: the
- * files only save reading it at a start, and outlive its retention. They can be behind the log or ahead of it.
- * The owner registers `tables`, and passes on `start` and `clockSet`.
+ * A table whose changes are log records, so that they commit in order with messages. The log is authoritative. The
+ * table files speed up startup and outlive log retention; they can be behind the log or ahead of it. The owner must
+ * register `tables`, and forward `start` and `clockSet`.
  */
 export class LoggedTable<Value extends object> {
   readonly tables: readonly StoredTable[]
   readonly #parts: StateLogParts
   readonly #spec: LoggedSpec<Value>
-  readonly #hooks: Hooks<Value>
+  readonly #hooks: LoggedTableHooks<Value>
   readonly #log: StateLog<Value>
   readonly #values: KeyedTable<Logged<Value>>
   readonly #progressTable: KeyedTable<Progress>
-  /** `next` in the file of the progress, before the journal was applied. */
-  #filedNext = 0
+  /** The value of `next` in the progress file, before the journal was replayed. */
+  #nextInFile = 0
   #isStarted = false
 
-  constructor(parts: StateLogParts, spec: LoggedSpec<Value>, hooks: Hooks<Value> = {}) {
+  constructor(parts: StateLogParts, spec: LoggedSpec<Value>, hooks: LoggedTableHooks<Value> = {}) {
     this.#parts = parts
     this.#spec = spec
     this.#hooks = hooks
-    this.#log = new StateLog(parts, spec, (value) => this.#stored(value))
+    this.#log = new StateLog(parts, spec, (value) => this.#onRecordStored(value))
     const codec = jsonEntries<Logged<Value>>({
       read: (fields) => Object.assign(spec.read(fields), { at: fields.integer('at') }),
       write: (value) => ({ ...spec.write(value), at: value.at }),
     })
     const common = { syncsAtOnce: false, logTopic: spec.topic, requires: spec.requires }
     this.#values = new KeyedTable({ ...spec.values, ...common, codec })
-    this.#progressTable = new KeyedTable({ ...spec.progress, ...common, codec: PROGRESS })
+    this.#progressTable = new KeyedTable({ ...spec.progress, ...common, codec: PROGRESS_CODEC })
     this.#progressTable.onLoaded = (key) => {
-      if (key === undefined) this.#filedNext = this.#progress.next
+      if (key === undefined) this.#nextInFile = this.#progress.next
     }
     this.tables = [this.#values, this.#progressTable]
   }
@@ -120,48 +120,48 @@ export class LoggedTable<Value extends object> {
     return this.#values.all
   }
 
-  /** Grows with each stored value. */
+  /** The end of the table's queue. It grows with each stored value. */
   get position(): number {
     return this.#log.end
   }
 
-  /** The record of the present value of each key. After a loss, `start` looks for it to take later ones back. */
+  /** The record offset of each key's current value. After a log loss, `start` reads these to undo later values. */
   get neededOffsets(): number[] {
     return Array.from(this.all.values(), ({ at }) => at)
   }
 
-  /** The last record that the tables include. A start reads those after it. */
+  /** The offset of the last record that the tables include. Startup reads the records after it. */
   get neededFrom(): number {
     return Math.max(this.#progress.next - 1, 0)
   }
 
-  /** The wall clock without the steps by which it was set. Records cannot be changed, so they need this time. */
+  /** The wall clock without its jumps. Records use this time, because they cannot be adjusted later. */
   get nowMs(): number {
     return this.#parts.host.clock.nowMs() - this.#progress.shiftMs
   }
 
   /**
-   * Adds a record to the batch of this turn. The table has the value when the record is as durable as a readable message.
+   * Appends a record in this turn. The table gets the value once the record is as durable as a readable message.
    * @returns `notWritable` if the record was removed
    * @throws MqError notSupported, messageIllegal, notWritable, notMaster, busy
    */
   put(value: Value): Promise<AppendOutcome> {
     this.#values.beforeSet()
     const stored = this.#log.append(value)
-    // a kill can leave a record that was never confirmed, and the next start must not take that for a boot
-    if (this.#isStarted) this.#noteBoot()
+    // Record the boot now: a kill can leave an unconfirmed record, and startup must not mistake that for a reboot.
+    if (this.#isStarted) this.#recordBoot()
     return stored
   }
 
-  /** Frees a key without a record, so a crash can bring its value back. `put` a final value first. */
+  /** Removes a key without writing a record, so a crash can bring its value back. `put` a final value first. */
   forget(key: string): void {
     this.#values.delete(key)
   }
 
   /**
    * Makes the tables match the log. Their last changes follow at the end of the turn.
-   * @param onLost called if confirmed records may be lost, before the table notes that it has recovered. It gets
-   *   `coveredSlaves`, or none if the log lacks records that the table had
+   * @param onLost called if confirmed records may be lost, before the table records its recovery. It gets
+   * `coveredSlaves`, or an empty list if the log lacks records that the table had
    */
   start(
     { coveredSlaves, hasCrashed, isUnsynced, mayHaveLost }: LogEnd,
@@ -169,48 +169,48 @@ export class LoggedTable<Value extends object> {
   ): void {
     this.#isStarted = true
     if (this.#values.isUnused && this.#log.end === 0) return
-    const hasBooted = !isPresentBoot(this.#parts.host, this.#progress.bootId)
+    const hasBooted = !isCurrentBoot(this.#parts.host, this.#progress.bootId)
     if (hasCrashed) this.#fillGaps()
     const hasLost = this.#reconcile()
     if (hasLost || mayHaveLost || (isUnsynced && hasBooted)) onLost?.(hasLost ? [] : coveredSlaves)
-    this.#noteBoot()
+    this.#recordBoot()
   }
 
   clockSet(byMs: number): void {
     if (this.#isStarted && !this.#parts.scope.isClosed && this.all.size > 0)
-      this.#note({ shiftMs: this.#progress.shiftMs + byMs })
+      this.#updateProgress({ shiftMs: this.#progress.shiftMs + byMs })
   }
 
   get #progress(): Progress {
-    return this.#progressTable.get(KEY) ?? { next: 0, logOffset: 0, bootId: '', shiftMs: 0 }
+    return this.#progressTable.get(PROGRESS_KEY) ?? { next: 0, logOffset: 0, bootId: '', shiftMs: 0 }
   }
 
-  #note(change: Partial<Progress>): void {
-    this.#progressTable.set(KEY, { ...this.#progress, ...change })
+  #updateProgress(change: Partial<Progress>): void {
+    this.#progressTable.set(PROGRESS_KEY, { ...this.#progress, ...change })
   }
 
-  #noteBoot(): void {
+  #recordBoot(): void {
     const { host } = this.#parts
-    if (isMarkOutdated(host, this.#progress.bootId)) this.#note({ bootId: bootMarkOf(host) })
+    if (isBootMarkOutdated(host, this.#progress.bootId)) this.#updateProgress({ bootId: bootMarkOf(host) })
   }
 
-  #stored(logged: Logged<Value>): void {
+  #onRecordStored(logged: Logged<Value>): void {
     const value = this.#hooks.revise?.(logged) ?? logged
     const logOffset = this.#log.lastRecordAt
-    this.#take(value)
-    // effects may reach the journal at the end of the turn, and must be there before this
-    this.#parts.addWork(() => this.#note({ next: value.at + 1, logOffset }))
+    this.#applyRecord(value)
+    // Save the progress later, because effects may reach the journal only at the end of the turn and must precede it.
+    this.#parts.addWork(() => this.#updateProgress({ next: value.at + 1, logOffset }))
     this.#hooks.stored?.(value)
   }
 
   /**
-   * Applies what the journal has lost from its middle, after a crash. A power loss can take the end of one journal and
-   * leave the next, and a failed write leaves a gap too. Files are written only when all earlier changes are durable.
+   * After a crash, reapplies records lost from the middle of the journal. A power loss can lose the end of one journal
+   * but keep the next, and a failed write leaves a gap too. Files are written only when earlier changes are durable.
    */
   #fillGaps(): void {
     const log = this.#log
     const end = Math.min(this.#progress.next, log.end)
-    for (let at = Math.max(this.#filedNext, log.start, end - SEARCHED_MAX); at < end; at++) {
+    for (let at = Math.max(this.#nextInFile, log.start, end - SEARCHED_RECORDS_MAX); at < end; at++) {
       const value = log.read(at)
       if (!value) continue
       this.#hooks.effects?.applyMissing(value)
@@ -218,7 +218,7 @@ export class LoggedTable<Value extends object> {
     }
   }
 
-  /** @returns whether records are lost */
+  /** Applies new records, and undoes those that the log has lost. @returns whether records are lost */
   #reconcile(): boolean {
     const log = this.#log
     const { logOffset, next } = this.#progress
@@ -229,20 +229,20 @@ export class LoggedTable<Value extends object> {
     let hasLost = next > end || lost !== undefined || keys.size > 0
     for (let at = Math.max(next, start); at < end; at++) {
       const value = log.read(at)
-      if (value) this.#take(value)
+      if (value) this.#applyRecord(value)
       else hasLost = true
     }
-    lost?.takeBack(log)
-    this.#takeBack(keys)
+    lost?.undo(log)
+    this.#revertKeys(keys)
     if (next !== end || hasLost)
       this.#parts.addWork(() => {
         lost?.forget()
-        this.#note({ next: end, logOffset: lastRecordAt })
+        this.#updateProgress({ next: end, logOffset: lastRecordAt })
       })
     return hasLost
   }
 
-  #take(value: Logged<Value>): void {
+  #applyRecord(value: Logged<Value>): void {
     this.#hooks.effects?.apply(value)
     this.#set(value)
   }
@@ -251,9 +251,9 @@ export class LoggedTable<Value extends object> {
     this.#values.set(this.#spec.keyOf(value), this.#spec.summaryOf?.(value) ?? value)
   }
 
-  #takeBack(keys: Set<string>): void {
+  #revertKeys(keys: Set<string>): void {
     const log = this.#log
-    const first = Math.max(log.start, log.end - SEARCHED_MAX)
+    const first = Math.max(log.start, log.end - SEARCHED_RECORDS_MAX)
     for (let at = log.end - 1; at >= first && keys.size > 0; at--) {
       const value = log.read(at)
       if (value && keys.delete(this.#spec.keyOf(value))) this.#set(value)

@@ -18,21 +18,21 @@ const LINES_BYTES = 16 * 1024
  * Number of attempts to sync urgent changes, each in a new journal, before the JSON files have to
  * store them.
  */
-const ATTEMPTS = 2
+const SYNC_ATTEMPTS = 2
 
 /** Bytes of a long line that are encoded or written in one step. */
 const STEP_BYTES = 128 * 1024
 
-/** Space that a commit may need. Kafka's metadata has up to 4 KiB. */
+/** Journal space to keep free for one offset commit. Kafka's commit metadata has up to 4 KiB. */
 const COMMIT_BYTES = 8 * 1024
 
 const SPACE = 0x20
 const HEX_DIGITS = Buffer.from('0123456789abcdef')
 
-/** What the store knows about its disk. */
+/** What the metadata journal needs to know about the store's free disk space. */
 export interface JournalSpace {
   readonly isOutOfSpace: boolean
-  /** A file of zeros. Readers of all versions take zeros for the end of a journal. */
+  /** A preallocated file of zeros that becomes the journal on a full disk. All releases read zeros as its end. */
   readonly journalReserve: { readonly sizeBytes: number; moveTo(path: string): void }
 }
 
@@ -50,7 +50,7 @@ export interface JournalSpace {
  * A line is the CRC-32 of its text in 8 hex digits, a space, and the text.
  */
 export class MetadataJournal {
-  /** While this is set, added lines stay in memory. */
+  /** While this is set, added lines stay in memory and are not written. */
   isHeld = false
   readonly #disk: Disk
   readonly #dir: string
@@ -63,27 +63,27 @@ export class MetadataJournal {
   #lines: Buffer = Buffer.allocUnsafeSlow(LINES_BYTES)
   #linesEnd = 0
   /** Lines of this turn that precede those in `#lines`. */
-  readonly #earlier: Buffer[] = []
+  readonly #earlierLines: Buffer[] = []
   /** Whether the lines of this turn include an urgent change. */
   #syncsAtOnce = false
-  /** Lines with urgent changes, including those of this turn, that no datasync has confirmed. */
+  /** Lines with urgent (sync-at-once) changes that no datasync has confirmed yet, including those of this turn. */
   #unsynced: Buffer[] = []
-  /** Of all urgent lines since the start. */
+  /** Number of urgent (sync-at-once) lines added since startup. */
   #urgentCount = 0
   #file: File | undefined
-  /** Whether the file's name is synced to disk. */
-  #isNamed = false
-  /** Whether the file may lose written data, or lacks some of `#unsynced`. */
+  /** Whether the current journal's directory entry is synced to disk. */
+  #isDirEntrySynced = false
+  /** Whether the current journal may lose written data after a failed sync, or lacks some of `#unsynced`. */
   #isInDoubt = false
   #isSyncing = false
   #number = 0
   #end = 0
-  /** Size of the reserve that has become this journal; 0 for any other journal. */
-  #ownedBytes = 0
-  /** Whether this journal lacks lines. Its other lines would then undo changes in newer files. */
+  /** The preallocated size of this journal if it was made from the reserve file; otherwise 0. */
+  #preallocatedBytes = 0
+  /** Whether a write to this journal has failed. Replaying its other lines would then undo changes in newer files. */
   #hasGap = false
   #addedBytes = 0
-  /** The journals before this number are synced, with their names. */
+  /** The journals before this number are synced, including their directory entries. */
   #syncedNumber = 0
 
   /**
@@ -119,39 +119,39 @@ export class MetadataJournal {
     return this.#addedBytes
   }
 
-  /** Whether all urgent changes are durable. Begins their sync if none is under way or due. */
+  /** Whether all urgent changes are durable. Starts their sync if none is running or scheduled. */
   ensureSynced(): boolean {
-    // no flush follows if `release` has written all lines
-    const isFlushDue = this.#syncsAtOnce && (this.#linesEnd > 0 || this.#earlier.length > 0)
+    // A flush is pending only if lines are left: `release` may have written them all.
+    const isFlushDue = this.#syncsAtOnce && (this.#linesEnd > 0 || this.#earlierLines.length > 0)
     if (!this.#isSyncing && !this.isHeld && !isFlushDue) void this.#syncSoon()
     return this.#unsynced.length === 0
   }
 
-  /** Returns a test of whether the urgent changes so far are durable. It begins no sync. */
+  /** Returns a function that tells whether the urgent changes made so far are durable. It starts no sync. */
   syncTest(): () => boolean {
     const count = this.#urgentCount
     return () => this.#urgentCount - this.#unsynced.length >= count
   }
 
   /**
-   * Whether a further line can be written, even if another program takes each free block.
+   * Whether another line can be written, even if another program takes every free disk block.
    * @param pendingBytes returns the size of the lines that this turn still adds
    */
   hasRoom(pendingBytes: () => number): boolean {
     const space = this.#space
     if (!space?.isOutOfSpace) return true
-    const ownedBytes = Math.max(this.#ownedBytes - this.#end, space.journalReserve.sizeBytes)
-    const unwrittenBytes = this.#earlier.reduce((sum, { length }) => sum + length, this.#linesEnd)
+    const ownedBytes = Math.max(this.#preallocatedBytes - this.#end, space.journalReserve.sizeBytes)
+    const unwrittenBytes = this.#earlierLines.reduce((sum, { length }) => sum + length, this.#linesEnd)
     return !this.#hasGap && ownedBytes - unwrittenBytes - pendingBytes() >= COMMIT_BYTES
   }
 
   /**
    * Writes the pending lines.
-   * @returns whether a new journal would give up blocks that a full disk cannot replace
+   * @returns whether to keep this journal, because a full disk could not replace its preallocated blocks
    */
-  mustContinue(isDiskTight: () => boolean): boolean {
+  mustKeepCurrent(isDiskTight: () => boolean): boolean {
     this.flush()
-    const hasBlocks = this.#ownedBytes - this.#end >= COMMIT_BYTES && !this.#isInDoubt && !this.#hasGap
+    const hasBlocks = this.#preallocatedBytes - this.#end >= COMMIT_BYTES && !this.#isInDoubt && !this.#hasGap
     return hasBlocks && (this.#space?.isOutOfSpace === true || isDiskTight())
   }
 
@@ -162,7 +162,7 @@ export class MetadataJournal {
 
   /** Returns the texts of all journals in order, each one up to its first invalid line. */
   *lines(): Generator<Buffer> {
-    this.#twins.mend()
+    this.#twins.repairJournals()
     for (const name of journalsIn(this.#disk, this.#dir)) {
       yield* textsOf(readFile(this.#disk, `${this.#dir}/${name}`) ?? Buffer.alloc(0))
       this.#number = Number(name)
@@ -187,9 +187,9 @@ export class MetadataJournal {
     this.#number++
     this.#twins.begin(nameOf(this.#number))
     this.#end = 0
-    this.#ownedBytes = ownedBytes
+    this.#preallocatedBytes = ownedBytes
     this.#hasGap = false
-    this.#isNamed = false
+    this.#isDirEntrySynced = false
     this.#isInDoubt = true
     this.#write(file, Buffer.concat(this.#unsynced))
     this.#isInDoubt = false
@@ -204,7 +204,7 @@ export class MetadataJournal {
   async syncOlder(number: number): Promise<void> {
     for (const name of journalsIn(this.#disk, this.#dir))
       if (Number(name) < number) await this.#syncJournal(Number(name))
-    // the journals are needed until all files are written, so their directory entries must be durable
+    // Sync the folder too, because the journals are needed until all table files are written.
     await this.#disk.syncDir(this.#dir)
     this.#syncedNumber = Math.max(this.#syncedNumber, number)
   }
@@ -226,7 +226,7 @@ export class MetadataJournal {
   }
 
   async #syncJournal(number: number): Promise<void> {
-    // a synced journal may be deleted
+    // Skip a journal that is already synced, because it may have been deleted.
     if (number < this.#syncedNumber) return
     const file = this.#disk.openSync(`${this.#dir}/${nameOf(number)}`, 'write')
     try {
@@ -236,9 +236,9 @@ export class MetadataJournal {
     }
   }
 
-  /** Like `syncOlder`, but blocking, for the start. */
+  /** Like `syncOlder`, but blocking, for startup. */
   syncOlderSync(number: number): void {
-    for (const path of this.#older(number)) {
+    for (const path of this.#olderPaths(number)) {
       const file = this.#disk.openSync(path, 'write')
       try {
         file.datasyncSync()
@@ -254,16 +254,16 @@ export class MetadataJournal {
    */
   async deleteOlder(number: number): Promise<void> {
     if (this.#twins.delete((name) => Number(name) < number)) await this.#disk.syncDir(this.#twins.dir)
-    for (const path of this.#older(number)) {
+    for (const path of this.#olderPaths(number)) {
       this.#disk.unlinkSync(path)
       await this.#disk.syncDir(this.#dir)
     }
   }
 
-  /** Like `deleteOlder`, but blocking, for the start. */
+  /** Like `deleteOlder`, but blocking, for startup. */
   deleteOlderSync(number: number): void {
     if (this.#twins.delete((name) => Number(name) < number)) this.#disk.syncDirSync(this.#twins.dir)
-    for (const path of this.#older(number)) {
+    for (const path of this.#olderPaths(number)) {
       this.#disk.unlinkSync(path)
       this.#disk.syncDirSync(this.#dir)
     }
@@ -277,7 +277,7 @@ export class MetadataJournal {
     const at = this.#linesEnd
     if (at === 0) this.#turn.addWork(this.flush)
     const textAt = at + CRC_DIGITS + 1
-    const lines = this.#room(textAt + Buffer.byteLength(text) + 1)
+    const lines = this.#ensureCapacity(textAt + Buffer.byteLength(text) + 1)
     const textEnd = textAt + lines.write(text, textAt)
     putHex(lines, at, crc32Of(lines, textAt, textEnd))
     lines[textAt - 1] = SPACE
@@ -293,10 +293,10 @@ export class MetadataJournal {
   /** Like `add`, for a result of `encodeLine`. It is not copied, because it can be very long. */
   addEncoded(line: Buffer, syncsAtOnce: boolean): void {
     this.#turn.addWork(this.flush)
-    // the buffer is used again
-    if (this.#linesEnd > 0) this.#earlier.push(Buffer.from(this.#lines.subarray(0, this.#linesEnd)))
+    // Copy the lines so far, because their buffer is reused.
+    if (this.#linesEnd > 0) this.#earlierLines.push(Buffer.from(this.#lines.subarray(0, this.#linesEnd)))
     this.#linesEnd = 0
-    this.#earlier.push(line)
+    this.#earlierLines.push(line)
     this.#addedBytes += line.length
     if (!syncsAtOnce) return
     this.#syncsAtOnce = true
@@ -305,7 +305,7 @@ export class MetadataJournal {
   }
 
   /** Returns the buffer of lines, enlarged to at least `bytes`. */
-  #room(bytes: number): Buffer {
+  #ensureCapacity(bytes: number): Buffer {
     if (bytes > this.#lines.length) {
       const lines = Buffer.allocUnsafeSlow(2 * bytes)
       this.#lines.copy(lines, 0, 0, this.#linesEnd)
@@ -319,14 +319,14 @@ export class MetadataJournal {
    * JSON files later.
    */
   readonly flush = (): void => {
-    if ((this.#linesEnd === 0 && this.#earlier.length === 0) || !this.#file || this.isHeld) return
+    if ((this.#linesEnd === 0 && this.#earlierLines.length === 0) || !this.#file || this.isHeld) return
     const bytes = this.#lines.subarray(0, this.#linesEnd)
     this.#linesEnd = 0
     if (this.#lines.length > LINES_BYTES) this.#lines = Buffer.allocUnsafeSlow(LINES_BYTES)
     const syncsAtOnce = this.#syncsAtOnce
     this.#syncsAtOnce = false
     try {
-      if (this.#earlier.length > 0) for (const part of this.#earlier.splice(0)) this.#append(part)
+      if (this.#earlierLines.length > 0) for (const part of this.#earlierLines.splice(0)) this.#append(part)
       this.#append(bytes)
     } catch (error) {
       this.#isInDoubt ||= syncsAtOnce
@@ -338,19 +338,19 @@ export class MetadataJournal {
     else if (!this.#isSyncing) void this.#syncSoon()
   };
 
-  /** Ends `isHeld`. Long lines are written in steps. */
+  /** Clears `isHeld` and writes the held lines. Long lines are written in steps. */
   *release(): Steps {
     try {
-      while (this.#earlier[0] && this.#file) yield* this.#writeFirst(this.#file, this.#earlier[0])
+      while (this.#earlierLines[0] && this.#file) yield* this.#writeFirst(this.#file, this.#earlierLines[0])
     } catch (error) {
-      // `flush` tries again
+      // Only report the error, because `flush` below tries again.
       this.#onFailed(error, false)
     }
     this.isHeld = false
     this.flush()
   }
 
-  /** Writes the first part of `#earlier`, unless another journal begins meanwhile. */
+  /** Writes the first part of `#earlierLines`, unless another journal begins meanwhile. */
   *#writeFirst(file: File, part: Buffer): Steps {
     for (let done = 0; done < part.length; ) {
       const count = file.writeSync([part.subarray(done, done + STEP_BYTES)], this.#end + done)
@@ -360,7 +360,7 @@ export class MetadataJournal {
       if (file !== this.#file) return
     }
     this.#end += part.length
-    this.#earlier.shift()
+    this.#earlierLines.shift()
   }
 
   close(): void {
@@ -370,7 +370,7 @@ export class MetadataJournal {
     this.#twins.close()
   }
 
-  /** Continues in the reserve if the disk is full. */
+  /** Writes to the journal. On a full disk, it continues in the preallocated reserve file. */
   #append(bytes: Buffer): void {
     try {
       this.#write(this.#file as File, bytes)
@@ -396,9 +396,9 @@ export class MetadataJournal {
   }
 
   #syncNow(): void {
-    for (let attempt = 0; attempt < ATTEMPTS && this.#unsynced.length > 0; attempt++) {
+    for (let attempt = 0; attempt < SYNC_ATTEMPTS && this.#unsynced.length > 0; attempt++) {
       try {
-        this.#whole().datasyncSync()
+        this.#completeJournal().datasyncSync()
         this.#unsynced = []
       } catch (error) {
         this.#syncFailed(error)
@@ -412,15 +412,15 @@ export class MetadataJournal {
    */
   async #syncSoon(): Promise<void> {
     this.#isSyncing = true
-    for (let failures = 0; failures < ATTEMPTS && this.#unsynced.length > 0 && this.#file; ) {
+    for (let failures = 0; failures < SYNC_ATTEMPTS && this.#unsynced.length > 0 && this.#file; ) {
       let file: File | undefined
       try {
-        file = this.#whole()
+        file = this.#completeJournal()
         const count = this.#unsynced.length
         await file.datasync()
         if (file === this.#file) this.#unsynced.splice(0, count)
       } catch (error) {
-        // a newer journal has begun and contains these lines as well
+        // Ignore the error if a newer journal has begun, because it contains these lines too.
         if (file && file !== this.#file) continue
         this.#syncFailed(error)
         failures++
@@ -438,15 +438,15 @@ export class MetadataJournal {
    * Returns a journal that contains all urgent changes and whose name is synced to disk.
    * @throws the disk's error
    */
-  #whole(): File {
+  #completeJournal(): File {
     this.flush()
     if (this.#isInDoubt || !this.#file) this.begin()
-    if (!this.#isNamed) this.#disk.syncDirSync(this.#dir)
-    this.#isNamed = true
+    if (!this.#isDirEntrySynced) this.#disk.syncDirSync(this.#dir)
+    this.#isDirEntrySynced = true
     return this.#file as File
   }
 
-  #older(number: number): string[] {
+  #olderPaths(number: number): string[] {
     return journalsIn(this.#disk, this.#dir)
       .filter((name) => Number(name) < number)
       .map((name) => `${this.#dir}/${name}`)
@@ -467,7 +467,7 @@ export function* encodeLine(prefix: string, json: Buffer): Steps<Buffer> {
   for (let at = 0; at < json.length; at += STEP_BYTES) {
     if (at > 0) yield
     const part = line.subarray(jsonAt + at, jsonAt + at + json.copy(line, jsonAt + at, at, at + STEP_BYTES))
-    // line feeds are only between the values of JSON, never inside
+    // Replace line feeds with spaces. This is safe, because JSON has them only between values.
     for (let feed = part.indexOf(LINE_FEED); feed >= 0; feed = part.indexOf(LINE_FEED, feed))
       part[feed] = SPACE
     crc = crc32OfAll([part], crc)

@@ -5,7 +5,7 @@ import { type DataVersion, decodeDataVersion, isSameVersion } from '../../../pro
 /** Maximum number of entries per page (splitMetadataSize). */
 const PAGE_ENTRIES_MAX = 2000
 
-/** Entries that are sorted at once. */
+/** The merge sort sorts ranges of up to this many entries without a pause. */
 const RUN_LENGTH = 1024
 
 /** Page of a table that a tool or slave requests (RocketMQ 5.3.4 and later). */
@@ -21,11 +21,11 @@ export interface PageRequest {
 export interface PagedTable<Entry> {
   readonly dataVersion: DataVersion
   readonly count: number
-  /** Returns its entries. Later changes of the table leave them as they are. */
+  /** Returns a snapshot of the table's entries. */
   configs(): readonly Entry[]
 }
 
-/** A part of a table. */
+/** One page of a table. */
 export interface Page<Entry> {
   readonly entries: readonly Entry[]
   /** Version and size of the whole table. */
@@ -60,14 +60,14 @@ export class TablePages<Entry> {
     const all = await this.#all()
     const begin = known && isSameVersion(known, all.dataVersion) ? Math.max(seq, 0) : 0
     const end = begin + Math.max(1, Math.min(countMax, PAGE_ENTRIES_MAX))
-    // RocketMQ slaves from 5.3.4 to 5.5.0 do not request a last page with one entry, and then delete it
+    // Add a single last entry to this page: RocketMQ slaves 5.3.4 to 5.5.0 never request it, and then delete it.
     const isLast = end + 1 >= all.count
     if (isLast) this.#sorted = undefined
     return { ...all, entries: all.entries.slice(begin, isLast ? all.count : end) }
   }
 
   async #all(): Promise<Page<Entry>> {
-    // a sort that has begun before the request may lack changes
+    // Wait for a running sort instead of sharing it, because it may lack recent changes.
     await this.#sorting
     const { count, dataVersion } = this.#table
     if (this.#sorted?.dataVersion === dataVersion && this.#sorted.count === count) return this.#sorted

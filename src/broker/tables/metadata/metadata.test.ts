@@ -4,7 +4,7 @@ import { readFile, replaceFileSync } from '../../../base/atomic-file.ts'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
-import { replaceAloneSync } from '../../../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../../../base/lone-file.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { Turn } from '../../../base/turn.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
@@ -348,7 +348,7 @@ describe('Metadata with damaged files', () => {
 
   it('takes a table that was edited on Windows', async () => {
     const killed = (await withFileAndJournal()).disk.afterProcessKill()
-    replaceAloneSync(killed, TABLE, Buffer.from('\uFEFF{\r\n"words": ["typed"]\r\n}\r\n'))
+    replaceWithoutBackupSync(killed, TABLE, Buffer.from('\uFEFF{\r\n"words": ["typed"]\r\n}\r\n'))
     assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, ['typed', 'one', 'two'])
   })
 
@@ -502,7 +502,7 @@ describe('Metadata with a large table', () => {
 
   it('keeps the newer content of such a table if a full disk keeps the journal', async (t) => {
     const { rounds, clock, disk, metadata } = started('ASYNC_FLUSH')
-    t.mock.method(MetadataJournal.prototype, 'mustContinue', function (this: MetadataJournal) {
+    t.mock.method(MetadataJournal.prototype, 'mustKeepCurrent', function (this: MetadataJournal) {
       this.flush()
       return true
     })

@@ -1,7 +1,7 @@
 import { isDiskFull, MqError, messageOf } from '../../../base/errors.ts'
 import type { Disk, Host, Timer } from '../../../base/host.ts'
 import { copiedString } from '../../../base/own-memory.ts'
-import type { Feature } from '../../../base/release.ts'
+import type { FormatFeature } from '../../../base/release.ts'
 import { runToEnd, type Steps } from '../../../base/steps.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
@@ -12,39 +12,36 @@ import type { FlushDiskType } from '../../../store/store-settings.ts'
 import { JournalTwins } from './journal-twins.ts'
 import { encodeLine, type JournalSpace, MetadataJournal } from './metadata-journal.ts'
 import { SyncWaiters } from './sync-waiters.ts'
-import { type FiledTable, TableFiles } from './table-files.ts'
+import { type FileBackedTable, TableFiles } from './table-files.ts'
 import { type LargeTable, prepareLoad, type SmallTable } from './table-load.ts'
 
-/** Is called at a master or leader. Replicas get the resulting changes of its tables. */
+/** Notified of deletions at a master or leader only. Replicas get the resulting table changes. */
 export interface DeletionListener {
   topicDeleted?(topic: string): void
   groupDeleted?(group: string, isOffsetsToo: boolean): void
 }
 
 /** A table of the broker that is stored in one of RocketMQ's JSON files and in the journal. */
-interface JournaledTable extends FiledTable, DeletionListener {
-  /** The content, for docs/reference/store-files.md. That page requires it of all tables in `src/`. */
+interface JournaledTable extends FileBackedTable, DeletionListener {
+  /** Describes the content for docs/reference/store-files.md, which requires it for all tables in `src/`. */
   readonly about?: string | undefined
-  /** First letter of its lines in the journal. */
+  /** The letter that begins this table's lines in the journal. */
   readonly journalKind: string
-  /**
-   * Whether messages that were acknowledged cannot be found without it. If so, changes are synced
-   * to disk at once.
-   */
+  /** Whether changes are synced at once, because acknowledged messages cannot be found without this table. */
   readonly syncsAtOnce: boolean
   /** Whether the table belongs to this broker alone, so that slaves do not copy it. */
   readonly isOwn?: boolean
-  /** Whether the table has never had content, and needs neither a file nor a copy. */
+  /** Whether the table has never had content, so that it needs no file and no replication. */
   readonly isUnused?: boolean
   /** The topic whose records the table summarizes. The store looks for lost files of its queues. */
   readonly logTopic?: string | undefined
-  /** The feature level that replicas need for it. */
-  readonly requires?: Feature | undefined
-  /** Called before the table gets an entry. It throws below that level. Set by `Metadata.add`. */
+  /** The format feature that replicas must support for this table. */
+  readonly requires?: FormatFeature | undefined
+  /** Called before the table gets an entry. It throws if `requires` is not allowed yet. Set by `Metadata.add`. */
   beforeSet?: () => void
-  /** For a table that can be unused: its content without entries. Undefined if it has none now. */
+  /** For a table that can be unused: its file content when emptied. Undefined if it is already empty. */
   clearedContent?(): FastJsonObject | undefined
-  /** Version of the table, if it has one. A slave takes over that of its master. */
+  /** Version of the table, if it has one. A slave uses its master's. */
   dataVersion?: DataVersion
   /** Applies a line of the journal, without its first letter. */
   replay(text: string): void
@@ -53,7 +50,7 @@ interface JournaledTable extends FiledTable, DeletionListener {
    * whole table is written and copied, so it should be small. Set after loading.
    */
   onChange: (text: string) => void
-  /** An upper limit for the lines that the table adds at the end of this turn. */
+  /** An upper limit for the bytes that the table adds to the journal at the end of this turn. */
   readonly pendingBytes?: number
 }
 
@@ -61,7 +58,7 @@ export interface MetadataTable extends JournaledTable, SmallTable {}
 
 export interface LargeMetadataTable extends JournaledTable, LargeTable {}
 
-/** A table of any size. */
+/** A persistent table of the broker, small or large. */
 export type StoredTable = MetadataTable | LargeMetadataTable
 
 /** Text for `onChange` if only the version of a table has changed. */
@@ -69,22 +66,19 @@ export const NEW_VERSION = '#'
 
 const CHECKPOINT_INTERVAL_MS = 5000
 
-/** Large files are written when they have at most this many bytes per byte of the journals. */
+/** Large table files are rewritten once the journals have grown by their size divided by this number. */
 const FILE_BYTES_PER_JOURNAL_BYTE = 4
 
-/** Large files are written after this many intervals at the latest: five minutes. */
-const WAITS_MAX = 60
+/** Large table files are written after this many checkpoint intervals at the latest: five minutes. */
+const LARGE_FILE_INTERVALS_MAX = 60
 
 /** Maximum milliseconds that the files wait for the log to be synced, since its disk may hang. */
 const LOG_WAIT_MS_MAX = 5000
 
-/**
- * First letters of lines that apply to a table as a whole: the letter of the table follows. Earlier
- * versions ignore them.
- */
+/** Prefixes of journal lines about a whole table. The table's letter follows. Older releases ignore these lines. */
 const LineKind = { VERSION: '#', CONTENT: '=' } as const
 
-/** `TableCopies` uses z. */
+/** The letters that a table may use in the journal. `z` is reserved for `TableCopies`. */
 const JOURNAL_KIND = /^[0-9A-Za-y]$/
 
 const FILE_NAME = /^[\w-]+\.json$/
@@ -99,33 +93,33 @@ const CONFIG_DIR = 'config'
  * to them. So the cost depends on the size of the changes, not on that of the tables.
  */
 export class Metadata {
-  /** Grows with each change that slaves get. */
+  /** Counts the table changes that are replicated to slaves. */
   changeCount = 0
   readonly #host: Host
   readonly #rootDir: string
   readonly #dir: string
   readonly #tables: StoredTable[] = []
-  readonly #copied: StoredTable[] = []
-  readonly #useFeature: ((feature: Feature) => void) | undefined
+  readonly #replicatedTables: StoredTable[] = []
+  readonly #useFeature: ((feature: FormatFeature) => void) | undefined
   readonly #journal: MetadataJournal
   readonly #files: TableFiles
   readonly #syncLog: () => Promise<unknown>
-  /** Only with SYNC_FLUSH. */
+  /** The responses that wait for a journal sync. Set only with SYNC_FLUSH. */
   readonly #waiters: SyncWaiters | undefined
   /** Tables whose files are outdated. */
   readonly #changed = new Set<StoredTable>()
-  /** Changed tables whose changes are not lines of the journal. */
-  readonly #unlined = new Set<StoredTable>()
-  /** Tables whose whole content is a line of a journal, with `addedBytes` after that line. */
-  readonly #taken = new Map<StoredTable, number>()
-  /** `addedBytes` of the journal when all files were last written, and when it was last synced. */
-  #foldedBytes = 0
+  /** Changed tables whose changes are not written to the journal. */
+  readonly #unjournaled = new Set<StoredTable>()
+  /** Tables whose whole content was written as a journal line, with the journal's `addedBytes` after that line. */
+  readonly #journaledWhole = new Map<StoredTable, number>()
+  /** The journal's `addedBytes` when all files were last written, and when it was last synced. */
+  #checkpointedBytes = 0
   #syncedBytes = 0
-  /** Intervals for which large files have waited. */
-  #waits = 0
+  /** Number of checkpoint intervals since the large files were last written. */
+  #intervalsSinceFullWrite = 0
   /** Whether a write has failed or had no space. The journals may lack changes then, so all files are due. */
   #hasFailed = false
-  /** Whether the last checkpoint of all files has cleared that flag at its beginning. It may still fail. */
+  /** Whether the last full checkpoint has cleared `#hasFailed` when it began. It may still fail. */
   #isRetry = false
   #timer: Timer | undefined
   #checkpointing: Promise<void> = Promise.resolve()
@@ -137,7 +131,7 @@ export class Metadata {
     turn: Turn
     store: { readonly rootDir: string; readonly flushDiskType: FlushDiskType }
     tables?: readonly StoredTable[]
-    useFeature?: (feature: Feature) => void
+    useFeature?: (feature: FormatFeature) => void
     syncLog?: () => Promise<unknown>
     space?: JournalSpace
   }) {
@@ -185,14 +179,14 @@ export class Metadata {
     if (!FILE_NAME.test(fileName)) refuse('its name must have the form NAME.json')
     if (!JOURNAL_KIND.test(journalKind))
       refuse(`its journal key must be a digit or a letter other than z, got "${journalKind}"`)
-    // some file systems ignore the case
+    // Compare in lower case, because some file systems ignore case.
     if (this.#tables.some((each) => each.fileName.toLowerCase() === fileName.toLowerCase()))
       refuse('another table has this name')
     const other = this.#tableOf(journalKind)
     if (other) refuse(`its journal key "${journalKind}" belongs to ${other.fileName}`)
     if (requires) table.beforeSet = () => this.#useFeature?.(requires)
     this.#tables.push(table)
-    if (!table.isOwn) this.#copied.push(table)
+    if (!table.isOwn) this.#replicatedTables.push(table)
   }
 
   /**
@@ -219,26 +213,26 @@ export class Metadata {
         'the metadata journal has changes of a table that this broker does not have; dropping them',
       )
     const outdated = lines > 0 ? yield* this.#encodeOutdated(replayed) : []
-    // no more steps: if they were given up, the new journal would stay open
+    // Do not yield from here on: if the caller abandoned the steps, the new journal would stay open.
     const number = this.#journal.begin()
-    // queues use the log without any table, and a start refuses a log without metadata
+    // Sync the first journal: the queue engine can use the log without tables, and startup refuses such a log alone.
     if (isNew) this.#host.disk.syncDirSync(JOURNAL_FOLDER.pathIn(this.#rootDir))
     if (lines > 0) this.#journal.syncOlderSync(number)
     for (const [table, pieces] of outdated) this.#writeReplayed(table, pieces)
-    for (const table of this.#tables) table.onChange = (text) => this.#note(table, text)
+    for (const table of this.#tables) table.onChange = (text) => this.#recordChange(table, text)
     if (this.#changed.size === 0) this.#journal.deleteOlderSync(number)
-    this.#arm()
+    this.#scheduleCheckpoint()
   }
 
   /**
-   * Reads the file of a table before `opening`. After a clean stop, it has all changes.
+   * Reads a table's file before `opening`. The file is complete only after a clean stop.
    * @throws as `opening`
    */
   loadAhead(table: StoredTable): Steps {
     return this.#files.load(table)
   }
 
-  /** Returns the files to write after a replay. On a full disk they wait: the start needs the last space. */
+  /** Returns the files to write after a replay. On a full disk they are postponed, as startup needs the last space. */
   *#encodeOutdated(replayed: ReadonlySet<unknown>): Steps<(readonly [StoredTable, Buffer[]])[]> {
     const outdated: (readonly [StoredTable, Buffer[]])[] = []
     if (this.#files.isDiskTight) {
@@ -252,7 +246,7 @@ export class Metadata {
     return outdated
   }
 
-  /** A full disk must not prevent the start: only a running broker deletes old messages. */
+  /** Writes a table after a replay. A full disk must not prevent startup: only a running broker frees space. */
   #writeReplayed(table: StoredTable, pieces: readonly Buffer[]): void {
     try {
       this.#files.writeSync(table, pieces)
@@ -268,10 +262,10 @@ export class Metadata {
     this.#host.log.warn({ error: messageOf(error) }, 'could not write the metadata files; retrying')
   }
 
-  #note(table: StoredTable, text: string): void {
+  #recordChange(table: StoredTable, text: string): void {
     this.#changed.add(table)
     if (text === '') {
-      this.#unlined.add(table)
+      this.#unjournaled.add(table)
       return
     }
     const isVersion = text === NEW_VERSION
@@ -282,19 +276,23 @@ export class Metadata {
     this.onLine?.(line)
   }
 
-  /** Called with each change that is a line of the journal. */
+  /** Called with each replicated change, as a journal line. */
   onLine: ((line: string) => void) | undefined
-  /** Called when a table was written whose changes are not lines of the journal. */
+  /** Called with the content of a table that is replicated as a whole, because its changes are not journaled. */
   onContent: ((fileName: string, content: Buffer) => void) | undefined
 
   /** The content of all tables that slaves copy, by the name of their file. */
   contents(): (readonly [string, FastJsonObject])[] {
-    return this.#copied.filter(({ isUnused }) => !isUnused).map((table) => [table.fileName, table.content()])
+    return this.#replicatedTables
+      .filter(({ isUnused }) => !isUnused)
+      .map((table) => [table.fileName, table.content()])
   }
 
-  /** Lines with the present versions of the tables that these lines have changed. */
+  /** Returns journal lines with the current versions of the tables that the given lines have changed. */
   versionsAfter(lines: readonly string[]): string[] {
-    const changed = this.#copied.filter(({ journalKind }) => lines.some((line) => line[0] === journalKind))
+    const changed = this.#replicatedTables.filter(({ journalKind }) =>
+      lines.some((line) => line[0] === journalKind),
+    )
     return changed.filter(({ dataVersion }) => dataVersion).map(versionLineOf)
   }
 
@@ -310,30 +308,30 @@ export class Metadata {
     return () => {
       load()
       this.#changed.add(table)
-      // a kill may come before the file is written, and older lines must not change the new content
+      // Journal the new content: a kill may come before the file is written, and older lines must not change it.
       this.#addContent(table, line, table.syncsAtOnce)
     }
   }
 
   #addContent(table: StoredTable, line: Buffer, syncsAtOnce: boolean): void {
     this.#journal.addEncoded(line, syncsAtOnce)
-    this.#taken.set(table, this.#journal.addedBytes)
+    this.#journaledWhole.set(table, this.#journal.addedBytes)
   }
 
   /**
-   * Empties the copied tables that the master has never used, and so does not send. A former master or leader can
+   * Empties the replicated tables that the master has never used, and so does not send. A former master or leader can
    * have entries there that no other broker got.
    */
   clearExcept(fileNames: readonly string[]): void {
-    for (const table of this.#copied) {
+    for (const table of this.#replicatedTables) {
       const content = fileNames.includes(table.fileName) ? undefined : table.clearedContent?.()
       if (content) runToEnd(this.prepare(table.fileName, fastJsonBytes(content)))()
     }
   }
 
   /**
-   * Runs steps that follow the opening, and saves their changes together at their end. If they fail or are
-   * given up, the tables are incomplete, and nothing is saved any more. A stop while they are saved is like a kill.
+   * Runs steps after the opening, and saves all their changes together at the end. If they fail or are abandoned, the
+   * tables are incomplete, and nothing is saved any more. A stop during the save acts like a kill.
    */
   *asOneChange(steps: Steps): Steps {
     this.#journal.isHeld = true
@@ -346,7 +344,7 @@ export class Metadata {
     return this.#tables.find((each) => each.fileName === fileName) ?? refuseTable(fileName)
   }
 
-  /** @throws as `tableNamed` */
+  /** Returns the table that a journal line changes. @throws as `tableNamed` */
   tableChangedBy(line: string): StoredTable {
     const letter = letterOf(line)
     return this.#tableOf(letter) ?? refuseTable(`"${letter}"`)
@@ -363,7 +361,7 @@ export class Metadata {
     this.#journal.add(line, table.syncsAtOnce)
   }
 
-  /** Like `apply`, for a line of the master's journal. That also has whole tables, and those that are not copied. */
+  /** Like `apply`, for a line from the master's journal, which also has whole tables and unreplicated ones. */
   *applySaved(line: Buffer): Steps {
     const isContent = line[0] === LineKind.CONTENT.charCodeAt(0)
     const table = this.tableChangedBy(line.toString('latin1', Number(isContent), 2))
@@ -388,7 +386,7 @@ export class Metadata {
     const table = this.#tableOf(line.toString('latin1', 1, 2))
     const load = table && (yield* prepareLoad(table, line.subarray(2)))
     load?.()
-    if (table) this.#taken.set(table, 0)
+    if (table) this.#journaledWhole.set(table, 0)
     return table
   }
 
@@ -396,7 +394,7 @@ export class Metadata {
     return this.#tables.find(({ journalKind }) => journalKind === letter)
   }
 
-  /** See `MetadataJournal.hasRoom`. Without it, no offset may be confirmed. */
+  /** Whether the journal can take another line, even on a full disk. If not, no offset commit may be confirmed. */
   get hasRoom(): boolean {
     return this.#journal.hasRoom(this.#pendingBytes)
   }
@@ -404,21 +402,21 @@ export class Metadata {
   readonly #pendingBytes = (): number =>
     this.#tables.reduce((sum, { pendingBytes = 0 }) => sum + pendingBytes, 0)
 
-  /** See `MetadataJournal.ensureSynced`. */
+  /** Whether all urgent changes are durable. Starts their sync if necessary. */
   ensureSynced(): boolean {
     return this.#journal.ensureSynced()
   }
 
   /**
-   * Passes a result on when the changes so far are as durable as `flushDiskType` requires: at once with ASYNC_FLUSH.
-   * Also does so if the disk fails or hangs.
+   * Calls `done` when the changes so far are as durable as `flushDiskType` requires: at once with ASYNC_FLUSH. It is
+   * also called if the disk fails or hangs.
    */
   whenFlushed<Result>(done: (result: Result) => void, result: Result): void {
     if (this.#waiters) this.#waiters.add(() => done(result))
     else done(result)
   }
 
-  /** See `MetadataJournal.syncTest`. */
+  /** Returns a function that tells whether the urgent changes made so far are durable. */
   syncTest(): () => boolean {
     return this.#journal.syncTest()
   }
@@ -440,7 +438,7 @@ export class Metadata {
     return hasMetadata(this.#host.disk, this.#rootDir)
   }
 
-  /** For the scrubber. A table whose file or twin is damaged is written again from memory. */
+  /** Checks the table files for the scrubber. A table whose file or twin is damaged is rewritten from memory. */
   async *scrub(): AsyncGenerator<{ bytes: number }, void, void> {
     for (const table of this.#tables) {
       await this.#checkpointing
@@ -481,10 +479,10 @@ export class Metadata {
     disk.syncDirSync(this.#rootDir)
   }
 
-  #arm(): void {
+  #scheduleCheckpoint(): void {
     if (this.#isStopped) return
     this.#timer = this.#host.clock.after(CHECKPOINT_INTERVAL_MS, () => {
-      void this.#enqueue(false).finally(() => this.#arm())
+      void this.#enqueue(false).finally(() => this.#scheduleCheckpoint())
     })
   }
 
@@ -493,13 +491,13 @@ export class Metadata {
     return this.#checkpointing
   }
 
-  /** Whether the large files must be written too. */
-  get #isDue(): boolean {
+  /** Whether the next checkpoint must also write the large files. */
+  get #areLargeFilesDue(): boolean {
     const large = [...this.#changed].filter((table) => !this.#files.isSmall(table))
     const fileBytes = large.reduce((sum, table) => sum + this.#files.bytesOf(table), 0)
     return (
-      (this.#journal.addedBytes - this.#foldedBytes) * FILE_BYTES_PER_JOURNAL_BYTE >= fileBytes ||
-      this.#waits >= WAITS_MAX ||
+      (this.#journal.addedBytes - this.#checkpointedBytes) * FILE_BYTES_PER_JOURNAL_BYTE >= fileBytes ||
+      this.#intervalsSinceFullWrite >= LARGE_FILE_INTERVALS_MAX ||
       this.#hasFailed
     )
   }
@@ -507,11 +505,11 @@ export class Metadata {
   /** Makes all changes durable: in the files, or in journals that stay until large files are due. */
   async #checkpoint(isForced: boolean): Promise<void> {
     if (this.#changed.size === 0 || this.#journal.isHeld) return
-    const isWhole = isForced || this.#isDue
+    const isWhole = isForced || this.#areLargeFilesDue
     const tables = [...this.#changed].filter(
-      (table) => isWhole || this.#unlined.has(table) || this.#files.isSmall(table),
+      (table) => isWhole || this.#unjournaled.has(table) || this.#files.isSmall(table),
     )
-    this.#waits = isWhole ? 0 : this.#waits + 1
+    this.#intervalsSinceFullWrite = isWhole ? 0 : this.#intervalsSinceFullWrite + 1
     if (tables.length === 0 && this.#journal.addedBytes === this.#syncedBytes) return
     for (const table of tables) this.#changed.delete(table)
     try {
@@ -521,33 +519,35 @@ export class Metadata {
     }
   }
 
-  /** @param isWhole whether these are all changed tables, so that the journals can be deleted */
+  /** Writes table files. @param isWhole whether these are all changed tables, so that the journals can be deleted */
   async #write(tables: readonly StoredTable[], isWhole: boolean): Promise<void> {
-    // the journals may stay, and a start would replace the new file by their older content
-    for (const table of tables.filter((each) => this.#unlined.has(each) && this.#taken.has(each)))
+    // Journal the new content too: the journals may stay, and startup would replace the file with their older one.
+    for (const table of tables.filter(
+      (each) => this.#unjournaled.has(each) && this.#journaledWhole.has(each),
+    ))
       this.#addContent(table, runToEnd(contentLineOf(table, fastJsonBytes(table.content()))), false)
-    // begin a journal first, so that the files include everything in the older journals
-    const continues = this.#journal.mustContinue(() => this.#files.isDiskTight)
+    // Begin a new journal first, so that the files include everything in the older journals.
+    const continues = this.#journal.mustKeepCurrent(() => this.#files.isDiskTight)
     const number = continues ? this.#journal.number : this.#journal.begin()
     this.#syncedBytes = this.#journal.addedBytes
     if (isWhole) {
-      this.#foldedBytes = this.#journal.addedBytes
+      this.#checkpointedBytes = this.#journal.addedBytes
       this.#isRetry = this.#hasFailed
       this.#hasFailed = false
     }
-    // take the content now, so that the files match the older journals exactly: with newer content, a
-    // power failure could keep only some changes of a turn
+    // Take the content now, so that the files match the older journals exactly. With newer content, a power failure
+    // could keep only some changes of a turn.
     const contents = tables.map((table) => [table, table.content()] as const)
     for (const [table, content] of contents) {
-      if (!this.#unlined.delete(table)) continue
+      if (!this.#unjournaled.delete(table)) continue
       this.changeCount++
       this.onContent?.(table.fileName, fastJsonBytes(content))
     }
     await this.syncMessages()
     await (isWhole ? this.#syncOlder(number) : this.#journal.syncOlder(number))
-    // without its end, this journal would undo newer changes in the files
+    // Sync the journal that stays in use: without its end, a replay would undo newer changes in the files.
     if (continues) await this.#journal.syncAll()
-    // a large table that has no space must not hold up the others
+    // Continue after a disk-full error, so that one large table does not block the others.
     let areAllWritten = true
     for (const [table, content] of contents)
       await this.#files.write(table, content).catch((error) => {
@@ -557,11 +557,12 @@ export class Metadata {
       })
     if (!isWhole || !areAllWritten) return
     await this.#journal.deleteOlder(number)
-    if (!continues) this.#forgetFolded()
+    if (!continues) this.#forgetCheckpointed()
   }
 
-  #forgetFolded(): void {
-    for (const [table, end] of this.#taken) if (end <= this.#foldedBytes) this.#taken.delete(table)
+  #forgetCheckpointed(): void {
+    for (const [table, end] of this.#journaledWhole)
+      if (end <= this.#checkpointedBytes) this.#journaledWhole.delete(table)
   }
 
   /**

@@ -5,8 +5,8 @@ export interface MaybeLeader {
 }
 
 /**
- * A Raft member restores its tables from its Raft journal, which a commit with PAGE_CACHE does not sync.
- * @returns undefined outside a Raft group. The promise stays open if the leadership ends
+ * Syncs the Raft journal, from which a member restores its tables. A commit with PAGE_CACHE does not sync it.
+ * @returns undefined outside a Raft group. The promise never settles if the leadership ends
  */
 export function syncRaftJournal({ replication, store }: MaybeLeader): Promise<void> | undefined {
   return replication?.committed?.().then(() => store.copyRule?.whenKept?.())

@@ -10,7 +10,7 @@ import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { ValueCodec } from './table-codec.ts'
 
-/** Interval at which a record is looked for whose sync is late. */
+/** Polling interval for a record whose sync is late. */
 const POLL_MS = 100
 
 /** A value with the queue offset of its record. */
@@ -28,28 +28,28 @@ export interface StateLogParts {
 export interface StateLogSpec<Value> extends ValueCodec<Value> {
   /** A system topic (`rmq_sys_...`) that has no other records. */
   readonly topic: string
-  /** Throws to refuse a record of this size. */
+  /** Throws if a record of this size must be refused. */
   checkSize?(value: Value, bytes: number): void
-  /** Whether the record lets log files expire. A full disk accepts such a record. */
+  /** Whether the record allows log files to expire. A full disk still accepts such a record. */
   isEnding?(value: Value): boolean
 }
 
-interface Appended<Value> {
+interface PendingAppend<Value> {
   readonly state: Value
   readonly resolve: (outcome: AppendOutcome) => void
   at: number
   outcome: AppendOutcome | undefined
 }
 
-/** The queue that has a record for each change of a `LoggedTable`. Its body is the whole value, as JSON. */
+/** The system queue with one record for each change of a `LoggedTable`. A record's body is the whole value, as JSON. */
 export class StateLog<Value> {
   readonly #spec: StateLogSpec<Value>
   readonly #parts: StateLogParts
   readonly #onStored: (state: Logged<Value>) => void
-  #appended: Appended<Value>[] = []
+  #appended: PendingAppend<Value>[] = []
   #timer: Timer | undefined
 
-  /** @param onStored called for each new record, in their order, when it is as durable as a message that may be read */
+  /** @param onStored called for each new record, in order, once it is as durable as a readable message */
   constructor(parts: StateLogParts, spec: StateLogSpec<Value>, onStored: (state: Logged<Value>) => void) {
     this.#parts = parts
     this.#spec = spec
@@ -64,15 +64,15 @@ export class StateLog<Value> {
     return this.#queue?.maxOffset ?? 0
   }
 
-  /** Offset of the last record in the log. */
+  /** The log offset of the queue's last record. */
   get lastRecordAt(): number {
     return Math.max(this.#queue?.lastRecordAt ?? 0, 0)
   }
 
   /**
-   * Lets the queue continue at `next`, if the records before it have expired and this store has never had them. A
-   * slave that began later would otherwise take them for lost.
-   * @param logOffset none of them is after it in the log
+   * Lets the queue continue at `next`, if the earlier records have expired and this store has never had them. A slave
+   * that was added later would otherwise consider them lost.
+   * @param logOffset an upper bound for the log offsets of those records
    */
   skipExpired(next: number, logOffset: number): void {
     const { host, store } = this.#parts
@@ -86,7 +86,7 @@ export class StateLog<Value> {
       )
   }
 
-  /** Undefined if the record is damaged or has expired. */
+  /** Reads the value at a queue offset. Undefined if the record is damaged or has expired. */
   read(at: number): Logged<Value> | undefined {
     const queue = this.#queue
     const bytes = queue && this.#parts.store.recordOf(queue, at)
@@ -113,14 +113,14 @@ export class StateLog<Value> {
     draft.body = Buffer.from(writeFastJson(this.#spec.write(state)))
     draft.bodyEnd = draft.body.length
     this.#spec.checkSize?.(state, draft.bodyEnd)
-    let resolve: Appended<Value>['resolve'] = () => undefined
+    let resolve: PendingAppend<Value>['resolve'] = () => undefined
     const promise = new Promise<AppendOutcome>((given) => {
       resolve = given
     })
-    const appended: Appended<Value> = { state, resolve, at: 0, outcome: undefined }
+    const appended: PendingAppend<Value> = { state, resolve, at: 0, outcome: undefined }
     const noteOutcome = (outcome: AppendOutcome): void => {
       appended.outcome = outcome
-      addWork(this.#passOn)
+      addWork(this.#reportStored)
     }
     const waiter = { appended: noteOutcome }
     if (this.#spec.isEnding?.(state)) store.append(draft, waiter, 0, 'ending')
@@ -134,14 +134,14 @@ export class StateLog<Value> {
     return this.#parts.store.queues.existing(this.#spec.topic, 0)
   }
 
-  readonly #passOn = (): void => {
+  readonly #reportStored = (): void => {
     const all = this.#appended
     const { end } = this
     this.#appended = []
     for (const appended of all) {
       const { at, outcome, resolve, state } = appended
       if (outcome === 'notWritable') resolve(outcome)
-      // the next start reads the records that are still on their way
+      // After a stop, do not apply pending records. The next startup reads them.
       else if (this.#parts.scope.isClosed) resolve('flushTimeout')
       else if (outcome === undefined || at >= end) this.#appended.push(appended)
       else {
@@ -149,9 +149,9 @@ export class StateLog<Value> {
         resolve(outcome)
       }
     }
-    // the store does not report the end of a sync that it has reported as late
+    // Poll, because the store does not call back again after it has reported a sync as late.
     if (this.#appended[0]?.outcome === undefined) return
     this.#timer?.cancel()
-    this.#timer = this.#parts.scope.after(POLL_MS, this.#passOn)
+    this.#timer = this.#parts.scope.after(POLL_MS, this.#reportStored)
   }
 }

@@ -40,7 +40,7 @@ const SYSTEM_GROUPS = [
   SystemGroup.TRANS,
 ]
 
-/** An estimate, with its counters and the state of a Kafka group. */
+/** Estimated memory of a consumer group, including its counters and Kafka group state. */
 export const GROUP_BYTES = 2048
 
 /**
@@ -83,10 +83,10 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
 
   /**
    * Returns a group. Creates it with defaults if it does not exist and that is allowed.
-   * @param use `expires`: its protocol deletes unused groups. By default, only the memory budget limits their number
+   * @param use `expires`: its protocol deletes unused groups, so by default only the memory budget limits them
    * @throws MqError groupNotExist, invalidParameter, outOfMemory
    */
-  forUse(name: string, use?: { readonly expires: boolean }): SubscriptionGroupConfig {
+  getOrCreate(name: string, use?: { readonly expires: boolean }): SubscriptionGroupConfig {
     const known = this.#groups.get(name)
     if (known) return known
     if (!this.mayCreate(name)) {
@@ -168,7 +168,7 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
   *prepare(content: Buffer): Steps<() => void> {
     const groups = new Map<string, SubscriptionGroupConfig>()
     const forbidden = new Map<string, Map<string, number>>()
-    const fields = yield* JsonFields.readingFile(content, this.fileName, {
+    const fields = yield* JsonFields.ofFileInSteps(content, this.fileName, {
       subscriptionGroupTable: (name, value, path) =>
         groups.set(name, readSubscriptionGroupConfig(new JsonFields(value, path))),
       forbiddenTable: (name, topics, path) =>

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 
-/** A disk may hang. Popped messages must not use up their attempts without reaching a consumer. */
+/** Longest wait for a sync. If the disk hangs, popped messages must not use up their attempts undelivered. */
 const WAIT_MS_MAX = 5000
 
 interface Batch {
@@ -36,7 +36,7 @@ export class SyncWaiters {
     this.#next.callbacks.push(callback)
   }
 
-  /** Runs after the work of a turn, which writes the changes. */
+  /** Starts the next sync. It runs after the work of a turn, which writes the changes. */
   readonly #begin = (): void => {
     const batch = this.#next
     if (!batch || this.#isSyncing) return

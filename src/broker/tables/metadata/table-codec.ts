@@ -2,7 +2,7 @@ import type { Steps } from '../../../base/steps.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../../../protocol/json/lazy-json.ts'
+import { LazyList, mapLazily } from '../../../protocol/json/lazy-json.ts'
 
 export type Entries<Value, Key> = readonly (readonly [Key, Value])[]
 
@@ -10,10 +10,10 @@ export type Entries<Value, Key> = readonly (readonly [Key, Value])[]
 export interface TableCodec<Value, Key = string> {
   /** @returns a text without line breaks */
   encodeLine(key: Key, value: Value, isDeleted: boolean): string
-  /** The value of a deleted key is undefined. */
+  /** Decodes a journal line. The value is undefined for a deleted key. */
   decodeLine(text: string): readonly [Key, Value | undefined]
   encodeFile(entries: Entries<Value, Key>): FastJsonObject
-  /** A table that can be large needs steps. */
+  /** Decodes a table file. A table that can be large must return steps. */
   decodeFile(fields: JsonFields): Entries<Value, Key> | Steps<Entries<Value, Key>>
 }
 
@@ -33,9 +33,9 @@ export function jsonEntries<Value>({ read, write }: ValueCodec<Value>): TableCod
       return [fields.text('key'), value && read(value)]
     },
     encodeFile: (entries) => ({
-      entries: new LazyList(mapped(entries, ([key, value]) => ({ key, value: write(value) }))),
+      entries: new LazyList(mapLazily(entries, ([key, value]) => ({ key, value: write(value) }))),
     }),
     decodeFile: (fields) =>
-      fields.readingObjects('entries', (entry) => [entry.text('key'), read(entry.object('value'))] as const),
+      fields.objectsInSteps('entries', (entry) => [entry.text('key'), read(entry.object('value'))] as const),
   }
 }

@@ -1,4 +1,4 @@
-import { backupOf, freeBytesIn, isBlank, temporaryOf } from '../../../base/atomic-file.ts'
+import { backupPathOf, freeBytesIn, isBlank, temporaryPathOf } from '../../../base/atomic-file.ts'
 import { errnoError } from '../../../base/host/errno-error.ts'
 import type { Host } from '../../../base/host.ts'
 import type { ReadSteps, Steps } from '../../../base/steps.ts'
@@ -8,18 +8,15 @@ import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { bytesOf, writeInSlices, writeInSteps } from '../../../protocol/json/sliced-json.ts'
 import { type LoadedTable, prepareLoad } from './table-load.ts'
 
-/** A table that has a file. */
-export interface FiledTable {
+/** A table that is stored in a file. */
+export interface FileBackedTable {
   /** Name of its file in `config/`. */
   readonly fileName: string
-  /**
-   * Returns the content of its file. Later changes of the table must leave it as it is. Large parts
-   * are lazy, so that they can be written in slices.
-   */
+  /** Returns a snapshot of the file's content. Large parts are lazy, so that they can be written in time slices. */
   content(): FastJsonObject
 }
 
-/** No table can do without it: `TableFiles` writes the files of all. */
+/** How damage to a table file is detected and repaired. It applies to all tables, as `TableFiles` writes them all. */
 export const TABLE_PROTECTION: Protection = { detectedBy: 'twin', repairedFrom: 'twin' }
 
 /** A file up to this size is cheap enough to be written after each change. */
@@ -36,10 +33,10 @@ export class TableFiles {
   readonly #host: Host
   readonly #dir: string
   readonly #twinsDir: string
-  readonly #bytes = new Map<FiledTable, number>()
-  readonly #writes = new Map<FiledTable, number>()
+  readonly #bytes = new Map<FileBackedTable, number>()
+  readonly #writes = new Map<FileBackedTable, number>()
   /** Tables whose only valid version is the backup or the twin. */
-  readonly #inBackup = new Set<FiledTable>()
+  readonly #tablesOnlyInBackup = new Set<FileBackedTable>()
 
   constructor(host: Host, dir: string, twinsDir: string) {
     this.#twinsDir = twinsDir
@@ -48,12 +45,12 @@ export class TableFiles {
   }
 
   /** Size of the table's file. */
-  bytesOf(table: FiledTable): number {
+  bytesOf(table: FileBackedTable): number {
     return this.#bytes.get(table) ?? 0
   }
 
   /** How often the table's file was written since the start. */
-  writesOf(table: FiledTable): number {
+  writesOf(table: FileBackedTable): number {
     return this.#writes.get(table) ?? 0
   }
 
@@ -62,7 +59,7 @@ export class TableFiles {
     return freeBytesIn(this.#host.disk, this.#dir) < SPARE_BYTES
   }
 
-  isSmall(table: FiledTable): boolean {
+  isSmall(table: FileBackedTable): boolean {
     return this.bytesOf(table) <= SMALL_BYTES_MAX
   }
 
@@ -70,7 +67,7 @@ export class TableFiles {
    * Loads the newest valid version of a table.
    * @throws MqError storeUnreadable if its file, its twin and its backup are all unreadable
    */
-  *load(table: FiledTable & LoadedTable): Steps {
+  *load(table: FileBackedTable & LoadedTable): Steps {
     const { disk, log } = this.#host
     const path = this.#pathOf(table)
     const file = this.#fileOf(table)
@@ -79,23 +76,23 @@ export class TableFiles {
       return
     }
     const sizes = this.#bytes
-    const reading = yield* file.reading(function* (content) {
+    const reading = yield* file.readInSteps(function* (content) {
       const load = yield* prepareLoad(table, content)
       load()
       sizes.set(table, content.length)
     })
     yield
-    if (!file.mend(reading, this.#host)) this.#inBackup.add(table)
+    if (!file.repair(reading, this.#host)) this.#tablesOnlyInBackup.add(table)
   }
 
-  /** Whether a file or its twin has changed since it was read or written. */
-  *isDamaged(table: FiledTable): ReadSteps<boolean> {
+  /** Whether a table's file or its twin has changed on disk since it was read or written. */
+  *isDamaged(table: FileBackedTable): ReadSteps<boolean> {
     const { path, twin } = this.#fileOf(table)
     return this.#bytes.has(table) && !(yield* twin.matches(path))
   }
 
-  /** Reports that a damaged table is written again. A missing twin is no damage: a full disk gives it up. */
-  reportRepair(table: FiledTable): void {
+  /** Reports that a damaged table is rewritten. A missing twin is no damage, because a full disk deletes twins. */
+  reportRepair(table: FileBackedTable): void {
     const { path, twin } = this.#fileOf(table)
     if (!this.#host.disk.statSync(twin.path)) return
     this.#host.log.error(
@@ -109,23 +106,23 @@ export class TableFiles {
    * Writes a table in slices.
    * @throws the disk's error
    */
-  async write(table: FiledTable, content: FastJsonObject): Promise<void> {
+  async write(table: FileBackedTable, content: FastJsonObject): Promise<void> {
     const { clock, disk } = this.#host
     const pieces = await writeInSlices(content, clock, { isPretty: true })
-    if (this.#has(table, pieces)) return disk.syncDir(this.#dir)
+    if (this.#hasSameContent(table, pieces)) return disk.syncDir(this.#dir)
     this.#makeRoom(table, bytesOf(pieces))
     await this.#fileOf(table).replace(pieces)
     this.#written(table, bytesOf(pieces))
   }
 
   /** Encodes a table for `writeSync`. */
-  encode(table: FiledTable): Steps<Buffer[]> {
+  encode(table: FileBackedTable): Steps<Buffer[]> {
     return writeInSteps(table.content(), { isPretty: true })
   }
 
-  /** Like `write`, but blocking, for the start. */
-  writeSync(table: FiledTable, pieces: readonly Buffer[]): void {
-    if (this.#has(table, pieces)) return
+  /** Like `write`, but blocking, for startup. */
+  writeSync(table: FileBackedTable, pieces: readonly Buffer[]): void {
+    if (this.#hasSameContent(table, pieces)) return
     const content = Buffer.concat(pieces)
     this.#makeRoom(table, content.length)
     this.#fileOf(table).replaceSync(content)
@@ -133,46 +130,48 @@ export class TableFiles {
   }
 
   /**
-   * On a full disk, a large file takes the space of its backup, then that of its twin. The present file is the next backup.
-   * @throws ENOSPC if that is not enough: an attempt would take the last space from the journal
+   * On a full disk, deletes a large file's backup, and then its twin, for space. The current file is the next backup.
+   * @throws ENOSPC if that is not enough, because an attempt would take the last space from the journal
    */
-  #makeRoom(table: FiledTable, bytes: number): void {
+  #makeRoom(table: FileBackedTable, bytes: number): void {
     if (bytes <= SMALL_BYTES_MAX) return
     const { disk } = this.#host
     const path = this.#pathOf(table)
     const freeBytes = freeBytesIn(this.#host.disk, this.#dir)
     if (freeBytes >= bytes + SPARE_BYTES) return
     const sizeOf = (name: string): number => disk.statSync(name)?.sizeBytes ?? 0
-    // a kill may have left it
-    const leftBytes = sizeOf(temporaryOf(path))
-    if (leftBytes > 0) disk.unlinkSync(temporaryOf(path))
-    const backupBytes = this.#inBackup.has(table) ? 0 : sizeOf(backupOf(path))
+    // A kill may have left the temporary file behind.
+    const leftBytes = sizeOf(temporaryPathOf(path))
+    if (leftBytes > 0) disk.unlinkSync(temporaryPathOf(path))
+    const backupBytes = this.#tablesOnlyInBackup.has(table) ? 0 : sizeOf(backupPathOf(path))
     const { twin } = this.#fileOf(table)
-    const twinBytes = this.#inBackup.has(table) ? 0 : sizeOf(twin.path)
+    const twinBytes = this.#tablesOnlyInBackup.has(table) ? 0 : sizeOf(twin.path)
     const lackingBytes = bytes - freeBytes - leftBytes - backupBytes
     if (lackingBytes > twinBytes) throw errnoError('ENOSPC', 'write', path)
     if (lackingBytes > 0) twin.delete()
-    if (backupBytes > 0) disk.unlinkSync(backupOf(path))
+    if (backupBytes > 0) disk.unlinkSync(backupPathOf(path))
   }
 
-  #written(table: FiledTable, bytes: number): void {
+  #written(table: FileBackedTable, bytes: number): void {
     this.#bytes.set(table, bytes)
     this.#writes.set(table, this.writesOf(table) + 1)
-    this.#inBackup.delete(table)
+    this.#tablesOnlyInBackup.delete(table)
   }
 
-  /** A write of the same content would make the `.bak` equal to the file, and hide the next write of an older program. */
-  #has(table: FiledTable, pieces: readonly Buffer[]): boolean {
+  /**
+   * Whether the file has this content. Rewriting would make the `.bak` equal, and hide an older release's next write.
+   */
+  #hasSameContent(table: FileBackedTable, pieces: readonly Buffer[]): boolean {
     return bytesOf(pieces) <= SMALL_BYTES_MAX && this.#fileOf(table).has(Buffer.concat(pieces))
   }
 
-  #fileOf(table: FiledTable): TwinnedFile {
+  #fileOf(table: FileBackedTable): TwinnedFile {
     return new TwinnedFile(this.#host.disk, this.#pathOf(table), {
       twinPath: `${this.#twinsDir}/${table.fileName}`,
     })
   }
 
-  #pathOf({ fileName }: FiledTable): string {
+  #pathOf({ fileName }: FileBackedTable): string {
     return `${this.#dir}/${fileName}`
   }
 }

@@ -10,9 +10,9 @@ export interface SmallTable {
 /** A table that can have very many entries. */
 export interface LargeTable {
   /**
-   * Decodes new content. The steps change nothing that is saved or shown to clients, so they may be given up,
-   * and the table may be used and changed between them.
-   * @returns replaces the whole content at once
+   * Decodes new content. The steps change nothing that is saved or shown to clients, so they may be abandoned, and the
+   * table may be used and changed between them.
+   * @returns a function that replaces the whole content at once
    * @throws MqError badBody if the content is incomplete
    */
   prepare(content: Buffer): Steps<() => void>
@@ -20,9 +20,9 @@ export interface LargeTable {
 
 export type LoadedTable = (SmallTable | LargeTable) & { readonly fileName: string }
 
-/** `LargeTable.prepare` for any table. The result can throw MqError badBody too. */
+/** Like `LargeTable.prepare`, for a table of any size. The returned function can also throw MqError badBody. */
 export function* prepareLoad(table: LoadedTable, content: Buffer): Steps<() => void> {
   if ('prepare' in table) return yield* table.prepare(content)
-  const fields = yield* JsonFields.readingFile(content, table.fileName)
+  const fields = yield* JsonFields.ofFileInSteps(content, table.fileName)
   return () => table.load(fields)
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ROCKETMQ } from '../../../base/release.ts'
+import { ROCKETMQ_RELEASE } from '../../../base/release.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
 import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
@@ -17,14 +17,14 @@ describe('the id of a topic', () => {
     const test = BrokerFixture.open({ host: first.host })
     t.after(() => test.close())
     const { store, topics } = test.broker
-    await topics.ids.complete()
+    await topics.ids.buildIndex()
     assert.equal(topics.ids.find(id)?.name, 'orders')
     topics.deleteAll(['orders'])
     await test.clock.advance(1)
     const second = test.topic('orders')
     assert.equal(topics.ids.find(id), undefined)
     assert.equal(topics.ids.find(idOf(second)), second)
-    assert.equal(store.features.refusalOf(ROCKETMQ), undefined)
+    assert.equal(store.features.refusalOf(ROCKETMQ_RELEASE), undefined)
   })
 
   it('reaches a replica with the table and with changes', async (t) => {
@@ -38,7 +38,7 @@ describe('the id of a topic', () => {
       own.deleteAll(['orders'])
       master.topic('orders')
       runToEnd(copy.prepare(fastJsonBytes(own.content())))()
-      await copy.ids.complete()
+      await copy.ids.buildIndex()
       copy.queuesDeleted('orders')
       assert.equal(copy.ids.find(idAt(master)), copy.require('orders'))
     }
@@ -51,7 +51,7 @@ describe('the id of a topic', () => {
   it('follows from the name if the topic is older than feature level 4', (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
-    test.broker.store.features.admit(ROCKETMQ)
+    test.broker.store.features.admit(ROCKETMQ_RELEASE)
     test.topic('orders')
     test.broker.store.features.upgrade(4)
     test.topic('orders', 8)

@@ -4,10 +4,10 @@ import type { Steps } from '../../../base/steps.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 
 /**
- * The feature level at which all replicas keep the ids of topics. They are no feature: an older program drops them,
- * and loses nothing else.
+ * The feature level at which all replicas keep topic ids. They need no format feature, because an older release drops
+ * them and loses nothing else.
  */
-const IDS_LEVEL = 4
+const TOPIC_IDS_LEVEL = 4
 
 interface Identified {
   readonly name: string
@@ -21,7 +21,7 @@ export function idFrom(seed: string | Buffer): string {
   return digest.toString('base64url', 0, 16)
 }
 
-/** A topic without a stored id has one that follows from its name. So replicas of an older store agree. */
+/** Returns a topic's id. Without a stored one, it is derived from the name, so replicas of an older store agree. */
 export function idOf({ name, storedId }: Identified): string {
   return storedId ?? idFrom(name)
 }
@@ -31,11 +31,11 @@ export class TopicIds<Topic extends Identified> {
   readonly #host: Pick<Host, 'clock' | 'random'>
   readonly #level: () => number
   readonly #all: () => Iterable<Topic>
-  /** Undefined until `complete` is called: most brokers never need it. */
+  /** The topics by id. Undefined until `buildIndex` is called, because most brokers never need it. */
   #byId: Map<string, Topic> | undefined
   #indexing: Steps | undefined
 
-  /** @param all its iterator must skip topics that are removed meanwhile */
+  /** @param all returns all topics. Its iterator must skip topics that are removed meanwhile */
   constructor(
     { clock, random }: Pick<Host, 'clock' | 'random'>,
     level: () => number,
@@ -46,9 +46,9 @@ export class TopicIds<Topic extends Identified> {
     this.#all = all
   }
 
-  /** Whether clients may see ids. */
+  /** Whether all replicas keep topic ids, so that clients may see them. */
   get areShared(): boolean {
-    return this.#level() >= IDS_LEVEL
+    return this.#level() >= TOPIC_IDS_LEVEL
   }
 
   /** Whether `find` knows all topics. */
@@ -57,13 +57,13 @@ export class TopicIds<Topic extends Identified> {
   }
 
   /** Returns the id to store with a new topic; undefined if a replica may drop it. */
-  draw(name: string): string | undefined {
+  generate(name: string): string | undefined {
     const { clock, random } = this.#host
     return this.areShared ? idFrom(`${name} ${clock.nowMs()} ${random.bytes(16).toString('hex')}`) : undefined
   }
 
   /** Builds the index in slices. Simultaneous callers share the work. */
-  async complete(): Promise<void> {
+  async buildIndex(): Promise<void> {
     const slices = new WorkSlices(this.#host.clock)
     while (!this.isComplete) {
       this.#indexing ??= this.#indexAll()
@@ -72,7 +72,7 @@ export class TopicIds<Topic extends Identified> {
     }
   }
 
-  /** Requires `isComplete`. */
+  /** Finds a topic by its id. Requires `isComplete`. */
   find(id: string): Topic | undefined {
     return this.#byId?.get(id)
   }

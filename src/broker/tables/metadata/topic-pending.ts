@@ -1,8 +1,8 @@
 import { MqError } from '../../../base/errors.ts'
 
-/** A client has used a new topic, which must get into the catalogue first. */
+/** Thrown when a client uses a new topic that must first be added to the catalogue. */
 export class TopicPending extends MqError {
-  /** Resolves before the next request finds the topic, so that waiting messages keep their order. One per topic. */
+  /** One promise per topic. It resolves before a new request finds the topic, so waiting messages keep their order. */
   readonly created: Promise<void>
 
   constructor(name: string, created: Promise<void>) {
@@ -13,7 +13,7 @@ export class TopicPending extends MqError {
 
 /**
  * Calls `create`, and waits if its topic is pending.
- * @throws as `create`; MqError busy if the keeper is down
+ * @throws as `create`; MqError busy if the catalogue's keeper group is down
  */
 export async function whenCreated(create: () => unknown): Promise<void> {
   try {

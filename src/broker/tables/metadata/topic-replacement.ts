@@ -1,9 +1,9 @@
 import type { Steps } from '../../../base/steps.ts'
 import type { TopicRow } from './topic-row.ts'
 
-/** What it takes to give a table other topics. With it, that needs no search for each name. */
+/** A precomputed plan for replacing all topics of a table, so that applying it needs no lookups by name. */
 export interface TopicReplacement<Topic> {
-  /** All topics afterwards, by name. */
+  /** All topics after the replacement, by name. */
   readonly topics: Map<string, Topic>
   /** Topics that stay, and their new rows. */
   readonly kept: Map<Topic, TopicRow>
@@ -11,7 +11,7 @@ export interface TopicReplacement<Topic> {
   readonly removed: string[]
 }
 
-/** Compares the topics of a table with those that it is to have. System topics stay in any case. */
+/** Compares a table's topics with their replacement rows. System topics always stay. */
 export function* planReplacement<Topic extends { readonly isSystem: boolean }>(
   known: ReadonlyMap<string, Topic>,
   rows: ReadonlyMap<string, TopicRow>,

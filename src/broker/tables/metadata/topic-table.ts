@@ -5,7 +5,7 @@ import { runToEnd, type Steps } from '../../../base/steps.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { LazyTable, mapped } from '../../../protocol/json/lazy-json.ts'
+import { LazyTable, mapLazily } from '../../../protocol/json/lazy-json.ts'
 import { TopicSysFlag } from '../../../protocol/message/sys-flag.ts'
 import {
   DATA_VERSION_ZERO,
@@ -14,15 +14,15 @@ import {
   nextDataVersion,
   readDataVersion,
 } from '../../../protocol/model/data-version.ts'
-import type { Layout } from '../../../protocol/model/layout.ts'
+import type { PartitionLayout } from '../../../protocol/model/layout.ts'
 import {
   checkTopic,
   groupOfTopic,
-  isHostTopic,
   isLongTopic,
   isPrivateTopic,
   isRetryTopic,
   isSystemTopic,
+  isVhostTopic,
   PUBLIC_STREAM_PREFIX,
   replyTopicOf,
   SystemTopic,
@@ -42,10 +42,10 @@ import { TopicPending } from './topic-pending.ts'
 import { planReplacement, type TopicReplacement } from './topic-replacement.ts'
 import { readTopicRow, type TopicRow, topicRowJson } from './topic-row.ts'
 
-/** Limits the size of the change that replicas get at once. */
+/** Topics deleted per batch. This limits the size of the change that replicas get at once. */
 const DELETIONS_PER_SYNC = 256
 
-/** Estimates. A queue takes its memory at its first use, but a send to an existing topic must not be refused. */
+/** Memory estimates. Queues count before their first use, because a send to an existing topic must not be refused. */
 const [TOPIC_BYTES, QUEUE_BYTES] = [1024, 1024]
 
 export function memoryBytesOf({ readQueueNums, writeQueueNums }: TopicConfig): number {
@@ -62,7 +62,7 @@ export type TopicEvent = 'committed' | 'rolledBack' | 'timerIn' | 'timerOut'
 export interface Topic {
   readonly name: string
   config: TopicConfig
-  /** See `idOf`. */
+  /** The topic id that was stored with the topic, if any. Use `idOf` for the effective id. */
   storedId: string | undefined
   /**
    * Queues that clients may read: those of `config`, and others with unread messages
@@ -70,24 +70,24 @@ export interface Topic {
    */
   readQueueNums: number
   readonly queues: TopicQueues
-  /** See `TopicTable.isSystem`. */
+  /** Whether it is one of RocketMQ's system topics, or one that belongs to this cluster. */
   readonly isSystem: boolean
   /** Whether it is the retry topic of a group. */
   readonly isRetry: boolean
   /** Counts stored messages. */
   readonly puts: QueueTraffic
-  /** The part of `puts` that is not normal. */
+  /** The share of `puts` for each message type other than `normal`. */
   typedPuts: Map<MessageType, { count: number; bytes: number }> | undefined
-  /** Counts since the start. Undefined before the first event. */
+  /** Counts of transaction and timer events since startup. Undefined before the first event. */
   events: Map<TopicEvent, number> | undefined
   isDeleted: boolean
 }
 
 /** How a client uses a missing topic: it sends to this broker, asks for a route, or needs partitions. */
-export type TopicUse = 'send' | 'route' | Layout
+export type TopicUse = 'send' | 'route' | PartitionLayout
 
-/** Keeps producers away from a group that is being drained. */
-export interface Closure {
+/** Keeps producers away from a broker group that is being drained. */
+export interface DrainGate {
   /** Whether routes show the topic as not writable. */
   closes(topic: Topic): boolean
   /** Called for each send. @throws MqError noPermission */
@@ -101,9 +101,9 @@ export interface TopicStore {
   deleteTopic(...names: string[]): void
 }
 
-/** Whether a row would open a private topic to clients. Older releases let a producer create such a topic. */
-function isExposing({ config: { perm, topicName } }: TopicRow): boolean {
-  return isPrivateTopic(topicName) && !(isHostTopic(topicName) && perm === 0)
+/** Whether a stored row would expose a private topic to clients. Older releases let producers create such topics. */
+function exposesPrivateTopic({ config: { perm, topicName } }: TopicRow): boolean {
+  return isPrivateTopic(topicName) && !(isVhostTopic(topicName) && perm === 0)
 }
 
 /** All topics of a broker: RocketMQ's TopicConfigManager and topics.json. */
@@ -118,19 +118,19 @@ export class TopicTable implements LargeMetadataTable {
    * queues.
    */
   onQueuesReduced: (topic: Topic, before: number) => void = () => undefined
-  /** Called after the changes of topics that are deleted together, before their queues go. */
+  /** Called after a batch of topics is removed from the table, before their queues are deleted. */
   onDeleted: () => void = () => undefined
-  /** Whether virtual hosts need a login although topics need none. */
+  /** Whether streams are hidden from topic clients, because virtual hosts need a login but topics need none. */
   locksStreams: () => boolean = () => false
   /**
    * Creates a client's new topic in the catalogue.
    * @returns `TopicPending.created`; undefined if the topic belongs to this broker alone
-   * @throws MqError topicNotExist if only other groups have it
+   * @throws MqError topicNotExist if only other broker groups have the topic
    */
   share: (config: TopicConfig, use: TopicUse) => Promise<void> | undefined = () => undefined
-  closure: Closure | undefined
+  closure: DrainGate | undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
-  /** An estimate, without the system topics. */
+  /** Estimated memory of all topics except the system topics. */
   memoryBytes = 0
   readonly ids: TopicIds<Topic>
   readonly #memory: HeapBudget
@@ -141,8 +141,8 @@ export class TopicTable implements LargeMetadataTable {
   #topics = new Map<string, Topic>()
   /** Increases when a topic is added or removed. */
   #changeCount = 0
-  readonly #followers = new Set<(configs: readonly TopicConfig[]) => void>()
-  readonly #removalFollowers = new Set<(topic: Topic) => void>()
+  readonly #changeListeners = new Set<(configs: readonly TopicConfig[]) => void>()
+  readonly #removalListeners = new Set<(topic: Topic) => void>()
   /** Topics that sends have created since the start, and that still exist. */
   readonly #autoCreated = new Set<string>()
   #isFound = false
@@ -166,24 +166,24 @@ export class TopicTable implements LargeMetadataTable {
     )
   }
 
-  /** Whether the table follows that of a master. */
+  /** Whether this table is a slave's copy of its master's table. */
   get isCopy(): boolean {
     return this.#role.isSlave
   }
 
   /** Calls `callback` after each change with the created or changed topics. */
   follow(callback: (configs: readonly TopicConfig[]) => void): () => void {
-    this.#followers.add(callback)
-    return () => this.#followers.delete(callback)
+    this.#changeListeners.add(callback)
+    return () => this.#changeListeners.delete(callback)
   }
 
   /** Calls `callback` with each topic that becomes `isDeleted`, also in the copy of a slave. */
   followRemovals(callback: (topic: Topic) => void): () => void {
-    this.#removalFollowers.add(callback)
-    return () => this.#removalFollowers.delete(callback)
+    this.#removalListeners.add(callback)
+    return () => this.#removalListeners.delete(callback)
   }
 
-  /** Whether the table was found at the start, or copied from a master since. */
+  /** Whether the table was found on disk at startup, or has been copied from a master since. */
   get isFound(): boolean {
     return this.#isFound
   }
@@ -260,12 +260,12 @@ export class TopicTable implements LargeMetadataTable {
   /** Whether a topic belongs to a stream that only the clients of its virtual host may use at present. */
   readonly isLocked = (name: string): boolean => name.startsWith(PUBLIC_STREAM_PREFIX) && this.locksStreams()
 
-  /** What the clients of topics may do. */
+  /** The permission bits that apply to topic clients. 0 for a locked stream. */
   permOf({ config, name }: Topic): number {
     return this.isLocked(name) ? 0 : config.perm
   }
 
-  /** The permission that routes show. */
+  /** The permission bits that the topic's routes show. */
   routedPermOf(topic: Topic): number {
     const perm = topic.config.perm & (this.#settings.brokerPermission | Permission.INHERIT)
     return this.closure?.closes(topic) ? perm & ~Permission.WRITE : perm
@@ -281,7 +281,7 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   /**
-   * Creates or changes a topic of this broker. Requests use `Definitions`.
+   * Creates or changes a topic at this broker only. Request handlers use `Definitions` instead.
    * @throws MqError invalidParameter
    */
   put(config: TopicConfig): void {
@@ -290,7 +290,7 @@ export class TopicTable implements LargeMetadataTable {
 
   /**
    * Like `put` for several topics. If one is refused, none is changed.
-   * @param id for a single new topic
+   * @param id the topic id, if a single new topic is created
    */
   putAll(configs: readonly TopicConfig[], id?: string): void {
     for (const { topicName } of configs) this.checkName(topicName)
@@ -320,7 +320,7 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   /**
-   * Called before data for a name is stored.
+   * Checks a topic name's length, and records the use of long names. Call it before storing data for the name.
    * @throws MqError invalidParameter: see `lengthProblemOf`
    */
   useName(name: string): void {
@@ -329,8 +329,7 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   /**
-   * Returns a topic of the broker, such as a retry or dead-letter topic. Creates it if it does not
-   * exist.
+   * Returns a topic that the broker itself creates, such as a retry or dead-letter topic. Creates it if it is missing.
    */
   ensure(name: string, given: Partial<TopicConfig>): Topic {
     const known = this.#topics.get(name)
@@ -368,14 +367,14 @@ export class TopicTable implements LargeMetadataTable {
     return this.#create(name, SystemTopic.AUTO_CREATE, defaultTopicQueueNums, { attributes }, 'route')
   }
 
-  /** Like `forSend`, for a topic with partitions. In a catalogue, this broker may get none of them. */
-  createWith(name: string, layout: Layout): void {
+  /** Like `forSend`, for a topic with a partition layout. In a catalogue, this broker may get no partition. */
+  createWith(name: string, layout: PartitionLayout): void {
     const queues = { readQueueNums: layout.count, writeQueueNums: layout.count }
     if (!this.#topics.has(name)) this.#create(name, SystemTopic.AUTO_CREATE, layout.count, queues, layout)
   }
 
   /** Called when a topic has left the catalogue. It no longer counts for `autoCreatedTopicsMax`. */
-  unshared(name: string): void {
+  removedFromCatalogue(name: string): void {
     this.#autoCreated.delete(name)
   }
 
@@ -451,13 +450,16 @@ export class TopicTable implements LargeMetadataTable {
   /** Notifies the NameServers that the number of open queues has changed. */
   notifyQueuesChanged({ config }: Topic): void {
     this.renewDataVersion()
-    for (const callback of this.#followers) callback([config])
+    for (const callback of this.#changeListeners) callback([config])
   }
 
-  /** Notifies the NameServers that `brokerPermission` or `closure` has changed, which limits the permission of each topic. */
+  /**
+   * Notifies the NameServers that `brokerPermission` or the `DrainGate` has changed. Both limit all topics'
+   * permissions.
+   */
   notifyPermissionChanged(): void {
     this.renewDataVersion()
-    for (const callback of this.#followers) callback([])
+    for (const callback of this.#changeListeners) callback([])
   }
 
   /** Increases the data version without a change, so that NameServers read the topics again. */
@@ -467,9 +469,8 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   /**
-   * Called when the queues of a topic were deleted, because its master has deleted the topic and
-   * may have created it again. The topic gets a new entry, so that code with the former entry sees
-   * that it is no longer valid.
+   * Called at a slave when a topic's queues were deleted, because its master has deleted the topic and may have created
+   * it again. The topic gets a new object, so that holders of the old one see that it is deleted.
    */
   queuesDeleted(name: string): void {
     const topic = this.#topics.get(name)
@@ -480,10 +481,10 @@ export class TopicTable implements LargeMetadataTable {
 
   *prepare(content: Buffer): Steps<() => void> {
     const rows = new Map<string, TopicRow>()
-    const fields = yield* JsonFields.readingFile(content, this.fileName, {
+    const fields = yield* JsonFields.ofFileInSteps(content, this.fileName, {
       topicConfigTable: (_, value, path) => {
         const row = readTopicRow(new JsonFields(value, path))
-        if (!isExposing(row)) rows.set(row.config.topicName, row)
+        if (!exposesPrivateTopic(row)) rows.set(row.config.topicName, row)
       },
     })
     const dataVersion = readDataVersion(fields.optionalObject('dataVersion'))
@@ -503,21 +504,21 @@ export class TopicTable implements LargeMetadataTable {
     if (text[0] === '-') this.#remove(text.slice(1))
     else {
       const row = readTopicRow(JsonFields.ofBody(Buffer.from(text.slice(1)), 'topic config'))
-      if (!isExposing(row)) this.#set(row)
+      if (!exposesPrivateTopic(row)) this.#set(row)
     }
     this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
   }
 
   content(): FastJsonObject {
-    // copies, because files are written in slices
+    // Copy the rows, because the file is written over several turns.
     const rows = this.all().map(({ config, storedId }) => ({ config, storedId }))
     return {
       dataVersion: dataVersionJson(this.dataVersion),
-      topicConfigTable: new LazyTable(mapped(rows, (row) => [row.config.topicName, topicRowJson(row)])),
+      topicConfigTable: new LazyTable(mapLazily(rows, (row) => [row.config.topicName, topicRowJson(row)])),
     }
   }
 
-  /** Keeps the entries, because a slave loads the table repeatedly, and requests refer to them. */
+  /** Replaces all topics. It keeps existing objects, as a slave reloads the table often and requests refer to them. */
   #replace({ added, kept, removed, topics }: TopicReplacement<Topic>): void {
     this.ids.reset()
     for (const topic of added) if (topic.queues.isForgotten) topics.set(topic.name, this.#newTopic(topic))
@@ -526,19 +527,19 @@ export class TopicTable implements LargeMetadataTable {
     this.#changeCount++
     for (const [topic, row] of kept) this.#change(topic, row)
     this.memoryBytes = 0
-    for (const topic of topics.values()) this.#count(topic, 1)
+    for (const topic of topics.values()) this.#accountMemory(topic, 1)
   }
 
   #remove(name: string): void {
     const topic = this.#topics.get(name)
     if (!topic) return
     topic.isDeleted = true
-    this.#count(topic, -1)
+    this.#accountMemory(topic, -1)
     this.ids.removed(topic)
     this.#topics.delete(name)
     this.#changeCount++
     this.#autoCreated.delete(name)
-    for (const callback of this.#removalFollowers) callback(topic)
+    for (const callback of this.#removalListeners) callback(topic)
   }
 
   #addSystem(name: string, given: Partial<TopicConfig>): void {
@@ -551,14 +552,14 @@ export class TopicTable implements LargeMetadataTable {
     )
     this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
     for (const topic of topics) this.onChange(`+${writeFastJson(topicRowJson(topic))}`)
-    for (const callback of this.#followers) callback(configs)
+    for (const callback of this.#changeListeners) callback(configs)
   }
 
-  /** Only a new topic gets an id, and none that clients cannot address by one. */
+  /** Returns the id to store. Only new topics get one, and not those that clients cannot address by id. */
   #storedIdOf(name: string, id: string | undefined): string | undefined {
     const known = this.#topics.get(name)
     if (known || this.isCopy || this.isSystem(name) || isRetryTopic(name)) return known?.storedId
-    return id ?? this.ids.draw(name)
+    return id ?? this.ids.generate(name)
   }
 
   #set(row: TopicRow): Topic {
@@ -570,27 +571,27 @@ export class TopicTable implements LargeMetadataTable {
     const topic = this.#newTopic(row)
     this.#topics.set(topic.name, topic)
     this.ids.added(topic)
-    this.#count(topic, 1)
+    this.#accountMemory(topic, 1)
     this.#changeCount++
     return topic
   }
 
   #change(topic: Topic, { config, storedId }: TopicRow): void {
-    // another id does not prove a deletion: an older master drops them
+    // A different id does not prove that the topic was deleted, because an older master drops ids.
     if (storedId !== topic.storedId) {
       this.ids.removed(topic)
       topic.storedId = storedId
       this.ids.added(topic)
     }
     const before = topic.readQueueNums
-    this.#count(topic, -1)
+    this.#accountMemory(topic, -1)
     topic.config = config
-    this.#count(topic, 1)
+    this.#accountMemory(topic, 1)
     topic.readQueueNums = config.readQueueNums
     if (config.readQueueNums < Math.max(before, config.writeQueueNums)) this.onQueuesReduced(topic, before)
   }
 
-  #count({ config, isSystem }: Topic, sign: number): void {
+  #accountMemory({ config, isSystem }: Topic, sign: number): void {
     if (!isSystem) this.memoryBytes += sign * memoryBytesOf(config)
   }
 

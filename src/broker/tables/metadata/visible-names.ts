@@ -2,7 +2,7 @@ import type { Clock } from '../../../base/host.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { PagedTable } from './metadata-page.ts'
 
-/** The names that a list may show to a user without rights to the cluster. */
+/** The topic and group names that listings may show to a user without rights on the cluster. */
 export interface VisibleNames {
   readonly hasTopic: (name: string) => boolean
   readonly hasGroup: (name: string) => boolean

@@ -1,7 +1,7 @@
 import { keyOf, QuotaRates } from './quota-rates.ts'
 import { parseQuotaRules, type QuotaDirection } from './quota-rules.ts'
 
-/** The limit of bytes per second for a client, or for `*`. Infinity removes it. */
+/** A byte rate limit for one client, or for `*`. Infinity removes the limit. */
 export interface ClientRate {
   readonly direction: QuotaDirection
   readonly name: string
@@ -9,8 +9,8 @@ export interface ClientRate {
 }
 
 /**
- * Returns the text of the setting `quotas` with another limit of bytes. The client keeps its limit of messages, also
- * one from a prefix, which its own rule would hide. Other rules stay as they were written.
+ * Returns the text of the setting `quotas` with a new byte limit for a client. The client keeps its message limit, even
+ * one from a prefix rule, which its own rule would hide. Other rules stay as they were written.
  * @throws MqError badSetting if the given text is invalid
  */
 export function withClientRate(text: string, { bytes, direction, name }: ClientRate): string {

@@ -30,7 +30,7 @@ export function coldLimitOf(group: string, bytes: string): [group: string, bytes
       { cause },
     )
   }
-  // Java's Long.MAX_VALUE is the usual way to exempt a group
+  // Accept 19 digits, because Java's Long.MAX_VALUE is the usual way to exempt a group.
   if (/^\d{1,19}$/.test(bytes.trim())) return [group, Math.min(Number(bytes), Number.MAX_SAFE_INTEGER)]
   throw new MqError(
     'badSetting',

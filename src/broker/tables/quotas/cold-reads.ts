@@ -5,21 +5,21 @@ import { parseColdLimits } from './cold-limits.ts'
 /** Settings for reads of old messages. The names are RocketMQ's, except `coldReadThresholds`. */
 export interface ColdSettings {
   readonly coldDataFlowControlEnable: boolean
-  /** Bytes per period of a group without a limit of its own. */
+  /** Cold bytes per period for a consumer group without a limit of its own. */
   readonly cgColdReadThreshold: number
-  /** Bytes per period of all groups together. */
+  /** Cold bytes per period for all consumer groups together. */
   readonly globalColdReadThreshold: number
-  /** See `parseColdLimits`. */
+  /** Limits of single consumer groups: `group:bytes`, joined by `;`. */
   readonly coldReadThresholds: string
   /** Size of the end of the log that is not cold, as a percentage of the machine's memory. */
   readonly accessMessageInMemoryHotRatio: number
 }
 
-/** What a group has read. */
+/** The cold reads of one consumer group. */
 interface ColdReader {
-  /** Bytes in this period. */
+  /** Cold bytes read in the current period. */
   bytes: number
-  /** Wall clock times, for tools. */
+  /** Wall clock times of the first and last cold read, for tools. */
   readonly firstMs: number
   lastMs: number
   lastPeriod: number
@@ -50,7 +50,7 @@ export class ColdReads {
     this.#clock = clock
   }
 
-  /** Limits of single groups. */
+  /** The cold read limits of single consumer groups. */
   get limits(): ReadonlyMap<string, number> {
     const text = this.settings.coldReadThresholds
     if (text !== this.#limitsText) this.#limits = parseColdLimits(text)
@@ -58,9 +58,9 @@ export class ColdReads {
     return this.#limits
   }
 
-  /** What was read in this period, by the groups of the last minute. */
+  /** The cold bytes read in this period: in total, and by each group that was active in the last minute. */
   get usage(): { readonly totalBytes: number; readonly readers: ReadonlyMap<string, Readonly<ColdReader>> } {
-    this.#renew()
+    this.#advancePeriod()
     return { totalBytes: this.#totalBytes, readers: this.#readers }
   }
 
@@ -72,7 +72,7 @@ export class ColdReads {
   /** Counts cold messages that a group has got. */
   charge(group: string, bytes: number): void {
     if (isSystemGroup(group)) return
-    this.#renew()
+    this.#advancePeriod()
     const nowMs = this.#clock.nowMs()
     const reader = this.#readers.get(group) ?? { bytes: 0, firstMs: nowMs, lastMs: 0, lastPeriod: 0 }
     this.#readers.set(group, reader)
@@ -84,7 +84,7 @@ export class ColdReads {
 
   /** Whether a group must wait for the next period before it reads more cold messages. */
   isExhausted(group: string): boolean {
-    this.#renew()
+    this.#advancePeriod()
     const reader = this.#readers.get(group)
     if (!reader) return false
     const { cgColdReadThreshold, globalColdReadThreshold } = this.settings
@@ -94,7 +94,7 @@ export class ColdReads {
     )
   }
 
-  #renew(): void {
+  #advancePeriod(): void {
     const period = Math.floor(this.#clock.monoMs() / PERIOD_MS)
     if (period === this.#period) return
     this.#period = period

@@ -1,10 +1,10 @@
-import { meantGroupOf, meantTopicOf } from '../../../protocol/model/written-names.ts'
+import { storedGroupNameOf, storedTopicNameOf } from '../../../protocol/model/written-names.ts'
 import type { QuotaDirection, QuotaKind, QuotaRate, QuotaRule } from './quota-rules.ts'
 
 /** Finds the rate for a name: that of its own rule, or else that of the longest prefix. */
 export class QuotaRates {
   readonly #ofNames = new Map<string, QuotaRate>()
-  /** The longest comes first. */
+  /** The rates of the prefix rules, longest prefix first. */
   readonly #ofPrefixes: readonly { readonly prefix: string; readonly rate: QuotaRate }[]
 
   constructor(rules: readonly QuotaRule[]) {
@@ -13,9 +13,9 @@ export class QuotaRates {
       const isPrefix = rule.name.endsWith('*')
       const name = isPrefix ? rule.name.slice(0, -1) : rule.name
       const table = isPrefix ? ofPrefixes : this.#ofNames
-      for (const spelling of [name, meantNameOf(rule.kind, name)]) {
+      for (const spelling of [name, resolvedNameOf(rule.kind, name)]) {
         const key = keyOf(rule.direction, rule.kind, spelling)
-        // there may be rules for a Kafka name and for its alias
+        // Use the lower limits, because there may be rules both for a Kafka name and for its alias.
         const { bytes, messages } = table.get(key) ?? rule
         table.set(key, { messages: Math.min(messages, rule.messages), bytes: Math.min(bytes, rule.bytes) })
       }
@@ -25,7 +25,7 @@ export class QuotaRates {
       .sort((one, other) => other.prefix.length - one.prefix.length)
   }
 
-  /** @param key from `keyOf` */
+  /** Returns the rate that applies to a name. @param key a result of `keyOf` */
   get(key: string): QuotaRate | undefined {
     const own = this.#ofNames.get(key)
     if (own) return own
@@ -38,7 +38,7 @@ export function keyOf(direction: QuotaDirection, kind: QuotaKind, name: string):
   return `${direction} ${kind}:${name}`
 }
 
-function meantNameOf(kind: QuotaKind, written: string): string {
-  if (kind === 'topic') return meantTopicOf(written)
-  return kind === 'group' ? meantGroupOf(written) : written
+function resolvedNameOf(kind: QuotaKind, written: string): string {
+  if (kind === 'topic') return storedTopicNameOf(written)
+  return kind === 'group' ? storedGroupNameOf(written) : written
 }

@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Feature } from '../../../base/release.ts'
+import type { FormatFeature } from '../../../base/release.ts'
 import { sizeBytesOf } from '../../../base/written/amounts.ts'
 
 /** Direction that a quota limits: messages from producers, or messages to consumers. */
@@ -21,16 +21,16 @@ export interface QuotaRate {
 export interface QuotaRule extends QuotaRate {
   readonly direction: QuotaDirection
   readonly kind: QuotaKind
-  /** As it was written. With `*` at its end: each name that begins so. */
+  /** The name as written in the rule. A trailing `*` matches every name with that prefix. */
   readonly name: string
 }
 
-/** Older releases do not start with such a rule in their stored settings. */
-const CLIENT_PULL_QUOTAS: Feature = { name: 'client-pull-quotas', level: 4 }
+/** The format feature for `pull client:` rules. Older releases do not start with such a rule in stored settings. */
+const CLIENT_PULL_QUOTAS: FormatFeature = { name: 'client-pull-quotas', level: 4 }
 
 const RULES_MAX = 1000
 
-const RULE = /^(send|pull) (client|group|topic):(\S{1,255})((?: [\w.]{1,18}\/s){1,2})$/
+const RULE_PATTERN = /^(send|pull) (client|group|topic):(\S{1,255})((?: [\w.]{1,18}\/s){1,2})$/
 
 /**
  * Parses rules such as `send topic:orders 1000/s 4MiB/s; send client:* 200/s; pull group:billing
@@ -57,14 +57,14 @@ export function parseQuotaRules(text: string): QuotaRule[] {
   return rules
 }
 
-/** Returns the feature that valid rules need before they are stored. */
-export function featureOfQuotas(text: string): Feature | undefined {
+/** Returns the format feature that these rules need before they are stored, if any. */
+export function featureOfQuotas(text: string): FormatFeature | undefined {
   const isNew = parseQuotaRules(text).some(({ direction, kind }) => direction === 'pull' && kind === 'client')
   return isNew ? CLIENT_PULL_QUOTAS : undefined
 }
 
 function parseRule(text: string): QuotaRule {
-  const [, direction, kind, name = '', ratesText = ''] = RULE.exec(text) ?? []
+  const [, direction, kind, name = '', ratesText = ''] = RULE_PATTERN.exec(text) ?? []
   const rate = ratesOf(ratesText.trim().split(' '))
   if (direction === undefined || kind === undefined || !rate) {
     throw new MqError(

@@ -10,10 +10,10 @@ export interface QuotaSubject {
   readonly topic?: string | undefined
 }
 
-/** At this number of buckets, full (idle) ones are deleted. */
+/** At this number of token buckets, the full (idle) ones are deleted. */
 const BUCKETS_MAX = 10_000
 
-/** Longer names are invalid. They share a bucket with others that begin alike. */
+/** Longer names are invalid. They are cut to this length, and so can share a token bucket. */
 const NAME_LENGTH_MAX = 1024
 
 interface Buckets {
@@ -105,7 +105,7 @@ export class Quotas {
     for (const [key, { messages, bytes }] of this.#buckets) {
       if ((messages?.isFull(nowMs) ?? true) && (bytes?.isFull(nowMs) ?? true)) this.#buckets.delete(key)
     }
-    // all buckets are in use: delete the oldest, so that this loop runs rarely
+    // If all buckets are in use, delete the oldest ones, so that this cleanup runs rarely.
     for (const key of this.#buckets.keys()) {
       if (this.#buckets.size <= BUCKETS_MAX * 0.9) break
       this.#buckets.delete(key)

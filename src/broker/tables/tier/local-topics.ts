@@ -1,4 +1,4 @@
-// Topics with `remote.storage.enable=false` (docs/internals/tiering.md#local-topics).
+// Local topics have `remote.storage.enable=false`, and are never uploaded (docs/internals/tiering.md#local-topics).
 import { LOCAL_TOPICS } from '../../../base/release.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../../../protocol/model/remote-storage.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
@@ -6,20 +6,20 @@ import type { MessageStore } from '../../../store/message-store.ts'
 type Settings = ReadonlyMap<string, string>
 type Store = Pick<MessageStore, 'features' | 'isTiered'>
 
-/** Whether settings have a `false` from before level 12, with which the topic is still uploaded. */
-export function hasIgnoredFalse(configs: Settings): boolean {
-  return isFalseIn(configs) && !configs.has(LOCAL_MARK)
+/** Whether `remote.storage.enable=false` was set before feature level 12, so that the topic is still uploaded. */
+export function hasIgnoredLocalSetting(configs: Settings): boolean {
+  return disablesRemoteStorage(configs) && !configs.has(LOCAL_MARK)
 }
 
-/** The settings for tools. They lack a `false` without effect, so that a tool does not write it back. */
+/** The settings for tools. An ineffective `remote.storage.enable=false` is hidden, so no tool writes it back. */
 export function shownSettings({ features, isTiered }: Store, configs: Settings): Settings {
   const hidden =
-    isTiered && features.allows(LOCAL_TOPICS) && hasIgnoredFalse(configs) ? REMOTE_STORAGE : LOCAL_MARK
+    isTiered && features.allows(LOCAL_TOPICS) && hasIgnoredLocalSetting(configs) ? REMOTE_STORAGE : LOCAL_MARK
   return configs.has(hidden) ? new Map([...configs].filter(([name]) => name !== hidden)) : configs
 }
 
 /**
- * Returns the settings to store after a request.
+ * Returns the settings to store after a request, with the marker that makes the topic local set or removed.
  * @param seen the settings from which the client has made `next`
  * @param named the settings that the user has named
  */
@@ -28,13 +28,14 @@ export function withLocalMark(
   next: Settings,
   { before, named, seen }: { before: Settings; seen: Settings; named?: readonly string[] | undefined },
 ): Settings {
-  const isSet = features.allows(LOCAL_TOPICS) && (named?.includes(REMOTE_STORAGE) || !isFalseIn(seen))
+  const isSet =
+    features.allows(LOCAL_TOPICS) && (named?.includes(REMOTE_STORAGE) || !disablesRemoteStorage(seen))
   const marked = new Map(next)
-  if (isFalseIn(next) && (isSet || before.has(LOCAL_MARK))) marked.set(LOCAL_MARK, 'true')
+  if (disablesRemoteStorage(next) && (isSet || before.has(LOCAL_MARK))) marked.set(LOCAL_MARK, 'true')
   else marked.delete(LOCAL_MARK)
   return marked
 }
 
-function isFalseIn(configs: Settings): boolean {
+function disablesRemoteStorage(configs: Settings): boolean {
   return configs.get(REMOTE_STORAGE)?.toLowerCase() === 'false'
 }

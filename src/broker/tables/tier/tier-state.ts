@@ -7,52 +7,52 @@ import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
 
-/** What a group knows about its place in the bucket. */
+/** A broker group's record of its ownership of the bucket. */
 export interface GroupClaim {
   readonly storeId: string
-  /** The last known owner, and those who have tried to follow it. */
-  readonly owners: readonly Owner[]
-  /** A store id that an operator has given to this group, until it has claimed the bucket. Else empty. */
+  /** The last known owner of the bucket, followed by the masters that have tried to succeed it. */
+  readonly owners: readonly BucketOwner[]
+  /** A store id that an operator has granted to this group, until the group has claimed the bucket. Else empty. */
   readonly grant: string
   /** Whether an operator has given the bucket to another store. */
   readonly isReplaced: boolean
-  /** The last one of the first of `owners`. */
-  readonly cut?: TableCut | undefined
+  /** The position of the last table snapshot made by the first of `owners`. */
+  readonly cut?: TableSnapshotPosition | undefined
 }
 
-/** The place of a snapshot among the changes of the tables. Slaves get it in order with these. */
-export interface TableCut {
-  /** That of the owner's manifests. */
+/** The position of a table snapshot among the table changes. Slaves receive it in order with those changes. */
+export interface TableSnapshotPosition {
+  /** The epoch of the bucket owner's manifests. */
   readonly epoch: number
   readonly count: number
 }
 
-/** One master or leader, from its start to its stop. */
-export interface Owner {
+/** An owner of the bucket: one master or leader, from its start to its stop. */
+export interface BucketOwner {
   readonly id: string
-  /** Offset up to which the log is that of this owner. Undefined until another one starts. */
+  /** The offset up to which the log is this owner's. Undefined until another owner starts. */
   readonly until?: number | undefined
 }
 
-/** What one store knows about itself. */
-export interface Seat {
-  /** `FileStat.id` of a folder of the store. A copy has another one. */
+/** A store's own identity in tiered storage. It reveals whether the store is a copy of the bucket's owner. */
+export interface TierIdentity {
+  /** The `FileStat.id` of a folder of the store. A copy of the store has a different one. */
   readonly folderId: string
-  /** These two repeat `GroupClaim` for commands. */
+  /** `storeId` and `grant` repeat the fields of `GroupClaim`, for commands. */
   readonly storeId: string
   readonly grant: string
-  /** Whether it has been a slave since it last owned the bucket. */
+  /** Whether the store has been a slave since it last owned the bucket. */
   readonly wasSlave: boolean
 }
 
-export const SEAT_FILE = new StateFile<Seat>('ternmq/tier-seat.json', {
+export const TIER_IDENTITY_FILE = new StateFile<TierIdentity>('ternmq/tier-seat.json', {
   about: 'shows whether this store is a copy of the one that owns the bucket',
   detectedBy: 'twin',
   repairedFrom: 'twin',
   codec: { encode: INDENTED_JSON.encode, decode: (content) => JSON.parse(content.toString()) },
 })
 
-/** Of the only entry. */
+/** The key of the claim table's only entry. */
 export const CLAIM_KEY = 'claim'
 
 export function newClaimTable(): KeyedTable<GroupClaim> {
@@ -80,8 +80,8 @@ export function newClaimTable(): KeyedTable<GroupClaim> {
   })
 }
 
-/** The claim after a start with a log of this end. */
-export function endedAt(claim: GroupClaim, end: number): GroupClaim {
+/** Returns the claim with each owner's part of the log ended at `end` at the latest. Used when a master starts. */
+export function withOwnersEndedAt(claim: GroupClaim, end: number): GroupClaim {
   return {
     ...claim,
     owners: claim.owners.map(({ id, until = end }) => ({ id, until: Math.min(until, end) })),
@@ -97,7 +97,7 @@ export class TierState implements BrokerFeature {
     this.#store = store
   }
 
-  /** See `StoreOwner`. */
+  /** Whether this broker has replicas and its group has owned a bucket. */
   get hasTieredGroup(): boolean {
     return (this.claim?.owners.length ?? 0) > 0 && this.#store.damage.hasReplicas()
   }
@@ -111,24 +111,24 @@ export class TierState implements BrokerFeature {
     this.table.set(CLAIM_KEY, claim)
   }
 
-  /** Whether the tables here are older than those of a snapshot. */
-  isBefore({ count, epoch }: TableCut): boolean {
+  /** Whether this broker's tables are older than a table snapshot. */
+  isBefore({ count, epoch }: TableSnapshotPosition): boolean {
     const { cut, owners } = this.claim ?? {}
     if (cut?.epoch !== epoch) return (cut?.epoch ?? 0) < epoch
-    // the tables of a later master are newer, even if it has missed that cut
+    // The tables of a later master are newer, even if that master has missed the snapshot's position.
     return cut.count < count && owners?.[0]?.until === undefined
   }
 
-  /** Without the bucket, the history would expire after fileReservedTime. */
+  /** Refuses to start without the bucket that has this store's messages. They would expire after fileReservedTime. */
   checkTables(): void {
     const { segments, tier } = this.#store
     if (tier || segments.all.every(({ object }) => object === undefined)) return
     throw new MqError('badSetting', 'this store has messages in a bucket: set tieredStoreUrl as before')
   }
 
-  /** Also without a bucket: a later owner must know up to where the archive is of this log. */
+  /** Records the log's end, even without a bucket: a later owner must know how far the archive matches this log. */
   start(): void {
     const { claim } = this
-    if (claim) this.set(endedAt(claim, this.#store.log.end))
+    if (claim) this.set(withOwnersEndedAt(claim, this.#store.log.end))
   }
 }

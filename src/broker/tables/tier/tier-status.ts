@@ -3,18 +3,18 @@ import type { Bucket } from '../../../base/bucket.ts'
 /** The tiered storage of a broker, for operators. */
 export interface Tiering {
   status(): TierStatus
-  /** Reaches the bucket now. Only its owner also writes, unless `isReadOnly`. @returns what is wrong */
+  /** Tests the bucket now. Only its owner also writes, unless `isReadOnly`. @returns the problem, if any */
   probe(isReadOnly?: boolean): Promise<string | undefined>
 }
 
 export interface TierStatus {
-  /** With the folder of this broker name. */
+  /** The bucket URL, including the folder for this broker name. */
   readonly url: string
   /** `waiting`: a master or leader that does not own the bucket. */
   readonly role: 'owner' | 'waiting' | 'replica'
-  /** Why the last attempt has failed. */
+  /** Why the last attempt to use the bucket has failed, if it has. */
   readonly problem: string | undefined
-  /** Bytes of the log that a replacement would lack. 0 at a replica. */
+  /** Bytes of the log that a replacement broker restored from the bucket would lack. 0 at a replica. */
   readonly lagBytes: number
   /** Time since the bucket was last known to have everything. 0 at a replica. */
   readonly lagMs: number
@@ -22,7 +22,7 @@ export interface TierStatus {
   readonly intervalMs: number
   /** Size of the segments that the bucket has as history. */
   readonly historyBytes: number
-  /** Size of its copy of the local log. */
+  /** Size of the bucket's copy of the local log. */
   readonly archiveBytes: number
   /** Objects that reads have found damaged or missing. */
   readonly faults: readonly string[]

@@ -1,11 +1,13 @@
 import type { MessageExt } from '../../../protocol/message/message-codec.ts'
 
-/** What tools can ask a client of another protocol. Both reject with MqError timeout, connectionLost, refused. */
+/**
+ * What tools can ask a pop-only client of another protocol. Both reject with MqError timeout, connectionLost, refused.
+ */
 export interface PoppingClient {
-  /** Returns the stacks of its threads. */
+  /** Returns the stack traces of the client's threads. */
   stackTrace(): Promise<string>
   /**
-   * Lets its listener consume a message, without an effect on its group.
+   * Lets the client's listener consume a test message, without an effect on its group.
    * @returns whether the listener has succeeded
    */
   verify(message: MessageExt): Promise<boolean>
@@ -31,7 +33,7 @@ export interface ClientChannel {
    *   is valid only in this turn
    */
   checkTransaction(message: MessageExt): void
-  /** Whether its user may send to a topic now. Only then does it get the topic's checks. Default: true. */
+  /** Whether the client's user may send to a topic. Only then does it get transaction checks for it. Default: true. */
   mayProduce?(topic: string): boolean
   /**
    * Asks a consumer for its state. Missing if its protocol has no such request.

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../../base/steps.ts'
-import { CLIENT_MS_MAX, ClientRegistry } from './client-registry.ts'
+import { ClientRegistry, HEARTBEAT_TIMEOUT_MS } from './client-registry.ts'
 
 describe('ClientRegistry', () => {
   it('closes one silent client per step, and keeps one that sends a heartbeat in between', () => {
@@ -27,10 +27,10 @@ describe('ClientRegistry', () => {
       runToEnd(registry.takingHeartbeat(client, data, nowMs, () => true))
     }
     for (const id of [1, 2, 3]) heartbeat(id, 0)
-    const steps = registry.expire(() => CLIENT_MS_MAX + 1)
+    const steps = registry.expire(() => HEARTBEAT_TIMEOUT_MS + 1)
     steps.next()
     assert.deepEqual(closed, [1])
-    heartbeat(2, CLIENT_MS_MAX)
+    heartbeat(2, HEARTBEAT_TIMEOUT_MS)
     runToEnd(steps)
     assert.deepEqual([closed, registry.producers('shop').length], [[1, 3], 1])
   })

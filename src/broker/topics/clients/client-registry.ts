@@ -12,7 +12,7 @@ import { LastSubscriptions } from './last-subscriptions.ts'
  * Clients that send no heartbeat for this long are removed (ProducerManager and ConsumerManager
  * CHANNEL_EXPIRED_TIMEOUT).
  */
-export const CLIENT_MS_MAX = 120_000
+export const HEARTBEAT_TIMEOUT_MS = 120_000
 
 /**
  * These limits restrict the memory that one connection can use (R20). An official client has a few
@@ -21,7 +21,7 @@ export const CLIENT_MS_MAX = 120_000
 const GROUPS_PER_CONNECTION_MAX = 10_000
 const SUBSCRIPTIONS_LENGTH_MAX = 16 * 1024 * 1024
 
-/** Estimates for the memory budget. A subscription counts as 64 more characters. */
+/** Estimates for the memory budget. Each subscription counts as 64 additional characters. */
 const [MEMBER_BYTES, CHARACTER_BYTES] = [1024, 4]
 
 /** Maximum length of names of groups and clients. */
@@ -36,13 +36,13 @@ export function checkClientId(clientId: string): void {
     )
 }
 
-/** The groups of a connection. */
+/** The producer and consumer groups of one connection. */
 interface Membership {
   clientId: string
-  /** Length of the subscriptions by group. */
+  /** By consumer group: the length of the subscriptions in characters. */
   readonly consumers: Map<string, number>
   readonly producers: Set<string>
-  /** Total length of the subscriptions. */
+  /** Total length of the connection's subscriptions in characters. */
   length: number
 }
 
@@ -60,7 +60,7 @@ export type GroupChanged = (group: ConsumerGroup) => void
  * passed to `onGroupChanged`.
  */
 export class ClientRegistry {
-  /** Whether other brokers pass on heartbeats, so that one client can have several connections. */
+  /** Whether other brokers relay heartbeats, so that one client can have several connections. */
   readonly hasRelays: boolean
   /** Called for each group whose members or topics have changed, with the remaining members. */
   onGroupChanged: GroupChanged = () => undefined
@@ -79,7 +79,7 @@ export class ClientRegistry {
   /** Groups by connection, so that closing a connection does not require a search. */
   readonly #memberships = new Map<number, Membership>()
   readonly #memory: HeapBudget
-  /** An estimate of all memberships. */
+  /** Estimated memory of all group memberships. */
   memoryBytes = 0
 
   constructor(memory: HeapBudget = new HeapBudget(), hasRelays = false) {
@@ -101,10 +101,10 @@ export class ClientRegistry {
     mayConsume: (data: ConsumerData) => boolean,
   ): Steps<boolean> {
     checkClientId(client.clientId)
-    this.#renamed(this.#membershipOf(client.connectionId), client)
+    this.#updateClientId(this.#membershipOf(client.connectionId), client)
     let needsSubscriptions = false
     let refusal: MqError | undefined
-    // what the client already has is renewed in any case
+    // Postpone an out-of-memory error, so that the client's existing memberships are still renewed.
     const refuse = (error: unknown): void => {
       if (!(error instanceof MqError) || error.kind !== 'outOfMemory') throw error
       refusal = error
@@ -115,15 +115,15 @@ export class ClientRegistry {
       const isMember = this.#consumerGroups.get(consumer.groupName)?.hasMember(client.connectionId) === true
       if (data.withoutSub && !isMember) needsSubscriptions = true
       try {
-        yield* this.#consumes(client, consumer, nowMs, data.withoutSub)
+        yield* this.#registerConsumer(client, consumer, nowMs, data.withoutSub)
       } catch (error) {
         refuse(error)
-        if (isMember) yield* this.#consumes(client, consumer, nowMs, true)
+        if (isMember) yield* this.#registerConsumer(client, consumer, nowMs, true)
       }
     }
     yield* forEachInSteps(data.producerGroups, (group) => {
       try {
-        this.#produces(group, client, nowMs)
+        this.#registerProducer(group, client, nowMs)
       } catch (error) {
         refuse(error)
       }
@@ -133,8 +133,8 @@ export class ClientRegistry {
   }
 
   /**
-   * Adds a group whose members a gateway adds and removes itself, whatever happens to their connections: one of
-   * Kafka's. Its members may subscribe to different topics. There must be no group of that name.
+   * Adds a Kafka group, whose members the gateway adds and removes itself, regardless of their connections. Its members
+   * may subscribe to different topics. There must be no group of that name yet.
    */
   manage(data: ConsumerData): ConsumerGroup {
     const group = new ConsumerGroup(data)
@@ -152,7 +152,7 @@ export class ClientRegistry {
   /** Called when a consumer unregisters from a group. */
   unregisterConsumer(group: string, connectionId: number): void {
     const membership = this.#memberships.get(connectionId)
-    if (membership) this.#forget(membership, group)
+    if (membership) this.#unaccountSubscriptions(membership, group)
     const member = this.#consumerGroups.get(group)?.member(connectionId)
     if (member) this.onUnregister(group, member.clientId)
     this.#removeConsumer(group, connectionId)
@@ -173,7 +173,7 @@ export class ClientRegistry {
     for (const group of membership.producers) this.#removeProducer(group, connectionId)
   }
 
-  /** Called when the wall clock was set. Keeps the time since the last heartbeats. */
+  /** Called when the wall clock has jumped. Preserves the time since the last heartbeats. */
   clockSet(byMs: number): void {
     for (const group of this.#consumerGroups.values()) group.clockSet(byMs)
     for (const producers of this.#producerGroups.values())
@@ -183,7 +183,7 @@ export class ClientRegistry {
   /** Removes clients whose heartbeats have stopped, and closes their connections. Each one is a step. */
   *expire(now: () => number): Steps {
     for (const [connectionId, membership] of this.#memberships) {
-      const silent = this.#silentClient(connectionId, membership, now() - CLIENT_MS_MAX)
+      const silent = this.#silentClient(connectionId, membership, now() - HEARTBEAT_TIMEOUT_MS)
       if (silent) {
         this.connectionClosed(connectionId)
         silent.channel.close()
@@ -192,7 +192,7 @@ export class ClientRegistry {
     }
   }
 
-  /** Returns the client of a connection if its last heartbeat for any of its groups is older. */
+  /** Returns a connection's client if its last heartbeat for any of its groups is before `sinceMs`. */
   #silentClient(
     connectionId: number,
     { consumers, producers }: Membership,
@@ -214,12 +214,12 @@ export class ClientRegistry {
    * @param source called only when a tool asks
    * @returns a function that removes the source
    */
-  list(source: () => Iterable<ListedClient>): () => void {
+  addListSource(source: () => Iterable<ListedClient>): () => void {
     this.#sources.add(source)
     return () => void this.#sources.delete(source)
   }
 
-  /** The clients of all sources of `list`. */
+  /** The clients from all sources that were added with `addListSource`. */
   listed(): ListedClient[] {
     return [...this.#sources].flatMap((source) => [...source()])
   }
@@ -268,22 +268,28 @@ export class ClientRegistry {
   }
 
   /** Removes the old client id of a connection if the client now uses another. */
-  #renamed(membership: Membership, { clientId, connectionId }: Client): void {
+  #updateClientId(membership: Membership, { clientId, connectionId }: Client): void {
     const before = membership.clientId
     membership.clientId = clientId
     if (before !== clientId && this.#producersById.get(before)?.connectionId === connectionId)
       this.#producersById.delete(before)
   }
 
-  *#consumes(client: Client, consumer: ConsumerData, nowMs: number, isWithoutSubscriptions: boolean): Steps {
+  *#registerConsumer(
+    client: Client,
+    consumer: ConsumerData,
+    nowMs: number,
+    isWithoutSubscriptions: boolean,
+  ): Steps {
     const { groupName, subscriptionDataSet } = consumer
     const before = this.#consumerGroups.get(groupName)?.declarationOf(client.connectionId)
     const declaration = yield* declarationOf(consumer, isWithoutSubscriptions ? before?.filters : undefined)
-    // Kafka members may have joined meanwhile
+    // Kafka members may have joined the group during the yield.
     if (this.#consumerGroups.get(groupName)?.isManaged) return
-    // the group and the membership change in one step, so that they agree if the client expires
+    // Change the group and the membership without a yield, so that they agree if the client expires.
     const membership = this.#membershipOf(client.connectionId)
-    if (!isWithoutSubscriptions || !membership.consumers.has(groupName)) this.#remember(membership, consumer)
+    if (!isWithoutSubscriptions || !membership.consumers.has(groupName))
+      this.#accountSubscriptions(membership, consumer)
     const group = this.#consumerGroups.get(groupName) ?? new ConsumerGroup(consumer, this.hasRelays)
     this.#consumerGroups.set(groupName, group)
     const isNew = group.heartbeat(client, declaration, nowMs)
@@ -292,20 +298,17 @@ export class ClientRegistry {
     if (isNew || hasNewTopics) this.onGroupChanged(group)
   }
 
-  #produces(group: string, client: Client, nowMs: number): void {
+  #registerProducer(group: string, client: Client, nowMs: number): void {
     const membership = this.#membershipOf(client.connectionId)
-    checkRoom(membership, group)
-    if (!membership.producers.has(group)) this.#grow(MEMBER_BYTES)
+    checkGroupLimits(membership, group)
+    if (!membership.producers.has(group)) this.#chargeMemory(MEMBER_BYTES)
     const producers = this.#producerGroups.get(group) ?? new Map<number, Producer>()
     this.#producerGroups.set(group, producers.set(client.connectionId, { client, heartbeatMs: nowMs }))
     membership.producers.add(group)
     if (this.#mayReplyTo(client)) this.#producersById.set(client.clientId, client)
   }
 
-  /**
-   * A client that reconnects takes over its replies. A client on another host cannot while the
-   * first is connected.
-   */
+  /** Whether replies may go to this connection. A reconnect takes them over, but another host cannot steal them. */
   #mayReplyTo({ address, clientId, connectionId }: Client): boolean {
     const known = this.#producersById.get(clientId)
     return !known || known.connectionId === connectionId || hostOf(known.address) === hostOf(address)
@@ -332,9 +335,9 @@ export class ClientRegistry {
     if (producers?.size === 0) this.#producerGroups.delete(name)
   }
 
-  /** @throws MqError busy, outOfMemory */
-  #remember(membership: Membership, { groupName, subscriptionDataSet }: ConsumerData): void {
-    checkRoom(membership, groupName)
+  /** Accounts for a consumer's subscriptions in the connection's limits. @throws MqError busy, outOfMemory */
+  #accountSubscriptions(membership: Membership, { groupName, subscriptionDataSet }: ConsumerData): void {
+    checkGroupLimits(membership, groupName)
     let length = 0
     for (const { topic, subString, tagsSet } of subscriptionDataSet) {
       length += 64 + topic.length + subString.length + tagsSet.length * 32
@@ -346,19 +349,21 @@ export class ClientRegistry {
         'busy',
         `the subscriptions of a connection may have at most ${SUBSCRIPTIONS_LENGTH_MAX} characters, got ${total}`,
       )
-    this.#grow((total - membership.length) * CHARACTER_BYTES + (before === undefined ? MEMBER_BYTES : 0))
+    this.#chargeMemory(
+      (total - membership.length) * CHARACTER_BYTES + (before === undefined ? MEMBER_BYTES : 0),
+    )
     membership.length = total
     membership.consumers.set(groupName, length)
   }
 
-  #forget(membership: Membership, group: string): void {
+  #unaccountSubscriptions(membership: Membership, group: string): void {
     const before = bytesOf(membership)
     membership.length -= membership.consumers.get(group) ?? 0
     membership.consumers.delete(group)
     this.memoryBytes += bytesOf(membership) - before
   }
 
-  #grow(bytes: number): void {
+  #chargeMemory(bytes: number): void {
     if (bytes > 0) this.#memory.admit('consumers', bytes, { isTransient: true })
     this.memoryBytes += bytes
   }
@@ -368,8 +373,8 @@ function bytesOf({ consumers, length, producers }: Membership): number {
   return (consumers.size + producers.size) * MEMBER_BYTES + length * CHARACTER_BYTES
 }
 
-/** @throws MqError busy, invalidParameter */
-function checkRoom({ consumers, producers }: Membership, group: string): void {
+/** Checks that a connection may join another group. @throws MqError busy, invalidParameter */
+function checkGroupLimits({ consumers, producers }: Membership, group: string): void {
   if (group.length > NAME_LENGTH_MAX)
     throw new MqError(
       'invalidParameter',

@@ -16,20 +16,20 @@ export interface Client {
   readonly clientId: string
   /** Id of its connection. */
   readonly connectionId: number
-  /** `ip:port` */
+  /** The client's address, as `ip:port`. */
   readonly address: string
-  /** See `Peer.isRelayed`. Default: false. */
+  /** Whether another broker relays this client's requests (`Peer.isRelayed`). Default: false. */
   readonly isRelayed?: boolean
   readonly language: number
   readonly version: number
-  /** The version of a client whose protocol has no number for it, such as `5.0.8`. */
+  /** The client's version as text, such as `5.0.8`, if its protocol has no version number. */
   readonly versionText?: string
-  /** See `ClientKind`. */
+  /** The name of the client library. See `ClientKind`. */
   readonly library?: string
   readonly channel: ClientChannel
 }
 
-/** Leaves out the connections by which other brokers pass on a client that is in the list already. */
+/** Removes the relayed connections of clients that are in the list already. */
 export function withoutRelayedCopies(all: readonly Client[]): Client[] {
   const direct = all.filter(({ isRelayed }) => !isRelayed)
   const ids = new Set(direct.map(({ clientId }) => clientId))
@@ -37,8 +37,8 @@ export function withoutRelayedCopies(all: readonly Client[]): Client[] {
   return [...direct, ...new Map(relayed.map((client) => [client.clientId, client])).values()]
 }
 
-/** Sorts after other ids. The first member gets the queue of the group's retry topic, which pops do not read. */
-const POPPER_MARK = '~'
+/** Sorts the ids of pop-only members last, as the first member gets the retry queue, which pops do not read. */
+const POP_CLIENT_PREFIX = '~'
 
 interface Member {
   client: Client
@@ -49,7 +49,7 @@ interface Member {
 /** Connected consumers of a group, and their subscriptions, as in RocketMQ's ConsumerGroupInfo. */
 export class ConsumerGroup {
   readonly name: string
-  /** See `ClientRegistry.manage`. */
+  /** Whether a gateway manages the members itself, as for a Kafka group (`ClientRegistry.manage`). */
   isManaged = false
   consumeType: ConsumeType
   messageModel: MessageModel
@@ -58,9 +58,9 @@ export class ConsumerGroup {
   readonly #subscriptions = new Map<string, SubscriptionData>()
   readonly #hasRelays: boolean
   #clientIds: readonly string[] | undefined
-  #hasDividers: boolean | undefined
+  #hasRebalancingMembers: boolean | undefined
 
-  /** @param hasRelays see `ClientRegistry.hasRelays` */
+  /** @param hasRelays whether other brokers relay heartbeats, so that a client can have several connections */
   constructor(data: ConsumerData, hasRelays = false) {
     this.#hasRelays = hasRelays
     this.name = data.groupName
@@ -82,16 +82,16 @@ export class ConsumerGroup {
     return Array.from(this.#members.values(), ({ client }) => client)
   }
 
-  /** The ids by which members divide the queues, each once. The array is the same until the members change. */
+  /** The distinct client ids by which members divide the queues. The array is cached until the members change. */
   get clientIds(): readonly string[] {
     this.#clientIds ??= [...new Set(this.clients.map((client) => this.listedIdOf(client)))]
     return this.#clientIds
   }
 
   /** Whether some members divide the queues among themselves. Others only pop: see `ClientChannel.popper`. */
-  get hasDividers(): boolean {
-    this.#hasDividers ??= this.connections.some(({ channel }) => !channel.popper)
-    return this.#hasDividers
+  get hasRebalancingMembers(): boolean {
+    this.#hasRebalancingMembers ??= this.connections.some(({ channel }) => !channel.popper)
+    return this.#hasRebalancingMembers
   }
 
   /** Whether some members pull, and so read the group's retry topic. */
@@ -104,21 +104,21 @@ export class ConsumerGroup {
 
   /** Returns the id of a member in `clientIds`. */
   listedIdOf({ channel, clientId }: Client): string {
-    return channel.popper && this.hasDividers ? POPPER_MARK + clientId : clientId
+    return channel.popper && this.hasRebalancingMembers ? POP_CLIENT_PREFIX + clientId : clientId
   }
 
   get clients(): Client[] {
     return this.#hasRelays ? withoutRelayedCopies(this.connections) : this.connections
   }
 
-  /** Returns how the members differ. The group follows the last heartbeat, so they must not. */
+  /** Returns the conflicts between the members' settings. They must agree, as the group follows the last heartbeat. */
   contradictions(nowMs: number): Contradiction[] {
     if (this.#members.size < 2 || this.isManaged || isSystemGroup(this.name)) return []
     return contradictionsOf([...this.#members.values()], nowMs)
   }
 
   /** Returns the topics and filters of the member on a connection, as a text for people. */
-  subscribedBy(connectionId: number): string {
+  subscriptionsTextOf(connectionId: number): string {
     const member = this.#members.get(connectionId)
     return member ? subscriptionsText(member.declaration) : ''
   }
@@ -170,7 +170,7 @@ export class ConsumerGroup {
     if (member) member.heartbeatMs = nowMs
   }
 
-  /** Called when the wall clock was set. Keeps the time since the last heartbeats. */
+  /** Called when the wall clock has jumped. Preserves the time since the last heartbeats. */
   clockSet(byMs: number): void {
     for (const member of this.#members.values()) member.heartbeatMs += byMs
   }
@@ -181,7 +181,7 @@ export class ConsumerGroup {
     return this.#members.delete(connectionId)
   }
 
-  /** Returns the client on a connection if its last heartbeat is older. */
+  /** Returns the client on a connection if its last heartbeat is before `heartbeatMs`. */
   silentMember(connectionId: number, heartbeatMs: number): Client | undefined {
     const member = this.#members.get(connectionId)
     return member && member.heartbeatMs < heartbeatMs ? member.client : undefined
@@ -210,6 +210,6 @@ export class ConsumerGroup {
 
   #membersChanged(): void {
     this.#clientIds = undefined
-    this.#hasDividers = undefined
+    this.#hasRebalancingMembers = undefined
   }
 }

@@ -3,14 +3,14 @@ import { WorkSlices } from '../../../base/work-slices.ts'
 import { contradictionAdvice } from '../../../protocol/body/consumer-connection.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
-/** Members differ for a while when a new version is rolled out. */
+/** How long members may disagree without a warning. They do so while a new version is rolled out. */
 const TOLERATED_MS = 60_000
 
-/** Logs groups whose members contradict each other for more than a minute, once until they agree again. */
+/** Warns once about each group whose members have conflicting settings for over a minute, until they agree again. */
 export class ContradictionWatch {
   readonly #clock: Clock
   readonly #log: Logger
-  readonly #open = new WeakMap<ConsumerGroup, { readonly sinceMs: number; isLogged: boolean }>()
+  readonly #ongoingConflicts = new WeakMap<ConsumerGroup, { readonly sinceMs: number; isLogged: boolean }>()
 
   constructor(clock: Clock, log: Logger) {
     this.#clock = clock
@@ -33,14 +33,14 @@ export class ContradictionWatch {
   #check(group: ConsumerGroup): void {
     const { name } = group
     const found = group.contradictions(this.#clock.nowMs())
-    const known = this.#open.get(group)
+    const known = this.#ongoingConflicts.get(group)
     if (found.length === 0) {
       if (known?.isLogged) this.#log.info({ group: name }, `the members of group ${name} agree again`)
-      this.#open.delete(group)
+      this.#ongoingConflicts.delete(group)
       return
     }
     const nowMs = this.#clock.monoMs()
-    if (!known) this.#open.set(group, { sinceMs: nowMs, isLogged: false })
+    if (!known) this.#ongoingConflicts.set(group, { sinceMs: nowMs, isLogged: false })
     if (!known || known.isLogged || nowMs - known.sinceMs < TOLERATED_MS) return
     known.isLogged = true
     const texts = found.map(({ kind, text }) => {

@@ -8,8 +8,8 @@ import { SUBSCRIBE_ALL } from '../../../protocol/model/tag-expression.ts'
 import type { ClientChannel } from './client-channel.ts'
 
 /**
- * Clients send a heartbeat every 30 s. After a reconnect, the old connection may still look open.
- * It does not count as a second member for longer than this.
+ * How long a silent connection counts as a second member with the same id. Clients send a heartbeat every 30 s, and
+ * after a reconnect the old connection may still look open.
  */
 const HEARTBEAT_MS_MAX = 45_000
 
@@ -42,18 +42,22 @@ export interface DeclaredMember {
 
 type Comparison = (one: Declaration, other: Declaration) => readonly [string, string] | undefined
 
-const TYPES = { CONSUME_ACTIVELY: 'a pull', CONSUME_PASSIVELY: 'a push', CONSUME_POP: 'a pop' } as const
+const CONSUMER_TYPE_TEXTS = {
+  CONSUME_ACTIVELY: 'a pull',
+  CONSUME_PASSIVELY: 'a push',
+  CONSUME_POP: 'a pop',
+} as const
 
-/** Each returns what the two members do, if it differs. */
+/** Each comparison returns a description of both members' settings if they differ. */
 const comparisons: readonly (readonly [ContradictionKind, Comparison])[] = [
   ['topics', differentTopics],
   ['filter', differentFilters],
-  ['model', by(({ messageModel }) => `is in ${messageModel.toLowerCase()} mode`)],
-  ['type', by(({ consumeType }) => `is ${TYPES[consumeType]} consumer`)],
-  ['start', by(({ consumeFromWhere }) => `starts new queues with ${consumeFromWhere}`)],
+  ['model', compareByText(({ messageModel }) => `is in ${messageModel.toLowerCase()} mode`)],
+  ['type', compareByText(({ consumeType }) => `is ${CONSUMER_TYPE_TEXTS[consumeType]} consumer`)],
+  ['start', compareByText(({ consumeFromWhere }) => `starts new queues with ${consumeFromWhere}`)],
 ]
 
-/** @param filters the member's previous ones, if this heartbeat has no subscriptions (heartbeat V2) */
+/** @param filters the member's previous filters, if this heartbeat has no subscriptions (heartbeat V2) */
 export function* declarationOf(data: ConsumerData, filters?: Declaration['filters']): Steps<Declaration> {
   const { consumeFromWhere, consumeType, messageModel, subscriptionDataSet } = data
   return {
@@ -73,15 +77,15 @@ function* filtersOf(subscriptions: readonly SubscriptionData[]): Steps<Declarati
   return filters
 }
 
-/** `orders(A || B), payments(*)` */
+/** Formats a member's subscriptions, such as `orders(A || B), payments(*)`. */
 export function subscriptionsText({ filters }: Declaration): string {
-  const all = [...filters].map(([topic, filter]) => `${shown(topic)}(${shown(filter)})`)
+  const all = [...filters].map(([topic, filter]) => `${shortened(topic)}(${shortened(filter)})`)
   return all.toSorted().join(', ')
 }
 
-/** Returns the differences between the members of a group: for each kind, that of two members. */
+/** Returns the conflicts between the members of a group: one pair of members for each kind of conflict. */
 export function contradictionsOf(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
-  // pull consumers declare topics only after their first pull
+  // Skip members without subscriptions: pull consumers declare topics only after their first pull.
   const declared = members.filter(({ declaration }) => declaration.filters.size > 0)
   const first = declared.find((member) => !isPopper(member)) ?? declared[0] ?? members[0]
   if (!first) return []
@@ -96,27 +100,27 @@ export function contradictionsOf(members: readonly DeclaredMember[], nowMs: numb
       found.push({ kind, text: `${nameOf(first)} ${does[0]}, but ${nameOf(other)} ${does[1]}` })
       break
     }
-  return [...found, ...sharedId(members, nowMs)]
+  return [...found, ...duplicateClientIdOf(members, nowMs)]
 }
 
 function isPopper({ client }: DeclaredMember): boolean {
   return client.channel.popper !== undefined
 }
 
-/** Members that only pop have no start position, and own no queues that they could leave unread. */
+/** Whether a difference is harmless: pop-only members have no start position and no queues to leave unread. */
 function isHarmless(kind: ContradictionKind, one: DeclaredMember, other: DeclaredMember): boolean {
   if (kind === 'topics') return isPopper(one) && isPopper(other)
   return (kind === 'type' || kind === 'start') && (isPopper(one) || isPopper(other))
 }
 
-function sharedId(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
+function duplicateClientIdOf(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
   const addresses = new Map<string, string>()
   for (const { client, heartbeatMs } of members) {
-    // a client of a Raft group reaches the leader directly, and through each of the other members
+    // Skip relayed connections: a Raft group's client reaches the leader directly and through each other member.
     if (client.isRelayed || client.channel.popper || nowMs - heartbeatMs > HEARTBEAT_MS_MAX) continue
     const other = addresses.get(client.clientId)
     if (other !== undefined) {
-      const text = `the members at ${other} and ${client.address} have the same client id, ${shown(client.clientId)}`
+      const text = `the members at ${other} and ${client.address} have the same client id, ${shortened(client.clientId)}`
       return [{ kind: 'clientId', text }]
     }
     addresses.set(client.clientId, client.address)
@@ -127,9 +131,9 @@ function sharedId(members: readonly DeclaredMember[], nowMs: number): Contradict
 function differentTopics(one: Declaration, other: Declaration): ReturnType<Comparison> {
   if (other.filters.size === 0) return undefined
   for (const topic of one.filters.keys())
-    if (!other.filters.has(topic)) return [`subscribes to ${shown(topic)}`, 'does not']
+    if (!other.filters.has(topic)) return [`subscribes to ${shortened(topic)}`, 'does not']
   for (const topic of other.filters.keys())
-    if (!one.filters.has(topic)) return [`does not subscribe to ${shown(topic)}`, 'does']
+    if (!one.filters.has(topic)) return [`does not subscribe to ${shortened(topic)}`, 'does']
   return undefined
 }
 
@@ -137,12 +141,12 @@ function differentFilters(one: Declaration, other: Declaration): ReturnType<Comp
   for (const [topic, filter] of one.filters) {
     const second = other.filters.get(topic) ?? filter
     if (second !== filter)
-      return [`filters ${shown(topic)} by "${shown(filter)}"`, `filters it by "${shown(second)}"`]
+      return [`filters ${shortened(topic)} by "${shortened(filter)}"`, `filters it by "${shortened(second)}"`]
   }
   return undefined
 }
 
-function by(textOf: (declaration: Declaration) => string): Comparison {
+function compareByText(textOf: (declaration: Declaration) => string): Comparison {
   return (one, other) => (textOf(one) === textOf(other) ? undefined : [textOf(one), textOf(other)])
 }
 
@@ -167,9 +171,9 @@ function* filterText({ expressionType, subString }: SubscriptionData): Steps<str
 }
 
 function nameOf({ client }: DeclaredMember): string {
-  return `${shown(client.clientId)} at ${client.address}`
+  return `${shortened(client.clientId)} at ${client.address}`
 }
 
-function shown(text: string): string {
+function shortened(text: string): string {
   return text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text
 }

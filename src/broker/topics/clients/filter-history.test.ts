@@ -16,7 +16,7 @@ describe('FilterHistory', () => {
       offsets.map((offset) => (history.earlierAt(queueId, offset) as { subString: string })?.subString)
     assert.deepEqual(textsOf(0, 4, 5, 6, 7), ['A', 'B', 'B', undefined])
     assert.deepEqual(textsOf(1, 1, 2), ['A', undefined])
-    history.wentBack(0, 3)
+    history.offsetRewound(0, 3)
     assert.deepEqual(textsOf(0, 2, 3, 6), ['A', undefined, undefined])
   })
 

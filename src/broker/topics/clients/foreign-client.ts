@@ -11,7 +11,7 @@ export interface ForeignClient extends Pick<Client, 'channel' | 'clientId'> {
   readonly versionText: string
 }
 
-/** Describes it in the terms of RocketMQ's tools. These refuse some requests for clients of old versions. */
+/** Describes a foreign client for RocketMQ's tools. It reports 5.0, as they refuse some requests for old versions. */
 export function clientOf({ channel, clientId, language, peer, versionText }: ForeignClient): Client {
   return {
     clientId,

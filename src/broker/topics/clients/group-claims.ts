@@ -3,51 +3,51 @@ import type { SubscriptionGroupConfig } from '../../../protocol/model/subscripti
 import type { SubscriptionGroupTable } from '../../tables/metadata/subscription-group-table.ts'
 import type { ClientRegistry } from './client-registry.ts'
 
-/** Consumers read what the retention of the `log` leaves, or what that of their `topic` does. */
+/** Which retention limits what a consumer group reads: that of the `log`, or that of its `topic`. */
 type GroupScope = 'log' | 'topic'
 
 /** A protocol that coordinates its consumer groups itself. Its members cannot share a group with other consumers. */
-export interface GroupHolder {
-  /** Its name in error messages. */
+export interface GroupProtocol {
+  /** The protocol's name in error messages. */
   readonly protocol: string
   readonly scope: GroupScope
   hasMembers(group: string): boolean
-  /** Whether its clients have joined a group or committed for it. */
-  knows(group: string): boolean
-  /** Called when a group gets offsets that need `scope`. The holder knows the group afterwards. */
+  /** Whether the protocol's clients have joined a group or committed offsets for it. */
+  hasEntry(group: string): boolean
+  /** Called when a group gets offsets that need this protocol's `scope`. `knows` returns true for it afterwards. */
   adopt(group: string): void
 }
 
-/** Decides which protocol may use a consumer group. A holder has a group to itself while it has members there. */
+/** Decides which protocol may use a consumer group. A `GroupProtocol` owns a group while it has members there. */
 export class GroupClaims {
   readonly #groups: SubscriptionGroupTable
   readonly #clients: ClientRegistry
-  readonly #holders: GroupHolder[] = []
+  readonly #protocols: GroupProtocol[] = []
 
   constructor(groups: SubscriptionGroupTable, clients: ClientRegistry) {
     this.#groups = groups
     this.#clients = clients
   }
 
-  add(holder: GroupHolder): void {
-    this.#holders.push(holder)
+  add(holder: GroupProtocol): void {
+    this.#protocols.push(holder)
   }
 
   /**
    * Returns the settings of a group for a consumer that pulls or pops. Creates the group if that is allowed.
-   * @throws as `admit` and `SubscriptionGroupTable.forUse`
+   * @throws as `admit` and `SubscriptionGroupTable.getOrCreate`
    */
   claim(group: string): SubscriptionGroupConfig {
     this.admit(group)
-    return this.#groups.forUse(group)
+    return this.#groups.getOrCreate(group)
   }
 
   /**
    * Like `claim`, for a request that creates no group.
-   * @throws MqError noPermission if a holder has members in the group
+   * @throws MqError noPermission if another protocol has members in the group
    */
   admit(group: string): void {
-    const holder = this.holderOf(group)
+    const holder = this.owningProtocolOf(group)
     if (holder)
       throw new MqError(
         'noPermission',
@@ -56,12 +56,12 @@ export class GroupClaims {
   }
 
   /**
-   * For changes by admins. The members of a holder keep their positions themselves, and would overwrite new ones.
-   * @param change such as `reset the offsets of`
-   * @throws MqError invalidParameter if a holder has members in the group
+   * Refuses an admin's change while another protocol has members, which would overwrite it with their own positions.
+   * @param change the action for the error message, such as `reset the offsets of`
+   * @throws MqError invalidParameter
    */
   refuseChange(group: string, change: string): void {
-    const holder = this.holderOf(group)
+    const holder = this.owningProtocolOf(group)
     if (holder)
       throw new MqError(
         'invalidParameter',
@@ -69,20 +69,20 @@ export class GroupClaims {
       )
   }
 
-  /** Each pull and pop calls this. */
-  holderOf(group: string): GroupHolder | undefined {
-    for (const holder of this.#holders) if (holder.hasMembers(group)) return holder
+  /** Returns the protocol that has members in a group, if any. Each pull and pop calls this. */
+  owningProtocolOf(group: string): GroupProtocol | undefined {
+    for (const holder of this.#protocols) if (holder.hasMembers(group)) return holder
     return undefined
   }
 
-  /** Undefined if no consumer is connected and no holder knows the group. */
+  /** Returns a group's retention scope. Undefined if no consumer is connected and no protocol knows the group. */
   scopeOf(group: string): GroupScope | undefined {
     if (this.#clients.consumerGroup(group)?.isManaged === false) return 'log'
-    return this.#holders.find((holder) => holder.knows(group))?.scope
+    return this.#protocols.find((holder) => holder.hasEntry(group))?.scope
   }
 
   /** Called when an admin gives a group offsets that are meant for consumers with this scope. */
-  noteScope(group: string, scope: GroupScope): void {
-    this.#holders.find((holder) => holder.scope === scope)?.adopt(group)
+  assignScope(group: string, scope: GroupScope): void {
+    this.#protocols.find((holder) => holder.scope === scope)?.adopt(group)
   }
 }

@@ -1,13 +1,13 @@
 import type { ConsumerGroup } from './consumer-group.ts'
 import type { Filter } from './filter-history.ts'
 
-/** Memory for all groups, in characters. Above it, the oldest entries are removed. */
+/** Memory limit for all groups, in characters. Above it, the oldest entries are removed. */
 const LENGTH_MAX = 2 * 1024 * 1024
 
-/** Size of an entry without its texts. */
+/** Overhead of an entry without its texts, in characters. */
 const ENTRY_LENGTH = 128
 
-/** A group with more topics is not kept. */
+/** The subscriptions of a group with more topics are not kept. */
 const TOPICS_MAX = 256
 
 /** The filters of groups whose last member has left, for operators. They are in memory only. */
@@ -37,7 +37,7 @@ export class LastSubscriptions {
     }
   }
 
-  /** A slave learns of a deletion only from the table that it copies. */
+  /** Forgets deleted groups. A slave needs this, as it learns of deletions only from the replicated table. */
   forgetDeleted(exists: (group: string) => boolean): void {
     for (const group of this.#groups.keys()) if (!exists(group)) this.forget(group)
   }

@@ -6,7 +6,7 @@ import type { ConsumerGroup } from './consumer-group.ts'
 /** Groups with at most this many members are notified of each change at once. */
 const FEW_MEMBERS = 16
 
-/** Pause after the members of a larger group were notified. */
+/** Pause per member after a larger group was notified, before the next notification. */
 const PAUSE_MS_PER_MEMBER = 2
 const PAUSE_MS_MAX = 2000
 
@@ -29,7 +29,7 @@ export class RebalanceNotices {
     this.#work = new PacedWork(clock)
   }
 
-  /** Broadcasting consumers get all queues and need no rebalance. */
+  /** Notifies a group of a change. Broadcasting consumers are skipped, because each gets all queues. */
   changed(group: ConsumerGroup): void {
     if (group.isBroadcasting) return
     const pause = this.#pauses.get(group)
@@ -42,10 +42,10 @@ export class RebalanceNotices {
     if (connections.length <= FEW_MEMBERS || this.#scope.isClosed) return
     const pauseMs = Math.min(connections.length * PAUSE_MS_PER_MEMBER, PAUSE_MS_MAX)
     this.#pauses.set(group, { hasChanged: false })
-    this.#scope.after(pauseMs, () => this.#paused(group))
+    this.#scope.after(pauseMs, () => this.#endPause(group))
   }
 
-  #paused(group: ConsumerGroup): void {
+  #endPause(group: ConsumerGroup): void {
     const hasChanged = this.#pauses.get(group)?.hasChanged
     this.#pauses.delete(group)
     if (hasChanged) this.changed(group)

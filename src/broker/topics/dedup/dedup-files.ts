@@ -4,7 +4,7 @@ import { messageOf } from '../../../base/errors.ts'
 import type { Disk, Logger } from '../../../base/host.ts'
 import type { ReadSteps } from '../../../base/steps.ts'
 import { StoreFile } from '../../../base/store-file.ts'
-import { readWorn } from '../../../base/twin.ts'
+import { readOrEmptyIfDamaged } from '../../../base/twin.ts'
 import { crc32Of } from '../../../protocol/bytes/crc32.ts'
 import type { DedupSegment } from './dedup-window.ts'
 
@@ -20,7 +20,7 @@ export const DEDUP_FOLDER = new StoreFile('ternmq/dedup/', {
 })
 
 /**
- * Stores closed segments on disk, so that a start does not have to read the log again. One file per
+ * Stores closed `DedupSegment`s on disk, so that startup does not have to read the log again. There is one file per
  * segment, named after its end offset.
  *
  *     crc:uint32 of all following bytes   count:uint32   from:int64  end:int64  lastMs:int64   count x (hash:double offset:double)
@@ -54,7 +54,7 @@ export class DedupFiles {
   load(logEnd: number): DedupSegment[] {
     const segments: DedupSegment[] = []
     for (const name of this.#names()) {
-      const segment = decodeSegment(readWorn(this.#disk, this.#pathOf(name)) ?? Buffer.alloc(0))
+      const segment = decodeSegment(readOrEmptyIfDamaged(this.#disk, this.#pathOf(name)) ?? Buffer.alloc(0))
       if (!segment)
         this.#log.warn({ name }, 'a file of deduplication keys is damaged; reading them from the log')
       if (segment && segment.end <= logEnd) segments.push(segment)
@@ -138,7 +138,7 @@ function isIntact(bytes: Buffer): boolean {
 }
 
 function* checkFile(disk: Disk, path: string): ReadSteps<boolean> {
-  const content = /\/\d{20}$/.test(path) ? readWorn(disk, path) : undefined
+  const content = /\/\d{20}$/.test(path) ? readOrEmptyIfDamaged(disk, path) : undefined
   if (content && !isIntact(content)) return false
   yield { bytes: content?.length ?? 0 }
   return true

@@ -7,10 +7,8 @@ import { isDlqTopic, isRetryTopic, isSystemTopic } from '../../../protocol/model
 const properties = new PropertyScan()
 
 /**
- * Returns the key together with what it applies to: the topic, and the producer group if the
- * message names it (PGROUP).
- * @returns undefined for a message without a key, and for copies in the topics of a group: each retry
- *   has the key of the message
+ * Returns a deduplication key qualified by its topic, and by the producer group if the message names it (PGROUP).
+ * @returns undefined without a key, and in retry and dead-letter topics, where each copy repeats the original's key
  */
 export function dedupScope(topic: string, scan: PropertyScan): string | undefined {
   const index = scan.find(DEDUP_KEY)
@@ -18,21 +16,18 @@ export function dedupScope(topic: string, scan: PropertyScan): string | undefine
   return `${topic}\u0000${scan.optionalText(PropertyName.PGROUP) ?? ''}\u0000${scan.text(index)}`
 }
 
-/**
- * Returns the scope of a stored message; undefined if it has no key, or if it is a copy made by the
- * broker.
- */
+/** Like `dedupScope`, for a stored message. Undefined if it has no key, or is a copy made by the broker. */
 export function dedupScopeOf(record: RecordScan): string | undefined {
   const isCommitted = (record.sysFlag & MessageSysFlag.TRANSACTION_MASK) === MessageSysFlag.TRANSACTION_COMMIT
   if (isCommitted || record.preparedTransactionOffset > 0) return undefined
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
   const { topic } = record
-  // delayed and half messages are stored in a system topic and name their destination in a property
+  // Delayed and half messages are stored in a system topic, and name their destination in a property.
   const sentTo = isSystemTopic(topic) ? properties.optionalText(PropertyName.REAL_TOPIC) : topic
   return dedupScope(sentTo ?? topic, properties)
 }
 
-/** Returns a hash of at most 53 bits. Memory holds only this number per scope. */
+/** Hashes a qualified deduplication key to at most 53 bits. Only this number is kept in memory. */
 export function dedupHash(scope: string): number {
   let high = 0x811c9dc5
   let low = 0x01000193

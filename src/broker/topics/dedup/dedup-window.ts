@@ -47,7 +47,7 @@ export class DedupWindow {
     this.#offsets.set(hash, offset)
   }
 
-  /** Adds a segment of an earlier run. Must be called before newer messages are added. */
+  /** Adds a segment that was saved before the last stop. Must be called before newer messages are added. */
   restore(segment: DedupSegment): void {
     for (const [index, hash] of segment.hashes.entries())
       this.#offsets.set(hash, segment.offsets[index] as number)
@@ -85,7 +85,7 @@ export class DedupWindow {
   }
 
   #drop({ end, hashes }: DedupSegment): void {
-    // keep a key that was used again after the segment
+    // Keep a key that was used again after this segment.
     for (const hash of hashes) if ((this.#offsets.get(hash) ?? end) < end) this.#offsets.delete(hash)
   }
 }

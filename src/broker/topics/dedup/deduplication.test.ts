@@ -184,7 +184,7 @@ describe('Deduplication', () => {
     const { sender } = run.test.broker
     sender.properties.begin()
     sender.properties.addPair(DEDUP_KEY, 'k')
-    sender.properties.share()
+    sender.properties.storeAsShared()
     assert.throws(() => sender.checkBatchProperties(new IncomingMessage()), { kind: 'messageIllegal' })
     await run.test.close()
   })

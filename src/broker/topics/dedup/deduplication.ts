@@ -1,5 +1,5 @@
 import { messageOf } from '../../../base/errors.ts'
-import type { Estimates } from '../../../base/heap-budget.ts'
+import type { HeapEstimators } from '../../../base/heap-budget.ts'
 import type { Clock, Disk, Logger } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
 import type { Turn } from '../../../base/turn.ts'
@@ -7,8 +7,8 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../../protocol/model/names.ts'
-import { neededRecords } from '../../../store/damage/needed-walk.ts'
-import { tracedIn } from '../../../store/damage/record-traces.ts'
+import { recordsAndTraces } from '../../../store/damage/needed-walk.ts'
+import { tracedRecordsIn } from '../../../store/damage/record-traces.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
@@ -18,7 +18,12 @@ import type { StoredProperties } from '../message/stored-properties.ts'
 import { DEDUP_FOLDER, DedupFiles } from './dedup-files.ts'
 import { dedupHash, dedupScope, dedupScopeOf } from './dedup-scope.ts'
 import { DedupWindow } from './dedup-window.ts'
-import { type FirstMessage, PendingFirst, StoredFirst, type UniqueKeyPlace } from './first-message.ts'
+import {
+  type FirstMessage,
+  PendingFirstMessage,
+  StoredFirstMessage,
+  type UniqueKeyPosition,
+} from './first-message.ts'
 
 /**
  * Bytes of log after which a segment is closed. Limits how much of the log is read at the next
@@ -26,11 +31,11 @@ import { type FirstMessage, PendingFirst, StoredFirst, type UniqueKeyPlace } fro
  */
 const SEGMENT_BYTES = 64 * 1024 * 1024
 
-/** An estimate for the memory budget. */
+/** Estimated memory per deduplication key. */
 const KEY_BYTES = 100
 
-/** Minimum number of segments for the window and for `dedupKeysMax` keys. */
-const SEGMENTS = 8
+/** The window, and `dedupKeysMax` keys, are split into at least this many segments. */
+const SEGMENTS_PER_WINDOW = 8
 
 const SWEEP_MS_MIN = 1000
 const SWEEP_MS_MAX = 60_000
@@ -42,8 +47,8 @@ const SWEEP_MS_MAX = 60_000
  * Because hashes can collide, the key is compared with that of the stored message.
  */
 export class Deduplication implements BrokerFeature {
-  readonly estimates: Estimates = { producers: () => this.count * KEY_BYTES }
-  /** Messages that were not stored because they repeated an earlier one. */
+  readonly estimates: HeapEstimators = { producers: () => this.count * KEY_BYTES }
+  /** Number of messages that were not stored because they were duplicates. */
   repeatedCount = 0
   readonly #settings: BrokerSettings
   readonly #store: MessageStore
@@ -54,13 +59,10 @@ export class Deduplication implements BrokerFeature {
   readonly #log: Logger
   readonly #files: DedupFiles
   #window = new DedupWindow(0)
-  /**
-   * Messages that are being stored, by scope. Stored messages stay here until they can be read from
-   * the log.
-   */
-  readonly #pending = new Map<string, PendingFirst>()
-  readonly #unreadable: PendingFirst[] = []
-  /** Scope of the prepared message if no earlier message has its key. */
+  /** Messages that are being stored, by qualified key. They stay here until they can be read from the log. */
+  readonly #pending = new Map<string, PendingFirstMessage>()
+  readonly #storedButUnconfirmed: PendingFirstMessage[] = []
+  /** The qualified deduplication key of the prepared message, if no earlier message has it. */
   #newScope: string | undefined
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
@@ -96,7 +98,7 @@ export class Deduplication implements BrokerFeature {
     return this.#window.count
   }
 
-  /** Whether a start would add the key of this record to the window. */
+  /** Whether startup would add this record's key to the deduplication window. */
   isInWindow(record: RecordScan): boolean {
     const isYoung =
       this.isOn && this.#store.time.ageMs(record.storeTimestampMs) < this.#settings.dedupWindowMs
@@ -121,8 +123,8 @@ export class Deduplication implements BrokerFeature {
   }
 
   /**
-   * Called instead of `start` at a slave, which copies messages with their keys. When it is the
-   * master, its `start` reads their keys from the log.
+   * Called instead of `start` at a slave, which replicates messages with their keys. If it becomes the master, `start`
+   * reads those keys from the log.
    */
   follow(): void {
     if (!this.isOn) return
@@ -154,7 +156,7 @@ export class Deduplication implements BrokerFeature {
     const deletedEnd = this.#marks.ofTopic(message.topicName)
     const pending = this.#pending.get(scope)
     const isObsolete = pending && pending.physicalOffset >= 0 && pending.physicalOffset < deletedEnd
-    const first = isObsolete ? undefined : (pending ?? this.#stored(scope, deletedEnd))
+    const first = isObsolete ? undefined : (pending ?? this.#findInLog(scope, deletedEnd))
     if (first) this.repeatedCount++
     else this.#newScope = scope
     return first
@@ -170,15 +172,15 @@ export class Deduplication implements BrokerFeature {
    * @returns its waiter, which also serves repetitions that arrive meanwhile; undefined if the
    *   message has no key
    */
-  begin(queueId: number, sender: UniqueKeyPlace): PendingFirst | undefined {
+  begin(queueId: number, sender: UniqueKeyPosition): PendingFirstMessage | undefined {
     const scope = this.#newScope
     if (scope === undefined) return undefined
     this.#newScope = undefined
-    const first = new PendingFirst({
+    const first = new PendingFirstMessage({
       scope,
       turn: this.#turn,
       queueId,
-      onEnd: this.#ended,
+      onEnd: this.#onAppendEnded,
       uniqueKeyFromEnd: sender.uniqueKeyFromEnd,
       uniqueKeyBytes: sender.uniqueKeyBytes,
     })
@@ -187,35 +189,35 @@ export class Deduplication implements BrokerFeature {
   }
 
   /** Called when the store refuses the message at once. */
-  refused({ scope }: PendingFirst): void {
+  refused({ scope }: PendingFirstMessage): void {
     this.#pending.delete(scope)
   }
 
-  readonly #ended = (first: PendingFirst, isStored: boolean): void => {
+  readonly #onAppendEnded = (first: PendingFirstMessage, isStored: boolean): void => {
     if (!isStored) {
       this.#forget(first)
       return
     }
     this.#window.add(dedupHash(first.scope), first.physicalOffset, this.#store.time.nowMs())
-    this.#unreadable.push(first)
+    this.#storedButUnconfirmed.push(first)
   }
 
-  /** A message for a new topic of the same name can have replaced it. */
-  #forget(first: PendingFirst): void {
+  /** Removes a pending message, unless one for a recreated topic of the same name has replaced it. */
+  #forget(first: PendingFirstMessage): void {
     if (this.#pending.get(first.scope) === first) this.#pending.delete(first.scope)
   }
 
   #dropReadable(): void {
     const { confirmedEnd } = this.#store
-    for (let first = this.#unreadable[0]; first; first = this.#unreadable[0]) {
+    for (let first = this.#storedButUnconfirmed[0]; first; first = this.#storedButUnconfirmed[0]) {
       if (first.physicalOffset >= confirmedEnd) return
-      this.#unreadable.shift()
+      this.#storedButUnconfirmed.shift()
       this.#forget(first)
     }
   }
 
-  /** Finds the first message with this scope in the log, if it is still within the window. */
-  #stored(scope: string, deletedEnd: number): StoredFirst | undefined {
+  /** Finds the first message with this qualified key in the log, if it is still within the window. */
+  #findInLog(scope: string, deletedEnd: number): StoredFirstMessage | undefined {
     const offset = this.#window.find(dedupHash(scope))
     if (offset === undefined || offset < deletedEnd) return undefined
     const record = this.#recordAt(offset)
@@ -229,19 +231,19 @@ export class Deduplication implements BrokerFeature {
       : record.queueId
     const place = { queueId, queueOffset: record.queueOffset, physicalOffset: offset }
     const key = properties.find(PropertyName.UNIQ_KEY)
-    return new StoredFirst(this.#turn, place, {
+    return new StoredFirstMessage(this.#turn, place, {
       uniqueKeyFromEnd: key < 0 ? 0 : record.propertiesEnd - properties.valueAt(key),
       uniqueKeyBytes: key < 0 ? 0 : properties.valueEnd(key) - properties.valueAt(key),
     })
   }
 
-  /** A send must not wait for the bucket, so the trace stands for a remote record. */
+  /** Reads a record. For one in the bucket, it uses the local summary (trace), because a send must not wait. */
   #recordAt(offset: number): RecordScan | undefined {
     const store = this.#store
     const bytes = store.localRecordAt(offset)
     if (bytes)
       return this.#record.read(bytes, 0, bytes.length, offset) === 'message' ? this.#record : undefined
-    const [traced] = store.tier ? tracedIn(store.segments, { from: offset, end: offset + 1 }) : []
+    const [traced] = store.tier ? tracedRecordsIn(store.segments, { from: offset, end: offset + 1 }) : []
     return traced
   }
 
@@ -249,7 +251,7 @@ export class Deduplication implements BrokerFeature {
   #restore(segments: ReturnType<DedupFiles['load']>, end: number): void {
     let from = this.#windowBegin()
     for (const segment of segments) {
-      // the open segment must not span this one: it could replace its file, without having its keys
+      // Close the open segment here. If it spanned the restored one, it could replace its file without its keys.
       if (segment.from > from && this.#read(from, segment.from) > 0)
         this.#window.close(segment.from, this.#store.time.nowMs())
       this.#window.restore(segment)
@@ -261,14 +263,14 @@ export class Deduplication implements BrokerFeature {
       this.#files.writeSync(this.#window.close(end, this.#store.time.nowMs()))
   }
 
-  /** @returns the number of messages with keys */
+  /** Adds the keys from a range of the log. @returns the number of messages with keys */
   #read(from: number, end: number): number {
     const windowBeginMs = this.#store.time.timeBefore(this.#settings.dedupWindowMs)
     let count = 0
-    for (const record of neededRecords(this.#store, from, end)) {
+    for (const record of recordsAndTraces(this.#store, from, end)) {
       const scope = record.storeTimestampMs < windowBeginMs ? undefined : dedupScopeOf(record)
       if (scope === undefined) continue
-      // the window of a key begins again with the latest stored message
+      // A key's window restarts with its latest stored message.
       this.#window.add(dedupHash(scope), record.physicalOffset, record.storeTimestampMs)
       count++
     }
@@ -290,7 +292,10 @@ export class Deduplication implements BrokerFeature {
   }
 
   #sweepMs(): number {
-    return Math.min(Math.max(this.#settings.dedupWindowMs / (2 * SEGMENTS), SWEEP_MS_MIN), SWEEP_MS_MAX)
+    return Math.min(
+      Math.max(this.#settings.dedupWindowMs / (2 * SEGMENTS_PER_WINDOW), SWEEP_MS_MIN),
+      SWEEP_MS_MAX,
+    )
   }
 
   async #sweep(): Promise<void> {
@@ -299,8 +304,12 @@ export class Deduplication implements BrokerFeature {
     const { from, hashes } = this.#window.open
     const { dedupKeysMax, dedupWindowMs } = this.#settings
     const monoMs = this.#clock.monoMs()
-    const isOld = hashes.length > 0 && monoMs - this.#openedMs >= dedupWindowMs / SEGMENTS
-    if (isOld || confirmedEnd - from >= SEGMENT_BYTES || hashes.length >= dedupKeysMax / SEGMENTS) {
+    const isOld = hashes.length > 0 && monoMs - this.#openedMs >= dedupWindowMs / SEGMENTS_PER_WINDOW
+    if (
+      isOld ||
+      confirmedEnd - from >= SEGMENT_BYTES ||
+      hashes.length >= dedupKeysMax / SEGMENTS_PER_WINDOW
+    ) {
       this.#openedMs = monoMs
       await this.#files.write(this.#window.close(confirmedEnd, this.#store.time.nowMs()))
     }

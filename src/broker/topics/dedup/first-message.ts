@@ -2,54 +2,51 @@ import type { Turn } from '../../../base/turn.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../store/append/pending-appends.ts'
 
 /** Where a message is stored, as reported to its producer. */
-export interface Place {
+export interface MessagePosition {
   readonly queueId: number
   readonly queueOffset: number
   readonly physicalOffset: number
 }
 
 /** Distance from the end of a message's record to its unique key, and the length of the key. */
-export interface UniqueKeyPlace {
+export interface UniqueKeyPosition {
   readonly uniqueKeyFromEnd: number
   readonly uniqueKeyBytes: number
 }
 
-/** The first message with a key, seen from a message that repeats it. */
-export interface FirstMessage extends UniqueKeyPlace {
+/** The first message with a deduplication key, as seen by a duplicate. */
+export interface FirstMessage extends UniqueKeyPosition {
   /**
-   * Sends the first message's result to the waiter of a repetition, now or when it is known.
+   * Sends the first message's result to the waiter of a duplicate, now or when it is known.
    * @returns the log offset of the first message
    */
-  repeat(waiter: AppendWaiter | undefined, token: number): number
+  answerDuplicate(waiter: AppendWaiter | undefined, token: number): number
 }
 
-/** A first message that is already in the log. */
-export class StoredFirst implements FirstMessage {
+/** The first message with a deduplication key, when it is already in the log. */
+export class StoredFirstMessage implements FirstMessage {
   readonly uniqueKeyFromEnd: number
   readonly uniqueKeyBytes: number
   readonly #turn: Turn
-  readonly #place: Place
+  readonly #place: MessagePosition
 
-  constructor(turn: Turn, place: Place, uniqueKey: UniqueKeyPlace) {
+  constructor(turn: Turn, place: MessagePosition, uniqueKey: UniqueKeyPosition) {
     this.#turn = turn
     this.#place = place
     this.uniqueKeyFromEnd = uniqueKey.uniqueKeyFromEnd
     this.uniqueKeyBytes = uniqueKey.uniqueKeyBytes
   }
 
-  repeat(waiter: AppendWaiter | undefined, token: number): number {
+  answerDuplicate(waiter: AppendWaiter | undefined, token: number): number {
     const { physicalOffset } = this.#place
-    // not synchronously: callers expect the result after `send` has returned
+    // Notify later in the turn, because callers expect the result only after `send` has returned.
     if (waiter) this.#turn.addWork(() => notify(waiter, token, 'stored', this.#place))
     return physicalOffset
   }
 }
 
-/**
- * A first message that is being stored. It is also the waiter for its own result, which it passes
- * on to all repetitions.
- */
-export class PendingFirst implements FirstMessage, AppendWaiter {
+/** The first message with a deduplication key, while it is being stored. It passes its result on to all duplicates. */
+export class PendingFirstMessage implements FirstMessage, AppendWaiter {
   readonly scope: string
   readonly uniqueKeyFromEnd: number
   readonly uniqueKeyBytes: number
@@ -57,9 +54,9 @@ export class PendingFirst implements FirstMessage, AppendWaiter {
   physicalOffset = -1
   readonly #turn: Turn
   readonly #queueId: number
-  readonly #onEnd: (first: PendingFirst, isStored: boolean) => void
+  readonly #onEnd: (first: PendingFirstMessage, isStored: boolean) => void
   readonly #waiting: { readonly waiter: AppendWaiter; readonly token: number }[] = []
-  #result: { readonly outcome: AppendOutcome; readonly place: Place } | undefined
+  #result: { readonly outcome: AppendOutcome; readonly place: MessagePosition } | undefined
 
   constructor(parts: {
     scope: string
@@ -68,7 +65,7 @@ export class PendingFirst implements FirstMessage, AppendWaiter {
     queueId: number
     uniqueKeyFromEnd: number
     uniqueKeyBytes: number
-    onEnd: (first: PendingFirst, isStored: boolean) => void
+    onEnd: (first: PendingFirstMessage, isStored: boolean) => void
   }) {
     this.scope = parts.scope
     this.uniqueKeyFromEnd = parts.uniqueKeyFromEnd
@@ -78,7 +75,7 @@ export class PendingFirst implements FirstMessage, AppendWaiter {
     this.#onEnd = parts.onEnd
   }
 
-  repeat(waiter: AppendWaiter | undefined, token: number): number {
+  answerDuplicate(waiter: AppendWaiter | undefined, token: number): number {
     const result = this.#result
     if (waiter && result) this.#turn.addWork(() => notify(waiter, token, result.outcome, result.place))
     else if (waiter) this.#waiting.push({ waiter, token })
@@ -100,6 +97,6 @@ export class PendingFirst implements FirstMessage, AppendWaiter {
   }
 }
 
-function notify(waiter: AppendWaiter, token: number, outcome: AppendOutcome, place: Place): void {
+function notify(waiter: AppendWaiter, token: number, outcome: AppendOutcome, place: MessagePosition): void {
   waiter.appended(outcome, token, place.queueId, place.queueOffset, place.physicalOffset)
 }

@@ -2,8 +2,8 @@ import { DLQ_CAUSE, DLQ_REASON, GIVEN_CAUSE } from '../../../protocol/message/de
 import { COPIED_FROM, COPIED_TIMES } from '../../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 
-/** Properties that describe an earlier delivery. The next one does not need them. */
-export const OF_EARLIER_DELIVERY: readonly string[] = [
+/** Properties that describe an earlier delivery. The next delivery does not need them. */
+export const EARLIER_DELIVERY_PROPERTIES: readonly string[] = [
   PropertyName.FIRST_POP_TIME,
   PropertyName.MIN_OFFSET,
   PropertyName.MAX_OFFSET,
@@ -21,7 +21,7 @@ export const OF_EARLIER_DELIVERY: readonly string[] = [
 ]
 
 /** Properties that a retry or dead letter never inherits from the message that has failed. */
-export const OF_EARLIER_FAILURE: ReadonlySet<string> = new Set([
+export const EARLIER_FAILURE_PROPERTIES: ReadonlySet<string> = new Set([
   PropertyName.TERN_RETRY_GROUP,
   PropertyName.TERN_RETRY_DETACHED,
   DLQ_CAUSE,
@@ -30,12 +30,12 @@ export const OF_EARLIER_FAILURE: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Properties that a tool's copy in a retry topic can do without, the least useful first. It keeps its group,
- * because a trace would follow the RETRY_TOPIC that its sender has chosen.
+ * Properties that a redriven copy in a retry topic may drop to fit, least useful first. It keeps TERN_RETRY_GROUP,
+ * because tracing its owner would otherwise follow the RETRY_TOPIC that the sender has chosen.
  */
-export const SPARE_IN_REDRIVE: readonly string[] = [
+export const DROPPABLE_IN_REDRIVE: readonly string[] = [
   DLQ_REASON,
-  ...OF_EARLIER_DELIVERY,
+  ...EARLIER_DELIVERY_PROPERTIES,
   PropertyName.DLQ_ORIGIN_MESSAGE_ID,
   PropertyName.DLQ_ORIGIN_TOPIC,
   PropertyName.DELAY,
@@ -48,18 +48,18 @@ export const SPARE_IN_REDRIVE: readonly string[] = [
   PropertyName.ORIGIN_MESSAGE_ID,
 ]
 
-/** Properties that other messages in a retry topic can do without. */
-export const SPARE_IN_RETRY: readonly string[] = [...SPARE_IN_REDRIVE, PropertyName.TERN_RETRY_GROUP]
+/** Properties that other messages in a retry topic may drop to fit into a record. */
+export const DROPPABLE_IN_RETRY: readonly string[] = [...DROPPABLE_IN_REDRIVE, PropertyName.TERN_RETRY_GROUP]
 
 /**
  * Properties that a dead letter may drop. Without all of them it is no larger than the message that the broker
  * has accepted, so it always fits into a record (R14).
  */
-export const SPARE_IN_DEAD_LETTER: readonly string[] = [...SPARE_IN_RETRY, PropertyName.RETRY_TOPIC]
+export const DROPPABLE_IN_DEAD_LETTER: readonly string[] = [...DROPPABLE_IN_RETRY, PropertyName.RETRY_TOPIC]
 
 /** Properties that brokers, clients and tools add to a message after its first send. */
-export const ADDED_LATER: readonly string[] = [
-  ...SPARE_IN_DEAD_LETTER,
+export const PROPERTIES_ADDED_LATER: readonly string[] = [
+  ...DROPPABLE_IN_DEAD_LETTER,
   COPIED_FROM,
   COPIED_TIMES,
   GIVEN_CAUSE,

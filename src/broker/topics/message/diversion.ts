@@ -4,7 +4,7 @@ import type { Topic } from '../../tables/metadata/topic-table.ts'
 import type { IncomingMessage } from './incoming-message.ts'
 import type { StoredProperties } from './stored-properties.ts'
 
-/** Where a message is stored first, instead of the queue that it was sent to. */
+/** The queue that stores a message (such as a delayed or half message) instead of the one it was sent to. */
 export interface Diversion {
   readonly topic: TopicQueues
   readonly queueId: number
@@ -12,7 +12,7 @@ export interface Diversion {
   readonly countedFor?: Topic
   /** TIMER_OUT_MS of a timer message, which is needed to recall it. */
   readonly timerOutMs?: number
-  /** Called when the log has taken the message. */
+  /** Called when the message has been appended to the log. */
   readonly onStored?: () => void
 }
 
@@ -24,10 +24,7 @@ export interface Diversion {
  */
 export type Divert = (message: IncomingMessage, properties: StoredProperties) => Diversion | undefined
 
-/**
- * Reports the queue that a diverted message was sent to, not the one that stores it first, as
- * RocketMQ does.
- */
+/** Reports the queue id that a diverted message was sent to, not the one that stores it, as RocketMQ does. */
 export class DivertedWaiter implements AppendWaiter {
   readonly #waiter: AppendWaiter
   readonly #queueId: number

@@ -6,14 +6,14 @@ import type { Topic } from '../../tables/metadata/topic-table.ts'
  */
 export class IncomingMessage {
   topic: Topic | undefined
-  /** Negative: the broker chooses. */
+  /** Destination queue. If negative, the broker chooses one. */
   queueId = 0
-  /** Whether a priority must not change the queue. The other queues of a static topic may be unread. */
+  /** Whether the message's priority must not change its queue. A static topic's other queues may have no readers. */
   isQueueFixed = false
   sysFlag = 0
   flag = 0
   bornTimestampMs = 0
-  /** 4 or 16 bytes of address, then 4 bytes of port. */
+  /** The producer's address: 4 or 16 bytes of IP address, then 4 bytes of port. */
   bornHost: Buffer = Buffer.alloc(8)
   reconsumeTimes = 0
   /**

@@ -10,7 +10,7 @@ import type { IncomingMessage } from './incoming-message.ts'
  * @param scan the message's properties
  * @throws MqError messageIllegal
  */
-export function checkMarks(
+export function checkNumericFields(
   { flag, reconsumeTimes, sysFlag, isCommitted }: IncomingMessage,
   scan: PropertyScan,
 ): void {
@@ -23,8 +23,7 @@ export function checkMarks(
   if (compressionOf(sysFlag) === undefined) refuse('sysFlag', sysFlag, 'has an unknown compression type')
   const transaction = sysFlag & MessageSysFlag.TRANSACTION_MASK
   if (transaction === 0 || transaction === MessageSysFlag.TRANSACTION_COMMIT || isCommitted) return
-  // the store uses the flag to decide whether consumers see the message, the transaction code uses
-  // the property
+  // The store hides a half message by its flag, but the transaction code uses the property, so both must agree.
   const mark = scan.find(PropertyName.TRAN_MSG)
   if (mark < 0 || !scan.isWord(mark, 'true'))
     refuse('sysFlag', sysFlag, `marks a transaction, but the property ${PropertyName.TRAN_MSG} is not true`)

@@ -10,7 +10,7 @@ const INT_MAX = 2 ** 31 - 1
  * Numeric properties that this broker, or a RocketMQ broker with the same store, reads, and the
  * largest values that RocketMQ accepts.
  */
-const NUMBERS: readonly (readonly [name: string, max: number])[] = [
+const NUMERIC_PROPERTIES: readonly (readonly [name: string, max: number])[] = [
   [PropertyName.DELAY, INT_MAX],
   [PropertyName.TIMER_DELAY_SEC, INT_MAX],
   [PropertyName.TIMER_DELAY_MS, Number.MAX_SAFE_INTEGER],
@@ -22,18 +22,14 @@ const NUMBERS: readonly (readonly [name: string, max: number])[] = [
   [PropertyName.RECONSUME_TIME, INT_MAX],
   [PropertyName.MAX_RECONSUME_TIMES, INT_MAX],
   [PropertyName.REAL_QID, INT_MAX],
-  // if one of these two is not a number, RocketMQ treats the record as damaged and truncates its
-  // log there
+  // If INNER_NUM or INNER_BASE is not a number, RocketMQ treats the record as damaged and truncates its log there.
   [PropertyName.INNER_NUM, SHORT_MAX],
   [PropertyName.INNER_BASE, Number.MAX_SAFE_INTEGER],
 ]
 
-/**
- * Whether the message has any of these properties, even an empty one. Call this once for all
- * messages with the same layout.
- */
-export function hasNumbers(scan: PropertyScan): boolean {
-  return NUMBERS.some(([name]) => scan.find(name) >= 0 || scan.isEmpty(name))
+/** Whether a message has a numeric property, even an empty one. One call suffices per property layout. */
+export function hasNumericProperties(scan: PropertyScan): boolean {
+  return NUMERIC_PROPERTIES.some(([name]) => scan.find(name) >= 0 || scan.isEmpty(name))
 }
 
 /**
@@ -42,9 +38,9 @@ export function hasNumbers(scan: PropertyScan): boolean {
  * @throws MqError messageIllegal if one of these properties is not an integer as Java parses it, or
  *   is too large
  */
-export function checkNumbers(scan: PropertyScan): void {
-  for (const [name, max] of NUMBERS) {
-    // RocketMQ ignores an empty property and delivers at once; here it is refused
+export function checkNumericProperties(scan: PropertyScan): void {
+  for (const [name, max] of NUMERIC_PROPERTIES) {
+    // Refuse an empty property. RocketMQ ignores it and delivers the message at once.
     const text = scan.isEmpty(name) ? '' : scan.optionalText(name)
     if (text === undefined || Math.abs(javaInteger(text)) <= max) continue
     throw new MqError(

@@ -5,8 +5,8 @@ import type { IncomingMessage } from './incoming-message.ts'
 import type { StoredProperties } from './stored-properties.ts'
 
 /**
- * Moves a message to the queue of its priority, whatever the type of its topic is. A message of
- * another type loses its priority. Both as in RocketMQ's SendMessageProcessor.
+ * Moves a normal message to the queue of its priority, in any type of topic. Other message types lose their priority.
+ * RocketMQ's SendMessageProcessor does the same.
  */
 export function applyPriority(
   message: IncomingMessage,

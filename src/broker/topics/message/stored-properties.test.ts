@@ -44,7 +44,7 @@ describe('StoredProperties', () => {
         const bytes = Buffer.from(shared)
         joined.begin()
         joined.add(bytes, 0, bytes.length)
-        joined.share()
+        joined.storeAsShared()
         for (const message of messages) {
           const source = Buffer.from(`##${message}##`)
           if (!joined.join(source, 2, source.length - 2))
@@ -87,7 +87,7 @@ describe('StoredProperties', () => {
     const properties = new StoredProperties(OWN)
     const source = Buffer.from('MSG_REGION\u0001there\u0002KEYS\u0001k')
     properties.begin()
-    properties.share()
+    properties.storeAsShared()
     assert.equal(properties.join(source, 0, source.length), false)
     properties.combine(source, 0, source.length, uniqueKey)
     assert.equal(
@@ -101,7 +101,7 @@ describe('StoredProperties', () => {
     const source = Buffer.from(`UNIQ_KEY\u0001u\u0002x\u0001${'y'.repeat(32_764)}\u0002`)
     const combine = (): void => properties.combine(source, 0, source.length, uniqueKey)
     properties.begin()
-    properties.share()
+    properties.storeAsShared()
     assert.equal(properties.join(source, 0, source.length), false)
     assert.throws(combine, { kind: 'messageIllegal', message: /properties have 32\d\d\d bytes/ })
     properties.begin()
@@ -115,7 +115,7 @@ describe('the messages of a batch without unique keys', () => {
     const properties = new StoredProperties([['CLUSTER', 'c']])
     const source = Buffer.from('TAGS\u0001a\u0002')
     properties.begin()
-    properties.share()
+    properties.storeAsShared()
     const layouts = Array.from({ length: 20 }, (_, index) => {
       assert.equal(properties.join(source, 0, source.length), false)
       properties.combine(source, 0, source.length, () => Buffer.from(String(100 + index)))

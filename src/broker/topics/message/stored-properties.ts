@@ -5,8 +5,8 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { PRODUCER_MARK } from '../../../protocol/message/producer-mark.ts'
 import { PROPERTIES_MAX, PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { CRC_PROPERTY_BYTES, PROPERTIES_BYTES_MAX } from '../../../protocol/message/record-draft.ts'
-import { ADDED_LATER, OF_EARLIER_DELIVERY } from './added-properties.ts'
-import { checkNumbers, hasNumbers } from './number-properties.ts'
+import { EARLIER_DELIVERY_PROPERTIES, PROPERTIES_ADDED_LATER } from './added-properties.ts'
+import { checkNumericProperties, hasNumericProperties } from './number-properties.ts'
 
 const [NAME_END, SEPARATOR] = [1, 2]
 const EMPTY: Buffer = Buffer.alloc(0)
@@ -15,9 +15,9 @@ const EMPTY: Buffer = Buffer.alloc(0)
 const UNIQUE_KEY_BYTES_MAX = 80
 
 /**
- * Space for more properties. Delays and transactions add some, and the message must still fit into
- * a record (R14, issue apache/rocketmq#4226). Every new message must leave the number, and those
- * that are diverted the bytes too.
+ * Space reserved for the properties that delays and transactions add, so that the message still fits into a record
+ * (apache/rocketmq#4226). Every new message must leave `HEAD_ROOM_COUNT` properties free, and a diverted message also
+ * these bytes.
  */
 const HEAD_ROOM_BYTES = 1024
 const HEAD_ROOM_COUNT = 20
@@ -28,7 +28,7 @@ export const DIVERTED_PROPERTIES_BYTES_MAX = PROPERTIES_BYTES_MAX - HEAD_ROOM_BY
 /** Maximum number of properties of a new message. */
 export const INCOMING_PROPERTIES_MAX = PROPERTIES_MAX - HEAD_ROOM_COUNT
 
-/** Returns the room for properties in the records of a store. */
+/** Returns the maximum size of a record's properties, less the CRC property if the store appends one. */
 export function propertiesRoomOf({ appendsCrc }: { readonly appendsCrc: boolean }): number {
   return PROPERTIES_BYTES_MAX - (appendsCrc ? CRC_PROPERTY_BYTES : 0)
 }
@@ -36,7 +36,7 @@ export function propertiesRoomOf({ appendsCrc }: { readonly appendsCrc: boolean 
 /** Room for the largest request header and the properties that are added to it. */
 const SCRATCH_BYTES = 320 * 1024
 
-/** Position of the properties that all messages of a batch share. A separator precedes them. */
+/** Position in the scratch buffer of the properties that all messages of a batch share. A separator precedes them. */
 const SHARED_AT = SCRATCH_BYTES
 
 /**
@@ -49,39 +49,36 @@ export class StoredProperties {
   /** Range of the properties in `buffer`. After `join`, it does not include those in `front`. */
   at = 0
   end = 0
-  /** Properties that precede those in `buffer`: a batch message's own ones. */
+  /** The properties of a single batch message, which precede the shared ones in `buffer`. */
   front: Buffer = EMPTY
   frontAt = 0
   frontEnd = 0
   /**
-   * A scan recognises only the layout that it has seen last, and a transaction has three: as it was sent,
-   * as a half message, and as the committed one.
+   * A scan caches only its last property layout, so each form of a transactional message has its own scan: as sent, as
+   * half message, and as committed.
    */
   readonly #sentScan = new PropertyScan()
   readonly #changedScan = new PropertyScan()
-  readonly #againScan = new PropertyScan()
-  /** After `finish`: the client's properties in `buffer` and the unique key. `set` replaces it. */
+  readonly #storedAgainScan = new PropertyScan()
+  /** After `finish`, a scan of the client's properties and the unique key. `set` replaces this scan. */
   scan = this.#sentScan
-  /** Properties that `share` has stored. */
+  /** Scan of the properties that all messages of a batch share (see `storeAsShared`). */
   readonly shared = new PropertyScan()
-  /** The properties in `front`. If `combine` follows each `join`, both scans still see a repeated layout. */
+  /** Scan of `front`. It is separate from `scan`, so that each keeps its cached layout if `combine` follows `join`. */
   readonly #frontScan = new PropertyScan()
   readonly #target = new ByteView()
   readonly #source = new ByteView()
   readonly #keySource = new ByteView()
   #isJoined = false
-  /** Whether the size is checked later, by `makeRoom`. */
-  #isReturned = false
-  /** Changes when names or positions of the joined properties change. */
+  /** Whether a consumer has sent the message back. Its size is then checked later, by `makeRoom`. */
+  #isSentBack = false
+  /** Version of the property layout. It changes when `join` finds other property names or positions. */
   joinedLayout = 0
-  /**
-   * Whether, after `join`, the value of these properties comes from the message itself and not from
-   * its batch.
-   */
+  /** Whether, after `join`, the keys (below: tags, WAIT) come from each message and not from its batch. */
   doKeysVary = true
   doTagsVary = true
   doesWaitVary = true
-  /** Whether a message and a batch with the last checked layouts can be joined. */
+  /** Whether `join` can use the message's and the batch's properties unchanged, for the last checked layouts. */
   #isJoinable = false
   #checkedLayout = 0
   /**
@@ -91,38 +88,38 @@ export class StoredProperties {
   #plainLayout = 0
   #checkedSharedLayout = 0
   /**
-   * Reads the properties first if those before had no unique key. `scan` then sees them only with
-   * their key, so both can recognise a repeated layout.
+   * Looks for a unique key first if the previous message had none. `scan` then sees properties only with their key, so
+   * each scan keeps its cached layout.
    */
-  readonly #keyless = new PropertyScan()
+  readonly #keylessScan = new PropertyScan()
   #wasKeyless = false
-  /** `end` after `finish`; -1 if the properties are not as it has left them. */
+  /** The value of `end` after `finish`; -1 if the properties have changed since. */
   #finishedEnd = -1
   /** Whether properties with the layout `#numbersLayout` include numeric ones. */
-  #hasNumbers = false
+  #hasNumericProperties = false
   #numbersLayout = 0
-  /** End of the properties stored by `share`. The broker's own follow. */
+  /** End of the batch's shared properties in `buffer`. The broker's own properties follow. */
   #sharedEnd = SHARED_AT
   #joinedEnd = SHARED_AT
-  /** The properties that `addStored` has kept of the last layout. */
-  readonly #kept = { layout: 0, drop: [] as readonly string[], indices: [] as number[] }
-  readonly #own: Buffer
-  readonly #ownSource = new ByteView()
+  /** Cache for `addStored`: the indices of the properties that it kept, for the last layout and drop list. */
+  readonly #keptIndexCache = { layout: 0, drop: [] as readonly string[], indices: [] as number[] }
+  readonly #brokerProperties: Buffer
+  readonly #brokerPropertiesView = new ByteView()
   readonly #ownNames: readonly string[]
 
-  /** @param own properties that every message gets, with their values */
+  /** @param own names and values of the properties that the broker adds to every message */
   constructor(own: readonly (readonly [string, string])[]) {
-    // a CRC and the mark of a Kafka producer belong to the record from which the message was read
+    // A CRC or a Kafka producer mark is valid only for the record that it was read from, so it is removed too.
     this.#ownNames = [PropertyName.POP_CK, PropertyName.CRC32, PRODUCER_MARK, ...own.map(([name]) => name)]
-    this.#own = Buffer.from(own.map(([name, value]) => `${name}\u0001${value}\u0002`).join(''))
-    this.#ownSource.of(this.#own)
+    this.#brokerProperties = Buffer.from(own.map(([name, value]) => `${name}\u0001${value}\u0002`).join(''))
+    this.#brokerPropertiesView.of(this.#brokerProperties)
     this.#target.of(this.buffer)
     this.buffer[SHARED_AT - 1] = SEPARATOR
   }
 
   /** Maximum number of bytes that `finish` adds. */
   get ownBytes(): number {
-    return this.#own.length + UNIQUE_KEY_BYTES_MAX
+    return this.#brokerProperties.length + UNIQUE_KEY_BYTES_MAX
   }
 
   begin(): void {
@@ -132,12 +129,12 @@ export class StoredProperties {
     this.frontEnd = 0
     this.#finishedEnd = -1
     this.#isJoined = false
-    this.#isReturned = false
+    this.#isSentBack = false
   }
 
   /** Adds properties in the format of the log. */
   add(source: Buffer, at: number, end: number): void {
-    this.separate()
+    this.ensureSeparator()
     this.#checkRoom(end - at)
     this.#source.of(source)
     this.end = copyBytes(this.#target, this.end, this.#source, at, end)
@@ -145,9 +142,9 @@ export class StoredProperties {
 
   /** Adds the properties of a stored message, without the broker's own and those in `drop`. */
   addStored(stored: PropertyScan, drop: readonly string[]): void {
-    this.separate()
+    this.ensureSeparator()
     this.#source.of(stored.buffer)
-    const kept = this.#kept
+    const kept = this.#keptIndexCache
     if (kept.layout !== stored.layout || kept.drop !== drop) {
       kept.layout = stored.layout
       kept.drop = drop
@@ -160,19 +157,19 @@ export class StoredProperties {
 
   /** Adds properties from within a JSON string. */
   addEscaped(source: Buffer, at: number, end: number): void {
-    this.separate()
+    this.ensureSeparator()
     this.#checkRoom(end - at)
     this.end = unescapeJson(source, at, end, this.buffer, this.end)
   }
 
   /** Stores the properties added so far as those that all messages of a batch share, for `join`. */
-  share(): void {
+  storeAsShared(): void {
     const target = this.#target
     this.#sharedEnd = copyBytes(target, SHARED_AT, target, 0, this.end)
     this.shared.read(this.buffer, SHARED_AT, this.#sharedEnd)
     const isOpen = this.end > 0 && this.buffer[this.end - 1] !== SEPARATOR
     if (isOpen) this.buffer[this.#sharedEnd] = SEPARATOR
-    this.#joinedEnd = this.#putOwn(this.#sharedEnd + (isOpen ? 1 : 0))
+    this.#joinedEnd = this.#putBrokerProperties(this.#sharedEnd + (isOpen ? 1 : 0))
   }
 
   /**
@@ -199,14 +196,14 @@ export class StoredProperties {
   }
 
   /**
-   * Like `join`, but copies the properties, removes those that clients must not set, and adds a
-   * unique key if there is none.
-   * @throws MqError messageIllegal as `finish`
+   * Like `join`, but copies the properties, removes those that clients must not set, and adds a unique key if there is
+   * none.
+   * @throws MqError messageIllegal if the properties do not fit into a record
    */
   combine(source: Buffer, at: number, end: number, uniqueKey: () => Buffer): void {
     this.begin()
     this.add(source, at, end)
-    this.separate()
+    this.ensureSeparator()
     this.end = copyBytes(this.#target, this.end, this.#target, SHARED_AT, this.#sharedEnd)
     this.finish(uniqueKey)
   }
@@ -221,7 +218,7 @@ export class StoredProperties {
   }
 
   addPair(name: string, value: string): void {
-    this.separate()
+    this.ensureSeparator()
     this.#putText(name, NAME_END)
     this.#putText(value, SEPARATOR)
   }
@@ -235,25 +232,25 @@ export class StoredProperties {
    * @throws MqError messageIllegal if the properties do not fit into a record
    */
   finish(uniqueKey: () => Buffer, isStoredAgain = false, isReturned = false): void {
-    this.scan = isStoredAgain ? this.#againScan : this.#sentScan
+    this.scan = isStoredAgain ? this.#storedAgainScan : this.#sentScan
     const { scan } = this
-    if (this.#wasKeyless) this.#addKeyAgain(uniqueKey)
+    if (this.#wasKeyless) this.#addKeyIfMissing(uniqueKey)
     scan.read(this.buffer, 0, this.end)
-    if (scan.layout !== this.#plainLayout) this.#amend(uniqueKey)
+    if (scan.layout !== this.#plainLayout) this.#stripAndAddKey(uniqueKey)
     const isCrowded = isReturned && scan.count > INCOMING_PROPERTIES_MAX
-    if (isCrowded) this.#strip(OF_EARLIER_DELIVERY)
-    this.separate()
-    this.end = this.#putOwn(this.end)
+    if (isCrowded) this.#strip(EARLIER_DELIVERY_PROPERTIES)
+    this.ensureSeparator()
+    this.end = this.#putBrokerProperties(this.end)
     this.#finishedEnd = this.end
-    this.#isReturned = isReturned
+    this.#isSentBack = isReturned
     if (!isReturned) this.#checkSize(PROPERTIES_BYTES_MAX)
     if (isStoredAgain) return
-    this.#checkCount(isCrowded ? scan.count - this.#countOf(ADDED_LATER) : scan.count)
+    this.#checkCount(isCrowded ? scan.count - this.#countOf(PROPERTIES_ADDED_LATER) : scan.count)
     if (scan.layout !== this.#numbersLayout) {
-      this.#hasNumbers = hasNumbers(scan)
+      this.#hasNumericProperties = hasNumericProperties(scan)
       this.#numbersLayout = scan.layout
     }
-    if (this.#hasNumbers) checkNumbers(scan)
+    if (this.#hasNumericProperties) checkNumericProperties(scan)
   }
 
   /** Replaces the values of some properties, and removes others. */
@@ -261,21 +258,21 @@ export class StoredProperties {
     const { scan, buffer } = this
     const names = [...drop]
     for (const pair of pairs) names.push(pair[0])
-    // after `finish`, the scan lacks only the broker's own properties
+    // After `finish`, the scan lacks only the broker's own properties, so a rescan is often unnecessary.
     if (this.#finishedEnd !== this.end || scan.hasAny(names) || names.some(this.#isOwn)) {
       scan.read(buffer, 0, this.end)
       this.#strip(names)
     }
     this.#finishedEnd = -1
     for (const pair of pairs) this.addPair(pair[0], pair[1])
-    if (!this.#isReturned) this.#checkSize(PROPERTIES_BYTES_MAX)
+    if (!this.#isSentBack) this.#checkSize(PROPERTIES_BYTES_MAX)
     this.scan = this.#changedScan
     this.scan.read(buffer, 0, this.end)
   }
 
   /**
-   * Removes as few of the `spare` properties as necessary, in their order.
-   * @throws MqError messageIllegal if the others have more than `bytesMax`
+   * Removes `spare` properties, in their order, until the rest fits into `bytesMax`.
+   * @throws MqError messageIllegal if the rest is still too large
    */
   makeRoom(spare: readonly string[], bytesMax: number): void {
     if (this.end <= bytesMax) return
@@ -290,10 +287,10 @@ export class StoredProperties {
     return names.filter((name) => this.scan.find(name) >= 0).length
   }
 
-  #amend(uniqueKey: () => Buffer): void {
+  #stripAndAddKey(uniqueKey: () => Buffer): void {
     const { scan } = this
     const { layout } = scan
-    // only the broker may set these: they come from an earlier record, or are forged
+    // Only the broker may set these properties. If present, they come from an earlier record or are forged.
     this.#strip(this.#ownNames)
     if (scan.find(PropertyName.UNIQ_KEY) < 0) {
       this.#wasKeyless = true
@@ -303,14 +300,14 @@ export class StoredProperties {
     if (scan.layout === layout) this.#plainLayout = layout
   }
 
-  #addKeyAgain(uniqueKey: () => Buffer): void {
-    this.#keyless.read(this.buffer, 0, this.end)
-    this.#wasKeyless = this.#keyless.find(PropertyName.UNIQ_KEY) < 0
+  #addKeyIfMissing(uniqueKey: () => Buffer): void {
+    this.#keylessScan.read(this.buffer, 0, this.end)
+    this.#wasKeyless = this.#keylessScan.find(PropertyName.UNIQ_KEY) < 0
     if (this.#wasKeyless) this.#addKey(uniqueKey())
   }
 
   #addKey(key: Buffer): void {
-    this.separate()
+    this.ensureSeparator()
     this.#putText(PropertyName.UNIQ_KEY, NAME_END)
     this.#keySource.of(key)
     this.end = copyBytes(this.#target, this.end, this.#keySource, 0, key.length)
@@ -329,7 +326,7 @@ export class StoredProperties {
     scan.read(this.buffer, 0, to)
   }
 
-  /** @returns the end of the copy, after its separator */
+  /** Copies one property into `buffer`. @returns the end of the copy, after its separator */
   #putPair(scan: PropertyScan, index: number, source: ByteView, at: number): number {
     const end = copyBytes(this.#target, at, source, scan.pairAt(index), scan.valueEnd(index))
     this.buffer[end] = SEPARATOR
@@ -347,12 +344,12 @@ export class StoredProperties {
   }
 
   /** Adds the separator after the last property if it is missing. */
-  separate(): void {
+  ensureSeparator(): void {
     if (this.end > 0 && this.buffer[this.end - 1] !== SEPARATOR) this.buffer[this.end++] = SEPARATOR
   }
 
-  #putOwn(at: number): number {
-    return copyBytes(this.#target, at, this.#ownSource, 0, this.#own.length)
+  #putBrokerProperties(at: number): number {
+    return copyBytes(this.#target, at, this.#brokerPropertiesView, 0, this.#brokerProperties.length)
   }
 
   #checkLayouts(): void {
@@ -362,14 +359,15 @@ export class StoredProperties {
     const hasKey = scan.find(PropertyName.UNIQ_KEY) >= 0 || shared.find(PropertyName.UNIQ_KEY) >= 0
     this.#isJoinable = hasKey && !hasOwn && scan.count + shared.count <= INCOMING_PROPERTIES_MAX
     this.joinedLayout++
-    this.doKeysVary = this.#varies(PropertyName.UNIQ_KEY) || this.#varies(PropertyName.KEYS)
-    this.doTagsVary = this.#varies(PropertyName.TAGS)
-    this.doesWaitVary = this.#varies(PropertyName.WAIT)
+    this.doKeysVary =
+      this.#variesPerMessage(PropertyName.UNIQ_KEY) || this.#variesPerMessage(PropertyName.KEYS)
+    this.doTagsVary = this.#variesPerMessage(PropertyName.TAGS)
+    this.doesWaitVary = this.#variesPerMessage(PropertyName.WAIT)
     this.#checkedLayout = scan.layout
     this.#checkedSharedLayout = shared.layout
   }
 
-  #varies(name: string): boolean {
+  #variesPerMessage(name: string): boolean {
     return this.shared.find(name) < 0 && this.#frontScan.find(name) >= 0
   }
 

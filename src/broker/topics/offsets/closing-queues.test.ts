@@ -106,7 +106,7 @@ describe('a topic whose number of queues was reduced', () => {
 
   it('reopens them for a group whose offset an admin has reset, until it has read them', async (t) => {
     const { test, topic, announced, commit } = await shrunk(t, { only: [1, 1, 1, 1] })
-    test.broker.groups.forUse('late')
+    test.broker.groups.getOrCreate('late')
     const resets = new OffsetReset(test.broker)
     const reset = async (timestampMs: number, queueId = -1): Promise<number[]> => {
       const request = {

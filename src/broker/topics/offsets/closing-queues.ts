@@ -11,7 +11,7 @@ import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets } from './consumer-offsets.ts'
 
-const LOOK_INTERVAL_MS = 10_000
+const CHECK_INTERVAL_MS = 10_000
 
 /** Topics whose folders are listed per turn of the event loop. */
 const TOPICS_PER_SLICE = 64
@@ -49,9 +49,9 @@ export class ClosingQueues implements BrokerFeature {
 
   /** Finds queues that earlier changes have hidden, and handles all changes from now on. */
   start(): void {
-    this.#parts.topics.onQueuesReduced = (topic, before) => this.#update(topic, before, before)
-    this.#search()
-    this.#parts.scope.every(LOOK_INTERVAL_MS, () => this.#look())
+    this.#parts.topics.onQueuesReduced = (topic, before) => this.#updateOpenQueues(topic, before, before)
+    this.#startHiddenQueueSearch()
+    this.#parts.scope.every(CHECK_INTERVAL_MS, () => this.#checkWatchedTopics())
   }
 
   /**
@@ -59,16 +59,16 @@ export class ClosingQueues implements BrokerFeature {
    */
   reopen(topic: Topic): void {
     const before = topic.readQueueNums
-    const there = this.queuesThere(topic)
-    if (there > before) this.#update(topic, there, before)
+    const there = this.existingQueueCount(topic)
+    if (there > before) this.#updateOpenQueues(topic, there, before)
     if (topic.readQueueNums !== before) this.#parts.topics.notifyQueuesChanged(topic)
   }
 
   /** Returns the closed queues that still contain messages for a group. */
-  closedOf(topic: Topic, group: string): number[] {
+  closedQueuesWithMessages(topic: Topic, group: string): number[] {
     const { views } = this.#parts
     const found: number[] = []
-    const there = topic.isSystem ? 0 : this.queuesThere(topic)
+    const there = topic.isSystem ? 0 : this.existingQueueCount(topic)
     for (let queueId = topic.readQueueNums; queueId < there; queueId++) {
       const view = views.at({ topic: topic.name, queueId }, views.lagScopeOf(group), 'uncommitted')
       if (view && view.end > view.start) found.push(queueId)
@@ -76,21 +76,21 @@ export class ClosingQueues implements BrokerFeature {
     return found
   }
 
-  /** Returns the highest queue id that the topic ever had, plus one, according to its files. */
-  queuesThere({ name, queues }: Topic): number {
+  /** Returns the number of queues that the topic ever had (highest queue id plus one), according to its files. */
+  existingQueueCount({ name, queues }: Topic): number {
     const last = this.#parts.store.queues.folders.queueIdsOnDisk(name).at(-1) ?? 0
     return Math.max(last + 1, queues.queues.length)
   }
 
-  #search(): void {
+  #startHiddenQueueSearch(): void {
     this.#hasFailed = false
-    this.#findAll().catch((error) => {
+    this.#reopenHiddenQueues().catch((error) => {
       this.#hasFailed = true
       this.#parts.log.warn({ error: messageOf(error) }, 'could not look for hidden queues; retrying')
     })
   }
 
-  async #findAll(): Promise<void> {
+  async #reopenHiddenQueues(): Promise<void> {
     const { clock, store, topics } = this.#parts
     const slices = new WorkSlices(clock, TOPICS_PER_SLICE)
     const there = new Set(store.queues.folders.namesOnDisk())
@@ -102,12 +102,12 @@ export class ClosingQueues implements BrokerFeature {
     }
   }
 
-  async #look(): Promise<void> {
-    if (this.#hasFailed) this.#search()
+  async #checkWatchedTopics(): Promise<void> {
+    if (this.#hasFailed) this.#startHiddenQueueSearch()
     const slices = new WorkSlices(this.#parts.clock, TOPICS_PER_SLICE)
     for (const topic of this.#watched) {
       const before = topic.readQueueNums
-      unlessUnreadable(() => this.#update(topic, before, before))
+      unlessUnreadable(() => this.#updateOpenQueues(topic, before, before))
       if (topic.readQueueNums !== before && !topic.isDeleted) this.#parts.topics.notifyQueuesChanged(topic)
       if (slices.isDue()) await slices.pause()
       if (this.#parts.scope.isClosed) return
@@ -115,14 +115,15 @@ export class ClosingQueues implements BrokerFeature {
   }
 
   /**
-   * Opens as many of the `there` existing queues as needed.
+   * Keeps as many queues open as groups still need.
+   * @param there number of existing queues
    * @param before number of open queues so far
    */
-  #update(topic: Topic, there: number, before: number): void {
+  #updateOpenQueues(topic: Topic, there: number, before: number): void {
     const { config, isSystem, name } = topic
     const isWrittenBeyond = config.writeQueueNums > config.readQueueNums
     const isOver = topic.isDeleted || isSystem
-    const open = isOver ? 0 : this.#openNums(topic, Math.max(there, config.writeQueueNums), before)
+    const open = isOver ? 0 : this.#neededQueueCount(topic, Math.max(there, config.writeQueueNums), before)
     const isKept = open > config.readQueueNums
     if (isKept && open > topic.readQueueNums) {
       const fields = { topic: name, readQueueNums: config.readQueueNums, open }
@@ -136,7 +137,7 @@ export class ClosingQueues implements BrokerFeature {
     else this.#watched.delete(topic)
   }
 
-  #openNums(topic: Topic, there: number, before: number): number {
+  #neededQueueCount(topic: Topic, there: number, before: number): number {
     const { clients, offsets } = this.#parts
     const own = topic.config.readQueueNums
     if (there <= own) return own
@@ -155,8 +156,7 @@ export class ClosingQueues implements BrokerFeature {
     let isReadByOne = false
     for (const group of groups) {
       const offset = offsets.find(group, topic)?.get(queueId)
-      // a group without an offset still has to read the queue if it was open; if the queue was
-      // closed, the group never could
+      // A group without an offset must still read a queue that was open, but could never read a closed one.
       if (offset === undefined && !(wasOpen && clients.consumerGroup(group))) continue
       if (views.of(all.queue, views.lagScopeOf(group)).lag(offset) > 0) return true
       isReadByOne = true
@@ -165,7 +165,7 @@ export class ClosingQueues implements BrokerFeature {
   }
 }
 
-/** Ignores a topic if the disk cannot read one of its queues. This error was already reported. */
+/** Runs a topic's update, and ignores the error of an unreadable queue, which was already reported. */
 function unlessUnreadable(update: () => void): void {
   try {
     update()

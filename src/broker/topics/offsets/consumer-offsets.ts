@@ -3,10 +3,10 @@ import type { Clock } from '../../../base/host.ts'
 import type { Steps } from '../../../base/steps.ts'
 import {
   consumerOffsetsJson,
-  decodeOwnOffsets,
+  decodeOffsetExtensions,
   type GroupOffsets,
+  type OffsetExtensions,
   type OffsetList,
-  type OwnOffsets,
   type PopRange,
   readQueueOffsets,
 } from '../../../protocol/body/consumer-offsets-body.ts'
@@ -28,13 +28,13 @@ import { QueueActivity } from './queue-activity.ts'
 import { ResetCounts } from './reset-counts.ts'
 import { StateIndex } from './state-index.ts'
 
-/** An estimate of the offsets and counters of a group in a topic with a few queues. */
+/** Estimated memory for the offsets and counters of one group in a topic with a few queues. */
 const STATE_BYTES = 1536
 
-/** Maximum size of a commit's line in the journal, without its names. */
+/** Maximum size of a commit's journal line, without the topic and group names. */
 const LINE_NUMBERS_BYTES = 80
 
-const UNKNOWN = -1
+const NO_OFFSET = -1
 
 interface CommitListener {
   /** Called before a commit lowers the offset of a queue. */
@@ -50,9 +50,9 @@ export class GroupTopicState {
   readonly group: string
   readonly topic: string
   isDeleted = false
-  /** Commits of a first or a lower offset since the broker's start. Only their loss can skip messages. */
+  /** Number of first commits and rewinds since startup. Only the loss of such a commit can skip messages. */
   startCount = 0
-  /** The group's subscription according to its pulls and pops: see `rememberSubscription`. */
+  /** The subscription that the group sends with its pulls and pops, instead of in heartbeats. */
   implicitSubscription: Pick<SubscriptionData, 'expressionType' | 'subString' | 'subVersion'> | undefined
   /** Fetched messages. */
   readonly gets = new QueueTraffic()
@@ -70,29 +70,26 @@ export class GroupTopicState {
    * is damaged.
    */
   popRanges: Map<number, PopRange> | undefined
-  /** See `rewoundFrom`. The table's file has them, and a replay of the journal derives the later ones. */
+  /** Highest offset before a rewind, by queue id. Saved in the table's file; a journal replay derives later ones. */
   rewinds: Map<number, number> | undefined
-  /**
-   * Messages that were delivered again by pulls, for example after a rebalance (R13, issue
-   * apache/rocketmq#2837).
-   */
+  /** Number of messages that pulls delivered again, for example after a rebalance (apache/rocketmq#2837). */
   redeliveredCount = 0
-  /** Pulls with an offset outside the queue (R12, issue apache/rocketmq#351). */
+  /** Number of pulls with an offset outside the queue (apache/rocketmq#351). */
   outOfRangeCount = 0
-  /** If pops have set it, gets each queue whose offset changes: see `UnreadQueues`. */
+  /** Collects the ids of queues whose offset changes. Set by `UnreadQueues`, so that pops can skip empty queues. */
   changedQueues: Set<number> | undefined
   /**
    * Offset of the last pull, by queue id. The client is processing the messages between the
    * committed offset and this one.
    */
-  readonly #pulled: number[] = []
+  readonly #lastPullOffsets: number[] = []
   /** End offset of the delivered messages, by queue id. */
   readonly #deliveredEnds: number[] = []
-  /** See `began`. */
-  #begins: Map<number, number> | undefined
+  /** Lowest offset that the group has read, by queue id. */
+  #lowestReadOffsets: Map<number, number> | undefined
   #offsets: number[] = []
-  /** The last result of `frozen`, until the next change. It shares `#offsets`. */
-  #frozen: GroupOffsets | undefined
+  /** Cached result of `snapshot`, until the next change. It shares the array `#offsets` (copy on write). */
+  #snapshot: GroupOffsets | undefined
   readonly #listener: CommitListener | undefined
 
   constructor(group: string, topic: string, listener?: CommitListener) {
@@ -101,15 +98,15 @@ export class GroupTopicState {
     this.#listener = listener
   }
 
-  /** Next offset to consume, by queue id. `UNKNOWN` or a hole if none was committed. */
+  /** Next offset to consume, by queue id. `NO_OFFSET` or a hole if none was committed. */
   get offsets(): readonly number[] {
     return this.#offsets
   }
 
-  /** Returns the present offsets. Later commits leave them as they are. */
-  frozen(): GroupOffsets {
-    this.#frozen ??= { group: this.group, topic: this.topic, offsets: this.#offsets }
-    return this.#frozen
+  /** Returns the current offsets. Later commits do not change the result. */
+  snapshot(): GroupOffsets {
+    this.#snapshot ??= { group: this.group, topic: this.topic, offsets: this.#offsets }
+    return this.#snapshot
   }
 
   /** Stores an offset without a line in the journal. */
@@ -119,15 +116,15 @@ export class GroupTopicState {
       this.rewinds ??= new Map()
       this.rewinds.set(queueId, highest)
     } else this.rewinds?.delete(queueId)
-    if (this.#frozen) this.#offsets = this.#offsets.slice()
-    this.#frozen = undefined
+    if (this.#snapshot) this.#offsets = this.#offsets.slice()
+    this.#snapshot = undefined
     putOffset(this.#offsets, queueId, offset)
   }
 
   /** Replaces all offsets, and forgets the pop ranges and rewinds, without a line in the journal. */
   replace(offsets: number[]): void {
     this.#offsets = offsets
-    this.#frozen = undefined
+    this.#snapshot = undefined
     this.popRanges = undefined
     this.rewinds = undefined
     this.changedQueues = undefined
@@ -135,42 +132,42 @@ export class GroupTopicState {
 
   /** @returns undefined if the group has not committed an offset in this queue */
   get(queueId: number): number | undefined {
-    const offset = this.#offsets[queueId] ?? UNKNOWN
-    return offset === UNKNOWN ? undefined : offset
+    const offset = this.#offsets[queueId] ?? NO_OFFSET
+    return offset === NO_OFFSET ? undefined : offset
   }
 
   /** Records the offset of a pull. */
-  notePull(queueId: number, offset: number): void {
-    const before = this.#pulled[queueId] ?? UNKNOWN
-    if (before === UNKNOWN || offset < before) this.noteStart(queueId, offset)
-    while (this.#pulled.length < queueId) this.#pulled.push(UNKNOWN)
-    this.#pulled[queueId] = offset
+  recordPull(queueId: number, offset: number): void {
+    const before = this.#lastPullOffsets[queueId] ?? NO_OFFSET
+    if (before === NO_OFFSET || offset < before) this.recordReadStart(queueId, offset)
+    while (this.#lastPullOffsets.length < queueId) this.#lastPullOffsets.push(NO_OFFSET)
+    this.#lastPullOffsets[queueId] = offset
   }
 
   /** Called when the group starts to read a queue, or goes back in it. */
-  noteStart(queueId: number, offset: number): void {
-    this.filters.wentBack(queueId, offset)
-    const began = this.began(queueId)
+  recordReadStart(queueId: number, offset: number): void {
+    this.filters.offsetRewound(queueId, offset)
+    const began = this.lowestReadOffset(queueId)
     if (began === undefined ? this.get(queueId) !== undefined : began <= offset) return
-    this.#begins ??= new Map()
-    this.#begins.set(queueId, offset)
+    this.#lowestReadOffsets ??= new Map()
+    this.#lowestReadOffsets.set(queueId, offset)
   }
 
-  /** Returns the lowest offset that the group has read. Undefined if it began before the broker's start. */
-  began(queueId: number): number | undefined {
-    return this.#begins?.get(queueId)
+  /** Returns the lowest offset that the group has read. Undefined if it began reading before this broker started. */
+  lowestReadOffset(queueId: number): number | undefined {
+    return this.#lowestReadOffsets?.get(queueId)
   }
 
   /** Returns the offset of the group's last pull. 0 if it has not pulled since the start. */
-  pulled(queueId: number): number {
-    return Math.max(this.#pulled[queueId] ?? 0, 0)
+  lastPullOffset(queueId: number): number {
+    return Math.max(this.#lastPullOffsets[queueId] ?? 0, 0)
   }
 
   /**
    * Records the delivery of a range of offsets.
    * @returns how many of them were delivered before
    */
-  noteDelivered(queueId: number, from: number, end: number): number {
+  recordDelivery(queueId: number, from: number, end: number): number {
     while (this.#deliveredEnds.length < queueId) this.#deliveredEnds.push(0)
     const before = this.#deliveredEnds[queueId] ?? 0
     this.#deliveredEnds[queueId] = Math.max(before, end)
@@ -192,14 +189,14 @@ export class GroupTopicState {
   commit(queueId: number, offset: number): void {
     const before = this.#offsets[queueId]
     if (before === offset) return
-    if (offset < (before ?? UNKNOWN)) this.#listener?.rewinding(this, queueId)
-    if (before === undefined || before === UNKNOWN || offset < before) this.startCount++
+    if (offset < (before ?? NO_OFFSET)) this.#listener?.rewinding(this, queueId)
+    if (before === undefined || before === NO_OFFSET || offset < before) this.startCount++
     this.set(queueId, offset)
     this.changedQueues?.add(queueId)
     this.#listener?.committed(this, queueId)
   }
 
-  /** Returns the highest offset from which the group has gone back. 0 once it has reached that again. */
+  /** Returns the highest offset that the group had before a rewind; 0 once the group has reached it again. */
   rewoundFrom(queueId: number): number {
     return this.rewinds?.get(queueId) ?? 0
   }
@@ -215,31 +212,31 @@ export class GroupTopicState {
 }
 
 /**
- * Consumer offsets of all groups, as in RocketMQ's ConsumerOffsetManager and consumerOffset.json.
- * Commits are written to the journal before the responses of the turn are sent. If a queue has
- * several commits in one turn, only the last is written, and each from which the group goes back.
+ * Consumer offsets of all groups, as in RocketMQ's ConsumerOffsetManager and consumerOffset.json. Commits are written
+ * to the journal before the responses of the turn are sent. Of a queue's commits in one turn, only the last one and
+ * each one before a rewind are written.
  */
 export class ConsumerOffsets implements LargeMetadataTable {
   readonly fileName = 'consumerOffset.json'
   readonly about = 'committed offsets'
   readonly journalKind = 'o'
   readonly syncsAtOnce = false
-  /** Set by a protocol whose commits have a text. */
+  /** The metadata strings of commits. Set by a protocol whose commits have them, such as Kafka. */
   metadata: OffsetMetadata | undefined
   onChange: (text: string) => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #clock: Clock
   readonly #memory: HeapBudget
   readonly #addWork: (callback: () => void) => void
-  /** By `topic@group`. */
+  /** The state of each group in each topic, by `topic@group`. */
   readonly #offsets = new Map<string, GroupTopicState>()
   readonly #byGroup = new StateIndex<GroupTopicState>()
   readonly #byTopic = new StateIndex<GroupTopicState>()
-  /** The last state that `of` has found. It saves making the key. */
+  /** Caches the last state that `of` has found, to avoid building its key again. */
   #last: GroupTopicState | undefined
   /** Queues with commits in this turn. */
   #committed = new Map<GroupTopicState, Set<number>>()
-  /** Of the lines for `#committed`. */
+  /** Maximum size of the journal lines that the commits of this turn will need. */
   pendingBytes = 0
   /**
    * Pending resets by an admin, by `topic@group` and queue id. The next pull of the queue returns
@@ -248,7 +245,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   readonly #resets = new Map<string, Map<number, number>>()
   readonly #resetCounts = new ResetCounts()
 
-  /** @param addWork see `Turn.addWork` */
+  /** @param addWork runs a callback in this turn, before any response is sent */
   constructor(clock: Clock, addWork: (callback: () => void) => void, memory: HeapBudget = new HeapBudget()) {
     this.#memory = memory
     this.#clock = clock
@@ -269,12 +266,12 @@ export class ConsumerOffsets implements LargeMetadataTable {
     return offsets
   }
 
-  /** Like `of`, for a request of a client. @throws MqError outOfMemory */
-  forUse(group: string, topic: string): GroupTopicState {
+  /** Like `of`, but checks the memory budget before it creates a state. @throws MqError outOfMemory */
+  forClientRequest(group: string, topic: string): GroupTopicState {
     const last = this.#last
     if (!last || last.group !== group || last.topic !== topic || last.isDeleted) {
       this.#last = this.find(group, topic)
-      // like a connection's own state, because the first commit in a topic must work in a full broker too
+      // Admit the state as transient, because a first commit in a topic must work even when memory is short.
       if (!this.#last) this.#memory.admit('groups', STATE_BYTES, { isTransient: true })
     }
     return this.of(group, topic)
@@ -318,12 +315,12 @@ export class ConsumerOffsets implements LargeMetadataTable {
   delete(offsets: GroupTopicState): void {
     const key = keyOf(offsets.topic, offsets.group)
     this.#forget(key, offsets)
-    this.#changed(`-${key}`)
+    this.#journalChange(`-${key}`)
   }
 
   groupDeleted(group: string, isOffsetsToo: boolean): void {
     if (isOffsetsToo) for (const offsets of [...this.#byGroup.of(group)]) this.delete(offsets)
-    // drops what the group has committed at slaves until now, which would create it again
+    // Invalidate the group's pending commits at slaves, which would otherwise create the group again.
     this.#countDeletion(keyOf('', group))
   }
 
@@ -333,7 +330,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   }
 
   #countDeletion(key: string): void {
-    this.#changed(`-${key} ${this.#resetCounts.addForAll(key)}`)
+    this.#journalChange(`-${key} ${this.#resetCounts.addForAll(key)}`)
   }
 
   /**
@@ -346,10 +343,10 @@ export class ConsumerOffsets implements LargeMetadataTable {
     const key = keyOf(topic, group)
     const queues = this.#resets.get(key) ?? new Map<number, number>()
     this.#resets.set(key, queues.set(queueId, offset))
-    this.#changed(`!${key} ${queueId} ${offset} ${this.#resetCounts.add(key)}`)
+    this.#journalChange(`!${key} ${queueId} ${offset} ${this.#resetCounts.add(key)}`)
   }
 
-  /** See `ResetCounts`. */
+  /** Returns a number that grows whenever an admin resets or deletes the group's offsets in the topic. */
   resetCountOf(group: string, topic: string): number {
     return this.#resetCounts.of(keyOf(topic, group))
   }
@@ -357,11 +354,11 @@ export class ConsumerOffsets implements LargeMetadataTable {
   /** Deletes a group's offset in a queue, as if it had never committed one. */
   forget(group: string, topic: string, queueId: number): void {
     this.takeReset(group, topic, queueId)
-    this.of(group, topic).commit(queueId, UNKNOWN)
+    this.of(group, topic).commit(queueId, NO_OFFSET)
   }
 
   /** Writes a commit of this turn to the journal at once, so that it precedes the lines that depend on it. */
-  noteCommitNow(offsets: GroupTopicState, queueId: number): void {
+  journalCommitNow(offsets: GroupTopicState, queueId: number): void {
     if (this.#committed.get(offsets)?.has(queueId)) this.onChange(commitLineOf(offsets, queueId))
   }
 
@@ -376,23 +373,23 @@ export class ConsumerOffsets implements LargeMetadataTable {
     const queues = this.#resets.get(keyOf(topic, group))
     const offset = queues?.get(queueId)
     if (offset === undefined) return undefined
-    this.#takenReset(keyOf(topic, group), queueId)
-    this.#changed(`.${keyOf(topic, group)} ${queueId}`)
+    this.#removeReset(keyOf(topic, group), queueId)
+    this.#journalChange(`.${keyOf(topic, group)} ${queueId}`)
     return offset
   }
 
-  /** Returns all offsets. Later commits leave them as they are. */
+  /** Returns a snapshot of all offsets. Later commits do not change it. */
   list(): OffsetList {
     return {
       dataVersion: this.dataVersion,
-      entries: [...this.#offsets.values()].map((each) => each.frozen()),
+      entries: [...this.#offsets.values()].map((each) => each.snapshot()),
     }
   }
 
   *prepare(content: Buffer): Steps<() => void> {
-    // states without offsets are in no file and in no response, so they can be created ahead
+    // States can be created before the table is replaced: without offsets, they appear in no file or response.
     const loaded = new Map<GroupTopicState, number[]>()
-    const fields = yield* JsonFields.readingFile(content, this.fileName, {
+    const fields = yield* JsonFields.ofFileInSteps(content, this.fileName, {
       groupTopicMap: () => undefined,
       offsetTable: (key, value, path) => {
         const offsets: number[] = []
@@ -402,21 +399,21 @@ export class ConsumerOffsets implements LargeMetadataTable {
       },
     })
     const dataVersion = readDataVersion(fields.optionalObject('dataVersion'))
-    const own = decodeOwnOffsets(fields)
+    const own = decodeOffsetExtensions(fields)
     return () => {
       this.#replaceOffsets(loaded)
       this.#resets.clear()
       this.dataVersion = dataVersion
-      this.#loadOwn(own)
+      this.#loadExtraFields(own)
     }
   }
 
-  /** Keeps the states, because a slave loads the table repeatedly, and requests refer to them. */
+  /** Replaces all offsets but keeps the state objects, because requests refer to them while a slave reloads. */
   #replaceOffsets(loaded: Map<GroupTopicState, number[]>): void {
     loaded.forEach((offsets, state) => {
       if (state.isDeleted) {
         loaded.delete(state)
-        // the loop reaches this entry too
+        // `forEach` also visits the entry that is added here.
         loaded.set(this.of(state.group, state.topic), offsets)
       } else state.replace(offsets)
     })
@@ -428,7 +425,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     })
   }
 
-  #loadOwn(own: OwnOffsets): void {
+  #loadExtraFields(own: OffsetExtensions): void {
     this.#resetCounts.load(own)
     for (const [key, queues] of own.resets) this.#resets.set(key, new Map(queues))
     for (const [key, queues] of own.rewinds) {
@@ -448,13 +445,13 @@ export class ConsumerOffsets implements LargeMetadataTable {
     if (text[0] === '-') {
       const known = this.#offsets.get(key)
       if (known) this.#forget(key, known)
-      // the second field of a deletion is its count
+      // In a deletion line, the second field is the reset count, not a queue id.
       this.#resetCounts.add(key, Number(queueId ?? 0))
       this.#resets.delete(key)
-    } else if (text[0] === '.') this.#takenReset(key, Number(queueId))
+    } else if (text[0] === '.') this.#removeReset(key, Number(queueId))
     else if (text[0] === '!') {
       this.#resets.set(key, (this.#resets.get(key) ?? new Map()).set(Number(queueId), Number(offset)))
-      // lines of earlier versions have no count
+      // Journal lines of older versions have no reset count.
       this.#resetCounts.add(key, Number(rest[0] ?? 0))
     } else {
       const [popFrom, popEnd] = rest
@@ -486,13 +483,13 @@ export class ConsumerOffsets implements LargeMetadataTable {
     return at < 0 ? undefined : this.of(key.slice(at + 1), key.slice(0, at))
   }
 
-  #takenReset(key: string, queueId: number): void {
+  #removeReset(key: string, queueId: number): void {
     const queues = this.#resets.get(key)
     queues?.delete(queueId)
     if (queues?.size === 0) this.#resets.delete(key)
   }
 
-  #changed(text: string): void {
+  #journalChange(text: string): void {
     this.#renewVersion()
     this.onChange(text)
   }
@@ -511,9 +508,9 @@ export class ConsumerOffsets implements LargeMetadataTable {
   }
 
   readonly #listener: CommitListener = {
-    rewinding: (offsets, queueId) => this.noteCommitNow(offsets, queueId),
+    rewinding: (offsets, queueId) => this.journalCommitNow(offsets, queueId),
     committed: (offsets, queueId) => {
-      if (this.#committed.size === 0) this.#addWork(this.#noteCommits)
+      if (this.#committed.size === 0) this.#addWork(this.#journalCommits)
       const queues = this.#committed.get(offsets)
       if (!queues?.has(queueId))
         this.pendingBytes += offsets.topic.length + offsets.group.length + LINE_NUMBERS_BYTES
@@ -523,7 +520,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   }
 
   /** Writes the commits of this turn to the journal, which is flushed in the same turn. */
-  readonly #noteCommits = (): void => {
+  readonly #journalCommits = (): void => {
     const committed = this.#committed
     this.#committed = new Map()
     this.pendingBytes = 0
@@ -539,7 +536,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
 
 function commitLineOf({ group, offsets, popRanges, topic }: GroupTopicState, queueId: number): string {
   const popped = popRanges?.get(queueId)
-  const line = `+${keyOf(topic, group)} ${queueId} ${offsets[queueId] ?? UNKNOWN}`
+  const line = `+${keyOf(topic, group)} ${queueId} ${offsets[queueId] ?? NO_OFFSET}`
   return popped ? `${line} ${popped.from} ${popped.end}` : line
 }
 
@@ -548,7 +545,7 @@ function keyOf(topic: string, group: string): string {
 }
 
 function putOffset(offsets: number[], queueId: number, offset: number): void {
-  while (offsets.length < queueId) offsets.push(UNKNOWN)
+  while (offsets.length < queueId) offsets.push(NO_OFFSET)
   offsets[queueId] = offset
 }
 

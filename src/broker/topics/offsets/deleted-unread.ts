@@ -7,7 +7,7 @@ import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 import { groupExists } from './unread.ts'
 
-interface Parts {
+interface UnreadDeletionParts {
   readonly clock: Clock
   readonly groups: SubscriptionGroupTable
   readonly log: Logger
@@ -16,13 +16,13 @@ interface Parts {
   readonly views: QueueViews
 }
 
-/** Warns of groups that had not consumed the messages of deleted log files. */
-export class DeletedUnread {
-  readonly #parts: Parts
-  /** Sum of the first offsets of the queues at the last warning. It grows when a topic loses messages. */
+/** Logs a warning for each group that had not consumed the messages of deleted log files. */
+export class UnreadDeletionWarnings {
+  readonly #parts: UnreadDeletionParts
+  /** Sum of the queues' start offsets at the last warning. It grows only when the topic loses more messages. */
   readonly #warnedAt = new WeakMap<GroupTopicState, number>()
 
-  constructor(parts: Parts) {
+  constructor(parts: UnreadDeletionParts) {
     this.#parts = parts
   }
 
@@ -37,8 +37,8 @@ export class DeletedUnread {
       for (const queueId of state.offsets.keys()) {
         if (slices.isDue()) await slices.pause()
         const committed = state.get(queueId)
-        const min = committed === undefined || state.isDeleted ? 0 : this.#min(state, queueId)
-        messages += this.#missed(state, queueId, min)
+        const min = committed === undefined || state.isDeleted ? 0 : this.#startOffsetOf(state, queueId)
+        messages += this.#missedCount(state, queueId, min)
         minSum += min
       }
       if (messages === 0 || !groupExists(this.#parts, group) || this.#warnedAt.get(state) === minSum) continue
@@ -51,15 +51,15 @@ export class DeletedUnread {
     }
   }
 
-  /** Markers and aborted records after a group's last message are no loss. */
-  #missed(state: GroupTopicState, queueId: number, min: number): number {
+  /** Counts a group's deleted unread messages. Markers and aborted records after its last message do not count. */
+  #missedCount(state: GroupTopicState, queueId: number, min: number): number {
     const committed = state.get(queueId) ?? min
     if (committed >= min) return 0
     return Math.max(0, min - this.#parts.views.resumeAt({ topic: state.topic, queueId }, committed))
   }
 
-  /** 0 for a queue that cannot be read, which the store has logged. */
-  #min({ group, topic }: GroupTopicState, queueId: number): number {
+  /** Returns a queue's start offset; 0 if the queue is unreadable, which the store has already logged. */
+  #startOffsetOf({ group, topic }: GroupTopicState, queueId: number): number {
     try {
       const { views } = this.#parts
       return views.at({ topic, queueId }, views.lagScopeOf(group))?.start ?? 0

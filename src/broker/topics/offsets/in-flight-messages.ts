@@ -4,37 +4,37 @@ import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
 import type { GroupTopicState } from './consumer-offsets.ts'
 
 /**
- * Messages that consumers hold although the offset of their group has moved past them, such as RocketMQ's pops. Reports,
+ * Delivered but unacknowledged messages that the group's offset has already passed, such as RocketMQ's pops. Reports,
  * drains and deletions must count them.
  */
 export interface InFlightMessages {
-  /** Whether the members of a group take the messages of a topic in this way. */
+  /** Whether a group is set to consume a topic by pops instead of pulls. */
   isPopping(group: string, topic: string): boolean
-  /** Whether the group has done so lately. */
+  /** Whether the group has recently popped from the topic. */
   hasPopped(group: string, topic: string): boolean
   heldCount(offsets: GroupTopicState, queueId: number): number
-  /** Messages that are held in order. The offset has not moved past these. */
+  /** Number of unacknowledged messages of ordered pops. The group's offset has not passed these. */
   orderedCount(group: string, queue: TopicQueue, nowMs: number): number
-  /** Returns when the oldest message of `heldCount` was taken. */
+  /** Returns when the oldest unacknowledged message of a queue was popped. */
   heldSinceMs(offsets: GroupTopicState, queueId: number): number | undefined
-  /** Reports the messages of a queue by the connection that holds them. */
+  /** Calls `add` for each connection that holds unacknowledged messages of a queue. */
   forEachHeld(
     offsets: GroupTopicState,
     queueId: number,
     add: (connectionId: number, count: number, sinceMs: number) => void,
   ): void
-  /** Whether the deletion of a retry topic could take messages from another owner than this one. */
+  /** Whether deleting a retry topic could lose messages of an owner other than the given one. */
   isNeededByOthers(retryTopic: string, owner: RetryOwner): boolean
-  /** Releases what an owner holds, and skips its retries. */
+  /** Releases an owner's in-flight messages, and skips its retries. */
   drop(owner: RetryOwner): void
 }
 
-/** At most one feature of a broker has such messages. */
+/** A broker feature that may have in-flight messages. At most one feature of a broker has them. */
 export interface InFlightFeature extends BrokerFeature {
   readonly inFlight?: InFlightMessages
 }
 
-const NONE: InFlightMessages = {
+const NO_IN_FLIGHT_MESSAGES: InFlightMessages = {
   isPopping: () => false,
   hasPopped: () => false,
   heldCount: () => 0,
@@ -46,5 +46,5 @@ const NONE: InFlightMessages = {
 }
 
 export function inFlightOf(features: readonly InFlightFeature[]): InFlightMessages {
-  return features.find(({ inFlight }) => inFlight)?.inFlight ?? NONE
+  return features.find(({ inFlight }) => inFlight)?.inFlight ?? NO_IN_FLIGHT_MESSAGES
 }

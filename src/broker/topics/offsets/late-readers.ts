@@ -9,11 +9,11 @@ import type { BrokerSettings } from '../../broker-settings.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 import { isAfterLoss, type LogEpoch, type LogEpochs, queueEndAt } from './log-epochs.ts'
-import { MOVED_BACK, type ReadersAhead } from './readers-ahead.ts'
+import { MOVED_BACK_TEXT, type ReadersAhead } from './readers-ahead.ts'
 
-const TOLD_MAX = 100_000
+const LOOKUPS_MAX = 100_000
 
-interface Parts {
+interface LateReadersParts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
   readonly log: Logger
@@ -24,19 +24,20 @@ interface Parts {
 }
 
 /**
- * Finds consumers that return after `ReadersAhead` has ended, or at a later master or leader. Pulls name no epoch. So each
- * reader of a queue is checked once after each loss, and a replicated table notes that. A reader is a group, or a client of
- * a broadcasting group. The checks end when the first messages after the loss expire.
+ * Moves back consumers that have read lost messages but return only after the `ReadersAhead` period, or at a later
+ * master or leader. Pulls carry no epoch, so each reader (a group, or a client of a broadcasting group) is checked once
+ * per queue and log loss, and a replicated table records that. The checks end when the first messages after the loss
+ * expire.
  */
 export class LateReaders {
-  readonly #parts: Parts
+  readonly #parts: LateReadersParts
   #losses: readonly LogEpoch[] = []
-  /** The queue ids that each connection has passed, so that its later pulls need no key. */
-  readonly #passed = new Map<number, WeakMap<GroupTopicState, Set<number>>>()
-  /** By connection and queue. */
-  readonly #told = new Map<string, number>()
+  /** The queues for which each connection has passed the check, so that its later pulls need no table lookup. */
+  readonly #checkedQueues = new Map<number, WeakMap<GroupTopicState, Set<number>>>()
+  /** The last offset that a client has looked up, by connection and queue. */
+  readonly #lookedUpOffsets = new Map<string, number>()
 
-  constructor(parts: Parts) {
+  constructor(parts: LateReadersParts) {
     this.#parts = parts
   }
 
@@ -52,89 +53,101 @@ export class LateReaders {
   }
 
   connectionClosed(connectionId: number): void {
-    this.#passed.delete(connectionId)
+    this.#checkedQueues.delete(connectionId)
   }
 
   /**
-   * Called when a client has looked up an offset in this log. It may begin there.
-   * @returns that offset
+   * Records an offset that a client has looked up in this log, and at which it may therefore begin.
+   * @returns the same offset
    */
-  told(connectionId: number, queue: TopicQueue, offset: number): number {
-    if (this.isExpecting) setNewest(this.#told, toldKeyOf(connectionId, queue), offset, TOLD_MAX)
+  recordLookup(connectionId: number, queue: TopicQueue, offset: number): number {
+    if (this.isExpecting)
+      setNewest(this.#lookedUpOffsets, lookupKeyOf(connectionId, queue), offset, LOOKUPS_MAX)
     return offset
   }
 
   /** Whether this is the last offset that a client has looked up in a queue. */
   wasTold(connectionId: number, queue: TopicQueue, offset: number): boolean {
-    return this.#told.get(toldKeyOf(connectionId, queue)) === offset
+    return this.#lookedUpOffsets.get(lookupKeyOf(connectionId, queue)) === offset
   }
 
-  /** Resets the offset of a group if a pull may follow lost messages. The response can be lost, so only the next pull passes. */
+  /**
+   * Resets the group's offset if the client may have read lost messages. The response can be lost, so only the next
+   * pull passes the check.
+   */
   checkPull(connectionId: number, group: GroupTopicState, queue: ConsumeQueue, offset: number): void {
-    if (this.#hasPassed(connectionId, group, queue) || this.#movesBack(connectionId, group, queue, offset))
+    if (this.#isChecked(connectionId, group, queue) || this.#resetIfAhead(connectionId, group, queue, offset))
       return
-    if (!this.#parts.readersAhead.isExpecting) this.pass(connectionId, group, queue)
+    if (!this.#parts.readersAhead.isExpecting) this.markChecked(connectionId, group, queue)
   }
 
-  /** Like `checkPull`. A client that reads at a slave may never pull here, so its reset counts as its check. */
+  /** Like `checkPull`, for a commit. A client that reads at a slave may never pull here, so a reset ends its check. */
   mayCommit(connectionId: number, group: GroupTopicState, queue: ConsumeQueue, offset: number): boolean {
-    if (this.#hasPassed(connectionId, group, queue) || !this.#movesBack(connectionId, group, queue, offset))
+    if (
+      this.#isChecked(connectionId, group, queue) ||
+      !this.#resetIfAhead(connectionId, group, queue, offset)
+    )
       return true
-    this.pass(connectionId, group, queue)
+    this.markChecked(connectionId, group, queue)
     return false
   }
 
-  /** Notes that the position of a client belongs to this log. */
-  pass(connectionId: number, group: GroupTopicState, queue: ConsumeQueue): void {
+  /** Records that a client's position in a queue is valid for this log, and needs no further check. */
+  markChecked(connectionId: number, group: GroupTopicState, queue: ConsumeQueue): void {
     const last = this.#losses.at(-1)
-    if (!last || this.#hasPassed(connectionId, group, queue)) return
-    const groups = this.#passed.get(connectionId) ?? new WeakMap<GroupTopicState, Set<number>>()
-    this.#passed.set(
+    if (!last || this.#isChecked(connectionId, group, queue)) return
+    const groups = this.#checkedQueues.get(connectionId) ?? new WeakMap<GroupTopicState, Set<number>>()
+    this.#checkedQueues.set(
       connectionId,
       groups.set(group, (groups.get(group) ?? new Set<number>()).add(queue.queueId)),
     )
     if (isSystemGroup(group.group)) return
-    // a later pull of a broadcasting client can come before its heartbeat
-    for (const client of ['', this.#broadcasterOf(connectionId, group)])
-      this.#parts.epochs.noteChecked(readerKeyOf(group, queue, client), last)
+    // Record the group as well, because a broadcasting client's later pull can arrive before its heartbeat.
+    for (const client of ['', this.#broadcastClientIdOf(connectionId, group)])
+      this.#parts.epochs.markChecked(readerKeyOf(group, queue, client), last)
   }
 
-  #hasPassed(connectionId: number, group: GroupTopicState, { queueId }: ConsumeQueue): boolean {
-    return this.#passed.get(connectionId)?.get(group)?.has(queueId) === true
+  #isChecked(connectionId: number, group: GroupTopicState, { queueId }: ConsumeQueue): boolean {
+    return this.#checkedQueues.get(connectionId)?.get(group)?.has(queueId) === true
   }
 
-  #movesBack(connectionId: number, state: GroupTopicState, queue: ConsumeQueue, pullOffset: number): boolean {
+  #resetIfAhead(
+    connectionId: number,
+    state: GroupTopicState,
+    queue: ConsumeQueue,
+    pullOffset: number,
+  ): boolean {
     const { epochs, log, offsets, readersAhead, settings } = this.#parts
     const [{ group, topic }, { queueId }] = [state, queue]
     if (!settings.checkLateConsumers || isSystemGroup(group) || offsets.hasReset(group, topic, queueId))
       return false
     if (this.wasTold(connectionId, queue, pullOffset)) return false
-    const client = this.#broadcasterOf(connectionId, state)
-    const checked = epochs.checkedOf(readerKeyOf(state, queue, client))
+    const client = this.#broadcastClientIdOf(connectionId, state)
+    const checked = epochs.lastCheckedEpoch(readerKeyOf(state, queue, client))
     const committed = client === '' ? state.get(queueId) : undefined
     for (const loss of this.#losses) {
       if (loss.number <= checked || !this.#isInLog(loss) || readersAhead.covers(loss.start)) continue
       const end = this.#endAt(queue, loss, committed)
       if (pullOffset <= end) return false
-      // the group has consumed new messages, or an operator has moved it
+      // The group has consumed messages stored after this loss, or an operator has moved its offset.
       if ((committed ?? 0) > end) continue
       const offset = committed ?? end
-      log.warn({ group, topic, queueId, pullOffset, offset }, MOVED_BACK)
+      log.warn({ group, topic, queueId, pullOffset, offset }, MOVED_BACK_TEXT)
       offsets.reset(group, topic, queueId, offset)
       return true
     }
     return false
   }
 
-  /** A group that has passed all remote records needs no exact end among them. */
+  /** Returns a queue's end at the start of an epoch. It may be inexact if the group has passed all remote records. */
   #endAt(queue: ConsumeQueue, { start }: LogEpoch, committed = 0): number {
     const remoteEnd = this.#parts.store.sealed.remoteEnd(queue)
     const exact = (): number => queueEndAt(queue, start)
     return committed > remoteEnd ? (unlessRemote(exact) ?? remoteEnd) : exact()
   }
 
-  /** Empty unless the client has offsets of its own. */
-  #broadcasterOf(connectionId: number, { group }: GroupTopicState): string {
+  /** Returns the client id if the group is broadcasting, so that each client has its own offsets; otherwise ''. */
+  #broadcastClientIdOf(connectionId: number, { group }: GroupTopicState): string {
     const consumers = this.#parts.clients.consumerGroup(group)
     return (consumers?.isBroadcasting && consumers.member(connectionId)?.clientId) || ''
   }
@@ -144,7 +157,7 @@ export class LateReaders {
   }
 }
 
-function toldKeyOf(connectionId: number, { queueId, topic }: TopicQueue): string {
+function lookupKeyOf(connectionId: number, { queueId, topic }: TopicQueue): string {
   return `${connectionId} ${queueId} ${topic}`
 }
 

@@ -11,7 +11,7 @@ describe('LogEpochs', () => {
     epochs.begin(0, 'start')
     for (let seconds = 0; seconds < 180; seconds++) {
       nowMs += 1000
-      epochs.outbid(epochs.last + 1, seconds)
+      epochs.beginAbove(epochs.last + 1, seconds)
     }
     assert.equal(epochs.list.length, 1 + 3)
   })
@@ -28,8 +28,8 @@ describe('LogEpochs', () => {
     epochs.table.set('epochs', [...epochs.list, ...series(496, 40, 'conflict')])
     for (let count = 0; count < 5; count++) epochs.begin(600, 'conflict')
     assert.deepEqual([epochs.list.length, epochs.list.filter(isAfterLoss).length], [500, 2])
-    assert.equal(epochs.sharedWith(first).next?.start, 10)
-    assert.ok((epochs.sharedWith(dropped).next?.start ?? 0) >= 40)
+    assert.equal(epochs.lastCommonEpoch(first).next?.start, 10)
+    assert.ok((epochs.lastCommonEpoch(dropped).next?.start ?? 0) >= 40)
     assert.ok(epochs.numberAt(35) >= dropped)
 
     epochs.table.set('epochs', series(500, 1000, 'loss'))

@@ -11,31 +11,34 @@ export interface LogEpoch {
   readonly number: number
   /** Log offset at which it begins. */
   readonly start: number
-  /** After `loss` and `restore`, its messages can have the offsets of lost ones. For `conflict`, see `outbid`. */
+  /**
+   * Why the epoch began. After `loss` and `restore`, new messages can reuse the offsets of lost ones. `conflict`:
+   * another master had a higher epoch.
+   */
   readonly cause: (typeof CAUSES)[number]
-  /** Log offset of the dropped epochs just before it. Their records count for this one. */
+  /** Start offset of the preceding epochs that were trimmed from the list. Their records count for this epoch. */
   readonly droppedStart?: number
-  /** Set if a master confirms its messages before their sync. See `bootMarkOf`. */
+  /** Identifies the machine's boot (`bootMarkOf`). Set only if the master confirms messages before syncing them. */
   readonly unsyncedBoot?: string
 }
 
 export const NO_EPOCH = -1
 
-/** Lower numbers are those of other software, or placeholders. */
+/** Lowest epoch number that TernMQ assigns. Lower numbers come from other software, or are placeholders. */
 const NUMBER_MIN = 2 ** 24
 
-/** Numbers are seconds since 2020, and have 31 bits. A clock after the year 2087 is ignored. */
-const ZERO_MS = 1_577_836_800_000
-const BY_CLOCK_MAX = 2 ** 31 - 2 ** 24
+/** Epoch numbers are seconds since this time (2020), in 31 bits. A clock after the year 2087 is ignored. */
+const EPOCH_BASE_MS = 1_577_836_800_000
+const CLOCK_NUMBER_MAX = 2 ** 31 - 2 ** 24
 
-/** Each epoch makes all consumers check their positions, and any client can cause a conflict. */
+/** Minimum time between conflict epochs: any client can cause one, and it makes all consumers check positions. */
 const CONFLICT_PAUSE_SECONDS = 60
 
 const EPOCHS_MAX = 500
 const READERS_MAX = 200_000
 
-const LIST = 'epochs'
-const NONE: readonly LogEpoch[] = []
+const EPOCH_LIST_KEY = 'epochs'
+const NO_EPOCHS: readonly LogEpoch[] = []
 
 /** The list of epochs, or the last epoch for which a reader was checked. */
 type Entry = readonly LogEpoch[] | number
@@ -55,19 +58,22 @@ const entries = jsonEntries<Entry>({
     typeof entry === 'number' ? { checked: entry } : { epochs: entry.map((each) => ({ ...each })) },
 })
 
-/** TernMQ 0.2.0 reads two numbers from this table, and drops the rest. It would refuse a new table. */
-const NO_POINT = '0 0 '
+/** Prefix of each line: TernMQ 0.2.0 reads two numbers and drops the rest, but would refuse a separate table. */
+const LEGACY_LINE_PREFIX = '0 0 '
 const codec: TableCodec<Entry> = {
-  encodeLine: (key, value, isDeleted) => NO_POINT + entries.encodeLine(key, value, isDeleted),
+  encodeLine: (key, value, isDeleted) => LEGACY_LINE_PREFIX + entries.encodeLine(key, value, isDeleted),
   decodeLine: (text) =>
-    text.startsWith(NO_POINT) ? entries.decodeLine(text.slice(NO_POINT.length)) : ['', undefined],
+    text.startsWith(LEGACY_LINE_PREFIX)
+      ? entries.decodeLine(text.slice(LEGACY_LINE_PREFIX.length))
+      : ['', undefined],
   encodeFile: (all) => ({ logEnd: 0, beganMs: 0, ...entries.encodeFile(all) }),
   decodeFile: (fields) => (fields.has('entries') ? entries.decodeFile(fields) : []),
 }
 
 /**
- * Tells consumers up to where the log is still the one that they have read. Clients ignore a number that goes down, and a
- * restore brings back an old table. So numbers follow the clock, and the table protects against a clock that goes back.
+ * The log's leader epochs, by which consumers detect that messages they have read were lost. Clients ignore an epoch
+ * that decreases, and a restore brings back an old table. So epoch numbers follow the clock, and the table protects
+ * against a clock that goes back.
  */
 export class LogEpochs {
   readonly table = new KeyedTable<Entry>({
@@ -85,10 +91,10 @@ export class LogEpochs {
     this.#clock = clock
   }
 
-  /** Oldest first. */
+  /** All known epochs, oldest first. */
   get list(): readonly LogEpoch[] {
-    const entry = this.table.get(LIST)
-    return typeof entry === 'object' ? entry : NONE
+    const entry = this.table.get(EPOCH_LIST_KEY)
+    return typeof entry === 'object' ? entry : NO_EPOCHS
   }
 
   get last(): number {
@@ -96,23 +102,24 @@ export class LogEpochs {
   }
 
   begin(start: number, cause: LogEpoch['cause'], unsyncedBoot = '', numberMin = 0): void {
-    const number = Math.max(this.last + 1, this.byClock, NUMBER_MIN, numberMin)
-    // the table can be ahead of the log
+    const number = Math.max(this.last + 1, this.numberFromClock, NUMBER_MIN, numberMin)
+    // The table can be ahead of the log, so no earlier epoch may start after the new one.
     const before = this.list.map((each) => ({ ...each, start: Math.min(each.start, start) }))
     this.table.set(
-      LIST,
+      EPOCH_LIST_KEY,
       trimmed([...before, { number, start, cause, ...(unsyncedBoot !== '' && { unsyncedBoot }) }]),
     )
   }
 
-  /** Begins an epoch above one of a rival or lost master. Only the clock raises numbers, so no client can use them up. */
-  outbid(number: number, logEnd: number): void {
-    if (this.list.at(-1)?.cause === 'conflict' && this.byClock < this.last + CONFLICT_PAUSE_SECONDS) return
-    if (number > this.last && number < this.byClock)
+  /** Begins an epoch above that of a rival or lost master. The clock caps numbers, so no client can use them up. */
+  beginAbove(number: number, logEnd: number): void {
+    if (this.list.at(-1)?.cause === 'conflict' && this.numberFromClock < this.last + CONFLICT_PAUSE_SECONDS)
+      return
+    if (number > this.last && number < this.numberFromClock)
       this.begin(logEnd, 'conflict', this.list.at(-1)?.unsyncedBoot)
   }
 
-  /** The epoch of a record. One of an unknown epoch counts for the next known one, so that its number never goes down. */
+  /** Returns a record's epoch. A record of an unknown epoch gets the next known one, so its number never decreases. */
   numberAt(logOffset: number): number {
     const { list } = this
     if (list.length === 0) return NO_EPOCH
@@ -124,14 +131,14 @@ export class LogEpochs {
   }
 
   /**
-   * The last epoch that this log shares with a reader of an epoch, and the epoch that ends it.
-   * `next` is undefined if all of this log is valid for that reader.
+   * Returns the last epoch that this log has in common with a reader at epoch `number`, and the epoch after it. `next`
+   * is undefined if the whole log is valid for that reader.
    */
-  sharedWith(number: number): { readonly number: number; readonly next: LogEpoch | undefined } {
+  lastCommonEpoch(number: number): { readonly number: number; readonly next: LogEpoch | undefined } {
     const { list } = this
     let at = list.findIndex((each) => each.number > number)
     if (at < 0 || number < NUMBER_MIN) return { number, next: undefined }
-    // a rival has continued the log from where this one lost its end
+    // The reader follows a rival master, whose log diverges where this log lost its end.
     if (
       list[at]?.cause === 'conflict' &&
       list[at]?.droppedStart === undefined &&
@@ -143,15 +150,15 @@ export class LogEpochs {
     return { number: list[at - 1]?.number ?? number, next: list[at] }
   }
 
-  /** The last epoch for which a reader was checked. With a full table all count as checked, or they would be moved often. */
-  checkedOf(reader: string): number {
+  /** The last epoch for which a reader was checked. With a full table all count as checked, or resets would repeat. */
+  lastCheckedEpoch(reader: string): number {
     const entry = this.table.get(reader)
     if (typeof entry === 'number') return entry
     return this.table.all.size > READERS_MAX ? this.last : NO_EPOCH
   }
 
-  noteChecked(reader: string, { number }: LogEpoch): void {
-    if (this.checkedOf(reader) < number) this.table.set(reader, number)
+  markChecked(reader: string, { number }: LogEpoch): void {
+    if (this.lastCheckedEpoch(reader) < number) this.table.set(reader, number)
   }
 
   /** Forgets the readers that were last checked before an epoch. */
@@ -161,9 +168,9 @@ export class LogEpochs {
   }
 
   /** The number that the clock gives to an epoch that begins now. */
-  get byClock(): number {
-    const seconds = Math.floor((this.#clock.nowMs() - ZERO_MS) / 1000)
-    return seconds > BY_CLOCK_MAX ? 0 : seconds
+  get numberFromClock(): number {
+    const seconds = Math.floor((this.#clock.nowMs() - EPOCH_BASE_MS) / 1000)
+    return seconds > CLOCK_NUMBER_MAX ? 0 : seconds
   }
 }
 
@@ -185,7 +192,7 @@ export function isAfterLoss({ cause }: LogEpoch): boolean {
 }
 
 /**
- * The end of a queue at the time when the log ended at an offset.
+ * Returns the end offset that a queue had when the log ended at `logEnd`.
  * @throws the disk's error
  */
 export function queueEndAt(queue: ConsumeQueue, logEnd: number): number {

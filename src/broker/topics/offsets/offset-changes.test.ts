@@ -19,7 +19,7 @@ async function setUp(): Promise<{ test: ModuleFixture; disk: FaultyDisk }> {
   const disk = new FaultyDisk({ clock })
   const test = ModuleFixture.open({ host: testHost(disk, clock) })
   test.topic('orders', 2)
-  test.broker.groups.forUse(GROUP)
+  test.broker.groups.getOrCreate(GROUP)
   for (let i = 0; i < 12; i++) await test.send({ topic: 'orders', queueId: i % 2 })
   test.broker.offsets.of(GROUP, 'orders').commit(0, 3)
   await test.clock.settle()

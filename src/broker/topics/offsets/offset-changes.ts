@@ -62,7 +62,7 @@ export class OffsetChanges extends KeyedTable<OffsetChange, number> {
     return highestOf([...this.all.keys()], 0)
   }
 
-  /** Each replica does this itself: the journal has no line for a deletion. */
+  /** Drops the oldest changes. Each replica does so itself, because the journal has no line for a deletion. */
   #trim(): void {
     const lastId = this.#lastId
     for (const id of this.all.keys()) if (id <= lastId - CHANGES_MAX) this.entries.delete(id)

@@ -1,6 +1,6 @@
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
-/** The texts that clients commit together with their offsets. An import copies them to another cluster. */
+/** The metadata strings that clients commit with their offsets. An import copies them to another cluster. */
 export interface OffsetMetadata {
   readonly isEmpty: boolean
   committed(group: string, queue: TopicQueue): { readonly metadata: string } | undefined

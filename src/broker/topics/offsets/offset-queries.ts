@@ -39,8 +39,8 @@ export class OffsetQueries {
   }
 
   /**
-   * Offset up to which groups may have consumed: also messages that are not confirmed yet, as a
-   * slave delivers them earlier than its master.
+   * Highest offset that a group may have reached. It includes unconfirmed messages, because a slave delivers them
+   * earlier than its master.
    */
   consumableEnd({ topic, queueId }: TopicQueue): number {
     return this.#store.queues.existing(topic, queueId)?.nextOffset ?? 0
@@ -62,18 +62,18 @@ export class OffsetQueries {
 
   /**
    * Returns a group's offset in a queue.
-   * @param isZeroAllowed whether a group without an offset may start at 0 of a young queue
+   * @param isZeroAllowed whether a group without an offset may start at 0 if the queue `isYoung`
    * @throws MqError notFound if the group has no offset; the client then uses its own settings
    */
   consumerOffset(group: string, { topic, queueId }: TopicQueue, isZeroAllowed: boolean): number {
     const committed = this.#offsets.find(group, topic)?.get(queueId)
     if (committed !== undefined) {
       const offset = this.#views.resumeAt({ topic, queueId }, committed)
-      this.#readersAhead.told(group, { topic, queueId }, offset)
+      this.#readersAhead.recordLookup(group, { topic, queueId }, offset)
       return offset
     }
     if (isZeroAllowed && this.isYoung({ topic, queueId })) return 0
-    throw noOffset(group, { topic, queueId })
+    throw noOffsetError(group, { topic, queueId })
   }
 
   /**
@@ -91,7 +91,7 @@ export class OffsetQueries {
         `topic ${topic} has no queue ${queueId} (number of queues: ${queueNums})`,
       )
     }
-    // the client may have read more from the master than this slave has
+    // A slave cannot limit the offset: the client may have read more from the master than the slave has.
     const max = this.#topics.isCopy
       ? Number.MAX_SAFE_INTEGER
       : this.#store.queues.queue(queues, queueId).nextOffset
@@ -102,15 +102,15 @@ export class OffsetQueries {
       )
     }
     if (this.#offsets.hasReset(group, topic, queueId)) return
-    const offsets = this.#offsets.forUse(group, topic)
-    // clients may commit their start before their first pull
-    if (!this.#topics.isCopy && offsets.get(queueId) === undefined) offsets.noteStart(queueId, offset)
+    const offsets = this.#offsets.forClientRequest(group, topic)
+    // Clients may commit their start offset before their first pull.
+    if (!this.#topics.isCopy && offsets.get(queueId) === undefined) offsets.recordReadStart(queueId, offset)
     offsets.commit(queueId, offset)
   }
 
   /**
-   * Whether the queue still has its first message, and in memory. New groups then start with it
-   * (docs/protocol/requests.md#offsets-and-messages).
+   * Whether the queue's very first message is still stored, and recent enough to be in memory. New groups then start
+   * with it (docs/protocol/requests.md#offsets-and-messages).
    */
   isYoung({ topic, queueId }: TopicQueue): boolean {
     const view = this.#views.at({ topic, queueId })
@@ -120,6 +120,6 @@ export class OffsetQueries {
   }
 }
 
-export function noOffset(group: string, { queueId, topic }: TopicQueue): MqError {
+export function noOffsetError(group: string, { queueId, topic }: TopicQueue): MqError {
   return new MqError('notFound', `group ${group} has no offset in queue ${queueId} of topic ${topic}`)
 }

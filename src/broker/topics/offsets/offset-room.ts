@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { Metadata } from '../../tables/metadata/metadata.ts'
 
-/** @throws MqError notWritable if a commit would not survive a kill, because a full disk has no space left for it */
+/** @throws MqError notWritable if the disk is too full to store an offset commit, so that a kill would lose it */
 export function requireOffsetRoom({
   metadata,
   store,

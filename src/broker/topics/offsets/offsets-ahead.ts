@@ -7,10 +7,10 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 
-/** Maximum number of groups listed in the log. */
-const NAMED_MAX = 10
+/** Maximum number of groups named in the warning. */
+const LISTED_GROUPS_MAX = 10
 
-interface Parts {
+interface OffsetsAheadParts {
   readonly store: MessageStore
   readonly scope: Scope
   readonly offsets: ConsumerOffsets
@@ -25,12 +25,12 @@ interface Parts {
  * other cases offsets and messages do not belong together, for example because the log was replaced
  * by an older copy: the group then continues at the end of the queue.
  */
-export function offsetsAhead(parts: Parts): BrokerFeature {
+export function offsetsAheadFeature(parts: OffsetsAheadParts): BrokerFeature {
   const { log, scope, store } = parts
   return {
     start: ({ isElected, mayHaveLost }) => {
-      const steps = settleAll(parts)
-      // this can open each queue, and a new leader must not be silent for long
+      const steps = correctAllOffsets(parts)
+      // The check can open every queue. Run it in the background, because a new leader must stay responsive.
       if (isElected && !mayHaveLost && !store.recovery?.lostCountMax)
         scope
           .runner()
@@ -42,32 +42,32 @@ export function offsetsAhead(parts: Parts): BrokerFeature {
   }
 }
 
-function* settleAll(parts: Parts): Steps {
+function* correctAllOffsets(parts: OffsetsAheadParts): Steps {
   const { log, store } = parts
   const groups = new Set<string>()
   for (const offsets of parts.offsets.all()) {
     for (const id of offsets.offsets.keys()) {
       if (!offsets.get(id)) continue
-      if (settle(store, offsets, id)) groups.add(offsets.group)
+      if (correctOffset(store, offsets, id)) groups.add(offsets.group)
       yield
     }
     yield
   }
   if (groups.size === 0) return
   log.warn(
-    { groups: [...groups].slice(0, NAMED_MAX), count: groups.size },
+    { groups: [...groups].slice(0, LISTED_GROUPS_MAX), count: groups.size },
     'some groups have offsets beyond the end of their queues; they continue with new messages',
   )
 }
 
-/** @returns whether the offset was corrected */
-function settle(store: MessageStore, offsets: GroupTopicState, id: number): boolean {
+/** Corrects a group's offset that is beyond the end of its queue. @returns whether the offset was changed */
+function correctOffset(store: MessageStore, offsets: GroupTopicState, id: number): boolean {
   const { isDeleted, topic } = offsets
   const offset = offsets.get(id) ?? 0
   if (isDeleted || store.queues.reaches(topic, id, offset)) return false
-  store.keepUpTo(topic, id, offset)
+  store.extendQueueTo(topic, id, offset)
   const end = store.queues.existing(topic, id)?.maxOffset ?? 0
-  // the broker corrects its own offsets in system topics itself
+  // The broker corrects its own offsets in system topics elsewhere.
   if (offset <= end || isSystemTopic(topic)) return false
   offsets.commit(id, end)
   return true

@@ -1,34 +1,31 @@
 import type { LocalReads } from '../../../protocol/body/consumer-offsets-body.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { type JsonBody, JsonFields, readText } from '../../../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../../../protocol/json/lazy-json.ts'
-import type { OwnCommit } from '../../../protocol/model/own-commit.ts'
+import { LazyList, mapLazily } from '../../../protocol/json/lazy-json.ts'
+import type { SlaveCommit } from '../../../protocol/model/own-commit.ts'
 import type { MetadataTable } from '../../tables/metadata/metadata.ts'
 
-/** Lines that store whether messages of a master may be missing here. */
+/** Journal lines that record whether this replica may lack messages of its master. */
 const [INCOMPLETE, COMPLETE] = ['incomplete', 'complete'] as const
 
-/** Offset in a line that removes a commit. */
+/** Offset value that marks a journal line as the removal of a commit. */
 const REMOVED = -1
 
 /**
  * Offsets that clients have committed at this slave and that its master does not have yet. They
  * survive a restart, as the master may be down for longer than the slave.
  */
-export class OwnCommits implements MetadataTable {
+export class SlaveCommits implements MetadataTable {
   readonly fileName = 'slaveCommits.json'
   readonly about = 'offsets that clients have committed at a slave, until its master has them'
   readonly journalKind = 'c'
   readonly syncsAtOnce = false
   readonly isOwn = true
   onChange: (text: string) => void = () => undefined
-  readonly #commits = new Map<string, OwnCommit>()
+  readonly #commits = new Map<string, SlaveCommit>()
   #isIncomplete = false
 
-  /**
-   * Whether the master can have messages that are not here. So it is for each slave, until it
-   * becomes the master.
-   */
+  /** Whether the master may have messages that this replica lacks. True for each slave until it becomes the master. */
   get isIncomplete(): boolean {
     return this.#isIncomplete
   }
@@ -39,7 +36,7 @@ export class OwnCommits implements MetadataTable {
     this.onChange(isIncomplete ? INCOMPLETE : COMPLETE)
   }
 
-  list(): readonly OwnCommit[] {
+  list(): readonly SlaveCommit[] {
     return [...this.#commits.values()]
   }
 
@@ -48,13 +45,13 @@ export class OwnCommits implements MetadataTable {
   }
 
   /** Adds a commit, which replaces an earlier one of the group in this queue. */
-  add(commit: OwnCommit): void {
-    this.#note(commit)
+  add(commit: SlaveCommit): void {
+    this.#applyCommit(commit)
     this.onChange(lineOf(commit))
   }
 
-  /** Removes commits, except those that were replaced since. */
-  remove(commits: readonly OwnCommit[]): void {
+  /** Removes commits, unless a newer commit has replaced them since. */
+  remove(commits: readonly SlaveCommit[]): void {
     for (const commit of commits) {
       if (this.#commits.get(keyOf(commit))?.offset !== commit.offset) continue
       this.#commits.delete(keyOf(commit))
@@ -73,22 +70,22 @@ export class OwnCommits implements MetadataTable {
     if (text === INCOMPLETE || text === COMPLETE) this.#isIncomplete = text === INCOMPLETE
     else {
       const resetCount = text.split(' ')[3]
-      this.#note({ ...commitOf(text), ...(resetCount && { resetCount: Number(resetCount) }) })
+      this.#applyCommit({ ...commitOf(text), ...(resetCount && { resetCount: Number(resetCount) }) })
     }
   }
 
   content(): FastJsonObject {
-    return { isIncomplete: this.#isIncomplete, commits: new LazyList(mapped(this.list(), lineOf)) }
+    return { isIncomplete: this.#isIncomplete, commits: new LazyList(mapLazily(this.list(), lineOf)) }
   }
 
-  #note(commit: OwnCommit): void {
+  #applyCommit(commit: SlaveCommit): void {
     if (commit.offset === REMOVED) this.#commits.delete(keyOf(commit))
     else this.#commits.set(keyOf(commit), commit)
   }
 }
 
-/** Reads a commit from the beginning of its line, or of a line of `ConsumerOffsets`. */
-export function commitOf(text: string): OwnCommit {
+/** Parses a commit from a journal line of this table or of `ConsumerOffsets`. */
+export function commitOf(text: string): SlaveCommit {
   const [key = '', queueId, offset] = text.split(' ')
   const at = key.indexOf('@')
   return {
@@ -99,8 +96,8 @@ export function commitOf(text: string): OwnCommit {
   }
 }
 
-/** These commits as a slave reports them. */
-export function readsOf(commits: readonly OwnCommit[]): LocalReads {
+/** Converts commits to the form in which a slave reports them to its master. */
+export function readsOf(commits: readonly SlaveCommit[]): LocalReads {
   const pulls = new Map<string, Map<number, number>>()
   const resetCounts = new Map<string, number>()
   for (const { group, offset, queueId, resetCount, topic } of commits) {
@@ -111,11 +108,11 @@ export function readsOf(commits: readonly OwnCommit[]): LocalReads {
   return { pulls, resetCounts }
 }
 
-function lineOf(commit: OwnCommit): string {
+function lineOf(commit: SlaveCommit): string {
   const line = `${keyOf(commit)} ${commit.offset}`
   return commit.resetCount === undefined ? line : `${line} ${commit.resetCount}`
 }
 
-function keyOf({ group, queueId, topic }: OwnCommit): string {
+function keyOf({ group, queueId, topic }: SlaveCommit): string {
   return `${topic}@${group} ${queueId}`
 }

@@ -32,7 +32,7 @@ async function start(t: TestContext, before: 'slave' | 'slave with all messages'
   const pull = async (group: string, queueOffset: number): Promise<string> => {
     let result = ''
     const waiter: PullWaiter = {
-      peer: { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
+      peer: { id: 1, address: '10.0.0.1:1', isClosed: false, onWaitStart() {}, onWaitEnd() {} },
       permit: undefined,
       pulled: (_, status, { nextBeginOffset }) => {
         result = `${status} ${nextBeginOffset}`
@@ -109,7 +109,7 @@ describe('a consumer that has read messages of a lost master', () => {
     const { pull, test } = await start(t, 'slave')
     const queue = { topic: 'orders', queueId: 0 }
     assert.throws(() => test.broker.queries.consumerOffset('audit', queue, false), { kind: 'notFound' })
-    test.broker.lateReaders.told(2, queue, OLD + NEW)
+    test.broker.lateReaders.recordLookup(2, queue, OLD + NEW)
     assert.equal(await pull('audit', OLD + NEW), 'OFFSET_RESET 0')
   })
 
@@ -120,7 +120,7 @@ describe('a consumer that has read messages of a lost master', () => {
     assert.throws(() => promoted.test.broker.queries.consumerOffset('late', queue, false), {
       kind: 'notFound',
     })
-    promoted.test.broker.lateReaders.told(1, queue, OLD + NEW)
+    promoted.test.broker.lateReaders.recordLookup(1, queue, OLD + NEW)
     promoted.test.broker.offsets.of('late', 'orders').commit(0, OLD + NEW)
     assert.match(await promoted.pull('late', OLD + NEW), /^OFFSET_OVERFLOW_ONE/)
     for (const before of ['master', 'slave with all messages'] as const) {

@@ -9,15 +9,15 @@ import { queueEndAt } from './log-epochs.ts'
 import type { GroupQueue, ReadRange } from './slave-reads.ts'
 
 /**
- * How long consumers are expected after a start. They ask for new routes every 30 s, and may have
- * been suspended. Each connection is checked in this time, so nobody can seek forward. Then `LateReaders` continues.
+ * How long every connection is checked after a log loss; nobody can seek forward in this time. Consumers reload routes
+ * every 30 s, and may have been suspended. `LateReaders` takes over afterwards.
  */
-const EXPECTED_MS = 300_000
+const CHECK_PERIOD_MS = 300_000
 
-export const MOVED_BACK =
+export const MOVED_BACK_TEXT =
   'a consumer has read messages that this broker does not have; it continues with those that are here'
 
-/** What a pull says about the position of its client. */
+/** The client's position, as given in a pull request. */
 interface OffsetsOfPull {
   readonly connectionId: number
   readonly queueOffset: number
@@ -26,37 +26,36 @@ interface OffsetsOfPull {
 }
 
 /**
- * Finds consumers that have read messages which this log does not have: those of a master that was
- * lost, those that a power cut has removed, or those after a restored backup. The log has new messages
- * with these offsets, which the consumers would miss. So they continue where the log ended when this
- * broker started.
+ * Finds consumers that have read messages which this log has lost: with a failed master, in a power cut, or by
+ * restoring a backup. New messages reuse those offsets and would be missed, so such consumers are moved back to where
+ * the log ended at this broker's start.
  *
- * A consumer can also have read the new messages at a slave. So the slaves are asked first.
+ * The slaves are asked first, because a consumer may have read the new messages there.
  */
 export class ReadersAhead {
   readonly #clock: Clock
   readonly #log: Logger
   readonly #offsets: ConsumerOffsets
   readonly #readAtSlaves: (queue: GroupQueue) => Promise<readonly ReadRange[]> | undefined
-  readonly #wasTold: (connectionId: number, queue: TopicQueue, offset: number) => boolean
-  /** End of the log at the start. Later messages cannot have been read before. */
+  readonly #wasLookedUp: (connectionId: number, queue: TopicQueue, offset: number) => boolean
+  /** End of the log at the takeover. No consumer can have read later messages before then. */
   #logEnd = Number.POSITIVE_INFINITY
   #untilMs = 0
   #cause: 'loss' | 'restore' = 'loss'
-  /** Offsets at the start, by queue id. */
-  readonly #before = new Map<GroupTopicState, readonly number[]>()
-  /** Ends of the queues at the start. */
-  readonly #ends = new Map<ConsumeQueue, number>()
+  /** Each group's committed offsets at the takeover, by queue id. */
+  readonly #offsetsAtTakeover = new Map<GroupTopicState, readonly number[]>()
+  /** The end offset that each queue had at the takeover. */
+  readonly #queueEndsAtTakeover = new Map<ConsumeQueue, number>()
   /** Offsets that each connection has reached since the start, by group and queue. */
   readonly #reached = new Map<string, number>()
   /** Offsets about which slaves were asked, by connection, group and queue. */
-  readonly #asked = new Map<string, { readonly offset: number; isAnswered: boolean }>()
+  readonly #slaveQueries = new Map<string, { readonly offset: number; isAnswered: boolean }>()
 
   constructor(parts: {
     readonly clock: Clock
     readonly log: Logger
     readonly offsets: ConsumerOffsets
-    /** These two are set after this constructor. See `Replication` and `LateReaders`. */
+    /** This and `lateReaders` are set only after the constructor has run, so they are read lazily. */
     readonly replication:
       | { readAtSlaves?(queue: GroupQueue): Promise<readonly ReadRange[]> | undefined }
       | undefined
@@ -66,10 +65,11 @@ export class ReadersAhead {
     this.#log = parts.log
     this.#offsets = parts.offsets
     this.#readAtSlaves = (queue) => parts.replication?.readAtSlaves?.(queue)
-    this.#wasTold = (connectionId, queue, offset) => parts.lateReaders.wasTold(connectionId, queue, offset)
+    this.#wasLookedUp = (connectionId, queue, offset) =>
+      parts.lateReaders.wasTold(connectionId, queue, offset)
   }
 
-  /** Whether consumers that are ahead are expected. Ends by time, as all may read from a slave. */
+  /** Whether pulls are still being checked. Only time ends this, because all consumers may be reading from a slave. */
   get isExpecting(): boolean {
     if (this.#untilMs === 0) return false
     if (this.#clock.monoMs() <= this.#untilMs) return true
@@ -77,84 +77,88 @@ export class ReadersAhead {
     return false
   }
 
-  /** Called before the log gets new messages. */
-  expect(logEnd: number, cause: 'loss' | 'restore'): void {
+  /** Begins the period of checks after a log loss. Must be called before the log gets new messages. */
+  beginChecks(logEnd: number, cause: 'loss' | 'restore'): void {
     this.#cause = cause
     this.#logEnd = logEnd
-    this.#untilMs = this.#clock.monoMs() + EXPECTED_MS
-    for (const group of this.#offsets.all()) this.#before.set(group, [...group.offsets])
+    this.#untilMs = this.#clock.monoMs() + CHECK_PERIOD_MS
+    for (const group of this.#offsets.all()) this.#offsetsAtTakeover.set(group, [...group.offsets])
   }
 
-  /** Whether consumers of the loss at this log offset are expected now. */
+  /** Whether the running period of checks is for the loss at this log offset. */
   covers(logEnd: number): boolean {
     return logEnd === this.#logEnd && this.isExpecting
   }
 
-  /** Called for each result of a pull, also without messages. */
+  /** Records how far a connection has read. Called for each pull result, also an empty one. */
   served(group: GroupTopicState, queue: ConsumeQueue, { connectionId }: OffsetsOfPull, next: number): void {
-    if (next > this.#endOf(queue)) this.#note(`${connectionId} ${keyOf(group.group, queue)}`, next)
+    if (next > this.#endOf(queue)) this.#recordReached(`${connectionId} ${keyOf(group.group, queue)}`, next)
   }
 
-  /** Called when a client gets the committed offset of a group, to continue there. */
-  told(group: string, queue: TopicQueue, offset: number): void {
-    if (this.isExpecting) this.#note(keyOf(group, queue), offset)
+  /** Records the committed offset that a client has looked up, so that it may continue there. */
+  recordLookup(group: string, queue: TopicQueue, offset: number): void {
+    if (this.isExpecting) this.#recordReached(keyOf(group, queue), offset)
   }
 
-  /** Whether a client that commits an offset can have read the messages before it here. */
+  /** Whether a commit is valid, because the client can have read the messages before the offset from this log. */
   mayCommit(connectionId: number, group: string, queue: ConsumeQueue, offset: number): boolean {
     return (
       offset <= this.#reachedBy(connectionId, group, queue) ||
-      this.#begins(connectionId, group, queue, offset)
+      this.#startsAtLookedUpOffset(connectionId, group, queue, offset)
     )
   }
 
   /**
-   * Resets the offset of a group if a client is ahead: it pulls what this broker never reached.
-   * @returns whether that is not known yet
+   * Resets the group's offset if the client pulls from an offset that it cannot have reached in this log.
+   * @returns true if the decision must wait for the slaves' answers
    */
   check(group: GroupTopicState, { queue, start }: QueueView, pull: OffsetsOfPull): boolean {
     const { queueId } = queue
     const end = this.#endOf(queue)
     const pullOffset = pull.queueOffset
     if (pullOffset <= this.#reachedBy(pull.connectionId, group.group, queue)) return false
-    if (this.#begins(pull.connectionId, group.group, queue, pullOffset) || isSystemGroup(group.group))
+    if (
+      this.#startsAtLookedUpOffset(pull.connectionId, group.group, queue, pullOffset) ||
+      isSystemGroup(group.group)
+    )
       return false
-    if (this.#isAsking(group.group, queue, pull)) return true
-    const before = this.#offsetBefore(group.group, queue)
-    // the first offset of a group can have been lost with the master. Then its client may know it
-    // after a restore, it is rather a broadcasting consumer, which must not get the whole queue again
+    if (this.#awaitsSlaves(group.group, queue, pull)) return true
+    const before = this.#offsetAtTakeover(group.group, queue)
+    // After a loss, the group's first commit may be lost too, so fall back to the queue's start. After a restore, the
+    // client is more likely a broadcasting consumer, which must not get the whole queue again.
     const unknown = this.#cause === 'loss' ? start : end
     const processed = group.get(queueId) ?? (pull.commitOffset > 0 ? pull.commitOffset : unknown)
     const offset = Math.min(before < 0 ? processed : before, end)
-    this.#log.warn({ group: group.group, topic: group.topic, queueId, pullOffset, offset }, MOVED_BACK)
+    this.#log.warn({ group: group.group, topic: group.topic, queueId, pullOffset, offset }, MOVED_BACK_TEXT)
     this.#offsets.reset(group.group, group.topic, queueId, offset)
     return false
   }
 
-  /** A group that is new in a queue may begin at an offset that its client has looked up in this log. */
-  #begins(connectionId: number, group: string, queue: TopicQueue, offset: number): boolean {
-    return this.#offsetBefore(group, queue) < 0 && this.#wasTold(connectionId, queue, offset)
+  /** Whether a group that is new in a queue begins at an offset that its client has looked up in this log. */
+  #startsAtLookedUpOffset(connectionId: number, group: string, queue: TopicQueue, offset: number): boolean {
+    return this.#offsetAtTakeover(group, queue) < 0 && this.#wasLookedUp(connectionId, queue, offset)
   }
 
-  /** -1 if the group had none at the start. */
-  #offsetBefore(group: string, { queueId, topic }: TopicQueue): number {
+  /** Returns the group's committed offset at the takeover; -1 if it had none. */
+  #offsetAtTakeover(group: string, { queueId, topic }: TopicQueue): number {
     const state = this.#offsets.find(group, topic)
-    return (state && this.#before.get(state)?.[queueId]) ?? -1
+    return (state && this.#offsetsAtTakeover.get(state)?.[queueId]) ?? -1
   }
 
-  /** Asks the slaves whether a client has read there what it pulls next, once per offset. */
-  #isAsking(group: string, queue: ConsumeQueue, { connectionId, queueOffset }: OffsetsOfPull): boolean {
+  /** Asks the slaves, once per offset, whether the client has read that far there. True until they have answered. */
+  #awaitsSlaves(group: string, queue: ConsumeQueue, { connectionId, queueOffset }: OffsetsOfPull): boolean {
     const key = `${connectionId} ${keyOf(group, queue)}`
-    const known = this.#asked.get(key)
+    const known = this.#slaveQueries.get(key)
     if (known && known.offset >= queueOffset) return !known.isAnswered
     const { queueId, topic } = queue
     const answer = this.#readAtSlaves({ group, queueId, topic })
     if (!answer) return false
     const asked = { offset: queueOffset, isAnswered: false }
-    this.#asked.set(key, asked)
+    this.#slaveQueries.set(key, asked)
     void answer.then((ranges) => {
       asked.isAnswered = true
-      if (this.isExpecting) this.#note(key, joined(this.#reachedBy(connectionId, group, queue), ranges))
+      if (this.isExpecting)
+        this.#recordReached(key, extendedByRanges(this.#reachedBy(connectionId, group, queue), ranges))
     })
     return true
   }
@@ -165,32 +169,32 @@ export class ReadersAhead {
     return Math.max(this.#endOf(queue), reached)
   }
 
-  #note(key: string, offset: number): void {
+  #recordReached(key: string, offset: number): void {
     this.#reached.set(key, Math.max(this.#reached.get(key) ?? 0, offset))
   }
 
   #endOf(queue: ConsumeQueue): number {
-    const known = this.#ends.get(queue)
+    const known = this.#queueEndsAtTakeover.get(queue)
     if (known !== undefined) return known
     const end = queueEndAt(queue, this.#logEnd)
-    this.#ends.set(queue, end)
+    this.#queueEndsAtTakeover.set(queue, end)
     return end
   }
 
   #stop(): void {
     this.#untilMs = 0
-    const tables = [this.#before, this.#ends, this.#reached, this.#asked]
+    const tables = [this.#offsetsAtTakeover, this.#queueEndsAtTakeover, this.#reached, this.#slaveQueries]
     for (const table of tables) table.clear()
   }
 }
 
-/** How far a client has read that continued at slaves. */
-function joined(reached: number, ranges: readonly ReadRange[]): number {
+/** Extends a client's read position by the adjoining ranges that were read at slaves. */
+function extendedByRanges(reached: number, ranges: readonly ReadRange[]): number {
   const next = highestOf(
     ranges.filter(({ from }) => from <= reached).map(({ to }) => to),
     reached,
   )
-  return next === reached ? reached : joined(next, ranges)
+  return next === reached ? reached : extendedByRanges(next, ranges)
 }
 
 function keyOf(group: string, { queueId, topic }: TopicQueue): string {

@@ -1,13 +1,13 @@
 import { highestOf } from '../../../base/lists.ts'
-import type { OwnOffsets } from '../../../protocol/body/consumer-offsets-body.ts'
+import type { OffsetExtensions } from '../../../protocol/body/consumer-offsets-body.ts'
 
-/** Maximum number of counts. They outlive their groups and topics. */
+/** Maximum number of reset counts. A limit is needed because counts outlive their groups and topics. */
 const COUNTS_MAX = 1000
 
 /**
- * A number for each `topic@group` that grows when an admin resets or deletes its offsets. It tells whether
- * a commit at a slave is older than that. When there are too many, all get the highest one: commits that
- * wait at a slave at that moment are lost, and their messages come again.
+ * A counter per `topic@group` that grows when an admin resets or deletes the offsets. It shows whether a commit at a
+ * slave predates the reset. If there are too many counters, all get the highest value: commits pending at slaves are
+ * then lost, and their messages are delivered again.
  */
 export class ResetCounts {
   #counts = new Map<string, number>()
@@ -43,11 +43,11 @@ export class ResetCounts {
     return count
   }
 
-  get fields(): Pick<OwnOffsets, 'resetCounts' | 'resetCountMin'> {
+  get fields(): Pick<OffsetExtensions, 'resetCounts' | 'resetCountMin'> {
     return { resetCounts: new Map(this.#counts), resetCountMin: this.#min }
   }
 
-  load({ resetCountMin, resetCounts }: OwnOffsets): void {
+  load({ resetCountMin, resetCounts }: OffsetExtensions): void {
     this.#counts = new Map(resetCounts)
     this.#min = resetCountMin
   }

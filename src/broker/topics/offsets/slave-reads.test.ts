@@ -21,12 +21,12 @@ describe('SlaveReads', () => {
   it('notes nothing without a new master, or after five minutes', async () => {
     const clock = testHost().clock
     const reads = new SlaveReads(clock)
-    assert.equal(reads.isNoting, false)
+    assert.equal(reads.isRecording, false)
     reads.begin()
     reads.served(queue, { from: 3, to: 5 })
-    assert.equal(reads.isNoting, true)
+    assert.equal(reads.isRecording, true)
     await clock.advance(300_001)
-    assert.equal(reads.isNoting, false)
+    assert.equal(reads.isRecording, false)
     assert.equal(reads.rangeOf(queue), undefined)
   })
 })

@@ -1,10 +1,10 @@
 import type { Clock } from '../../../base/host.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
-/** How long clients may stay at a slave after there is a master again: they get new routes every 30 s. */
-const NOTED_MS = 300_000
+/** How long a slave records reads after it connects to a master. Clients reload their routes only every 30 s. */
+const RECORDING_MS = 300_000
 
-/** Maximum number of queues that are noted for all groups together. */
+/** Maximum number of recorded ranges, one per group and queue. */
 const RANGES_MAX = 100_000
 
 /** Messages of a queue that a group has read without a gap. */
@@ -20,8 +20,8 @@ export interface GroupQueue extends TopicQueue {
 }
 
 /**
- * What groups have read at this slave since it copies the present master. A new master asks for it
- * before it decides that a consumer has read messages of the one before (`ReadersAhead`).
+ * The ranges that groups have read at this slave since it began to replicate the current master. A new master asks for
+ * them before it decides that a consumer has read lost messages of the old master (`ReadersAhead`).
  */
 export class SlaveReads {
   readonly #clock: Clock
@@ -35,11 +35,11 @@ export class SlaveReads {
   /** Called when this slave begins to copy a master. */
   begin(): void {
     this.#ranges.clear()
-    this.#untilMs = this.#clock.monoMs() + NOTED_MS
+    this.#untilMs = this.#clock.monoMs() + RECORDING_MS
   }
 
-  /** Whether reads are noted now. */
-  get isNoting(): boolean {
+  /** Whether reads are currently being recorded. */
+  get isRecording(): boolean {
     if (this.#untilMs === 0) return false
     if (this.#clock.monoMs() <= this.#untilMs) return true
     this.#untilMs = 0

@@ -1,11 +1,11 @@
-const NONE: ReadonlySet<never> = new Set()
+const NO_STATES: ReadonlySet<never> = new Set()
 
-/** Finds the states of one group, or those of one topic, without a look at all others. */
+/** Indexes group-topic states by group or by topic name, so that a lookup need not scan all states. */
 export class StateIndex<State> {
   readonly #states = new Map<string, Set<State>>()
 
   of(name: string): ReadonlySet<State> {
-    return this.#states.get(name) ?? NONE
+    return this.#states.get(name) ?? NO_STATES
   }
 
   add(name: string, state: State): void {

@@ -11,5 +11,5 @@ export async function storedMsAt(
   queueOffset: number,
 ): Promise<number | undefined> {
   const queue = queueOffset < 0 ? undefined : store.queues.existing(topic, queueId)
-  return queue && store.search.roughMsAt(queue, queueOffset)
+  return queue && store.search.estimatedStoredMsAt(queue, queueOffset)
 }

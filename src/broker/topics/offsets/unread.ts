@@ -7,8 +7,8 @@ import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 
 /**
- * Returns the lag of a group in a queue. Without an offset, all messages count. Messages that its filter has
- * rejected in a waiting pull are read: the client only commits them when that pull ends.
+ * Returns a group's lag in a queue. Without an offset, all messages count. Messages that the filter has rejected in a
+ * waiting pull count as read, although the client commits them only when that pull ends.
  */
 export function lagIn(
   { views }: { readonly views: QueueViews },
@@ -21,10 +21,10 @@ export function lagIn(
 }
 
 /**
- * Whether the lag of a group in a queue is known. Without any offset in the topic, its consumers decide where
- * to start. In a static topic, it may have started after that segment.
+ * Whether a group's lag in a queue is known. It is not if the group has no offset in the topic, as its consumers decide
+ * where to start, or none in this queue of a static topic, as it may have started in a later segment.
  */
-export function hasLag(
+export function isLagKnown(
   { mappings }: { readonly mappings: QueueMappings },
   offsets: GroupTopicState | undefined,
   queueId: number,

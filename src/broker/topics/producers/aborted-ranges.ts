@@ -1,6 +1,6 @@
 import { firstIndex } from '../../../base/first-index.ts'
 
-/** The transactional records of this producer between the two offsets are aborted. */
+/** An aborted transaction in a queue: the producer's transactional records between the two offsets. */
 export interface AbortedRange {
   readonly producerId: number
   readonly firstOffset: number
@@ -8,11 +8,11 @@ export interface AbortedRange {
 }
 
 /** Numbers per range: producer id, first offset, offset of the marker, stable end after the marker. */
-const WIDTH = 4
+const NUMBERS_PER_RANGE = 4
 
 /**
- * The aborted transactions of a queue, in the order of their markers. A list is never changed, but shares
- * its numbers with those that follow from it. So a snapshot costs nothing, however long the list is.
+ * A queue's aborted transactions, in the order of their markers. The list is immutable and shares its array with the
+ * lists derived from it, so a snapshot costs nothing.
  */
 export class AbortedRanges {
   readonly #values: number[]
@@ -26,20 +26,20 @@ export class AbortedRanges {
   }
 
   get count(): number {
-    return (this.#end - this.#from) / WIDTH
+    return (this.#end - this.#from) / NUMBERS_PER_RANGE
   }
 
   /** Offset of the first marker; infinite without one. */
   get firstMarker(): number {
-    return this.count > 0 ? this.#at(0, 2) : Number.POSITIVE_INFINITY
+    return this.count > 0 ? this.#fieldAt(0, 2) : Number.POSITIVE_INFINITY
   }
 
-  /** @param stableEnd no later range begins before this offset */
+  /** Returns the list with one more range. @param stableEnd no later range begins before this offset */
   with({ firstOffset, markerOffset, producerId }: AbortedRange, stableEnd: number): AbortedRanges {
     return this.withValues([producerId, firstOffset, markerOffset, stableEnd])
   }
 
-  /** Appends ranges in the form of `valuesFrom`. */
+  /** Returns the list with more ranges, given as flat numbers like those of `valuesFrom`. */
   withValues(more: readonly number[]): AbortedRanges {
     const isShared = this.#end === this.#values.length
     const values = isShared ? this.#values : this.#values.slice(this.#from, this.#end)
@@ -47,28 +47,36 @@ export class AbortedRanges {
     return new AbortedRanges(values, isShared ? this.#from : 0)
   }
 
-  /** Leaves out the ranges whose markers are before an offset. */
+  /** Returns the list without the ranges whose markers are before an offset. */
   from(offset: number): AbortedRanges {
     if (offset <= this.firstMarker) return this
-    const from = this.#from + WIDTH * this.#indexOf(offset)
+    const from = this.#from + NUMBERS_PER_RANGE * this.#indexOf(offset)
     if (from > this.#end / 2) return new AbortedRanges(this.#values.slice(from, this.#end))
     return new AbortedRanges(this.#values, from, this.#end)
   }
 
-  /** The numbers of the ranges whose markers are at or after an offset, in parts of at most `countMax` ranges. */
+  /** Yields the ranges with markers at or after an offset as flat numbers, at most `countMax` ranges at a time. */
   *valuesFrom(offset: number, countMax: number): Generator<number[]> {
-    for (let at = this.#from + WIDTH * this.#indexOf(offset); at < this.#end; at += WIDTH * countMax)
-      yield this.#values.slice(at, Math.min(this.#end, at + WIDTH * countMax))
+    for (
+      let at = this.#from + NUMBERS_PER_RANGE * this.#indexOf(offset);
+      at < this.#end;
+      at += NUMBERS_PER_RANGE * countMax
+    )
+      yield this.#values.slice(at, Math.min(this.#end, at + NUMBERS_PER_RANGE * countMax))
   }
 
-  /** The ranges that reach into `[from, end)`. */
+  /** Returns the ranges that overlap `[from, end)`. */
   within(from: number, end: number): AbortedRange[] {
     const found: AbortedRange[] = []
     for (let index = this.#indexOf(from); index < this.count; index++) {
-      const firstOffset = this.#at(index, 1)
+      const firstOffset = this.#fieldAt(index, 1)
       if (firstOffset < end)
-        found.push({ producerId: this.#at(index, 0), firstOffset, markerOffset: this.#at(index, 2) })
-      if (this.#at(index, 3) >= end) break
+        found.push({
+          producerId: this.#fieldAt(index, 0),
+          firstOffset,
+          markerOffset: this.#fieldAt(index, 2),
+        })
+      if (this.#fieldAt(index, 3) >= end) break
     }
     return found
   }
@@ -76,17 +84,17 @@ export class AbortedRanges {
   /** Whether the transactional record of this producer at an offset is aborted. */
   has(producerId: number, offset: number): boolean {
     for (let index = this.#indexOf(offset); index < this.count; index++) {
-      if (this.#at(index, 0) === producerId) return this.#at(index, 1) <= offset
-      if (this.#at(index, 3) > offset) break
+      if (this.#fieldAt(index, 0) === producerId) return this.#fieldAt(index, 1) <= offset
+      if (this.#fieldAt(index, 3) > offset) break
     }
     return false
   }
 
   #indexOf(offset: number): number {
-    return firstIndex(0, this.count, (index) => this.#at(index, 2) >= offset)
+    return firstIndex(0, this.count, (index) => this.#fieldAt(index, 2) >= offset)
   }
 
-  #at(index: number, field: number): number {
-    return this.#values[this.#from + WIDTH * index + field] as number
+  #fieldAt(index: number, field: number): number {
+    return this.#values[this.#from + NUMBERS_PER_RANGE * index + field] as number
   }
 }

@@ -2,7 +2,7 @@ import type { MessageFilter, ReadBudget, ReadRequest } from '../../../store/read
 import type { AbortedRanges } from './aborted-ranges.ts'
 import type { MarkReader } from './mark-reader.ts'
 
-/** Adds to the filter of a read that markers and aborted records are skipped. */
+/** Wraps the filter of a read so that transaction markers and aborted records are skipped too. */
 export class CommittedFilter implements MessageFilter, ReadBudget {
   readonly #request: ReadRequest
   readonly #aborted: AbortedRanges

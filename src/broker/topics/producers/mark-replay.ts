@@ -3,37 +3,37 @@ import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts
 import type { MessageReader } from '../../../store/read/message-reader.ts'
 import type { MessageFilter } from '../../../store/read/read-request.ts'
 import { MarkReader } from './mark-reader.ts'
-import type { MarkedRun } from './producer-state.ts'
+import type { MarkedRecords } from './producer-state.ts'
 
-type GrowingRun = { -readonly [Name in keyof MarkedRun]: MarkedRun[Name] }
+type MutableMarkedRecords = { -readonly [Name in keyof MarkedRecords]: MarkedRecords[Name] }
 
-/** The marks of the next part of a queue. */
+/** The producer marks that one replay step has read from a queue. */
 export interface ReplayedPart {
-  readonly runs: readonly MarkedRun[]
-  /** Offset after the part. */
+  readonly runs: readonly MarkedRecords[]
+  /** Queue offset at which the next step continues. */
   readonly next: number
   /** Whether the reader must `load` before it can continue. */
   readonly isLoading: boolean
 }
 
-/** Finds the marks in a queue. It is a filter that rejects everything, so that no record is copied or unpacked. */
+/** Collects a queue's producer marks. It acts as a filter that rejects all records, so none is copied or unpacked. */
 export class MarkReplay implements MessageFilter {
   readonly #marks = new MarkReader()
-  #runs: GrowingRun[] = []
+  #markedRecords: MutableMarkedRecords[] = []
   #next = 0
 
-  /** Reads the records that are in memory from an offset on, up to some hundred. */
+  /** Reads the marks of up to a few hundred records from an offset on, as far as the records are in memory. */
   read(reader: MessageReader, queue: ConsumeQueue, queueOffset: number): ReplayedPart {
-    this.#runs = []
+    this.#markedRecords = []
     this.#next = queueOffset
-    // compaction drops markers, and can drop the last batch of a producer
+    // Prefer the log to segments, because compaction drops markers and can drop a producer's last batch.
     const logFrom =
       queueOffset >= queue.decidedEnd ? Math.max(queue.logStart, queue.sealedEnd) : queue.logStart
     const isFromLog = queueOffset >= logFrom
     const request = { queueOffset, countMax: 1, bytesMax: 0, filter: this, isWhole: true, isFromLog }
     const isSealed = !isFromLog && queue.localStart < logFrom
     const status = reader.read(queue, request, isSealed ? logFrom : undefined)
-    return { runs: this.#runs, next: reader.nextBeginOffset, isLoading: status === 'loading' }
+    return { runs: this.#markedRecords, next: reader.nextBeginOffset, isLoading: status === 'loading' }
   }
 
   mayMatch(): boolean {
@@ -42,24 +42,24 @@ export class MarkReplay implements MessageFilter {
 
   matchesRecord(source: Buffer, at: number): boolean {
     const { mark, record } = this.#marks
-    // the entries of lost records repeat the record before them
+    // The queue entry of a lost record points to the record before it, which must not count twice.
     if (!this.#marks.read(source, at) || record.queueOffset < this.#next) return false
     this.#next = record.queueOffset + record.count
-    const last = this.#runs.at(-1)
+    const last = this.#markedRecords.at(-1)
     if (last && this.#continues(last)) {
       last.count += record.count
       last.restCount -= record.count
     } else {
       const { epoch, kind, producerId, sequence } = mark
       const { count, queueOffset: offset, storeTimestampMs: storedMs } = record
-      // a whole batch has the mark of its first message
+      // A batch that is stored as one record has the mark of its first message.
       const restCount = mark.restCount - (count - 1)
-      this.#runs.push({ kind, producerId, epoch, sequence, offset, count, restCount, storedMs })
+      this.#markedRecords.push({ kind, producerId, epoch, sequence, offset, count, restCount, storedMs })
     }
     return false
   }
 
-  #continues(run: MarkedRun): boolean {
+  #continues(run: MarkedRecords): boolean {
     const { mark, record } = this.#marks
     return (
       run.restCount === mark.restCount + 1 &&

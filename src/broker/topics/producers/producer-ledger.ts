@@ -1,17 +1,17 @@
 import { AbortedRanges } from './aborted-ranges.ts'
-import { type MarkedRun, type ProducerState, stateAfter } from './producer-state.ts'
+import { type MarkedRecords, type ProducerState, stateAfter } from './producer-state.ts'
 
 /** Maximum number of producers of one queue. Beyond it, the one that has been silent longest is forgotten. */
 export const QUEUE_PRODUCERS_MAX = 10_000
 
-/** All that follows from the marks of a queue up to some offset. */
+/** The producer and transaction state that follows from a queue's producer marks up to some offset. */
 export interface LedgerContent {
-  /** By id, the one that has been silent longest first. */
+  /** The producers by id, the longest idle one first. */
   readonly producers: ReadonlyMap<number, ProducerState>
   readonly aborted: AbortedRanges
   /** Offset after the last transactional record or marker. */
   readonly transactionalEnd: number
-  /** From here to `transactionalEnd` there are only markers, and records that are aborted or open. */
+  /** From this offset to `transactionalEnd` there are only markers, and records of aborted or open transactions. */
   readonly shownEnd: number
 }
 
@@ -19,7 +19,7 @@ export function emptyLedger(): LedgerContent {
   return { producers: new Map(), aborted: new AbortedRanges(), transactionalEnd: 0, shownEnd: 0 }
 }
 
-/** Producers and transactions of one queue, from its confirmed records. It has no clock or I/O. */
+/** The producers and transactions of one queue, derived from its confirmed records. It uses no clock or I/O. */
 export class ProducerLedger implements LedgerContent {
   readonly producers: Map<number, ProducerState>
   aborted: AbortedRanges
@@ -30,7 +30,7 @@ export class ProducerLedger implements LedgerContent {
   /** Grows with each change. */
   changeCount = 0
   /** First offsets of the open transactions by producer id, the oldest first. */
-  readonly #open: Map<number, number>
+  readonly #openTransactions: Map<number, number>
 
   constructor(content: LedgerContent) {
     this.producers = new Map(content.producers)
@@ -40,35 +40,35 @@ export class ProducerLedger implements LedgerContent {
     const open = [...this.producers.values()].flatMap(({ open, producerId }) =>
       open ? [[producerId, open.firstOffset] as const] : [],
     )
-    this.#open = new Map(open.sort((one, other) => one[1] - other[1]))
+    this.#openTransactions = new Map(open.sort((one, other) => one[1] - other[1]))
     this.#findFirstOpen()
   }
 
   /** The producers with an open transaction, the oldest first. */
-  get withOpen(): ProducerState[] {
-    return [...this.#open.keys()].flatMap((producerId) => this.producers.get(producerId) ?? [])
+  get withOpenTransaction(): ProducerState[] {
+    return [...this.#openTransactions.keys()].flatMap((producerId) => this.producers.get(producerId) ?? [])
   }
 
-  /** Later changes leave the result as it is. */
+  /** Returns a snapshot, which later changes do not affect. */
   content(): LedgerContent {
     const { aborted, shownEnd, transactionalEnd } = this
     return { producers: new Map(this.producers), aborted, transactionalEnd, shownEnd }
   }
 
-  /** Takes the next marked records of the queue. */
-  apply(run: MarkedRun): void {
+  /** Updates the state with the queue's next records that have producer marks. */
+  apply(run: MarkedRecords): void {
     const { producers } = this
     const before = producers.get(run.producerId)
-    // a map that becomes empty gets new memory
+    // Move the producer to the end. Never empty the map, because it would then allocate new memory.
     if (producers.size > 1) producers.delete(run.producerId)
     producers.set(run.producerId, stateAfter(before, run))
     this.changeCount++
     if (run.kind !== 'plain') this.#applyToTransactions(before, run)
-    if (producers.size > QUEUE_PRODUCERS_MAX) this.forgetSilent(Number.POSITIVE_INFINITY, 1)
+    if (producers.size > QUEUE_PRODUCERS_MAX) this.forgetIdle(Number.POSITIVE_INFINITY, 1)
   }
 
   /** Forgets producers without an open transaction whose last record was stored before a time. */
-  forgetSilent(beforeMs: number, countMax: number = Number.POSITIVE_INFINITY): void {
+  forgetIdle(beforeMs: number, countMax: number = Number.POSITIVE_INFINITY): void {
     let count = 0
     for (const { lastMs, open, producerId } of this.producers.values()) {
       if (lastMs >= beforeMs || count === countMax) break
@@ -85,26 +85,26 @@ export class ProducerLedger implements LedgerContent {
     if (aborted !== this.aborted) this.changeCount++
     this.aborted = aborted
     if (this.firstOpen >= minOffset) return
-    for (const producer of this.withOpen) {
+    for (const producer of this.withOpenTransaction) {
       if ((producer.open?.endOffset ?? 0) > minOffset) continue
       this.producers.set(producer.producerId, { ...producer, open: undefined })
-      this.#open.delete(producer.producerId)
+      this.#openTransactions.delete(producer.producerId)
       this.changeCount++
     }
     this.#findFirstOpen()
   }
 
-  #applyToTransactions(before: ProducerState | undefined, run: MarkedRun): void {
+  #applyToTransactions(before: ProducerState | undefined, run: MarkedRecords): void {
     const { kind, offset, producerId } = run
     if (offset > this.transactionalEnd) this.shownEnd = offset
     this.transactionalEnd = offset + run.count
     const open = before?.open
     if (kind === 'transactional' && !open) {
-      this.#open.set(producerId, offset)
+      this.#openTransactions.set(producerId, offset)
       this.firstOpen = Math.min(this.firstOpen, offset)
     }
     if (kind === 'transactional' || !open) return
-    this.#open.delete(producerId)
+    this.#openTransactions.delete(producerId)
     this.#findFirstOpen()
     if (kind === 'commit') this.shownEnd = Math.max(this.shownEnd, open.endOffset)
     else {
@@ -114,6 +114,6 @@ export class ProducerLedger implements LedgerContent {
   }
 
   #findFirstOpen(): void {
-    this.firstOpen = this.#open.values().next().value ?? Number.POSITIVE_INFINITY
+    this.firstOpen = this.#openTransactions.values().next().value ?? Number.POSITIVE_INFINITY
   }
 }

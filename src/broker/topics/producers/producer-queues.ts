@@ -18,20 +18,20 @@ import type { QueueProducers } from './queue-producers.ts'
 /** A producer is forgotten in a queue after this time without a record (producer.id.expiration.ms). */
 export const PRODUCER_KEPT_MS = 24 * 3600 * 1000
 
-/** Maximum number of producers, counted in each of their queues. Beyond it, they are forgotten earlier. */
+/** Maximum number of producers, each counted once per queue. Beyond it, idle producers are forgotten sooner. */
 const PRODUCERS_MAX = 200_000
 const PRODUCER_BYTES = 384
 
-const ROUND_MS = 1000
+const MAINTENANCE_INTERVAL_MS = 1000
 
-/** One round in so many saves each change, however small. */
-const ROUNDS_PER_THOROUGH = 60
+/** Every so many maintenance rounds, all changes are saved, however small. */
+const ROUNDS_PER_FULL_SAVE = 60
 
-/** Weight of one part of a replay among the steps of a slice. */
-const PART_STEPS = 64
+/** How many steps of a time slice one read of a replay counts for. */
+const REPLAY_READ_STEPS = 64
 
-/** No producer is expected to repeat an older batch. Kafka's `delivery.timeout.ms` is 2 minutes by default. */
-const REPEATED_MS_MAX = 900_000
+/** Producers are not expected to resend older batches. Kafka's `delivery.timeout.ms` defaults to 2 minutes. */
+const RESEND_AGE_MS_MAX = 900_000
 
 export interface ProducerQueuesParts {
   readonly clock: Clock
@@ -42,20 +42,20 @@ export interface ProducerQueuesParts {
   readonly memory: HeapBudget
 }
 
-/** The queues that have marks: finds them, restores and replays their state, saves it, and lets it expire. */
+/** Manages the producer state of all queues with producer marks: restores, replays, saves and expires it. */
 export class ProducerQueues {
   readonly table = new ProducerTable()
-  /** An estimate, from the last round. */
+  /** Estimated memory of all producer state, as of the last maintenance round. */
   memoryBytes = 0
   readonly #parts: ProducerQueuesParts
   readonly #snapshots: ProducerSnapshots
   readonly #states = new Map<ConsumeQueue, QueueProducers>()
   readonly #replays = new Map<QueueProducers, Promise<void>>()
-  readonly #rounds: StepRunner
+  readonly #maintenanceRunner: StepRunner
   #replay: MarkReplay | undefined
-  /** The first mark of each queue that the recovery of the store has passed; undefined after `open`. */
-  #recovered: Map<ConsumeQueue, number> | undefined = new Map()
-  /** Whether each queue of the table has its state. */
+  /** Offset of the first producer mark that store recovery has found in each queue; undefined after `open`. */
+  #recoveredMarks: Map<ConsumeQueue, number> | undefined = new Map()
+  /** Whether the state of every queue in the table has been restored. */
   #isRestored = false
   #restoring: Promise<void> | undefined
   #timer: Timer | undefined
@@ -65,19 +65,19 @@ export class ProducerQueues {
     const { arrivals, store } = parts
     this.#parts = parts
     this.#snapshots = new ProducerSnapshots(store, this.table)
-    this.#rounds = parts.scope.runner()
-    // before the listeners of consumers, which then find the new stable end
+    this.#maintenanceRunner = parts.scope.runner()
+    // Register before the consumers' listeners, so that they see the new last stable offset.
     arrivals.listen((queue) => {
-      if (this.#states.size > 0) this.#arrived(this.#states.get(queue))
+      if (this.#states.size > 0) this.#onArrival(this.#states.get(queue))
     })
   }
 
-  /** Whether `all` has each queue with marks. */
+  /** Whether `all` includes every queue with producer marks. */
   get isRestored(): boolean {
     return this.#isRestored
   }
 
-  /** Whether the start has not looked at each queue of the table yet. */
+  /** Whether startup is still restoring the queues of the table. */
   get isRestoring(): boolean {
     return this.#restoring !== undefined
   }
@@ -88,10 +88,10 @@ export class ProducerQueues {
 
   /** Called when the store and the tables are open. The replay runs in later turns. */
   open(): void {
-    // the recovery reads only the log, and the table can be older than the segments
-    for (const [queue, from] of this.#undecided()) this.marked(queue, from)
-    const recovered = this.#recovered ?? []
-    this.#recovered = undefined
+    // Recovery reads only the log, and the table can be older than the segments, so add their undecided runs.
+    for (const [queue, from] of this.#undecidedQueues()) this.marked(queue, from)
+    const recovered = this.#recoveredMarks ?? []
+    this.#recoveredMarks = undefined
     for (const [queue, markAt] of recovered)
       if (!queue.isDeleted && markAt < (this.table.get(queue)?.from ?? Number.POSITIVE_INFINITY))
         this.table.begin(queue, markAt, this.#parts.store.confirmedEnd)
@@ -100,7 +100,7 @@ export class ProducerQueues {
   }
 
   /**
-   * Returns the state of a queue; undefined if it has no marks.
+   * Returns a queue's producer state; undefined if the queue has no producer marks.
    * @throws the disk's error
    */
   find(queue: ConsumeQueue): QueueProducers | undefined {
@@ -110,21 +110,21 @@ export class ProducerQueues {
     return this.#restore(queue, queue.maxOffset)
   }
 
-  /** Like `find`, for a queue that is about to get a mark. */
+  /** Like `find`, but creates the state, for a queue that is about to get a producer mark. */
   require(queue: ConsumeQueue): QueueProducers {
     return this.#states.get(queue) ?? this.#restore(queue, queue.maxOffset)
   }
 
-  /** Resolves when the replay of a queue has ended, or that of all queues; also when the broker stops. */
+  /** Resolves when the replay of one queue (default: all queues) has ended, or when the broker stops. */
   async whenReplayed(queue?: ConsumeQueue): Promise<void> {
     if (!queue) await this.#restoring
     const states = queue ? [this.find(queue)] : this.all
     for (const state of states) if (state?.canReplay) await this.#replayLater(state)
   }
 
-  /** Reads all marks of the queues with undecided runs again. */
+  /** Rereads all producer marks of the queues with undecided runs (sorted while a transaction was open). */
   replayUndecided(): void {
-    for (const [queue, from] of this.#undecided()) {
+    for (const [queue, from] of this.#undecidedQueues()) {
       const state = this.#states.get(queue)
       if (state) this.#drop(state)
       this.table.begin(
@@ -132,13 +132,13 @@ export class ProducerQueues {
         Math.min(from, this.table.get(queue)?.from ?? from),
         this.#parts.store.confirmedEnd,
       )
-      // also those that are not confirmed yet
-      this.#restore(queue, from).copied(queue.nextOffset - 1)
+      // Replay the unconfirmed records too.
+      this.#restore(queue, from).extendReplayTo(queue.nextOffset - 1)
     }
   }
 
-  /** The queues with undecided runs, and the offsets at which these begin. */
-  #undecided(): [ConsumeQueue, number][] {
+  /** Returns the queues with undecided runs (sorted while a transaction was open), and where those runs begin. */
+  #undecidedQueues(): [ConsumeQueue, number][] {
     const { queues, segments } = this.#parts.store
     return segments.firstUndecided().flatMap(({ from, queueId, topic }) => {
       const queue = orIfUnreadable(undefined, () => queues.existing(topic, queueId))
@@ -146,7 +146,7 @@ export class ProducerQueues {
     })
   }
 
-  /** See `Keeper.saveStateBefore`. */
+  /** Saves the producer state of the records before a log offset. False: call again after a checkpoint. */
   async saveBefore(logEnd: number): Promise<boolean> {
     const { clock, scope } = this.#parts
     const slices = new WorkSlices(clock)
@@ -157,7 +157,7 @@ export class ProducerQueues {
       if (
         this.#states.get(state.queue) === state &&
         !state.queue.isDeleted &&
-        !this.#snapshots.cover(state, logEnd)
+        !this.#snapshots.saveUpTo(state, logEnd)
       )
         isSaved = false
     }
@@ -176,23 +176,23 @@ export class ProducerQueues {
     for (const state of this.#states.values()) state.close()
   }
 
-  /** See `StoreOwner`. */
+  /** Called after the log has dropped records that it could not write. */
   rolledBack(): void {
     for (const state of this.#states.values()) state.rolledBack()
   }
 
-  /** The store has found a mark that this process has not appended. */
+  /** Called when the store finds a producer mark that this process has not appended, as in recovery or replication. */
   marked(queue: ConsumeQueue, queueOffset: number): void {
-    if (this.#recovered) {
-      if (queueOffset < (this.#recovered.get(queue) ?? Number.POSITIVE_INFINITY))
-        this.#recovered.set(queue, queueOffset)
+    if (this.#recoveredMarks) {
+      if (queueOffset < (this.#recoveredMarks.get(queue) ?? Number.POSITIVE_INFINITY))
+        this.#recoveredMarks.set(queue, queueOffset)
       return
     }
     const state = this.#states.get(queue) ?? this.#restore(queue, queueOffset)
-    state.copied(queueOffset)
+    state.extendReplayTo(queueOffset)
   }
 
-  #arrived(state: QueueProducers | undefined): void {
+  #onArrival(state: QueueProducers | undefined): void {
     state?.arrived()
     if (!state?.canReplay || this.#replays.has(state)) return
     try {
@@ -207,11 +207,11 @@ export class ProducerQueues {
     const state = this.#snapshots.restore(queue, markAt)
     this.#states.set(queue, state)
     if (state.canReplay) void this.#replayLater(state)
-    this.#arm()
+    this.#scheduleMaintenance()
     return state
   }
 
-  /** One queue after the other, so that their blocks stay in the cache. Those that clients ask for go ahead. */
+  /** Restores one queue at a time, so that its blocks stay cached. Queues that clients ask for are restored earlier. */
   async #restoreAll(): Promise<void> {
     const { clock, store } = this.#parts
     const slices = new WorkSlices(clock)
@@ -227,7 +227,7 @@ export class ProducerQueues {
         isComplete = false
         this.#warnOfReplay(error, name)
       }
-      if (slices.isDue(PART_STEPS / 8)) await slices.pause()
+      if (slices.isDue(REPLAY_READ_STEPS / 8)) await slices.pause()
     }
     this.#isRestored = isComplete
     this.#restoring = undefined
@@ -242,14 +242,14 @@ export class ProducerQueues {
   async #replayAll(state: QueueProducers): Promise<void> {
     const { arrivals, clock, store } = this.#parts
     const slices = new WorkSlices(clock)
-    // the caller may be using the store's reader
+    // Yield first, because the caller may be using the store's reader.
     await undefined
     while (state.canReplay) {
       try {
         const loading = this.#replayPart(state) ? store.reader.load() : undefined
         if (!state.canReplay) arrivals.arrived(state.queue)
         await loading
-        if (slices.isDue(PART_STEPS)) await slices.pause()
+        if (slices.isDue(REPLAY_READ_STEPS)) await slices.pause()
       } catch (error) {
         if (this.#parts.scope.isClosed) break
         await this.#afterFailure(state, error)
@@ -269,55 +269,56 @@ export class ProducerQueues {
       return
     }
     this.#warnOfReplay(error, state.queue)
-    await this.#parts.scope.sleep(ROUND_MS)
+    await this.#parts.scope.sleep(MAINTENANCE_INTERVAL_MS)
   }
 
-  /** Sends wait for the replay. So it treats the remote runs before a store time as deleted. @returns whether there was one */
+  /** Treats remote runs before a store time as deleted, as sends wait for the replay. @returns whether it did */
   #skipRemote(state: QueueProducers, beforeMs: number): boolean {
     const { next, queue } = state
     while (state.next < queue.logStart) {
       const run = this.#parts.store.sealed.remoteRun(queue, state.next)
       if (!run || run.lastStoredMs >= beforeMs) break
-      state.replayed({ runs: [], next: Math.min(run.end, queue.logStart), isLoading: false })
-      state.ledger.forgetSilent(Number.POSITIVE_INFINITY)
+      state.applyReplayed({ runs: [], next: Math.min(run.end, queue.logStart), isLoading: false })
+      state.ledger.forgetIdle(Number.POSITIVE_INFINITY)
     }
     return state.next > next
   }
 
-  /** @returns whether the store's reader must load the next records */
+  /** Replays the next records of a queue. @returns whether the store's reader must load more first */
   #replayPart(state: QueueProducers): boolean {
     this.#replay ??= new MarkReplay()
     const { reader, segments, tier, time } = this.#parts.store
-    if (tier && this.#skipRemote(state, time.timeBefore(REPEATED_MS_MAX))) return false
+    if (tier && this.#skipRemote(state, time.timeBefore(RESEND_AGE_MS_MAX))) return false
     const { next, queue } = state
     const part = this.#replay.read(reader, queue, next)
-    state.replayed(part)
-    // a compacted run has a note too. It may lack the last sequence of any producer, whose next batch would be refused
+    state.applyReplayed(part)
+    // A run with a `note` that is not undecided was compacted. It may lack a producer's last sequence, and that
+    // producer's next batch would be refused, so forget the producers.
     if (
       next < queue.logStart &&
       segments.runsOf(queue).some((run) => run.note !== '' && !isUndecided(run) && run.end > next)
     )
-      state.ledger.forgetSilent(Number.POSITIVE_INFINITY)
+      state.ledger.forgetIdle(Number.POSITIVE_INFINITY)
     return part.isLoading
   }
 
-  #arm(): void {
+  #scheduleMaintenance(): void {
     if (this.#timer || this.#states.size === 0) return
-    this.#timer = this.#parts.scope.after(ROUND_MS, () => {
+    this.#timer = this.#parts.scope.after(MAINTENANCE_INTERVAL_MS, () => {
       this.#timer = undefined
-      this.#rounds.begin(this.#round(), (error) =>
+      this.#maintenanceRunner.begin(this.#maintenanceRound(), (error) =>
         this.#warn(error, 'could not check the idempotent producers'),
       )
-      this.#arm()
+      this.#scheduleMaintenance()
     })
   }
 
-  *#round(): Steps {
-    const isThorough = ++this.#roundCount % ROUNDS_PER_THOROUGH === 0
+  *#maintenanceRound(): Steps {
+    const isThorough = ++this.#roundCount % ROUNDS_PER_FULL_SAVE === 0
     let count = 0
     for (const state of [...this.#states.values()]) {
       try {
-        if (this.#states.get(state.queue) === state) this.#tend(state, isThorough)
+        if (this.#states.get(state.queue) === state) this.#expireAndSave(state, isThorough)
       } catch (error) {
         if (isThorough) this.#warn(error, 'could not save the state of idempotent producers', state.queue)
       }
@@ -329,7 +330,7 @@ export class ProducerQueues {
     for (let keptMs = PRODUCER_KEPT_MS / 2; count > countMax && keptMs >= 1; keptMs /= 2) {
       count = 0
       for (const { ledger } of this.all) {
-        ledger.forgetSilent(this.#parts.store.time.timeBefore(keptMs))
+        ledger.forgetIdle(this.#parts.store.time.timeBefore(keptMs))
         count += ledger.producers.size
         yield
       }
@@ -337,8 +338,8 @@ export class ProducerQueues {
     this.memoryBytes = count * PRODUCER_BYTES
   }
 
-  /** Lets the state of a queue expire, and saves it. */
-  #tend(state: QueueProducers, isThorough: boolean): void {
+  /** Expires old producer state of a queue, and saves the rest. */
+  #expireAndSave(state: QueueProducers, isThorough: boolean): void {
     const { arrivals, store } = this.#parts
     const { ledger, queue } = state
     if (queue.isDeleted) {
@@ -350,9 +351,9 @@ export class ProducerQueues {
     const { firstOpen } = ledger
     ledger.forgetBefore(Math.max(queue.localStart, queue.decidedEnd))
     if (ledger.firstOpen !== firstOpen) arrivals.arrived(queue)
-    // during a replay, the next record may continue a batch of an old producer
-    if (state.isKnown) ledger.forgetSilent(store.time.timeBefore(PRODUCER_KEPT_MS))
-    if (isThorough) state.forgetBeginners()
+    // Expire no producer during a replay, because the next record may continue an old producer's batch.
+    if (state.isKnown) ledger.forgetIdle(store.time.timeBefore(PRODUCER_KEPT_MS))
+    if (isThorough) state.forgetNewProducers()
     if (state.isEmpty) {
       this.#drop(state)
       this.table.delete(queue)

@@ -8,14 +8,14 @@ import { QueueProducers } from './queue-producers.ts'
 const RECORDS_PER_PRODUCER = 64
 
 /**
- * Takes snapshots of ledgers, and restores ledgers from them. A snapshot enters the table only after a
- * checkpoint of the store has passed it, so no crash or power loss leaves it ahead of the log.
+ * Takes and restores snapshots of the queues' producer state. A snapshot enters the table only after a store checkpoint
+ * has passed it, so no crash or power loss leaves it ahead of the log.
  */
 export class ProducerSnapshots {
   readonly #store: MessageStore
   readonly #table: ProducerTable
   /** Snapshots that wait for a checkpoint. */
-  readonly #held = new Map<QueueProducers, ProducerSnapshot>()
+  readonly #pendingSnapshots = new Map<QueueProducers, ProducerSnapshot>()
   /** `changeCount` of each ledger at its last snapshot. */
   readonly #changeCounts = new WeakMap<QueueProducers, number>()
 
@@ -25,8 +25,8 @@ export class ProducerSnapshots {
   }
 
   /**
-   * Returns the state of a queue from its snapshot. If that does not fit the log, all marks are replayed.
-   * @param markAt offset of a mark, or of the next one; the queue may have earlier ones if it has a snapshot
+   * Restores a queue's state from its snapshot. If the snapshot does not match the log, all marks are replayed.
+   * @param markAt offset of an existing or upcoming producer mark; a queue with a snapshot may have earlier ones
    * @throws the disk's error
    */
   restore(queue: ConsumeQueue, markAt: number): QueueProducers {
@@ -34,27 +34,27 @@ export class ProducerSnapshots {
     const saved = this.#table.get(queue)
     const isReplaced = saved !== undefined && (deletions.all.get(queue.topic) ?? -1) >= saved.logEnd
     const from = isReplaced ? 0 : Math.min(saved?.from ?? markAt, markAt, queue.maxOffset)
-    const fits = saved?.from === from && !isReplaced && this.#fits(saved, queue)
+    const fits = saved?.from === from && !isReplaced && this.#matchesLog(saved, queue)
     const snapshot = fits ? saved : this.#table.begin(queue, from, confirmedEnd)
     return new QueueProducers(queue, snapshot, snapshot.next)
   }
 
   /**
-   * Saves the waiting snapshot of a queue if the store is ready for it, and takes the next one if that is due.
-   * @param isThorough whether any change makes it due
+   * Saves a queue's pending snapshot once a checkpoint has passed it, and takes the next one if it is due.
+   * @param isThorough whether any change makes a snapshot due
    * @throws the disk's error
    */
   advance(state: QueueProducers, isThorough: boolean): void {
-    const held = this.#held.get(state)
+    const held = this.#pendingSnapshots.get(state)
     if (held && held.logEnd > this.#store.checkpointedEnd) return
     if (held) this.#table.put(held)
-    const snapshot = this.#take(state, isThorough)
-    if (snapshot) this.#held.set(state, snapshot)
-    else this.#held.delete(state)
+    const snapshot = this.#takeSnapshotIfDue(state, isThorough)
+    if (snapshot) this.#pendingSnapshots.set(state, snapshot)
+    else this.#pendingSnapshots.delete(state)
   }
 
-  /** Hurries the snapshot of a queue. @returns whether the saved one covers its records before a log offset */
-  cover(state: QueueProducers, logEnd: number): boolean {
+  /** Advances a queue's snapshot early. @returns whether the saved one covers its records before a log offset */
+  saveUpTo(state: QueueProducers, logEnd: number): boolean {
     const isCovered = (): boolean => {
       const saved = this.#table.get(state.queue)
       return !saved || saved.logEnd >= logEnd || saved.next >= state.next
@@ -66,18 +66,20 @@ export class ProducerSnapshots {
   /** Saves all changes now, before a stop. The tables are written after the log is synced. */
   *savingAll(states: Iterable<QueueProducers>): Steps {
     for (const state of states) {
-      const snapshot = state.queue.isDeleted ? undefined : (this.#take(state, true) ?? this.#held.get(state))
+      const snapshot = state.queue.isDeleted
+        ? undefined
+        : (this.#takeSnapshotIfDue(state, true) ?? this.#pendingSnapshots.get(state))
       if (snapshot) this.#table.put(snapshot)
       yield
     }
-    this.#held.clear()
+    this.#pendingSnapshots.clear()
   }
 
   forget(state: QueueProducers): void {
-    this.#held.delete(state)
+    this.#pendingSnapshots.delete(state)
   }
 
-  #take(state: QueueProducers, isThorough: boolean): ProducerSnapshot | undefined {
+  #takeSnapshotIfDue(state: QueueProducers, isThorough: boolean): ProducerSnapshot | undefined {
     const { ledger, next, queue } = state
     const saved = this.#table.get(queue)
     if (!saved) return undefined
@@ -92,7 +94,7 @@ export class ProducerSnapshots {
   }
 
   /** Whether the queue still has the records from which the snapshot was made, unless they have expired. */
-  #fits(snapshot: ProducerSnapshot, queue: ConsumeQueue): boolean {
+  #matchesLog(snapshot: ProducerSnapshot, queue: ConsumeQueue): boolean {
     if (snapshot.next > queue.maxOffset) return false
     const { recordAt, recordMs } = this.#recordBefore(queue, snapshot.next)
     if (recordAt < 0) return snapshot.recordAt < this.#store.log.minOffset || snapshot.next <= queue.sealedEnd

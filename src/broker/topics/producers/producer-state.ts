@@ -1,13 +1,13 @@
 import { type MarkKind, type ProducerBatch, sequenceAfter } from '../../../protocol/message/producer-mark.ts'
 
-/** A Kafka producer has at most five requests under way, so it repeats no older batch. */
+/** Batches kept per producer. A Kafka producer has at most five requests in flight, so it resends no older one. */
 const BATCHES_KEPT = 5
 
-/** Value of `nextSequence` if only a marker of the producer is known. */
+/** Value of `nextSequence` if only a transaction marker of the producer is known: any sequence is accepted. */
 const ANY_SEQUENCE = -1
 
-/** Records of one batch that follow each other in a queue, or one marker. */
-export interface MarkedRun {
+/** Consecutive records of one producer batch in a queue, or one transaction marker. */
+export interface MarkedRecords {
   readonly kind: MarkKind
   readonly producerId: number
   readonly epoch: number
@@ -15,7 +15,7 @@ export interface MarkedRun {
   readonly sequence: number
   readonly offset: number
   readonly count: number
-  /** Number of records of the batch after these. */
+  /** Number of records in the batch that follow this group of records. */
   readonly restCount: number
   readonly storedMs: number
 }
@@ -23,72 +23,72 @@ export interface MarkedRun {
 export interface StoredBatch {
   readonly firstSequence: number
   readonly count: number
-  /** Number of records at its end that the queue lacks, because a crash has cut the log. */
+  /** Number of records at the batch's end that the queue lacks, because a crash has truncated the log. */
   readonly missingCount: number
   readonly firstOffset: number
-  /** Offset after its last stored record. */
+  /** Queue offset after the batch's last stored record. */
   readonly endOffset: number
 }
 
-/** The records of a transaction in one queue, until its marker. Others may be between them. */
-export interface OpenRecords {
+/** The offset range of an open transaction in one queue. Records of other producers may lie in between. */
+export interface OpenTransactionRange {
   readonly firstOffset: number
   readonly endOffset: number
-  /** Store time of the first one. */
+  /** Store time of the transaction's first record. */
   readonly beganMs: number
 }
 
-/** What one queue knows about a producer. It is never changed, so snapshots can share it. */
+/** The state of one producer in one queue. It is immutable, so snapshots can share it. */
 export interface ProducerState {
   readonly producerId: number
   readonly epoch: number
   readonly nextSequence: number
-  /** Store time of its last record or marker. */
+  /** Store time of the producer's last record or marker. */
   readonly lastMs: number
   /** The last batches of this epoch, the oldest first. */
   readonly batches: readonly StoredBatch[]
-  readonly open: OpenRecords | undefined
+  readonly open: OpenTransactionRange | undefined
 }
 
-/** What to do with a batch. */
+/** The result of checking a producer batch's sequence and epoch. */
 export type BatchVerdict =
-  /** Store it. */
+  /** The batch is new and must be stored. */
   | { readonly kind: 'new' }
-  /** The queue has its first records, from `firstOffset` on. Store only the others. */
+  /** The queue has the batch's first records, from `firstOffset` on. Store only the others. */
   | { readonly kind: 'rest'; readonly storedCount: number; readonly firstOffset: number }
-  /** The queue has it. Answer when `endOffset` is confirmed. */
+  /** The queue already has the batch. Respond when `endOffset` is confirmed. */
   | { readonly kind: 'duplicate'; readonly firstOffset: number; readonly endOffset: number }
   /**
-   * Refuse it. `loading`: the state of the queue is not known yet. `openTransaction`: the producer has a
-   * transaction here to which the batch cannot belong.
+   * Refuse the batch. `loading`: the queue's producer state is still being replayed. `openTransaction`: the producer
+   * has an open transaction here to which the batch cannot belong.
    */
   | { readonly kind: 'loading' | 'oldEpoch' | 'outOfOrder' | 'openTransaction' }
 
-const NEW: BatchVerdict = { kind: 'new' }
+const NEW_BATCH: BatchVerdict = { kind: 'new' }
 
 /** Applies Kafka's rules for sequences and epochs. An unknown producer may continue at any sequence. */
-export function judge(producer: ProducerState | undefined, batch: ProducerBatch): BatchVerdict {
-  if (!producer) return NEW
+export function checkSequence(producer: ProducerState | undefined, batch: ProducerBatch): BatchVerdict {
+  if (!producer) return NEW_BATCH
   if (batch.epoch < producer.epoch) return { kind: 'oldEpoch' }
   const isSameEpoch = batch.epoch === producer.epoch
-  const stored = isSameEpoch ? storedAs(producer, batch) : undefined
+  const stored = isSameEpoch ? findStoredBatch(producer, batch) : undefined
   if (stored?.missingCount === 0)
     return { kind: 'duplicate', firstOffset: stored.firstOffset, endOffset: stored.endOffset }
   if (producer.open && !(batch.isTransactional && isSameEpoch)) return { kind: 'openTransaction' }
   if (stored && stored === producer.batches.at(-1))
     return { kind: 'rest', storedCount: stored.count - stored.missingCount, firstOffset: stored.firstOffset }
   const expected = isSameEpoch ? producer.nextSequence : 0
-  return expected === batch.firstSequence || expected === ANY_SEQUENCE ? NEW : { kind: 'outOfOrder' }
+  return expected === batch.firstSequence || expected === ANY_SEQUENCE ? NEW_BATCH : { kind: 'outOfOrder' }
 }
 
-function storedAs({ batches }: ProducerState, batch: ProducerBatch): StoredBatch | undefined {
+function findStoredBatch({ batches }: ProducerState, batch: ProducerBatch): StoredBatch | undefined {
   for (const stored of batches)
     if (stored.firstSequence === batch.firstSequence && stored.count === batch.count) return stored
   return undefined
 }
 
-/** Returns the state after more records. Appends and the replay of the log both use only this function. */
-export function stateAfter(before: ProducerState | undefined, run: MarkedRun): ProducerState {
+/** Returns a producer's state after more records. Appends and log replay both use only this function. */
+export function stateAfter(before: ProducerState | undefined, run: MarkedRecords): ProducerState {
   const { count, epoch, kind, offset, producerId, storedMs: lastMs } = run
   const same = before?.epoch === epoch ? before : undefined
   if (kind === 'commit' || kind === 'abort') {
@@ -108,7 +108,7 @@ export function stateAfter(before: ProducerState | undefined, run: MarkedRun): P
   return { producerId, epoch, nextSequence, lastMs, batches: batchesAfter(same, run), open }
 }
 
-function batchesAfter(before: ProducerState | undefined, run: MarkedRun): StoredBatch[] {
+function batchesAfter(before: ProducerState | undefined, run: MarkedRecords): StoredBatch[] {
   const batches = before?.batches ?? []
   const last = batches.at(-1)
   const count = run.count + run.restCount

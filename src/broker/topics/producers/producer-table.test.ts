@@ -22,7 +22,7 @@ function history(): { lines: string[]; files: string[] } {
       ledger.apply({ ...run, kind: 'transactional', offset: offset++ })
       if (count < 99) ledger.apply({ ...run, kind: 'abort', offset: offset++ })
     }
-    ledger.forgetSilent(offset - 250)
+    ledger.forgetIdle(offset - 250)
     ledger.forgetBefore(offset - 300)
     table.put({ ...QUEUE, from: 0, next: offset, recordAt: 1, recordMs: 2, logEnd: 3, ...ledger.content() })
   }

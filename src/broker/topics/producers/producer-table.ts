@@ -8,24 +8,24 @@ import type { LargeMetadataTable } from '../../tables/metadata/metadata.ts'
 import { emptyLedger, type LedgerContent } from './producer-ledger.ts'
 import type { ProducerState, StoredBatch } from './producer-state.ts'
 
-/** Producers, or aborted ranges, in one text of the file. */
+/** Maximum number of producers, or aborted ranges, in one string of the table's file. */
 const ITEMS_PER_TEXT = 64
 
-/** The ledger of a queue at one offset. */
+/** The producer state of a queue at one offset. */
 export interface ProducerSnapshot extends TopicQueue, LedgerContent {
-  /** No mark is before this offset. */
+  /** The queue has no producer mark before this offset. */
   readonly from: number
-  /** The snapshot has the marks before this offset. */
+  /** The snapshot includes the producer marks before this offset. */
   readonly next: number
-  /** Log offset and store time of the record before `next`, by which a changed log is noticed; -1: unknown. */
+  /** Log offset and store time of the record before `next`, to detect a changed log; -1 if unknown. */
   readonly recordAt: number
   readonly recordMs: number
-  /** End of the log at that time. */
+  /** End of the log when the snapshot was taken. */
   readonly logEnd: number
 }
 
 interface Row extends ProducerSnapshot {
-  /** Number of changes since `begin`. A change applies only to the row from which it was made. */
+  /** Number of changes since `begin`. A journaled change applies only to the revision that it was made from. */
   readonly revision: number
 }
 
@@ -45,7 +45,7 @@ export class ProducerTable implements LargeMetadataTable {
   readonly about = 'sequence numbers and transactions of idempotent producers, by queue'
   readonly journalKind = 'P'
   readonly isOwn = true
-  /** Only while a queue is added: a lost snapshot makes the replay longer, but a lost queue gets none. */
+  /** True only while a queue is added: a lost snapshot only prolongs the replay, but a lost queue is never replayed. */
   syncsAtOnce = false
   isUnused = true
   onChange: (text: string) => void = () => undefined
@@ -63,7 +63,7 @@ export class ProducerTable implements LargeMetadataTable {
     return [...this.#rows.values()].map(({ queueId, topic }) => ({ topic, queueId }))
   }
 
-  /** Adds a queue that has no mark before an offset, or replaces its snapshot. */
+  /** Starts an empty snapshot for a queue that has no producer mark before `from`, replacing any earlier one. */
   begin({ queueId, topic }: TopicQueue, from: number, logEnd: number): ProducerSnapshot {
     const place = { from, next: from, recordAt: -1, recordMs: -1, logEnd }
     const row = { topic, queueId, revision: 0, ...place, ...emptyLedger() }
@@ -104,7 +104,7 @@ export class ProducerTable implements LargeMetadataTable {
   }
 
   *prepare(content: Buffer): Steps<() => void> {
-    const fields = yield* JsonFields.readingFile(content, this.fileName)
+    const fields = yield* JsonFields.ofFileInSteps(content, this.fileName)
     const readers: RowReader[] = []
     for (const text of fields.texts('queues')) {
       if (text[0] === '+') readers.push(new RowReader(text.slice(1)))
@@ -140,7 +140,7 @@ function headOf(row: Row): string {
   return `${keyOf(row)} ${numbers.join(' ')}`
 }
 
-/** The head of a row, and its differences from an earlier state. */
+/** Serializes a row: its head, and then its differences from an earlier state. */
 function* textsOf(row: Row, before: LedgerContent & { next: number }, prefix = ''): Generator<string> {
   yield prefix + headOf(row)
   const forgotten = [...before.producers.keys()].filter((producerId) => !row.producers.has(producerId))
@@ -161,7 +161,7 @@ function producerText({ batches, epoch, lastMs, nextSequence, open, producerId }
   return text
 }
 
-/** Builds a row from its texts. */
+/** Parses a row of the producer table from its head and parts. */
 class RowReader {
   readonly key: string
   readonly revision: number
@@ -173,7 +173,7 @@ class RowReader {
   /** @throws MqError badBody */
   constructor(head: string) {
     const topic = head.slice(0, Math.max(head.indexOf(' '), 0))
-    const numbers = new Numbers(head.slice(topic.length + 1))
+    const numbers = new NumberReader(head.slice(topic.length + 1))
     const take = (): number => numbers.take()
     const place = { topic, queueId: take(), revision: take(), from: take(), next: take() }
     const record = { recordAt: take(), recordMs: take(), logEnd: take() }
@@ -183,7 +183,7 @@ class RowReader {
     this.revision = place.revision
   }
 
-  /** Takes over the producers of a row that nobody else has: the journal is replayed only at the start. */
+  /** Continues an earlier row. Its map needs no copy, because the journal is replayed only at startup. */
   continueAfter({ aborted, producers }: Row): void {
     this.#producers = producers instanceof Map ? producers : new Map(producers)
     this.#aborted = aborted
@@ -192,12 +192,12 @@ class RowReader {
   /** @throws MqError badBody */
   add(part: string): void {
     const text = part.slice(2)
-    if (part[0] === 'a') this.#aborted = this.#aborted.withValues(new Numbers(text).all)
-    else if (part[0] === 'f') for (const id of new Numbers(text).all) this.#producers.delete(id)
+    if (part[0] === 'a') this.#aborted = this.#aborted.withValues(new NumberReader(text).all)
+    else if (part[0] === 'f') for (const id of new NumberReader(text).all) this.#producers.delete(id)
     else
       for (const producer of text.split(',').map(readProducer)) {
         const { lastMs, producerId } = producer
-        // producers are ordered by their last records
+        // Reinsert a producer with a newer record, because the map is ordered by last record.
         if (this.#producers.get(producerId)?.lastMs !== lastMs) this.#producers.delete(producerId)
         this.#producers.set(producerId, producer)
       }
@@ -209,7 +209,7 @@ class RowReader {
 }
 
 function readProducer(text: string): ProducerState {
-  const numbers = new Numbers(text)
+  const numbers = new NumberReader(text)
   const take = (): number => numbers.take()
   const [producerId, epoch, nextSequence, lastMs] = [take(), take(), take(), take()]
   const open = { firstOffset: take(), endOffset: take(), beganMs: take() }
@@ -225,28 +225,28 @@ function readProducer(text: string): ProducerState {
   return { producerId, epoch, nextSequence, lastMs, batches, open: open.firstOffset < 0 ? undefined : open }
 }
 
-class Numbers {
+class NumberReader {
   readonly all: readonly number[]
-  #taken = 0
+  #position = 0
 
   /** @throws MqError badBody */
   constructor(text: string) {
     this.all = text.split(' ').map(Number)
-    if (!this.all.every(Number.isFinite)) throw damaged()
+    if (!this.all.every(Number.isFinite)) throw damagedEntryError()
   }
 
   get hasMore(): boolean {
-    return this.#taken < this.all.length
+    return this.#position < this.all.length
   }
 
   /** @throws MqError badBody */
   take(): number {
-    const value = this.all[this.#taken++]
-    if (value === undefined) throw damaged()
+    const value = this.all[this.#position++]
+    if (value === undefined) throw damagedEntryError()
     return value
   }
 }
 
-function damaged(): MqError {
+function damagedEntryError(): MqError {
   return new MqError('badBody', 'an entry of the table of producers is damaged')
 }

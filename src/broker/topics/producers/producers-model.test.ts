@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
-import { below } from '../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
@@ -119,8 +119,8 @@ class Machine {
         pulled.map(({ queueOffset }) => queueOffset),
         model.shown,
       )
-      const from = below(random, queue.maxOffset + 1)
-      const end = from + 1 + below(random, 20)
+      const from = randomBelow(random, queue.maxOffset + 1)
+      const end = from + 1 + randomBelow(random, 20)
       const aborted = model.aborted.filter((each) => each.markerOffset >= from && each.firstOffset < end)
       assert.deepEqual(producers.abortedIn(queue, from, end), aborted)
       const skippedTo = producers.afterSkipped(queue, from)
@@ -169,7 +169,7 @@ class World {
   }
 
   #below(count: number): number {
-    return below(this.#random, count)
+    return randomBelow(this.#random, count)
   }
 
   get #nowMs(): number {
@@ -238,7 +238,7 @@ class World {
     const { store } = this.#master.test.broker
     const from = copier?.nextOffset ?? 0
     const end = isAll ? store.confirmedEnd : Math.max(from, store.confirmedEnd - this.#below(600))
-    for (const bytes of store.followLog().read(from, end)) copier?.take(bytes)
+    for (const bytes of store.followLog().read(from, end)) copier?.append(bytes)
     await test.clock.settle()
   }
 

@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Estimates } from '../../../base/heap-budget.ts'
+import type { HeapEstimators } from '../../../base/heap-budget.ts'
 import type { Disk } from '../../../base/host.ts'
 import { unlessRemote } from '../../../base/not-loaded.ts'
 import type { RecordKind } from '../../../protocol/body/record-kind.ts'
@@ -23,30 +23,30 @@ import type { AbortedRange } from './aborted-ranges.ts'
 import { CommittedFilter } from './committed-filter.ts'
 import { MarkReader } from './mark-reader.ts'
 import { ProducerQueues, type ProducerQueuesParts } from './producer-queues.ts'
-import type { BatchVerdict, OpenRecords, ProducerState } from './producer-state.ts'
+import type { BatchVerdict, OpenTransactionRange, ProducerState } from './producer-state.ts'
 import type { ProducerTable } from './producer-table.ts'
 import { replayRestoredMarks } from './restored-marks.ts'
 
 /** A transaction that has records in a queue, and no marker there yet. */
-export interface OpenTransaction extends TopicQueue, OpenRecords {
+export interface OpenTransaction extends TopicQueue, OpenTransactionRange {
   readonly producerId: number
   readonly epoch: number
 }
 
 export interface TransactionOwner {
   readonly producerId: number
-  /** The name that the producer keeps when it restarts. */
+  /** The transactional id: the name that the producer keeps when it restarts. */
   readonly id: string
   readonly timeoutMs: number
 }
 
 /**
- * Idempotent and transactional Kafka producers, for each queue (docs/kafka/idempotence.md). All of it follows
- * from the marks of the records. A queue without marks has no state.
+ * The state of idempotent and transactional Kafka producers in each queue (docs/kafka/idempotence.md). It is derived
+ * from the producer marks of the records, so a queue without marks has no state.
  */
 export class Producers implements BrokerFeature {
   readonly tables: readonly ProducerTable[]
-  readonly estimates: Estimates = { producers: () => this.#queues.memoryBytes }
+  readonly estimates: HeapEstimators = { producers: () => this.#queues.memoryBytes }
   /** Lists the producers that have an open transaction. Set by the protocol that coordinates them. */
   transactionOwners: () => readonly TransactionOwner[] = () => []
   readonly #disk: Disk
@@ -67,7 +67,7 @@ export class Producers implements BrokerFeature {
     return this.#queues.table
   }
 
-  /** Follows the marks that the store finds, and the writes that it takes back. */
+  /** The listener for producer marks that the store finds, and for writes that the store rolls back. */
   get marks(): Pick<ProducerQueues, 'marked' | 'rolledBack'> {
     return this.#queues
   }
@@ -82,32 +82,32 @@ export class Producers implements BrokerFeature {
   }
 
   /**
-   * Whether the marks of a queue, or of all, have been replayed. Until then `check` refuses, `stableEnd` is
-   * lower than it will be, and the lists are incomplete.
+   * Whether the producer marks of a queue (default: all queues) have been replayed. Until then `check` refuses batches,
+   * `stableEnd` is too low, and the lists are incomplete.
    */
   isKnown(queue?: ConsumeQueue): boolean {
     if (queue) return this.#queues.find(queue)?.isKnown ?? true
     return this.#queues.isRestored && this.#queues.all.every(({ isKnown }) => isKnown)
   }
 
-  /** Resolves when `isKnown`. It also does when the broker stops, and without the queues that are unreadable. */
+  /** Resolves when `isKnown` is true, or when the broker stops. It does not wait for unreadable queues. */
   whenKnown(queue?: ConsumeQueue): Promise<void> {
     return this.#queues.whenReplayed(queue)
   }
 
-  /** Whether no queue has marks. */
+  /** Whether no queue has producer marks. */
   get isUnused(): boolean {
     return this.table.size === 0
   }
 
-  /** Decides about a batch. Its records must be appended and noted before anything else happens. */
+  /** Checks a batch's sequence and epoch. Append its records and call `note` before anything else runs. */
   check(queue: ConsumeQueue, batch: ProducerBatch): BatchVerdict {
     return this.#queues.require(queue).check(batch)
   }
 
   /**
-   * Notes the records of a batch that were just appended: all from `offset` to the end of the queue, so it
-   * may be none. If their write fails, they are forgotten again.
+   * Registers the just appended records of a batch: those from `offset` to the queue's end, possibly none. If their
+   * write fails, they are forgotten again.
    * @param storedCount records of the batch that were left out, after the verdict `rest`
    */
   note(queue: ConsumeQueue, batch: ProducerBatch, offset: number, storedCount = 0): void {
@@ -125,21 +125,21 @@ export class Producers implements BrokerFeature {
     })
   }
 
-  /** The result for a duplicate: it resolves when the records before `endOffset` are confirmed, or are dropped. */
+  /** Returns the outcome for a duplicate batch, once the records before `endOffset` are confirmed or dropped. */
   async whenConfirmed(queue: ConsumeQueue, endOffset: number): Promise<AppendOutcome> {
     if (!(await this.#queues.find(queue)?.whenConfirmed(endOffset))) return 'notWritable'
     const copiedEnd = this.#store.copyRule?.copiedEnd?.()
     if (copiedEnd === undefined) return 'stored'
-    // a master also confirms what its slaves have not copied in time
+    // A master also confirms records that its slaves have not replicated in time, so check the replication.
     const entry = unlessRemote(() => queue.entrySync(endOffset - 1))
     return entry && entry.physicalOffset + entry.bytes > copiedEnd ? 'replicaTimeout' : 'stored'
   }
 
   /**
-   * Ends a transaction: appends a marker to each queue, in this turn if their state is known. A higher epoch
-   * fences the older ones. Queues that no longer exist, or know a higher epoch, get none. It may be repeated.
-   * A full disk accepts them while it has some space.
-   * @returns `stored`, or the outcome of a marker that is not
+   * Ends a transaction by appending a marker to each queue, in this turn if the queue's state is loaded. A higher epoch
+   * fences older ones. Deleted queues, and queues that know a higher epoch, get no marker. The call may be repeated. A
+   * full disk accepts markers while it has any space.
+   * @returns `stored`, or the outcome of a marker that was not stored
    */
   async writeMarkers(queues: Iterable<TopicQueue>, marker: TransactionMarker): Promise<AppendOutcome> {
     const existing = [...queues].flatMap(
@@ -156,7 +156,7 @@ export class Producers implements BrokerFeature {
   /** The open transactions of all queues, as far as their records are confirmed. */
   openTransactions(): OpenTransaction[] {
     return this.#queues.all.flatMap(({ ledger, queue: { queueId, topic } }) =>
-      ledger.withOpen.flatMap(({ epoch, open, producerId }) =>
+      ledger.withOpenTransaction.flatMap(({ epoch, open, producerId }) =>
         open ? [{ topic, queueId, producerId, epoch, ...open }] : [],
       ),
     )
@@ -171,27 +171,30 @@ export class Producers implements BrokerFeature {
   stableEnd(queue: ConsumeQueue): number {
     const { damage, segments } = this.#store
     const end = this.#queues.find(queue)?.stableEnd ?? queue.maxOffset
-    // a copy may lack their markers so far
+    // A replica that is still copying segments may lack the markers of its undecided runs.
     return damage.sorted.isIncomplete ? Math.min(end, segments.undecidedOf(queue)[0]?.from ?? end) : end
   }
 
-  /** The aborted transactions that reach into `[from, end)`, in the order of their markers. */
+  /** The aborted transactions that overlap `[from, end)`, in the order of their markers. */
   abortedIn(queue: ConsumeQueue, from: number, end: number): AbortedRange[] {
     return this.#queues.find(queue)?.ledger.aborted.within(from, end) ?? []
   }
 
-  /** Whether a transactional record of this producer, before `stableEnd` and from `decidedEnd` on, is aborted. */
+  /** Whether a producer's transactional record is aborted. The offset must be in `[decidedEnd, stableEnd)`. */
   isAborted(queue: ConsumeQueue, producerId: number, queueOffset: number): boolean {
     return this.#queues.find(queue)?.ledger.aborted.has(producerId, queueOffset) ?? false
   }
 
-  /** See `Keeper.isDecided`. */
+  /** Whether all transactions with records before a queue offset have ended. */
   isDecided(queue: ConsumeQueue, end: number): boolean {
     return end <= this.stableEnd(queue)
   }
 
-  /** See `Keeper.fateOf`. Markers and aborted records are dropped. */
-  fateOf(queue: ConsumeQueue, { at, buffer, queueOffset }: RecordScan): 'kept' | 'dropped' | 'undecided' {
+  /** Decides whether a record is kept in segments. Transaction markers and aborted records are dropped. */
+  transactionOutcomeOf(
+    queue: ConsumeQueue,
+    { at, buffer, queueOffset }: RecordScan,
+  ): 'kept' | 'dropped' | 'undecided' {
     if (queueOffset < queue.decidedEnd) return 'kept'
     if (queueOffset >= this.stableEnd(queue)) return 'undecided'
     const { mark } = this.#marks
@@ -199,7 +202,7 @@ export class Producers implements BrokerFeature {
     return mark.isMarker || this.isAborted(queue, mark.producerId, queueOffset) ? 'dropped' : 'kept'
   }
 
-  /** Returns a request that also leaves out markers and aborted records. */
+  /** Returns a read request that also leaves out transaction markers and aborted records. */
   withoutSkipped(queue: ConsumeQueue, request: ReadRequest): ReadRequest {
     const ledger = this.#queues.find(queue)?.ledger
     if (!ledger || request.queueOffset >= ledger.transactionalEnd) return request
@@ -207,14 +210,14 @@ export class Producers implements BrokerFeature {
     return { ...request, filter, budget: filter }
   }
 
-  /** Moves the offset of a consumer over markers and aborted records, if no message is between them. */
+  /** Advances a consumer's offset past transaction markers and aborted records, if no message lies between them. */
   afterSkipped(queue: ConsumeQueue, offset: number): number {
     const state = this.#queues.find(queue)
     if (!state || offset < state.ledger.shownEnd) return offset
     return Math.max(offset, Math.min(state.ledger.transactionalEnd, state.stableEnd))
   }
 
-  /** What a valid record is by its own transaction. A `message` may still wait behind another, open one. */
+  /** Classifies a valid record by its own transaction only. A `message` may still wait behind another open one. */
   kindOf(bytes: Buffer): RecordKind {
     const visibility = this.visibilityOf(bytes, 0)
     if (visibility === 'shown') return 'message'
@@ -227,7 +230,7 @@ export class Producers implements BrokerFeature {
     return record.queueOffset < (open?.firstOffset ?? state?.next ?? 0) ? 'message' : 'open'
   }
 
-  /** Whether a valid record is a marker, or of a transaction that is not committed. */
+  /** Whether a valid record is a transaction marker, or belongs to an uncommitted transaction. */
   isHidden(bytes: Buffer): boolean {
     return this.kindOf(bytes) !== 'message'
   }
@@ -240,13 +243,13 @@ export class Producers implements BrokerFeature {
     const { physicalOffset, queueId, queueOffset, topic } = marks.record
     const queue = this.#store.queues.existing(topic, queueId)
     const entry = queue?.entrySync(queueOffset)
-    // the result of a transaction is forgotten with its topic
+    // The record's topic was deleted, and the result of its transaction was forgotten with it.
     if (!queue || !entry || positionOf(entry, queueOffset) !== physicalOffset) return 'skipped'
     if (this.isAborted(queue, marks.mark.producerId, queueOffset)) return 'skipped'
     return queueOffset < this.stableEnd(queue) ? 'shown' : 'undecided'
   }
 
-  /** Log offset of the first record of an open transaction, or of one that must be replayed; else infinite. */
+  /** Log offset of the first record that retention must keep for an open transaction or a replay; else infinite. */
   retainFrom(): number {
     if (this.#queues.isRestoring) return 0
     let from = Number.POSITIVE_INFINITY
@@ -260,12 +263,12 @@ export class Producers implements BrokerFeature {
     return from
   }
 
-  /** See `Keeper.copied`. */
+  /** Called after runs were copied from another replica. Undecided runs can have producer marks not yet read here. */
   replayUndecided(): void {
     this.#queues.replayUndecided()
   }
 
-  /** See `Keeper.saveStateBefore`. */
+  /** Saves the producer state of the records before a log offset. False: call again after a checkpoint. */
   saveBefore(logEnd: number): Promise<boolean> {
     return this.#queues.saveBefore(logEnd)
   }
@@ -281,7 +284,7 @@ export class Producers implements BrokerFeature {
     const state = this.#queues.require(queue)
     if (!state.isKnown) return 'notWritable'
     const { epoch, isCommit, producerId } = marker
-    if (epoch < (state.latest(producerId)?.epoch ?? 0)) return 'stored'
+    if (epoch < (state.latestStateOf(producerId)?.epoch ?? 0)) return 'stored'
     const draft = this.#draftOf(queue, marker)
     try {
       return await appendOutcome((waiter) => {

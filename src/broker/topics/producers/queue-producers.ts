@@ -1,16 +1,22 @@
-import { empty } from '../../../base/empty.ts'
+import { clearList } from '../../../base/empty.ts'
 import type { ProducerBatch } from '../../../protocol/message/producer-mark.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { ReplayedPart } from './mark-replay.ts'
 import { type LedgerContent, ProducerLedger } from './producer-ledger.ts'
-import { type BatchVerdict, judge, type MarkedRun, type ProducerState, stateAfter } from './producer-state.ts'
+import {
+  type BatchVerdict,
+  checkSequence,
+  type MarkedRecords,
+  type ProducerState,
+  stateAfter,
+} from './producer-state.ts'
 
 /** Maximum number of remembered producers whose first batch is not stored yet. */
-const BEGINNERS_MAX = 1000
+const NEW_PRODUCERS_MAX = 1000
 
-interface Unconfirmed {
-  readonly run: MarkedRun
-  /** The producer after the run. */
+interface UnconfirmedRecords {
+  readonly run: MarkedRecords
+  /** The producer's state after these records. */
   readonly producer: ProducerState
 }
 
@@ -20,107 +26,107 @@ interface Waiter {
 }
 
 /**
- * Keeps the ledger of one queue in step with its records. A master notes each batch that it appends, and the
- * ledger takes it when it is confirmed. Other marks, of an earlier process or of a master, are replayed.
+ * Keeps one queue's producer ledger in sync with its records. A master registers each batch that it appends, and
+ * applies it once it is confirmed. Marks from an earlier process or from replication are replayed.
  */
 export class QueueProducers {
   readonly queue: ConsumeQueue
   readonly #ledger: ProducerLedger
-  /** The ledger has all marks before this offset. */
+  /** The ledger includes all producer marks before this offset. */
   #next: number
-  /** Marks before this offset must be replayed. */
+  /** Producer marks before this offset must be replayed from the queue. */
   #replayEnd: number
-  #unconfirmed: Unconfirmed[] = []
-  /** The producers that have unconfirmed records, as they are after these. The last key stays, because a map that becomes empty gets new memory. */
-  readonly #ahead = new Map<number, ProducerState | undefined>()
+  #unconfirmed: UnconfirmedRecords[] = []
+  /** Producer states that include unconfirmed records. The last key is kept, because an emptied map reallocates. */
+  readonly #unconfirmedStates = new Map<number, ProducerState | undefined>()
   /** Unknown producers that have sent sequence 0. If that batch fails, their next one must not overtake it. */
-  readonly #beginners = new Set<number>()
+  readonly #newProducers = new Set<number>()
   #waiters: Waiter[] = []
-  #isFollowing = false
+  #countsAsWaiter = false
   #isClosed = false
 
-  /** @param next offset up to which `content` has the marks */
+  /** @param next the offset before which `content` includes all producer marks */
   constructor(queue: ConsumeQueue, content: LedgerContent, next: number) {
     this.queue = queue
     this.#ledger = new ProducerLedger(content)
     this.#next = next
     this.#replayEnd = queue.maxOffset
-    this.#follow()
+    this.#updateWaiterCount()
   }
 
-  /** The state at `next`. */
+  /** The queue's producer state at offset `next`. */
   get ledger(): ProducerLedger {
-    this.#settle()
+    this.#applyConfirmed()
     return this.#ledger
   }
 
   get next(): number {
-    this.#settle()
+    this.#applyConfirmed()
     return this.#next
   }
 
-  /** Whether no mark has to be replayed. */
+  /** Whether the state is complete, because no producer mark is left to replay. */
   get isKnown(): boolean {
     return this.#next >= this.#replayEnd || this.queue.isDeleted
   }
 
-  /** Whether records are there for the replay. */
+  /** Whether the replay is unfinished and the queue has confirmed records for it. */
   get canReplay(): boolean {
     return !this.isKnown && !this.#isClosed && this.#next < this.queue.maxOffset
   }
 
-  /** Whether it knows nothing that a queue without marks would not. */
+  /** Whether the state equals that of a queue without producer marks, so that it can be dropped. */
   get isEmpty(): boolean {
     const { producers, transactionalEnd } = this.ledger
-    const isIdle = this.isKnown && this.#unconfirmed.length + this.#beginners.size + producers.size === 0
+    const isIdle = this.isKnown && this.#unconfirmed.length + this.#newProducers.size + producers.size === 0
     return isIdle && transactionalEnd <= this.queue.localStart
   }
 
-  /** Offset before which no record belongs to an open transaction, or may do so. */
+  /** The last stable offset: no record before it belongs, or may belong, to an open transaction. */
   get stableEnd(): number {
     const { maxOffset, localStart } = this.queue
     const { firstOpen } = this.ledger
-    // a slave can confirm a part of a batch
+    // A slave can confirm part of a batch. That part is stable if the batch is not transactional.
     const isPlain = this.#unconfirmed[0]?.run.kind === 'plain'
     return Math.max(Math.min(firstOpen, isPlain ? maxOffset : this.#next, maxOffset), localStart)
   }
 
-  /** The producer with its unconfirmed records. */
-  latest(producerId: number): ProducerState | undefined {
+  /** Returns a producer's state, including its unconfirmed records. */
+  latestStateOf(producerId: number): ProducerState | undefined {
     const { producers } = this.ledger
-    return this.#ahead.get(producerId) ?? producers.get(producerId)
+    return this.#unconfirmedStates.get(producerId) ?? producers.get(producerId)
   }
 
   check(batch: ProducerBatch): BatchVerdict {
     if (!this.isKnown) return { kind: 'loading' }
     const { firstSequence, producerId } = batch
-    const producer = this.latest(producerId)
-    if (producer) return judge(producer, batch)
-    if (firstSequence !== 0) return { kind: this.#beginners.has(producerId) ? 'outOfOrder' : 'new' }
-    if (this.#beginners.size >= BEGINNERS_MAX) this.#beginners.clear()
-    this.#beginners.add(producerId)
+    const producer = this.latestStateOf(producerId)
+    if (producer) return checkSequence(producer, batch)
+    if (firstSequence !== 0) return { kind: this.#newProducers.has(producerId) ? 'outOfOrder' : 'new' }
+    if (this.#newProducers.size >= NEW_PRODUCERS_MAX) this.#newProducers.clear()
+    this.#newProducers.add(producerId)
     return { kind: 'new' }
   }
 
-  /** Notes records that were appended in this turn. */
-  appended(run: MarkedRun): void {
-    const producer = stateAfter(this.latest(run.producerId), run)
-    this.#ahead.set(run.producerId, producer)
+  /** Registers records that were appended in this turn and are not confirmed yet. */
+  appended(run: MarkedRecords): void {
+    const producer = stateAfter(this.latestStateOf(run.producerId), run)
+    this.#unconfirmedStates.set(run.producerId, producer)
     this.#unconfirmed.push({ run, producer })
   }
 
-  /** Notes that the record of a master at this offset has a mark. */
-  copied(queueOffset: number): void {
-    this.#settle()
+  /** Extends the replay to a record with a producer mark that was replicated from a master. */
+  extendReplayTo(queueOffset: number): void {
+    this.#applyConfirmed()
     this.#replayEnd = Math.max(this.#replayEnd, queueOffset + 1)
-    this.#follow()
+    this.#updateWaiterCount()
   }
 
-  replayed({ next, runs }: ReplayedPart): void {
-    // deleted records may have had markers, and newer sequences of any producer
+  applyReplayed({ next, runs }: ReplayedPart): void {
+    // Records were deleted before their replay. They may have had markers, and newer sequences of any producer.
     if (this.#next < this.queue.localStart) {
       this.#ledger.forgetBefore(this.queue.localStart)
-      this.#ledger.forgetSilent(Number.POSITIVE_INFINITY)
+      this.#ledger.forgetIdle(Number.POSITIVE_INFINITY)
     }
     const { decidedEnd } = this.queue
     if (this.#next < decidedEnd) this.#ledger.forgetBefore(decidedEnd)
@@ -129,7 +135,7 @@ export class QueueProducers {
       this.#ledger.apply(isCommitted ? { ...run, kind: 'plain' } : run)
     }
     this.#next = next
-    this.#follow()
+    this.#updateWaiterCount()
   }
 
   /** Called after the log has dropped the records that it could not write. These are whole batches. */
@@ -137,68 +143,68 @@ export class QueueProducers {
     const { nextOffset } = this.queue
     if (this.#unconfirmed.length + this.#waiters.length === 0) return
     this.#unconfirmed = this.#unconfirmed.filter(({ run }) => run.offset < nextOffset)
-    this.#ahead.clear()
-    for (const { producer } of this.#unconfirmed) this.#ahead.set(producer.producerId, producer)
-    this.#release((endOffset) => endOffset > nextOffset, false)
+    this.#unconfirmedStates.clear()
+    for (const { producer } of this.#unconfirmed) this.#unconfirmedStates.set(producer.producerId, producer)
+    this.#resolveWaiters((endOffset) => endOffset > nextOffset, false)
   }
 
-  /** Resolves when the queue has confirmed the records before an offset; with false if it never will. */
+  /** Resolves with true when the records before an offset are confirmed, or with false if they never will be. */
   whenConfirmed(endOffset: number): Promise<boolean> {
     const { maxOffset, nextOffset } = this.queue
     if (endOffset <= maxOffset || endOffset > nextOffset || this.#isClosed)
       return Promise.resolve(endOffset <= maxOffset)
     return new Promise((resolve) => {
       this.#waiters.push({ endOffset, resolve })
-      this.#follow()
+      this.#updateWaiterCount()
     })
   }
 
   arrived(): void {
-    if (this.#waiters.length > 0) this.#release((endOffset) => endOffset <= this.queue.maxOffset, true)
+    if (this.#waiters.length > 0) this.#resolveWaiters((endOffset) => endOffset <= this.queue.maxOffset, true)
   }
 
-  forgetBeginners(): void {
-    this.#beginners.clear()
+  forgetNewProducers(): void {
+    this.#newProducers.clear()
   }
 
-  /** Ends all waiting. */
+  /** Resolves all pending `whenConfirmed` calls with false. */
   close(): void {
     this.#isClosed = true
-    this.#release(() => true, false)
+    this.#resolveWaiters(() => true, false)
   }
 
-  /** Moves confirmed runs to the ledger. */
-  #settle(): void {
+  /** Applies the records that have been confirmed meanwhile to the ledger. */
+  #applyConfirmed(): void {
     if (!this.isKnown) return
     const { maxOffset } = this.queue
     let count = 0
     for (const { producer, run } of this.#unconfirmed) {
       if (run.offset + run.count > maxOffset) break
       this.#ledger.apply(run)
-      this.#beginners.delete(run.producerId)
-      if (this.#ahead.get(run.producerId) === producer) this.#caughtUp(run.producerId)
+      this.#newProducers.delete(run.producerId)
+      if (this.#unconfirmedStates.get(run.producerId) === producer) this.#dropUnconfirmedState(run.producerId)
       count++
     }
-    if (count === this.#unconfirmed.length) empty(this.#unconfirmed)
+    if (count === this.#unconfirmed.length) clearList(this.#unconfirmed)
     else if (count > 0) this.#unconfirmed.splice(0, count)
     this.#next = Math.min(this.#unconfirmed[0]?.run.offset ?? maxOffset, maxOffset)
   }
 
-  #caughtUp(producerId: number): void {
-    if (this.#ahead.size > 1) this.#ahead.delete(producerId)
-    else this.#ahead.set(producerId, undefined)
+  #dropUnconfirmedState(producerId: number): void {
+    if (this.#unconfirmedStates.size > 1) this.#unconfirmedStates.delete(producerId)
+    else this.#unconfirmedStates.set(producerId, undefined)
   }
 
-  #release(isMeant: (endOffset: number) => boolean, isConfirmed: boolean): void {
+  #resolveWaiters(isMeant: (endOffset: number) => boolean, isConfirmed: boolean): void {
     for (const { endOffset, resolve } of this.#waiters) if (isMeant(endOffset)) resolve(isConfirmed)
     this.#waiters = this.#waiters.filter(({ endOffset }) => !isMeant(endOffset))
-    this.#follow()
+    this.#updateWaiterCount()
   }
 
-  /** The store reports arrivals only for queues in which somebody waits. */
-  #follow(): void {
+  /** Counts as a waiter of the queue while needed, because the store reports arrivals only for queues with waiters. */
+  #updateWaiterCount(): void {
     const isFollowing = !this.#isClosed && (!this.isKnown || this.#waiters.length > 0)
-    if (isFollowing !== this.#isFollowing) this.queue.waiterCount += isFollowing ? 1 : -1
-    this.#isFollowing = isFollowing
+    if (isFollowing !== this.#countsAsWaiter) this.queue.waiterCount += isFollowing ? 1 : -1
+    this.#countsAsWaiter = isFollowing
   }
 }

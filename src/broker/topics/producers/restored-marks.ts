@@ -1,4 +1,4 @@
-// The file `ternmq/restored-marks`: the end of the log in its first line, then `topic queueId offset` in each.
+// The file `ternmq/restored-marks` has the log end in its first line, then one `topic queueId offset` per line.
 
 import type { Disk } from '../../../base/host.ts'
 import { StateFile } from '../../../base/store-file.ts'
@@ -18,12 +18,11 @@ export const RESTORED_MARKS_FILE = new StateFile<readonly string[]>('ternmq/rest
 })
 
 /**
- * Notes the first mark of each queue while a restore builds the queues. The tables of a backup are older than the
- * end of its log, so they can lack a queue with marks. After a kill the recovery finds such a queue, but a restored
- * store needs no recovery.
+ * Records the first producer mark of each queue while a restore builds the queues. A backup's tables are older than its
+ * log, so they can lack a queue with marks. Recovery would find such a queue, but a restored store needs no recovery.
  * @returns the store's owner, whose `save` must be called when the store has opened
  */
-export function noteRestoredMarks(disk: Disk, store: MessageStore): StoreOwner & { save(): void } {
+export function recordRestoredMarks(disk: Disk, store: MessageStore): StoreOwner & { save(): void } {
   const firsts = new Map<object, string>()
   return {
     marked(queue, offset) {
@@ -37,8 +36,8 @@ export function noteRestoredMarks(disk: Disk, store: MessageStore): StoreOwner &
 }
 
 /**
- * Reports these marks as a recovery would. Each start repeats that until the log has grown, because a kill can
- * come before the table of the producers is saved.
+ * Reports the marks saved by a restore, as recovery would. Each start repeats this until the log has grown, because the
+ * broker can be killed before the producer table is saved.
  * @throws the disk's error
  */
 export function replayRestoredMarks(disk: Disk, store: MessageStore): void {

@@ -1,4 +1,4 @@
-import { bootMarkOf, isMarkOutdated, isPresentBoot } from '../../../base/boot-mark.ts'
+import { bootMarkOf, isBootMarkOutdated, isCurrentBoot } from '../../../base/boot-mark.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { jsonLine } from '../../../base/saved-state.ts'
@@ -8,16 +8,16 @@ import type { MessageStore } from '../../../store/message-store.ts'
 
 const RETRY_MS = 10_000
 
-interface Note {
-  /** End of the log when the note was written. */
+interface CaughtUpState {
+  /** End of the log when the slave caught up. */
   readonly logEnd: number
-  /** See `bootMarkOf`. */
+  /** Identifies the machine's boot in which the file was written (`bootMarkOf`). */
   readonly boot: string
   /** Replica ids of the other slaves that had no more messages when this one was promoted. */
   readonly compared: readonly string[]
 }
 
-export const CAUGHT_UP_FILE = new StateFile<Note>('ternmq/caught-up.json', {
+export const CAUGHT_UP_FILE = new StateFile<CaughtUpState>('ternmq/caught-up.json', {
   about: 'shows that a slave has caught up with its master, and has lost nothing since',
   detectedBy: 'twin',
   repairedFrom: 'twin',
@@ -36,11 +36,11 @@ export const CAUGHT_UP_FILE = new StateFile<Note>('ternmq/caught-up.json', {
   },
 })
 
-/** Knows whether a slave has each message that its master has counted as copied to all slaves. A new or damaged one has not. */
-export class CaughtUp {
+/** Tracks whether a slave has all messages that its master counts as replicated. A new or damaged slave does not. */
+export class CatchUpTracker {
   readonly #host: Host
   readonly #store: MessageStore
-  #note: Note | undefined
+  #state: CaughtUpState | undefined
   #retryMs = 0
 
   constructor(host: Host, store: MessageStore) {
@@ -48,49 +48,49 @@ export class CaughtUp {
     this.#store = store
   }
 
-  get isNoted(): boolean {
-    return this.#note !== undefined
+  get isCaughtUp(): boolean {
+    return this.#state !== undefined
   }
 
-  /** Called at the start of a slave. */
+  /** Loads the saved state when the broker starts as a slave. */
   follow(): void {
-    this.#note = this.#read()
-    if (!this.#note || this.#note.compared.length > 0) this.forget()
+    this.#state = this.#read()
+    if (!this.#state || this.#state.compared.length > 0) this.forget()
   }
 
-  /** Called when the master sends a table change or a heartbeat. Both follow all messages before them. */
-  reached(): void {
-    if (this.#note?.compared.length === 0 && !isMarkOutdated(this.#host, this.#note.boot)) return
+  /** Called when the master sends a table change or a heartbeat, which arrives after all earlier messages. */
+  markCaughtUp(): void {
+    if (this.#state?.compared.length === 0 && !isBootMarkOutdated(this.#host, this.#state.boot)) return
     if (this.#host.clock.monoMs() >= this.#retryMs) this.#write([])
   }
 
-  /** Called by a promotion, with the other slaves that have caught up too, and have no more messages. */
+  /** Called by a promotion. Saves the ids of the other caught-up slaves that have no more messages than this one. */
   compared(replicaIds: readonly string[]): void {
-    if (this.#note && replicaIds.length > 0) this.#write(replicaIds)
+    if (this.#state && replicaIds.length > 0) this.#write(replicaIds)
   }
 
   /**
-   * Called at the start of a master or leader.
-   * @returns the ids of `compared`; undefined if this broker has not caught up as a slave
+   * Reads and deletes the saved state when the broker starts as a master or leader.
+   * @returns the ids that `compared` has saved; undefined if this broker had not caught up as a slave
    */
-  take(): readonly string[] | undefined {
+  readAndClear(): readonly string[] | undefined {
     const note = this.#read()
     this.forget()
     return note?.compared
   }
 
-  /** Reverts `take`, with its result. */
-  giveBack(compared: readonly string[] | undefined): void {
+  /** Undoes `readAndClear`, given its result. */
+  undoClear(compared: readonly string[] | undefined): void {
     if (compared) this.#write(compared)
   }
 
-  #read(): Note | undefined {
+  #read(): CaughtUpState | undefined {
     const { log, recovery, settings } = this.#store
     try {
       const note = CAUGHT_UP_FILE.in(this.#host.disk, settings.rootDir).read()
       if (!note || !recovery || recovery.lostCountMax > 0 || log.end < note.logEnd) return undefined
       const isSynced = recovery.wasSynced || settings.flushDiskType === 'SYNC_FLUSH'
-      return isSynced || isPresentBoot(this.#host, note.boot) ? note : undefined
+      return isSynced || isCurrentBoot(this.#host, note.boot) ? note : undefined
     } catch (error) {
       this.#warn(error)
       return undefined
@@ -100,22 +100,22 @@ export class CaughtUp {
   #write(compared: readonly string[]): void {
     const { clock, disk } = this.#host
     const { log, settings } = this.#store
-    const note = { logEnd: this.#note?.logEnd ?? log.end, boot: bootMarkOf(this.#host), compared }
+    const note = { logEnd: this.#state?.logEnd ?? log.end, boot: bootMarkOf(this.#host), compared }
     try {
       CAUGHT_UP_FILE.in(disk, settings.rootDir).replaceSync(note)
-      this.#note = note
+      this.#state = note
     } catch (error) {
       this.#retryMs = clock.monoMs() + RETRY_MS
       this.#warn(error)
     }
   }
 
-  /** Deletes the note durably. */
+  /** Deletes the saved state durably. */
   forget(): void {
     const { disk } = this.#host
     const { rootDir } = this.#store.settings
     const exists = CAUGHT_UP_FILE.existsIn(disk, rootDir)
-    this.#note = undefined
+    this.#state = undefined
     CAUGHT_UP_FILE.deleteIn(disk, rootDir)
     if (exists) disk.syncDirSync(`${rootDir}/ternmq`)
   }

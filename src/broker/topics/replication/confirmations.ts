@@ -1,33 +1,33 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
-import type { CopyRule } from '../../../store/append/durability.ts'
+import type { ReplicationPolicy } from '../../../store/append/durability.ts'
 import type { AppendOutcome } from '../../../store/append/pending-appends.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
 import type { Replication } from './replication.ts'
 
-/** Timeouts, lost replicas and late syncs are found at this interval. Copies are reported at once. */
+/** Polling interval for timeouts, lost replicas and late syncs. Replication progress is reported at once. */
 const CHECK_MS = 20
 
-/** The status of the replicas reads the log, so it is reused for this long. */
-const STATUS_MS = 100
+/** How long the replication status is cached, because computing it reads the log. */
+const STATUS_CACHE_MS = 100
 
-/** Certain slaves that must have a part of the log. No other one can take their place. */
+/** Specific slaves that must have a part of the log. No other slave can take their place. */
 export interface SlaveQuorum {
   readonly replicaIds: readonly string[]
-  /** How many of them may lack it. */
+  /** How many of these slaves may lack that part of the log. */
   readonly missingMax: number
 }
 
-/** What a sender requires of a written part of the log. */
-export interface Requirement {
-  /** Log offset after that part. */
+/** The replication and sync that a sender requires for a written part of the log. */
+export interface DurabilityRequirement {
+  /** Log offset up to which the requirement must be met. */
   readonly end: number
-  /** With that of this broker. */
+  /** Required number of copies, including this broker's. */
   readonly copies: number
   readonly quorum?: SlaveQuorum | undefined
-  /** Whether the disk of this broker must have it, whatever the flush mode is. */
+  /** Whether this broker must have synced the records to its disk, whatever the flush mode is. */
   readonly needsSync: boolean
   /** Monotonic time at which the wait fails. */
   readonly dueMs: number
@@ -35,7 +35,7 @@ export interface Requirement {
   ended(outcome: AppendOutcome): void
 }
 
-interface Parts {
+interface ConfirmationsParts {
   readonly store: MessageStore
   readonly clock: Clock
   readonly log: Logger
@@ -43,42 +43,42 @@ interface Parts {
   readonly replication: Replication | undefined
 }
 
-/** Waits for more copies, a sync or more time than the store does for each message. All counts include this broker. */
+/** Lets a sender wait for more copies, a sync, or longer than the store does. All counts include this broker. */
 export class Confirmations implements BrokerFeature {
   /** Called when `caughtUpIds` may have grown. */
   onSlaveCaughtUp: (() => void) | undefined
-  readonly #parts: Parts
-  /** With the rule at their start: in another role, the log can get other records at their offsets. */
-  readonly #waiting = new Map<Requirement, CopyRule | undefined>()
+  readonly #parts: ConfirmationsParts
+  /** Pending requirements with their initial policy: after a role change, their offsets can hold other records. */
+  readonly #waiting = new Map<DurabilityRequirement, ReplicationPolicy | undefined>()
   #timer: Timer | undefined
   #isSyncing = false
   #inSync = { count: 1, untilMs: Number.NEGATIVE_INFINITY }
 
-  constructor(parts: Parts) {
+  constructor(parts: ConfirmationsParts) {
     this.#parts = parts
   }
 
-  /** See `Replication`. */
+  /** The stored number of replicas, including this broker. */
   get replicaCount(): number {
     return this.#parts.replication?.replicaCount ?? 1
   }
 
-  /** See `Replication`. */
+  /** The replica id of this broker's store. */
   get ownId(): string | undefined {
     return this.#parts.replication?.replicaId
   }
 
-  /** See `CopyRule`. */
+  /** Replica ids of the connected slaves that have had nearly the whole log. */
   get caughtUpIds(): readonly string[] {
     return this.#parts.store.copyRule?.caughtUpIds?.() ?? []
   }
 
-  /** See `CopyRule.uncopiedRefusal`. */
+  /** Why the store refuses messages while earlier ones lack their copies. */
   get refusal(): string | undefined {
     return this.#parts.store.copyRule?.uncopiedRefusal
   }
 
-  /** Whether enough slaves of a quorum are connected, and have the log before `end`. One may be this broker by now. */
+  /** Whether enough slaves of a quorum are connected and have the log before `end`. This broker may be one of them. */
   reaches(quorum: SlaveQuorum | undefined, end = 0): boolean {
     if (!quorum) return true
     const rule = this.#parts.store.copyRule
@@ -87,7 +87,7 @@ export class Confirmations implements BrokerFeature {
     return missing <= quorum.missingMax
   }
 
-  /** The copies that a message has when the store reports it as stored. */
+  /** The number of copies that a message has when the store reports it as stored. */
   get usualCopies(): number {
     const rule = this.#parts.store.copyRule
     return rule?.copiesNeeded ?? (rule?.waits ? 2 : 1)
@@ -97,13 +97,13 @@ export class Confirmations implements BrokerFeature {
     return 1 + this.#replicaEnds.length
   }
 
-  /** Describes the slaves that each message waits for, but that are not connected. Undefined if there are none. */
+  /** Describes a lack of connected slaves that every message waits for. Undefined if enough are connected. */
   get shortage(): string | undefined {
     if (!this.#lacksConnections(this.usualCopies)) return undefined
     return `a slave is missing: ${this.connectedCount} of ${this.usualCopies} required replicas are connected (inSyncReplicas)`
   }
 
-  /** The copies for a sender that asks for this many. A group cannot make more than it has replicas. */
+  /** Returns the copies to wait for when a sender asks for `wanted`, which is capped at the number of replicas. */
   copiesFor(wanted: number): number {
     return Math.max(wanted > 1 ? Math.min(wanted, this.replicaCount) : 1, this.usualCopies)
   }
@@ -112,21 +112,21 @@ export class Confirmations implements BrokerFeature {
    * Whether too few replicas are in sync to accept a message that needs these copies.
    * @throws the disk's error
    */
-  lacks(copies: number): boolean {
+  lacksInSyncReplicas(copies: number): boolean {
     return this.#lacksConnections(copies) || (copies > this.usualCopies && this.#inSyncCount < copies)
   }
 
-  /** `ended` can be called before this returns. */
-  wait(requirement: Requirement): void {
+  /** Waits until a requirement is met or fails. Its `ended` can be called before this method returns. */
+  wait(requirement: DurabilityRequirement): void {
     this.#waiting.set(requirement, this.#parts.store.copyRule)
-    this.#settle(requirement, requirement.copies > this.usualCopies ? this.#replicaEnds : [])
+    this.#checkRequirement(requirement, requirement.copies > this.usualCopies ? this.#replicaEnds : [])
   }
 
   /** Called when a replica may have reported a copy, or a wait is no longer wanted. */
   check(): void {
     if (this.#waiting.size === 0) return
     const ends = this.#replicaEnds
-    for (const requirement of this.#waiting.keys()) this.#settle(requirement, ends)
+    for (const requirement of this.#waiting.keys()) this.#checkRequirement(requirement, ends)
   }
 
   drain(): void {
@@ -143,7 +143,7 @@ export class Confirmations implements BrokerFeature {
       const others = this.#parts.replication?.status().slaves ?? []
       this.#inSync = {
         count: 1 + others.filter(({ isInSync }) => isInSync).length,
-        untilMs: nowMs + STATUS_MS,
+        untilMs: nowMs + STATUS_CACHE_MS,
       }
     }
     return this.#inSync.count
@@ -154,7 +154,7 @@ export class Confirmations implements BrokerFeature {
     return copies > 1 && this.#parts.store.copyRule?.lacksSlaves === true
   }
 
-  #settle(requirement: Requirement, ends: readonly number[]): void {
+  #checkRequirement(requirement: DurabilityRequirement, ends: readonly number[]): void {
     const { clock, scope, store } = this.#parts
     const isSameRole = this.#waiting.get(requirement) === store.copyRule
     const outcome = isSameRole ? this.#outcomeOf(requirement, ends) : 'replicaTimeout'
@@ -181,7 +181,10 @@ export class Confirmations implements BrokerFeature {
     requirement.ended(outcome)
   }
 
-  #outcomeOf({ copies, end, needsSync, quorum }: Requirement, ends: readonly number[]): AppendOutcome {
+  #outcomeOf(
+    { copies, end, needsSync, quorum }: DurabilityRequirement,
+    ends: readonly number[],
+  ): AppendOutcome {
     const { confirmedEnd, copyRule, log, storedEnd } = this.#parts.store
     const usualEnd = copyRule?.copiedEnd?.() ?? confirmedEnd
     if (Math.max(storedEnd, confirmedEnd) < end || (needsSync && log.durableEnd < end)) return 'flushTimeout'
@@ -192,10 +195,10 @@ export class Confirmations implements BrokerFeature {
     return isCopied && this.reaches(quorum, end) ? 'stored' : 'replicaTimeout'
   }
 
-  /** One sync serves all that wait. After a failure, the store repairs the log with its own next sync. */
+  /** Syncs the log once for all waiters. After a failure, the store repairs the log with its own next sync. */
   async #sync(): Promise<void> {
     const { log, store } = this.#parts
-    if (this.#isSyncing || store.log.isSuspect) return
+    if (this.#isSyncing || store.log.hasFailedSync) return
     const before = store.log.durableEnd
     this.#isSyncing = true
     await store.log

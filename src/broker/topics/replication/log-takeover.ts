@@ -1,4 +1,4 @@
-import { bootMarkOf, isPresentBoot } from '../../../base/boot-mark.ts'
+import { bootMarkOf, isCurrentBoot } from '../../../base/boot-mark.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { StoreFile } from '../../../base/store-file.ts'
@@ -8,9 +8,9 @@ import type { BrokerFeature, ReplicaKind } from '../../tables/lifecycle/broker-f
 import type { LogEnd } from '../../tables/metadata/logged-table.ts'
 import type { StoredTable } from '../../tables/metadata/metadata.ts'
 import { isAfterLoss, type LogEpochs } from '../offsets/log-epochs.ts'
-import { OwnCommits } from '../offsets/own-commits.ts'
+import { SlaveCommits } from '../offsets/own-commits.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
-import { CaughtUp } from './caught-up.ts'
+import { CatchUpTracker } from './caught-up.ts'
 import { LOSS_MARK_FILE } from './loss-mark.ts'
 import type { Replication } from './replication.ts'
 
@@ -23,7 +23,7 @@ export const RESTORED_FILE = new StoreFile('ternmq/restored', {
 
 const SYNC_MS_MAX = 60_000
 
-interface Parts {
+interface LogTakeoverParts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
   readonly host: Host
@@ -32,41 +32,41 @@ interface Parts {
   readonly replication: Replication | undefined
 }
 
-/** What a takeover has used up. */
-interface Taken {
+/** The state that a takeover has cleared, kept so that a failed takeover can restore it. */
+interface ClearedState {
   readonly isIncomplete: boolean
   readonly compared?: readonly string[] | undefined
   readonly lostBoot?: string | undefined
 }
 
-/** Knows whether the log may have lost its end: in a crash, by a restore, or because it is a slave's copy. */
+/** Decides at a takeover whether the log may have lost its end: in a crash, by a restore, or as a slave's copy. */
 export class LogTakeover implements BrokerFeature {
-  readonly ownCommits = new OwnCommits()
-  readonly caughtUp: CaughtUp
+  readonly ownCommits = new SlaveCommits()
+  readonly caughtUp: CatchUpTracker
   readonly epochs: LogEpochs
   readonly tables: readonly StoredTable[]
-  readonly #parts: Parts
+  readonly #parts: LogTakeoverParts
   /** End of the log at the takeover. */
-  #start: number | undefined
+  #logEndAtTakeover: number | undefined
   /** The last epoch before the takeover. */
   #earlierEpoch = Number.POSITIVE_INFINITY
-  #wantsEpochs = false
+  #usesEpochs = false
   #wasSlave = false
-  #isMarked = false
-  #taken: Taken = { isIncomplete: false }
-  /** The epoch before one that a Raft group has not committed yet. */
+  #hasLossMarker = false
+  #clearedState: ClearedState = { isIncomplete: false }
+  /** The last committed epoch, while the Raft group has not committed a newer one yet. */
   #committedEpoch: number | undefined
-  /** The last epoch that has waited for its commit. */
-  #lastBegun: number | undefined
+  /** The newest epoch that had to wait for a Raft commit. */
+  #lastPendingEpoch: number | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: LogTakeoverParts) {
     this.#parts = parts
-    this.caughtUp = new CaughtUp(parts.host, parts.store)
+    this.caughtUp = new CatchUpTracker(parts.host, parts.store)
     this.epochs = parts.epochs
     this.tables = [this.ownCommits, parts.epochs.table]
   }
 
-  /** The epoch for clients. An uncommitted one could be above that of the next leader. */
+  /** The epoch reported to clients. Never an uncommitted one, which could exceed the next leader's epoch. */
   get epoch(): number {
     return this.#committedEpoch ?? this.epochs.last
   }
@@ -76,21 +76,21 @@ export class LogTakeover implements BrokerFeature {
     return number > this.#earlierEpoch && this.epochs.list.some((each) => each.number === number)
   }
 
-  /** Called by a protocol whose clients use epochs. Otherwise a log has none before its first loss. */
+  /** Called by a protocol whose clients use epochs. Without this call, a log has no epochs before its first loss. */
   useEpochs(): void {
-    this.#wantsEpochs = true
-    if (this.#start !== undefined && this.epochs.list.length === 0)
-      this.epochs.begin(this.#start, 'start', this.#unsyncedBoot)
+    this.#usesEpochs = true
+    if (this.#logEndAtTakeover !== undefined && this.epochs.list.length === 0)
+      this.epochs.begin(this.#logEndAtTakeover, 'start', this.#unsyncedBoot)
   }
 
-  /** Called with an epoch that a client or another broker knows. */
+  /** Called with an epoch seen at a client or another broker. A higher one than this log's can begin a new epoch. */
   sawEpoch(number: number): void {
-    if (this.#start !== undefined) this.epochs.outbid(number, this.#parts.store.log.writtenEnd)
+    if (this.#logEndAtTakeover !== undefined) this.epochs.beginAbove(number, this.#parts.store.log.writtenEnd)
   }
 
-  /** Begins an epoch with at least this number, unless the present one has it. */
+  /** Begins an epoch with at least this number, unless the current epoch is already that high. */
   raiseEpoch(numberMin: number): void {
-    if (this.#start !== undefined && this.epochs.last < numberMin)
+    if (this.#logEndAtTakeover !== undefined && this.epochs.last < numberMin)
       this.#continueEpochs(this.#parts.store.log.writtenEnd, numberMin)
   }
 
@@ -108,8 +108,8 @@ export class LogTakeover implements BrokerFeature {
 
   /** Called before this store founds a Raft group. Another member can be the first to lead it. */
   founding(): void {
-    const [isRestored, isMarked] = [this.#takeRestored(), this.#take(LOSS_MARK_FILE)]
-    // the first leader looks only for this cause
+    const [isRestored, isMarked] = [this.#takeRestored(), this.#deleteMarkerFile(LOSS_MARK_FILE)]
+    // Use `restore` for a loss too, because the group's first leader looks only for that cause.
     if (isRestored || isMarked) this.epochs.begin(this.#parts.store.confirmedEnd, 'restore')
   }
 
@@ -117,23 +117,23 @@ export class LogTakeover implements BrokerFeature {
   takeOver({ isElected, isInDoubt }: { isInDoubt: boolean; isElected: boolean }): LogEnd {
     const { readersAhead, store } = this.#parts
     const { log, settings } = store
-    // what the recovery of a Raft member removes was not committed, or comes back from the others
+    // A Raft member loses nothing by recovery: removed records were uncommitted, or come back from the others.
     const recovery = this.#parts.settings.isRaftMember ? undefined : store.recovery
     const isIncomplete = this.ownCommits.isIncomplete && !isElected
     const isRestored = this.#takeRestored()
     const hasCrashed = recovery?.wasSynced === false
     const lostBoot = hasCrashed ? this.#lostBoot : undefined
-    this.#isMarked = LOSS_MARK_FILE.existsIn(this.#parts.host.disk, settings.rootDir)
-    const mayBeCut = this.#isMarked || (recovery?.lostCountMax ?? 0) > 0 || lostBoot !== undefined
+    this.#hasLossMarker = LOSS_MARK_FILE.existsIn(this.#parts.host.disk, settings.rootDir)
+    const mayBeCut = this.#hasLossMarker || (recovery?.lostCountMax ?? 0) > 0 || lostBoot !== undefined
     const mayHaveLost = isInDoubt || isIncomplete || isRestored || mayBeCut
-    const compared = this.caughtUp.take()
-    this.#taken = { isIncomplete, compared, lostBoot }
-    this.#start = log.end
+    const compared = this.caughtUp.readAndClear()
+    this.#clearedState = { isIncomplete, compared, lostBoot }
+    this.#logEndAtTakeover = log.end
     this.#earlierEpoch = this.epochs.last
     if (mayHaveLost) {
       const cause = isRestored ? 'restore' : 'loss'
       this.epochs.begin(log.end, cause, this.#unsyncedBoot)
-      readersAhead.expect(log.end, cause)
+      readersAhead.beginChecks(log.end, cause)
     } else this.#continueEpochs(log.end)
     this.ownCommits.isIncomplete = false
     const isUnsynced = hasCrashed && settings.flushDiskType === 'ASYNC_FLUSH'
@@ -143,21 +143,21 @@ export class LogTakeover implements BrokerFeature {
     return { mayHaveLost, lossEpoch, isUnsynced, hasCrashed, coveredSlaves }
   }
 
-  /** Called when the features have started. The mark of a loss stays until their tables have its effects. */
+  /** Called when the features have started. Deletes the loss marker file once their tables are synced. */
   tookOver(syncTables: (withinMs: number) => Promise<boolean>): void {
-    if (!this.#isMarked) return
+    if (!this.#hasLossMarker) return
     syncTables(SYNC_MS_MAX)
-      .then((isStored) => isStored && this.#take(LOSS_MARK_FILE))
+      .then((isStored) => isStored && this.#deleteMarkerFile(LOSS_MARK_FILE))
       .catch((error) =>
         this.#parts.host.log.warn({ error: messageOf(error) }, `could not delete ${LOSS_MARK_FILE.path}`),
       )
   }
 
-  /** Called if the features could not start after `takeOver`. The next attempt must know as much as this one. */
+  /** Called if the features failed to start after `takeOver`. Restores the state that the next attempt needs. */
   interrupted(): void {
-    const { compared, isIncomplete, lostBoot } = this.#taken
+    const { compared, isIncomplete, lostBoot } = this.#clearedState
     this.ownCommits.isIncomplete = isIncomplete
-    this.caughtUp.giveBack(compared)
+    this.caughtUp.undoClear(compared)
     if (lostBoot !== undefined) this.epochs.begin(this.#parts.store.log.end, 'loss', lostBoot)
   }
 
@@ -167,39 +167,40 @@ export class LogTakeover implements BrokerFeature {
   }
 
   /**
-   * The mark of an earlier boot in which messages were confirmed before their sync. A power loss can take such records
-   * without a trace in the log. A slave has the epochs of another machine.
+   * Identifies an earlier boot in which messages were confirmed before their sync: a power loss can remove them without
+   * a trace. Undefined for a former slave, whose epochs come from another machine.
    */
   get #lostBoot(): string | undefined {
     const boot = this.epochs.list.at(-1)?.unsyncedBoot
-    return boot === undefined || this.#wasSlave || isPresentBoot(this.#parts.host, boot) ? undefined : boot
+    return boot === undefined || this.#wasSlave || isCurrentBoot(this.#parts.host, boot) ? undefined : boot
   }
 
-  /** Each start begins an epoch, because it cannot see that a disk has gone back to a snapshot. */
+  /** Begins an epoch without a known loss. Each start needs one, as a disk reverted to a snapshot is undetectable. */
   #continueEpochs(logEnd: number, numberMin = 0): void {
     const { last, list } = this.epochs
-    if (list.length === 0 && !this.#wantsEpochs) return
+    if (list.length === 0 && !this.#usesEpochs) return
     this.epochs.begin(logEnd, 'start', this.#unsyncedBoot, numberMin)
     const committed = list.length > 0 ? this.#parts.replication?.committed?.() : undefined
     if (!committed) return
     const begun = this.epochs.last
     this.#committedEpoch ??= last
-    this.#lastBegun = begun
+    this.#lastPendingEpoch = begun
     void committed.then(() => {
-      this.#committedEpoch = this.#lastBegun === begun ? undefined : begun
+      this.#committedEpoch = this.#lastPendingEpoch === begun ? undefined : begun
     })
   }
 
-  /** Whether the log is as a restore has left it. */
+  /** Whether the log is as a restore has left it. Deletes the restore's marker file. */
   #takeRestored(): boolean {
     const last = this.epochs.list.at(-1)
     return (
-      this.#take(RESTORED_FILE) || (last?.cause === 'restore' && last.start === this.#parts.store.log.end)
+      this.#deleteMarkerFile(RESTORED_FILE) ||
+      (last?.cause === 'restore' && last.start === this.#parts.store.log.end)
     )
   }
 
-  /** Deletes a mark. @returns whether it was there */
-  #take(mark: StoreFile): boolean {
+  /** Deletes a marker file. @returns whether it existed */
+  #deleteMarkerFile(mark: StoreFile): boolean {
     const { host, store } = this.#parts
     const exists = mark.existsIn(host.disk, store.settings.rootDir)
     if (exists) mark.deleteIn(host.disk, store.settings.rootDir)

@@ -1,5 +1,5 @@
 import type { Disk } from '../../../base/host.ts'
-import { replaceAloneSync } from '../../../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../../../base/lone-file.ts'
 import { StoreFile } from '../../../base/store-file.ts'
 import { CAUGHT_UP_FILE } from './caught-up.ts'
 
@@ -11,11 +11,11 @@ export const LOSS_MARK_FILE = new StoreFile('ternmq/lost-messages', {
 })
 
 /**
- * Makes the next broker act as if its own start had found damage. Only a broker can tell clients of that.
+ * Leaves a marker file, so that the next broker start acts as if it had found the damage and informs clients.
  * @throws the disk's error
  */
 export function markLoss(disk: Disk, rootDir: string): void {
   disk.mkdirSync(`${rootDir}/ternmq`)
   CAUGHT_UP_FILE.deleteIn(disk, rootDir)
-  replaceAloneSync(disk, LOSS_MARK_FILE.pathIn(rootDir), Buffer.alloc(0))
+  replaceWithoutBackupSync(disk, LOSS_MARK_FILE.pathIn(rootDir), Buffer.alloc(0))
 }

@@ -1,9 +1,7 @@
 import type { ReplicationStatus } from '../../../protocol/body/replication-status.ts'
 import type { GroupQueue, ReadRange } from '../offsets/slave-reads.ts'
 
-/**
- * Replication of this broker, as its requests see it. `server` connects the implementation.
- */
+/** The view of replication that request handlers use. The `server` layer supplies the implementation. */
 export interface Replication {
   status(): ReplicationStatus
   /** Whether this slave is connected to its master. */
@@ -12,20 +10,20 @@ export interface Replication {
   readonly replicaCount?: number
   /** Identifies the store of a master or slave. A replacement has another id. */
   readonly replicaId?: string | undefined
-  /** Whether this master accepts no messages until its slaves have repaired its log. They must find it. */
+  /** Whether this master refuses messages until its slaves have repaired its log. They must still find the master. */
   readonly isHeld?: boolean
   /** Whether its master refuses this slave, so that clients should read from another one. */
   readonly isRefused?: boolean
   /** Whether another slave has more messages, while there is no master. */
   readonly isBehind?: boolean
   /**
-   * What a group has read at the slaves of this master. Undefined if there are none that know it.
-   * Slaves that do not respond in time are left out.
+   * Returns the ranges that a group has read at this master's slaves. Undefined if no slave records them. Slaves that
+   * do not respond in time are left out.
    */
   readAtSlaves?(queue: GroupQueue): Promise<readonly ReadRange[]> | undefined
   /** Bytes that each connected replica can write below its diskSpaceWarningLevelRatio, by name. */
   roomOfOthers?(): Promise<ReadonlyMap<string, number>> | undefined
-  /** Offset from which on a running member of a Raft group still needs the log of its leader. */
+  /** The first offset of the leader's log that a running Raft member still needs. */
   readonly neededFrom?: number
   /** Term of a member of a Raft group. */
   readonly term?: number
@@ -34,8 +32,8 @@ export interface Replication {
    * stops being the leader before.
    */
   committed?(): Promise<void>
-  /** Called when the leader of a Raft group could not do what it has told the group. It starts again. */
+  /** Called when a Raft leader could not carry out what it has announced to the group. The broker then restarts. */
   failed?(error: unknown): void
-  /** `MessageStore.expiredEnd` of the present or last master; 0 if it is unknown. Only for slaves. */
+  /** Offset before which the current or last master's log has expired; 0 if unknown. Only for slaves. */
   masterLogStart?(): Promise<number>
 }

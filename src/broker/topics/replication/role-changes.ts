@@ -1,12 +1,12 @@
 /** State of a change that an operator has requested. */
 export interface ChangeProgress {
-  /** Whether the broker starts again now, to apply it. Otherwise ask again: it is still prepared. */
+  /** Whether the broker now restarts to apply the change. If false, it is still preparing: ask again. */
   readonly isDone: boolean
   /** What the operator should know: warnings, and where files are. */
   readonly notes: readonly string[]
 }
 
-/** Changes of this broker's place in its group. `server` implements them. */
+/** Changes this broker's role in its broker group. The `server` layer implements them. */
 export interface RoleChanges {
   /**
    * Makes this slave the master.
@@ -38,9 +38,8 @@ export interface RoleChanges {
   /** Whether the sender of a request knows the secret of the cluster. */
   isMember(proof: string, master: string): boolean
   /**
-   * Lets a slave that its master refuses copy it again. Messages that only this slave has are saved
-   * first.
-   * @param isForced whether to do so although the master has none of its messages
+   * Resynchronizes a slave that its master refuses. Messages that only this slave has are saved first.
+   * @param isForced whether to do so although the master has none of the slave's messages
    * @throws MqError refused
    */
   rebuild(isForced: boolean): Promise<ChangeProgress>

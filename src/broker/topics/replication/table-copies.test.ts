@@ -11,7 +11,7 @@ async function openSlave() {
   const host = testHost()
   const before = ModuleFixture.open({ host })
   before.topic('orders', 1)
-  before.broker.groups.forUse('g')
+  before.broker.groups.getOrCreate('g')
   await before.close()
   const open = (isSlave = true): ModuleFixture => ModuleFixture.open({ host, settings: { isSlave } })
   return { open, slave: open() }
@@ -85,7 +85,7 @@ describe('TableCopies', () => {
     const { groups, offsets, tableCopies } = master.broker
     master.topic('orders', 1)
     for (let i = 0; i < 5; i++) await master.send({ topic: 'orders', queueId: 0 })
-    groups.forUse('g')
+    groups.getOrCreate('g')
     offsets.of('g', 'orders').commit(0, 1)
     master.broker.deletions.deleteGroup('g', false)
     tableCopies.takeCommits([{ group: 'g', topic: 'orders', queueId: 0, offset: 4, resetCount: 0 }])

@@ -5,8 +5,8 @@ import type { Steps } from '../../../base/steps.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../../../protocol/json/lazy-json.ts'
-import type { OwnCommit } from '../../../protocol/model/own-commit.ts'
+import { LazyList, mapLazily } from '../../../protocol/json/lazy-json.ts'
+import type { SlaveCommit } from '../../../protocol/model/own-commit.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
@@ -15,30 +15,30 @@ import type { SubscriptionGroupTable } from '../../tables/metadata/subscription-
 import type { TopicTable } from '../../tables/metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
-import { commitOf, type OwnCommits } from '../offsets/own-commits.ts'
+import { commitOf, type SlaveCommits } from '../offsets/own-commits.ts'
 import { TIMER_CHECK_FILE } from './timer-rocketmq.ts'
 
-/** Name under which slaves get the deleted topics, and the names of the tables that follow. */
+/** Name of a pseudo table that gives slaves the deleted topics and the names of the tables that follow. */
 const DELETED_TOPICS = 'deletedTopics'
 
 /**
- * First letter of the line before the deletion of a topic: its name, and the end of the log. The
- * log of a slave can be behind, and messages of the deleted topic are still to come then.
+ * Prefix of the line that precedes a topic deletion, with the topic and the log end. A slave needs the log end, because
+ * its log can be behind and still receive messages of the deleted topic.
  */
-const DELETION = 'z'
+const DELETION_PREFIX = 'z'
 
-/** First letters of the line of a deleted topic. */
-const TOPIC_DELETED = 't-'
+/** Prefix of the journal line that deletes a topic. */
+const TOPIC_DELETED_PREFIX = 't-'
 
-/** Progress of RocketMQ's timers, if it has written this store (docs/protocol/storage.md). */
+/** File with the timer progress of a store that RocketMQ has written (docs/protocol/storage.md). */
 const TIMER_PROGRESS = 'timercheck'
 
-interface Parts {
+interface TableCopiesParts {
   readonly disk: Disk
   readonly log: Logger
   readonly metadata: Metadata
   readonly offsets: ConsumerOffsets
-  readonly ownCommits: OwnCommits
+  readonly ownCommits: SlaveCommits
   readonly queries: OffsetQueries
   readonly settings: BrokerSettings
   readonly store: MessageStore
@@ -47,38 +47,40 @@ interface Parts {
   readonly addWork: (callback: () => void) => void
 }
 
-/** The tables of a broker as its slaves copy them. */
+/** Replicates a broker's metadata tables: exports them at a master, and applies them at a slave. */
 export class TableCopies {
-  readonly #parts: Parts
-  /** Changes of this turn. */
+  readonly #parts: TableCopiesParts
+  /** The journal lines of this turn, which are not sent yet. */
   #lines: string[] = []
-  /** Whether this slave has got its first topics, but not the offsets that follow them. */
+  /** Whether this slave has received its first topic table, but not yet the offset table that follows it. */
   #awaitsOffsets = false
   #onLines: ((lines: string, isBorder: boolean) => void) | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: TableCopiesParts) {
     this.#parts = parts
   }
 
-  /** Whether a group without an offset here had none at the master, when that was last copied. */
+  /** Whether the master's offsets have been copied, so that a group without an offset here had none there. */
   get hasOffsets(): boolean {
     return this.#parts.topics.isFound && !this.#awaitsOffsets
   }
 
-  /** See `Metadata.changeCount`. */
+  /** A counter that grows with each table change that slaves get. */
   get changeCount(): number {
     return this.#parts.metadata.changeCount
   }
 
   /** All tables, by name. */
   contents(): (readonly [string, Buffer | FastJsonObject])[] {
-    // otherwise, changes that the tables include would follow them
+    // Send pending changes first. Otherwise they would follow tables that already include them.
     this.#flush()
     const { metadata, settings, store } = this.#parts
-    const deleted = new LazyList(mapped([...store.deletions.all], ([topic, logEnd]) => ({ topic, logEnd })))
+    const deleted = new LazyList(
+      mapLazily([...store.deletions.all], ([topic, logEnd]) => ({ topic, logEnd })),
+    )
     const timers = readFile(this.#parts.disk, this.#timerProgressPath)
     const tables = metadata.contents()
-    // a Raft member replays old snapshots, which lack its later deletions
+    // A Raft member replays old snapshots, which lack later deletions, so its list never counts as complete.
     const complete = settings.isRaftMember ? undefined : { logStart: store.expiredEnd }
     return [
       [DELETED_TOPICS, { deleted, ...complete, tables: tables.map(([name]) => name) }],
@@ -88,8 +90,8 @@ export class TableCopies {
   }
 
   /**
-   * Passes on all changes, those of a turn together.
-   * @returns stops it
+   * Subscribes to all table changes. The changes of one turn arrive together.
+   * @returns a function that unsubscribes
    */
   follow(
     onLines: (lines: string, isBorder: boolean) => void,
@@ -99,11 +101,12 @@ export class TableCopies {
     this.#onLines = onLines
     metadata.onLine = (line) => {
       if (this.#lines.length === 0) addWork(this.#flush)
-      const isDeletion = line.startsWith(TOPIC_DELETED)
-      if (isDeletion) this.#lines.push(`${DELETION}${line.slice(TOPIC_DELETED.length)} ${store.log.end}`)
+      const isDeletion = line.startsWith(TOPIC_DELETED_PREFIX)
+      if (isDeletion)
+        this.#lines.push(`${DELETION_PREFIX}${line.slice(TOPIC_DELETED_PREFIX.length)} ${store.log.end}`)
       this.#lines.push(line)
     }
-    // slaves must know it before they get messages of a new topic with this name
+    // Send a deletion at once: slaves must have it before messages of a new topic with the same name.
     topics.onDeleted = () => this.#passOn(true)
     metadata.onContent = onTable
     store.deletions.onLowered = () => {
@@ -129,17 +132,17 @@ export class TableCopies {
     this.#onLines?.([...lines, ...this.#parts.metadata.versionsAfter(lines)].join('\n'), isBorder)
   }
 
-  /** The class has another `follow`, so its hooks are in this field. */
+  /** The lifecycle hooks. They are a separate object, because this class has another method named `follow`. */
   readonly feature: BrokerFeature = {
     follow: (kind) => {
-      if (kind === 'slave') this.#noteOwnCommits()
+      if (kind === 'slave') this.#recordSlaveCommits()
     },
-    // a master has the commits of its time as a slave in its own table
+    // A new master already has the commits from its time as a slave in its offset table.
     start: () => this.ownCommitsSent(this.ownCommits()),
   }
 
   /** Begins to remember offsets that clients commit at this slave. */
-  #noteOwnCommits(): void {
+  #recordSlaveCommits(): void {
     const { metadata, ownCommits } = this.#parts
     metadata.onLine = (line) => {
       const commit = line.startsWith('o+') ? commitOf(line.slice(2)) : undefined
@@ -155,9 +158,9 @@ export class TableCopies {
   *prepare(name: string, content: Buffer, logEnd = 0): Steps<() => void> {
     const { metadata, offsets, store, topics } = this.#parts
     if (name === DELETED_TOPICS) {
-      const fields = yield* JsonFields.readingFile(content, 'deleted topics')
+      const fields = yield* JsonFields.ofFileInSteps(content, 'deleted topics')
       const deletions = decodeDeletions(fields)
-      // TernMQ 0.2.0 sends no names
+      // TernMQ 0.2.0 sends no table names.
       const names = fields.has('tables') ? fields.texts('tables') : undefined
       const logStart = fields.has('logStart') ? fields.integer('logStart') : undefined
       return () => {
@@ -166,7 +169,7 @@ export class TableCopies {
         if (names) metadata.clearExcept(names)
       }
     }
-    if (name === TIMER_PROGRESS) return () => void this.#keepTimerProgress(content)
+    if (name === TIMER_PROGRESS) return () => void this.#saveTimerProgress(content)
     const take = yield* metadata.prepare(name, content)
     return () => {
       const before = logEnd > 0 && name === topics.fileName ? topics.all() : []
@@ -177,12 +180,12 @@ export class TableCopies {
       if (deleted.length > 0) this.#deleteQueues(new Map(deleted.map((topic) => [topic.name, logEnd])))
       if (name === topics.fileName)
         store.deletions.settleUndeleted((topic) => topics.get(topic) !== undefined)
-      // commits that the master gets a little later
+      // Reapply this slave's own commits, which the master's table does not have yet.
       if (name === offsets.fileName) this.takeCommits(this.ownCommits())
     }
   }
 
-  /** Takes the tables of a lost master from its files and journals. */
+  /** Loads the tables of a lost master from its files and journals. */
   *takeSaved(saved: {
     readonly deletions: ReadonlyMap<string, number>
     readonly contentOf: (fileName: string) => Buffer | undefined
@@ -198,7 +201,7 @@ export class TableCopies {
     this.takeCommits(this.ownCommits())
   }
 
-  /** See `Metadata.asOneChange`. */
+  /** Runs steps, and saves their table changes together at the end (`Metadata.asOneChange`). */
   asOneChange(steps: Steps): Steps {
     return this.#parts.metadata.asOneChange(steps)
   }
@@ -207,7 +210,8 @@ export class TableCopies {
   check(change: { readonly table: string } | { readonly lines: string }): void {
     const { metadata } = this.#parts
     if ('lines' in change) {
-      for (const line of change.lines.split('\n')) if (line[0] !== DELETION) metadata.tableChangedBy(line)
+      for (const line of change.lines.split('\n'))
+        if (line[0] !== DELETION_PREFIX) metadata.tableChangedBy(line)
     } else if (change.table !== DELETED_TOPICS && change.table !== TIMER_PROGRESS)
       metadata.tableNamed(change.table)
   }
@@ -217,39 +221,38 @@ export class TableCopies {
     const lines = text.split('\n')
     let hasDeleted = false
     for (const line of lines) {
-      if (line[0] !== DELETION) this.#parts.metadata.apply(line)
+      if (line[0] !== DELETION_PREFIX) this.#parts.metadata.apply(line)
       else if (!hasDeleted) {
-        // the master has deleted them together, so one sync serves all
-        this.#deleteQueues(new Map(lines.filter((each) => each[0] === DELETION).map(deletionOf)))
+        // The master has deleted these topics together, so delete them with a single sync.
+        this.#deleteQueues(new Map(lines.filter((each) => each[0] === DELETION_PREFIX).map(deletionOf)))
         hasDeleted = true
       }
     }
   }
 
   /** Offsets that clients have committed at this slave, and that the master does not have. */
-  ownCommits(): readonly OwnCommit[] {
+  ownCommits(): readonly SlaveCommit[] {
     const { ownCommits } = this.#parts
     ownCommits.remove(ownCommits.list().filter((commit) => this.#isBeforeReset(commit)))
     return ownCommits.list()
   }
 
-  /** The master has taken over these offsets. */
-  ownCommitsSent(commits: readonly OwnCommit[]): void {
+  /** Forgets commits of this slave that the master has now applied. */
+  ownCommitsSent(commits: readonly SlaveCommit[]): void {
     this.#parts.ownCommits.remove(commits)
   }
 
   /**
-   * Takes over offsets that clients have committed at a slave, unless they are older. Ignores those
-   * beyond the end of a queue, and those of a group that an admin has moved since, as the group
-   * would miss messages.
+   * Applies offsets that clients have committed at a slave, unless they are lower. Ignores offsets beyond a queue's
+   * end, and those from before an admin's reset, because the group would miss messages.
    */
-  takeCommits(commits: readonly OwnCommit[]): void {
+  takeCommits(commits: readonly SlaveCommit[]): void {
     const { groups, log, offsets, queries } = this.#parts
     const current = commits.filter((commit) => !this.#isBeforeReset(commit))
     for (const group of new Set(current.map((commit) => commit.group)))
       try {
-        // the group can have begun to consume at the slave
-        groups.forUse(group)
+        // The group may have begun to consume at the slave, so create it if necessary.
+        groups.getOrCreate(group)
       } catch (error) {
         log.warn(
           { group, error: messageOf(error) },
@@ -258,21 +261,21 @@ export class TableCopies {
       }
     for (const { group, offset, queueId, topic } of current) {
       if (offset > queries.consumableEnd({ topic, queueId })) continue
-      // the slave has moved the group already
+      // The slave has already applied the pending reset to the group's consumer.
       offsets.takeReset(group, topic, queueId)
       const known = offsets.of(group, topic)
       if (offset > (known.get(queueId) ?? -1)) known.commit(queueId, offset)
     }
   }
 
-  /** A slave accepts no commits before it has moved the group by all resets that it knows. */
-  #isBeforeReset(commit: OwnCommit): boolean {
+  /** Whether a commit predates an offset reset. A slave accepts commits only after applying all resets it knows. */
+  #isBeforeReset(commit: SlaveCommit): boolean {
     const { group, queueId, resetCount, topic } = commit
     if (resetCount === undefined) return this.#parts.offsets.hasReset(group, topic, queueId)
     return resetCount < this.#resetCountOf(commit)
   }
 
-  #resetCountOf({ group, topic }: OwnCommit): number {
+  #resetCountOf({ group, topic }: SlaveCommit): number {
     return this.#parts.offsets.resetCountOf(group, topic)
   }
 
@@ -280,7 +283,7 @@ export class TableCopies {
     return TIMER_CHECK_FILE.pathIn(this.#parts.store.settings.rootDir)
   }
 
-  async #keepTimerProgress(content: Buffer): Promise<void> {
+  async #saveTimerProgress(content: Buffer): Promise<void> {
     const { disk, log } = this.#parts
     try {
       await replaceFile(disk, this.#timerProgressPath, content)

@@ -8,26 +8,26 @@ import type { MessageFilter } from '../../../store/read/read-request.ts'
 import type { CopyRights, ReadPermit, ReadUse } from '../view/read-permit.ts'
 import { isPrivateRecord, originsOf } from './copy-origins.ts'
 import type { RetryOwners } from './retry-owners.ts'
-import { scanned } from './retry-record.ts'
+import { scanCheckedRecord } from './retry-record.ts'
 
-/** Steps of finding and checking the origins of a record. */
+/** Cost, in filter budget steps, of finding and checking a record's origin topics. */
 const ORIGIN_STEPS = 160
 
 const scan = new RecordScan()
 
 const ALL_RIGHTS: CopyRights = { hasDeny: false, isDenied: () => false, hasGroup: () => true }
 
-/** One read of a topic. */
+/** Describes a read whose records may be copies from other topics, such as retries or dead letters. */
 interface CopyRead {
   readonly topic: string
   readonly use: ReadUse
   /** The group whose position the read moves. Default: none. */
   readonly group?: string | undefined
-  /** The reader's own filter. It sees no hidden record. */
+  /** The reader's own filter, which runs next and never sees a hidden record. */
   readonly next?: MessageFilter | undefined
 }
 
-/** Returns the filter for a read. Undefined if nothing can be hidden, as in all ordinary topics. */
+/** Returns the filter that hides forbidden copies. Undefined if none can be hidden, as in ordinary topics. */
 export function copyFilterOf(
   owners: RetryOwners,
   permit: ReadPermit | undefined,
@@ -44,14 +44,14 @@ export function copyFilterOf(
 
 /** Whether a record must not be returned to a lookup by key or id. */
 export function isHiddenCopy(owners: RetryOwners, permit: ReadPermit, bytes: Buffer): boolean {
-  const record = scanned(bytes)
+  const record = scanCheckedRecord(bytes)
   return (
     record !== undefined &&
     copyFilterOf(owners, permit, { topic: record.topic, use: 'lookUp' })?.hides(record) === true
   )
 }
 
-/** The error of a read that must not skip a hidden record. */
+/** The error for a read that meets a copy that the user may not see, and must not skip it. */
 export function hiddenCopyError(topic: string): MqError {
   return new MqError(
     'noPermission',
@@ -60,43 +60,44 @@ export function hiddenCopyError(topic: string): MqError {
 }
 
 /**
- * Hides the copies of messages from denied or private topics, and the retries of groups without a permission. Other readers
- * skip them, but a group stops before its own retries, which it would lose otherwise.
+ * Hides copies of messages from denied or private topics, and retries of groups that the reader has no permission for.
+ * A group stops before a hidden retry of its own, so as not to lose it; other readers skip hidden records.
  */
 export class CopyFilter implements MessageFilter {
   /** The retry before which the read has stopped. */
   stop: { readonly queueOffset: number; readonly physicalOffset: number } | undefined
   readonly #owners: RetryOwners
   readonly #rights: CopyRights
-  readonly #isOwn: boolean
-  readonly #next: MessageFilter | undefined
+  readonly #isOwnRetryTopic: boolean
+  readonly #nextFilter: MessageFilter | undefined
   readonly #deniedByTopic = new Map<string, boolean>()
 
   constructor(owners: RetryOwners, rights: CopyRights, isOwn: boolean, next: MessageFilter | undefined) {
     this.#owners = owners
     this.#rights = rights
-    this.#isOwn = isOwn
-    this.#next = next
+    this.#isOwnRetryTopic = isOwn
+    this.#nextFilter = next
   }
 
-  /** The reader waits for the share of the budget that its own filter has. */
+  /** The cost per record. It must equal that of the reader's own filter, whose budget the reader waits for. */
   get steps(): number {
-    return this.#next?.steps ?? ORIGIN_STEPS
+    return this.#nextFilter?.steps ?? ORIGIN_STEPS
   }
 
   mayMatch(tagsCode: number): boolean {
-    return !this.stop && (this.#next?.mayMatch(tagsCode) ?? true)
+    return !this.stop && (this.#nextFilter?.mayMatch(tagsCode) ?? true)
   }
 
   matchesRecord(source: Buffer, at: number, end: number): boolean {
-    const record = this.stop ? undefined : scanned(source, at, scan)
+    const record = this.stop ? undefined : scanCheckedRecord(source, at, scan)
     if (!record) return false
-    if (!this.hides(record)) return this.#next?.matchesRecord?.(source, at, end) ?? true
-    if (this.#isOwn) this.stop = { queueOffset: record.queueOffset, physicalOffset: record.physicalOffset }
+    if (!this.hides(record)) return this.#nextFilter?.matchesRecord?.(source, at, end) ?? true
+    if (this.#isOwnRetryTopic)
+      this.stop = { queueOffset: record.queueOffset, physicalOffset: record.physicalOffset }
     return false
   }
 
-  /** Call this after each read for a group. */
+  /** Moves the reader's next offset back to the hidden retry, if any. Call this after each read for a group. */
   endAtStop(reader: MessageReader): void {
     if (this.stop) reader.nextBeginOffset = Math.min(reader.nextBeginOffset, this.stop.queueOffset)
   }
@@ -104,12 +105,12 @@ export class CopyFilter implements MessageFilter {
   hides(record: RecordScan): boolean {
     if (isPrivateRecord(record)) return true
     const owners = isRetryTopic(record.topic) ? this.#owners.ownersOf(record) : []
-    if (!this.#isOwn && owners.length > 0 && !this.#hasOwner(record, owners)) return true
+    if (!this.#isOwnRetryTopic && owners.length > 0 && !this.#mayReadRetry(record, owners)) return true
     return this.#rights.hasDeny && (originsOf(record, owners)?.some(this.#isDenied) ?? true)
   }
 
-  /** Until an old retry is traced, it may belong to any one of its possible owners. */
-  #hasOwner(record: RecordScan, owners: readonly RetryOwner[]): boolean {
+  /** Whether the reader may read this retry. While its owner is untraced, that needs rights for all possible owners. */
+  #mayReadRetry(record: RecordScan, owners: readonly RetryOwner[]): boolean {
     if (owners.every(this.#isPermitted)) return true
     return this.#owners.knownOwnersOf(record)?.some(this.#isPermitted) ?? false
   }

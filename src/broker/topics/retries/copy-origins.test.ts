@@ -4,7 +4,7 @@ import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts
 import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
 import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { ONE_QUEUE } from '../../../protocol/model/topic-config.ts'
-import { scanned } from './retry-record.ts'
+import { scanCheckedRecord } from './retry-record.ts'
 
 const SHARED = '%RETRY%a_b_c'
 
@@ -15,7 +15,7 @@ async function withRetry(t: TestContext, isNamed: boolean) {
   const { copier, store, topics } = test.broker
   for (const topic of ['b_c', 'c']) test.topic(topic, 1)
   const at = await test.send({ topic: 'b_c', properties: { RETRY_TOPIC: 'harmless' } })
-  const record = scanned(Buffer.from(store.recordAt(at) ?? [])) ?? assert.fail()
+  const record = scanCheckedRecord(Buffer.from(store.recordAt(at) ?? [])) ?? assert.fail()
   const set = new Map<string, string>(isNamed ? [['TERN_RETRY_GROUP', 'a']] : [])
   const topic = topics.ensure(SHARED, ONE_QUEUE).queues
   const changes = { topic, queueId: 0, set, preparedTransactionOffset: at + 1, reconsumeTimes: 1 }

@@ -1,10 +1,10 @@
-// The topics from which the broker has copied a record (docs/operations/security.md#who-can-read-a-message).
+// Finds the topics from which the broker has copied a record (docs/operations/security.md#who-can-read-a-message).
 
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../../protocol/message/sys-flag.ts'
 import { tracedTopicsOf } from '../../../protocol/message/trace-record.ts'
-import { HOLDING_TOPICS, hasCopies, isOfGroup } from '../../../protocol/model/copy-topics.ts'
+import { HOLDING_TOPICS, hasCopies, isRetryOrDlqTopic } from '../../../protocol/model/copy-topics.ts'
 import {
   isDlqTopic,
   isPrivateTopic,
@@ -16,7 +16,7 @@ import type { RetryOwner } from '../../../protocol/model/retry-owner.ts'
 import type { RetryOwners } from './retry-owners.ts'
 import { propertyOf } from './retry-record.ts'
 
-/** Whether a record is in a private topic, or waits for one. No request gets it. */
+/** Whether a record is in a private topic, or is a timer message for one. No request may return such a record. */
 export function isPrivateRecord(record: RecordScan): boolean {
   const { topic } = record
   return isPrivateTopic(
@@ -32,15 +32,15 @@ export function originalTopicOf(retryOwners: RetryOwners, record: RecordScan, gr
   const { topic } = record
   const owners = isRetryTopic(topic) ? retryOwners.ownersOf(record) : []
   const owner = owners.length === 1 ? owners[0] : owners.find((each) => each.group === group)
-  // a retry topic counts as an unknown origin
+  // The owner is ambiguous, so return the retry topic itself, which counts as an unknown origin.
   if (!owner && owners.length > 0) return topic
   const source = owner ? (owner.topic ?? topic) : poppedTopicOf(group, topic)
-  return isOfGroup(source) ? (propertyOf(record, PropertyName.RETRY_TOPIC) ?? source) : source
+  return isRetryOrDlqTopic(source) ? (propertyOf(record, PropertyName.RETRY_TOPIC) ?? source) : source
 }
 
 /**
- * Returns the topics that a copy has passed. Undefined if the first one is not known.
- * @param owners of a record in a retry topic
+ * Returns the topics that a copied record has passed through. Undefined if the original topic is unknown.
+ * @param owners the record's owners, if it is in a retry topic
  */
 export function originsOf(record: RecordScan, owners: readonly RetryOwner[]): readonly string[] | undefined {
   const origins = namedOriginsOf(record, owners).filter((topic) => topic !== undefined)
@@ -53,20 +53,20 @@ function namedOriginsOf(record: RecordScan, owners: readonly RetryOwner[]): (str
     const isCompressed = (sysFlag & MessageSysFlag.COMPRESSED) !== 0
     return isCompressed ? [] : (tracedTopicsOf(buffer.toString('utf8', bodyAt, bodyEnd)) ?? [])
   }
-  if (HOLDING_TOPICS.has(topic)) return through(record, propertyOf(record, PropertyName.REAL_TOPIC))
-  if (owners.length === 0) return statedIn(record, topic)
+  if (HOLDING_TOPICS.has(topic)) return originsThrough(record, propertyOf(record, PropertyName.REAL_TOPIC))
+  if (owners.length === 0) return originsInProperties(record, topic)
   return owners.flatMap((owner) =>
-    owner.topic === undefined ? statedIn(record, topic) : through(record, owner.topic),
+    owner.topic === undefined ? originsInProperties(record, topic) : originsThrough(record, owner.topic),
   )
 }
 
-function through(record: RecordScan, topic: string | undefined): (string | undefined)[] {
-  return topic === undefined ? [] : [topic, ...statedIn(record, topic)]
+function originsThrough(record: RecordScan, topic: string | undefined): (string | undefined)[] {
+  return topic === undefined ? [] : [topic, ...originsInProperties(record, topic)]
 }
 
-/** The origins in the properties that count for a record of this topic. */
-function statedIn(record: RecordScan, topic: string): (string | undefined)[] {
-  if (!isOfGroup(topic)) return []
+/** Returns the origin topics named in a record's properties. They count only in retry and dead-letter topics. */
+function originsInProperties(record: RecordScan, topic: string): (string | undefined)[] {
+  if (!isRetryOrDlqTopic(topic)) return []
   const first = propertyOf(record, PropertyName.RETRY_TOPIC)
   return isDlqTopic(topic) ? [first, propertyOf(record, PropertyName.DLQ_ORIGIN_TOPIC)] : [first]
 }

@@ -5,15 +5,15 @@ import type { IncomingMessage } from '../message/incoming-message.ts'
 import type { StoredProperties } from '../message/stored-properties.ts'
 
 /**
- * Whether `dlq redrive` sends this message to a retry topic. If such a copy fails again, a client may send it
- * there too, but with a delay or a number of retries.
+ * Whether this message to a retry topic comes from `dlq redrive`. A client that sends back a redriven copy differs: its
+ * message has a delay or a retry count.
  */
 export function isRedriven({ reconsumeTimes, topic }: IncomingMessage, { scan }: StoredProperties): boolean {
   if (!topic?.isRetry || reconsumeTimes !== 0) return false
   return scan.find(COPIED_FROM) >= 0 && scan.find(PropertyName.DELAY) < 0
 }
 
-/** Whether `store restore` sends this message to a dead-letter topic. It then keeps its cause. */
+/** Whether this message to a dead-letter topic comes from `store restore`. It then keeps its dead-letter cause. */
 export function isRestored({ reconsumeTimes }: IncomingMessage, { scan }: StoredProperties): boolean {
   return reconsumeTimes === 0 && scan.find(COPIED_FROM) >= 0 && scan.find(GIVEN_CAUSE) < 0
 }

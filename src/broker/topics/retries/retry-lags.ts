@@ -3,18 +3,18 @@ import { ownerIn } from '../../../protocol/model/retry-owner.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { RetryOwners } from './retry-owners.ts'
-import { scanned } from './retry-record.ts'
+import { scanCheckedRecord } from './retry-record.ts'
 
-/** Maximum number of records that one count reads. The next count continues after them. */
-const READ_MAX = 1024
+/** Maximum number of records that one lag count reads. The next count continues after them. */
+const RECORDS_PER_COUNT_MAX = 1024
 
-interface Parts {
+interface RetryLagParts {
   readonly views: QueueViews
   readonly retryOwners: RetryOwners
 }
 
-/** A range of a queue whose records have been read for a group. */
-interface Counted {
+/** A range of a shared retry queue in which the retries of other groups have been counted. */
+interface CountedRange {
   readonly from: number
   end: number
   /** Offset of the group's first retry, or `end`. */
@@ -22,15 +22,15 @@ interface Counted {
   foreignCount: number
 }
 
-const countedByQueue = new WeakMap<ConsumeQueue, Map<string, Counted>>()
+const countedByQueue = new WeakMap<ConsumeQueue, Map<string, CountedRange>>()
 
 /**
- * Subtracts the retries of other owners from the lag of a group. `next` is the offset of its first own one.
+ * Subtracts other owners' retries from a group's lag. `next` is the offset of the group's first own retry.
  * @returns undefined if there is nothing to subtract, as in all topics that are not shared
  * @throws the disk's error
  */
 export function ownLagIn(
-  parts: Parts,
+  parts: RetryLagParts,
   group: string,
   queue: ConsumeQueue,
   lag: number,
@@ -41,21 +41,25 @@ export function ownLagIn(
 }
 
 async function count(
-  { retryOwners, views }: Parts,
+  { retryOwners, views }: RetryLagParts,
   group: string,
   queue: ConsumeQueue,
   lag: number,
 ): Promise<{ lag: number; next: number }> {
-  const byGroup = countedByQueue.get(queue) ?? new Map<string, Counted>()
+  const byGroup = countedByQueue.get(queue) ?? new Map<string, CountedRange>()
   countedByQueue.set(queue, byGroup)
   const [known, from, view] = [byGroup.get(group), queue.maxOffset - lag, views.of(queue)]
   const isValid = known?.from === from && known.end <= queue.maxOffset
-  // a copy, because a report and a scrape can count at the same time
+  // Work on a copy, because a report and a metrics scrape can count at the same time.
   const counted = isValid ? { ...known } : { from, end: from, next: from, foreignCount: 0 }
-  for (const end = Math.min(counted.end + READ_MAX, queue.maxOffset); counted.end < end; counted.end++) {
+  for (
+    const end = Math.min(counted.end + RECORDS_PER_COUNT_MAX, queue.maxOffset);
+    counted.end < end;
+    counted.end++
+  ) {
     if (view.isRemote(counted.end)) break
     const bytes = await view.recordAt(counted.end)
-    const record = bytes && scanned(bytes)
+    const record = bytes && scanCheckedRecord(bytes)
     if (!record || retryOwners.ownersOf(record).some((owner) => owner.group === group)) continue
     counted.foreignCount++
     if (counted.next === counted.end) counted.next++

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { RELEASE, ROCKETMQ } from '../../../base/release.ts'
+import { RELEASE, ROCKETMQ_RELEASE } from '../../../base/release.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
 import { type TestHeld, TestPops, waiterOf } from '../../../modules/rocketmq/test-kit/test-pops.ts'
@@ -13,7 +13,7 @@ import { GroupReports } from '../../admin/reports/group-reports.ts'
 import { markNameOf } from '../../tables/metadata/deletion-marks.ts'
 import { TEST_POP_SETTINGS } from '../../test-kit/broker-fixture.ts'
 import { isHiddenCopy } from './copy-filter.ts'
-import { scanned } from './retry-record.ts'
+import { scanCheckedRecord } from './retry-record.ts'
 
 const SHARED = '%RETRY%a_b_c'
 const STORE = { commitLogFileBytes: 1024 * 1024 }
@@ -75,7 +75,7 @@ class Teams {
   /** Stores a retry as older programs do. @param isLinked as TernMQ's redeliveries are */
   async storeOld(at: number, set: Record<string, string>, isLinked = false): Promise<number> {
     const { copier, store, topics } = this.test.broker
-    const record = scanned(Buffer.from(store.recordAt(at) ?? []))
+    const record = scanCheckedRecord(Buffer.from(store.recordAt(at) ?? []))
     assert.ok(record)
     const changes = {
       ...{ topic: topics.ensure(SHARED, ONE_QUEUE).queues, queueId: 0, set: new Map(Object.entries(set)) },
@@ -90,7 +90,7 @@ class Teams {
   async passed(group: string, topic: string, body: string): Promise<number> {
     const at = await this.test.send({ topic, body })
     const { groups, offsets, queries } = this.test.broker
-    groups.forUse(group)
+    groups.getOrCreate(group)
     offsets.of(group, topic).commit(0, queries.max({ topic, queueId: 0 }))
     return at
   }
@@ -99,7 +99,7 @@ class Teams {
 const POPPED = { '1ST_POP_TIME': '1' }
 
 describe('owners of one retry topic', () => {
-  for (const replica of [RELEASE, { ...RELEASE, level: 3 }, ROCKETMQ])
+  for (const replica of [RELEASE, { ...RELEASE, level: 3 }, ROCKETMQ_RELEASE])
     for (const order of [['a', 'ab'] as const, ['ab', 'a'] as const])
       it(`get only their own retries at level ${replica.level}, if ${order[0]} is first`, async (t) => {
         const teams = new Teams(t)
@@ -153,7 +153,9 @@ describe('owners of one retry topic', () => {
     // a producer has forwarded a retry with its properties
     await teams.storeOld(await teams.passed('a', 'b_c', 'forwarded'), { ...POPPED, REAL_TOPIC: SHARED }, true)
     for (const [body, more] of Object.entries({ pulled: {}, 'popped before': POPPED })) {
-      const record = scanned(Buffer.from(store.recordAt(await teams.passed('a_b_c', 'd', body)) ?? []))
+      const record = scanCheckedRecord(
+        Buffer.from(store.recordAt(await teams.passed('a_b_c', 'd', body)) ?? []),
+      )
       assert.ok(record)
       const set = new Map(Object.entries({ ...delayed, ...more }))
       copier.copy(record, { topic: store.topic(SystemTopic.SCHEDULE), queueId: 0, set }, undefined, 0)
@@ -166,7 +168,7 @@ describe('owners of one retry topic', () => {
 
   it('get the copies that tools send to their own group', async (t) => {
     const teams = new Teams(t)
-    teams.test.broker.store.features.admit(ROCKETMQ)
+    teams.test.broker.store.features.admit(ROCKETMQ_RELEASE)
     teams.test.topic('%RETRY%a', 1)
     await teams.a.pop()
     const properties = { ...POPPED, COPIED_FROM: '1', RETRY_TOPIC: 'b_c' }
@@ -212,7 +214,7 @@ describe('owners of one retry topic', () => {
 
   it('have only their own retries as lag', async (t) => {
     const teams = new Teams(t)
-    teams.test.broker.store.features.admit(ROCKETMQ)
+    teams.test.broker.store.features.admit(ROCKETMQ_RELEASE)
     const lags = async (): Promise<Record<string, unknown>> => {
       const found: Record<string, unknown> = {}
       for await (const { group, topics } of GroupReports.of(teams.test.broker).each(() => true)) {
@@ -250,7 +252,7 @@ describe('owners of one retry topic', () => {
     const teams = new Teams(t)
     const { store } = teams.test.broker
     const { pops } = teams.test.broker.feature(rocketmqModel)
-    store.features.admit(ROCKETMQ)
+    store.features.admit(ROCKETMQ_RELEASE)
     await teams.fail(teams.ab, 'ab')
     await teams.sendBack(await teams.passed('a_b_c', 'd', 'back'))
     await teams.test.send({ topic: 'b_c' })
@@ -277,7 +279,7 @@ describe('owners of one retry topic', () => {
 describe('a pair that has left a contested name', () => {
   /** Pops offset 0 of the old and of the new retry topic at once. */
   async function popBoth(teams: Teams, isOrdered = false): Promise<{ old: TestHeld; moved: TestHeld }> {
-    teams.test.broker.groups.forUse('a_b_c')
+    teams.test.broker.groups.getOrCreate('a_b_c')
     await teams.fail(teams.a, 'moved')
     await teams.storeOld(await teams.passed('a', 'b_c', 'old'), POPPED, true)
     const [old, moved] = (await teams.a.pop({ isOrdered })) ?? []
@@ -330,7 +332,7 @@ describe('a pair that has left a contested name', () => {
     await teams.a.pop()
     const told: string[] = []
     teams.test.broker.feature(rocketmqModel).popRequests.pop(teams.a.request, 10_000, waiterOf(1, told))
-    teams.test.broker.groups.forUse('a_b_c')
+    teams.test.broker.groups.getOrCreate('a_b_c')
     await teams.expire()
     assert.deepEqual(told, ['1 messages'])
   })

@@ -1,6 +1,6 @@
 import type { Logger } from '../../../base/host.ts'
 import { setNewest } from '../../../base/newest.ts'
-import type { Feature } from '../../../base/release.ts'
+import type { FormatFeature } from '../../../base/release.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { popRetryTopicOf, popRetryTopicV2Of } from '../../../protocol/model/names.ts'
@@ -9,16 +9,16 @@ import type { BrokerSettings } from '../../broker-settings.ts'
 import { DeletionMarks } from '../../tables/metadata/deletion-marks.ts'
 import type { SubscriptionGroupTable } from '../../tables/metadata/subscription-group-table.ts'
 import type { TopicTable } from '../../tables/metadata/topic-table.ts'
-import { propertiesOf, propertyOf, scanned } from './retry-record.ts'
+import { propertiesOf, propertyOf, scanCheckedRecord } from './retry-record.ts'
 import { isDelayedRetry, type TracerParts, traceRetry } from './retry-tracer.ts'
 
-/** Older releases read `%RETRY%group+topic` only with `enableRetryTopicV2`. */
-const SEPARATE_RETRIES: Feature = { name: 'separate-retries', level: 4 }
+/** Format feature for retry topics `%RETRY%group+topic`, which older releases read only with `enableRetryTopicV2`. */
+const SEPARATE_RETRIES: FormatFeature = { name: 'separate-retries', level: 4 }
 
-/** Maximum number of traced records whose owners stay in memory: more than one read looks at. */
+/** Maximum number of records whose traced owners are cached. It must exceed what one read examines. */
 const TRACED_MAX = 100_000
 
-interface Parts extends TracerParts {
+interface RetryOwnersParts extends TracerParts {
   readonly settings: BrokerSettings
   readonly log: Logger
   readonly topics: TopicTable
@@ -26,41 +26,41 @@ interface Parts extends TracerParts {
 }
 
 /**
- * Decides whom retries belong to. `%RETRY%a_b` is the retry topic of the group `a_b`, and also that of the
- * group `a` for its pops from `b` (docs/internals/names.md).
+ * Decides which group a retry belongs to. Names are ambiguous: `%RETRY%a_b` is the retry topic of group `a_b`, and also
+ * that of group `a` for its pops from topic `b` (docs/internals/names.md).
  */
 export class RetryOwners {
-  /** Records since the start that several groups receive, and the topic of the last one. */
+  /** How many retries of unknown owner went to several groups since startup, and the topic of the last one. */
   untraceable: { readonly count: number; readonly topic: string } | undefined
-  readonly #parts: Parts
-  readonly #marks: DeletionMarks
-  /** By offset in the log. Empty if the trace has found nothing. */
+  readonly #parts: RetryOwnersParts
+  readonly #deletionMarks: DeletionMarks
+  /** The owners that `trace` has found, by the record's log offset. An empty list means that it found none. */
   readonly #traced = new Map<number, readonly RetryOwner[]>()
 
-  constructor(parts: Parts) {
+  constructor(parts: RetryOwnersParts) {
     this.#parts = parts
-    this.#marks = new DeletionMarks(parts.store)
+    this.#deletionMarks = new DeletionMarks(parts.store)
   }
 
-  /** Returns the owners that use a name: the group with the whole name, and each pair with offsets. */
+  /** Returns a retry topic's users: the group with the whole name, and each group-topic pair that has offsets. */
   candidatesOf(name: string): RetryOwner[] {
-    return possibleOwnersOf(name).filter((owner) => this.#uses(owner, name))
+    return possibleOwnersOf(name).filter((owner) => this.#usesRetryTopic(owner, name))
   }
 
-  /** Returns the retry topics that the pops of a group from a topic read. */
-  namesOf(group: string, topic: string): string[] {
+  /** Returns the retry topics that a group reads when it pops from a topic. */
+  popRetryTopicsOf(group: string, topic: string): string[] {
     const { settings, topics } = this.#parts
     const [shared, own] = [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
-    // the older retries come first: a pop that has found others does not wait for their trace
+    // Read the older, shared topic first, because a pop that has found other retries does not wait for a trace.
     if (!settings.pop.enableRetryTopicV2) return topics.get(own) ? [shared, own] : [shared]
     return settings.pop.retrieveMessageFromPopRetryTopicV1 ? [own, shared] : [own]
   }
 
   /**
-   * Returns the topic for a retry that is stored now. A pair gives up a name that another owner uses.
+   * Returns the topic for a new pop retry. If another owner uses the shared name, it is `%RETRY%group+topic`.
    * @throws the disk's error
    */
-  targetOf(group: string, topic: string): string {
+  topicForNewRetry(group: string, topic: string): string {
     const { settings, store, topics } = this.#parts
     const [shared, own] = [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
     if (settings.pop.enableRetryTopicV2) return own
@@ -70,9 +70,9 @@ export class RetryOwners {
     return own
   }
 
-  /** Returns the owner of a record of a retry topic, or all that it may have if that is not known. */
+  /** Returns the owner of a record in a retry topic, or all possible owners if the owner is unknown. */
   ownersOf(record: RecordScan): readonly RetryOwner[] {
-    return this.knownOwnersOf(record) ?? this.#suspectsOf(record.topic)
+    return this.knownOwnersOf(record) ?? this.#currentAndFormerOwnersOf(record.topic)
   }
 
   /** Like `ownersOf`, but undefined if `trace` may find out more. */
@@ -80,7 +80,7 @@ export class RetryOwners {
     const name = record.topic
     const named = this.#namedOwnerOf(record, name)
     if (named) return [named]
-    const suspects = this.#suspectsOf(name)
+    const suspects = this.#currentAndFormerOwnersOf(name)
     if (suspects.length <= 1) return suspects
     const traced = this.#traced.get(record.physicalOffset)
     return traced?.length === 0 ? this.candidatesOf(name) : traced
@@ -88,19 +88,21 @@ export class RetryOwners {
 
   /** Whether an owner was deleted, or has skipped its retries, after a record was stored. */
   isObsolete(record: RecordScan, owner: RetryOwner): boolean {
-    if (this.#marks.isEmpty) return false
-    if (owner.topic !== undefined) return record.physicalOffset < this.#marks.obsoleteBefore(owner)
-    return this.#marks.isPullRetryObsolete(owner.group, record.physicalOffset, propertiesOf(record))
+    if (this.#deletionMarks.isEmpty) return false
+    if (owner.topic !== undefined) return record.physicalOffset < this.#deletionMarks.obsoleteBefore(owner)
+    return this.#deletionMarks.isPullRetryObsolete(owner.group, record.physicalOffset, propertiesOf(record))
   }
 
   /** Whether a record that a group sends back has been deleted or skipped since the group has received it. */
   isGone(record: RecordScan, group: string): boolean {
     const owner = ownerIn(record.topic, group)
-    return owner ? this.isObsolete(record, owner) : record.physicalOffset < this.#marks.ofTopic(record.topic)
+    return owner
+      ? this.isObsolete(record, owner)
+      : record.physicalOffset < this.#deletionMarks.ofTopic(record.topic)
   }
 
   /**
-   * Searches the owners of the records at these offsets of the log.
+   * Finds and caches the owners of the retries at these log offsets.
    * @throws the disk's error
    */
   async trace(physicalOffsets: readonly number[]): Promise<void> {
@@ -108,9 +110,11 @@ export class RetryOwners {
     for (const offset of physicalOffsets) {
       if (this.#traced.has(offset)) continue
       const bytes = await store.search.recordAt(offset)
-      const record = bytes && scanned(bytes)
-      const found = record ? await traceRetry(this.#parts, record, this.#suspectsOf(record.topic)) : []
-      // another reader may have been faster
+      const record = bytes && scanCheckedRecord(bytes)
+      const found = record
+        ? await traceRetry(this.#parts, record, this.#currentAndFormerOwnersOf(record.topic))
+        : []
+      // Another reader may have traced this record meanwhile.
       if (this.#traced.has(offset)) continue
       setNewest(this.#traced, offset, found, TRACED_MAX)
       const groups = record ? this.ownersOf(record).map(({ group }) => group) : []
@@ -126,25 +130,25 @@ export class RetryOwners {
   #namedOwnerOf(record: RecordScan, name: string): RetryOwner | undefined {
     const group = propertyOf(record, PropertyName.TERN_RETRY_GROUP)
     if (group !== undefined) {
-      // a group can pop from the retry topic of another one, and then has its own retries there
+      // A group can pop from another group's retry topic, and then has its own retries there.
       const owner = ownerIn(name, group) ?? (this.#parts.offsets.find(group, name) && { group })
       if (owner) return owner
     }
     return isDelayedRetry(record, name) ? possibleOwnersOf(name)[0] : undefined
   }
 
-  /** The candidates, and the owners that may have left retries when they were deleted. */
-  #suspectsOf(name: string): RetryOwner[] {
+  /** Returns a retry topic's current users, and deleted owners that may have left retries in it. */
+  #currentAndFormerOwnersOf(name: string): RetryOwner[] {
     const { topics } = this.#parts
     return possibleOwnersOf(name).filter(
       (owner) =>
-        this.#uses(owner, name) ||
+        this.#usesRetryTopic(owner, name) ||
         (owner.topic !== undefined && topics.get(owner.topic)) ||
-        this.#marks.obsoleteBefore(owner) > 0,
+        this.#deletionMarks.obsoleteBefore(owner) > 0,
     )
   }
 
-  #uses({ group, topic }: RetryOwner, name: string): boolean {
+  #usesRetryTopic({ group, topic }: RetryOwner, name: string): boolean {
     const { groups, offsets } = this.#parts
     if (topic !== undefined) return offsets.find(group, topic) !== undefined
     return groups.get(group) !== undefined || offsets.find(group, name) !== undefined

@@ -4,16 +4,16 @@ import type { MessageReader } from '../../../store/read/message-reader.ts'
 import type { MessageFilter, ReadRequest, ReadStatus } from '../../../store/read/read-request.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import type { RetryOwners } from './retry-owners.ts'
-import { scanned } from './retry-record.ts'
+import { scanCheckedRecord } from './retry-record.ts'
 
-/** Steps of finding the owner of a record. */
+/** Cost, in filter budget steps, of finding a record's owner. */
 const OWNER_STEPS = 80
 
 const scan = new RecordScan()
 
 /**
- * Like `QueueView.read`, for a queue of a retry topic. A group gets only its own retries, and the filter of
- * the request sees no others. Readers from whom the name is not derived, such as tools, get all records.
+ * Like `QueueView.read`, for a retry topic. A group gets only its own retries, and the request's filter sees no others.
+ * Readers that cannot own the topic, such as tools, get all records.
  */
 export function readRetries(
   owners: RetryOwners,
@@ -34,32 +34,32 @@ class OwnerFilter implements MessageFilter {
   readonly untraced: number[] = []
   readonly #owners: RetryOwners
   readonly #group: string
-  readonly #next: MessageFilter | undefined
+  readonly #nextFilter: MessageFilter | undefined
 
   constructor(owners: RetryOwners, group: string, next: MessageFilter | undefined) {
     this.#owners = owners
     this.#group = group
-    this.#next = next
+    this.#nextFilter = next
   }
 
-  /** The caller waits for the share of the budget that its own filter has, so this one must have the same. */
+  /** The cost per record. It must equal that of the caller's own filter, whose budget the caller waits for. */
   get steps(): number {
-    return this.#next?.steps ?? OWNER_STEPS
+    return this.#nextFilter?.steps ?? OWNER_STEPS
   }
 
   mayMatch(tagsCode: number): boolean {
-    return this.#next?.mayMatch(tagsCode) ?? true
+    return this.#nextFilter?.mayMatch(tagsCode) ?? true
   }
 
   matchesRecord(source: Buffer, at: number, end: number): boolean {
-    const record = scanned(source, at, scan)
+    const record = scanCheckedRecord(source, at, scan)
     if (!record) return false
     const owners = this.#owners.knownOwnersOf(record)
     if (!owners) this.untraced.push(record.physicalOffset)
-    const owner = owners?.find(this.#isReader)
+    const owner = owners?.find(this.#isReadingGroup)
     if (!owner || this.untraced.length > 0 || this.#owners.isObsolete(record, owner)) return false
-    return this.#next?.matchesRecord?.(source, at, end) ?? true
+    return this.#nextFilter?.matchesRecord?.(source, at, end) ?? true
   }
 
-  readonly #isReader = ({ group }: { readonly group: string }): boolean => group === this.#group
+  readonly #isReadingGroup = ({ group }: { readonly group: string }): boolean => group === this.#group
 }

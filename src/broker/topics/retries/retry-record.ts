@@ -5,12 +5,12 @@ import { RecordScan } from '../../../protocol/message/record-scan.ts'
 const properties = new PropertyScan()
 
 /** Scans a record that the store has checked. Undefined if its lengths are wrong. */
-export function scanned(source: Buffer, at = 0, into = new RecordScan()): RecordScan | undefined {
+export function scanCheckedRecord(source: Buffer, at = 0, into = new RecordScan()): RecordScan | undefined {
   into.readChecked(source, at)
-  return into.isPlaced ? into : undefined
+  return into.hasValidLayout ? into : undefined
 }
 
-/** The result is valid until the next call. A record with more properties than a scan can hold has none. */
+/** Scans a record's properties, valid until the next call. The scan is empty if the record has too many. */
 export function propertiesOf({ buffer, propertiesAt, propertiesEnd }: RecordScan): PropertyScan {
   try {
     properties.read(buffer, propertiesAt, propertiesEnd)

@@ -5,12 +5,12 @@ import { poppedTopicOf, SystemTopic } from '../../../protocol/model/names.ts'
 import type { RetryOwner } from '../../../protocol/model/retry-owner.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
-import { propertyOf, scanned } from './retry-record.ts'
+import { propertyOf, scanCheckedRecord } from './retry-record.ts'
 
 /** Maximum number of earlier copies that are read for one retry. */
 const COPIES_MAX = 64
 
-const ANY_ONE = {
+const ANY_MESSAGE_QUERY = {
   isUniqueKey: false,
   includesDeleted: true,
   countMax: 1,
@@ -21,13 +21,15 @@ const ANY_ONE = {
 export interface TracerParts {
   readonly store: MessageStore
   readonly offsets: ConsumerOffsets
-  /** See `MessageQuery`. */
-  readonly messages: { byKey(query: typeof ANY_ONE & { topic: string; key: string }): Promise<Buffer[]> }
+  /** Looks up messages by key (a `MessageQuery`). */
+  readonly messages: {
+    byKey(query: typeof ANY_MESSAGE_QUERY & { topic: string; key: string }): Promise<Buffer[]>
+  }
 }
 
 /**
- * Finds out whose retry a record is that does not name its group: one of RocketMQ or of an older release, or
- * one without room for the property.
+ * Finds the owner of a retry that does not name its group: RocketMQ or an older release wrote it, or it had no room for
+ * the property.
  * @returns those of `suspects` that the evidence points to; none if there is no evidence
  * @throws the disk's error
  */
@@ -61,28 +63,28 @@ async function ownersWithKey(
 ): Promise<RetryOwner[]> {
   const found: RetryOwner[] = []
   for (const owner of suspects)
-    if (owner.topic && (await messages.byKey({ ...ANY_ONE, topic: owner.topic, key })).length > 0)
+    if (owner.topic && (await messages.byKey({ ...ANY_MESSAGE_QUERY, topic: owner.topic, key })).length > 0)
       found.push(owner)
   return found
 }
 
 /**
- * Whether a record of the retry topic `name` shows that it comes from a delay queue, as only retries of pulls do.
- * The redelivery of a pop can inherit REAL_TOPIC, but has both a link and the time of its first pop.
+ * Whether a record of the retry topic `name` came through a delay queue, as only retries of pulls do. A pop's
+ * redelivery can inherit REAL_TOPIC, but also has a link to its earlier copy and a FIRST_POP_TIME.
  */
 export function isDelayedRetry(record: RecordScan, name: string): boolean {
   if (propertyOf(record, PropertyName.REAL_TOPIC) !== name) return false
   return record.preparedTransactionOffset === 0 || !propertyOf(record, PropertyName.FIRST_POP_TIME)
 }
 
-/** Follows the links of redeliveries until they leave the retry topic, or end. */
+/** Follows each redelivery's link to its earlier copy, until the links end or leave the retry topic. */
 async function firstCopyOf(store: MessageStore, retry: RecordScan): Promise<RecordScan> {
   let copy = retry
   for (let count = 0; count < COPIES_MAX && copy.topic === retry.topic; count++) {
     const offset = copy.preparedTransactionOffset - 1
     const bytes = offset >= 0 && offset < copy.physicalOffset && (await store.search.recordAt(offset))
-    const earlier = bytes ? scanned(bytes) : undefined
-    // the link of an imported record refers to another log
+    const earlier = bytes ? scanCheckedRecord(bytes) : undefined
+    // The link of an imported record points into another log, so the record found here may be unrelated.
     if (earlier?.bornTimestampMs !== copy.bornTimestampMs) break
     copy = earlier
   }

@@ -3,13 +3,13 @@ import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
 /**
- * A physical queue whose logical queue has moved away. Delayed messages and transactions that were waiting
- * then still arrive in it, behind the offset at which consumers have continued on the next broker.
+ * A physical queue of a static topic whose logical queue has moved to another broker. Pending delayed and transactional
+ * messages still arrive in it, past the offset at which consumers switched brokers.
  */
 export interface LeftQueue extends TopicQueue {
-  /** The logical queue. */
+  /** Id of the logical queue. */
   readonly id: number
-  /** Offset of the first such message that was not passed on yet. */
+  /** Offset of the first late message that has not been forwarded to the new broker yet. */
   readonly lateOffset: number
 }
 

@@ -1,5 +1,9 @@
 import { MqError } from '../../../base/errors.ts'
-import { lastSegment, type QueueMapping, type Segment } from '../../../protocol/model/queue-mapping.ts'
+import {
+  lastMappingItem,
+  type MappingItem,
+  type QueueMapping,
+} from '../../../protocol/model/queue-mapping.ts'
 
 /**
  * Returns the mapping that a broker stores when a tool sends `wanted`. Queues that `wanted` leaves out stay.
@@ -14,13 +18,13 @@ export function nextMapping(
   const hostedQueues = new Map([...(known?.hostedQueues ?? []), ...wanted.hostedQueues])
   if (known && !isForced) {
     if (wanted.epoch < known.epoch)
-      throw refusal(wanted, `its epoch ${wanted.epoch} is older than ${known.epoch}`)
-    if (wanted.scope !== known.scope) throw refusal(wanted, `its scope must stay ${known.scope}`)
+      throw invalidMappingError(wanted, `its epoch ${wanted.epoch} is older than ${known.epoch}`)
+    if (wanted.scope !== known.scope) throw invalidMappingError(wanted, `its scope must stay ${known.scope}`)
     for (const [id, before] of known.hostedQueues) {
       const after = wanted.hostedQueues.get(id) ?? before
-      if (wanted.epoch === known.epoch && lastSegment(after).gen !== lastSegment(before).gen)
-        throw refusal(wanted, `it moves queue ${id} without a newer epoch`)
-      hostedQueues.set(id, continued(wanted, before, after))
+      if (wanted.epoch === known.epoch && lastMappingItem(after).gen !== lastMappingItem(before).gen)
+        throw invalidMappingError(wanted, `it moves queue ${id} without a newer epoch`)
+      hostedQueues.set(id, mergeSegments(wanted, before, after))
     }
   }
   const next = { ...wanted, hostedQueues }
@@ -29,21 +33,22 @@ export function nextMapping(
 }
 
 /**
- * Keeps what this broker knows better. RocketMQ's tool does not tell the former broker of a queue where the
- * next segment begins, or that the queue has moved on, and later sends such outdated segments to others.
+ * Merges a queue's new segments with what this broker already knows. RocketMQ's tool does not inform a queue's former
+ * broker where the next segment begins or that the queue has moved again, and later sends such outdated segments to
+ * other brokers.
  */
-function continued(
+function mergeSegments(
   wanted: QueueMapping,
-  before: readonly Segment[],
-  after: readonly Segment[],
-): readonly Segment[] {
-  if (lastSegment(after).gen < lastSegment(before).gen) return before
+  before: readonly MappingItem[],
+  after: readonly MappingItem[],
+): readonly MappingItem[] {
+  if (lastMappingItem(after).gen < lastMappingItem(before).gen) return before
   return after.map((segment) => {
     const known = before.find(({ gen }) => gen === segment.gen)
     if (!known) return segment
     const { bname, queueId, startOffset } = known
     if (segment.bname !== bname || segment.queueId !== queueId || segment.startOffset !== startOffset)
-      throw refusal(wanted, `it changes the segment in physical queue ${queueId} of ${bname}`)
+      throw invalidMappingError(wanted, `it changes the segment in physical queue ${queueId} of ${bname}`)
     return known.logicOffset < 0 ? segment : { ...segment, logicOffset: known.logicOffset }
   })
 }
@@ -52,18 +57,18 @@ function checkMapping(mapping: QueueMapping): void {
   const used = new Set<string>()
   for (const [id, segments] of mapping.hostedQueues) {
     if (id < 0 || id >= mapping.totalQueues)
-      throw refusal(mapping, `it has queue ${id}, but totalQueues is ${mapping.totalQueues}`)
+      throw invalidMappingError(mapping, `it has queue ${id}, but totalQueues is ${mapping.totalQueues}`)
     segments.forEach((segment, index) => {
-      const problem = problemOf(segment, segments[index - 1])
-      if (problem) throw refusal(mapping, `segment ${index} of queue ${id} ${problem}`)
+      const problem = segmentProblemOf(segment, segments[index - 1])
+      if (problem) throw invalidMappingError(mapping, `segment ${index} of queue ${id} ${problem}`)
       const place = `physical queue ${segment.queueId} of ${segment.bname}`
-      if (used.has(place)) throw refusal(mapping, `it uses ${place} twice`)
+      if (used.has(place)) throw invalidMappingError(mapping, `it uses ${place} twice`)
       used.add(place)
     })
   }
 }
 
-function problemOf(segment: Segment, previous: Segment | undefined): string | undefined {
+function segmentProblemOf(segment: MappingItem, previous: MappingItem | undefined): string | undefined {
   const { gen, logicOffset, queueId, startOffset } = segment
   if (Math.min(gen, queueId, startOffset) < 0) return 'has a negative gen, queueId or startOffset'
   if (!previous) return logicOffset < 0 ? 'has no logicOffset' : undefined
@@ -73,6 +78,6 @@ function problemOf(segment: Segment, previous: Segment | undefined): string | un
   return isBehind ? 'must have a higher logicOffset than the previous one' : undefined
 }
 
-function refusal({ topic }: QueueMapping, reason: string): MqError {
+function invalidMappingError({ topic }: QueueMapping, reason: string): MqError {
   return new MqError('invalidParameter', `the mapping of static topic ${topic} is refused: ${reason}`)
 }

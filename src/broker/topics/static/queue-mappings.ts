@@ -2,7 +2,7 @@ import type { Clock } from '../../../base/host.ts'
 import type { FastJson, FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../../../protocol/json/json-fields.ts'
-import { LazyList, LazyTable, mapped } from '../../../protocol/json/lazy-json.ts'
+import { LazyList, LazyTable, mapLazily } from '../../../protocol/json/lazy-json.ts'
 import {
   DATA_VERSION_ZERO,
   type DataVersion,
@@ -28,21 +28,21 @@ export class QueueMappings implements MetadataTable {
   readonly journalKind = 'q'
   readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
-  /** Called when a queue has moved away. */
+  /** Called when a logical queue has moved to another broker. */
   onLeft: () => void = () => undefined
   /** Called when a mapping was created or changed. */
   onPut: () => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #clock: Clock
   #topics = new Map<string, StaticTopic>()
-  /** By topic and physical queue. */
-  #left = new Map<string, LeftQueue>()
+  /** The physical queues whose logical queue has moved away, by topic and queue id. */
+  #movedQueues = new Map<string, LeftQueue>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Undefined if the topic is not static. Sends and pulls call this. */
+  /** Returns a static topic; undefined for other topics. Every send and pull calls this. */
   get(topic: string): StaticTopic | undefined {
     return this.#topics.size === 0 ? undefined : this.#topics.get(topic)
   }
@@ -56,44 +56,46 @@ export class QueueMappings implements MetadataTable {
     return new Map(Array.from(this.#topics, ([topic, { mapping }]) => [topic, jsonOf(mapping)]))
   }
 
-  /** The whole mappings as JSON, by topic. Default: those of all static topics. */
+  /** Returns the full mappings as JSON, by topic. Default: those of all static topics. */
   details(topics?: readonly string[]): LazyTable {
     const some = topics?.flatMap((name) => this.#topics.get(name) ?? []) ?? [...this.#topics.values()]
-    return new LazyTable(mapped(some, ({ mapping }) => [mapping.topic, queueMappingJson(mapping)]))
+    return new LazyTable(mapLazily(some, ({ mapping }) => [mapping.topic, queueMappingJson(mapping)]))
   }
 
-  /** The caller must have checked the mapping (`nextMapping`). */
+  /** Stores a mapping, which the caller must have checked with `nextMapping`. */
   put(mapping: QueueMapping): void {
-    this.#change(`+${encodeQueueMapping(mapping).toString()}`)
+    this.#applyAndJournal(`+${encodeQueueMapping(mapping).toString()}`)
     this.onPut()
   }
 
   left(): LeftQueue[] {
-    return [...this.#left.values()]
+    return [...this.#movedQueues.values()]
   }
 
-  /** Whether the table still has this state of the queue. */
+  /** Whether the table still has this moved queue with the same `lateOffset`. */
   isCurrent(queue: LeftQueue): boolean {
-    return this.#left.get(keyOf(queue))?.lateOffset === queue.lateOffset
+    return this.#movedQueues.get(keyOf(queue))?.lateOffset === queue.lateOffset
   }
 
   putLeft(queue: LeftQueue): void {
-    this.#change(`>${writeFastJson(leftQueueJson(queue))}`)
+    this.#applyAndJournal(`>${writeFastJson(leftQueueJson(queue))}`)
     this.onLeft()
   }
 
   delete(topic: string): void {
-    if (this.#topics.has(topic)) this.#change(`-${topic}`)
+    if (this.#topics.has(topic)) this.#applyAndJournal(`-${topic}`)
   }
 
   load(content: JsonBody): void {
     const fields = JsonFields.ofBody(content, 'queue mappings')
-    // despite its name, this field of RocketMQ's file has the whole mappings
+    // Despite its name, this field of RocketMQ's file has the full mappings.
     this.#topics = fields.table(
       'topicQueueMappingInfoMap',
       (value, path) => new StaticTopic(readQueueMapping(new JsonFields(value, path))),
     )
-    this.#left = new Map(fields.objects('leftQueues', readLeftQueue).map((queue) => [keyOf(queue), queue]))
+    this.#movedQueues = new Map(
+      fields.objects('leftQueues', readLeftQueue).map((queue) => [keyOf(queue), queue]),
+    )
     this.dataVersion = readDataVersion(fields.optionalObject('dataVersion'))
   }
 
@@ -101,10 +103,10 @@ export class QueueMappings implements MetadataTable {
     const rest = text.slice(1)
     if (text[0] === '-') {
       this.#topics.delete(rest)
-      for (const [key, { topic }] of this.#left) if (topic === rest) this.#left.delete(key)
+      for (const [key, { topic }] of this.#movedQueues) if (topic === rest) this.#movedQueues.delete(key)
     } else if (text[0] === '>') {
       const queue = readLeftQueue(JsonFields.ofBody(Buffer.from(rest), 'left queue'))
-      this.#left.set(keyOf(queue), queue)
+      this.#movedQueues.set(keyOf(queue), queue)
     } else {
       const mapping = decodeQueueMapping(Buffer.from(rest))
       this.#topics.set(mapping.topic, new StaticTopic(mapping))
@@ -115,13 +117,13 @@ export class QueueMappings implements MetadataTable {
   content(): FastJsonObject {
     return {
       dataVersion: dataVersionJson(this.dataVersion),
-      // RocketMQ ignores this field
-      leftQueues: new LazyList(mapped(this.left(), leftQueueJson)),
+      // `leftQueues` is a TernMQ addition, which RocketMQ ignores.
+      leftQueues: new LazyList(mapLazily(this.left(), leftQueueJson)),
       topicQueueMappingInfoMap: this.details(),
     }
   }
 
-  #change(text: string): void {
+  #applyAndJournal(text: string): void {
     this.replay(text)
     this.onChange(text)
   }

@@ -1,23 +1,23 @@
 import { MqError } from '../../../base/errors.ts'
 import {
-  lastSegment,
+  lastMappingItem,
   ledQueues,
+  type MappingItem,
   type QueueMapping,
-  type Segment,
 } from '../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
-/** A logical queue that this broker leads. A change of the mapping replaces the object. */
+/** A static topic's logical queue whose newest segment is on this broker. A mapping change replaces the object. */
 export interface LedQueue {
   readonly topic: string
   readonly id: number
   readonly mapping: QueueMapping
   /** The segment that gets new messages. It is on this broker. */
-  readonly newest: Segment
+  readonly newest: MappingItem
   /** The physical queue of `newest`. */
   readonly physical: TopicQueue
   /** The segments that have logical offsets, oldest first. While the queue moves, `newest` is missing. */
-  readonly readable: readonly Segment[]
+  readonly readable: readonly MappingItem[]
   /** Whether logical and physical offsets are the same, because the queue has never moved. */
   readonly isUnmoved: boolean
 }
@@ -27,7 +27,7 @@ export class StaticTopic {
   readonly mapping: QueueMapping
   readonly led: readonly LedQueue[]
   readonly #byId: ReadonlyMap<number, LedQueue>
-  #turn = 0
+  #roundRobinIndex = 0
 
   constructor(mapping: QueueMapping) {
     const { hostedQueues, topic } = mapping
@@ -53,21 +53,22 @@ export class StaticTopic {
     if (id < 0) throw new MqError('notLeader', `static topic ${topic} has no queue on ${bname} now`)
     const segments = hostedQueues.get(id)
     const where = segments
-      ? `has moved from ${bname} to ${lastSegment(segments).bname}`
+      ? `has moved from ${bname} to ${lastMappingItem(segments).bname}`
       : `is not on ${bname}`
     throw new MqError('notLeader', `queue ${id} of static topic ${topic} ${where}: load the route again`)
   }
 
   /**
-   * @param id negative: the queues that this broker leads take turns
+   * Returns the logical queue for a send.
+   * @param id if negative, the queues that this broker leads are used round-robin
    * @throws MqError notLeader
    */
   forSend(id: number): LedQueue {
-    return (id < 0 ? this.led[this.#turn++ % this.led.length] : undefined) ?? this.require(id)
+    return (id < 0 ? this.led[this.#roundRobinIndex++ % this.led.length] : undefined) ?? this.require(id)
   }
 }
 
 /** Returns the segment that has a logical offset, or the oldest one if the offset is before it. */
-export function segmentAt({ readable }: LedQueue, offset: number): Segment {
-  return readable.findLast(({ logicOffset }) => logicOffset <= offset) ?? (readable[0] as Segment)
+export function segmentAt({ readable }: LedQueue, offset: number): MappingItem {
+  return readable.findLast(({ logicOffset }) => logicOffset <= offset) ?? (readable[0] as MappingItem)
 }

@@ -18,13 +18,13 @@ export type RatedCounter =
 
 type Sample = Readonly<Record<RatedCounter | 'monoMs', number>>
 
-/** Messages since the start, without those of RocketMQ's system topics. */
+/** Message counts since startup, without those of RocketMQ's system topics. */
 interface UserTotals {
   readonly put: number
   readonly fetched: number
 }
 
-const NOTHING: UserTotals = { put: 0, fetched: 0 }
+const ZERO_TOTALS: UserTotals = { put: 0, fetched: 0 }
 
 /**
  * Counters of the whole broker since its start. Hot paths only add numbers. Rates come from samples
@@ -47,7 +47,7 @@ export class BrokerCounters {
    */
   timersIn = 0
   timersOut = 0
-  /** Messages skipped because they could not be delivered and must not block others (R14). */
+  /** Messages skipped because they could not be delivered and must not block others. */
   skipped = 0
   /** Longest time that a pull has waited for the disk, in whole milliseconds. */
   loadMsMax = 0
@@ -55,11 +55,11 @@ export class BrokerCounters {
   userPut = 0
   userFetched = 0
   readonly #clock: Clock
-  /** Newest last. */
+  /** The recent samples of the counters, newest last. */
   readonly #samples: Sample[] = []
   #today = -1
-  #yesterdayMorning = NOTHING
-  #todayMorning = NOTHING
+  #yesterdayMorning = ZERO_TOTALS
+  #todayMorning = ZERO_TOTALS
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -76,7 +76,7 @@ export class BrokerCounters {
     const countMax = WINDOWS_SAMPLES[2] + 1
     if (this.#samples.length > countMax) this.#samples.shift()
     const { day } = this.#clock.localTime(this.#clock.nowMs())
-    if (this.#today !== -1 && day !== this.#today) this.#turnDay()
+    if (this.#today !== -1 && day !== this.#today) this.#rollOverDay()
     this.#today = day
   }
 
@@ -103,7 +103,7 @@ export class BrokerCounters {
     return this.#yesterdayMorning
   }
 
-  #turnDay(): void {
+  #rollOverDay(): void {
     this.#yesterdayMorning = this.#todayMorning
     this.#todayMorning = { put: this.userPut, fetched: this.userFetched }
   }

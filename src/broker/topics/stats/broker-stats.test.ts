@@ -59,7 +59,7 @@ describe('BrokerStats', () => {
     })
     assert.equal(sumOf('QUEUE_GET_SIZE', 'orders@2@billing'), store.log.end / 3)
     assert.equal(sumOf('QUEUE_GET_NUMS', 'orders@0@billing'), undefined)
-    test.broker.stats.loaded(test.broker.offsets.of('billing', 'orders'), 2, 30)
+    test.broker.stats.countDiskWait(test.broker.offsets.of('billing', 'orders'), 2, 30)
     assert.deepEqual(stats.find('GROUP_GET_LATENCY', '2@orders@billing')?.statsMinute, {
       sum: 30,
       tps: 3,

@@ -15,10 +15,7 @@ import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offse
 import { type BrokerCounters, SAMPLE_INTERVAL_MS } from './broker-counters.ts'
 import { PutLatency } from './put-latency.ts'
 
-/**
- * Topic or group to which a counter belongs. Its counters are no longer sampled after it is deleted
- * (R20).
- */
+/** The topic or group to which a counter belongs. After its deletion, the counter is no longer sampled. */
 interface TrafficOwner {
   readonly isDeleted: boolean
 }
@@ -33,7 +30,7 @@ const MINUTE_TICKS = 60_000 / SAMPLE_INTERVAL_MS
  * counting needs an addition but no lookup.
  */
 export class BrokerStats implements BrokerFeature {
-  /** The counts of `fetchedWithoutGroup`. */
+  /** Number of messages per topic that were fetched by clients whose group is unknown. */
   readonly withoutGroup = new WeakMap<Topic, number>()
   readonly putLatency: PutLatency
   readonly #clock: Clock
@@ -42,8 +39,8 @@ export class BrokerStats implements BrokerFeature {
   readonly #topics: TopicTable
   readonly #offsets: ConsumerOffsets
   readonly #clusterName: string
-  /** Counters with at least one event. */
-  readonly #watched = new Map<Traffic, TrafficOwner>()
+  /** The counters that are sampled: those with at least one event. */
+  readonly #sampledCounters = new Map<Traffic, TrafficOwner>()
   readonly #brokerAcks = new Traffic()
   readonly #brokerCheckPoints = new Traffic()
   readonly #brokerPuts = new Traffic()
@@ -90,20 +87,21 @@ export class BrokerStats implements BrokerFeature {
 
   /** Stops sampling the counters of deleted topics and groups. */
   forgetDeleted(): void {
-    for (const [traffic, owner] of this.#watched) if (owner.isDeleted) this.#watched.delete(traffic)
+    for (const [traffic, owner] of this.#sampledCounters)
+      if (owner.isDeleted) this.#sampledCounters.delete(traffic)
   }
 
   /** Number of sampled counters of topics and groups. */
   get watchedCount(): number {
-    return this.#watched.size
+    return this.#sampledCounters.size
   }
 
   /** Counts a stored message and its bytes in the commit log. */
   put(topic: Topic, queueId: number, bytes: number, type: MessageType = 'normal', count = 1): void {
     const { puts } = topic
-    if (puts.times === 0) this.#watched.set(puts, topic)
+    if (puts.times === 0) this.#sampledCounters.set(puts, topic)
     puts.addIn(queueId, count, bytes)
-    if (type !== 'normal') countTyped(topic, type, count, bytes)
+    if (type !== 'normal') countByMessageType(topic, type, count, bytes)
     this.#counters.put += count
     this.#counters.putRecordBytes += bytes
     if (!topic.isSystem) this.#counters.userPut += count
@@ -118,8 +116,8 @@ export class BrokerStats implements BrokerFeature {
     if (topic) this.put(topic, queueId, bytes, type)
   }
 
-  /** Counts an event of a transactional or timer message for its destination, if that still exists. */
-  happened(topicName: string, event: TopicEvent): void {
+  /** Counts an event of a transactional or timer message for its destination topic, if that still exists. */
+  countEvent(topicName: string, event: TopicEvent): void {
     const topic = this.#topics.get(topicName)
     if (!topic) return
     topic.events ??= new Map()
@@ -127,28 +125,22 @@ export class BrokerStats implements BrokerFeature {
   }
 
   /** Counts a due message of a delay level. RocketMQ counts it as fetched by a system group. */
-  delayEnded(level: number, bytes: number): void {
+  countDueDelay(level: number, bytes: number): void {
     const offsets = this.#offsets.of(SystemGroup.SCHEDULE_CONSUMER, SystemTopic.SCHEDULE)
-    if (offsets.gets.times === 0) this.#watched.set(offsets.gets, offsets)
+    if (offsets.gets.times === 0) this.#sampledCounters.set(offsets.gets, offsets)
     offsets.gets.addIn(level - 1, 1, bytes)
   }
 
-  /**
-   * Corrects the number of requests for messages that are counted one by one but came in one
-   * request.
-   */
-  batched(topic: Topic, queueId: number, count: number): void {
+  /** Corrects the request count after the messages of one request were counted one by one. */
+  countAsOneRequest(topic: Topic, queueId: number, count: number): void {
     const { puts } = topic
-    if (puts.times === 0) this.#watched.set(puts, topic)
+    if (puts.times === 0) this.#sampledCounters.set(puts, topic)
     puts.subtractRequests(queueId, count - 1)
   }
 
-  /**
-   * Returns the waiter for a message that is about to be stored. It may be a wrapper that measures
-   * the time.
-   */
+  /** Returns the append waiter to use for a message: `waiter` itself, or a wrapper that measures the latency. */
   timed(waiter: AppendWaiter | undefined, topic: Topic): AppendWaiter | undefined {
-    return waiter && this.putLatency.isFree ? this.putLatency.watch(waiter, topic.puts) : waiter
+    return waiter && this.putLatency.isFree ? this.putLatency.beginMeasurement(waiter, topic.puts) : waiter
   }
 
   /** Counts a refused message. `waiter` is the result of `timed`. */
@@ -164,16 +156,16 @@ export class BrokerStats implements BrokerFeature {
     this.#pullQuotas?.charge('pull', { topic, group }, { messages, bytes, nowMs: this.#clock.monoMs() })
   }
 
-  /** Counts messages that a group has fetched. */
+  /** Counts messages that a group has fetched, and charges them to the pull quotas. */
   fetched(topic: Topic, offsets: GroupTopicState, queueId: number, count: number, bytes: number): void {
     const { gets } = offsets
-    if (gets.times === 0) this.#watched.set(gets, offsets)
+    if (gets.times === 0) this.#sampledCounters.set(gets, offsets)
     gets.addIn(queueId, count, bytes)
     if (!topic.isSystem) this.#counters.userFetched += count
     this.chargePull(topic.name, offsets.group, count, bytes)
   }
 
-  /** Counts messages that a client has fetched whose group is not known. */
+  /** Counts messages fetched by a client whose group is unknown. */
   fetchedWithoutGroup(topic: Topic, count: number, bytes: number): void {
     if (!topic.isSystem) this.#counters.userFetched += count
     this.withoutGroup.set(topic, (this.withoutGroup.get(topic) ?? 0) + count)
@@ -181,40 +173,40 @@ export class BrokerStats implements BrokerFeature {
   }
 
   /** Counts the milliseconds that a request has waited for messages to be read from disk. */
-  loaded(offsets: GroupTopicState, queueId: number, ms: number): void {
+  countDiskWait(offsets: GroupTopicState, queueId: number, ms: number): void {
     this.#counters.loadMsMax = Math.max(this.#counters.loadMsMax, ms)
     offsets.gets.took(queueId, ms)
   }
 
   /** Counts a message that a group has sent back for a retry. */
   sentBack(offsets: GroupTopicState): void {
-    offsets.backs ??= this.#watchedTraffic(offsets)
+    offsets.backs ??= this.#newSampledCounter(offsets)
     offsets.backs.add(1, 0)
   }
 
   /** Counts a dead letter of a group. */
   deadLettered(offsets: GroupTopicState): void {
-    offsets.deadLetters ??= this.#watchedTraffic(offsets)
+    offsets.deadLetters ??= this.#newSampledCounter(offsets)
     offsets.deadLetters.add(1, 0)
   }
 
   /** Counts an acknowledged message of a pop consumer, or a changed invisible time. */
   acked(offsets: GroupTopicState): void {
-    offsets.acks ??= this.#watchedTraffic(offsets)
+    offsets.acks ??= this.#newSampledCounter(offsets)
     offsets.acks.add(1, 0)
     this.#brokerAcks.count++
   }
 
   /** Counts a check point for popped messages. */
   checkPointed(offsets: GroupTopicState): void {
-    offsets.checkPoints ??= this.#watchedTraffic(offsets)
+    offsets.checkPoints ??= this.#newSampledCounter(offsets)
     offsets.checkPoints.add(1, 0)
     this.#brokerCheckPoints.count++
   }
 
-  #watchedTraffic(owner: TrafficOwner): Traffic {
+  #newSampledCounter(owner: TrafficOwner): Traffic {
     const traffic = new Traffic()
-    this.#watched.set(traffic, owner)
+    this.#sampledCounters.set(traffic, owner)
     return traffic
   }
 
@@ -304,7 +296,7 @@ export class BrokerStats implements BrokerFeature {
     return at < 0 ? undefined : this.#offsets.find(key.slice(at + 1), key.slice(0, at))
   }
 
-  /** @param key of RocketMQ's commercial statistics: `Owner@topic@group@SEND_BACK_TO_DLQ` */
+  /** @param key a key of RocketMQ's commercial statistics: `Owner@topic@group@SEND_BACK_TO_DLQ` */
   #deadLettersOf(key: string): Traffic | undefined {
     const [owner, topic = '', group = '', type] = key.split('@')
     const isWanted = owner === 'Owner' && type === 'SEND_BACK_TO_DLQ'
@@ -317,14 +309,14 @@ export class BrokerStats implements BrokerFeature {
     this.#counters.sample(this.#store.copied.count)
     this.#sampleTotals(tick, monoMs)
     void this.#sampleWatched(tick)
-    if (tick > 0 && tick % MINUTE_TICKS === 0) this.putLatency.turnMinute()
+    if (tick > 0 && tick % MINUTE_TICKS === 0) this.putLatency.rollOverMinute()
   }
 
   async #sampleWatched(tick: number): Promise<void> {
     const slices = new WorkSlices(this.#clock, SAMPLES_PER_SLICE)
     let monoMs = this.#clock.monoMs()
-    for (const [traffic, owner] of this.#watched) {
-      if (owner.isDeleted) this.#watched.delete(traffic)
+    for (const [traffic, owner] of this.#sampledCounters) {
+      if (owner.isDeleted) this.#sampledCounters.delete(traffic)
       else traffic.sample(tick, monoMs)
       if (!slices.isDue()) continue
       await slices.pause()
@@ -332,10 +324,7 @@ export class BrokerStats implements BrokerFeature {
     }
   }
 
-  /**
-   * Copies the broker's totals into their counters and takes samples. Requests are not counted
-   * here, as in RocketMQ.
-   */
+  /** Updates and samples the broker-wide counters. As in RocketMQ, they do not count requests. */
   #sampleTotals(tick: number, monoMs: number): void {
     this.#countTotals()
     const totals = [this.#brokerPuts, this.#brokerGets, this.#userPuts, this.#userGets]
@@ -351,7 +340,7 @@ export class BrokerStats implements BrokerFeature {
   }
 }
 
-function countTyped(topic: Topic, type: MessageType, count: number, bytes: number): void {
+function countByMessageType(topic: Topic, type: MessageType, count: number, bytes: number): void {
   topic.typedPuts ??= new Map()
   const counted = topic.typedPuts.get(type)
   if (counted) {

@@ -18,7 +18,7 @@ function waiterOf(tokens: number[]): AppendWaiter {
 describe('PutLatency', () => {
   it('measures one message at a time and notifies its waiter', async () => {
     const { clock, tokens, latency } = setUp()
-    const watched = latency.watch(waiterOf(tokens), new QueueTraffic())
+    const watched = latency.beginMeasurement(waiterOf(tokens), new QueueTraffic())
     assert.equal(latency.isFree, false)
     await clock.advance(30)
     watched.appended('stored', 7, 0, 0, 0)
@@ -30,23 +30,23 @@ describe('PutLatency', () => {
   it('weights a measurement by the messages that arrived since the last one', async () => {
     const { clock, counts, latency } = setUp()
     counts.put = 9
-    latency.watch(waiterOf([]), new QueueTraffic()).appended('stored', 0, 0, 0, 0)
+    latency.beginMeasurement(waiterOf([]), new QueueTraffic()).appended('stored', 0, 0, 0, 0)
     counts.put = 10
-    const watched = latency.watch(waiterOf([]), new QueueTraffic())
+    const watched = latency.beginMeasurement(waiterOf([]), new QueueTraffic())
     await clock.advance(120)
     watched.appended('stored', 0, 0, 0, 0)
     assert.match(latency.distribution, /^\[<=0ms\]:0 /)
-    latency.turnMinute()
+    latency.rollOverMinute()
     assert.match(latency.distribution, /^\[<=0ms\]:9 .*\[100~200ms\]:1 /)
     assert.equal(latency.percentile(0.9), 1)
     assert.equal(latency.percentile(1), 120)
-    latency.turnMinute()
+    latency.rollOverMinute()
     assert.equal(latency.percentile(0.99), 0)
   })
 
   it('can begin a new measurement after a message was refused', () => {
     const { latency } = setUp()
-    latency.watch(waiterOf([]), new QueueTraffic())
+    latency.beginMeasurement(waiterOf([]), new QueueTraffic())
     latency.cancel()
     assert.equal(latency.isFree, true)
   })

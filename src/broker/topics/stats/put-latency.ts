@@ -2,8 +2,8 @@ import type { Clock } from '../../../base/host.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../store/append/pending-appends.ts'
 import type { QueueTraffic } from '../../tables/counts/queue-traffic.ts'
 
-/** Upper bounds in whole milliseconds, and RocketMQ's names of the ranges (StoreStatsService). */
-const SPANS: readonly (readonly [number, string])[] = [
+/** RocketMQ's latency ranges: the upper bound in whole milliseconds, and the label (StoreStatsService). */
+const LATENCY_RANGES: readonly (readonly [number, string])[] = [
   [0, '[<=0ms]'],
   [9, '[0~10ms]'],
   [49, '[10~50ms]'],
@@ -19,7 +19,7 @@ const SPANS: readonly (readonly [number, string])[] = [
   [Number.POSITIVE_INFINITY, '[10s~]'],
 ]
 
-const SPAN_BOUNDS = SPANS.map(([bound]) => bound)
+const RANGE_BOUNDS = LATENCY_RANGES.map(([bound]) => bound)
 
 /** Upper bounds of the finer buckets for percentiles: 20 steps of 1 ms, 15 of 2 ms and so on. */
 const BUCKETS: readonly number[] = bucketBounds([
@@ -38,7 +38,7 @@ const BUCKETS: readonly number[] = bucketBounds([
  * arrived since the last measurement, so that a busy broker reads the clock only twice per turn.
  */
 export class PutLatency implements AppendWaiter {
-  /** Longest time since the start, in whole milliseconds. */
+  /** Highest latency since startup, in whole milliseconds. */
   maxMs = 0
   readonly #clock: Clock
   readonly #puts: () => number
@@ -47,10 +47,10 @@ export class PutLatency implements AppendWaiter {
   #traffic: QueueTraffic | undefined
   #beganMs = 0
   #putsCounted = 0
-  #spans = zeros(SPANS.length)
+  #rangeCounts = zeros(LATENCY_RANGES.length)
   #buckets = zeros(BUCKETS.length)
-  /** Counts of the previous minute, which are the reported ones. */
-  #previousSpans = zeros(SPANS.length)
+  /** Messages per latency range in the previous minute. Reports use these counts. */
+  #previousRangeCounts = zeros(LATENCY_RANGES.length)
   #previousBuckets = zeros(BUCKETS.length)
 
   /** @param puts returns the number of messages stored since the start */
@@ -69,7 +69,7 @@ export class PutLatency implements AppendWaiter {
    * @param traffic receives the duration
    * @returns the waiter to pass to the store instead of `waiter`
    */
-  watch(waiter: AppendWaiter, traffic: QueueTraffic): AppendWaiter {
+  beginMeasurement(waiter: AppendWaiter, traffic: QueueTraffic): AppendWaiter {
     this.#waiter = waiter
     this.#traffic = traffic
     this.#beganMs = this.#clock.monoMs()
@@ -96,22 +96,22 @@ export class PutLatency implements AppendWaiter {
     waiter?.appended(outcome, token, queueId, queueOffset, physicalOffset)
   }
 
-  /** Called every minute: from now on the past minute is reported. */
-  turnMinute(): void {
-    this.#previousSpans = this.#spans
+  /** Called every minute. Makes the finished minute the reported one, and starts new counts. */
+  rollOverMinute(): void {
+    this.#previousRangeCounts = this.#rangeCounts
     this.#previousBuckets = this.#buckets
-    this.#spans = zeros(SPANS.length)
+    this.#rangeCounts = zeros(LATENCY_RANGES.length)
     this.#buckets = zeros(BUCKETS.length)
   }
 
-  /** Number of messages in each of RocketMQ's 13 ranges of time, in the previous minute. */
+  /** Number of messages in each of RocketMQ's 13 latency ranges, in the previous minute. */
   get counts(): readonly number[] {
-    return this.#previousSpans
+    return this.#previousRangeCounts
   }
 
   /** Number of messages per range of time in the previous minute: `[<=0ms]:12 [0~10ms]:5 ...`. */
   get distribution(): string {
-    return SPANS.map(([, name], index) => `${name}:${this.#previousSpans[index]} `).join('')
+    return LATENCY_RANGES.map(([, name], index) => `${name}:${this.#previousRangeCounts[index]} `).join('')
   }
 
   /**
@@ -135,7 +135,7 @@ export class PutLatency implements AppendWaiter {
     const weight = Math.max(1, puts - this.#putsCounted)
     this.#putsCounted = puts
     if (elapsedMs > this.maxMs) this.maxMs = elapsedMs
-    addAt(this.#spans, indexOf(SPAN_BOUNDS, elapsedMs), weight)
+    addAt(this.#rangeCounts, indexOf(RANGE_BOUNDS, elapsedMs), weight)
     addAt(this.#buckets, indexOf(BUCKETS, elapsedMs), weight)
   }
 }

@@ -2,11 +2,11 @@ import { MqError } from '../../../base/errors.ts'
 import { waitUntil } from '../../../base/wait-until.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 
-/** Less than the 3 s that clients wait for a response. */
+/** How long a blocked read waits. It is below the 3 s that clients wait for a response. */
 const WAIT_MS_MAX = 2000
 
 /**
- * Waits for the end of `CopyRule.holdsReads`.
+ * Waits while replication blocks reads (`ReplicationPolicy.holdsReads`).
  * @throws MqError busy, so that the consumer tries again
  */
 export async function whenReadable(store: MessageStore): Promise<void> {

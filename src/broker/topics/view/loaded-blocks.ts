@@ -3,7 +3,7 @@ import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts
 import type { RecordBlock } from '../../../store/read/read-request.ts'
 import { loadBlock, type QueueSource, type SourceRange } from './queue-source.ts'
 
-/** How long a block waits for its reader, which may have gone. */
+/** How long a loaded block is kept for its reader, which may have disconnected. */
 const AGE_MS_MAX = 10_000
 
 /** Beyond these limits, the oldest blocks are dropped. The newest one always stays. */
@@ -17,10 +17,10 @@ interface LoadedBlock extends RecordBlock {
   readonly loadedMs: number
 }
 
-/** Holds blocks of sources from their load until they are read to the end, which can take several pulls. */
+/** Caches blocks loaded from a `QueueSource` until they are read to the end, which can take several pulls. */
 export class LoadedBlocks {
   readonly #clock: Clock
-  /** Oldest first. */
+  /** The cached blocks, oldest first. */
   readonly #blocks = new Set<LoadedBlock>()
   #bytes = 0
 

@@ -5,34 +5,34 @@ import type { RecordBlock } from '../../../store/read/read-request.ts'
 
 /**
  * Which retention applies to a reader (docs/operations/retention.md).
- * - `log`: that of the log, until the topic's settings are adopted. From then on, the same as `topic`.
- * - `topic`: the topic's own, which can end sooner or later.
+ * - `log`: the log's retention, until an operator adopts the topic's settings; then the same as `topic`.
+ * - `topic`: the topic's own retention, which can be shorter or longer.
  */
 export type RetentionScope = 'log' | 'topic'
 
-/** Offsets of a queue, without `end`. */
+/** A range of queue offsets; `end` is exclusive. */
 export interface OffsetRange {
   readonly from: number
   readonly end: number
 }
 
 /**
- * Has records that the local log no longer has. A source serves the offsets from its start to that of the next
- * source. A method that cannot answer now must reject: an empty result means that the records are gone for good.
+ * A store of older records that the local log no longer has. It serves the offsets from its start to the next source's
+ * start. A method that cannot answer now must reject: an empty result means that the records are gone for good.
  */
 export interface QueueSource {
-  /** `topic`: readers with the scope `log` do not get its records. */
+  /** Which readers get this source's records. If `topic`, readers with the scope `log` do not. */
   readonly scope: RetentionScope
-  /** Undefined if it has nothing of the queue. Each read calls this, and an outage must not change the result. */
+  /** The source's first offset of a queue, or undefined. Each read calls this, and an outage must not change it. */
   startOf(queue: ConsumeQueue): number | undefined
   /**
    * Loads the first records of a range: valid and committed ones, without the marks of their producers.
    * `next` of the result is after `from`, and at most `end`.
    */
   load(queue: ConsumeQueue, range: OffsetRange): Promise<RecordBlock>
-  /** Offset of its first record that was stored at this time or later; undefined if it has none. */
+  /** Offset of the source's first record that was stored at this time or later; undefined if there is none. */
   offsetAt(queue: ConsumeQueue, timeMs: number): Promise<number | undefined>
-  /** For a source that skips damaged records: the offset after those at the start of a range, else `from`. */
+  /** For a source that skips damaged records: the offset after the damage at a range's start, or `from` if none. */
   afterDamage?(queue: ConsumeQueue, range: OffsetRange): Promise<number>
 }
 
@@ -42,7 +42,7 @@ export interface SourceRange extends OffsetRange {
 }
 
 /**
- * Calls a source. Its own errors must not reach clients, which take `notFound` for an answer.
+ * Calls a source, and turns its errors into `busy`, because clients would take `notFound` as final.
  * @throws MqError busy
  */
 export async function askSource<Result>(queue: TopicQueue, ask: () => Promise<Result>): Promise<Result> {

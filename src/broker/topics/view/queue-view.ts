@@ -17,21 +17,21 @@ import {
 } from './queue-source.ts'
 import type { RemoteLoads } from './remote-loads.ts'
 
-// re-exported so that gateways do not import the store
+// Re-exported, so that gateways need not import the store.
 export type { ConsumeQueue }
 
-/** `all`: each record that a reader of either scope gets. */
+/** The retention that a view applies. `all` includes every record that a reader of either scope gets. */
 export type ViewScope = RetentionScope | 'all'
 
 /**
- * What a reader gets of transactions whose records are in the queue before their commit.
+ * What a reader sees of Kafka transactions, whose records are in the queue before their commit.
  * - `committed`: records before the first open transaction, without markers and aborted records.
- * - `stable`: the same range with them, for readers that drop them themselves.
+ * - `stable`: the same range with markers and aborted records, for readers that drop them themselves.
  * - `uncommitted`: all records.
  */
 export type Isolation = 'committed' | 'stable' | 'uncommitted'
 
-/** See `Producers`. */
+/** What a view needs to know about Kafka transactions. `Producers` implements and documents it. */
 export interface TransactionResults {
   readonly isUnused: boolean
   isKnown(queue: ConsumeQueue): boolean
@@ -46,7 +46,7 @@ export interface TransactionResults {
 export interface ViewParts {
   readonly store: MessageStore
   readonly transactions: TransactionResults
-  /** The offsets before which the scope `topic` has no records. */
+  /** Each queue's start offset for readers with the scope `topic`. */
   readonly topicStarts: { of(queue: TopicQueue): number }
   /** Whether a topic has a retention or start offsets that apply to all readers. */
   readonly hasOneScope: (topic: string) => boolean
@@ -57,8 +57,8 @@ export interface ViewParts {
 }
 
 /**
- * A queue as one kind of reader sees it: the records of its sources, and then those of the local log. A view has
- * no state, so it stays current. Bounds and lags never wait for a source. Methods that do reject with MqError
+ * A queue as one kind of reader sees it: the records of its sources, and then those of the local log. A view has no
+ * state, so it stays current. Bounds and lags never wait for a source. Methods that wait for one reject with MqError
  * busy if it fails. All members can throw the disk's error.
  */
 export class QueueView {
@@ -82,9 +82,9 @@ export class QueueView {
   /** First offset that can be read. */
   get start(): number {
     const { sources } = this.#parts
-    if (this.#scope() === 'log') return this.#firstOf(sources.log)
-    const topicStart = this.#fromTopicStart(this.#firstOf(sources.topic))
-    return this.#scope() === 'topic' ? topicStart : Math.min(topicStart, this.#firstOf(sources.log))
+    if (this.#scope() === 'log') return this.#firstOffsetOf(sources.log)
+    const topicStart = this.#fromTopicStart(this.#firstOffsetOf(sources.topic))
+    return this.#scope() === 'topic' ? topicStart : Math.min(topicStart, this.#firstOffsetOf(sources.log))
   }
 
   /** Offset before which reads end. */
@@ -95,51 +95,51 @@ export class QueueView {
   /** Offset before which each transaction has ended. */
   get stableEnd(): number {
     const end = this.#parts.transactions.stableEnd(this.queue)
-    // the first records of an open transaction may have been deleted
+    // Retention may have deleted the first records of an open transaction, so never end before the start.
     return end < this.queue.maxOffset && this.#scope() === 'topic' ? this.#fromTopicStart(end) : end
   }
 
-  /** False for a while after a start, when `end` is still too low. */
+  /** False after startup until the queue's transaction state is replayed. Until then, `end` is too low. */
   get isReady(): boolean {
     return this.#isolation === 'uncommitted' || this.#parts.transactions.isKnown(this.queue)
   }
 
-  /** Also resolves when the broker stops, or if the queue is unreadable. */
+  /** Resolves when `isReady` is true, when the broker stops, or if the queue is unreadable. */
   whenReady(): Promise<void> {
     return this.#parts.transactions.whenKnown(this.queue)
   }
 
-  /** Whether an offset is in the segments, in the log or after it. Only such a record has an entry and index keys. */
+  /** Whether an offset is not before the segments and the log. Only records there have queue entries and index keys. */
   isLocal(offset: number): boolean {
     return offset >= this.queue.localStart
   }
 
-  /** Whether only the bucket has the next record from an offset on. It still counts as `isLocal`. */
+  /** Whether the next record from an offset on is only in object storage. It still counts as `isLocal`. */
   isRemote(offset: number): boolean {
     return this.#parts.store.sealed.remoteRun(this.queue, offset) !== undefined && this.isLocal(offset)
   }
 
-  /** Begins a load if a read from this offset needs the bucket. @returns whether the reader must wait for an arrival */
+  /** Starts a load if this offset is only in object storage. @returns whether the reader must wait for an arrival */
   loadRemote(offset: number): boolean {
     return this.isRemote(offset) && offset >= this.start && this.#parts.remoteLoads.begin(this.queue, offset)
   }
 
-  /** Whether that arrival is still to come. */
+  /** Whether the load that `loadRemote` has requested for this offset is still pending. */
   awaitsRemote(offset: number): boolean {
     return this.#parts.remoteLoads.has(this.queue, offset)
   }
 
-  /** Whether `committed` leaves out this record, which a read with another isolation has returned. */
+  /** Whether `committed` isolation would skip this record, which a read with another isolation has returned. */
   isSkipped({ at, buffer }: RecordScan): boolean {
     return this.#parts.transactions.visibilityOf(buffer, at) === 'skipped'
   }
 
-  /** Where a consumer at an offset continues: after deleted records, and after final markers and aborted ones. */
+  /** Returns where a consumer continues: past deleted records, and past trailing markers and aborted records. */
   next(from = 0): number {
     return this.#parts.transactions.afterSkipped(this.queue, Math.max(from, this.start))
   }
 
-  /** Number of offsets that a consumer has not read, with those behind an open transaction. */
+  /** Number of offsets that a consumer has not read, including those behind an open transaction. */
   lag(from = 0): number {
     return Math.max(this.queue.maxOffset - this.next(from), 0)
   }
@@ -156,20 +156,20 @@ export class QueueView {
    */
   read(request: ReadRequest, into: MessageReader, end?: number): ReadStatus {
     const { sources, store, transactions } = this.#parts
-    if (store.copyRule?.holdsReads) return this.#hold(request, into)
-    // most pulls and pops see the queue as the store has it
+    if (store.copyRule?.holdsReads) return this.#readWhenUnblocked(request, into)
+    // Fast path: most pulls and pops see the queue exactly as the store has it.
     const isPlain = this.#scope() === 'log' && sources.log.length === 0 && transactions.isUnused
     return isPlain ? into.read(this.queue, request, end) : this.#read(request, into, end ?? this.end)
   }
 
-  #hold(request: ReadRequest, into: MessageReader): ReadStatus {
+  #readWhenUnblocked(request: ReadRequest, into: MessageReader): ReadStatus {
     return into.readBlock(() => whenReadable(this.#parts.store), request, this)
   }
 
   #read(request: ReadRequest, into: MessageReader, end: number): ReadStatus {
     const { queue, start } = this
     const { queueOffset } = request
-    const range = queueOffset >= start && queueOffset < end ? this.#rangeFrom(queueOffset) : undefined
+    const range = queueOffset >= start && queueOffset < end ? this.#sourceRangeFrom(queueOffset) : undefined
     if (range) return this.#readSource(range, request, into, end)
     const { transactions } = this.#parts
     const wanted = this.#isolation === 'committed' ? transactions.withoutSkipped(queue, request) : request
@@ -179,7 +179,7 @@ export class QueueView {
   /** Returns the record at an offset, whatever the isolation. Undefined if there is none. */
   async recordAt(offset: number): Promise<Buffer | undefined> {
     if (offset < this.start) return undefined
-    const range = this.#rangeFrom(offset)
+    const range = this.#sourceRangeFrom(offset)
     if (range) {
       const { records } = await loadBlock(this.queue, { ...range, end: offset + 1 })
       return records.length > 0 ? records : undefined
@@ -188,14 +188,14 @@ export class QueueView {
     if (offset < this.queue.sealedEnd) return search.sealedMessage(this.queue, offset)
     const entry = await search.entry(this.queue, offset)
     const record = entry && (await search.recordAt(positionOf(entry, offset)))
-    // the record may have left the log meanwhile
+    // The record may have moved from the log to a source meanwhile, so try again.
     return record || this.isLocal(offset) ? record : this.recordAt(offset)
   }
 
   /** Store time of the first record from an offset on. Undefined if there is none. */
   async storedMsFrom(offset = 0): Promise<number | undefined> {
     const from = Math.max(offset, this.start)
-    const range = this.#rangeFrom(from)
+    const range = this.#sourceRangeFrom(from)
     if (!range) return this.#parts.store.search.storedMsAt(this.queue, from)
     const { next, records } = await loadBlock(this.queue, range)
     const [first] = recordsIn(records)
@@ -203,31 +203,31 @@ export class QueueView {
   }
 
   /** Like `storedMsFrom`, for reports. It estimates the time of a remote record. */
-  roughMsFrom(offset = 0): Promise<number | undefined> {
+  estimatedStoredMsFrom(offset = 0): Promise<number | undefined> {
     const from = Math.max(offset, this.start)
-    return this.#rangeFrom(from)
+    return this.#sourceRangeFrom(from)
       ? this.storedMsFrom(from)
-      : this.#parts.store.search.roughMsAt(this.queue, from)
+      : this.#parts.store.search.estimatedStoredMsAt(this.queue, from)
   }
 
-  /** Like `AsyncLookup.offsetByTime`, for a time that a client has named. */
+  /** Finds the offset for a time that a client has asked for, like `AsyncLookup.offsetByTime` but also in sources. */
   async offsetAt(askedMs: number, boundary: TimeBoundary = 'LOWER'): Promise<number> {
     const { search, time } = this.#parts.store
-    const timeMs = time.momentMs(askedMs)
+    const timeMs = time.toStoreTimeMs(askedMs)
     if (boundary === 'LOWER') return this.#firstSince(timeMs)
     if (this.start === this.queue.localStart) return search.offsetByTime(this.queue, timeMs, boundary)
     const later = await this.#firstSince(Math.floor(timeMs) + 1)
     return later > this.start ? later - 1 : 0
   }
 
-  /** Moves an offset over records that a source has lost. Other gaps of a source are no loss. */
+  /** Advances an offset past damaged records of a source. Other gaps in a source are not losses. */
   async afterDamage(offset: number): Promise<number> {
-    const range = this.#rangeFrom(Math.max(offset, this.start))
+    const range = this.#sourceRangeFrom(Math.max(offset, this.start))
     if (!range) return offset
     return askSource(this.queue, async () => range.source.afterDamage?.(this.queue, range) ?? offset)
   }
 
-  #firstOf(sources: readonly QueueSource[]): number {
+  #firstOffsetOf(sources: readonly QueueSource[]): number {
     let first = this.queue.localStart
     for (const source of sources) first = Math.min(first, source.startOf(this.queue) ?? first)
     return first
@@ -238,7 +238,7 @@ export class QueueView {
   }
 
   /** Finds the last source that has an offset. Undefined if it is local, or before all sources. */
-  #rangeFrom(from: number): SourceRange | undefined {
+  #sourceRangeFrom(from: number): SourceRange | undefined {
     let end = this.queue.localStart
     if (from >= end) return undefined
     for (const source of this.#parts.sources[this.#scope() === 'log' ? 'log' : 'topic'].toReversed()) {
@@ -262,13 +262,13 @@ export class QueueView {
     const { queue, start } = this
     const { localStart } = queue
     if (timeMs === 0 && start < localStart) return start
-    for (let range = this.#rangeFrom(start); range; range = this.#rangeFrom(range.end)) {
+    for (let range = this.#sourceRangeFrom(start); range; range = this.#sourceRangeFrom(range.end)) {
       const { end, from, source } = range
       const offset = await askSource(queue, () => source.offsetAt(queue, timeMs))
       if (offset !== undefined && offset < end) return Math.max(offset, from)
     }
     const offset = await this.#parts.store.search.offsetByTime(queue, timeMs, 'LOWER')
-    // records that have moved from the log to a source meanwhile were in neither search
+    // Search again if records have moved from the log to a source meanwhile, because both searches missed them.
     return queue.localStart === localStart ? Math.max(offset, start) : this.#firstSince(timeMs)
   }
 }

@@ -6,24 +6,24 @@ import type { QueueSource, RetentionScope } from './queue-source.ts'
 import { type Isolation, QueueView, type ViewParts, type ViewScope } from './queue-view.ts'
 import { RangeReader } from './range-reader.ts'
 
-interface Parts extends Omit<ViewParts, 'blocks' | 'sources'> {
-  /** Oldest records first. */
+interface QueueViewsParts extends Omit<ViewParts, 'blocks' | 'sources'> {
+  /** The sources of records that the local log no longer has, those with the oldest records first. */
   readonly sources: readonly QueueSource[]
-  /** The scope of the protocol that uses a group. Undefined if that is open. */
+  /** Returns the retention scope of the protocol that uses a group; undefined if the protocol is not determined. */
   readonly scopeOf: (group: string) => RetentionScope | undefined
-  /** See `TopicTable.isLocked`. */
+  /** Whether a topic belongs to a stream that only the clients of its virtual host may use at present. */
   readonly isLocked: (topic: string) => boolean
 }
 
 /** Creates the views through which all protocols and commands read queues (docs/internals/broker.md). */
 export class QueueViews {
   readonly ranges: RangeReader
-  readonly scopeOf: Parts['scopeOf']
-  readonly #isLocked: Parts['isLocked']
+  readonly scopeOf: QueueViewsParts['scopeOf']
+  readonly #isLocked: QueueViewsParts['isLocked']
   readonly #parts: ViewParts
   readonly #sources: Record<RetentionScope, QueueSource[]> = { log: [], topic: [] }
 
-  constructor({ isLocked, scopeOf, sources, store, ...shared }: Parts) {
+  constructor({ isLocked, scopeOf, sources, store, ...shared }: QueueViewsParts) {
     this.ranges = new RangeReader(store)
     this.#isLocked = isLocked
     this.scopeOf = scopeOf
@@ -43,7 +43,7 @@ export class QueueViews {
   }
 
   /**
-   * Undefined if the queue has never had a message, or is private: names can come from clients.
+   * Returns a queue's view. Undefined if the queue never had a message, or is private, as clients supply the names.
    * @throws MqError storeUnreadable
    */
   at({ queueId, topic }: TopicQueue, scope?: ViewScope, isolation?: Isolation): QueueView | undefined {
@@ -54,12 +54,12 @@ export class QueueViews {
     return queue && this.of(queue, scope, isolation)
   }
 
-  /** The scope of a group's lag. Records that only this group's protocol cannot get count while the log has them. */
+  /** The scope for a group's lag. Records that expired only for the group's protocol count while the log has them. */
   lagScopeOf(group: string | undefined): ViewScope {
     return group !== undefined && this.scopeOf(group) === 'topic' ? 'all' : 'log'
   }
 
-  /** Like `QueueView.next`, but stays before deleted records, so that a client notices their loss. */
+  /** Like `QueueView.next`, but does not skip deleted records, so that a client notices their loss. */
   resumeAt({ queueId, topic }: TopicQueue, offset: number): number {
     const { store, transactions } = this.#parts
     const queue = transactions.isUnused ? undefined : store.queues.existing(topic, queueId)

@@ -1,51 +1,51 @@
 import { DeadlineTimer } from '../../../base/deadline-timer.ts'
-import { DueTicks } from '../../../base/due-ticks.ts'
+import { DeadlineBuckets } from '../../../base/due-ticks.ts'
 import type { Clock } from '../../../base/host.ts'
-import { SetTable } from '../../../base/set-table.ts'
+import { MultiMap } from '../../../base/set-table.ts'
 import type { Arrivals } from '../../../store/consume-queue/arrivals.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { TopicTable } from '../../tables/metadata/topic-table.ts'
 
-/** Precision of deadlines. Clients that collect small responses wait for only some milliseconds. */
+/** Resolution of deadlines. It must be short: clients that batch small responses wait only a few milliseconds. */
 const TICK_MS = 10
 
 /** A request that waits for messages in any of several queues. Its methods must not throw. */
 export interface QueueWatch {
-  /** No queue is there twice. */
+  /** The watched queues, without duplicates. */
   readonly queues: readonly ConsumeQueue[]
-  /** Monotonic time at which it ends. */
+  /** Monotonic time at which the watch ends. */
   readonly deadlineMs: number
   /** Called when one of the queues has more to read. The watch continues. */
   arrived(): void
-  /** Called when its time is up, or the topic of a queue is deleted. */
+  /** Called when the deadline has passed, or the topic of a watched queue is deleted. */
   ended(): void
 }
 
-/** Follows a queue also between requests. */
+/** A listener on a queue that, unlike a `QueueWatch`, stays registered between requests. */
 export interface QueueFollower {
   /** Called when the queue has more to read, or its topic is deleted. It must not throw. */
   changed(): void
 }
 
-interface Parts {
+interface QueueWatchesParts {
   readonly clock: Clock
   readonly arrivals: Arrivals
   readonly topics: TopicTable
-  /** See `Turn.addWork`. */
+  /** Runs a callback once in this turn, before anything is sent. */
   readonly addWork: (callback: () => void) => void
 }
 
-/** Long polling for requests that read many queues, and may want more than the first message. */
+/** Long polling for requests that read many queues, and may keep waiting after the first message. */
 export class QueueWatches {
   readonly #clock: Clock
-  readonly #byQueue = new SetTable<ConsumeQueue, QueueWatch>()
-  readonly #followers = new SetTable<ConsumeQueue, QueueFollower>()
-  readonly #deadlines = new DueTicks<QueueWatch>(TICK_MS)
+  readonly #byQueue = new MultiMap<ConsumeQueue, QueueWatch>()
+  readonly #followers = new MultiMap<ConsumeQueue, QueueFollower>()
+  readonly #deadlines = new DeadlineBuckets<QueueWatch>(TICK_MS)
   readonly #timer: DeadlineTimer
   /** Topics that were deleted in this turn. */
   readonly #deleted = new Set<string>()
 
-  constructor(parts: Parts) {
+  constructor(parts: QueueWatchesParts) {
     this.#clock = parts.clock
     this.#timer = new DeadlineTimer(parts.clock, this.#expire)
     parts.arrivals.listen((queue) => {
@@ -113,7 +113,7 @@ export class QueueWatches {
   }
 
   readonly #expire = (): number | undefined => {
-    this.#end(this.#deadlines.due(this.#clock.monoMs()))
+    this.#end(this.#deadlines.takeDueItems(this.#clock.monoMs()))
     return this.#deadlines.nextMs
   }
 }

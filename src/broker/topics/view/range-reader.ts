@@ -11,17 +11,16 @@ const READ_BYTES_MAX = 256 * 1024
 /** Maximum number of messages of one read. */
 const READ_COUNT_MAX = 1024
 
-/** Offsets of a queue, and the size of their messages in the log. The first one may exceed it. */
-export interface WantedRange {
+/** The offsets to read from a queue, and a limit for their size in the log. The first message may exceed the limit. */
+export interface QueueRangeRequest {
   readonly from: number
-  /** Default: that of the view. */
+  /** Offset before which the read ends. Default: the view's end. */
   readonly end?: number
   readonly bytesMax: number
-  /** Default: as many as one read can have. */
+  /** Maximum number of messages. Default: `READ_COUNT_MAX`. */
   readonly countMax?: number | undefined
-  /** Default: none. */
   readonly filter?: MessageFilter | undefined
-  /** Whether batches stay as they are stored. The first one may then begin before `from`. Default: false. */
+  /** Whether batches are returned unsplit, as stored. The first may then begin before `from`. Default: false. */
   readonly isWhole?: boolean
 }
 
@@ -30,7 +29,7 @@ export interface WantedRange {
  * result is valid until the next read, which may be in the same turn.
  */
 export class RangeReader {
-  /** Has the messages from 0 to `bytes`, as consecutive records in the format of the log. */
+  /** The messages that were read, from position 0 to `bytes`, as consecutive records in the log's format. */
   buffer: Buffer = Buffer.alloc(0)
   bytes = 0
   /** Offset of the next read. Offsets before it that were not returned have no message. */
@@ -38,28 +37,28 @@ export class RangeReader {
   readonly #store: MessageStore
   #reader: MessageReader | undefined
   #cursor: RecordCursor | undefined
-  #memory: Buffer | undefined
+  #reusedBuffer: Buffer | undefined
 
   constructor(store: MessageStore) {
     this.#store = store
   }
 
   /**
-   * Reads the first messages of a range that is not empty, and inside the view.
+   * Reads the first messages of a range, which must be non-empty and inside the view.
    * @returns a promise if they are not in memory: read again after it. It rejects if the disk or a source fails
    */
-  read(view: QueueView, range: WantedRange): Promise<void> | undefined {
+  read(view: QueueView, range: QueueRangeRequest): Promise<void> | undefined {
     const loading = this.locate(view, range)
     const { slices } = this.#reader as MessageReader
-    this.#memory ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)
-    this.buffer = this.bytes <= READ_BYTES_MAX ? this.#memory : Buffer.allocUnsafeSlow(this.bytes)
+    this.#reusedBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)
+    this.buffer = this.bytes <= READ_BYTES_MAX ? this.#reusedBuffer : Buffer.allocUnsafeSlow(this.bytes)
     slices.copyTo(this.buffer, 0)
     slices.clear()
     return loading
   }
 
   /** Like `read`, without the copy to `buffer`. Call `scanNext` before anything else reads from the store. */
-  locate(view: QueueView, range: WantedRange): Promise<void> | undefined {
+  locate(view: QueueView, range: QueueRangeRequest): Promise<void> | undefined {
     const { bytesMax, countMax, end, filter, from, isWhole = false } = range
     this.#reader ??= this.#store.makeReader(READ_COUNT_MAX, true)
     const reader = this.#reader

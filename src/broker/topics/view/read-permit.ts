@@ -3,11 +3,11 @@ import type { MqError } from '../../../base/errors.ts'
 /** `consume`: a pull, pop or fetch. `lookUp`: a read by key or id. */
 export type ReadUse = 'consume' | 'lookUp'
 
-/** What one read may get of the messages that the broker has copied from other topics. */
+/** A reader's rights to messages that the broker has copied from other topics, such as retries and dead letters. */
 export interface CopyRights {
-  /** Whether reading some topic is denied explicitly. */
+  /** Whether the reader has an explicit Deny rule for any topic. */
   readonly hasDeny: boolean
-  /** Whether this topic has such a Deny, and the same read of it would be refused. */
+  /** Whether a Deny rule covers this topic, so that the same read of it would be refused. */
   isDenied(topic: string): boolean
   /** Whether the retries of a group may be read. */
   hasGroup(group: string): boolean
@@ -15,10 +15,10 @@ export interface CopyRights {
 
 /** The rights and the quota of a reader. Rights can change while a request waits, so the broker asks before each read. */
 export interface ReadPermit {
-  /** Undefined if the client may consume now. */
+  /** Returns why the client may not consume; undefined if it may. */
   consumeRefusal(consumed: { readonly topic: string; readonly group: string }): MqError | undefined
-  /** Undefined if the client may read everything. */
+  /** Returns the client's rights to copied messages; undefined if it may read everything. */
   copyRights(use: ReadUse): CopyRights | undefined
-  /** Charges the client's own quota. The broker charges those of topics and groups. */
+  /** Charges a read to the client's own quota. The broker charges the quotas of topics and groups. */
   chargeRead(messages: number, bytes: number): void
 }

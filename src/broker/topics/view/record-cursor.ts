@@ -2,18 +2,18 @@ import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import type { SliceList } from '../../../store/files/slice-list.ts'
 
-const NONE: Buffer = Buffer.alloc(0)
+const EMPTY_BUFFER: Buffer = Buffer.alloc(0)
 
-/** Memory for a larger record is not kept. */
+/** Size of the reused buffer for a record that spans slices. A larger record gets a temporary buffer. */
 const JOINED_BYTES_MAX = 128 * 1024
 
-/** Visits the valid records of a read where they are. Only one that spans several slices is copied. */
+/** Iterates over the valid records of a read in place. Only a record that spans several slices is copied. */
 export class RecordCursor {
   readonly #slices: SliceList
   #index = 0
-  /** Bytes of that slice that were visited. */
+  /** Bytes of the current slice that have been read. */
   #doneBytes = 0
-  #joined = NONE
+  #joinBuffer = EMPTY_BUFFER
 
   constructor(slices: SliceList) {
     this.#slices = slices
@@ -42,8 +42,8 @@ export class RecordCursor {
 
   #join(from: number, bytes: number): Buffer {
     const { buffers, ends, starts } = this.#slices
-    if (this.#joined === NONE) this.#joined = Buffer.allocUnsafeSlow(JOINED_BYTES_MAX)
-    const joined = bytes <= JOINED_BYTES_MAX ? this.#joined : Buffer.allocUnsafeSlow(bytes)
+    if (this.#joinBuffer === EMPTY_BUFFER) this.#joinBuffer = Buffer.allocUnsafeSlow(JOINED_BYTES_MAX)
+    const joined = bytes <= JOINED_BYTES_MAX ? this.#joinBuffer : Buffer.allocUnsafeSlow(bytes)
     for (let index = this.#index, at = from, to = 0; to < bytes; at = starts[++index] as number)
       to += (buffers[index] as Buffer).copy(joined, to, at, Math.min(ends[index] as number, at + bytes - to))
     return joined

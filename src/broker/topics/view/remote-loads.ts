@@ -4,12 +4,12 @@ import type { Scope } from '../../../base/scope.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 
-/** More blocks at a time could displace each other from the cache. */
+/** Maximum number of concurrent loads. More blocks could evict each other from the cache. */
 const LOADS_MAX = 32
 
 const RETRY_MS = 1000
 
-interface Parts {
+interface RemoteLoadsParts {
   readonly store: MessageStore
   readonly scope: Scope
   readonly log: Logger
@@ -17,32 +17,32 @@ interface Parts {
 }
 
 /**
- * Loads remote records for requests that can wait for messages. The end of a load counts as an arrival in its queue,
- * also after a failure. So such a request serves its other queues meanwhile, and outlasts an outage.
+ * Loads records from object storage for long-polling requests. The end of a load, even a failed one, is signalled as a
+ * message arrival in its queue. So a request serves its other queues meanwhile, and outlasts an outage.
  */
 export class RemoteLoads {
-  readonly #parts: Parts
+  readonly #parts: RemoteLoadsParts
   readonly #loading = new Set<string>()
-  /** These wait until fewer are loading. */
-  readonly #parked = new Map<string, ConsumeQueue>()
+  /** Loads that are deferred until fewer than `LOADS_MAX` are running. */
+  readonly #deferred = new Map<string, ConsumeQueue>()
 
-  constructor(parts: Parts) {
+  constructor(parts: RemoteLoadsParts) {
     this.#parts = parts
   }
 
-  /** Whether the arrival that `begin` has promised is still to come. */
+  /** Whether a load for this offset is running or deferred, so that an arrival will be signalled. */
   has(queue: ConsumeQueue, offset: number): boolean {
     if (this.#loading.size === 0) return false
     const key = keyOf(queue, offset)
-    return this.#loading.has(key) || this.#parked.has(key)
+    return this.#loading.has(key) || this.#deferred.has(key)
   }
 
-  /** @returns false if the block of a remote offset is in memory. Otherwise an arrival follows */
+  /** Requests the block of a remote offset. @returns false if it is in memory; otherwise an arrival follows */
   begin(queue: ConsumeQueue, offset: number): boolean {
     if (this.has(queue, offset)) return true
     if (this.#parts.store.sealed.reads.blockInMemory(queue, offset, queue.sealedEnd)) return false
     if (this.#loading.size < LOADS_MAX) void this.#load(queue, offset)
-    else this.#parked.set(keyOf(queue, offset), queue)
+    else this.#deferred.set(keyOf(queue, offset), queue)
     return true
   }
 
@@ -62,8 +62,8 @@ export class RemoteLoads {
     }
     if (scope.isClosed) return
     this.#loading.delete(keyOf(queue, offset))
-    const woken = new Set(this.#parked.values()).add(queue)
-    this.#parked.clear()
+    const woken = new Set(this.#deferred.values()).add(queue)
+    this.#deferred.clear()
     for (const each of woken) arrivals.arrived(each)
   }
 }

@@ -1,4 +1,4 @@
-import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, type WorkSlices } from '../../../base/work-slices.ts'
 import { latestMsOf } from '../../../protocol/batch/latest-time.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { IndexedSpan, RECORD_WEIGHT } from '../../../store/consume-queue/queue-times.ts'
@@ -8,18 +8,18 @@ import type { OffsetRange } from './queue-source.ts'
 import type { QueueView } from './queue-view.ts'
 import type { RangeReader } from './range-reader.ts'
 
-// re-exported so that gateways do not import the store
+// Re-exported, so that gateways need not import the store.
 export type { TimeSpan }
 
-/** The request or job that searches. */
+/** The request or job on whose behalf a time search runs. */
 export interface SearchOwner {
   readonly slices: WorkSlices
-  /** If not, the search ends soon, with any result. */
+  /** Whether the result is still needed. If not, the search ends soon, with an arbitrary result. */
   isWanted(): boolean
 }
 
-/** Which spans a search wants, and in which order. Default: that of their offsets. */
-export interface SpanChoice {
+/** Selects the time spans that a search reads, and their order. Default order: by offset. */
+export interface SpanSelector {
   mayHave(span: TimeSpan): boolean
   order?(one: TimeSpan, other: TimeSpan): number
 }
@@ -27,8 +27,8 @@ export interface SpanChoice {
 const record = new RecordScan()
 
 /**
- * Reads the parts of a queue that can have records of certain times. Producers set these times, so they can be in any
- * order. All methods throw the disk's error, and MqError busy.
+ * Reads the parts of a queue that can have records with certain timestamps. Producers set the timestamps, so they can
+ * be in any order. All methods throw the disk's error, and MqError busy.
  */
 export class TimeScan {
   readonly #store: MessageStore
@@ -36,7 +36,7 @@ export class TimeScan {
   readonly #view: QueueView
   readonly #owner: SearchOwner
 
-  /** @param view must show all records */
+  /** @param view a view that hides no records */
   constructor(store: MessageStore, ranges: RangeReader, view: QueueView, owner: SearchOwner) {
     this.#store = store
     this.#ranges = ranges
@@ -44,47 +44,51 @@ export class TimeScan {
     this.#owner = owner
   }
 
-  /** The smallest chosen spans before an offset. What it has to index on the way stays indexed. */
-  spans(end: number, choice: SpanChoice): AsyncGenerator<TimeSpan> {
+  /** Yields the smallest selected spans before an offset. Spans that it indexes on the way stay in the time index. */
+  spans(end: number, choice: SpanSelector): AsyncGenerator<TimeSpan> {
     const range = { from: this.#view.start, end }
-    return this.#leaves(new TimeSpans(this.#store, this.#view.queue).of(range), range, choice)
+    return this.#leafSpans(new TimeSpans(this.#store, this.#view.queue).of(range), range, choice)
   }
 
   /**
-   * Visits records until `visit` returns true.
-   * @param isWhole whether batches stay as they are stored
+   * Calls `visit` for each record of a range until it returns true.
+   * @param isWhole whether batches are passed unsplit, as stored
    */
   async records(range: OffsetRange, isWhole: boolean, visit: (record: RecordScan) => boolean): Promise<void> {
     let isDone = false
     const each = (): void => {
       isDone ||= visit(record)
     }
-    for (let from = this.#kept(range.from); from < range.end && !isDone && this.#goesOn; )
-      from = this.#kept(await this.#read({ from, end: range.end }, isWhole, each))
+    for (let from = this.#clampToStart(range.from); from < range.end && !isDone && this.#shouldContinue; )
+      from = this.#clampToStart(await this.#read({ from, end: range.end }, isWhole, each))
   }
 
-  get #goesOn(): boolean {
+  get #shouldContinue(): boolean {
     return this.#owner.isWanted() && !this.#view.queue.isDeleted
   }
 
-  #kept(offset: number): number {
+  #clampToStart(offset: number): number {
     return Math.max(offset, this.#view.start)
   }
 
-  async *#leaves(spans: TimeSpan[], range: OffsetRange, choice: SpanChoice): AsyncGenerator<TimeSpan> {
+  async *#leafSpans(spans: TimeSpan[], range: OffsetRange, choice: SpanSelector): AsyncGenerator<TimeSpan> {
     for (const whole of choice.order ? spans.sort(choice.order) : spans) {
-      if (!this.#goesOn) return
+      if (!this.#shouldContinue) return
       const [from, end] = [Math.max(whole.from, range.from), Math.min(whole.end, range.end)]
       if (from >= end || !choice.mayHave(whole)) continue
-      if (whole.parts) yield* this.#leaves(await whole.parts(), { from, end }, choice)
-      else if (whole.isUnread) yield* this.#indexed({ from, end }, choice)
+      if (whole.parts) yield* this.#leafSpans(await whole.parts(), { from, end }, choice)
+      else if (whole.isUnread) yield* this.#indexAndYieldSpans({ from, end }, choice)
       else yield { ...whole, from, end }
     }
   }
 
-  async *#indexed({ end, from }: OffsetRange, choice: SpanChoice): AsyncGenerator<TimeSpan> {
+  async *#indexAndYieldSpans({ end, from }: OffsetRange, choice: SpanSelector): AsyncGenerator<TimeSpan> {
     const { queue } = this.#view
-    for (let next = this.#kept(from); next < end && this.#goesOn; next = this.#kept(next)) {
+    for (
+      let next = this.#clampToStart(from);
+      next < end && this.#shouldContinue;
+      next = this.#clampToStart(next)
+    ) {
       const [span, { times }] = [new IndexedSpan(next), queue]
       next = await this.#read({ from: next, end }, true, () => {
         const { bytes, count, queueOffset, storeTimestampMs } = record
@@ -112,7 +116,7 @@ export class TimeScan {
       onRecord()
     }
     await loading
-    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     return next
   }
 }

@@ -1,4 +1,4 @@
-import { type GroupReport, seatIn } from '../../../protocol/catalogue/group-report.ts'
+import { type GroupReport, rosterMemberOf } from '../../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { MACHINES } from '../../../protocol/catalogue/machines.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
@@ -10,10 +10,10 @@ import { BALANCE, type Move, type MoveEnd, type MovePlan, readMovePlan } from '.
 import { memberMoves, proposalOf } from './move-proposal.ts'
 import { stepMoves } from './move-steps.ts'
 
-/** Each step writes the whole plan, and every group copies it. */
+/** Maximum number of moves per plan, because each step writes the whole plan and every group copies it. */
 const MOVES_MAX = 200
 
-/** Evens the number of leaders per machine, and first that of the members if the option `members` is set. */
+/** Balances the number of leaders per machine. With the option `members`, balances the members first. */
 export function balance(view: ClusterView): OperationType<MovePlan> {
   return {
     name: BALANCE,
@@ -49,7 +49,7 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
   return { ...proposal, title: movesMembers ? 'balance members and leaders' : 'balance leaders', notes }
 }
 
-/** The group after its replacements. A single broker counts as a leader that cannot move. */
+/** Returns a group as it is after its member moves. A single broker counts as a leader that cannot move. */
 function ledGroupOf(
   { catalogue }: ClusterView,
   { members, name }: PlacedGroup,
@@ -64,7 +64,7 @@ function ledGroupOf(
   const candidates = members.filter(
     (seat) =>
       isFree &&
-      seatIn(report, seat.name)?.isInSync &&
+      rosterMemberOf(report, seat.name)?.isInSync &&
       catalogue.get(MACHINES, seat.machine)?.state !== 'draining',
   )
   return leader && { name, leader: after(leader), candidates: candidates.map(after) }

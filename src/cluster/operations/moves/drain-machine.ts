@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Draft } from '../../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../../broker/tables/catalogue/section.ts'
 import { MACHINES } from '../../../protocol/catalogue/machines.ts'
 import { groupLock, machineLock } from '../../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
@@ -18,14 +18,14 @@ import { DRAIN_MACHINE, type MovePlan, readMovePlan } from './move-plan.ts'
 import { memberMoves, proposalOf } from './move-proposal.ts'
 import { stepMoves } from './move-steps.ts'
 
-interface Plan extends MovePlan {
+interface DrainMachinePlan extends MovePlan {
   readonly machine: string
-  /** Whether the machine took members before. A cancellation restores that. */
+  /** Whether the machine accepted members before the drain. A cancellation restores that. */
   readonly wasActive: boolean
 }
 
 /** Moves all Raft members off a machine, which may be dead. */
-export function drainMachine(view: ClusterView): OperationType<Plan> {
+export function drainMachine(view: ClusterView): OperationType<DrainMachinePlan> {
   return {
     name: DRAIN_MACHINE,
     readPlan: (fields) => ({
@@ -37,7 +37,7 @@ export function drainMachine(view: ClusterView): OperationType<Plan> {
     async step(plan, isCancelled) {
       const step = await stepMoves(view, plan, isCancelled)
       if (step.end !== 'cancelled' || !plan.wasActive) return step
-      const edit = (draft: Draft): void => {
+      const edit = (draft: CatalogueDraft): void => {
         step.edit?.(draft)
         editMachine(draft, plan.machine, () => ({ state: 'active' }))
       }
@@ -46,7 +46,7 @@ export function drainMachine(view: ClusterView): OperationType<Plan> {
   }
 }
 
-async function propose(view: ClusterView, options: JsonFields): Promise<Proposal<Plan>> {
+async function propose(view: ClusterView, options: JsonFields): Promise<Proposal<DrainMachinePlan>> {
   const machine = options.text('machine')
   const [state, groups] = [view.catalogue.get(MACHINES, machine)?.state, groupsOn(view, machine)]
   if (!state && groups.length === 0) throw unknownMachine(view, machine)

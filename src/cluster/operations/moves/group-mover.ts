@@ -5,20 +5,20 @@ import type { MemberChanges } from '../../cluster.ts'
 import { type RecordedMove, recordedMoves } from './move-plan.ts'
 import { cancelledMembers, nextAction } from './move-rules.ts'
 
-interface Parts {
+interface GroupMoverParts {
   readonly catalogue: Pick<Catalogue, 'all' | 'group' | 'position'>
-  readonly changes: Pick<MemberChanges, 'remove' | 'renounce' | 'transfer'>
+  readonly changes: Pick<MemberChanges, 'remove' | 'renouncePreference' | 'transfer'>
   /** @throws MqError busy unless this member leads */
   readonly state: () => GroupState
 }
 
-/** The part of moves that the leader of each Raft group does, from its own copy of the catalogue. */
+/** Runs at a Raft group's leader, and carries out the group's member moves from its copy of the catalogue. */
 export class GroupMover {
-  readonly #parts: Parts
-  #read: { readonly revision: number; readonly moves: readonly RecordedMove[] } | undefined
+  readonly #parts: GroupMoverParts
+  #cachedMoves: { readonly revision: number; readonly moves: readonly RecordedMove[] } | undefined
   #waitsFor = ''
 
-  constructor(parts: Parts) {
+  constructor(parts: GroupMoverParts) {
     this.#parts = parts
   }
 
@@ -29,7 +29,7 @@ export class GroupMover {
       const action = this.#moves.length > 0 ? nextAction(this.#moves, state()) : undefined
       this.#waitsFor = action?.kind === 'wait' ? action.reason : ''
       if (!action || action.kind === 'wait') return
-      if (action.isLeaving) changes.renounce()
+      if (action.isLeaving) changes.renouncePreference()
       changes[action.kind](action.name)
     } catch (error) {
       this.#waitsFor = messageOf(error)
@@ -51,8 +51,8 @@ export class GroupMover {
   get #moves(): readonly RecordedMove[] {
     const { catalogue } = this.#parts
     const { revision } = catalogue.position
-    if (this.#read?.revision !== revision)
-      this.#read = { revision, moves: recordedMoves(catalogue, catalogue.group) }
-    return this.#read.moves
+    if (this.#cachedMoves?.revision !== revision)
+      this.#cachedMoves = { revision, moves: recordedMoves(catalogue, catalogue.group) }
+    return this.#cachedMoves.moves
   }
 }

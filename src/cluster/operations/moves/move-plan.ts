@@ -6,7 +6,7 @@ import { planFieldsOf } from '../operation-type.ts'
 const KINDS = ['member', 'deadMember', 'leader'] as const
 const PHASES = ['waiting', 'running', 'stopping', 'done', 'undone'] as const
 
-/** The operations whose plan is a `MovePlan`. */
+/** Names of the operations whose plan is a `MovePlan`. */
 export const DRAIN_MACHINE = 'drain-machine'
 export const BALANCE = 'balance'
 
@@ -29,17 +29,17 @@ export interface Move {
   readonly phase: (typeof PHASES)[number]
   /** Whether a supervisor stops the old member. Otherwise the operator does. */
   readonly isSupervised: boolean
-  /** That of the new member, once it is assigned. */
+  /** The new member's Raft address, once it is assigned. */
   readonly peerAddress: string
-  /** Size of the group when the plan was made. */
+  /** Size of the group's data when the plan was made. */
   readonly bytes: number
 }
 
 export interface MovePlan {
-  /** Those of one group run in this order, one at a time. */
+  /** The moves of one group run in this order, one at a time. */
   readonly moves: readonly Move[]
   readonly runningMax: number
-  /** For each move. 0: the setting of the machine. */
+  /** Copy rate limit for each move. 0 uses the machine's setting. */
   readonly bytesPerSecond: number
 }
 

@@ -11,7 +11,7 @@ import type { PlannedMove } from '../planner/member-planner.ts'
 import { type Move, type MovePlan, recordedMoves } from './move-plan.ts'
 
 /**
- * Names the new members. Their numbers are above those of all members that may still run.
+ * Creates the moves and names the new members, numbered above all members that may still run.
  * @throws MqError refused
  */
 export function memberMoves(
@@ -46,7 +46,7 @@ export function memberMoves(
   })
 }
 
-/** What the proposals of all operations with moves have in common. */
+/** Builds the part of a proposal that all operations with moves share. */
 export function proposalOf(
   moves: readonly Move[],
   options: JsonFields,

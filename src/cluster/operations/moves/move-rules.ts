@@ -1,28 +1,32 @@
-import { type GroupState, type ReportedMember, seatIn } from '../../../protocol/catalogue/group-report.ts'
+import {
+  type GroupState,
+  type ReportedMember,
+  rosterMemberOf,
+} from '../../../protocol/catalogue/group-report.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
 import type { RecordedMove } from './move-plan.ts'
 
 /** What the leader of a group does next. */
-export type Action =
+export type MoveAction =
   | { readonly kind: 'transfer' | 'remove'; readonly name: string; readonly isLeaving?: true }
   | { readonly kind: 'wait'; readonly reason: string }
 
 /**
- * Decides the next change of a group. A member is only removed while the other one of its move has a seat, so a
- * move and its cancellation never remove both.
+ * Decides a group's next membership change. A member is removed only while its counterpart in the move is in the group,
+ * so a move and its cancellation never remove both.
  */
-export function nextAction(moves: readonly RecordedMove[], group: GroupState): Action | undefined {
+export function nextAction(moves: readonly RecordedMove[], group: GroupState): MoveAction | undefined {
   const stray = moves.find((move) => isStray(move, group))
-  if (stray) return removal(group, stray.to.name, stray.from.name)
+  if (stray) return removalAction(group, stray.to.name, stray.from.name)
   const move = moves.find(({ phase, state }) => phase === 'running' && state !== 'cancelled')
   if (!move) return undefined
-  if (move.kind !== 'leader') return replacement(move, group)
+  if (move.kind !== 'leader') return replacementAction(move, group)
   return move.state === 'running' && group.leader !== move.to.name
     ? { kind: 'transfer', name: move.to.name }
     : undefined
 }
 
-/** See `GroupReport.cancelled`. */
+/** Returns the new members whose moves were cancelled. */
 export function cancelledMembers(moves: readonly RecordedMove[], group: GroupState): string[] {
   return moves
     .filter(
@@ -33,23 +37,28 @@ export function cancelledMembers(moves: readonly RecordedMove[], group: GroupSta
     .map(({ to }) => to.name)
 }
 
-/** A machine that learns late of a cancellation can still start the new member. */
+/** Whether a cancelled move's new member has joined anyway, because its machine learned of the cancellation late. */
 function isStray({ peerAddress, phase, to }: RecordedMove, group: GroupState): boolean {
-  return phase === 'undone' && peerAddress !== '' && seatIn(group, to.name)?.peerAddress === peerAddress
+  return (
+    phase === 'undone' && peerAddress !== '' && rosterMemberOf(group, to.name)?.peerAddress === peerAddress
+  )
 }
 
-function replacement({ from, kind, state, to }: RecordedMove, group: GroupState): Action | undefined {
-  const [old, next] = [seatIn(group, from.name), seatIn(group, to.name)]
+function replacementAction(
+  { from, kind, state, to }: RecordedMove,
+  group: GroupState,
+): MoveAction | undefined {
+  const [old, next] = [rosterMemberOf(group, from.name), rosterMemberOf(group, to.name)]
   if (!old || !next) return next?.isInSync ? undefined : waitFor(to.name, group)
-  // a cancellation does not give up a complete member for one that is down
-  if (state === 'cancelling' && (old.isUp || !next.isInSync)) return removal(group, to.name, from.name)
-  // with a dead voter and a new one, the group could survive no failure until all segments are copied
+  // Do not give up a complete new member for an old one that is down, even after a cancellation.
+  if (state === 'cancelling' && (old.isUp || !next.isInSync)) return removalAction(group, to.name, from.name)
+  // Remove a dead voter early: otherwise the group could survive no failure until all segments are copied.
   const isReady = next.isInSync || (kind === 'deadMember' && !old.isUp && next.isVoting)
-  return isReady ? removal(group, from.name, to.name) : waitFor(to.name, group)
+  return isReady ? removalAction(group, from.name, to.name) : waitFor(to.name, group)
 }
 
-/** @param heir leads next, unless another member is preferred */
-function removal({ leader, members, preferred }: GroupState, name: string, heir: string): Action {
+/** @param heir the next leader, unless another member is preferred */
+function removalAction({ leader, members, preferred }: GroupState, name: string, heir: string): MoveAction {
   const rest = members.filter((member) => member.isSeated && member.name !== name)
   const complete = rest.filter(({ isInSync }) => isInSync).map((member) => member.name)
   if (complete.length < majorityOf(rest.length))
@@ -65,7 +74,7 @@ function removal({ leader, members, preferred }: GroupState, name: string, heir:
   }
 }
 
-function waitFor(name: string, { members }: GroupState): Action {
+function waitFor(name: string, { members }: GroupState): MoveAction {
   const member = members.find((each) => each.name === name)
   return { kind: 'wait', reason: `${name} ${stageOf(member)}${member?.problem ? `: ${member.problem}` : ''}` }
 }

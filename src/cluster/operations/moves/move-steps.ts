@@ -1,31 +1,31 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Draft } from '../../../broker/tables/catalogue/section.ts'
-import { type GroupReport, seatIn } from '../../../protocol/catalogue/group-report.ts'
+import type { CatalogueDraft } from '../../../broker/tables/catalogue/section.ts'
+import { type GroupReport, rosterMemberOf } from '../../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../../protocol/catalogue/machines.ts'
 import { activeMachine, assignmentAt, reassign, safeguardProblem, startProblem } from '../assignments.ts'
-import { type ClusterView, type Live, reportsOf } from '../cluster-view.ts'
+import { type ClusterView, type LiveServers, reportsOf } from '../cluster-view.ts'
 import type { Step } from '../operation-type.ts'
 import type { Move, MovePlan } from './move-plan.ts'
 
-interface Situation {
+interface MoveContext {
   readonly view: ClusterView
-  readonly live: Live
+  readonly live: LiveServers
   readonly plan: MovePlan
   readonly isCancelled: boolean
 }
 
-interface Outcome {
+interface MoveOutcome {
   readonly move: Move
-  readonly edit?: (draft: Draft) => void
+  readonly edit?: (draft: CatalogueDraft) => void
   readonly waitsFor?: string
-  /** Default: the planned bytes until the copy has ended. */
+  /** Bytes still to copy. Default: the planned bytes, until the copy has ended. */
   readonly bytesLeft?: number
 }
 
 /**
- * The keeper's part of moves: it starts and stops members through the catalogue, and records how far the groups are.
- * It sends no orders. The leader of each group reads the plan, and changes its own roster (`nextAction`).
+ * The catalogue keeper's part of moves: starts and stops members through the catalogue, and records progress. It sends
+ * no commands: each group's leader reads the plan and changes its own members (`nextAction`).
  */
 export async function stepMoves<Plan extends MovePlan>(
   view: ClusterView,
@@ -33,7 +33,7 @@ export async function stepMoves<Plan extends MovePlan>(
   isCancelled: boolean,
 ): Promise<Step<Plan>> {
   const situation = { view, plan, isCancelled, live: await view.live() }
-  const due = dueMoves(situation)
+  const due = runnableMoves(situation)
   const { failures, reports } = await reportsOf(
     view,
     due.map(({ group }) => group),
@@ -49,7 +49,7 @@ export async function stepMoves<Plan extends MovePlan>(
     bytesLeft: outcomes.reduce((sum, outcome) => sum + bytesLeftOf(outcome), 0),
     waitsFor: [...failures, ...new Set(waits)],
   }
-  const edit = (draft: Draft): void => {
+  const edit = (draft: CatalogueDraft): void => {
     for (const outcome of outcomes) outcome.edit?.(draft)
   }
   return {
@@ -59,8 +59,10 @@ export async function stepMoves<Plan extends MovePlan>(
   }
 }
 
-/** The moves under way, and those that can begin. A machine gets one member per step, so that its port is known. */
-function dueMoves(situation: Situation): Move[] {
+/**
+ * Returns the running moves and those that can begin. A machine gets one member per step, so that its port is known.
+ */
+function runnableMoves(situation: MoveContext): Move[] {
   const { isCancelled, plan } = situation
   const open = plan.moves.filter((move) => !isOver(move))
   const freeCount = isCancelled ? 0 : plan.runningMax - open.filter(({ phase }) => phase === 'running').length
@@ -76,12 +78,12 @@ function dueMoves(situation: Situation): Move[] {
   })
 }
 
-function obstacleOf({ live, view }: Situation, { group, kind, to }: Move): string {
+function obstacleOf({ live, view }: MoveContext, { group, kind, to }: Move): string {
   if (!live.groups.has(group)) return 'it has no leader that follows the catalogue'
   return kind === 'leader' ? '' : startProblem(view, live, { group, ...to })
 }
 
-function outcomeOf(situation: Situation, move: Move, report: GroupReport | undefined): Outcome {
+function outcomeOf(situation: MoveContext, move: Move, report: GroupReport | undefined): MoveOutcome {
   if (isOver(move)) return { move }
   if (situation.isCancelled && (move.phase === 'waiting' || move.kind === 'leader'))
     return { move: { ...move, phase: 'undone' } }
@@ -91,14 +93,14 @@ function outcomeOf(situation: Situation, move: Move, report: GroupReport | undef
   return move.phase === 'running' ? copy(situation, move, report) : stop(situation, move, report)
 }
 
-function handOver(move: Move, { leader, waitsFor }: GroupReport): Outcome {
+function handOver(move: Move, { leader, waitsFor }: GroupReport): MoveOutcome {
   if (leader === move.to.name) return { move: { ...move, phase: 'done' } }
   return { move: move.phase === 'waiting' ? { ...move, phase: 'running' } : move, waitsFor }
 }
 
-function begin({ plan, view }: Situation, move: Move, report: GroupReport): Outcome {
+function begin({ plan, view }: MoveContext, move: Move, report: GroupReport): MoveOutcome {
   const { from, group, to } = move
-  // the plan may have been made without a report
+  // Check the safety settings again, because the plan may have been made without the group's report.
   const waitsFor = safeguardProblem(view.catalogue, { group, ...to }, report)
   if (waitsFor) return { move, waitsFor }
   const planned = activeMachine(view.catalogue, to.machine)
@@ -106,7 +108,7 @@ function begin({ plan, view }: Situation, move: Move, report: GroupReport): Outc
   const peers = [...report.members.filter(({ isSeated }) => isSeated), { name: to.name, peerAddress }]
     .map((member) => `${member.name}-${member.peerAddress}`)
     .join(';')
-  const edit = (draft: Draft): void => {
+  const edit = (draft: CatalogueDraft): void => {
     const machine = activeMachine(draft, to.machine)
     if (peerAddressOf(machine, freeSlot(machine)) !== peerAddress)
       throw new MqError('busy', `machine ${to.machine} has just changed`)
@@ -123,23 +125,23 @@ function begin({ plan, view }: Situation, move: Move, report: GroupReport): Outc
   return { move: { ...move, phase: 'running', peerAddress }, edit }
 }
 
-function copy(situation: Situation, move: Move, report: GroupReport): Outcome {
+function copy(situation: MoveContext, move: Move, report: GroupReport): MoveOutcome {
   const { from, group, to } = move
-  const next = seatIn(report, to.name)
+  const next = rosterMemberOf(report, to.name)
   if (!next && situation.isCancelled && report.cancelled.includes(to.name))
     return { move: { ...move, phase: 'undone' }, edit: (draft) => reassign(draft, { group, ...to }) }
-  if (!next || seatIn(report, from.name) || !(next.isInSync || situation.isCancelled)) {
+  if (!next || rosterMemberOf(report, from.name) || !(next.isInSync || situation.isCancelled)) {
     const obstacle = next?.isUp || situation.isCancelled ? '' : obstacleOf(situation, move)
     return { move, waitsFor: obstacle || report.waitsFor, bytesLeft: report.bytesLeft }
   }
-  const edit = (draft: Draft): void => {
+  const edit = (draft: CatalogueDraft): void => {
     reassign(draft, { group, ...from })
     reassign(draft, { group, ...to }, { copyBytesPerSecond: 0 })
   }
   return { move: { ...move, phase: 'stopping' }, edit }
 }
 
-function stop({ live, view }: Situation, move: Move, { members }: GroupReport): Outcome {
+function stop({ live, view }: MoveContext, move: Move, { members }: GroupReport): MoveOutcome {
   const { from, group, isSupervised } = move
   if (isSupervised && live.machines.has(from.machine) && members.some(({ name }) => name === from.name))
     return { move, waitsFor: `${from.name} passes requests on until its clients have new routes` }
@@ -148,7 +150,7 @@ function stop({ live, view }: Situation, move: Move, { members }: GroupReport): 
   return { move: { ...move, phase: 'done' } }
 }
 
-function bytesLeftOf({ bytesLeft, move }: Outcome): number {
+function bytesLeftOf({ bytesLeft, move }: MoveOutcome): number {
   return bytesLeft ?? (move.phase === 'waiting' || move.phase === 'running' ? move.bytes : 0)
 }
 

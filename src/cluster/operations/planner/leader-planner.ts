@@ -1,36 +1,36 @@
-interface Seat {
+interface LeaderCandidate {
   readonly name: string
   readonly machine: string
 }
 
 export interface LedGroup {
   readonly name: string
-  readonly leader: Seat
+  readonly leader: LeaderCandidate
   /** The members that may lead. Empty if the leader must stay. */
-  readonly candidates: readonly Seat[]
+  readonly candidates: readonly LeaderCandidate[]
 }
 
-/** A hand-over, and the one before it in a chain. */
-interface Link {
+/** A leadership transfer, linked to the one before it in a chain. */
+interface LeaderTransfer {
   readonly group: LedGroup
   readonly from: string
-  readonly to: Seat
-  readonly before: Link | undefined
+  readonly to: LeaderCandidate
+  readonly before: LeaderTransfer | undefined
 }
 
-type Leaders = Map<string, Set<LedGroup>>
+type LeadersByMachine = Map<string, Set<LedGroup>>
 
 /**
- * Returns new leaders, by group, with which the machines have as equal numbers of leaders as possible. A full machine
- * may share no group with an empty one, so this looks for chains of hand-overs: augmenting paths, as in a matching.
+ * Returns new leaders by group that spread the leaders evenly over the machines. A full machine may share no group with
+ * an empty one, so this searches for chains of transfers: augmenting paths, as in a matching.
  */
-export function balancedLeaders(groups: readonly LedGroup[]): Map<string, Seat> {
-  const byMachine: Leaders = new Map()
-  const seat = (group: LedGroup, { machine }: Seat): void => {
+export function balancedLeaders(groups: readonly LedGroup[]): Map<string, LeaderCandidate> {
+  const byMachine: LeadersByMachine = new Map()
+  const seat = (group: LedGroup, { machine }: LeaderCandidate): void => {
     byMachine.set(machine, (byMachine.get(machine) ?? new Set()).add(group))
   }
   for (const group of groups) seat(group, group.leader)
-  const changed = new Map<string, Seat>()
+  const changed = new Map<string, LeaderCandidate>()
   for (let link = nextChain(byMachine); link; link = link.before ?? nextChain(byMachine)) {
     const { from, group, to } = link
     byMachine.get(from)?.delete(group)
@@ -41,8 +41,8 @@ export function balancedLeaders(groups: readonly LedGroup[]): Map<string, Seat> 
   return changed
 }
 
-function nextChain(byMachine: Leaders): Link | undefined {
-  // a machine that was of no use to a fuller one is of no use to the others
+function nextChain(byMachine: LeadersByMachine): LeaderTransfer | undefined {
+  // Share `seen` between searches: a machine that could not help a fuller one cannot help the others.
   const seen = new Set<string>()
   for (const [machine, { size }] of [...byMachine].sort(([, one], [, other]) => other.size - one.size)) {
     const last = chainFrom(machine, { byMachine, countMax: size - 2, seen })
@@ -54,10 +54,10 @@ function nextChain(byMachine: Leaders): Link | undefined {
 /** Searches breadth first for a machine with at most `countMax` leaders. */
 function chainFrom(
   start: string,
-  { byMachine, countMax, seen }: { byMachine: Leaders; countMax: number; seen: Set<string> },
-): Link | undefined {
-  const queue: Link[] = []
-  const visit = (from: string, before?: Link): void => {
+  { byMachine, countMax, seen }: { byMachine: LeadersByMachine; countMax: number; seen: Set<string> },
+): LeaderTransfer | undefined {
+  const queue: LeaderTransfer[] = []
+  const visit = (from: string, before?: LeaderTransfer): void => {
     seen.add(from)
     for (const group of byMachine.get(from) ?? [])
       for (const to of group.candidates) queue.push({ group, from, to, before })

@@ -1,52 +1,52 @@
 import { highestOf, lowestOf } from '../../../base/lists.ts'
 
-/** Where a member runs. */
-export interface Seat {
+/** A group member with its machine and zone. */
+export interface PlacedMember {
   readonly name: string
   readonly machine: string
   readonly zone: string
-  /** Whether it is in `preferredLeaderId`. Only a drain moves it. */
+  /** Whether the member is in `preferredLeaderId`. Only a drain moves such a member. */
   readonly isPreferred?: boolean
 }
 
 export interface PlacedGroup {
   readonly name: string
-  /** Whether its members can move. Those of other groups only count as load. */
+  /** Whether the group's members can move. Members of other groups only count as load. */
   readonly isMovable: boolean
-  readonly members: readonly Seat[]
+  readonly members: readonly PlacedMember[]
 }
 
 /** A machine that can take members. */
-export interface Target {
+export interface TargetMachine {
   readonly name: string
   readonly zone: string
 }
 
 export interface PlannedMove {
   readonly group: string
-  readonly member: Seat
-  readonly target: Target
+  readonly member: PlacedMember
+  readonly target: TargetMachine
 }
 
 /**
- * Chooses machines for members. A machine never gets two members of a group. Then the zone with the fewest members of
- * that group wins, and then the machine with the fewest members. Each choice counts for the later ones.
+ * Chooses machines for members. A machine never gets two members of one group. It prefers the zone with the fewest
+ * members of that group, then the least loaded machine. Each choice affects the later ones.
  */
 export class MemberPlanner {
-  readonly #targets: readonly Target[]
+  readonly #targets: readonly TargetMachine[]
   readonly #groups: readonly PlacedGroup[]
   readonly #loads = new Map<string, number>()
-  readonly #moved = new Map<Seat, Target>()
+  readonly #moved = new Map<PlacedMember, TargetMachine>()
 
-  constructor(targets: readonly Target[], groups: readonly PlacedGroup[]) {
+  constructor(targets: readonly TargetMachine[], groups: readonly PlacedGroup[]) {
     this.#targets = targets
     this.#groups = groups
     for (const { members } of groups) for (const { machine } of members) add(this.#loads, machine, 1)
   }
 
   /** Returns the machines for a new group; fewer than `count` if there are not enough. */
-  place(count: number): Target[] {
-    const chosen: Target[] = []
+  place(count: number): TargetMachine[] {
+    const chosen: TargetMachine[] = []
     while (chosen.length < count) {
       const target = this.#best(
         chosen.map(({ name }) => name),
@@ -77,7 +77,7 @@ export class MemberPlanner {
       ({ member }) => names.includes(member.machine) && !member.isPreferred,
     )
     const moves = movable.flatMap(({ group, member }) => this.#improve(group, member, false) ?? [])
-    // the fullest machines give first, so that no machine gives a member and then needs one
+    // Take from the fullest machines first, so that no machine gives up a member and then needs one.
     const loadMin = (): number => lowestOf(names.map((name) => this.#loadOf(name)))
     for (let level = highestOf(this.#loads.values()); level > loadMin() + 1; level--)
       for (const { group, member } of movable) {
@@ -87,19 +87,19 @@ export class MemberPlanner {
     return moves
   }
 
-  #sharesMachine({ members }: PlacedGroup, member: Seat): boolean {
+  #sharesMachine({ members }: PlacedGroup, member: PlacedMember): boolean {
     return members.some(
       (each) => each !== member && each.machine === member.machine && !this.#moved.has(each),
     )
   }
 
-  #movable(): { readonly group: PlacedGroup; readonly member: Seat }[] {
+  #movable(): { readonly group: PlacedGroup; readonly member: PlacedMember }[] {
     return this.#groups.flatMap((group) =>
       group.isMovable ? group.members.map((member) => ({ group, member })) : [],
     )
   }
 
-  #improve(group: PlacedGroup, member: Seat, isForLoad: boolean): PlannedMove | undefined {
+  #improve(group: PlacedGroup, member: PlacedMember, isForLoad: boolean): PlannedMove | undefined {
     const zones = this.#zonesBeside(group, member)
     const isDue = !this.#moved.has(member) && (isForLoad || zones.includes(member.zone))
     const target = isDue && this.#targetFor(group, member)
@@ -111,18 +111,18 @@ export class MemberPlanner {
     return gain > 0 || (gain === 0 && evens) ? this.#move(group, member, target) : undefined
   }
 
-  /** A machine that the group leaves is no target either: its old member may still run. */
-  #targetFor(group: PlacedGroup, member: Seat): Target | undefined {
+  /** Chooses a new machine for a member. Excludes machines that the group is leaving: their members may still run. */
+  #targetFor(group: PlacedGroup, member: PlacedMember): TargetMachine | undefined {
     const used = group.members.flatMap((each) => [each.machine, this.#moved.get(each)?.name ?? ''])
     return this.#best(used, this.#zonesBeside(group, member))
   }
 
-  #zonesBeside({ members }: PlacedGroup, member: Seat): string[] {
+  #zonesBeside({ members }: PlacedGroup, member: PlacedMember): string[] {
     return members.filter((each) => each !== member).map((each) => (this.#moved.get(each) ?? each).zone)
   }
 
-  #best(usedMachines: readonly string[], usedZones: readonly string[]): Target | undefined {
-    let best: Target | undefined
+  #best(usedMachines: readonly string[], usedZones: readonly string[]): TargetMachine | undefined {
+    let best: TargetMachine | undefined
     let [zoneCountMin, loadMin] = [Number.POSITIVE_INFINITY, 0]
     for (const target of this.#targets) {
       const [zoneCount, load] = [countOf(usedZones, target.zone), this.#loadOf(target.name)]
@@ -134,7 +134,7 @@ export class MemberPlanner {
     return best
   }
 
-  #move(group: PlacedGroup, member: Seat, target: Target): PlannedMove {
+  #move(group: PlacedGroup, member: PlacedMember, target: TargetMachine): PlannedMove {
     this.#moved.set(member, target)
     add(this.#loads, target.name, 1)
     add(this.#loads, member.machine, -1)

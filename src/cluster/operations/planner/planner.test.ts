@@ -5,17 +5,17 @@ import { balancedLeaders } from './leader-planner.ts'
 import {
   MemberPlanner,
   type PlacedGroup,
+  type PlacedMember,
   type PlannedMove,
-  type Seat,
-  type Target,
+  type TargetMachine,
 } from './member-planner.ts'
 
-const MACHINES: Target[] = Array.from({ length: 100 }, (_, index) => ({
+const MACHINES: TargetMachine[] = Array.from({ length: 100 }, (_, index) => ({
   name: `m${index}`,
   zone: `z${index % 4}`,
 }))
 
-function groupsOf(place: () => Target[]): PlacedGroup[] {
+function groupsOf(place: () => TargetMachine[]): PlacedGroup[] {
   return Array.from({ length: 400 }, (_, index) => ({
     name: `g${index}`,
     isMovable: true,
@@ -26,7 +26,7 @@ function groupsOf(place: () => Target[]): PlacedGroup[] {
 /** Ten machines stay empty, and members may share a zone or a machine. */
 function scattered(seed: number): PlacedGroup[] {
   const random = new SeededRandom(seed)
-  return groupsOf(() => [0, 1, 2].map(() => MACHINES[10 + (random.u32() % 90)] as Target))
+  return groupsOf(() => [0, 1, 2].map(() => MACHINES[10 + (random.u32() % 90)] as TargetMachine))
 }
 
 function after(groups: readonly PlacedGroup[], moves: readonly PlannedMove[]): PlacedGroup[] {
@@ -41,7 +41,7 @@ function after(groups: readonly PlacedGroup[], moves: readonly PlannedMove[]): P
 }
 
 /** The difference between the fullest and the emptiest machine. */
-function spreadOf(seats: readonly Pick<Seat, 'machine'>[]): number {
+function spreadOf(seats: readonly Pick<PlacedMember, 'machine'>[]): number {
   const loads = MACHINES.map(({ name }) => seats.filter(({ machine }) => machine === name).length)
   return Math.max(...loads) - Math.min(...loads)
 }
@@ -97,7 +97,7 @@ describe('balancedLeaders', () => {
       const groups = after(placed, new MemberPlanner(MACHINES, placed).balance()).map(
         ({ members, name }, index) => ({
           name,
-          leader: members[0] as Seat,
+          leader: members[0] as PlacedMember,
           candidates: index < 10 ? [] : members,
         }),
       )

@@ -1,9 +1,9 @@
-import { fraction } from '../../../base/host/simulated/random-range.ts'
+import { randomFraction } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
-import type { Edit } from '../../../broker/tables/catalogue/section.ts'
+import type { CatalogueEdit } from '../../../broker/tables/catalogue/section.ts'
 import { SharedDraft } from '../../../broker/tables/catalogue/shared-draft.ts'
 import { testHost } from '../../../broker/test-kit/broker-fixture.ts'
-import type { Kind } from '../../../protocol/catalogue/entry.ts'
+import type { EntryKind } from '../../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { MACHINES, type Machine, peerAddressOf, withMember } from '../../../protocol/catalogue/machines.ts'
@@ -15,7 +15,7 @@ import {
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { editMachine } from '../assignments.ts'
 import { type ClusterView, placedGroupsOf, targetsOf } from '../cluster-view.ts'
-import { Driver } from '../driver.ts'
+import { OperationDriver } from '../driver.ts'
 import { machineOperations } from '../machine-operations.ts'
 import { GroupMover } from '../moves/group-mover.ts'
 import { MemberPlanner } from '../planner/member-planner.ts'
@@ -30,7 +30,7 @@ export class ModelCluster {
   readonly dead: Set<string> = new Set()
   /** Machines and groups that get no news of the catalogue. */
   readonly cutOff: Set<string> = new Set()
-  driver: Driver
+  driver: OperationDriver
   /** How often the driver is replaced. The former ones finish their steps, with reports that arrive late. */
   restartChance = 0
   readonly #random: SeededRandom
@@ -79,7 +79,7 @@ export class ModelCluster {
     this.#machines.set(machine, undefined)
   }
 
-  change<Result>(edit: Edit<Result>): Result {
+  change<Result>(edit: CatalogueEdit<Result>): Result {
     const draft = new SharedDraft(this.log)
     const result = edit(draft)
     for (const write of draft.commit.writes) {
@@ -100,12 +100,12 @@ export class ModelCluster {
 
   async round(): Promise<void> {
     const random = this.#random
-    if (fraction(random) < this.restartChance) this.driver = this.#newDriver()
+    if (randomFraction(random) < this.restartChance) this.driver = this.#newDriver()
     void this.driver.tick()
-    this.#late = this.#late.filter((deliver) => fraction(random) < 0.7 || deliver())
+    this.#late = this.#late.filter((deliver) => randomFraction(random) < 0.7 || deliver())
     await this.#host.clock.settle()
     for (const name of this.#machines.keys())
-      if (!this.dead.has(name) && fraction(random) < 0.4) this.#supervise(name)
+      if (!this.dead.has(name) && randomFraction(random) < 0.4) this.#supervise(name)
     const copy = new EntryLog()
     for (const entry of this.log.entriesOf(OPERATIONS.name)) {
       copy.add(entry)
@@ -119,8 +119,8 @@ export class ModelCluster {
     const follower = this.#followers.get(name)
     group.advance(this.#random)
     if (!follower || !group.isLed) return
-    if (!this.cutOff.has(name) && fraction(this.#random) < 0.4) follower.copy = copy
-    if (fraction(this.#random) < 0.4) this.#record(name, group)
+    if (!this.cutOff.has(name) && randomFraction(this.#random) < 0.4) follower.copy = copy
+    if (randomFraction(this.#random) < 0.4) this.#record(name, group)
     follower.mover.tick()
   }
 
@@ -163,7 +163,7 @@ export class ModelCluster {
     const copy = (): EntryLog => this.#followers.get(name)?.copy ?? new EntryLog()
     const catalogue = {
       group: name,
-      all: <Value>(kind: Kind<Value>) => copy().all(kind),
+      all: <Value>(kind: EntryKind<Value>) => copy().all(kind),
       get position() {
         return copy().position
       },
@@ -178,10 +178,13 @@ export class ModelCluster {
     await this.#host.clock.advance(ms)
   }
 
-  #newDriver(): Driver {
+  #newDriver(): OperationDriver {
     const view = this.#view()
-    const catalogue = { ...view.catalogue, change: <Result>(edit: Edit<Result>) => this.change(edit) }
-    return new Driver({ host: this.#host, catalogue, types: machineOperations(view) })
+    const catalogue = {
+      ...view.catalogue,
+      change: <Result>(edit: CatalogueEdit<Result>) => this.change(edit),
+    }
+    return new OperationDriver({ host: this.#host, catalogue, types: machineOperations(view) })
   }
 
   #view(): ClusterView {
@@ -198,7 +201,7 @@ export class ModelCluster {
       reportOf: async (group) => {
         const report = this.#followers.get(group)?.mover.report()
         if (!report) throw new Error('no leader')
-        if (!this.#isPlanning && fraction(this.#random) < this.restartChance / 4)
+        if (!this.#isPlanning && randomFraction(this.#random) < this.restartChance / 4)
           await new Promise<void>((resolve) => this.#late.push(resolve))
         return { ...report, traits, bytesLeft: 1024 }
       },

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { fraction } from '../../../base/host/simulated/random-range.ts'
+import { randomFraction } from '../../../base/host/simulated/random-range.ts'
 import type { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import type { GroupState } from '../../../protocol/catalogue/group-report.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
@@ -44,7 +44,7 @@ export class ModelGroup {
     return { leader, preferred, members: members.filter(({ isSeated, isUp }) => isSeated || isUp) }
   }
 
-  renounce(): void {
+  renouncePreference(): void {
     this.preferred = this.preferred.filter((name) => name !== this.leader)
   }
 
@@ -64,7 +64,7 @@ export class ModelGroup {
       this.#removing = undefined
       this.leader = this.#complete[0]?.name ?? this.leader
     } else if (!this.#removing) this.#copy(random)
-    else if (fraction(random) < 0.5) {
+    else if (randomFraction(random) < 0.5) {
       this.#removing.stage = 'removed'
       this.#removing = undefined
       assert.ok(this.seated.length >= 3, 'the group has shrunk')
@@ -73,7 +73,12 @@ export class ModelGroup {
 
   #copy(random: SeededRandom): void {
     for (const member of this.members)
-      if (member.isUp && member.stage !== 'removed' && member.stage !== 'complete' && fraction(random) < 0.5)
+      if (
+        member.isUp &&
+        member.stage !== 'removed' &&
+        member.stage !== 'complete' &&
+        randomFraction(random) < 0.5
+      )
         member.stage = STAGES[STAGES.indexOf(member.stage) + 1] ?? 'complete'
   }
 

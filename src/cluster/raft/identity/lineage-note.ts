@@ -15,23 +15,26 @@ import type { SuccessionProofs } from './succession-proofs.ts'
 
 const RETRY_MS = 5000
 
-interface Content {
+interface LineageState {
   readonly lineage: GroupLineage
-  /** What a successor needs to fence this group: one proof for each haSecret that the store has had in it. */
+  /** Proofs with which a successor group can fence this one: one for each haSecret that the store has used in it. */
   readonly heldProofs: readonly string[]
-  /** A group that was seen in service, with the brokerName and the NameServers of that time. */
+  /** Another group that was seen serving under this name, with the brokerName and NameServers of that time. */
   readonly rival?: { readonly holder: NameHolder; readonly scope: string } | undefined
 }
 
-interface Options {
+interface LineageFileOptions {
   readonly rootDir: string
-  /** The brokerName and the NameServers. A rival of another scope is forgotten. */
+  /** The brokerName and the NameServers. A rival that was recorded for a different scope is ignored. */
   readonly scope: string
   readonly proofs: SuccessionProofs
 }
 
-/** It is outside `ternmq/raft`, so it outlasts a manual recovery. Backups lack it: a restore may be a trial. */
-export const LINEAGE_FILE = new StateFile<Content>('ternmq/raft-group.json', {
+/**
+ * The lineage file. It is outside `ternmq/raft` to survive a manual recovery. Backups omit it, as a restore may be a
+ * trial.
+ */
+export const LINEAGE_FILE = new StateFile<LineageState>('ternmq/raft-group.json', {
   about: 'id of the Raft group, the groups that it replaces, and the group that has fenced it',
   detectedBy: 'twin',
   repairedFrom: 'twin',
@@ -39,18 +42,20 @@ export const LINEAGE_FILE = new StateFile<Content>('ternmq/raft-group.json', {
   codec: { encode: jsonLine, decode },
 })
 
-/** What a store remembers about the groups of its name. A change applies at once, even if the disk refuses it. */
-export class LineageNote {
+/**
+ * What a store remembers about the Raft groups that have had its name. Changes apply at once, even if the write fails.
+ */
+export class LineageFile {
   readonly #host: Host
-  readonly #file: SavedState<Content>
+  readonly #file: SavedState<LineageState>
   readonly #scope: string
   readonly #proofs: SuccessionProofs
-  #content: Content = { lineage: NO_LINEAGE, heldProofs: [] }
+  #content: LineageState = { lineage: NO_LINEAGE, heldProofs: [] }
   #isRead = false
-  /** Undefined unless a write has failed. */
+  /** When to retry a failed write. Undefined if none has failed. */
   #retryMs: number | undefined
 
-  constructor(host: Host, { proofs, rootDir, scope }: Options) {
+  constructor(host: Host, { proofs, rootDir, scope }: LineageFileOptions) {
     this.#host = host
     this.#file = LINEAGE_FILE.in(host.disk, rootDir)
     this.#scope = scope
@@ -71,7 +76,9 @@ export class LineageNote {
       this.#put({ ...this.#content, rival: holder && { holder, scope: this.#scope } })
   }
 
-  /** @param id from the Raft log, which decides: an earlier release may have moved the store to another group */
+  /**
+   * @param id the group id from the Raft log, which wins: an earlier release may have moved the store to another group
+   */
   opened(id: string | undefined): void {
     if (!this.#isRead) this.#read()
     if (id === undefined) return
@@ -95,7 +102,7 @@ export class LineageNote {
     this.#content = content
   }
 
-  /** Takes what another member knows about this group, or what an entry proves. */
+  /** Merges what another member knows about this group's lineage, or what a NameServer entry proves. */
   learn(other: GroupLineage): void {
     const own = this.lineage
     if (own.id === '') return
@@ -134,7 +141,7 @@ export class LineageNote {
     this.#isRead = true
   }
 
-  #put(content: Content): void {
+  #put(content: LineageState): void {
     const { clock, log } = this.#host
     this.#content = content
     try {
@@ -148,7 +155,7 @@ export class LineageNote {
   }
 }
 
-function decode(content: Buffer): Content {
+function decode(content: Buffer): LineageState {
   const fields = JsonFields.ofBody(content, 'lineage of the group')
   const rival = fields.optionalObject('rival')
   return {

@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { waitUntil } from '../../../base/wait-until.ts'
 import { addressesOf } from '../../../base/written/address.ts'
-import { COMPARE_GROUPS } from '../../../protocol/body/replication-status.ts'
+import { COMPARE_GROUPS_ADVICE } from '../../../protocol/body/replication-status.ts'
 import {
   type GroupLineage,
   holderText,
@@ -12,37 +12,43 @@ import {
 } from '../../../protocol/model/group-lineage.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
 import type { RemotingClient } from '../../../remoting/remoting-client.ts'
-import { noteExclusion } from '../../../replication/exclusion.ts'
+import { writeExclusion } from '../../../replication/exclusion.ts'
 import type { Handicap } from '../../../replication/raft/fitness.ts'
 import { groupOf, isOfOtherGroup, type MemberReport } from '../../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../../replication/raft/links/peer.ts'
 import { NO_ROSTER, type Roster, votersOf } from '../../../replication/raft/log/roster.ts'
 import type { ClusterSettings } from '../../cluster-config.ts'
-import type { GroupGate } from '../../registration/broker-registration.ts'
-import { LineageNote } from './lineage-note.ts'
-import { type Evidence, mayTake, type Rival, rivalOfFounder, rivalOfMember } from './name-rules.ts'
+import type { RaftRegistrationGate } from '../../registration/broker-registration.ts'
+import { LineageFile } from './lineage-note.ts'
+import {
+  mayTakeName,
+  type NameEvidence,
+  type RivalGroup,
+  rivalOfFounder,
+  rivalOfMember,
+} from './name-rules.ts'
 import { NameWatch } from './name-watch.ts'
 import { memberAddresses, surroundingGroup } from './peer-groups.ts'
 import { SuccessionProofs } from './succession-proofs.ts'
 
-/** Time that other members, and a minority of the NameServers, get to respond at a start. */
+/** How long a starting member waits for the other members, and for a minority of the NameServers. */
 const CONTACT_MS = 1000
 const REVIEW_MS = 1000
 
-/** See `NameWatch`. */
+/** Minimum time that another group must be missing from the routes before it counts as gone. */
 const ABSENT_MS_MIN = 5000
 const ABSENT_ELECTIONS = 5
 
 /** The open store of a member. */
 export interface GuardedStore {
-  /** The group that it is in, also if it is damaged. Undefined if it is in none, or cannot tell. */
+  /** Id of the store's Raft group, even if the store is damaged. Undefined if it has none, or that is unknown. */
   readonly groupId: string | undefined
   readonly damage: string | undefined
   readonly node: { readonly roster: Roster } | undefined
   readonly cluster: { readonly client: RemotingClient }
 }
 
-interface Parts {
+interface NameGuardParts {
   readonly host: Host
   readonly config: ClusterSettings
   readonly namesrvAddrs: readonly string[]
@@ -56,31 +62,31 @@ interface Parts {
   readonly onChange: () => void
 }
 
-/** Decides whether the group of a member may use its brokerName, and keeps its entry at the NameServers. */
-export class NameGuard implements GroupGate {
-  /** Whether this member may stand for election. False at a start, until the NameServers were asked. */
+/** Decides whether a member's Raft group may use its brokerName, and maintains the group's entry at the NameServers. */
+export class NameGuard implements RaftRegistrationGate {
+  /** Whether this member may be an election candidate. False at startup, until the NameServers were asked. */
   isAdmitted = false
-  /** Why this member takes no part in its group, and what to do. Empty unless another group has the name. */
+  /** Why this member is fenced off from its group, and what to do. Empty unless another group has the name. */
   fence = ''
-  readonly #parts: Parts
+  readonly #parts: NameGuardParts
   readonly #proofs: SuccessionProofs
-  readonly #note: LineageNote
+  readonly #lineageFile: LineageFile
   readonly #watches: readonly NameWatch[]
-  /** These two stay while the broker starts again. */
+  /** This field and `#roster` keep their values while the broker restarts. */
   #isInGroup = false
   #roster = NO_ROSTER
-  /** Whether this member has begun its group while no NameServer responded. */
+  /** Whether this member founded its group while no NameServer responded. */
   #isUnannounced = false
   #startedMs: number | undefined
   #reviewedMs = 0
   #isClosed = false
 
-  constructor(parts: Parts) {
+  constructor(parts: NameGuardParts) {
     const { config, configured, host, namesrvAddrs } = parts
     const { brokerName, dLegerSelfId, raftElectionTimeoutMs, storePathRootDir: rootDir } = config
     this.#parts = parts
     this.#proofs = new SuccessionProofs(config)
-    this.#note = new LineageNote(host, {
+    this.#lineageFile = new LineageFile(host, {
       proofs: this.#proofs,
       rootDir,
       scope: `${brokerName} at ${namesrvAddrs.toSorted().join(';')}`,
@@ -91,7 +97,7 @@ export class NameGuard implements GroupGate {
     const watchParts = {
       ...{ host, brokerName, client: { invoke }, raftAddress: configured.get(dLegerSelfId) ?? '' },
       absentMs: Math.max(ABSENT_MS_MIN, ABSENT_ELECTIONS * raftElectionTimeoutMs),
-      own: () => (this.#isInGroup ? this.#own : { ...this.#own, id: '' }),
+      own: () => (this.#isInGroup ? this.#ownEntry : { ...this.#ownEntry, id: '' }),
       onLook: () => this.review(),
     }
     const weightOf = (namesrv: string): number =>
@@ -101,9 +107,9 @@ export class NameGuard implements GroupGate {
     )
   }
 
-  /** That of the present group. */
+  /** The current group's id, with the groups that it replaces or follows. */
   get lineage(): GroupLineage {
-    return this.#isInGroup ? this.#note.lineage : NO_LINEAGE
+    return this.#isInGroup ? this.#lineageFile.lineage : NO_LINEAGE
   }
 
   get groupId(): string {
@@ -114,40 +120,44 @@ export class NameGuard implements GroupGate {
     return this.fence === '' ? undefined : { kind: 'fenced', text: this.fence }
   }
 
-  /** A fenced member neither votes nor confirms, so a leader of an earlier release loses its majority. */
+  /**
+   * Whether to accept a peer's frames. A fenced member neither votes nor confirms, so a leader of an earlier release
+   * loses its majority.
+   */
   worksWith({ report }: Peer): boolean {
     return this.fence === '' && !isOfOtherGroup(report, this.groupId)
   }
 
-  /** Another group that had a leader at the last look. */
+  /** Another group with this name that had a leader at the last NameServer poll. */
   get servingRival(): NameHolder | undefined {
-    return this.#reached.find(({ sighting }) => sighting?.isLed && sighting.holder?.id !== this.groupId)
-      ?.sighting?.holder
+    return this.#reachableWatches.find(
+      ({ observation }) => observation?.isLed && observation.holder?.id !== this.groupId,
+    )?.observation?.holder
   }
 
   /** Called when the store is open, and when it has entered a group. */
   opened({ damage, groupId }: GuardedStore): void {
-    this.#note.opened(groupId)
-    this.#isInGroup = (groupId ?? damage) !== undefined && this.#note.lineage.id !== ''
+    this.#lineageFile.opened(groupId)
+    this.#isInGroup = (groupId ?? damage) !== undefined && this.#lineageFile.lineage.id !== ''
     this.#startedMs ??= this.#parts.host.clock.monoMs()
-    // a fence of an earlier run applies before the first frame
-    this.fence = this.#isInGroup ? this.fence || this.#fenceOf(this.#note.rival) : ''
+    // Apply a fence from an earlier run before the first Raft frame arrives.
+    this.fence = this.#isInGroup ? this.fence || this.#fenceOf(this.#lineageFile.rival) : ''
     this.isAdmitted &&= this.#isInGroup
   }
 
-  /** Called with the lineage in each handshake and report. */
-  met(other: GroupLineage | undefined): void {
+  /** Merges another member's lineage. Called for each handshake and report. */
+  learnLineage(other: GroupLineage | undefined): void {
     if (!other || !this.#isInGroup) return
-    const before = this.#note.lineage
-    this.#note.learn(other)
-    if (this.#note.lineage !== before) this.#reviewedMs = Number.NEGATIVE_INFINITY
+    const before = this.#lineageFile.lineage
+    this.#lineageFile.learn(other)
+    if (this.#lineageFile.lineage !== before) this.#reviewedMs = Number.NEGATIVE_INFINITY
   }
 
   tick(): void {
     if (!this.#parts.store() || this.#isClosed) return
-    for (const watch of this.#watches) if (watch.isDue) void this.#visit(watch)
+    for (const watch of this.#watches) if (watch.isDue) void this.#pollNamesrv(watch)
     if (!this.isAdmitted || this.#parts.host.clock.monoMs() - this.#reviewedMs >= REVIEW_MS) this.review()
-    this.#note.tick()
+    this.#lineageFile.tick()
   }
 
   review(): void {
@@ -157,38 +167,38 @@ export class NameGuard implements GroupGate {
     this.#roster = this.#leader?.roster ?? store()?.node?.roster ?? NO_ROSTER
     const fence = this.#isInGroup ? this.#fenceOf(this.#findRival()) : ''
     const isAdmitted =
-      this.#isInGroup && fence === '' && (this.isAdmitted || this.#hasLeader || this.#hasAsked)
+      this.#isInGroup && fence === '' && (this.isAdmitted || this.#hasLeader || this.#hasAskedNamesrvs)
     if (fence === this.fence && isAdmitted === this.isAdmitted) return
     if (fence !== '' && fence !== this.fence) host.log.error({}, `this member is fenced: ${fence}`)
     else if (fence !== this.fence) host.log.info({}, 'this member is no longer fenced')
     this.fence = fence
     this.isAdmitted = isAdmitted
-    noteExclusion(host, config.storePathRootDir, fence || undefined)
+    writeExclusion(host, config.storePathRootDir, fence || undefined)
     onChange()
   }
 
   async mayRegister(namesrv: string): Promise<boolean> {
     const watch = this.#watches.find((each) => each.namesrv === namesrv)
     if (!watch) return this.fence === ''
-    await watch.look()
+    await watch.poll()
     if (watch.state === 'down') throw watch.failure
-    // an empty member learns its group from the others
+    // Wait briefly, because an empty member learns its group from the other members.
     if (!this.#isInGroup)
-      await waitUntil(this.#parts.host.clock, () => this.#isClosed || this.#isWelcomeAt(watch), CONTACT_MS)
-    return this.#settle(watch)
+      await waitUntil(this.#parts.host.clock, () => this.#isClosed || this.#mayBeListedAt(watch), CONTACT_MS)
+    return this.#updateNamesrvEntries(watch)
   }
 
-  /** Why this store must not begin a group yet. Undefined if it may. */
+  /** Returns why this store must not found a Raft group yet, or undefined if it may. */
   foundingProblem(): string | undefined {
     const { config } = this.#parts
-    const former = this.#note.lineage.id
-    if (!this.#hasAsked) return 'it asks the NameServers for other groups of its name'
-    // an embedded NameServer that is not in namesrvAddr does not know the former group
+    const former = this.#lineageFile.lineage.id
+    if (!this.#hasAskedNamesrvs) return 'it asks the NameServers for other groups of its name'
+    // An embedded NameServer that is not in namesrvAddr does not know the former group, so prefer the others.
     const shared = this.#watches.filter(({ namesrv }) => addressesOf(config.namesrvAddr).includes(namesrv))
     const informed = shared.length > 0 ? shared : this.#watches
     if (former !== '' && informed.length > 0 && !informed.some(({ state }) => state === 'up'))
       return `its store was in group ${former}, which may still run. Start a NameServer of namesrvAddr, so that it can check that`
-    const rival = rivalOfFounder(this.#evidence(this.#reached))
+    const rival = rivalOfFounder(this.#evidence(this.#reachableWatches))
     if (!rival) return undefined
     this.#remember(rival)
     const taken = `it begins no group, because ${holderText(rival.holder)} has the name ${config.brokerName}`
@@ -197,44 +207,44 @@ export class NameGuard implements GroupGate {
   }
 
   /**
-   * Stores the lineage of a group that this store is about to begin.
+   * Stores the lineage of a group that this store is about to found.
    * @param givenUp set if an operator has chosen this store over all other groups
    * @throws the disk's error
    */
   begin(givenUp?: readonly string[]): GroupLineage {
-    const former = this.#note.lineage
+    const former = this.#lineageFile.lineage
     const id = this.#parts.host.random.bytes(8).toString('hex')
     const replaces = joinedIds(former.replaces, [former.id], givenUp ? [...this.#otherIds, ...givenUp] : [])
     const follows = joinedIds(former.follows, this.#otherIds).filter((each) => !replaces.includes(each))
-    this.#note.begin({ id, replaces, follows })
-    this.#isUnannounced = this.#reached.length === 0
-    return this.#note.lineage
+    this.#lineageFile.begin({ id, replaces, follows })
+    this.#isUnannounced = this.#reachableWatches.length === 0
+    return this.#lineageFile.lineage
   }
 
   /** Called when an operator has chosen this group over all others. */
-  prevail(givenUp: readonly string[]): void {
-    this.#note.add({ replaces: [...this.#otherIds, ...givenUp].filter((id) => id !== this.groupId) })
-    this.#note.rival = undefined
+  replaceOtherGroups(givenUp: readonly string[]): void {
+    this.#lineageFile.add({ replaces: [...this.#otherIds, ...givenUp].filter((id) => id !== this.groupId) })
+    this.#lineageFile.rival = undefined
     this.review()
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await Promise.all(this.#watches.map((watch) => watch.unlist()))
+    await Promise.all(this.#watches.map((watch) => watch.unmarkKeptOut()))
   }
 
-  /** Outside a group: the former group, with the members that would begin the next one. */
-  get #own(): NameHolder {
+  /** This group's NameServer entry. Outside a group: the former group, with the members that would found the next. */
+  get #ownEntry(): NameHolder {
     const { address, config, configured, peers } = this.#parts
     const { seats, votersAwaited } = this.#roster
     const names =
       seats.length > 0 && votersAwaited === 0 ? seats.map(({ name }) => name) : [...configured.keys()]
     const members = memberAddresses(names, peers, this.groupId)
     if (names.includes(config.dLegerSelfId)) members[config.dLegerSelfId] = address()
-    return Object.assign({}, this.#note.lineage, { members })
+    return Object.assign({}, this.#lineageFile.lineage, { members })
   }
 
-  get #reached(): NameWatch[] {
+  get #reachableWatches(): NameWatch[] {
     return this.#watches.filter(({ state }) => state === 'up')
   }
 
@@ -250,86 +260,88 @@ export class NameGuard implements GroupGate {
     return this.#reports.find(({ groupId, isLeader }) => isLeader && groupId === this.groupId)
   }
 
-  /** A NameServer that is down counts as asked: a group must work without one. */
-  get #hasAsked(): boolean {
+  /** Whether enough NameServers were asked. One that is down counts, because a group must work without it. */
+  get #hasAskedNamesrvs(): boolean {
     const { configured, host } = this.#parts
     const isLate = host.clock.monoMs() - (this.#startedMs ?? 0) >= CONTACT_MS
-    // the only voter needs no election, in which it would meet the other members
+    // A sole voter needs no election, in which it would meet the other members, so wait for their reports.
     if (!isLate && votersOf(this.#roster).length === 1 && this.#reports.length < configured.size - 1)
       return false
     if (this.#watches.every(({ state }) => state !== 'unknown')) return true
-    return isLate && this.#reached.length >= majorityOf(this.#watches.length)
+    return isLate && this.#reachableWatches.length >= majorityOf(this.#watches.length)
   }
 
   get #otherIds(): string[] {
-    const holders = [this.#note.rival, ...this.#watches.map(({ sighting }) => sighting?.holder)]
+    const holders = [this.#lineageFile.rival, ...this.#watches.map(({ observation }) => observation?.holder)]
     const lists = holders.flatMap((each) => (each ? [each.follows, each.replaces, [each.id]] : []))
-    return joinedIds(...lists, [this.#note.lineage.replacedBy])
+    return joinedIds(...lists, [this.#lineageFile.lineage.replacedBy])
   }
 
-  #evidence(watches: readonly NameWatch[]): Evidence {
+  #evidence(watches: readonly NameWatch[]): NameEvidence {
     const { configured, peers } = this.#parts
     return {
-      own: this.#own,
-      sightings: watches.flatMap(({ sighting }) => sighting ?? []),
+      own: this.#ownEntry,
+      sightings: watches.flatMap(({ observation }) => observation ?? []),
       surrounding: surroundingGroup([...configured.keys()], peers, this.groupId),
-      remembered: this.#note.rival,
+      remembered: this.#lineageFile.rival,
       hasLeader: this.#hasLeader,
       provenPart: (holder) => this.#proofs.provenPart(holder),
     }
   }
 
   #findRival(): NameHolder | undefined {
-    for (const { lineage } of this.#reports) if (lineage) this.#note.learn(lineage)
-    for (const { stored } of this.#watches) if (stored) this.#note.learn(this.#proofs.provenPart(stored))
-    if (this.#isUnannounced && this.#reached.length > 0) {
+    for (const { lineage } of this.#reports) if (lineage) this.#lineageFile.learn(lineage)
+    for (const { stored } of this.#watches)
+      if (stored) this.#lineageFile.learn(this.#proofs.provenPart(stored))
+    if (this.#isUnannounced && this.#reachableWatches.length > 0) {
       this.#isUnannounced = false
-      this.#note.add({ follows: this.#otherIds.filter((id) => id !== this.groupId) })
+      this.#lineageFile.add({ follows: this.#otherIds.filter((id) => id !== this.groupId) })
     }
-    // the first NameServer to respond may be the only one that disagrees
-    if (!this.isAdmitted && !this.#hasLeader && !this.#hasAsked) return this.#note.rival
+    // Do not decide yet: the first NameServer to respond may be the only one that disagrees.
+    if (!this.isAdmitted && !this.#hasLeader && !this.#hasAskedNamesrvs) return this.#lineageFile.rival
     const rival = rivalOfMember(this.#evidence(this.#watches))
     this.#remember(rival)
     return rival?.holder
   }
 
-  #remember(rival: Rival | undefined): void {
-    if (!rival || rival.isLasting) this.#note.rival = rival?.holder
+  #remember(rival: RivalGroup | undefined): void {
+    if (!rival || rival.isLasting) this.#lineageFile.rival = rival?.holder
   }
 
   #fenceOf(rival: NameHolder | undefined): string {
-    const { id, replacedBy } = this.#note.lineage
-    if (replacedBy !== '') return `its group ${id} was replaced by group ${replacedBy}. ${COMPARE_GROUPS}`
+    const { id, replacedBy } = this.#lineageFile.lineage
+    if (replacedBy !== '')
+      return `its group ${id} was replaced by group ${replacedBy}. ${COMPARE_GROUPS_ADVICE}`
     if (!rival) return ''
-    return `its store is of group ${id}, but ${holderText(rival)} has the name ${this.#parts.config.brokerName}. ${COMPARE_GROUPS}`
+    return `its store is of group ${id}, but ${holderText(rival)} has the name ${this.#parts.config.brokerName}. ${COMPARE_GROUPS_ADVICE}`
   }
 
-  #isWelcomeAt({ sighting }: NameWatch): boolean {
-    if (!sighting || this.fence !== '') return false
-    const { holder, isDeserted } = sighting
-    if (this.#isInGroup) return mayTake(this.#own, sighting) || (this.isAdmitted && isDeserted)
+  #mayBeListedAt({ observation }: NameWatch): boolean {
+    if (!observation || this.fence !== '') return false
+    const { holder, isDeserted } = observation
+    if (this.#isInGroup) return mayTakeName(this.#ownEntry, observation) || (this.isAdmitted && isDeserted)
     if (!holder || Object.values(holder.members).includes(this.#parts.address())) return true
     return this.#reports.some((report) => groupOf(report) === holder.id)
   }
 
-  async #visit(watch: NameWatch): Promise<void> {
-    await watch.look()
-    if (watch.state === 'up') await this.#settle(watch)
+  async #pollNamesrv(watch: NameWatch): Promise<void> {
+    await watch.poll()
+    if (watch.state === 'up') await this.#updateNamesrvEntries(watch)
   }
 
-  /** Updates the entries of a NameServer. @returns whether this member may be in its routes */
-  async #settle(watch: NameWatch): Promise<boolean> {
-    if (this.#isClosed) return this.#isWelcomeAt(watch)
-    if (!this.#isWelcomeAt(watch)) {
-      await watch.list(this.#parts.address())
+  /** Updates this group's entries at a NameServer. @returns whether this member may be in its routes */
+  async #updateNamesrvEntries(watch: NameWatch): Promise<boolean> {
+    if (this.#isClosed) return this.#mayBeListedAt(watch)
+    if (!this.#mayBeListedAt(watch)) {
+      await watch.markKeptOut(this.#parts.address())
       return false
     }
-    // only a member with a seat knows the others
+    // Only a member that is in the member list knows the other members, so only it writes the entry.
     const isSeated = this.#roster.seats.some(({ name }) => name === this.#parts.config.dLegerSelfId)
-    const own = { ...this.#own, proofs: this.#proofs.of(this.#note.lineage) }
+    const own = { ...this.#ownEntry, proofs: this.#proofs.of(this.#lineageFile.lineage) }
     const entry = this.isAdmitted && isSeated ? updatedEntry(watch.stored, own) : undefined
     if (entry) await watch.put(entry)
-    await watch.unlist()
+    await watch.unmarkKeptOut()
     return entry !== undefined || !this.#isInGroup || (watch.stored?.id ?? this.groupId) === this.groupId
   }
 }

@@ -1,40 +1,40 @@
 import type { GroupLineage, NameHolder } from '../../../protocol/model/group-lineage.ts'
 
-/** What one NameServer showed when it last responded. */
-export interface Sighting {
-  /** The group that has the name there. */
+/** What one NameServer showed about a brokerName when it last responded. */
+export interface NamesrvObservation {
+  /** The Raft group that holds the name at this NameServer. */
   readonly holder: NameHolder | undefined
-  /** Below 1 for an embedded NameServer that namesrvAddr lacks, or has under another address. */
+  /** This NameServer's vote. Below 1 for an embedded one that namesrvAddr lacks, or lists under another address. */
   readonly weight: number
-  /** Whether that is another group, and its leader has responded. */
+  /** Whether the name's holder is another group whose leader has responded. */
   readonly isLed: boolean
-  /** Whether the routes have had no other group's broker for a while; and no other group's leader. */
+  /** Whether the routes have had no broker of another group for a while. `isLeaderless` is the same for leaders. */
   readonly isDeserted: boolean
   readonly isLeaderless: boolean
 }
 
-/** What a member knows when it decides whether its group may use the name. */
-export interface Evidence {
+/** What a member knows when it decides whether its Raft group may use the brokerName. */
+export interface NameEvidence {
   readonly own: NameHolder
-  readonly sightings: readonly Sighting[]
+  readonly sightings: readonly NamesrvObservation[]
   /** Another group that has a majority of this member's dLegerPeers. */
   readonly surrounding: NameHolder | undefined
-  /** A group that was seen in service earlier. */
+  /** Another group that was seen serving under this name earlier. */
   readonly remembered: NameHolder | undefined
   /** Whether another member of this group leads, and so has found the name free. */
   readonly hasLeader: boolean
-  /** See `SuccessionProofs`. */
+  /** Returns a holder's lineage without the claims that it cannot prove. */
   readonly provenPart: (holder: NameHolder) => GroupLineage
 }
 
-/** The group to which a member leaves the name. */
-export interface Rival {
+/** Another Raft group to which a member must leave the brokerName. */
+export interface RivalGroup {
   readonly holder: NameHolder
-  /** Whether it has been in service. It then keeps the name while it is down, or the NameServers forget it. */
+  /** Whether the rival has served clients. It then keeps the name even if it is down or the NameServers forget it. */
   readonly isLasting: boolean
 }
 
-/** Decides for a member of a group. @returns undefined if the group may serve */
+/** Finds the group to which a member's group must leave the name. @returns undefined if its group may serve */
 export function rivalOfMember({
   hasLeader,
   own,
@@ -42,22 +42,22 @@ export function rivalOfMember({
   remembered,
   sightings,
   surrounding,
-}: Evidence): Rival | undefined {
-  const others = sightings.flatMap((each) => (each.holder && !mayTake(own, each) ? [each.holder] : []))
+}: NameEvidence): RivalGroup | undefined {
+  const others = sightings.flatMap((each) => (each.holder && !mayTakeName(own, each) ? [each.holder] : []))
   const isLed = ({ id }: NameHolder): boolean =>
     sightings.some((each) => each.isLed && each.holder?.id === id)
-  const successors = others.filter((other) => isEarlier(own, other))
-  const proven = successors.find((other) => isLed(other) || isEarlier(own, provenPart(other)))
-  // one without a proof may be a restore with another haSecret, so it counts while its entry exists
+  const successors = others.filter((other) => isPredecessorOf(own, other))
+  const proven = successors.find((other) => isLed(other) || isPredecessorOf(own, provenPart(other)))
+  // A successor without a proof may be a restore with another haSecret, so it counts while its entry exists.
   const successor = proven ?? successors[0]
   if (successor) return { holder: successor, isLasting: proven !== undefined }
   if (hasLeader) return undefined
-  if (surrounding && !isEarlier(surrounding, own)) return { holder: surrounding, isLasting: true }
-  // NameServers can disagree, because an embedded one comes with its store
+  if (surrounding && !isPredecessorOf(surrounding, own)) return { holder: surrounding, isLasting: true }
+  // Count votes: NameServers can disagree, because an embedded one comes with its store.
   const countOf = ({ id }: NameHolder): number =>
     sightings.reduce((sum, { holder, weight }) => sum + (holder?.id === id ? weight : 0), 0)
-  // an earlier group yields when it reads one entry of this group
-  const contenders = countOf(own) < 1 ? others : others.filter((other) => !isEarlier(other, own))
+  // Ignore predecessor groups: they give up the name when they read one entry of this group.
+  const contenders = countOf(own) < 1 ? others : others.filter((other) => !isPredecessorOf(other, own))
   const holder = contenders.find(
     (other) =>
       (countOf(other) - countOf(own) || sizeOf(other) - sizeOf(own) || (other.id < own.id ? 1 : -1)) > 0,
@@ -68,10 +68,10 @@ export function rivalOfMember({
 }
 
 /**
- * Decides for a store that could begin a group. `own` is the group that it was in before, with the new members.
- * @returns undefined if it may
+ * Finds the group that keeps a store from founding its own. `own` is its former group, with the new members.
+ * @returns undefined if the store may found one
  */
-export function rivalOfFounder({ own, remembered, sightings }: Evidence): Rival | undefined {
+export function rivalOfFounder({ own, remembered, sightings }: NameEvidence): RivalGroup | undefined {
   const led = sightings.find(({ holder, isLed }) => isLed && holder && !isGivenUp(holder, own))?.holder
   const lasting = led ?? (remembered && !isGivenUp(remembered, own) ? remembered : undefined)
   if (lasting) return { holder: lasting, isLasting: true }
@@ -81,14 +81,14 @@ export function rivalOfFounder({ own, remembered, sightings }: Evidence): Rival 
   return undefined
 }
 
-/** Whether a group has the name at a NameServer, or may take it whatever the others show. */
-export function mayTake(own: NameHolder, { holder, isDeserted }: Sighting): boolean {
+/** Whether a group has the name at a NameServer, or may take it regardless of the other NameServers. */
+export function mayTakeName(own: NameHolder, { holder, isDeserted }: NamesrvObservation): boolean {
   if (!holder || holder.id === own.id) return true
   if (holder.replaces.includes(own.id)) return own.replaces.includes(holder.id)
   return isGivenUp(holder, own) || (isDeserted && own.follows.includes(holder.id))
 }
 
-/** A group whose addresses all belong to this one now cannot run. */
+/** Whether this group has replaced another, or has all of its addresses, so that the other cannot run. */
 function isGivenUp({ id, members }: NameHolder, own: NameHolder): boolean {
   const addresses = Object.values(own.members)
   return (
@@ -98,7 +98,7 @@ function isGivenUp({ id, members }: NameHolder, own: NameHolder): boolean {
 }
 
 /** Whether the second group claims to be a successor of the first. */
-export function isEarlier({ id }: GroupLineage, { follows, replaces }: GroupLineage): boolean {
+export function isPredecessorOf({ id }: GroupLineage, { follows, replaces }: GroupLineage): boolean {
   return replaces.includes(id) || follows.includes(id)
 }
 

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
-import { KEPT_OUT_NAMESPACE } from '../../../protocol/body/cluster-info.ts'
+import { DUPLICATE_BROKERS_NAMESPACE } from '../../../protocol/body/cluster-info.ts'
 import { isInRoster } from '../../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
@@ -15,76 +15,79 @@ import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import { GroupRequests } from '../../registration/group-requests.ts'
 import { registeredGroup } from '../../registration/registered-members.ts'
 import { rejectionOf } from '../../registration/rejection.ts'
-import { isEarlier, type Sighting } from './name-rules.ts'
+import { isPredecessorOf, type NamesrvObservation } from './name-rules.ts'
 
-/** Pause between two looks: while this group has the name, and otherwise. */
+/** Pauses between two NameServer polls: while this group holds the name, and otherwise. */
 const HELD_PAUSE_MS = 2000
 const PAUSE_MS = 1000
 
-/** A group that has had the name for this long was there before one that has found the NameServer empty. */
+/** A group that has held the name this long takes priority over one that found the NameServer empty. */
 const SETTLED_MS = 10_000
 
-interface Parts {
+interface NameWatchParts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly client: Pick<RemotingClient, 'invoke'>
   readonly brokerName: string
-  /** See `Sighting`. */
+  /** The weight of this NameServer's vote if the NameServers disagree. */
   readonly weight: number
   /** `host:port` of this member for the other members. */
   readonly raftAddress: string
-  /** Longer than an election, and than brokers need to register after a NameServer restart. */
+  /**
+   * How long a group must be missing to count as gone. It exceeds an election, and registration after a NameServer
+   * restart.
+   */
   readonly absentMs: number
-  /** Returns this group. Its id is empty while the store is in none. */
+  /** Returns this group's entry. Its id is empty while the store is in no group. */
   readonly own: () => NameHolder
-  /** Called after each look, also a failed one. */
+  /** Called after each poll of the NameServer, even a failed one. */
   readonly onLook: () => void
 }
 
-/** Reads and writes the holder of a name at one NameServer. It uses only requests that RocketMQ's have too. */
+/** Reads and writes which Raft group holds a name at one NameServer. Uses only requests that RocketMQ also has. */
 export class NameWatch {
   readonly namesrv: string
-  /** Undefined until the NameServer has responded. It stays while the NameServer is down. */
-  sighting: Sighting | undefined
-  /** The NameServer's entry. */
+  /** The last poll's result. Undefined until the NameServer responds, and kept while it is down. */
+  observation: NamesrvObservation | undefined
+  /** The name holder that the NameServer has stored. */
   stored: NameHolder | undefined
-  /** The result of the last look. */
+  /** Whether the NameServer responded to the last poll. */
   state: 'unknown' | 'up' | 'down' = 'unknown'
-  /** Why the last look has failed. */
+  /** Why the last poll has failed. */
   failure: unknown
-  readonly #parts: Parts
+  readonly #parts: NameWatchParts
   readonly #requests: GroupRequests
-  #looking: Promise<void> | undefined
+  #polling: Promise<void> | undefined
   #dueMs = 0
   #heldSinceMs = Number.POSITIVE_INFINITY
-  /** When the routes may last have had another group's broker, and its leader. */
-  #strangerMs = 0
+  /** When the routes may last have listed a broker of another group, and its leader. */
+  #otherGroupSeenMs = 0
   #leaderMs = 0
   /** The address under which tools find this member although it is not registered. */
-  #listed: string | undefined
+  #keptOutAddress: string | undefined
 
-  constructor(namesrv: string, parts: Parts) {
+  constructor(namesrv: string, parts: NameWatchParts) {
     this.namesrv = namesrv
     this.#parts = parts
     this.#requests = new GroupRequests({ ...parts, log: parts.host.log })
   }
 
   get isDue(): boolean {
-    return !this.#looking && this.#parts.host.clock.monoMs() >= this.#dueMs
+    return !this.#polling && this.#parts.host.clock.monoMs() >= this.#dueMs
   }
 
-  /** Joins a look that is under way. */
-  look(): Promise<void> {
-    this.#looking ??= this.#read().then(
-      () => this.#looked('up'),
+  /** Polls the NameServer, or joins a poll that is under way. */
+  poll(): Promise<void> {
+    this.#polling ??= this.#read().then(
+      () => this.#onPolled('up'),
       (error) => {
         this.failure = error
-        this.#looked('down')
+        this.#onPolled('down')
       },
     )
-    return this.#looking
+    return this.#polling
   }
 
-  /** The next look shows whether that has worked. */
+  /** Stores the name's holder at the NameServer. The next poll shows whether that has worked. */
   async put(holder: NameHolder): Promise<void> {
     const fields = {
       namespace: RAFT_GROUPS_NAMESPACE,
@@ -95,18 +98,18 @@ export class NameWatch {
   }
 
   /** Adds this member to the brokers that are kept out of the routes. */
-  async list(address: string): Promise<void> {
+  async markKeptOut(address: string): Promise<void> {
     this.#heldSinceMs = Number.POSITIVE_INFINITY
-    if (this.#listed === address) return
-    const fields = { namespace: KEPT_OUT_NAMESPACE, key: address, value: this.#parts.brokerName }
-    if (await this.#change(RequestCode.PUT_KV_CONFIG, fields)) this.#listed = address
+    if (this.#keptOutAddress === address) return
+    const fields = { namespace: DUPLICATE_BROKERS_NAMESPACE, key: address, value: this.#parts.brokerName }
+    if (await this.#change(RequestCode.PUT_KV_CONFIG, fields)) this.#keptOutAddress = address
   }
 
-  async unlist(): Promise<void> {
-    const key = this.#listed
-    this.#listed = undefined
+  async unmarkKeptOut(): Promise<void> {
+    const key = this.#keptOutAddress
+    this.#keptOutAddress = undefined
     if (key !== undefined)
-      await this.#change(RequestCode.DELETE_KV_CONFIG, { namespace: KEPT_OUT_NAMESPACE, key })
+      await this.#change(RequestCode.DELETE_KV_CONFIG, { namespace: DUPLICATE_BROKERS_NAMESPACE, key })
   }
 
   async #read(): Promise<void> {
@@ -121,16 +124,16 @@ export class NameWatch {
       throw rejectionOf(code, remark)
     const [stored, own, nowMs] = [parseHolder(extFields.value), this.#parts.own(), host.clock.monoMs()]
     if (this.state !== 'up' || stored?.id !== this.stored?.id)
-      [this.#strangerMs, this.#leaderMs] = [nowMs, nowMs]
+      [this.#otherGroupSeenMs, this.#leaderMs] = [nowMs, nowMs]
     this.stored = stored
-    // a NameServer without a disk has restarted: a successor would have known this group
+    // Keep the name if a NameServer without a disk has restarted. A true successor would have named this group.
     const isForgotten =
       nowMs - this.#heldSinceMs >= SETTLED_MS &&
-      this.sighting?.holder?.id === own.id &&
-      !(stored && isEarlier(own, stored))
+      this.observation?.holder?.id === own.id &&
+      !(stored && isPredecessorOf(own, stored))
     if (stored?.id === own.id || isForgotten) {
       this.#heldSinceMs = Math.min(this.#heldSinceMs, nowMs)
-      this.sighting = {
+      this.observation = {
         holder: own,
         weight: this.#parts.weight,
         isLed: false,
@@ -139,24 +142,24 @@ export class NameWatch {
       }
     } else {
       this.#heldSinceMs = Number.POSITIVE_INFINITY
-      this.sighting = await this.#readRoutes(stored)
+      this.observation = await this.#readRoutes(stored)
     }
   }
 
-  async #readRoutes(stored: NameHolder | undefined): Promise<Sighting> {
+  async #readRoutes(stored: NameHolder | undefined): Promise<NamesrvObservation> {
     const { absentMs, brokerName, client, host, own } = this.#parts
     const listed = await registeredGroup(client, this.namesrv, brokerName)
     const [addresses, nowMs] = [Object.values(own().members), host.clock.monoMs()]
     const strangers = new Map([...listed].filter(([, address]) => !addresses.includes(address)))
     const master = strangers.get(MASTER_ID)
-    if (strangers.size > 0) this.#strangerMs = nowMs
+    if (strangers.size > 0) this.#otherGroupSeenMs = nowMs
     if (master !== undefined) this.#leaderMs = nowMs
     const led = master === undefined ? undefined : await this.#groupLedAt(master)
     return {
       holder: stored ?? led,
       weight: this.#parts.weight,
       isLed: led !== undefined,
-      isDeserted: nowMs - this.#strangerMs >= absentMs,
+      isDeserted: nowMs - this.#otherGroupSeenMs >= absentMs,
       isLeaderless: nowMs - this.#leaderMs >= absentMs,
     }
   }
@@ -176,12 +179,12 @@ export class NameWatch {
     }
   }
 
-  #looked(state: 'up' | 'down'): void {
+  #onPolled(state: 'up' | 'down'): void {
     const isHeld = Number.isFinite(this.#heldSinceMs)
     this.state = state
-    // it may return without its entries
-    if (state === 'down') this.#listed = undefined
-    this.#looking = undefined
+    // List this member again later, because the NameServer may return without its entries.
+    if (state === 'down') this.#keptOutAddress = undefined
+    this.#polling = undefined
     this.#dueMs = this.#parts.host.clock.monoMs() + (isHeld ? HELD_PAUSE_MS : PAUSE_MS)
     this.#parts.onLook()
   }

@@ -5,7 +5,7 @@ import type { Peer } from '../../../replication/raft/links/peer.ts'
 
 type Peers = ReadonlyMap<string, Peer>
 
-/** Client addresses of these members: empty for one that is not connected, or is in another group. */
+/** Returns the members' client addresses. Empty for a member that is not connected, or is in another group. */
 export function memberAddresses(names: readonly string[], peers: Peers, id: string): Record<string, string> {
   const entries = names.map((name) => {
     const report = peers.get(name)?.report

@@ -2,7 +2,7 @@ import type { GroupLineage } from '../../../protocol/model/group-lineage.ts'
 import { proofOf } from '../../../replication/stream/handshake.ts'
 import type { ClusterSettings } from '../../cluster-config.ts'
 
-/** In hex digits. A handshake must have room for the proofs of a lineage. */
+/** Length of a proof in hex digits. It is short because a handshake must hold all proofs of a lineage. */
 const PROOF_LENGTH = 24
 
 type Settings = Pick<ClusterSettings, 'brokerName' | 'haSecret'>
@@ -15,18 +15,20 @@ export class SuccessionProofs {
     this.#settings = settings
   }
 
-  /** It is secret until the group is replaced. That is final, so the proof names no successor. */
+  /**
+   * Returns the proof that a group was replaced, which is secret until then. That is final, so it names no successor.
+   */
   ofReplaced(id: string): string {
     return this.#sign('replaced', id)
   }
 
-  /** The proofs for the entry of a group. */
+  /** Returns the proofs for a group's NameServer entry. */
   of({ follows, id, proofs, replaces }: GroupLineage): string[] {
     const replaced = replaces.map((each) => this.ofReplaced(each))
     return [...new Set([...proofs, ...replaced, ...follows.map((each) => this.#sign('follows', id, each))])]
   }
 
-  /** An entry without the claims that it does not prove. */
+  /** Returns an entry's lineage without the claims that it does not prove. */
   provenPart({ follows, id, proofs, replaces }: GroupLineage): GroupLineage {
     return {
       id,

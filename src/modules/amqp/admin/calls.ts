@@ -1,4 +1,4 @@
-// the handlers check the permissions of the virtual host
+// Any user passes here, because the handlers check the virtual host's permissions.
 
 import { adminCalls } from '../../../auth/requests/admin-call.ts'
 import { asChange, asQuery } from '../../../auth/requests/declaration.ts'
@@ -7,7 +7,7 @@ import { anyUser, onCluster } from '../../../auth/requests/rights.ts'
 const QUERY = asQuery(anyUser, { audit: 'lookups' })
 const CHANGE = asChange(anyUser)
 
-/** The requests of the tools about virtual hosts (docs/protocol/requests.md#virtual-hosts). */
+/** The admin requests for virtual hosts (docs/protocol/requests.md#virtual-hosts). */
 export const amqpCalls = adminCalls({
   TERN_LIST_VHOSTS: [31_100, QUERY],
   TERN_LOCATE_VHOST: [31_270, QUERY],

@@ -12,8 +12,8 @@ import { queueReadings } from './queue-readings.ts'
 export const amqpMonitor: FeatureFactory<MetricsFeature & AlertFeature> = {
   name: 'amqp-monitor',
   create(broker) {
-    const { hosts } = broker.feature(amqpModel)
-    /** The reading of the latest scrape, which RabbitMQ's series share. */
+    const { vhosts } = broker.feature(amqpModel)
+    /** The queue report of the latest scrape. The RabbitMQ-compatible metrics reuse it. */
     let queues: Promise<QueueReport> | undefined
     const lastCensus = (): Promise<QueueReport> => {
       queues ??= queueCensus(broker)
@@ -34,7 +34,7 @@ export const amqpMonitor: FeatureFactory<MetricsFeature & AlertFeature> = {
         return metricsOfRabbitmq(broker, { ...server, queues: await lastCensus() })
       },
       externalStatusOf(queue) {
-        const own = hosts.find(queue.shape.space)?.queues
+        const own = vhosts.find(queue.shape.space)?.queues
         return own?.typeOf(queue) === 'stream' ? own.statusOf(queue) : undefined
       },
       alertReadings: ({ alertBacklogMessages }) => queueReadings(broker, alertBacklogMessages),

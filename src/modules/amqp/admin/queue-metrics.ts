@@ -1,4 +1,4 @@
-import { counter, distinct, gauge, type Metric, one } from '../../../base/metric.ts'
+import { counter, gauge, type Metric, singleSample, withDistinctLabels } from '../../../base/metric.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import { LARGEST_MAX } from '../model/queue-census.ts'
@@ -12,18 +12,18 @@ interface Source {
 /** Metrics of the queues in virtual hosts (docs/amqp/tools.md#metrics). */
 export const queueMetrics: readonly Metric<Source>[] = [
   gauge('ternmq_queues', 'Queues of all virtual hosts', [], async ({ queues }) =>
-    one((await queues).queueCount),
+    singleSample((await queues).queueCount),
   ),
-  ...sumAndLargest('ready_messages', 'Messages that wait for a consumer', 'ready'),
-  ...sumAndLargest('unacked_messages', 'Messages that consumers have not acknowledged', 'unacked'),
-  ...sumAndLargest('size_bytes', 'Bytes of the bodies', 'bytes'),
-  ...sumAndLargest('consumers', 'Consumers', 'consumers'),
-  total('published', 'Messages that queues have accepted'),
-  total('delivered', 'Deliveries from queues'),
-  total('redelivered', 'Deliveries from queues that may be repeats'),
-  total('acked', 'Messages of queues that were acknowledged'),
-  total('refused', 'Messages that a full queue has refused'),
-  total(
+  ...sumAndPerQueueGauges('ready_messages', 'Messages that wait for a consumer', 'ready'),
+  ...sumAndPerQueueGauges('unacked_messages', 'Messages that consumers have not acknowledged', 'unacked'),
+  ...sumAndPerQueueGauges('size_bytes', 'Bytes of the bodies', 'bytes'),
+  ...sumAndPerQueueGauges('consumers', 'Consumers', 'consumers'),
+  totalCounter('published', 'Messages that queues have accepted'),
+  totalCounter('delivered', 'Deliveries from queues'),
+  totalCounter('redelivered', 'Deliveries from queues that may be repeats'),
+  totalCounter('acked', 'Messages of queues that were acknowledged'),
+  totalCounter('refused', 'Messages that a full queue has refused'),
+  totalCounter(
     'unroutable',
     'Dead letters and delayed messages that had no destination, and MQTT messages that could not cross',
   ),
@@ -31,9 +31,9 @@ export const queueMetrics: readonly Metric<Source>[] = [
     'ternmq_exchanges_unroutable_total',
     'Published messages that had no destination',
     [],
-    ({ broker }) => one(broker.feature(amqpModel).hosts.traffic.unroutable),
+    ({ broker }) => singleSample(broker.feature(amqpModel).vhosts.traffic.unroutable),
   ),
-  total('lost', 'Messages of queues that could not be read'),
+  totalCounter('lost', 'Messages of queues that could not be read'),
   counter(
     'ternmq_queues_dead_total',
     'Messages that queues have dropped or made dead letters',
@@ -43,12 +43,12 @@ export const queueMetrics: readonly Metric<Source>[] = [
   ),
 ]
 
-function sumAndLargest(name: string, help: string, field: keyof QueueAmounts): Metric<Source>[] {
+function sumAndPerQueueGauges(name: string, help: string, field: keyof QueueAmounts): Metric<Source>[] {
   return [
     gauge(`ternmq_queues_${name}`, `${help}, in all queues`, [], async ({ queues }) =>
-      one((await queues)[field]),
+      singleSample((await queues)[field]),
     ),
-    distinct(
+    withDistinctLabels(
       gauge(
         `ternmq_queue_${name}`,
         `${help}, for the ${LARGEST_MAX} longest queues`,
@@ -63,6 +63,11 @@ function sumAndLargest(name: string, help: string, field: keyof QueueAmounts): M
   ]
 }
 
-function total(field: Exclude<keyof Broker['queues']['totals'], 'deaths'>, help: string): Metric<Source> {
-  return counter(`ternmq_queues_${field}_total`, help, [], ({ broker }) => one(broker.queues.totals[field]))
+function totalCounter(
+  field: Exclude<keyof Broker['queues']['totals'], 'deaths'>,
+  help: string,
+): Metric<Source> {
+  return counter(`ternmq_queues_${field}_total`, help, [], ({ broker }) =>
+    singleSample(broker.queues.totals[field]),
+  )
 }

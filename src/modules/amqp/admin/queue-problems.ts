@@ -1,4 +1,4 @@
-import { counted } from '../../../admin/output/rows.ts'
+import { countText } from '../../../admin/output/rows.ts'
 import { ternmq } from '../../../admin/output/shell-words.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
 import type { QueueFigures, QueueReport } from '../model/types/host-reports.ts'
@@ -11,14 +11,14 @@ export function queueProblems(broker: string, report: QueueReport | undefined): 
   ]
 }
 
-/** The problems that concern all queues of a broker. */
+/** Returns the problems of the queue engine, which affect all queues of a broker. */
 export function engineProblems(
   broker: string,
   { blockedCount, lostCount, problem, refusal }: QueueReport,
 ): Problem[] {
   const about = { severity: 'critical', broker, command: ternmq('doctor') } as const
-  const blocked = `${broker} blocks ${counted(blockedCount, 'publishing connection')}: ${refusal}.`
-  const lost = `The queues of ${broker} have lost ${counted(lostCount, 'message')} that could not be read.`
+  const blocked = `${broker} blocks ${countText(blockedCount, 'publishing connection')}: ${refusal}.`
+  const lost = `The queues of ${broker} have lost ${countText(lostCount, 'message')} that could not be read.`
   const problems: Problem[] = [
     { ...about, kind: 'blockedPublishers', count: blockedCount, finding: blocked },
     { ...about, kind: 'lostMessages', count: lostCount, finding: lost },
@@ -37,19 +37,19 @@ export function problemsOfQueue(broker: string, figures: QueueFigures): Problem[
         ...about,
         severity: 'warning',
         kind: 'noConsumers',
-        finding: `${readyText(figures)} and no consumer.`,
+        finding: `${readyCountText(figures)} and no consumer.`,
       },
     ]
-  const finding = `${readyText(figures)} of a queue whose definition was lost by damage.`
+  const finding = `${readyCountText(figures)} of a queue whose definition was lost by damage.`
   return [{ ...about, severity: 'critical', kind: 'recoveredMessages', finding }]
 }
 
-export function readyText({ queue, ready, vhost }: QueueFigures): string {
-  return `Queue ${queue} in virtual host ${vhost} has ${counted(ready, 'ready message')}`
+export function readyCountText({ queue, ready, vhost }: QueueFigures): string {
+  return `Queue ${queue} in virtual host ${vhost} has ${countText(ready, 'ready message')}`
 }
 
 export function queueCommand(name: string, { queue, vhost }: QueueFigures): string {
-  // a client chooses the name, which must not become a flag
+  // A client chooses the queue name, so the name must not be parsed as a flag.
   return ternmq(
     'queue',
     name,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { AlertBook } from '../../../alerts/alert-book.ts'
+import { AlertTracker } from '../../../alerts/alert-book.ts'
 import { IgnoredAlerts } from '../../../alerts/ignored-alerts.ts'
 import { messageWith, QueuesFixture } from '../../../broker/test-kit/test-queues.ts'
 import { LARGEST_MAX } from '../model/queue-census.ts'
@@ -13,14 +13,14 @@ function watched(t: TestContext): { f: QueuesFixture; check: () => Promise<strin
   const { broker, clock } = f.test
   const rules = { afterMs: 0, ignored: new IgnoredAlerts('noConsumers:/parked.*') }
   const changes: string[] = []
-  const book = new AlertBook(broker.alerts, clock, ({ end = 'firing', kind, subject }) =>
+  const book = new AlertTracker(broker.alerts, clock, ({ end = 'firing', kind, subject }) =>
     changes.push(`${kind} ${subject} ${end}`),
   )
   const check = async (): Promise<string[]> => {
     await f.stored()
     const reading = async (): Promise<void> => {
       for await (const readings of queueReadings(broker, 5))
-        for (const each of readings) book.take(each, rules)
+        for (const each of readings) book.applyReading(each, rules)
     }
     await clock.advanceUntilSettled(reading(), 1000)
     Array.from(book.finish(rules))

@@ -1,5 +1,5 @@
-import type { Reading } from '../../../alerts/reading.ts'
-import { ratioOf, readingsOf, stateBelow } from '../../../alerts/reading.ts'
+import type { AlertReading } from '../../../alerts/reading.ts'
+import { ratioOf, readingsOf, stateBelowLimit } from '../../../alerts/reading.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import {
   isAboutQueue,
@@ -9,15 +9,15 @@ import {
 } from '../../../protocol/body/alerts.ts'
 import { figuresOf, LARGEST_MAX, queueCensus } from '../model/queue-census.ts'
 import type { QueueFigures } from '../model/types/host-reports.ts'
-import { engineProblems, problemsOfQueue, queueCommand, readyText } from './queue-problems.ts'
+import { engineProblems, problemsOfQueue, queueCommand, readyCountText } from './queue-problems.ts'
 
-const ENGINE_KINDS = ['queuesDown', 'blockedPublishers', 'lostMessages'] as const
+const ENGINE_PROBLEM_KINDS = ['queuesDown', 'blockedPublishers', 'lostMessages'] as const
 
-/** The readings of the queue engine, of the queues with an open alert, and of the largest other ones. */
-export async function* queueReadings(broker: Broker, backlogLimit: number): AsyncGenerator<Reading[]> {
+/** Yields alert readings for the queue engine, the queues with an open alert, and the largest other queues. */
+export async function* queueReadings(broker: Broker, backlogLimit: number): AsyncGenerator<AlertReading[]> {
   const report = await queueCensus(broker)
   const { brokerName } = broker.settings
-  yield readingsOf(ENGINE_KINDS, brokerName, engineProblems(brokerName, report))
+  yield readingsOf(ENGINE_PROBLEM_KINDS, brokerName, engineProblems(brokerName, report))
   const open = broker.alerts.open.filter(isAboutQueue)
   if (!broker.queues.isServing) {
     yield open.map(({ kind, subject }) => ({ kind, subject, state: 'undecided' }))
@@ -35,9 +35,9 @@ export async function* queueReadings(broker: Broker, backlogLimit: number): Asyn
   }
 }
 
-function backlogState(figures: QueueFigures, limit: number): Reading['state'] {
+function backlogState(figures: QueueFigures, limit: number): AlertReading['state'] {
   const ratio = ratioOf(figures.ready, limit)
-  if (ratio < 1) return stateBelow(ratio)
-  const [finding, command] = [`${readyText(figures)}.`, queueCommand('consumers', figures)]
+  if (ratio < 1) return stateBelowLimit(ratio)
+  const [finding, command] = [`${readyCountText(figures)}.`, queueCommand('consumers', figures)]
   return { severity: 'warning', value: figures.ready, limit, unit: 'messages', finding, command }
 }

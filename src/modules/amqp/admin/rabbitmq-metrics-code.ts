@@ -1,2 +1,2 @@
-// Only metricsForRabbitmq needs this code, so it is a bundle of its own. Import it only with `import()`.
+// A separate bundle, because only `metricsForRabbitmq` needs this code. Load it only with `import()`.
 export { metricsOfRabbitmq } from './rabbitmq-metrics.ts'

@@ -1,7 +1,7 @@
-import { counter, gauge, type Metric, one, type Sample } from '../../../base/metric.ts'
+import { counter, gauge, type Metric, type Sample, singleSample } from '../../../base/metric.ts'
 import type { ProcessUsage } from '../../../base/process-usage.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import { nodeFiguresOf, nodeOf } from '../../../broker/admin/reports/node-figures.ts'
+import { rabbitNodeNameOf, rabbitNodeStatsOf } from '../../../broker/admin/reports/node-figures.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import { SIZE_CLASSES } from '../model/host-traffic.ts'
@@ -10,15 +10,15 @@ import type { QueueReport } from '../model/types/host-reports.ts'
 type Row = readonly [name: string, help: string, value: number | undefined]
 
 /**
- * One reading of the series of RabbitMQ's Prometheus plugin that its board "RabbitMQ-Overview" uses.
- * @param version the one that AMQP clients get
+ * Collects the Prometheus metrics that RabbitMQ's dashboard "RabbitMQ-Overview" uses.
+ * @param version the RabbitMQ version that AMQP clients see
  */
 export async function metricsOfRabbitmq(
   broker: Broker,
   { queues, usage, version }: { queues: QueueReport; usage: ProcessUsage; version: string },
 ): Promise<Metric<undefined>[]> {
-  const { traffic } = broker.feature(amqpModel).hosts
-  const [node, clients] = [nodeFiguresOf(broker, usage), await clientsOf(broker)]
+  const { traffic } = broker.feature(amqpModel).vhosts
+  const [node, clients] = [rabbitNodeStatsOf(broker, usage), await countClients(broker)]
   const gauges: Row[] = [
     ['erlang_uptime_seconds', 'Time since the start of the process', node.uptime / 1000],
     ['process_resident_memory_bytes', 'Resident memory of the process', node.mem_used],
@@ -52,19 +52,21 @@ export async function metricsOfRabbitmq(
   ]
   const { brokerClusterName, brokerName } = broker.settings
   const identity = {
-    rabbitmq_node: nodeOf(brokerName),
+    rabbitmq_node: rabbitNodeNameOf(brokerName),
     rabbitmq_cluster: brokerClusterName,
     rabbitmq_endpoint: 'aggregated',
   }
   const metricsOf = (kind: typeof gauge, rows: Row[]): Metric<undefined>[] =>
     rows.flatMap(([name, help, value]) =>
-      value === undefined ? [] : kind(`rabbitmq_${name}`, help, [], () => one(value)),
+      value === undefined ? [] : kind(`rabbitmq_${name}`, help, [], () => singleSample(value)),
     )
   const sizes = sizeSamplesOf(traffic.sizes)
   return [
-    gauge('rabbitmq_identity_info', 'Names of the broker', Object.keys(identity), () => one(1, identity)),
+    gauge('rabbitmq_identity_info', 'Names of the broker', Object.keys(identity), () =>
+      singleSample(1, identity),
+    ),
     gauge('rabbitmq_build_info', 'The setting amqpVersion', ['rabbitmq_version'], () =>
-      one(1, { rabbitmq_version: version }),
+      singleSample(1, { rabbitmq_version: version }),
     ),
     ...metricsOf(gauge, gauges),
     ...metricsOf(counter, counters),
@@ -77,9 +79,9 @@ function messageRowsOf(broker: Broker): Row[] {
     queues: { totals },
   } = broker
   const {
-    hosts: { traffic },
+    vhosts: { traffic },
   } = broker.feature(amqpModel)
-  const manual = traffic.manualOf(totals)
+  const manual = traffic.manualAckCounts(totals)
   return [
     ['global_messages_received_total', 'Messages from publishers', traffic.received],
     ['global_messages_routed_total', 'Those, once for each of their queues', traffic.routed],
@@ -92,7 +94,7 @@ function messageRowsOf(broker: Broker): Row[] {
     ['global_messages_delivered_consume_auto_ack_total', 'The same with no-ack', traffic.pushedWithoutAck],
     ['global_messages_delivered_get_manual_ack_total', 'Deliveries by basic.get', traffic.got],
     ['global_messages_delivered_get_auto_ack_total', 'The same with no-ack', traffic.gotWithoutAck],
-    ['global_messages_get_empty_total', 'basic.get at an empty queue', traffic.gotNothing],
+    ['global_messages_get_empty_total', 'basic.get at an empty queue', traffic.emptyGets],
     ['global_messages_delivered_total', 'Deliveries from queues', totals.delivered],
     ['global_messages_redelivered_total', 'Deliveries that may be repeats', totals.redelivered],
     ['message_size_bytes_sum', 'Bytes of the bodies from publishers', traffic.bodyBytes],
@@ -100,14 +102,14 @@ function messageRowsOf(broker: Broker): Row[] {
   ]
 }
 
-async function clientsOf(
+async function countClients(
   broker: Broker,
 ): Promise<Record<'opened' | 'connections' | 'channels' | 'publishers', number>> {
   const { host } = broker
-  const { hosts } = broker.feature(amqpModel)
+  const { vhosts } = broker.feature(amqpModel)
   const slices = new WorkSlices(host.clock, 4096)
-  // read together, or the number of closed ones could fall
-  const [open, opened] = [[...hosts.connections()], hosts.traffic.connectionsOpened]
+  // Read both in one step, or the derived count of closed connections could decrease.
+  const [open, opened] = [[...vhosts.connections()], vhosts.traffic.connectionsOpened]
   let [channels, publishers] = [0, 0]
   for (const connection of open)
     for (const { hasPublished } of connection.channels()) {
@@ -118,7 +120,7 @@ async function clientsOf(
   return { opened, connections: open.length, channels, publishers }
 }
 
-/** The board asks for the bounds as Prometheus 3 stores them, such as `100.0` and `1e+06`. */
+/** Builds the size histogram. The dashboard expects Prometheus 3 bucket labels, such as `100.0` and `1e+06`. */
 function sizeSamplesOf(counts: readonly number[]): Sample[] {
   const bounds = SIZE_CLASSES.map((bytes) =>
     bytes < 1e6 ? bytes.toFixed(1) : bytes.toExponential().replace('+', '+0'),

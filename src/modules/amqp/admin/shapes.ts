@@ -3,15 +3,15 @@ import {
   decimal,
   type Fields,
   objectOf,
-  plain,
   ref,
   text,
   time,
+  undescribedFields,
   yesOrNo,
 } from '../../../dashboard/api/fields.ts'
 
-/** The two fields that `rowOf` makes of a table. */
-export function pairs(name: string, mapName: string, about: string): Fields {
+/** Describes the two output fields for a nested table: `name=value` text, and a JSON object. */
+export function tableFields(name: string, mapName: string, about: string): Fields {
   return {
     [name]: text(`${about}, as name=value`),
     [mapName]: { type: 'object', description: about, additionalProperties: ref('TableValue') },
@@ -20,22 +20,22 @@ export function pairs(name: string, mapName: string, about: string): Fields {
 
 export const messageContent: Fields = {
   isBodyCut: yesOrNo(),
-  ...pairs('properties', 'propertyMap', 'its properties, with its headers'),
+  ...tableFields('properties', 'propertyMap', 'its properties, with its headers'),
   body: text('read as UTF-8'),
   bodyBase64: text('the bytes of a body that is not text'),
   bodyBytes: count('of the whole body'),
 }
 
-const declared = pairs('arguments', 'argumentMap', 'the arguments of its declaration')
+const argumentFields = tableFields('arguments', 'argumentMap', 'the arguments of its declaration')
 
-const definition = {
-  ...plain(text, 'vhost', 'type', 'policy'),
-  ...plain(yesOrNo, 'isDurable', 'isAutoDelete'),
-  ...declared,
+const definitionFields = {
+  ...undescribedFields(text, 'vhost', 'type', 'policy'),
+  ...undescribedFields(yesOrNo, 'isDurable', 'isAutoDelete'),
+  ...argumentFields,
 }
 
-/** The shapes of virtual hosts and their content. */
-export const hostShapes = {
+/** The JSON schemas of the admin API for virtual hosts, queues, exchanges and bindings. */
+export const vhostShapes = {
   TableValue: {
     type: ['string', 'number', 'boolean', 'null', 'array', 'object'],
     items: ref('TableValue'),
@@ -48,14 +48,14 @@ export const hostShapes = {
     messages: count('ready messages that were deleted'),
   }),
   VirtualHost: objectOf({
-    ...plain(text, 'vhost', 'description'),
+    ...undescribedFields(text, 'vhost', 'description'),
     broker: text('its broker group. While that is down, the figures are missing'),
     queueType: text('the default type of its queues'),
-    ...plain(count, 'queues', 'exchanges', 'bindings', 'connections'),
-    ...pairs('limits', 'limitMap', 'max-connections and max-queues'),
+    ...undescribedFields(count, 'queues', 'exchanges', 'bindings', 'connections'),
+    ...tableFields('limits', 'limitMap', 'max-connections and max-queues'),
   }),
   Queue: objectOf({
-    ...{ ...definition, queue: text(), isExclusive: yesOrNo(), operatorPolicy: text() },
+    ...{ ...definitionFields, queue: text(), isExclusive: yesOrNo(), operatorPolicy: text() },
     ready: count('messages that wait for a consumer'),
     unacked: count('messages that consumers hold'),
     bytes: count('of the bodies of both'),
@@ -63,32 +63,32 @@ export const hostShapes = {
   }),
   QueueDetails: objectOf(
     {
-      ...plain(decimal, 'inPerSecond', 'outPerSecond'),
-      ...pairs('settings', 'settingMap', 'the result of its arguments and policies'),
+      ...undescribedFields(decimal, 'inPerSecond', 'outPerSecond'),
+      ...tableFields('settings', 'settingMap', 'the result of its arguments and policies'),
     },
     'Queue',
   ),
   QueueConsumer: objectOf({
     consumer: text('the consumer tag'),
-    ...plain(text, 'address', 'user'),
+    ...undescribedFields(text, 'address', 'user'),
     channel: count(),
     prefetch: count('0: no limit'),
-    ...plain(yesOrNo, 'needsAck', 'isExclusive'),
+    ...undescribedFields(yesOrNo, 'needsAck', 'isExclusive'),
     isActive: yesOrNo('false while it waits behind a single active consumer'),
   }),
   QueuedMessage: objectOf({
     position: count('among the ready messages, from 1'),
     ...time('stored', 'when the broker stored it'),
-    ...plain(text, 'exchange', 'routingKey'),
+    ...undescribedFields(text, 'exchange', 'routingKey'),
     isRedelivered: yesOrNo(),
     ...messageContent,
     decodedBody: ref('Decoded'),
   }),
-  PublishedMessage: objectOf(plain(text, 'exchange', 'routingKey')),
-  Exchange: objectOf({ ...definition, exchange: text(), isInternal: yesOrNo() }),
+  PublishedMessage: objectOf(undescribedFields(text, 'exchange', 'routingKey')),
+  Exchange: objectOf({ ...definitionFields, exchange: text(), isInternal: yesOrNo() }),
   Binding: objectOf({
-    ...plain(text, 'vhost', 'exchange', 'destination', 'routingKey'),
+    ...undescribedFields(text, 'vhost', 'exchange', 'destination', 'routingKey'),
     kind: text('of the destination: queue or exchange'),
-    ...declared,
+    ...argumentFields,
   }),
 }

@@ -1,6 +1,6 @@
 import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
 import type { Report } from '../../../admin/doctor/report.ts'
-import { counted } from '../../../admin/output/rows.ts'
+import { countText } from '../../../admin/output/rows.ts'
 import { masterReportOf } from '../../../admin/reports/master-report.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
 import type { ModuleTools } from '../../../admin/verb.ts'
@@ -10,7 +10,7 @@ import { queueProblems } from './queue-problems.ts'
 
 const ROWS_MAX = 10
 
-/** The other kinds are only warnings: queues for dead letters have no consumers on purpose. */
+/** Advice by problem kind. Other kinds are only warnings, because dead-letter queues often have no consumer. */
 const REMEDIES: Readonly<Partial<Record<Problem['kind'], string>>> = {
   queuesDown: 'check the disk and the log of the broker, and start the replicas that can repair its store',
   blockedPublishers: 'free disk space, or consume or purge large queues: ternmq queue list --sort bytes',
@@ -25,14 +25,14 @@ export const amqpTools: ModuleTools = {
     (await import('./rabbitmq/rabbitmq-import.ts')).importRabbitmq(context, input),
 }
 
-/** Reports nothing for a broker without queues. */
+/** The `ternmq doctor` check of a broker's queues. Reports nothing if there are none. */
 async function checkQueues(cluster: Cluster, broker: BrokerAddress, report: Report): Promise<void> {
   const found = await queueReportOf(cluster, broker)
   const what = `queues of ${broker.brokerName}`
   if (found?.queueCount)
     report(
       what,
-      `${counted(found.queueCount, 'queue')} with ${counted(found.ready + found.unacked, 'message')} and ${counted(found.consumers, 'consumer')}`,
+      `${countText(found.queueCount, 'queue')} with ${countText(found.ready + found.unacked, 'message')} and ${countText(found.consumers, 'consumer')}`,
     )
   for (const { finding, kind } of queueProblems(broker.brokerName, found).slice(0, ROWS_MAX))
     report(what, kind in REMEDIES ? finding : `Warning: ${finding}`, REMEDIES[kind])

@@ -1,7 +1,7 @@
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
 import type { Gateway } from '../../contract/gateway.ts'
 import type { RelayContext } from '../../contract/passed-clients.ts'
-import { HostGateway, type HostParts } from '../connections/host-gateway.ts'
+import { VhostGateway, type VhostGatewayParts } from '../connections/host-gateway.ts'
 import type { AmqpParts } from './channel/session.ts'
 import { AmqpError } from './codec/amqp-error.ts'
 import { AmqpConnection } from './connection/amqp-connection.ts'
@@ -11,7 +11,7 @@ import { HeadScan } from './format/head-scan.ts'
 import { listedClients } from './listed-clients.ts'
 
 /** Serves the AMQP clients of a broker. */
-export class AmqpGateway extends HostGateway<AmqpConnection, Omit<AmqpParts, keyof HostParts>> {
+export class AmqpGateway extends VhostGateway<AmqpConnection, Omit<AmqpParts, keyof VhostGatewayParts>> {
   readonly #amqp10: LazyGateway
 
   constructor(

@@ -2,7 +2,9 @@ import type { Dialect } from '../../../protocol/model/dialect.ts'
 import { replicasWithoutPort } from '../../../protocol/model/port-checks.ts'
 import { AMQP_ADDRESS_INFO, AMQP_MARKS_INFO, AMQP_WARNING_INFO } from '../../../protocol/model/port-facts.ts'
 
-/** The protocol header, and the start of a heartbeat frame with the mark. The frame never ends, so it causes no error. */
+/**
+ * Starts the probe of `ternmq doctor`: the protocol header and an unfinished heartbeat frame, which causes no error.
+ */
 export const PROBE_PREFIX: Buffer = Buffer.from('AMQP\0\0\x09\x01\x08\0\0\0\0\0\x08', 'latin1')
 
 export const amqpDialect: Dialect = {

@@ -1,2 +1,2 @@
-// What only AMQP clients need, in a bundle of its own. Import it only with `import()`.
+// A separate bundle with the code that only AMQP clients need. Load it only with `import()`.
 export { AmqpGateway } from './amqp-gateway.ts'

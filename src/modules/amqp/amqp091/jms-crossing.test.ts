@@ -7,7 +7,7 @@ import { TestBridge } from '../../bridge/test-kit/test-bridge.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import type { JmsHead } from '../model/jms-message/content.ts'
 import { plainBodyOf } from '../model/jms-message/plain-body.ts'
-import { Sized, type Typed } from '../model/jms-message/typed.ts'
+import { JavaNumber, type JmsValue } from '../model/jms-message/typed.ts'
 import { OPERATOR } from '../model/types/clients.ts'
 import { JMS_ARGUMENT, type JmsFormat, SELECTOR_ARGUMENT } from '../model/types/jms-format.ts'
 import type { MessageProperties } from '../model/types/message-format.ts'
@@ -33,7 +33,7 @@ const FORMAT: JmsFormat = {
   },
 }
 
-const mapOf = (fields: Record<string, Typed>) => new Map(Object.entries(fields))
+const mapOf = (fields: Record<string, JmsValue>) => new Map(Object.entries(fields))
 
 function jmsMessage(exchange: string, key: string, body: string, head: Partial<JmsHead> = {}): QueueMessage {
   const message = Object.assign(new QueueMessage(), { exchange, key, format: FORMAT.id })
@@ -65,7 +65,7 @@ describe('a JMS message in the default format', () => {
   it('keeps the types of its properties, its group and its reply destination', (t) => {
     const { formats } = open(t)
     const properties = mapOf({
-      sized: (['byte', 'short', 'int', 'float'] as const).map((type) => new Sized(type, -3)),
+      sized: (['byte', 'short', 'int', 'float'] as const).map((type) => new JavaNumber(type, -3)),
       nested: mapOf({ none: null, bytes: Buffer.of(255), yes: true }),
       long: 1n - 2n ** 63n,
       double: 2,
@@ -80,14 +80,14 @@ describe('a JMS message in the default format', () => {
         timestampMs: 7000,
         replyTo: { kind, name: 'a/b.c' },
       }
-      const seen = view.headOf(formats.plain(jmsMessage('', 'q', 'a', head)))
+      const seen = view.headOf(formats.toDefaultFormat(jmsMessage('', 'q', 'a', head)))
       assert.deepEqual(seen, { ...seen, ...head, contentType: 'text/plain' })
     }
   })
 
   it('loses what does not fit into a frame', (t) => {
     const long = 'é'.repeat(128)
-    const deep = Array.from({ length: 70 }).reduce<Typed>((inner) => [inner], null)
+    const deep = Array.from({ length: 70 }).reduce<JmsValue>((inner) => [inner], null)
     const many = Object.fromEntries(Array.from({ length: 999 }, (_, at) => [`n${at}`, 1n]))
     const properties = mapOf({
       [long]: 1,
@@ -96,7 +96,10 @@ describe('a JMS message in the default format', () => {
       'x-death': '1 expired 1 q  k\n'.repeat(99),
       ...many,
     })
-    const plain = open(t).formats.plain(jmsMessage('', 'q', 'a', { correlationId: long, properties }), 4096)
+    const plain = open(t).formats.toDefaultFormat(
+      jmsMessage('', 'q', 'a', { correlationId: long, properties }),
+      4096,
+    )
     const seen = view.headOf(plain)
     assert.ok(plain.headEnd < 4000)
     assert.deepEqual([seen.correlationId, [...seen.properties.keys()][0]], [undefined, 'n0'])
@@ -117,7 +120,13 @@ describe('a JMS message in the default format', () => {
 
   it('has a map as JSON', () => {
     const entries = mapOf({
-      a: [2n ** 62n, Number.NaN, Buffer.of(255), new Sized('float', Math.fround(0.1)), new Sized('char', 65)],
+      a: [
+        2n ** 62n,
+        Number.NaN,
+        Buffer.of(255),
+        new JavaNumber('float', Math.fround(0.1)),
+        new JavaNumber('char', 65),
+      ],
     })
     assert.equal(
       String(plainBodyOf({ kind: 'map', entries }).bytes),
@@ -127,11 +136,11 @@ describe('a JMS message in the default format', () => {
 
   it('reaches gets, consumers and streams', async (t) => {
     const amqp = await TestAmqp.open(t)
-    const [{ hosts }, client] = [amqp.test.broker.feature(amqpModel), await amqp.connect()]
-    hosts.formats.addJms(FORMAT)
+    const [{ vhosts }, client] = [amqp.test.broker.feature(amqpModel), await amqp.connect()]
+    vhosts.formats.addJms(FORMAT)
     amqp.queue('q')
     amqp.queue('s', { 'x-queue-type': 'stream' })
-    for (const key of 'qqs') hosts.get('/').publisher.publish(jmsMessage('', key, `[${key}]`), OPERATOR)
+    for (const key of 'qqs') vhosts.get('/').publisher.publish(jmsMessage('', key, `[${key}]`), OPERATOR)
     client.send('basic.get', { queue: 'q' })
     client.send('basic.qos', { prefetchCount: 9 })
     client.send('basic.consume', { queue: 'q', nowait: true })
@@ -148,7 +157,9 @@ describe('a JMS message in the default format', () => {
     for (const name of ['a %20', 'dead']) test.bind('amq.fanout', name)
     send('', 'a %20', 'a')
     await test.pass(2000)
-    const headers = (await test.messages('dead')).map((each) => amqpFormat.headersOf(formats.plain(each)))
+    const headers = (await test.messages('dead')).map((each) =>
+      amqpFormat.headersOf(formats.toDefaultFormat(each)),
+    )
     assert.match(
       jsonOf(headers),
       /^\[\{"x-death":\[\{"count":1,"exchange":"","queue":"a %20","reason":"expired"[^{]*$/,

@@ -2,7 +2,7 @@ import type { ListedClient } from '../../../protocol/model/listed-client.ts'
 import { tableOf, type Value } from '../model/types/table.ts'
 import type { OpenSession } from './connection/open-session.ts'
 
-/** By the `platform` and the `product` of a client. */
+/** Patterns that detect a client's language from its `platform` and `product` properties. */
 const LANGUAGES: readonly (readonly [RegExp, string])[] = [
   [/node|javascript/i, 'NODE_JS'],
   [/java/i, 'JAVA'],
@@ -14,18 +14,18 @@ const LANGUAGES: readonly (readonly [RegExp, string])[] = [
   [/ruby/i, 'RUBY'],
 ]
 
-/** Shows connections to the tools. One that has done nothing yet counts as a producer. */
+/** Lists connections for the admin tools. An unused connection counts as a producer. */
 export function* listedClients(sessions: Iterable<OpenSession>): Iterable<ListedClient> {
   for (const { inputs, parts, peer, permit, terms } of sessions) {
     const { clock } = parts.broker.host
     const { connection_name: name, platform, product, version } = tableOf(terms.properties)
-    const library = `${shown(platform)} ${shown(product)}`
+    const library = `${truncatedText(platform)} ${truncatedText(product)}`
     const row = {
-      client: `${shown(name) || permit.login.name}@${peer.address}`,
+      client: `${truncatedText(name) || permit.login.name}@${peer.address}`,
       group: '',
       address: peer.address,
       language: LANGUAGES.find(([pattern]) => pattern.test(library))?.[1] ?? 'OTHER',
-      version: shown(version),
+      version: truncatedText(version),
       protocol: 'amqp',
       heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + peer.lastActiveMs),
     }
@@ -36,7 +36,7 @@ export function* listedClients(sessions: Iterable<OpenSession>): Iterable<Listed
   }
 }
 
-/** The list of all clients must fit into one frame. */
-function shown(value: Value | undefined): string {
+/** Truncates a client's text, because the list of all clients must fit into one frame. */
+function truncatedText(value: Value | undefined): string {
   return typeof value === 'string' ? value.slice(0, 255) : ''
 }

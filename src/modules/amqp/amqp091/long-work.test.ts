@@ -14,7 +14,7 @@ const BODIES = Array.from({ length: COUNT }, (_, index) => String(index))
 async function holding(t: TestContext) {
   const amqp = await TestAmqp.open(t)
   const status = amqp.queue('q', { 'x-queue-type': 'quorum' })
-  const { publisher } = amqp.test.broker.feature(amqpModel).hosts.get('/')
+  const { publisher } = amqp.test.broker.feature(amqpModel).vhosts.get('/')
   const publish = (body: string): void => {
     const message = messageWith(body, { key: 'q' })
     message.setHead(headWith({}))
@@ -79,7 +79,7 @@ describe('a connection with very many consumers and exclusive queues', () => {
       client.send('basic.consume', { queue: 'q', nowait: true })
     }
     await amqp.clock.advance(1000)
-    const { queues } = amqp.test.broker.feature(amqpModel).hosts.get('/')
+    const { queues } = amqp.test.broker.feature(amqpModel).vhosts.get('/')
     const largest = [() => status().consumers, () => queues.count].map((read) =>
       largestChange(amqp.clock, read),
     )

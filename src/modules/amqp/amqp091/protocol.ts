@@ -3,7 +3,7 @@ import { amqpDialect } from './dialect.ts'
 import { AmqpService } from './service.ts'
 import { amqpSettings } from './settings.ts'
 
-/** AMQP 0-9-1 as RabbitMQ speaks it, and AMQP 1.0. Clients cannot be redirected, so followers pass them on. */
+/** AMQP 0-9-1 in RabbitMQ's dialect, and AMQP 1.0. Clients cannot be redirected, so followers proxy them. */
 export const amqp: Protocol<typeof amqpSettings> = {
   name: 'amqp',
   title: 'AMQP',

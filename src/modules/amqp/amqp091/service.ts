@@ -1,25 +1,25 @@
 import type { Connection } from '../../../base/host.ts'
-import { gauge, type Metric, one } from '../../../base/metric.ts'
+import { gauge, type Metric, singleSample } from '../../../base/metric.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { AMQP_ADDRESS_INFO, AMQP_MARKS_INFO, AMQP_WARNING_INFO } from '../../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../../contract/gateway.ts'
-import { ProbeMarks, ProbeWatch } from '../../contract/probe-marks.ts'
+import { ProbeDetectingConnection, ProbeMarks } from '../../contract/probe-marks.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
 import type { AmqpGateway } from './amqp-gateway.ts'
 import { PROBE_PREFIX } from './dialect.ts'
 import type { AmqpSettings } from './settings.ts'
 
-/** AMQP in one process. */
+/** The process-wide part of AMQP: metrics, probes, and loading the gateway. */
 export class AmqpService implements Service {
   readonly metrics: readonly Metric<undefined>[] = [
     gauge('ternmq_amqp_connections', 'Connections of AMQP clients', [], () =>
-      one(this.#gateway?.connectionCount ?? 0),
+      singleSample(this.#gateway?.connectionCount ?? 0),
     ),
     gauge('ternmq_amqp_blocked_connections', 'AMQP connections that wait for disk space', [], () =>
-      one(this.#gateway?.sumOf(({ isBlocked }) => Number(isBlocked)) ?? 0),
+      singleSample(this.#gateway?.sumOf(({ isBlocked }) => Number(isBlocked)) ?? 0),
     ),
     gauge('ternmq_amqp_channels', 'Channels of AMQP clients', [], () =>
-      one(this.#gateway?.sumOf(({ inputs }) => inputs.size) ?? 0),
+      singleSample(this.#gateway?.sumOf(({ inputs }) => inputs.size) ?? 0),
     ),
   ]
   readonly #marks = new ProbeMarks()
@@ -50,7 +50,7 @@ export class AmqpService implements Service {
   }
 
   wrap(connection: Connection): Connection {
-    return new ProbeWatch(connection, PROBE_PREFIX, this.#marks)
+    return new ProbeDetectingConnection(connection, PROBE_PREFIX, this.#marks)
   }
 
   facts(): Record<string, string> {

@@ -1,8 +1,15 @@
-import { dialedAddress, dynamic, integer, text, type ValuesOf, word } from '../../../base/setting.ts'
+import {
+  advertisedAddressSetting,
+  dynamic,
+  integer,
+  text,
+  type ValuesOf,
+  word,
+} from '../../../base/setting.ts'
 import { jmsSettings } from '../jms/model/settings.ts'
 
 export const amqpSettings = {
-  advertisedAmqpAddress: dialedAddress(
+  advertisedAmqpAddress: advertisedAddressSetting(
     'host:port that the tools show for AMQP clients. Empty: the host that other clients get, and amqpListenPort',
     'localhost:25672',
   ),

@@ -5,7 +5,7 @@ import type { JmsParts } from '../jms/model/parts.ts'
 import { Amqp10Connection } from './connection/amqp10-connection.ts'
 import type { Amqp10Settings } from './connection/opening.ts'
 
-/** Serves the connections that the gateway of AMQP 0-9-1 hands over, from their protocol header on. */
+/** Creates the AMQP 1.0 gateway. The 0-9-1 gateway passes it the connections with a 1.0 protocol header. */
 export function amqp10Gateway(
   context: RelayContext,
   given: Pick<JmsParts, 'accounts' | 'settings'> & { readonly settings: Amqp10Settings },

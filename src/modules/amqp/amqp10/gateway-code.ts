@@ -1,2 +1,2 @@
-// What only clients of AMQP 1.0 need, in a bundle of its own. Import it only with `import()`.
+// A separate bundle with the code that only AMQP 1.0 clients need. Load it only with `import()`.
 export { amqp10Gateway } from './amqp10-gateway.ts'

@@ -158,7 +158,7 @@ describe('a link of AMQP 1.0', () => {
     const client = await amqp.connect()
     client.write(transfer(0, A), consuming(2, ['source', 'q']), flow(2, 1))
     await amqp.expect(client, 'disposition 0..0 accepted', 'attach', 'transfer 0')
-    amqp.test.broker.feature(amqpModel).hosts.get('/').queues.delete('q', OPERATOR)
+    amqp.test.broker.feature(amqpModel).vhosts.get('/').queues.delete('q', OPERATOR)
     await amqp.expect(client, 'detach amqp:not-found')
     client.write(producing(1, ['coordinator']))
     await amqp.expect(client, 'attach', 'flow 0+1000')

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { IgnoredLog } from '../../contract/ignored.ts'
-import { HostPermit } from '../model/access/host-permit.ts'
+import { IgnoredRequestLog } from '../../contract/ignored.ts'
+import { VhostPermit } from '../model/access/host-permit.ts'
 import { amqpModel } from '../model/amqp-model.ts'
-import type { Typed } from '../model/jms-message/typed.ts'
+import type { JmsValue } from '../model/jms-message/typed.ts'
 import { OPERATOR } from '../model/types/clients.ts'
 import { D } from './codec/descriptors.ts'
 import { writeValue } from './codec/values.ts'
@@ -14,14 +14,14 @@ import { consuming, flow, frame, producing, transactionId, transfer, valued } fr
 
 const A = valued('a')
 
-function request(id: number, line: string, body: Record<string, Typed> = {}): Buffer {
+function request(id: number, line: string, body: Record<string, JmsValue> = {}): Buffer {
   const [method, target] = line.split(' ')
   const writer = new Writer().list(D.properties).uint(id).null().text(target).text(method).end()
   writeValue(writer.descriptor(D.amqpValue), new Map(Object.entries(body)))
   return transfer(id, writer.bytes, { handle: 1, isSettled: true })
 }
 
-function annotated(key: string, value: Typed): Buffer {
+function annotated(key: string, value: JmsValue): Buffer {
   return writeValue(new Writer().map(D.messageAnnotations).symbol(key), value).end().raw(A).bytes
 }
 
@@ -47,7 +47,7 @@ async function managing(t: TestContext, credit = 100) {
 describe('the management node', () => {
   it('responds when a durable change is synced, and audits it once', async (t) => {
     const { amqp, client, statuses } = await managing(t)
-    const audit = t.mock.method(HostPermit.prototype, 'audit')
+    const audit = t.mock.method(VhostPermit.prototype, 'audit')
     const release = amqp.holdSyncs()
     client.write(request(0, 'PUT /queues/a'), request(1, 'PUT /queues/a'), request(2, 'DELETE /queues/a'))
     assert.deepEqual(await statuses(), [])
@@ -130,7 +130,7 @@ describe("an address in RabbitMQ's form", () => {
     client.write(transfer(1, A, { handle: 1, state: ['transactionalState', transactionId(1)] }))
     await amqp.clock.advance(100)
     client.take()
-    amqp.test.broker.feature(amqpModel).hosts.get('/').queues.delete('q', OPERATOR)
+    amqp.test.broker.feature(amqpModel).vhosts.get('/').queues.delete('q', OPERATOR)
     client.write(transfer(2, valued(['discharge', transactionId(1)]), { handle: 2 }))
     await amqp.expect(client, 'disposition 2..2 rejected amqp:transaction:rollback')
     assert.deepEqual(amqp.counts, [])
@@ -171,7 +171,7 @@ describe('what AMQP 1.0 does not support', () => {
   })
 
   it('is logged otherwise', async (t) => {
-    const note = t.mock.method(IgnoredLog.prototype, 'note')
+    const note = t.mock.method(IgnoredRequestLog.prototype, 'note')
     const amqp = await TestAmqp10.open(t)
     const client = await amqp.connect()
     client.write(filtering(1, 'example:unknown:string'), transfer(0, annotated('x-cc', ['k'])))
@@ -192,7 +192,7 @@ describe('what AMQP 1.0 does not support', () => {
 describe('a persistent message that expires in a declared queue', () => {
   it("reaches ActiveMQ.DLQ only if its address had not RabbitMQ's form", async (t) => {
     const amqp = await TestAmqp10.open(t)
-    const { queues } = amqp.test.broker.feature(amqpModel).hosts.get('/')
+    const { queues } = amqp.test.broker.feature(amqpModel).vhosts.get('/')
     const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
     queues.declare({ name: 'declared', ...flags, arguments: {} }, OPERATOR)
     const client = await amqp.connect()

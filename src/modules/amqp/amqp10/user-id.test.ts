@@ -6,7 +6,7 @@ import { D } from './codec/descriptors.ts'
 import { T } from './codec/type-codes.ts'
 import { Writer } from './codec/writer.ts'
 import { amqp10Format } from './message/amqp10-format.ts'
-import { Sections, SIGNED } from './message/sections.ts'
+import { Sections, USER_ID_VERIFIED } from './message/sections.ts'
 import { TestAmqp10 } from './test-kit/test-amqp10.ts'
 import { consuming, flow, producing, transfer, valued } from './test-kit/test-frames.ts'
 
@@ -25,7 +25,7 @@ async function connected(t: TestContext) {
   let id = 0
   return {
     addUsers(): void {
-      t.mock.getter(amqp.accounts, 'isOpen', () => false)
+      t.mock.getter(amqp.accounts, 'hasOnlyGuest', () => false)
       t.mock.method(amqp.accounts, 'principal', () => GUEST)
     },
     async send(handle: number, payload: Buffer, outcome = 'accepted'): Promise<void> {
@@ -72,7 +72,11 @@ describe('the user-id of AMQP 1.0', () => {
     })
 
   it('does not reach other protocols without a stamp, which no client can send', async (t) => {
-    const stamped = from('boss', 'q', new Writer().map(D.deliveryAnnotations).int8(T.ubyte, SIGNED).end())
+    const stamped = from(
+      'boss',
+      'q',
+      new Writer().map(D.deliveryAnnotations).int8(T.ubyte, USER_ID_VERIFIED).end(),
+    )
     const userIds = [from('boss'), stamped].map((head) => {
       const message = new QueueMessage()
       message.setHead(head)

@@ -2,11 +2,11 @@ import type { FrameMemory } from '../../../protocol/bytes/frame-splitter.ts'
 import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
 
 /**
- * The input memory of a connection. A large message claims its whole size in the budget before its body is read, and
- * keeps the claim across its frames. Otherwise many half messages could fill the budget, and none could end.
+ * A connection's input memory. A large message reserves its full size before its body is read. Otherwise many partial
+ * messages could fill the memory budget, and none could complete.
  */
 export class ContentMemory implements FrameMemory {
-  /** Size of the large bodies that have been announced, and are not complete. */
+  /** The total size of the large bodies that are announced but not yet complete. */
   expectedBytes = 0
   readonly #input: FrameMemory
 
@@ -14,12 +14,12 @@ export class ContentMemory implements FrameMemory {
     this.#input = input
   }
 
-  /** If not, the connection is woken later. */
+  /** Whether the memory for the expected bodies is reserved. If not, the connection is woken when it is. */
   get isGranted(): boolean {
     return this.expectedBytes === 0 || this.admits(this.expectedBytes)
   }
 
-  /** Called with the size of a body, and with its negative at the end. */
+  /** Called with a body's size when it is announced, and with the negated size when it ends. */
   expect(bytes: number): void {
     if (Math.abs(bytes) <= SMALL_ITEM_BYTES) return
     this.expectedBytes += bytes

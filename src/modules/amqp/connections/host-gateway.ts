@@ -1,6 +1,6 @@
 import type { AccessControl } from '../../../access/access-control.ts'
 import type { Connection, Logger } from '../../../base/host.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
@@ -8,37 +8,41 @@ import { ConnectionServer } from '../../../transport/connection-server.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import type { Gateway } from '../../contract/gateway.ts'
-import { IgnoredLog } from '../../contract/ignored.ts'
-import { PassedClients, type RelayContext } from '../../contract/passed-clients.ts'
+import { IgnoredRequestLog } from '../../contract/ignored.ts'
+import { ProxiedClients, type RelayContext } from '../../contract/passed-clients.ts'
 import { type AmqpModel, amqpModel } from '../model/amqp-model.ts'
 
-/** What the connections of each `HostGateway` share. */
-export interface HostParts {
+/** What all connections of a `VhostGateway` share. */
+export interface VhostGatewayParts {
   readonly broker: Broker
   readonly amqp: AmqpModel
   readonly access: AccessControl
   readonly turn: Turn
   readonly log: Logger
-  readonly ignored: IgnoredLog
-  readonly passed: PassedClients
-  /** About the largest body that was delivered lately. */
+  readonly ignored: IgnoredRequestLog
+  readonly passed: ProxiedClients
+  /** The approximate size of the largest recently delivered body. */
   largestBytes: number
 }
 
-interface HostPeer extends PeerConnection {
+interface VhostPeer extends PeerConnection {
   tick(): void
   abort(): void
 }
 
-/** The connections of a protocol whose clients use virtual hosts. */
-export abstract class HostGateway<Peer extends HostPeer, Own extends object> implements Gateway {
-  protected readonly parts: HostParts & Own
+/** Base class for the gateways of protocols whose clients use virtual hosts. */
+export abstract class VhostGateway<Peer extends VhostPeer, Own extends object> implements Gateway {
+  protected readonly parts: VhostGatewayParts & Own
   readonly #server: ConnectionServer<Peer>
-  /** They end what the gateway has registered at the broker. */
-  readonly #stops: (() => void)[]
+  /** Functions that unregister the gateway's listeners from the broker. */
+  readonly #unregisterCallbacks: (() => void)[]
 
-  /** @param own the further parts of the protocol */
-  constructor(context: RelayContext, own: Own, serve: (link: PeerLink, parts: HostParts & Own) => Peer) {
+  /** @param own the protocol-specific dependencies to share with all connections */
+  constructor(
+    context: RelayContext,
+    own: Own,
+    serve: (link: PeerLink, parts: VhostGatewayParts & Own) => Peer,
+  ) {
     const { access, broker, budget, turn } = context
     const { host } = broker
     this.parts = {
@@ -47,25 +51,25 @@ export abstract class HostGateway<Peer extends HostPeer, Own extends object> imp
       broker,
       turn,
       amqp: broker.feature(amqpModel),
-      log: new SparseLog(host.log, host.clock),
-      ignored: new IgnoredLog(host.log),
-      passed: new PassedClients(context),
+      log: new RateLimitedLog(host.log, host.clock),
+      ignored: new IgnoredRequestLog(host.log),
+      passed: new ProxiedClients(context),
       largestBytes: 0,
     }
     this.#server = new ConnectionServer({
-      // heartbeats find dead clients, and a client may turn them off
+      // No idle timeout: heartbeats detect dead clients, and a client may turn them off.
       ...{ ...host, turn, budget, idleMsMax: Number.POSITIVE_INFINITY },
       serve: (link) => serve(link, this.parts),
       onClosed: () => host.trimMemory?.(),
     })
-    this.#server.watch()
-    this.#stops = [
+    this.#server.startIdleChecks()
+    this.#unregisterCallbacks = [
       broker.queues.listen({ reset: () => this.endClients('the broker loads its queues again') }),
-      broker.clients.list(() => this.listed()),
+      broker.clients.addListSource(() => this.listed()),
     ]
   }
 
-  /** Closes the connections that have entered a virtual host. */
+  /** Closes the connections that have opened a virtual host. */
   protected abstract endClients(reason: string): void
 
   protected abstract listed(): Iterable<ListedClient>
@@ -79,7 +83,7 @@ export abstract class HostGateway<Peer extends HostPeer, Own extends object> imp
   }
 
   tick(): void {
-    const parts: HostParts = this.parts
+    const parts: VhostGatewayParts = this.parts
     parts.passed.tick()
     parts.largestBytes -= parts.largestBytes >> 3
     for (const peer of this.peers) peer.tick()
@@ -87,7 +91,7 @@ export abstract class HostGateway<Peer extends HostPeer, Own extends object> imp
 
   async drain(): Promise<void> {
     await Promise.all([this.#server.close(), this.parts.passed.drain()])
-    for (const stop of this.#stops.splice(0)) stop()
+    for (const stop of this.#unregisterCallbacks.splice(0)) stop()
   }
 
   abort(): void {

@@ -1,15 +1,15 @@
-import { ANONYMOUS, type HostLogin, type Proof } from '../../../access/host-login.ts'
+import { ANONYMOUS, type LoginProof, type VhostLogin } from '../../../access/host-login.ts'
 import { isBusy, messageOf } from '../../../base/errors.ts'
 import type { Connection } from '../../../base/host.ts'
 import { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
-import { checkEntry, logInAt, whenServing } from '../connections/host-entry.ts'
+import { checkVhostAccess, logInPeer, whenServing } from '../connections/host-entry.ts'
 import { amqpModel } from '../model/amqp-model.ts'
-import { DEFAULT_HOST } from '../model/types/definitions.ts'
+import { DEFAULT_VHOST } from '../model/types/definitions.ts'
 import { JmsClient } from './client/jms-client.ts'
 import type { ClientPeer, JmsParts } from './model/parts.ts'
 import { Refusal, refusalOf } from './model/refusal.ts'
-import type { Greeting } from './model/requests.ts'
+import type { HandshakeInfo } from './model/requests.ts'
 
 const HANDSHAKE_TICKS_MAX = 10
 
@@ -20,20 +20,20 @@ interface FrameSplitter {
   clear(): void
 }
 
-/** The login, the timeouts and the end of a connection. A subclass has the frames, and calls `start` in its constructor. */
+/** Base class for JMS and STOMP connections: login, timeouts and closing. A subclass's constructor calls `start`. */
 export abstract class JmsConnection<Token> extends PeerConnection implements ClientPeer<Token> {
-  /** Set from the login on. */
+  /** Set once the client has logged in and opened a virtual host. */
   client: JmsClient<Token> | undefined
   readonly parts: JmsParts
   protected abstract readonly splitter: FrameSplitter
   protected readonly socket: Connection
-  /** Seconds that the client may be silent. 0: any time. Undefined: the handshake has a fixed time. */
+  /** How many seconds the client may be silent. 0: no limit. Undefined: only the login timeout applies. */
   protected silentTicksMax: number | undefined
-  /** Seconds until the login, without `silentTicksMax`. */
+  /** The login timeout in seconds, used while `silentTicksMax` is undefined. */
   protected loginTicksMax: number = HANDSHAKE_TICKS_MAX
   /** Whether nothing may be read or written any more. */
   protected isOver = false
-  #lateTicks = 0
+  #silentTicks = 0
 
   constructor(link: PeerLink, parts: JmsParts) {
     super(link)
@@ -43,14 +43,14 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
 
   abstract answer(tokens: readonly Token[], refusal: Refusal | undefined): void
 
-  /** As `PeerConnection.handleNext`. An error goes to `fail`. */
+  /** Handles the next complete frame, and returns whether there was one. An error goes to `fail`. */
   protected abstract handleFrame(): boolean
 
-  /** Tells the client why the connection ends. */
+  /** Sends the client the reason why the connection is closed. */
   protected abstract sendEnd(refusal: Refusal): void
 
-  /** Called each second, for heartbeats. */
-  protected abstract beat(): void
+  /** Called each second to send heartbeats. */
+  protected abstract tickHeartbeat(): void
 
   get isTls(): boolean {
     return this.socket.tls !== undefined
@@ -70,26 +70,26 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
 
   tick(): void {
     if (this.isOver) {
-      if (++this.#lateTicks > HANDSHAKE_TICKS_MAX) this.destroy()
+      if (++this.#silentTicks > HANDSHAKE_TICKS_MAX) this.destroy()
       return
     }
-    this.beat()
+    this.tickHeartbeat()
     this.client?.tick()
     const ticksMax = this.silentTicksMax ?? (this.client ? 0 : this.loginTicksMax)
-    // while the broker does not read, the client is not late
-    if (ticksMax > 0 && !this.isHeldBack && ++this.#lateTicks > ticksMax)
+    // The client cannot time out while the broker is not reading.
+    if (ticksMax > 0 && !this.isHeldBack && ++this.#silentTicks > ticksMax)
       this.fail(
         new Refusal('unavailable', this.client ? `no data for ${ticksMax} s` : 'the handshake has timed out'),
       )
   }
 
-  /** A fan-out takes a buffer for each subscriber. Without this, the memory budget would close them. */
+  /** Flushes early if memory is low. Otherwise a fan-out's buffers would make the budget close subscribers. */
   override markDirty(): void {
     super.markDirty()
     this.sendIfNearlyFull()
   }
 
-  /** Sends the outstanding answers first. */
+  /** Sends the outstanding replies, and then closes the connection. */
   override finish(): Promise<void> {
     this.client?.window.close()
     this.client?.refuse(undefined, new Refusal('unavailable', 'the broker is shutting down'))
@@ -97,12 +97,12 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
   }
 
   override end(): void {
-    this.#leave()
+    this.#endClient()
     super.end()
   }
 
   abort(): void {
-    this.#leave()
+    this.#endClient()
     this.destroy()
   }
 
@@ -116,11 +116,11 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
   }
 
   /** Like ActiveMQ, a broker without users accepts any name and password. */
-  protected async logIn(proof: Proof | undefined): Promise<HostLogin> {
-    const login = await logInAt(
+  protected async logIn(proof: LoginProof | undefined): Promise<VhostLogin> {
+    const login = await logInPeer(
       this.parts,
       this,
-      this.parts.accounts.isOpen ? ANONYMOUS : (proof ?? ANONYMOUS),
+      this.parts.accounts.hasOnlyGuest ? ANONYMOUS : (proof ?? ANONYMOUS),
       'connect',
     )
     if (!login)
@@ -132,14 +132,14 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
   }
 
   /**
-   * Sets `client`, unless another group has the virtual host.
-   * @param replay returns the client's handshake and the unread bytes for that group, whose gateway must leave out
-   *   the replies that the client already has (`isFromGroup`)
-   * @returns undefined if the connection was passed on, or has ended
+   * Opens the virtual host and sets `client`, or forwards the connection to the group that has the virtual host.
+   * @param replay returns the client's handshake and unread bytes for that group, which must omit the replies that the
+   * client already has (`isFromGroup`)
+   * @returns undefined if the connection was forwarded or has closed
    */
-  protected async enter(
-    login: HostLogin,
-    greeting: Greeting,
+  protected async enterVhost(
+    login: VhostLogin,
+    greeting: HandshakeInfo,
     replay: () => Buffer,
   ): Promise<JmsClient<Token> | undefined> {
     const { broker, passed } = this.parts
@@ -147,39 +147,41 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
     await whenServing(broker, this)
     if (this.isOver) return undefined
     const host =
-      greeting.host && broker.feature(amqpModel).hostDirectory.has(greeting.host)
+      greeting.host && broker.feature(amqpModel).vhostDirectory.has(greeting.host)
         ? greeting.host
-        : DEFAULT_HOST
-    checkEntry(broker, login, host, 'connect')
-    const group = broker.feature(amqpModel).hostDirectory.elsewhere(host)
-    const ending = group === undefined && JmsClient.displace(this.parts, login, { ...greeting, host })
-    if (ending) return ending.then(() => this.enter(login, greeting, replay))
+        : DEFAULT_VHOST
+    checkVhostAccess(broker, login, host, 'connect')
+    const group = broker.feature(amqpModel).vhostDirectory.otherGroupOf(host)
+    const ending = group === undefined && JmsClient.closeDuplicate(this.parts, login, { ...greeting, host })
+    if (ending) return ending.then(() => this.enterVhost(login, greeting, replay))
     try {
       if (group === undefined) this.client = new JmsClient(this.parts, this, login, { ...greeting, host })
       else
-        await passed.passOpened(group, this.socket, () => (this.isOver ? undefined : this.handOver(replay())))
+        await passed.proxyAfterHandshake(group, this.socket, () =>
+          this.isOver ? undefined : this.handOver(replay()),
+        )
     } catch (error) {
       throw isBusy(error) ? new Refusal('unavailable', messageOf(error)) : error
     }
-    this.#lateTicks = 0
+    this.#silentTicks = 0
     return this.client
   }
 
   protected override received(chunk: Buffer): void {
     if (this.isOver) return
-    if (this.silentTicksMax !== undefined) this.#lateTicks = 0
+    if (this.silentTicksMax !== undefined) this.#silentTicks = 0
     this.splitter.push(chunk)
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.splitter.restBytes
   }
 
-  protected override keepRest(): void {
+  protected override copyUnhandledInput(): void {
     this.splitter.hold()
   }
 
-  protected override dropRest(): void {
+  protected override releaseInputBuffers(): void {
     this.splitter.clear()
   }
 
@@ -189,17 +191,17 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
     } catch (error) {
       this.fail(error)
     }
-    this.dropRest()
+    this.releaseInputBuffers()
     return false
   }
 
   protected override closed(): void {
-    this.#leave()
+    this.#endClient()
   }
 
-  #leave(): void {
+  #endClient(): void {
     this.isOver = true
-    this.#lateTicks = 0
+    this.#silentTicks = 0
     this.client?.end()
   }
 }

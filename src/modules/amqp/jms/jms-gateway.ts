@@ -1,12 +1,15 @@
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import type { RelayContext } from '../../contract/passed-clients.ts'
-import { HostGateway, type HostParts } from '../connections/host-gateway.ts'
+import { VhostGateway, type VhostGatewayParts } from '../connections/host-gateway.ts'
 import type { JmsConnection } from './jms-connection.ts'
 import type { JmsParts } from './model/parts.ts'
 
 /** Serves the clients of OpenWire, AMQP 1.0 or STOMP. */
-export class JmsGateway<Token> extends HostGateway<JmsConnection<Token>, Omit<JmsParts, keyof HostParts>> {
+export class JmsGateway<Token> extends VhostGateway<
+  JmsConnection<Token>,
+  Omit<JmsParts, keyof VhostGatewayParts>
+> {
   constructor(
     context: RelayContext,
     { accounts, settings }: Pick<JmsParts, 'accounts' | 'settings'>,
@@ -16,7 +19,7 @@ export class JmsGateway<Token> extends HostGateway<JmsConnection<Token>, Omit<Jm
   }
 
   protected endClients(reason: string): void {
-    for (const { client } of this.peers) client?.force(reason)
+    for (const { client } of this.peers) client?.forceClose(reason)
   }
 
   protected *listed(): Iterable<ListedClient> {

@@ -1,17 +1,17 @@
-// What a protocol with a port of its own needs at each start. It must not import the gateway.
+// The startup code of a JMS protocol with its own port. It must not import the gateway, which is loaded lazily.
 import type { Connection } from '../../../base/host.ts'
-import { gauge, one } from '../../../base/metric.ts'
+import { gauge, singleSample } from '../../../base/metric.ts'
 import type { Dialect } from '../../../protocol/model/dialect.ts'
 import { replicasWithoutPort } from '../../../protocol/model/port-checks.ts'
-import { ProbeMarks, ProbeWatch } from '../../contract/probe-marks.ts'
+import { ProbeDetectingConnection, ProbeMarks } from '../../contract/probe-marks.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
 
 export interface JmsPort {
-  /** As in `Protocol`. The setting of the port is `NAMEListenPort`. */
+  /** The protocol's name. Its port setting is `<name>ListenPort`. */
   readonly name: string
   readonly title: string
   readonly addressSetting: string
-  /** The start of a frame that the mark of `ternmq doctor` does not complete. */
+  /** Starts the probe of `ternmq doctor`: a frame that is still incomplete after the probe's marker. */
   readonly probePrefix: Buffer
 }
 
@@ -38,10 +38,10 @@ export function serviceOf(
     load,
     metrics: [
       gauge(`ternmq_${name}_connections`, `Connections of ${title} clients`, [], () =>
-        one(port.gateway?.connectionCount ?? 0),
+        singleSample(port.gateway?.connectionCount ?? 0),
       ),
     ],
-    wrap: (connection: Connection) => new ProbeWatch(connection, probePrefix, marks),
+    wrap: (connection: Connection) => new ProbeDetectingConnection(connection, probePrefix, marks),
     facts: () => {
       if (port.address === '') return {}
       const warning = management.hostAccounts.warnings().join('; ')

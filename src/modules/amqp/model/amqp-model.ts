@@ -1,29 +1,29 @@
 import { QUEUE_RULES } from '../../../base/release.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { UpgradeFeature } from '../../../broker/admin/upgrade-feature.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { DrainFeature } from '../../../cluster/drain/drain-feature.ts'
-import { listed } from '../../../cluster/drain/sentences.ts'
-import type { Upgrade } from '../../../protocol/body/upgrade-obstacles.ts'
-import { HostDirectory } from './directory/host-directory.ts'
+import { listSentence } from '../../../cluster/drain/sentences.ts'
+import type { UpgradeRequest } from '../../../protocol/body/upgrade-obstacles.ts'
+import { VhostDirectory } from './directory/host-directory.ts'
 import { JMS, JmsState } from './jms/jms-state.ts'
 import { findingRuleChanges } from './rule-changes.ts'
 import { VirtualHosts } from './virtual-hosts.ts'
 
-/** The wait for a broker that has just started. The command gives up after 3 s. */
-const LOAD = { pauseMs: 50, countMax: 40 } as const
+/** How an upgrade check waits for a starting broker to load its queues. The command times out after 3 s. */
+const LOAD_POLLING = { pauseMs: 50, countMax: 40 } as const
 
-/** The virtual hosts with their exchanges and bindings, and the state of JMS. Their queues are those of the queue engine. */
+/** A broker's virtual hosts, with their exchanges and bindings, and the JMS state. The queue engine has the queues. */
 export class AmqpModel implements DrainFeature, UpgradeFeature {
-  readonly hosts: VirtualHosts
-  readonly hostDirectory: HostDirectory
+  readonly vhosts: VirtualHosts
+  readonly vhostDirectory: VhostDirectory
   readonly jms: JmsState
   readonly #broker: Broker
 
   constructor(broker: Broker) {
     const { clock, host, log, memory, queues: engine, scope, store } = broker
     this.#broker = broker
-    this.hosts = new VirtualHosts({
+    this.vhosts = new VirtualHosts({
       clock,
       log,
       scope,
@@ -34,14 +34,14 @@ export class AmqpModel implements DrainFeature, UpgradeFeature {
       useQueueRules: () => store.features.use(QUEUE_RULES),
     })
     this.jms = new JmsState(engine, store.features)
-    this.hostDirectory = new HostDirectory({
+    this.vhostDirectory = new VhostDirectory({
       ...broker,
-      log: new SparseLog(log, clock),
+      log: new RateLimitedLog(log, clock),
       engine,
-      hosts: this.hosts,
+      vhosts: this.vhosts,
       random: host.random.fork('host ids'),
     })
-    broker.addBefore(broker.catalogue, this.hosts)
+    broker.addBefore(broker.catalogue, this.vhosts)
   }
 
   get restrictsAccess(): boolean {
@@ -49,24 +49,29 @@ export class AmqpModel implements DrainFeature, UpgradeFeature {
   }
 
   blockingVhosts(): string[] {
-    return this.hostDirectory.blocking()
+    return this.vhostDirectory.unmovableVhosts()
   }
 
   vacate(): Promise<void> {
-    return this.hostDirectory.vacate()
+    return this.vhostDirectory.vacate()
   }
 
   remains(): string[] {
-    return listed('virtual hosts with queues or sessions', this.blockingVhosts(), 'Empty and delete those')
+    return listSentence(
+      'virtual hosts with queues or sessions',
+      this.blockingVhosts(),
+      'Empty and delete those',
+    )
   }
 
-  /** @throws MqError busy; refused if the upgrade would drop messages */
-  async upgradeEffects({ isForTables, level }: Upgrade): Promise<Record<string, string>> {
+  /** Lists how an upgrade changes existing queues. @throws MqError busy; refused if it would drop messages */
+  async upgradeEffects({ isForTables, level }: UpgradeRequest): Promise<Record<string, string>> {
     const { queues, scope } = this.#broker
     if (isForTables || level < QUEUE_RULES.level || queues.allowsNewRules) return {}
-    for (let left = LOAD.countMax; left > 0 && !queues.isServing; left--) await scope.sleep(LOAD.pauseMs)
+    for (let left = LOAD_POLLING.countMax; left > 0 && !queues.isServing; left--)
+      await scope.sleep(LOAD_POLLING.pauseMs)
     queues.checkServing()
-    return { queueChanges: JSON.stringify(await scope.runner().run(findingRuleChanges(this.hosts.all()))) }
+    return { queueChanges: JSON.stringify(await scope.runner().run(findingRuleChanges(this.vhosts.all()))) }
   }
 }
 

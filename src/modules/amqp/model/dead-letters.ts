@@ -1,14 +1,14 @@
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { NO_KEYS, QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import type { DeathFacts, DeathReason } from '../../../broker/queues/model/queue-rules.ts'
-import { deadLetterQueueFor, originOf } from './jms-dead-letters.ts'
+import type { DeadLetterInfo, DeadLetterReason } from '../../../broker/queues/model/queue-rules.ts'
+import { deadLetterQueueFor, originHeadersOf } from './jms-dead-letters.ts'
 import { RouteFinder } from './route-finder.ts'
 import { OPERATOR } from './types/clients.ts'
 import type { Death } from './types/message-format.ts'
 import { isList, isTable, type Table, type Value } from './types/table.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
-const REASONS: Readonly<Record<DeathReason, Death['reason']>> = {
+const REASONS: Readonly<Record<DeadLetterReason, Death['reason']>> = {
   rejected: 'rejected',
   expired: 'expired',
   overflow: 'maxlen',
@@ -16,14 +16,14 @@ const REASONS: Readonly<Record<DeathReason, Death['reason']>> = {
 }
 
 /**
- * Publishes a message that has died in a queue to its dead-letter exchange, or else to its dead-letter queue.
- * @returns false if the queue must hold it, and try again later
+ * Publishes a dead letter to the queue's dead-letter exchange, or else to its dead-letter queue.
+ * @returns false if the queue must keep the message and retry later
  */
 export function routeDeadLetter(
   host: VirtualHost,
   queue: Queue,
   message: QueueMessage,
-  facts: DeathFacts,
+  facts: DeadLetterInfo,
 ): boolean {
   const { reason } = facts
   const format = host.state.parts.formats.of(message.format)
@@ -37,20 +37,20 @@ export function routeDeadLetter(
   const letter = Object.assign(new QueueMessage(), message, { ttlMs: -1 })
   if (typeof exchange === 'string') {
     letter.exchange = exchange
-    letter.setHead(format.headAfter(death, message))
+    letter.setHead(format.deadLetterHead(death, message))
     if (typeof key === 'string') Object.assign(letter, { key, moreKeys: NO_KEYS })
     return publish(host, queue, letter, reason)
   }
   const target = deadLetterQueueFor(host, queue, message, reason)
   if (!target) return true
   if (host.state.parts.engine.refuses(target, letter)) return false
-  letter.setHead(format.headAfter(death, message))
-  format.putHeaders(letter, originOf(host, queue, message, facts))
+  letter.setHead(format.deadLetterHead(death, message))
+  format.putHeaders(letter, originHeadersOf(host, queue, message, facts))
   Object.assign(letter, { exchange: '', key: target.name, moreKeys: NO_KEYS })
   return publish(host, queue, letter, reason)
 }
 
-function publish(host: VirtualHost, queue: Queue, letter: QueueMessage, reason: DeathReason): boolean {
+function publish(host: VirtualHost, queue: Queue, letter: QueueMessage, reason: DeadLetterReason): boolean {
   const { engine, log } = host.state.parts
   const { holdsDeadLetters } = host.queues.rulesOf(queue)
   const name = letter.exchange
@@ -67,18 +67,22 @@ function publish(host: VirtualHost, queue: Queue, letter: QueueMessage, reason: 
 
   const route = new RouteFinder(host.state).find(exchange, letter, 'queue')
   const passed = reason === 'rejected' ? undefined : queuesSinceRejection(route.headers)
-  const queues = route.queues.filter((each) => !passed?.has(each.name) && !isEcho(host, queue, each, route))
+  const queues = route.queues.filter(
+    (each) => !passed?.has(each.name) && !returnsToSubscription(host, queue, each, route),
+  )
   if (queues.length === 0 && !route.needsExtension)
     return giveUp(route.queues.length > 0 ? 'it is in a cycle without a rejection' : 'it has no route')
-  // asking first prevents that each attempt adds a copy to the other queues
+  // Check all destinations first, or each retry would add a copy to the queues that have room.
   if (holdsDeadLetters && queues.some((each) => engine.refuses(each, letter)))
     return giveUp('a destination is full')
   host.publisher.store(route, OPERATOR, queues)
   return true
 }
 
-/** Wildcards easily match dead letters too, and a subscriber would reject those without end. */
-function isEcho(host: VirtualHost, from: Queue, to: Queue, route: RouteFinder): boolean {
+/**
+ * Whether a dead letter would return to a subscription where it died. Wildcards can cause that, and an endless loop.
+ */
+function returnsToSubscription(host: VirtualHost, from: Queue, to: Queue, route: RouteFinder): boolean {
   if (!host.queues.rulesOf(from).jms.isSubscription || !host.queues.rulesOf(to).jms.isSubscription)
     return false
   return deathsOf(route.headers).some(({ queue }) => queue === to.name)
@@ -88,7 +92,7 @@ function deathsOf({ 'x-death': deaths }: Table): Table[] {
   return isList(deaths) ? deaths.filter(isTable) : []
 }
 
-/** A message that returned to one of these queues would circle without any consumer. */
+/** Returns the queues in which a message died since its last rejection. Returning to one would be an endless cycle. */
 function queuesSinceRejection(headers: Table): Set<Value | undefined> {
   const queues = new Set<Value | undefined>()
   for (const death of deathsOf(headers)) {

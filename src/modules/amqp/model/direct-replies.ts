@@ -1,7 +1,7 @@
 import type { Random } from '../../../base/host.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 
-/** The name under which a client consumes direct replies, and asks for them. */
+/** The pseudo-queue from which a client consumes direct replies, and which it names in `reply-to`. */
 export const REPLY_QUEUE = 'amq.rabbitmq.reply-to'
 
 const PREFIX = `${REPLY_QUEUE}.`
@@ -24,7 +24,7 @@ export class DirectReplies {
     this.#random = random
   }
 
-  /** @returns the routing key of its replies */
+  /** Registers a requester. @returns the routing key for its replies */
   add(requester: Requester): string {
     const address = PREFIX + this.#random.bytes(18).toString('base64url')
     this.#requesters.set(address, requester)
@@ -40,7 +40,9 @@ export class DirectReplies {
     return requester?.host === host ? requester : undefined
   }
 
-  /** @returns whether the message is a reply. As in RabbitMQ, it counts as routed even if its requester has gone */
+  /**
+   * Delivers a direct reply. @returns whether it is one. As in RabbitMQ, it counts as routed even without a requester
+   */
   route(host: string, message: QueueMessage): boolean {
     if (message.exchange !== '') return false
     if (message.moreKeys.length === 0) return this.#send(host, message.key, message)

@@ -1,7 +1,7 @@
 import { bindingBytesOf } from './estimates.ts'
-import { type HostExchanges, refuseDefault } from './host-exchanges.ts'
-import type { HostQueues } from './host-queues.ts'
-import type { HostState } from './host-state.ts'
+import { refuseDefaultExchange, type VhostExchanges } from './host-exchanges.ts'
+import type { VhostQueues } from './host-queues.ts'
+import type { VhostState } from './host-state.ts'
 import { isTempTopicKey } from './jms-message/destination.ts'
 import { bindingOf, type Link, rowOf } from './routing/binding-graph.ts'
 import { routingOf } from './routing/exchange-types.ts'
@@ -12,12 +12,12 @@ import type { Actor } from './types/clients.ts'
 import type { Binding, DestinationKind } from './types/definitions.ts'
 
 /** The bindings of a virtual host, without the implicit ones of the default exchange. */
-export class HostBindings {
-  readonly #state: HostState
-  readonly #exchanges: HostExchanges
-  readonly #queues: HostQueues
+export class VhostBindings {
+  readonly #state: VhostState
+  readonly #exchanges: VhostExchanges
+  readonly #queues: VhostQueues
 
-  constructor(state: HostState, exchanges: HostExchanges, queues: HostQueues) {
+  constructor(state: VhostState, exchanges: VhostExchanges, queues: VhostQueues) {
     this.#state = state
     this.#exchanges = exchanges
     this.#queues = queues
@@ -43,7 +43,7 @@ export class HostBindings {
     return this.#state.graph.find(checkedRow(binding)) !== undefined
   }
 
-  /** Wait for the result before `add`, which otherwise uses what the broker last knew of the others. */
+  /** Looks up a binding's topic on other brokers. Await this before `add`, which otherwise uses stale information. */
   prepare(binding: Binding): Promise<void> | undefined {
     return this.#state.parts.extension()?.prepareBinding(this.#state.name, binding)
   }
@@ -64,7 +64,7 @@ export class HostBindings {
     return true
   }
 
-  /** Throws what `add` would throw for a new destination. */
+  /** Validates a binding as `add` would, for a destination that does not exist yet. */
   check(binding: Binding, actor: Actor): void {
     checkedRow(binding)
     routingOf(this.#exchanges.get(binding.source)).checkBinding?.(binding)
@@ -78,22 +78,22 @@ export class HostBindings {
       this.#queues.get(binding.destination, actor)
     if (!this.#state.graph.find(row)) return false
     this.#state.record(['-binding', row])
-    this.#exchanges.unbound([binding.source])
+    this.#exchanges.autoDeleteIfUnbound([binding.source])
     return true
   }
 
   queueDeleted(name: string): void {
-    // another connection may create a temporary topic of the same name
+    // Remove a temporary topic's bindings, because another connection may reuse its name.
     for (const link of isTempTopicKey(name) ? [...this.#state.graph.withKey('amq.direct', name)] : [])
       this.#state.record(['-binding', rowOf(link)])
     const sources = this.#state.graph.sourcesOf('queue', name)
     if (!sources) return
     this.#state.record(['-queue', name])
-    this.#exchanges.unbound(sources)
+    this.#exchanges.autoDeleteIfUnbound(sources)
   }
 
   #admit(binding: Binding, actor: Actor): void {
-    // the queue of a temporary topic is exclusive to its connection
+    // Only the owning connection may bind to a temporary topic, whose queue is exclusive.
     if (binding.source === 'amq.direct' && isTempTopicKey(binding.key)) this.#queues.get(binding.key, actor)
     checkFilter(binding.arguments)
     this.#state.parts.extension()?.checkBinding(this.#state.name, binding, actor)
@@ -101,8 +101,8 @@ export class HostBindings {
 }
 
 function checkedRow({ source, kind, destination, key, arguments: table }: Binding): BindingRow {
-  refuseDefault(source)
-  if (kind === 'exchange') refuseDefault(destination)
+  refuseDefaultExchange(source)
+  if (kind === 'exchange') refuseDefaultExchange(destination)
   checkName('the routing key', key)
   return [source, kind, destination, key, storedText(table)]
 }

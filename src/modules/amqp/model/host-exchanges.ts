@@ -1,23 +1,23 @@
 import { pushAll } from '../../../base/lists.ts'
 import { exchangeBytesOf } from './estimates.ts'
-import type { HostState } from './host-state.ts'
+import type { VhostState } from './host-state.ts'
 import { routingOf } from './routing/exchange-types.ts'
 import { checkEquivalent, checkExchangeArgument, checkNewName, storedText } from './rules/value-checks.ts'
 import { type AppliedPolicies, DELAYED_TYPE, type ExchangeDefinition } from './types/definitions.ts'
-import { HostError, titleOf, unmet } from './types/host-error.ts'
+import { HostError, invalidRequest, titleOf } from './types/host-error.ts'
 import { type Table, tableOf } from './types/table.ts'
 
-const COMPARED = ['type', 'durable', 'auto_delete', 'internal', 'alternate-exchange']
+const COMPARED_FIELDS = ['type', 'durable', 'auto_delete', 'internal', 'alternate-exchange']
 
-export function refuseDefault(exchange: string): void {
+export function refuseDefaultExchange(exchange: string): void {
   if (exchange === '') throw new HostError('accessRefused', 'operation not permitted on the default exchange')
 }
 
 /** The exchanges of a virtual host. The default exchange has the empty name. */
-export class HostExchanges {
-  readonly #state: HostState
+export class VhostExchanges {
+  readonly #state: VhostState
 
-  constructor(state: HostState) {
+  constructor(state: VhostState) {
     this.#state = state
   }
 
@@ -47,13 +47,13 @@ export class HostExchanges {
   declare(given: ExchangeDefinition, user?: string): boolean {
     const { isAutoDelete, isDurable, isInternal, name, type } = given
     const { extension, log } = this.#state.parts
-    if (type === DELAYED_TYPE && !extension()) throw unmet(`unknown exchange type '${type}'`)
+    if (type === DELAYED_TYPE && !extension()) throw invalidRequest(`unknown exchange type '${type}'`)
     const routing = routingOf(given)
-    refuseDefault(name)
+    refuseDefaultExchange(name)
     this.#removeIfEnding(name)
     const current = this.find(name)
     if (current) {
-      checkEquivalent(this.#titleOf(name), COMPARED, {
+      checkEquivalent(this.#titleOf(name), COMPARED_FIELDS, {
         received: fieldsOf(given),
         current: fieldsOf(current),
       })
@@ -80,18 +80,18 @@ export class HostExchanges {
     return true
   }
 
-  /** Succeeds if the exchange is missing. */
+  /** Deletes an exchange. A missing exchange is not an error. */
   delete(name: string, { ifUnused }: { readonly ifUnused?: boolean } = {}): void {
-    refuseDefault(name)
+    refuseDefaultExchange(name)
     if (name.startsWith('amq.'))
       throw new HostError('accessRefused', `deletion of system ${this.#titleOf(name)} not allowed`)
-    if (ifUnused && this.#state.graph.isBound(name)) throw unmet(`${this.#titleOf(name)} in use`)
+    if (ifUnused && this.#state.graph.isBound(name)) throw invalidRequest(`${this.#titleOf(name)} in use`)
     const exchange = this.find(name)
-    if (exchange) this.unbound(this.#remove(exchange))
+    if (exchange) this.autoDeleteIfUnbound(this.#remove(exchange))
   }
 
   /** Called with exchanges that have lost bindings. Deletes the auto-delete ones that have none left. */
-  unbound(sources: readonly string[]): void {
+  autoDeleteIfUnbound(sources: readonly string[]): void {
     const names = [...sources]
     for (const name of names) {
       const exchange = this.find(name)
@@ -99,14 +99,14 @@ export class HostExchanges {
     }
   }
 
-  /** An auto-delete exchange whose last bindings are being freed must not vanish after a new declaration. */
+  /** Completes a pending auto-delete now, so that it cannot remove the exchange after a new declaration. */
   #removeIfEnding(name: string): void {
     const [exchange, { graph }] = [this.find(name), this.#state]
     if (exchange?.isAutoDelete && graph.source(name) && !graph.isBound(name))
-      this.unbound(this.#remove(exchange))
+      this.autoDeleteIfUnbound(this.#remove(exchange))
   }
 
-  /** @returns the exchanges that were bound to it */
+  /** Deletes an exchange. @returns the exchanges that had bindings to it */
   #remove(exchange: ExchangeDefinition): string[] {
     const sources = this.#state.graph.sourcesOf('exchange', exchange.name) ?? []
     this.#state.record(['-exchange', exchange.name])

@@ -1,22 +1,22 @@
 import { policyBytesOf } from './estimates.ts'
-import type { HostState } from './host-state.ts'
+import type { VhostState } from './host-state.ts'
 import { inertSettings } from './rules/inert-settings.ts'
-import { hasJmsSetting, namesOwnQueues } from './rules/jms-rules.ts'
+import { hasJmsSetting, hasPerQueueDeadLetters } from './rules/jms-rules.ts'
 import { checkPolicy, type PolicyTarget } from './rules/policy-list.ts'
 import type { Change, PolicyKind } from './types/change.ts'
 import type { Policy } from './types/definitions.ts'
 import { isEqual, NO_FIELDS, type Table } from './types/table.ts'
 
-/** A policy may grow by this much in a full broker too, so that an operator can add a limit to it. */
+/** A policy may grow by this much even when memory is full, so that an operator can still add a limit. */
 const SMALL_CHANGE_BYTES = 1024
 
 /** Changes the policies or the operator policies of a virtual host. They apply to existing queues at once. */
-export class HostPolicies {
-  readonly #state: HostState
+export class VhostPolicies {
+  readonly #state: VhostState
   readonly #kind: PolicyKind
   readonly #changed: () => void
 
-  constructor(state: HostState, kind: PolicyKind, changed: () => void) {
+  constructor(state: VhostState, kind: PolicyKind, changed: () => void) {
     this.#state = state
     this.#kind = kind
     this.#changed = changed
@@ -30,8 +30,8 @@ export class HostPolicies {
     return this.#state.rules.lists[this.#kind].find(name)
   }
 
-  /** Returns the two best policies for a name if they have the same priority. The first one applies. */
-  tied(target: PolicyTarget, name: string): string[] {
+  /** Returns the two top policies for a name if their priorities are equal. The first one applies. */
+  tiedPolicies(target: PolicyTarget, name: string): string[] {
     const [first, second] = this.#state.rules.lists[this.#kind].matches(target, name)
     return first && second?.priority === first.priority ? [first.name, second.name] : []
   }
@@ -42,7 +42,7 @@ export class HostPolicies {
     checkPolicy(this.#kind, policy)
     if (hasJmsSetting(definition)) this.#state.parts.useJms()
     const before = this.find(name)
-    if (namesOwnQueues(definition) && !(before && namesOwnQueues(before.definition)))
+    if (hasPerQueueDeadLetters(definition) && !(before && hasPerQueueDeadLetters(before.definition)))
       this.#state.parts.useQueueRules()
     if (before && isEqual({ ...before }, policy)) return false
     const addedBytes = policyBytesOf(policy) - (before ? policyBytesOf(before) + SMALL_CHANGE_BYTES : 0)
@@ -66,7 +66,7 @@ export class HostPolicies {
 
   #record(change: Change, definition: Table = NO_FIELDS): void {
     const { name, parts, rules } = this.#state
-    // any change can cover or uncover a policy with a time to live
+    // Any policy change can activate or override a policy with a message TTL.
     if ('message-ttl' in definition || rules.hasKey('message-ttl')) parts.engine.keepTtls(name)
     this.#state.record(change)
     this.#changed()

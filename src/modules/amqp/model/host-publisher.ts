@@ -1,8 +1,8 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import type { HostExchanges } from './host-exchanges.ts'
-import type { HostState } from './host-state.ts'
+import type { VhostExchanges } from './host-exchanges.ts'
+import type { VhostState } from './host-state.ts'
 import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
 import { type Actor, OPERATOR } from './types/clients.ts'
 import type { ExchangeDefinition } from './types/definitions.ts'
@@ -11,17 +11,17 @@ import { recordBytesMax } from './types/host-extension.ts'
 import { DEFAULT_FORMAT } from './types/message-format.ts'
 import { REFUSED } from './types/outcome.ts'
 
-/** The engine stores a transaction at once, and takes this much and one more message. */
+/** The size limit of a transaction, which the queue engine stores at once. The last message may exceed it. */
 export const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024
 
-/** Routes and stores messages. The results have the bits of `model/outcome.ts`. The engine's errors pass. */
-export class HostPublisher {
-  readonly #state: HostState
-  readonly #exchanges: HostExchanges
-  /** A publish can cause another one before it returns, so one finder is not enough. */
+/** Routes and stores messages. Returns the flags of `outcome.ts`, and passes on the queue engine's errors. */
+export class VhostPublisher {
+  readonly #state: VhostState
+  readonly #exchanges: VhostExchanges
+  /** A pool of route finders, because a publish can trigger a nested publish. */
   readonly #idleFinders: RouteFinder[] = []
 
-  constructor(state: HostState, exchanges: HostExchanges) {
+  constructor(state: VhostState, exchanges: VhostExchanges) {
     this.#state = state
     this.#exchanges = exchanges
   }
@@ -41,28 +41,28 @@ export class HostPublisher {
     return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher')
   }
 
-  /** Like `publish`, but all destinations get the message or none, also if a queue is full or the broker crashes. */
-  publishWhole(message: QueueMessage, actor: Actor): number {
+  /** Like `publish`, but atomic: all destinations get the message or none, even with a full queue or a crash. */
+  publishAtomically(message: QueueMessage, actor: Actor): number {
     return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher', undefined, true)
   }
 
   /**
-   * Routes a message of the extension, which is not asked at this exchange.
-   * @param accepts chooses among the bindings of this exchange, whose alternate exchange is not used then
+   * Routes a message from the `VhostExtension`, without offering it back to the extension at this exchange.
+   * @param accepts filters this exchange's bindings. Its alternate exchange is not used then
    */
   forward(exchangeName: string, message: QueueMessage, accepts?: BindingFilter): number {
     const exchange = this.#exchanges.find(exchangeName)
     return exchange ? this.#publish(exchange, message, OPERATOR, 'extension', accepts) : 0
   }
 
-  /** Finds the destinations of a message for `storeAll`. As in RabbitMQ, later changes of bindings do not apply. */
+  /** Finds a message's destinations for `storeAll`. As in RabbitMQ, later binding changes do not affect them. */
   route(message: QueueMessage): RouteFinder {
     const route = new RouteFinder(this.#state).find(this.#exchangeFor(message.exchange), message, 'publisher')
     route.isAtomic = true
     return route
   }
 
-  /** Like `route`, for `store` after the `delayMs` of a message. Undefined if its exchange was deleted. */
+  /** Like `route`, for a delayed message that is now due. Returns undefined if its exchange was deleted. */
   routeDue(message: QueueMessage, wasPermitted: boolean): RouteFinder | undefined {
     const exchange = this.#exchanges.find(message.exchange)
     return (
@@ -79,7 +79,7 @@ export class HostPublisher {
     const bytesMax = this.#checkAll(routes, actor)
     const queued = routes.filter((route) => route.queues.length > 0)
     const store = (): boolean => {
-      const isTaken = this.#orNothing(() => {
+      const isTaken = this.#undoOnError(() => {
         for (const route of extended) {
           extension()?.store(route)
           route.shareBodies()
@@ -93,30 +93,30 @@ export class HostPublisher {
       }
       return isTaken
     }
-    const isTaken = extended.length > 0 ? engine.together(bytesMax, store) : store()
-    for (const route of routes) traffic.published(this.#exchanges.find(route.message.exchange), route)
+    const isTaken = extended.length > 0 ? engine.withSingleCheck(bytesMax, store) : store()
+    for (const route of routes) traffic.countPublish(this.#exchanges.find(route.message.exchange), route)
     return routes.map(({ outcome }) => (isTaken ? outcome : outcome | REFUSED))
   }
 
-  /** @param queues those of the route that get the message */
+  /** Stores a routed message. @param queues the subset of the route's queues that get it */
   store(route: RouteFinder, actor: Actor, queues = route.queues): number {
     return this.storeChecked(this.#checked(route, actor), queues)
   }
 
-  /** The first half of `forward`, which changes nothing. `storeChecked` must follow in the same stretch. */
+  /** Routes and checks like `forward`, but stores nothing. `storeChecked` must follow synchronously. */
   checkForward(exchangeName: string, message: QueueMessage, accepts: BindingFilter): RouteFinder {
     const exchange = this.#exchanges.get(exchangeName)
     return this.#checked(new RouteFinder(this.#state).find(exchange, message, 'extension', accepts), OPERATOR)
   }
 
-  /** Only the first record of a message can be refused: see `QueueEngine.shareBody`. */
+  /** Stores a checked route. Only the message's first record can be refused: see `QueueEngine.shareBody`. */
   storeChecked(route: RouteFinder, queues = route.queues): number {
     const mayHaveTwoBodies = route.needsExtension && route.message.format !== DEFAULT_FORMAT
     return mayHaveTwoBodies ? this.#storeTogether(route, queues) : this.#storeEach(route, queues)
   }
 
   #storeTogether(route: RouteFinder, queues: readonly Queue[]): number {
-    return this.#state.parts.engine.together(recordBytesMax(route.message), () =>
+    return this.#state.parts.engine.withSingleCheck(recordBytesMax(route.message), () =>
       this.#storeEach(route, queues),
     )
   }
@@ -124,7 +124,7 @@ export class HostPublisher {
   #storeEach(route: RouteFinder, queues: readonly Queue[]): number {
     const { parts } = this.#state
     const extension = route.needsExtension ? parts.extension() : undefined
-    const isTaken = extension && route.isAtomic ? this.#putOrNothing(route, queues) : this.#put(route, queues)
+    const isTaken = extension && route.isAtomic ? this.#putOrUndo(route, queues) : this.#put(route, queues)
     extension?.deliver(route)
     return isTaken ? route.outcome : route.outcome | REFUSED
   }
@@ -138,23 +138,23 @@ export class HostPublisher {
     return isTaken
   }
 
-  #putOrNothing(route: RouteFinder, queues: readonly Queue[]): boolean {
-    return this.#orNothing(() => this.#put(route, queues))
+  #putOrUndo(route: RouteFinder, queues: readonly Queue[]): boolean {
+    return this.#undoOnError(() => this.#put(route, queues))
   }
 
-  /** If it throws, topics, streams and timers do not keep what it has given them. */
-  #orNothing(store: () => boolean): boolean {
+  /** Runs `store`. If it throws, undoes its writes to topics, streams and timers. */
+  #undoOnError(store: () => boolean): boolean {
     const extension = this.#state.parts.extension()
     const mark = extension?.mark
     try {
       return store()
     } catch (error) {
-      if (mark) extension?.takeBack(mark)
+      if (mark) extension?.rollBackTo(mark)
       throw error
     }
   }
 
-  /** A gateway limits the bytes that it has received, but the extension stores inflated bodies. @returns those of the largest record */
+  /** Checks all routes, and the transaction's size after decompression. @returns the size of the largest record */
   #checkAll(routes: readonly RouteFinder[], actor: Actor): number {
     let [bytes, bytesMax, isInflated] = [0, 0, false]
     for (const route of routes) {
@@ -173,12 +173,12 @@ export class HostPublisher {
     return bytesMax
   }
 
-  #storeWhole(route: RouteFinder): number {
+  #storeAtomically(route: RouteFinder): number {
     const { engine } = this.#state.parts
     const { message, queues } = route
     route.isAtomic = true
     if (queues.length > 1 || route.needsExtension)
-      // the full queue alone gets the attempt, to count it and to apply its overflow rule
+      // Publish only to the full queue, so that it counts the refusal and applies its overflow rule.
       for (const queue of queues)
         if (engine.refuses(queue, message) && !engine.publish(message, [queue]))
           return route.outcome | REFUSED
@@ -201,8 +201,8 @@ export class HostPublisher {
     const finder = this.#idleFinders.pop() ?? new RouteFinder(this.#state)
     try {
       this.#checked(finder.find(exchange, message, sender, accepts), actor)
-      const outcome = isWhole ? this.#storeWhole(finder) : this.storeChecked(finder)
-      if (sender === 'publisher') this.#state.parts.traffic.published(exchange, finder)
+      const outcome = isWhole ? this.#storeAtomically(finder) : this.storeChecked(finder)
+      if (sender === 'publisher') this.#state.parts.traffic.countPublish(exchange, finder)
       return outcome
     } finally {
       finder.clear()

@@ -2,25 +2,25 @@ import { forEachInSteps } from '../../../base/steps.ts'
 import type { Queue, QueueShape } from '../../../broker/queues/model/queue.ts'
 import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
 import { queueBytesOf } from '../../../broker/queues/model/queue-state.ts'
-import type { Receiver, Subscription, Taker } from '../../../broker/queues/model/receiver.ts'
+import type { GetRequest, Receiver, Subscription } from '../../../broker/queues/model/receiver.ts'
 import type { QueueEngine } from '../../../broker/queues/queue-engine.ts'
-import type { HostState } from './host-state.ts'
+import type { VhostState } from './host-state.ts'
 import { QueueOwners } from './queue-owners.ts'
 import { EffectiveRules } from './rules/effective-rules.ts'
-import { hasJmsSetting, namesOwnQueues } from './rules/jms-rules.ts'
+import { hasJmsSetting, hasPerQueueDeadLetters } from './rules/jms-rules.ts'
 import {
   checkConsumer,
   checkNewQueue,
   checkSameQueue,
-  completed,
   type Declaration,
   declarationOf,
   unappliedArguments,
+  withQueueType,
 } from './rules/queue-arguments.ts'
 import { checkNewName, storedText } from './rules/value-checks.ts'
 import { type Actor, type ConsumerOptions, OPERATOR } from './types/clients.ts'
 import type { AppliedPolicies, QueueDefinition, QueueType } from './types/definitions.ts'
-import { HostError, titleOf, unmet } from './types/host-error.ts'
+import { HostError, invalidRequest, titleOf } from './types/host-error.ts'
 import type { Streams } from './types/host-extension.ts'
 import type { Table } from './types/table.ts'
 
@@ -30,16 +30,16 @@ export interface DeleteConditions {
 }
 
 /** The queues and streams of a virtual host. */
-export class HostQueues {
-  readonly #state: HostState
+export class VhostQueues {
+  readonly #state: VhostState
   readonly #engine: QueueEngine
   readonly #owners = new QueueOwners()
   /** Queues whose latest consumer was exclusive. */
-  readonly #reserved = new WeakSet<Queue>()
-  /** Owners whose queues are being deleted. */
-  readonly #leaving = new Set<Actor | undefined>()
+  readonly #exclusivelyConsumed = new WeakSet<Queue>()
+  /** The closed connections whose exclusive queues are still being deleted. */
+  readonly #closingOwners = new Set<Actor | undefined>()
 
-  constructor(state: HostState) {
+  constructor(state: VhostState) {
     this.#state = state
     this.#engine = state.parts.engine
   }
@@ -48,7 +48,9 @@ export class HostQueues {
     return this.#engine.countOf(this.#state.name)
   }
 
-  /** The type of the queues that JMS and STOMP create. They cannot read streams, and 0.12.0 has their rules only for classic queues. */
+  /**
+   * The type of queues that JMS and STOMP clients create. Never a stream, and always classic at 0.12.0's feature level.
+   */
   get jmsType(): QueueType {
     return this.#engine.allowsNewRules && this.#state.settings.defaultQueueType === 'quorum'
       ? 'quorum'
@@ -61,12 +63,13 @@ export class HostQueues {
 
   find(name: string): Queue | undefined {
     const queue = this.#engine.find(this.#state.name, name)
-    // a client that connects again can use its names at once
-    if (queue && this.#leaving.size > 0 && this.#leaving.has(this.ownerOf(queue))) this.#deleteLeft(queue)
+    // Delete a closed connection's queue now, so that a reconnecting client can reuse the name.
+    if (queue && this.#closingOwners.size > 0 && this.#closingOwners.has(this.ownerOf(queue)))
+      this.#deleteOrphan(queue)
     return queue?.isDeleted ? undefined : queue
   }
 
-  /** @throws HostError notFound, resourceLocked */
+  /** Returns a queue that the actor may use. @throws HostError notFound, resourceLocked */
   get(name: string, actor: Actor): Queue {
     const queue = this.find(name)
     if (!queue) throw new HostError('notFound', `no ${this.#titleOf(name)}`)
@@ -86,13 +89,13 @@ export class HostQueues {
     return this.find(name) ? this.newName() : name
   }
 
-  /** @param newName a result of `newName`, for a definition without a name */
+  /** Declares a queue. @param newName the name to use if the definition has none, from `newName()` */
   declare(given: QueueDefinition, actor: Actor, newName?: string): Queue {
     this.#state.checkExists()
     checkNewName('queue', given.name)
-    const declaration = completed(given, this.#state.settings.defaultQueueType)
+    const declaration = withQueueType(given, this.#state.settings.defaultQueueType)
     if (given.name === '' && declaration.type !== 'classic')
-      throw unmet(`Cannot declare a server-named queue for type rabbit_${declaration.type}_queue`)
+      throw invalidRequest(`Cannot declare a server-named queue for type rabbit_${declaration.type}_queue`)
     this.#state.parts.traffic.queuesDeclared++
     const name = given.name || newName || this.newName()
     const queue = this.find(name)
@@ -114,21 +117,21 @@ export class HostQueues {
     return queue
   }
 
-  /** Creates a missing queue that the broker itself needs, also beyond `max-queues`. */
-  provide(given: QueueDefinition): Queue {
+  /** Creates a queue that the broker itself needs, even beyond `max-queues`. */
+  createInternal(given: QueueDefinition): Queue {
     this.#state.checkExists()
     checkNewName('queue', given.name)
-    const declaration = completed(given, this.#state.settings.defaultQueueType)
+    const declaration = withQueueType(given, this.#state.settings.defaultQueueType)
     return this.#create(given.name, declaration, OPERATOR, Number.POSITIVE_INFINITY)
   }
 
-  /** @returns the number of its ready messages; 0 if it is missing */
+  /** Deletes a queue. @returns the number of ready messages that it had; 0 if it is missing */
   delete(name: string, actor: Actor, { ifEmpty, ifUnused }: DeleteConditions = {}): number {
     if (!this.find(name)) return 0
     const queue = this.get(name, actor)
     const { consumers, ready } = this.statusOf(queue)
-    if (ifEmpty && ready > 0) throw unmet(`${this.#titleOf(name)} not empty`)
-    if (ifUnused && consumers > 0) throw unmet(`${this.#titleOf(name)} in use`)
+    if (ifEmpty && ready > 0) throw invalidRequest(`${this.#titleOf(name)} not empty`)
+    if (ifUnused && consumers > 0) throw invalidRequest(`${this.#titleOf(name)} in use`)
     this.#engine.delete(queue)
     return ready
   }
@@ -143,7 +146,7 @@ export class HostQueues {
     const { log, rates } = this.#state.parts
     const type = this.typeOf(queue)
     checkConsumer(this.#titleOf(queue.name), type, options.arguments)
-    if (type === 'classic') this.#reserve(queue, options.isExclusive)
+    if (type === 'classic') this.#checkExclusiveUse(queue, options.isExclusive)
     else if (options.isExclusive)
       log.warn(
         { vhost: this.#state.name, queue: queue.name },
@@ -154,10 +157,10 @@ export class HostQueues {
     return this.#engine.subscribe(queue, receiver)
   }
 
-  take(queue: Queue, taker: Taker): void {
+  take(queue: Queue, taker: GetRequest): void {
     this.#refuseStream(queue, 'basic.get')
     this.#state.parts.rates.watch(queue)
-    this.#engine.take(queue, taker)
+    this.#engine.getOne(queue, taker)
   }
 
   statusOf(queue: Queue): QueueStatus {
@@ -176,7 +179,7 @@ export class HostQueues {
     return this.#owners.ownerOf(queue)
   }
 
-  /** Uses the engine's cache, so that no pattern is evaluated. */
+  /** Returns a queue's effective rules from the queue engine's cache, without matching policy patterns. */
   rulesOf(queue: Queue): EffectiveRules {
     const rules = this.#engine.rulesOf(queue)
     return rules instanceof EffectiveRules ? rules : this.#state.rules.rulesOf(queue)
@@ -186,7 +189,7 @@ export class HostQueues {
     return this.rulesOf(queue).policies
   }
 
-  /** Arguments and policies together, by policy key. */
+  /** Returns a queue's arguments merged with its policies, keyed as in policies. */
   settingsOf(queue: Queue): Table {
     return this.rulesOf(queue).settings
   }
@@ -196,19 +199,19 @@ export class HostQueues {
     return typeof timeoutMs === 'number' ? timeoutMs : undefined
   }
 
-  /** Passes the settings of a stream to the extension. Does nothing for other queues. */
+  /** Applies a stream's retention settings to its topic. Does nothing for other queue types. */
   configure(queue: Queue, isNew = false): void {
-    // the engine may not have refreshed its cache yet
+    // Bypass the queue engine's rule cache, which may be stale.
     if (this.typeOf(queue) === 'stream')
       this.#streams.configure(queue, this.#state.rules.rulesOf(queue).settings, isNew)
   }
 
-  /** @returns a promise if the work needs several turns */
+  /** Deletes a connection's exclusive queues. @returns a promise if that needs several turns */
   deleteOwned(owner: Actor): Promise<void> | undefined {
-    const steps = forEachInSteps(this.#owners.queuesOf(owner), (queue) => this.#deleteLeft(queue))
-    const work = this.#engine.inSlices(steps)
-    if (work) this.#leaving.add(owner)
-    return work?.then(() => void this.#leaving.delete(owner))
+    const steps = forEachInSteps(this.#owners.queuesOf(owner), (queue) => this.#deleteOrphan(queue))
+    const work = this.#engine.runInSlices(steps)
+    if (work) this.#closingOwners.add(owner)
+    return work?.then(() => void this.#closingOwners.delete(owner))
   }
 
   deleted(queue: Queue): void {
@@ -217,12 +220,12 @@ export class HostQueues {
 
   get #streams(): Streams {
     const extension = this.#state.parts.extension()
-    if (!extension) throw unmet("unsupported queue type 'stream'")
+    if (!extension) throw invalidRequest("unsupported queue type 'stream'")
     return extension.streams
   }
 
-  /** An engine that does not serve deletes the queue at its next takeover. */
-  #deleteLeft(queue: Queue): void {
+  /** Deletes a closed connection's exclusive queue. An inactive queue engine does that at its next takeover. */
+  #deleteOrphan(queue: Queue): void {
     const engine = this.#engine
     if (engine.isServing && engine.find(this.#state.name, queue.name) === queue) engine.delete(queue)
   }
@@ -232,10 +235,12 @@ export class HostQueues {
     const space = this.#state.name
     checkNewQueue(this.#titleOf(name), declaration)
     if (this.count >= limit)
-      throw unmet(`cannot declare queue '${name}': queue limit in vhost '${space}' (${limit}) is reached`)
+      throw invalidRequest(
+        `cannot declare queue '${name}': queue limit in vhost '${space}' (${limit}) is reached`,
+      )
     if (hasJmsSetting(declaration.arguments, 'x-')) {
       this.#state.parts.useJms()
-      if (declaration.type !== 'classic' || namesOwnQueues(declaration.arguments, 'x-'))
+      if (declaration.type !== 'classic' || hasPerQueueDeadLetters(declaration.arguments, 'x-'))
         this.#state.parts.useQueueRules()
     }
     let lifetime: QueueShape['lifetime'] = isDurable ? 'durable' : 'transient'
@@ -256,12 +261,13 @@ export class HostQueues {
     return queue
   }
 
-  #reserve(queue: Queue, isExclusive: boolean): void {
-    const isTaken = (isExclusive || this.#reserved.has(queue)) && this.statusOf(queue).consumers > 0
+  #checkExclusiveUse(queue: Queue, isExclusive: boolean): void {
+    const isTaken =
+      (isExclusive || this.#exclusivelyConsumed.has(queue)) && this.statusOf(queue).consumers > 0
     if (isTaken || (isExclusive && this.rulesOf(queue).singleConsumer))
       throw new HostError('accessRefused', `${this.#titleOf(queue.name)} in exclusive use`)
-    if (isExclusive) this.#reserved.add(queue)
-    else this.#reserved.delete(queue)
+    if (isExclusive) this.#exclusivelyConsumed.add(queue)
+    else this.#exclusivelyConsumed.delete(queue)
   }
 
   #refuseStream(queue: Queue, method: string): void {

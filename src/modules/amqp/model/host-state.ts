@@ -2,27 +2,27 @@ import type { HeapBudget } from '../../../base/heap-budget.ts'
 import type { Clock, Logger, Random } from '../../../base/host.ts'
 import { forEachInSteps, type StepJobs } from '../../../base/steps.ts'
 import type { QueueEngine } from '../../../broker/queues/queue-engine.ts'
-import { bindingBytesOf, exchangeBytesOf, HOST_BYTES, policyBytesOf } from './estimates.ts'
-import type { HostTraffic } from './host-traffic.ts'
+import { bindingBytesOf, exchangeBytesOf, policyBytesOf, VHOST_BYTES } from './estimates.ts'
+import type { VhostTraffic } from './host-traffic.ts'
 import type { MessageFormats } from './message-formats.ts'
 import type { QueueRates } from './queue-rates.ts'
 import { BindingGraph, bindingOf, rowOf } from './routing/binding-graph.ts'
 import { itemsOf } from './routing/few.ts'
-import { RuleBook } from './rules/rule-book.ts'
+import { PolicyResolver } from './rules/rule-book.ts'
 import type { Change, PolicyKind } from './types/change.ts'
-import type { ExchangeDefinition, HostSettings, Policy } from './types/definitions.ts'
+import type { ExchangeDefinition, Policy, VhostSettings } from './types/definitions.ts'
 import { HostError } from './types/host-error.ts'
-import type { HostExtension } from './types/host-extension.ts'
+import type { VhostExtension } from './types/host-extension.ts'
 import { isEqual, NO_FIELDS } from './types/table.ts'
 
-export const DEFAULT_SETTINGS: HostSettings = {
+export const DEFAULT_SETTINGS: VhostSettings = {
   description: '',
   tags: [],
   defaultQueueType: 'classic',
   limits: {},
 }
 
-const BUILT_IN: readonly ExchangeDefinition[] = Object.entries({
+const BUILT_IN_EXCHANGES: readonly ExchangeDefinition[] = Object.entries({
   '': 'direct',
   'amq.direct': 'direct',
   'amq.fanout': 'fanout',
@@ -40,63 +40,63 @@ const BUILT_IN: readonly ExchangeDefinition[] = Object.entries({
 }))
 
 /** What all virtual hosts share. */
-export interface HostParts {
+export interface VhostParts {
   readonly engine: QueueEngine
   readonly memory: HeapBudget
-  /** Estimates for all hosts, without their queues. */
+  /** The estimated memory of all virtual hosts, without their queues. */
   readonly bytes: { definitions: number; bindings: number }
   readonly formats: MessageFormats
   readonly rates: QueueRates
-  readonly traffic: HostTraffic
+  readonly traffic: VhostTraffic
   readonly clock: Clock
   readonly log: Logger
   readonly random: Random
-  /** They are given up when the engine loads its state again. */
+  /** Background jobs, which are cancelled when the queue engine reloads its state. */
   readonly jobs: StepJobs
-  /** Called if an exchange loses its last binding in the background. */
+  /** Called when background cleanup removes an exchange's last binding. */
   emptied(host: string, exchange: string): void
-  /** Called before a setting of JMS is stored. @throws MqError below its feature level */
+  /** Called before a JMS setting is stored. @throws MqError if the feature level is too low */
   useJms(): void
-  /** The same for a setting that 0.12.0 would ignore or misread. */
+  /** Like `useJms`, for a queue setting that version 0.12.0 would ignore or misread. */
   useQueueRules(): void
-  extension(): HostExtension | undefined
+  extension(): VhostExtension | undefined
   /** Adds a change to the journal, and applies it. */
   record(host: string, change: Change): void
 }
 
-/** The durable definitions of a virtual host, except its queues. Only `apply` changes them, also at the leader. */
-export class HostState {
+/** A virtual host's durable definitions, except queues. Only `apply` changes them, even on the leader. */
+export class VhostState {
   readonly name: string
-  readonly parts: HostParts
+  readonly parts: VhostParts
   readonly graph: BindingGraph
-  readonly rules: RuleBook
-  /** Has copies, because the counts of messages are kept by object. */
-  readonly #exchanges = new Map(BUILT_IN.map((exchange) => [exchange.name, { ...exchange }]))
+  readonly rules: PolicyResolver
+  /** Copies the built-in exchanges, because message counters are keyed by the exchange object. */
+  readonly #exchanges = new Map(BUILT_IN_EXCHANGES.map((exchange) => [exchange.name, { ...exchange }]))
   readonly exchanges: ReadonlyMap<string, ExchangeDefinition> = this.#exchanges
   settings = DEFAULT_SETTINGS
-  /** Empty unless the catalogue has placed the host here. */
+  /** The id of the virtual host's catalogue entry. Empty unless the catalogue has placed it in this group. */
   id = ''
-  /** Set when the host is deleted, or when the engine loads its state again. */
-  isVoid = false
+  /** Set when this state is obsolete: the virtual host was deleted, or the queue engine has reloaded. */
+  isObsolete = false
   #bytes = 0
 
-  constructor(name: string, parts: HostParts) {
+  constructor(name: string, parts: VhostParts) {
     this.name = name
     this.parts = parts
-    this.rules = new RuleBook(parts.log, parts.engine, () => this.settings)
+    this.rules = new PolicyResolver(parts.log, parts.engine, () => this.settings)
     this.graph = new BindingGraph({
       changed: (link, isAdded) => {
         parts.bytes.bindings += (isAdded ? 1 : -1) * bindingBytesOf(link.key, link.argumentsText)
         parts.extension()?.bindingChanged(name, bindingOf(link), isAdded)
       },
-      emptied: (source) => this.isVoid || parts.emptied(name, source),
+      emptied: (source) => this.isObsolete || parts.emptied(name, source),
       inBackground: (steps) => void parts.jobs.run(steps),
     })
-    this.#count(HOST_BYTES)
+    this.#count(VHOST_BYTES)
   }
 
-  /** Whether it has only what each new host has. */
-  get isPlain(): boolean {
+  /** Whether the virtual host has only the default settings and built-in exchanges. */
+  get isUnmodified(): boolean {
     const [item] = this.items()
     return !item && this.id === '' && isEqual(this.settings, DEFAULT_SETTINGS)
   }
@@ -105,14 +105,14 @@ export class HostState {
     if (this.id !== '') this.record(['+id', ''])
   }
 
-  /** Returns a limit of the settings, or infinity. */
+  /** Returns a configured limit, or infinity if it is not set. */
   limitOf(name: 'max-connections' | 'max-queues'): number {
     const limit = this.settings.limits[name] ?? -1
     return limit < 0 ? Number.POSITIVE_INFINITY : limit
   }
 
   checkExists(): void {
-    if (this.isVoid) throw new HostError('notFound', `vhost ${this.name} not found`)
+    if (this.isObsolete) throw new HostError('notFound', `vhost ${this.name} not found`)
   }
 
   record(change: Change): void {
@@ -135,7 +135,7 @@ export class HostState {
       case '-host':
         void this.parts.jobs.run(forEachInSteps(graph.all(), (link) => graph.remove([link])))
         this.#count(-this.#bytes)
-        this.isVoid = true
+        this.isObsolete = true
         break
       case '+exchange':
         this.#count(exchangeBytesOf(change[1]) - exchangeBytesOf(this.#exchanges.get(change[1].name)))
@@ -144,7 +144,7 @@ export class HostState {
       case '-exchange':
         this.#count(-exchangeBytesOf(this.#exchanges.get(change[1])))
         this.#exchanges.delete(change[1])
-        // `removeTo` must count the same bindings as `sourcesOf`, with those of the exchange to itself
+        // Call `removeTo` first: it must count the same bindings as `sourcesOf`, including self-bindings.
         graph.removeTo('exchange', change[1])
         graph.removeFrom(change[1])
         break
@@ -170,7 +170,7 @@ export class HostState {
     this.parts.engine.refreshRules()
   }
 
-  *restate(): Iterable<Change> {
+  *checkpointChanges(): Iterable<Change> {
     yield ['+host', this.settings]
     if (this.id !== '') yield ['+id', this.id]
     yield* this.items()
@@ -180,7 +180,7 @@ export class HostState {
     for (const kind of ['policy', 'operatorPolicy'] as const)
       for (const policy of this.rules.lists[kind].all()) yield ['+policy', kind, policy]
     for (const exchange of this.#exchanges.values())
-      if (!BUILT_IN.some(({ name }) => name === exchange.name)) yield ['+exchange', exchange]
+      if (!BUILT_IN_EXCHANGES.some(({ name }) => name === exchange.name)) yield ['+exchange', exchange]
     for (const link of this.graph.all()) yield ['+binding', rowOf(link)]
   }
 

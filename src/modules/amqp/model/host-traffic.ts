@@ -4,60 +4,60 @@ import { isDirectReplyKey } from './direct-replies.ts'
 import type { ExchangeDefinition } from './types/definitions.ts'
 import { ROUTED } from './types/outcome.ts'
 
-/** The upper ends of RabbitMQ's size classes, in bytes. */
+/** The upper bounds of RabbitMQ's message size buckets, in bytes. */
 export const SIZE_CLASSES: readonly number[] = [1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 5e7, 1e8]
 
-/** Messages that clients have published. */
-class Publishes {
+/** Counters for the messages that clients have published. */
+class PublishCounts {
   received = 0
-  /** Once for each queue or stream. */
+  /** Counts each message once per queue or stream that got it. */
   routed = 0
 }
 
-/** What the clients of all virtual hosts have done since the broker was opened. The engine counts the rest. */
-export class HostTraffic extends Publishes {
+/** Client activity counters for all virtual hosts since the broker opened. The queue engine has the other counters. */
+export class VhostTraffic extends PublishCounts {
   /** Messages without a destination, whether they were dropped or returned. */
   unroutable = 0
-  /** These count only for AMQP 0-9-1. */
+  /** This and the following counters cover only AMQP 0-9-1. */
   returned = 0
   confirmsAsked = 0
   confirmed = 0
   got = 0
   gotWithoutAck = 0
-  gotNothing = 0
+  emptyGets = 0
   pushedWithoutAck = 0
   channelsOpened = 0
   channelsClosed = 0
   bodyBytes = 0
-  /** By `SIZE_CLASSES`. No message is larger than the last one. */
+  /** Message counts per bucket of `SIZE_CLASSES`. No message exceeds the last bucket. */
   readonly sizes: number[] = SIZE_CLASSES.map(() => 0)
   connectionsOpened = 0
   queuesDeclared = 0
   queuesCreated = 0
   queuesDeleted = 0
-  readonly #byExchange = new WeakMap<ExchangeDefinition, Publishes>()
+  readonly #byExchange = new WeakMap<ExchangeDefinition, PublishCounts>()
 
   get dropped(): number {
     return this.unroutable - this.returned
   }
 
-  /** Returns the engine's deliveries to consumers that acknowledge, and its acknowledgements that clients have sent. */
-  manualOf({ acked, delivered }: QueueTotals): { pushed: number; acked: number } {
+  /** Returns the delivery and ack counts of manual-ack consumers, derived from the queue engine's totals. */
+  manualAckCounts({ acked, delivered }: QueueTotals): { pushed: number; acked: number } {
     const automatic = this.gotWithoutAck + this.pushedWithoutAck
     return { pushed: delivered - automatic - this.got, acked: acked - automatic }
   }
 
-  /** Undefined before its first message. */
-  of(exchange: ExchangeDefinition): Readonly<Publishes> | undefined {
+  /** Returns an exchange's publish counters, or undefined before its first message. */
+  of(exchange: ExchangeDefinition): Readonly<PublishCounts> | undefined {
     return this.#byExchange.get(exchange)
   }
 
-  /** Called for each `basic.return`. A lost reply is not among the unroutable messages. */
-  sentBack(message: QueueMessage): void {
+  /** Counts a `basic.return`. A direct reply does not count as unroutable, so it is skipped here too. */
+  countReturn(message: QueueMessage): void {
     if (!isReply(message)) this.returned++
   }
 
-  published(exchange: ExchangeDefinition | undefined, route: CountedRoute): void {
+  countPublish(exchange: ExchangeDefinition | undefined, route: CountedRoute): void {
     const { bodyBytes } = route.message
     const routed = route.queues.length + route.streams.length
     this.received++
@@ -68,7 +68,7 @@ export class HostTraffic extends Publishes {
     while (bodyBytes > (SIZE_CLASSES[size] ?? bodyBytes)) size++
     this.sizes[size] = (this.sizes[size] ?? 0) + 1
     if (!exchange) return
-    const own = this.#byExchange.get(exchange) ?? new Publishes()
+    const own = this.#byExchange.get(exchange) ?? new PublishCounts()
     if (own.received++ === 0) this.#byExchange.set(exchange, own)
     own.routed += routed
   }

@@ -1,6 +1,6 @@
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import type { DeathFacts, DeathReason } from '../../../broker/queues/model/queue-rules.ts'
+import type { DeadLetterInfo, DeadLetterReason } from '../../../broker/queues/model/queue-rules.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from './rules/jms-rules.ts'
 import { JMS_ARGUMENT, ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from './types/jms-format.ts'
 import { DEFAULT_FORMAT, type HeaderValue } from './types/message-format.ts'
@@ -8,26 +8,26 @@ import type { VirtualHost } from './virtual-host.ts'
 
 const PERSISTENT = 2
 
-const CAUSES: Readonly<Record<DeathReason, string>> = {
+const CAUSES: Readonly<Record<DeadLetterReason, string>> = {
   rejected: 'a consumer has rejected the message',
   expired: 'the message has expired',
   overflow: 'the queue was full',
   returned: 'the message has reached the delivery limit',
 }
 
-/** Creates it on first use. @returns undefined if the rules of JMS drop the message */
+/** Returns a message's dead-letter queue, created on first use, or undefined if the JMS rules drop the message. */
 export function deadLetterQueueFor(
   host: VirtualHost,
   queue: Queue,
   message: QueueMessage,
-  reason: DeathReason,
+  reason: DeadLetterReason,
 ): Queue | undefined {
   const { formats } = host.state.parts
   const { deadLetterQueue: rule, dropsExpired, isForAllDeaths } = host.queues.rulesOf(queue).jms
   if (rule === undefined || reason === 'overflow') return undefined
   if (reason === 'expired' && !isForAllDeaths && !isSentByJms(host, message)) return undefined
   const format = formats.of(message.format)
-  // Qpid JMS rejects the messages that expire in its buffer, by the clock of their sender
+  // A rejection can mean expiry: Qpid JMS rejects messages that expire in its buffer, by the sender's clock.
   const mayHaveExpired = reason === 'expired' || (reason === 'rejected' && message.ttlMs >= 0)
   if (mayHaveExpired && (dropsExpired || format.propertiesOf(message).deliveryMode !== PERSISTENT))
     return undefined
@@ -39,22 +39,24 @@ export function deadLetterQueueFor(
     [DEAD_LETTER_QUEUE_ARGUMENT]: name,
   }
   const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
-  return host.queues.find(name) ?? host.queues.provide({ name, ...flags, arguments: table })
+  return host.queues.find(name) ?? host.queues.createInternal({ name, ...flags, arguments: table })
 }
 
-/** A sender of AMQP 1.0 that uses RabbitMQ's addresses expects RabbitMQ's rules. */
+/** Whether JMS rules apply to a message. They do not if an AMQP 1.0 sender has used a RabbitMQ address. */
 function isSentByJms({ state }: VirtualHost, message: QueueMessage): boolean {
   return message.format !== DEFAULT_FORMAT && !state.parts.formats.jms(message.format).headOf(message).plain
 }
 
-/** The first name is that of ActiveMQ Classic, and the others are those of Artemis. */
-export function originOf(
+/**
+ * Returns a dead letter's cause and origin headers. The first is named as in ActiveMQ Classic, the rest as in Artemis.
+ */
+export function originHeadersOf(
   host: VirtualHost,
   queue: Queue,
   message: QueueMessage,
-  { cause, reason }: DeathFacts,
+  { cause, reason }: DeadLetterInfo,
 ): Record<string, HeaderValue> {
-  // a retry from the queue of a virtual topic must not reach the other queues again
+  // Name a virtual topic's queue rather than the topic, so that a retry does not reach the other queues again.
   const address = host.queues.rulesOf(queue).jms.isSubscription ? message.key : queue.name
   return Object.fromEntries([
     ['dlqDeliveryFailureCause', cause ?? CAUSES[reason]],

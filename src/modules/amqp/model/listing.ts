@@ -1,12 +1,12 @@
 import type { Clock } from '../../../base/host.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import type { ChannelFacts, ConnectionFacts, ConsumerFacts, HostConnection } from './types/clients.ts'
+import type { ChannelFacts, ConnectionFacts, ConsumerFacts, VhostConnection } from './types/clients.ts'
 
-/** So many items are sorted in one step. */
+/** This many items are sorted without a pause. */
 const RUN_LENGTH = 2048
 
 export interface PageQuery<Item> {
-  /** Items with equal keys keep their order. */
+  /** Returns an item's sort key. Items with equal keys keep their order. */
   keyOf(item: Item): string | number
   readonly matches?: ((item: Item) => boolean) | undefined
   readonly isReversed?: boolean | undefined
@@ -26,8 +26,8 @@ interface Keyed<Item> {
 }
 
 /**
- * Filters and sorts in slices. The memory depends on the end of the page, not on the number of items.
- * @param items undefined is a step of a search that has found nothing
+ * Returns a filtered, sorted page without blocking. Memory grows with `skip + countMax`, not with the item count.
+ * @param items may yield undefined to allow a pause during a long search
  */
 export async function pageOf<Item>(
   clock: Clock,
@@ -55,7 +55,7 @@ export async function pageOf<Item>(
   return { items: page.map(({ item }) => item), matchCount, totalCount }
 }
 
-/** A stable merge sort that pauses. */
+/** A stable merge sort that yields to the event loop. */
 async function sorted<Item extends object>(
   items: Item[],
   compare: (a: Item, b: Item) => number,
@@ -81,7 +81,7 @@ export interface ListedConsumer {
   readonly consumer: ConsumerFacts
 }
 
-export function* consumersOf(connections: Iterable<HostConnection>): Iterable<ListedConsumer> {
+export function* consumersOf(connections: Iterable<VhostConnection>): Iterable<ListedConsumer> {
   for (const each of connections) {
     const connection = each.facts()
     for (const channel of each.channels())

@@ -5,7 +5,7 @@ import { JmsHeads } from './formats/jms-heads.ts'
 import type { JmsFormat } from './types/jms-format.ts'
 import { DEFAULT_FORMAT, type HeadFormat, type MessageFormat } from './types/message-format.ts'
 
-/** The formats that the protocols have added. */
+/** The registry of the protocols' message formats. */
 export class MessageFormats {
   readonly #byId = new Map<number, MessageFormat | HeadFormat>()
   readonly #jms = new Map<number, JmsFormat>()
@@ -19,27 +19,29 @@ export class MessageFormats {
     if (format.id !== DEFAULT_FORMAT) this.add(new JmsHeads(format))
   }
 
-  /** Converts a message of a JMS format, whose body may be encoded, to the default format. It returns any other as it is. */
-  plain(message: QueueMessage, frameBytesMax?: number): QueueMessage {
+  /**
+   * Converts a JMS or STOMP message to the AMQP 0-9-1 format, and decodes its body. Returns other messages unchanged.
+   */
+  toDefaultFormat(message: QueueMessage, frameBytesMax?: number): QueueMessage {
     const isPlain = message.format === DEFAULT_FORMAT || !this.#jms.has(message.format)
     return isPlain ? message : new ConvertedMessage(this, message, frameBytesMax)
   }
 
-  /** Also for the default format. @throws MqError notSupported */
+  /** Returns the JMS view of a format, including AMQP 0-9-1. @throws MqError notSupported */
   jms(id: number): JmsFormat {
     const format = this.#jms.get(id)
     if (!format) throw new MqError('notSupported', `JMS clients cannot use message format ${id}`)
     return format
   }
 
-  /** @throws MqError notSupported */
+  /** Returns a format that virtual hosts can route. @throws MqError notSupported */
   of(id: number): MessageFormat {
     const format = this.headOf(id)
-    if ('headAfter' in format) return format
+    if ('deadLetterHead' in format) return format
     throw new MqError('notSupported', `virtual hosts cannot use message format ${id}`)
   }
 
-  /** @throws MqError notSupported */
+  /** Returns any format, even one that supports only properties. @throws MqError notSupported */
   headOf(id: number): MessageFormat | HeadFormat {
     const format = this.#byId.get(id)
     if (!format) throw new MqError('notSupported', `message format ${id} is unknown`)

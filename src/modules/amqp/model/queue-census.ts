@@ -7,16 +7,16 @@ import { amqpModel } from './amqp-model.ts'
 import { pageOf } from './listing.ts'
 import type { QueueAmounts, QueueFigures, QueueReport } from './types/host-reports.ts'
 
-/** Only so many queues get series of metrics, alerts and findings. */
+/** Only this many of the largest queues get their own metrics, alerts and findings. */
 export const LARGEST_MAX = 1000
 
 /**
- * Reads all queues in slices. A broker that does not serve them reports none.
+ * Collects the statistics of all queues without blocking. A broker that does not serve queues reports none.
  * @throws MqError busy if the broker stops meanwhile
  */
 export async function queueCensus(broker: Broker): Promise<QueueReport> {
   const { queues } = broker
-  const { hosts } = broker.feature(amqpModel)
+  const { vhosts } = broker.feature(amqpModel)
   const sums = { queueCount: 0, ready: 0, unacked: 0, bytes: 0, consumers: 0, blockedCount: 0 }
   function* counted(): Generator<{ queue: Queue; rank: number }> {
     for (const queue of queues.isServing ? queues.all() : []) {
@@ -36,7 +36,7 @@ export async function queueCensus(broker: Broker): Promise<QueueReport> {
   })
   const slices = new ReportSlices(broker)
   const { refusal } = queues
-  for (const connection of refusal === undefined ? [] : hosts.connections()) {
+  for (const connection of refusal === undefined ? [] : vhosts.connections()) {
     if (connection.facts().isBlocked) sums.blockedCount++
     if (slices.isDue()) await slices.pause()
   }

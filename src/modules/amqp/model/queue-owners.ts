@@ -1,4 +1,4 @@
-import { SetTable } from '../../../base/set-table.ts'
+import { MultiMap } from '../../../base/set-table.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { type Actor, OPERATOR } from './types/clients.ts'
 import { HostError, titleOf } from './types/host-error.ts'
@@ -6,7 +6,7 @@ import { HostError, titleOf } from './types/host-error.ts'
 /** The owners of exclusive queues. */
 export class QueueOwners {
   readonly #owners = new Map<Queue, Actor>()
-  readonly #owned = new SetTable<Actor, Queue>()
+  readonly #owned = new MultiMap<Actor, Queue>()
 
   ownerOf(queue: Queue): Actor | undefined {
     return this.#owners.get(queue)
@@ -27,7 +27,7 @@ export class QueueOwners {
     this.#owners.delete(queue)
   }
 
-  /** @param isExclusive the flag of a repeated declaration */
+  /** Throws unless the actor may use the queue. @param isExclusive the flag in a repeated declaration */
   check(queue: Queue, actor: Actor, isExclusive?: boolean): void {
     const isOwned = queue.shape.lifetime === 'connection'
     const mayUse = !isOwned || actor === OPERATOR || this.#owners.get(queue) === actor

@@ -3,10 +3,10 @@ import type { Scope } from '../../../base/scope.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
 
-/** RabbitMQ's interval. */
+/** The sampling interval for message rates, as in RabbitMQ. */
 const INTERVAL_MS = 5000
 
-/** Bounds the memory and the time of a sample. As many again are measured once someone asks for them. */
+/** The most queues whose rates are measured, to bound memory and time. Explicit requests can double it. */
 const WATCHED_MAX = 10_000
 
 /** Messages per second in the last complete interval. */
@@ -35,7 +35,7 @@ class Meter {
     this.#last = { published, delivered, acked }
   }
 
-  /** @returns whether a count has changed */
+  /** Updates the rates. @returns whether any counter has changed */
   sample({ published, delivered, acked }: Counts, seconds: number): boolean {
     const publish = (published - this.#last.published) / seconds
     const deliver = (delivered - this.#last.delivered) / seconds
@@ -66,7 +66,7 @@ export class QueueRates {
     return this.#total?.rates ?? NO_RATES
   }
 
-  /** Call this before a queue gets a message or a consumer. */
+  /** Starts measuring a queue. Call this before the queue gets a message or a consumer. */
   watch(queue: Queue, countMax = WATCHED_MAX): void {
     if (this.#meters.has(queue) || this.#meters.size >= countMax || queue.isDeleted) return
     this.#meters.set(queue, new Meter(this.#parts.countsOf(queue)))

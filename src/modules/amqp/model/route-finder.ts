@@ -1,14 +1,14 @@
-import { empty } from '../../../base/empty.ts'
+import { clearList } from '../../../base/empty.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { shareStoredBody } from './formats/converted-message.ts'
-import type { HostState } from './host-state.ts'
+import type { VhostState } from './host-state.ts'
 import type { JmsHead } from './jms-message/content.ts'
 import { isTempTopicKey } from './jms-message/destination.ts'
 import { bindingOf, type Link } from './routing/binding-graph.ts'
-import type { Walk } from './routing/exchange-type.ts'
+import type { RoutingPass } from './routing/exchange-type.ts'
 import { routingOf } from './routing/exchange-types.ts'
-import type { Few } from './routing/few.ts'
+import type { SmallSet } from './routing/few.ts'
 import { declarationOf } from './rules/queue-arguments.ts'
 import type { Binding, ExchangeDefinition } from './types/definitions.ts'
 import type { Route } from './types/host-extension.ts'
@@ -18,16 +18,16 @@ import type { Table } from './types/table.ts'
 
 const NO_MESSAGE = new QueueMessage()
 
-/** Like `Destination.visit`. An alternate exchange has no binding that could keep it. */
+/** The number of the last routing pass that reached each exchange. Alternate exchanges have no binding to store it. */
 const exchangeVisits = new WeakMap<ExchangeDefinition, number>()
 
-/** The extension is not asked at the exchange from which it forwards a message. For `permitted`, see `Route.wasPermitted`. */
+/** Who routes a message. `extension` is not offered it again at the first exchange. `permitted`: see `wasPermitted`. */
 export type Sender = 'publisher' | 'queue' | 'extension' | 'permitted'
 
 export type BindingFilter = (binding: Binding) => boolean
 
-/** Finds the destinations of a message, each one once. It can be used again after `clear`. */
-export class RouteFinder implements Route, Walk {
+/** Finds a message's destinations, each only once. It can be reused after `clear`. */
+export class RouteFinder implements Route, RoutingPass {
   static #visits = 0
   readonly host: string
   readonly queues: Queue[] = []
@@ -39,7 +39,7 @@ export class RouteFinder implements Route, Walk {
   isDelayed = false
   isAtomic = false
   outcome = 0
-  readonly #state: HostState
+  readonly #state: VhostState
   readonly #pending: ExchangeDefinition[] = []
   #first: ExchangeDefinition | undefined
   #accepts: BindingFilter | undefined
@@ -49,7 +49,7 @@ export class RouteFinder implements Route, Walk {
   #jmsHead: JmsHead | undefined
   #plain: QueueMessage | undefined
 
-  constructor(state: HostState) {
+  constructor(state: VhostState) {
     this.host = state.name
     this.#state = state
   }
@@ -69,7 +69,7 @@ export class RouteFinder implements Route, Walk {
   }
 
   get plain(): QueueMessage {
-    this.#plain ??= this.#state.parts.formats.plain(this.message)
+    this.#plain ??= this.#state.parts.formats.toDefaultFormat(this.message)
     return this.#plain
   }
 
@@ -77,7 +77,7 @@ export class RouteFinder implements Route, Walk {
     return this.streams.length + this.claims.length > 0 || this.isDelayed
   }
 
-  /** @param accepts see `HostPublisher.forward` */
+  /** Routes a message from an exchange. @param accepts filters the bindings of that first exchange */
   find(exchange: ExchangeDefinition, message: QueueMessage, sender: Sender, accepts?: BindingFilter): this {
     this.message = message
     this.hasPublisher = sender === 'publisher'
@@ -88,22 +88,22 @@ export class RouteFinder implements Route, Walk {
       this.#visit = ++RouteFinder.#visits
       this.#first = exchange
       this.#accepts = accepts
-      this.#pass(exchange, sender !== 'extension')
+      this.#routeAtExchange(exchange, sender !== 'extension')
       this.#accepts = undefined
-      for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#pass(next, true)
+      for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#routeAtExchange(next, true)
     } else if (message.moreKeys.length === 0 && !isTempTopicKey(message.key)) this.#addQueue(message.key)
-    else this.#addNamed(new Set(message.moreKeys).add(message.key))
+    else this.#addQueuesByName(new Set(message.moreKeys).add(message.key))
     if (this.isDelayed) {
-      empty(this.queues)
+      clearList(this.queues)
       this.outcome |= ROUTED
     }
     this.forgetDecoded()
     return this
   }
 
-  follow(links: Few<Link>): void {
-    if (links instanceof Set) for (const link of links) this.#reach(link)
-    else if (links) this.#reach(links)
+  follow(links: SmallSet<Link>): void {
+    if (links instanceof Set) for (const link of links) this.#followBinding(link)
+    else if (links) this.#followBinding(links)
   }
 
   /** Removes the destinations that were deleted after `find`. */
@@ -118,14 +118,14 @@ export class RouteFinder implements Route, Walk {
     this.forgetDecoded()
   }
 
-  /** Called when the message or its plain form is stored, so that the other can refer to that body. */
+  /** Lets the message and its converted copy share one stored body. Called after either is stored. */
   shareBodies(): void {
     if (!this.#plain) return
     shareStoredBody(this.#plain, this.message)
     shareStoredBody(this.message, this.#plain)
   }
 
-  /** A transaction keeps its routes, and decoded headers and bodies are much larger than their bytes. */
+  /** Drops the decoded headers and body, which are much larger than their bytes. A transaction keeps its routes. */
   forgetDecoded(): void {
     this.#headers = undefined
     this.#jmsHead = undefined
@@ -133,17 +133,17 @@ export class RouteFinder implements Route, Walk {
   }
 
   clear(): void {
-    empty(this.queues)
-    empty(this.streams)
-    empty(this.claims)
-    empty(this.#pending)
+    clearList(this.queues)
+    clearList(this.streams)
+    clearList(this.claims)
+    clearList(this.#pending)
     this.message = NO_MESSAGE
     this.outcome = 0
     this.forgetDecoded()
   }
 
-  /** AMQP 0-9-1 clients send all replies to the default exchange, also those for a temporary topic. */
-  #addNamed(names: Set<string>): void {
+  /** Routes keys of the default exchange. AMQP 0-9-1 clients also send replies for temporary topics there. */
+  #addQueuesByName(names: Set<string>): void {
     for (const name of names) {
       if (!isTempTopicKey(name)) this.#addQueue(name)
       else
@@ -152,7 +152,7 @@ export class RouteFinder implements Route, Walk {
     }
   }
 
-  #pass(exchange: ExchangeDefinition, mayClaim: boolean): void {
+  #routeAtExchange(exchange: ExchangeDefinition, mayClaim: boolean): void {
     const { graph, parts, rules } = this.#state
     const claim = mayClaim && parts.extension()?.claim(this, exchange)
     if (claim) {
@@ -169,7 +169,7 @@ export class RouteFinder implements Route, Walk {
     if (typeof alternate === 'string' && alternate !== '') this.#addExchange(alternate)
   }
 
-  #reach(link: Link): void {
+  #followBinding(link: Link): void {
     const { destination } = link
     if (destination.isDeleted || this.#accepts?.(bindingOf(link)) === false || link.filter?.(this) === false)
       return

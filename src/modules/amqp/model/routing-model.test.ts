@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { TestHosts } from '../test-kit/test-hosts.ts'
-import { HostState } from './host-state.ts'
+import { VhostState } from './host-state.ts'
 import { OPERATOR } from './types/clients.ts'
 import type { Binding, ExchangeDefinition } from './types/definitions.ts'
 import { textOf } from './types/table.ts'
@@ -62,9 +62,9 @@ class Model {
 
 /** Returns a function that makes one random change in both, and compares them. */
 function stepper(test: TestHosts, model: Model, random: SeededRandom): () => void {
-  const pick = <Item>(items: readonly Item[]): Item => items[below(random, items.length)] as Item
+  const pick = <Item>(items: readonly Item[]): Item => items[randomBelow(random, items.length)] as Item
   const key = (): string =>
-    Array.from({ length: below(random, 5) }, () => pick(['a', 'a', 'ab', '', '*', '#'])).join('.')
+    Array.from({ length: randomBelow(random, 5) }, () => pick(['a', 'a', 'ab', '', '*', '#'])).join('.')
   const exchange = (name = pick(EXCHANGES)): string => {
     const definition = model.exchanges.get(name) ?? {
       type: pick(['direct', 'fanout', 'topic', 'topic', 'topic']),
@@ -121,16 +121,16 @@ describe('exchanges and bindings', () => {
     const { state } = test.host
     const record = state.record.bind(state)
     for (let round = 0; round < 15; round++) {
-      const copy = new HostState('copy', state.parts)
+      const copy = new VhostState('copy', state.parts)
       state.record = (change) => {
         record(change)
         copy.apply(change)
       }
-      for (const change of state.restate()) {
+      for (const change of state.checkpointChanges()) {
         copy.apply(change)
         step()
       }
-      assert.deepEqual(textsOf(copy.restate()), textsOf(state.restate()))
+      assert.deepEqual(textsOf(copy.checkpointChanges()), textsOf(state.checkpointChanges()))
     }
   })
 })

@@ -1,4 +1,4 @@
-// What the feature `queue-rules` changes for existing queues, for the dry run of an upgrade.
+// Finds what the format feature `queue-rules` would change for existing queues, for an upgrade's dry run.
 import { MqError } from '../../../base/errors.ts'
 import type { Steps } from '../../../base/steps.ts'
 import { mayOverflow } from '../../../broker/queues/delivery/expiry.ts'
@@ -9,7 +9,7 @@ import { titleOf } from './types/host-error.ts'
 import { textOf } from './types/table.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
-/** The list must fit into the header of a response. */
+/** The size limit of the list of changes, which must fit into a response header. */
 const BYTES_MAX = 100_000
 
 const LIMITS = ['ttlMs', 'unusedMsMax', 'countMax', 'bytesMax'] as const
@@ -22,7 +22,7 @@ export function* findingRuleChanges(hosts: readonly VirtualHost[]): Steps<string
     for (const queue of queues.all()) {
       const [before, after] = [state.rules.rulesOf(queue, false), state.rules.rulesOf(queue, true)]
       const changes = changesOf(queue, before, after)
-      if (hasMessages(queue) && mayDropMore(before, after)) throw lossIn(queue, after)
+      if (hasMessages(queue) && mayDropMore(before, after)) throw messageLossError(queue, after)
       yield
       if (changes.length === 0) continue
       const line = `${titleOf('queue', queue.name, name)}: ${changes.join('; ')}.`
@@ -42,7 +42,7 @@ function mayDropMore(before: EffectiveRules, after: EffectiveRules): boolean {
   return LIMITS.some((limit) => after[limit] < before[limit]) || (mayOverflow(after) && !mayOverflow(before))
 }
 
-function lossIn({ name, shape }: Queue, { policies }: EffectiveRules): MqError {
+function messageLossError({ name, shape }: Queue, { policies }: EffectiveRules): MqError {
   return new MqError(
     'refused',
     `the policy ${textOf(policies.definition)} would begin to apply to ${titleOf('queue', name, shape.space)}, and could drop its messages. Set its apply-to to classic_queues, also in amqpDefinitionsFile if that has the policy, or empty the queue`,

@@ -1,46 +1,46 @@
-import { HostBindings } from './host-bindings.ts'
-import { HostExchanges } from './host-exchanges.ts'
-import { HostPolicies } from './host-policies.ts'
-import { HostPublisher } from './host-publisher.ts'
-import { HostQueues } from './host-queues.ts'
-import type { HostState } from './host-state.ts'
-import type { HostConnection } from './types/clients.ts'
-import type { HostSettings } from './types/definitions.ts'
+import { VhostBindings } from './host-bindings.ts'
+import { VhostExchanges } from './host-exchanges.ts'
+import { VhostPolicies } from './host-policies.ts'
+import { VhostPublisher } from './host-publisher.ts'
+import { VhostQueues } from './host-queues.ts'
+import type { VhostState } from './host-state.ts'
+import type { VhostConnection } from './types/clients.ts'
+import type { VhostSettings } from './types/definitions.ts'
 import { HostError } from './types/host-error.ts'
 
 /**
- * A namespace of queues, exchanges and policies. Operations throw `HostError` or the errors of the engine, and
- * check no permissions. A change is visible at once, and durable after `QueueEngine.whenStored`.
+ * A namespace of queues, exchanges and policies. Operations check no permissions, and throw `HostError` or queue
+ * engine errors. A change is visible at once, and durable after `QueueEngine.whenStored`.
  */
 export class VirtualHost {
   readonly name: string
-  /** Only for the code of this folder. */
-  readonly state: HostState
-  readonly queues: HostQueues
-  readonly exchanges: HostExchanges
-  readonly bindings: HostBindings
-  readonly policies: HostPolicies
-  readonly operatorPolicies: HostPolicies
-  readonly publisher: HostPublisher
-  readonly #connections = new Set<HostConnection>()
-  readonly connections: ReadonlySet<HostConnection> = this.#connections
+  /** Internal state, only for use within this folder. */
+  readonly state: VhostState
+  readonly queues: VhostQueues
+  readonly exchanges: VhostExchanges
+  readonly bindings: VhostBindings
+  readonly policies: VhostPolicies
+  readonly operatorPolicies: VhostPolicies
+  readonly publisher: VhostPublisher
+  readonly #connections = new Set<VhostConnection>()
+  readonly connections: ReadonlySet<VhostConnection> = this.#connections
 
-  constructor(state: HostState, policiesChanged: () => void) {
+  constructor(state: VhostState, policiesChanged: () => void) {
     this.name = state.name
     this.state = state
-    this.queues = new HostQueues(state)
-    this.exchanges = new HostExchanges(state)
-    this.bindings = new HostBindings(state, this.exchanges, this.queues)
-    this.policies = new HostPolicies(state, 'policy', policiesChanged)
-    this.operatorPolicies = new HostPolicies(state, 'operatorPolicy', policiesChanged)
-    this.publisher = new HostPublisher(state, this.exchanges)
+    this.queues = new VhostQueues(state)
+    this.exchanges = new VhostExchanges(state)
+    this.bindings = new VhostBindings(state, this.exchanges, this.queues)
+    this.policies = new VhostPolicies(state, 'policy', policiesChanged)
+    this.operatorPolicies = new VhostPolicies(state, 'operatorPolicy', policiesChanged)
+    this.publisher = new VhostPublisher(state, this.exchanges)
   }
 
-  get settings(): HostSettings {
+  get settings(): VhostSettings {
     return this.state.settings
   }
 
-  connect(connection: HostConnection): void {
+  connect(connection: VhostConnection): void {
     const limit = this.state.limitOf('max-connections')
     if (this.#connections.size >= limit)
       throw new HostError(
@@ -50,8 +50,8 @@ export class VirtualHost {
     this.#connections.add(connection)
   }
 
-  /** Also deletes the exclusive queues of the connection. @returns a promise if that needs several turns */
-  disconnect(connection: HostConnection): Promise<void> | undefined {
+  /** Removes a connection and deletes its exclusive queues. @returns a promise if that needs several turns */
+  disconnect(connection: VhostConnection): Promise<void> | undefined {
     this.#connections.delete(connection)
     return this.queues.deleteOwned(connection)
   }

@@ -44,9 +44,9 @@ describe('VirtualHosts', () => {
       '/',
       testConnection((reason) => events.push(reason)),
     )
-    test.fixture.broker.feature(amqpModel).hostDirectory.onDeleted((name) => events.push(name))
+    test.fixture.broker.feature(amqpModel).vhostDirectory.onDeleted((name) => events.push(name))
     test.bind('amq.fanout', test.queue('q').name)
-    assert.ok(await test.fixture.broker.feature(amqpModel).hostDirectory.delete('/'))
+    assert.ok(await test.fixture.broker.feature(amqpModel).vhostDirectory.delete('/'))
     assert.deepEqual(events, ["vhost '/' is deleted", '/'])
     assert.throws(() => old.publisher.publish(testMessage('', ['q']), OPERATOR), { reason: 'notFound' })
     for (let count = 0; (test.fixture.broker.queues.exactBases?.spareBase ?? 0) < 5; count++) {

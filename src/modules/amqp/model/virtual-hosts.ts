@@ -1,33 +1,33 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
-import type { Estimates } from '../../../base/heap-budget.ts'
+import type { HeapEstimators } from '../../../base/heap-budget.ts'
 import type { Clock, Logger, Random } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import { StepJobs } from '../../../base/steps.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueEngine } from '../../../broker/queues/queue-engine.ts'
-import { HOST_FLAGS, type HostEntry } from '../../../protocol/catalogue/hosts.ts'
+import { VHOST_FLAGS, type VhostEntry } from '../../../protocol/catalogue/hosts.ts'
 import { routeDeadLetter } from './dead-letters.ts'
 import { DirectReplies } from './direct-replies.ts'
-import { HOST_BYTES } from './estimates.ts'
-import { DEFAULT_SETTINGS, type HostParts, HostState } from './host-state.ts'
-import { HostTraffic } from './host-traffic.ts'
+import { VHOST_BYTES } from './estimates.ts'
+import { DEFAULT_SETTINGS, type VhostParts, VhostState } from './host-state.ts'
+import { VhostTraffic } from './host-traffic.ts'
 import { MessageFormats } from './message-formats.ts'
 import { QueueRates } from './queue-rates.ts'
-import { changedHost } from './rules/host-settings.ts'
+import { changedVhostSettings } from './rules/host-settings.ts'
 import type { Change } from './types/change.ts'
-import type { HostConnection } from './types/clients.ts'
-import { DEFAULT_HOST, type HostSettings } from './types/definitions.ts'
+import type { VhostConnection } from './types/clients.ts'
+import { DEFAULT_VHOST, type VhostSettings } from './types/definitions.ts'
 import { HostError } from './types/host-error.ts'
-import type { HostExtension } from './types/host-extension.ts'
+import type { VhostExtension } from './types/host-extension.ts'
 import { isEqual } from './types/table.ts'
 import { VirtualHost } from './virtual-host.ts'
 
-/** Marks the changes of virtual hosts in the engine's journal. */
+/** The record kind of virtual host changes in the queue journal. */
 const DEFINITION_KIND = 1
 
-interface HostsParts extends Pick<HostParts, 'memory' | 'useJms' | 'useQueueRules'> {
+interface VirtualHostsParts extends Pick<VhostParts, 'memory' | 'useJms' | 'useQueueRules'> {
   readonly engine: QueueEngine
   readonly clock: Clock
   readonly log: Logger
@@ -38,30 +38,30 @@ interface HostsParts extends Pick<HostParts, 'memory' | 'useJms' | 'useQueueRule
 /** The virtual hosts of this broker group, and their link to the queue engine. See docs/internals/exchanges.md. */
 export class VirtualHosts {
   readonly formats = new MessageFormats()
-  readonly estimates: Estimates = {
+  readonly estimates: HeapEstimators = {
     definitions: () => this.#parts.engine.state.memoryBytes + this.#parts.bytes.definitions,
     bindings: () => this.#parts.bytes.bindings,
   }
   readonly rates: QueueRates
-  readonly traffic = new HostTraffic()
+  readonly traffic = new VhostTraffic()
   readonly replies: DirectReplies
-  extension: HostExtension | undefined
-  /** Set by `HostDirectory`, for the hosts that belong to another group. */
+  extension: VhostExtension | undefined
+  /** Whether a virtual host belongs to another group or is moving there. `VhostDirectory` sets this. */
   isHidden: (name: string) => boolean = () => false
-  readonly #parts: HostParts & HostsParts
-  readonly #hosts = new Map<string, VirtualHost>()
-  /** Also those that clients do not see. */
-  readonly stored: ReadonlyMap<string, VirtualHost> = this.#hosts
-  /** Hosts whose queues are being deleted. Clients do not see them. */
+  readonly #parts: VhostParts & VirtualHostsParts
+  readonly #vhosts = new Map<string, VirtualHost>()
+  /** All virtual hosts in this group's store, including those hidden from clients. */
+  readonly stored: ReadonlyMap<string, VirtualHost> = this.#vhosts
+  /** Virtual hosts whose queues are being deleted. Clients do not see them. */
   readonly #closing = new WeakSet<VirtualHost>()
 
-  constructor(parts: HostsParts) {
+  constructor(parts: VirtualHostsParts) {
     const { engine } = parts
     this.replies = new DirectReplies(parts.random)
     this.rates = new QueueRates({
       ...parts,
       totals: () => engine.totals,
-      countsOf: (queue) => this.#hostOf(queue).queues.statusOf(queue),
+      countsOf: (queue) => this.#vhostOf(queue).queues.statusOf(queue),
     })
     this.#parts = {
       ...parts,
@@ -69,9 +69,9 @@ export class VirtualHosts {
       formats: this.formats,
       rates: this.rates,
       traffic: this.traffic,
-      log: new SparseLog(parts.log, parts.clock),
+      log: new RateLimitedLog(parts.log, parts.clock),
       jobs: new StepJobs(parts.clock),
-      emptied: (host, exchange) => this.#emptied(host, exchange),
+      emptied: (host, exchange) => this.#onLastBindingRemoved(host, exchange),
       extension: () => this.extension,
       record: (host, change) => {
         const text = JSON.stringify([host, change])
@@ -82,21 +82,21 @@ export class VirtualHosts {
     this.#clear()
     parts.scope.onClose(() => this.#parts.jobs.cancel())
     engine.owner = {
-      rulesOf: (queue) => this.#hostOf(queue).state.rules.rulesOf(queue),
-      deadLetter: (queue, message, death) => routeDeadLetter(this.#hostOf(queue), queue, message, death),
+      rulesOf: (queue) => this.#vhostOf(queue).state.rules.rulesOf(queue),
+      deadLetter: (queue, message, death) => routeDeadLetter(this.#vhostOf(queue), queue, message, death),
     }
     engine.addDefinitions({
       kind: DEFINITION_KIND,
       apply: (text) => this.#apply(text),
       clear: () => this.#clear(),
-      restate: () => this.#restate(),
+      checkpointItems: () => this.#checkpointRecords(),
     })
     engine.listen({
       serving: (isElected) => this.#takeOver(isElected),
       created: () => void this.traffic.queuesCreated++,
       deleted: (queue) => {
         this.traffic.queuesDeleted++
-        const host = this.#hosts.get(queue.shape.space)
+        const host = this.#vhosts.get(queue.shape.space)
         host?.queues.deleted(queue)
         host?.bindings.queueDeleted(queue.name)
         this.rates.forget(queue)
@@ -105,11 +105,11 @@ export class VirtualHosts {
   }
 
   all(): VirtualHost[] {
-    return [...this.#hosts.values()].filter(({ name }) => this.find(name))
+    return [...this.#vhosts.values()].filter(({ name }) => this.find(name))
   }
 
   find(name: string): VirtualHost | undefined {
-    const host = this.#hosts.get(name)
+    const host = this.#vhosts.get(name)
     return host && !this.#closing.has(host) && !this.isHidden(name) ? host : undefined
   }
 
@@ -120,34 +120,38 @@ export class VirtualHosts {
   }
 
   /**
-   * Creates a host, or changes the given settings. Gateways use `HostDirectory` for this, and for `delete`.
+   * Creates a virtual host, or changes the given settings. Gateways must use `VhostDirectory` to put and delete.
    * @returns whether it is new
    */
-  put(name: string, changes: Partial<HostSettings> = {}): boolean {
-    const host = this.#hosts.get(name)
+  put(name: string, changes: Partial<VhostSettings> = {}): boolean {
+    const host = this.#vhosts.get(name)
     if (host && this.#closing.has(host)) throw new MqError('busy', `vhost ${name} is being deleted`)
-    const settings = this.changed(name, host?.settings, changes)
+    const settings = this.changedSettings(name, host?.settings, changes)
     if (!isEqual(settings, { ...host?.settings })) this.#parts.record(name, ['+host', settings])
     return !host
   }
 
-  /** Returns settings that may be stored. @throws MqError */
-  changed(name: string, before: HostSettings | undefined, changes: Partial<HostSettings>): HostSettings {
-    const settings = changedHost(name, before ?? DEFAULT_SETTINGS, changes)
-    if (HOST_FLAGS.some((flag) => settings[flag])) this.#parts.useQueueRules()
+  /** Applies changes to settings, and checks that the result may be stored. @throws MqError */
+  changedSettings(
+    name: string,
+    before: VhostSettings | undefined,
+    changes: Partial<VhostSettings>,
+  ): VhostSettings {
+    const settings = changedVhostSettings(name, before ?? DEFAULT_SETTINGS, changes)
+    if (VHOST_FLAGS.some((flag) => settings[flag])) this.#parts.useQueueRules()
     return settings
   }
 
-  /** Called before a client creates a host. @throws MqError outOfMemory */
+  /** Checks that there is memory for another virtual host. @throws MqError outOfMemory */
   admitNew(): void {
-    this.#parts.memory.admit('definitions', HOST_BYTES)
+    this.#parts.memory.admit('definitions', VHOST_BYTES)
   }
 
-  /** Follows an entry of the catalogue that places a host here. */
-  take(name: string, { carried = '[]', id, settings }: HostEntry): void {
+  /** Creates or updates a virtual host from the catalogue entry that places it in this group. */
+  applyCatalogueEntry(name: string, { carried = '[]', id, settings }: VhostEntry): void {
     if (!settings) return
-    const flags = Object.fromEntries(HOST_FLAGS.map((flag) => [flag, false]))
-    // the group that has written the entry can have a higher level
+    const flags = Object.fromEntries(VHOST_FLAGS.map((flag) => [flag, false]))
+    // Clear flags that this group cannot store yet. The entry's author can have a higher feature level.
     this.put(name, { ...flags, ...settings, ...(!this.#parts.engine.allowsNewRules && flags) })
     const { state } = this.#ensure(name)
     if (state.id === id) return
@@ -156,16 +160,16 @@ export class VirtualHosts {
   }
 
   /**
-   * Closes its connections and deletes all that it has. If this fails, the host stays with its remaining queues.
+   * Deletes a virtual host and closes its connections. After a failure, it stays with its remaining queues.
    * @returns whether it existed
    */
   async delete(name: string): Promise<boolean> {
-    const host = this.#hosts.get(name)
+    const host = this.#vhosts.get(name)
     if (!host || this.#closing.has(host)) return false
     this.#closing.add(host)
     try {
-      for (const connection of host.connections) connection.force(`vhost '${name}' is deleted`)
-      // an operation that found the host earlier can still add a queue
+      for (const connection of host.connections) connection.forceClose(`vhost '${name}' is deleted`)
+      // Loop, because an operation that is already running can still add a queue.
       while (host.queues.count > 0)
         await this.#forEachQueue(host, (queue) => this.#parts.engine.delete(queue))
       host.state.record(['-host'])
@@ -176,8 +180,8 @@ export class VirtualHosts {
     return true
   }
 
-  /** @throws HostError notAllowed */
-  connect(name: string, connection: HostConnection): VirtualHost {
+  /** Adds a connection to a virtual host. @throws HostError notAllowed */
+  connect(name: string, connection: VhostConnection): VirtualHost {
     const host = this.find(name)
     if (!host) throw new HostError('notAllowed', `vhost ${name} not found`)
     host.connect(connection)
@@ -185,36 +189,36 @@ export class VirtualHosts {
     return host
   }
 
-  *connections(): Iterable<HostConnection> {
-    for (const host of this.#hosts.values()) yield* host.connections
+  *connections(): Iterable<VhostConnection> {
+    for (const host of this.#vhosts.values()) yield* host.connections
   }
 
-  #hostOf(queue: Queue): VirtualHost {
+  #vhostOf(queue: Queue): VirtualHost {
     return this.#ensure(queue.shape.space)
   }
 
-  /** An item implies its host, whose own record may come later or be lost. */
+  /** Returns a virtual host, and creates it if missing. Its own record may come after its items, or be lost. */
   #ensure(name: string): VirtualHost {
-    const known = this.#hosts.get(name)
+    const known = this.#vhosts.get(name)
     if (known) return known
-    const host: VirtualHost = new VirtualHost(new HostState(name, this.#parts), () =>
+    const host: VirtualHost = new VirtualHost(new VhostState(name, this.#parts), () =>
       this.#configureStreams(host),
     )
-    this.#hosts.set(name, host)
+    this.#vhosts.set(name, host)
     return host
   }
 
   #apply(text: string): void {
     const [name, change]: [string, Change] = JSON.parse(text)
-    const host = change[0].startsWith('+') ? this.#ensure(name) : this.#hosts.get(name)
+    const host = change[0].startsWith('+') ? this.#ensure(name) : this.#vhosts.get(name)
     host?.state.apply(change)
-    if (change[0] === '-host') this.#hosts.delete(name)
+    if (change[0] === '-host') this.#vhosts.delete(name)
   }
 
-  #emptied(name: string, exchange: string): void {
+  #onLastBindingRemoved(name: string, exchange: string): void {
     const { engine, log } = this.#parts
     try {
-      if (engine.isServing) this.#hosts.get(name)?.exchanges.unbound([exchange])
+      if (engine.isServing) this.#vhosts.get(name)?.exchanges.autoDeleteIfUnbound([exchange])
     } catch (error) {
       log.warn({ vhost: name, exchange, error: messageOf(error) }, 'could not delete an auto-delete exchange')
     }
@@ -222,26 +226,27 @@ export class VirtualHosts {
 
   #clear(): void {
     this.#parts.jobs.cancel()
-    for (const { state } of this.#hosts.values()) state.isVoid = true
-    this.#hosts.clear()
+    for (const { state } of this.#vhosts.values()) state.isObsolete = true
+    this.#vhosts.clear()
     Object.assign(this.#parts.bytes, { definitions: 0, bindings: 0 })
     this.rates.clear()
-    this.#ensure(DEFAULT_HOST)
+    this.#ensure(DEFAULT_VHOST)
   }
 
-  *#restate(): Iterable<string> {
-    if (!this.#hosts.has(DEFAULT_HOST)) yield JSON.stringify([DEFAULT_HOST, ['-host'] satisfies Change])
-    for (const { name, state } of this.#hosts.values())
-      for (const change of state.restate()) if (!state.isVoid) yield JSON.stringify([name, change])
+  *#checkpointRecords(): Iterable<string> {
+    if (!this.#vhosts.has(DEFAULT_VHOST)) yield JSON.stringify([DEFAULT_VHOST, ['-host'] satisfies Change])
+    for (const { name, state } of this.#vhosts.values())
+      for (const change of state.checkpointChanges())
+        if (!state.isObsolete) yield JSON.stringify([name, change])
   }
 
   #takeOver(isElected: boolean): void {
     const { engine } = this.#parts
     for (const space of engine.spaces()) this.#ensure(space)
-    for (const host of this.#hosts.values()) {
+    for (const host of this.#vhosts.values()) {
       for (const { isDurable, name } of host.exchanges.all())
         if (!isDurable && !isElected) host.exchanges.delete(name)
-      // the last leader may have stopped during a change of policies
+      // The previous leader may have stopped in the middle of a policy change.
       this.#configureStreams(host)
     }
   }
@@ -249,7 +254,7 @@ export class VirtualHosts {
   #configureStreams(host: VirtualHost): void {
     const { log, scope } = this.#parts
     this.#forEachQueue(host, (queue) => host.queues.configure(queue)).catch((error) => {
-      if (!scope.isClosed && !host.state.isVoid)
+      if (!scope.isClosed && !host.state.isObsolete)
         log.warn(
           { vhost: host.name, error: messageOf(error) },
           'policies could not be applied to all streams',

@@ -1,4 +1,4 @@
-// What only OpenWire clients need, in a bundle of its own. Import it only with `import()`.
+// A separate bundle with the code that only OpenWire clients need. Load it only with `import()`.
 import type { Gateway } from '../../contract/gateway.ts'
 import type { RelayContext } from '../../contract/passed-clients.ts'
 import { JmsGateway } from '../jms/jms-gateway.ts'

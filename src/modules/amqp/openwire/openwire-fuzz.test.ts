@@ -4,7 +4,7 @@ import { deflateSync } from 'node:zlib'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import type { Random } from '../../../base/host.ts'
 import type { JmsBody } from '../model/jms-message/content.ts'
-import { Sized, type Typed } from '../model/jms-message/typed.ts'
+import { JavaNumber, type JmsValue } from '../model/jms-message/typed.ts'
 import {
   DESTINATION_INFO,
   MESSAGE_PULL,
@@ -31,17 +31,17 @@ function drawText(random: Random): string {
   ).join('')
 }
 
-function drawValue(random: Random): Typed {
+function drawValue(random: Random): JmsValue {
   const bits = random.u32()
-  return pick<() => Typed>(random, [
+  return pick<() => JmsValue>(random, [
     () => pick(random, [null, true, bits / 7, random.bytes(8).readBigInt64BE(), random.bytes(bits % 9)]),
     () =>
       pick(random, [
-        new Sized('byte', bits >> 24),
-        new Sized('short', bits >> 16),
-        new Sized('char', bits >>> 16),
+        new JavaNumber('byte', bits >> 24),
+        new JavaNumber('short', bits >> 16),
+        new JavaNumber('char', bits >>> 16),
       ]),
-    () => pick(random, [new Sized('int', bits | 0), new Sized('float', Math.fround(bits / 7))]),
+    () => pick(random, [new JavaNumber('int', bits | 0), new JavaNumber('float', Math.fround(bits / 7))]),
     () => drawText(random),
     () => [drawValue(random), drawValue(random)],
     () => new Map([[drawText(random), drawValue(random)]]),
@@ -105,7 +105,7 @@ test('OpenWire bodies survive their encoding, and cut ones count as bytes', () =
 })
 
 test('OpenWire bodies that would take much memory are not decoded', () => {
-  const deep = Array.from({ length: 40 }).reduce<Typed>((inner) => [inner], null)
+  const deep = Array.from({ length: 40 }).reduce<JmsValue>((inner) => [inner], null)
   assert.equal(decodeBody(MESSAGE_TYPES.stream, false, encodeStream([deep])).kind, 'bytes')
   assert.equal(decodeBody(MESSAGE_TYPES.stream, false, Buffer.alloc(300_000)).kind, 'bytes')
   assert.equal(

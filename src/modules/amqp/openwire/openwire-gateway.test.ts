@@ -5,7 +5,7 @@ import { amqpModel } from '../model/amqp-model.ts'
 import { OPERATOR } from '../model/types/clients.ts'
 import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../model/types/jms-format.ts'
 import {
-  ACKS,
+  ACK_TYPES,
   CONSUMER_CONTROL,
   DESTINATION_INFO,
   KEEP_ALIVE,
@@ -76,7 +76,7 @@ test('acks free the prefetch window, and a close counts only seen messages as de
   await site.expect(client)
   client.command(CONSUMER_CONTROL, { consumerId: id, prefetch: 2 })
   await site.expect(client, 'got a', 'got b')
-  client.ack(messages.slice(0, 1), { kind: ACKS.delivered })
+  client.ack(messages.slice(0, 1), { kind: ACK_TYPES.delivered })
   client.ack(messages.slice(0, 1))
   await site.expect(client, 'got c')
   client.ack(messages.slice(1), { count: 1 })
@@ -111,9 +111,9 @@ test('closing a session fails no message that another of its consumers has only 
 test('a dead letter of another protocol has its original destination', async (t) => {
   const site = await TestOpenWire.open(t)
   const client = await site.connect('a')
-  const { hosts } = site.test.broker.feature(amqpModel)
+  const { vhosts } = site.test.broker.feature(amqpModel)
   const properties = new Map([ORIGINAL_ADDRESS, ORIGINAL_QUEUE].map((name) => [name, 'q'.repeat(99)]))
-  hosts.formats.addJms({
+  vhosts.formats.addJms({
     id: 99,
     headOf: () => ({ isPersistent: true, priority: 4, timestampMs: 0, properties }),
     bodyOf: () => ({ kind: 'bytes', bytes: Buffer.from('a') }),
@@ -122,7 +122,7 @@ test('a dead letter of another protocol has its original destination', async (t)
   })
   client.consume('dead')
   await site.expect(client)
-  hosts.get('/').publisher.publish(Object.assign(new QueueMessage(), { format: 99, key: 'dead' }), OPERATOR)
+  vhosts.get('/').publisher.publish(Object.assign(new QueueMessage(), { format: 99, key: 'dead' }), OPERATOR)
   await site.expect(client, 'got a')
   assert.deepEqual(client.messages[0]?.originalDestinations, [{ kind: 'queue', name: 'q'.repeat(99) }])
 })

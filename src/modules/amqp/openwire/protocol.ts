@@ -1,10 +1,10 @@
-import { dialedAddress, integer } from '../../../base/setting.ts'
+import { advertisedAddressSetting, integer } from '../../../base/setting.ts'
 import type { Protocol } from '../../contract/protocol.ts'
 import { dialectOf, type JmsPort, serviceOf } from '../jms/jms-port.ts'
 import { jmsSettings } from '../jms/model/settings.ts'
 
 const settings = {
-  advertisedOpenwireAddress: dialedAddress(
+  advertisedOpenwireAddress: advertisedAddressSetting(
     'host:port that the tools show for OpenWire clients. Empty: the host that other clients get, and openwireListenPort',
     'localhost:21616',
   ),

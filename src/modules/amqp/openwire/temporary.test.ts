@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { fullPermission, NO_GRANTS } from '../../../auth/host-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
-import { HostSession } from '../jms/client/host-session.ts'
-import { HostPermit } from '../model/access/host-permit.ts'
+import { VhostSession } from '../jms/client/host-session.ts'
+import { VhostPermit } from '../model/access/host-permit.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import { DESTINATION_INFO, REMOVE_INFO } from './codec/commands.ts'
 import { TestOpenWire } from './test-kit/test-openwire.ts'
@@ -40,7 +40,7 @@ test('no client can create a name that the broker gives to temporary destination
   const site = await TestOpenWire.open(t)
   const client = await site.connect('a')
   const [session] = site.test.broker.feature(amqpModel).jms.holders.values()
-  assert.ok(session instanceof HostSession)
+  assert.ok(session instanceof VhostSession)
   const ended = session.destinations.createTemporary('tempQueue')
   session.destinations.delete(ended)
   client.command(DESTINATION_INFO, { destinations: [ended], needsResponse: true })
@@ -55,7 +55,7 @@ test('the audit log names the request that was refused', async (t) => {
       permissions: [{ ...fullPermission('/'), configure: '^$', write: '^$', read: '^$' }],
     },
   })
-  const audit = t.mock.method(HostPermit.prototype, 'audit')
+  const audit = t.mock.method(VhostPermit.prototype, 'audit')
   const client = await site.connect('a', { user: 'bob', password: 'bob' })
   const queue = { destinations: [{ kind: 'queue', name: 'q' }], needsResponse: true } as const
   for (const isRemoval of [false, true]) client.command(DESTINATION_INFO, { ...queue, isRemoval })

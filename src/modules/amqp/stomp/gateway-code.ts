@@ -1,2 +1,2 @@
-// What only STOMP clients need, in a bundle of its own. Import it only with `import()`.
+// A separate bundle with the code that only STOMP clients need. Load it only with `import()`.
 export { StompGateway } from './stomp-gateway.ts'

@@ -15,7 +15,7 @@ describe('the rules of JMS, through STOMP', () => {
     const definition = { 'max-length': 1, overflow: 'reject-publish' }
     stomp.test.broker
       .feature(amqpModel)
-      .hosts.get('/')
+      .vhosts.get('/')
       .policies.put({ name: 'p', definition, pattern: 'durable', applyTo: 'all', priority: 0 })
     await stomp.leave(await stomp.subscriber(T, DURABLE, CLIENT))
     const [reader, sender] = [await stomp.subscriber(T), await stomp.connect()]
@@ -31,14 +31,14 @@ describe('the rules of JMS, through STOMP', () => {
     sender.publish(T, 'a')
     for (const address of ['/exchange/missing/k', T + 'é'.repeat(200)])
       assert.match((await stomp.subscriber(address, DURABLE, CLIENT)).take().join(), /^ERROR/)
-    stomp.test.broker.feature(amqpModel).hosts.put('/', { limits: { 'max-queues': 0 } })
+    stomp.test.broker.feature(amqpModel).vhosts.put('/', { limits: { 'max-queues': 0 } })
     await stomp.expect(await stomp.subscriber(`${T}2`, DURABLE, CLIENT), 'ERROR resource', 'closed')
     await stomp.expect(await stomp.subscriber(T, DURABLE, CLIENT), 'a')
   })
 
   it('know a durable subscription by what its client has asked for, also without its bindings', async (t) => {
     const stomp = await TestStomp.open(t)
-    const { bindings } = stomp.test.broker.feature(amqpModel).hosts.get('/')
+    const { bindings } = stomp.test.broker.feature(amqpModel).vhosts.get('/')
     const both = `${T},${T}2`
     await stomp.leave(await stomp.subscriber(both, DURABLE, CLIENT))
     const sender = await stomp.connect()
@@ -81,7 +81,7 @@ describe('the rules of JMS, through STOMP', () => {
   it('let no other connection bind the key of a temporary topic', async (t) => {
     const stomp = await TestStomp.open(t)
     await stomp.subscriber('/temp-topic/t')
-    const [binding] = stomp.test.broker.feature(amqpModel).hosts.get('/').bindings.from('amq.direct')
+    const [binding] = stomp.test.broker.feature(amqpModel).vhosts.get('/').bindings.from('amq.direct')
     const address = `/exchange/amq.direct/${binding?.key}`
     await stomp.expect(await stomp.subscriber(address), 'ERROR locked', 'closed')
     await stomp.expect(await stomp.subscriber(`${address}next`), 'ERROR destination', 'closed')
@@ -90,7 +90,7 @@ describe('the rules of JMS, through STOMP', () => {
   it('end the consumers of a temporary topic that an operator deletes', async (t) => {
     const stomp = await TestStomp.open(t)
     const client = await stomp.subscriber('/temp-topic/t')
-    const { bindings, queues } = stomp.test.broker.feature(amqpModel).hosts.get('/')
+    const { bindings, queues } = stomp.test.broker.feature(amqpModel).vhosts.get('/')
     const [binding] = bindings.from('amq.direct')
     queues.delete(binding?.key ?? '', OPERATOR)
     await stomp.expect(client, 'ERROR destination', 'closed')
@@ -179,7 +179,7 @@ describe('the rules of JMS, through STOMP', () => {
 
   it('bind the queue of a virtual topic that an operator has bound elsewhere', async (t) => {
     const stomp = await TestStomp.open(t)
-    const { bindings, queues } = stomp.test.broker.feature(amqpModel).hosts.get('/')
+    const { bindings, queues } = stomp.test.broker.feature(amqpModel).vhosts.get('/')
     const name = 'Consumer.A.VirtualTopic.x'
     queues.declare(
       { name, isDurable: true, isExclusive: false, isAutoDelete: false, arguments: {} },
@@ -196,7 +196,7 @@ describe('the rules of JMS, through STOMP', () => {
 
   it('keep a durable backlog when an operator adds or removes a binding', async (t) => {
     const stomp = await TestStomp.open(t)
-    const { bindings } = stomp.test.broker.feature(amqpModel).hosts.get('/')
+    const { bindings } = stomp.test.broker.feature(amqpModel).vhosts.get('/')
     await stomp.leave(await stomp.subscriber(T, DURABLE, CLIENT))
     const [own = assert.fail()] = bindings.from('amq.topic')
     const sender = await stomp.connect()
@@ -243,15 +243,15 @@ describe('the rules of JMS, through STOMP', () => {
   it('end a browse with wildcards although a queue is deleted', async (t) => {
     const stomp = await TestStomp.open(t)
     const { queues } = stomp.test.broker
-    const { hosts } = stomp.test.broker.feature(amqpModel)
+    const { vhosts } = stomp.test.broker.feature(amqpModel)
     const watch = queues.watch.bind(queues)
     await stomp.subscriber('/queue/a.b')
     t.mock.method(queues, 'watch', (...given: Parameters<typeof watch>) =>
-      Object.assign(watch(...given), { whenDry: () => undefined }),
+      Object.assign(watch(...given), { whenDrained: () => undefined }),
     )
     const browser = await stomp.subscriber('/queue/a.*', { browser: 'true' })
     await stomp.expect(browser)
-    hosts.get('/').queues.delete('a.b', OPERATOR)
+    vhosts.get('/').queues.delete('a.b', OPERATOR)
     await stomp.expect(browser, 'end')
   })
 })

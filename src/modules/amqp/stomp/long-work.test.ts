@@ -46,7 +46,7 @@ describe('very many subscriptions of a STOMP client', () => {
     client.send('SUBSCRIBE', { id: 'durable', destination: '/topic/d', ...DURABLE })
     await stomp.clock.advance(1000)
     assert.deepEqual(client.take(), ['a'])
-    return { stomp, client, queues: stomp.test.broker.feature(amqpModel).hosts.get('/').queues }
+    return { stomp, client, queues: stomp.test.broker.feature(amqpModel).vhosts.get('/').queues }
   }
 
   it('end in slices, and before the receipt of DISCONNECT', async (t) => {
@@ -75,15 +75,15 @@ describe('a wildcard for very many queues', () => {
     it(`finds them in slices, with browser:${browser}`, async (t) => {
       const stomp = await TestStomp.open(t)
       const client = await stomp.connect()
-      const { queues } = stomp.test.broker.feature(amqpModel).hosts.get('/')
+      const { queues } = stomp.test.broker.feature(amqpModel).vhosts.get('/')
       const flags = { isDurable: true, isExclusive: false, isAutoDelete: false, arguments: {} }
-      for (const id of BODIES) queues.provide({ name: `q.${id}`, ...flags })
+      for (const id of BODIES) queues.createInternal({ name: `q.${id}`, ...flags })
       const names = Array.from(queues.all(), ({ name }) => name)
       client.publish(`/queue/${names.at(-1)}`, ['last'])
       await stomp.clock.advance(100)
-      const { hosts } = stomp.test.broker.feature(amqpModel)
+      const { vhosts } = stomp.test.broker.feature(amqpModel)
       const readers = (): number =>
-        [...([...hosts.connections()][0]?.channels() ?? [])][0]?.consumers.length ?? 0
+        [...([...vhosts.connections()][0]?.channels() ?? [])][0]?.consumers.length ?? 0
       const largest = largestChange(stomp.clock, readers)
       client.send('SUBSCRIBE', { id: 's', destination: '/queue/q.*', browser })
       await stomp.clock.advance(1000)

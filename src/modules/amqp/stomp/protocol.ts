@@ -22,7 +22,7 @@ export const stomp: Protocol<typeof stompSettings> = {
     usual: { port: 61_613, holders: 'another TernMQ, ActiveMQ or RabbitMQ' },
     readsTls: true,
     isLazy: true,
-    // OpenWire's usual port is three above
+    // Further ports count downwards, because OpenWire's usual port is only three higher.
     countsDown: true,
   },
   dialect: dialectOf(port),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fullPermission, NO_GRANTS } from '../../../auth/host-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
-import { IgnoredLog } from '../../contract/ignored.ts'
+import { IgnoredRequestLog } from '../../contract/ignored.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import { OPERATOR } from '../model/types/clients.ts'
 import { TestStomp } from './test-kit/test-stomp.ts'
@@ -35,7 +35,7 @@ describe("RabbitMQ's queue headers", () => {
 
   it('leave a named subscription of 0.12.0 in use, until it is deleted', async (t) => {
     const stomp = await TestStomp.open(t)
-    const { queues } = stomp.test.broker.feature(amqpModel).hosts.get('/')
+    const { queues } = stomp.test.broker.feature(amqpModel).vhosts.get('/')
     const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
     queues.declare({ name: 'jms.durable..c', ...flags, arguments: { 'x-jms': 'shared' } }, OPERATOR)
     const [sender, named] = [await stomp.connect(), { ...KEPT, 'x-queue-name': 'c' }]
@@ -69,7 +69,7 @@ describe("RabbitMQ's queue headers", () => {
       [T, { 'x-queue-name': 'w' }],
     ] as const)
       await stomp.expect(await stomp.subscriber(destination, headers, alice), 'ERROR security', 'closed')
-    assert.equal(stomp.test.broker.feature(amqpModel).hosts.get('/').queues.count, 0)
+    assert.equal(stomp.test.broker.feature(amqpModel).vhosts.get('/').queues.count, 0)
     const client = await stomp.subscriber(T, { 'x-queue-name': 'c' }, alice)
     await stomp.expect(client)
     users.update('alice', { grants: grantsWith('^amq.topic$') })
@@ -81,7 +81,7 @@ describe("RabbitMQ's queue headers", () => {
 describe('a STOMP header without an effect', () => {
   it('is logged, unlike those that apply', async (t) => {
     const stomp = await TestStomp.open(t)
-    const { mock } = t.mock.method(IgnoredLog.prototype, 'note')
+    const { mock } = t.mock.method(IgnoredRequestLog.prototype, 'note')
     const used = {
       'activemq.prefetchSize': 1,
       'x-priority': 1,

@@ -55,7 +55,7 @@ describe('the scheduler', () => {
   it('lists a job without sending it to its further routing keys', async (t) => {
     const stomp = await TestStomp.open(t)
     const [client, other] = [await stomp.subscriber(Q), await stomp.subscriber('/queue/other')]
-    const { hosts } = stomp.test.broker.feature(amqpModel)
+    const { vhosts } = stomp.test.broker.feature(amqpModel)
     const message = messageWith('a', {
       key: 'q',
       moreKeys: ['other'],
@@ -63,7 +63,7 @@ describe('the scheduler', () => {
       format: stompFormat.id,
     })
     message.setHead(storedHead('id', new Map()))
-    hosts.get('/').publisher.publish(message, OPERATOR)
+    vhosts.get('/').publisher.publish(message, OPERATOR)
     await stomp.pass(1)
     await expectJobs(stomp, client, 'a')
     await stomp.expect(other)
@@ -93,8 +93,8 @@ describe('the scheduler', () => {
   it('stays in its virtual host, whose deletion removes the cancellations', async (t) => {
     const stomp = await TestStomp.open(t)
     const bridge = stomp.test.broker.feature(bridgeModel)
-    const { hosts } = stomp.test.broker.feature(amqpModel)
-    hosts.put('other')
+    const { vhosts } = stomp.test.broker.feature(amqpModel)
+    vhosts.put('other')
     const [client, other] = [await stomp.subscriber(Q), await stomp.subscriber(Q, {}, { host: 'other' })]
     client.publish(Q, 'a', LATER)
     other.publish(Q, 'b', LATER)
@@ -103,7 +103,7 @@ describe('the scheduler', () => {
     remove(other, 'a', client)
     request(other, 'REMOVEALL')
     await stomp.expect(other, 'RECEIPT r', 'RECEIPT r')
-    await stomp.clock.advanceUntilSettled(hosts.delete('other'), 1000)
+    await stomp.clock.advanceUntilSettled(vhosts.delete('other'), 1000)
     assert.equal(bridge.delays.sends.memoryBytes, 0)
     await stomp.pass(21)
     await stomp.expect(client, 'a')
@@ -136,7 +136,7 @@ describe('the scheduler', () => {
     request(client, 'REMOVEALL')
     await stomp.expect(client, 'RECEIPT r')
     await stomp.pass(21)
-    const { queues } = stomp.test.broker.feature(amqpModel).hosts.get('/')
+    const { queues } = stomp.test.broker.feature(amqpModel).vhosts.get('/')
     const filled = [...queues.all()].filter((queue) => queues.statusOf(queue).ready > 0)
     assert.deepEqual(
       filled.map(({ name }) => name),
@@ -171,7 +171,7 @@ describe('the scheduler', () => {
     request(client, 'REMOVEALL', { destination, ACTION_START_TIME: stomp.clock.nowMs() + 60_000 })
     await stomp.expect(client, 'RECEIPT r')
     await expectJobs(stomp, client, 'a')
-    assert.equal(stomp.test.broker.feature(amqpModel).hosts.get('/').queues.find(destination), undefined)
+    assert.equal(stomp.test.broker.feature(amqpModel).vhosts.get('/').queues.find(destination), undefined)
   })
 
   it('cancels nothing while a replica could not read that', async (t) => {

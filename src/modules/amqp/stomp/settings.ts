@@ -1,9 +1,16 @@
-import { dialedAddress, dynamic, flag, integer, type ValuesOf, word } from '../../../base/setting.ts'
+import {
+  advertisedAddressSetting,
+  dynamic,
+  flag,
+  integer,
+  type ValuesOf,
+  word,
+} from '../../../base/setting.ts'
 import { originsSetting } from '../../../transport/websocket/origins.ts'
 import { jmsSettings } from '../jms/model/settings.ts'
 
 export const stompSettings = {
-  advertisedStompAddress: dialedAddress(
+  advertisedStompAddress: advertisedAddressSetting(
     'host:port that the tools show for STOMP clients. Empty: the host that other clients get, and stompListenPort',
     'localhost:21613',
   ),

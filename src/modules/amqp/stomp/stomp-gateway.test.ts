@@ -50,7 +50,7 @@ describe('STOMP messages', () => {
       priority: 0,
       definition: { 'jms-priorities': true },
     }
-    stomp.test.broker.feature(amqpModel).hosts.get('/').policies.put(policy)
+    stomp.test.broker.feature(amqpModel).vhosts.get('/').policies.put(policy)
     const sender = await stomp.connect()
     sender.publish(Q, ['low'], { priority: 1, expires: 0 })
     sender.publish(Q, ['usual'], { expires: stomp.clock.nowMs() + 60_000 })

@@ -1,6 +1,6 @@
-import type { HostAccounts } from '../../../auth/host-accounts.ts'
+import type { VhostAccounts } from '../../../auth/host-accounts.ts'
 import type { Connection } from '../../../base/host.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import { OptionalWebSocket } from '../../../transport/websocket/optional-websocket.ts'
 import type { WebSocketRules } from '../../../transport/websocket/upgrade.ts'
 import type { RelayContext } from '../../contract/passed-clients.ts'
@@ -13,7 +13,7 @@ import type { StompSettings } from './settings.ts'
 export class StompGateway extends JmsGateway<Receipt> {
   readonly #webSocket: WebSocketRules
 
-  constructor(context: RelayContext, accounts: HostAccounts, settings: StompSettings) {
+  constructor(context: RelayContext, accounts: VhostAccounts, settings: StompSettings) {
     super(context, { accounts, settings }, (link, parts) => new StompConnection(link, parts, settings))
     const { clock, log } = context.broker.host
     this.#webSocket = {
@@ -22,7 +22,7 @@ export class StompGateway extends JmsGateway<Receipt> {
       writesFrames: true,
       originsSetting: 'stompWebSocketOrigins',
       origins: () => settings.stompWebSocketOrigins,
-      log: new SparseLog(log, clock),
+      log: new RateLimitedLog(log, clock),
     }
   }
 

@@ -5,7 +5,7 @@ import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Delivery, Subscription } from '../../../broker/queues/model/receiver.ts'
 import { ModuleFixture } from '../../test-kit/module-fixture.ts'
 import { amqpModel } from '../model/amqp-model.ts'
-import { type Actor, type ConsumerOptions, type HostConnection, OPERATOR } from '../model/types/clients.ts'
+import { type Actor, type ConsumerOptions, OPERATOR, type VhostConnection } from '../model/types/clients.ts'
 import type { Binding, ExchangeDefinition, Policy, QueueDefinition } from '../model/types/definitions.ts'
 import type { MessageFormat, MessageProperties } from '../model/types/message-format.ts'
 import { isList, type Table } from '../model/types/table.ts'
@@ -27,7 +27,7 @@ export const TEST_FORMAT: MessageFormat = {
       Buffer.from(JSON.stringify({ ...properties, headers: { ...properties.headers, ...headers } })),
     )
   },
-  headAfter({ queue, reason }, message) {
+  deadLetterHead({ queue, reason }, message) {
     const { 'x-death': deaths, ...others } = TEST_FORMAT.headersOf(message)
     const headers = { ...others, 'x-death': [{ queue, reason }, ...(isList(deaths) ? deaths : [])] }
     return Buffer.from(JSON.stringify({ ...TEST_FORMAT.propertiesOf(message), headers }))
@@ -44,8 +44,8 @@ export function testMessage(
   return message
 }
 
-export function testConnection(force: (reason: string) => void = () => undefined): HostConnection {
-  return { ...OPERATOR, force, facts: () => assert.fail('not listed'), channels: () => [] }
+export function testConnection(force: (reason: string) => void = () => undefined): VhostConnection {
+  return { ...OPERATOR, forceClose: force, facts: () => assert.fail('not listed'), channels: () => [] }
 }
 
 /** A broker, with short forms of the operations on its default host. */
@@ -59,7 +59,7 @@ export class TestHosts {
   }
 
   get hosts(): VirtualHosts {
-    return this.fixture.broker.feature(amqpModel).hosts
+    return this.fixture.broker.feature(amqpModel).vhosts
   }
 
   get host(): VirtualHost {

@@ -2,14 +2,14 @@ import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { GroupFeature, JoinedBroker } from '../../../cluster/catalogue/group-feature.ts'
 import type { PlacementFeature } from '../../../cluster/cluster.ts'
 import type { DrainFeature, RemainsKind, RemainsSearch } from '../../../cluster/drain/drain-feature.ts'
-import type { Placements } from '../../../cluster/placements.ts'
+import type { PlacementCache } from '../../../cluster/placements.ts'
 import { PARTLY_READ_INFO } from '../../../protocol/body/cluster-info.ts'
 import { handlerOf } from '../../../protocol/catalogue/calls.ts'
 import { DISPUTES } from '../../../protocol/catalogue/disputes.ts'
-import type { Copies } from '../../../protocol/catalogue/drain-orders.ts'
+import type { CopyProgress } from '../../../protocol/catalogue/drain-orders.ts'
 import { CLOSED_GROUPS } from '../../../protocol/catalogue/drains.ts'
 import { TOPICS } from '../../../protocol/catalogue/topics.ts'
-import type { HandlerFamily } from '../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../protocol/frame/request.ts'
 import { POLL_FEEDS, STORE_COPIES } from '../../../protocol/peer/copy-calls.ts'
 import { GroupBridge } from '../model/groups/group-bridge.ts'
 import { bridgeModel, type TopicBridge } from '../model/topic-bridge.ts'
@@ -22,11 +22,11 @@ const FEEDS: RemainsKind = {
 }
 const OUTBOXES: RemainsKind = { what: 'messages in outboxes', advice: 'The groups of their topics must run' }
 
-/** The part of the bridge that knows of other brokers. */
+/** The part of the protocol bridge that deals with other brokers. */
 class BridgeCluster implements PlacementFeature, GroupFeature, DrainFeature {
   readonly #broker: Broker
   readonly #bridge: TopicBridge
-  /** Set while the broker leads a group of a catalogue. */
+  /** Set while this broker leads a group that is in a catalogue. */
   #groups: GroupBridge | undefined
 
   constructor(broker: Broker) {
@@ -34,16 +34,16 @@ class BridgeCluster implements PlacementFeature, GroupFeature, DrainFeature {
     this.#bridge = broker.feature(bridgeModel)
   }
 
-  hasNameServers(placements: Placements): void {
+  hasNameServers(placements: PlacementCache): void {
     this.#bridge.access.spread = new OutsideQueues(this.#broker, placements)
   }
 
-  joined(own: JoinedBroker): HandlerFamily {
+  joined(own: JoinedBroker): HandlersByCode {
     this.#groups = bridgeGroups(own)
     return copyHandlers(this.#groups)
   }
 
-  copiesWith(group: string): Copies {
+  copiesWith(group: string): CopyProgress {
     const feeds = this.#groups?.feeds.wantedFrom(group) ?? []
     const outboxes = this.#groups?.outboxes.all.filter(({ target }) => target.group === group) ?? []
     return { feeds, outboxed: outboxes.reduce((sum, { count }) => sum + count, 0) }
@@ -67,21 +67,21 @@ export const bridgeCluster: FeatureFactory<GroupFeature> = {
   create: (broker) => new BridgeCluster(broker),
 }
 
-/** Lets the bindings and sessions of a broker reach all groups, whenever it leads a joined one. */
+/** Creates the bridge that connects this leader's bindings and MQTT sessions to the topics of all groups. */
 function bridgeGroups({ broker, groups }: JoinedBroker): GroupBridge {
   const { catalogue } = broker
   const directory = new CatalogueDirectory(broker)
   const bridge = new GroupBridge(broker.feature(bridgeModel), { directory, call: groups.call.bind(groups) })
   catalogue.watch(TOPICS, (topic) => bridge.changed([topic]))
-  catalogue.watch(CLOSED_GROUPS, () => directory.renew())
+  catalogue.watch(CLOSED_GROUPS, () => directory.clearCache())
   catalogue.watch(DISPUTES, () => {
-    directory.renew()
+    directory.clearCache()
     bridge.changed()
   })
   return bridge
 }
 
-function copyHandlers({ inbox, source }: GroupBridge): HandlerFamily {
+function copyHandlers({ inbox, source }: GroupBridge): HandlersByCode {
   return {
     ...handlerOf(POLL_FEEDS, (poll) => source.poll(poll)),
     ...handlerOf(STORE_COPIES, (batch) => inbox.store(batch)),

@@ -3,19 +3,19 @@ import { idOf } from '../../../broker/tables/metadata/topic-ids.ts'
 import type { Topic } from '../../../broker/tables/metadata/topic-table.ts'
 import { DISPUTES } from '../../../protocol/catalogue/disputes.ts'
 import { CLOSED_GROUPS } from '../../../protocol/catalogue/drains.ts'
-import { DEFAULT_HOST_DISPUTE } from '../../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST_DISPUTE } from '../../../protocol/catalogue/hosts.ts'
 import { idOfShare, TOPICS, type TopicEntry } from '../../../protocol/catalogue/topics.ts'
 import { groupOfTopic, PUBLIC_STREAM_PREFIX } from '../../../protocol/model/names.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
-import type { Directory, OutboxTarget, SharedTopic } from '../model/groups/group-parts.ts'
+import type { CatalogueTopic, OutboxTarget, TopicDirectory } from '../model/groups/group-parts.ts'
 import { bridgeModel } from '../model/topic-bridge.ts'
 
-/** The groups in this dispute have a default host, and sessions, of their own. */
+/** Groups that dispute the default virtual host each have their own version of it, and their own MQTT sessions. */
 
-/** Describes the topics of a broker's copy for the bridge. */
-export class CatalogueDirectory implements Directory {
+/** Describes topics to the bridge, from this broker's copy of the catalogue. */
+export class CatalogueDirectory implements TopicDirectory {
   readonly #broker: Broker
-  #topics = new WeakMap<TopicEntry, SharedTopic | undefined>()
+  #topics = new WeakMap<TopicEntry, CatalogueTopic | undefined>()
 
   constructor(broker: Broker) {
     this.#broker = broker
@@ -26,21 +26,21 @@ export class CatalogueDirectory implements Directory {
   }
 
   get haveAudiences(): boolean {
-    return this.#broker.catalogue.get(DISPUTES, DEFAULT_HOST_DISPUTE) !== undefined
+    return this.#broker.catalogue.get(DISPUTES, DEFAULT_VHOST_DISPUTE) !== undefined
   }
 
   names(): string[] {
     return Array.from(this.#broker.catalogue.table.log.entriesOf(TOPICS.name), ({ key }) => key)
   }
 
-  find(name: string): SharedTopic | undefined {
+  find(name: string): CatalogueTopic | undefined {
     const entry = this.#broker.catalogue.get(TOPICS, name)
     if (entry && !this.#topics.has(entry)) this.#topics.set(entry, this.#describe(name, entry))
     return entry && this.#topics.get(entry)
   }
 
   local(name: string, id: string): Topic | undefined {
-    const topic = this.#broker.feature(bridgeModel).access.ordinary(name)
+    const topic = this.#broker.feature(bridgeModel).access.ordinaryTopic(name)
     return topic && idOf(topic) === id && !this.#broker.mappings.get(name) ? topic : undefined
   }
 
@@ -51,12 +51,12 @@ export class CatalogueDirectory implements Directory {
     return catalogue.table.log.entry(TOPICS.name, topic) !== undefined && !catalogue.get(TOPICS, topic)
   }
 
-  /** Called after a change of disputes or closed groups. */
-  renew(): void {
+  /** Clears the cache. Called when the catalogue's disputes or closed groups change. */
+  clearCache(): void {
     this.#topics = new WeakMap()
   }
 
-  #describe(name: string, entry: TopicEntry): SharedTopic | undefined {
+  #describe(name: string, entry: TopicEntry): CatalogueTopic | undefined {
     const { catalogue, topics } = this.#broker
     const isOrdinary =
       !topics.isSystem(name) && !name.startsWith(PUBLIC_STREAM_PREFIX) && groupOfTopic(name) === undefined

@@ -1,52 +1,52 @@
 import { messageOf } from '../../../base/errors.ts'
-import { inTime } from '../../../base/in-time.ts'
+import { withTimeout } from '../../../base/in-time.ts'
 import { setNewest } from '../../../base/newest.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { Placements } from '../../../cluster/placements.ts'
+import type { PlacementCache } from '../../../cluster/placements.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { mqttModel } from '../../mqtt/model/mqtt-model.ts'
 import { bridgeModel } from '../model/topic-bridge.ts'
 import type { TopicSpread } from '../model/types/bridge-parts.ts'
 
-/** How long a client waits for the NameServers. After that, their last result holds. */
+/** How long a client waits for the NameServers. After that, their previous result is used. */
 const WAIT_MS_MAX = 1000
 
-/** How often the topics of subscribers are checked. */
-const ROUND_MS = 10_000
+/** How often the subscribed topics are checked. */
+const CHECK_INTERVAL_MS = 10_000
 
-/** How long a new subscriber can use the route of a topic. */
+/** How long a topic's cached route is valid for new subscribers. */
 const ROUTE_MS_MAX = 2000
 
 const REFUSED_MAX = 100
 
 /**
- * Finds the topics with queues on brokers that share no catalogue with this one, and reports their subscribers.
- * The bridge cannot read those queues.
+ * Finds topics that have queues on brokers outside this broker's catalogue, and reports their subscribers. The bridge
+ * cannot read those queues.
  */
 export class OutsideQueues implements TopicSpread {
   readonly #broker: Broker
-  readonly #placements: Placements
-  /** The other brokers outside the catalogue. While there is none, no topic is looked up. */
+  readonly #placements: PlacementCache
+  /** The brokers outside the catalogue. While there are none, no topic is looked up. */
   #outsiders: readonly string[] = []
-  /** Those of them in this cluster. A topic that only another cluster has is not meant by a filter of the same name. */
-  #neighbours: readonly string[] = []
+  /** The outside brokers in this cluster. A topic that only another cluster has is not taken to match a filter. */
+  #outsidersInCluster: readonly string[] = []
   #topics: ReadonlySet<string> = new Set()
   #listedMs = Number.NEGATIVE_INFINITY
   #listing: Promise<void> | undefined
-  /** The requests that are under way, or have just ended. */
+  /** The route lookups that are running, or have just finished. */
   readonly #lookUps = new Map<string, Promise<void> | undefined>()
   readonly #refused = new Map<string, true>()
-  /** Those with subscribers from before they got such queues. */
+  /** The partly readable topics that already had subscribers when they got outside queues. */
   #subscribed: ReadonlySet<string> = new Set()
 
-  constructor(broker: Broker, placements: Placements) {
+  constructor(broker: Broker, placements: PlacementCache) {
     this.#broker = broker
     this.#placements = placements
-    broker.scope.every(ROUND_MS, () => this.#round())
+    broker.scope.every(CHECK_INTERVAL_MS, () => this.#checkSubscribedTopics())
   }
 
   async lookUp(topic: string): Promise<void> {
-    await this.#briefly(this.#placements.load(topic))
+    await this.#withTimeout(this.#placements.load(topic))
   }
 
   groupsOf(topic: string): readonly string[] {
@@ -55,7 +55,7 @@ export class OutsideQueues implements TopicSpread {
 
   prepare(name: string): Promise<void> | undefined {
     const { host, scope } = this.#broker
-    if (host.clock.monoMs() - this.#listedMs > 2 * ROUND_MS)
+    if (host.clock.monoMs() - this.#listedMs > 2 * CHECK_INTERVAL_MS)
       return this.#list().then(() => this.prepare(name))
     if (!this.#mayBeOutside(name)) return undefined
     if (!this.#lookUps.has(name)) {
@@ -96,10 +96,10 @@ export class OutsideQueues implements TopicSpread {
     const outsiders = this.groupsOf(name).filter((group) => this.#isOutside(group))
     return this.#broker.topics.get(name)
       ? outsiders
-      : outsiders.filter((group) => this.#neighbours.includes(group))
+      : outsiders.filter((group) => this.#outsidersInCluster.includes(group))
   }
 
-  /** Each broker has a system topic with its own name. */
+  /** Whether a topic may have outside queues. The system topic named after each broker does not count. */
   #mayBeOutside(name: string): boolean {
     const { topics } = this.#broker
     const bridge = this.#broker.feature(bridgeModel)
@@ -112,13 +112,13 @@ export class OutsideQueues implements TopicSpread {
     return group !== catalogue.group && !catalogue.get(GROUPS, group)
   }
 
-  async #round(): Promise<void> {
+  async #checkSubscribedTopics(): Promise<void> {
     const { queues, topics } = this.#broker
     const bridge = this.#broker.feature(bridgeModel)
     const { sessions } = this.#broker.feature(mqttModel)
     const hasAudience = queues.isServing && (bridge.exchange.hasBindings || sessions.counts.subscriptions > 0)
     if (hasAudience) await this.#list()
-    // a NameServer can refuse to list its topics
+    // Add the local topics, because a NameServer can refuse to list its topics.
     const names =
       hasAudience && this.#outsiders.length > 0
         ? [...this.#topics, ...topics.all().map(({ name }) => name)]
@@ -133,7 +133,7 @@ export class OutsideQueues implements TopicSpread {
       { topics: added.join(' '), reasons },
       'subscribers miss messages of these topics',
     )
-    // their subscriptions stay, because their sessions and queues can have messages
+    // Only disconnect. The subscriptions stay, because their sessions and queues can have messages.
     sessions.disconnectSubscribers(new Set(added))
   }
 
@@ -142,21 +142,21 @@ export class OutsideQueues implements TopicSpread {
       const all = (await this.#placements.brokers()).filter(({ brokerName }) => this.#isOutside(brokerName))
       const { brokerClusterName } = this.#broker.settings
       this.#outsiders = all.map(({ brokerName }) => brokerName)
-      this.#neighbours = all.flatMap(({ brokerName, cluster }) =>
+      this.#outsidersInCluster = all.flatMap(({ brokerName, cluster }) =>
         cluster === brokerClusterName ? brokerName : [],
       )
-      this.#topics = new Set(this.#neighbours.length > 0 ? await this.#placements.topicNames() : [])
+      this.#topics = new Set(this.#outsidersInCluster.length > 0 ? await this.#placements.topicNames() : [])
     }
-    this.#listing ??= this.#briefly(load()).then(() => {
+    this.#listing ??= this.#withTimeout(load()).then(() => {
       this.#listedMs = this.#broker.host.clock.monoMs()
       this.#listing = undefined
     })
     return this.#listing
   }
 
-  #briefly(request: Promise<unknown>): Promise<unknown> {
+  #withTimeout(request: Promise<unknown>): Promise<unknown> {
     const { clock, log } = this.#broker.host
-    return inTime(clock, request, WAIT_MS_MAX).catch((error) =>
+    return withTimeout(clock, request, WAIT_MS_MAX).catch((error) =>
       log.debug({ error: messageOf(error) }, 'no NameServer says which brokers have a topic'),
     )
   }

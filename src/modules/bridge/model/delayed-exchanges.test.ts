@@ -162,7 +162,7 @@ describe('delayed exchanges', () => {
       0,
     )
     test.host.exchanges.delete('later')
-    assert.equal(test.broker.timers.usesDurable, false)
+    assert.equal(test.broker.timers.usesDurableTimers, false)
     delay(declare(test), 2000)
     await test.pass(3000)
     assert.deepEqual(await test.bodies('q'), ['2000'])

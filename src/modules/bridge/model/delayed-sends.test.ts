@@ -95,7 +95,7 @@ describe('a delayed send', () => {
     const test = new TestBridge(t)
     test.queue('q', { 'x-dead-letter-exchange': 'amq.fanout' })
     test.queue('other')
-    t.mock.method(TEST_FORMAT, 'headAfter', () => {
+    t.mock.method(TEST_FORMAT, 'deadLetterHead', () => {
       throw new MqError('busy', 'the target is over its quota')
     })
     commit(test, delayed('a', { ttlMs: 1 }), delayed('b', { key: 'other' }))

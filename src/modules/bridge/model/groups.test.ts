@@ -9,7 +9,7 @@ import type { Outcome } from '../../../store/test-kit/test-crash.ts'
 import { TEST_FORMAT } from '../../amqp/test-kit/test-hosts.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
 import { GroupBridge } from './groups/group-bridge.ts'
-import type { Directory, SharedTopic } from './groups/group-parts.ts'
+import type { CatalogueTopic, TopicDirectory } from './groups/group-parts.ts'
 import { bridgeModel } from './topic-bridge.ts'
 
 type Side = 'home' | 'far'
@@ -23,7 +23,7 @@ class Pair {
   lastBatch: OutboxBatch | undefined
   /** Fails the calls to the last process of `far`. */
   readonly #aborts: ((error: Error) => void)[] = []
-  #topics: Record<Side, SharedTopic> | undefined
+  #topics: Record<Side, CatalogueTopic> | undefined
 
   constructor(t: TestContext) {
     this.home = new TestBridge(t)
@@ -66,7 +66,7 @@ class Pair {
     const { settings, topics } = this[side].broker
     const bridge = this[side].broker.feature(bridgeModel)
     Object.assign(settings, { brokerName: side })
-    const directory: Directory = {
+    const directory: TopicDirectory = {
       isJoined: true,
       haveAudiences: true,
       names: () => ['orders'],

@@ -7,7 +7,7 @@ import { LOCAL_MARK } from '../../../protocol/model/remote-storage.ts'
 import { OPERATOR } from '../../amqp/model/types/clients.ts'
 import { testMessage } from '../../amqp/test-kit/test-hosts.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
-import { HELD_RECORDS } from './records/held-records.ts'
+import { HELD_RECORDS_FEATURE } from './records/held-records.ts'
 import { bridgeModel } from './topic-bridge.ts'
 import { streamTopicOf } from './topics/host-topics.ts'
 
@@ -197,9 +197,9 @@ describe('records in topics and streams', () => {
     const test = await opened(t)
     const { features } = test.broker.store
     test.send('amq.topic', 'orders.paid', 'a')
-    features.adopt({ ...features.state, level: HELD_RECORDS.level - 1 })
+    features.adopt({ ...features.state, level: HELD_RECORDS_FEATURE.level - 1 })
     commit(test, message('b'))
     assert.deepEqual(await contents(test), Array(3).fill(['a', 'b']))
-    assert.ok(!features.state.used.includes(HELD_RECORDS.name))
+    assert.ok(!features.state.used.includes(HELD_RECORDS_FEATURE.name))
   })
 })

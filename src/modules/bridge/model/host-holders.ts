@@ -3,8 +3,8 @@ import type { SpaceHolder } from '../../../broker/tables/lifecycle/broker-featur
 import type { VirtualHosts } from '../../amqp/model/virtual-hosts.ts'
 import { privateStreamTopicOf, streamTopicOf } from './topics/host-topics.ts'
 
-/** The queues and streams of AMQP and JMS clients. See `BrokerFeature.holders`. */
-export function* hostHolders(hosts: VirtualHosts, sizes: TopicSizes): Iterable<SpaceHolder> {
+/** Lists the disk space that AMQP and JMS queues and streams use, for `BrokerFeature.holders`. */
+export function* vhostSpaceHolders(hosts: VirtualHosts, sizes: TopicSizes): Iterable<SpaceHolder> {
   for (const host of hosts.all()) {
     const vhost = host.name === '/' ? [] : [`--vhost=${host.name}`]
     const owner = { vhost: host.name }

@@ -1,12 +1,12 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
-import type { Taker } from '../../../broker/queues/model/receiver.ts'
+import type { GetRequest } from '../../../broker/queues/model/receiver.ts'
 import { declarationOf } from '../../amqp/model/rules/queue-arguments.ts'
-import { titleOf, unmet } from '../../amqp/model/types/host-error.ts'
+import { invalidRequest, titleOf } from '../../amqp/model/types/host-error.ts'
 import type { TopicAccess } from './topics/topic-access.ts'
 import type { Destination } from './types/other-groups.ts'
 
-/** Limits of one call, so that its request gets a response in time. */
+/** Limits for one `move` call, so that its request gets a response in time. */
 const COUNT_MAX = 1024
 const WAIT_MS_MAX = 1000
 
@@ -14,19 +14,19 @@ const BUSY_PAUSE_MS = 100
 
 export interface MoveResult {
   readonly moved: number
-  /** What the queue still has. */
+  /** The numbers of ready and unacknowledged messages that remain in the queue. */
   readonly ready: number
   readonly unacked: number
 }
 
-interface Taken {
+interface BatchProgress {
   moved: number
-  /** Whether the topic's demands were met, by entry of the journal. The engine forgets a demand that has failed. */
+  /** For each journal entry, whether the topic's durability demands were met. The engine forgets failed demands. */
   readonly demands: Map<number, Promise<boolean>>
   error: unknown
 }
 
-/** Moves the messages of queues into topics. A record is atomic with its ack, or below that feature level precedes it. */
+/** Moves messages from queues into topics. The write is atomic with the ack, or at old feature levels precedes it. */
 export class QueueMover {
   readonly #access: TopicAccess
 
@@ -35,8 +35,9 @@ export class QueueMover {
   }
 
   /**
-   * Moves some of the first ready messages: none if a quota or the disk requires a pause. `QueueEngine.whenStored` must follow.
-   * @throws MqError topicNotExist, invalidParameter; that of `RecordWriter.check` for the first message
+   * Moves some ready messages from the head of a queue; none if a quota or the disk requires a pause. Call
+   * `QueueEngine.whenStored` afterwards.
+   * @throws MqError topicNotExist, invalidParameter; the error of `RecordWriter.check` for the first message
    */
   async move(queue: Queue, topicName: string, countMax = COUNT_MAX): Promise<MoveResult> {
     const { engine, scope, topics } = this.#access.parts
@@ -45,11 +46,13 @@ export class QueueMover {
       titleOf('queue', queue.name, queue.shape.space),
     ]
     if (!topic)
-      throw unmet(`topic ${topics.require(topicName).name} belongs to the broker, a group or a stream`)
+      throw invalidRequest(
+        `topic ${topics.require(topicName).name} belongs to the broker, a group or a stream`,
+      )
     if (declarationOf(queue.shape).type === 'stream')
-      throw unmet(`${title} is a stream, whose messages cannot be removed`)
+      throw invalidRequest(`${title} is a stream, whose messages cannot be removed`)
     const count = Math.min(countMax, engine.statusOf(queue).ready, COUNT_MAX)
-    const { demands, error, moved } = await this.#take(queue, topic, count)
+    const { demands, error, moved } = await this.#moveBatch(queue, topic, count)
     if ((await Promise.all(demands.values())).includes(false))
       throw new MqError('notWritable', `the messages moved to ${topicName} lack its required copies or sync`)
     if (error instanceof MqError && error.kind === 'busy') await scope.sleep(BUSY_PAUSE_MS)
@@ -58,17 +61,17 @@ export class QueueMover {
     return { moved, ready, unacked }
   }
 
-  async #take(queue: Queue, topic: Destination, count: number): Promise<Taken> {
+  async #moveBatch(queue: Queue, topic: Destination, count: number): Promise<BatchProgress> {
     const { parts, writer } = this.#access
-    const result: Taken = { moved: 0, demands: new Map(), error: undefined }
+    const result: BatchProgress = { moved: 0, demands: new Map(), error: undefined }
     let [left, isLate] = [count, false]
     const taken = new Promise<void>((resolve) => {
-      const taker: Taker = {
+      const taker: GetRequest = {
         deliver: (stored, delivery) => {
           try {
-            // after a failure, the remaining requests get that same message
+            // After a failure, the remaining get requests would receive the same message again, so skip them.
             if (result.error || isLate) return
-            const message = parts.hosts.formats.plain(stored)
+            const message = parts.vhosts.formats.toDefaultFormat(stored)
             writer.check(topic, message)
             this.#awaitDemand(result, writer.writeByKey(topic, message, true))
             delivery.ack()
@@ -84,7 +87,7 @@ export class QueueMover {
           if (--left === 0) resolve()
         },
       }
-      for (let asked = 0; asked < count; asked++) parts.engine.take(queue, taker)
+      for (let asked = 0; asked < count; asked++) parts.engine.getOne(queue, taker)
       if (count === 0) resolve()
     })
     await parts.scope.sleep(WAIT_MS_MAX, taken)
@@ -92,7 +95,7 @@ export class QueueMover {
     return result
   }
 
-  #awaitDemand({ demands }: Taken, bit: number): void {
+  #awaitDemand({ demands }: BatchProgress, bit: number): void {
     const { engine } = this.#access.parts
     if (bit !== 0 && !demands.has(engine.entryNumber))
       demands.set(engine.entryNumber, new Promise((done) => engine.whenStored(done, bit)))

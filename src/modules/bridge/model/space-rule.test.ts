@@ -65,7 +65,7 @@ describe('a broker that deletes nothing for space', () => {
     const test = open(t, 128 * MIB)
     for (const topic of ['orders', 'junk']) test.run.topic(topic)
     const sent = await test.run.send('orders', 60, BODY.length)
-    const hold = t.mock.method(test.broker.retention.keeper, 'heldFrom', async () => 0)
+    const hold = t.mock.method(test.broker.retention.rules, 'heldFrom', async () => 0)
     assert.match(await fill(test, () => test.run.send('junk', 1, BODY.length)), /to sort the log/)
     hold.mock.restore()
     await untilAccepting(test)

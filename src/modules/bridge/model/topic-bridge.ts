@@ -1,12 +1,12 @@
-import type { Estimates } from '../../../base/heap-budget.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import type { HeapEstimators } from '../../../base/heap-budget.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
-import { DefinedMap } from '../../../broker/queues/defined-map.ts'
+import { JournaledMap } from '../../../broker/queues/defined-map.ts'
 import type { TimerFeature } from '../../../broker/send/timer/timer-state.ts'
 import { amqpModel } from '../../amqp/model/amqp-model.ts'
 import type { Actor } from '../../amqp/model/types/clients.ts'
 import { type Binding, DELAYED_TYPE, type ExchangeDefinition } from '../../amqp/model/types/definitions.ts'
-import type { HostExtension, Jobs, Route, StoreMark } from '../../amqp/model/types/host-extension.ts'
+import type { Jobs, Route, Savepoint, VhostExtension } from '../../amqp/model/types/host-extension.ts'
 import { DEMAND_SHIFT } from '../../amqp/model/types/outcome.ts'
 import { mqttModel } from '../../mqtt/model/mqtt-model.ts'
 import { DelayedMessages, delayMsOf } from './feeds/delayed-messages.ts'
@@ -14,57 +14,57 @@ import { Feeds } from './feeds/feeds.ts'
 import { ScheduledJobs } from './feeds/scheduled-jobs.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
 import { TopicFeeds } from './feeds/topic-feeds.ts'
-import { hostHolders } from './host-holders.ts'
+import { vhostSpaceHolders } from './host-holders.ts'
 import { QueueMover } from './queue-mover.ts'
 import { SessionBridge } from './sessions/session-bridge.ts'
 import { TopicStreams } from './streams/topic-streams.ts'
-import { DUE_PREFIX } from './topics/host-topics.ts'
+import { DUE_TOPIC_PREFIX } from './topics/host-topics.ts'
 import { TopicAccess } from './topics/topic-access.ts'
 import { DefinitionKind } from './types/bridge-parts.ts'
-import type { Destination, Receipt, RemotePosition } from './types/other-groups.ts'
+import type { Destination, OutboxReceipt, RemotePosition } from './types/other-groups.ts'
 
-/** Connects virtual hosts, sessions and topics (docs/internals/bridge.md). */
-export class TopicBridge implements HostExtension, TimerFeature {
+/** Passes messages between virtual vhosts, MQTT sessions and log topics (docs/internals/bridge.md). */
+export class TopicBridge implements VhostExtension, TimerFeature {
   readonly access: TopicAccess
   readonly topicFeeds: TopicFeeds
-  /** The state of `OtherGroups`, by topic and by outbox. The journal is loaded before that code. */
-  readonly remotePositions: DefinedMap<RemotePosition>
-  readonly receipts: DefinedMap<Receipt>
+  /** Feed positions by topic, and receipts by outbox, for `OtherGroups`. The journal loads before that code does. */
+  readonly remotePositions: JournaledMap<RemotePosition>
+  readonly receipts: JournaledMap<OutboxReceipt>
   readonly exchange: TopicExchange
   readonly sessions: SessionBridge
   readonly streams: TopicStreams
   readonly delays: DelayedMessages
   readonly mover: QueueMover
-  readonly estimates: Estimates = { definitions: () => this.delays.sends.memoryBytes }
+  readonly estimates: HeapEstimators = { definitions: () => this.delays.sends.memoryBytes }
   readonly #broker: Broker
 
   constructor(broker: Broker) {
-    const { hosts } = broker.feature(amqpModel)
+    const { vhosts } = broker.feature(amqpModel)
     const { sessions } = broker.feature(mqttModel)
     const parts = {
       ...broker,
-      log: new SparseLog(broker.log, broker.clock),
+      log: new RateLimitedLog(broker.log, broker.clock),
       engine: broker.queues,
-      hosts,
+      vhosts,
       sessions,
     }
     this.#broker = broker
-    broker.addBefore(sessions, { holders: () => hostHolders(hosts, broker.retention.sizes) })
+    broker.addBefore(sessions, { holders: () => vhostSpaceHolders(vhosts, broker.retention.sizes) })
     const access = new TopicAccess(parts)
     const feeds = new Feeds(access)
     const topicFeeds = new TopicFeeds(access, feeds)
     this.access = access
     this.topicFeeds = topicFeeds
-    this.remotePositions = new DefinedMap(parts.engine, DefinitionKind.REMOTE_POSITION)
-    this.receipts = new DefinedMap(parts.engine, DefinitionKind.RECEIPT)
+    this.remotePositions = new JournaledMap(parts.engine, DefinitionKind.REMOTE_POSITION)
+    this.receipts = new JournaledMap(parts.engine, DefinitionKind.RECEIPT)
     this.exchange = new TopicExchange(access, topicFeeds)
     this.sessions = new SessionBridge(access, topicFeeds, this.exchange)
-    topicFeeds.audiences.push(this.exchange, this.sessions)
+    topicFeeds.consumers.push(this.exchange, this.sessions)
     this.streams = new TopicStreams(access)
     this.delays = new DelayedMessages(access, feeds)
     this.mover = new QueueMover(access)
-    parts.hosts.extension = this
-    parts.sessions.crossing = this.sessions
+    parts.vhosts.extension = this
+    parts.sessions.bridge = this.sessions
     parts.engine.listen({
       serving: () => {
         topicFeeds.serving()
@@ -82,7 +82,9 @@ export class TopicBridge implements HostExtension, TimerFeature {
   claim(route: Route, { name, type }: ExchangeDefinition): 'also' | 'instead' | undefined {
     if (type === DELAYED_TYPE) return delayMsOf(route.headers) > 0 ? 'instead' : undefined
     if (!isTopicExchange(route.host, name)) return undefined
-    return this.exchange.topicFor(route) || this.sessions.claims(route.message) ? 'also' : undefined
+    return this.exchange.topicFor(route) || this.sessions.hasPermittedSubscriber(route.message)
+      ? 'also'
+      : undefined
   }
 
   check(route: Route, actor: Actor): void {
@@ -106,13 +108,13 @@ export class TopicBridge implements HostExtension, TimerFeature {
     for (const queue of route.streams) route.outcome |= this.streams.store(queue, route) << DEMAND_SHIFT
   }
 
-  get mark(): StoreMark {
+  get mark(): Savepoint {
     return { heldCount: this.access.held.openCount, lastTicket: this.delays.sends.tickets.last }
   }
 
-  takeBack({ heldCount, lastTicket }: StoreMark): void {
-    this.access.held.takeBack(heldCount)
-    this.delays.sends.tickets.takeBack(lastTicket)
+  rollBackTo({ heldCount, lastTicket }: Savepoint): void {
+    this.access.held.rollBackTo(heldCount)
+    this.delays.sends.tickets.rollBackTo(lastTicket)
   }
 
   deliver(route: Route): void {
@@ -145,11 +147,11 @@ export class TopicBridge implements HostExtension, TimerFeature {
   }
 
   hasDurableTimers(topic: string): boolean {
-    return topic.startsWith(DUE_PREFIX)
+    return topic.startsWith(DUE_TOPIC_PREFIX)
   }
 
   cancelledTimers(topic: string): number {
-    return topic.startsWith(DUE_PREFIX) ? this.delays.sends.cancelledIn(topic).length : 0
+    return topic.startsWith(DUE_TOPIC_PREFIX) ? this.delays.sends.cancelledIn(topic).length : 0
   }
 
   #topicOfDelayed(route: Route): Destination | undefined {

@@ -1,8 +1,8 @@
 import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
 import type { Report } from '../../../admin/doctor/report.ts'
-import { CONSUMERS_WAIT, SEE_PENDING } from '../../../admin/groups/held-queues.ts'
+import { CONSUMERS_WAIT_TEXT, PENDING_COMMAND } from '../../../admin/groups/held-queues.ts'
 import { kafkaTransactionsAt } from '../../../admin/groups/kafka-transactions.ts'
-import { counted, spanText } from '../../../admin/output/rows.ts'
+import { countText, spanText } from '../../../admin/output/rows.ts'
 import type { ModuleTools } from '../../../admin/verb.ts'
 import { shellWord } from '../../../base/written/shell-word.ts'
 import { PENDING_COUNT_MAX } from '../../../protocol/body/pending-messages.ts'
@@ -12,7 +12,7 @@ const USUAL_TRANSACTION_MS_MAX = 60_000
 
 export const kafkaTools: ModuleTools = { checkMaster: checkKafkaTransactions }
 
-/** Reports the oldest open transaction of a master, if it has any. They outlast the port for Kafka clients. */
+/** Reports a master's oldest open Kafka transaction. Transactions can stay open after the Kafka port is off. */
 async function checkKafkaTransactions(
   cluster: Cluster,
   { address, brokerName }: BrokerAddress,
@@ -22,9 +22,9 @@ async function checkKafkaTransactions(
   const [oldest] = entries
   if (!oldest) return
   const { ageMs, offset, queueId, timeoutMs, topic, transactionalId } = oldest
-  const queues = counted(new Set(entries.map((each) => `${each.topic} ${each.queueId}`)).size, 'queue')
+  const queues = countText(new Set(entries.map((each) => `${each.topic} ${each.queueId}`)).size, 'queue')
   const what = `Kafka transactions of ${brokerName}`
-  const finding = `are open in ${entries.length < PENDING_COUNT_MAX ? '' : 'at least '}${queues}, the oldest for ${spanText(ageMs)} at offset ${offset} in queue ${queueId} of ${topic}. ${CONSUMERS_WAIT} See ${SEE_PENDING}`
+  const finding = `are open in ${entries.length < PENDING_COUNT_MAX ? '' : 'at least '}${queues}, the oldest for ${spanText(ageMs)} at offset ${offset} in queue ${queueId} of ${topic}. ${CONSUMERS_WAIT_TEXT} See ${PENDING_COMMAND}`
   if (ageMs <= USUAL_TRANSACTION_MS_MAX) return report(what, finding)
   const todo =
     transactionalId === undefined || timeoutMs === undefined

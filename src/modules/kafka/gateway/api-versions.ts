@@ -23,7 +23,7 @@ export const ApiVersions = defineApi({
   }),
 })
 
-/** Lists itself and the other calls. */
+/** Creates the ApiVersions handler, which lists the version ranges of `others` and of ApiVersions itself. */
 export function apiVersionsHandler({ broker }: GatewayParts, others: readonly AnyApi[]): AnyHandler {
   const apis: AnyApi[] = [ApiVersions, ...others.filter(({ isUnlisted }) => !isUnlisted)].sort(
     (a, b) => a.key - b.key,

@@ -3,7 +3,7 @@ import type { KafkaCaller } from './call.ts'
 import { int32, withDefault } from './codec/schema.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 
-/** The operations that a user may do, as bits. The default means that the client has not asked. */
+/** The schema field with a user's permitted operations as bits. The default means that the client did not ask. */
 export const authorizedOperations = withDefault(int32, -(2 ** 31))
 
 export const AclOperation = {
@@ -38,7 +38,7 @@ export function clusterOperationsOf(parts: GatewayParts, caller: KafkaCaller): n
   return granted | unlimited | AclOperation.DESCRIBE_CONFIGS | AclOperation.IDEMPOTENT_WRITE
 }
 
-/** Kafka's operations on a kind of resource, and the actions that allow them. */
+/** Pairs Kafka's operation bits for one resource type with the policy actions that allow them. */
 export type OperationTable = readonly (readonly [bits: number, anyOf: readonly Action[]])[]
 
 export function operationsIn(table: OperationTable, mayDo: (anyOf: readonly Action[]) => boolean): number {

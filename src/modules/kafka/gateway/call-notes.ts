@@ -6,7 +6,7 @@ import { errorNameOf } from './codec/error-code.ts'
 import type { CallWatcher } from './kafka-parts.ts'
 import { markOfKafkaProbe } from './kafka-probe.ts'
 
-const REFUSED_MAX = 10
+const REFUSED_TOPICS_MAX = 10
 
 /** `ternmq doctor` reports a refused topic for this long. */
 const REFUSED_MS_MAX = 600_000
@@ -16,13 +16,13 @@ interface Counts {
   readonly errors: Map<string, number>
 }
 
-/** What metrics and `ternmq doctor` show of the calls of Kafka clients. It outlasts the gateways of a process. */
-export class CallNotes implements CallWatcher {
-  /** By the name of the call. */
+/** Call statistics of Kafka clients for metrics and `ternmq doctor`. They survive when a gateway is replaced. */
+export class CallStats implements CallWatcher {
+  /** Request and error counts, keyed by API name. */
   readonly calls = new Map<string, Counts>()
   readonly marks = new ProbeMarks()
   readonly #clock: Clock
-  /** With the time of the last refusal, oldest first. */
+  /** Maps each refused topic to the time of its last refusal, oldest first. */
   readonly #refused = new Map<string, number>()
 
   constructor(clock: Clock) {
@@ -46,7 +46,7 @@ export class CallNotes implements CallWatcher {
   }
 
   topicRefused(topic: string): void {
-    setNewest(this.#refused, topic, this.#clock.monoMs(), REFUSED_MAX)
+    setNewest(this.#refused, topic, this.#clock.monoMs(), REFUSED_TOPICS_MAX)
   }
 
   #countsOf({ name }: AnyApi): Counts {

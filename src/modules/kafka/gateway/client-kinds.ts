@@ -1,8 +1,8 @@
-// Recognises client libraries. Some get other responses than the rest.
+// Recognises Kafka client libraries, because some of them need special responses.
 import type { KafkaCaller } from './call.ts'
 import type { KafkaConnection } from './kafka-connection.ts'
 
-/** By the names that client libraries give themselves. */
+/** Maps the library names that clients report to programming languages. */
 const LANGUAGES: readonly (readonly [RegExp, string])[] = [
   [/javascript|node|platformatic/, 'NODE_JS'],
   [/java/, 'JAVA'],
@@ -18,20 +18,20 @@ export function languageOf(library: string): string {
   return LANGUAGES.find(([name]) => name.test(library))?.[1] ?? 'OTHER'
 }
 
-/** Bindings give their own name. Some, such as Karafka, name the library only in their version. */
+/** Whether a client uses librdkafka. Wrappers report their own name; Karafka names it only in its version. */
 export function isLibrdkafka({ software }: Pick<KafkaConnection, 'software'>): boolean {
   return /rdkafka|confluent/i.test(`${software.name} ${software.version}`)
 }
 
 /**
- * Kafka Streams replaces a producer that is fenced, but can stop at the errors that tell other programs to abort.
- * It names its producers like this, also if `client.id` is set.
+ * Whether a producer belongs to Kafka Streams, which uses this id suffix even if `client.id` is set. Streams replaces a
+ * fenced producer, but can stop at the errors that make other clients abort.
  */
 export function isStreams({ clientId }: Pick<KafkaCaller, 'clientId'>): boolean {
   return /-StreamThread-\d+-(\S+-)?producer$/.test(clientId.slice(-100))
 }
 
-/** If Metadata has the field for a topic's id, `@platformatic/kafka` sends that to Fetch instead of the name. */
+/** Whether the client is `@platformatic/kafka`, which fetches by topic id whenever Metadata has an id field. */
 export function needsTopicIds({ software }: KafkaConnection): boolean {
   return software.name === 'platformatic-kafka'
 }

@@ -5,15 +5,15 @@ import type { GatewayContext } from '../../contract/gateway.ts'
 import type { Management } from '../../contract/management.ts'
 import { kafkaState } from '../model/kafka-state.ts'
 import { BrokerCluster } from './cluster/broker-cluster.ts'
-import { hasServedAlone, isEntering } from './cluster/entry.ts'
+import { hasServedAlone, isJoinPending } from './cluster/entry.ts'
 import type { NodeHistory } from './cluster/node-history.ts'
 import { KafkaGateway } from './kafka-gateway.ts'
 import type { CallWatcher, KafkaSettings, LeaderParts } from './kafka-parts.ts'
 
-/** Clients ask a broker that they are connected to. One that knows no leader for this long sends them to the others. */
+/** After this many ticks without a known leader, the broker disconnects its clients so they try other brokers. */
 const LEADERLESS_TICKS_MAX = 3
 
-interface Parts {
+interface ClusterGatewayParts {
   /** The address of this broker for Kafka clients. */
   readonly own: KafkaAddress
   readonly directPorts: ReadonlySet<number>
@@ -23,7 +23,7 @@ interface Parts {
   readonly watcher: CallWatcher
 }
 
-/** A Kafka gateway that lists the other brokers, and handles the calls that those of its group pass on. */
+/** A Kafka gateway that also lists the other brokers, and handles calls forwarded by replicas of its group. */
 export class ClusterGateway extends KafkaGateway {
   readonly view: BrokerCluster
   readonly #own: Pick<LeaderParts, 'broker' | 'state'>
@@ -31,7 +31,10 @@ export class ClusterGateway extends KafkaGateway {
   #isLeading: boolean
   #leaderlessTicks = 0
 
-  constructor(context: GatewayContext, { directPorts, history, management, own, settings, watcher }: Parts) {
+  constructor(
+    context: GatewayContext,
+    { directPorts, history, management, own, settings, watcher }: ClusterGatewayParts,
+  ) {
     const { access, broker, budget, cluster, turn } = context
     const view = new BrokerCluster({ broker, cluster, history, own })
     const { accounts, config } = management
@@ -42,7 +45,7 @@ export class ClusterGateway extends KafkaGateway {
     const { peers } = this.#own.state
     let { number } = peers
     this.#unwatch = peers.watch(() => {
-      // its clients have the ids of another cluster
+      // The broker group's number changed, so connected clients hold the node ids of another cluster.
       if (peers.number !== number) this.disconnect()
       number = peers.number
     })
@@ -52,9 +55,9 @@ export class ClusterGateway extends KafkaGateway {
     )
   }
 
-  /** A client would keep the cluster id and the node ids that the group has alone. */
+  /** Why clients must wait: before the group joins the Kafka cluster, they would cache its standalone ids. */
   get holdReason(): string | undefined {
-    return isEntering(this.#own) && !hasServedAlone(this.#own)
+    return isJoinPending(this.#own) && !hasServedAlone(this.#own)
       ? 'its group has not entered the Kafka cluster yet'
       : undefined
   }

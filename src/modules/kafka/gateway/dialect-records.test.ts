@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { RecordWalk } from '../../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../../protocol/batch/record-walk.ts'
 import { StoredForm } from '../../../protocol/batch/stored-form.ts'
 import { parseProperties } from '../../../protocol/message/message-properties.ts'
 import type { StoredMessage } from '../../../protocol/model/dialect.ts'
@@ -21,7 +21,7 @@ const bytes = fc
 
 function storedOf(record: TestRecord): StoredMessage {
   const encoded = recordBytesOf([record])
-  const walk = new RecordWalk().begin(encoded, 0, encoded.length, 1)
+  const walk = new KafkaRecordCursor().begin(encoded, 0, encoded.length, 1)
   walk.next()
   form.set(walk)
   return {

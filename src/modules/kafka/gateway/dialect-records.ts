@@ -1,4 +1,4 @@
-// Keys, values and headers for the tools. Fetches use `RecordContent`, which allocates nothing.
+// Decodes Kafka keys, values and headers for admin tools. Fetches use the allocation-free `RecordContent`.
 import { pushAll } from '../../../base/lists.ts'
 import { isPlainKey } from '../../../protocol/batch/header-choice.ts'
 import { isSystemName, nameHashOf } from '../../../protocol/batch/header-names.ts'
@@ -7,15 +7,15 @@ import { putVarint, VarintReader, varintBytes } from '../../../protocol/bytes/va
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { EXTRAS, RecordExtras } from '../../../protocol/message/record-extras.ts'
-import type { Content, StoredMessage } from '../../../protocol/model/dialect.ts'
+import type { ClientMessageView, StoredMessage } from '../../../protocol/model/dialect.ts'
 
-type Header = Content['headers'][number]
+type Header = ClientMessageView['headers'][number]
 
-/** It has large tables, so one is shared, and created when it is first needed. */
+/** A `PropertyScan` has large tables, so one instance is shared, and created on first use. */
 let scan: PropertyScan | undefined
 
-/** Undefined for a message without extras. */
-export function contentOf(message: StoredMessage): Content | undefined {
+/** Decodes a message's Kafka key, value and headers. Undefined if the message has no `EXTRAS` property. */
+export function contentOf(message: StoredMessage): ClientMessageView | undefined {
   const encoded = message.properties.get(EXTRAS)
   if (encoded === undefined) return undefined
   const [body, property, extras] = [
@@ -46,7 +46,7 @@ export function isIndexed(key: Buffer): boolean {
 
 export function propertiesOfKey(key: Buffer): Record<string, string> {
   if (isIndexed(key)) return { [PropertyName.KEYS]: key.toString() }
-  // the last byte is the number of headers
+  // The last byte is the header count, which stays 0.
   const extras = Buffer.alloc(varintBytes(key.length) + key.length + 1)
   key.copy(extras, putVarint(extras, 0, key.length))
   return { [EXTRAS]: `0${extras.toString('base64').replaceAll('=', '')}` }
@@ -57,7 +57,7 @@ function isHeader(property: string): boolean {
   return !isSystemName(name, 0, name.length, nameHashOf(name, 0, name.length))
 }
 
-/** Puts the extra headers at their positions among those that are properties. */
+/** Restores the original header order: merges the headers in `extras` with those stored as message properties. */
 function mergedHeaders(plain: readonly Header[], extras: RecordExtras): Header[] {
   const reader = new VarintReader().begin(extras.headers, extras.headersAt, extras.headersEnd)
   const field = (): Buffer | null => {

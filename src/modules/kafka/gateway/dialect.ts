@@ -2,11 +2,11 @@ import { murmur2 } from '../../../protocol/bytes/murmur2.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { Dialect, NameKind } from '../../../protocol/model/dialect.ts'
 import { checkedKafkaSetting, KAFKA_SETTINGS } from '../../../protocol/model/kafka-settings.ts'
-import { meantGroupOf } from '../../../protocol/model/written-names.ts'
+import { storedGroupNameOf } from '../../../protocol/model/written-names.ts'
 import { kafkaGroupOf, kafkaTopicOf, storedTopicOf } from '../model/names.ts'
 import { contentOf, isIndexed, propertiesOfKey } from './dialect-records.ts'
 import { kafkaChecks } from './doctor-checks.ts'
-import { kafkaNoteOf } from './kafka-setting-effects.ts'
+import { kafkaSettingCaveatOf } from './kafka-setting-effects.ts'
 
 export const kafkaDialect: Dialect = {
   name: 'kafka',
@@ -15,7 +15,7 @@ export const kafkaDialect: Dialect = {
   numbersPartitions: true,
   names: { aliasOf, nameOf },
   records: { contentOf, isIndexed, propertiesOfKey },
-  // that of Kafka's Java producer
+  // This is the partitioner of Kafka's Java producer.
   partitioner: {
     hashOf(message) {
       const key = message.properties.get(PropertyName.KEYS) ?? contentOf(message)?.key
@@ -26,10 +26,10 @@ export const kafkaDialect: Dialect = {
   topicSettings: {
     prefix: 'kafka',
     of: ({ kafka }) => kafka,
-    noteOf: kafkaNoteOf,
+    caveatOf: kafkaSettingCaveatOf,
     changes: {
       names: [...KAFKA_SETTINGS.keys()],
-      // the common ones with an effect
+      // These are the commonly used topic settings that have an effect in TernMQ.
       usual: [
         'cleanup.policy',
         'retention.ms',
@@ -46,12 +46,12 @@ export const kafkaDialect: Dialect = {
 }
 
 function aliasOf(kind: NameKind, name: string): string | undefined {
-  const alias = kind === 'topic' ? storedTopicOf(name) : meantGroupOf(name)
+  const alias = kind === 'topic' ? storedTopicOf(name) : storedGroupNameOf(name)
   return alias === name ? undefined : alias
 }
 
 function nameOf(kind: NameKind, alias: string): string | undefined {
-  // RocketMQ's own prefixes begin with %
+  // A name that begins with % is not a Kafka alias: RocketMQ's own prefixes begin with it.
   if (alias.startsWith('%') || !/[%|]/.test(alias)) return undefined
   return kind === 'topic' ? kafkaTopicOf(alias) : kafkaGroupOf(alias)
 }

@@ -12,11 +12,11 @@ import type { KafkaConnection, PartSink, RequestSink } from './kafka-connection.
 import type { GatewayParts } from './kafka-parts.ts'
 import { type CallParts, RunningCall } from './running-call.ts'
 
-/** Reads each request and calls its handler. Kafka has no response for one that cannot be read. */
+/** Decodes each request and calls its handler. Kafka's protocol has no response for an unreadable request. */
 export class Dispatcher implements RequestSink {
   readonly access: AccessControl
   readonly #parts: CallParts
-  /** By key. */
+  /** The handlers by Kafka API key. */
   readonly #handlers = new Map<number, AnyHandler>()
   readonly #reader = new WireReader()
 
@@ -53,7 +53,7 @@ export class Dispatcher implements RequestSink {
       this.#refuseVersion(connection, handler, version, correlationId)
       return
     }
-    if (!connection.caller.mayAsk(handler)) {
+    if (!connection.caller.hasRequiredLogin(handler)) {
       connection.destroy()
       return
     }
@@ -71,13 +71,13 @@ export class Dispatcher implements RequestSink {
 
   dispatchHead(connection: KafkaConnection, head: ProduceHead): PartSink | undefined {
     const handler = this.#handlers.get(PRODUCE_FORMAT.key)
-    if (handler?.handleParts && connection.caller.mayAsk(handler))
+    if (handler?.handleParts && connection.caller.hasRequiredLogin(handler))
       return handler.handleParts(head.request, new RunningCall(this.#parts, connection, handler, head))
     connection.destroy()
     return undefined
   }
 
-  /** A client that is newer than the broker learns the versions from a response in the oldest layout. */
+  /** Refuses an unsupported version. ApiVersions gets a version 0 response, so a newer client can downgrade. */
   #refuseVersion(
     connection: KafkaConnection,
     handler: AnyHandler,

@@ -25,17 +25,17 @@ export const kafkaChecks: PortChecks = {
   encodeProbe: encodeKafkaProbe,
   checkCoverage: (brokers) => [
     ...replicasWithoutPort(brokers, { title: 'Kafka', setting: 'kafkaListenPort' }),
-    ...groupsOutside(brokers),
+    ...problemsOfUnservedGroups(brokers),
   ],
 }
 
-function groupsOutside(brokers: readonly CheckedBroker[]): Problem[] {
+function problemsOfUnservedGroups(brokers: readonly CheckedBroker[]): Problem[] {
   const members = brokers.filter(({ info }) => info.get(KAFKA_USE_INFO) === 'member')
   return brokers.flatMap(({ brokerName, cluster, hasPort, info, isMaster }): Problem[] => {
     if (!isMaster) return []
     const what = `Kafka of ${brokerName}`
     if (info.get(KAFKA_USE_INFO) === 'member') {
-      // `replicasWithoutPort` covers a group in which some have it
+      // Skip groups in which some replica has a Kafka port: `replicasWithoutPort` reports those.
       const served = members.filter((each) => each.hasPort && each.cluster === cluster)
       if (served.length === 0 || served.some((each) => each.brokerName === brokerName)) return []
       const finding = 'is in the Kafka cluster but has no port, so its partitions are unavailable'

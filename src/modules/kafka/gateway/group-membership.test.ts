@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
-import type { Edit } from '../../../broker/tables/catalogue/section.ts'
+import type { CatalogueEdit } from '../../../broker/tables/catalogue/section.ts'
 import { jsonCall } from '../../../protocol/catalogue/calls.ts'
 import { CLUSTER } from '../../../protocol/catalogue/cluster.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
-import { VIEW } from './cluster/group-views.ts'
+import { GET_GROUP_VIEW } from './cluster/group-views.ts'
 import { Refusal } from './refusal.ts'
 import { DescribeCluster } from './topics/cluster-calls.ts'
 
@@ -22,7 +22,7 @@ async function described(cluster: TestKafkaCluster, group: string): Promise<stri
   return `${clusterId} ${brokers.map(({ host, id }) => `${id}=${host}`)}`
 }
 
-async function change(cluster: TestKafkaCluster, edit: Edit<void>): Promise<void> {
+async function change(cluster: TestKafkaCluster, edit: CatalogueEdit<void>): Promise<void> {
   await cluster.catalogue.run(cluster.at('a').test.broker.catalogue.change(edit))
   await cluster.clock.advance(2000)
 }
@@ -55,7 +55,7 @@ describe('the groups of a Kafka cluster', () => {
   it('log once that two brokers have one node id', async (t) => {
     const cluster = await TestKafkaCluster.open(t)
     const warn = t.mock.method(cluster.at('a').test.broker.host.log, 'warn')
-    cluster.stateOf('b').peers.serve(VIEW, () => cluster.at('a').cluster.viewOf('a'))
+    cluster.stateOf('b').peers.serve(GET_GROUP_VIEW, () => cluster.at('a').cluster.viewOf('a'))
     for (const _ of ['first', 'second']) await described(cluster, 'a')
     assert.equal(
       warn.mock.calls.filter((call) => /same Kafka node id/.test(String(call.arguments[1]))).length,

@@ -1,42 +1,42 @@
 import { messageOf } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { kafkaState } from '../model/kafka-state.ts'
-import { enter, forgetRemoved, isEntering, recordPort } from './cluster/entry.ts'
+import { forgetRemovedGroups, isJoinPending, joinKafkaCluster, recordPort } from './cluster/entry.ts'
 import { linkPeers, type Wire } from './cluster/peer-link.ts'
 import type { KafkaSettings, LeaderParts } from './kafka-parts.ts'
 import { LEADER_SERVICES } from './leader-services.ts'
 
-/** A master that has waited for its name leads without an event, and so does a level rise. */
+/** Polling interval. No event fires when a waiting master starts to lead, or when the feature level rises. */
 const UPDATE_MS = 1000
 
 const RETRY_MS_MIN = 20
-const QUIET_MS = 10_000
+const WARN_AFTER_MS = 10_000
 
-interface Parts {
+interface GroupMembershipParts {
   readonly cluster: Pick<Cluster, 'clearance' | 'role'> & Wire
   readonly port: { readonly isServed: boolean; readonly gateway: object | undefined }
   readonly settings: KafkaSettings
 }
 
-/** Brings the group of a joined broker into the Kafka cluster, and runs its services while the broker leads. */
+/** Joins this broker's group to the Kafka cluster, and runs the leader services while this broker leads. */
 export class GroupMembership {
   readonly #parts: LeaderParts
-  readonly #cluster: Parts['cluster']
-  readonly #port: Parts['port']
+  readonly #cluster: GroupMembershipParts['cluster']
+  readonly #port: GroupMembershipParts['port']
   #services: Scope | undefined
-  #isEntering = false
+  #isJoining = false
 
-  constructor(broker: Broker, { cluster, port, settings }: Parts) {
+  constructor(broker: Broker, { cluster, port, settings }: GroupMembershipParts) {
     const { host, scope } = broker
     const state = broker.feature(kafkaState)
     const { peers } = state
-    this.#parts = { broker, settings, state, log: new SparseLog(host.log, host.clock) }
+    this.#parts = { broker, settings, state, log: new RateLimitedLog(host.log, host.clock) }
     this.#cluster = cluster
     this.#port = port
-    // a leader that hands over has drained its gateway
+    // Serve peer calls only while the gateway exists: a leader that is handing over has drained its gateway.
     linkPeers(
       peers,
       cluster,
@@ -59,7 +59,7 @@ export class GroupMembership {
       for (const start of LEADER_SERVICES) start(this.#parts, scope)
       scope.every(UPDATE_MS, () => this.#updateEntries())
     }
-    if (this.#mustEnter && !this.#isEntering) void this.#enter()
+    if (this.#mustJoin && !this.#isJoining) void this.#joinCluster()
   }
 
   get #leads(): boolean {
@@ -68,28 +68,28 @@ export class GroupMembership {
     return state.peers.isStarted && !broker.scope.isClosed && clearance.isCleared && role === 'leader'
   }
 
-  get #mustEnter(): boolean {
-    return this.#port.isServed && this.#leads && isEntering(this.#parts)
+  get #mustJoin(): boolean {
+    return this.#port.isServed && this.#leads && isJoinPending(this.#parts)
   }
 
-  async #enter(): Promise<void> {
+  async #joinCluster(): Promise<void> {
     const { broker, log, state } = this.#parts
     const { clock } = broker.host
     const sinceMs = clock.monoMs()
-    this.#isEntering = true
-    // not within the change of the catalogue that has caused this call
+    this.#isJoining = true
+    // Yield first, so that joining does not run inside the catalogue change that triggered this call.
     await broker.scope.sleep(0)
-    while (this.#mustEnter) {
+    while (this.#mustJoin) {
       const waitedMs = clock.monoMs() - sinceMs
-      await enter(this.#parts, waitedMs).catch((error) =>
-        log[waitedMs < QUIET_MS ? 'debug' : 'warn'](
+      await joinKafkaCluster(this.#parts, waitedMs).catch((error) =>
+        log[waitedMs < WARN_AFTER_MS ? 'debug' : 'warn'](
           { reason: messageOf(error) },
           'this group has not entered the Kafka cluster yet',
         ),
       )
       await broker.scope.sleep(Math.min(RETRY_MS_MIN + waitedMs / 4, UPDATE_MS))
     }
-    this.#isEntering = false
+    this.#isJoining = false
     const { clusterId, isMember, number } = state.peers
     if (isMember) broker.host.log.info({ clusterId, number }, 'entered the Kafka cluster')
   }
@@ -98,7 +98,7 @@ export class GroupMembership {
     const { log, state } = this.#parts
     try {
       await recordPort(this.#parts, this.#port.isServed)
-      if (state.peers.groups[0] === state.peers.own) await forgetRemoved(this.#parts)
+      if (state.peers.groups[0] === state.peers.own) await forgetRemovedGroups(this.#parts)
     } catch (error) {
       log.debug({ error: messageOf(error) }, 'could not update the groups of the Kafka cluster')
     }

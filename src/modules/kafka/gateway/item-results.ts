@@ -1,16 +1,16 @@
 import { type ErrorKind, MqError } from '../../../base/errors.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../base/work-slices.ts'
 import { ErrorCode } from './codec/error-code.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 import { type ErrorFields, errorFieldsOf, Refusal, type Role } from './refusal.ts'
 
-/** As many as Kafka's controller takes in one request. */
+/** Maximum items in one admin request, the same limit as at Kafka's controller. */
 const ITEMS_MAX = 10_000
 
-/** So many items of a call are under way at a time. Their change of the catalogue is edited in one turn. */
+/** Maximum items of a call that run concurrently. Their catalogue changes are made in one turn. */
 export const ITEMS_PER_BATCH = 100
 
-/** They are not the fault of one item, and the change may have been made. */
+/** Error kinds that are not the fault of one item, and after which the change may have been applied. */
 const SHARED_FAILURES: readonly ErrorKind[] = [
   'busy',
   'connectionLost',
@@ -27,7 +27,7 @@ interface Options<Item> {
 }
 
 /**
- * Does the work of an admin call for each of its items, in slices. The refusal of one does not affect the others.
+ * Runs an admin call's work for each item, yielding to the event loop. One refusal does not affect other items.
  * @returns the result or the error of each
  * @throws Refusal if there are too many for a controller
  */
@@ -57,9 +57,9 @@ export async function resultsOf<Item, Result>(
       await Promise.all(running.values())
       running.clear()
     }
-    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     if (failures.length > 0) break
-    // the broker may have stopped or lost its leadership meanwhile
+    // Check for each item, because the broker may have stopped or lost its leadership meanwhile.
     if (!broker.store.isOpen) throw new MqError('shuttingDown', 'the broker is shutting down')
     running.set(key, run(item, index))
   }
@@ -69,10 +69,10 @@ export async function resultsOf<Item, Result>(
 }
 
 /**
- * Makes one change for the items that `resultsOf` begins together. If it is refused, each half is tried again, so
- * that an item gets only its own error.
+ * Merges the items that `resultsOf` starts together into one change. If the change is refused, each half is tried
+ * again, so that an item gets only its own error.
  * @param change must refuse before it has any effect
- * @returns adds an item, and resolves with its change
+ * @returns a function that adds an item, and resolves when its change is done
  */
 export function batched<Item>(change: (items: Item[]) => unknown): (item: Item) => Promise<void> {
   const waiting: { item: Item; resolve(): void; reject(error: unknown): void }[] = []

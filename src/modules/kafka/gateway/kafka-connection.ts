@@ -1,37 +1,37 @@
 import type { AccessControl } from '../../../access/access-control.ts'
 import { Caller } from '../../../access/caller.ts'
 import type { Principal } from '../../../auth/authority.ts'
-import { keptBytes } from '../../../base/own-memory.ts'
+import { unpooledCopy } from '../../../base/own-memory.ts'
 import { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import type { BodyPart, ProduceHead, ProducePart } from './codec/produce-parts.ts'
 import { RequestSplitter } from './codec/request-splitter.ts'
 import type { WireWriter } from './codec/wire-writer.ts'
 
-/** Reading pauses when so many requests, or bytes of them, wait for an earlier one. */
+/** Reading pauses when this many requests, or `POSTPONED_BYTES_MAX` of them, wait for an earlier request. */
 const POSTPONED_COUNT_MAX = 64
 const POSTPONED_BYTES_MAX = 1024 * 1024
 
-/** Handles the requests of all connections. A buffer has a request without its size. */
+/** Handles the requests of all connections. Requests are passed without their size prefix. */
 export interface RequestSink {
   readonly access: AccessControl
-  /** Whether it may be handled while earlier requests of this kind have no response. */
+  /** Whether the request may start while earlier pipelined requests are unanswered. */
   isPipelined(buffer: Buffer, at: number): boolean
   /** @throws MqError if the connection must be closed */
   dispatch(connection: KafkaConnection, buffer: Buffer, at: number, end: number): void
-  /** Begins the call of a request that arrives in parts. @returns undefined if it has closed the connection */
+  /** Begins the call of a streamed request. @returns undefined if the connection was closed instead */
   dispatchHead(connection: KafkaConnection, head: ProduceHead): PartSink | undefined
 }
 
-/** Handles the rest of such a request. It responds only after the last part. */
+/** Receives the remaining parts of a streamed request, and responds only after the last part. */
 export interface PartSink {
-  take(part: BodyPart): void
+  handlePart(part: BodyPart): void
 }
 
 type Postponed = Buffer | ProducePart
 
-/** The place of a response in the order of its connection. */
-export class Place {
+/** A reserved position in a connection's response order. */
+export class PendingResponse {
   isReady = false
   /** The response, if it could not be sent at once. */
   bytes: Buffer | undefined
@@ -42,18 +42,18 @@ export class KafkaConnection extends PeerConnection {
   readonly caller: Caller
   /** The client's library and its version, if it has named them in ApiVersions. */
   software = { name: '', version: '' }
-  /** The client ids of its first Produce and its first Fetch. */
+  /** The client ids of the connection's first Produce and first Fetch. */
   producesAs: string | undefined
   fetchesAs: string | undefined
-  /** Whether the client gets the direct addresses of the brokers. */
+  /** Whether the client uses `kafkaDirectPort`, and so gets the brokers' direct instead of advertised addresses. */
   isDirect = false
   readonly requests: RequestSplitter
   readonly #link: PeerLink
   readonly #sink: RequestSink
-  /** Of the requests that were handled, and whose responses are not sent. */
-  readonly #places: Place[] = []
+  /** The requests that were dispatched, but whose responses are not sent yet, in order. */
+  readonly #pendingResponses: PendingResponse[] = []
   #arePipelined = false
-  /** Copies of the requests that wait for these. */
+  /** Copies of the requests that wait until the earlier responses are sent. */
   readonly #postponed: Postponed[] = []
   #postponedBytes = 0
   #partSink: PartSink | undefined
@@ -61,7 +61,7 @@ export class KafkaConnection extends PeerConnection {
 
   /**
    * @param onOpened called before anything is read
-   * @param user one that has logged in at another broker
+   * @param user set for a forwarded call, whose user has logged in at another broker
    */
   constructor(
     link: PeerLink,
@@ -78,48 +78,48 @@ export class KafkaConnection extends PeerConnection {
     this.start()
   }
 
-  /** Takes the next place. It must be passed to `send`. */
-  expect(): Place {
-    const place = new Place()
-    this.#places.push(place)
-    this.began()
+  /** Reserves the next position in the response order. It must be passed to `send`. */
+  reserveResponse(): PendingResponse {
+    const place = new PendingResponse()
+    this.#pendingResponses.push(place)
+    this.onWaitStart()
     return place
   }
 
   /** Copies a response that must not be sent yet. */
-  keep(place: Place, frame: WireWriter): void {
+  holdResponse(place: PendingResponse, frame: WireWriter): void {
     place.bytes = frame.take()
     if (!this.isClosed) this.countMemory(place.bytes.length)
   }
 
-  /** @param frame omitted if the response was passed to `keep`, or if there is none */
-  send(place: Place, frame?: WireWriter): void {
+  /** Sends a response in order. @param frame omitted if it was passed to `holdResponse`, or if there is none */
+  send(place: PendingResponse, frame?: WireWriter): void {
     if (this.isClosed) return
     const { output } = this
-    const places = this.#places
+    const places = this.#pendingResponses
     place.isReady = true
     if (frame && place === places[0]) frame.moveTo(output)
-    else if (frame) this.keep(place, frame)
+    else if (frame) this.holdResponse(place, frame)
     while (places[0]?.isReady) {
-      const { bytes } = places.shift() as Place
+      const { bytes } = places.shift() as PendingResponse
       if (bytes) {
         output.append(bytes)
         this.countMemory(-bytes.length)
       }
-      this.ended()
+      this.onWaitEnd()
     }
     if (output.bytes > 0) this.markDirty()
-    // continue later: the store may be the caller, and must not get a message during its callback
+    // Continue later: the store may be the caller, and must not get a new message during its callback.
     if (places.length === 0 && this.#postponed.length > 0) this.#link.turn.addWork(this.#continue)
   }
 
-  /** A client that waits for a response is not idle. A rebalance can take many minutes. */
+  /** Keeps a connection that waits for a response from counting as idle. A rebalance can take many minutes. */
   override endLateRequests(nowMs: number): boolean {
-    if (this.#places.length > 0) this.lastActiveMs = nowMs
+    if (this.#pendingResponses.length > 0) this.lastActiveMs = nowMs
     return false
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.requests.restBytes
   }
 
@@ -127,17 +127,17 @@ export class KafkaConnection extends PeerConnection {
     this.requests.push(chunk)
   }
 
-  protected override keepRest(): void {
+  protected override copyUnhandledInput(): void {
     this.requests.hold()
   }
 
-  protected override dropRest(): void {
+  protected override releaseInputBuffers(): void {
     this.requests.clear()
   }
 
   protected override handleNext(): boolean {
     const first = this.#postponed[0]
-    if (first && ('kind' in first ? this.#admitsParts : this.#admits(first, 0))) {
+    if (first && ('kind' in first ? this.#canDispatchParts : this.#canDispatch(first, 0))) {
       this.#postponed.shift()
       this.#postponedBytes -= bytesOf(first)
       this.countMemory(-bytesOf(first))
@@ -152,38 +152,38 @@ export class KafkaConnection extends PeerConnection {
 
   #handleOrPostpone(isFirst: boolean): void {
     const { buffer, at, end, part } = this.requests
-    if (part && isFirst && this.#admitsParts) this.#handlePart(part)
+    if (part && isFirst && this.#canDispatchParts) this.#handlePart(part)
     else if (part)
-      this.#postpone(part.kind === 'batch' ? { ...part, records: keptBytes(part.records) } : part)
-    else if (isFirst && this.#admits(buffer, at)) this.#handle(buffer, at, end)
-    else this.#postpone(keptBytes(buffer.subarray(at, end)))
+      this.#postpone(part.kind === 'batch' ? { ...part, records: unpooledCopy(part.records) } : part)
+    else if (isFirst && this.#canDispatch(buffer, at)) this.#handle(buffer, at, end)
+    else this.#postpone(unpooledCopy(buffer.subarray(at, end)))
   }
 
-  #admits(buffer: Buffer, at: number): boolean {
-    return this.#places.length === 0 || (this.#arePipelined && this.#sink.isPipelined(buffer, at))
+  #canDispatch(buffer: Buffer, at: number): boolean {
+    return this.#pendingResponses.length === 0 || (this.#arePipelined && this.#sink.isPipelined(buffer, at))
   }
 
-  get #admitsParts(): boolean {
-    return this.#places.length === 0 || this.#arePipelined
+  get #canDispatchParts(): boolean {
+    return this.#pendingResponses.length === 0 || this.#arePipelined
   }
 
   /**
-   * Reading pauses after some bytes until nothing is in flight. So while a request arrives, only its batches count
-   * as in flight, and not its call.
+   * Handles one part of a streamed request. Backpressure pauses reading until nothing is in flight, so only the
+   * request's batches count as in flight while it arrives, and not the call itself.
    */
   #handlePart(part: ProducePart): void {
     const sink = this.#partSink
     if (part.kind === 'head') {
       this.#arePipelined = true
       this.#partSink = this.#sink.dispatchHead(this, part)
-      if (this.#partSink) this.ended()
+      if (this.#partSink) this.onWaitEnd()
       return
     }
     if (part.kind === 'end') {
       this.#partSink = undefined
-      this.began()
+      this.onWaitStart()
     }
-    sink?.take(part)
+    sink?.handlePart(part)
     this.countRequest(bytesOf(part))
   }
 
@@ -195,7 +195,7 @@ export class KafkaConnection extends PeerConnection {
     this.countRequest(end - at)
   }
 
-  /** Reading continues for a while, because only that shows when the client has gone. */
+  /** Queues a request behind earlier ones. Reading continues up to a limit, to notice if the client disconnects. */
   #postpone(request: Postponed): void {
     this.#postponed.push(request)
     this.#postponedBytes += bytesOf(request)

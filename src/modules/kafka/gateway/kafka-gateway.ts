@@ -1,13 +1,13 @@
 import type { Connection } from '../../../base/host.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
 import type { Gateway } from '../../contract/gateway.ts'
 import { kafkaState } from '../model/kafka-state.ts'
-import type { Feature } from './call.ts'
+import type { ApiFamily } from './call.ts'
 import { Dispatcher } from './dispatcher.ts'
-import { featuresOf } from './features.ts'
+import { apiFamiliesOf } from './features.ts'
 import { handleForwarded } from './forwarding/from-follower.ts'
 import { KafkaConnection } from './kafka-connection.ts'
 import type { KafkaParts } from './kafka-parts.ts'
@@ -18,10 +18,10 @@ const IDLE_MS_MAX = 600_000
 /** Serves the Kafka clients of a broker. */
 export class KafkaGateway implements Gateway {
   readonly #server: ConnectionServer<KafkaConnection>
-  readonly #features: readonly Feature[]
-  /** Handles a call that a follower has passed on. See `handleForwarded`. */
+  readonly #apiFamilies: readonly ApiFamily[]
+  /** Handles a call that a follower has forwarded, and returns the response frame. */
   readonly handleForwarded: (call: ForwardedKafkaCall) => Promise<Buffer>
-  #isOver = false
+  #isStopped = false
 
   constructor(broker: Broker, given: KafkaParts) {
     const { host } = broker
@@ -29,12 +29,12 @@ export class KafkaGateway implements Gateway {
       ...given,
       broker,
       state: broker.feature(kafkaState),
-      log: new SparseLog(host.log, host.clock),
+      log: new RateLimitedLog(host.log, host.clock),
     }
-    const features = featuresOf(parts)
+    const features = apiFamiliesOf(parts)
     const handlers = features.flatMap((feature) => feature.handlers)
     const dispatcher = new Dispatcher(parts, handlers)
-    this.#features = features
+    this.#apiFamilies = features
     this.handleForwarded = (call) => handleForwarded(parts, dispatcher, call)
     this.#server = new ConnectionServer({
       ...{ ...host, turn: given.turn, budget: given.budget, idleMsMax: IDLE_MS_MAX },
@@ -48,20 +48,19 @@ export class KafkaGateway implements Gateway {
         host.trimMemory?.()
       },
     })
-    this.#server.watch()
+    this.#server.startIdleChecks()
   }
 
-  /** Number of open connections. */
   get connectionCount(): number {
     return this.#server.connections.size
   }
 
-  /** Serves a connection that has not been started, if the budget admits it. */
+  /** Serves a connection that has not been started, if the connection budget has room. */
   accept(connection: Connection): void {
     this.#server.accept(connection)
   }
 
-  /** Closes the present connections when they have their responses, so that their clients ask another broker. */
+  /** Closes the open connections after their pending responses, so that their clients try another broker. */
   disconnect(): void {
     void this.#server.finishAll()
   }
@@ -72,10 +71,10 @@ export class KafkaGateway implements Gateway {
     void this.drain()
   }
 
-  /** Ends the waiting calls, and closes each connection when the others have their responses. */
+  /** Ends the waiting calls, and closes each connection once its other calls are answered. */
   drain(): Promise<void> {
-    if (!this.#isOver) for (const feature of this.#features) feature.stop?.()
-    this.#isOver = true
+    if (!this.#isStopped) for (const feature of this.#apiFamilies) feature.stop?.()
+    this.#isStopped = true
     return this.#server.close()
   }
 }

@@ -9,12 +9,12 @@ import type { KafkaNode, KafkaNodes } from '../../../protocol/model/kafka-nodes.
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import type { BrokerConfigPort } from '../../contract/management.ts'
 import type { KafkaState } from '../model/kafka-state.ts'
-import type { FormSettings } from '../model/topic-forms.ts'
+import type { BatchFormatSettings } from '../model/topic-forms.ts'
 import type { AnyApi } from './codec/api.ts'
 
 /** Settings of the gateway. They are read at each use. */
-export interface KafkaSettings extends FormSettings {
-  /** Partitions of a topic that is created without a number. */
+export interface KafkaSettings extends BatchFormatSettings {
+  /** The partition count of a topic that is created without one. */
   readonly kafkaNumPartitions: number
   /** The default of `min.insync.replicas`. */
   readonly kafkaMinInsyncReplicas: number
@@ -24,39 +24,39 @@ export interface KafkaSettings extends FormSettings {
   readonly kafkaTransactionalIdsMax: number
   /** How long an unused group is kept; -1 for no limit. */
   readonly kafkaGroupRetentionMs: number
-  /** Whether groups without `expires` expire too. */
+  /** Whether retention also applies to groups that no Kafka client created, or that predate TernMQ 0.12.0. */
   readonly kafkaExpireExistingGroups: boolean
   /** How long an empty group waits for more members after each new one. */
   readonly kafkaInitialRebalanceDelayMs: number
 }
 
-/** The brokers of one group. That of another group can be outdated. */
+/** The brokers of one broker group. The view of another group can be outdated. */
 export interface GroupView {
-  /** -1 if none is known. */
+  /** The leader's node id; -1 if none is known. */
   readonly leaderId: number
-  /** -1 if none is known. */
+  /** The broker group's leader epoch; -1 if none is known. */
   readonly leaderEpoch: number
   readonly nodes: readonly KafkaNode[]
   readonly downIds: readonly number[]
 }
 
-/** `nodes` and `downIds` cover all groups, and `leaderId` is that of the own. All fields are read at each use. */
+/** The live cluster view. `nodes` and `downIds` cover all broker groups; `leaderId` is this group's leader. */
 export interface KafkaCluster extends KafkaNodes {
-  /** Whether this broker is the master or leader, and has begun to work as that. It is constant for a gateway. */
+  /** Whether this broker is the active master or leader. It is constant for the life of a gateway. */
   readonly isLeader: boolean
   viewOf(group: string): GroupView
-  /** Renews old views, as `lookUp` does too. It resolves soon, also if a group is down. Undefined if all are fresh. */
+  /** Refreshes stale views of other broker groups. Resolves soon even if one is down. Undefined if all are fresh. */
   refresh?(): Promise<unknown> | undefined
-  /** The brokers that do not respond. `nodes` has them for a while. */
+  /** The ids of the brokers that do not respond. `nodes` still lists them for a while. */
   readonly downIds?: readonly number[]
   /**
-   * Whether a broker of another name has queues of a topic.
+   * Whether a topic has queues at other brokers that are not partitions of this Kafka cluster.
    * @param topic its stored name
    */
   isElsewhere(topic: string): boolean
-  /** Resolves when `isElsewhere` knows these topics, or after a short time. Clients describe or create a topic first. */
+  /** Resolves when `isElsewhere` has results for these topics, or after a short time. For Metadata and creation. */
   lookUp?(topics: Iterable<string>): Promise<void>
-  /** See `EpochFloors.whenReached`. */
+  /** Resolves when the broker groups of these topics report their raised leader epochs, or after a short time. */
   whenEpochsReached?(topics: readonly string[]): Promise<void> | undefined
   /**
    * Passes a call to `KafkaGateway.handleForwarded` of the leader.
@@ -66,7 +66,7 @@ export interface KafkaCluster extends KafkaNodes {
   forward?(call: ForwardedKafkaCall): Promise<Buffer | undefined>
 }
 
-/** Learns of all calls. */
+/** Observes all Kafka calls, for metrics and diagnostics. */
 export interface CallWatcher {
   began(api: AnyApi, clientId: string): void
   /** Called with the first error of a response. */
@@ -75,7 +75,7 @@ export interface CallWatcher {
   topicRefused(stored: string): void
 }
 
-/** What admin calls change outside the broker. */
+/** The server state outside the broker that admin calls change: accounts, settings and other servers. */
 export interface ServerAdmin {
   /** Undefined without `authenticationEnabled`. */
   readonly accounts: AccountAdmin | undefined
@@ -86,7 +86,7 @@ export interface ServerAdmin {
 /** Dependencies of the gateway. */
 export interface KafkaParts {
   readonly turn: Turn
-  /** Shared by all listeners of the process. */
+  /** The connection budget, shared by all listeners of the process. */
   readonly budget: ConnectionBudget
   readonly settings: KafkaSettings
   readonly cluster: KafkaCluster
@@ -97,13 +97,13 @@ export interface KafkaParts {
   readonly directPorts?: ReadonlySet<number>
 }
 
-/** What `LEADER_SERVICES` get. */
+/** The dependencies of the `LEADER_SERVICES`. */
 export type LeaderParts = Pick<GatewayParts, 'broker' | 'log' | 'settings' | 'state'>
 
-/** What the parts of the gateway get. */
+/** The dependencies that all handlers of the gateway get. */
 export interface GatewayParts extends KafkaParts {
   readonly broker: Broker
   readonly state: KafkaState
-  /** Repeated lines are left out, so each refusal may be logged. */
+  /** A logger that suppresses repeated lines, so every refusal may be logged. */
   readonly log: Logger
 }

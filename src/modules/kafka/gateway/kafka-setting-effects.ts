@@ -1,50 +1,52 @@
 import { SIZE_LIMIT_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
 import { KAFKA_SETTINGS, type KafkaSettingName } from '../../../protocol/model/kafka-settings.ts'
 
-/** What a topic setting does in TernMQ. A note continues a sentence that begins with the setting's name. */
-type Effect =
+/** How far TernMQ honours a Kafka topic setting. `note` continues a sentence that begins with the setting's name. */
+type SettingEffect =
   | { readonly kind: 'enforced'; readonly note?: never }
   | { readonly kind: 'partial' | 'none'; readonly note: string }
 
-/** zstd runs on the event loop, and its highest levels need seconds for 1 MiB. */
+/** The highest zstd level used. zstd runs on the event loop, and its highest levels need seconds for 1 MiB. */
 export const ZSTD_LEVEL_MAX = 9
 
-const none = (reason: string): Effect => ({ kind: 'none', note: `has no effect: ${reason}` })
+const noEffect = (reason: string): SettingEffect => ({ kind: 'none', note: `has no effect: ${reason}` })
 
-const ENFORCED: Effect = { kind: 'enforced' }
-const SHARED_LOG = none('all topics share the log files')
-const ONE_FORMAT = none('all batches have format 2')
-const NO_REASSIGNMENTS = none('partitions are not reassigned')
-const ONE_SWITCH = none('remote.storage.enable=false ends the uploads of a topic, and keeps its history')
-const LOCAL_LIMIT: Effect = {
+const ENFORCED: SettingEffect = { kind: 'enforced' }
+const NO_EFFECT_SHARED_LOG = noEffect('all topics share the log files')
+const NO_EFFECT_SINGLE_FORMAT = noEffect('all batches have format 2')
+const NO_REASSIGNMENTS = noEffect('partitions are not reassigned')
+const NO_EFFECT_ON_TIERING = noEffect(
+  'remote.storage.enable=false ends the uploads of a topic, and keeps its history',
+)
+const TIERED_ONLY_EFFECT: SettingEffect = {
   kind: 'partial',
   note: 'applies only with tieredStoreUrl, to records that have left the log that all topics share',
 }
 
-/** A new setting does not compile without its entry. */
-export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
+/** The effect of each Kafka topic setting. A new setting does not compile without an entry here. */
+export const KAFKA_EFFECTS: ReadonlyMap<string, SettingEffect> = new Map(
   Object.entries({
     'cleanup.policy': ENFORCED,
     'compression.gzip.level': ENFORCED,
-    'compression.lz4.level': none("the broker's LZ4 library has one level"),
+    'compression.lz4.level': noEffect("the broker's LZ4 library has one level"),
     'compression.type': {
       kind: 'partial',
       note: 'compresses only in a topic with ternmq.whole.batches: single records have no compression',
     },
     'compression.zstd.level': ENFORCED,
     'delete.retention.ms': ENFORCED,
-    'file.delete.delay.ms': SHARED_LOG,
+    'file.delete.delay.ms': NO_EFFECT_SHARED_LOG,
     'flush.messages': ENFORCED,
     'flush.ms': ENFORCED,
     'follower.replication.throttled.replicas': NO_REASSIGNMENTS,
-    'index.interval.bytes': SHARED_LOG,
+    'index.interval.bytes': NO_EFFECT_SHARED_LOG,
     'leader.replication.throttled.replicas': NO_REASSIGNMENTS,
-    'local.retention.bytes': LOCAL_LIMIT,
-    'local.retention.ms': LOCAL_LIMIT,
+    'local.retention.bytes': TIERED_ONLY_EFFECT,
+    'local.retention.ms': TIERED_ONLY_EFFECT,
     'max.compaction.lag.ms': ENFORCED,
     'max.message.bytes': ENFORCED,
-    'message.downconversion.enable': ONE_FORMAT,
-    'message.format.version': ONE_FORMAT,
+    'message.downconversion.enable': NO_EFFECT_SINGLE_FORMAT,
+    'message.format.version': NO_EFFECT_SINGLE_FORMAT,
     'message.timestamp.after.max.ms': ENFORCED,
     'message.timestamp.before.max.ms': ENFORCED,
     'message.timestamp.difference.max.ms': ENFORCED,
@@ -52,28 +54,28 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'min.cleanable.dirty.ratio': ENFORCED,
     'min.compaction.lag.ms': ENFORCED,
     'min.insync.replicas': ENFORCED,
-    preallocate: SHARED_LOG,
-    'remote.log.copy.disable': ONE_SWITCH,
-    'remote.log.delete.on.disable': ONE_SWITCH,
+    preallocate: NO_EFFECT_SHARED_LOG,
+    'remote.log.copy.disable': NO_EFFECT_ON_TIERING,
+    'remote.log.delete.on.disable': NO_EFFECT_ON_TIERING,
     'remote.storage.enable': ENFORCED,
     'retention.bytes': ENFORCED,
     'retention.ms': ENFORCED,
     'segment.bytes': ENFORCED,
-    'segment.index.bytes': SHARED_LOG,
-    'segment.jitter.ms': SHARED_LOG,
+    'segment.index.bytes': NO_EFFECT_SHARED_LOG,
+    'segment.jitter.ms': NO_EFFECT_SHARED_LOG,
     'segment.ms': ENFORCED,
     'ternmq.key.index': ENFORCED,
     'ternmq.retention.by.record.time': ENFORCED,
     'ternmq.whole.batches': ENFORCED,
-    'unclean.leader.election.enable': none('only an operator promotes a replica that may lack records'),
-  } satisfies Record<KafkaSettingName, Effect>),
+    'unclean.leader.election.enable': noEffect('only an operator promotes a replica that may lack records'),
+  } satisfies Record<KafkaSettingName, SettingEffect>),
 )
 
 /**
- * Says why a value does less than in Kafka. Undefined if it is enforced, or is the default.
+ * Explains why a setting's value does less than in Kafka. Undefined if it is enforced, or is the default.
  * @param bytesMax the highest `max.message.bytes` that the broker honours
  */
-export function kafkaNoteOf(
+export function kafkaSettingCaveatOf(
   name: string,
   value: string,
   bytesMax: number = SIZE_LIMIT_BYTES_MAX,

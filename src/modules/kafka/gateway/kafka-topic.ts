@@ -4,16 +4,16 @@ import { idOf } from '../../../broker/tables/metadata/topic-ids.ts'
 import type { Topic } from '../../../broker/tables/metadata/topic-table.ts'
 import {
   hasQueue,
+  type PartitionLocation,
   PartitionMap,
-  type Place,
+  partitionRangesOf,
   queueCountOf as queuesOfShare,
-  runsOf,
 } from '../../../protocol/catalogue/partition-map.ts'
 import {
   ANNOUNCED_TOPICS,
   DELETED_SHARES,
   idOfShare,
-  type PartitionRun,
+  type PartitionRange,
   type Share,
   shareKey,
   shareOf,
@@ -22,27 +22,27 @@ import {
 } from '../../../protocol/catalogue/topics.ts'
 import { isDlqTopic, PUBLIC_STREAM_PREFIX } from '../../../protocol/model/names.ts'
 
-/** A topic with its partitions at all groups. It is a snapshot: `topicOf` returns another object after a change. */
+/** A snapshot of a topic's partitions at all broker groups. `topicOf` returns a new object after a change. */
 export class KafkaTopic {
-  /** The stored name. */
+  /** The topic's stored (internal) name. */
   readonly name: string
-  /** Undefined for a topic that is in no catalogue. */
+  /** The topic's catalogue entry. Undefined for a topic that is in no catalogue. */
   readonly entry: TopicEntry | undefined
-  /** Undefined if this group has no queues of it. */
+  /** The local topic. Undefined if this broker group has no queues of it. */
   readonly local: Topic | undefined
   readonly count: number
-  /** The groups with partitions. */
+  /** The broker groups that have partitions of the topic. */
   readonly groups: readonly string[]
-  /** False if a group has queues without a number yet. */
+  /** False if a broker group has queues that have no partition number yet. */
   readonly isNumbered: boolean
   readonly #own: string
   readonly #queueCount: number
   readonly #map: PartitionMap
 
-  /** @param topic what this group's table has by that name */
+  /** @param topic the topic of that name in this broker group's table, if any */
   constructor(own: string, name: string, entry: TopicEntry | undefined, topic: Topic | undefined) {
     const share = shareOf(entry, own)
-    // the table can still have a deleted topic of that name
+    // Compare the ids, because the local table can still have a deleted topic of that name.
     const isSame = !entry || (share && topic && idOfShare(entry, share) === idOf(topic))
     this.name = name
     this.entry = entry
@@ -50,7 +50,9 @@ export class KafkaTopic {
     this.#own = own
     this.#queueCount = queueCountOf(topic)
     const isOnlyHere = !entry || (this.local && !entry.partitions && entry.shares.length === 1)
-    this.#map = mapOf(isOnlyHere ? [{ group: own, firstQueue: 0, count: this.#queueCount }] : runsOf(entry))
+    this.#map = mapOf(
+      isOnlyHere ? [{ group: own, firstQueue: 0, count: this.#queueCount }] : partitionRangesOf(entry),
+    )
     this.count = this.#map.places.length
     this.groups = this.#map.groups
     this.isNumbered =
@@ -61,7 +63,7 @@ export class KafkaTopic {
       )
   }
 
-  /** In base64url, and equal at all groups. */
+  /** The topic id in base64url. It is the same at all broker groups. */
   get id(): string {
     return this.entry ? idOfEntry(this.entry) : idOf(this.local as Topic)
   }
@@ -70,55 +72,55 @@ export class KafkaTopic {
     return partition >= 0 && partition < this.count
   }
 
-  /** Undefined if there is no such partition. */
-  placeOf(partition: number): Place | undefined {
+  /** Returns a partition's broker group and queue id. Undefined if there is no such partition. */
+  placeOf(partition: number): PartitionLocation | undefined {
     return this.#map.places[partition]
   }
 
-  /** The id of a partition's queue in `local`. -1 if this group does not have it. */
+  /** Returns a partition's queue id in `local`; -1 if this broker group does not have the partition. */
   queueOf(partition: number): number {
     const place = this.#map.places[partition]
     const isHere = place?.group === this.#own && this.local?.isDeleted === false
     return isHere && place.queueId < this.#queueCount ? place.queueId : -1
   }
 
-  /** Whether a partition has no queue at any group, because a tool has deleted a part of the topic. */
+  /** Whether a partition has no queue at any broker group, because a tool has deleted a part of the topic. */
   isLost(partition: number): boolean {
     const place = this.placeOf(partition)
     return place !== undefined && this.entry?.partitions !== undefined && !hasQueue(this.entry, place)
   }
 
-  /** -1 if the queue is no partition. */
+  /** Returns a queue's partition number; -1 if the queue is not a partition. */
   partitionOf(queueId: number, group: string = this.#own): number {
     return this.#map.partitionOf(group, queueId)
   }
 
-  isMadeOf(entry: TopicEntry | undefined, topic: Topic | undefined): boolean {
+  isSnapshotOf(entry: TopicEntry | undefined, topic: Topic | undefined): boolean {
     return entry === this.entry && topic === this.local && queueCountOf(topic) === this.#queueCount
   }
 }
 
-/** That of the group which had the topic first. Its clients may have known the topic before the others got queues. */
+/** A topic's id is its id at the broker group that had it first, whose clients may already know it. */
 export function idOfEntry(entry: TopicEntry): string {
   return idOfShare(entry, entry.shares[0] as Share)
 }
 
 export const TOPIC_KINDS: readonly string[] = [TOPICS.name, ANNOUNCED_TOPICS.name]
 
-/** Most topics have one of a few lists of partitions. */
-const MAPS = new Map<string, PartitionMap>()
-const MAPS_MAX = 256
+/** A cache of partition maps. Most topics share one of a few partition layouts. */
+const PARTITION_MAP_CACHE = new Map<string, PartitionMap>()
+const CACHED_MAPS_MAX = 256
 
-function mapOf(runs: readonly PartitionRun[]): PartitionMap {
+function mapOf(runs: readonly PartitionRange[]): PartitionMap {
   const key = JSON.stringify(runs)
-  const map = MAPS.get(key) ?? new PartitionMap(runs)
-  keepNewest(MAPS.set(key, map), MAPS_MAX)
+  const map = PARTITION_MAP_CACHE.get(key) ?? new PartitionMap(runs)
+  keepNewest(PARTITION_MAP_CACHE.set(key, map), CACHED_MAPS_MAX)
   return map
 }
 
 const SNAPSHOTS = new WeakMap<Topic | TopicEntry, KafkaTopic>()
 
-/** Returns a topic by its stored name. Requests of clients use `findTopic`, which also refuses topics. */
+/** Returns a topic by its stored name. Client requests use `findTopic`, which also refuses unusable topics. */
 export function topicOf(
   { catalogue, topics }: Pick<Broker, 'catalogue' | 'topics'>,
   stored: string,
@@ -130,11 +132,11 @@ export function topicOf(
   const key = topic ?? entry
   if (!key) return undefined
   const known = SNAPSHOTS.get(key)
-  if (known?.isMadeOf(entry, topic)) return known
+  if (known?.isSnapshotOf(entry, topic)) return known
   if (topic && !entry) {
     const { log } = catalogue.table
-    // the queues of this group must not pass for the whole topic
-    if (!log.isWhole) return known
+    // While the catalogue is incomplete, the local queues must not be taken for the whole topic.
+    if (!log.isConsistent) return known
     if (log.entry(DELETED_SHARES.name, shareKey(stored, idOf(topic), catalogue.group))) return undefined
   }
   const made = new KafkaTopic(catalogue.group, stored, entry, topic)
@@ -142,7 +144,7 @@ export function topicOf(
   return made
 }
 
-/** The stored names of the topics at all groups, also of those that Kafka clients cannot use. */
+/** The stored names of the topics at all broker groups, including those that Kafka clients cannot use. */
 export function topicNamesOf({ catalogue, topics }: Pick<Broker, 'catalogue' | 'topics'>): string[] {
   const names = topics.all().map(({ name }) => name)
   for (const kind of TOPIC_KINDS)
@@ -151,12 +153,12 @@ export function topicNamesOf({ catalogue, topics }: Pick<Broker, 'catalogue' | '
   return names
 }
 
-/** Whether a topic belongs into `ANNOUNCED_TOPICS`. */
+/** Whether a topic is a stream or dead-letter topic, which the catalogue lists in `ANNOUNCED_TOPICS`. */
 export function isAnnounced(stored: string): boolean {
   return stored.startsWith(PUBLIC_STREAM_PREFIX) || isDlqTopic(stored)
 }
 
-/** Undefined if only this group has the topic. Its table is then newer. */
+/** A topic's `ANNOUNCED_TOPICS` entry. Undefined if only this broker group has it: the local table is newer. */
 function announcedOf(catalogue: Broker['catalogue'], stored: string): TopicEntry | undefined {
   const entry = catalogue.get(ANNOUNCED_TOPICS, stored)
   return entry?.shares.some(({ group }) => group !== catalogue.group) ? entry : undefined

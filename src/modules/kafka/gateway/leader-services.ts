@@ -6,8 +6,8 @@ import { pinUsedTopics } from './topics/earlier-pins.ts'
 import { serveBranches } from './transactions/branches/branch-service.ts'
 
 /**
- * Background work at the leader of each group of a Kafka cluster, also without the port. It starts after
- * `KafkaState.start`, or when the group enters, and ends when the scope closes.
+ * Background services at the leader of each broker group in a Kafka cluster, even without a Kafka port. They start
+ * after `KafkaState.start`, or when the group joins, and end when the scope closes.
  */
 export const LEADER_SERVICES: readonly ((parts: LeaderParts, scope: Scope) => void)[] = [
   serveBranches,

@@ -1,18 +1,18 @@
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
-import type { Feature } from './call.ts'
+import type { ApiFamily } from './call.ts'
 import { languageOf } from './client-kinds.ts'
 import type { GroupCoordinator } from './groups/group-coordinator.ts'
 import type { KafkaConnection } from './kafka-connection.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 
-/** A client id can have 32 KiB, and the list of all clients must fit into one frame. */
+/** Client ids are cut to this length. One can have 32 KiB, and the list of all clients must fit into one frame. */
 const TEXT_LENGTH_MAX = 255
 
 /** Shows producers, and consumers without a group, to the tools. `ListedMembers` shows the members of groups. */
-export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordinator): Feature {
+export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordinator): ApiFamily {
   const { clock } = broker.host
   const connections = new Set<KafkaConnection>()
-  const stop = broker.clients.list(function* () {
+  const stop = broker.clients.addListSource(function* () {
     const members = broker.clients.consumerGroups.flatMap(({ clients, name }) =>
       clients.flatMap(
         ({ clientId }) =>
@@ -20,11 +20,11 @@ export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordi
             ?.declared ?? [],
       ),
     )
-    const inGroups = new Set(members.map(({ address, clientId }) => programOf(clientId, address)))
+    const inGroups = new Set(members.map(({ address, clientId }) => clientProcessKeyOf(clientId, address)))
     for (const connection of connections) {
       const { address, fetchesAs, lastActiveMs, producesAs, software } = connection
       const rowOf = (kind: ListedClient['kind'], clientId: string): ListedClient => ({
-        // all clients of a library have the same id by default
+        // Add the address, because all clients of a library have the same id by default.
         client: `${clientId.slice(0, TEXT_LENGTH_MAX)}@${address}`,
         kind,
         group: '',
@@ -35,7 +35,7 @@ export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordi
         heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + lastActiveMs),
       })
       if (producesAs !== undefined) yield rowOf('producer', producesAs)
-      if (fetchesAs !== undefined && !inGroups.has(programOf(fetchesAs, address)))
+      if (fetchesAs !== undefined && !inGroups.has(clientProcessKeyOf(fetchesAs, address)))
         yield rowOf('consumer', fetchesAs)
     }
   })
@@ -47,7 +47,7 @@ export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordi
   }
 }
 
-/** A member fetches on another connection than that of its heartbeats, so the port is left out. */
-function programOf(clientId: string, address: string): string {
+/** Identifies a client process by id and IP. No port: a member fetches and heartbeats on different connections. */
+function clientProcessKeyOf(clientId: string, address: string): string {
   return `${clientId}@${address.slice(0, address.lastIndexOf(':'))}`
 }

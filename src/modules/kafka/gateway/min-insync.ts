@@ -2,7 +2,7 @@ import type { Broker } from '../../../broker/broker.ts'
 import { kafkaTopicOf } from '../model/names.ts'
 import type { GatewayParts, KafkaSettings } from './kafka-parts.ts'
 
-const NAMED_MAX = 5
+const NAMED_TOPICS_MAX = 5
 
 /** The `min.insync.replicas` of a topic, by its stored name. */
 export function minInsyncOf(
@@ -12,8 +12,8 @@ export function minInsyncOf(
   return broker.policies.of(topic).copiesMin ?? settings.kafkaMinInsyncReplicas
 }
 
-/** Describes the settings that ask for more copies than the group has replicas. Undefined if there are none. */
-export function cappedText(
+/** Returns a warning about `min.insync.replicas` values above the replica count. Undefined if there are none. */
+export function minInsyncWarningOf(
   { confirmations, policies, role }: Broker,
   settings: KafkaSettings,
 ): string | undefined {
@@ -22,7 +22,7 @@ export function cappedText(
   for (const [topic, { copiesMin = 1 }] of policies.table.all)
     if (copiesMin > replicaCount) names.push(kafkaTopicOf(topic) ?? topic)
   if (names.length === 0 || role.isSlave) return undefined
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more topics` : ''
+  const more = names.length > NAMED_TOPICS_MAX ? ` and ${names.length - NAMED_TOPICS_MAX} more topics` : ''
   const copies = replicaCount === 1 ? 'one copy' : `${replicaCount} copies`
-  return `min.insync.replicas of ${names.slice(0, NAMED_MAX).join(', ')}${more} exceeds the number of replicas, so acks=all succeeds with ${copies}. Add a replica, or lower the setting`
+  return `min.insync.replicas of ${names.slice(0, NAMED_TOPICS_MAX).join(', ')}${more} exceeds the number of replicas, so acks=all succeeds with ${copies}. Add a replica, or lower the setting`
 }

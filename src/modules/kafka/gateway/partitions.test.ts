@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '../../../base/steps.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { Edit } from '../../../broker/tables/catalogue/section.ts'
+import type { CatalogueEdit } from '../../../broker/tables/catalogue/section.ts'
 import { replaceShare, withShare } from '../../../cluster/topics/topic-entries.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { PINS } from '../../../protocol/catalogue/pins.ts'
@@ -17,7 +17,7 @@ import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
 import { DescribeLogDirs } from './admin/log-dirs.ts'
 import { ErrorCode } from './codec/error-code.ts'
 import { Fetch } from './fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from './fetch/list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from './fetch/list-offsets-api.ts'
 import { topicOf } from './kafka-topic.ts'
 import { PRODUCE } from './produce/produce-api.ts'
 import { AlterConfigs } from './topics/alter-configs.ts'
@@ -59,7 +59,7 @@ class Stage extends TestKafkaCluster {
     await this.catalogue.run(runToEnd(new TopicAdmin(this.broker(group)).putting([config], scope)))
   }
 
-  edit(edit: Edit<void>): Promise<unknown> {
+  edit(edit: CatalogueEdit<void>): Promise<unknown> {
     return this.catalogue.run(this.broker('a').catalogue.change(edit))
   }
 
@@ -114,7 +114,7 @@ describe('partitions over groups', () => {
     await ask(DeleteRecords, {
       topics: [{ name: 'T', partitions: [0, 3].map((partition) => ({ partition, offset: 1 })) }],
     })
-    const partitions = [1, 2, 3].map((partition) => ({ partition, timestamp: Wanted.EARLIEST }))
+    const partitions = [1, 2, 3].map((partition) => ({ partition, timestamp: SpecialTimestamp.EARLIEST }))
     const listed = await ask(ListOffsets, { topics: [{ topic: 'T', partitions }] })
     assert.deepEqual(
       listed.topics[0]?.partitions.map(({ errorCode, offset }) => errorCode || offset),
@@ -184,7 +184,7 @@ describe('partitions over groups', () => {
     await stage.restart('b')
     await stage.clock.advance(2000)
     await assert.rejects(stage.put('a', 1), /would lose partition 1/)
-    assert.ok(stage.stateOf('a').topicForms.isMarked('T'))
+    assert.ok(stage.stateOf('a').topicForms.wasCreatedWhole('T'))
   })
 
   it('can be removed without a trace from a group outside the Kafka cluster', async (t) => {

@@ -6,7 +6,7 @@ import type { GatewayParts } from './kafka-parts.ts'
 import { type KafkaTopic, topicOf } from './kafka-topic.ts'
 import { type ErrorFields, Refusal } from './refusal.ts'
 
-/** Kafka's internal topics. Tools would take an ordinary topic of such a name for the real one. */
+/** Kafka's internal topic names. They are reserved, or tools would take an ordinary topic for the real one. */
 const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   '__consumer_offsets',
   '__transaction_state',
@@ -20,15 +20,15 @@ export function isVisible(topic: Topic | KafkaTopic): boolean {
   return !local?.isSystem && !local?.isRetry && !INTERNAL_TOPICS.has(topic.name)
 }
 
-/** Tells the two results of `findTopic` apart. */
+/** Whether `findTopic` returned a topic rather than an error. */
 export function isTopic(found: KafkaTopic | ErrorFields): found is KafkaTopic {
   return !('errorCode' in found)
 }
 
 /**
- * Returns the topic that Kafka clients know by a name, or why they cannot use it. Check the user's permission
- * first, because the result shows whether the topic exists.
- * @param retryCode for a topic that may be in a missing page of the catalogue. Clients expect another one in each call
+ * Returns a topic by its Kafka name, or why clients cannot use it. Check the user's permission first, because the
+ * result reveals whether the topic exists.
+ * @param retryCode returned while the catalogue is incomplete. Each call has its own retriable code
  */
 export function findTopic(
   parts: Pick<GatewayParts, 'broker' | 'cluster' | 'log' | 'watcher'>,
@@ -37,9 +37,9 @@ export function findTopic(
 ): KafkaTopic | ErrorFields {
   const { broker, cluster, log } = parts
   const stored = storedTopicOf(name)
-  if (stored === undefined) return invalid(topicNameProblem(name) ?? '')
+  if (stored === undefined) return invalidTopic(topicNameProblem(name) ?? '')
   const topic = topicOf(broker, stored)
-  if (topic ? !isVisible(topic) : isReserved(stored)) return invalid(reservation(name))
+  if (topic ? !isVisible(topic) : isReserved(stored)) return invalidTopic(reservedNameMessage(name))
   if (broker.topics.isLocked(stored))
     return {
       errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
@@ -55,24 +55,24 @@ export function findTopic(
     const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. Run ${remedy}`
     log.warn({ topic: stored, reason: problem }, 'refused a topic to a Kafka client')
     parts.watcher?.topicRefused(stored)
-    return invalid(problem)
+    return invalidTopic(problem)
   }
   if (topic) return topic
   const tooLong = broker.topics.lengthProblemOf(stored)
-  if (tooLong !== undefined) return invalid(tooLong)
-  // a replica can be behind, and producers give up the records of a topic that does not exist
+  if (tooLong !== undefined) return invalidTopic(tooLong)
+  // A follower may lag, so it returns a retriable error: producers drop the records of an unknown topic.
   if (!cluster.isLeader)
     return {
       errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
       errorMessage: `this broker does not know topic ${name}, and could not ask the leader. Try again`,
     }
-  if (!broker.catalogue.table.log.isWhole)
+  if (!broker.catalogue.table.log.isConsistent)
     return { errorCode: retryCode, errorMessage: 'this broker is still copying the catalogue. Try again' }
   return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: `topic ${name} does not exist` }
 }
 
-/** The error for a partition whose queue this group does not have. */
-export function absenceOf(topic: KafkaTopic, partition: number): number {
+/** The error code for a partition whose queue this broker group does not have. */
+export function missingPartitionCodeOf(topic: KafkaTopic, partition: number): number {
   return topic.has(partition) && !topic.local?.isDeleted
     ? ErrorCode.NOT_LEADER_OR_FOLLOWER
     : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -84,7 +84,7 @@ export function requireQueue(topic: KafkaTopic, partition: number): number {
   if (queueId >= 0) return queueId
   const [name, place] = [kafkaTopicOf(topic.name), topic.placeOf(partition)]
   throw new Refusal(
-    absenceOf(topic, partition),
+    missingPartitionCodeOf(topic, partition),
     place
       ? `partition ${partition} of topic ${name} is on ${place.group}`
       : `topic ${name} has no partition ${partition}`,
@@ -95,13 +95,13 @@ function isReserved(stored: string): boolean {
   return isSystemTopic(stored) || isRetryTopic(stored) || INTERNAL_TOPICS.has(stored)
 }
 
-function reservation(name: string): string {
+function reservedNameMessage(name: string): string {
   const owner = INTERNAL_TOPICS.has(name)
     ? 'an internal Kafka topic, which TernMQ does not have'
     : 'the broker'
   return `the name ${name} is reserved for ${owner}`
 }
 
-function invalid(errorMessage: string): ErrorFields {
+function invalidTopic(errorMessage: string): ErrorFields {
   return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage }
 }

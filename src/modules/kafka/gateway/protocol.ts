@@ -1,11 +1,11 @@
-import { dialedAddress, dynamic, flag, integer, word } from '../../../base/setting.ts'
+import { advertisedAddressSetting, dynamic, flag, integer, word } from '../../../base/setting.ts'
 import type { Protocol } from '../../contract/protocol.ts'
 import { ID_EXPIRATION_MS } from '../model/producer-transactions.ts'
 import { kafkaDialect } from './dialect.ts'
 import { KafkaService } from './service.ts'
 
 const settings = {
-  advertisedKafkaAddress: dialedAddress(
+  advertisedKafkaAddress: advertisedAddressSetting(
     'host:port that Kafka clients get for this broker. Empty: the host that other clients get, and kafkaListenPort',
     'localhost:29092',
   ),
@@ -85,7 +85,7 @@ const settings = {
   ),
 }
 
-/** Kafka's protocol. Its clients ask any broker for the leaders and coordinators. */
+/** The definition of the Kafka protocol module. Its clients ask any broker for leaders and coordinators. */
 export const kafka: Protocol<typeof settings> = {
   name: 'kafka',
   title: 'Kafka',
@@ -100,7 +100,7 @@ export const kafka: Protocol<typeof settings> = {
     ],
     usual: { port: 9092, holders: 'another TernMQ or Kafka' },
     waitMsMax: 2000,
-    // after an orderly close during its login, kafkajs keeps its metadata, and returns to this broker without end
+    // Reset the connection: after a clean close during login, kafkajs keeps returning to this broker forever.
     resetsUnserved: true,
     shown: { separator: ',', hint: 'bootstrap.servers', logField: 'kafkaServers' },
   },

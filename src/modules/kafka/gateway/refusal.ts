@@ -1,8 +1,8 @@
 import { type ErrorKind, isDiskFull, MqError, messageOf } from '../../../base/errors.ts'
-import { BatchFault } from '../../../protocol/batch/batch-fault.ts'
+import { BatchError } from '../../../protocol/batch/batch-fault.ts'
 import { ErrorCode } from './codec/error-code.ts'
 
-/** What a call needs the broker to be. Clients repeat a call only for the error codes of its role. */
+/** The broker role that a call requires. Clients retry a call only for the error codes of that role. */
 export type Role = 'leader' | 'coordinator' | 'controller' | 'any'
 
 /** An error with one of Kafka's codes. */
@@ -10,7 +10,7 @@ export class Refusal extends Error {
   readonly code: number
 
   constructor(code: number, message: string) {
-    // each item of a request can be refused, and a stack trace is most of that cost
+    // Skip the stack trace: every item of a request can be refused, and traces would be most of the cost.
     const { stackTraceLimit } = Error
     Error.stackTraceLimit = 0
     super(message)
@@ -22,21 +22,21 @@ export class Refusal extends Error {
 
 type ByRole = Readonly<Record<Role, number>>
 
-/** The client looks for the broker again. */
-const ELSEWHERE: ByRole = {
+/** The error codes, by role, that make a client look for the right broker again. */
+const WRONG_BROKER_CODES: ByRole = {
   leader: ErrorCode.NOT_LEADER_OR_FOLLOWER,
   coordinator: ErrorCode.NOT_COORDINATOR,
   controller: ErrorCode.NOT_CONTROLLER,
   any: ErrorCode.LEADER_NOT_AVAILABLE,
 }
 
-/** The client tries again. */
-function later(leader: number): ByRole {
+/** Returns the error codes, by role, that make a client retry later. */
+function retryLaterCodes(leader: number): ByRole {
   const others = ErrorCode.REQUEST_TIMED_OUT
   return { leader, coordinator: ErrorCode.COORDINATOR_NOT_AVAILABLE, controller: others, any: others }
 }
 
-const CODES: Readonly<Record<ErrorKind, number | ByRole>> = {
+const CODES_BY_ERROR_KIND: Readonly<Record<ErrorKind, number | ByRole>> = {
   badFrame: ErrorCode.INVALID_REQUEST,
   badHeader: ErrorCode.INVALID_REQUEST,
   badBody: ErrorCode.INVALID_REQUEST,
@@ -64,27 +64,27 @@ const CODES: Readonly<Record<ErrorKind, number | ByRole>> = {
   transactionRefused: ErrorCode.INVALID_TXN_STATE,
   badHandle: ErrorCode.INVALID_REQUEST,
   tooLate: ErrorCode.INVALID_REQUEST,
-  busy: later(ErrorCode.REQUEST_TIMED_OUT),
+  busy: retryLaterCodes(ErrorCode.REQUEST_TIMED_OUT),
   outOfMemory: ErrorCode.POLICY_VIOLATION,
-  notWritable: later(ErrorCode.KAFKA_STORAGE_ERROR),
-  notMaster: ELSEWHERE,
-  notLeader: ELSEWHERE,
-  shuttingDown: ELSEWHERE,
-  flushTimeout: later(ErrorCode.REQUEST_TIMED_OUT),
-  replicaTimeout: later(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND),
-  storeLocked: later(ErrorCode.KAFKA_STORAGE_ERROR),
-  storeUnreadable: later(ErrorCode.KAFKA_STORAGE_ERROR),
+  notWritable: retryLaterCodes(ErrorCode.KAFKA_STORAGE_ERROR),
+  notMaster: WRONG_BROKER_CODES,
+  notLeader: WRONG_BROKER_CODES,
+  shuttingDown: WRONG_BROKER_CODES,
+  flushTimeout: retryLaterCodes(ErrorCode.REQUEST_TIMED_OUT),
+  replicaTimeout: retryLaterCodes(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND),
+  storeLocked: retryLaterCodes(ErrorCode.KAFKA_STORAGE_ERROR),
+  storeUnreadable: retryLaterCodes(ErrorCode.KAFKA_STORAGE_ERROR),
   storeTooNew: ErrorCode.UNKNOWN_SERVER_ERROR,
   portTaken: ErrorCode.UNKNOWN_SERVER_ERROR,
   badSetting: ErrorCode.INVALID_CONFIG,
-  connectionLost: later(ErrorCode.REQUEST_TIMED_OUT),
-  timeout: later(ErrorCode.REQUEST_TIMED_OUT),
+  connectionLost: retryLaterCodes(ErrorCode.REQUEST_TIMED_OUT),
+  timeout: retryLaterCodes(ErrorCode.REQUEST_TIMED_OUT),
   refused: ErrorCode.UNKNOWN_SERVER_ERROR,
-  closed: ELSEWHERE,
+  closed: WRONG_BROKER_CODES,
   internal: ErrorCode.UNKNOWN_SERVER_ERROR,
 }
 
-const BATCH_CODES: Readonly<Record<BatchFault['fault'], number>> = {
+const BATCH_CODES: Readonly<Record<BatchError['fault'], number>> = {
   invalid: ErrorCode.INVALID_RECORD,
   tooLarge: ErrorCode.MESSAGE_TOO_LARGE,
   noCodec: ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
@@ -99,13 +99,13 @@ export interface ErrorFields {
 export function errorFieldsOf(error: unknown, role: Role): ErrorFields {
   const errorMessage = messageOf(error)
   if (error instanceof Refusal) return { errorCode: error.code, errorMessage }
-  if (error instanceof BatchFault) return { errorCode: BATCH_CODES[error.fault], errorMessage }
+  if (error instanceof BatchError) return { errorCode: BATCH_CODES[error.fault], errorMessage }
   const otherKind = isDiskFull(error) ? 'notWritable' : 'internal'
-  const code = CODES[error instanceof MqError ? error.kind : otherKind]
+  const code = CODES_BY_ERROR_KIND[error instanceof MqError ? error.kind : otherKind]
   return { errorCode: typeof code === 'number' ? code : code[role], errorMessage }
 }
 
-/** The error of a member that is not the master or leader. */
-export function notHere(role: Role): ErrorFields {
-  return { errorCode: ELSEWHERE[role], errorMessage: 'this broker is not the leader' }
+/** The error that a broker returns if it is not the master or leader. */
+export function notLeaderError(role: Role): ErrorFields {
+  return { errorCode: WRONG_BROKER_CODES[role], errorMessage: 'this broker is not the leader' }
 }

@@ -2,7 +2,7 @@ import { PEER_LIMITS } from '../../../transport/peer-link.ts'
 import { ErrorCode } from './codec/error-code.ts'
 import { type ErrorFields, Refusal } from './refusal.ts'
 
-/** A connection with more unread output is closed, and its client would ask again for ever. */
+/** Maximum response size. A connection with more unread output is closed, and its client would retry forever. */
 export const RESPONSE_BYTES_MAX: number = 3 * PEER_LIMITS.unreadBytesMax
 
 export const RESPONSE_TOO_LARGE: ErrorFields = {
@@ -10,7 +10,7 @@ export const RESPONSE_TOO_LARGE: ErrorFields = {
   errorMessage: `the response would have more than ${RESPONSE_BYTES_MAX} bytes: ask for fewer items`,
 }
 
-/** Ends the growth of a response that could not be sent anyway. */
+/** Counts the bytes of a response while it is built, and aborts one that would be too large to send. */
 export class ResponseBudget {
   #bytes = 0
 

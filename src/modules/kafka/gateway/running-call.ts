@@ -7,12 +7,12 @@ import type { AnyHandler, Call } from './call.ts'
 import { type CallHeader, writeResponse } from './codec/api.ts'
 import type { Draft } from './codec/schema.ts'
 import type { WireWriter } from './codec/wire-writer.ts'
-import type { KafkaConnection, Place } from './kafka-connection.ts'
+import type { KafkaConnection, PendingResponse } from './kafka-connection.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 import { type ErrorFields, errorFieldsOf, Refusal } from './refusal.ts'
 import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from './response-budget.ts'
 
-/** What all calls of a gateway share. */
+/** The dependencies that all calls of a gateway share. */
 export interface CallParts extends GatewayParts {
   readonly writer: WireWriter
 }
@@ -26,8 +26,8 @@ export class RunningCall implements Call<unknown> {
   readonly #parts: CallParts
   readonly #handler: AnyHandler
   readonly #request: unknown
-  /** Undefined after the response. */
-  #place: Place | undefined
+  /** The call's position in the connection's response order. Undefined after the response. */
+  #pendingResponse: PendingResponse | undefined
 
   constructor(
     parts: CallParts,
@@ -42,7 +42,7 @@ export class RunningCall implements Call<unknown> {
     this.correlationId = given.correlationId
     this.clientId = given.clientId
     this.#request = given.request
-    this.#place = connection.expect()
+    this.#pendingResponse = connection.reserveResponse()
     parts.watcher?.began(handler.api, given.clientId)
   }
 
@@ -65,23 +65,23 @@ export class RunningCall implements Call<unknown> {
   mayUseTopic(name: string, anyOf: readonly Action[], isQuiet = false): boolean {
     if (!this.#parts.access.authority) return true
     const stored = storedTopicOf(name)
-    // an invalid name is refused as that
+    // Let an invalid name pass here, so that it is refused as invalid instead of unauthorized.
     return stored === undefined || this.mayDo(topicAccess(stored, anyOf), isQuiet)
   }
 
   respond(response: Draft<unknown>): void {
     const { connection } = this
     const { cluster, watcher, writer } = this.#parts
-    const place = this.#place
+    const place = this.#pendingResponse
     const { api } = this.#handler
     if (!place) return
     if (!connection.isClosed) this.#write(response)
-    this.#place = undefined
+    this.#pendingResponse = undefined
     auditCall(this.#handler, this.#request, response, this)
     if (connection.isClosed) return
     if (writer.errorCode !== 0) watcher?.failed(api, writer.errorCode)
     if (connection.caller.awaitsCommit(this.#handler) && cluster.isLeader) {
-      connection.keep(place, writer)
+      connection.holdResponse(place, writer)
       connection.caller.afterCommit(this.#handler, () => connection.send(place))
     } else connection.send(place, writer)
   }
@@ -93,15 +93,15 @@ export class RunningCall implements Call<unknown> {
     if (writer.size <= RESPONSE_BYTES_MAX) return
     log.warn({ call: api.name, bytes: writer.size }, 'a response to a Kafka client is too large')
     writeResponse(writer, api, this, this.#handler.refuse(this.#request, RESPONSE_TOO_LARGE, this) ?? {})
-    // Metadata for all topics has no place for an error, and must not look like an empty list
+    // Close instead: Metadata for all topics has no error field, and must not look like an empty list.
     if (writer.errorCode === 0) this.connection.destroy()
   }
 
   /** Responds with the frame that the leader has returned for this request. */
   relay(frame: Buffer): void {
     const { writer } = this.#parts
-    const place = this.#place
-    this.#place = undefined
+    const place = this.#pendingResponse
+    this.#pendingResponse = undefined
     writer.begin().raw(frame)
     if (place) this.connection.send(place, writer)
   }
@@ -114,7 +114,7 @@ export class RunningCall implements Call<unknown> {
   }
 
   refuse(error: ErrorFields): void {
-    if (!this.#place) return
+    if (!this.#pendingResponse) return
     const response = this.#handler.refuse(this.#request, error, this)
     if (response !== undefined) this.respond(response)
     else {
@@ -124,8 +124,8 @@ export class RunningCall implements Call<unknown> {
   }
 
   endSilently(): void {
-    const place = this.#place
-    this.#place = undefined
+    const place = this.#pendingResponse
+    this.#pendingResponse = undefined
     if (place) this.connection.send(place)
   }
 }

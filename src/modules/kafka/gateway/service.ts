@@ -14,18 +14,18 @@ import { KAFKA_CALL, refuseAsFollower } from '../../../protocol/peer/kafka-calls
 import type { GatewayFactory } from '../../contract/gateway.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
 import { kafkaState } from '../model/kafka-state.ts'
-import type { CallNotes } from './call-notes.ts'
+import type { CallStats } from './call-notes.ts'
 import type * as GatewayCode from './gateway-code.ts'
 import type { KafkaSettings } from './kafka-parts.ts'
 import { kafkaMetrics } from './metrics.ts'
-import { cappedText } from './min-insync.ts'
-import { logSettingNotes, unhonouredText } from './setting-notes.ts'
+import { minInsyncWarningOf } from './min-insync.ts'
+import { ignoredSettingsWarningOf, logSettingCaveats } from './setting-notes.ts'
 
-/** Kafka in one process. */
+/** The Kafka service of one server process. It loads the gateway code on demand, and creates the gateways. */
 export class KafkaService implements Service {
   readonly metrics: readonly Metric<undefined>[] = boundTo(kafkaMetrics, this)
-  /** Undefined if the port is off. */
-  notes: CallNotes | undefined
+  /** The call statistics. Undefined if the Kafka port is off. */
+  notes: CallStats | undefined
   readonly #context: ServiceContext<KafkaSettings>
   #broker: Broker | undefined
   #code: typeof GatewayCode | undefined
@@ -41,9 +41,9 @@ export class KafkaService implements Service {
 
   async load(): Promise<GatewayFactory> {
     this.#code = await import('./gateway-code.ts')
-    const { CallNotes, ClusterGateway, NodeHistory } = this.#code
+    const { CallStats, ClusterGateway, NodeHistory } = this.#code
     const { host, management, port, settings } = this.#context
-    const [watcher, history] = [new CallNotes(host.clock), new NodeHistory()]
+    const [watcher, history] = [new CallStats(host.clock), new NodeHistory()]
     this.notes = watcher
     return (context) => {
       this.#updateMembership()
@@ -58,10 +58,10 @@ export class KafkaService implements Service {
     }
   }
 
-  /** Other brokers can forward calls before the first gateway exists. */
+  /** Called when the broker is open. It serves forwarded calls, which can arrive before the first gateway exists. */
   opened(broker: Broker, cluster: Cluster): void {
     this.#broker = broker
-    logSettingNotes(broker)
+    logSettingCaveats(broker)
     broker.feature(kafkaState).producerTransactions.settings = this.#context.settings
     const { port } = this.#context
     broker.feature(kafkaState).address = () => (port.isServed ? port.address : '')
@@ -69,7 +69,7 @@ export class KafkaService implements Service {
     this.#followCatalogue(broker, cluster)
   }
 
-  /** A member without the port loads the code too, because other groups need its part of their transactions. */
+  /** Tracks Kafka cluster membership, even without a Kafka port: other groups need this one's transaction branches. */
   #followCatalogue(broker: Broker, cluster: Cluster): void {
     const { host, port, settings } = this.#context
     let membership: GatewayCode.GroupMembership | undefined
@@ -94,11 +94,14 @@ export class KafkaService implements Service {
   facts(): Record<string, string> {
     const broker = this.#broker
     const use =
-      broker && this.#code?.useOf({ broker, state: broker.feature(kafkaState) }, this.connectionCount > 0)
+      broker &&
+      this.#code?.kafkaUsageOf({ broker, state: broker.feature(kafkaState) }, this.connectionCount > 0)
     if (!this.notes || !this.#context.port.isServed) return use === 'member' ? { [KAFKA_USE_INFO]: use } : {}
     const warning =
       broker &&
-      [cappedText(broker, this.#context.settings), unhonouredText(broker)].filter(Boolean).join('. ')
+      [minInsyncWarningOf(broker, this.#context.settings), ignoredSettingsWarningOf(broker)]
+        .filter(Boolean)
+        .join('. ')
     return {
       ...(use && { [KAFKA_USE_INFO]: use }),
       ...(warning && { [KAFKA_WARNING_INFO]: warning }),

@@ -1,31 +1,33 @@
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { hasIgnoredFalse } from '../../../broker/tables/tier/local-topics.ts'
+import { hasIgnoredLocalSetting } from '../../../broker/tables/tier/local-topics.ts'
 import { REMOTE_STORAGE } from '../../../protocol/model/remote-storage.ts'
 import { kafkaTopicOf } from '../model/names.ts'
-import { KAFKA_EFFECTS, kafkaNoteOf } from './kafka-setting-effects.ts'
+import { KAFKA_EFFECTS, kafkaSettingCaveatOf } from './kafka-setting-effects.ts'
 import { sizeCeilingOf } from './size-ceiling.ts'
 
 /** Logs each new value of a topic setting that does less than in Kafka. */
-export function logSettingNotes(broker: Broker): void {
-  const log = new SparseLog(broker.host.log, broker.host.clock)
+export function logSettingCaveats(broker: Broker): void {
+  const log = new RateLimitedLog(broker.host.log, broker.host.clock)
   broker.policies.onValue = (topic, name, value) => {
     const isEarly =
-      name === REMOTE_STORAGE && broker.store.isTiered && hasIgnoredFalse(broker.policies.of(topic).configs)
+      name === REMOTE_STORAGE &&
+      broker.store.isTiered &&
+      hasIgnoredLocalSetting(broker.policies.of(topic).configs)
     const note = isEarly
       ? 'has no effect below feature level 12. Run ternmq cluster upgrade, and set it again'
-      : kafkaNoteOf(name, value, sizeCeilingOf(broker))
+      : kafkaSettingCaveatOf(name, value, sizeCeilingOf(broker))
     if (note) log.warn({ topic, value }, `the topic setting ${name} ${note}`)
   }
 }
 
-/** Names the stored values that the broker does not honour, for the doctor. Undefined if there are none. */
-export function unhonouredText(broker: Broker): string | undefined {
+/** Describes the stored topic settings that the broker ignores, for `ternmq doctor`. Undefined if none. */
+export function ignoredSettingsWarningOf(broker: Broker): string | undefined {
   if (broker.role.isSlave) return undefined
   const found = new Map<string, { topic: string; note: string; moreCount: number }>()
   for (const [topic, { configs }] of broker.policies.table.all)
     for (const [name, value] of configs) {
-      const note = kafkaNoteOf(name, value, sizeCeilingOf(broker))
+      const note = kafkaSettingCaveatOf(name, value, sizeCeilingOf(broker))
       if (!note || KAFKA_EFFECTS.get(name)?.kind === 'partial') continue
       const first = found.get(name) ?? { topic, note, moreCount: -1 }
       first.moreCount++

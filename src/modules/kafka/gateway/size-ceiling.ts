@@ -1,7 +1,7 @@
 import type { Broker } from '../../../broker/broker.ts'
 import { SIZE_LIMIT_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
 
-/** Room in a log file for the fields and properties of a message, also in a retry. */
+/** Space reserved in a log file for a message's fields and properties, including those added by a retry. */
 const SPARE_BYTES = 64 * 1024
 
 /** The highest `max.message.bytes` that a broker honours. */

@@ -8,50 +8,50 @@ import type { GatewayParts } from './kafka-parts.ts'
 import { idOfEntry, type KafkaTopic, TOPIC_KINDS, topicOf } from './kafka-topic.ts'
 import { isVisible } from './partitions.ts'
 
-type Parts = Pick<GatewayParts, 'broker'>
+type TopicIdParts = Pick<GatewayParts, 'broker'>
 
-/** Zero while a replica may not know the id. */
-export function topicIdOf({ broker }: Parts, topic: KafkaTopic): Buffer {
+/** Returns a topic's id for clients. It is all zeros as long as a replica may not know the id. */
+export function topicIdOf({ broker }: TopicIdParts, topic: KafkaTopic): Buffer {
   return broker.topics.ids.areShared ? Buffer.from(topic.id, 'base64url') : uuid.fallback
 }
 
-/** Builds the indexes for `nameWithId` in slices. Undefined if they are complete. */
-export function indexingIds({ broker }: Parts): Promise<void> | undefined {
+/** Builds the indexes for `nameWithId` over several turns. Returns undefined if they are complete. */
+export function indexingIds({ broker }: TopicIdParts): Promise<void> | undefined {
   const { catalogue, host, topics } = broker
-  const shared = sharedIdsOf(catalogue.table.log)
+  const shared = catalogueTopicIdsOf(catalogue.table.log)
   if (topics.ids.isComplete && !shared.readPage()) return undefined
   return (async () => {
     const slices = new WorkSlices(host.clock)
     while (shared.readPage()) await slices.pause()
-    await topics.ids.complete()
+    await topics.ids.buildIndex()
   })()
 }
 
 /**
- * Returns the Kafka name of the topic with an id. Requires `indexingIds`. Use the name in the same turn: later it can
- * belong to another topic.
+ * Returns the Kafka name for a topic id. Await `indexingIds` first. Use the name in the same turn: later it can belong
+ * to another topic.
  */
-export function nameWithId({ broker }: Parts, topicId: Buffer): string | undefined {
+export function nameWithId({ broker }: TopicIdParts, topicId: Buffer): string | undefined {
   const id = topicId.toString('base64url')
-  const stored = broker.topics.ids.find(id)?.name ?? sharedIdsOf(broker.catalogue.table.log).find(id)
+  const stored = broker.topics.ids.find(id)?.name ?? catalogueTopicIdsOf(broker.catalogue.table.log).find(id)
   const topic = stored === undefined ? undefined : topicOf(broker, stored)
   if (!topic || (topic.entry && topic.id !== id)) return undefined
   return isVisible(topic) ? kafkaTopicOf(topic.name) : undefined
 }
 
-const SHARED_IDS = new WeakMap<EntryLog, SharedIds>()
+const CATALOGUE_TOPIC_IDS = new WeakMap<EntryLog, CatalogueTopicIds>()
 
-function sharedIdsOf(log: EntryLog): SharedIds {
-  const known = SHARED_IDS.get(log)
-  // another epoch can have another history
+function catalogueTopicIdsOf(log: EntryLog): CatalogueTopicIds {
+  const known = CATALOGUE_TOPIC_IDS.get(log)
+  // Rebuild the index when the catalogue's epoch changes, because another epoch can have another history.
   if (known?.epoch === log.position.epoch) return known
-  const made = new SharedIds(log)
-  SHARED_IDS.set(log, made)
+  const made = new CatalogueTopicIds(log)
+  CATALOGUE_TOPIC_IDS.set(log, made)
   return made
 }
 
 /** Finds the topics of a catalogue by their ids. */
-class SharedIds {
+class CatalogueTopicIds {
   readonly epoch: string
   readonly #log: EntryLog
   readonly #names = new Map<string, string>()
@@ -68,7 +68,7 @@ class SharedIds {
     return this.#names.get(id)
   }
 
-  /** @returns whether more pages follow */
+  /** Indexes the next page of catalogue entries. @returns whether more pages follow */
   readPage(): boolean {
     if (this.#revision >= this.#log.position.revision) return false
     const { entries, position } = this.#log.pageAfter(this.#revision, TOPIC_KINDS)

@@ -1,4 +1,4 @@
-/** The kinds of calls between the groups of a Kafka cluster. They travel in a field of `TERN_CALL_GROUP`. */
+/** The codes of the calls between the broker groups of a Kafka cluster, sent in a field of `TERN_CALL_GROUP`. */
 export const CallCode = {
   VIEW: 31_301,
   CHECK_HISTORY: 31_303,

@@ -13,23 +13,23 @@ import {
   type TransactionState,
 } from './transaction-state.ts'
 
-/** Commits can be taken back for this long. A slave that is further behind keeps offsets that are ahead. */
+/** How long offset commits can be rolled back. A slave that lags further keeps offsets that are too high. */
 const KEPT_MS = 600_000
 
 const NO_OFFSET = -1
 
 type GroupOffset = Omit<PendingOffset, 'leaderEpoch' | 'metadata' | 'sentAt'>
 
-/** Commits of transactions that follow each other in one queue of a group. */
-interface Run extends GroupOffset {
-  /** Records of the first and the last commit. */
+/** Undo data for consecutive transactional offset commits of one consumer group in one queue. */
+interface CommitUndo extends GroupOffset {
+  /** The state log positions of the first (`since`) and the last (`at`) commit. */
   readonly since: number
   readonly at: number
-  /** The offset before the first. */
+  /** The group's offset before the first of these commits. */
   readonly before: number
-  /** The offset before the last. */
+  /** The group's offset before the last of these commits. */
   readonly previous: number
-  /** Whether a client or an admin has set or deleted the offset since. */
+  /** Whether a client or an admin has set or deleted the offset since the last commit. */
   readonly isReplaced: boolean
   readonly changedMs: number
 }
@@ -41,11 +41,11 @@ export interface CommittedOffsetsParts {
 }
 
 /**
- * Gives groups the offsets of committed transactions. Their table can survive a commit that the log loses.
- * The group would then skip messages whose results are gone. So this table notes how to take commits back.
+ * Applies the offsets of committed transactions to consumer groups. The offset table can survive a commit that the log
+ * loses, and the group would then skip messages whose results are gone. So this keeps undo data.
  */
 export class CommittedOffsets implements LoggedEffects<TransactionState> {
-  readonly table = new KeyedTable<Run>({
+  readonly table = new KeyedTable<CommitUndo>({
     fileName: 'transactionOffsets.json',
     about: 'offsets that Kafka transactions have committed',
     journalKind: 'U',
@@ -77,40 +77,40 @@ export class CommittedOffsets implements LoggedEffects<TransactionState> {
     for (const pending of state.offsets) this.#commit(state, pending)
   }
 
-  /** Like `apply`, for those offsets of an earlier record that the tables lack. Later changes of a group stay. */
+  /** Like `apply`, for an earlier record's offsets that the tables lack. A group's later changes are kept. */
   applyMissing(state: LoggedState): void {
     if (state.status !== 'committed') return
     for (const pending of state.offsets) {
       const run = this.table.get(offsetKeyOf(pending))
       if (!run || run.at < state.at) this.#commit(state, pending)
       else if (run.at === state.at && !run.isReplaced && run.previous === this.#offsetOf(pending))
-        this.#give(pending, pending)
+        this.#setOffset(pending, pending)
     }
   }
 
-  /** Without this, a start would take a rewind to the previous offset for a lost commit. */
-  noteReplaced(key: string): void {
+  /** Marks an offset as set from outside. Otherwise a restart would take a rewind for a lost commit. */
+  markReplaced(key: string): void {
     const run = this.table.get(key)
     if (run && !run.isReplaced) this.table.set(key, { ...run, isReplaced: true })
   }
 
-  noteDeleted(isMeant: (run: Run) => boolean): void {
-    for (const [key, run] of this.table.all) if (isMeant(run)) this.noteReplaced(key)
+  markDeleted(isMeant: (run: CommitUndo) => boolean): void {
+    for (const [key, run] of this.table.all) if (isMeant(run)) this.markReplaced(key)
   }
 
   findLost(end: number): LostEffects<TransactionState> | undefined {
     const runs = [...this.table.all.values()].filter((run) => run.at >= end)
     if (runs.length === 0) return undefined
     return {
-      takeBack: (log) => this.#takeBack(runs, log),
+      undo: (log) => this.#rollBackAll(runs, log),
       forget: () => {
         for (const run of runs) this.table.delete(offsetKeyOf(run))
       },
     }
   }
 
-  /** Gives each group the offset of the last commit that the log has. */
-  #takeBack(runs: readonly Run[], log: StateLog<TransactionState>): void {
+  /** Rolls each group back to the offset of the last commit that the log still has. */
+  #rollBackAll(runs: readonly CommitUndo[], log: StateLog<TransactionState>): void {
     const { end, start } = log
     const sought = new Set(runs.filter(({ since }) => since < end).map(offsetKeyOf))
     const found = new Map<string, PendingOffset>()
@@ -120,7 +120,7 @@ export class CommittedOffsets implements LoggedEffects<TransactionState> {
         if (sought.delete(offsetKeyOf(pending))) found.set(offsetKeyOf(pending), pending)
     }
     for (const run of runs)
-      this.#goBack(run, found.get(offsetKeyOf(run)) ?? { offset: run.before, metadata: '' })
+      this.#rollBack(run, found.get(offsetKeyOf(run)) ?? { offset: run.before, metadata: '' })
   }
 
   expire(nowMs: number): void {
@@ -133,7 +133,7 @@ export class CommittedOffsets implements LoggedEffects<TransactionState> {
     const previous = this.#offsetOf(pending)
     const run = this.table.get(key)
     const { since, before } = run?.offset === previous ? run : { since: at, before: previous }
-    // first, so that no journal has the offset without it
+    // Write the undo data first, so that the journal never has the offset without it.
     this.table.set(key, {
       group,
       topic,
@@ -146,17 +146,17 @@ export class CommittedOffsets implements LoggedEffects<TransactionState> {
       isReplaced: false,
       changedMs,
     })
-    this.#give(pending, pending)
+    this.#setOffset(pending, pending)
   }
 
-  #goBack(run: Run, last: KafkaCommit): void {
+  #rollBack(run: CommitUndo, last: KafkaCommit): void {
     const present = this.#offsetOf(run)
-    // the group may have been deleted or rewound
-    if (present !== NO_OFFSET && !(run.isReplaced && present < last.offset)) this.#give(run, last)
+    // Do not move the offset if the group was deleted or rewound meanwhile.
+    if (present !== NO_OFFSET && !(run.isReplaced && present < last.offset)) this.#setOffset(run, last)
   }
 
-  /** The log has decided, so the group gets the offset also if its queue cannot be read. */
-  #give(place: GroupOffset, commit: KafkaCommit): void {
+  /** Sets a group's offset. The commit is final, so this succeeds even if the queue cannot be read. */
+  #setOffset(place: GroupOffset, commit: KafkaCommit): void {
     const { kafkaOffsets, log, offsets } = this.#parts
     const { group, queueId, topic } = place
     try {

@@ -1,21 +1,22 @@
 import type { Confirmations, SlaveQuorum } from '../../../broker/topics/replication/confirmations.ts'
 import type { TransactionState } from './transaction-state.ts'
 
-interface Parts {
+interface CopyPromisesParts {
   readonly confirmations: Confirmations
   readonly settings: { readonly isRaftMember?: boolean }
 }
 
 /**
- * A promoted slave cannot see what its master has acknowledged. So the state of a producer promises which slaves have each
- * acknowledged record. A slave that is away would not learn of a weaker promise, so it holds for the producer's epoch.
+ * Tracks which slaves must have each acknowledged record of a transactional producer (its "promise"), because a
+ * promoted slave cannot see what its master acknowledged. An absent slave would not learn of a weaker promise, so a
+ * promise holds for the producer's whole epoch.
  */
 export class CopyPromises {
-  /** Promises on their way to the table, by transactional id. A slave may have their records already. */
+  /** Slave quorums that are being stored, by transactional id. A slave may already have their records. */
   readonly pending = new Map<string, SlaveQuorum | undefined>()
-  readonly #parts: Parts
+  readonly #parts: CopyPromisesParts
 
-  constructor(parts: Parts) {
+  constructor(parts: CopyPromisesParts) {
     this.#parts = parts
   }
 
@@ -24,7 +25,7 @@ export class CopyPromises {
     return this.#parts.settings.isRaftMember ? undefined : (this.pending.get(id) ?? promise)
   }
 
-  /** The promise for the next record of a state: what the settings guarantee, unless that is less than before. */
+  /** The slave quorum for a producer's next record: what the settings guarantee, but never weaker than before. */
   next({ minCopies = 1, promise }: Pick<TransactionState, 'minCopies' | 'promise'>): SlaveQuorum | undefined {
     const { confirmations, settings } = this.#parts
     if (settings.isRaftMember) return undefined
@@ -41,14 +42,14 @@ export class CopyPromises {
     return kept && missingMax > kept.missingMax ? kept : promiseOf(ids, missingMax)
   }
 
-  /** Whether `next` differs from the promise of a state. */
+  /** Whether a state's promised slave quorum differs from what `next` returns. */
   isOutdated(state: TransactionState): boolean {
     const [known, next] = [state.promise, this.next(state)]
     return known?.missingMax !== next?.missingMax || known?.replicaIds.join() !== next?.replicaIds.join()
   }
 }
 
-/** Whether one of these slaves has each acknowledged record of a producer. */
+/** Whether each acknowledged record of a producer is on at least one of these slaves. */
 export function isCoveredBy(slaves: readonly string[], { promise }: TransactionState): boolean {
   return (
     promise !== undefined &&
@@ -56,7 +57,7 @@ export function isCoveredBy(slaves: readonly string[], { promise }: TransactionS
   )
 }
 
-/** Undefined if no slave could rely on it. */
+/** Builds a slave quorum. Undefined if all its slaves may be missing, so that it guarantees nothing. */
 function promiseOf(replicaIds: readonly string[], missingMax: number): SlaveQuorum | undefined {
   return replicaIds.length > missingMax ? { replicaIds, missingMax } : undefined
 }

@@ -2,31 +2,31 @@ import type { Clock } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import type { ClientRegistry } from '../../../broker/topics/clients/client-registry.ts'
-import type { GroupHolder } from '../../../broker/topics/clients/group-claims.ts'
+import type { GroupProtocol } from '../../../broker/topics/clients/group-claims.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { Slots } from './slots.ts'
 
-/** The protocol of a group's members, under Kafka's name. */
+/** The group protocol that a group's members use, named as in Kafka. */
 export type GroupType = (typeof GROUP_TYPES)[number]
 
 const GROUP_TYPES = ['classic', 'consumer', 'share'] as const
 
-/** A group that Kafka clients have joined or committed for, as it was when it was last stable or empty. */
+/** The stored state of a consumer group that Kafka clients use, as of when it was last stable or empty. */
 export interface StoredKafkaGroup {
-  /** Omitted for `classic`. The other types require their features. */
+  /** The group protocol; omitted for `classic`. The other types require their format features. */
   readonly type?: GroupType | undefined
-  /** `consumer`, `connect` ... */
+  /** Kafka's protocol type, such as `consumer` or `connect`. */
   readonly protocolType: string
   readonly generation: number
-  /** Whether a member has created it by joining. */
+  /** Whether the group was created by a member that joined it. */
   readonly isAutoCreated: boolean
-  /** The longest session of its members; 0 if it has none. It is also set if another broker group has the members. */
+  /** The members' longest session timeout; 0 without members. Also set if another broker group has the members. */
   readonly sessionMs: number
-  /** Its members and their assignments, in base64. Only the gateway reads them. */
+  /** The members and their assignments, in base64. Only the gateway decodes them. */
   readonly members: string
-  /** Set if a Kafka client has created it. Programs before 0.12.0 drop this and the next fields, and the group then stays. */
+  /** Set if a Kafka client created the group. Releases before 0.12.0 drop this and the next fields: no expiry then. */
   readonly expires?: true | undefined
-  /** When it was first found unused, and a digest of its offsets at that time. */
+  /** When the group was first found unused. `idleDigest` hashes its offsets at that time. */
   readonly idleSinceMs?: number | undefined
   readonly idleDigest?: string | undefined
 }
@@ -55,27 +55,27 @@ export function readKafkaGroup(fields: JsonFields): StoredKafkaGroup {
   }
 }
 
-type Extension = Pick<StoredKafkaGroup, 'generation' | 'sessionMs' | 'members'>
+type MemberAppend = Pick<StoredKafkaGroup, 'generation' | 'sessionMs' | 'members'>
 
-/** `+GROUP LENGTH GENERATION SESSION_MS TEXT`: appends to members of that length. */
-const EXTENSION = /^\+(\S+) (\d+) (\d+) (\d+) (.*)$/
+/** The journal line `+GROUP LENGTH GENERATION SESSION_MS TEXT`: appends TEXT if `members` has that LENGTH. */
+const APPEND_LINE = /^\+(\S+) (\d+) (\d+) (\d+) (.*)$/
 
 class GroupTable extends KeyedTable<StoredKafkaGroup> {
-  /** Appends to the members of a group, and writes only that to the journal. Requires a feature of its type. */
-  extend(group: string, { generation, members, sessionMs }: Extension): void {
+  /** Appends member records to a group, and journals only those. Requires the format feature of the group's type. */
+  extend(group: string, { generation, members, sessionMs }: MemberAppend): void {
     const line = `+${group} ${this.get(group)?.members.length ?? 0} ${generation} ${sessionMs} ${members}`
     this.replay(line)
     this.onChange(line)
   }
 
   override replay(line: string): void {
-    const [, group, length, generation, sessionMs, text] = EXTENSION.exec(line) ?? []
+    const [, group, length, generation, sessionMs, text] = APPEND_LINE.exec(line) ?? []
     if (group === undefined) {
       super.replay(line)
       return
     }
     const stored = this.get(group)
-    // the table's file can be newer than the line
+    // Skip a line that does not match, because the table's file can be newer than the journal line.
     if (stored?.members.length !== Number(length) || stored.generation > Number(generation)) return
     const members = stored.members + text
     this.entries.set(group, {
@@ -87,16 +87,16 @@ class GroupTable extends KeyedTable<StoredKafkaGroup> {
   }
 }
 
-/** The stored groups of Kafka clients. Their coordinator runs only with a Kafka port. */
-export class KafkaGroups implements GroupHolder {
+/** The stored consumer groups of Kafka clients. Their coordinator runs only at a broker with a Kafka port. */
+export class KafkaGroups implements GroupProtocol {
   readonly protocol = 'Kafka'
   readonly scope = 'topic'
-  /** By the name of the group. A group has its entry before it has a member. */
+  /** The stored groups by name. A group gets its entry before its first member. */
   readonly table = new GroupTable({
     fileName: 'kafkaGroups.json',
     about: 'members and assignments of Kafka groups',
     journalKind: 'G',
-    // an older generation would let a former member commit a transaction again
+    // Sync at once: after a crash, an older generation would let a former member commit a transaction again.
     syncsAtOnce: true,
     groupOf: 'key',
     codec: jsonEntries({
@@ -118,8 +118,8 @@ export class KafkaGroups implements GroupHolder {
 
   /**
    * Called when the broker begins to work as a master or leader.
-   * @param hasLost whether the end of the log may be lost. Members may have read it, and would skip the new messages with
-   * its offsets. So they must join again, which returns them to the committed offsets
+   * @param hasLost whether the end of the log may be lost. Members may have read it, and would skip new messages at the
+   * same offsets. So they must rejoin, which returns them to the committed offsets
    */
   start(hasLost: boolean): void {
     if (hasLost) for (const [group, { members }] of this.table.all) if (members) this.dropMembers(group)
@@ -127,7 +127,7 @@ export class KafkaGroups implements GroupHolder {
     this.#onStart?.()
   }
 
-  /** Calls back at `start`, or now if that has passed. */
+  /** Runs the callback at `start`, or now if `start` was already called. */
   whenStarted(callback: () => void): void {
     if (this.#startedMs === undefined) this.#onStart = callback
     else callback()
@@ -145,32 +145,32 @@ export class KafkaGroups implements GroupHolder {
       this.table.set(group, { ...stored, idleSinceMs: undefined, idleDigest: undefined })
   }
 
-  /** Forgets the stored members of a group. It keeps its generation. */
+  /** Deletes a group's stored members, but keeps its generation. */
   dropMembers(group: string): void {
     const stored = this.table.get(group)
     if (stored) this.table.set(group, { ...stored, sessionMs: 0, members: '' })
   }
 
-  /** After a start or a move, stored members count for one session, also before the gateway has restored them. */
+  /** Whether a group has members. After a start or slot move, stored ones count for one session timeout. */
   hasMembers(group: string): boolean {
     const online = this.#clients.consumerGroup(group)
     if (online) return online.isManaged
     const stored = this.table.get(group)
     if (!stored) return false
     if (this.#startedMs === undefined) return false
-    // the sessions do not run while their slot moves
+    // Session timeouts do not run while the group's slot is moving.
     const sinceMs = stored.members
       ? Math.max(this.#startedMs, this.#slots.servedSinceMs(group))
       : this.#startedMs
     return this.#clock.monoMs() - sinceMs < stored.sessionMs
   }
 
-  /** Gives an entry to a group that gets offsets for Kafka clients without being joined. */
+  /** Creates the entry for a group that gets Kafka offsets without any member joining. */
   adopt(group: string): void {
     if (!this.table.get(group)) this.table.set(group, NEW_KAFKA_GROUP)
   }
 
-  knows(group: string): boolean {
+  hasEntry(group: string): boolean {
     return this.table.get(group) !== undefined
   }
 }

@@ -1,5 +1,5 @@
 import type { HeapBudget } from '../../../base/heap-budget.ts'
-import type { Feature } from '../../../base/release.ts'
+import type { FormatFeature } from '../../../base/release.ts'
 import type { Deletions } from '../../../broker/admin/deletions.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
@@ -13,38 +13,38 @@ import type { QueueViews } from '../../../broker/topics/view/queue-views.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { KafkaGroups } from './kafka-groups.ts'
 
-/** Older programs return such an offset as the largest safe integer. */
-const WIDE_OFFSETS: Feature = { name: 'wide-offsets', level: 12 }
+/** The format feature for offsets beyond 53 bits. Older releases return them as the largest safe integer. */
+const WIDE_OFFSETS: FormatFeature = { name: 'wide-offsets', level: 12 }
 
-/** What a Kafka client has committed. */
+/** An offset that a Kafka client has committed, with its metadata. */
 export interface KafkaCommit {
   readonly offset: number
-  /** The digits of the offset if it has more than 53 bits. It is only returned; `offset` is then the largest safe integer. */
+  /** The exact digits of an offset beyond 53 bits, only for returning it. `offset` is then the largest safe integer. */
   readonly wideOffset?: string | undefined
   readonly metadata: string
-  /** That of the last record that it has read. Default: -1, for none. */
+  /** The leader epoch of the last record that the client read. Default: -1, for none. */
   readonly leaderEpoch?: number
 }
 
 type GivenCommit = Omit<KafkaCommit, 'offset'> & { readonly offset: number | bigint }
 
-/** The offset as its client has committed it. */
+/** The offset exactly as the client committed it, even beyond 53 bits. */
 export function exactOffsetOf({ offset, wideOffset }: GivenCommit): number | bigint {
   return wideOffset === undefined ? offset : BigInt(wideOffset)
 }
 
-/** Kafka's name for the start of a queue. The admin of kafkajs commits it to reset a group. */
+/** Kafka's special offset for the start of a partition. The kafkajs admin commits it to reset a group. */
 const EARLIEST = -2
 
 /** Metadata up to this length, such as that of Kafka Streams, is stored also when memory is scarce. */
 const SHORT_METADATA_LENGTH = 64
 
-/** A note is valid only while the group is at `stored`, so a reset or a RocketMQ consumer outdates it. */
-interface Note extends KafkaCommit {
+/** Extra data of a Kafka commit. Valid only while the group's offset is `stored`, so a reset invalidates it. */
+interface CommitExtras extends KafkaCommit {
   readonly stored: number
 }
 
-interface Parts {
+interface KafkaOffsetsParts {
   readonly memory: HeapBudget
   readonly store: Pick<Broker['store'], 'features'>
   readonly topics: TopicTable
@@ -58,11 +58,11 @@ interface Parts {
 }
 
 /**
- * The offsets of groups as Kafka clients see them. They are those of `ConsumerOffsets`. A table has what these
- * cannot hold: a text of the client, a leader epoch, `EARLIEST`, or an offset beyond the end of its queue, which Kafka allows.
+ * Consumer group offsets as Kafka clients see them. `ConsumerOffsets` holds the numbers. An extra table has the rest:
+ * the client's metadata, a leader epoch, `EARLIEST`, or an offset beyond the queue's end, which Kafka allows.
  */
 export class KafkaOffsets implements OffsetMetadata {
-  readonly table = new KeyedTable<Note>({
+  readonly table = new KeyedTable<CommitExtras>({
     fileName: 'kafkaOffsets.json',
     about: 'metadata of the offsets of Kafka groups',
     journalKind: 'O',
@@ -80,9 +80,9 @@ export class KafkaOffsets implements OffsetMetadata {
       write: (note) => ({ ...note }),
     }),
   })
-  readonly #parts: Parts
+  readonly #parts: KafkaOffsetsParts
 
-  constructor(parts: Parts) {
+  constructor(parts: KafkaOffsetsParts) {
     this.#parts = parts
   }
 
@@ -90,19 +90,19 @@ export class KafkaOffsets implements OffsetMetadata {
     return this.table.all.size === 0
   }
 
-  /** Undefined if the group has no offset in the queue. */
+  /** Returns a group's committed offset in a queue; undefined if it has none. */
   committed(group: string, queue: TopicQueue): KafkaCommit | undefined {
     const { offsets, views } = this.#parts
     const offset = offsets.find(group, queue.topic)?.get(queue.queueId)
     if (offset === undefined) return undefined
-    // before the start of the partition, a consumer would apply `auto.offset.reset` instead of the operator's reset
+    // Clamp a reset to the partition's start, or the consumer would apply `auto.offset.reset` instead.
     if (offsets.hasReset(group, queue.topic, queue.queueId))
       return { offset: Math.max(offset, views.at(queue, 'topic')?.start ?? 0), metadata: '' }
     const note = this.table.get(keyOf(group, queue))
     return note?.stored === offset ? note : { offset, metadata: '' }
   }
 
-  /** @throws MqError outOfMemory unless there is room for metadata that is longer than the stored one */
+  /** @throws MqError outOfMemory if the new metadata is longer than the stored one, and does not fit */
   admit(group: string, queue: TopicQueue, { length }: string): void {
     if (length <= SHORT_METADATA_LENGTH) return
     const addedLength = length - (this.table.get(keyOf(group, queue))?.metadata.length ?? 0)
@@ -110,7 +110,7 @@ export class KafkaOffsets implements OffsetMetadata {
   }
 
   /**
-   * A client's offset as it is stored.
+   * Converts a client's offset to its stored form.
    * @throws MqError notWritable
    */
   storedFormOf(offset: number | bigint): Pick<KafkaCommit, 'offset' | 'wideOffset'> {
@@ -122,8 +122,8 @@ export class KafkaOffsets implements OffsetMetadata {
   }
 
   /**
-   * Commits without a check of the group's members. A negative offset other than `EARLIEST` means none. Does
-   * nothing if the topic was deleted.
+   * Commits without checking membership. A negative offset other than `EARLIEST` deletes the offset. Does nothing if
+   * the topic was deleted.
    */
   commit(group: string, queue: TopicQueue, commit: GivenCommit): void {
     const { groups, kafkaGroups, offsets, queries, topics, views } = this.#parts
@@ -135,18 +135,18 @@ export class KafkaOffsets implements OffsetMetadata {
       this.forget(group, queue)
       return
     }
-    // a transaction can end after its group was deleted
+    // Do not recreate the entry of a deleted group: a transaction can end after its group was deleted.
     if (groups.get(group)) kafkaGroups.adopt(group)
     const stored =
       offset === EARLIEST
         ? (views.at(queue, views.lagScopeOf(group))?.start ?? 0)
         : Math.min(offset, queries.consumableEnd(queue))
-    // no pull will come that takes it
+    // Clear a pending offset reset here, because no RocketMQ pull will come to consume it.
     offsets.takeReset(group, topic, queueId)
     offsets.of(group, topic).commit(queueId, stored)
     const key = keyOf(group, queue)
     const note = this.table.get(key)
-    // the next Java consumer would wait for a leader with a later epoch
+    // Drop an epoch above the current one, or the next Java consumer would wait for a leader with that epoch.
     const leaderEpoch = epoch > this.#parts.history.epoch ? -1 : epoch
     if (metadata === '' && offset === stored && leaderEpoch < 0) this.table.delete(key)
     else if (
@@ -159,7 +159,7 @@ export class KafkaOffsets implements OffsetMetadata {
       this.table.set(key, { offset, ...(wideOffset && { wideOffset }), metadata, leaderEpoch, stored })
   }
 
-  /** Deletes an offset. With its last one, the group has no lag in the topic any more. */
+  /** Deletes an offset. After its last offset in a topic, the group no longer has a lag there. */
   forget(group: string, queue: TopicQueue): void {
     const { offsets } = this.#parts
     const state = offsets.find(group, queue.topic)
@@ -167,7 +167,7 @@ export class KafkaOffsets implements OffsetMetadata {
     this.table.delete(keyOf(group, queue))
     offsets.forget(group, queue.topic, queue.queueId)
     if (state.offsets.findLastIndex((offset) => offset >= 0) >= 0) return
-    this.#parts.deletions.endPopRecords(group, [queue.topic])
+    this.#parts.deletions.invalidatePopRecords(group, [queue.topic])
     offsets.delete(state)
   }
 

@@ -1,5 +1,5 @@
-import type { Estimates } from '../../../base/heap-budget.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import type { HeapEstimators } from '../../../base/heap-budget.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { BrokerFeature, SpaceHolder, Takeover } from '../../../broker/tables/lifecycle/broker-feature.ts'
 import type { StoredTable } from '../../../broker/tables/metadata/metadata.ts'
@@ -9,47 +9,47 @@ import { CopyPromises } from './copy-promises.ts'
 import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
 import { kafkaTopicOf } from './names.ts'
-import { Peers } from './peers.ts'
+import { PeerGroups } from './peers.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ProducerTransactions } from './producer-transactions.ts'
 import { ShareStates } from './share-states.ts'
 import { Slots } from './slots.ts'
 import { StoredGroupConfigs } from './stored-group-configs.ts'
-import { type FormSettings, TopicForms } from './topic-forms.ts'
+import { type BatchFormatSettings, TopicBatchFormats } from './topic-forms.ts'
 import { UsedTopics } from './used-topics.ts'
 
-/** Clusters that were created at this feature level or later get a random id. */
+/** Clusters that were created at this feature level or later get a random Kafka cluster id. */
 const RANDOM_ID_LEVEL = 4
 
 /**
- * The stored groups, offsets and transactions of Kafka clients. A broker has them without a Kafka port too: it must
- * copy the tables of its master, and end the transactions that hold up other consumers.
+ * The stored groups, offsets and transactions of Kafka clients. A broker without a Kafka port has them too: it must
+ * copy its master's tables, and end the transactions that block other consumers.
  */
 export class KafkaState implements BrokerFeature {
-  readonly estimates: Estimates
+  readonly estimates: HeapEstimators
   readonly groupConfigs: StoredGroupConfigs
   readonly kafkaGroups: KafkaGroups
   readonly kafkaOffsets: KafkaOffsets
-  readonly peers: Peers
+  readonly peers: PeerGroups
   readonly producerIds: ProducerIds
   readonly producerTransactions: ProducerTransactions
   readonly shareStates = new ShareStates()
   readonly slots: Slots
-  readonly topicForms: TopicForms
+  readonly topicForms: TopicBatchFormats
   readonly usedTopics: UsedTopics
   readonly tables: readonly StoredTable[]
-  /** `host:port` for Kafka's tools. Empty if the port is off. */
+  /** Returns `host:port` for Kafka's tools. Empty if the Kafka port is off. */
   address = (): string => ''
   readonly #broker: Broker
 
   constructor(broker: Broker) {
-    this.peers = new Peers(broker)
+    this.peers = new PeerGroups(broker)
     const { claims, clients, host, offsets, producers } = broker
     const slots = new Slots(broker, this.peers)
     const kafkaGroups = new KafkaGroups(clients, host.clock, slots)
     const kafkaOffsets = new KafkaOffsets({ ...broker, kafkaGroups })
     const ids = new ProducerIds(host.clock, host.random.fork('producer ids'))
-    const log = new SparseLog(host.log, host.clock)
+    const log = new RateLimitedLog(host.log, host.clock)
     const transactions = new ProducerTransactions({
       ...broker,
       obsolete: broker.retention.obsolete,
@@ -67,7 +67,7 @@ export class KafkaState implements BrokerFeature {
     this.producerIds = ids
     this.producerTransactions = transactions
     this.slots = slots
-    this.topicForms = new TopicForms(broker)
+    this.topicForms = new TopicBatchFormats(broker)
     this.usedTopics = new UsedTopics(broker, kafkaGroups, this.topicForms)
     broker.definitions.pinnedTopics = async () =>
       (await this.usedTopics.list()).map((name) => kafkaTopicOf(name) ?? name)
@@ -89,14 +89,14 @@ export class KafkaState implements BrokerFeature {
       [...transactions.all.values()].filter(({ status }) => status === 'open')
   }
 
-  /** Whether the cluster is new, and this store does not have its id yet. */
+  /** Whether the cluster is new, and this store does not have its random cluster id yet. */
   get lacksClusterId(): boolean {
     const { level, levelMin } = this.#broker.store.features.state
-    // an older cluster reaches the level only by an upgrade, which raises `levelMin` for good
+    // An older cluster reaches the level only by an upgrade, which raises `levelMin` permanently.
     return level >= RANDOM_ID_LEVEL && levelMin < RANDOM_ID_LEVEL && this.producerIds.clusterId === undefined
   }
 
-  /** An open transaction counts with the records that `read_committed` consumers do not get yet. */
+  /** Lists the disk space that open transactions hold: the records that `read_committed` consumers cannot get yet. */
   async *holders(): AsyncIterable<SpaceHolder> {
     const { store, views } = this.#broker
     const { sizes } = this.#broker.retention
@@ -126,7 +126,7 @@ export class KafkaState implements BrokerFeature {
   }
 
   start(takeover: Takeover): void {
-    // also without a Kafka port: the levels show only at first that a cluster is new
+    // Do this even without a Kafka port, because the feature levels identify a new cluster only at first.
     if (this.lacksClusterId)
       this.producerIds.storeClusterId(idFrom(this.#broker.host.random.fork('cluster id').bytes(16)))
     this.shareStates.start(this.#broker)
@@ -136,8 +136,8 @@ export class KafkaState implements BrokerFeature {
   }
 
   /** Called when a Kafka client has created a topic. */
-  topicCreated(topic: string, settings: FormSettings): void {
-    // the other groups have its pin
+  topicCreated(topic: string, settings: BatchFormatSettings): void {
+    // Skip a topic without local queues. The broker groups that have them get its pin from the catalogue.
     if (!this.#broker.topics.get(topic)) return
     this.topicForms.created(topic, settings)
     this.usedTopics.note(topic)

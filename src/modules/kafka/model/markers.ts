@@ -7,7 +7,7 @@ import type { ProducerEpoch } from './transaction-state.ts'
 
 const RETRY_MS = 1000
 
-/** Ends a transaction in one queue. */
+/** A commit or abort marker, which ends a transaction in one queue. */
 export interface Marker extends TopicQueue, ProducerEpoch {
   readonly isCommit: boolean
 }
@@ -18,11 +18,11 @@ export interface MarkerParts {
   readonly producers: Producers
 }
 
-/** Writes the markers of decided transactions, and repeats that until the log has them. */
-export class Markers {
+/** Writes the commit and abort markers of decided transactions, and retries until the log has them. */
+export class TransactionMarkers {
   readonly #parts: MarkerParts
-  /** By producer id. */
-  readonly #owed = new Map<number, Marker[]>()
+  /** The markers that must still be written, by producer id. */
+  readonly #pending = new Map<number, Marker[]>()
   readonly #attempts = new Map<number, Promise<boolean>>()
   #timer: Timer | undefined
 
@@ -30,39 +30,39 @@ export class Markers {
     this.#parts = parts
   }
 
-  /** Makes one attempt, in this turn for the queues whose producers are known. Returns those that the log does not have. */
+  /** Tries once, in this turn where a queue's producer state is loaded. @returns the markers that were not written */
   async write(markers: readonly Marker[]): Promise<Marker[]> {
     const written = await Promise.all(markers.map((marker) => this.#writeOne(marker)))
     return markers.filter((_, index) => !written[index])
   }
 
-  /** Notes markers that must be written before their producer does anything else. */
-  owe(markers: readonly Marker[], delayMs = RETRY_MS): void {
+  /** Queues markers for a retry. They must be written before their producer does anything else. */
+  addPending(markers: readonly Marker[], delayMs = RETRY_MS): void {
     for (const marker of markers) {
-      const owed = this.#owed.get(marker.producerId) ?? []
-      this.#owed.set(marker.producerId, owed)
+      const owed = this.#pending.get(marker.producerId) ?? []
+      this.#pending.set(marker.producerId, owed)
       owed.push(marker)
     }
     if (markers.length === 0) return
     this.#timer ??= this.#parts.scope.after(delayMs, () => {
       this.#timer = undefined
-      for (const producerId of [...this.#owed.keys()]) void this.settle(producerId)
+      for (const producerId of [...this.#pending.keys()]) void this.writePending(producerId)
     })
   }
 
-  isOwed(producerId: number): boolean {
-    return this.#owed.has(producerId) || this.#attempts.has(producerId)
+  hasPending(producerId: number): boolean {
+    return this.#pending.has(producerId) || this.#attempts.has(producerId)
   }
 
-  /** Writes what is owed for a producer. Resolves to whether the log has it all. */
-  settle(producerId: number): Promise<boolean> {
+  /** Writes a producer's pending markers. Resolves to whether the log has them all. */
+  writePending(producerId: number): Promise<boolean> {
     const running = this.#attempts.get(producerId)
-    const owed = this.#owed.get(producerId)
+    const owed = this.#pending.get(producerId)
     if (running || !owed) return running ?? Promise.resolve(true)
-    this.#owed.delete(producerId)
+    this.#pending.delete(producerId)
     const attempt = this.write(owed).then((missing) => {
       this.#attempts.delete(producerId)
-      this.owe(missing)
+      this.addPending(missing)
       return missing.length === 0
     })
     this.#attempts.set(producerId, attempt)

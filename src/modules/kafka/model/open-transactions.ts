@@ -4,22 +4,22 @@ import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
 import type { TransactionState } from './transaction-state.ts'
 
-interface Open {
+interface OpenTransaction {
   state: TransactionState
   /** Queue ids by topic. */
   queues: Map<string, Set<number>>
   timer: Timer | undefined
 }
 
-/** Finds the queues and offsets of open transactions quickly, and watches their time. Only in memory. */
+/** An in-memory index of the queues and offsets of open transactions. It also runs their timeouts. */
 export class OpenTransactions {
-  /** Ids whose decision or vote is on its way to the log, with its epoch. Their transactions accept no more messages. */
+  /** Ids whose decision or vote is being written, with its epoch. Their transactions accept no more messages. */
   readonly ending = new Map<string, number>()
   readonly #scope: Scope
   readonly #onTimeout: (state: TransactionState) => void
-  readonly #byId = new Map<string, Open>()
+  readonly #byId = new Map<string, OpenTransaction>()
   readonly #offsets: PendingOffsets
-  #weight = 0
+  #memoryBytes = 0
 
   constructor(scope: Scope, offsets: PendingOffsets, onTimeout: (state: TransactionState) => void) {
     this.#scope = scope
@@ -27,9 +27,9 @@ export class OpenTransactions {
     this.#onTimeout = onTimeout
   }
 
-  /** Estimated bytes of memory. */
-  get weight(): number {
-    return this.#weight
+  /** Estimated memory of all open transactions, in bytes. */
+  get memoryBytes(): number {
+    return this.#memoryBytes
   }
 
   stateOf(id: string): TransactionState | undefined {
@@ -40,7 +40,7 @@ export class OpenTransactions {
     return this.#byId.get(id)?.queues.get(topic)?.has(queueId) === true && !this.ending.has(id)
   }
 
-  /** @param leftMs until the timeout, if this state begins a transaction, or its coordinator has moved */
+  /** Updates an id's state. @param leftMs time to the timeout, used if a transaction begins or its coordinator moved */
   set(state: TransactionState, leftMs: number): void {
     const known = this.#byId.get(state.id)
     if (known) this.#count(known.state, -1)
@@ -72,7 +72,7 @@ export class OpenTransactions {
   #count({ groups, offsets, participants, queues }: TransactionState, by: 1 | -1): void {
     const metadata = offsets.reduce((sum, each) => sum + each.metadata.length, 0)
     const queueCount = participants.reduce((sum, each) => sum + each.queues.length, queues.length)
-    this.#weight += by * (metadata + 200 * (queueCount + groups.length + offsets.length))
+    this.#memoryBytes += by * (metadata + 200 * (queueCount + groups.length + offsets.length))
     if (by > 0) this.#offsets.add(offsets)
     else this.#offsets.remove(offsets)
   }

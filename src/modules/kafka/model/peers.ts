@@ -4,21 +4,21 @@ import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { KAFKA_CLUSTER, KAFKA_GROUPS } from '../../../protocol/catalogue/kafka-cluster.ts'
 import type { PeerCall } from '../../../protocol/peer/peer-call.ts'
 
-interface Served<Call, Result> {
+interface PeerCallHandler<Call, Result> {
   readonly kind: PeerCall<Call, Result>
   readonly awaitsCommit: boolean
   handle(call: Call): Result | Promise<Result>
 }
 
-/** The groups of this broker's Kafka cluster, and the calls between their leaders. A group outside one is alone. */
-export class Peers {
+/** The broker groups of this Kafka cluster, and the calls between their leaders. A standalone group has no peers. */
+export class PeerGroups {
   readonly own: string
-  /** Reaches other brokers. Set at a joined one. */
-  link: Pick<Peers, 'call'> | undefined
+  /** The transport to other broker groups. Set only at a broker that has joined a catalogue. */
+  link: Pick<PeerGroups, 'call'> | undefined
   /** Whether the broker has started as a master or leader. */
   isStarted = false
   readonly #broker: Broker
-  readonly #served = new Map<number, Served<unknown, unknown>>()
+  readonly #handlers = new Map<number, PeerCallHandler<unknown, unknown>>()
   readonly #watchers = new Set<() => void>()
   #numbers = new Map<string, number>()
   #groups: readonly string[]
@@ -30,7 +30,7 @@ export class Peers {
     broker.catalogue.listen(() => this.update())
   }
 
-  /** Whether this group has entered the Kafka cluster of its catalogue. */
+  /** Whether this broker group has joined the Kafka cluster of its catalogue. */
   get isMember(): boolean {
     return this.#numbers.has(this.own)
   }
@@ -39,12 +39,12 @@ export class Peers {
     return this.#numbers.get(this.own) ?? 0
   }
 
-  /** In the order of their numbers, with the own. The array is replaced at each change. */
+  /** All broker groups of the cluster, including this one, by number. The array is replaced at each change. */
   get groups(): readonly string[] {
     return this.#groups
   }
 
-  /** Undefined unless this group is a member. */
+  /** The Kafka cluster id. Undefined unless this broker group has joined the cluster. */
   get clusterId(): string | undefined {
     return this.isMember ? this.#broker.catalogue.get(KAFKA_CLUSTER, '')?.id : undefined
   }
@@ -53,14 +53,14 @@ export class Peers {
     return group === this.own || this.#numbers.has(group)
   }
 
-  /** Calls back when `groups`, `isMember` or `isStarted` has changed. @returns stops it */
+  /** Calls back when `groups`, `isMember` or `isStarted` changes. @returns a function that unsubscribes */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher)
     return () => this.#watchers.delete(watcher)
   }
 
   /**
-   * Sends a call once to the leader of a group. Calls can overtake each other, and can arrive after their timeout.
+   * Sends a call once to a broker group's leader. Calls can be reordered, and can arrive after their timeout.
    * @throws the handler's Refusal or MqError; MqError busy if no handler ran, timeout if the outcome is unknown
    */
   async call<Call, Result>(
@@ -73,11 +73,11 @@ export class Peers {
       if (!this.link) throw new MqError('busy', `this broker cannot reach the leader of ${group} yet`)
       return this.link.call(group, kind, call, timeoutMs)
     }
-    const served = this.servedBy(kind.code) as Served<Call, Result>
+    const served = this.handlerFor(kind.code) as PeerCallHandler<Call, Result>
     try {
       return await served.handle(call)
     } finally {
-      // a refusal reports the state too, and a former leader has an old one
+      // Confirm even after a refusal, because a deposed leader would have based it on stale state.
       if (served.awaitsCommit) await this.confirmLeadership(timeoutMs)
     }
   }
@@ -85,7 +85,7 @@ export class Peers {
   /**
    * Handles one kind of call while this broker leads. Its code is a `CallCode`.
    * @param awaitsCommit whether a Raft leader responds only when its group has committed all changes so far
-   * @returns removes the handler, unless another has replaced it
+   * @returns a function that removes the handler, unless another has replaced it
    */
   serve<Call, Result>(
     kind: PeerCall<Call, Result>,
@@ -93,15 +93,15 @@ export class Peers {
     { awaitsCommit = true }: { awaitsCommit?: boolean } = {},
   ): () => void {
     const served = { kind, handle, awaitsCommit }
-    this.#served.set(kind.code, served)
+    this.#handlers.set(kind.code, served)
     return () => {
-      if (this.#served.get(kind.code) === served) this.#served.delete(kind.code)
+      if (this.#handlers.get(kind.code) === served) this.#handlers.delete(kind.code)
     }
   }
 
-  /** @throws MqError busy */
-  servedBy(code: number): Served<unknown, unknown> {
-    const served = this.#served.get(code)
+  /** Returns the handler for a call code. @throws MqError busy if there is none, or this broker does not lead */
+  handlerFor(code: number): PeerCallHandler<unknown, unknown> {
+    const served = this.#handlers.get(code)
     if (served && this.isStarted && !this.#broker.scope.isClosed) return served
     throw new MqError('busy', `this broker does not lead the Kafka clients of ${this.own} at present`)
   }
@@ -111,13 +111,13 @@ export class Peers {
     this.#changed()
   }
 
-  /** Reads the members from the catalogue. */
+  /** Reloads the cluster's broker groups from the catalogue. */
   update(): void {
     const { catalogue } = this.#broker
     const { log } = catalogue.table
-    // between two pages, a missing entry proves nothing
-    const isPartial = !log.isWhole
-    // at the keeper, an entry that is not applied may not be durable
+    // While the catalogue is only partly copied, a missing entry does not mean that a group was removed.
+    const isPartial = !log.isConsistent
+    // At the catalogue keeper, ignore entries that are not applied yet, because they may not be durable.
     const revisionMax = catalogue.isKeeper ? catalogue.applied : Number.POSITIVE_INFINITY
     const numbers = new Map(isPartial ? this.#numbers : [])
     for (const { key, revision } of log.entriesOf(KAFKA_GROUPS.name)) {
@@ -135,14 +135,14 @@ export class Peers {
   }
 
   /**
-   * Waits until a Raft group has committed all changes so far, which also proves that this broker still led it.
+   * Waits until the Raft group has committed all changes so far, which also proves that this broker still led it.
    * @throws MqError timeout
    */
   async confirmLeadership(withinMs: number): Promise<void> {
     const { replication, scope } = this.#broker
     if (!replication?.committed) return
     let isCommitted = false
-    // after the stop, the next broker of this process would confirm it
+    // Ignore a commit after this broker has stopped: it would come from the next broker instance of this process.
     const committing = replication.committed().then(() => {
       isCommitted = !scope.isClosed
     })

@@ -2,11 +2,11 @@ import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { offsetKeyOf, type PendingOffset } from './transaction-state.ts'
 
 /**
- * The offsets that transactions may still give to groups. As in Kafka, the offset that was sent last wins, whichever
- * transaction ends last. Only in memory.
+ * The uncommitted offsets of transactions, in memory. As in Kafka, the offset that was sent last wins, whichever
+ * transaction ends last.
  */
 export class PendingOffsets {
-  /** By group, then by `offsetKeyOf`. An offset is listed once for each state that has it. */
+  /** By group, then by `offsetKeyOf`. An offset is listed once for each transaction state that has it. */
   readonly #byGroup = new Map<string, Map<string, PendingOffset[]>>()
   readonly #cancelled = new WeakSet<PendingOffset>()
   readonly #onCancelled: () => void
@@ -31,7 +31,7 @@ export class PendingOffsets {
     }
   }
 
-  /** Takes back one `add`. */
+  /** Undoes one `add` of these offsets. */
   remove(offsets: readonly PendingOffset[]): void {
     for (const offset of offsets) {
       const lists = this.#byGroup.get(offset.group)
@@ -44,8 +44,8 @@ export class PendingOffsets {
   }
 
   /**
-   * Called when a group gets a newer offset in a queue, or its offset is deleted.
-   * @param sentAt that of the newer offset, if a transaction has committed it
+   * Cancels pending offsets when a group gets a newer offset in a queue, or its offset is deleted.
+   * @param sentAt the `sentAt` of the newer offset, if a transaction committed it
    */
   cancel(group: string, queue: TopicQueue, sentAt = Number.POSITIVE_INFINITY): void {
     for (const offset of this.#listOf(group, queue) ?? []) if (offset.sentAt < sentAt) this.#cancel(offset)
@@ -55,7 +55,7 @@ export class PendingOffsets {
     for (const list of this.#byGroup.get(group)?.values() ?? []) for (const each of list) this.#cancel(each)
   }
 
-  /** Returns those that are not cancelled. If none is, this is the same list: `StuckProducers` compares lists. */
+  /** Filters out cancelled offsets. If there are none, returns the same array: `StuckProducers` compares identity. */
   validOf(offsets: readonly PendingOffset[]): readonly PendingOffset[] {
     const valid = offsets.filter((offset) => !this.#cancelled.has(offset))
     return valid.length < offsets.length ? valid : offsets

@@ -2,41 +2,41 @@ import type { Clock, Random } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import { KAFKA_GROUPS_MAX } from '../../../protocol/catalogue/kafka-cluster.ts'
-import type { Peers } from './peers.ts'
+import type { PeerGroups } from './peers.ts'
 import { type StampedProducer, stampOf } from './transaction-state.ts'
 
-/** No broker gives out so many in a millisecond, so the clock stays ahead of them. */
+/** Producer ids per millisecond of clock time. No broker issues so many, so the clock stays ahead of the ids. */
 const IDS_PER_MS = 1024
 
-/** Later times, after the year 2109, are ignored. So ids stay safe integers. */
+/** Clock times after the year 2109 are capped, so that producer ids stay safe integers. */
 const TIME_MS_MAX = 2 ** 42
 
-/** Ids that one line of the journal reserves. */
-const BLOCK = 1_000_000
+/** How many producer ids one journal line reserves. */
+const IDS_PER_RESERVATION = 1_000_000
 
-const UNNOTED_MIN = 2 ** 52 + 2 ** 50
+const UNRESERVED_ID_MIN = 2 ** 52 + 2 ** 50
 
 const KEY = 'ids'
 
-/** The reservation of the last `retire`, with its exceptions. TernMQ 0.2.0 drops them, and so retires all. */
+/** The table key for the producers exempted from the last `retire`. TernMQ 0.2.0 drops them, and retires all. */
 const SPARED_KEY = 'spared'
 
-/** The id of the cluster is in the key of a row: older releases keep unknown keys, but no unknown fields or tables. */
+/** The cluster id is stored in a row's key: older releases keep unknown keys, but not unknown fields or tables. */
 const CLUSTER_PREFIX = 'cluster:'
 
 interface Reservation {
-  /** All ids that were given out are lower. */
+  /** All producer ids issued so far are lower than this. */
   readonly end: number
-  /** See `retire`. */
+  /** Ids and stamps below this value were retired after a possible data loss. */
   readonly validFrom: number
-  /** See `sparedKeyOf`. */
+  /** The producers exempted from retirement, as `stamp/epoch` keys. */
   readonly spared?: ReadonlySet<string> | undefined
 }
 
 /**
- * Gives out the ids of idempotent and transactional producers. The table protects against a clock that is
- * set back. The clock protects against a table that is old: after a power loss, a restore, or the promotion of
- * a slave. If both happen, a random jump makes it unlikely that an id is given again.
+ * Issues the ids of idempotent and transactional producers. The table protects against a clock that is set back. The
+ * clock protects against a stale table: after a power loss, a restore, or a slave's promotion. If both happen, a random
+ * jump makes it unlikely that an id is issued again.
  */
 export class ProducerIds {
   readonly table = new KeyedTable<Reservation>({
@@ -57,14 +57,14 @@ export class ProducerIds {
   readonly #random: Random
   #next = 0
   #end = 0
-  #nextUnnoted: number | undefined
+  #nextUnreserved: number | undefined
 
   constructor(clock: Clock, random: Random) {
     this.#clock = clock
     this.#random = random
   }
 
-  /** Undefined if the cluster has no random id. */
+  /** The stored random Kafka cluster id. Undefined if the cluster has none. */
   get clusterId(): string | undefined {
     return [...this.table.all.keys()]
       .find((key) => key.startsWith(CLUSTER_PREFIX))
@@ -76,33 +76,31 @@ export class ProducerIds {
   }
 
   /**
-   * Returns a producer id that no other group of the cluster gives out: its remainder is the number of this group.
-   * @param above the id that it replaces, perhaps of another group. Only their order tells a fenced producer from a lost one
+   * Returns a producer id that is unique in the cluster: modulo `KAFKA_GROUPS_MAX`, it is this broker group's number.
+   * @param above the id that it replaces, perhaps of another group. Only their order distinguishes a fenced producer
+   * from a lost one
    */
-  take({ isMember, number }: Pick<Peers, 'isMember' | 'number'>, above = -1): number {
-    if (!isMember) return this.stamp()
+  nextProducerId({ isMember, number }: Pick<PeerGroups, 'isMember' | 'number'>, above = -1): number {
+    if (!isMember) return this.nextStamp()
     if (this.#end - this.#next < KAFKA_GROUPS_MAX || this.#next <= above) this.#reserve(above + 1, false)
     this.#next += (number + KAFKA_GROUPS_MAX - (this.#next % KAFKA_GROUPS_MAX)) % KAFKA_GROUPS_MAX
     return this.#next++
   }
 
-  /** Returns a number above all earlier stamps and ids of this group. `retire` covers both. */
-  stamp(): number {
+  /** Returns a number above all earlier stamps and ids of this broker group. `retire` invalidates both kinds. */
+  nextStamp(): number {
     if (this.#next === this.#end) this.#reserve(0, false)
     return this.#next++
   }
 
-  /**
-   * For a slave or follower, which cannot change the table. Its ids begin at random, among 2^51 that no master
-   * gives out.
-   */
-  takeUnnoted(): number {
-    this.#nextUnnoted ??= UNNOTED_MIN + (this.#random.u32() >>> 13) * 2 ** 32 + this.#random.u32()
-    return this.#nextUnnoted++
+  /** Issues an id at a replica, which cannot store it. Such ids start at random among 2^51 that no master uses. */
+  nextUnreservedId(): number {
+    this.#nextUnreserved ??= UNRESERVED_ID_MIN + (this.#random.u32() >>> 13) * 2 ** 32 + this.#random.u32()
+    return this.#nextUnreserved++
   }
 
   /**
-   * Ends the transactions of all present producers for good. They need a new id.
+   * Permanently ends the transactions of all current producers. They need a new id.
    * @param highest the highest stamp that is known to be in use
    * @param spared producers that have lost nothing. They continue to the end of their epoch
    */
@@ -118,8 +116,8 @@ export class ProducerIds {
     return last?.validFrom !== this.#stored.validFrom || !last.spared?.has(sparedKeyOf(producer))
   }
 
-  /** Whether an id is from before the last `retire`. It gets no new epoch, because a lost master may have given that out. */
-  isOld(producer: StampedProducer): boolean {
+  /** Whether an id predates the last `retire`. It gets no new epoch, because a lost master may have issued that. */
+  predatesRetirement(producer: StampedProducer): boolean {
     return producer.wasOld === true || stampOf(producer) < this.#stored.validFrom
   }
 
@@ -136,10 +134,10 @@ export class ProducerIds {
     const { end, validFrom } = this.#stored
     const used = Math.max(end, min)
     const byTime = Math.min(this.#clock.nowMs(), TIME_MS_MAX) * IDS_PER_MS
-    // a reservation of this process cannot be old
+    // A reservation made by this process cannot be stale, so it needs no random jump.
     if (byTime > used || (used > 0 && used === this.#end)) this.#next = Math.max(byTime, used)
     else this.#next = used + (this.#random.u32() >>> 2)
-    this.#end = this.#next + BLOCK
+    this.#end = this.#next + IDS_PER_RESERVATION
     this.table.set(KEY, { end: this.#end, validFrom: retires ? this.#next : validFrom })
   }
 }

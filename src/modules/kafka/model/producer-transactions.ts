@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
-import type { Estimates, HeapBudget } from '../../../base/heap-budget.ts'
+import type { HeapBudget, HeapEstimators } from '../../../base/heap-budget.ts'
 import type { Timer } from '../../../base/host.ts'
 import type { ObsoleteRecords } from '../../../broker/retention/obsolete-records.ts'
 import type { TopicRetention } from '../../../broker/retention/topic-retention.ts'
@@ -11,8 +11,8 @@ import type { Confirmations } from '../../../broker/topics/replication/confirmat
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
 import type { CopyPromises } from './copy-promises.ts'
-import { hasLostRecords, type LostRecordsParts, withFrom } from './lost-records.ts'
-import { type Marker, type MarkerParts, Markers } from './markers.ts'
+import { hasLostRecords, type LostRecordsParts, withStartOffset } from './lost-records.ts'
+import { type Marker, type MarkerParts, TransactionMarkers } from './markers.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import type { ProducerIds } from './producer-ids.ts'
@@ -20,8 +20,8 @@ import { retireProducers } from './retirement.ts'
 import type { Slots } from './slots.ts'
 import {
   EPOCH_MAX,
-  isClosing,
-  isUnsettled,
+  hasUnconfirmedBranches,
+  isAwaitingCommit,
   type LoggedState,
   mayGrow,
   NOTHING_OPEN,
@@ -35,29 +35,33 @@ import {
 /** Kafka's default of transactional.id.expiration.ms. */
 export const ID_EXPIRATION_MS = 7 * 24 * 3_600_000
 
-/** A producer may repeat its commit, and recovery needs the decision until the markers are synced and copied. */
+/** How long a commit is kept: a producer may retry it, and recovery needs it until the markers are replicated. */
 const COMMIT_KEPT_MS = 60_000
 
-/** An ended branch only gives a late producer the exact error. */
+/** How long an ended branch is kept. It only serves to give a late producer the exact error. */
 const BRANCH_KEPT_MS = 3_600_000
 
-/** Limit of the queues and offsets of all open transactions. */
+/** Memory limit for the queues and offsets of all open transactions. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024
 
 /** An estimate of the memory of a transactional id. */
 export const ID_BYTES = 512
 
-/** An id that was idle for longer gets a new promise only with its next transaction. */
+/** An id that was idle for longer gets its slave quorum updated only with its next transaction. */
 const RENEWED_IDLE_MS_MAX = 3_600_000
 
 const SWEEP_MS = 60_000
 const SWEPT_MAX = 5000
 const RETRY_MS = 1000
 
-/** A producer has this long to find the broker after its start. */
+/** Minimum time before a transaction times out after a broker start, so that its producer can reconnect. */
 const GRACE_MS = 5000
 
-interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts, LostRecordsParts {
+interface ProducerTransactionsParts
+  extends MarkerParts,
+    StateLogParts,
+    CommittedOffsetsParts,
+    LostRecordsParts {
   readonly confirmations: Confirmations
   readonly ids: ProducerIds
   readonly memory: HeapBudget
@@ -69,9 +73,9 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts, LostR
 }
 
 /**
- * The transactions of Kafka's producers: messages in several queues, and offsets of groups. Each change of a
- * transactional id is a record of the log. The record of a commit follows all its messages, and precedes all its
- * markers. So wherever the log ends, it has the whole transaction or no commit of it.
+ * The transactions of Kafka producers: messages in several queues, and consumer group offsets. Each change of a
+ * transactional id is a log record. A commit's record follows all its messages, and precedes all its markers. So
+ * wherever the log ends, it has the whole transaction or no commit of it.
  *
  * The gateway decides what a producer may do. Timeouts and recovery are here, because they must work without it.
  * `transactions/branches/` joins the records of several broker groups into one transaction.
@@ -79,39 +83,39 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts, LostR
 export class ProducerTransactions {
   readonly pendingOffsets: PendingOffsets = new PendingOffsets(() => this.#offsetCancelled())
   readonly promises: CopyPromises
-  readonly estimates: Estimates = {
+  readonly estimates: HeapEstimators = {
     producers: () => this.all.size * ID_BYTES,
-    transactions: () => this.#open.weight,
+    transactions: () => this.#open.memoryBytes,
   }
-  /** Read at each use. */
+  /** The settings. They are read at each use, so changes apply at once. */
   settings: { readonly kafkaTransactionalIdExpirationMs: number } = {
     kafkaTransactionalIdExpirationMs: ID_EXPIRATION_MS,
   }
-  /** Called for each new record, with the open transaction before it. */
+  /** Called for each stored state, with the id's previously open transaction, if any. */
   onStored: ((state: TransactionState, before: TransactionState | undefined) => void) | undefined
-  readonly #parts: Parts
+  readonly #parts: ProducerTransactionsParts
   readonly #table: LoggedTable<TransactionState>
   readonly #committed: CommittedOffsets
-  readonly #markers: Markers
+  readonly #markers: TransactionMarkers
   readonly #open: OpenTransactions
-  /** The last piece of work of each id that has any. */
+  /** The last queued work of each transactional id, which later work must wait for. */
   readonly #work = new Map<string, Promise<unknown>>()
-  /** States after which the producer has tried to begin a transaction. See `#presentOf`. */
+  /** Committed states after which the producer has tried to begin a new transaction. See `#currentStateOf`. */
   readonly #outdated = new WeakSet<TransactionState>()
   #sweeper: Timer | undefined
   #isStarted = false
   #hasCancelledOffsets = false
-  /** Pending until it is known which markers the last master has left unwritten. */
+  /** Pending until it is known which markers the previous master left unwritten. */
   #starting: Promise<void> | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: ProducerTransactionsParts) {
     this.#parts = parts
     this.promises = parts.promises
     this.#committed = new CommittedOffsets(parts)
     this.#table = new LoggedTable(parts, TRANSACTION_TABLE, {
       effects: this.#committed,
       revise: (state) => ({ ...state, offsets: this.pendingOffsets.validOf(state.offsets) }),
-      stored: (state) => this.#stored(state),
+      stored: (state) => this.#onStateStored(state),
     })
     parts.obsolete.source = {
       topic: TRANSACTION_TABLE.topic,
@@ -121,7 +125,7 @@ export class ProducerTransactions {
         ...Array.from(this.#committed.table.all.values(), ({ at }) => at),
       ],
     }
-    this.#markers = new Markers(parts)
+    this.#markers = new TransactionMarkers(parts)
     this.#open = new OpenTransactions(parts.scope, this.pendingOffsets, (state) => this.#timeOut(state))
     parts.confirmations.onSlaveCaughtUp = () => this.#renewPromises()
     parts.topics.followRemovals(({ name }) => this.#topicDeleted(name))
@@ -132,22 +136,22 @@ export class ProducerTransactions {
     return [this.#committed.table, ...this.#table.tables]
   }
 
-  /** By transactional id. */
+  /** The state of every transactional id. */
   get all(): ReadonlyMap<string, TransactionState> {
     return this.#table.all
   }
 
-  /** The wall clock without the steps by which it was set. */
+  /** Wall-clock time, corrected so that it does not jump when the system clock is set. */
   get nowMs(): number {
     return this.#table.nowMs
   }
 
-  /** Grows with each stored state. */
+  /** The position in the state log. It grows with each stored state. */
   get position(): number {
     return this.#table.position
   }
 
-  /** The epoch that a state has, or gets by a decision that is on its way to the log. */
+  /** A producer's epoch, including a bump by a decision that is still being written. */
   newestEpochOf({ epoch, id }: TransactionState): number {
     return this.#open.ending.get(id) ?? epoch
   }
@@ -157,13 +161,13 @@ export class ProducerTransactions {
     return this.#open.has(id, queue) && !this.#isClosing(id)
   }
 
-  /** Resolves when the work has ended that has begun for some ids. */
+  /** Resolves when all work started so far for the matching ids has ended. */
   async whenIdle(isMeant: (id: string) => boolean): Promise<void> {
     await Promise.allSettled([...this.#work].flatMap(([id, work]) => (isMeant(id) ? [work] : [])))
   }
 
   /**
-   * Runs `work` when earlier work for this id has ended, and its last transaction has all its markers.
+   * Runs `work` after earlier work for this id has ended, and its last transaction has all its markers.
    * @throws MqError notWritable; what `work` throws
    */
   exclusive<Result>(
@@ -173,11 +177,11 @@ export class ProducerTransactions {
     const run = async (): Promise<Result> => {
       if (this.#starting) await this.#starting
       const producerId = this.all.get(id)?.producerId ?? -1
-      if (this.#markers.isOwed(producerId) && !(await this.#markers.settle(producerId)))
+      if (this.#markers.hasPending(producerId) && !(await this.#markers.writePending(producerId)))
         throw new MqError('notWritable', 'the last transaction could not be ended in all its queues yet')
       if (!this.#isActive)
         throw new MqError('shuttingDown', 'the broker does not coordinate transactions now')
-      return work(this.#presentOf(id))
+      return work(this.#currentStateOf(id))
     }
     const result = this.#work.get(id)?.then(run, run) ?? run()
     const end = (): void => {
@@ -196,7 +200,7 @@ export class ProducerTransactions {
   async change(given: Omit<TransactionState, 'changedMs'>): Promise<TransactionState> {
     const state = {
       ...given,
-      queues: given.queues.map((queue) => withFrom(this.#parts.store, queue)),
+      queues: given.queues.map((queue) => withStartOffset(this.#parts.store, queue)),
       offsets: this.pendingOffsets.validOf(given.offsets),
       promise: this.promises.next(given),
       changedMs: this.nowMs,
@@ -208,12 +212,12 @@ export class ProducerTransactions {
     const isCommit = status === 'committed'
     const ended = status === 'open' ? [] : (known?.queues ?? [])
     const markers = ended.map((queue) => ({ ...queue, producerId, epoch, isCommit }))
-    // in a later turn, a marker could outlive a failed write of its decision
-    const isAtOnce = ended.every((queue) => this.#isKnown(queue))
+    // Write markers only in this turn: in a later one, a marker could survive a failed write of its decision.
+    const isAtOnce = ended.every((queue) => this.#areProducersLoaded(queue))
     const stored = this.#table.put(state)
     const marking = isAtOnce ? this.#markers.write(markers) : markers
-    if (status !== 'open' || isClosing(state)) this.#open.ending.set(id, epoch)
-    // a new owner of the queue must not read the old offset meanwhile
+    if (status !== 'open' || isAwaitingCommit(state)) this.#open.ending.set(id, epoch)
+    // Mark the offsets pending during the write, so that a partition's new consumer does not read the old one.
     this.pendingOffsets.add(offsets)
     this.promises.pending.set(id, state.promise)
     const outcome = await stored
@@ -221,8 +225,8 @@ export class ProducerTransactions {
     this.pendingOffsets.remove(offsets)
     this.#open.ending.delete(id)
     const missing = await marking
-    // a failed write takes all later records with it
-    if (outcome !== 'notWritable') this.#markers.owe(missing)
+    // After a failed write, no markers are retried: the failure discards the decision and all later records.
+    if (outcome !== 'notWritable') this.#markers.addPending(missing)
     if (outcome !== 'stored')
       throw new MqError(outcome, `the state of transactional id ${id} is not confirmed`)
     return state
@@ -230,7 +234,7 @@ export class ProducerTransactions {
 
   /**
    * Begins the next epoch, and aborts an open transaction. Like `change`.
-   * @param heir see `TransactionState`
+   * @param heir the producer that may take over the new epoch
    */
   fence(state: TransactionState, heir: ProducerEpoch | undefined): Promise<TransactionState> {
     const status = state.status === 'open' ? 'aborted' : 'empty'
@@ -262,9 +266,9 @@ export class ProducerTransactions {
     })
   }
 
-  /** Whether an open transaction must be aborted instead of committed. That is logged. */
+  /** Whether an open transaction lost records, and so must be aborted instead of committed. Logs a warning if so. */
   lacksRecords(state: TransactionState): boolean {
-    const queue = isClosing(state)
+    const queue = isAwaitingCommit(state)
       ? undefined
       : state.queues.find((each) => hasLostRecords(this.#parts, state.producerId, each))
     if (queue)
@@ -275,10 +279,11 @@ export class ProducerTransactions {
     return queue !== undefined
   }
 
-  /** Ends the epoch of a producer whose promise cannot be kept. Like a timeout. */
+  /** Fences a producer whose promised slaves are unreachable, in the same way as a timeout. */
   revoke({ epoch, id, producerId }: TransactionState): void {
     this.#changeLater(id, async (state) => {
-      if (state.producerId !== producerId || state.epoch !== epoch || !(await this.#giveUp(state))) return
+      if (state.producerId !== producerId || state.epoch !== epoch || !(await this.#abortUnilaterally(state)))
+        return
       this.#parts.log.warn(
         { transactionalId: id },
         'fenced a Kafka producer, because its records no longer reach the same slaves',
@@ -286,33 +291,35 @@ export class ProducerTransactions {
     })
   }
 
-  /** Called when a client or an admin sets or deletes an offset. No earlier one of a transaction may replace that. */
+  /** Called when a client or admin sets or deletes an offset. Older transactional offsets must not overwrite it. */
   offsetReplaced(group: string, queue: TopicQueue): void {
     if (!this.#isActive || this.all.size === 0) return
     this.pendingOffsets.cancel(group, queue)
-    this.#committed.noteReplaced(offsetKeyOf({ ...queue, group }))
+    this.#committed.markReplaced(offsetKeyOf({ ...queue, group }))
   }
 
   /** Like `offsetReplaced`, for all offsets of a group. */
   groupDeleted(group: string): void {
     if (!this.#isActive) return
     this.pendingOffsets.cancelGroup(group)
-    this.#committed.noteDeleted((run) => run.group === group)
+    this.#committed.markDeleted((run) => run.group === group)
   }
 
-  /** Whether no transaction or request needs an id. */
+  /** Whether no transaction or request still needs this transactional id. */
   isFinished(state: TransactionState): boolean {
     const { branch, id, producerId, status } = state
-    if (isUnsettled(state) || !(branch || this.#parts.slots.isServed(id))) return false
-    return status !== 'open' && !this.#starting && !this.#work.has(id) && !this.#markers.isOwed(producerId)
+    if (hasUnconfirmedBranches(state) || !(branch || this.#parts.slots.isServed(id))) return false
+    return (
+      status !== 'open' && !this.#starting && !this.#work.has(id) && !this.#markers.hasPending(producerId)
+    )
   }
 
-  /** Whether a finished id cannot be deleted yet. */
+  /** Whether an id committed so recently that it cannot be deleted yet. */
   isRecentCommit({ changedMs, status }: TransactionState): boolean {
     return status === 'committed' && this.nowMs - changedMs < COMMIT_KEPT_MS
   }
 
-  /** Deletes an id if it is finished and still has this state. A crash can bring it back. @returns whether it did */
+  /** Deletes an id if it is finished and still has this state. A crash can restore it. @returns whether it did */
   forget(state: TransactionState): boolean {
     if (!this.#isActive || this.all.get(state.id) !== state || !this.isFinished(state)) return false
     if (this.isRecentCommit(state)) return false
@@ -320,7 +327,7 @@ export class ProducerTransactions {
     return true
   }
 
-  /** Completes or aborts what the last master has left. */
+  /** Completes or aborts the transactions that the previous master left open. */
   start(logEnd: LogEnd): void {
     const { log, producers } = this.#parts
     this.#isStarted = true
@@ -328,7 +335,7 @@ export class ProducerTransactions {
     this.#watchOpen()
     this.#starting = producers
       .whenKnown()
-      .then(() => this.#endLeftOpen())
+      .then(() => this.#writeMissingMarkers())
       .catch((error) => log.error({ err: error }, 'could not find the open Kafka transactions'))
       .finally(() => {
         this.#starting = undefined
@@ -345,15 +352,15 @@ export class ProducerTransactions {
   }
 
   /**
-   * librdkafka also aborts a transaction whose beginning was refused, as on a full disk. That must not count as an
-   * attempt to abort the commit before it, which would be a fatal error.
+   * An id's state, shown as `empty` if its last begin was refused, as on a full disk. librdkafka aborts such a
+   * transaction, and that must not count as an attempt to abort the previous commit, which would be fatal.
    */
-  #presentOf(id: string): TransactionState | undefined {
+  #currentStateOf(id: string): TransactionState | undefined {
     const state = this.all.get(id)
     return state && this.#outdated.has(state) ? { ...state, status: 'empty' } : state
   }
 
-  /** Lets the present producers continue at a slave that has joined. */
+  /** Adds newly joined slaves to the producers' promised quorums, so that they can continue there after a failover. */
   #renewPromises(): void {
     const { confirmations, ids } = this.#parts
     if (!this.#isActive || confirmations.connectedCount < confirmations.usualCopies) return
@@ -385,12 +392,12 @@ export class ProducerTransactions {
     if (state.status !== 'open' || this.#parts.ids.isRetired(state)) return 0
     const { beganMs, branch, timeoutMs } = state
     const leftMs = Math.min(Math.max(beganMs + timeoutMs - this.nowMs, GRACE_MS), timeoutMs)
-    // the coordinator comes first, because only it can fence the producer
+    // A branch times out later than its coordinator, because only the coordinator can fence the producer.
     return branch ? leftMs + GRACE_MS : leftMs
   }
 
-  /** A producer begins no transaction before the log has all markers of its last one. So its state decides. */
-  #endLeftOpen(): void {
+  /** Writes missing markers after a start. A producer's state decides, as it begins nothing before they are written. */
+  #writeMissingMarkers(): void {
     const open = this.#isActive ? this.#parts.producers.openTransactions() : []
     if (open.length === 0) return
     const byProducer = new Map([...this.all.values()].map((state) => [state.producerId, state]))
@@ -401,15 +408,15 @@ export class ProducerTransactions {
       const isCommit = state?.status === 'committed'
       markers.push({ topic, queueId, producerId, epoch: Math.max(epoch, state?.epoch ?? 0), isCommit })
     }
-    this.#markers.owe(markers, 0)
+    this.#markers.addPending(markers, 0)
   }
 
-  #isKnown({ queueId, topic }: TopicQueue): boolean {
+  #areProducersLoaded({ queueId, topic }: TopicQueue): boolean {
     const queue = this.#parts.store.queues.existing(topic, queueId)
     return !queue || this.#parts.producers.isKnown(queue)
   }
 
-  #stored(state: LoggedState): void {
+  #onStateStored(state: LoggedState): void {
     this.onStored?.(state, this.#open.stateOf(state.id))
     this.#open.set(state, this.#leftMsOf(state))
     if (state.status === 'committed')
@@ -422,7 +429,7 @@ export class ProducerTransactions {
     this.#hasCancelledOffsets = true
   }
 
-  /** A restart or the next leader must not bring cancelled offsets back. */
+  /** Stores which offsets were cancelled, so that a restart or the next leader does not restore them. */
   #storeCancellations(): void {
     this.#hasCancelledOffsets = false
     const hasAny = ({ offsets }: TransactionState): boolean =>
@@ -445,11 +452,11 @@ export class ProducerTransactions {
 
   #isClosing(id: string): boolean {
     const state = this.#open.stateOf(id)
-    return state !== undefined && isClosing(state)
+    return state !== undefined && isAwaitingCommit(state)
   }
 
   #checkRoom(state: TransactionState): void {
-    if (mayGrow(state) && this.#open.weight > Math.min(OPEN_BYTES_MAX, this.#parts.memory.cacheBytesMax))
+    if (mayGrow(state) && this.#open.memoryBytes > Math.min(OPEN_BYTES_MAX, this.#parts.memory.cacheBytesMax))
       throw new MqError(
         'busy',
         'the open transactions have too many partitions and offsets (memoryBytesMax). Try again',
@@ -457,13 +464,13 @@ export class ProducerTransactions {
   }
 
   /**
-   * Aborts without a request, if this group may still decide that alone.
+   * Aborts without a client request, if this broker group may still decide that alone.
    * @returns whether it did
    * @throws MqError notLeader while the id moves; see `change`
    */
-  async #giveUp(state: TransactionState): Promise<boolean> {
+  async #abortUnilaterally(state: TransactionState): Promise<boolean> {
     const { branch, epoch, id, producerId, status } = state
-    if (isClosing(state)) return false
+    if (isAwaitingCommit(state)) return false
     if (branch) {
       if (status !== 'open') return false
       await this.end(state, false)
@@ -479,7 +486,7 @@ export class ProducerTransactions {
     const { ids, log } = this.#parts
     const abort = async (state: TransactionState | undefined): Promise<void> => {
       if (state?.status !== 'open' || state.beganMs !== beganMs || stampOf(state) !== stampOf(open)) return
-      if ((await this.#giveUp(state)) && !ids.isRetired(state))
+      if ((await this.#abortUnilaterally(state)) && !ids.isRetired(state))
         log.warn({ transactionalId: id, timeoutMs }, 'aborted a Kafka transaction that has timed out')
     }
     this.exclusive(id, abort).catch((error) => {
@@ -492,11 +499,11 @@ export class ProducerTransactions {
     })
   }
 
-  /** Offsets in a topic would apply to a new one of that name. */
+  /** Aborts transactions with offsets in a deleted topic, because these would apply to a new topic of that name. */
   #topicDeleted(topic: string): void {
-    if (this.#isActive) this.#committed.noteDeleted((run) => run.topic === topic)
+    if (this.#isActive) this.#committed.markDeleted((run) => run.topic === topic)
     for (const id of this.#open.idsWhere(({ offsets }) => offsets.some((each) => each.topic === topic))) {
-      // a commit may be under way or decided
+      // Cancel the offsets too, because a commit may already be in progress or decided.
       for (const each of this.#open.stateOf(id)?.offsets ?? [])
         if (each.topic === topic) this.pendingOffsets.cancel(each.group, each)
       if (this.#isClosing(id)) continue
@@ -508,7 +515,7 @@ export class ProducerTransactions {
     }
   }
 
-  /** The commit could not tell any more: a queue forgets a transaction when the space of its records is freed. */
+  /** Aborts transactions that lost records now. A later commit could not tell, once the queue frees their space. */
   #recordsDeleted(topic: string): void {
     const hasLost = (state: TransactionState): boolean =>
       state.queues.some((each) => each.topic === topic) && this.lacksRecords(state)

@@ -19,7 +19,7 @@ describe('records that outlive their log files', () => {
       await producers.end(1, end)
     }
     for (const [offset, group] of ['behind', 'done'].entries()) {
-      kept.broker.groups.forUse(group)
+      kept.broker.groups.getOrCreate(group)
       kept.broker.feature(kafkaState).kafkaOffsets.commit(group, queue, { offset, metadata: '' })
     }
     for (let round = 0; round < 2; round++) {
@@ -53,10 +53,10 @@ describe('records that outlive their log files', () => {
     const empty = { protocolType: 'consumer', generation: 1, isAutoCreated: true, sessionMs: 0, members: '' }
     kafkaGroups.table.set('kafka', empty)
     for (const group of ['kafka', 'rocket']) {
-      groups.forUse(group)
+      groups.getOrCreate(group)
       offsets.of(group, 'T').commit(0, 2)
     }
-    groups.forUse('kafka-assign')
+    groups.getOrCreate('kafka-assign')
     kafkaOffsets.commit('kafka-assign', { topic: 'T', queueId: 0 }, { offset: 2, metadata: '' })
     await kept.expire()
     assert.match(kept.problems.join(), /group rocket has missed 7/)

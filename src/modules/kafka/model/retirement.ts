@@ -4,25 +4,25 @@ import { isCoveredBy } from './copy-promises.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import { stampOf, type TransactionState } from './transaction-state.ts'
 
-interface Parts {
+interface RetirementParts {
   readonly addWork: (callback: () => void) => void
   readonly ids: ProducerIds
   readonly log: Logger
 }
 
 /**
- * Called when the log may have lost its end. A producer would continue a transaction that has lost some of its
- * messages, or even its beginning.
+ * Invalidates producer ids when the log may have lost its end. Otherwise a producer would continue a transaction that
+ * has lost some of its messages, or even its beginning.
  * @param slaves see `LogEnd.coveredSlaves`
  */
 export function retireProducers(
-  { addWork, ids, log }: Parts,
+  { addWork, ids, log }: RetirementParts,
   all: ReadonlyMap<string, TransactionState>,
   slaves: readonly string[],
 ): void {
   const spared = [...all.values()].filter((state) => isCoveredBy(slaves, state) && !ids.isRetired(state))
   ids.retire(highestOf(Array.from(all.values(), stampOf), 0), spared)
-  // new records take the places of lost ones, so the tables must not come back as they were
+  // Sync the tables: new records reuse the positions of lost ones, so the old table state must not return.
   addWork(() => ids.sync())
   if (spared.length > 0)
     log.info(

@@ -1,16 +1,16 @@
 import { SHARE_GROUPS } from '../../../base/release.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { Runs } from '../../../broker/queues/model/runs.ts'
+import type { IdRanges } from '../../../broker/queues/model/runs.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import { readInteger } from '../../../protocol/json/json-fields.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
-/** What a share group has done beyond its offset in a queue. It is true for any offset, and its loss only repeats records. */
+/** A share group's progress beyond its offset in a queue. Valid for any offset; losing it only repeats records. */
 export interface ShareProgress {
-  /** Offsets that are never delivered again. */
-  readonly done: Runs
-  /** Offsets with failed deliveries, in ascending order: `from, end, count, from, ...`. */
+  /** The finished offsets, which are never delivered again. */
+  readonly done: IdRanges
+  /** Failed delivery counts as ascending flat triples: `from, end, count, from, ...`. */
   readonly returns: readonly number[]
 }
 
@@ -18,7 +18,7 @@ interface Row extends ShareProgress, TopicQueue {
   readonly group: string
 }
 
-/** The stored state of share groups beside `ConsumerOffsets`. A group that acknowledges in order has none. */
+/** The share group state that `ConsumerOffsets` cannot hold. A group that acknowledges in order needs none. */
 export class ShareStates {
   readonly table = new KeyedTable<Row>({
     fileName: 'shareStates.json',
@@ -54,7 +54,7 @@ export class ShareStates {
     if (this.table.all.size > 0) this.table.delete(keyOf(group, queue))
   }
 
-  /** Forgets rows with offsets that the log has lost. New records get those offsets, and would be skipped. */
+  /** Deletes rows with offsets that the log has lost. New records get those offsets, and would be skipped. */
   start(broker: Broker): void {
     const { size } = this.table.all
     for (const [key, { done, queueId, returns, topic }] of this.table.all)

@@ -1,27 +1,26 @@
-/** Whether an id is in the slots that move. */
+/** Whether a group name or transactional id belongs to the slots that are moving. */
 export type IdFilter = (id: string) => boolean
 
-export type CargoRow = {
+export type SlotStateRow = {
   /** The stored name of a consumer group, or a transactional id. */
   readonly id: string
-  /** Only its cargo reads it. */
+  /** The encoded state. Only the `SlotState` that wrote it can read it. */
   readonly text: string
 }
 
 /**
- * One kind of a coordinator's state, which moves with its slots. The calls come at a started leader, and each can be
- * repeated. The move makes their confirmed records, and the tables with `syncsAtOnce`, durable.
- * After an error, it tries again.
+ * One kind of coordinator state that moves with its slots. The methods are called at a started leader, and each can be
+ * repeated. The move makes their confirmed records, and tables with `syncsAtOnce`, durable. It retries after an error.
  */
-export interface SlotCargo {
-  /** Sent between groups. */
+export interface SlotState {
+  /** Identifies this kind of state in calls between broker groups. */
   readonly name: string
-  /** Waits for work under way. The ids are no longer served, and their state must not change afterwards. */
+  /** Waits for work in progress. The ids are no longer served, and their state must not change afterwards. */
   prepare?(moves: IdFilter): Promise<void> | void
-  /** Changes nothing. It is read over several turns. */
-  take(moves: IdFilter): Iterable<CargoRow>
+  /** Yields the state of the moving ids, without changing it. The result is read over several turns. */
+  exportRows(moves: IdFilter): Iterable<SlotStateRow>
   /** Stores a page of rows, which must not change until their ids are served. In a merge, an id can have state already. */
-  give(rows: readonly CargoRow[], from: string): Promise<void> | void
-  /** Forgets what only a coordinator needs. Called before `give`, and after each move, cancellation and start. */
+  importRows(rows: readonly SlotStateRow[], from: string): Promise<void> | void
+  /** Drops what only a coordinator needs. Called before `importRows`, and after each move, cancellation and start. */
   drop(moves: IdFilter): Promise<void> | void
 }

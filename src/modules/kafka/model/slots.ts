@@ -3,42 +3,42 @@ import type { Broker } from '../../../broker/broker.ts'
 import { KAFKA_GROUPS } from '../../../protocol/catalogue/kafka-cluster.ts'
 import {
   FIRST_SLOT_MAP,
-  NOBODY,
+  NO_OWNER,
   SLOT_COUNT,
   SLOTS,
   type SlotMap,
-  sealedSlotsOf,
   slotOf,
-  tenuresOf,
+  slotOwnersOf,
+  slotsInTransferOf,
 } from '../../../protocol/catalogue/slots.ts'
-import type { Peers } from './peers.ts'
-import type { SlotCargo } from './slot-cargo.ts'
+import type { PeerGroups } from './peers.ts'
+import type { SlotState } from './slot-cargo.ts'
 
-const NEVER = Number.POSITIVE_INFINITY
+const NOT_SERVED = Number.POSITIVE_INFINITY
 
-/** Which group coordinates a consumer group (by its stored name) or a transactional id, by this broker's catalogue. */
+/** Maps a consumer group's stored name or a transactional id to the broker group that coordinates it. */
 export class Slots {
-  readonly cargos = new Map<string, SlotCargo>()
+  readonly slotStates = new Map<string, SlotState>()
   readonly slotOf = slotOf
   readonly #broker: Broker
-  readonly #peers: Peers
+  readonly #peers: PeerGroups
   readonly #watchers = new Set<() => void>()
-  /** By slot. */
+  /** For each slot, the monotonic time since which this broker group has served it. */
   readonly #servedSinceMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY)
   #map = FIRST_SLOT_MAP
-  #tenures = tenuresOf(FIRST_SLOT_MAP)
-  #names: ReadonlyMap<number | undefined, string>
-  #number = 0
-  /** What the fields above were made from. */
+  #slotOwners = slotOwnersOf(FIRST_SLOT_MAP)
+  #groupNamesByNumber: ReadonlyMap<number | undefined, string>
+  #ownGroupNumber = 0
+  /** The inputs of the last update. An update with the same inputs is skipped. */
   #inputs: readonly unknown[] = []
-  #confirmed: SlotMap | undefined
+  #durableMap: SlotMap | undefined
   #hasSeenCatalogue = false
 
-  constructor(broker: Broker, peers: Peers) {
+  constructor(broker: Broker, peers: PeerGroups) {
     this.#broker = broker
     this.#peers = peers
-    this.#names = new Map([[0, peers.own]])
-    // before the other watchers of `peers`
+    this.#groupNamesByNumber = new Map([[0, peers.own]])
+    // Register first, so that other watchers of `peers` see updated slots.
     peers.watch(() => this.#update())
     broker.catalogue.listen(() => this.#update())
   }
@@ -47,29 +47,29 @@ export class Slots {
     return this.#map
   }
 
-  /** Empty for a moment after the removal of the owner, and until the broker has a whole catalogue. */
+  /** The coordinating broker group. Empty briefly after its removal, and until the catalogue is fully loaded. */
   ownerOf(id: string): string {
-    return this.#names.get(this.#tenures[slotOf(id)]?.owner ?? NOBODY) ?? ''
+    return this.#groupNamesByNumber.get(this.#slotOwners[slotOf(id)]?.owner ?? NO_OWNER) ?? ''
   }
 
-  /** Whether clients may be sent to the owners. Those do not know yet what a group has brought that has just entered. */
+  /** Whether clients may be sent to slot owners. Not until a newly joined group has declared its existing state. */
   get isDeclared(): boolean {
-    return this.#map.declared.includes(this.#number)
+    return this.#map.declared.includes(this.#ownGroupNumber)
   }
 
-  /** Rises with each change of the owner, and with a merge. */
+  /** The epoch of an id's slot. It rises with each owner change, and when another group's state is merged in. */
   epochOf(id: string): number {
-    return this.#tenures[slotOf(id)]?.epoch ?? 0
+    return this.#slotOwners[slotOf(id)]?.epoch ?? 0
   }
 
-  /** Whether this group may act as the coordinator now. It can change at any `await`. */
+  /** Whether this broker group may act as the id's coordinator now. The result can change at any `await`. */
   isServed(id: string): boolean {
-    return this.servedSinceMs(id) !== NEVER
+    return this.servedSinceMs(id) !== NOT_SERVED
   }
 
-  /** Monotonic time. Infinity unless the id is served. */
+  /** Monotonic time since which this broker group has coordinated the id; Infinity if it does not. */
   servedSinceMs(id: string): number {
-    return this.#servedSinceMs[slotOf(id)] ?? NEVER
+    return this.#servedSinceMs[slotOf(id)] ?? NOT_SERVED
   }
 
   /** @throws MqError notLeader, which is NOT_COORDINATOR for clients */
@@ -85,61 +85,62 @@ export class Slots {
 
   /**
    * Calls back when `isServed` or `ownerOf` may have changed, also at a replica.
-   * @returns stops it
+   * @returns a function that unsubscribes
    */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher)
     return () => this.#watchers.delete(watcher)
   }
 
-  /** Must be called in the turn in which the `LEADER_SERVICES` start, or earlier. */
-  addCargo(cargo: SlotCargo): void {
-    this.cargos.set(cargo.name, cargo)
+  /** Registers state that moves with slots. Call it no later than the turn in which `LEADER_SERVICES` start. */
+  addSlotState(state: SlotState): void {
+    this.slotStates.set(state.name, state)
   }
 
-  /** Reports that `map` is durable. `applied` shows that too, unless another entry holds it back. */
+  /** Marks `map` as durable. The catalogue's `applied` revision shows that too, but another entry can delay it. */
   confirm(map: SlotMap): void {
-    this.#confirmed = map
+    this.#durableMap = map
     this.#update()
   }
 
   #update(): void {
     const { applied, log } = this.#broker.catalogue.table
-    // a broker that starts between two pages must not take itself for alone
-    if (!log.isWhole && !this.#hasSeenCatalogue) this.#serveNone()
+    // The catalogue is partly loaded, so the broker must not assume that it is alone and owns all slots.
+    if (!log.isConsistent && !this.#hasSeenCatalogue) this.#serveNone()
     this.#hasSeenCatalogue = true
-    if (!log.isWhole) return
+    if (!log.isConsistent) return
     const { groups, own } = this.#peers
     const member = log.get(KAFKA_GROUPS, own)
     if (!member && this.#inputs.length === 0) return
     const entry = member && log.entry(SLOTS.name, '')
     if (entry !== this.#inputs[0]) this.#map = (entry && log.get(SLOTS, '')) ?? FIRST_SLOT_MAP
-    const isDurable = (entry?.revision ?? 0) <= applied || this.#confirmed === this.#map
+    const isDurable = (entry?.revision ?? 0) <= applied || this.#durableMap === this.#map
     const inputs = [entry, member?.number, groups, isDurable]
     if (inputs.every((input, at) => input === this.#inputs[at])) return
     this.#inputs = inputs
-    this.#number = member?.number ?? 0
-    this.#names = new Map(
-      groups.map((name) => [name === own ? this.#number : log.get(KAFKA_GROUPS, name)?.number, name]),
+    this.#ownGroupNumber = member?.number ?? 0
+    this.#groupNamesByNumber = new Map(
+      groups.map((name) => [name === own ? this.#ownGroupNumber : log.get(KAFKA_GROUPS, name)?.number, name]),
     )
-    this.#serve(isDurable)
+    this.#updateServedSlots(isDurable)
     for (const watcher of [...this.#watchers]) watcher()
   }
 
   #serveNone(): void {
     this.#inputs = [undefined]
-    this.#names = new Map()
-    this.#servedSinceMs.fill(NEVER)
+    this.#groupNamesByNumber = new Map()
+    this.#servedSinceMs.fill(NOT_SERVED)
   }
 
-  /** A slot is given up at once, but taken only by a durable entry: a crash of the keeper can undo any other. */
-  #serve(isDurable: boolean): void {
-    const [before, sealed, since] = [this.#tenures, sealedSlotsOf(this.#map), this.#servedSinceMs]
+  /** Drops lost slots at once, but serves new ones only if the map is durable: a keeper crash could undo it. */
+  #updateServedSlots(isDurable: boolean): void {
+    const [before, sealed, since] = [this.#slotOwners, slotsInTransferOf(this.#map), this.#servedSinceMs]
     const nowMs = this.#broker.host.clock.monoMs()
-    this.#tenures = tenuresOf(this.#map)
-    for (const [slot, { epoch, owner }] of this.#tenures.entries()) {
-      if (owner !== this.#number || sealed.has(slot)) since[slot] = NEVER
-      else if (since[slot] === NEVER || epoch !== before[slot]?.epoch) since[slot] = isDurable ? nowMs : NEVER
+    this.#slotOwners = slotOwnersOf(this.#map)
+    for (const [slot, { epoch, owner }] of this.#slotOwners.entries()) {
+      if (owner !== this.#ownGroupNumber || sealed.has(slot)) since[slot] = NOT_SERVED
+      else if (since[slot] === NOT_SERVED || epoch !== before[slot]?.epoch)
+        since[slot] = isDurable ? nowMs : NOT_SERVED
     }
   }
 }

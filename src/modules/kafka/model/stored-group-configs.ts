@@ -1,16 +1,16 @@
 import { SHARE_GROUPS } from '../../../base/release.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { Section } from '../../../broker/tables/catalogue/section.ts'
+import type { CatalogueSection } from '../../../broker/tables/catalogue/section.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
-import type { Kind } from '../../../protocol/catalogue/entry.ts'
+import type { EntryKind } from '../../../protocol/catalogue/entry.ts'
 import { readText } from '../../../protocol/json/json-fields.ts'
 
 export type GroupConfigEntry = { readonly configs: Readonly<Record<string, string>> }
 
-/** Kafka's settings of groups, by their stored names. As in Kafka, they exist before and after their group. */
-export class StoredGroupConfigs implements Section<GroupConfigEntry> {
-  readonly kind: Kind<GroupConfigEntry> = {
+/** Kafka's group configs, by stored group name. As in Kafka, a config can exist without its group. */
+export class StoredGroupConfigs implements CatalogueSection<GroupConfigEntry> {
+  readonly kind: EntryKind<GroupConfigEntry> = {
     name: 'kafka-group-config',
     read: (fields) => ({ configs: Object.fromEntries(fields.table('configs', readText)) }),
   }
@@ -29,7 +29,7 @@ export class StoredGroupConfigs implements Section<GroupConfigEntry> {
     broker.catalogue.add(this)
   }
 
-  /** The table lacks the entries that arrived before this broker had the feature level. */
+  /** Falls back to the catalogue: the local table lacks entries that arrived before the feature level allowed them. */
   get(group: string): GroupConfigEntry | undefined {
     return this.table.get(group) ?? this.#broker.catalogue.get(this.kind, group)
   }

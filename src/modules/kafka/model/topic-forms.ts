@@ -3,18 +3,18 @@ import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import { WHOLE_BATCHES } from '../../../protocol/batch/stored-batch.ts'
 
-/** The defaults of a broker for the form of its topics. */
-export interface FormSettings {
-  /** `NEW`: the topics that Kafka clients have created since their group has the feature level. */
+/** The broker's defaults for how topics store Kafka batches. */
+export interface BatchFormatSettings {
+  /** Which topics store whole batches. `NEW`: those that Kafka clients created after the feature level allowed it. */
   readonly kafkaWholeBatches: 'NEW' | 'ALL' | 'NONE'
   readonly kafkaKeyIndex: boolean
 }
 
 type Configs = ReadonlyMap<string, string>
 
-/** Decides which topics store batches whole. Topics have their stored names here. */
-export class TopicForms {
-  /** It is no topic setting, because AlterConfigs and `ternmq apply` replace all of those. */
+/** Decides which topics store each Kafka batch as one record (whole batches). Takes stored topic names. */
+export class TopicBatchFormats {
+  /** Topics created with whole batches. Not a topic setting, as AlterConfigs and `ternmq apply` replace all those. */
   readonly table = new KeyedTable<true>({
     fileName: 'kafkaTopics.json',
     about: 'topics that Kafka clients have created with whole batches',
@@ -36,32 +36,32 @@ export class TopicForms {
   }
 
   /** Called when a Kafka client creates a topic, after its settings are stored. */
-  created(topic: string, settings: FormSettings): void {
-    if (this.isWholeAtFirst(this.#configsOf(topic), settings)) this.table.set(topic, true)
+  created(topic: string, settings: BatchFormatSettings): void {
+    if (this.isWholeWhenCreated(this.#configsOf(topic), settings)) this.table.set(topic, true)
   }
 
   /** Whether a topic that a Kafka client creates with these settings has whole batches. */
-  isWholeAtFirst(configs: Configs, settings: FormSettings): boolean {
+  isWholeWhenCreated(configs: Configs, settings: BatchFormatSettings): boolean {
     return this.#isWhole(configs, this.defaultOf(undefined, settings))
   }
 
-  /** Whether a Kafka client has created a topic with whole batches, at any group. */
-  isMarked(topic: string): boolean {
+  /** Whether a Kafka client created the topic with whole batches, at any broker group. */
+  wasCreatedWhole(topic: string): boolean {
     return this.table.get(topic) ?? this.#broker.definitions.shared?.pins.of(topic)?.hasWholeBatches ?? false
   }
 
-  /** @param topic undefined for one that a Kafka client is about to create */
-  defaultOf(topic: string | undefined, { kafkaWholeBatches }: FormSettings): boolean {
+  /** Whether a topic has whole batches by default. `topic` is undefined for one that a Kafka client will create. */
+  defaultOf(topic: string | undefined, { kafkaWholeBatches }: BatchFormatSettings): boolean {
     if (kafkaWholeBatches === 'NONE' || !this.isAllowed) return false
-    return kafkaWholeBatches === 'ALL' || topic === undefined || this.isMarked(topic)
+    return kafkaWholeBatches === 'ALL' || topic === undefined || this.wasCreatedWhole(topic)
   }
 
-  isWhole(topic: string, settings: FormSettings): boolean {
+  isWhole(topic: string, settings: BatchFormatSettings): boolean {
     return this.#isWhole(this.#configsOf(topic), this.defaultOf(topic, settings))
   }
 
   /** Whether the key index gets the keys and tags of whole batches. */
-  isIndexed(topic: string, { kafkaKeyIndex }: FormSettings): boolean {
+  isIndexed(topic: string, { kafkaKeyIndex }: BatchFormatSettings): boolean {
     return flagIn(this.#configsOf(topic), 'ternmq.key.index') ?? kafkaKeyIndex
   }
 

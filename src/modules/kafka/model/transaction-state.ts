@@ -7,7 +7,7 @@ import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
-/** No producer gets this epoch. So the one before it can still be fenced. */
+/** No producer gets this epoch, so that a producer with the epoch before it can still be fenced. */
 export const EPOCH_MAX = 32_767
 
 const STATUSES = ['empty', 'open', 'committed', 'aborted'] as const
@@ -20,15 +20,15 @@ export interface ProducerEpoch {
   readonly epoch: number
 }
 
-/** An offset that a group gets when the transaction is committed. */
+/** A consumer group offset that takes effect when the transaction commits. */
 export interface PendingOffset extends TopicQueue {
   readonly group: string
   readonly offset: number
   readonly metadata: string
-  /** See `KafkaCommit` for these two. */
+  /** The offset's digits if it has more than 53 bits. This field and the next are as in `KafkaCommit`. */
   readonly wideOffset?: string | undefined
   readonly leaderEpoch?: number
-  /** `ProducerTransactions.position` at its arrival. It orders the offsets of different transactions. */
+  /** `ProducerTransactions.position` when the offset arrived. Orders the offsets of different transactions. */
   readonly sentAt: number
 }
 
@@ -37,73 +37,73 @@ export interface AddedQueue extends TopicQueue {
   readonly from?: number | undefined
 }
 
-/** What decides whether this group may have lost a part of a producer's work. */
+/** A producer with the data that shows whether this broker group may have lost some of its records. */
 export interface StampedProducer extends ProducerEpoch {
-  /** From `ProducerIds.stamp`, when a branch began or an id moved here; or `LOST`. Default: the producer id. */
+  /** Counter from `ProducerIds` when a branch began or the id moved here, or `LOST_STAMP`. Default: the producer id. */
   readonly stamp?: number | undefined
-  /** Whether `ProducerIds.isOld` held at an earlier coordinator. */
+  /** Whether an earlier coordinator found that the producer predates a log loss (`predatesRetirement`). */
   readonly wasOld?: boolean | undefined
 }
 
-/** The stamp of a producer whose work another group may have lost. */
-export const LOST = -1
+/** The stamp of a producer whose records another broker group may have lost. */
+export const LOST_STAMP = -1
 
-/** The term of a branch that a move of its slot has left, until its coordinator calls. */
+/** The coordinator term of a transaction branch left behind by a slot move, until the new coordinator calls. */
 export const NO_TERM = -1
 
 /** Identifies a branch: the part of one transaction in a broker group that is not its coordinator. */
 export type BranchName = { readonly owner: string; readonly stamp: number }
 
 export type Participant = BranchName & {
-  /** The branch has confirmed this `TransactionState.sequence`. */
+  /** The `TransactionState.sequence` that the branch has confirmed. */
   readonly sequence: number
   readonly queues: readonly TopicQueue[]
 }
 
 export type BranchCommit = BranchName & {
-  /** Whether its group has confirmed that its end is durable. */
+  /** Whether the branch's broker group has confirmed that the commit is durable. */
   readonly isSettled: boolean
 }
 
-/** The place of a request among those that the coordinators of a consumer group have passed on. */
+/** Orders the transactional offset requests that a consumer group's coordinators have forwarded. */
 export type OffsetOrder = { readonly group: string; readonly term: number; readonly count: number }
 
 /**
- * All that this broker group knows of one transactional id, as its coordinator or for a branch. Queues and offsets are
- * only its own. Times are those of `ProducerTransactions.nowMs`.
+ * This broker group's state of one transactional id, as its coordinator or as a branch. It lists only the local queues
+ * and offsets. Times come from `ProducerTransactions.nowMs`.
  */
 export interface TransactionState extends StampedProducer {
   readonly id: string
-  /** The producer that may take over this epoch: it has asked for it, or its transaction has timed out. */
+  /** The previous producer id and epoch that may claim this epoch, after an epoch bump request or a timeout. */
   readonly heir: ProducerEpoch | undefined
   readonly timeoutMs: number
   readonly status: TransactionStatus
   /** Only an open transaction has queues and groups. */
   readonly queues: readonly AddedQueue[]
   readonly groups: readonly string[]
-  /** Of an open transaction, and in the record of its commit. */
+  /** The consumer offsets of an open transaction. Its commit record has them too. */
   readonly offsets: readonly PendingOffset[]
-  /** See `minCopiesOf`. Default: 1. */
+  /** The transaction's highest `min.insync.replicas`. Default: 1. */
   readonly minCopies?: number
-  /** See `CopyPromises`. */
+  /** The slaves that are promised to have each acknowledged record of this producer epoch. */
   readonly promise?: SlaveQuorum | undefined
   readonly beganMs: number
   readonly changedMs: number
   /** The branches of an open transaction. */
   readonly participants: readonly Participant[]
-  /** Whether an open transaction commits as soon as the votes of its branches are durable. The producer counts on that. */
+  /** Whether the transaction commits once its branches' votes are durable. The producer relies on that commit. */
   readonly isCommitting?: boolean | undefined
-  /** The last committed branch of each group. Any other open one that is no participant is aborted. */
+  /** Each broker group's last committed branch. Any other open branch that is not a participant counts as aborted. */
   readonly commits?: readonly BranchCommit[] | undefined
-  /** Branches that may still take records of a fenced producer. No producer gets an epoch until they have ended. */
+  /** Branches that may still accept a fenced producer's records. No new epoch is granted until they end. */
   readonly unfenced?: readonly BranchName[] | undefined
   /** The last epoch in which the producer has aborted branches. Their records may never have been synced. */
   readonly abortedEpoch?: number | undefined
-  /** The last request with offsets, for a few consumer groups. */
+  /** The position of the last forwarded offset request, for each of a few consumer groups. */
   readonly orders?: readonly OffsetOrder[] | undefined
-  /** Set if another group coordinates the id. `term` is the highest that a coordinator has sent. */
+  /** Set if another broker group coordinates the id. `term` is the highest coordinator term received. */
   readonly branch?: { readonly term: number; readonly isPrepared: boolean } | undefined
-  /** Counts the extensions of a branch. Default: 0. */
+  /** Counts the coordinator's requests that extended this branch. Default: 0. */
   readonly sequence?: number | undefined
 }
 
@@ -130,7 +130,7 @@ export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
   write: stateJson,
   keyOf: ({ id }) => id,
   summaryOf: (state) => (state.status === 'open' ? state : { ...state, ...NOTHING_OPEN }),
-  // an open transaction holds up consumers, and the records that would free a full disk
+  // Ending records get priority: an open transaction blocks consumers, and so the freeing of a full disk.
   isEnding: (state) => state.status !== 'empty' && !mayGrow(state),
   checkSize: (state, bytes) => {
     if (mayGrow(state) && bytes > STATE_BYTES_MAX)
@@ -146,17 +146,17 @@ export function offsetKeyOf({ group, queueId, topic }: TopicQueue & { readonly g
 }
 
 /** Whether an open transaction waits for its commit. It takes no more messages, and cannot time out. */
-export function isClosing({ branch, isCommitting }: TransactionState): boolean {
+export function isAwaitingCommit({ branch, isCommitting }: TransactionState): boolean {
   return isCommitting === true || branch?.isPrepared === true
 }
 
-/** Whether a record can add to an open transaction. No limit may refuse its other records, or it could never end. */
+/** Whether this state can enlarge an open transaction. Limits must not refuse other states, or it could never end. */
 export function mayGrow(state: TransactionState): boolean {
-  return state.status === 'open' && !isClosing(state) && state.branch?.term !== NO_TERM
+  return state.status === 'open' && !isAwaitingCommit(state) && state.branch?.term !== NO_TERM
 }
 
-/** Whether another group may still need a commit or a fence of this id. */
-export function isUnsettled({ commits, unfenced = [] }: TransactionState): boolean {
+/** Whether another broker group may still need to receive a commit or a fence for this transactional id. */
+export function hasUnconfirmedBranches({ commits, unfenced = [] }: TransactionState): boolean {
   return unfenced.length > 0 || commits?.some(({ isSettled }) => !isSettled) === true
 }
 
@@ -196,7 +196,7 @@ function stateJson({
   }
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the stored state is malformed */
 function readState(fields: JsonFields): TransactionState {
   const heir = fields.optionalObject('heir')
   const branch = fields.optionalObject('branch')

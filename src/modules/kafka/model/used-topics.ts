@@ -1,14 +1,14 @@
-import { CATALOGUE } from '../../../base/release.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { CATALOGUE_FEATURE } from '../../../base/release.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { usedQueuesOf } from '../../../broker/retention/retained-queues.ts'
 import { shuttingDown } from '../../../broker/shutting-down.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import type { KafkaGroups } from './kafka-groups.ts'
-import type { TopicForms } from './topic-forms.ts'
+import type { TopicBatchFormats } from './topic-forms.ts'
 
-/** The topics that Kafka clients have used at this group. Other groups learn it later, because the keeper may be down. */
+/** The topics that Kafka clients have used at this broker group. Stored locally, as the keeper group may be down. */
 export class UsedTopics {
   readonly table = new KeyedTable<true>({
     fileName: 'kafkaUsedTopics.json',
@@ -16,21 +16,21 @@ export class UsedTopics {
     journalKind: 'J',
     syncsAtOnce: true,
     topicOf: 'key',
-    requires: CATALOGUE,
+    requires: CATALOGUE_FEATURE,
     codec: jsonEntries({ read: () => true, write: () => ({}) }),
   })
   readonly #broker: Broker
   readonly #groups: KafkaGroups
-  readonly #forms: TopicForms
-  /** Used outside a catalogue, where the store must stay readable for older releases. */
+  readonly #batchFormats: TopicBatchFormats
+  /** Topics used before joining a catalogue. Kept in memory, so that older releases can still read the store. */
   readonly #unsaved = new Set<string>()
-  /** Noted in a catalogue since the start. */
+  /** Topics that this process has already pinned in the catalogue. */
   readonly #pinned = new Set<string>()
 
-  constructor(broker: Broker, groups: KafkaGroups, forms: TopicForms) {
+  constructor(broker: Broker, groups: KafkaGroups, forms: TopicBatchFormats) {
     this.#broker = broker
     this.#groups = groups
-    this.#forms = forms
+    this.#batchFormats = forms
     broker.topics.followRemovals(({ name }) => {
       this.#unsaved.delete(name)
       this.#pinned.delete(name)
@@ -51,22 +51,22 @@ export class UsedTopics {
     if (this.pin(topic)) this.#pinned.add(topic)
   }
 
-  /** @returns false if the catalogue lacks the topic. An adoption records it after the group has joined */
+  /** @returns false if the catalogue lacks the topic, as it does until it adopts a newly joined group's topics */
   pin(topic: string): boolean {
     const { shared } = this.#broker.definitions
     if (!shared?.view.sharesOf(topic)) return false
-    shared.pins.pin(topic, this.#forms.isMarked(topic))
+    shared.pins.pin(topic, this.#batchFormats.wasCreatedWhole(topic))
     return true
   }
 
-  /** Includes earlier use that has left a trace: whole batches, committed offsets, or idempotent producers. */
+  /** Lists the used topics, also those known only by whole batches, committed offsets or idempotent producers. */
   async list(): Promise<string[]> {
     const { host, producers, scope, topics } = this.#broker
     const slices = new WorkSlices(host.clock)
     const used: string[] = []
     await producers.whenKnown()
     for (const { isSystem, name } of topics.all()) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (scope.isClosed) throw shuttingDown()
       if (!isSystem && this.#isUsed(name)) used.push(name)
     }
@@ -75,9 +75,9 @@ export class UsedTopics {
 
   #isUsed(topic: string): boolean {
     const { definitions, offsets, producers } = this.#broker
-    if (definitions.shared?.pins.of(topic) || this.table.get(topic) || this.#forms.table.get(topic))
+    if (definitions.shared?.pins.of(topic) || this.table.get(topic) || this.#batchFormats.table.get(topic))
       return true
-    if (offsets.groupsOf(topic).some((group) => this.#groups.knows(group))) return true
+    if (offsets.groupsOf(topic).some((group) => this.#groups.hasEntry(group))) return true
     if (producers.isUnused) return false
     for (const queue of usedQueuesOf(this.#broker, topic))
       if (producers.producersOf(queue).length > 0) return true

@@ -5,7 +5,7 @@ import {
   ANY,
   type Binding,
   Op,
-  Pattern,
+  PatternType,
   Permission,
 } from '../gateway/admin/acl-api.ts'
 import type { AlterUserScramCredentials } from '../gateway/admin/scram-users.ts'
@@ -26,7 +26,7 @@ export function aclOf(text: string, user = 'ann'): Binding {
   const [, permission, operation, type, name = '', star, host = '*'] =
     /^(\w+) (\w+) on (\w+):(.+?)(\*)?(?: from (.+))?$/.exec(text) ?? []
   return {
-    ...{ name, host, principal: `User:${user}`, pattern: star ? Pattern.Prefixed : Pattern.Literal },
+    ...{ name, host, principal: `User:${user}`, pattern: star ? PatternType.Prefixed : PatternType.Literal },
     type: AclResource[type as keyof typeof AclResource],
     operation: Op[operation as keyof typeof Op],
     permission: Permission[permission as keyof typeof Permission],

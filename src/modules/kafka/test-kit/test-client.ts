@@ -30,7 +30,7 @@ export function requestFrame<Request>(
   writer.int32(correlationId)
   writer.string(clientId)
   writer.isFlexible = isFlexible(api, version)
-  writer.noTags()
+  writer.emptyTags()
   api.request.write(writer, request, version)
   writer.endFrame()
   return writer.take()

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { inflated } from '../../../protocol/batch/batch-compression.ts'
+import { decompressRecords } from '../../../protocol/batch/batch-compression.ts'
 import { BATCH_MAGIC, BatchAt, BatchFlag, COMPRESSIONS } from '../../../protocol/batch/batch-layout.ts'
 import { crc32c } from '../../../protocol/batch/crc32c.ts'
 import { INFLATED_BYTES_MAX } from '../../../protocol/batch/stored-batch.ts'
@@ -69,7 +69,7 @@ function batchIn(batch: Buffer): FetchedBatch {
   const baseOffset = int64(BatchAt.BASE_OFFSET)
   const attributes = batch.readInt16BE(BatchAt.ATTRIBUTES)
   const compression = COMPRESSIONS[attributes & BatchFlag.COMPRESSION_MASK] ?? assert.fail()
-  const plain = inflated(compression, batch.subarray(BatchAt.RECORDS), INFLATED_BYTES_MAX)
+  const plain = decompressRecords(compression, batch.subarray(BatchAt.RECORDS), INFLATED_BYTES_MAX)
   const reader = new VarintReader().begin(plain, 0, plain.length)
   const field = (): Buffer | null => {
     const length = reader.field(-1)

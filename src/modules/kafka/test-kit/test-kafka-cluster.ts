@@ -4,19 +4,19 @@ import { MqError } from '../../../base/errors.ts'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { PausableClock } from '../../../base/host/simulated/pausable-clock.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
-import { inTime } from '../../../base/in-time.ts'
+import { withTimeout } from '../../../base/in-time.ts'
 import type { Peer } from '../../../base/peer.ts'
 import { TestCatalogue } from '../../../broker/tables/catalogue/test-kit/test-catalogue.ts'
 import { testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import type { Command } from '../../../cluster/catalogue/survey.ts'
-import { Clearance } from '../../../cluster/clearance.ts'
+import { ServingClearance } from '../../../cluster/clearance.ts'
 import { shareDefinitions } from '../../../cluster/topics/share-topics.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { KAFKA_MEMBERSHIP } from '../../../protocol/catalogue/kafka-cluster.ts'
 import { TOPICS } from '../../../protocol/catalogue/topics.ts'
 import type { RemotingCommand } from '../../../protocol/frame/remoting-command.ts'
 import { type Handler, Request } from '../../../protocol/frame/request.ts'
-import { GroupViews, VIEW } from '../gateway/cluster/group-views.ts'
+import { GET_GROUP_VIEW, GroupViews } from '../gateway/cluster/group-views.ts'
 import { GroupMembership } from '../gateway/group-membership.ts'
 import type { GroupView } from '../gateway/kafka-parts.ts'
 import { type KafkaState, kafkaState } from '../model/kafka-state.ts'
@@ -144,15 +144,15 @@ export class TestKafkaCluster {
     const all = table.log.entries()
     const revision = (all.find(({ kind }) => kind === TOPICS.name) ?? assert.fail('no topic')).revision - 1
     const entries = all.filter((each) => each.revision <= revision)
-    table.take({ after: 0, entries, position: { ...table.log.position, revision } })
+    table.addPage({ after: 0, entries, position: { ...table.log.position, revision } })
   }
 
   #join(group: string, kafka: TestKafka, clock: PausableClock): void {
     const groupCallHandler: Handler = () => ({})
     const invokeAtLeader = (to: string, command: Command, timeoutMs: number): Promise<Buffer> =>
-      inTime(clock, this.#carry(process, to, command), timeoutMs)
+      withTimeout(clock, this.#carry(process, to, command), timeoutMs)
     const cluster = {
-      clearance: new Clearance(),
+      clearance: new ServingClearance(),
       groupCallHandler,
       groups: { invokeAtLeader },
       role: 'leader',
@@ -202,13 +202,13 @@ function listAllGroups({ cluster, test: { broker } }: TestKafka): void {
     nodes: [{ id: peers.number, host: peers.own, port: 9092, isInSync: true }],
     downIds: [],
   })
-  peers.serve(VIEW, own, { awaitsCommit: false })
+  peers.serve(GET_GROUP_VIEW, own, { awaitsCommit: false })
   cluster.viewOf = (group) => (group === peers.own ? own() : views.of(group))
   cluster.refresh = () => views.refresh()
   cluster.lookUp = async () => void (await views.refresh())
   Object.defineProperties(cluster, {
-    nodes: { get: () => views.around(own()).nodes },
-    downIds: { get: () => views.around(own()).downIds },
+    nodes: { get: () => views.withAllGroups(own()).nodes },
+    downIds: { get: () => views.withAllGroups(own()).downIds },
     ownId: { get: () => peers.number },
     leaderId: { get: () => peers.number },
   })

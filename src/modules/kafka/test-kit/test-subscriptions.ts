@@ -1,6 +1,6 @@
 import { array, bytes, int16, int32, string, struct } from '../gateway/codec/schema.ts'
 import { WireWriter } from '../gateway/codec/wire-writer.ts'
-import type { Assigned } from '../gateway/groups/consumer-protocol.ts'
+import type { NamedPartitions } from '../gateway/groups/consumer-protocol.ts'
 
 const layout = struct({
   version: int16,
@@ -10,7 +10,7 @@ const layout = struct({
 })
 
 /** The metadata of a classic consumer that keeps its partitions while it joins. */
-export function cooperativeSubscription(topics: readonly string[], owned: Assigned): Buffer {
+export function cooperativeSubscription(topics: readonly string[], owned: NamedPartitions): Buffer {
   const writer = new WireWriter().begin()
   layout.write(writer, { version: 1, topics, owned }, 0)
   return writer.take()

@@ -5,10 +5,10 @@ import { anyUser, onCluster } from '../../../auth/requests/rights.ts'
 const QUERY = asQuery(onCluster('Get'))
 const INSPECT = asQuery(onCluster('Get'), { audit: 'lookups', atSlave: 'change' })
 const CHANGE = asChange(onCluster('Update'))
-// with anyUser, the handler checks each topic name
+// Any user may send these requests, because the handler checks the permission for each MQTT topic name.
 const READ = asQuery(anyUser, { audit: 'reads', atSlave: 'change' })
 
-/** The requests of the tools about MQTT (docs/protocol/requests.md#mqtt-sessions). */
+/** The admin requests about MQTT sessions and messages (docs/protocol/requests.md#mqtt-sessions). */
 export const sessionCalls = adminCalls({
   TERN_REPORT_SESSIONS: [31_130, asQuery(onCluster('Get'))],
   TERN_LIST_SESSIONS: [31_131, INSPECT],

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { AlertBook } from '../../../alerts/alert-book.ts'
+import { AlertTracker } from '../../../alerts/alert-book.ts'
 import { IgnoredAlerts } from '../../../alerts/ignored-alerts.ts'
 import { SessionsFixture } from '../test-kit/test-sessions.ts'
 import { mqttMonitor } from './monitor.ts'
@@ -11,14 +11,14 @@ it('the alert of dropped messages ends 15 minutes after the last one', async (t)
   const { broker, clock } = f.test
   const rules = { afterMs: 0, ignored: new IgnoredAlerts('') }
   const changes: string[] = []
-  const book = new AlertBook(broker.alerts, clock, ({ end = 'firing', kind, subject }) =>
+  const book = new AlertTracker(broker.alerts, clock, ({ end = 'firing', kind, subject }) =>
     changes.push(`${kind} ${subject} ${end}`),
   )
   const check = async (): Promise<string[]> => {
     await f.stored()
     for await (const readings of broker.feature(mqttMonitor).alertReadings?.({ alertBacklogMessages: 5 }) ??
       [])
-      for (const each of readings) book.take(each, rules)
+      for (const each of readings) book.applyReading(each, rules)
     Array.from(book.finish(rules))
     return changes.splice(0)
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { backlogCensus } from '../model/session-census.ts'
+import { sumBacklogs } from '../model/session-census.ts'
 import { SessionsFixture } from '../test-kit/test-sessions.ts'
 import { sessionMetrics } from './session-metrics.ts'
 
@@ -11,7 +11,7 @@ it('the metrics of sessions have backlogs and drops, and no text of a device', a
   for (const filter of ['lamp/+', 'lamp/a']) (await f.subscriber(filter, filter)).client.end('normal')
   for (const name of ['lamp/a', 'lamp/b', 'lamp/c']) f.send(name, 'on')
   const { broker } = f.test
-  const source = { broker, backlogs: backlogCensus(broker) }
+  const source = { broker, backlogs: sumBacklogs(broker) }
   const lines: string[] = []
   for (const { name, samples } of sessionMetrics)
     for (const sample of await samples(source))

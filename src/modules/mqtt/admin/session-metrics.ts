@@ -1,64 +1,76 @@
-import { counter, gauge, type Metric, one } from '../../../base/metric.ts'
+import { counter, gauge, type Metric, singleSample } from '../../../base/metric.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { mqttModel } from '../model/mqtt-model.ts'
-import type { Backlogs } from '../model/session-census.ts'
+import type { BacklogTotals } from '../model/session-census.ts'
 import type { SessionCounts, SessionTotals } from '../model/types/reports.ts'
 
 interface Source {
   readonly broker: Broker
-  readonly backlogs: Promise<Backlogs>
+  readonly backlogs: Promise<BacklogTotals>
 }
 
-type ByKind = 'dropped' | 'refused'
-type Plain = {
+type TotalsFieldByKind = 'dropped' | 'refused'
+type NumericTotalsField = {
   [Name in keyof SessionTotals]: SessionTotals[Name] extends number ? Name : never
 }[keyof SessionTotals]
 
-/** Metrics of MQTT's sessions (docs/mqtt/tools.md#metrics). No label has a text of a client. */
+/** The metrics for MQTT sessions (docs/mqtt/tools.md#metrics). No label contains text from a client. */
 export const sessionMetrics: readonly Metric<Source>[] = [
-  count('sessions', 'MQTT sessions, connected or offline', 'sessions'),
-  count('connected_sessions', 'MQTT sessions with a connection', 'connected'),
-  count('subscriptions', 'Subscriptions of MQTT sessions', 'subscriptions'),
-  count('retained_messages', 'Retained messages', 'retained'),
-  count('retained_bytes', 'Bytes of the bodies of retained messages', 'retainedBytes'),
-  count('memory_bytes', 'Estimated memory of MQTT sessions, wills and retained names', 'memoryBytes'),
-  backlog('backlog_messages', 'Stored messages of all MQTT sessions', 'messages'),
-  backlog('backlog_bytes', 'Bytes of the bodies in all MQTT sessions', 'bytes'),
-  backlog('longest_backlog_messages', 'Stored messages of the MQTT session that has the most', 'longest'),
-  backlog('shared_backlog_messages', 'Messages that wait for a member of a shared subscription', 'shared'),
-  backlog('inflight_messages', 'Messages that MQTT clients have not acknowledged', 'inFlight'),
-  total('connects', 'Accepted connections of MQTT clients', 'connects'),
-  total('takeovers', 'MQTT connections that were replaced by one with the same client id', 'takeovers'),
-  total('expired_sessions', 'MQTT sessions that have expired', 'expiredSessions'),
-  total('wills', 'Published wills', 'wills'),
-  total('received', 'Messages from MQTT clients', 'received'),
-  total('received_bytes', 'Bytes of the bodies from MQTT clients', 'receivedBytes'),
-  total('sent', 'Messages to MQTT clients', 'sent'),
-  total('sent_bytes', 'Bytes of the bodies to MQTT clients', 'sentBytes'),
-  byKind('dropped', 'Messages that an MQTT subscriber did not get'),
-  byKind('refused', 'Publishes and wills of MQTT clients that were refused'),
+  sessionGauge('sessions', 'MQTT sessions, connected or offline', 'sessions'),
+  sessionGauge('connected_sessions', 'MQTT sessions with a connection', 'connected'),
+  sessionGauge('subscriptions', 'Subscriptions of MQTT sessions', 'subscriptions'),
+  sessionGauge('retained_messages', 'Retained messages', 'retained'),
+  sessionGauge('retained_bytes', 'Bytes of the bodies of retained messages', 'retainedBytes'),
+  sessionGauge('memory_bytes', 'Estimated memory of MQTT sessions, wills and retained names', 'memoryBytes'),
+  backlogGauge('backlog_messages', 'Stored messages of all MQTT sessions', 'messages'),
+  backlogGauge('backlog_bytes', 'Bytes of the bodies in all MQTT sessions', 'bytes'),
+  backlogGauge(
+    'longest_backlog_messages',
+    'Stored messages of the MQTT session that has the most',
+    'longest',
+  ),
+  backlogGauge(
+    'shared_backlog_messages',
+    'Messages that wait for a member of a shared subscription',
+    'shared',
+  ),
+  backlogGauge('inflight_messages', 'Messages that MQTT clients have not acknowledged', 'inFlight'),
+  totalCounter('connects', 'Accepted connections of MQTT clients', 'connects'),
+  totalCounter(
+    'takeovers',
+    'MQTT connections that were replaced by one with the same client id',
+    'takeovers',
+  ),
+  totalCounter('expired_sessions', 'MQTT sessions that have expired', 'expiredSessions'),
+  totalCounter('wills', 'Published wills', 'wills'),
+  totalCounter('received', 'Messages from MQTT clients', 'received'),
+  totalCounter('received_bytes', 'Bytes of the bodies from MQTT clients', 'receivedBytes'),
+  totalCounter('sent', 'Messages to MQTT clients', 'sent'),
+  totalCounter('sent_bytes', 'Bytes of the bodies to MQTT clients', 'sentBytes'),
+  counterByKind('dropped', 'Messages that an MQTT subscriber did not get'),
+  counterByKind('refused', 'Publishes and wills of MQTT clients that were refused'),
 ]
 
-/** Replicas have the sessions too, which a sum over a cluster must not count. */
-function count(name: string, help: string, field: keyof SessionCounts): Metric<Source> {
+/** Defines a gauge that is 0 at replicas. They have the sessions too, which a cluster sum must not count twice. */
+function sessionGauge(name: string, help: string, field: keyof SessionCounts): Metric<Source> {
   return gauge(`ternmq_mqtt_${name}`, help, [], ({ broker }) => {
     const { queues } = broker
     const { sessions } = broker.feature(mqttModel)
-    return one(queues.isServing ? sessions.counts[field] : 0)
+    return singleSample(queues.isServing ? sessions.counts[field] : 0)
   })
 }
 
-function backlog(name: string, help: string, field: keyof Backlogs): Metric<Source> {
-  return gauge(`ternmq_mqtt_${name}`, help, [], async ({ backlogs }) => one((await backlogs)[field]))
+function backlogGauge(name: string, help: string, field: keyof BacklogTotals): Metric<Source> {
+  return gauge(`ternmq_mqtt_${name}`, help, [], async ({ backlogs }) => singleSample((await backlogs)[field]))
 }
 
-function total(name: string, help: string, field: Plain): Metric<Source> {
+function totalCounter(name: string, help: string, field: NumericTotalsField): Metric<Source> {
   return counter(`ternmq_mqtt_${name}_total`, help, [], ({ broker }) =>
-    one(broker.feature(mqttModel).sessions.totals[field]),
+    singleSample(broker.feature(mqttModel).sessions.totals[field]),
   )
 }
 
-function byKind(field: ByKind, help: string): Metric<Source> {
+function counterByKind(field: TotalsFieldByKind, help: string): Metric<Source> {
   return counter(`ternmq_mqtt_${field}_total`, help, ['kind'], ({ broker }) =>
     Object.entries(broker.feature(mqttModel).sessions.totals[field]).map(([kind, value]) => ({
       labels: { kind },

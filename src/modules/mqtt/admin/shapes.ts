@@ -1,10 +1,10 @@
-import { count, objectOf, plain, text, time, yesOrNo } from '../../../dashboard/api/fields.ts'
-import { messageContent, pairs } from '../../amqp/admin/shapes.ts'
+import { count, objectOf, text, time, undescribedFields, yesOrNo } from '../../../dashboard/api/fields.ts'
+import { messageContent, tableFields } from '../../amqp/admin/shapes.ts'
 
-/** The shapes of MQTT's sessions and messages. */
+/** The schemas of the admin API's results about MQTT sessions and messages. */
 export const sessionShapes = {
   MqttStatus: objectOf({
-    ...plain(
+    ...undescribedFields(
       count,
       'sessions',
       'connected',
@@ -14,8 +14,8 @@ export const sessionShapes = {
       'received',
       'sent',
     ),
-    ...pairs('drops', 'dropMap', 'messages that a subscriber did not get, by reason'),
-    ...pairs('refusals', 'refusalMap', 'refused publishes and wills, by reason'),
+    ...tableFields('drops', 'dropMap', 'messages that a subscriber did not get, by reason'),
+    ...tableFields('refusals', 'refusalMap', 'refused publishes and wills, by reason'),
     memoryBytes: count('estimated memory of sessions, subscriptions, wills and retained names'),
     limitAgeMs: count('time since a limit has dropped or refused a message'),
   }),
@@ -23,8 +23,8 @@ export const sessionShapes = {
     session: text('the client id'),
     state: text('connected or offline'),
     ...time('since', 'when it entered this state'),
-    ...plain(text, 'user', 'address', 'protocol', 'transport'),
-    ...plain(count, 'keepAliveSeconds', 'subscriptions', 'inFlight'),
+    ...undescribedFields(text, 'user', 'address', 'protocol', 'transport'),
+    ...undescribedFields(count, 'keepAliveSeconds', 'subscriptions', 'inFlight'),
     expirySeconds: count('how long it outlasts its connection. Missing if it never expires'),
     backlog: count('stored messages, also those in flight'),
     bytes: count('of their bodies'),
@@ -38,7 +38,10 @@ export const sessionShapes = {
     keepsRetain: yesOrNo('Retain As Published'),
     identifier: count('0: none'),
   }),
-  SharedSubscription: objectOf({ filter: text(), ...plain(count, 'members', 'connected', 'backlog') }),
+  SharedSubscription: objectOf({
+    filter: text(),
+    ...undescribedFields(count, 'members', 'connected', 'backlog'),
+  }),
   Disconnection: objectOf({ wasConnected: yesOrNo() }),
   RetainedBranch: objectOf({
     topicName: text('with all levels above it'),

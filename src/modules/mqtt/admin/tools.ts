@@ -1,6 +1,6 @@
 import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
 import type { Report } from '../../../admin/doctor/report.ts'
-import { counted } from '../../../admin/output/rows.ts'
+import { countText } from '../../../admin/output/rows.ts'
 import { masterReportOf } from '../../../admin/reports/master-report.ts'
 import type { ModuleTools } from '../../../admin/verb.ts'
 import type { SessionsReport } from '../model/types/admin-reports.ts'
@@ -13,14 +13,14 @@ export const mqttTools: ModuleTools = {
   checkMaster: checkSessions,
 }
 
-/** Drops are only a warning: one device that stays away can cause them. */
+/** The doctor's MQTT check. Dropped messages are only a warning, because one offline device can cause them. */
 async function checkSessions(cluster: Cluster, broker: BrokerAddress, report: Report): Promise<void> {
   const found = await sessionsReportOf(cluster, broker)
   const what = `MQTT sessions of ${broker.brokerName}`
   if (found?.sessions || found?.retained)
     report(
       what,
-      `${counted(found.sessions, 'session')} (${found.connected} connected) and ${counted(found.retained, 'retained message')}`,
+      `${countText(found.sessions, 'session')} (${found.connected} connected) and ${countText(found.retained, 'retained message')}`,
     )
   for (const { command, finding } of sessionProblems(broker.brokerName, found))
     report(what, `Warning: ${finding} See ${command}`)

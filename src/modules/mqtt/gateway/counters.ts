@@ -1,11 +1,11 @@
 import type { Reason } from './codec/mqtt-error.ts'
 
-/** What the gateways of a process have counted. The sessions count all messages that reach them. */
+/** The counters of a process's MQTT gateways. Messages that reach the sessions are counted there instead. */
 export class MqttCounters {
-  /** Connections that the broker has refused or closed. */
+  /** The number of connections that the broker has refused or closed, by reason. */
   readonly closed: Partial<Record<Reason, number>> = {}
-  /** Publishes that got no acknowledgement, and that the store could not take. */
+  /** The number of unacknowledged publishes that were dropped because the store could not take them. */
   discarded = 0
-  /** Connections whose packets wait for the store, a quota or disk space. */
+  /** The number of connections whose packets wait for the store, a quota or disk space. */
   waiting = 0
 }

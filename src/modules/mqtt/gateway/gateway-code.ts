@@ -1,2 +1,2 @@
-// What only MQTT clients need, in a bundle of its own. Import it only with `import()`.
+// A separate bundle with the code that only MQTT clients need. Load it only with `import()`.
 export { MqttGateway } from './mqtt-gateway.ts'

@@ -180,7 +180,7 @@ describe('the MQTT gateway', () => {
 
   it('ends no connection of MQTT 5 if a topic refuses a message', async (t) => {
     const mqtt = await TestMqtt.open(t)
-    t.mock.method(mqtt.test.broker.feature(bridgeModel).sessions, 'published', () => {
+    t.mock.method(mqtt.test.broker.feature(bridgeModel).sessions, 'onPublish', () => {
       throw new MqError('messageIllegal', 'the body is too large')
     })
     for (const level of [4, 5] as const) {

@@ -4,7 +4,7 @@ import { mqttDialect } from './dialect.ts'
 import { MqttService } from './service.ts'
 import { mqttSettings } from './settings.ts'
 
-/** MQTT 3.1, 3.1.1 and 5. Its clients cannot be redirected, so followers pass them on. */
+/** MQTT 3.1, 3.1.1 and 5. Its clients cannot be redirected, so followers proxy them to the leader. */
 export const mqtt: Protocol<typeof mqttSettings> = {
   name: 'mqtt',
   title: 'MQTT',

@@ -1,10 +1,10 @@
 import type { Connection } from '../../../base/host.ts'
-import { counter, gauge, type Metric, one } from '../../../base/metric.ts'
+import { counter, gauge, type Metric, singleSample } from '../../../base/metric.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO, MQTT_WARNING_INFO } from '../../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../../contract/gateway.ts'
-import { ProbeMarks, ProbeWatch } from '../../contract/probe-marks.ts'
+import { ProbeDetectingConnection, ProbeMarks } from '../../contract/probe-marks.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
 import { DeviceFiles } from '../model/devices/device-files.ts'
 import { mqttModel } from '../model/mqtt-model.ts'
@@ -12,19 +12,19 @@ import { readMappings } from '../model/types/topic-mappings.ts'
 import { MqttCounters } from './counters.ts'
 import { PROBE_PREFIX } from './dialect.ts'
 import type { MqttGateway } from './mqtt-gateway.ts'
-import { limitsOf, type MqttSettings } from './settings.ts'
+import { type MqttSettings, sessionLimitsOf } from './settings.ts'
 
-/** MQTT in one process. */
+/** The process-wide part of MQTT: metrics, password and ACL files, and loading the gateway. */
 export class MqttService implements Service {
   readonly metrics: readonly Metric<undefined>[] = [
     gauge('ternmq_mqtt_connections', 'Connections of MQTT clients', [], () =>
-      one(this.#context.port.gateway?.connectionCount ?? 0),
+      singleSample(this.#context.port.gateway?.connectionCount ?? 0),
     ),
     gauge(
       'ternmq_mqtt_waiting_connections',
       'MQTT connections that wait for the store, a quota or disk space',
       [],
-      () => one(this.#counters.waiting),
+      () => singleSample(this.#counters.waiting),
     ),
     counter(
       'ternmq_mqtt_closed_connections_total',
@@ -36,7 +36,7 @@ export class MqttService implements Service {
       'ternmq_mqtt_discarded_publishes_total',
       'Unacknowledged MQTT publishes that the store could not take',
       [],
-      () => one(this.#counters.discarded),
+      () => singleSample(this.#counters.discarded),
     ),
   ]
   readonly #counters = new MqttCounters()
@@ -54,12 +54,12 @@ export class MqttService implements Service {
 
   opened(broker: Broker, { clearance }: Cluster): void {
     const { sessions } = broker.feature(mqttModel)
-    sessions.limits = limitsOf(this.#context.settings)
-    if (sessions.crossing)
-      sessions.crossing.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
-    // offline sessions and wills get their permits from the gateway, also at a group without the port
+    sessions.limits = sessionLimitsOf(this.#context.settings)
+    if (sessions.bridge)
+      sessions.bridge.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
+    // Start the gateway even at a group without an MQTT port, because offline sessions and wills need its permits.
     const serving = (): void => {
-      if (broker.catalogue.isJoined && sessions.isUsed) void this.#context.port.demand(true)
+      if (broker.catalogue.isJoined && sessions.isUsed) void this.#context.port.ensureGateway(true)
     }
     broker.queues.listen({ serving })
     serving()
@@ -78,7 +78,7 @@ export class MqttService implements Service {
   }
 
   wrap(connection: Connection): Connection {
-    return new ProbeWatch(connection, PROBE_PREFIX, this.#marks)
+    return new ProbeDetectingConnection(connection, PROBE_PREFIX, this.#marks)
   }
 
   facts(): Record<string, string> {

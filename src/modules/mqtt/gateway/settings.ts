@@ -1,14 +1,21 @@
-import { dialedAddress, dynamic, flag, integer, type Setting, type ValuesOf } from '../../../base/setting.ts'
+import {
+  advertisedAddressSetting,
+  dynamic,
+  flag,
+  integer,
+  type Setting,
+  type ValuesOf,
+} from '../../../base/setting.ts'
 import { originsSetting } from '../../../transport/websocket/origins.ts'
 import { deviceSettings } from '../model/devices/device-settings.ts'
-import { NEVER_SECONDS } from '../model/types/client.ts'
+import { NO_EXPIRY_SECONDS } from '../model/types/client.ts'
 import { DEFAULT_LIMITS, type SessionLimits } from '../model/types/limits.ts'
 
-const count = (fallback: number, min: number, max: number, about: string): Setting<number> =>
+const dynamicCountSetting = (fallback: number, min: number, max: number, about: string): Setting<number> =>
   dynamic(integer(fallback, { min, max }, about))
 
 export const mqttSettings = {
-  advertisedMqttAddress: dialedAddress(
+  advertisedMqttAddress: advertisedAddressSetting(
     'host:port that the tools show for MQTT clients. Empty: the host that other clients get, and mqttListenPort',
     'localhost:21883',
   ),
@@ -36,32 +43,32 @@ export const mqttSettings = {
       'size of the payloads that wait for one MQTT session or shared subscription. Newer messages are dropped',
     ),
   ),
-  mqttBacklogMax: count(
+  mqttBacklogMax: dynamicCountSetting(
     DEFAULT_LIMITS.backlogCountMax,
     1,
     1e9,
     'messages that wait for one MQTT session or shared subscription. Newer ones are dropped',
   ),
-  mqttClientIdLengthMax: count(1024, 23, 65_535, 'characters of an MQTT client id'),
-  mqttInFlightMax: count(
+  mqttClientIdLengthMax: dynamicCountSetting(1024, 23, 65_535, 'characters of an MQTT client id'),
+  mqttInFlightMax: dynamicCountSetting(
     DEFAULT_LIMITS.inFlightMax,
     1,
     65_535,
     'unacknowledged messages to one MQTT client, unless its Receive Maximum is lower',
   ),
-  mqttKeepAlivePercent: count(
+  mqttKeepAlivePercent: dynamicCountSetting(
     150,
     0,
     10_000,
     'how long an MQTT client may be silent, in percent of its keep-alive. 0: no limit',
   ),
-  mqttKeepAliveSecondsMax: count(
+  mqttKeepAliveSecondsMax: dynamicCountSetting(
     0,
     0,
     65_535,
     'Server Keep Alive for MQTT 5 clients that ask for a longer time, or for none. 0: no limit',
   ),
-  mqttLevelsMax: count(DEFAULT_LIMITS.levelsMax, 8, 1024, 'levels of an MQTT topic or filter'),
+  mqttLevelsMax: dynamicCountSetting(DEFAULT_LIMITS.levelsMax, 8, 1024, 'levels of an MQTT topic or filter'),
   mqttMergeOverlaps: dynamic(
     flag(
       false,
@@ -75,39 +82,49 @@ export const mqttSettings = {
       'size of a packet from an MQTT client, unless maxMessageSize is lower',
     ),
   ),
-  mqttQos0BacklogMax: count(
+  mqttQos0BacklogMax: dynamicCountSetting(
     DEFAULT_LIMITS.qos0BacklogMax,
     0,
     1e9,
     'backlog of a connected MQTT client at which messages with QoS 0 are dropped',
   ),
-  mqttQos2InFlightMax: count(
+  mqttQos2InFlightMax: dynamicCountSetting(
     20,
     1,
     65_535,
     'unfinished messages with QoS 2 to one MQTT 3 client. A Mosquitto bridge drops those above its max_inflight_messages',
   ),
-  mqttReceiveMax: count(
+  mqttReceiveMax: dynamicCountSetting(
     65_535,
     1,
     65_535,
     'Receive Maximum of the broker: unacknowledged messages from one MQTT 5 client',
   ),
-  mqttReceivedAliasesMax: count(64, 0, 65_535, 'topic aliases that one MQTT 5 client may define'),
-  mqttRetainedMax: count(DEFAULT_LIMITS.retainedMax, 0, 16e6, 'retained MQTT messages'),
-  mqttSentAliasesMax: count(
+  mqttReceivedAliasesMax: dynamicCountSetting(
+    64,
+    0,
+    65_535,
+    'topic aliases that one MQTT 5 client may define',
+  ),
+  mqttRetainedMax: dynamicCountSetting(DEFAULT_LIMITS.retainedMax, 0, 16e6, 'retained MQTT messages'),
+  mqttSentAliasesMax: dynamicCountSetting(
     0,
     0,
     65_535,
     'topic aliases that the broker defines for one MQTT 5 client, if the client allows them',
   ),
-  mqttSessionExpirySecondsMax: count(
-    NEVER_SECONDS,
+  mqttSessionExpirySecondsMax: dynamicCountSetting(
+    NO_EXPIRY_SECONDS,
     0,
-    NEVER_SECONDS,
-    `how long an MQTT session may outlast its connection. ${NEVER_SECONDS}: no limit`,
+    NO_EXPIRY_SECONDS,
+    `how long an MQTT session may outlast its connection. ${NO_EXPIRY_SECONDS}: no limit`,
   ),
-  mqttSessionsMax: count(DEFAULT_LIMITS.sessionsMax, 1, 16e6, 'MQTT sessions, connected or not'),
+  mqttSessionsMax: dynamicCountSetting(
+    DEFAULT_LIMITS.sessionsMax,
+    1,
+    16e6,
+    'MQTT sessions, connected or not',
+  ),
   mqttStateBytesMax: dynamic(
     integer(
       DEFAULT_LIMITS.memoryBytesMax,
@@ -115,8 +132,13 @@ export const mqttSettings = {
       'estimated memory of all MQTT sessions, subscriptions, wills and names of retained messages. New ones are refused',
     ),
   ),
-  mqttSubscriptionsMax: count(DEFAULT_LIMITS.subscriptionsMax, 1, 16e6, 'subscriptions of one MQTT session'),
-  mqttSysIntervalSeconds: count(
+  mqttSubscriptionsMax: dynamicCountSetting(
+    DEFAULT_LIMITS.subscriptionsMax,
+    1,
+    16e6,
+    'subscriptions of one MQTT session',
+  ),
+  mqttSysIntervalSeconds: dynamicCountSetting(
     10,
     0,
     86_400,
@@ -133,7 +155,7 @@ export const mqttSettings = {
 
 export type MqttSettings = ValuesOf<typeof mqttSettings>
 
-export function limitsOf(settings: MqttSettings): SessionLimits {
+export function sessionLimitsOf(settings: MqttSettings): SessionLimits {
   return {
     levelsMax: settings.mqttLevelsMax,
     subscriptionsMax: settings.mqttSubscriptionsMax,

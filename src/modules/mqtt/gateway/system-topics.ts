@@ -27,7 +27,7 @@ export class SystemTopics {
       }
   }
 
-  /** Called when the sessions have lost their state. */
+  /** Forgets the published values. Called when the sessions' state was reset. */
   reset(): void {
     this.#published.clear()
     this.#ticks = 0

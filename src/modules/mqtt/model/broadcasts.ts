@@ -1,67 +1,67 @@
 import { MqError } from '../../../base/errors.ts'
 import { hashOf } from '../../../base/split-map.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../base/work-slices.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { NO_KEYS, type QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import { type Definitions, SHELF_OWNER } from '../../../broker/queues/model/queue-owner.ts'
+import { type JournaledState, STORAGE_ONLY_OWNER } from '../../../broker/queues/model/queue-owner.ts'
 import type { Delivery, Receiver, Subscription } from '../../../broker/queues/model/receiver.ts'
 import { type DeliveryParts, RETRY_MS } from './delivery/delivery-parts.ts'
 import type { Router, Routing } from './delivery/router.ts'
-import { KINDS, SPACES, shapeOf } from './state/parts.ts'
+import { JOURNAL_KINDS, QUEUE_NAMESPACES, shapeOf } from './state/parts.ts'
 import { type Route, Session } from './state/session.ts'
 
-/** A message for more subscriptions of persistent sessions is a broadcast. */
+/** A message for more persistent subscriptions than this is a broadcast, and is routed over several turns. */
 const ROUTES_MAX = 8192
 const ROUTES_PER_STEP = 1024
 
-/** The subscribers are divided by the highest bits of `hashOf`. The journal depends on both. */
+/** Subscribers are partitioned by this many top bits of `hashOf`. The journal format depends on both. */
 const PART_BITS = 10
 
-const SHAPE = shapeOf(SPACES.broadcasts, true)
+const BROADCAST_QUEUE = shapeOf(QUEUE_NAMESPACES.broadcasts, true)
 
-/** In the note of a waiting message: `Routing.isLiteral`. Its only further key is `Routing.from`. */
+/** The delivery flag that stores `Routing.isLiteral` for a queued broadcast. `moreKeys` stores `Routing.from`. */
 const LITERAL = 8
 
-/** The parts before `partEnd` have got this message. */
+/** A broadcast's progress: the subscriber partitions below `partEnd` have got the message with this id. */
 type Progress = [id: number, partEnd: number]
 
-interface Parts extends DeliveryParts {
+interface BroadcastsParts extends DeliveryParts {
   readonly router: Router
 }
 
 /** Routes a message with very many subscribers over several turns. It waits in a queue until all of them have it. */
-export class Broadcasts implements Definitions, Receiver {
-  readonly kind = KINDS.broadcast
+export class Broadcasts implements JournaledState, Receiver {
+  readonly kind = JOURNAL_KINDS.broadcast
   readonly priority = 0
-  readonly #parts: Parts
-  /** The id of each publisher's last message in the queue. */
+  readonly #parts: BroadcastsParts
+  /** For each publisher, the id of its last message in the broadcast queue. */
   readonly #lastIds = new Map<string | undefined, number>()
   #source: { readonly queue: Queue; readonly subscription: Subscription } | undefined
-  /** The publishers of the messages below this id are unknown; 0 after those messages. */
+  /** Queued messages below this id are from an earlier leader, with unknown publishers. 0 once they are done. */
   #inheritedEnd = 0
   #progress: Progress | undefined
   #delivery: Delivery | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: BroadcastsParts) {
     this.#parts = parts
     parts.engine.addDefinitions(this)
-    parts.engine.addOwner(SHAPE.space, SHELF_OWNER)
+    parts.engine.addOwner(BROADCAST_QUEUE.space, STORAGE_ONLY_OWNER)
   }
 
   get credit(): number {
     return this.#delivery ? 0 : 1
   }
 
-  /** Continues the work of an earlier leader. */
-  adopt(): void {
+  /** Resumes the broadcasts that an earlier leader left unfinished. */
+  onTakeover(): void {
     const { engine } = this.#parts
-    if (engine.countOf(SHAPE.space) === 0) return
+    if (engine.countOf(BROADCAST_QUEUE.space) === 0) return
     this.#inheritedEnd = engine.readableEnd
-    this.#open()
+    this.#ensureQueue()
   }
 
-  /** Whether a message of this publisher may be waiting. */
-  holds(from: string | undefined): boolean {
+  /** Whether the broadcast queue may have a message from this publisher. */
+  mayHaveQueuedFrom(from: string | undefined): boolean {
     if (!this.#source || (this.#inheritedEnd === 0 && !this.#lastIds.has(from))) return false
     if (this.#source.queue.listAt(0).count > 0) return true
     this.#inheritedEnd = 0
@@ -69,12 +69,12 @@ export class Broadcasts implements Definitions, Receiver {
     return false
   }
 
-  /** Like `Router.finish`, for all subscribers of a message. */
+  /** Routes a message to all subscribers, now or as a broadcast. Returns and throws like `Router.finish`. */
   route(message: QueueMessage, note: number, routing: Routing): number {
     const { engine, router, table } = this.#parts
     const firsts = table.filters.match(message.key, routing.isLiteral)
-    const isWide = table.filters.count > ROUTES_MAX && hasManyStored(firsts) && !engine.refusal
-    if (isWide || (firsts.length > 0 && this.holds(routing.from))) {
+    const isWide = table.filters.count > ROUTES_MAX && hasManyPersistent(firsts) && !engine.refusal
+    if (isWide || (firsts.length > 0 && this.mayHaveQueuedFrom(routing.from))) {
       this.#defer(message, note, routing)
       return isWide ? ROUTES_MAX : 1
     }
@@ -87,7 +87,7 @@ export class Broadcasts implements Definitions, Receiver {
   deliver(message: QueueMessage, delivery: Delivery): void {
     this.#delivery = delivery
     if (message.id >= this.#inheritedEnd) this.#inheritedEnd = 0
-    void this.#run(this.#spreading(message.copy()), delivery)
+    void this.#run(this.#broadcasting(message.copy()), delivery)
   }
 
   cancelled(): void {
@@ -105,19 +105,19 @@ export class Broadcasts implements Definitions, Receiver {
     this.#lastIds.clear()
   }
 
-  *restate(): Generator<string> {
+  *checkpointItems(): Generator<string> {
     if (this.#progress) yield JSON.stringify(this.#progress)
   }
 
-  #open(): Queue {
+  #ensureQueue(): Queue {
     const { engine } = this.#parts
-    const queue = engine.create('waiting', SHAPE)
+    const queue = engine.create('waiting', BROADCAST_QUEUE)
     this.#source ??= { queue, subscription: engine.subscribe(queue, this) }
     return queue
   }
 
   #defer(message: QueueMessage, note: number, { from, isLiteral, shelf }: Routing): void {
-    const queues = shelf ? [this.#open(), shelf] : [this.#open()]
+    const queues = shelf ? [this.#ensureQueue(), shelf] : [this.#ensureQueue()]
     message.moreKeys = from === undefined ? NO_KEYS : [from]
     try {
       this.#parts.engine.publish(message, queues, [note + (isLiteral ? LITERAL : 0), note])
@@ -129,19 +129,19 @@ export class Broadcasts implements Definitions, Receiver {
 
   async #run(steps: Iterator<boolean>, delivery: Delivery): Promise<void> {
     const { clock, engine, scope } = this.#parts
-    const slices = new WorkSlices(clock, 4 * STEPS_PER_READING)
+    const slices = new WorkSlices(clock, 4 * STEPS_PER_CLOCK_READ)
     await slices.pause()
     while (this.#delivery === delivery && engine.isServing && !scope.isClosed) {
       const { done, value: isRefused } = steps.next()
       if (done) this.#delivery = undefined
       else if (isRefused) await scope.sleep(RETRY_MS)
-      else if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      else if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     }
     this.#source?.subscription.resume()
   }
 
-  /** Yields whether the store has refused the step. */
-  *#spreading(message: QueueMessage): Generator<boolean> {
+  /** Sends a broadcast step by step. Each step yields whether the store has refused it. */
+  *#broadcasting(message: QueueMessage): Generator<boolean> {
     const { engine } = this.#parts
     const { id, moreKeys, note } = message
     const routing = {
@@ -151,7 +151,7 @@ export class Broadcasts implements Definitions, Receiver {
       isChecked: false,
     }
     message.moreKeys = NO_KEYS
-    const parts = yield* this.#dividing(message.key, routing.isLiteral)
+    const parts = yield* this.#partitioning(message.key, routing.isLiteral)
     for (let partEnd = this.#progress?.[0] === id ? this.#progress[1] : 0; partEnd < parts.length; ) {
       let routes: Route[] = []
       for (; partEnd < parts.length && routes.length < ROUTES_PER_STEP; partEnd++)
@@ -165,8 +165,8 @@ export class Broadcasts implements Definitions, Receiver {
     if (this.#lastIds.get(routing.from) === id) this.#lastIds.delete(routing.from)
   }
 
-  /** A route that is removed meanwhile still leads to the rest of its list. */
-  *#dividing(name: string, isLiteral: boolean): Generator<boolean, (Route[] | undefined)[]> {
+  /** Partitions the matching subscriptions, in steps. One that is removed meanwhile still links to its successor. */
+  *#partitioning(name: string, isLiteral: boolean): Generator<boolean, (Route[] | undefined)[]> {
     const parts = new Array<Route[] | undefined>(2 ** PART_BITS)
     let count = 0
     for (const first of [...this.#parts.table.filters.match(name, isLiteral)])
@@ -181,8 +181,8 @@ export class Broadcasts implements Definitions, Receiver {
 
   #send(message: QueueMessage, note: number, routing: Routing, routes: readonly Route[]): boolean {
     const { engine, log, router } = this.#parts
-    for (const route of routes) if (isPresent(route)) router.add(route, note, routing.from)
-    message.age(engine.nowMs)
+    for (const route of routes) if (isStillSubscribed(route)) router.add(route, note, routing.from)
+    message.deductElapsedTtl(engine.nowMs)
     try {
       router.finish(message, note, routing)
       return true
@@ -199,7 +199,7 @@ export class Broadcasts implements Definitions, Receiver {
   }
 }
 
-function hasManyStored(firsts: readonly Route[]): boolean {
+function hasManyPersistent(firsts: readonly Route[]): boolean {
   let count = 0
   for (const first of firsts)
     for (let route: Route | undefined = first; route; route = route.next)
@@ -207,7 +207,7 @@ function hasManyStored(firsts: readonly Route[]): boolean {
   return false
 }
 
-function isPresent(route: Route): boolean {
+function isStillSubscribed(route: Route): boolean {
   const { name, owner } = route
   return owner instanceof Session ? owner.subscription(name) === route : owner.members.size > 0
 }

@@ -1,8 +1,8 @@
 import { MqError } from '../../../base/errors.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
-import { Outbox } from './delivery/outbox.ts'
-import type { Intake } from './intake.ts'
+import { SessionSender } from './delivery/outbox.ts'
+import type { PublishPipeline } from './intake.ts'
 import type { Session } from './state/session.ts'
 import { PACKET_ID_BYTES } from './state/session-table.ts'
 import type { Subscriptions } from './subscriptions.ts'
@@ -16,19 +16,19 @@ import type {
   SubscribeResult,
 } from './types/client.ts'
 import type { Sender } from './types/crossing.ts'
-import { type FilterOptions, noteOf, type Qos } from './types/options.ts'
+import { type FilterOptions, packDeliveryFlags, type Qos } from './types/options.ts'
 
-/** Above the memory limit, a session may still have so many open packet ids. */
+/** A session may have this many unreleased QoS 2 packet ids even when the memory limit is reached. */
 const FEW_PACKET_IDS = 64
 
 export interface ClientParts extends DeliveryParts {
-  readonly intake: Intake
+  readonly pipeline: PublishPipeline
   readonly subscriptions: Subscriptions
   ended(session: Session, cause: EndCause): void
 }
 
-/** The requests of one connection. With its base classes it is a single object, as there can be very many. */
-export class ConnectedClient extends Outbox<ClientParts> implements SessionClient, Sender {
+/** Handles one connection's requests to its session. Inheritance keeps it one object, as there can be very many. */
+export class ConnectedClient extends SessionSender<ClientParts> implements SessionClient, Sender {
   readonly clientId: string
   readonly user: string
   readonly address: string
@@ -42,21 +42,21 @@ export class ConnectedClient extends Outbox<ClientParts> implements SessionClien
   }
 
   get outcome(): number {
-    return this.parts.intake.outcome
+    return this.parts.pipeline.outcome
   }
 
   publish(message: QueueMessage, qos: Qos, isRetained: boolean, packetId: number): PublishResult {
-    const { hasMemory, intake, setup, table } = this.parts
+    const { hasMemory, pipeline, setup, table } = this.parts
     this.#requireOpen()
     const isRepeated = qos === 2 && this.session.packetIds?.has(packetId)
-    intake.outcome = isRepeated ? (setup.crossing?.repeated(message.key, this) ?? 0) : 0
+    pipeline.outcome = isRepeated ? (setup.bridge?.onDuplicate(message.key, this) ?? 0) : 0
     if (isRepeated) return 'accepted'
     const hasManyIds = qos === 2 && (this.session.packetIds?.size ?? 0) >= FEW_PACKET_IDS
     if (hasManyIds && !hasMemory('sessions', PACKET_ID_BYTES, { user: this.user, isTransient: true }))
-      return intake.refuse('overLimit', this)
-    if (intake.holdsBack(this.clientId))
+      return pipeline.refuse('overLimit', this)
+    if (pipeline.mustWait(this.clientId))
       throw new MqError('busy', 'too many messages are being routed. Try again')
-    const result = intake.publish(message, noteOf(qos, isRetained, 0), this)
+    const result = pipeline.publish(message, packDeliveryFlags(qos, isRetained, 0), this)
     if (qos === 2 && (result === 'accepted' || result === 'noSubscribers'))
       table.setPacketId(this.session, packetId, 0)
     return result

@@ -9,63 +9,63 @@ import type { PublishResult } from './types/client.ts'
 import type { Sender } from './types/crossing.ts'
 import { PUBLISH_LIMITS } from './types/limits.ts'
 import { hasMoreLevels, isValidName, matches } from './types/names.ts'
-import { hasRetain, noteOf, type Qos, qosOf } from './types/options.ts'
+import { hasRetain, packDeliveryFlags, type Qos, qosOf } from './types/options.ts'
 
-/** After so many copies, publishers wait for the next turn. */
+/** After this many message copies in one turn, publishers wait for the next turn. */
 const COPIES_PER_TURN = 32_768
 
 type Refusal = Exclude<PublishResult, 'accepted' | 'noSubscribers'>
 
-export interface Tail {
+export interface MessageTail {
   readonly filter: string
-  /** The message is valid only during the call. */
+  /** Called for each matching message, which is valid only during the call. */
   readonly visit: (message: QueueMessage, note: number) => void
 }
 
-interface Parts extends DeliveryParts {
+interface PublishPipelineParts extends DeliveryParts {
   readonly broadcasts: Broadcasts
   readonly subscriptions: Subscriptions
 }
 
-/** Checks each new message, retains it, and passes it on. */
-export class Intake {
-  readonly tails = new Set<Tail>()
-  /** See `SessionClient.outcome`. */
+/** The entry point for new MQTT messages. It checks each one, stores it if retained, and routes it. */
+export class PublishPipeline {
+  readonly tails = new Set<MessageTail>()
+  /** The publish outcome flags that the bridge returned for the last message. */
   outcome = 0
-  readonly #parts: Parts
+  readonly #parts: PublishPipelineParts
   #copiesLeft = COPIES_PER_TURN
-  #isRenewing = false
+  #isRefillScheduled = false
 
-  constructor(parts: Parts) {
+  constructor(parts: PublishPipelineParts) {
     this.#parts = parts
   }
 
-  /** Whether this turn has had its share of work. */
+  /** Whether this turn's budget of copies is used up. */
   get isBusy(): boolean {
     return this.#copiesLeft <= 0
   }
 
   /** Whether a client must wait with its next message. */
-  holdsBack(clientId: string): boolean {
-    return this.isBusy || this.#parts.broadcasts.holds(clientId)
+  mustWait(clientId: string): boolean {
+    return this.isBusy || this.#parts.broadcasts.mayHaveQueuedFrom(clientId)
   }
 
-  /** Counts work that costs as much as so many copies. */
+  /** Charges this turn's budget for work that costs as much as this many copies. */
   charge(copies: number): void {
     this.#copiesLeft -= copies
-    if (this.#copiesLeft > COPIES_PER_TURN * (7 / 8) || this.#isRenewing) return
-    this.#isRenewing = true
-    this.#parts.clock.endOfTurn(this.#renew)
+    if (this.#copiesLeft > COPIES_PER_TURN * (7 / 8) || this.#isRefillScheduled) return
+    this.#isRefillScheduled = true
+    this.#parts.clock.endOfTurn(this.#refillBudget)
   }
 
-  /** Why a client may not publish to a name. */
+  /** Why a client may not publish to an MQTT topic name, or undefined if it may. */
   refusal(name: string, { permit }: Sender): Refusal | undefined {
     if (!isValidName(name)) return 'invalid'
     if (hasMoreLevels(name, this.#parts.setup.limits.levelsMax)) return 'overLimit'
     return permit.mayPublish(name) ? undefined : 'denied'
   }
 
-  /** See `SessionClient.publish`. */
+  /** Publishes a message from a client or a tool, or a will. Throws like `SessionClient.publish`. */
   publish(message: QueueMessage, note: number, sender: Sender): PublishResult {
     const { retained, subscriptions, totals } = this.#parts
     const { bodyBytes, key } = message
@@ -73,9 +73,9 @@ export class Intake {
     const refusal = this.refusal(key, sender) ?? (isKept ? this.#retainedRefusal(key, sender) : undefined)
     if (refusal) return this.refuse(refusal, sender)
     subscriptions.beforeMessage(key)
-    const crossed = this.#cross(message, qosOf(note), sender)
+    const crossed = this.#passToBridge(message, qosOf(note), sender)
     if (crossed === 'denied') return this.refuse(crossed, sender)
-    const shelf = isKept ? retained.shelf : undefined
+    const shelf = isKept ? retained.retainedQueue : undefined
     const isRouted = this.#route(message, note, {
       from: sender.clientId,
       shelf,
@@ -89,16 +89,16 @@ export class Intake {
     return isRouted || crossed ? 'accepted' : 'noSubscribers'
   }
 
-  /** See `Sessions.deliver`. */
+  /** Routes a message from another protocol, for `Sessions.deliver`. */
   deliver(message: QueueMessage, qos: Qos, isLiteral: boolean): boolean {
     if (!isValidName(message.key)) return false
     return this.#route(message, qos, { from: undefined, shelf: undefined, isLiteral, isChecked: true })
   }
 
-  /** See `Sessions.announce`. */
+  /** Publishes and retains one of the broker's own values, for `Sessions.announce`. */
   announce(message: QueueMessage): void {
     this.#parts.retained.announce(message)
-    this.#route(message, noteOf(0, true, 0), {
+    this.#route(message, packDeliveryFlags(0, true, 0), {
       from: undefined,
       shelf: undefined,
       isLiteral: true,
@@ -108,16 +108,16 @@ export class Intake {
 
   #route(message: QueueMessage, note: number, routing: Routing): boolean {
     const count = this.#parts.broadcasts.route(message, note, routing)
-    // the transport limits the number of messages in a turn
+    // A single copy needs no charge, because the transport limits the number of messages per turn.
     if (count > 1) this.charge(count)
     if (this.tails.size > 0)
       for (const { filter, visit } of this.tails) if (matches(filter, message.key)) visit(message, note)
     return count > 0
   }
 
-  #cross(message: QueueMessage, qos: Qos, sender: Sender): boolean | 'denied' {
+  #passToBridge(message: QueueMessage, qos: Qos, sender: Sender): boolean | 'denied' {
     try {
-      this.outcome = this.#parts.setup.crossing?.published(message, qos, sender) ?? 0
+      this.outcome = this.#parts.setup.bridge?.onPublish(message, qos, sender) ?? 0
       return this.outcome !== 0
     } catch (error) {
       if (error instanceof MqError && error.kind === 'noPermission') return 'denied'
@@ -133,7 +133,7 @@ export class Intake {
     return hasRoom ? undefined : 'overLimit'
   }
 
-  /** Counts and logs it. */
+  /** Counts a refused publish, and logs it if a limit is the cause. */
   refuse(refusal: Refusal, { clientId }: Sender): Refusal {
     const { clock, log, totals } = this.#parts
     totals.refused[refusal]++
@@ -143,8 +143,8 @@ export class Intake {
     return refusal
   }
 
-  readonly #renew = (): void => {
-    this.#isRenewing = false
+  readonly #refillBudget = (): void => {
+    this.#isRefillScheduled = false
     this.#copiesLeft = COPIES_PER_TURN
   }
 }

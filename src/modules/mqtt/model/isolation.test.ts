@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CLEAN, SessionsFixture, topicMessage } from '../test-kit/test-sessions.ts'
-import type { Outlet } from './state/session.ts'
+import type { ClientChannel } from './state/session.ts'
 import { PERMIT_ALL } from './types/permit.ts'
 
 const BLIND = { ...PERMIT_ALL, mayReceive: () => false }
@@ -62,10 +62,10 @@ describe('a client with many subscriptions for one topic', () => {
     const test = new SessionsFixture()
     test.send('a', 'x', 1, { isRetained: true })
     const link = await test.connect('c', CLEAN)
-    const outlet = link.client as typeof link.client & Outlet
-    const whenFreed = outlet.whenFreed.bind(outlet)
+    const outlet = link.client as typeof link.client & ClientChannel
+    const whenFreed = outlet.whenCapacityFreed.bind(outlet)
     let waiting = 0
-    t.mock.method(outlet, 'whenFreed', (callback: () => void) => {
+    t.mock.method(outlet, 'whenCapacityFreed', (callback: () => void) => {
       waiting++
       whenFreed(() => waiting--)
       whenFreed(callback)

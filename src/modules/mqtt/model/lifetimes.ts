@@ -1,24 +1,24 @@
 import { MqError } from '../../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import { type ClientParts, ConnectedClient } from './connected-client.ts'
-import { SPACES } from './state/parts.ts'
+import { QUEUE_NAMESPACES } from './state/parts.ts'
 import type { Session } from './state/session.ts'
 import { SESSION_BYTES } from './state/session-table.ts'
-import { type ConnectRequest, type EndCause, NEVER_SECONDS, type SessionLink } from './types/client.ts'
-import { firstLevelOf, withoutShare } from './types/names.ts'
+import { type ConnectRequest, type EndCause, NO_EXPIRY_SECONDS, type SessionLink } from './types/client.ts'
+import { firstLevelOf, withoutSharePrefix } from './types/names.ts'
 import type { Wills } from './wills.ts'
 
-/** The wills of returning clients may exceed the memory limit, so that these can still read their backlogs. */
-const RETURNING_FACTOR = 1.125
+/** Returning clients' wills may exceed the memory limit by this factor, so they can still read their backlogs. */
+const RETURNING_CLIENT_MEMORY_FACTOR = 1.125
 
-/** Begins, resumes and ends sessions at the serving broker. */
-export class Lifetimes {
+/** Creates, resumes and ends MQTT sessions at the serving broker. */
+export class SessionLifecycle {
   readonly clients = new Map<string, ConnectedClient>()
   readonly #parts: ClientParts
   readonly #wills: Wills
 
   constructor(parts: Omit<ClientParts, 'ended'>, wills: Wills) {
-    this.#parts = { ...parts, ended: (session, cause) => this.#ended(session, cause) }
+    this.#parts = { ...parts, ended: (session, cause) => this.#onConnectionEnded(session, cause) }
     this.#wills = wills
   }
 
@@ -26,11 +26,11 @@ export class Lifetimes {
     const { backlogs, subscriptions, table, totals, wheel } = this.#parts
     const { clientId, expirySeconds } = request
     this.#check(request)
-    const resumed = this.#takeOver(request)
+    const resumed = this.#replaceConnection(request)
     const session = resumed ?? table.create(clientId, expirySeconds > 0)
     const queue = backlogs.find(session)
     if (!resumed) {
-      // only damage to the journal leaves a queue without its session
+      // Delete any leftover queue. Only journal damage leaves a queue without its session.
       backlogs.delete(queue)
       session.queue = undefined
     }
@@ -48,7 +48,7 @@ export class Lifetimes {
     return client
   }
 
-  /** The session must be offline. */
+  /** Deletes a session with its subscriptions and backlog. The session must be offline. */
   delete(session: Session): void {
     const { backlogs, subscriptions, table } = this.#parts
     subscriptions.sessionEnding(session)
@@ -64,19 +64,19 @@ export class Lifetimes {
   /** Takes over the sessions of an earlier leader. Clients can connect meanwhile. */
   *adopting(): Steps {
     const { backlogs, engine, table } = this.#parts
-    yield* forEachInSteps(engine.queuesOf(SPACES.shares), (queue) => {
+    yield* forEachInSteps(engine.queuesOf(QUEUE_NAMESPACES.shares), (queue) => {
       if (!table.filters.shares.has(queue.name)) backlogs.delete(queue)
     })
     yield* forEachInSteps(table.all(), (session) => {
-      if (!session.outlet) this.#leave(session)
+      if (!session.outlet) this.#goOffline(session)
     })
   }
 
-  /** See `Sessions.disconnectSubscribers`. */
+  /** Disconnects, in steps, the clients that have a filter with one of these first levels. */
   *disconnecting(firstLevels: ReadonlySet<string>): Steps {
     for (const client of [...this.clients.values()]) {
       yield* forEachInSteps(client.session.subscriptions(), ({ name }) => {
-        const isAffected = firstLevels.has(firstLevelOf(withoutShare(name)))
+        const isAffected = firstLevels.has(firstLevelOf(withoutSharePrefix(name)))
         if (isAffected && this.clients.get(client.clientId) === client) client.close('partlyRead')
       })
       yield
@@ -84,33 +84,33 @@ export class Lifetimes {
   }
 
   #check(request: ConnectRequest): void {
-    const { engine, intake, table } = this.#parts
+    const { engine, pipeline, table } = this.#parts
     const { clientId, expirySeconds, permit, will } = request
     const session = table.find(clientId)
-    const refusal = will && intake.refusal(will.message.key, request)
+    const refusal = will && pipeline.refusal(will.message.key, request)
     engine.checkServing(expirySeconds > 0 || will !== undefined)
     if (refusal && refusal !== 'denied')
       throw new MqError('messageIllegal', `the will of ${clientId} has an invalid topic name`)
     this.#checkMemory(request, session !== undefined)
-    if (!session) this.#checkRoom(expirySeconds > 0)
+    if (!session) this.#checkSessionLimit(expirySeconds > 0)
     else if (!permit.mayResume(session.user))
       throw new MqError('noPermission', `the session ${clientId} belongs to another user`)
   }
 
-  /** A clean session without a will is a part of its connection, which the transport has admitted. */
+  /** Checks the memory for a session and its will. A clean session without a will counts as part of its connection. */
   #checkMemory({ clientId, expirySeconds, user, will }: ConnectRequest, isKnown: boolean): void {
     const isStoring = !isKnown && expirySeconds > 0
     if (!will && !isStoring) return
     const bytes = SESSION_BYTES + clientId.length + (will?.message.wholeBytes ?? 0)
     const requester = { user, isTransient: !isStoring }
-    if (!this.#parts.hasMemory('sessions', bytes, requester, isKnown ? RETURNING_FACTOR : 1))
+    if (!this.#parts.hasMemory('sessions', bytes, requester, isKnown ? RETURNING_CLIENT_MEMORY_FACTOR : 1))
       throw new MqError(
         'outOfMemory',
         'the broker has no memory for more sessions (settings memoryBytesMax, mqttStateBytesMax)',
       )
   }
 
-  #checkRoom(isStored: boolean): void {
+  #checkSessionLimit(isStored: boolean): void {
     const { engine, setup, table } = this.#parts
     if (isStored && engine.refusal) throw new MqError('notWritable', engine.refusal)
     if (table.count >= setup.limits.sessionsMax)
@@ -120,41 +120,41 @@ export class Lifetimes {
       )
   }
 
-  /** @returns the session, if it continues */
-  #takeOver({ clientId, isCleanStart }: ConnectRequest): Session | undefined {
+  /** Closes any older connection with this client id. @returns the existing session, if it is resumed */
+  #replaceConnection({ clientId, isCleanStart }: ConnectRequest): Session | undefined {
     const { table, totals } = this.#parts
     if (this.clients.has(clientId)) totals.takeovers++
     this.clients.get(clientId)?.close('takenOver')
     const session = table.find(clientId)
-    const continues = session !== undefined && !isCleanStart && this.#leftMs(session) > 0
-    this.#wills.returned(clientId, !continues)
+    const continues = session !== undefined && !isCleanStart && this.#msUntilExpiry(session) > 0
+    this.#wills.onReconnect(clientId, !continues)
     if (continues) return session
     if (session) this.delete(session)
     return undefined
   }
 
-  #ended(session: Session, cause: EndCause): void {
+  #onConnectionEnded(session: Session, cause: EndCause): void {
     const { engine, subscriptions } = this.#parts
     this.clients.delete(session.name)
     if (!engine.isServing) return
     subscriptions.disconnected(session)
-    this.#leave(session)
+    this.#goOffline(session)
     if (cause === 'normal') this.#wills.discard(session.name)
-    else if (cause === 'lost') this.#wills.lost(session.name, session.expirySeconds)
+    else if (cause === 'lost') this.#wills.onConnectionLost(session.name, session.expirySeconds)
     else this.#wills.suspend(session.name)
   }
 
-  #leave(session: Session): void {
+  #goOffline(session: Session): void {
     const { table, wheel } = this.#parts
     if (session.expirySeconds === 0) this.delete(session)
     else {
       if (session.isOnline) table.setOnline(session, false)
-      if (session.expirySeconds !== NEVER_SECONDS) wheel.set(session, this.#leftMs(session))
+      if (session.expirySeconds !== NO_EXPIRY_SECONDS) wheel.set(session, this.#msUntilExpiry(session))
     }
   }
 
-  /** The interval of a client that an earlier leader had connected begins now. */
-  #leftMs({ expirySeconds, isOnline, sinceMs }: Session): number {
+  /** The time until a session expires. For a client of an earlier leader, the interval starts now. */
+  #msUntilExpiry({ expirySeconds, isOnline, sinceMs }: Session): number {
     return 1000 * expirySeconds - (isOnline ? 0 : Math.max(this.#parts.engine.nowMs - sinceMs, 0))
   }
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { largestChange } from '../../../broker/test-kit/test-queues.ts'
 import { CLEAN, SessionsFixture, TestLink } from '../test-kit/test-sessions.ts'
-import { KINDS } from './state/parts.ts'
+import { JOURNAL_KINDS } from './state/parts.ts'
 
 const COUNT = 10_000
 const SLICE = 4096
@@ -26,7 +26,7 @@ describe('very many subscriptions of a deleted session', () => {
     assert.equal(test.sessions.counts.subscriptions, COUNT - SLICE)
     for (const name of [LAST, 'shared']) {
       assert.equal(test.sessions.hasMatch(name, false), false)
-      assert.equal(test.sessions.hasPermitted(name, Boolean), false)
+      assert.equal(test.sessions.hasSubscriberWithPermit(name, Boolean), false)
       assert.equal(test.send(name, 'old'), 'noSubscribers')
     }
     const link = new TestLink(test.sessions, 'c')
@@ -45,7 +45,7 @@ describe('very many subscriptions of a deleted session', () => {
 
   it('are left out of a restatement that has begun', async () => {
     const test = await subscribed()
-    const rows = test.engine.definitions.get(KINDS.subscription)?.restate()[Symbol.iterator]()
+    const rows = test.engine.definitions.get(JOURNAL_KINDS.subscription)?.checkpointItems()[Symbol.iterator]()
     assert.ok(rows?.next().value)
     test.sessions.delete('c')
     assert.equal(rows?.next().value, undefined)

@@ -1,12 +1,12 @@
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { BrokerFeature } from '../../../broker/tables/lifecycle/broker-feature.ts'
-import { DEFAULT_HOST } from '../../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST } from '../../../protocol/catalogue/hosts.ts'
 import { amqpModel } from '../../amqp/model/amqp-model.ts'
 import { DeviceTables } from './devices/device-tables.ts'
 import { Sessions } from './sessions.ts'
 
-/** The sessions, retained messages and devices of MQTT. Sessions belong to the virtual host `/`. */
+/** MQTT's sessions, retained messages and device accounts. Sessions belong to the virtual host `/`. */
 export class MqttModel implements BrokerFeature {
   readonly devices: DeviceTables
   readonly sessions: Sessions
@@ -14,11 +14,11 @@ export class MqttModel implements BrokerFeature {
   constructor(broker: Broker) {
     const { clock, log, queues: engine } = broker
     this.devices = new DeviceTables(broker)
-    this.sessions = new Sessions({ ...broker, log: new SparseLog(log, clock), engine })
+    this.sessions = new Sessions({ ...broker, log: new RateLimitedLog(log, clock), engine })
     broker
       .feature(amqpModel)
-      .hostDirectory.addContent((name) => name === DEFAULT_HOST && this.sessions.isUsed)
-    // test/feature-order.test.ts explains why these places are fixed
+      .vhostDirectory.addContentCheck((name) => name === DEFAULT_VHOST && this.sessions.isUsed)
+    // The order of broker features matters here; test/feature-order.test.ts explains why.
     broker.addBefore(broker.stats, this.devices)
     broker.addBefore(broker.catalogue, this.sessions)
   }

@@ -118,8 +118,8 @@ describe('retained messages', () => {
     test.sessions.deliver(Object.assign(topicMessage('a/697', 'hidden'), { exchange: 'topic' }), 1, true)
     first.client.end('normal')
     test.send('a/698', 'offline', 0)
-    const { crossing = assert.fail() } = test.sessions
-    crossing.published = () => {
+    const { bridge = assert.fail() } = test.sessions
+    bridge.onPublish = () => {
       throw new MqError('noPermission', 'no Pub')
     }
     assert.equal(test.send('a/699', 'refused'), 'denied')

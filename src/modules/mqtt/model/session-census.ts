@@ -3,7 +3,7 @@ import type { Broker } from '../../../broker/broker.ts'
 import { mqttModel } from './mqtt-model.ts'
 import type { SessionsReport } from './types/admin-reports.ts'
 
-export interface Backlogs {
+export interface BacklogTotals {
   messages: number
   bytes: number
   inFlight: number
@@ -11,7 +11,7 @@ export interface Backlogs {
   shared: number
 }
 
-/** Takes constant time. */
+/** Returns the totals of all MQTT sessions, in constant time. */
 export function sessionsReport(broker: Broker): SessionsReport {
   const { host } = broker
   const {
@@ -23,10 +23,10 @@ export function sessionsReport(broker: Broker): SessionsReport {
 }
 
 /**
- * Reads all sessions in slices. A broker that does not serve them reports none.
+ * Sums the backlogs of all sessions, in time slices. A broker that does not serve them reports zeros.
  * @throws MqError busy if the broker stops meanwhile
  */
-export async function backlogCensus(broker: Broker): Promise<Backlogs> {
+export async function sumBacklogs(broker: Broker): Promise<BacklogTotals> {
   const sums = { messages: 0, bytes: 0, inFlight: 0, longest: 0, shared: 0 }
   if (!broker.queues.isServing) return sums
   const [{ reports }, slices] = [broker.feature(mqttModel).sessions, new ReportSlices(broker)]

@@ -5,16 +5,16 @@ import { hasRetain, identifierOf, NO_LOCAL, qosOf } from './types/options.ts'
 import type { RetainedBranch, SessionReport, ShareReport, SubscriptionReport } from './types/reports.ts'
 import type { Wills } from './wills.ts'
 
-interface Parts extends DeliveryParts {
+interface SessionReportsParts extends DeliveryParts {
   readonly clients: ReadonlyMap<string, ConnectedClient>
   readonly wills: Wills
 }
 
-/** What the tools show. Lists are in no certain order, and can be read over many turns. */
+/** Reports on MQTT sessions for the admin tools. Lists are unordered, and can be read over many turns. */
 export class SessionReports {
-  readonly #parts: Parts
+  readonly #parts: SessionReportsParts
 
-  constructor(parts: Parts) {
+  constructor(parts: SessionReportsParts) {
     this.#parts = parts
   }
 
@@ -57,20 +57,20 @@ export class SessionReports {
     }
   }
 
-  /** The levels of retained messages right below a name, or the first levels. */
+  /** Lists the topic levels with retained messages directly below `above`, or the first levels. */
   *branches(above: string | undefined): Generator<RetainedBranch> {
     const { tree } = this.#parts.retained
     for (const { count, name } of tree.branches(above))
       yield { name, count, bytes: tree.get(name)?.bytes ?? 0 }
   }
 
-  /** Yields undefined for each step without a match. */
+  /** Lists the retained topic names that match a filter. Yields undefined for each step without a match. */
   *retainedNames(filter: string): Generator<string | undefined> {
     for (const entry of this.#parts.retained.tree.matching(filter)) yield entry?.name
   }
 
   /**
-   * The note of the result is its QoS.
+   * Reads a retained message, with its QoS in `queueData`.
    * @throws AwaitsRepair; the disk's error
    */
   async retained(name: string): Promise<QueueMessage | undefined> {

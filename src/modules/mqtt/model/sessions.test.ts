@@ -161,18 +161,18 @@ describe('Sessions', () => {
     assert.equal(link.client.publish(topicMessage('b', ''), 1, false, 0), 'denied')
   })
 
-  it('reports first levels and messages to the crossing', async () => {
+  it('reports first levels and messages to the bridge', async () => {
     const test = new SessionsFixture()
     const levels: string[] = []
-    test.sessions.crossing = {
+    test.sessions.bridge = {
       mappings: [],
       topicNamedBy: () => undefined,
       topicFor: () => undefined,
       prepareFilters: () => undefined,
-      repeated: () => 0,
+      onDuplicate: () => 0,
       admitFilter: () => true,
       filtersChanged: (level, isUsed) => levels.push(`${level} ${isUsed}`),
-      published: ({ key }) => {
+      onPublish: ({ key }) => {
         throw new MqError(key === 'T' ? 'noPermission' : 'busy', 'refused')
       },
     }

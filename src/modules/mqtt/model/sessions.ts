@@ -1,5 +1,5 @@
 import { messageOf } from '../../../base/errors.ts'
-import type { Estimates } from '../../../base/heap-budget.ts'
+import type { HeapEstimators } from '../../../base/heap-budget.ts'
 import { forEachInSteps, StepRunner, type Steps } from '../../../base/steps.ts'
 import { TimingWheel } from '../../../base/timing-wheel.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
@@ -8,33 +8,33 @@ import { Broadcasts } from './broadcasts.ts'
 import { Backlogs } from './delivery/backlogs.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import { Router } from './delivery/router.ts'
-import { Intake, type Tail } from './intake.ts'
-import { Lifetimes } from './lifetimes.ts'
+import { type MessageTail, PublishPipeline } from './intake.ts'
+import { SessionLifecycle } from './lifetimes.ts'
 import { SessionReports } from './session-reports.ts'
 import type { BaseParts, SessionSetup } from './state/parts.ts'
-import { SPACES } from './state/parts.ts'
+import { QUEUE_NAMESPACES } from './state/parts.ts'
 import { RetainedTable } from './state/retained-table.ts'
 import { SessionTable } from './state/session-table.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { ConnectRequest, PublishResult, SessionClient, SessionLink } from './types/client.ts'
-import type { Crossing, Sender } from './types/crossing.ts'
+import type { ProtocolBridge, Sender } from './types/crossing.ts'
 import { DEFAULT_LIMITS } from './types/limits.ts'
-import { noteOf, type Qos } from './types/options.ts'
-import { type Identity, PERMIT_UNKNOWN, type SessionPermit } from './types/permit.ts'
+import { packDeliveryFlags, type Qos } from './types/options.ts'
+import { type ClientIdentity, PERMIT_UNKNOWN, type SessionPermit } from './types/permit.ts'
 import { type SessionCounts, SessionTotals } from './types/reports.ts'
 import { Wills } from './wills.ts'
 
 /**
- * The sessions, retained messages and wills of MQTT clients (docs/internals/sessions.md). Changes throw as
- * `QueueEngine.checkServing`, and are durable after `QueueEngine.whenStored`.
+ * The sessions, retained messages and wills of MQTT clients (docs/internals/sessions.md). Methods that change them
+ * throw like `QueueEngine.checkServing`. Changes are durable after `QueueEngine.whenStored`.
  */
 export class Sessions implements BrokerFeature, SessionSetup {
   limits = DEFAULT_LIMITS
-  crossing: Crossing | undefined
-  /** For offline sessions, and the wills of an earlier leader's clients. */
-  permitOf: (identity: Identity) => SessionPermit = () => PERMIT_UNKNOWN
+  bridge: ProtocolBridge | undefined
+  /** Returns the permissions of an offline session, or of a will whose client was connected to an earlier leader. */
+  permitOf: (identity: ClientIdentity) => SessionPermit = () => PERMIT_UNKNOWN
   readonly totals = new SessionTotals()
-  readonly estimates: Estimates = {
+  readonly estimates: HeapEstimators = {
     sessions: () => this.#parts.table.memoryBytes + this.#wills.memoryBytes,
     subscriptions: () => this.#parts.table.filters.memoryBytes,
     retained: () => this.#parts.retained.memoryBytes,
@@ -44,10 +44,10 @@ export class Sessions implements BrokerFeature, SessionSetup {
   readonly #parts: DeliveryParts
   readonly #subscriptions: Subscriptions
   readonly #broadcasts: Broadcasts
-  readonly #intake: Intake
+  readonly #pipeline: PublishPipeline
   readonly #wills: Wills
-  readonly #lifetimes: Lifetimes
-  #adoption: StepRunner | undefined
+  readonly #lifecycle: SessionLifecycle
+  #takeoverRunner: StepRunner | undefined
 
   constructor({
     clock,
@@ -70,33 +70,33 @@ export class Sessions implements BrokerFeature, SessionSetup {
       totals: this.totals,
       setup: this,
     }
-    const table = new SessionTable(base, (session) => this.#lifetimes.expire(session))
+    const table = new SessionTable(base, (session) => this.#lifecycle.expire(session))
     const parts = { ...base, table, retained: new RetainedTable(base), backlogs: new Backlogs(base, table) }
     const router = new Router(parts)
-    const subscriptions = new Subscriptions(parts, router.dealers)
+    const subscriptions = new Subscriptions(parts, router.sharedSubscriptions)
     this.#parts = parts
     this.#subscriptions = subscriptions
     this.#broadcasts = new Broadcasts({ ...parts, router })
-    this.#intake = new Intake({ ...parts, broadcasts: this.#broadcasts, subscriptions })
-    this.#wills = new Wills(parts, this.#intake)
-    this.#lifetimes = new Lifetimes({ ...parts, intake: this.#intake, subscriptions }, this.#wills)
-    this.reports = new SessionReports({ ...parts, clients: this.#lifetimes.clients, wills: this.#wills })
-    engine.listen({ serving: () => this.#adopt(), reset: () => this.#reset() })
+    this.#pipeline = new PublishPipeline({ ...parts, broadcasts: this.#broadcasts, subscriptions })
+    this.#wills = new Wills(parts, this.#pipeline)
+    this.#lifecycle = new SessionLifecycle({ ...parts, pipeline: this.#pipeline, subscriptions }, this.#wills)
+    this.reports = new SessionReports({ ...parts, clients: this.#lifecycle.clients, wills: this.#wills })
+    engine.listen({ serving: () => this.#onTakeover(), reset: () => this.#reset() })
   }
 
   *holders(): Iterable<SpaceHolder> {
     const { state } = this.#parts.engine
-    for (const { bytes, name } of state.queuesOf(SPACES.sessions))
+    for (const { bytes, name } of state.queuesOf(QUEUE_NAMESPACES.sessions))
       yield { kind: 'MQTT session', name, bytes, command: ['ternmq', 'session', 'delete', '--', name] }
-    for (const { bytes } of state.queuesOf(SPACES.retained))
+    for (const { bytes } of state.queuesOf(QUEUE_NAMESPACES.retained))
       yield {
         kind: 'retained MQTT messages',
         name: '#',
         bytes,
         command: ['ternmq', 'retained', 'delete', '#'],
       }
-    // the backlog of a shared subscription ends with its last member
-    for (const { bytes, name } of state.queuesOf(SPACES.shares)) {
+    // Suggest deleting a member, because a shared subscription's backlog is deleted with its last member.
+    for (const { bytes, name } of state.queuesOf(QUEUE_NAMESPACES.shares)) {
       const [member] = this.#parts.table.filters.shares.get(name)?.members ?? []
       if (member)
         yield {
@@ -112,7 +112,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
     const { retained, table } = this.#parts
     return {
       sessions: table.count,
-      connected: this.#lifetimes.clients.size,
+      connected: this.#lifecycle.clients.size,
       subscriptions: table.filters.count,
       retained: retained.count,
       retainedBytes: retained.bytes,
@@ -126,43 +126,44 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return table.count + retained.count + this.#wills.memoryBytes > 0
   }
 
-  /** Of the last `publish`. See `SessionClient.outcome`. */
+  /** The publish outcome flags that the bridge returned for the last `publish`. */
   get outcome(): number {
-    return this.#intake.outcome
+    return this.#pipeline.outcome
   }
 
   /**
-   * Closes an older connection with the client id.
-   * @throws MqError noPermission, messageIllegal (the will's name), notWritable (a limit or the disk), outOfMemory, busy
+   * Opens a session, and closes any older connection with the same client id.
+   * @throws MqError noPermission, messageIllegal (the will's name), notWritable (a limit or the disk), outOfMemory,
+   * busy
    */
   connect(request: ConnectRequest, link: SessionLink): SessionClient {
-    return this.#lifetimes.connect(request, link)
+    return this.#lifecycle.connect(request, link)
   }
 
   clients(): Iterable<Sender> {
-    return this.#lifetimes.clients.values()
+    return this.#lifecycle.clients.values()
   }
 
-  /** Like `SessionClient.publish`, without a session. */
+  /** Publishes like `SessionClient.publish`, for a sender without a session. */
   publish(message: QueueMessage, qos: Qos, isRetained: boolean, sender: Sender): PublishResult {
     this.#parts.engine.checkServing()
-    return this.#intake.publish(message, noteOf(qos, isRetained, 0), sender)
+    return this.#pipeline.publish(message, packDeliveryFlags(qos, isRetained, 0), sender)
   }
 
   /**
-   * Gives the subscribers a message from another protocol, for which `QueueEngine.checkPublish` has passed.
-   * @param isLiteral leaves out the filters that begin with a wildcard
-   * @returns whether there were any
+   * Delivers a message from another protocol to the subscribers. `QueueEngine.checkPublish` must have passed.
+   * @param isLiteral skips the filters that begin with a wildcard
+   * @returns whether there were subscribers
    * @throws as `QueueEngine.publish`
    */
   deliver(message: QueueMessage, qos: Qos, isLiteral: boolean): boolean {
     this.#parts.engine.checkServing()
-    return this.#intake.deliver(message, qos, isLiteral)
+    return this.#pipeline.deliver(message, qos, isLiteral)
   }
 
-  /** Publishes a value of the broker with QoS 0, and retains it in memory. Does nothing at a replica. */
+  /** Publishes one of the broker's `$SYS` values with QoS 0, and retains it in memory. Does nothing at a replica. */
   announce(message: QueueMessage): void {
-    if (this.#parts.engine.isServing) this.#intake.announce(message)
+    if (this.#parts.engine.isServing) this.#pipeline.announce(message)
   }
 
   /** Whether `deliver` would find a subscriber. */
@@ -170,8 +171,8 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return this.#parts.table.filters.hasMatch(name, isLiteral)
   }
 
-  /** Whether one of the subscribers of a name has such a permit. */
-  hasPermitted(name: string, accepts: (permit: SessionPermit) => boolean): boolean {
+  /** Whether any subscriber of a topic name has a permit that passes `accepts`. */
+  hasSubscriberWithPermit(name: string, accepts: (permit: SessionPermit) => boolean): boolean {
     for (const session of this.#parts.table.filters.subscribers(name))
       if (accepts(session.permit(this.permitOf))) return true
     return false
@@ -181,36 +182,36 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return this.#parts.table.filters.hasFirstLevel(firstLevel)
   }
 
-  /** Shows new messages without a session. @returns a function that ends the calls */
-  tail(filter: string, visit: Tail['visit']): () => void {
+  /** Reports each new matching message to a callback, without a session. @returns a function that ends the calls */
+  tail(filter: string, visit: MessageTail['visit']): () => void {
     const tail = { filter, visit }
-    this.#intake.tails.add(tail)
-    return () => this.#intake.tails.delete(tail)
+    this.#pipeline.tails.add(tail)
+    return () => this.#pipeline.tails.delete(tail)
   }
 
-  /** The will of the client applies. @returns whether it was connected */
+  /** Closes a client's connection, which triggers its will. @returns whether it was connected */
   disconnect(clientId: string): boolean {
-    const client = this.#lifetimes.clients.get(clientId)
+    const client = this.#lifecycle.clients.get(clientId)
     client?.close('operator')
     return client !== undefined
   }
 
-  /** Disconnects the clients with a filter that begins with one of these levels, in slices. */
+  /** Disconnects, in time slices, the clients that have a filter with one of these first levels. */
   disconnectSubscribers(firstLevels: ReadonlySet<string>): void {
-    void this.#parts.engine.inSlices(this.#lifetimes.disconnecting(firstLevels))
+    void this.#parts.engine.runInSlices(this.#lifecycle.disconnecting(firstLevels))
   }
 
-  /** Disconnects the client, and ends its session. @returns whether there was one */
+  /** Disconnects a client, and deletes its session. @returns whether there was a session */
   delete(clientId: string): boolean {
     this.#parts.engine.checkServing()
     const wasConnected = this.disconnect(clientId)
     const session = this.#parts.table.find(clientId)
-    if (session) this.#lifetimes.delete(session)
-    this.#wills.lost(clientId, 0)
+    if (session) this.#lifecycle.delete(session)
+    this.#wills.onConnectionLost(clientId, 0)
     return wasConnected || session !== undefined
   }
 
-  /** Subscribers get no message. @returns whether there was one */
+  /** Deletes a retained message, without notifying subscribers. @returns whether there was one */
   deleteRetained(name: string): boolean {
     this.#parts.engine.checkServing()
     return this.#parts.retained.delete(name)
@@ -226,25 +227,25 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return table.memoryBytes + table.filters.memoryBytes + retained.memoryBytes + this.#wills.memoryBytes
   }
 
-  #adopt(): void {
+  #onTakeover(): void {
     const { clock, log } = this.#parts
-    this.#broadcasts.adopt()
-    this.#adoption = new StepRunner(clock)
-    this.#adoption.begin(this.#adopting(), (error) =>
+    this.#broadcasts.onTakeover()
+    this.#takeoverRunner = new StepRunner(clock)
+    this.#takeoverRunner.begin(this.#takeoverSteps(), (error) =>
       log.error({ error: messageOf(error) }, 'could not take over all sessions'),
     )
   }
 
-  *#adopting(): Steps {
+  *#takeoverSteps(): Steps {
     const { retained } = this.#parts
-    yield* this.#wills.arming()
-    yield* this.#lifetimes.adopting()
-    yield* forEachInSteps(retained.tree.matching(), (entry) => retained.arm(entry))
+    yield* this.#wills.suspendingInherited()
+    yield* this.#lifecycle.adopting()
+    yield* forEachInSteps(retained.tree.matching(), (entry) => retained.scheduleExpiry(entry))
   }
 
   #reset(): void {
-    this.#adoption?.stop()
-    for (const client of this.#lifetimes.clients.values()) client.close('unavailable')
+    this.#takeoverRunner?.stop()
+    for (const client of this.#lifecycle.clients.values()) client.close('unavailable')
     this.#subscriptions.clear()
   }
 }

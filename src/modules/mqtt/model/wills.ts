@@ -2,28 +2,28 @@ import { MqError } from '../../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { Timed } from '../../../base/timing-wheel.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import type { Definitions } from '../../../broker/queues/model/queue-owner.ts'
+import type { JournaledState } from '../../../broker/queues/model/queue-owner.ts'
 import { RETRY_MS } from './delivery/delivery-parts.ts'
-import type { Intake } from './intake.ts'
-import { type BaseParts, KINDS } from './state/parts.ts'
+import type { PublishPipeline } from './intake.ts'
+import { type BaseParts, JOURNAL_KINDS } from './state/parts.ts'
 import { parseWill, willText } from './state/will-text.ts'
 import type { ConnectRequest } from './types/client.ts'
 import type { SessionPermit } from './types/permit.ts'
 
-/** See `Intake.charge`. */
+/** What publishing a will costs in the turn's budget, counted in message copies. */
 const COPIES_PER_WILL = 128
 
 const WILL_BYTES = 160
 
-type Row = [clientId: string] | [clientId: string, text: string, delayMs: number, lostMs: number]
+type WillRow = [clientId: string] | [clientId: string, text: string, delayMs: number, lostMs: number]
 
 class StoredWill implements Timed {
   readonly clientId: string
   readonly text: string
   delayMs: number
-  /** Engine time at which the connection was lost; 0 if no broker has seen that. */
+  /** When the connection was lost (`QueueEngine.nowMs`); 0 if no broker has seen the loss. */
   lostMs = 0
-  /** Undefined if an earlier leader had the connection. */
+  /** The client's permit. Undefined if the client was connected to an earlier leader. */
   permit: SessionPermit | undefined
   dueTick = 0
   readonly #onDue: (will: StoredWill) => void
@@ -35,25 +35,25 @@ class StoredWill implements Timed {
     this.#onDue = onDue
   }
 
-  due(): void {
+  onDeadline(): void {
     this.#onDue(this)
   }
 }
 
-/** Keeps each will from its connect until it is published or discarded. */
-export class Wills implements Definitions {
-  readonly kind = KINDS.will
+/** Keeps each MQTT will message from CONNECT until it is published or discarded. */
+export class Wills implements JournaledState {
+  readonly kind = JOURNAL_KINDS.will
   memoryBytes = 0
   readonly #parts: BaseParts
-  readonly #intake: Intake
+  readonly #pipeline: PublishPipeline
   readonly #all = new Map<string, StoredWill>()
-  /** These wait only for their turn, or for the store. */
-  readonly #due = new Set<StoredWill>()
+  /** The wills that are due, and only wait for processing time or for the store. */
+  readonly #dueWills = new Set<StoredWill>()
   #isPublishing = false
 
-  constructor(parts: BaseParts, intake: Intake) {
+  constructor(parts: BaseParts, pipeline: PublishPipeline) {
     this.#parts = parts
-    this.#intake = intake
+    this.#pipeline = pipeline
     parts.engine.addDefinitions(this)
   }
 
@@ -64,9 +64,9 @@ export class Wills implements Definitions {
   add(request: ConnectRequest): void {
     const { clientId, expirySeconds, permit, will } = request
     if (!will) return
-    // Mosquitto accepts such a client too. A broker without the MQTT port could not check a stored will
+    // Drop only the will, as Mosquitto does. Check it now, because a broker without the MQTT port could not later.
     if (!permit.mayPublish(will.message.key)) {
-      this.#intake.refuse('denied', request)
+      this.#pipeline.refuse('denied', request)
       this.#parts.log.warn({ clientId }, 'a client may not publish its will; dropping the will')
       return
     }
@@ -78,21 +78,21 @@ export class Wills implements Definitions {
   }
 
   discard(clientId: string): void {
-    const will = this.#take(clientId)
+    const will = this.#remove(clientId)
     if (!will) return
-    this.#due.delete(will)
+    this.#dueWills.delete(will)
     this.#parts.wheel.cancel(will)
     this.#parts.engine.define(this.kind, JSON.stringify([clientId]))
   }
 
-  /** Begins the delay. @param expirySeconds the time until the session ends */
-  lost(clientId: string, expirySeconds: number): void {
+  /** Starts the will delay after a lost connection. @param expirySeconds the time until the session ends */
+  onConnectionLost(clientId: string, expirySeconds: number): void {
     const { engine, wheel } = this.#parts
     const will = this.#all.get(clientId)
     if (!will) return
     will.lostMs = engine.nowMs
     will.delayMs = Math.min(will.delayMs, 1000 * expirySeconds)
-    if (will.delayMs === 0) will.due()
+    if (will.delayMs === 0) will.onDeadline()
     else {
       engine.define(this.kind, textOf(will))
       wheel.set(will, will.delayMs)
@@ -100,20 +100,20 @@ export class Wills implements Definitions {
   }
 
   /**
-   * Ends the will of an earlier connection, so that it cannot follow the messages of a new one.
+   * Publishes or discards a reconnecting client's old will, so that it cannot follow the new connection's messages.
    * @throws MqError busy
    */
-  returned(clientId: string, endsSession: boolean): void {
+  onReconnect(clientId: string, endsSession: boolean): void {
     const will = this.#all.get(clientId)
-    const isDue = will && will.lostMs > 0 && (endsSession || this.#due.has(will))
+    const isDue = will && will.lostMs > 0 && (endsSession || this.#dueWills.has(will))
     const error = isDue ? this.#publish(will) : undefined
     if (error?.kind === 'busy') throw error
-    // without its clients, a full disk could not drain
-    if (error) this.#giveUp(clientId, error)
+    // Drop the will rather than refuse the client, because a full disk only drains if clients can connect.
+    if (error) this.#reportUnpublished(clientId, error)
     this.discard(clientId)
   }
 
-  /** Gives a client time to return, as the broker has ended its connection. */
+  /** Postpones a will by the grace period, because the broker itself has ended the connection. */
   suspend(clientId: string): void {
     const { engine, setup, wheel } = this.#parts
     const will = this.#all.get(clientId)
@@ -122,16 +122,16 @@ export class Wills implements Definitions {
     wheel.set(will, Math.max(leftMs, setup.limits.willGraceMs))
   }
 
-  /** Suspends the wills of an earlier leader's clients. */
-  arming(): Steps {
+  /** Starts the grace period for the wills of an earlier leader's clients, in steps. */
+  suspendingInherited(): Steps {
     return forEachInSteps(this.#all.values(), ({ clientId, permit }) => {
       if (!permit) this.suspend(clientId)
     })
   }
 
   apply(text: string): void {
-    const row: Row = JSON.parse(text)
-    this.#take(row[0])
+    const row: WillRow = JSON.parse(text)
+    this.#remove(row[0])
     if (row.length !== 1)
       this.#put(Object.assign(new StoredWill(row[0], row[1], row[2], this.#onDue), { lostMs: row[3] }))
   }
@@ -140,10 +140,10 @@ export class Wills implements Definitions {
     for (const will of this.#all.values()) this.#parts.wheel.cancel(will)
     this.memoryBytes = 0
     this.#all.clear()
-    this.#due.clear()
+    this.#dueWills.clear()
   }
 
-  *restate(): Generator<string> {
+  *checkpointItems(): Generator<string> {
     for (const will of this.#all.values()) yield textOf(will)
   }
 
@@ -152,7 +152,7 @@ export class Wills implements Definitions {
     this.memoryBytes += WILL_BYTES + will.text.length
   }
 
-  #take(clientId: string): StoredWill | undefined {
+  #remove(clientId: string): StoredWill | undefined {
     const will = this.#all.get(clientId)
     this.#all.delete(clientId)
     if (will) this.memoryBytes -= WILL_BYTES + will.text.length
@@ -160,7 +160,7 @@ export class Wills implements Definitions {
   }
 
   readonly #onDue = (will: StoredWill): void => {
-    this.#due.add(will)
+    this.#dueWills.add(will)
     if (!this.#isPublishing) void this.#publishDue()
   }
 
@@ -168,40 +168,40 @@ export class Wills implements Definitions {
     const { clock, engine, scope } = this.#parts
     const slices = new WorkSlices(clock)
     this.#isPublishing = true
-    for (const will of this.#due) {
-      while (this.#due.has(will) && engine.isServing && !scope.isClosed) {
-        if (this.#intake.isBusy || slices.isDue()) await slices.pause()
+    for (const will of this.#dueWills) {
+      while (this.#dueWills.has(will) && engine.isServing && !scope.isClosed) {
+        if (this.#pipeline.isBusy || slices.isDue()) await slices.pause()
         else if (this.#publish(will)) await scope.sleep(RETRY_MS)
       }
     }
     this.#isPublishing = false
   }
 
-  /** @returns an error that may pass */
+  /** Publishes and discards a will. @returns a temporary error, after which the will is kept */
   #publish({ clientId, permit, text }: StoredWill): MqError | undefined {
     const { setup, totals } = this.#parts
     const { identity, message } = parseWill(text, clientId)
-    this.#intake.charge(COPIES_PER_WILL)
+    this.#pipeline.charge(COPIES_PER_WILL)
     try {
       const sender = { ...identity, permit: permit?.isValid ? permit : setup.permitOf(identity) }
-      const result = this.#intake.publish(message, message.note, sender)
+      const result = this.#pipeline.publish(message, message.note, sender)
       if (result === 'accepted' || result === 'noSubscribers') totals.wills++
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       if (error.kind === 'busy' || error.kind === 'notWritable') return error
-      this.#giveUp(clientId, error)
+      this.#reportUnpublished(clientId, error)
     }
     this.discard(clientId)
     return undefined
   }
 
-  #giveUp(clientId: string, { message }: MqError): void {
+  #reportUnpublished(clientId: string, { message }: MqError): void {
     this.#parts.totals.refused.notStored++
     this.#parts.log.warn({ clientId, error: message }, 'could not publish a will; dropping it')
   }
 }
 
 function textOf({ clientId, delayMs, lostMs, text }: StoredWill): string {
-  const row: Row = [clientId, text, delayMs, lostMs]
+  const row: WillRow = [clientId, text, delayMs, lostMs]
   return JSON.stringify(row)
 }

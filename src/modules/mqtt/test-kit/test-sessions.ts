@@ -5,9 +5,9 @@ import { mqttModel } from '../model/mqtt-model.ts'
 import type { Sessions } from '../model/sessions.ts'
 import {
   type CloseReason,
+  type ConnectionDetails,
   type ConnectRequest,
-  type LinkFacts,
-  NEVER_SECONDS,
+  NO_EXPIRY_SECONDS,
   type PublishResult,
   type SessionClient,
   type SessionLink,
@@ -51,7 +51,12 @@ export class TestLink implements SessionLink {
 
   constructor(sessions: Sessions, clientId: string, request: Partial<ConnectRequest> = {}) {
     const identity = { clientId, user: '', address: '127.0.0.1', permit: PERMIT_ALL }
-    const plain = { isCleanStart: false, expirySeconds: NEVER_SECONDS, receiveMax: 65_535, will: undefined }
+    const plain = {
+      isCleanStart: false,
+      expirySeconds: NO_EXPIRY_SECONDS,
+      receiveMax: 65_535,
+      will: undefined,
+    }
     this.client = sessions.connect({ ...identity, ...plain, ...request }, this)
   }
 
@@ -90,7 +95,7 @@ export class TestLink implements SessionLink {
     this.closedFor = reason
   }
 
-  facts(): LinkFacts {
+  facts(): ConnectionDetails {
     return { address: '127.0.0.1:1', protocol: 'test', transport: 'tcp', keepAliveSeconds: 0 }
   }
 

@@ -1,25 +1,25 @@
-import { gauge, one } from '../../../base/metric.ts'
+import { gauge, singleSample } from '../../../base/metric.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { DrainFeature, RemainsKind, RemainsSearch } from '../../../cluster/drain/drain-feature.ts'
-import { counted } from '../../../cluster/drain/sentences.ts'
+import { countSentence } from '../../../cluster/drain/sentences.ts'
 import type { MetricsFeature } from '../../../monitoring/metrics-feature.ts'
 import { isLiteParent, liteRulesOf } from '../../../protocol/model/lite-attributes.ts'
 import { ParkedCount } from '../model/admin/parked-count.ts'
-import { levelsOf } from '../model/admin/pending-delays.ts'
+import { pendingLevelsOf } from '../model/admin/pending-delays.ts'
 import { rocketmqModel } from '../model/rocketmq-model.ts'
 
-const LITE: RemainsKind = {
+const LITE_BACKLOG: RemainsKind = {
   what: 'backlog of lite topics',
   advice: 'Run the consumers, or wait until the lite topics expire',
 }
 
-/** Tells scrapes and drains what RocketMQ's clients still have at a broker. */
+/** Reports RocketMQ's metrics, and the unfinished work that blocks draining a broker. */
 export const rocketmqMonitor: FeatureFactory<MetricsFeature & DrainFeature> = {
   name: 'rocketmq-monitor',
   create: (broker) => ({
     metrics: () => [
       gauge('rocketmq_half_messages', 'Open transactions', [], () =>
-        one(broker.feature(rocketmqModel).transactions.count),
+        singleSample(broker.feature(rocketmqModel).transactions.count),
       ),
     ],
     isOrdered: (topic) => isConsumedInOrder(broker, topic),
@@ -46,24 +46,39 @@ async function liteRemains(broker: Broker, topic: string, search: RemainsSearch)
     .configs()
     .flatMap((each) => (liteRulesOf(each).parent === topic ? each.groupName : []))
   for (const group of bound)
-    search.count(LITE, Number((await lite.reports.lags(group, 1)).totalLagCount), `${topic} for ${group}`)
+    search.count(
+      LITE_BACKLOG,
+      Number((await lite.reports.lags(group, 1)).totalLagCount),
+      `${topic} for ${group}`,
+    )
   const family = lite.index.familyOf(topic)
   let unread = 0
-  // a lag leaves out the lite topics that nobody has subscribed to
+  // Count lite topics without subscribers separately, because a group's lag omits them.
   for (const { end, first, name } of bound.length > 0 ? family.queues.values() : []) {
     if (bound.every((group) => family.offsetOf(group, name) === undefined)) unread += end - first
     if (search.slices.isDue()) await search.slices.pause()
   }
-  search.count(LITE, unread, topic)
+  search.count(LITE_BACKLOG, unread, topic)
   return bound
 }
 
 async function waitingRemains(broker: Broker): Promise<string[]> {
   const { transactions } = broker.feature(rocketmqModel)
-  const delayed = (await levelsOf(broker)).reduce((sum, { next, queue }) => sum + queue.maxOffset - next, 0)
+  const delayed = (await pendingLevelsOf(broker)).reduce(
+    (sum, { next, queue }) => sum + queue.maxOffset - next,
+    0,
+  )
   return [
-    ...counted('half messages', transactions.count, 'Run their producers: see ternmq transaction pending'),
-    ...counted('parked half messages', await new ParkedCount(broker).read(), 'Use ternmq transaction resume'),
-    ...counted('retries and messages with a delay level', delayed, 'Wait: see ternmq delay summary'),
+    ...countSentence(
+      'half messages',
+      transactions.count,
+      'Run their producers: see ternmq transaction pending',
+    ),
+    ...countSentence(
+      'parked half messages',
+      await new ParkedCount(broker).read(),
+      'Use ternmq transaction resume',
+    ),
+    ...countSentence('retries and messages with a delay level', delayed, 'Wait: see ternmq delay summary'),
   ]
 }

@@ -1,13 +1,13 @@
 import { type BrokerAddress, isForbidden } from '../../../admin/cluster/cluster.ts'
-import { type Report, SKIPPED } from '../../../admin/doctor/report.ts'
+import { NO_PERMISSION_REMEDY, type Report } from '../../../admin/doctor/report.ts'
 import { staticTopicsAt } from '../../../admin/topics/static-mappings.ts'
 import type { ModuleTools, VerbContext } from '../../../admin/verb.ts'
 import { MqError } from '../../../base/errors.ts'
-import { StaticChange } from './static-topics/static-change.ts'
+import { StaticTopicChange } from './static-topics/static-change.ts'
 
 export const rocketmqTools: ModuleTools = { checkCluster: checkStaticTopics }
 
-/** Checks that the static topics of these masters have all their brokers, and no interrupted move. */
+/** Checks that each static topic on these masters has all its brokers running, and no interrupted queue move. */
 async function checkStaticTopics(
   context: VerbContext,
   masters: readonly BrokerAddress[],
@@ -18,14 +18,14 @@ async function checkStaticTopics(
       await checkTopic(context, topic, report)
   } catch (error) {
     if (!(error instanceof MqError)) throw error
-    const todo = isForbidden(error) ? SKIPPED : 'check the other findings first'
+    const todo = isForbidden(error) ? NO_PERMISSION_REMEDY : 'check the other findings first'
     report('static topics', `could not be checked: ${error.message}`, todo)
   }
 }
 
 async function checkTopic(context: VerbContext, topic: string, report: Report): Promise<void> {
   const what = `static topic ${topic}`
-  const { layout, missing } = await StaticChange.read(context, topic)
+  const { layout, missing } = await StaticTopicChange.read(context, topic)
   if (missing.length > 0)
     report(
       what,

@@ -1,7 +1,7 @@
 import { type Http2Headers, headerList } from '../../../transport/http2/http2-stream.ts'
 import { GrpcStatus } from './status.ts'
 
-/** The headers of a request that the gateway reads, with their places in `Http2Headers`. */
+/** The request headers that the gateway reads, with their indexes in `Http2Headers`. */
 export const Header = {
   ':method': 0,
   ':path': 1,
@@ -19,27 +19,27 @@ const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' }
 export const RESPONSE_HEADERS: Buffer = headerList(RESPONSE)
 export const SUCCESS_TRAILERS: Buffer = headerList({ 'grpc-status': GrpcStatus.OK })
 
-/** Headers have limited room, and a character can take nine bytes of it. */
+/** Limit on the status text: header space is limited, and an escaped character can take nine bytes. */
 const STATUS_TEXT_LENGTH_MAX = 500
 
-export function isCall(headers: Http2Headers): boolean {
+export function isGrpcCall(headers: Http2Headers): boolean {
   const type = headers[Header['content-type']] ?? ''
   return headers[Header[':method']] === 'POST' && type.startsWith('application/grpc')
 }
 
-/** The memory that a stream keeps with them, at most. */
+/** Returns the total length of the header values, an upper bound on the memory that a stream keeps for them. */
 export function lengthOf(headers: Http2Headers): number {
   let length = 0
   for (let index = 0; index < headers.length; index++) length += headers[index]?.length ?? 0
   return length
 }
 
-/** Returns the end of a response that has begun. */
+/** Returns the error trailers for a response that has already begun. */
 export function failureTrailers(status: number, text: string): Buffer {
   return headerList(statusFields(status, text))
 }
 
-/** Returns a whole response. gRPC's compression specification requires the encoding in a refusal. */
+/** Returns a headers-only error response. gRPC's compression specification requires the accepted encoding in it. */
 export function failureHeaders(status: number, text: string): Buffer {
   return headerList({ ...RESPONSE, 'grpc-accept-encoding': 'identity', ...statusFields(status, text) })
 }

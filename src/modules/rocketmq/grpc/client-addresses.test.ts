@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { addressesFor, apartFrom, canLookElsewhere, portsFor } from './client-addresses.ts'
+import { addressesFor, canSwitchLookupMember, distinctFromAccessPoint, portsFor } from './client-addresses.ts'
 
 const at = (host: string): { host: string; port: number } => ({ host, port: 8081 })
 const GROUP = { addresses: [at('10.0.0.1'), at('10.0.0.2'), at('10.0.0.3')], running: at('10.0.0.2') }
@@ -47,22 +47,22 @@ describe('the connection for lookups', () => {
   const all = GROUP.addresses
 
   it('is not that for messages, in any order of the endpoints', () => {
-    const routes = ['a', 'b', 'c'].map((clientId) => apartFrom(all.toReversed(), all, clientId))
+    const routes = ['a', 'b', 'c'].map((clientId) => distinctFromAccessPoint(all.toReversed(), all, clientId))
     assert.deepEqual(
       routes.map(({ length }) => length),
       [2, 2, 2],
     )
     assert.equal(new Set(routes.map((route) => JSON.stringify(route))).size, 3)
-    assert.equal(canLookElsewhere(all, routes, 'JAVA'), true)
-    assert.equal(apartFrom([at('mq.test')], all, 'a'), all)
-    assert.equal(canLookElsewhere([at('mq.test')], [all], 'GOLANG'), true)
+    assert.equal(canSwitchLookupMember(all, routes, 'JAVA'), true)
+    assert.equal(distinctFromAccessPoint([at('mq.test')], all, 'a'), all)
+    assert.equal(canSwitchLookupMember([at('mq.test')], [all], 'GOLANG'), true)
   })
 
   it('stays open if messages use it too, or the client has no other address', () => {
     const two = all.slice(1)
-    assert.equal(apartFrom(two, two, 'a'), two)
-    assert.equal(canLookElsewhere(two, [two], 'JAVA'), false)
-    assert.equal(canLookElsewhere([at('10.0.0.1')], [all], 'JAVA'), false)
-    assert.equal(canLookElsewhere(all, [two], 'RUST'), false)
+    assert.equal(distinctFromAccessPoint(two, two, 'a'), two)
+    assert.equal(canSwitchLookupMember(two, [two], 'JAVA'), false)
+    assert.equal(canSwitchLookupMember([at('10.0.0.1')], [all], 'JAVA'), false)
+    assert.equal(canSwitchLookupMember(all, [two], 'RUST'), false)
   })
 })

@@ -3,14 +3,14 @@ import type { Endpoint } from '../../../base/host.ts'
 import { isLoopback } from '../../../base/written/address.ts'
 import type { GrpcCaller } from './grpc-caller.ts'
 import type { BrokerRoute } from './grpc-parts.ts'
-import { isEarlyNodeClient, NODE_JS } from './node-client.ts'
+import { isEarlyNodeClient, NODE_JS_LANGUAGES } from './node-client.ts'
 
-/** The client for C# uses only the first address. That for Rust also sends calls to an address that is down. */
-const WITHOUT_FAILOVER = new Set([...NODE_JS, 'DOTNET', 'DOT_NET', 'RUST'])
+/** Clients without address failover: C# uses only the first address, and Rust also calls addresses that are down. */
+const WITHOUT_FAILOVER = new Set([...NODE_JS_LANGUAGES, 'DOTNET', 'DOT_NET', 'RUST'])
 
 /**
- * Returns the ports of a broker that a client can reach. One that has not come through loopback would connect to
- * itself there: it runs in another container.
+ * Returns the broker addresses that a client can reach. A client that did not connect through loopback runs in another
+ * container, so a loopback address would lead it to itself.
  * @param accessPoint the host with which the client is configured
  */
 export function portsFor(
@@ -29,21 +29,21 @@ export function addressesFor(
   const { addresses } = route
   const [first] = addresses
   if (!first || addresses.length === 1 || !WITHOUT_FAILOVER.has(language)) return addresses
-  // a client that loses the member at its access point gets no other route anyway
+  // Prefer the member that the client is connected to: if that one fails, the client gets no new route anyway.
   const own = addresses.find(({ host, port }) => host === local?.host && port === local.port)
   if (!isEarlyNodeClient(language, version) || first.host.includes(':'))
     return [own ?? route.running ?? first]
-  // they join the addresses with commas, and grpc-js reads such a list only after this prefix.
-  // Producers keep their first route, so they need all members
+  // Early Node.js clients join addresses with commas, which grpc-js accepts only after `ipv4:`. Producers keep their
+  // first route, so they need all members.
   const head = own ?? first
   return [{ ...head, host: `ipv4:${head.host}` }, ...addresses.filter((each) => each !== head)]
 }
 
 /**
- * Clients keep one connection per list of addresses. If a route had the list with which the client is configured, a
- * member that hangs would also hold up the next route. Two members are enough to survive one failure.
+ * Drops one address if the list equals the client's configured list. Clients keep one connection per list, so a hanging
+ * member would also block the next route lookup. Two members still survive one failure.
  */
-export function apartFrom(
+export function distinctFromAccessPoint(
   accessPoint: readonly Endpoint[],
   addresses: readonly Endpoint[],
   clientId: string,
@@ -53,8 +53,8 @@ export function apartFrom(
   return addresses.filter((_, index) => index !== omitted)
 }
 
-/** Whether a client has a connection for its lookups alone, and can open the next one to another member. */
-export function canLookElsewhere(
+/** Whether a client has a separate connection for route lookups, and can reopen it to another member. */
+export function canSwitchLookupMember(
   accessPoint: readonly Endpoint[],
   routed: readonly (readonly Endpoint[])[],
   language: string,

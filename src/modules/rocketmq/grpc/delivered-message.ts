@@ -19,15 +19,15 @@ import { timeOf } from './codec/times.ts'
 import { typeOf } from './send/message-types.ts'
 import { SYSTEM_PROPERTIES } from './system-properties.ts'
 
-/** How a message reaches a client. */
+/** The details of one delivery of a message to a client. */
 export interface Delivery {
   readonly topic: string
-  /** 1 for the first time. */
+  /** Number of the delivery attempt, starting at 1. */
   readonly attempt: number
   readonly receiptHandle?: string
 }
 
-/** Converts a message of the log to one of the protocol. */
+/** Converts a stored message to a gRPC message. */
 export function deliveredMessageOf(message: MessageExt, delivery: Delivery): Draft<Message> {
   const { properties } = message
   const userProperties = new Map<string, string>()
@@ -42,7 +42,7 @@ export function deliveredMessageOf(message: MessageExt, delivery: Delivery): Dra
     messageId:
       properties.get(PropertyName.UNIQ_KEY) ??
       offsetMessageIdText({ host: message.storeHost, offset: message.commitLogOffset }),
-    // clients disagree on how to write a CRC
+    // Use MD5, because clients disagree on how to format a CRC.
     bodyDigest: { type: DigestType.MD5, checksum: hash('md5', body).toUpperCase() },
     bodyEncoding: plain ? Encoding.IDENTITY : Encoding.GZIP,
     messageType: MessageType[typeOf(properties)],
@@ -65,8 +65,8 @@ export function deliveredMessageOf(message: MessageExt, delivery: Delivery): Dra
 }
 
 /**
- * Decompresses what a remoting client has compressed, because most gRPC clients cannot.
- * @returns undefined if that fails. The clients for Java and Go then try it themselves
+ * Decompresses a body that a remoting client compressed, because most gRPC clients cannot.
+ * @returns undefined if that fails. The Java and Go clients then try it themselves
  */
 function plainBodyOf({ body, sysFlag }: MessageExt): Buffer | undefined {
   try {

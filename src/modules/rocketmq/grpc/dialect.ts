@@ -4,7 +4,7 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { Dialect } from '../../../protocol/model/dialect.ts'
 import { grpcChecks } from './doctor-checks.ts'
 
-/** The 5.x clients have RocketMQ's names, messages and attributes, but another queue for a message group. */
+/** How tools treat 5.x clients: like RocketMQ's other clients, except for the hash from message group to queue. */
 export const grpcDialect: Dialect = {
   name: 'grpc',
   title: '5.x',

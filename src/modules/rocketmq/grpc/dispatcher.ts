@@ -3,12 +3,12 @@ import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import type { Http2Stream } from '../../../transport/http2/http2-stream.ts'
 import type { Call } from './call.ts'
-import { failureHeaders, Header, isCall } from './call-headers.ts'
+import { failureHeaders, Header, isGrpcCall } from './call-headers.ts'
 import { type TelemetryOwner, TelemetryStream } from './clients/telemetry-stream.ts'
 import { type Codec, decode } from './codec/codec.ts'
 import { Code, type Status } from './codec/generated/definition.ts'
 import { methods, SERVICE, TelemetryCommand } from './codec/generated/service.ts'
-import { ArrivedCall, forward, type RawRequest } from './forwarding.ts'
+import { forward, IncomingForwardedCall, type RawRequest } from './forwarding.ts'
 import { GrpcCaller } from './grpc-caller.ts'
 import type { GrpcConnection } from './grpc-connection.ts'
 import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
@@ -23,36 +23,36 @@ import {
   settingsAccesses,
 } from './methods.ts'
 import { topicOf } from './names.ts'
-import { OtherRequest } from './other-request.ts'
+import { NonGrpcRequest } from './other-request.ts'
 import { GrpcStatus, quoted, Refusal, statusOf } from './status.ts'
-import { type Service, StreamCall } from './stream-call.ts'
+import { type MethodService, StreamCall } from './stream-call.ts'
 
-/** Room for everything but the bodies of messages. */
+/** Size limit of a request, not counting the message bodies of a send. */
 const REQUEST_BYTES_MAX = 256 * 1024
 
-/** A connection may always have so many calls. */
-const FEW_CALLS = 32
+/** Number of concurrent calls that a connection may have even when the broker has too many open calls. */
+const GUARANTEED_CALLS = 32
 
-const TELEMETRY = `/${SERVICE}/Telemetry`
+const TELEMETRY_PATH = `/${SERVICE}/Telemetry`
 
-interface Parts extends HandlerParts, Pick<GrpcParts, 'access' | 'budget' | 'cluster'> {
+interface DispatcherParts extends HandlerParts, Pick<GrpcParts, 'access' | 'budget' | 'cluster'> {
   readonly log: Logger
 }
 
-/** Reads a request and handles it. Must not throw. */
-type Serve<Kind extends Call> = (call: Kind, body: Buffer) => void
+/** Decodes a request and handles it. Must not throw. */
+type ServeCall<Kind extends Call> = (call: Kind, body: Buffer) => void
 
-/** Finds the handler of each call, checks its user, and turns errors into responses. */
+/** Finds the handler of each gRPC call, checks the caller's permissions, and turns errors into responses. */
 export class Dispatcher implements TelemetryOwner {
-  readonly #parts: Parts
-  /** By path. */
-  readonly #services = new Map<string, Service>()
-  /** By method. */
-  readonly #forwardable: ReadonlyMap<string, Serve<Call>>
-  /** Open calls of all connections. */
+  readonly #parts: DispatcherParts
+  /** The served methods, by HTTP/2 request path. */
+  readonly #services = new Map<string, MethodService>()
+  /** Handlers of the calls that other brokers may forward, by method name. */
+  readonly #forwardable: ReadonlyMap<string, ServeCall<Call>>
+  /** Number of open calls on all connections. */
   #callCount = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: DispatcherParts) {
     this.#parts = parts
     const forwardable = entriesOf(messageHandlers(parts))
     this.#forwardable = new Map(forwardable.map(([name, handler]) => [name, this.#serveOf(name, handler)]))
@@ -60,13 +60,13 @@ export class Dispatcher implements TelemetryOwner {
       this.#addService(name, handler)
   }
 
-  /** Begins a call of a client. */
+  /** Starts the call for a newly opened HTTP/2 stream. */
   opened(connection: GrpcConnection, stream: Http2Stream): void {
     const path = stream.headers[Header[':path']] ?? ''
     const service = this.#services.get(path)
     if (this.#lacksMemory(connection)) refuseForMemory(connection, stream)
-    else if (!isCall(stream.headers)) new OtherRequest(connection, stream)
-    else if (service || path === TELEMETRY) this.#begin(connection, stream, service)
+    else if (!isGrpcCall(stream.headers)) new NonGrpcRequest(connection, stream)
+    else if (service || path === TELEMETRY_PATH) this.#beginCall(connection, stream, service)
     else
       stream.refuse(
         failureHeaders(GrpcStatus.UNIMPLEMENTED, `the method ${quoted(path.slice(1))} is not implemented`),
@@ -78,10 +78,10 @@ export class Dispatcher implements TelemetryOwner {
     this.#callCount += count
   }
 
-  /** Handles a call that another broker has passed on. */
-  forwarded(forwarded: ForwardedCall): Promise<Buffer> {
+  /** Handles a call that another broker has forwarded. */
+  handleForwarded(forwarded: ForwardedCall): Promise<Buffer> {
     return new Promise((resolve) => {
-      const call = new ArrivedCall(this.#parts.access, forwarded, this.#statusOf, resolve)
+      const call = new IncomingForwardedCall(this.#parts.access, forwarded, this.#statusOf, resolve)
       const serve = this.#forwardable.get(forwarded.method)
       if (serve) serve(call, forwarded.body)
       else
@@ -90,21 +90,21 @@ export class Dispatcher implements TelemetryOwner {
   }
 
   received(stream: TelemetryStream, body: Buffer): Promise<void> {
-    return this.#command(stream, body).catch((error) => stream.refuse(this.#statusOf(error)))
+    return this.#handleCommand(stream, body).catch((error) => stream.refuse(this.#statusOf(error)))
   }
 
   closed(stream: TelemetryStream): void {
     this.#parts.sessions.closed(stream)
   }
 
-  /** Calls that wait get half of the memory. With more, no large request of another client would fit. */
+  /** Whether to refuse a new call. Open calls get half of the memory, so other clients' large requests still fit. */
   #lacksMemory(connection: GrpcConnection): boolean {
     const areMany = 2 * this.#callCount * STREAM_BYTES > this.#parts.budget.memory.limitBytes
-    return (areMany && connection.streamCount >= FEW_CALLS) || connection.hasUsedItsShare
+    return (areMany && connection.streamCount >= GUARANTEED_CALLS) || connection.hasUsedItsShare
   }
 
-  /** @param service undefined for Telemetry */
-  #begin(connection: GrpcConnection, stream: Http2Stream, service: Service | undefined): void {
+  /** @param service undefined for the Telemetry call */
+  #beginCall(connection: GrpcConnection, stream: Http2Stream, service: MethodService | undefined): void {
     let caller: GrpcCaller
     let refusal: unknown
     try {
@@ -128,11 +128,11 @@ export class Dispatcher implements TelemetryOwner {
     }
   }
 
-  async #command(stream: TelemetryStream, body: Buffer): Promise<void> {
+  async #handleCommand(stream: TelemetryStream, body: Buffer): Promise<void> {
     const { sessions } = this.#parts
     const command = decode(TelemetryCommand, body)
     if (!stream.caller.isUnchanged) {
-      // the next stream has a new signature
+      // The user's account has changed. End the stream, so that the client opens a newly signed one.
       stream.finish()
       return
     }
@@ -153,7 +153,7 @@ export class Dispatcher implements TelemetryOwner {
     })
   }
 
-  #serveOf<Kind extends Call>(method: MethodName, handler: Handler<unknown, Kind>): Serve<Kind> {
+  #serveOf<Kind extends Call>(method: MethodName, handler: Handler<unknown, Kind>): ServeCall<Kind> {
     const codec: Pick<Codec<unknown>, 'read'> = methods[method].request
     return (call, body) => {
       try {
@@ -178,7 +178,7 @@ export class Dispatcher implements TelemetryOwner {
       if (isSlave) throw new MqError('notMaster', `the call has reached a slave of ${ownName}: try again`)
       return handler.handle(request, call, raw)
     }
-    admit(call.caller, handler, request)
+    authorize(call.caller, handler, request)
     const owner = handler.ownerOf?.(request)
     const brokerName = owner?.brokerName ?? ownName
     if (!owner || (brokerName === ownName && !isSlave)) return handler.handle(request, call, raw)
@@ -197,7 +197,7 @@ function entriesOf<Kind extends Call>(handlers: Handlers<Kind>): [MethodName, Ha
 }
 
 /** @throws AccessDenied; Refusal for an invalid name */
-function admit(caller: GrpcCaller, handler: Handler<unknown, never>, request: unknown): void {
+function authorize(caller: GrpcCaller, handler: Handler<unknown, never>, request: unknown): void {
   try {
     caller.admit(handler, request)
   } catch (error) {
@@ -216,7 +216,7 @@ function admit(caller: GrpcCaller, handler: Handler<unknown, never>, request: un
 }
 
 /**
- * @param bodyBytesMax for the bodies of its messages
+ * @param bodyBytesMax extra bytes allowed for message bodies
  * @throws Refusal
  */
 function checkSize(bytes: number, bodyBytesMax: number): void {

@@ -21,7 +21,7 @@ export const grpcChecks: PortChecks = {
     return ports?.addresses.map(endpointText)
   },
 
-  // 5.x clients do not find a master without gRPC, so they do not get the messages that others send to it
+  // Warn of masters without gRPC: 5.x clients cannot find them, and miss the messages that others send there.
   checkCoverage(brokers) {
     const without = brokers.filter(({ hasPort, isMaster }) => isMaster && !hasPort)
     if (without.length === 0 || !brokers.some(({ hasClients }) => hasClients)) return []

@@ -6,21 +6,21 @@ import { GrpcCaller } from './grpc-caller.ts'
 import type { ForwardedCall, GrpcCluster } from './grpc-parts.ts'
 import { StatusOnly } from './stream-call.ts'
 
-/** Writes a response that is encoded already. */
-const Encoded: Pick<Codec<Buffer>, 'write'> = { write: (writer, bytes) => writer.raw(bytes) }
+/** Codec that writes an already encoded response unchanged. */
+const PassThroughCodec: Pick<Codec<Buffer>, 'write'> = { write: (writer, bytes) => writer.raw(bytes) }
 
-/** Where a call belongs. */
+/** The broker and topic to which a call is forwarded. */
 export interface Destination {
   readonly brokerName: string
   readonly topic: string
-  /** See `ForwardedCall`. Default: -1. */
+  /** The queue for the messages of a send. Default: -1, for other calls. */
   readonly queueId?: number
 }
 
-/** A request as it has arrived. */
+/** A request in its encoded form, as received. */
 export type RawRequest = Pick<ForwardedCall, 'method' | 'body'>
 
-/** Lets another broker serve a call, and passes its response to the client. */
+/** Forwards a call to another broker, and relays the response to the client. */
 export async function forward(
   cluster: GrpcCluster,
   to: Destination,
@@ -28,11 +28,11 @@ export async function forward(
   request: RawRequest,
 ): Promise<void> {
   const forwarded = { ...request, address: call.caller.address, queueId: to.queueId ?? -1 }
-  call.respond(Encoded, await cluster.forward(to, forwarded))
+  call.respond(PassThroughCodec, await cluster.forward(to, forwarded))
 }
 
-/** A call that another broker has passed on. That one has checked its user. */
-export class ArrivedCall implements Call {
+/** A call forwarded by another broker, which has already authorized the user. */
+export class IncomingForwardedCall implements Call {
   readonly caller: GrpcCaller
   readonly forwardedQueueId: number
   readonly #statusOf: (error: unknown) => Status

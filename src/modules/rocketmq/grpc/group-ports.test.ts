@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { groupPortsOf, listedAddressOf } from './group-ports.ts'
+import { groupPortsOf, reportedAddressOf } from './group-ports.ts'
 
 type Member = Parameters<typeof groupPortsOf>[0][number]
 
@@ -34,13 +34,13 @@ describe('listedAddressOf', () => {
   it('does not look up a name for clients beyond a port mapping', () => {
     const direct = { host: 'n0', ip: '10.0.0.1', port: 10_911 }
     const hostOf = (host: string): string | undefined =>
-      listedAddressOf({ host, ip: '10.0.0.9', port: 1, direct }, { advertised: { host, port: 2 } })?.host
+      reportedAddressOf({ host, ip: '10.0.0.9', port: 1, direct }, { advertised: { host, port: 2 } })?.host
     assert.deepEqual(['mq1', 'localhost'].map(hostOf), ['mq1', '127.0.0.1'])
   })
 
   it('uses the IP address of a name, unless only this machine reaches it', () => {
     const hostOf = (host: string, ip: string): string | undefined =>
-      listedAddressOf({ host, ip, port: 10_911 }, { advertised: { host, port: 8081 } })?.host
+      reportedAddressOf({ host, ip, port: 10_911 }, { advertised: { host, port: 8081 } })?.host
     assert.deepEqual(
       [hostOf('mq1', '10.0.0.1'), hostOf('mq1', '127.0.1.1'), hostOf('localhost', '127.0.0.1')],
       ['10.0.0.1', 'mq1', '127.0.0.1'],

@@ -2,7 +2,7 @@ import { isIP } from '../../../base/host/ip-version.ts'
 import type { Endpoint } from '../../../base/host.ts'
 import { endpointOf, isLoopback } from '../../../base/written/address.ts'
 import type { ClusterNode } from '../../../cluster/cluster-node.ts'
-import type { Advertised } from '../../../cluster/process-parts.ts'
+import type { AdvertisedAddress } from '../../../cluster/process-parts.ts'
 import type { PortState } from '../../contract/service.ts'
 import type { GrpcPorts } from '../model/bodies/grpc-route.ts'
 
@@ -11,21 +11,21 @@ type Member = Pick<
   'hasFallenSilent' | 'isInRoster' | 'isHeard' | 'isSelf' | 'isSlow' | 'name' | 'ports'
 >
 
-/** A member with the address of its gRPC port. */
-interface Listed {
+/** A Raft member with its gRPC address. */
+interface MemberAddress {
   readonly name: string
-  /** Undefined if it has none. */
+  /** Undefined if the member has no gRPC port. */
   readonly address: Endpoint | undefined
   readonly isRunning: boolean
 }
 
 /**
- * The gRPC address of a member in the list of its group. Clients accept several addresses only if these are IP
- * addresses. But a machine may know its own name only as a loopback address. And a name that is given for clients
- * beyond a port mapping may have another address there.
+ * Returns the gRPC address that a Raft member reports to its group. Prefers the IP address, because clients accept
+ * several addresses only as IPs. Keeps the host name if it resolves locally to loopback, or if it is meant for clients
+ * behind a port mapping, where it may resolve differently.
  */
-export function listedAddressOf(
-  { direct, host, ip }: Advertised,
+export function reportedAddressOf(
+  { direct, host, ip }: AdvertisedAddress,
   { advertised }: Pick<PortState, 'advertised'>,
 ): Endpoint | undefined {
   if (advertised?.host === 'localhost' && (direct || host !== 'localhost'))
@@ -35,7 +35,7 @@ export function listedAddressOf(
 }
 
 /**
- * The gRPC address of a broker in its own network. Undefined if it has none besides the one that clients get.
+ * Returns a broker's gRPC address in its internal network. Undefined if it has only the advertised address.
  * @param direct see `BrokerSettings`
  */
 export function directGrpcOf(
@@ -47,17 +47,17 @@ export function directGrpcOf(
     : undefined
 }
 
-/** Returns the gRPC address in the members' network. Undefined if clients get that address anyway. */
-export function listedDirectOf(
-  { direct }: Advertised,
+/** Returns the gRPC address in the Raft members' internal network. Undefined if clients get that address anyway. */
+export function reportedDirectAddressOf(
+  { direct }: AdvertisedAddress,
   port: Pick<PortState, 'endpoint'>,
 ): Endpoint | undefined {
-  return direct && listedAddressOf(direct, { advertised: directGrpcOf(direct, port) })
+  return direct && reportedAddressOf(direct, { advertised: directGrpcOf(direct, port) })
 }
 
 /**
- * The gRPC ports of a group, as its leader sees them. Clients open new connections when the list changes. So a
- * member whose process has ended stays in it, and one that is silent or slow does not: clients would wait for it.
+ * Returns a Raft group's gRPC addresses, as its leader sees them. Clients reconnect when the list changes, so a member
+ * whose process has ended stays listed. A silent or slow member is dropped, because clients would wait for it.
  */
 export function groupPortsOf(nodes: readonly Member[]): GrpcPorts | undefined {
   const others = nodes.filter(
@@ -65,14 +65,14 @@ export function groupPortsOf(nodes: readonly Member[]): GrpcPorts | undefined {
   )
   const members = [...nodes.filter(({ isSelf }) => isSelf), ...others]
   const portsBy = (field: AddressField): GrpcPorts | undefined =>
-    portsOf(members.map((each) => listedOf(each, field)))
+    portsOf(members.map((each) => memberAddressOf(each, field)))
   const [ports, direct] = [portsBy('address'), portsBy('directAddress')]
   return ports && { ...ports, ...(direct && { direct }) }
 }
 
 type AddressField = 'address' | 'directAddress'
 
-function portsOf(members: Listed[]): GrpcPorts | undefined {
+function portsOf(members: MemberAddress[]): GrpcPorts | undefined {
   const running = members.find(({ address, isRunning }) => address && isRunning)?.address
   if (!running) return undefined
   const family = isIP(running.host)
@@ -83,7 +83,7 @@ function portsOf(members: Listed[]): GrpcPorts | undefined {
   return { addresses, running }
 }
 
-function listedOf({ isHeard, isSelf, name, ports }: Member, field: AddressField): Listed {
+function memberAddressOf({ isHeard, isSelf, name, ports }: Member, field: AddressField): MemberAddress {
   const address = ports?.grpc?.[field]
   return { name, address: address ? endpointOf(address) : undefined, isRunning: isSelf || isHeard }
 }

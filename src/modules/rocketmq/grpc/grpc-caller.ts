@@ -5,25 +5,25 @@ import type { Authority } from '../../../auth/authority.ts'
 import type { Endpoint } from '../../../base/host.ts'
 import { type Peer, remoteOf } from '../../../base/peer.ts'
 
-/** Go adds a region and a service to the access key. */
+/** Matches the authorization header. The Go client appends a region and a service to the access key. */
 const AUTHORIZATION =
   /^MQv2-HMAC-SHA1 Credential=([^,/]{1,256})(?:\/[^,]*)?,.*\bSignature=([\da-fA-F]{40})\s*$/
 
-/** The headers of a call that prove its user. */
+/** The headers that authenticate a call. */
 export interface Signature {
   readonly authorization: string
-  /** The text that is signed. Clients write it in different forms and time zones, so its age is unknown. */
+  /** The signed timestamp. Clients use different formats and time zones, so its age cannot be checked. */
   readonly dateTime: string
 }
 
-/** The client of a call, from its connection and its headers. */
+/** The client that made a call, identified by its connection and headers. */
 export class GrpcCaller extends Caller implements Peer {
   readonly id: number
   readonly address: string
-  /** The address that it has connected to. Undefined if another broker has passed the call on. */
+  /** The local address to which the client connected. Undefined if another broker forwarded the call. */
   readonly local?: Endpoint
   readonly clientId: string
-  /** Identifies the client among all. Its calls can use several connections. */
+  /** Uniquely identifies the client, even if its calls use several connections. */
   key: string
   readonly language: string
   readonly version: string
@@ -48,11 +48,11 @@ export class GrpcCaller extends Caller implements Peer {
     const expected = createHmac('sha1', principal?.secret ?? '')
       .update(dateTime)
       .digest()
-    // the response does not reveal whether the access key exists
+    // Use one error for both cases, so that the response does not reveal whether the access key exists.
     if (!timingSafeEqual(expected, Buffer.from(hex, 'hex')) || !principal)
       throw this.deny('check signature failed: the access key or the secret is wrong')
     this.logIn(principal)
-    // one user cannot act as the client of another
+    // Include the user in the key, so that one user cannot act as another user's client.
     this.key = `${principal.name}\n${this.clientId}`
   }
 }

@@ -10,25 +10,25 @@ import { Code } from './codec/generated/definition.ts'
 import { GrpcCaller, type Signature } from './grpc-caller.ts'
 import { Refusal } from './status.ts'
 
-/** What a connection needs of its gateway. */
+/** The gateway services and callbacks that a gRPC connection uses. */
 export interface ConnectionOwner {
   readonly access: AccessControl
   readonly engine: Http2Engine
   opened(connection: GrpcConnection, stream: Http2Stream): void
-  /** See `Dispatcher.countCalls`. */
+  /** Called with 1 when a call begins, and with -1 when its stream is closed. */
   countCalls(count: number): void
-  /** See `Http2Connection.endLongStreams`. */
+  /** Ends the connection's Telemetry streams and waiting receives. */
   endLongStreams(connection: GrpcConnection): void
 }
 
-/** Longer languages and versions are cut. */
+/** Maximum length of a client's language and version headers; longer values are truncated. */
 const LABEL_LENGTH_MAX = 32
 
 /** The connection of a gRPC client. */
 export class GrpcConnection extends Http2Connection {
   readonly #owner: ConnectionOwner
-  /** The caller of the last call. The next one usually has the same headers. */
-  #last: (Signature & { readonly caller: GrpcCaller }) | undefined
+  /** Cache of the last call's caller. The next call usually has the same headers. */
+  #lastCaller: (Signature & { readonly caller: GrpcCaller }) | undefined
 
   constructor(link: PeerLink, owner: ConnectionOwner) {
     super(link, owner.engine)
@@ -46,7 +46,7 @@ export class GrpcConnection extends Http2Connection {
     const clientId = headers[Header['x-mq-client-id']] ?? ''
     const authorization = authority ? (headers[Header.authorization] ?? '') : ''
     const dateTime = authority ? (headers[Header['x-mq-date-time']] ?? '') : ''
-    const last = this.#last
+    const last = this.#lastCaller
     const isSame =
       last?.caller.clientId === clientId && last.authorization === authorization && last.dateTime === dateTime
     if (isSame && last.caller.isUnchanged) return last.caller
@@ -58,7 +58,7 @@ export class GrpcConnection extends Http2Connection {
       version: labelOf(headers[Header['x-mq-client-version']]),
     })
     if (authority) caller.authenticate(authority, { authorization, dateTime })
-    this.#last = { authorization, dateTime, caller }
+    this.#lastCaller = { authorization, dateTime, caller }
     return caller
   }
 
@@ -67,7 +67,7 @@ export class GrpcConnection extends Http2Connection {
     this.#owner.countCalls(count)
   }
 
-  protected override get advice(): string {
+  protected override get wrongProtocolAdvice(): string {
     return "This is TernMQ's port for the gRPC clients of RocketMQ 5. Other clients and tools use the port of the NameServer"
   }
 

@@ -1,5 +1,5 @@
 import type { Connection } from '../../../base/host.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
 import { Http2Engine } from '../../../transport/http2/http2-engine.ts'
@@ -12,10 +12,10 @@ import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
 import { ReceiptCalls } from './receive/receipt-calls.ts'
 import { ReceiptRenewal } from './receive/receipt-renewal.ts'
 import { ReceiveCalls } from './receive/receive.ts'
-import { Routes } from './routes.ts'
+import { RouteCalls } from './routes.ts'
 import { SendCalls } from './send/send.ts'
 
-/** Serves the 5.x clients of a broker. */
+/** Serves a broker's RocketMQ 5.x (gRPC) clients. */
 export class GrpcGateway implements Gateway {
   readonly #server: ConnectionServer<GrpcConnection>
   readonly #dispatcher: Dispatcher
@@ -23,8 +23,8 @@ export class GrpcGateway implements Gateway {
 
   constructor(broker: Broker, given: GrpcParts) {
     const { access, budget, cluster, settings, turn } = given
-    const log = new SparseLog(broker.host.log, broker.host.clock)
-    const routes = new Routes(broker, cluster)
+    const log = new RateLimitedLog(broker.host.log, broker.host.clock)
+    const routes = new RouteCalls(broker, cluster)
     const renewal = new ReceiptRenewal(broker, settings)
     const parts = { ...given, broker, log, routes, renewal }
     const receives: ReceiveCalls = new ReceiveCalls({
@@ -46,7 +46,7 @@ export class GrpcGateway implements Gateway {
       opened: (connection, stream) => dispatcher.opened(connection, stream),
       countCalls: (count) => dispatcher.countCalls(count),
       endLongStreams: (connection) => {
-        sessions.dismiss(connection)
+        sessions.askToReconnect(connection)
         receives.interrupt(connection)
       },
     }
@@ -60,7 +60,7 @@ export class GrpcGateway implements Gateway {
         broker.host.trimMemory?.()
       },
     })
-    this.#server.watch()
+    this.#server.startIdleChecks()
   }
 
   /** Number of open connections. */
@@ -78,12 +78,12 @@ export class GrpcGateway implements Gateway {
     this.#server.accept(connection)
   }
 
-  /** Handles a call that another broker has checked. Its errors are part of the response. */
+  /** Handles a call that another broker has authorized and forwarded. Errors are returned in the response. */
   handleForwarded(call: ForwardedCall): Promise<Buffer> {
-    return this.#dispatcher.forwarded(call)
+    return this.#dispatcher.handleForwarded(call)
   }
 
-  /** Asks the clients to connect again. Messages that an ended long poll has not delivered become visible soon. */
+  /** Asks the clients to reconnect. Messages that an interrupted long poll did not deliver become visible soon. */
   async drain(): Promise<void> {
     await this.#server.close()
     this.#renewal.stop()

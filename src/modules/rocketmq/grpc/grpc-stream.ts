@@ -14,7 +14,7 @@ import {
 import { NO_BYTES } from './codec/codec.ts'
 import { GrpcStatus } from './status.ts'
 
-/** Before each message: 1 if it is compressed, and its length in four bytes. */
+/** Size of gRPC's message prefix: a one-byte compression flag and a four-byte length. */
 const PREFIX_BYTES = 5
 
 /** Approximate memory of an open stream. */
@@ -22,24 +22,24 @@ export const STREAM_BYTES = 4096
 
 const LACK_OF_MEMORY = 'connectionMemoryBytes is used up: make fewer calls at once, or raise it'
 
-/** The messages of one call in both directions (docs/protocol/grpc.md). It counts their memory. */
+/** Reads and writes the framed messages of one gRPC call, and counts their memory (docs/protocol/grpc.md). */
 export abstract class GrpcStream implements StreamListener {
   readonly connection: Http2Connection
   readonly #stream: Http2Stream
-  /** The part of a prefix that has arrived, as one number, and its size. */
+  /** The prefix bytes received so far, as one number, and their count. */
   #prefix = 0
   #prefixAt = 0
-  /** The room for a message, its size, and how much of it is there. */
+  /** The buffer for the incoming message, the message's size, and the bytes received so far. */
   #message: Buffer | undefined
   #messageBytes = 0
   #messageAt = 0
-  #large: LargeRequest | undefined
+  #largeRequest: LargeRequest | undefined
   #awaitsMemory = false
-  /** Monotonic time since when the client must send or read. Undefined until `endIfLate` has seen that. */
+  /** Monotonic time since the stream waits for the client to send or read. Undefined until `endIfLate` notices. */
   #waitsSinceMs: number | undefined
   #heldBytes = 0
-  /** The stream itself, and work that keeps its messages. */
-  #userCount = 1
+  /** Reference count: the stream itself, plus work that still uses its messages. */
+  #refCount = 1
   #unreadBytes = 0
   #onSent: (() => void) | undefined
   #isReading = true
@@ -50,12 +50,12 @@ export abstract class GrpcStream implements StreamListener {
     this.connection = connection
     this.#stream = stream
     this.#waitsSinceMs = connection.lastActiveMs
-    this.hold(STREAM_BYTES + lengthOf(stream.headers))
+    this.chargeMemory(STREAM_BYTES + lengthOf(stream.headers))
     connection.countStreams(1)
     stream.listener = this
   }
 
-  /** Whether no more can be sent: the response is complete, or the client has cancelled the call. */
+  /** Whether nothing more can be sent: the response is complete, or the client has cancelled the call. */
   get isClosed(): boolean {
     return this.#isEnded || this.#stream.isClosed
   }
@@ -70,7 +70,7 @@ export abstract class GrpcStream implements StreamListener {
     if (nowMs - (this.#waitsSinceMs ?? nowMs) <= REQUEST_MS_MAX) return false
     if (this.#unreadBytes > 0) this.#stream.reset(Http2Error.CANCEL)
     else if (this.isClosed) this.#stream.reset(Http2Error.NONE)
-    else if (this.#awaitsMemory) this.#lacksMemory()
+    else if (this.#awaitsMemory) this.#failForMemory()
     else {
       const { address, log } = this.connection
       log.info({ peer: address }, 'ended a gRPC call whose client was too slow to send its request')
@@ -82,10 +82,10 @@ export abstract class GrpcStream implements StreamListener {
   /** Whether the call cannot continue without a further message. */
   protected abstract get needsMessage(): boolean
 
-  /** Called before a message is read. It must end the response if it returns false. */
+  /** Whether to read a message of this size. Must end the response if it returns false. */
   protected abstract accepts(bytes: number): boolean
 
-  /** Called with each message. Its bytes are counted until `hold` is called with their negative number. */
+  /** Called with each message. Its bytes stay counted until `chargeMemory` is called with their negative number. */
   protected abstract received(message: Buffer): void
 
   abstract inputEnded(): void
@@ -112,7 +112,7 @@ export abstract class GrpcStream implements StreamListener {
     this.#end(SUCCESS_TRAILERS)
   }
 
-  /** Ends the response with an error of gRPC itself. */
+  /** Ends the response with a gRPC-level error status. */
   fail(status: number, text: string): void {
     this.#end(this.#hasHeaders ? failureTrailers(status, text) : failureHeaders(status, text))
   }
@@ -120,7 +120,7 @@ export abstract class GrpcStream implements StreamListener {
   read(chunk: Buffer, from: number, end: number): void {
     let at = from
     while (this.#isReading && at < end)
-      at = this.#message ? this.#fill(this.#message, chunk, at, end) : this.#begin(chunk, at, end)
+      at = this.#message ? this.#fill(this.#message, chunk, at, end) : this.#readPrefix(chunk, at, end)
   }
 
   sent(bytes: number): void {
@@ -137,31 +137,31 @@ export abstract class GrpcStream implements StreamListener {
     this.closed(isComplete)
   }
 
-  /** Counts memory until the stream is closed and released, or with a negative number, frees it before. */
-  hold(bytes: number): void {
-    if (this.#userCount === 0) return
+  /** Counts memory until the stream is closed and released. A negative number frees it earlier. */
+  chargeMemory(bytes: number): void {
+    if (this.#refCount === 0) return
     this.#heldBytes += bytes
     this.connection.countMemory(bytes)
   }
 
-  /** Keeps its memory counted until `release`, even if the client cancels the call. */
+  /** Keeps the stream's memory counted until `release`, even if the client cancels the call. */
   protected retain(): void {
-    if (this.#userCount > 0) this.#userCount++
+    if (this.#refCount > 0) this.#refCount++
   }
 
   protected release(): void {
-    if (this.#userCount > 0 && --this.#userCount === 0) this.connection.countMemory(-this.#heldBytes)
+    if (this.#refCount > 0 && --this.#refCount === 0) this.connection.countMemory(-this.#heldBytes)
   }
 
-  /** Further bytes of the client are dropped. */
+  /** Discards all further bytes from the client. */
   protected stopReading(): void {
     this.#isReading = false
-    if (this.#message) this.hold(-this.#message.length)
+    if (this.#message) this.chargeMemory(-this.#message.length)
     this.#message = undefined
-    this.#leaveLarge()
+    this.#releaseLargeRequest()
   }
 
-  /** Does nothing if the response has begun. */
+  /** Sends the response headers, unless they were already sent. */
   protected beginResponse(headers: Buffer): void {
     if (this.#hasHeaders || this.isClosed) return
     this.#hasHeaders = true
@@ -174,8 +174,8 @@ export abstract class GrpcStream implements StreamListener {
     this.stopReading()
   }
 
-  /** Reads a prefix, and makes room for its message. @returns the position after the bytes that it has used */
-  #begin(chunk: Buffer, from: number, end: number): number {
+  /** Reads a message prefix, and allocates the message buffer. @returns the position after the consumed bytes */
+  #readPrefix(chunk: Buffer, from: number, end: number): number {
     let at = from
     for (; at < end && this.#prefixAt < PREFIX_BYTES; this.#prefixAt++)
       this.#prefix = this.#prefix * 256 + (chunk[at++] as number)
@@ -189,7 +189,7 @@ export abstract class GrpcStream implements StreamListener {
     this.#messageBytes = bytes
     this.#messageAt = 0
     if (bytes === 0) this.#completed(NO_BYTES)
-    else if (at + bytes > end && this.connection.hasUsedItsShare) this.#lacksMemory()
+    else if (at + bytes > end && this.connection.hasUsedItsShare) this.#failForMemory()
     else if (bytes > SMALL_ITEM_BYTES) this.#awaitMemory(bytes)
     else this.#grow(bytes)
     return at
@@ -200,34 +200,34 @@ export abstract class GrpcStream implements StreamListener {
       this.#grow(bytes)
       this.#endWait()
     }
-    this.#large = { bytes, admitted }
-    this.connection.admitLarge(this.#large)
+    this.#largeRequest = { bytes, admitted }
+    this.connection.admitLarge(this.#largeRequest)
     if (this.#message || !this.#isReading) return
-    // the client can fill the window of the stream meanwhile
+    // While the stream waits for memory, the client can still fill its flow-control window.
     this.#grow(STREAM_WINDOW_BYTES)
     this.#awaitsMemory = true
     this.#stream.closeWindow()
   }
 
-  /** Makes room for so many bytes of the message, or for all. */
+  /** Grows the message buffer to `wantedBytes`, at most to the message's size. */
   #grow(wantedBytes: number): void {
     const bytes = Math.min(wantedBytes, this.#messageBytes)
     const before = this.#message ?? NO_BYTES
     if (bytes === before.length) return
-    this.hold(bytes - before.length)
+    this.chargeMemory(bytes - before.length)
     this.#message = Buffer.allocUnsafe(bytes)
     if (this.#messageAt > 0) before.copy(this.#message, 0, 0, this.#messageAt)
   }
 
-  /** @returns the position after the bytes that it has used */
+  /** Copies bytes into the message buffer. @returns the position after the consumed bytes */
   #fill(message: Buffer, chunk: Buffer, from: number, end: number): number {
     const copiedBytes = chunk.copy(message, this.#messageAt, from, end)
     this.#messageAt += copiedBytes
     if (this.#messageAt === this.#messageBytes) {
       this.#message = undefined
-      this.#leaveLarge()
+      this.#releaseLargeRequest()
       this.#completed(message)
-    } else if (from + copiedBytes < end) this.#lacksMemory()
+    } else if (from + copiedBytes < end) this.#failForMemory()
     return from + copiedBytes
   }
 
@@ -236,7 +236,7 @@ export abstract class GrpcStream implements StreamListener {
     this.received(message)
   }
 
-  #lacksMemory(): void {
+  #failForMemory(): void {
     logLackOfMemory(this.connection)
     this.fail(GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY)
   }
@@ -246,12 +246,12 @@ export abstract class GrpcStream implements StreamListener {
     this.#stream.openWindow()
   }
 
-  #leaveLarge(): void {
-    const large = this.#large
+  #releaseLargeRequest(): void {
+    const large = this.#largeRequest
     if (!large) return
-    this.#large = undefined
+    this.#largeRequest = undefined
     this.#endWait()
-    this.connection.leaveLarge(large)
+    this.connection.releaseLarge(large)
   }
 
   #countUnread(bytes: number): void {

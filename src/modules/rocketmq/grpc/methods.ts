@@ -15,7 +15,7 @@ import type { ReceiptCalls } from './receive/receipt-calls.ts'
 import { brokerOfReceipt } from './receive/receipt-handle.ts'
 import type { ReceiptRenewal } from './receive/receipt-renewal.ts'
 import type { ReceiveCalls } from './receive/receive.ts'
-import type { Routes } from './routes.ts'
+import type { RouteCalls } from './routes.ts'
 import { endTransaction } from './send/end-transaction.ts'
 import { recallMessage } from './send/recall.ts'
 import { type SendCalls, topicOfAll } from './send/send.ts'
@@ -26,13 +26,13 @@ import { StatusOnly, type StreamCall } from './stream-call.ts'
 export type MethodName = keyof typeof methods
 export type RequestOf<Name extends MethodName> = ReturnType<(typeof methods)[Name]['request']['read']>
 
-/** How the calls of a method are handled. All functions may throw, and the error becomes the response. */
+/** Handles the calls of one gRPC method. If any function throws, the error becomes the response. */
 export interface Handler<Request, Kind extends Call> extends Operation<Request> {
   permissions(request: Request): readonly Access[]
-  /** Its name in the audit log, for a lookup whose refusals get an entry. The protocol has no administration. */
+  /** Audit log name, set for a lookup whose refusals are logged. The protocol has no admin calls to log. */
   readonly lookup?: string
   handle(request: Request, call: Kind, raw: RawRequest): void | Promise<void>
-  /** Returns the broker that has the message of a call. Default, and if it is not known: this one. */
+  /** Returns the broker that stores the message to which a call refers. Default, and if unknown: this broker. */
   ownerOf?(request: Request): {
     readonly brokerName: string | undefined
     readonly topic: Resource | undefined
@@ -43,7 +43,7 @@ export type Handlers<Kind extends Call> = { readonly [Name in MethodName]?: Hand
 
 export interface HandlerParts {
   readonly broker: Broker
-  readonly routes: Routes
+  readonly routes: RouteCalls
   readonly sends: SendCalls
   readonly receives: ReceiveCalls
   readonly receipts: ReceiptCalls
@@ -51,7 +51,7 @@ export interface HandlerParts {
   readonly sessions: ClientSessions
 }
 
-/** The methods whose calls may come from another broker. */
+/** Returns the handlers of the methods that other brokers may forward. */
 export function messageHandlers({ broker, receipts, sends }: HandlerParts): Handlers<Call> {
   const ownerOf = ({ receiptHandle, topic }: { receiptHandle: string; topic: Resource | undefined }) => ({
     brokerName: brokerOfReceipt(receiptHandle),
@@ -60,11 +60,11 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
   return {
     SendMessage: {
       skipsBarrier: true,
-      permissions: ({ messages }) => sending(topicOfAll(messages)),
+      permissions: ({ messages }) => sendPermissions(topicOfAll(messages)),
       handle: (request, call, raw) => sends.send(request, call, raw),
     },
     EndTransaction: {
-      permissions: producing,
+      permissions: producePermissions,
       ownerOf: ({ topic, transactionId }) => ({
         brokerName: parseTransactionId(transactionId).brokerName,
         topic,
@@ -72,7 +72,7 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
       handle: (request, call) => endTransaction(broker, request, call),
     },
     RecallMessage: {
-      permissions: producing,
+      permissions: producePermissions,
       ownerOf: ({ recallHandle, topic }) => ({
         brokerName: parseRecallHandle(recallHandle).brokerName,
         topic,
@@ -80,7 +80,7 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
       handle: (request, call) => recallMessage(broker, request, call),
     },
     AckMessage: {
-      permissions: consuming,
+      permissions: consumePermissions,
       ownerOf: ({ entries, topic }) => ({
         brokerName: brokerOfReceipt(entries[0]?.receiptHandle ?? ''),
         topic,
@@ -88,19 +88,19 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
       handle: (request, call) => receipts.ack(request, call),
     },
     ChangeInvisibleDuration: {
-      permissions: consuming,
+      permissions: consumePermissions,
       ownerOf,
       handle: (request, call) => receipts.changeInvisible(request, call),
     },
     ForwardMessageToDeadLetterQueue: {
-      permissions: consuming,
+      permissions: consumePermissions,
       ownerOf,
       handle: (request, call) => receipts.deadLetter(request, call),
     },
   }
 }
 
-/** The other methods, without Telemetry. */
+/** Returns the handlers of the methods that are never forwarded, except Telemetry. */
 export function clientHandlers({
   broker,
   receives,
@@ -115,27 +115,27 @@ export function clientHandlers({
       handle: (request, call) => routes.queryRoute(request, call),
     },
     QueryAssignment: {
-      permissions: consuming,
+      permissions: consumePermissions,
       handle: (request, call) => routes.queryAssignment(request, call),
     },
     ReceiveMessage: {
-      permissions: ({ group, messageQueue }) => consuming({ group, topic: messageQueue?.topic }),
+      permissions: ({ group, messageQueue }) => consumePermissions({ group, topic: messageQueue?.topic }),
       handle: (request, call) => receives.receive(request, call),
     },
     SyncLiteSubscription: {
-      permissions: consuming,
+      permissions: consumePermissions,
       handle: (request, call) => syncLiteSubscription({ broker, sessions }, request, call),
     },
     Heartbeat: {
-      permissions: membership,
+      permissions: membershipPermissions,
       handle: (request, call) => sessions.heartbeat(request, call),
     },
     NotifyClientTermination: {
-      permissions: membership,
+      permissions: membershipPermissions,
       handle: ({ group }, call) => {
         if (group) broker.feature(rocketmqModel).lite.subscriptions.end(group.name, call.caller.clientId)
         sessions.terminated(call.caller)
-        renewal.terminated(call.caller.key)
+        renewal.releaseClient(call.caller.key)
         call.respond(StatusOnly, { status: OK })
       },
     },
@@ -146,26 +146,32 @@ export function clientHandlers({
 export function settingsAccesses({ publishing, subscription }: Settings): Access[] {
   const group = subscription?.group
   return [
-    ...(publishing?.topics ?? []).flatMap((topic) => producing({ topic })),
-    ...membership({ group }),
-    ...(subscription?.subscriptions ?? []).flatMap(({ topic }) => consuming({ group, topic })),
+    ...(publishing?.topics ?? []).flatMap((topic) => producePermissions({ topic })),
+    ...membershipPermissions({ group }),
+    ...(subscription?.subscriptions ?? []).flatMap(({ topic }) => consumePermissions({ group, topic })),
   ]
 }
 
-/** `Pub` on a group is for transactional ids. As with remoting, only its consumers may add retries. */
-function sending(topic: string): Access[] {
+/** Sending to a group's topic also requires `Sub`, as with remoting: `Pub` on a group is for transactional ids. */
+function sendPermissions(topic: string): Access[] {
   const access = topicAccess(topic, ['Pub'])
   return access.resource.type === 'Group' ? [access, topicAccess(topic, ['Sub'])] : [access]
 }
 
-function producing({ topic }: { topic: Resource | undefined }): Access[] {
+function producePermissions({ topic }: { topic: Resource | undefined }): Access[] {
   return [topicAccess(topicOf(topic), ['Pub'])]
 }
 
-function consuming({ group, topic }: { group: Resource | undefined; topic: Resource | undefined }): Access[] {
+function consumePermissions({
+  group,
+  topic,
+}: {
+  group: Resource | undefined
+  topic: Resource | undefined
+}): Access[] {
   return consumingAccess(topicOf(topic), groupOf(group), ['Sub'])
 }
 
-function membership({ group }: { group: Resource | undefined }): Access[] {
+function membershipPermissions({ group }: { group: Resource | undefined }): Access[] {
   return group?.name ? [groupAccess(groupOf(group), ['Sub'])] : []
 }

@@ -9,7 +9,7 @@ import {
 import { Code, type Resource } from './codec/generated/definition.ts'
 import { Refusal } from './status.ts'
 
-/** A route repeats it for each queue. */
+/** Limits a namespace's length, because a route repeats the namespace for each queue. */
 const NAMESPACE_LENGTH_MAX = 255
 
 /**
@@ -17,19 +17,19 @@ const NAMESPACE_LENGTH_MAX = 255
  * @throws Refusal
  */
 export function topicOf(resource: Resource | undefined): string {
-  const name = checked(resource, checkTopic, Code.ILLEGAL_TOPIC)
+  const name = checkedName(resource, checkTopic, Code.ILLEGAL_TOPIC)
   if (!isSystemTopic(name)) return name
   throw new Refusal(Code.ILLEGAL_TOPIC, `${name} is a system topic, which gRPC clients cannot use`)
 }
 
 /** @throws Refusal */
 export function groupOf(resource: Resource | undefined): string {
-  const name = checked(resource, checkGroup, Code.ILLEGAL_CONSUMER_GROUP)
+  const name = checkedName(resource, checkGroup, Code.ILLEGAL_CONSUMER_GROUP)
   if (!hasSystemPrefix(name)) return name
   throw new Refusal(Code.ILLEGAL_CONSUMER_GROUP, `${name} is a system group, which gRPC clients cannot use`)
 }
 
-function checked(resource: Resource | undefined, check: (name: string) => void, code: number): string {
+function checkedName(resource: Resource | undefined, check: (name: string) => void, code: number): string {
   const name = resource?.name ?? ''
   if (resource && resource.resourceNamespace.length > NAMESPACE_LENGTH_MAX)
     throw new Refusal(code, `resource_namespace may have at most ${NAMESPACE_LENGTH_MAX} characters`)
@@ -41,7 +41,7 @@ function checked(resource: Resource | undefined, check: (name: string) => void, 
   return name
 }
 
-export function missingTopic(topic: string): MqError {
+export function missingTopicError(topic: string): MqError {
   const remedy =
     groupOfTopic(topic) === undefined
       ? `Create it: ternmq topic create ${topic}`

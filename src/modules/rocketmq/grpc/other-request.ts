@@ -8,8 +8,8 @@ const REASON = 'a call must be a POST with the content-type application/grpc'
 const HEADERS = headerList({ ':status': 415, 'content-type': 'text/plain' })
 const BODY = Buffer.from(`This port serves gRPC: ${REASON}\n`)
 
-/** A request that is no call. When it has ended, it gets a text that a browser or curl shows. */
-export class OtherRequest extends GrpcStream {
+/** An HTTP request that is not a gRPC call. Once complete, it gets an explanation that a browser or curl shows. */
+export class NonGrpcRequest extends GrpcStream {
   readonly #wantsBody: boolean
 
   constructor(connection: Http2Connection, stream: Http2Stream) {

@@ -1,10 +1,10 @@
-import { dialedAddress, dynamic, flag, integer, word } from '../../../base/setting.ts'
+import { advertisedAddressSetting, dynamic, flag, integer, word } from '../../../base/setting.ts'
 import { PORT_MODES, type Protocol } from '../../contract/protocol.ts'
 import { grpcDialect } from './dialect.ts'
 import { GrpcService } from './service.ts'
 
 const settings = {
-  advertisedGrpcAddress: dialedAddress(
+  advertisedGrpcAddress: advertisedAddressSetting(
     'host:port that 5.x clients get for this broker. Empty: the host that other clients get, and grpcServerPort',
     'localhost:28081',
   ),
@@ -44,7 +44,7 @@ const settings = {
   ),
 }
 
-/** The protocol of RocketMQ's 5.x clients. An HTTP/2 connection has state, so it belongs to one leadership. */
+/** The gRPC protocol of RocketMQ's 5.x clients. HTTP/2 connections have state, so none survives a leader change. */
 export const grpc: Protocol<typeof settings> = {
   name: 'grpc',
   title: 'gRPC',
@@ -58,7 +58,7 @@ export const grpc: Protocol<typeof settings> = {
     usual: { port: 8081, holders: "another TernMQ (its grpcServerPort) or RocketMQ's proxy" },
     defaultTls: { alpn: ['h2'] },
     isLazy: true,
-    // the ports after 8081 are those for HTTP
+    // Later brokers cannot use consecutive ports, because those after 8081 are for HTTP.
     brokerDistance: 2,
     shown: { separator: ';', hint: 'for 5.x clients', logField: 'grpcEndpoints' },
   },

@@ -1,10 +1,10 @@
 import type { Endpoint } from '../../../base/host.ts'
-import { SetTable } from '../../../base/set-table.ts'
+import { MultiMap } from '../../../base/set-table.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { isIpV6 } from '../../../protocol/bytes/host-address.ts'
 import { isReadable, isWritable } from '../../../protocol/model/permission.ts'
 import { rocketmqModel } from '../model/rocketmq-model.ts'
-import { addressesFor, apartFrom, canLookElsewhere, portsFor } from './client-addresses.ts'
+import { addressesFor, canSwitchLookupMember, distinctFromAccessPoint, portsFor } from './client-addresses.ts'
 import { type Draft, encodeFramed } from './codec/codec.ts'
 import {
   AddressScheme,
@@ -21,32 +21,32 @@ import {
 } from './codec/generated/service.ts'
 import type { GrpcCaller } from './grpc-caller.ts'
 import type { BrokerRoute, GrpcCluster } from './grpc-parts.ts'
-import { groupOf, missingTopic, topicOf } from './names.ts'
+import { groupOf, missingTopicError, topicOf } from './names.ts'
 import { acceptedTypesOf } from './send/message-types.ts'
 import { OK, Refusal } from './status.ts'
 import type { StreamCall } from './stream-call.ts'
 
-/** Queue id for all queues of a broker. */
+/** Queue id that stands for all queues of a broker. */
 const ANY_QUEUE = -1
 
-/** Each loop keeps a stream open, and a connection has a limited number of them. */
+/** Maximum receive loops per broker for a FIFO group. Each keeps a stream open, and streams are limited. */
 const FIFO_LOOPS_MAX = 64
 
-/** The lookups of one round follow each other within this time. */
-const LOOKUPS_MS = 200
+/** Longest gap between the route lookups of one client refresh; the connection is then considered unused. */
+const LOOKUP_GAP_MS = 200
 
 /**
- * Lookups of one client that wait for NameServers or other brokers. An official client has at most the 1,024 calls of
- * one connection, and those that it has given up.
+ * Limit on one client's pending route lookups. An official client has at most the 1,024 calls of one connection, plus
+ * those that it has cancelled.
  */
 const CLIENT_LOOKUPS_MAX = 4096
 
-/** QueryRoute and QueryAssignment. */
-export class Routes {
+/** Handles the QueryRoute and QueryAssignment calls. */
+export class RouteCalls {
   readonly #broker: Broker
   readonly #cluster: GrpcCluster
-  /** By `GrpcCaller.key`. A cancelled call counts until its route is loaded. */
-  readonly #waiting = new SetTable<string, StreamCall>()
+  /** Pending lookups by client key. A cancelled call counts until its route is loaded. */
+  readonly #waiting = new MultiMap<string, StreamCall>()
 
   constructor(broker: Broker, cluster: GrpcCluster) {
     this.#broker = broker
@@ -60,27 +60,27 @@ export class Routes {
   async require(topic: string): Promise<readonly BrokerRoute[]> {
     const brokers = await this.#cluster.routeOf(topic)
     if (brokers.length > 0) return brokers
-    throw missingTopic(topic)
+    throw missingTopicError(topic)
   }
 
   async queryRoute(request: QueryRouteRequest, call: StreamCall): Promise<void> {
     const routes = await this.#lookUp(topicOf(request.topic), call).catch((error) => {
-      this.#release(call, [], request.endpoints)
+      this.#closeLookupConnection(call, [], request.endpoints)
       throw error
     })
-    // A route can have megabytes, and many calls get theirs at once. So each is encoded when its client has room for it
+    // Encode a route only when its client has room for it: a route can have megabytes, and many are ready at once.
     const respond = (): void => {
       if (call.isClosed) return
       const messageQueues = queuesOf(routes, request, call.caller)
       call.end(encodeFramed(QueryRouteResponse, { status: OK, messageQueues }))
-      this.#release(call, routes, request.endpoints)
+      this.#closeLookupConnection(call, routes, request.endpoints)
     }
     call.whenCommitted(() => call.connection.whenReady({ run: respond }))
   }
 
   /**
-   * A push consumer receives in one loop for each assignment, and each receive reads all queues of a broker.
-   * A FIFO group gets a loop for each queue, because a loop consumes one message at a time.
+   * Handles QueryAssignment. A push consumer runs one receive loop per assignment, and each receive reads all queues of
+   * a broker. A FIFO group gets one loop per queue, because a loop consumes one message at a time.
    */
   async queryAssignment(request: QueryAssignmentRequest, call: StreamCall): Promise<void> {
     const [topic, group] = [topicOf(request.topic), groupOf(request.group)]
@@ -107,7 +107,7 @@ export class Routes {
       return ids.map((id) => ({ messageQueue: { ...shared, id } }))
     })
     call.respond(QueryAssignmentResponse, { status: OK, assignments })
-    this.#release(call, readable, request.endpoints)
+    this.#closeLookupConnection(call, readable, request.endpoints)
   }
 
   /** @throws Refusal, and as `require` */
@@ -127,18 +127,19 @@ export class Routes {
   }
 
   /**
-   * Clients keep a silent connection for many minutes, but give up an attempt to connect within seconds. So each round
-   * of lookups gets a new connection, and a client whose member hangs gets a route without it (decision 0040).
+   * Closes the lookup connection once it is unused. Clients keep a silent connection for minutes, but give up
+   * connecting within seconds. With a new connection, a client whose Raft member hangs gets a route without it
+   * (decision 0040).
    */
-  #release(
+  #closeLookupConnection(
     { caller, connection }: StreamCall,
     routes: readonly BrokerRoute[],
     accessPoint: Endpoints | undefined,
   ): void {
     if (!this.#broker.settings.isRaftMember) return
-    const routed = routes.map((route) => routedOf(route, caller, accessPoint))
-    if (canLookElsewhere(accessPoint?.addresses ?? [], routed, caller.language))
-      connection.finishIfUnused(LOOKUPS_MS)
+    const routed = routes.map((route) => routeAddressesOf(route, caller, accessPoint))
+    if (canSwitchLookupMember(accessPoint?.addresses ?? [], routed, caller.language))
+      connection.finishIfUnused(LOOKUP_GAP_MS)
   }
 }
 
@@ -163,16 +164,20 @@ function brokerOf(
   caller: GrpcCaller,
   accessPoint: Endpoints | undefined,
 ): Draft<MessageQueue['broker']> {
-  return { name: route.brokerName, endpoints: endpointsOf(routedOf(route, caller, accessPoint)) }
+  return { name: route.brokerName, endpoints: endpointsOf(routeAddressesOf(route, caller, accessPoint)) }
 }
 
-function routedOf(
+function routeAddressesOf(
   route: BrokerRoute,
   caller: GrpcCaller,
   accessPoint: Endpoints | undefined,
 ): readonly Endpoint[] {
   const given = accessPoint?.addresses ?? []
-  return apartFrom(given, addressesFor(portsFor(route, given[0]?.host), caller), caller.clientId)
+  return distinctFromAccessPoint(
+    given,
+    addressesFor(portsFor(route, given[0]?.host), caller),
+    caller.clientId,
+  )
 }
 
 function endpointsOf(addresses: readonly Endpoint[]): Draft<Endpoints> {

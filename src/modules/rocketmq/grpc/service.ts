@@ -4,21 +4,21 @@ import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { GRPC_ADDRESS_INFO, GRPC_MARKS_INFO, GRPC_OFF_INFO } from '../../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../../contract/gateway.ts'
-import { ProbeMarks, ProbeWatch } from '../../contract/probe-marks.ts'
-import type { ListedPort, Service, ServiceContext } from '../../contract/service.ts'
+import { ProbeDetectingConnection, ProbeMarks } from '../../contract/probe-marks.ts'
+import type { ReportedAddresses, Service, ServiceContext } from '../../contract/service.ts'
 import { GRPC_CALL } from '../model/bodies/grpc-calls.ts'
 import type { GrpcPorts } from '../model/bodies/grpc-route.ts'
 import { OwnRoute } from './cluster/own-route.ts'
 import { GRPC_PROBE_PREFIX } from './codec/grpc-probe.ts'
-import { directGrpcOf, groupPortsOf, listedAddressOf, listedDirectOf } from './group-ports.ts'
+import { directGrpcOf, groupPortsOf, reportedAddressOf, reportedDirectAddressOf } from './group-ports.ts'
 import type { GrpcGateway } from './grpc-gateway.ts'
 import type { ForwardedCall, GrpcSettings } from './grpc-parts.ts'
 
-/** gRPC in one process. Other brokers and `ternmq doctor` get their responses without the code of the gateway. */
+/** The gRPC service of one process. It answers other brokers and `ternmq doctor` without loading the gateway. */
 export class GrpcService implements Service {
   readonly #context: ServiceContext<GrpcSettings>
   readonly #marks = new ProbeMarks()
-  #own: OwnRoute | undefined
+  #ownRoute: OwnRoute | undefined
   /** The newest gateway of the opened broker. */
   #gateway: GrpcGateway | undefined
 
@@ -30,30 +30,30 @@ export class GrpcService implements Service {
     const { ClusterRoutes, GrpcGateway } = await import('./gateway-code.ts')
     const { settings } = this.#context
     return ({ access, broker, budget, cluster, turn }) => {
-      if (!this.#own) throw new MqError('internal', 'a gRPC gateway requires an opened broker')
-      const routes = new ClusterRoutes(broker, cluster, this.#own)
+      if (!this.#ownRoute) throw new MqError('internal', 'a gRPC gateway requires an opened broker')
+      const routes = new ClusterRoutes(broker, cluster, this.#ownRoute)
       this.#gateway = new GrpcGateway(broker, { turn, budget, settings, access, cluster: routes })
       return this.#gateway
     }
   }
 
   opened(broker: Broker, cluster: Cluster): void {
-    this.#own = new OwnRoute(broker, cluster.calls)
+    this.#ownRoute = new OwnRoute(broker, cluster.calls)
     this.#gateway = undefined
     if (!this.#context.port.isServed) return
-    this.#own.ports = () => this.#portsOf(broker, cluster)
-    cluster.calls.serve(GRPC_CALL, (call) => this.#forwarded(call))
+    this.#ownRoute.ports = () => this.#portsOf(broker, cluster)
+    cluster.calls.serve(GRPC_CALL, (call) => this.#handleForwarded(call))
   }
 
   wrap(connection: Connection): Connection {
-    return new ProbeWatch(connection, GRPC_PROBE_PREFIX, this.#marks)
+    return new ProbeDetectingConnection(connection, GRPC_PROBE_PREFIX, this.#marks)
   }
 
-  listed({ settings }: Broker): ListedPort {
+  reportedAddresses({ settings }: Broker): ReportedAddresses {
     const { port } = this.#context
     const direct = settings.direct && { ...settings.direct, ip: settings.directIp ?? settings.direct.host }
     const own = { ...settings.advertised, ip: settings.storeHost.host, direct }
-    return { address: listedAddressOf(own, port), direct: listedDirectOf(own, port) }
+    return { address: reportedAddressOf(own, port), direct: reportedDirectAddressOf(own, port) }
   }
 
   facts(): Record<string, string> {
@@ -69,9 +69,9 @@ export class GrpcService implements Service {
     return running && { addresses: [running], running, direct: at && { addresses: [at], running: at } }
   }
 
-  async #forwarded(call: ForwardedCall): Promise<Buffer> {
+  async #handleForwarded(call: ForwardedCall): Promise<Buffer> {
     const { port } = this.#context
-    if (!port.gateway) await port.demand()
+    if (!port.gateway) await port.ensureGateway()
     if (port.gateway && this.#gateway) return this.#gateway.handleForwarded(call)
     throw new MqError('busy', 'the gRPC gateway of this broker does not run. Try again')
   }

@@ -3,7 +3,7 @@ import { type ErrorKind, MqError, messageOf } from '../../../base/errors.ts'
 import { LiteError } from '../../../protocol/model/lite-names.ts'
 import { Code, type Status } from './codec/generated/definition.ts'
 
-/** Codes of gRPC itself. They report problems of the transport; all others are a `Status` in the response. */
+/** gRPC's own status codes, used for transport problems. All other errors are a `Status` in the response. */
 export const GrpcStatus = {
   OK: 0,
   INVALID_ARGUMENT: 3,
@@ -16,10 +16,10 @@ export const GrpcStatus = {
 
 export const OK: Status = { code: Code.OK, message: 'OK' }
 
-/** Texts of clients are cut to this length in messages. */
+/** Client-supplied text is truncated to this length in error messages. */
 const SHOWN_LENGTH_MAX = 80
 
-/** An expected error for which the protocol has a code of its own. */
+/** An expected error that has its own status code in RocketMQ's gRPC protocol. */
 export class Refusal extends Error {
   readonly code: number
 
@@ -29,7 +29,7 @@ export class Refusal extends Error {
   }
 }
 
-const codes: Readonly<Record<ErrorKind, number>> = {
+const codeByErrorKind: Readonly<Record<ErrorKind, number>> = {
   badFrame: Code.BAD_REQUEST,
   badHeader: Code.BAD_REQUEST,
   badBody: Code.BAD_REQUEST,
@@ -74,17 +74,17 @@ const codes: Readonly<Record<ErrorKind, number>> = {
 
 const liteCodes = { name: Code.ILLEGAL_LITE_TOPIC, quota: Code.LITE_SUBSCRIPTION_QUOTA_EXCEEDED } as const
 
-/** Returns the status for any thrown value. Its code is INTERNAL_ERROR if that is a bug. */
+/** Returns the status for any thrown value. The code is INTERNAL_ERROR if the value indicates a bug. */
 export function statusOf(error: unknown): Status {
   const message = messageOf(error)
   if (error instanceof Refusal) return { code: error.code, message }
   if (error instanceof LiteError) return { code: liteCodes[error.reason], message }
-  // RocketMQ's proxy has one code for wrong signatures and for missing permissions
+  // RocketMQ's proxy uses the same code for wrong signatures and for missing permissions.
   if (error instanceof AccessDenied) return { code: Code.UNAUTHORIZED, message }
-  return { code: error instanceof MqError ? codes[error.kind] : Code.INTERNAL_ERROR, message }
+  return { code: error instanceof MqError ? codeByErrorKind[error.kind] : Code.INTERNAL_ERROR, message }
 }
 
-/** Returns the status of a response with several entries. */
+/** Returns the overall status of a response with several entries. */
 export function commonStatus(entries: readonly { readonly status: Status }[]): Status {
   const status = entries[0]?.status ?? OK
   if (entries.every((entry) => entry.status.code === status.code)) return status
@@ -93,7 +93,7 @@ export function commonStatus(entries: readonly { readonly status: Status }[]): S
   return { code: Code.MULTIPLE_RESULTS, message }
 }
 
-/** Quotes a text of a client for a message. */
+/** Quotes and truncates client-supplied text for an error message. */
 export function quoted(text: string): string {
   return JSON.stringify(text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text)
 }

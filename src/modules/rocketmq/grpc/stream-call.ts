@@ -10,35 +10,35 @@ import type { GrpcCaller } from './grpc-caller.ts'
 import { GrpcStream } from './grpc-stream.ts'
 import { GrpcStatus } from './status.ts'
 
-/** Each response has its status in the same field. This one has no other. */
+/** Codec for a response with only a status. It fits every method, because all use the same status field. */
 export const StatusOnly = HeartbeatResponse
 
-/** How the calls of one method are served. */
-export interface Service {
+/** Serves the calls of one gRPC method. */
+export interface MethodService {
   readonly operation: Operation<never>
   /** @throws Refusal if a request of this size is too large */
   checkSize(bytes: number): void
-  /** Must not throw. */
+  /** Decodes and handles a request. Must not throw. */
   serve(call: StreamCall, request: Buffer): void
   /** Returns the status for an error, and logs it if it is a bug. */
   statusOf(error: unknown): Status
 }
 
-/** A call of a client with one request. */
+/** A gRPC call with a single request, on its HTTP/2 stream. */
 export class StreamCall extends GrpcStream implements Call, ReadyWork {
   readonly caller: GrpcCaller
   readonly forwardedQueueId = undefined
   /** The header `grpc-timeout`. */
   readonly timeout: string | undefined
-  /** See `GrpcStream.closed`. */
+  /** Called when the stream has closed; `isComplete` is true if the whole response was sent. */
   onClosed: ((isComplete: boolean) => void) | undefined
-  readonly #service: Service
-  /** Until it is served. */
+  readonly #service: MethodService
+  /** The encoded request, kept until it is served. */
   #request = NO_BYTES
   #hasRequest = false
   #isInFlight = false
 
-  constructor(connection: Http2Connection, stream: Http2Stream, caller: GrpcCaller, service: Service) {
+  constructor(connection: Http2Connection, stream: Http2Stream, caller: GrpcCaller, service: MethodService) {
     super(connection, stream)
     this.caller = caller
     this.timeout = stream.headers[Header['grpc-timeout']]
@@ -50,7 +50,7 @@ export class StreamCall extends GrpcStream implements Call, ReadyWork {
     if (this.caller.awaitsCommit(this.#service.operation)) this.whenCommitted(() => this.end(bytes))
     else {
       this.end(bytes)
-      this.waits()
+      this.markIdle()
     }
   }
 
@@ -65,29 +65,28 @@ export class StreamCall extends GrpcStream implements Call, ReadyWork {
     this.refuse(error)
   }
 
-  /** Calls back when the response may be sent. */
+  /** Calls `send` once the call's changes are committed, so that the response may be sent. */
   whenCommitted(send: () => void): void {
-    this.works()
+    this.markInFlight()
     this.caller.afterCommit(this.#service.operation, () => {
       send()
-      this.waits()
+      this.markIdle()
     })
   }
 
-  /** Counts the call as in flight. */
-  works(): void {
+  markInFlight(): void {
     if (this.#isInFlight) return
     this.#isInFlight = true
     this.retain()
-    this.connection.began()
+    this.connection.onWaitStart()
   }
 
-  /** The reverse of `works`: the call is over, or waits for messages. */
-  waits(): void {
+  /** Stops counting the call as in flight: it has ended, or waits for messages. */
+  markIdle(): void {
     if (!this.#isInFlight) return
     this.#isInFlight = false
     this.release()
-    this.connection.ended()
+    this.connection.onWaitEnd()
   }
 
   protected override get needsMessage(): boolean {
@@ -116,7 +115,7 @@ export class StreamCall extends GrpcStream implements Call, ReadyWork {
     const request = this.#request
     this.#request = NO_BYTES
     if (!this.isClosed) {
-      this.works()
+      this.markInFlight()
       this.#service.serve(this, request)
     }
     this.release()

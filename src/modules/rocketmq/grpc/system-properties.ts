@@ -1,7 +1,7 @@
 import { PRIORITY_PROPERTY, PropertyName } from '../../../protocol/message/message-properties.ts'
 import { LITE_TOPIC_PROPERTY } from '../../../protocol/model/lite-names.ts'
 
-/** Properties of the log that are no user properties. gRPC clients can neither set them nor see them. */
+/** Stored properties that are not user properties. gRPC clients can neither set nor see them. */
 export const SYSTEM_PROPERTIES: ReadonlySet<string> = new Set([
   ...Object.values(PropertyName),
   PRIORITY_PROPERTY,

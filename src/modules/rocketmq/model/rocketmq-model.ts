@@ -1,5 +1,5 @@
-import type { Estimates } from '../../../base/heap-budget.ts'
-import { SparseLog } from '../../../base/sparse-log.ts'
+import type { HeapEstimators } from '../../../base/heap-budget.ts'
+import { RateLimitedLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { InFlightFeature, InFlightMessages } from '../../../broker/topics/offsets/in-flight-messages.ts'
 import { delayDiversion } from './delay/delay-diversion.ts'
@@ -28,7 +28,7 @@ import { Sends } from './send/sends.ts'
 import { transactionDiversion } from './transaction/transaction-diversion.ts'
 import { Transactions } from './transaction/transactions.ts'
 
-/** How RocketMQ's clients send and consume: pulls, pops, retries, delay levels, half messages, locks and lite topics. */
+/** RocketMQ's messaging features in a broker: pulls, pops, retries, delay levels, transactions, locks, lite topics. */
 export class RocketmqModel implements InFlightFeature {
   readonly locks: QueueLocks
   readonly previousHolders = new PreviousLockHolders()
@@ -50,16 +50,16 @@ export class RocketmqModel implements InFlightFeature {
   readonly popNotifications: PopNotifications
   readonly requestModes: MessageRequestModes
   readonly inFlight: InFlightMessages
-  readonly estimates: Estimates = { consumers: () => this.locks.memoryBytes }
+  readonly estimates: HeapEstimators = { consumers: () => this.locks.memoryBytes }
   readonly #broker: Broker
 
   constructor(broker: Broker) {
     const { clock, definitions, host, log, role, settings, store, topics } = broker
     const filterBudget = new FilterBudget(clock)
     const isMasterUp = (): boolean => broker.replication?.isMasterUp ?? false
-    // each part gets the core and the parts before it, and declares which of them it uses
+    // Each component gets the broker core and all earlier components, and declares which of them it uses.
     const parts = () => ({ ...broker, ...this, filterBudget, isMasterUp })
-    const sparseLog = new SparseLog(log, clock)
+    const sparseLog = new RateLimitedLog(log, clock)
     this.#broker = broker
     this.locks = new QueueLocks(broker.memory)
     this.commitGuard = new OffsetCommitGuard(parts())
@@ -83,7 +83,7 @@ export class RocketmqModel implements InFlightFeature {
     this.inFlight = poppedMessages(this.pops, this.requestModes)
 
     broker.sender.lights = this.lite.index
-    // an uncommitted message is not delayed yet: its delay begins at the commit
+    // Divert transactions before delays: an uncommitted message's delay begins only at the commit.
     broker.sender.addDiverters(
       this.retry.divert,
       redriveDiversion({
@@ -94,7 +94,7 @@ export class RocketmqModel implements InFlightFeature {
       transactionDiversion(settings, topics, this.transactions),
       delayDiversion(store, topics),
     )
-    // test/feature-order.test.ts explains why these places are fixed
+    // The order of these features is fixed; test/feature-order.test.ts explains why.
     broker.addBefore(broker.timers, this.delays)
     broker.addBefore(broker.dedup, this.transactions)
     broker.addBefore(broker.lateReaders, this.consumerFilters, this.pulls, this.pops, this.popRequests)
@@ -102,12 +102,12 @@ export class RocketmqModel implements InFlightFeature {
     broker.addBefore(broker.history, this.lite)
   }
 
-  /** The part that handles the receipt of a popped message. */
+  /** Returns the component that handles acks and invisible times for a popped message. */
   acksOf({ topic }: HeldMessage): Pick<PopAcks, 'ack' | 'changeInvisible' | 'renew' | 'visibleMs'> {
     return this.lite.index.has(topic) ? this.lite.flights : this.pops.acks
   }
 
-  /** See `PopDeadLetters.move`. */
+  /** Moves a popped message to its group's dead letters, and acknowledges it. */
   deadLetter(message: HeldMessage): Promise<void> {
     return (this.lite.index.has(message.topic) ? this.lite.flights : this.pops.deadLetters).move(message)
   }
@@ -121,7 +121,7 @@ export class RocketmqModel implements InFlightFeature {
     )
   }
 
-  /** For each delay level that was ever used, the offsets of the delivered and of all messages. */
+  /** Reports the delivered offset and the end offset of each delay level that was ever used. */
   runtimeInfo(): (readonly [string, string])[] {
     return [...this.delays.progress()]
       .filter(([, { end }]) => end > 0)

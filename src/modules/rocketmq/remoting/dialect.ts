@@ -2,12 +2,12 @@ import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { Dialect } from '../../../protocol/model/dialect.ts'
 
-/** RocketMQ's remoting clients use names and messages as they are stored. */
+/** How tools treat RocketMQ's remoting clients, which use names and messages as they are stored. */
 export const rocketmqDialect: Dialect = {
   name: 'rocketmq',
   title: 'RocketMQ',
   isAlwaysServed: true,
-  // SelectMessageQueueByHash
+  // Chooses the queue for a key as RocketMQ's SelectMessageQueueByHash does.
   partitioner: {
     hashOf({ properties }) {
       const key = properties.get(PropertyName.SHARDING_KEY)

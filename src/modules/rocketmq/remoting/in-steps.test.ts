@@ -4,7 +4,7 @@ import type { Peer } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { encodeHeartbeatData } from '../../../protocol/body/heartbeat-data.ts'
 import { decodeLockedQueues, encodeLockBatch } from '../../../protocol/body/lock-batch.ts'
-import { type HandlerFamily, Request, type Response } from '../../../protocol/frame/request.ts'
+import { type HandlersByCode, Request, type Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { tagSubscription } from '../../../protocol/model/subscription-data.ts'
 import {
@@ -20,9 +20,9 @@ import { consumeProgressHandlers } from './admin/progress-requests.ts'
 import { topicHandlers } from './admin/topics.ts'
 import { ClientChannels } from './clients/client-channels.ts'
 import { clientHandlers } from './clients/clients.ts'
-import { GroupStarts } from './consume/group-starts.ts'
+import { NewGroupStartOffsets } from './consume/group-starts.ts'
 import { lockHandlers } from './consume/locks.ts'
-import { StartEnds } from './consume/start-ends.ts'
+import { PendingEndOffsets } from './consume/start-ends.ts'
 import { anySenders, bodyOf } from './test-kit/test-request.ts'
 
 const names = (length: number): string[] => Array.from({ length }, (_, index) => `n${index}`)
@@ -33,7 +33,7 @@ class Asker {
   readonly broker: Broker = this.test.broker
   /** Number of times that the connection was held back. */
   heldCount = 0
-  readonly #handlers: HandlerFamily
+  readonly #handlers: HandlersByCode
 
   constructor() {
     const { broker } = this
@@ -46,7 +46,7 @@ class Asker {
       ...clientHandlers(
         broker,
         channels,
-        new GroupStarts(broker, new StartEnds(broker.host.clock)),
+        new NewGroupStartOffsets(broker, new PendingEndOffsets(broker.host.clock)),
         anySenders(broker),
       ),
     }
@@ -159,7 +159,7 @@ describe('requests with thousands of entries', () => {
     withAsker(async (asker) => {
       const { broker } = asker
       broker.topics.put(topicConfig('w', { readQueueNums: 20_000 }))
-      broker.groups.forUse('g')
+      broker.groups.getOrCreate('g')
       const fields = { topic: 'w', group: 'g', timestamp: '-1', isForce: 'true' }
       const response = asker.begin(RequestCode.INVOKE_BROKER_TO_RESET_OFFSET, Buffer.alloc(0), fields)
       const before = broker.offsets.onChange

@@ -3,7 +3,7 @@ import type { Endpoint, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { NameServer } from '../../../nameserver/name-server.ts'
 import { NAMESRV_WAITS } from '../../../protocol/catalogue/status.ts'
-import type { HandlerFamily } from '../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../protocol/frame/request.ts'
 import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
 import { RemotingServer } from '../../../remoting/remoting-server.ts'
 import type { Guard, RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
@@ -11,17 +11,17 @@ import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 import { IsolatedNamesrv } from './isolated-namesrv.ts'
 
-/** A NameServer has no messages. */
+/** Always undefined, because a NameServer stores no messages. */
 const topicOfRecord = (): undefined => undefined
 
-interface Parts {
+interface NamesrvGatewayParts {
   readonly host: Host
   readonly turn: Turn
-  /** Shared by all listeners of the process. */
+  /** Limits on connections and their memory, shared by all listeners of the process. */
   readonly budget: ConnectionBudget
   readonly clusterName: string
   readonly guard: GuardParts
-  /** While it waits, only the inner user is served. */
+  /** While the NameServer waits for the catalogue's users, only the brokers' own credentials are accepted. */
   readonly users?: { readonly isWaiting: boolean }
 }
 
@@ -32,13 +32,13 @@ export class NamesrvGateway {
   readonly #server: RemotingServer
   readonly #isolated: IsolatedNamesrv
 
-  constructor(nameServer: NameServer, parts: Parts) {
+  constructor(nameServer: NameServer, parts: NamesrvGatewayParts) {
     const { guard, host, turn, budget, clusterName } = parts
     this.nameServer = nameServer
     const { clock, net, log } = host
     const dispatcher = new GuardedDispatcher({ ...guard, clusterName, topicOfRecord })
     this.#dispatcher = dispatcher
-    dispatcher.guard &&= behindGate(dispatcher.guard, parts)
+    dispatcher.guard &&= withCatalogueGate(dispatcher.guard, parts)
     dispatcher.add(
       nameServer.handlers(
         async (peerId, question, timeoutMs) => {
@@ -79,7 +79,7 @@ export class NamesrvGateway {
    * Adds handlers for more request codes.
    * @throws MqError internal if a code already has a handler
    */
-  add(family: HandlerFamily): void {
+  add(family: HandlersByCode): void {
     this.#dispatcher.add(family)
   }
 
@@ -99,7 +99,7 @@ export class NamesrvGateway {
   }
 }
 
-function behindGate(next: Guard, { guard, host, users }: Parts): Guard {
+function withCatalogueGate(next: Guard, { guard, host, users }: NamesrvGatewayParts): Guard {
   return {
     check(connection, header, bodyAt, bodyEnd) {
       if (
@@ -107,7 +107,7 @@ function behindGate(next: Guard, { guard, host, users }: Parts): Guard {
         guard.access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')?.isInner
       )
         return next.check(connection, header, bodyAt, bodyEnd)
-      // RocketMQ's clients change their NameServer only when they lose the connection
+      // Close the connection, because RocketMQ's clients switch NameServers only when they lose it.
       host.clock.after(0, () => connection.end())
       throw new MqError(
         'busy',

@@ -1,10 +1,10 @@
-import { dialedAddress, integer } from '../../../base/setting.ts'
+import { advertisedAddressSetting, integer } from '../../../base/setting.ts'
 import type { Protocol } from '../../contract/protocol.ts'
 import { rocketmqDialect } from './dialect.ts'
 import { RocketmqService } from './service.ts'
 
 const settings = {
-  advertisedAddress: dialedAddress(
+  advertisedAddress: advertisedAddressSetting(
     'host:port that clients get for this broker, if a container or NAT maps its port. Empty: brokerIP1 and listenPort',
     'localhost:20911',
   ),

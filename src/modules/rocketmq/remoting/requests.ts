@@ -1,5 +1,5 @@
 import type { AdminCall } from '../../../auth/requests/admin-call.ts'
-import type { Declaration, DeclarationOf } from '../../../auth/requests/declaration.ts'
+import type { DeclarationOf, RequestDeclaration } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import { namesrvConfigRequests } from '../../../nameserver/config-handlers.ts'
 import { kvRequests } from '../../../nameserver/kv-handlers.ts'
@@ -49,8 +49,8 @@ import { replyRequests } from './send/replies.ts'
 import { sendRequests } from './send/send.ts'
 import { unsupportedRequests } from './unsupported-requests.ts'
 
-/** The declarations of all files with handlers. A member of a Raft group needs them also while it has no broker. */
-const families = [
+/** The request declarations of all handler files. A Raft member needs them even while it has no broker. */
+const declarationFamilies = [
   namesrvConfigRequests,
   kvRequests,
   registrationRequests,
@@ -100,15 +100,15 @@ const families = [
 
 type NamesOf<Family> = Family extends unknown ? keyof Family : never
 
-/** The type makes the compiler name each request code without a declaration. */
+/** This type makes the compiler report each request code that has no declaration. */
 const unsupported: Record<
-  Exclude<RequestCodeName, NamesOf<(typeof families)[number]>>,
-  Declaration
+  Exclude<RequestCodeName, NamesOf<(typeof declarationFamilies)[number]>>,
+  RequestDeclaration
 > = unsupportedRequests
 
-const byCode = new Map<number, Declaration>()
+const byCode = new Map<number, RequestDeclaration>()
 const supportedCodes = new Set<number>()
-for (const family of [...families, unsupported]) {
+for (const family of [...declarationFamilies, unsupported]) {
   for (const [name, declaration] of Object.entries(family)) {
     const code = RequestCode[name as RequestCodeName]
     if (byCode.has(code)) throw new MqError('internal', `request ${name} has two declarations`)
@@ -117,7 +117,7 @@ for (const family of [...families, unsupported]) {
   }
 }
 
-/** The requests of a server: those of this gateway, and the admin calls of the modules. */
+/** Declares a server's requests: those of the remoting gateway, and the modules' admin calls. */
 export class RequestTable {
   readonly #calls = new Map<number, AdminCall>()
 
@@ -131,10 +131,10 @@ export class RequestTable {
     }
   }
 
-  /** Undefined for an unknown code. No user may send it. */
+  /** Returns a request code's declaration. Undefined for an unknown code, which no user may send. */
   readonly declarationOf: DeclarationOf = (code) => byCode.get(code) ?? this.#calls.get(code)
 
-  /** Undefined for a request of this gateway. */
+  /** Returns a module's admin call. Undefined for the remoting gateway's own requests. */
   callOf(code: number): AdminCall | undefined {
     return this.#calls.get(code)
   }
@@ -143,7 +143,7 @@ export class RequestTable {
     return requestCodeName(code) ?? this.#calls.get(code)?.name
   }
 
-  /** Whether this request has a declaration beside a handler. */
+  /** Whether a request code is declared next to a handler, rather than as unsupported. */
   isSupported(code: number): boolean {
     return supportedCodes.has(code) || this.#calls.has(code)
   }

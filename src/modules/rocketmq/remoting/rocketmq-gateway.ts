@@ -3,7 +3,7 @@ import type { Turn } from '../../../base/turn.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { isHiddenCopy } from '../../../broker/topics/retries/copy-filter.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
-import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { RemotingServer } from '../../../remoting/remoting-server.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
@@ -27,7 +27,7 @@ import { connectionHandlers } from './clients/connections.ts'
 import { peerHandlers } from './clients/peer-requests.ts'
 import { readableQueuesOf } from './clients/topic-queues.ts'
 import { batchAckHandlers, popAckHandlers } from './consume/ack-requests.ts'
-import { GroupStarts } from './consume/group-starts.ts'
+import { NewGroupStartOffsets } from './consume/group-starts.ts'
 import { lockHandlers } from './consume/locks.ts'
 import { consumerOffsetHandlers, queueOffsetHandlers } from './consume/offsets.ts'
 import { popHandlers } from './consume/pop.ts'
@@ -35,9 +35,9 @@ import { popNotificationHandlers } from './consume/pop-polling.ts'
 import { popQueryHandlers } from './consume/pop-queries.ts'
 import { pullHandlers } from './consume/pull.ts'
 import { retryHandlers } from './consume/retry.ts'
-import { StartEnds } from './consume/start-ends.ts'
+import { PendingEndOffsets } from './consume/start-ends.ts'
 import { catalogueGate } from './guard/catalogue-gate.ts'
-import type { Senders } from './guard/senders.ts'
+import type { SenderPermissions } from './guard/senders.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 import { liteHandlers } from './lite/lite-requests.ts'
@@ -49,7 +49,7 @@ import { sendHandlers } from './send/send.ts'
 import { SendResponseWriter, sendErrorFields } from './send/send-responses.ts'
 import { StaticTopics } from './static-topics/static-topics.ts'
 
-/** Send requests. Their error responses have additional fields. */
+/** The request codes of sends. Their error responses have additional fields. */
 const SEND_CODES = [
   ...[RequestCode.SEND_MESSAGE, RequestCode.SEND_MESSAGE_V2, RequestCode.SEND_BATCH_MESSAGE],
   ...[RequestCode.SEND_REPLY_MESSAGE, RequestCode.SEND_REPLY_MESSAGE_V2],
@@ -59,15 +59,15 @@ const SEND_CODES = [
 export interface RocketmqGatewayParts {
   readonly turn: Turn
   readonly config: BrokerConfigPort
-  /** Shared by all listeners of the process. */
+  /** Limits on connections and their memory, shared by all listeners of the process. */
   readonly budget: ConnectionBudget
   readonly cluster: Cluster
   readonly guard: GuardParts
   /** Returns fields of the extended runtime info, such as those about gRPC. Default: none. */
   readonly extendedFacts?: () => Readonly<Record<string, string>>
-  /** Returns the holders of disk space as the sender may see them. Default: `SpaceHolders.text`. */
+  /** Returns what uses the disk space, as far as the sender may see it. Default: `SpaceHolders.text`. */
   readonly holdersFor?: (request: Request) => string
-  /** Set at a Raft member. It has the connections instead of this gateway, and passes their requests in. */
+  /** Set at a Raft member, where this port owns the connections and passes their requests to the gateway. */
   readonly memberPort?: MemberPort | undefined
 }
 
@@ -78,7 +78,7 @@ export class RocketmqGateway implements Gateway {
   readonly #dispatcher: GuardedDispatcher
   readonly #server: RemotingServer
   readonly #cluster: Cluster
-  readonly #statics: StaticTopics
+  readonly #staticTopics: StaticTopics
   readonly #memberPort: MemberPort | undefined
 
   constructor(broker: Broker, parts: RocketmqGatewayParts) {
@@ -112,8 +112,8 @@ export class RocketmqGateway implements Gateway {
     })
     this.channels = new ClientChannels(parts.memberPort?.server.connections ?? this.#server.connections)
     const { client, placements, registration } = cluster
-    this.#statics = new StaticTopics(broker, { client, placements, dispatcher: this.#dispatcher })
-    registration.onAnnounce = () => this.#statics.start()
+    this.#staticTopics = new StaticTopics(broker, { client, placements, dispatcher: this.#dispatcher })
+    registration.onAnnounce = () => this.#staticTopics.start()
     this.#addHandlers(parts)
     this.#memberPort = parts.memberPort
     this.#memberPort?.opened({
@@ -121,14 +121,14 @@ export class RocketmqGateway implements Gateway {
       requests: this.#dispatcher,
       connectionClosed: (id) => broker.lifecycle.connectionClosed(id),
     })
-    if (!this.#memberPort) this.#server.watch()
+    if (!this.#memberPort) this.#server.startIdleChecks()
   }
 
   /**
    * Adds handlers for more request codes.
    * @throws MqError internal if a code already has a handler
    */
-  add(family: HandlerFamily): void {
+  add(family: HandlersByCode): void {
     this.#dispatcher.add(family)
   }
 
@@ -137,7 +137,7 @@ export class RocketmqGateway implements Gateway {
     return this.#dispatcher.codes
   }
 
-  get senders(): Senders {
+  get senders(): SenderPermissions {
     return this.#dispatcher.senders
   }
 
@@ -151,15 +151,15 @@ export class RocketmqGateway implements Gateway {
 
   /** Completes waiting requests and closes all connections. */
   async drain(): Promise<void> {
-    this.#statics.stop()
+    this.#staticTopics.stop()
     this.#dispatcher.isShuttingDown = true
     this.#broker.lifecycle.refuseWaiting()
     await this.#server.close()
   }
 
   abort(): void {
-    this.#statics.stop()
-    this.#memberPort?.closes()
+    this.#staticTopics.stop()
+    this.#memberPort?.brokerClosing()
     for (const connection of this.#server.connections.values()) connection.destroy()
     this.#dispatcher.isShuttingDown = true
     if (!this.#memberPort) void this.#server.close()
@@ -177,17 +177,17 @@ export class RocketmqGateway implements Gateway {
     }
     const writer = new SendResponseWriter(broker)
     dispatcher.addFast(sendHandlers(broker, writer, dispatcher))
-    dispatcher.addFast(pullHandlers(broker, this.#statics, senders))
+    dispatcher.addFast(pullHandlers(broker, this.#staticTopics, senders))
     dispatcher.addFast(endTransactionHandlers(broker))
     dispatcher.addFast(popHandlers(broker, senders))
     dispatcher.addFast(popNotificationHandlers(broker, senders))
     dispatcher.addFast(popAckHandlers(broker))
-    const ends = new StartEnds(broker.host.clock)
-    const starts = new GroupStarts(broker, ends)
-    dispatcher.addFast(consumerOffsetHandlers(broker, starts, this.#statics))
+    const ends = new PendingEndOffsets(broker.host.clock)
+    const starts = new NewGroupStartOffsets(broker, ends)
+    dispatcher.addFast(consumerOffsetHandlers(broker, starts, this.#staticTopics))
     addCatalogueHandlers(dispatcher, this.#cluster, config)
     for (const family of [
-      queueOffsetHandlers(broker, ends, this.#statics),
+      queueOffsetHandlers(broker, ends, this.#staticTopics),
       clientHandlers(broker, this.channels, starts, senders),
       lockHandlers(broker),
       liteHandlers(broker, this.channels, senders),

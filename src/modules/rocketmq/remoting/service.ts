@@ -13,15 +13,15 @@ import { trendHandlers } from './admin/trend-requests.ts'
 import { upgradeHandlers } from './admin/upgrade-request.ts'
 import { leaderHistoryHandlers } from './audit/history-requests.ts'
 import { relayHandlers } from './clients/relay-requests.ts'
-import { Sources } from './guard/sources.ts'
+import { SourceAddresses } from './guard/sources.ts'
 import { MemberPort } from './member/member-port.ts'
 import { memberHandlers } from './member/member-requests.ts'
 import { RequestTable } from './requests.ts'
 import { RocketmqGateway } from './rocketmq-gateway.ts'
 
-const NO_QUEUES: VisibleQueues = { sees: () => false, seesPast: () => false }
+const NO_QUEUES: VisibleQueues = { maySee: () => false, maySeeDeleted: () => false }
 
-/** The remoting protocol in one process. Its gateways also handle the requests that manage the server. */
+/** The remoting protocol's service in one process. Its gateways also handle the server's admin requests. */
 export class RocketmqService implements Service {
   readonly #context: ServiceContext<object>
   readonly #requests: RequestTable
@@ -44,7 +44,7 @@ export class RocketmqService implements Service {
   #gatewayOf({ access, broker, budget, cluster, turn }: GatewayContext): RocketmqGateway {
     const { management } = this.#context
     const { config, leaders, originKey, showsSetting } = management
-    const sources = new Sources(originKey)
+    const sources = new SourceAddresses(originKey)
     const gateway: RocketmqGateway = new RocketmqGateway(broker, {
       ...{ turn, budget, cluster, config },
       guard: { access, requests: this.#requests, sources, showsSetting },
@@ -52,8 +52,8 @@ export class RocketmqService implements Service {
       holdersFor: (request) =>
         broker.retention.holders.textFor(({ name, owner }) =>
           owner && 'vhost' in owner
-            ? visibleQueues(request).sees(owner.vhost, name)
-            : (owner?.topics.some(gateway.senders.readable(request)) ?? true),
+            ? visibleQueues(request).maySee(owner.vhost, name)
+            : (owner?.topics.some(gateway.senders.readableTopics(request)) ?? true),
         ),
       extendedFacts: () => ({
         [ADVERTISED_INFO]: endpointText(broker.settings.advertised),

@@ -1,9 +1,14 @@
-import { asLocalChange, asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import {
+  asLocalChange,
+  asQuery,
+  asTraffic,
+  type RequestDeclarations,
+} from '../../../auth/requests/declaration.ts'
 import { forbidden, onCluster } from '../../../auth/requests/rights.ts'
 
 /**
- * Requests without a handler. Their rights are checked and their attempts are audited before they are refused.
- * Move a declaration away from here when its request gets a handler.
+ * Requests without a handler. They are checked for permission and audited before they are refused. Move a declaration
+ * out of here when its request gets a handler.
  */
 export const unsupportedRequests = {
   GET_TOPIC_CONFIG_LIST: asQuery(onCluster('Get', 'List')),
@@ -19,7 +24,7 @@ export const unsupportedRequests = {
   CONTROLLER_GET_SYNC_STATE_DATA: asQuery(onCluster('Get')),
   CONTROLLER_GET_NEXT_BROKER_ID: asQuery(onCluster('Get')),
   GET_CONTROLLER_CONFIG: asQuery(onCluster('Get')),
-  // the connection handles it before the guard runs
+  // The connection itself handles this request, before the guard runs.
   TERN_STATE_ORIGIN: asQuery(forbidden),
   TRIGGER_DELETE_FILES: asLocalChange(onCluster('Update')),
   SUSPEND_CONSUMER: asLocalChange(onCluster('Update')),
@@ -54,4 +59,4 @@ export const unsupportedRequests = {
   GET_BROKER_LIVE_INFO_REQUEST: asQuery(forbidden),
   GET_SYNC_STATE_DATA_REQUEST: asQuery(forbidden),
   RAFT_BROKER_HEART_BEAT_EVENT_REQUEST: asQuery(forbidden),
-} satisfies Declarations
+} satisfies RequestDeclarations

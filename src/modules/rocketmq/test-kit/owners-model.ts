@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
-import { below } from '../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -49,7 +49,7 @@ export class OwnersModel {
     this.#random = new SeededRandom(seed)
     this.#pairs = GROUPS.flatMap((group) =>
       TOPICS.map((topic): Pair => {
-        const isPopping = POPPING.includes(`${group} ${topic}`) || below(this.#random, 4) === 0
+        const isPopping = POPPING.includes(`${group} ${topic}`) || randomBelow(this.#random, 4) === 0
         return { group, topic, isPopping, seen: new Set(), failed: new Set() }
       }),
     )
@@ -59,7 +59,7 @@ export class OwnersModel {
   }
 
   async step(): Promise<void> {
-    const pair = this.#pairs[below(this.#random, this.#pairs.length)] as Pair
+    const pair = this.#pairs[randomBelow(this.#random, this.#pairs.length)] as Pair
     const steps: [weight: number, name: string, run: () => Promise<void>][] = [
       [9, 'send', () => this.#send(pair.topic)],
       [18, 'consume', () => this.#consume(pair, true)],
@@ -70,7 +70,7 @@ export class OwnersModel {
       [1, 'kill', () => this.#kill()],
     ]
     const choices = steps.flatMap((step) => Array.from({ length: step[0] }, () => step))
-    const [, name, run] = choices[below(this.#random, choices.length)] ?? assert.fail()
+    const [, name, run] = choices[randomBelow(this.#random, choices.length)] ?? assert.fail()
     this.history.push(`${name} ${pair.group} ${pair.topic}`)
     await run()
     await this.#test.clock.advance(2)
@@ -118,7 +118,7 @@ export class OwnersModel {
 
   async #send(topic: string): Promise<void> {
     if (!this.#broker.topics.get(topic)) this.#test.topic(topic, 1)
-    const properties = SENDS[below(this.#random, SENDS.length)] ?? {}
+    const properties = SENDS[randomBelow(this.#random, SENDS.length)] ?? {}
     const body = `m${this.history.length}`
     this.#sent.set(body, { topic, isDelayed: Object.keys(properties).length > 0 })
     await this.#test.send({ topic, body, properties })
@@ -135,7 +135,7 @@ export class OwnersModel {
     }
     const { groups, topics } = this.#broker
     const { retry } = this.#broker.feature(rocketmqModel)
-    const { name } = ensureRetryTopic(topics, groups.forUse(group))
+    const { name } = ensureRetryTopic(topics, groups.getOrCreate(group))
     for (const message of [...(await this.#pull(group, topic)), ...(await this.#pull(group, name))]) {
       const origin = message.properties.get('RETRY_TOPIC') ?? message.topic
       if (this.#handle({ group, topic: origin }, message, mayFail)) continue
@@ -169,7 +169,7 @@ export class OwnersModel {
     assert.deepEqual(this.#sent.get(body), { topic: scope.topic, isDelayed: false }, text)
     assert.ok(message.reconsumeTimes === 0 ? !seen.has(body) : failed.delete(body), text)
     seen.add(body)
-    if (mayFail && below(this.#random, 3) > 0) failed.add(body)
+    if (mayFail && randomBelow(this.#random, 3) > 0) failed.add(body)
     return !failed.has(body)
   }
 
@@ -203,7 +203,7 @@ export class OwnersModel {
       [waiting.length, pairs.flatMap(({ failed }) => [...failed]).length],
     )
     for (const { failed } of pairs) failed.clear()
-    const fails = below(this.#random, 3) === 0
+    const fails = randomBelow(this.#random, 3) === 0
     const committed = (): Promise<void> => new Promise((resolve) => fails || resolve())
     if (broker.settings.isRaftMember) broker.replication = { committed } as Broker['replication']
     const pending = change(broker)

@@ -6,7 +6,7 @@ import { LITE_TOPIC_PROPERTY, lightNameOf } from '../../../protocol/model/lite-n
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../../protocol/model/topic-config.ts'
 import type { AppendWaiter } from '../../../store/append/pending-appends.ts'
-import type { LightPulled } from '../model/lite/consume/light-pulls.ts'
+import type { LightPullResult } from '../model/lite/consume/light-pulls.ts'
 import type { LiteSubscription } from '../model/lite/lite-subscription.ts'
 import type { LiteTopics } from '../model/lite/lite-topics.ts'
 import type { HeldMessage } from '../model/pop/pop-acks.ts'
@@ -18,8 +18,8 @@ const peer = {
   id: 1,
   address: '127.0.0.1:1',
   isClosed: false,
-  began: () => undefined,
-  ended: () => undefined,
+  onWaitStart: () => undefined,
+  onWaitEnd: () => undefined,
 }
 
 export const INVISIBLE_MS = 10_000
@@ -114,7 +114,7 @@ export class LiteFixture extends QueuesFixture {
     name: string,
     given: Partial<PullRequest> = {},
     waitMs = 0,
-  ): Promise<LightPulled & { texts: string[] }> {
+  ): Promise<LightPullResult & { texts: string[] }> {
     const request = {
       ...{
         ...PLAIN_PULL,
@@ -132,7 +132,7 @@ export class LiteFixture extends QueuesFixture {
       },
     }
     const result = await this.settled(
-      new Promise<LightPulled>((pulled, failed) =>
+      new Promise<LightPullResult>((pulled, failed) =>
         this.lite.pulls.pull(request, waitMs, { peer, permit: undefined, pulled, failed }),
       ),
     )

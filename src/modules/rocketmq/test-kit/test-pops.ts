@@ -108,7 +108,7 @@ export class TestPops {
 /** A client that adds the outcome of its pop to `told`. */
 export function waiterOf(id: number, told: string[]): PopWaiter {
   return {
-    peer: { id, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
+    peer: { id, address: '10.0.0.1:1', isClosed: false, onWaitStart() {}, onWaitEnd() {} },
     permit: undefined,
     popped: ({ count }) => told.push(`${count} messages`),
     missed: () => told.push('none'),

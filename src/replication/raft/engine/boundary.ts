@@ -1,14 +1,14 @@
-// The buffers that pass between JavaScript and the module. engine/README.md has their layouts.
+// Codecs for the buffers between JavaScript and the WebAssembly Raft engine. engine/README.md has the layouts.
 
 import { MqError } from '../../../base/errors.ts'
-import { keptBytes } from '../../../base/own-memory.ts'
+import { unpooledCopy } from '../../../base/own-memory.ts'
 import type { EngineEntry, EngineMessage, EngineOptions, NodeChange, Ready } from './engine.ts'
 
 const NUMBER_BYTES = 8
 const ROLES = ['follower', 'candidate', 'leader'] as const
 const MESSAGE_KINDS = ['append', 'snapshot', 'vote', 'timeoutNow', 'other'] as const
 const CHANGE_KINDS = ['addLearner', 'addVoter', 'remove'] as const
-const NONE: readonly never[] = Object.freeze([])
+const EMPTY_LIST: readonly never[] = Object.freeze([])
 
 export function kindCode(change: NodeChange | undefined): number {
   return change === undefined ? 0 : CHANGE_KINDS.indexOf(change.kind) + 1
@@ -45,7 +45,7 @@ export function decodeReady(bytes: Buffer): Ready {
   const reader = new Reader(bytes)
   return {
     number: reader.number(),
-    role: named(ROLES, reader.number()),
+    role: nameOfCode(ROLES, reader.number()),
     leader: reader.number(),
     term: reader.number(),
     vote: reader.number(),
@@ -68,15 +68,15 @@ function readEntry(reader: Reader): EngineEntry {
   const term = reader.number()
   const kind = reader.number()
   const node = reader.number()
-  const change = kind === 0 ? undefined : { kind: named(CHANGE_KINDS, kind - 1), node }
-  // the Raft log keeps tens of thousands of entries
-  return { index, term, change, data: keptBytes(reader.bytes()) }
+  const change = kind === 0 ? undefined : { kind: nameOfCode(CHANGE_KINDS, kind - 1), node }
+  // Copy the bytes for long-term use, because the Raft log keeps tens of thousands of entries.
+  return { index, term, change, data: unpooledCopy(reader.bytes()) }
 }
 
 function readMessage(reader: Reader): EngineMessage {
   return {
     to: reader.number(),
-    kind: named(MESSAGE_KINDS, reader.number()),
+    kind: nameOfCode(MESSAGE_KINDS, reader.number()),
     term: reader.number(),
     position: { index: reader.number(), term: reader.number() },
     entryCount: reader.number(),
@@ -84,7 +84,7 @@ function readMessage(reader: Reader): EngineMessage {
   }
 }
 
-function named<Name>(names: readonly Name[], code: number): Name {
+function nameOfCode<Name>(names: readonly Name[], code: number): Name {
   const name = names[code]
   if (name === undefined) throw new MqError('internal', `${code} is not the code of ${names.join(', ')}`)
   return name
@@ -111,7 +111,7 @@ class Reader {
 
   list<Item>(read: (reader: Reader) => Item): readonly Item[] {
     const count = this.number()
-    if (count === 0) return NONE
+    if (count === 0) return EMPTY_LIST
     const items: Item[] = []
     while (items.length < count) items.push(read(this))
     return items

@@ -6,7 +6,7 @@ export interface LogPosition {
   readonly term: number
 }
 
-/** A change of one node. `addVoter` also promotes a learner, and changes nothing for a voter. */
+/** A Raft membership change. `addVoter` also promotes a learner, and does nothing for a voter. */
 export interface NodeChange {
   readonly kind: 'addLearner' | 'addVoter' | 'remove'
   readonly node: number
@@ -15,8 +15,8 @@ export interface NodeChange {
 export interface EngineEntry extends LogPosition {
   readonly change: NodeChange | undefined
   /**
-   * What was proposed; empty in the first entry of a leader. Unless the entry is a change, its first
-   * four bytes (big-endian) are its weight: the number of bytes that travel beside it.
+   * The proposed data; empty in a leader's first entry. Except in membership changes, the first four bytes (big-endian)
+   * are the entry's weight: the size of the commit log range that is sent with it.
    */
   readonly data: Buffer
 }
@@ -25,52 +25,51 @@ export interface EngineMessage {
   readonly to: number
   /** `vote` is a request for a vote or pre-vote. `timeoutNow` hands over the leadership. */
   readonly kind: 'append' | 'snapshot' | 'vote' | 'timeoutNow' | 'other'
-  /** Term of the message. */
   readonly term: number
   /**
-   * `append`: the entry before its first one. `snapshot`: the last entry that it includes. `vote`: the
-   * last entry of the candidate.
+   * For `append`, the entry before the first sent one. For `snapshot`, its last entry. For `vote`, the candidate's last
+   * entry.
    */
   readonly position: LogPosition
   readonly entryCount: number
-  /** For `step` of the receiver. */
+  /** The encoded message, which the receiver passes to `Engine.step`. */
   readonly bytes: Buffer
 }
 
 export type EngineRole = 'follower' | 'candidate' | 'leader'
 
-/** The work that the engine has for its caller. Its buffers stay valid. */
+/** A batch of work that the Raft engine hands to its caller, as in raft-rs. Its buffers stay valid. */
 export interface Ready {
-  /** For `persisted`. */
+  /** The sequence number to pass to `Engine.persisted`. */
   readonly number: number
   readonly role: EngineRole
-  /** 0 if no leader is known. */
+  /** The leader's node id; 0 if no leader is known. */
   readonly leader: number
   /** Term and vote must be on disk before any of these messages is sent. */
   readonly term: number
   readonly vote: number
-  /** The last entry that is committed, and persisted here. */
+  /** Index of the last entry that is committed and persisted locally, and so may be applied. */
   readonly applicable: number
   /** A snapshot that replaces the whole log. */
   readonly snapshot: LogPosition | undefined
   /** Entries to store. They replace those with the same or a higher index. */
   readonly entries: readonly EngineEntry[]
-  /** May be sent at once. */
+  /** Messages that may be sent at once. */
   readonly messages: readonly EngineMessage[]
-  /** May be sent when this and all earlier readies are persisted. */
+  /** Messages that may be sent only when this `Ready` and all earlier ones are persisted. */
   readonly persistedMessages: readonly EngineMessage[]
 }
 
-/** What a leader knows of another node. */
+/** The leader's view of another node's replication progress. */
 export interface Progress {
-  /** The last entry that it has. */
+  /** Index of the last entry that the node is known to have. */
   readonly matched: number
-  /** Whether a snapshot for it is under way. */
+  /** Whether a snapshot is being sent to the node. */
   readonly awaitsSnapshot: boolean
 }
 
 export interface EngineOptions {
-  /** From 1 to 2^32 - 1. */
+  /** This node's id, from 1 to 2^32 - 1. */
   readonly node: number
   readonly random: Random
   readonly log: Logger
@@ -79,18 +78,18 @@ export interface EngineOptions {
   readonly electionTicks: { readonly min: number; readonly max: number }
   /** Maximum number of appends to one node without a response. */
   readonly inFlightMax: number
-  /** Maximum size and weight of the entries of one append. It has at least one. */
+  /** Maximum size of one append's entries, including their commit log ranges. An append has at least one entry. */
   readonly messageBytesMax: number
-  /** What was stored. A node that has never been in a group has only zeros and empty lists. */
+  /** The persisted Raft state. A node that has never been in a group has only zeros and empty lists. */
   readonly stored: {
-    /** The entry before the first one. */
+    /** The position just before the first of `entries`. */
     readonly base: LogPosition
     readonly entries: readonly EngineEntry[]
     readonly term: number
     readonly vote: number
     readonly committed: number
     readonly applied: number
-    /** The nodes after the entry `applied`. */
+    /** The voters as of the entry `applied`. */
     readonly voters: readonly number[]
     readonly learners: readonly number[]
   }
@@ -104,33 +103,33 @@ export interface Engine {
   tick(): void
   /** Begins an election now. */
   campaign(): void
-  /** Lets a leader hand over to another voter. It accepts no proposals until that ends or times out. */
+  /** Transfers leadership to another voter. Proposals are refused until the transfer ends or times out. */
   transfer(to: number): void
-  /** @returns false if this node is not the leader, or hands over */
+  /** @returns false if this node is not the leader, or is transferring leadership */
   propose(data: Buffer): boolean
-  /** @returns false as `propose`, while another change is not applied, and if no voter would be left */
+  /** @returns false like `propose`, while another membership change is unapplied, or if no voter would remain */
   proposeChange(change: NodeChange, data: Buffer): boolean
   /**
-   * Takes a message of another node. Ignores one that is invalid, is a proposal, has a change that this
-   * engine would not propose, or is not from `from` to this node.
+   * Handles another node's message. Ignores invalid messages, proposals, membership changes that this engine would not
+   * propose, and messages that are not from `from` to this node.
    */
   step(from: number, bytes: Buffer): void
-  /** @returns undefined if there is nothing to do. Otherwise call it again, also before `persisted` */
+  /** Returns the next batch of work, or undefined. Call it until it returns undefined, even before `persisted`. */
   ready(): Ready | undefined
-  /** Called when the entries and snapshots of all readies up to this one are on disk. */
+  /** Reports that the entries and snapshots of each `Ready` up to this number are on disk. */
   persisted(number: number): void
-  /** Called when the entries up to this one are applied. Carries out their changes of nodes. */
+  /** Reports that the entries up to this index are applied. Their membership changes then take effect. */
   applied(index: number): void
   /**
-   * Reports a snapshot of an applied entry. The nodes in it get it if they need
-   * entries that are gone. Until the first call, there is no snapshot.
+   * Registers a snapshot at an applied entry. The listed nodes get it if they need compacted entries. There is no
+   * snapshot before the first call.
    */
   offerSnapshot(at: LogPosition, voters: readonly number[], learners: readonly number[]): void
-  /** Forgets the entries up to this one. It must be applied. */
+  /** Discards the entries up to this index, which must be applied. */
   compact(index: number): void
-  /** Undefined if this node is not the leader, or the other one is not in the group. */
+  /** A node's replication progress. Undefined if this node is not the leader, or the other is not in the group. */
   progressOf(node: number): Progress | undefined
-  /** Lets a leader forget which entries a node has, because it has lost some. */
+  /** Makes the leader forget a node's replication progress, because that node has lost entries. */
   resetProgress(node: number): void
   /** Called at a leader when a message for a node was lost. */
   unreachable(node: number): void

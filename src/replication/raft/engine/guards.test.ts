@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { payload, TestGroup } from './test-kit/test-group.ts'
 import {
@@ -64,12 +64,12 @@ function stepFromLeader(fields: Fields) {
 
 function stepRandomMessages(to: number, random: SeededRandom): void {
   const { engine } = TestGroup.led().node(to)
-  const small = () => below(random, 7)
+  const small = () => randomBelow(random, 7)
   let state = { term: 2, number: 0 }
   for (let count = 0; count < 100; count++) {
     const [index, term] = [small(), state.term + Number(small() === 0)]
-    const fields = { type: below(random, 19), term, index, logTerm: small(), commit: small() }
-    const response = { reject: below(random, 2), rejectHint: small(), commitTerm: small() }
+    const fields = { type: randomBelow(random, 19), term, index, logTerm: small(), commit: small() }
+    const response = { reject: randomBelow(random, 2), rejectHint: small(), commitTerm: small() }
     const entries = small() < 3 ? [] : rawEntry({ index: index + 1, term })
     const at = rawSnapshot(small(), small(), rawNodes({ voters: [1, 2, 3] }))
     engine.step(3, rawMessage({ from: 3, to, ...fields, ...response, entries, snapshot: at }))

@@ -8,25 +8,25 @@ export class WasmEngine implements Engine {
   readonly #wasm: EngineExports
   #view: Buffer = Buffer.alloc(0)
   #panic: string | undefined
-  /** Set by a trap. The instance would still respond, from a state that is half changed. */
+  /** Set by a WebAssembly trap. Later calls throw it, because the instance's state may be half changed. */
   #failure: MqError | undefined
 
   constructor(options: EngineOptions) {
-    // the closures below must not keep the stored entries alive
+    // Destructure here, so that the closures below do not keep the stored entries alive.
     const { random, log } = options
     try {
       this.#wasm = instantiate({
         random: () => random.u32(),
         panicked: (address, length) => {
-          this.#panic = this.#text(address, length)
+          this.#panic = this.#readText(address, length)
         },
         ignored: (address, length) =>
-          log.debug({ reason: this.#text(address, length) }, 'ignored a Raft message'),
+          log.debug({ reason: this.#readText(address, length) }, 'ignored a Raft message'),
       })
     } catch (error) {
       throw this.#fail(error)
     }
-    this.#write(encodeOptions(options))
+    this.#writeInput(encodeOptions(options))
     this.#call(this.#wasm.start)
   }
 
@@ -43,17 +43,17 @@ export class WasmEngine implements Engine {
   }
 
   propose(data: Buffer): boolean {
-    this.#write(data)
+    this.#writeInput(data)
     return this.#call(this.#wasm.propose) !== 0
   }
 
   proposeChange(change: NodeChange, data: Buffer): boolean {
-    this.#write(data)
+    this.#writeInput(data)
     return this.#call(this.#wasm.propose, kindCode(change), change.node) !== 0
   }
 
   step(from: number, bytes: Buffer): void {
-    this.#write(bytes)
+    this.#writeInput(bytes)
     this.#call(this.#wasm.step, from)
   }
 
@@ -75,7 +75,7 @@ export class WasmEngine implements Engine {
   }
 
   offerSnapshot(at: LogPosition, voters: readonly number[], learners: readonly number[]): void {
-    this.#write(encodeNodes(voters, learners))
+    this.#writeInput(encodeNodes(voters, learners))
     this.#call(this.#wasm.offer_snapshot, at.index, at.term)
   }
 
@@ -116,16 +116,16 @@ export class WasmEngine implements Engine {
     return this.#failure
   }
 
-  #write(bytes: Buffer): void {
+  #writeInput(bytes: Buffer): void {
     const address = this.#call(this.#wasm.input, bytes.length) >>> 0
     this.#memory().set(bytes, address)
   }
 
-  #text(address: number, length: number): string {
+  #readText(address: number, length: number): string {
     return this.#memory().toString('utf8', address >>> 0, (address >>> 0) + length)
   }
 
-  /** A view becomes empty when the memory grows. */
+  /** Returns a view of the WebAssembly memory. Renews the view after the memory has grown, which empties it. */
   #memory(): Buffer {
     if (this.#view.length === 0) this.#view = Buffer.from(this.#wasm.memory.buffer)
     return this.#view

@@ -30,16 +30,16 @@ export interface EngineImports {
   ignored(address: number, length: number): void
 }
 
-/** TypeScript has these types only together with those of browsers. */
+/** Declared here because TypeScript ships the WebAssembly types only with its browser types. */
 declare const WebAssembly: {
   Module: new (bytes: Uint8Array) => object
   Instance: new (module: object, imports: { host: EngineImports }) => { exports: EngineExports }
 }
 
-let shipped: object | undefined
+let compiledModule: object | undefined
 
-/** The module is read and compiled at the first call. */
+/** Creates an instance of the Raft engine. The first call reads and compiles the WebAssembly module. */
 export function instantiate(host: EngineImports): EngineExports {
-  shipped ??= new WebAssembly.Module(engineFile('raft.wasm'))
-  return new WebAssembly.Instance(shipped, { host }).exports
+  compiledModule ??= new WebAssembly.Module(engineFile('raft.wasm'))
+  return new WebAssembly.Instance(compiledModule, { host }).exports
 }

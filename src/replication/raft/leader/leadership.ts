@@ -1,58 +1,59 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
-import type { SpaceLeft } from '../../../store/append/append-priority.ts'
+import type { SpaceReserves } from '../../../store/append/append-priority.ts'
 import type { Engine } from '../engine/engine.ts'
 import type { Peer } from '../links/peer.ts'
 import type { RaftLog } from '../log/raft-log.ts'
 import { encodeRoster, type Roster, votersOf } from '../log/roster.ts'
 import type { Timing } from '../timing.ts'
-import { nextChange, type Present, type RosterChange, removal } from './membership.ts'
+import { type ConnectedMember, nextRosterChange, type RosterChange, removalChange } from './membership.ts'
 
 /** A member has caught up if it has the entries that the leader had this long ago. */
 const CAUGHT_UP_MS = 250
 
-/** A snapshot is sent again if its receiver does not copy its messages for this long. */
+/** A snapshot is sent again if its receiver has not been copying for this long. */
 const SNAPSHOT_MS_MAX = 2000
 
-interface Parts {
+interface LeadershipParts {
   readonly engine: Engine
   readonly log: RaftLog
   readonly logger: Logger
   readonly timing: Timing
-  /** `host:port` of this member for the others. */
+  /** The `host:port` at which other members reach this one. */
   readonly address: string
   readonly roster: () => Roster
   /** The running members of this group that this one is connected to. */
   readonly peers: () => readonly Peer[]
 }
 
-/** What a leader does for the other members, from its election to its end. */
+/** The leader's duties during one term: membership changes, follower progress and the choice of a successor. */
 export class Leadership {
-  readonly #parts: Parts
-  /** Index of the last entry at each of the last ticks, oldest first. */
-  readonly #lasts: number[] = []
-  /** Ticks for which nodes have not used the snapshot that was sent to them. */
+  readonly #parts: LeadershipParts
+  /** The log's last index at each recent tick, oldest first. */
+  readonly #recentLastIndexes: number[] = []
+  /** By node id, the ticks for which a sent snapshot has gone unused. */
   readonly #snapshotTicks = new Map<number, number>()
 
-  constructor(parts: Parts) {
+  constructor(parts: LeadershipParts) {
     this.#parts = parts
   }
 
   tick(): void {
     const { address, log, peers, roster } = this.#parts
-    this.#lasts.push(log.last.index)
-    if (this.#lasts.length > this.#parts.timing.ticks(CAUGHT_UP_MS)) this.#lasts.shift()
+    this.#recentLastIndexes.push(log.last.index)
+    if (this.#recentLastIndexes.length > this.#parts.timing.ticks(CAUGHT_UP_MS))
+      this.#recentLastIndexes.shift()
     for (const peer of peers()) this.#watchSnapshot(peer)
-    const present: Present[] = [
+    const present: ConnectedMember[] = [
       { name: log.state.name, address, report: { node: log.state.node, last: log.last } },
       ...peers().flatMap(({ address, name, report }) => (report ? [{ name, address, report }] : [])),
     ]
-    const change = nextChange(roster(), present, (node) => this.hasCaughtUp(node))
+    const change = nextRosterChange(roster(), present, (node) => this.hasCaughtUp(node))
     if (change) this.#propose(change)
   }
 
-  /** Called for each report of a running member, before its next message. */
+  /** Resets a member's progress if its report shows lost entries. Called before the member's next message. */
   reported({ name, report }: Peer): void {
     const { engine, logger } = this.#parts
     if (!report || report.isCopying) return
@@ -79,15 +80,15 @@ export class Leadership {
 
   hasCaughtUp(node: number): boolean {
     const { engine, log } = this.#parts
-    return (engine.progressOf(node)?.matched ?? 0) >= (this.#lasts[0] ?? log.last.index)
+    return (engine.progressOf(node)?.matched ?? 0) >= (this.#recentLastIndexes[0] ?? log.last.index)
   }
 
-  /** The other voters that are fit, and could take over at once. The most complete is first. */
+  /** The other voters that are fit and caught up, and so could lead at once. The most up-to-date is first. */
   get successors(): Peer[] {
     return this.successorsBelow(0)
   }
 
-  /** Like `successors`, with the unfit ones whose weight is less than this. See `Fitness`. */
+  /** Like `successors`, but also includes unfit voters whose handicap weight is below `weight`. */
   successorsBelow(weight: number): Peer[] {
     const voters = votersOf(this.#parts.roster())
     const matchedOf = ({ report }: Peer): number =>
@@ -115,12 +116,15 @@ export class Leadership {
     return `no majority of the group can store messages: the disk of ${full.map(({ name }) => name).join(' and of ')} is full or has failed${down}`
   }
 
-  /** What a majority can still store, if this member can. */
-  get spaceLeft(): SpaceLeft {
-    return { hasSomeSpace: this.#majority('hasSomeSpace'), hasSpareSpace: this.#majority('hasSpareSpace') }
+  /** The kinds of free space that a majority still has, assuming that this member has them. */
+  get spaceLeft(): SpaceReserves {
+    return {
+      hasSomeSpace: this.#majorityHas('hasSomeSpace'),
+      hasSpareSpace: this.#majorityHas('hasSpareSpace'),
+    }
   }
 
-  #majority(space: keyof SpaceLeft): boolean {
+  #majorityHas(space: keyof SpaceReserves): boolean {
     const voters = votersOf(this.#parts.roster())
     const able = this.#parts
       .peers()
@@ -128,7 +132,7 @@ export class Leadership {
     return 1 + able.length >= majorityOf(voters.length)
   }
 
-  /** @throws MqError refused, busy */
+  /** Proposes to remove a member from the group. @throws MqError refused, busy */
   remove(name: string): void {
     const { log, peers } = this.#parts
     const roster = this.#parts.roster()
@@ -145,7 +149,7 @@ export class Leadership {
         'busy',
         `a new store of ${name} is copying the messages. Remove ${name} when that is done`,
       )
-    const change = removal(roster, member)
+    const change = removalChange(roster, member)
     const voters = votersOf(change.roster)
     const running = 1 + peers().filter(({ report }) => report && voters.includes(report.node)).length
     if (running < majorityOf(voters.length))
@@ -159,7 +163,7 @@ export class Leadership {
 
   #propose({ change, roster, text }: RosterChange): boolean {
     const { engine, log, logger } = this.#parts
-    // the roster must be that of the whole log
+    // Wait until an entry of this term is applied, so that the roster reflects the whole log.
     const isSettled = log.endAt(log.applied)?.term === log.state.term
     if (!isSettled || !engine.proposeChange(change, encodeRoster(roster))) return false
     logger.info({ members: namesOf(roster) }, text)

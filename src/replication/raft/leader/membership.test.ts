@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Roster, RosterMember } from '../log/roster.ts'
-import { nextChange, type Present, removal } from './membership.ts'
+import { type ConnectedMember, nextRosterChange, removalChange } from './membership.ts'
 
 const member = (name: string, node: number, isVoter = true): RosterMember => ({
   name,
@@ -10,7 +10,7 @@ const member = (name: string, node: number, isVoter = true): RosterMember => ({
   isVoter,
 })
 
-function running(name: string, node: number, index = 0): Present {
+function running(name: string, node: number, index = 0): ConnectedMember {
   return { name, address: `${name}:1`, report: { node, last: { index, term: index } } }
 }
 
@@ -23,13 +23,13 @@ const three: Roster = {
 /** Makes changes until there are no more. */
 function follow(
   from: Roster,
-  present: readonly Present[],
+  present: readonly ConnectedMember[],
   caughtUp: readonly number[],
 ): { steps: string[]; roster: Roster } {
   const steps: string[] = []
   let roster = from
   while (steps.length < 10) {
-    const next = nextChange(roster, present, (node) => caughtUp.includes(node))
+    const next = nextRosterChange(roster, present, (node) => caughtUp.includes(node))
     if (!next) break
     steps.push(`${next.change.kind} ${next.change.node}`)
     roster = next.roster
@@ -61,7 +61,7 @@ describe('the leader of a Raft group', () => {
 
   it('does not take a store back that was removed while it copied', () => {
     const learner = member('n3', 4, false)
-    const { roster } = removal({ ...three, seats: [...three.seats, learner] }, learner)
+    const { roster } = removalChange({ ...three, seats: [...three.seats, learner] }, learner)
     assert.deepEqual(follow(roster, [running('n3', 4)], []).steps, [])
   })
 

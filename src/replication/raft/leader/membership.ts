@@ -4,30 +4,30 @@ import { type Roster, type RosterMember, votersOf } from '../log/roster.ts'
 
 const REMOVED_MAX = 16
 
-/** A change of the members, for one entry. */
+/** A membership change, with the resulting roster, for one Raft entry. */
 export interface RosterChange {
   readonly change: NodeChange
   readonly roster: Roster
-  /** For the log. */
+  /** Describes the change in the diagnostic log. */
   readonly text: string
 }
 
-/** A running member of the group, which may have no seat. */
-export interface Present {
+/** A running member of the group, which may not be in the roster yet. */
+export interface ConnectedMember {
   readonly name: string
   readonly address: string
   readonly report: Pick<MemberReport, 'node' | 'last'>
 }
 
 /**
- * Returns the next step that makes the roster match the running members. One with an empty store becomes a
- * learner, then a voter, and only then takes the place of an earlier store of its name.
+ * Returns the next change that makes the roster match the running members. A member with an empty store becomes a
+ * learner, then a voter, and only then replaces an earlier store of the same name.
  * @param present includes the leader
- * @param hasCaughtUp whether a node has about all entries
+ * @param hasCaughtUp whether a node has nearly all entries
  */
-export function nextChange(
+export function nextRosterChange(
   roster: Roster,
-  present: readonly Present[],
+  present: readonly ConnectedMember[],
   hasCaughtUp: (node: number) => boolean,
 ): RosterChange | undefined {
   const { seats } = roster
@@ -35,7 +35,10 @@ export function nextChange(
     seats.slice(index + 1).some(({ isVoter, name }) => name === member.name && (isVoter || !member.isVoter)),
   )
   if (replaced)
-    return { ...removal(roster, replaced), text: `the former store of ${replaced.name} has left the group` }
+    return {
+      ...removalChange(roster, replaced),
+      text: `the former store of ${replaced.name} has left the group`,
+    }
   const ready = seats.find(({ isVoter, node }) => !isVoter && hasCaughtUp(node))
   if (ready)
     return withMember(roster, { ...ready, isVoter: true }, `${ready.name} has caught up, and votes now`)
@@ -53,7 +56,7 @@ export function nextChange(
   return undefined
 }
 
-export function removal(roster: Roster, { name, node }: RosterMember): RosterChange {
+export function removalChange(roster: Roster, { name, node }: RosterMember): RosterChange {
   const seats = roster.seats.filter((member) => member.node !== node)
   return {
     change: { kind: 'remove', node },

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
-import { changesOf, LINES, withRange } from '../log/entry.ts'
-import { Proposals, SHARE_MS } from './proposals.ts'
+import { CHANGE_LINES, changesOf, withRange } from '../log/entry.ts'
+import { BATCH_WAIT_MS, Proposals } from './proposals.ts'
 
 const MIB = 2 ** 20
 
@@ -76,7 +76,7 @@ describe('the proposals of a leader', () => {
     const leader = new Leader()
     assert.deepEqual([leader.send(0.25), leader.send(0.5)], [['0.25'], []])
     leader.commitLog.writtenEnd = leader.commitLog.end += MIB
-    leader.proposals.add([LINES, Buffer.from('offset')], false)
+    leader.proposals.add([CHANGE_LINES, Buffer.from('offset')], false)
     assert.deepEqual([leader.sync(), leader.write(), leader.send(0.25)], [['0.5'], ['1 offset'], []])
     leader.turns(4)
     assert.deepEqual(leader.entries, ['0.25'])
@@ -85,9 +85,9 @@ describe('the proposals of a leader', () => {
   it('do not wait for a slow disk', async () => {
     const leader = new Leader()
     assert.deepEqual([leader.send(0.25), leader.send(0.5)], [['0.25'], []])
-    await leader.clock.advance(SHARE_MS)
+    await leader.clock.advance(BATCH_WAIT_MS)
     assert.deepEqual(leader.entries.splice(0), ['0.5'])
-    await leader.clock.advance(SHARE_MS)
+    await leader.clock.advance(BATCH_WAIT_MS)
     assert.deepEqual(leader.send(0.25), ['0.25'])
   })
 
@@ -95,7 +95,7 @@ describe('the proposals of a leader', () => {
     const leader = new Leader()
     assert.deepEqual([leader.send(0.25), leader.send(0.75), leader.send(0.75)], [['0.25'], [], ['1.5']])
     leader.send(0.25)
-    leader.proposals.add([LINES, Buffer.from('offset')], false)
+    leader.proposals.add([CHANGE_LINES, Buffer.from('offset')], false)
     assert.deepEqual([leader.send(0.25), leader.send(0.25)], [['0.5 offset'], []])
     leader.proposals.whenCommitted(() => leader.entries.push('response'))
     assert.deepEqual(leader.send(0), ['0.25'])
@@ -107,7 +107,7 @@ describe('the proposals of a leader', () => {
     const leader = new Leader()
     leader.turns(4)
     leader.commitLog.end += 4 * MIB
-    leader.proposals.add([LINES, Buffer.from('offset')], false)
+    leader.proposals.add([CHANGE_LINES, Buffer.from('offset')], false)
     leader.turns(4, 4)
     assert.deepEqual(leader.write(), ['4', '8 offset', '4'])
   })

@@ -7,18 +7,18 @@ import { encodeEntry, type TableChange } from '../log/entry.ts'
 import type { RaftLog } from '../log/raft-log.ts'
 
 /**
- * Messages of several turns that wait for one write or sync share an entry, up to this size. A member gets no
- * heartbeat while it receives an entry.
+ * Messages of several turns that wait for the same write or sync are batched into one entry, up to this size. The limit
+ * is needed because a member gets no heartbeat while it receives an entry.
  */
-const SHARED_BYTES_MAX = 1024 * 1024
+const BATCH_BYTES_MAX = 1024 * 1024
 
 /**
- * Messages wait for the leader's sync of the last entry until it has this age. The followers can commit without a
- * leader whose disk is slow.
+ * New messages wait at most this long after the last proposal for the leader's sync. The wait is short, so that the
+ * followers can commit without a leader whose disk is slow.
  */
-export const SHARE_MS = 2
+export const BATCH_WAIT_MS = 2
 
-/** A future entry. */
+/** The content of a Raft entry that is not proposed yet. */
 interface Proposal {
   readonly changes: readonly TableChange[]
   /** The entry covers all messages before this offset. */
@@ -26,28 +26,28 @@ interface Proposal {
   readonly waiters: readonly (() => void)[]
 }
 
-interface Parts {
+interface ProposalsParts {
   readonly clock: Clock
   readonly log: Pick<RaftLog, 'last'>
   readonly commitLog: Pick<CommitLog, 'end' | 'writtenEnd'>
   readonly follower: Pick<LogFollower, 'read'>
-  /** Adds an entry to `log`. Returns false if the engine takes none now. */
+  /** Adds an entry to `log`. Returns false if the engine accepts none now. */
   readonly propose: (data: Buffer) => boolean
-  /** Whether entries wait for this member's disk. `release` must follow. */
+  /** Whether the local disk is syncing entries. If so, the owner must call `release` afterwards. */
   readonly isSyncing: () => boolean
   /** Causes a `flush` at the end of this turn. */
   readonly schedule: () => void
 }
 
 /**
- * Turns what the broker of a leader does into entries: one for the messages and changes of a turn, so that
- * the group commits them together or not at all. Turns that have only messages can share one.
+ * Turns the leader's writes into Raft entries. One entry has the messages and table changes of a turn, so that they
+ * commit atomically. Turns that have only messages can share an entry.
  */
 export class Proposals {
-  readonly #parts: Parts
+  readonly #parts: ProposalsParts
   readonly #timer: DeadlineTimer
   #holdEndMs = 0
-  /** End of the written messages of finished turns. Those without an entry wait for a sync. */
+  /** Log offset after the written messages of finished turns. Those without an entry are waiting for a sync. */
   #heldEnd = 0
   #changes: TableChange[] = []
   #waiters: (() => void)[] = []
@@ -55,29 +55,29 @@ export class Proposals {
   readonly #waiting: Proposal[] = []
   readonly #proposed: { readonly index: number; readonly waiters: readonly (() => void)[] }[] = []
 
-  constructor(parts: Parts) {
+  constructor(parts: ProposalsParts) {
     this.#parts = parts
     this.#timer = new DeadlineTimer(parts.clock, () => void parts.schedule())
   }
 
-  /** @param isBorder whether later messages must be in a later entry */
+  /** Adds a table change to this turn's entry. With `isBorder`, later messages go into a later entry. */
   add(change: TableChange, isBorder: boolean): void {
     this.#changes.push(change)
-    if (isBorder) this.#close()
+    if (isBorder) this.#finishProposal()
   }
 
   /**
-   * Calls back when all that the broker has done until the end of this turn is committed. That takes a new
-   * entry, which also proves that this member was still the leader.
+   * Calls back when all writes up to the end of this turn are committed. This always proposes a new entry, which also
+   * proves that this member was still the leader.
    */
   whenCommitted(waiter: () => void): void {
     this.#waiters.push(waiter)
   }
 
-  /** Called at the end of a turn. */
+  /** Proposes the pending messages and table changes. Called at the end of a turn. */
   flush(): void {
     const { clock, commitLog, isSyncing, log } = this.#parts
-    this.#close()
+    this.#finishProposal()
     for (let next = this.#waiting[0]; next; next = this.#waiting[0]) {
       if (next.logEnd > commitLog.writtenEnd) {
         this.release()
@@ -92,7 +92,7 @@ export class Proposals {
     else this.release()
   }
 
-  /** Proposes the messages that wait for a sync. It may be called within a turn, of which it takes nothing. */
+  /** Proposes the messages that were waiting for a sync. Safe within a turn, whose own messages it leaves out. */
   release(): void {
     if (this.#heldEnd > this.#parts.log.last.logEnd)
       this.#propose({ changes: [], logEnd: this.#heldEnd, waiters: [] })
@@ -103,10 +103,10 @@ export class Proposals {
       for (const waiter of this.#proposed.shift()?.waiters ?? []) waiter()
   }
 
-  #close(): void {
+  #finishProposal(): void {
     const { commitLog, log } = this.#parts
     const bytes = commitLog.end - (this.#waiting.at(-1) ?? log.last).logEnd
-    if (this.#changes.length === 0 && this.#waiters.length === 0 && bytes <= SHARED_BYTES_MAX) return
+    if (this.#changes.length === 0 && this.#waiters.length === 0 && bytes <= BATCH_BYTES_MAX) return
     this.#waiting.push({ changes: this.#changes, logEnd: commitLog.end, waiters: this.#waiters })
     this.#changes = []
     this.#waiters = []
@@ -115,7 +115,7 @@ export class Proposals {
   #propose({ changes, logEnd, waiters }: Proposal): boolean {
     const { clock, follower, log, propose } = this.#parts
     this.#timer.cancel()
-    this.#holdEndMs = clock.monoMs() + SHARE_MS
+    this.#holdEndMs = clock.monoMs() + BATCH_WAIT_MS
     const { index, logEnd: from } = log.last
     const crc = crc32OfAll(follower.read(from, logEnd))
     if (waiters.length > 0) this.#proposed.push({ index: index + 1, waiters })

@@ -2,11 +2,11 @@ import { MqError } from '../../../base/errors.ts'
 import { int32At, int64At, putInt32, putInt64 } from '../../../protocol/bytes/big-endian.ts'
 import type { EngineMessage } from '../engine/engine.ts'
 
-/** A message of the engine as its receiver gets it. The buffers are parts of the frame. */
+/** A received Raft engine message with its attached data. The buffers are views of the frame. */
 export interface Envelope extends Pick<EngineMessage, 'kind' | 'term' | 'position' | 'bytes'> {
-  /** Log offset of `beside` in an append. */
+  /** In an append, the commit log offset at which `beside` begins. */
   readonly logFrom: number
-  /** The ranges of the entries of an append, or a snapshot. */
+  /** The data sent with the message: the commit log bytes of an append's entries, or a snapshot. */
   readonly beside: Buffer
 }
 
@@ -29,7 +29,7 @@ export function encodeEnvelope(message: EngineMessage, logFrom: number, beside: 
   return [head, message.bytes, ...beside]
 }
 
-/** @throws MqError badFrame */
+/** @throws MqError badFrame if the frame is malformed */
 export function decodeEnvelope(content: Buffer): Envelope {
   const kind = KINDS[content[0] as number]
   const end = HEAD_BYTES + (int32At(content, 33) >>> 0)
@@ -44,7 +44,7 @@ export function decodeEnvelope(content: Buffer): Envelope {
   }
 }
 
-/** Two offsets of the commit log, as FETCH and LOG begin. */
+/** Encodes the two int64 values, usually log offsets, that begin frames such as FETCH and LOG. */
 export function encodeOffsets(first: number, second: number): Buffer {
   const bytes = Buffer.allocUnsafe(16)
   putInt64(bytes, 0, first)
@@ -52,7 +52,7 @@ export function encodeOffsets(first: number, second: number): Buffer {
   return bytes
 }
 
-/** @throws MqError badFrame */
+/** @throws MqError badFrame if the frame is too short */
 export function decodeOffsets(content: Buffer): readonly [first: number, second: number, rest: Buffer] {
   if (content.length < 16) throw new MqError('badFrame', 'invalid message of a member')
   return [int64At(content, 0), int64At(content, 8), content.subarray(16)]

@@ -6,13 +6,13 @@ import type { BufferPool } from '../../../transport/buffer-pool.ts'
 import { Output } from '../../../transport/output.ts'
 import { WrappedConnection } from '../../../transport/wrapped-connection.ts'
 import { RelayedConnection } from './relayed-connection.ts'
-import type { ClientEnds } from './reported-ports.ts'
+import type { RelayedClient } from './reported-ports.ts'
 
 /** Frames between members: `bytes:int32 kind:uint8 content`, where `bytes` is the size of the content. */
 export const FrameKind = {
-  /** Has no content. Shows that the connection works. */
+  /** An empty keep-alive frame. */
   NOTHING: 0,
-  /** The next five are the handshake, in JSON. */
+  /** This frame kind and the next four form the handshake. Their content is JSON. */
   HELLO: 1,
   CHALLENGE: 2,
   PROOF: 3,
@@ -20,19 +20,19 @@ export const FrameKind = {
   REFUSED: 5,
   /** `MemberReport` as JSON. */
   REPORT: 6,
-  /** A message of the engine: see `encodeEnvelope`. */
+  /** A Raft engine message, in the format of `encodeEnvelope`. */
   MESSAGE: 7,
   /** `from:int64 end:int64`: asks for the first part of this range of the commit log. */
   FETCH: 8,
-  /** `asked:int64 from:int64 bytes`: the response. `from` is later if the log begins there. */
+  /** `asked:int64 from:int64 bytes`: the response to FETCH. `from` exceeds `asked` if the log begins later. */
   LOG: 9,
   /** `number:int64 from:int64 path`: asks for a part of a derived file. An empty path asks for their list. */
   READ_FILE: 10,
-  /** `number:int64 isFound:int64 bytes`: the response. */
+  /** `number:int64 isFound:int64 bytes`: the response to READ_FILE. */
   FILE: 11,
-  /** Has no content. Asks for the ends of expired queues. */
+  /** Requests the end offsets of queues whose messages have all expired. Has no content. */
   LIST_EXPIRED: 12,
-  /** The response, from `ExpiredQueues`. */
+  /** The response to LIST_EXPIRED, encoded by `ExpiredQueues`. */
   EXPIRED: 13,
   /** A message of `ReplicaCalls`. */
   CALL: 14,
@@ -42,14 +42,14 @@ export const FrameKind = {
 
 const HEAD_BYTES = 5
 
-/** Maximum content from someone who is not authenticated. */
+/** Maximum frame content size before the peer is authenticated. */
 const HANDSHAKE_BYTES_MAX = 4096
 const FRAME_BYTES_MAX = 1024 * 1024 * 1024
 
 const EMPTY = Buffer.alloc(0)
 
-/** The error for bytes of another protocol. */
-export function notOfGroup(): MqError {
+/** The error for a peer that does not speak the Raft group's protocol. */
+export function wrongProtocolError(): MqError {
   return new MqError(
     'badFrame',
     'it does not speak as a member of a TernMQ group. Clients must use listenPort, and RocketMQ brokers (DLedger) cannot be members',
@@ -58,7 +58,7 @@ export function notOfGroup(): MqError {
 
 export interface FrameEvents {
   /**
-   * The content is valid during the call.
+   * Handles a frame. The content is valid only during the call.
    * @throws an error to close the connection
    */
   frame(kind: number, content: Buffer): void
@@ -68,20 +68,20 @@ export interface FrameEvents {
 /** A connection between two members. All frames of a turn are sent in one write. */
 export class FrameLink {
   events: FrameEvents
-  /** Set when something arrives. */
+  /** Set when bytes arrive. `Peer.tick` clears it to detect silence. */
   isHeard = false
   readonly connection: Connection
   readonly #turn: Turn
   readonly #pool: BufferPool
   readonly #output: Output
   #bytesMax = HANDSHAKE_BYTES_MAX
-  #rest: Buffer = EMPTY
-  #restBytes = 0
+  #partialFrame: Buffer = EMPTY
+  #partialBytes = 0
   #isDirty = false
   #isClosed = false
   #isReleased = false
-  /** Gets the events instead, after `release`. */
-  #heir: ConnectionEvents | undefined
+  /** The handler that receives the connection's events after `release`. */
+  #rawEvents: ConnectionEvents | undefined
 
   constructor(connection: Connection, { pool, turn }: { turn: Turn; pool: BufferPool }, events: FrameEvents) {
     this.connection = connection
@@ -90,12 +90,12 @@ export class FrameLink {
     this.#pool = pool
     this.#output = new Output(pool)
     connection.start({
-      data: (chunk) => (this.#heir ? this.#heir.data(chunk) : this.#data(chunk)),
-      drained: () => (this.#heir ?? this.#output).drained(),
+      data: (chunk) => (this.#rawEvents ? this.#rawEvents.data(chunk) : this.#onData(chunk)),
+      drained: () => (this.#rawEvents ?? this.#output).drained(),
       closed: (error) => {
         this.#output.discard()
-        this.#pool.release(this.#takeRest())
-        this.#heir?.closed(error)
+        this.#pool.release(this.#takePartialFrame())
+        this.#rawEvents?.closed(error)
         if (this.#isReleased) this.events.closed(error)
         else this.#closed(error)
       },
@@ -106,7 +106,7 @@ export class FrameLink {
     return this.#output.bytes + this.connection.bufferedBytes
   }
 
-  /** Allows large frames. */
+  /** Raises the frame size limit once the peer is authenticated. */
   authenticated(): void {
     this.#bytesMax = FRAME_BYTES_MAX
   }
@@ -134,16 +134,16 @@ export class FrameLink {
     this.#isDirty = false
     if (this.#isClosed) return
     this.#output.flush(this.connection)
-    // a busy connection is never drained
+    // Release sent buffers here, because a busy connection never reports that it has drained.
     this.#output.drained(this.connection.bufferedBytes)
   }
 
   /**
-   * Ends the frames, and returns the connection for other bytes. Its `start` must be called at once. Of
-   * `events`, only `closed` is called from then on.
-   * @param client whose addresses and certificate it shows instead of its own
+   * Stops framing and returns the connection for raw bytes. Its `start` must be called at once. Of `events`, only
+   * `closed` is called from then on.
+   * @param client the client whose addresses and certificate the returned connection reports
    */
-  release(client?: ClientEnds): Connection {
+  release(client?: RelayedClient): Connection {
     this.flush()
     this.#isClosed = true
     this.#isReleased = true
@@ -151,12 +151,12 @@ export class FrameLink {
       ? new RelayedConnection(this.connection, client)
       : new WrappedConnection(this.connection)
     released.start = (events): void => {
-      this.#heir = events
+      this.#rawEvents = events
     }
     return released
   }
 
-  /** Closes after the frames are sent. */
+  /** Closes the connection after the pending frames are sent. */
   end(): void {
     this.flush()
     this.connection.end()
@@ -168,38 +168,43 @@ export class FrameLink {
     this.#closed(error)
   }
 
-  #data(chunk: Buffer): void {
+  #onData(chunk: Buffer): void {
     this.isHeard = true
     try {
       let at = 0
       while (at < chunk.length && !this.#isClosed)
-        at = this.#restBytes > 0 ? this.#continue(chunk, at) : this.#begin(chunk, at)
+        at = this.#partialBytes > 0 ? this.#readPartialFrame(chunk, at) : this.#readFrame(chunk, at)
     } catch (error) {
       this.destroy(error)
     }
   }
 
-  /** @returns the position after the bytes that it has used */
-  #begin(chunk: Buffer, at: number): number {
+  /** Reads a new frame from the chunk, and returns the position after the consumed bytes. */
+  #readFrame(chunk: Buffer, at: number): number {
     const end = chunk.length - at < HEAD_BYTES ? Number.POSITIVE_INFINITY : at + this.#frameBytes(chunk, at)
-    if (end > chunk.length) return this.#continue(chunk, at)
+    if (end > chunk.length) return this.#readPartialFrame(chunk, at)
     this.events.frame(chunk[at + 4] as number, chunk.subarray(at + HEAD_BYTES, end))
     return end
   }
 
-  #continue(chunk: Buffer, at: number): number {
-    const wanted = this.#restBytes < HEAD_BYTES ? HEAD_BYTES : this.#frameBytes(this.#rest, 0)
-    if (this.#rest.length < wanted) {
+  #readPartialFrame(chunk: Buffer, at: number): number {
+    const wanted = this.#partialBytes < HEAD_BYTES ? HEAD_BYTES : this.#frameBytes(this.#partialFrame, 0)
+    if (this.#partialFrame.length < wanted) {
       const grown = this.#pool.take(wanted)
-      this.#rest.copy(grown, 0, 0, this.#restBytes)
-      this.#pool.release(this.#rest)
-      this.#rest = grown
+      this.#partialFrame.copy(grown, 0, 0, this.#partialBytes)
+      this.#pool.release(this.#partialFrame)
+      this.#partialFrame = grown
     }
-    const rest = this.#rest
-    const taken = chunk.copy(rest, this.#restBytes, at, Math.min(chunk.length, at + wanted - this.#restBytes))
-    this.#restBytes += taken
-    if (this.#restBytes === wanted && wanted === this.#frameBytes(rest, 0)) {
-      this.#takeRest()
+    const rest = this.#partialFrame
+    const taken = chunk.copy(
+      rest,
+      this.#partialBytes,
+      at,
+      Math.min(chunk.length, at + wanted - this.#partialBytes),
+    )
+    this.#partialBytes += taken
+    if (this.#partialBytes === wanted && wanted === this.#frameBytes(rest, 0)) {
+      this.#takePartialFrame()
       try {
         this.events.frame(rest[4] as number, rest.subarray(HEAD_BYTES, wanted))
       } finally {
@@ -209,17 +214,17 @@ export class FrameLink {
     return at + taken
   }
 
-  #takeRest(): Buffer {
-    const rest = this.#rest
-    this.#rest = EMPTY
-    this.#restBytes = 0
+  #takePartialFrame(): Buffer {
+    const rest = this.#partialFrame
+    this.#partialFrame = EMPTY
+    this.#partialBytes = 0
     return rest
   }
 
   #frameBytes(buffer: Buffer, at: number): number {
     const bytes = int32At(buffer, at)
     if (bytes >= 0 && bytes <= this.#bytesMax) return HEAD_BYTES + bytes
-    throw notOfGroup()
+    throw wrongProtocolError()
   }
 
   #closed(error: unknown): void {

@@ -4,17 +4,17 @@ import { RELEASE_0_2, type Release } from '../../../base/release.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { releaseIn } from '../../../protocol/model/group-features.ts'
 import { type GroupLineage, lineageIn } from '../../../protocol/model/group-lineage.ts'
-import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
-import { FrameKind, type FrameLink, notOfGroup } from './frame-link.ts'
-import { type ClientEnds, clientJson, readClient } from './reported-ports.ts'
+import { isValidProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
+import { FrameKind, type FrameLink, wrongProtocolError } from './frame-link.ts'
+import { clientJson, type RelayedClient, readClient } from './reported-ports.ts'
 
-/** Who a member is. */
-export interface Identity {
-  /** dLegerSelfId */
+/** What a Raft member says about itself in the handshake. */
+export interface RaftIdentity {
+  /** The member's name: the setting dLegerSelfId. */
   readonly name: string
-  /** `host:port` for the other members. */
+  /** The `host:port` at which other members reach this one. */
   readonly address: string
-  /** Random for each process, to tell a restart from a second member of this name. */
+  /** A random id per process, which distinguishes a restart from a second member with the same name. */
   readonly instance: string
   readonly release: Release
   /** Settings that all members must have in common, by name. */
@@ -22,11 +22,11 @@ export interface Identity {
 }
 
 export interface HandshakeParts {
-  readonly self: Identity
+  readonly self: RaftIdentity
   readonly random: Random
-  /** haSecret */
+  /** The cluster's shared secret: the setting haSecret. */
   readonly secret: string
-  /** Whether the other side is known without a secret. */
+  /** Whether a connection counts as authenticated without the secret. */
   readonly isTrusted: (connection: Connection) => boolean
 }
 
@@ -46,10 +46,10 @@ export class Handshake {
   /** The nonces of the caller and of the callee. */
   #nonces: readonly string[] = []
   #expected: number = FrameKind.HELLO
-  #client: ClientEnds | undefined
-  /** The other side, once it has proved that it belongs to the cluster. */
-  other: Identity | undefined
-  /** Its group, likewise. A refusal has it too, so that the member of a replaced group learns of that. */
+  #client: RelayedClient | undefined
+  /** The peer's identity. Set once the peer is authenticated. */
+  other: RaftIdentity | undefined
+  /** The authenticated peer's group history. Refusals carry it too, so a member learns that its group was replaced. */
   otherLineage: GroupLineage | undefined
 
   constructor(parts: HandshakeParts, link: FrameLink, lineage?: GroupLineage) {
@@ -59,13 +59,13 @@ export class Handshake {
     this.#nonce = parts.random.bytes(16).toString('hex')
   }
 
-  /** The client for which the connection is; undefined if it is for the members themselves. */
-  get client(): ClientEnds | undefined {
+  /** The client whose requests this connection relays; undefined for a connection between members. */
+  get client(): RelayedClient | undefined {
     return this.#client
   }
 
-  /** Begins as the caller. */
-  call(client: ClientEnds | undefined): void {
+  /** Starts the handshake as the connecting side. */
+  call(client: RelayedClient | undefined): void {
     this.#client = client
     this.#expected = FrameKind.CHALLENGE
     this.#link.sendJson(FrameKind.HELLO, { nonce: this.#nonce })
@@ -75,17 +75,17 @@ export class Handshake {
    * @param refusalOf why the other side cannot be a member now; undefined if it can
    * @returns whether the handshake is complete
    */
-  frame(kind: number, content: Buffer, refusalOf: (other: Identity) => string | undefined): boolean {
-    if (kind !== this.#expected && kind !== FrameKind.REFUSED) throw notOfGroup()
+  frame(kind: number, content: Buffer, refusalOf: (other: RaftIdentity) => string | undefined): boolean {
+    if (kind !== this.#expected && kind !== FrameKind.REFUSED) throw wrongProtocolError()
     const fields = JsonFields.ofBody(content, 'handshake of a member')
     if (this.#expected === FrameKind.ACCEPTED) this.otherLineage = lineageIn(fields)
     if (kind === FrameKind.REFUSED) throw new MqError('refused', fields.text('reason').slice(0, 500))
-    if (kind === FrameKind.HELLO) this.#challenge(fields.text('nonce'))
-    else if (kind === FrameKind.CHALLENGE) this.#prove(fields)
+    if (kind === FrameKind.HELLO) this.#sendChallenge(fields.text('nonce'))
+    else if (kind === FrameKind.CHALLENGE) this.#sendProof(fields)
     else {
-      if (kind === FrameKind.PROOF) this.#takeProof(fields)
+      if (kind === FrameKind.PROOF) this.#handleProof(fields)
       this.other = readIdentity(fields.object('identity'), this.#parts.self)
-      const reason = differenceOf(this.#parts.self, this.other) ?? refusalOf(this.other)
+      const reason = identityConflictOf(this.#parts.self, this.other) ?? refusalOf(this.other)
       if (reason !== undefined) this.#refuse(reason)
       if (kind === FrameKind.PROOF)
         this.#link.sendJson(FrameKind.ACCEPTED, { identity: this.#parts.self, lineage: this.#lineage })
@@ -94,17 +94,17 @@ export class Handshake {
     return false
   }
 
-  #challenge(nonce: string): void {
+  #sendChallenge(nonce: string): void {
     this.#nonces = [nonce, this.#nonce]
     this.#expected = FrameKind.PROOF
     const proof = proofOf(this.#parts.secret, 'callee', this.#nonces)
     this.#link.sendJson(FrameKind.CHALLENGE, { nonce: this.#nonce, proof })
   }
 
-  #prove(fields: JsonFields): void {
+  #sendProof(fields: JsonFields): void {
     const { secret, self } = this.#parts
     this.#nonces = [this.#nonce, fields.text('nonce')]
-    this.#check('callee', fields.text('proof'))
+    this.#verifyProof('callee', fields.text('proof'))
     this.#expected = FrameKind.ACCEPTED
     const proof = proofOf(secret, 'caller', this.#nonces)
     this.#link.sendJson(FrameKind.PROOF, {
@@ -115,16 +115,16 @@ export class Handshake {
     })
   }
 
-  #takeProof(fields: JsonFields): void {
-    this.#check('caller', fields.text('proof'))
+  #handleProof(fields: JsonFields): void {
+    this.#verifyProof('caller', fields.text('proof'))
     this.otherLineage = lineageIn(fields)
     const client = fields.optionalObject('client')
     this.#client = client && readClient(client)
   }
 
-  #check(side: 'caller' | 'callee', proof: string): void {
+  #verifyProof(side: 'caller' | 'callee', proof: string): void {
     const { isTrusted, secret } = this.#parts
-    if (!isProof(proof, proofOf(secret, side, this.#nonces)))
+    if (!isValidProof(proof, proofOf(secret, side, this.#nonces)))
       this.#refuse(
         'the two members have different values of haSecret. Set the same one on all members, and restart those that you change',
       )
@@ -138,7 +138,7 @@ export class Handshake {
   }
 }
 
-function differenceOf(self: Identity, other: Identity): string | undefined {
+function identityConflictOf(self: RaftIdentity, other: RaftIdentity): string | undefined {
   if (other.name === self.name)
     return `the members at ${self.address} and ${other.address} are both ${self.name}: give each its own dLegerSelfId`
   const [name, value] = Object.entries(self.shared).find(([each, own]) => other.shared[each] !== own) ?? []
@@ -146,7 +146,7 @@ function differenceOf(self: Identity, other: Identity): string | undefined {
   return `${name} is ${value} at ${self.name}, but ${other.shared[name]} at ${other.name}. Set the same value on all members, and restart those that you change`
 }
 
-function readIdentity(fields: JsonFields, self: Identity): Identity {
+function readIdentity(fields: JsonFields, self: RaftIdentity): RaftIdentity {
   const shared = fields.object('shared')
   return {
     name: fields.text('name'),

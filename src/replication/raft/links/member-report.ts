@@ -2,99 +2,99 @@ import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures } from '../../../protocol/model/group-features.ts'
 import { type GroupLineage, lineageIn } from '../../../protocol/model/group-lineage.ts'
 import type { LogPosition } from '../engine/engine.ts'
-import { BARRED } from '../fitness.ts'
+import { BARRED_WEIGHT } from '../fitness.ts'
 import { type EntryEnd, NO_POSITION } from '../log/entry.ts'
 import { NO_ROSTER, type Roster, readRoster } from '../log/roster.ts'
 import { type ReportedClock, readClock } from './reported-clock.ts'
 import { portsJson, type ReportedPorts, readPorts } from './reported-ports.ts'
 
 /**
- * `new`: its store belongs to no group. `paused`: its broker starts again, or cannot. `damaged`: it has lost
- * its Raft log, or has diverged.
+ * A member's states. `new`: its store is in no group. `paused`: its broker is restarting or cannot start. `damaged`: it
+ * has lost its Raft log or has diverged.
  */
-const STANDINGS = ['new', 'running', 'paused', 'damaged'] as const
+const MEMBER_STATES = ['new', 'running', 'paused', 'damaged'] as const
 
-/** The clock and the disk of a member. Releases before 0.12.0 report neither. */
+/** A member's clock and disk health. Releases before 0.12.0 report neither. */
 export interface MemberHealthReport {
   readonly clock?: ReportedClock | undefined
-  /** See `SyncTimes.typicalMs`. */
+  /** The member's typical Raft log sync time (`SyncTimes.typicalMs`). */
   readonly syncMs?: number | undefined
-  /** Whether its syncs are persistently slower than those of the others. */
+  /** Whether the member's disk syncs are persistently slower than the other members'. */
   readonly isSlow?: boolean
 }
 
-/** The other members as one member sees them, by name. */
+/** One member's connectivity to the other members, by name. */
 export interface MemberLinks {
   readonly heard: readonly string[]
-  /** Those that have had no connection for a while, unless one side refuses it. */
+  /** Members that have been unreachable for a while, not counting refused connections. */
   readonly lost: readonly string[]
-  /** Empty if it knows no other member that leads. */
+  /** The leader's name. Empty if the reporting member knows no other member that leads. */
   readonly leader: string
 }
 
 /** What each member reports to the others, a few times per second and after each change of its role. */
 export interface MemberReport extends MemberHealthReport {
-  readonly standing: (typeof STANDINGS)[number]
-  /** `host:port` for clients. */
+  readonly standing: (typeof MEMBER_STATES)[number]
+  /** The member's `host:port` for clients. */
   readonly address: string
-  /** Its ports for the other protocols. */
+  /** The member's ports for other client protocols. */
   readonly ports: ReportedPorts
-  /** Whether it stops, so that the leader must drain its proxied connections. Releases before 0.12.0 omit and ignore it. */
+  /** Whether the member is stopping, so the leader must drain its relayed connections. Unknown before 0.12.0. */
   readonly needsDrain?: boolean | undefined
   readonly processId: number
-  /** What is wrong with it, and what to do. Empty if nothing is. */
+  /** The member's problem and its remedy, for operators. Empty if there is none. */
   readonly problem: string
-  /** The names in its dLegerPeers. */
+  /** The member names in this member's dLegerPeers setting. */
   readonly peers: readonly string[]
-  /** Undefined before 0.13.0. */
+  /** The member's connectivity. Undefined before release 0.13.0. */
   readonly links?: MemberLinks | undefined
-  /** The names in its preferredLeaderId. */
+  /** The member names in this member's preferredLeaderId setting. */
   readonly preferred: readonly string[]
   readonly features: GroupFeatures
-  /** Also known while it is `paused` or `damaged`. Undefined before 0.12.0. */
+  /** The group's id and history, also sent while `paused` or `damaged`. Undefined before 0.12.0. */
   readonly lineage?: GroupLineage | undefined
-  /** Whether its store has topics or groups. */
+  /** Whether the member's store has topics or consumer groups. */
   readonly hasTables: boolean
   readonly logStart: number
-  /** See `MessageStore`. Only if it uses segments; otherwise it is `logStart`. */
+  /** The store's `expiredEnd`. Sent only if the store uses segments; otherwise it equals `logStart`. */
   readonly expiredEnd?: number | undefined
   readonly logEnd: number
-  /** How long it has been serving. Meaningless unless it is. */
+  /** How long the member has been serving as leader. Valid only with `isServing`. */
   readonly servedMs: number
-  /** How long ago the last changes of the leader were. A member that has restarted learns them from the others. */
+  /** The ages of the recent leader changes. A restarted member learns them from the others. */
   readonly electionAgesMs: readonly number[]
-  /** Whether it is `damaged` because its log differs from that of its group. */
+  /** Whether the member is `damaged` because its log differs from the group's. */
   readonly isDiverged?: boolean
-  /** The following are empty unless it is `running`. */
+  /** This field and the following ones are empty unless the member is `running`. */
   readonly groupId: string
   readonly node: number
   readonly term: number
   readonly last: LogPosition
-  /** The last entry that it has applied. Releases before 0.12.0 do not tell, and cannot compare logs. */
+  /** The member's last applied entry. Releases before 0.12.0 omit it and cannot compare logs. */
   readonly committed?: EntryEnd | undefined
   readonly roster: Roster
-  /** Whether the engine has made it the leader. */
+  /** Whether the member has been elected Raft leader. */
   readonly isLeader: boolean
-  /** Whether it is the leader, and handles the requests of clients. */
+  /** Whether the member is the leader and handles client requests. */
   readonly isServing: boolean
-  /** Whether it is the leader, and accepts messages. */
+  /** Whether the member is the leader and accepts messages. */
   readonly isAccepting: boolean
-  /** Whether it would be a good leader: its weight is 0. */
+  /** Whether the member has no handicap as a leader, so that `weight` is 0. */
   readonly isFit: boolean
-  /** See `Fitness` for both. */
+  /** The member's handicap weight. This field and `lacksData` come from `LeaderFitness`. */
   readonly weight: number
   readonly lacksData: boolean
-  /** Whether its store accepts no messages. */
+  /** Whether the member's store refuses messages. */
   readonly isFull: boolean
-  /** See `MessageStore.hasSomeSpace`. */
+  /** Whether the member can still write small records with the priority `ending`. */
   readonly hasSomeSpace: boolean
-  /** See `MessageStore.hasSpareSpace`. Only from a full member. */
+  /** Whether the member refuses messages, but can still write records with the priority `consuming`. */
   readonly hasSpareSpace?: boolean | undefined
-  /** Size of log and segments. Only from a leader with a full follower. */
+  /** Size of the log and segments. Sent only by a leader that has a follower with a full disk. */
   readonly storeBytes?: number | undefined
-  /** Whether its disk is so full that it would delete messages before they expire. */
+  /** Whether the member's disk is so full that it would delete messages before they expire. */
   readonly needsSpace: boolean
-  /** Whether it copies the messages of a snapshot. */
+  /** Whether the member is copying a snapshot's commit log from the leader. */
   readonly isCopying: boolean
 }
 
@@ -130,7 +130,7 @@ export const NO_NODE: Omit<
   isServing: false,
   isAccepting: false,
   isFit: false,
-  weight: BARRED,
+  weight: BARRED_WEIGHT,
   lacksData: false,
   isFull: false,
   hasSomeSpace: false,
@@ -152,14 +152,14 @@ export function encodeReport(report: MemberReport): Buffer {
   return Buffer.from(JSON.stringify(Object.assign({ damagedAt: -1 }, report, portsJson(report.ports))))
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the report is malformed */
 export function decodeReport(content: Buffer): MemberReport {
   const fields = JsonFields.ofBody(content, 'report of a member')
   const last = fields.object('last')
   const committed = fields.optionalObject('committed')
   const links = fields.optionalObject('links')
   return {
-    standing: fields.word('standing', STANDINGS),
+    standing: fields.word('standing', MEMBER_STATES),
     address: fields.text('address'),
     ports: readPorts(fields),
     needsDrain: fields.has('needsDrain') ? fields.flag('needsDrain') : undefined,
@@ -191,7 +191,7 @@ export function decodeReport(content: Buffer): MemberReport {
     isServing: fields.flag('isServing'),
     isAccepting: fields.flag('isAccepting'),
     isFit: fields.flag('isFit'),
-    weight: fields.integer('weight', fields.flag('isFit') ? 0 : BARRED),
+    weight: fields.integer('weight', fields.flag('isFit') ? 0 : BARRED_WEIGHT),
     lacksData: fields.flag('lacksData', false),
     clock: readClock(fields),
     syncMs: fields.has('syncMs') ? fields.number('syncMs') : undefined,

@@ -5,27 +5,27 @@ import { endpointOf } from '../../../base/written/address.ts'
 import { unsupportedBy } from '../../../protocol/model/group-features.ts'
 import type { GroupLineage } from '../../../protocol/model/group-lineage.ts'
 import type { BufferPool } from '../../../transport/buffer-pool.ts'
-import { Newcomers } from '../../master/newcomers.ts'
+import { PendingConnections } from '../../master/newcomers.ts'
 import { type Timing, ticksOf } from '../timing.ts'
 import { FrameKind, FrameLink } from './frame-link.ts'
-import { Handshake, type HandshakeParts, type Identity } from './handshake.ts'
+import { Handshake, type HandshakeParts, type RaftIdentity } from './handshake.ts'
 import { decodeReport, encodeReport, groupOf, isOfOtherGroup, type MemberReport } from './member-report.ts'
 import { Peer } from './peer.ts'
-import type { ClientEnds } from './reported-ports.ts'
+import type { RelayedClient } from './reported-ports.ts'
 
 const CONNECT_MS_MAX = 1000
 const REPORT_TICKS = ticksOf(250)
 
-/** Connections for clients that are opened at once. Those of four followers stay below the leader's limit of `Newcomers`. */
-const CLIENT_CALLS_MAX = 20
+/** Maximum concurrent relay handshakes. Four followers then stay below the leader's `PendingConnections` limit. */
+const RELAY_CONNECTS_MAX = 20
 
-/** Pauses before the next attempt to connect: after a failed one, and after a refusal. */
+/** The reconnect delays after a failed attempt and after a refusal. */
 const RETRY_TICKS = ticksOf(100)
 const REFUSED_TICKS = ticksOf(1000)
 
-/** A member that closes this many connections in a row before its handshake refuses this one. */
+/** After this many consecutive closes during the handshake, the other member counts as refusing this one. */
 const HANG_UPS_MAX = 10
-const HANGS_UP =
+const HANG_UP_PROBLEM =
   'it closes each connection at once. If it is a RocketMQ broker, it cannot be in one group with TernMQ: see "From DLedger" in docs/operations/raft.md. ' +
   'Otherwise its log says why; with TLS, it must trust the certificate of tlsClientCertPath'
 
@@ -34,15 +34,15 @@ export interface MeshEvents {
   report(): MemberReport
   /** Called when a report has arrived, and when the last connection of a member is lost. */
   changed(peer: Peer): void
-  /** Called with the group of a member after a handshake that one side has refused. */
+  /** Called with the other member's group history after a handshake that either side refused. */
   refused(lineage: GroupLineage): void
-  /** The content is valid during the call. */
+  /** Called for each frame from a member. The content is valid only during the call. */
   frame(peer: Peer, kind: number, content: Buffer): void
-  /** Called with a connection on which another member passes on the requests of a client. */
+  /** Called with a connection on which another member relays a client's requests. */
   client(connection: Connection, protocol: string | undefined): void
 }
 
-interface Parts extends HandshakeParts {
+interface MeshParts extends HandshakeParts {
   readonly host: Host
   readonly turn: Turn
   readonly pool: BufferPool
@@ -50,49 +50,49 @@ interface Parts extends HandshakeParts {
   readonly events: MeshEvents
 }
 
-/** The connections of a member to the other members. They outlast its changes of role. */
+/** A Raft member's connections to all other members. They stay open across role changes. */
 export class Mesh {
   /** The members that this one knows, by name. */
   readonly peers = new Map<string, Peer>()
-  readonly #parts: Parts
-  readonly #newcomers = new Newcomers<FrameLink>()
-  readonly #handshake = new Set<FrameLink>()
-  /** Connections on which other members pass requests on to this one. */
+  readonly #parts: MeshParts
+  readonly #pendingConnections = new PendingConnections<FrameLink>()
+  readonly #linksInHandshake = new Set<FrameLink>()
+  /** Connections on which other members relay client requests to this member. */
   readonly #relayed = new Map<Connection, Relay>()
-  /** Connections for clients that are to be opened, and the number of those under way. */
-  readonly #clientCalls: (() => void)[] = []
-  #clientCallCount = 0
+  /** Queued attempts to open relay connections, and the number of attempts in progress. */
+  readonly #queuedRelayConnects: (() => void)[] = []
+  #relayConnectCount = 0
   #listener: Listener | undefined
   #tickCount = 0
   #strangerLoggedMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
-  constructor(parts: Parts) {
+  constructor(parts: MeshParts) {
     this.#parts = parts
   }
 
   /** @throws MqError portTaken */
   async listen(at: Endpoint): Promise<void> {
     this.#listener = await this.#parts.host.net.listen(at, (connection) => {
-      this.#beginHandshake(connection, { failed: (error) => this.#refusedStranger(connection, error) })
+      this.#beginHandshake(connection, { failed: (error) => this.#logRefusedConnection(connection, error) })
     })
   }
 
   /** @param wanted the addresses of the members to connect to, by name */
   tick(wanted: ReadonlyMap<string, string>): void {
-    this.#newcomers.tick(this.#parts.host.clock.monoMs())
+    this.#pendingConnections.tick(this.#parts.host.clock.monoMs())
     for (const [name, address] of wanted)
       if (name !== this.#parts.self.name) this.#keepLinked(this.#peer(name, address), address)
     for (const peer of this.peers.values()) {
       peer.tick()
-      // if the connection to a former leader is silent, a member gives up its requests and uses the next leader
+      // A member that loses contact with its former leader retries at the next one, so drop its relayed requests.
       if (peer.isLinked && !peer.isHeard && !this.#parts.events.report().isServing) this.#endRelayed(peer)
       if (!peer.isLinked && !wanted.has(peer.name)) this.peers.delete(peer.name)
     }
     if (++this.#tickCount % REPORT_TICKS === 0) this.report()
   }
 
-  /** Sends the report of this member to all others. Disconnects those that do not support its features. */
+  /** Sends this member's report to all others. Disconnects members that do not support the group's features. */
   report(): void {
     const report = this.#parts.events.report()
     const content = encodeReport(report)
@@ -103,40 +103,40 @@ export class Mesh {
   }
 
   /**
-   * Opens a connection on which another member handles the requests of a client.
-   * @param done gets undefined if that fails. It must start the connection at once
+   * Opens a connection that relays a client's requests to another member.
+   * @param done must start the connection at once; gets undefined on failure
    */
   connectFor(
-    client: ClientEnds,
+    client: RelayedClient,
     peer: Peer,
     done: (connection: Connection | undefined) => void,
     isWanted?: () => boolean,
   ): void {
     const ended = (connection: Connection | undefined): void => {
       done(connection)
-      this.#clientCallCount--
-      this.#callForClients()
+      this.#relayConnectCount--
+      this.#startRelayConnects()
     }
-    this.#clientCalls.push(() => {
-      // a leader that has failed meanwhile, or a client that has left, must not keep the others waiting
+    this.#queuedRelayConnects.push(() => {
+      // Skip the attempt if the leader has failed or the client has left, so that other clients do not wait.
       if (peer.report?.isLeader && peer.isHeard && isWanted?.() !== false)
-        void this.#call(peer.address, client, { opened: ended, failed: () => ended(undefined) })
+        void this.#connect(peer.address, client, { opened: ended, failed: () => ended(undefined) })
       else this.#parts.turn.addWork(() => ended(undefined))
     })
-    this.#callForClients()
+    this.#startRelayConnects()
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const link of this.#handshake) link.destroy()
+    for (const link of this.#linksInHandshake) link.destroy()
     for (const peer of this.peers.values()) peer.end()
     await this.#listener?.close()
   }
 
-  #callForClients(): void {
-    while (this.#clientCallCount < CLIENT_CALLS_MAX && this.#clientCalls.length > 0) {
-      this.#clientCallCount++
-      this.#clientCalls.shift()?.()
+  #startRelayConnects(): void {
+    while (this.#relayConnectCount < RELAY_CONNECTS_MAX && this.#queuedRelayConnects.length > 0) {
+      this.#relayConnectCount++
+      this.#queuedRelayConnects.shift()?.()
     }
   }
 
@@ -147,26 +147,26 @@ export class Mesh {
   }
 
   #keepLinked(peer: Peer, address: string): void {
-    if (peer.isLinked || peer.isCalled || --peer.pauseTicks > 0) return
-    peer.isCalled = true
+    if (peer.isLinked || peer.isConnecting || --peer.pauseTicks > 0) return
+    peer.isConnecting = true
     peer.address = address
-    const linked = (other: Identity): void => {
-      peer.isCalled = false
+    const linked = (other: RaftIdentity): void => {
+      peer.isConnecting = false
       if (other.name !== peer.name)
         failed(new MqError('refused', `the member there is ${other.name}: correct dLegerPeers`))
     }
     const failed = (error: unknown): void => {
       const isStated = error instanceof MqError && error.kind !== 'connectionLost' && error.kind !== 'timeout'
       peer.hangUps = error instanceof HangUpError ? peer.hangUps + 1 : 0
-      const refusal = isStated ? messageOf(error) : peer.hangUps >= HANG_UPS_MAX ? HANGS_UP : ''
-      peer.isCalled = false
+      const refusal = isStated ? messageOf(error) : peer.hangUps >= HANG_UPS_MAX ? HANG_UP_PROBLEM : ''
+      peer.isConnecting = false
       peer.pauseTicks = refusal === '' ? RETRY_TICKS : REFUSED_TICKS
-      if (!peer.isLinked) this.#noteFailure(peer, refusal)
+      if (!peer.isLinked) this.#recordConnectFailure(peer, refusal)
     }
-    void this.#call(address, undefined, { linked, failed })
+    void this.#connect(address, undefined, { linked, failed })
   }
 
-  #noteFailure(peer: Peer, refusal: string): void {
+  #recordConnectFailure(peer: Peer, refusal: string): void {
     if (refusal !== '' && refusal !== peer.refusal && !this.#isClosed)
       this.#parts.host.log.error(
         { member: peer.name, address: peer.address },
@@ -175,7 +175,11 @@ export class Mesh {
     peer.refusal = refusal
   }
 
-  async #call(address: string, client: ClientEnds | undefined, outcomes: Outcomes): Promise<void> {
+  async #connect(
+    address: string,
+    client: RelayedClient | undefined,
+    outcomes: HandshakeCallbacks,
+  ): Promise<void> {
     const timeoutMs = this.#parts.timing.ms(CONNECT_MS_MAX)
     let connection: Connection
     try {
@@ -188,8 +192,8 @@ export class Mesh {
     else this.#beginHandshake(connection, outcomes, timeoutMs).call(client)
   }
 
-  /** @param callMsMax time for the handshake if this member calls */
-  #beginHandshake(connection: Connection, outcomes: Outcomes, callMsMax?: number): Handshake {
+  /** @param callMsMax the handshake timeout; set only if this member is the connecting side */
+  #beginHandshake(connection: Connection, outcomes: HandshakeCallbacks, callMsMax?: number): Handshake {
     const { host, pool, turn } = this.#parts
     const { remote } = connection
     const timer =
@@ -205,8 +209,8 @@ export class Mesh {
           )
     const forget = (): void => {
       timer?.cancel()
-      this.#newcomers.delete(link)
-      this.#handshake.delete(link)
+      this.#pendingConnections.delete(link)
+      this.#linksInHandshake.delete(link)
     }
     const link = new FrameLink(
       connection,
@@ -226,13 +230,13 @@ export class Mesh {
       },
     )
     const handshake = new Handshake(this.#parts, link, this.#parts.events.report().lineage)
-    this.#handshake.add(link)
-    if (!timer) this.#newcomers.add(link, host.clock.monoMs())
+    this.#linksInHandshake.add(link)
+    if (!timer) this.#pendingConnections.add(link, host.clock.monoMs())
     return handshake
   }
 
   #refusalOf(
-    { address, instance, name, release }: Identity,
+    { address, instance, name, release }: RaftIdentity,
     lineage: GroupLineage | undefined,
   ): string | undefined {
     const peer = this.peers.get(name)
@@ -240,23 +244,27 @@ export class Mesh {
     const unsupported = unsupportedBy(release, this.#parts.events.report().features)
     if (unsupported !== undefined) return `${name} is too old: ${unsupported}`
     if (!peer?.isHeard || peer.instance === instance) return undefined
-    // a member of another group must not block the name for one of this group, or for an empty one
+    // A member of another group must not keep a member of this group, or an empty one, from using the name.
     const id = groupOf(this.#parts.events.report())
     if (isOfOtherGroup(peer.report, id) && (lineage?.id === id || lineage?.id === '')) return undefined
     const places = peer.address === address ? address : `${peer.address} and ${address}`
     return `two running members are ${name} (${places}): stop the old one, or give each its own dLegerSelfId`
   }
 
-  #handshakeEnded(link: FrameLink, { client, other }: Handshake, { linked, opened }: Outcomes): void {
+  #handshakeEnded(
+    link: FrameLink,
+    { client, other }: Handshake,
+    { linked, opened }: HandshakeCallbacks,
+  ): void {
     const { events } = this.#parts
-    const identity = other as Identity
+    const identity = other as RaftIdentity
     if (client) {
       link.events = { frame: () => undefined, closed: () => this.#relayed.delete(link.connection) }
       if (opened) opened(link.release())
       else {
         const relay: Relay = { from: identity.name }
         const connection = link.release(client)
-        // the member drains the main port itself, because it knows the requests there
+        // Only other protocols are drained here. The relaying member drains the main port, whose requests it parses.
         if (client.protocol)
           connection.onRelayStop = (callback): void => {
             relay.drain = callback
@@ -270,24 +278,24 @@ export class Mesh {
     link.authenticated()
     link.events = {
       frame: (kind, content) =>
-        kind === FrameKind.REPORT ? this.#reported(peer, content) : events.frame(peer, kind, content),
-      closed: (error) => this.#unlinked(peer, link, error),
+        kind === FrameKind.REPORT ? this.#onReport(peer, content) : events.frame(peer, kind, content),
+      closed: (error) => this.#onLinkClosed(peer, link, error),
     }
     peer.link(link, identity)
     link.send(FrameKind.REPORT, [encodeReport(events.report())])
     linked?.(identity)
   }
 
-  #reported(peer: Peer, content: Buffer): void {
-    peer.take(decodeReport(content))
+  #onReport(peer: Peer, content: Buffer): void {
+    peer.setReport(decodeReport(content))
     if (peer.report?.needsDrain)
       for (const { drain, from } of this.#relayed.values()) if (from === peer.name) drain?.()
     this.#parts.events.changed(peer)
   }
 
-  #unlinked(peer: Peer, link: FrameLink, error: unknown): void {
+  #onLinkClosed(peer: Peer, link: FrameLink, error: unknown): void {
     peer.unlink(link)
-    // the last report may be lost with the connection
+    // Send the report again on any remaining connection, because the last one may have been lost.
     peer.sendReport(encodeReport(this.#parts.events.report()))
     if (peer.isLinked || this.#isClosed) return
     this.#endRelayed(peer)
@@ -297,15 +305,15 @@ export class Mesh {
   }
 
   /**
-   * A member that has given up its requests lets its clients repeat them. If those that are stuck in the network
-   * arrived later, they would move offsets back.
+   * Closes a member's relayed connections. Its clients retry abandoned requests, so originals that arrive late could
+   * move offsets back.
    */
   #endRelayed({ name }: Peer): void {
     for (const [connection, { from }] of this.#relayed) if (from === name) connection.destroy()
   }
 
-  /** Anyone can connect, so this is logged once a minute. */
-  #refusedStranger({ remote }: Connection, error: unknown): void {
+  /** Logs a refused incoming connection, at most once a minute, because anyone can connect. */
+  #logRefusedConnection({ remote }: Connection, error: unknown): void {
     const { clock, log } = this.#parts.host
     const isRefusal = error instanceof MqError && error.kind !== 'connectionLost'
     if (!isRefusal || clock.monoMs() - this.#strangerLoggedMs < 60_000) return
@@ -325,16 +333,16 @@ class HangUpError extends MqError {
 }
 
 interface Relay {
-  /** The name of the member. */
+  /** The name of the member that relays the connection. */
   readonly from: string
   drain?: () => void
 }
 
-/** How a handshake can end. */
-interface Outcomes {
-  /** With a connection for this member. */
-  linked?(other: Identity): void
-  /** With a connection for a client of this member. */
+/** Callbacks for the possible results of a handshake. */
+interface HandshakeCallbacks {
+  /** Called when a connection between members is established. */
+  linked?(other: RaftIdentity): void
+  /** Called when a relay connection for a client of this member is established. */
   opened?(connection: Connection): void
   failed(error: unknown): void
 }

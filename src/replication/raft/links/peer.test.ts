@@ -10,7 +10,7 @@ function linked(): { peer: Peer; link: FrameLink } {
   const peer = new Peer('n0', '')
   const link = { isHeard: true, destroy: (): void => peer.unlink(link) } as FrameLink
   peer.link(link, { name: 'n0', address: '', instance: '', shared: {}, release: RELEASE })
-  peer.take({} as MemberReport)
+  peer.setReport({} as MemberReport)
   return { peer, link }
 }
 
@@ -19,6 +19,6 @@ it('a peer without reports has fallen silent until its next one, unless its conn
   ended.link.destroy()
   for (let tick = 0; tick < ticksOf(4000); tick++) for (const { peer } of [ended, silent]) peer.tick()
   assert.deepEqual([ended.peer.hasFallenSilent, silent.peer.hasFallenSilent], [false, true])
-  silent.peer.take({} as MemberReport)
+  silent.peer.setReport({} as MemberReport)
   assert.equal(silent.peer.hasFallenSilent, false)
 })

@@ -3,7 +3,7 @@ import { lowestOf } from '../../../base/lists.ts'
 import type { Release } from '../../../base/release.ts'
 import { Timing } from '../timing.ts'
 import { FrameKind, type FrameLink } from './frame-link.ts'
-import type { Identity } from './handshake.ts'
+import type { RaftIdentity } from './handshake.ts'
 import type { MemberReport } from './member-report.ts'
 
 /** A connection without a report for this long is closed. */
@@ -15,29 +15,29 @@ const SUSPECT_MS = 700
 /** Frames are dropped while a connection has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 128 * 1024 * 1024
 
-/** Another member, as this one sees it. If both call at once, they have two connections. */
+/** The local view of another Raft member. If both connect at the same time, there are two connections. */
 export class Peer {
   readonly name: string
-  /** `host:port` for the other members. */
+  /** The `host:port` at which other members reach this peer. */
   address: string
   instance = ''
-  /** From its last handshake, also a refused one. */
+  /** The peer's release, from its last handshake, even a refused one. */
   release: Release | undefined
-  /** Its last report. Undefined while there is no connection. */
+  /** The peer's last report. Undefined while there is no connection. */
   report: MemberReport | undefined
   /** Like `report`, but kept after the connection is lost. */
   lastReport: MemberReport | undefined
-  /** Why one of the two refuses the other. Empty if neither does. */
+  /** Why this member and the peer refuse to connect. Empty if neither refuses. */
   refusal = ''
-  /** Whether an attempt to connect is under way, and the ticks before the next one. */
-  isCalled = false
+  /** Whether a connection attempt is in progress. `pauseTicks` counts down to the next attempt. */
+  isConnecting = false
   pauseTicks = 0
-  /** How many attempts in a row it has ended without a reason. */
+  /** How many consecutive handshakes the peer has closed without giving a reason. */
   hangUps = 0
-  /** Whether it has stopped sending without closing a connection: it hangs, or its machine or network is down. */
+  /** Whether the peer stopped sending without closing a connection: it hangs, or its machine or network is down. */
   hasFallenSilent = false
-  /** See `QueueEndsCheck`. It outlasts the changes of role. */
-  hasToldQueueEnds = false
+  /** Whether the peer has sent the end offsets of expired queues (`QueueEndsCheck`). Kept across role changes. */
+  hasSentQueueEnds = false
   /** The connections, oldest first, and for how many ticks each has been silent. */
   readonly #links = new Map<FrameLink, number>()
   #first: FrameLink | undefined
@@ -53,18 +53,18 @@ export class Peer {
     return this.#first !== undefined
   }
 
-  /** Whether it has sent something lately. */
+  /** Whether the peer has sent something recently. */
   get isHeard(): boolean {
     return lowestOf(this.#links.values()) < this.#timing.ticks(SUSPECT_MS)
   }
 
-  /** Bytes for it that the kernel has not accepted. */
+  /** Bytes queued for the peer that the kernel has not accepted yet. */
   get unsentBytes(): number {
     return this.#first?.unsentBytes ?? 0
   }
 
-  link(link: FrameLink, { address, instance, release }: Identity): void {
-    // connections to its previous process can still be open
+  link(link: FrameLink, { address, instance, release }: RaftIdentity): void {
+    // Close any remaining connections to the peer's previous process.
     if (instance !== this.instance) this.destroy()
     this.address = address
     this.instance = instance
@@ -81,7 +81,7 @@ export class Peer {
     if (!this.#first) this.report = undefined
   }
 
-  take(report: MemberReport): void {
+  setReport(report: MemberReport): void {
     this.report = report
     this.lastReport = report
     this.hasFallenSilent = false
@@ -97,7 +97,7 @@ export class Peer {
 
   /** Sends a report on the connection in use. The others get an empty frame, so that they stay open. */
   sendReport(report: Buffer): void {
-    // never dropped, because later entries can depend on its features
+    // A report ignores the backlog limit, because later entries can depend on the features that it announces.
     this.#first?.send(FrameKind.REPORT, [report])
     for (const link of this.#links.keys()) if (link !== this.#first) link.send(FrameKind.NOTHING, [])
   }
@@ -107,7 +107,7 @@ export class Peer {
     this.#first?.flush()
   }
 
-  /** Counts ticks, not time: after a pause of this process, the others' frames are still to be read. */
+  /** Closes silent connections. Counts ticks, not time: after a local pause, the peer's frames are still unread. */
   tick(): void {
     for (const [link, silentTicks] of this.#links) {
       this.#links.set(link, link.isHeard ? 0 : silentTicks + 1)

@@ -1,12 +1,12 @@
 import type { Connection, TlsFacts } from '../../../base/host.ts'
 import { WrappedConnection } from '../../../transport/wrapped-connection.ts'
-import type { ClientEnds } from './reported-ports.ts'
+import type { RelayedClient } from './reported-ports.ts'
 
-/** A connection from another member, which looks like that of its client. */
+/** A connection on which another member relays a client. It reports the client's addresses and certificate. */
 export class RelayedConnection extends WrappedConnection {
   readonly #tls: TlsFacts | undefined
 
-  constructor(inner: Connection, { local, remote, tls }: ClientEnds) {
+  constructor(inner: Connection, { local, remote, tls }: RelayedClient) {
     super(inner)
     this.remote = remote
     this.local = local
@@ -14,7 +14,7 @@ export class RelayedConnection extends WrappedConnection {
     this.#tls = tls
   }
 
-  /** The member's own certificate must never identify a client. */
+  /** The client's TLS identity. The relaying member's certificate must never identify a client. */
   override get tls(): TlsFacts | undefined {
     return this.#tls
   }

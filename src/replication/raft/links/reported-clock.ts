@@ -3,11 +3,11 @@ import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 /** The clocks of a member at the time of its report. */
 export interface ReportedClock {
   readonly machineMs: number
-  /** See `GroupClock`. */
+  /** How far the machine's clock is ahead of the `GroupClock`. Negative if it is behind. */
   readonly aheadMs: number
   readonly isSettled: boolean
   readonly monoMs: number
-  /** For each other member, `monoMs` of its last report plus the time since the arrival. That shows the round trip. */
+  /** For each other member, the `monoMs` of its last report plus the time since arrival. This measures round trips. */
   readonly echoes: readonly { readonly name: string; readonly monoMs: number }[]
 }
 

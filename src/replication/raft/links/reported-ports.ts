@@ -2,26 +2,26 @@ import type { Endpoint, TlsFacts } from '../../../base/host.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { readEndpoint } from '../../../protocol/json/read-endpoint.ts'
 
-// Release 0.2.0 has fields of its own for gRPC and Kafka. Later protocols use `ports` and `protocol`, which it ignores.
+// Release 0.2.0 has separate gRPC and Kafka fields. Later protocols use `ports` and `protocol`, which it ignores.
 
 /** The port of a member for the clients of one protocol. */
 interface ReportedPort {
   /** `host:port`. Empty if the member has no such port. */
   readonly address: string
-  /** The same port in the network of the members, if clients get another address. Otherwise empty. */
+  /** The port's address in the members' internal network, if clients get a different one. Otherwise empty. */
   readonly directAddress: string
-  /** Whether it serves the clients of other members when it leads. */
+  /** Whether the member, as leader, serves clients of this protocol that other members relay. */
   readonly servesRelayed: boolean
 }
 
-/** By the name of the protocol. */
+/** A member's client ports, by protocol name. */
 export type ReportedPorts = Readonly<Record<string, ReportedPort>>
 
-/** A client whose requests a member passes on, and the address that it has connected to. */
-export interface ClientEnds {
+/** The endpoints of a relayed client: its own address, and the address that it connected to. */
+export interface RelayedClient {
   readonly remote: Endpoint
   readonly local: Endpoint
-  /** Default: that of the main port. */
+  /** The client's protocol. Default: the protocol of the main port. */
   readonly protocol?: string | undefined
   readonly tls?: TlsFacts | undefined
 }
@@ -39,7 +39,7 @@ export function portsJson({ grpc, kafka, ...later }: ReportedPorts): object {
   }
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the fields are malformed */
 export function readPorts(report: JsonFields): ReportedPorts {
   return {
     grpc: {
@@ -56,12 +56,12 @@ export function readPorts(report: JsonFields): ReportedPorts {
   }
 }
 
-export function clientJson({ local, protocol, remote, tls }: ClientEnds): object {
+export function clientJson({ local, protocol, remote, tls }: RelayedClient): object {
   return protocol === 'grpc' ? { local, remote, isGrpc: true } : { local, remote, protocol, tls }
 }
 
-/** @throws MqError badBody */
-export function readClient(client: JsonFields): ClientEnds {
+/** @throws MqError badBody if the fields are malformed */
+export function readClient(client: JsonFields): RelayedClient {
   const tls = client.optionalObject('tls')
   return {
     ...(tls && { tls: { subject: tls.text('subject'), commonName: tls.text('commonName') } }),

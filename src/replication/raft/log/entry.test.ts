@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import {
+  CHANGE_LINES,
   changesOf,
   crcOf,
   decodeChanges,
   encodeChanges,
   encodeEntry,
   isBefore,
-  LINES,
   laterOf,
   type TableChange,
   withRange,
 } from './entry.ts'
 
 const changes: TableChange[] = [
-  [LINES, Buffer.from('a\nb')],
+  [CHANGE_LINES, Buffer.from('a\nb')],
   ['empty', Buffer.alloc(0)],
   ['topics.json', Buffer.from('{}')],
 ]

@@ -5,20 +5,20 @@ import { bytesOf } from '../../../protocol/json/sliced-json.ts'
 import type { EncodedTable } from '../../replica-tables.ts'
 import type { EngineEntry, LogPosition } from '../engine/engine.ts'
 
-/** The place of an entry in the Raft log, and the end of the commit log after it. */
+/** An entry's position in the Raft log, and the commit log offset after its messages. */
 export interface EntryEnd extends LogPosition {
   readonly logEnd: number
 }
 
-/** An entry with its range of the commit log. The range is empty in entries of the engine and the roster. */
+/** A Raft entry with its commit log range. The range is empty in a leader's first entry and in roster changes. */
 export interface RaftEntry extends EngineEntry, EntryEnd {
   readonly logFrom: number
 }
 
-/** The whole content of a table, or with the name `LINES`, changes of tables. */
+/** A table's whole content or, under the name `CHANGE_LINES`, incremental table changes. */
 export type TableChange = readonly [name: string, content: Buffer]
 
-export const LINES = ''
+export const CHANGE_LINES = ''
 
 const HEAD_BYTES = 16
 const CHANGE_HEAD_BYTES = 5
@@ -40,13 +40,13 @@ export function encodeEntry(
   return changes.length === 0 ? head : Buffer.concat([head, encodeChanges(changes)])
 }
 
-/** @param logFrom end of the commit log after the entry before it */
+/** Adds the commit log range to an entry. `logFrom` is where the previous entry's range ends. */
 export function withRange({ change, data, index, term }: EngineEntry, logFrom: number): RaftEntry {
   const logEnd = change || data.length === 0 ? logFrom : int64At(data, 4)
   return { index, term, change, data, logFrom, logEnd }
 }
 
-/** CRC-32 of the range of an entry that has one. */
+/** The CRC-32 of an entry's commit log range. The entry must have a range. */
 export function crcOf({ data }: RaftEntry): number {
   return int32At(data, 12) >>> 0
 }
@@ -82,7 +82,7 @@ function changeHead(name: string, contentBytes: number): Buffer {
   return head
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the bytes are incomplete */
 export function decodeChanges(bytes: Buffer): TableChange[] {
   const changes: TableChange[] = []
   for (let at = 0; at < bytes.length; ) {

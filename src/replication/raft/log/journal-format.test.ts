@@ -7,7 +7,7 @@ import {
   cutRecord,
   decodeJournal,
   entryRecord,
-  type Journaled,
+  type JournalContent,
   markRecord,
   type NodeState,
   stateRecord,
@@ -56,7 +56,7 @@ function lossesOf(step: number, ...steps: readonly Step[]): Set<boolean | undefi
   return results
 }
 
-function decoded(bytes: Buffer): Journaled | undefined {
+function decoded(bytes: Buffer): JournalContent | undefined {
   return runToEnd(decodeJournal(bytes))
 }
 

@@ -6,48 +6,48 @@ import { bytesOf } from '../../../protocol/json/sliced-json.ts'
 import type { EngineEntry, LogPosition } from '../engine/engine.ts'
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from './snapshot.ts'
 
-/** What a member must remember besides its log. */
+/** A Raft member's persistent state, apart from its log. */
 export interface NodeState {
-  /** Random. It tells this group from an earlier one of the same name. */
+  /** A random id that distinguishes this group from an earlier one of the same name. */
   readonly groupId: string
   readonly name: string
   readonly node: number
   readonly term: number
   readonly vote: number
   /**
-   * The member votes for no log that ends before this position, also not for its own: it has confirmed entries up
-   * to there that it may no longer have.
+   * The member votes for no log that ends before this position, not even its own: it has acknowledged entries up to
+   * there that it may have lost.
    */
   readonly positionMin: LogPosition
-  /** Whether it has lost entries, and does not know its `positionMin` yet. */
+  /** Whether the member may have lost entries and does not know its `positionMin` yet. */
   readonly isInDoubt: boolean
-  /** Boot of the machine during which it has confirmed entries before their sync; undefined if it has not. */
+  /** The machine's boot id if the member has acknowledged entries before syncing them; otherwise undefined. */
   readonly unsyncedBoot: string | undefined
 }
 
-/** The content of a journal. */
-export interface Journaled {
+/** The decoded content of a Raft journal file. */
+export interface JournalContent {
   readonly state: NodeState
   readonly snapshot: Snapshot
   /** The entries after the snapshot. */
   readonly entries: readonly EngineEntry[]
-  /** The last entry that was known to be durable, together with its range of the commit log. */
+  /** Index of the last entry that was known to be durable, including its commit log range. */
   readonly durable: number
-  /** The last entry that was known to be applied and durable. */
+  /** Index of the last entry that was known to be applied and durable. */
   readonly applied: number
-  /** Whether durable records are missing, because the file is damaged, cut or old. */
+  /** Whether synced records are missing, because the file is damaged, truncated or an old copy. */
   readonly hasLost: boolean
 }
 
-/** The last record of a journal at some time: the number of the file, and offset and CRC of the record. */
+/** Identifies a journal's last record at some time, by file number, offset and CRC. */
 export interface JournalEnd {
   readonly journal: number
   readonly at: number
   readonly crc: number
 }
 
-/** What was known when a journal had this end. */
-export interface SealedEnd extends Pick<Journaled, 'durable' | 'applied'> {
+/** A journal end as stored in the seal file, with the durable and applied indexes at that time. */
+export interface SealedEnd extends Pick<JournalContent, 'durable' | 'applied'> {
   readonly end: JournalEnd
 }
 
@@ -57,17 +57,17 @@ export interface SealedEnd extends Pick<Journaled, 'durable' | 'applied'> {
  *
  *     bytes:int32  crc:int32  kind:uint8  content     size and CRC-32 of kind and content
  */
-const Kind = {
+const RecordKind = {
   /** `NodeState` as JSON. */
   STATE: 1,
   SNAPSHOT: 2,
   /** `index:int64 term:int64 changeKind:uint8 node:int32 data` */
   ENTRY: 3,
-  /** The beginning is complete, so older journals are no longer needed. */
+  /** Marks the journal's initial records as complete, so older journals are no longer needed. */
   OPENED: 4,
   /** `index:int64`: the entries after this one are removed. */
   CUT: 5,
-  /** `durable:int64 applied:int64 syncedBytes:int64`: two entries, and the durable part of this journal. */
+  /** `durable:int64 applied:int64 syncedBytes:int64`: two entry indexes, and the synced size of this journal. */
   MARK: 6,
 } as const
 
@@ -83,7 +83,7 @@ export const ENTRIES_PER_STEP = 256
 
 const CHANGE_KINDS = [undefined, 'addLearner', 'addVoter', 'remove'] as const
 
-/** @param snapshot undefined if the file has its record already */
+/** Returns the initial records of a journal. `snapshot` is undefined if the file already has its record. */
 export function beginningRecords(
   state: NodeState,
   snapshot: Snapshot | undefined,
@@ -93,13 +93,13 @@ export function beginningRecords(
     stateRecord(state),
     ...(snapshot ? runToEnd(snapshotRecord(snapshot)) : []),
     ...entries.map(entryRecord),
-    recordOf(Kind.OPENED, 0, () => undefined),
+    recordOf(RecordKind.OPENED, 0, () => undefined),
   ]
 }
 
 /** Returns the record of a snapshot in pieces. Its tables can be large, and are not copied. */
 export function* snapshotRecord(snapshot: Snapshot): Steps<Buffer[]> {
-  const pieces = [Buffer.of(Kind.SNAPSHOT), ...encodeSnapshot(snapshot)].flatMap(piecesOf)
+  const pieces = [Buffer.of(RecordKind.SNAPSHOT), ...encodeSnapshot(snapshot)].flatMap(piecesOf)
   const crc = yield* crcInSteps(pieces)
   const head = Buffer.allocUnsafe(HEAD_BYTES)
   putInt32(head, 0, bytesOf(pieces))
@@ -109,11 +109,11 @@ export function* snapshotRecord(snapshot: Snapshot): Steps<Buffer[]> {
 
 export function stateRecord(state: NodeState): Buffer {
   const json = Buffer.from(JSON.stringify(state))
-  return recordOf(Kind.STATE, json.length, (bytes, at) => json.copy(bytes, at))
+  return recordOf(RecordKind.STATE, json.length, (bytes, at) => json.copy(bytes, at))
 }
 
 export function entryRecord({ change, data, index, term }: EngineEntry): Buffer {
-  return recordOf(Kind.ENTRY, ENTRY_HEAD_BYTES + data.length, (bytes, at) => {
+  return recordOf(RecordKind.ENTRY, ENTRY_HEAD_BYTES + data.length, (bytes, at) => {
     putInt64(bytes, at, index)
     putInt64(bytes, at + 8, term)
     bytes[at + 16] = CHANGE_KINDS.indexOf(change?.kind)
@@ -123,11 +123,11 @@ export function entryRecord({ change, data, index, term }: EngineEntry): Buffer 
 }
 
 export function cutRecord(index: number): Buffer {
-  return recordOf(Kind.CUT, 8, (bytes, at) => putInt64(bytes, at, index))
+  return recordOf(RecordKind.CUT, 8, (bytes, at) => putInt64(bytes, at, index))
 }
 
 export function markRecord(durable: number, applied: number, syncedBytes: number): Buffer {
-  return recordOf(Kind.MARK, MARK_BYTES, (bytes, at) => {
+  return recordOf(RecordKind.MARK, MARK_BYTES, (bytes, at) => {
     putInt64(bytes, at, durable)
     putInt64(bytes, at + 8, applied)
     putInt64(bytes, at + 16, syncedBytes)
@@ -139,18 +139,18 @@ export function crcOfRecord(bytes: Buffer, at = 0): number {
 }
 
 /**
- * Reads a journal up to its first invalid record. The result shares its memory with the bytes.
+ * Reads a journal up to its first invalid record. The result shares memory with `bytes`.
  * @param sealed an end that this journal must reach
- * @returns undefined if its beginning is incomplete
+ * @returns undefined if the initial records are incomplete
  */
-export function* decodeJournal(bytes: Buffer, sealed?: SealedEnd): Steps<Journaled | undefined> {
+export function* decodeJournal(bytes: Buffer, sealed?: SealedEnd): Steps<JournalContent | undefined> {
   const read = new JournalReader()
   let at = 0
   let isShort = sealed !== undefined
   for (let count = 1; ; count++) {
     const content = int32At(bytes, at) > PIECE_BYTES ? yield* largeContentAt(bytes, at) : contentAt(bytes, at)
     if (!content) break
-    read.take(content[0] as number, content.subarray(1))
+    read.applyRecord(content[0] as number, content.subarray(1))
     if (at === sealed?.end.at && crcOfRecord(bytes, at) === sealed.end.crc) {
       isShort = false
       read.mark(sealed.durable, sealed.applied)
@@ -177,13 +177,13 @@ class JournalReader {
     this.applied = Math.max(this.applied, applied)
   }
 
-  take(kind: number, content: Buffer): void {
-    if (kind === Kind.ENTRY) this.entries.push(decodeEntry(content))
-    else if (kind === Kind.STATE) this.state = decodeState(content)
-    else if (kind === Kind.SNAPSHOT) this.snapshot = decodeSnapshot(content)
-    else if (kind === Kind.OPENED) this.isOpened = true
-    else if (kind === Kind.MARK) this.mark(int64At(content, 0), int64At(content, 8))
-    else if (kind === Kind.CUT) {
+  applyRecord(kind: number, content: Buffer): void {
+    if (kind === RecordKind.ENTRY) this.entries.push(decodeEntry(content))
+    else if (kind === RecordKind.STATE) this.state = decodeState(content)
+    else if (kind === RecordKind.SNAPSHOT) this.snapshot = decodeSnapshot(content)
+    else if (kind === RecordKind.OPENED) this.isOpened = true
+    else if (kind === RecordKind.MARK) this.mark(int64At(content, 0), int64At(content, 8))
+    else if (kind === RecordKind.CUT) {
       const index = int64At(content, 0)
       this.entries.length = index - (this.snapshot?.index ?? 0)
       this.durable = Math.min(this.durable, index)
@@ -191,13 +191,13 @@ class JournalReader {
   }
 }
 
-/** The durable part of the journal according to the marks after an invalid record. A torn one is beyond it. */
+/** The synced size according to MARK records after an invalid record. This distinguishes damage from a torn write. */
 function syncedBytesAfter(bytes: Buffer, from: number): number {
   const size = markRecord(0, 0, 0).subarray(0, 4)
   let syncedBytes = 0
   for (let at = bytes.indexOf(size, from); at >= 0; at = bytes.indexOf(size, at + 1)) {
     const content = contentAt(bytes, at)
-    if (content?.[0] === Kind.MARK) syncedBytes = Math.max(syncedBytes, int64At(content, 17))
+    if (content?.[0] === RecordKind.MARK) syncedBytes = Math.max(syncedBytes, int64At(content, 17))
   }
   return syncedBytes
 }
@@ -210,7 +210,7 @@ function contentAt(bytes: Buffer, at: number): Buffer | undefined {
   return crc32Of(bytes, from, end) === int32At(bytes, at + 4) >>> 0 ? bytes.subarray(from, end) : undefined
 }
 
-/** Like `contentAt`, in steps. */
+/** Like `contentAt`, but yields between pieces of a large record. */
 function* largeContentAt(bytes: Buffer, at: number): Steps<Buffer | undefined> {
   const from = at + HEAD_BYTES
   const end = from + int32At(bytes, at)

@@ -23,31 +23,31 @@ interface OpenFile {
   readonly number: number
   end: number
   syncedEnd: number
-  /** Whether its name is durable. */
+  /** Whether the file's directory entry is synced. */
   isNamed: boolean
-  /** Whether the journals before it are deleted. */
+  /** Whether the older journal files have been deleted. */
   isAlone: boolean
 }
 
 /**
- * Writes the Raft log of a member. All methods throw the disk's error. After one, nothing is known about
- * the file, so the member must start again and begin a new one.
+ * Writes a member's Raft log to its journal file. All methods throw the disk's error. The file's state is then unknown,
+ * so the member must restart and begin a new file.
  */
 export class Journal {
   /** Whether records were added since the last sync began. */
   isDirty = false
-  /** The last record that the kernel has, and the last durable one. */
+  /** The last record passed to the kernel. `synced` is the last durable one. */
   written = NO_END
   synced = NO_END
   readonly #disk: Disk
   readonly #folder: RaftFolder
-  #open: OpenFile | undefined
-  /** The file of the sync under way. It is closed only after that. */
+  #currentFile: OpenFile | undefined
+  /** The file that is being synced. It is closed only after the sync. */
   #syncing: OpenFile | undefined
   #unwritten: Buffer[] = []
-  /** What the file of `prepare` has, and its size. */
+  /** The content and size of the file that `prepare` has written. */
   #prepared: { readonly snapshot: Snapshot; readonly entryCount: number; readonly end: number } | undefined
-  /** Number of the `prepare` that owns that file. */
+  /** Counts the `prepare` calls, so that an older call notices that it was superseded. */
   #preparations = 0
 
   constructor(disk: Disk, folder: RaftFolder) {
@@ -56,8 +56,8 @@ export class Journal {
   }
 
   /**
-   * Writes a snapshot into a file of its own, with which `begin` can continue. A later call ends this one.
-   * @param entries the first of those that `begin` will get
+   * Writes a snapshot into a temporary file, which `begin` can continue. A later call cancels this one.
+   * @param entries a prefix of the entries that `begin` will get
    */
   *prepare(snapshot: Snapshot, entries: readonly EngineEntry[] = []): Steps {
     const pieces = yield* snapshotRecord(snapshot)
@@ -83,7 +83,7 @@ export class Journal {
     }
   }
 
-  /** Syncs the file of `prepare` outside the event loop, so that `syncNow` is quick after `begin`. */
+  /** Syncs the prepared file asynchronously, so that `syncNow` is quick after `begin`. */
   async syncPrepared(): Promise<void> {
     const file = this.#disk.openSync(this.#folder.preparedPath, 'create')
     try {
@@ -103,16 +103,24 @@ export class Journal {
     const file = this.#disk.openSync(path, 'create')
     this.close()
     const number = journalNumberOf(path)
-    this.#open = { file, path, number, end: prepared?.end ?? 0, syncedEnd: 0, isNamed: false, isAlone: false }
+    this.#currentFile = {
+      file,
+      path,
+      number,
+      end: prepared?.end ?? 0,
+      syncedEnd: 0,
+      isNamed: false,
+      isAlone: false,
+    }
     this.#unwritten = prepared
       ? beginningRecords(state, undefined, entries.slice(prepared.entryCount))
       : beginningRecords(state, snapshot, entries)
     this.isDirty = true
   }
 
-  /** Adds a record that tells a later start what was durable. See `Journaled`. */
+  /** Adds a MARK record with the durable and applied entry indexes, for the next start. */
   mark(durable: number, applied: number): void {
-    this.add(markRecord(durable, applied, this.#open?.syncedEnd ?? 0))
+    this.add(markRecord(durable, applied, this.#currentFile?.syncedEnd ?? 0))
   }
 
   add(record: Buffer): void {
@@ -122,7 +130,7 @@ export class Journal {
 
   /** Passes the added records to the kernel. */
   write(): void {
-    const open = this.#open
+    const open = this.#currentFile
     const last = this.#unwritten.at(-1)
     if (!open || !last) return
     const bytes = Buffer.concat(this.#unwritten)
@@ -134,7 +142,7 @@ export class Journal {
 
   /** Makes the added records durable. Only one call may be under way. */
   async sync(): Promise<void> {
-    const open = this.#open
+    const open = this.#currentFile
     if (!open) return
     this.write()
     this.isDirty = false
@@ -148,16 +156,16 @@ export class Journal {
       open.isNamed = true
       // `syncNow` may have got further meanwhile
       if (this.synced === synced) this.synced = written
-      if (open === this.#open) this.#deleteOlder(open)
+      if (open === this.#currentFile) this.#deleteOlder(open)
     } finally {
       this.#syncing = undefined
-      if (open !== this.#open) open.file.closeSync()
+      if (open !== this.#currentFile) open.file.closeSync()
     }
   }
 
   /** Like `sync`, but blocking: for votes and other rare records. */
   syncNow(): void {
-    const open = this.#open
+    const open = this.#currentFile
     if (!open) return
     this.write()
     open.file.datasyncSync()
@@ -168,10 +176,10 @@ export class Journal {
     if (!this.#syncing) this.#deleteOlder(open)
   }
 
-  /** Drops records that are not written. */
+  /** Closes the file, and drops the records that are not written yet. */
   close(): void {
-    if (this.#open !== this.#syncing) this.#open?.file.closeSync()
-    this.#open = undefined
+    if (this.#currentFile !== this.#syncing) this.#currentFile?.file.closeSync()
+    this.#currentFile = undefined
     this.#unwritten = []
   }
 

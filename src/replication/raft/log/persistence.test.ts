@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { TestStore, testHost, testSettings } from '../../../store/test-kit/test-store.ts'
-import { Persistence } from './persistence.ts'
+import { RaftPersistence } from './persistence.ts'
 import { SyncTimes } from './sync-times.ts'
 
 const MIB = 1024 * 1024
@@ -11,7 +11,7 @@ describe('a member that confirms from the page cache', () => {
     const { host, store } = new TestStore(testHost(), testSettings({ commitLogFileBytes: 32 * MIB }))
     store.open()
     const sync = t.mock.fn(async () => void (await store.log.datasync()))
-    const persistence = new Persistence({
+    const persistence = new RaftPersistence({
       clock: host.clock,
       log: { isDirty: true, isRosterChanging: false, write: () => store.log.writeSync(), sync },
       store,

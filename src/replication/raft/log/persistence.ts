@@ -3,15 +3,15 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { RaftLog } from './raft-log.ts'
 import type { SyncTimes } from './sync-times.ts'
 
-interface Parts {
+interface RaftPersistenceParts {
   readonly clock: Clock
   readonly log: Pick<RaftLog, 'isDirty' | 'isRosterChanging' | 'sync' | 'write'>
   readonly store: MessageStore
   readonly isLazy: boolean
   readonly syncTimes: SyncTimes
-  /** Called before it is decided whether another sync must follow. */
+  /** Called when a sync ends, before deciding whether another sync must follow. */
   readonly syncEnds: () => void
-  /** Called when the readies up to this one count as persisted. */
+  /** Called when each engine `Ready` up to this number counts as persisted. */
   readonly persisted: (number: number) => void
   readonly failed: (error: unknown) => void
 }
@@ -20,16 +20,16 @@ interface Parts {
  * Decides when entries count as persisted: after their sync, or with `isLazy` when the kernel has them. One
  * sync runs at a time, and the next one covers all that arrived meanwhile.
  */
-export class Persistence {
-  readonly #parts: Parts
-  #wanted = 0
+export class RaftPersistence {
+  readonly #parts: RaftPersistenceParts
+  #readyToPersist = 0
   #syncing: Promise<void> | undefined
-  /** They wait for the next sync that begins. */
+  /** Callbacks that wait for the next sync to begin and finish. */
   readonly #waiters: (() => void)[] = []
   #timer: Timer | undefined
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: RaftPersistenceParts) {
     this.#parts = parts
   }
 
@@ -38,18 +38,18 @@ export class Persistence {
     return this.#syncing !== undefined && !this.#parts.isLazy
   }
 
-  /** See `SyncTimes.isProbeDue`. */
+  /** Starts a probe sync after slow syncs, to find out whether the disk has recovered. */
   tick(): void {
     if (!this.#syncing && !this.#isStopped && this.#parts.syncTimes.isProbeDue) this.#sync()
   }
 
   /**
-   * Persists what the readies up to this one have added to the log.
+   * Persists what each engine `Ready` up to this number has added to the log.
    * @throws the disk's error
    */
   flush(number: number): void {
     const { log, persisted } = this.#parts
-    this.#wanted = number
+    this.#readyToPersist = number
     if (this.#isLazy) {
       log.write()
       this.#syncLater()
@@ -59,7 +59,7 @@ export class Persistence {
     else persisted(number)
   }
 
-  /** Calls back when the disk has the entries that count as persisted now. Never does after a stop or a failure. */
+  /** Calls back when the entries that now count as persisted are synced. Never calls back after a stop or failure. */
   whenKept(callback: () => void): void {
     if (this.#parts.isLazy) {
       this.#waiters.push(callback)
@@ -67,7 +67,7 @@ export class Persistence {
     } else callback()
   }
 
-  /** Resolves when no sync is under way. No other one begins. */
+  /** Prevents further syncs, and resolves when the current one has ended. */
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#timer?.cancel()
@@ -83,7 +83,7 @@ export class Persistence {
 
   #sync(): void {
     const { failed, log, syncTimes } = this.#parts
-    const number = this.#wanted
+    const number = this.#readyToPersist
     const waiters = this.#waiters.splice(0)
     this.#timer?.cancel()
     this.#timer = undefined
@@ -108,16 +108,16 @@ export class Persistence {
     if (this.#isLazy) {
       if (isAwaited) this.#sync()
       else this.#syncLater()
-      persisted(this.#wanted)
+      persisted(this.#readyToPersist)
     } else if (log.isDirty || isAwaited) {
       this.#sync()
       persisted(number)
-    } else persisted(this.#wanted)
+    } else persisted(this.#readyToPersist)
   }
 
   /**
-   * After a power loss, a member must know whom to ask for what it has lost. And no committed entry may be left
-   * only at a learner, which cannot become the leader.
+   * Whether unsynced entries count as persisted. Never during a membership change: after a power loss, a member must
+   * know whom to ask for lost entries, and no committed entry may remain only at a learner, which cannot lead.
    */
   get #isLazy(): boolean {
     return this.#parts.isLazy && !this.#parts.log.isRosterChanging

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readFile } from '../../../base/atomic-file.ts'
 import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
-import { replaceAloneSync } from '../../../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../../../base/lone-file.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { NO_POSITION } from './entry.ts'
 import { Journal } from './journal.ts'
@@ -34,9 +34,9 @@ function sealed(unsyncedBoot?: string) {
     applied: 1,
     committedEnd: 0,
   }
-  replaceAloneSync(disk, folder.sealPath, encodeSeal(seal))
+  replaceWithoutBackupSync(disk, folder.sealPath, encodeSeal(seal))
   const kindWith = (content: Buffer, bootId?: string): string => {
-    replaceAloneSync(disk, path, content)
+    replaceWithoutBackupSync(disk, path, content)
     return runToEnd(folder.read(bootId)).kind
   }
   return { disk, folder, journal, path, seal, kindWith, bytes: readFile(disk, path) ?? assert.fail() }

@@ -1,14 +1,14 @@
 import { readFile } from '../../../base/atomic-file.ts'
 import type { Disk } from '../../../base/host.ts'
-import { replaceAloneSync } from '../../../base/lone-file.ts'
+import { replaceWithoutBackupSync } from '../../../base/lone-file.ts'
 import { runToEnd, type Steps } from '../../../base/steps.ts'
-import type { SummedRange } from '../../../store/checksums/summed-range.ts'
+import type { ChecksummedRange } from '../../../store/checksums/summed-range.ts'
 import { RAFT_FOLDER, SEAL_FILE } from '../../replica-folder.ts'
 import { crcOf, withRange } from './entry.ts'
 import {
   beginningRecords,
   decodeJournal,
-  type Journaled,
+  type JournalContent,
   type NodeState,
   piecesOf,
 } from './journal-format.ts'
@@ -17,20 +17,20 @@ import { NO_SNAPSHOT, type Snapshot } from './snapshot.ts'
 
 const NAME_DIGITS = 20
 
-/** The text of `markDiverged`. Earlier releases take it for damage, and copy the whole log again. */
-const DIVERGED =
+/** Matches the text that `markDiverged` writes. Earlier releases treat it as damage and copy the whole log again. */
+const DIVERGED_PATTERN =
   /^its log has diverged from that of its group at offset (\d{1,15})(?:, and is saved in (.+))?$/s
 
 /** Where the commit log of a member begins to differ from that of its group. */
 export interface Divergence {
   readonly logOffset: number
-  /** Path of the copy of its messages from there on. */
+  /** Path of the saved copy of the member's messages from `logOffset` on. */
   readonly savedTo?: string | undefined
 }
 
-/** What a member finds in its folder. */
-export type Found =
-  /** `seal`: the store was that of a member before its folder was deleted. */
+/** The result of reading a member's Raft folder. */
+export type RaftFolderContent =
+  /** No Raft state. `seal` is set if the store belonged to a member before its Raft folder was deleted. */
   | { readonly kind: 'nothing'; readonly seal?: Seal | undefined }
   | {
       readonly kind: 'damaged'
@@ -38,10 +38,10 @@ export type Found =
       readonly seal?: Seal | undefined
       readonly divergence?: Divergence | undefined
     }
-  /** `committedEnd`: the commit log is committed and durable up to there. */
-  | { readonly kind: 'journal'; readonly journaled: Journaled; readonly committedEnd: number }
+  /** A valid journal. The commit log is committed and durable up to `committedEnd`. */
+  | { readonly kind: 'journal'; readonly journaled: JournalContent; readonly committedEnd: number }
 
-/** `ternmq/raft` in the store of a member: its journals, of which the newest complete one counts. */
+/** The folder `ternmq/raft` with a member's journal files. The newest complete journal is the valid one. */
 export class RaftFolder {
   readonly dir: string
   readonly sealPath: string
@@ -55,27 +55,27 @@ export class RaftFolder {
     this.sealPath = SEAL_FILE.pathIn(rootDir)
   }
 
-  /** Whether the store is that of a member. */
+  /** Whether the folder has a journal, so that the store belongs to a Raft member. */
   get isUsed(): boolean {
     return this.#journals().length > 0
   }
 
   /**
-   * @param bootId see `RaftLogParts`. Default: the machine may have rebooted
+   * @param bootId the machine's current boot id. If omitted, a reboot is assumed possible
    * @throws the disk's error
    */
-  *read(bootId?: string): Steps<Found> {
-    // the seal is read first, because the member may run
+  *read(bootId?: string): Steps<RaftFolderContent> {
+    // Read the seal before the journals, because a running member may be writing both.
     const seal = readSeal(this.#disk, this.sealPath)
     const mark = readFile(this.#disk, this.#damagePath)?.toString().trim()
     const paths = this.#journals()
-    const damaged = (reason: string, committedEnd = seal?.committedEnd ?? 0): Found => {
-      // an earlier release writes journals, but no seal
+    const damaged = (reason: string, committedEnd = seal?.committedEnd ?? 0): RaftFolderContent => {
+      // The seal can be outdated, because an earlier release writes journals but no seal.
       const isCurrent = seal !== undefined && seal.end.journal >= journalNumberOf(paths.at(-1))
       const current = isCurrent ? { ...seal, committedEnd } : undefined
       return { kind: 'damaged', reason, seal: current, divergence: divergenceIn(reason) }
     }
-    // a rebuild cuts the commit log, so only its checkpoint counts
+    // A rebuild truncates the commit log, so only the store's checkpoint counts, not the seal's offset.
     if (mark !== undefined) return damaged(mark, 0)
     const sealed = (seal?.unsyncedBoot ?? bootId) === bootId ? seal : undefined
     for (const path of paths.toReversed()) {
@@ -84,14 +84,14 @@ export class RaftFolder {
       if (journaled) return { kind: 'journal', journaled, committedEnd: committedEndOf(journaled) }
     }
     if (paths.length > 0) return damaged(`${paths.at(-1)} has invalid records`)
-    // an operator deletes the whole folder to leave the group
+    // A missing folder is not damage: an operator deletes it to take the store out of the group.
     return seal && this.#disk.statSync(this.dir)
       ? damaged(`${this.dir} has lost its journal`)
       : { kind: 'nothing', seal }
   }
 
   /**
-   * Makes the store that of a member, durably.
+   * Durably writes a new journal, which makes this the store of a Raft member.
    * @throws the disk's error
    */
   create(state: NodeState, snapshot: Snapshot): void {
@@ -99,13 +99,13 @@ export class RaftFolder {
     this.#disk.mkdirSync(this.dir)
     for (const dir of [`${this.#rootDir}/ternmq`, this.#rootDir]) this.#disk.syncDirSync(dir)
     const path = this.nextPath()
-    replaceAloneSync(this.#disk, path, Buffer.concat(beginningRecords(state, snapshot, [])))
+    replaceWithoutBackupSync(this.#disk, path, Buffer.concat(beginningRecords(state, snapshot, [])))
     this.deleteBefore(path)
-    this.#deleteMark()
+    this.#deleteDamageMarker()
   }
 
   /**
-   * Forgets the snapshot and all entries. The node stays, with its term, vote and `positionMin`.
+   * Drops the snapshot and all entries, but keeps the node id, term, vote and `positionMin`.
    * @throws the disk's error
    */
   forgetEntries(): void {
@@ -113,7 +113,7 @@ export class RaftFolder {
     if (found.kind === 'journal') this.create(found.journaled.state, NO_SNAPSHOT)
   }
 
-  /** File for the beginning of the next journal. Nothing reads it under this name. */
+  /** The temporary file in which the next journal is prepared. Nothing reads it under this name. */
   get preparedPath(): string {
     return `${this.dir}/next.tmp`
   }
@@ -125,14 +125,14 @@ export class RaftFolder {
     return `${this.dir}/${String(last + 1).padStart(NAME_DIGITS, '0')}`
   }
 
-  /** Deletes the journals before one that is durable. */
+  /** Deletes the journals that are older than `path`, which must be durable. */
   deleteBefore(path: string): void {
     for (const older of this.#journals()) if (older < path) this.#disk.unlinkSync(older)
   }
 
-  /** Remembers that the commit log lacks committed messages. A later start might not see that again. */
+  /** Stores that the commit log lacks committed messages, because a later start might not detect it again. */
   markDamaged(reason: string): void {
-    replaceAloneSync(this.#disk, this.#damagePath, Buffer.from(`${reason}\n`))
+    replaceWithoutBackupSync(this.#disk, this.#damagePath, Buffer.from(`${reason}\n`))
   }
 
   /** Keeps the member out of its group until an operator rebuilds it. */
@@ -141,16 +141,16 @@ export class RaftFolder {
     this.markDamaged(`its log has diverged from that of its group at offset ${logOffset}${saved}`)
   }
 
-  /** Forgets the group. The mark goes last, so that an interrupted call is repeated. */
+  /** Deletes the Raft state. The damage marker is deleted last, so that an interrupted call is repeated. */
   clear(): void {
     const disk = this.#disk
     this.#deleteSeal()
     for (const path of this.#journals()) disk.unlinkSync(path)
     disk.syncDirSync(this.dir)
-    this.#deleteMark()
+    this.#deleteDamageMarker()
   }
 
-  #deleteMark(): void {
+  #deleteDamageMarker(): void {
     if (!this.#disk.statSync(this.#damagePath)) return
     this.#disk.unlinkSync(this.#damagePath)
     this.#disk.syncDirSync(this.dir)
@@ -162,12 +162,12 @@ export class RaftFolder {
     this.#disk.syncDirSync(`${this.#rootDir}/ternmq`)
   }
 
-  /** @returns undefined if its beginning is incomplete */
-  *#readJournal(path: string, seal: Seal | undefined): Steps<Journaled | undefined> {
+  /** @returns undefined if the journal's initial records are incomplete */
+  *#readJournal(path: string, seal: Seal | undefined): Steps<JournalContent | undefined> {
     const content = yield* this.#contentOf(path)
     if (!seal || seal.end.journal < journalNumberOf(path)) return yield* decodeJournal(content)
     const journaled = yield* decodeJournal(content, seal)
-    // the store has joined again under an earlier release, which began the numbers anew
+    // Ignore a seal of another node id: the store rejoined under an earlier release, which restarted the numbering.
     if (journaled && journaled.state.node !== seal.node) return yield* decodeJournal(content)
     return journaled && seal.end.journal > journalNumberOf(path) ? { ...journaled, hasLost: true } : journaled
   }
@@ -199,15 +199,15 @@ export class RaftFolder {
   }
 }
 
-/** How far a start may recover the commit log. A checkpoint can be later. */
-export function recoverableEnd(found: Found): number | undefined {
+/** The offset up to which a start may recover the commit log. The store's checkpoint can be later. */
+export function recoverableEnd(found: RaftFolderContent): number | undefined {
   if (found.kind === 'nothing') return undefined
   return found.kind === 'journal' ? found.committedEnd : (found.seal?.committedEnd ?? 0)
 }
 
-/** The ranges of the applied entries after the snapshot. */
-export function committedRangesOf({ applied, entries, snapshot }: Journaled): SummedRange[] {
-  const ranges: SummedRange[] = []
+/** The commit log ranges of the applied entries after the snapshot. */
+export function committedRangesOf({ applied, entries, snapshot }: JournalContent): ChecksummedRange[] {
+  const ranges: ChecksummedRange[] = []
   for (const each of entries.slice(0, applied - snapshot.index)) {
     const entry = withRange(each, ranges.at(-1)?.end ?? snapshot.logEnd)
     if (entry.logEnd > entry.logFrom)
@@ -217,15 +217,15 @@ export function committedRangesOf({ applied, entries, snapshot }: Journaled): Su
 }
 
 function divergenceIn(reason: string): Divergence | undefined {
-  const [, digits, savedTo] = DIVERGED.exec(reason) ?? []
+  const [, digits, savedTo] = DIVERGED_PATTERN.exec(reason) ?? []
   return digits === undefined ? undefined : { logOffset: Number(digits), savedTo }
 }
 
-/** 0 without a journal. */
+/** The number in a journal's file name; 0 if there is no journal. */
 export function journalNumberOf(path: string | undefined): number {
   return Number(path?.slice(-NAME_DIGITS) ?? 0)
 }
 
-function committedEndOf(journaled: Journaled): number {
+function committedEndOf(journaled: JournalContent): number {
   return committedRangesOf(journaled).at(-1)?.end ?? journaled.snapshot.logEnd
 }

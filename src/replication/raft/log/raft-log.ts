@@ -7,7 +7,7 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { EngineEntry } from '../engine/engine.ts'
 import { crcOf, type EntryEnd, laterOf, type RaftEntry, withRange } from './entry.ts'
 import { Journal } from './journal.ts'
-import { cutRecord, entryRecord, type Journaled, type NodeState, stateRecord } from './journal-format.ts'
+import { cutRecord, entryRecord, type JournalContent, type NodeState, stateRecord } from './journal-format.ts'
 import type { RaftFolder } from './raft-folder.ts'
 import { isLearner } from './roster.ts'
 import { SealWriter } from './seal.ts'
@@ -24,39 +24,39 @@ export interface RaftLogParts {
   readonly folder: RaftFolder
   readonly store: MessageStore
   readonly follower: LogFollower
-  /** Whether entries are confirmed before they are synced. */
+  /** Whether entries are acknowledged before they are synced. */
   readonly isLazy: boolean
-  /** Changes when the page cache may have been lost. */
+  /** The machine's boot id. It changes when the page cache may have been lost. */
   readonly bootId: string
 }
 
 /**
- * The Raft log of a member: entries in memory and in the journal, and their ranges in the commit log. The
- * commit log ends where the last entry does, unless confirmed messages or the leader's next ones follow.
- * Methods throw the disk's error, and MqError storeUnreadable if the commit log is not that of the group.
+ * A member's Raft log: entries in memory and in the journal, with their messages in the commit log. The commit log ends
+ * with the last entry, unless confirmed messages or the leader's unproposed messages follow. Methods throw the disk's
+ * error, and MqError storeUnreadable if the commit log differs from the group's.
  */
 export class RaftLog {
   state: NodeState
   /** The snapshot with which the journal begins. */
   snapshot: Snapshot
-  /** The last entry that the broker has got. */
+  /** Index of the last entry that was applied to the broker. */
   applied: number
   readonly #parts: RaftLogParts
   readonly #journal: Journal
   readonly #seal: SealWriter
-  /** The entry before `#entries`. Memory has some entries before the snapshot, for members that are behind. */
+  /** The entry before `#entries`. Some entries before the snapshot stay in memory for lagging members. */
   #base: EntryEnd
   #entries: RaftEntry[] = []
-  #durable = 0
-  /** The last entry that changes the members. */
+  #durableIndex = 0
+  /** Index of the last membership change. */
   #changeIndex = 0
-  /** The last entry that the sync under way makes durable. */
+  /** Index of the last entry that the current sync makes durable. */
   #syncingIndex = 0
-  /** Whether the commit log has bytes of the leader that are not written yet. */
-  #hasReceived = false
+  /** Whether the commit log has unwritten bytes that were received from the leader. */
+  #hasUnwrittenBytes = false
 
-  /** Continues with the entries whose ranges the commit log has, and makes them durable. */
-  constructor(parts: RaftLogParts, journaled: Journaled) {
+  /** Loads the journal's entries as far as the commit log has their messages. `open` then makes them durable. */
+  constructor(parts: RaftLogParts, journaled: JournalContent) {
     const { bootId, folder, host, isLazy, store } = parts
     const { snapshot, state } = journaled
     this.#parts = parts
@@ -73,15 +73,15 @@ export class RaftLog {
     const hasRebooted = state.unsyncedBoot !== undefined && state.unsyncedBoot !== bootId
     const isInDoubt = state.isInDoubt || hasRebooted || this.last.index < journaled.durable
     this.state = { ...state, isInDoubt, unsyncedBoot: isLazy ? bootId : undefined }
-    this.#durable = this.last.index
+    this.#durableIndex = this.last.index
   }
 
-  /** Writes the next journal ahead, so that `open` is quick however large it is. */
+  /** Writes the next journal in advance, so that `open` is quick even for a large one. */
   prepareOpen(runner: StepRunner): Promise<void> {
     return this.prepareSynced(runner, this.snapshot, this.#entries)
   }
 
-  /** Like `prepare`, for `open` and `replaceBy`, which wait for the disk. */
+  /** Like `prepare`, but also syncs the file, because `open` and `replaceBy` block on a sync. */
   async prepareSynced(
     runner: StepRunner,
     snapshot: Snapshot,
@@ -91,11 +91,11 @@ export class RaftLog {
     await this.#journal.syncPrepared()
   }
 
-  /** Must be called once before all changes. */
+  /** Begins a new journal. Must be called once, before any change. */
   open(): void {
     const { follower, store } = this.#parts
     const end = Math.max(this.last.logEnd, store.confirmedEnd)
-    // the doubt comes first: the next start finds no trace of what is removed now
+    // Store `isInDoubt` before truncating the commit log, because the next start could not detect the loss.
     this.#journal.begin(this.state, this.snapshot, this.#entries)
     this.#journal.mark(this.applied, this.applied)
     this.#journal.syncNow()
@@ -104,7 +104,7 @@ export class RaftLog {
     this.#writeSeal()
   }
 
-  /** Lets the seal follow the applied entries, also when no sync follows them. */
+  /** Updates the seal file with the applied index, even if no sync follows. */
   tick(): void {
     if (this.#durableApplied > this.#seal.applied) this.#writeSeal()
     this.#seal.tick()
@@ -125,7 +125,7 @@ export class RaftLog {
     return this.#journal.isDirty
   }
 
-  /** Whether a member joins, or the snapshot does not have the last change of the members yet. */
+  /** Whether a learner is joining, or the snapshot lacks the last membership change. */
   get isRosterChanging(): boolean {
     const { index, roster } = this.snapshot
     return this.#changeIndex > index || roster.seats.some(isLearner)
@@ -135,7 +135,7 @@ export class RaftLog {
     return this.#entries[index - this.#base.index - 1]
   }
 
-  /** Also knows the entry before the first one. */
+  /** An entry's position and log end. Unlike `entryAt`, it also covers the entry before the first one in memory. */
   endAt(index: number): EntryEnd | undefined {
     return index === this.#base.index ? this.#base : this.entryAt(index)
   }
@@ -154,8 +154,8 @@ export class RaftLog {
   }
 
   /**
-   * Adds entries, in place of those with the same or a higher index.
-   * @param received their bytes; undefined if they are this leader's own
+   * Appends entries, replacing those with the same or a higher index.
+   * @param received the entries' commit log bytes; undefined at the leader, which already has them
    */
   append(entries: readonly EngineEntry[], received: LogBytes | undefined): void {
     const first = entries[0]?.index ?? Number.POSITIVE_INFINITY
@@ -168,46 +168,46 @@ export class RaftLog {
     }
   }
 
-  /** Durably removes the entries after this one, and their messages. */
+  /** Durably removes the entries after this index, and their messages. */
   cutAfter(index: number): void {
     const { store } = this.#parts
     this.#entries.length = index - this.#base.index
-    this.#durable = Math.min(this.#durable, index)
+    this.#durableIndex = Math.min(this.#durableIndex, index)
     this.#changeIndex = Math.min(this.#changeIndex, index)
     this.#syncingIndex = Math.min(this.#syncingIndex, index)
-    // otherwise, a start would take the missing messages for damage
+    // Journal the truncation first, or the next start would treat the missing messages as damage.
     this.#journal.add(cutRecord(index))
     this.#journal.syncNow()
     store.log.cutAt(Math.max(this.last.logEnd, store.confirmedEnd))
   }
 
-  /** Durably changes the state. */
+  /** Durably updates the `NodeState`, such as the term or vote. */
   change(changes: Partial<NodeState>): void {
     this.state = { ...this.state, ...changes }
     this.#journal.add(stateRecord(this.state))
     this.#journal.syncNow()
-    this.#mark()
+    this.#addMarkRecord()
     this.#journal.write()
     this.#writeSeal()
   }
 
   /**
-   * Durably notes the applied entries. After a change of the members, a start would otherwise return to the voters
-   * before it, whose majority may need the leader that has failed.
+   * Durably stores the applied index. Otherwise a restart after a membership change would return to the old voters,
+   * whose majority may need the failed leader.
    */
-  noteApplied(): void {
-    this.#mark()
+  syncAppliedIndex(): void {
+    this.#addMarkRecord()
     this.#journal.syncNow()
   }
 
-  /** Writes a snapshot ahead, so that `beginWith` is quick however large it is. */
+  /** Writes a snapshot in advance, so that `beginWith` is quick even for a large one. */
   prepare(snapshot: Snapshot): Steps {
     return this.#journal.prepare(snapshot)
   }
 
   /**
-   * Begins the journal with a newer snapshot of this log, whose messages must be durable.
-   * @returns the last entry that memory has forgotten
+   * Begins a new journal with a newer local snapshot, whose messages must be durable.
+   * @returns the index of the last entry that was dropped from memory
    */
   beginWith(snapshot: Snapshot): number {
     const base = this.endAt(this.snapshot.index) as EntryEnd
@@ -226,16 +226,16 @@ export class RaftLog {
     this.applied = snapshot.index
     this.#journal.begin(this.state, snapshot, [])
     this.#journal.syncNow()
-    this.#durable = snapshot.index
+    this.#durableIndex = snapshot.index
     this.#changeIndex = 0
     this.#writeSeal()
   }
 
-  /** Passes new entries and the messages of the leader to the kernel. */
+  /** Passes new entries, and the messages received from the leader, to the kernel. */
   write(): void {
     const { log } = this.#parts.store
-    if (this.#hasReceived) log.writeSync()
-    this.#hasReceived = false
+    if (this.#hasUnwrittenBytes) log.writeSync()
+    this.#hasUnwrittenBytes = false
     const { written } = this.#journal
     this.#journal.write()
     if (this.#parts.isLazy && this.#journal.written !== written) this.#writeSeal()
@@ -244,14 +244,14 @@ export class RaftLog {
   /** Makes all entries and their messages durable. Only one call may be under way. */
   async sync(): Promise<void> {
     const { log } = this.#parts.store
-    this.#mark()
+    this.#addMarkRecord()
     this.write()
     this.#syncingIndex = this.last.index
     const hasMessages = log.durableEnd < this.last.logEnd
     // both syncs must end before the next call, also if one fails
     const results = await Promise.allSettled([this.#journal.sync(), hasMessages && log.datasync()])
     for (const result of results) if (result.status === 'rejected') throw result.reason
-    this.#durable = Math.max(this.#durable, this.#syncingIndex)
+    this.#durableIndex = Math.max(this.#durableIndex, this.#syncingIndex)
     this.#writeSeal()
   }
 
@@ -262,9 +262,9 @@ export class RaftLog {
     this.#journal.syncNow()
   }
 
-  /** Called at a clean stop, after `sync`. Then a reboot leaves no doubt. */
+  /** Records that all entries are synced, so that a reboot is not treated as a loss. Call it after the last `sync`. */
   markSynced(): void {
-    this.#mark()
+    this.#addMarkRecord()
     this.change({ unsyncedBoot: undefined })
     this.#seal.syncNow()
   }
@@ -279,12 +279,12 @@ export class RaftLog {
     this.#entries.push(entry)
   }
 
-  #mark(): void {
-    this.#journal.mark(this.#durable, this.#durableApplied)
+  #addMarkRecord(): void {
+    this.#journal.mark(this.#durableIndex, this.#durableApplied)
   }
 
   get #durableApplied(): number {
-    return Math.min(this.applied, this.#durable)
+    return Math.min(this.applied, this.#durableIndex)
   }
 
   #writeSeal(): void {
@@ -298,7 +298,7 @@ export class RaftLog {
       unsyncedBoot,
       last: laterOf(this.last, positionMin),
       end: unsyncedBoot === undefined ? this.#journal.synced : this.#journal.written,
-      durable: this.#durable,
+      durable: this.#durableIndex,
       applied,
       committedEnd: (this.endAt(applied) ?? this.#base).logEnd,
     })
@@ -310,10 +310,10 @@ export class RaftLog {
     const { logEnd, logFrom } = entry
     if (logFrom < from || logEnd > from + bytes.length || logFrom > log.end)
       throw new MqError('badFrame', `the leader has not sent the messages from log offset ${logFrom} on`)
-    // a checkpoint, or a copy of a snapshot that was given up, can be ahead of the entries
+    // The commit log can be ahead of the entries, after a checkpoint or an abandoned snapshot copy.
     const hasSome = log.end > logFrom
     if (logEnd > log.end) follower.append(bytes.subarray(log.end - from, logEnd - from))
-    this.#hasReceived = true
+    this.#hasUnwrittenBytes = true
     if (
       hasSome &&
       logFrom >= log.minOffset &&

@@ -1,23 +1,22 @@
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 
-/** A member of the group. */
 export interface RosterMember {
-  /** Its dLegerSelfId. While a member is replaced, two seats have its name. */
+  /** The member's dLegerSelfId. While its store is being replaced, two roster members have this name. */
   readonly name: string
-  /** The member's id in the engine. An empty store draws a new id, so it never votes as a lost store. */
+  /** The member's Raft node id. An empty store picks a new id, so it never votes in place of a lost store. */
   readonly node: number
-  /** `host:port` for the other members. */
+  /** The `host:port` at which other members reach this one. */
   readonly address: string
   readonly isVoter: boolean
 }
 
-/** The members of a group. Each entry that changes them has the whole new roster. */
+/** The membership of a Raft group. Each entry that changes the membership contains the whole new roster. */
 export interface Roster {
-  /** Oldest first. */
+  /** The members, oldest first. */
   readonly seats: readonly RosterMember[]
-  /** Voters that a new group needs before it accepts messages; 0 once it has had them. */
+  /** The number of voters that a new group needs before it accepts messages; 0 once it has had that many. */
   readonly votersAwaited: number
-  /** The last nodes that were removed. They do not join again. */
+  /** The ids of the most recently removed nodes, which may not join again. */
   readonly removed: readonly number[]
 }
 
@@ -35,7 +34,7 @@ export function isLearner({ isVoter }: RosterMember): boolean {
   return !isVoter
 }
 
-/** Whether a newer store has the name of this node. */
+/** Whether a newer store has joined under the same member name as this node. */
 export function isReplaced({ seats }: Roster, node: number): boolean {
   const index = seats.findIndex((member) => member.node === node)
   return index >= 0 && seats.slice(index + 1).some(({ name }) => name === seats[index]?.name)
@@ -45,7 +44,7 @@ export function encodeRoster(roster: Roster): Buffer {
   return Buffer.from(JSON.stringify(roster))
 }
 
-/** @throws MqError badBody */
+/** @throws MqError badBody if the roster is malformed */
 export function decodeRoster(content: Buffer): Roster {
   return readRoster(JsonFields.ofBody(content, 'members of the group'))
 }

@@ -14,19 +14,19 @@ const CRC_BYTES = 4
 const LINE_FEED = 0x0a
 
 /**
- * What a member has promised, kept outside its journal. It is written after the journal, so a crash can leave it
- * behind, but never ahead: a journal that lacks its end is damaged. With `unsyncedBoot`, that holds until a reboot.
+ * A small file with a member's term, vote and journal end. It is written after the journal, so it is never ahead: a
+ * journal that does not reach this end is damaged. With `unsyncedBoot`, that holds only until a reboot.
  */
 export interface Seal
   extends SealedEnd,
     Pick<NodeState, 'groupId' | 'node' | 'term' | 'vote' | 'unsyncedBoot'> {
-  /** The member has confirmed no later entry. */
+  /** The member has acknowledged no entry after this position. */
   readonly last: LogPosition
   /** End of the commit log after the entry `applied`. */
   readonly committedEnd: number
 }
 
-/** Overwrites the seal in place. No response waits for its sync. */
+/** Overwrites the Raft log's seal file in place. No response waits for its sync. */
 export class SealWriter {
   readonly #host: Pick<Host, 'disk' | 'log'>
   readonly #path: string
@@ -41,7 +41,7 @@ export class SealWriter {
     this.#path = path
   }
 
-  /** The last applied entry that the file names. */
+  /** The applied index in the last written seal. */
   get applied(): number {
     return this.#written?.applied ?? 0
   }
@@ -82,13 +82,13 @@ export class SealWriter {
     this.#file = undefined
   }
 
-  /** An older seal only proves less, so a failure does not end the node. */
+  /** Syncs the seal file. A failure is only logged, because an outdated seal merely detects less damage. */
   async #sync(seal: Seal): Promise<void> {
     const { disk, log } = this.#host
     this.#isSyncing = true
     this.#ticks = 0
     try {
-      // the other handle may be closed meanwhile
+      // Use a separate file handle, because `close` may run during the sync.
       const file = disk.openSync(this.#path, 'create')
       await file.datasync().finally(() => file.closeSync())
       if (!this.#synced) await disk.syncDir(dirname(this.#path))
@@ -114,7 +114,7 @@ export function readSeal(disk: Disk, path: string): Seal | undefined {
   }
 }
 
-/** `crc:int32 json LF`, within one sector. The rest of a longer seal can follow. */
+/** Encodes `crc:int32 json LF`, which fits one sector. Leftover bytes of a longer seal may follow in the file. */
 export function encodeSeal(seal: Seal): Buffer {
   const bytes = Buffer.from(`${' '.repeat(CRC_BYTES)}${JSON.stringify(seal)}\n`)
   bytes.writeUInt32BE(crc32Of(bytes, CRC_BYTES))

@@ -4,14 +4,14 @@ import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { EntryEnd } from './entry.ts'
 import { NO_ROSTER, type Roster, readRoster } from './roster.ts'
 
-/** The state of the group after a committed entry. Its messages are the commit log up to `logEnd`. */
+/** The group's state after a committed entry. Its messages are the commit log up to `logEnd`. */
 export interface Snapshot extends EntryEnd {
   readonly roster: Roster
-  /** All tables, from `encodeChanges`. */
+  /** All tables, in the format of `encodeChanges`. */
   readonly tables: Buffer
 }
 
-/** What a member has that has just joined. */
+/** The empty snapshot of a member that has just joined. */
 export const NO_SNAPSHOT: Snapshot = {
   index: 0,
   term: 0,
@@ -20,7 +20,7 @@ export const NO_SNAPSHOT: Snapshot = {
   tables: Buffer.alloc(0),
 }
 
-/** `jsonBytes:int32 json tables` */
+/** Encodes a snapshot as `jsonBytes:int32 json tables`. */
 export function encodeSnapshot({ index, logEnd, roster, tables, term }: Snapshot): Buffer[] {
   const json = Buffer.from(JSON.stringify({ index, term, logEnd, roster }))
   const head = Buffer.allocUnsafe(4)
@@ -29,7 +29,7 @@ export function encodeSnapshot({ index, logEnd, roster, tables, term }: Snapshot
 }
 
 /**
- * The tables of the result are a part of the bytes.
+ * The returned tables are a view of `bytes`.
  * @throws MqError badBody
  */
 export function decodeSnapshot(bytes: Buffer): Snapshot {

@@ -6,10 +6,10 @@ export const SLOW_SYNC_MS = 250
 /** After slow syncs, an idle member syncs this often, to notice that its disk has recovered. */
 const PROBE_MS = 1000
 
-/** Measures the syncs of the Raft log. It outlasts the nodes of a member. */
+/** Measures how long Raft log syncs take. The measurements are kept when the member's `RaftNode` is replaced. */
 export class SyncTimes {
   readonly #clock: Pick<Clock, 'monoMs'>
-  /** The last three, oldest first. */
+  /** The durations of the last three syncs, oldest first. */
   readonly #durationsMs = [0, 0, 0]
   #beganMs: number | undefined
   #endedMs: number | undefined

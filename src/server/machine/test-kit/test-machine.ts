@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Edit } from '../../../broker/tables/catalogue/section.ts'
+import type { CatalogueEdit } from '../../../broker/tables/catalogue/section.ts'
 import { SharedDraft } from '../../../broker/tables/catalogue/shared-draft.ts'
 import { testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { CLUSTER } from '../../../protocol/catalogue/cluster.ts'
@@ -9,7 +9,7 @@ import { MACHINES, type Machine, withMember } from '../../../protocol/catalogue/
 import { readConfig } from '../../config/config.ts'
 import type { Config } from '../../config/settings.ts'
 import { MachineAgent, type MemberRunner } from '../machine-agent.ts'
-import { keyOf, type MachineState, type Member, readMachineState } from '../machine-state.ts'
+import { type MachineMember, type MachineState, memberKeyOf, readMachineState } from '../machine-state.ts'
 import { MemberFolders } from '../member-folders.ts'
 import { type StartOptions, stateAtStart } from '../state-at-start.ts'
 
@@ -23,7 +23,7 @@ export function configOf(flags: Readonly<Record<string, string>>): Config {
 /** The machine `m` with a catalogue in memory. A member that runs only creates its folder. */
 export class TestMachine implements MemberRunner {
   readonly host = { ...testHost(), log }
-  readonly running = new Map<string, Member>()
+  readonly running = new Map<string, MachineMember>()
   readonly site = { zone: '', host: 'a', peerPort: 40_911 }
   log: EntryLog
   agent: MachineAgent | undefined
@@ -64,7 +64,7 @@ export class TestMachine implements MemberRunner {
   }
 
   settle(): Promise<void> {
-    this.agent?.changed()
+    this.agent?.scheduleSync()
     return this.host.clock.advance(3000)
   }
 
@@ -82,27 +82,31 @@ export class TestMachine implements MemberRunner {
     return this
   }
 
-  async change(edit: Edit<void>): Promise<void> {
+  async change(edit: CatalogueEdit<void>): Promise<void> {
     const draft = new SharedDraft(this.log)
     edit(draft)
     const { position, writes } = draft.commit
     const [after, revision] = [position.revision, position.revision + writes.length]
     const entries = writes.map((write, index) => entryOf(write, after + index + 1))
-    this.log.take({ after, entries, position: { ...position, clusterId: 'c', revision, head: revision } })
+    this.log.applyPage({
+      after,
+      entries,
+      position: { ...position, clusterId: 'c', revision, head: revision },
+    })
   }
 
   run({ members }: MachineState): void {
     for (const member of members) {
-      const others = [...this.running.values()].filter((each) => keyOf(each) !== keyOf(member))
+      const others = [...this.running.values()].filter((each) => memberKeyOf(each) !== memberKeyOf(member))
       assert.ok(others.every(({ folder, slot }) => slot !== member.slot && folder !== member.folder))
       this.host.disk.mkdirSync(`/data/${member.folder}/config`)
-      this.running.set(keyOf(member), member)
+      this.running.set(memberKeyOf(member), member)
     }
   }
 
-  async remove(member: Member): Promise<void> {
+  async remove(member: MachineMember): Promise<void> {
     await this.stopping
-    this.running.delete(keyOf(member))
+    this.running.delete(memberKeyOf(member))
   }
 
   failureOf(): string {

@@ -3,24 +3,24 @@ import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../../protocol/model/names.ts'
 import type { CommitLog } from '../../commit-log/commit-log.ts'
 import { LogWalk } from '../../commit-log/log-walk.ts'
-import { endOfWholeBefore } from '../../commit-log/whole-records.ts'
+import { endOfValidRecordBefore } from '../../commit-log/whole-records.ts'
 import type { Redispatch } from '../../dispatch/redispatch.ts'
-import { type EntryChecksums, type EntryRun, GROUP_ENTRIES } from '../../files/entry-checksums.ts'
+import { type ConsecutiveEntries, type EntryChecksums, GROUP_ENTRIES } from '../../files/entry-checksums.ts'
 import { flippedOffsets } from '../../files/flipped-offsets.ts'
 import type { IndexFile } from '../../index/index-file.ts'
 import { ENTRY_BYTES, LOG_OFFSET_AT, lastEntryBefore } from '../../index/index-search.ts'
 import type { IndexService } from '../../index/index-service.ts'
 import type { AsyncLookup } from '../../read/async-lookup.ts'
 import { storedMsIn } from '../../read/record-lookup.ts'
-import { type ScrubCheck, type ScrubStep, SEEK_BYTES } from './scrubber.ts'
+import { type ScrubCheck, type ScrubStep, SEEK_COST_BYTES } from './scrubber.ts'
 
 const GROUP_BYTES = GROUP_ENTRIES * ENTRY_BYTES
 const READ_ENTRIES = 64 * GROUP_ENTRIES
 
-/** Bytes of the log between two index files in which a message with a key is looked for. */
-const BETWEEN_BYTES = 256 * 1024
+/** Number of log bytes after an index file's last entry that are searched for a keyed message that no file has. */
+const GAP_SEARCH_BYTES = 256 * 1024
 
-/** Ends with a description of the damage, if there is any. */
+/** A check that yields its progress, and finally returns a description of the damage, if any. */
 type Examination = AsyncGenerator<ScrubStep, string | undefined>
 
 export interface IndexScrubParts {
@@ -36,23 +36,23 @@ export class IndexScrub implements ScrubCheck {
   readonly #index: IndexService
   readonly #parts: IndexScrubParts
   readonly #record = new RecordScan()
-  #last: { readonly at: number; readonly hashes: ReadonlySet<number> } | undefined
+  #lastRecordHashes: { readonly at: number; readonly hashes: ReadonlySet<number> } | undefined
 
   constructor(index: IndexService, parts: IndexScrubParts) {
     this.#index = index
     this.#parts = parts
   }
 
-  /** @param position path of a file */
+  /** Checks all index files. `position` is the path of the file at which an interrupted pass resumes. */
   async *check(position = ''): AsyncGenerator<ScrubStep> {
     const files = [...this.#index.files]
     for (const [at, file] of files.entries()) {
       if (file.path < position) continue
-      yield { bytes: SEEK_BYTES, position: file.path }
+      yield { bytes: SEEK_COST_BYTES, position: file.path }
       try {
         yield* this.#checkFile(file, files[at - 1])
       } catch (error) {
-        // the file has expired, or is being built again
+        // Ignore the error if the file was closed because it has expired or is being rebuilt.
         if (!file.isClosed) throw error
       }
     }
@@ -62,10 +62,11 @@ export class IndexScrub implements ScrubCheck {
     const index = this.#index
     const inHeader = await this.#checkHeader(file)
     if (inHeader !== undefined || !this.#followsGap(file, before)) {
-      const damage = inHeader ?? (await this.#checkLastDead(file)) ?? (yield* this.#checkContent(file))
+      const damage =
+        inHeader ?? (await this.#checkLastExpiredEntry(file)) ?? (yield* this.#checkContent(file))
       if (damage !== undefined) await index.rebuildFrom(file, damage)
     } else if (before && !before.isClosed) {
-      // an older version of it, or a zeroed one, is consistent in itself
+      // Rebuild from the previous file: an outdated or zeroed index file passes its own checks.
       await index.rebuildFrom(before, 'the messages after it are missing')
     } else await index.rebuildFrom(file, 'the messages before it are missing')
   }
@@ -86,23 +87,23 @@ export class IndexScrub implements ScrubCheck {
     const { log, redispatch } = this.#parts
     const indexedAt = before?.endOffset ?? -1
     const from = Math.max(indexedAt, log.minOffset)
-    const walk = new LogWalk(log.files, from, undefined, BETWEEN_BYTES)
-    while (walk.end < from + BETWEEN_BYTES || walk.recordCount < 2) {
+    const walk = new LogWalk(log.files, from, undefined, GAP_SEARCH_BYTES)
+    while (walk.end < from + GAP_SEARCH_BYTES || walk.recordCount < 2) {
       if (!walk.next() || walk.record.physicalOffset >= file.beginOffset) break
-      // the records that a broker writes for itself, such as those of pops, have tags that it does not index
+      // Skip system topics: the broker's own records, such as those for pops, have tags that are not indexed.
       if (walk.record.physicalOffset <= indexedAt || isSystemTopic(walk.record.topic)) continue
       if (redispatch.keysOf(walk.record).count > 0) return true
     }
     return false
   }
 
-  /** A flipped bit can move the first live entry before the log, and leave it in order. */
-  async #checkLastDead(file: IndexFile): Promise<string | undefined> {
+  /** Checks the last expired entry: a flipped bit can make the first live entry look expired and still in order. */
+  async #checkLastExpiredEntry(file: IndexFile): Promise<string | undefined> {
     const { log, search } = this.#parts
     const { minOffset } = log
     if (file.nextEntry === 1 || file.beginOffset >= minOffset) return undefined
     const number = await lastEntryBefore(file, minOffset)
-    // the header has the offset of the last entry
+    // The file's last entry needs no check here, because the header check has verified its log offset.
     if (number + 1 >= file.nextEntry) return undefined
     const pair = await file.entries(number, 2)
     const live = { from: minOffset, end: Math.min(int64At(pair, ENTRY_BYTES + LOG_OFFSET_AT) + 1, log.end) }
@@ -115,8 +116,8 @@ export class IndexScrub implements ScrubCheck {
   }
 
   /**
-   * Slots change all the time, so they have no checksum. But exactly one slot or entry links to each entry. So all
-   * links add up to the sum of the entries' numbers.
+   * Checks entries and hash chains. Slots change too often for a checksum, but exactly one slot or entry links to each
+   * entry, so all links must add up to the sum of the entry numbers.
    */
   async *#checkContent(file: IndexFile): Examination {
     const { nextEntry } = file
@@ -140,8 +141,8 @@ export class IndexScrub implements ScrubCheck {
     return sum === 0 ? undefined : 'a slot or a link is wrong'
   }
 
-  /** @param offsetBefore log offset in the entry before the group */
-  async *#compare(file: IndexFile, group: EntryRun, offsetBefore: number): Examination {
+  /** Compares a group of entries with the log. `offsetBefore` is the log offset in the entry before the group. */
+  async *#compare(file: IndexFile, group: ConsecutiveEntries, offsetBefore: number): Examination {
     const { entryChecksums, log, search } = this.#parts
     let [lastOffset, recordAt, isComplete] = [offsetBefore, -1, true]
     let record: Buffer | undefined
@@ -152,7 +153,7 @@ export class IndexScrub implements ScrubCheck {
       if (offset >= log.minOffset && offset !== recordAt) {
         recordAt = offset
         record = await search.storedAt(offset)
-        yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
+        yield { bytes: Math.max(record?.length ?? 0, SEEK_COST_BYTES) }
       }
       lastOffset = offset
       if (offset < log.minOffset) continue
@@ -164,24 +165,24 @@ export class IndexScrub implements ScrubCheck {
     return undefined
   }
 
-  /** A batch has many entries, and is unpacked only once for them. */
+  /** The key hashes of a record. Cached, so that a batch with many index entries is unpacked only once. */
   #hashesOf(record: RecordScan): ReadonlySet<number> {
-    if (this.#last?.at !== record.physicalOffset) {
+    if (this.#lastRecordHashes?.at !== record.physicalOffset) {
       const { count, hashes } = this.#parts.redispatch.keysOf(record)
-      this.#last = { at: record.physicalOffset, hashes: new Set(hashes.subarray(0, count)) }
+      this.#lastRecordHashes = { at: record.physicalOffset, hashes: new Set(hashes.subarray(0, count)) }
     }
-    return this.#last.hashes
+    return this.#lastRecordHashes.hashes
   }
 
-  /** The time of the first entry is never read. */
+  /** Whether an index entry matches its record. The time in a file's first entry is unused, and so not compared. */
   #isEntryOf(
     bytes: Buffer | undefined,
     entry: Buffer,
     { beginMs, number }: { beginMs: number; number: number },
   ): boolean {
     const offset = int64At(entry, LOG_OFFSET_AT)
-    // an entry may point to a damaged record, but not into a whole one
-    if (!bytes) return endOfWholeBefore(this.#parts.log.files, offset) <= offset
+    // An entry may point to a damaged record, but not into the middle of a valid one.
+    if (!bytes) return endOfValidRecordBefore(this.#parts.log.files, offset) <= offset
     const record = this.#record
     record.readChecked(bytes, 0)
     if (!this.#hashesOf(record).has(int32At(entry, 0))) return false

@@ -2,7 +2,7 @@ import { type LogChecksums, SCAN_BYTES } from '../../checksums/log-checksums.ts'
 import type { CommitLog } from '../../commit-log/commit-log.ts'
 import type { ScrubCheck, ScrubStep } from './scrubber.ts'
 
-/** Reads the log, up to where it was durable when the check began. */
+/** Returns the scrubber check that verifies the log's checksums, up to the durable end at the start of the check. */
 export function logScrub(log: CommitLog, checksums: LogChecksums): ScrubCheck {
   return {
     name: 'log',

@@ -5,22 +5,27 @@ import type { ConsumeQueue } from '../../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../../consume-queue/consume-queue-table.ts'
 import { CQ_ENTRY_BYTES, type QueueEntry } from '../../consume-queue/queue-entry.ts'
 import { orIfUnreadable } from '../../consume-queue/unreadable-queues.ts'
-import { type EntryChecksums, type EntryRun, GROUP_ENTRIES, groupStart } from '../../files/entry-checksums.ts'
+import {
+  type ConsecutiveEntries,
+  type EntryChecksums,
+  GROUP_ENTRIES,
+  groupStart,
+} from '../../files/entry-checksums.ts'
 import type { AsyncLookup } from '../../read/async-lookup.ts'
 import type { DamagedRecords } from '../../read/damaged-records.ts'
 import type { EntryAudit } from '../../read/entry-audit.ts'
 import type { EntryRepair } from '../../read/entry-repair.ts'
 import type { RecordLookup } from '../../read/record-lookup.ts'
-import { type ScrubCheck, type ScrubStep, SEEK_BYTES } from './scrubber.ts'
+import { type ScrubCheck, type ScrubStep, SEEK_COST_BYTES } from './scrubber.ts'
 
 const GROUP_BYTES = GROUP_ENTRIES * CQ_ENTRY_BYTES
 const READ_ENTRIES = 64 * GROUP_ENTRIES
 
-/** Opening a queue takes several reads. */
-const OPEN_BYTES = 8 * SEEK_BYTES
+/** Rate limit cost of opening a queue, in bytes. Opening takes several reads. */
+const OPEN_COST_BYTES = 8 * SEEK_COST_BYTES
 
-/** RocketMQ's light queues point to the records of other topics. */
-const LIGHT_PREFIX = '%LMQ%'
+/** Prefix of RocketMQ's light message queues. They are skipped, because they point to records of other topics. */
+const LIGHT_QUEUE_PREFIX = '%LMQ%'
 
 export interface QueueScrubParts {
   readonly clock: Clock
@@ -43,13 +48,13 @@ export class QueueScrub implements ScrubCheck {
   }
 
   /**
-   * @param position `topic/queueId`
-   * @throws the first error of a queue, when the others are checked
+   * @param position `topic/queueId` at which an interrupted pass resumes
+   * @throws the first error of a queue, after all others are checked
    */
   async *check(position = '/0'): AsyncGenerator<ScrubStep> {
     let failure: unknown
     for await (const [topic, queueId] of this.#queuesFrom(position)) {
-      yield { bytes: OPEN_BYTES, position: `${topic}/${queueId}` }
+      yield { bytes: OPEN_COST_BYTES, position: `${topic}/${queueId}` }
       try {
         const queue = orIfUnreadable(undefined, () => this.#parts.queues.existing(topic, queueId))
         if (queue) yield* this.#checkUntilPacked(queue)
@@ -65,8 +70,8 @@ export class QueueScrub implements ScrubCheck {
     const { folders } = queues
     const [firstTopic = '', firstId] = position.split('/')
     for (const topic of [...(await folders.listNames(new WorkSlices(clock)))].sort()) {
-      if (topic < firstTopic || topic.startsWith(LIGHT_PREFIX)) continue
-      // unreadable queues have their own report
+      if (topic < firstTopic || topic.startsWith(LIGHT_QUEUE_PREFIX)) continue
+      // Skip unreadable queues, because they are reported elsewhere.
       const queueIds = orIfUnreadable([], () =>
         folders.hasFolder(topic) ? folders.queueIdsOnDisk(topic) : [],
       )
@@ -75,7 +80,7 @@ export class QueueScrub implements ScrubCheck {
     }
   }
 
-  /** Packing moves entries out of the slots that are being checked. The next pass checks them. */
+  /** Checks a queue, but stops if its file is packed meanwhile, which moves entries. The next pass checks them. */
   async *#checkUntilPacked(queue: ConsumeQueue): AsyncGenerator<ScrubStep> {
     const { packCount } = queue.entries
     for await (const step of this.#checkQueue(queue)) {
@@ -91,7 +96,7 @@ export class QueueScrub implements ScrubCheck {
       const wasSpread = entries.isSpread(next)
       const endSlot = entries.slotAfter(end)
       yield* this.#checkSlots(queue, groupStart(entries.slotOf(next), entries.fileSlots), endSlot)
-      // a repair has moved the entries to other slots
+      // If a repair has moved the entries to other slots, check this file again.
       const isMoved = !wasSpread && end <= queue.syncedOffset && entries.slotAfter(end) > endSlot
       next = Math.max(isMoved ? next : end, queue.logStart)
     }
@@ -116,7 +121,7 @@ export class QueueScrub implements ScrubCheck {
     }
   }
 
-  async *#compare(queue: ConsumeQueue, group: EntryRun): AsyncGenerator<ScrubStep> {
+  async *#compare(queue: ConsumeQueue, group: ConsecutiveEntries): AsyncGenerator<ScrubStep> {
     const { entries, logStart, syncedOffset } = queue
     if (logStart >= syncedOffset) return
     const startSlot = group.first < logStart ? entries.slotOf(logStart) : logStart
@@ -125,10 +130,10 @@ export class QueueScrub implements ScrubCheck {
       const slot = group.first + at / CQ_ENTRY_BYTES
       const entry = entries.decode(group.entries, at, slot)
       const queueOffset = Math.max(slot, entry.queueOffset)
-      // a spread file repeats the entry of a batch
+      // A spread file repeats a batch's entry for each of its offsets. Check the batch only once.
       if (slot < startSlot || (isRight && entry.count > 1 && isRepetition(group.entries, at))) continue
       const record = await this.#parts.search.storedAt(entry.physicalOffset)
-      yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
+      yield { bytes: Math.max(record?.length ?? 0, SEEK_COST_BYTES) }
       if (slot >= queue.maxOffset) return
       const hasExpired = queueOffset >= logStart && queueOffset < queue.logStart
       if (hasExpired || this.#matches(queue, entry, record)) continue
@@ -142,7 +147,7 @@ export class QueueScrub implements ScrubCheck {
     queue: ConsumeQueue,
     { queueOffset, slot }: { queueOffset: number; slot: number },
   ): Promise<void> {
-    // a wrong entry does not show its offsets reliably
+    // Spread the file to one entry per offset first, because a wrong entry does not show its offsets reliably.
     queue.entries.spread(slot)
     if (queueOffset < queue.logStart || queueOffset >= queue.maxOffset) return
     await this.#repair(queue, queueOffset).catch((error) => {
@@ -158,10 +163,10 @@ export class QueueScrub implements ScrubCheck {
 
   async #repair(queue: ConsumeQueue, queueOffset: number): Promise<void> {
     const { entryRepair, lookup, queues } = this.#parts
-    // memory may still have the right entry
+    // The queue may still have the correct entry in memory.
     const known = lookup.recordOf(queue, queueOffset) && this.#parts.entryAudit.entry(queue, queueOffset)
     if (known) queues.writes.repair(queue, known)
-    // the check of the log reports damaged records
+    // Repair only wrong entries here. The log check reports damaged records.
     else if (!lookup.pointsToRecord(queue, queueOffset) && !lookup.isGapAt(queue, queueOffset)) {
       if (!entryRepair.isRecordLost(queue, queueOffset)) await entryRepair.repair(queue, queueOffset)
     }

@@ -2,23 +2,23 @@ import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Host, Timer } from '../../../base/host.ts'
 import type { SavedState } from '../../../base/saved-state.ts'
 import { StateFile } from '../../../base/store-file.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../base/work-slices.ts'
 import { crc32Of } from '../../../protocol/bytes/crc32.ts'
 import type { ScrubSettings } from '../../store-settings.ts'
 
-/** What a step pays for a small read at a new place. */
-export const SEEK_BYTES = 16 * 1024
+/** Rate limit cost, in bytes, of a small read at a new disk position. */
+export const SEEK_COST_BYTES = 16 * 1024
 
-/** The first minute after a start belongs to the clients. */
+/** The scrubber waits this long after a start, so that it does not slow down reconnecting clients. */
 const START_DELAY_MS = 60_000
 const SAVE_INTERVAL_MS = 60_000
 
-/** Shorter pauses are added up. */
+/** Minimum rate limit pause. Shorter pauses are accumulated until they reach it. */
 const PAUSE_MS_MIN = 100
 
-/** A part of a check that is done. */
+/** Progress that a scrub check reports after each piece of work. */
 export interface ScrubStep {
-  /** What it counts for the rate limit. */
+  /** The cost of this step for the rate limit, in bytes. */
   readonly bytes: number
   /** Where the check continues after a restart. */
   readonly position?: string
@@ -32,14 +32,14 @@ export interface ScrubCheck {
 }
 
 interface Progress {
-  /** By the wall clock; 0 if no pass has ended yet. */
+  /** Wall clock time at which the last pass ended; 0 if no pass has ended yet. */
   readonly lastPassEndMs: number
-  /** The check that is under way. */
+  /** Name of the check that is under way. */
   readonly name?: string
   readonly position?: string | undefined
 }
 
-/** The counts begin at the start of the store. */
+/** Status of the scrubber. Its counters start at 0 when the store opens. */
 export interface ScrubStatus extends Pick<Progress, 'lastPassEndMs'> {
   readonly isEnabled: boolean
   readonly isRunning: boolean
@@ -69,12 +69,12 @@ export class Scrubber {
   #savedMs = 0
   #checkedBytes = 0
   #passCount = 0
-  #owedMs = 0
+  #pendingPauseMs = 0
   #pass: Promise<void> | undefined
   #timer: Timer | undefined
   /** Ends the current pause. */
   #wake: (() => void) | undefined
-  #isHurried = false
+  #ignoresRateLimit = false
   #isStopped = false
 
   constructor(
@@ -113,17 +113,17 @@ export class Scrubber {
         'the position of the scrubber is unreadable; beginning again',
       )
     }
-    this.#arm()
+    this.#scheduleNextPass()
   }
 
   /** Checks everything now, without the rate limit. */
   async runPass(): Promise<void> {
     while (this.#pass) {
-      this.#isHurried = true
+      this.#ignoresRateLimit = true
       this.#wake?.()
       await this.#pass
     }
-    this.#isHurried = true
+    this.#ignoresRateLimit = true
     this.#progress = { lastPassEndMs: this.#progress.lastPassEndMs }
     await this.#begin()
   }
@@ -137,7 +137,7 @@ export class Scrubber {
     await this.#pass
   }
 
-  #arm(): void {
+  #scheduleNextPass(): void {
     const { clock } = this.#host
     const { bytesPerSecond, intervalMs } = this.#settings
     if (bytesPerSecond === 0 || this.#isStopped) return
@@ -150,8 +150,8 @@ export class Scrubber {
     this.#timer?.cancel()
     this.#pass = this.#runChecks().then(() => {
       this.#pass = undefined
-      this.#isHurried = false
-      this.#arm()
+      this.#ignoresRateLimit = false
+      this.#scheduleNextPass()
     })
     return this.#pass
   }
@@ -188,9 +188,9 @@ export class Scrubber {
       this.#checkedBytes += bytes
       if (position !== undefined) this.#progress = { lastPassEndMs, name, position }
       if (clock.monoMs() - this.#savedMs >= SAVE_INTERVAL_MS) this.#save()
-      if (!this.#isHurried) this.#owedMs += (bytes * 1000) / this.#settings.bytesPerSecond
-      if (this.#owedMs >= PAUSE_MS_MIN) await this.#pause()
-      else if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (!this.#ignoresRateLimit) this.#pendingPauseMs += (bytes * 1000) / this.#settings.bytesPerSecond
+      if (this.#pendingPauseMs >= PAUSE_MS_MIN) await this.#pause()
+      else if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (this.#isStopped) return
     }
   }
@@ -198,10 +198,10 @@ export class Scrubber {
   async #pause(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#wake = resolve
-      this.#timer = this.#host.clock.after(Math.ceil(this.#owedMs), resolve)
+      this.#timer = this.#host.clock.after(Math.ceil(this.#pendingPauseMs), resolve)
     })
     this.#timer?.cancel()
-    this.#owedMs = 0
+    this.#pendingPauseMs = 0
   }
 
   #save(): void {

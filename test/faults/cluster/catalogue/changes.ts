@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { AdminRequest } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -149,6 +149,6 @@ export class Changes {
   }
 
   #pick(texts: readonly string[]): string {
-    return texts[below(this.#random, texts.length)] as string
+    return texts[randomBelow(this.#random, texts.length)] as string
   }
 }

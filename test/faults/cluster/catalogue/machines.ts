@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { READ } from '#ternmq/protocol/catalogue/calls.ts'
+import { READ_CATALOGUE } from '#ternmq/protocol/catalogue/calls.ts'
 import { EntryLog } from '#ternmq/protocol/catalogue/entry-log.ts'
 import { GROUP_REPORT, type GroupReport } from '#ternmq/protocol/catalogue/group-report.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
@@ -155,9 +155,12 @@ export class Machines {
 
   /** @returns whether `catalogue` is current */
   async refresh(): Promise<boolean> {
-    const page = await this.#callLeader(GROUP_NAMES[0], READ, { from: this.catalogue.position, waitMs: 0 })
-    if (page) this.catalogue.take(page)
-    return page !== undefined && this.catalogue.isWhole
+    const page = await this.#callLeader(GROUP_NAMES[0], READ_CATALOGUE, {
+      from: this.catalogue.position,
+      waitMs: 0,
+    })
+    if (page) this.catalogue.applyPage(page)
+    return page !== undefined && this.catalogue.isConsistent
   }
 
   /** Waits until each group has three members, all in sync. */

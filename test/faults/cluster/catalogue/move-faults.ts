@@ -1,8 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { type Move, recordedMoves } from '#ternmq/cluster/operations/moves/move-plan.ts'
-import { seatIn } from '#ternmq/protocol/catalogue/group-report.ts'
+import { rosterMemberOf } from '#ternmq/protocol/catalogue/group-report.ts'
 import { MACHINES } from '#ternmq/protocol/catalogue/machines.ts'
 import { hasEnded, OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
 import type { TestEnd } from '../../../harness/test-end.ts'
@@ -41,7 +41,7 @@ export class MoveFaults {
     this.#cleanup = cleanup
     this.#machines = machines
     this.#plan = plan
-    this.#firstTurns = STEPS.map(() => below(random, KINDS.length * VICTIMS.length))
+    this.#firstTurns = STEPS.map(() => randomBelow(random, KINDS.length * VICTIMS.length))
   }
 
   get summary(): string {
@@ -92,8 +92,8 @@ export class MoveFaults {
     if (kind === 'leader') return 'hand-over'
     const report = await this.#machines.reportOf(group)
     if (!report) return undefined
-    if (!seatIn(report, from.name)) return 'removal'
-    const next = seatIn(report, to.name)
+    if (!rosterMemberOf(report, from.name)) return 'removal'
+    const next = rosterMemberOf(report, to.name)
     if (!next) return 'start'
     return next.isVoting ? 'vote' : 'copy'
   }

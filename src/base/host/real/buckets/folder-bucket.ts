@@ -2,31 +2,31 @@ import fs, { type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import {
-  type Body,
   type Bucket,
   BucketError,
   type ByteRange,
   type ListedObject,
-  noRequests,
+  type ObjectBody,
   type RequestKind,
+  zeroRequestCounts,
 } from '../../../bucket.ts'
 import { errnoOf } from '../../../errors.ts'
 import type { Clock, Random } from '../../../host.ts'
 import { hasDotSegment } from '../../bucket-url.ts'
 import { checkedChunks } from './checked-chunks.ts'
-import { fileProblemOf, makeFolders, readPart, syncFolder, unless } from './folder-files.ts'
-import { OpenCalls } from './open-calls.ts'
+import { fileProblemOf, ignoringErrno, makeFolders, readPart, syncFolder } from './folder-files.ts'
+import { PendingCalls } from './open-calls.ts'
 import type { LaneWork, PoolLane } from './pool-lane.ts'
 
-/** Has the incomplete objects. No key has this name. It is never deleted, so its absence shows a lost mount. */
-const UPLOADS = '.uploads~'
+/** Folder for incomplete uploads. No key has this name. It is never deleted, so its absence shows a lost mount. */
+const UPLOADS_DIR = '.uploads~'
 const STALE_MS = 3_600_000
-/** Bounds the time of one sync. */
+/** An upload is synced after this many bytes, to bound the time of one sync. */
 const UNSYNCED_BYTES_MAX = 32 << 20
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS']
 
-interface FolderParts {
-  /** Is never created: without its mount, that would put the objects on the local disk. */
+interface FolderBucketOptions {
+  /** The bucket's root folder. Never created here: if it is not mounted, objects would go to the local disk. */
   readonly root: string
   readonly folder: string
   readonly clock: Clock
@@ -38,37 +38,37 @@ interface FolderParts {
 /** A bucket with a file for each object. */
 export class FolderBucket implements Bucket {
   readonly url: string
-  readonly requests = noRequests()
-  readonly #parts: FolderParts
+  readonly requests = zeroRequestCounts()
+  readonly #parts: FolderBucketOptions
   readonly #base: string
   readonly #uploads: string
-  readonly #calls: OpenCalls
+  readonly #calls: PendingCalls
   readonly #durableFolders = new Set<string>()
-  /** Undefined before the first check. */
+  /** Whether the uploads folder exists. Undefined before the first check. */
   #hasUploads: boolean | undefined
   #hasLinks = false
   #cleanedMs = Number.NEGATIVE_INFINITY
 
-  constructor(parts: FolderParts) {
+  constructor(parts: FolderBucketOptions) {
     this.#parts = parts
     this.#base = join(parts.root, parts.folder)
-    this.#uploads = join(this.#base, UPLOADS)
+    this.#uploads = join(this.#base, UPLOADS_DIR)
     this.url = pathToFileURL(this.#base).href
-    this.#calls = new OpenCalls(this.url)
+    this.#calls = new PendingCalls(this.url)
   }
 
-  async put(key: string, body: Body): Promise<void> {
+  async put(key: string, body: ObjectBody): Promise<void> {
     await this.#request('put', () => this.#store(key, body, true))
   }
 
-  create(key: string, body: Body): Promise<boolean> {
+  create(key: string, body: ObjectBody): Promise<boolean> {
     return this.#request('put', () => this.#store(key, body, false))
   }
 
   get(key: string, range?: ByteRange): Promise<Buffer | undefined> {
     return this.#request('get', () =>
       this.#read(async (progress) => {
-        const content = await unless(
+        const content = await ignoringErrno(
           readPart(this.#pathOf(key), range, progress),
           'ENOENT',
           'ENOTDIR',
@@ -86,7 +86,7 @@ export class FolderBucket implements Bucket {
       const listed: ListedObject[] = []
       for await (const key of this.#keys(prefix)) {
         if (key <= after) continue
-        const stats = await this.#read(() => unless(fs.stat(this.#pathOf(key)), 'ENOENT'))
+        const stats = await this.#read(() => ignoringErrno(fs.stat(this.#pathOf(key)), 'ENOENT'))
         if (stats) listed.push({ key, bytes: stats.size })
       }
       await this.#read(() => this.#checkMount())
@@ -108,8 +108,8 @@ export class FolderBucket implements Bucket {
     return this.#request('delete', () =>
       this.#write(async () => {
         const path = this.#pathOf(key)
-        await unless(fs.unlink(path), 'ENOENT', 'ENOTDIR')
-        await unless(syncFolder(dirname(path)), 'ENOENT', 'ENOTDIR')
+        await ignoringErrno(fs.unlink(path), 'ENOENT', 'ENOTDIR')
+        await ignoringErrno(syncFolder(dirname(path)), 'ENOENT', 'ENOTDIR')
         await this.#checkMount()
       }),
     )
@@ -119,17 +119,17 @@ export class FolderBucket implements Bucket {
     this.#calls.close()
   }
 
-  /** Each step waits for the lane again, so a manifest does not wait for a whole segment. */
-  async #store(key: string, body: Body, replaces: boolean): Promise<boolean> {
+  /** Writes an object. Each file call queues separately, so a small manifest need not wait for a whole segment. */
+  async #store(key: string, body: ObjectBody, replaces: boolean): Promise<boolean> {
     const temporary = join(this.#uploads, this.#parts.random.bytes(12).toString('hex'))
-    await this.#write((progress) => this.#prepare(key, progress))
+    await this.#write((progress) => this.#prepareFolders(key, progress))
     let opening: Promise<FileHandle> | undefined
     try {
       const file = await this.#write(() => {
         opening = fs.open(temporary, 'wx', 0o600)
         return opening
       })
-      await this.#fill(file, checkedChunks(body, `${this.url}/${key}`))
+      await this.#writeChunks(file, checkedChunks(body, `${this.url}/${key}`))
       const isStored = await this.#write(() => this.#publish(temporary, this.#pathOf(key), replaces))
       this.requests.put.bytes += body.bytes
       return isStored
@@ -139,17 +139,17 @@ export class FolderBucket implements Bucket {
         await (await opening)?.close()
         await fs.unlink(temporary)
       }
-      // if this fails too, the file is deleted when it is stale
+      // If this cleanup fails too, a later upload deletes the stale temporary file.
       void Promise.allSettled([this.#parts.writes.runEventually(discard)])
       throw error
     }
   }
 
-  async #prepare(key: string, progress: () => void): Promise<void> {
+  async #prepareFolders(key: string, progress: () => void): Promise<void> {
     const { root, folder, clock } = this.#parts
     const parent = dirname(this.#pathOf(key))
     await this.#checkMount()
-    if (!this.#hasUploads) await makeFolders(root, [...folder.split('/'), UPLOADS])
+    if (!this.#hasUploads) await makeFolders(root, [...folder.split('/'), UPLOADS_DIR])
     this.#hasUploads = true
     if (!this.#durableFolders.has(parent)) await makeFolders(root, `${folder}/${key}`.split('/').slice(0, -1))
     this.#durableFolders.add(parent)
@@ -158,12 +158,13 @@ export class FolderBucket implements Bucket {
     for (const name of await fs.readdir(this.#uploads)) {
       progress()
       const path = join(this.#uploads, name)
-      const stats = await unless(fs.stat(path), 'ENOENT')
-      if (stats && clock.nowMs() - stats.mtimeMs > STALE_MS) await unless(fs.unlink(path), 'ENOENT', 'EBUSY')
+      const stats = await ignoringErrno(fs.stat(path), 'ENOENT')
+      if (stats && clock.nowMs() - stats.mtimeMs > STALE_MS)
+        await ignoringErrno(fs.unlink(path), 'ENOENT', 'EBUSY')
     }
   }
 
-  async #fill(file: FileHandle, chunks: AsyncIterable<Buffer>): Promise<void> {
+  async #writeChunks(file: FileHandle, chunks: AsyncIterable<Buffer>): Promise<void> {
     let unsynced = 0
     for await (const chunk of chunks) {
       for (let at = 0; at < chunk.length; )
@@ -183,7 +184,10 @@ export class FolderBucket implements Bucket {
     return isLinked ?? true
   }
 
-  /** Undefined without hard links. The folder then acts as a server that ignores conditions, which the probe finds. */
+  /**
+   * Links the object into place; false if it exists. Undefined without hard links: conditional writes then fail the
+   * bucket probe.
+   */
   async #link(temporary: string, path: string): Promise<boolean | undefined> {
     try {
       await fs.link(temporary, path)
@@ -204,27 +208,27 @@ export class FolderBucket implements Bucket {
     }
   }
 
-  /** The keys directly in a folder, and its folders with a final slash. */
+  /** Lists the keys directly in a folder, and its subfolders with a final slash. */
   async #entries(folder: string): Promise<string[]> {
     const entries = await this.#read(() =>
-      unless(fs.readdir(this.#pathOf(folder), { withFileTypes: true }), 'ENOENT', 'ENOTDIR'),
+      ignoringErrno(fs.readdir(this.#pathOf(folder), { withFileTypes: true }), 'ENOENT', 'ENOTDIR'),
     )
     return (entries ?? [])
-      .filter(({ name }) => name !== UPLOADS && name !== 'lost+found' && !/^\.nfs[\da-f]+$/.test(name))
+      .filter(({ name }) => name !== UPLOADS_DIR && name !== 'lost+found' && !/^\.nfs[\da-f]+$/.test(name))
       .map((entry) => `${folder}${entry.name}${entry.isDirectory() ? '/' : ''}`)
   }
 
   async #checkMount(): Promise<void> {
     const { root } = this.#parts
     const hadUploads = this.#hasUploads
-    const hasUploads = (await unless(fs.stat(this.#uploads), 'ENOENT', 'ENOTDIR')) !== undefined
+    const hasUploads = (await ignoringErrno(fs.stat(this.#uploads), 'ENOENT', 'ENOTDIR')) !== undefined
     this.#hasUploads ||= hasUploads
     if (hasUploads) return
     if (hadUploads)
       throw new Error(
         'the content of the folder has vanished. Mount it again. If you have emptied it, restart',
       )
-    const stats = await unless(fs.stat(root), 'ENOENT')
+    const stats = await ignoringErrno(fs.stat(root), 'ENOENT')
     if (!stats) throw new Error(`the folder ${root} does not exist. Mount or create it`)
     if (!stats.isDirectory()) throw new Error(`${root} is not a folder`)
   }
@@ -235,14 +239,14 @@ export class FolderBucket implements Bucket {
   }
 
   #read<Result>(work: LaneWork<Result>): Promise<Result> {
-    return this.#step(this.#parts.reads, work)
+    return this.#runInLane(this.#parts.reads, work)
   }
 
   #write<Result>(work: LaneWork<Result>): Promise<Result> {
-    return this.#step(this.#parts.writes, work)
+    return this.#runInLane(this.#parts.writes, work)
   }
 
-  async #step<Result>(lane: PoolLane, work: LaneWork<Result>): Promise<Result> {
+  async #runInLane<Result>(lane: PoolLane, work: LaneWork<Result>): Promise<Result> {
     try {
       return await lane.run((progress) => {
         this.#calls.check()

@@ -6,7 +6,10 @@ import { errnoOf, messageOf } from '../../../errors.ts'
 const READ_BYTES_MAX = 4 << 20
 
 /** Undefined if the call fails with one of the codes. */
-export async function unless<Result>(call: Promise<Result>, ...codes: string[]): Promise<Result | undefined> {
+export async function ignoringErrno<Result>(
+  call: Promise<Result>,
+  ...codes: string[]
+): Promise<Result | undefined> {
   try {
     return await call
   } catch (error) {
@@ -39,24 +42,24 @@ export async function readPart(
   }
 }
 
-/** Windows and some network file systems cannot sync a folder. */
+/** Syncs a folder, except on Windows and on network file systems that do not support it. */
 export async function syncFolder(path: string): Promise<void> {
   if (process.platform === 'win32') return
   const folder = await fs.open(path, 'r')
-  await unless(folder.sync(), 'EINVAL', 'ENOTSUP').finally(() => folder.close())
+  await ignoringErrno(folder.sync(), 'EINVAL', 'ENOTSUP').finally(() => folder.close())
 }
 
 /** Durably creates nested folders, but never their root. */
 export async function makeFolders(root: string, names: readonly string[]): Promise<void> {
   let parent = root
   for (const name of names) {
-    await unless(fs.mkdir(join(parent, name), 0o700), 'EEXIST')
+    await ignoringErrno(fs.mkdir(join(parent, name), 0o700), 'EEXIST')
     await syncFolder(parent)
     parent = join(parent, name)
   }
 }
 
-/** Without the path, which differs between attempts. */
+/** Returns the text of a file error without the path, which differs between attempts. */
 export function fileProblemOf(error: unknown): string {
   const text = errnoOf(error) ? messageOf(error).replace(/ '.*$/s, '') : messageOf(error)
   return errnoOf(error) === 'EACCES' ? `${text}. The user of this process must own the folder` : text

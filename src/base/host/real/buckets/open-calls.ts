@@ -1,8 +1,8 @@
 import { BucketError } from '../../../bucket.ts'
 import type { Clock, Timer } from '../../../host.ts'
 
-/** The calls of a bucket that `close` rejects. */
-export class OpenCalls {
+/** Tracks the pending calls of a bucket, so that `close` can reject them. */
+export class PendingCalls {
   readonly #url: string
   readonly #rejects = new Set<(error: Error) => void>()
   #closed: BucketError | undefined

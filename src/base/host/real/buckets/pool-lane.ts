@@ -1,16 +1,17 @@
 import type { Clock, Timer } from '../../../host.ts'
 
-/** Makes one file call at a time. Long work calls `progress` between them. */
+/** A job for a `PoolLane`. It makes one file call at a time, and a long job calls `progress` between them. */
 export type LaneWork<Result> = (progress: () => void) => Promise<Result>
 
 interface Job {
   run(): Promise<void>
-  /** Absent if the job waits for as long as it takes. */
+  /** Fails the job while all threads hang. Absent if the job waits without a limit. */
   readonly reject?: (error: Error) => void
 }
 
 /**
- * Reads and writes get a quarter of the thread pool each. The rest stays for the log, even if a mount hangs.
+ * Creates a read lane and a write lane with a quarter of the thread pool each. The rest stays free for the log, even if
+ * a mount hangs.
  * @param poolThreads value of `UV_THREADPOOL_SIZE`
  */
 export function poolLanes(clock: Clock, poolThreads = ''): { reads: PoolLane; writes: PoolLane } {
@@ -18,14 +19,14 @@ export function poolLanes(clock: Clock, poolThreads = ''): { reads: PoolLane; wr
   return { reads: new PoolLane(clock, threads, 8000), writes: new PoolLane(clock, threads, 60_000) }
 }
 
-/** A share of the thread pool. A file call cannot be cancelled, so it keeps its thread after its caller got an error. */
+/** Limits file calls to some threads of the pool. A hung call cannot be cancelled, and keeps its thread. */
 export class PoolLane {
   readonly #clock: Clock
   readonly #threads: number
   readonly #limitMs: number
   #waiting: Job[] = []
   #running = 0
-  #hung = 0
+  #hungCount = 0
 
   constructor(clock: Clock, threads: number, limitMs: number) {
     this.#clock = clock
@@ -33,34 +34,34 @@ export class PoolLane {
     this.#limitMs = limitMs
   }
 
-  /** Rejects if the work makes no progress within the limit, or while all threads hang. */
+  /** Queues and runs a job. Rejects if it makes no progress within the time limit, or while all threads hang. */
   run<Result>(work: LaneWork<Result>): Promise<Result> {
     return new Promise((resolve, reject) =>
-      this.#add({ run: () => this.#watch(work, reject).then(resolve, reject), reject }),
+      this.#add({ run: () => this.#runWithTimeout(work, reject).then(resolve, reject), reject }),
     )
   }
 
   /** Like `run`, but waits until a mount responds again. */
   runEventually(work: LaneWork<void>): Promise<void> {
     return new Promise((resolve, reject) =>
-      this.#add({ run: () => this.#watch(work, reject).then(resolve, reject) }),
+      this.#add({ run: () => this.#runWithTimeout(work, reject).then(resolve, reject) }),
     )
   }
 
   #add(job: Job): void {
     this.#waiting.push(job)
-    this.#advance()
+    this.#startNextJob()
   }
 
-  #advance(): void {
-    if (this.#hung === this.#threads) {
+  #startNextJob(): void {
+    if (this.#hungCount === this.#threads) {
       for (const { reject } of this.#waiting) reject?.(this.#timeout())
       this.#waiting = this.#waiting.filter(({ reject }) => !reject)
     }
     if (this.#running < this.#threads) void this.#waiting.shift()?.run()
   }
 
-  async #watch<Result>(work: LaneWork<Result>, reject: (error: Error) => void): Promise<Result> {
+  async #runWithTimeout<Result>(work: LaneWork<Result>, reject: (error: Error) => void): Promise<Result> {
     let timer: Timer | undefined
     let isHung = false
     const progress = (): void => {
@@ -68,9 +69,9 @@ export class PoolLane {
       timer?.cancel()
       timer = this.#clock.after(this.#limitMs, () => {
         isHung = true
-        this.#hung++
+        this.#hungCount++
         reject(this.#timeout())
-        this.#advance()
+        this.#startNextJob()
       })
     }
     this.#running++
@@ -80,8 +81,8 @@ export class PoolLane {
     } finally {
       timer?.cancel()
       this.#running--
-      if (isHung) this.#hung--
-      this.#advance()
+      if (isHung) this.#hungCount--
+      this.#startNextJob()
     }
   }
 

@@ -18,10 +18,14 @@ import {
   testBucket,
 } from '../../test-kit/test-s3.ts'
 import { S3Account } from './s3-account.ts'
-import type { Variables } from './s3-packages.ts'
+import type { EnvVariables } from './s3-packages.ts'
 
 /** Replaces the environment, which the SDK reads. `files` has the contents for variables that name a file. */
-function isolated(t: TestContext, given: Variables, files: Variables = {}): { variables: Variables } {
+function isolated(
+  t: TestContext,
+  given: EnvVariables,
+  files: EnvVariables = {},
+): { variables: EnvVariables } {
   const [before, dir] = [process.env, mkdtempSync(join(tmpdir(), 'ternmq-aws-'))]
   t.after(() => {
     process.env = before
@@ -63,7 +67,7 @@ describe('An S3 account', () => {
   it('computes its URL from settings, then variables', async () => {
     const urlOf = async (
       settings: Partial<BucketSettings>,
-      variables: Variables,
+      variables: EnvVariables,
       bucket = 'shop',
     ): Promise<string> => {
       const account = new S3Account(

@@ -3,16 +3,16 @@ import { isIP } from 'node:net'
 import type { BucketSettings } from '../../../bucket.ts'
 import { MqError, messageOf } from '../../../errors.ts'
 import type { Clock } from '../../../host.ts'
-import { inTime } from '../../../in-time.ts'
+import { withTimeout } from '../../../in-time.ts'
 import { endpointUrlOf } from '../../bucket-url.ts'
-import { awsSdk, type Keys, type Profile, type Variables } from './s3-packages.ts'
+import { awsSdk, type EnvVariables, type Keys, type Profile } from './s3-packages.ts'
 import { S3Problem, withoutSecrets } from './s3-problems.ts'
 import { TunnelAgent } from './s3-proxy.ts'
 
 const KEYS_TIMEOUT_MS = 8000
-/** Refused keys are fetched again at most this often. */
+/** Minimum interval for fetching new credentials after the server has refused them. */
 const RENEWAL_MS = 10_000
-/** By the beginning of a region's name, as in the partitions of AWS's SDK. */
+/** S3 domain by region prefix, as in the partitions of AWS's SDK. */
 const DOMAINS = Object.entries({
   'cn-': 'amazonaws.com.cn',
   'eusc-': 'amazonaws.eu',
@@ -22,54 +22,55 @@ const DOMAINS = Object.entries({
   'eu-isoe-': 'cloud.adc-e.uk',
 })
 
-interface Site {
-  /** Of the bucket, with a final slash. */
+interface BucketEndpoint {
+  /** The bucket's URL, with a final slash. */
   readonly url: URL
   readonly region: string
 }
 
-export interface Access extends Site {
+export interface Access extends BucketEndpoint {
   readonly keys: Keys
 }
 
-/** Where requests go, and the keys that sign them: from settings, AWS's variables, a profile or a role. */
+/** Resolves the S3 endpoint and credentials from the settings, AWS's variables, a profile or a role. */
 export class S3Account {
-  /** Replaces the trusted certificates. */
+  /** Certificates from AWS_CA_BUNDLE, which replace the default trusted ones. */
   readonly ca: Buffer | undefined
-  readonly variables: Variables
+  readonly variables: EnvVariables
   readonly #clock: Clock
-  readonly #siteOf: (profile: Profile) => Site
-  readonly #fixed: Access | undefined
+  readonly #endpointOf: (profile: Profile) => BucketEndpoint
+  readonly #staticAccess: Access | undefined
   #provider: Promise<() => Promise<Access>> | undefined
-  #last: Access | undefined
+  #lastAccess: Access | undefined
   #renewedMs = Number.NEGATIVE_INFINITY
 
   /** @throws MqError badSetting */
-  constructor(settings: BucketSettings, bucket: string, variables: Variables, clock: Clock) {
+  constructor(settings: BucketSettings, bucket: string, variables: EnvVariables, clock: Clock) {
     this.variables = variables
     this.#clock = clock
-    this.#siteOf = (profile) => siteOf(settings, bucket, variables, profile)
+    this.#endpointOf = (profile) => bucketEndpointOf(settings, bucket, variables, profile)
     this.ca = variables.AWS_CA_BUNDLE ? readCertificates(variables.AWS_CA_BUNDLE) : undefined
-    const [site, keys] = [this.#siteOf({}), staticKeysOf(variables)]
-    this.#fixed = keys && { ...site, keys }
+    const [site, keys] = [this.#endpointOf({}), staticKeysOf(variables)]
+    this.#staticAccess = keys && { ...site, keys }
   }
 
-  /** @throws S3Problem */
+  /** Returns the endpoint and the current credentials. @throws S3Problem */
   async access(): Promise<Access> {
-    if (this.#fixed) return this.#fixed
+    if (this.#staticAccess) return this.#staticAccess
     try {
       this.#provider ??= this.#newProvider()
-      this.#last = await inTime<Access>(
+      this.#lastAccess = await withTimeout<Access>(
         this.#clock,
         this.#provider.then((provide) => provide()),
         KEYS_TIMEOUT_MS,
       )
-      return this.#last
+      return this.#lastAccess
     } catch (error) {
-      if (this.#last && Number(this.#last.keys.expiration) > this.#clock.nowMs()) return this.#last
+      if (this.#lastAccess && Number(this.#lastAccess.keys.expiration) > this.#clock.nowMs())
+        return this.#lastAccess
       this.#provider = undefined
       if (error instanceof MqError && error.kind === 'badSetting') throw new S3Problem(error.message)
-      // the command line and the output of credential_process can have secrets, and JSON errors quote their input
+      // Hide secrets: credential_process can have them in its command and output, and JSON errors quote input.
       const text = messageOf(error)
         .replace(/Command failed.*/s, 'credential_process failed')
         .replace(/.*\bJSON\b.*/s, 'their source returned invalid JSON')
@@ -81,22 +82,22 @@ export class S3Account {
     }
   }
 
-  /** Drops keys that the server has refused. Returns whether the next ones can differ. */
+  /** Drops credentials that the server has refused. Returns whether the next ones can differ. */
   renew(): boolean {
-    if (this.#fixed || this.#clock.monoMs() - this.#renewedMs < RENEWAL_MS) return false
+    if (this.#staticAccess || this.#clock.monoMs() - this.#renewedMs < RENEWAL_MS) return false
     this.#renewedMs = this.#clock.monoMs()
     this.#provider = undefined
-    this.#last = undefined
+    this.#lastAccess = undefined
     return true
   }
 
-  /** The SDK reads the environment of the process itself. */
+  /** Creates a credential provider with AWS's SDK, which reads the process environment itself. */
   async #newProvider(): Promise<() => Promise<Access>> {
     const sdk = awsSdk()
     const name = this.variables.AWS_PROFILE
     const profile = (await sdk.parseKnownFiles({ ignoreCache: true }))[name || 'default']
     if (name && !profile) throw new MqError('badSetting', `the profile ${name} of AWS_PROFILE does not exist`)
-    const site = this.#siteOf(profile ?? {})
+    const site = this.#endpointOf(profile ?? {})
     const httpsAgent = new TunnelAgent(this.variables, { ca: this.ca })
     const requestHandler = { requestTimeout: 5000, throwOnRequestTimeout: true, httpsAgent }
     const provide = sdk.defaultProvider({
@@ -107,8 +108,8 @@ export class S3Account {
   }
 }
 
-/** A secret that was made from a file often ends with a line break. */
-function staticKeysOf(variables: Variables): Keys | undefined {
+/** Reads credentials from the environment, and trims them: a secret made from a file often ends with a newline. */
+function staticKeysOf(variables: EnvVariables): Keys | undefined {
   const accessKeyId = variables.AWS_ACCESS_KEY_ID?.trim()
   const secretAccessKey = variables.AWS_SECRET_ACCESS_KEY?.trim()
   if (accessKeyId && secretAccessKey)
@@ -117,7 +118,12 @@ function staticKeysOf(variables: Variables): Keys | undefined {
   throw new MqError('badSetting', 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must be set together')
 }
 
-function siteOf(settings: BucketSettings, bucket: string, variables: Variables, profile: Profile): Site {
+function bucketEndpointOf(
+  settings: BucketSettings,
+  bucket: string,
+  variables: EnvVariables,
+  profile: Profile,
+): BucketEndpoint {
   const region = (
     settings.region ||
     variables.AWS_REGION ||
@@ -150,7 +156,7 @@ function siteOf(settings: BucketSettings, bucket: string, variables: Variables, 
   return { region, url: new URL(`${protocol}//${bucket}.${host}${path}`) }
 }
 
-function awsUrlOf(region: string, variables: Variables, profile: Profile): URL {
+function awsUrlOf(region: string, variables: EnvVariables, profile: Profile): URL {
   const [isFips, isDualStack] = ['use_fips_endpoint', 'use_dualstack_endpoint'].map((name) =>
     /^true$/i.test((variables[`AWS_${name.toUpperCase()}`] || profile[name] || '').trim()),
   )

@@ -3,7 +3,7 @@ import type { Clock, Random } from '../../../host.ts'
 import type { S3Account } from './s3-account.ts'
 import type { S3Problem } from './s3-problems.ts'
 
-/** A consumer waits for a `get`. A server syncs a large object before it responds to a `put`. */
+/** Initial timeouts and backoff. A consumer waits for a `get`; a server syncs a large `put` before it responds. */
 const FIRST_ATTEMPTS = {
   get: { idleMs: 4000, backoffMs: 50 },
   list: { idleMs: 15_000, backoffMs: 100 },
@@ -12,45 +12,45 @@ const FIRST_ATTEMPTS = {
 } as const
 const ATTEMPTS_MAX = 6
 const PAUSE_MS_MAX = 20_000
-/** Each timeout triples the next one, up to this. An attempt must end within the lease of a backup. */
+/** Maximum idle timeout; each timeout triples the next. An attempt must end within the lease of a backup. */
 const IDLE_MS_MAX = 108_000
 /** A broker gives up after a timeout of this length. */
 const LAST_IDLE_MS = 30_000
-const PATIENCE_MS = 300_000
-/** Shorter delays are not shown. */
+const LONG_RETRY_MS = 300_000
+/** A CLI command prints no retry notice for shorter delays. */
 const QUIET_MS = 1000
 const NOTICE_MS = 5000
 
-/** Lets the requests of a command continue for minutes. All buckets of the command share it. */
-export interface Patience {
+/** Lets a CLI command retry its requests for minutes. All buckets of the command share this state. */
+export interface LongRetry {
   readonly notify: (text: string) => void
   noticeMs?: number
-  /** Until then, a failed connection more likely means a wrong address than an outage. */
+  /** Whether the server has ever responded. If not, a failed connection likely means a wrong address. */
   hasResponse?: boolean
-  /** After one request has used up its time, no other does, so that the command ends soon. */
+  /** Set when one request has used up its retry time. The others then give up early, so the command ends soon. */
   isOver?: boolean
 }
 
-export interface AttemptParts {
+export interface RetryContext {
   readonly account: S3Account
   readonly clock: Clock
   readonly random: Random
-  /** A broker has none. */
-  readonly patience: Patience | undefined
+  /** Set for CLI commands, which retry for minutes. Undefined in a broker. */
+  readonly patience: LongRetry | undefined
 }
 
-/** Decides whether and when one request is repeated. */
-export class Attempts {
+/** Decides whether and when one S3 request is retried. */
+export class RequestRetries {
   failureCount = 0
-  /** The longest time without progress, for the next attempt. */
+  /** Timeout of the next attempt: the longest time without progress. */
   idleMs: number
-  readonly #parts: AttemptParts
+  readonly #parts: RetryContext
   readonly #backoffMs: number
   readonly #startMs: number
   #failedMs: number | undefined
   #singleRetries = 0
 
-  constructor(parts: AttemptParts, kind: RequestKind) {
+  constructor(parts: RetryContext, kind: RequestKind) {
     this.#parts = parts
     this.#startMs = parts.clock.monoMs()
     this.#backoffMs = FIRST_ATTEMPTS[kind].backoffMs
@@ -63,10 +63,10 @@ export class Attempts {
     const nowMs = clock.monoMs()
     this.failureCount++
     this.#failedMs ??= nowMs
-    const leftMs = this.#failedMs + PATIENCE_MS - nowMs
+    const leftMs = this.#failedMs + LONG_RETRY_MS - nowMs
     if (patience && leftMs <= 0) patience.isOver = true
     const isPatient = patience && !patience.isOver && (patience.hasResponse || problem.remedy === 'wait')
-    if (!this.#canHelp(problem, Boolean(isPatient))) return undefined
+    if (!this.#shouldRetry(problem, Boolean(isPatient))) return undefined
     if (problem.remedy === 'wait') this.idleMs = Math.min(this.idleMs * 3, IDLE_MS_MAX)
     const backoffMs = Math.min(this.#backoffMs * 2 ** (this.failureCount - 1), PAUSE_MS_MAX)
     const askedMs = Math.min(problem.pauseMs, isPatient ? leftMs : PAUSE_MS_MAX)
@@ -80,7 +80,7 @@ export class Attempts {
     return pauseMs
   }
 
-  #canHelp({ remedy }: S3Problem, isPatient: boolean): boolean {
+  #shouldRetry({ remedy }: S3Problem, isPatient: boolean): boolean {
     if (remedy === 'none' || (!isPatient && this.failureCount >= ATTEMPTS_MAX)) return false
     if (remedy === 'newKeys') return this.#parts.account.renew()
     if (isPatient || remedy === 'retry') return true

@@ -1,28 +1,28 @@
 import {
-  type BeforeRepeat,
-  type Body,
+  type BeforeRetry,
   type Bucket,
   BucketError,
   type BucketSettings,
   type ByteRange,
   type ListedObject,
+  type ObjectBody,
 } from '../../../bucket.ts'
 import { FORBID_OVERWRITE, GOOGLE, type Headers } from './s3-dialects.ts'
 import { type Page, pageOf } from './s3-documents.ts'
-import { type Outcome, type S3Parts, S3Requests } from './s3-requests.ts'
+import { type S3Options, S3Requests, type S3Response } from './s3-requests.ts'
 
-/** A server that refuses a larger body can reset the connection before its response is read. So it is asked first. */
-const UNASKED_BYTES_MAX = 256 << 10
-const WHOLE: ByteRange = { at: 0, bytes: Number.POSITIVE_INFINITY }
+/** Larger uploads send `Expect: 100-continue`: a refusing server may reset before its response is read. */
+const NO_EXPECT_BYTES_MAX = 256 << 10
+const WHOLE_OBJECT: ByteRange = { at: 0, bytes: Number.POSITIVE_INFINITY }
 
-interface Writing {
+interface WriteOptions {
   readonly condition?: Headers
-  readonly beforeRepeat?: BeforeRepeat | undefined
-  /** Whether the server may refuse the condition itself. */
+  readonly beforeRepeat?: BeforeRetry | undefined
+  /** Whether the server may not support the conditional header, so that a refusal of it is expected. */
   readonly isTrial?: boolean
 }
 
-type Written = 'written' | 'exists' | 'refused'
+type WriteResult = 'written' | 'exists' | 'refused'
 
 export class S3Bucket implements Bucket {
   readonly url: string
@@ -30,12 +30,12 @@ export class S3Bucket implements Bucket {
   readonly #prefix: string
   readonly #server: S3Requests
   readonly #encryption: Headers
-  /** Whether the server has accepted a condition. */
+  /** Whether the server supports each set of conditional headers that was tried. */
   readonly #isAccepted = new Map<Headers, boolean>()
-  /** The condition that has prevented a write. It stays, whatever later responses look like. */
-  #proven: Headers | undefined
+  /** Conditional headers that have prevented an overwrite. They are used from then on, whatever the dialect. */
+  #provenCondition: Headers | undefined
 
-  constructor(parts: S3Parts & { readonly settings: BucketSettings }) {
+  constructor(parts: S3Options & { readonly settings: BucketSettings }) {
     const { encryption, kmsKeyId } = parts.settings
     this.url = `s3://${parts.bucket}/${parts.prefix}`.slice(0, -1)
     this.#prefix = parts.prefix
@@ -47,16 +47,17 @@ export class S3Bucket implements Bucket {
     }
   }
 
-  async put(key: string, body: Body): Promise<void> {
+  async put(key: string, body: ObjectBody): Promise<void> {
     await this.#write(key, body, {})
   }
 
   /**
-   * A server that refuses its dialect's condition gets that of OSS. If it ignores that, the probe finds it. Once a server
-   * has accepted a condition, it is never left out. The dialect is known after the first response, such as the probe's.
+   * Writes with the conditional header of the server's dialect, which is known after the first response. If the server
+   * refuses that header, Alibaba OSS's is sent; the bucket probe detects a server that ignores it. A header that was
+   * accepted once is always sent.
    */
-  async create(key: string, body: Body, beforeRepeat?: BeforeRepeat): Promise<boolean> {
-    const condition = this.#proven ?? this.#server.dialect.condition
+  async create(key: string, body: ObjectBody, beforeRepeat?: BeforeRetry): Promise<boolean> {
+    const condition = this.#provenCondition ?? this.#server.dialect.condition
     const isAccepted = this.#isAccepted.get(condition)
     if (isAccepted !== false) {
       const result = await this.#write(key, body, { condition, beforeRepeat, isTrial: !isAccepted })
@@ -74,9 +75,9 @@ export class S3Bucket implements Bucket {
     const found = await this.#server.send({
       kind: 'get',
       target: key,
-      // HTTP has no empty range
+      // HTTP has no empty range, so request at least one byte.
       headers: range ? { range: `bytes=${range.at}-${range.at + Math.max(range.bytes, 1) - 1}` } : {},
-      range: range ?? WHOLE,
+      range: range ?? WHOLE_OBJECT,
       read: (outcome): Buffer | 'missing' | undefined => {
         if (outcome.status === 200 || outcome.status === 206) return outcome.content
         if (outcome.status === 416 && range) return Buffer.alloc(0)
@@ -89,24 +90,26 @@ export class S3Bucket implements Bucket {
   }
 
   async list(prefix: string, after = ''): Promise<ListedObject[]> {
-    // MinIO refuses a start outside of the prefix
+    // MinIO refuses a `start-after` key outside of the prefix.
     const start = after !== '' && after.startsWith(prefix) ? this.#prefix + after : ''
     const pages = await this.#pages({ prefix: this.#prefix + prefix, 'start-after': start })
-    // consoles create empty objects with a final slash as folders
+    // Skip keys with a final slash: web consoles create such empty objects as folders.
     return pages
       .flatMap(({ objects }) => objects)
-      .map(({ key, bytes }) => ({ key: this.#below(key), bytes }))
+      .map(({ key, bytes }) => ({ key: this.#relativeKey(key), bytes }))
       .filter(({ key }) => key > after && !key.endsWith('/'))
       .sort((one, other) => (one.key < other.key ? -1 : 1))
   }
 
   async folders(): Promise<string[]> {
     const pages = await this.#pages({ prefix: this.#prefix, delimiter: '/' })
-    const names = pages.flatMap(({ prefixes }) => prefixes).map((path) => this.#below(path).slice(0, -1))
+    const names = pages
+      .flatMap(({ prefixes }) => prefixes)
+      .map((path) => this.#relativeKey(path).slice(0, -1))
     return [...new Set(names)].filter(Boolean).sort()
   }
 
-  async delete(key: string, beforeRepeat?: BeforeRepeat): Promise<void> {
+  async delete(key: string, beforeRepeat?: BeforeRetry): Promise<void> {
     await this.#server.send({
       kind: 'delete',
       beforeRepeat,
@@ -119,15 +122,19 @@ export class S3Bucket implements Bucket {
     this.#server.close()
   }
 
-  async #write(key: string, body: Body, { condition, beforeRepeat, isTrial }: Writing): Promise<Written> {
+  async #write(
+    key: string,
+    body: ObjectBody,
+    { condition, beforeRepeat, isTrial }: WriteOptions,
+  ): Promise<WriteResult> {
     const headers = {
       'content-length': String(body.bytes),
       'content-type': 'application/octet-stream',
-      ...(body.bytes > UNASKED_BYTES_MAX && { expect: '100-continue' }),
+      ...(body.bytes > NO_EXPECT_BYTES_MAX && { expect: '100-continue' }),
       ...this.#encryption,
       ...condition,
     }
-    const read = (outcome: Outcome): Written | undefined => {
+    const read = (outcome: S3Response): WriteResult | undefined => {
       const { status, code } = outcome
       if (isDone(outcome)) return 'written'
       if (condition && (status === 412 || code === 'FileAlreadyExists')) return 'exists'
@@ -138,7 +145,7 @@ export class S3Bucket implements Bucket {
     }
     const result = await this.#server.send({ kind: 'put', target: key, headers, body, beforeRepeat, read })
     if (result === 'written') this.requests.put.bytes += body.bytes
-    if (result === 'exists') this.#proven = condition
+    if (result === 'exists') this.#provenCondition = condition
     return result
   }
 
@@ -163,17 +170,17 @@ export class S3Bucket implements Bucket {
     return [...pages.values()]
   }
 
-  #below(path: string): string {
+  #relativeKey(path: string): string {
     if (path.startsWith(this.#prefix)) return path.slice(this.#prefix.length)
     throw new BucketError(`${this.url}: the server lists keys outside of the prefix`)
   }
 }
 
-function isDone({ status, document }: Outcome): boolean {
+function isDone({ status, document }: S3Response): boolean {
   return status < 300 && document === undefined
 }
 
-/** A 404 also comes from a missing bucket, and from a proxy without a route. */
-function isMissing({ status, code }: Outcome): boolean {
+/** Whether the object is missing. A 404 alone can also mean a missing bucket, or a proxy without a route. */
+function isMissing({ status, code }: S3Response): boolean {
   return status === 404 && code === 'NoSuchKey'
 }

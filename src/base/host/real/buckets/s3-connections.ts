@@ -6,7 +6,7 @@ import type { ByteRange } from '../../../bucket.ts'
 import type { Clock, Timer } from '../../../host.ts'
 import type { S3Account } from './s3-account.ts'
 import { ResponseContent } from './s3-content.ts'
-import type { RequestHead, Variables } from './s3-packages.ts'
+import type { EnvVariables, RequestHead } from './s3-packages.ts'
 import { problemOfConnection, problemOfProxy, S3Problem } from './s3-problems.ts'
 import { proxyOf, requestTo, TunnelAgent } from './s3-proxy.ts'
 
@@ -25,10 +25,10 @@ const CONNECT_MS = 4000
 const CONNECT_AGAIN_MS = 12_000
 /** Some proxies never send `100 Continue`. */
 const CONTINUE_MS = 1000
-const FIRST_BYTES = 288 << 10
-const REFUSAL_MS = 250
+const BYTES_BEFORE_PAUSE = 288 << 10
+const REFUSAL_WAIT_MS = 250
 
-interface Sending {
+interface OutgoingRequest {
   readonly url: URL
   readonly head: RequestHead
   readonly chunks: AsyncIterable<Buffer> | undefined
@@ -36,7 +36,7 @@ interface Sending {
   readonly isRepeated: boolean
   /** The longest time without progress. */
   readonly idleMs: number
-  /** The proxy that gets a request without TLS. */
+  /** The HTTP proxy that forwards this request. Only set for requests without TLS. */
   readonly forwarder?: URL | undefined
 }
 
@@ -50,9 +50,9 @@ export interface Reply {
 export class S3Connections {
   readonly #plain = new http.Agent(POOL)
   readonly #secure: https.Agent
-  readonly #exchanges = new Set<Exchange>()
+  readonly #exchanges = new Set<HttpExchange>()
   readonly #pool: Pool
-  readonly #variables: Variables
+  readonly #variables: EnvVariables
 
   constructor(clock: Clock, { ca, variables }: S3Account) {
     this.#pool = { clock, progressMs: 0 }
@@ -64,15 +64,19 @@ export class S3Connections {
   }
 
   /**
-   * Ends only when the chunks are no longer in use, because the next attempt may share their buffer.
-   * @throws S3Problem, or the error of the chunks
+   * Sends a request. Settles only when the body chunks are no longer in use, as a retry may share their buffer.
+   * @throws S3Problem, or the error from reading the chunks
    */
-  async send(sending: Sending): Promise<Reply> {
+  async send(sending: OutgoingRequest): Promise<Reply> {
     const { url } = sending
     const proxy = proxyOf(url, this.#variables)
-    // proxies often allow tunnels only to port 443
+    // Forward plain HTTP instead of tunnelling it, because proxies often allow tunnels only to port 443.
     const forwarder = url.protocol === 'http:' ? proxy : undefined
-    const exchange = new Exchange(this.#request(sending, forwarder), { ...sending, forwarder }, this.#pool)
+    const exchange = new HttpExchange(
+      this.#request(sending, forwarder),
+      { ...sending, forwarder },
+      this.#pool,
+    )
     this.#exchanges.add(exchange)
     try {
       const reply = await exchange.run()
@@ -92,7 +96,10 @@ export class S3Connections {
     this.#secure.destroy()
   }
 
-  #request({ url, head: { method, path, headers } }: Sending, forwarder: URL | undefined): ClientRequest {
+  #request(
+    { url, head: { method, path, headers } }: OutgoingRequest,
+    forwarder: URL | undefined,
+  ): ClientRequest {
     const [client, agent] =
       (forwarder ?? url).protocol === 'https:' ? [https, this.#secure] : [http, this.#plain]
     try {
@@ -106,14 +113,14 @@ export class S3Connections {
 
 interface Pool {
   readonly clock: Clock
-  /** Of any connection. A request waits for a free one for as long as the others make progress. */
+  /** Time of the last progress on any connection. A queued request does not time out while this advances. */
   progressMs: number
 }
 
 /** One request with its response. */
-class Exchange {
+class HttpExchange {
   readonly #request: ClientRequest
-  readonly #sending: Sending
+  readonly #sending: OutgoingRequest
   readonly #pool: Pool
   #timer: Timer
   #progressMs: number
@@ -121,23 +128,23 @@ class Exchange {
   #isRefused = false
   #wake: (() => void) | undefined
 
-  constructor(request: ClientRequest, sending: Sending, pool: Pool) {
+  constructor(request: ClientRequest, sending: OutgoingRequest, pool: Pool) {
     this.#request = request
     this.#sending = sending
     this.#pool = pool
     this.#progressMs = pool.clock.monoMs()
-    this.#timer = pool.clock.after(Math.min(sending.idleMs, CONNECT_MS), this.#watch)
+    this.#timer = pool.clock.after(Math.min(sending.idleMs, CONNECT_MS), this.#checkTimeout)
     request.on('error', this.fail)
     request.on('socket', () => {
       this.#progressMs = Math.max(this.#progressMs, pool.progressMs)
     })
-    request.on('response', (response) => this.#guarded(() => this.#receive(response)))
+    request.on('response', (response) => this.#failOnThrow(() => this.#receive(response)))
   }
 
   async run(): Promise<Reply> {
     try {
       await this.#upload()
-      while (!this.#result) await this.#until()
+      while (!this.#result) await this.#waitFor()
       if (this.#result instanceof S3Problem) throw this.#result
       return this.#result
     } finally {
@@ -154,17 +161,17 @@ class Exchange {
   }
 
   /**
-   * versitygw sends `100 Continue`, refuses after 264 KiB, and closes. A write then fails before Node.js has
-   * read the response. So a repeated upload pauses after its first bytes.
+   * Sends the body. A retry pauses after its first bytes: the S3 server versitygw sends `100 Continue`, refuses after
+   * 264 KiB and closes, and a write would fail before Node.js has read the response.
    */
   async #upload(): Promise<void> {
     const { head, chunks = [], isRepeated } = this.#sending
     if (head.headers.expect) await this.#pause(CONTINUE_MS, (done) => this.#request.once('continue', done))
-    let bytesToPause = isRepeated ? FIRST_BYTES : Number.POSITIVE_INFINITY
+    let bytesToPause = isRepeated ? BYTES_BEFORE_PAUSE : Number.POSITIVE_INFINITY
     for await (let chunk of chunks) {
       if (chunk.length > bytesToPause) {
         await this.#write(chunk.subarray(0, bytesToPause))
-        await this.#pause(REFUSAL_MS)
+        await this.#pause(REFUSAL_WAIT_MS)
         chunk = chunk.subarray(bytesToPause)
         bytesToPause = Number.POSITIVE_INFINITY
       }
@@ -176,13 +183,13 @@ class Exchange {
   }
 
   async #write(chunk: Buffer): Promise<void> {
-    await this.#until((done) => this.#request.write(chunk, done))
+    await this.#waitFor((done) => this.#request.write(chunk, done))
     if (!this.#result) this.#progress()
   }
 
   async #pause(delayMs: number, start?: (done: () => void) => unknown): Promise<void> {
     const timer = this.#pool.clock.after(delayMs, () => this.#wake?.())
-    await this.#until(start)
+    await this.#waitFor(start)
     timer.cancel()
   }
 
@@ -191,8 +198,8 @@ class Exchange {
     throw new S3Problem(`${this.#sending.url.origin} confirmed an object before it was sent`, 'retryOnce')
   }
 
-  /** Waits for a callback or the result. */
-  #until(start?: (done: () => void) => unknown): Promise<void> {
+  /** Waits until `start` calls back or the request has a result. */
+  #waitFor(start?: (done: () => void) => unknown): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve
       if (this.#result) resolve()
@@ -206,7 +213,7 @@ class Exchange {
     this.#progress()
     response.on('error', this.fail)
     const content = new ResponseContent(response, this.#sending.range)
-    const end = (): void => this.#guarded(() => this.#end({ status, headers, content: content.end() }))
+    const end = (): void => this.#failOnThrow(() => this.#end({ status, headers, content: content.end() }))
     response.on('end', end)
     response.on('data', (chunk: Buffer) => {
       this.#progress()
@@ -216,7 +223,7 @@ class Exchange {
     })
   }
 
-  #guarded(work: () => void): void {
+  #failOnThrow(work: () => void): void {
     try {
       work()
     } catch (error) {
@@ -235,14 +242,14 @@ class Exchange {
     this.#pool.progressMs = this.#progressMs
   }
 
-  readonly #watch = (): void => {
+  readonly #checkTimeout = (): void => {
     const { socket } = this.#request
     const { clock, progressMs } = this.#pool
     const sinceMs = socket ? this.#progressMs : Math.max(this.#progressMs, progressMs)
     const { forwarder, idleMs, isRepeated, url } = this.#sending
     const connectMs = isRepeated ? CONNECT_AGAIN_MS : CONNECT_MS
     const restMs = sinceMs + (socket?.connecting ? connectMs : idleMs) - clock.monoMs()
-    if (restMs >= 1) this.#timer = clock.after(restMs, this.#watch)
+    if (restMs >= 1) this.#timer = clock.after(restMs, this.#checkTimeout)
     else if (forwarder && socket?.connecting) this.fail(new Error('no response in time'))
     else
       this.fail(

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import type { ByteRange } from '../../../bucket.ts'
 import { S3Problem } from './s3-problems.ts'
 
-/** Far more than a page of a listing. */
+/** Size limit of an XML response: far more than one page of a listing. */
 const DOCUMENT_BYTES_MAX = 16 << 20
 
 /** Collects the wanted part of a response, in one buffer if its length is known. */
@@ -14,7 +14,7 @@ export class ResponseContent {
   #filled = 0
 
   /**
-   * @param range of an object; undefined for a document
+   * @param range the requested part of an object; undefined for an XML response
    * @throws S3Problem
    */
   constructor({ statusCode, headers }: IncomingMessage, range: ByteRange | undefined) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Bucket } from '../../../bucket.ts'
-import { requireConditions } from '../../../conditional-writes.ts'
+import { checkConditionalWrites } from '../../../conditional-writes.ts'
 import { streamedBody, textBody } from '../../test-kit/bucket.contract.ts'
 import { mockServer, refusal, reply, TEST_KEYS, testBucket } from '../../test-kit/test-s3.ts'
 import { SERVICES, serving } from '../../test-kit/test-s3-services.ts'
@@ -9,7 +9,7 @@ import { signedForGoogle } from './s3-dialects.ts'
 
 async function probe(bucket: Bucket, key = 'probe'): Promise<void> {
   assert.equal(await bucket.create(key, textBody('first')), true)
-  await requireConditions(bucket, key, 'broker')
+  await checkConditionalWrites(bucket, key, 'broker')
 }
 
 describe('A bucket of another service', () => {

@@ -4,15 +4,15 @@ import type { Keys, RequestHead } from './s3-packages.ts'
 
 export type Headers = RequestHead['headers']
 
-/** How a service differs from AWS. Only the probe shows whether its condition has an effect. */
+/** How an S3 service differs from AWS. Only the bucket probe shows whether its conditional writes work. */
 export interface Dialect {
-  /** Makes a write fail if the object exists. */
+  /** Headers that make a write fail if the object exists. */
   readonly condition: Headers
   /** False if the service ignores `x-amz-checksum-crc32`. */
   readonly checksCrc: boolean
 }
 
-/** The conditions of Alibaba's OSS and Tencent's COS. They have no effect in a versioned bucket. */
+/** Conditional write headers of Alibaba's OSS and Tencent's COS. They have no effect in a versioned bucket. */
 export const FORBID_OVERWRITE: Headers = {
   'x-oss-forbid-overwrite': 'true',
   'x-cos-forbid-overwrite': 'true',

@@ -6,17 +6,17 @@ import { S3Problem } from './s3-problems.ts'
 export interface Page {
   readonly objects: readonly ListedObject[]
   readonly prefixes: readonly string[]
-  /** Empty on the last page. */
+  /** Continuation token for the next page. Empty on the last page. */
   readonly token: string
 }
 
-/** Undefined for an empty response. S3 sends spaces while it works. */
+/** Parses an XML response. Undefined if it is empty or blank: S3 sends spaces while it works. */
 export function documentOf(content: Buffer, { parseXml }: S3Packages): XmlNode | undefined {
   const text = content.toString().trim()
   try {
     return text === '' ? undefined : parseXml(text).root
   } catch {
-    // the parser's error quotes the text, which may have a token. Callers refuse a document without a name
+    // Drop the parser's error, which may quote a token. Callers refuse a document without a name.
     return {}
   }
 }

@@ -1,7 +1,7 @@
 import { MqError } from '../../../errors.ts'
-import { installed } from '../installed-package.ts'
+import { loadOptionalPackage } from '../installed-package.ts'
 
-export type Variables = Readonly<Record<string, string | undefined>>
+export type EnvVariables = Readonly<Record<string, string | undefined>>
 
 export interface Keys {
   readonly accessKeyId: string
@@ -27,29 +27,29 @@ export interface S3Packages {
   parseXml(text: string): { readonly root: XmlNode }
 }
 
-export type Profile = Variables
+export type Profile = EnvVariables
 
 interface AwsSdk {
-  /** The result caches keys, and refreshes them before they expire. */
+  /** Returns a provider that caches credentials, and refreshes them before they expire. */
   defaultProvider(options: object): () => Promise<Keys>
   parseKnownFiles(options: object): Promise<Record<string, Profile | undefined>>
 }
 
 export function s3Packages(): S3Packages {
-  return { ...required('aws4'), ...required('@rgrove/parse-xml') } as S3Packages
+  return { ...requirePackage('aws4'), ...requirePackage('@rgrove/parse-xml') } as S3Packages
 }
 
-/** The program has the SDK as one file (scripts/bundle-aws.mjs), which `ternmq/testing` shares. */
+/** Loads AWS's SDK. The build bundles it into one file (scripts/bundle-aws.mjs), which `ternmq/testing` shares. */
 export function awsSdk(): AwsSdk {
-  return (installed('./aws-sdk.cjs') ??
-    installed('../program/aws-sdk.cjs') ?? {
-      ...required('@aws-sdk/credential-provider-node'),
-      ...required('@smithy/core/config'),
+  return (loadOptionalPackage('./aws-sdk.cjs') ??
+    loadOptionalPackage('../program/aws-sdk.cjs') ?? {
+      ...requirePackage('@aws-sdk/credential-provider-node'),
+      ...requirePackage('@smithy/core/config'),
     }) as AwsSdk
 }
 
-function required(name: string): object {
-  const loaded = installed(name)
+function requirePackage(name: string): object {
+  const loaded = loadOptionalPackage(name)
   if (!loaded) throw new MqError('badSetting', `s3:// requires the package ${name}`)
   return loaded
 }

@@ -3,24 +3,24 @@ import type { RequestKind } from '../../../bucket.ts'
 import { errnoOf, messageOf } from '../../../errors.ts'
 import type { Keys } from './s3-packages.ts'
 
-/** `wait`: repeat with a longer timeout. `later`: only a command repeats. */
-type Remedy = 'none' | 'retry' | 'retryOnce' | 'newKeys' | 'wait' | 'later'
+/** How to retry. `wait`: with a longer timeout. `later`: only in a CLI command, not in a broker. */
+type RetryAction = 'none' | 'retry' | 'retryOnce' | 'newKeys' | 'wait' | 'later'
 
 /** Why an attempt failed. The text has no secret, and is the same for each attempt. */
 export class S3Problem extends Error {
-  readonly remedy: Remedy
-  /** The pause that the server asks for. */
+  readonly remedy: RetryAction
+  /** The delay that the server's Retry-After header asks for. */
   readonly pauseMs: number
 
-  constructor(message: string, remedy: Remedy = 'none', pauseMs = 0) {
+  constructor(message: string, remedy: RetryAction = 'none', pauseMs = 0) {
     super(message)
     this.remedy = remedy
     this.pauseMs = pauseMs
   }
 }
 
-/** An error response. The texts are empty without an S3 error document. */
-export interface Refusal {
+/** An error response. Its strings are empty if the body is no S3 error document. */
+export interface ErrorResponse {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly code: string
@@ -39,7 +39,7 @@ interface Attempt {
 
 const PERMISSIONS: Readonly<Record<RequestKind, string>> = {
   put: 's3:PutObject',
-  // without the second, AWS responds to a missing object with 403
+  // Without s3:ListBucket, AWS responds to a missing object with 403.
   get: 's3:GetObject and s3:ListBucket',
   list: 's3:ListBucket',
   delete: 's3:DeleteObject',
@@ -51,7 +51,7 @@ const SKEW_MS_MAX = 15 * 60_000
 const HEADER_NAME = /^x-(amz|oss|cos|goog)(-[a-z]+\d{0,3}[a-z]{0,4}){1,8}$/i
 const CHECK_ENDPOINT = 'Check tieredStoreEndpoint or AWS_ENDPOINT_URL'
 
-export function problemOfRefusal(refusal: Refusal, attempt: Attempt): S3Problem {
+export function problemOfRefusal(refusal: ErrorResponse, attempt: Attempt): S3Problem {
   const { accessKeyId, secretAccessKey, sessionToken } = attempt.keys
   const hide = (text: string): string => withoutSecrets(text, [sessionToken, secretAccessKey, accessKeyId])
   const [text, remedy] =
@@ -63,21 +63,21 @@ export function problemOfRefusal(refusal: Refusal, attempt: Attempt): S3Problem 
   return new S3Problem(`${text} (${status})`, remedy, retryAfterMs(refusal.headers, attempt.nowMs))
 }
 
-/** RFC 9110 §10.2.3: seconds, or a time of the server's clock. */
+/** Parses Retry-After (RFC 9110 §10.2.3): seconds, or a time of the server's clock. */
 function retryAfterMs({ 'retry-after': text = '', date = '' }: IncomingHttpHeaders, nowMs: number): number {
   return /^[\d.]+$/.test(text)
     ? Number(text) * 1000 || 0
     : Date.parse(text) - (Date.parse(date) || nowMs) || 0
 }
 
-/** Backblaze B2 and Cloudflare R2 have refused the header in this way. */
-export function refusesCrc({ code, message }: Pick<Refusal, 'code' | 'message'>): boolean {
+/** Whether the error rejects the CRC header, as Backblaze B2 and Cloudflare R2 have done. */
+export function refusesCrc({ code, message }: Pick<ErrorResponse, 'code' | 'message'>): boolean {
   return /^(InvalidArgument|InvalidRequest|NotImplemented)$/.test(code) && /x-amz-checksum/i.test(message)
 }
 
-type Cause = readonly [text: string, remedy?: Remedy]
+type Cause = readonly [text: string, remedy?: RetryAction]
 
-function transientCause({ status, code }: Refusal): Cause | undefined {
+function transientCause({ status, code }: ErrorResponse): Cause | undefined {
   if (status === 429 || THROTTLED.test(code)) return ['the server throttles requests', 'retry']
   if (status === 507) return ['the server has no space left']
   if ((status >= 500 && status !== 501) || status === 408 || TRANSIENT.test(code))
@@ -85,11 +85,11 @@ function transientCause({ status, code }: Refusal): Cause | undefined {
   return undefined
 }
 
-function accountCause(refusal: Refusal, { bucket, url, nowMs }: Attempt): Cause | undefined {
+function accountCause(refusal: ErrorResponse, { bucket, url, nowMs }: Attempt): Cause | undefined {
   const { status, code, message, headers } = refusal
   if (code === 'NoSuchBucket' || code === 'InvalidBucketName')
     return [`the bucket ${bucket} does not exist at ${url.origin}. Create it, or correct the URL`]
-  // the texts are Garage's, which has no codes for these
+  // The S3 server Garage has no error codes for these cases, so match its message texts.
   if (code === 'InvalidAccessKeyId' || code === 'XAdminUserNotFound' || message.includes('No such key:'))
     return [
       `${url.origin} does not know the access key. Check AWS_ACCESS_KEY_ID, or the profile or role`,
@@ -108,7 +108,7 @@ function accountCause(refusal: Refusal, { bucket, url, nowMs }: Attempt): Cause 
   return undefined
 }
 
-function regionCause(refusal: Refusal, { region }: Attempt): Cause | undefined {
+function regionCause(refusal: ErrorResponse, { region }: Attempt): Cause | undefined {
   const { status, code, message, headers } = refusal
   const named = String(headers['x-amz-bucket-region'] ?? refusal.region)
   if (status <= 400 && named !== region && /^[a-z\d-]{1,30}$/.test(named))
@@ -121,7 +121,7 @@ function regionCause(refusal: Refusal, { region }: Attempt): Cause | undefined {
   return undefined
 }
 
-function otherCause({ status, code, message }: Refusal, { kind, url }: Attempt): Cause {
+function otherCause({ status, code, message }: ErrorResponse, { kind, url }: Attempt): Cause {
   if (status >= 300 && status < 400)
     return [`${url.origin} redirects requests, and TernMQ follows no redirect. ${CHECK_ENDPOINT}`]
   if (code === 'SecondLevelDomainForbidden' || code === 'PathStyleDomainForbidden')
@@ -144,7 +144,7 @@ function otherCause({ status, code, message }: Refusal, { kind, url }: Attempt):
 /** @param cause the status of the proxy's response, or the error of the connection */
 export function problemOfProxy(cause: unknown, proxy: URL, url: URL): S3Problem {
   const advice = `Check ${url.protocol === 'https:' ? 'HTTPS' : 'HTTP'}_PROXY, or add ${url.hostname} to NO_PROXY`
-  const problem = (text: string, remedy?: Remedy): S3Problem =>
+  const problem = (text: string, remedy?: RetryAction): S3Problem =>
     new S3Problem(`the proxy ${proxy.origin} ${text}. ${advice}`, remedy)
   if (cause === 407) return problem('requires a valid user and password (407)')
   if (typeof cause === 'number')
@@ -159,7 +159,8 @@ export function problemOfProxy(cause: unknown, proxy: URL, url: URL): S3Problem 
 export function problemOfConnection(error: unknown, { origin }: URL): S3Problem {
   if (error instanceof S3Problem) return error
   const code = errnoOf(error) ?? withoutSecrets(messageOf(error), [])
-  const problem = (text: string, remedy?: Remedy): S3Problem => new S3Problem(`${text} (${code})`, remedy)
+  const problem = (text: string, remedy?: RetryAction): S3Problem =>
+    new S3Problem(`${text} (${code})`, remedy)
   if (code === 'ERR_INVALID_CHAR')
     return problem('the access key, session token or KMS key has an invalid character')
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
@@ -177,7 +178,7 @@ export function problemOfConnection(error: unknown, { origin }: URL): S3Problem 
   return problem(`${origin} cannot be reached. ${CHECK_ENDPOINT}, and the server`, 'retryOnce')
 }
 
-/** The first line of a foreign text, without the known secrets and words that look like tokens or request ids. */
+/** Returns the first line of an external text, with known secrets and token-like words masked. */
 export function withoutSecrets(text: string, secrets: readonly (string | undefined)[]): string {
   return secrets
     .reduce<string>((rest, secret) => (secret ? rest.replaceAll(secret, '***') : rest), text)

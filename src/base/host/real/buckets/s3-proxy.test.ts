@@ -10,7 +10,7 @@ import { streamedBody, textBody } from '../../test-kit/bucket.contract.ts'
 import { testPem, testPemPath } from '../../test-kit/test-pem.ts'
 import { type Handler, mockServer, reply, TEST_KEYS, testBucket } from '../../test-kit/test-s3.ts'
 import { SERVICES, serving } from '../../test-kit/test-s3-services.ts'
-import type { Variables } from './s3-packages.ts'
+import type { EnvVariables } from './s3-packages.ts'
 import { proxyOf } from './s3-proxy.ts'
 
 async function secureServer(t: TestContext, handler: Handler): Promise<{ server: Server; endpoint: string }> {
@@ -31,7 +31,7 @@ function tunnels(proxy: Server, endpoint: string, status = 200): IncomingMessage
   return seen
 }
 
-const given = (more: Variables): { variables: Variables } => ({
+const given = (more: EnvVariables): { variables: EnvVariables } => ({
   variables: { ...TEST_KEYS, AWS_CA_BUNDLE: testPemPath('ca.pem'), ...more },
 })
 const withLogin = (url: string): string => url.replace('//', '//ann:hush%40@')
@@ -39,7 +39,7 @@ const LOGIN = `Basic ${btoa('ann:hush@')}`
 
 describe('The proxy of a bucket', () => {
   it('follows the variables', () => {
-    const hostOf = (url: string, variables: Variables): string | undefined =>
+    const hostOf = (url: string, variables: EnvVariables): string | undefined =>
       proxyOf(new URL(url), variables)?.host
     const both = { HTTPS_PROXY: 'secure.test:3128', HTTP_PROXY: ' http://plain.test\r\n' }
     assert.equal(hostOf('https://s3.test', both), 'secure.test:3128')

@@ -4,7 +4,7 @@ import { BlockList, isIP } from 'node:net'
 import { unescape as decoded } from 'node:querystring'
 import type { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
-import type { RequestHead, Variables } from './s3-packages.ts'
+import type { EnvVariables, RequestHead } from './s3-packages.ts'
 import { problemOfProxy, S3Problem } from './s3-problems.ts'
 
 const TUNNEL_MS = 10_000
@@ -14,7 +14,7 @@ const LOOPBACK = /^(localhost|127\.[\d.]+|\[::1\])$/
  * The proxy for a URL, by the variables that curl and AWS's command line read.
  * @throws S3Problem, without the text of the variable, which may have a password
  */
-export function proxyOf(url: URL, variables: Variables): URL | undefined {
+export function proxyOf(url: URL, variables: EnvVariables): URL | undefined {
   const read = (name: string): string => (variables[name.toLowerCase()] ?? variables[name] ?? '').trim()
   const name = url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY'
   const [given, exceptions] = [
@@ -23,10 +23,10 @@ export function proxyOf(url: URL, variables: Variables): URL | undefined {
       .toLowerCase()
       .split(/[\s,]+/),
   ]
-  if (given === '' || exceptions.some((entry) => covers(entry, url))) return undefined
+  if (given === '' || exceptions.some((entry) => matchesNoProxy(entry, url))) return undefined
   const text = given.includes('://') ? given : `http://${given}`
   const proxy = /^https?:/i.test(text) && URL.canParse(text) ? new URL(text) : undefined
-  // the loopback of another machine is not meant
+  // Do not send loopback URLs to a remote proxy, which would connect to its own machine.
   if (LOOPBACK.test(url.hostname) && !LOOPBACK.test(proxy?.hostname ?? '')) return undefined
   if (proxy) return proxy
   throw new S3Problem(
@@ -34,8 +34,8 @@ export function proxyOf(url: URL, variables: Variables): URL | undefined {
   )
 }
 
-/** @param entry `*`, a domain or an address with an optional port, or a network */
-function covers(entry: string, url: URL): boolean {
+/** Whether a NO_PROXY entry matches the URL: `*`, a domain or address with an optional port, or a network. */
+function matchesNoProxy(entry: string, url: URL): boolean {
   const host = bareHostOf(url)
   const [, network = '', bits] = /^(.+)\/(\d+)$/.exec(entry) ?? []
   if (isIP(network) && isIP(network) === isIP(host) && Number(bits) <= (isIP(host) === 4 ? 32 : 128)) {
@@ -60,7 +60,7 @@ export function requestTo(
   const login = Buffer.from(decoded(`${proxy.username}:${proxy.password}`)).toString('base64')
   return (proxy.protocol === 'https:' ? https : http).request(proxy.origin, {
     ...options,
-    // the default is the Host header
+    // Name the proxy for TLS. The default would be the Host header, which names the target.
     servername: isIP(bareHostOf(proxy)) ? '' : proxy.hostname,
     headers: { ...options.headers, ...(proxy.username && { 'proxy-authorization': `Basic ${login}` }) },
   })
@@ -68,10 +68,10 @@ export function requestTo(
 
 /** Connects through a tunnel of the proxy, if the host has one. The proxy sees only the host and the port. */
 export class TunnelAgent extends https.Agent {
-  readonly #variables: Variables
+  readonly #variables: EnvVariables
   readonly #opening = new Set<ClientRequest>()
 
-  constructor(variables: Variables, options: https.AgentOptions) {
+  constructor(variables: EnvVariables, options: https.AgentOptions) {
     super(options)
     this.#variables = variables
   }

@@ -1,17 +1,17 @@
 import { createHash } from 'node:crypto'
 import {
-  type BeforeRepeat,
-  type Body,
+  type BeforeRetry,
   BucketError,
   type ByteRange,
-  noRequests,
+  type ObjectBody,
   type RequestKind,
+  zeroRequestCounts,
 } from '../../../bucket.ts'
 import { hasDotSegment } from '../../bucket-url.ts'
 import { checkedChunks } from './checked-chunks.ts'
-import { OpenCalls } from './open-calls.ts'
+import { PendingCalls } from './open-calls.ts'
 import type { Access } from './s3-account.ts'
-import { type AttemptParts, Attempts } from './s3-attempts.ts'
+import { RequestRetries, type RetryContext } from './s3-attempts.ts'
 import { S3Connections } from './s3-connections.ts'
 import { AWS, dialectOf, GOOGLE, type Headers, signedForGoogle } from './s3-dialects.ts'
 import { documentOf, textOf } from './s3-documents.ts'
@@ -21,18 +21,18 @@ import { problemOfRefusal, refusesCrc, S3Problem } from './s3-problems.ts'
 const METHODS = { get: 'GET', list: 'GET', delete: 'DELETE', put: 'PUT' } as const
 const SYNCED_BYTES_PER_MS = 10_000
 
-export interface S3Parts extends AttemptParts {
+export interface S3Options extends RetryContext {
   readonly bucket: string
-  /** Empty, or with a final slash. */
+  /** Key prefix: empty, or with a final slash. */
   readonly prefix: string
 }
 
-export interface Outcome {
+export interface S3Response {
   readonly status: number
-  /** Of an error document, which can also come with status 200. */
+  /** Error code of an S3 error document, which can also come with status 200. */
   readonly code: string
   readonly content: Buffer
-  /** Undefined for an object or an empty response. */
+  /** The parsed XML body. Undefined for an object's content or an empty response. */
   readonly document: XmlNode | undefined
 }
 
@@ -41,36 +41,36 @@ interface S3Request<Result> {
   /** A key below the prefix, or the query of a listing. */
   readonly target: string | Readonly<Record<string, string>>
   readonly headers?: Headers
-  readonly beforeRepeat?: BeforeRepeat | undefined
-  readonly body?: Body
+  readonly beforeRepeat?: BeforeRetry | undefined
+  readonly body?: ObjectBody
   readonly range?: ByteRange
-  /** Undefined if the response is an error. */
-  read(outcome: Outcome): Result | undefined
+  /** Converts the response to the result. Undefined if the response is an error. */
+  read(outcome: S3Response): Result | undefined
 }
 
 /** Signs, counts and repeats requests. */
 export class S3Requests {
-  readonly counts = noRequests()
-  /** As the responses so far show it. */
+  readonly counts = zeroRequestCounts()
+  /** The S3 service variant, as detected from the responses so far. */
   dialect = AWS
   readonly #url: string
-  readonly #parts: S3Parts
+  readonly #parts: S3Options
   readonly #packages = s3Packages()
-  readonly #calls: OpenCalls
+  readonly #calls: PendingCalls
   readonly #connections: S3Connections
   #sendsCrc: boolean
 
-  constructor(url: string, parts: S3Parts) {
+  constructor(url: string, parts: S3Options) {
     this.#url = url
     this.#parts = parts
-    this.#calls = new OpenCalls(url)
+    this.#calls = new PendingCalls(url)
     this.#connections = new S3Connections(parts.clock, parts.account)
     this.#sendsCrc = !/when_required/i.test(parts.account.variables.AWS_REQUEST_CHECKSUM_CALCULATION ?? '')
   }
 
   /** @throws BucketError, or the error of the body */
   send<Result>(request: S3Request<Result>): Promise<Result> {
-    return this.#calls.run(() => this.#repeat(request))
+    return this.#calls.run(() => this.#sendWithRetries(request))
   }
 
   close(): void {
@@ -78,9 +78,9 @@ export class S3Requests {
     this.#connections.close()
   }
 
-  async #repeat<Result>(request: S3Request<Result>): Promise<Result> {
+  async #sendWithRetries<Result>(request: S3Request<Result>): Promise<Result> {
     const { kind } = request
-    const attempts = new Attempts(this.#parts, kind)
+    const attempts = new RequestRetries(this.#parts, kind)
     for (;;) {
       this.counts[kind].count++
       try {
@@ -98,7 +98,10 @@ export class S3Requests {
     }
   }
 
-  async #attempt<Result>(request: S3Request<Result>, { failureCount, idleMs }: Attempts): Promise<Result> {
+  async #attempt<Result>(
+    request: S3Request<Result>,
+    { failureCount, idleMs }: RequestRetries,
+  ): Promise<Result> {
     const { account, bucket, clock, patience } = this.#parts
     const { kind, target, body, range } = request
     const checksum = body && (await this.#checksumOf(body, `${this.#url}/${target}`))
@@ -131,8 +134,8 @@ export class S3Requests {
     )
   }
 
-  /** All servers check MD5, but it requires another pass over the body. */
-  async #checksumOf(body: Body, name: string): Promise<Headers> {
+  /** Returns the checksum header: CRC-32 if supported, else MD5, which needs another pass over the body. */
+  async #checksumOf(body: ObjectBody, name: string): Promise<Headers> {
     if (this.#sendsCrc && this.dialect.checksCrc) {
       const crc = Buffer.alloc(4)
       crc.writeUInt32BE(body.crc)
@@ -164,18 +167,18 @@ export class S3Requests {
   #pathOf(target: S3Request<unknown>['target'], bucketPath: string): string {
     if (typeof target !== 'string') {
       const query = Object.entries(target).flatMap(([name, value]) =>
-        value ? `${name}=${encoded(value)}` : [],
+        value ? `${name}=${uriEncode(value)}` : [],
       )
       return `${bucketPath.slice(0, -1) || '/'}?${query.join('&')}`
     }
     // an empty key would address the bucket itself
     if (target === '' || hasDotSegment(target)) throw new S3Problem(`${target} is not a valid key`)
-    return bucketPath + encoded(this.#parts.prefix + target).replaceAll('%2F', '/')
+    return bucketPath + uriEncode(this.#parts.prefix + target).replaceAll('%2F', '/')
   }
 }
 
-/** As in a canonical request of Signature Version 4. */
-function encoded(text: string): string {
+/** Percent-encodes a text as in a canonical request of Signature Version 4. */
+function uriEncode(text: string): string {
   return encodeURIComponent(text).replace(
     /[!'()*]/g,
     (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`,

@@ -1,14 +1,14 @@
 import type { Disk } from '../../../../base/host.ts'
 import type { ReadSteps } from '../../../../base/steps.ts'
-import { chunksOf, sumOf } from '../../../../base/twin.ts'
+import { checksumOf, chunksOf } from '../../../../base/twin.ts'
 import { TIMER_ENTRY_BYTES } from './timer-entry.ts'
 
-/** Number of entries that are read together, and have one checksum. */
+/** Number of timer entries that are read together and share one checksum. */
 export const BLOCK_ENTRIES = 2048
 const BLOCK_BYTES = BLOCK_ENTRIES * TIMER_ENTRY_BYTES
 
-/** A file of the index, as listed in a snapshot. */
-export interface TimerRunName {
+/** A file of the timer index, as listed in a snapshot. */
+export interface TimerRunInfo {
   readonly name: string
   readonly count: number
   /** CRC-32 of each block. Snapshots of older versions have none. */
@@ -16,20 +16,20 @@ export interface TimerRunName {
 }
 
 /** Adds the checksums of bytes that are appended to a run. */
-export function addSums(sums: number[], bytes: Buffer, at: number): void {
+export function addChecksums(sums: number[], bytes: Buffer, at: number): void {
   for (let done = 0; done < bytes.length; ) {
     const block = Math.floor((at + done) / BLOCK_BYTES)
     const part = bytes.subarray(done, (block + 1) * BLOCK_BYTES - at)
-    sums[block] = sumOf(part, sums[block])
+    sums[block] = checksumOf(part, sums[block])
     done += part.length
   }
 }
 
 /** Computes the checksums of a file. */
-export function* sumsOfFile(disk: Disk, path: string): ReadSteps<number[]> {
+export function* checksumsOfFile(disk: Disk, path: string): ReadSteps<number[]> {
   const sums: number[] = []
   for (const block of chunksOf(disk, path, 0, BLOCK_BYTES)) {
-    sums.push(sumOf(block))
+    sums.push(checksumOf(block))
     yield { bytes: block.length }
   }
   return sums

@@ -1,6 +1,6 @@
 import { int32At, int64At, putInt32, putInt64 } from '../../../../protocol/bytes/big-endian.ts'
 
-/** Action for a due entry. The lower bits are those of RocketMQ's timer log. */
+/** The action to take when a timer entry is due. The lower bits are those of RocketMQ's timer log. */
 export const TimerKind = {
   /** Deliver the message to its topic. */
   DELIVER: 1,
@@ -8,7 +8,7 @@ export const TimerKind = {
   DELIVER_AFTER: 9,
   /** Store the message again, because it would expire with its log file before it is due. */
   ROLL: 2,
-  /** Do not deliver another message, whose key this one contains. */
+  /** A recall: cancel the delivery of the message whose key this one contains. */
   DELETE: 4,
 } as const
 
@@ -31,13 +31,10 @@ export interface TimerEntry extends TimerPosition {
 /** Position before all entries. */
 export const TIMER_BEGIN: TimerPosition = { dueMs: 0, queueOffset: 0 }
 
-/**
- * Returns by how much an entry moves when the wall clock is set. Entries with a delay move, so that
- * they wait for the same duration.
- */
-export function movesBy({ kind }: TimerEntry, byMs: number): number {
+/** Returns how far an entry's due time moves when the wall clock jumps. Delays move, to keep their duration. */
+export function dueTimeShiftOf({ kind }: TimerEntry, byMs: number): number {
   if (kind === TimerKind.DELIVER) return 0
-  // a deletion must precede its message, whether that has a delay or a delivery time
+  // A recall only moves earlier, because it must precede its message, whether or not that one moves.
   return kind === TimerKind.DELETE ? Math.min(byMs, 0) : byMs
 }
 

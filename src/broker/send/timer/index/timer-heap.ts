@@ -17,7 +17,7 @@ export class TimerHeap {
     return this.#entries.reduce((lowest, entry) => Math.min(lowest, entry.physicalOffset), Infinity)
   }
 
-  /** A heap with the same timers. */
+  /** Returns a new heap with the same timers. */
   copy(): TimerHeap {
     const copy = new TimerHeap()
     copy.#entries = this.#entries.slice()

@@ -1,10 +1,10 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Disk } from '../../../../base/host.ts'
 import { lowestOf, pushAll } from '../../../../base/lists.ts'
-import type { TimerRunName } from './run-sums.ts'
+import type { TimerRunInfo } from './run-sums.ts'
 import {
   compareTimers,
-  movesBy,
+  dueTimeShiftOf,
   positionAfter,
   TIMER_BEGIN,
   type TimerEntry,
@@ -12,7 +12,7 @@ import {
 } from './timer-entry.ts'
 import { TimerHeap } from './timer-heap.ts'
 import { mergeRuns } from './timer-merge.ts'
-import { type RunPlace, TimerRun } from './timer-run.ts'
+import { type RunFolder, TimerRun } from './timer-run.ts'
 
 /** Number of runs with a similar size that are merged into one. */
 const MERGE_COUNT = 8
@@ -24,9 +24,9 @@ const MERGE_COUNT = 8
  * (docs/decisions/0011-timers-in-sorted-runs.md).
  */
 export class TimerIndex {
-  /** Called when a read finds a damaged file. The index must be built again then. */
+  /** Called when a read finds a damaged file. The index must then be rebuilt. */
   onDamaged: (path: string) => void = () => undefined
-  readonly #place: RunPlace
+  readonly #folder: RunFolder
   readonly #disk: Disk
   readonly #dir: string
   #heap = new TimerHeap()
@@ -38,12 +38,12 @@ export class TimerIndex {
   #nextNumber = 0
   #isMerging = false
   /** Whether files were created since the folder was synced. */
-  #hasNewNames = false
+  #isFolderUnsynced = false
 
   constructor(disk: Disk, dir: string) {
     this.#disk = disk
     this.#dir = dir
-    this.#place = { disk, dir, onDamaged: (path) => this.onDamaged(path) }
+    this.#folder = { disk, dir, onDamaged: (path) => this.onDamaged(path) }
   }
 
   /** Number of entries that are only in memory. */
@@ -64,20 +64,20 @@ export class TimerIndex {
    * Opens the runs of a snapshot, beginning at a position. They replace all present timers.
    * @returns false if a file is not as listed; the index is empty then
    */
-  open(runs: readonly TimerRunName[], position: TimerPosition): boolean {
+  open(runs: readonly TimerRunInfo[], position: TimerPosition): boolean {
     this.close()
     this.#heap = new TimerHeap()
     this.#unused = []
     this.#position = position
-    this.#runs = runs.map((run) => TimerRun.open(this.#place, run))
+    this.#runs = runs.map((run) => TimerRun.open(this.#folder, run))
     if (this.#runs.some((run) => run.isLost) || !this.#seek(position)) {
       this.open([], TIMER_BEGIN)
       return false
     }
-    // names are never reused, not even those of files that are in no snapshot
+    // Continue the numbering after all existing files, even unlisted ones, so that names are never reused.
     const names = new Set(this.#runs.map(({ name }) => name))
     for (const name of this.#disk.listSync(this.#dir)) {
-      const number = numberOf(name)
+      const number = runNumberOf(name)
       if (number === undefined) continue
       this.#nextNumber = Math.max(this.#nextNumber, number + 1)
       if (!names.has(name)) this.#disk.unlinkSync(`${this.#dir}/${name}`)
@@ -105,14 +105,13 @@ export class TimerIndex {
   /** Adds a timer. If it is due before the last one that was taken, it becomes the next one. */
   add(entry: TimerEntry): void {
     const isLate = compareTimers(entry, this.#position) < 0
-    // it follows the others with the same time, because equal times are sorted by queue offset and
-    // this offset is the highest
+    // A late timer gets the current due time. It sorts last among equals, because its queue offset is the highest.
     this.#heap.add(isLate ? { ...entry, dueMs: this.#position.dueMs } : entry)
   }
 
   /** Next due timer; undefined if there is none, or if `isLoaded` is false. */
   get first(): TimerEntry | undefined {
-    return this.isLoaded ? this.#source()?.first : undefined
+    return this.isLoaded ? this.#sourceOfNextTimer()?.first : undefined
   }
 
   /** Whether the next timer is known. Otherwise call `load`. */
@@ -141,7 +140,7 @@ export class TimerIndex {
         await copy.load()
         const { first } = copy
         if (!first) return
-        // a timer may be in two runs
+        // Skip duplicates, because a timer may be in two runs.
         if (!isBefore(first, copy.#position)) yield first
         copy.take()
       }
@@ -152,23 +151,20 @@ export class TimerIndex {
 
   /** Removes the first timer. */
   take(): void {
-    const source = this.#source()
+    const source = this.#sourceOfNextTimer()
     const entry = source?.first
     if (!entry) return
     source.shift()
     this.#position = positionAfter(entry)
-    // a timer that was pending at a snapshot may be in two runs
+    // Skip duplicates: a timer that was in flight during a snapshot may be in two runs.
     for (const run of this.#runs) while (isBefore(run.first, this.#position)) run.shift()
   }
 
-  /**
-   * Moves all entries that are only in memory to a new run, together with `others`, which were
-   * taken but are not done.
-   */
+  /** Moves the in-memory entries into a new run, together with `others`, which were taken but are not delivered yet. */
   freeze(others: readonly TimerEntry[]): void {
     const entries = this.#heap.takeAll().concat(others).sort(compareTimers)
     if (entries.length === 0) return
-    const run = TimerRun.of(this.#place, nameOf(this.#nextNumber++), entries)
+    const run = TimerRun.of(this.#folder, runNameOf(this.#nextNumber++), entries)
     run.seek(this.#position)
     this.#runs.push(run)
   }
@@ -179,13 +175,13 @@ export class TimerIndex {
    * @returns the runs that the snapshot must list
    * @throws the disk's error
    */
-  async save(done: TimerPosition): Promise<TimerRunName[]> {
+  async save(done: TimerPosition): Promise<TimerRunInfo[]> {
     const runs = [...this.#runs]
-    this.#hasNewNames ||= runs.some((run) => !run.isDurable)
+    this.#isFolderUnsynced ||= runs.some((run) => !run.isDurable)
     for (const run of runs) await run.save()
-    if (this.#hasNewNames) this.#disk.syncDirSync(this.#dir)
-    this.#hasNewNames = false
-    // a run that was read to its end may still contain pending timers
+    if (this.#isFolderUnsynced) this.#disk.syncDirSync(this.#dir)
+    this.#isFolderUnsynced = false
+    // Keep fully read runs while timers are in flight, because they may contain those timers.
     const needed = runs.filter((run) => !run.isDone || compareTimers(done, this.#position) < 0)
     return needed.map(({ name, count, sums }) => ({ name, count, sums }))
   }
@@ -194,7 +190,7 @@ export class TimerIndex {
    * Called when a snapshot with these runs is synced. Deletes all other files.
    * @throws the disk's error if some cannot be deleted; they are deleted the next time
    */
-  release(named: readonly TimerRunName[]): void {
+  release(named: readonly TimerRunInfo[]): void {
     const names = new Set(named.map(({ name }) => name))
     const done = this.#runs.filter((run) => run.isDone && !names.has(run.name))
     this.#runs = this.#runs.filter((run) => !done.includes(run))
@@ -227,16 +223,16 @@ export class TimerIndex {
     if (!runs || this.#isMerging) return false
     this.#isMerging = true
     try {
-      const to = nameOf(this.#nextNumber++)
+      const to = runNameOf(this.#nextNumber++)
       const merged = await mergeRuns({
-        place: this.#place,
+        place: this.#folder,
         runs,
         from: this.#position,
         to,
         pause,
       })
       merged.seek(this.#position)
-      // a run that was read to its end meanwhile may be gone already
+      // Retire only the runs that are still listed: one that was read to its end meanwhile may be gone already.
       pushAll(
         this.#unused,
         this.#runs.filter((run) => runs.includes(run)),
@@ -249,25 +245,24 @@ export class TimerIndex {
   }
 
   /**
-   * Called when the wall clock was set. Moves the due times of timers with a delay and writes new
-   * runs, which replace all others. Until this is done, no timer may be added or taken, and the
-   * index must not be saved.
+   * Called when the wall clock has jumped. Shifts the due times of timers with a delay, and rewrites all runs. Until
+   * this is done, no timer may be added or taken, and the index must not be saved.
    * @throws the disk's error; nothing has changed then
    */
   async clockSet(byMs: number, pause: () => Promise<void>): Promise<void> {
     const stay = (entry: TimerEntry): TimerEntry | undefined =>
-      movesBy(entry, byMs) === 0 ? entry : undefined
+      dueTimeShiftOf(entry, byMs) === 0 ? entry : undefined
     const move = (entry: TimerEntry): TimerEntry | undefined => {
-      const movedMs = movesBy(entry, byMs)
+      const movedMs = dueTimeShiftOf(entry, byMs)
       return movedMs === 0 ? undefined : { ...entry, dueMs: entry.dueMs + movedMs }
     }
     await this.#replaceRuns(byMs === 0 ? [stay] : [stay, move], pause)
-    // a moved timer may be due before the last one that was taken
+    // Reset the position, because a shifted timer may be due before the last one that was taken.
     this.#position = TIMER_BEGIN
   }
 
   /**
-   * Writes one new run with the entries of each pick (see `mergeRuns`). They replace all others.
+   * Replaces all runs: writes one new run for each `pick` function (see `mergeRuns`).
    * @throws the disk's error; nothing has changed then
    */
   async #replaceRuns(
@@ -278,12 +273,13 @@ export class TimerIndex {
     const runs = this.#runs
     if (runs.length === 0) return
     for (const run of runs) await run.save()
-    const parts = { place: this.#place, runs, from: this.#position, pause }
+    const parts = { place: this.#folder, runs, from: this.#position, pause }
     const set: TimerRun[] = []
     try {
-      for (const pick of picks) set.push(await mergeRuns({ ...parts, to: nameOf(this.#nextNumber++), pick }))
+      for (const pick of picks)
+        set.push(await mergeRuns({ ...parts, to: runNameOf(this.#nextNumber++), pick }))
     } catch (error) {
-      // this is retried, perhaps on a full disk
+      // Delete the partial output, because the operation is retried, perhaps on a full disk.
       for (const run of set) this.#delete(run)
       throw error
     }
@@ -302,9 +298,8 @@ export class TimerIndex {
   }
 
   /**
-   * Removes timers at any position. Until this is done, no timer may be added or taken, and the
-   * index must not be saved.
-   * @returns at most `countMax` of them
+   * Removes the timers that match `isWanted`. Meanwhile no timer may be added or taken, and the index not saved.
+   * @returns the removed timers, at most `countMax`
    * @throws the disk's error; nothing has changed then
    */
   async takeWhere(
@@ -326,7 +321,7 @@ export class TimerIndex {
     for (const run of [...this.#runs, ...this.#unused]) run.close()
   }
 
-  #source(): TimerHeap | TimerRun | undefined {
+  #sourceOfNextTimer(): TimerHeap | TimerRun | undefined {
     let source: TimerHeap | TimerRun | undefined = this.#heap
     let first = this.#heap.first
     for (const run of this.#runs) {
@@ -355,13 +350,13 @@ function isBefore(entry: TimerEntry | undefined, position: TimerPosition): boole
   return entry !== undefined && compareTimers(entry, position) < 0
 }
 
-const NAME = /^run-(\d{10})$/
+const RUN_NAME_PATTERN = /^run-(\d{10})$/
 
-function nameOf(number: number): string {
+function runNameOf(number: number): string {
   return `run-${String(number).padStart(10, '0')}`
 }
 
-function numberOf(name: string): number | undefined {
-  const [, digits] = NAME.exec(name) ?? []
+function runNumberOf(name: string): number | undefined {
+  const [, digits] = RUN_NAME_PATTERN.exec(name) ?? []
   return digits === undefined ? undefined : Number(digits)
 }

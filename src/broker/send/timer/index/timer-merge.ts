@@ -1,5 +1,5 @@
 import type { File } from '../../../../base/host.ts'
-import { addSums } from './run-sums.ts'
+import { addChecksums } from './run-sums.ts'
 import {
   compareTimers,
   positionAfter,
@@ -8,7 +8,7 @@ import {
   type TimerEntry,
   type TimerPosition,
 } from './timer-entry.ts'
-import { type RunPlace, TimerRun } from './timer-run.ts'
+import { type RunFolder, TimerRun } from './timer-run.ts'
 
 /** Number of entries per write. */
 const CHUNK_ENTRIES = 2048
@@ -19,7 +19,7 @@ const CHUNK_ENTRIES = 2048
  * @throws the disk's error
  */
 export async function mergeRuns(parts: {
-  place: RunPlace
+  place: RunFolder
   runs: readonly TimerRun[]
   from: TimerPosition
   /** Name of the new run. */
@@ -33,7 +33,7 @@ export async function mergeRuns(parts: {
 }): Promise<TimerRun> {
   const { place, from, pick, to, pause } = parts
   const { disk, dir } = place
-  // the runs are still being read, so the merge needs its own cursors
+  // Open the runs again: they are still being read, so the merge needs its own cursors.
   const runs = parts.runs.map((run) => TimerRun.open(place, run))
   const file = disk.openSync(`${dir}/${to}`, 'create')
   try {
@@ -43,7 +43,7 @@ export async function mergeRuns(parts: {
     for (let done = false; !done; await pause()) {
       const chunk = await nextEntries(runs)
       const picked = pick ? chunk.flatMap((entry) => pick(entry) ?? []) : chunk
-      addSums(sums, await writeEntries(file, count, picked), count * TIMER_ENTRY_BYTES)
+      addChecksums(sums, await writeEntries(file, count, picked), count * TIMER_ENTRY_BYTES)
       count += picked.length
       done = chunk.length < CHUNK_ENTRIES
     }
@@ -51,7 +51,7 @@ export async function mergeRuns(parts: {
     disk.syncDirSync(dir)
     return TimerRun.open(place, { name: to, count, sums })
   } catch (error) {
-    // leaves the space for the next attempt on a full disk
+    // Delete the partial file, so that the next attempt has the space on a full disk.
     disk.unlinkSync(`${dir}/${to}`)
     throw error
   } finally {
@@ -70,7 +70,7 @@ async function nextEntries(runs: readonly TimerRun[]): Promise<TimerEntry[]> {
     if (!first) break
     entries.push(first)
     const next = positionAfter(first)
-    // the same timer may be in two runs
+    // Skip duplicates, because the same timer may be in two runs.
     for (const run of runs) {
       for (let entry = run.first; entry && compareTimers(entry, next) < 0; entry = run.first) run.shift()
     }

@@ -1,8 +1,8 @@
 import { errnoOf, MqError } from '../../../../base/errors.ts'
 import type { Disk, File } from '../../../../base/host.ts'
 import { runToEnd } from '../../../../base/steps.ts'
-import { sumOf } from '../../../../base/twin.ts'
-import { addSums, BLOCK_ENTRIES, sumsOfFile, type TimerRunName } from './run-sums.ts'
+import { checksumOf } from '../../../../base/twin.ts'
+import { addChecksums, BLOCK_ENTRIES, checksumsOfFile, type TimerRunInfo } from './run-sums.ts'
 import {
   compareTimers,
   putTimerEntry,
@@ -12,8 +12,8 @@ import {
   timerEntryAt,
 } from './timer-entry.ts'
 
-/** The folder of the runs. */
-export interface RunPlace {
+/** The folder with the timer index's run files. */
+export interface RunFolder {
   readonly disk: Disk
   readonly dir: string
   /** Called before a read throws because a file is missing or does not match its checksums. */
@@ -21,19 +21,19 @@ export interface RunPlace {
 }
 
 /**
- * Sorted timers in a file that never changes. Some of them are in memory:
+ * Sorted timers in an immutable file, of which one block is in memory. The file's layout:
  *
  *     entry 0 | entry 1 | ...    (`TIMER_ENTRY_BYTES` each)
  */
 export class TimerRun {
-  /** Name of its file. */
+  /** The name of the run's file. */
   readonly name: string
   readonly count: number
   readonly sums: readonly number[]
-  readonly #place: RunPlace
+  readonly #folder: RunFolder
   readonly #path: string
   #file: File | undefined
-  /** Entries from `#blockFrom` on. */
+  /** The entries that are in memory, starting at index `#blockFrom`. */
   #block: Buffer
   #blockFrom = 0
   /** Index of the next entry. */
@@ -41,7 +41,7 @@ export class TimerRun {
   #isDurable: boolean
 
   private constructor(
-    place: RunPlace,
+    place: RunFolder,
     { count, name, sums }: Pick<TimerRun, 'name' | 'count' | 'sums'>,
     block: Buffer,
     isDurable: boolean,
@@ -49,42 +49,42 @@ export class TimerRun {
     this.name = name
     this.count = count
     this.sums = sums
-    this.#place = place
+    this.#folder = place
     this.#path = `${place.dir}/${name}`
     this.#block = block
     this.#isDurable = isDurable
   }
 
   /** Creates a run of sorted entries. They stay in memory until they are saved. */
-  static of(place: RunPlace, name: string, entries: readonly TimerEntry[]): TimerRun {
+  static of(place: RunFolder, name: string, entries: readonly TimerEntry[]): TimerRun {
     const block = Buffer.allocUnsafe(entries.length * TIMER_ENTRY_BYTES)
     for (let index = 0; index < entries.length; index++)
       putTimerEntry(block, index * TIMER_ENTRY_BYTES, entries[index] as TimerEntry)
     const sums: number[] = []
-    addSums(sums, block, 0)
+    addChecksums(sums, block, 0)
     return new TimerRun(place, { name, count: entries.length, sums }, block, false)
   }
 
   /** Opens a run on disk. Each block is checked when it is read. */
-  static open(place: RunPlace, { count, name, sums }: TimerRunName): TimerRun {
-    const known = sums ?? runToEnd(sumsOfFile(place.disk, `${place.dir}/${name}`))
+  static open(place: RunFolder, { count, name, sums }: TimerRunInfo): TimerRun {
+    const known = sums ?? runToEnd(checksumsOfFile(place.disk, `${place.dir}/${name}`))
     return new TimerRun(place, { name, count, sums: known }, Buffer.alloc(0), true)
   }
 
-  /** Whether its file is missing or has a wrong size. */
+  /** Whether the run's file is missing or has the wrong size. */
   get isLost(): boolean {
     return (
-      this.#isDurable && this.#place.disk.statSync(this.#path)?.sizeBytes !== this.count * TIMER_ENTRY_BYTES
+      this.#isDurable && this.#folder.disk.statSync(this.#path)?.sizeBytes !== this.count * TIMER_ENTRY_BYTES
     )
   }
 
   /**
-   * A run that reads the same entries by itself, also if this one is deleted. It must be closed.
+   * Returns an independent reader of the same entries, which survives this run's deletion. It must be closed.
    * @throws the disk's error
    */
   copy(): TimerRun {
     const { isDurable } = this
-    const copy = new TimerRun(this.#place, this, this.#block, isDurable)
+    const copy = new TimerRun(this.#folder, this, this.#block, isDurable)
     copy.#blockFrom = this.#blockFrom
     copy.#next = this.#next
     if (isDurable && !this.isDone) copy.#open('read')
@@ -123,8 +123,7 @@ export class TimerRun {
       else high = middle
     }
     this.#next = low
-    // before the run is saved, memory holds all entries; afterwards the block may be before the
-    // position
+    // Drop the block, which may be before the new position. An unsaved run must keep all entries in memory.
     if (this.#isDurable) this.#drop()
   }
 
@@ -137,8 +136,8 @@ export class TimerRun {
     const block = this.#bufferFor(from)
     const bytes = await this.#open('read')
       .read(block, from * TIMER_ENTRY_BYTES)
-      .catch(noneIfLost)
-    this.#take(block.subarray(0, bytes), from)
+      .catch(zeroBytesIfUnreadable)
+    this.#setVerifiedBlock(block.subarray(0, bytes), from)
   }
 
   /**
@@ -149,7 +148,7 @@ export class TimerRun {
     if (this.#isDurable) return
     const file = this.#open('create')
     try {
-      // after a failed sync, ext4 does not write the old pages again unless the file is truncated
+      // Truncate first: after a failed sync, ext4 does not write the old pages again otherwise.
       file.truncateSync(0)
       for (let at = 0; at < this.#block.length; ) at += await file.write([this.#block.subarray(at)], at)
       await file.datasync()
@@ -169,8 +168,8 @@ export class TimerRun {
   async firstRecordAt(pause: () => Promise<void>): Promise<number> {
     const { count, isDone } = this
     if (isDone) return Number.POSITIVE_INFINITY
-    if (!this.#isDurable) return lowestIn(this.#block.subarray(this.#next * TIMER_ENTRY_BYTES))
-    // the run may be closed meanwhile
+    if (!this.#isDurable) return lowestLogOffsetIn(this.#block.subarray(this.#next * TIMER_ENTRY_BYTES))
+    // Read from a copy, because this run may be closed meanwhile.
     const copy = this.copy()
     let lowest = Number.POSITIVE_INFINITY
     try {
@@ -178,7 +177,7 @@ export class TimerRun {
         await copy.load()
         lowest = Math.min(
           lowest,
-          lowestIn(copy.#block.subarray((copy.#next - copy.#blockFrom) * TIMER_ENTRY_BYTES)),
+          lowestLogOffsetIn(copy.#block.subarray((copy.#next - copy.#blockFrom) * TIMER_ENTRY_BYTES)),
         )
         await pause()
       }
@@ -199,8 +198,8 @@ export class TimerRun {
   }
 
   #open(mode: 'read' | 'create'): File {
-    if (!this.#file && this.isLost) this.#damaged()
-    this.#file ??= this.#place.disk.openSync(this.#path, mode)
+    if (!this.#file && this.isLost) this.#throwDamaged()
+    this.#file ??= this.#folder.disk.openSync(this.#path, mode)
     return this.#file
   }
 
@@ -213,9 +212,9 @@ export class TimerRun {
     try {
       bytes = this.#open('read').readSync(block, from * TIMER_ENTRY_BYTES)
     } catch (error) {
-      bytes = noneIfLost(error)
+      bytes = zeroBytesIfUnreadable(error)
     }
-    this.#take(block.subarray(0, bytes), from)
+    this.#setVerifiedBlock(block.subarray(0, bytes), from)
     return timerEntryAt(block, (index - from) * TIMER_ENTRY_BYTES)
   }
 
@@ -223,26 +222,26 @@ export class TimerRun {
     return Buffer.allocUnsafe(Math.min(BLOCK_ENTRIES, this.count - from) * TIMER_ENTRY_BYTES)
   }
 
-  #take(block: Buffer, from: number): void {
-    if (sumOf(block) !== this.sums[from / BLOCK_ENTRIES]) this.#damaged()
+  #setVerifiedBlock(block: Buffer, from: number): void {
+    if (checksumOf(block) !== this.sums[from / BLOCK_ENTRIES]) this.#throwDamaged()
     this.#blockFrom = from
     this.#block = block
   }
 
-  #damaged(): never {
-    this.#place.onDamaged(this.#path)
+  #throwDamaged(): never {
+    this.#folder.onDamaged(this.#path)
     throw new MqError('storeUnreadable', `${this.#path} is missing or does not match its checksums`)
   }
 }
 
-/** An unreadable page counts as a read of no bytes. */
-function noneIfLost(error: unknown): number {
+/** Turns an I/O error (EIO) into a read of 0 bytes, and rethrows other errors. */
+function zeroBytesIfUnreadable(error: unknown): number {
   if (errnoOf(error) === 'EIO') return 0
   throw error
 }
 
 /** Returns the lowest log offset of these entries. */
-function lowestIn(entries: Buffer): number {
+function lowestLogOffsetIn(entries: Buffer): number {
   let lowest = Number.POSITIVE_INFINITY
   for (let at = 0; at < entries.length; at += TIMER_ENTRY_BYTES)
     lowest = Math.min(lowest, timerEntryAt(entries, at).physicalOffset)

@@ -1,11 +1,11 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Disk } from '../../../../base/host.ts'
-import { inTime } from '../../../../base/in-time.ts'
-import { CATALOGUE } from '../../../../base/release.ts'
+import { withTimeout } from '../../../../base/in-time.ts'
+import { CATALOGUE_FEATURE } from '../../../../base/release.ts'
 import { ModuleFixture } from '../../../../modules/test-kit/module-fixture.ts'
 import { testHost } from '../../../test-kit/broker-fixture.ts'
-import { Applier } from '../applier.ts'
-import { Keeper } from '../keeper.ts'
+import { CatalogueApplier } from '../applier.ts'
+import { CatalogueServer } from '../keeper.ts'
 import { SharedChanges } from '../shared-changes.ts'
 
 /** A keeper that has crashed never responds. */
@@ -15,8 +15,8 @@ type Options = NonNullable<Parameters<typeof ModuleFixture.open>[0]> & { readonl
 
 interface Running {
   readonly fixture: ModuleFixture
-  readonly keeper: Keeper
-  readonly applier: Applier
+  readonly keeper: CatalogueServer
+  readonly applier: CatalogueApplier
 }
 
 /** Test brokers with one clock, which share a catalogue by direct calls. They get no entries in `GROUPS`. */
@@ -28,7 +28,7 @@ export class TestCatalogue {
   /** Called for each opened broker before it applies entries. */
   prepare: (fixture: ModuleFixture) => void = () => undefined
   /** With which the catalogue is founded. */
-  level = CATALOGUE.level
+  level = CATALOGUE_FEATURE.level
   readonly #disks = new Map<string, Disk>()
   #starts = 0
 
@@ -38,18 +38,18 @@ export class TestCatalogue {
     const host = options.host ?? { ...testHost(disk ?? this.#disks.get(brokerName), this.clock), random }
     const fixture = ModuleFixture.open({ ...options, host, settings: { ...options.settings, brokerName } })
     const { broker } = fixture
-    const keeper = new Keeper(broker)
+    const keeper = new CatalogueServer(broker)
     this.prepare(fixture)
     this.#disks.set(brokerName, host.disk)
-    this.running.set(brokerName, { fixture, keeper, applier: new Applier(broker) })
-    const ask = <Result>(call: (decider: Keeper) => Promise<Result>): Promise<Result> =>
-      inTime(broker.host.clock, this.#thenCopy(call), CALL_MS)
+    this.running.set(brokerName, { fixture, keeper, applier: new CatalogueApplier(broker) })
+    const ask = <Result>(call: (decider: CatalogueServer) => Promise<Result>): Promise<Result> =>
+      withTimeout(broker.host.clock, this.#thenCopy(call), CALL_MS)
     broker.catalogue.changes = new SharedChanges(broker, {
       head: () => ask((decider) => decider.head()),
       commit: (commit) => ask((decider) => decider.commit(commit)),
       reach: () => this.#applied(),
     })
-    if (this.#starts === 1) await this.run(keeper.found([], this.level))
+    if (this.#starts === 1) await this.run(keeper.createCatalogue([], this.level))
     await this.settle()
     return fixture
   }
@@ -74,14 +74,14 @@ export class TestCatalogue {
     return [...this.running.values()].find(({ fixture }) => fixture.broker.catalogue.isKeeper)
   }
 
-  async #thenCopy<Result>(call: (keeper: Keeper) => Promise<Result>): Promise<Result> {
+  async #thenCopy<Result>(call: (keeper: CatalogueServer) => Promise<Result>): Promise<Result> {
     const keeping = this.#keeping
     if (!keeping) throw new MqError('busy', 'the catalogue is down')
     const result = await call(keeping.keeper)
     for (const { fixture } of this.running.values()) {
       const { catalogue } = fixture.broker
       while (catalogue.table.fetchFrom.revision < keeping.fixture.broker.catalogue.position.revision)
-        catalogue.table.take(await keeping.keeper.page(catalogue.table.fetchFrom))
+        catalogue.table.addPage(await keeping.keeper.page(catalogue.table.fetchFrom))
     }
     return result
   }

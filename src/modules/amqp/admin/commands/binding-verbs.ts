@@ -3,7 +3,7 @@ import { deletion } from '../../../../admin/deletion.ts'
 import { type InputOf, oneOf, optional, required, text } from '../../../../admin/option.ts'
 import { type Verb, verb } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostOptions, needs } from './host-calls.ts'
+import { askHosts, needs, vhostOptions } from './host-calls.ts'
 import { createItem, deleteItem } from './host-changes.ts'
 import { listOptions, pageTable } from './host-rows.ts'
 import { tableOption } from './table-option.ts'
@@ -14,10 +14,10 @@ const options = {
   kind: oneOf('queue', ['queue', 'exchange'], 'kind of the destination'),
   routingKey: text('key', 'routing key or pattern (default: empty)'),
   arguments: tableOption('arguments such as x-match=all'),
-  ...hostOptions,
+  ...vhostOptions,
 }
 
-const ofBinding = { needs, options, positional: ['exchange', 'destination'] } as const
+const bindingVerbDefaults = { needs, options, positional: ['exchange', 'destination'] } as const
 
 const list = verb('binding', 'list', {
   about: 'list the bindings of a virtual host, an exchange or a queue',
@@ -28,7 +28,7 @@ const list = verb('binding', 'list', {
     destination: optional(options.destination),
     kind: options.kind,
     ...listOptions,
-    ...hostOptions,
+    ...vhostOptions,
   },
   api: { changes: false, rows: 'Binding', record: 'ListSize' },
   mcp: { about: 'AMQP bindings: which routing keys lead from an exchange to a queue.', paging: 'own' },
@@ -41,26 +41,26 @@ const list = verb('binding', 'list', {
 
 const create = verb('binding', 'create', {
   about: 'bind a queue or an exchange to an exchange',
-  ...ofBinding,
+  ...bindingVerbDefaults,
   api: { changes: true, record: 'CreatedItem' },
   mcp: { about: 'Binds an AMQP queue or exchange to an exchange.', onlyAdds: true },
   run: (context, input) =>
-    createItem(context, amqpCalls.TERN_CREATE_BINDING, fieldsOf(input), titleOf(input)),
+    createItem(context, amqpCalls.TERN_CREATE_BINDING, requestFieldsOf(input), titleOf(input)),
 })
 
 const remove = deletion('binding', 'delete', {
   about: 'delete the binding with this key and these arguments',
-  ...ofBinding,
+  ...bindingVerbDefaults,
   api: { changes: true, record: 'DeletedItem' },
   mcp: { about: 'Deletes one AMQP binding.' },
   run: (context, input) =>
-    deleteItem(context, amqpCalls.TERN_DELETE_BINDING, fieldsOf(input), titleOf(input)),
+    deleteItem(context, amqpCalls.TERN_DELETE_BINDING, requestFieldsOf(input), titleOf(input)),
 })
 
 export const bindingVerbs: readonly Verb[] = [list, create, remove]
 
-/** The audit log shows `bindingKey`, but not the routing keys of messages. */
-function fieldsOf({ routingKey, ...input }: InputOf<typeof options>): BrokerChoice & Fields {
+/** Sends the key as `bindingKey`, because the audit log shows that field but omits `routingKey`. */
+function requestFieldsOf({ routingKey, ...input }: InputOf<typeof options>): BrokerChoice & Fields {
   return { ...input, bindingKey: routingKey }
 }
 

@@ -4,7 +4,7 @@ import { done, type Verb, verb } from '../../../../admin/verb.ts'
 import { importDefinitions, reportOutput } from '../rabbitmq/definitions.ts'
 import { ManagementApi, pathOf } from '../rabbitmq/management-api.ts'
 
-const importing = verb('definitions', 'import', {
+const importVerb = verb('definitions', 'import', {
   about: "add the users, virtual hosts, policies, exchanges, queues and bindings of RabbitMQ's definitions",
   options: { file: required('path', 'definitions.json'), ...apiOptions },
   positional: ['file'],
@@ -17,7 +17,7 @@ const importing = verb('definitions', 'import', {
   },
 })
 
-const exporting = verb('definitions', 'export', {
+const exportVerb = verb('definitions', 'export', {
   about: "write definitions in RabbitMQ's format, with password hashes",
   options: { file: required('path', 'the file to write'), ...apiOptions },
   positional: ['file'],
@@ -32,4 +32,4 @@ const exporting = verb('definitions', 'export', {
   },
 })
 
-export const definitionsVerbs: readonly Verb[] = [importing, exporting]
+export const definitionsVerbs: readonly Verb[] = [importVerb, exportVerb]

@@ -2,20 +2,20 @@ import { deletion } from '../../../../admin/deletion.ts'
 import { flag, required, text, textOr } from '../../../../admin/option.ts'
 import { record, type Verb, verb } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostOptions, needs } from './host-calls.ts'
+import { askHosts, needs, vhostOptions } from './host-calls.ts'
 import { createItem, deleteItem } from './host-changes.ts'
 import { listOptions, pageTable, rowOf } from './host-rows.ts'
 import { messageOptions, publish } from './publishing.ts'
 import { tableOption } from './table-option.ts'
 
 const exchange = required('exchange', 'name of the exchange')
-const ofExchange = { needs, positional: ['exchange'] } as const
+const exchangeVerbDefaults = { needs, positional: ['exchange'] } as const
 
 const list = verb('exchange', 'list', {
   about: 'list the exchanges of a virtual host',
   empty: 'No exchanges were found.',
   needs,
-  options: { ...listOptions, ...hostOptions },
+  options: { ...listOptions, ...vhostOptions },
   api: { changes: false, rows: 'Exchange', record: 'ListSize' },
   mcp: { about: 'AMQP exchanges with their types.', paging: 'own' },
   run: async (context, input) =>
@@ -27,8 +27,8 @@ const list = verb('exchange', 'list', {
 
 const show = verb('exchange', 'show', {
   about: 'show the type, arguments and policy of an exchange',
-  ...ofExchange,
-  options: { exchange, ...hostOptions },
+  ...exchangeVerbDefaults,
+  options: { exchange, ...vhostOptions },
   api: { changes: false, record: 'Exchange' },
   run: async (context, input) => record(rowOf(await askHosts(context, amqpCalls.TERN_GET_EXCHANGE, input))),
 })
@@ -45,14 +45,14 @@ const send = verb('exchange', 'send', {
 
 const create = verb('exchange', 'create', {
   about: 'create a durable exchange',
-  ...ofExchange,
+  ...exchangeVerbDefaults,
   options: {
     exchange,
     type: textOr('direct', 'type', 'direct, fanout, topic, headers, x-consistent-hash or x-delayed-message'),
     autoDelete: flag('delete it with its last binding'),
     internal: flag('accept messages only from other exchanges'),
     arguments: tableOption('arguments such as alternate-exchange=unrouted'),
-    ...hostOptions,
+    ...vhostOptions,
   },
   api: { changes: true, record: 'CreatedItem' },
   mcp: { about: 'Creates a durable AMQP exchange.', onlyAdds: true },
@@ -62,8 +62,8 @@ const create = verb('exchange', 'create', {
 
 const remove = deletion('exchange', 'delete', {
   about: 'delete an exchange with its bindings',
-  ...ofExchange,
-  options: { exchange, ifUnused: flag('fail if it is the source of a binding'), ...hostOptions },
+  ...exchangeVerbDefaults,
+  options: { exchange, ifUnused: flag('fail if it is the source of a binding'), ...vhostOptions },
   destroys: (input) => input.exchange,
   effect: (input) =>
     `This deletes exchange ${input.exchange} in virtual host ${input.vhost} with its bindings.`,

@@ -4,19 +4,19 @@ import type { Verb } from '../../../../admin/verb.ts'
 import { verb } from '../../../../admin/verb.ts'
 import { newestFirst } from '../../../../admin/verb-terms.ts'
 import { amqpCalls } from '../calls.ts'
-import { hostOptions, hostsAddress } from './host-calls.ts'
+import { hostsAddress, vhostOptions } from './host-calls.ts'
 
-const ofQueue = verb('queue', 'history', {
+const queueHistoryVerb = verb('queue', 'history', {
   about: 'show the past rates, length and size of a queue, and when it will be empty',
   ...trendTexts,
   positional: ['queue'],
-  options: { queue: required('queue', 'name of the queue'), range: trendRange, ...hostOptions },
+  options: { queue: required('queue', 'name of the queue'), range: trendRange, ...vhostOptions },
   api: { changes: false, rows: 'HistoryStep', record: 'Forecast' },
   mcp: { about: 'Past rates and length of one AMQP queue, newest first.', paging: 'skip', rank: newestFirst },
   async run(context, { broker, cluster, ...fields }) {
     const code = amqpCalls.TERN_GET_QUEUE_TREND
     const address = await hostsAddress(context, { broker, cluster, vhost: fields.vhost })
-    // only the leader knows whether the queue exists
+    // Ask the leader first, because only the leader knows whether the queue exists.
     await context.cluster.broker(address, amqpCalls.TERN_GET_QUEUE, fields)
     const all = await context.cluster.brokers()
     const owner = all.find((each) => each.address === address)?.brokerName
@@ -27,4 +27,4 @@ const ofQueue = verb('queue', 'history', {
   },
 })
 
-export const queueHistoryVerbs: readonly Verb[] = [ofQueue]
+export const queueHistoryVerbs: readonly Verb[] = [queueHistoryVerb]

@@ -1,6 +1,6 @@
 import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
 import type { RequestId } from '../../../../admin/cluster/servers.ts'
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { done, NothingDeletedError, type Output, type VerbContext } from '../../../../admin/verb.ts'
 import { askHosts } from './host-calls.ts'
 
@@ -11,7 +11,7 @@ type Change = (
   title: string,
 ) => Promise<Output>
 
-/** @param existing the result if the item is not new */
+/** Sends a create request. @param existing the text to print if the item already exists */
 export async function createItem(
   context: VerbContext,
   code: RequestId,
@@ -23,18 +23,18 @@ export async function createItem(
   return done(isNew ? `${title} was created.` : existing, { isNew })
 }
 
-/** @throws NothingDeletedError */
+/** Deletes a queue, exchange, binding or virtual host. @throws NothingDeletedError */
 export const deleteItem: Change = async (context, code, input, title) => {
-  const messages = await askDeletion(context, code, input, title)
-  const content = messages === undefined ? '' : ` with ${counted(messages, 'message')}`
+  const messages = await requestDeletion(context, code, input, title)
+  const content = messages === undefined ? '' : ` with ${countText(messages, 'message')}`
   return done(`${title} was deleted${content}.`, { isMissing: false, messages })
 }
 
 /**
- * @returns the number of deleted messages, for a queue
+ * @returns the number of deleted messages, if the item is a queue
  * @throws NothingDeletedError
  */
-export async function askDeletion(
+export async function requestDeletion(
   ...[context, code, input, title]: Parameters<Change>
 ): Promise<number | undefined> {
   const { isMissing, messages } = await askHosts<{ isMissing: boolean; messages?: number }>(

@@ -2,9 +2,9 @@ import { integer, text } from '../../../../admin/option.ts'
 import { JsonOnly, type Output, type Row, table, type Value } from '../../../../admin/verb.ts'
 import {
   BROWSED_BYTES_MAX,
-  type HostPage,
   type JsonTable,
   PAGE_ITEMS_MAX,
+  type VhostPage,
 } from '../../model/types/host-reports.ts'
 
 export const pageOptions = {
@@ -20,9 +20,9 @@ export const bodyBytes = integer(
   'longer bodies are cut',
 )
 
-/** One page of a list. Its note leads to the next one. */
+/** Formats one page of a list as a table, with a hint on how to get the next page. */
 export function pageTable(
-  { items, total }: HostPage<JsonTable>,
+  { items, total }: VhostPage<JsonTable>,
   { skip }: { readonly skip: number },
   columns: { readonly shown: readonly string[]; readonly spare: readonly string[] },
 ): Output {
@@ -36,7 +36,7 @@ export function pageTable(
   }
 }
 
-/** A table such as `arguments` becomes a text for people, and `argumentMap` for programs. */
+/** Outputs each nested table twice: as text (`arguments`) and as JSON for programs (`argumentMap`). */
 export function rowOf(item: JsonTable): Row {
   const row: Record<string, Value> = {}
   for (const [name, value] of Object.entries(item)) {

@@ -5,15 +5,15 @@ import type { VerbContext } from '../../../../admin/verb.ts'
 import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
 import type { JsonTable } from '../../model/types/host-reports.ts'
-import { ownerOf, placeOf } from './host-place.ts'
+import { locateVhost, vhostMasterOf } from './host-place.ts'
 
 interface ProtocolCalls {
   readonly options: Readonly<Record<keyof BrokerChoice, Option<string | undefined>>>
-  /** Returns a broker with the port. One without it can still have data from earlier runs. */
-  entryOf(context: VerbContext, choice: BrokerChoice): Promise<string>
-  /** Returns the broker that has the virtual host. Default: `/`, which also has the sessions. */
+  /** Finds a broker that serves the protocol. Falls back to the first master, which may still have old data. */
+  entryBrokerOf(context: VerbContext, choice: BrokerChoice): Promise<string>
+  /** Returns the address of the broker that has the virtual host. Default: `/`, which also has the MQTT sessions. */
   addressOf(context: VerbContext, choice: BrokerChoice & { readonly vhost?: unknown }): Promise<string>
-  /** Sends a request to that broker. The other options of the verb are its header fields. */
+  /** Sends a request to the virtual host's broker. The command's other options become header fields. */
   ask<Report = JsonTable>(
     context: VerbContext,
     code: RequestId,
@@ -22,23 +22,23 @@ interface ProtocolCalls {
   ): Promise<Report>
 }
 
-/** For the verbs of a protocol whose data is in virtual hosts. */
+/** Creates the request helpers for the CLI commands of AMQP or MQTT, whose data is in virtual hosts. */
 export function protocolCalls(protocol: 'amqp' | 'mqtt'): ProtocolCalls {
-  const entryOf: ProtocolCalls['entryOf'] = async (context, choice) => {
+  const entryOf: ProtocolCalls['entryBrokerOf'] = async (context, choice) => {
     const masters = await context.cluster.masters(choice)
     const first = masters[0] as BrokerAddress
     if (choice.broker !== undefined) return first.address
     for (const { address } of masters)
       if ((await context.dialects.servedAt(address)).some(({ name }) => hasDataOf(name, protocol)))
         return address
-    if ((await placeOf(context.cluster, first.address, '/')).ownGroup === undefined)
+    if ((await locateVhost(context.cluster, first.address, '/')).ownGroup === undefined)
       context.warn(`no running master has ${protocol}ListenPort, so ${first.brokerName} is used`)
     return first.address
   }
   const addressOf: ProtocolCalls['addressOf'] = async (context, choice) => {
     const [entry, vhost] = [await entryOf(context, choice), String(choice.vhost ?? '/')]
-    const group = choice.broker === undefined && (await placeOf(context.cluster, entry, vhost)).elsewhere
-    return group ? ownerOf(context.cluster, vhost, group) : entry
+    const group = choice.broker === undefined && (await locateVhost(context.cluster, entry, vhost)).elsewhere
+    return group ? vhostMasterOf(context.cluster, vhost, group) : entry
   }
   const usual = `that of the virtual host, or the first one that serves ${protocol.toUpperCase()}`
   return {
@@ -46,7 +46,7 @@ export function protocolCalls(protocol: 'amqp' | 'mqtt'): ProtocolCalls {
       cluster: text('cluster', 'only brokers of this cluster'),
       broker: text('broker', `the broker, by name or host:port (default: ${usual})`),
     },
-    entryOf,
+    entryBrokerOf: entryOf,
     addressOf,
     async ask(context, code, { broker, cluster, ...fields }, body) {
       const address = await addressOf(context, { broker, cluster, vhost: fields.vhost })

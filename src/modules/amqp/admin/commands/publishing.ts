@@ -1,7 +1,7 @@
 import { type InputOf, optionalInteger, required, text } from '../../../../admin/option.ts'
 import { done, type Output, type VerbContext } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostOptions } from './host-calls.ts'
+import { askHosts, vhostOptions } from './host-calls.ts'
 import { tableOption } from './table-option.ts'
 
 export const messageOptions = {
@@ -13,10 +13,10 @@ export const messageOptions = {
   replyTo: text('queue', 'the property reply_to'),
   priority: optionalInteger({ min: 0, max: 255 }, 'priority of the message'),
   ttlMs: optionalInteger({ min: 0, max: 2 ** 32 - 1, unit: 'ms' }, 'time after which the message expires'),
-  ...hostOptions,
+  ...vhostOptions,
 }
 
-/** Sends a persistent message. The broker refuses one without a destination. */
+/** Sends a persistent message. The broker refuses the message if it has no route. */
 export async function publish(
   context: VerbContext,
   {

@@ -1,18 +1,18 @@
 import type { InputOf } from '../../../../admin/option.ts'
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { done, type Output, type VerbContext } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, type hostOptions, hostsAddress } from './host-calls.ts'
+import { askHosts, hostsAddress, type vhostOptions } from './host-calls.ts'
 
-type MoveInput = InputOf<typeof hostOptions> & { readonly queue: string; readonly topic: string }
+type MoveInput = InputOf<typeof vhostOptions> & { readonly queue: string; readonly topic: string }
 
-/** `ready` and `unacked` are what the queue still has. */
-type MovedPart = Readonly<Record<'moved' | 'ready' | 'unacked', number>>
+/** The result of one move request. `ready` and `unacked` count the messages left in the queue. */
+type MoveProgress = Readonly<Record<'moved' | 'ready' | 'unacked', number>>
 
-/** Moves as many messages as were ready at first, so that it ends even if publishers continue. */
+/** Moves only as many messages as were ready at the start, so the move ends even if publishers continue. */
 export async function moveQueue(context: VerbContext, input: MoveInput): Promise<Output> {
   const broker = await hostsAddress(context, input)
-  const ask = (max?: number): Promise<MovedPart> =>
+  const ask = (max?: number): Promise<MoveProgress> =>
     askHosts(context, amqpCalls.TERN_MOVE_QUEUE, { ...input, broker, max })
   let part = await ask()
   let { moved } = part
@@ -25,9 +25,9 @@ export async function moveQueue(context: VerbContext, input: MoveInput): Promise
   const left = part.ready + part.unacked
   if (left > 0)
     context.warn(
-      `the queue still has ${counted(left, 'message')}: stop its clients, and run the command again`,
+      `the queue still has ${countText(left, 'message')}: stop its clients, and run the command again`,
     )
-  return done(`Moved ${counted(moved, 'message')} of queue ${input.queue} into topic ${input.topic}.`, {
+  return done(`Moved ${countText(moved, 'message')} of queue ${input.queue} into topic ${input.topic}.`, {
     moved,
     left,
   })

@@ -2,30 +2,30 @@ import { deletion } from '../../../../admin/deletion.ts'
 import { bodyCells } from '../../../../admin/messages/content-cells.ts'
 import { DecodedRows } from '../../../../admin/messages/decoded-rows.ts'
 import { flag, type InputOf, oneOf, optionalOneOf, required } from '../../../../admin/option.ts'
-import { counted, timeCells } from '../../../../admin/output/rows.ts'
+import { countText, timeCells } from '../../../../admin/output/rows.ts'
 import { unlessRefused } from '../../../../admin/reports/survey.ts'
 import { done, record, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 import {
   BROWSED_BYTES_MAX,
   type BrowsedMessage,
   DEFAULT_EXCHANGE,
-  type HostPage,
   type JsonTable,
   QUEUE_ORDERS,
   type QueueFigures,
+  type VhostPage,
 } from '../../model/types/host-reports.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostOptions, hostsAddress, needs } from './host-calls.ts'
-import { askDeletion, createItem, deleteItem } from './host-changes.ts'
+import { askHosts, hostsAddress, needs, vhostOptions } from './host-calls.ts'
+import { createItem, deleteItem, requestDeletion } from './host-changes.ts'
 import { bodyBytes, listOptions, pageOptions, pageTable, rowOf } from './host-rows.ts'
 import { messageOptions, publish } from './publishing.ts'
 import { moveQueue } from './queue-move.ts'
 import { tableOption } from './table-option.ts'
 
 const queue = required('queue', 'name of the queue')
-const ofQueue = { needs, positional: ['queue'] } as const
+const queueVerbDefaults = { needs, positional: ['queue'] } as const
 
-type QueueInput = InputOf<typeof hostOptions> & { readonly queue: string }
+type QueueInput = InputOf<typeof vhostOptions> & { readonly queue: string }
 
 const list = verb('queue', 'list', {
   about: 'list the queues of a virtual host with their messages and consumers',
@@ -34,7 +34,7 @@ const list = verb('queue', 'list', {
   options: {
     sort: oneOf('name', QUEUE_ORDERS, 'order of the rows. Large figures come first'),
     ...listOptions,
-    ...hostOptions,
+    ...vhostOptions,
   },
   api: { changes: false, rows: 'Queue', record: 'ListSize' },
   mcp: {
@@ -51,8 +51,8 @@ const list = verb('queue', 'list', {
 
 const show = verb('queue', 'show', {
   about: 'show the figures, arguments and policies of a queue',
-  ...ofQueue,
-  options: { queue, ...hostOptions },
+  ...queueVerbDefaults,
+  options: { queue, ...vhostOptions },
   api: { changes: false, record: 'QueueDetails' },
   run: async (context, input) => record(rowOf(await askHosts(context, amqpCalls.TERN_GET_QUEUE, input))),
 })
@@ -60,8 +60,8 @@ const show = verb('queue', 'show', {
 const consumers = verb('queue', 'consumers', {
   about: 'list the consumers of a queue',
   empty: 'No consumers were found.',
-  ...ofQueue,
-  options: { queue, ...pageOptions, ...hostOptions },
+  ...queueVerbDefaults,
+  options: { queue, ...pageOptions, ...vhostOptions },
   api: { changes: false, rows: 'QueueConsumer', record: 'ListSize' },
   mcp: { about: 'The consumers of one AMQP queue.', paging: 'own' },
   run: async (context, input) =>
@@ -74,13 +74,13 @@ const consumers = verb('queue', 'consumers', {
 const browse = verb('queue', 'browse', {
   about: 'show the ready messages of a queue without consuming them',
   empty: 'The queue has no ready messages.',
-  ...ofQueue,
+  ...queueVerbDefaults,
   options: {
     queue,
     ...pageOptions,
     max: { ...pageOptions.max, fallback: 20 },
     bodyBytes,
-    ...hostOptions,
+    ...vhostOptions,
   },
   api: { changes: false, rows: 'QueuedMessage', record: 'ListSize' },
   mcp: { about: 'The ready messages of one AMQP queue. It consumes nothing.', paging: 'own' },
@@ -89,10 +89,10 @@ const browse = verb('queue', 'browse', {
     const items: JsonTable[] = []
     const decoded = new DecodedRows(context)
     let [total, bytes] = [Number.POSITIVE_INFINITY, 0]
-    // a response has few messages if they are large, even if their bodies are cut
+    // Request several pages, because a page has few messages if they are large, even with cut bodies.
     while (items.length < Math.min(input.max, total - input.skip) && bytes < BROWSED_BYTES_MAX) {
       const rest = { ...input, broker, skip: input.skip + items.length, max: input.max - items.length }
-      const page = await askHosts<HostPage<BrowsedMessage>>(context, amqpCalls.TERN_BROWSE_QUEUE, rest)
+      const page = await askHosts<VhostPage<BrowsedMessage>>(context, amqpCalls.TERN_BROWSE_QUEUE, rest)
       total = page.total
       if (page.items.length === 0) break
       bytes += JSON.stringify(page).length
@@ -128,7 +128,7 @@ const send = verb('queue', 'send', {
 
 const create = verb('queue', 'create', {
   about: 'create a durable queue',
-  ...ofQueue,
+  ...queueVerbDefaults,
   options: {
     queue,
     type: optionalOneOf(
@@ -137,7 +137,7 @@ const create = verb('queue', 'create', {
     ),
     autoDelete: flag('delete it when its last consumer leaves'),
     arguments: tableOption('arguments such as x-message-ttl=60000'),
-    ...hostOptions,
+    ...vhostOptions,
   },
   api: { changes: true, record: 'CreatedItem' },
   mcp: { about: 'Creates a durable AMQP queue.', onlyAdds: true },
@@ -146,36 +146,36 @@ const create = verb('queue', 'create', {
 
 const move = verb('queue', 'move', {
   about: 'move the ready messages of a queue into a topic',
-  ...ofQueue,
-  options: { queue, topic: required('topic', 'an existing topic of the same broker'), ...hostOptions },
-  ...confirmed((name) => `This removes the ready messages from ${name}, and adds them to the topic.`),
+  ...queueVerbDefaults,
+  options: { queue, topic: required('topic', 'an existing topic of the same broker'), ...vhostOptions },
+  ...confirmationOf((name) => `This removes the ready messages from ${name}, and adds them to the topic.`),
   run: moveQueue,
 })
 
 const purge = deletion('queue', 'purge', {
   about: 'delete the ready messages of a queue',
-  ...ofQueue,
-  options: { queue, ...hostOptions },
-  ...confirmed((name) => `This deletes the ready messages of ${name}.`),
+  ...queueVerbDefaults,
+  options: { queue, ...vhostOptions },
+  ...confirmationOf((name) => `This deletes the ready messages of ${name}.`),
   api: { changes: true, record: 'DeletedItem' },
   mcp: { about: 'Deletes the ready messages of an AMQP queue. This cannot be undone.' },
   async run(context, input) {
     const messages =
-      (await askDeletion(context, amqpCalls.TERN_PURGE_QUEUE, input, `Queue ${input.queue}`)) ?? 0
-    return done(`Deleted ${counted(messages, 'message')} of queue ${input.queue}.`, { messages })
+      (await requestDeletion(context, amqpCalls.TERN_PURGE_QUEUE, input, `Queue ${input.queue}`)) ?? 0
+    return done(`Deleted ${countText(messages, 'message')} of queue ${input.queue}.`, { messages })
   },
 })
 
 const remove = deletion('queue', 'delete', {
   about: 'delete a queue with its messages and bindings',
-  ...ofQueue,
+  ...queueVerbDefaults,
   options: {
     queue,
     ifEmpty: flag('fail if it has ready messages'),
     ifUnused: flag('fail if it has consumers'),
-    ...hostOptions,
+    ...vhostOptions,
   },
-  ...confirmed((name) => `This deletes ${name} with its messages and bindings.`),
+  ...confirmationOf((name) => `This deletes ${name} with its messages and bindings.`),
   api: { changes: true, record: 'DeletedItem' },
   mcp: { about: 'Deletes an AMQP queue with its messages. This cannot be undone.' },
   run: (context, input) => deleteItem(context, amqpCalls.TERN_DELETE_QUEUE, input, `Queue ${input.queue}`),
@@ -189,7 +189,7 @@ interface Confirmation {
   question(context: VerbContext, input: QueueInput): Promise<string>
 }
 
-function confirmed(sentence: (name: string) => string): Confirmation {
+function confirmationOf(sentence: (name: string) => string): Confirmation {
   const effect = (input: QueueInput): string =>
     sentence(`queue ${input.queue} in virtual host ${input.vhost}`)
   return {

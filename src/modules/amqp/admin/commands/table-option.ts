@@ -1,10 +1,10 @@
 import { propertyPairs } from '../../../../admin/formats/message-fields.ts'
-import { joined, type Option } from '../../../../admin/option.ts'
+import { listOption, type Option } from '../../../../admin/option.ts'
 
-/** Longer numbers would lose digits. */
+/** Values that are parsed as booleans or integers. Integers above 15 digits stay text, to keep precision. */
 const LITERAL = /^(true|false|-?(0|[1-9]\d{0,14}))$/
 
-/** Arguments or headers. The value of the option is JSON, which the broker checks. */
+/** A CLI option for arguments or headers. Its parsed value is JSON text, which the broker validates. */
 export function tableOption(about: string): Option<string | undefined> {
   const parse = (name: string, given: string): string => {
     if (given.trimStart().startsWith('{')) return given
@@ -14,5 +14,5 @@ export function tableOption(about: string): Option<string | undefined> {
     ])
     return JSON.stringify(Object.fromEntries(pairs))
   }
-  return { ...joined(',', 'name=value', `${about}, joined by commas, or one JSON object`), parse }
+  return { ...listOption(',', 'name=value', `${about}, joined by commas, or one JSON object`), parse }
 }

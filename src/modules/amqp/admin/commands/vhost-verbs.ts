@@ -5,8 +5,8 @@ import { amqpCalls } from '../calls.ts'
 import { brokerOptions, needs } from './host-calls.ts'
 import { createItem, deleteItem } from './host-changes.ts'
 import { listOptions, pageTable } from './host-rows.ts'
-import { listHosts } from './vhost-list.ts'
-import { placing } from './vhost-placing.ts'
+import { listVhosts } from './vhost-list.ts'
+import { chooseRequestTarget } from './vhost-placing.ts'
 
 const vhost = required('vhost', 'name of the virtual host')
 
@@ -25,7 +25,7 @@ const list = verb('vhost', 'list', {
     paging: 'own',
   },
   run: async (context, input) =>
-    pageTable(await listHosts(context, input), input, {
+    pageTable(await listVhosts(context, input), input, {
       shown: [
         'vhost',
         'queues',
@@ -60,7 +60,7 @@ const create = verb('vhost', 'create', {
   api: { changes: true, record: 'CreatedItem' },
   mcp: { about: 'Creates a virtual host, or changes its settings.' },
   async run(context, input) {
-    const place = await placing(context, input, true)
+    const place = await chooseRequestTarget(context, input, true)
     const title = `Virtual host ${input.vhost}${place.group ? ` on ${place.group}` : ''}`
     const existing = place.group
       ? `Virtual host ${input.vhost} is now on ${place.group}, with these settings.`
@@ -83,7 +83,7 @@ const remove = deletion('vhost', 'delete', {
     deleteItem(
       context,
       amqpCalls.TERN_DELETE_VHOST,
-      { ...input, ...(await placing(context, input, false)) },
+      { ...input, ...(await chooseRequestTarget(context, input, false)) },
       `Virtual host ${input.vhost}`,
     ),
 })

@@ -17,10 +17,10 @@ export interface ComparedQueue {
 
 const COLUMNS = 'vhost,name,type,arguments,effective_policy_definition,operator_policy,delivery_limit'
 
-const SECONDS: Settings = { Y: 31_536_000, M: 2_592_000, D: 86_400, h: 3600, m: 60, s: 1 }
+const SECONDS_PER_UNIT: Settings = { Y: 31_536_000, M: 2_592_000, D: 86_400, h: 3600, m: 60, s: 1 }
 
-/** The settings that have an effect, and whether their change from one value to another can drop messages. */
-const DROPS: Record<string, (before: unknown, after: unknown) => boolean> = {
+/** For each compared queue setting: whether a change from `before` to `after` can drop messages. */
+const CAN_DROP_MESSAGES: Record<string, (before: unknown, after: unknown) => boolean> = {
   type: () => false,
   'message-ttl': isLowered,
   expires: isLowered,
@@ -35,7 +35,7 @@ const DROPS: Record<string, (before: unknown, after: unknown) => boolean> = {
   'consumer-timeout': () => false,
 }
 
-export function queuesAt(api: ManagementApi, vhost: string | undefined): Promise<ComparedQueue[]> {
+export function fetchQueues(api: ManagementApi, vhost: string | undefined): Promise<ComparedQueue[]> {
   return api.json(`${pathOf('queues', vhost)}?columns=${COLUMNS}`)
 }
 
@@ -43,7 +43,9 @@ export function keyOf({ name, vhost }: Pick<ComparedQueue, 'name' | 'vhost'>): s
   return pathOf(vhost, name)
 }
 
-/** Compares the queues that both have. A difference that can drop messages is a failure. @param version the source's */
+/**
+ * Compares each queue at source and target. A change that can drop messages is a failure. @param version of RabbitMQ
+ */
 export function differencesOf(
   source: readonly ComparedQueue[],
   target: readonly ComparedQueue[],
@@ -56,10 +58,10 @@ export function differencesOf(
       imported.get(keyOf(queue)),
     ]
     if (!own) return []
-    const obstacle = obstacleOf(queue)
+    const obstacle = whyNotComparable(queue)
     if (obstacle) return { item, reason: `they were not compared, because ${obstacle}`, isFailure: false }
     const [before, after] = [settingsOf(queue, version.startsWith('3.')), settingsOf(own, false)]
-    return Object.entries(DROPS).flatMap(([key, drops]) => {
+    return Object.entries(CAN_DROP_MESSAGES).flatMap(([key, drops]) => {
       if (before[key] === after[key]) return []
       const [was, is] = [before, after].map((each) => JSON.stringify(each[key]) ?? 'not set')
       const isFailure = drops(before[key], after[key])
@@ -69,19 +71,22 @@ export function differencesOf(
   })
 }
 
-function obstacleOf({ effective_policy_definition, operator_policy }: ComparedQueue): string | undefined {
+function whyNotComparable({
+  effective_policy_definition,
+  operator_policy,
+}: ComparedQueue): string | undefined {
   if (operator_policy === LIFTING_POLICY) return `${LIFTING_POLICY} hides them`
   return effective_policy_definition ? undefined : 'RabbitMQ has no statistics of it yet. Repeat the command'
 }
 
-/** Merges arguments and policy as RabbitMQ does. A negative limit is none. */
+/** Merges a queue's arguments and policy as RabbitMQ does. A negative limit means no limit. */
 function settingsOf(queue: ComparedQueue, isVersion3: boolean): Settings {
   const isQuorum = queue.type === 'quorum'
   const settings: Record<string, unknown> = {}
-  for (const key of Object.keys(DROPS)) {
+  for (const key of Object.keys(CAN_DROP_MESSAGES)) {
     const values = [queue.arguments?.[`x-${key}`], queue.effective_policy_definition?.[key]]
     if (isQuorum && (key === 'overflow' || (key === 'expires' && isVersion3))) settings[key] = values[1]
-    if (typeof (values[0] ?? values[1]) === 'number') values.sort((a, b) => amountOf(a) - amountOf(b))
+    if (typeof (values[0] ?? values[1]) === 'number') values.sort((a, b) => parseLimit(a) - parseLimit(b))
     settings[key] ??= values[0] ?? values[1]
   }
   const limit = queue.delivery_limit ?? settings['delivery-limit'] ?? (isQuorum && !isVersion3 ? 20 : -1)
@@ -89,16 +94,16 @@ function settingsOf(queue: ComparedQueue, isVersion3: boolean): Settings {
     ...settings,
     type: queue.type,
     overflow: settings.overflow ?? 'drop-head',
-    'delivery-limit': Number.isFinite(amountOf(limit)) ? limit : undefined,
+    'delivery-limit': Number.isFinite(parseLimit(limit)) ? limit : undefined,
   }
 }
 
 function isLowered(before: unknown, after: unknown): boolean {
-  return amountOf(after) < amountOf(before)
+  return parseLimit(after) < parseLimit(before)
 }
 
-/** A number, or an age such as `7D`. All else is no limit. */
-function amountOf(value: unknown): number {
+/** Parses a limit: a number, or an age such as `7D`. Any other value is infinity. */
+function parseLimit(value: unknown): number {
   const [, count, unit = 's'] = /^(\d+)([YMDhms])?$/.exec(String(value)) ?? []
-  return count === undefined ? Number.POSITIVE_INFINITY : Number(count) * Number(SECONDS[unit])
+  return count === undefined ? Number.POSITIVE_INFINITY : Number(count) * Number(SECONDS_PER_UNIT[unit])
 }

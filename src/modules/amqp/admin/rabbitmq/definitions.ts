@@ -1,4 +1,4 @@
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { done, JsonOnly, type Output } from '../../../../admin/verb.ts'
 import { groupedBy } from '../../../../base/lists.ts'
 import { firstFew } from '../../../../base/written/first-few.ts'
@@ -13,7 +13,7 @@ export function importDefinitions(
   return target.json(`${pathOf('definitions', vhost)}?report=true`, content)
 }
 
-/** Lists the items that were not taken. Warnings with the same reason share a line. */
+/** Formats an import report with the items that failed. Warnings with the same reason share a line. */
 export function reportOutput({ problems, taken }: DefinitionsReport, ...lastLines: string[]): Output {
   const failures = problems.filter(({ isFailure }) => isFailure)
   const warnings = groupedBy(
@@ -30,7 +30,7 @@ export function reportOutput({ problems, taken }: DefinitionsReport, ...lastLine
   ]
   const failure =
     failures.length > 0
-      ? `The import is not complete: ${counted(problemCountOf(failures), 'item')} not taken.`
+      ? `The import is not complete: ${countText(problemCountOf(failures), 'item')} not taken.`
       : undefined
   return { ...done(lines, { taken: new JsonOnly(taken), problems: new JsonOnly(problems) }), failure }
 }

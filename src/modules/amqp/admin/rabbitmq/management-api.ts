@@ -1,4 +1,4 @@
-import type { Login, RabbitmqLinks, Side } from '../../../../admin/rabbitmq-links.ts'
+import type { ImportSide, Login, RabbitmqLinks } from '../../../../admin/rabbitmq-links.ts'
 import { DEFAULT_API_URL } from '../../../../admin/rabbitmq-links.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
@@ -6,33 +6,33 @@ import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 
 const GUEST: Login = { user: 'guest', password: 'guest' }
 
-/** RabbitMQ's management API, at RabbitMQ or at TernMQ. */
+/** A client for RabbitMQ's management API, served by either RabbitMQ or TernMQ. */
 export class ManagementApi {
   readonly links: RabbitmqLinks
-  /** Without the user. */
+  /** The base URL of the API, without credentials. */
   readonly url: URL
   login: Login
-  /** Replaces a default login that is refused. An import of users can lock `guest` out. */
-  spareLogin: Login | undefined
-  readonly #side: Side
+  /** Tried if the default `guest` login is refused, which can happen after users are imported. */
+  fallbackLogin: Login | undefined
+  readonly #side: ImportSide
 
   static async open(
     { rabbitmq }: VerbContext,
-    side: Side,
+    side: ImportSide,
     url: string = DEFAULT_API_URL,
   ): Promise<ManagementApi> {
     if (!rabbitmq) throw new MqError('noPermission', 'Only the command line can do this.')
     return new ManagementApi(await rabbitmq(), side, urlOf(url, DEFAULT_API_URL))
   }
 
-  private constructor(links: RabbitmqLinks, side: Side, url: URL) {
+  private constructor(links: RabbitmqLinks, side: ImportSide, url: URL) {
     this.links = links
     this.#side = side
     this.login = loginIn(url) ?? links.loginOf(side) ?? GUEST
     this.url = new URL(`${url.origin}${url.pathname.replace(/(\/api)?\/*$/, '')}/api/`)
   }
 
-  /** @throws MqError connectionLost, refused */
+  /** Sends an HTTP request, and returns the JSON body. @throws MqError connectionLost, refused */
   async send(path: string, content?: Buffer): Promise<Buffer> {
     const { origin } = this.url
     const { body, status } = await this.links
@@ -49,8 +49,8 @@ export class ManagementApi {
       })
     const isJson = /^[[{]/.test(body.toString('latin1', 0, 1))
     if (status === 200 && isJson) return body
-    if (status === 401 && this.login === GUEST && this.spareLogin && this.spareLogin !== GUEST) {
-      this.login = this.spareLogin
+    if (status === 401 && this.login === GUEST && this.fallbackLogin && this.fallbackLogin !== GUEST) {
+      this.login = this.fallbackLogin
       return this.send(path, content)
     }
     const reason = isJson ? JsonFields.ofBody(body, origin).raw('reason') : 'no JSON'
@@ -69,7 +69,7 @@ export class ManagementApi {
     return JSON.parse((await this.send(path, content)).toString())
   }
 
-  /** The default port is RabbitMQ's too. */
+  /** Throws unless the server is TernMQ. RabbitMQ has the same default port, so a mix-up is easy. */
   async checkIsTernmq(): Promise<void> {
     if ((await this.json<{ product_name?: string }>('overview')).product_name === 'TernMQ') return
     throw new MqError(
@@ -79,12 +79,12 @@ export class ManagementApi {
   }
 }
 
-/** Joins the segments that are defined. */
+/** Builds a URL path from encoded segments, and skips undefined ones. */
 export function pathOf(...segments: (string | undefined)[]): string {
   return segments.flatMap((segment) => (segment === undefined ? [] : encodeURIComponent(segment))).join('/')
 }
 
-/** @throws MqError without the text, which can have a password */
+/** Parses a URL. @throws MqError, which omits the URL because that can contain a password */
 export function urlOf(given: string, example: string): URL {
   const url = URL.canParse(given) ? new URL(given) : undefined
   if (url?.hostname && example.startsWith(url.protocol.replace(/s:$/, ':'))) return url

@@ -13,35 +13,35 @@ interface Job {
   readonly amqp: URL
   readonly target: ManagementApi
   readonly vhost: string | undefined
-  /** RabbitMQ's. */
+  /** The version of the source RabbitMQ. */
   readonly version: string
   readonly ignoreDeliveryLimit: boolean
-  /** That of the definitions. The messages are added to it. */
+  /** The report of the definitions import. The results of the move are added to it. */
   readonly report: DefinitionsReport
 }
 
-/** A queue or an exchange. Its count of messages is some seconds old, if the source has one. */
-interface Listed extends LimitedQueue {
+/** A queue or exchange as RabbitMQ lists it. Its message count may be missing or a few seconds old. */
+interface ListedResource extends LimitedQueue {
   readonly name: string
   readonly exclusive?: boolean
   readonly auto_delete?: boolean
   readonly messages?: number
 }
 
-/** Begins the name of the queue at the source that keeps what a quorum queue delivered and the target did not store. */
-export const SHELTER_PREFIX = 'ternmq.held.'
+/** Name prefix of holding queues in RabbitMQ. They keep quorum queue messages that TernMQ did not store. */
+export const HOLDING_QUEUE_PREFIX = 'ternmq.held.'
 
 const COLUMNS = 'vhost,name,type,exclusive,auto_delete,messages,arguments,effective_policy_definition'
 
 const NAME_BYTES_MAX = 255
 
 /** Moves the messages of all queues, one queue after the other, and reports what stays at the source. */
-export async function takeMessages(job: Job): Promise<void> {
+export async function moveMessages(job: Job): Promise<void> {
   const { amqp, context, report, source } = job
-  const listed = (kind: string): Promise<Listed[]> =>
+  const listed = (kind: string): Promise<ListedResource[]> =>
     source.json(`${pathOf(kind, job.vhost)}?columns=${COLUMNS}`)
   const all = await listed('queues')
-  const shelters = new Set(all.map((queue) => pathOf(queue.vhost, shelterOf(queue))))
+  const shelters = new Set(all.map((queue) => pathOf(queue.vhost, holdingQueueOf(queue))))
   const queues = all.filter(
     ({ exclusive, name, vhost }) =>
       !exclusive && !shelters.has(pathOf(vhost, name)) && !name.startsWith('amq.'),
@@ -83,20 +83,20 @@ export async function takeMessages(job: Job): Promise<void> {
     })
 }
 
-function shelterOf({ name, type }: Listed): string | undefined {
+function holdingQueueOf({ name, type }: ListedResource): string | undefined {
   if (type !== 'quorum') return undefined
-  const fits = Buffer.byteLength(SHELTER_PREFIX + name) <= NAME_BYTES_MAX
-  return SHELTER_PREFIX + (fits ? name : createHash('sha256').update(name).digest('hex'))
+  const fits = Buffer.byteLength(HOLDING_QUEUE_PREFIX + name) <= NAME_BYTES_MAX
+  return HOLDING_QUEUE_PREFIX + (fits ? name : createHash('sha256').update(name).digest('hex'))
 }
 
-/** @returns why messages stay at the source */
+/** @returns the reason if messages stay at the source */
 async function moveQueue(
   { context, ignoreDeliveryLimit, report: { taken }, target, version }: Job,
   host: QueueMover,
-  queue: Listed,
+  queue: ListedResource,
 ): Promise<string | undefined> {
   const { messages = 0, name, type, vhost } = queue
-  if (name.startsWith(SHELTER_PREFIX))
+  if (name.startsWith(HOLDING_QUEUE_PREFIX))
     return 'they were set aside for a quorum queue that no longer exists. Declare it again at the source, and repeat the command'
   if (type === 'stream')
     return 'messages cannot be removed from a stream. Let its consumers read them at the source'
@@ -106,7 +106,7 @@ async function moveQueue(
     const left = await host.move(
       name,
       async (batch) => {
-        // the first batch is empty, and precedes the consumer, whose end would delete all that was not moved
+        // Refuse at the first, empty batch, before consuming. The consumer's end would delete unmoved messages.
         if (queue.auto_delete)
           throw new MqError(
             'refused',
@@ -118,7 +118,7 @@ async function moveQueue(
         context.progress(moved, Math.max(moved, messages, 1), name)
         return result
       },
-      shelterOf(queue),
+      holdingQueueOf(queue),
     )
     return left > 0
       ? `${left} are still at the source. Stop its publishers, and repeat the command`

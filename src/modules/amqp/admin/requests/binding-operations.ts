@@ -1,18 +1,18 @@
 import type { Request } from '../../../../protocol/frame/request.ts'
 import type { Binding } from '../../model/types/definitions.ts'
-import { exchangeOf, shortOf, tableOf, wordOf } from './host-fields.ts'
-import { hostPage } from './host-page.ts'
-import type { HostOperations } from './visit.ts'
+import { exchangeOf, readEnumField, readShortString, tableOf } from './host-fields.ts'
+import { requestedPage } from './host-page.ts'
+import type { VhostOperations } from './visit.ts'
 
-export const bindingOperations: HostOperations<
+export const bindingOperations: VhostOperations<
   'TERN_LIST_BINDINGS' | 'TERN_CREATE_BINDING' | 'TERN_DELETE_BINDING'
 > = {
-  TERN_LIST_BINDINGS(request, visit) {
-    const [{ host, permit }, sought] = [visit.enter(), bindingOf(request)]
+  TERN_LIST_BINDINGS(request, adminRequest) {
+    const [{ host, permit }, sought] = [adminRequest.openVhost(), readBinding(request)]
     const { bindings } = host
     const hasSource = request.optionalText('exchange') !== undefined
     const ofSource = hasSource ? bindings.from(sought.source) : bindings.all()
-    return hostPage(visit.broker, request, {
+    return requestedPage(adminRequest.broker, request, {
       items: request.optionalText('destination') ? bindings.to(sought.kind, sought.destination) : ofSource,
       nameOf: ({ destination, key, source }) => `${source}\0${destination}\0${key}`,
       isVisible: ({ destination, source }) =>
@@ -24,28 +24,28 @@ export const bindingOperations: HostOperations<
     })
   },
 
-  async TERN_CREATE_BINDING(request, visit) {
-    const [{ host, permit }, binding] = [visit.enter(), bindingOf(request)]
-    permit.toBind(binding)
-    visit.requirePort()
+  async TERN_CREATE_BINDING(request, adminRequest) {
+    const [{ host, permit }, binding] = [adminRequest.openVhost(), readBinding(request)]
+    permit.checkBind(binding)
+    adminRequest.requirePort()
     await host.bindings.prepare(binding)
-    return { isNew: visit.enter().host.bindings.add(binding, visit) }
+    return { isNew: adminRequest.openVhost().host.bindings.add(binding, adminRequest) }
   },
 
-  TERN_DELETE_BINDING(request, visit) {
-    const [{ host, permit }, binding] = [visit.enter(), bindingOf(request)]
-    permit.toBind(binding)
-    return { isMissing: !host.bindings.remove(binding, visit.queueUser) }
+  TERN_DELETE_BINDING(request, adminRequest) {
+    const [{ host, permit }, binding] = [adminRequest.openVhost(), readBinding(request)]
+    permit.checkBind(binding)
+    return { isMissing: !host.bindings.remove(binding, adminRequest.queueUser) }
   },
 }
 
-function bindingOf(request: Request): Binding {
-  const kind = wordOf(request, 'kind', ['queue', 'exchange']) ?? 'queue'
+function readBinding(request: Request): Binding {
+  const kind = readEnumField(request, 'kind', ['queue', 'exchange']) ?? 'queue'
   return {
     source: exchangeOf(request),
     kind,
-    destination: (kind === 'queue' ? shortOf : exchangeOf)(request, 'destination'),
-    key: shortOf(request, 'bindingKey'),
+    destination: (kind === 'queue' ? readShortString : exchangeOf)(request, 'destination'),
+    key: readShortString(request, 'bindingKey'),
     arguments: tableOf(request, 'arguments'),
   }
 }

@@ -2,15 +2,15 @@ import type { ExchangeDefinition } from '../../model/types/definitions.ts'
 import { DEFAULT_EXCHANGE } from '../../model/types/host-reports.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
 import { exchangeOf, nameOf, tableOf } from './host-fields.ts'
-import { hostPage } from './host-page.ts'
-import type { HostOperations } from './visit.ts'
+import { requestedPage } from './host-page.ts'
+import type { VhostOperations } from './visit.ts'
 
-type Name = 'TERN_LIST_EXCHANGES' | `TERN_${'GET' | 'CREATE' | 'DELETE'}_EXCHANGE`
+type RequestName = 'TERN_LIST_EXCHANGES' | `TERN_${'GET' | 'CREATE' | 'DELETE'}_EXCHANGE`
 
-export const exchangeOperations: HostOperations<Name> = {
-  TERN_LIST_EXCHANGES(request, visit) {
-    const { host, permit } = visit.enter()
-    return hostPage(visit.broker, request, {
+export const exchangeOperations: VhostOperations<RequestName> = {
+  TERN_LIST_EXCHANGES(request, adminRequest) {
+    const { host, permit } = adminRequest.openVhost()
+    return requestedPage(adminRequest.broker, request, {
       items: host.exchanges.all(),
       nameOf: ({ name }) => name || DEFAULT_EXCHANGE,
       isVisible: ({ name }) => permit.sees(name),
@@ -18,14 +18,14 @@ export const exchangeOperations: HostOperations<Name> = {
     })
   },
 
-  TERN_GET_EXCHANGE(request, visit) {
-    const [{ host, permit }, name] = [visit.enter(), exchangeOf(request)]
-    permit.toInspect('exchange', name)
+  TERN_GET_EXCHANGE(request, adminRequest) {
+    const [{ host, permit }, name] = [adminRequest.openVhost(), exchangeOf(request)]
+    permit.checkInspect('exchange', name)
     return rowOf(host, host.exchanges.get(name))
   },
 
-  TERN_CREATE_EXCHANGE(request, visit) {
-    const { host, permit } = visit.enter()
+  TERN_CREATE_EXCHANGE(request, adminRequest) {
+    const { host, permit } = adminRequest.openVhost()
     const exchange = {
       name: exchangeOf(request),
       type: nameOf(request, 'type'),
@@ -34,13 +34,13 @@ export const exchangeOperations: HostOperations<Name> = {
       isInternal: request.boolean('internal'),
       arguments: tableOf(request, 'arguments'),
     }
-    permit.toDeclare('exchange', exchange.name, exchange.arguments)
-    visit.requirePort()
+    permit.checkDeclare('exchange', exchange.name, exchange.arguments)
+    adminRequest.requirePort()
     return { isNew: host.exchanges.declare(exchange) }
   },
 
-  TERN_DELETE_EXCHANGE(request, visit) {
-    const [{ host, permit }, name] = [visit.enter(), exchangeOf(request)]
+  TERN_DELETE_EXCHANGE(request, adminRequest) {
+    const [{ host, permit }, name] = [adminRequest.openVhost(), exchangeOf(request)]
     permit.require('configure', 'exchange', name)
     const isMissing = !host.exchanges.find(name)
     host.exchanges.delete(name, { ifUnused: request.boolean('ifUnused') })

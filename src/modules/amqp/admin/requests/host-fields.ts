@@ -6,64 +6,66 @@ import { QUEUE_TYPES, type QueueType } from '../../model/types/definitions.ts'
 import { DEFAULT_EXCHANGE } from '../../model/types/host-reports.ts'
 import type { Table, Value } from '../../model/types/table.ts'
 
-/** What AMQP can encode as a name or a key. */
+/** The longest name or routing key that AMQP can encode (a short string). */
 const SHORT_BYTES_MAX = 255
 
-/** Empty if the field is absent. */
-export function shortOf(request: Request, field: string): string {
+/** Reads a request field as an AMQP short string. Returns '' if the field is absent. */
+export function readShortString(request: Request, field: string): string {
   const text = request.optionalText(field) ?? ''
-  if (Buffer.byteLength(text) > SHORT_BYTES_MAX) throw invalid(field, `at most ${SHORT_BYTES_MAX} bytes long`)
+  if (Buffer.byteLength(text) > SHORT_BYTES_MAX)
+    throw invalidFieldError(field, `at most ${SHORT_BYTES_MAX} bytes long`)
   return text
 }
 
 export function nameOf(request: Request, field: string): string {
-  const name = shortOf(request, field)
-  if (name === '') throw invalid(field, 'a name that is not empty')
+  const name = readShortString(request, field)
+  if (name === '') throw invalidFieldError(field, 'a name that is not empty')
   return name
 }
 
 export function exchangeOf(request: Request, field = 'exchange'): string {
-  const name = shortOf(request, field)
+  const name = readShortString(request, field)
   return name === DEFAULT_EXCHANGE ? '' : name
 }
 
-export function wordOf<Word extends string>(
+export function readEnumField<Word extends string>(
   request: Request,
   field: string,
   words: readonly Word[],
 ): Word | undefined {
   const text = request.optionalText(field)
   const word = words.find((each) => each === text)
-  if (word !== text) throw invalid(field, `one of ${words.join(', ')}`)
+  if (word !== text) throw invalidFieldError(field, `one of ${words.join(', ')}`)
   return word
 }
 
 export function queueTypeOf(request: Request, field: string): QueueType | undefined {
-  return wordOf(request, field, QUEUE_TYPES)
+  return readEnumField(request, field, QUEUE_TYPES)
 }
 
-export function countOf(
+export function readCount(
   request: Request,
   field: string,
   max: number = Number.MAX_SAFE_INTEGER,
 ): number | undefined {
   const count = request.optionalInteger(field, undefined)
-  if (count !== undefined && (count < 0 || count > max)) throw invalid(field, `from 0 to ${max}`)
+  if (count !== undefined && (count < 0 || count > max)) throw invalidFieldError(field, `from 0 to ${max}`)
   return count
 }
 
 export function tableOf(request: Request, field: string): Table {
   const text = request.optionalText(field) ?? '{}'
-  if (text.length > SMALL_BODY_BYTES) throw invalid(field, `at most ${SMALL_BODY_BYTES} characters long`)
+  if (text.length > SMALL_BODY_BYTES)
+    throw invalidFieldError(field, `at most ${SMALL_BODY_BYTES} characters long`)
   let value: Value
   try {
     value = JSON.parse(text)
   } catch (error) {
-    throw invalid(field, `valid JSON: ${messageOf(error)}`)
+    throw invalidFieldError(field, `valid JSON: ${messageOf(error)}`)
   }
   return checkedTable(field, value)
 }
 
-function invalid(field: string, expected: string): MqError {
+function invalidFieldError(field: string, expected: string): MqError {
   return new MqError('invalidParameter', `${field} must be ${expected}`)
 }

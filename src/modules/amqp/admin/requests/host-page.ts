@@ -2,36 +2,36 @@ import { ReportSlices } from '../../../../broker/admin/reports/report-page.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { pageOf } from '../../model/listing.ts'
-import { type HostPage, PAGE_BYTES_MAX, PAGE_ITEMS_MAX } from '../../model/types/host-reports.ts'
-import { countOf } from './host-fields.ts'
+import { PAGE_BYTES_MAX, PAGE_ITEMS_MAX, type VhostPage } from '../../model/types/host-reports.ts'
+import { readCount } from './host-fields.ts'
 
 interface Listing<Item> {
-  /** See `pageOf`. */
+  /** The items to page through. An undefined item is only a chance to pause: see `pageOf`. */
   readonly items: Iterable<Item | undefined>
-  /** The text that is searched and sorted. */
+  /** Returns the text by which an item is searched and sorted. */
   readonly nameOf: (item: Item) => string
-  /** Sorts by a figure instead, the largest first. */
+  /** If set, items are sorted by this number instead of by name, largest first. */
   readonly figureOf?: ((item: Item) => number) | undefined
   readonly isVisible: (item: Item) => boolean
-  /** Undefined if the item has gone meanwhile. */
+  /** Builds an item's response row. Returns undefined if the item was deleted meanwhile. */
   readonly rowOf: (item: Item) => object | undefined | Promise<object | undefined>
-  /** Default: `PAGE_BYTES_MAX`. */
+  /** The size limit of a page. Default: `PAGE_BYTES_MAX`. */
   readonly bytesMax?: number
 }
 
 export function rangeOf(request: Request): { readonly skip: number; readonly countMax: number } {
   return {
-    skip: countOf(request, 'skip') ?? 0,
-    countMax: countOf(request, 'max', PAGE_ITEMS_MAX) ?? PAGE_ITEMS_MAX,
+    skip: readCount(request, 'skip') ?? 0,
+    countMax: readCount(request, 'max', PAGE_ITEMS_MAX) ?? PAGE_ITEMS_MAX,
   }
 }
 
-/** Returns the part of a list that a request asks for. Large arguments end it early. */
-export async function hostPage<Item>(
+/** Returns the requested page of a list. The page ends early at its size limit, such as with large arguments. */
+export async function requestedPage<Item>(
   broker: Broker,
   request: Request,
   listing: Listing<Item>,
-): Promise<HostPage<object>> {
+): Promise<VhostPage<object>> {
   const { bytesMax = PAGE_BYTES_MAX, figureOf, isVisible, nameOf, rowOf } = listing
   const sought = request.optionalText('contains') ?? ''
   const page = await pageOf(broker.host.clock, listing.items, {

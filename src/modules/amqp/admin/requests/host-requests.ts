@@ -8,20 +8,20 @@ import { exchangeOperations } from './exchange-operations.ts'
 import { messageOperations } from './message-operations.ts'
 import { queueOperations } from './queue-operations.ts'
 import { vhostOperations } from './vhost-operations.ts'
-import { type HostOperation, Visit } from './visit.ts'
+import { AdminRequest, type VhostOperation } from './visit.ts'
 
-type Name = keyof typeof amqpCalls
+type RequestName = keyof typeof amqpCalls
 
-const operations: Readonly<Record<Name, HostOperation>> = {
+const operations: Readonly<Record<RequestName, VhostOperation>> = {
   ...vhostOperations,
   ...queueOperations,
   ...messageOperations,
   ...exchangeOperations,
   ...bindingOperations,
-  async TERN_REPORT_QUEUES(_, visit): Promise<QueueReport> {
-    const report = await queueCensus(visit.broker)
+  async TERN_REPORT_QUEUES(_, adminRequest): Promise<QueueReport> {
+    const report = await queueCensus(adminRequest.broker)
     const unattended = report.largest.filter(({ consumers, ready }) => ready > 0 && consumers === 0)
-    return { ...report, largest: unattended.filter(({ queue, vhost }) => visit.sees(vhost, queue)) }
+    return { ...report, largest: unattended.filter(({ queue, vhost }) => adminRequest.maySee(vhost, queue)) }
   },
 }
 
@@ -29,7 +29,7 @@ export const amqpRequests: AdminRequests = {
   calls: Object.values(amqpCalls),
   handlers: (parts) =>
     jsonHandlers(parts.broker, amqpCalls, (name, request) =>
-      operations[name](request, new Visit(parts, request)),
+      operations[name](request, new AdminRequest(parts, request)),
     ),
-  visibleQueues: (parts, request) => new Visit(parts, request),
+  visibleQueues: (parts, request) => new AdminRequest(parts, request),
 }

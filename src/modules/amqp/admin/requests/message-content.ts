@@ -3,19 +3,19 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import { BROWSED_BYTES_MAX, type MessageContent } from '../../model/types/host-reports.ts'
-import { countOf } from './host-fields.ts'
+import { readCount } from './host-fields.ts'
 
-/** One more byte shows whether the cut is inside a character. */
+/** The number of body bytes to return. One extra byte shows whether the cut splits a character. */
 export function shownBytesOf(request: Request): number {
-  return (countOf(request, 'bodyBytes', BROWSED_BYTES_MAX) ?? BROWSED_BYTES_MAX) + 1
+  return (readCount(request, 'bodyBytes', BROWSED_BYTES_MAX) ?? BROWSED_BYTES_MAX) + 1
 }
 
 export function contentOf(broker: Broker, stored: QueueMessage, shownBytes: number): MessageContent {
-  const { hosts } = broker.feature(amqpModel)
-  const message = hosts.formats.plain(stored)
+  const { vhosts } = broker.feature(amqpModel)
+  const message = vhosts.formats.toDefaultFormat(stored)
   const { body, bodyAt, bodyBytes, format } = message
   return {
-    properties: { ...hosts.formats.headOf(format).propertiesOf(message) },
+    properties: { ...vhosts.formats.headOf(format).propertiesOf(message) },
     bodyBase64: body.toString('base64', bodyAt, bodyAt + Math.min(bodyBytes, shownBytes)),
     bodyBytes,
   }

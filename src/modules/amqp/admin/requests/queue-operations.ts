@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import { endpointText } from '../../../../base/written/address.ts'
-import { rateOf } from '../../../../broker/admin/reports/report-page.ts'
+import { roundedRate } from '../../../../broker/admin/reports/report-page.ts'
 import { trendRangeOf, trendsOf } from '../../../../broker/admin/reports/trends.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { consumersOf } from '../../model/listing.ts'
@@ -8,21 +8,21 @@ import { amountsOf } from '../../model/queue-census.ts'
 import { OPERATOR } from '../../model/types/clients.ts'
 import { QUEUE_ORDERS } from '../../model/types/host-reports.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
-import { countOf, nameOf, queueTypeOf, tableOf, wordOf } from './host-fields.ts'
-import { hostPage } from './host-page.ts'
-import type { HostOperations } from './visit.ts'
+import { nameOf, queueTypeOf, readCount, readEnumField, tableOf } from './host-fields.ts'
+import { requestedPage } from './host-page.ts'
+import type { VhostOperations } from './visit.ts'
 
-type Name =
+type RequestName =
   | 'TERN_LIST_QUEUES'
   | 'TERN_GET_QUEUE_TREND'
   | 'TERN_LIST_QUEUE_CONSUMERS'
   | `TERN_${'GET' | 'CREATE' | 'DELETE' | 'PURGE' | 'MOVE'}_QUEUE`
 
-export const queueOperations: HostOperations<Name> = {
-  TERN_LIST_QUEUES(request, visit) {
-    const { host, permit } = visit.enter()
-    const sort = wordOf(request, 'sort', QUEUE_ORDERS) ?? 'name'
-    return hostPage(visit.broker, request, {
+export const queueOperations: VhostOperations<RequestName> = {
+  TERN_LIST_QUEUES(request, adminRequest) {
+    const { host, permit } = adminRequest.openVhost()
+    const sort = readEnumField(request, 'sort', QUEUE_ORDERS) ?? 'name'
+    return requestedPage(adminRequest.broker, request, {
       items: host.queues.all(),
       nameOf: ({ name }) => name,
       figureOf: sort === 'name' ? undefined : (queue) => amountsOf(host.queues.statusOf(queue))[sort],
@@ -31,29 +31,29 @@ export const queueOperations: HostOperations<Name> = {
     })
   },
 
-  TERN_GET_QUEUE(request, visit) {
-    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
-    permit.toInspect('queue', name)
+  TERN_GET_QUEUE(request, adminRequest) {
+    const [{ host, permit }, name] = [adminRequest.openVhost(), nameOf(request, 'queue')]
+    permit.checkInspect('queue', name)
     const queue = host.queues.get(name, OPERATOR)
-    const { deliver, publish } = visit.amqp.hosts.rates.of(queue)
-    const rates = { inPerSecond: rateOf(publish), outPerSecond: rateOf(deliver) }
+    const { deliver, publish } = adminRequest.amqp.vhosts.rates.of(queue)
+    const rates = { inPerSecond: roundedRate(publish), outPerSecond: roundedRate(deliver) }
     return { ...rowOf(host, queue), settings: host.queues.settingsOf(queue), ...rates }
   },
 
-  TERN_GET_QUEUE_TREND(request, visit) {
+  TERN_GET_QUEUE_TREND(request, adminRequest) {
     const [vhost, name] = [request.text('vhost'), request.optionalText('queue') ?? '']
-    // a follower has not loaded the queues, so it cannot enter
-    if (!visit.sees(vhost, name)) visit.enter().permit.toInspect('queue', name)
-    return trendsOf(visit.broker).read({ kind: 'queue', vhost, name }, trendRangeOf(request))
+    // Try `sees` first, because `openVhost` fails on a follower, which has not loaded the queues.
+    if (!adminRequest.maySee(vhost, name)) adminRequest.openVhost().permit.checkInspect('queue', name)
+    return trendsOf(adminRequest.broker).read({ kind: 'queue', vhost, name }, trendRangeOf(request))
   },
 
-  TERN_LIST_QUEUE_CONSUMERS(request, visit) {
-    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
-    permit.toInspect('queue', name)
+  TERN_LIST_QUEUE_CONSUMERS(request, adminRequest) {
+    const [{ host, permit }, name] = [adminRequest.openVhost(), nameOf(request, 'queue')]
+    permit.checkInspect('queue', name)
     const queue = host.queues.get(name, OPERATOR)
-    const { isAdministrator, login } = visit
+    const { isAdministrator, login } = adminRequest
     const seesOthers = isAdministrator || login.hasTag('monitoring')
-    return hostPage(visit.broker, request, {
+    return requestedPage(adminRequest.broker, request, {
       items: consumersOf(host.connections),
       nameOf: ({ consumer }) => consumer.tag,
       isVisible: ({ connection, consumer }) =>
@@ -69,43 +69,47 @@ export const queueOperations: HostOperations<Name> = {
     })
   },
 
-  TERN_CREATE_QUEUE(request, visit) {
-    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+  TERN_CREATE_QUEUE(request, adminRequest) {
+    const [{ host, permit }, name] = [adminRequest.openVhost(), nameOf(request, 'queue')]
     const type = queueTypeOf(request, 'type')
     const declared = { ...tableOf(request, 'arguments'), ...(type && { 'x-queue-type': type }) }
-    permit.toDeclare('queue', name, declared)
-    visit.requirePort()
+    permit.checkDeclare('queue', name, declared)
+    adminRequest.requirePort()
     const [isNew, isAutoDelete] = [!host.queues.find(name), request.boolean('autoDelete')]
     host.queues.declare(
       { name, isDurable: true, isExclusive: false, isAutoDelete, arguments: declared },
-      visit,
+      adminRequest,
     )
     return { isNew }
   },
 
-  TERN_DELETE_QUEUE(request, visit) {
-    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+  TERN_DELETE_QUEUE(request, adminRequest) {
+    const [{ host, permit }, name] = [adminRequest.openVhost(), nameOf(request, 'queue')]
     permit.require('configure', 'queue', name)
     const conditions = { ifEmpty: request.boolean('ifEmpty'), ifUnused: request.boolean('ifUnused') }
     const isMissing = !host.queues.find(name)
-    return { isMissing, messages: host.queues.delete(name, visit.queueUser, conditions) }
+    return { isMissing, messages: host.queues.delete(name, adminRequest.queueUser, conditions) }
   },
 
-  TERN_MOVE_QUEUE(request, visit) {
-    const [{ host, permit }, name, topic] = [visit.enter(), nameOf(request, 'queue'), request.text('topic')]
+  TERN_MOVE_QUEUE(request, adminRequest) {
+    const [{ host, permit }, name, topic] = [
+      adminRequest.openVhost(),
+      nameOf(request, 'queue'),
+      request.text('topic'),
+    ]
     permit.require('read', 'queue', name)
-    visit.checkTopic(topic, 'Pub')
-    const countMax = countOf(request, 'max')
-    const { extension } = visit.amqp.hosts
+    adminRequest.checkTopic(topic, 'Pub')
+    const countMax = readCount(request, 'max')
+    const { extension } = adminRequest.amqp.vhosts
     if (!extension) throw new MqError('notSupported', 'this broker cannot move messages to topics')
-    return extension.mover.move(host.queues.get(name, visit.queueUser), topic, countMax)
+    return extension.mover.move(host.queues.get(name, adminRequest.queueUser), topic, countMax)
   },
 
-  TERN_PURGE_QUEUE(request, visit) {
-    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+  TERN_PURGE_QUEUE(request, adminRequest) {
+    const [{ host, permit }, name] = [adminRequest.openVhost(), nameOf(request, 'queue')]
     permit.require('read', 'queue', name)
     return host.queues.find(name)
-      ? { messages: host.queues.purge(name, visit.queueUser) }
+      ? { messages: host.queues.purge(name, adminRequest.queueUser) }
       : { isMissing: true }
   },
 }

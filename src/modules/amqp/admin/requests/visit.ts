@@ -1,29 +1,29 @@
-import { HostLogin } from '../../../../access/host-login.ts'
+import { VhostLogin } from '../../../../access/host-login.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { DEFAULT_HOST } from '../../../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST } from '../../../../protocol/catalogue/hosts.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
 import type { AdminParts, VisibleQueues } from '../../../contract/management.ts'
-import { HostPermit } from '../../model/access/host-permit.ts'
+import { VhostPermit } from '../../model/access/host-permit.ts'
 import { type AmqpModel, amqpModel } from '../../model/amqp-model.ts'
 import { type Actor, OPERATOR } from '../../model/types/clients.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
 
-/** Returns the body of the response. */
-export type HostOperation = (request: Request, visit: Visit) => object | Promise<object>
+/** Handles an admin request for virtual hosts, and returns the response body. */
+export type VhostOperation = (request: Request, adminRequest: AdminRequest) => object | Promise<object>
 
-export type HostOperations<Name extends string> = Readonly<Record<Name, HostOperation>>
+export type VhostOperations<Name extends string> = Readonly<Record<Name, VhostOperation>>
 
-/** The sender of one request, with the rights that it would have over AMQP. */
-export class Visit implements Actor, VisibleQueues {
+/** One admin request, with the rights that its sender would have over AMQP. */
+export class AdminRequest implements Actor, VisibleQueues {
   readonly broker: Broker
   readonly amqp: AmqpModel
   readonly #parts: AdminParts
   readonly #request: Request
-  /** Undefined for a sender who would bypass the users of the virtual hosts. */
-  readonly #login: HostLogin | undefined
+  /** Undefined if virtual hosts have users, but the sender is remote and its port has no authentication. */
+  readonly #login: VhostLogin | undefined
 
   constructor(parts: AdminParts, request: Request) {
     const { access, broker, management, senders } = parts
@@ -33,11 +33,11 @@ export class Visit implements Actor, VisibleQueues {
     this.#parts = parts
     this.#request = request
     if (!accounts.isEnforced || config.mayChange(request.peer))
-      this.#login = HostLogin.of({ access, accounts }, senders.callerOf(request))
+      this.#login = VhostLogin.of({ access, accounts }, senders.callerOf(request))
   }
 
-  /** @throws MqError noPermission; busy while the queues are loading */
-  get login(): HostLogin {
+  /** The sender's login. @throws MqError noPermission; busy while the queues are loading */
+  get login(): VhostLogin {
     if (!this.#login)
       throw new MqError(
         'noPermission',
@@ -51,38 +51,38 @@ export class Visit implements Actor, VisibleQueues {
     return this.login.hasTag('administrator')
   }
 
-  /** Only an administrator may use the exclusive queue of a connection. */
+  /** The identity for queue access. Only an administrator may use a connection's exclusive queue. */
   get queueUser(): Actor {
     return this.isAdministrator ? OPERATOR : this
   }
 
-  /** Opens the virtual host of the request. A refusal does not reveal whether it exists. */
-  enter(): { readonly host: VirtualHost; readonly permit: HostPermit } {
+  /** Opens the request's virtual host. A refusal does not reveal whether the virtual host exists. */
+  openVhost(): { readonly host: VirtualHost; readonly permit: VhostPermit } {
     const { login } = this
     const name = this.#request.text('vhost')
     if (!login.mayEnter(name))
       throw login.caller.deny(`access to vhost '${name}' refused for user '${login.name}'`)
-    requireHere(this.broker, name)
-    const host = this.amqp.hosts.get(name)
-    return { host, permit: new HostPermit(login, host) }
+    requireLocalVhost(this.broker, name)
+    const host = this.amqp.vhosts.get(name)
+    return { host, permit: new VhostPermit(login, host) }
   }
 
-  /** See `HostDirectory.elsewhere`. Any user learns the group of the sessions. */
-  elsewhere(vhost: string): string | undefined {
+  /** Returns the other group that has a virtual host, if the user may see it. Any user may locate `/`. */
+  otherGroupOf(vhost: string): string | undefined {
     const isSeen =
-      vhost === DEFAULT_HOST || this.#login?.mayEnter(vhost) || this.#login?.hasTag('administrator')
-    return isSeen ? this.amqp.hostDirectory.elsewhere(vhost) : undefined
+      vhost === DEFAULT_VHOST || this.#login?.mayEnter(vhost) || this.#login?.hasTag('administrator')
+    return isSeen ? this.amqp.vhostDirectory.otherGroupOf(vhost) : undefined
   }
 
-  sees(vhost: string, name: string): boolean {
-    const host = this.amqp.hosts.find(vhost)
-    return host !== undefined && this.#login !== undefined && new HostPermit(this.#login, host).sees(name)
+  maySee(vhost: string, name: string): boolean {
+    const host = this.amqp.vhosts.find(vhost)
+    return host !== undefined && this.#login !== undefined && new VhostPermit(this.#login, host).sees(name)
   }
 
-  /** Like `sees`, for a name that may be gone with its virtual host. */
-  seesPast(vhost: string, name: string): boolean {
-    return this.amqp.hosts.find(vhost)
-      ? this.sees(vhost, name)
+  /** Like `sees`, but the virtual host may have been deleted. Only administrators see the name then. */
+  maySeeDeleted(vhost: string, name: string): boolean {
+    return this.amqp.vhosts.find(vhost)
+      ? this.maySee(vhost, name)
       : this.#login?.hasTag('administrator') === true
   }
 
@@ -95,7 +95,7 @@ export class Visit implements Actor, VisibleQueues {
   }
 }
 
-/** Called before something is added. No client could use it, and the store would get a newer format. */
+/** Refuses new data while the protocol is off: no client could use it, and it would upgrade the store format. */
 export function requirePort({ broker, management }: AdminParts, protocol: string, usualPort: number): void {
   if (broker.catalogue.isJoined || management.protocols().some((each) => hasDataOf(each, protocol))) return
   throw new MqError(
@@ -104,8 +104,8 @@ export function requirePort({ broker, management }: AdminParts, protocol: string
   )
 }
 
-export function requireHere(broker: Broker, vhost: string = DEFAULT_HOST): void {
-  const group = broker.feature(amqpModel).hostDirectory.elsewhere(vhost)
+export function requireLocalVhost(broker: Broker, vhost: string = DEFAULT_VHOST): void {
+  const group = broker.feature(amqpModel).vhostDirectory.otherGroupOf(vhost)
   if (group !== undefined)
     throw new MqError('invalidParameter', `vhost ${vhost} is on broker group ${group}: use --broker ${group}`)
 }

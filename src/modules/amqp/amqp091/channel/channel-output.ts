@@ -6,7 +6,7 @@ import type { Session } from './session.ts'
 export class ChannelOutput {
   readonly session: Session
   readonly number: number
-  /** False once the client may no longer get anything. Its number may belong to a new channel then. */
+  /** False once nothing may be sent on this channel. A new channel may then have its number. */
   isOpen = true
   #frames: MessageFrames | undefined
 
@@ -21,7 +21,7 @@ export class ChannelOutput {
     this.session.peer.markDirty()
   }
 
-  /** What the caller writes is sent at the end of the turn. The channel must be open. */
+  /** Returns the writer for message frames, which are sent at the end of the turn. The channel must be open. */
   frames(): MessageFrames {
     const { peer, terms } = this.session
     peer.markDirty()

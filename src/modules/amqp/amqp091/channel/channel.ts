@@ -2,10 +2,10 @@ import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { SyncNeed } from '../../../../broker/queues/model/sync-need.ts'
-import { CLIENT_ONLY } from '../../../contract/send-window.ts'
-import { HostDeclarations } from '../../model/access/host-declarations.ts'
+import { CLIENT_QUOTA_ONLY } from '../../../contract/send-window.ts'
+import { VhostDeclarations } from '../../model/access/host-declarations.ts'
 import type { ChannelFacts } from '../../model/types/clients.ts'
-import { HostError, unmet } from '../../model/types/host-error.ts'
+import { HostError, invalidRequest } from '../../model/types/host-error.ts'
 import { ROUTED } from '../../model/types/outcome.ts'
 import { REPLY_CODES } from '../codec/amqp-error.ts'
 import { changedHead } from '../format/head-scan.ts'
@@ -13,9 +13,9 @@ import { ChannelOutput } from './channel-output.ts'
 import type { Confirms } from './confirms.ts'
 import { Deliveries } from './deliveries.ts'
 import type { Publication, Transaction } from './transaction.ts'
-import type { Verdict } from './unacked.ts'
+import type { SettleAction } from './unacked.ts'
 
-/** A command must be repeated after this time. */
+/** Thrown when a client exceeds its quota. The command must be retried after `waitMs`. */
 export class OverQuota extends MqError {
   readonly waitMs: number
 
@@ -29,13 +29,13 @@ export class OverQuota extends MqError {
 export class Channel extends ChannelOutput {
   confirms: Confirms | undefined
   transaction: Transaction | undefined
-  /** Undefined until `deliveries` is used. */
+  /** The channel's consumer state. Undefined until the `deliveries` getter creates it. */
   consuming: Deliveries | undefined
   lastQueue = ''
   hasPublished = false
-  /** Whether the next `stored` must include a sync. */
+  /** Whether the next `stored()` must wait for an fsync. */
   needsSync: SyncNeed = false
-  /** Whether the next `stored` fails if a slave is missing. */
+  /** Whether the next `stored()` fails if a replica is missing. */
   needsReplicas = false
 
   get deliveries(): Deliveries {
@@ -43,44 +43,44 @@ export class Channel extends ChannelOutput {
     return this.consuming
   }
 
-  /** An empty name stands for the queue that was declared last. @throws HostError */
+  /** Resolves a queue name: an empty name means the queue declared last. @throws HostError */
   queueName(given: string): string {
     if (given === '' && this.lastQueue === '') throw new HostError('notFound', 'no previously declared queue')
     return given || this.lastQueue
   }
 
-  /** @throws OverQuota */
+  /** @throws OverQuota if the client has used up its quota */
   requireQuota(direction: 'send' | 'pull'): void {
-    const waitMs = this.session.permit.login.caller.quotaWaitMs(direction, CLIENT_ONLY)
+    const waitMs = this.session.permit.login.caller.quotaWaitMs(direction, CLIENT_QUOTA_ONLY)
     if (waitMs > 0) throw new OverQuota(waitMs)
   }
 
-  /** If it throws, the message is as before, and may be published again. */
+  /** Publishes a message. After an error, the message is unchanged and can be published again. */
   publish(publication: Publication): void {
     const { message } = publication
     const { head, headAt, headEnd } = message
     const { session, transaction } = this
     const { caller } = session.permit.login
-    const isLimited = caller.isLimited('send')
+    const isLimited = caller.hasQuota('send')
     if (isLimited) this.requireQuota('send')
     this.hasPublished = true
     try {
-      this.#admit(message)
+      this.#checkPublish(message)
       if (transaction) transaction.add(session.host.publisher.route(message.copy()), publication.isMandatory)
-      else this.published(publication, session.host.publisher.publish(message, session))
+      else this.afterPublish(publication, session.host.publisher.publish(message, session))
     } finally {
       message.setHead(head, headAt, headEnd)
     }
-    if (isLimited) caller.chargeSend(CLIENT_ONLY[0], 1, message.bodyBytes)
+    if (isLimited) caller.chargeSend(CLIENT_QUOTA_ONLY[0], 1, message.bodyBytes)
   }
 
-  /** Called when the queues have a message. */
-  published({ isMandatory, message }: Publication, outcome: number): void {
+  /** Called after a message is routed and stored. Handles direct replies, `basic.return` and the confirm. */
+  afterPublish({ isMandatory, message }: Publication, outcome: number): void {
     const { host, parts } = this.session
-    const isReply = parts.amqp.hosts.replies.route(host.name, message)
+    const isReply = parts.amqp.vhosts.replies.route(host.name, message)
     if (isMandatory && !isReply && !(outcome & ROUTED)) {
       const { exchange, key: routingKey } = message
-      parts.amqp.hosts.traffic.sentBack(message)
+      parts.amqp.vhosts.traffic.countReturn(message)
       this.send('basic.return', {
         replyCode: REPLY_CODES.NO_ROUTE,
         replyText: 'NO_ROUTE',
@@ -92,12 +92,12 @@ export class Channel extends ChannelOutput {
     this.confirms?.add(outcome)
   }
 
-  settle(tag: number, isMultiple: boolean, verdict: Verdict): Promise<void> | undefined {
+  settle(tag: number, isMultiple: boolean, verdict: SettleAction): Promise<void> | undefined {
     return this.deliveries.settle(tag, isMultiple, verdict, this.transaction !== undefined)
   }
 
-  get declarations(): HostDeclarations {
-    return new HostDeclarations(this.session, () => {
+  get declarations(): VhostDeclarations {
+    return new VhostDeclarations(this.session, () => {
       this.needsSync = true
       this.needsReplicas = true
     })
@@ -110,11 +110,11 @@ export class Channel extends ChannelOutput {
     this.needsSync = false
     this.needsReplicas = false
     this.confirms?.seal()
-    return storedIn(this.session.parts.broker, needsSync, needsReplicas)
+    return whenChangesStored(this.session.parts.broker, needsSync, needsReplicas)
   }
 
-  /** Ends its consumers and its transaction, and returns its unacknowledged messages. */
-  release(verdict: Verdict): Promise<void> | undefined {
+  /** Cancels the channel's consumers, drops its transaction, and requeues its unacknowledged messages. */
+  release(verdict: SettleAction): Promise<void> | undefined {
     this.transaction?.clear()
     return this.consuming?.close(verdict)
   }
@@ -134,22 +134,22 @@ export class Channel extends ChannelOutput {
     }
   }
 
-  #admit(message: QueueMessage): void {
+  #checkPublish(message: QueueMessage): void {
     const { parts, permit } = this.session
     const { scan } = parts
-    permit.toPublish(message.exchange, message.key)
+    permit.checkPublish(message.exchange, message.key)
     scan.apply(message)
-    for (const key of message.moreKeys) permit.toPublish(message.exchange, key)
-    if (scan.userId !== undefined) permit.toSignAs(scan.userId)
+    for (const key of message.moreKeys) permit.checkPublish(message.exchange, key)
+    if (scan.userId !== undefined) permit.checkUserId(scan.userId)
     if (!scan.wantsDirectReply) return
     const replyTo = this.consuming?.replies?.address
-    if (replyTo === undefined) throw unmet('fast reply consumer does not exist')
+    if (replyTo === undefined) throw invalidRequest('fast reply consumer does not exist')
     message.setHead(changedHead(message, { replyTo }))
   }
 }
 
-/** Consumers must be able to work while a slave is missing, so that is a failure only with `needsReplicas`. */
-export function storedIn(
+/** Waits until all changes are stored. Consumers must work without a replica, so only `needsReplicas` fails then. */
+export function whenChangesStored(
   { confirmations, queues }: Broker,
   needsSync: SyncNeed = false,
   needsReplicas = false,

@@ -2,21 +2,21 @@ import type { SyncNeed } from '../../../../broker/queues/model/sync-need.ts'
 import { REFUSED, syncNeedOf } from '../../model/types/outcome.ts'
 import type { ChannelOutput } from './channel-output.ts'
 
-/** The messages of one turn. */
-interface Batch {
+/** The messages published in one turn, which share one confirm. */
+interface ConfirmBatch {
   count: number
   lastTag: number
-  /** The bits of all its messages. */
+  /** The bitwise OR of the publish outcome flags of all its messages. */
   outcome: number
-  /** Undefined while it waits. */
+  /** Whether the messages were stored. Undefined until the store responds. */
   isStored: boolean | undefined
 }
 
-/** Confirms the messages of a channel, with one frame for those of a turn. */
+/** Sends the publisher confirms of a channel, with one frame for all messages of a turn. */
 export class Confirms {
   readonly #output: ChannelOutput
-  readonly #batches: Batch[] = []
-  #open: Batch | undefined
+  readonly #batches: ConfirmBatch[] = []
+  #openBatch: ConfirmBatch | undefined
   #lastTag = 0
 
   constructor(output: ChannelOutput) {
@@ -31,43 +31,43 @@ export class Confirms {
     return syncNeedOf(this.#batches.reduce((all, { outcome }) => all | outcome, 0))
   }
 
-  /** @param outcome of the next message of the channel */
+  /** Registers the channel's next published message. @param outcome its publish outcome flags */
   add(outcome: number): void {
     const tag = ++this.#lastTag
-    this.#output.session.parts.amqp.hosts.traffic.confirmsAsked++
+    this.#output.session.parts.amqp.vhosts.traffic.confirmsAsked++
     if (outcome & REFUSED) this.#output.frames().confirm(false, tag, false)
     else {
-      const batch = this.#open ?? this.#begin()
+      const batch = this.#openBatch ?? this.#beginBatch()
       batch.count++
       batch.lastTag = tag
       batch.outcome |= outcome
     }
   }
 
-  /** Ends the present batch, so that it is confirmed before later waits for the store end. */
+  /** Closes the current batch, so that its confirm precedes the replies to later commands. */
   readonly seal = (): void => {
-    const batch = this.#open
+    const batch = this.#openBatch
     if (!batch || !this.#output.isOpen) return
-    this.#open = undefined
+    this.#openBatch = undefined
     this.#output.session.parts.broker.queues.whenStored((isStored) => {
       batch.isStored = isStored
       this.#send()
     }, syncNeedOf(batch.outcome))
   }
 
-  #begin(): Batch {
-    this.#open = { count: 0, lastTag: 0, outcome: 0, isStored: undefined }
-    this.#batches.push(this.#open)
+  #beginBatch(): ConfirmBatch {
+    this.#openBatch = { count: 0, lastTag: 0, outcome: 0, isStored: undefined }
+    this.#batches.push(this.#openBatch)
     this.#output.session.parts.turn.addWork(this.seal)
-    return this.#open
+    return this.#openBatch
   }
 
-  /** `multiple` covers all earlier messages, so a batch must not overtake one that waits for a sync. */
+  /** Sends confirms in order. `multiple` covers all earlier messages, so no batch may overtake another. */
   #send(): void {
     const batches = this.#batches
     for (let batch = batches[0]; batch?.isStored !== undefined && this.#output.isOpen; batch = batches[0]) {
       batches.shift()
-      if (batch.isStored) this.#output.session.parts.amqp.hosts.traffic.confirmed += batch.count
+      if (batch.isStored) this.#output.session.parts.amqp.vhosts.traffic.confirmed += batch.count
       this.#output.frames().confirm(batch.isStored, batch.lastTag, batch.count > 1)
     }
   }

@@ -4,46 +4,51 @@ import type { Delivery, Receiver, Subscription } from '../../../../broker/queues
 import type { ConsumerFacts, ConsumerOptions } from '../../model/types/clients.ts'
 import { tableOf, textOf } from '../../model/types/table.ts'
 import type { ChannelOutput } from './channel-output.ts'
-import type { Holder } from './unacked.ts'
+import type { DeliveryHolder } from './unacked.ts'
 
-/** The credit of a consumer that does not acknowledge. */
-const FREE_CREDIT = 65_535
+/** The credit of a consumer without acknowledgements or without a prefetch limit. */
+const UNLIMITED_CREDIT = 65_535
 
-/** RabbitMQ's prefetch at a quorum queue if the client sets none. Each crash of a consumer counts against all that it holds. */
+/** RabbitMQ's default prefetch for quorum queues. A consumer crash raises the delivery count of all its messages. */
 const QUORUM_PREFETCH = 2000
 
-/** With the dispatcher of its queue. */
+/** The estimated memory of a consumer, including the dispatcher of its queue. */
 export const CONSUMER_BYTES = 1536
 
-/** The channel of a consumer. */
+/** What a consumer needs from its channel. */
 export interface ConsumerOwner {
   readonly output: ChannelOutput
-  /** For all its consumers that acknowledge. As in RabbitMQ, the others also pause while it is used up. */
+  /** The channel-wide prefetch that is left. As in RabbitMQ, no-ack consumers also pause when it is 0. */
   readonly credit: number
-  /** @param holder undefined if the consumer does not acknowledge */
-  deliver(consumerTag: string, message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void
+  /** Sends a message to the client. @param holder undefined for a no-ack consumer */
+  deliver(
+    consumerTag: string,
+    message: QueueMessage,
+    delivery: Delivery,
+    holder: DeliveryHolder | undefined,
+  ): void
   settled(): void
   cancelled(consumerTag: string): void
 }
 
-/** One `basic.consume`. */
-export class Consumer implements Receiver, Holder {
+/** A consumer created by `basic.consume`. */
+export class Consumer implements Receiver, DeliveryHolder {
   readonly queue: Queue
   readonly priority: number
   readonly ownTimeoutMs: number | undefined
   readonly subscription: Subscription
-  /** 0: no limit. */
+  /** The most unacknowledged messages of this consumer. 0: no limit. */
   prefetch: number
   readonly #owner: ConsumerOwner
   readonly #tag: string
   readonly #needsAck: boolean
   readonly #isExclusive: boolean
-  /** As a text, whose memory is known. */
+  /** The consumer arguments as JSON, whose memory is easy to count. */
   readonly #arguments: string
   readonly #defaultPrefetch: number
-  #heldCount = 0
+  #unackedCount = 0
 
-  /** Subscribes. @throws HostError */
+  /** Subscribes to the queue. @throws HostError */
   constructor(owner: ConsumerOwner, tag: string, queue: Queue, options: ConsumerOptions) {
     const { session } = owner.output
     const { 'x-priority': priority, 'x-consumer-timeout': timeoutMs } = options.arguments
@@ -60,7 +65,7 @@ export class Consumer implements Receiver, Holder {
     this.subscription = session.host.queues.subscribe(queue, this, options, session)
   }
 
-  /** An estimate for the memory budget. */
+  /** The consumer's estimated size, for the memory budget. */
   get memoryBytes(): number {
     return CONSUMER_BYTES + this.#tag.length + this.#arguments.length
   }
@@ -69,19 +74,19 @@ export class Consumer implements Receiver, Holder {
     const owner = this.#owner
     if (owner.credit <= 0) return 0
     const prefetch = this.prefetch || this.#defaultPrefetch
-    const own = prefetch > 0 ? prefetch - this.#heldCount : FREE_CREDIT
-    const credit = this.#needsAck ? Math.min(own, owner.credit) : FREE_CREDIT
+    const own = prefetch > 0 ? prefetch - this.#unackedCount : UNLIMITED_CREDIT
+    const credit = this.#needsAck ? Math.min(own, owner.credit) : UNLIMITED_CREDIT
     return credit > 0 && owner.output.session.window.isOpen ? credit : 0
   }
 
   deliver(message: QueueMessage, delivery: Delivery): void {
-    if (this.#needsAck) this.#heldCount++
+    if (this.#needsAck) this.#unackedCount++
     this.#owner.deliver(this.#tag, message, delivery, this.#needsAck ? this : undefined)
   }
 
   settled(): void {
     this.#owner.settled()
-    if (this.#heldCount-- === (this.prefetch || this.#defaultPrefetch)) this.subscription.resume()
+    if (this.#unackedCount-- === (this.prefetch || this.#defaultPrefetch)) this.subscription.resume()
   }
 
   cancelled(): void {

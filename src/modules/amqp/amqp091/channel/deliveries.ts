@@ -5,31 +5,31 @@ import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import { PEER_LIMITS } from '../../../../transport/peer-link.ts'
 import type { ConsumerOptions } from '../../model/types/clients.ts'
-import { unmet } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/host-error.ts'
 import { changedHead, FORMAT_ID } from '../format/head-scan.ts'
 import type { ChannelOutput } from './channel-output.ts'
 import { CONSUMER_BYTES, Consumer, type ConsumerOwner } from './consumer.ts'
-import { type Holder, Unacked, type Verdict } from './unacked.ts'
+import { type DeliveryHolder, type SettleAction, Unacked } from './unacked.ts'
 
-/** The limit of a channel without a prefetch. Each unacknowledged message takes memory. */
+/** The most unacknowledged messages in a channel without a prefetch limit. Each takes memory. */
 const UNACKED_MAX = 1_000_000
 
-/** The consumers of a channel, and all that it delivers. */
+/** The consuming side of a channel: its consumers, prefetch limits and unacknowledged deliveries. */
 export class Deliveries implements ConsumerOwner {
   readonly output: ChannelOutput
   readonly unacked: Unacked = new Unacked((holder) => this.#timeoutMsOf(holder))
   readonly consumers = new Map<string, Consumer>()
-  /** The consumer of direct replies. */
+  /** The channel's direct reply-to consumer, if there is one. */
   replies: { readonly tag: string; readonly address: string } | undefined
-  /** For each new consumer, and for all together. 0: no limit. */
+  /** The prefetch limits for each new consumer, and for the whole channel. 0: no limit. */
   prefetch = 0
   globalPrefetch = 0
-  /** Unacknowledged messages of consumers. Those of `basic.get` count for no prefetch. */
-  #heldCount = 0
+  /** Unacknowledged messages of consumers. `basic.get` deliveries do not count against the prefetch. */
+  #unackedCount = 0
   #lastTag = 0
-  /** The tags of cancel notifications that wait for a reply. */
+  /** Consumer tags whose `basic.cancel` notification is delayed until a reply has been sent. */
   #heldCancels: string[] | undefined
-  /** The last long settlement, which may be under way. */
+  /** The last bulk ack or nack that needed several turns. It may still be running. */
   #settling: Steps | undefined
   #isClosed = false
 
@@ -38,10 +38,10 @@ export class Deliveries implements ConsumerOwner {
   }
 
   get credit(): number {
-    return this.#isClosed ? 0 : (this.globalPrefetch || UNACKED_MAX) - this.#heldCount
+    return this.#isClosed ? 0 : (this.globalPrefetch || UNACKED_MAX) - this.#unackedCount
   }
 
-  /** As in RabbitMQ, a limit for each consumer ends that of the channel. */
+  /** Applies `basic.qos`. As in RabbitMQ, a per-consumer limit removes the channel-wide limit. */
   setPrefetch(count: number, isGlobal: boolean): void {
     this.globalPrefetch = isGlobal ? count : 0
     if (!isGlobal) this.prefetch = count
@@ -64,7 +64,7 @@ export class Deliveries implements ConsumerOwner {
   }
 
   consumeReplies(tag: string): void {
-    if (this.replies) throw unmet('reply consumer already set')
+    if (this.replies) throw invalidRequest('reply consumer already set')
     const { host, parts, peer } = this.output.session
     const deliver = (message: QueueMessage): void => {
       if (peer.unsentBytes > PEER_LIMITS.unreadBytesMax) {
@@ -72,12 +72,12 @@ export class Deliveries implements ConsumerOwner {
         return
       }
       this.output.frames().deliver(tag, ++this.#lastTag, false, message)
-      this.output.frames().content(this.#plain(message))
+      this.output.frames().content(this.#toAmqpFormat(message))
     }
-    this.replies = { tag, address: parts.amqp.hosts.replies.add({ host: host.name, deliver }) }
+    this.replies = { tag, address: parts.amqp.vhosts.replies.add({ host: host.name, deliver }) }
   }
 
-  /** Its unacknowledged messages stay with the channel. */
+  /** Cancels a consumer. Its unacknowledged messages stay with the channel. */
   cancel(tag: string): void {
     const { parts, peer } = this.output.session
     const consumer = this.consumers.get(tag)
@@ -86,7 +86,7 @@ export class Deliveries implements ConsumerOwner {
       peer.chargeOf('consumers').count(-consumer.memoryBytes)
       consumer.subscription.cancel()
     } else if (this.replies?.tag === tag) {
-      parts.amqp.hosts.replies.remove(this.replies.address)
+      parts.amqp.vhosts.replies.remove(this.replies.address)
       this.replies = undefined
     }
   }
@@ -95,7 +95,7 @@ export class Deliveries implements ConsumerOwner {
   cancelled(tag: string): void {
     this.cancel(tag)
     if (this.#heldCancels) this.#heldCancels.push(tag)
-    else this.#notify(tag)
+    else this.#notifyCancelled(tag)
   }
 
   /** Delays cancel notifications until `work` has ended. */
@@ -106,20 +106,22 @@ export class Deliveries implements ConsumerOwner {
       await work()
     } finally {
       this.#heldCancels = undefined
-      for (const tag of tags) this.#notify(tag)
+      for (const tag of tags) this.#notifyCancelled(tag)
     }
   }
 
-  /** Answers `basic.get`, and then calls `done`. @throws HostError */
-  take(queue: Queue, needsAck: boolean, done: () => void): void {
+  /** Handles `basic.get`, and then calls `done`. @throws HostError */
+  basicGet(queue: Queue, needsAck: boolean, done: () => void): void {
     if (needsAck && this.unacked.count >= UNACKED_MAX)
-      throw unmet(`channel has ${UNACKED_MAX} unacknowledged messages; acknowledge some before basic.get`)
+      throw invalidRequest(
+        `channel has ${UNACKED_MAX} unacknowledged messages; acknowledge some before basic.get`,
+      )
     const { output } = this
     const { host, peer, window } = output.session
     const { queues } = host
     if (needsAck && !peer.chargeOf('deliveries').hasRoom) throw outOfMemory('deliveries')
     const holder = needsAck
-      ? { queue, ownTimeoutMs: undefined, settled: (): void => window.hold(-1) }
+      ? { queue, ownTimeoutMs: undefined, settled: (): void => window.countUnacked(-1) }
       : undefined
     queues.take(queue, {
       deliver: (message, delivery) => {
@@ -130,74 +132,79 @@ export class Deliveries implements ConsumerOwner {
           routingKey: message.key,
           messageCount: queues.statusOf(queue).ready,
         })
-        if (output.isOpen) output.session.parts.amqp.hosts.traffic[needsAck ? 'got' : 'gotWithoutAck']++
+        if (output.isOpen) output.session.parts.amqp.vhosts.traffic[needsAck ? 'got' : 'gotWithoutAck']++
         if (output.isOpen) this.#sendContent(message, delivery, holder)
         else delivery.release(false)
         done()
       },
       empty: () => {
-        output.session.parts.amqp.hosts.traffic.gotNothing++
+        output.session.parts.amqp.vhosts.traffic.emptyGets++
         output.send('basic.get-empty')
         done()
       },
     })
   }
 
-  deliver(consumerTag: string, message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {
-    if (holder) this.#heldCount++
-    else this.output.session.parts.amqp.hosts.traffic.pushedWithoutAck++
+  deliver(
+    consumerTag: string,
+    message: QueueMessage,
+    delivery: Delivery,
+    holder: DeliveryHolder | undefined,
+  ): void {
+    if (holder) this.#unackedCount++
+    else this.output.session.parts.amqp.vhosts.traffic.pushedWithoutAck++
     this.output.frames().deliver(consumerTag, ++this.#lastTag, delivery.isRedelivered, message)
     this.#sendContent(message, delivery, holder)
   }
 
   settled(): void {
-    this.#heldCount--
-    this.output.session.window.hold(-1)
+    this.#unackedCount--
+    this.output.session.window.countUnacked(-1)
     if (this.credit === 1) this.resume()
   }
 
-  /** @throws HostError if an acknowledgement is late */
+  /** @throws HostError if a delivery has exceeded its acknowledgement timeout */
   checkTimeouts(): void {
-    const late = !this.#isClosed && this.unacked.lateHolder(this.output.session.parts.ticks)
+    const late = !this.#isClosed && this.unacked.timedOutHolder(this.output.session.parts.ticks)
     if (late)
-      throw unmet(
+      throw invalidRequest(
         `delivery acknowledgement on channel ${this.output.number} timed out. Timeout value used: ${this.#timeoutMsOf(late)} ms. Set amqpConsumerTimeoutMs or x-consumer-timeout to change it`,
       )
   }
 
-  /** See `Unacked.settle`. @returns a promise if later commands must wait */
+  /** Acks, requeues or rejects deliveries. @returns a promise if later commands must wait */
   settle(
     tag: number,
     isMultiple: boolean,
-    verdict: Verdict,
+    verdict: SettleAction,
     awaitsCommit: boolean,
   ): Promise<void> | undefined {
     const { unacked } = this
     const steps = unacked.settle(tag, isMultiple, verdict, awaitsCommit)
     if (!steps) return undefined
     this.#settling = steps
-    return this.output.session.parts.broker.queues.inSlices(
+    return this.output.session.parts.broker.queues.runInSlices(
       steps,
       verdict === 'requeue' ? unacked.queues : [],
     )
   }
 
-  /** Only the first call counts. @returns a promise if the work needs several turns */
-  close(verdict: Verdict): Promise<void> | undefined {
+  /** Cancels all consumers and settles their deliveries, once. @returns a promise if that needs several turns */
+  close(verdict: SettleAction): Promise<void> | undefined {
     if (this.#isClosed) return undefined
     this.#isClosed = true
     if (this.replies) this.cancel(this.replies.tag)
-    return this.output.session.parts.broker.queues.inSlices(this.#closing(verdict), this.unacked.queues)
+    return this.output.session.parts.broker.queues.runInSlices(this.#closing(verdict), this.unacked.queues)
   }
 
-  *#closing(verdict: Verdict): Steps {
-    // otherwise acknowledged messages would return
+  *#closing(verdict: SettleAction): Steps {
+    // Finish a running bulk ack first. Otherwise acknowledged messages would be requeued.
     if (this.#settling) yield* this.#settling
     yield* forEachInSteps(this.consumers.keys(), (tag) => this.cancel(tag))
     yield* this.unacked.closing(verdict)
   }
 
-  #timeoutMsOf({ ownTimeoutMs, queue }: Holder): number {
+  #timeoutMsOf({ ownTimeoutMs, queue }: DeliveryHolder): number {
     const { host, parts } = this.output.session
     return (
       ownTimeoutMs ??
@@ -206,37 +213,37 @@ export class Deliveries implements ConsumerOwner {
     )
   }
 
-  #notify(consumerTag: string): void {
+  #notifyCancelled(consumerTag: string): void {
     const { output } = this
     if (output.session.terms.takesCancels) output.send('basic.cancel', { consumerTag, nowait: true })
   }
 
-  #plain(message: QueueMessage): QueueMessage {
+  #toAmqpFormat(message: QueueMessage): QueueMessage {
     if (message.format === FORMAT_ID) return message
     const { parts, terms } = this.output.session
-    return parts.amqp.hosts.formats.plain(message, terms.frameBytesMax)
+    return parts.amqp.vhosts.formats.toDefaultFormat(message, terms.frameBytesMax)
   }
 
-  #sendContent(stored: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {
+  #sendContent(stored: QueueMessage, delivery: Delivery, holder: DeliveryHolder | undefined): void {
     const { parts, window } = this.output.session
-    const message = this.#plain(stored)
+    const message = this.#toAmqpFormat(stored)
     const { returnCount } = delivery
-    this.output.frames().content(returnCount > 0 ? counted(message, returnCount) : message)
+    this.output.frames().content(returnCount > 0 ? withDeliveryCount(message, returnCount) : message)
     window.count(message.bodyBytes)
     if (holder) {
-      window.hold(1)
+      window.countUnacked(1)
       this.unacked.add({ tag: this.#lastTag, delivery, holder, sinceTicks: parts.ticks })
     } else delivery.ack()
   }
 }
 
-/** Moves the first entry to the end. Consumers that share a limit take turns, or the first one could use it up each time. */
+/** Moves a map's first entry to the end, so that one consumer cannot always use up a shared limit. */
 export function rotate<Key, Item>(items: Map<Key, Item>): void {
   const [first] = items.size > 1 ? items : []
   if (first && items.delete(first[0])) items.set(...first)
 }
 
-function counted(message: QueueMessage, returnCount: number): QueueMessage {
+function withDeliveryCount(message: QueueMessage, returnCount: number): QueueMessage {
   const changed = Object.assign(new QueueMessage(), message)
   changed.setHead(changedHead(message, { headers: { 'x-delivery-count': returnCount } }))
   return changed

@@ -1,36 +1,36 @@
-import type { Charge } from '../../../../base/heap-budget.ts'
+import type { ConnectionCharge } from '../../../../base/heap-budget.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
 import { TRANSACTION_BYTES_MAX } from '../../model/host-publisher.ts'
 import type { RouteFinder } from '../../model/route-finder.ts'
-import { unmet } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/host-error.ts'
 
-/** An estimate of the objects of a message or a method that waits. */
-export const KEPT_ITEM_BYTES = 256
+/** The estimated object overhead of a buffered message or method. */
+export const BUFFERED_ITEM_BYTES = 256
 
 export interface Publication {
   readonly message: QueueMessage
   readonly isMandatory: boolean
 }
 
-/** The messages that wait for `tx.commit`. `Unacked` has the acknowledgements. */
+/** The publishes that wait for `tx.commit`. Uncommitted acknowledgements are in `Unacked`. */
 export class Transaction {
   publications: { readonly isMandatory: boolean; readonly route: RouteFinder }[] = []
-  readonly #charge: Charge
+  readonly #charge: ConnectionCharge
   #bytes = 0
 
   constructor(peer: PeerConnection) {
     this.#charge = peer.chargeOf('transactions')
   }
 
-  /** @throws HostError; MqError outOfMemory */
+  /** Buffers a routed message. @throws HostError if the transaction is too large; MqError outOfMemory */
   add(route: RouteFinder, isMandatory: boolean): void {
     if (this.#bytes > TRANSACTION_BYTES_MAX)
-      throw unmet(`transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`)
+      throw invalidRequest(`transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`)
     const { claims, message, queues, streams } = route
     const bytes =
-      memoryBytesOf(message) + KEPT_ITEM_BYTES + 8 * (queues.length + streams.length + claims.length)
-    this.#charge.take(bytes)
+      memoryBytesOf(message) + BUFFERED_ITEM_BYTES + 8 * (queues.length + streams.length + claims.length)
+    this.#charge.reserve(bytes)
     this.publications.push({ isMandatory, route })
     this.#bytes += bytes
   }
@@ -44,5 +44,5 @@ export class Transaction {
 
 export function memoryBytesOf({ bodyBytes, exchange, headAt, headEnd, key, moreKeys }: QueueMessage): number {
   const namesBytes = moreKeys.reduce((sum, each) => sum + 24 + each.length, exchange.length + key.length)
-  return KEPT_ITEM_BYTES + namesBytes + headEnd - headAt + bodyBytes
+  return BUFFERED_ITEM_BYTES + namesBytes + headEnd - headAt + bodyBytes
 }

@@ -35,8 +35,8 @@ describe('Unacked', () => {
     const unacked = new Unacked(() => timeoutMs)
     unacked.add({ tag: 1, holder, sinceTicks: 0, delivery: { ...unused, ack: () => undefined } })
     timeoutMs = 3_600_000
-    assert.equal(unacked.lateHolder(100), undefined)
+    assert.equal(unacked.timedOutHolder(100), undefined)
     timeoutMs = 120_000
-    assert.deepEqual([unacked.lateHolder(120), unacked.lateHolder(121)], [undefined, holder])
+    assert.deepEqual([unacked.timedOutHolder(120), unacked.timedOutHolder(121)], [undefined, holder])
   })
 })

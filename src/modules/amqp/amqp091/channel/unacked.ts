@@ -1,18 +1,18 @@
 import { forEachInSteps, ITEMS_PER_STEP, type Steps } from '../../../../base/steps.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
-import { type Delivery, FEW_DELIVERIES } from '../../../../broker/queues/model/receiver.ts'
-import { unmet } from '../../model/types/host-error.ts'
+import { type Delivery, UNSLICED_DELIVERIES_MAX } from '../../../../broker/queues/model/receiver.ts'
+import { invalidRequest } from '../../model/types/host-error.ts'
 
 /**
- * `channelClosed`: the messages keep their places.
- * `abandon`: the broker aborts the connection, so the return does not count against a delivery limit either.
+ * How a delivery is settled. `channelClosed` requeues it in place. So does `abandon`, which is for a connection that
+ * the broker aborts, and does not count against the delivery limit.
  */
-export type Verdict = 'ack' | 'requeue' | 'reject' | 'channelClosed' | 'abandon'
+export type SettleAction = 'ack' | 'requeue' | 'reject' | 'channelClosed' | 'abandon'
 
 /** The consumer or the `basic.get` that has received a message. */
-export interface Holder {
+export interface DeliveryHolder {
   readonly queue: Queue
-  /** Replaces the timeout of the queue. */
+  /** The consumer's own acknowledgement timeout, which overrides that of the queue. */
   readonly ownTimeoutMs: number | undefined
   settled(): void
 }
@@ -20,25 +20,25 @@ export interface Holder {
 interface Held {
   readonly tag: number
   readonly delivery: Delivery
-  readonly holder: Holder
+  readonly holder: DeliveryHolder
   readonly sinceTicks: number
 }
 
 /** The deliveries of a channel that the client has not settled, or not committed. */
 export class Unacked {
-  /** The queues of the deliveries, and some of earlier ones. */
+  /** The queues of the unacknowledged deliveries. May still include queues of settled ones. */
   queues = new Set<Queue>()
-  /** In the order of their tags. */
+  /** The unacknowledged deliveries by delivery tag, in ascending order. */
   #held = new Map<number, Held>()
-  readonly #uncommitted: (readonly [Held, Verdict])[] = []
-  /** No tag in `#held` is smaller. */
+  readonly #uncommitted: (readonly [Held, SettleAction])[] = []
+  /** A lower bound for the delivery tags in `#held`. */
   #tagMin = 1
   #tagMax = 0
-  /** No delivery is late before this tick, unless a policy has lowered its timeout. */
+  /** No acknowledgement times out before this tick, unless a policy has lowered its timeout. */
   #checkTicks = Number.POSITIVE_INFINITY
-  readonly #timeoutMsOf: (holder: Holder) => number
+  readonly #timeoutMsOf: (holder: DeliveryHolder) => number
 
-  constructor(timeoutMsOf: (holder: Holder) => number) {
+  constructor(timeoutMsOf: (holder: DeliveryHolder) => number) {
     this.#timeoutMsOf = timeoutMsOf
   }
 
@@ -52,33 +52,34 @@ export class Unacked {
     this.queues.add(held.holder.queue)
     this.#held.set(held.tag, held)
     this.#tagMax = held.tag
-    this.#checkTicks = Math.min(this.#checkTicks, this.#lateTicksOf(held))
+    this.#checkTicks = Math.min(this.#checkTicks, this.#timeoutTickOf(held))
   }
 
   /**
-   * @param tag 0 with `isMultiple`: all
-   * @returns the steps that settle many deliveries. No other `settle` may follow before their end
-   * @throws HostError if the client does not hold this delivery
+   * Acks, requeues or rejects deliveries. With `isMultiple`, tag 0 means all of them.
+   * @returns steps to run if there are many deliveries. They must finish before the next `settle`
+   * @throws HostError if the tag is unknown
    */
-  settle(tag: number, isMultiple: boolean, verdict: Verdict, awaitsCommit: boolean): Steps | undefined {
+  settle(tag: number, isMultiple: boolean, verdict: SettleAction, awaitsCommit: boolean): Steps | undefined {
     const last = this.#held.get(tag)
-    if (!last && !(isMultiple && tag === 0)) throw unmet(`unknown delivery tag ${tag}`)
-    if (last && !isMultiple) this.#take(last, verdict, awaitsCommit)
-    else if (last && tag - this.#tagMin < FEW_DELIVERIES) this.#takeUpTo(tag, verdict, awaitsCommit)
-    else return this.#taking(tag || this.#tagMax, verdict, awaitsCommit)
+    if (!last && !(isMultiple && tag === 0)) throw invalidRequest(`unknown delivery tag ${tag}`)
+    if (last && !isMultiple) this.#settleOne(last, verdict, awaitsCommit)
+    else if (last && tag - this.#tagMin < UNSLICED_DELIVERIES_MAX)
+      this.#settleUpTo(tag, verdict, awaitsCommit)
+    else return this.#settleInSteps(tag || this.#tagMax, verdict, awaitsCommit)
     return undefined
   }
 
-  /** Rolls back, and settles all deliveries. No other may be added. */
-  *closing(verdict: Verdict): Steps {
-    if (this.count < FEW_DELIVERIES) this.rollBack()
-    yield* forEachInSteps(this.#all(), (held) => apply(held, verdict))
+  /** Rolls back, and settles all deliveries. No delivery may be added afterwards. */
+  *closing(verdict: SettleAction): Steps {
+    if (this.count < UNSLICED_DELIVERIES_MAX) this.rollBack()
+    yield* forEachInSteps(this.#all(), (held) => applySettlement(held, verdict))
     this.#uncommitted.length = 0
     this.#held.clear()
   }
 
   commit(): void {
-    for (const [held, verdict] of this.#uncommitted.splice(0)) apply(held, verdict)
+    for (const [held, verdict] of this.#uncommitted.splice(0)) applySettlement(held, verdict)
   }
 
   rollBack(): void {
@@ -90,20 +91,20 @@ export class Unacked {
     for (const held of all.sort((one, other) => one.tag - other.tag)) this.#held.set(held.tag, held)
   }
 
-  /** Returns the holder of a delivery whose time is over. */
-  lateHolder(ticks: number): Holder | undefined {
+  /** Returns the holder of a delivery whose acknowledgement has timed out. */
+  timedOutHolder(ticks: number): DeliveryHolder | undefined {
     const [oldest] = this.#held.values()
-    if (!oldest || ticks < Math.min(this.#checkTicks, this.#lateTicksOf(oldest))) return undefined
+    if (!oldest || ticks < Math.min(this.#checkTicks, this.#timeoutTickOf(oldest))) return undefined
     this.#checkTicks = Number.POSITIVE_INFINITY
     for (const held of this.#held.values()) {
-      this.#checkTicks = Math.min(this.#checkTicks, this.#lateTicksOf(held))
+      this.#checkTicks = Math.min(this.#checkTicks, this.#timeoutTickOf(held))
       if (ticks >= this.#checkTicks) return held.holder
     }
     return undefined
   }
 
-  /** The first tick can follow a delivery at once, so it does not count. */
-  #lateTicksOf({ holder, sinceTicks }: Held): number {
+  /** The tick at which a delivery times out. The first tick may come at once, so it is not counted. */
+  #timeoutTickOf({ holder, sinceTicks }: Held): number {
     return sinceTicks + 1 + this.#timeoutMsOf(holder) / 1000
   }
 
@@ -112,33 +113,33 @@ export class Unacked {
     yield* this.#held.values()
   }
 
-  *#taking(last: number, verdict: Verdict, awaitsCommit: boolean): Steps {
+  *#settleInSteps(last: number, verdict: SettleAction, awaitsCommit: boolean): Steps {
     const isDense = last - this.#tagMin < this.#held.size
     const tags = isDense ? undefined : this.#held.keys()
     for (let count = 1; this.#tagMin <= last; count++) {
       if (tags) this.#tagMin = tags.next().value ?? last + 1
-      this.#takeUpTo(Math.min(this.#tagMin, last), verdict, awaitsCommit)
+      this.#settleUpTo(Math.min(this.#tagMin, last), verdict, awaitsCommit)
       if (count % ITEMS_PER_STEP === 0) yield
     }
   }
 
-  /** Uses no iterator. Each new one passes all deleted entries, which takes quadratic time without a prefetch. */
-  #takeUpTo(tag: number, verdict: Verdict, awaitsCommit: boolean): void {
+  /** Loops over tags, because each new Map iterator rescans deleted entries: quadratic time without a prefetch. */
+  #settleUpTo(tag: number, verdict: SettleAction, awaitsCommit: boolean): void {
     while (this.#tagMin <= tag) {
       const held = this.#held.get(this.#tagMin++)
-      if (held) this.#take(held, verdict, awaitsCommit)
+      if (held) this.#settleOne(held, verdict, awaitsCommit)
     }
   }
 
-  #take(held: Held, verdict: Verdict, awaitsCommit: boolean): void {
+  #settleOne(held: Held, verdict: SettleAction, awaitsCommit: boolean): void {
     this.#held.delete(held.tag)
     if (awaitsCommit) this.#uncommitted.push([held, verdict])
-    else apply(held, verdict)
+    else applySettlement(held, verdict)
   }
 }
 
-function apply({ delivery, holder }: Held, verdict: Verdict): void {
-  // first, so that the channel decides which of its queues is woken first
+function applySettlement({ delivery, holder }: Held, verdict: SettleAction): void {
+  // Free the credit first, so that the channel chooses which of its queues delivers next.
   holder.settled()
   if (verdict === 'ack') delivery.ack()
   else if (verdict === 'reject') delivery.reject()

@@ -7,10 +7,10 @@ import { isList, NO_FIELDS, type Table, Timestamp, type Value } from '../../mode
 import { undecodable, type WireReader } from './wire-reader.ts'
 import type { WireWriter } from './wire-writer.ts'
 
-/** Tables and arrays within each other. */
+/** The deepest allowed nesting of tables and arrays. */
 export const DEPTH_MAX = 64
 
-/** The type and the content of a value. */
+/** A field value that is already encoded, including its type octet. */
 export class EncodedValue {
   readonly bytes: Buffer
 
@@ -19,7 +19,7 @@ export class EncodedValue {
   }
 }
 
-/** Fields to set. Undefined removes one. */
+/** Table fields to set. An undefined value removes the field. */
 export type TableChanges = Readonly<Record<string, Value | Buffer | EncodedValue | undefined>>
 
 const codeOf = (type: string): number => type.charCodeAt(0)
@@ -48,7 +48,7 @@ const FIXED_TYPES = new Map(
 )
 
 export function readTable(reader: WireReader, depth = 1): Table {
-  const end = enter(reader, depth)
+  const end = enterNested(reader, depth)
   const table = readFields(reader, depth)
   reader.end = end
   return table
@@ -69,19 +69,19 @@ export function readValue(reader: WireReader, depth = 1): Value {
     const [bytes, read] = fixedType(type)
     return read(reader.buffer, reader.skip(bytes))
   }
-  const end = enter(reader, depth + 1)
+  const end = enterNested(reader, depth + 1)
   const values: Value[] = []
   while (reader.at < reader.end) values.push(readValue(reader, depth + 1))
   reader.end = end
   return values
 }
 
-/** Refuses what `readValue` refuses, but creates nothing. */
+/** Validates a value as `readValue` does, and skips it without allocating. */
 export function skipValue(reader: WireReader, depth = 1): void {
   const type = reader.octet()
   if (type === TEXT || type === BYTES) reader.skip(reader.long())
   else if (type === TABLE || type === ARRAY) {
-    const end = enter(reader, depth + 1)
+    const end = enterNested(reader, depth + 1)
     while (reader.at < reader.end) {
       if (type === TABLE) reader.skip(reader.octet())
       skipValue(reader, depth + 1)
@@ -90,7 +90,7 @@ export function skipValue(reader: WireReader, depth = 1): void {
   } else reader.skip(fixedType(type)[0])
 }
 
-/** @param base at an encoded table. Those of its fields that are not changed keep their bytes, and so their types */
+/** Writes a table. @param base an encoded table whose unchanged fields are copied with their types */
 export function writeTable(writer: WireWriter, changes: TableChanges, base?: WireReader): void {
   writer.sized(() => {
     if (base) copyUnchanged(writer, changes, base)
@@ -100,7 +100,7 @@ export function writeTable(writer: WireWriter, changes: TableChanges, base?: Wir
 }
 
 function copyUnchanged(writer: WireWriter, changes: TableChanges, base: WireReader): void {
-  const end = base.enter()
+  const end = base.enterNested()
   for (let { at } = base; at < base.end; at = base.at) {
     const name = base.shortstr()
     skipValue(base)
@@ -109,7 +109,7 @@ function copyUnchanged(writer: WireWriter, changes: TableChanges, base: WireRead
   base.end = end
 }
 
-/** Integers have 64 bits, because Java programs cast RabbitMQ's counters to `Long`. */
+/** Writes a field value. Integers get 64 bits, because Java programs cast RabbitMQ's counters to `Long`. */
 function writeValue(writer: WireWriter, value: Value | Buffer | EncodedValue): void {
   if (typeof value === 'string') writer.octet(TEXT).longstr(value)
   else if (value instanceof Uint8Array) writer.octet(BYTES).longstr(value)
@@ -126,9 +126,9 @@ function writeValue(writer: WireWriter, value: Value | Buffer | EncodedValue): v
   else writeTable(writer.octet(TABLE), value)
 }
 
-function enter(reader: WireReader, depth: number): number {
+function enterNested(reader: WireReader, depth: number): number {
   if (depth > DEPTH_MAX) throw undecodable(`tables and arrays are nested more than ${DEPTH_MAX} deep`)
-  return reader.enter()
+  return reader.enterNested()
 }
 
 function fixedType(type: number): FixedType {

@@ -20,19 +20,19 @@ export const EMPTY_FRAME_BYTES = 8
 export const FRAME_BYTES_MIN = 4096
 export const FRAME_BYTES_MAX = 131_072
 
-/** The only class with content. */
+/** The id of the AMQP class `basic`, the only class whose methods carry content. */
 export const BASIC_CLASS = 60
 
 export const HEARTBEAT: Buffer = Buffer.from([HEARTBEAT_FRAME, 0, 0, 0, 0, 0, 0, FRAME_END])
 
-/** Finds the frames in the data of a connection. `next` throws AmqpError, and the rest is then unreadable. */
+/** Splits a connection's bytes into frames. After `next` throws AmqpError, the rest is unreadable. */
 export class FrameReader extends FrameSplitter {
   type = 0
   channel = 0
   readonly payload = new WireReader()
-  /** Like RabbitMQ, it applies this limit to the payload, because some clients do. */
+  /** The frame size limit. As in RabbitMQ, it applies to the payload only, because some clients assume that. */
   bytesMax = FRAME_BYTES_MAX
-  /** While this is set, `payload` gets the eight bytes of a protocol header. */
+  /** While this is set, the next eight bytes are returned in `payload` as a protocol header. */
   expectsProtocolHeader = false
 
   protected override frameBytesAt(source: Buffer, at: number): number {
@@ -54,7 +54,7 @@ export class FrameReader extends FrameSplitter {
   }
 }
 
-/** Reads the payload of a header frame up to its head. @returns the size of the body */
+/** Reads a content header frame up to its properties. @returns the size of the body */
 export function readBodySize(payload: WireReader): number {
   const classId = payload.long() >>> 16
   if (classId === BASIC_CLASS) return payload.longlong()

@@ -16,7 +16,7 @@ import { copyBytes, putShortstr } from './wire-writer.ts'
 
 const [DELIVER, ACK, NACK] = [idOf('basic.deliver'), idOf('basic.ack'), idOf('basic.nack')]
 
-/** Class id, weight and body size. */
+/** The offset of the properties in a header frame's payload: after class id, weight and body size. */
 const HEAD_AT = 12
 
 type Content = Pick<QueueMessage, 'head' | 'headAt' | 'headEnd' | 'body' | 'bodyAt' | 'bodyEnd'>
@@ -28,7 +28,7 @@ interface FrameTarget {
   reserve(bytes: number): void
 }
 
-/** Writes the frames of one channel that messages need, without creating an object. */
+/** Writes a channel's delivery, content and confirm frames without allocating objects. */
 export class MessageFrames {
   readonly #target: FrameTarget
   readonly #channel: number
@@ -73,7 +73,7 @@ export class MessageFrames {
     }
   }
 
-  /** @returns where the payload begins */
+  /** Begins a frame. @returns the offset of its payload */
   #begin(type: number, payloadBytesMax: number): number {
     this.#target.reserve(EMPTY_FRAME_BYTES + payloadBytesMax)
     const { at, buffer } = this.#target
@@ -95,7 +95,7 @@ export class MessageFrames {
   }
 }
 
-/** Returns the header frame and the body frames of a message, for clients. */
+/** Encodes the header frame and the body frames of a message, for use in an AMQP client. */
 export function contentFrames(
   channel: number,
   { body, head }: Pick<Content, 'head' | 'body'>,

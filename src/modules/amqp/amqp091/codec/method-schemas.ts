@@ -2,14 +2,14 @@ const TUNE = { channelMax: 'short', frameMax: 'long', heartbeat: 'short' } as co
 const CLOSE = { replyCode: 'short', replyText: 'shortstr', classId: 'short', methodId: 'short' } as const
 const QUEUE = { ticket: 'short', queue: 'shortstr' } as const
 const EXCHANGE = { ticket: 'short', exchange: 'shortstr' } as const
-const ROUTE = { exchange: 'shortstr', routingKey: 'shortstr' } as const
-const LAST = { nowait: 'bit', arguments: 'table' } as const
-const LINK = {
+const ROUTING_FIELDS = { exchange: 'shortstr', routingKey: 'shortstr' } as const
+const NOWAIT_AND_ARGUMENTS = { nowait: 'bit', arguments: 'table' } as const
+const EXCHANGE_BINDING_FIELDS = {
   ticket: 'short',
   destination: 'shortstr',
   source: 'shortstr',
   routingKey: 'shortstr',
-  ...LAST,
+  ...NOWAIT_AND_ARGUMENTS,
 } as const
 
 /** Class id, method id and fields of the methods of AMQP 0-9-1, with RabbitMQ's extensions. */
@@ -67,30 +67,37 @@ export const METHOD_SCHEMAS = {
       durable: 'bit',
       autoDelete: 'bit',
       internal: 'bit',
-      ...LAST,
+      ...NOWAIT_AND_ARGUMENTS,
     },
   ],
   'exchange.declare-ok': [40, 11, {}],
   'exchange.delete': [40, 20, { ...EXCHANGE, ifUnused: 'bit', nowait: 'bit' }],
   'exchange.delete-ok': [40, 21, {}],
-  'exchange.bind': [40, 30, LINK],
+  'exchange.bind': [40, 30, EXCHANGE_BINDING_FIELDS],
   'exchange.bind-ok': [40, 31, {}],
-  'exchange.unbind': [40, 40, LINK],
+  'exchange.unbind': [40, 40, EXCHANGE_BINDING_FIELDS],
   'exchange.unbind-ok': [40, 51, {}],
 
   'queue.declare': [
     50,
     10,
-    { ...QUEUE, passive: 'bit', durable: 'bit', exclusive: 'bit', autoDelete: 'bit', ...LAST },
+    {
+      ...QUEUE,
+      passive: 'bit',
+      durable: 'bit',
+      exclusive: 'bit',
+      autoDelete: 'bit',
+      ...NOWAIT_AND_ARGUMENTS,
+    },
   ],
   'queue.declare-ok': [50, 11, { queue: 'shortstr', messageCount: 'long', consumerCount: 'long' }],
-  'queue.bind': [50, 20, { ...QUEUE, ...ROUTE, ...LAST }],
+  'queue.bind': [50, 20, { ...QUEUE, ...ROUTING_FIELDS, ...NOWAIT_AND_ARGUMENTS }],
   'queue.bind-ok': [50, 21, {}],
   'queue.purge': [50, 30, { ...QUEUE, nowait: 'bit' }],
   'queue.purge-ok': [50, 31, { messageCount: 'long' }],
   'queue.delete': [50, 40, { ...QUEUE, ifUnused: 'bit', ifEmpty: 'bit', nowait: 'bit' }],
   'queue.delete-ok': [50, 41, { messageCount: 'long' }],
-  'queue.unbind': [50, 50, { ...QUEUE, ...ROUTE, arguments: 'table' }],
+  'queue.unbind': [50, 50, { ...QUEUE, ...ROUTING_FIELDS, arguments: 'table' }],
   'queue.unbind-ok': [50, 51, {}],
 
   'basic.qos': [60, 10, { prefetchSize: 'long', prefetchCount: 'short', global: 'bit' }],
@@ -98,20 +105,31 @@ export const METHOD_SCHEMAS = {
   'basic.consume': [
     60,
     20,
-    { ...QUEUE, consumerTag: 'shortstr', noLocal: 'bit', noAck: 'bit', exclusive: 'bit', ...LAST },
+    {
+      ...QUEUE,
+      consumerTag: 'shortstr',
+      noLocal: 'bit',
+      noAck: 'bit',
+      exclusive: 'bit',
+      ...NOWAIT_AND_ARGUMENTS,
+    },
   ],
   'basic.consume-ok': [60, 21, { consumerTag: 'shortstr' }],
   'basic.cancel': [60, 30, { consumerTag: 'shortstr', nowait: 'bit' }],
   'basic.cancel-ok': [60, 31, { consumerTag: 'shortstr' }],
-  'basic.publish': [60, 40, { ticket: 'short', ...ROUTE, mandatory: 'bit', immediate: 'bit' }],
-  'basic.return': [60, 50, { replyCode: 'short', replyText: 'shortstr', ...ROUTE }],
+  'basic.publish': [60, 40, { ticket: 'short', ...ROUTING_FIELDS, mandatory: 'bit', immediate: 'bit' }],
+  'basic.return': [60, 50, { replyCode: 'short', replyText: 'shortstr', ...ROUTING_FIELDS }],
   'basic.deliver': [
     60,
     60,
-    { consumerTag: 'shortstr', deliveryTag: 'longlong', redelivered: 'bit', ...ROUTE },
+    { consumerTag: 'shortstr', deliveryTag: 'longlong', redelivered: 'bit', ...ROUTING_FIELDS },
   ],
   'basic.get': [60, 70, { ...QUEUE, noAck: 'bit' }],
-  'basic.get-ok': [60, 71, { deliveryTag: 'longlong', redelivered: 'bit', ...ROUTE, messageCount: 'long' }],
+  'basic.get-ok': [
+    60,
+    71,
+    { deliveryTag: 'longlong', redelivered: 'bit', ...ROUTING_FIELDS, messageCount: 'long' },
+  ],
   'basic.get-empty': [60, 72, { clusterId: 'shortstr' }],
   'basic.ack': [60, 80, { deliveryTag: 'longlong', multiple: 'bit' }],
   'basic.reject': [60, 90, { deliveryTag: 'longlong', requeue: 'bit' }],

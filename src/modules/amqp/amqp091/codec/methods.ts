@@ -37,13 +37,13 @@ const LAYOUTS = new Map(
   ]),
 )
 
-/** Class id and method id, as the first four bytes of the payload have them. */
+/** Packs the class id and method id into one number, as in the first four bytes of a method frame's payload. */
 export function idOf(name: MethodName): number {
   const [classId, methodId] = METHOD_SCHEMAS[name]
   return (classId << 16) | methodId
 }
 
-/** Returns the id in a payload without moving in it; 0 if it is too short. */
+/** Peeks at the class and method id of a payload. Returns 0 if the payload is too short. */
 export function methodIdOf({ at, buffer, end }: WireReader): number {
   return end - at < 4 ? 0 : int32At(buffer, at)
 }
@@ -52,7 +52,7 @@ export function nameOf(id: number): MethodName {
   return layoutOf(id).name
 }
 
-/** Long strings are views of the frame. @throws AmqpError */
+/** Decodes a method. Its long strings share the frame's memory. @throws AmqpError */
 export function readMethod(payload: WireReader): Method {
   const { name, fields } = layoutOf(payload.long())
   const method: Record<string, unknown> = { name }
@@ -70,7 +70,7 @@ export function readMethod(payload: WireReader): Method {
   return method as Method
 }
 
-/** Returns a whole frame. Omitted fields are 0, false or empty. */
+/** Encodes a complete method frame. Omitted fields are 0, false or empty. */
 export function methodFrame<Name extends MethodName>(
   channel: number,
   name: Name,
@@ -86,14 +86,14 @@ function writeMethod(writer: WireWriter, id: number, values: Readonly<Record<str
   writer.long(id)
   for (const [index, [field, type]] of fields.entries()) {
     if (type === 'bit') {
-      // no method has a second run of bits
+      // `bits` needs no reset, because no method has a second group of bit fields.
       bits |= Number(values[field] === true) << bitCount++
       if (fields[index + 1]?.[1] !== 'bit') writer.octet(bits)
     } else writeField(writer, type, values[field])
   }
 }
 
-/** The caller's types guarantee that the value has this type, or is undefined. */
+/** Writes a method field. The casts are safe: callers pass a value of this type, or undefined. */
 function writeField(writer: WireWriter, type: Exclude<FieldType, 'bit'>, value: unknown): void {
   if (type === 'table') writeTable(writer, (value ?? NO_FIELDS) as Table)
   else if (type === 'shortstr') writer.shortstr(String(value ?? ''))

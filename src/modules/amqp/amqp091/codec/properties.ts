@@ -1,4 +1,4 @@
-// The head of a message: the end of its header frame, which the broker stores as it came.
+// A message's head is its encoded properties: the end of its header frame, which is stored unchanged.
 //
 //     flags:short  property*        the highest bit says whether the first property is present, and so on
 
@@ -39,17 +39,17 @@ export const PROPERTIES: readonly Property[] = (Object.keys(TYPES) as Name[]).ma
   flag: 0x8000 >> index,
 }))
 
-/** No property has these bits, and they are never on the wire. So a stored head can use them. */
+/** Property flag bits that AMQP does not use. They are never sent, so stored properties can use them. */
 export const SPARE_FLAGS = 3
 
-/** Properties to set. Undefined removes one. Headers are changed one by one. */
+/** Properties to set. Undefined removes a property. Headers are merged field by field. */
 export type HeadChanges = {
   readonly [Each in Name]?: (Each extends 'headers' ? TableChanges : MessageProperties[Each]) | undefined
 }
 
 const EMPTY_HEAD = Buffer.alloc(2)
 
-/** @throws AmqpError */
+/** Decodes the properties of a message. @throws AmqpError */
 export function readProperties(head: WireReader): MessageProperties {
   const flags = head.short()
   const properties: Record<string, unknown> = {}
@@ -59,7 +59,7 @@ export function readProperties(head: WireReader): MessageProperties {
   return properties
 }
 
-/** Returns a new head. What is not changed keeps the bytes that it has in `base`. */
+/** Returns encoded properties with the changes applied. Unchanged ones are copied from `base`. */
 export function headWith(changes: HeadChanges, base = new WireReader(EMPTY_HEAD)): Buffer {
   const writer = new WireWriter().short(0)
   let flags = base.short()
@@ -78,7 +78,7 @@ export function headWith(changes: HeadChanges, base = new WireReader(EMPTY_HEAD)
   return head
 }
 
-/** Moves from the start of a head to a property. @returns whether the head has it */
+/** Moves the reader from the start of the encoded properties to one of them. @returns whether it is present */
 export function seekProperty(head: WireReader, wanted: Name): boolean {
   const flags = head.short()
   for (const { flag, name, type } of PROPERTIES) {

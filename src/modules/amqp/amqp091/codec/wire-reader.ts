@@ -1,9 +1,9 @@
 import { byteAt, int32At } from '../../../../protocol/bytes/big-endian.ts'
 import { ByteReader } from '../../../../protocol/bytes/byte-reader.ts'
-import type { RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
+import type { DecodedTextCache } from '../../../../protocol/bytes/repeated-text.ts'
 import { AmqpError } from './amqp-error.ts'
 
-/** Reads the types of AMQP 0-9-1 §4.2.5 from a range of a buffer. Each method throws AmqpError at its end. */
+/** Reads the types of AMQP 0-9-1 §4.2.5 from a buffer range. Reading past the end throws AmqpError. */
 export class WireReader extends ByteReader {
   protected truncated(): AmqpError {
     return undecodable('a field is longer than its frame or table')
@@ -21,7 +21,7 @@ export class WireReader extends ByteReader {
     return int32At(this.buffer, this.skip(4)) >>> 0
   }
 
-  /** Rounded above 2^53. */
+  /** Reads a 64-bit integer, which loses precision above 2^53. */
   longlong(): number {
     const high = this.long()
     return high === 0 ? this.long() : high * 2 ** 32 + this.long()
@@ -31,12 +31,12 @@ export class WireReader extends ByteReader {
     return this.buffer.toString('utf8', this.skip(this.octet()), this.at)
   }
 
-  /** Like `shortstr`, for a text that is often the same as the last one of this slot. */
-  repeated(texts: RepeatedTexts, slot: number): string {
+  /** Like `shortstr`, but reuses the string cached at index `slot` if the bytes are the same. */
+  cachedShortstr(texts: DecodedTextCache, slot: number): string {
     return texts.at(slot, this.buffer, this.skip(this.octet()), this.at)
   }
 
-  /** Returns a view of the buffer. */
+  /** Reads a long string without copying it. */
   longstr(): Buffer {
     return this.slice(this.long())
   }
@@ -45,7 +45,7 @@ export class WireReader extends ByteReader {
    * Reads the size of a table or an array, and limits the reader to its content.
    * @returns the former `end`, which the caller restores
    */
-  enter(): number {
+  enterNested(): number {
     const { end } = this
     const at = this.skip(this.long())
     this.end = this.at

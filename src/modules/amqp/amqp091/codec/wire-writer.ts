@@ -2,7 +2,7 @@ import { byteAt, putInt16, putInt32, putInt64 } from '../../../../protocol/bytes
 
 export const SHORTSTR_BYTES_MAX = 255
 
-/** A loop copies so few bytes faster than a call into Node.js. */
+/** Up to this size, a JavaScript loop copies bytes faster than a native call. */
 const LOOPED_BYTES_MAX = 48
 
 /** Writes the types of AMQP 0-9-1 §4.2.5 into a buffer that grows. */
@@ -15,38 +15,38 @@ export class WireWriter {
   }
 
   octet(value: number): this {
-    this.#room(1)[this.#at++] = value
+    this.#ensureCapacity(1)[this.#at++] = value
     return this
   }
 
   short(value: number): this {
-    putInt16(this.#room(2), this.#at, value)
+    putInt16(this.#ensureCapacity(2), this.#at, value)
     return this.#advance(2)
   }
 
   long(value: number): this {
-    putInt32(this.#room(4), this.#at, value)
+    putInt32(this.#ensureCapacity(4), this.#at, value)
     return this.#advance(4)
   }
 
   longlong(value: number): this {
-    putInt64(this.#room(8), this.#at, value)
+    putInt64(this.#ensureCapacity(8), this.#at, value)
     return this.#advance(8)
   }
 
   float(value: number): this {
-    this.#room(4).writeFloatBE(value, this.#at)
+    this.#ensureCapacity(4).writeFloatBE(value, this.#at)
     return this.#advance(4)
   }
 
   double(value: number): this {
-    this.#room(8).writeDoubleBE(value, this.#at)
+    this.#ensureCapacity(8).writeDoubleBE(value, this.#at)
     return this.#advance(8)
   }
 
-  /** Cuts a text that is too long. */
+  /** Writes a short string, truncated to 255 bytes. */
   shortstr(text: string): this {
-    this.#at = putShortstr(this.#room(1 + 3 * text.length), this.#at, text)
+    this.#at = putShortstr(this.#ensureCapacity(1 + 3 * text.length), this.#at, text)
     return this
   }
 
@@ -56,10 +56,10 @@ export class WireWriter {
   }
 
   raw(source: Buffer, at = 0, end = source.length): this {
-    return this.#advance(source.copy(this.#room(end - at), this.#at, at, end))
+    return this.#advance(source.copy(this.#ensureCapacity(end - at), this.#at, at, end))
   }
 
-  /** Puts the size of what `write` adds before it. */
+  /** Calls `write`, and prefixes its output with the size in bytes. */
   sized(write: () => void): this {
     const at = this.long(0).#at
     write()
@@ -72,14 +72,14 @@ export class WireWriter {
     return this
   }
 
-  #room(bytes: number): Buffer {
+  #ensureCapacity(bytes: number): Buffer {
     if (this.#at + bytes > this.#buffer.length)
       this.#buffer = Buffer.concat([this.bytes], 2 * this.#at + bytes + 64)
     return this.#buffer
   }
 }
 
-/** Cuts a text that is too long. The caller provides the room. @returns the end */
+/** Writes a short string, truncated to 255 bytes. The caller ensures there is room. @returns the end offset */
 export function putShortstr(target: Buffer, at: number, text: string): number {
   let length = 0
   if (text.length <= LOOPED_BYTES_MAX)

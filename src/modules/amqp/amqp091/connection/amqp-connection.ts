@@ -3,9 +3,9 @@ import { PeerConnection } from '../../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../../transport/peer-link.ts'
 import { AMQP_HEADER, SASL_HEADER } from '../../amqp10/codec/protocol-headers.ts'
 import { ContentMemory } from '../../connections/content-memory.ts'
-import { storedIn } from '../channel/channel.ts'
+import { whenChangesStored } from '../channel/channel.ts'
 import type { AmqpParts } from '../channel/session.ts'
-import type { Verdict } from '../channel/unacked.ts'
+import type { SettleAction } from '../channel/unacked.ts'
 import { AmqpError, REPLY_CODES } from '../codec/amqp-error.ts'
 import {
   BODY_FRAME,
@@ -34,16 +34,19 @@ const [CLOSE, CLOSE_OK] = [idOf('connection.close'), idOf('connection.close-ok')
 /** RabbitMQ's limit for a frame before the login. */
 const FIRST_FRAME_BYTES_MAX = 8192
 
-/** Seconds for the handshake at the beginning, and for that at the end. */
+/** The timeout in seconds for the opening handshake, and for the closing handshake. */
 const HANDSHAKE_TICKS_MAX = 10
 
-/** `leaving`: the client has sent `connection.close`, but its channels still work. `closing`: the broker waits for its end. */
+/**
+ * `leaving`: the client has sent `connection.close`, but its commands still run. `closing`: the broker waits for the
+ * client.
+ */
 type Phase = 'running' | 'leaving' | 'closing' | 'ended'
 
-/** A connection of AMQP 0-9-1: its frames, channel 0, heartbeats and its end. */
+/** An AMQP 0-9-1 connection. Handles framing, channel 0, heartbeats and closing. */
 export class AmqpConnection extends PeerConnection implements SessionPeer {
   readonly memory = new ContentMemory(this.input)
-  /** Set while the connection is in a virtual host. */
+  /** Set while the connection is open in a virtual host. */
   session: OpenSession | undefined
   readonly #parts: AmqpParts
   readonly #amqp10: LazyGateway
@@ -51,12 +54,12 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   readonly #frames = new FrameReader(this.memory)
   #handshake: Handshake | undefined
   #phase: Phase = 'running'
-  /** Whether a method of channel 0 is under way. */
+  /** Whether a connection-level method (channel 0) is still being processed. */
   #isWaiting = false
-  /** Ticks since the last data. Without a session: since the handshake has begun. */
-  #lateTicks = 0
-  /** Whether the socket has closed while messages wait for a quota. */
-  #isLost = false
+  /** Seconds since the client last sent data, or during a handshake, since the handshake began. */
+  #silentTicks = 0
+  /** Whether the socket has closed while published messages still wait for a quota. */
+  #isSocketLost = false
 
   constructor(link: PeerLink, parts: AmqpParts, amqp10: LazyGateway) {
     super(link)
@@ -77,15 +80,15 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   }
 
   /** Sends `connection.close`, and waits for the client's reply. */
-  fail(error: AmqpError, methodId: number, verdict: Verdict = 'channelClosed'): void {
+  fail(error: AmqpError, methodId: number, verdict: SettleAction = 'channelClosed'): void {
     if (this.#phase === 'closing' || this.#phase === 'ended') return
     const isLeaving = this.#phase === 'leaving'
-    // a client without the capability expects a silent end of a refused login
+    // A client without `authentication_failure_close` expects a refused login to just close the socket.
     const isSilent =
       !this.#handshake || (error.code === REPLY_CODES.ACCESS_REFUSED && !this.#handshake.takesLoginFailure)
     if (verdict !== 'abandon')
       this.#parts.log.warn({ peer: this.address, reason: error.message }, 'closed an AMQP connection')
-    this.#leave('closing', verdict)
+    this.#endSession('closing', verdict)
     if (!isSilent) this.send('connection.close', closeFields(error, methodId))
     if (isSilent || isLeaving) this.end()
     this.proceed()
@@ -93,13 +96,13 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
 
   tick(): void {
     const { session } = this
-    if (this.#isLost && !session?.isThrottled) this.destroy()
+    if (this.#isSocketLost && !session?.isThrottled) this.destroy()
     const seconds = session?.terms.heartbeatSeconds ?? 0
     if (seconds > 0 && (this.#parts.ticks + this.id) % Math.max(seconds >> 1, 1) === 0) this.#write(HEARTBEAT)
     session?.tick()
-    // the broker does not read, so the client is not late
-    if (this.isStalled || this.#isLost || (session && seconds === 0)) return
-    if (++this.#lateTicks <= (session ? 2 * seconds : HANDSHAKE_TICKS_MAX)) return
+    // The client cannot time out while the broker is not reading, or with heartbeats off.
+    if (this.isStalled || this.#isSocketLost || (session && seconds === 0)) return
+    if (++this.#silentTicks <= (session ? 2 * seconds : HANDSHAKE_TICKS_MAX)) return
     const reason = session ? `missed heartbeats, timeout: ${seconds} s` : 'the handshake has timed out'
     this.#parts.log.info({ peer: this.address, reason }, 'closed an AMQP connection')
     this.destroy()
@@ -109,8 +112,8 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   override finish(): Promise<void> {
     const close = async (): Promise<void> => {
       await this.session?.finish()
-      // as in RabbitMQ, this counts as a failed delivery
-      this.#leave(this.#phase, 'channelClosed')
+      // As in RabbitMQ, a shutdown counts as a failed delivery of the unacknowledged messages.
+      this.#endSession(this.#phase, 'channelClosed')
       this.fail(
         new AmqpError('CONNECTION_FORCED', "broker forced connection closure with reason 'shutdown'"),
         0,
@@ -123,13 +126,13 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   }
 
   override end(): void {
-    this.#leave('ended', 'abandon')
+    this.#endSession('ended', 'abandon')
     super.end()
   }
 
-  /** Closes at once, for a reason in the broker. */
+  /** Closes the connection at once. The requeued messages do not count as failed deliveries. */
   abort(): void {
-    this.#leave('ended', 'abandon')
+    this.#endSession('ended', 'abandon')
     this.destroy()
   }
 
@@ -137,57 +140,57 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     return this.#isWaiting || this.session?.isFull === true || !this.memory.isGranted
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.#frames.restBytes
   }
 
-  /** A client that stops between the frames of a large message holds memory. */
+  /** Also true between the frames of a large message, because a client that stops there holds memory. */
   protected override waitsForPeer(): boolean {
     return super.waitsForPeer() || (!this.isStalled && this.memory.expectedBytes > 0)
   }
 
   override get requestBeganMs(): number | undefined {
-    return this.isStalled || this.#isLost ? undefined : super.requestBeganMs
+    return this.isStalled || this.#isSocketLost ? undefined : super.requestBeganMs
   }
 
   protected override received(chunk: Buffer): void {
-    if (this.session) this.#lateTicks = 0
+    if (this.session) this.#silentTicks = 0
     this.#frames.push(chunk)
   }
 
-  protected override keepRest(): void {
+  protected override copyUnhandledInput(): void {
     this.#frames.hold()
   }
 
-  protected override dropRest(): void {
+  protected override releaseInputBuffers(): void {
     this.#frames.clear()
   }
 
   override isBackedUp(bytesMax?: number): boolean {
-    return !this.#isLost && super.isBackedUp(bytesMax)
+    return !this.#isSocketLost && super.isBackedUp(bytesMax)
   }
 
-  /** To store the waiting messages at once would let a client avoid its quota by reconnecting. */
+  /** Keeps throttled messages waiting after the socket closes, so that a reconnect cannot bypass the quota. */
   protected override outlastsSocket(): boolean {
-    this.#isLost = this.session?.isThrottled === true
-    if (this.#isLost) this.session?.window.close()
-    return this.#isLost
+    this.#isSocketLost = this.session?.isThrottled === true
+    if (this.#isSocketLost) this.session?.window.close()
+    return this.#isSocketLost
   }
 
   protected override closed(): void {
-    this.#leave('ended', 'channelClosed')
+    this.#endSession('ended', 'channelClosed')
   }
 
   protected override handleNext(): boolean {
     if (this.session?.runNext()) return true
     if (this.#phase === 'leaving' && !this.#isWaiting && this.session?.isIdle !== false)
-      void this.#await(this.#confirmClose(), CLOSE)
+      void this.#pauseUntil(this.#confirmClose(), CLOSE)
     if (this.isStalled || !this.#nextFrame()) return false
     const { payload, type } = this.#frames
     const id = type === METHOD_FRAME ? methodIdOf(payload) : 0
     this.countRequest(payload.end - payload.at)
     try {
-      if (!this.#handshake) this.#greet()
+      if (!this.#handshake) this.#handleProtocolHeader()
       else if (this.#phase === 'running') this.#handleFrame(this.#handshake, id)
       else if (this.#phase === 'closing' && (id === CLOSE || id === CLOSE_OK)) {
         if (id === CLOSE) this.send('connection.close-ok')
@@ -203,21 +206,21 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     try {
       if (this.#phase !== 'ended' && this.#frames.next()) return true
     } catch (error) {
-      // the client's reply cannot be found any more
+      // Framing is lost, so close without waiting for the client's `close-ok`.
       this.fail(refusalOf(error, this.#parts.log), 0)
       this.end()
     }
-    if (this.#phase === 'ended') this.dropRest()
+    if (this.#phase === 'ended') this.releaseInputBuffers()
     this.#frames.payload.set()
     return false
   }
 
-  /** The protocol header chooses the version. An unknown one gets that of 0-9-1 as its answer (§4.2.2). */
-  #greet(): void {
+  /** Picks the AMQP version by the protocol header. An unknown header gets the 0-9-1 header in reply (§4.2.2). */
+  #handleProtocolHeader(): void {
     const { at, buffer, end } = this.#frames.payload
     const newer = [SASL_HEADER, AMQP_HEADER].find((header) => header.compare(buffer, at, end) === 0)
     this.#frames.expectsProtocolHeader = false
-    if (newer) void this.#await(this.#passToAmqp10(newer), 0)
+    if (newer) void this.#pauseUntil(this.#passToAmqp10(newer), 0)
     else if (PROTOCOL_HEADER.compare(buffer, at, end) === 0)
       this.#handshake = new Handshake(this.#parts, this, this.#socket.tls)
     else {
@@ -245,8 +248,8 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     if (isOfChannels && channel > 0 && this.session) this.session.frame(this.#frames)
     else if (type === METHOD_FRAME && channel === 0) {
       const work = this.#handleMethod(handshake, readMethod(payload))
-      // RabbitMQ names no method for a refused login
-      if (work) void this.#await(work, id === idOf('connection.start-ok') ? 0 : id)
+      // Like RabbitMQ, report method id 0 for a refused login.
+      if (work) void this.#pauseUntil(work, id === idOf('connection.start-ok') ? 0 : id)
     } else if (!isOfChannels && type !== HEARTBEAT_FRAME)
       throw new AmqpError('FRAME_ERROR', `type ${type}: unknown_frame`)
     else if (isOfChannels || channel > 0)
@@ -273,30 +276,30 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   }
 
   async #open(handshake: Handshake, host: string): Promise<void> {
-    const login = await handshake.enter(host)
+    const login = await handshake.enterVhost(host)
     if (this.#phase !== 'running') return
-    const [group, replay] = [this.#parts.amqp.hostDirectory.elsewhere(host), handshake.takeReplay(host)]
+    const [group, replay] = [this.#parts.amqp.vhostDirectory.otherGroupOf(host), handshake.takeReplay(host)]
     if (group !== undefined)
-      return this.#parts.passed.passOpened(group, this.#socket, () =>
+      return this.#parts.passed.proxyAfterHandshake(group, this.#socket, () =>
         this.#phase === 'running' ? this.handOver(Buffer.concat([replay, this.#frames.unread()])) : undefined,
       )
     this.session = new OpenSession(this.#parts, this, handshake, login, host)
-    this.#lateTicks = 0
+    this.#silentTicks = 0
     this.send('connection.open-ok')
   }
 
   async #confirmClose(): Promise<void> {
     if (this.session) {
       await this.session.finish()
-      for (const work of this.#leave(this.#phase, 'channelClosed')) await work
-      await storedIn(this.#parts.broker)
+      for (const work of this.#endSession(this.#phase, 'channelClosed')) await work
+      await whenChangesStored(this.#parts.broker)
     }
     this.send('connection.close-ok')
-    // the Go client reports an error if the broker closes the socket first
-    if (this.#phase === 'leaving') this.#leave('closing', 'channelClosed')
+    // Keep the socket open, because the Go client reports an error if the broker closes it first.
+    if (this.#phase === 'leaving') this.#endSession('closing', 'channelClosed')
   }
 
-  async #await(work: Promise<void>, id: number): Promise<void> {
+  async #pauseUntil(work: Promise<void>, id: number): Promise<void> {
     this.#isWaiting = true
     try {
       await work
@@ -307,10 +310,10 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     this.proceed()
   }
 
-  #leave(phase: Phase, verdict: Verdict): Promise<void>[] {
+  #endSession(phase: Phase, verdict: SettleAction): Promise<void>[] {
     const { session } = this
     this.#phase = phase
-    this.#lateTicks = 0
+    this.#silentTicks = 0
     this.session = undefined
     return session?.end(verdict) ?? []
   }

@@ -1,7 +1,7 @@
-import { KEPT_ITEM_BYTES, memoryBytesOf, type Publication } from '../channel/transaction.ts'
+import { BUFFERED_ITEM_BYTES, memoryBytesOf, type Publication } from '../channel/transaction.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 
-/** A whole message, or the payload of another method. */
+/** A complete published message, or the encoded payload of any other method. */
 export type Command = Publication | WireReader
 
 interface Entry {
@@ -11,24 +11,24 @@ interface Entry {
   next: Entry | undefined
 }
 
-/** Copies of the commands that wait in a channel. Methods stay encoded, because a decoded table can be much larger. */
-export class Backlog {
+/** Copies of a channel's waiting commands. Methods stay encoded, because a decoded table can be much larger. */
+export class CommandBacklog {
   bytes = 0
   #first: Entry | undefined
   #last: Entry | undefined
 
-  /** The backlog must not be empty. */
+  /** The oldest command. The backlog must not be empty. */
   get first(): Entry {
     return this.#first as Entry
   }
 
-  /** @returns the memory that it takes */
+  /** Appends a copy of a command. @returns the bytes of memory that the copy takes */
   add(id: number, given: Command): number {
     const isMethod = given instanceof WireReader
     const command = isMethod
       ? new WireReader(Buffer.from(given.buffer.subarray(given.at, given.end)))
       : { message: given.message.copy(), isMandatory: given.isMandatory }
-    const bytes = isMethod ? KEPT_ITEM_BYTES + given.end - given.at : memoryBytesOf(given.message)
+    const bytes = isMethod ? BUFFERED_ITEM_BYTES + given.end - given.at : memoryBytesOf(given.message)
     const entry = { id, command, bytes, next: undefined }
     if (this.#last) this.#last.next = entry
     this.#first ??= entry
@@ -37,7 +37,7 @@ export class Backlog {
     return bytes
   }
 
-  /** @returns the memory that is free now */
+  /** Removes the oldest command. @returns the bytes of memory that were freed */
   shift(): number {
     const { bytes, next } = this.first
     this.#first = next

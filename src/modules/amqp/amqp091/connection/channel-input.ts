@@ -1,45 +1,45 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import type { ContentMemory } from '../../connections/content-memory.ts'
-import { HostDenial } from '../../model/access/host-permit.ts'
+import { VhostDenial } from '../../model/access/host-permit.ts'
 import { Channel, OverQuota } from '../channel/channel.ts'
 import { ChannelOutput } from '../channel/channel-output.ts'
 import type { Session } from '../channel/session.ts'
-import type { Verdict } from '../channel/unacked.ts'
+import type { SettleAction } from '../channel/unacked.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { BODY_FRAME, HEADER_FRAME, METHOD_FRAME } from '../codec/frames.ts'
 import { idOf, methodIdOf, nameOf, readMethod } from '../codec/methods.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 import { dispatch } from '../methods/dispatch.ts'
-import type { Handled } from '../methods/handler.ts'
-import { Backlog, type Command } from './backlog.ts'
+import type { HandlerResult } from '../methods/handler.ts'
+import { type Command, CommandBacklog } from './backlog.ts'
 import { IncomingMessage } from './incoming-message.ts'
 import { closeFields, refusalOf } from './refusal.ts'
 
 const [PUBLISH, ACK, CONSUME] = [idOf('basic.publish'), idOf('basic.ack'), idOf('basic.consume')]
 const [CLOSE, CLOSE_OK] = [idOf('channel.close'), idOf('channel.close-ok')]
 
-/** Pauses before a command is repeated. */
-const BUSY_MS = 5
-const BLOCKED_MS = 500
+/** The delays before a command is retried: while the store is busy, and while it is not writable. */
+const BUSY_RETRY_MS = 5
+const BLOCKED_RETRY_MS = 500
 
-const EXPECTED: Readonly<Record<number, string>> = {
+const UNEXPECTED_FRAME_TEXTS: Readonly<Record<number, string>> = {
   [METHOD_FRAME]: 'expected method frame, got non method frame instead',
   [HEADER_FRAME]: 'expected content header for class 60, got non content header frame instead',
   [BODY_FRAME]: 'expected content body, got non content body frame instead',
 }
 
-/** The connection of a channel. */
+/** What a `ChannelInput` needs from its connection. */
 export interface InputOwner extends Session {
   readonly memory: ContentMemory
-  /** Called when a wait has ended. The owner calls `runNext` until that returns false. */
+  /** Called when a channel can continue. The connection then calls `runNext` until it returns false. */
   wake(input: ChannelInput): void
   countBacklog(bytes: number): void
-  /** Called when a channel begins to wait for the disk, and without a reason when that ends. */
+  /** Called with a reason when a channel is blocked by the disk, and with undefined when it is unblocked. */
   countBlocked(reason: string | undefined): void
-  /** Closes the connection if its user may no longer have it. */
+  /** Closes the connection if its user has lost access to the virtual host. */
   checkLogin(): void
-  /** Frees the number of a channel. */
+  /** Removes a closed channel, so that its number can be reused. */
   remove(number: number): void
   fail(error: AmqpError, methodId: number): void
 }
@@ -52,11 +52,11 @@ export class ChannelInput {
   readonly channel: Channel
   readonly #owner: InputOwner
   #incoming: IncomingMessage | undefined
-  /** Undefined while it is empty. */
-  #backlog: Backlog | undefined
-  /** The command that runs. It never rejects. */
+  /** The waiting commands. Undefined if there are none. */
+  #backlog: CommandBacklog | undefined
+  /** The command that is running. The promise never rejects. */
   work: Promise<void> | undefined
-  /** Set while the first command of the backlog waits for its next attempt. */
+  /** Set while the oldest waiting command is paused before a retry. */
   #timer: Timer | undefined
   #isBlocked = false
   /** Whether the send quota has caused the last pause. */
@@ -84,18 +84,19 @@ export class ChannelInput {
     const id = expected === METHOD_FRAME ? ownId : PUBLISH
     try {
       if (!this.channel.isOpen) this.#whileClosing(ownId)
-      else if (type !== expected) throw new AmqpError('UNEXPECTED_FRAME', EXPECTED[expected] ?? '')
-      else if (id === PUBLISH) this.#assemble(type, payload)
+      else if (type !== expected)
+        throw new AmqpError('UNEXPECTED_FRAME', UNEXPECTED_FRAME_TEXTS[expected] ?? '')
+      else if (id === PUBLISH) this.#assembleMessage(type, payload)
       else {
         if (id === CLOSE) this.#owesCloseOk = true
-        this.#accept(id, payload)
+        this.#runOrEnqueue(id, payload)
       }
     } catch (error) {
       this.#fail(error, id)
     }
   }
 
-  /** Runs the first command of the backlog. @returns false if there is none, or if it must still wait */
+  /** Runs the oldest waiting command. @returns false if there is none, or if it must still wait */
   runNext(): boolean {
     const backlog = this.#backlog
     if (!backlog || this.work || this.#timer) return false
@@ -111,18 +112,20 @@ export class ChannelInput {
     const { consuming, isOpen } = this.channel
     if (!consuming || !isOpen) return
     try {
-      // an acknowledgement may wait in the backlog
+      // Skip the timeouts while the channel is blocked, because an acknowledgement may be in the backlog.
       if (!this.#isBlocked) consuming.checkTimeouts()
       if (isUserChanged)
         for (const { queue } of consuming.consumers.values())
           this.#owner.permit.require('read', 'queue', queue.name)
     } catch (error) {
-      this.#fail(error, error instanceof HostDenial ? CONSUME : 0)
+      this.#fail(error, error instanceof VhostDenial ? CONSUME : 0)
     }
   }
 
-  /** Drops the waiting commands, and frees all that the channel holds. It sends nothing. @returns as `Deliveries.close` */
-  end(verdict: Verdict): Promise<void> | undefined {
+  /**
+   * Drops the waiting commands and frees the channel, without sending. @returns a promise if that takes several turns
+   */
+  end(verdict: SettleAction): Promise<void> | undefined {
     this.channel.isOpen = false
     const releasing = this.channel.release(verdict)
     this.#incoming?.clear(true)
@@ -134,7 +137,7 @@ export class ChannelInput {
     return releasing
   }
 
-  #assemble(type: number, payload: WireReader): void {
+  #assembleMessage(type: number, payload: WireReader): void {
     this.#incoming ??= new IncomingMessage(this.#owner.memory)
     const incoming = this.#incoming
     const { maxMessageSize } = this.#owner.parts.broker.settings
@@ -144,36 +147,36 @@ export class ChannelInput {
     } else if (
       type === HEADER_FRAME ? incoming.addHeader(payload, maxMessageSize) : incoming.addBody(payload)
     ) {
-      this.#accept(PUBLISH, incoming)
+      this.#runOrEnqueue(PUBLISH, incoming)
       incoming.clear()
     }
   }
 
-  #accept(id: number, command: Command): void {
+  #runOrEnqueue(id: number, command: Command): void {
     if (this.isIdle && this.#attempt(id, command)) return
-    this.#backlog ??= new Backlog()
+    this.#backlog ??= new CommandBacklog()
     this.#owner.countBacklog(this.#backlog.add(id, command))
   }
 
-  /** @returns false if the command must be repeated */
+  /** Tries to run a command. @returns false if it must be retried */
   #attempt(id: number, command: Command): boolean {
     try {
       if (command instanceof WireReader) this.#handle(id, command)
       else this.channel.publish(command)
     } catch (error) {
       this.#wasOverQuota = id === PUBLISH && error instanceof OverQuota
-      if (this.#pauseFor(error)) return false
+      if (this.#scheduleRetry(error)) return false
       this.#fail(error, id)
     }
     return true
   }
 
   #handle(id: number, payload: WireReader): void {
-    const work = this.#begin(id, payload)
-    if (work) this.work = this.#await(work, id)
+    const work = this.#startMethod(id, payload)
+    if (work) this.work = this.#pauseUntil(work, id)
   }
 
-  #begin(id: number, payload: WireReader): Handled {
+  #startMethod(id: number, payload: WireReader): HandlerResult {
     if (id === ACK) {
       payload.skip(4)
       return this.channel.settle(payload.longlong(), (payload.octet() & 1) === 1, 'ack')
@@ -182,7 +185,7 @@ export class ChannelInput {
     return id === CLOSE ? this.#close() : dispatch(this.channel, method.name, method)
   }
 
-  async #await(work: Promise<void>, id: number): Promise<void> {
+  async #pauseUntil(work: Promise<void>, id: number): Promise<void> {
     try {
       await work
     } catch (error) {
@@ -192,14 +195,14 @@ export class ChannelInput {
     this.#owner.wake(this)
   }
 
-  /** @returns whether the error passes by itself */
-  #pauseFor(error: unknown): boolean {
+  /** Schedules a retry after a temporary error. @returns false for any other error */
+  #scheduleRetry(error: unknown): boolean {
     if (!(error instanceof MqError) || (error.kind !== 'busy' && error.kind !== 'notWritable')) return false
     if (error.kind === 'notWritable') this.#setBlocked(error.message)
-    // a quota may be raised in the meantime
-    const busyMs = error instanceof OverQuota ? Math.min(error.waitMs, BLOCKED_MS) : BUSY_MS
+    // Cap the wait, because the quota may be raised in the meantime.
+    const busyMs = error instanceof OverQuota ? Math.min(error.waitMs, BLOCKED_RETRY_MS) : BUSY_RETRY_MS
     this.#timer = this.#owner.parts.broker.host.clock.after(
-      error.kind === 'busy' ? busyMs : BLOCKED_MS,
+      error.kind === 'busy' ? busyMs : BLOCKED_RETRY_MS,
       () => {
         this.#timer = undefined
         this.#owner.wake(this)
@@ -225,7 +228,7 @@ export class ChannelInput {
     this.#owner.remove(channel.number)
   }
 
-  /** After an error, all frames are dropped until the client confirms the end. */
+  /** Drops all frames after a channel error, until the client sends `channel.close-ok`. */
   #whileClosing(id: number): void {
     const { number } = this.channel
     if (id === CLOSE) new ChannelOutput(this.#owner, number).send('channel.close-ok')
@@ -235,9 +238,9 @@ export class ChannelInput {
   #fail(error: unknown, id: number): void {
     const { parts, peer, permit } = this.#owner
     const refusal = refusalOf(error, parts.log)
-    if (error instanceof HostDenial) this.#owner.checkLogin()
+    if (error instanceof VhostDenial) this.#owner.checkLogin()
     if (!this.channel.isOpen) return
-    if (error instanceof HostDenial) permit.audit(nameOf(id), error.subject, '', 'refused')
+    if (error instanceof VhostDenial) permit.audit(nameOf(id), error.subject, '', 'refused')
     if (refusal.closesConnection) this.#owner.fail(refusal, id)
     else {
       parts.log.info({ peer: peer.address, reason: refusal.message }, 'closed an AMQP channel')

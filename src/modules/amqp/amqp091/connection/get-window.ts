@@ -1,11 +1,11 @@
 import { SendWindow } from '../../../contract/send-window.ts'
-import type { Window } from '../channel/session.ts'
+import type { DeliveryWindow } from '../channel/session.ts'
 
-/** A window that also paces `basic.get`. */
-export class GetWindow extends SendWindow implements Window {
+/** A connection's delivery flow control, which also runs `basic.get` requests one at a time. */
+export class GetWindow extends SendWindow implements DeliveryWindow {
   #lastGet: Promise<unknown> | undefined
 
-  inTurn(get: (done: () => void) => void): Promise<void> {
+  enqueueGet(get: (done: () => void) => void): Promise<void> {
     const { peer } = this.owner
     const run = async (): Promise<void> => {
       await this.#lastGet

@@ -1,10 +1,10 @@
-import type { HostLogin, Proof } from '../../../../access/host-login.ts'
+import type { LoginProof, VhostLogin } from '../../../../access/host-login.ts'
 import type { TlsFacts } from '../../../../base/host.ts'
 import { RELEASE } from '../../../../base/release.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
-import { checkEntry, logInAt, whenServing } from '../../connections/host-entry.ts'
+import { checkVhostAccess, logInPeer, whenServing } from '../../connections/host-entry.ts'
 import { isTable, NO_FIELDS, type Table } from '../../model/types/table.ts'
-import type { AmqpParts, ClientTerms } from '../channel/session.ts'
+import type { AmqpParts, NegotiatedOptions } from '../channel/session.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, PROTOCOL_HEADER } from '../codec/frames.ts'
 import { type Fields, type MethodName, methodFrame } from '../codec/methods.ts'
@@ -27,8 +27,8 @@ export interface AmqpPeer extends PeerConnection {
   send<Name extends MethodName>(name: Name, fields?: Partial<Fields<Name>>): void
 }
 
-/** The steps from the protocol header to `connection.open`, and their results. Each step throws what `refusalOf` knows. */
-export class Handshake implements ClientTerms {
+/** Runs the handshake up to `connection.open`, and keeps its results. `refusalOf` maps its errors to replies. */
+export class Handshake implements NegotiatedOptions {
   expected: MethodName | undefined = 'connection.start-ok'
   mechanism = ''
   /** The client's properties as JSON, which takes less memory than the table. */
@@ -43,9 +43,9 @@ export class Handshake implements ClientTerms {
   readonly isTls: boolean
   readonly #parts: AmqpParts
   readonly #peer: AmqpPeer
-  readonly #certified: string
-  #login: HostLogin | undefined
-  /** The client's frame until `connection.open`, in case that another group serves it. */
+  readonly #certificateUser: string
+  #login: VhostLogin | undefined
+  /** The client's `connection.start-ok` frame, kept for a replay if another group has the virtual host. */
   #startOk: Buffer | undefined
 
   /** Sends `connection.start`, unless another group has negotiated with the client. */
@@ -53,7 +53,7 @@ export class Handshake implements ClientTerms {
     const { broker, settings } = parts
     this.#parts = parts
     this.#peer = peer
-    this.#certified = tls?.[settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject'] ?? ''
+    this.#certificateUser = tls?.[settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject'] ?? ''
     this.isTls = tls !== undefined
     this.channelsMax = peer.isFromGroup ? 0xffff : settings.amqpChannelsMax
     if (peer.isFromGroup) return
@@ -66,7 +66,7 @@ export class Handshake implements ClientTerms {
         product: settings.amqpProduct,
         version: settings.amqpVersion,
       },
-      mechanisms: Buffer.from(offeredMechanisms(this.#certified)),
+      mechanisms: Buffer.from(offeredMechanisms(this.#certificateUser)),
       locales: Buffer.from('en_US'),
     })
   }
@@ -81,7 +81,7 @@ export class Handshake implements ClientTerms {
     this.takesBlocked = capabilities['connection.blocked'] === true
     this.takesLoginFailure = capabilities.authentication_failure_close === true
     this.changesRunningPrefetch = clientProperties.product === 'py-amqp'
-    this.#login = await this.logIn(proofOf(mechanism, response, this.#certified), 'connection.start-ok')
+    this.#login = await this.logIn(proofOf(mechanism, response, this.#certificateUser), 'connection.start-ok')
     if (!this.#login)
       throw new AmqpError(
         'ACCESS_REFUSED',
@@ -94,22 +94,22 @@ export class Handshake implements ClientTerms {
   }
 
   tune({ channelMax, frameMax, heartbeat }: Fields<'connection.tune-ok'>): void {
-    this.frameBytesMax = negotiated('frame_max', frameMax, FRAME_BYTES_MIN, FRAME_BYTES_MAX)
-    this.channelsMax = negotiated('channel_max', channelMax, 1, this.channelsMax)
+    this.frameBytesMax = negotiateLimit('frame_max', frameMax, FRAME_BYTES_MIN, FRAME_BYTES_MAX)
+    this.channelsMax = negotiateLimit('channel_max', channelMax, 1, this.channelsMax)
     this.heartbeatSeconds = heartbeat
     this.expected = 'connection.open'
   }
 
-  /** Waits until the queues are loaded. @returns the login, if it may use this virtual host */
-  async enter(name: string): Promise<HostLogin> {
-    const login = this.#login as HostLogin
+  /** Waits until the queues are loaded, and checks access to the virtual host. @returns the login */
+  async enterVhost(name: string): Promise<VhostLogin> {
+    const login = this.#login as VhostLogin
     this.expected = undefined
     await whenServing(this.#parts.broker, this.#peer)
-    checkEntry(this.#parts.broker, login, name, 'connection.open')
+    checkVhostAccess(this.#parts.broker, login, name, 'connection.open')
     return login
   }
 
-  /** Returns the client's part of the handshake, once. Another group checks the login with it again. */
+  /** Returns the client's handshake frames for another broker group, which checks the login again. Call it once. */
   takeReplay(virtualHost: string): Buffer {
     const { channelsMax: channelMax, frameBytesMax: frameMax, heartbeatSeconds: heartbeat } = this
     const startOk = this.#startOk as Buffer
@@ -123,14 +123,14 @@ export class Handshake implements ClientTerms {
     ])
   }
 
-  /** @returns undefined if the proof is refused */
-  logIn(proof: Proof, request: MethodName): Promise<HostLogin | undefined> {
-    return logInAt(this.#parts, this.#peer, proof, request)
+  /** @returns undefined if the credentials are refused */
+  logIn(proof: LoginProof, request: MethodName): Promise<VhostLogin | undefined> {
+    return logInPeer(this.#parts, this.#peer, proof, request)
   }
 }
 
-/** @param value 0 if the client has no limit of its own */
-function negotiated(name: string, value: number, min: number, max: number): number {
+/** Validates a limit from `connection.tune-ok`. @param value 0 if the client has no limit of its own */
+function negotiateLimit(name: string, value: number, min: number, max: number): number {
   if (value === 0 || (value >= min && value <= max)) return value || max
   const problem =
     value < min

@@ -1,7 +1,7 @@
 import { NO_KEYS, QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
+import { DecodedTextCache } from '../../../../protocol/bytes/repeated-text.ts'
 import type { ContentMemory } from '../../connections/content-memory.ts'
-import { unmet } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/host-error.ts'
 import type { Publication } from '../channel/transaction.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { BODY_FRAME, HEADER_FRAME, METHOD_FRAME, readBodySize } from '../codec/frames.ts'
@@ -10,11 +10,11 @@ import { copyBytes, SHORTSTR_BYTES_MAX } from '../codec/wire-writer.ts'
 
 const NO_BYTES: Buffer = Buffer.alloc(0)
 
-/** A buffer for heads up to this size stays with the channel. */
+/** A channel reuses its buffer for message properties up to this size. */
 const KEPT_HEAD_BYTES_MAX = 2048
 
-/** A body gets at most this many times the memory that its received part needs. */
-const GROWTH = 32
+/** A body's buffer is at most this many times as large as the bytes received so far. */
+const BODY_GROWTH_FACTOR = 32
 
 /** Joins the frames of the messages of one channel. A body that has one frame is not copied. */
 export class IncomingMessage implements Publication {
@@ -22,7 +22,7 @@ export class IncomingMessage implements Publication {
   isMandatory = false
   expectedFrame = METHOD_FRAME
   readonly #memory: ContentMemory
-  readonly #texts = new RepeatedTexts()
+  readonly #texts = new DecodedTextCache()
   #head = NO_BYTES
   #body = NO_BYTES
   #bodyBytes = 0
@@ -35,28 +35,28 @@ export class IncomingMessage implements Publication {
   /** Reads the fields of `basic.publish`. */
   begin(payload: WireReader): void {
     payload.short()
-    this.message.exchange = payload.repeated(this.#texts, 0)
-    const key = payload.repeated(this.#texts, 1)
+    this.message.exchange = payload.cachedShortstr(this.#texts, 0)
+    const key = payload.cachedShortstr(this.#texts, 1)
     const bits = payload.octet()
     payload.expectEnd()
     if (bits & 2) throw new AmqpError('NOT_IMPLEMENTED', 'immediate=true')
-    // each invalid byte has become a character of three
+    // Decoding turns each invalid UTF-8 byte into a 3-byte character, which can make the key too long.
     if (3 * key.length > SHORTSTR_BYTES_MAX && Buffer.byteLength(key) > SHORTSTR_BYTES_MAX)
-      throw unmet('the routing key is not UTF-8')
+      throw invalidRequest('the routing key is not UTF-8')
     this.message.key = key
     this.isMandatory = (bits & 1) === 1
     this.expectedFrame = HEADER_FRAME
   }
 
-  /** @returns whether the message is complete */
+  /** Adds the content header frame. @returns whether the message is complete */
   addHeader(payload: WireReader, bodyBytesMax: number): boolean {
     const bodyBytes = readBodySize(payload)
     if (bodyBytes > bodyBytesMax)
-      throw unmet(
+      throw invalidRequest(
         `message size ${bodyBytes} is larger than configured max size ${bodyBytesMax} (maxMessageSize)`,
       )
     const { at, buffer, end } = payload
-    if (end - at > this.#head.length) this.#head = this.#replace(this.#head, end - at + 32)
+    if (end - at > this.#head.length) this.#head = this.#reallocate(this.#head, end - at + 32)
     copyBytes(buffer, at, end, this.#head, 0)
     this.message.setHead(this.#head, 0, end - at)
     this.#bodyBytes = bodyBytes
@@ -65,7 +65,7 @@ export class IncomingMessage implements Publication {
     return bodyBytes === 0
   }
 
-  /** @returns whether the message is complete. It is valid until the next frame */
+  /** Adds a body frame. @returns whether the message is complete; it is then valid until the next frame */
   addBody({ at, buffer, end }: WireReader): boolean {
     const before = this.#receivedBytes
     const bytes = before + end - at
@@ -74,7 +74,11 @@ export class IncomingMessage implements Publication {
     if (end - at === this.#bodyBytes) this.message.setBody(buffer, at, end)
     else {
       if (bytes > this.#body.length)
-        this.#body = this.#replace(this.#body, Math.min(this.#bodyBytes, GROWTH * bytes), before)
+        this.#body = this.#reallocate(
+          this.#body,
+          Math.min(this.#bodyBytes, BODY_GROWTH_FACTOR * bytes),
+          before,
+        )
       buffer.copy(this.#body, before, at, end)
       this.message.setBody(this.#body, 0, bytes)
     }
@@ -82,10 +86,10 @@ export class IncomingMessage implements Publication {
     return bytes === this.#bodyBytes
   }
 
-  /** Forgets the message. @param isLast whether the channel has ended */
+  /** Resets for the next message. @param isLast whether the channel has closed, so no buffer is kept */
   clear(isLast = false): void {
-    if (isLast || this.#head.length > KEPT_HEAD_BYTES_MAX) this.#head = this.#replace(this.#head, 0)
-    if (this.#body !== NO_BYTES) this.#body = this.#replace(this.#body, 0)
+    if (isLast || this.#head.length > KEPT_HEAD_BYTES_MAX) this.#head = this.#reallocate(this.#head, 0)
+    if (this.#body !== NO_BYTES) this.#body = this.#reallocate(this.#body, 0)
     this.message.setHead(NO_BYTES, 0, 0)
     this.message.setBody(NO_BYTES, 0, 0)
     this.message.moreKeys = NO_KEYS
@@ -95,7 +99,7 @@ export class IncomingMessage implements Publication {
     this.expectedFrame = METHOD_FRAME
   }
 
-  #replace(old: Buffer, bytes: number, keptBytes = 0): Buffer {
+  #reallocate(old: Buffer, bytes: number, keptBytes = 0): Buffer {
     const buffer = bytes > 0 ? this.#memory.take(bytes) : NO_BYTES
     old.copy(buffer, 0, 0, keptBytes)
     if (old !== NO_BYTES) this.#memory.release(old)

@@ -1,6 +1,6 @@
 import type { Gateway } from '../../../contract/gateway.ts'
 
-/** A second gateway at the same port, whose code is loaded for its first client. */
+/** A second gateway on the same port, whose code is loaded when its first client connects. */
 export class LazyGateway {
   running: Gateway | undefined
   readonly #load: () => Promise<() => Gateway>
@@ -10,7 +10,7 @@ export class LazyGateway {
     this.#load = load
   }
 
-  /** Calls back with the gateway, unless `drain` was called. */
+  /** Loads the gateway and passes it to the callback, unless `drain` was called. */
   async use(callback: (gateway: Gateway) => void): Promise<void> {
     const create = await this.#load()
     if (this.#isClosed) return

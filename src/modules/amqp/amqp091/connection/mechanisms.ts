@@ -1,15 +1,15 @@
-import { ANONYMOUS, type Proof } from '../../../../access/host-login.ts'
+import { ANONYMOUS, type LoginProof } from '../../../../access/host-login.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { readFields } from '../codec/field-table.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 
-/** @param certified the user in the client's certificate; empty without one */
+/** Lists the SASL mechanisms. @param certified the user in the client's certificate, or '' */
 export function offeredMechanisms(certified: string): string {
   return `PLAIN AMQPLAIN ANONYMOUS${certified && ' EXTERNAL'}`
 }
 
 /** Reads the response of a SASL mechanism. @throws AmqpError */
-export function proofOf(mechanism: string, response: Buffer, certified: string): Proof {
+export function proofOf(mechanism: string, response: Buffer, certified: string): LoginProof {
   if (mechanism === 'ANONYMOUS') return ANONYMOUS
   if (mechanism === 'EXTERNAL' && certified !== '') return { user: certified, isCertified: true }
   if (mechanism === 'PLAIN') {

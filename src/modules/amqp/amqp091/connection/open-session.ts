@@ -1,15 +1,15 @@
 import type { Caller } from '../../../../access/caller.ts'
-import type { HostLogin } from '../../../../access/host-login.ts'
+import type { VhostLogin } from '../../../../access/host-login.ts'
 import type { Principal } from '../../../../auth/authority.ts'
-import { lackOfMemory } from '../../../../base/heap-budget.ts'
+import { outOfMemoryText } from '../../../../base/heap-budget.ts'
 import type { ContentMemory } from '../../connections/content-memory.ts'
-import { HostPermit } from '../../model/access/host-permit.ts'
-import type { ChannelFacts, ConnectionFacts, HostConnection } from '../../model/types/clients.ts'
+import { VhostPermit } from '../../model/access/host-permit.ts'
+import type { ChannelFacts, ConnectionFacts, VhostConnection } from '../../model/types/clients.ts'
 import { tableOf } from '../../model/types/table.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
 import { rotate } from '../channel/deliveries.ts'
 import type { AmqpParts } from '../channel/session.ts'
-import type { Verdict } from '../channel/unacked.ts'
+import type { SettleAction } from '../channel/unacked.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { type FrameReader, METHOD_FRAME } from '../codec/frames.ts'
 import { readMethod } from '../codec/methods.ts'
@@ -17,45 +17,45 @@ import { ChannelInput, type InputOwner } from './channel-input.ts'
 import { GetWindow } from './get-window.ts'
 import type { AmqpPeer, Handshake } from './handshake.ts'
 
-/** Reading pauses above this size of waiting commands. While the disk is full, consumers depend on further reading. */
+/** Reading pauses above this size of waiting commands. With a full disk, it goes on longer so that acks arrive. */
 const BACKLOG_BYTES_MAX = 256 * 1024
-const BLOCKED_BYTES_MAX = 8 * 1024 * 1024
+const BLOCKED_BACKLOG_BYTES_MAX = 8 * 1024 * 1024
 
-/** An estimate for the memory budget. */
+/** The estimated size of a channel, for the memory budget. */
 const CHANNEL_BYTES = 1536
 
 export interface SessionPeer extends AmqpPeer {
   readonly memory: ContentMemory
-  /** Makes it call `runNext`, and read again if it has paused. */
+  /** Makes the connection run its waiting commands, and resume reading. */
   proceed(): void
   fail(error: AmqpError, methodId: number): void
 }
 
-/** A connection in a virtual host, with its channels. */
-export class OpenSession implements InputOwner, HostConnection {
+/** An open AMQP 0-9-1 connection in a virtual host, with its channels. */
+export class OpenSession implements InputOwner, VhostConnection {
   readonly parts: AmqpParts
   readonly peer: SessionPeer
   readonly terms: Handshake
   readonly host: VirtualHost
-  permit: HostPermit
+  permit: VhostPermit
   readonly window: GetWindow = new GetWindow(this)
   readonly inputs = new Map<number, ChannelInput>()
   readonly #connectedMs: number
-  /** Channels whose wait has ended. */
+  /** Channels whose waiting commands can run again. */
   readonly #woken: ChannelInput[] = []
   #backlogBytes = 0
   #blockedCount = 0
   #isEnded = false
-  /** As it was when the permissions of the consumers were last checked. */
+  /** The user at the last check of consumer permissions. A change triggers another check. */
   #user: Principal | undefined
 
-  /** @throws HostError */
-  constructor(parts: AmqpParts, peer: SessionPeer, terms: Handshake, login: HostLogin, host: string) {
+  /** Connects to the virtual host. @throws HostError */
+  constructor(parts: AmqpParts, peer: SessionPeer, terms: Handshake, login: VhostLogin, host: string) {
     this.parts = parts
     this.peer = peer
     this.terms = terms
-    this.host = parts.amqp.hosts.connect(host, this)
-    this.permit = new HostPermit(login, this.host)
+    this.host = parts.amqp.vhosts.connect(host, this)
+    this.permit = new VhostPermit(login, this.host)
     this.#connectedMs = parts.broker.host.clock.nowMs()
   }
 
@@ -75,16 +75,16 @@ export class OpenSession implements InputOwner, HostConnection {
     return this.#blockedCount > 0
   }
 
-  /** Whether no more frames may be read. A message that has claimed its memory is read to its end. */
+  /** Whether reading must pause. A message that has reserved its memory is still read to its end. */
   get isFull(): boolean {
     if (this.#backlogBytes === 0) return false
-    const bytesMax = this.isBlocked ? BLOCKED_BYTES_MAX : BACKLOG_BYTES_MAX
+    const bytesMax = this.isBlocked ? BLOCKED_BACKLOG_BYTES_MAX : BACKLOG_BYTES_MAX
     return (
       this.#backlogBytes > bytesMax || (this.parts.budget.memory.isScarce && this.memory.expectedBytes === 0)
     )
   }
 
-  /** Whether all commands have ended. */
+  /** Whether no channel has a running or waiting command. */
   get isIdle(): boolean {
     for (const input of this.inputs.values()) if (!input.isIdle) return false
     return true
@@ -94,7 +94,7 @@ export class OpenSession implements InputOwner, HostConnection {
     return [...this.inputs.values()].some(({ isThrottled }) => isThrottled)
   }
 
-  /** Takes a frame of a channel other than 0. @throws AmqpError */
+  /** Passes a frame to its channel, which is not channel 0. @throws AmqpError */
   frame({ channel, payload, type }: FrameReader): void {
     const input = this.inputs.get(channel)
     if (input) input.frame(type, payload)
@@ -104,7 +104,7 @@ export class OpenSession implements InputOwner, HostConnection {
     else throw new AmqpError('CHANNEL_ERROR', "expected 'channel.open'")
   }
 
-  /** Runs a command that has waited. @returns whether there was one */
+  /** Runs one waiting command. @returns whether there was one */
   runNext(): boolean {
     const woken = this.#woken
     for (; woken.length > 0; woken.shift()) if (woken[0]?.runNext()) return true
@@ -114,7 +114,7 @@ export class OpenSession implements InputOwner, HostConnection {
   checkLogin(): void {
     const { login } = this.permit
     if (!login.mayEnter(this.host.name))
-      this.force(
+      this.forceClose(
         `user '${login.name}' is deleted or changed, or has lost its access to vhost '${this.host.name}'`,
       )
   }
@@ -126,13 +126,13 @@ export class OpenSession implements InputOwner, HostConnection {
     this.#user = user
   }
 
-  /** RabbitMQ ignores the secret of a user with a password, so a wrong one leaves the login as it is. */
+  /** Handles `update-secret`. A wrong secret keeps the login, because RabbitMQ ignores it for password users. */
   async updateSecret(password: string): Promise<void> {
     const login = await this.terms.logIn(
       { user: this.permit.login.name, password },
       'connection.update-secret',
     )
-    if (login) this.permit = new HostPermit(login, this.host)
+    if (login) this.permit = new VhostPermit(login, this.host)
     this.peer.send('connection.update-secret-ok')
   }
 
@@ -144,12 +144,12 @@ export class OpenSession implements InputOwner, HostConnection {
     )
   }
 
-  /** @returns the parts of the work that need several turns */
-  end(verdict: Verdict): Promise<void>[] {
+  /** Closes all channels. @returns promises for the cleanup that needs several turns */
+  end(verdict: SettleAction): Promise<void>[] {
     this.#isEnded = true
     this.window.close()
     const works = Array.from(this.inputs.values(), (input) => input.end(verdict))
-    this.parts.amqp.hosts.traffic.channelsClosed += this.inputs.size
+    this.parts.amqp.vhosts.traffic.channelsClosed += this.inputs.size
     this.inputs.clear()
     return [...works, this.host.disconnect(this)].filter((work) => work !== undefined)
   }
@@ -178,7 +178,7 @@ export class OpenSession implements InputOwner, HostConnection {
   }
 
   remove(number: number): void {
-    if (this.inputs.delete(number)) this.parts.amqp.hosts.traffic.channelsClosed++
+    if (this.inputs.delete(number)) this.parts.amqp.vhosts.traffic.channelsClosed++
     this.peer.chargeOf('consumers').count(-CHANNEL_BYTES)
   }
 
@@ -186,12 +186,12 @@ export class OpenSession implements InputOwner, HostConnection {
     this.peer.fail(error, methodId)
   }
 
-  force(reason: string): void {
+  forceClose(reason: string): void {
     this.fail(new AmqpError('CONNECTION_FORCED', reason), 0)
   }
 
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
-    this.permit.toUseTopic(topic, action)
+    this.permit.checkTopic(topic, action)
   }
 
   facts(): ConnectionFacts {
@@ -222,11 +222,11 @@ export class OpenSession implements InputOwner, HostConnection {
         `number of channels opened (${this.inputs.size}) has reached the negotiated channel_max (${channelsMax})`,
       )
     const charge = this.peer.chargeOf('consumers')
-    if (!charge.hasRoom) throw new AmqpError('RESOURCE_ERROR', lackOfMemory('consumers'))
+    if (!charge.hasRoom) throw new AmqpError('RESOURCE_ERROR', outOfMemoryText('consumers'))
     charge.count(CHANNEL_BYTES)
     const input = new ChannelInput(this, number)
     this.inputs.set(number, input)
-    this.parts.amqp.hosts.traffic.channelsOpened++
+    this.parts.amqp.vhosts.traffic.channelsOpened++
     input.channel.send('channel.open-ok')
   }
 }

@@ -1,10 +1,10 @@
 import { type ErrorKind, MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
-import { HostError, type HostReason } from '../../model/types/host-error.ts'
+import { HostError, type VhostReason } from '../../model/types/host-error.ts'
 import { AmqpError, type ReplyName } from '../codec/amqp-error.ts'
 import type { Fields } from '../codec/methods.ts'
 
-const BY_REASON: Readonly<Record<HostReason, ReplyName>> = {
+const REPLY_BY_REASON: Readonly<Record<VhostReason, ReplyName>> = {
   accessRefused: 'ACCESS_REFUSED',
   notFound: 'NOT_FOUND',
   resourceLocked: 'RESOURCE_LOCKED',
@@ -37,7 +37,7 @@ export const REPLY_BY_KIND: Readonly<Record<ErrorKind, ReplyName>> = {
   badHandle: 'PRECONDITION_FAILED',
   tooLate: 'PRECONDITION_FAILED',
   busy: 'RESOURCE_ERROR',
-  // as for the limit of queues, the connection stays open
+  // This code closes only the channel, as when the limit of queues is reached.
   outOfMemory: 'PRECONDITION_FAILED',
   notWritable: 'RESOURCE_ERROR',
   notMaster: 'CONNECTION_FORCED',
@@ -57,16 +57,16 @@ export const REPLY_BY_KIND: Readonly<Record<ErrorKind, ReplyName>> = {
   internal: 'INTERNAL_ERROR',
 }
 
-/** Returns what the client learns of an error. An unexpected one is logged. */
+/** Converts an error to the AMQP error for the client. Logs unexpected errors. */
 export function refusalOf(error: unknown, log: Logger): AmqpError {
   if (error instanceof AmqpError) return error
-  if (error instanceof HostError) return new AmqpError(BY_REASON[error.reason], error.message)
+  if (error instanceof HostError) return new AmqpError(REPLY_BY_REASON[error.reason], error.message)
   if (error instanceof MqError) return new AmqpError(REPLY_BY_KIND[error.kind], error.message)
   log.error({ err: error }, 'could not handle a frame of an AMQP client')
   return new AmqpError('INTERNAL_ERROR', 'see the log of the broker')
 }
 
-/** @param id of the method that has failed, or 0 */
+/** Builds the fields of a close method. @param id the method that has failed, or 0 */
 export function closeFields({ code, message }: AmqpError, id: number): Fields<'channel.close'> {
   return { replyCode: code, replyText: message, classId: id >>> 16, methodId: id & 0xffff }
 }

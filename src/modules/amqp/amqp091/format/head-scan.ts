@@ -1,8 +1,8 @@
 import { NO_KEYS, type QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { isAscii, RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
+import { DecodedTextCache, equalsAscii } from '../../../../protocol/bytes/repeated-text.ts'
 import { REPLY_QUEUE } from '../../model/direct-replies.ts'
 import { TEN_YEARS_MS } from '../../model/rules/settings.ts'
-import { unmet } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/host-error.ts'
 import { isList, type Value } from '../../model/types/table.ts'
 import { readValue, skipValue } from '../codec/field-table.ts'
 import {
@@ -19,17 +19,17 @@ import { SHORTSTR_BYTES_MAX } from '../codec/wire-writer.ts'
 /** `QueueMessage.format` of AMQP 0-9-1. */
 export const FORMAT_ID = 1
 
-/** Checks the head of a new message, and reads the few properties that the broker acts on. */
+/** Validates the encoded properties of a new message, and reads the few that the broker acts on. */
 export class HeadScan {
-  /** These two describe the last message. */
+  /** The user id of the last scanned message, and whether that message asks for a direct reply. */
   userId: string | undefined
   wantsDirectReply = false
   readonly #reader = new WireReader()
-  readonly #texts = new RepeatedTexts()
+  readonly #texts = new DecodedTextCache()
   #hasBlindCopies = false
 
   /**
-   * Sets `format`, `priority`, `ttlMs` and `moreKeys`, and removes the header BCC.
+   * Sets `format`, `priority`, `ttlMs` and `moreKeys`, and removes the BCC header.
    * @throws AmqpError, HostError
    */
   apply(message: QueueMessage): void {
@@ -60,21 +60,21 @@ export class HeadScan {
       message.priority = reader.octet()
       message.lacksPriority = false
     } else if (name === 'replyTo')
-      this.wantsDirectReply = this.#isAt(reader.skip(reader.octet()), REPLY_QUEUE)
-    else if (name === 'expiration') message.ttlMs = ttlOf(reader.repeated(this.#texts, 0))
-    else if (name === 'userId') this.userId = reader.repeated(this.#texts, 1)
+      this.wantsDirectReply = this.#skippedEquals(reader.skip(reader.octet()), REPLY_QUEUE)
+    else if (name === 'expiration') message.ttlMs = ttlOf(reader.cachedShortstr(this.#texts, 0))
+    else if (name === 'userId') this.userId = reader.cachedShortstr(this.#texts, 1)
     else skipProperty(reader, type)
   }
 
   #readHeaders(message: QueueMessage): void {
     const reader = this.#reader
-    const end = reader.enter()
+    const end = reader.enterNested()
     let copies: Value | undefined
     let blindCopies: Value | undefined
     while (reader.at < reader.end) {
       const at = reader.skip(reader.octet())
-      if (this.#isAt(at, 'CC')) copies = readValue(reader)
-      else if (this.#isAt(at, 'BCC')) blindCopies = readValue(reader)
+      if (this.#skippedEquals(at, 'CC')) copies = readValue(reader)
+      else if (this.#skippedEquals(at, 'BCC')) blindCopies = readValue(reader)
       else skipValue(reader)
     }
     reader.end = end
@@ -83,9 +83,9 @@ export class HeadScan {
       message.moreKeys = [...keysOf('CC', copies), ...keysOf('BCC', blindCopies)]
   }
 
-  /** Whether the bytes that were just skipped are this text. */
-  #isAt(at: number, text: string): boolean {
-    return this.#reader.at - at === text.length && isAscii(this.#reader.buffer, at, text)
+  /** Whether the bytes from `at` to the reader's position equal this text. */
+  #skippedEquals(at: number, text: string): boolean {
+    return this.#reader.at - at === text.length && equalsAscii(this.#reader.buffer, at, text)
   }
 }
 
@@ -93,14 +93,14 @@ export function changedHead({ head, headAt, headEnd }: QueueMessage, changes: He
   return headWith(changes, new WireReader(head, headAt, headEnd))
 }
 
-/** Returns the routing keys in a header. @throws HostError */
+/** Returns the routing keys in a CC or BCC header. @throws HostError */
 export function keysOf(name: 'CC' | 'BCC', header: Value = NO_KEYS): string[] {
   if (isList(header))
     return header.filter(
       (key): key is string => typeof key === 'string' && Buffer.byteLength(key) <= SHORTSTR_BYTES_MAX,
     )
   const type = typeof header === 'string' ? 'longstr' : typeof header
-  throw unmet(`invalid message: {unacceptable_type_in_header,"${name}",${type}}`)
+  throw invalidRequest(`invalid message: {unacceptable_type_in_header,"${name}",${type}}`)
 }
 
 function ttlOf(expiration: string): number {
@@ -108,5 +108,5 @@ function ttlOf(expiration: string): number {
   if (/^[+-]?\d+$/.test(expiration) && ms >= 0 && ms <= TEN_YEARS_MS) return ms
   const rest = expiration.replace(/^[+-]?\d+/, '')
   const problem = rest ? `{leftover_string,"${rest}"}` : `{value_${ms < 0 ? 'negative' : 'too_large'},${ms}}`
-  throw unmet(`invalid expiration '${expiration}': ${rest === expiration ? 'no_integer' : problem}`)
+  throw invalidRequest(`invalid expiration '${expiration}': ${rest === expiration ? 'no_integer' : problem}`)
 }

@@ -1,11 +1,11 @@
 import { isUtf8 } from 'node:buffer'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { isAscii } from '../../../../protocol/bytes/repeated-text.ts'
+import { equalsAscii } from '../../../../protocol/bytes/repeated-text.ts'
 import { KEY_HEADER } from '../../model/formats/record-headers.ts'
 import { DEFAULT_PRIORITY, type JmsBody, type JmsHead } from '../../model/jms-message/content.ts'
 import { jsonOf } from '../../model/jms-message/plain-body.ts'
 import { replyDestinationOf } from '../../model/jms-message/reply-address.ts'
-import type { Typed, TypedMap } from '../../model/jms-message/typed.ts'
+import type { JmsMap, JmsValue } from '../../model/jms-message/typed.ts'
 import { GROUP_HEADER, type JmsFormat, SEQUENCE_HEADER } from '../../model/types/jms-format.ts'
 import { skipValue } from '../codec/field-table.ts'
 import { readProperties, seekProperty } from '../codec/properties.ts'
@@ -15,19 +15,19 @@ import { changedHead, FORMAT_ID } from './head-scan.ts'
 
 const TEXT_TYPE = /^(text\/|application\/([^;]*\+)?(json|xml)\s*(;|$))/i
 const OTHER_CHARSET = /charset=(?!"?(utf-?8|us-ascii))/i
-/** Spring AMQP names the character set in `content-encoding`. */
+/** `content-encoding` values that still mean plain UTF-8. Spring AMQP puts the character set there. */
 const NO_ENCODING = /^(utf-?8|identity|)$/i
 
-/** The messages of AMQP 0-9-1, of MQTT and of topics, as JMS and STOMP clients see them. */
+/** Presents AMQP 0-9-1 messages, and those converted from MQTT or topics, to JMS and STOMP clients. */
 export class JmsView implements JmsFormat {
   readonly id = FORMAT_ID
   readonly #reader = new WireReader()
 
   headOf(message: QueueMessage): JmsHead {
-    const basic = readProperties(this.#start(message))
-    const properties = seekProperty(this.#start(message), 'headers')
+    const basic = readProperties(this.#readerFor(message))
+    const properties = seekProperty(this.#readerFor(message), 'headers')
       ? readTypedTable(this.#reader)
-      : new Map<string, Typed>()
+      : new Map<string, JmsValue>()
     if (!properties.delete(GROUP_HEADER)) properties.delete(KEY_HEADER)
     properties.delete(SEQUENCE_HEADER)
     const timestampMs = (basic.timestamp ?? 0) * 1000
@@ -54,7 +54,7 @@ export class JmsView implements JmsFormat {
       TEXT_TYPE.test(type) &&
       !OTHER_CHARSET.test(type) &&
       NO_ENCODING.test(this.#text(message, 'contentEncoding')) &&
-      // the message of a topic has its type from this header, and is always bytes
+      // A message from a topic has its content type in this header, and is always a bytes message.
       this.#header(message, 'content-type') === null &&
       isUtf8(bytes)
     return { kind: isText ? 'text' : 'bytes', bytes }
@@ -67,30 +67,30 @@ export class JmsView implements JmsFormat {
     return { groupId: asText(id), groupSequence: sequence === (sequence | 0) ? sequence : undefined }
   }
 
-  headWith(message: QueueMessage, properties: TypedMap): Buffer {
+  headWith(message: QueueMessage, properties: JmsMap): Buffer {
     return changedHead(message, { headers: encodedFields(properties) })
   }
 
   #text(message: QueueMessage, name: 'contentType' | 'contentEncoding'): string {
-    return seekProperty(this.#start(message), name) ? this.#reader.shortstr() : ''
+    return seekProperty(this.#readerFor(message), name) ? this.#reader.shortstr() : ''
   }
 
-  #header(message: QueueMessage, name: string): Typed {
-    const reader = this.#start(message)
+  #header(message: QueueMessage, name: string): JmsValue {
+    const reader = this.#readerFor(message)
     if (!seekProperty(reader, 'headers')) return null
-    for (reader.enter(); reader.at < reader.end; skipValue(reader)) {
+    for (reader.enterNested(); reader.at < reader.end; skipValue(reader)) {
       const at = reader.skip(reader.octet())
-      if (reader.at - at === name.length && isAscii(reader.buffer, at, name)) return readTyped(reader)
+      if (reader.at - at === name.length && equalsAscii(reader.buffer, at, name)) return readTyped(reader)
     }
     return null
   }
 
-  #start({ head, headAt, headEnd }: QueueMessage): WireReader {
+  #readerFor({ head, headAt, headEnd }: QueueMessage): WireReader {
     return this.#reader.set(head, headAt, headEnd)
   }
 }
 
-function asText(value: Typed): string {
+function asText(value: JmsValue): string {
   if (Buffer.isBuffer(value)) return value.toString(isUtf8(value) ? 'utf8' : 'base64')
   return typeof value === 'string' ? value : jsonOf(value)
 }

@@ -1,18 +1,18 @@
 import { AccessDenied } from '../../../../access/caller.ts'
-import { HostLogin } from '../../../../access/host-login.ts'
+import { VhostLogin } from '../../../../access/host-login.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../../../base/http-server.ts'
 import { waitUntil } from '../../../../base/wait-until.ts'
 import type { HttpConnection } from '../../../../transport/http-connection.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import { findRoute, type Match } from './router.ts'
-import { type ApiParts, Call } from './routes/call.ts'
+import { type ApiParts, ApiRequest } from './routes/call.ts'
 import { forward } from './routes/other-groups.ts'
 import { ApiError, failure } from './routes/responses.ts'
 
 const BODY_BYTES_MAX = 1024 * 1024
 
-/** A new leader loads the queues first. */
+/** How long a request waits for a new leader to load the queues. */
 const LOADING_MS_MAX = 4000
 
 /** Takes a request through login, tags, handler, audit log and commit. Errors become responses. */
@@ -33,10 +33,10 @@ export async function dispatch(
   try {
     const match = findRoute(request)
     const login = await logIn(parts, request, connection)
-    const call = new Call(parts, { ...match, connection, login, request })
+    const call = new ApiRequest(parts, { ...match, connection, login, request })
     const response = await run(call, match).catch(failed)
     if (match.isChange || match.route.audit || response.status === 401) audit(call, match, response.status)
-    // users are not in the journal of the queues
+    // Wait for the Raft commit too, because users are not stored in the queue journal.
     if (match.isChange)
       await new Promise<void>((done) => login.caller.afterCommit({ permissions: 'login' }, done))
     return response
@@ -45,8 +45,8 @@ export async function dispatch(
   }
 }
 
-async function logIn(parts: ApiParts, request: HttpRequest, connection: HttpConnection): Promise<HostLogin> {
-  // a browser adds its stored password also to the requests of other sites
+async function logIn(parts: ApiParts, request: HttpRequest, connection: HttpConnection): Promise<VhostLogin> {
+  // Refuse browsers, which also add a stored password to cross-site requests.
   if (request.header('origin') !== undefined)
     throw new ApiError(403, 'forbidden', 'web pages cannot use this API')
   const [, encoded] = /^Basic +(\S+)$/i.exec(request.header('authorization') ?? '') ?? []
@@ -54,7 +54,7 @@ async function logIn(parts: ApiParts, request: HttpRequest, connection: HttpConn
   const [user = '', ...password] = Buffer.from(encoded, 'base64').toString().split(':')
   const source = { address: connection.address, ip: connection.remote.host }
   try {
-    return await HostLogin.open({ ...parts, isWanted: () => !connection.isClosed }, source, {
+    return await VhostLogin.open({ ...parts, isWanted: () => !connection.isClosed }, source, {
       user,
       password: password.join(':'),
     })
@@ -63,26 +63,26 @@ async function logIn(parts: ApiParts, request: HttpRequest, connection: HttpConn
   }
 }
 
-async function run(call: Call, { isChange, route }: Match): Promise<HttpResponse> {
+async function run(call: ApiRequest, { isChange, route }: Match): Promise<HttpResponse> {
   const { host, queues } = call.broker
-  const { hostDirectory } = call.broker.feature(amqpModel)
+  const { vhostDirectory } = call.broker.feature(amqpModel)
   call.requireRole(route.role)
   if (isChange) await call.readBody(route.bodyBytesMax ?? BODY_BYTES_MAX)
   await waitUntil(host.clock, () => queues.isLoaded, LOADING_MS_MAX)
   if (!queues.isLoaded) throw new MqError('busy', 'the broker is loading its queues; try again')
   if (isChange && !queues.isServing)
     throw new MqError('notMaster', 'this broker is a slave; send changes to its master')
-  // the user may have changed during the waits
+  // Check again, because the user may have changed during the waits.
   call.requireRole(route.role)
-  const group = !route.isShared && call.names.has('vhost') && hostDirectory.elsewhere(call.name('vhost'))
-  if (group && call.hostName) return forward(call, group)
+  const group = !route.isShared && call.names.has('vhost') && vhostDirectory.otherGroupOf(call.name('vhost'))
+  if (group && call.vhostName) return forward(call, group)
   const response = await route.handle(call)
   call.logUnused()
   if (isChange && !route.returnsMessages) await queues.stored(true)
   return response
 }
 
-function audit({ details, login }: Call, { names, route }: Match, status: number): void {
+function audit({ details, login }: ApiRequest, { names, route }: Match, status: number): void {
   const subject = [...names]
     .map(([kind, name]) => `${kind.charAt(0).toUpperCase()}${kind.slice(1)}:${name.slice(0, 255)}`)
     .join(' ')

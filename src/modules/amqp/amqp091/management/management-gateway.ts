@@ -3,15 +3,15 @@ import type { Connection } from '../../../../base/host.ts'
 import { ConnectionServer } from '../../../../transport/connection-server.ts'
 import { HttpConnection, type HttpService } from '../../../../transport/http-connection.ts'
 import type { Gateway, GatewayContext } from '../../../contract/gateway.ts'
-import type { IgnoredLog } from '../../../contract/ignored.ts'
+import type { IgnoredRequestLog } from '../../../contract/ignored.ts'
 import type { Management } from '../../../contract/management.ts'
 import { dispatch } from './dispatch.ts'
 
-/** Serves the management API for one role of a broker. */
+/** Serves the management API until the broker's role changes. */
 export class ManagementGateway implements Gateway {
   readonly #server: ConnectionServer<HttpConnection>
 
-  constructor(context: GatewayContext, server: Management, ignored: IgnoredLog) {
+  constructor(context: GatewayContext, server: Management, ignored: IgnoredRequestLog) {
     const { broker, budget, turn } = context
     const parts = { ...context, server, ignored, accounts: server.hostAccounts }
     const service: HttpService = {
@@ -24,7 +24,7 @@ export class ManagementGateway implements Gateway {
       turn,
       serve: (link) => new HttpConnection(link, service),
     })
-    this.#server.watch()
+    this.#server.startIdleChecks()
   }
 
   get connectionCount(): number {

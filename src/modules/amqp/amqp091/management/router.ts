@@ -11,13 +11,13 @@ import { overviewRoutes } from './routes/overview.ts'
 import { permissionRoutes } from './routes/permissions.ts'
 import { policyRoutes } from './routes/policies.ts'
 import { queueRoutes } from './routes/queues.ts'
-import { ApiError, found } from './routes/responses.ts'
+import { ApiError, foundOr404 } from './routes/responses.ts'
 import type { Route } from './routes/route.ts'
-import { takenRoutes } from './routes/taken-messages.ts'
+import { migrationRoutes } from './routes/taken-messages.ts'
 import { userRoutes } from './routes/users.ts'
 import { vhostRoutes } from './routes/vhosts.ts'
 
-/** The first match applies. */
+/** All routes of the management API. The first match applies. */
 const ROUTES: readonly Route[] = [
   overviewRoutes,
   healthRoutes,
@@ -31,7 +31,7 @@ const ROUTES: readonly Route[] = [
   queueRoutes,
   bindingRoutes,
   messageRoutes,
-  takenRoutes,
+  migrationRoutes,
   connectionRoutes,
 ].flat()
 
@@ -43,11 +43,11 @@ export interface Match {
   readonly query: URLSearchParams
 }
 
-/** @throws ApiError 404, 405 */
+/** Finds the route for a request. @throws ApiError 404, 405 */
 export function findRoute({ method, target }: HttpRequest): Match {
   const [path = ''] = target.split('?', 1)
   const fitting = ROUTES.filter(({ pattern }) => pattern.test(path))
-  found(fitting[0])
+  foundOr404(fitting[0])
   const route = fitting.find((each) => each.method === (method === 'HEAD' ? 'GET' : method))
   if (!route) throw new ApiError(405, 'method_not_allowed', `this path does not allow ${method}`)
   const names = new Map<string, string>()

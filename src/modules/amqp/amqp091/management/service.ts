@@ -2,22 +2,22 @@ import type { Broker } from '../../../../broker/broker.ts'
 import type { Cluster } from '../../../../cluster/cluster.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../../../contract/gateway.ts'
-import { IgnoredLog } from '../../../contract/ignored.ts'
+import { IgnoredRequestLog } from '../../../contract/ignored.ts'
 import type { Service, ServiceContext } from '../../../contract/service.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import type { StartupImport } from './definitions/startup-import.ts'
 
 type Context = ServiceContext<{ readonly amqpDefinitionsFile: string }>
 
-/** The management API in one process. The import at the start needs no port. */
+/** The process-wide part of the management API. The import at startup also runs if the port is off. */
 export class ManagementService implements Service {
   readonly #context: Context
-  readonly #ignored: IgnoredLog
+  readonly #ignored: IgnoredRequestLog
   #startup: StartupImport | undefined
 
   constructor(context: Context) {
     this.#context = context
-    this.#ignored = new IgnoredLog(context.host.log)
+    this.#ignored = new IgnoredRequestLog(context.host.log)
   }
 
   async prepare(): Promise<void> {
@@ -32,7 +32,7 @@ export class ManagementService implements Service {
 
   opened(broker: Broker, cluster: Cluster): void {
     const accounts = this.#context.management.hostAccounts
-    broker.feature(amqpModel).hostDirectory.onDeleted((vhost) => accounts.forgetHost(vhost))
+    broker.feature(amqpModel).vhostDirectory.onDeleted((vhost) => accounts.removeVhostPermissions(vhost))
     this.#startup?.watch({ accounts, broker, cluster, ignored: this.#ignored })
   }
 

@@ -1,13 +1,13 @@
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { REPLY_QUEUE } from '../../model/direct-replies.ts'
 import { CONSUMER_ARGUMENTS } from '../../model/rules/queue-arguments.ts'
-import { unmet } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/host-error.ts'
 import type { Channel } from '../channel/channel.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import type { Fields } from '../codec/methods.ts'
-import { after, afterDeliveries, type Handlers } from './handler.ts'
+import { afterDeliveries, type Handlers, runAfter } from './handler.ts'
 
-/** The methods of consumers. `ChannelInput` reads `basic.publish` and `basic.ack` itself. */
+/** The handlers of the `basic` class. `ChannelInput` parses `basic.publish` and `basic.ack` itself. */
 export const basicMethods: Handlers = {
   'basic.qos': (channel, { global, prefetchCount, prefetchSize }) => {
     if (prefetchSize !== 0) throw new AmqpError('NOT_IMPLEMENTED', `prefetch_size!=0 (${prefetchSize})`)
@@ -21,11 +21,11 @@ export const basicMethods: Handlers = {
     const tag = method.consumerTag || `amq.ctag-${session.parts.random.bytes(16).toString('base64url')}`
     if (deliveries.consumers.has(tag) || deliveries.replies?.tag === tag)
       throw new AmqpError('NOT_ALLOWED', `attempt to reuse consumer tag '${tag}'`)
-    noteIgnored(channel, method)
+    logIgnoredOptions(channel, method)
     const options = { isExclusive: method.exclusive, needsAck: !method.noAck, arguments: method.arguments }
-    if (name !== REPLY_QUEUE) deliveries.consume(tag, readable(channel, name), options)
+    if (name !== REPLY_QUEUE) deliveries.consume(tag, readableQueue(channel, name), options)
     else if (method.noAck) deliveries.consumeReplies(tag)
-    else throw unmet('reply consumer cannot acknowledge')
+    else throw invalidRequest('reply consumer cannot acknowledge')
     if (!method.nowait) channel.send('basic.consume-ok', { consumerTag: tag })
   },
 
@@ -35,14 +35,14 @@ export const basicMethods: Handlers = {
       if (!nowait) channel.send('basic.cancel-ok', { consumerTag })
     }),
 
-  // some clients answer the broker's notification
+  // Some clients reply to the broker's `basic.cancel` notification.
   'basic.cancel-ok': () => undefined,
 
   'basic.get': (channel, { noAck, queue }) => {
     const name = channel.queueName(queue)
     channel.requireQuota('pull')
-    return channel.session.window.inTurn((done) =>
-      channel.isOpen ? channel.deliveries.take(readable(channel, name), !noAck, done) : done(),
+    return channel.session.window.enqueueGet((done) =>
+      channel.isOpen ? channel.deliveries.basicGet(readableQueue(channel, name), !noAck, done) : done(),
     )
   },
 
@@ -55,17 +55,17 @@ export const basicMethods: Handlers = {
   'basic.recover-async': recover,
 
   'basic.recover': (channel, method) =>
-    after(channel, recover(channel, method), () => channel.send('basic.recover-ok')),
+    runAfter(channel, recover(channel, method), () => channel.send('basic.recover-ok')),
 }
 
-/** RabbitMQ ignores these too. */
-function noteIgnored({ session }: Channel, method: Fields<'basic.consume'>): void {
+/** Logs the `basic.consume` options that have no effect. RabbitMQ ignores them too. */
+function logIgnoredOptions({ session }: Channel, method: Fields<'basic.consume'>): void {
   const unknown = Object.keys(method.arguments).filter((name) => !CONSUMER_ARGUMENTS.includes(name))
   for (const name of method.noLocal ? ['no-local', ...unknown] : unknown)
     session.parts.ignored.note(`the argument ${name} of basic.consume`, { peer: session.peer.address })
 }
 
-function readable({ session }: Channel, name: string): Queue {
+function readableQueue({ session }: Channel, name: string): Queue {
   session.permit.require('read', 'queue', name)
   return session.host.queues.get(name, session)
 }

@@ -1,4 +1,4 @@
-import { unmet } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/host-error.ts'
 import { REFUSED, syncNeedOf } from '../../model/types/outcome.ts'
 import type { Channel } from '../channel/channel.ts'
 import { Confirms } from '../channel/confirms.ts'
@@ -6,7 +6,7 @@ import { Transaction } from '../channel/transaction.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { type Handlers, reply } from './handler.ts'
 
-/** The methods about a channel and its mode. */
+/** The handlers for channel methods, confirm mode and transactions. */
 export const channelMethods: Handlers = {
   'channel.open': () => {
     throw new AmqpError('CHANNEL_ERROR', "second 'channel.open' seen")
@@ -20,13 +20,13 @@ export const channelMethods: Handlers = {
   'access.request': (channel) => channel.send('access.request-ok', { ticket: 1 }),
 
   'confirm.select': (channel, { nowait }) => {
-    if (channel.transaction) throw unmet('cannot switch from tx to confirm mode')
+    if (channel.transaction) throw invalidRequest('cannot switch from tx to confirm mode')
     channel.confirms ??= new Confirms(channel)
     if (!nowait) channel.send('confirm.select-ok')
   },
 
   'tx.select': (channel) => {
-    if (channel.confirms) throw unmet('cannot switch from confirm to tx mode')
+    if (channel.confirms) throw invalidRequest('cannot switch from confirm to tx mode')
     channel.transaction ??= new Transaction(channel.session.peer)
     channel.send('tx.select-ok')
   },
@@ -35,13 +35,13 @@ export const channelMethods: Handlers = {
     const transaction = transactionOf(channel)
     const { publications } = transaction
     const routes = publications.map(({ route }) => route)
-    // acknowledgements alone must pass while the disk is full
+    // A commit with only acknowledgements skips the store, so that it works while the disk is full.
     const outcomes = routes.length > 0 ? channel.session.host.publisher.storeAll(routes, channel.session) : []
     transaction.clear()
     for (const [index, { isMandatory, route }] of publications.entries())
-      channel.published({ isMandatory, message: route.message }, outcomes[index] ?? 0)
+      channel.afterPublish({ isMandatory, message: route.message }, outcomes[index] ?? 0)
     const outcome = outcomes.reduce((all, each) => all | each, 0)
-    if (outcome & REFUSED) throw unmet('partial tx completion')
+    if (outcome & REFUSED) throw invalidRequest('partial tx completion')
     channel.consuming?.unacked.commit()
     channel.needsSync = syncNeedOf(outcome) || channel.needsSync
     channel.needsReplicas = true
@@ -56,6 +56,6 @@ export const channelMethods: Handlers = {
 }
 
 function transactionOf({ transaction }: Channel): Transaction {
-  if (!transaction) throw unmet('channel is not transactional')
+  if (!transaction) throw invalidRequest('channel is not transactional')
   return transaction
 }

@@ -4,7 +4,7 @@ import type { Fields, MethodName } from '../codec/methods.ts'
 import { basicMethods } from './basic-methods.ts'
 import { channelMethods } from './channel-methods.ts'
 import { exchangeMethods } from './exchange-methods.ts'
-import type { Handled, Handlers } from './handler.ts'
+import type { HandlerResult, Handlers } from './handler.ts'
 import { queueMethods } from './queue-methods.ts'
 
 const HANDLERS: Handlers = { ...channelMethods, ...exchangeMethods, ...queueMethods, ...basicMethods }
@@ -13,7 +13,7 @@ export function dispatch<Name extends MethodName>(
   channel: Channel,
   name: Name,
   fields: Fields<Name>,
-): Handled {
+): HandlerResult {
   const handler: Handlers[Name] = HANDLERS[name]
   if (!handler) throw new AmqpError('COMMAND_INVALID', 'unimplemented method')
   return handler(channel, fields)

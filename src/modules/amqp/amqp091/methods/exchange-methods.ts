@@ -1,28 +1,31 @@
-import { refuseDefault } from '../../model/host-exchanges.ts'
+import { refuseDefaultExchange } from '../../model/host-exchanges.ts'
 import type { Binding } from '../../model/types/definitions.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Fields } from '../codec/methods.ts'
-import { after, type Handled, type Handlers, reply, stripped } from './handler.ts'
+import { type HandlerResult, type Handlers, reply, runAfter, withoutLineBreaks } from './handler.ts'
 
-/** Exchanges and bindings. */
+/** The handlers for exchange and binding methods. */
 export const exchangeMethods: Handlers = {
   'exchange.declare': (channel, method) => {
-    const name = stripped(method.exchange)
-    refuseDefault(name)
+    const name = withoutLineBreaks(method.exchange)
+    refuseDefaultExchange(name)
     if (method.passive) channel.session.host.exchanges.get(name)
     else declare(channel, name, method)
     return reply(channel, method.nowait, 'exchange.declare-ok')
   },
 
   'exchange.delete': (channel, { exchange, ifUnused, nowait }) => {
-    channel.declarations.deleteExchange(stripped(exchange), ifUnused)
+    channel.declarations.deleteExchange(withoutLineBreaks(exchange), ifUnused)
     return reply(channel, nowait, 'exchange.delete-ok')
   },
 
-  'exchange.bind': (channel, method) => change(channel, 'bind', exchangeBinding(method), method.nowait),
-  'exchange.unbind': (channel, method) => change(channel, 'unbind', exchangeBinding(method), method.nowait),
-  'queue.bind': (channel, method) => change(channel, 'bind', queueBinding(channel, method), method.nowait),
-  'queue.unbind': (channel, method) => change(channel, 'unbind', queueBinding(channel, method), false),
+  'exchange.bind': (channel, method) =>
+    changeBinding(channel, 'bind', exchangeBinding(method), method.nowait),
+  'exchange.unbind': (channel, method) =>
+    changeBinding(channel, 'unbind', exchangeBinding(method), method.nowait),
+  'queue.bind': (channel, method) =>
+    changeBinding(channel, 'bind', queueBinding(channel, method), method.nowait),
+  'queue.unbind': (channel, method) => changeBinding(channel, 'unbind', queueBinding(channel, method), false),
 }
 
 function declare(channel: Channel, name: string, method: Fields<'exchange.declare'>): void {
@@ -36,21 +39,32 @@ function declare(channel: Channel, name: string, method: Fields<'exchange.declar
   })
 }
 
-function change(channel: Channel, verb: 'bind' | 'unbind', binding: Binding, nowait: boolean): Handled {
+function changeBinding(
+  channel: Channel,
+  verb: 'bind' | 'unbind',
+  binding: Binding,
+  nowait: boolean,
+): HandlerResult {
   const { declarations } = channel
-  return after(channel, verb === 'bind' ? declarations.prepareBinding(binding) : undefined, () => {
+  return runAfter(channel, verb === 'bind' ? declarations.prepareBinding(binding) : undefined, () => {
     declarations.changeBinding(verb, binding)
     return reply(channel, nowait, `${binding.kind}.${verb}-ok`)
   })
 }
 
 function exchangeBinding(method: Fields<'exchange.bind'>): Binding {
-  const [source, destination] = [stripped(method.source), stripped(method.destination)]
+  const [source, destination] = [withoutLineBreaks(method.source), withoutLineBreaks(method.destination)]
   return { source, kind: 'exchange', destination, key: method.routingKey, arguments: method.arguments }
 }
 
 function queueBinding(channel: Channel, method: Fields<'queue.unbind'>): Binding {
-  const destination = stripped(channel.queueName(method.queue))
+  const destination = withoutLineBreaks(channel.queueName(method.queue))
   const key = method.queue === '' && method.routingKey === '' ? destination : method.routingKey
-  return { source: stripped(method.exchange), kind: 'queue', destination, key, arguments: method.arguments }
+  return {
+    source: withoutLineBreaks(method.exchange),
+    kind: 'queue',
+    destination,
+    key,
+    arguments: method.arguments,
+  }
 }

@@ -1,11 +1,13 @@
 import type { Channel } from '../channel/channel.ts'
 import type { Fields, MethodName } from '../codec/methods.ts'
 
-/** Later commands of the channel wait for a promise. */
-export type Handled = Promise<void> | void
+/** A handler's result. If it is a promise, later commands of the channel wait for it. */
+export type HandlerResult = Promise<void> | void
 
-/** A handler that throws `busy` or `notWritable` before it returns must have changed nothing. It is called again. */
-export type Handlers = { readonly [Name in MethodName]?: (channel: Channel, method: Fields<Name>) => Handled }
+/** Handlers by method. One that synchronously throws `busy` or `notWritable` is retried, so it must change nothing. */
+export type Handlers = {
+  readonly [Name in MethodName]?: (channel: Channel, method: Fields<Name>) => HandlerResult
+}
 
 /** Replies when the changes are stored. With `nowait`, the next command follows at once. */
 export function reply<Name extends MethodName>(
@@ -13,20 +15,28 @@ export function reply<Name extends MethodName>(
   nowait: boolean,
   name: Name,
   fields?: Partial<Fields<Name>>,
-): Handled {
+): HandlerResult {
   if (!nowait) return channel.stored().then(() => channel.send(name, fields))
 }
 
-/** Lets consumers get the earlier messages first, as they do in RabbitMQ. */
-export function afterDeliveries(channel: Channel, nowait: boolean, handle: () => Handled): Handled {
-  return after(channel, nowait ? undefined : channel.stored(), handle)
+/** Runs `handle` after consumers were offered the messages published so far, as in RabbitMQ. */
+export function afterDeliveries(
+  channel: Channel,
+  nowait: boolean,
+  handle: () => HandlerResult,
+): HandlerResult {
+  return runAfter(channel, nowait ? undefined : channel.stored(), handle)
 }
 
-export function after(channel: Channel, wait: Promise<void> | undefined, handle: () => Handled): Handled {
+export function runAfter(
+  channel: Channel,
+  wait: Promise<void> | undefined,
+  handle: () => HandlerResult,
+): HandlerResult {
   return wait ? wait.then(() => (channel.isOpen ? handle() : undefined)) : handle()
 }
 
-/** RabbitMQ removes line breaks from the names in declarations. */
-export function stripped(name: string): string {
+/** Removes line breaks from a declared name, as RabbitMQ does. */
+export function withoutLineBreaks(name: string): string {
   return name.replace(/[\r\n]/g, '')
 }

@@ -3,12 +3,12 @@ import { REPLY_QUEUE } from '../../model/direct-replies.ts'
 import { HostError, titleOf } from '../../model/types/host-error.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Fields } from '../codec/methods.ts'
-import { afterDeliveries, type Handled, type Handlers, reply, stripped } from './handler.ts'
+import { afterDeliveries, type HandlerResult, type Handlers, reply, withoutLineBreaks } from './handler.ts'
 
 export const queueMethods: Handlers = {
   'queue.declare': (channel, method) => {
     const { queues } = channel.session.host
-    const name = stripped(method.queue)
+    const name = withoutLineBreaks(method.queue)
     if (name.startsWith(REPLY_QUEUE)) return inspectReplies(channel, name, method.nowait)
     const queue = method.passive ? queues.inspect(name, channel.session) : declare(channel, name, method)
     channel.lastQueue = queue.name
@@ -20,12 +20,12 @@ export const queueMethods: Handlers = {
   },
 
   'queue.delete': (channel, { ifEmpty, ifUnused, nowait, queue }) => {
-    const name = stripped(channel.queueName(queue))
-    const remove = (): Handled =>
+    const name = withoutLineBreaks(channel.queueName(queue))
+    const remove = (): HandlerResult =>
       reply(channel, nowait, 'queue.delete-ok', {
         messageCount: channel.declarations.deleteQueue(name, { ifEmpty, ifUnused }),
       })
-    // as in RabbitMQ, the reply comes first: a client that closes at the notification would lose it
+    // As in RabbitMQ, reply before `basic.cancel`. A client that closes when cancelled would miss the reply.
     return afterDeliveries(channel, nowait, () =>
       channel.consuming && !nowait ? channel.consuming.holdCancels(remove) : remove(),
     )
@@ -49,10 +49,10 @@ function declare(channel: Channel, name: string, method: Fields<'queue.declare'>
   })
 }
 
-/** Spring AMQP detects direct reply-to like this, and a responder learns whether its requester is still there. */
-function inspectReplies(channel: Channel, queue: string, nowait: boolean): Handled {
+/** Handles `queue.declare` for direct reply-to. Spring AMQP detects the feature so, and responders probe requesters. */
+function inspectReplies(channel: Channel, queue: string, nowait: boolean): HandlerResult {
   const { host, parts } = channel.session
-  if (queue !== REPLY_QUEUE && !parts.amqp.hosts.replies.find(host.name, queue))
+  if (queue !== REPLY_QUEUE && !parts.amqp.vhosts.replies.find(host.name, queue))
     throw new HostError('notFound', `no ${titleOf('queue', queue, host.name)}`)
   channel.lastQueue = queue
   return reply(channel, nowait, 'queue.declare-ok', { queue, consumerCount: 1 })

@@ -1,4 +1,4 @@
-// The messages that `ternmq import --take` sends to the management API. The head has the bytes that RabbitMQ sent.
+// The batches that `ternmq import --take` posts. `head` is the encoded properties as RabbitMQ sent them.
 //
 //     ( exchange:shortstr  key:shortstr  head:longstr  body:longstr )*
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
@@ -10,13 +10,13 @@ export const BATCH_COUNT_MAX = 1000
 
 /** The response to a batch. */
 export interface StoredBatch {
-  /** So many of the first messages are durable. */
+  /** The number of messages, from the start of the batch, that are durably stored. */
   count: number
-  /** Why the next one cannot be stored. Without it, the rest can be sent again. */
+  /** Why the next message cannot be stored. If undefined, the rest can be sent again. */
   refusal?: string
 }
 
-/** Returns all of a message that precedes the bytes of its body. */
+/** Encodes a batch entry up to, but not including, the body bytes. */
 export function entryStart(
   route: { readonly exchange: string; readonly routingKey: string },
   head: Buffer,

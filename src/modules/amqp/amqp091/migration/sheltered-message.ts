@@ -1,5 +1,5 @@
-// An entry of message-batch.ts as a message at the source. The body stays as it is, so it passes the same size limits.
-// All that precedes it is in the header `start`.
+// Wraps a batch entry (message-batch.ts) as a message for the holding queue in RabbitMQ. The body is unchanged, so that
+// it passes the same size limits. The rest of the entry is in the header `start`.
 import { MqError } from '../../../../base/errors.ts'
 import { skipValue, writeTable } from '../codec/field-table.ts'
 import { BASIC_CLASS, BODY_FRAME, EMPTY_FRAME_BYTES, FRAME_END, HEADER_FRAME } from '../codec/frames.ts'
@@ -9,8 +9,8 @@ import { WireWriter } from '../codec/wire-writer.ts'
 const HEADERS_AND_DELIVERY_MODE = 0x3000
 const PERSISTENT = 2
 
-/** Yields the header frame and the body frames, for channel 1. */
-export function* shelteredFrames(entry: Buffer, frameBytesMax: number): Iterable<Buffer> {
+/** Encodes a batch entry as a header frame and body frames, for channel 1. */
+export function* holdingQueueFrames(entry: Buffer, frameBytesMax: number): Iterable<Buffer> {
   const reader = new WireReader(entry)
   reader.shortstr()
   reader.shortstr()
@@ -23,10 +23,10 @@ export function* shelteredFrames(entry: Buffer, frameBytesMax: number): Iterable
     yield frameOf(BODY_FRAME, entry.subarray(at, at + step))
 }
 
-/** Reads the start of the entry from the head of such a message. */
-export function shelteredStart(head: WireReader): Buffer {
+/** Reads the batch entry's bytes before the body from the `start` header of a holding queue message. */
+export function readEntryStart(head: WireReader): Buffer {
   head.short()
-  head.enter()
+  head.enterNested()
   for (; head.at < head.end; skipValue(head))
     if (head.shortstr() === 'start') {
       head.octet()

@@ -13,11 +13,11 @@ import {
 } from '../codec/frames.ts'
 import { type Fields, type Method, type MethodName, methodFrame, readMethod } from '../codec/methods.ts'
 import { entryStart } from './message-batch.ts'
-import { shelteredFrames, shelteredStart } from './sheltered-message.ts'
+import { holdingQueueFrames, readEntryStart } from './sheltered-message.ts'
 
 const REPLY_MS_MAX = 60_000
 
-/** Reading pauses while more than this waits for the target. */
+/** Reading pauses while more bytes than this wait to be stored at the target. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024
 
 export interface SourceLogin {
@@ -26,19 +26,19 @@ export interface SourceLogin {
   readonly vhost: string
 }
 
-/** A message that is not acknowledged yet. */
-interface Held {
+/** A received message that is not acknowledged yet. */
+interface UnackedMessage {
   readonly tag: number
-  /** In the format of message-batch.ts. */
+  /** The message as a batch entry (see message-batch.ts). */
   readonly entry: Buffer
 }
 
-/** An AMQP client with one channel and one consumer. Any error ends it. */
+/** A minimal AMQP client for the source RabbitMQ, with one channel and one consumer. Any error closes it. */
 export class SourceConnection {
-  /** In the order of their delivery. */
-  readonly held: Held[] = []
-  /** Set while the consumer reads messages that `publish` has sent. */
-  readsShelter = false
+  /** The unacknowledged messages, in delivery order. */
+  readonly held: UnackedMessage[] = []
+  /** Set while the consumer reads the holding queue, whose messages are wrapped batch entries. */
+  readsHoldingQueue = false
   readonly #connection: Connection
   readonly #clock: Clock
   readonly #frames = new FrameReader(NEW_BUFFERS)
@@ -55,7 +55,7 @@ export class SourceConnection {
     this.#connection = connection
     this.#clock = clock
     connection.start({
-      data: (chunk) => this.#data(chunk),
+      data: (chunk) => this.#onData(chunk),
       drained: () => undefined,
       closed: (error) => {
         this.#failure ??= `the connection was closed${error ? `: ${error.message}` : ''}`
@@ -97,16 +97,16 @@ export class SourceConnection {
     await this.call('basic.cancel', { consumerTag: this.#consumerTag }, 'basic.cancel-ok')
   }
 
-  /** Precedes `publish`. Sends a message to no queue, which fails without the permission or during an alarm. */
+  /** Call before `publish`. Sends an unroutable test message, which fails without permission or during an alarm. */
   async checkPublishing(): Promise<void> {
     await this.call('confirm.select', {}, 'confirm.select-ok')
     await this.publish('', entryStart({ exchange: '', routingKey: '' }, Buffer.alloc(0), 0))
   }
 
-  /** Resolves when the message is durable. */
+  /** Publishes a batch entry to the holding queue. Resolves when it is durable. */
   async publish(queue: string, entry: Buffer): Promise<void> {
     this.#send('basic.publish', { routingKey: queue, mandatory: queue !== '' })
-    for (const frame of shelteredFrames(entry, this.#frames.bytesMax)) this.#connection.write(frame)
+    for (const frame of holdingQueueFrames(entry, this.#frames.bytesMax)) this.#connection.write(frame)
     await this.#expect('basic.ack')
   }
 
@@ -119,13 +119,13 @@ export class SourceConnection {
     if (this.#heldBytes <= HELD_BYTES_MAX) this.#connection.resume()
   }
 
-  /** @throws MqError if the connection has failed. The source delivers the held messages again then */
+  /** Waits for a condition. @throws MqError if the connection has failed; RabbitMQ then requeues the messages */
   async until(isDone: () => boolean, withinMs: number): Promise<void> {
     await waitUntil(this.#clock, () => this.#failure !== undefined || isDone(), withinMs)
     if (this.#failure !== undefined) throw new MqError('connectionLost', `at the source: ${this.#failure}`)
   }
 
-  /** The source handles all acknowledgements before it confirms this, and requeues the other messages. */
+  /** Closes the connection. RabbitMQ first applies all acknowledgements, and requeues the other messages. */
   async close(): Promise<void> {
     this.#awaited = 'connection.close-ok'
     if (this.#failure === undefined) this.#send('connection.close', { replyCode: 200 })
@@ -147,12 +147,12 @@ export class SourceConnection {
     this.#connection.write(methodFrame(name.startsWith('connection.') ? 0 : 1, name, values))
   }
 
-  #data(chunk: Buffer): void {
+  #onData(chunk: Buffer): void {
     try {
       this.#frames.push(chunk)
       while (this.#frames.next())
-        if (this.#frames.type === METHOD_FRAME) this.#method(readMethod(this.#frames.payload))
-        else this.#content(this.#frames)
+        if (this.#frames.type === METHOD_FRAME) this.#onMethod(readMethod(this.#frames.payload))
+        else this.#onContentFrame(this.#frames)
     } catch (error) {
       this.#failure ??= `this is not AMQP 0-9-1: ${messageOf(error)}`
       this.#connection.destroy()
@@ -160,7 +160,7 @@ export class SourceConnection {
     if (this.#heldBytes > HELD_BYTES_MAX && !this.#awaited) this.#connection.pause()
   }
 
-  #method(method: Method): void {
+  #onMethod(method: Method): void {
     if (method.name === 'basic.deliver' && this.#awaited !== 'connection.close-ok')
       this.#partial = { method, parts: [], missingBytes: 0 }
     else if (method.name === 'channel.close' || method.name === 'connection.close')
@@ -171,13 +171,13 @@ export class SourceConnection {
     else if (method.name === this.#awaited) [this.#reply, this.#awaited] = [method, undefined]
   }
 
-  #content({ payload, type }: FrameReader): void {
+  #onContentFrame({ payload, type }: FrameReader): void {
     const partial = this.#partial
     if (!partial || (type !== HEADER_FRAME && type !== BODY_FRAME)) return
     partial.missingBytes += type === HEADER_FRAME ? readBodySize(payload) : payload.at - payload.end
     const bytes = payload.buffer.subarray(payload.at, payload.end)
     if (type === BODY_FRAME) partial.parts.push(Buffer.from(bytes))
-    else if (this.readsShelter) partial.parts.push(shelteredStart(payload))
+    else if (this.readsHoldingQueue) partial.parts.push(readEntryStart(payload))
     else partial.parts.push(entryStart(partial.method, bytes, partial.missingBytes))
     if (partial.missingBytes > 0) return
     const entry = Buffer.concat(partial.parts)

@@ -41,7 +41,7 @@ export class TestAmqp extends TestGateway {
 
   /** Declares a durable queue. @returns a function that reads its status */
   queue(name: string, given: Table = {}): () => QueueStatus {
-    const { queues } = this.test.broker.feature(amqpModel).hosts.get('/')
+    const { queues } = this.test.broker.feature(amqpModel).vhosts.get('/')
     const queue = queues.declare(
       { name, isDurable: true, isExclusive: false, isAutoDelete: false, arguments: given },
       OPERATOR,

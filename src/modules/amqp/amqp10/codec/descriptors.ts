@@ -1,4 +1,4 @@
-/** The described types of AMQP 1.0, and the filters of its extensions and of Apache's registry. */
+/** The descriptor codes of AMQP 1.0's described types, and of the filters from its extensions and from Apache. */
 export const D = {
   open: 0x10,
   begin: 0x11,
@@ -48,7 +48,7 @@ export const D = {
   xqueryFilter: 0x468c_0000_0005,
 } as const
 
-/** @param symbol such as `amqp:sasl-init:list` @returns 0 if it is unknown */
+/** Returns the code of a symbolic descriptor such as `amqp:sasl-init:list`, or 0 if it is unknown. */
 export function descriptorOf(symbol: string): number {
   const name = /^(?:amqp|apache\.org):([a-z-]{1,32})(?::|$)/.exec(symbol)?.[1] ?? ''
   const key = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())

@@ -11,12 +11,12 @@ import { Writer } from './writer.ts'
 export const HEARTBEAT: Buffer = Buffer.from([0, 0, 0, 8, 2, 0, 0, 0])
 
 export const FRAME_BYTES_MIN = 512
-/** A frame of this size needs no claim in the memory budget. */
+/** The largest frame that the broker accepts. It is small enough to need no memory reservation. */
 export const FRAME_BYTES_MAX = 65_536
 
 const PREFIX_BYTES = 8
 
-/** Finds frames and protocol headers. No allowed frame begins like a header. */
+/** Splits input into frames and protocol headers. No valid frame begins like a protocol header. */
 export class FrameReader extends FrameSplitter {
   bytesMax = FRAME_BYTES_MAX
   isHeader = false
@@ -24,7 +24,7 @@ export class FrameReader extends FrameSplitter {
   body = NO_ITEMS
   #at = 0
 
-  /** A view of the whole frame or header. */
+  /** The bytes of the current frame or protocol header, not copied. */
   get bytes(): Buffer {
     return this.buffer.subarray(this.#at, this.body.end)
   }
@@ -53,9 +53,9 @@ export class FrameReader extends FrameSplitter {
   }
 }
 
-/** Holds one frame at a time. */
+/** Encodes one AMQP 1.0 frame at a time. */
 export class FrameWriter extends Writer {
-  /** The fields of the performative follow, and then `end` and `seal`. */
+  /** Begins a frame. The caller writes the performative's fields, then calls `end` and `seal`. */
   frame(channel: number, performative: number): this {
     this.reset().at = PREFIX_BYTES
     this.buffer[4] = PREFIX_BYTES / 4
@@ -64,7 +64,7 @@ export class FrameWriter extends Writer {
     return this.list(performative)
   }
 
-  /** @param laterBytes the part of the payload that this writer does not hold */
+  /** Writes the frame size. @param laterBytes payload bytes that the caller sends after this writer's bytes */
   seal(laterBytes = 0): this {
     putInt32(this.buffer, 0, this.at + laterBytes)
     return this

@@ -1,32 +1,31 @@
 import { MqError } from '../../../../base/errors.ts'
 import { byteAt, int32At, int64At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
-import { isAscii } from '../../../../protocol/bytes/repeated-text.ts'
+import { equalsAscii } from '../../../../protocol/bytes/repeated-text.ts'
 import { descriptorOf } from './descriptors.ts'
 import { isText, narrow, T, WIDE } from './type-codes.ts'
 
 export const NO_BYTES: Buffer = Buffer.alloc(0)
 
-/** An array of null, true, false, zero or empty lists needs no bytes for its items, so ten bytes can announce billions. */
+/** Limits array items that take no bytes (null, booleans, zero, empty lists). Ten bytes could declare billions. */
 const BYTELESS_ITEMS_MAX = 4096
 
-/** By code: the bytes of a value, or of its size. -1 for an unknown code. */
+/** The byte width of a value or of its size prefix, by type code. -1 for an unknown code. */
 const WIDTHS = new Int8Array(256).fill(-1)
 for (const code of Object.values(T))
   WIDTHS[code] = [0, 1, 2, 4, 8, 16, 1, 4, 1, 4, 1, 4][(code >> 4) - 4] ?? -1
 
 /**
- * Reads values from a range of a buffer. At the end each value is null, like the omitted fields of a list.
- * Methods throw MqError badFrame.
+ * Reads AMQP 1.0 values from a buffer. Past the end it returns null, as for omitted fields. Throws MqError badFrame.
  */
 export class Reader {
   readonly buffer: Buffer
   readonly end: number
   at: number
-  /** The number of items that a reader from `contentOf` should have. */
+  /** The declared item count of the list, map or array that this reader is in. */
   count = 0
-  /** By how many items the arrays that were entered exceed their bytes, at all depths. */
+  /** How many more items than bytes the arrays read so far have, including nested ones. */
   bytelessCount = 0
-  /** The outermost reader, which has that count. Undefined in that reader. */
+  /** The outermost reader, which keeps `bytelessCount`. Undefined in the outermost reader itself. */
   readonly #outer: Reader | undefined
 
   constructor(buffer = NO_BYTES, at = 0, end = buffer.length, outer?: Reader) {
@@ -48,26 +47,26 @@ export class Reader {
     return this.at < this.end ? byteAt(this.buffer, this.at++) : T.null
   }
 
-  /** Like `code`, but skips descriptors. */
+  /** Reads the next type code, and skips any descriptors before it. */
   plainCode(): number {
     let code = this.code()
-    for (; code === T.described; code = byteAt(this.buffer, this.#take(1))) this.pass(this.code())
+    for (; code === T.described; code = byteAt(this.buffer, this.#advance(1))) this.skipContent(this.code())
     return code
   }
 
-  /** Skips the value after a code. @returns where its content begins */
-  pass(code: number): number {
+  /** Skips the value whose type code was just read. @returns the offset of its content */
+  skipContent(code: number): number {
     const width = WIDTHS[code] as number
     if (width < 0) throw undecodable(`0x${code.toString(16)} is not a type`)
-    return this.#take(code < T.binary8 ? width : this.#size(code))
+    return this.#advance(code < T.binary8 ? width : this.#readSize(code))
   }
 
   skip(count = 1): this {
-    for (let left = count; left > 0 && this.at < this.end; left--) this.pass(this.plainCode())
+    for (let left = count; left > 0 && this.at < this.end; left--) this.skipContent(this.plainCode())
     return this
   }
 
-  /** Returns a view of the encoded value, which is empty at the end. */
+  /** Returns the next value still encoded and without copying, or an empty buffer at the end. */
   encoded(): Buffer {
     return this.buffer.subarray(this.at, this.skip().at)
   }
@@ -82,7 +81,7 @@ export class Reader {
     return descriptor
   }
 
-  /** Reads an integer of any type, or a timestamp. It is rounded above 2^53. */
+  /** Reads an integer of any type, or a timestamp. Values above 2^53 lose precision. */
   integer(fallback = -1): number {
     const code = this.code()
     return code === T.null ? fallback : this.integerOf(code)
@@ -90,7 +89,7 @@ export class Reader {
 
   integerOf(code: number): number {
     const { buffer } = this
-    const at = this.pass(code)
+    const at = this.skipContent(code)
     switch (code) {
       case T.smallUlong:
       case T.smallUint:
@@ -123,37 +122,37 @@ export class Reader {
 
   flag(): boolean {
     const code = this.code()
-    if (code === T.boolean) return this.buffer[this.#take(1)] !== 0
+    if (code === T.boolean) return this.buffer[this.#advance(1)] !== 0
     if (code < T.null || code > T.false) throw mistyped(code, 'a boolean')
     return code === T.true
   }
 
   /** Skips a string or a symbol. @returns where its bytes begin; -1 for null */
-  passText(): number {
+  skipText(): number {
     const code = this.code()
     if (code === T.null) return -1
     if (!isText(code)) throw mistyped(code, 'a text')
-    return this.pass(code)
+    return this.skipContent(code)
   }
 
-  /** Whether the bytes from `at` to the position are this ASCII text. */
-  hasPassed(at: number, text: string): boolean {
-    return this.at - at === text.length && isAscii(this.buffer, at, text)
+  /** Whether the bytes from `at` to the reader's position equal this ASCII text. */
+  skippedEquals(at: number, text: string): boolean {
+    return this.at - at === text.length && equalsAscii(this.buffer, at, text)
   }
 
-  /** @param likely is returned without decoding if it is the same */
+  /** Reads a string or symbol. @param likely returned without decoding if the bytes are the same */
   text(likely = ''): string | undefined {
-    const at = this.passText()
+    const at = this.skipText()
     if (at < 0) return undefined
-    return this.hasPassed(at, likely) ? likely : this.buffer.toString('utf8', at, this.at)
+    return this.skippedEquals(at, likely) ? likely : this.buffer.toString('utf8', at, this.at)
   }
 
-  /** Returns a view. */
+  /** Reads a binary without copying it. */
   binary(): Buffer | undefined {
     const code = this.code()
     if (code === T.null) return undefined
     if (narrow(code) !== T.binary8) throw mistyped(code, 'a binary')
-    return this.buffer.subarray(this.pass(code), this.at)
+    return this.buffer.subarray(this.skipContent(code), this.at)
   }
 
   list(): Reader {
@@ -163,7 +162,7 @@ export class Reader {
     return this.contentOf(code)
   }
 
-  /** Keys and values alternate. */
+  /** Returns a reader for a map's items, in which keys and values alternate. */
   map(): Reader {
     const code = this.code()
     if (code === T.null) return NO_ITEMS
@@ -171,11 +170,11 @@ export class Reader {
     return this.contentOf(code)
   }
 
-  /** @param code of a list, a map or an array */
+  /** Returns a reader for the items of a list, map or array. @param code its type code */
   contentOf(code: number): Reader {
     const outer = this.#outer ?? this
-    const items = new Reader(this.buffer, this.pass(code), this.at, outer)
-    items.count = items.#size(code)
+    const items = new Reader(this.buffer, this.skipContent(code), this.at, outer)
+    items.count = items.#readSize(code)
     const excess = items.count - (items.end - items.at)
     if (excess <= 0) return items
     if (code < T.array8 || !items.hasMore) throw undecodable('a value has more items than bytes')
@@ -185,11 +184,11 @@ export class Reader {
     return items
   }
 
-  #size(code: number): number {
-    return code & WIDE ? int32At(this.buffer, this.#take(4)) >>> 0 : byteAt(this.buffer, this.#take(1))
+  #readSize(code: number): number {
+    return code & WIDE ? int32At(this.buffer, this.#advance(4)) >>> 0 : byteAt(this.buffer, this.#advance(1))
   }
 
-  #take(bytes: number): number {
+  #advance(bytes: number): number {
     const { at } = this
     if (bytes > this.end - at) throw undecodable('a value is longer than its frame or list')
     this.at = at + bytes

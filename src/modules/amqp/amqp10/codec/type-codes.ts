@@ -1,4 +1,4 @@
-/** AMQP 1.0 §1.6. The upper four bits of a code give the width of the value, or of its size. */
+/** The type codes of AMQP 1.0 §1.6. The upper four bits give the width of the value, or of its size prefix. */
 export const T = {
   described: 0x00,
   null: 0x40,
@@ -42,10 +42,10 @@ export const T = {
   array32: 0xf0,
 } as const
 
-/** The bit by which a code with a size of four bytes differs from that with one. */
+/** Set in a type code whose size prefix has four bytes instead of one. */
 export const WIDE = 0x10
 
-/** Maps both codes of a type with a size to the first. */
+/** Maps a type code with a 4-byte size to its 1-byte variant, such as `list32` to `list8`. */
 export function narrow(code: number): number {
   return code >= T.binary8 ? code & ~WIDE : code
 }

@@ -1,15 +1,15 @@
-// AMQP's values as those of JMS. An unsigned integer gets the next wider type, and a descriptor is dropped.
-import { Sized, type Typed, type TypedMap } from '../../model/jms-message/typed.ts'
+// Converts AMQP 1.0 values to and from JMS values. Unsigned integers are widened, and descriptors are dropped.
+import { JavaNumber, type JmsMap, type JmsValue } from '../../model/jms-message/typed.ts'
 import { type Reader, undecodable } from './reader.ts'
 import { narrow, T } from './type-codes.ts'
 import type { Writer } from './writer.ts'
 
 const DEPTH_MAX = 32
 
-/** Skips a value. If this does not throw, neither does `readValue`. @returns the number of values in it */
+/** Validates and skips a value, so that `readValue` cannot throw later. @returns the number of values in it */
 export function checkValue(reader: Reader, code = reader.plainCode(), depth = 0): number {
   if (code < T.list8) {
-    reader.pass(code)
+    reader.skipContent(code)
     return 1
   }
   const items = itemsOf(reader, code, depth)
@@ -23,8 +23,8 @@ export function checkValue(reader: Reader, code = reader.plainCode(), depth = 0)
   return count
 }
 
-/** Binaries are views. */
-export function readValue(reader: Reader, code = reader.plainCode(), depth = 0): Typed {
+/** Decodes a value. Binaries share the reader's buffer. */
+export function readValue(reader: Reader, code = reader.plainCode(), depth = 0): JmsValue {
   if (code < T.list8) return readScalar(reader, code)
   const items = itemsOf(reader, code, depth)
   if (narrow(code) === T.map8) return readEntries(items, depth)
@@ -34,11 +34,11 @@ export function readValue(reader: Reader, code = reader.plainCode(), depth = 0):
   return values
 }
 
-export function readEntries(items: Reader, depth = 0): TypedMap {
-  const entries = new Map<string, Typed>()
+export function readEntries(items: Reader, depth = 0): JmsMap {
+  const entries = new Map<string, JmsValue>()
   while (items.hasMore) {
     const key = readValue(items, undefined, depth + 1)
-    entries.set(String(key instanceof Sized ? key.value : key), readValue(items, undefined, depth + 1))
+    entries.set(String(key instanceof JavaNumber ? key.value : key), readValue(items, undefined, depth + 1))
   }
   return entries
 }
@@ -49,7 +49,7 @@ export function readSymbols(reader: Reader): string[] {
   return (Array.isArray(value) ? value : [value]).filter((each) => typeof each === 'string')
 }
 
-export function writeValue(writer: Writer, value: Typed): Writer {
+export function writeValue(writer: Writer, value: JmsValue): Writer {
   if (value === null) return writer.null()
   if (typeof value === 'string') return writer.text(value)
   if (typeof value === 'boolean') return writer.flag(value)
@@ -59,7 +59,7 @@ export function writeValue(writer: Writer, value: Typed): Writer {
     writer.buffer.writeDoubleBE(value, at)
     return writer
   }
-  if (value instanceof Sized) return writeSized(writer, value)
+  if (value instanceof JavaNumber) return writeSized(writer, value)
   if (Buffer.isBuffer(value)) return writer.binary(value)
   if ('size' in value) return writeEntries(writer.map(), value).end()
   writer.list()
@@ -67,12 +67,12 @@ export function writeValue(writer: Writer, value: Typed): Writer {
   return writer.end()
 }
 
-export function writeEntries(writer: Writer, entries: TypedMap): Writer {
+export function writeEntries(writer: Writer, entries: JmsMap): Writer {
   for (const [key, value] of entries) writeValue(writer.text(key), value)
   return writer
 }
 
-function writeSized(writer: Writer, { type, value }: Sized): Writer {
+function writeSized(writer: Writer, { type, value }: JavaNumber): Writer {
   if (type === 'byte') return writer.int8(T.byte, value)
   if (type === 'short') return writer.int16(T.short, value)
   if (type !== 'float') return writer.int32(T[type], value)
@@ -88,30 +88,30 @@ function itemsOf(reader: Reader, code: number, depth: number): Reader {
   return items
 }
 
-function readScalar(reader: Reader, code: number): Typed {
+function readScalar(reader: Reader, code: number): JmsValue {
   const { buffer } = reader
   switch (narrow(code)) {
     case T.string8:
     case T.symbol8:
-      return buffer.toString('utf8', reader.pass(code), reader.at)
+      return buffer.toString('utf8', reader.skipContent(code), reader.at)
     case T.null:
       return null
     case T.true:
     case T.false:
       return code === T.true
     case T.boolean:
-      return buffer[reader.pass(code)] !== 0
+      return buffer[reader.skipContent(code)] !== 0
     case T.list0:
       return []
     case T.byte:
-      return new Sized('byte', reader.integerOf(code))
+      return new JavaNumber('byte', reader.integerOf(code))
     case T.ubyte:
     case T.short:
-      return new Sized('short', reader.integerOf(code))
+      return new JavaNumber('short', reader.integerOf(code))
     case T.ushort:
     case T.smallInt:
     case T.int:
-      return new Sized('int', reader.integerOf(code))
+      return new JavaNumber('int', reader.integerOf(code))
     case T.uint0:
     case T.smallUint:
     case T.uint:
@@ -122,25 +122,25 @@ function readScalar(reader: Reader, code: number): Typed {
     case T.long:
     case T.ulong:
     case T.timestamp:
-      return buffer.readBigInt64BE(reader.pass(code))
+      return buffer.readBigInt64BE(reader.skipContent(code))
     case T.float:
-      return new Sized('float', buffer.readFloatBE(reader.pass(code)))
+      return new JavaNumber('float', buffer.readFloatBE(reader.skipContent(code)))
     case T.double:
-      return buffer.readDoubleBE(reader.pass(code))
+      return buffer.readDoubleBE(reader.skipContent(code))
     case T.char:
-      return characterOf(buffer.readUInt32BE(reader.pass(code)))
+      return characterOf(buffer.readUInt32BE(reader.skipContent(code)))
     case T.uuid:
       return buffer
-        .toString('hex', reader.pass(code), reader.at)
+        .toString('hex', reader.skipContent(code), reader.at)
         .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
     default:
-      return buffer.subarray(reader.pass(code), reader.at)
+      return buffer.subarray(reader.skipContent(code), reader.at)
   }
 }
 
-/** Java's `char` has 16 bits. */
-function characterOf(point: number): Typed {
+/** Converts a code point to a Java `char`, or to a string if it needs more than 16 bits. */
+function characterOf(point: number): JmsValue {
   return point <= 0xffff
-    ? new Sized('char', point)
+    ? new JavaNumber('char', point)
     : String.fromCodePoint(point <= 0x10_ffff ? point : 0xfffd)
 }

@@ -1,13 +1,13 @@
 import { putInt16, putInt32, putInt64 } from '../../../../protocol/bytes/big-endian.ts'
 import { T, WIDE } from './type-codes.ts'
 
-/** Writes values into a buffer that grows, and counts the items of lists and maps. Undefined becomes null. */
+/** Encodes AMQP 1.0 values into a growing buffer, and counts list and map items. Undefined becomes null. */
 export class Writer {
   buffer: Buffer = Buffer.allocUnsafe(256)
   at = 0
   #count = 0
-  /** For each open list or map: its position, and the count of its parent. */
-  readonly #open: number[] = []
+  /** A stack with two numbers per open list or map: its position, and its parent's item count. */
+  readonly #openContainers: number[] = []
 
   get bytes(): Buffer {
     return this.buffer.subarray(0, this.at)
@@ -19,9 +19,9 @@ export class Writer {
     return this
   }
 
-  /** Begins a value. It can replace `buffer`. @returns the position for these bytes after the code */
+  /** Writes a type code and reserves `bytes` after it, which can replace `buffer`. @returns their offset */
   put(code: number, bytes: number): number {
-    const at = this.#take(1 + bytes)
+    const at = this.#reserve(1 + bytes)
     this.buffer[at] = code
     this.#count++
     return at + 1
@@ -63,20 +63,20 @@ export class Writer {
     return this
   }
 
-  /** Takes the value modulo 2^32, as serial numbers need. */
+  /** Writes a uint modulo 2^32, so that serial numbers wrap around. */
   uint(value: number | undefined): this {
     if (value === undefined) return this.null()
     return value >>> 8 === 0 ? this.int8(T.smallUint, value) : this.int32(T.uint, value)
   }
 
-  /** A number as a binary of four bytes. */
+  /** Writes a number as a 4-byte binary, for delivery tags and transaction ids. */
   tag(value: number): this {
-    const at = this.sized(T.binary8, 4).#take(4)
+    const at = this.sized(T.binary8, 4).#reserve(4)
     putInt32(this.buffer, at, value)
     return this
   }
 
-  /** Begins a binary, a string or a symbol, whose bytes must follow. */
+  /** Writes the type and size of a binary, string or symbol. The caller must write its bytes next. */
   sized(code: number, bytes: number): this {
     return bytes < 256 ? this.int8(code, bytes) : this.int32(code | WIDE, bytes)
   }
@@ -88,7 +88,7 @@ export class Writer {
   text(value: string | undefined, code: number = T.string8): this {
     if (value === undefined) return this.null()
     const bytes = Buffer.byteLength(value)
-    const at = this.sized(code, bytes).#take(bytes)
+    const at = this.sized(code, bytes).#reserve(bytes)
     this.buffer.write(value, at)
     return this
   }
@@ -97,7 +97,7 @@ export class Writer {
     return this.text(value, T.symbol8)
   }
 
-  /** @param values short, and ASCII */
+  /** Writes an array of symbols. @param values must be short ASCII texts */
   symbols(values: readonly string[], code: number = T.symbol8): this {
     if (values.length === 0) return this.null()
     this.#begin(T.array32).put(code, 0)
@@ -106,21 +106,21 @@ export class Writer {
     return this.end()
   }
 
-  /** Adds a result of `Reader.encoded`. */
+  /** Appends an already encoded value, such as a result of `Reader.encoded`. */
   encoded(value: Buffer): this {
     if (value.length === 0) return this.null()
     this.#count++
     return this.raw(value)
   }
 
-  /** Adds bytes that do not count as an item. */
+  /** Appends bytes without counting them as a list or map item. */
   raw(source: Buffer, from = 0, end = source.length): this {
-    const at = this.#take(end - from)
+    const at = this.#reserve(end - from)
     source.copy(this.buffer, at, from, end)
     return this
   }
 
-  /** Describes the next value. */
+  /** Writes the descriptor for the next value. */
   descriptor(descriptor: number): this {
     this.put(T.described, 0)
     this.#count -= 2
@@ -137,8 +137,8 @@ export class Writer {
 
   /** Ends the innermost list or map. */
   end(): this {
-    const outerCount = this.#open.pop() as number
-    const at = this.#open.pop() as number
+    const outerCount = this.#openContainers.pop() as number
+    const at = this.#openContainers.pop() as number
     if (this.#count === 0 && this.buffer[at - 1] === T.list32) {
       this.buffer[at - 1] = T.list0
       this.at = at
@@ -152,12 +152,12 @@ export class Writer {
 
   #begin(code: number, descriptor?: number): this {
     if (descriptor !== undefined) this.descriptor(descriptor)
-    this.#open.push(this.put(code, 8), this.#count)
+    this.#openContainers.push(this.put(code, 8), this.#count)
     this.#count = 0
     return this
   }
 
-  #take(bytes: number): number {
+  #reserve(bytes: number): number {
     const { at } = this
     if (at + bytes > this.buffer.length) this.buffer = Buffer.concat([this.bytes], 2 * at + bytes + 64)
     this.at = at + bytes

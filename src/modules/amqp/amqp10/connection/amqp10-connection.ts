@@ -1,4 +1,4 @@
-import type { HostLogin } from '../../../../access/host-login.ts'
+import type { VhostLogin } from '../../../../access/host-login.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import type { PeerLink } from '../../../../transport/peer-link.ts'
@@ -9,53 +9,54 @@ import { Refusal } from '../../jms/model/refusal.ts'
 import { D } from '../codec/descriptors.ts'
 import { FRAME_BYTES_MAX, FrameReader, HEARTBEAT } from '../codec/frames.ts'
 import { NO_ITEMS } from '../codec/reader.ts'
-import { known } from '../links/attach.ts'
-import type { Container } from '../links/channel.ts'
-import { Violation, writeError } from '../links/conditions.ts'
-import { answerAll, type Token } from '../links/receipts.ts'
-import { Wire } from '../links/wire.ts'
+import { supportedCapabilities } from '../links/attach.ts'
+import type { ConnectionState } from '../links/channel.ts'
+import { ConditionError, writeError } from '../links/conditions.ts'
+import { answerAll, type ReplyToken } from '../links/receipts.ts'
+import { FrameOutput } from '../links/wire.ts'
 import { Handshake } from './handshake.ts'
-import { type Amqp10Settings, CAPABILITIES, type Opening, writeOpen } from './opening.ts'
+import { type Amqp10Settings, CAPABILITIES, type OpenFrame, writeOpen } from './opening.ts'
 import { Session } from './session.ts'
 
 const FIRST_FRAME_BYTES_MAX = 8192
 
-const BEAT_MS_MAX = 3_600_000
+const HEARTBEAT_MS_MAX = 3_600_000
 
-/** A connection of AMQP 1.0: its frames, sessions, heartbeats and its end. */
-export class Amqp10Connection extends JmsConnection<Token> {
+/** An AMQP 1.0 connection. Handles framing, sessions, heartbeats and closing. */
+export class Amqp10Connection extends JmsConnection<ReplyToken> {
   readonly #settings: Amqp10Settings
   readonly #memory = new ContentMemory(this.input)
   protected readonly splitter: FrameReader = new FrameReader(this.#memory)
-  readonly #wire = new Wire(this)
+  readonly #wire = new FrameOutput(this)
   readonly #sessions = new Map<number, Session>()
-  #state: Handshake | Container
+  #state: Handshake | ConnectionState
   #channelMax = 0
-  #beats: Timer | undefined
+  #heartbeatTimer: Timer | undefined
 
   constructor(link: PeerLink, parts: JmsParts, settings: Amqp10Settings) {
     super(link, parts)
     this.#settings = settings
     this.splitter.bytesMax = FIRST_FRAME_BYTES_MAX
-    // the other group has sent all that precedes `open`
+    // A client forwarded by another broker group already has all replies before `open`.
     this.#wire.isMuted = this.isFromGroup
     this.#state = new Handshake({
       wire: this.#wire,
-      certified: () => this.socket.tls?.[settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject'],
+      certificateUser: () =>
+        this.socket.tls?.[settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject'],
       logIn: (proof) => this.logIn(proof),
       open: (login, opening, handshake) => this.#open(login, opening, handshake),
     })
     this.start()
   }
 
-  answer(tokens: readonly Token[], refusal: Refusal | undefined): void {
+  answer(tokens: readonly ReplyToken[], refusal: Refusal | undefined): void {
     if (!this.isOver) answerAll(tokens, refusal)
   }
 
   override fail(error: unknown): void {
     super.fail(
       error instanceof MqError && error.kind === 'badFrame'
-        ? new Violation('decode-error', error.message)
+        ? new ConditionError('decode-error', error.message)
         : error,
     )
   }
@@ -73,7 +74,7 @@ export class Amqp10Connection extends JmsConnection<Token> {
     return super.isHeldBack || this.isStalled
   }
 
-  /** A client holds memory if it stops within a large message, in either direction. */
+  /** Also true if the client stops in the middle of sending or receiving a large message, which holds memory. */
   protected override waitsForPeer(): boolean {
     if (super.waitsForPeer()) return true
     return (
@@ -85,8 +86,8 @@ export class Amqp10Connection extends JmsConnection<Token> {
   protected override closed(): void {
     super.closed()
     this.#wire.isMuted = true
-    this.#beats?.cancel()
-    // this can be called while a link works with its buffer
+    this.#heartbeatTimer?.cancel()
+    // Release later, because a link may still be using its buffer during this call.
     this.parts.turn.addWork(() => this.#releaseSessions())
   }
 
@@ -114,11 +115,11 @@ export class Amqp10Connection extends JmsConnection<Token> {
     }
   }
 
-  protected beat(): void {
-    // a client can need heartbeats more often than each second, so they have a timer
+  protected tickHeartbeat(): void {
+    // Heartbeats have their own timer, because a client can need more than one per second.
   }
 
-  #handle(container: Container, { body, channel }: FrameReader): void {
+  #handle(container: ConnectionState, { body, channel }: FrameReader): void {
     const performative = body.descriptor()
     const fields = body.list()
     const session = this.#sessions.get(channel)
@@ -129,22 +130,22 @@ export class Amqp10Connection extends JmsConnection<Token> {
       session.release()
     } else if (session) session.handle(performative, fields, body)
     else if (performative !== D.begin)
-      throw new Violation('illegal-state', `the channel ${channel} has no session`)
+      throw new ConditionError('illegal-state', `the channel ${channel} has no session`)
     else if (channel <= this.#channelMax) this.#sessions.set(channel, new Session(container, channel, fields))
     else
-      throw new Violation(
+      throw new ConditionError(
         'connection:framing-error',
         `the channel ${channel} exceeds amqpChannelsMax (${this.#channelMax})`,
       )
   }
 
   async #open(
-    login: HostLogin,
-    { desired, frameBytesMax, greeting, idleMs }: Opening,
+    login: VhostLogin,
+    { desired, frameBytesMax, greeting, idleMs }: OpenFrame,
     { frames, mechanism }: Handshake,
   ): Promise<void> {
     const heartbeatSeconds = this.#settings.amqpHeartbeatSeconds
-    const client = await this.enter(login, { ...greeting, mechanism, heartbeatSeconds }, () =>
+    const client = await this.enterVhost(login, { ...greeting, mechanism, heartbeatSeconds }, () =>
       Buffer.concat([...frames, this.splitter.unread()]),
     )
     if (!client || this.isOver) return
@@ -152,7 +153,7 @@ export class Amqp10Connection extends JmsConnection<Token> {
       throw new Refusal('destination', `vhost ${greeting.host} not found`)
     const fields = { peer: this.address }
     const note = (request: string): void => this.parts.ignored.note(`the AMQP 1.0 ${request}`, fields)
-    known(desired, CAPABILITIES, note)
+    supportedCapabilities(desired, CAPABILITIES, note)
     this.#state = {
       client,
       note,
@@ -165,26 +166,26 @@ export class Amqp10Connection extends JmsConnection<Token> {
     this.splitter.bytesMax = FRAME_BYTES_MAX
     this.#wire.frameBytesMax = frameBytesMax
     this.#channelMax = this.#settings.amqpChannelsMax
-    // §2.4.5: a peer announces half of its real timeout
+    // §2.4.5: a peer announces half of its real timeout.
     this.silentTicksMax = 2 * this.#settings.amqpHeartbeatSeconds
     this.#sendOpen(greeting)
-    if (idleMs > 0) this.#beatEach(Math.min(idleMs / 2, BEAT_MS_MAX))
+    if (idleMs > 0) this.#sendHeartbeatsEvery(Math.min(idleMs / 2, HEARTBEAT_MS_MAX))
   }
 
-  #sendOpen(greeting: Opening['greeting'] | undefined): void {
+  #sendOpen(greeting: OpenFrame['greeting'] | undefined): void {
     this.#wire.isMuted = false
     writeOpen(this.#wire.frame(0, D.open), this.parts.broker.settings, this.#settings, greeting)
     this.#wire.send()
   }
 
-  #beatEach(ms: number): void {
-    this.#beats = this.parts.broker.host.clock.after(ms, () => {
+  #sendHeartbeatsEvery(ms: number): void {
+    this.#heartbeatTimer = this.parts.broker.host.clock.after(ms, () => {
       this.#wire.append(HEARTBEAT)
-      if (!this.isOver) this.#beatEach(ms)
+      if (!this.isOver) this.#sendHeartbeatsEvery(ms)
     })
   }
 
-  #close({ client }: Container): void {
+  #close({ client }: ConnectionState): void {
     client.window.close()
     this.#releaseSessions()
     client.end()

@@ -1,44 +1,44 @@
-import type { HostLogin, Proof } from '../../../../access/host-login.ts'
+import type { LoginProof, VhostLogin } from '../../../../access/host-login.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import { D } from '../codec/descriptors.ts'
 import type { FrameReader } from '../codec/frames.ts'
 import { AMQP_HEADER, SASL_HEADER } from '../codec/protocol-headers.ts'
 import { NO_BYTES } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
-import { Violation } from '../links/conditions.ts'
-import type { Wire } from '../links/wire.ts'
-import { type Opening, readOpen } from './opening.ts'
+import { ConditionError } from '../links/conditions.ts'
+import type { FrameOutput } from '../links/wire.ts'
+import { type OpenFrame, readOpen } from './opening.ts'
 
 const SASL_CODES = { ok: 0, auth: 1, temporary: 4 } as const
 
 interface HandshakeOwner {
-  readonly wire: Wire
-  /** The user in the client's certificate. */
-  certified(): string | undefined
-  logIn(proof: Proof | undefined): Promise<HostLogin>
-  open(login: HostLogin, opening: Opening, handshake: Handshake): Promise<void>
+  readonly wire: FrameOutput
+  /** Returns the user name in the client's certificate. */
+  certificateUser(): string | undefined
+  logIn(proof: LoginProof | undefined): Promise<VhostLogin>
+  open(login: VhostLogin, opening: OpenFrame, handshake: Handshake): Promise<void>
 }
 
-/** The steps up to the client's `open`. A client without SASL is anonymous. */
+/** Runs the handshake up to the client's `open` frame. A client without SASL is anonymous. */
 export class Handshake {
   mechanism = 'ANONYMOUS'
   expected: 'header' | 'saslInit' | 'saslResponse' | 'open' = 'header'
-  /** The client's frames, in case that another group serves it. */
+  /** The client's handshake frames, kept for a replay if another broker group has the virtual host. */
   readonly frames: Buffer[] = []
   readonly #owner: HandshakeOwner
-  #login: HostLogin | undefined
+  #login: VhostLogin | undefined
 
   constructor(owner: HandshakeOwner) {
     this.#owner = owner
   }
 
-  /** @returns work that the next frame must wait for */
+  /** Handles one handshake frame. @returns a promise if the next frame must wait */
   handle({ body, bytes, isHeader }: FrameReader): Promise<void> | undefined {
     const { expected } = this
     this.frames.push(Buffer.from(bytes))
-    if (expected === 'header') return void this.#greet(bytes)
+    if (expected === 'header') return void this.#handleProtocolHeader(bytes)
     if (isHeader || body.descriptor() !== D[expected])
-      throw new Violation('illegal-state', `expected the frame ${expected}`)
+      throw new ConditionError('illegal-state', `expected the frame ${expected}`)
     const fields = body.list()
     if (expected === 'open') return this.#open(readOpen(fields))
     if (expected === 'saslInit') this.mechanism = fields.text() ?? ''
@@ -50,27 +50,29 @@ export class Handshake {
     return void this.#owner.wire.send()
   }
 
-  /** For the steps before `open`. */
+  /** Refuses a client before `open`, with the protocol header or a failed SASL outcome. */
   refuse({ reason }: Refusal): void {
     if (this.expected === 'header') this.#owner.wire.append(AMQP_HEADER)
     else this.#sendOutcome(reason === 'security' || reason === 'invalid' ? 'auth' : 'temporary')
   }
 
-  #greet(header: Buffer): void {
-    const { certified, wire } = this.#owner
+  #handleProtocolHeader(header: Buffer): void {
+    const { certificateUser, wire } = this.#owner
     const isSasl = !this.#login && header.equals(SASL_HEADER)
     if (!isSasl && !header.equals(AMQP_HEADER))
       throw new Refusal('invalid', 'expected the protocol header of AMQP 1.0')
     wire.append(header)
     this.expected = isSasl ? 'saslInit' : 'open'
     if (!isSasl) return
-    wire.frame(0, D.saslMechanisms).symbols(['PLAIN', ...(certified() ? ['EXTERNAL'] : []), 'ANONYMOUS'])
+    wire
+      .frame(0, D.saslMechanisms)
+      .symbols(['PLAIN', ...(certificateUser() ? ['EXTERNAL'] : []), 'ANONYMOUS'])
     wire.send()
   }
 
-  #proofOf(response: Buffer): Proof | undefined {
+  #proofOf(response: Buffer): LoginProof | undefined {
     const { mechanism } = this
-    const certified = this.#owner.certified()
+    const certified = this.#owner.certificateUser()
     if (mechanism === 'ANONYMOUS') return undefined
     if (mechanism === 'EXTERNAL' && certified) return { user: certified, isCertified: true }
     if (mechanism !== 'PLAIN')
@@ -81,13 +83,13 @@ export class Handshake {
     return { user, password }
   }
 
-  async #authenticate(proof: Proof | undefined): Promise<void> {
+  async #authenticate(proof: LoginProof | undefined): Promise<void> {
     this.#login = await this.#owner.logIn(proof)
     this.expected = 'header'
     this.#sendOutcome('ok')
   }
 
-  async #open(opening: Opening): Promise<void> {
+  async #open(opening: OpenFrame): Promise<void> {
     await this.#owner.open(this.#login ?? (await this.#owner.logIn(undefined)), opening, this)
   }
 

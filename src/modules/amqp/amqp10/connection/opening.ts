@@ -1,7 +1,7 @@
-// The fields of `open` (§2.7.1).
+// Reads and writes the `open` frame (AMQP 1.0 §2.7.1).
 import { RELEASE } from '../../../../base/release.ts'
-import { nodeOf } from '../../../../broker/admin/reports/node-figures.ts'
-import type { Greeting } from '../../jms/model/requests.ts'
+import { rabbitNodeNameOf } from '../../../../broker/admin/reports/node-figures.ts'
+import type { HandshakeInfo } from '../../jms/model/requests.ts'
 import { SCHEMES } from '../../model/jms-message/address.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN } from '../codec/frames.ts'
 import type { Reader } from '../codec/reader.ts'
@@ -9,7 +9,7 @@ import { T } from '../codec/type-codes.ts'
 import { readEntries, readSymbols } from '../codec/values.ts'
 import type { Writer } from '../codec/writer.ts'
 import { DELAYED_DELIVERY, SHARED_SUBSCRIPTIONS } from '../links/attach.ts'
-import { Violation } from '../links/conditions.ts'
+import { ConditionError } from '../links/conditions.ts'
 
 const SOLE_CONNECTION = 'sole-connection-for-container'
 export const CAPABILITIES: readonly string[] = [
@@ -22,7 +22,7 @@ export const CAPABILITIES: readonly string[] = [
 
 const IDLE_MS_MIN = 100
 
-/** The settings of the port that apply to AMQP 1.0. */
+/** The settings of the AMQP port that also apply to AMQP 1.0. */
 export interface Amqp10Settings {
   readonly amqpCertificateUser: 'DN' | 'CN'
   readonly amqpChannelsMax: number
@@ -31,15 +31,15 @@ export interface Amqp10Settings {
   readonly amqpVersion: string
 }
 
-export interface Opening {
-  readonly greeting: Omit<Greeting, 'mechanism' | 'heartbeatSeconds'>
+export interface OpenFrame {
+  readonly greeting: Omit<HandshakeInfo, 'mechanism' | 'heartbeatSeconds'>
   readonly frameBytesMax: number
-  /** 0: the client needs no heartbeats. */
+  /** The client's idle timeout. 0: it needs no heartbeats. */
   readonly idleMs: number
   readonly desired: readonly string[]
 }
 
-export function readOpen(fields: Reader): Opening {
+export function readOpen(fields: Reader): OpenFrame {
   const [clientId, hostname = ''] = [fields.text(), fields.text()]
   const [frameBytesMax, idleMs] = [fields.integer(0xffff_ffff), fields.skip().integer(0)]
   const desired = readSymbols(fields.skip(3))
@@ -49,12 +49,12 @@ export function readOpen(fields: Reader): Opening {
     properties.get(key)?.toString(),
   )
   if (frameBytesMax < FRAME_BYTES_MIN)
-    throw new Violation(
+    throw new ConditionError(
       'invalid-field',
       `max-frame-size must be at least ${FRAME_BYTES_MIN}, got ${frameBytesMax}`,
     )
   if (idleMs !== 0 && idleMs < IDLE_MS_MIN)
-    throw new Violation(
+    throw new ConditionError(
       'invalid-field',
       `idle-time-out must be 0 or at least ${IDLE_MS_MIN} ms, got ${idleMs}`,
     )
@@ -68,14 +68,14 @@ export function readOpen(fields: Reader): Opening {
   }
 }
 
-/** @param client undefined announces the `close` that follows */
+/** Writes the broker's `open`. @param client undefined marks the connection as failed; `close` follows */
 export function writeOpen(
   writer: Writer,
   { brokerClusterName, brokerName }: { readonly brokerClusterName: string; readonly brokerName: string },
   settings: Amqp10Settings,
   client: { readonly product: string } | undefined,
 ): void {
-  // RabbitMQ's Python client names no product, and refuses each broker with another name. Its Java client warns
+  // Report "RabbitMQ": its Python client (which names no product) refuses other brokers, and its Java client warns.
   const isDisguised = settings.amqpProduct === 'TernMQ' && client && /^$|rabbitmq/i.test(client.product)
   const product = isDisguised ? 'RabbitMQ' : settings.amqpProduct
   writer.text(brokerClusterName).null().uint(FRAME_BYTES_MAX).int16(T.ushort, settings.amqpChannelsMax)
@@ -85,7 +85,11 @@ export function writeOpen(
     .symbols(CAPABILITIES)
     .null()
   writer.map().symbol('product').text(product).symbol('version').text(settings.amqpVersion)
-  writer.symbol('platform').text(`TernMQ ${RELEASE.version}`).symbol('node').text(nodeOf(brokerName))
+  writer
+    .symbol('platform')
+    .text(`TernMQ ${RELEASE.version}`)
+    .symbol('node')
+    .text(rabbitNodeNameOf(brokerName))
   writer.symbol('queue-prefix').text(SCHEMES[0]).symbol('topic-prefix').text(SCHEMES[1])
   if (!client) writer.symbol('amqp:connection-establishment-failed').flag(true)
   writer.end()

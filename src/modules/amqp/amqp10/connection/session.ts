@@ -1,4 +1,4 @@
-import { FEW_DELIVERIES } from '../../../../broker/queues/model/receiver.ts'
+import { UNSLICED_DELIVERIES_MAX } from '../../../../broker/queues/model/receiver.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
@@ -7,38 +7,44 @@ import type { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { readEntries } from '../codec/values.ts'
 import { type Attach, readAttach } from '../links/attach.ts'
-import { Channel, type Container, WINDOW } from '../links/channel.ts'
-import { Violation, writeError } from '../links/conditions.ts'
+import { Channel, type ConnectionState, SESSION_WINDOW } from '../links/channel.ts'
+import { ConditionError, writeError } from '../links/conditions.ts'
 import { ConsumerLink } from '../links/consumer-link.ts'
 import { CoordinatorLink } from '../links/coordinator-link.ts'
 import { readState } from '../links/delivery-state.ts'
 import { IncomingLink } from '../links/incoming-link.ts'
 import type { Link } from '../links/link.ts'
 import { ProducerLink } from '../links/producer-link.ts'
-import { MANAGEMENT, ReplyLink, RequestLink } from '../management/link-pair.ts'
+import { MANAGEMENT_ADDRESS, ReplyLink, RequestLink } from '../management/link-pair.ts'
 
 const HANDLE_MAX = 65_535
 
-/** An estimate of the objects of a session or a link, for the memory budget. */
+/** The estimated size of a session or link, for the memory budget. */
 const ITEM_BYTES = 2048
 
-/** Passes the frames of one channel to its links. An error ends the connection. */
+/** An AMQP 1.0 session, which passes the frames of one channel to its links. An error closes the connection. */
 export class Session {
   readonly #channel: Channel
   readonly #links = new Map<number, Link>()
-  /** After the broker's `end`, it drops frames until the client's. */
+  /** Set once the broker has sent `end`. Frames are then dropped until the client's `end`. */
   #isEnded = false
 
-  constructor(container: Container, number: number, begin: Reader) {
-    container.client.peer.chargeOf('consumers').take(ITEM_BYTES)
+  constructor(container: ConnectionState, number: number, begin: Reader) {
+    container.client.peer.chargeOf('consumers').reserve(ITEM_BYTES)
     this.#channel = new Channel(container, number, begin)
     this.#reply((channel) =>
-      channel.frame(D.begin).int16(T.ushort, number).uint(0).uint(WINDOW).uint(WINDOW).uint(HANDLE_MAX),
+      channel
+        .frame(D.begin)
+        .int16(T.ushort, number)
+        .uint(0)
+        .uint(SESSION_WINDOW)
+        .uint(SESSION_WINDOW)
+        .uint(HANDLE_MAX),
     )
   }
 
   get awaitsWindow(): boolean {
-    return this.#channel.hasParcels
+    return this.#channel.hasPendingTransfers
   }
 
   handle(performative: number, fields: Reader, payload: Reader): void {
@@ -49,7 +55,7 @@ export class Session {
     else if (performative === D.attach) this.#attach(readAttach(fields, this.#channel.container.note))
     else if (performative === D.detach) this.#remove(this.#linkOf(fields.integer())).detach(fields.flag())
     else
-      throw new Violation(
+      throw new ConditionError(
         'illegal-state',
         `the performative 0x${performative.toString(16)} is not allowed in a session`,
       )
@@ -62,13 +68,13 @@ export class Session {
     this.#reply((channel) => writeError(channel.frame(D.end), refusal))
   }
 
-  /** Sends no frame. */
+  /** Frees the session and its links without sending a frame. */
   release(): void {
     this.#endLinks()
     this.#channel.container.client.peer.chargeOf('consumers').count(-ITEM_BYTES)
   }
 
-  /** The receiving half of a link pair. */
+  /** Returns the response link of the management link pair with this name. */
   repliesFor(name: string): ReplyLink | undefined {
     for (const link of this.#links.values())
       if (link instanceof ReplyLink && link.attach.name === name) return link
@@ -84,10 +90,13 @@ export class Session {
     const { bytes, handle } = attach
     const { peer } = this.#channel.container.client
     if (handle < 0 || handle > HANDLE_MAX)
-      throw new Violation('connection:framing-error', `a handle must be 0 to ${HANDLE_MAX}, got ${handle}`)
+      throw new ConditionError(
+        'connection:framing-error',
+        `a handle must be 0 to ${HANDLE_MAX}, got ${handle}`,
+      )
     if (this.#links.has(handle))
-      throw new Violation('session:handle-in-use', `the handle ${handle} is in use`)
-    peer.chargeOf('consumers').take(ITEM_BYTES + 2 * bytes)
+      throw new ConditionError('session:handle-in-use', `the handle ${handle} is in use`)
+    peer.chargeOf('consumers').reserve(ITEM_BYTES + 2 * bytes)
     const link = this.#linkFor(attach)
     this.#links.set(handle, link)
     peer.countSlowRequest()
@@ -96,7 +105,7 @@ export class Session {
 
   #linkFor(attach: Attach): Link {
     const channel = this.#channel
-    if (attach.terminus?.address === MANAGEMENT)
+    if (attach.terminus?.address === MANAGEMENT_ADDRESS)
       return attach.isReceiver ? new ReplyLink(channel, attach) : new RequestLink(channel, attach, this)
     if (attach.isReceiver) return new ConsumerLink(channel, attach)
     return new (attach.isCoordinator ? CoordinatorLink : ProducerLink)(channel, attach)
@@ -113,7 +122,7 @@ export class Session {
   #transfer(fields: Reader, payload: Reader): void {
     const link = this.#linkOf(fields.integer())
     if (!(link instanceof IncomingLink))
-      throw new Violation('illegal-state', 'a receiver has sent a transfer')
+      throw new ConditionError('illegal-state', 'a receiver has sent a transfer')
     this.#channel.nextIncomingId = (this.#channel.nextIncomingId + 1) | 0
     link.transfer(fields, payload)
   }
@@ -136,7 +145,7 @@ export class Session {
     else this.#reply((channel) => channel.flow())
   }
 
-  /** Links take turns, or the first one could fill the window each time. */
+  /** Resumes the links round-robin, so that the first one cannot fill the window each time. */
   #resumeLinks(): void {
     const [first] = this.#links
     for (const link of this.#links.values()) link.resume()
@@ -144,7 +153,7 @@ export class Session {
   }
 
   #disposition(fields: Reader): void {
-    // the broker has settled what it has received
+    // Ignore a sender's dispositions, because the broker settles incoming messages itself.
     if (!fields.flag()) return
     const first = fields.integer()
     const last = fields.integer(first)
@@ -156,7 +165,7 @@ export class Session {
     const transaction =
       transactionId === undefined ? undefined : this.#channel.container.transactions.get(transactionId)
     if (transactionId !== undefined && !transaction)
-      throw new Violation(
+      throw new ConditionError(
         'transaction:unknown-id',
         'the transaction of a disposition is not declared, or has ended',
       )
@@ -182,7 +191,7 @@ export class Session {
   ): void {
     const { container, unsettled } = this.#channel
     if (span > 0) container.client.peer.countSlowRequest()
-    if (!transaction && Math.min(span, unsettled.size) >= FEW_DELIVERIES)
+    if (!transaction && Math.min(span, unsettled.size) >= UNSLICED_DELIVERIES_MAX)
       container.client.settleMany([...unsettled.keys()], verdict, undefined, (id) => {
         if ((id - first) >>> 0 <= span) this.#settle(id, verdict, undefined)
       })
@@ -202,7 +211,7 @@ export class Session {
 
   #linkOf(handle: number): Link {
     const link = this.#links.get(handle)
-    if (!link) throw new Violation('session:unattached-handle', `no link has the handle ${handle}`)
+    if (!link) throw new ConditionError('session:unattached-handle', `no link has the handle ${handle}`)
     return link
   }
 

@@ -1,7 +1,7 @@
-// The fields of `attach` (§2.7.3), with its source and target (§3.5).
+// Reads and writes the fields of `attach` (AMQP 1.0 §2.7.3), with its source and target (§3.5).
 
 import type { Verdict } from '../../jms/model/requests.ts'
-import { Sized } from '../../model/jms-message/typed.ts'
+import { JavaNumber } from '../../model/jms-message/typed.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, NO_ITEMS, Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
@@ -12,44 +12,44 @@ import { readState } from './delivery-state.ts'
 
 export const DELAYED_DELIVERY = 'DELAYED_DELIVERY'
 export const SHARED_SUBSCRIPTIONS = 'SHARED-SUBS'
-/** RabbitMQ's clients ask for direct reply-to with it. */
+/** The capability with which RabbitMQ's clients request direct reply-to. */
 export const VOLATILE_QUEUE = 'rabbitmq:volatile-queue'
 
 const CAPABILITIES = [...KIND_CAPABILITIES, 'shared', 'global', VOLATILE_QUEUE]
 const LINK_CAPABILITIES = [DELAYED_DELIVERY, SHARED_SUBSCRIPTIONS]
-const PRIORITY = 'rabbitmq:priority'
-const LIFETIME = 'lifetime-policy'
+const PRIORITY_PROPERTY = 'rabbitmq:priority'
+const LIFETIME_POLICY_KEY = 'lifetime-policy'
 
-/** Without them, a consumer would take the messages of others. */
+/** Unsupported filters that are refused. If they were ignored, a consumer would take other consumers' messages. */
 const REFUSED_FILTERS: readonly number[] = [
   ...[D.sqlFilter, D.propertiesFilter, D.applicationPropertiesFilter, D.xqueryFilter],
   ...[D.legacyAmqpDirectBinding, D.legacyAmqpTopicBinding, D.legacyAmqpHeadersBinding],
 ]
 
-/** Gets what has no effect. */
-export type Note = (request: string) => void
+/** Logs a client request that the broker accepts but ignores. */
+export type IgnoredRequestLogger = (request: string) => void
 
-/** A value of `snd-settle-mode`. */
+/** The `snd-settle-mode` in which the sender pre-settles all deliveries. */
 export const SETTLED = 1
-const MIXED = 2
+const SETTLE_MODE_MIXED = 2
 
 export interface Terminus {
   readonly address: string | undefined
-  /** 0: none. */
+  /** The terminus durability. 0: not durable. */
   readonly durability: number
   readonly expiryPolicy: string | undefined
   readonly isDynamic: boolean
-  /** Only those that the broker knows. */
+  /** The requested capabilities that the broker supports. */
   readonly capabilities: readonly string[]
-  // only of a source
+  // Only a source has the following fields.
   readonly distribution?: string | undefined
   readonly filters?: Filters
   readonly defaultVerdict?: Verdict | undefined
-  /** The default outcome and the possible ones, encoded. */
+  /** The encoded fields `default-outcome` and `outcomes`. */
   readonly outcomes?: readonly Buffer[]
 }
 
-/** A client chooses the keys. A reply has only the filters that apply. */
+/** The filters of a source, with the keys that the client chose. A reply lists only the filters in effect. */
 interface Filters {
   selector?: { readonly key: string; readonly text: string } | undefined
   noLocalKey?: string | undefined
@@ -59,29 +59,29 @@ interface Filters {
 export interface Attach {
   readonly name: string
   readonly handle: number
-  /** Whether the client receives. */
+  /** Whether the client is the receiver on this link. */
   readonly isReceiver: boolean
   readonly senderMode: number
   readonly receiverMode: number
-  /** The client's end, encoded. */
+  /** The client's terminus, still encoded. */
   readonly remote: Buffer
-  /** The broker's end. */
+  /** The broker's terminus: the source if the client receives, else the target. */
   readonly terminus: Terminus | undefined
   readonly isCoordinator: boolean
   readonly deliveryCount: number
-  /** 0: any size. */
+  /** The client's `max-message-size`. 0: no limit. */
   readonly messageBytesMax: number
   readonly isGlobal: boolean
-  /** The link capabilities that the client desires and gets. */
+  /** The link capabilities that the client desires and the broker supports. */
   readonly offered: readonly string[]
   readonly priority: number
   readonly bytes: number
 }
 
-export function readAttach(fields: Reader, note: Note): Attach {
+export function readAttach(fields: Reader, note: IgnoredRequestLogger): Attach {
   const bytes = fields.end - fields.at
   const [name = '', handle, isReceiver] = [fields.text(), fields.integer(), fields.flag()]
-  const [senderMode, receiverMode] = [fields.integer(MIXED), fields.integer(0)]
+  const [senderMode, receiverMode] = [fields.integer(SETTLE_MODE_MIXED), fields.integer(0)]
   const [source, target] = [fields.encoded(), fields.encoded()]
   const own = new Reader(isReceiver ? source : target)
   const kind = own.descriptor()
@@ -90,10 +90,15 @@ export function readAttach(fields: Reader, note: Note): Attach {
   if (fields.map().hasMore) note('attach with unsettled deliveries')
   if (!isReceiver && receiverMode !== 0) note('rcv-settle-mode second at a sender')
   const [deliveryCount, messageBytesMax] = [fields.skip().integer(0), fields.integer(0)]
-  const desired = known(readSymbols(fields.skip()), [...LINK_CAPABILITIES, ...CAPABILITIES], note)
+  const desired = supportedCapabilities(
+    readSymbols(fields.skip()),
+    [...LINK_CAPABILITIES, ...CAPABILITIES],
+    note,
+  )
   const properties = readEntries(fields.map())
-  for (const key of properties.keys()) if (key !== PRIORITY && key !== 'paired') note(`link property ${key}`)
-  const priority = properties.get(PRIORITY)
+  for (const key of properties.keys())
+    if (key !== PRIORITY_PROPERTY && key !== 'paired') note(`link property ${key}`)
+  const priority = properties.get(PRIORITY_PROPERTY)
   return {
     ...{
       bytes,
@@ -110,12 +115,16 @@ export function readAttach(fields: Reader, note: Note): Attach {
     isCoordinator: kind === D.coordinator,
     isGlobal: (terminus?.capabilities ?? desired).includes('global'),
     offered: desired.filter((each) => LINK_CAPABILITIES.includes(each)),
-    priority: Number(priority instanceof Sized ? priority.value : priority) || 0,
+    priority: Number(priority instanceof JavaNumber ? priority.value : priority) || 0,
   }
 }
 
-/** Returns the supported capabilities among the given ones. */
-export function known(given: readonly string[], supported: readonly string[], note: Note): string[] {
+/** Returns the supported capabilities among the given ones, and logs the others. */
+export function supportedCapabilities(
+  given: readonly string[],
+  supported: readonly string[],
+  note: IgnoredRequestLogger,
+): string[] {
   for (const each of given) if (!supported.includes(each)) note(`capability ${each}`)
   return supported.filter((each) => given.includes(each))
 }
@@ -127,7 +136,7 @@ export function writeTerminus(writer: Writer, terminus: Terminus | undefined, is
     .text(terminus.address)
     .uint(terminus.durability)
   writer.symbol(terminus.expiryPolicy).uint(0).flag(terminus.isDynamic)
-  if (terminus.isDynamic) writer.map().symbol(LIFETIME).list(D.deleteOnClose).end().end()
+  if (terminus.isDynamic) writer.map().symbol(LIFETIME_POLICY_KEY).list(D.deleteOnClose).end().end()
   else writer.null()
   if (isSource) {
     writeFilters(writer.symbol(terminus.distribution), terminus.filters ?? {})
@@ -136,13 +145,14 @@ export function writeTerminus(writer: Writer, terminus: Terminus | undefined, is
   return writer.symbols(terminus.capabilities).end()
 }
 
-function readTerminus(fields: Reader, isSource: boolean, note: Note): Terminus {
+function readTerminus(fields: Reader, isSource: boolean, note: IgnoredRequestLogger): Terminus {
   const [address, durability, expiryPolicy] = [fields.text(), fields.integer(0), fields.text()]
   if (fields.integer(0) > 0) note('timeout of a terminus')
   const isDynamic = fields.flag()
   for (const entries = fields.map(); entries.hasMore; ) {
     const [key, value] = [entries.text(), new Reader(entries.encoded())]
-    if (key !== LIFETIME || descriptorIn(value) !== D.deleteOnClose) note(`dynamic node property ${key}`)
+    if (key !== LIFETIME_POLICY_KEY || descriptorIn(value) !== D.deleteOnClose)
+      note(`dynamic node property ${key}`)
   }
   const source = isSource ? fields : NO_ITEMS
   const [distribution, filters] = [source.text(), readFilters(source.map(), note)]
@@ -150,11 +160,11 @@ function readTerminus(fields: Reader, isSource: boolean, note: Note): Terminus {
   return {
     ...{ address, durability, expiryPolicy, isDynamic, distribution, filters, outcomes },
     defaultVerdict: readState(new Reader(outcomes[0])).verdict,
-    capabilities: known(readSymbols(fields), CAPABILITIES, note),
+    capabilities: supportedCapabilities(readSymbols(fields), CAPABILITIES, note),
   }
 }
 
-function readFilters(entries: Reader, note: Note): Filters {
+function readFilters(entries: Reader, note: IgnoredRequestLogger): Filters {
   const filters: Filters = {}
   while (entries.hasMore) {
     const [key = '', value] = [entries.text(), new Reader(entries.encoded())]

@@ -1,31 +1,31 @@
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { ContentMemory } from '../../connections/content-memory.ts'
-import type { HeldMessages } from '../../jms/client/held-messages.ts'
+import type { UnackedMessages } from '../../jms/client/held-messages.ts'
 import type { JmsClient } from '../../jms/client/jms-client.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import type { FrameWriter } from '../codec/frames.ts'
 import type { Reader } from '../codec/reader.ts'
-import type { Note } from './attach.ts'
-import type { Token } from './receipts.ts'
-import type { Wire } from './wire.ts'
+import type { IgnoredRequestLogger } from './attach.ts'
+import type { ReplyToken } from './receipts.ts'
+import type { FrameOutput } from './wire.ts'
 
-/** The socket and the memory budget limit the input. Each `flow` renews this window. */
-export const WINDOW = 0x3fff_ffff
+/** The session's incoming window. It is huge, because the socket and memory budget already limit the input. */
+export const SESSION_WINDOW = 0x3fff_ffff
 
-/** No transfer frame has more before its payload. */
+/** An upper bound for the bytes of a transfer frame before its payload. */
 const TRANSFER_BYTES = 48
 
 /** What the sessions of a connection share. */
-export interface Container {
-  readonly client: JmsClient<Token>
-  readonly wire: Wire
+export interface ConnectionState {
+  readonly client: JmsClient<ReplyToken>
+  readonly wire: FrameOutput
   readonly memory: ContentMemory
   readonly transactions: Map<number, Transaction>
   lastTransactionId: number
-  readonly note: Note
-  /** See `JmsConnection.hold`. */
+  readonly note: IgnoredRequestLogger
+  /** Handles no further frame until the work has finished. */
   hold(work: Promise<unknown>): void
 }
 
@@ -34,76 +34,80 @@ interface Outlet {
   readonly isPresettled: boolean
 }
 
-interface Settler extends Outlet {
-  /** @param stated undefined for a delivery that is settled without an outcome */
+interface SettlingLink extends Outlet {
+  /** Returns the outcome to apply. @param stated undefined if the client settled without an outcome */
   verdictOf(stated: Verdict | undefined): Verdict
 }
 
-/** A message of several frames, or one that waits for the window. */
-interface Parcel {
+/** An outgoing message that needs several frames, or waits for the session window. */
+interface PendingTransfer {
   readonly outlet: Outlet
   readonly id: number
   readonly bytes: Buffer
   at: number
 }
 
-/** The counters and the output of a session (§2.5.6). The broker uses the client's channel numbers and handles. */
+/** The flow counters and output of a session (§2.5.6). The broker reuses the client's channel numbers and handles. */
 export class Channel {
-  readonly container: Container
+  readonly container: ConnectionState
   readonly number: number
-  /** By delivery id, as a signed integer. */
+  /** The unsettled outgoing deliveries, by delivery id as a signed 32-bit integer. */
   readonly unsettled = new Map<
     number,
-    { readonly held: HeldMessages; readonly tag: number; readonly link: Settler }
+    { readonly held: UnackedMessages; readonly tag: number; readonly link: SettlingLink }
   >()
   nextIncomingId: number
   nextDeliveryId = 0
   #nextOutgoingId = 0
   #window: number
-  #parcels: Parcel[] = []
-  /** The newest delivery that was unsettled at the end of its link. */
+  #pendingTransfers: PendingTransfer[] = []
+  /** The id of the newest delivery that was dropped unsettled because its link ended. */
   #forgottenId: number | undefined
   #forgettingCount = 0
 
-  constructor(container: Container, number: number, begin: Reader) {
+  constructor(container: ConnectionState, number: number, begin: Reader) {
     this.container = container
     this.number = number
     this.nextIncomingId = begin.skip().integer(0) | 0
-    this.#window = Math.min(begin.integer(0), WINDOW)
+    this.#window = Math.min(begin.integer(0), SESSION_WINDOW)
   }
 
-  /** The frames that the client takes now. */
+  /** How many more transfer frames the client accepts now. */
   get window(): number {
     return this.#window
   }
 
-  get hasParcels(): boolean {
-    return this.#parcels.length > 0
+  get hasPendingTransfers(): boolean {
+    return this.#pendingTransfers.length > 0
   }
 
   frame(performative: number): FrameWriter {
     return this.container.wire.frame(this.number, performative)
   }
 
-  /** Begins a `flow` with the fields of the session. */
+  /** Begins a `flow` frame, and writes its session fields. */
   flow(): FrameWriter {
-    return this.frame(D.flow).uint(this.nextIncomingId).uint(WINDOW).uint(this.#nextOutgoingId).uint(WINDOW)
+    return this.frame(D.flow)
+      .uint(this.nextIncomingId)
+      .uint(SESSION_WINDOW)
+      .uint(this.#nextOutgoingId)
+      .uint(SESSION_WINDOW)
   }
 
-  /** Reads the fields of the session from a `flow`. */
+  /** Reads the session fields of a `flow` frame, and sends what the new window allows. */
   readFlow(fields: Reader): void {
     const underWay = (this.#nextOutgoingId - fields.integer(0)) >>> 0
-    this.#window = Math.min(Math.max(fields.integer(0) - underWay, 0), WINDOW)
+    this.#window = Math.min(Math.max(fields.integer(0) - underWay, 0), SESSION_WINDOW)
     fields.skip(2)
-    this.#sendParcels()
+    this.#sendPendingTransfers()
   }
 
-  /** Add the beginning of the message, and call `transfer`. */
+  /** Begins a transfer frame. The caller adds the start of the message, and calls `transfer`. */
   beginTransfer(outlet: Outlet): FrameWriter {
     return this.#transferFrame(outlet, this.nextDeliveryId).end()
   }
 
-  /** @param payloadAt where the message begins in the writer. The reader has its rest */
+  /** Sends or queues a message. @param payloadAt where it begins in the writer. The reader has the rest */
   transfer(outlet: Outlet, writer: FrameWriter, payloadAt: number, { at, buffer, end }: Reader): void {
     const { client, wire } = this.container
     const id = this.nextDeliveryId
@@ -114,17 +118,17 @@ export class Channel {
     } else {
       const bytes = Buffer.concat([writer.bytes.subarray(payloadAt), buffer.subarray(at, end)])
       client.peer.countMemory(bytes.length)
-      this.#parcels.push({ outlet, id, bytes, at: 0 })
-      this.#sendParcels()
+      this.#pendingTransfers.push({ outlet, id, bytes, at: 0 })
+      this.#sendPendingTransfers()
     }
   }
 
-  /** Drops what a link has not sent, and its deliveries. */
+  /** Drops a link's unsent messages and unsettled deliveries. */
   forget(outlet: Outlet): void {
-    for (const parcel of this.#parcels)
+    for (const parcel of this.#pendingTransfers)
       if (parcel.outlet === outlet) this.container.client.peer.countMemory(-parcel.bytes.length)
-    this.#parcels = this.#parcels.filter((parcel) => parcel.outlet !== outlet)
-    void this.container.client.parts.broker.queues.inSlices(this.#forgetting(outlet))
+    this.#pendingTransfers = this.#pendingTransfers.filter((parcel) => parcel.outlet !== outlet)
+    void this.container.client.parts.broker.queues.runInSlices(this.#forgetting(outlet))
   }
 
   *#forgetting(outlet: Outlet): Steps {
@@ -137,7 +141,7 @@ export class Channel {
     this.#forgettingCount--
   }
 
-  /** Otherwise an id that is not in `unsettled` is only settled twice, which is allowed. */
+  /** Whether a delivery may have been dropped with its link. If not, an unknown id is a legal repeated settlement. */
   mayBeForgotten(id: number): boolean {
     return this.#forgettingCount > 0 || this.#isForgotten(id)
   }
@@ -146,16 +150,20 @@ export class Channel {
     return this.#forgottenId !== undefined && ((this.#forgottenId - id) | 0) >= 0
   }
 
-  #sendParcels(): void {
+  #sendPendingTransfers(): void {
     const { client, wire } = this.container
-    for (let parcel = this.#parcels[0]; parcel && this.#window > 0; parcel = this.#parcels[0]) {
+    for (
+      let parcel = this.#pendingTransfers[0];
+      parcel && this.#window > 0;
+      parcel = this.#pendingTransfers[0]
+    ) {
       const { at, bytes, id, outlet } = parcel
       parcel.at = Math.min(at + wire.frameBytesMax - TRANSFER_BYTES, bytes.length)
       this.#transferFrame(outlet, id).flag(parcel.at < bytes.length)
       wire.send(parcel.at - at)
       this.#endFrame(bytes, at, parcel.at)
       if (parcel.at < bytes.length) continue
-      this.#parcels.shift()
+      this.#pendingTransfers.shift()
       client.peer.countMemory(-bytes.length)
     }
   }

@@ -16,11 +16,11 @@ const CONDITIONS: Readonly<Record<Reason, string>> = {
   internal: 'internal-error',
 }
 
-/** An error must fit into the smallest frame. */
+/** Error descriptions are cut to this size, so that an error fits into the smallest allowed frame. */
 const DESCRIPTION_BYTES_MAX = 360
 
-/** A refusal for which AMQP 1.0 has a condition of its own. */
-export class Violation extends Refusal {
+/** A refusal with a specific AMQP 1.0 error condition. */
+export class ConditionError extends Refusal {
   readonly condition: string
 
   constructor(condition: string, message: string) {
@@ -33,7 +33,7 @@ export function writeError(writer: Writer, refusal: Refusal | undefined): Writer
   if (!refusal) return writer
   writer
     .list(D.error)
-    .symbol(`amqp:${refusal instanceof Violation ? refusal.condition : CONDITIONS[refusal.reason]}`)
+    .symbol(`amqp:${refusal instanceof ConditionError ? refusal.condition : CONDITIONS[refusal.reason]}`)
   writer.text(Buffer.from(refusal.message).toString('utf8', 0, DESCRIPTION_BYTES_MAX))
   if (refusal.reason === 'clientId') writer.map().symbol('invalid-field').symbol('container-id').end()
   return writer.end()

@@ -1,34 +1,40 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
-import type { ConsumerOrder, Dispatch, Sink, SubscriptionName, Verdict } from '../../jms/model/requests.ts'
-import { bindingPlaceOf, exchangeOf, isTemporary } from '../../model/jms-message/destination.ts'
+import type {
+  ConsumeRequest,
+  ConsumerSink,
+  DeliveryInfo,
+  SubscriptionName,
+  Verdict,
+} from '../../jms/model/requests.ts'
+import { bindingSourceOf, exchangeOf, isTemporary } from '../../model/jms-message/destination.ts'
 import { T } from '../codec/type-codes.ts'
 import type { Writer } from '../codec/writer.ts'
 import { addressOf } from '../message/addresses.ts'
-import { writeConverted, writeOwn } from '../message/outgoing-message.ts'
+import { writeConverted, writeNative } from '../message/outgoing-message.ts'
 import { AMQP10_FORMAT } from '../message/sections.ts'
 import { SETTLED, type Terminus, writeTerminus } from './attach.ts'
-import { Violation } from './conditions.ts'
+import { ConditionError } from './conditions.ts'
 import { Link } from './link.ts'
 
 /** A link on which the client receives. */
-export class ConsumerLink extends Link implements Sink {
+export class ConsumerLink extends Link implements ConsumerSink {
   readonly isPresettled: boolean = this.attach.senderMode === SETTLED
-  #order: ConsumerOrder | undefined
+  #options: ConsumeRequest | undefined
   #consumer: JmsConsumer | undefined
   #isDraining = false
-  /** Whether its address has RabbitMQ's form. */
+  /** Whether the link's address is a RabbitMQ path, such as `/queues/NAME`. */
   #isRabbitAddress = false
 
   get credit(): number {
     return this.phase === 'open' ? Math.min(this.linkCredit, this.channel.window) : 0
   }
 
-  deliver(message: QueueMessage, dispatch: Dispatch): number {
+  deliver(message: QueueMessage, dispatch: DeliveryInfo): number {
     const { channel } = this
     const { host } = this.client.parts.broker
-    const { hosts } = this.client.parts.amqp
+    const { vhosts } = this.client.parts.amqp
     const { held, order } = this.#consumer as JmsConsumer
     const nowMs = dispatch.expiresMs > 0 ? host.clock.nowMs() : 0
     const writer = channel.beginTransfer(this)
@@ -36,7 +42,7 @@ export class ConsumerLink extends Link implements Sink {
     const isRabbitAddress = this.#isRabbitAddress
     const rest =
       message.format === AMQP10_FORMAT
-        ? writeOwn(
+        ? writeNative(
             writer,
             { message, isRabbitAddress, trustsUserId: this.checksUserId(isRabbitAddress) },
             dispatch,
@@ -44,12 +50,12 @@ export class ConsumerLink extends Link implements Sink {
           )
         : writeConverted(
             writer,
-            { message, isRabbitAddress, format: hosts.formats.jms(message.format) },
+            { message, isRabbitAddress, format: vhosts.formats.jms(message.format) },
             dispatch,
             nowMs,
           )
     const bytes = writer.at - payloadAt + rest.end - rest.at
-    if (!this.#admits(bytes)) return 0
+    if (!this.#checkMessageSize(bytes)) return 0
     if (!this.isPresettled && !order.isBrowser)
       channel.unsettled.set(channel.nextDeliveryId, { held, tag: dispatch.tag, link: this })
     channel.transfer(this, writer, payloadAt, rest)
@@ -60,7 +66,7 @@ export class ConsumerLink extends Link implements Sink {
 
   flow(deliveryCount: number, credit: number, isDrain: boolean): void {
     if (this.phase === 'ended') return
-    this.grant(deliveryCount, credit)
+    this.applyCredit(deliveryCount, credit)
     this.#isDraining = isDrain
     if (this.#consumer || this.linkCredit === 0) this.resume()
     else this.channel.container.hold(this.#consumeLate())
@@ -70,12 +76,12 @@ export class ConsumerLink extends Link implements Sink {
     if (this.phase !== 'open') return
     this.#consumer?.resume()
     if (this.linkCredit === 0) this.#endDrain()
-    else if (this.#isDraining) this.#consumer?.whenDry(this.#endDrain)
+    else if (this.#isDraining) this.#consumer?.whenDrained(this.#endDrain)
   }
 
-  /** A link without a source usually only deletes a subscription, so it gets no consumer before it has credit. */
+  /** A link without a source usually only deletes a subscription, so its consumer waits for the first credit. */
   protected prepare(): Promise<void> | undefined {
-    this.#order = this.#orderOf(this.terminus ?? this.#recoverSource())
+    this.#options = this.#optionsOf(this.terminus ?? this.#recoverSource())
     return this.attach.terminus && this.#consume()
   }
 
@@ -86,8 +92,8 @@ export class ConsumerLink extends Link implements Sink {
 
   protected release(isClosed: boolean): void {
     const { client } = this
-    const subscription = this.#order?.subscription
-    // Qpid JMS settles what its application has seen. Its default outcome would count prefetched messages as failed
+    const subscription = this.#options?.subscription
+    // Qpid JMS settles all that its application saw. Its default outcome would count prefetched messages as failed.
     const isFailed = this.terminus?.defaultVerdict === 'returned' && client.greeting.product !== 'QpidJMS'
     this.#consumer?.close({ last: isFailed ? Number.POSITIVE_INFINITY : 0, isOfConsumer: true })
     this.channel.forget(this)
@@ -96,38 +102,40 @@ export class ConsumerLink extends Link implements Sink {
     client.confirm(undefined, true)
   }
 
-  /** RabbitMQ's clients recognize a deleted queue by its condition. */
+  /** Reports a deleted queue as `resource-deleted`, which RabbitMQ's clients expect. */
   override ended(error: unknown): void {
     const isDeleted =
       this.#isRabbitAddress && this.#consumer && error instanceof Refusal && error.reason === 'destination'
-    super.ended(isDeleted ? new Violation('resource-deleted', error.message) : error)
+    super.ended(isDeleted ? new ConditionError('resource-deleted', error.message) : error)
   }
 
   verdictOf(stated: Verdict | undefined): Verdict {
     const verdict = stated ?? this.terminus?.defaultVerdict ?? 'released'
-    // in RabbitMQ 4.2, each requeue counts towards the delivery limit
+    // As in RabbitMQ 4.2, each requeue counts towards the delivery limit.
     return verdict === 'released' && this.#isRabbitAddress ? 'returned' : verdict
   }
 
-  /** `resume` follows when the waiting frames can be sent. */
+  /** Completes a drain. If transfers are still pending, `resume` calls this again after they are sent. */
   readonly #endDrain = (): void => {
-    if (!this.#isDraining || this.channel.hasParcels) return
+    if (!this.#isDraining || this.channel.hasPendingTransfers) return
     this.#isDraining = false
     this.drain()
   }
 
-  /** A presettled message is consumed already, so the client gets it in any case. */
-  #admits(bytes: number): boolean {
+  /** Checks the link's `max-message-size`. A pre-settled message is already consumed, so it is always sent. */
+  #checkMessageSize(bytes: number): boolean {
     const { messageBytesMax } = this.attach
     if (messageBytesMax <= 0 || bytes <= messageBytesMax || this.isPresettled) return true
     const problem = `a message has ${bytes} bytes, but the max-message-size of the link is ${messageBytesMax}`
     this.linkCredit = 0
-    this.client.parts.turn.addWork(() => this.ended(new Violation('link:message-size-exceeded', problem)))
+    this.client.parts.turn.addWork(() =>
+      this.ended(new ConditionError('link:message-size-exceeded', problem)),
+    )
     return false
   }
 
   #consume(): Promise<void> | undefined {
-    const order = this.#order as ConsumerOrder
+    const order = this.#options as ConsumeRequest
     return this.client.whenPrepared(order, () => {
       this.#consumer = this.client.consume(order, this)
     })
@@ -142,18 +150,18 @@ export class ConsumerLink extends Link implements Sink {
     }
   }
 
-  #orderOf(source: Terminus): ConsumerOrder {
+  #optionsOf(source: Terminus): ConsumeRequest {
     const { capabilities, distribution, durability, filters, isDynamic } = source
     const destination = this.resolve(source)
     if (!destination) throw new Refusal('destination', 'a receiving link needs the address of its source')
     const isTopic = exchangeOf(destination) !== ''
     const [isDurable, isShared] = [durability > 0 && !isDynamic, capabilities.includes('shared')]
-    const { exchange, key } = bindingPlaceOf(destination)
+    const { exchange, key } = bindingSourceOf(destination)
     this.#check(source, isTopic)
     this.#isRabbitAddress = destination.isRabbitAddress === true
     if (this.#isRabbitAddress && !isTopic) this.client.host.queues.get(key, this.client)
     return {
-      // the kind `exchange` selects RabbitMQ's rules, also for a queue
+      // The kind `exchange` selects RabbitMQ's rules, also for a queue.
       destinations: [
         this.#isRabbitAddress && !isTemporary(destination)
           ? { kind: 'exchange', exchange, name: key }
@@ -164,13 +172,14 @@ export class ConsumerLink extends Link implements Sink {
       isNoLocal: filters?.noLocalKey !== undefined,
       tag: this.attach.name,
       prefetch: 0,
-      subscription: isTopic && (isDurable || isShared) ? { ...this.#named(isDurable), isShared } : undefined,
+      subscription:
+        isTopic && (isDurable || isShared) ? { ...this.#subscriptionName(isDurable), isShared } : undefined,
       isPresettled: this.isPresettled,
       isBrowser: !isTopic && distribution === 'copy',
     }
   }
 
-  /** Refuses or logs what would have no effect. */
+  /** Refuses or logs the source options that the broker does not support. */
   #check({ distribution, durability, expiryPolicy, filters }: Terminus, isTopic: boolean): void {
     const { note } = this.channel.container
     if (filters?.refusedKey !== undefined)
@@ -182,14 +191,14 @@ export class ConsumerLink extends Link implements Sink {
     if (isTopic && durability === 0 && expiryPolicy === 'never') note('expiry-policy never without durable')
   }
 
-  #named(isDurable: boolean): Omit<SubscriptionName, 'isShared'> {
+  #subscriptionName(isDurable: boolean): Omit<SubscriptionName, 'isShared'> {
     const [name = ''] = this.attach.name.split('|', 1)
     return { name, isDurable, isGlobal: this.attach.isGlobal }
   }
 
   #recoverSource(): Terminus {
-    const named = this.#named(true)
-    const interest = this.client.subscriptions.interestOf(named)
+    const named = this.#subscriptionName(true)
+    const interest = this.client.subscriptions.selectionOf(named)
     const [topic] = interest?.destinations ?? []
     if (!interest || !topic) throw new Refusal('destination', `the subscription ${named.name} does not exist`)
     const { isNoLocal, isShared, selector } = interest

@@ -6,13 +6,13 @@ import type { Writer } from '../codec/writer.ts'
 import { Sections } from '../message/sections.ts'
 import { readTransactionId } from './delivery-state.ts'
 import { IncomingLink } from './incoming-link.ts'
-import type { Receipt } from './receipts.ts'
+import type { IncomingDelivery } from './receipts.ts'
 
 const CAPABILITIES = ['amqp:local-transactions', 'amqp:multi-txns-per-ssn', 'amqp:multi-ssns-per-txn']
 
 const TRANSACTIONS_MAX = 65_536
 
-/** Declares and discharges transactions (§4.2). Those that are open at its end are rolled back. */
+/** The link that declares and discharges transactions (§4.2). Closing it rolls back its open transactions. */
 export class CoordinatorLink extends IncomingLink {
   readonly #ids = new Set<number>()
 
@@ -24,7 +24,7 @@ export class CoordinatorLink extends IncomingLink {
     writer.list(D.coordinator).symbols(CAPABILITIES).end()
   }
 
-  protected take(payload: Reader, receipt: Receipt): void {
+  protected handleMessage(payload: Reader, receipt: IncomingDelivery): void {
     payload.at = new Sections(payload.buffer, payload.at, payload.end).bodyAt
     const request = payload.descriptor() === D.amqpValue ? payload.descriptor() : 0
     if (request !== D.declare && request !== D.discharge) throw undecodable('expected declare or discharge')
@@ -43,7 +43,7 @@ export class CoordinatorLink extends IncomingLink {
     for (const id of this.#ids) this.#discharge(id, true, undefined)
   }
 
-  #declare(receipt: Receipt): void {
+  #declare(receipt: IncomingDelivery): void {
     const { container } = this.channel
     if (container.transactions.size >= TRANSACTIONS_MAX)
       throw new Refusal('resource', `the connection has ${TRANSACTIONS_MAX} open transactions`)
@@ -56,7 +56,7 @@ export class CoordinatorLink extends IncomingLink {
     })
   }
 
-  #discharge(id: number, isFailed: boolean, receipt: Receipt | undefined): void {
+  #discharge(id: number, isFailed: boolean, receipt: IncomingDelivery | undefined): void {
     const transaction = this.transactionOf(this.#ids.delete(id) ? id : -1)
     this.channel.container.transactions.delete(id)
     if (isFailed) {

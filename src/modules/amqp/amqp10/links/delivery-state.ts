@@ -4,7 +4,7 @@ import { D } from '../codec/descriptors.ts'
 import type { Reader } from '../codec/reader.ts'
 
 interface DeliveryState {
-  /** Undefined without an outcome. */
+  /** Undefined if the state has no outcome. */
   readonly verdict: Verdict | undefined
   readonly transactionId: number | undefined
   /** Whether the outcome is `modified` with annotations. */
@@ -27,7 +27,7 @@ function stateOf(outcome: number, fields: Reader, transactionId: number | undefi
   return { verdict, transactionId, isAnnotated: outcome === D.modified && fields.map().hasMore }
 }
 
-/** @returns -1 if the broker has not made it */
+/** Reads a transaction id. @returns -1 if it does not have the broker's format */
 export function readTransactionId(fields: Reader): number {
   const id = fields.binary()
   return id?.length === 4 ? int32At(id, 0) >>> 0 : -1
@@ -39,7 +39,7 @@ function verdictOf(outcome: number, fields: Reader): Verdict | undefined {
   if (outcome === D.released) return 'released'
   if (outcome !== D.modified) return undefined
   const [isFailed, isUndeliverableHere] = [fields.flag(), fields.flag()]
-  // a queue cannot keep a message from one consumer
+  // Reject it, because a queue cannot withhold a message from just one consumer.
   if (isUndeliverableHere) return 'rejected'
   return isFailed ? 'returned' : 'released'
 }

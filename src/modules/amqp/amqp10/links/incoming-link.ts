@@ -5,13 +5,13 @@ import type { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import type { Writer } from '../codec/writer.ts'
 import { HEAD_BYTES_MAX } from '../message/incoming-message.ts'
-import { Violation, writeError } from './conditions.ts'
+import { ConditionError, writeError } from './conditions.ts'
 import { readState } from './delivery-state.ts'
 import { Link } from './link.ts'
 import { PartialMessage } from './partial-message.ts'
-import type { Receipt } from './receipts.ts'
+import type { IncomingDelivery } from './receipts.ts'
 
-/** Renewed when half is used. A broker that cannot store stops reading. */
+/** The link credit for senders, renewed when half is used. Backpressure comes from pausing reads instead. */
 const CREDIT = 1000
 
 /** A link on which the client sends. */
@@ -21,16 +21,20 @@ export abstract class IncomingLink extends Link {
     this.channel.container.memory,
     this.client.parts.broker.settings.maxMessageSize + HEAD_BYTES_MAX,
   )
-  /** Of the message whose last frame is missing. */
-  #receipt: Receipt | undefined
+  /** The delivery that is still being received, if its last frame is missing. */
+  #receipt: IncomingDelivery | undefined
   #messageFormat = 0
 
-  /** An error rejects the message. */
-  protected abstract take(payload: Reader, receipt: Receipt, transaction: Transaction | undefined): void
+  /** Handles a complete message. An error rejects it. */
+  protected abstract handleMessage(
+    payload: Reader,
+    receipt: IncomingDelivery,
+    transaction: Transaction | undefined,
+  ): void
 
   protected abstract writeTarget(writer: Writer): void
 
-  /** @param fields those after the handle */
+  /** Handles a `transfer` frame. @param fields the fields after the handle */
   transfer(fields: Reader, payload: Reader): void {
     const id = fields.integer()
     const messageFormat = fields.skip().integer(0)
@@ -40,7 +44,7 @@ export abstract class IncomingLink extends Link {
     receipt.transactionId = readState(fields.skip()).transactionId ?? receipt.transactionId
     const isAborted = fields.skip().flag()
     if (id >= 0 && id !== receipt.id)
-      throw new Violation('illegal-state', `the delivery ${receipt.id} is incomplete`)
+      throw new ConditionError('illegal-state', `the delivery ${receipt.id} is incomplete`)
     this.#receipt = hasMore && !isAborted ? receipt : undefined
     if (this.phase !== 'ended' && (hasMore || this.#partial.bytes > 0)) this.#partial.add(payload)
     if (this.#receipt) return
@@ -51,10 +55,14 @@ export abstract class IncomingLink extends Link {
     this.resume()
   }
 
-  settle({ id, isSettled, transactionId }: Receipt, lastId: number, refusal: Refusal | undefined): void {
+  settle(
+    { id, isSettled, transactionId }: IncomingDelivery,
+    lastId: number,
+    refusal: Refusal | undefined,
+  ): void {
     if (isSettled) {
       if (refusal === UNROUTED) this.channel.container.note('presettled message without a route')
-      // only the end of the link can report it
+      // A pre-settled message gets no disposition, so only closing the link can report the error.
       else if (refusal && transactionId === undefined) this.ended(refusal)
       return
     }
@@ -67,7 +75,7 @@ export abstract class IncomingLink extends Link {
     this.wire.send()
   }
 
-  /** The broker never drains, so the sender's count is its own. */
+  /** Ignores the sender's `flow` fields. The broker never drains, so the delivery counts already agree. */
   flow(): void {
     this.resume()
   }
@@ -78,7 +86,7 @@ export abstract class IncomingLink extends Link {
     this.sendFlow()
   }
 
-  /** Begins one that settles. The state follows. */
+  /** Begins a `disposition` frame that settles a range of deliveries. The caller writes the state. */
   protected disposition(firstId: number, lastId: number): Writer {
     return this.channel.frame(D.disposition).flag(true).uint(firstId).uint(lastId).flag(true)
   }
@@ -86,7 +94,7 @@ export abstract class IncomingLink extends Link {
   protected transactionOf(id: number): Transaction {
     const transaction = this.channel.container.transactions.get(id)
     if (!transaction)
-      throw new Violation('transaction:unknown-id', 'the transaction is not declared, or has ended')
+      throw new ConditionError('transaction:unknown-id', 'the transaction is not declared, or has ended')
     return transaction
   }
 
@@ -101,26 +109,27 @@ export abstract class IncomingLink extends Link {
     this.#partial.clear()
   }
 
-  #begin(id: number, messageFormat: number): Receipt {
-    if (id < 0) throw new Violation('invalid-field', 'the first transfer of a message needs a delivery-id')
+  #begin(id: number, messageFormat: number): IncomingDelivery {
+    if (id < 0)
+      throw new ConditionError('invalid-field', 'the first transfer of a message needs a delivery-id')
     this.#messageFormat = messageFormat
     return { link: this, id, isSettled: false, transactionId: undefined }
   }
 
-  #complete(receipt: Receipt, payload: Reader): void {
+  #complete(receipt: IncomingDelivery, payload: Reader): void {
     const { bytes, bytesMax } = this.#partial
     let transaction: Transaction | undefined
     try {
       if (receipt.transactionId !== undefined) transaction = this.transactionOf(receipt.transactionId)
       if (this.phase === 'ended') throw new Refusal('invalid', 'a message was sent on a closed link')
       if (bytes > bytesMax)
-        throw new Violation(
+        throw new ConditionError(
           'link:message-size-exceeded',
           `a message has ${bytes} bytes, which exceeds maxMessageSize`,
         )
       if (this.#messageFormat !== 0)
         throw new Refusal('unsupported', `the message-format must be 0, got ${this.#messageFormat}`)
-      this.take(bytes > 0 ? this.#partial.payload : payload, receipt, transaction)
+      this.handleMessage(bytes > 0 ? this.#partial.payload : payload, receipt, transaction)
     } catch (error) {
       const refusal = this.client.refusalOf(error)
       if (transaction) transaction.failure ??= refusal

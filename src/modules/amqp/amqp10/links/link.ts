@@ -9,25 +9,25 @@ import { addressOf, destinationOf, KIND_CAPABILITIES, rabbitAddressOf } from '..
 import { type Attach, type Terminus, VOLATILE_QUEUE } from './attach.ts'
 import type { Channel } from './channel.ts'
 import { writeError } from './conditions.ts'
-import type { Token } from './receipts.ts'
-import type { Wire } from './wire.ts'
+import type { ReplyToken } from './receipts.ts'
+import type { FrameOutput } from './wire.ts'
 
-/** RabbitMQ's deprecated addresses, and malformed ones. A queue of that name would hide their messages. */
+/** Matches deprecated or malformed RabbitMQ addresses. As plain queue names, they would swallow messages. */
 const OLD_ADDRESS = /^\/(queues|exchanges?|amq\/queue|topic)\//
 
-/** The beginning and the end of a link. An ended link keeps its handle until the client detaches. */
+/** Handles the attach and detach of a link. An ended link keeps its handle until the client detaches. */
 export abstract class Link {
   readonly attach: Attach
   readonly handle: number
   protected readonly channel: Channel
-  protected readonly client: JmsClient<Token>
-  protected readonly wire: Wire
-  /** The broker's end, as the reply states it. */
+  protected readonly client: JmsClient<ReplyToken>
+  protected readonly wire: FrameOutput
+  /** The broker's terminus, as sent in the `attach` reply. */
   protected terminus: Terminus | undefined
   protected phase: 'opening' | 'open' | 'ended' = 'opening'
   protected deliveryCount = 0
   protected linkCredit = 0
-  #dynamic: Destination | undefined
+  #dynamicDestination: Destination | undefined
 
   constructor(channel: Channel, attach: Attach) {
     this.attach = attach
@@ -38,19 +38,19 @@ export abstract class Link {
     this.terminus = attach.terminus
   }
 
-  /** Gets the fields of a `flow`. -1 stands for null. */
+  /** Handles the link fields of a `flow` frame. -1 means null. */
   abstract flow(deliveryCount: number, credit: number, isDrain: boolean): void
 
   /** Called after the reply to `attach`, and when the window of the session opens. */
   abstract resume(): void
 
-  /** An error refuses the link. */
+  /** Sets the link up before the `attach` reply. An error refuses the link. */
   protected abstract prepare(): Promise<void> | undefined
 
   /** Adds the fields of `attach` from `rcv-settle-mode` to `max-message-size`. */
   protected abstract describe(writer: Writer, isRefused: boolean): void
 
-  /** @param isClosed whether the client closes the link, instead of only detaching it */
+  /** Frees the link's resources. @param isClosed whether the client closes the link, rather than only detaching */
   protected abstract release(isClosed: boolean): void
 
   open(): void {
@@ -80,15 +80,16 @@ export abstract class Link {
     }
   }
 
-  /** Sends no frame. */
+  /** Ends the link without sending a frame. */
   end(isClosed = false): void {
     if (this.phase === 'ended') return
     this.phase = 'ended'
     this.release(isClosed)
-    if (this.#dynamic && !this.client.isEnded) this.client.destinations.delete(this.#dynamic, true)
+    if (this.#dynamicDestination && !this.client.isEnded)
+      this.client.destinations.delete(this.#dynamicDestination, true)
   }
 
-  /** Closes the link for a reason in the broker. */
+  /** Closes the link from the broker's side, and sends the error. */
   ended(error: unknown): void {
     if (this.phase === 'ended') return
     try {
@@ -105,21 +106,21 @@ export abstract class Link {
     this.wire.send()
   }
 
-  /** Takes the credit of a receiving client. */
-  protected grant(deliveryCount: number, credit: number): void {
+  /** Applies the link credit that a receiving client has granted. */
+  protected applyCredit(deliveryCount: number, credit: number): void {
     const underWay = (this.deliveryCount - Math.max(deliveryCount, 0)) >>> 0
     if (credit >= 0) this.linkCredit = Math.max(credit - underWay, 0)
   }
 
-  /** Uses up the credit. */
+  /** Discards the remaining link credit, and tells the client that the drain is complete. */
   protected drain(): void {
     this.deliveryCount = (this.deliveryCount + this.linkCredit) | 0
     this.linkCredit = 0
     this.sendFlow(true)
   }
 
-  /** Refuses an address that is likely to mean another destination. */
-  checked(address: Address): Address {
+  /** Refuses an outdated RabbitMQ address, which would otherwise be taken as a queue name. */
+  checkedAddress(address: Address): Address {
     const { isRabbitAddress, kind, name } = address
     if (name.startsWith('/queue/')) this.channel.container.note('address prefix /queue/')
     if (isRabbitAddress || kind !== 'queue' || !OLD_ADDRESS.test(name) || this.client.host.queues.find(name))
@@ -130,20 +131,20 @@ export abstract class Link {
     )
   }
 
-  /** Without users, a plain name has the rules of ActiveMQ, where a `user-id` is any text. */
+  /** Whether `user-id` must match the login. As in ActiveMQ, it need not for a plain name on a broker without users. */
   protected checksUserId(isRabbitAddress: boolean): boolean {
-    return isRabbitAddress || !this.client.parts.accounts.isOpen
+    return isRabbitAddress || !this.client.parts.accounts.hasOnlyGuest
   }
 
-  /** Creates the destination of a dynamic terminus. @returns undefined without an address */
+  /** Returns a terminus's address, and creates a temporary destination if it is dynamic. Undefined if it has none. */
   protected resolve(terminus: Terminus): Address | undefined {
     const { address, capabilities, isDynamic } = terminus
     const kindCode = KIND_CAPABILITIES.findIndex((each) => capabilities.includes(each))
-    if (!isDynamic) return address ? this.checked(destinationOf(address, kindCode)) : undefined
+    if (!isDynamic) return address ? this.checkedAddress(destinationOf(address, kindCode)) : undefined
     const isTopic = capabilities.some((each) => each.endsWith('topic'))
     const isRabbitAddress = capabilities.includes(VOLATILE_QUEUE)
     const destination = this.client.destinations.createTemporary(isTopic ? 'tempTopic' : 'tempQueue')
-    this.#dynamic = destination
+    this.#dynamicDestination = destination
     this.terminus = {
       ...terminus,
       address: (isRabbitAddress ? rabbitAddressOf : addressOf)(destination),

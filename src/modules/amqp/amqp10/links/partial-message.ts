@@ -3,12 +3,12 @@ import type { ContentMemory } from '../../connections/content-memory.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import { NO_BYTES, Reader } from '../codec/reader.ts'
 
-/** Only the first large message of a connection waits for the budget. */
+/** The most incomplete large messages per connection. Only the first one waits for the memory budget. */
 const LARGE_MESSAGES_MAX = 64
 
-/** Joins the frames of a message. They do not state its size, so a large one claims the largest allowed size. */
+/** Joins the frames of a message. Its size is unknown, so a large one reserves memory for the maximum size. */
 export class PartialMessage {
-  /** Also counts the bytes beyond the limit, which are dropped. */
+  /** The bytes received so far, including those dropped beyond the limit. */
   bytes = 0
   readonly bytesMax: number
   readonly #memory: ContentMemory

@@ -9,14 +9,14 @@ import type { Reader } from '../codec/reader.ts'
 import type { Writer } from '../codec/writer.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
 import { writeTerminus } from './attach.ts'
-import { Violation } from './conditions.ts'
+import { ConditionError } from './conditions.ts'
 import { IncomingLink } from './incoming-link.ts'
-import type { Receipt } from './receipts.ts'
+import type { IncomingDelivery } from './receipts.ts'
 
-/** Takes messages for one destination or, without an address, for any. */
+/** A link that receives messages for one destination or, if it has no address, for any. */
 export class ProducerLink extends IncomingLink {
   #incoming = new IncomingMessage(undefined, this)
-  /** Set if its address has RabbitMQ's form. */
+  /** Set if the link's address is a RabbitMQ path, such as `/queues/NAME`. */
   #rabbitAddress: Address | undefined
 
   note(request: string): void {
@@ -27,13 +27,13 @@ export class ProducerLink extends IncomingLink {
     this.client.parts.broker.store.features.use(QUEUE_RULES)
   }
 
-  signs(userId: string, isRabbitAddress: boolean): boolean {
+  verifyUserId(userId: string, isRabbitAddress: boolean): boolean {
     if (!this.checksUserId(isRabbitAddress)) {
       this.note('check of user-id on a broker without users')
       return false
     }
     try {
-      this.client.permit.toSignAs(userId)
+      this.client.permit.checkUserId(userId)
     } catch (error) {
       throw error instanceof HostError ? new Refusal('security', error.message) : error
     }
@@ -41,12 +41,12 @@ export class ProducerLink extends IncomingLink {
   }
 
   protected prepare(): undefined {
-    if (!this.terminus) throw new Violation('invalid-field', 'a sending link needs a target')
+    if (!this.terminus) throw new ConditionError('invalid-field', 'a sending link needs a target')
     const destination = this.resolve(this.terminus)
     if (!destination) return
     if (destination.isRabbitAddress) this.#rabbitAddress = destination
-    const missing = this.#missing()
-    if (missing) throw new Violation('not-found', `no ${missing}`)
+    const missing = this.#missingTarget()
+    if (missing) throw new ConditionError('not-found', `no ${missing}`)
     this.client.destinations.admitSend(destination)
     this.#incoming = new IncomingMessage(destination, this)
   }
@@ -55,12 +55,16 @@ export class ProducerLink extends IncomingLink {
     writeTerminus(writer, this.terminus, false)
   }
 
-  protected take(payload: Reader, receipt: Receipt, transaction: Transaction | undefined): void {
+  protected handleMessage(
+    payload: Reader,
+    receipt: IncomingDelivery,
+    transaction: Transaction | undefined,
+  ): void {
     const { client } = this
-    const missing = this.#missing()
+    const missing = this.#missingTarget()
     if (missing && !transaction) {
       client.refuse(receipt, UNROUTED)
-      this.ended(new Violation('resource-deleted', `${missing} is deleted`))
+      this.ended(new ConditionError('resource-deleted', `${missing} is deleted`))
       return
     }
     try {
@@ -75,8 +79,8 @@ export class ProducerLink extends IncomingLink {
     }
   }
 
-  /** Names the queue or the exchange of an address in RabbitMQ's form, if it does not exist. */
-  #missing(): string | undefined {
+  /** Names the queue or exchange in the link's RabbitMQ address, if it does not exist. */
+  #missingTarget(): string | undefined {
     const address = this.#rabbitAddress
     if (!address) return undefined
     const { host } = this.client

@@ -1,30 +1,34 @@
 import type { Refusal } from '../../jms/model/refusal.ts'
 
-/** A delivery of the client. */
-export interface Receipt {
-  readonly link: { settle(first: Receipt, lastId: number, refusal: Refusal | undefined): void }
+/** A delivery that the client has sent to the broker. */
+export interface IncomingDelivery {
+  readonly link: { settle(first: IncomingDelivery, lastId: number, refusal: Refusal | undefined): void }
   readonly id: number
   isSettled: boolean
   transactionId: number | undefined
 }
 
-/** A function sends any other reply. All replies keep their order, so a client can reuse a handle at once. */
-export type Token = Receipt | ((refusal: Refusal | undefined) => void)
+/** A pending reply: a delivery to settle, or a callback. Replies stay in order, so handles can be reused at once. */
+export type ReplyToken = IncomingDelivery | ((refusal: Refusal | undefined) => void)
 
-/** Consecutive deliveries of a link get one disposition. */
-export function answerAll(tokens: readonly Token[], refusal: Refusal | undefined): void {
+/** Sends the pending replies. Consecutive deliveries of a link share one disposition. */
+export function answerAll(tokens: readonly ReplyToken[], refusal: Refusal | undefined): void {
   for (let at = 0; at < tokens.length; ) {
-    const first = tokens[at++] as Token
+    const first = tokens[at++] as ReplyToken
     if (typeof first === 'function') first(refusal)
     else {
       let lastId = first.id
-      for (; at < tokens.length && follows(tokens[at] as Token, first, lastId); at++) lastId++
+      for (; at < tokens.length && isNextInRange(tokens[at] as ReplyToken, first, lastId); at++) lastId++
       first.link.settle(first, lastId, refusal)
     }
   }
 }
 
-function follows(token: Token, { isSettled, link, transactionId }: Receipt, lastId: number): boolean {
+function isNextInRange(
+  token: ReplyToken,
+  { isSettled, link, transactionId }: IncomingDelivery,
+  lastId: number,
+): boolean {
   return (
     typeof token === 'object' &&
     token.id === lastId + 1 &&

@@ -1,15 +1,15 @@
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
 import { FRAME_BYTES_MIN, FrameWriter } from '../codec/frames.ts'
 
-/** A larger buffer does not stay with an idle connection. */
+/** A larger frame buffer is dropped after use, so that idle connections stay small. */
 const KEPT_BYTES_MAX = 4096
 
-/** A loop copies so few bytes faster than a call into Node.js. */
+/** Up to this size, a JavaScript loop copies bytes faster than a native call. */
 const LOOPED_BYTES_MAX = 64
 
-/** The output of a connection. */
-export class Wire {
-  /** The limit of the client. */
+/** Writes the frames of an AMQP 1.0 connection. */
+export class FrameOutput {
+  /** The client's `max-frame-size`. */
   frameBytesMax = FRAME_BYTES_MIN
   isMuted = false
   readonly #peer: PeerConnection
@@ -19,18 +19,18 @@ export class Wire {
     this.#peer = peer
   }
 
-  /** Add the fields, and call `send`. */
+  /** Begins a frame. The caller adds the fields, and calls `send`. */
   frame(channel: number, performative: number): FrameWriter {
     return this.#writer.frame(channel, performative)
   }
 
-  /** @param payloadBytes must follow with `append` */
+  /** Sends the current frame. @param payloadBytes the size of the payload that the caller will `append` */
   send(payloadBytes = 0): void {
     this.#writer.end()
     this.sendEnded(payloadBytes)
   }
 
-  /** For a frame whose writer also has the beginning of the payload. */
+  /** Like `send`, if the performative is already closed and the writer also has the start of the payload. */
   sendEnded(laterBytes: number): void {
     const { at, buffer } = this.#writer.seal(laterBytes)
     this.append(buffer, 0, at)

@@ -2,7 +2,7 @@
 
 import { isBusy } from '../../../../base/errors.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
-import { HostDenial } from '../../model/access/host-permit.ts'
+import { VhostDenial } from '../../model/access/host-permit.ts'
 import { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
@@ -10,21 +10,21 @@ import { type Attach, writeTerminus } from '../links/attach.ts'
 import type { Channel } from '../links/channel.ts'
 import { IncomingLink } from '../links/incoming-link.ts'
 import { Link } from '../links/link.ts'
-import type { Receipt } from '../links/receipts.ts'
+import type { IncomingDelivery } from '../links/receipts.ts'
 import { type Response, readRequest, writeResponse } from './messages.ts'
 import { failureOf, Request } from './requests.ts'
 
-export const MANAGEMENT = '/management'
+export const MANAGEMENT_ADDRESS = '/management'
 
 const UNSENT_MAX = 64
-const BUSY = { pauseMs: 20, countMax: 1500 } as const
+const BUSY_RETRY = { pauseMs: 20, countMax: 1500 } as const
 
 interface PairOwner {
   repliesFor(name: string): ReplyLink | undefined
   end(refusal: Refusal): void
 }
 
-/** Takes requests. Later frames of the connection wait for each. */
+/** The link that receives management requests. Later frames of the connection wait for each request. */
 export class RequestLink extends IncomingLink {
   readonly #session: PairOwner
 
@@ -41,7 +41,7 @@ export class RequestLink extends IncomingLink {
     writeTerminus(writer, this.terminus, false)
   }
 
-  protected take(payload: Reader, receipt: Receipt): void {
+  protected handleMessage(payload: Reader, receipt: IncomingDelivery): void {
     const replies = this.#session.repliesFor(this.attach.name)
     if (!replies?.hasRoom || receipt.transactionId !== undefined)
       throw new Refusal(
@@ -61,34 +61,34 @@ export class RequestLink extends IncomingLink {
 
   async #serve(request: Request): Promise<Response | undefined> {
     const { host, queues } = this.client.parts.broker
-    // counts, purges and deletions include the messages that the client has sent before
+    // Wait for the store, so that counts, purges and deletions include the client's earlier messages.
     await new Promise((resolve) => queues.whenStored(resolve))
     for (let count = 0; this.phase !== 'ended' && !this.client.isEnded; count++) {
       try {
         const response = await request.run()
-        if (request.hasDefined) await queues.stored(true)
+        if (request.hasDurableChange) await queues.stored(true)
         return response
       } catch (error) {
-        if (error instanceof HostDenial) return void this.#deny(request, error)
-        if (!isBusy(error) || count === BUSY.countMax) return failureOf(error, this.client.parts.log)
-        await new Promise<void>((resolve) => host.clock.after(BUSY.pauseMs, resolve))
+        if (error instanceof VhostDenial) return void this.#deny(request, error)
+        if (!isBusy(error) || count === BUSY_RETRY.countMax) return failureOf(error, this.client.parts.log)
+        await new Promise<void>((resolve) => host.clock.after(BUSY_RETRY.pauseMs, resolve))
       }
     }
     return undefined
   }
 
-  /** RabbitMQ's clients recognize a missing permission by the end of the session. */
-  #deny({ name }: Request, { message, subject }: HostDenial): void {
+  /** Ends the session, which is how RabbitMQ's clients expect a missing permission to be reported. */
+  #deny({ name }: Request, { message, subject }: VhostDenial): void {
     this.client.permit.audit(name, subject, '', 'refused')
     this.#session.end(new Refusal('security', message))
   }
 }
 
-/** Sends the responses, settled. */
+/** The link that sends management responses, pre-settled. */
 export class ReplyLink extends Link {
   readonly isPresettled = true
   readonly #unsent: Buffer[] = []
-  /** How many of them have their changes stored. */
+  /** How many of the unsent responses may be sent, because their changes are stored. */
   #readyCount = 0
 
   get hasRoom(): boolean {
@@ -106,7 +106,7 @@ export class ReplyLink extends Link {
   }
 
   flow(deliveryCount: number, credit: number, isDrain: boolean): void {
-    this.grant(deliveryCount, credit)
+    this.applyCredit(deliveryCount, credit)
     this.resume()
     if (isDrain) this.drain()
   }

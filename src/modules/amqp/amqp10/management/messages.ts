@@ -1,5 +1,5 @@
 import { Refusal } from '../../jms/model/refusal.ts'
-import { Sized, type Typed } from '../../model/jms-message/typed.ts'
+import { JavaNumber, type JmsValue } from '../../model/jms-message/typed.ts'
 import { checkedTable } from '../../model/rules/value-checks.ts'
 import { isList, isTable, NO_FIELDS, type Table, Timestamp, type Value } from '../../model/types/table.ts'
 import { D } from '../codec/descriptors.ts'
@@ -11,25 +11,25 @@ import { HEAD_BYTES_MAX } from '../message/incoming-message.ts'
 
 export interface GivenRequest {
   readonly method: string
-  /** A path, with a query. */
+  /** The request path, with its query. */
   readonly target: string
   readonly body: Table
 }
 
 export interface Response {
   readonly status: number
-  readonly body?: Typed
-  /** Set for a queue. Java's client needs its replicas as an array, which `Typed` lacks. */
+  readonly body?: JmsValue
+  /** The node of a queue, sent as `leader` and `replicas`. Java's client needs an array, which `JmsValue` lacks. */
   readonly node?: string
 }
 
-/** @returns also its encoded message id */
+/** Parses a management request. @returns the request with its encoded message id */
 export function readRequest(payload: Reader): GivenRequest & { readonly id: Buffer } {
   if (payload.end - payload.at > HEAD_BYTES_MAX)
     throw new Refusal('invalid', `a request has more than ${HEAD_BYTES_MAX} bytes`)
   let properties = NO_ITEMS
   let body: Value = null
-  // the Python client sends an empty body before the properties
+  // Accept any section order, because the Python client sends an empty body before the properties.
   while (payload.hasMore) {
     const section = payload.descriptor()
     if (section === D.properties) properties = payload.list()
@@ -53,20 +53,20 @@ export function writeResponse(writer: Writer, id: Buffer, { body = null, node, s
     .end()
 }
 
-/** Stored numbers have no width. @param isNarrow whether integers that fit get 32 bits, and not 64 */
-export function typedOf(value: Value, isNarrow = false): Typed {
+/** Converts a stored value to a typed one. @param isNarrow whether small integers get 32 bits instead of 64 */
+export function typedOf(value: Value, isNarrow = false): JmsValue {
   if (value instanceof Timestamp) return BigInt(value.seconds)
   if (isList(value)) return value.map((each) => typedOf(each, isNarrow))
   if (isTable(value))
     return new Map(Object.entries(value).map(([key, each]) => [key, typedOf(each, isNarrow)]))
   if (typeof value !== 'number' || !Number.isSafeInteger(value)) return value
-  return isNarrow && value === (value | 0) ? new Sized('int', value) : BigInt(value)
+  return isNarrow && value === (value | 0) ? new JavaNumber('int', value) : BigInt(value)
 }
 
-function plainOf(value: Typed): Value {
+function plainOf(value: JmsValue): Value {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
   if (value === null || typeof value !== 'object') return value
-  if (value instanceof Sized) return value.value
+  if (value instanceof JavaNumber) return value.value
   if (Buffer.isBuffer(value)) return value.toString()
   return 'size' in value
     ? Object.fromEntries([...value].map(([key, each]) => [key, plainOf(each)]))

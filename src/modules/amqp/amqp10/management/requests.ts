@@ -1,16 +1,16 @@
-// The paths and status codes are those of RabbitMQ 4.2.
+// The AMQP 1.0 management requests, with the paths and status codes of RabbitMQ 4.2.
 
 import type { Logger } from '../../../../base/host.ts'
-import { nodeOf } from '../../../../broker/admin/reports/node-figures.ts'
+import { rabbitNodeNameOf } from '../../../../broker/admin/reports/node-figures.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
 import type { Session } from '../../jms/model/parts.ts'
 import { type Reason, Refusal, refusalOf } from '../../jms/model/refusal.ts'
-import { HostDeclarations } from '../../model/access/host-declarations.ts'
+import { VhostDeclarations } from '../../model/access/host-declarations.ts'
 import { isDirectReplyKey } from '../../model/direct-replies.ts'
 import { unescaped } from '../../model/jms-message/address.ts'
 import type { Binding } from '../../model/types/definitions.ts'
-import { unmet } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/host-error.ts'
 import { isTable, NO_FIELDS, type Table, textOf, type Value } from '../../model/types/table.ts'
 import { type GivenRequest, type Response, typedOf } from './messages.ts'
 
@@ -18,10 +18,16 @@ const STATUSES: Readonly<Partial<Record<Reason, number>>> = {
   ...{ security: 403, destination: 404, internal: 500, resource: 503, unavailable: 503 },
 }
 
-/** The fields of each body, with their defaults. */
-const QUEUE = { durable: true, exclusive: false, auto_delete: false, arguments: NO_FIELDS }
-const EXCHANGE = { type: 'direct', durable: true, auto_delete: false, internal: false, arguments: NO_FIELDS }
-const BINDING = {
+/** The body fields of a queue declaration, with their defaults. */
+const QUEUE_DEFAULTS = { durable: true, exclusive: false, auto_delete: false, arguments: NO_FIELDS }
+const EXCHANGE_DEFAULTS = {
+  type: 'direct',
+  durable: true,
+  auto_delete: false,
+  internal: false,
+  arguments: NO_FIELDS,
+}
+const BINDING_DEFAULTS = {
   source: '',
   destination_queue: '',
   destination_exchange: '',
@@ -36,25 +42,25 @@ export function failureOf(error: unknown, log: Logger): Response {
   return { status: message.startsWith('inequivalent arg') ? 409 : (STATUSES[reason] ?? 400), body: message }
 }
 
-/** One request to the management node, with the permissions and the audit of the same method of AMQP 0-9-1. */
+/** One management request. Its permissions and audit entry are those of the equivalent AMQP 0-9-1 method. */
 export class Request {
-  /** That of the method. */
+  /** The name of the equivalent AMQP 0-9-1 method, for the audit log. */
   name = ''
-  /** Whether it has changed something durable. */
-  hasDefined = false
+  /** Whether the request has changed a durable definition. */
+  hasDurableChange = false
   readonly #session: Session
   readonly #given: GivenRequest
-  readonly #declarations: HostDeclarations
+  readonly #declarations: VhostDeclarations
 
   constructor(session: Session, given: GivenRequest) {
     this.#session = session
     this.#given = given
-    this.#declarations = new HostDeclarations(session, () => {
-      this.hasDefined = true
+    this.#declarations = new VhostDeclarations(session, () => {
+      this.hasDurableChange = true
     })
   }
 
-  /** After `busy`, it can be called again. */
+  /** Runs the request. It can be retried after a `busy` error. */
   run(): Response | Promise<Response> {
     const { method, target } = this.#given
     const [, kind, segment = '', rest = '', query = ''] =
@@ -66,13 +72,13 @@ export class Request {
       case 'PUT /queues/*':
         return this.#declareQueue(name)
       case 'DELETE /queues/*':
-        return counted(this.#as('queue.delete').deleteQueue(name))
+        return messageCountResponse(this.#declarationsFor('queue.delete').deleteQueue(name))
       case 'DELETE /queues/*/messages':
-        return counted(this.#as('queue.purge').purgeQueue(name))
+        return messageCountResponse(this.#declarationsFor('queue.purge').purgeQueue(name))
       case 'PUT /exchanges/*':
         return this.#declareExchange(name)
       case 'DELETE /exchanges/*':
-        this.#as('exchange.delete').deleteExchange(name)
+        this.#declarationsFor('exchange.delete').deleteExchange(name)
         return DONE
       case 'POST /bindings':
         return this.#bind()
@@ -81,16 +87,16 @@ export class Request {
       case 'DELETE /bindings/*':
         return this.#unbind(new URLSearchParams(segment.replaceAll('+', '%2B').replaceAll(';', '&')))
       default:
-        throw unmet(`the request ${method} ${target.slice(0, 255)} is not supported`)
+        throw invalidRequest(`the request ${method} ${target.slice(0, 255)} is not supported`)
     }
   }
 
-  /** A responder asks for the queue of its requester, so that of another connection is not locked here. */
+  /** Also shows another connection's exclusive queue, because responders look up their requester's reply queue. */
   #inspectQueue(name: string): Response {
     const { host, parts } = this.#session
-    if (isDirectReplyKey(name) && parts.amqp.hosts.replies.find(host.name, name))
-      return this.#described(200, {
-        ...QUEUE,
+    if (isDirectReplyKey(name) && parts.amqp.vhosts.replies.find(host.name, name))
+      return this.#queueInfoResponse(200, {
+        ...QUEUE_DEFAULTS,
         name,
         type: 'classic',
         durable: false,
@@ -105,19 +111,19 @@ export class Request {
   }
 
   #declareQueue(name: string): Response {
-    const { arguments: table, auto_delete, durable, exclusive } = this.#fields(QUEUE)
+    const { arguments: table, auto_delete, durable, exclusive } = this.#fields(QUEUE_DEFAULTS)
     const status = this.#session.host.queues.find(name) ? 200 : 201
     const flags = { isDurable: durable, isExclusive: exclusive, isAutoDelete: auto_delete }
     return this.#queueResponse(
       status,
-      this.#as('queue.declare').declareQueue({ name, ...flags, arguments: table }),
+      this.#declarationsFor('queue.declare').declareQueue({ name, ...flags, arguments: table }),
     )
   }
 
   #declareExchange(name: string): Response {
-    const { arguments: table, auto_delete, durable, internal, type } = this.#fields(EXCHANGE)
+    const { arguments: table, auto_delete, durable, internal, type } = this.#fields(EXCHANGE_DEFAULTS)
     const flags = { isDurable: durable, isAutoDelete: auto_delete, isInternal: internal }
-    this.#as('exchange.declare').declareExchange({ name, type, ...flags, arguments: table })
+    this.#declarationsFor('exchange.declare').declareExchange({ name, type, ...flags, arguments: table })
     return DONE
   }
 
@@ -128,7 +134,7 @@ export class Request {
       destination_exchange,
       destination_queue,
       source,
-    } = this.#fields(BINDING)
+    } = this.#fields(BINDING_DEFAULTS)
     const kind = destination_queue === '' ? 'exchange' : 'queue'
     const binding: Binding = {
       source,
@@ -137,24 +143,24 @@ export class Request {
       key,
       arguments: table,
     }
-    await this.#as(`${kind}.bind`).prepareBinding(binding)
+    await this.#declarationsFor(`${kind}.bind`).prepareBinding(binding)
     this.#declarations.changeBinding('bind', binding)
     return DONE
   }
 
   #unbind(query: URLSearchParams): Response {
-    const [place, hash] = [placeOf(query), query.get('args')]
+    const [place, hash] = [bindingFromQuery(query), query.get('args')]
     const binding = hash ? this.#bindingsAt(place).find((each) => hashOf(each) === hash) : place
-    if (binding) this.#as(`${place.kind}.unbind`).changeBinding('unbind', binding)
+    if (binding) this.#declarationsFor(`${place.kind}.unbind`).changeBinding('unbind', binding)
     return DONE
   }
 
-  /** Java's client unbinds the one whose arguments equal its own, so each is listed with both widths of integers. */
+  /** Lists each binding with both 32-bit and 64-bit integers, because Java's client compares arguments to unbind. */
   #listBindings(query: URLSearchParams): Response {
-    const place = placeOf(query)
+    const place = bindingFromQuery(query)
     const { destination, key, kind, source } = place
     this.name = `${kind}.unbind`
-    this.#session.permit.toBind(place)
+    this.#session.permit.checkBind(place)
     const [src, dst, bound] = [source, destination, key].map(encodeURIComponent)
     const body = this.#bindingsAt(place).flatMap((binding) => {
       const location = `/bindings/src=${src};dst${kind[0]}=${dst};key=${bound};args=${hashOf(binding)}`
@@ -177,7 +183,7 @@ export class Request {
     )
   }
 
-  #as(name: string): HostDeclarations {
+  #declarationsFor(name: string): VhostDeclarations {
     this.name = name
     return this.#declarations
   }
@@ -194,7 +200,7 @@ export class Request {
     } = queues.definitionOf(queue)
     const { consumers, ready } = queues.statusOf(queue)
     const flags = { durable, exclusive: isExclusive, auto_delete: isAutoDelete }
-    return this.#described(status, {
+    return this.#queueInfoResponse(status, {
       name,
       type,
       ...flags,
@@ -204,12 +210,12 @@ export class Request {
     })
   }
 
-  #described(status: number, queue: Table): Response {
+  #queueInfoResponse(status: number, queue: Table): Response {
     const { host, parts } = this.#session
     return {
       status,
       body: typedOf({ ...queue, vhost: host.name }),
-      node: nodeOf(parts.broker.settings.brokerName),
+      node: rabbitNodeNameOf(parts.broker.settings.brokerName),
     }
   }
 
@@ -224,18 +230,18 @@ export class Request {
   }
 }
 
-function counted(count: number): Response {
+function messageCountResponse(count: number): Response {
   return { status: 200, body: typedOf({ message_count: count }) }
 }
 
-/** A binding without arguments. */
-function placeOf(query: URLSearchParams): Binding {
+/** Reads a binding, without its arguments, from the query. */
+function bindingFromQuery(query: URLSearchParams): Binding {
   const [source, queue, exchange, key] = ['src', 'dstq', 'dste', 'key'].map(
     (name) => query.get(name) ?? undefined,
   )
   const destination = queue ?? exchange
   if (source === undefined || destination === undefined || key === undefined)
-    throw unmet('a binding needs src, key, and dstq or dste')
+    throw invalidRequest('a binding needs src, key, and dstq or dste')
   return { source, kind: queue === undefined ? 'exchange' : 'queue', destination, key, arguments: NO_FIELDS }
 }
 

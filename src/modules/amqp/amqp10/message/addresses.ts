@@ -8,26 +8,26 @@ import {
 } from '../../model/jms-message/address.ts'
 import { type Destination, exchangeOf, keyOf } from '../../model/jms-message/destination.ts'
 
-/** By the values of `x-opt-jms-dest` and `x-opt-jms-reply-to`. */
+/** The capability of each destination kind, indexed by the values of `x-opt-jms-dest` and `x-opt-jms-reply-to`. */
 export const KIND_CAPABILITIES: readonly string[] = ['queue', 'topic', 'temporary-queue', 'temporary-topic']
 
-/** Qpid JMS puts the prefix from the broker's `open` before each name, also before one that is an address already. */
+/** Matches the `queue://` or `topic://` prefix that Qpid JMS adds even to names that are already full addresses. */
 const NEEDLESS_PREFIX = /^(?:queue|topic):\/\/(?=\/(?:queues|exchanges)\/|(?:temp-)?(?:queue|topic):\/\/)/
 
-/** @param kindCode applies to a plain name. Default: a queue */
+/** Parses an address. @param kindCode the destination kind of a plain name. Default: queue */
 export function destinationOf(given: string, kindCode: number): Address {
   const address = given.replace(NEEDLESS_PREFIX, '')
   const path = parsePath(address)
   return path ? { ...path, isRabbitAddress: true } : parseName(address, KINDS[kindCode])
 }
 
-/** RabbitMQ's form, which any destination has. */
+/** Returns a destination's address as a RabbitMQ path, which exists for every destination. */
 export function rabbitAddressOf(destination: Destination): string {
   const [exchange, name] = [exchangeOf(destination), keyOf(destination)]
   return pathOf(exchange === '' ? { kind: 'queue', name } : { kind: 'exchange', exchange, name })
 }
 
-/** Qpid JMS shows an address as the name, so queues and topics keep their plain names if possible. */
+/** Returns a destination's address. Qpid JMS shows it as the name, so plain names are preferred. */
 export function addressOf(destination: Destination): string {
   const { kind, name } = destination
   if (kind === 'exchange') return pathOf(destination)

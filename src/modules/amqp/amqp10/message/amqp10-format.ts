@@ -6,7 +6,7 @@ import {
   type JmsHead,
   type PlainHead,
 } from '../../model/jms-message/content.ts'
-import type { Typed, TypedMap } from '../../model/jms-message/typed.ts'
+import type { JmsMap, JmsValue } from '../../model/jms-message/typed.ts'
 import type { JmsFormat } from '../../model/types/jms-format.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, Reader } from '../codec/reader.ts'
@@ -24,10 +24,10 @@ import {
   RABBIT_RULES,
   REPLY_KIND,
   Sections,
-  SIGNED,
+  USER_ID_VERIFIED,
 } from './sections.ts'
 
-/** A value of one byte can take many as an object. A body with more values counts as bytes. */
+/** A body with more values is treated as bytes, because decoded values take far more memory. */
 const VALUES_MAX = 250_000
 
 const UTF8_TEXT = /^text\/[^;]*(; *charset="?utf-8"?)?$/i
@@ -44,7 +44,7 @@ export const amqp10Format: JmsFormat = {
     const replyTo = properties.text()
     return {
       messageId,
-      userId: stamp & SIGNED ? userId : undefined,
+      userId: stamp & USER_ID_VERIFIED ? userId : undefined,
       plain: stamp & RABBIT_RULES ? readPlain(Sections.of(message)) : undefined,
       type,
       isPersistent: header.flag(),
@@ -76,12 +76,12 @@ export const amqp10Format: JmsFormat = {
     return groupId === undefined ? undefined : { groupId, groupSequence: readSequence(properties) }
   },
 
-  headWith(message: QueueMessage, added: TypedMap): Buffer {
+  headWith(message: QueueMessage, added: JmsMap): Buffer {
     return writeEntries(headWithout(message, added), added).end().bytes
   },
 }
 
-/** Copies a head, and leaves its map of application properties open. */
+/** Copies a message's head without the named application properties, and leaves that map open for additions. */
 export function headWithout(message: QueueMessage, names: Pick<ReadonlySet<string>, 'has'>): Writer {
   const { application, applicationAt } = Sections.of(message)
   const writer = new Writer().raw(message.head, message.headAt, applicationAt).map(D.applicationProperties)
@@ -95,7 +95,7 @@ export function headWithout(message: QueueMessage, names: Pick<ReadonlySet<strin
 function readPlain({ annotations, header, properties }: Sections): PlainHead {
   const priority = header.skip().integer()
   return {
-    // unlike a message id, a correlation id needs no prefix in JMS
+    // Read it like a correlation id, so that it gets no JMS `ID:` prefix.
     messageId: readId(properties, 'correlation'),
     priority: priority < 0 ? undefined : Math.min(priority, 255),
     headers: [...readEntries(annotations)].filter(([name]) => HEADER_ANNOTATION.test(name)),
@@ -106,17 +106,17 @@ function readPriority(header: Reader): number {
   return Math.min(Math.max(header.integer(DEFAULT_PRIORITY), 0), 9)
 }
 
-/** Qpid JMS sends a negative number as its unsigned bits. */
+/** Reads `group-sequence` as signed, because Qpid JMS sends negative numbers as their unsigned bits. */
 function readSequence(properties: Reader): number | undefined {
   return properties.peek() === T.null ? undefined : properties.integer() | 0
 }
 
-/** @returns undefined if JMS has no such body */
+/** Decodes the body sections. @returns undefined if JMS has no matching body type */
 function readBody(bytes: Buffer, sections: Sections): JmsBody | undefined {
   const reader = new Reader(bytes)
-  const values: Typed[] = []
+  const values: JmsValue[] = []
   for (let count = 0; reader.hasMore && reader.descriptor() !== D.footer; ) {
-    if (isText(reader.peek())) return { kind: 'text', bytes: bytes.subarray(reader.passText(), reader.at) }
+    if (isText(reader.peek())) return { kind: 'text', bytes: bytes.subarray(reader.skipText(), reader.at) }
     count += checkValue(new Reader(bytes, reader.at))
     if (count > VALUES_MAX) return undefined
     values.push(readValue(reader))

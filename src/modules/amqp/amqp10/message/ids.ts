@@ -1,4 +1,4 @@
-// Message and correlation ids as Qpid JMS shows them. The text names the type, so an id survives other protocols.
+// Converts message and correlation ids to and from Qpid JMS's text form, which keeps their type across protocols.
 import type { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { readValue } from '../codec/values.ts'
@@ -17,7 +17,7 @@ export function readId(reader: Reader, field: 'message' | 'correlation'): string
   return field === 'correlation' || id.startsWith('ID:') ? id : `ID:AMQP_NO_PREFIX:${id}`
 }
 
-/** An empty one names no user. */
+/** Reads the `user-id` property. An empty value means no user. */
 export function readUserId(reader: Reader): string | undefined {
   return String(readValue(reader) ?? '') || undefined
 }

@@ -2,7 +2,7 @@ import { MqError } from '../../../../base/errors.ts'
 import { NO_KEYS, QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
-import type { Sending } from '../../jms/model/requests.ts'
+import type { SendRequest } from '../../jms/model/requests.ts'
 import type { Address } from '../../model/jms-message/address.ts'
 import { DEFAULT_PRIORITY } from '../../model/jms-message/content.ts'
 import { checkName } from '../../model/rules/value-checks.ts'
@@ -21,7 +21,7 @@ import {
   RABBIT_RULES,
   REPLY_KIND,
   Sections,
-  SIGNED,
+  USER_ID_VERIFIED,
 } from './sections.ts'
 
 export const HEAD_BYTES_MAX = 128 * 1024
@@ -29,25 +29,25 @@ const ADDRESS_LENGTH_MAX = 2048
 
 const [REPEAT, CRON] = ['x-opt-delivery-repeat', 'x-opt-delivery-cron']
 
-/** About 100 years. Sums of times must remain safe integers. */
+/** Caps delays and TTLs at about 100 years, so that sums of times remain safe integers. */
 const SPAN_MS_MAX = 3e12
 
-/** Has the head of the last message with a stamp. */
-const STAMPED = new Writer()
+/** A shared buffer with the head of the last message that got a stamp (see sections.ts). */
+const STAMP_WRITER = new Writer()
 
 interface Owner {
-  /** @returns false if it was not checked. @throws Refusal */
-  signs(userId: string, isRabbitAddress: boolean): boolean
-  /** @throws Refusal */
-  checked(address: Address): Address
-  /** Gets what has no effect. */
+  /** Checks `user-id` against the login. @returns false if no check applies @throws Refusal */
+  verifyUserId(userId: string, isRabbitAddress: boolean): boolean
+  /** Validates an address. @throws Refusal */
+  checkedAddress(address: Address): Address
+  /** Logs a request that the broker accepts but ignores. */
   note(request: string): void
-  /** Is called for a head with an array of more items than bytes, which 0.12.0 cannot read. @throws MqError */
+  /** Called if a head has an array with more items than bytes, which 0.12.0 cannot read. @throws MqError */
   admitBytelessItems(): void
 }
 
-/** Checks the messages of a link, so that `amqp10Format` can read them, and finds what the broker needs. */
-export class IncomingMessage implements Sending {
+/** Validates a link's messages, so that `amqp10Format` can read them later, and extracts what the broker acts on. */
+export class IncomingMessage implements SendRequest {
   readonly message = new QueueMessage()
   readonly producer = undefined
   readonly sequence = 0
@@ -66,7 +66,7 @@ export class IncomingMessage implements Sending {
     this.#isRelay = !target
   }
 
-  /** @throws MqError, Refusal */
+  /** Parses and validates one message. @throws MqError, Refusal */
   read(payload: Reader, nowMs: number): this {
     const { at, buffer, end } = payload
     const { message } = this
@@ -89,12 +89,12 @@ export class IncomingMessage implements Sending {
     const kindCode = this.#readAnnotations(sections, nowMs)
     if (sections.deliveryAnnotations.hasMore) this.#owner.note('delivery annotations')
     const userId = readUserId(properties.skip())
-    if (this.#isRelay) this.#address(properties.text(this.#to), kindCode)
-    else properties.passText()
+    if (this.#isRelay) this.#setDestination(properties.text(this.#to), kindCode)
+    else properties.skipText()
     const isRabbitAddress = this.#applyRules(sections, userId)
     const ttlMs = header.integer(0)
     const expiresMs = readExpiry(properties)
-    // the time to live does not depend on the clock of the client
+    // Prefer `ttl` to the absolute expiry time, because it does not depend on the client's clock.
     if (ttlMs > 0) message.ttlMs = spanOf(ttlMs)
     else message.ttlMs = expiresMs > 0 && !isRabbitAddress ? spanOf(expiresMs - nowMs) : -1
     const delayMs = sections.application.hasMore ? delayOf(sections) : undefined
@@ -104,13 +104,13 @@ export class IncomingMessage implements Sending {
     return this
   }
 
-  /** Forgets the buffer. */
+  /** Drops the references to the message's buffer. */
   clear(): void {
     this.message.setHead(NO_BYTES)
     this.message.setBody(NO_BYTES)
   }
 
-  /** Sets the delay and the further routing keys. @returns the kind of the destination */
+  /** Sets the delay and the extra routing keys. @returns the code of the destination kind */
   #readAnnotations(sections: Sections, nowMs: number): number {
     const { annotations } = sections
     let delayMs = 0
@@ -118,23 +118,24 @@ export class IncomingMessage implements Sending {
     this.message.moreKeys = NO_KEYS
     this.#hasHeaderDelay = false
     while (annotations.hasMore) {
-      const at = annotations.pass(annotations.plainCode())
-      if (annotations.hasPassed(at, DESTINATION_KIND)) kindCode = annotations.integer()
-      else if (annotations.hasPassed(at, BODY_KIND) || annotations.hasPassed(at, REPLY_KIND))
+      const at = annotations.skipContent(annotations.plainCode())
+      if (annotations.skippedEquals(at, DESTINATION_KIND)) kindCode = annotations.integer()
+      else if (annotations.skippedEquals(at, BODY_KIND) || annotations.skippedEquals(at, REPLY_KIND))
         annotations.integer()
-      else if (annotations.hasPassed(at, 'x-opt-delivery-time')) delayMs = annotations.integer() - nowMs
-      else if (annotations.hasPassed(at, 'x-opt-delivery-delay')) delayMs = annotations.integer()
-      else this.#readRare(annotations, at)
+      else if (annotations.skippedEquals(at, 'x-opt-delivery-time')) delayMs = annotations.integer() - nowMs
+      else if (annotations.skippedEquals(at, 'x-opt-delivery-delay')) delayMs = annotations.integer()
+      else this.#readRareAnnotation(annotations, at)
     }
     this.message.delayMs = spanOf(delayMs)
     return kindCode
   }
 
-  /** @param at where the key begins that the reader has passed */
-  #readRare(annotations: Reader, at: number): void {
-    if (annotations.hasPassed(at, 'x-delay')) this.#hasHeaderDelay = true
-    if (annotations.hasPassed(at, 'x-cc')) this.message.moreKeys = readKeys(annotations)
-    else if (!annotations.hasPassed(at, REPEAT) && !annotations.hasPassed(at, CRON)) annotations.skip()
+  /** Handles an uncommon annotation. @param at the offset of its key, which the reader has just skipped */
+  #readRareAnnotation(annotations: Reader, at: number): void {
+    if (annotations.skippedEquals(at, 'x-delay')) this.#hasHeaderDelay = true
+    if (annotations.skippedEquals(at, 'x-cc')) this.message.moreKeys = readKeys(annotations)
+    else if (!annotations.skippedEquals(at, REPEAT) && !annotations.skippedEquals(at, CRON))
+      annotations.skip()
     else if (isText(annotations.peek()) ? annotations.text() : annotations.integer(0))
       throw new Refusal(
         'unsupported',
@@ -142,15 +143,15 @@ export class IncomingMessage implements Sending {
       )
   }
 
-  /** Stamps the message with what later conversions need to know. @returns whether RabbitMQ's rules apply */
+  /** Stamps the message with the flags that later conversions need. @returns whether RabbitMQ's rules apply */
   #applyRules(sections: Sections, userId: string | undefined): boolean {
     const { message } = this
     const isRabbitAddress = this.destinations[0]?.isRabbitAddress === true
     if (!isRabbitAddress) this.#applyJmsLimits()
-    const isSigned = userId !== undefined && this.#owner.signs(userId, isRabbitAddress)
-    const stamp = (isRabbitAddress ? RABBIT_RULES : 0) | (isSigned ? SIGNED : 0)
+    const isSigned = userId !== undefined && this.#owner.verifyUserId(userId, isRabbitAddress)
+    const stamp = (isRabbitAddress ? RABBIT_RULES : 0) | (isSigned ? USER_ID_VERIFIED : 0)
     if (stamp !== 0)
-      message.setHead(sections.writeStamped(STAMPED.reset(), message, stamp).buffer, 0, STAMPED.at)
+      message.setHead(sections.writeStamped(STAMP_WRITER.reset(), message, stamp).buffer, 0, STAMP_WRITER.at)
     return isRabbitAddress
   }
 
@@ -163,12 +164,12 @@ export class IncomingMessage implements Sending {
     message.lacksPriority = false
   }
 
-  #address(to: string | undefined, kindCode: number): void {
+  #setDestination(to: string | undefined, kindCode: number): void {
     if (to === undefined)
       throw new MqError('messageIllegal', "a message on a link without an address needs the property 'to'")
     if (to === this.#to && kindCode === this.#kindCode) return
     checkAddress(to)
-    this.destinations = [this.#owner.checked(destinationOf(to, kindCode))]
+    this.destinations = [this.#owner.checkedAddress(destinationOf(to, kindCode))]
     this.#to = to
     this.#kindCode = kindCode
   }
@@ -182,15 +183,15 @@ function readKeys(annotations: Reader): string[] {
   return keys
 }
 
-/** Checks the properties after `to`. */
+/** Validates the properties after `to`, and returns the absolute expiry time. */
 function readExpiry(properties: Reader): number {
-  properties.passText() // subject
-  properties.passText() // reply-to
-  properties.skip().passText() // content-type
-  properties.passText() // content-encoding
+  properties.skipText() // subject
+  properties.skipText() // reply-to
+  properties.skip().skipText() // content-type
+  properties.skipText() // content-encoding
   const expiresMs = properties.integer(0)
   properties.integer() // creation-time
-  properties.passText() // group-id
+  properties.skipText() // group-id
   properties.integer() // group-sequence
   return expiresMs
 }
@@ -203,7 +204,7 @@ function checkBody(payload: Reader): void {
   }
 }
 
-/** A link keeps its last address. */
+/** Limits the length of an address, because a link keeps its last one in memory. */
 function checkAddress({ length }: string): void {
   if (length > ADDRESS_LENGTH_MAX)
     throw new MqError(

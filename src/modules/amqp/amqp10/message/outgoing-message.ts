@@ -1,10 +1,10 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { isAscii } from '../../../../protocol/bytes/repeated-text.ts'
+import { equalsAscii } from '../../../../protocol/bytes/repeated-text.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
-import type { Dispatch } from '../../jms/model/requests.ts'
+import type { DeliveryInfo } from '../../jms/model/requests.ts'
 import { SCHEMES } from '../../model/jms-message/address.ts'
 import { DEFAULT_PRIORITY, encodingOf, type JmsBody, type JmsHead } from '../../model/jms-message/content.ts'
-import type { Typed, TypedMap } from '../../model/jms-message/typed.ts'
+import type { JmsMap, JmsValue } from '../../model/jms-message/typed.ts'
 import type { JmsFormat } from '../../model/types/jms-format.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, Reader } from '../codec/reader.ts'
@@ -22,7 +22,7 @@ import {
   RABBIT_RULES,
   REPLY_KIND,
   Sections,
-  SIGNED,
+  USER_ID_VERIFIED,
 } from './sections.ts'
 
 const TTL_MS_MAX = 0xffff_ffff
@@ -31,14 +31,19 @@ const [EXCHANGE, ROUTING_KEY] = ['x-exchange', 'x-routing-key']
 
 interface Outgoing {
   readonly message: QueueMessage
-  /** Whether the consumer has an address in RabbitMQ's form, and gets RabbitMQ's annotations and conversions. */
+  /** Whether the consumer uses a RabbitMQ address, and so gets RabbitMQ's annotations and conversions. */
   readonly isRabbitAddress?: boolean
-  /** Whether the consumer can rely on a `user-id`. */
+  /** Whether the consumer expects `user-id` to be verified, so that an unverified one must be removed. */
   readonly trustsUserId?: boolean
 }
 
-/** Writes the beginning of a message that was sent with AMQP 1.0. @returns the rest, which is not copied */
-export function writeOwn(writer: Writer, outgoing: Outgoing, dispatch: Dispatch, nowMs: number): Reader {
+/** Writes the start of a message that was published with AMQP 1.0. @returns the rest, which is not copied */
+export function writeNative(
+  writer: Writer,
+  outgoing: Outgoing,
+  dispatch: DeliveryInfo,
+  nowMs: number,
+): Reader {
   const { isRabbitAddress, message, trustsUserId } = outgoing
   const { body, bodyAt, bodyEnd, head, headEnd } = message
   const sections = Sections.of(message)
@@ -50,24 +55,25 @@ export function writeOwn(writer: Writer, outgoing: Outgoing, dispatch: Dispatch,
     nowMs,
     isRabbitAddress,
   )
-  const hidesUser = properties.skip().peek() !== T.null && trustsUserId === true && !(stamp & SIGNED)
-  const isMoved = namesOther(sections, dispatch)
+  const hidesUser =
+    properties.skip().peek() !== T.null && trustsUserId === true && !(stamp & USER_ID_VERIFIED)
+  const isMoved = namesOtherDestination(sections, dispatch)
   const keepsExpiry = isRabbitAddress === true && (stamp & RABBIT_RULES) !== 0
   const isExpiryVoid = properties.skip(5).integer(0) > 0 && dispatch.expiresMs === 0 && !keepsExpiry
   const isChanged = isMoved || isExpiryVoid || hidesUser
   if (isRabbitAddress || isMoved) writeAnnotations(writer, outgoing, isMoved ? dispatch : undefined)
   else if (!isChanged && head === body && headEnd === bodyAt) return new Reader(body, forwardedAt, bodyEnd)
   else writer.raw(head, forwardedAt, propertiesAt)
-  if (isChanged) writeChanged(writer, message, dispatch, { hidesUser, isMoved, isExpiryVoid })
+  if (isChanged) writeChangedProperties(writer, message, dispatch, { hidesUser, isMoved, isExpiryVoid })
   else writer.raw(head, propertiesAt, headEnd)
   return new Reader(body, bodyAt, bodyEnd)
 }
 
-/** As `writeOwn`, for a message of another protocol. */
+/** Like `writeNative`, for a message from another protocol. */
 export function writeConverted(
   writer: Writer,
   { format, isRabbitAddress, message }: Outgoing & { readonly format: JmsFormat },
-  dispatch: Dispatch,
+  dispatch: DeliveryInfo,
   nowMs: number,
 ): Reader {
   const [head, body] = [format.headOf(message), format.bodyOf(message)]
@@ -83,9 +89,9 @@ export function writeConverted(
   return writeBody(writer, isRabbitAddress && body.kind === 'text' ? { ...body, kind: 'bytes' } : body)
 }
 
-/** Writes the headers that are annotations. @returns the others */
-function writeHeaders(writer: Writer, headers: TypedMap): TypedMap {
-  const others = new Map<string, Typed>()
+/** Writes the `x-` headers as message annotations. @returns the remaining headers */
+function writeHeaders(writer: Writer, headers: JmsMap): JmsMap {
+  const others = new Map<string, JmsValue>()
   for (const [name, value] of headers)
     if (HEADER_ANNOTATION.test(name)) writeValue(writer.symbol(name), value)
     else others.set(name, value)
@@ -96,11 +102,11 @@ function writeRoute(writer: Writer, { exchange, key }: QueueMessage): void {
   writer.symbol(EXCHANGE).text(exchange).symbol(ROUTING_KEY).text(key)
 }
 
-/** The fields after `durable`. */
+/** Writes the header section's fields after `durable`. */
 function writeHeader(
   writer: Writer,
   priority: number,
-  { expiresMs, redeliveries }: Dispatch,
+  { expiresMs, redeliveries }: DeliveryInfo,
   nowMs: number,
   isRabbitAddress = false,
 ): void {
@@ -112,24 +118,24 @@ function writeHeader(
     .end()
 }
 
-/** Reads the properties `user-id` and `to`. Only for a JMS sender, that is the destination. Others may use it as they like. */
-function namesOther(sections: Sections, { destination }: Dispatch): boolean {
+/** Whether a JMS message's `to` differs from its current destination. Other senders may put anything in `to`. */
+function namesOtherDestination(sections: Sections, { destination }: DeliveryInfo): boolean {
   const kindCode = sections.annotation(DESTINATION_KIND)
   const { properties } = sections
-  const at = properties.skip().passText()
+  const at = properties.skip().skipText()
   if (kindCode < 0 || at < 0) return false
   const scheme = SCHEMES[kindCode] ?? ''
-  const nameAt = isAscii(properties.buffer, at, scheme) ? at + scheme.length : at
-  if (kindCode === kindCodeOf(destination) && properties.hasPassed(nameAt, destination.name)) return false
+  const nameAt = equalsAscii(properties.buffer, at, scheme) ? at + scheme.length : at
+  if (kindCode === kindCodeOf(destination) && properties.skippedEquals(nameAt, destination.name)) return false
   const { kind, name } = destinationOf(properties.buffer.toString('utf8', at, properties.at), kindCode)
   return kind !== destination.kind || name !== destination.name
 }
 
-/** @param moved set if the message has another destination than it states */
+/** Writes the annotations. @param moved set if the message is now at another destination than it names */
 function writeAnnotations(
   writer: Writer,
   { isRabbitAddress, message }: Outgoing,
-  moved: Dispatch | undefined,
+  moved: DeliveryInfo | undefined,
 ): void {
   const { annotations } = Sections.of(message)
   writer.map(D.messageAnnotations)
@@ -144,11 +150,11 @@ function writeAnnotations(
   writer.end()
 }
 
-/** Writes the sections from the properties on. */
-function writeChanged(
+/** Rewrites the properties section, and copies the application properties. */
+function writeChangedProperties(
   writer: Writer,
   message: QueueMessage,
-  { destination, expiresMs }: Dispatch,
+  { destination, expiresMs }: DeliveryInfo,
   { hidesUser, isExpiryVoid, isMoved }: Record<'hidesUser' | 'isExpiryVoid' | 'isMoved', boolean>,
 ): void {
   const { applicationAt, properties } = Sections.of(message)
@@ -163,11 +169,11 @@ function writeChanged(
   writer.end().raw(message.head, applicationAt, message.headEnd)
 }
 
-/** The fields after `message-id`. */
+/** Writes the properties section's fields after `message-id`. */
 function writeProperties(
   writer: Writer,
   { body, head }: { head: JmsHead; body: JmsBody },
-  { destination, expiresMs }: Dispatch,
+  { destination, expiresMs }: DeliveryInfo,
   format: typeof addressOf,
 ): void {
   const contentType = body.kind === 'object' ? JAVA_OBJECT : head.contentType
@@ -182,7 +188,7 @@ function writeProperties(
   writer.text(head.groupId).uint(head.groupSequence).end()
 }
 
-/** A symbol must be ASCII. */
+/** Replaces non-ASCII characters with `?`, because a symbol must be ASCII. */
 function asSymbol(text: string | undefined): string | undefined {
   return text?.replace(/[^ -~]/g, '?')
 }

@@ -1,9 +1,9 @@
-// A stored head has the sections before the body, as the sender has encoded them. The body has the others.
-// A stamp can replace the delivery annotations, which no consumer gets. It is a map with a key and no value. Every release
-// refuses that from a client and skips it in a stored head, so a stamp is always the broker's.
+// A stored head is the sender's encoding of the sections before the body. The broker can replace the delivery
+// annotations, which no consumer gets, with a stamp: a map with one key (flag bits) and no value. Every release refuses
+// such a map from clients and skips it when stored, so a stamp cannot be forged.
 
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type { Typed } from '../../model/jms-message/typed.ts'
+import type { JmsValue } from '../../model/jms-message/typed.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, Reader, undecodable } from '../codec/reader.ts'
 import { isText, T } from '../codec/type-codes.ts'
@@ -15,18 +15,18 @@ export const AMQP10_FORMAT = 4
 export const DESTINATION_KIND = 'x-opt-jms-dest'
 export const REPLY_KIND = 'x-opt-jms-reply-to'
 export const BODY_KIND = 'x-opt-jms-msg-type'
-/** By the value of that annotation. */
+/** The JMS body types, indexed by the value of `x-opt-jms-msg-type`. */
 export const BODY_KINDS = ['none', 'object', 'map', 'bytes', 'stream', 'text'] as const
 export const JAVA_OBJECT = 'application/x-java-serialized-object'
 
-/** The bits of a stamp: the message was sent to an address in RabbitMQ's form; its `user-id` is checked. */
+/** The stamp flags: the message was sent to a RabbitMQ address; its `user-id` is verified. */
 export const RABBIT_RULES = 1
-export const SIGNED = 2
+export const USER_ID_VERIFIED = 2
 
-/** The annotations that are headers in AMQP 0-9-1. The broker writes or interprets the others. */
+/** Matches the annotations that become AMQP 0-9-1 headers. The broker writes or interprets the others itself. */
 export const HEADER_ANNOTATION = /^x-(?!opt-jms-|(?:exchange|routing-key|cc|death)$)[ -~]*$/
 
-/** The items of the sections before the body. Each can be read once. */
+/** Readers for the sections before a message's body. Each reader can be used only once. */
 export class Sections {
   header = NO_ITEMS
   deliveryAnnotations = NO_ITEMS
@@ -34,9 +34,9 @@ export class Sections {
   properties = NO_ITEMS
   application = NO_ITEMS
   stamp = 0
-  /** Where the sections begin that a consumer gets: those after the header and the delivery annotations. */
+  /** The offset of the first section that consumers get unchanged: after the header and delivery annotations. */
   forwardedAt: number
-  /** Where the properties and the application properties are, or would be. */
+  /** The offsets of the properties and the application properties, or where they would be if present. */
   propertiesAt: number
   applicationAt: number
   bodyAt: number
@@ -62,17 +62,17 @@ export class Sections {
     return new Sections(head, headAt, headEnd)
   }
 
-  /** Returns the value of an annotation that is an integer, or -1. */
+  /** Returns the value of an integer annotation, or -1 if it is missing. */
   annotation(key: string): number {
     return find(this.annotations, key).integer()
   }
 
   /** Returns an application property, or null. */
-  get(name: string): Typed {
+  get(name: string): JmsValue {
     return readValue(find(this.application, name))
   }
 
-  /** Copies the head that these sections are from. */
+  /** Copies the message's head, with a stamp in place of the delivery annotations. */
   writeStamped(writer: Writer, { head, headAt, headEnd }: QueueMessage, stamp: number): Writer {
     writer.raw(head, headAt, Math.max(this.header.end, headAt))
     return writer.map(D.deliveryAnnotations).int8(T.ubyte, stamp).end().raw(head, this.forwardedAt, headEnd)
@@ -90,13 +90,13 @@ export class Sections {
   }
 }
 
-/** Returns a reader whose next value is that of an ASCII key, or null. */
+/** Looks up an ASCII key in a map. Returns a reader at its value, which reads null if the key is missing. */
 function find({ at, buffer, end }: Reader, key: string): Reader {
   if (at === end) return NO_ITEMS
   const entries = new Reader(buffer, at, end)
   for (; entries.hasMore; entries.skip()) {
     const code = entries.plainCode()
-    if (entries.hasPassed(entries.pass(code), key) && isText(code)) break
+    if (entries.skippedEquals(entries.skipContent(code), key) && isText(code)) break
   }
   return entries
 }

@@ -25,7 +25,7 @@ export class TestAmqp10 extends TestGateway {
 
   static open(t: Pick<TestContext, 'after'>, options: TestGatewayOptions = {}): Promise<TestAmqp10> {
     const amqp = new TestAmqp10(options)
-    amqp.test.broker.feature(amqpModel).hosts.formats.addJms(amqp10Format)
+    amqp.test.broker.feature(amqpModel).vhosts.formats.addJms(amqp10Format)
     return amqp.listen(t)
   }
 

@@ -5,21 +5,21 @@ import { Refusal } from '../model/refusal.ts'
 /** The accepted requests of one turn, or one refused request. */
 interface Batch<Token> {
   readonly tokens: Token[]
-  /** The bits of all its publishes. */
+  /** The bitwise OR of the outcome flags of all its publishes. */
   outcome: number
   refusal: Refusal | undefined
   isDone: boolean
 }
 
-/** Answers requests in order, when their changes are stored. */
-export class Answers<Token> {
+/** Replies to a client's requests in order, each once its changes are stored. */
+export class OrderedReplies<Token> {
   hasRefused = false
   readonly #parts: JmsParts
   readonly #peer: ClientPeer<Token>
   readonly #batches: Batch<Token>[] = []
-  #open: Batch<Token> | undefined
-  /** Of requests without a token. The next answer covers them. */
-  #unasked = 0
+  #openBatch: Batch<Token> | undefined
+  /** The outcome flags of requests that need no reply. The next reply waits for them too. */
+  #unrepliedOutcome = 0
 
   constructor(parts: JmsParts, peer: ClientPeer<Token>) {
     this.#parts = parts
@@ -27,15 +27,15 @@ export class Answers<Token> {
   }
 
   accept(token: Token | undefined, outcome: number): void {
-    this.#unasked |= outcome
+    this.#unrepliedOutcome |= outcome
     if (token === undefined) return
-    if (!this.#open) {
-      this.#open = this.#add([], undefined)
+    if (!this.#openBatch) {
+      this.#openBatch = this.#add([], undefined)
       this.#parts.turn.addWork(this.#seal)
     }
-    this.#open.tokens.push(token)
-    this.#open.outcome |= this.#unasked
-    this.#unasked = 0
+    this.#openBatch.tokens.push(token)
+    this.#openBatch.outcome |= this.#unrepliedOutcome
+    this.#unrepliedOutcome = 0
   }
 
   refuse(token: Token | undefined, refusal: Refusal): void {
@@ -48,23 +48,23 @@ export class Answers<Token> {
   #add(tokens: Token[], refusal: Refusal | undefined): Batch<Token> {
     const batch = { tokens, refusal, outcome: 0, isDone: refusal !== undefined }
     this.#batches.push(batch)
-    this.#peer.began()
+    this.#peer.onWaitStart()
     return batch
   }
 
   readonly #seal = (): void => {
-    const batch = this.#open
+    const batch = this.#openBatch
     if (!batch) return
-    this.#open = undefined
+    this.#openBatch = undefined
     this.#parts.broker.queues.whenStored((isStored) => {
-      if (!isStored) batch.refusal = this.#doubtOf(batch)
+      if (!isStored) batch.refusal = this.#storeFailureOf(batch)
       batch.isDone = true
       this.#send()
     }, syncNeedOf(batch.outcome))
   }
 
-  /** Consumers must be able to work while a slave is missing. */
-  #doubtOf({ outcome }: Batch<Token>): Refusal | undefined {
+  /** Returns the error for an unconfirmed batch. A missing replica fails only sends, so consumers keep working. */
+  #storeFailureOf({ outcome }: Batch<Token>): Refusal | undefined {
     const { confirmations, queues } = this.#parts.broker
     const { shortage } = confirmations
     if (!shortage || !queues.isServing)
@@ -79,11 +79,11 @@ export class Answers<Token> {
     for (let batch = this.#batches[0]; batch?.isDone; batch = this.#batches[0]) {
       this.#batches.shift()
       if (batch.refusal?.reason === 'unavailable') {
-        // a client with failover repeats what has no answer
+        // Close the connection without replies, so that a client with failover repeats these requests.
         for (const later of this.#batches) later.refusal = batch.refusal
         peer.fail(batch.refusal)
       } else if (!peer.isClosed) peer.answer(batch.tokens, batch.refusal)
-      peer.ended()
+      peer.onWaitEnd()
     }
   }
 }

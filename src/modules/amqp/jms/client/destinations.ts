@@ -1,47 +1,47 @@
 import { forEachInSteps } from '../../../../base/steps.ts'
 import type { Queue, QueueShape } from '../../../../broker/queues/model/queue.ts'
-import { HostDenial, subjectOf } from '../../model/access/host-permit.ts'
+import { subjectOf, VhostDenial } from '../../model/access/host-permit.ts'
 import { isDirectReplyKey } from '../../model/direct-replies.ts'
 import {
-  bindingPlaceOf,
+  bindingSourceOf,
   type Destination,
   destinationAt,
+  type ExchangeAndKey,
   exchangeOf,
   hasWildcard,
   isTemporary,
   keyOf,
-  type Place,
   virtualTopicOf,
 } from '../../model/jms-message/destination.ts'
-import { completed } from '../../model/rules/queue-arguments.ts'
+import { withQueueType } from '../../model/rules/queue-arguments.ts'
 import { isSettingOf } from '../../model/rules/settings.ts'
 import { checkName } from '../../model/rules/value-checks.ts'
 import type { Binding, QueueDefinition } from '../../model/types/definitions.ts'
-import { JMS_ARGUMENT, OWN_QUEUE } from '../../model/types/jms-format.ts'
+import { JMS_ARGUMENT, JMS_INTERNAL_QUEUE } from '../../model/types/jms-format.ts'
 import { NO_FIELDS, type Table } from '../../model/types/table.ts'
 import { isScheduler } from '../model/delay.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { QueueTerms } from '../model/requests.ts'
+import type { QueueOptions } from '../model/requests.ts'
 
-/** A transient queue survives a leader change without its consumers. */
+/** When an unused transient queue expires. It can outlive its consumers after a leader change. */
 const ORPHAN_MS_MAX = 60_000
 
-/** Begins the names that the broker gives to temporary destinations. ActiveMQ's client has a host name there. */
+/** The prefix of broker-chosen names for temporary destinations. ActiveMQ's client has its host name there. */
 const OWN_PREFIX = 'ID:ternmq~'
 
-/** Finds and creates the queues of a client, with its permissions. Temporary destinations need none. */
+/** Finds and creates a client's queues, and checks its permissions. Temporary destinations need none. */
 export class Destinations {
   readonly #session: Session
-  /** The name of the last temporary destination that the client has named itself. */
-  #reserved: string | undefined
+  /** The name of the last temporary destination whose name the client has chosen. */
+  #reservedName: string | undefined
 
   constructor(session: Session) {
     this.#session = session
   }
 
-  /** Each send calls it. A gateway can do so too, to refuse a producer. */
-  admitSend(destination: Destination, terms?: QueueTerms): void {
+  /** Checks a send's destination, and creates a missing queue. A gateway can also call it to refuse a producer. */
+  admitSend(destination: Destination, terms?: QueueOptions): void {
     const { kind, name } = destination
     if (kind === 'queue' && isDirectReplyKey(name)) return
     this.admitWriting(destination)
@@ -55,52 +55,52 @@ export class Destinations {
     const { kind, name } = destination
     if (kind === 'queue') {
       if (!permit.login.may('write', host.name, 'amq.default')) permit.require('write', 'queue', name)
-    } else if (isTemporary(destination)) this.#temporary(destination)
+    } else if (isTemporary(destination)) this.#requireTemporaryQueue(destination)
     else {
       checkName('the name of a topic', name)
-      permit.toPublish(exchangeOf(destination), name)
+      permit.checkPublish(exchangeOf(destination), name)
     }
   }
 
-  /** Checks the permission for the topic of the other protocols with which a key begins, if there is one. */
-  admitTopicOf({ exchange, key }: Place, action: 'Pub' | 'Sub'): void {
+  /** If the first word of an `amq.topic` key names a RocketMQ or Kafka topic, checks the permission for that topic. */
+  admitTopicOf({ exchange, key }: ExchangeAndKey, action: 'Pub' | 'Sub'): void {
     const { host, parts, permit } = this.#session
     const [topic = ''] = key.split('.')
-    if (exchange === 'amq.topic' && host.name === '/' && parts.amqp.hosts.extension?.hasTopic(topic))
-      permit.toUseTopic(topic, action)
+    if (exchange === 'amq.topic' && host.name === '/' && parts.amqp.vhosts.extension?.hasTopic(topic))
+      permit.checkTopic(topic, action)
   }
 
-  hasVanished(destination: Destination): boolean {
+  isDeletedTemporary(destination: Destination): boolean {
     return isTemporary(destination) && !this.#session.host.queues.find(keyOf(destination))
   }
 
   admitReading(destination: Destination): void {
     const { host, permit } = this.#session
     if (isTemporary(destination)) {
-      if (host.queues.ownerOf(this.#temporary(destination)) !== this.#session)
+      if (host.queues.ownerOf(this.#requireTemporaryQueue(destination)) !== this.#session)
         throw new Refusal(
           'destination',
           `the temporary destination ${destination.name} belongs to another connection`,
         )
     } else if (destination.kind === 'queue') permit.require('read', 'queue', destination.name)
-    else permit.toSubscribe(bindingPlaceOf(destination))
+    else permit.checkSubscribe(bindingSourceOf(destination))
   }
 
-  /** Creates it on first use, so that the declaration of an AMQP client with the same terms matches it. */
-  queueOf(name: string, terms?: QueueTerms, isDurable = true): Queue {
+  /** Returns a queue. Creates a missing one so that an AMQP declaration with the same options matches it. */
+  queueOf(name: string, terms?: QueueOptions, isDurable = true): Queue {
     const { host, permit } = this.#session
     const known = host.queues.find(name)
     if (known) return terms ? this.checkArguments(known, terms.arguments) : known
     const topic = virtualTopicOf(name)
-    if (OWN_QUEUE.test(name) || name.startsWith('amq.'))
+    if (JMS_INTERNAL_QUEUE.test(name) || name.startsWith('amq.'))
       throw new Refusal('destination', `the queue ${name} does not exist, and its prefix is reserved`)
     if (name === '' || (!topic && hasWildcard(name)))
       throw new Refusal('destination', `'${name}' is not the name of one queue`)
     const { arguments: own = NO_FIELDS, isAutoDelete = false } = terms ?? {}
-    permit.toDeclare('queue', name, own)
+    permit.checkDeclare('queue', name, own)
     if (topic) this.admitReading(topic)
     const given = { name, isDurable, isAutoDelete, isExclusive: false, arguments: own }
-    const { type } = completed(given, host.queues.jmsType)
+    const { type } = withQueueType(given, host.queues.jmsType)
     const isJms = isSettingOf(type, 'jms') && Object.keys(own).length === 0
     return this.#create(
       isJms ? { ...given, arguments: { [JMS_ARGUMENT]: 'queue', 'x-queue-type': type } } : given,
@@ -108,14 +108,14 @@ export class Destinations {
     )
   }
 
-  /** A queue with the rules of JMS may be from 0.12.0, which ignored these arguments. Its clients must keep working. */
+  /** Refuses conflicting arguments. JMS queues only log most, because 0.12.0 ignored them and clients rely on that. */
   checkArguments(queue: Queue, given: Table): Queue {
     const own = this.#session.host.queues.definitionOf(queue).arguments
     for (const [name, value] of Object.entries(given)) {
       if (own[name] === value) continue
       if (own[JMS_ARGUMENT] === undefined || name.startsWith('x-dead-letter-'))
         throw new Refusal('invalid', `the queue ${queue.name} exists, and its ${name} is not '${value}'`)
-      this.#session.ignore(`the STOMP header ${name} for an existing queue`)
+      this.#session.logIgnored(`the STOMP header ${name} for an existing queue`)
     }
     return queue
   }
@@ -132,16 +132,16 @@ export class Destinations {
     ) {
       const reason = `the name of the temporary destination ${name} is reserved for another client`
       permit.login.caller.logRefusal(reason)
-      throw new HostDenial(reason, subjectOf('queue', keyOf(destination)), 'configure')
+      throw new VhostDenial(reason, subjectOf('queue', keyOf(destination)), 'configure')
     }
     this.declare(keyOf(destination), 'connection', 'temporary')
-    if (!parts.accounts.isOpen) this.#reserved = name
+    if (!parts.accounts.hasOnlyGuest) this.#reservedName = name
     this.renewReservation()
   }
 
-  /** It ends with this connection, and no client can create its name again. */
+  /** Creates a temporary destination that ends with this connection. No client can reuse its name. */
   createTemporary(kind: 'tempQueue' | 'tempTopic'): Destination {
-    // ActiveMQ's client reads such a name as a connection id and a number
+    // ActiveMQ's client parses such a name as a connection id and a number.
     const destination = {
       kind,
       name: `${OWN_PREFIX}${this.#session.parts.random.bytes(16).toString('hex')}:1`,
@@ -150,14 +150,14 @@ export class Destinations {
     return destination
   }
 
-  /** Also called when the connection ends, because old reservations are dropped first. */
+  /** Refreshes the reservation of the last temporary name. Also called on close, because the oldest are evicted. */
   renewReservation(): void {
     const { host, parts, permit } = this.#session
-    if (this.#reserved !== undefined && parts.broker.queues.isServing)
-      parts.amqp.jms.temporaryNames.reserve(permit.login.name, host.name, this.#reserved)
+    if (this.#reservedName !== undefined && parts.broker.queues.isServing)
+      parts.amqp.jms.temporaryNames.reserve(permit.login.name, host.name, this.#reservedName)
   }
 
-  /** @param endsConsumers otherwise a destination with consumers is refused */
+  /** Deletes a destination. @param endsConsumers if false, a destination with consumers is refused */
   delete(destination: Destination, endsConsumers = false): void {
     const { host, permit } = this.#session
     const name = keyOf(destination)
@@ -168,9 +168,9 @@ export class Destinations {
   }
 
   /**
-   * Reports the temporary destinations of the host now, and then each change.
-   * @param hasQueues whether it also reports the queues for which the user has any permission
-   * @returns a function that ends that
+   * Reports the virtual host's temporary destinations, and then each change.
+   * @param hasQueues whether to also report the queues for which the user has any permission
+   * @returns a function that stops the reports
    */
   watch(hasQueues: boolean, changed: (destination: Destination, exists: boolean) => void): () => void {
     const { host, parts, permit } = this.#session
@@ -179,10 +179,10 @@ export class Destinations {
     const report = ({ isDeleted, name, shape }: Queue): void => {
       const destination = destinationAt({ exchange: '', key: name })
       if (!isWatching || shape.space !== host.name) return
-      if (isTemporary(destination) || (hasQueues && !OWN_QUEUE.test(name) && permit.sees(name)))
+      if (isTemporary(destination) || (hasQueues && !JMS_INTERNAL_QUEUE.test(name) && permit.sees(name)))
         changed(destination, !isDeleted)
     }
-    if (hasQueues) void queues.inSlices(forEachInSteps(host.queues.all(), report))
+    if (hasQueues) void queues.runInSlices(forEachInSteps(host.queues.all(), report))
     else for (const queue of queues.state.temporary) report(queue)
     const stop = queues.listen({ created: report, deleted: report })
     return () => {
@@ -191,7 +191,9 @@ export class Destinations {
     }
   }
 
-  /** Checks no permission of the virtual host. @param kind see `JMS_ARGUMENT` @param more further arguments */
+  /**
+   * Declares an internal queue without checking permissions. @param kind the `x-jms` value @param more extra arguments
+   */
   declare(
     name: string,
     lifetime: QueueShape['lifetime'],
@@ -217,7 +219,7 @@ export class Destinations {
     const session = this.#session
     const { host, permit } = session
     const { isDurable, name } = definition
-    this.checkRoom(name)
+    this.checkQueueLimit(name)
     const queue = host.queues.declare(definition, session)
     try {
       for (const binding of bindings) host.bindings.add(binding, session)
@@ -229,8 +231,8 @@ export class Destinations {
     return queue
   }
 
-  /** @param replaced queues that are deleted first */
-  checkRoom(name: string, replaced = 0): void {
+  /** Checks the limit on the number of queues. @param replaced how many queues are deleted first */
+  checkQueueLimit(name: string, replaced = 0): void {
     const { host, parts } = this.#session
     const limit = Math.min(parts.settings.jmsQueuesMax, host.state.limitOf('max-queues'))
     if (host.queues.count - replaced >= limit)
@@ -240,19 +242,19 @@ export class Destinations {
       )
   }
 
-  /** `Session.refusalOf` would audit it as a creation. */
+  /** Checks the permission to delete, and audits a refusal here. `Session.refusalOf` would audit it as a creation. */
   #admitDeletion(name: string): void {
     const { permit } = this.#session
     try {
       permit.require('configure', 'queue', name)
     } catch (error) {
-      if (!(error instanceof HostDenial)) throw error
+      if (!(error instanceof VhostDenial)) throw error
       permit.audit('queue.delete', error.subject, '', 'refused')
       throw new Refusal('security', error.message)
     }
   }
 
-  #temporary(destination: Destination): Queue {
+  #requireTemporaryQueue(destination: Destination): Queue {
     const queue = this.#session.host.queues.find(keyOf(destination))
     if (!queue)
       throw new Refusal('destination', `the temporary destination ${destination.name} does not exist`)
@@ -261,6 +263,6 @@ export class Destinations {
 }
 
 export function bindingOf(topic: Destination, queue: string, table: Table = NO_FIELDS): Binding {
-  const { exchange, key } = bindingPlaceOf(topic)
+  const { exchange, key } = bindingSourceOf(topic)
   return { source: exchange, kind: 'queue', destination: queue, key, arguments: table }
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../../../base/steps.ts'
-import { HeldLimit, HeldMessages } from './held-messages.ts'
+import { UnackedLimit, UnackedMessages } from './held-messages.ts'
 
 describe('HeldLimit', () => {
   it('is shared by consumers, and reports when it has room again', () => {
@@ -15,8 +15,8 @@ describe('HeldLimit', () => {
       release: ignore,
     }
     let calls = 0
-    const limit = new HeldLimit({ hold: ignore }, () => calls++, 3)
-    const [one, other] = [new HeldMessages(limit), new HeldMessages(limit)]
+    const limit = new UnackedLimit({ countUnacked: ignore }, () => calls++, 3)
+    const [one, other] = [new UnackedMessages(limit), new UnackedMessages(limit)]
     for (const tag of [1, 2]) one.add(tag, delivery)
     other.add(3, delivery)
     assert.deepEqual([limit.room, calls], [0, 0])

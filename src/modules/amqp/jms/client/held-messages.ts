@@ -1,20 +1,20 @@
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import type { SendWindow } from '../../../contract/send-window.ts'
-import type { Seen, Verdict } from '../model/requests.ts'
+import type { LastSeenDelivery, Verdict } from '../model/requests.ts'
 import { settle, type Transaction } from './transaction.ts'
 
-/** Each unacknowledged message takes memory. */
-const HELD_MAX = 1_000_000
+/** The most unacknowledged messages per connection, because each takes memory. */
+const UNACKED_MAX = 1_000_000
 
-/** Limits the held messages of all consumers of a connection. */
-export class HeldLimit {
+/** Limits the unacknowledged messages of all consumers of a connection. */
+export class UnackedLimit {
   room: number
-  readonly #window: Pick<SendWindow, 'hold'>
+  readonly #window: Pick<SendWindow, 'countUnacked'>
   readonly #onRoom: () => void
 
   /** @param onRoom called when `room` rises from 0 */
-  constructor(window: Pick<SendWindow, 'hold'>, onRoom: () => void, countMax = HELD_MAX) {
+  constructor(window: Pick<SendWindow, 'countUnacked'>, onRoom: () => void, countMax = UNACKED_MAX) {
     this.#window = window
     this.room = countMax
     this.#onRoom = onRoom
@@ -22,25 +22,25 @@ export class HeldLimit {
 
   take(): void {
     this.room--
-    this.#window.hold(1)
+    this.#window.countUnacked(1)
   }
 
   free(count: number): void {
-    this.#window.hold(-count)
+    this.#window.countUnacked(-count)
     const wasFull = this.room <= 0
     this.room += count
     if (wasFull && this.room > 0) this.#onRoom()
   }
 }
 
-/** The messages that a consumer has got, by their tags. Those in a transaction do not count. */
-export class HeldMessages {
-  readonly #limit: HeldLimit
+/** A consumer's unacknowledged messages by tag. Those acknowledged in an open transaction are not included. */
+export class UnackedMessages {
+  readonly #limit: UnackedLimit
   #all = new Map<number, Delivery>()
   #isSorted = true
   #isClosed = false
 
-  constructor(limit: HeldLimit) {
+  constructor(limit: UnackedLimit) {
     this.#limit = limit
   }
 
@@ -57,7 +57,7 @@ export class HeldMessages {
     return this.#all.get(tag)?.returnCount ?? 0
   }
 
-  /** @param cause see `Delivery.reject` @returns whether it was held */
+  /** Settles a message. @param cause the client's reason for a rejection @returns false if the tag is unknown */
   settle(tag: number, verdict: Verdict, transaction?: Transaction, cause?: string): boolean {
     const delivery = this.#all.get(tag)
     if (!delivery) return false
@@ -68,7 +68,7 @@ export class HeldMessages {
     return true
   }
 
-  /** In ascending order. Includes both ends. */
+  /** Returns the unacknowledged tags from `first` to `last` inclusive, in ascending order. */
   tagsIn(first: number, last: number): number[] {
     const tags: number[] = []
     for (const tag of this.#tags()) {
@@ -84,19 +84,19 @@ export class HeldMessages {
     return this.#all.keys()
   }
 
-  takeBack(tag: number, delivery: Delivery): void {
+  restoreUnacked(tag: number, delivery: Delivery): void {
     this.#isSorted = false
     if (this.#isClosed) delivery.release(true)
     else this.add(tag, delivery)
   }
 
   /**
-   * Returns all messages. Those that an application has seen count as failed. Those that it may have seen are only flagged as
-   * redelivered, because otherwise a whole prefetch would reach the delivery limit together.
-   * @param seen if nothing is known, the oldest message counts as failed
+   * Requeues all messages. Those that the application has seen count as failed. Those that it may have seen are only
+   * flagged as redelivered, or a whole prefetch would reach the delivery limit together.
+   * @param seen if undefined, only the oldest message counts as failed
    * @param returned called with the tag of each message
    */
-  *closing(seen: Seen | undefined, returned?: (tag: number) => void): Steps {
+  *closing(seen: LastSeenDelivery | undefined, returned?: (tag: number) => void): Steps {
     const [oldest = 0] = this.#tags()
     const all = this.#all
     const flaggedMax = seen?.last ?? Number.POSITIVE_INFINITY

@@ -1,47 +1,47 @@
 import type { Caller } from '../../../../access/caller.ts'
-import type { HostLogin } from '../../../../access/host-login.ts'
+import type { VhostLogin } from '../../../../access/host-login.ts'
 import type { Principal } from '../../../../auth/authority.ts'
 import { ITEMS_PER_STEP, type Steps } from '../../../../base/steps.ts'
 import type { ListedClient } from '../../../../protocol/model/listed-client.ts'
 import { SendWindow } from '../../../contract/send-window.ts'
-import { HostDenial, HostPermit } from '../../model/access/host-permit.ts'
+import { VhostDenial, VhostPermit } from '../../model/access/host-permit.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import { JMS } from '../../model/jms/jms-state.ts'
 import { checkName } from '../../model/rules/value-checks.ts'
-import type { ChannelFacts, ConnectionFacts, HostConnection } from '../../model/types/clients.ts'
+import type { ChannelFacts, ConnectionFacts, VhostConnection } from '../../model/types/clients.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
 import type { ClientPeer, JmsParts } from '../model/parts.ts'
 import { Refusal, refusalOf } from '../model/refusal.ts'
-import type { Dispatch, Greeting } from '../model/requests.ts'
+import type { DeliveryInfo, HandshakeInfo } from '../model/requests.ts'
 import { Destinations } from './destinations.ts'
-import { HeldLimit } from './held-messages.ts'
+import { UnackedLimit } from './held-messages.ts'
 import type { ConsumerOwner, JmsConsumer } from './jms-consumer.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { Transaction } from './transaction.ts'
 
-/** The list of all clients must fit into one frame. */
+/** Client-supplied texts are cut to this length, because the list of all clients must fit into one frame. */
 const SHOWN_LENGTH = 255
 
-/** What the audit log calls a request that lacks this permission. */
-const REQUESTS = { configure: 'queue.declare', write: 'send', read: 'consume' } as const
+/** The request name for the audit log, by the permission that was missing. */
+const AUDIT_NAME_BY_ACTION = { configure: 'queue.declare', write: 'send', read: 'consume' } as const
 
-/** What a connection holds in its virtual host, and how the tools see it. */
-export class HostSession<Token> implements ConsumerOwner, HostConnection {
+/** A JMS connection's state in its virtual host: consumers, transactions, and what the admin tools show. */
+export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
   readonly parts: JmsParts
   readonly peer: ClientPeer<Token>
-  readonly greeting: Greeting
+  readonly greeting: HandshakeInfo
   readonly host: VirtualHost
-  readonly permit: HostPermit
+  readonly permit: VhostPermit
   readonly origin: string
   readonly window: SendWindow = new SendWindow(this)
   readonly destinations: Destinations = new Destinations(this)
   readonly subscriptions: Subscriptions = new Subscriptions(this, this.destinations)
   readonly consumers = new Set<JmsConsumer>()
-  readonly heldLimit: HeldLimit = new HeldLimit(this.window, () =>
+  readonly heldLimit: UnackedLimit = new UnackedLimit(this.window, () =>
     this.parts.turn.addWork(() => this.resumeConsumers()),
   )
   readonly transactions = new Set<Transaction>()
-  readonly dispatch: Dispatch = {
+  readonly dispatch: DeliveryInfo = {
     tag: 0,
     redeliveries: 0,
     expiresMs: 0,
@@ -49,35 +49,35 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     original: undefined,
   }
   isEnded = false
-  /** Set if `end` needs several turns. */
+  /** Set if `end` needs several turns. Resolves when the cleanup is complete. */
   ending: Promise<void> | undefined
   protected hasSent = false
   readonly #connectedMs: number
-  /** Its keys in `JmsState.holders`. */
+  /** The keys under which this connection has claimed its client id and connection id in `JmsState.holders`. */
   readonly #claims: readonly string[]
-  /** As it was when the permissions of the consumers were last checked. */
+  /** The user at the last check of consumer permissions. A change triggers another check. */
   #user: Principal | undefined
 
   /**
-   * Precedes the constructor, and closes an earlier connection with the same connection id.
-   * @returns a promise while one with an id of this greeting is ending. Call it again then
+   * Closes an earlier connection with the same connection id. Call it before the constructor.
+   * @returns a promise while a connection with the same ids is still closing. Call it again afterwards
    */
-  static displace(
+  static closeDuplicate(
     { broker }: JmsParts,
-    login: HostLogin,
-    greeting: Greeting & { readonly host: string },
+    login: VhostLogin,
+    greeting: HandshakeInfo & { readonly host: string },
   ): Promise<void> | undefined {
     const { holders } = broker.feature(amqpModel).jms
     const [ofConnection, ofClient] = claimsOf(login, greeting)
-    holders.get(ofConnection)?.force('the client has connected again')
+    holders.get(ofConnection)?.forceClose('the client has connected again')
     return holders.get(ofConnection)?.ending ?? holders.get(ofClient)?.ending
   }
 
   constructor(
     parts: JmsParts,
     peer: ClientPeer<Token>,
-    login: HostLogin,
-    greeting: Greeting & { readonly host: string },
+    login: VhostLogin,
+    greeting: HandshakeInfo & { readonly host: string },
   ) {
     const { broker, random } = parts
     const { clientId, connectionId, host } = greeting
@@ -93,8 +93,8 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     this.peer = peer
     this.greeting = greeting
     this.origin = clientId || random.bytes(12).toString('base64url')
-    this.host = broker.feature(amqpModel).hosts.connect(host, this)
-    this.permit = new HostPermit(login, this.host)
+    this.host = broker.feature(amqpModel).vhosts.connect(host, this)
+    this.permit = new VhostPermit(login, this.host)
     this.#connectedMs = broker.host.clock.nowMs()
     this.#claims = [ofConnection, ofClient].filter(Boolean)
     for (const key of this.#claims) holders.set(key, this)
@@ -108,7 +108,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     return this.permit.login.caller
   }
 
-  /** Rolls back, and returns the unacknowledged messages. Answers continue. */
+  /** Rolls back the transactions, and requeues the unacknowledged messages. Pending replies are still sent. */
   end(): void {
     if (this.isEnded) return
     this.isEnded = true
@@ -118,10 +118,10 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     const consumers = [...this.consumers]
     const paused = consumers.flatMap(({ held, readers }) => (held.count > 0 ? [...readers.keys()] : []))
     this.consumers.clear()
-    this.ending = this.parts.broker.queues.inSlices(this.#leaving(consumers), paused)
+    this.ending = this.parts.broker.queues.runInSlices(this.#cleaningUp(consumers), paused)
   }
 
-  *#leaving(consumers: readonly JmsConsumer[]): Steps {
+  *#cleaningUp(consumers: readonly JmsConsumer[]): Steps {
     let count = 0
     for (const consumer of consumers) {
       yield* consumer.closing()
@@ -136,7 +136,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     const { login } = this.permit
     const user = this.parts.accounts.principal(login.name)
     if (!login.mayEnter(this.host.name))
-      this.force(
+      this.forceClose(
         `user '${login.name}' is deleted or changed, or has lost its access to vhost '${this.host.name}'`,
       )
     else if (user !== this.#user) for (const consumer of this.consumers) consumer.checkPermissions()
@@ -144,27 +144,28 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
   }
 
   refusalOf(error: unknown): Refusal {
-    if (error instanceof HostDenial) this.permit.audit(REQUESTS[error.action], error.subject, '', 'refused')
+    if (error instanceof VhostDenial)
+      this.permit.audit(AUDIT_NAME_BY_ACTION[error.action], error.subject, '', 'refused')
     return refusalOf(error, this.parts.log)
   }
 
-  ignore(request: string): void {
+  logIgnored(request: string): void {
     this.parts.ignored.note(request, { peer: this.peer.address, vhost: this.host.name })
   }
 
-  /** Consumers take turns, or the first one could fill the window each time. */
+  /** Resumes the consumers round-robin, so that the first one cannot fill the window each time. */
   resumeConsumers(): void {
     const [first] = this.consumers
     for (const consumer of this.consumers) consumer.resume()
     if (first && this.consumers.delete(first)) this.consumers.add(first)
   }
 
-  force(reason: string): void {
+  forceClose(reason: string): void {
     this.peer.fail(new Refusal('unavailable', reason))
   }
 
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
-    this.permit.toUseTopic(topic, action)
+    this.permit.checkTopic(topic, action)
   }
 
   facts(): ConnectionFacts {
@@ -185,7 +186,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     }
   }
 
-  /** All its sessions appear as one channel. */
+  /** Reports all JMS sessions of the connection as one channel. */
   *channels(): Iterable<ChannelFacts> {
     const consumers = [...this.consumers]
     yield {
@@ -197,7 +198,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     }
   }
 
-  /** One that has done nothing yet counts as a producer. */
+  /** Lists the connection for the admin tools. An unused connection counts as a producer. */
   *listed(): Iterable<ListedClient> {
     const { address, lastActiveMs } = this.peer
     const { clientId, language, version } = this.greeting
@@ -213,10 +214,10 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
   }
 }
 
-/** The keys in `JmsState.holders`; empty for an id that the client does not claim. */
+/** Returns the connection's keys for `JmsState.holders`. A key is empty if the client does not claim that id. */
 function claimsOf(
-  login: HostLogin,
-  { clientId, connectionId, host, sharesClientId }: Greeting,
+  login: VhostLogin,
+  { clientId, connectionId, host, sharesClientId }: HandshakeInfo,
 ): [ofConnection: string, ofClient: string] {
   return [
     connectionId ? JSON.stringify([host, login.name, connectionId]) : '',

@@ -1,44 +1,44 @@
 import { isBusy } from '../../../../base/errors.ts'
 import { forEachInSteps } from '../../../../base/steps.ts'
-import { FEW_DELIVERIES } from '../../../../broker/queues/model/receiver.ts'
+import { UNSLICED_DELIVERIES_MAX } from '../../../../broker/queues/model/receiver.ts'
 import type { JmsHead } from '../../model/jms-message/content.ts'
 import { checkName } from '../../model/rules/value-checks.ts'
 import { NEEDS_SYNC } from '../../model/types/outcome.ts'
 import { isScheduler } from '../model/delay.ts'
 import { compositeProperties } from '../model/originals.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { ConsumerOrder, Sending, Sink, Verdict } from '../model/requests.ts'
-import { Answers } from './answers.ts'
+import type { ConsumeRequest, ConsumerSink, SendRequest, Verdict } from '../model/requests.ts'
+import { OrderedReplies } from './answers.ts'
 import { bindingOf } from './destinations.ts'
-import { HostSession } from './host-session.ts'
+import { VhostSession } from './host-session.ts'
 import { JmsConsumer } from './jms-consumer.ts'
 import { SchedulerRequest } from './scheduler.ts'
 import { Sender } from './sender.ts'
 import { copyOf, Transaction } from './transaction.ts'
 
-/** Pauses before a request is repeated. A quota may be raised in the meantime. */
+/** The range of delays before a retry. The maximum is short, because a quota may be raised meanwhile. */
 const PAUSE_MS = { min: 5, max: 500 } as const
-/** Later frames wait meanwhile. Waits for the client's own quota do not count. */
+/** How long a request is retried while the store is busy. Waits for the client's own quota do not count. */
 const BUSY_MS_MAX = 30_000
 
 /**
- * The operations of a client. Those with a token never throw: their results go to `ClientPeer.answer`. While the store
- * is busy or a quota is used up, the connection handles no further frame. Pass the errors of the others to `refuse`.
+ * The operations of a JMS client. Those with a token never throw, but report to `ClientPeer.answer`. Pass errors of the
+ * others to `refuse`. While the store is busy or a quota is used up, no further frame is handled.
  */
-export class JmsClient<Token> extends HostSession<Token> {
-  readonly #answers = new Answers(this.parts, this.peer)
+export class JmsClient<Token> extends VhostSession<Token> {
+  readonly #replies = new OrderedReplies(this.parts, this.peer)
   readonly #sender = new Sender(this, this.destinations)
-  /** The calls of `confirm` that wait for `settleMany` or `end`. */
-  #waiting: [Token | undefined, boolean][] | undefined
+  /** The `confirm` calls that wait for `settleMany` or `end` to finish. */
+  #waitingConfirms: [Token | undefined, boolean][] | undefined
 
-  /** Whether any request was refused, even if its answer still waits for earlier ones. */
+  /** Whether any request was refused, even if its reply is still queued behind earlier ones. */
   get hasRefused(): boolean {
-    return this.#answers.hasRefused
+    return this.#replies.hasRefused
   }
 
-  /** @param isAwaited whether the sender expects an answer */
+  /** Sends a message. @param isAwaited whether the sender expects a reply */
   send(
-    sending: Sending,
+    sending: SendRequest,
     token: Token | undefined,
     transaction?: Transaction,
     isAwaited: boolean = token !== undefined,
@@ -49,22 +49,25 @@ export class JmsClient<Token> extends HostSession<Token> {
       if (destinations.length > 1) this.#markComposite(sending)
       if (destinations[0] && isScheduler(destinations[0])) {
         this.destinations.admitSend(destinations[0])
-        this.#manage(this.parts.amqp.hosts.formats.jms(message.format).headOf(message.copy()), token)
-      } else this.#answers.accept(token, this.#sender.send(sending, transaction, isAwaited))
+        this.#runSchedulerRequest(
+          this.parts.amqp.vhosts.formats.jms(message.format).headOf(message.copy()),
+          token,
+        )
+      } else this.#replies.accept(token, this.#sender.send(sending, transaction, isAwaited))
     } catch (error) {
       if (isBusy(error)) this.#sendLater(copyOf(sending), token, transaction, isAwaited)
       else this.#sendFailed(error, token, transaction)
     }
   }
 
-  /** Answers when all changes so far are stored. @param isDurable whether they need what a persistent send needs */
+  /** Replies once all changes so far are stored. @param isDurable whether to wait as for a persistent send */
   confirm(token: Token | undefined, isDurable = false): void {
-    if (this.#waiting) this.#waiting.push([token, isDurable])
-    else this.#answers.accept(token, isDurable && this.parts.settings.jmsSyncSends ? NEEDS_SYNC : 0)
+    if (this.#waitingConfirms) this.#waitingConfirms.push([token, isDurable])
+    else this.#replies.accept(token, isDurable && this.parts.settings.jmsSyncSends ? NEEDS_SYNC : 0)
   }
 
   /**
-   * Runs an acknowledgement. A long one outside of a transaction runs in slices, and its answer and later frames wait.
+   * Settles many messages. Outside a transaction, a long list takes several turns, and later frames wait.
    * @param verdict undefined if it differs between the messages
    */
   settleMany(
@@ -73,28 +76,28 @@ export class JmsClient<Token> extends HostSession<Token> {
     transaction: Transaction | undefined,
     settle: (tag: number) => void,
   ): void {
-    if (transaction || tags.length < FEW_DELIVERIES) {
+    if (transaction || tags.length < UNSLICED_DELIVERIES_MAX) {
       for (const tag of tags) settle(tag)
       return
     }
     const paused =
       verdict === 'consumed' ? [] : [...this.consumers].flatMap(({ readers }) => [...readers.keys()])
-    this.#holdAnswers(this.parts.broker.queues.inSlices(forEachInSteps(tags, settle), paused))
+    this.#holdReplies(this.parts.broker.queues.runInSlices(forEachInSteps(tags, settle), paused))
   }
 
   override end(): void {
     if (this.isEnded) return
     super.end()
-    this.#holdAnswers(this.ending)
+    this.#holdReplies(this.ending)
   }
 
-  #holdAnswers(work: Promise<void> | undefined): void {
+  #holdReplies(work: Promise<void> | undefined): void {
     if (!work) return
     const waiting: [Token | undefined, boolean][] = []
-    this.#waiting = waiting
+    this.#waitingConfirms = waiting
     void this.peer.exclusive(
       work.then(() => {
-        this.#waiting = undefined
+        this.#waitingConfirms = undefined
         for (const [token, isDurable] of waiting) this.confirm(token, isDurable)
         this.resumeConsumers()
       }),
@@ -102,10 +105,10 @@ export class JmsClient<Token> extends HostSession<Token> {
   }
 
   refuse(token: Token | undefined, error: unknown): void {
-    this.#answers.refuse(token, this.refusalOf(error))
+    this.#replies.refuse(token, this.refusalOf(error))
   }
 
-  /** @param keepsDelivered whether the client itself delivers its messages again after a rollback */
+  /** Begins a transaction. @param keepsDelivered whether the client itself redelivers after a rollback */
   begin(keepsDelivered: boolean): Transaction {
     const transaction = new Transaction(this.peer.chargeOf('transactions'), this.window, keepsDelivered)
     this.transactions.add(transaction)
@@ -127,7 +130,7 @@ export class JmsClient<Token> extends HostSession<Token> {
       this.#commit(transaction, token)
     } catch (error) {
       if (isBusy(error))
-        void this.peer.exclusive(this.#repeat(() => this.#commit(transaction, token)).catch(failed))
+        void this.peer.exclusive(this.#retryWhileBusy(() => this.#commit(transaction, token)).catch(failed))
       else failed(error)
     }
   }
@@ -136,49 +139,49 @@ export class JmsClient<Token> extends HostSession<Token> {
     if (this.transactions.delete(transaction)) transaction.end(false)
   }
 
-  /** Calls `open` when `consume` can follow: the topics may be on other brokers. @returns a promise if that is later */
-  whenPrepared({ destinations }: ConsumerOrder, open: () => void): Promise<void> | undefined {
+  /** Calls `open` once the topics, which may be on other brokers, are looked up. @returns a promise if it must wait */
+  whenPrepared({ destinations }: ConsumeRequest, open: () => void): Promise<void> | undefined {
     const waits = destinations.flatMap((each) => this.host.bindings.prepare(bindingOf(each, '')) ?? [])
     if (waits.length > 0) return Promise.all(waits).then(open)
     open()
     return undefined
   }
 
-  /** Deliveries can precede the next answer. That waits for a durable subscription as for a persistent send. */
-  consume(order: ConsumerOrder, sink: Sink): JmsConsumer {
+  /** Starts a consumer, which may deliver before the next reply. A durable subscription makes that reply sync. */
+  consume(order: ConsumeRequest, sink: ConsumerSink): JmsConsumer {
     if (this.isEnded) throw new Refusal('unavailable', 'the connection has ended')
     const consumer = new JmsConsumer(this, order, sink)
     this.confirm(undefined, order.subscription?.isDurable)
     return consumer
   }
 
-  /** For `Sending.producer`. One user cannot suppress the messages of another. */
+  /** Returns the deduplication key for a producer. It includes the user, so nobody can suppress others' messages. */
   producerOf(id: string): string {
     checkName('the producer id', id)
     return `${this.permit.login.name} ${id}`
   }
 
-  /** Called when a producer is closed, and repeats nothing any more. */
+  /** Drops the deduplication state of a closed producer. */
   forgetProducer(producer: string): void {
     if (this.parts.broker.queues.isServing) this.parts.amqp.jms.marks.delete(producer)
   }
 
-  #markComposite({ destinations, message }: Sending): void {
+  #markComposite({ destinations, message }: SendRequest): void {
     if (destinations.some(isScheduler))
       throw new Refusal('destination', 'a request for the scheduler cannot have further destinations')
-    const format = this.parts.amqp.hosts.formats.jms(message.format)
+    const format = this.parts.amqp.vhosts.formats.jms(message.format)
     message.setHead(format.headWith(message, compositeProperties(destinations)))
   }
 
-  /** As in ActiveMQ, the request is no part of a transaction. */
-  #manage(head: JmsHead, token: Token | undefined): void {
-    const reply = async (sending: Sending): Promise<void> => {
-      const send = (): void => this.#answers.accept(undefined, this.#sender.send(sending, undefined, true))
+  /** Runs a scheduler request. As in ActiveMQ, it is not part of a transaction. */
+  #runSchedulerRequest(head: JmsHead, token: Token | undefined): void {
+    const reply = async (sending: SendRequest): Promise<void> => {
+      const send = (): void => this.#replies.accept(undefined, this.#sender.send(sending, undefined, true))
       try {
         send()
       } catch (error) {
         if (!isBusy(error)) throw error
-        await this.#repeat(send)
+        await this.#retryWhileBusy(send)
       }
     }
     void this.peer.exclusive(
@@ -192,8 +195,8 @@ export class JmsClient<Token> extends HostSession<Token> {
   #commit(transaction: Transaction, token: Token | undefined): void {
     if (transaction.failure) throw transaction.failure
     if (!this.transactions.has(transaction)) throw new Refusal('invalid', 'it has ended')
-    for (const { message } of transaction.sendings) message.age(this.parts.broker.queues.nowMs)
-    this.#answers.accept(undefined, this.#sender.storeAll(transaction.sendings))
+    for (const { message } of transaction.sendings) message.deductElapsedTtl(this.parts.broker.queues.nowMs)
+    this.#replies.accept(undefined, this.#sender.storeAll(transaction.sendings))
     const hasSettled = transaction.settlements.length > 0
     this.transactions.delete(transaction)
     transaction.end(true)
@@ -201,7 +204,7 @@ export class JmsClient<Token> extends HostSession<Token> {
   }
 
   #sendLater(
-    sending: Sending,
+    sending: SendRequest,
     token: Token | undefined,
     transaction: Transaction | undefined,
     isAwaited: boolean,
@@ -209,7 +212,9 @@ export class JmsClient<Token> extends HostSession<Token> {
     const { wholeBytes } = sending.message
     this.peer.countMemory(wholeBytes)
     void this.peer.exclusive(
-      this.#repeat(() => this.#answers.accept(token, this.#sender.send(sending, transaction, isAwaited)))
+      this.#retryWhileBusy(() =>
+        this.#replies.accept(token, this.#sender.send(sending, transaction, isAwaited)),
+      )
         .catch((error) => this.#sendFailed(error, token, transaction))
         .finally(() => this.peer.countMemory(-wholeBytes)),
     )
@@ -223,10 +228,10 @@ export class JmsClient<Token> extends HostSession<Token> {
         { peer: this.peer.address, reason: refusal.message },
         'refused a message whose sender expects no answer',
       )
-    this.#answers.refuse(token, refusal)
+    this.#replies.refuse(token, refusal)
   }
 
-  async #repeat(request: () => void): Promise<void> {
+  async #retryWhileBusy(request: () => void): Promise<void> {
     const { clock } = this.parts.broker.host
     for (let busyMs = 0; ; ) {
       const quotaMs = Math.min(this.#sender.quotaWaitMs, PAUSE_MS.max)

@@ -12,52 +12,52 @@ import {
   virtualTopicOf,
 } from '../../model/jms-message/destination.ts'
 import { compileSelector, type Selector } from '../../model/jms-message/selector.ts'
-import { OWN_QUEUE } from '../../model/types/jms-format.ts'
+import { JMS_INTERNAL_QUEUE } from '../../model/types/jms-format.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { ConsumerOrder, Dispatch, Seen, Sink } from '../model/requests.ts'
+import type { ConsumeRequest, ConsumerSink, DeliveryInfo, LastSeenDelivery } from '../model/requests.ts'
 import { bindingOf, type Destinations } from './destinations.ts'
-import { type HeldLimit, HeldMessages } from './held-messages.ts'
+import { type UnackedLimit, UnackedMessages } from './held-messages.ts'
 import { QueueReader, type ReaderOwner } from './queue-reader.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
-/** An estimate for the memory budget. */
+/** The estimated size of a `QueueReader`, for the memory budget. */
 const READER_BYTES = 1024
 
 export interface ConsumerOwner extends Session {
   readonly destinations: Destinations
   readonly subscriptions: Subscriptions
   readonly consumers: Set<JmsConsumer>
-  readonly dispatch: Dispatch
-  readonly heldLimit: HeldLimit
-  /** Ends the connection. */
-  force(reason: string): void
+  readonly dispatch: DeliveryInfo
+  readonly heldLimit: UnackedLimit
+  /** Closes the connection from the broker's side. */
+  forceClose(reason: string): void
 }
 
-/** A consumer or browser of any destinations. */
+/** A JMS consumer or queue browser, which can read from several destinations. */
 export class JmsConsumer implements ReaderOwner {
   readonly session: ConsumerOwner
-  readonly order: ConsumerOrder
+  readonly order: ConsumeRequest
   readonly selector: Selector | undefined
-  readonly held: HeldMessages
+  readonly held: UnackedMessages
   readonly readers = new Map<Queue, QueueReader>()
-  readonly #sink: Sink
+  readonly #sink: ConsumerSink
   readonly #topics: readonly Destination[]
   #hasFailed = false
   #stopWatching: (() => void) | undefined
-  /** Set while it searches the present queues in slices. */
+  /** Set while the existing queues are matched against a wildcard, which can take several turns. */
   #search: Promise<void> | undefined
-  /** Tells the last `whenDry` that a queue has nothing more. */
-  #dried: ((queue: Queue) => void) | undefined
+  /** Reports to the latest `whenDrained` call that a queue has no more messages. */
+  #onQueueDrained: ((queue: Queue) => void) | undefined
 
-  constructor(session: ConsumerOwner, order: ConsumerOrder, sink: Sink) {
+  constructor(session: ConsumerOwner, order: ConsumeRequest, sink: ConsumerSink) {
     this.session = session
     this.order = order
     this.selector = selectorOf(order)
-    this.held = new HeldMessages(session.heldLimit)
+    this.held = new UnackedMessages(session.heldLimit)
     this.#sink = sink
     this.#topics = order.destinations.filter((each) => exchangeOf(each) !== '')
-    session.peer.chargeOf('consumers').take(this.#ownBytes)
+    session.peer.chargeOf('consumers').reserve(this.#ownBytes)
     session.consumers.add(this)
     try {
       this.#open()
@@ -75,46 +75,47 @@ export class JmsConsumer implements ReaderOwner {
   resume(): void {
     const { readers } = this
     for (const { subscription } of readers.values()) subscription.resume()
-    // otherwise the first queue could take all credit each time
+    // Rotate the queues, or the first one could take all credit each time.
     const [first] = readers.size > 1 ? readers : []
     if (first && readers.delete(first[0])) readers.set(...first)
   }
 
   /**
-   * Calls back once, and not within this call, when its queues have nothing more for it. That ends a browse, a pull or a drain.
-   * It may not happen while the sink has no credit. A later call replaces this one.
+   * Calls back once, asynchronously, when the queues have no more messages for this consumer. That ends a browse, pull
+   * or drain. It may not fire while the sink has no credit. A later call replaces this one.
    */
-  whenDry(callback: () => void): void {
+  whenDrained(callback: () => void): void {
     if (this.#search) {
-      void this.#search.then(() => this.whenDry(callback))
+      void this.#search.then(() => this.whenDrained(callback))
       return
     }
     const left = new Set<Queue | 'turn'>(this.readers.keys()).add('turn')
     const dried = (awaited: Queue | 'turn'): void => {
       const isLast = left.delete(awaited) && left.size === 0
-      if (isLast && this.#dried === dried && this.session.consumers.has(this)) callback()
+      if (isLast && this.#onQueueDrained === dried && this.session.consumers.has(this)) callback()
     }
-    this.#dried = dried
-    for (const { queue, subscription } of this.readers.values()) subscription.whenDry?.(() => dried(queue))
+    this.#onQueueDrained = dried
+    for (const { queue, subscription } of this.readers.values())
+      subscription.whenDrained?.(() => dried(queue))
     this.session.parts.turn.addWork(() => dried('turn'))
   }
 
-  /** See `HeldMessages.closing`. */
-  close(seen?: Seen, returned?: (tag: number) => void): void {
+  /** Closes the consumer and requeues its messages. For the parameters, see `UnackedMessages.closing`. */
+  close(seen?: LastSeenDelivery, returned?: (tag: number) => void): void {
     if (this.session.consumers.delete(this)) runToEnd(this.closing(seen, returned))
   }
 
-  /** The work of `close`, for a consumer that has left `ConsumerOwner.consumers`. */
-  *closing(seen?: Seen, returned?: (tag: number) => void): Steps {
+  /** The steps of `close`, for a consumer that is already removed from `ConsumerOwner.consumers`. */
+  *closing(seen?: LastSeenDelivery, returned?: (tag: number) => void): Steps {
     this.session.peer.chargeOf('consumers').count(-this.#ownBytes)
     this.#stopWatching?.()
-    void this.session.parts.broker.queues.inSlices(this.held.closing(seen, returned), this.readers.keys())
+    void this.session.parts.broker.queues.runInSlices(this.held.closing(seen, returned), this.readers.keys())
     yield* forEachInSteps(this.readers.values(), (reader) => this.#remove(reader))
   }
 
-  /** Called when the user has changed. */
+  /** Closes the consumer if it may no longer read. Called when the user has changed. */
   checkPermissions(): void {
-    this.#orEnd(() => {
+    this.#runOrClose(() => {
       for (const { destination } of this.readers.values())
         for (const each of destination ? [destination] : this.#topics)
           this.session.destinations.admitReading(each)
@@ -145,10 +146,11 @@ export class JmsConsumer implements ReaderOwner {
     }
   }
 
-  lost(reader: QueueReader): void {
+  onQueueDeleted(reader: QueueReader): void {
     this.#remove(reader)
     const isOwn = this.order.destinations.some((each) => isPattern(each) && each.name === reader.queue.name)
-    if (this.#stopWatching && !isOwn) this.session.parts.turn.addWork(() => this.#dried?.(reader.queue))
+    if (this.#stopWatching && !isOwn)
+      this.session.parts.turn.addWork(() => this.#onQueueDrained?.(reader.queue))
     else this.#end(new Refusal('destination', `the queue ${reader.queue.name} is deleted`))
   }
 
@@ -165,13 +167,13 @@ export class JmsConsumer implements ReaderOwner {
     if (order.isBrowser && topics.length > 0) throw new Refusal('destination', 'only queues can be browsed')
     for (const topic of topics) session.destinations.admitReading(topic)
     const advisory = topics.find(({ name }) => name.startsWith('ActiveMQ.Advisory.'))
-    if (advisory) session.ignore(`a subscription to ${advisory.name.split('.', 3).join('.')}`)
-    // as in ActiveMQ, a pattern of a virtual topic has a queue of its own too
+    if (advisory) session.logIgnored(`a subscription to ${advisory.name.split('.', 3).join('.')}`)
+    // As in ActiveMQ, a wildcard pattern for a virtual topic also gets a queue of its own.
     for (const queue of queues) if (!isPattern(queue) || virtualTopicOf(queue.name)) this.#openQueue(queue)
     if (queues.some(isPattern)) this.#watch(queues.filter(isPattern))
     if (topics.length > 0)
       this.#add(session.subscriptions.open({ ...order, destinations: topics }, order.subscription), undefined)
-    // the empty queue of a temporary topic counts its consumers, and ends them when it is deleted
+    // Also read a temporary topic's empty queue, which counts the consumers and cancels them on deletion.
     for (const topic of topics)
       if (topic.kind === 'tempTopic') this.#add(session.host.queues.get(keyOf(topic), session), topic)
   }
@@ -184,7 +186,7 @@ export class JmsConsumer implements ReaderOwner {
     destinations.admitReading(destination)
     destinations.queueOf(name, given.kind === 'queue' ? this.order.terms : undefined)
     const [queue, topic] = [host.queues.get(name, session), virtualTopicOf(name)]
-    // an operator may have declared it
+    // Add the binding if it is missing, because an operator may have declared the queue without it.
     if (
       topic &&
       ![...host.bindings.to('queue', name)].some(
@@ -197,24 +199,25 @@ export class JmsConsumer implements ReaderOwner {
     this.#add(queue, destination)
   }
 
-  /** Reads the present and future queues that match, as far as the user may. */
+  /** Consumes from all current and future queues that match a pattern and that the user may read. */
   #watch(patterns: readonly Destination[]): void {
     const { consumers, host, parts, permit } = this.session
     const offer = (queue: Queue): void => {
       const { isDeleted, name, shape } = queue
       if (isDeleted || shape.space !== host.name || shape.lifetime === 'connection' || !consumers.has(this))
         return
-      if (OWN_QUEUE.test(name) || !patterns.some((each) => reads(each.name, name))) return
+      if (JMS_INTERNAL_QUEUE.test(name) || !patterns.some((each) => patternReadsQueue(each.name, name)))
+        return
       if (permit.login.may('read', host.name, name) && host.queues.typeOf(queue) !== 'stream')
         this.#add(queue, { kind: 'queue', name })
     }
-    const offerLate = (queue: Queue): void => this.#orEnd(() => offer(queue))
+    const offerLate = (queue: Queue): void => this.#runOrClose(() => offer(queue))
     this.#stopWatching = parts.broker.queues.listen({
       created: (queue) => parts.turn.addWork(() => offerLate(queue)),
     })
-    // an error in the first slice refuses the request
+    // An error in the synchronous first part refuses the request. Later errors close the consumer.
     const steps = forEachInSteps(host.queues.all(), (queue) => (this.#search ? offerLate : offer)(queue))
-    this.#search = parts.broker.queues.inSlices(steps)?.then(() => {
+    this.#search = parts.broker.queues.runInSlices(steps)?.then(() => {
       this.#search = undefined
     })
   }
@@ -222,7 +225,7 @@ export class JmsConsumer implements ReaderOwner {
   #add(queue: Queue, destination: Destination | undefined): void {
     if (this.readers.has(queue)) return
     const charge = this.session.peer.chargeOf('consumers')
-    // the queue of a topic was created for this reader, and ends only with it
+    // Never refuse a subscription's reader: its queue was just created, and is deleted only with the reader.
     if (destination) charge.check(READER_BYTES)
     this.readers.set(queue, new QueueReader(this, queue, destination))
     charge.count(READER_BYTES)
@@ -234,19 +237,21 @@ export class JmsConsumer implements ReaderOwner {
     this.session.peer.chargeOf('consumers').count(-READER_BYTES)
     subscription.cancel()
     if (destination || this.order.subscription || !queues.isServing) return
-    // the queues may have been loaded again meanwhile
+    // Compare first, because the queues may have been reloaded meanwhile.
     if (queues.find(queue.shape.space, queue.name) === queue) queues.delete(queue)
   }
 
-  /** One message must not end the process. Its frame may be incomplete, so the connection ends. */
+  /** Closes the connection after a failed delivery, whose frame may be incomplete. The process must not crash. */
   #fail(error: unknown): void {
     const { parts, peer } = this.session
     parts.log.error({ err: error, peer: peer.address }, 'could not deliver a message')
     this.#hasFailed = true
-    parts.turn.addWork(() => this.session.force('could not deliver a message; see the log of the broker'))
+    parts.turn.addWork(() =>
+      this.session.forceClose('could not deliver a message; see the log of the broker'),
+    )
   }
 
-  #orEnd(work: () => void): void {
+  #runOrClose(work: () => void): void {
     try {
       work()
     } catch (error) {
@@ -265,12 +270,12 @@ function isPattern({ kind, name }: Destination): boolean {
   return kind === 'queue' && hasWildcard(name)
 }
 
-/** The queues of other patterns of virtual topics would only add copies. */
-function reads(pattern: string, queue: string): boolean {
+/** Whether a pattern reads a queue. The queues of other virtual topic patterns would only add duplicates. */
+function patternReadsQueue(pattern: string, queue: string): boolean {
   return matchesWildcards(pattern, queue) && !(virtualTopicOf(pattern) && hasWildcard(queue))
 }
 
-function selectorOf({ isNoLocal, ownIdPrefix, selector }: ConsumerOrder): Selector | undefined {
+function selectorOf({ isNoLocal, ownIdPrefix, selector }: ConsumeRequest): Selector | undefined {
   const given = selector?.trim() ? compileSelector(selector) : undefined
   if (!isNoLocal || !ownIdPrefix) return given
   return (head) => !head.messageId?.startsWith(ownIdPrefix) && (given?.(head) ?? true)

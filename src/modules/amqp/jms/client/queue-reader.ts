@@ -10,18 +10,18 @@ import { SELECTOR_ARGUMENT } from '../../model/types/jms-format.ts'
 import { NO_FIELDS } from '../../model/types/table.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { ConsumerOrder } from '../model/requests.ts'
+import type { ConsumeRequest } from '../model/requests.ts'
 
 export interface ReaderOwner {
   readonly session: Session
-  readonly order: ConsumerOrder
+  readonly order: ConsumeRequest
   readonly selector: Selector | undefined
   readonly credit: number
   deliver(message: QueueMessage, delivery: Delivery, destination: Destination): void
-  lost(reader: QueueReader): void
+  onQueueDeleted(reader: QueueReader): void
 }
 
-/** A consumer at one of its queues. */
+/** Subscribes a JMS consumer to one of its queues. */
 export class QueueReader implements Receiver {
   readonly queue: Queue
   readonly priority: number
@@ -29,14 +29,14 @@ export class QueueReader implements Receiver {
   readonly accepts: Receiver['accepts']
   readonly jmsDefaults: Receiver['jmsDefaults']
   readonly subscription: Subscription
-  /** Undefined for a subscription, whose bindings have applied the selector. */
+  /** The destination that this queue represents. Undefined for a topic subscription, whose bindings filter. */
   readonly destination: Destination | undefined
   readonly #owner: ReaderOwner
 
   constructor(owner: ReaderOwner, queue: Queue, destination: Destination | undefined) {
     const { order, selector, session } = owner
     const { queues } = session.parts.broker
-    const { hosts } = session.parts.amqp
+    const { vhosts } = session.parts.amqp
     if (session.host.queues.typeOf(queue) === 'stream')
       throw new Refusal(
         'unsupported',
@@ -52,7 +52,7 @@ export class QueueReader implements Receiver {
       destination &&
       selector &&
       ((message, redeliveries) => {
-        const head = hosts.formats.jms(message.format).headOf(message)
+        const head = vhosts.formats.jms(message.format).headOf(message)
         return selector(redeliveries > 0 ? { ...head, redeliveries } : head)
       })
     const options = { isExclusive: false, needsAck: true, prefetch: order.prefetch, arguments: NO_FIELDS }
@@ -66,7 +66,7 @@ export class QueueReader implements Receiver {
   }
 
   groupOf(message: QueueMessage): number {
-    const group = this.#owner.session.parts.amqp.hosts.formats.jms(message.format).groupOf(message)
+    const group = this.#owner.session.parts.amqp.vhosts.formats.jms(message.format).groupOf(message)
     if (group?.groupId === undefined) return 0
     const hash = 1 + (javaHashCode(group.groupId) & 0x1fff_ffff)
     return (group.groupSequence ?? 0) < 0 ? -hash : hash
@@ -77,7 +77,7 @@ export class QueueReader implements Receiver {
   }
 
   cancelled(): void {
-    this.#owner.lost(this)
+    this.#owner.onQueueDeleted(this)
   }
 
   facts(): ConsumerFacts {
@@ -94,8 +94,8 @@ export class QueueReader implements Receiver {
   }
 }
 
-/** A consumer that uses RabbitMQ's addresses gets only the rules of the queue, as it does there. */
-function defaultsOf({ destinations, limitsRedelivery }: ConsumerOrder): Receiver['jmsDefaults'] {
+/** Returns the JMS defaults for a consumer. As in RabbitMQ, one with a RabbitMQ address gets none. */
+function defaultsOf({ destinations, limitsRedelivery }: ConsumeRequest): Receiver['jmsDefaults'] {
   if (destinations.every(({ kind }) => kind === 'exchange')) return undefined
   return { returnsMax: limitsRedelivery ? Number.POSITIVE_INFINITY : JMS_RETURNS_MAX }
 }

@@ -1,17 +1,17 @@
-// The requests of ActiveMQ's scheduler, which are messages to a destination of their own.
+// Handles ActiveMQ's scheduler requests, which clients send as messages to a special destination.
 
 import { NO_KEYS } from '../../../../broker/queues/model/queue-message.ts'
-import { HostDenial } from '../../model/access/host-permit.ts'
+import { VhostDenial } from '../../model/access/host-permit.ts'
 import { JOB_PROPERTY, jobIdOf, ticketOf } from '../../model/jms/job-ids.ts'
 import type { JmsHead } from '../../model/jms-message/content.ts'
 import { destinationAt } from '../../model/jms-message/destination.ts'
-import type { Typed } from '../../model/jms-message/typed.ts'
+import type { JmsValue } from '../../model/jms-message/typed.ts'
 import type { Jobs, ScheduledJob } from '../../model/types/host-extension.ts'
 import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
 import { DELAY_PROPERTY, millisecondsOf } from '../model/delay.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { Sending } from '../model/requests.ts'
+import type { SendRequest } from '../model/requests.ts'
 import type { Destinations } from './destinations.ts'
 
 const ACTION = 'AMQ_SCHEDULER_ACTION'
@@ -20,7 +20,7 @@ interface Requester extends Session {
   readonly destinations: Destinations
 }
 
-/** Runs one request. A user sees the jobs of the destinations that it may read, and cancels those that it may also write. */
+/** Runs one scheduler request. Listing a job needs read access to its destination; cancelling also needs write. */
 export class SchedulerRequest {
   readonly #session: Requester
   readonly #head: JmsHead
@@ -29,19 +29,20 @@ export class SchedulerRequest {
   constructor(session: Requester, head: JmsHead) {
     this.#session = session
     this.#head = head
-    const { extension } = session.parts.amqp.hosts
+    const { extension } = session.parts.amqp.vhosts
     if (!extension) throw new Refusal('unavailable', 'this broker has no scheduler')
     this.#jobs = extension.jobsOf(session.host.name)
   }
 
-  /** @param reply sends a message for the client */
-  async run(reply: (sending: Sending) => Promise<void>): Promise<void> {
+  /** @param reply sends a message to the client's reply destination */
+  async run(reply: (sending: SendRequest) => Promise<void>): Promise<void> {
     const { properties, replyTo } = this.#head
     const [action, id] = [properties.get(ACTION), properties.get(JOB_PROPERTY)]
     if (action === 'BROWSE' && replyTo) {
       const sending = { destinations: [replyTo], isPersistent: false, producer: undefined, sequence: 0 }
-      for await (const job of this.#chosen(false)) await reply({ ...sending, message: this.#copyOf(job) })
-    } else if (action === 'REMOVEALL') await this.#cancel(this.#chosen(true), 'all')
+      for await (const job of this.#selectedJobs(false))
+        await reply({ ...sending, message: this.#copyOf(job) })
+    } else if (action === 'REMOVEALL') await this.#cancel(this.#selectedJobs(true), 'all')
     else if (action === 'REMOVE' && typeof id === 'string') {
       const job = await this.#jobs.find(ticketOf(id))
       if (!job) return
@@ -54,12 +55,12 @@ export class SchedulerRequest {
       )
   }
 
-  async *#chosen(isRemoval: boolean): AsyncGenerator<ScheduledJob> {
+  async *#selectedJobs(isRemoval: boolean): AsyncGenerator<ScheduledJob> {
     const { properties } = this.#head
     const fromMs = millisecondsOf(properties, 'ACTION_START_TIME') ?? 0
     const untilMs = millisecondsOf(properties, 'ACTION_END_TIME') ?? Number.POSITIVE_INFINITY
     for await (const job of this.#jobs.all())
-      if (job.dueMs >= fromMs && job.dueMs <= untilMs && this.#may(job, isRemoval)) yield job
+      if (job.dueMs >= fromMs && job.dueMs <= untilMs && this.#mayAccess(job, isRemoval)) yield job
   }
 
   async #cancel(jobs: AsyncIterable<ScheduledJob> | ScheduledJob[], name: string): Promise<void> {
@@ -72,12 +73,12 @@ export class SchedulerRequest {
     }
   }
 
-  #may(job: ScheduledJob, isRemoval: boolean): boolean {
+  #mayAccess(job: ScheduledJob, isRemoval: boolean): boolean {
     try {
       this.#admit(job, isRemoval)
       return true
     } catch (error) {
-      if (error instanceof HostDenial || (error instanceof Refusal && error.reason === 'destination'))
+      if (error instanceof VhostDenial || (error instanceof Refusal && error.reason === 'destination'))
         return false
       throw error
     }
@@ -94,14 +95,14 @@ export class SchedulerRequest {
     destinations.admitTopicOf(message, 'Pub')
   }
 
-  #copyOf({ delayMs, message, ticket }: ScheduledJob): Sending['message'] {
-    const properties = new Map<string, Typed>([
+  #copyOf({ delayMs, message, ticket }: ScheduledJob): SendRequest['message'] {
+    const properties = new Map<string, JmsValue>([
       [JOB_PROPERTY, jobIdOf(ticket)],
       [DELAY_PROPERTY, BigInt(delayMs)],
       [ORIGINAL_ADDRESS, message.key],
       [ORIGINAL_QUEUE, message.exchange === '' ? message.key : ''],
     ])
-    message.setHead(this.#session.parts.amqp.hosts.formats.jms(message.format).headWith(message, properties))
+    message.setHead(this.#session.parts.amqp.vhosts.formats.jms(message.format).headWith(message, properties))
     message.ttlMs = -1
     message.moreKeys = NO_KEYS
     return message

@@ -7,15 +7,15 @@ import { JMS_ARGUMENT, NO_LOCAL_ARGUMENT, SELECTOR_ARGUMENT } from '../../model/
 import { isList, isTable, NO_FIELDS, textOf } from '../../model/types/table.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { Interest, SubscriptionName } from '../model/requests.ts'
+import type { MessageSelection, SubscriptionName } from '../model/requests.ts'
 import { bindingOf, type Destinations } from './destinations.ts'
 
 const NAME_BYTES_MAX = 240
 
-/** The queue argument with `[[[exchange, key], ...], arguments of the bindings]`. Operators can remove the bindings themselves. */
+/** Stores a subscription's `[[[exchange, key], ...], binding arguments]`, because operators can remove the bindings. */
 const INTEREST_ARGUMENT = 'x-jms-interest'
 
-/** A subscription is a queue whose bindings have its topics and its selector. */
+/** Manages JMS subscriptions. Each is a queue whose bindings carry its topics and its selector. */
 export class Subscriptions {
   readonly #session: Session
   readonly #destinations: Destinations
@@ -25,10 +25,10 @@ export class Subscriptions {
     this.#destinations = destinations
   }
 
-  /** Undefined if it does not exist. */
-  interestOf(
+  /** Returns a subscription's topics and selector, or undefined if it does not exist. */
+  selectionOf(
     named: Omit<SubscriptionName, 'isShared'>,
-  ): (Interest & { readonly isShared: boolean }) | undefined {
+  ): (MessageSelection & { readonly isShared: boolean }) | undefined {
     const queue = this.#find(named)
     if (!queue) return undefined
     const bindings = this.#bindingsTo(queue)
@@ -51,8 +51,8 @@ export class Subscriptions {
     this.#delete(queue, named.name)
   }
 
-  /** Another interest replaces a subscription, with its messages. */
-  open(interest: Interest, named: SubscriptionName | undefined): Queue {
+  /** Opens or creates a subscription. Other topics or another selector replace it, and drop its messages. */
+  open(interest: MessageSelection, named: SubscriptionName | undefined): Queue {
     const { host, parts, permit } = this.#session
     if (named && interest.destinations.some(isTemporary))
       throw new Refusal('destination', 'a temporary topic cannot have a durable or shared subscription')
@@ -84,19 +84,19 @@ export class Subscriptions {
     return this.#destinations.checkArguments(queue, given)
   }
 
-  /** A subscription in an ordinary queue needs the permission for that queue too. */
+  /** Checks the read permission for a subscription that uses an ordinary queue. */
   admitQueue(named: SubscriptionName): void {
     if (this.#isQueueName(named)) this.#session.permit.require('read', 'queue', named.name)
   }
 
-  /** As in RabbitMQ, each subscriber adds its bindings. */
-  #openQueue(interest: Interest, named: SubscriptionName): Queue {
+  /** Opens a subscription in an ordinary queue. As in RabbitMQ, each subscriber adds its own bindings. */
+  #openQueue(interest: MessageSelection, named: SubscriptionName): Queue {
     const { host, permit } = this.#session
     const { arguments: given = NO_FIELDS, isAutoDelete = true } = interest.terms ?? {}
     const bindings = this.#bindingsFor(interest, named.name, false)
     this.admitQueue(named)
     for (const binding of bindings) {
-      permit.toBind(binding)
+      permit.checkBind(binding)
       host.bindings.check(binding, this.#session)
     }
     const terms = { isAutoDelete, arguments: given }
@@ -105,7 +105,9 @@ export class Subscriptions {
     return queue
   }
 
-  /** 0.12.0 gave such a subscription a name of the broker. It stays in use, because it can have messages. */
+  /**
+   * Whether the subscription uses an ordinary queue. An internal queue from 0.12.0 stays in use: it can have messages.
+   */
   #isQueueName(named: Omit<SubscriptionName, 'isShared'>): boolean {
     return named.queue !== undefined && !this.#session.host.queues.find(this.#nameOf(named))
   }
@@ -116,7 +118,7 @@ export class Subscriptions {
     this.#session.permit.audit('queue.delete', subjectOf('queue', queue.name))
   }
 
-  /** @param declare creates the subscription, if it is missing or has another interest */
+  /** @param declare creates the subscription if it is missing, or has other topics or another selector */
   #resume(named: SubscriptionName, bindings: readonly Binding[], declare: () => Queue): Queue {
     const queue = this.#find(named)
     if (!queue) return declare()
@@ -128,20 +130,20 @@ export class Subscriptions {
     if (!named.isShared) this.#refuseActive(queue, named.name)
     const known = this.#bindingsTo(queue)
     if (known.length === 0 || summaryOf(known) === summaryOf(bindings)) {
-      // the deletion of an exchange removes its bindings
+      // Add the bindings again, because deleting an exchange removes them.
       for (const binding of bindings) this.#session.host.bindings.add(binding, this.#session)
       return queue
     }
     for (const binding of bindings) this.#session.host.bindings.check(binding, this.#session)
-    this.#destinations.checkRoom(queue.name, 1)
+    this.#destinations.checkQueueLimit(queue.name, 1)
     const { parts, user } = this.#session
-    return parts.broker.memory.granting('bindings', 4 * summaryOf(bindings).length, { user }, () => {
+    return parts.broker.memory.runAdmitted('bindings', 4 * summaryOf(bindings).length, { user }, () => {
       this.#delete(queue, named.name)
       return declare()
     })
   }
 
-  /** Any user can state any client id, so only the permission for its topics protects a subscription. */
+  /** Finds a subscription and checks access to its topics. That is its only protection: client ids can be faked. */
   #find(named: Omit<SubscriptionName, 'isShared'>): Queue | undefined {
     const { host, permit } = this.#session
     const queue = host.queues.find(this.#nameOf(named))
@@ -149,7 +151,7 @@ export class Subscriptions {
     const own = this.#bindingsTo(queue)
     if (own.length === 0) permit.require('read', 'queue', queue.name)
     for (const { key, source } of [...own, ...host.bindings.to('queue', queue.name)]) {
-      permit.toSubscribe({ exchange: source, key })
+      permit.checkSubscribe({ exchange: source, key })
       this.#destinations.admitTopicOf({ exchange: source, key }, 'Sub')
     }
     return queue
@@ -163,7 +165,11 @@ export class Subscriptions {
     return `jms.${isDurable ? 'durable' : 'shared'}.${Buffer.byteLength(text) > NAME_BYTES_MAX ? idFrom(text) : text}`
   }
 
-  #bindingsFor({ destinations, isNoLocal, selector }: Interest, queue: string, isMarked = true): Binding[] {
+  #bindingsFor(
+    { destinations, isNoLocal, selector }: MessageSelection,
+    queue: string,
+    isMarked = true,
+  ): Binding[] {
     const table = {
       ...(isMarked && { [JMS_ARGUMENT]: true }),
       ...(selector?.trim() && { [SELECTOR_ARGUMENT]: selector }),
@@ -172,7 +178,7 @@ export class Subscriptions {
     return destinations.map((topic) => bindingOf(topic, queue, table))
   }
 
-  /** Those that its client has asked for. A queue that another protocol has declared under this name has none. */
+  /** Returns the bindings that the subscriber requested. A queue declared by another protocol has none. */
   #bindingsTo(queue: Queue): Binding[] {
     const interest = this.#session.host.queues.definitionOf(queue).arguments[INTEREST_ARGUMENT]
     const [places, table] = isList(interest) ? interest : []

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Charge, HeapBudget } from '../../../../base/heap-budget.ts'
-import { HeldLimit, HeldMessages } from './held-messages.ts'
+import { ConnectionCharge, HeapBudget } from '../../../../base/heap-budget.ts'
+import { UnackedLimit, UnackedMessages } from './held-messages.ts'
 import { Transaction } from './transaction.ts'
 
 describe('Transaction', () => {
   it('counts and limits its acknowledgements', () => {
-    const charge = new Charge(new HeapBudget(), 'transactions')
+    const charge = new ConnectionCharge(new HeapBudget(), 'transactions')
     let count = 0
     const window = {
-      hold: (more: number) => {
+      countUnacked: (more: number) => {
         count += more
       },
     }
     const transaction = new Transaction(charge, window, false)
-    const held = new HeldMessages(new HeldLimit(window, () => undefined))
+    const held = new UnackedMessages(new UnackedLimit(window, () => undefined))
     const ignore = () => undefined
     const delivery = {
       isRedelivered: false,

@@ -1,17 +1,17 @@
-import type { Charge } from '../../../../base/heap-budget.ts'
+import type { ConnectionCharge } from '../../../../base/heap-budget.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import type { SendWindow } from '../../../contract/send-window.ts'
 import { TRANSACTION_BYTES_MAX } from '../../model/host-publisher.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { Sending, Verdict } from '../model/requests.ts'
+import type { SendRequest, Verdict } from '../model/requests.ts'
 
 const SETTLEMENTS_MAX = 1_000_000
-/** An estimate of the objects of a transaction, or of one of its messages. */
+/** The estimated object overhead of a transaction, or of one of its messages. */
 const ITEM_BYTES = 256
 
-/** A message that has left its consumer for a transaction. */
+/** An acknowledgement or rejection that waits for the commit. */
 interface Settlement {
-  readonly holder: { takeBack(tag: number, delivery: Delivery): void }
+  readonly holder: { restoreUnacked(tag: number, delivery: Delivery): void }
   readonly tag: number
   readonly delivery: Delivery
   readonly verdict: Verdict
@@ -19,37 +19,37 @@ interface Settlement {
 
 /** Sends and acknowledgements that wait for `JmsClient.commit`. */
 export class Transaction {
-  readonly sendings: Sending[] = []
+  readonly sendings: SendRequest[] = []
   readonly settlements: Settlement[] = []
-  /** Set this to make the commit fail, as a refused send does. */
+  /** Set this to make the commit fail, for example after a refused send. */
   failure: Refusal | undefined
   /** Whether a rollback leaves the messages with their consumers, instead of delivering them again. */
   readonly #keepsDelivered: boolean
-  readonly #charge: Charge
-  readonly #window: Pick<SendWindow, 'hold'>
+  readonly #charge: ConnectionCharge
+  readonly #window: Pick<SendWindow, 'countUnacked'>
   #bytes = 0
 
-  /** @throws MqError outOfMemory */
-  constructor(charge: Charge, window: Pick<SendWindow, 'hold'>, keepsDelivered: boolean) {
+  /** Charges the memory budget. @throws MqError outOfMemory */
+  constructor(charge: ConnectionCharge, window: Pick<SendWindow, 'countUnacked'>, keepsDelivered: boolean) {
     this.#charge = charge
     this.#window = window
     this.#keepsDelivered = keepsDelivered
-    this.#take(ITEM_BYTES)
+    this.#chargeMemory(ITEM_BYTES)
   }
 
-  /** @param nowMs the engine's time, from which the message lives */
-  add(sending: Sending, nowMs: number): void {
-    checkRoom(sending, this.#bytes)
-    this.#take((ITEM_BYTES + sending.message.wholeBytes) * sending.destinations.length)
+  /** Buffers a send. @param nowMs the queue engine's time, from which the TTL counts */
+  add(sending: SendRequest, nowMs: number): void {
+    checkTransactionSize(sending, this.#bytes)
+    this.#chargeMemory((ITEM_BYTES + sending.message.wholeBytes) * sending.destinations.length)
     const copy = copyOf(sending)
     copy.message.storedMs = nowMs
     this.sendings.push(copy)
   }
 
-  /** Above the limit, the message returns to its holder, and the commit will fail. */
+  /** Buffers an acknowledgement. Above the limit, the message stays unacknowledged and the commit will fail. */
   addSettlement(settlement: Settlement): void {
     if (this.settlements.length >= SETTLEMENTS_MAX) {
-      settlement.holder.takeBack(settlement.tag, settlement.delivery)
+      settlement.holder.restoreUnacked(settlement.tag, settlement.delivery)
       this.failure ??= new Refusal(
         'resource',
         `the transaction has more than ${SETTLEMENTS_MAX} acknowledgements; commit more often`,
@@ -57,13 +57,13 @@ export class Transaction {
       throw this.failure
     }
     this.settlements.push(settlement)
-    this.#window.hold(1)
+    this.#window.countUnacked(1)
   }
 
   end(isCommitted: boolean): void {
-    this.#window.hold(-this.settlements.length)
+    this.#window.countUnacked(-this.settlements.length)
     for (const { delivery, holder, tag, verdict } of this.settlements.splice(0)) {
-      if (!isCommitted && this.#keepsDelivered) holder.takeBack(tag, delivery)
+      if (!isCommitted && this.#keepsDelivered) holder.restoreUnacked(tag, delivery)
       else if (isCommitted) settle(delivery, verdict)
       else delivery.release(true)
     }
@@ -72,14 +72,14 @@ export class Transaction {
     this.#bytes = 0
   }
 
-  #take(bytes: number): void {
-    this.#charge.take(bytes)
+  #chargeMemory(bytes: number): void {
+    this.#charge.reserve(bytes)
     this.#bytes += bytes
   }
 }
 
-/** A send to several destinations is stored like a transaction, with one copy for each. */
-export function checkRoom({ destinations, message }: Sending, usedBytes = 0): void {
+/** Checks the transaction size limit. A send to several destinations counts too, with one copy for each. */
+export function checkTransactionSize({ destinations, message }: SendRequest, usedBytes = 0): void {
   if (usedBytes + (destinations.length - 1) * message.wholeBytes > TRANSACTION_BYTES_MAX)
     throw new Refusal(
       'resource',
@@ -87,7 +87,13 @@ export function checkRoom({ destinations, message }: Sending, usedBytes = 0): vo
     )
 }
 
-export function copyOf({ destinations, isPersistent, message, producer, sequence }: Sending): Sending {
+export function copyOf({
+  destinations,
+  isPersistent,
+  message,
+  producer,
+  sequence,
+}: SendRequest): SendRequest {
   return { message: message.copy(), destinations: [...destinations], isPersistent, producer, sequence }
 }
 

@@ -1,6 +1,6 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 
-/** `JMSMessageID` for a message of another protocol that has no id. */
+/** Generates a `JMSMessageID` for a message from another protocol that has no id. */
 export function fallbackIdOf({ id, storedMs }: QueueMessage): string {
   return `ID:ternmq-${storedMs}-${id}`
 }

@@ -1,43 +1,43 @@
-import type { HostAccounts } from '../../../../auth/host-accounts.ts'
+import type { VhostAccounts } from '../../../../auth/host-accounts.ts'
 import type { Random } from '../../../../base/host.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
 import type { SendWindow } from '../../../contract/send-window.ts'
-import type { HostParts } from '../../connections/host-gateway.ts'
-import type { HostPermit } from '../../model/access/host-permit.ts'
+import type { VhostGatewayParts } from '../../connections/host-gateway.ts'
+import type { VhostPermit } from '../../model/access/host-permit.ts'
 import type { Actor } from '../../model/types/clients.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
 import type { Refusal } from './refusal.ts'
-import type { Greeting } from './requests.ts'
+import type { HandshakeInfo } from './requests.ts'
 import type { JmsSettings } from './settings.ts'
 
 /** What the connections of a gateway share. */
-export interface JmsParts extends HostParts {
-  readonly accounts: HostAccounts
+export interface JmsParts extends VhostGatewayParts {
+  readonly accounts: VhostAccounts
   readonly settings: JmsSettings
   readonly random: Random
 }
 
-/** A token stands for a request, such as its command id. */
+/** A JMS connection that sends replies. A token identifies a request, for example by its command id. */
 export interface ClientPeer<Token> extends PeerConnection {
   readonly isTls: boolean
-  /** Results come in the order of their requests. A refused send without a token has an empty list. */
+  /** Sends the results of requests, in request order. A refused send without a token has an empty list. */
   answer(tokens: readonly Token[], refusal: Refusal | undefined): void
   fail(error: unknown): void
 }
 
-/** A client in a virtual host, as its parts see it. */
+/** What the helper classes need from a JMS client in a virtual host. */
 export interface Session extends Actor {
   readonly parts: JmsParts
   readonly peer: PeerConnection
-  readonly greeting: Greeting
+  readonly greeting: HandshakeInfo
   readonly host: VirtualHost
-  readonly permit: HostPermit
+  readonly permit: VhostPermit
   readonly window: SendWindow
-  /** See `QueueMessage.origin`. */
+  /** Identifies this client in its messages, so that no-local subscriptions can skip them. */
   readonly origin: string
   readonly isEnded: boolean
-  /** Logs and audits an error. */
+  /** Converts an error to a refusal for the client, and logs and audits it. */
   refusalOf(error: unknown): Refusal
-  /** See `IgnoredLog`. */
-  ignore(request: string): void
+  /** Logs a request that the broker accepts but ignores. */
+  logIgnored(request: string): void
 }

@@ -1,8 +1,8 @@
 import { type ErrorKind, MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
-import { HostError, type HostReason } from '../../model/types/host-error.ts'
+import { HostError, type VhostReason } from '../../model/types/host-error.ts'
 
-/** Each gateway has an error for each. After `unavailable`, a client should connect again, also elsewhere. */
+/** Each gateway maps these reasons to its protocol's errors. After `unavailable`, a client should reconnect. */
 export type Reason =
   | 'security'
   | 'clientId'
@@ -16,7 +16,7 @@ export type Reason =
   | 'unavailable'
   | 'internal'
 
-/** What a client learns of an error. */
+/** An error as it is reported to a JMS or STOMP client. */
 export class Refusal extends Error {
   readonly reason: Reason
 
@@ -26,10 +26,10 @@ export class Refusal extends Error {
   }
 }
 
-/** No queue has got a message for a strict `Address`. That is frequent, so all share this object. */
+/** No queue got a message sent to a RabbitMQ address. That is frequent, so one error object is shared. */
 export const UNROUTED: Refusal = new Refusal('destination', 'the message has no route to a queue')
 
-const BY_HOST_REASON: Readonly<Record<HostReason, Reason>> = {
+const REASON_BY_VHOST_REASON: Readonly<Record<VhostReason, Reason>> = {
   accessRefused: 'security',
   notAllowed: 'security',
   notFound: 'destination',
@@ -38,7 +38,7 @@ const BY_HOST_REASON: Readonly<Record<HostReason, Reason>> = {
   notImplemented: 'unsupported',
 }
 
-const BY_KIND: Readonly<Partial<Record<ErrorKind, Reason>>> = {
+const REASON_BY_ERROR_KIND: Readonly<Partial<Record<ErrorKind, Reason>>> = {
   badFrame: 'invalid',
   badHeader: 'invalid',
   badBody: 'invalid',
@@ -59,11 +59,12 @@ const BY_KIND: Readonly<Partial<Record<ErrorKind, Reason>>> = {
   closed: 'unavailable',
 }
 
-/** An unexpected error is logged. */
+/** Converts an error to a `Refusal`. Logs unexpected errors. */
 export function refusalOf(error: unknown, log: Logger): Refusal {
   if (error instanceof Refusal) return error
-  if (error instanceof HostError) return new Refusal(BY_HOST_REASON[error.reason], error.message)
-  if (error instanceof MqError) return new Refusal(BY_KIND[error.kind] ?? 'internal', error.message)
+  if (error instanceof HostError) return new Refusal(REASON_BY_VHOST_REASON[error.reason], error.message)
+  if (error instanceof MqError)
+    return new Refusal(REASON_BY_ERROR_KIND[error.kind] ?? 'internal', error.message)
   log.error({ err: error }, 'could not handle a frame of a client')
   return new Refusal('internal', 'see the log of the broker')
 }

@@ -1,35 +1,35 @@
-// What a gateway passes to its `JmsClient`.
+// The protocol-independent requests that a gateway passes to its `JmsClient`.
 
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import type { Table } from '../../model/types/table.ts'
 import type { Refusal } from './refusal.ts'
 
-export interface Greeting {
-  /** `AMQP 1.0`, `STOMP 1.2`. */
+export interface HandshakeInfo {
+  /** The protocol and version, such as `AMQP 1.0` or `STOMP 1.2`. */
   readonly protocol: string
-  /** Default: the default host, which a name that no virtual host has also means. */
+  /** The requested virtual host. A missing or unknown name means the default one. */
   readonly host?: string | undefined
-  /** A second connection with it is refused, unless `sharesClientId`. */
+  /** A second connection with the same client id is refused, unless `sharesClientId` is set. */
   readonly clientId?: string | undefined
   readonly sharesClientId?: boolean
-  /** The same after a failover. The new connection ends the old one. */
+  /** Stays the same across a failover. A new connection with this id closes the old one. */
   readonly connectionId?: string
   readonly mechanism: string
   readonly heartbeatSeconds: number
-  /** For the tools. See `ListedClient`. */
+  /** The client library's name, for the admin tools. */
   readonly product: string
   readonly version: string
   readonly language: string
 }
 
-/** It is needed only during the call, so one object can serve all sends. */
-export interface Sending {
-  /** With `format`, head, body, `priority`, `ttlMs` and `delayMs`. */
+/** A message to send. It is used only during the call, so one object can be reused for all sends. */
+export interface SendRequest {
+  /** The caller sets `format`, head, body, `priority`, `ttlMs` and `delayMs`. */
   message: QueueMessage
   destinations: readonly Destination[]
   isPersistent: boolean
-  /** From `JmsClient.producerOf`. A send whose `sequence` is not above its last one is only confirmed. */
+  /** The key from `JmsClient.producerOf`. A send with an old `sequence` is confirmed, but not stored again. */
   producer: string | undefined
   sequence: number
 }
@@ -38,74 +38,76 @@ export interface SubscriptionName {
   readonly name: string
   readonly isDurable: boolean
   readonly isShared: boolean
-  /** Whether it is the same for all client ids. */
+  /** Whether the subscription is independent of the client id. */
   readonly isGlobal: boolean
-  /** Set if the name is that of an ordinary queue, as in RabbitMQ. */
+  /** Set if the subscription uses an ordinary queue with this name, as in RabbitMQ. */
   readonly queue?: { readonly isDurable: boolean }
 }
 
-/** What RabbitMQ's STOMP clients state about the queue that they use. */
-export interface QueueTerms {
+/** The queue options that RabbitMQ's STOMP clients send in headers. */
+export interface QueueOptions {
   readonly isAutoDelete: boolean | undefined
   readonly arguments: Table
 }
 
-/** What a consumer gets. A subscription keeps it. */
-export interface Interest {
-  /** Names can have wildcards. */
+/** Which messages a consumer wants: destinations and filters. A subscription stores this. */
+export interface MessageSelection {
+  /** The names can contain wildcards. */
   readonly destinations: readonly Destination[]
   readonly selector?: string | undefined
   readonly isNoLocal?: boolean
-  readonly terms?: QueueTerms | undefined
+  readonly terms?: QueueOptions | undefined
 }
 
-export interface ConsumerOrder extends Interest {
-  /** For the tools. */
+export interface ConsumeRequest extends MessageSelection {
+  /** The consumer tag, for the admin tools. */
   readonly tag: string
   readonly prefetch: number
-  /** For topics. Default: a subscription that ends with the consumer. */
+  /** The named subscription, for topics. Default: a subscription that ends with the consumer. */
   readonly subscription?: SubscriptionName | undefined
-  /** Whether a message is consumed with its delivery. */
+  /** Whether messages count as acknowledged when they are delivered. */
   readonly isPresettled?: boolean
   /** Whether the client itself rejects a message after some deliveries, so that the broker needs no default limit. */
   readonly limitsRedelivery?: boolean
-  /** For `isNoLocal` in queues, which do not store the origin: how the message ids of this connection begin. */
+  /** The prefix of this connection's message ids. It implements `isNoLocal` for queues, which store no origin. */
   readonly ownIdPrefix?: string | undefined
   readonly isBrowser?: boolean
   readonly isExclusive?: boolean
   readonly priority?: number
 }
 
-/** Valid during one `deliver`. */
-export interface Dispatch {
-  /** Ascends within a connection, from 1. */
+/** The details of one delivery. Valid only during the `deliver` call. */
+export interface DeliveryInfo {
+  /** The delivery tag. It counts up from 1 within a connection. */
   tag: number
-  /** Earlier deliveries that an application may have seen. */
+  /** The number of earlier deliveries that an application may have seen. */
   redeliveries: number
-  /** By the wall clock. 0: never. */
+  /** The wall-clock expiry time. 0: never. */
   expiresMs: number
-  /** That of the queue, or for a subscription that of the message. */
+  /** The queue's destination or, for a subscription, the topic that the message was sent to. */
   destination: Destination
-  /** The virtual topic from which the queue has the message. */
+  /** The virtual topic through which the message reached this queue. */
   original?: Destination | undefined
 }
 
-/** The gateway's side of a consumer. An error of `deliver` ends the connection, and `ended` must not throw. */
-export interface Sink {
-  /** How many messages it takes now. Call `JmsConsumer.resume` when that rises from 0. */
+/** The gateway's side of a consumer. An error in `deliver` closes the connection, and `ended` must not throw. */
+export interface ConsumerSink {
+  /** How many messages the client accepts now. Call `JmsConsumer.resume` when this rises from 0. */
   readonly credit: number
-  /** `hosts.formats.jms(message.format)` reads a message of another protocol. @returns the size of the body as written */
-  deliver(message: QueueMessage, dispatch: Dispatch): number
+  /** Sends a message, which may need converting with `formats.jms`. @returns the size of the body as written */
+  deliver(message: QueueMessage, dispatch: DeliveryInfo): number
   /** Called when the broker has closed the consumer. */
   ended(refusal: Refusal): void
 }
 
-/** What a client reports when it closes consumers. Messages after the tag `last` were only prefetched. */
-export interface Seen {
+/** The last message that the application saw before consumers closed. Later tags were only prefetched. */
+export interface LastSeenDelivery {
   readonly last: number
-  /** False if it is the highest tag of several consumers. */
+  /** Whether `last` is this consumer's own tag, rather than the highest tag of several consumers. */
   readonly isOfConsumer: boolean
 }
 
-/** `released`: no application has seen it. `returned`: one may have. `rejected`: it becomes a dead letter. */
+/**
+ * How a message is settled. `released`: requeued unseen. `returned`: requeued, maybe seen. `rejected`: dead-lettered.
+ */
 export type Verdict = 'consumed' | 'released' | 'returned' | 'rejected'

@@ -1,6 +1,6 @@
 import { dynamic, flag, integer, type ValuesOf } from '../../../../base/setting.ts'
 
-/** Each of the three protocols lists them among its own. */
+/** The settings that OpenWire, AMQP 1.0 and STOMP share. */
 export const jmsSettings = {
   jmsQueuesMax: dynamic(
     integer(

@@ -3,39 +3,39 @@ import type { DeleteConditions } from '../host-queues.ts'
 import type { Actor } from '../types/clients.ts'
 import type { Binding, ExchangeDefinition, QueueDefinition } from '../types/definitions.ts'
 import { textOf } from '../types/table.ts'
-import { type HostPermit, subjectOf } from './host-permit.ts'
+import { subjectOf, type VhostPermit } from './host-permit.ts'
 
-/** Changes queues, exchanges and bindings for a client, with its permissions and the audit. */
-export class HostDeclarations {
-  readonly #client: Actor & { readonly permit: HostPermit }
+/** Changes queues, exchanges and bindings for a client, with permission checks and audit entries. */
+export class VhostDeclarations {
+  readonly #client: Actor & { readonly permit: VhostPermit }
   readonly #onDurable: () => void
 
   /** @param onDurable called after each change of a durable definition, which the reply must wait for */
-  constructor(client: Actor & { readonly permit: HostPermit }, onDurable: () => void) {
+  constructor(client: Actor & { readonly permit: VhostPermit }, onDurable: () => void) {
     this.#client = client
     this.#onDurable = onDurable
   }
 
-  /** @param given without a name, the broker chooses one */
+  /** Declares a queue. The broker chooses the name if it is empty. */
   declareQueue(given: QueueDefinition): Queue {
     const { permit } = this.#client
     const { queues } = permit.host
     const name = given.name || queues.newName()
     const isNew = !queues.find(name)
-    permit.toDeclare('queue', name, given.arguments)
+    permit.checkDeclare('queue', name, given.arguments)
     const queue = queues.declare(given, this.#client, name)
     if (isNew && isDurable(queue))
-      this.#changed('queue.declare', subjectOf('queue', name), `arguments=${textOf(given.arguments)}`)
+      this.#onDurableChange('queue.declare', subjectOf('queue', name), `arguments=${textOf(given.arguments)}`)
     return queue
   }
 
-  /** @returns the number of its ready messages */
+  /** @returns the number of ready messages that the queue had */
   deleteQueue(name: string, conditions?: DeleteConditions): number {
     const { permit } = this.#client
     permit.require('configure', 'queue', name)
     const found = permit.host.queues.find(name)
     const count = permit.host.queues.delete(name, this.#client, conditions)
-    if (isDurable(found)) this.#changed('queue.delete', subjectOf('queue', name), `messages=${count}`)
+    if (isDurable(found)) this.#onDurableChange('queue.delete', subjectOf('queue', name), `messages=${count}`)
     return count
   }
 
@@ -50,9 +50,9 @@ export class HostDeclarations {
   declareExchange(given: ExchangeDefinition): void {
     const { permit } = this.#client
     const { arguments: table, name, type } = given
-    permit.toDeclare('exchange', name, table)
+    permit.checkDeclare('exchange', name, table)
     if (permit.host.exchanges.declare(given, permit.login.name) && given.isDurable)
-      this.#changed(
+      this.#onDurableChange(
         'exchange.declare',
         subjectOf('exchange', name),
         `type=${type} arguments=${textOf(table)}`,
@@ -64,13 +64,13 @@ export class HostDeclarations {
     permit.require('configure', 'exchange', name)
     const found = permit.host.exchanges.find(name)
     permit.host.exchanges.delete(name, { ifUnused })
-    if (found?.isDurable) this.#changed('exchange.delete', subjectOf('exchange', name))
+    if (found?.isDurable) this.#onDurableChange('exchange.delete', subjectOf('exchange', name))
   }
 
-  /** Must precede the change `bind`. @returns a promise if that must wait */
+  /** Call this before `changeBinding('bind')`. @returns a promise if the bind must wait */
   prepareBinding(binding: Binding): Promise<void> | undefined {
     const { permit } = this.#client
-    permit.toBind(binding)
+    permit.checkBind(binding)
     return permit.host.bindings.prepare(binding)
   }
 
@@ -78,19 +78,19 @@ export class HostDeclarations {
     const { permit } = this.#client
     const { bindings, exchanges, queues } = permit.host
     const { destination, key, kind, source } = binding
-    permit.toBind(binding)
+    permit.checkBind(binding)
     const isLasting =
       kind === 'queue' ? isDurable(queues.find(destination)) : exchanges.find(destination)?.isDurable
     if (bindings[verb === 'bind' ? 'add' : 'remove'](binding, this.#client) && isLasting)
-      this.#changed(
+      this.#onDurableChange(
         `${kind}.${verb}`,
         `${subjectOf('exchange', source)} ${subjectOf(kind, destination)}`,
         `key=${key}`,
       )
   }
 
-  /** Temporary definitions would flood the audit log. */
-  #changed(request: string, subject: string, details?: string): void {
+  /** Reports and audits a durable change. Temporary ones are not audited, as they would flood the log. */
+  #onDurableChange(request: string, subject: string, details?: string): void {
     this.#onDurable()
     this.#client.permit.audit(request, subject, details)
   }

@@ -1,24 +1,24 @@
-import type { HostLogin } from '../../../../access/host-login.ts'
+import type { VhostLogin } from '../../../../access/host-login.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
-import { HOST_ACTIONS, type HostAction } from '../../../../auth/host-grants.ts'
+import { VHOST_ACTIONS, type VhostAction } from '../../../../auth/host-grants.ts'
 import { destinationAt, isTemporary } from '../jms-message/destination.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
-import { HostError, titleOf, unmet } from '../types/host-error.ts'
+import { HostError, invalidRequest, titleOf } from '../types/host-error.ts'
 import { DEFAULT_EXCHANGE } from '../types/host-reports.ts'
 import type { Table } from '../types/table.ts'
 import type { VirtualHost } from '../virtual-host.ts'
 
-/** The argument with the exchange that gets the messages of a queue or an exchange. */
-const FORWARDS = { queue: 'x-dead-letter-exchange', exchange: 'alternate-exchange' } as const
+/** The argument by which a queue or an exchange forwards messages to another exchange. */
+const FORWARDING_ARGUMENTS = { queue: 'x-dead-letter-exchange', exchange: 'alternate-exchange' } as const
 
-/** The lack of a permission. */
-export class HostDenial extends HostError {
-  /** For the audit log. */
+/** The error for a missing permission in a virtual host. */
+export class VhostDenial extends HostError {
+  /** The queue, exchange or topic that was denied, for the audit log. */
   readonly subject: string
-  readonly action: HostAction
+  readonly action: VhostAction
 
-  constructor(reason: string, subject: string, action: HostAction) {
+  constructor(reason: string, subject: string, action: VhostAction) {
     super('accessRefused', reason)
     this.subject = subject
     this.action = action
@@ -29,78 +29,78 @@ export function subjectOf(kind: DestinationKind, name: string): string {
   return `${kind === 'queue' ? 'Queue' : 'Exchange'}:${name}`
 }
 
-/** The permissions that operations in a virtual host need, as in RabbitMQ. A refusal is a logged `HostDenial`. */
-export class HostPermit {
-  readonly login: HostLogin
+/** Checks a user's permissions in a virtual host, as RabbitMQ does. A refusal is logged and throws `VhostDenial`. */
+export class VhostPermit {
+  readonly login: VhostLogin
   readonly host: VirtualHost
 
-  constructor(login: HostLogin, host: VirtualHost) {
+  constructor(login: VhostLogin, host: VirtualHost) {
     this.login = login
     this.host = host
   }
 
   /** Whether the user has any permission for a queue or an exchange. */
   sees(name: string): boolean {
-    return HOST_ACTIONS.some((action) => this.login.may(action, this.host.name, name || DEFAULT_EXCHANGE))
+    return VHOST_ACTIONS.some((action) => this.login.may(action, this.host.name, name || DEFAULT_EXCHANGE))
   }
 
-  /** A deletion needs `configure`. Consuming and purging need `read`. */
-  require(action: HostAction, kind: DestinationKind, given: string): void {
+  /** Throws unless the user has a permission. Deleting needs `configure`; consuming and purging need `read`. */
+  require(action: VhostAction, kind: DestinationKind, given: string): void {
     const name = kind === 'exchange' ? given || DEFAULT_EXCHANGE : given
     if (!this.login.may(action, this.host.name, name)) throw this.#refusal(action, kind, name)
   }
 
-  toInspect(kind: DestinationKind, name: string): void {
+  checkInspect(kind: DestinationKind, name: string): void {
     if (!this.sees(name)) this.require('configure', kind, name)
   }
 
-  toDeclare(kind: DestinationKind, name: string, declared: Table): void {
+  checkDeclare(kind: DestinationKind, name: string, declared: Table): void {
     this.require('configure', kind, name)
-    // it would get the late replies for a destination that has ended
+    // Such a queue would receive the late replies for a deleted temporary destination.
     if (kind === 'queue' && isTemporary(destinationAt({ exchange: '', key: name })))
       throw new HostError(
         'accessRefused',
         `queue name '${name}' has the prefix of the temporary destinations of JMS`,
       )
-    if (kind === 'queue') this.#toNameDeadLetterQueue(name, declared)
-    const target = declared[FORWARDS[kind]]
+    if (kind === 'queue') this.#checkDeadLetterQueue(name, declared)
+    const target = declared[FORWARDING_ARGUMENTS[kind]]
     if (typeof target !== 'string' || this.host[`${kind}s`].find(name)) return
     this.require('read', kind, name)
     this.require('write', 'exchange', target)
   }
 
-  /** Also to unbind. */
-  toBind({ destination, key, kind, source }: Binding): void {
+  /** Checks the permissions to bind or unbind. */
+  checkBind({ destination, key, kind, source }: Binding): void {
     this.require('write', kind, destination)
-    this.toSubscribe({ exchange: source, key })
+    this.checkSubscribe({ exchange: source, key })
   }
 
-  toSubscribe({ exchange, key }: { readonly exchange: string; readonly key: string }): void {
+  checkSubscribe({ exchange, key }: { readonly exchange: string; readonly key: string }): void {
     this.require('read', 'exchange', exchange)
     this.#requireKey('read', exchange, key)
   }
 
-  /** For a topic of the other protocols. */
-  toUseTopic(topic: string, action: 'Pub' | 'Sub'): void {
+  /** Checks the permission for a RocketMQ or Kafka topic. */
+  checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
     const { caller, name } = this.login
     if (!caller.mayDo(topicAccess(topic, [action])))
-      throw new HostDenial(
+      throw new VhostDenial(
         `${action} access to topic '${topic}' refused for user '${name}'`,
         `Topic:${topic}`,
         action === 'Pub' ? 'write' : 'read',
       )
   }
 
-  toPublish(exchange: string, key: string): void {
+  checkPublish(exchange: string, key: string): void {
     this.require('write', 'exchange', exchange)
     this.#requireKey('write', exchange, key)
   }
 
-  /** Checks the property `user_id` of a message. */
-  toSignAs(userId: string): void {
+  /** Checks that the user may send a message with this `user_id` property. */
+  checkUserId(userId: string): void {
     const { login } = this
     if (userId !== login.name && !login.hasTag('impersonator'))
-      throw unmet(`user_id property set to '${userId}' but authenticated user was '${login.name}'`)
+      throw invalidRequest(`user_id property set to '${userId}' but authenticated user was '${login.name}'`)
   }
 
   audit(request: string, subject: string, details = '', outcome: 'ok' | 'refused' = 'ok'): void {
@@ -110,8 +110,8 @@ export class HostPermit {
     )
   }
 
-  /** The broker creates that queue, and sends to it, for this user. */
-  #toNameDeadLetterQueue(name: string, { [DEAD_LETTER_QUEUE_ARGUMENT]: rule }: Table): void {
+  /** Checks the permissions for a dead-letter queue, which the broker creates and fills on the user's behalf. */
+  #checkDeadLetterQueue(name: string, { [DEAD_LETTER_QUEUE_ARGUMENT]: rule }: Table): void {
     if (typeof rule !== 'string' || rule === '' || this.host.queues.find(name)) return
     const target = deadLetterQueueOf(name, rule)
     this.require('read', 'queue', name)
@@ -125,9 +125,9 @@ export class HostPermit {
       throw this.#refusal(action, 'exchange', exchange, `topic '${key}' in `)
   }
 
-  #refusal(action: HostAction, kind: DestinationKind, name: string, part = ''): HostDenial {
+  #refusal(action: VhostAction, kind: DestinationKind, name: string, part = ''): VhostDenial {
     const reason = `${action} access to ${part}${titleOf(kind, name, this.host.name)} refused for user '${this.login.name}'`
     this.login.caller.logRefusal(reason)
-    return new HostDenial(reason, subjectOf(kind, name), action)
+    return new VhostDenial(reason, subjectOf(kind, name), action)
   }
 }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Edit } from '../../../../broker/tables/catalogue/section.ts'
+import type { CatalogueEdit } from '../../../../broker/tables/catalogue/section.ts'
 import { TestCatalogue } from '../../../../broker/tables/catalogue/test-kit/test-catalogue.ts'
 import { DISPUTES } from '../../../../protocol/catalogue/disputes.ts'
 import { GROUPS, type GroupEntry } from '../../../../protocol/catalogue/groups.ts'
-import { HOSTS } from '../../../../protocol/catalogue/hosts.ts'
+import { VHOSTS } from '../../../../protocol/catalogue/hosts.ts'
 import { amqpModel } from '../amqp-model.ts'
 import { OPERATOR } from '../types/clients.ts'
 
@@ -14,7 +14,7 @@ const ACTIVE: GroupEntry = { state: 'active', isRaft: false, takesTopics: true, 
 async function setUp() {
   const test = new TestCatalogue()
   const of = (group: string) => test.running.get(group)?.fixture.broker ?? assert.fail(`${group} is down`)
-  const change = (edit: Edit<void>) => test.run(of('a').catalogue.change(edit))
+  const change = (edit: CatalogueEdit<void>) => test.run(of('a').catalogue.change(edit))
   const start = (group: string) => test.start(group).then(() => test.clock.advance(2000))
   for (const group of ['a', 'b']) {
     await start(group)
@@ -24,17 +24,17 @@ async function setUp() {
     test.run(
       of(at)
         .feature(amqpModel)
-        .hostDirectory.put(name, () => ({}), group),
+        .vhostDirectory.put(name, () => ({}), group),
     )
   const addQueue = (at: string, name: string) =>
     of(at)
       .feature(amqpModel)
-      .hosts.get(name)
+      .vhosts.get(name)
       .queues.declare({ ...DURABLE, name: 'q', isExclusive: false }, OPERATOR)
   const hostsOf = (at: string) =>
     of(at)
       .feature(amqpModel)
-      .hosts.all()
+      .vhosts.all()
       .map(({ name, queues }) => `${name}:${queues.count}`)
   return { test, of, change, start, put, addQueue, hostsOf }
 }
@@ -48,10 +48,10 @@ describe('the directory of virtual hosts', () => {
     )
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['/:0'], ['x:0', 'y:0']])
     await assert.rejects(put('a', 'z', 'c'), /c is not in the catalogue/)
-    assert.equal(of('b').catalogue.get(HOSTS, '/'), undefined)
+    assert.equal(of('b').catalogue.get(VHOSTS, '/'), undefined)
     addQueue('a', '/')
     await test.clock.advance(2000)
-    assert.equal(of('b').catalogue.get(HOSTS, '/')?.group, 'a')
+    assert.equal(of('b').catalogue.get(VHOSTS, '/')?.group, 'a')
   })
 
   it('refuses to delete a protected host, at any group', async () => {
@@ -60,16 +60,16 @@ describe('the directory of virtual hosts', () => {
       test.run(
         of('a')
           .feature(amqpModel)
-          .hostDirectory.put('x', () => ({ isProtected })),
+          .vhostDirectory.put('x', () => ({ isProtected })),
       )
     await put('a', 'x', 'b')
     await protect(true)
-    assert.equal(of('b').feature(amqpModel).hosts.get('x').settings.isProtected, true)
+    assert.equal(of('b').feature(amqpModel).vhosts.get('x').settings.isProtected, true)
     for (const at of ['a', 'b'])
-      await assert.rejects(test.run(of(at).feature(amqpModel).hostDirectory.delete('x')), /protected/)
+      await assert.rejects(test.run(of(at).feature(amqpModel).vhostDirectory.delete('x')), /protected/)
     await protect(false)
-    assert.ok(!('isProtected' in of('b').feature(amqpModel).hosts.get('x').settings))
-    await test.run(of('a').feature(amqpModel).hostDirectory.delete('x'))
+    assert.ok(!('isProtected' in of('b').feature(amqpModel).vhosts.get('x').settings))
+    await test.run(of('a').feature(amqpModel).vhostDirectory.delete('x'))
     assert.deepEqual(hostsOf('b'), [])
   })
 
@@ -81,11 +81,11 @@ describe('the directory of virtual hosts', () => {
     }
     await test.stop('b')
     for (const name of ['/', 'gone', 'anew'])
-      assert.ok(await test.run(of('a').feature(amqpModel).hostDirectory.delete(name)))
+      assert.ok(await test.run(of('a').feature(amqpModel).vhostDirectory.delete(name)))
     await put('a', 'anew', 'b')
     await start('b')
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [[], ['kept:1', 'anew:0']])
-    assert.equal(of('a').feature(amqpModel).hostDirectory.elsewhere('/'), 'b', 'the sessions stay')
+    assert.equal(of('a').feature(amqpModel).vhostDirectory.otherGroupOf('/'), 'b', 'the sessions stay')
   })
 
   it('moves only hosts without queues from a draining group, with their exchanges', async () => {
@@ -94,16 +94,16 @@ describe('the directory of virtual hosts', () => {
     addQueue('a', 'used')
     of('a')
       .feature(amqpModel)
-      .hosts.get('idle')
+      .vhosts.get('idle')
       .exchanges.declare({ ...DURABLE, name: 'x', type: 'topic', isInternal: false })
     await assert.rejects(put('a', 'used', 'b'), /has queues/)
     await assert.rejects(put('b', 'used', 'b'), /is on a/)
     await change((draft) => draft.set(GROUPS, 'a', { ...ACTIVE, state: 'draining' }))
-    assert.deepEqual(of('a').feature(amqpModel).hostDirectory.blocking(), ['used'])
-    await test.run(of('a').feature(amqpModel).hostDirectory.vacate())
+    assert.deepEqual(of('a').feature(amqpModel).vhostDirectory.unmovableVhosts(), ['used'])
+    await test.run(of('a').feature(amqpModel).vhostDirectory.vacate())
     await put('a', 'new')
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['used:1'], ['/:0', 'idle:0', 'new:0']])
-    assert.ok(of('b').feature(amqpModel).hosts.get('idle').exchanges.find('x'))
+    assert.ok(of('b').feature(amqpModel).vhosts.get('idle').exchanges.find('x'))
   })
 
   it('reports the deletion of a local host unless another group has its name', async () => {
@@ -111,12 +111,12 @@ describe('the directory of virtual hosts', () => {
     const deleted: string[] = []
     of('b')
       .feature(amqpModel)
-      .hostDirectory.onDeleted((name) => deleted.push(name))
+      .vhostDirectory.onDeleted((name) => deleted.push(name))
     await put('a', 'recorded')
     for (const [name, groups] of Object.entries({ recorded: ['b'], both: ['a', 'b'], lone: ['b'] })) {
       await change((draft) => draft.set(DISPUTES, `vhost:${name}`, { groups }))
-      of('b').feature(amqpModel).hosts.put(name)
-      assert.ok(await test.run(of('b').feature(amqpModel).hostDirectory.delete(name)))
+      of('b').feature(amqpModel).vhosts.put(name)
+      assert.ok(await test.run(of('b').feature(amqpModel).vhostDirectory.delete(name)))
     }
     assert.deepEqual(deleted, ['lone'])
   })
@@ -125,14 +125,14 @@ describe('the directory of virtual hosts', () => {
     const { addQueue, change, hostsOf, of, put, test } = await setUp()
     await put('a', 'x')
     await change((draft) => draft.set(DISPUTES, 'vhost:x', { groups: ['b'] }))
-    of('b').feature(amqpModel).hosts.put('x')
+    of('b').feature(amqpModel).vhosts.put('x')
     addQueue('b', 'x')
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['/:0', 'x:0'], ['x:1']])
     await change((draft) => draft.delete(DISPUTES, 'vhost:x'))
-    await test.run(of('a').feature(amqpModel).hostDirectory.delete('x'))
+    await test.run(of('a').feature(amqpModel).vhostDirectory.delete('x'))
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['/:0'], ['x:1']])
     await put('a', 'x')
-    await test.run(of('b').feature(amqpModel).hostDirectory.delete('x'))
+    await test.run(of('b').feature(amqpModel).vhostDirectory.delete('x'))
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['/:0', 'x:0'], []])
   })
 })

@@ -1,16 +1,16 @@
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { encodingOf, type JmsHead } from '../jms-message/content.ts'
 import { plainBodyOf } from '../jms-message/plain-body.ts'
-import type { Typed } from '../jms-message/typed.ts'
+import type { JmsValue } from '../jms-message/typed.ts'
 import type { JmsFormat } from '../types/jms-format.ts'
 import { DEFAULT_FORMAT, type MessageFormat } from '../types/message-format.ts'
 import { FittingHeaders, HEADERS_BYTES_MAX } from './host-head.ts'
-import { DEATHS, deathsOf } from './jms-deaths.ts'
+import { DEATH_HEADER, deathsOf } from './jms-deaths.ts'
 import { basicPropertiesOf, typedHeadersOf } from './jms-heads.ts'
 
-/** For the frame around a head, and the headers that a delivery adds. */
+/** Room reserved for the frame around the properties, and for the headers that a delivery adds. */
 const SPARE_BYTES = 128
-/** More than a death needs beside its text. */
+/** An upper bound for the encoding overhead of one `x-death` entry. */
 const DEATH_BYTES = 128
 
 interface Formats {
@@ -18,7 +18,7 @@ interface Formats {
   jms(id: number): JmsFormat
 }
 
-/** The message of a JMS format in the default format. It is valid as long as its source. */
+/** A JMS message converted to the AMQP 0-9-1 format. It is valid only as long as its source. */
 export class ConvertedMessage extends QueueMessage {
   readonly jmsHead: JmsHead
 
@@ -34,23 +34,23 @@ export class ConvertedMessage extends QueueMessage {
       source,
     )
     const room = Math.min(frameBytesMax, HEADERS_BYTES_MAX) - SPARE_BYTES
-    const listed = head.properties.get(DEATHS)
+    const listed = head.properties.get(DEATH_HEADER)
     const deaths = deathsOf(listed)
     if (deaths.length > 0 && Buffer.byteLength(String(listed)) + deaths.length * DEATH_BYTES < room / 2)
-      properties.headers = { [DEATHS]: deaths }
+      properties.headers = { [DEATH_HEADER]: deaths }
     Object.assign(this, source)
     this.jmsHead = head
     this.setBody(bytes)
     shareStoredBody(source, this)
     formats.of(DEFAULT_FORMAT).setProperties(this, properties)
-    // added afterwards, so that none of them acts as a routing key
-    const fitting = new FittingHeaders<Typed>(room - (this.headEnd - this.headAt))
-    for (const [name, value] of typedHeadersOf(head)) if (name !== DEATHS) fitting.add(name, value)
+    // Add the headers after `setProperties`, so that a CC or BCC header does not act as a routing key.
+    const fitting = new FittingHeaders<JmsValue>(room - (this.headEnd - this.headAt))
+    for (const [name, value] of typedHeadersOf(head)) if (name !== DEATH_HEADER) fitting.add(name, value)
     if (fitting.all.size > 0) this.setHead(formats.jms(DEFAULT_FORMAT).headWith(this, fitting.all))
   }
 }
 
-/** Lets a message refer to the record of another one, if its body is the end of that body. */
+/** Lets `to` reuse the stored record of `from`, if its body is a suffix of that message's body. */
 export function shareStoredBody(from: QueueMessage, to: QueueMessage): void {
   if (to.storedAt >= 0 || from.storedAt < 0 || to.bodyBytes > from.bodyBytes) return
   if (from.body.compare(to.body, to.bodyAt, to.bodyEnd, from.bodyEnd - to.bodyBytes, from.bodyEnd) === 0)

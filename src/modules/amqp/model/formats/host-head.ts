@@ -1,11 +1,11 @@
-// What a head of the default format can hold.
-import { Sized, type Typed } from '../jms-message/typed.ts'
+// The size limits of AMQP 0-9-1 properties and headers, for converted messages.
+import { JavaNumber, type JmsValue } from '../jms-message/typed.ts'
 import type { HeaderValue } from '../types/message-format.ts'
 
-/** Limit of a routing key, a property, and the name of a header. */
+/** The longest routing key, text property or header name. */
 const SHORT_BYTES_MAX = 255
 
-/** A head cannot be split, so it must fit into a frame of the usual 128 KiB. */
+/** The limit for all headers together. They must fit into one frame, which usually has 128 KiB. */
 export const HEADERS_BYTES_MAX = 100 * 1024
 const DEPTH_MAX = 32
 
@@ -13,8 +13,8 @@ export function isShort(value: HeaderValue | undefined): value is string {
   return typeof value === 'string' && Buffer.byteLength(value) <= SHORT_BYTES_MAX
 }
 
-/** Collects the headers that fit. */
-export class FittingHeaders<Value extends Typed = HeaderValue> {
+/** Collects headers up to a size limit, and skips those that do not fit. */
+export class FittingHeaders<Value extends JmsValue = HeaderValue> {
   readonly all = new Map<string, Value>()
   #room: number
 
@@ -30,13 +30,13 @@ export class FittingHeaders<Value extends Typed = HeaderValue> {
   }
 }
 
-/** An upper bound. It is infinite if the format cannot express the field. */
-function fieldBytes(name: string, value: Typed, depth: number): number {
+/** Returns an upper bound for a field's encoded size, or infinity if AMQP 0-9-1 cannot encode it. */
+function fieldBytes(name: string, value: JmsValue, depth: number): number {
   if (!isShort(name) || depth > DEPTH_MAX) return Number.POSITIVE_INFINITY
   let bytes = 6 + Buffer.byteLength(name)
   if (value === null) return bytes
   if (typeof value === 'string' || Buffer.isBuffer(value)) return bytes + Buffer.byteLength(value)
-  if (typeof value !== 'object' || value instanceof Sized) return bytes + 4
+  if (typeof value !== 'object' || value instanceof JavaNumber) return bytes + 4
   for (const [key, each] of value.entries())
     bytes += fieldBytes(typeof key === 'string' ? key : '', each, depth + 1)
   return bytes

@@ -1,19 +1,20 @@
-// A property of JMS cannot be a list. So `x-death` is text: a line `count reason seconds queue exchange key` per death.
+// A JMS property cannot be a list, so `x-death` is text with one line per death:
+// `count reason seconds queue exchange key`.
 
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type { Typed } from '../jms-message/typed.ts'
+import type { JmsValue } from '../jms-message/typed.ts'
 import type { Death } from '../types/message-format.ts'
 import { type Table, Timestamp } from '../types/table.ts'
 
-export const DEATHS = 'x-death'
+export const DEATH_HEADER = 'x-death'
 
 const LINE = /^(\d{1,15}) ([a-z_]+) (\d{1,15}) ([^ ]*) ([^ ]*) ([^ ]*)$/
 
 const escaped = (name: string): string => name.replace(/[% \n]/g, encodeURIComponent)
 const unescaped = (name = ''): string => name.replace(/%(25|20|0A)/g, decodeURIComponent)
 
-/** In RabbitMQ's form. */
-export function deathsOf(property: Typed | undefined): Table[] {
+/** Parses the text form of `x-death` into RabbitMQ's list of tables. */
+export function deathsOf(property: JmsValue | undefined): Table[] {
   return linesOf(property).map(([, count, reason = '', seconds, queue, exchange, key]) => ({
     count: Number(count),
     reason,
@@ -25,7 +26,7 @@ export function deathsOf(property: Typed | undefined): Table[] {
 }
 
 export function withDeath(
-  property: Typed | undefined,
+  property: JmsValue | undefined,
   death: Death,
   { exchange, key }: QueueMessage,
 ): string {
@@ -39,8 +40,8 @@ export function withDeath(
   return [first.join(' '), ...lines.filter((line) => line !== same).map(([text]) => text)].join('\n')
 }
 
-/** The headers that RabbitMQ sets beside `x-death`. */
-export function summaryOf(
+/** Returns RabbitMQ's `x-first-death-*` and `x-last-death-*` headers. */
+export function deathSummaryHeaders(
   { queue, reason }: Death,
   { exchange }: QueueMessage,
   isFirst: boolean,
@@ -53,7 +54,7 @@ export function summaryOf(
   return { ...(isFirst && named('first')), ...named('last') }
 }
 
-function linesOf(property: Typed | undefined): RegExpExecArray[] {
+function linesOf(property: JmsValue | undefined): RegExpExecArray[] {
   const lines = typeof property === 'string' ? property.split('\n') : []
   return lines.map((line) => LINE.exec(line)).filter((line) => line !== null)
 }

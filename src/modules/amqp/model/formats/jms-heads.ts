@@ -1,19 +1,26 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { JmsHead } from '../jms-message/content.ts'
-import { unsized } from '../jms-message/plain-body.ts'
+import { unwrapNumber } from '../jms-message/plain-body.ts'
 import { replyAddressOf } from '../jms-message/reply-address.ts'
-import { Sized, type Typed } from '../jms-message/typed.ts'
+import { JavaNumber, type JmsValue } from '../jms-message/typed.ts'
 import { TEN_YEARS_MS } from '../rules/settings.ts'
 import { GROUP_HEADER, type JmsFormat, SEQUENCE_HEADER } from '../types/jms-format.ts'
 import type { Death, HeaderValue, MessageFormat, MessageProperties } from '../types/message-format.ts'
 import type { Table, Value } from '../types/table.ts'
 import { isShort } from './host-head.ts'
-import { DEATHS, deathsOf, summaryOf, withDeath } from './jms-deaths.ts'
+import { DEATH_HEADER, deathSummaryHeaders, deathsOf, withDeath } from './jms-deaths.ts'
 
-const TEXTS = ['contentType', 'contentEncoding', 'correlationId', 'messageId', 'type', 'userId'] as const
+const TEXT_PROPERTIES = [
+  'contentType',
+  'contentEncoding',
+  'correlationId',
+  'messageId',
+  'type',
+  'userId',
+] as const
 
-/** The heads of a `JmsFormat`, for routing and dead letters. */
+/** Adapts a `JmsFormat` to `MessageFormat`, so that routing and dead-lettering can use JMS headers. */
 export class JmsHeads implements MessageFormat {
   readonly id: number
   readonly #format: JmsFormat
@@ -37,29 +44,29 @@ export class JmsHeads implements MessageFormat {
   }
 
   putHeaders(message: QueueMessage, headers: Readonly<Record<string, HeaderValue>>): void {
-    const properties = new Map<string, Typed>()
+    const properties = new Map<string, JmsValue>()
     for (const [name, value] of Object.entries(headers))
       properties.set(name, typeof value === 'number' && Number.isSafeInteger(value) ? BigInt(value) : value)
     message.setHead(this.#format.headWith(message, properties))
   }
 
-  headAfter(death: Death, message: QueueMessage): Buffer {
+  deadLetterHead(death: Death, message: QueueMessage): Buffer {
     const { plain, properties } = this.#format.headOf(message)
-    const earlier = properties.get(DEATHS)
+    const earlier = properties.get(DEATH_HEADER)
     const added = {
-      [DEATHS]: withDeath(earlier, death, message),
-      ...(plain && summaryOf(death, message, deathsOf(earlier).length === 0)),
+      [DEATH_HEADER]: withDeath(earlier, death, message),
+      ...(plain && deathSummaryHeaders(death, message, deathsOf(earlier).length === 0)),
     }
     return this.#format.headWith(message, new Map(Object.entries(added)))
   }
 }
 
-/** Those that the default format can hold, without the headers. */
+/** Converts the JMS header fields that AMQP 0-9-1 can hold to its properties, without the header table. */
 export function basicPropertiesOf(given: JmsHead, { ttlMs }: QueueMessage): MessageProperties {
   const head = given.plain ? { ...given, ...given.plain } : given
   const properties: MessageProperties = { deliveryMode: head.isPersistent ? 2 : 1 }
   if (head.priority !== undefined) properties.priority = head.priority
-  for (const name of TEXTS) {
+  for (const name of TEXT_PROPERTIES) {
     const text = head[name]
     if (isShort(text)) properties[name] = text
   }
@@ -71,32 +78,32 @@ export function basicPropertiesOf(given: JmsHead, { ttlMs }: QueueMessage): Mess
   return properties
 }
 
-/** The group, the annotations and the properties. */
+/** Yields a JMS message's group, annotations and properties as AMQP 0-9-1 headers. */
 export function* typedHeadersOf({
   groupId,
   groupSequence,
   plain,
   properties,
-}: JmsHead): Iterable<[string, Typed]> {
+}: JmsHead): Iterable<[string, JmsValue]> {
   if (groupId !== undefined) yield [GROUP_HEADER, groupId]
-  if (groupSequence) yield [SEQUENCE_HEADER, new Sized('int', groupSequence)]
+  if (groupSequence) yield [SEQUENCE_HEADER, new JavaNumber('int', groupSequence)]
   if (plain) yield* plain.headers
   yield* properties
 }
 
 function headerTableOf(head: JmsHead): Table {
-  const [table, deaths] = [fieldsOf(typedHeadersOf(head)), deathsOf(head.properties.get(DEATHS))]
-  return deaths.length > 0 ? { ...table, [DEATHS]: deaths } : table
+  const [table, deaths] = [fieldsOf(typedHeadersOf(head)), deathsOf(head.properties.get(DEATH_HEADER))]
+  return deaths.length > 0 ? { ...table, [DEATH_HEADER]: deaths } : table
 }
 
-function fieldsOf(entries: Iterable<[string, Typed]>): Table {
+function fieldsOf(entries: Iterable<[string, JmsValue]>): Table {
   return Object.fromEntries(Array.from(entries, ([name, value]) => [name, untyped(value)]))
 }
 
-function untyped(value: Typed): Value {
+function untyped(value: JmsValue): Value {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
   if (typeof value !== 'object' || value === null) return value
-  if (value instanceof Sized) return unsized(value)
+  if (value instanceof JavaNumber) return unwrapNumber(value)
   if (Buffer.isBuffer(value)) return value.toString()
   return 'length' in value ? value.map(untyped) : fieldsOf(value)
 }

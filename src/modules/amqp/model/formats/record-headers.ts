@@ -1,11 +1,11 @@
-// How the properties of a queue message and the headers of a record correspond (docs/amqp/topics.md).
+// Maps the properties of a queue message to the headers of a topic record (docs/amqp/topics.md).
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import type { MessageProperties } from '../types/message-format.ts'
 import { NO_FIELDS, textOf } from '../types/table.ts'
 
 export const KEY_HEADER = 'x-key'
 
-/** The properties that cross in both directions, and their headers. */
+/** The AMQP properties that are converted in both directions, each with its record header name. */
 export const SHARED_PROPERTIES = [
   ['contentType', 'content-type'],
   ['contentEncoding', 'content-encoding'],
@@ -16,21 +16,21 @@ export const SHARED_PROPERTIES = [
   ['appId', 'app-id'],
 ] as const
 
-/** What the consumers of a topic see of a message. */
+/** The key and headers that a topic's consumers see for a queue message. */
 export interface RecordHeaders {
   readonly key: string | undefined
   readonly headers: ReadonlyMap<string, string>
-  /** Whether the record must also have the original head. */
+  /** Whether the record must also store the original properties, because the headers would lose some. */
   readonly needsOrigin: boolean
-  /** Whether that has the further routing keys. No consumer may see those of `BCC`. */
+  /** Whether the stored original includes the CC and BCC routing keys. No consumer may see the BCC keys. */
   readonly hasAllKeys?: boolean
   /** The value of `ROUTED_MARK`. Default: `ROUTED_EVERYWHERE`. */
   readonly mark?: string
-  /** In the format of the log. */
+  /** Extra system properties for the record, already encoded as in the log. */
   readonly systemProperties?: string
 }
 
-/** For a topic that only the broker reads. */
+/** Stores only the original message and no headers, for a topic that only the broker reads. */
 export const ONLY_ORIGIN: RecordHeaders = {
   key: undefined,
   headers: new Map(),
@@ -38,14 +38,14 @@ export const ONLY_ORIGIN: RecordHeaders = {
   hasAllKeys: true,
 }
 
-/** @param tag empty for none */
+/** Converts message properties to record headers. @param tag the record's tag, or '' */
 export function recordHeadersOf(properties: MessageProperties, tag: string): RecordHeaders {
   const { expiration, priority, timestamp, userId } = properties
   const headers = new Map<string, string>()
   let needsOrigin = [expiration, priority, timestamp, userId].some(Boolean)
   for (const [name, value] of Object.entries(properties.headers ?? NO_FIELDS)) {
     const isText = typeof value === 'string'
-    // bytes that are not UTF-8 were replaced
+    // Decoding has replaced any invalid UTF-8 bytes with U+FFFD.
     const isBinary = isText && value.includes('\ufffd')
     const isShown = !isBinary && name !== PropertyName.TAGS
     if (isShown) headers.set(name, isText ? value : textOf(value))

@@ -1,24 +1,24 @@
 // The addresses that OpenWire, AMQP 1.0 and STOMP share: ActiveMQ's schemes, and RabbitMQ's paths.
 import { type Destination, destinationAt } from './destination.ts'
 
-/** In the order of their codes, both in OpenWire and in AMQP 1.0. */
+/** The destination kinds, in the order of their codes in OpenWire and AMQP 1.0. */
 export const KINDS = ['queue', 'topic', 'tempQueue', 'tempTopic'] as const
 export const SCHEMES: readonly string[] = ['queue://', 'topic://', 'temp-queue://', 'temp-topic://']
 
 export type Kind = (typeof KINDS)[number]
 
-/** With `isRabbitAddress`, a send follows RabbitMQ's rules: it creates no queue, and the lack of a route is reported. */
+/** A destination. With `isRabbitAddress`, a send creates no queue and reports a missing route, as in RabbitMQ. */
 export type Address = Destination & { readonly isRabbitAddress?: boolean }
 
 const PATH = /^\/(?:queues\/([^/]+)|exchanges\/([^/]*)(?:\/(.*))?)$/s
 
-/** @param kind applies to a name without a scheme */
+/** Parses an address such as `topic://NAME`. @param kind applies to a name without a scheme */
 export function parseName(address: string, kind: Kind = 'queue'): Destination {
   const index = SCHEMES.findIndex((scheme) => address.startsWith(scheme))
   return { kind: KINDS[index] ?? kind, name: address.slice(SCHEMES[index]?.length) }
 }
 
-/** Unlike `/queues/Q`, a send to `/exchanges//Q` creates no queue. */
+/** Parses a RabbitMQ path. Unlike `/queues/Q`, a send to `/exchanges//Q` creates no queue. */
 export function parsePath(address: string): Destination | undefined {
   const [isPath, queue, exchange = '', key = ''] = PATH.exec(address) ?? []
   if (!isPath) return undefined
@@ -26,7 +26,7 @@ export function parsePath(address: string): Destination | undefined {
   return destinationAt({ exchange: unescaped(exchange), key: unescaped(queue ?? key) })
 }
 
-/** For a queue or an exchange. */
+/** Returns the RabbitMQ path of a queue or an exchange. */
 export function pathOf(destination: Destination): string {
   const name = escaped(destination.name)
   return destination.kind === 'exchange'
@@ -34,7 +34,7 @@ export function pathOf(destination: Destination): string {
     : `/queues/${name}`
 }
 
-// Unlike the functions for URI components, these two never throw.
+// Percent-encoding and decoding. Unlike `encodeURIComponent` and its inverse, these two never throw.
 function escaped(text: string): string {
   return text.replace(/[^\w.~-]+/g, (run) =>
     Buffer.from(run).toString('hex').toUpperCase().replace(/../g, '%$&'),

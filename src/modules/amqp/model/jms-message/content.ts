@@ -1,50 +1,50 @@
 import type { Destination } from './destination.ts'
-import type { Typed, TypedMap } from './typed.ts'
+import type { JmsMap, JmsValue } from './typed.ts'
 
 export const DEFAULT_PRIORITY = 4
 
 /** The headers and properties of a message, independent of their encoding. */
 export interface JmsHead {
   readonly isPersistent: boolean
-  /** 0 to 9. */
+  /** The JMS priority, from 0 to 9. */
   readonly priority: number
-  /** Since 1970. 0: none. */
+  /** The `JMSTimestamp`, in ms since 1970. 0: none. */
   readonly timestampMs: number
-  /** As a JMS application sees them. */
+  /** The message id and correlation id, in the form that a JMS application sees. */
   readonly messageId?: string | undefined
   readonly correlationId?: string | undefined
   readonly replyTo?: Destination | undefined
   readonly type?: string | undefined
-  /** `JMSXGroupID` and `JMSXGroupSeq`, which are not among the properties. */
+  /** `JMSXGroupID` and `JMSXGroupSeq`, which are not in `properties`. */
   readonly groupId?: string | undefined
   readonly groupSequence?: number | undefined
   readonly contentType?: string | undefined
   readonly contentEncoding?: string | undefined
-  readonly properties: TypedMap
-  /** Only if the broker has checked it against the login of the sender. */
+  readonly properties: JmsMap
+  /** Set only if the broker has verified it against the sender's login. */
   readonly userId?: string | undefined
   readonly plain?: PlainHead | undefined
 }
 
-/** What the protocols other than those of JMS see instead, if the sender has followed RabbitMQ's rules. */
+/** The values that non-JMS protocols see instead, for an AMQP 1.0 message that was sent to a RabbitMQ address. */
 export interface PlainHead {
   readonly messageId: string | undefined
   readonly priority: number | undefined
-  /** Beside the properties, which win. */
-  readonly headers: readonly [string, Typed][]
+  /** Extra headers. A property with the same name overrides them. */
+  readonly headers: readonly [string, JmsValue][]
 }
 
-/** Without compression. `text` is UTF-8, and `object` a serialized Java object, which nothing here reads. */
+/** An uncompressed JMS body. `text` is UTF-8. `object` is a serialized Java object, which the broker never reads. */
 export type JmsBody =
   | { readonly kind: 'none' }
   | {
       readonly kind: 'text' | 'bytes' | 'object'
       readonly bytes: Buffer
-      /** Set if the bytes could not be inflated. It replaces `contentEncoding`. */
+      /** Set if the bytes could not be decompressed. It overrides `contentEncoding`. */
       readonly encoding?: string
     }
-  | { readonly kind: 'map'; readonly entries: TypedMap }
-  | { readonly kind: 'stream'; readonly items: readonly Typed[] }
+  | { readonly kind: 'map'; readonly entries: JmsMap }
+  | { readonly kind: 'stream'; readonly items: readonly JmsValue[] }
 
 export function encodingOf(head: JmsHead, body: JmsBody): string | undefined {
   return ('bytes' in body && body.encoding) || head.contentEncoding

@@ -1,16 +1,16 @@
-// Where the destinations of JMS are in a virtual host. These names are stored.
+// Maps JMS destinations to the queues and exchanges of a virtual host. The names are part of the stored format.
 
 export type Destination =
   | { readonly kind: 'queue' | 'topic' | 'tempQueue' | 'tempTopic'; readonly name: string }
-  /** RabbitMQ's address. The name is a routing key. */
+  /** A RabbitMQ address: an exchange, with `name` as the routing key. */
   | { readonly kind: 'exchange'; readonly name: string; readonly exchange: string }
 
-export interface Place {
+export interface ExchangeAndKey {
   readonly exchange: string
   readonly key: string
 }
 
-/** A temporary topic is a queue that stays empty, for its lifetime, and that name as a key of `amq.direct`. */
+/** A temporary topic is an empty queue, which defines its lifetime, plus that queue's name as a key of `amq.direct`. */
 const TEMP_TOPIC = 'jms.temp-topic.'
 const TEMP_QUEUE = 'jms.temp-queue.'
 
@@ -24,7 +24,7 @@ export function exchangeOf(destination: Destination): string {
   return destination.kind === 'tempTopic' ? 'amq.direct' : ''
 }
 
-/** Also the name of its queue, if it has one. */
+/** Returns a destination's routing key, which is also the name of its queue, if it has one. */
 export function keyOf({ kind, name }: Destination): string {
   if (kind === 'tempQueue') return TEMP_QUEUE + name
   return kind === 'tempTopic' ? TEMP_TOPIC + name : name
@@ -34,7 +34,7 @@ export function isTempTopicKey(key: string): boolean {
   return key.startsWith(TEMP_TOPIC)
 }
 
-export function destinationAt({ exchange, key }: Place): Destination {
+export function destinationAt({ exchange, key }: ExchangeAndKey): Destination {
   if (exchange === 'amq.topic') return { kind: 'topic', name: key }
   if (isTempTopicKey(key)) return { kind: 'tempTopic', name: key.slice(TEMP_TOPIC.length) }
   if (exchange !== '') return { kind: 'exchange', name: key, exchange }
@@ -47,7 +47,7 @@ export function hasWildcard(name: string): boolean {
   return /(^|\.)[*>](\.|$)/.test(name)
 }
 
-/** `*` is one word, and `>` the rest, which may be empty. */
+/** Matches an ActiveMQ wildcard pattern: `*` is one word, and `>` is the rest, which may be empty. */
 export function matchesWildcards(pattern: string, name: string): boolean {
   const [wanted, words] = [pattern.split('.'), name.split('.')]
   for (const [at, word] of wanted.entries()) {
@@ -57,14 +57,14 @@ export function matchesWildcards(pattern: string, name: string): boolean {
   return wanted.length === words.length
 }
 
-/** The binding of a subscription. */
-export function bindingPlaceOf(destination: Destination): Place {
+/** Returns the exchange and binding key with which a subscription binds to a topic. */
+export function bindingSourceOf(destination: Destination): ExchangeAndKey {
   const key =
     destination.kind === 'topic' ? destination.name.replace(/(^|\.)>(\..*)?$/s, '$1#') : keyOf(destination)
   return { exchange: exchangeOf(destination), key }
 }
 
-/** The queue `Consumer.NAME.VirtualTopic.X` gets the messages of the topic `VirtualTopic.X`. */
+/** Returns a queue's ActiveMQ virtual topic: `Consumer.NAME.VirtualTopic.X` gets the messages of `VirtualTopic.X`. */
 export function virtualTopicOf(queue: string): Destination | undefined {
   const name = /^Consumer\.[^.*>]+\.(VirtualTopic\..+)$/.exec(queue)?.[1]
   return name === undefined ? undefined : { kind: 'topic', name }

@@ -1,4 +1,4 @@
-// A reply destination as the `reply-to` of AMQP 0-9-1: a key of the default exchange, or Spring AMQP's `EXCHANGE/KEY`.
+// Converts a JMS reply destination to and from AMQP 0-9-1 `reply-to`: a queue name, or Spring AMQP's `EXCHANGE/KEY`.
 import { type Destination, destinationAt, exchangeOf, keyOf } from './destination.ts'
 
 export function replyAddressOf(destination: Destination): string {
@@ -7,7 +7,7 @@ export function replyAddressOf(destination: Destination): string {
   return exchange === '' ? keyOf(destination) : `${exchange}/${name}`
 }
 
-/** The name of a queue can have a slash too, so only the predefined exchanges are recognized. */
+/** Parses `reply-to`. Queue names can contain slashes too, so only `amq.*` exchanges are recognized. */
 export function replyDestinationOf(address: string): Destination {
   const [, exchange = '', key = address] = /^(amq\.[a-z]+)\/(.*)$/s.exec(address) ?? []
   return destinationAt({ exchange, key })

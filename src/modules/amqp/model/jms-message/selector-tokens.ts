@@ -1,18 +1,18 @@
 import { MqError } from '../../../../base/errors.ts'
-import { placeOf } from '../../../../protocol/sql/sql-lexer.ts'
+import { lineAndColumnOf } from '../../../../protocol/sql/sql-lexer.ts'
 
-const WORDS = /^(NOT|AND|OR|BETWEEN|LIKE|ESCAPE|IN|IS|NULL|TRUE|FALSE)$/i
+const KEYWORDS = /^(NOT|AND|OR|BETWEEN|LIKE|ESCAPE|IN|IS|NULL|TRUE|FALSE)$/i
 const BLANK = /(?:\s|--[^\n]*\n|\/\*.*?\*\/)*/sy
 const PATTERNS = Object.entries({
   string: /'(?:[^']|'')*'/y,
-  // Artemis and RabbitMQ allow any name in double quotes
+  // Artemis and RabbitMQ allow any name in double quotes.
   name: /[\p{L}\p{Sc}_][\p{L}\p{M}\p{N}\p{Sc}_]*|"(?:[^"]|"")*"/uy,
   float: /(?:\d+\.\d*|\.\d+)(?:e[+-]?\d+)?[fd]?|\d+(?:e[+-]?\d+[fd]?|[fd])/iy,
   integer: /(?:0x[\da-f]+|0[0-7]*|[1-9]\d*)l?/iy,
   sign: /<>|[<>]=?|[=(),*/%+-]/y,
 })
 
-/** The tokens of a JMS selector. Keywords and signs are their own kinds. */
+/** The tokenizer for JMS selectors. Each keyword and operator is its own token kind. */
 export class SelectorTokens {
   kind = ''
   readonly #source: string
@@ -21,13 +21,13 @@ export class SelectorTokens {
 
   constructor(source: string) {
     this.#source = source
-    this.take('')
+    this.consume('')
   }
 
-  /** @returns the text of the token, without its quotes */
-  take(kind = this.kind): string {
+  /** Consumes a token, which must be of this kind. @returns its text without quotes */
+  consume(kind = this.kind): string {
     const text = this.#text
-    if (kind !== this.kind) throw this.fault(`expected ${kind}`)
+    if (kind !== this.kind) throw this.syntaxError(`expected ${kind}`)
     this.#at += text.length
     this.#at += this.#match(BLANK).length
     this.#read()
@@ -35,26 +35,26 @@ export class SelectorTokens {
     return quote === "'" || quote === '"' ? text.slice(1, -1).replaceAll(quote + quote, quote) : text
   }
 
-  takeIf(kind: string): boolean {
+  consumeIf(kind: string): boolean {
     const isNext = this.kind === kind
-    if (isNext) this.take()
+    if (isNext) this.consume()
     return isNext
   }
 
-  fault(problem: string): MqError {
+  syntaxError(problem: string): MqError {
     return new MqError(
       'subscriptionParseFailed',
-      `invalid selector at ${placeOf(this.#source, this.#at)}: ${problem}`,
+      `invalid selector at ${lineAndColumnOf(this.#source, this.#at)}: ${problem}`,
     )
   }
 
   #read(): void {
     for (const [kind, pattern] of PATTERNS) {
       this.#text = this.#match(pattern)
-      this.kind = kind === 'sign' || WORDS.test(this.#text) ? this.#text.toUpperCase() : kind
+      this.kind = kind === 'sign' || KEYWORDS.test(this.#text) ? this.#text.toUpperCase() : kind
       if (this.#text !== '') return
     }
-    if (this.#at < this.#source.length) throw this.fault('unexpected character')
+    if (this.#at < this.#source.length) throw this.syntaxError('unexpected character')
     this.kind = 'the end'
   }
 

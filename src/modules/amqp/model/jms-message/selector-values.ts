@@ -1,14 +1,14 @@
 // Values and operators of JMS selectors (JMS 3.1, §3.8.1).
 import { MqError } from '../../../../base/errors.ts'
 import type { JmsHead } from './content.ts'
-import { Sized, type Typed } from './typed.ts'
+import { JavaNumber, type JmsValue } from './typed.ts'
 
-/** Integers of all sizes are bigints. `null` is also "unknown". */
-export type Value = Exclude<Typed, Sized>
+/** A value in a selector. All integers are bigints, and `null` is also SQL's "unknown". */
+export type Value = Exclude<JmsValue, JavaNumber>
 export type Evaluate = (head: SelectedHead) => Value
 
 export interface SelectedHead extends JmsHead {
-  /** Earlier deliveries from its queue. Default: 0. */
+  /** The number of earlier deliveries from the message's queue. Default: 0. */
   readonly redeliveries?: number
 }
 
@@ -27,22 +27,23 @@ const HEADERS = new Map(
   }),
 )
 
-/** ActiveMQ's selectors have these. As properties, they would silently match nothing. */
-const OTHER_HEADERS = /^JMS(Destination|ReplyTo|Expiration|DeliveryTime)$/
+/** Headers that only ActiveMQ's selectors support. They are refused, or they would silently match nothing. */
+const UNSUPPORTED_HEADERS = /^JMS(Destination|ReplyTo|Expiration|DeliveryTime)$/
 
-/** @throws MqError subscriptionParseFailed */
+/** Returns a function that reads a header or property. @throws MqError subscriptionParseFailed */
 export function readerOf(name: string): Evaluate {
-  if (OTHER_HEADERS.test(name)) throw new MqError('subscriptionParseFailed', `a selector cannot use ${name}`)
-  return HEADERS.get(name) ?? (({ properties }) => plain(properties.get(name) ?? null))
+  if (UNSUPPORTED_HEADERS.test(name))
+    throw new MqError('subscriptionParseFailed', `a selector cannot use ${name}`)
+  return HEADERS.get(name) ?? (({ properties }) => toSelectorValue(properties.get(name) ?? null))
 }
 
-function plain(value: Typed): Value {
-  if (!(value instanceof Sized)) return value
+function toSelectorValue(value: JmsValue): Value {
+  if (!(value instanceof JavaNumber)) return value
   if (value.type === 'char') return String.fromCharCode(value.value)
   return value.type === 'float' ? value.value : BigInt(value.value)
 }
 
-/** Returns the number or the boolean that a text spells, and any other value unchanged. */
+/** Converts a string that spells a number or boolean. Returns any other value unchanged. */
 export function fromText(value: Value): Value {
   if (typeof value !== 'string') return value
   if (/^[+-]?\d{1,19}$/.test(value)) return BigInt(value)
@@ -50,7 +51,7 @@ export function fromText(value: Value): Value {
   return /^(true|false)$/i.test(value) ? value.toLowerCase() === 'true' : value
 }
 
-/** Each comparison of unlike types is false. */
+/** Compares two selector values. Any comparison of different types is false. */
 export function compare(sign: string, left: Value, right: Value): boolean | null {
   if (left === null || right === null) return null
   if (!isNumber(left) || !isNumber(right))
@@ -61,7 +62,7 @@ export function compare(sign: string, left: Value, right: Value): boolean | null
 }
 
 export function calculate(sign: string, left: Value, right: Value): Value {
-  if (typeof left === 'bigint' && typeof right === 'bigint') return exactly(sign, left, right)
+  if (typeof left === 'bigint' && typeof right === 'bigint') return calculateLong(sign, left, right)
   if (!isNumber(left) || !isNumber(right)) return null
   const [one, other] = [Number(left), Number(right)]
   if (sign === '+') return one + other
@@ -70,7 +71,7 @@ export function calculate(sign: string, left: Value, right: Value): Value {
   return sign === '/' ? one / other : one % other
 }
 
-function exactly(sign: string, left: bigint, right: bigint): bigint | null {
+function calculateLong(sign: string, left: bigint, right: bigint): bigint | null {
   if (sign === '+') return BigInt.asIntN(64, left + right)
   if (sign === '-') return BigInt.asIntN(64, left - right)
   if (sign === '*') return BigInt.asIntN(64, left * right)
@@ -78,8 +79,8 @@ function exactly(sign: string, left: bigint, right: bigint): bigint | null {
   return sign === '/' ? left / right : left % right
 }
 
-/** @param decisive true for OR, false for AND */
-export function joined(operands: readonly Evaluate[], decisive: boolean): Evaluate {
+/** Combines operands with three-valued logic. @param decisive true for OR, false for AND */
+export function combineConditions(operands: readonly Evaluate[], decisive: boolean): Evaluate {
   return (head) => {
     let result: boolean | null = !decisive
     for (const operand of operands) {
@@ -91,7 +92,7 @@ export function joined(operands: readonly Evaluate[], decisive: boolean): Evalua
   }
 }
 
-/** Finds the parts between `%` one after the other, so it never backtracks. */
+/** Compiles a LIKE pattern. It finds the parts between `%` one after another, so it never backtracks. */
 export function likeTest(pattern: string, escaper: string | undefined): (text: string) => boolean {
   const parts = ['^']
   let isEscaped = false

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
-import { below } from '../../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { compileSelector } from './selector.ts'
-import { Sized, type Typed } from './typed.ts'
+import { JavaNumber, type JmsValue } from './typed.ts'
 
 const PROPERTIES = {
-  n: new Sized('int', 7),
-  f: new Sized('float', Math.fround(0.1)),
+  n: new JavaNumber('int', 7),
+  f: new JavaNumber('float', Math.fround(0.1)),
   big: 2n ** 62n + 1n,
   d: 2.5,
   s: "it's_7",
@@ -17,7 +17,7 @@ const PROPERTIES = {
   'a-é': '😀',
 }
 
-function matches(text: string, properties: Record<string, Typed> = PROPERTIES) {
+function matches(text: string, properties: Record<string, JmsValue> = PROPERTIES) {
   return compileSelector(text)({
     isPersistent: true,
     priority: 4,
@@ -129,7 +129,9 @@ describe('a JMS selector', () => {
   it('matches LIKE as a regular expression does', () => {
     const random = new SeededRandom(1)
     const draw = (letters: string) =>
-      Array.from({ length: below(random, 6) }, () => letters[below(random, letters.length)]).join('')
+      Array.from({ length: randomBelow(random, 6) }, () => letters[randomBelow(random, letters.length)]).join(
+        '',
+      )
     for (let round = 0; round < 2000; round++) {
       const [pattern, s] = [draw('ab%_'), draw('ab\n')]
       const expected = new RegExp(`^${pattern.replaceAll('_', '.').replaceAll('%', '.*')}$`, 's').test(s)
@@ -140,10 +142,10 @@ describe('a JMS selector', () => {
   it('either refuses or evaluates any change of a valid text', () => {
     const random = new SeededRandom(2)
     const texts = Object.values(CASES).flat()
-    const draw = () => texts[below(random, texts.length)] ?? ''
+    const draw = () => texts[randomBelow(random, texts.length)] ?? ''
     let valid = 0
     for (let round = 0; round < 3000; round++) {
-      const text = draw().slice(0, below(random, 20)) + draw().slice(below(random, 12))
+      const text = draw().slice(0, randomBelow(random, 20)) + draw().slice(randomBelow(random, 12))
       try {
         matches(text)
         valid++

@@ -1,12 +1,12 @@
-// The dialect of JMS. Unlike RocketMQ's, it has typed values, arithmetic and LIKE, and refuses any text that it cannot parse.
+// The JMS selector parser. Unlike RocketMQ's filters, it has typed values, arithmetic and LIKE, and refuses bad syntax.
 import { MqError } from '../../../../base/errors.ts'
 import { SelectorTokens } from './selector-tokens.ts'
 import {
   calculate,
+  combineConditions,
   compare,
   type Evaluate,
   fromText,
-  joined,
   likeTest,
   readerOf,
   type SelectedHead,
@@ -17,19 +17,19 @@ const LENGTH_MAX = 32 * 1024
 const PATTERN_LENGTH_MAX = 1024
 const NESTING_MAX = 100
 
-/** ActiveMQ's prefix of a selector. A text property then counts as a number or a boolean where one is expected. */
+/** ActiveMQ's selector prefix that converts string properties where a number or boolean is expected. */
 export const CONVERTS_STRINGS = 'convert_string_expressions:'
 
-/** It never throws. */
+/** A compiled selector, which tests a message's headers and properties. It never throws. */
 export type Selector = (head: SelectedHead) => boolean
 
-interface Term {
-  /** That of a property is not known. */
+interface Expression {
+  /** The expression's static type. Undefined for a property, whose type is known only at run time. */
   readonly type: 'condition' | 'number' | 'string' | undefined
   readonly evaluate: Evaluate
 }
 
-/** @throws MqError subscriptionParseFailed */
+/** Compiles a JMS selector. @throws MqError subscriptionParseFailed */
 export function compileSelector(text: string): Selector {
   if (text.length > LENGTH_MAX)
     throw new MqError('subscriptionParseFailed', `a selector has at most ${LENGTH_MAX} characters`)
@@ -49,27 +49,27 @@ class SelectorParser {
 
   parse(): Evaluate {
     const term = this.#or()
-    this.#tokens.take('the end')
-    return this.#as('condition', term)
+    this.#tokens.consume('the end')
+    return this.#requireType('condition', term)
   }
 
-  #or(): Term {
-    return this.#joined('OR', () => this.#joined('AND', () => this.#not()))
+  #or(): Expression {
+    return this.#logicalChain('OR', () => this.#logicalChain('AND', () => this.#not()))
   }
 
-  #joined(word: 'AND' | 'OR', operand: () => Term): Term {
+  #logicalChain(word: 'AND' | 'OR', operand: () => Expression): Expression {
     const first = operand()
     if (this.#tokens.kind !== word) return first
-    const operands = [this.#as('condition', first)]
-    while (this.#tokens.takeIf(word)) operands.push(this.#as('condition', operand()))
-    return condition(joined(operands, word === 'OR'))
+    const operands = [this.#requireType('condition', first)]
+    while (this.#tokens.consumeIf(word)) operands.push(this.#requireType('condition', operand()))
+    return condition(combineConditions(operands, word === 'OR'))
   }
 
-  #not(): Term {
-    if (!this.#tokens.takeIf('NOT')) return this.#comparison()
+  #not(): Expression {
+    if (!this.#tokens.consumeIf('NOT')) return this.#comparison()
     return condition(
       negated(
-        this.#as(
+        this.#requireType(
           'condition',
           this.#nested(() => this.#not()),
         ),
@@ -77,38 +77,38 @@ class SelectorParser {
     )
   }
 
-  #comparison(): Term {
+  #comparison(): Expression {
     const tokens = this.#tokens
     const left = this.#sum()
-    if (/^[<=>]/.test(tokens.kind)) return condition(this.#compared(tokens.take(), left))
-    if (tokens.takeIf('IS')) {
-      const wantsNull = !tokens.takeIf('NOT')
-      tokens.take('NULL')
+    if (/^[<=>]/.test(tokens.kind)) return condition(this.#comparisonWith(tokens.consume(), left))
+    if (tokens.consumeIf('IS')) {
+      const wantsNull = !tokens.consumeIf('NOT')
+      tokens.consume('NULL')
       return condition((head) => (left.evaluate(head) === null) === wantsNull)
     }
     if (!/^(NOT|BETWEEN|IN|LIKE)$/.test(tokens.kind)) return left
-    const isNegated = tokens.takeIf('NOT')
+    const isNegated = tokens.consumeIf('NOT')
     return condition(
-      tokens.takeIf('BETWEEN') ? this.#between(left, isNegated) : this.#textTest(left, isNegated),
+      tokens.consumeIf('BETWEEN') ? this.#between(left, isNegated) : this.#textTest(left, isNegated),
     )
   }
 
-  #compared(sign: string, left: Term): Evaluate {
+  #comparisonWith(sign: string, left: Expression): Evaluate {
     const right = this.#sum()
     const type = sign === '=' || sign === '<>' ? (left.type ?? right.type) : 'number'
-    const [one, other] = [this.#as(type, left), this.#as(type, right)]
+    const [one, other] = [this.#requireType(type, left), this.#requireType(type, right)]
     return (head) => compare(sign, one(head), other(head))
   }
 
-  #between(left: Term, isNegated: boolean): Evaluate {
-    const low = this.#compared(isNegated ? '<' : '>=', left)
-    this.#tokens.take('AND')
-    return joined([low, this.#compared(isNegated ? '>' : '<=', left)], isNegated)
+  #between(left: Expression, isNegated: boolean): Evaluate {
+    const low = this.#comparisonWith(isNegated ? '<' : '>=', left)
+    this.#tokens.consume('AND')
+    return combineConditions([low, this.#comparisonWith(isNegated ? '>' : '<=', left)], isNegated)
   }
 
-  #textTest(left: Term, isNegated: boolean): Evaluate {
-    const read = this.#as('string', left)
-    const test = this.#tokens.takeIf('IN') ? this.#list() : this.#like()
+  #textTest(left: Expression, isNegated: boolean): Evaluate {
+    const read = this.#requireType('string', left)
+    const test = this.#tokens.consumeIf('IN') ? this.#list() : this.#like()
     return (head) => {
       const value = read(head)
       return value === null ? null : typeof value === 'string' && test(value) !== isNegated
@@ -117,34 +117,35 @@ class SelectorParser {
 
   #list(): (text: string) => boolean {
     const [tokens, texts] = [this.#tokens, new Set<string>()]
-    tokens.take('(')
-    do texts.add(tokens.take('string'))
-    while (tokens.takeIf(','))
-    tokens.take(')')
+    tokens.consume('(')
+    do texts.add(tokens.consume('string'))
+    while (tokens.consumeIf(','))
+    tokens.consume(')')
     return (text) => texts.has(text)
   }
 
   #like(): (text: string) => boolean {
     const tokens = this.#tokens
-    tokens.take('LIKE')
-    const pattern = tokens.take('string')
-    const escaper = tokens.takeIf('ESCAPE') ? tokens.take('string') : undefined
+    tokens.consume('LIKE')
+    const pattern = tokens.consume('string')
+    const escaper = tokens.consumeIf('ESCAPE') ? tokens.consume('string') : undefined
     if (pattern.length > PATTERN_LENGTH_MAX)
-      throw tokens.fault(`a pattern has at most ${PATTERN_LENGTH_MAX} characters`)
-    if (escaper !== undefined && escaper.length !== 1) throw tokens.fault('ESCAPE needs one character')
+      throw tokens.syntaxError(`a pattern has at most ${PATTERN_LENGTH_MAX} characters`)
+    if (escaper !== undefined && escaper.length !== 1) throw tokens.syntaxError('ESCAPE needs one character')
     return likeTest(pattern, escaper)
   }
 
-  #sum(): Term {
+  #sum(): Expression {
     return this.#calculation('+-', () => this.#calculation('*/%', () => this.#unary()))
   }
 
-  #calculation(signs: string, operand: () => Term): Term {
+  #calculation(signs: string, operand: () => Expression): Expression {
     const first = operand()
     const steps: [string, Evaluate][] = []
-    while (signs.includes(this.#tokens.kind)) steps.push([this.#tokens.take(), this.#as('number', operand())])
+    while (signs.includes(this.#tokens.kind))
+      steps.push([this.#tokens.consume(), this.#requireType('number', operand())])
     if (steps.length === 0) return first
-    const start = this.#as('number', first)
+    const start = this.#requireType('number', first)
     return {
       type: 'number',
       evaluate: (head) =>
@@ -152,62 +153,62 @@ class SelectorParser {
     }
   }
 
-  #unary(): Term {
+  #unary(): Expression {
     const tokens = this.#tokens
     if (tokens.kind === '+' || tokens.kind === '-') {
       const [sign, read] = [
-        tokens.take(),
-        this.#as(
+        tokens.consume(),
+        this.#requireType(
           'number',
           this.#nested(() => this.#unary()),
         ),
       ]
       return { type: 'number', evaluate: (head) => calculate(sign, 0n, read(head)) }
     }
-    if (!tokens.takeIf('(')) return this.#value()
+    if (!tokens.consumeIf('(')) return this.#value()
     const term = this.#nested(() => this.#or())
-    tokens.take(')')
+    tokens.consume(')')
     return term
   }
 
-  #value(): Term {
+  #value(): Expression {
     const tokens = this.#tokens
     const { kind } = tokens
-    if (kind === 'name') return { type: undefined, evaluate: readerOf(tokens.take()) }
-    if (kind === 'string') return constant('string', tokens.take())
-    if (kind === 'float') return constant('number', floatOf(tokens.take()))
-    if (tokens.takeIf('TRUE') || tokens.takeIf('FALSE')) return constant('condition', kind === 'TRUE')
-    if (kind !== 'integer') throw tokens.fault('expected a name or a value')
+    if (kind === 'name') return { type: undefined, evaluate: readerOf(tokens.consume()) }
+    if (kind === 'string') return constant('string', tokens.consume())
+    if (kind === 'float') return constant('number', floatOf(tokens.consume()))
+    if (tokens.consumeIf('TRUE') || tokens.consumeIf('FALSE')) return constant('condition', kind === 'TRUE')
+    if (kind !== 'integer') throw tokens.syntaxError('expected a name or a value')
     const value = BigInt(
       tokens
-        .take()
+        .consume()
         .replace(/l$/i, '')
         .replace(/^0(?=\d)/, '0o'),
     )
-    if (value > 2n ** 63n) throw tokens.fault('an integer has at most 64 bits')
+    if (value > 2n ** 63n) throw tokens.syntaxError('an integer has at most 64 bits')
     return constant('number', value)
   }
 
-  #nested(parse: () => Term): Term {
-    if (++this.#nesting > NESTING_MAX) throw this.#tokens.fault(`nested deeper than ${NESTING_MAX}`)
+  #nested(parse: () => Expression): Expression {
+    if (++this.#nesting > NESTING_MAX) throw this.#tokens.syntaxError(`nested deeper than ${NESTING_MAX}`)
     const term = parse()
     this.#nesting--
     return term
   }
 
-  #as(wanted: Term['type'], { evaluate, type }: Term): Evaluate {
+  #requireType(wanted: Expression['type'], { evaluate, type }: Expression): Evaluate {
     if (wanted && type && type !== wanted)
-      throw this.#tokens.fault(`expected a ${wanted} before this, not a ${type}`)
+      throw this.#tokens.syntaxError(`expected a ${wanted} before this, not a ${type}`)
     if (type || !this.#convertsStrings || !wanted || wanted === 'string') return evaluate
     return (head) => fromText(evaluate(head))
   }
 }
 
-function condition(evaluate: Evaluate): Term {
+function condition(evaluate: Evaluate): Expression {
   return { type: 'condition', evaluate }
 }
 
-function constant(type: Term['type'], value: Value): Term {
+function constant(type: Expression['type'], value: Value): Expression {
   return { type, evaluate: () => value }
 }
 

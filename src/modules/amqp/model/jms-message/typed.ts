@@ -1,15 +1,24 @@
-/** A number that keeps its Java type. A `char` has its code. */
-export class Sized {
+/** A number that keeps its Java type. For a `char`, the value is its character code. */
+export class JavaNumber {
   readonly type: 'byte' | 'short' | 'int' | 'float' | 'char'
   readonly value: number
 
-  constructor(type: Sized['type'], value: number) {
+  constructor(type: JavaNumber['type'], value: number) {
     this.type = type
     this.value = value
   }
 }
 
-/** A property, or an item of a map or a stream. A number is a `double`, and a bigint a `long`. */
-export type Typed = null | boolean | string | number | bigint | Sized | Buffer | readonly Typed[] | TypedMap
+/** A JMS property, or an item of a map or stream body. A number is a `double`, and a bigint is a `long`. */
+export type JmsValue =
+  | null
+  | boolean
+  | string
+  | number
+  | bigint
+  | JavaNumber
+  | Buffer
+  | readonly JmsValue[]
+  | JmsMap
 
-export type TypedMap = ReadonlyMap<string, Typed>
+export type JmsMap = ReadonlyMap<string, JmsValue>

@@ -5,7 +5,7 @@ export function jobIdOf(ticket: number): string {
   return `ID:job-${ticket}`
 }
 
-/** NaN for an id of another form. */
+/** Extracts the ticket number from a job id. Returns NaN for an id of another form. */
 export function ticketOf(jobId: string): number {
   return Number(/^ID:job-(\d{1,15})$/.exec(jobId)?.[1])
 }

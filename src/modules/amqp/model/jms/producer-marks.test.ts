@@ -17,7 +17,7 @@ describe('ProducerMarks', () => {
       test.publish('', 'q')
       await test.pass(10)
     }
-    assert.deepEqual([jms.marks.covers('live', 1), jms.marks.covers('0 0', 0)], [true, false])
+    assert.deepEqual([jms.marks.isDuplicate('live', 1), jms.marks.isDuplicate('0 0', 0)], [true, false])
   })
 
   it('merges the oldest gaps of a producer, and forgets all with it', (t) => {

@@ -1,28 +1,32 @@
-import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import { JournaledMap } from '../../../../broker/queues/defined-map.ts'
 import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
 
-export const MARKS_KIND = 40
+export const SEQUENCES_KIND = 40
 
-/** Only producers that were never closed pile up. */
+/** The most producers to remember. Only producers that were never closed accumulate. */
 const PRODUCERS_MAX = 100_000
 const RECENT_MAX = PRODUCERS_MAX / 10
 
-/** Further ones are merged. A stored send can then count as skipped, but never the reverse. */
+/** The most gaps per producer. Older ones are merged, so a stored send can count as skipped, but never the reverse. */
 const GAPS_MAX = 32
 
-/** The numbers between these two were skipped. */
+/** A range of sequence numbers that were not stored, excluding both ends. */
 type Gap = readonly [after: number, before: number]
 
-/** The last sequence number of each producer that repeats sends after a failover. It is in the entry of its message. */
-export class ProducerMarks {
-  readonly #stored: DefinedMap<number | readonly Gap[]>
-  /** Changes of the open entry. */
+/**
+ * Deduplicates sends that are repeated after a failover. A producer's last sequence number is stored with its message.
+ */
+export class ProducerSequences {
+  readonly #stored: JournaledMap<number | readonly Gap[]>
+  /** The sequence numbers to write with the current journal entry. */
   readonly #changed = new Map<string, number>()
-  /** Producers near the end of the stored order. To move one at each send would double its writes. */
+  /**
+   * Producers that were recently moved to the end of the eviction order. Moving on each send would double the writes.
+   */
   readonly #recent = new Set<string>()
 
   constructor(engine: QueueEngine) {
-    this.#stored = new DefinedMap(engine, MARKS_KIND)
+    this.#stored = new JournaledMap(engine, SEQUENCES_KIND)
     engine.listen({
       sealing: () => this.#write(),
       reset: () => {
@@ -32,11 +36,11 @@ export class ProducerMarks {
     })
   }
 
-  covers(producer: string, sequence: number): boolean {
+  isDuplicate(producer: string, sequence: number): boolean {
     return sequence <= this.lastOf(producer)
   }
 
-  /** -1 for an unknown producer. */
+  /** Returns a producer's last stored sequence number, or -1 if the producer is unknown. */
   lastOf(producer: string): number {
     const last = this.#changed.get(producer) ?? this.#stored.all.get(producer)
     return typeof last === 'number' ? last : -1
@@ -46,17 +50,19 @@ export class ProducerMarks {
     return this.#gapsOf(producer).some(([after, before]) => after < sequence && sequence < before)
   }
 
-  /** Notes that the sends between two stored ones are not stored. Call it like `set`. */
+  /**
+   * Records that the sends between two stored ones were not stored. Call it synchronously with the store, like `set`.
+   */
   skip(producer: string, after: number, before: number): void {
     const gaps: Gap[] = [...this.#gapsOf(producer), [after, before]]
     const [first, second] = gaps
     if (gaps.length > GAPS_MAX && first && second) gaps.splice(0, 2, [first[0], second[1]])
-    // this moves them to the end of the stored order
+    // Delete first, so that the entry moves to the end of the eviction order.
     this.#stored.delete(gapsKeyOf(producer))
     this.#stored.set(gapsKeyOf(producer), gaps)
   }
 
-  /** Call it in the synchronous stretch that stores the message. */
+  /** Records a stored send. Call it synchronously with storing the message. */
   set(producer: string, sequence: number): void {
     if (this.#changed.set(producer, sequence).size > PRODUCERS_MAX) this.#write()
   }
@@ -89,7 +95,7 @@ export class ProducerMarks {
   }
 }
 
-/** The name of a producer ends with a digit. So programs that know no gaps never read this entry. */
+/** The key for a producer's gaps. Producer keys end with a digit, so versions without gaps never read this entry. */
 function gapsKeyOf(producer: string): string {
   return `${producer} gaps`
 }

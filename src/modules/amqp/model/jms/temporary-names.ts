@@ -1,32 +1,32 @@
-import type { Feature } from '../../../../base/release.ts'
-import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import type { FormatFeature } from '../../../../base/release.ts'
+import { JournaledMap } from '../../../../broker/queues/defined-map.ts'
 import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
 import type { FeatureLevel } from '../../../../store/feature-level.ts'
 
-const TEMPORARY_NAMES: Feature = { name: 'temporary-names', level: 11 }
+const TEMPORARY_NAMES: FormatFeature = { name: 'temporary-names', level: 11 }
 
 const DEFINITION_KIND = 41
 
 const STEMS_MAX = 20_000
 
 /**
- * Reserves the names that clients choose for temporary destinations, so that no other user gets late replies.
- * A name is a connection id, a colon and a number. So one item covers all names with the same stem.
+ * Reserves client-chosen names of temporary destinations, so that no other user gets late replies. A name is
+ * `connectionId:number`, so one reservation covers all names with the same stem (the connection id).
  */
 export class TemporaryNames {
-  readonly #stored: DefinedMap<{ readonly user: string }>
+  readonly #stored: JournaledMap<{ readonly user: string }>
   readonly #features: FeatureLevel
 
   constructor(engine: QueueEngine, features: FeatureLevel) {
     this.#features = features
-    this.#stored = new DefinedMap(engine, DEFINITION_KIND)
+    this.#stored = new JournaledMap(engine, DEFINITION_KIND)
   }
 
   isFreeFor(user: string, host: string, name: string): boolean {
     return (this.#stored.all.get(stemOf(host, name))?.user ?? user) === user
   }
 
-  /** Makes it the user's newest reservation, unless another user has it. */
+  /** Reserves a name for a user, or refreshes the reservation, unless another user has it. */
   reserve(user: string, host: string, name: string): void {
     if (!this.#features.allows(TEMPORARY_NAMES) || !this.isFreeFor(user, host, name)) return
     this.#features.use(TEMPORARY_NAMES)
@@ -36,7 +36,7 @@ export class TemporaryNames {
     if (this.#stored.all.size > STEMS_MAX) this.#evict()
   }
 
-  /** The user with the most stems loses the oldest tenth. So a flood of names displaces those of its own user. */
+  /** Evicts the oldest tenth of the user with the most reservations, so that a flood hurts only its own user. */
   #evict(): void {
     const byUser = new Map<string, string[]>()
     let most: string[] = []

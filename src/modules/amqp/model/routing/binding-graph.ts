@@ -1,30 +1,30 @@
-import { SplitMap } from '../../../../base/split-map.ts'
+import { ShardedMap } from '../../../../base/split-map.ts'
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { BindingRow } from '../types/change.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
 import { type Table, tableOf } from '../types/table.ts'
-import { type Few, itemsOf, sizeOf, withItem, withoutItem } from './few.ts'
+import { itemsOf, type SmallSet, sizeOf, withItem, withoutItem } from './few.ts'
 import { filterOf, type LinkFilter } from './link-filter.ts'
 import { hasWildcard, TopicTrie } from './topic-trie.ts'
 
-/** More bindings to a deleted queue or exchange are freed in the background. */
-const FEW_LINKS = 256
+/** If a deleted queue or exchange has more bindings than this, they are freed in the background. */
+const SYNC_REMOVAL_LINKS_MAX = 256
 
-/** The bindings from an exchange. */
+/** An exchange as the source of its bindings. */
 export interface Source {
   readonly name: string
-  readonly byKey: Map<string, Few<Link>>
-  /** The keys with wildcards. */
+  readonly byKey: Map<string, SmallSet<Link>>
+  /** The binding keys that have wildcards. */
   patterns: TopicTrie | undefined
   isDeleted: boolean
 }
 
-/** The bindings to a queue or an exchange. */
+/** A queue or an exchange as the destination of its bindings. */
 export interface Destination {
   readonly kind: DestinationKind
   readonly name: string
-  links: Few<Link>
-  /** The number of the routing that has last reached it. */
+  links: SmallSet<Link>
+  /** The number of the last routing pass that reached this destination, so that no message arrives twice. */
   visit: number
   isDeleted: boolean
 }
@@ -40,14 +40,16 @@ export interface Link {
 }
 
 interface GraphOwner {
-  /** The call for a binding with a deleted end can come late, even after an equal one was added. */
+  /**
+   * Called when a binding is added or removed. For a deleted end, it can come late, even after an equal one is added.
+   */
   changed(link: Link, isAdded: boolean): void
-  /** Called if an exchange loses its last binding in the background. */
+  /** Called when background cleanup removes an exchange's last binding. */
   emptied(source: string): void
   inBackground(steps: Steps): void
 }
 
-/** A binding with a deleted end can stay in memory for some turns. */
+/** Whether both ends of a binding still exist. A dead binding can stay in memory for a few turns. */
 function isLive({ destination, source }: Link): boolean {
   return !destination.isDeleted && !source.isDeleted
 }
@@ -61,14 +63,14 @@ export function rowOf({ source, destination, key, argumentsText }: Link): Bindin
 }
 
 /**
- * The bindings of a virtual host. It knows their ends only by name, because a replay can bring a binding before
- * them. Iterations may pause, and skip what is removed meanwhile.
+ * A virtual host's bindings. It refers to queues and exchanges by name, because a journal replay can deliver a binding
+ * before them. Iterators may be paused, and skip what is removed meanwhile.
  */
 export class BindingGraph {
   readonly #sources = new Map<string, Source>()
   readonly #destinations = {
-    queue: new SplitMap<Destination>(),
-    exchange: new SplitMap<Destination>(),
+    queue: new ShardedMap<Destination>(),
+    exchange: new ShardedMap<Destination>(),
   }
   readonly #owner: GraphOwner
   #count = 0
@@ -81,7 +83,7 @@ export class BindingGraph {
     return this.#count
   }
 
-  /** Undefined without bindings. Those of a deleted destination count until they are freed. */
+  /** Returns an exchange's bindings, or undefined if it has none. Dead bindings count until they are freed. */
   source(name: string): Source | undefined {
     return this.#sources.get(name)
   }
@@ -107,11 +109,14 @@ export class BindingGraph {
     return liveOf(this.#destinations[kind].get(name)?.links)
   }
 
-  /** For the check after `removeTo`. Undefined without bindings, and empty if `emptied` reports them. */
+  /**
+   * Returns the exchanges bound to a destination, for auto-delete. Undefined if none; empty if `emptied` will report
+   * them.
+   */
   sourcesOf(kind: DestinationKind, name: string): string[] | undefined {
     const count = sizeOf(this.#destinations[kind].get(name)?.links)
     if (count === 0) return undefined
-    if (count > FEW_LINKS) return []
+    if (count > SYNC_REMOVAL_LINKS_MAX) return []
     return Array.from(this.to(kind, name), ({ source }) => source.name)
   }
 
@@ -173,13 +178,13 @@ export class BindingGraph {
     if (!source) return
     this.#sources.delete(name)
     source.isDeleted = true
-    // the map and the trie are dropped as a whole
+    // Only detach the destinations. The source's map and trie are dropped as a whole.
     this.#owner.inBackground(forEachInSteps(linksOf(source), (link) => this.#detach(link)))
   }
 
   removeTo(kind: DestinationKind, name: string): void {
     const destination = this.#destinations[kind].get(name)
-    if (destination && sizeOf(destination.links) > FEW_LINKS) {
+    if (destination && sizeOf(destination.links) > SYNC_REMOVAL_LINKS_MAX) {
       this.#destinations[kind].delete(name)
       destination.isDeleted = true
       this.#owner.inBackground(this.#freeing(destination))
@@ -208,6 +213,6 @@ function* linksOf({ byKey }: Source): Iterable<Link> {
   for (const links of byKey.values()) yield* itemsOf(links)
 }
 
-function* liveOf(links: Few<Link>): Iterable<Link> {
+function* liveOf(links: SmallSet<Link>): Iterable<Link> {
   for (const link of itemsOf(links)) if (isLive(link)) yield link
 }

@@ -3,25 +3,25 @@ import type { Binding } from '../types/definitions.ts'
 import type { MessageFormat } from '../types/message-format.ts'
 import type { Table } from '../types/table.ts'
 import type { Link, Source } from './binding-graph.ts'
-import type { Few } from './few.ts'
+import type { SmallSet } from './few.ts'
 
-/** A message on its way through exchanges. */
-export interface Walk {
+/** A message that is being routed through exchanges. */
+export interface RoutingPass {
   readonly message: QueueMessage
   readonly format: MessageFormat
-  /** Decoded at the first use. */
+  /** The message's headers, decoded on first use. */
   readonly headers: Table
-  follow(links: Few<Link>): void
+  follow(links: SmallSet<Link>): void
 }
 
-/** The checks throw HostError preconditionFailed. */
+/** The routing logic of an exchange type. Its checks throw HostError preconditionFailed. */
 export interface ExchangeType {
   readonly argumentNames?: readonly string[]
   checkArguments?(table: Table): void
   checkBinding?(binding: Binding): void
   /**
-   * Follows the bindings that match.
-   * @param table the arguments of the exchange
+   * Calls `walk.follow` for the bindings that match the message.
+   * @param table the exchange's arguments
    */
-  route(source: Source, walk: Walk, table: Table): void
+  route(source: Source, walk: RoutingPass, table: Table): void
 }

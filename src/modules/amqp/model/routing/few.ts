@@ -1,22 +1,22 @@
-/** A set that costs no memory until it gets a second item. Items must not be sets. */
-export type Few<Item> = Item | Set<Item> | undefined
+/** A set that allocates nothing until it has a second item. Items must not be sets. */
+export type SmallSet<Item> = Item | Set<Item> | undefined
 
-export function withItem<Item>(few: Few<Item>, item: Item): Few<Item> {
+export function withItem<Item>(few: SmallSet<Item>, item: Item): SmallSet<Item> {
   if (few === undefined) return item
   return (few instanceof Set ? few : new Set([few])).add(item)
 }
 
-/** The item must be in the set. */
-export function withoutItem<Item>(few: Few<Item>, item: Item): Few<Item> {
+/** Removes an item, which must be in the set. */
+export function withoutItem<Item>(few: SmallSet<Item>, item: Item): SmallSet<Item> {
   return few instanceof Set && few.delete(item) && few.size > 0 ? few : undefined
 }
 
-export function sizeOf<Item>(few: Few<Item>): number {
+export function sizeOf<Item>(few: SmallSet<Item>): number {
   return few instanceof Set ? few.size : Number(few !== undefined)
 }
 
-/** Skips the items that are removed during the iteration. */
-export function itemsOf<Item>(few: Few<Item>): Iterable<Item> {
+/** Iterates over the set, and skips items that are removed meanwhile. */
+export function itemsOf<Item>(few: SmallSet<Item>): Iterable<Item> {
   if (few === undefined) return []
   return few instanceof Set ? few : [few]
 }

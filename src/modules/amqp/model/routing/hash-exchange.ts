@@ -1,8 +1,8 @@
-import { unmet } from '../types/host-error.ts'
+import { invalidRequest } from '../types/host-error.ts'
 import type { MessageProperties } from '../types/message-format.ts'
 import { fieldOf, type Table, textOf, type Value } from '../types/table.ts'
 import type { Link } from './binding-graph.ts'
-import type { ExchangeType, Walk } from './exchange-type.ts'
+import type { ExchangeType, RoutingPass } from './exchange-type.ts'
 import { itemsOf } from './few.ts'
 import { fractionOf, hashOf } from './text-hash.ts'
 
@@ -13,23 +13,24 @@ const PROPERTIES = new Map<Value | undefined, keyof MessageProperties>([
 ])
 
 /**
- * Chooses one binding, whose key is its weight. Rendezvous hashing does not depend on the order of the bindings,
- * so restarts and leader changes move no key.
+ * The consistent-hash exchange, where a binding's key is its weight. Rendezvous hashing ignores the order of the
+ * bindings, so restarts and leader changes do not reassign routing keys.
  */
 export const HASH_EXCHANGE: ExchangeType = {
   argumentNames: ['hash-header', 'hash-property'],
 
   checkArguments({ 'hash-header': header, 'hash-property': property }) {
     if (header !== undefined && property !== undefined)
-      throw unmet('hash-header and hash-property are mutually exclusive')
-    if (header !== undefined && typeof header !== 'string') throw unmet('hash-header must be a string')
+      throw invalidRequest('hash-header and hash-property are mutually exclusive')
+    if (header !== undefined && typeof header !== 'string')
+      throw invalidRequest('hash-header must be a string')
     if (property !== undefined && !PROPERTIES.has(property))
-      throw unmet(`Unsupported property: ${plain(property)}`)
+      throw invalidRequest(`Unsupported property: ${plain(property)}`)
   },
 
   checkBinding({ key }) {
-    if (!/^[+-]?\d+$/.test(key)) throw unmet(`The binding key must be an integer: <<"${key}">>`)
-    if (Number(key) < 1) throw unmet('The binding key must be greater than 0')
+    if (!/^[+-]?\d+$/.test(key)) throw invalidRequest(`The binding key must be an integer: <<"${key}">>`)
+    if (Number(key) < 1) throw invalidRequest('The binding key must be greater than 0')
   },
 
   route(source, walk, table) {
@@ -48,7 +49,7 @@ export const HASH_EXCHANGE: ExchangeType = {
   },
 }
 
-function hashedValue(walk: Walk, table: Table): Value | undefined {
+function hashedValue(walk: RoutingPass, table: Table): Value | undefined {
   const header = table['hash-header']
   if (typeof header === 'string') return fieldOf(walk.headers, header)
   const property = PROPERTIES.get(table['hash-property'])

@@ -1,5 +1,5 @@
 import { typeOf } from '../rules/value-checks.ts'
-import { unmet } from '../types/host-error.ts'
+import { invalidRequest } from '../types/host-error.ts'
 import { fieldOf, isEqual, type Table, textOf } from '../types/table.ts'
 import type { ExchangeType } from './exchange-type.ts'
 import { itemsOf } from './few.ts'
@@ -8,9 +8,13 @@ import { FILTER_ARGUMENTS } from './link-filter.ts'
 export const HEADERS_EXCHANGE: ExchangeType = {
   checkBinding({ arguments: { 'x-match': mode = 'all' } }) {
     if (typeof mode !== 'string')
-      throw unmet(`Invalid x-match field type ${typeOf(mode)} (value ${textOf(mode)}); expected longstr`)
+      throw invalidRequest(
+        `Invalid x-match field type ${typeOf(mode)} (value ${textOf(mode)}); expected longstr`,
+      )
     if (!/^(all|any)(-with-x)?$/.test(mode))
-      throw unmet(`Invalid x-match field value <<"${mode}">>; expected all, any, all-with-x, or any-with-x`)
+      throw invalidRequest(
+        `Invalid x-match field value <<"${mode}">>; expected all, any, all-with-x, or any-with-x`,
+      )
   },
 
   route(source, walk) {
@@ -19,7 +23,7 @@ export const HEADERS_EXCHANGE: ExchangeType = {
   },
 }
 
-/** An argument without a value requires only that the header exists. */
+/** Whether headers match a binding's arguments. An argument without a value requires only that the header exists. */
 function matches(wanted: Table, headers: Table): boolean {
   const mode = wanted['x-match']
   const isAny = mode === 'any' || mode === 'any-with-x'

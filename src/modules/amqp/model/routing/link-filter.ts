@@ -2,21 +2,21 @@ import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { JmsHead } from '../jms-message/content.ts'
 import { compileSelector, type Selector } from '../jms-message/selector.ts'
-import { unmet } from '../types/host-error.ts'
+import { invalidRequest } from '../types/host-error.ts'
 import { NO_LOCAL_ARGUMENT, SELECTOR_ARGUMENT } from '../types/jms-format.ts'
 import type { Table, Value } from '../types/table.ts'
 
 export const FILTER_ARGUMENTS: readonly string[] = [SELECTOR_ARGUMENT, NO_LOCAL_ARGUMENT]
 
-/** Whether a binding whose key matches takes the message. */
+/** A binding's selector and no-local check, applied after its key has matched. */
 export type LinkFilter = (walk: { readonly message: QueueMessage; readonly jmsHead: JmsHead }) => boolean
 
-/** @throws HostError preconditionFailed */
+/** Validates a binding's selector and no-local arguments. @throws HostError preconditionFailed */
 export function checkFilter(table: Table): void {
   for (const name of FILTER_ARGUMENTS)
-    if (name in table && typeof table[name] !== 'string') throw unmet(`${name} must be a string`)
+    if (name in table && typeof table[name] !== 'string') throw invalidRequest(`${name} must be a string`)
   const selector = selectorOf(table[SELECTOR_ARGUMENT])
-  if (selector instanceof MqError) throw unmet(`invalid ${SELECTOR_ARGUMENT}: ${selector.message}`)
+  if (selector instanceof MqError) throw invalidRequest(`invalid ${SELECTOR_ARGUMENT}: ${selector.message}`)
 }
 
 /** Returns the filter of a binding whose arguments have passed `checkFilter`. */

@@ -1,4 +1,4 @@
-/** FNV-1a of a range of UTF-16 units. A change would move the keys of consistent-hash exchanges. */
+/** FNV-1a over UTF-16 code units. Do not change it: consistent-hash exchanges would reassign their keys. */
 export function hashOf(text: string, at = 0, end = text.length): number {
   let hash = 0x811c9dc5 | 0
   for (let index = at; index < end; index++) hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193)

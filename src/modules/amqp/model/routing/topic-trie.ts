@@ -10,9 +10,9 @@ class TrieNode {
   readonly word: string
   /** The pattern that ends here. */
   pattern: string | undefined
-  /** The step of a search that has last reached it. */
+  /** The last search step that reached this node. */
   step = 0
-  /** An only child, or lists of children by the hash of their word. So a search need not cut words from its key. */
+  /** A single child, or children by the hash of their word, so that a search needs no substrings of the key. */
   children: TrieNode | Map<number, TrieNode[]> | undefined
 
   constructor(word: string) {
@@ -80,7 +80,7 @@ export class TopicTrie {
     isEmptied(this.#root)
   }
 
-  /** Finds the patterns that match a key. Call `next` until it has returned all of them. An empty key has no word. */
+  /** Starts a search for the patterns that match a key. The caller must exhaust `next`. An empty key has no words. */
   search(key: string): void {
     this.#step++
     this.#reach(this.#root)

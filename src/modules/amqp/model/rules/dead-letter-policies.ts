@@ -2,11 +2,13 @@ import { NamePattern } from '../../../../base/name-pattern.ts'
 import type { Policy } from '../types/definitions.ts'
 import { fitsDeadLetterRule } from './jms-rules.ts'
 
-/** Keys of a policy. Without `overflow` or a dead-letter exchange, the limit of an operator policy would drop messages. */
+/**
+ * The policy keys that can drop messages. Keys such as `overflow` stay, or an operator policy's limit would drop some.
+ */
 const LIMITS = /^(message-ttl|expires|max-length.*)$/
 const LIMITS_AND_RULE = /^(message-ttl|expires|max-length.*|.*delivery-limit|jms-dead-letter-queue)$/
 
-/** The policies of a virtual host that name dead-letter queues, and what those queues are spared. */
+/** Finds the policies that name dead-letter queues, and the policy keys that must not apply to those queues. */
 export class DeadLetterPolicies {
   readonly #all: readonly Policy[]
 
@@ -14,19 +16,22 @@ export class DeadLetterPolicies {
     this.#all = [...policies].filter((each) => deadLetterRuleIn(each) !== undefined)
   }
 
-  /** Whether a policy of at least this priority sends dead letters to the queue. */
-  names(queue: string, priorityMin: number = Number.NEGATIVE_INFINITY): boolean {
+  /** Whether a policy with at least this priority sends dead letters to the queue. */
+  isDeadLetterTarget(queue: string, priorityMin: number = Number.NEGATIVE_INFINITY): boolean {
     return this.#all.some(
       (each) => each.priority >= priorityMin && fitsDeadLetterRule(queue, deadLetterRuleIn(each)),
     )
   }
 
-  /** A policy that asks for dead letters must not destroy its own. One for all queues must not destroy those of others either. */
+  /**
+   * Returns the policy keys to skip for a queue, so that a policy drops neither its own dead letters nor, if it matches
+   * all queues, those of other policies.
+   */
   omittedKeys(policy: Policy, queue: string): RegExp | undefined {
     const rule = deadLetterRuleIn(policy)
     if (rule === undefined) return undefined
     if (fitsDeadLetterRule(queue, rule)) return LIMITS_AND_RULE
-    if (!this.names(queue, policy.priority) || !matchesAllNames(policy)) return undefined
+    if (!this.isDeadLetterTarget(queue, policy.priority) || !matchesAllNames(policy)) return undefined
     return rule === '' ? LIMITS_AND_RULE : LIMITS
   }
 }
@@ -36,7 +41,7 @@ export function deadLetterRuleIn({ definition }: Pick<Policy, 'definition'>): st
   return typeof rule === 'string' ? rule : undefined
 }
 
-/** Tries a name that no pattern for certain queues has in mind. */
+/** Whether a policy matches every queue. It tests a name that no specific pattern would match. */
 function matchesAllNames({ pattern }: Policy): boolean {
   return new NamePattern(pattern).search('\0') === true
 }

@@ -6,18 +6,18 @@ import { DEFAULT_FORMAT } from '../types/message-format.ts'
 import type { Table, Value } from '../types/table.ts'
 import { type JmsRules, jmsRulesOf, type RuleContext } from './jms-rules.ts'
 import type { Declaration } from './queue-arguments.ts'
-import { merged, settingOfArgument } from './settings.ts'
+import { mergeSettings, settingOfArgument } from './settings.ts'
 
 const NO_LIMIT = Number.POSITIVE_INFINITY
 
 /** RabbitMQ 4.2's quorum queues have two priorities, which they deliver in the ratio 2:1. */
-const QUORUM = { highFrom: 5, overtakesMax: 2 } as const
+const QUORUM_PRIORITIES = { highFrom: 5, overtakesMax: 2 } as const
 
 export const QUORUM_DELIVERY_LIMIT = 20
 
 const JMS_PRIORITY_MAX = 9
 
-/** The rules that follow from a declaration and its policies. */
+/** A queue's effective rules, computed from its declaration and its policies. */
 export class EffectiveRules implements QueueRules {
   readonly ttlMs: number
   readonly unusedMsMax: number
@@ -37,16 +37,16 @@ export class EffectiveRules implements QueueRules {
   readonly hasOwnReturnsMax: boolean
   readonly requeuesAtBack: boolean
   readonly hasDeadLetters: boolean
-  /** Whether a dead letter waits until it has destinations, and all of them take it. */
+  /** Whether a dead letter is kept until it has a route and all its destinations accept it (at-least-once). */
   readonly holdsDeadLetters: boolean
   readonly jms: JmsRules
   readonly policies: AppliedPolicies
-  /** Arguments and policies together, by policy key. */
+  /** The queue's arguments merged with its policies, keyed as in policies. */
   readonly settings: Table
   readonly #isQuorum: boolean
   readonly #allowsNewRules: boolean
-  /** A JMS queue stores its messages by priority in any case, so that a policy can reorder its backlog. */
-  readonly #levels: 'jms' | QueueType
+  /** The priority scheme. JMS queues always store by priority, so that a later policy can reorder their backlog. */
+  readonly #priorityScheme: 'jms' | QueueType
   readonly #priorityMax: number
 
   constructor(declaration: Declaration, policies: AppliedPolicies, context: RuleContext) {
@@ -56,10 +56,12 @@ export class EffectiveRules implements QueueRules {
     this.jms = jms
     this.#isQuorum = isQuorum
     this.#allowsNewRules = context.allowsNewRules
-    this.#levels = jms.isJmsQueue || jms.hasPriorities ? 'jms' : declaration.type
-    this.#priorityMax = limitOf(settings['max-priority'] ?? (this.#levels === 'jms' ? JMS_PRIORITY_MAX : 0))
+    this.#priorityScheme = jms.isJmsQueue || jms.hasPriorities ? 'jms' : declaration.type
+    this.#priorityMax = limitOf(
+      settings['max-priority'] ?? (this.#priorityScheme === 'jms' ? JMS_PRIORITY_MAX : 0),
+    )
     const hasPriorities = jms.hasPriorities || 'max-priority' in settings
-    this.ignoresPriority = !hasPriorities && this.#levels !== 'quorum'
+    this.ignoresPriority = !hasPriorities && this.#priorityScheme !== 'quorum'
     this.hasOwnOrder = hasPriorities || !context.allowsNewRules
     this.policies = policies
     this.settings = settings
@@ -70,7 +72,7 @@ export class EffectiveRules implements QueueRules {
     this.bytesMax = limitOf(settings['max-length-bytes'])
     this.overflow = overflowOf(settings, isQuorum)
     this.mayOvershoot = isQuorum
-    this.overtakesMax = this.#levels === 'quorum' ? QUORUM.overtakesMax : NO_LIMIT
+    this.overtakesMax = this.#priorityScheme === 'quorum' ? QUORUM_PRIORITIES.overtakesMax : NO_LIMIT
     this.servesOnArrival = !jms.isJmsQueue
     this.singleConsumer = singleConsumerOf(settings, isQuorum)
     this.flagsOnlyReturns = jms.isJmsQueue
@@ -89,18 +91,18 @@ export class EffectiveRules implements QueueRules {
   }
 
   levelOf(given: number, lacksPriority = false): number {
-    const priority = lacksPriority && this.#levels === 'jms' ? DEFAULT_PRIORITY : given
-    return this.#levels === 'quorum'
-      ? Number(priority >= QUORUM.highFrom)
+    const priority = lacksPriority && this.#priorityScheme === 'jms' ? DEFAULT_PRIORITY : given
+    return this.#priorityScheme === 'quorum'
+      ? Number(priority >= QUORUM_PRIORITIES.highFrom)
       : Math.min(priority, this.#priorityMax)
   }
 
-  /** `deadLetterQueueFor` keeps those that a client of JMS has sent with a time to live. */
+  /** Whether an expired message needs dead-letter handling, because a JMS client may have set its TTL. */
   reportsExpired({ format, ttlMs }: QueueMessage): boolean {
     return this.#allowsNewRules && ttlMs >= 0 && format !== DEFAULT_FORMAT
   }
 
-  /** Describes the settings that have no effect in this combination, as in RabbitMQ. */
+  /** Lists the settings that have no effect in this combination, as in RabbitMQ. */
   conflicts(): string[] {
     const { settings } = this
     const conflicts: string[] = []
@@ -134,7 +136,7 @@ function ownReturnsMaxOf(
   { returnsMax }: JmsRules,
   context: RuleContext,
 ): number | undefined {
-  // a policy for all queues must not drop dead letters
+  // A dead-letter queue ignores a policy's delivery limit, which would drop its dead letters.
   const given = context.isDeadLetterQueue
     ? declaration.arguments['x-delivery-limit']
     : settings['delivery-limit']
@@ -145,9 +147,9 @@ function settingsOf(declaration: Declaration, policy: Table): Table {
   const own: Record<string, Value> = {}
   for (const [name, value] of Object.entries(declaration.arguments))
     if (settingOfArgument(name)) own[name.slice(2)] = value
-  // the only setting in which RabbitMQ prefers the policy to the argument
+  // `overflow` is the only setting for which RabbitMQ prefers the policy to the argument.
   if (declaration.type === 'quorum' && policy.overflow) own.overflow = policy.overflow
-  return merged(policy, own)
+  return mergeSettings(policy, own)
 }
 
 function limitOf(value: Value | undefined): number {

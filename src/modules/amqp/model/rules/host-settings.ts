@@ -1,29 +1,29 @@
-import { HOST_FLAGS } from '../../../../protocol/catalogue/hosts.ts'
-import { type HostSettings, QUEUE_TYPES } from '../types/definitions.ts'
-import { unmet } from '../types/host-error.ts'
+import { VHOST_FLAGS } from '../../../../protocol/catalogue/hosts.ts'
+import { QUEUE_TYPES, type VhostSettings } from '../types/definitions.ts'
+import { invalidRequest } from '../types/host-error.ts'
 import { checkName, storedText } from './value-checks.ts'
 
-/** @throws MqError invalidParameter */
-export function changedHost(
+/** Applies changes to a virtual host's settings, and validates them. @throws MqError invalidParameter */
+export function changedVhostSettings(
   name: string,
-  before: HostSettings,
-  changes: Partial<HostSettings>,
-): HostSettings {
+  before: VhostSettings,
+  changes: Partial<VhostSettings>,
+): VhostSettings {
   const settings = { ...before, ...changes }
-  for (const flag of HOST_FLAGS) if (!settings[flag]) delete settings[flag]
-  checkHost(name, settings)
+  for (const flag of VHOST_FLAGS) if (!settings[flag]) delete settings[flag]
+  checkVhostSettings(name, settings)
   return settings
 }
 
-function checkHost(name: string, settings: HostSettings): void {
-  if (name === '') throw unmet('the vhost name is empty')
+function checkVhostSettings(name: string, settings: VhostSettings): void {
+  if (name === '') throw invalidRequest('the vhost name is empty')
   checkName('the vhost name', name)
   storedText({ ...settings })
   if (!QUEUE_TYPES.includes(settings.defaultQueueType))
-    throw unmet(`unsupported queue type '${settings.defaultQueueType}'`)
+    throw invalidRequest(`unsupported queue type '${settings.defaultQueueType}'`)
   for (const [key, limit] of Object.entries(settings.limits)) {
     if (key !== 'max-connections' && key !== 'max-queues')
-      throw unmet(`unknown limit '${key}'; use max-connections or max-queues`)
-    if (!Number.isInteger(limit)) throw unmet(`${key} must be an integer, got ${limit}`)
+      throw invalidRequest(`unknown limit '${key}'; use max-connections or max-queues`)
+    if (!Number.isInteger(limit)) throw invalidRequest(`${key} must be an integer, got ${limit}`)
   }
 }

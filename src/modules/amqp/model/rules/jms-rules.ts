@@ -4,38 +4,41 @@ import type { Declaration } from './queue-arguments.ts'
 
 export const DEAD_LETTER_QUEUE_ARGUMENT = 'x-jms-dead-letter-queue'
 
-/** The name is that of ActiveMQ Classic. */
+/** The default dead-letter queue, named as in ActiveMQ Classic. */
 const DEFAULT_DEAD_LETTER_QUEUE = 'ActiveMQ.DLQ'
 
-/** For consumers that set no limit themselves: ten deliveries, as in Artemis. */
+/** The default redelivery limit for JMS consumers: ten deliveries in total, as in Artemis. */
 export const JMS_RETURNS_MAX = 9
 
-/** In the name of a dead-letter queue, it stands for the queue in which the message has died. */
+/** In a dead-letter queue's name, this is replaced by the name of the queue where the message died. */
 const PLACEHOLDER = '{queue}'
 
 const NAME_BYTES_MAX = 255
 
-/** What the keys with the prefix `jms-` mean for a queue. */
+/** A queue's rules from its `jms-` settings. */
 export interface JmsRules {
-  /** Whether a client of JMS or STOMP has created it. */
+  /** Whether a JMS or STOMP client has created the queue. */
   readonly isJmsQueue: boolean
   readonly isSubscription: boolean
   readonly dropsExpired: boolean
-  /** Can have the placeholder. Undefined: dead messages are dropped. */
+  /** The dead-letter queue's name, which can contain `{queue}`. Undefined: dead messages are dropped. */
   readonly deadLetterQueue: string | undefined
-  /** Otherwise the dead-letter queue gets only what clients of JMS or STOMP give up, or have sent with an expiry. */
+  /** If false, the dead-letter queue gets only messages that JMS or STOMP clients rejected, or sent with an expiry. */
   readonly isForAllDeaths: boolean
-  /** Undefined if no key sets it. */
+  /** The most redeliveries of a message. Undefined if `jms-delivery-limit` is not set. */
   readonly returnsMax: number | undefined
   readonly hasPriorities: boolean
 }
 
 export interface RuleContext {
-  /** See `QueueEngine.allowsNewRules`. */
+  /** Whether the feature level allows the queue rules that differ from version 0.12.0. */
   readonly allowsNewRules: boolean
-  /** See `HostSettings`. */
+  /** Whether the virtual host turns off the default delivery limit of quorum queues. */
   readonly lacksDeliveryLimit?: boolean
-  /** See `fitsDeadLetterRule`. Such a queue has no delivery limit, and passes what dies in it to the default one. */
+  /**
+   * Whether the queue gets dead letters. It then has no delivery limit, and its own go to the default dead-letter
+   * queue.
+   */
   readonly isDeadLetterQueue?: boolean
 }
 
@@ -60,7 +63,7 @@ export function jmsRulesOf(declaration: Declaration, settings: Table, context: R
 }
 
 function deadLetterRuleOf(name: string, { isDurable }: Declaration): string | undefined {
-  // short-lived queues would leave ever more dead-letter queues behind
+  // Non-durable queues share the default, or they would leave ever more dead-letter queues behind.
   return name.includes(PLACEHOLDER) && !isDurable ? DEFAULT_DEAD_LETTER_QUEUE : name || undefined
 }
 
@@ -69,13 +72,16 @@ function returnsMaxOf(deliveryLimit: Value | undefined): number | undefined {
   return deliveryLimit < 0 ? Number.POSITIVE_INFINITY : deliveryLimit - 1
 }
 
-/** The dead-letter queue of one queue. @param rule see `JmsRules.deadLetterQueue` */
+/** Returns the name of a queue's dead-letter queue. @param rule the name, which can contain `{queue}` */
 export function deadLetterQueueOf(queue: string, rule: string): string {
   const name = rule.replace(PLACEHOLDER, () => queue)
   return Buffer.byteLength(name) > NAME_BYTES_MAX ? DEFAULT_DEAD_LETTER_QUEUE : name
 }
 
-/** Whether a queue gets dead letters. Its name decides, because a consumer can create it before the first dead letter. @param rule see `JmsRules.deadLetterQueue` */
+/**
+ * Whether a queue is a dead-letter queue. Its name decides, because a consumer can create it before the first dead
+ * letter. @param rule the configured name, which can contain `{queue}`
+ */
 export function fitsDeadLetterRule(name: string, rule = ''): boolean {
   const at = rule.indexOf(PLACEHOLDER)
   if (name === DEFAULT_DEAD_LETTER_QUEUE || name === rule) return true
@@ -83,11 +89,11 @@ export function fitsDeadLetterRule(name: string, rule = ''): boolean {
 }
 
 /** Whether queue arguments or policy keys give each queue its own dead-letter queue. */
-export function namesOwnQueues(table: Table, prefix = ''): boolean {
+export function hasPerQueueDeadLetters(table: Table, prefix = ''): boolean {
   return String(table[`${prefix}jms-dead-letter-queue`]).includes(PLACEHOLDER)
 }
 
-/** Whether queue arguments or policy keys need the feature `jms`. */
+/** Whether queue arguments or policy keys need the format feature `jms`. */
 export function hasJmsSetting(table: Table, prefix = ''): boolean {
   return ['jms', 'jms-dead-letter-queue', 'jms-delivery-limit'].some(
     (key) => table[prefix + key] !== undefined,

@@ -2,7 +2,7 @@ import type { Logger } from '../../../../base/host.ts'
 import { NamePattern } from '../../../../base/name-pattern.ts'
 import type { PolicyKind } from '../types/change.ts'
 import { type Policy, QUEUE_TYPES, type QueueType } from '../types/definitions.ts'
-import { unmet } from '../types/host-error.ts'
+import { invalidRequest } from '../types/host-error.ts'
 import { textOf } from '../types/table.ts'
 import { isSettingOf, SETTINGS } from './settings.ts'
 import { checkName } from './value-checks.ts'
@@ -53,7 +53,7 @@ export class PolicyList {
     this.#ranked = undefined
   }
 
-  /** The highest priority first, and then by name. */
+  /** Yields the policies that match a name, ordered by descending priority and then by name. */
   *matches(target: PolicyTarget, name: string): Iterable<Policy> {
     this.#ranked ??= [...this.#byName.values()].sort(
       ({ policy: a }, { policy: b }) => b.priority - a.priority || (a.name < b.name ? -1 : 1),
@@ -71,31 +71,32 @@ export class PolicyList {
   }
 }
 
-/** Returns what a policy can match. A key excludes the queues that do not have it. */
+/** Returns the types that a policy can match. A queue type that does not support one of its keys is excluded. */
 export function targetsOf({ applyTo, definition }: Pick<Policy, 'applyTo' | 'definition'>): PolicyTarget[] {
-  // RabbitMQ lets a policy with queue-version match all types
+  // RabbitMQ lets a policy with `queue-version` match all queue types.
   const keys = Object.keys(definition).filter((key) => key !== 'queue-version')
   const fits = (target: PolicyTarget): boolean =>
     target === 'exchange' || keys.every((key) => isSettingOf(target, key))
   return TARGETS.get(applyTo)?.filter(fits) ?? []
 }
 
-/** @throws MqError invalidParameter */
+/** Validates a policy. @throws MqError invalidParameter */
 export function checkPolicy(kind: PolicyKind, policy: Policy): void {
   checkName('the policy name', policy.name)
   if (!TARGETS.has(policy.applyTo))
-    throw unmet(
+    throw invalidRequest(
       `apply-to '${policy.applyTo}' unrecognised; should be one of: ${[...TARGETS.keys()].join(', ')}`,
     )
-  if (!Number.isFinite(policy.priority)) throw unmet('priority must be a number')
-  if (new NamePattern(policy.pattern).search('') === undefined) throw unmet('the pattern is too slow')
+  if (!Number.isFinite(policy.priority)) throw invalidRequest('priority must be a number')
+  if (new NamePattern(policy.pattern).search('') === undefined)
+    throw invalidRequest('the pattern is too slow')
   const entries = Object.entries(policy.definition)
-  if (entries.length === 0) throw unmet('no policy provided')
+  if (entries.length === 0) throw invalidRequest('no policy provided')
   const unknown: string[] = []
   for (const [key, value] of entries) {
     const setting = SETTINGS.get(key)
     if (!setting?.policy || (kind === 'operatorPolicy' && setting.policy === 'user')) unknown.push(key)
-    else if (setting.check(value)) throw unmet(`${textOf(value)} is not a valid ${key} value`)
+    else if (setting.check(value)) throw invalidRequest(`${textOf(value)} is not a valid ${key} value`)
   }
-  if (unknown.length > 0) throw unmet(`${textOf(unknown)} are not recognised policy settings`)
+  if (unknown.length > 0) throw invalidRequest(`${textOf(unknown)} are not recognised policy settings`)
 }

@@ -1,11 +1,11 @@
 import type { QueueShape } from '../../../../broker/queues/model/queue.ts'
 import { QUEUE_TYPES, type QueueDefinition, type QueueType } from '../types/definitions.ts'
-import { unmet } from '../types/host-error.ts'
+import { invalidRequest } from '../types/host-error.ts'
 import { type Table, tableOf } from '../types/table.ts'
 import { isSettingOf, SETTINGS, settingOfArgument } from './settings.ts'
 import { checkArgument, checkEquivalent, checkExchangeArgument, integer } from './value-checks.ts'
 
-/** A definition whose arguments have `x-queue-type`. */
+/** A queue definition with a resolved type, which is also in its argument `x-queue-type`. */
 export interface Declaration extends Omit<QueueDefinition, 'name'> {
   readonly type: QueueType
 }
@@ -25,14 +25,14 @@ export function declarationOf(shape: QueueShape): Declaration {
   if (!declaration) {
     const { details, isAutoDelete, lifetime } = shape
     const flags = { isDurable: lifetime === 'durable', isExclusive: lifetime === 'connection', isAutoDelete }
-    declaration = completed({ ...flags, arguments: tableOf(details || '{}') }, 'classic')
+    declaration = withQueueType({ ...flags, arguments: tableOf(details || '{}') }, 'classic')
     byShape.set(shape, declaration)
   }
   return declaration
 }
 
-/** Adds the type. The default one applies only to a queue that can have it. */
-export function completed(given: Omit<QueueDefinition, 'name'>, defaultType: QueueType): Declaration {
+/** Resolves a queue's type. The default type applies only if the queue's flags allow it. */
+export function withQueueType(given: Omit<QueueDefinition, 'name'>, defaultType: QueueType): Declaration {
   const { isAutoDelete, isExclusive } = given
   const table: Table = {
     'x-queue-type': classicProperty(given) ? 'classic' : defaultType,
@@ -56,7 +56,7 @@ export function checkNewQueue(title: string, declaration: Declaration): void {
   if (table['x-dead-letter-exchange'] === undefined)
     checkArgument(title, table, 'x-dead-letter-routing-key', () => 'routing_key_but_no_dlx_defined')
   const property = type !== 'classic' && classicProperty(declaration)
-  if (property) throw unmet(`invalid property '${property}' for ${title}`)
+  if (property) throw invalidRequest(`invalid property '${property}' for ${title}`)
 }
 
 export function checkSameQueue(title: string, received: Declaration, shape: QueueShape): void {
@@ -72,7 +72,7 @@ export function checkSameQueue(title: string, received: Declaration, shape: Queu
   checkEquivalent(title, names, { received: fieldsOf(received), current: fieldsOf(current) })
 }
 
-/** Names the arguments of a repeated declaration that `checkSameQueue` allows to differ, and that do differ. */
+/** Lists the arguments that differ in a repeated declaration, but are tolerated and not applied. */
 export function unappliedArguments({ arguments: received }: Declaration, shape: QueueShape): string[] {
   const current = declarationOf(shape).arguments
   return Object.keys(received).filter(
@@ -87,10 +87,10 @@ export function checkConsumer(title: string, type: QueueType, table: Table): voi
 
 function refuseArguments(title: string, type: QueueType, table: Table, names: readonly string[]): void {
   const name = names.find((each) => table[each] !== undefined)
-  if (name) throw unmet(`invalid arg '${name}' for ${title} of queue type rabbit_${type}_queue`)
+  if (name) throw invalidRequest(`invalid arg '${name}' for ${title} of queue type rabbit_${type}_queue`)
 }
 
-/** Names a property that only classic queues can have. */
+/** Returns the name of a queue's flag that only classic queues may have, if there is one. */
 function classicProperty(queue: Omit<QueueDefinition, 'name'>): string | undefined {
   if (queue.isAutoDelete) return 'auto-delete'
   if (queue.isExclusive) return 'exclusive-owner'

@@ -1,7 +1,7 @@
 import type { Logger } from '../../../../base/host.ts'
 import type { Queue, QueueShape } from '../../../../broker/queues/model/queue.ts'
 import type { PolicyKind } from '../types/change.ts'
-import type { AppliedPolicies, ExchangeDefinition, HostSettings, Policy } from '../types/definitions.ts'
+import type { AppliedPolicies, ExchangeDefinition, Policy, VhostSettings } from '../types/definitions.ts'
 import { NO_FIELDS, type Table } from '../types/table.ts'
 import { DeadLetterPolicies, deadLetterRuleIn } from './dead-letter-policies.ts'
 import { EffectiveRules } from './effective-rules.ts'
@@ -14,33 +14,33 @@ import {
 } from './jms-rules.ts'
 import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
-import { merged } from './settings.ts'
+import { mergeSettings } from './settings.ts'
 
 interface Match {
   readonly applied: AppliedPolicies
-  /** By `RuleContext.allowsNewRules`. */
+  /** The cached rules per queue shape, indexed by `allowsNewRules` (0 or 1). */
   readonly rules: readonly WeakMap<QueueShape, EffectiveRules>[]
 }
 
 /** Applies the policies of a virtual host. Queues with the same shape and policies share their rules. */
-export class RuleBook {
+export class PolicyResolver {
   readonly lists: Readonly<Record<PolicyKind, PolicyList>>
   readonly #log: Logger
   readonly #level: Pick<RuleContext, 'allowsNewRules'>
-  readonly #settingsOf: () => HostSettings
-  /** By the names of the policy and the operator policy. */
+  readonly #settingsOf: () => VhostSettings
+  /** The cached policy combinations, by policy name and then by operator policy name. */
   readonly #matches = new Map<string | undefined, Map<string | undefined, Match>>()
   #byExchange = new WeakMap<ExchangeDefinition, AppliedPolicies>()
   #deadLetterPolicies: DeadLetterPolicies | undefined
 
-  constructor(log: Logger, level: Pick<RuleContext, 'allowsNewRules'>, settingsOf: () => HostSettings) {
+  constructor(log: Logger, level: Pick<RuleContext, 'allowsNewRules'>, settingsOf: () => VhostSettings) {
     this.lists = { policy: new PolicyList(log), operatorPolicy: new PolicyList(log) }
     this.#log = log
     this.#level = level
     this.#settingsOf = settingsOf
   }
 
-  /** Call this after a change of a list, or of the host's default delivery limit. */
+  /** Clears the caches. Call this after a policy or the virtual host's default delivery limit has changed. */
   refresh(): void {
     this.#matches.clear()
     this.#byExchange = new WeakMap()
@@ -53,7 +53,7 @@ export class RuleBook {
     )
   }
 
-  /** @param allowsNewRules default: as the feature level says */
+  /** Returns a queue's effective rules. @param allowsNewRules default: as the feature level says */
   rulesOf({ name, shape }: Queue, allowsNewRules: boolean = this.#level.allowsNewRules): EffectiveRules {
     const declaration = declarationOf(shape)
     const match = this.#match(declaration.type, name, allowsNewRules)
@@ -67,14 +67,14 @@ export class RuleBook {
       if (settings.length > 0)
         this.#log.warn({ vhost: shape.space, queue: name, settings }, 'some queue settings have no effect')
     }
-    const isNamed = allowsNewRules && this.#deadLetters.names(name)
+    const isNamed = allowsNewRules && this.#deadLetters.isDeadLetterTarget(name)
     if (!isNamed && !fitsDeadLetterRule(name, rules.jms.deadLetterQueue)) return rules
     const ownRule = allowsNewRules ? deadLetterRuleIn(match.applied) : undefined
-    // that argument only marks a queue that the broker has created
+    // If the argument names the queue itself, it only marks a broker-created queue, so the policy overrides it.
     const { [DEAD_LETTER_QUEUE_ARGUMENT]: mark, ...others } = declaration.arguments
     const unmarked =
       ownRule !== undefined && mark === name ? { ...declaration, arguments: others } : declaration
-    // with a further dead-letter queue, its limits drop nothing
+    // If the policy names a further dead-letter queue, this queue's limits drop nothing and can apply.
     return new EffectiveRules(unmarked, match.applied, { ...context, isDeadLetterQueue: !ownRule })
   }
 
@@ -94,7 +94,7 @@ export class RuleBook {
 
   #match(target: PolicyTarget, name: string, allowsNewRules = true): Match {
     const { operatorPolicy, policy } = this.lists
-    // in 0.12.0, a policy with a key of JMS matches no quorum queue
+    // In 0.12.0, a policy with a JMS key matches no quorum queue.
     const skipsJms = !allowsNewRules && target === 'quorum'
     const find = (list: PolicyList): Policy | undefined => {
       for (const each of list.matches(target, name))
@@ -108,7 +108,7 @@ export class RuleBook {
     const matches = this.#matches.get(key) ?? new Map<string | undefined, Match>()
     let match = matches.get(operator?.name)
     if (!match) {
-      const definition = merged(
+      const definition = mergeSettings(
         without(user?.definition ?? NO_FIELDS, omitted),
         operator?.definition ?? NO_FIELDS,
       )

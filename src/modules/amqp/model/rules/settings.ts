@@ -1,18 +1,18 @@
 import { QUEUE_TYPES, type QueueType } from '../types/definitions.ts'
-import { OWN_QUEUE } from '../types/jms-format.ts'
+import { JMS_INTERNAL_QUEUE } from '../types/jms-format.ts'
 import type { Table, Value } from '../types/table.ts'
 import { type Check, FLAG, integer, NAME, oneOf, text } from './value-checks.ts'
 
 interface Setting {
   readonly check: Check
-  /** Queues of other types refuse the argument, and do not match a policy with the key. Default: all. */
+  /** The queue types with this setting. Others refuse the argument, and skip policies with the key. Default: all. */
   readonly types?: readonly QueueType[]
-  /** `user`: policies may have it. `operator`: operator policies too. Default: it is only an argument. */
+  /** `user`: allowed in policies. `operator`: also in operator policies. Default: allowed only as a queue argument. */
   readonly policy?: 'user' | 'operator'
   readonly isPolicyOnly?: true
-  /** Whether a repeated declaration may differ in it. */
+  /** Whether a repeated declaration may have a different value. */
   readonly isLoose?: true
-  /** Whether it tunes RabbitMQ's storage or placement, and so has no effect here. */
+  /** Whether the setting only tunes RabbitMQ's storage or placement, and so has no effect here. */
   readonly isInert?: true
 }
 
@@ -23,31 +23,34 @@ const LOCATOR = oneOf(
   ['client-local', 'balanced', 'random', 'least-leaders', 'min-masters'],
   'invalid_queue_locator_arg',
 )
-const UNRESERVED = text((name) => !/^amq\.|[\r\n]/.test(name) && !OWN_QUEUE.test(name), 'invalid_queue_name')
-const NOT_ITSELF = text((name) => name !== '{queue}', 'invalid_queue_name')
-const QUEUES = ['classic', 'quorum'] as const
+const UNRESERVED = text(
+  (name) => !/^amq\.|[\r\n]/.test(name) && !JMS_INTERNAL_QUEUE.test(name),
+  'invalid_queue_name',
+)
+const NOT_BARE_PLACEHOLDER = text((name) => name !== '{queue}', 'invalid_queue_name')
+const NON_STREAM_TYPES = ['classic', 'quorum'] as const
 
-/** The settings of RabbitMQ 4.2, and those for JMS, by their policy key. A queue argument has the prefix `x-`. */
+/** The queue settings of RabbitMQ 4.2 and of JMS, by policy key. As queue arguments, they have the prefix `x-`. */
 export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
   Object.entries<Setting>({
-    expires: { check: integer(1, TEN_YEARS_MS), types: QUEUES, policy: 'operator' },
-    'message-ttl': { check: integer(0, TEN_YEARS_MS), types: QUEUES, policy: 'operator' },
-    'dead-letter-exchange': { check: NAME, types: QUEUES, policy: 'user' },
-    'dead-letter-routing-key': { check: NAME, types: QUEUES, policy: 'user' },
+    expires: { check: integer(1, TEN_YEARS_MS), types: NON_STREAM_TYPES, policy: 'operator' },
+    'message-ttl': { check: integer(0, TEN_YEARS_MS), types: NON_STREAM_TYPES, policy: 'operator' },
+    'dead-letter-exchange': { check: NAME, types: NON_STREAM_TYPES, policy: 'user' },
+    'dead-letter-routing-key': { check: NAME, types: NON_STREAM_TYPES, policy: 'user' },
     'dead-letter-strategy': {
       check: oneOf(['at-most-once', 'at-least-once'], 'invalid_dlx_strategy'),
       types: ['quorum'],
       policy: 'user',
     },
-    'max-length': { check: COUNT, types: QUEUES, policy: 'operator' },
+    'max-length': { check: COUNT, types: NON_STREAM_TYPES, policy: 'operator' },
     'max-length-bytes': { check: COUNT, policy: 'operator' },
     'max-priority': { check: integer(0, 255, 'max_value_exceeded'), types: ['classic'] },
     overflow: {
       check: oneOf(['drop-head', 'reject-publish', 'reject-publish-dlx'], 'invalid_overflow'),
-      types: QUEUES,
+      types: NON_STREAM_TYPES,
       policy: 'operator',
     },
-    'single-active-consumer': { check: FLAG, types: QUEUES },
+    'single-active-consumer': { check: FLAG, types: NON_STREAM_TYPES },
     'queue-type': { check: oneOf(QUEUE_TYPES, `"unsupported queue type '%'"`) },
     'delivery-limit': { check: integer(), types: ['quorum'], policy: 'operator' },
     'max-age': {
@@ -58,23 +61,23 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     'consumer-timeout': { check: COUNT, policy: 'user', isLoose: true },
     jms: {
       check: oneOf(['queue', 'temporary', 'subscription', 'shared'], 'invalid_jms_kind'),
-      types: QUEUES,
+      types: NON_STREAM_TYPES,
       isLoose: true,
     },
     'jms-interest': { check: () => undefined, types: ['classic'], isLoose: true },
     'jms-dead-letter-queue': {
-      check: (value) => NAME(value) ?? UNRESERVED(value) ?? NOT_ITSELF(value),
-      types: QUEUES,
+      check: (value) => NAME(value) ?? UNRESERVED(value) ?? NOT_BARE_PLACEHOLDER(value),
+      types: NON_STREAM_TYPES,
       policy: 'user',
       isLoose: true,
     },
     'jms-delivery-limit': {
       check: (value) => integer(value === -1 ? -1 : 1)(value),
-      types: QUEUES,
+      types: NON_STREAM_TYPES,
       policy: 'operator',
       isLoose: true,
     },
-    'jms-priorities': { check: FLAG, types: QUEUES, policy: 'user', isLoose: true },
+    'jms-priorities': { check: FLAG, types: NON_STREAM_TYPES, policy: 'user', isLoose: true },
     'alternate-exchange': { check: NAME, policy: 'user', isPolicyOnly: true },
     'queue-mode': {
       check: oneOf(['default', 'lazy'], `"unsupported queue mode '%'"`),
@@ -101,7 +104,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
   }),
 )
 
-/** Undefined if the queue argument is unknown. */
+/** Returns the setting for a queue argument, or undefined if it is unknown. */
 export function settingOfArgument(name: string): Setting | undefined {
   const setting = name.startsWith('x-') ? SETTINGS.get(name.slice(2)) : undefined
   return setting?.isPolicyOnly ? undefined : setting
@@ -111,8 +114,8 @@ export function isSettingOf(type: QueueType, key: string): boolean {
   return SETTINGS.get(key)?.types?.includes(type) ?? true
 }
 
-/** Merges settings. Of two limits the lower one applies, where a negative one means none. */
-export function merged(weaker: Table, stronger: Table): Table {
+/** Merges settings; `stronger` wins. For two limits the lower one wins, and a negative limit means none. */
+export function mergeSettings(weaker: Table, stronger: Table): Table {
   const all: Record<string, Value> = { ...weaker, ...stronger }
   for (const [key, value] of Object.entries(weaker)) {
     const other = all[key]

@@ -1,14 +1,14 @@
-import { HostError, unmet } from '../types/host-error.ts'
+import { HostError, invalidRequest } from '../types/host-error.ts'
 import { isEqual, isList, isTable, type Table, textOf, type Value } from '../types/table.ts'
 
 const NAME_BYTES_MAX = 255
 const DEPTH_MAX = 16
 const TABLE_LENGTH_MAX = 256 * 1024
 
-/** Returns RabbitMQ's term for the fault of a value. */
+/** Validates a value. Returns RabbitMQ's error text if it is invalid. */
 export type Check = (value: Value) => string | undefined
 
-/** The width of a number is not known here, so the smallest one that fits is named. */
+/** Names a value's AMQP type for an error. A number's original width is lost, so the smallest that fits is named. */
 export function typeOf(value: Value): string {
   if (typeof value === 'number') {
     if (!Number.isInteger(value)) return 'double'
@@ -36,7 +36,7 @@ export function integer(
   }
 }
 
-/** @param fault `%` stands for the value */
+/** Builds a check for strings. @param fault the error text, in which `%` is replaced by the value */
 export function text(isValid: (value: string) => boolean, fault: string): Check {
   return (value) => {
     if (typeof value !== 'string') return `{unacceptable_type,${typeOf(value)}}`
@@ -54,21 +54,22 @@ export const FLAG: Check = (value) =>
 export const NAME: Check = text((value) => Buffer.byteLength(value) <= NAME_BYTES_MAX, 'name_too_long')
 
 export function checkName(what: string, name: string): void {
-  if (NAME(name)) throw unmet(`${what} is longer than ${NAME_BYTES_MAX} bytes`)
+  if (NAME(name)) throw invalidRequest(`${what} is longer than ${NAME_BYTES_MAX} bytes`)
 }
 
-/** For a table from JSON, which a client's protocol must be able to encode. */
+/** Checks that a value from JSON is a table that AMQP can encode. */
 export function checkedTable(what: string, value: Value): Table {
-  if (isTable(value) && fits(value, DEPTH_MAX)) return value
-  throw unmet(
+  if (isTable(value) && isEncodable(value, DEPTH_MAX)) return value
+  throw invalidRequest(
     `${what} must be an object with at most ${DEPTH_MAX} levels, and names of at most ${NAME_BYTES_MAX} bytes`,
   )
 }
 
-function fits(value: Value, depthMax: number): boolean {
+function isEncodable(value: Value, depthMax: number): boolean {
   if (typeof value !== 'object' || value === null) return true
   return (
-    depthMax > 0 && Object.entries(value).every(([name, each]) => !NAME(name) && fits(each, depthMax - 1))
+    depthMax > 0 &&
+    Object.entries(value).every(([name, each]) => !NAME(name) && isEncodable(each, depthMax - 1))
   )
 }
 
@@ -76,29 +77,29 @@ export function checkNewName(kind: 'queue' | 'exchange', name: string): void {
   checkName(`the ${kind} name`, name)
   if (name.startsWith('amq.'))
     throw new HostError('accessRefused', `${kind} name '${name}' contains reserved prefix 'amq.*'`)
-  // gateways remove them, as RabbitMQ does, before they check permissions
-  if (/[\r\n]/.test(name)) throw unmet(`the ${kind} name has a line break`)
+  // Gateways strip line breaks before checking permissions, as RabbitMQ does, so such a name would be unusable.
+  if (/[\r\n]/.test(name)) throw invalidRequest(`the ${kind} name has a line break`)
 }
 
-/** Returns `textOf` a table that is about to be stored. */
+/** Serializes a table for storage, and checks its size. */
 export function storedText(table: Table): string {
   const stored = textOf(table)
   if (stored.length > TABLE_LENGTH_MAX)
-    throw unmet(`the arguments have more than ${TABLE_LENGTH_MAX} characters`)
+    throw invalidRequest(`the arguments have more than ${TABLE_LENGTH_MAX} characters`)
   return stored
 }
 
 export function checkArgument(title: string, table: Table, name: string, check: Check): void {
   const value = table[name]
   const fault = value === undefined ? undefined : check(value)
-  if (fault) throw unmet(`invalid arg '${name}' for ${title}: ${fault}`)
+  if (fault) throw invalidRequest(`invalid arg '${name}' for ${title}: ${fault}`)
 }
 
 /** Checks an argument that names an exchange. */
 export function checkExchangeArgument(title: string, table: Table, name: string): void {
   const value = table[name]
   if (value !== undefined && typeof value !== 'string')
-    throw unmet(`invalid type '${typeOf(value)}' for arg '${name}' in ${title}`)
+    throw invalidRequest(`invalid type '${typeOf(value)}' for arg '${name}' in ${title}`)
   checkArgument(title, table, name, NAME)
 }
 
@@ -118,7 +119,7 @@ export function checkEquivalent(
         ? `the value ${quoted} of type '${typeOf(value)}'`
         : quoted
     }
-    throw unmet(
+    throw invalidRequest(
       `inequivalent arg '${name}' for ${title}: received ${shown(received)} but current is ${shown(current)}`,
     )
   }

@@ -1,18 +1,18 @@
-import type { DestinationKind, ExchangeDefinition, HostSettings, Policy } from './definitions.ts'
+import type { DestinationKind, ExchangeDefinition, Policy, VhostSettings } from './definitions.ts'
 
 export type PolicyKind = 'policy' | 'operatorPolicy'
 
-/** Source, kind, destination, key, and `textOf` the arguments. */
+/** A stored binding: source, destination kind, destination, key, and the arguments as JSON. */
 export type BindingRow = readonly [string, DestinationKind, string, string, string]
 
-/** A change of a virtual host. The journal has `[host, change]` as JSON, so the names are a stored format. */
+/** A change to a virtual host. The journal stores `[vhost, change]` as JSON, so these names must not change. */
 export type Change =
-  | readonly ['+host', HostSettings]
-  /** The id of its entry in the catalogue. */
+  | readonly ['+host', VhostSettings]
+  /** Sets the id of the virtual host's catalogue entry. */
   | readonly ['+id', string]
   | readonly ['-host']
   | readonly ['+exchange', ExchangeDefinition]
-  /** Also removes the bindings from and to it. */
+  /** Deletes an exchange, with the bindings from and to it. */
   | readonly ['-exchange', string]
   /** Removes the bindings to a queue. */
   | readonly ['-queue', string]

@@ -1,27 +1,27 @@
 import type { Endpoint } from '../../../../base/host.ts'
 import type { Table } from './table.ts'
 
-/** Who asks for an operation. The object owns the exclusive queues that it declares. */
+/** The client or tool that requests an operation. It owns the exclusive queues that it declares. */
 export interface Actor {
-  /** Who is charged for new definitions. */
+  /** The user whose memory quota is charged for new definitions. */
   readonly user?: string
-  /** @throws MqError noPermission if the actor may not use this topic of the other protocols */
+  /** @throws MqError noPermission if the actor may not use this RocketMQ or Kafka topic */
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void
 }
 
-/** The broker itself, or an operator whose rights were checked. It may use the exclusive queues of others. */
+/** The broker itself, or an operator whose rights were checked. It may use any exclusive queue. */
 export const OPERATOR: Actor = { checkTopic: () => undefined }
 
-/** An open connection of a gateway. Its facts are computed only when someone lists them. */
-export interface HostConnection extends Actor {
+/** An open connection to a virtual host. Its statistics are computed only when they are listed. */
+export interface VhostConnection extends Actor {
   facts(): ConnectionFacts
   channels(): Iterable<ChannelFacts>
-  /** Closes it for an operator, or because its virtual host was deleted. */
-  force(reason: string): void
+  /** Closes the connection from the broker's side, for an operator or because its virtual host was deleted. */
+  forceClose(reason: string): void
 }
 
 export interface ConnectionFacts {
-  /** Unique, such as `127.0.0.1:50000 -> 127.0.0.1:5672`. */
+  /** A unique name, such as `127.0.0.1:50000 -> 127.0.0.1:5672`. */
   readonly name: string
   readonly host: string
   readonly user: string
@@ -54,7 +54,7 @@ export interface ChannelFacts {
 export interface ConsumerOptions {
   readonly isExclusive: boolean
   readonly needsAck: boolean
-  /** 0: no limit. */
+  /** The most unacknowledged messages of the consumer. 0: no limit. */
   readonly prefetch: number
   readonly arguments: Table
 }

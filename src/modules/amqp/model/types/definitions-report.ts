@@ -1,21 +1,21 @@
-/** What an import of RabbitMQ's definitions has done. The management API sends it to the command line. */
+/** The result of importing RabbitMQ definitions, which the management API returns to the CLI. */
 export interface DefinitionsReport {
-  /** The number of items that the broker has now as they were given, by section. */
+  /** The number of items per section that now exist as the file defines them. */
   readonly taken: Record<string, number>
   readonly problems: DefinitionProblem[]
 }
 
 export interface DefinitionProblem {
-  /** Such as `queue 'orders' in vhost '/'`. */
+  /** The affected item, such as `queue 'orders' in vhost '/'`. */
   readonly item: string
   readonly reason: string
-  /** False: the item was taken, and this is a warning. */
+  /** If false, the item was imported and this is only a warning. */
   readonly isFailure: boolean
-  /** Set if it stands for so many problems of one section that are not listed. */
+  /** Set on a summary entry: the number of further problems in the section that are not listed. */
   readonly count?: number
 }
 
-/** A report lists so many failures, and so many warnings, of each section. */
+/** A report lists at most this many failures, and this many warnings, per section. */
 export const LISTED_PROBLEMS_MAX = 100
 
 export function problemCountOf(problems: readonly DefinitionProblem[]): number {

@@ -1,18 +1,18 @@
-import { DEFAULT_HOST, type HostSettings, QUEUE_TYPES } from '../../../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST, QUEUE_TYPES, type VhostSettings } from '../../../../protocol/catalogue/hosts.ts'
 import type { Table } from './table.ts'
 
-export { DEFAULT_HOST, type HostSettings, QUEUE_TYPES }
+export { DEFAULT_VHOST, QUEUE_TYPES, type VhostSettings }
 
-/** The exchange of the default host at which messages cross to and from other protocols. */
+/** The exchange in the default virtual host that connects AMQP with MQTT and with RocketMQ and Kafka topics. */
 export const TOPIC_EXCHANGE = 'amq.topic'
 
-/** An exchange of this type routes as its argument `x-delayed-type` says. The `HostExtension` adds the delay. */
+/** An exchange type that routes as its argument `x-delayed-type` says. The `VhostExtension` adds the delay. */
 export const DELAYED_TYPE = 'x-delayed-message'
 
 export type QueueType = (typeof QUEUE_TYPES)[number]
 
 export interface QueueDefinition {
-  /** Empty in a declaration: the broker chooses it. */
+  /** The queue name. If it is empty in a declaration, the broker chooses one. */
   readonly name: string
   readonly isDurable: boolean
   readonly isExclusive: boolean
@@ -42,7 +42,7 @@ export interface Binding {
 export interface Policy {
   readonly name: string
   readonly pattern: string
-  /** `all`, `exchanges`, `queues`, `classic_queues`, `quorum_queues` or `streams`. */
+  /** What the policy can match: `all`, `exchanges`, `queues`, `classic_queues`, `quorum_queues` or `streams`. */
   readonly applyTo: string
   readonly priority: number
   readonly definition: Table

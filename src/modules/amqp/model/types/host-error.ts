@@ -9,20 +9,20 @@ const KINDS = {
   notImplemented: 'notSupported',
 } as const satisfies Record<string, ErrorKind>
 
-/** Named after the reply codes 403, 404, 405, 406, 530 and 540 of AMQP. */
-export type HostReason = keyof typeof KINDS
+/** Why an operation was refused, named after the AMQP reply codes 403, 404, 405, 406, 530 and 540. */
+export type VhostReason = keyof typeof KINDS
 
-/** A refusal with RabbitMQ's text, without a prefix such as `NOT_FOUND - `. Nothing has changed. */
+/** A refused virtual host operation, which has changed nothing. The text is RabbitMQ's, without `NOT_FOUND - `. */
 export class HostError extends MqError {
-  readonly reason: HostReason
+  readonly reason: VhostReason
 
-  constructor(reason: HostReason, message: string) {
+  constructor(reason: VhostReason, message: string) {
     super(KINDS[reason], message)
     this.reason = reason
   }
 }
 
-export function unmet(message: string): HostError {
+export function invalidRequest(message: string): HostError {
   return new HostError('preconditionFailed', message)
 }
 

@@ -6,73 +6,76 @@ import type { Actor, ConsumerOptions } from './clients.ts'
 import type { Binding, ExchangeDefinition } from './definitions.ts'
 import type { Table } from './table.ts'
 
-/** Room for the fields and the routing keys of a record, and for each byte of a head as text and in Base64. */
+/** The room for a record's fixed fields and keys, and the growth of properties stored as text and as Base64. */
 const OVERHEAD_BYTES = 2048
 const HEAD_FACTOR = 4
 
-/** What the record of a message needs in any of its destinations. The key can be in it twice. */
+/** An upper bound for a message's record size in any destination. The routing key can be stored twice. */
 export function recordBytesMax({ bodyBytes, headAt, headEnd, key }: QueueMessage): number {
   return OVERHEAD_BYTES + HEAD_FACTOR * (headEnd - headAt + 2 * key.length) + bodyBytes
 }
 
-/** Where a message goes. It is valid only during the call that gets it. */
+/** A message with its destinations. It is valid only during the call that receives it. */
 export interface Route {
   readonly host: string
   readonly message: QueueMessage
-  /** See `MessageFormats.plain`. */
+  /** The message in the AMQP 0-9-1 format, converted if necessary. */
   readonly plain: QueueMessage
   readonly headers: Table
-  /** False for a dead letter, and for a message that the extension forwards. */
+  /** Whether a client has just published the message. False for dead letters and forwarded messages. */
   readonly hasPublisher: boolean
-  /** For a due message: whether its publisher had the permission for its topic. */
+  /** For a delayed message that is now due: whether its publisher was allowed to write to its topic. */
   readonly wasPermitted: boolean
-  /** Whether the extension keeps it for its `delayMs`. Then it has no queues, and its other destinations are only checked. */
+  /**
+   * Whether the extension holds the message for its `delayMs`. It then has no queues; other destinations are only
+   * checked.
+   */
   readonly isDelayed: boolean
   /**
-   * Whether a crash must leave the message in topics and streams only together with the other changes of its entry in the
-   * journal. That stores its body twice, so it is false for a single publish that may be repeated anyway.
+   * Whether writes to topics and streams must be crash-atomic with the rest of the journal entry. That stores the body
+   * twice, so it is false for a single publish, which a client may repeat anyway.
    */
   readonly isAtomic: boolean
   readonly queues: readonly Queue[]
   readonly streams: readonly Queue[]
-  /** The exchanges at which the extension has claimed the message. */
+  /** The exchanges at which the extension has decided to store the message. */
   readonly claims: readonly ExchangeDefinition[]
-  /** The bits of `outcome.ts`. `HostExtension.store` can add some. */
+  /** The publish outcome flags (`outcome.ts`). `VhostExtension.store` can add some. */
   outcome: number
 }
 
-/** Destinations outside the queues of virtual hosts: topics, streams, delays and sessions. */
-export interface HostExtension {
+/** Connects virtual hosts to destinations other than queues: topics, streams, delays and MQTT sessions. */
+export interface VhostExtension {
   /**
-   * Called at each exchange that a message reaches, except the default one. It must change nothing.
-   * @returns `also` or `instead` of the exchange's bindings, if the extension stores the message
+   * Asks whether the extension wants a message at an exchange (not the default one). It must change nothing.
+   * @returns `also` or `instead` of the exchange's bindings; undefined if it does not want the message
    */
   claim(route: Route, exchange: ExchangeDefinition): 'also' | 'instead' | undefined
-  /** Called for a route with streams, claims or a delay, before anything is stored. It throws to refuse the message. */
+  /** Validates a route with streams, claims or a delay before anything is stored. Throws to refuse the message. */
   check(route: Route, actor: Actor): void
-  /** Called after `check`, and before the queues get the message, so that they can share the body of a record. */
+  /** Stores the message. Called after `check` and before the queues get it, so that they can share the stored body. */
   store(route: Route): void
-  readonly mark: StoreMark
-  /** Undoes each `store` of an atomic or delayed route since `mark` had this value, because a later destination has failed. */
-  takeBack(mark: StoreMark): void
-  /** Called when the queues have the message. */
+  readonly mark: Savepoint
+  /** Undoes each `store` of an atomic or delayed route since this savepoint, after a later destination has failed. */
+  rollBackTo(mark: Savepoint): void
+  /** Called after the queues have got the message. */
   deliver(route: Route): void
-  /** Loads what `checkBinding` must know of other brokers. It never rejects. */
+  /** Loads what `checkBinding` needs to know about other brokers. It never rejects. */
   prepareBinding(host: string, binding: Binding): Promise<void> | undefined
-  /** Called right before a new binding is added. It throws to refuse that. */
+  /** Called right before a binding is added. Throws to refuse the binding. */
   checkBinding(host: string, binding: Binding, actor: Actor): void
-  /** Called for each change, also in a replay, but not when the engine clears all definitions. */
+  /** Called for each added or removed binding, also in a journal replay, but not when all definitions are reset. */
   bindingChanged(host: string, binding: Binding, isAdded: boolean): void
-  /** Called at the leader. */
+  /** Called on the leader when an exchange is deleted. */
   exchangeDeleted(host: string, exchange: ExchangeDefinition): void
   readonly streams: Streams
   readonly mover: {
     /** Moves the ready messages of a queue to a topic. @returns the result for `queue move` */
     move(queue: Queue, topic: string, countMax?: number): Promise<object>
   }
-  /** Whether publishes can reach a topic of this name, at any broker group. */
+  /** Whether a publish can reach a topic with this name, on any broker group. */
   hasTopic(name: string): boolean
-  /** Returns the delayed sends of a virtual host, for one request. */
+  /** Returns access to a virtual host's delayed sends, for use in one request. */
   jobsOf(host: string): Jobs
 }
 
@@ -85,17 +88,19 @@ export interface ScheduledJob {
 }
 
 export interface Jobs {
-  /** Those that were sent before the call. A job that is stored again meanwhile can come twice. */
+  /** Yields the jobs sent before the call. A job that is stored again meanwhile can appear twice. */
   all(): AsyncIterable<ScheduledJob>
   find(ticket: number): Promise<ScheduledJob | undefined>
-  /** @returns false if it is too late @throws MqError outOfMemory, or if the feature level is too low */
+  /**
+   * Cancels a job. @returns false if it is already due @throws MqError outOfMemory, or if the feature level is too low
+   */
   cancel(job: ScheduledJob, user: string): boolean
 }
 
-/** A stream is a queue of the engine that stays empty. So the engine reports its deletion. */
+/** Implements streams. Each also has an empty queue in the queue engine, which reports its deletion. */
 export interface Streams {
   /**
-   * Called for a new stream, which is deleted again if this throws, and after a change of policies.
+   * Called for a new stream, which is deleted again if this throws, and after a policy change.
    * @param settings the arguments merged with the policies, without `x-`: `max-age`, `max-length-bytes`
    */
   configure(queue: Queue, settings: Table, isNew: boolean): void
@@ -103,8 +108,8 @@ export interface Streams {
   statusOf(queue: Queue): QueueStatus
 }
 
-/** The state that `takeBack` restores. */
-export interface StoreMark {
+/** The savepoint that `rollBackTo` restores. */
+export interface Savepoint {
   readonly heldCount: number
   readonly lastTicket: number
 }

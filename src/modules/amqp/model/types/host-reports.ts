@@ -1,30 +1,30 @@
-// Responses about virtual hosts and their content (docs/protocol/requests.md#virtual-hosts). They are plain JSON.
+// The JSON responses to admin requests about virtual hosts (docs/protocol/requests.md#virtual-hosts).
 
 /** The name of the default exchange in permissions and tools. */
 export const DEFAULT_EXCHANGE = 'amq.default'
 
 export const PAGE_ITEMS_MAX = 1000
 
-/** A page ends with the item that exceeds this size. */
+/** A page ends with the first item that takes it beyond this size. */
 export const PAGE_BYTES_MAX: number = 512 * 1024
 
-/** The longest start of a body that tools can get. */
+/** The most bytes of a message body that browsing returns. */
 export const BROWSED_BYTES_MAX: number = 4 * 1024 * 1024
 
 export const QUEUE_ORDERS = ['name', 'ready', 'unacked', 'bytes', 'consumers'] as const
 
 export type JsonTable = Readonly<Record<string, unknown>>
 
-export interface HostPage<Item> {
+export interface VhostPage<Item> {
   readonly items: readonly Item[]
-  /** Of all pages. */
+  /** The number of items on all pages. */
   readonly total: number
 }
 
-export interface HostPlace {
-  /** The group of the responding broker, if it is in a catalogue. */
+export interface VhostLocation {
+  /** The responding broker's group, if it is in a catalogue. */
   readonly ownGroup?: string | undefined
-  /** The group of the host, if it is another one. */
+  /** The group that has the virtual host, if that is not the responding broker's group. */
   readonly elsewhere?: string | undefined
 }
 
@@ -37,7 +37,7 @@ export type BrowsedMessage = MessageContent & {
 
 export type MessageContent = {
   readonly properties: JsonTable
-  /** The start of the body. */
+  /** The first bytes of the body, in Base64. */
   readonly bodyBase64: string
   readonly bodyBytes: number
 }
@@ -52,20 +52,20 @@ export type QueueAmounts = {
 export type QueueFigures = QueueAmounts & {
   readonly vhost: string
   readonly queue: string
-  /** `delay`: its messages expire into other queues. `recovered`: it has messages whose queue was lost. */
+  /** `delay`: messages expire into other queues. `recovered`: it keeps messages whose own queue was lost. */
   readonly purpose: 'plain' | 'delay' | 'recovered'
 }
 
 /** The state of all queues of a broker. */
 export interface QueueReport extends QueueAmounts {
   readonly queueCount: number
-  /** Messages that could not be read. */
+  /** The number of messages that could not be read from the store. */
   readonly lostCount: number
-  /** Connections that may not publish, and why. */
+  /** The number of connections that are blocked from publishing, and the reason. */
   readonly blockedCount: number
   readonly refusal: string | undefined
   /** Why the queues cannot be loaded. */
   readonly problem: string | undefined
-  /** Recovered queues, and then those with the most messages. */
+  /** The recovered queues first, then the queues with the most messages. */
   readonly largest: readonly QueueFigures[]
 }

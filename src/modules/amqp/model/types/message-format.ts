@@ -1,10 +1,10 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Table } from './table.ts'
 
-/** The format of the messages that the broker itself creates: that of AMQP 0-9-1. */
+/** The id of the AMQP 0-9-1 format, which is also used for messages that the broker creates. */
 export const DEFAULT_FORMAT = 1
 
-/** Further headers of an MQTT message or a record are not converted. More would not fit into a head of AMQP either. */
+/** The most headers converted from an MQTT message or a record. More would not fit into an AMQP header frame. */
 export const CONVERTED_HEADERS_MAX = 10_000
 
 /** The properties of a message, independent of their encoding. */
@@ -12,7 +12,7 @@ export interface MessageProperties {
   contentType?: string
   contentEncoding?: string
   headers?: Table
-  /** 2: persistent. */
+  /** 2 means persistent. */
   deliveryMode?: number
   priority?: number
   correlationId?: string
@@ -33,27 +33,27 @@ export interface Death {
   readonly timeMs: number
 }
 
-/** An integer gets 64 bits. */
+/** A header value that the broker sets. Integers are encoded with 64 bits. */
 export type HeaderValue = string | number | Buffer | null
 
-/** Reads and writes the heads of one `QueueMessage.format`. */
+/** Reads and writes the encoded properties of one `QueueMessage.format`. */
 export interface MessageFormat {
   readonly id: number
   headersOf(message: QueueMessage): Table
   propertiesOf(message: QueueMessage): MessageProperties
   /**
-   * Sets `format`, the head, `priority`, `ttlMs` and `moreKeys`.
+   * Encodes properties, and sets `format`, the head, `priority`, `ttlMs` and `moreKeys`.
    * @throws HostError preconditionFailed
    */
   setProperties(message: QueueMessage, properties: MessageProperties): void
-  /** Sets some headers. They have no effect on the routing keys, and all other fields keep their bytes. */
+  /** Adds or replaces headers. They do not affect the routing keys, and all other fields keep their bytes. */
   putHeaders(message: QueueMessage, headers: Readonly<Record<string, HeaderValue>>): void
   /**
-   * Returns the head of the dead letter: without an expiration, and with this death first in the header `x-death`.
-   * The message still has its old exchange and keys.
+   * Returns a dead letter's head: without an expiration, and with this death first in `x-death`. `message` must still
+   * have its old exchange and keys.
    */
-  headAfter(death: Death, message: QueueMessage): Buffer
+  deadLetterHead(death: Death, message: QueueMessage): Buffer
 }
 
-/** Enough for messages that are converted before they reach an exchange. */
+/** The part of a format that is needed if its messages are converted before they reach an exchange. */
 export type HeadFormat = Pick<MessageFormat, 'id' | 'propertiesOf' | 'setProperties'>

@@ -1,18 +1,18 @@
 import type { SyncNeed } from '../../../../broker/queues/model/sync-need.ts'
 
-/** A bit of the outcome of a publish: the message had a destination. */
+/** Publish outcome flag: the message had a destination. */
 export const ROUTED = 1
 
-/** A full queue did not take the message. Its other queues did. */
+/** Publish outcome flag: a full queue has refused the message. Its other queues have it. */
 export const REFUSED = 2
 
-/** The message went to a quorum queue, so its confirmation must wait for a sync. */
+/** Publish outcome flag: the message went to a quorum queue, so its confirm must wait for a sync. */
 export const NEEDS_SYNC = 4
 
-/** The higher bits are those from `QueueEngine.demand`, which the settings of a topic can cause. */
+/** The outcome bits from here on are durability demands (`QueueEngine.demand`) from a topic's settings. */
 export const DEMAND_SHIFT = 3
 
-/** @param outcome the bits of all messages that are confirmed together */
+/** Returns what a confirm must wait for. @param outcome the ORed flags of all messages in the confirm */
 export function syncNeedOf(outcome: number): SyncNeed {
   return outcome >> DEMAND_SHIFT || (outcome & NEEDS_SYNC) !== 0
 }

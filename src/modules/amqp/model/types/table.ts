@@ -1,5 +1,5 @@
 export class Timestamp {
-  /** Since 1970. */
+  /** Seconds since 1970. */
   readonly seconds: number
 
   constructor(seconds: number) {
@@ -17,7 +17,7 @@ export class Timestamp {
  */
 export type Value = string | number | boolean | null | Timestamp | readonly Value[] | Table
 
-/** Clients choose the names. So read a name that is not a constant with `fieldOf`. */
+/** An AMQP field table. Clients choose the names, so use `fieldOf` for any name that is not a constant. */
 export interface Table {
   readonly [name: string]: Value
 }
@@ -36,7 +36,7 @@ export function isTable(value: Value | undefined): value is Table {
   return typeof value === 'object' && value !== null && !isList(value) && !(value instanceof Timestamp)
 }
 
-/** JSON with sorted names, so that equal values have equal texts. A timestamp becomes its seconds. */
+/** Serializes a value as JSON with sorted names, so that equal values have equal texts. Timestamps become seconds. */
 export function textOf(value: Value): string {
   if (isList(value)) return `[${value.map(textOf).join()}]`
   if (!isTable(value)) return JSON.stringify(value)
@@ -44,7 +44,7 @@ export function textOf(value: Value): string {
   return fields.length === 0 ? '{}' : `{${fields.sort().join()}}`
 }
 
-/** Reads a result of `textOf`. */
+/** Parses a table that `textOf` has serialized. */
 export function tableOf(text: string): Table {
   return text === '{}' ? NO_FIELDS : JSON.parse(text)
 }

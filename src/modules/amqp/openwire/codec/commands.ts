@@ -1,4 +1,4 @@
-// The fields of each command in their order. Commands that only clients send end with the last field that is used.
+// The OpenWire commands, with their fields in wire order. Client-only commands omit unused trailing fields.
 import {
   byte,
   bytes,
@@ -21,7 +21,7 @@ import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from './type-codes.ts'
 /** `ActiveMQ` in ASCII. */
 export const MAGIC = 0x4163_7469_7665_4d51n
 
-export const ACKS = {
+export const ACK_TYPES = {
   delivered: 0,
   poison: 1,
   consumed: 2,
@@ -31,8 +31,8 @@ export const ACKS = {
   expired: 6,
 } as const
 
-/** All other steps belong to XA. */
-export const STEPS = { begin: 0, commit: 2, rollBack: 4 } as const
+/** The `TransactionInfo` types of local transactions. All others belong to XA. */
+export const TRANSACTION_STEPS = { begin: 0, commit: 2, rollBack: 4 } as const
 
 const CONNECTION_ID = shape(ID_TYPES.connection, { connection: string })
 const SESSION_ID = shape(121, { connection: string, session: long })

@@ -5,7 +5,7 @@ import type { Writer } from './writer.ts'
 
 const FIRST_TYPE = 100
 
-/** A comma joins several. Null is an empty list. */
+/** Reads a destination, which can be a comma-separated list. Null becomes an empty list. */
 export function readDestinations(reader: Reader): readonly Destination[] {
   const kind = readKind(reader)
   if (!kind) return []
@@ -13,7 +13,7 @@ export function readDestinations(reader: Reader): readonly Destination[] {
   return [...new Set(names)].filter(Boolean).map((name) => destinationOf(kind, name))
 }
 
-/** Also checks that a Java client can decode it, which otherwise closes its connection. */
+/** Skips a destination, and checks that it has a name. A Java client would close its connection otherwise. */
 export function skipDestination(reader: Reader): void {
   if (!readKind(reader)) return
   if (!reader.flag() || reader.skip(reader.uint16()) === reader.at)
@@ -41,7 +41,7 @@ function indexOf({ kind }: Destination): number {
   return kind === 'exchange' ? 0 : KINDS.indexOf(kind)
 }
 
-/** Clients refuse an empty name, and take `,` and `?` for syntax. Other protocols allow all of that. */
+/** Returns a name that OpenWire clients accept: not blank, and with `,` and `?` escaped, which they parse as syntax. */
 function nameOf(destination: Destination): string {
   const { kind, name: plain } = destination
   const name = kind === 'exchange' || (kind === 'queue' && parsePath(plain)) ? pathOf(destination) : plain

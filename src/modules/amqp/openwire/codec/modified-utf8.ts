@@ -1,7 +1,7 @@
 // Java's modified UTF-8 has two bytes for U+0000, and three bytes for each half of a surrogate pair.
 import { byteAt } from '../../../../protocol/bytes/big-endian.ts'
 
-/** A lone surrogate becomes U+FFFD. Other bytes stay, so plain UTF-8 is accepted too. The result may be the argument. */
+/** Converts modified UTF-8 to UTF-8, possibly without a copy. Lone surrogates become U+FFFD; plain UTF-8 passes. */
 export function fromModified(bytes: Buffer): Buffer {
   if (!bytes.includes(0xc0) && !bytes.includes(0xed)) return bytes
   const plain = Buffer.allocUnsafe(bytes.length)
@@ -10,7 +10,7 @@ export function fromModified(bytes: Buffer): Buffer {
     if (bytes[at] === 0xc0 && bytes[at + 1] === 0x80) {
       plain[end++] = 0
       at += 2
-    } else if (isHalf(bytes, at, 0xa0) && isHalf(bytes, at + 3, 0xb0)) {
+    } else if (isSurrogateHalf(bytes, at, 0xa0) && isSurrogateHalf(bytes, at + 3, 0xb0)) {
       const code = 0x10000 + ((bitsOfHalf(bytes, at) << 10) | bitsOfHalf(bytes, at + 3))
       plain[end++] = 0xf0 | (code >> 18)
       for (let shift = 12; shift >= 0; shift -= 6) plain[end++] = 0x80 | ((code >> shift) & 0x3f)
@@ -54,10 +54,10 @@ export function isModified(bytes: Buffer, from: number, end: number): boolean {
 }
 
 function isSurrogate(bytes: Buffer, at: number): boolean {
-  return isHalf(bytes, at, 0xa0) || isHalf(bytes, at, 0xb0)
+  return isSurrogateHalf(bytes, at, 0xa0) || isSurrogateHalf(bytes, at, 0xb0)
 }
 
-function isHalf(bytes: Buffer, at: number, mark: number): boolean {
+function isSurrogateHalf(bytes: Buffer, at: number, mark: number): boolean {
   return bytes[at] === 0xed && at + 2 < bytes.length && (byteAt(bytes, at + 1) & 0xf0) === mark
 }
 

@@ -1,4 +1,4 @@
-// The loose encoding. Numbers are big-endian, and what can be null begins with a flag.
+// OpenWire's loose encoding. Numbers are big-endian, and nullable values begin with a flag.
 //     frame    size (4), type (1), fields          string   flag, size (2), modified UTF-8
 //     object   flag, type (1), fields              bytes    flag, size (4), bytes
 import { MqError } from '../../../../base/errors.ts'
@@ -12,7 +12,7 @@ export function malformed(what: string): MqError {
   return new MqError('badFrame', `invalid OpenWire frame: ${what}`)
 }
 
-/** All methods throw `malformed` at the end of the range. */
+/** Reads OpenWire values from a buffer range. Reading past the end throws MqError badFrame. */
 export class Reader extends ByteReader {
   version: number = VERSION_MAX
 
@@ -54,7 +54,7 @@ export class Reader extends ByteReader {
     if (this.flag()) this.skip(this.uint16())
   }
 
-  /** Begins an object. @returns its type, or 0 for null */
+  /** Reads the start of an object. @returns its type, or 0 for null */
   type(): number {
     if (!this.flag()) return 0
     const type = this.byte()
@@ -62,7 +62,7 @@ export class Reader extends ByteReader {
     return type
   }
 
-  /** Begins an object that can only have this type. @returns false for null */
+  /** Reads the start of an object that must have this type. @returns false for null */
   has(type: number): boolean {
     const found = this.type()
     if (found !== 0 && found !== type) throw malformed(`expected an object of type ${type}, got ${found}`)

@@ -1,4 +1,4 @@
-// The parts of the table in `commands.ts`. No shape contains itself, so the table bounds the nesting.
+// The field codecs from which `commands.ts` is built. No shape is recursive, so the nesting depth is bounded.
 import { putInt32 } from '../../../../protocol/bytes/big-endian.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import { readDestinations, writeDestinations } from './destinations.ts'
@@ -7,7 +7,7 @@ import { Writer } from './writer.ts'
 
 export interface Field<T> {
   read(reader: Reader): T
-  /** Default: null, false or 0. */
+  /** Writes a field. An omitted value becomes null, false or 0. */
   write(writer: Writer, value?: T): void
 }
 
@@ -51,7 +51,7 @@ export const throwable: Field<
   write: (to, value) => (value ? to.flag(true).string(value.name).string(value.text) : to.flag(false)),
 }
 
-/** A list that only networks of brokers fill. */
+/** A broker path, which only networks of brokers use. A non-empty one is refused. */
 export const path: Field<undefined> = {
   read(from) {
     if (from.flag() && from.uint16() > 0) throw malformed('networks of brokers are not supported')
@@ -102,7 +102,7 @@ export function optional<T>(inner: Shape<T>): Field<Partial<T> | undefined> {
   }
 }
 
-/** An object of several possible types. The value has one of the names, or none for null. */
+/** A field that holds one of several object types. The value has one key for its type, or none for null. */
 export function oneOf<T extends object>(
   shapes: { readonly [Name in keyof T]: Shape<T[Name]> },
 ): Field<Partial<T>> {

@@ -4,19 +4,19 @@ import { malformed, Reader } from './reader.ts'
 import { isMessage } from './type-codes.ts'
 
 const LOGIN_BYTES_MAX = 16 * 1024
-/** Of all other commands, and of a message without its body. */
+/** The size limit of a command, not counting a message's body. */
 const COMMAND_BYTES_MAX = 128 * 1024
 
 /**
- * Of a message that is too large, it returns only the start. So the send can be refused: after a lost connection, a
- * client with failover would repeat it for ever.
+ * Splits input into OpenWire frames. It truncates an oversized message, so that the send can be refused. If the
+ * connection were closed instead, a client with failover would repeat the send forever.
  */
 export class Splitter extends FrameSplitter {
-  /** At the type of the present frame. */
+  /** Positioned at the type byte of the current frame. */
   readonly reader: Reader = new Reader()
-  /** 0 before the login. */
+  /** The size limit of a message body. 0 before the login. */
   bodyBytesMax = 0
-  /** What the present frame lacks. */
+  /** How many bytes were cut from the current frame, because it is too large. */
   cutBytes = 0
 
   override next(): boolean {

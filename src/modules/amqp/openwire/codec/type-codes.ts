@@ -1,4 +1,4 @@
-// The types that are read and written without the table in `commands.ts`.
+// The OpenWire type codes that are read and written directly, without the shapes in `commands.ts`.
 export const MESSAGE_TYPES = {
   none: 23,
   bytes: 24,
@@ -18,7 +18,7 @@ export const ID_TYPES = {
   producer: 123,
 } as const
 
-/** From this version on, a message id can have a text that replaces its numbers for the application. */
+/** From this OpenWire version on, a message id can have a text view, which applications see instead of its numbers. */
 export const TEXT_VIEW_VERSION = 10
 
 export function isMessage(type: number): boolean {

@@ -4,10 +4,10 @@ import { VERSION_MAX } from './reader.ts'
 
 const SHORT_TEXT_BYTES_MAX = 0xffff
 
-/** Up to this size, a loop is faster than a call into Node.js. */
+/** Up to this size, a JavaScript loop copies bytes faster than a native call. */
 const LOOP_BYTES_MAX = 64
 
-/** The counterpart of `Reader`. Its buffer grows. */
+/** Writes OpenWire values into a buffer that grows. */
 export class Writer {
   buffer: Buffer = Buffer.allocUnsafe(256)
   at = 0
@@ -23,8 +23,8 @@ export class Writer {
     return this
   }
 
-  /** May replace `buffer`. @returns where the caller must write these bytes */
-  claim(bytes: number): number {
+  /** Reserves bytes, which can replace `buffer`. @returns the offset at which the caller must write them */
+  reserve(bytes: number): number {
     const { at, buffer } = this
     this.at += bytes
     if (this.at > buffer.length) {
@@ -35,7 +35,7 @@ export class Writer {
   }
 
   byte(value: number): this {
-    const at = this.claim(1)
+    const at = this.reserve(1)
     this.buffer[at] = value
     return this
   }
@@ -44,45 +44,45 @@ export class Writer {
     return this.byte(value ? 1 : 0)
   }
 
-  /** Fields that are null, false or 0. */
+  /** Writes zero bytes, for fields that are null, false or 0. */
   zeros(count: number): this {
-    for (let at = this.claim(count); at < this.at; at++) this.buffer[at] = 0
+    for (let at = this.reserve(count); at < this.at; at++) this.buffer[at] = 0
     return this
   }
 
   uint16(value: number): this {
-    const at = this.claim(2)
+    const at = this.reserve(2)
     putInt16(this.buffer, at, value)
     return this
   }
 
   int(value: number): this {
-    const at = this.claim(4)
+    const at = this.reserve(4)
     putInt32(this.buffer, at, value)
     return this
   }
 
   long(value: number): this {
-    const at = this.claim(8)
+    const at = this.reserve(8)
     putInt64(this.buffer, at, value)
     return this
   }
 
   bigint(value: bigint): this {
-    const at = this.claim(8)
+    const at = this.reserve(8)
     this.buffer.writeBigInt64BE(BigInt.asIntN(64, value), at)
     return this
   }
 
   raw(source: Buffer, from = 0, end: number = source.length): this {
-    const at = this.claim(end - from)
+    const at = this.reserve(end - from)
     const { buffer } = this
     if (end - from > LOOP_BYTES_MAX) source.copy(buffer, at, from, end)
     else for (let index = from; index < end; index++) buffer[at + index - from] = byteAt(source, index)
     return this
   }
 
-  /** A text that does not fit is cut. */
+  /** Writes a text with a 16-bit size, truncated if it does not fit. */
   shortText(text: string): this {
     const bytes = toModified(text)
     return bytes.length > SHORT_TEXT_BYTES_MAX
@@ -98,7 +98,7 @@ export class Writer {
     return bytes ? this.flag(true).int(bytes.length).raw(bytes) : this.flag(false)
   }
 
-  /** Begins an object. */
+  /** Writes the start of an object: its not-null flag and type. */
   type(type: number): this {
     return this.flag(true).byte(type)
   }

@@ -1,9 +1,9 @@
-import type { HeldMessages } from '../../jms/client/held-messages.ts'
+import type { UnackedMessages } from '../../jms/client/held-messages.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
 import { JMS_RETURNS_MAX } from '../../model/rules/jms-rules.ts'
-import { ACKS } from '../codec/commands.ts'
+import { ACK_TYPES } from '../codec/commands.ts'
 import { skipDestination } from '../codec/destinations.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
 import { throwable } from '../codec/shape.ts'
@@ -11,17 +11,17 @@ import { ID_TYPES } from '../codec/type-codes.ts'
 import type { ClientState } from './client-state.ts'
 import { readTransactionId } from './transactions.ts'
 
-/** The others only extend the window. */
+/** How each ack type settles a message. The other types only free prefetch credit. */
 const VERDICTS: Readonly<Record<number, Verdict>> = {
-  [ACKS.poison]: 'rejected',
-  [ACKS.consumed]: 'consumed',
-  [ACKS.individual]: 'consumed',
-  [ACKS.unmatched]: 'consumed',
-  // the queue expires it
-  [ACKS.expired]: 'returned',
+  [ACK_TYPES.poison]: 'rejected',
+  [ACK_TYPES.consumed]: 'consumed',
+  [ACK_TYPES.individual]: 'consumed',
+  [ACK_TYPES.unmatched]: 'consumed',
+  // Requeue it, and let the queue expire it.
+  [ACK_TYPES.expired]: 'returned',
 }
 
-/** ActiveMQ cuts a cause at this length too. */
+/** The longest rejection cause that is kept, as in ActiveMQ. */
 const CAUSE_LENGTH_MAX = 1024
 
 /** Handles `MESSAGE_ACK` without decoding it into objects. */
@@ -36,8 +36,8 @@ export function acknowledge({ client, consumers, ids, transactions }: ClientStat
   const given = ids.readTag(reader)
   const last = ownTag(ids.readTag(reader), client.dispatch.tag)
   const count = reader.int()
-  if (kind < ACKS.delivered || kind > ACKS.expired) throw malformed(`an ack has the type ${kind}`)
-  const isSingle = kind === ACKS.individual || (given === undefined && count === 1)
+  if (kind < ACK_TYPES.delivered || kind > ACK_TYPES.expired) throw malformed(`an ack has the type ${kind}`)
+  const isSingle = kind === ACK_TYPES.individual || (given === undefined && count === 1)
   const first = isSingle ? last : ownTag(given, client.dispatch.tag)
   const held = consumer?.source.held
   const verdict = verdictOf(kind, held, last)
@@ -56,27 +56,29 @@ export function acknowledge({ client, consumers, ids, transactions }: ClientStat
     )
 }
 
-function verdictOf(kind: number, held: HeldMessages | undefined, tag: number): Verdict | undefined {
-  // if the clock of the client is ahead, the message would return to it until it expires here too
-  const isEarly = kind === ACKS.expired && (held?.returnCountOf(tag) ?? 0) >= JMS_RETURNS_MAX
+function verdictOf(kind: number, held: UnackedMessages | undefined, tag: number): Verdict | undefined {
+  // Reject after the redelivery limit. A client whose clock is ahead would get the message back until it expires here.
+  const isEarly = kind === ACK_TYPES.expired && (held?.returnCountOf(tag) ?? 0) >= JMS_RETURNS_MAX
   return isEarly ? 'rejected' : VERDICTS[kind]
 }
 
-/** As Java prints an exception. Only a poison ack has one, and only since version 7 of OpenWire. */
+/** Reads a rejection's cause, formatted as Java prints exceptions. Only poison acks have one, from OpenWire 7 on. */
 function readCause(reader: Reader): string | undefined {
   const cause = reader.at < reader.end ? throwable.read(reader) : undefined
   return cause && `${cause.name}: ${cause.text ?? ''}`.slice(0, CAUSE_LENGTH_MAX)
 }
 
-/** No message has the tag 0. */
+/** Returns the tag if this connection has issued it, or else 0, which matches no message. */
 function ownTag(tag: number | undefined, latest: number): number {
   return tag !== undefined && tag > 0 && tag <= latest ? tag : 0
 }
 
-/** If a client reorders its prefetched messages, a range can include some that the application has not got. @returns how many were held */
+/**
+ * Settles a range of tags. Refuses one with more messages than the ack counts, as after reordering. @returns the count
+ */
 function settleRange(
   client: ClientState['client'],
-  { count, first, held, last }: { held: HeldMessages; first: number; last: number; count: number },
+  { count, first, held, last }: { held: UnackedMessages; first: number; last: number; count: number },
   verdict: Verdict,
   transaction: Transaction | undefined,
   cause: string | undefined,

@@ -4,40 +4,45 @@ import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
 import type { JmsClient } from '../../jms/client/jms-client.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import type { Refusal } from '../../jms/model/refusal.ts'
-import type { ConsumerOrder, Dispatch, Seen, Sink } from '../../jms/model/requests.ts'
+import type {
+  ConsumeRequest,
+  ConsumerSink,
+  DeliveryInfo,
+  LastSeenDelivery,
+} from '../../jms/model/requests.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import { CONSUMER_CONTROL, CONSUMER_ID, MESSAGE_DISPATCH } from '../codec/commands.ts'
 import { writeDestinations } from '../codec/destinations.ts'
 import type { ValueOf } from '../codec/shape.ts'
 import { Writer } from '../codec/writer.ts'
 import type { Dispatcher } from './dispatcher.ts'
-import type { Replies, Token } from './replies.ts'
+import type { Replies, ReplyToken } from './replies.ts'
 
-/** As in ActiveMQ's client. */
+/** The largest prefetch, as in ActiveMQ's client. */
 const PREFETCH_MAX = 32_767
-/** The limit of timers. */
+/** The longest pull timeout, which is the most that a timer supports. */
 const PULL_MS_MAX = 2 ** 31 - 1
 
 interface Owner {
-  readonly client: JmsClient<Token>
+  readonly client: JmsClient<ReplyToken>
   readonly replies: Replies
   readonly dispatcher: Dispatcher
 }
 
-/** The prefetch window and the pulls of a consumer or browser. */
-export class Consumer implements Sink {
+/** An OpenWire consumer or browser, with its prefetch window and pull requests. */
+export class Consumer implements ConsumerSink {
   readonly source: JmsConsumer
   readonly #owner: Owner
   readonly #id: ValueOf<typeof CONSUMER_ID>
   readonly #encodedId: Buffer
-  /** The tags that no ack has named yet, in ascending order. */
+  /** The delivered tags that no ack of any type has covered yet, in ascending order. */
   readonly #window = new Set<number>()
   #prefetch: number
   #pull: { timer?: Timer } | undefined
   #destination: Destination | undefined
   #encodedDestination = NO_BYTES
 
-  constructor(owner: Owner, id: ValueOf<typeof CONSUMER_ID>, order: ConsumerOrder) {
+  constructor(owner: Owner, id: ValueOf<typeof CONSUMER_ID>, order: ConsumeRequest) {
     const writer = new Writer().type(CONSUMER_ID.type)
     CONSUMER_ID.write(writer, id)
     this.#owner = owner
@@ -46,9 +51,9 @@ export class Consumer implements Sink {
     this.#prefetch = order.prefetch
     this.source = owner.client.consume(order, this)
     if (order.isBrowser)
-      this.source.whenDry(() => {
+      this.source.whenDrained(() => {
         this.close()
-        this.#sendNothing()
+        this.#sendEmptyDispatch()
       })
   }
 
@@ -56,7 +61,7 @@ export class Consumer implements Sink {
     return this.#pull ? 1 : Math.min(this.#prefetch, PREFETCH_MAX) - this.#window.size
   }
 
-  deliver(message: QueueMessage, dispatch: Dispatch): number {
+  deliver(message: QueueMessage, dispatch: DeliveryInfo): number {
     const { destination, tag } = dispatch
     const { kind, name } = destination
     if (kind === 'exchange' || kind !== this.#destination?.kind || name !== this.#destination.name) {
@@ -75,7 +80,7 @@ export class Consumer implements Sink {
     this.#owner.client.refuse(undefined, refusal)
   }
 
-  /** Called for each kind of ack. */
+  /** Frees the prefetch credit for a range of tags. Called for every ack type. */
   free(first: number, last: number): void {
     const wasFull = this.credit <= 0
     if (first === last) this.#window.delete(last)
@@ -87,14 +92,14 @@ export class Consumer implements Sink {
     if (wasFull) this.source.resume()
   }
 
-  /** After a failover, a client subscribes with 0 until it has dropped its prefetched messages. */
+  /** Changes the prefetch. After a failover, a client uses 0 until it has dropped its prefetched messages. */
   setPrefetch(prefetch: number): void {
     this.#prefetch = prefetch
     if (prefetch > 0) this.#endPull()
     this.source.resume()
   }
 
-  /** @param timeoutMs 0: no limit. Negative: no wait */
+  /** Requests one message. @param timeoutMs 0: wait forever. Negative: do not wait */
   pull(timeoutMs: number): void {
     if (this.#prefetch > 0) return
     const { source } = this
@@ -104,17 +109,17 @@ export class Consumer implements Sink {
     source.resume()
     if (timeoutMs === 0 || source.order.isBrowser) return
     const expire = (): void =>
-      source.whenDry(() => {
+      source.whenDrained(() => {
         if (this.#pull !== pull) return
         this.#endPull()
-        this.#sendNothing()
+        this.#sendEmptyDispatch()
       })
     if (timeoutMs < 0) expire()
     else
       pull.timer = this.#owner.client.parts.broker.host.clock.after(Math.min(timeoutMs, PULL_MS_MAX), expire)
   }
 
-  close(seen?: Seen): void {
+  close(seen?: LastSeenDelivery): void {
     this.#endPull()
     this.source.close(seen)
   }
@@ -124,7 +129,7 @@ export class Consumer implements Sink {
     this.#pull = undefined
   }
 
-  #sendNothing(): void {
+  #sendEmptyDispatch(): void {
     this.#owner.replies.send(MESSAGE_DISPATCH, { consumerId: this.#id })
   }
 }

@@ -6,14 +6,14 @@ import { ID_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
 import { skipProducerId } from '../format/stored-head.ts'
 
-const WORD = 2 ** 32
+const TWO_POW_32 = 2 ** 32
 
 /**
- * Clients return the broker sequence of a message id in their acks, also after a failover. It is the tag of the delivery
- * plus 62 random bits. So an id of an earlier connection yields a number far outside the tags of this one.
+ * Encodes delivery tags in a message id's broker sequence, which clients echo in acks, even after a failover. Each
+ * connection adds a random 62-bit base, so an id from an earlier connection decodes to an invalid tag.
  */
 export class DeliveryIds {
-  /** For the message ids that the broker makes. */
+  /** The producer id in message ids that the broker generates. */
   readonly producerId: ValueOf<typeof PRODUCER_ID>
   readonly encodedProducerId: Buffer
   readonly #high: number
@@ -34,19 +34,19 @@ export class DeliveryIds {
 
   write(writer: Writer, tag: number): void {
     const low = this.#low + tag
-    writer.int(this.#high + Math.floor(low / WORD)).int(low >>> 0)
+    writer.int(this.#high + Math.floor(low / TWO_POW_32)).int(low >>> 0)
   }
 
-  /** Reads a message id, which may be null. */
+  /** Reads a message id and returns its delivery tag, or undefined for null. */
   readTag(reader: Reader): number | undefined {
     if (!reader.has(ID_TYPES.message)) return undefined
     if (reader.version >= TEXT_VIEW_VERSION) reader.skipString()
     skipProducerId(reader)
     reader.skip(8)
-    return (reader.int() - this.#high) * WORD + ((reader.int() >>> 0) - this.#low)
+    return (reader.int() - this.#high) * TWO_POW_32 + ((reader.int() >>> 0) - this.#low)
   }
 
-  /** @param sequence -1, or 0 from older clients: the application has got nothing. @returns undefined if it is not known */
+  /** Returns the last tag that the application saw, if known. @param sequence -1 (or 0 in older clients) means none */
   lastSeen(sequence: bigint | undefined): number | undefined {
     if (sequence === -1n || sequence === 0n) return 0
     if (sequence === undefined || sequence < 0n) return undefined

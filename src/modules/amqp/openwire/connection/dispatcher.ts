@@ -2,8 +2,8 @@ import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { byteAt, putInt32 } from '../../../../protocol/bytes/big-endian.ts'
 import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
-import { originalsIn } from '../../jms/model/originals.ts'
-import type { Dispatch } from '../../jms/model/requests.ts'
+import { originalDestinationsIn } from '../../jms/model/originals.ts'
+import type { DeliveryInfo } from '../../jms/model/requests.ts'
 import type { JmsHead } from '../../model/jms-message/content.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import type { JmsFormat } from '../../model/types/jms-format.ts'
@@ -27,7 +27,7 @@ import {
 import type { DeliveryIds } from './delivery-ids.ts'
 import type { Replies } from './replies.ts'
 
-/** The command id and the response flag. */
+/** The size of a command's id and response flag. */
 const COMMAND_BYTES = 5
 
 interface Formats {
@@ -35,7 +35,7 @@ interface Formats {
 }
 
 const reader = new Reader()
-/** Has a frame without its content. */
+/** A shared buffer for a frame without its message body. */
 const writer = new Writer()
 
 /** Writes `MESSAGE_DISPATCH` from the bytes of a stored head. */
@@ -44,8 +44,8 @@ export class Dispatcher {
   readonly #ids: DeliveryIds
   readonly #formats: Formats
   /**
-   * A client with failover rejects a message whose producer id and sequence it has seen before, even if that message
-   * was never consumed. So it gets new ones with each delivery, and `JMSMessageID` as the text view.
+   * Whether each delivery gets a new producer id and sequence, with `JMSMessageID` as the text view. A client with
+   * failover rejects ids that it has seen before, even if the message was never consumed.
    */
   readonly #replacesIds: boolean
 
@@ -57,13 +57,13 @@ export class Dispatcher {
     this.#replacesIds = hasFailover && isJava && version >= TEXT_VIEW_VERSION
   }
 
-  /** The consumer id and the destination are encoded. @returns the size of the content */
-  send(consumerId: Buffer, destination: Buffer, stored: QueueMessage, dispatch: Dispatch): number {
+  /** Sends a message. `consumerId` and `destination` are already encoded. @returns the size of the body */
+  send(consumerId: Buffer, destination: Buffer, stored: QueueMessage, dispatch: DeliveryInfo): number {
     const { agreement, peer } = this.#replies
     const foreign =
       stored.format === OPENWIRE_FORMAT ? undefined : this.#formats.jms(stored.format).headOf(stored)
     const message = foreign ? this.#converted(stored, foreign) : stored
-    const kept = foreign ? originalsIn(foreign.properties) : originalDestinationsOf(stored)
+    const kept = foreign ? originalDestinationsIn(foreign.properties) : originalDestinationsOf(stored)
     const { body, bodyAt, bodyBytes, bodyEnd, head, headAt, headEnd } = message
     writer.reset(agreement.version).int(0).byte(MESSAGE_DISPATCH.type).zeros(COMMAND_BYTES)
     writer.raw(consumerId).raw(destination).type(byteAt(head, headAt)).zeros(COMMAND_BYTES)
@@ -89,7 +89,7 @@ export class Dispatcher {
     return bodyBytes
   }
 
-  /** From `producerId` to `originalTransactionId` of `MESSAGE`. */
+  /** Writes the `MESSAGE` fields from `producerId` to `originalTransactionId`. */
   #writeIds(destination: Buffer, originals: Destination[], tag: number): void {
     const { encodedProducerId } = this.#ids
     const { at: idAt, buffer: head } = reader
@@ -109,7 +109,7 @@ export class Dispatcher {
     writer.flag(false)
   }
 
-  /** From `advisory` of `MESSAGE` on. */
+  /** Writes the `MESSAGE` fields from `advisory` to the end. */
   #writeEnd({ head, headAt, storedMs }: QueueMessage, redeliveries: number): void {
     const { version } = writer
     writer

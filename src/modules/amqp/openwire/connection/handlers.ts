@@ -26,55 +26,55 @@ import { subscribe } from './subscribe.ts'
 
 type Handler<T> = (state: ClientState, command: T, token: number | undefined) => void
 
-/** For a handler that answers by itself. */
-function answering<T>(of: Pick<Shape<T>, 'read' | 'type'>, handle: Handler<T>): [number, Handler<Reader>] {
+/** Registers a handler that sends its own reply. */
+function withOwnReply<T>(of: Pick<Shape<T>, 'read' | 'type'>, handle: Handler<T>): [number, Handler<Reader>] {
   return [of.type, (state, reader, token) => handle(state, of.read(reader), token)]
 }
 
-function confirmed<T>(
+function withConfirm<T>(
   of: Pick<Shape<T>, 'read' | 'type'>,
   handle?: (state: ClientState, command: T) => void,
 ): [number, Handler<Reader>] {
-  return answering(of, (state, command, token) => {
+  return withOwnReply(of, (state, command, token) => {
     handle?.(state, command)
     state.client.confirm(token)
   })
 }
 
 const HANDLERS: ReadonlyMap<number, Handler<Reader>> = new Map([
-  confirmed({ type: MESSAGE_ACK.type, read: (reader) => reader }, acknowledge),
-  answering(CONSUMER_INFO, subscribe),
-  answering(TRANSACTION_INFO, ({ transactions }, info, token) => transactions.handle(info, token)),
-  confirmed(PRODUCER_INFO, ({ producers }, info) => producers.add(info)),
-  confirmed(MESSAGE_PULL, ({ consumers }, { consumerId, timeoutMs }) =>
+  withConfirm({ type: MESSAGE_ACK.type, read: (reader) => reader }, acknowledge),
+  withOwnReply(CONSUMER_INFO, subscribe),
+  withOwnReply(TRANSACTION_INFO, ({ transactions }, info, token) => transactions.handle(info, token)),
+  withConfirm(PRODUCER_INFO, ({ producers }, info) => producers.add(info)),
+  withConfirm(MESSAGE_PULL, ({ consumers }, { consumerId, timeoutMs }) =>
     consumers.get(consumerId.session, consumerId.value)?.pull(timeoutMs),
   ),
-  confirmed(CONSUMER_CONTROL, ({ consumers }, { consumerId, prefetch }) =>
+  withConfirm(CONSUMER_CONTROL, ({ consumers }, { consumerId, prefetch }) =>
     consumers.get(consumerId.session, consumerId.value)?.setPrefetch(prefetch),
   ),
-  confirmed(DESTINATION_INFO, ({ client }, { destinations, isRemoval }) => {
+  withConfirm(DESTINATION_INFO, ({ client }, { destinations, isRemoval }) => {
     if (isRemoval && destinations.some(({ kind }) => kind === 'topic'))
-      client.ignore('the removal of a topic by OpenWire')
+      client.logIgnored('the removal of a topic by OpenWire')
     for (const destination of destinations) client.destinations[isRemoval ? 'delete' : 'create'](destination)
   }),
-  answering(REMOVE_SUBSCRIPTION, ({ client }, { name = '' }, token) => {
+  withOwnReply(REMOVE_SUBSCRIPTION, ({ client }, { name = '' }, token) => {
     client.subscriptions.delete({ name, isDurable: true, isGlobal: false })
     client.confirm(token, true)
   }),
-  confirmed(REMOVE_INFO, remove),
-  // a failover during the login repeats it
-  confirmed(CONNECTION_INFO, ({ client }, { connectionId }) => {
+  withConfirm(REMOVE_INFO, remove),
+  // A client repeats this command if it fails over during the login.
+  withConfirm(CONNECTION_INFO, ({ client }, { connectionId }) => {
     if (connectionId?.connection !== client.greeting.connectionId)
       throw new Refusal('unsupported', 'a socket can have only one connection')
   }),
-  confirmed(BROKER_INFO, () => {
+  withConfirm(BROKER_INFO, () => {
     throw new Refusal('unsupported', 'networks of brokers are not supported')
   }),
-  // with a transaction whose end was under way, a failover replays the client's own placeholder for the response
-  ...[RESPONSE, SESSION_INFO, CONNECTION_CONTROL, FLUSH].map((each) => confirmed(each)),
+  // `RESPONSE`: after a failover in the middle of a commit or rollback, a client replays its own placeholder response.
+  ...[RESPONSE, SESSION_INFO, CONNECTION_CONTROL, FLUSH].map((each) => withConfirm(each)),
 ])
 
-/** @throws MqError badFrame. All other errors only refuse their command */
+/** Handles a command after the login. @throws MqError badFrame; any other error refuses only the command */
 export function handleCommand(
   state: ClientState,
   type: number,

@@ -1,19 +1,19 @@
-import type { Typed } from '../../model/jms-message/typed.ts'
+import type { JmsValue } from '../../model/jms-message/typed.ts'
 import { BROKER_INFO, MAGIC, WIRE_FORMAT_INFO } from '../codec/commands.ts'
-import { encodeMap, Primitives } from '../codec/primitives.ts'
+import { encodeMap, PrimitiveDecoder } from '../codec/primitives.ts'
 import { malformed, Reader, VERSION_MAX } from '../codec/reader.ts'
 import { frameOf } from '../codec/shape.ts'
 
-/** ActiveMQ's defaults. The lower value of both sides applies. */
+/** ActiveMQ's default inactivity timeout and initial delay. The lower value of both sides applies. */
 const SILENT_MS_MAX = 30_000
 const DELAY_MS_MAX = 10_000
 
-/** The result of both `WireFormatInfo` commands. */
-export interface Agreement {
+/** The settings negotiated by the two `WireFormatInfo` commands. */
+export interface WireFormat {
   readonly version: number
-  /** 0: no keep-alives. */
+  /** The inactivity timeout. 0: no keep-alives. */
   readonly silentMs: number
-  /** Before the client's first keep-alive. */
+  /** The extra time allowed before the client's first keep-alive. */
   readonly delayMs: number
   readonly product: string
   readonly release: string
@@ -21,11 +21,11 @@ export interface Agreement {
   readonly jmsPackage: string
 }
 
-export function agree(type: number, reader: Reader): Agreement {
+export function negotiateWireFormat(type: number, reader: Reader): WireFormat {
   const info = type === WIRE_FORMAT_INFO.type ? WIRE_FORMAT_INFO.read(reader) : undefined
   if (info?.magic !== MAGIC || info.version < 1)
     throw malformed('a connection must begin with WireFormatInfo')
-  const options = info.options && new Primitives(new Reader().set(info.options)).map()
+  const options = info.options && new PrimitiveDecoder(new Reader().set(info.options)).map()
   const [product, release] = [textOf(options?.get('ProviderName')), textOf(options?.get('ProviderVersion'))]
   return {
     version: Math.min(info.version, VERSION_MAX),
@@ -38,9 +38,9 @@ export function agree(type: number, reader: Reader): Agreement {
   }
 }
 
-/** An option applies only if both sides ask for it. So clients use the loose encoding, without a cache. */
-export function offerFor({ version }: Agreement): Buffer {
-  const options = new Map<string, Typed>([
+/** Encodes the broker's handshake. Options need both sides, so it forces the loose encoding without a cache. */
+export function brokerHandshakeFor({ version }: WireFormat): Buffer {
+  const options = new Map<string, JmsValue>([
     ['TightEncodingEnabled', false],
     ['CacheEnabled', false],
     ['StackTraceEnabled', false],
@@ -56,10 +56,10 @@ export function offerFor({ version }: Agreement): Buffer {
   ])
 }
 
-function textOf(value: Typed | undefined): string {
+function textOf(value: JmsValue | undefined): string {
   return typeof value === 'string' ? value : ''
 }
 
-function timeOf(value: Typed | undefined, msMax: number): number {
+function timeOf(value: JmsValue | undefined, msMax: number): number {
   return typeof value === 'bigint' && value > 0 ? Math.min(Number(value), msMax) : 0
 }

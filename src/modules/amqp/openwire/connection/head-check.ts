@@ -4,12 +4,12 @@ import { isModified } from '../codec/modified-utf8.ts'
 import { Reader } from '../codec/reader.ts'
 import { ID_AT } from '../format/stored-head.ts'
 
-/** A list has a blank name, or a name has options. */
+/** Matches destination names that a Java client cannot parse: a blank list item, or options after `?`. */
 const UNREADABLE_NAME = /(^|,)[^!-\uffff]*((temp-)?(queue|topic):\/\/[^!-\uffff]*)?(,|$)|\?/
 
 const reader = new Reader()
 
-/** Consumers get a stored head unchanged, and a Java client closes its connection if it cannot decode one. */
+/** Validates a head. Consumers get it unchanged, and a Java client disconnects if it cannot decode it. */
 export function checkHead({ head, headAt, headEnd }: QueueMessage): void {
   reader.set(head, headAt + ID_AT, headEnd)
   checkString('JMSMessageID')
@@ -29,7 +29,7 @@ export function checkHead({ head, headAt, headEnd }: QueueMessage): void {
   checkString('JMSType')
 }
 
-/** @returns where its text begins */
+/** Validates and skips a string field. @returns the offset of its text */
 function checkString(field: string): number {
   const at = reader.skip(reader.flag() ? reader.uint16() : 0)
   if (!isModified(reader.buffer, at, reader.at))

@@ -4,11 +4,11 @@ import { int64At } from '../../../../protocol/bytes/big-endian.ts'
 import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
 import { keepOriginal } from '../../jms/model/originals.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
-import type { Sending } from '../../jms/model/requests.ts'
+import type { SendRequest } from '../../jms/model/requests.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
-import type { Typed } from '../../model/jms-message/typed.ts'
+import type { JmsValue } from '../../model/jms-message/typed.ts'
 import { readDestinations, skipDestination } from '../codec/destinations.ts'
-import { encodeMap, hasNameFrom, Primitives } from '../codec/primitives.ts'
+import { encodeMap, hasNameWithPrefix, PrimitiveDecoder } from '../codec/primitives.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
 import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
@@ -28,17 +28,17 @@ const PROPERTIES_BYTES_MAX = 64 * 1024
 const SCHEDULED = 'AMQ_SCHEDULED_'
 
 /** Turns `MESSAGE` into a stored head and a body, without decoding it into objects. */
-export class IncomingMessage implements Sending {
+export class IncomingMessage implements SendRequest {
   readonly message: QueueMessage = new QueueMessage()
   destinations: readonly Destination[] = []
   isPersistent = false
   producer: string | undefined
   sequence = 0
-  /** Of the content and the properties, as they were sent. */
+  /** The size of the body and the properties, as the client sent them. */
   payloadBytes = 0
   readonly #head = new Writer()
 
-  /** @param reader at `originalDestinations` */
+  /** Parses a `MESSAGE` command. @param reader positioned at `originalDestinations` */
   read(type: number, reader: Reader, clock: Clock): void {
     const { message } = this
     const { buffer } = reader
@@ -59,7 +59,7 @@ export class IncomingMessage implements Sending {
     head.buffer[HAS_CONTENT_AT] = Number(hasContent)
     const isCompressed = reader.flag()
     head.buffer[IS_COMPRESSED_AT] = Number(isCompressed)
-    // the protocols of its consumers are not known yet
+    // Check now, because consumers of other protocols will need the body decompressed.
     if (isCompressed && inflatesTooFar(type, buffer.subarray(message.bodyAt, message.bodyEnd)))
       throw new Refusal('invalid', `without compression, a message has more than ${INFLATED_BYTES_MAX} bytes`)
     message.format = OPENWIRE_FORMAT
@@ -98,10 +98,12 @@ export class IncomingMessage implements Sending {
         'invalid',
         `the properties of a message have ${bytes} bytes, but the limit is ${PROPERTIES_BYTES_MAX}`,
       )
-    const isDelayed = bytes > 0 && hasNameFrom(reader.set(buffer, at, at + bytes), SCHEDULED)
+    const isDelayed = bytes > 0 && hasNameWithPrefix(reader.set(buffer, at, at + bytes), SCHEDULED)
     if (isDelayed || original) {
       const properties =
-        bytes > 0 ? new Primitives(reader.set(buffer, at, at + bytes)).map() : new Map<string, Typed>()
+        bytes > 0
+          ? new PrimitiveDecoder(reader.set(buffer, at, at + bytes)).map()
+          : new Map<string, JmsValue>()
       if (isDelayed) schedule(this.message, delayOf(properties))
       properties.delete(DELAY_PROPERTY)
       if (original) keepOriginal(properties, original)
@@ -112,7 +114,7 @@ export class IncomingMessage implements Sending {
   }
 }
 
-/** A message has one if the client has received it, mostly as a dead letter, and sends it on. */
+/** Reads the original destination, which is set if a client resends a received message, usually a dead letter. */
 function readOriginal(reader: Reader): Destination | undefined {
   const { at, buffer, end } = reader
   skipDestination(reader)

@@ -3,35 +3,35 @@ import type { PeerLink } from '../../../../transport/peer-link.ts'
 import { JmsConnection } from '../../jms/jms-connection.ts'
 import type { JmsParts } from '../../jms/model/parts.ts'
 import { Refusal, refusalOf } from '../../jms/model/refusal.ts'
-import type { Greeting } from '../../jms/model/requests.ts'
+import type { HandshakeInfo } from '../../jms/model/requests.ts'
 import { CONNECTION_CONTROL, CONNECTION_INFO, KEEP_ALIVE, REMOVE_INFO, SHUTDOWN } from '../codec/commands.ts'
 import { frameOf, type ValueOf } from '../codec/shape.ts'
 import { Splitter } from '../codec/splitter.ts'
 import { ClientState } from './client-state.ts'
 import { handleCommand } from './handlers.ts'
-import { type Agreement, agree, offerFor } from './handshake.ts'
-import { Replies, type Token } from './replies.ts'
+import { brokerHandshakeFor, negotiateWireFormat, type WireFormat } from './handshake.ts'
+import { Replies, type ReplyToken } from './replies.ts'
 
 type ConnectionInfo = ValueOf<typeof CONNECTION_INFO>
 
-/** Seconds for a client without keep-alives. ActiveMQ's client logs in only at its first use. */
+/** The login timeout in seconds for a client without keep-alives. ActiveMQ's client logs in only on first use. */
 const LOGIN_TICKS_MAX = 60
 
-/** A socket of an OpenWire client. It can log in, log out, and log in again. */
-export class OpenWireConnection extends JmsConnection<Token> {
+/** An OpenWire socket. Its client can log in, log out, and log in again. */
+export class OpenWireConnection extends JmsConnection<ReplyToken> {
   protected readonly splitter: Splitter = new Splitter(this.input)
   #replies: Replies | undefined
   #state: ClientState | undefined
-  /** The client's `WireFormatInfo`, for another group. */
+  /** The client's `WireFormatInfo` frame, kept for a replay to another broker group. */
   #firstFrame = NO_BYTES
-  #beats = 0
+  #ticksSinceKeepAlive = 0
 
   constructor(link: PeerLink, parts: JmsParts) {
     super(link, parts)
     this.start()
   }
 
-  answer(tokens: readonly Token[], refusal: Refusal | undefined): void {
+  answer(tokens: readonly ReplyToken[], refusal: Refusal | undefined): void {
     if (this.isOver) return
     if (tokens.length === 0) this.#replies?.answer(undefined, refusal)
     for (const token of tokens) this.#replies?.answer(token, refusal)
@@ -40,7 +40,7 @@ export class OpenWireConnection extends JmsConnection<Token> {
   protected handleFrame(): boolean {
     const splitter = this.splitter
     const { reader } = splitter
-    // the limit must not change within a frame
+    // The size limit must not change in the middle of a frame.
     if (splitter.restBytes === 0)
       splitter.bodyBytesMax = this.#state ? this.parts.broker.settings.maxMessageSize : 0
     if (!splitter.next()) return false
@@ -51,15 +51,15 @@ export class OpenWireConnection extends JmsConnection<Token> {
     return true
   }
 
-  /** A client with failover hides a lost socket from its application, but not an error. */
+  /** Sends no error for `unavailable`, because failover hides a lost socket from the application, but not an error. */
   protected sendEnd(refusal: Refusal): void {
     if (refusal.reason !== 'unavailable') this.#replies?.answer(undefined, refusal)
   }
 
-  protected beat(): void {
+  protected tickHeartbeat(): void {
     const silentMs = this.#replies?.agreement.silentMs
-    if (!silentMs || ++this.#beats < Math.floor(silentMs / 3000)) return
-    this.#beats = 0
+    if (!silentMs || ++this.#ticksSinceKeepAlive < Math.floor(silentMs / 3000)) return
+    this.#ticksSinceKeepAlive = 0
     this.#replies?.send(KEEP_ALIVE, {})
   }
 
@@ -72,14 +72,14 @@ export class OpenWireConnection extends JmsConnection<Token> {
     const { reader } = this.splitter
     this.#firstFrame = Buffer.from(reader.buffer.subarray(reader.at - 4, reader.end))
     this.countMemory(this.#firstFrame.length)
-    const agreement = agree(reader.byte(), reader)
+    const agreement = negotiateWireFormat(reader.byte(), reader)
     const { delayMs, silentMs, version } = agreement
     reader.version = version
     this.#replies = new Replies(this, agreement)
     if (silentMs > 0) this.silentTicksMax = Math.ceil((silentMs + delayMs) / 1000)
     else this.loginTicksMax = LOGIN_TICKS_MAX
     if (this.isFromGroup) return
-    this.output.append(offerFor(agreement))
+    this.output.append(brokerHandshakeFor(agreement))
     this.markDirty()
   }
 
@@ -107,7 +107,7 @@ export class OpenWireConnection extends JmsConnection<Token> {
     const { agreement } = replies
     try {
       const login = await this.logIn(user ? { user, password } : undefined)
-      const client = await this.enter(login, greetingOf(info, agreement), () =>
+      const client = await this.enterVhost(login, handshakeInfoOf(info, agreement), () =>
         Buffer.concat([
           this.#firstFrame,
           frameOf(agreement.version, CONNECTION_INFO, info),
@@ -120,7 +120,7 @@ export class OpenWireConnection extends JmsConnection<Token> {
     } catch (error) {
       const refusal = refusalOf(error, this.parts.log)
       if (refusal.reason !== 'unavailable' && token !== undefined) this.answer([token], refusal)
-      // an application may try another client id
+      // Keep the connection after a refused client id, because the application may try another one.
       if (refusal.reason !== 'clientId' || token === undefined) throw refusal
     }
   }
@@ -132,7 +132,10 @@ export class OpenWireConnection extends JmsConnection<Token> {
   }
 }
 
-function greetingOf({ clientId, connectionId, user }: ConnectionInfo, agreement: Agreement): Greeting {
+function handshakeInfoOf(
+  { clientId, connectionId, user }: ConnectionInfo,
+  agreement: WireFormat,
+): HandshakeInfo {
   return {
     protocol: `OpenWire ${agreement.version}`,
     clientId,

@@ -1,5 +1,5 @@
 import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
-import { isAscii } from '../../../../protocol/bytes/repeated-text.ts'
+import { equalsAscii } from '../../../../protocol/bytes/repeated-text.ts'
 import type { JmsClient } from '../../jms/client/jms-client.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
@@ -10,25 +10,25 @@ import { readDestinations, skipDestination } from '../codec/destinations.ts'
 import type { Reader } from '../codec/reader.ts'
 import type { ValueOf } from '../codec/shape.ts'
 import { IncomingMessage } from './incoming-message.ts'
-import type { Replies, Token } from './replies.ts'
+import type { Replies, ReplyToken } from './replies.ts'
 import { type Scope, SessionTable } from './session-table.ts'
 import { readTransactionId, type Transactions } from './transactions.ts'
 
-/** What a client counts in its window for a message, besides the content and the properties. */
+/** The overhead per message that a client counts in its producer window, besides body and properties. */
 const MESSAGE_BYTES = 1024
 const REMEMBERED_BYTES_MAX = 128
 
 interface Producer {
   readonly id: ValueOf<typeof PRODUCER_ID>
   readonly hasWindow: boolean
-  /** See `Sending.producer`. */
+  /** The key for deduplicating this producer's sends. Undefined without failover. */
   readonly key: string | undefined
-  /** Of its last message, and their encoding. */
+  /** The destinations of the producer's last message and their encoding, cached to avoid parsing them again. */
   destinations: readonly Destination[]
   encoded: string
 }
 
-/** Frees the window of a producer, also if its message was refused. */
+/** Sends the `ProducerAck` that frees a producer's window, even if the message was refused. */
 class WindowAck {
   readonly #replies: Replies
   readonly #producer: Producer
@@ -50,13 +50,18 @@ const incoming = new IncomingMessage()
 
 /** The producers of a connection, and their sends. */
 export class Producers {
-  readonly #client: JmsClient<Token>
+  readonly #client: JmsClient<ReplyToken>
   readonly #replies: Replies
   readonly #transactions: Transactions
   readonly #hasFailover: boolean
   readonly #all: SessionTable<Producer>
 
-  constructor(client: JmsClient<Token>, replies: Replies, transactions: Transactions, hasFailover: boolean) {
+  constructor(
+    client: JmsClient<ReplyToken>,
+    replies: Replies,
+    transactions: Transactions,
+    hasFailover: boolean,
+  ) {
     this.#client = client
     this.#replies = replies
     this.#transactions = transactions
@@ -76,12 +81,12 @@ export class Producers {
     const answered = (): void => {
       for (const key of keys) client.forgetProducer(key)
     }
-    // a failover repeats the sends that have no answer yet
+    // Forget the producers only after the replies, because a failover repeats unanswered sends.
     if (keys.length > 0) client.confirm({ answered })
   }
 
-  /** @param cutBytes see `Splitter` */
-  send(type: number, reader: Reader, token: Token | undefined, cutBytes: number): void {
+  /** Handles a `MESSAGE` command. @param cutBytes how many bytes were cut from an oversized frame */
+  send(type: number, reader: Reader, token: ReplyToken | undefined, cutBytes: number): void {
     const client = this.#client
     const { host, settings } = client.parts.broker
     let transaction: Transaction | undefined
@@ -106,13 +111,13 @@ export class Producers {
     incoming.message.setBody(NO_BYTES)
   }
 
-  #windowAck(producer: Producer): Token | undefined {
+  #windowAck(producer: Producer): ReplyToken | undefined {
     return producer.hasWindow
       ? new WindowAck(this.#replies, producer, MESSAGE_BYTES + incoming.payloadBytes)
       : undefined
   }
 
-  /** A failover can repeat the send of a closed producer. */
+  /** Finds or creates a send's producer. After a failover, a client can repeat a closed producer's send. */
   #readProducer(reader: Reader): Producer {
     reader.skip(5)
     reader.require(PRODUCER_ID.type)
@@ -137,7 +142,8 @@ function destinationsOf(producer: Producer, reader: Reader): readonly Destinatio
   const { at, buffer, end } = reader
   skipDestination(reader)
   const bytes = reader.at - at
-  if (bytes === producer.encoded.length && isAscii(buffer, at, producer.encoded)) return producer.destinations
+  if (bytes === producer.encoded.length && equalsAscii(buffer, at, producer.encoded))
+    return producer.destinations
   const destinations = readDestinations(reader.set(buffer, at, end))
   if (bytes <= REMEMBERED_BYTES_MAX) {
     producer.destinations = destinations

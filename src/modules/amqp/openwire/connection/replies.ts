@@ -3,12 +3,12 @@ import type { PeerConnection } from '../../../../transport/peer-connection.ts'
 import type { Reason, Refusal } from '../../jms/model/refusal.ts'
 import { CONNECTION_ERROR, EXCEPTION_RESPONSE, RESPONSE } from '../codec/commands.ts'
 import { frameOf, type Shape, type throwable, type ValueOf } from '../codec/shape.ts'
-import type { Agreement } from './handshake.ts'
+import type { WireFormat } from './handshake.ts'
 
-/** The id of a command that needs a response, or another action. */
-export type Token = number | { answered(refusal: Refusal | undefined): void }
+/** A pending reply: the id of a command that needs a response, or a callback. */
+export type ReplyToken = number | { answered(refusal: Refusal | undefined): void }
 
-const CLASSES: Readonly<Record<Exclude<Reason, 'security'>, string>> = {
+const EXCEPTION_CLASSES: Readonly<Record<Exclude<Reason, 'security'>, string>> = {
   clientId: 'InvalidClientIDException',
   selector: 'InvalidSelectorException',
   destination: 'InvalidDestinationException',
@@ -23,12 +23,12 @@ const CLASSES: Readonly<Record<Exclude<Reason, 'security'>, string>> = {
 
 const RESPONSE_BYTES = 14
 
-/** Writes the commands of the broker. */
+/** Writes the broker's OpenWire commands and responses. */
 export class Replies {
   readonly peer: PeerConnection
-  readonly agreement: Agreement
+  readonly agreement: WireFormat
 
-  constructor(peer: PeerConnection, agreement: Agreement) {
+  constructor(peer: PeerConnection, agreement: WireFormat) {
     this.peer = peer
     this.agreement = agreement
   }
@@ -38,8 +38,8 @@ export class Replies {
     this.peer.markDirty()
   }
 
-  /** A refusal without a token reaches the `ExceptionListener` of the client. */
-  answer(token: Token | undefined, refusal: Refusal | undefined): void {
+  /** Sends a response. A refusal without a token goes to the client's `ExceptionListener`. */
+  answer(token: ReplyToken | undefined, refusal: Refusal | undefined): void {
     if (typeof token === 'object') token.answered(refusal)
     else if (refusal) {
       const exception = this.#exceptionOf(refusal)
@@ -61,12 +61,14 @@ export class Replies {
     this.peer.markDirty()
   }
 
-  /** After a `SecurityException` at its login, a client with failover gives up. Applications get `JMSSecurityException`. */
+  /**
+   * Maps a refusal to a Java exception. `SecurityException` stops failover retries, and becomes `JMSSecurityException`.
+   */
   #exceptionOf({ message, reason }: Refusal): ValueOf<typeof throwable> {
     const name =
       reason === 'security'
         ? 'java.lang.SecurityException'
-        : `${this.agreement.jmsPackage}.${CLASSES[reason]}`
+        : `${this.agreement.jmsPackage}.${EXCEPTION_CLASSES[reason]}`
     return { name, text: message }
   }
 }

@@ -1,15 +1,15 @@
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
 
-/** An estimate for the memory budget. */
+/** The estimated size of a producer or consumer, for the memory budget. */
 const ENTRY_BYTES = 1024
 
-/** Without a value, it means the whole session. Without a session, it means the whole connection. */
+/** Selects one producer or consumer; without `value`, a whole session; without `session`, the whole connection. */
 export interface Scope {
   readonly session?: number
   readonly value?: number
 }
 
-/** Producers or consumers by the two numbers of their ids. */
+/** A connection's producers or consumers, by the session number and value in their ids. */
 export class SessionTable<T> {
   readonly #sessions = new Map<number, Map<number, T>>()
   readonly #peer: PeerConnection
@@ -22,7 +22,7 @@ export class SessionTable<T> {
     return this.#sessions.get(session)?.get(value)
   }
 
-  /** A client with failover can repeat a command, so a known id is ignored. */
+  /** Adds an entry. A known id is ignored, because a client with failover can repeat a command. */
   add({ session, value }: Required<Scope>, create: () => T): void {
     const entries = this.#sessions.get(session) ?? new Map<number, T>()
     if (entries.has(value)) return

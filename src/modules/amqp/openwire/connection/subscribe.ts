@@ -1,35 +1,35 @@
-import type { ConsumerOrder } from '../../jms/model/requests.ts'
+import type { ConsumeRequest } from '../../jms/model/requests.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import { checkName } from '../../model/rules/value-checks.ts'
 import { type CONSUMER_INFO, MESSAGE_DISPATCH } from '../codec/commands.ts'
 import type { ValueOf } from '../codec/shape.ts'
 import type { ClientState } from './client-state.ts'
 import { Consumer } from './consumer.ts'
-import type { Token } from './replies.ts'
+import type { ReplyToken } from './replies.ts'
 
 type ConsumerInfo = ValueOf<typeof CONSUMER_INFO>
 
-const ADVISED: ReadonlyMap<string, Destination['kind']> = new Map([
+const KIND_BY_ADVISORY_TOPIC: ReadonlyMap<string, Destination['kind']> = new Map([
   ['ActiveMQ.Advisory.Queue', 'queue'],
   ['ActiveMQ.Advisory.TempQueue', 'tempQueue'],
   ['ActiveMQ.Advisory.TempTopic', 'tempTopic'],
 ])
 
-export function subscribe(state: ClientState, info: ConsumerInfo, token: Token | undefined): void {
+export function subscribe(state: ClientState, info: ConsumerInfo, token: ReplyToken | undefined): void {
   const { advisories, client, consumers } = state
   const { consumerId, destinations } = info
   checkName('the connection id', consumerId.connection ?? '')
   if (
     destinations.length > 0 &&
-    destinations.every(({ kind, name }) => kind === 'topic' && ADVISED.has(name))
+    destinations.every(({ kind, name }) => kind === 'topic' && KIND_BY_ADVISORY_TOPIC.has(name))
   ) {
-    advisories.add(consumerId, () => advise(state, consumerId, destinations))
+    advisories.add(consumerId, () => startAdvisories(state, consumerId, destinations))
     client.confirm(token)
     return
   }
-  if (info.isRetroactive) client.ignore('the OpenWire option consumer.retroactive')
-  if (info.pendingMax > 0) client.ignore('the OpenWire option consumer.maximumPendingMessageLimit')
-  const order = orderOf(info)
+  if (info.isRetroactive) client.logIgnored('the OpenWire option consumer.retroactive')
+  if (info.pendingMax > 0) client.logIgnored('the OpenWire option consumer.maximumPendingMessageLimit')
+  const order = consumeRequestOf(info)
   const opening = client.whenPrepared(order, () => {
     consumers.add(consumerId, () => new Consumer(state, consumerId, order))
     client.confirm(token)
@@ -37,7 +37,7 @@ export function subscribe(state: ClientState, info: ConsumerInfo, token: Token |
   if (opening) void client.peer.exclusive(opening.catch((error) => client.refuse(token, error)))
 }
 
-function orderOf(info: ConsumerInfo): ConsumerOrder {
+function consumeRequestOf(info: ConsumerInfo): ConsumeRequest {
   const { consumerId, destinations, isBrowser, isExclusive, isNoLocal, priority, selector, subscription } =
     info
   return {
@@ -52,16 +52,16 @@ function orderOf(info: ConsumerInfo): ConsumerOrder {
   }
 }
 
-/** A client refuses to send to a temporary destination that was not announced to it. */
-function advise(
+/** Sends advisories about created and deleted destinations. Clients refuse to send to unannounced temporary ones. */
+function startAdvisories(
   { client, ids, replies }: ClientState,
   consumerId: ConsumerInfo['consumerId'],
   topics: readonly Destination[],
 ): () => void {
   const { producerId } = ids
-  const hasQueues = topics.some(({ name }) => ADVISED.get(name) === 'queue')
+  const hasQueues = topics.some(({ name }) => KIND_BY_ADVISORY_TOPIC.get(name) === 'queue')
   return client.destinations.watch(hasQueues, (changed, exists) => {
-    const destinations = topics.filter(({ name }) => ADVISED.get(name) === changed.kind)
+    const destinations = topics.filter(({ name }) => KIND_BY_ADVISORY_TOPIC.get(name) === changed.kind)
     if (destinations.length === 0 || client.isEnded) return
     const none = {
       ...{ producerId, destinations, type: 'Advisory' },

@@ -1,13 +1,13 @@
 import type { JmsClient } from '../../jms/client/jms-client.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
-import { STEPS, type TRANSACTION_INFO, XA_ID } from '../codec/commands.ts'
+import { type TRANSACTION_INFO, TRANSACTION_STEPS, XA_ID } from '../codec/commands.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
 import type { ValueOf } from '../codec/shape.ts'
 import { ID_TYPES } from '../codec/type-codes.ts'
-import type { Token } from './replies.ts'
+import type { ReplyToken } from './replies.ts'
 
-/** Returns the number of a local transaction. */
+/** Reads a transaction id and returns its number. XA transactions are refused. */
 export function readTransactionId(reader: Reader): number | undefined {
   const type = reader.type()
   if (type === 0) return undefined
@@ -20,10 +20,10 @@ export function readTransactionId(reader: Reader): number | undefined {
 
 /** The open transactions of a connection. */
 export class Transactions {
-  readonly #client: JmsClient<Token>
+  readonly #client: JmsClient<ReplyToken>
   readonly #open = new Map<number, Transaction>()
 
-  constructor(client: JmsClient<Token>) {
+  constructor(client: JmsClient<ReplyToken>) {
     this.#client = client
   }
 
@@ -31,27 +31,27 @@ export class Transactions {
     return id === undefined ? undefined : this.#require(id)
   }
 
-  handle({ step, transactionId }: ValueOf<typeof TRANSACTION_INFO>, token: Token | undefined): void {
+  handle({ step, transactionId }: ValueOf<typeof TRANSACTION_INFO>, token: ReplyToken | undefined): void {
     const client = this.#client
     const id = transactionId.local?.value
     if (id === undefined) throw noXa()
-    if (step === STEPS.commit) {
+    if (step === TRANSACTION_STEPS.commit) {
       this.#commit(id, token)
       return
     }
     const known = this.#open.get(id)
-    if (step === STEPS.begin) this.#open.set(id, known ?? client.begin(true))
-    else if (step !== STEPS.rollBack) throw noXa()
+    if (step === TRANSACTION_STEPS.begin) this.#open.set(id, known ?? client.begin(true))
+    else if (step !== TRANSACTION_STEPS.rollBack) throw noXa()
     else if (known && this.#open.delete(id)) client.rollBack(known)
     client.confirm(token)
   }
 
-  #commit(id: number, token: Token | undefined): void {
+  #commit(id: number, token: ReplyToken | undefined): void {
     const transaction = this.#require(id)
     const producers = new Set(transaction.sendings.map(({ producer }) => producer))
     this.#open.delete(id)
     this.#client.commit(transaction, token)
-    // a client never replays a transaction whose commit it has sent, and these producers may be closed already
+    // A client never replays a transaction after sending its commit, and these producers may already be closed.
     for (const producer of producers) if (producer) this.#client.forgetProducer(producer)
   }
 

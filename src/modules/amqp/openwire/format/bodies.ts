@@ -1,20 +1,20 @@
-// The content of a message. Compression is zlib's, and in a bytes message follows the original size (4).
+// OpenWire message bodies. Compression uses zlib; in a bytes message, the original size (4) comes first.
 //     text   size (4, -1 for null), modified UTF-8          map, stream   see `primitives.ts`
 import { isUtf8 } from 'node:buffer'
 import { inflateSync } from 'node:zlib'
 import type { JmsBody } from '../../model/jms-message/content.ts'
 import { fromModified, toModified } from '../codec/modified-utf8.ts'
-import { encodeMap, encodeStream, Primitives } from '../codec/primitives.ts'
+import { encodeMap, encodeStream, PrimitiveDecoder } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
 import { MESSAGE_TYPES } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
 
-/** Above each `maxMessageSize`. */
+/** The size limit of a decompressed body. It is above any allowed `maxMessageSize`. */
 export const INFLATED_BYTES_MAX = 16 * 1024 * 1024
-/** Deflate needs at least 2 bits for 258 bytes. */
+/** The highest compression ratio of Deflate, which needs at least 2 bits for 258 bytes. */
 const RATIO_MAX = 1032
 
-/** Whether compressed content is too large for `decodeBody`. Malformed content is not: it counts as bytes. */
+/** Whether a compressed body exceeds the limit when decompressed. A malformed one does not: it counts as bytes. */
 export function inflatesTooFar(type: number, content: Buffer): boolean {
   if (content.length * RATIO_MAX <= INFLATED_BYTES_MAX) return false
   try {
@@ -36,7 +36,7 @@ export function decodeBody(type: number, isCompressed: boolean, content: Buffer)
     }
     return decodePlain(type, inflated(body.bytes))
   } catch {
-    // see `JmsFormat`: the consumer gets what the producer has sent
+    // A malformed body counts as bytes, so the consumer gets what the producer has sent.
     return body
   }
 }
@@ -54,7 +54,7 @@ function deflatedPartOf(type: number, content: Buffer): Buffer {
   return content.subarray(type === MESSAGE_TYPES.bytes ? 4 : 0)
 }
 
-/** @throws RangeError above the limit */
+/** Decompresses bytes. @throws RangeError above `INFLATED_BYTES_MAX` */
 function inflated(bytes: Buffer): Buffer {
   return inflateSync(bytes, { maxOutputLength: INFLATED_BYTES_MAX })
 }
@@ -66,9 +66,9 @@ function decodePlain(type: number, bytes: Buffer): JmsBody {
     case MESSAGE_TYPES.text:
       return { kind: 'text', bytes: isEmpty ? bytes : utf8Of(reader.slice(Math.max(reader.int(), 0))) }
     case MESSAGE_TYPES.map:
-      return { kind: 'map', entries: isEmpty ? new Map() : new Primitives(reader).map() }
+      return { kind: 'map', entries: isEmpty ? new Map() : new PrimitiveDecoder(reader).map() }
     case MESSAGE_TYPES.stream:
-      return { kind: 'stream', items: new Primitives(reader).stream() }
+      return { kind: 'stream', items: new PrimitiveDecoder(reader).stream() }
     case MESSAGE_TYPES.object:
       return { kind: 'object', bytes }
     default:

@@ -4,7 +4,7 @@ import { encodeMap } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
 import { Writer } from '../codec/writer.ts'
 import { decodeBody } from './bodies.ts'
-import { atHeaders, decodeHead, IS_COMPRESSED_AT, OPENWIRE_FORMAT, skipHeaders } from './stored-head.ts'
+import { decodeHead, IS_COMPRESSED_AT, OPENWIRE_FORMAT, seekHeaders, skipHeaders } from './stored-head.ts'
 
 const reader = new Reader()
 
@@ -21,13 +21,13 @@ export const openWireFormat: JmsFormat = {
   },
 
   groupOf(message) {
-    const groupId = atHeaders(reader, message).string()
+    const groupId = seekHeaders(reader, message).string()
     return groupId === undefined ? undefined : { groupId, groupSequence: reader.int() }
   },
 
   headWith(message, properties) {
     const all = encodeMap(new Map([...decodeHead(message).properties, ...properties]))
-    skipHeaders(atHeaders(reader, message))
+    skipHeaders(seekHeaders(reader, message))
     return new Writer().raw(message.head, message.headAt, reader.at).bytes(all).written
   },
 }

@@ -6,12 +6,12 @@
 // The body is the content as it was sent.
 
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { originalsIn } from '../../jms/model/originals.ts'
+import { originalDestinationsIn } from '../../jms/model/originals.ts'
 import type { JmsHead } from '../../model/jms-message/content.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import { ORIGINAL_ADDRESS } from '../../model/types/jms-format.ts'
 import { readDestinations, skipDestination, writeDestinations } from '../codec/destinations.ts'
-import { encodeMap, hasNameFrom, Primitives } from '../codec/primitives.ts'
+import { encodeMap, hasNameWithPrefix, PrimitiveDecoder } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
 import { ID_TYPES } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
@@ -24,7 +24,7 @@ export const ID_AT = 3
 
 const headReader = new Reader()
 
-/** Checks the fields from the group id to the JMS type. @returns where the expiration is */
+/** Validates and skips the fields from the group id to the JMS type. @returns the offset of the expiration */
 export function skipHeaders(reader: Reader): number {
   reader.skipString()
   reader.skip(4)
@@ -36,7 +36,7 @@ export function skipHeaders(reader: Reader): number {
   return expirationAt
 }
 
-/** @returns false if it is null */
+/** Skips a producer id. @returns false if it is null */
 export function skipProducerId(reader: Reader): boolean {
   if (!reader.has(ID_TYPES.producer)) return false
   reader.skipString()
@@ -44,7 +44,7 @@ export function skipProducerId(reader: Reader): boolean {
   return true
 }
 
-export function atHeaders(reader: Reader, { head, headAt, headEnd }: QueueMessage): Reader {
+export function seekHeaders(reader: Reader, { head, headAt, headEnd }: QueueMessage): Reader {
   reader.set(head, headAt + ID_AT, headEnd).skipString()
   skipProducerId(reader)
   reader.skip(8)
@@ -75,18 +75,19 @@ export function decodeHead({ head, headAt, headEnd }: QueueMessage): JmsHead {
     replyTo: readDestinations(reader)[0],
     timestampMs: reader.long(),
     type: reader.string(),
-    properties: reader.flag() && reader.int() > 0 ? new Primitives(reader).map() : new Map(),
+    properties: reader.flag() && reader.int() > 0 ? new PrimitiveDecoder(reader).map() : new Map(),
   }
 }
 
-/** Like `originalsIn`, for a message that was stored in this format. */
+/** Returns the original destinations in the properties of a stored OpenWire message. */
 export function originalDestinationsOf(message: QueueMessage): Destination[] {
-  skipHeaders(atHeaders(headReader, message))
-  const isMarked = headReader.flag() && headReader.int() > 0 && hasNameFrom(headReader, ORIGINAL_ADDRESS)
-  return isMarked ? originalsIn(decodeHead(message).properties) : []
+  skipHeaders(seekHeaders(headReader, message))
+  const isMarked =
+    headReader.flag() && headReader.int() > 0 && hasNameWithPrefix(headReader, ORIGINAL_ADDRESS)
+  return isMarked ? originalDestinationsIn(decodeHead(message).properties) : []
 }
 
-/** For a message of another protocol. */
+/** Encodes an OpenWire head for a message from another protocol. */
 export function encodeHead(type: number, hasContent: boolean, head: JmsHead): Buffer {
   const writer = new Writer().byte(type).flag(hasContent).flag(false)
   writer.string(head.messageId).flag(false).long(0)
@@ -100,7 +101,7 @@ export function encodeHead(type: number, hasContent: boolean, head: JmsHead): Bu
   return writer.bytes(head.properties.size > 0 ? encodeMap(head.properties) : undefined).written
 }
 
-/** Returns `JMSMessageID`. */
+/** Reads a message id, and formats it as `JMSMessageID`. */
 export function readMessageId(reader: Reader): string {
   const textView = reader.string()
   reader.require(ID_TYPES.producer)

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { NEW_BUFFERS } from '../../../../base/buffers.ts'
 import type { Connection } from '../../../../base/host.ts'
-import type { Typed } from '../../model/jms-message/typed.ts'
+import type { JmsValue } from '../../model/jms-message/typed.ts'
 import {
-  ACKS,
+  ACK_TYPES,
   BROKER_INFO,
   CONNECTION_ERROR,
   CONNECTION_INFO,
@@ -17,8 +17,8 @@ import {
   MESSAGE_DISPATCH,
   PRODUCER_ACK,
   RESPONSE,
-  STEPS,
   TRANSACTION_INFO,
+  TRANSACTION_STEPS,
   WIRE_FORMAT_INFO,
 } from '../codec/commands.ts'
 import { encodeMap } from '../codec/primitives.ts'
@@ -80,7 +80,7 @@ export class TestOpenWireClient {
 
   greet(silentMs = 0n): void {
     const options = encodeMap(
-      new Map<string, Typed>([
+      new Map<string, JmsValue>([
         ['ProviderName', 'ActiveMQ'],
         ['MaxInactivityDuration', silentMs],
       ]),
@@ -125,7 +125,7 @@ export class TestOpenWireClient {
     const [first, last] = [messages[0]?.messageId, messages.at(-1)?.messageId]
     this.command(MESSAGE_ACK, {
       consumerId: this.id,
-      kind: ACKS.consumed,
+      kind: ACK_TYPES.consumed,
       first,
       last,
       count: messages.length,
@@ -133,8 +133,12 @@ export class TestOpenWireClient {
     })
   }
 
-  transact(step: keyof typeof STEPS): void {
-    this.command(TRANSACTION_INFO, { ...IN_TRANSACTION, step: STEPS[step], needsResponse: step === 'commit' })
+  transact(step: keyof typeof TRANSACTION_STEPS): void {
+    this.command(TRANSACTION_INFO, {
+      ...IN_TRANSACTION,
+      step: TRANSACTION_STEPS[step],
+      needsResponse: step === 'commit',
+    })
   }
 
   take(): string[] {

@@ -1,4 +1,4 @@
-// Destinations as all connections write them. `/temp-queue/NAME` has a meaning only within one connection.
+// Converts destinations to and from STOMP addresses, except connection-local ones such as `/temp-queue/NAME`.
 import { parseName, parsePath, unescaped } from '../../model/jms-message/address.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 
@@ -17,7 +17,9 @@ export function addressOf(destination: Destination): string {
   return `/exchange/${encoded(exchange)}${name && `/${encoded(name)}`}`
 }
 
-/** As in ActiveMQ, a name without a leading slash is a queue. @returns undefined for an unknown prefix */
+/**
+ * Parses an address. As in ActiveMQ, one without a leading slash is a queue. @returns undefined for an unknown prefix
+ */
 export function destinationOf(address: string): Destination | undefined {
   for (const kind of KINDS)
     if (address.startsWith(PREFIXES[kind])) return { kind, name: address.slice(PREFIXES[kind].length) }

@@ -4,8 +4,8 @@ import { addLine, integerOf, type Version } from './headers.ts'
 
 const [NUL, LF, CR] = [0, 10, 13]
 
-/** Until the login, for the head and for the body. */
-const FIRST_BYTES_MAX = 8 * 1024
+/** The size limit for a frame's headers, and for its body, before the login. */
+const PRE_LOGIN_BYTES_MAX = 8 * 1024
 const HEADERS_MAX = 1000
 
 /**
@@ -20,10 +20,10 @@ const HEADERS_MAX = 1000
  * After `next()` has returned true, the fields have a frame until the next call. Its body is a range of `buffer`.
  */
 export class StompReader extends FrameSplitter {
-  /** CONNECT has no escapes in any version. */
+  /** Starts as 1.0, because CONNECT has no header escapes in any version. */
   version: Version = '1.0'
-  headBytesMax = FIRST_BYTES_MAX
-  bodyBytesMax = FIRST_BYTES_MAX
+  headBytesMax = PRE_LOGIN_BYTES_MAX
+  bodyBytesMax = PRE_LOGIN_BYTES_MAX
   command = ''
   readonly headers = new Map<string, string>()
   headBytes = 0
@@ -50,7 +50,7 @@ export class StompReader extends FrameSplitter {
       return true
     }
     throw bytes === undefined
-      ? this.#largeBody()
+      ? this.#bodyTooLargeError()
       : new MqError('badFrame', `no NUL follows the ${bytes} bytes of content-length`)
   }
 
@@ -59,7 +59,7 @@ export class StompReader extends FrameSplitter {
     this.#reset()
   }
 
-  /** No prefix shows the size. */
+  /** STOMP frames have no size prefix, so this always asks for one more byte. */
   protected override frameBytesAt(_source: Buffer, _at: number, knownBytes: number): number {
     return knownBytes + 1
   }
@@ -98,10 +98,10 @@ export class StompReader extends FrameSplitter {
   #endHead(): void {
     this.#part = 'body'
     this.#bodyBytes = integerOf(this.headers, 'content-length')
-    if ((this.#bodyBytes ?? 0) > this.bodyBytesMax) throw this.#largeBody()
+    if ((this.#bodyBytes ?? 0) > this.bodyBytesMax) throw this.#bodyTooLargeError()
   }
 
-  #largeBody(): MqError {
+  #bodyTooLargeError(): MqError {
     return new MqError('badFrame', `the body is larger than ${this.bodyBytesMax} bytes`)
   }
 }

@@ -8,13 +8,13 @@ const LF = 10
 const HEART_BEAT = Buffer.of(LF)
 
 /**
- * Over WebSocket, each frame and each heart-beat is one message, and text if it can be. Older versions of stomp.js read
- * binary messages as Latin-1, and do not join the parts of a frame.
+ * Writes STOMP frames. Over WebSocket, each frame or heart-beat is one message, and text if possible, because older
+ * stomp.js versions read binary messages as Latin-1 and do not join split frames.
  */
 export class StompWriter {
   version: Version = '1.0'
   isWebSocket = false
-  /** Whether a line feed follows each frame, except over WebSocket. PHP's extension reads a frame only with it. */
+  /** Whether a line feed follows each frame, except over WebSocket. PHP's STOMP extension needs it. */
   addsLineFeed = true
   readonly #peer: Pick<PeerConnection, 'markDirty' | 'output'>
 
@@ -22,7 +22,7 @@ export class StompWriter {
     this.#peer = peer
   }
 
-  /** @param lines results of `lineOf` */
+  /** Writes a frame. @param lines the headers, encoded with `lineOf` */
   write(command: string, lines: string, body = NO_BODY): void {
     const { output } = this.#peer
     const head = `${command}\n${linesIn(this.version, lines)}\n`
@@ -36,7 +36,7 @@ export class StompWriter {
     this.#peer.markDirty()
   }
 
-  beat(): void {
+  writeHeartBeat(): void {
     this.#peer.output.append(this.isWebSocket ? frameOf(Opcode.TEXT, 1, HEART_BEAT) : HEART_BEAT)
     this.#peer.markDirty()
   }

@@ -5,7 +5,7 @@ export type Version = (typeof VERSIONS)[number]
 
 export type Headers = ReadonlyMap<string, string>
 
-/** No version can encode NUL, which ends the frame for most clients. */
+/** The header escapes of STOMP 1.2. NUL becomes a space, because it has no escape and would end the frame. */
 const ESCAPES: Readonly<Record<string, string>> = {
   '\\': '\\\\',
   '\n': '\\n',
@@ -16,7 +16,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 const ESCAPED: Readonly<Record<string, string>> = { '\\\\': '\\', '\\n': '\n', '\\r': '\r', '\\c': ':' }
 const SPECIAL = /[\\\n\r:\0]/g
 
-/** Returns a header in the encoding of 1.2, or nothing if it has no value. */
+/** Encodes a header line as in STOMP 1.2. Returns '' if the value is undefined. */
 export function lineOf(name: string, value: string | number | undefined): string {
   return value === undefined ? '' : `${escaped(name)}:${escaped(String(value))}\n`
 }
@@ -28,8 +28,8 @@ export function linesOf(headers: Iterable<readonly [string, string | number | un
 }
 
 /**
- * Converts the results of `lineOf`. A line break that the version cannot encode becomes a space. 1.0 gets no header
- * with a colon in its name, which a client would read as another header.
+ * Converts header lines from STOMP 1.2 to another version. A line break that it cannot encode becomes a space. For 1.0,
+ * headers with a colon in their name are dropped, because a client would misread them.
  */
 export function linesIn(version: Version, lines: string): string {
   if (version === '1.2') return lines
@@ -40,14 +40,17 @@ export function linesIn(version: Version, lines: string): string {
   return plain
 }
 
-/** Reads the results of `lineOf`. */
+/** Parses header lines in the encoding of STOMP 1.2. */
 export function headersOf(lines: string): Map<string, string> {
   const headers = new Map<string, string>()
   for (const line of lines.split('\n')) if (line !== '') addLine(headers, line, '1.2')
   return headers
 }
 
-/** The first of repeated headers counts. Clients of 1.0 write `name: value`. @throws MqError badHeader */
+/**
+ * Parses a header line. Of repeated headers, the first counts. 1.0 clients write `name: value`. @throws MqError
+ * badHeader
+ */
 export function addLine(headers: Map<string, string>, line: string, version: Version): void {
   const colon = line.indexOf(':')
   if (colon < 1) throw new MqError('badHeader', 'a header needs a name and a colon')
@@ -56,14 +59,14 @@ export function addLine(headers: Map<string, string>, line: string, version: Ver
   if (name !== '' && !headers.has(name)) headers.set(name, read(line.slice(colon + 1)))
 }
 
-/** @throws MqError badHeader */
+/** Returns a header's value. @throws MqError badHeader if it is missing */
 export function required(headers: Headers, name: string): string {
   const value = headers.get(name)
   if (value === undefined) throw new MqError('badHeader', `the header ${name} is missing`)
   return value
 }
 
-/** @throws MqError badHeader */
+/** Reads an optional integer header. @throws MqError badHeader */
 export function integerOf(headers: Headers, name: string, min = 0): number | undefined {
   const text = headers.get(name)
   if (text === undefined) return undefined
@@ -72,13 +75,13 @@ export function integerOf(headers: Headers, name: string, min = 0): number | und
   return Math.min(Number(text), Number.MAX_SAFE_INTEGER)
 }
 
-/** Python's clients write `True`. */
+/** Reads an optional boolean header in any letter case, because Python clients write `True`. */
 export function flagOf(headers: Headers, name: string): boolean | undefined {
   const text = headers.get(name)
   return text === undefined ? undefined : text.toLowerCase() === 'true'
 }
 
-/** @throws MqError badHeader */
+/** Decodes the escapes in a header. @throws MqError badHeader */
 export function unescaped(text: string): string {
   return text.includes('\\') ? text.replace(/\\.?/gs, characterOf) : text
 }

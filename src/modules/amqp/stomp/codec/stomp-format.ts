@@ -6,17 +6,17 @@ import { isUtf8 } from 'node:buffer'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_PRIORITY, type JmsHead } from '../../model/jms-message/content.ts'
 import { jsonOf } from '../../model/jms-message/plain-body.ts'
-import type { Typed, TypedMap } from '../../model/jms-message/typed.ts'
+import type { JmsMap, JmsValue } from '../../model/jms-message/typed.ts'
 import type { JmsFormat } from '../../model/types/jms-format.ts'
 import { addressOf, destinationOf } from './addresses.ts'
 import { flagOf, type Headers, headersOf, lineOf, linesOf } from './headers.ts'
 
 const [IS_BYTES, HAS_GROUP] = [1, 2]
 
-/** RabbitMQ's header for the property `message_id` of AMQP. */
+/** RabbitMQ's STOMP header for the AMQP property `message_id`. */
 export const AMQP_ID = 'amqp-message-id'
 
-/** Headers for the fields of `JmsHead`. */
+/** The STOMP headers that represent fields of `JmsHead`. */
 const FIELDS = new Map(
   Object.entries<(head: JmsHead) => string | number | undefined>({
     persistent: ({ isPersistent }) => (isPersistent ? 'true' : undefined),
@@ -32,8 +32,11 @@ const FIELDS = new Map(
   }),
 )
 
-/** Orders for the broker, and what only a broker may tell a consumer. Some clients trim names, or ignore their case. */
-const NOT_PASSED =
+/**
+ * Headers that are not passed from sender to consumer: instructions for the broker, and those that only it may set. The
+ * match ignores case and padding, as some clients do.
+ */
+const NOT_FORWARDED =
   /^(|ack|browser|content-length|destination|expiration|expires|message-id|receipt|receipt-id|redelivered|subscription|transaction|jmsxdeliverycount|jmsxuserid|user-id)$/i
 
 export const stompFormat: JmsFormat = {
@@ -71,13 +74,13 @@ export const stompFormat: JmsFormat = {
   },
 }
 
-/** @param headers of a SEND, whose numbers have been checked */
+/** Encodes the stored head of a SEND frame. Its numeric headers must be validated already. */
 export function storedHead(messageId: string, headers: Headers): Buffer {
   const type = headers.get('amq-msg-type')?.toLowerCase()
   const isBytes = type === 'bytes' || (type !== 'text' && headers.has('content-length'))
   const flags = (isBytes ? IS_BYTES : 0) | (headers.has('JMSXGroupID') ? HAS_GROUP : 0)
   let head = String.fromCharCode(flags) + lineOf('message-id', messageId)
-  for (const [name, value] of headers) if (isPassed(name)) head += lineOf(name, value)
+  for (const [name, value] of headers) if (isForwarded(name)) head += lineOf(name, value)
   return Buffer.from(head)
 }
 
@@ -85,29 +88,29 @@ export function storedLines({ head, headAt, headEnd }: QueueMessage): string {
   return head.toString('utf8', headAt + 1, headEnd)
 }
 
-/** Returns what `storedLines` would, for a message of another protocol. */
+/** Builds the STOMP header lines for a message from another protocol. */
 export function convertedLines(head: JmsHead, fallbackId: string): string {
   let lines = lineOf('message-id', head.messageId || fallbackId)
   for (const [name, read] of FIELDS) lines += lineOf(name, read(head))
   return lines + linesOf(propertyHeaders(head.properties))
 }
 
-function* propertyHeaders(properties: TypedMap): Iterable<[string, string]> {
+function* propertyHeaders(properties: JmsMap): Iterable<[string, string]> {
   for (const [name, value] of properties) if (value !== null && isProperty(name)) yield [name, textOf(value)]
 }
 
-function textOf(value: Typed): string {
+function textOf(value: JmsValue): string {
   if (typeof value === 'string') return value
   const json = jsonOf(value)
   return json.startsWith('"') ? String(JSON.parse(json)) : json
 }
 
 function isProperty(name: string): boolean {
-  return isPassed(name) && !FIELDS.has(name.trim()) && name.trim() !== AMQP_ID
+  return isForwarded(name) && !FIELDS.has(name.trim()) && name.trim() !== AMQP_ID
 }
 
-function isPassed(name: string): boolean {
-  return !NOT_PASSED.test(name.trim()) && !/\p{Cc}/u.test(name)
+function isForwarded(name: string): boolean {
+  return !NOT_FORWARDED.test(name.trim()) && !/\p{Cc}/u.test(name)
 }
 
 function flagsOf({ head, headAt }: QueueMessage): number {

@@ -1,9 +1,9 @@
-import { SetTable } from '../../../../base/set-table.ts'
+import { MultiMap } from '../../../../base/set-table.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import { entryBytes } from './parts.ts'
 
-/** Clients of each version return such an id unchanged. */
+/** Matches message ids that clients of every STOMP version echo unchanged. */
 const PLAIN_ID = /^[\w.:@/+=-]{1,200}$/
 
 interface Entry<Holder> {
@@ -12,25 +12,25 @@ interface Entry<Holder> {
   readonly holder: Holder
 }
 
-/** The unacknowledged messages of a connection. Before 1.2, ACK names a message by its `message-id`. */
+/** Maps the ids in ACK frames to a connection's unacknowledged messages. Before 1.2, the id is the `message-id`. */
 export class AckIds<Holder> {
   readonly #peer: PeerConnection
   readonly #byId = new Map<string, Entry<Holder>>()
   readonly #byTag = new Map<number, Entry<Holder>>()
-  /** Those with an id per delivery. Many applications use the message id instead. */
-  readonly #byMessage = new SetTable<string, Entry<Holder>>()
+  /** Entries with a per-delivery ack id, by message id, because many applications acknowledge with that instead. */
+  readonly #byMessage = new MultiMap<string, Entry<Holder>>()
 
   constructor(peer: PeerConnection) {
     this.#peer = peer
   }
 
   /**
-   * @param isPerDelivery whether a redelivery gets another id, so that a late ACK cannot name it
-   * @returns otherwise the message id, if that is usable and unique
+   * @param isPerDelivery whether a redelivery gets a new id, so that a late ACK cannot match it
+   * @returns the ack id: without `isPerDelivery`, the message id if that is safe and unique
    */
   add(messageId: string, tag: number, holder: Holder, isPerDelivery: boolean): string {
     const plain = PLAIN_ID.test(messageId) ? messageId : ''
-    // a copy, because a slice would keep the whole head in memory
+    // Copy the id, because a substring would keep the whole head in memory.
     const id = Buffer.from(
       isPerDelivery || plain === '' || this.#byId.has(plain) ? `${plain}~${tag}` : plain,
     ).toString()
@@ -42,7 +42,7 @@ export class AckIds<Holder> {
     return id
   }
 
-  /** @param isMeant whether the frame can be for a holder */
+  /** Finds a message by ack id or message id. @param isMeant whether the ACK can be for this subscription */
   find(id: string, isMeant: (holder: Holder) => boolean): Entry<Holder> | undefined {
     const exact = this.#byId.get(id)
     if (exact) return isMeant(exact.holder) ? exact : undefined

@@ -6,14 +6,14 @@ import { lineOf } from '../codec/headers.ts'
 import { type Client, entryBytes } from './parts.ts'
 
 const TEMPORARY = /^\/temp-(queue|topic)\//
-/** In RabbitMQ's addresses, a comma is part of the name. */
-const LIST = /^(?!\/)|^\/((remote-)?temp-)?(queue|topic)\//
+/** Matches addresses that can be comma-separated lists. In RabbitMQ's addresses, a comma is part of the name. */
+const LIST_ADDRESS = /^(?!\/)|^\/((remote-)?temp-)?(queue|topic)\//
 
 /** Translates the addresses of one connection, which has its own names for its temporary destinations. */
 export class AddressBook {
   readonly #client: Client
   readonly #temporary = new Map<string, Destination>()
-  /** By the names of the destinations. */
+  /** This connection's own addresses for its temporary destinations, by their global names. */
   readonly #ownAddresses = new Map<string, string>()
 
   constructor(client: Client) {
@@ -24,18 +24,18 @@ export class AddressBook {
     return address.startsWith('/temp-queue/') && !this.#temporary.has(address)
   }
 
-  /** Commas join queues and topics. A name without a prefix is a queue, also after a topic. */
+  /** Parses an address, or a comma-separated list. A name without a prefix is a queue, even after a topic. */
   resolve(given: string): Destination[] {
-    const list = given.includes('?') && LIST.test(given) ? this.#withoutOptions(given) : given
-    if (!list.includes(',') || !LIST.test(list)) return [this.#resolveOne(list)]
+    const list = given.includes('?') && LIST_ADDRESS.test(given) ? this.#withoutOptions(given) : given
+    if (!list.includes(',') || !LIST_ADDRESS.test(list)) return [this.#resolveOne(list)]
     const names = list.split(',').flatMap((each) => each.trim() || [])
     if (names.length > DESTINATIONS_MAX)
       throw new Refusal('destination', `a list has at most ${DESTINATIONS_MAX} destinations`)
     return Array.from(new Set(names), (each) => this.#resolveOne(each))
   }
 
-  /** Returns the address as other connections must write it. */
-  publish(address: string): string {
+  /** Converts a connection-local temporary address to the one that other connections must use. */
+  globalAddressOf(address: string): string {
     return TEMPORARY.test(address) ? addressOf(this.#resolveOne(address)) : address
   }
 
@@ -44,11 +44,11 @@ export class AddressBook {
     return lineOf('destination', own || addressOf(destination))
   }
 
-  /** ActiveMQ removes the options that its own client would read. */
+  /** Strips options such as `?consumer.x=`, as ActiveMQ does. Only its own client would read them. */
   #withoutOptions(address: string): string {
     const at = address.search(/\?(consumer|producer)\.\w+=/)
     if (at < 0) return address
-    this.#client.ignore('an option in a STOMP destination')
+    this.#client.logIgnored('an option in a STOMP destination')
     return address.slice(0, at)
   }
 

@@ -1,27 +1,31 @@
-import type { Proof } from '../../../../access/host-login.ts'
+import type { LoginProof } from '../../../../access/host-login.ts'
 import type { TlsFacts } from '../../../../base/host.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
-import type { Greeting } from '../../jms/model/requests.ts'
+import type { HandshakeInfo } from '../../jms/model/requests.ts'
 import { type Headers, VERSIONS, type Version } from '../codec/headers.ts'
 import type { StompSettings } from '../settings.ts'
 
-/** The interval of ticks. */
+/** The shortest heart-beat interval, because timers tick once per second. */
 const BEAT_MS_MIN = 1000
 
-/** Tells the group to which a client is passed on that it must write WebSocket frames. */
+/** Tells the broker group that gets a forwarded client to write WebSocket frames. */
 export const WEB_SOCKET_HEADER = 'ternmq-websocket'
 
-interface Terms {
+interface ConnectOptions {
   readonly version: Version
-  /** Intervals of heart-beats. 0: none. */
+  /** The heart-beat intervals for sending and receiving. 0: none. */
   readonly sendMs: number
   readonly receiveMs: number
-  readonly proof: Proof | undefined
-  readonly greeting: Greeting
+  readonly proof: LoginProof | undefined
+  readonly greeting: HandshakeInfo
 }
 
-/** Reads CONNECT. */
-export function termsOf(headers: Headers, tls: TlsFacts | undefined, settings: StompSettings): Terms {
+/** Parses a CONNECT frame, and negotiates the version and heart-beats. */
+export function readConnect(
+  headers: Headers,
+  tls: TlsFacts | undefined,
+  settings: StompSettings,
+): ConnectOptions {
   const offered = (headers.get('accept-version') ?? '1.0').split(',').map((each) => each.trim())
   const version = VERSIONS.find((each) => offered.includes(each))
   const beats = /^(\d{1,10}) *, *(\d{1,10})$/.exec(headers.get('heart-beat') ?? '0,0')
@@ -37,7 +41,7 @@ export function termsOf(headers: Headers, tls: TlsFacts | undefined, settings: S
   return { version, sendMs, receiveMs, proof, greeting }
 }
 
-/** Returns CONNECT for another group. The first of repeated headers counts, so a client cannot set the added one. */
+/** Rebuilds CONNECT for another broker group. The added header comes first, so a client cannot override it. */
 export function replayOf(headers: Headers, isWebSocket: boolean): Buffer {
   const lines = Array.from(headers, ([name, value]) => `${name}:${value}\n`).join('')
   return Buffer.from(`CONNECT\n${WEB_SOCKET_HEADER}:${isWebSocket}\ncontent-length:0\n${lines}\n\0`)
@@ -47,7 +51,7 @@ function proofOf(
   headers: Headers,
   tls: TlsFacts | undefined,
   { stompCertificateUser: part }: StompSettings,
-): [mechanism: string, proof?: Proof] {
+): [mechanism: string, proof?: LoginProof] {
   const user = headers.get('login')
   if (user) return ['PLAIN', { user, password: headers.get('passcode') ?? '' }]
   const certified = part !== 'none' && (part === 'CN' ? tls?.commonName : tls?.subject)

@@ -1,8 +1,8 @@
-import type { QueueTerms } from '../../jms/model/requests.ts'
+import type { QueueOptions } from '../../jms/model/requests.ts'
 import type { Value } from '../../model/types/table.ts'
 import { flagOf, type Headers, integerOf } from '../codec/headers.ts'
 
-/** The queue arguments that RabbitMQ takes from headers. With any other, a worker's declaration would differ. */
+/** The headers that RabbitMQ turns into queue arguments. Adding others would conflict with AMQP declarations. */
 export const QUEUE_HEADERS: ReadonlyMap<string, 'integer' | 'text'> = new Map([
   ['x-dead-letter-exchange', 'text'],
   ['x-dead-letter-routing-key', 'text'],
@@ -17,8 +17,8 @@ export const QUEUE_HEADERS: ReadonlyMap<string, 'integer' | 'text'> = new Map([
   ['x-stream-max-segment-size-bytes', 'integer'],
 ])
 
-/** Reads a SEND or SUBSCRIBE. @returns undefined if it says nothing about its queue */
-export function queueTermsOf(headers: Headers): QueueTerms | undefined {
+/** Reads the queue options of a SEND or SUBSCRIBE frame. @returns undefined if it has none */
+export function queueOptionsOf(headers: Headers): QueueOptions | undefined {
   const isAutoDelete = flagOf(headers, 'auto-delete')
   let table: Record<string, Value> | undefined
   for (const name of headers.keys()) {

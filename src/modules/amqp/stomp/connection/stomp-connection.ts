@@ -8,23 +8,23 @@ import { StompReader } from '../codec/frame-reader.ts'
 import { StompWriter } from '../codec/frame-writer.ts'
 import { flagOf, type Headers, lineOf, linesOf, VERSIONS } from '../codec/headers.ts'
 import type { StompSettings } from '../settings.ts'
-import { replayOf, termsOf, WEB_SOCKET_HEADER } from './handshake.ts'
+import { readConnect, replayOf, WEB_SOCKET_HEADER } from './handshake.ts'
 import { entryBytes, type Receipt } from './parts.ts'
 import { StompSession } from './stomp-session.ts'
 
 const HEAD_BYTES_MAX = 64 * 1024
 
-/** A connection of a STOMP client. Each refusal ends it, after the receipts of the earlier frames. */
+/** A STOMP connection. Any refusal closes it, after the receipts for the earlier frames. */
 export class StompConnection extends JmsConnection<Receipt> {
   readonly #settings: StompSettings
   protected readonly splitter: StompReader = new StompReader(this.input)
   readonly #writer = new StompWriter(this)
   #session: StompSession | undefined
   #refusedReceipt: string | undefined
-  /** 0: the client gets no heart-beats. */
+  /** The seconds between heart-beats to the client. 0: none. */
   #ticksPerBeat = 0
   #ticks = 0
-  /** What is counted for the headers of an incomplete frame. */
+  /** The memory charged for the headers of an incomplete frame. */
   #headBytes = 0
 
   constructor(link: PeerLink, parts: JmsParts, settings: StompSettings) {
@@ -44,7 +44,7 @@ export class StompConnection extends JmsConnection<Receipt> {
     for (const receipt of receipts) {
       if (typeof receipt === 'function') receipt()
       else {
-        this.countKept(-receipt.length)
+        this.countRetained(-receipt.length)
         this.#writer.write('RECEIPT', lineOf('receipt-id', receipt))
       }
     }
@@ -59,7 +59,7 @@ export class StompConnection extends JmsConnection<Receipt> {
       client.refuse(this.splitter.headers.get('receipt'), error)
     }
     client.window.close()
-    this.dropRest()
+    this.releaseInputBuffers()
     return false
   }
 
@@ -73,9 +73,9 @@ export class StompConnection extends JmsConnection<Receipt> {
     this.#writer.write('ERROR', linesOf(Object.entries(headers)), body)
   }
 
-  protected override beat(): void {
+  protected override tickHeartbeat(): void {
     if (this.#ticksPerBeat > 0 && ++this.#ticks % this.#ticksPerBeat === 0 && this.unsentBytes === 0)
-      this.#writer.beat()
+      this.#writer.writeHeartBeat()
   }
 
   get #isUpgraded(): boolean {
@@ -91,7 +91,7 @@ export class StompConnection extends JmsConnection<Receipt> {
     if (!isComplete) return false
     this.countRequest(reader.headBytes + reader.end - reader.at)
     if (this.#session) {
-      this.countKept(reader.headers.get('receipt')?.length ?? 0)
+      this.countRetained(reader.headers.get('receipt')?.length ?? 0)
       this.#session.handle(reader)
     } else if (reader.command === 'CONNECT' || reader.command === 'STOMP')
       this.hold(this.#connect(new Map(reader.headers)))
@@ -102,14 +102,18 @@ export class StompConnection extends JmsConnection<Receipt> {
   async #connect(headers: Headers): Promise<void> {
     const [reader, writer] = [this.splitter, this.#writer]
     writer.isWebSocket = this.isFromGroup ? flagOf(headers, WEB_SOCKET_HEADER) === true : this.#isUpgraded
-    const { greeting, proof, receiveMs, sendMs, version } = termsOf(headers, this.socket.tls, this.#settings)
-    const client = await this.enter(await this.logIn(proof), greeting, () =>
+    const { greeting, proof, receiveMs, sendMs, version } = readConnect(
+      headers,
+      this.socket.tls,
+      this.#settings,
+    )
+    const client = await this.enterVhost(await this.logIn(proof), greeting, () =>
       Buffer.concat([replayOf(headers, writer.isWebSocket), reader.unread()]),
     )
     if (!client) return
     if ((greeting.host ?? client.host.name) !== client.host.name)
-      client.ignore('the STOMP header host with a name that no virtual host has')
-    if (headers.has('request-id')) client.ignore('the STOMP header request-id in CONNECT')
+      client.logIgnored('the STOMP header host with a name that no virtual host has')
+    if (headers.has('request-id')) client.logIgnored('the STOMP header request-id in CONNECT')
     this.#session = new StompSession(client, writer)
     const reply = {
       version,

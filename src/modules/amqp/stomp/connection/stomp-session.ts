@@ -2,7 +2,7 @@ import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
-import type { Sending } from '../../jms/model/requests.ts'
+import type { SendRequest } from '../../jms/model/requests.ts'
 import { DEFAULT_PRIORITY } from '../../model/jms-message/content.ts'
 import type { StompReader } from '../codec/frame-reader.ts'
 import type { StompWriter } from '../codec/frame-writer.ts'
@@ -10,12 +10,12 @@ import { flagOf, type Headers, integerOf, required } from '../codec/headers.ts'
 import { stompFormat, storedHead } from '../codec/stomp-format.ts'
 import { AddressBook } from './address-book.ts'
 import { type Client, entryBytes } from './parts.ts'
-import { queueTermsOf } from './queue-terms.ts'
+import { queueOptionsOf } from './queue-terms.ts'
 import { Subscribers } from './subscribers.ts'
 
 const NO_BYTES = Buffer.alloc(0)
 
-/** ActiveMQ or RabbitMQ acts on them. */
+/** SEND headers that ActiveMQ or RabbitMQ act on, but this broker only logs as ignored. */
 const IGNORED_IN_SEND = new Set([
   'transformation',
   'message-id',
@@ -32,7 +32,7 @@ export class StompSession {
   readonly #addresses: AddressBook
   readonly #subscribers: Subscribers
   readonly #transactions = new Map<string, Transaction>()
-  readonly #sending: Sending = {
+  readonly #sending: SendRequest = {
     message: new QueueMessage(),
     destinations: [],
     isPersistent: false,
@@ -47,13 +47,13 @@ export class StompSession {
     this.#subscribers = new Subscribers(client, writer, this.#addresses, `${this.id}-`)
   }
 
-  /** @throws what must refuse the frame */
+  /** Handles one frame. Any error that it throws refuses the frame. */
   handle(frame: StompReader): void {
     const { command, headers } = frame
     const receipt = headers.get('receipt')
     if (command === 'SEND') this.#send(frame, receipt)
     else if (command === 'SUBSCRIBE') this.#subscribe(headers, receipt)
-    else if (command === 'COMMIT') this.#client.commit(this.#take(headers, true), receipt)
+    else if (command === 'COMMIT') this.#client.commit(this.#removeTransaction(headers, true), receipt)
     else {
       this.#apply(command, headers)
       this.#client.confirm(receipt)
@@ -68,7 +68,7 @@ export class StompSession {
       this.#subscribers.settle(headers, verdict, this.#transactionOf(headers))
     } else if (command === 'UNSUBSCRIBE') this.#subscribers.unsubscribe(headers)
     else if (command === 'BEGIN') this.#begin(required(headers, 'transaction'))
-    else if (command === 'ABORT') this.#client.rollBack(this.#take(headers, false))
+    else if (command === 'ABORT') this.#client.rollBack(this.#removeTransaction(headers, false))
     else if (command === 'DISCONNECT') this.#client.end()
     else throw new Refusal('invalid', `${command} is not a command of a connected client`)
   }
@@ -79,17 +79,17 @@ export class StompSession {
     const nowMs = this.#client.parts.broker.host.clock.nowMs()
     const transaction = this.#transactionOf(headers)
     const replyTo = headers.get('reply-to')
-    readTerms(message, headers, nowMs)
+    readDeliveryOptions(message, headers, nowMs)
     headers.delete(DELAY_PROPERTY)
     for (const name of headers.keys())
-      if (IGNORED_IN_SEND.has(name)) this.#client.ignore(`the STOMP header ${name} in SEND`)
+      if (IGNORED_IN_SEND.has(name)) this.#client.logIgnored(`the STOMP header ${name} in SEND`)
     sending.destinations = this.#addresses.resolve(required(headers, 'destination'))
-    const terms = queueTermsOf(headers)
+    const terms = queueOptionsOf(headers)
     if (terms) for (const each of sending.destinations) this.#client.destinations.admitSend(each, terms)
     sending.isPersistent = flagOf(headers, 'persistent') ?? false
     if (replyTo !== undefined) {
       this.#subscribers.expectReplies(replyTo)
-      headers.set('reply-to', this.#addresses.publish(replyTo))
+      headers.set('reply-to', this.#addresses.globalAddressOf(replyTo))
     }
     if (!headers.has('timestamp')) headers.set('timestamp', String(nowMs))
     if (!headers.has('priority')) headers.set('priority', String(DEFAULT_PRIORITY))
@@ -97,7 +97,7 @@ export class StompSession {
     message.setHead(storedHead(`${this.id}-${++sending.sequence}`, headers))
     message.setBody(buffer, at, end)
     this.#client.send(sending, receipt, transaction)
-    // an idle connection must not keep the buffers
+    // Drop the references, so that an idle connection does not keep the buffers.
     message.setHead(NO_BYTES)
     message.setBody(NO_BYTES)
   }
@@ -115,9 +115,9 @@ export class StompSession {
     this.#client.peer.chargeOf('transactions').count(entryBytes(name))
   }
 
-  #take(headers: Headers, isCommitted: boolean): Transaction {
+  #removeTransaction(headers: Headers, isCommitted: boolean): Transaction {
     const name = required(headers, 'transaction')
-    const transaction = this.#named(name)
+    const transaction = this.#requireTransaction(name)
     this.#transactions.delete(name)
     this.#client.peer.chargeOf('transactions').count(-entryBytes(name))
     this.#subscribers.release(transaction, isCommitted)
@@ -126,18 +126,18 @@ export class StompSession {
 
   #transactionOf(headers: Headers): Transaction | undefined {
     const name = headers.get('transaction')
-    return name === undefined ? undefined : this.#named(name)
+    return name === undefined ? undefined : this.#requireTransaction(name)
   }
 
-  #named(name: string): Transaction {
+  #requireTransaction(name: string): Transaction {
     const transaction = this.#transactions.get(name)
     if (!transaction) throw new Refusal('invalid', 'no transaction with that name is open; send BEGIN first')
     return transaction
   }
 }
 
-/** ActiveMQ's `expires` is a time, and RabbitMQ's `expiration` a duration. */
-function readTerms(message: QueueMessage, headers: Headers, nowMs: number): void {
+/** Sets priority, TTL and delay. ActiveMQ's `expires` is a point in time; RabbitMQ's `expiration` is a duration. */
+function readDeliveryOptions(message: QueueMessage, headers: Headers, nowMs: number): void {
   const expiresMs = integerOf(headers, 'expires')
   integerOf(headers, 'JMSXGroupSeq', -(2 ** 31))
   message.priority = Math.min(integerOf(headers, 'priority') ?? DEFAULT_PRIORITY, 9)

@@ -2,9 +2,9 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
-import { originalsIn } from '../../jms/model/originals.ts'
+import { originalDestinationsIn } from '../../jms/model/originals.ts'
 import type { Refusal } from '../../jms/model/refusal.ts'
-import type { Dispatch, Sink, Verdict } from '../../jms/model/requests.ts'
+import type { ConsumerSink, DeliveryInfo, Verdict } from '../../jms/model/requests.ts'
 import { encodingOf } from '../../model/jms-message/content.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import { plainBodyOf } from '../../model/jms-message/plain-body.ts'
@@ -16,7 +16,7 @@ import { lineOf, unescaped } from '../codec/headers.ts'
 import { AMQP_ID, convertedLines, stompFormat, storedLines } from '../codec/stomp-format.ts'
 import type { AckIds } from './ack-ids.ts'
 import type { AddressBook } from './address-book.ts'
-import type { StompOrder } from './orders.ts'
+import type { SubscribeRequest } from './orders.ts'
 import type { Client } from './parts.ts'
 
 interface Owner {
@@ -26,17 +26,17 @@ interface Owner {
   readonly ackIds: AckIds<Subscriber>
 }
 
-/** One SUBSCRIBE. */
-export class Subscriber implements Sink {
-  readonly order: StompOrder
+/** A STOMP subscription, created by one SUBSCRIBE frame. */
+export class Subscriber implements ConsumerSink {
+  readonly order: SubscribeRequest
   readonly consumer: JmsConsumer
   isOpen = false
   readonly #owner: Owner
   readonly #line: string
   #isStarted = false
 
-  /** Clients take the next frame for the receipt, so the messages wait for it. */
-  constructor(owner: Owner, order: StompOrder, receipt: string | undefined) {
+  /** Delivers only after the receipt, because clients take the next frame to be the receipt. */
+  constructor(owner: Owner, order: SubscribeRequest, receipt: string | undefined) {
     this.order = order
     this.#owner = owner
     this.#line = lineOf('subscription', order.tag)
@@ -52,20 +52,23 @@ export class Subscriber implements Sink {
     return (this.order.prefetch || Number.POSITIVE_INFINITY) - this.consumer.held.count
   }
 
-  deliver(message: QueueMessage, { destination, expiresMs, original, redeliveries, tag }: Dispatch): number {
+  deliver(
+    message: QueueMessage,
+    { destination, expiresMs, original, redeliveries, tag }: DeliveryInfo,
+  ): number {
     const { addresses, client, writer } = this.#owner
-    const format = client.parts.amqp.hosts.formats.jms(message.format)
+    const format = client.parts.amqp.vhosts.formats.jms(message.format)
     const body = format.bodyOf(message)
     const head = message.format === stompFormat.id ? undefined : format.headOf(message)
     const { bytes, contentType } = plainBodyOf(body, head?.contentType)
-    // Spring would not convert JSON that is labelled as plain text
+    // Add no default type to text bodies, because Spring would not convert JSON that is labelled as plain text.
     const typed =
       head && body.kind !== 'text' ? { ...head, contentType, contentEncoding: encodingOf(head, body) } : head
     let own = typed ? convertedLines(typed, fallbackIdOf(message)) : storedLines(message)
     if (original || own.includes(ORIGINAL_ADDRESS))
       own = withOriginals(
         own,
-        original ? [original] : originalsIn((head ?? format.headOf(message)).properties),
+        original ? [original] : originalDestinationsIn((head ?? format.headOf(message)).properties),
       )
     let lines = `${this.#line}${addresses.lineOf(destination)}expires:${expiresMs}\n`
     if (redeliveries > 0) lines += `redelivered:true\nJMSXDeliveryCount:${redeliveries + 1}\n`
@@ -79,7 +82,7 @@ export class Subscriber implements Sink {
     this.#owner.client.refuse(undefined, refusal)
   }
 
-  /** Ids stay until the commit, because ABORT leaves the messages unacknowledged. */
+  /** Handles ACK or NACK. In a transaction, the ack ids stay until the commit, because ABORT undoes the ack. */
   settle(last: number, verdict: Verdict, transaction: Transaction | undefined): void {
     const { held } = this.consumer
     const { ackIds, client } = this.#owner
@@ -100,15 +103,15 @@ export class Subscriber implements Sink {
     if (!this.isOpen) return
     this.#isStarted = true
     this.consumer.resume()
-    if (this.order.isBrowser) this.consumer.whenDry(() => this.#endBrowsing())
+    if (this.order.isBrowser) this.consumer.whenDrained(() => this.#endBrowsing())
   }
 
-  /** @param lines begin with the message id */
+  /** Adds the id for ACK to the headers. @param lines must begin with `message-id` */
   #withAckId(lines: string, tag: number): string {
     const { ackIds, writer } = this.#owner
     const end = lines.indexOf('\n')
     const messageId = unescaped(lines.slice('message-id:'.length, end))
-    // the ACK of a browser must not name the message of another subscription
+    // Give a browser its own id, so that its ACK cannot match another subscription's message.
     const id = this.order.isBrowser
       ? `${messageId}~${tag}`
       : ackIds.add(messageId, tag, this, writer.version === '1.2')
@@ -126,7 +129,7 @@ export class Subscriber implements Sink {
   }
 }
 
-/** A consumer that has forwarded the message may have sent the header too. */
+/** Sets `original-destination`. Replaces an existing one, which a forwarding consumer may have sent. */
 function withOriginals(lines: string, originals: readonly Destination[]): string {
   if (originals.length === 0) return lines
   const line = lineOf('original-destination', originals.map(addressOf).join())

@@ -6,7 +6,7 @@ import type { StompWriter } from '../codec/frame-writer.ts'
 import { type Headers, required } from '../codec/headers.ts'
 import { AckIds } from './ack-ids.ts'
 import type { AddressBook } from './address-book.ts'
-import { ignoredIn, orderOf, removedBy, type StompOrder } from './orders.ts'
+import { ignoredHeadersIn, readSubscribe, removedBy, type SubscribeRequest } from './orders.ts'
 import { type Client, entryBytes } from './parts.ts'
 import { Subscriber } from './subscriber.ts'
 
@@ -18,7 +18,7 @@ export class Subscribers {
   readonly ackIds: AckIds<Subscriber>
   readonly #ownIdPrefix: string
   readonly #byId = new Map<string, Subscriber>()
-  /** The ids of those that `reply-to` has opened. */
+  /** The ids of the subscriptions that a `reply-to` header has opened implicitly. */
   readonly #implicit = new Set<string>()
 
   constructor(client: Client, writer: StompWriter, addresses: AddressBook, ownIdPrefix: string) {
@@ -31,12 +31,13 @@ export class Subscribers {
 
   /** @returns a promise if the subscription opens later */
   subscribe(headers: Headers, receipt: string | undefined): Promise<void> | undefined {
-    const order = orderOf(
+    const order = readSubscribe(
       headers,
       this.addresses.resolve(required(headers, 'destination')),
       this.#ownIdPrefix,
     )
-    for (const name of ignoredIn(headers, order)) this.client.ignore(`the STOMP header ${name} in SUBSCRIBE`)
+    for (const name of ignoredHeadersIn(headers, order))
+      this.client.logIgnored(`the STOMP header ${name} in SUBSCRIBE`)
     if (this.#implicit.has(order.address)) this.#close(order.address)
     if (this.#byId.get(order.tag)?.isOpen)
       throw new Refusal('invalid', 'the id of the subscription is in use')
@@ -44,10 +45,10 @@ export class Subscribers {
     return this.client.whenPrepared(order, () => this.#open(order, receipt))
   }
 
-  /** RabbitMQ's clients get replies without SUBSCRIBE. That of an ActiveMQ client replaces this subscription. */
+  /** Subscribes to a `reply-to` queue, as RabbitMQ's clients expect. An explicit SUBSCRIBE replaces this one. */
   expectReplies(address: string): void {
     if (!this.addresses.isNewTemporaryQueue(address) || this.#byId.has(address)) return
-    this.#open(orderOf(new Map([['destination', address]]), this.addresses.resolve(address)))
+    this.#open(readSubscribe(new Map([['destination', address]]), this.addresses.resolve(address)))
     this.#implicit.add(address)
   }
 
@@ -60,7 +61,7 @@ export class Subscribers {
     this.client.confirm(undefined, true)
   }
 
-  /** An ACK can follow UNSUBSCRIBE or a cumulative ACK. That is an error only if the client relies on its effect. */
+  /** Handles ACK or NACK. An unknown id, as after UNSUBSCRIBE, is an error only in a transaction or with a receipt. */
   settle(headers: Headers, verdict: Verdict, transaction: Transaction | undefined): void {
     const named = headers.get('subscription')
     const entry = this.ackIds.find(
@@ -72,14 +73,14 @@ export class Subscribers {
       throw new Refusal('invalid', 'no unacknowledged message of this connection has that id')
   }
 
-  /** Called before a transaction ends. */
+  /** Drops the ack ids that a transaction no longer needs. Called before it ends. */
   release({ settlements }: Transaction, isCommitted: boolean): void {
     for (const { tag } of settlements)
       if (isCommitted || !this.ackIds.holderOf(tag)?.isOpen) this.ackIds.delete(tag)
   }
 
-  /** `/amq/queue/` creates no queue. */
-  #requireQueues(order: StompOrder): void {
+  /** Checks that the queues exist, because a subscription to `/amq/queue/` creates none. */
+  #requireQueues(order: SubscribeRequest): void {
     const { destinations, host } = this.client
     for (const each of order.destinations) {
       if (each.kind !== 'exchange' || exchangeOf(each) !== '') continue
@@ -93,7 +94,7 @@ export class Subscribers {
     return address
   }
 
-  #open(order: StompOrder, receipt?: string): void {
+  #open(order: SubscribeRequest, receipt?: string): void {
     this.#close(order.tag)
     this.#byId.set(order.tag, new Subscriber(this, order, receipt))
     this.client.peer.chargeOf('consumers').count(bytesOf(order))
@@ -109,7 +110,7 @@ export class Subscribers {
   }
 }
 
-/** A browser keeps this after its consumer has ended. */
-function bytesOf({ address, isBrowser, selector = '', subscription, tag }: StompOrder): number {
+/** Estimates a subscription's memory. A browser's selector counts here, because it outlives the consumer. */
+function bytesOf({ address, isBrowser, selector = '', subscription, tag }: SubscribeRequest): number {
   return 2 * entryBytes(tag + address + (subscription?.name ?? '')) + (isBrowser ? 32 * selector.length : 0)
 }

@@ -6,12 +6,12 @@ import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import { ONLY_ORIGIN } from '../../../amqp/model/formats/record-headers.ts'
 import { DELAYED_TYPE, type ExchangeDefinition } from '../../../amqp/model/types/definitions.ts'
-import { unmet } from '../../../amqp/model/types/host-error.ts'
+import { invalidRequest } from '../../../amqp/model/types/host-error.ts'
 import type { Route } from '../../../amqp/model/types/host-extension.ts'
 import { REFUSED, ROUTED } from '../../../amqp/model/types/outcome.ts'
 import type { Table } from '../../../amqp/model/types/table.ts'
 import type { VirtualHost } from '../../../amqp/model/virtual-host.ts'
-import { dueTopicOf, FOR_EVER } from '../topics/host-topics.ts'
+import { dueTopicOf, UNLIMITED_RETENTION } from '../topics/host-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Destination } from '../types/other-groups.ts'
 import { DelayedSends } from './delayed-sends.ts'
@@ -19,13 +19,13 @@ import type { Feeds } from './feeds.ts'
 
 const DELAY_HEADER = 'x-delay'
 
-/** RabbitMQ's plugin routes a message with a longer delay at once. */
+/** The longest `x-delay`. As in RabbitMQ's plugin, a message with a longer one is routed at once. */
 const DELAY_MS_MAX = 2 ** 32 - 1
 
-/** Time after which routed messages are deleted from their topic. */
+/** How soon routed messages are deleted from their private topic. */
 const TRIM_MS = 10_000
 
-/** 0 if the message is routed at once. */
+/** Reads the `x-delay` header. Returns 0 if the message is to be routed at once. */
 export function delayMsOf({ [DELAY_HEADER]: value }: Table): number {
   const delayMs = typeof value === 'number' || typeof value === 'string' ? Math.trunc(Number(value)) : 0
   return delayMs > 0 && delayMs <= DELAY_MS_MAX ? delayMs : 0
@@ -36,14 +36,16 @@ function hasDueTopic({ name, type }: ExchangeDefinition): boolean {
 }
 
 /**
- * A delayed message is a timer for a private topic: that of its delayed exchange, or for `QueueMessage.delayMs` that of the
- * default exchange. A feed routes what arrives there.
+ * Delays messages with timers. A due message arrives in a private topic, from which a feed routes it. Each delayed
+ * exchange has such a topic, and so has the default exchange for `QueueMessage.delayMs`.
  */
 export class DelayedMessages {
   readonly sends: DelayedSends
   readonly #access: TopicAccess
   readonly #feeds: Feeds
-  /** Those with a feed. All hosts share the default exchange, so the host stands for it. A reset of the engine replaces both. */
+  /**
+   * The private topics with a feed, by exchange. The default exchange object is shared, so its key is the virtual host.
+   */
   readonly #topics = new WeakMap<ExchangeDefinition | VirtualHost, Topic>()
   readonly #untrimmed = new Set<Topic>()
 
@@ -58,33 +60,38 @@ export class DelayedMessages {
   }
 
   store({ headers, host, isAtomic, message }: Route, exchange: ExchangeDefinition): void {
-    this.#hold(this.#open(host, exchange), message, delayMsOf(headers), isAtomic)
+    this.#storeTimer(this.#open(host, exchange), message, delayMsOf(headers), isAtomic)
   }
 
-  /** For `Route.isDelayed`. @param topic the one that would get it now */
+  /** Validates a delayed send. @param topic the topic that would get the message now */
   checkSend({ host, message }: Route, topic: Destination | undefined): void {
     const { policies, store } = this.#access.parts
     if (topic && store.isTiered && ('isLocal' in topic ? topic : policies.of(topic.name)).isLocal)
-      throw unmet(
+      throw invalidRequest(
         `topic ${topic.name} has remote.storage.enable=false, but a delayed message would wait in the bucket. Send it without a delay`,
       )
     if (message.delayMs > DELAY_MS_MAX)
-      throw unmet(`a delay must be at most ${DELAY_MS_MAX} ms (49 days), got ${message.delayMs}`)
+      throw invalidRequest(`a delay must be at most ${DELAY_MS_MAX} ms (49 days), got ${message.delayMs}`)
     this.#access.writer.check(this.#open(host), message)
   }
 
   storeSend({ host, message }: Route, mayReachTopic: boolean): void {
-    // its ticket ties it to the entry
-    this.#hold(this.#open(host), this.sends.wrap(message, mayReachTopic), Math.ceil(message.delayMs), false)
+    // The write need not be atomic, because the ticket ties the timer to the journal entry.
+    this.#storeTimer(
+      this.#open(host),
+      this.sends.wrap(message, mayReachTopic),
+      Math.ceil(message.delayMs),
+      false,
+    )
   }
 
-  /** Reads the timer of a delayed send. Undefined if it will not be routed. */
-  sendIn(record: RecordScan, topic: string): { ticket: number; message: QueueMessage } | undefined {
+  /** Reads a delayed send from its timer record. Returns undefined if it is cancelled or was never committed. */
+  readDelayedSend(record: RecordScan, topic: string): { ticket: number; message: QueueMessage } | undefined {
     const { message, ticket } = this.sends.unwrap(this.#access.reader.originalOf(record))
     return this.sends.isWanted(topic, ticket) ? { ticket, message: message.copy() } : undefined
   }
 
-  #hold(due: Topic, message: QueueMessage, delayMs: number, isAtomic: boolean): void {
+  #storeTimer(due: Topic, message: QueueMessage, delayMs: number, isAtomic: boolean): void {
     const { store, topics } = this.#access.parts
     store.renewStoreTime()
     const outMs = timerOutMsAt(store.time.wallMs(store.nextStoreTimestampMs) + delayMs)
@@ -109,24 +116,24 @@ export class DelayedMessages {
     const name = dueTopicOf(host, exchange.name)
     this.#feeds.close(name)
     this.sends.forget(name)
-    void this.#access.hostTopics.delete(name)
+    void this.#access.vhostTopics.delete(name)
   }
 
   serving(): void {
-    const { hosts, topics } = this.#access.parts
-    this.sends.tickets.beginTerm()
-    for (const { exchanges, name } of hosts.all())
+    const { vhosts, topics } = this.#access.parts
+    this.sends.tickets.onTakeover()
+    for (const { exchanges, name } of vhosts.all())
       for (const exchange of exchanges.all())
         if (hasDueTopic(exchange) && topics.get(dueTopicOf(name, exchange.name))) this.#open(name, exchange)
   }
 
   #open(host: string, exchange?: ExchangeDefinition): Topic {
-    const { hostTopics, parts } = this.#access
-    const owner = exchange?.name ? exchange : parts.hosts.get(host)
+    const { vhostTopics, parts } = this.#access
+    const owner = exchange?.name ? exchange : parts.vhosts.get(host)
     const known = this.#topics.get(owner)
     if (known && !known.isDeleted) return known
     const name = exchange?.name ?? ''
-    const topic = hostTopics.put(dueTopicOf(host, name), FOR_EVER)
+    const topic = vhostTopics.put(dueTopicOf(host, name), UNLIMITED_RETENTION)
     this.#topics.set(owner, topic)
     this.#trimLater(topic)
     this.#feeds.open(topic, (record) => {
@@ -138,12 +145,12 @@ export class DelayedMessages {
   }
 
   #forward(vhost: string, delayer: string, record: RecordScan): void {
-    const { engine, hosts, log } = this.#access.parts
-    const [host, message] = [hosts.find(vhost), this.#access.reader.originalOf(record)]
+    const { engine, vhosts, log } = this.#access.parts
+    const [host, message] = [vhosts.find(vhost), this.#access.reader.originalOf(record)]
     const exchange = delayer || message.exchange
     if (delayer) {
-      const format = hosts.formats.of(message.format)
-      // as in RabbitMQ, the sign keeps other exchanges from delaying it again
+      const format = vhosts.formats.of(message.format)
+      // As in RabbitMQ, negate the delay, so that other exchanges do not delay the message again.
       format.putHeaders(message, { [DELAY_HEADER]: -delayMsOf(format.headersOf(message)) })
     }
     this.#feeds.admit(message, record)
@@ -163,7 +170,7 @@ export class DelayedMessages {
     this.#untrimmed.add(topic)
   }
 
-  /** A power loss must not take back a position whose records are deleted. */
+  /** Deletes routed records after the feed position is synced. A power loss must not rewind into deleted records. */
   #trim(): void {
     const { engine, scope, starts } = this.#access.parts
     const ends = Array.from(this.#untrimmed, (topic) => ({ topic, end: this.#feeds.positionOf(topic, 0) }))

@@ -1,5 +1,5 @@
 import { messageOf } from '../../../../base/errors.ts'
-import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import { JournaledMap } from '../../../../broker/queues/defined-map.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
@@ -12,29 +12,29 @@ import { DefinitionKind } from '../types/bridge-parts.ts'
 
 const RETRY_MS = 5000
 
-/** Publishes the copy of a record. */
+/** Publishes a copy of a topic record to queues or sessions. */
 type Publish = (record: RecordScan) => void
 
 interface Feed {
   readonly topic: Topic
   readonly publish: Publish
-  /** By queue id. */
+  /** The reader of each queue of the topic, by queue id. */
   readonly tails: TopicTail[]
 }
 
 /**
- * Reads topics for exchanges and sessions, while the engine serves. The copies of a batch and the position after it are in one entry
- * of the journal, so each record gets to its queues exactly once.
+ * Reads topics for exchanges and MQTT sessions while the queue engine is active. A batch's copies and the new read
+ * position share one journal entry, so each record reaches its queues exactly once.
  */
 export class Feeds {
   readonly #access: TopicAccess
-  /** By `keyOf`. A queue without a position is read from its start. */
-  readonly #positions: DefinedMap<number>
+  /** The read positions by topic id and queue id. A queue without one is read from its start. */
+  readonly #positions: JournaledMap<number>
   readonly #open = new Map<string, Feed>()
 
   constructor(access: TopicAccess) {
     this.#access = access
-    this.#positions = new DefinedMap(access.parts.engine, DefinitionKind.POSITION)
+    this.#positions = new JournaledMap(access.parts.engine, DefinitionKind.POSITION)
   }
 
   positionOf(topic: Topic, queueId: number): number {
@@ -42,7 +42,7 @@ export class Feeds {
   }
 
   /**
-   * Lets a feed that is opened next leave out the present records.
+   * Moves the positions to the end, so that the next feed skips the existing records.
    * @throws MqError storeUnreadable
    */
   skipAll(topic: Topic): void {
@@ -53,7 +53,7 @@ export class Feeds {
     }
   }
 
-  /** Call it again when the topic has got more queues. */
+  /** Starts reading a topic. Call it again when the topic has got more queues. */
   open(topic: Topic, publish: Publish): void {
     const feed = this.#open.get(topic.name) ?? { topic, publish, tails: [] }
     this.#open.set(topic.name, feed)
@@ -61,8 +61,8 @@ export class Feeds {
   }
 
   /**
-   * Must precede the publishes of a record's message, which then share its body.
-   * @param record undefined if it is not in this log
+   * Call before publishing a record's message, so that the copies share its stored body.
+   * @param record undefined if it is not in this broker's log
    * @throws as `QueueEngine.publish`
    */
   admit(message: QueueMessage, record: RecordScan | undefined): void {
@@ -72,7 +72,7 @@ export class Feeds {
       engine.shareBody(message, record.physicalOffset)
   }
 
-  /** Also deletes the positions. */
+  /** Stops a feed, and deletes its read positions. */
   close(name: string): void {
     const feed = this.#open.get(name)
     if (!feed) return
@@ -83,7 +83,7 @@ export class Feeds {
     }
   }
 
-  /** Called after a takeover has opened all feeds. Others have ended while the engine did not serve. */
+  /** Deletes the positions of feeds that ended while the queue engine was inactive. Called after a takeover. */
   dropUnused(): void {
     const used = new Set(Array.from(this.#open.values(), ({ topic }) => idOf(topic)))
     for (const key of this.#positions.all.keys())
@@ -103,11 +103,11 @@ export class Feeds {
         const key = keyOf(topic, queueId)
         const moved = (next: number): void => this.#positions.set(key, next)
         const { nextOffset } = store.queues.queue(topic.queues, queueId)
-        // a queue that has lost its end uses those offsets again
+        // Rewind, because a queue that has lost its last records reuses their offsets.
         if (this.positionOf(topic, queueId) > nextOffset) moved(nextOffset)
         const place = { topic, queueId, start: this.positionOf(topic, queueId) }
         tails.push(
-          new TopicTail(this.#access, place, { credit: Number.POSITIVE_INFINITY, take: publish, moved }),
+          new TopicTail(this.#access, place, { credit: Number.POSITIVE_INFINITY, onRecord: publish, moved }),
         )
       }
     } catch (error) {
@@ -120,7 +120,7 @@ export class Feeds {
   }
 }
 
-/** The id keeps a position from applying to a later topic of the same name. */
+/** The key for a read position. It uses the topic's id, so it cannot apply to a later topic with the same name. */
 function keyOf(topic: Topic, queueId: number): string {
   return `${idOf(topic)} ${queueId}`
 }

@@ -7,7 +7,7 @@ import type { Jobs, ScheduledJob } from '../../../amqp/model/types/host-extensio
 import { dueTopicOf } from '../topics/host-topics.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 
-/** Finds the delayed sends of a virtual host for one request, and lets other work run in between. */
+/** Finds a virtual host's delayed sends for one request, without blocking other work. */
 export class ScheduledJobs implements Jobs {
   readonly #delays: DelayedMessages
   readonly #broker: Broker
@@ -26,17 +26,17 @@ export class ScheduledJobs implements Jobs {
     if (!topics.get(this.#topic)) return
     await queues.stored()
     for await (const { physicalOffset } of timers.waiting()) {
-      const job = await this.#at(physicalOffset)
+      const job = await this.#readJobAt(physicalOffset)
       if (job) yield job
     }
   }
 
-  /** A ticket is usually the log offset of the first record of its job, so most calls need no search. */
+  /** Finds a job. Its ticket is usually the log offset of its first record, so most calls need no search. */
   async find(ticket: number): Promise<ScheduledJob | undefined> {
     const { queues } = this.#broker
     if (!this.#delays.sends.isWanted(this.#topic, ticket)) return undefined
     await queues.stored()
-    const first = await this.#at(ticket)
+    const first = await this.#readJobAt(ticket)
     if (first?.ticket === ticket) return first
     for await (const job of this.all()) if (job.ticket === ticket) return job
     return undefined
@@ -44,19 +44,19 @@ export class ScheduledJobs implements Jobs {
 
   cancel({ dueMs, ticket }: ScheduledJob, user: string): boolean {
     const { host, memory } = this.#broker
-    // only its release removes the mark, and that may have happened
+    // Too late: only the job's release removes a cancellation, and that may have happened already.
     if (dueMs <= host.clock.nowMs()) return false
     this.#delays.sends.cancel(this.#topic, ticket, (bytes) => memory.admit('definitions', bytes, { user }))
     return true
   }
 
-  async #at(physicalOffset: number): Promise<ScheduledJob | undefined> {
+  async #readJobAt(physicalOffset: number): Promise<ScheduledJob | undefined> {
     const { host, store } = this.#broker
     const { properties, record } = this.#records
     if ((await this.#records.read(physicalOffset))?.topic !== this.#topic) return undefined
     if (record.topic !== SystemTopic.TIMER) return undefined
     const dueMs = timerEntryOf(record, properties, store.time, Number.POSITIVE_INFINITY)?.dueMs ?? 0
-    const send = dueMs > host.clock.nowMs() && this.#delays.sendIn(record, this.#topic)
+    const send = dueMs > host.clock.nowMs() && this.#delays.readDelayedSend(record, this.#topic)
     const delayMs = Number(properties.optionalText(PropertyName.TIMER_DELAY_MS))
     return send ? { ...send, dueMs, delayMs } : undefined
   }

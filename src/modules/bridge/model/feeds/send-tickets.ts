@@ -1,28 +1,31 @@
 import { lowestOf } from '../../../../base/lists.ts'
-import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import { JournaledMap } from '../../../../broker/queues/defined-map.ts'
 import { type BridgeParts, DefinitionKind } from '../types/bridge-parts.ts'
 
 const LAST = 'last'
 
-/** A term or a series of failed transactions leaves a gap. The tickets of a forgotten one count as committed. */
+/**
+ * The most gaps to remember. Each takeover or run of failed transactions adds one. Forgotten gaps count as committed.
+ */
 const GAPS_MAX = 256
 
 /**
- * Ties timers to the journal. A ticket is the end of the log before its timer, and the entry of the send has the last ticket.
- * So a timer whose entry was lost in a crash has a ticket after the last one, or in the gap before the first of a later term.
+ * Detects timers whose send was never committed. A ticket is the log's end offset before the timer, and the send's
+ * journal entry stores the last ticket. If a crash loses that entry, the ticket is above the last stored one, or in the
+ * gap before the first ticket after the next takeover.
  */
 export class SendTickets {
   readonly #parts: BridgeParts
-  /** `LAST`, and the ticket before each gap by the ticket after it. */
-  readonly #stored: DefinedMap<number>
+  /** The last ticket under `LAST`, and each gap as a pair: the ticket after it maps to the ticket before it. */
+  readonly #stored: JournaledMap<number>
   #hasIssued = false
 
   constructor(parts: BridgeParts) {
     this.#parts = parts
-    this.#stored = new DefinedMap(parts.engine, DefinitionKind.TICKET)
+    this.#stored = new JournaledMap(parts.engine, DefinitionKind.TICKET)
   }
 
-  beginTerm(): void {
+  onTakeover(): void {
     this.#hasIssued = false
   }
 
@@ -37,14 +40,14 @@ export class SendTickets {
   #endGap(ticket: number): void {
     const stored = this.#stored
     const ends = [...stored.all.keys()].filter((key) => key !== LAST).map(Number)
-    // transactions that fail in a row share one gap
+    // Consecutive failed transactions share one gap.
     const extended = ends.find((end) => end > this.last)
     if (extended !== undefined || ends.length >= GAPS_MAX) stored.delete(String(extended ?? lowestOf(ends)))
     stored.set(String(ticket), this.last)
   }
 
-  /** Voids the tickets that were issued since `last` had this value, in the same synchronous stretch. */
-  takeBack(last: number): void {
+  /** Voids the tickets issued since `last` had this value. Call it synchronously with issuing them. */
+  rollBackTo(last: number): void {
     if (last === this.last) return
     this.#stored.set(LAST, last)
     this.#hasIssued = false

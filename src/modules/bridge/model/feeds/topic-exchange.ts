@@ -1,51 +1,51 @@
 import { MqError } from '../../../../base/errors.ts'
-import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import { JournaledMap } from '../../../../broker/queues/defined-map.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { isShort } from '../../../amqp/model/formats/host-head.ts'
 import type { BindingFilter } from '../../../amqp/model/route-finder.ts'
 import type { Actor } from '../../../amqp/model/types/clients.ts'
-import { type Binding, DEFAULT_HOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
-import { unmet } from '../../../amqp/model/types/host-error.ts'
+import { type Binding, DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
+import { invalidRequest } from '../../../amqp/model/types/host-error.ts'
 import { type Route, recordBytesMax } from '../../../amqp/model/types/host-extension.ts'
 import { REFUSED } from '../../../amqp/model/types/outcome.ts'
 import { textOf } from '../../../amqp/model/types/table.ts'
-import { keyOfName } from '../../../mqtt/model/types/foreign.ts'
+import { routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
-import { forExchange } from '../records/conversions.ts'
+import { toExchangeMessage } from '../records/conversions.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import { DefinitionKind } from '../types/bridge-parts.ts'
 import type { Destination } from '../types/other-groups.ts'
-import type { Audience, TopicFeeds } from './topic-feeds.ts'
+import type { FeedConsumer, TopicFeeds } from './topic-feeds.ts'
 
 export function isTopicExchange(host: string, exchange: string): boolean {
-  return exchange === TOPIC_EXCHANGE && host === DEFAULT_HOST
+  return exchange === TOPIC_EXCHANGE && host === DEFAULT_VHOST
 }
 
-/** Connects `amq.topic` of the default host with the topics that the first words of its keys name. */
-export class TopicExchange implements Audience {
+/** Connects the default virtual host's `amq.topic` to topics. A routing key's first word names the topic. */
+export class TopicExchange implements FeedConsumer {
   readonly #access: TopicAccess
   readonly #feeds: TopicFeeds
-  /** The number of bindings, by their first word. */
-  readonly #counts = new Map<string, number>()
-  /** Bindings that were made before their topic, by a user who may not read it. */
-  readonly #barred: DefinedMap<true>
+  /** The number of bindings, by the first word of their binding key. */
+  readonly #bindingCounts = new Map<string, number>()
+  /** Bindings that get no topic messages: their user made them before the topic existed, and may not read it. */
+  readonly #barredBindings: JournaledMap<true>
 
   constructor(access: TopicAccess, feeds: TopicFeeds) {
     this.#access = access
     this.#feeds = feeds
-    this.#barred = new DefinedMap(access.parts.engine, DefinitionKind.BARRED_BINDING)
+    this.#barredBindings = new JournaledMap(access.parts.engine, DefinitionKind.BARRED_BINDING)
   }
 
-  /** The topic that gets a message which has reached the exchange. */
+  /** Returns the topic that stores a message published to `amq.topic`, if any. */
   topicFor(route: Route): Destination | undefined {
     const topic = this.#topicOf(route.message.key)
     if (!topic || route.hasPublisher) return topic
     if (this.#access.parts.settings.hasUsers && !route.wasPermitted) return undefined
-    // nobody would get the refusal
+    // There is no publisher to report a refusal to, so skip a topic that would refuse the message.
     return this.#access.writer.refusalOf(topic, route.plain) ? undefined : topic
   }
 
-  /** For a message that a topic or sessions get. */
+  /** Checks that a message can be stored. Call it only if a topic or an MQTT session gets the message. */
   check(route: Route, actor: Actor): void {
     const topic = this.topicFor(route)
     if (topic) {
@@ -54,39 +54,42 @@ export class TopicExchange implements Audience {
     } else this.#access.parts.engine.checkPublish(recordBytesMax(route.plain))
   }
 
-  /** @returns as `RecordWriter.write` */
+  /** Stores the message in its topic, if any. @returns the durability demand bit, as `RecordWriter.write` does */
   store(route: Route): number {
     const topic = this.topicFor(route)
     return topic ? this.#access.writer.writeByKey(topic, route.plain, route.isAtomic, this.#access.mark) : 0
   }
 
   get hasBindings(): boolean {
-    return this.#counts.size > 0
+    return this.#bindingCounts.size > 0
   }
 
-  /** False if no binding matches a key with this first word. */
+  /** A quick pre-check: false if no binding can match a routing key with this first word. */
   mayMatch(word: string): boolean {
-    return this.#counts.has(word) || this.#counts.has('#') || this.#counts.has('*')
+    return this.#bindingCounts.has(word) || this.#bindingCounts.has('#') || this.#bindingCounts.has('*')
   }
 
-  wants(topic: string): boolean {
-    return this.#counts.has(topic)
+  subscribesTo(topic: string): boolean {
+    return this.#bindingCounts.has(topic)
   }
 
-  take(given: QueueMessage, topic: string): void {
-    const { hosts, log } = this.#access.parts
+  onTopicMessage(given: QueueMessage, topic: string): void {
+    const { vhosts, log } = this.#access.parts
     const isOfSession = given.format === SESSION_FORMAT
-    const message = isOfSession ? forExchange(hosts.formats, given, keyOfName(given.key), 1) : given
+    const message = isOfSession
+      ? toExchangeMessage(vhosts.formats, given, routingKeyOfName(given.key), 1)
+      : given
     if (isOfSession && !isShort(message.key)) return
     const outcome =
-      hosts.find(DEFAULT_HOST)?.publisher.forward(TOPIC_EXCHANGE, message, this.subscribersOf(topic)) ?? 0
+      vhosts.find(DEFAULT_VHOST)?.publisher.forward(TOPIC_EXCHANGE, message, this.bindingFilterFor(topic)) ??
+      0
     if (outcome & REFUSED) log.warn({ topic }, 'a full queue has refused a message of a topic')
   }
 
-  subscribersOf(topic: string): BindingFilter {
-    const barred = this.#barred.all
+  bindingFilterFor(topic: string): BindingFilter {
+    const barred = this.#barredBindings.all
     return (binding) =>
-      firstWordOf(binding.key) === topic && (barred.size === 0 || !barred.has(keyOf(binding)))
+      firstWordOf(binding.key) === topic && (barred.size === 0 || !barred.has(bindingIdOf(binding)))
   }
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {
@@ -98,25 +101,25 @@ export class TopicExchange implements Audience {
     )
   }
 
-  /** The binding must be added right after this. */
+  /** Checks a new binding's permission and prepares its topic's feed. Add the binding right after this call. */
   admitBinding(binding: Binding, actor: Actor): void {
     const { mappings, settings } = this.#access.parts
     const [name, topic] = [firstWordOf(binding.key), this.#topicOf(binding.key)]
     if (name === '*' || name === '#') return
     try {
       actor.checkTopic(name, 'Sub')
-      this.#barred.delete(keyOf(binding))
+      this.#barredBindings.delete(bindingIdOf(binding))
     } catch (error) {
       if (topic || !(error instanceof MqError) || error.kind !== 'noPermission') throw error
-      this.#barred.set(keyOf(binding), true)
+      this.#barredBindings.set(bindingIdOf(binding), true)
       return
     }
     const { spread } = this.#access
-    if (spread?.isPartlyRead(name)) throw unmet(spread.refuse(name))
+    if (spread?.isPartlyRead(name)) throw invalidRequest(spread.refuse(name))
     if (!topic) return
     const reached = [settings.brokerName, ...(this.#access.others?.groupsOf(name) ?? [])]
     if (mappings.get(name) || spread?.groupsOf(name).some((group) => !reached.includes(group)))
-      throw unmet(
+      throw invalidRequest(
         `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone, or on the groups of its catalogue`,
       )
     this.#feeds.prepare(name)
@@ -124,31 +127,34 @@ export class TopicExchange implements Audience {
 
   bindingChanged(binding: Binding, isAdded: boolean): void {
     const name = firstWordOf(binding.key)
-    const count = (this.#counts.get(name) ?? 0) + (isAdded ? 1 : -1)
-    if (count > 0) this.#counts.set(name, count)
-    else this.#counts.delete(name)
+    const count = (this.#bindingCounts.get(name) ?? 0) + (isAdded ? 1 : -1)
+    if (count > 0) this.#bindingCounts.set(name, count)
+    else this.#bindingCounts.delete(name)
     if (!this.#access.parts.engine.isServing) return
-    // the client may have created the queue and the binding again
+    // Keep the binding barred if the client has already created the queue and the binding again.
     if (
       !isAdded &&
-      this.#barred.all.size > 0 &&
-      !this.#access.parts.hosts.find(DEFAULT_HOST)?.bindings.has(binding)
+      this.#barredBindings.all.size > 0 &&
+      !this.#access.parts.vhosts.find(DEFAULT_VHOST)?.bindings.has(binding)
     )
-      this.#barred.delete(keyOf(binding))
+      this.#barredBindings.delete(bindingIdOf(binding))
     this.#feeds.update(name)
   }
 
   serving(): void {
-    if (this.#barred.all.size === 0) return
-    // the takeover has deleted the bindings of temporary queues
+    if (this.#barredBindings.all.size === 0) return
+    // The takeover has deleted the bindings of temporary queues, so drop their entries.
     const kept = new Set(
-      Array.from(this.#access.parts.hosts.find(DEFAULT_HOST)?.bindings.from(TOPIC_EXCHANGE) ?? [], keyOf),
+      Array.from(
+        this.#access.parts.vhosts.find(DEFAULT_VHOST)?.bindings.from(TOPIC_EXCHANGE) ?? [],
+        bindingIdOf,
+      ),
     )
-    for (const key of this.#barred.all.keys()) if (!kept.has(key)) this.#barred.delete(key)
+    for (const key of this.#barredBindings.all.keys()) if (!kept.has(key)) this.#barredBindings.delete(key)
   }
 
   reset(): void {
-    this.#counts.clear()
+    this.#bindingCounts.clear()
   }
 
   #topicOf(key: string): Destination | undefined {
@@ -161,6 +167,6 @@ function firstWordOf(key: string): string {
   return end < 0 ? key : key.slice(0, end)
 }
 
-function keyOf({ arguments: table, destination, key, kind }: Binding): string {
+function bindingIdOf({ arguments: table, destination, key, kind }: Binding): string {
   return textOf([kind, destination, key, table])
 }

@@ -5,16 +5,16 @@ import { isRoutedFor } from '../records/message-origin.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Feeds } from './feeds.ts'
 
-/** The bindings of the exchange, or the filters of sessions. */
-export interface Audience {
-  wants(topic: string): boolean
-  /** @param isOriginal whether the message is as a client of another group has published it, and not from `RecordReader.convert` */
-  take(message: QueueMessage, topic: string, isOriginal: boolean): void
+/** A receiver of the messages that feeds read from topics: the `amq.topic` bindings, or the MQTT sessions. */
+export interface FeedConsumer {
+  subscribesTo(topic: string): boolean
+  /** Gets a topic's message. @param isOriginal true if restored as published at another group, false if converted */
+  onTopicMessage(message: QueueMessage, topic: string, isOriginal: boolean): void
 }
 
-/** Keeps one feed for each topic that any audience wants. */
+/** Keeps one feed open for each topic that a binding or an MQTT session subscribes to. */
 export class TopicFeeds {
-  readonly audiences: Audience[] = []
+  readonly consumers: FeedConsumer[] = []
   readonly #access: TopicAccess
   readonly #feeds: Feeds
 
@@ -29,23 +29,23 @@ export class TopicFeeds {
   }
 
   /**
-   * Call this right before an audience begins to want a topic, so that it gets only new messages.
+   * Call right before a consumer subscribes to a topic, so that it gets only new messages.
    * @throws MqError storeUnreadable
    */
   prepare(name: string): void {
-    const topic = this.#access.ordinary(name)
+    const topic = this.#access.ordinaryTopic(name)
     if (this.isWanted(name)) return
     if (topic) this.#feeds.skipAll(topic)
     this.#access.others?.prepare(name)
   }
 
-  /** Opens, extends or closes the feed. */
+  /** Opens, extends or closes a topic's feed to match its current queues and subscribers. */
   update(name: string): void {
-    const topic = this.#access.ordinary(name)
+    const topic = this.#access.ordinaryTopic(name)
     if (!this.#access.parts.engine.isServing) return
     this.#access.others?.update(name)
     if (!topic) return
-    if (this.isWanted(name)) this.#feeds.open(topic, (record) => this.pass(record, name, true))
+    if (this.isWanted(name)) this.#feeds.open(topic, (record) => this.dispatchRecord(record, name, true))
     else this.#feeds.close(name)
   }
 
@@ -54,21 +54,21 @@ export class TopicFeeds {
   }
 
   isWanted(name: string): boolean {
-    return this.audiences.some((audience) => audience.wants(name))
+    return this.consumers.some((audience) => audience.subscribesTo(name))
   }
 
-  /** @param isLocal whether the record is in the log of this broker */
-  pass(record: RecordScan, name: string, isLocal: boolean): void {
+  /** Passes a record to the subscribed consumers. @param isLocal whether the record is in this broker's log */
+  dispatchRecord(record: RecordScan, name: string, isLocal: boolean): void {
     const { parts, reader } = this.#access
     const mark = reader.markOf(record)
     if (isRoutedFor(mark, parts.settings.brokerName)) return
     const isOriginal = mark !== undefined
     const message = isOriginal ? reader.originalOf(record) : reader.convert(record, TOPIC_EXCHANGE, name)
     this.#feeds.admit(message, isLocal ? record : undefined)
-    // after a refusal, the record would be repeated for the earlier audiences too
-    parts.engine.together(0, () => {
-      for (const audience of this.audiences)
-        if (audience.wants(name)) audience.take(message, name, isOriginal)
+    // Check only once: if a later consumer were refused, the retry would repeat the record for the earlier ones.
+    parts.engine.withSingleCheck(0, () => {
+      for (const audience of this.consumers)
+        if (audience.subscribesTo(name)) audience.onTopicMessage(message, name, isOriginal)
     })
   }
 }

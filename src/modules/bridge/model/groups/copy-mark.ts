@@ -1,14 +1,14 @@
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import type { RecordReader } from '../records/record-reader.ts'
 
-/** The property of a record in an outbox, and of its copy: `outbox offset queueId`. */
+/** The property that identifies an outbox record and its copy at the target group: `outbox offset queueId`. */
 const COPY_MARK = 'TERN_COPY'
 
 interface CopyMark {
-  /** The id of the outbox, and the offset there. */
+  /** The outbox's id. `offset` is the record's offset in that outbox. */
   readonly outbox: string
   readonly offset: number
-  /** In the topic. */
+  /** The target queue in the destination topic. */
   readonly queueId: number
 }
 

@@ -1,15 +1,15 @@
-// What the copies in both directions share.
+// Helpers for copying records between broker groups, shared by remote feeds and outboxes.
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 
-/** How long a source holds a poll, and how long a caller waits for any result. */
-export const HOLD_MS = 3000
-export const CALL_MS = 8000
+/** How long the source group keeps a long poll open. `CALL_TIMEOUT_MS` limits the wait for any call's result. */
+export const LONG_POLL_MS = 3000
+export const CALL_TIMEOUT_MS = 8000
 
 const RETRY_MS = { first: 20, max: 1000 } as const
 
 /**
- * Waits until all readable records are synced or on a replica. After a loss, other records would get their offsets.
+ * Waits until all readable records are synced or replicated, so that a crash cannot reassign their offsets.
  * @throws MqError notWritable
  */
 export async function makeDurable(
@@ -31,7 +31,7 @@ export async function makeDurable(
     throw new MqError('notWritable', `the messages to copy are not durable yet: ${outcome}`)
 }
 
-/** Repeats a step while it is wanted, with growing pauses after failures. It never rejects. */
+/** Repeats a copy step while `isWanted` is true, with exponential backoff after failures. It never rejects. */
 export async function keepCopying(
   { log, scope }: BridgeParts,
   group: string,

@@ -8,21 +8,21 @@ import {
   POLL_FEEDS,
   type WantedTopic,
 } from '../../../../protocol/peer/copy-calls.ts'
-import { takeOrSkip } from '../topics/topic-tail.ts'
-import { CALL_MS, keepCopying } from './copying.ts'
+import { deliverOrSkip } from '../topics/topic-tail.ts'
+import { CALL_TIMEOUT_MS, keepCopying } from './copying.ts'
 import type { GroupParts } from './group-parts.ts'
 
 const CLOCK_READINGS = 3
 
-/** Copies all wanted topics of one other group, with one long poll. It ends with its last topic. */
+/** Copies the subscribed topics from one other broker group with one long poll, until no topic is left. */
 export class FeedLink {
   readonly #parts: GroupParts
   readonly #group: string
-  /** The value tells whether the open poll has the topic. A result applies only to those. */
+  /** The topics to copy, and whether the running poll includes each. A response applies only to included topics. */
   readonly #topics = new Map<string, boolean>()
   readonly #slices: WorkSlices
-  /** What the source's clock is at least ahead of `QueueEngine.nowMs`. */
-  #aheadMs: number | undefined
+  /** A lower bound for how far the source group's clock is ahead of `QueueEngine.nowMs`. */
+  #clockOffsetMs: number | undefined
   #isPolling = false
 
   constructor(parts: GroupParts, group: string, topic: string) {
@@ -42,12 +42,12 @@ export class FeedLink {
     return this.#topics.size === 0
   }
 
-  get wanted(): WantedTopic[] {
+  get wantedTopics(): WantedTopic[] {
     return [...this.#topics.keys()].flatMap((name) => {
       const position = this.#parts.remotePositions.all.get(name)
       const source = position?.sources.find(({ group }) => group === this.#group)
       if (!position || !source) return []
-      const sinceMs = Math.floor(position.sinceMs + (this.#aheadMs ?? 0))
+      const sinceMs = Math.floor(position.sinceMs + (this.#clockOffsetMs ?? 0))
       return { name, id: source.id, sinceMs, offsets: source.offsets }
     })
   }
@@ -55,7 +55,7 @@ export class FeedLink {
   add(topic: string): void {
     if (this.#topics.has(topic)) return
     this.#topics.set(topic, false)
-    this.#aheadMs = undefined
+    this.#clockOffsetMs = undefined
     if (!this.#isPolling) return
     this.#isPolling = false
     this.#poll([]).catch((error) =>
@@ -76,27 +76,28 @@ export class FeedLink {
       this.#group,
       POLL_FEEDS,
       { group: this.#parts.settings.brokerName, topics },
-      CALL_MS,
+      CALL_TIMEOUT_MS,
     )
   }
 
   async #copy(): Promise<void> {
     try {
-      this.#aheadMs ??= await this.#compareClocks()
+      this.#clockOffsetMs ??= await this.#compareClocks()
       for (const topic of this.#topics.keys()) this.#topics.set(topic, true)
       this.#isPolling = true
-      const { parts } = await this.#poll(this.wanted)
+      const { parts } = await this.#poll(this.wantedTopics)
       this.#isPolling = false
       for (const part of parts)
-        for (let rest = this.#take(part); rest; rest = this.#take(rest)) await this.#slices.pause()
+        for (let rest = this.#deliverPart(part); rest; rest = this.#deliverPart(rest))
+          await this.#slices.pause()
     } catch (error) {
-      // the next leader has another clock
-      this.#aheadMs = undefined
+      // Measure the clock offset again, because the source may have a new leader.
+      this.#clockOffsetMs = undefined
       throw error
     }
   }
 
-  /** The travel time of a response lowers the result, so a feed begins too early rather than too late. */
+  /** Measures the source's clock offset. Latency lowers the result, so a feed starts too early rather than too late. */
   async #compareClocks(): Promise<number> {
     let aheadMs = Number.NEGATIVE_INFINITY
     for (let reading = 0; reading < CLOCK_READINGS; reading++)
@@ -104,26 +105,28 @@ export class FeedLink {
     return aheadMs
   }
 
-  /** The copies and their position get into one entry of the journal. @returns what is left for the next slice */
-  #take(part: FeedPart): FeedPart | undefined {
+  /** Delivers records, and stores the new position in the same journal entry. @returns the rest for the next slice */
+  #deliverPart(part: FeedPart): FeedPart | undefined {
     const { scope, topicFeeds } = this.#parts
     if (scope.isClosed || !this.#topics.get(part.topic)) return undefined
-    const reader = { take: (record: RecordScan): void => topicFeeds.pass(record, part.topic, false) }
+    const reader = {
+      onRecord: (record: RecordScan): void => topicFeeds.dispatchRecord(record, part.topic, false),
+    }
     let next: number | undefined
     try {
       for (const record of recordsIn(part.records)) {
-        takeOrSkip(this.#parts, reader, record)
+        deliverOrSkip(this.#parts, reader, record)
         next = record.queueOffset + 1
         if (this.#slices.isDue()) return { ...part, records: part.records.subarray(record.at + record.bytes) }
       }
       next = part.next
       return undefined
     } finally {
-      if (next !== undefined) this.#move(part, next)
+      if (next !== undefined) this.#savePosition(part, next)
     }
   }
 
-  #move({ queueId, topic }: FeedPart, next: number): void {
+  #savePosition({ queueId, topic }: FeedPart, next: number): void {
     const { remotePositions } = this.#parts
     const position = remotePositions.all.get(topic)
     if (!position) return

@@ -1,5 +1,5 @@
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import { QUEUES } from '../../../../broker/queues/journal/queue-topic.ts'
+import { QUEUES_FORMAT_FEATURE } from '../../../../broker/queues/journal/queue-topic.ts'
 import { shuttingDown } from '../../../../broker/shutting-down.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
@@ -13,28 +13,28 @@ import {
 } from '../../../../protocol/peer/copy-calls.ts'
 import { queueCountOf } from '../feeds/feeds.ts'
 import { isRoutedFor } from '../records/message-origin.ts'
-import { readFrom } from '../records/stored-records.ts'
+import { readRecordsFrom } from '../records/stored-records.ts'
 import { readWaitMs } from '../topics/topic-tail.ts'
-import { HOLD_MS, makeDurable } from './copying.ts'
+import { LONG_POLL_MS, makeDurable } from './copying.ts'
 import type { GroupParts } from './group-parts.ts'
 
-/** A batch ends with the read that exceeds this. */
+/** A poll response ends with the read that takes it past this size. */
 const BATCH_BYTES = 1024 * 1024
 
-/** The hold of a poll that has records which it may not read yet. */
-const BLOCKED_MS = 100
+/** The shorter long-poll wait that applies when records exist but may not be read yet. */
+const BLOCKED_POLL_MS = 100
 
-interface Place {
+interface QueuePosition {
   readonly topic: Topic
   readonly view: QueueView
   readonly offset: number
   readonly sinceMs: number
 }
 
-/** Gives the feeds of other groups the durable records of this one. It stores nothing about them. */
+/** Serves this group's durable records to the feeds of other broker groups. It stores no state for those feeds. */
 export class FeedSource {
   readonly #parts: GroupParts
-  /** By group: ends its last poll, and counts its polls. */
+  /** For each polling group: a function that ends its latest poll, and the number of its polls. */
   readonly #polls = new Map<string, { readonly wake: () => void; readonly turn: number }>()
 
   constructor(parts: GroupParts) {
@@ -46,36 +46,36 @@ export class FeedSource {
     const { turn = 0, wake } = this.#polls.get(group) ?? {}
     wake?.()
     const woken = new Promise<void>((resolve) => this.#polls.set(group, { wake: resolve, turn: turn + 1 }))
-    const places = topics.flatMap((wanted) => this.#placesOf(wanted))
-    // each queue is the first in turn, so that no backlog delays the others for ever
+    const places = topics.flatMap((wanted) => this.#positionsOf(wanted))
+    // Rotate which queue is read first, so that one queue's backlog cannot starve the others.
     const rotated = places.splice(turn % places.length).concat(places)
     let parts = await this.#collect(group, rotated)
     if (parts.length === 0 && topics.length > 0) {
-      await this.#hold(rotated, woken)
+      await this.#waitForRecords(rotated, woken)
       parts = await this.#collect(group, rotated)
     }
     if (parts.length > 0) await makeDurable(this.#parts)
     return { nowMs: this.#parts.clock.nowMs(), parts }
   }
 
-  /** Ends the polls, which may lack new queues. */
+  /** Ends all waiting polls, because their topics may have new queues. */
   wakeAll(): void {
     for (const { wake } of this.#polls.values()) wake()
   }
 
-  /** The number of records that a feed has not copied. */
+  /** Returns how many records of a topic the other group's feed has not copied yet. */
   lagOf(wanted: WantedTopic): number {
-    return this.#placesOf(wanted).reduce((sum, { offset, view }) => sum + view.lag(offset), 0)
+    return this.#positionsOf(wanted).reduce((sum, { offset, view }) => sum + view.lag(offset), 0)
   }
 
-  #placesOf({ id, name, offsets, sinceMs }: WantedTopic): Place[] {
+  #positionsOf({ id, name, offsets, sinceMs }: WantedTopic): QueuePosition[] {
     const { directory, store, views } = this.#parts
     const topic = directory.local(name, id)
     if (!topic) return []
     const existing = store.queues.finderOf(name)
     const count = queueCountOf(topic)
-    const places: Place[] = []
-    // a queue that was closed can still have records for the feed
+    const places: QueuePosition[] = []
+    // Include closed queues, which can still have records for the feed.
     for (let queueId = 0; queueId < Math.max(count, offsets.length); queueId++) {
       const queue = queueId < count ? store.queues.queue(topic.queues, queueId) : existing(queueId)
       if (queue)
@@ -84,7 +84,7 @@ export class FeedSource {
     return places
   }
 
-  async #hold(places: readonly Place[], woken: Promise<void>): Promise<void> {
+  async #waitForRecords(places: readonly QueuePosition[], woken: Promise<void>): Promise<void> {
     const { access, scope } = this.#parts
     const follower = { changed: (): void => undefined }
     const arrived = new Promise<void>((resolve) => {
@@ -92,11 +92,11 @@ export class FeedSource {
     })
     const isBlocked = places.some(({ offset, view }) => !view.isReady || offset < view.end)
     for (const { view } of places) access.watches.follow(view.queue, follower)
-    await scope.sleep(isBlocked ? BLOCKED_MS : HOLD_MS, Promise.race([arrived, woken]))
+    await scope.sleep(isBlocked ? BLOCKED_POLL_MS : LONG_POLL_MS, Promise.race([arrived, woken]))
     for (const { view } of places) access.watches.unfollow(view.queue, follower)
   }
 
-  async #collect(group: string, places: readonly Place[]): Promise<FeedPart[]> {
+  async #collect(group: string, places: readonly QueuePosition[]): Promise<FeedPart[]> {
     const slices = new WorkSlices(this.#parts.clock)
     const parts: FeedPart[] = []
     let bytes = 0
@@ -105,13 +105,13 @@ export class FeedSource {
       if (this.#parts.scope.isClosed) throw shuttingDown()
       if (topic.isDeleted || !view.isReady || offset === view.end || readWaitMs(this.#parts, topic) > 0)
         continue
-      const { next, records } = await readFrom(this.#parts, view, await this.#startOf(place))
+      const { next, records } = await readRecordsFrom(this.#parts, view, await this.#startOf(place))
       if (next !== offset)
         parts.push({
           topic: topic.name,
           queueId: view.queue.queueId,
           next,
-          records: this.#select(group, topic, records),
+          records: this.#dropRouted(group, topic, records),
         })
       bytes += records.length
       if (bytes >= BATCH_BYTES) break
@@ -120,13 +120,13 @@ export class FeedSource {
     return parts
   }
 
-  async #startOf({ offset, sinceMs, view }: Place): Promise<number> {
+  async #startOf({ offset, sinceMs, view }: QueuePosition): Promise<number> {
     const { engine, log, store } = this.#parts
     const { nextOffset, queueId, topic } = view.queue
     if (offset < 0) return view.offsetAt(sinceMs)
     if (offset <= nextOffset) return offset
-    // a deposed leader lacks records too, but cannot commit an entry. A master with a RocketMQ slave has no entries
-    if (store.features.allows(QUEUES)) engine.checkPublish(0)
+    // A deposed leader lacks records too, but cannot commit an entry. With a RocketMQ slave, there is no journal.
+    if (store.features.allows(QUEUES_FORMAT_FEATURE)) engine.checkPublish(0)
     await engine.stored()
     log.warn(
       { topic, queueId },
@@ -135,8 +135,8 @@ export class FeedSource {
     return nextOffset
   }
 
-  /** Drops the records that the group would skip, in place. */
-  #select(group: string, topic: Topic, records: Buffer): Buffer {
+  /** Removes, in place, the records that the polling group would skip because it has routed them already. */
+  #dropRouted(group: string, topic: Topic, records: Buffer): Buffer {
     const { access, stats } = this.#parts
     let [count, end] = [0, 0]
     for (const record of recordsIn(records)) {

@@ -3,9 +3,9 @@ import { FeedSource } from './feed-source.ts'
 import type { GroupAccess, GroupParts, LocalBridge } from './group-parts.ts'
 import { Inbox } from './inbox.ts'
 import { Outboxes } from './outboxes.ts'
-import { EARLY_MS, RemoteFeeds } from './remote-feeds.ts'
+import { RemoteFeeds, START_MARGIN_MS } from './remote-feeds.ts'
 
-/** Copies messages between the bindings and sessions of one group and the topics of another (docs/internals/bridge.md). */
+/** Copies messages between one group's bindings or MQTT sessions and another's topics (docs/internals/bridge.md). */
 export class GroupBridge implements OtherGroups {
   readonly feeds: RemoteFeeds
   readonly source: FeedSource
@@ -13,7 +13,7 @@ export class GroupBridge implements OtherGroups {
   readonly inbox: Inbox
   readonly #parts: GroupParts
   /** The topics that have changed in this turn. */
-  readonly #changed = new Set<string>()
+  readonly #changedTopics = new Set<string>()
   #hasAllChanged = false
 
   constructor({ access, receipts, remotePositions, topicFeeds }: LocalBridge, groups: GroupAccess) {
@@ -29,8 +29,8 @@ export class GroupBridge implements OtherGroups {
       this.feeds.reset()
       this.outboxes.reset()
     }
-    engine.listen({ serving: () => this.#serving(), reset })
-    if (engine.isServing) this.#serving()
+    engine.listen({ serving: () => this.#onTakeover(), reset })
+    if (engine.isServing) this.#onTakeover()
   }
 
   get haveAudiences(): boolean {
@@ -41,15 +41,15 @@ export class GroupBridge implements OtherGroups {
     return this.#parts.directory.find(topic)?.others ?? []
   }
 
-  remote(topic: string): RemoteTopic | undefined {
-    return this.outboxes.remote(topic)
+  remoteTopic(topic: string): RemoteTopic | undefined {
+    return this.outboxes.remoteTopic(topic)
   }
 
   beforeBinding(topic: string): Promise<void> | undefined {
     const { scope, topicFeeds } = this.#parts
     return topicFeeds.isWanted(topic) || this.groupsOf(topic).length === 0
       ? undefined
-      : scope.sleep(2 * EARLY_MS)
+      : scope.sleep(2 * START_MARGIN_MS)
   }
 
   prepare(topic: string): void {
@@ -60,29 +60,30 @@ export class GroupBridge implements OtherGroups {
     this.feeds.update(topic)
   }
 
-  /** Called when the directory has changed. @param topics default: all */
+  /** Called when topics have changed in the catalogue. @param topics default: all */
   changed(topics?: readonly string[]): void {
-    if (this.#changed.size === 0 && !this.#hasAllChanged) this.#parts.addWork(() => this.#follow())
+    if (this.#changedTopics.size === 0 && !this.#hasAllChanged)
+      this.#parts.addWork(() => this.#applyChanges())
     this.#hasAllChanged ||= !topics
-    for (const topic of topics ?? []) this.#changed.add(topic)
+    for (const topic of topics ?? []) this.#changedTopics.add(topic)
   }
 
-  #serving(): void {
+  #onTakeover(): void {
     this.outboxes.serving()
     this.changed()
   }
 
-  #follow(): void {
+  #applyChanges(): void {
     const { directory, engine, remotePositions, scope } = this.#parts
     const topics = this.#hasAllChanged
       ? [...remotePositions.all.keys(), ...directory.names()]
-      : [...this.#changed]
-    this.#changed.clear()
+      : [...this.#changedTopics]
+    this.#changedTopics.clear()
     this.#hasAllChanged = false
     this.source.wakeAll()
     if (scope.isClosed || !engine.isServing) return
     for (const topic of topics) this.update(topic)
-    this.outboxes.tidy()
-    this.inbox.tidy()
+    this.outboxes.deleteOrphans()
+    this.inbox.dropStaleReceipts()
   }
 }

@@ -1,53 +1,53 @@
-import type { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import type { JournaledMap } from '../../../../broker/queues/defined-map.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
 import type { TopicFeeds } from '../feeds/topic-feeds.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
-import type { Receipt, RemotePosition } from '../types/other-groups.ts'
+import type { OutboxReceipt, RemotePosition } from '../types/other-groups.ts'
 
-/** A topic of the catalogue. */
-export interface SharedTopic {
+/** A topic as the catalogue lists it. Its queues can be on several broker groups. */
+export interface CatalogueTopic {
   readonly name: string
   readonly id: string
-  /** The id that the topic has at each of its groups. */
+  /** The topic's id at each of its broker groups, by group name. */
   readonly ids: ReadonlyMap<string, string>
-  /** The other groups that have queues. */
+  /** The other broker groups that have queues of this topic. */
   readonly others: readonly string[]
-  /** The queues that take new messages, also those of this group. */
+  /** The number of writable queues at each broker group, including this one. */
   readonly writable: readonly { readonly group: string; readonly count: number }[]
-  /** Such as `max.message.bytes`. */
+  /** The topic's Kafka-style settings, such as `max.message.bytes`. */
   readonly configs: ReadonlyMap<string, string>
 }
 
-/** Where the records of an outbox go. Unlike `id`, the `localId` at that group outlasts a change of the catalogue. */
+/** The topic and group to which an outbox sends. Unlike `id`, that group's `localId` survives a catalogue change. */
 export type OutboxTarget = Readonly<Record<'topic' | 'id' | 'group' | 'localId', string>>
 
-/** What this broker's copy of the catalogue says. */
-export interface Directory {
+/** Looks up topics in this broker's copy of the catalogue. */
+export interface TopicDirectory {
   readonly isJoined: boolean
-  /** See `OtherGroups`. */
+  /** Whether other broker groups may have bindings or MQTT sessions too. */
   readonly haveAudiences: boolean
   names(): Iterable<string>
-  /** Returns the same object until the topic changes. */
-  find(name: string): SharedTopic | undefined
-  /** The queues of this group, once they belong to the topic with this id. */
+  /** Finds a topic. The result is the same object until the topic changes. */
+  find(name: string): CatalogueTopic | undefined
+  /** Returns the topic as this group stores it, once its local queues belong to the topic with this id. */
   local(name: string, id: string): Topic | undefined
-  /** Whether the catalogue records the deletion of the topic. */
+  /** Whether the catalogue records that an outbox's target topic was deleted. */
   isDeleted(target: OutboxTarget): boolean
 }
 
-/** The parts of a `TopicBridge`. */
+/** The members of `TopicBridge` that the copying between groups uses. */
 export interface LocalBridge {
   readonly access: TopicAccess
   readonly topicFeeds: TopicFeeds
-  readonly remotePositions: DefinedMap<RemotePosition>
-  readonly receipts: DefinedMap<Receipt>
+  readonly remotePositions: JournaledMap<RemotePosition>
+  readonly receipts: JournaledMap<OutboxReceipt>
 }
 
 export interface GroupAccess {
-  readonly directory: Directory
-  /** Calls the leader of a group. */
+  readonly directory: TopicDirectory
+  /** Sends a request to the leader of a broker group. */
   call<Call, Result>(
     group: string,
     kind: PeerCall<Call, Result>,

@@ -1,43 +1,44 @@
 import { MqError } from '../../../../base/errors.ts'
-import { QUEUES } from '../../../../broker/queues/journal/queue-topic.ts'
+import { QUEUES_FORMAT_FEATURE } from '../../../../broker/queues/journal/queue-topic.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import type { OutboxBatch } from '../../../../protocol/peer/copy-calls.ts'
 import { contentIn } from '../records/stored-records.ts'
-import type { Receipt } from '../types/other-groups.ts'
+import type { OutboxReceipt } from '../types/other-groups.ts'
 import type { GroupParts } from './group-parts.ts'
-import { PlainInbox } from './plain-inbox.ts'
-import { type Copy, completed, newCopies } from './receipts.ts'
+import { UnjournaledInbox } from './plain-inbox.ts'
+import { completeReceipt, newCopies, type RecordCopy } from './receipts.ts'
 
 /**
- * Stores each record of an outbox once. The log gets a receipt with the planned places, the records, and a final
- * receipt. If a crash cuts the log between the two, the marks at those places tell how many records are stored.
+ * Stores each record from another group's outbox exactly once. It writes a receipt with the planned offsets, the
+ * records, and a final receipt. After a crash in between, the copy marks at those offsets show how many are stored.
  */
 export class Inbox {
   readonly #parts: GroupParts
-  readonly #plain: PlainInbox
+  readonly #unjournaled: UnjournaledInbox
 
   constructor(parts: GroupParts) {
     this.#parts = parts
-    this.#plain = new PlainInbox(parts)
+    this.#unjournaled = new UnjournaledInbox(parts)
   }
 
   async store({ id, outbox, records, topic: name }: OutboxBatch): Promise<void> {
     const { access, directory, engine, receipts, settings, store } = this.#parts
     const topic = directory.local(name, id)
     if (!topic) throw new MqError('topicNotExist', `topic ${name} has no queues on ${settings.brokerName}`)
-    const hasJournal = store.features.allows(QUEUES)
+    const hasJournal = store.features.allows(QUEUES_FORMAT_FEATURE)
     engine.checkServing(hasJournal)
-    if (this.#plain.busy.has(outbox)) throw new MqError('busy', 'another batch of this outbox is under way')
-    if (!hasJournal) return this.#plain.store(topic, outbox, records)
+    if (this.#unjournaled.busy.has(outbox))
+      throw new MqError('busy', 'another batch of this outbox is under way')
+    if (!hasJournal) return this.#unjournaled.store(topic, outbox, records)
     const known = receipts.all.get(outbox)
     let receipt = known ??
-      this.#plain.receipts.get(outbox) ?? { topic: name, next: 0, bornMs: 0, planned: [] }
+      this.#unjournaled.receipts.get(outbox) ?? { topic: name, next: 0, bornMs: 0, planned: [] }
     if (receipt.planned.length > 0) {
-      // all earlier records are readable once a new entry is stored
+      // Store a new journal entry, which makes all earlier records readable.
       engine.checkPublish(0)
       await engine.stored()
-      receipt = await completed(this.#parts, topic, outbox, receipt)
+      receipt = await completeReceipt(this.#parts, topic, outbox, receipt)
     }
     if (receipts.all.get(outbox) !== known)
       throw new MqError('busy', 'another batch of this outbox came first')
@@ -46,21 +47,21 @@ export class Inbox {
   }
 
   /** Drops the receipts of deleted topics. */
-  tidy(): void {
+  dropStaleReceipts(): void {
     const { receipts, topics } = this.#parts
     for (const [outbox, { topic }] of receipts.all) if (!topics.get(topic)) receipts.delete(outbox)
-    for (const [outbox, { topic }] of this.#plain.receipts)
-      if (!topics.get(topic)) this.#plain.receipts.delete(outbox)
+    for (const [outbox, { topic }] of this.#unjournaled.receipts)
+      if (!topics.get(topic)) this.#unjournaled.receipts.delete(outbox)
   }
 
-  #append(topic: Topic, outbox: string, receipt: Receipt, records: Buffer): void {
+  #append(topic: Topic, outbox: string, receipt: OutboxReceipt, records: Buffer): void {
     const { access, engine, receipts } = this.#parts
     const copies = newCopies(this.#parts, records, receipt, topic)
     const record = new RecordScan()
     let { bornMs, next } = receipt
     access.held.check(topic)
     engine.checkPublish(0)
-    receipts.set(outbox, { ...receipt, planned: this.#placesFor(copies, topic) })
+    receipts.set(outbox, { ...receipt, planned: this.#plannedRangesFor(copies, topic) })
     engine.seal()
     try {
       for (const { at, queueId } of copies) {
@@ -74,7 +75,7 @@ export class Inbox {
     }
   }
 
-  #placesFor(copies: readonly Copy[], { queues }: Topic): Receipt['planned'] {
+  #plannedRangesFor(copies: readonly RecordCopy[], { queues }: Topic): OutboxReceipt['planned'] {
     const { access, store } = this.#parts
     const counts = new Map<number, number>()
     for (const { queueId } of copies) counts.set(queueId, (counts.get(queueId) ?? 0) + 1)

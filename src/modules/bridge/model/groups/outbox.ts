@@ -4,16 +4,16 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import type { QueueFollower } from '../../../../broker/topics/view/queue-watches.ts'
 import { STORE_COPIES } from '../../../../protocol/peer/copy-calls.ts'
-import { readFrom } from '../records/stored-records.ts'
-import type { OutboxSlot } from '../types/other-groups.ts'
+import { readRecordsFrom } from '../records/stored-records.ts'
+import type { OutboxPlacement } from '../types/other-groups.ts'
 import { copyMarkText } from './copy-mark.ts'
-import { CALL_MS, keepCopying, makeDurable } from './copying.ts'
+import { CALL_TIMEOUT_MS, keepCopying, makeDurable } from './copying.ts'
 import type { GroupParts, OutboxTarget } from './group-parts.ts'
 
-/** Time after which copied records are deleted. A new leader sends the others again. */
+/** How soon copied records are deleted from the outbox. A new leader sends undeleted records again. */
 const TRIM_MS = 1000
 
-/** A private topic with the messages for the queues that one topic has on one other group. It sends one batch at a time. */
+/** A private topic that buffers messages for one topic's queues on another group, and sends them batch by batch. */
 export class Outbox implements QueueFollower {
   readonly topic: Topic
   readonly target: OutboxTarget
@@ -40,12 +40,12 @@ export class Outbox implements QueueFollower {
     this.changed()
   }
 
-  /** The messages that the target has not confirmed. */
+  /** The number of messages that the target group has not confirmed. */
   get count(): number {
     return this.#view.queue.nextOffset - this.#next
   }
 
-  slotFor(queueId: number): OutboxSlot {
+  placementFor(queueId: number): OutboxPlacement {
     const offset = this.#parts.access.held.nextOffsetOf(this.#view.queue)
     const mark = { outbox: idOf(this.topic), offset, queueId }
     return { outbox: this.topic, systemProperties: copyMarkText(mark) }
@@ -67,20 +67,25 @@ export class Outbox implements QueueFollower {
 
   async #send(): Promise<void> {
     const { directory, scope, starts } = this.#parts
-    // the store reports arrivals in the middle of its own work
+    // Yield first, because the store reports new records in the middle of its own work.
     await undefined
-    const { next, records } = await readFrom(this.#parts, this.#view, this.#next)
+    const { next, records } = await readRecordsFrom(this.#parts, this.#view, this.#next)
     await makeDurable(this.#parts)
     const { group, topic } = this.target
     const shared = directory.find(topic)
-    // only a group that has lost the topic is replaced: otherwise both could store the batch
+    // Switch to another group only if the target has lost the topic. Otherwise both could store the batch.
     const to = shared?.ids.has(group) ? group : (shared?.writable[0]?.group ?? group)
     const id = shared?.ids.get(to)
     if (id === undefined || directory.isDeleted(this.target))
       throw new MqError('topicNotExist', `topic ${topic} has no writable queue`)
     if (next === this.#next)
       throw new MqError('busy', `the outbox of topic ${topic} is not readable at present`)
-    await this.#parts.call(to, STORE_COPIES, { topic, id, outbox: idOf(this.topic), records }, CALL_MS)
+    await this.#parts.call(
+      to,
+      STORE_COPIES,
+      { topic, id, outbox: idOf(this.topic), records },
+      CALL_TIMEOUT_MS,
+    )
     this.#next = next
     if (this.#willTrim) return
     this.#willTrim = true

@@ -1,34 +1,34 @@
 import { MqError } from '../../../../base/errors.ts'
 import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import { HOST_TOPIC_PREFIX } from '../../../../protocol/model/names.ts'
+import { VHOST_TOPIC_PREFIX } from '../../../../protocol/model/names.ts'
 import { LOCAL_MARK } from '../../../../protocol/model/remote-storage.ts'
-import { FOR_EVER } from '../topics/host-topics.ts'
+import { UNLIMITED_RETENTION } from '../topics/host-topics.ts'
 import type { RemoteTopic } from '../types/other-groups.ts'
-import type { GroupParts, OutboxTarget, SharedTopic } from './group-parts.ts'
+import type { CatalogueTopic, GroupParts, OutboxTarget } from './group-parts.ts'
 import { Outbox } from './outbox.ts'
 
-const OUTBOX_PREFIX = `${HOST_TOPIC_PREFIX}out_`
+const OUTBOX_PREFIX = `${VHOST_TOPIC_PREFIX}out_`
 
-/** The settings of a topic that decide when a publish is confirmed, and whether it is uploaded. Its outboxes have them too. */
-const DURABILITY = /^(min\.insync\.replicas|flush\..*|ternmq\.local)$/
+/** The topic settings that its outboxes inherit: when a publish is confirmed, and whether data is uploaded. */
+const DURABILITY_SETTINGS = /^(min\.insync\.replicas|flush\..*|ternmq\.local)$/
 
-/** Takes the publishes for topics without a writable queue on this group. */
+/** Manages the outboxes, which buffer publishes for topics that have no writable queue on this broker group. */
 export class Outboxes {
   readonly #parts: GroupParts
-  readonly #open = new Map<Topic, Outbox>()
-  #remotes = new WeakMap<SharedTopic, RemoteTopic | undefined>()
+  readonly #byTopic = new Map<Topic, Outbox>()
+  #remotes = new WeakMap<CatalogueTopic, RemoteTopic | undefined>()
 
   constructor(parts: GroupParts) {
     this.#parts = parts
   }
 
   get all(): Outbox[] {
-    return [...this.#open.values()]
+    return [...this.#byTopic.values()]
   }
 
-  /** See `OtherGroups`. */
-  remote(name: string): RemoteTopic | undefined {
+  /** Returns the topic if publishes to it need an outbox, or else undefined. */
+  remoteTopic(name: string): RemoteTopic | undefined {
     const shared = this.#parts.directory.find(name)
     if (shared && !this.#remotes.has(shared)) this.#remotes.set(shared, this.#remoteOf(shared))
     return shared && this.#remotes.get(shared)
@@ -40,23 +40,23 @@ export class Outboxes {
   }
 
   /** Deletes the outboxes of deleted topics. */
-  tidy(): void {
+  deleteOrphans(): void {
     const { access, directory } = this.#parts
-    for (const [topic, outbox] of this.#open) {
+    for (const [topic, outbox] of this.#byTopic) {
       if (!directory.isDeleted(outbox.target)) continue
       outbox.stop()
-      this.#open.delete(topic)
-      void access.hostTopics.delete(topic.name)
+      this.#byTopic.delete(topic)
+      void access.vhostTopics.delete(topic.name)
     }
   }
 
   reset(): void {
-    for (const outbox of this.#open.values()) outbox.stop()
-    this.#open.clear()
+    for (const outbox of this.#byTopic.values()) outbox.stop()
+    this.#byTopic.clear()
     this.#remotes = new WeakMap()
   }
 
-  #remoteOf(shared: SharedTopic): RemoteTopic | undefined {
+  #remoteOf(shared: CatalogueTopic): RemoteTopic | undefined {
     const { configs, name, others, writable } = shared
     if (others.length === 0 || writable.some(({ group }) => !others.includes(group))) return undefined
     const total = writable.reduce((sum, { count }) => sum + count, 0)
@@ -66,12 +66,12 @@ export class Outboxes {
       isWritable: total > 0,
       isLocal: configs.has(LOCAL_MARK),
       bodyBytesMax: Number(configs.get('max.message.bytes') ?? Number.POSITIVE_INFINITY),
-      slotFor: (hash) => {
+      placementFor: (hash) => {
         let queueId = hash % total
         for (const [index, { count, group }] of writable.entries()) {
           if (queueId < count) {
-            outboxes[index] ??= this.#put(shared, group)
-            return outboxes[index].slotFor(queueId)
+            outboxes[index] ??= this.#ensureOutbox(shared, group)
+            return outboxes[index].placementFor(queueId)
           }
           queueId -= count
         }
@@ -80,22 +80,25 @@ export class Outboxes {
     }
   }
 
-  #put({ configs, id, ids, name }: SharedTopic, group: string): Outbox {
+  #ensureOutbox({ configs, id, ids, name }: CatalogueTopic, group: string): Outbox {
     const { access, policies } = this.#parts
     const target: OutboxTarget = { topic: name, id, group, localId: ids.get(group) ?? id }
-    const topic = access.hostTopics.put(
+    const topic = access.vhostTopics.put(
       OUTBOX_PREFIX + idFrom(`${id} ${group}`),
-      FOR_EVER,
+      UNLIMITED_RETENTION,
       new Map(Object.entries(target)),
     )
-    const own = [...policies.of(topic.name).configs].filter(([key]) => !DURABILITY.test(key))
-    policies.set(topic.name, new Map([...own, ...[...configs].filter(([key]) => DURABILITY.test(key))]))
+    const own = [...policies.of(topic.name).configs].filter(([key]) => !DURABILITY_SETTINGS.test(key))
+    policies.set(
+      topic.name,
+      new Map([...own, ...[...configs].filter(([key]) => DURABILITY_SETTINGS.test(key))]),
+    )
     return this.#outboxOf(topic)
   }
 
   #outboxOf(topic: Topic): Outbox {
-    const outbox = this.#open.get(topic) ?? new Outbox(this.#parts, topic)
-    this.#open.set(topic, outbox)
+    const outbox = this.#byTopic.get(topic) ?? new Outbox(this.#parts, topic)
+    this.#byTopic.set(topic, outbox)
     return outbox
   }
 }

@@ -5,21 +5,21 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
 import type { AppendOutcome } from '../../../../store/append/pending-appends.ts'
 import { contentIn } from '../records/stored-records.ts'
-import type { Receipt } from '../types/other-groups.ts'
-import { HOLD_MS, makeDurable } from './copying.ts'
+import type { OutboxReceipt } from '../types/other-groups.ts'
+import { LONG_POLL_MS, makeDurable } from './copying.ts'
 import type { GroupParts } from './group-parts.ts'
-import { completed, newCopies } from './receipts.ts'
+import { completeReceipt, newCopies } from './receipts.ts'
 
-/** How far the clock of an outbox may be ahead of this broker's. */
-const AHEAD_MS_MAX = 60_000
+/** How far the sending group's clock may be ahead of this broker's. */
+const CLOCK_SKEW_MS_MAX = 60_000
 
 /**
- * The `Inbox` of a group that cannot have a journal, because of a RocketMQ slave. It keeps its receipts in memory.
- * After a start or a failure, it searches the topic for marks.
+ * The `Inbox` for a group that cannot have a journal because of a RocketMQ slave. It keeps receipts in memory, and
+ * rebuilds them from the topic's copy marks after a start or a failure.
  */
-export class PlainInbox {
-  readonly receipts = new Map<string, Receipt>()
-  /** The outboxes with a batch under way. */
+export class UnjournaledInbox {
+  readonly receipts = new Map<string, OutboxReceipt>()
+  /** The ids of the outboxes whose batch is being stored. */
   readonly busy = new Set<string>()
   readonly #parts: GroupParts
   readonly #sender: RecordSender
@@ -37,7 +37,7 @@ export class PlainInbox {
     try {
       const receipt = await this.#append(
         topic,
-        known ?? (await this.#search(topic, outbox, records)),
+        known ?? (await this.#recoverReceipt(topic, outbox, records)),
         records,
       )
       await makeDurable(this.#parts, confirmations.copiesFor(policies.of(topic.name).copiesMin ?? 1))
@@ -47,11 +47,11 @@ export class PlainInbox {
     }
   }
 
-  async #search(topic: Topic, outbox: string, records: Buffer): Promise<Receipt> {
+  async #recoverReceipt(topic: Topic, outbox: string, records: Buffer): Promise<OutboxReceipt> {
     const { clock, store, views } = this.#parts
     const [{ end }, [first]] = [store.log, recordsIn(records)]
-    const sinceMs = (first?.bornTimestampMs ?? 0) - AHEAD_MS_MAX
-    await waitUntil(clock, () => store.confirmedEnd >= end, HOLD_MS)
+    const sinceMs = (first?.bornTimestampMs ?? 0) - CLOCK_SKEW_MS_MAX
+    await waitUntil(clock, () => store.confirmedEnd >= end, LONG_POLL_MS)
     if (store.confirmedEnd < end) throw new MqError('busy', 'earlier messages are not confirmed yet')
     const places = store.queues.allOf(topic.name).map(async (queue) => ({
       queueId: queue.queueId,
@@ -59,10 +59,10 @@ export class PlainInbox {
       from: await views.of(queue, 'all').offsetAt(sinceMs),
     }))
     const receipt = { topic: topic.name, next: 0, bornMs: 0, planned: await Promise.all(places) }
-    return completed(this.#parts, topic, outbox, receipt)
+    return completeReceipt(this.#parts, topic, outbox, receipt)
   }
 
-  async #append(topic: Topic, receipt: Receipt, records: Buffer): Promise<Receipt> {
+  async #append(topic: Topic, receipt: OutboxReceipt, records: Buffer): Promise<OutboxReceipt> {
     const [sender, record] = [this.#sender, new RecordScan()]
     const copies = newCopies(this.#parts, records, receipt, topic)
     if (copies.length === 0) return receipt

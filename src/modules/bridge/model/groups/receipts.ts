@@ -1,16 +1,16 @@
-// How an inbox tells new records from those that it has stored.
+// Deduplication for inboxes: separates an outbox's new records from those that are stored already.
 import { MqError } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import { shuttingDown } from '../../../../broker/shutting-down.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { recordsIn } from '../../../../protocol/message/record-scan.ts'
-import { readFrom } from '../records/stored-records.ts'
-import type { Receipt } from '../types/other-groups.ts'
+import { readRecordsFrom } from '../records/stored-records.ts'
+import type { OutboxReceipt } from '../types/other-groups.ts'
 import { readCopyMark } from './copy-mark.ts'
 import type { GroupParts } from './group-parts.ts'
 
-export interface Copy {
-  /** In the batch. */
+export interface RecordCopy {
+  /** The record's byte position in the batch. */
   readonly at: number
   readonly queueId: number
 }
@@ -18,27 +18,27 @@ export interface Copy {
 export function newCopies(
   { access }: GroupParts,
   records: Buffer,
-  { bornMs, next }: Receipt,
+  { bornMs, next }: OutboxReceipt,
   { config }: Topic,
-): Copy[] {
-  const copies: Copy[] = []
+): RecordCopy[] {
+  const copies: RecordCopy[] = []
   for (const record of recordsIn(records)) {
     const mark = readCopyMark(access.reader, record)
     if (!mark) throw new MqError('badBody', 'a record of the batch is not from an outbox')
-    // a promoted slave can lack the end of the outbox, and then gives its offsets to later messages
+    // Compare the born time too: a promoted slave can lack the outbox's end, and then reuses those offsets.
     if (mark.offset >= next || record.bornTimestampMs > bornMs)
       copies.push({ at: record.at, queueId: mark.queueId % Math.max(config.writeQueueNums, 1) })
   }
   return copies
 }
 
-/** Completes a receipt with the marks at its planned places. All records there must be readable. */
-export async function completed(
+/** Completes a receipt from the copy marks at its planned offsets. All records there must be readable. */
+export async function completeReceipt(
   parts: GroupParts,
   { queues }: Topic,
   outbox: string,
-  receipt: Receipt,
-): Promise<Receipt> {
+  receipt: OutboxReceipt,
+): Promise<OutboxReceipt> {
   const { access, clock, scope, store, views } = parts
   const slices = new WorkSlices(clock)
   let [last, lastAt, bornMs] = [-1, -1, receipt.bornMs]
@@ -47,14 +47,14 @@ export async function completed(
       const mark = readCopyMark(access.reader, record)
       if (mark?.outbox !== outbox) continue
       bornMs = Math.max(bornMs, record.bornTimestampMs)
-      // the last copy need not have the highest offset: see `newCopies`
+      // Use the last copy in log order, which need not have the highest outbox offset: see `newCopies`.
       if (record.physicalOffset > lastAt) [last, lastAt] = [mark.offset, record.physicalOffset]
     }
   }
   for (const { end, from, queueId } of receipt.planned) {
     const view = views.of(store.queues.queue(queues, queueId), 'all', 'uncommitted')
     for (let offset = from; offset < Math.min(end, view.end); ) {
-      const { next, records } = await readFrom(parts, view, offset)
+      const { next, records } = await readRecordsFrom(parts, view, offset)
       if (next === offset) throw new MqError('busy', `topic ${receipt.topic} is not readable at present`)
       note(records)
       offset = next

@@ -1,17 +1,17 @@
 import type { WantedTopic } from '../../../../protocol/peer/copy-calls.ts'
 import { FeedLink } from './feed-link.ts'
-import type { GroupParts, SharedTopic } from './group-parts.ts'
+import type { CatalogueTopic, GroupParts } from './group-parts.ts'
 
-/** A record has the time at which its turn began, which can precede its send. So feeds begin this much earlier. */
-export const EARLY_MS = 50
+/** Feeds start this much earlier, because a record's timestamp is its turn's start, which can precede the send. */
+export const START_MARGIN_MS = 50
 
-/** Its position has the start for bindings that are older than their topic, or than the catalogue. */
+/** The key of the default start position, for bindings that are older than their topic or than the catalogue. */
 const ANY_TOPIC = ''
 
-/** Decides which topics are copied from which groups, and from when. */
+/** Decides which topics this broker copies from which other broker groups, and from what time on. */
 export class RemoteFeeds {
   readonly #parts: GroupParts
-  /** By group. */
+  /** The link to each source group, by group name. */
   readonly #links = new Map<string, FeedLink>()
 
   constructor(parts: GroupParts) {
@@ -19,24 +19,24 @@ export class RemoteFeeds {
   }
 
   wantedFrom(group: string): WantedTopic[] {
-    return this.#links.get(group)?.wanted ?? []
+    return this.#links.get(group)?.wantedTopics ?? []
   }
 
-  /** See `TopicFeeds.prepare`. */
+  /** Sets the start time of a topic's feed. Call right before the topic gets its first subscriber. */
   prepare(name: string): void {
-    if (this.#parts.directory.find(name)) this.#begin(name)
+    if (this.#parts.directory.find(name)) this.#startFromNow(name)
   }
 
-  /** Only while the engine serves. */
+  /** Starts, adjusts or stops the copying of a topic. Call it only while the queue engine is active. */
   update(name: string): void {
     const { directory, engine, remotePositions, topicFeeds } = this.#parts
     if (name === ANY_TOPIC) return
     const isWanted = topicFeeds.isWanted(name)
-    // a group without queues, or outside a catalogue, must keep its format
+    // Write no journal entry needlessly: a group without queues, or outside a catalogue, must keep its storage format.
     const hasJournal = isWanted || engine.entryNumber >= 0
-    if (hasJournal && directory.isJoined && !remotePositions.all.has(ANY_TOPIC)) this.#begin(ANY_TOPIC)
+    if (hasJournal && directory.isJoined && !remotePositions.all.has(ANY_TOPIC)) this.#startFromNow(ANY_TOPIC)
     const topic = isWanted ? directory.find(name) : undefined
-    if (topic) this.#follow(topic)
+    if (topic) this.#linkToSources(topic)
     else if (remotePositions.all.has(name)) this.#keepLinks(name, [])
     if (!isWanted) remotePositions.delete(name)
   }
@@ -46,11 +46,14 @@ export class RemoteFeeds {
     this.#links.clear()
   }
 
-  #begin(name: string): void {
-    this.#parts.remotePositions.set(name, { sinceMs: this.#parts.engine.nowMs - EARLY_MS, sources: [] })
+  #startFromNow(name: string): void {
+    this.#parts.remotePositions.set(name, {
+      sinceMs: this.#parts.engine.nowMs - START_MARGIN_MS,
+      sources: [],
+    })
   }
 
-  #follow({ ids, name, others }: SharedTopic): void {
+  #linkToSources({ ids, name, others }: CatalogueTopic): void {
     const { remotePositions } = this.#parts
     const known = remotePositions.all.get(name)
     const { sinceMs = 0, sources = [] } = known ?? remotePositions.all.get(ANY_TOPIC) ?? {}

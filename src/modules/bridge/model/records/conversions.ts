@@ -1,4 +1,4 @@
-// A message changes its format when it crosses, so sessions have only their own, and no other queue has that (docs/mqtt/topics.md).
+// Converts messages between MQTT's format, which only sessions store, and that of other queues (docs/mqtt/topics.md).
 
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { ConvertedMessage } from '../../../amqp/model/formats/converted-message.ts'
@@ -7,12 +7,12 @@ import type { MessageFormats } from '../../../amqp/model/message-formats.ts'
 import { TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { DEFAULT_FORMAT, type MessageProperties } from '../../../amqp/model/types/message-format.ts'
 import { NO_FIELDS, textOf } from '../../../amqp/model/types/table.ts'
-import { keyOfName, nameOfKey, type Origin } from '../../../mqtt/model/types/foreign.ts'
+import { nameOfRoutingKey, type Origin, routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
 import type { Qos } from '../../../mqtt/model/types/options.ts'
 
-/** The message of a session as one of the exchange. */
-export function forExchange(
+/** Converts an MQTT message to an AMQP message for `amq.topic`. */
+export function toExchangeMessage(
   formats: MessageFormats,
   source: QueueMessage,
   key: string,
@@ -23,19 +23,19 @@ export function forExchange(
   const properties: MessageProperties = { deliveryMode: qos === 0 ? 1 : 2 }
   if (isShort(contentType)) properties.contentType = contentType
   if (isShort(correlationId)) properties.correlationId = correlationId
-  if (isShort(replyTo)) properties.replyTo = keyOfName(replyTo)
+  if (isShort(replyTo)) properties.replyTo = routingKeyOfName(replyTo)
   format.setProperties(message, properties)
   message.ttlMs = source.ttlMs
   const fitting = new FittingHeaders()
   for (const [name, value] of Object.entries(headers ?? NO_FIELDS))
     fitting.add(name, typeof value === 'string' ? value : textOf(value))
-  // added afterwards, so that none of them acts as a routing key
+  // Add the headers afterwards, so that none of them acts as a routing key.
   if (fitting.all.size > 0) format.putHeaders(message, Object.fromEntries(fitting.all))
   return message
 }
 
-/** The message of the exchange or of a feed as one of sessions. */
-export function forSessions(
+/** Converts a message from `amq.topic` or from a feed to an MQTT message. */
+export function toMqttMessage(
   formats: MessageFormats,
   source: QueueMessage,
   name: string,
@@ -45,10 +45,10 @@ export function forSessions(
   const message = withBodyOf(source, origin, name)
   if (source instanceof ConvertedMessage) {
     const { replyTo } = source.jmsHead
-    // a session can publish only to topics
+    // An MQTT client can publish only to topics, so drop any other reply destination.
     properties.replyTo = replyTo?.kind === 'topic' ? replyTo.name : ''
   }
-  if (properties.replyTo && origin !== 'topic') properties.replyTo = nameOfKey(properties.replyTo)
+  if (properties.replyTo && origin !== 'topic') properties.replyTo = nameOfRoutingKey(properties.replyTo)
   formats.headOf(SESSION_FORMAT).setProperties(message, properties)
   message.ttlMs = source.ttlMs
   return message

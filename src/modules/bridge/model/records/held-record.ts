@@ -1,5 +1,5 @@
-// A held record is a message of the queue engine. Its body is that of the original message, so that queues can share it.
-// Its head has the rest, in the values of `Packer`:
+// A held record is a topic record that is staged as a queue message. Its body is the original message's, so that queues
+// can share it. Its head has the rest, encoded with `Packer`:
 //
 //     topic, id of the topic, queue id, from, bornMs
 //     length, properties
@@ -11,20 +11,20 @@ import type { MessageContent } from '../../../../broker/send/record-sender.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { type RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
-import { contentIn, readFrom } from './stored-records.ts'
+import { contentIn, readRecordsFrom } from './stored-records.ts'
 
 export interface RecordPlace {
   readonly topic: string
   readonly topicId: string
   readonly queueId: number
-  /** The record gets this offset or a higher one. */
+  /** The lowest queue offset that the record can get. */
   readonly from: number
   readonly bornMs: number
 }
 
-/** A record that is not in its topic yet, with its own memory. */
+/** A record that is not written to its topic yet. It owns its buffers. */
 export interface HeldRecord extends RecordPlace {
-  /** Both are those of its message in the engine. */
+  /** The id and body size of the queue message that stages the record. */
   readonly id: number
   readonly bodyBytes: number
   readonly content: MessageContent
@@ -32,7 +32,7 @@ export interface HeldRecord extends RecordPlace {
 
 const packer = new Packer()
 
-/** The result is valid until the next call. @param content the result of `contentOf` for the message */
+/** Encodes a held record as a queue message, valid until the next call. @param content from `recordContentOf` */
 export function packHeld(place: RecordPlace, content: MessageContent, original: QueueMessage): QueueMessage {
   const { body, bodyAt, bodyEnd, properties, propertiesEnd } = content
   packer.clear().text(place.topic).text(place.topicId).number(place.queueId).number(place.from)
@@ -45,12 +45,12 @@ export function packHeld(place: RecordPlace, content: MessageContent, original: 
   return message
 }
 
-/** @throws MqError badRecord */
+/** Decodes a held record from its queue message. @throws MqError badRecord */
 export function unpackHeld({ body, bodyAt, bodyEnd, head, headAt, headEnd, id }: QueueMessage): HeldRecord {
   const input = new Unpacker(head, headAt, headEnd)
   const [topic, topicId] = [input.text(), input.text()]
   const [queueId, from, bornMs] = [input.number(), input.number(), input.signed()]
-  const propertiesAt = input.field()
+  const propertiesAt = input.skipField()
   const properties = Buffer.concat([head.subarray(propertiesAt, headEnd), body.subarray(bodyAt, bodyEnd)])
   const propertiesEnd = input.at - propertiesAt
   const range = { body: properties, bodyAt: propertiesEnd, bodyEnd: properties.length }
@@ -58,7 +58,7 @@ export function unpackHeld({ body, bodyAt, bodyEnd, head, headAt, headEnd, id }:
   return { topic, topicId, queueId, from, bornMs, id, bodyBytes: bodyEnd - bodyAt, content }
 }
 
-/** How many of the first records their queue has. No client can produce their properties. */
+/** Counts how many of the first held records are in their topic already. Clients cannot forge a match. */
 export async function storedCountOf(
   parts: BridgeParts,
   topic: Topic,
@@ -69,15 +69,15 @@ export async function storedCountOf(
   const { end, start } = view
   let count = 0
   for (let offset = Math.max(records[0]?.from ?? end, start); offset < end && count < records.length; ) {
-    const read = await readFrom(parts, view, offset)
+    const read = await readRecordsFrom(parts, view, offset)
     if (read.next === offset) throw new MqError('busy', `topic ${topic.name} is not readable at present`)
-    for (const stored of recordsIn(read.records)) if (isSame(stored, records[count])) count++
+    for (const stored of recordsIn(read.records)) if (isSameRecord(stored, records[count])) count++
     offset = read.next
   }
   return count
 }
 
-function isSame(stored: RecordScan, held: HeldRecord | undefined): boolean {
+function isSameRecord(stored: RecordScan, held: HeldRecord | undefined): boolean {
   if (stored.bornTimestampMs !== held?.bornMs) return false
   const [one, other] = [contentIn(stored), held.content]
   return (

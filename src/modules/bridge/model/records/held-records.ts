@@ -1,8 +1,8 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import type { Feature } from '../../../../base/release.ts'
+import type { FormatFeature } from '../../../../base/release.ts'
 import type { Queue, QueueShape } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { SHELF_OWNER } from '../../../../broker/queues/model/queue-owner.ts'
+import { STORAGE_ONLY_OWNER } from '../../../../broker/queues/model/queue-owner.ts'
 import { idsOf } from '../../../../broker/queues/model/runs.ts'
 import type { MessageContent } from '../../../../broker/send/record-sender.ts'
 import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
@@ -11,57 +11,62 @@ import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue
 import type { BridgeParts } from '../types/bridge-parts.ts'
 import { type HeldRecord, packHeld, storedCountOf, unpackHeld } from './held-record.ts'
 
-export const HELD_RECORDS: Feature = { name: 'held-records', level: 11 }
+export const HELD_RECORDS_FEATURE: FormatFeature = { name: 'held-records', level: 11 }
 
-const SHELF: QueueShape = { space: '\0records', lifetime: 'durable', isAutoDelete: false, details: '' }
+const STAGING_QUEUE: QueueShape = {
+  space: '\0records',
+  lifetime: 'durable',
+  isAutoDelete: false,
+  details: '',
+}
 const RETRY_MS = 100
 
-/** Of one entry. The store's own limits see these records only when they are written. */
+/** The size limit for one journal entry's held records. The store's own limits apply only when they are written. */
 const OPEN_BYTES_MAX = 16 * 1024 * 1024
 
 type Append = (topic: Topic, record: HeldRecord) => void
 
-/** The held records of one queue, in order. The shelf keeps all until the last one is written. */
-interface Line {
+/** The held records for one topic queue, in order. All stay in the staging queue until the last one is written. */
+interface PendingRecords {
   readonly topic: Topic
   readonly queueId: number
   readonly records: HeldRecord[]
-  /** How many the queue has. Undefined until those of an earlier term are compared with it. */
+  /** How many are written to the topic. After a takeover, undefined until they are compared with the topic. */
   writtenCount: number | undefined
-  /** Why it was not written with its entry. */
+  /** The error that kept the records from being written with their journal entry. */
   problem?: string
 }
 
 /**
- * Makes records in topics atomic with an entry of the journal (docs/decisions/0066-records-follow-their-entry.md). The entry
- * lists them in a private queue, the shelf. They follow it in the same write, and the next term completes what a crash has cut.
+ * Makes topic records atomic with a journal entry (docs/decisions/0066-records-follow-their-entry.md). The entry adds
+ * them to a private staging queue. They follow it in the same write, and after a crash the takeover writes the rest.
  */
 export class HeldRecords {
   readonly #parts: BridgeParts
   readonly #append: Append
-  /** By `keyOf`. */
-  readonly #lines = new Map<string, Line>()
-  /** Those that wait for another attempt. */
-  readonly #stalled = new Set<Line>()
-  /** The line of each record of the open entry, and their size. */
-  #open: Line[] = []
+  /** The pending records by topic and queue id. */
+  readonly #pendingByQueue = new Map<string, PendingRecords>()
+  /** The lists whose write has failed and will be retried. */
+  readonly #stalled = new Set<PendingRecords>()
+  /** The list of each record in the open journal entry. `#openBytes` is the size of those records. */
+  #open: PendingRecords[] = []
   #openBytes = 0
-  /** The shelf, while its records are read after a takeover. */
+  /** Set while the staging queue's records are being read after a takeover. */
   #loading: { readonly shelf: Queue } | undefined
 
   constructor(parts: BridgeParts, append: Append) {
     this.#parts = parts
     this.#append = append
-    parts.engine.addOwner(SHELF.space, SHELF_OWNER)
-    parts.engine.listen({ serving: () => this.#takeOver(), sealed: () => this.#sealed() })
+    parts.engine.addOwner(STAGING_QUEUE.space, STORAGE_ONLY_OWNER)
+    parts.engine.listen({ serving: () => this.#takeOver(), sealed: () => this.#onEntrySealed() })
   }
 
-  /** For `takeBack`. */
+  /** The number of records in the open journal entry: a savepoint for `rollBackTo`. */
   get openCount(): number {
     return this.#open.length
   }
 
-  /** @throws MqError busy */
+  /** @throws MqError busy if earlier held records must be written first */
   check(topic: Topic): void {
     if (this.#loading || this.#openBytes > OPEN_BYTES_MAX)
       throw new MqError('busy', 'earlier messages for topics must be stored first')
@@ -70,23 +75,25 @@ export class HeldRecords {
         throw new MqError('busy', `earlier messages for topic ${topic.name} must be stored first`)
   }
 
-  /** Whether the next record must be held. It must not overtake those that are. */
-  takes(queue: ConsumeQueue, isAtomic: boolean): boolean {
+  /** Whether a queue's next record must be held: to be atomic, or so that it does not overtake held records. */
+  mustHold(queue: ConsumeQueue, isAtomic: boolean): boolean {
     const { policies, store } = this.#parts
-    if (this.#lineOf(queue)) return true
-    // the bucket would get the held copy
+    if (this.#pendingOf(queue)) return true
+    // Never hold a record of a local-only topic, because tiering would upload the held copy.
     return (
-      isAtomic && store.features.allows(HELD_RECORDS) && !(store.isTiered && policies.of(queue.topic).isLocal)
+      isAtomic &&
+      store.features.allows(HELD_RECORDS_FEATURE) &&
+      !(store.isTiered && policies.of(queue.topic).isLocal)
     )
   }
 
-  /** The offset that follows the held records, if no other record comes before their entry. */
+  /** The queue offset after the held records, provided that no other record precedes their journal entry. */
   nextOffsetOf(queue: ConsumeQueue): number {
-    const line = this.#lineOf(queue)
+    const line = this.#pendingOf(queue)
     return queue.nextOffset + (line ? line.records.length - (line.writtenCount ?? 0) : 0)
   }
 
-  /** Must follow `check` and a `QueueEngine.checkPublish`. @returns the log position of the body */
+  /** Stages a record. Call `check` and `QueueEngine.checkPublish` first. @returns the body's log position */
   hold(topic: Topic, queue: ConsumeQueue, content: MessageContent, original: QueueMessage): number {
     const { clock, engine, store } = this.#parts
     const { nextOffset: from, queueId } = queue
@@ -98,45 +105,45 @@ export class HeldRecords {
       bornMs: Math.floor(clock.nowMs()),
     }
     const message = packHeld(place, content, original)
-    store.features.use(HELD_RECORDS)
-    engine.publish(message, [engine.create('', SHELF)])
-    // no client sees this queue
+    store.features.use(HELD_RECORDS_FEATURE)
+    engine.publish(message, [engine.create('', STAGING_QUEUE)])
+    // Undo the count, because no client sees the staging queue.
     engine.totals.published--
     this.#open.push(this.#add(topic, unpackHeld(message), 0))
     this.#openBytes += message.wholeBytes
     return message.storedAt
   }
 
-  /** Drops the records that were held after `openCount` had this value, in the same synchronous stretch. */
-  takeBack(openCount: number): void {
-    for (const line of this.#open.splice(openCount)) this.#unshelve(line.records.splice(-1))
+  /** Drops the records held since `openCount` had this value. Call it synchronously with holding them. */
+  rollBackTo(openCount: number): void {
+    for (const line of this.#open.splice(openCount)) this.#unstage(line.records.splice(-1))
   }
 
-  #lineOf({ queueId, topic }: ConsumeQueue): Line | undefined {
-    const line = this.#lines.size > 0 ? this.#lines.get(keyOf(topic, queueId)) : undefined
+  #pendingOf({ queueId, topic }: ConsumeQueue): PendingRecords | undefined {
+    const line = this.#pendingByQueue.size > 0 ? this.#pendingByQueue.get(keyOf(topic, queueId)) : undefined
     return line?.topic.isDeleted ? undefined : line
   }
 
-  #add(topic: Topic, record: HeldRecord, writtenCount: number | undefined): Line {
+  #add(topic: Topic, record: HeldRecord, writtenCount: number | undefined): PendingRecords {
     const { queueId } = record
     const key = keyOf(topic.name, queueId)
-    const known = this.#lines.get(key)
+    const known = this.#pendingByQueue.get(key)
     if (known && known.topic !== topic) this.#write(known)
-    const line = this.#lines.get(key) ?? { topic, queueId, records: [], writtenCount }
-    this.#lines.set(key, line)
+    const line = this.#pendingByQueue.get(key) ?? { topic, queueId, records: [], writtenCount }
+    this.#pendingByQueue.set(key, line)
     line.records.push(record)
     return line
   }
 
-  #sealed(): void {
+  #onEntrySealed(): void {
     this.#openBytes = 0
     if (this.#open.length === 0) return
     const lines = new Set(this.#open)
     this.#open = []
-    this.#release([...lines].filter((line) => !this.#stalled.has(line)))
+    this.#writeAll([...lines].filter((line) => !this.#stalled.has(line)))
   }
 
-  #release(lines: readonly Line[]): void {
+  #writeAll(lines: readonly PendingRecords[]): void {
     const { engine } = this.#parts
     try {
       engine.seal()
@@ -144,20 +151,20 @@ export class HeldRecords {
         try {
           if (this.#isCurrent(line)) this.#write(line)
         } catch (error) {
-          this.#stall(line, error)
+          this.#scheduleRetry(line, error)
         }
       }
-      // so that one write has both entries
+      // Seal again, so that one write has both journal entries.
       engine.seal()
     } catch (error) {
-      for (const line of lines) this.#stall(line, error)
+      for (const line of lines) this.#scheduleRetry(line, error)
     }
   }
 
-  /** The records of a deleted topic are only dropped. */
-  #write(line: Line): void {
+  /** Writes pending records to their topic, or drops them if the topic was deleted. */
+  #write(line: PendingRecords): void {
     const { queueId, records, topic } = line
-    // they were accepted, so a disk that has become full since then takes them too
+    // These records were accepted already, so write them even if the disk has become full since.
     this.#parts.store.withPriority('routing', () => {
       for (
         line.writtenCount ??= 0;
@@ -166,21 +173,23 @@ export class HeldRecords {
       )
         this.#append(topic, records[line.writtenCount] as HeldRecord)
     })
-    this.#unshelve(records.splice(0))
-    this.#lines.delete(keyOf(topic.name, queueId))
+    this.#unstage(records.splice(0))
+    this.#pendingByQueue.delete(keyOf(topic.name, queueId))
     this.#stalled.delete(line)
   }
 
-  #unshelve(records: readonly HeldRecord[]): void {
+  #unstage(records: readonly HeldRecord[]): void {
     const { engine } = this.#parts
-    for (const { bodyBytes, id } of records) engine.remove(engine.create('', SHELF), id, bodyBytes)
+    for (const { bodyBytes, id } of records) engine.remove(engine.create('', STAGING_QUEUE), id, bodyBytes)
   }
 
-  #isCurrent(line: Line): boolean {
-    return this.#lines.get(keyOf(line.topic.name, line.queueId)) === line && this.#parts.engine.isServing
+  #isCurrent(line: PendingRecords): boolean {
+    return (
+      this.#pendingByQueue.get(keyOf(line.topic.name, line.queueId)) === line && this.#parts.engine.isServing
+    )
   }
 
-  #stall(line: Line, error: unknown): void {
+  #scheduleRetry(line: PendingRecords, error: unknown): void {
     const { log, scope } = this.#parts
     const problem = messageOf(error)
     if (!this.#isCurrent(line)) return
@@ -188,41 +197,41 @@ export class HeldRecords {
       log.warn({ topic: line.topic.name, error: problem }, 'could not store messages in a topic; retrying')
     line.problem = problem
     this.#stalled.add(line)
-    scope.after(RETRY_MS, () => void this.#resume(line))
+    scope.after(RETRY_MS, () => void this.#retry(line))
   }
 
-  async #resume(line: Line): Promise<void> {
+  async #retry(line: PendingRecords): Promise<void> {
     const { queueId, records, topic } = line
     try {
       if (this.#isCurrent(line) && !topic.isDeleted)
         line.writtenCount ??= await storedCountOf(this.#parts, topic, queueId, records)
-      if (this.#isCurrent(line)) this.#release([line])
+      if (this.#isCurrent(line)) this.#writeAll([line])
     } catch (error) {
-      this.#stall(line, error)
+      this.#scheduleRetry(line, error)
     }
   }
 
   #takeOver(): void {
-    const shelf = this.#parts.engine.find(SHELF.space, '')
-    this.#lines.clear()
+    const shelf = this.#parts.engine.find(STAGING_QUEUE.space, '')
+    this.#pendingByQueue.clear()
     this.#stalled.clear()
     this.#open = []
     this.#openBytes = 0
     this.#loading = shelf?.listAt(0).count ? { shelf } : undefined
-    void this.#complete()
+    void this.#recoverStaged()
   }
 
-  async #complete(): Promise<void> {
+  async #recoverStaged(): Promise<void> {
     const { engine, log, scope, topics } = this.#parts
     const loading = this.#loading
     const isCurrent = (): boolean => loading === this.#loading && engine.isServing
     if (!loading) return
     try {
-      // all earlier records are readable once an entry of this term is stored
+      // All earlier records are readable once a journal entry from after the takeover is stored.
       await engine.stored()
       const [reader, list] = [engine.reader(), loading.shelf.listAt(0)]
       const all = new Map<number, HeldRecord | undefined>()
-      for (const id of idsOf(list.runsFrom(0, list.count))) {
+      for (const id of idsOf(list.rangesFrom(0, list.count))) {
         const message = await reader.copyOf(id)
         all.set(id, message && unpackHeld(message))
       }
@@ -233,11 +242,11 @@ export class HeldRecords {
         else this.#drop(id, record)
       }
       this.#loading = undefined
-      for (const line of this.#stalled) void this.#resume(line)
+      for (const line of this.#stalled) void this.#retry(line)
     } catch (error) {
       if (!isCurrent()) return
       log.warn({ error: messageOf(error) }, 'could not read the messages that wait for topics; retrying')
-      scope.after(RETRY_MS, () => void (isCurrent() && this.#complete()))
+      scope.after(RETRY_MS, () => void (isCurrent() && this.#recoverStaged()))
     }
   }
 
@@ -248,7 +257,7 @@ export class HeldRecords {
       engine.totals.lost++
       log.error({ id }, 'a message for a topic may be lost: its record is damaged')
     }
-    engine.remove(engine.create('', SHELF), id, record?.bodyBytes ?? 0)
+    engine.remove(engine.create('', STAGING_QUEUE), id, record?.bodyBytes ?? 0)
   }
 }
 

@@ -2,29 +2,29 @@ import { packMessage } from '../../../../broker/queues/journal/message-record.ts
 import { Packer } from '../../../../broker/queues/model/packing.ts'
 import { NO_KEYS, type QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 
-/** The property of each record that came from an exchange or a queue. */
+/** The property that marks each topic record that came from an exchange or a queue. */
 export const ROUTED_MARK = 'TERN_ROUTED'
 
-/** Its value if no feed may pass the record on. */
+/** The `ROUTED_MARK` value for a record that no feed may deliver. */
 export const ROUTED_EVERYWHERE = '1'
 
-/** Its value if the feeds of all other groups pass the record on. Such a record has its origin. */
+/** The `ROUTED_MARK` value for a record that only other groups' feeds deliver. It has an `ORIGIN_HEADER`. */
 export function routedAt(group: string): string {
   return `@${group}`
 }
 
-/** Whether the feeds of a group skip a record. */
+/** Whether a group has routed the record already, so that its feeds skip it. */
 export function isRoutedFor(mark: string | undefined, group: string): boolean {
   return mark !== undefined && (mark === ROUTED_EVERYWHERE || mark === routedAt(group))
 }
 
-/** Has all of a message but its body. Its prefix keeps it among the extras of a record, where it is the first header. */
+/** The first header of a record, with the original message minus its body. Its prefix keeps it in `RecordExtras`. */
 export const ORIGIN_HEADER = 'TERN_ORIGIN'
 
 let packer: Packer | undefined
 
-/** The value of that header, for `unpackMessage`. It is valid until the next call. */
-export function originOf(message: QueueMessage, hasAllKeys = false): Buffer {
+/** Encodes the value of `ORIGIN_HEADER`, which `unpackMessage` reads. It is valid until the next call. */
+export function originHeaderOf(message: QueueMessage, hasAllKeys = false): Buffer {
   const { bodyAt, bodyEnd, moreKeys } = message
   packer ??= new Packer()
   message.bodyEnd = bodyAt

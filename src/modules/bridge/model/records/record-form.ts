@@ -1,28 +1,28 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { MessageContent } from '../../../../broker/send/record-sender.ts'
-import { RecordWalk } from '../../../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../../../protocol/batch/record-walk.ts'
 import { StoredForm } from '../../../../protocol/batch/stored-form.ts'
 import { putVarint } from '../../../../protocol/bytes/varint.ts'
 import type { RecordHeaders } from '../../../amqp/model/formats/record-headers.ts'
-import { ORIGIN_HEADER, originOf, ROUTED_EVERYWHERE, ROUTED_MARK } from './message-origin.ts'
+import { ORIGIN_HEADER, originHeaderOf, ROUTED_EVERYWHERE, ROUTED_MARK } from './message-origin.ts'
 
 const VARINT_BYTES_MAX = 5
 
 type Field = string | Buffer
 
-const walk = new RecordWalk()
+const walk = new KafkaRecordCursor()
 
-/** It has large buffers, so it is created when it is first needed. */
+/** The shared record encoder. It has large buffers, so it is created on first use. */
 let form: StoredForm | undefined
 
-/** Returns the body and the properties of the record for a message. They are valid until the next call. */
-export function contentOf(message: QueueMessage, shown: RecordHeaders): MessageContent {
+/** Returns the body and properties of a message's topic record. They are valid until the next call. */
+export function recordContentOf(message: QueueMessage, shown: RecordHeaders): MessageContent {
   const { mark = ROUTED_EVERYWHERE, systemProperties = '' } = shown
   const needsOrigin = shown.needsOrigin || mark !== ROUTED_EVERYWHERE
-  const fields: Field[] = needsOrigin ? [ORIGIN_HEADER, originOf(message, shown.hasAllKeys)] : []
+  const fields: Field[] = needsOrigin ? [ORIGIN_HEADER, originHeaderOf(message, shown.hasAllKeys)] : []
   for (const [name, value] of shown.headers) fields.push(name, value)
   form ??= new StoredForm()
-  form.set(withoutValue(shown.key, fields))
+  form.set(recordWithoutValue(shown.key, fields))
   form.propertiesEnd += form.properties.write(
     `${ROUTED_MARK}\u0001${mark}\u0002${systemProperties}`,
     form.propertiesEnd,
@@ -35,9 +35,9 @@ export function contentOf(message: QueueMessage, shown: RecordHeaders): MessageC
   return form
 }
 
-/** A record with an empty value, so that the body needs no copy. */
-function withoutValue(key: string | undefined, fields: readonly Field[]): RecordWalk {
-  // `StoredForm` expects room for the lengths of the key and of the list of headers
+/** Builds a Kafka record with key and headers but an empty value, so that the body needs no copy. */
+function recordWithoutValue(key: string | undefined, fields: readonly Field[]): KafkaRecordCursor {
+  // `StoredForm` expects room for the key length and the header count.
   let bytes = 2 * VARINT_BYTES_MAX + Buffer.byteLength(key ?? '')
   for (const field of fields) bytes += VARINT_BYTES_MAX + Buffer.byteLength(field)
   const buffer = Buffer.allocUnsafe(bytes)

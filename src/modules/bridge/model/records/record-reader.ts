@@ -18,7 +18,7 @@ const ID_NAMES = [PropertyName.UNIQ_KEY]
 const PERSISTENT = 2
 const NO_BYTES: Buffer = Buffer.alloc(0)
 
-/** Turns the records of topics into queue messages. Each result is valid until the next call. */
+/** Converts topic records to queue messages. Each result is valid until the next call. */
 export class RecordReader {
   readonly #content = new RecordContent()
   readonly #extras = new RecordExtras()
@@ -30,7 +30,7 @@ export class RecordReader {
     this.#formats = formats
   }
 
-  /** Reads a mark of a record that came from an exchange. A producer can copy it, but the broker then adds an id or its cluster. */
+  /** Reads a marker property that the bridge wrote. A producer's copy is ignored: the broker adds an id or cluster. */
   markOf({ buffer, propertiesAt, propertiesEnd }: RecordScan, name = ROUTED_MARK): string | undefined {
     const { properties } = this.#content
     properties.read(buffer, propertiesAt, propertiesEnd)
@@ -41,7 +41,7 @@ export class RecordReader {
   }
 
   /**
-   * Returns the message as it was published. Only for a record that the broker has written with its origin.
+   * Restores the message as it was published. The record must have an `ORIGIN_HEADER` from the broker.
    * @throws MqError badRecord
    */
   originalOf({ bodyAt, bodyEnd, buffer, propertiesAt, propertiesEnd }: RecordScan): QueueMessage {
@@ -51,7 +51,7 @@ export class RecordReader {
     extras.read(properties, buffer, bodyAt, bodyEnd)
     if (extras.headerCount === 0) throw new MqError('badRecord', 'the record lacks the head of its message')
     const reader = this.#reader.begin(extras.headers, extras.headersAt, extras.headersEnd)
-    // the position and the name of the header
+    // Skip the header's position and name.
     reader.varint()
     reader.field(0)
     const bytes = reader.field(0)
@@ -60,27 +60,27 @@ export class RecordReader {
     return this.#message
   }
 
-  /** Converts the record of a producer. Its routing key is the topic and the tag. */
+  /** Converts a RocketMQ or Kafka producer's record to a queue message, with `TOPIC.TAG` as routing key. */
   convert(record: RecordScan, exchange: string, topic: string): QueueMessage {
     const [content, format, message] = [this.#content, this.#formats.of(DEFAULT_FORMAT), this.#message]
     const fields = Buffer.allocUnsafe(content.read(record))
     this.#reader.begin(fields, 0, content.put(fields, 0))
-    const key = this.#field()
-    message.setBody(this.#field() ?? NO_BYTES)
-    const headers = this.#headers(key)
+    const key = this.#readField()
+    message.setBody(this.#readField() ?? NO_BYTES)
+    const headers = this.#readHeaders(key)
     const tag = content.properties.optionalText(PropertyName.TAGS)
     message.exchange = exchange
     message.key = tag && isShort(`${topic}.${tag}`) ? `${topic}.${tag}` : topic
     if (message.key !== topic) headers.delete(PropertyName.TAGS)
     format.setProperties(message, this.#propertiesOf(record, headers))
-    // added afterwards, so that none of them acts as a routing key
+    // Add the headers afterwards, so that none of them acts as a routing key.
     format.putHeaders(message, Object.fromEntries(headers))
     return message
   }
 
   #propertiesOf({ bornTimestampMs }: RecordScan, headers: Map<string, HeaderValue>): MessageProperties {
     const properties: MessageProperties = { deliveryMode: PERSISTENT }
-    const id = this.#id()
+    const id = this.#messageId()
     if (isShort(id)) properties.messageId = id
     if (bornTimestampMs >= 0) properties.timestamp = Math.floor(bornTimestampMs / 1000)
     for (const [property, name] of SHARED_PROPERTIES) {
@@ -90,26 +90,26 @@ export class RecordReader {
     return properties
   }
 
-  /** A message of a batch has its own id first, and then that of the batch. */
-  #id(): string | undefined {
+  /** Returns the first id property. A message from a batch has its own id first, and then the batch's. */
+  #messageId(): string | undefined {
     const { properties } = this.#content
     for (let index = 0; index < properties.count; index++)
       if (properties.isAnyOf(index, ID_NAMES)) return properties.text(index)
     return undefined
   }
 
-  #headers(key: Buffer | null): Map<string, HeaderValue> {
+  #readHeaders(key: Buffer | null): Map<string, HeaderValue> {
     const headers = new FittingHeaders()
     const add = (name: string, value: Buffer | null): void => {
       if (name !== ORIGIN_HEADER) headers.add(name, value && isUtf8(value) ? value.toString() : value)
     }
     const count = Math.min(this.#reader.varint(), CONVERTED_HEADERS_MAX)
-    for (let left = count; left > 0; left--) add(String(this.#field()), this.#field())
+    for (let left = count; left > 0; left--) add(String(this.#readField()), this.#readField())
     if (key) add(KEY_HEADER, key)
     return headers.all
   }
 
-  #field(): Buffer | null {
+  #readField(): Buffer | null {
     const reader = this.#reader
     const bytes = reader.field(-1)
     return bytes < 0 ? null : reader.buffer.subarray(reader.at - bytes, reader.at)

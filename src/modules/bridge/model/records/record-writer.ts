@@ -15,11 +15,11 @@ import type { BridgeParts } from '../types/bridge-parts.ts'
 import type { Destination } from '../types/other-groups.ts'
 import type { HeldRecords } from './held-records.ts'
 import { ROUTED_EVERYWHERE } from './message-origin.ts'
-import { contentOf } from './record-form.ts'
+import { recordContentOf } from './record-form.ts'
 
 /**
  * Stores queue messages in topics. `QueueEngine.whenStored` covers the records, and queues share their bodies.
- * For `isAtomic`, see `Route`.
+ * `isAtomic` makes a record atomic with the journal entry.
  */
 export class RecordWriter {
   readonly #parts: BridgeParts
@@ -32,7 +32,7 @@ export class RecordWriter {
     this.#sender = new RecordSender(parts)
   }
 
-  /** Why the settings of a topic refuse a message; undefined if they do not. */
+  /** Returns the error with which a topic's settings refuse a message, or undefined if they accept it. */
   refusalOf(topic: Destination, { bodyBytes }: QueueMessage): MqError | undefined {
     const { mappings, policies } = this.#parts
     const { name } = topic
@@ -54,8 +54,8 @@ export class RecordWriter {
   }
 
   /**
-   * Must precede `write` in the same turn, so that a message gets to all of its destinations or to none.
-   * @throws MqError busy, notWritable; that of `refusalOf`
+   * Call before `write` in the same turn, so that a message reaches all of its destinations or none.
+   * @throws MqError busy, notWritable; the error from `refusalOf`
    */
   check(topic: Destination, message: QueueMessage): void {
     const { clock, engine, quotas } = this.#parts
@@ -65,75 +65,83 @@ export class RecordWriter {
     if (quotas.has('send') && quotas.waitMs('send', { topic: topic.name }, clock.monoMs()) > 0)
       throw new MqError('busy', quotaExceeded({ topic: topic.name }))
     if ('config' in topic) this.#checkReplicas(topic)
-    this.#held.check('config' in topic ? topic : topic.slotFor(hashOf(message)).outbox)
+    this.#held.check('config' in topic ? topic : topic.placementFor(hashOf(message)).outbox)
     engine.checkPublish(recordBytesMax(message))
   }
 
   headersOf(message: QueueMessage, tag: string): RecordHeaders {
-    const shown = recordHeadersOf(this.#parts.hosts.formats.headOf(message.format).propertiesOf(message), tag)
+    const shown = recordHeadersOf(
+      this.#parts.vhosts.formats.headOf(message.format).propertiesOf(message),
+      tag,
+    )
     if (!(message instanceof ConvertedMessage)) return shown
     const headers = new Map(shown.headers)
     headers.delete(GROUP_HEADER)
-    // each JMS message has a priority and a timestamp, so each record would have its head twice
+    // Omit the origin header: every JMS message has a priority and a timestamp, so it would double each record's head.
     return { key: shown.headers.get(GROUP_HEADER) ?? shown.key, headers, needsOrigin: false }
   }
 
-  /** Writes to the queue that the JMS group chooses, or else the routing key. */
+  /** Writes a message to the topic queue chosen by the hash of its JMS group id, or else of its routing key. */
   writeByKey(topic: Destination, message: QueueMessage, isAtomic: boolean, mark = ROUTED_EVERYWHERE): number {
     const { headers, key, needsOrigin } = this.headersOf(message, tagOf(topic, message.key))
-    return this.#place(topic, message, { key, headers, needsOrigin, mark }, isAtomic)
+    return this.#writeToDestination(topic, message, { key, headers, needsOrigin, mark }, isAtomic)
   }
 
-  /** For the message of a session. Its name is the key of the record, and chooses the queue. */
+  /** Writes an MQTT message. Its MQTT topic name becomes the record key, and chooses the queue. */
   writeByName(topic: Destination, message: QueueMessage, isAtomic: boolean, mark: string): number {
     const { key } = message
     const { headers } = this.headersOf(message, tagOf(topic, key.replaceAll('/', '.')))
-    return this.#place(topic, message, { key, headers, needsOrigin: false, mark }, isAtomic)
+    return this.#writeToDestination(topic, message, { key, headers, needsOrigin: false, mark }, isAtomic)
   }
 
-  /** @returns the bit from `QueueEngine.demand`; 0 if the settings of the topic need none */
+  /** Writes a message to a local topic. @returns the bit from `QueueEngine.demand`; 0 if the topic demands nothing */
   write(topic: Topic, message: QueueMessage, shown: RecordHeaders, isAtomic: boolean, queueId = 0): number {
     const { clock, engine, store } = this.#parts
     const queue = store.queues.queue(topic.queues, queueId)
     const offset = this.#held.nextOffsetOf(queue)
-    const content = contentOf(message, shown)
-    const position = this.#held.takes(queue, isAtomic)
+    const content = recordContentOf(message, shown)
+    const position = this.#held.mustHold(queue, isAtomic)
       ? this.#held.hold(topic, queue, content, message)
       : this.append(topic, queueId, content, clock.nowMs())
     engine.shareBody(message, position)
-    if (!topic.isSystem) this.#charge(topic, message)
-    return this.#demand(topic, offset)
+    if (!topic.isSystem) this.#chargeQuota(topic, message)
+    return this.#demandDurability(topic, offset)
   }
 
-  /** Must follow a `QueueEngine.checkPublish`. @returns the log position */
+  /** Appends a record at once. Call `QueueEngine.checkPublish` first. @returns the log position */
   append(topic: Topic, queueId: number, content: MessageContent, bornMs: number): number {
     const { engine, sender } = this.#parts
     this.#sender.begin(topic, queueId, sender.storeHost)
     return this.#sender.sendAccepted(content, bornMs, engine.track())
   }
 
-  /** Demands at least what any earlier record of the topic has. */
+  /** For a repeated message: demands at least the durability that any earlier record of the topic has. */
   demandAgain(topic: Destination): number {
     return this.#parts.engine.demand(this.#copiesFor(topic), true)
   }
 
-  #place(topic: Destination, message: QueueMessage, shown: RecordHeaders, isAtomic: boolean): number {
+  #writeToDestination(
+    topic: Destination,
+    message: QueueMessage,
+    shown: RecordHeaders,
+    isAtomic: boolean,
+  ): number {
     const hash = hashOf(message)
     if ('config' in topic)
       return this.write(topic, message, shown, isAtomic, hash % topic.config.writeQueueNums)
-    const { outbox, systemProperties } = topic.slotFor(hash)
-    this.#charge(topic, message)
+    const { outbox, systemProperties } = topic.placementFor(hash)
+    this.#chargeQuota(topic, message)
     return this.write(outbox, message, { ...shown, systemProperties }, isAtomic)
   }
 
-  #charge({ name }: Destination, message: QueueMessage): void {
+  #chargeQuota({ name }: Destination, message: QueueMessage): void {
     const { clock, quotas } = this.#parts
     const bytes = message.format === SESSION_FORMAT ? message.wholeBytes : message.bodyBytes
     if (quotas.has('send'))
       quotas.charge('send', { topic: name }, { messages: 1, bytes, nowMs: clock.monoMs() })
   }
 
-  #demand(topic: Topic, offset: number): number {
+  #demandDurability(topic: Topic, offset: number): number {
     const { confirmations, engine, policies, store } = this.#parts
     const copies = this.#copiesFor(topic)
     const needsSync = isSyncDue(policies.of(topic.name), offset, 1, store.settings)
@@ -158,7 +166,7 @@ export class RecordWriter {
   }
 }
 
-/** The key without the topic's name. */
+/** Returns a routing key without its leading topic name. */
 function tagOf({ name }: Destination, key: string): string {
   return `${key}.`.startsWith(`${name}.`) ? key.slice(name.length + 1) : key
 }

@@ -1,4 +1,4 @@
-// Reads records as their topics have them, to copy or to recognize them.
+// Reads raw topic records, to copy them or to compare them.
 
 import type { MessageContent } from '../../../../broker/send/record-sender.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
@@ -6,8 +6,8 @@ import { crcPropertyAt } from '../../../../protocol/message/record-draft.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 
-/** Reads the next records of a queue into a buffer of their own. */
-export async function readFrom(
+/** Reads a queue's next records into a new buffer. */
+export async function readRecordsFrom(
   { log, views: { ranges } }: BridgeParts,
   view: QueueView,
   from: number,

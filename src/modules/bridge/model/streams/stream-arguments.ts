@@ -1,7 +1,7 @@
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
-import { unmet } from '../../../amqp/model/types/host-error.ts'
+import { invalidRequest } from '../../../amqp/model/types/host-error.ts'
 import { isList, type Table, Timestamp, textOf, type Value } from '../../../amqp/model/types/table.ts'
-import type { Limits } from '../topics/host-topics.ts'
+import type { RetentionLimits } from '../topics/host-topics.ts'
 import type { TailStart } from '../topics/topic-tail.ts'
 
 export const OFFSET_FIELD = 'x-stream-offset'
@@ -23,16 +23,16 @@ function ageMsOf(value: Value | undefined): number | undefined {
   return ms > 0 ? Math.min(ms, Number.MAX_SAFE_INTEGER) : undefined
 }
 
-/** @param settings the arguments of a stream together with its policies */
-export function limitsOf({ 'max-age': age, 'max-length-bytes': bytes }: Table): Limits {
+/** Returns a stream's retention limits. @param settings its arguments, merged with its policies */
+export function retentionLimitsOf({ 'max-age': age, 'max-length-bytes': bytes }: Table): RetentionLimits {
   return { ms: ageMsOf(age) ?? -1, bytes: typeof bytes === 'number' ? bytes : -1 }
 }
 
 /**
- * Where a consumer with these arguments begins.
+ * Returns where a stream consumer starts, from its `x-stream-offset` argument.
  * @throws HostError preconditionFailed
  */
-export function startOf(
+export function startOffsetOf(
   { [OFFSET_FIELD]: value = 'next' }: Table,
   view: QueueView,
   nowMs: number,
@@ -45,11 +45,13 @@ export function startOf(
   if (typeof value === 'number' && Number.isInteger(value)) return Math.max(value, view.start)
   const timeMs = value instanceof Timestamp ? 1000 * value.seconds : nowMs - (ageMsOf(value) ?? Number.NaN)
   if (Number.isNaN(timeMs))
-    throw unmet(`invalid arg '${OFFSET_FIELD}' for ${title}: {invalid_stream_offset_arg,${textOf(value)}}`)
+    throw invalidRequest(
+      `invalid arg '${OFFSET_FIELD}' for ${title}: {invalid_stream_offset_arg,${textOf(value)}}`,
+    )
   return async () => Math.min(await view.offsetAt(Math.max(timeMs, 0)), maxOffset)
 }
 
-/** Tests the headers of a message. Undefined if the consumer has no filter. */
+/** Returns a header test from a consumer's `x-stream-filter` argument, or undefined if it has none. */
 export function filterOf(table: Table): ((headers: Table) => boolean) | undefined {
   const { 'x-stream-filter': wanted, 'x-stream-match-unfiltered': wantsOthers } = table
   if (wanted === undefined) return undefined

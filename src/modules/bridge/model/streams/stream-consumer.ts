@@ -6,9 +6,9 @@ import { titleOf } from '../../../amqp/model/types/host-error.ts'
 import type { Table } from '../../../amqp/model/types/table.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import { type TailReader, TopicTail } from '../topics/topic-tail.ts'
-import { filterOf, OFFSET_FIELD, startOf } from './stream-arguments.ts'
+import { filterOf, OFFSET_FIELD, startOffsetOf } from './stream-arguments.ts'
 
-/** A stream that this broker serves. */
+/** A RabbitMQ-style stream queue that this broker serves, with the topic that stores its messages. */
 export interface Stream {
   readonly queue: Queue
   readonly topic: Topic
@@ -16,7 +16,7 @@ export interface Stream {
   readonly counts: { published: number; delivered: number; acked: number }
 }
 
-/** Reads a stream from an offset on. An outcome changes no message, so one `Delivery` serves for all. */
+/** Consumes a stream from an offset on. Acks and rejects change no message, so one `Delivery` serves all messages. */
 export class StreamConsumer implements Subscription, TailReader, Delivery {
   readonly isActive = true
   readonly isRedelivered = false
@@ -27,12 +27,12 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
   readonly #filter: ((headers: Table) => boolean) | undefined
   readonly #tail: TopicTail
 
-  /** @throws HostError preconditionFailed */
+  /** @throws HostError preconditionFailed if `x-stream-offset` is invalid */
   constructor(access: TopicAccess, stream: Stream, receiver: Receiver, table: Table) {
     const { clock, store, views } = access.parts
     const { queue, topic } = stream
     const view = views.of(store.queues.queue(topic.queues, 0), 'topic')
-    const start = startOf(table, view, clock.nowMs(), titleOf('queue', queue.name, queue.shape.space))
+    const start = startOffsetOf(table, view, clock.nowMs(), titleOf('queue', queue.name, queue.shape.space))
     this.#access = access
     this.#stream = stream
     this.#receiver = receiver
@@ -45,12 +45,12 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
     return this.#receiver.credit
   }
 
-  take(record: RecordScan): void {
+  onRecord(record: RecordScan): void {
     const { parts, reader } = this.#access
     const { counts, queue } = this.#stream
     const message =
       reader.markOf(record) !== undefined ? reader.originalOf(record) : reader.convert(record, '', queue.name)
-    const format = parts.hosts.formats.of(message.format)
+    const format = parts.vhosts.formats.of(message.format)
     if (this.#filter && !this.#filter(format.headersOf(message))) return
     format.putHeaders(message, { [OFFSET_FIELD]: record.queueOffset })
     counts.delivered++

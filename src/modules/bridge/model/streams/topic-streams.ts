@@ -5,17 +5,17 @@ import type { Receiver, Subscription } from '../../../../broker/queues/model/rec
 import { ONLY_ORIGIN } from '../../../amqp/model/formats/record-headers.ts'
 import { declarationOf } from '../../../amqp/model/rules/queue-arguments.ts'
 import type { ConsumerOptions } from '../../../amqp/model/types/clients.ts'
-import { HostError, titleOf, unmet } from '../../../amqp/model/types/host-error.ts'
+import { HostError, invalidRequest, titleOf } from '../../../amqp/model/types/host-error.ts'
 import type { Route, Streams } from '../../../amqp/model/types/host-extension.ts'
 import type { Table } from '../../../amqp/model/types/table.ts'
 import { privateStreamTopicOf, streamTopicOf } from '../topics/host-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
-import { limitsOf } from './stream-arguments.ts'
+import { retentionLimitsOf } from './stream-arguments.ts'
 import { type Stream, StreamConsumer } from './stream-consumer.ts'
 
 const NO_COUNTS = { published: 0, delivered: 0, acked: 0 }
 
-/** Keeps the messages of each stream in a topic. */
+/** Implements RabbitMQ-style stream queues. Each stream keeps its messages in a topic. */
 export class TopicStreams implements Streams {
   readonly #access: TopicAccess
   readonly #streams = new Map<Queue, Stream>()
@@ -23,12 +23,13 @@ export class TopicStreams implements Streams {
   constructor(access: TopicAccess) {
     this.#access = access
     access.parts.topics.followRemovals((topic) => {
-      for (const stream of this.#streams.values()) if (stream.topic === topic) this.#end(stream.queue)
+      for (const stream of this.#streams.values())
+        if (stream.topic === topic) this.#endConsumers(stream.queue)
     })
   }
 
   configure(queue: Queue, settings: Table, isNew = false): Stream {
-    const topic = this.#access.hostTopics.put(this.#topicNameOf(queue, isNew), limitsOf(settings))
+    const topic = this.#access.vhostTopics.put(this.#topicNameOf(queue, isNew), retentionLimitsOf(settings))
     const stream = this.#streams.get(queue) ?? {
       queue,
       topic,
@@ -41,7 +42,7 @@ export class TopicStreams implements Streams {
 
   subscribe(queue: Queue, receiver: Receiver, options: ConsumerOptions): Subscription {
     const title = `stream ${titleOf('queue', queue.name, queue.shape.space)}`
-    if (options.prefetch === 0) throw unmet(`consumer prefetch count is not set for ${title}`)
+    if (options.prefetch === 0) throw invalidRequest(`consumer prefetch count is not set for ${title}`)
     if (!options.needsAck)
       throw new HostError('notImplemented', `automatic acknowledgement not supported by ${title}`)
     return new StreamConsumer(this.#access, this.#streamOf(queue), receiver, options.arguments)
@@ -66,7 +67,7 @@ export class TopicStreams implements Streams {
     this.#access.writer.check(this.#streamOf(queue).topic, message)
   }
 
-  /** @returns as `RecordWriter.write` */
+  /** Appends a message to a stream. @returns the durability demand bit, as `RecordWriter.write` does */
   store(queue: Queue, { isAtomic, plain: message }: Route): number {
     const { parts, writer } = this.#access
     const { counts, topic } = this.#streamOf(queue)
@@ -79,12 +80,12 @@ export class TopicStreams implements Streams {
     return demand
   }
 
-  /** Called for queues of all types. */
+  /** Called when a queue of any type is deleted. Deletes the topic if the queue was a stream. */
   deleted(queue: Queue): void {
     if (declarationOf(queue.shape).type !== 'stream') return
     const name = this.#topicNameOf(queue)
-    this.#end(queue)
-    void this.#access.hostTopics.delete(name)
+    this.#endConsumers(queue)
+    void this.#access.vhostTopics.delete(name)
   }
 
   reset(): void {
@@ -92,20 +93,21 @@ export class TopicStreams implements Streams {
     this.#streams.clear()
   }
 
-  /** A takeover configures the streams in the background, and an admin can delete a public topic. */
+  /** Sets a stream up if needed: a takeover does so in the background, and an admin can delete a public topic. */
   #streamOf(queue: Queue): Stream {
-    const { hosts } = this.#access.parts
+    const { vhosts } = this.#access.parts
     return (
-      this.#streams.get(queue) ?? this.configure(queue, hosts.get(queue.shape.space).queues.settingsOf(queue))
+      this.#streams.get(queue) ??
+      this.configure(queue, vhosts.get(queue.shape.space).queues.settingsOf(queue))
     )
   }
 
-  #end(queue: Queue): void {
+  #endConsumers(queue: Queue): void {
     for (const consumer of this.#streams.get(queue)?.consumers ?? []) consumer.end()
     this.#streams.delete(queue)
   }
 
-  /** A stream keeps its topic when users come or go. The policy shows which one it has, because that is synced first. */
+  /** Returns a stream's topic name, which stays when broker users come or go. The policy, synced first, shows it. */
   #topicNameOf(queue: Queue, isNew = false): string {
     const known = this.#streams.get(queue)
     if (known) return known.topic.name

@@ -7,15 +7,15 @@ import { RecordReader } from '../records/record-reader.ts'
 import { RecordWriter } from '../records/record-writer.ts'
 import type { BridgeParts, TopicSpread } from '../types/bridge-parts.ts'
 import type { Destination, OtherGroups } from '../types/other-groups.ts'
-import { HostTopics } from './host-topics.ts'
+import { VhostTopics } from './host-topics.ts'
 
-/** What streams, feeds and delays share. A broker that uses none of them creates no buffers. */
+/** Topic access shared by streams, feeds and delayed messages. Its buffers are only created on first use. */
 export class TopicAccess {
   readonly parts: BridgeParts
-  readonly hostTopics: HostTopics
+  readonly vhostTopics: VhostTopics
   readonly held: HeldRecords
   others: OtherGroups | undefined
-  /** Undefined without NameServers. */
+  /** Finds topic queues on other brokers. Undefined without NameServers. */
   spread: TopicSpread | undefined
   #reader: RecordReader | undefined
   #writer: RecordWriter | undefined
@@ -23,30 +23,30 @@ export class TopicAccess {
 
   constructor(parts: BridgeParts) {
     this.parts = parts
-    this.hostTopics = new HostTopics(parts)
+    this.vhostTopics = new VhostTopics(parts)
     this.held = new HeldRecords(parts, (topic, { bornMs, content, queueId }) =>
       this.writer.append(topic, queueId, content, bornMs),
     )
   }
 
-  /** Finds a topic that messages may cross to and from. Those of the broker, of groups and of streams have other permissions. */
-  ordinary(name: string): Topic | undefined {
+  /** Finds a local topic that may be bridged. System, group and stream topics may not: their permissions differ. */
+  ordinaryTopic(name: string): Topic | undefined {
     const topic = this.parts.topics.get(name)
     return topic && isOrdinaryTopic(topic) ? topic : undefined
   }
 
-  /** Like `ordinary`, for the topics of all groups. */
+  /** Like `ordinaryTopic`, but also finds topics on other broker groups. */
   destination(name: string): Destination | undefined {
-    return this.others?.remote(name) ?? this.ordinary(name)
+    return this.others?.remoteTopic(name) ?? this.ordinaryTopic(name)
   }
 
-  /** The value of `ROUTED_MARK` for a message that the audiences of this group get directly. */
+  /** The `ROUTED_MARK` value for a message that this group's bindings and MQTT sessions get directly. */
   get mark(): string {
     return this.others?.haveAudiences ? routedAt(this.parts.settings.brokerName) : ROUTED_EVERYWHERE
   }
 
   get reader(): RecordReader {
-    this.#reader ??= new RecordReader(this.parts.hosts.formats)
+    this.#reader ??= new RecordReader(this.parts.vhosts.formats)
     return this.#reader
   }
 

@@ -12,18 +12,18 @@ const READ_COUNT_MAX = 1024
 const RETRY_MS = { busy: 20, failed: 1000 } as const
 
 export interface TailReader {
-  /** How many records it takes now. */
+  /** How many records the reader accepts now. */
   readonly credit: number
-  /** After an error, it gets the record again, unless the record itself is the cause. */
-  take(record: RecordScan): void
-  /** Called after a batch, in the same synchronous stretch. */
+  /** Handles a record. If it throws, the record is retried, unless the record itself is invalid. */
+  onRecord(record: RecordScan): void
+  /** Called synchronously after each batch, with the next offset. */
   moved?(next: number): void
 }
 
-/** The offset of the first record, or a search for it. */
+/** The offset of the first record to read, or a function that searches for it. */
 export type TailStart = number | (() => Promise<number>)
 
-/** Passes the committed records of one queue of a topic to a reader, as they arrive. */
+/** Passes the committed records of one topic queue to a reader, as they arrive. */
 export class TopicTail implements QueueFollower {
   readonly #access: TopicAccess
   readonly #topic: Topic
@@ -51,7 +51,7 @@ export class TopicTail implements QueueFollower {
     this.changed()
   }
 
-  /** Also call this when the credit has risen. */
+  /** Continues reading. Call it when records have arrived or the reader's credit has risen. */
   changed(): void {
     if (!this.#isRunning) void this.#run()
   }
@@ -61,7 +61,7 @@ export class TopicTail implements QueueFollower {
     this.#isStopped = true
   }
 
-  get #isWanted(): boolean {
+  get #shouldRead(): boolean {
     return (
       !this.#isStopped &&
       !this.#topic.isDeleted &&
@@ -73,7 +73,7 @@ export class TopicTail implements QueueFollower {
   async #run(): Promise<void> {
     const { scope } = this.#access.parts
     this.#isRunning = true
-    for (await this.#slices.pause(); this.#isWanted; await this.#slices.pause()) {
+    for (await this.#slices.pause(); this.#shouldRead; await this.#slices.pause()) {
       try {
         const [next, view] = [this.#next, this.#view]
         if (typeof next !== 'number') this.#next = await next()
@@ -90,7 +90,7 @@ export class TopicTail implements QueueFollower {
   async #afterFailure(error: unknown): Promise<void> {
     const { log, scope } = this.#access.parts
     const isBusy = error instanceof MqError && error.kind === 'busy' && typeof this.#next === 'number'
-    if (!isBusy && this.#isWanted)
+    if (!isBusy && this.#shouldRead)
       log.warn(
         { topic: this.#topic.name, error: messageOf(error) },
         'could not pass on the messages of a topic; retrying',
@@ -98,7 +98,7 @@ export class TopicTail implements QueueFollower {
     await scope.sleep(isBusy ? RETRY_MS.busy : RETRY_MS.failed)
   }
 
-  /** @returns a promise if the next read must wait */
+  /** Reads and delivers one batch. @returns a promise if the next read must wait */
   #read(from: number): Promise<void> | undefined {
     const { log, scope, views } = this.#access.parts
     const { start } = this.#view
@@ -116,19 +116,19 @@ export class TopicTail implements QueueFollower {
     const loading = ranges.read(this.#view, { from, countMax, bytesMax: Number.POSITIVE_INFINITY })
     if (loading) this.#next = Math.max(ranges.next, from)
     else if (ranges.next <= from) return scope.sleep(RETRY_MS.failed)
-    else this.#pass(ranges.buffer.subarray(0, ranges.bytes), from, ranges.next)
+    else this.#deliverRecords(ranges.buffer.subarray(0, ranges.bytes), from, ranges.next)
     return loading
   }
 
-  #pass(records: Buffer, from: number, end: number): void {
+  #deliverRecords(records: Buffer, from: number, end: number): void {
     let [next, count, bytes] = [from, 0, 0]
     try {
       for (const record of recordsIn(records, this.#record)) {
-        takeOrSkip(this.#access.parts, this.#reader, record)
+        deliverOrSkip(this.#access.parts, this.#reader, record)
         next = record.queueOffset + 1
         count++
         bytes += record.bytes
-        if (!this.#isWanted || this.#slices.isDue()) return
+        if (!this.#shouldRead || this.#slices.isDue()) return
       }
       next = end
     } finally {
@@ -143,7 +143,7 @@ export class TopicTail implements QueueFollower {
   }
 }
 
-/** How long permissions or a quota keep the records in their topic. */
+/** Returns how long reading a topic must wait because of its permissions or a quota. */
 export function readWaitMs(
   { clock, quotas, settings }: BridgeParts,
   { config, isSystem, name }: Topic,
@@ -153,10 +153,14 @@ export function readWaitMs(
   return quotas.has('pull') ? quotas.waitMs('pull', { topic: name }, clock.monoMs()) : 0
 }
 
-/** A record that can never be taken must not block the others. */
-export function takeOrSkip({ log }: BridgeParts, reader: Pick<TailReader, 'take'>, record: RecordScan): void {
+/** Passes a record to a reader. An invalid record is logged and skipped, so that it does not block the others. */
+export function deliverOrSkip(
+  { log }: BridgeParts,
+  reader: Pick<TailReader, 'onRecord'>,
+  record: RecordScan,
+): void {
   try {
-    reader.take(record)
+    reader.onRecord(record)
   } catch (error) {
     if (!(error instanceof MqError) || (error.kind !== 'badRecord' && error.kind !== 'messageIllegal'))
       throw error

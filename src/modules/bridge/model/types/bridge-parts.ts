@@ -34,30 +34,30 @@ export interface BridgeParts {
   readonly quotas: Quotas
   readonly confirmations: Confirmations
   readonly stats: BrokerStats
-  /** See `Deletions`. */
-  readonly deletions: { deleteHostTopic(topic: string): Promise<void> | undefined }
+  /** Deletes the topic of a stream or an exchange, even if it is a system topic. */
+  readonly deletions: { deleteVhostTopic(topic: string): Promise<void> | undefined }
   readonly engine: QueueEngine
-  readonly hosts: VirtualHosts
+  readonly vhosts: VirtualHosts
   readonly sessions: Sessions
 }
 
-/** What the NameServers say about the other brokers. */
+/** Finds out from the NameServers which other brokers have queues of a topic. */
 export interface TopicSpread {
-  /** Renews the result of `groupsOf`. It never rejects. */
+  /** Refreshes the result of `groupsOf` for a topic. It never rejects. */
   lookUp(topic: string): Promise<void>
-  /** The names of the brokers with queues of the topic. */
+  /** The names of the broker groups that have queues of the topic. */
   groupsOf(topic: string): readonly string[]
-  /** Renews the result of `isPartlyRead`. Undefined if that is recent. It never rejects. */
+  /** Refreshes the result of `isPartlyRead`. Returns undefined if that is still fresh. It never rejects. */
   prepare(name: string): Promise<void> | undefined
-  /** Whether one of them shares no catalogue with this broker. The name need not be that of a topic here. */
+  /** Whether the topic has queues on a broker outside this broker's catalogue. It need not exist on this broker. */
   isPartlyRead(name: string): boolean
-  /** Reports that a subscriber of such a topic is refused. @returns the reason */
+  /** Reports that a subscriber of a partly readable topic is refused. @returns the reason */
   refuse(topic: string): string
-  /** Such topics that have or had subscribers. */
+  /** The partly readable topics that have or had subscribers. */
   readonly partlyRead: readonly string[]
 }
 
-/** The kinds of the bridge's `Definitions`. */
+/** The kind codes under which the bridge's state is stored in the queue engine's journal. */
 export const DefinitionKind = {
   POSITION: 10,
   BARRED_BINDING: 11,

@@ -1,48 +1,48 @@
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 
-/** The place of a record that waits for another group. */
-export interface OutboxSlot {
+/** Where a record for another broker group is buffered: its outbox, and the copy mark to store with it. */
+export interface OutboxPlacement {
   readonly outbox: Topic
-  /** In the format of the log. */
+  /** The copy mark, encoded as record properties in the log's format. */
   readonly systemProperties: string
 }
 
-/** A topic that has writable queues only on other groups. */
+/** A topic that has writable queues only on other broker groups. */
 export interface RemoteTopic {
   readonly name: string
   readonly isWritable: boolean
-  /** See `TopicPolicy`. */
+  /** Whether the topic's data must stay on local disks, and is never uploaded by tiering. */
   readonly isLocal: boolean
   readonly bodyBytesMax: number | undefined
   /**
-   * Creates the outbox if necessary. The result is valid until the next record.
+   * Chooses the next record's outbox, creating it if needed. Valid for one record.
    * @param hash chooses the queue
    */
-  slotFor(hash: number): OutboxSlot
+  placementFor(hash: number): OutboxPlacement
 }
 
 export type Destination = Topic | RemoteTopic
 
-/** Extends the bridge to the other groups of a catalogue. Only a joined broker loads its code. */
+/** Extends the bridge to the other broker groups of a catalogue. Only a broker in a catalogue loads its code. */
 export interface OtherGroups {
-  /** Whether other groups may have bindings or sessions too. */
+  /** Whether other broker groups may have bindings or MQTT sessions too. */
   readonly haveAudiences: boolean
-  /** The other groups with queues of a topic. */
+  /** The other broker groups that have queues of a topic. */
   groupsOf(topic: string): readonly string[]
-  /** Undefined unless publishes need an outbox. */
-  remote(topic: string): RemoteTopic | undefined
-  /** A binding that follows this gets no message that precedes it. */
+  /** Returns the topic if publishes to it need an outbox, or else undefined. */
+  remoteTopic(topic: string): RemoteTopic | undefined
+  /** Waits, if needed, so that a binding that is added afterwards gets no message from before this call. */
   beforeBinding(topic: string): Promise<void> | undefined
-  /** As in `TopicFeeds`. */
+  /** `prepare` and `update` do for other groups' queues what those of `TopicFeeds` do for local queues. */
   prepare(topic: string): void
   update(topic: string): void
 }
 
-/** How far the feed of a topic has read other groups. */
+/** How far a topic's feed has read the queues on other broker groups. */
 export interface RemotePosition {
-  /** `QueueEngine.nowMs` from which a queue without an offset is read. */
+  /** The time (`QueueEngine.nowMs`) from which a queue without a saved offset is read. */
   readonly sinceMs: number
-  /** With the id of the topic at that group, and the offsets by queue id. */
+  /** For each source group: the topic's id there, and the next offsets by queue id. */
   readonly sources: readonly {
     readonly group: string
     readonly id: string
@@ -50,12 +50,12 @@ export interface RemotePosition {
   }[]
 }
 
-/** What a topic has got from an outbox. */
-export interface Receipt {
+/** An inbox's record of how much of an outbox it has stored in a topic. */
+export interface OutboxReceipt {
   readonly topic: string
-  /** The offset in the outbox after the last record, and the latest born time. */
+  /** The outbox offset after the last stored record. `bornMs` is the latest born time among them. */
   readonly next: number
   readonly bornMs: number
-  /** The places of further records, of which a crash may have left a part. */
+  /** The offset ranges reserved for a batch that is being written. After a crash, only a part may be stored. */
   readonly planned: readonly { readonly queueId: number; readonly from: number; readonly end: number }[]
 }

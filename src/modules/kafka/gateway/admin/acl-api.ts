@@ -12,7 +12,7 @@ import {
 } from '../codec/schema.ts'
 import { errorFields } from './admin-call.ts'
 
-/** In a filter, this value of each enumeration matches all others. */
+/** The wildcard value for each enum field of an ACL filter. */
 export const ANY = 1
 export const AclResource = {
   Topic: 2,
@@ -22,7 +22,7 @@ export const AclResource = {
   DelegationToken: 6,
   User: 7,
 } as const
-export const Pattern = { Match: 2, Literal: 3, Prefixed: 4 } as const
+export const PatternType = { Match: 2, Literal: 3, Prefixed: 4 } as const
 export const Permission = { Deny: 2, Allow: 3 } as const
 export const Op = {
   All: 2,
@@ -41,7 +41,7 @@ export const Op = {
   TwoPhaseCommit: 15,
 } as const
 
-const pattern = since(1, withDefault(int8, Pattern.Literal))
+const pattern = since(1, withDefault(int8, PatternType.Literal))
 const resourceFields = { type: int8, name: string, pattern }
 const entryFields = { principal: string, host: string, operation: int8, permission: int8 }
 const binding = struct({ ...resourceFields, ...entryFields })
@@ -94,20 +94,20 @@ export const DeleteAcls = defineApi({
   }),
 })
 
-/** `Allow Read on Topic:orders* from 10.0.0.1` */
+/** Formats an ACL for messages, such as `Allow Read on Topic:orders* from 10.0.0.1`. */
 export function bindingText({ host, name, operation, pattern, permission, type }: Binding): string {
-  const resource = `${wordOf(AclResource, type)}:${name.slice(0, 255)}${pattern === Pattern.Prefixed ? '*' : ''}`
+  const resource = `${enumNameOf(AclResource, type)}:${name.slice(0, 255)}${pattern === PatternType.Prefixed ? '*' : ''}`
   const from = host === '*' ? '' : ` from ${host.slice(0, 60)}`
-  return `${wordOf(Permission, permission)} ${wordOf(Op, operation)} on ${resource}${from}`
+  return `${enumNameOf(Permission, permission)} ${enumNameOf(Op, operation)} on ${resource}${from}`
 }
 
-function wordOf(words: Readonly<Record<string, number>>, code: number): string {
+function enumNameOf(words: Readonly<Record<string, number>>, code: number): string {
   return Object.keys(words).find((word) => words[word] === code) ?? String(code)
 }
 
-/** As Kafka's AclBindingFilter. */
+/** Whether an ACL matches a filter, by the rules of Kafka's AclBindingFilter. */
 export function matchesFilter(filter: AclFilter, acl: Binding): boolean {
-  // All and Write on a transactional id are stored alike
+  // All and Write on a transactional id are stored as the same action, so a filter for All matches both.
   const isAll = filter.operation === Op.All && acl.type === AclResource.TransactionalId
   return (
     (filter.type === ANY || filter.type === acl.type) &&
@@ -120,8 +120,10 @@ export function matchesFilter(filter: AclFilter, acl: Binding): boolean {
 }
 
 function matchesName({ name, pattern }: AclFilter, acl: Binding): boolean {
-  if (pattern !== Pattern.Match)
+  if (pattern !== PatternType.Match)
     return (pattern === ANY || pattern === acl.pattern) && (name === null || name === acl.name)
   if (name === null) return true
-  return acl.pattern === Pattern.Prefixed ? name.startsWith(acl.name) : acl.name === name || acl.name === '*'
+  return acl.pattern === PatternType.Prefixed
+    ? name.startsWith(acl.name)
+    : acl.name === name || acl.name === '*'
 }

@@ -21,26 +21,26 @@ import {
   DescribeAcls,
   matchesFilter,
   Op,
-  Pattern,
+  PatternType,
   Permission,
 } from './acl-api.ts'
 import { withBindings, withoutBindings } from './acl-changes.ts'
 import { type AclOwner, bindingsOf, refusalOf } from './acl-meanings.ts'
 import {
-  CHANGE,
+  CHANGE_CALL_OPTIONS,
   changeAccounts,
-  DESCRIBING,
-  invalid,
+  DESCRIBE_ACTIONS,
+  invalidRequest,
   limitItems,
   localErrorOf,
-  missOf,
-  QUESTION,
+  partlyAppliedErrorOf,
+  READ_CALL_OPTIONS,
   requireCluster,
 } from './admin-call.ts'
 
 const CREATIONS_MAX = 10_000
 
-/** Each filter is compared with each ACL of its users. */
+/** Maximum filters in one DeleteAcls request. Each filter is compared with every ACL of the users it covers. */
 const FILTERS_MAX = 1000
 
 const NO_POLICIES: Policies = new Map()
@@ -50,17 +50,17 @@ type Outcome = Partial<ErrorFields>
 export function aclHandlers(parts: GatewayParts): AnyHandler[] {
   return [
     defineHandler({
-      ...QUESTION,
+      ...READ_CALL_OPTIONS,
       api: DescribeAcls,
       handle: async (filter, call) => {
-        const found = await new AclCall(parts, call, DESCRIBING).find(filter)
+        const found = await new AclCall(parts, call, DESCRIBE_ACTIONS).find(filter)
         const groups = groupedBy(found, ({ name, pattern, type }) => `${type} ${pattern} ${name}`)
         return { resources: [...groups.values()].map((acls) => ({ ...acls[0], acls })) }
       },
       refuse: (_, error) => error,
     }),
     defineHandler({
-      ...CHANGE,
+      ...CHANGE_CALL_OPTIONS,
       api: CreateAcls,
       audit: ({ creations }, { results }) =>
         creations
@@ -72,7 +72,7 @@ export function aclHandlers(parts: GatewayParts): AnyHandler[] {
       refuse: ({ creations }, error) => ({ results: creations.map(() => error) }),
     }),
     defineHandler({
-      ...CHANGE,
+      ...CHANGE_CALL_OPTIONS,
       api: DeleteAcls,
       audit: (_, { results = [] }) =>
         results.flatMap(({ acls = [], errorCode }): AuditItem[] => [
@@ -87,12 +87,12 @@ export function aclHandlers(parts: GatewayParts): AnyHandler[] {
   ]
 }
 
-/** One permitted call. It works user by user, in slices. */
+/** Runs one authorized DescribeAcls, CreateAcls or DeleteAcls call, user by user, yielding to the event loop. */
 class AclCall {
   readonly #parts: GatewayParts
   readonly #accounts: AccountAdmin
 
-  /** @throws Refusal */
+  /** @throws Refusal if the caller lacks the cluster permission, or authorization is off */
   constructor(parts: GatewayParts, caller: KafkaCaller, anyOf: readonly Action[]) {
     requireCluster(parts, caller, anyOf)
     const { accounts } = parts.server
@@ -129,7 +129,7 @@ class AclCall {
       edits.set(username, edit)
       return username
     })
-    const missed = await this.#spread(edits)
+    const missed = await this.#propagateEdits(edits)
     const outcomes = new Map(
       results.map((result, index) => [
         groups[index]?.[0],
@@ -139,7 +139,7 @@ class AclCall {
     return creations.map(({ principal }) => outcomes.get(principal) ?? {})
   }
 
-  /** An ACL is in the result of the first filter that matches it. */
+  /** Deletes the matching ACLs. Each deleted ACL is reported under the first filter that matches it. */
   async delete(filters: readonly AclFilter[]): Promise<(Outcome & { acls: (Binding & Outcome)[] })[]> {
     limitItems(filters, FILTERS_MAX)
     const usernames = this.#usersOf(filters)
@@ -152,12 +152,12 @@ class AclCall {
       const found = this.#bindingsOf(username).filter((acl) => indexOf(acl) >= 0)
       for (const acl of found) matches[indexOf(acl)]?.push(acl)
       const edit = (before: Policies): Policies => withoutBindings(before, owner, (acl) => indexOf(acl) >= 0)
-      // a repeated call finds nothing here, but must reach the server that the first one has missed
+      // A retry finds no ACL here, but must still be sent to any server that the first call missed.
       if (found.length === 0 && !named.has(owner.principal)) return
       await this.#apply(username, edit)
       edits.set(username, edit)
     })
-    const missed = await this.#spread(edits)
+    const missed = await this.#propagateEdits(edits)
     const outcomes = new Map(
       usernames.map((name, index) => [subjectOf(name), errors[index] ?? missed.get(name)]),
     )
@@ -171,33 +171,33 @@ class AclCall {
     return this.#accounts.directory.change([username], ({ acls }) => {
       const before = acls.get(username) ?? NO_POLICIES
       const policies = edit(before)
-      // tools repeat all their ACLs, and each change sends all users to the replicas
+      // Skip unchanged policies: tools resend all their ACLs, and each change sends all users to the replicas.
       if (!isDeepStrictEqual(policies, before)) acls.replace(username, policies)
     })
   }
 
-  /** No request copies a user with only hashes. @returns the errors by user name */
-  async #spread(edits: PolicyEdits): Promise<Map<string, ErrorFields | undefined>> {
+  /** Sends the edits to the other servers, except for hash-only users. @returns the errors by user name */
+  async #propagateEdits(edits: PolicyEdits): Promise<Map<string, ErrorFields | undefined>> {
     const { copies, users } = this.#accounts
     const shared = new Map([...edits].filter(([username]) => !users.get(username)?.hashes))
     if (shared.size === 0) return new Map()
-    const miss = missOf(await this.#parts.server.others.changePolicies(shared, !copies))
+    const miss = partlyAppliedErrorOf(await this.#parts.server.others.changePolicies(shared, !copies))
     return new Map([...shared.keys()].map((username) => [username, miss]))
   }
 
   #requireUser(principal: string): string {
     const username = usernameOf(principal)
     if (username === '*')
-      throw invalid('a policy belongs to one user, so User:* is not possible. Name each user')
+      throw invalidRequest('a policy belongs to one user, so User:* is not possible. Name each user')
     if (principal === subjectOf(username) && this.#accounts.users.get(username)) return username
-    throw invalid(
+    throw invalidRequest(
       `${principal.slice(0, 140)} does not exist. Create it first, with kafka-configs or ternmq acl create-user`,
     )
   }
 
   #usersOf(filters: readonly AclFilter[]): string[] {
-    if (!filters.every(isKnown))
-      throw invalid('a filter has an unknown resource type, pattern type, operation or permission')
+    if (!filters.every(isValidFilter))
+      throw invalidRequest('a filter has an unknown resource type, pattern type, operation or permission')
     const named = new Set(filters.map(({ principal }) => principal))
     const all = this.#accounts.users.list().map(({ username }) => username)
     return named.has(null) ? all : all.filter((username) => named.has(subjectOf(username)))
@@ -214,10 +214,12 @@ class AclCall {
   }
 }
 
-function isKnown({ operation, pattern, permission, type }: AclFilter): boolean {
+function isValidFilter({ operation, pattern, permission, type }: AclFilter): boolean {
   const has = (codes: Readonly<Record<string, number>>, code: number): boolean =>
     code === ANY || Object.values(codes).includes(code)
-  return has(AclResource, type) && has(Pattern, pattern) && has(Op, operation) && has(Permission, permission)
+  return (
+    has(AclResource, type) && has(PatternType, pattern) && has(Op, operation) && has(Permission, permission)
+  )
 }
 
 function auditItemOf(acl: Binding, errorCode: number | undefined): AuditItem {

@@ -13,7 +13,15 @@ import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { groupAliasOf } from '../../../../protocol/model/kafka-aliases.ts'
 import { ALL_ACLS, aclOf } from '../../test-kit/test-admin.ts'
 import { Refusal } from '../refusal.ts'
-import { AclResource, type Binding, bindingText, matchesFilter, Op, Pattern, Permission } from './acl-api.ts'
+import {
+  AclResource,
+  type Binding,
+  bindingText,
+  matchesFilter,
+  Op,
+  PatternType,
+  Permission,
+} from './acl-api.ts'
 import { withBindings, withoutBindings } from './acl-changes.ts'
 import { bindingsOf } from './acl-meanings.ts'
 
@@ -47,7 +55,7 @@ function kafkaAllows(acls: readonly Binding[], asked: Binding): boolean {
       type === asked.type &&
       [Op.All, asked.operation].includes(operation) &&
       ['*', asked.host].includes(host) &&
-      (pattern === Pattern.Prefixed ? asked.name.startsWith(name) : ['*', asked.name].includes(name)),
+      (pattern === PatternType.Prefixed ? asked.name.startsWith(name) : ['*', asked.name].includes(name)),
   )
   return matching.length > 0 && matching.every(({ permission }) => permission === Permission.Allow)
 }
@@ -211,7 +219,7 @@ describe("Kafka's ACLs as policies", () => {
     const countOf = (pattern: number): number =>
       acls.filter((acl) => matchesFilter({ ...ALL_ACLS, name: 'ab', pattern }, acl)).length
     assert.deepEqual(
-      [ALL_ACLS.pattern, Pattern.Match, Pattern.Literal, Pattern.Prefixed].map(countOf),
+      [ALL_ACLS.pattern, PatternType.Match, PatternType.Literal, PatternType.Prefixed].map(countOf),
       [2, 4, 1, 1],
     )
   })

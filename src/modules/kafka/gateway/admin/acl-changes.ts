@@ -22,7 +22,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { AclResource, type Binding, Op, Permission } from './acl-api.ts'
 import {
   type AclOwner,
-  actionsIncluding,
+  actionsImplying,
   actionsOf,
   bindingsOf,
   hostsOf,
@@ -30,21 +30,21 @@ import {
   resourceOf,
   separateActionsOf,
 } from './acl-meanings.ts'
-import { invalid, refusingWith } from './admin-call.ts'
+import { invalidRequest, withKafkaErrorCode } from './admin-call.ts'
 
 interface Rule {
   type: PolicyType
   entry: PolicyEntry
-  /** Whether it has got further actions or hosts, or is a requested Deny. */
+  /** Whether this change added actions or hosts to the entry, or requested the entry as a Deny. */
   isWidened?: boolean
-  /** Whether it was an Allow that overrides a Deny before the change. */
+  /** Whether the entry was already an Allow that overrides a Deny before this change. */
   isException?: boolean
 }
 
-/** The actions of an entry by host. */
-type Grants = Map<string, Set<Action>>
+/** The actions of one policy entry, keyed by client host. */
+type ActionsByHost = Map<string, Set<Action>>
 
-/** @throws Refusal if the result would not mean what the ACLs mean in Kafka */
+/** Returns the policies with the ACLs added. @throws Refusal if they cannot express Kafka's meaning */
 export function withBindings(before: Policies, acls: readonly Binding[]): Policies {
   for (const acl of acls)
     if (acl.host !== '*' && !isAddressRange(acl.host))
@@ -52,21 +52,21 @@ export function withBindings(before: Policies, acls: readonly Binding[]): Polici
   const exceptions = new Set(overriddenDenies(before).map(({ allow }) => allow.entry))
   const rules: Rule[] = rulesOf(before).map((rule) => ({ ...rule, isException: exceptions.has(rule.entry) }))
   const known = groupedBy(rules, ({ entry }) => keyOf(entry))
-  const stored = acls.filter((acl) => !actionsIncluding(acl))
+  const stored = acls.filter((acl) => !actionsImplying(acl))
   for (const [key, added] of groupedBy(stored, (acl) => keyOf(emptyEntryOf(acl)))) {
     const found = known.get(key)?.[0]
     const rule: Rule = found ?? { type: 'Custom', entry: emptyEntryOf(added[0] as Binding) }
     if (!found) rules.push(rule)
-    checkDeniesApart(rule.entry, added)
-    widen(rule, added)
+    checkDenyAllIsAlone(rule.entry, added)
+    addAclsToRule(rule, added)
   }
-  refusingWith(ErrorCode.POLICY_VIOLATION, () => checkEntryCount('the user', rules.length))
+  withKafkaErrorCode(ErrorCode.POLICY_VIOLATION, () => checkEntryCount('the user', rules.length))
   letDeniesWin(rules)
-  for (const acl of acls) checkIncluded(rules, acl)
+  for (const acl of acls) checkAclImplied(rules, acl)
   return policiesOf(rules)
 }
 
-/** @throws Refusal if policies cannot express the remaining ACLs */
+/** Returns the policies without the deleted ACLs. @throws Refusal if they cannot express the remaining ACLs */
 export function withoutBindings(
   before: Policies,
   owner: AclOwner,
@@ -76,7 +76,7 @@ export function withoutBindings(
     const all = bindingsOf(entry, owner)
     const deleted = all.filter(isDeleted)
     if (deleted.length === 0) return [{ type, entry }]
-    // the rest of `All` would be invisible to Kafka's tools
+    // Drop the whole entry: the remaining actions of `All` would be invisible to Kafka's tools.
     if (deleted.length === all.length && entry.actions.includes('All')) return []
     checkAltersPaired(deleted)
     const grants = grantsOf(entry)
@@ -88,7 +88,7 @@ export function withoutBindings(
   return policiesOf(left)
 }
 
-/** Kafka's tools list all actions on a group except `Pub` as All, so none of them may stay allowed. */
+/** The actions to remove with an ACL. Deleting Allow All on a group removes every action except `Pub`. */
 function removedActionsOf(acl: Binding): readonly Action[] {
   const isAll = acl.type === AclResource.Group && acl.operation === Op.All
   return isAll && acl.permission === Permission.Allow
@@ -96,8 +96,8 @@ function removedActionsOf(acl: Binding): readonly Action[] {
     : actionsOf(acl)
 }
 
-/** All on a group is stored as its single actions. Its removal would also end a Deny of one of them. */
-function checkDeniesApart(entry: PolicyEntry, added: readonly Binding[]): void {
+/** Refuses Deny All plus another Deny on one group: they share an entry, so deleting All would delete both. */
+function checkDenyAllIsAlone(entry: PolicyEntry, added: readonly Binding[]): void {
   if (entry.decision !== 'Deny') return
   const acls = [...added, ...bindingsOf(entry, { principal: '', clusterName: '' })].filter(
     ({ type }) => type === AclResource.Group,
@@ -110,10 +110,10 @@ function checkDeniesApart(entry: PolicyEntry, added: readonly Binding[]): void {
     )
 }
 
-function widen(rule: Rule, acls: readonly Binding[]): void {
+function addAclsToRule(rule: Rule, acls: readonly Binding[]): void {
   const grants = grantsOf(rule.entry)
   const added = acls.filter((acl) => !actionsOf(acl).every((action) => grants.get(acl.host)?.has(action)))
-  // a Deny that exists already may be overridden
+  // An existing Deny may be overridden by an Allow, so a repeated Deny is checked for conflicts too.
   rule.isWidened = added.length > 0 || rule.entry.decision === 'Deny'
   if (added.length === 0) return
   checkAltersPaired(added)
@@ -127,19 +127,19 @@ function widen(rule: Rule, acls: readonly Binding[]): void {
  */
 function letDeniesWin(rules: readonly Rule[]): void {
   const hasDefaultDeny = rules.some(({ entry, type }) => type === 'Default' && entry.decision === 'Deny')
-  // in these cases the move would take away access that no ACL has denied
+  // Keep an Allow in place if moving it to the Default policy would remove access that no ACL denies.
   for (const [allow] of conflictsOf(rules))
     if (allow.entry.decision === 'Allow' && !allow.isException && !hasDefaultDeny)
       Object.assign(allow, { type: 'Default', isWidened: true })
   const [conflict] = conflictsOf(rules)
   if (!conflict) return
   const texts = conflict.map(({ entry, type }) => policyText(type, entry))
-  throw invalid(
+  throw invalidRequest(
     `the user's policies cannot have both ${texts.join(' and ')} with Kafka's meaning. Use ternmq acl grant`,
   )
 }
 
-/** Returns the new pairs in which an Allow overrides a Deny, or which need the same place. The Allow comes first. */
+/** Returns the new [Allow, Deny] pairs in which the Allow overrides the Deny, or both need the same entry. */
 function conflictsOf(rules: readonly Rule[]): (readonly [Rule, Rule])[] {
   const byEntry = new Map(rules.map((rule) => [rule.entry, rule]))
   const overrides = overriddenDenies(policiesOf(rules)).map(({ allow, deny }) => [
@@ -153,9 +153,9 @@ function conflictsOf(rules: readonly Rule[]): (readonly [Rule, Rule])[] {
   })
 }
 
-/** An ACL without an action of its own is not stored, so another entry must include it. */
-function checkIncluded(rules: readonly Rule[], acl: Binding): void {
-  const including = actionsIncluding(acl)
+/** An ACL that maps to no action is not stored, so this checks that another policy entry implies the ACL. */
+function checkAclImplied(rules: readonly Rule[], acl: Binding): void {
+  const including = actionsImplying(acl)
   if (!including) return
   const resource = resourceOf(acl)
   const includes = ({ entry }: Rule): boolean =>
@@ -175,7 +175,7 @@ function covers(outer: ResourcePattern, { alias, kind, name, type }: ResourcePat
   return matchesResource(outer, { type, name: alias ?? name })
 }
 
-/** @param acls of one entry */
+/** Requires Alter and AlterConfigs to change together, as they are one action. @param acls those of one entry */
 function checkAltersPaired(acls: readonly Binding[]): void {
   const alters = acls.filter(({ operation }) => operation === Op.Alter || operation === Op.AlterConfigs)
   for (const [first, ...others] of groupedBy(alters, ({ host }) => host).values())
@@ -183,15 +183,15 @@ function checkAltersPaired(acls: readonly Binding[]): void {
       throw refusalOf(first, 'Alter and AlterConfigs are one action in TernMQ. Add or remove them together')
 }
 
-function grantsOf(entry: PolicyEntry): Grants {
+function grantsOf(entry: PolicyEntry): ActionsByHost {
   return new Map(hostsOf(entry).map((host) => [host, new Set(separateActionsOf(entry))]))
 }
 
-function entryWith(entry: PolicyEntry, grants: Grants): PolicyEntry {
+function entryWith(entry: PolicyEntry, grants: ActionsByHost): PolicyEntry {
   const used = [...grants].filter(([, { size }]) => size > 0)
   const actions = ACTIONS.filter((action) => used.some(([, held]) => held.has(action)))
   if (used.some(([host, { size }]) => size < actions.length || (host === '*' && used.length > 1)))
-    throw invalid(
+    throw invalidRequest(
       `all operations of a user's ${entry.decision} on ${resourcePatternText(entry.resource)} must have the same hosts: either * or a list of addresses`,
     )
   return { ...entry, actions, sourceIps: used.map(([host]) => host).filter((host) => host !== '*') }

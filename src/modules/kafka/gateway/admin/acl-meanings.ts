@@ -2,26 +2,26 @@
 import { ACTIONS, type Action, type PolicyEntry } from '../../../../auth/policy.ts'
 import { matchesResource, parseResourcePattern, type ResourcePattern } from '../../../../auth/resource.ts'
 import { groupAliasOf } from '../../../../protocol/model/kafka-aliases.ts'
-import { meantGroupOf } from '../../../../protocol/model/written-names.ts'
+import { storedGroupNameOf } from '../../../../protocol/model/written-names.ts'
 import { kafkaGroupOf, storedGroupOf, storedTopicOf } from '../../model/names.ts'
-import { AclResource, type Binding, bindingText, Op, Pattern, Permission } from './acl-api.ts'
-import { invalid } from './admin-call.ts'
+import { AclResource, type Binding, bindingText, Op, PatternType, Permission } from './acl-api.ts'
+import { invalidRequest } from './admin-call.ts'
 
-/** The only name of a cluster in Kafka's ACLs. */
+/** The fixed resource name that every cluster has in Kafka's ACLs. */
 const CLUSTER_NAME = 'kafka-cluster'
 
-interface Meaning {
+interface OperationActions {
   readonly type: number
   readonly operation: number
   readonly actions: readonly Action[]
-  /** Other actions that would allow the operation. */
+  /** Further actions that a Deny must cover, because they would allow the Kafka operation too. */
   readonly alsoDenied?: readonly Action[]
 }
 
 const { Cluster, Group, Topic, TransactionalId } = AclResource
 
-/** Describe is never `Get`, which reads messages. All on a group lacks `Pub`, which is for transactional ids. */
-const MEANINGS: readonly Meaning[] = [
+/** Maps Kafka operations to policy actions. Describe avoids `Get` (reads messages); group All omits `Pub`. */
+const OPERATION_ACTIONS: readonly OperationActions[] = [
   { type: Topic, operation: Op.All, actions: ['All'] },
   { type: Topic, operation: Op.Read, actions: ['Sub'], alsoDenied: ['Get'] },
   { type: Topic, operation: Op.Write, actions: ['Pub'] },
@@ -45,10 +45,10 @@ const TYPES_OF_ENTRIES: Readonly<Record<string, readonly number[]>> = {
   Cluster: [Cluster],
 }
 
-/** @throws Refusal if no actions have the meaning of the ACL */
+/** Returns the policy actions of a Kafka ACL. @throws Refusal if no actions have the ACL's meaning */
 export function actionsOf(acl: Binding): readonly Action[] {
   const operation = acl.type === TransactionalId && acl.operation === Op.All ? Op.Write : acl.operation
-  const meaning = MEANINGS.find((each) => each.type === acl.type && each.operation === operation)
+  const meaning = OPERATION_ACTIONS.find((each) => each.type === acl.type && each.operation === operation)
   if (!meaning) throw refusalOf(acl, 'TernMQ has no action with this meaning. Use ternmq acl grant')
   if (acl.permission === Permission.Allow) return meaning.actions
   if (acl.permission !== Permission.Deny) throw refusalOf(acl, 'the permission must be Allow or Deny')
@@ -57,8 +57,8 @@ export function actionsOf(acl: Binding): readonly Action[] {
   return [...meaning.actions, ...(meaning.alsoDenied ?? [])]
 }
 
-/** For an Allow without an action of its own: the actions that include it. Empty if all users have it. */
-export function actionsIncluding({ operation, permission, type }: Binding): readonly Action[] | undefined {
+/** For an Allow ACL that maps to no action: the actions that imply it. Empty if every user has that right. */
+export function actionsImplying({ operation, permission, type }: Binding): readonly Action[] | undefined {
   if (permission !== Permission.Allow) return undefined
   if (type === Cluster && operation === Op.IdempotentWrite) return []
   if (type === TransactionalId && operation === Op.Describe) return ['All', 'Pub', 'Get']
@@ -67,12 +67,12 @@ export function actionsIncluding({ operation, permission, type }: Binding): read
   return type === Topic ? ACTIONS : undefined
 }
 
-/** @throws Refusal if a policy would match other names */
+/** Converts an ACL's resource to a policy pattern. @throws Refusal if the pattern would match other names */
 export function resourceOf(acl: Binding): ResourcePattern {
   const { name, pattern, type } = acl
-  if (pattern !== Pattern.Literal && pattern !== Pattern.Prefixed)
+  if (pattern !== PatternType.Literal && pattern !== PatternType.Prefixed)
     throw refusalOf(acl, 'the pattern type must be literal or prefixed')
-  const star = pattern === Pattern.Prefixed ? '*' : ''
+  const star = pattern === PatternType.Prefixed ? '*' : ''
   if (type === Cluster) {
     if (name + star === CLUSTER_NAME) return parseResourcePattern('Cluster:*')
     throw refusalOf(acl, `the name of the cluster must be ${CLUSTER_NAME}`)
@@ -86,13 +86,13 @@ export function resourceOf(acl: Binding): ResourcePattern {
   return parseResourcePattern(`${word}:${type === Topic ? name : writtenGroupOf(name)}${star}`)
 }
 
-/** A policy would take the group id `a%b` for the alias of `a.b`, and tools split lists at commas. */
+/** A group id as written in a policy: its alias if it could be misread (`a%b` as `a.b`) or split at a comma. */
 function writtenGroupOf(groupId: string): string {
   const alias = groupAliasOf(groupId)
-  return meantGroupOf(groupId) === alias && !/[\s,\p{Cc}]/u.test(groupId) ? groupId : alias
+  return storedGroupNameOf(groupId) === alias && !/[\s,\p{Cc}]/u.test(groupId) ? groupId : alias
 }
 
-/** Whose entries are translated. */
+/** The user and cluster whose policy entries are translated to Kafka ACLs. */
 export interface AclOwner {
   readonly principal: string
   readonly clusterName: string
@@ -104,7 +104,7 @@ export function bindingsOf(entry: PolicyEntry, { clusterName, principal }: AclOw
   const name = kafkaNameOf(resource, clusterName)
   if (name === undefined) return []
   const held = separateActionsOf(entry)
-  const meanings = MEANINGS.filter(
+  const meanings = OPERATION_ACTIONS.filter(
     ({ actions, operation, type }) =>
       TYPES_OF_ENTRIES[resource.type]?.includes(type) &&
       actions.every((action) => held.includes(action)) &&
@@ -112,14 +112,14 @@ export function bindingsOf(entry: PolicyEntry, { clusterName, principal }: AclOw
   )
   const whole = meanings.find(({ operation, type }) => type === Group && operation === Op.All)
   const pattern =
-    resource.kind === 'prefixed' && resource.type !== 'Cluster' ? Pattern.Prefixed : Pattern.Literal
+    resource.kind === 'prefixed' && resource.type !== 'Cluster' ? PatternType.Prefixed : PatternType.Literal
   const shared = { name, pattern, principal, permission: Permission[decision] }
   return meanings
     .filter((meaning) => meaning.type !== whole?.type || meaning === whole)
     .flatMap(({ operation, type }) => hostsOf(entry).map((host) => ({ ...shared, type, host, operation })))
 }
 
-/** Expands `All` on a group, which covers two of Kafka's resource types. */
+/** Returns an entry's actions, with `All` on a group expanded, since it covers two Kafka resource types. */
 export function separateActionsOf({ actions, resource }: PolicyEntry): readonly Action[] {
   return resource.type === 'Group' && actions.includes('All')
     ? ACTIONS.filter((action) => action !== 'All')
@@ -131,7 +131,7 @@ export function hostsOf({ sourceIps }: PolicyEntry): readonly string[] {
 }
 
 export function refusalOf(acl: Binding, reason: string): Error {
-  return invalid(`${bindingText(acl)} is refused: ${reason}`)
+  return invalidRequest(`${bindingText(acl)} is refused: ${reason}`)
 }
 
 function kafkaNameOf(resource: ResourcePattern, clusterName: string): string | undefined {

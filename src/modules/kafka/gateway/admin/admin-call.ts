@@ -13,19 +13,19 @@ import { type ErrorFields, Refusal } from '../refusal.ts'
 export const errorFields = { errorCode: int16, errorMessage: nullable(string) }
 export const topicPartitions = array(struct({ name: string, partitions: array(int32) }))
 
-/** A read. A follower asks the leader, so that a client sees its own changes. */
-export const QUESTION = {
+/** Handler options for read-only calls. A follower forwards them, so that a client sees its own changes. */
+export const READ_CALL_OPTIONS = {
   role: 'any',
   permissions: 'perItem',
   audit: 'none',
   prefersLeader: (): boolean => true,
 } as const
-export const CHANGE = { role: 'controller', permissions: 'perItem' } as const
+export const CHANGE_CALL_OPTIONS = { role: 'controller', permissions: 'perItem' } as const
 
-/** Kafka's Describe on the cluster. */
-export const DESCRIBING: readonly Action[] = ['Get', 'List']
+/** The policy actions that correspond to Kafka's Describe operation on the cluster. */
+export const DESCRIBE_ACTIONS: readonly Action[] = ['Get', 'List']
 
-/** @throws Refusal unless the user may do one of these with the cluster */
+/** @throws Refusal unless the user has at least one of these actions on the cluster resource */
 export function requireCluster(parts: GatewayParts, caller: KafkaCaller, anyOf: readonly Action[]): void {
   const access = clusterAccess(parts, anyOf)
   if (!caller.mayDo(access))
@@ -41,7 +41,7 @@ export function limitItems({ length }: readonly unknown[], countMax: number): vo
     throw new Refusal(ErrorCode.POLICY_VIOLATION, `a request may have ${countMax} items: send them in parts`)
 }
 
-/** Like `resultsOf`, for changes of users or policies. Replicas get all users at once, so that happens at the end. */
+/** Like `resultsOf`, for user or policy changes. Replicas get the whole user table, so it is sent once, last. */
 export function changeAccounts<Item, Result>(
   parts: GatewayParts,
   items: readonly Item[],
@@ -52,12 +52,12 @@ export function changeAccounts<Item, Result>(
   return resultsOf<Item, Result>(parts, items, work).finally(() => copies?.release())
 }
 
-export function invalid(reason: string): Refusal {
+export function invalidRequest(reason: string): Refusal {
   return new Refusal(ErrorCode.INVALID_REQUEST, reason)
 }
 
-/** Gives the MqError of a step the code that Kafka has for it. */
-export function refusingWith(code: number, step: () => void): void {
+/** Runs `step`, and rethrows an MqError as a Refusal with this Kafka error code. */
+export function withKafkaErrorCode(code: number, step: () => void): void {
   try {
     step()
   } catch (error) {
@@ -65,18 +65,18 @@ export function refusingWith(code: number, step: () => void): void {
   }
 }
 
-/** The result of an item that this broker has applied, but not all other servers. */
-interface Miss extends ErrorFields {
+/** The error for an item that this broker applied, but that did not reach all other servers. */
+interface PartlyAppliedError extends ErrorFields {
   readonly isApplied: true
 }
 
-export function missOf(missed: readonly string[]): Miss | undefined {
+export function partlyAppliedErrorOf(missed: readonly string[]): PartlyAppliedError | undefined {
   if (missed.length === 0) return undefined
   const errorMessage = `this broker has the change, but it has missed ${missed.join(', ').slice(0, 1000)}. Repeat the change. If your tool then skips it, undo it first`
   return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage, isApplied: true }
 }
 
-/** The outcome of an item for the audit log, which describes this broker. */
+/** An item's error code for the audit log. A change that this broker applied counts as a success there. */
 export function localErrorOf(result: { readonly errorCode?: number | undefined } = {}): number | undefined {
   return 'isApplied' in result ? ErrorCode.NONE : result.errorCode
 }

@@ -1,4 +1,4 @@
-import type { Feature } from '../call.ts'
+import type { ApiFamily } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { aclHandlers } from './acl-calls.ts'
 import { quotaHandlers } from './client-quotas.ts'
@@ -9,7 +9,7 @@ import { REFUSED_CALLS } from './refused-calls.ts'
 import { scramUserHandlers } from './scram-users.ts'
 
 /** Kafka's admin calls that are about neither topics, groups nor transactions (docs/kafka/admin.md). */
-export function adminFeature(parts: GatewayParts): Feature {
+export function adminApiFamily(parts: GatewayParts): ApiFamily {
   const families = [
     aclHandlers,
     scramUserHandlers,

@@ -4,7 +4,7 @@ import { AclTable } from '../../../../auth/acl-table.ts'
 import { UserAuthority } from '../../../../auth/authority.ts'
 import { saltedHashOf } from '../../../../auth/salted-hash.ts'
 import { SecretBox } from '../../../../auth/secret-box.ts'
-import { UserCopies } from '../../../../auth/user-copies.ts'
+import { UserReplication } from '../../../../auth/user-copies.ts'
 import { UserDirectory } from '../../../../auth/user-directory.ts'
 import { UserTable } from '../../../../auth/user-table.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
@@ -82,7 +82,7 @@ async function secured(t: TestContext) {
     users.create(name, { password: 'pw', userType: name === 'root' ? 'Super' : 'Normal' })
   const authority = new UserAuthority(users, acls, true)
   const kafka = await TestKafka.open(t, { authority })
-  const copies = new UserCopies({ users, acls, secret: 'ha', clock: kafka.test.clock, random })
+  const copies = new UserReplication({ users, acls, secret: 'ha', clock: kafka.test.clock, random })
   const directory = new UserDirectory({ users, acls, copies })
   kafka.server.accounts = { users, acls, authority, copies, directory, isAuthorizing: true }
   kafka.test.topic('a')

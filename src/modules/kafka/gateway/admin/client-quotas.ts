@@ -15,33 +15,33 @@ import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import {
-  CHANGE,
-  DESCRIBING,
+  CHANGE_CALL_OPTIONS,
+  DESCRIBE_ACTIONS,
   errorFields,
-  invalid,
+  invalidRequest,
   limitItems,
   localErrorOf,
-  missOf,
-  QUESTION,
-  refusingWith,
+  partlyAppliedErrorOf,
+  READ_CALL_OPTIONS,
   requireCluster,
+  withKafkaErrorCode,
 } from './admin-call.ts'
 
-const KEYS: Readonly<Record<QuotaDirection, string>> = {
+const KAFKA_QUOTA_KEYS: Readonly<Record<QuotaDirection, string>> = {
   send: 'producer_byte_rate',
   pull: 'consumer_byte_rate',
 }
 const DIRECTIONS = ['send', 'pull'] as const
 const ENTITY_TYPES = ['user', 'client-id', 'ip']
-const Match = { EXACT: 0, DEFAULT: 1, ANY: 2 } as const
+const MatchType = { EXACT: 0, DEFAULT: 1, ANY: 2 } as const
 
-/** Each entry parses and stores the whole setting. */
+/** Maximum entries in one AlterClientQuotas request. Each entry parses and stores the whole `quotas` setting. */
 const ENTRIES_MAX = 100
 
-/** Other names would be a prefix, or would end the rule. */
+/** Valid user names in a quota rule. A final `*` would mean a prefix; a space or `;` would end the rule. */
 const USER_NAME = /^[^\p{Cc}\s;]{1,128}(?<!\*)$/u
 
-/** A name of null is the default. */
+/** The entity that a quota applies to. A null name means the default entity. */
 const entity = array(struct({ type: string, name: nullable(string) }))
 const VERSIONS = { versionMin: 0, versionMax: 1, flexibleSince: 1 }
 
@@ -73,22 +73,22 @@ export const AlterClientQuotas = defineApi({
   response: struct({ throttleTimeMs: int32, entries: array(struct({ ...errorFields, entity })) }),
 })
 
-type Alteration = RequestOf<typeof AlterClientQuotas>
+type AlterQuotasRequest = RequestOf<typeof AlterClientQuotas>
 
-/** The byte rates of Kafka's users are the rules `send client:` and `pull client:` of the setting `quotas`. */
+/** Handles Kafka's user byte-rate quotas, stored as `send client:` and `pull client:` rules in `quotas`. */
 export function quotaHandlers(parts: GatewayParts): AnyHandler[] {
   return [
     defineHandler({
-      ...QUESTION,
+      ...READ_CALL_OPTIONS,
       api: DescribeClientQuotas,
       handle: (request, call) => {
-        requireCluster(parts, call, DESCRIBING)
-        return { entries: describe(settingOf(parts), request) }
+        requireCluster(parts, call, DESCRIBE_ACTIONS)
+        return { entries: describe(quotasSettingOf(parts), request) }
       },
       refuse: (_, error) => error,
     }),
     defineHandler({
-      ...CHANGE,
+      ...CHANGE_CALL_OPTIONS,
       api: AlterClientQuotas,
       audit: ({ entries, validateOnly }, response) =>
         (validateOnly ? [] : entries.slice(0, ENTRIES_MAX)).map(({ changes, entity: [first] }, index) => ({
@@ -113,7 +113,7 @@ export function quotaHandlers(parts: GatewayParts): AnyHandler[] {
   ]
 }
 
-function settingOf({ server }: GatewayParts): string {
+function quotasSettingOf({ server }: GatewayParts): string {
   return server.config.properties()[QUOTAS_SETTING] ?? ''
 }
 
@@ -122,13 +122,15 @@ function describe(
   { components, isStrict }: RequestOf<typeof DescribeClientQuotas>,
 ): ResponseOf<typeof DescribeClientQuotas>['entries'] {
   const types = new Set(components.map(({ type }) => type).filter((type) => ENTITY_TYPES.includes(type)))
-  if (types.size < components.length || components.some(({ match }) => match < 0 || match > Match.ANY))
-    throw invalid(`a filter may have each of ${ENTITY_TYPES.join(', ')} once, with a match type from 0 to 2`)
+  if (types.size < components.length || components.some(({ match }) => match < 0 || match > MatchType.ANY))
+    throw invalidRequest(
+      `a filter may have each of ${ENTITY_TYPES.join(', ')} once, with a match type from 0 to 2`,
+    )
   if (isStrict && components.length === 0) return []
   const isWanted = (user: string | null): boolean =>
     components.every(
       ({ match, name, type }) =>
-        type === 'user' && (match === Match.ANY || user === (match === Match.EXACT ? name : null)),
+        type === 'user' && (match === MatchType.ANY || user === (match === MatchType.EXACT ? name : null)),
     )
   const rules = parseQuotaRules(setting).filter(
     ({ bytes, kind, name }) =>
@@ -136,14 +138,14 @@ function describe(
   )
   return [...groupedBy(rules, ({ name }) => name)].flatMap(([written, own]) => {
     const name = written === '*' ? null : written
-    const values = own.map(({ bytes, direction }) => ({ key: KEYS[direction], value: bytes }))
+    const values = own.map(({ bytes, direction }) => ({ key: KAFKA_QUOTA_KEYS[direction], value: bytes }))
     return isWanted(name) ? [{ entity: [{ type: 'user', name }], values }] : []
   })
 }
 
 async function alter(
   parts: GatewayParts,
-  { entries, validateOnly }: Alteration,
+  { entries, validateOnly }: AlterQuotasRequest,
 ): Promise<(ErrorFields | undefined)[]> {
   const { config, others } = parts.server
   const { catalogue } = parts.broker
@@ -151,13 +153,13 @@ async function alter(
   const applied: ClientRate[] = []
   const errors = await resultsOf(parts, entries, async (entry): Promise<undefined> => {
     const rates = ratesOf(entry)
-    const setting = rates.reduce(withClientRate, settingOf(parts))
-    refusingWith(ErrorCode.INVALID_REQUEST, () => parseQuotaRules(setting))
+    const setting = rates.reduce(withClientRate, quotasSettingOf(parts))
+    withKafkaErrorCode(ErrorCode.INVALID_REQUEST, () => parseQuotaRules(setting))
     const feature = featureOfQuotas(setting)
     if (feature && !parts.broker.store.features.allows(feature))
       throw new Refusal(
         ErrorCode.UNSUPPORTED_VERSION,
-        `${KEYS.pull} needs feature level ${feature.level}. Run: ternmq cluster upgrade`,
+        `${KAFKA_QUOTA_KEYS.pull} needs feature level ${feature.level}. Run: ternmq cluster upgrade`,
       )
     if (validateOnly) return
     await changeQuotas(catalogue, config, (before) => rates.reduce(withClientRate, before))
@@ -167,23 +169,31 @@ async function alter(
   const missed = await others.changeSetting(QUOTAS_SETTING, (before) =>
     applied.reduce(withClientRate, before),
   )
-  return errors.map((error) => error ?? missOf(missed))
+  return errors.map((error) => error ?? partlyAppliedErrorOf(missed))
 }
 
-function ratesOf({ changes, entity: [user, ...others] }: Alteration['entries'][number]): ClientRate[] {
+function ratesOf({
+  changes,
+  entity: [user, ...others],
+}: AlterQuotasRequest['entries'][number]): ClientRate[] {
   if (user?.type !== 'user' || others.length > 0)
-    throw invalid('TernMQ has quotas for users, but none for client ids or for the connections of an address')
+    throw invalidRequest(
+      'TernMQ has quotas for users, but none for client ids or for the connections of an address',
+    )
   if (user.name !== null && !USER_NAME.test(user.name))
-    throw invalid(
+    throw invalidRequest(
       'the user name of a quota must have 1 to 128 characters, without spaces, semicolons or a final star',
     )
   if (new Set(changes.map(({ key }) => key)).size < changes.length)
-    throw invalid('the request changes a quota twice')
+    throw invalidRequest('the request changes a quota twice')
   return changes.map(({ isRemoved, key, value }) => {
-    const direction = DIRECTIONS.find((each) => KEYS[each] === key)
-    if (!direction) throw invalid(`the quota must be ${KEYS.send} or ${KEYS.pull}, got ${key.slice(0, 60)}`)
+    const direction = DIRECTIONS.find((each) => KAFKA_QUOTA_KEYS[each] === key)
+    if (!direction)
+      throw invalidRequest(
+        `the quota must be ${KAFKA_QUOTA_KEYS.send} or ${KAFKA_QUOTA_KEYS.pull}, got ${key.slice(0, 60)}`,
+      )
     if (!isRemoved && !(Number.isSafeInteger(value) && value > 0))
-      throw invalid(`${key} must be an integer from 1 to ${Number.MAX_SAFE_INTEGER}, got ${value}`)
+      throw invalidRequest(`${key} must be an integer from 1 to ${Number.MAX_SAFE_INTEGER}, got ${value}`)
     return { direction, name: user.name ?? '*', bytes: isRemoved ? Number.POSITIVE_INFINITY : value }
   })
 }

@@ -3,12 +3,12 @@ import { kafkaGroupOf, kafkaTopicOf } from '../../model/names.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { array, int8, int16, int32, since, string, struct } from '../codec/schema.ts'
-import { READS } from '../groups/group-access.ts'
+import { READ_ACTIONS } from '../groups/group-access.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicNamesOf } from '../kafka-topic.ts'
 import { isVisible } from '../partitions.ts'
 import { ResourceType } from '../topics/describe-configs.ts'
-import { SEEING } from '../topics/metadata.ts'
+import { TOPIC_VISIBILITY_ACTIONS } from '../topics/metadata.ts'
 
 /** Version 0 lists only subscriptions to client metrics, which this broker does not have. */
 export const ListConfigResources = defineApi({
@@ -48,12 +48,12 @@ function namesOf({ broker, cluster, state }: GatewayParts, type: number, caller:
   if (type === ResourceType.BROKER) return cluster.nodes.map(({ id }) => String(id))
   if (type === ResourceType.GROUP)
     return [...state.groupConfigs.keys()]
-      .filter((name) => caller.mayDo(groupAccess(name, READS), true))
+      .filter((name) => caller.mayDo(groupAccess(name, READ_ACTIONS), true))
       .flatMap((name) => kafkaGroupOf(name) ?? [])
   return topicNamesOf(broker)
     .flatMap((stored) => {
       const local = broker.topics.get(stored)
       return local && !isVisible(local) ? [] : (kafkaTopicOf(stored) ?? [])
     })
-    .filter((name) => caller.mayUseTopic(name, SEEING, true))
+    .filter((name) => caller.mayUseTopic(name, TOPIC_VISIBILITY_ACTIONS, true))
 }

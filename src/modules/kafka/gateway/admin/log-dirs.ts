@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import { groupedBy } from '../../../../base/lists.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import { localBytesOf } from '../../../../broker/retention/topic-sizes.ts'
 import { kafkaTopicOf } from '../../model/names.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
@@ -21,7 +21,7 @@ import {
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 import { findTopic, isTopic, isVisible } from '../partitions.ts'
-import { DESCRIBING, requireCluster, topicPartitions } from './admin-call.ts'
+import { DESCRIBE_ACTIONS, requireCluster, topicPartitions } from './admin-call.ts'
 
 export const DescribeLogDirs = defineApi({
   key: 35,
@@ -70,7 +70,7 @@ export const AlterReplicaLogDirs = defineApi({
 
 type SizedTopic = Draft<ResponseOf<typeof DescribeLogDirs>['dirs'][number]['topics'][number]>
 
-/** Each broker reports its own store as one directory, so nothing can move. */
+/** Handles the log directory calls. A broker reports its store as one directory, so no replica can move. */
 export function logDirHandlers(parts: GatewayParts): AnyHandler[] {
   const { host, store } = parts.broker
   const local = { role: 'any', permissions: 'perItem', audit: 'none', skipsBarrier: true } as const
@@ -79,7 +79,7 @@ export function logDirHandlers(parts: GatewayParts): AnyHandler[] {
       ...local,
       api: DescribeLogDirs,
       handle: async (request, call) => {
-        requireCluster(parts, call, DESCRIBING)
+        requireCluster(parts, call, DESCRIBE_ACTIONS)
         const path = store.settings.rootDir
         return { dirs: [{ path, ...host.disk.space(path), topics: await sizesOf(parts, request) }] }
       },
@@ -90,7 +90,7 @@ export function logDirHandlers(parts: GatewayParts): AnyHandler[] {
       api: AlterReplicaLogDirs,
       handle: (request, call) => {
         requireCluster(parts, call, ['Update'])
-        return moved(request, ({ name, partition, path }) => {
+        return moveResponseOf(request, ({ name, partition, path }) => {
           if (path !== store.settings.rootDir) return ErrorCode.LOG_DIR_NOT_FOUND
           const topic = findTopic(parts, name)
           return isTopic(topic) && topic.queueOf(partition) >= 0
@@ -98,12 +98,12 @@ export function logDirHandlers(parts: GatewayParts): AnyHandler[] {
             : ErrorCode.REPLICA_NOT_AVAILABLE
         })
       },
-      refuse: (request, { errorCode }) => moved(request, () => errorCode),
+      refuse: (request, { errorCode }) => moveResponseOf(request, () => errorCode),
     }),
   ]
 }
 
-/** As in Kafka, unknown partitions are left out, and repeated ones appear once. */
+/** Returns the partition sizes. As in Kafka, unknown partitions are left out, and repeated ones appear once. */
 async function sizesOf(
   { broker }: GatewayParts,
   { topics }: RequestOf<typeof DescribeLogDirs>,
@@ -111,7 +111,7 @@ async function sizesOf(
   const asked = topics && groupedBy(topics, ({ name }) => name)
   const slices = new WorkSlices(broker.host.clock)
   const sizeOf = async (topic: string, queueId: number): Promise<number> => {
-    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     if (!broker.store.isOpen) throw new MqError('shuttingDown', 'the broker is shutting down')
     const queue = broker.store.queues.existing(topic, queueId)
     return queue ? localBytesOf(await broker.retention.sizes.ofQueue(queue)) : 0
@@ -131,7 +131,7 @@ async function sizesOf(
   return sized
 }
 
-function moved(
+function moveResponseOf(
   { dirs }: RequestOf<typeof AlterReplicaLogDirs>,
   codeOf: (move: { path: string; name: string; partition: number }) => number,
 ): Draft<ResponseOf<typeof AlterReplicaLogDirs>> {

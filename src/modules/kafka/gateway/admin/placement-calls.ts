@@ -18,12 +18,18 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import type { ErrorFields } from '../refusal.ts'
 import { replicaIdsOf } from '../topics/cluster-calls.ts'
-import { CHANGE, DESCRIBING, errorFields, requireCluster, topicPartitions } from './admin-call.ts'
+import {
+  CHANGE_CALL_OPTIONS,
+  DESCRIBE_ACTIONS,
+  errorFields,
+  requireCluster,
+  topicPartitions,
+} from './admin-call.ts'
 
-const results = array(
+const topicResults = array(
   struct({ name: string, partitions: array(struct({ partition: int32, ...errorFields })) }),
 )
-const ids = array(int32)
+const brokerIds = array(int32)
 
 export const ElectLeaders = defineApi({
   key: 43,
@@ -32,7 +38,7 @@ export const ElectLeaders = defineApi({
   versionMax: 2,
   flexibleSince: 2,
   request: struct({ electionType: since(1, int8), topics: nullable(topicPartitions), timeoutMs: int32 }),
-  response: struct({ throttleTimeMs: int32, errorCode: since(1, int16), topics: results }),
+  response: struct({ throttleTimeMs: int32, errorCode: since(1, int16), topics: topicResults }),
 })
 
 export const AlterPartitionReassignments = defineApi({
@@ -45,14 +51,17 @@ export const AlterPartitionReassignments = defineApi({
     timeoutMs: int32,
     mayChangeFactor: since(1, bool),
     topics: array(
-      struct({ name: string, partitions: array(struct({ partition: int32, replicas: nullable(ids) })) }),
+      struct({
+        name: string,
+        partitions: array(struct({ partition: int32, replicas: nullable(brokerIds) })),
+      }),
     ),
   }),
   response: struct({
     throttleTimeMs: int32,
     mayChangeFactor: since(1, bool),
     ...errorFields,
-    topics: results,
+    topics: topicResults,
   }),
 })
 
@@ -69,7 +78,9 @@ export const ListPartitionReassignments = defineApi({
     topics: array(
       struct({
         name: string,
-        partitions: array(struct({ partition: int32, replicas: ids, adding: ids, removing: ids })),
+        partitions: array(
+          struct({ partition: int32, replicas: brokerIds, adding: brokerIds, removing: brokerIds }),
+        ),
       }),
     ),
   }),
@@ -77,7 +88,7 @@ export const ListPartitionReassignments = defineApi({
 
 type Outcome = Partial<ErrorFields>
 
-/** A partition stays in its group, whose leader leads it. So these calls change nothing. */
+/** Handles leader election and reassignment calls. They change nothing: a partition stays in its broker group. */
 export function placementHandlers(parts: GatewayParts): AnyHandler[] {
   const atGroup = (name: string, partition: number, outcomeAt: (group: string) => Outcome): Outcome => {
     const topic = findTopic(parts, name)
@@ -87,18 +98,23 @@ export function placementHandlers(parts: GatewayParts): AnyHandler[] {
   }
   return [
     defineHandler({
-      ...CHANGE,
+      ...CHANGE_CALL_OPTIONS,
       api: ElectLeaders,
       audit: 'none',
       handle: ({ topics }, call) => {
         requireCluster(parts, call, ['Update'])
         const notNeeded = { errorCode: ErrorCode.ELECTION_NOT_NEEDED }
-        return { topics: elected(topics, (name, partition) => atGroup(name, partition, () => notNeeded)) }
+        return {
+          topics: electionResultsOf(topics, (name, partition) => atGroup(name, partition, () => notNeeded)),
+        }
       },
-      refuse: ({ topics }, { errorCode }) => ({ errorCode, topics: elected(topics, () => ({ errorCode })) }),
+      refuse: ({ topics }, { errorCode }) => ({
+        errorCode,
+        topics: electionResultsOf(topics, () => ({ errorCode })),
+      }),
     }),
     defineHandler({
-      ...CHANGE,
+      ...CHANGE_CALL_OPTIONS,
       api: AlterPartitionReassignments,
       audit: 'none',
       handle: async (request, call) => {
@@ -109,7 +125,7 @@ export function placementHandlers(parts: GatewayParts): AnyHandler[] {
           name,
           partitions: partitions.map(({ partition, replicas }) => ({
             partition,
-            ...atGroup(name, partition, (group) => reassigned(replicas, presentAt(group))),
+            ...atGroup(name, partition, (group) => reassignmentOutcomeOf(replicas, presentAt(group))),
           })),
         }))
         return { mayChangeFactor: request.mayChangeFactor, topics }
@@ -123,7 +139,7 @@ export function placementHandlers(parts: GatewayParts): AnyHandler[] {
       audit: 'none',
       skipsBarrier: true,
       handle: (_, call) => {
-        requireCluster(parts, call, DESCRIBING)
+        requireCluster(parts, call, DESCRIBE_ACTIONS)
         return {}
       },
       refuse: (_, error) => error,
@@ -131,19 +147,19 @@ export function placementHandlers(parts: GatewayParts): AnyHandler[] {
   ]
 }
 
-/** @param topics null for all partitions. Kafka then omits those that need no election */
-function elected(
+/** Builds the ElectLeaders results. Null `topics` (all) gives none: Kafka omits those that need no election. */
+function electionResultsOf(
   topics: ValueOf<typeof topicPartitions> | null,
   outcomeOf: (name: string, partition: number) => Outcome,
-): Draft<ValueOf<typeof results>> {
+): Draft<ValueOf<typeof topicResults>> {
   return (topics ?? []).map(({ name, partitions }) => ({
     name,
     partitions: partitions.map((partition) => ({ partition, ...outcomeOf(name, partition) })),
   }))
 }
 
-/** @param replicas null cancels a reassignment */
-function reassigned(replicas: readonly number[] | null, present: string): Outcome {
+/** The outcome of a reassignment. Only the current replica list is accepted; null `replicas` is a cancellation. */
+function reassignmentOutcomeOf(replicas: readonly number[] | null, present: string): Outcome {
   if (!replicas) return { errorCode: ErrorCode.NO_REASSIGNMENT_IN_PROGRESS }
   if (replicas.join() === present) return {}
   return {

@@ -1,5 +1,5 @@
-// Calls without an equivalent. Some clients send them without a look at ApiVersions, and do not recover from a closed
-// connection. The schemas have only what an error response needs.
+// Kafka calls that TernMQ does not support. Some clients send them without checking ApiVersions, and do not recover
+// from a closed connection. The schemas have only what an error response needs.
 import { type AnyHandler, defineHandler } from '../call.ts'
 import type { Api } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -24,17 +24,17 @@ import {
 import type { ErrorFields } from '../refusal.ts'
 import { errorFields, topicPartitions } from './admin-call.ts'
 
-const unread: Type<object> = { ...struct({}), read: () => ({}) }
+const ignoredRequestBody: Type<object> = { ...struct({}), read: () => ({}) }
 const emptyList = array(int8)
 const nullStruct = withDefault(int8, -1)
-const throttled = { throttleTimeMs: int32 }
-const failure = { ...throttled, ...errorFields }
+const throttleField = { throttleTimeMs: int32 }
+const failureFields = { ...throttleField, ...errorFields }
 
 type Fields = Record<string, Type<unknown>>
-type Head = readonly [key: number, name: string, versionMax: number]
+type ApiHead = readonly [key: number, name: string, versionMax: number]
 
 export const REFUSED_CALLS: readonly AnyHandler[] = [
-  tokenCall([38, 'CreateDelegationToken', 3], {
+  refusedTokenCall([38, 'CreateDelegationToken', 3], {
     ownerType: string,
     owner: string,
     requesterType: since(3, string),
@@ -45,27 +45,27 @@ export const REFUSED_CALLS: readonly AnyHandler[] = [
     id: string,
     hmac: bytes,
   }),
-  tokenCall([39, 'RenewDelegationToken', 2], { expiryMs: int64 }),
-  tokenCall([40, 'ExpireDelegationToken', 2], { expiryMs: int64 }),
-  tokenCall([41, 'DescribeDelegationToken', 3], { tokens: emptyList }),
-  wholeCall([55, 'DescribeQuorum', 2], {
+  refusedTokenCall([39, 'RenewDelegationToken', 2], { expiryMs: int64 }),
+  refusedTokenCall([40, 'ExpireDelegationToken', 2], { expiryMs: int64 }),
+  refusedTokenCall([41, 'DescribeDelegationToken', 3], { tokens: emptyList }),
+  unsupportedSimpleCall([55, 'DescribeQuorum', 2], {
     errorCode: int16,
     errorMessage: since(2, nullable(string)),
     topics: emptyList,
     nodes: since(2, emptyList),
   }),
-  wholeCall([57, 'UpdateFeatures', 2], { ...failure, results: until(1, emptyList) }),
-  wholeCall([64, 'UnregisterBroker', 0], failure),
-  wholeCall([80, 'AddRaftVoter', 1], failure),
-  wholeCall([81, 'RemoveRaftVoter', 0], failure),
-  groupDescription([89, 'StreamsGroupDescribe', 0], nullStruct),
-  unsupported(
+  unsupportedSimpleCall([57, 'UpdateFeatures', 2], { ...failureFields, results: until(1, emptyList) }),
+  unsupportedSimpleCall([64, 'UnregisterBroker', 0], failureFields),
+  unsupportedSimpleCall([80, 'AddRaftVoter', 1], failureFields),
+  unsupportedSimpleCall([81, 'RemoveRaftVoter', 0], failureFields),
+  unsupportedGroupDescribe([89, 'StreamsGroupDescribe', 0], nullStruct),
+  unsupportedCall(
     [75, 'DescribeTopicPartitions', 0],
     {
-      // the first field of the request
+      // Only the first field of the request, the topic list, is read.
       request: array(struct({ name: string })),
       response: struct({
-        ...throttled,
+        ...throttleField,
         topics: array(
           struct({
             errorCode: int16,
@@ -79,12 +79,12 @@ export const REFUSED_CALLS: readonly AnyHandler[] = [
         cursor: nullStruct,
       }),
     },
-    // without an entry, a request for all topics would seem to have found none
+    // Add one error entry, or a request for all topics would look like a success with no topics.
     (topics, { errorCode }) => ({
       topics: topics.length > 0 ? topics.map(({ name }) => ({ name, errorCode })) : [{ errorCode }],
     }),
   ),
-  unsupported(
+  unsupportedCall(
     [27, 'WriteTxnMarkers', 2],
     {
       flexibleSince: 1,
@@ -123,20 +123,32 @@ export const REFUSED_CALLS: readonly AnyHandler[] = [
   ),
 ]
 
-/** Responds as a Kafka broker without a key for tokens. */
-function tokenCall([key, name, versionMax]: Head, fields: Fields): AnyHandler {
-  const response = struct({ errorCode: int16, ...fields, ...throttled })
-  const api = { key, name, versionMin: 0, versionMax, flexibleSince: 2, request: unread, response }
-  return refusing(api, ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED, (_, { errorCode }) => ({ errorCode }))
+/** Creates a handler for a delegation token call. It responds like a Kafka broker that has tokens disabled. */
+function refusedTokenCall([key, name, versionMax]: ApiHead, fields: Fields): AnyHandler {
+  const response = struct({ errorCode: int16, ...fields, ...throttleField })
+  const api = {
+    key,
+    name,
+    versionMin: 0,
+    versionMax,
+    flexibleSince: 2,
+    request: ignoredRequestBody,
+    response,
+  }
+  return refusingHandler(api, ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED, (_, { errorCode }) => ({ errorCode }))
 }
 
-/** A call with one error code for the whole request. */
-function wholeCall(head: Head, fields: Fields): AnyHandler {
-  return unsupported<object, object>(head, { request: unread, response: struct(fields) }, (_, error) => error)
+/** Creates a handler for an unsupported call whose response has one top-level error code. */
+function unsupportedSimpleCall(head: ApiHead, fields: Fields): AnyHandler {
+  return unsupportedCall<object, object>(
+    head,
+    { request: ignoredRequestBody, response: struct(fields) },
+    (_, error) => error,
+  )
 }
 
-/** @param detail the assignor or the topology */
-function groupDescription(head: Head, detail: Type<unknown>): AnyHandler {
+/** Creates a handler for an unsupported describe-group call. @param detail the assignor or topology field */
+function unsupportedGroupDescribe(head: ApiHead, detail: Type<unknown>): AnyHandler {
   const group = struct({
     ...errorFields,
     id: string,
@@ -148,28 +160,30 @@ function groupDescription(head: Head, detail: Type<unknown>): AnyHandler {
     operations: int32,
   })
   const request = struct({ ids: array(string), includeOperations: bool })
-  const response = struct({ ...throttled, groups: array(group) })
-  return unsupported(head, { request, response }, ({ ids }, { errorCode }) => ({
+  const response = struct({ ...throttleField, groups: array(group) })
+  return unsupportedCall(head, { request, response }, ({ ids }, { errorCode }) => ({
     groups: ids.map((id) => ({ id, errorCode })),
   }))
 }
 
-type Refuse<Request, Response> = NoInfer<(request: Request, error: ErrorFields) => Draft<Response>>
+type ErrorResponseBuilder<Request, Response> = NoInfer<
+  (request: Request, error: ErrorFields) => Draft<Response>
+>
 
-/** ApiVersions omits such a call, so that clients choose an older one if they can. */
-function unsupported<Request, Response>(
-  [key, name, versionMax]: Head,
+/** Creates a handler that returns UNSUPPORTED_VERSION. ApiVersions omits the call, so clients can fall back. */
+function unsupportedCall<Request, Response>(
+  [key, name, versionMax]: ApiHead,
   layout: { request: Type<Request>; response: Type<Response>; flexibleSince?: number },
-  refuse: Refuse<Request, Response>,
+  refuse: ErrorResponseBuilder<Request, Response>,
 ): AnyHandler {
   const api = { key, name, versionMin: 0, versionMax, flexibleSince: 0, isUnlisted: true, ...layout }
-  return refusing(api, ErrorCode.UNSUPPORTED_VERSION, refuse)
+  return refusingHandler(api, ErrorCode.UNSUPPORTED_VERSION, refuse)
 }
 
-function refusing<Request, Response>(
+function refusingHandler<Request, Response>(
   api: Api<Request, Response>,
   errorCode: number,
-  refuse: Refuse<Request, Response>,
+  refuse: ErrorResponseBuilder<Request, Response>,
 ): AnyHandler {
   const error = { errorCode, errorMessage: `TernMQ has no equivalent of ${api.name}` }
   return defineHandler<Request, Response>({

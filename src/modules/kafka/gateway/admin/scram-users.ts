@@ -17,18 +17,18 @@ import { array, bytes, type Draft, int8, int32, nullable, string, struct } from 
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import {
-  CHANGE,
+  CHANGE_CALL_OPTIONS,
   changeAccounts,
-  DESCRIBING,
+  DESCRIBE_ACTIONS,
   errorFields,
-  invalid,
+  invalidRequest,
   limitItems,
-  QUESTION,
-  refusingWith,
+  READ_CALL_OPTIONS,
   requireCluster,
+  withKafkaErrorCode,
 } from './admin-call.ts'
 
-/** Both mechanisms, for as many users as one request may change. */
+/** Maximum credential changes in one request: two SCRAM mechanisms for each of 10,000 users. */
 const CHANGES_MAX = 20_000
 
 /** As in Kafka's ScramMechanism. */
@@ -71,24 +71,24 @@ export const AlterUserScramCredentials = defineApi({
   response: struct({ throttleTimeMs: int32, results: array(struct({ name: string, ...errorFields })) }),
 })
 
-type Alteration = RequestOf<typeof AlterUserScramCredentials>
-type Upsertion = Alteration['upsertions'][number]
-type Change = { readonly name: string; readonly mechanism: number; readonly upsertion?: Upsertion }
+type AlterCredentialsRequest = RequestOf<typeof AlterUserScramCredentials>
+type Upsertion = AlterCredentialsRequest['upsertions'][number]
+type CredentialChange = { readonly name: string; readonly mechanism: number; readonly upsertion?: Upsertion }
 type Described = ResponseOf<typeof DescribeUserScramCredentials>['results'][number]
 
 export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
   return [
     defineHandler({
-      ...QUESTION,
+      ...READ_CALL_OPTIONS,
       api: DescribeUserScramCredentials,
       handle: ({ users }, call) => {
-        requireCluster(parts, call, DESCRIBING)
+        requireCluster(parts, call, DESCRIBE_ACTIONS)
         return { results: describe(parts, users ?? []) }
       },
       refuse: (_, error) => error,
     }),
     defineHandler({
-      ...CHANGE,
+      ...CHANGE_CALL_OPTIONS,
       api: AlterUserScramCredentials,
       audit: (request, { results }) =>
         changesByUser(firstChangesOf(request)).map(([name, changes], index) => ({
@@ -117,7 +117,7 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
   ]
 }
 
-/** @param asked empty for all users */
+/** Describes the SCRAM credentials of users. @param asked empty for all users */
 function describe({ server }: GatewayParts, asked: readonly { readonly name: string }[]): Draft<Described>[] {
   const users = server.accounts?.users
   if (asked.length === 0)
@@ -139,7 +139,7 @@ function describe({ server }: GatewayParts, asked: readonly { readonly name: str
   })
 }
 
-/** A user with a password can use both mechanisms. */
+/** Lists a user's SCRAM credentials. A user with a password, instead of hashes, can use both mechanisms. */
 function credentialsOf({ hashes }: User): Described['credentials'] {
   return SCRAM_HASHES.flatMap((hash) => {
     const iterations = hashes ? hashes[hash]?.iterations : SCRAM_ITERATIONS
@@ -147,52 +147,56 @@ function credentialsOf({ hashes }: User): Described['credentials'] {
   })
 }
 
-/** A request with more is refused as a whole. */
-function firstChangesOf({ deletions, upsertions }: Alteration): Alteration {
+/** Cuts a request to `CHANGES_MAX` changes for the audit log. A larger request is refused as a whole. */
+function firstChangesOf({ deletions, upsertions }: AlterCredentialsRequest): AlterCredentialsRequest {
   return { deletions: deletions.slice(0, CHANGES_MAX), upsertions: upsertions.slice(0, CHANGES_MAX) }
 }
 
-function changesByUser({ deletions, upsertions }: Alteration): [string, Change[]][] {
+function changesByUser({ deletions, upsertions }: AlterCredentialsRequest): [string, CredentialChange[]][] {
   const added = upsertions.map((upsertion) => ({
     name: upsertion.name,
     mechanism: upsertion.mechanism,
     upsertion,
   }))
-  return [...groupedBy<Change>([...deletions, ...added], ({ name }) => name)]
+  return [...groupedBy<CredentialChange>([...deletions, ...added], ({ name }) => name)]
 }
 
 function alter(
   { broker, cluster, server: { accounts } }: GatewayParts,
   names: { readonly by: string; readonly username: string },
-  changes: readonly Change[],
+  changes: readonly CredentialChange[],
 ): Promise<undefined> | undefined {
   const { username } = names
   if (!accounts)
     throw new Refusal(ErrorCode.SECURITY_DISABLED, 'this broker has no users: set authenticationEnabled')
-  refusingWith(ErrorCode.UNACCEPTABLE_CREDENTIAL, () => checkUsername(username))
+  withKafkaErrorCode(ErrorCode.UNACCEPTABLE_CREDENTIAL, () => checkUsername(username))
   const { authority, copies, directory } = accounts
   return directory.change([username], ({ users }) => {
-    refusingWith(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, () => checkMayChange({ authority, users }, names))
+    withKafkaErrorCode(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, () =>
+      checkMayChange({ authority, users }, names),
+    )
     const known = users.get(username)
-    // a replaced password would lock out the user's other clients, and a kept one would defeat the rotation
+    // Refuse password users: replacing the password locks out other clients, and keeping it defeats the rotation.
     if ([known, authority.principal(username)].some((each) => each && !each.hashes))
-      throw unacceptable(
+      throw unacceptableCredential(
         `${username} has a password, which other protocols need. Use ternmq acl update-user or delete-user`,
       )
-    const hashes = changed(known?.hashes ?? {}, changes)
+    const hashes = changedCredentials(known?.hashes ?? {}, changes)
     if (
       !(copies || directory.isShared) &&
       cluster.nodes.length > 1 &&
       changes.some(({ upsertion }) => upsertion)
     )
-      throw invalid('the replicas of this broker would not get the user: give them all the same haSecret')
-    refusingWith(ErrorCode.UNSUPPORTED_VERSION, () => broker.store.features.use(HASHED_USERS))
-    if (!known) refusingWith(ErrorCode.POLICY_VIOLATION, () => accounts.users.checkRoom())
+      throw invalidRequest(
+        'the replicas of this broker would not get the user: give them all the same haSecret',
+      )
+    withKafkaErrorCode(ErrorCode.UNSUPPORTED_VERSION, () => broker.store.features.use(HASHED_USERS))
+    if (!known) withKafkaErrorCode(ErrorCode.POLICY_VIOLATION, () => accounts.users.checkRoom())
     users[known ? 'update' : 'create'](username, { hashes })
   })
 }
 
-function changed(before: PasswordHashes, changes: readonly Change[]): ScramCredentials {
+function changedCredentials(before: PasswordHashes, changes: readonly CredentialChange[]): ScramCredentials {
   const given: { [Hash in ScramHash]?: ScramCredential | undefined } = {}
   for (const { mechanism, upsertion } of changes) {
     const hash = SCRAM_HASHES.find((each) => MECHANISMS[each] === mechanism)
@@ -204,20 +208,22 @@ function changed(before: PasswordHashes, changes: readonly Change[]): ScramCrede
       throw new Refusal(ErrorCode.RESOURCE_NOT_FOUND, 'the user has no credential for this mechanism')
     given[hash] = upsertion && credentialOf(hash, upsertion)
   }
-  // an imported RabbitMQ hash would keep the old password valid for AMQP
+  // Drop an imported RabbitMQ hash, which would keep the old password valid for AMQP.
   const { salted: _replaced, ...kept } = before
   return { ...kept, ...given }
 }
 
 function credentialOf(hash: ScramHash, { iterations, salt, saltedPassword }: Upsertion): ScramCredential {
   if (iterations < SCRAM_ITERATIONS || iterations > ITERATIONS_MAX)
-    throw unacceptable(`iterations must be from ${SCRAM_ITERATIONS} to ${ITERATIONS_MAX}, got ${iterations}`)
+    throw unacceptableCredential(
+      `iterations must be from ${SCRAM_ITERATIONS} to ${ITERATIONS_MAX}, got ${iterations}`,
+    )
   if (salt.length === 0 || salt.length > SALT_BYTES_MAX)
-    throw unacceptable(`the salt must have 1 to ${SALT_BYTES_MAX} bytes, got ${salt.length}`)
-  if (saltedPassword.length === 0) throw unacceptable('the salted password is empty')
+    throw unacceptableCredential(`the salt must have 1 to ${SALT_BYTES_MAX} bytes, got ${salt.length}`)
+  if (saltedPassword.length === 0) throw unacceptableCredential('the salted password is empty')
   return { salt, iterations, ...keyOfSalted(hash, saltedPassword) }
 }
 
-function unacceptable(reason: string): Refusal {
+function unacceptableCredential(reason: string): Refusal {
   return new Refusal(ErrorCode.UNACCEPTABLE_CREDENTIAL, reason)
 }

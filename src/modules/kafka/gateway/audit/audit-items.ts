@@ -1,14 +1,14 @@
-// The parts of audit entries. The results of a response are in the order of its request.
+// Helpers that build audit log items. The results in a response have the same order as the request's items.
 
 import { storedGroupOf, storedTopicOf } from '../../model/names.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 
-/** A part of a call, with its outcome. */
+/** One item of a Kafka call, such as a topic or an ACL, with its outcome for the audit log. */
 export interface AuditItem {
-  /** `Topic:orders`, with the stored name. */
+  /** The affected resources with their stored names, such as `Topic:orders`. */
   readonly subjects: readonly string[]
   readonly errorCode: number | undefined
-  /** Shown only after a success: a value that is refused may be a secret. */
+  /** Logged only after a success, because a refused value may be a secret. */
   readonly details?: readonly string[]
 }
 
@@ -26,7 +26,7 @@ interface Config {
   readonly value: string | null
 }
 
-/** @param sign `+=` or `-=` for a change of a list */
+/** Formats a setting change as `name=value`, or `-name` for a deletion. @param sign `+=` or `-=` for a list */
 export function configText({ name, value }: Config, sign = '='): string {
   return value === null ? `-${name}` : name + sign + value
 }
@@ -37,8 +37,8 @@ export function offsetsText(
   return `offsets=${partitions.map(({ offset, partition }) => `${partition}:${offset}`).join()}`
 }
 
-/** A topic of which one partition has changed counts as changed. */
-export function errorIn({ partitions = [] }: TopicResult = {}): number | undefined {
+/** A topic's error code for the audit log. The topic counts as changed if any partition succeeded. */
+export function topicErrorCodeOf({ partitions = [] }: TopicResult = {}): number | undefined {
   return partitions.every(({ errorCode }) => errorCode) ? partitions[0]?.errorCode : ErrorCode.NONE
 }
 

@@ -3,17 +3,17 @@ import { ErrorCode, errorNameOf } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { AuditItem } from './audit-items.ts'
 
-/** The client repeats such a call at the leader, which logs it. */
+/** Errors that are not audited: the client repeats the call at the leader, which logs it. */
 const REDIRECTIONS: ReadonlySet<number> = new Set([
   ErrorCode.NOT_CONTROLLER,
   ErrorCode.NOT_COORDINATOR,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
 ])
 
-/** An entry has no room for more. */
+/** Maximum number of items shown in one audit log entry. */
 const ITEMS_SHOWN_MAX = 500
 
-/** Writes a call to the audit log as its handler declares: one entry for each outcome of its parts. */
+/** Writes a call to the audit log: one entry per distinct outcome among the items of the handler's `audit`. */
 export function auditCall(
   { api, audit, isRepeated }: AnyHandler,
   request: unknown,

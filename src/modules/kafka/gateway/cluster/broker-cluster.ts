@@ -13,23 +13,23 @@ import { kafkaState } from '../../model/kafka-state.ts'
 import type { GroupView, KafkaCluster } from '../kafka-parts.ts'
 import { isAnnounced, topicOf } from '../kafka-topic.ts'
 import { EpochFloors } from './epoch-floors.ts'
-import { GroupViews, VIEW } from './group-views.ts'
+import { GET_GROUP_VIEW, GroupViews } from './group-views.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
-import { shareHistory } from './shared-history.ts'
+import { serveHistoryChecks } from './shared-history.ts'
 import { SpreadTopics } from './spread-topics.ts'
 
-/** A response reads the nodes for each of its topics. */
+/** How long the node list is cached. One response reads the list once per topic. */
 const LIST_MS_MAX = 10
 
-/** How long a client waits for a leader, and how often a slave asks for its master meanwhile. */
+/** How long a forwarded call waits for a leader to become known. */
 const LEADER_MS_MAX = 1500
-const ASK_MS = 100
+const LEADER_POLL_MS = 100
 
-/** How long a client of a master that has just started waits for the list of its slaves. */
+/** How long a client waits for a freshly started master to list its slaves. */
 const COMPLETE_MS_MAX = 1000
 
-interface Parts {
+interface BrokerClusterParts {
   readonly broker: Broker
   readonly cluster: Cluster
   /** The address of this broker for Kafka clients. */
@@ -37,10 +37,10 @@ interface Parts {
   readonly history: NodeHistory
 }
 
-/** The cluster that one gateway shows. Its role never changes: a broker in another role gets a new gateway. */
+/** The cluster as one gateway shows it to clients. Its role is fixed: a role change creates a new gateway. */
 export class BrokerCluster implements KafkaCluster {
   readonly isLeader: boolean
-  /** Called when the gateway ends. Other brokers get an empty node list until the next one begins. */
+  /** Called when the gateway ends. Other brokers get an empty node list until the next gateway starts. */
   readonly close: () => void
   readonly #broker: Broker
   readonly #clock: Clock
@@ -53,7 +53,7 @@ export class BrokerCluster implements KafkaCluster {
   #list: (GroupView & NodeList) | undefined
   #listedMs = Number.NEGATIVE_INFINITY
 
-  constructor({ broker, cluster, history, own }: Parts) {
+  constructor({ broker, cluster, history, own }: BrokerClusterParts) {
     const { definitions, host, settings } = broker
     this.isLeader = cluster.role === 'leader'
     this.#broker = broker
@@ -71,19 +71,19 @@ export class BrokerCluster implements KafkaCluster {
     const { peers } = broker.feature(kafkaState)
     this.#views = new GroupViews(broker, peers)
     const stopView = this.isLeader
-      ? peers.serve(VIEW, () => this.#present, { awaitsCommit: false })
+      ? peers.serve(GET_GROUP_VIEW, () => this.#ownGroupView, { awaitsCommit: false })
       : undefined
-    // the ids change when the group enters
+    // Drop the cached list, because node ids change when the broker group joins the Kafka cluster.
     const unwatch = peers.watch(() => {
       this.#list = undefined
     })
     const stopNodes = cluster.calls.serve(KAFKA_NODES, (epoch) => {
-      // clients that a former master has served would ignore a lower epoch
+      // Track the caller's epoch, because clients of a former master would ignore a lower leader epoch.
       broker.history.sawEpoch(epoch)
       return this.#source.list()
     })
     this.#floors = this.isLeader ? new EpochFloors(broker, this) : undefined
-    const stopHistory = this.isLeader ? shareHistory(broker) : undefined
+    const stopHistory = this.isLeader ? serveHistoryChecks(broker) : undefined
     this.close = () => {
       for (const stop of [stopView, unwatch, stopNodes, stopHistory, this.#floors?.close]) stop?.()
     }
@@ -98,15 +98,15 @@ export class BrokerCluster implements KafkaCluster {
   }
 
   get nodes(): readonly KafkaNode[] {
-    return this.#views.around(this.#present).nodes
+    return this.#views.withAllGroups(this.#ownGroupView).nodes
   }
 
   get downIds(): readonly number[] {
-    return this.#views.around(this.#present).downIds
+    return this.#views.withAllGroups(this.#ownGroupView).downIds
   }
 
   viewOf(group: string): GroupView {
-    return group === this.#broker.settings.brokerName ? this.#present : this.#views.of(group)
+    return group === this.#broker.settings.brokerName ? this.#ownGroupView : this.#views.of(group)
   }
 
   refresh(): Promise<unknown> | undefined {
@@ -114,21 +114,21 @@ export class BrokerCluster implements KafkaCluster {
   }
 
   get ownId(): number {
-    return this.#present.ownId
+    return this.#ownGroupView.ownId
   }
 
   get leaderId(): number {
-    return this.#present.leaderId
+    return this.#ownGroupView.leaderId
   }
 
-  /** The catalogue knows groups that are down, and the NameServers know brokers outside the catalogue. */
+  /** Whether a topic has queues outside this Kafka cluster, by the catalogue or by the NameServers. */
   isElsewhere(topic: string): boolean {
     const shares = this.#broker.definitions.shared?.view.sharesOf(topic)
     if (shares) for (const { group } of shares) if (this.#isOutside(group)) return true
     return this.#topics.isElsewhere(topic)
   }
 
-  /** Topics name a removed group until they have other queues. */
+  /** Whether a broker group is outside the Kafka cluster. A removed group is not, although topics still name it. */
   #isOutside(group: string): boolean {
     const { catalogue } = this.#broker
     if (this.#broker.feature(kafkaState).peers.has(group)) return false
@@ -139,16 +139,16 @@ export class BrokerCluster implements KafkaCluster {
     return this.#floors?.whenReached(topics)
   }
 
-  /** Also waits for the brokers: a client keeps their list for minutes, and needs it to find a promoted slave. */
+  /** Loads topic placements and the broker list. Clients cache that list, and need it to find a promoted slave. */
   async lookUp(topics: Iterable<string>): Promise<void> {
     const source = this.#source
     if (source.isIncomplete) await waitUntil(this.#clock, () => !source.isIncomplete, COMPLETE_MS_MAX)
     await Promise.all([this.#topics.lookUp(topics), this.refresh()])
   }
 
-  /** Waits for a leader, because librdkafka's admin client does not ask again after a response without one. */
+  /** Forwards a call to the leader, waiting for one first: librdkafka's admin client does not retry without one. */
   async forward(call: ForwardedKafkaCall): Promise<Buffer | undefined> {
-    if (this.leaderId < 0) await waitUntil(this.#clock, () => this.#findsLeader(), LEADER_MS_MAX)
+    if (this.leaderId < 0) await waitUntil(this.#clock, () => this.#pollLeader(), LEADER_MS_MAX)
     if (this.leaderId < 0) return undefined
     const to = this.#cluster.leaderAddress
     if (to === '') throw new MqError('notMaster', 'the address of the leader is not known')
@@ -163,16 +163,16 @@ export class BrokerCluster implements KafkaCluster {
     }
   }
 
-  #findsLeader(): boolean {
+  #pollLeader(): boolean {
     const nowMs = this.#clock.monoMs()
-    if (nowMs - this.#askedMs >= ASK_MS) {
+    if (nowMs - this.#askedMs >= LEADER_POLL_MS) {
       this.#askedMs = nowMs
       this.#source.tick()
     }
     return this.leaderId >= 0
   }
 
-  get #present(): GroupView & NodeList {
+  get #ownGroupView(): GroupView & NodeList {
     const nowMs = this.#clock.monoMs()
     const leaderEpoch = this.#broker.history.epoch
     if (this.#list?.leaderEpoch === leaderEpoch && nowMs - this.#listedMs < LIST_MS_MAX) return this.#list

@@ -6,51 +6,52 @@ import { kafkaState } from '../../model/kafka-state.ts'
 import type { KafkaCluster } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 
-/** Beyond this, one new epoch replaces all floors. */
+/** Maximum topics with a minimum leader epoch. Beyond this, one new epoch replaces all the minimums. */
 const NAMES_MAX = 10_000
 
-/** How long Metadata waits for the epoch of another group, which may run an older release. */
+/** How long Metadata waits for another broker group, which may run an older release, to raise its epoch. */
 const WAIT_MS_MAX = 1000
 const POLL_MS = 20
 
 interface Floor {
-  /** No group has had a higher epoch, unless its clock is ahead. */
+  /** A leader epoch derived from the clock. No broker group has had a higher one, unless its clock is ahead. */
   readonly byClock: number
-  /** The highest epoch of the groups that have responded. */
+  /** The highest leader epoch among the broker groups that have responded. */
   known: number
 }
 
 /**
- * Clients ignore a partition whose leader epoch has fallen, and each group has its own. So a group begins an epoch when
- * it gets a topic whose name has lost queues during the present one. No table is needed: each later leader begins one too.
+ * Keeps a partition's leader epoch from falling, because clients would then ignore the partition. Each broker group has
+ * its own epoch, so a group starts a new one when it gets a topic whose name lost queues during the current epoch.
+ * Nothing is stored: each later leader starts a new epoch anyway.
  */
 export class EpochFloors {
-  /** Ends its work. */
+  /** Stops watching the catalogue. */
   readonly close: () => void
   readonly #broker: Broker
   readonly #cluster: Pick<KafkaCluster, 'refresh' | 'viewOf'>
   readonly #floors = new Map<string, Floor>()
 
-  /** Only for a master or leader. */
+  /** Only a master or leader creates an instance. */
   constructor(broker: Broker, cluster: Pick<KafkaCluster, 'refresh' | 'viewOf'>) {
     const { catalogue } = broker
     this.#broker = broker
     this.#cluster = cluster
     const stops = [
-      catalogue.watch(DELETED_SHARES, (key) => this.#left(key.slice(0, key.indexOf(' ')))),
-      catalogue.watch(TOPICS, (name) => this.#check(name)),
+      catalogue.watch(DELETED_SHARES, (key) => this.#onQueuesRemoved(key.slice(0, key.indexOf(' ')))),
+      catalogue.watch(TOPICS, (name) => this.#raiseIfTopicIsHere(name)),
       catalogue.watch(ANNOUNCED_TOPICS, (name) =>
-        catalogue.get(ANNOUNCED_TOPICS, name) ? this.#check(name) : this.#left(name),
+        catalogue.get(ANNOUNCED_TOPICS, name) ? this.#raiseIfTopicIsHere(name) : this.#onQueuesRemoved(name),
       ),
-      // the partitions of a removed group begin again at the others
-      catalogue.watch(CLOSED_GROUPS, () => this.#raise(this.#floorNow())),
+      // Raise the epoch, because the partitions of a removed broker group are recreated at the other groups.
+      catalogue.watch(CLOSED_GROUPS, () => this.#raise(this.#currentFloor())),
     ]
     this.close = () => {
       for (const stop of stops) stop()
     }
   }
 
-  /** Resolves when the groups of these topics show their new epochs, or after a short time. */
+  /** Resolves when the broker groups of these topics report their raised leader epochs, or after a short time. */
   async whenReached(names: Iterable<string>): Promise<void> {
     const { host, scope } = this.#broker
     const untilMs = host.clock.monoMs() + WAIT_MS_MAX
@@ -69,24 +70,24 @@ export class EpochFloors {
     return views?.some(({ leaderEpoch, leaderId }) => leaderId >= 0 && leaderEpoch < known) ?? false
   }
 
-  #left(name: string): void {
-    const floor = this.#floorNow()
+  #onQueuesRemoved(name: string): void {
+    const floor = this.#currentFloor()
     if (this.#floors.size >= NAMES_MAX) {
       this.#raise(floor)
       this.#floors.clear()
     }
     this.#floors.set(name, floor)
-    this.#check(name)
+    this.#raiseIfTopicIsHere(name)
   }
 
-  #floorNow(): Floor {
+  #currentFloor(): Floor {
     const { history, scope } = this.#broker
     const { peers } = this.#broker.feature(kafkaState)
-    const floor = { byClock: history.epochs.byClock, known: -1 }
+    const floor = { byClock: history.epochs.numberFromClock, known: -1 }
     const learn = (): void => {
       const epochs = peers.groups.map((group) => this.#cluster.viewOf(group).leaderEpoch)
       floor.known = Math.max(floor.known, highestOf(epochs))
-      // a later leader would lack this floor, and its clock would not reach it
+      // Raise the epoch now: a later leader would not know this minimum, and its clock would not reach it.
       if (floor.known > floor.byClock && !scope.isClosed) this.#raise(floor)
     }
     learn()
@@ -94,7 +95,7 @@ export class EpochFloors {
     return floor
   }
 
-  #check(name: string): void {
+  #raiseIfTopicIsHere(name: string): void {
     const floor = this.#floors.get(name)
     const { groups, own } = this.#broker.feature(kafkaState).peers
     if (floor && groups.length > 1 && topicOf(this.#broker, name)?.groups.includes(own)) this.#raise(floor)

@@ -6,11 +6,11 @@ import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
 import { readInteger } from '../../../../protocol/json/json-fields.ts'
 import { readKafkaNode } from '../../../../protocol/peer/kafka-nodes.ts'
 import { CallCode } from '../../model/call-code.ts'
-import type { Peers } from '../../model/peers.ts'
+import type { PeerGroups } from '../../model/peers.ts'
 import type { GroupView } from '../kafka-parts.ts'
 import { LISTED_MS } from './member-nodes.ts'
 
-export const VIEW = jsonCall(
+export const GET_GROUP_VIEW = jsonCall(
   CallCode.VIEW,
   () => ({}),
   (fields): GroupView => ({
@@ -21,52 +21,54 @@ export const VIEW = jsonCall(
   }),
 )
 
-const UNKNOWN: GroupView = { leaderId: -1, leaderEpoch: -1, nodes: [], downIds: [] }
+const UNKNOWN_VIEW: GroupView = { leaderId: -1, leaderEpoch: -1, nodes: [], downIds: [] }
 
-/** A view is used for this long, per group of the cluster. So a broker sends at most 100 requests per second. */
+/** A cached view stays fresh this long per broker group, so a broker sends at most 100 requests per second. */
 const FRESH_MS_PER_GROUP = 10
 const FRESH_MS_MIN = 50
 
-/** Without requests, a broker with clients renews its views this many times more rarely. */
+/** Without client requests, a broker refreshes its cached views this many times less often. */
 const IDLE_FACTOR = 100
 
-/** How long clients wait for a request: for a group's first view, for a later one, and after a failure. */
+/** How long clients wait for a view request: for a group's first view, for a later one, and after a failure. */
 const WAIT_MS = { new: 1000, known: 250, failed: 50 }
 
 const REQUEST_MS = 2500
 
-interface Watched {
+interface CachedView {
   view: GroupView
   state: keyof typeof WAIT_MS
   askedMs: number
   heardMs: number
-  /** Set during a request. Resolves when clients have waited long enough for it. */
+  /** Set while a view request is in flight. Resolves when clients should stop waiting for the response. */
   waiting: Promise<void> | undefined
 }
 
-/** What the leaders of the other groups say about their brokers. It is soft state, which needs no keeper. */
+/** Caches the broker lists that the leaders of other broker groups report. Nothing is stored in the catalogue. */
 export class GroupViews {
   readonly #broker: Pick<Broker, 'host' | 'scope'>
-  readonly #peers: Pick<Peers, 'call' | 'groups' | 'own'>
-  readonly #watched = new Map<string, Watched>()
-  /** Node ids about which it has warned. */
-  readonly #doubled = new Set<string>()
-  #all: { readonly groups: readonly string[]; readonly own: GroupView; readonly view: GroupView } | undefined
+  readonly #peers: Pick<PeerGroups, 'call' | 'groups' | 'own'>
+  readonly #cachedViews = new Map<string, CachedView>()
+  /** Duplicate node ids for which a warning has been logged. */
+  readonly #warnedDuplicateIds = new Set<string>()
+  #mergedView:
+    | { readonly groups: readonly string[]; readonly own: GroupView; readonly view: GroupView }
+    | undefined
 
-  constructor(broker: Pick<Broker, 'host' | 'scope'>, peers: Pick<Peers, 'call' | 'groups' | 'own'>) {
+  constructor(broker: Pick<Broker, 'host' | 'scope'>, peers: Pick<PeerGroups, 'call' | 'groups' | 'own'>) {
     this.#broker = broker
     this.#peers = peers
   }
 
   of(group: string): GroupView {
-    return this.#watched.get(group)?.view ?? UNKNOWN
+    return this.#cachedViews.get(group)?.view ?? UNKNOWN_VIEW
   }
 
-  /** Returns the view of the own group with the brokers of all. */
-  around(own: GroupView): GroupView {
+  /** Returns this broker group's view, extended with the brokers of all other groups. */
+  withAllGroups(own: GroupView): GroupView {
     const { groups } = this.#peers
     if (groups.length === 1) return own
-    if (this.#all?.own === own && this.#all.groups === groups) return this.#all.view
+    if (this.#mergedView?.own === own && this.#mergedView.groups === groups) return this.#mergedView.view
     const views = groups.map((group) => (group === this.#peers.own ? own : this.of(group)))
     const view = {
       ...own,
@@ -74,27 +76,27 @@ export class GroupViews {
       downIds: views.flatMap(({ downIds }) => downIds),
     }
     this.#checkIds(view)
-    this.#all = { groups, own, view }
+    this.#mergedView = { groups, own, view }
     return view
   }
 
-  /** Requests the views that are old. @returns resolves soon, also if a group is down. Undefined if all are fresh */
+  /** Refreshes stale views. @returns a promise that resolves soon even if a group is down; undefined if none */
   refresh(): Promise<unknown> | undefined {
-    const waits = this.#askOlder(1)
+    const waits = this.#requestStaleViews(1)
     return waits.length > 0 ? Promise.all(waits) : undefined
   }
 
   /** Called once per second. */
   tick(hasClients: boolean): void {
     const present = new Set(this.#peers.groups)
-    for (const group of this.#watched.keys()) if (!present.has(group)) this.#watched.delete(group)
-    if (hasClients) this.#askOlder(IDLE_FACTOR)
+    for (const group of this.#cachedViews.keys()) if (!present.has(group)) this.#cachedViews.delete(group)
+    if (hasClients) this.#requestStaleViews(IDLE_FACTOR)
   }
 
   #checkIds({ nodes }: GroupView): void {
     for (const [id, same] of groupedBy(nodes, ({ id }) => String(id))) {
-      if (same.length === 1 || this.#doubled.has(id)) continue
-      this.#doubled.add(id)
+      if (same.length === 1 || this.#warnedDuplicateIds.has(id)) continue
+      this.#warnedDuplicateIds.add(id)
       this.#broker.host.log.warn(
         { id, addresses: same.map(endpointText).join(', ') },
         'brokers have the same Kafka node id, so clients reach only one. Change the advertisedKafkaAddress of one, or use Raft member numbers below 1000',
@@ -102,33 +104,33 @@ export class GroupViews {
     }
   }
 
-  #askOlder(factor: number): Promise<void>[] {
+  #requestStaleViews(factor: number): Promise<void>[] {
     const { groups, own } = this.#peers
     const { host, scope } = this.#broker
     const nowMs = host.clock.monoMs()
     const ageMsMax = factor * Math.max(FRESH_MS_MIN, FRESH_MS_PER_GROUP * groups.length)
     return groups.flatMap((group) => {
       if (group === own) return []
-      const watched = this.#watched.get(group) ?? {
-        view: UNKNOWN,
+      const watched = this.#cachedViews.get(group) ?? {
+        view: UNKNOWN_VIEW,
         state: 'new',
         askedMs: Number.NEGATIVE_INFINITY,
         heardMs: nowMs,
         waiting: undefined,
       }
-      this.#watched.set(group, watched)
+      this.#cachedViews.set(group, watched)
       if (!watched.waiting && nowMs - watched.askedMs >= ageMsMax) {
         watched.askedMs = nowMs
-        watched.waiting = scope.sleep(WAIT_MS[watched.state], this.#ask(group, watched))
+        watched.waiting = scope.sleep(WAIT_MS[watched.state], this.#requestView(group, watched))
       }
       return watched.waiting ?? []
     })
   }
 
-  async #ask(group: string, watched: Watched): Promise<void> {
+  async #requestView(group: string, watched: CachedView): Promise<void> {
     const { clock, log } = this.#broker.host
     try {
-      watched.view = await this.#peers.call(group, VIEW, {}, REQUEST_MS)
+      watched.view = await this.#peers.call(group, GET_GROUP_VIEW, {}, REQUEST_MS)
       watched.state = 'known'
       watched.heardMs = clock.monoMs()
     } catch (error) {
@@ -137,7 +139,7 @@ export class GroupViews {
       watched.state = 'failed'
     }
     watched.waiting = undefined
-    this.#all = undefined
+    this.#mergedView = undefined
   }
 }
 

@@ -7,18 +7,18 @@ import type { KafkaAddress, KafkaNode } from '../../../../protocol/model/kafka-n
 import type { NodeList, NodeSource } from './node-source.ts'
 
 /**
- * A broker stays listed for this long after its last sign. librdkafka 2.16 can wait for ever in a transaction if the
- * last coordinator of its group leaves the list before it has found the next one.
+ * A broker stays listed this long after the last contact. librdkafka 2.16 can hang in a transaction if its last group
+ * coordinator leaves the broker list before the client has found the next one.
  */
 export const LISTED_MS = 30_000
 
-/** Member n2 of the group with the number 3 is node 3002. */
+/** Kafka node ids reserved per broker group. Member n2 of group number 3 is node 3002. */
 const IDS_PER_GROUP = 1000
 
-interface Parts {
+interface MemberNodesParts {
   readonly peers: { readonly number: number }
   readonly clock: Pick<Clock, 'monoMs'>
-  /** Time of the last contact with each other member. The map outlasts a gateway. */
+  /** Time of the last contact with each other Raft member. The map survives a change of gateway. */
   readonly heardMs: Map<string, number>
   readonly log: Logger
   /** The address of this member for Kafka clients. */
@@ -26,19 +26,19 @@ interface Parts {
   readonly cluster: Pick<Cluster, 'nodes'>
 }
 
-/** The members of a Raft group for Kafka clients. Each reports its address to the others. */
+/** Lists the members of a Raft group as Kafka nodes. Each member reports its address to the others. */
 export class MemberNodes implements NodeSource {
-  readonly #parts: Parts
-  /** The last leader that had no Kafka port. */
-  #warnedOf = ''
+  readonly #parts: MemberNodesParts
+  /** The last leader for which the warning about a missing Kafka port was logged. */
+  #warnedLeader = ''
 
-  constructor(parts: Parts) {
+  constructor(parts: MemberNodesParts) {
     this.#parts = parts
   }
 
   /**
-   * Admin clients call each node, so those that stay down are left out. But a member without a leader may be the one
-   * that is cut off, and its clients must not forget the others.
+   * Omits members that stay down, because admin clients call every node. Without a leader, all are listed: this member
+   * may be the one that is cut off, and its clients must not forget the others.
    */
   list(): NodeList {
     const members = this.#parts.cluster.nodes()
@@ -50,7 +50,7 @@ export class MemberNodes implements NodeSource {
       const id = idOf(member)
       if (isSelf) return [{ ...this.#parts.own, id, isInSync }]
       const { address, directAddress } = ports?.kafka ?? {}
-      const isListed = !leader || isLeader || (!isRemoved && this.#wasHeard(member))
+      const isListed = !leader || isLeader || (!isRemoved && this.#hadRecentContact(member))
       if (!address || !isListed) return []
       return [
         { ...endpointOf(address), ...(directAddress && { direct: endpointOf(directAddress) }), id, isInSync },
@@ -63,7 +63,7 @@ export class MemberNodes implements NodeSource {
     return { nodes, downIds, ownId: idOf(members.find(({ isSelf }) => isSelf)), leaderId }
   }
 
-  #wasHeard({ isHeard, name }: ClusterNode): boolean {
+  #hadRecentContact({ isHeard, name }: ClusterNode): boolean {
     const { clock, heardMs } = this.#parts
     if (isHeard) heardMs.set(name, clock.monoMs())
     return clock.monoMs() - (heardMs.get(name) ?? Number.NEGATIVE_INFINITY) < LISTED_MS
@@ -72,10 +72,10 @@ export class MemberNodes implements NodeSource {
   tick(): void {
     const { cluster, log } = this.#parts
     const others = cluster.nodes().filter(({ isSelf }) => !isSelf)
-    for (const member of others) this.#wasHeard(member)
+    for (const member of others) this.#hadRecentContact(member)
     const leader = others.find(({ isLeader }) => isLeader)
-    if (!leader?.ports || leader.ports.kafka?.address || leader.name === this.#warnedOf) return
-    this.#warnedOf = leader.name
+    if (!leader?.ports || leader.ports.kafka?.address || leader.name === this.#warnedLeader) return
+    this.#warnedLeader = leader.name
     log.warn(
       { leader: leader.name },
       'the leader has no port for Kafka clients, so they must wait: set its kafkaListenPort',

@@ -6,7 +6,7 @@ import { MemberNodes } from './member-nodes.ts'
 import type { NodeSource } from './node-source.ts'
 import { ReplicaNodes } from './replica-nodes.ts'
 
-/** The brokers that a process has listed for Kafka clients. They stay listed when its broker changes the role. */
+/** Remembers the brokers listed for Kafka clients, so that they stay listed when this broker changes its role. */
 export class NodeHistory {
   readonly #heardMs = new Map<string, number>()
   readonly #former = new Map<number, { node: KafkaNode; atMs: number }>()

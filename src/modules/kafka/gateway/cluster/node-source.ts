@@ -1,11 +1,11 @@
 import type { KafkaNodes } from '../../../../protocol/model/kafka-nodes.ts'
 
 export interface NodeList extends KafkaNodes {
-  /** See `KafkaCluster.downIds`. */
+  /** The ids of the brokers that do not respond. `nodes` still lists them for a while. */
   readonly downIds?: readonly number[]
 }
 
-/** Knows the brokers of this name, for one shape of replication. */
+/** Lists the brokers of this broker group. Raft and master-slave replication each have an implementation. */
 export interface NodeSource {
   /** Whether `list` still lacks brokers that are known to run. */
   readonly isIncomplete?: boolean

@@ -8,15 +8,15 @@ import {
   encodeGroupCall,
   groupCallHandler,
 } from '../../../../protocol/peer/group-call.ts'
-import type { Peers } from '../../model/peers.ts'
+import type { PeerGroups } from '../../model/peers.ts'
 import { Refusal } from '../refusal.ts'
 
 export interface Wire extends Pick<Cluster, 'groupCallHandler'> {
   readonly groups: Pick<GroupCalls, 'invokeAtLeader'> | undefined
 }
 
-/** Carries the calls of `Peers` to and from other brokers. */
-export function linkPeers(peers: Peers, wire: Wire, isServing: () => boolean): void {
+/** Connects `PeerGroups` to the network, so that its calls reach other broker groups and theirs are received. */
+export function linkPeers(peers: PeerGroups, wire: Wire, isServing: () => boolean): void {
   peers.link = {
     async call(group, kind, call, timeoutMs) {
       if (!wire.groups) throw new MqError('busy', `this broker cannot reach the leader of ${group} yet`)
@@ -36,7 +36,7 @@ export function linkPeers(peers: Peers, wire: Wire, isServing: () => boolean): v
   }
   wire.groupCallHandler = groupCallHandler({
     kindOf(code) {
-      if (isServing()) return peers.servedBy(code).kind
+      if (isServing()) return peers.handlerFor(code).kind
       throw new MqError('busy', `this broker does not lead ${peers.own} in a Kafka cluster at present`)
     },
     handle: (kind, call, withinMs) => peers.call(peers.own, kind, call, withinMs),

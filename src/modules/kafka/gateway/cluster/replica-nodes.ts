@@ -17,14 +17,14 @@ import type { NodeList, NodeSource } from './node-source.ts'
 const REQUEST_MS_MAX = 2000
 
 /**
- * The first of an id's four bytes must be zero. librdkafka 2.3 to 2.10 reads the cluster id up to a zero byte, and in
- * Metadata the id of the controller follows it.
+ * The highest node id. Its first byte must be zero: librdkafka 2.3 to 2.10 reads the cluster id up to a zero byte, and
+ * in Metadata the controller id follows the cluster id.
  */
 const ID_MAX = 2 ** 24 - 1
 
-interface Parts {
+interface ReplicaNodesParts {
   readonly clock: Pick<Clock, 'monoMs'>
-  /** The other brokers by id, with the time when they were last listed. The map outlasts a gateway. */
+  /** The other brokers by id, with the time when each was last listed. The map survives a change of gateway. */
   readonly former: Map<number, { readonly node: KafkaNode; readonly atMs: number }>
   readonly log: Logger
   readonly history: { readonly epoch: number }
@@ -34,26 +34,27 @@ interface Parts {
 }
 
 /**
- * A master and its slaves for Kafka clients. The master asks its slaves for their addresses, and they ask it for all.
+ * Lists a master and its slaves as Kafka nodes. The master asks its slaves for their addresses, and they ask it for the
+ * whole list.
  *
- * Clients keep their connection to an id, also when the id gets another address. So an id follows from the address,
- * and not from `brokerId`, which changes at a promotion. That holds for a single broker too: it may get a slave, and
- * librdkafka does not repeat its requests to an id that has gone.
+ * Clients keep their connection to a node id even when its address changes. So the id is derived from the address, not
+ * from `brokerId`, which changes at a promotion. This also applies to a single broker: it may get a slave, and
+ * librdkafka does not retry requests to an id that is gone.
  */
 export class ReplicaNodes implements NodeSource {
-  readonly #parts: Parts
-  #others: readonly KafkaNode[] = []
-  /** The id of the master of this slave, while it responds. */
+  readonly #parts: ReplicaNodesParts
+  #otherNodes: readonly KafkaNode[] = []
+  /** The node id of this slave's master; -1 while the master does not respond. */
   #masterId = -1
   #isAsking = false
-  /** `slavesAtStart`, until they have been asked. */
-  #unasked: readonly string[]
-  /** Brokers whose refusal has been logged. */
+  /** The addresses from `slavesAtStart` that have not been asked for their Kafka address yet. */
+  #unaskedSlaves: readonly string[]
+  /** Addresses of brokers that refused this broker's requests. Each refusal is logged once. */
   readonly #refusing = new Set<string>()
 
-  constructor(parts: Parts) {
+  constructor(parts: ReplicaNodesParts) {
     this.#parts = parts
-    this.#unasked = parts.cluster.slavesAtStart
+    this.#unaskedSlaves = parts.cluster.slavesAtStart
   }
 
   get #isLeader(): boolean {
@@ -61,15 +62,15 @@ export class ReplicaNodes implements NodeSource {
   }
 
   get isIncomplete(): boolean {
-    return this.#unasked.length > 0 && this.#isLeader
+    return this.#unaskedSlaves.length > 0 && this.#isLeader
   }
 
   list(): NodeList {
     const { own } = this.#parts
     const ownId = 1 + (crc32(endpointText(own)) % ID_MAX)
     const isLeader = this.#isLeader
-    const isInSync = isLeader || this.#others.some(({ id, isInSync }) => id === ownId && isInSync)
-    const nodes = [{ ...own, id: ownId, isInSync }, ...this.#others.filter(({ id }) => id !== ownId)]
+    const isInSync = isLeader || this.#otherNodes.some(({ id, isInSync }) => id === ownId && isInSync)
+    const nodes = [{ ...own, id: ownId, isInSync }, ...this.#otherNodes.filter(({ id }) => id !== ownId)]
     const runningCount = nodes.length
     for (const { node } of this.#parts.former.values())
       if (!nodes.some(({ host, port }) => host === node.host && port === node.port)) nodes.push(node)
@@ -82,7 +83,7 @@ export class ReplicaNodes implements NodeSource {
     this.#isAsking = true
     void (this.#isLeader ? this.#askSlaves() : this.#askMaster()).catch(this.#failed).then(() => {
       this.#isAsking = false
-      this.#noteOthers()
+      this.#rememberListedNodes()
     })
   }
 
@@ -91,42 +92,43 @@ export class ReplicaNodes implements NodeSource {
     this.#parts.log.debug({ error: messageOf(error) }, 'could not read the replication status')
   }
 
-  #noteOthers(): void {
+  #rememberListedNodes(): void {
     const { clock, former } = this.#parts
     const atMs = clock.monoMs()
-    for (const node of this.#others) former.set(node.id, { node: { ...node, isInSync: false }, atMs })
+    for (const node of this.#otherNodes) former.set(node.id, { node: { ...node, isInSync: false }, atMs })
     for (const [id, each] of former) if (atMs - each.atMs >= LISTED_MS) former.delete(id)
   }
 
   async #askSlaves(): Promise<void> {
-    if (this.#unasked.length > 0) {
-      const found = await Promise.all(this.#unasked.map((address) => this.#askSlave(address, false)))
-      this.#others = found.flat()
-      this.#unasked = []
-      this.#noteOthers()
+    if (this.#unaskedSlaves.length > 0) {
+      const found = await Promise.all(this.#unaskedSlaves.map((address) => this.#askSlave(address, false)))
+      this.#otherNodes = found.flat()
+      this.#unaskedSlaves = []
+      this.#rememberListedNodes()
     }
     const asked = this.#parts.cluster
       .nodes()
       .filter(({ isSelf }) => !isSelf)
       .map(({ address, isInSync }) => this.#askSlave(address, isInSync))
-    this.#others = (await Promise.all(asked)).flat()
+    this.#otherNodes = (await Promise.all(asked)).flat()
   }
 
   async #askSlave(address: string, isInSync: boolean): Promise<KafkaNode[]> {
-    const { nodes, ownId } = await this.#ask(address)
+    const { nodes, ownId } = await this.#requestNodes(address)
     return nodes.filter(({ id }) => id === ownId).map((node) => ({ ...node, isInSync }))
   }
 
   /** Keeps the previous node list while there is no master, so that clients can find its successor. */
   async #askMaster(): Promise<void> {
     const address = this.#parts.cluster.leaderAddress
-    const { leaderId, nodes, ownId } = address ? await this.#ask(address) : NO_KAFKA_NODES
+    const { leaderId, nodes, ownId } = address ? await this.#requestNodes(address) : NO_KAFKA_NODES
     this.#masterId = leaderId === ownId ? leaderId : -1
-    this.#others = this.#masterId < 0 ? this.#others.map((node) => ({ ...node, isInSync: false })) : nodes
+    this.#otherNodes =
+      this.#masterId < 0 ? this.#otherNodes.map((node) => ({ ...node, isInSync: false })) : nodes
   }
 
   /** Returns no nodes for a broker that has no Kafka port, or does not respond. */
-  async #ask(address: string): Promise<KafkaNodes> {
+  async #requestNodes(address: string): Promise<KafkaNodes> {
     const { cluster, log } = this.#parts
     try {
       return await cluster.calls.forward(address, KAFKA_NODES, this.#parts.history.epoch, REQUEST_MS_MAX)

@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import { historyObstacleOf } from '../../../../broker/admin/compactable.ts'
+import { compactionObstacleOf } from '../../../../broker/admin/compactable.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
 import { CallCode } from '../../model/call-code.ts'
@@ -15,10 +15,10 @@ const CHECK_HISTORY = jsonCall(
 const REQUEST_MS = 2500
 
 /**
- * Lets the leaders of the groups ask each other whether their history in a bucket keeps a topic from compaction.
- * @returns ends that
+ * Lets group leaders ask each other whether a topic's data in object storage prevents its compaction.
+ * @returns a function that stops answering
  */
-export function shareHistory(broker: Broker): () => void {
+export function serveHistoryChecks(broker: Broker): () => void {
   const { peers } = broker.feature(kafkaState)
   const obstacleAt = (group: string, topic: string): Promise<string | undefined> =>
     peers.call(group, CHECK_HISTORY, { topic }, REQUEST_MS).then(
@@ -35,7 +35,7 @@ export function shareHistory(broker: Broker): () => void {
     const obstacle = (await Promise.all(groups.map((group) => obstacleAt(group, topic)))).find(Boolean)
     if (obstacle) throw new MqError('invalidParameter', obstacle)
   }
-  return peers.serve(CHECK_HISTORY, ({ topic }) => ({ obstacle: historyObstacleOf(broker, topic) }), {
+  return peers.serve(CHECK_HISTORY, ({ topic }) => ({ obstacle: compactionObstacleOf(broker, topic) }), {
     awaitsCommit: false,
   })
 }

@@ -1,12 +1,12 @@
 import { messageOf } from '../../../../base/errors.ts'
 import type { Host } from '../../../../base/host.ts'
-import { inTime } from '../../../../base/in-time.ts'
-import type { PlacedTopic, Placements } from '../../../../cluster/placements.ts'
+import { withTimeout } from '../../../../base/in-time.ts'
+import type { PlacedTopic, PlacementCache } from '../../../../cluster/placements.ts'
 
 /** How often the brokers are listed, and the routes of the topics in use are loaded again. */
 const ROUND_MS = 10_000
 
-/** A client that asks for a topic gets an answer from a list of brokers that is at most this old. */
+/** Maximum age of the broker list that is used to answer a client's request for a topic. */
 const LIST_MS_MAX = 1000
 
 /** How long a client waits for the NameServers. */
@@ -15,136 +15,136 @@ const WAIT_MS_MAX = 1000
 const TOPICS_MAX = 20_000
 const REQUESTS_AT_ONCE = 16
 
-interface Parts {
+interface SpreadTopicsParts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly brokerName: string
-  readonly placements: Placements
+  readonly placements: PlacementCache
   /** Whether a broker name belongs to this Kafka cluster. */
   readonly isPeer: (brokerName: string) => boolean
-  /** Whether the catalogue numbers the queues that the peers have of such a topic. */
+  /** Whether the catalogue maps a topic's queues at the other broker groups to Kafka partitions. */
   readonly isShared: (topic: string) => boolean
   /** Whether this broker knows a topic. */
   readonly has: (topic: string) => boolean
 }
 
-interface Known {
-  /** Its entry in the cache. Undefined until a NameServer has listed the topic. */
+interface CachedPlacement {
+  /** The topic's cached queue placement. Undefined until a NameServer has listed the topic. */
   placed: PlacedTopic | undefined
-  /** Whether a client has asked for it in this round. Other topics are forgotten. */
+  /** Whether a client asked for the topic in this refresh round. Unused topics are dropped from the cache. */
   isUsed: boolean
 }
 
 /**
- * Refreshes the placements of the topics that Kafka clients use, to know which have queues that are no partitions.
- * While the NameServers list no broker that could have some, no placement is requested. While they do not respond, the last result
- * holds, and an unknown topic counts as one of this broker.
+ * Finds topics that have queues on other brokers which are not Kafka partitions, by polling the NameServers for the
+ * topics in use. No placement is requested while no such broker is listed. While the NameServers do not respond, the
+ * last result holds, and an unknown topic counts as local.
  */
 export class SpreadTopics {
-  readonly #parts: Parts
-  readonly #known = new Map<string, Known>()
-  #hasOthers = false
-  #hasOutsiders = false
-  #listed: Promise<void> = Promise.resolve()
+  readonly #parts: SpreadTopicsParts
+  readonly #cache = new Map<string, CachedPlacement>()
+  #hasOtherBrokers = false
+  #hasNonPeerBrokers = false
+  #brokerListing: Promise<void> = Promise.resolve()
   #listedMs = Number.NEGATIVE_INFINITY
   #roundMs = Number.NEGATIVE_INFINITY
-  /** Whether the last request has failed or is late. Clients do not wait for the next one. */
-  #isSilent = false
+  /** Whether the last NameServer request failed or timed out. Clients then do not wait for the next one. */
+  #isNameServerDown = false
   #isInRound = false
 
-  constructor(parts: Parts) {
+  constructor(parts: SpreadTopicsParts) {
     this.#parts = parts
   }
 
-  /** Returns the last result. A topic without one gets it in the next round. */
+  /** Whether a topic has queues that are not Kafka partitions, by the cache. A new topic is loaded next round. */
   isElsewhere(topic: string): boolean {
     if (!this.#mayBeElsewhere(topic)) return false
-    const known = this.#known.get(topic)
+    const known = this.#cache.get(topic)
     if (known) known.isUsed = true
-    else if (this.#parts.has(topic)) this.#note(topic, undefined)
+    else if (this.#parts.has(topic)) this.#cachePlacement(topic, undefined)
     const { brokerName: own, isPeer, isShared } = this.#parts
     const queues = known?.placed?.placement?.queues ?? []
     return queues.some(({ brokerName }) => brokerName !== own && !(isPeer(brokerName) && isShared(topic)))
   }
 
   #mayBeElsewhere(topic: string): boolean {
-    return this.#hasOutsiders || (this.#hasOthers && !this.#parts.isShared(topic))
+    return this.#hasNonPeerBrokers || (this.#hasOtherBrokers && !this.#parts.isShared(topic))
   }
 
   /** Resolves when `isElsewhere` has a result for these topics, or the NameServers do not respond. */
   async lookUp(topics: Iterable<string>): Promise<void> {
-    if (this.#isSilent) return
-    await inTime(this.#parts.host.clock, this.#loadUnknown(topics), WAIT_MS_MAX).catch(this.#failed)
+    if (this.#isNameServerDown) return
+    await withTimeout(this.#parts.host.clock, this.#loadUnknown(topics), WAIT_MS_MAX).catch(this.#failed)
   }
 
-  /** Called once per second. Without clients, rounds continue until no result is left that could get old. */
+  /** Called once per second. Without clients, refresh rounds continue until the cache is empty. */
   tick(hasClients: boolean): void {
-    if (!hasClients && this.#known.size === 0 && !this.#isSilent) return
+    if (!hasClients && this.#cache.size === 0 && !this.#isNameServerDown) return
     const nowMs = this.#parts.host.clock.monoMs()
     if (this.#isInRound || nowMs - this.#roundMs < ROUND_MS) return
     this.#roundMs = nowMs
     this.#isInRound = true
-    void this.#round()
+    void this.#refreshAll()
       .catch(this.#failed)
       .then(() => {
         this.#isInRound = false
       })
   }
 
-  async #round(): Promise<void> {
-    await this.#list()
-    for (const [topic, known] of this.#known) {
-      if (!known.isUsed) this.#known.delete(topic)
+  async #refreshAll(): Promise<void> {
+    await this.#listBrokers()
+    for (const [topic, known] of this.#cache) {
+      if (!known.isUsed) this.#cache.delete(topic)
       known.isUsed = false
     }
-    await this.#load([...this.#known.keys()])
-    this.#isSilent = false
+    await this.#load([...this.#cache.keys()])
+    this.#isNameServerDown = false
   }
 
-  /** A topic that this broker lacks is about to be created, so an old result is not good enough. */
+  /** Loads uncached topics, and topics that this broker lacks: those are about to be created, so need fresh data. */
   async #loadUnknown(topics: Iterable<string>): Promise<void> {
-    await this.#list()
-    if (!this.#hasOthers) return
+    await this.#listBrokers()
+    if (!this.#hasOtherBrokers) return
     const unknown: string[] = []
     let count = 0
     for (const topic of topics) {
       if (!this.#mayBeElsewhere(topic)) continue
       if (++count > TOPICS_MAX) break
-      if (!this.#known.has(topic) || !this.#parts.has(topic)) unknown.push(topic)
+      if (!this.#cache.has(topic) || !this.#parts.has(topic)) unknown.push(topic)
     }
     await this.#load(unknown)
   }
 
-  #list(): Promise<void> {
+  #listBrokers(): Promise<void> {
     const { brokerName, host, isPeer, placements } = this.#parts
     const nowMs = host.clock.monoMs()
-    if (nowMs - this.#listedMs < LIST_MS_MAX) return this.#listed
+    if (nowMs - this.#listedMs < LIST_MS_MAX) return this.#brokerListing
     this.#listedMs = nowMs
-    this.#listed = placements.brokerNames().then((names) => {
-      this.#hasOthers = names.some((name) => name !== brokerName)
-      this.#hasOutsiders = names.some((name) => !isPeer(name))
-      if (!this.#hasOthers) this.#known.clear()
+    this.#brokerListing = placements.brokerNames().then((names) => {
+      this.#hasOtherBrokers = names.some((name) => name !== brokerName)
+      this.#hasNonPeerBrokers = names.some((name) => !isPeer(name))
+      if (!this.#hasOtherBrokers) this.#cache.clear()
     })
-    return this.#listed
+    return this.#brokerListing
   }
 
   async #load(topics: readonly string[]): Promise<void> {
     const { placements } = this.#parts
     const loadOne = async (topic: string): Promise<void> => {
       await placements.load(topic)
-      this.#note(topic, placements.find(topic))
+      this.#cachePlacement(topic, placements.find(topic))
     }
     for (let at = 0; at < topics.length; at += REQUESTS_AT_ONCE)
       await Promise.all(topics.slice(at, at + REQUESTS_AT_ONCE).map(loadOne))
   }
 
-  #note(topic: string, placed: PlacedTopic | undefined): void {
-    const known = this.#known.get(topic)
+  #cachePlacement(topic: string, placed: PlacedTopic | undefined): void {
+    const known = this.#cache.get(topic)
     if (known) known.placed = placed
-    else if (this.#known.size < TOPICS_MAX) this.#known.set(topic, { placed, isUsed: true })
+    else if (this.#cache.size < TOPICS_MAX) this.#cache.set(topic, { placed, isUsed: true })
   }
 
   readonly #failed = (error: unknown): void => {
-    this.#isSilent = true
+    this.#isNameServerDown = true
     this.#parts.host.log.debug({ error: messageOf(error) }, 'no NameServer says which brokers have a topic')
   }
 }

@@ -2,19 +2,19 @@ import type { Draft, Type } from './schema.ts'
 import type { WireReader } from './wire-reader.ts'
 import type { WireWriter } from './wire-writer.ts'
 
-/** One of Kafka's calls, with the versions that this broker has. */
+/** The definition of one Kafka API, with the versions that this broker supports. */
 export interface Api<Request, Response> {
   readonly key: number
   readonly name: string
   readonly versionMin: number
   readonly versionMax: number
-  /** Whether ApiVersions omits it, because it only returns an error. Default: false. */
+  /** Whether ApiVersions omits the API, because this broker only returns an error for it. Default: false. */
   readonly isUnlisted?: boolean
-  /** The lowest version that ApiVersions lists, if clients need a lower one there. Default: `versionMin`. */
+  /** The minimum version to advertise in ApiVersions, if clients need a lower one. Default: `versionMin`. */
   readonly listedVersionMin?: number
-  /** The highest version for clients that would take the zero id of a topic for a real one. Default: `versionMax`. */
+  /** The highest version for clients that mistake an all-zero topic id for a real one. Default: `versionMax`. */
   readonly versionMaxWithoutIds?: number
-  /** The highest version that names topics, if later ones have only their ids. Default: `versionMax`. */
+  /** The highest version that uses topic names, if later versions use only topic ids. Default: `versionMax`. */
   readonly versionMaxByName?: number
   /** First version with compact lengths and tagged fields. Omitted if none has them. */
   readonly flexibleSince?: number
@@ -33,7 +33,7 @@ export function defineApi<Request, Response>(api: Api<Request, Response>): Api<R
   return api
 }
 
-/** What a request and its response have in common. */
+/** The header fields that a request shares with its response. */
 export interface CallHeader {
   readonly version: number
   readonly correlationId: number
@@ -48,7 +48,7 @@ export function isFlexible(api: AnyApi, version: number): boolean {
  *
  *     size:int32  correlationId:int32  [tagged fields]  body
  *
- * That of ApiVersions has no tagged fields in its header, because the client does not know the broker yet.
+ * The ApiVersions header has no tagged fields, because the client does not know the broker's versions yet.
  */
 export function writeResponse<Response>(
   writer: WireWriter,
@@ -59,7 +59,7 @@ export function writeResponse<Response>(
   writer.begin(isFlexible(api, version))
   writer.int32(0)
   writer.int32(correlationId)
-  if (api.key !== API_VERSIONS_KEY) writer.noTags()
+  if (api.key !== API_VERSIONS_KEY) writer.emptyTags()
   api.response.write(writer, response, version)
   writer.endFrame()
 }

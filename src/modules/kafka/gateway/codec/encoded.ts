@@ -1,17 +1,17 @@
-// A long response is encoded item by item, in slices. Its last step then only copies bytes.
+// Pre-encodes the items of a long response over several turns, so that the final write only copies bytes.
 import { type AnyApi, isFlexible } from './api.ts'
 import type { Draft, Type } from './schema.ts'
 import { WireWriter } from './wire-writer.ts'
 
 export interface Encoded {
   readonly encoded: Buffer
-  /** See `WireWriter`. */
+  /** The first non-zero `errorCode` field in the encoded value. */
   readonly firstError?: number
 }
 
 const writer = new WireWriter()
 
-/** A type whose values may also be the results of `encode`. */
+/** Extends a schema type so that it also writes values that `encode` has already encoded. */
 export function orEncoded<Value>(type: Type<Value>): Type<Value & Partial<Encoded>> {
   const write = (target: WireWriter, value: Partial<Encoded>, version: number): void => {
     target.errorCode ||= value.firstError ?? 0

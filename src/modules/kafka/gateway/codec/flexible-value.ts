@@ -1,4 +1,4 @@
-// Values outside of clients' requests, in Kafka's flexible encoding: in tables, and in calls between groups.
+// Uses Kafka's flexible encoding for internal values: in stored tables, and in calls between broker groups.
 import type { Draft, Type } from './schema.ts'
 import { WireReader } from './wire-reader.ts'
 import { WireWriter } from './wire-writer.ts'

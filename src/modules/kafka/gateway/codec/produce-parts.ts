@@ -1,4 +1,4 @@
-// Reads a Produce request that is too large or too wide to be kept whole. The layout is that of `PRODUCE`:
+// Streams a Produce request that has too many bytes or batches to keep in memory. The layout is that of `PRODUCE`:
 //
 //     size:int32  key:int16  version:int16  correlationId:int32  clientId:string  [tagged fields]
 //     transactionalId:string  acks:int16  timeoutMs:int32  topics:[name:string  partitions:[index:int32  records]]
@@ -8,19 +8,19 @@ import { ITEMS_MAX, WireReader } from './wire-reader.ts'
 
 export const PRODUCE_FORMAT = { key: 0, versionMin: 3, versionMax: 11, flexibleSince: 9 } as const
 
-/** Size, key and version. */
+/** Length of the first three fields of a request frame: size, API key and version. */
 export const START_BYTES = 8
 
-/** The names stay in memory for the response. */
+/** Limit for all strings of a streamed request. The topic names stay in memory for the response. */
 const STRINGS_BYTES_MAX = 8 * 1024 * 1024
 
-/** Each batch of a whole request takes about 400 bytes of heap until the response. */
+/** A Produce with more batches is streamed. Otherwise each takes about 400 bytes of heap until the response. */
 const WHOLE_BATCHES_MAX = 10_000
 
-/** Partition, length and tagged fields. */
+/** Smallest encoded size of a batch entry: partition index, length and tagged fields. */
 const BATCH_BYTES_MIN = 6
 
-/** So much of an oversized batch is read. It includes the header. */
+/** Only this many bytes of an oversized batch are read. They include the batch header. */
 const BATCH_START_BYTES = 64
 const SKIPPED_PART_BYTES = 1024 * 1024
 
@@ -38,12 +38,12 @@ export interface ProduceHead extends CallHeader {
 export interface BatchPart {
   readonly kind: 'batch'
   readonly index: number
-  /** A view, valid until the next part. Only the start of an oversized batch. */
+  /** The batch bytes as a view, valid until the next part. For an oversized batch, only its first bytes. */
   readonly records: Buffer
   readonly sentBytes: number
 }
 
-/** `skipped` shows that the rest of an oversized batch is arriving. */
+/** A part of a streamed Produce body. `skipped` reports progress while an oversized batch is discarded. */
 export type BodyPart =
   | { readonly kind: 'topic'; readonly name: string }
   | BatchPart
@@ -51,10 +51,10 @@ export type BodyPart =
 
 export type ProducePart = ProduceHead | BodyPart
 
-/** Yields a part, or the number of bytes that it needs next. A negative number asks to drop so many. */
-export type PartReading<Result = void> = Generator<ProducePart | number, Result, Buffer>
+/** A streaming parser. It yields a parsed part, or the byte count it needs next (negative: bytes to discard). */
+export type PartParser<Result = void> = Generator<ProducePart | number, Result, Buffer>
 
-/** Whether a frame that begins with these `START_BYTES` can be read in parts. */
+/** Whether the first `START_BYTES` of a frame are those of a Produce request that can be streamed. */
 export function beginsProduce(source: Buffer, at: number): boolean {
   const { key, versionMax, versionMin } = PRODUCE_FORMAT
   const version = source.readInt16BE(at + 6)
@@ -65,7 +65,7 @@ export function beginsProduce(source: Buffer, at: number): boolean {
  * Whether a complete frame is a Produce with so many batches that it must be read in parts.
  * @throws MqError badBody
  */
-export function isWideProduce(source: Buffer, at: number, end: number): boolean {
+export function hasTooManyBatches(source: Buffer, at: number, end: number): boolean {
   if (end - at < WHOLE_BATCHES_MAX * BATCH_BYTES_MIN || !beginsProduce(source, at)) return false
   const reader = new WireReader().begin(source, at + START_BYTES + 4, end)
   reader.string()
@@ -87,11 +87,11 @@ export function isWideProduce(source: Buffer, at: number, end: number): boolean 
 }
 
 /**
- * @param size the first field of the frame
+ * Parses a Produce request incrementally. @param size the frame's size field
  * @throws MqError badBody
  */
-export function* produceParts(size: number, version: number, batchBytesMax: number): PartReading {
-  const fields = new Fields(4 + size - START_BYTES)
+export function* produceParts(size: number, version: number, batchBytesMax: number): PartParser {
+  const fields = new StreamedFieldReader(4 + size - START_BYTES)
   const correlationId = yield* fields.int(4)
   const clientId = (yield* fields.string()) ?? ''
   fields.isFlexible = version >= PRODUCE_FORMAT.flexibleSince
@@ -107,7 +107,7 @@ export function* produceParts(size: number, version: number, batchBytesMax: numb
       const index = yield* fields.int(4)
       const sentBytes = Math.max(yield* fields.length(4), 0)
       const readBytes = sentBytes > batchBytesMax ? BATCH_START_BYTES : sentBytes
-      yield { kind: 'batch', index, sentBytes, records: yield fields.take(readBytes) }
+      yield { kind: 'batch', index, sentBytes, records: yield fields.consumeBytes(readBytes) }
       yield* fields.skip(sentBytes - readBytes)
       yield* fields.skipTags()
     }
@@ -118,8 +118,8 @@ export function* produceParts(size: number, version: number, batchBytesMax: numb
   yield { kind: 'end' }
 }
 
-/** Like `WireReader`, for bytes that have not arrived yet. */
-class Fields {
+/** Reads Kafka's primitive types like `WireReader`, but as generators that wait for bytes to arrive. */
+class StreamedFieldReader {
   isFlexible = false
   bytesLeft: number
   #itemsLeft = ITEMS_MAX
@@ -129,56 +129,56 @@ class Fields {
     this.bytesLeft = bytes
   }
 
-  take(bytes: number): number {
+  consumeBytes(bytes: number): number {
     if (bytes > this.bytesLeft) throw new MqError('badBody', 'the request ends within a field')
     this.bytesLeft -= bytes
     return bytes
   }
 
-  *int(bytes: number): PartReading<number> {
-    return (yield this.take(bytes)).readIntBE(0, bytes)
+  *int(bytes: number): PartParser<number> {
+    return (yield this.consumeBytes(bytes)).readIntBE(0, bytes)
   }
 
-  *length(fixedBytes: number): PartReading<number> {
+  *length(fixedBytes: number): PartParser<number> {
     return this.isFlexible ? (yield* this.#uvarint()) - 1 : yield* this.int(fixedBytes)
   }
 
-  *count(): PartReading<number> {
-    return this.#counted(yield* this.length(4))
+  *count(): PartParser<number> {
+    return this.#checkItemCount(yield* this.length(4))
   }
 
-  *string(): PartReading<string | null> {
+  *string(): PartParser<string | null> {
     const length = yield* this.length(2)
     if (length < 0) return null
     this.#stringBytesLeft -= length
     if (length > 0x7fff || this.#stringBytesLeft < 0)
       throw new MqError('badBody', 'the names of the request are too long')
-    return (yield this.take(length)).toString()
+    return (yield this.consumeBytes(length)).toString()
   }
 
-  *skip(bytes: number): PartReading {
-    for (let left = this.take(bytes); left > 0; left -= SKIPPED_PART_BYTES) {
+  *skip(bytes: number): PartParser {
+    for (let left = this.consumeBytes(bytes); left > 0; left -= SKIPPED_PART_BYTES) {
       yield -Math.min(left, SKIPPED_PART_BYTES)
       if (left > SKIPPED_PART_BYTES) yield { kind: 'skipped' }
     }
   }
 
-  *skipTags(): PartReading {
+  *skipTags(): PartParser {
     if (!this.isFlexible) return
-    for (let count = this.#counted(yield* this.#uvarint()); count > 0; count--) {
+    for (let count = this.#checkItemCount(yield* this.#uvarint()); count > 0; count--) {
       yield* this.#uvarint()
       yield* this.skip(yield* this.#uvarint())
     }
   }
 
-  #counted(count: number): number {
+  #checkItemCount(count: number): number {
     if (count < 0) throw new MqError('badBody', 'a field is null that must have a value')
     this.#itemsLeft -= count
     if (this.#itemsLeft < 0) throw new MqError('badBody', `the request has more than ${ITEMS_MAX} items`)
     return count
   }
 
-  *#uvarint(): PartReading<number> {
+  *#uvarint(): PartParser<number> {
     let value = 0
     for (let scale = 1; scale <= 2 ** 28; scale *= 128) {
       const byte = yield* this.int(1)

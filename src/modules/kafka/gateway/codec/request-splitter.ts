@@ -3,47 +3,47 @@ import { int32At } from '../../../../protocol/bytes/big-endian.ts'
 import { FrameSplitter } from '../../../../protocol/bytes/frame-splitter.ts'
 import {
   beginsProduce,
-  isWideProduce,
-  type PartReading,
+  hasTooManyBatches,
+  type PartParser,
   type ProducePart,
   produceParts,
   START_BYTES,
 } from './produce-parts.ts'
 
-/** The same limit as for RocketMQ's frames. A larger Produce is read in parts. */
+/** Maximum size of a buffered request, as for RocketMQ frames. A larger Produce is streamed in parts. */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
 
-/** Key, version, correlation id, and the length of the client id. */
+/** Smallest request header: API key, version, correlation id, and the length of the client id. */
 const HEADER_BYTES_MIN = 10
 
-/** A message of PLAIN with one character each for user and password. */
+/** Smallest headerless SASL frame: a PLAIN message with one character each for user and password. */
 const BARE_BYTES_MIN = 4
 
-/** Finds Kafka's requests in the data of a connection. After `next`, one is between `at` and `end`, without its size. */
+/** Splits a connection's bytes into Kafka requests. After `next`, one lies in `[at, end)`, without its size. */
 export class RequestSplitter extends FrameSplitter {
   at = 0
   end = 0
-  /** Set instead of them for a part of a large request. */
+  /** Set, instead of `at` and `end`, when `next` has found a part of a streamed request. */
   part: ProducePart | undefined
-  /** Limit of the next request. If it is lowered, it applies to Produce too. */
+  /** Size limit of the next request. While it is below the default, Produce requests are not streamed either. */
   bytesMax: number = REQUEST_BYTES_MAX
-  /** Set while the frames are messages of SASL, which have no header. It gets them instead of the dispatcher. */
+  /** Set during a SASL exchange with headerless frames. It receives those frames instead of the dispatcher. */
   onBareFrame: ((message: Buffer) => void) | undefined
-  #reading: PartReading | undefined
-  /** What `#reading` has asked for, and not got yet. */
-  #wanted: number | undefined
+  #partParser: PartParser | undefined
+  /** The byte count that the streaming parser is waiting for. */
+  #awaitedBytes: number | undefined
 
-  /** A large request that waits for its client is incomplete, even if nothing of it is stored. */
+  /** Bytes of an incomplete request. At least 1 while a streamed request waits, even if nothing is buffered. */
   override get restBytes(): number {
-    return Math.max(super.restBytes, this.#wanted === undefined ? 0 : 1)
+    return Math.max(super.restBytes, this.#awaitedBytes === undefined ? 0 : 1)
   }
 
   override next(): boolean {
     this.part = undefined
-    if (!this.#reading && !super.next()) return false
-    if (!this.#reading && this.#allowsParts && isWideProduce(this.buffer, this.at - 4, this.end))
+    if (!this.#partParser && !super.next()) return false
+    if (!this.#partParser && this.#allowsParts && hasTooManyBatches(this.buffer, this.at - 4, this.end))
       this.#readAgainInParts(this.buffer.subarray(this.at - 4, this.end))
-    return !this.#reading || this.#nextPart(this.#reading)
+    return !this.#partParser || this.#nextPart(this.#partParser)
   }
 
   protected override frameBytesAt(source: Buffer, at: number): number {
@@ -52,13 +52,13 @@ export class RequestSplitter extends FrameSplitter {
       return 4 + size
     if (size <= this.bytesMax || !this.#allowsParts || !beginsProduce(source, at))
       throw new MqError('badFrame', this.#problemOf(source.toString('latin1', at, at + 4), size))
-    this.#reading = produceParts(size, source.readInt16BE(at + 6), REQUEST_BYTES_MAX)
+    this.#partParser = produceParts(size, source.readInt16BE(at + 6), REQUEST_BYTES_MAX)
     return START_BYTES
   }
 
   protected override emit(buffer: Buffer, at: number, frameBytes: number): void {
     this.buffer = buffer
-    this.at = this.#reading ? at : at + 4
+    this.at = this.#partParser ? at : at + 4
     this.end = at + frameBytes
   }
 
@@ -68,31 +68,31 @@ export class RequestSplitter extends FrameSplitter {
 
   #readAgainInParts(frame: Buffer): void {
     const rest = Buffer.concat([frame.subarray(START_BYTES), this.unread()])
-    this.#reading = produceParts(frame.length - 4, frame.readInt16BE(6), REQUEST_BYTES_MAX)
+    this.#partParser = produceParts(frame.length - 4, frame.readInt16BE(6), REQUEST_BYTES_MAX)
     this.clear()
     this.push(rest)
   }
 
-  #nextPart(reading: PartReading): boolean {
-    while (this.#hasWanted()) {
+  #nextPart(reading: PartParser): boolean {
+    while (this.#hasAwaitedBytes()) {
       const step = reading.next(this.buffer.subarray(this.at, this.end))
       if (step.done) break
-      if (typeof step.value === 'number') this.#wanted = step.value
+      if (typeof step.value === 'number') this.#awaitedBytes = step.value
       else {
-        this.#wanted = undefined
+        this.#awaitedBytes = undefined
         this.part = step.value
-        if (step.value.kind === 'end') this.#reading = undefined
+        if (step.value.kind === 'end') this.#partParser = undefined
         return true
       }
     }
     return false
   }
 
-  #hasWanted(): boolean {
-    if (this.#wanted === undefined) return true
-    if (this.#wanted >= 0) return this.nextOfSize(this.#wanted)
-    this.#wanted = -this.skip(-this.#wanted)
-    return this.#wanted === 0
+  #hasAwaitedBytes(): boolean {
+    if (this.#awaitedBytes === undefined) return true
+    if (this.#awaitedBytes >= 0) return this.nextOfSize(this.#awaitedBytes)
+    this.#awaitedBytes = -this.skip(-this.#awaitedBytes)
+    return this.#awaitedBytes === 0
   }
 
   #problemOf(start: string, size: number): string {

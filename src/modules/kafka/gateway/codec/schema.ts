@@ -1,4 +1,4 @@
-// A message is described once for all its versions, as a table of fields:
+// Each Kafka message is described once for all its versions, as a table of fields:
 //
 //     struct({ groupId: string, instanceId: since(3, nullable(string)), members: array(struct({ ... })) })
 //
@@ -14,9 +14,9 @@ export type Draft<Value> = Value extends Buffer | string | number | boolean | nu
     ? readonly Draft<Item>[]
     : { readonly [Name in keyof Value]?: Draft<Value[Name]> | undefined }
 
-/** The type of a field. */
+/** The schema type of a field: how to read and write it, and its default. */
 export interface Type<Value> {
-  /** The value in versions that lack the field, and of a field that a draft omits. */
+  /** The default: used in protocol versions that lack the field, and when a value to write omits it. */
   readonly fallback: Value
   /** @throws MqError badBody */
   read(reader: WireReader, version: number): Value
@@ -27,7 +27,7 @@ export interface Type<Value> {
 /** The TypeScript type of a schema. */
 export type ValueOf<Of> = Of extends Type<infer Value> ? Value : never
 
-/** A type that the format allows to be null. */
+/** A schema type that has a nullable variant on the wire. */
 export interface MayBeNull<Value> extends Type<Value> {
   readonly orNull: Type<Value | null>
 }
@@ -82,7 +82,7 @@ export const int64: Type<number> = primitive(
   (writer, value) => writer.int64(value),
 )
 
-/** For values that must come back unchanged. Only those beyond 53 bits are a `bigint`. */
+/** An int64 that round-trips exactly. Only values beyond 53 bits are read as a `bigint`. */
 export const exactInt64: Type<number | bigint> = primitive<number | bigint>(
   0,
   (reader) => {
@@ -166,7 +166,7 @@ export function array<Item>(item: Type<Item>): MayBeNull<readonly Item[]> {
   return notNull<readonly Item[]>([], primitive<readonly Item[] | null>(null, read, write))
 }
 
-/** The fields are in the order of the format. */
+/** Defines the schema of a structure. The fields must be listed in wire order. */
 export function struct<Fields extends Record<string, Type<unknown>>>(
   fields: Fields,
 ): Type<{ readonly [Name in keyof Fields]: ValueOf<Fields[Name]> }> {
@@ -189,12 +189,12 @@ export function struct<Fields extends Record<string, Type<unknown>>>(
       const value = draft[name]
       type.write(writer, value === undefined ? type.fallback : value, version)
     }
-    writer.noTags()
+    writer.emptyTags()
   }
   return primitive(fallback as Value, read, write)
 }
 
-/** Beyond the limit of a message, errors have only their codes. */
+/** Wraps an `errorMessage` field, so that texts are omitted once a response exceeds its limit for error texts. */
 function errorText(type: Type<unknown>): Type<unknown> {
   return primitive(type.fallback, type.read, (writer, value, version) =>
     type.write(
@@ -205,12 +205,12 @@ function errorText(type: Type<unknown>): Type<unknown> {
   )
 }
 
-/** Gives a type another default than zero, empty or null. */
+/** Overrides a schema type's default, which is otherwise zero, empty or null. */
 export function withDefault<Value>(type: Type<Value>, fallback: Value): Type<Value> {
   return { fallback, read: type.read, write: type.write }
 }
 
-/** A field that only these versions have, both included. */
+/** A field that exists only in the versions from `first` to `last`, inclusive. */
 export function between<Value>(first: number, last: number, type: Type<Value>): Type<Value> {
   const { fallback } = type
   return {
@@ -226,7 +226,7 @@ export function since<Value>(first: number, type: Type<Value>): Type<Value> {
   return between(first, Number.POSITIVE_INFINITY, type)
 }
 
-/** The last version is included. */
+/** A field that exists only up to version `last`, inclusive. */
 export function until<Value>(last: number, type: Type<Value>): Type<Value> {
   return between(0, last, type)
 }

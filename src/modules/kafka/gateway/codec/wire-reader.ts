@@ -1,16 +1,16 @@
 import { MqError } from '../../../../base/errors.ts'
-import { keptBytes } from '../../../../base/own-memory.ts'
+import { unpooledCopy } from '../../../../base/own-memory.ts'
 import { ByteReader, NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
 
-/** Each item of an array becomes an object, so a request must not have millions of them. */
+/** Maximum array items in one request. Each item becomes an object, so millions would exhaust memory. */
 export const ITEMS_MAX = 200_000
 
-/** Memory of its own costs a short field many times its size. In a request with more items, the copies share it. */
+/** Beyond this many items, copied byte fields share pooled memory: a buffer each costs many times their size. */
 const OWN_COPIES_MAX = 20_000
 
 /** Reads Kafka's primitive types, which are big-endian. All methods throw MqError badBody at the end of the data. */
 export class WireReader extends ByteReader {
-  /** Whether lengths are varints, and structures end with tagged fields. */
+  /** Whether Kafka's flexible encoding applies: lengths are varints, and structures end with tagged fields. */
   isFlexible = false
   #itemsLeft = 0
 
@@ -52,12 +52,12 @@ export class WireReader extends ByteReader {
     throw new MqError('badBody', 'a varint has more than five bytes')
   }
 
-  /** The length of bytes or of an array. Negative for null. */
+  /** Reads the length prefix of a byte field or an array. Negative for null. */
   length(): number {
     return this.isFlexible ? this.uvarint() - 1 : this.int32()
   }
 
-  /** Like `length`, within the limit of items. */
+  /** Reads an array length, and counts it against the request's limit of `ITEMS_MAX`. */
   count(): number {
     const count = this.length()
     if (count > 0) this.#itemsLeft -= count
@@ -82,10 +82,10 @@ export class WireReader extends ByteReader {
     const view = this.bytes()
     if (!view) return null
     if (view.length === 0) return NO_BYTES
-    return ITEMS_MAX - this.#itemsLeft > OWN_COPIES_MAX ? Buffer.from(view) : keptBytes(view)
+    return ITEMS_MAX - this.#itemsLeft > OWN_COPIES_MAX ? Buffer.from(view) : unpooledCopy(view)
   }
 
-  /** No tagged field of a request changes what this broker does. */
+  /** Skips the tagged fields of a structure. This broker uses no tagged field of a request. */
   skipTags(): void {
     if (!this.isFlexible) return
     for (let count = this.uvarint(); count > 0; count--) {

@@ -1,36 +1,35 @@
-import { empty } from '../../../../base/empty.ts'
+import { clearList } from '../../../../base/empty.ts'
 import { type Output, UNCOPIED_BYTES_MIN } from '../../../../transport/output.ts'
 
-const FIRST_BYTES = 4096
+const INITIAL_BUFFER_BYTES = 4096
 
-/** A larger buffer is not kept for the next message. */
+/** If the write buffer grows beyond this size, it is not reused for the next message. */
 const KEPT_BYTES_MAX = 256 * 1024
 
-/** Longer values are copied only once, by `moveTo` or `take`. */
+/** Longer byte values skip the write buffer, and are copied only once, by `moveTo` or `toBuffer`. */
 const COPIED_BYTES_MAX = 512
 
 const STRING_BYTES_MAX = 0x7fff
 
-/** Each of very many items can fail with a text that quotes a long name. */
+/** Limit for all error texts of a response. Each of very many items can fail with a text quoting a long name. */
 const ERROR_TEXTS_LENGTH_MAX = 64 * 1024
 
-/** Writes Kafka's primitive types. It is reused for each message. */
+/** Writes Kafka's primitive types. One instance is reused for many messages. */
 export class WireWriter {
-  /** See `WireReader`. */
+  /** Whether Kafka's flexible encoding applies: lengths are varints, and structures end with tagged fields. */
   isFlexible = false
-  /** The first field `errorCode` of the message that is not 0. */
+  /** The first non-zero `errorCode` field written in the current message. */
   errorCode = 0
-  #buffer = Buffer.allocUnsafeSlow(FIRST_BYTES)
+  #buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER_BYTES)
   #at = 0
-  /** Long values, and the places in `#buffer` before which they belong. */
+  /** Long byte values that bypass `#buffer`. `#insertsAt` has their positions in it. */
   readonly #inserts: Buffer[] = []
   readonly #insertsAt: number[] = []
-  /** The inserts that `moveTo` does not copy. */
+  /** The long values that `moveTo` passes to the output without copying. */
   readonly #uncopied: Buffer[] = []
   #insertedBytes = 0
   #errorTextsLength = 0
 
-  /** Number of bytes that were written. */
   get size(): number {
     return this.#at + this.#insertedBytes
   }
@@ -41,27 +40,27 @@ export class WireWriter {
     this.#at = 0
     this.#errorTextsLength = 0
     this.#insertedBytes = 0
-    empty(this.#inserts)
-    empty(this.#insertsAt)
-    empty(this.#uncopied)
-    if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(FIRST_BYTES)
+    clearList(this.#inserts)
+    clearList(this.#insertsAt)
+    clearList(this.#uncopied)
+    if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER_BYTES)
     return this
   }
 
   int8(value: number): void {
-    this.#at = this.#room(1).writeInt8(value, this.#at)
+    this.#at = this.#ensureCapacity(1).writeInt8(value, this.#at)
   }
 
   int16(value: number): void {
-    this.#at = this.#room(2).writeInt16BE(value, this.#at)
+    this.#at = this.#ensureCapacity(2).writeInt16BE(value, this.#at)
   }
 
   int32(value: number): void {
-    this.#at = this.#room(4).writeInt32BE(value, this.#at)
+    this.#at = this.#ensureCapacity(4).writeInt32BE(value, this.#at)
   }
 
   int64(value: number): void {
-    // the largest int64 was rounded up when it was read
+    // The largest int64 is rounded up to 2^63 when it is read, so map that value back.
     const isLargest = value >= 2 ** 63
     const high = isLargest ? 0x7fffffff : Math.floor(value / 2 ** 32)
     this.int32(high)
@@ -69,36 +68,36 @@ export class WireWriter {
   }
 
   uvarint(value: number): void {
-    const buffer = this.#room(5)
+    const buffer = this.#ensureCapacity(5)
     let rest = value
     for (; rest >= 0x80; rest >>>= 7) buffer[this.#at++] = (rest & 0x7f) | 0x80
     buffer[this.#at++] = rest
   }
 
-  /** The length of bytes or of an array; -1 for null. */
+  /** Writes the length prefix of a byte field or an array; -1 for null. */
   length(length: number): void {
     if (this.isFlexible) this.uvarint(length + 1)
     else this.int32(length)
   }
 
-  /** A text that is too long for the format is cut. */
+  /** Writes a string, truncated to the protocol's limit of 32,767 bytes. */
   string(value: string | null): void {
     const length = value === null ? -1 : Math.min(Buffer.byteLength(value), STRING_BYTES_MAX)
     if (this.isFlexible) this.uvarint(length + 1)
     else this.int16(length)
     if (value === null) return
-    const written = this.#room(length).write(value, this.#at, length)
+    const written = this.#ensureCapacity(length).write(value, this.#at, length)
     if (written < length) this.#buffer.fill(' ', this.#at + written, this.#at + length)
     this.#at += length
   }
 
-  /** Counts the text of an error. @returns whether the message has room for it */
+  /** Counts an error text against the message's limit. @returns whether the text may still be written */
   admitsErrorText({ length }: string): boolean {
     this.#errorTextsLength += length
     return this.#errorTextsLength <= ERROR_TEXTS_LENGTH_MAX
   }
 
-  /** The value must not change before `moveTo` or `take`. */
+  /** Writes a byte field with its length. The value must not change before `moveTo` or `toBuffer`. */
   bytes(value: Buffer | null): void {
     this.length(value === null ? -1 : value.length)
     if (value !== null) this.raw(value)
@@ -107,7 +106,7 @@ export class WireWriter {
   /** Like `bytes`, without the length. */
   raw(value: Buffer): void {
     if (value.length <= COPIED_BYTES_MAX) {
-      this.#room(value.length).set(value, this.#at)
+      this.#ensureCapacity(value.length).set(value, this.#at)
       this.#at += value.length
       return
     }
@@ -116,22 +115,22 @@ export class WireWriter {
     this.#insertedBytes += value.length
   }
 
-  /** Like `raw`, for bytes in memory from `Output.take`. */
-  prepared(value: Buffer): void {
+  /** Like `raw`, for memory from `Output.take`, which can be sent without a copy. */
+  rawUncopied(value: Buffer): void {
     this.raw(value)
     if (value.length >= UNCOPIED_BYTES_MIN) this.#uncopied.push(value)
   }
 
-  noTags(): void {
+  emptyTags(): void {
     if (this.isFlexible) this.int8(0)
   }
 
-  /** Sets the first four bytes to the number of those that follow. */
+  /** Writes the frame's size prefix into the first four bytes. */
   endFrame(): void {
     this.#buffer.writeInt32BE(this.size - 4, 0)
   }
 
-  /** Appends all `size` bytes, and begins again. */
+  /** Appends the written message to `output`, and resets the writer. */
   moveTo(output: Output): void {
     if (this.#uncopied.length === 0) output.reserve(this.size)
     let from = 0
@@ -146,7 +145,7 @@ export class WireWriter {
     this.begin()
   }
 
-  /** Like `moveTo`, to a new buffer. */
+  /** Returns the written message in a new buffer, and resets the writer. */
   take(): Buffer {
     const bytes = Buffer.allocUnsafe(this.size)
     let [from, at] = [0, 0]
@@ -161,7 +160,7 @@ export class WireWriter {
     return bytes
   }
 
-  #room(bytes: number): Buffer {
+  #ensureCapacity(bytes: number): Buffer {
     if (this.#at + bytes > this.#buffer.length) {
       const grown = Buffer.allocUnsafeSlow(2 * (this.#at + bytes))
       this.#buffer.copy(grown, 0, 0, this.#at)

@@ -1,7 +1,7 @@
 import type { Partitions } from './partition-sets.ts'
 
 export interface AssignedTopic {
-  /** The stored name. */
+  /** The topic's stored (internal) name. */
   readonly name: string
   readonly id: string
   readonly count: number
@@ -10,13 +10,13 @@ export interface AssignedTopic {
 export interface Subscriber {
   readonly id: string
   readonly declared: { readonly instanceId: string | null; readonly topics: readonly string[] }
-  /** Its last result. No partition is in two targets. */
+  /** The member's target assignment from the assignor's last run. No partition is in two targets. */
   readonly target: Partitions
 }
 
 /**
- * Gives each partition to one subscriber of its topic.
- * @param topics those that exist, by name
+ * Assigns each partition to one subscriber of its topic.
+ * @param topics the subscribed topics that exist, by name
  * @returns the partitions of each member, in the order of `members`
  */
 export type Assignor = (

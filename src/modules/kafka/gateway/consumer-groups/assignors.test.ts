@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '../../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import type { AssignedTopic, Assignor, Subscriber } from './assignor.ts'
 import { countOf, NO_PARTITIONS, without } from './partition-sets.ts'
@@ -51,12 +51,12 @@ describe('the uniform assignor', () => {
       const random = new SeededRandom(seed)
       let members: Subscriber[] = []
       for (let step = 0; step < 12; step++) {
-        const topics = topicsOf([40, 1, 7, below(random, 20)])
+        const topics = topicsOf([40, 1, 7, randomBelow(random, 20)])
         const added = member(
           `m${step}`,
-          [...topics.keys()].filter(() => below(random, 2)),
+          [...topics.keys()].filter(() => randomBelow(random, 2)),
         )
-        members = assigned(assignUniformly, [...members.filter(() => below(random, 10)), added], topics)
+        members = assigned(assignUniformly, [...members.filter(() => randomBelow(random, 10)), added], topics)
         assertEven(members, seed)
         assert.equal(moves(members, assigned(assignUniformly, members, topics)), 0, `seed ${seed}`)
         assigned(assignRanges, members, topics)

@@ -1,46 +1,46 @@
 import { storedTopicOf } from '../../model/names.ts'
 import { type ClassicGroup, declaredBy } from '../groups/classic-group.ts'
 import {
-  type Assigned,
   assignedPartitions,
-  CONSUMER,
+  CONSUMER_PROTOCOL_TYPE,
   encodeAssignment,
   hasUserData,
+  type NamedPartitions,
   ownedPartitions,
 } from '../groups/consumer-protocol.ts'
 import type { ClassicCalls } from '../groups/coordinated-group.ts'
 import {
-  type Claim,
-  type Declared,
+  type ClassicGroupSnapshot,
+  type GenerationClaim,
   type GroupError,
-  type Identity,
   type JoinRequest,
   type JoinResult,
+  type MemberDeclaration,
+  type MemberIdentity,
   refusedJoin,
   refusedSync,
-  type SettledGroup,
   type SyncRequest,
   type SyncResult,
 } from '../groups/group-requests.ts'
 import { type ConsumerMember, isClassic, NEVER, type Subscription, savedMember } from './consumer-member.ts'
 import { filtered, type Partitions, partitionsFrom } from './partition-sets.ts'
 import type { ConsumerGroupOwner, Reconciler, SavedGroup } from './reconciler.ts'
-import type { Roster } from './roster.ts'
+import type { ConsumerMemberSet } from './roster.ts'
 
-/** The assignor of Kafka Streams, whose members cannot work with partitions alone. */
-const STREAMS = 'stream'
+/** The name of the Kafka Streams assignor, whose members need more than a partition list as their assignment. */
+const STREAMS_ASSIGNOR = 'stream'
 
-/** librdkafka copies a member's user data into the assignments of this assignor, and does not read it there. */
-const COOPERATIVE = 'cooperative-sticky'
+/** With this assignor, librdkafka copies a member's user data into assignments, but never reads it there. */
+const COOPERATIVE_ASSIGNOR = 'cooperative-sticky'
 
 type Topics = Pick<ConsumerGroupOwner, 'topicOf'>
 
 /**
- * Serves classic members in a group of the consumer protocol. None of them leads, and each rebalances alone: JoinGroup
- * reports its partitions and returns its epoch as the generation, and SyncGroup returns its assignment.
+ * Serves classic-protocol members in a KIP-848 consumer group. None of them is the leader, and each rebalances alone:
+ * JoinGroup reports its partitions and returns its epoch as the generation, and SyncGroup returns its assignment.
  */
-export class ClassicGuests implements ClassicCalls {
-  readonly members: Roster
+export class ClassicMemberAdapter implements ClassicCalls {
+  readonly members: ConsumerMemberSet
   readonly #reconciler: Reconciler
 
   constructor(reconciler: Reconciler) {
@@ -48,7 +48,7 @@ export class ClassicGuests implements ClassicCalls {
     this.members = reconciler.members
   }
 
-  isNew(identity: Identity): boolean {
+  isNew(identity: MemberIdentity): boolean {
     return !this.members.find(identity)
   }
 
@@ -57,30 +57,35 @@ export class ClassicGuests implements ClassicCalls {
   }
 
   sync(request: SyncRequest, nowMs: number, answer: (result: SyncResult) => void): void {
-    const member = this.#current(request, nowMs)
+    const member = this.#validatedMember(request, nowMs)
     if (typeof member === 'string') answer(refusedSync(member))
     else {
       if (member.revoking.size === 0) member.dueMs = NEVER
       const protocol = request.protocol ?? protocolOf(member)
-      answer({ error: 'NONE', protocolType: CONSUMER, protocol, assignment: this.#assignmentOf(member) })
+      answer({
+        error: 'NONE',
+        protocolType: CONSUMER_PROTOCOL_TYPE,
+        protocol,
+        assignment: this.#assignmentOf(member),
+      })
     }
   }
 
-  heartbeat(claim: Claim, nowMs: number): GroupError {
+  heartbeat(claim: GenerationClaim, nowMs: number): GroupError {
     const reconciler = this.#reconciler
-    const member = this.#current(claim, nowMs)
+    const member = this.#validatedMember(claim, nowMs)
     if (typeof member === 'string') return member
-    reconciler.review(nowMs)
+    reconciler.updateTargets(nowMs)
     reconciler.save()
-    // a classic group has one generation for all members
-    const isBehind = this.#areAlone && member.epoch < reconciler.targetEpoch
+    // If all members are classic, a lagging one must rejoin: a classic group has one generation for all.
+    const isBehind = this.#areAllClassic && member.epoch < reconciler.targetEpoch
     if (!isBehind && !reconciler.canAdvance(member) && member.dueMs === NEVER) return 'NONE'
     member.dueMs = Math.min(member.dueMs, nowMs + member.declared.rebalanceTimeoutMs)
     return 'REBALANCE_IN_PROGRESS'
   }
 
-  /** An admin removes members of both protocols in this way, static ones by their instance id alone. */
-  leave(identity: Identity): GroupError {
+  /** Removes a member. Admins use this for members of both protocols, naming static ones by instance id alone. */
+  leave(identity: MemberIdentity): GroupError {
     const member = identity.memberId === '' ? this.members.find(identity) : this.members.identify(identity)
     if (typeof member !== 'object') return member ?? 'UNKNOWN_MEMBER_ID'
     this.#reconciler.remove(member, 'left')
@@ -88,16 +93,22 @@ export class ClassicGuests implements ClassicCalls {
     return 'NONE'
   }
 
-  asClassicGroup(): SettledGroup | undefined {
+  asClassicGroup(): ClassicGroupSnapshot | undefined {
     const { epoch } = this.#reconciler
-    const all = this.#areAlone ? this.members.all : []
+    const all = this.#areAllClassic ? this.members.all : []
     const [first] = all
     if (!first || all.some((member) => member.epoch !== epoch || member.dueMs !== NEVER)) return undefined
     const members = all.map((member) => ({ ...member, assignment: this.#assignmentOf(member) }))
-    return { generation: epoch, protocolType: CONSUMER, protocol: protocolOf(first), leaderId: '', members }
+    return {
+      generation: epoch,
+      protocolType: CONSUMER_PROTOCOL_TYPE,
+      protocol: protocolOf(first),
+      leaderId: '',
+      members,
+    }
   }
 
-  get #areAlone(): boolean {
+  get #areAllClassic(): boolean {
     return this.members.classicCount === this.members.size
   }
 
@@ -105,7 +116,7 @@ export class ClassicGuests implements ClassicCalls {
     const reconciler = this.#reconciler
     const { asksForId, clientId, instanceId, memberId } = request
     const known = this.members.find(request)
-    const owned = withIds(reconciler.owner, ownedPartitions(request.protocols))
+    const owned = partitionsByTopicId(reconciler.owner, ownedPartitions(request.protocols))
     const error = this.#joinError(request, known, owned)
     if (error !== 'NONE') return refusedJoin(error, memberId)
     const id = memberId || reconciler.owner.newMemberId(instanceId ?? clientId)
@@ -113,7 +124,7 @@ export class ClassicGuests implements ClassicCalls {
     const declared = subscriptionOf(declaredBy(request))
     const member = known?.id === id ? known : reconciler.add(id, declared, nowMs, known)
     reconciler.update(member, declared)
-    reconciler.review(nowMs)
+    reconciler.updateTargets(nowMs)
     reconciler.advance(member, owned, nowMs)
     reconciler.save()
     member.heardMs = nowMs
@@ -121,27 +132,30 @@ export class ClassicGuests implements ClassicCalls {
     return {
       ...refusedJoin('NONE', id),
       generation: member.epoch,
-      protocolType: CONSUMER,
+      protocolType: CONSUMER_PROTOCOL_TYPE,
       protocol: protocolOf(member),
     }
   }
 
   #joinError(request: JoinRequest, known: ConsumerMember | undefined, owned: Partitions): GroupError {
     const { instanceId, memberId, protocols, protocolType } = request
-    // they need a common assignor when the group becomes classic again
+    // Classic members must share an assignor, in case the group becomes classic again.
     const others = this.members.all.filter((member) => member !== known && isClassic(member))
     const isCommon = (name: string): boolean =>
       others.every(({ declared }) => declared.protocols.some((each) => each.name === name))
-    if (protocolType !== CONSUMER || !protocols.some(({ name }) => name !== STREAMS && isCommon(name)))
+    if (
+      protocolType !== CONSUMER_PROTOCOL_TYPE ||
+      !protocols.some(({ name }) => name !== STREAMS_ASSIGNOR && isCommon(name))
+    )
       return 'INCONSISTENT_GROUP_PROTOCOL'
     if (memberId === '') return 'NONE'
-    // a removed member must learn that its partitions are lost
+    // A removed member that still owns partitions gets an error, so that it learns that they are lost.
     if (!known) return instanceId === null && owned.size === 0 ? 'NONE' : 'UNKNOWN_MEMBER_ID'
     if (known.id !== memberId) return 'FENCED_INSTANCE_ID'
     return isClassic(known) ? 'NONE' : 'UNKNOWN_MEMBER_ID'
   }
 
-  #current(claim: Claim, nowMs: number): ConsumerMember | GroupError {
+  #validatedMember(claim: GenerationClaim, nowMs: number): ConsumerMember | GroupError {
     const member = this.members.identify(claim)
     if (typeof member === 'string') return member
     if (!isClassic(member)) return 'UNKNOWN_MEMBER_ID'
@@ -151,29 +165,33 @@ export class ClassicGuests implements ClassicCalls {
   }
 
   #assignmentOf({ assigned }: ConsumerMember): Buffer {
-    return encodeAssignment(this.#reconciler.named(assigned))
+    return encodeAssignment(this.#reconciler.withTopicNames(assigned))
   }
 }
 
-/** Converts a stable classic group. Undefined if its assignments are more than partitions. */
-export function guestsFrom(group: ClassicGroup, topics: Topics): SavedGroup | undefined {
+/** Converts a stable classic group to KIP-848 form. Undefined if its assignments hold more than partitions. */
+export function convertClassicGroup(group: ClassicGroup, topics: Topics): SavedGroup | undefined {
   const { generation: epoch, protocolType } = group
   const { all } = group.members
-  const isPlain = group.protocol === COOPERATIVE || !all.some(({ assignment }) => hasUserData(assignment))
-  if (protocolType !== CONSUMER || !isPlain) return undefined
+  const isPlain =
+    group.protocol === COOPERATIVE_ASSIGNOR || !all.some(({ assignment }) => hasUserData(assignment))
+  if (protocolType !== CONSUMER_PROTOCOL_TYPE || !isPlain) return undefined
   const taken = new Set<string>()
-  const take = (named: Assigned): Partitions =>
-    filtered(withIds(topics, named), (id, partition) => taken.size < taken.add(`${id} ${partition}`).size)
+  const take = (named: NamedPartitions): Partitions =>
+    filtered(
+      partitionsByTopicId(topics, named),
+      (id, partition) => taken.size < taken.add(`${id} ${partition}`).size,
+    )
   const members = all.map(({ assignment, declared, id }) => ({
     ...savedMember(id, subscriptionOf(declared), epoch),
-    assigned: take(assignedPartitions(CONSUMER, assignment)),
+    assigned: take(assignedPartitions(CONSUMER_PROTOCOL_TYPE, assignment)),
   }))
-  // between the two rounds of a cooperative rebalance, members still read partitions that are in no assignment
+  // Between the two rounds of a cooperative rebalance, members still read partitions that are in no assignment.
   for (const member of members) member.revoking = take(ownedPartitions(member.declared.protocols))
   return { epoch, members }
 }
 
-function subscriptionOf(declared: Declared): Subscription {
+function subscriptionOf(declared: MemberDeclaration): Subscription {
   return { ...declared, rackId: null, names: declared.topics, pattern: '', assignor: null }
 }
 
@@ -181,8 +199,8 @@ function protocolOf({ declared }: ConsumerMember): string | null {
   return declared.protocols[0]?.name ?? null
 }
 
-/** Leaves out what does not exist. */
-function withIds(topics: Topics, named: Assigned): Partitions {
+/** Converts partitions by topic name to partitions by topic id, omitting those that do not exist. */
+function partitionsByTopicId(topics: Topics, named: NamedPartitions): Partitions {
   return partitionsFrom(
     named.map(({ partitions, topic }) => {
       const { count = 0, id = '' } = topics.topicOf(storedTopicOf(topic) ?? '') ?? {}

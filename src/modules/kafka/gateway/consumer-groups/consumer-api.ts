@@ -83,7 +83,7 @@ export const ConsumerGroupDescribe = defineApi({
             pattern: nullable(string),
             assignment: namedAssignment,
             target: namedAssignment,
-            // 0: classic, 1: consumer
+            // The member's protocol: 0 is classic, 1 is consumer (KIP-848).
             type: since(1, withDefault(int8, -1)),
           }),
         ),

@@ -1,13 +1,13 @@
-import { defineHandler, type Feature } from '../call.ts'
+import { type ApiFamily, defineHandler } from '../call.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { ConsumerGroupHeartbeat } from './consumer-api.ts'
 import { describeHandler } from './describe-consumers.ts'
-import { Heartbeats } from './heartbeats.ts'
+import { HeartbeatHandler } from './heartbeats.ts'
 
-/** The calls of `group.protocol=consumer`. */
-export function consumerFeature(parts: GatewayParts, coordinator: GroupCoordinator): Feature {
-  const heartbeats = new Heartbeats(parts, coordinator)
+/** Creates the handlers for consumers with `group.protocol=consumer` (KIP-848). */
+export function consumerApiFamily(parts: GatewayParts, coordinator: GroupCoordinator): ApiFamily {
+  const heartbeats = new HeartbeatHandler(parts, coordinator)
   return {
     handlers: [
       defineHandler({

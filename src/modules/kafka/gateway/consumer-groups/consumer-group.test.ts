@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '../../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { cooperativeSubscription } from '../../test-kit/test-subscriptions.ts'
 import { assignedPartitions } from '../groups/consumer-protocol.ts'
-import type { Claim } from '../groups/group-requests.ts'
+import type { GenerationClaim } from '../groups/group-requests.ts'
 import type { AssignedTopic } from './assignor.ts'
 import { ConsumerGroup, Epoch } from './consumer-group.ts'
 import type { ConsumerMember, Subscription } from './consumer-member.ts'
@@ -82,7 +82,7 @@ class Scene implements ConsumerGroupOwner {
   }
 }
 
-class Client implements Claim {
+class Client implements GenerationClaim {
   readonly instanceId: string | null
   memberId: string
   generation = 0
@@ -210,9 +210,9 @@ class Client implements Claim {
 }
 
 function step(scene: Scene, random: SeededRandom): void {
-  const client = scene.clients[below(random, scene.clients.length)] as Client
-  const isOneIn = (count: number): boolean => below(random, count) === 0
-  const topic = TOPICS[below(random, 3)] as string
+  const client = scene.clients[randomBelow(random, scene.clients.length)] as Client
+  const isOneIn = (count: number): boolean => randomBelow(random, count) === 0
+  const topic = TOPICS[randomBelow(random, 3)] as string
   if (isOneIn(25)) client.restart(isOneIn(3), isOneIn(4))
   if (isOneIn(25)) client.topics = TOPICS.filter(() => !isOneIn(3))
   if (isOneIn(40)) client.assignor = isOneIn(2) ? 'range' : 'uniform'
@@ -220,7 +220,7 @@ function step(scene: Scene, random: SeededRandom): void {
   if (isOneIn(40)) scene.restart()
   if (isOneIn(2)) client.apply()
   client.beat(isOneIn(5))
-  scene.pass(below(random, 400))
+  scene.pass(randomBelow(random, 400))
   for (const other of scene.clients)
     assert.ok(other === client || !overlap(other.reading, client.reading), 'two readers')
 }

@@ -1,45 +1,45 @@
 import { storedTopicOf } from '../../model/names.ts'
-import { CONSUMER } from '../groups/consumer-protocol.ts'
+import { CONSUMER_PROTOCOL_TYPE } from '../groups/consumer-protocol.ts'
 import type { CoordinatedGroup } from '../groups/coordinated-group.ts'
-import type { Claim, CommitClaim, GroupError, Identity } from '../groups/group-requests.ts'
-import { ClassicGuests } from './classic-guests.ts'
+import type { CommitClaim, GenerationClaim, GroupError, MemberIdentity } from '../groups/group-requests.ts'
+import { ClassicMemberAdapter } from './classic-guests.ts'
 import { type ConsumerMember, isClassic, NEVER, type Subscription } from './consumer-member.ts'
 import { areSame, NO_PARTITIONS, type Partitions, without } from './partition-sets.ts'
 import { type ConsumerGroupOwner, Reconciler, type SavedGroup } from './reconciler.ts'
-import type { Roster } from './roster.ts'
+import type { ConsumerMemberSet } from './roster.ts'
 
-/** Member epochs with a meaning of their own. A static member leaves with `AWAY` if it will return. */
+/** Special member epochs in heartbeats. A static member leaves with `AWAY` if it will return. */
 export const Epoch = { JOIN: 0, LEAVE: -1, AWAY: -2 } as const
 
-/** Memory for the target, the assignment and the holder of a partition. */
+/** Estimated memory per partition, for its target, its assignment and its owner entry. */
 const PARTITION_BYTES = 48
 
-export type BeatError =
+export type HeartbeatError =
   | 'UNKNOWN_MEMBER_ID'
   | 'FENCED_INSTANCE_ID'
   | 'FENCED_MEMBER_EPOCH'
   | 'UNRELEASED_INSTANCE_ID'
 
-export interface Beat extends Identity {
+export interface MemberHeartbeat extends MemberIdentity {
   readonly epoch: number
   readonly declared: Subscription
-  /** Undefined if unchanged. */
+  /** The partitions that the member reports as owned. Undefined if unchanged since its last heartbeat. */
   readonly owned: Partitions | undefined
 }
 
 /** One group in Kafka's consumer protocol. It has no clock: callers pass the time, and call `tick` at `deadlineMs`. */
 export class ConsumerGroup implements CoordinatedGroup {
   readonly type = 'consumer'
-  readonly protocolType = CONSUMER
+  readonly protocolType = CONSUMER_PROTOCOL_TYPE
   readonly reconciler: Reconciler
-  readonly members: Roster
-  readonly classic: ClassicGuests
+  readonly members: ConsumerMemberSet
+  readonly classic: ClassicMemberAdapter
 
-  /** @param saved members get a whole session from now on */
+  /** @param saved the stored group. Its members start a full session timeout now */
   constructor(owner: ConsumerGroupOwner, nowMs: number, saved: SavedGroup) {
     this.reconciler = new Reconciler(owner, nowMs, saved)
     this.members = this.reconciler.members
-    this.classic = new ClassicGuests(this.reconciler)
+    this.classic = new ClassicMemberAdapter(this.reconciler)
   }
 
   get state(): 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' {
@@ -71,16 +71,16 @@ export class ConsumerGroup implements CoordinatedGroup {
     )
   }
 
-  /** Handles a heartbeat that does not leave. Its response has `assigned` until the member has confirmed that. */
-  heartbeat(beat: Beat, nowMs: number): ConsumerMember | BeatError {
+  /** Handles a heartbeat other than a leave. Responses repeat the assignment until the member confirms it. */
+  heartbeat(beat: MemberHeartbeat, nowMs: number): ConsumerMember | HeartbeatError {
     const { reconciler } = this
     const isJoin = beat.epoch === Epoch.JOIN
-    const member = isJoin ? this.#join(beat, nowMs) : this.#current(beat)
+    const member = isJoin ? this.#join(beat, nowMs) : this.#validatedMember(beat)
     if (typeof member === 'string') return member
     member.heardMs = nowMs
     member.knownEpoch = beat.epoch
     reconciler.update(member, beat.declared)
-    reconciler.review(nowMs)
+    reconciler.updateTargets(nowMs)
     if (isJoin) member.hasConfirmed = false
     else if (beat.owned) member.hasConfirmed = areSame(beat.owned, member.assigned)
     reconciler.advance(member, isJoin ? NO_PARTITIONS : beat.owned, nowMs)
@@ -89,7 +89,7 @@ export class ConsumerGroup implements CoordinatedGroup {
   }
 
   /** @param epoch `LEAVE` or `AWAY` */
-  leave(identity: Identity, epoch: number, nowMs: number): BeatError | 'NONE' {
+  leave(identity: MemberIdentity, epoch: number, nowMs: number): HeartbeatError | 'NONE' {
     const member = this.members.identify(identity)
     if (typeof member === 'string') return member
     member.heardMs = nowMs
@@ -99,7 +99,7 @@ export class ConsumerGroup implements CoordinatedGroup {
     return 'NONE'
   }
 
-  /** Older producers do not name the member whose offsets a transaction has, so they always may commit. */
+  /** Checks an offset commit. An anonymous transactional one always passes: older producers name no member. */
   checkCommit(claim: CommitClaim, _nowMs: number, isTransactional: boolean): GroupError {
     if (isTransactional && isAnonymous(claim)) return 'NONE'
     const member = this.members.identify(claim)
@@ -109,7 +109,7 @@ export class ConsumerGroup implements CoordinatedGroup {
     return isTransactional || isClassic(member) ? 'ILLEGAL_GENERATION' : 'STALE_MEMBER_EPOCH'
   }
 
-  checkFetch(claim: Claim): GroupError {
+  checkFetch(claim: GenerationClaim): GroupError {
     if (isAnonymous(claim)) return 'NONE'
     const member = this.members.get(claim.memberId)
     if (!member) return 'UNKNOWN_MEMBER_ID'
@@ -126,19 +126,19 @@ export class ConsumerGroup implements CoordinatedGroup {
     reconciler.save()
   }
 
-  #join(beat: Beat, nowMs: number): ConsumerMember | BeatError {
+  #join(beat: MemberHeartbeat, nowMs: number): ConsumerMember | HeartbeatError {
     const { declared, memberId } = beat
     const known = this.members.find(beat)
     const namesake = this.members.get(memberId)
     if (namesake && namesake !== known) return 'FENCED_INSTANCE_ID'
-    // a classic static member stops without a request
+    // A classic static member stops without sending a leave, so it can be replaced although it is not away.
     if (!known || known.isAway || isClassic(known))
       return this.reconciler.add(memberId, declared, nowMs, known)
     return namesake ?? 'UNRELEASED_INSTANCE_ID'
   }
 
-  /** An older epoch is valid if only responses were lost. */
-  #current(beat: Beat): ConsumerMember | BeatError {
+  /** Returns the sender of a heartbeat, or why it is fenced. An older epoch is valid if only responses were lost. */
+  #validatedMember(beat: MemberHeartbeat): ConsumerMember | HeartbeatError {
     const { epoch, owned = NO_PARTITIONS } = beat
     const member = this.members.identify(beat)
     if (typeof member === 'string') return member
@@ -149,7 +149,7 @@ export class ConsumerGroup implements CoordinatedGroup {
     return ownsOthers ? 'FENCED_MEMBER_EPOCH' : member
   }
 
-  /** A heartbeat can overtake a commit. That is harmless for partitions which the member has kept (KIP-1251). */
+  /** Accepts a commit with an old epoch if the member has held all its partitions since that epoch (KIP-1251). */
   #hasHeldSince(member: ConsumerMember, { generation, topics }: CommitClaim): boolean {
     if (generation > member.epoch || !topics) return false
     return topics.every(({ name, partitions }) => {
@@ -162,7 +162,7 @@ export class ConsumerGroup implements CoordinatedGroup {
   }
 }
 
-function isAnonymous({ generation, instanceId, memberId }: Claim): boolean {
+function isAnonymous({ generation, instanceId, memberId }: GenerationClaim): boolean {
   return generation < 0 && memberId === '' && instanceId === null
 }
 

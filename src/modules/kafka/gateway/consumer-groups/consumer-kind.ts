@@ -1,7 +1,7 @@
 import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import { kafkaTopicOf } from '../../model/names.ts'
-import { CONSUMER } from '../groups/consumer-protocol.ts'
-import type { Departure } from '../groups/coordinated-group.ts'
+import { CONSUMER_PROTOCOL_TYPE } from '../groups/consumer-protocol.ts'
+import type { LeaveReason } from '../groups/coordinated-group.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GroupKind, LiveGroup, StoredMembers } from '../groups/live-group.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -13,13 +13,13 @@ import { NO_PARTITIONS } from './partition-sets.ts'
 import type { ConsumerGroupOwner, SavedGroup } from './reconciler.ts'
 import { membersIn, recordsOf } from './stored-members.ts'
 
-/** Groups whose partitions the broker assigns. */
+/** The coordinator plug-in for KIP-848 consumer groups, whose partitions the broker assigns. */
 export const CONSUMER_GROUPS: GroupKind<ConsumerGroup> = {
   type: 'consumer',
-  open: (live, stored) => new StoringOwner(live, stored).group,
+  open: (live, stored) => new ConsumerGroupPersistence(live, stored).group,
 }
 
-/** Undefined if it does not exist, or if Kafka clients cannot use it. */
+/** Returns a topic for the assignor. Undefined if it does not exist, or if Kafka clients cannot use it. */
 export function assignableTopic(
   { broker, cluster, log }: GatewayParts,
   stored: string,
@@ -28,7 +28,7 @@ export function assignableTopic(
   return isTopic(found) ? { name: stored, id: found.id, count: found.count } : undefined
 }
 
-/** @param members records; default: those of all members */
+/** Returns a group's stored form. @param members encoded member records. Default: those of all members */
 export function storedFormOf(
   { name, parts }: LiveGroup,
   saved: SavedGroup,
@@ -39,10 +39,10 @@ export function storedFormOf(
     (longest, { declared }) => Math.max(longest, declared.sessionTimeoutMs || consumerSessionMs),
     0,
   )
-  return { protocolType: CONSUMER, generation: saved.epoch, sessionMs, members }
+  return { protocolType: CONSUMER_PROTOCOL_TYPE, generation: saved.epoch, sessionMs, members }
 }
 
-class StoringOwner implements ConsumerGroupOwner {
+class ConsumerGroupPersistence implements ConsumerGroupOwner {
   readonly group: ConsumerGroup
   readonly #live: LiveGroup
   #loggedEpoch: number
@@ -52,7 +52,7 @@ class StoringOwner implements ConsumerGroupOwner {
     this.#loggedEpoch = generation
     this.group = new ConsumerGroup(this, live.nowMs, { epoch: generation, members: membersIn(members) })
     for (const member of this.group.members.all) live.listed.put(member)
-    this.#report()
+    this.#publishAssignments()
   }
 
   get sessionMs(): number {
@@ -71,7 +71,7 @@ class StoringOwner implements ConsumerGroupOwner {
     this.#live.listed.put(member)
   }
 
-  left(member: ConsumerMember, why: Departure): void {
+  left(member: ConsumerMember, why: LeaveReason): void {
     this.#live.left(member, why)
   }
 
@@ -81,13 +81,13 @@ class StoringOwner implements ConsumerGroupOwner {
     const saved = { epoch: generation, members: members.all }
     const records = recordsOf([...memberIds].map((id) => [id, members.get(id)]))
     live.storeChange(storedFormOf(live, saved, records), () => storedFormOf(live, saved).members)
-    live.later(reconciler.pauseMs, this.#report)
+    live.callOnceAfter(reconciler.pauseMs, this.#publishAssignments)
   }
 
-  readonly #report = (): void => {
+  readonly #publishAssignments = (): void => {
     const { listed, name, parts } = this.#live
     const { generation, members, reconciler, state } = this.group
-    listed.assigned((id) => reconciler.named(members.get(id)?.assigned ?? NO_PARTITIONS))
+    listed.assigned((id) => reconciler.withTopicNames(members.get(id)?.assigned ?? NO_PARTITIONS))
     if (state !== 'Stable' || generation === this.#loggedEpoch) return
     this.#loggedEpoch = generation
     parts.log.info(

@@ -1,39 +1,42 @@
-import type { Declared } from '../groups/group-requests.ts'
-import { bytesOf } from '../groups/member-set.ts'
+import type { MemberDeclaration } from '../groups/group-requests.ts'
+import { declarationBytesOf } from '../groups/member-set.ts'
 import { NO_PARTITIONS, type Partitions } from './partition-sets.ts'
 
 export const NEVER = Number.POSITIVE_INFINITY
 
-/** `topics` includes the matches of `pattern`. Only classic members have `protocols` and their own session timeout. */
-export interface Subscription extends Declared {
+/**
+ * What a member declares. `topics` includes `pattern` matches; only classic members have `protocols` and their own
+ * session timeout.
+ */
+export interface Subscription extends MemberDeclaration {
   readonly rackId: string | null
-  /** The stored names of the topics that it has listed, sorted. */
+  /** The stored names of the topics that the member subscribes to by name, sorted. */
   readonly names: readonly string[]
-  /** Empty if it has none. */
+  /** The member's regular expression for topics. Empty if it has none. */
   readonly pattern: string
   readonly assignor: string | null
 }
 
-/** What the next coordinator needs of a member. */
+/** The stored state of a member, from which the next coordinator restores it. */
 export interface SavedMember {
   readonly id: string
   declared: Subscription
   epoch: number
-  /** The epoch in its last request. It is behind `epoch` until a response arrives. */
+  /** The epoch in the member's last request. It lags behind `epoch` until the member gets a response. */
   knownEpoch: number
   /** Whether a static member has stopped, and is expected back. */
   isAway: boolean
   assigned: Partitions
-  /** What it must give up, and may still be reading. */
+  /** Partitions that the member must give up, and may still be reading. */
   revoking: Partitions
 }
 
 export interface ConsumerMember extends SavedMember {
   target: Partitions
-  /** Whether it has confirmed `assigned`. */
+  /** Whether the member has acknowledged its current assignment. */
   hasConfirmed: boolean
   heardMs: number
-  /** When it must have revoked. For a classic member: when it must have joined or synced. */
+  /** The deadline for the member to revoke partitions or, for a classic member, to join or sync. */
   dueMs: number
 }
 
@@ -53,10 +56,10 @@ export function isClassic({ declared }: SavedMember): boolean {
   return declared.protocols.length > 0
 }
 
-/** Estimates its memory. */
+/** Estimates the memory that a member's subscription uses. */
 export function subscriptionBytesOf(declared: Subscription): number {
   const { pattern, protocols, rackId, topics } = declared
-  // the protocols of a classic member contain the names
+  // A classic member's protocol metadata already contains the topic names, so do not count them twice.
   const nameBytes = protocols.length > 0 ? 0 : topics.reduce((sum, { length }) => sum + length, 0)
-  return bytesOf(declared) + pattern.length + (rackId?.length ?? 0) + nameBytes
+  return declarationBytesOf(declared) + pattern.length + (rackId?.length ?? 0) + nameBytes
 }

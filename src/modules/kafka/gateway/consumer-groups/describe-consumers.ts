@@ -3,8 +3,13 @@ import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import type { ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
-import { groupOperationsOf, READS, requireGroup, requireSeeing } from '../groups/group-access.ts'
-import { hostOf } from '../groups/group-admin.ts'
+import {
+  groupOperationsOf,
+  READ_ACTIONS,
+  requireGroup,
+  requireTopicsVisible,
+} from '../groups/group-access.ts'
+import { clientHostOf } from '../groups/group-admin.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import { groupResultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -19,9 +24,9 @@ type MemberDescription = Description['members'][number]
 export function describeHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
   const { broker, state } = parts
   const describe = (caller: KafkaCaller, groupId: string, withOperations: boolean): Draft<Description> => {
-    const name = requireGroup(caller, groupId, READS)
+    const name = requireGroup(caller, groupId, READ_ACTIONS)
     if (!state.slots.isServed(name)) return { errorCode: ErrorCode.NOT_COORDINATOR }
-    // after this error, clients try DescribeGroups
+    // After GROUP_ID_NOT_FOUND, clients fall back to the classic DescribeGroups call.
     if (coordinator.typeOf(name) !== 'consumer' || coordinator.hasRocketMqMembers(name)) {
       const problem = broker.groups.get(name) ? 'is not a consumer group' : 'not found'
       return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: `Group ${groupId} ${problem}.` }
@@ -30,7 +35,7 @@ export function describeHandler(parts: GatewayParts, coordinator: GroupCoordinat
     const epoch = state.kafkaGroups.table.get(name)?.generation
     return {
       ...(group instanceof ConsumerGroup
-        ? described(group, caller)
+        ? describeGroup(group, caller)
         : { state: 'Empty', epoch, targetEpoch: epoch, assignor: 'uniform' }),
       ...(withOperations && { authorizedOperations: groupOperationsOf(caller, name) }),
     }
@@ -47,9 +52,9 @@ export function describeHandler(parts: GatewayParts, coordinator: GroupCoordinat
   })
 }
 
-function described(group: ConsumerGroup, caller: KafkaCaller): Draft<Description> {
+function describeGroup(group: ConsumerGroup, caller: KafkaCaller): Draft<Description> {
   const { assignor, epoch, members, targetEpoch } = group.reconciler
-  requireSeeing(caller, members.subscribed.keys())
+  requireTopicsVisible(caller, members.subscribed.keys())
   return {
     state: group.state,
     epoch,
@@ -68,7 +73,7 @@ function describedMember({ reconciler }: ConsumerGroup, member: ConsumerMember):
     }),
   })
   return {
-    ...{ memberId: member.id, instanceId, rackId, clientId, clientHost: hostOf(address) },
+    ...{ memberId: member.id, instanceId, rackId, clientId, clientHost: clientHostOf(address) },
     epoch: member.isAway ? Epoch.AWAY : member.epoch,
     names: names.flatMap((name) => kafkaTopicOf(name) ?? []),
     pattern: pattern || null,

@@ -14,7 +14,7 @@ import { ErrorCode, errorNameOf } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { encodeAssignment } from '../groups/consumer-protocol.ts'
 import { ListGroups } from '../groups/group-admin.ts'
-import type { Claim } from '../groups/group-requests.ts'
+import type { GenerationClaim } from '../groups/group-requests.ts'
 import { Heartbeat, JoinGroup, SyncGroup } from '../groups/member-calls.ts'
 import { OffsetCommit } from '../groups/offset-commit.ts'
 import { OffsetFetch } from '../groups/offset-fetch.ts'
@@ -86,7 +86,7 @@ async function joinClassic(
   known: string,
   owned: number[],
   assignment?: Buffer,
-): Promise<Claim> {
+): Promise<GenerationClaim> {
   const protocols = [
     { name: 'sticky', metadata: cooperativeSubscription([TOPIC], [{ topic: TOPIC, partitions: owned }]) },
   ]

@@ -8,17 +8,17 @@ import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { CLASSIC_GROUPS } from '../groups/classic-kind.ts'
-import { CONSUMER } from '../groups/consumer-protocol.ts'
-import { READS, requireGroup } from '../groups/group-access.ts'
+import { CONSUMER_PROTOCOL_TYPE } from '../groups/consumer-protocol.ts'
+import { READ_ACTIONS, requireGroup } from '../groups/group-access.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import { MEMBER_ID_LENGTH_MAX } from '../groups/group-requests.ts'
 import type { LiveGroup } from '../groups/live-group.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { guestsFrom } from './classic-guests.ts'
+import { convertClassicGroup } from './classic-guests.ts'
 import { type ConsumerGroupHeartbeat, fromWire, toWire } from './consumer-api.ts'
-import { type BeatError, type ConsumerGroup, Epoch } from './consumer-group.ts'
+import { type ConsumerGroup, Epoch, type HeartbeatError } from './consumer-group.ts'
 import { assignableTopic, CONSUMER_GROUPS, storedFormOf } from './consumer-kind.ts'
 import { type ConsumerMember, type Subscription, subscriptionBytesOf } from './consumer-member.ts'
 import { ASSIGNORS } from './reconciler.ts'
@@ -26,13 +26,13 @@ import { TopicPatterns } from './topic-patterns.ts'
 
 type Request = RequestOf<typeof ConsumerGroupHeartbeat>
 type Response = Draft<ResponseOf<typeof ConsumerGroupHeartbeat>>
-type Live = LiveGroup<ConsumerGroup>
+type LiveConsumerGroup = LiveGroup<ConsumerGroup>
 
-/** Members learn of changes only by heartbeats, so these are more frequent during a rebalance and shortly after it. */
+/** The shorter heartbeat interval during and just after a rebalance. Members learn of changes by heartbeats. */
 const QUICK_HEARTBEAT_MS = 250
 const QUICK_MS_PER_MEMBER = 2
 
-const REASONS: Readonly<Record<BeatError, string>> = {
+const ERROR_MESSAGES: Readonly<Record<HeartbeatError, string>> = {
   UNKNOWN_MEMBER_ID: 'the group does not have this member. It must give up its partitions and join again',
   FENCED_MEMBER_EPOCH: 'the member has a wrong epoch. It must give up its partitions and join again',
   FENCED_INSTANCE_ID: 'another member has taken over this group.instance.id',
@@ -40,7 +40,7 @@ const REASONS: Readonly<Record<BeatError, string>> = {
 }
 
 /** Checks the heartbeats of the consumer protocol, and passes them to their groups. */
-export class Heartbeats {
+export class HeartbeatHandler {
   readonly #parts: GatewayParts
   readonly #coordinator: GroupCoordinator
   readonly #patterns: TopicPatterns
@@ -51,42 +51,47 @@ export class Heartbeats {
     this.#patterns = new TopicPatterns(parts.broker)
   }
 
-  /** @throws Refusal */
+  /** Handles one ConsumerGroupHeartbeat request. @throws Refusal */
   async handle(request: Request, caller: KafkaCaller): Promise<Response> {
     const name = requireGroup(caller, request.groupId, ['Sub'])
-    check(request, caller)
+    checkHeartbeat(request, caller)
     if (request.epoch < 0) return this.#leave(name, request)
     const isJoin = request.epoch === Epoch.JOIN
     const live = this.#find(name)
     const before = isJoin ? undefined : live?.group.members.find(request)?.declared
     if (!isJoin && !before) throw refusalOf('UNKNOWN_MEMBER_ID')
-    const declared = await this.#withMatches(name, subscriptionOf(request, caller, before), caller)
-    if (this.#coordinator.isPaused(name, declared.names)) return this.#turnAway(name, request, declared)
+    const declared = await this.#withPatternMatches(name, subscriptionOf(request, caller, before), caller)
+    if (this.#coordinator.isPaused(name, declared.names))
+      return this.#removeFromPausedGroup(name, request, declared)
     if (isJoin)
-      return this.#coordinator.surveyed(name, () =>
-        this.#beat(this.#admit(name, request, declared), request, declared),
+      return this.#coordinator.withRemotePresence(name, () =>
+        this.#applyHeartbeat(this.#admit(name, request, declared), request, declared),
       )
     const moreBytes = subscriptionBytesOf(declared) - subscriptionBytesOf(before ?? declared)
     const denial =
       moreBytes > 0 && this.#coordinator.sizeDenial((live?.group.members.bytes ?? 0) + moreBytes, moreBytes)
     if (denial) throw this.#coordinator.refusalOf(name, declared.address, denial)
-    return this.#beat(this.#require(name), request, declared)
+    return this.#applyHeartbeat(this.#require(name), request, declared)
   }
 
-  #find(name: string): Live | undefined {
+  #find(name: string): LiveConsumerGroup | undefined {
     const live = this.#coordinator.find(name)
     return live?.is(CONSUMER_GROUPS) ? live : undefined
   }
 
-  /** Kafka has GROUP_ID_NOT_FOUND for a group that is gone, but that stops clients. */
-  #require(name: string): Live {
+  /** Returns a live group, or throws UNKNOWN_MEMBER_ID. Kafka's GROUP_ID_NOT_FOUND would stop the client. */
+  #require(name: string): LiveConsumerGroup {
     const live = this.#find(name)
     if (!live) throw refusalOf('UNKNOWN_MEMBER_ID')
     return live
   }
 
-  /** A pattern matches only what the member and its group may read. */
-  async #withMatches(name: string, declared: Subscription, caller: KafkaCaller): Promise<Subscription> {
+  /** Adds the topics that match the member's pattern, as far as the member and its group may read them. */
+  async #withPatternMatches(
+    name: string,
+    declared: Subscription,
+    caller: KafkaCaller,
+  ): Promise<Subscription> {
     if (declared.pattern === '') return declared
     const matches = (await this.#patterns.matchesOf(declared.pattern)).filter(
       (topic) =>
@@ -95,21 +100,24 @@ export class Heartbeats {
     return { ...declared, topics: [...new Set([...declared.names, ...matches])].sort() }
   }
 
-  #beat(live: Live, request: Request, declared: Subscription): Response {
+  #applyHeartbeat(live: LiveConsumerGroup, request: Request, declared: Subscription): Response {
     const memberId = request.memberId || live.newMemberId(declared.clientId)
     const owned = request.owned ? fromWire(request.owned) : undefined
     const member = live.group.heartbeat({ ...request, memberId, declared, owned }, live.nowMs)
     this.#coordinator.changed(live)
     if (typeof member === 'string') throw refusalOf(member)
-    live.listed.heard(member)
+    live.listed.recordHeartbeat(member)
     const assignment = member.hasConfirmed ? null : { topics: toWire(member.assigned) }
     return { memberId, epoch: member.epoch, heartbeatMs: this.#intervalOf(live, member), assignment }
   }
 
-  #intervalOf({ group: { reconciler, size }, name, nowMs }: Live, member: ConsumerMember): number {
+  #intervalOf(
+    { group: { reconciler, size }, name, nowMs }: LiveConsumerGroup,
+    member: ConsumerMember,
+  ): number {
     const usualMs = groupSettingsOf(this.#parts, name).consumerHeartbeatMs
-    // librdkafka disconnects if a heartbeat takes longer than the interval. If that loses an OffsetFetch during a
-    // revocation, the revocation never ends
+    // Keep the usual interval: librdkafka disconnects if a heartbeat takes longer than the interval. If that loses an
+    // OffsetFetch during a revocation, the revocation never ends.
     if (isLibrdkafka(member.declared) && member.assigned.size + member.revoking.size > 0) return usualMs
     if (reconciler.isAtTarget(member) && nowMs >= reconciler.assignedMs + usualMs) return usualMs
     return Math.min(usualMs, Math.max(QUICK_HEARTBEAT_MS, size * QUICK_MS_PER_MEMBER))
@@ -124,28 +132,28 @@ export class Heartbeats {
     return { memberId, epoch }
   }
 
-  /** A member of a paused group revokes its partitions as usual, so it commits. Then it is removed, and retries to join. */
-  #turnAway(name: string, request: Request, declared: Subscription): Response {
+  /** Removes a member of a paused group, after a normal revocation so that it commits. It then retries to join. */
+  #removeFromPausedGroup(name: string, request: Request, declared: Subscription): Response {
     if (request.epoch === Epoch.JOIN)
       throw new Refusal(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, 'the group is paused')
     const live = this.#require(name)
-    const response = this.#beat(live, request, { ...declared, topics: [] })
+    const response = this.#applyHeartbeat(live, request, { ...declared, topics: [] })
     const member = live.group.members.find(request)
     if (member?.assigned.size || member?.revoking.size) return response
     this.#leave(name, { ...request, epoch: Epoch.LEAVE })
     throw new Refusal(ErrorCode.UNKNOWN_MEMBER_ID, 'the group is paused')
   }
 
-  #admit(name: string, request: Request, declared: Subscription): Live {
+  #admit(name: string, request: Request, declared: Subscription): LiveConsumerGroup {
     const known = this.#coordinator.find(name)
-    this.#useFeature(name, declared)
+    this.#requireConsumerProtocol(name, declared)
     const live = this.#find(name)
     const former = live?.group.members.find(request)?.declared
     const moreBytes = subscriptionBytesOf(declared) - (former ? subscriptionBytesOf(former) : 0)
     const groupBytes = (live?.group.members.bytes ?? 0) + moreBytes
     const denial = this.#coordinator.admit(name, {
       type: 'consumer',
-      protocolType: CONSUMER,
+      protocolType: CONSUMER_PROTOCOL_TYPE,
       isNew: !former,
       groupBytes,
       moreBytes,
@@ -155,8 +163,8 @@ export class Heartbeats {
     return live ?? this.#coordinator.open(name, CONSUMER_GROUPS)
   }
 
-  /** ApiVersions lists the call at each level, because librdkafka waits silently if it is missing. */
-  #useFeature(name: string, declared: Subscription): void {
+  /** Checks the feature level for KIP-848. ApiVersions always lists the call, or librdkafka would wait silently. */
+  #requireConsumerProtocol(name: string, declared: Subscription): void {
     try {
       this.#parts.broker.store.features.use(CONSUMER_PROTOCOL)
     } catch (error) {
@@ -168,16 +176,16 @@ export class Heartbeats {
     }
   }
 
-  /** Stores the members of a classic group in the form of a consumer group. */
+  /** Converts the stored members of a classic group to a KIP-848 consumer group. */
   #convert(live: LiveGroup, declared: Subscription): void {
     if (!live.is(CLASSIC_GROUPS) || live.group.state === 'Empty') return
-    const saved = guestsFrom(live.group, { topicOf: (topic) => assignableTopic(this.#parts, topic) })
+    const saved = convertClassicGroup(live.group, { topicOf: (topic) => assignableTopic(this.#parts, topic) })
     if (!saved) {
       const reason =
         'the group has classic members with assignments of their own format, as in Streams or Connect. Stop them first'
       throw this.#coordinator.refusalOf(live.name, declared.address, { error: 'GROUP_ID_NOT_FOUND', reason })
     }
-    // only then is it known who reads which partition
+    // Only a stable group can be converted, because only then is it known who reads which partition.
     if (live.group.state !== 'Stable')
       throw new Refusal(
         ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -187,11 +195,11 @@ export class Heartbeats {
   }
 }
 
-function refusalOf(error: BeatError): Refusal {
-  return new Refusal(ErrorCode[error], REASONS[error])
+function refusalOf(error: HeartbeatError): Refusal {
+  return new Refusal(ErrorCode[error], ERROR_MESSAGES[error])
 }
 
-function check(request: Request, caller: KafkaCaller): void {
+function checkHeartbeat(request: Request, caller: KafkaCaller): void {
   const { assignor, epoch, names } = request
   const problem = problemOf(request, caller.version)
   if (problem) throw new Refusal(ErrorCode.INVALID_REQUEST, problem)
@@ -201,7 +209,7 @@ function check(request: Request, caller: KafkaCaller): void {
       ErrorCode.UNSUPPORTED_ASSIGNOR,
       `group.remote.assignor must be uniform or range, got ${assignor.slice(0, 100)}`,
     )
-  const denied = names?.find((name) => !caller.mayUseTopic(name, READS))
+  const denied = names?.find((name) => !caller.mayUseTopic(name, READ_ACTIONS))
   if (denied !== undefined)
     throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `no permission for topic ${denied}`)
 }
@@ -219,7 +227,7 @@ function problemOf(request: Request, version: number): string | undefined {
   return names === null && pattern === null ? 'a member that joins needs topics or a pattern' : undefined
 }
 
-/** Without the matches of its pattern. A topic with an invalid name is like one that does not exist. */
+/** Builds a member's subscription, without pattern matches. Invalid topic names are ignored like unknown ones. */
 function subscriptionOf(
   request: Request,
   caller: KafkaCaller,

@@ -1,4 +1,4 @@
-/** Distinct partitions by the id of their topic, in base64url. No list is empty. */
+/** Distinct partition numbers, keyed by topic id in base64url. No list is empty. */
 export type Partitions = ReadonlyMap<string, readonly number[]>
 
 export const NO_PARTITIONS: Partitions = new Map()
@@ -36,7 +36,7 @@ export function countOf(all: Partitions): number {
   return count
 }
 
-/** Accepts repeated topics and partitions, and empty lists. */
+/** Builds a `Partitions` map from lists that may be empty, or may repeat topics and partitions. */
 export function partitionsFrom(lists: Iterable<readonly [string, readonly number[]]>): Partitions {
   const sets = new Map<string, Set<number>>()
   for (const [topicId, partitions] of lists)

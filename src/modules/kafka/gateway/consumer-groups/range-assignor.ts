@@ -1,8 +1,8 @@
 import type { AssignedTopic, Assignor } from './assignor.ts'
 
 /**
- * Divides each topic into consecutive ranges. Topics with equal partition counts and subscribers are divided alike,
- * so that a member can join them. A static member keeps its position when its id changes.
+ * Divides each topic into consecutive ranges. Topics with equal partition counts and subscribers are divided alike
+ * (co-partitioning). A static member keeps its position when its member id changes.
  */
 export const assignRanges: Assignor = (members, topics) => {
   const seats = members.map(({ declared, id }) => ({

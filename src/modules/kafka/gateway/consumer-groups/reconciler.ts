@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { kafkaTopicOf } from '../../model/names.ts'
-import type { Assigned } from '../groups/consumer-protocol.ts'
-import type { Departure } from '../groups/coordinated-group.ts'
+import type { NamedPartitions } from '../groups/consumer-protocol.ts'
+import type { LeaveReason } from '../groups/coordinated-group.ts'
 import { haveSameTopics } from '../groups/member-set.ts'
 import type { AssignedTopic, Assignor } from './assignor.ts'
 import {
@@ -21,7 +21,7 @@ import {
   without,
 } from './partition-sets.ts'
 import { assignRanges } from './range-assignor.ts'
-import { Roster } from './roster.ts'
+import { ConsumerMemberSet } from './roster.ts'
 import { assignUniformly } from './uniform-assignor.ts'
 
 export const ASSIGNORS = { uniform: assignUniformly, range: assignRanges } as const satisfies Record<
@@ -29,20 +29,20 @@ export const ASSIGNORS = { uniform: assignUniformly, range: assignRanges } as co
   Assignor
 >
 
-/** A review pauses further ones by 1 ms for this many partitions and subscriptions. So large groups batch their changes. */
+/** Target recomputation pauses 1 ms per this many partitions and subscriptions, so large groups batch changes. */
 const ITEMS_PER_MS = 100
 const ITEMS_PER_MEMBER = 10
 const PAUSE_MS_MAX = 1000
 
 export interface ConsumerGroupOwner {
   readonly sessionMs: number
-  /** @param name the stored one */
+  /** Looks up an assignable topic by its stored name. */
   topicOf(name: string): AssignedTopic | undefined
   newMemberId(prefix: string): string
-  /** Called when a member is new, or has declared something else. */
+  /** Called when a member is new, or has changed its subscription or other declared fields. */
   joined(member: ConsumerMember): void
-  left(member: ConsumerMember, why: Departure): void
-  /** Must store the group's epoch and these members, or that they are gone. Called before any member learns of it. */
+  left(member: ConsumerMember, why: LeaveReason): void
+  /** Must store the group epoch and these members (or their removal). Called before any member sees the change. */
   save(memberIds: ReadonlySet<string>): void
 }
 
@@ -52,43 +52,43 @@ export interface SavedGroup {
 }
 
 /**
- * Computes a target for each member, and moves the members there (KIP-848). A member first gives up what is not in its
- * target. Then it gets the target's epoch, and each partition that nobody holds. Targets are not stored: the next
- * coordinator computes them from the assignments.
+ * Computes a target assignment for each member, and moves the members towards it (KIP-848). A member first revokes what
+ * is not in its target. Then it gets the target epoch, and each target partition that nobody holds. Targets are not
+ * stored: the next coordinator computes them from the assignments.
  */
 export class Reconciler {
-  readonly members = new Roster()
+  readonly members = new ConsumerMemberSet()
   readonly owner: ConsumerGroupOwner
-  /** Rises with each change of members, subscriptions or targets. */
+  /** The group epoch. It rises with each change of members, subscriptions or target assignments. */
   epoch: number
   targetEpoch: number
   /** When `targetEpoch` last rose. */
   assignedMs = Number.NEGATIVE_INFINITY
-  /** Of the subscribed topics. */
+  /** The total partition count of the subscribed topics. */
   partitionCount = 0
   #topicsById = new Map<string, AssignedTopic>()
   #hasTargets = false
-  #reviewMs = Number.NEGATIVE_INFINITY
+  #nextUpdateMs = Number.NEGATIVE_INFINITY
   #savedEpoch: number
-  readonly #unsaved = new Set<string>()
+  readonly #unsavedMemberIds = new Set<string>()
 
   constructor(owner: ConsumerGroupOwner, nowMs: number, { epoch, members }: SavedGroup) {
     this.owner = owner
     this.epoch = epoch
     this.targetEpoch = epoch
     this.#savedEpoch = epoch
-    for (const member of members) this.#seat(member, nowMs)
+    for (const member of members) this.#insertMember(member, nowMs)
     this.#readTopics()
   }
 
-  /** The one that most members ask for. */
+  /** The assignor that most members ask for; `uniform` in a tie. */
   get assignor(): keyof typeof ASSIGNORS {
     const votesFor = (name: string): number =>
       this.members.all.filter(({ declared }) => declared.assignor === name).length
     return votesFor('range') > votesFor('uniform') ? 'range' : 'uniform'
   }
 
-  /** The time between two runs of work that covers the whole group. */
+  /** The minimum pause between two passes over the whole group. It grows with the group's size. */
   get pauseMs(): number {
     let items = this.partitionCount + this.members.size * ITEMS_PER_MEMBER
     for (const count of this.members.subscribed.values()) items += count
@@ -101,21 +101,21 @@ export class Reconciler {
     return topic && kafkaTopicOf(topic.name)
   }
 
-  named(all: Partitions): Assigned {
+  withTopicNames(all: Partitions): NamedPartitions {
     return [...all].flatMap(([topicId, partitions]) => {
       const topic = this.nameOf(topicId)
       return topic === undefined ? [] : { topic, partitions }
     })
   }
 
-  /** @param former the static member whose partitions it takes over */
+  /** Adds a member. @param former the static member whose partitions the new one takes over */
   add(id: string, declared: Subscription, nowMs: number, former?: ConsumerMember): ConsumerMember {
     if (former) this.remove(former, 'replaced')
-    if (!former || !wantSame(former.declared, declared)) this.epoch++
+    if (!former || !haveSameSubscription(former.declared, declared)) this.epoch++
     const { assigned = NO_PARTITIONS, epoch = 0, target = NO_PARTITIONS } = former ?? {}
-    const member = this.#seat({ ...savedMember(id, declared, epoch), assigned }, nowMs)
+    const member = this.#insertMember({ ...savedMember(id, declared, epoch), assigned }, nowMs)
     member.target = target
-    this.#unsaved.add(id)
+    this.#unsavedMemberIds.add(id)
     this.owner.joined(member)
     return member
   }
@@ -123,33 +123,33 @@ export class Reconciler {
   update(member: ConsumerMember, given: Subscription): void {
     const declared = { ...given, instanceId: member.declared.instanceId }
     if (isDeepStrictEqual(member.declared, declared)) return
-    if (!wantSame(member.declared, declared)) this.epoch++
+    if (!haveSameSubscription(member.declared, declared)) this.epoch++
     this.members.update(member, declared)
-    this.#unsaved.add(member.id)
+    this.#unsavedMemberIds.add(member.id)
     this.owner.joined(member)
   }
 
-  remove(member: ConsumerMember, why: Departure): void {
+  remove(member: ConsumerMember, why: LeaveReason): void {
     if (why !== 'replaced') this.epoch++
     this.members.delete(member)
-    this.#unsaved.add(member.id)
+    this.#unsavedMemberIds.add(member.id)
     this.owner.left(member, why)
   }
 
   setAway(member: ConsumerMember, nowMs: number): void {
     member.isAway = true
-    this.#unsaved.add(member.id)
+    this.#unsavedMemberIds.add(member.id)
     this.advance(member, NO_PARTITIONS, nowMs)
   }
 
-  /** Computes the targets again if members or topics have changed. */
-  review(nowMs: number): void {
-    if (nowMs < this.#reviewMs) return
+  /** Recomputes the target assignments if members or topics have changed, at most once per `pauseMs`. */
+  updateTargets(nowMs: number): void {
+    if (nowMs < this.#nextUpdateMs) return
     if (this.#readTopics() || !this.#hasTargets || this.targetEpoch < this.epoch) this.#assign(nowMs)
-    this.#reviewMs = nowMs + this.pauseMs
+    this.#nextUpdateMs = nowMs + this.pauseMs
   }
 
-  /** @param owned what the member reports to be reading; undefined if the request does not say */
+  /** Moves a member towards its target. @param owned the partitions that it reports, if the request has them */
   advance(member: ConsumerMember, owned: Partitions | undefined, nowMs: number): void {
     if (!this.#endRevocation(member, owned)) return
     const surplus = without(member.assigned, member.target)
@@ -159,40 +159,42 @@ export class Reconciler {
       member.dueMs = nowMs + member.declared.rebalanceTimeoutMs
       if (!this.#endRevocation(member, owned)) return
     }
-    if (member.epoch !== this.targetEpoch) this.#unsaved.add(member.id)
+    if (member.epoch !== this.targetEpoch) this.#unsavedMemberIds.add(member.id)
     member.epoch = this.targetEpoch
-    const free = this.#freeFor(member)
+    const free = this.#freeTargetPartitions(member)
     if (free.size === 0) return
     this.members.hold(member, free)
     this.#setAssigned(member, partitionsFrom([...member.assigned, ...free]))
   }
 
-  /** Whether the member has something to give up or to get now. */
+  /** Whether the member has partitions to revoke, or free partitions to receive. */
   canAdvance(member: ConsumerMember): boolean {
     const { assigned, revoking, target } = member
-    return revoking.size > 0 || without(assigned, target).size > 0 || this.#freeFor(member).size > 0
+    return (
+      revoking.size > 0 || without(assigned, target).size > 0 || this.#freeTargetPartitions(member).size > 0
+    )
   }
 
   isAtTarget({ assigned, revoking, target }: ConsumerMember): boolean {
     return this.targetEpoch === this.epoch && revoking.size === 0 && assigned === target
   }
 
-  /** Must end each change. */
+  /** Stores the pending changes. Must be called at the end of each change. */
   save(): void {
-    if (this.#unsaved.size === 0 && this.#savedEpoch === this.epoch) return
-    this.owner.save(this.#unsaved)
-    this.#unsaved.clear()
+    if (this.#unsavedMemberIds.size === 0 && this.#savedEpoch === this.epoch) return
+    this.owner.save(this.#unsavedMemberIds)
+    this.#unsavedMemberIds.clear()
     this.#savedEpoch = this.epoch
   }
 
-  #seat(saved: SavedMember, nowMs: number): ConsumerMember {
+  #insertMember(saved: SavedMember, nowMs: number): ConsumerMember {
     const dueMs = saved.revoking.size > 0 ? nowMs + saved.declared.rebalanceTimeoutMs : NEVER
     const member = { ...saved, target: saved.assigned, hasConfirmed: false, heardMs: nowMs, dueMs }
     this.members.add(member)
     return member
   }
 
-  /** Returns whether they have changed. */
+  /** Reloads the subscribed topics. @returns whether their ids or partition counts have changed */
   #readTopics(): boolean {
     const before = this.#topicsById
     const topics = [...this.members.subscribed.keys()].flatMap((name) => this.owner.topicOf(name) ?? [])
@@ -219,30 +221,30 @@ export class Reconciler {
     for (const member of all) if (member.isAway) this.advance(member, NO_PARTITIONS, nowMs)
   }
 
-  /** Returns whether nothing is left to revoke. */
+  /** Releases the revoked partitions once the member no longer owns them. @returns whether none is left */
   #endRevocation(member: ConsumerMember, owned: Partitions | undefined): boolean {
     if (member.revoking.size === 0) return true
     if (!owned || overlap(member.revoking, owned)) return false
     this.members.release(member.revoking)
     member.revoking = NO_PARTITIONS
     member.dueMs = NEVER
-    this.#unsaved.add(member.id)
+    this.#unsavedMemberIds.add(member.id)
     return true
   }
 
-  #freeFor({ assigned, target }: ConsumerMember): Partitions {
+  #freeTargetPartitions({ assigned, target }: ConsumerMember): Partitions {
     if (assigned === target) return NO_PARTITIONS
     return filtered(target, (topicId, partition) => !this.members.holderOf(topicId, partition))
   }
 
-  /** An assignment that equals its target is the same object, so a usual heartbeat compares no partitions. */
+  /** Sets a member's assignment. It reuses the target object if equal, so that heartbeats can compare by identity. */
   #setAssigned(member: ConsumerMember, assigned: Partitions): void {
     member.assigned = areSame(assigned, member.target) ? member.target : assigned
     member.hasConfirmed = false
-    this.#unsaved.add(member.id)
+    this.#unsavedMemberIds.add(member.id)
   }
 }
 
-function wantSame(one: Subscription, other: Subscription): boolean {
+function haveSameSubscription(one: Subscription, other: Subscription): boolean {
   return one.assignor === other.assignor && haveSameTopics(one, other)
 }

@@ -1,23 +1,23 @@
-import type { Identity } from '../groups/group-requests.ts'
+import type { MemberIdentity } from '../groups/group-requests.ts'
 import { type ConsumerMember, isClassic, type Subscription, subscriptionBytesOf } from './consumer-member.ts'
 import type { Partitions } from './partition-sets.ts'
 
-interface Holder {
+interface PartitionHolder {
   readonly member: ConsumerMember
   /** The member's epoch when it got the partition. */
   readonly sinceEpoch: number
 }
 
-/** The members of a group, their topics, and who holds each partition. */
-export class Roster {
-  /** Memory of what the members have declared. */
+/** The members of a KIP-848 consumer group, their subscribed topics, and which member holds each partition. */
+export class ConsumerMemberSet {
+  /** Estimated memory of the members' subscriptions. */
   bytes = 0
   classicCount = 0
-  /** Number of subscribers by the name of a topic. */
+  /** The number of subscribers, keyed by topic name. */
   readonly subscribed = new Map<string, number>()
   readonly #byId = new Map<string, ConsumerMember>()
   readonly #byInstance = new Map<string, ConsumerMember>()
-  readonly #holders = new Map<string, Map<number, Holder>>()
+  readonly #holders = new Map<string, Map<number, PartitionHolder>>()
 
   get size(): number {
     return this.#byId.size
@@ -31,13 +31,13 @@ export class Roster {
     return this.#byId.get(id)
   }
 
-  /** A static member is found by its instance, whatever its id is now. */
-  find({ instanceId, memberId }: Identity): ConsumerMember | undefined {
+  /** Finds a static member by its instance id, whatever its member id is, and any other member by member id. */
+  find({ instanceId, memberId }: MemberIdentity): ConsumerMember | undefined {
     return instanceId === null ? this.#byId.get(memberId) : this.#byInstance.get(instanceId)
   }
 
-  /** Returns the sender of a request, or why it is no member. */
-  identify(identity: Identity): ConsumerMember | 'UNKNOWN_MEMBER_ID' | 'FENCED_INSTANCE_ID' {
+  /** Returns the member that sent a request, or the error if the sender is not a current member. */
+  identify(identity: MemberIdentity): ConsumerMember | 'UNKNOWN_MEMBER_ID' | 'FENCED_INSTANCE_ID' {
     const member = this.find(identity)
     if (!member) return 'UNKNOWN_MEMBER_ID'
     return member.id === identity.memberId ? member : 'FENCED_INSTANCE_ID'
@@ -47,7 +47,7 @@ export class Roster {
     const { instanceId } = member.declared
     this.#byId.set(member.id, member)
     if (instanceId !== null) this.#byInstance.set(instanceId, member)
-    this.#count(member, 1)
+    this.#updateCounts(member, 1)
     this.hold(member, member.assigned)
     this.hold(member, member.revoking)
   }
@@ -56,26 +56,26 @@ export class Roster {
     const { instanceId } = member.declared
     this.#byId.delete(member.id)
     if (instanceId !== null) this.#byInstance.delete(instanceId)
-    this.#count(member, -1)
+    this.#updateCounts(member, -1)
     this.release(member.assigned)
     this.release(member.revoking)
   }
 
-  /** @param declared has the same instance id */
+  /** Replaces a member's subscription. @param declared must keep the member's instance id */
   update(member: ConsumerMember, declared: Subscription): void {
-    this.#count(member, -1)
+    this.#updateCounts(member, -1)
     member.declared = declared
-    this.#count(member, 1)
+    this.#updateCounts(member, 1)
   }
 
-  holderOf(topicId: string, partition: number): Holder | undefined {
+  holderOf(topicId: string, partition: number): PartitionHolder | undefined {
     return this.#holders.get(topicId)?.get(partition)
   }
 
   hold(member: ConsumerMember, free: Partitions): void {
     const holder = { member, sinceEpoch: member.epoch }
     for (const [topicId, partitions] of free) {
-      const holders = this.#holders.get(topicId) ?? new Map<number, Holder>()
+      const holders = this.#holders.get(topicId) ?? new Map<number, PartitionHolder>()
       for (const partition of partitions) holders.set(partition, holder)
       this.#holders.set(topicId, holders)
     }
@@ -89,7 +89,7 @@ export class Roster {
     }
   }
 
-  #count(member: ConsumerMember, sign: 1 | -1): void {
+  #updateCounts(member: ConsumerMember, sign: 1 | -1): void {
     this.bytes += sign * subscriptionBytesOf(member.declared)
     if (isClassic(member)) this.classicCount += sign
     for (const name of member.declared.topics) {

@@ -3,7 +3,7 @@ import { MemberRecords } from '../groups/member-records.ts'
 import { fromWire, topicPartitions, toWire } from './consumer-api.ts'
 import type { SavedMember } from './consumer-member.ts'
 
-/** The layout is part of the store's format. */
+/** The codec for stored consumer group members. Its layout is part of the store format. */
 const records = new MemberRecords(
   struct({
     declared: struct({

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
-import { linearPattern } from '../../../../base/host/real/linear-pattern.ts'
+import { compileLinearPattern } from '../../../../base/host/real/linear-pattern.ts'
 import { setNewest } from '../../../../base/newest.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { kafkaTopicOf } from '../../model/names.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -9,20 +9,20 @@ import { topicNamesOf, topicOf } from '../kafka-topic.ts'
 import { isVisible } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 
-/** While topics keep changing, a pattern is matched at most this often. */
+/** While topics keep changing, a pattern is matched against all topics at most this often. */
 const SCAN_INTERVAL_MS = 1000
 
-/** Results that are kept. The one unused for longest goes first. */
+/** Maximum number of cached pattern results. The least recently used one is evicted first. */
 const PATTERNS_MAX = 256
 
 interface Scan {
   readonly version: string
   readonly matches: Promise<readonly string[]>
-  /** Infinite while it runs. */
+  /** When the scan ended. Infinity while it is running. */
   endedMs: number
 }
 
-/** Finds the topics of subscriptions by regular expression. Members with the same pattern share the work. */
+/** Finds the topics that match a subscription's regular expression. Members with one pattern share the result. */
 export class TopicPatterns {
   readonly #broker: Broker
   readonly #scans = new Map<string, Scan>()
@@ -32,7 +32,7 @@ export class TopicPatterns {
   }
 
   /**
-   * @returns stored names, regardless of permissions
+   * @returns the stored names of the matching topics, regardless of permissions
    * @throws Refusal if the pattern is invalid
    */
   matchesOf(pattern: string): Promise<readonly string[]> {
@@ -47,7 +47,7 @@ export class TopicPatterns {
   }
 
   #begin(pattern: string, version: string): Scan {
-    const matches = this.#match(compiled(pattern)).finally(() => {
+    const matches = this.#match(compilePattern(pattern)).finally(() => {
       scan.endedMs = this.#broker.host.clock.monoMs()
     })
     const scan: Scan = { version, matches, endedMs: Number.POSITIVE_INFINITY }
@@ -58,7 +58,7 @@ export class TopicPatterns {
     const slices = new WorkSlices(this.#broker.host.clock, Number.POSITIVE_INFINITY)
     const matches: string[] = []
     for (const stored of topicNamesOf(this.#broker)) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       const name = kafkaTopicOf(stored)
       const topic = name !== undefined && isMatch(name) && topicOf(this.#broker, stored)
       if (topic && isVisible(topic)) matches.push(stored)
@@ -67,9 +67,9 @@ export class TopicPatterns {
   }
 }
 
-function compiled(pattern: string): (name: string) => boolean {
+function compilePattern(pattern: string): (name: string) => boolean {
   try {
-    return linearPattern(pattern)
+    return compileLinearPattern(pattern)
   } catch (error) {
     if (!(error instanceof MqError) || error.kind !== 'invalidParameter') throw error
     const message = `invalid regular expression ${pattern.slice(0, 200)}: ${error.message.slice(0, 200)}`

@@ -1,39 +1,39 @@
 import type { AssignedTopic, Assignor, Subscriber } from './assignor.ts'
 
-/** Equal subscriptions need one pass. Long chains of overlapping ones may stay uneven. */
+/** Maximum balancing passes. Equal subscriptions need one; long chains of overlapping ones may stay uneven. */
 const PASSES_MAX = 32
 
-/** How many of its topics a member compares before it gives up a partition. */
+/** How many of its topics a member considers when it chooses a partition to give up. */
 const CANDIDATES_MAX = 8
 
-interface Seat {
-  readonly team: Team
-  readonly held: Map<Pool, number[]>
+interface MemberLoad {
+  readonly team: EqualSubscribers
+  readonly held: Map<SubscribedTopic, number[]>
   load: number
-  /** Its index in the team. */
+  /** The member's index in the sorted list of its `EqualSubscribers`. */
   at: number
 }
 
 /** A topic with its subscribers. */
-interface Pool {
+interface SubscribedTopic {
   readonly topic: AssignedTopic
-  readonly teams: Team[]
+  readonly teams: EqualSubscribers[]
   readonly isKept: Uint8Array
 }
 
 /**
  * Evens out the number of partitions per member. A partition moves only to a subscriber that has at least two fewer.
- * With equal subscriptions, that is the fewest moves.
+ * With equal subscriptions, this gives the fewest possible moves.
  */
 export const assignUniformly: Assignor = (members, topics) => {
-  const pools = new Map<string, Pool>()
+  const pools = new Map<string, SubscribedTopic>()
   for (const [name, topic] of topics)
     pools.set(name, { topic, teams: [], isKept: new Uint8Array(topic.count) })
-  const teams = new Map<string, Team>()
+  const teams = new Map<string, EqualSubscribers>()
   const seats = members.map((member) => {
     const names = member.declared.topics
     const key = names.join()
-    const team = teams.get(key) ?? new Team(names.flatMap((name) => pools.get(name) ?? []))
+    const team = teams.get(key) ?? new EqualSubscribers(names.flatMap((name) => pools.get(name) ?? []))
     teams.set(key, team)
     return team.add(member)
   })
@@ -41,53 +41,53 @@ export const assignUniformly: Assignor = (members, topics) => {
   const wanted = [...pools.values()].filter((pool) => pool.teams.length > 0)
   for (const pool of wanted.sort((a, b) => a.teams.length - b.teams.length))
     for (let partition = 0; partition < pool.topic.count; partition++)
-      if (!pool.isKept[partition]) give(lightestOf(pool), pool, partition)
-  for (let pass = 0; pass < PASSES_MAX; pass++) if (!level(seats)) break
+      if (!pool.isKept[partition]) assignPartition(leastLoadedSubscriberOf(pool), pool, partition)
+  for (let pass = 0; pass < PASSES_MAX; pass++) if (!balanceLoads(seats)) break
   return seats.map(({ held }) => new Map([...held].map(([{ topic }, partitions]) => [topic.id, partitions])))
 }
 
-/** Members with equal subscriptions, by rising load. */
-class Team {
-  readonly #seats: Seat[] = []
-  readonly #poolsById: ReadonlyMap<string, Pool>
+/** Members with equal subscriptions, sorted by ascending partition count. */
+class EqualSubscribers {
+  readonly #members: MemberLoad[] = []
+  readonly #topicsById: ReadonlyMap<string, SubscribedTopic>
 
-  constructor(pools: readonly Pool[]) {
-    this.#poolsById = new Map(pools.map((pool) => [pool.topic.id, pool]))
+  constructor(pools: readonly SubscribedTopic[]) {
+    this.#topicsById = new Map(pools.map((pool) => [pool.topic.id, pool]))
     for (const { teams } of pools) teams.push(this)
   }
 
-  get lightest(): Seat {
-    return this.#seats[0] as Seat
+  get leastLoaded(): MemberLoad {
+    return this.#members[0] as MemberLoad
   }
 
-  /** The member keeps what it may still have. Call `sort` after the last one. */
-  add({ target }: Subscriber): Seat {
-    const seat: Seat = { team: this, held: new Map(), load: 0, at: 0 }
+  /** Adds a member, which keeps the still valid partitions of its last target. Call `sort` after the last one. */
+  add({ target }: Subscriber): MemberLoad {
+    const seat: MemberLoad = { team: this, held: new Map(), load: 0, at: 0 }
     for (const [topicId, partitions] of target) {
-      const pool = this.#poolsById.get(topicId)
+      const pool = this.#topicsById.get(topicId)
       if (!pool) continue
       const kept = partitions.filter((partition) => partition < pool.topic.count)
       for (const partition of kept) pool.isKept[partition] = 1
       if (kept.length > 0) seat.held.set(pool, kept)
       seat.load += kept.length
     }
-    this.#seats.push(seat)
+    this.#members.push(seat)
     return seat
   }
 
   sort(): void {
-    for (const [at, seat] of this.#seats.sort((a, b) => a.load - b.load).entries()) seat.at = at
+    for (const [at, seat] of this.#members.sort((a, b) => a.load - b.load).entries()) seat.at = at
   }
 
-  /** Keeps the order by a swap with the farthest seat of equal load in that direction. */
-  changeLoad(seat: Seat, by: 1 | -1): void {
-    const seats = this.#seats
+  /** Changes a member's load by one. The list stays sorted by a swap with the farthest member of equal load. */
+  changeLoad(seat: MemberLoad, by: 1 | -1): void {
+    const seats = this.#members
     let at = seat.at
     for (let step = 1 << (31 - Math.clz32(seats.length)); step > 0; step >>= 1) {
       const next = at + by * step
       if (next >= 0 && seats[next]?.load === seat.load) at = next
     }
-    const other = seats[at] as Seat
+    const other = seats[at] as MemberLoad
     other.at = seat.at
     seats[other.at] = other
     seat.at = at
@@ -96,43 +96,44 @@ class Team {
   }
 }
 
-function lightestOf({ teams }: Pool): Seat {
-  return teams.reduce((best, team) => (team.lightest.load < best.lightest.load ? team : best)).lightest
+function leastLoadedSubscriberOf({ teams }: SubscribedTopic): MemberLoad {
+  return teams.reduce((best, team) => (team.leastLoaded.load < best.leastLoaded.load ? team : best))
+    .leastLoaded
 }
 
-function give(seat: Seat, pool: Pool, partition: number): void {
+function assignPartition(seat: MemberLoad, pool: SubscribedTopic, partition: number): void {
   if (!seat.held.get(pool)?.push(partition)) seat.held.set(pool, [partition])
   seat.team.changeLoad(seat, 1)
 }
 
-/** Lowers the highest loads one step at a time. Returns whether a partition has moved. */
-function level(seats: readonly Seat[]): boolean {
+/** Moves partitions away from the most loaded members, one load level at a time. @returns whether any moved */
+function balanceLoads(seats: readonly MemberLoad[]): boolean {
   const waiting = [...seats].sort((a, b) => a.load - b.load)
   const lowest = waiting[0]?.load ?? 0
-  let donors: Seat[] = []
+  let donors: MemberLoad[] = []
   let hasMoved = false
   for (let load = waiting.at(-1)?.load ?? 0; load > lowest + 1; load--) {
-    while ((waiting.at(-1)?.load ?? 0) >= load) donors.push(waiting.pop() as Seat)
-    donors = donors.filter(donate)
+    while ((waiting.at(-1)?.load ?? 0) >= load) donors.push(waiting.pop() as MemberLoad)
+    donors = donors.filter(moveOnePartition)
     hasMoved ||= donors.length > 0
   }
   return hasMoved
 }
 
-/** Prefers a topic of which the receiver has little, so that single topics are spread too. */
-function donate(donor: Seat): boolean {
-  const candidates: { pool: Pool; partitions: number[]; receiver: Seat; lead: number }[] = []
+/** Moves one partition to a less loaded member, preferring a topic of which that member has few partitions. */
+function moveOnePartition(donor: MemberLoad): boolean {
+  const candidates: { pool: SubscribedTopic; partitions: number[]; receiver: MemberLoad; lead: number }[] = []
   for (const [pool, partitions] of donor.held) {
-    const receiver = lightestOf(pool)
+    const receiver = leastLoadedSubscriberOf(pool)
     if (receiver.load + 2 > donor.load) continue
     const lead = partitions.length - (receiver.held.get(pool)?.length ?? 0)
     if (candidates.push({ pool, partitions, receiver, lead }) === CANDIDATES_MAX) break
   }
   if (candidates.length === 0) return false
   const best = candidates.reduce((most, each) => (each.lead > most.lead ? each : most))
-  give(best.receiver, best.pool, best.partitions.pop() as number)
+  assignPartition(best.receiver, best.pool, best.partitions.pop() as number)
   donor.team.changeLoad(donor, -1)
-  // the next call begins with other topics
+  // Move these topics to the end of the map, so that the next call begins with other topics.
   for (const { partitions, pool } of candidates) {
     donor.held.delete(pool)
     if (partitions.length > 0) donor.held.set(pool, partitions)

@@ -2,31 +2,34 @@ import type { Output } from '../../../../transport/output.ts'
 
 const NONE = Buffer.alloc(0)
 
-/** The memory for the batches of one response. It comes from the output of the connection, which sends large pieces without a copy. */
+/**
+ * The memory for the batches of one response. It is borrowed from the connection's output, which sends large pieces
+ * without a copy.
+ */
 export class BatchMemory {
-  /** The next bytes go to `at` in `buffer`. Writers advance it. */
+  /** The current buffer. Writers put the next bytes at position `at`, and advance `at`. */
   buffer: Buffer = NONE
   at = 0
   readonly #output: Output
-  readonly #taken: Buffer[] = []
+  readonly #borrowedBuffers: Buffer[] = []
 
   constructor(output: Output) {
     this.#output = output
   }
 
-  has(bytes: number): boolean {
+  hasRoomFor(bytes: number): boolean {
     return this.at + bytes <= this.buffer.length
   }
 
-  /** Continues in a new buffer of at least this size. */
+  /** Switches to a new buffer of at least this size. */
   renew(bytes: number): void {
     this.buffer = this.#output.take(bytes)
     this.at = 0
-    this.#taken.push(this.buffer)
+    this.#borrowedBuffers.push(this.buffer)
   }
 
   release(): void {
-    for (const buffer of this.#taken.splice(0)) this.#output.release(buffer)
+    for (const buffer of this.#borrowedBuffers.splice(0)) this.#output.release(buffer)
     this.buffer = NONE
   }
 }

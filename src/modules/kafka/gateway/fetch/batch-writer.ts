@@ -13,7 +13,7 @@ import { UNCOPIED_BYTES_MIN } from '../../../../transport/output.ts'
 import { timeOf } from '../records/record-time.ts'
 import type { BatchMemory } from './batch-memory.ts'
 
-/** A record that is further from the first one of its batch begins another. So all deltas have 32 bits. */
+/** Maximum offset or time delta within a batch, so that deltas fit 32 bits. A larger one starts a new batch. */
 const DELTA_MAX = 2 ** 30
 
 /**
@@ -24,31 +24,31 @@ const DELTA_MAX = 2 ** 30
 const ABORT_CONTENT = Buffer.from([8, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0])
 const COMMIT_CONTENT = Buffer.from([8, 0, 0, 0, 1, 12, 0, 0, 0, 0, 0, 0, 0])
 
-/** The batches of one partition in a response. */
+/** Collects the record batches of one partition for a response. */
 export interface BatchTarget {
   readonly policy: TopicPolicy
   readonly pieces: Buffer[]
-  /** Size of all pieces. */
+  /** Total size of `pieces`. */
   bytes: number
   /** Offset after the last record. */
   writtenEnd: number
-  /** Whether a record with this offset may be its next one. */
+  /** Whether a record with this offset may be written next. */
   canContinueAt(offset: number): boolean
   leaderEpochOf(offset: number, logOffset: number): number
-  /** Called for each batch of a transaction, also for its marker. */
-  noteTransactional?(producerId: number, offset: number): void
+  /** Called for each written batch of a transaction, including its commit or abort marker. */
+  onTransactionalBatch?(producerId: number, offset: number): void
 }
 
 /** Limits of one call of `write`. */
 export interface BatchLimits {
   readonly bytesMax: number
-  /** Applies instead while no record is written. */
+  /** The byte limit that applies instead of `bytesMax` until the first record is written. */
   readonly firstBytesMax: number
-  /** Whether the client can read such a batch. */
+  /** Whether the client can read zstd-compressed batches. */
   readonly allowsZstd: boolean
 }
 
-/** The fields of a batch that are not computed from its bytes. */
+/** The header fields of a record batch, except the length and CRC, which are computed from its bytes. */
 class BatchHeader {
   baseOffset = 0
   leaderEpoch = -1
@@ -61,7 +61,7 @@ class BatchHeader {
   baseSequence = -1
   count = 0
 
-  /** Completes the batch in `[at, end)`. */
+  /** Writes the header, with length and CRC, for the batch in `[at, end)`. */
   put(buffer: Buffer, view: DataView, at: number, end: number): void {
     setInt64(view, at + BatchAt.BASE_OFFSET, this.baseOffset)
     view.setInt32(at + BatchAt.LENGTH, end - at - BatchAt.LEADER_EPOCH)
@@ -90,35 +90,35 @@ export function emptyBatchBefore(offset: number, leaderEpoch: number): Buffer {
 }
 
 /**
- * Writes stored records as batches. A whole batch is copied. Consecutive single messages of one producer become a batch
- * without compression. One instance is reused, and creates no object for a message.
+ * Writes stored records as Kafka batches. A batch that was stored whole is copied. Consecutive single messages of one
+ * producer become an uncompressed batch. One instance is reused, and allocates nothing per message.
  */
 export class BatchWriter {
-  /** Number of records of the last `write`, without the markers of transactions. */
+  /** Number of records that the last `write` added, without transaction markers. */
   count = 0
-  /** Size of the messages that it has written, as they are stored. */
-  takenBytes = 0
-  /** Size of the last record if that was a whole batch; otherwise 0. */
+  /** Stored size of the messages that the last `write` consumed. */
+  consumedBytes = 0
+  /** Size of the last written item if it was a batch stored whole; otherwise 0. */
   wholeBytes = 0
-  /** Whether it has stopped before a batch that the client can get only as single messages. */
+  /** Whether `write` stopped at a stored batch that must be unpacked into single messages for this client. */
   needsSingles = false
   readonly #scan = new RecordScan()
   readonly #mark = new ProducerMark()
   readonly #content = new RecordContent()
   readonly #view = new ByteView()
-  /** Of the batch that is being written. Its `count` is 0 if there is none. */
+  /** The header of the batch being written. Its `count` is 0 if no batch is open. */
   readonly #header = new BatchHeader()
-  /** Of a batch that would begin with the present record. */
-  readonly #own = new BatchHeader()
-  /** Set if the present record is a marker. */
-  #control: Buffer | undefined
+  /** The header that a new batch would get if it began with the current record. */
+  readonly #recordHeader = new BatchHeader()
+  /** The content of the control record, if the current record is a transaction marker. */
+  #controlContent: Buffer | undefined
   #batchAt = 0
   #pieceAt = 0
-  /** What the limits allow for the next record, and the memory that all further ones may need. */
+  /** The bytes that the limits allow for the next record. `#expectedBytes` estimates all remaining records. */
   #allowedBytes = 0
   #expectedBytes = 0
 
-  /** Adds messages to `target`, until one does not fit into the limits, or cannot follow its records. */
+  /** Adds messages to `target`, until one exceeds the limits or `target.canContinueAt` refuses its offset. */
   write(records: RangeReader, target: BatchTarget, memory: BatchMemory, limits: BatchLimits): void {
     const scan = this.#scan
     const { policy } = target
@@ -128,14 +128,14 @@ export class BatchWriter {
     this.needsSingles = false
     this.#header.count = 0
     this.#pieceAt = memory.at
-    for (this.takenBytes = 0; this.takenBytes < records.bytes; this.takenBytes += scan.bytes) {
+    for (this.consumedBytes = 0; this.consumedBytes < records.bytes; this.consumedBytes += scan.bytes) {
       records.scanNext(scan)
       if (!target.canContinueAt(scan.queueOffset)) break
-      this.#allowedBytes = this.takenBytes === 0 ? limits.firstBytesMax : leftBytes
-      // most records are smaller than their messages
-      this.#expectedBytes = Math.min(records.bytes - this.takenBytes, limits.bytesMax)
+      this.#allowedBytes = this.consumedBytes === 0 ? limits.firstBytesMax : leftBytes
+      // The stored size is a safe estimate, because most Kafka records are smaller than their stored messages.
+      this.#expectedBytes = Math.min(records.bytes - this.consumedBytes, limits.bytesMax)
       const bytes = scan.isBatch
-        ? this.#addWhole(target, memory, limits)
+        ? this.#addWholeBatch(target, memory, limits)
         : this.#addMessage(target, memory, policy)
       if (bytes === 0) break
       leftBytes -= bytes
@@ -147,10 +147,10 @@ export class BatchWriter {
   }
 
   /**
-   * As in Kafka, clients skip the records before their offset. The CRC does not cover the two fields that are set.
-   * @returns the written size; 0 if it is left out
+   * Copies a stored batch, and sets its offset and epoch (outside the CRC). Clients skip records before their offset.
+   * @returns the written size; 0 if the batch is left out
    */
-  #addWhole(target: BatchTarget, memory: BatchMemory, { allowsZstd }: BatchLimits): number {
+  #addWholeBatch(target: BatchTarget, memory: BatchMemory, { allowsZstd }: BatchLimits): number {
     const scan = this.#scan
     const { count, queueOffset } = scan
     const batch = recordBatchOf(scan)
@@ -161,8 +161,8 @@ export class BatchWriter {
     const bytes = batch.length
     if (bytes > this.#allowedBytes) return 0
     this.#endBatch(memory)
-    // a large read stays in one piece, which is sent without another copy
-    const isLarge = this.takenBytes === 0 && this.#expectedBytes >= UNCOPIED_BYTES_MIN
+    // Keep a large read in one buffer, so that it is sent without another copy.
+    const isLarge = this.consumedBytes === 0 && this.#expectedBytes >= UNCOPIED_BYTES_MIN
     this.#makeRoom(target, memory, isLarge ? Math.max(bytes, this.#expectedBytes) : bytes)
     const { at, buffer } = memory
     const view = this.#view.of(buffer)
@@ -174,17 +174,17 @@ export class BatchWriter {
       target.leaderEpochOf(queueOffset + count - 1, scan.physicalOffset),
     )
     if ((view.getInt16(at + BatchAt.ATTRIBUTES) & BatchFlag.TRANSACTIONAL) !== 0)
-      target.noteTransactional?.(int64At(buffer, at + BatchAt.PRODUCER_ID), queueOffset)
+      target.onTransactionalBatch?.(int64At(buffer, at + BatchAt.PRODUCER_ID), queueOffset)
     this.count += Math.min(view.getInt32(at + BatchAt.COUNT), queueOffset + count - target.writtenEnd)
     return bytes
   }
 
-  /** @returns as `#addWhole` */
+  /** Writes a single message as a record. @returns the written size; 0 if it exceeds the limit */
   #addMessage(target: BatchTarget, memory: BatchMemory, policy: TopicPolicy): number {
     const contentBytes = this.#read(policy)
-    this.#own.leaderEpoch = target.leaderEpochOf(this.#scan.queueOffset, this.#scan.physicalOffset)
-    const joinedBytes = this.#joinedBytes(contentBytes)
-    const isJoining = joinedBytes > 0 && memory.has(joinedBytes)
+    this.#recordHeader.leaderEpoch = target.leaderEpochOf(this.#scan.queueOffset, this.#scan.physicalOffset)
+    const joinedBytes = this.#bytesInOpenBatch(contentBytes)
+    const isJoining = joinedBytes > 0 && memory.hasRoomFor(joinedBytes)
     const bytes = isJoining ? joinedBytes : BatchAt.RECORDS + recordBytes(contentBytes, 0, 0)
     if (bytes > this.#allowedBytes) return 0
     if (!isJoining) {
@@ -196,9 +196,9 @@ export class BatchWriter {
     return bytes
   }
 
-  /** Reads the present message. @returns the size of its key, value and headers */
+  /** Reads the current message. @returns the size of its key, value and headers */
   #read(policy: TopicPolicy): number {
-    const own = this.#own
+    const own = this.#recordHeader
     const scan = this.#scan
     const mark = this.#mark
     const contentBytes = this.#content.read(scan)
@@ -210,23 +210,23 @@ export class BatchWriter {
     own.producerEpoch = isMarked ? mark.epoch : -1
     own.baseSequence = isMarked && !mark.isMarker ? mark.sequence : -1
     if (isMarked && mark.kind !== 'plain') own.attributes |= BatchFlag.TRANSACTIONAL
-    this.#control = undefined
+    this.#controlContent = undefined
     if (!isMarked || !mark.isMarker) return contentBytes
     own.attributes |= BatchFlag.CONTROL
-    this.#control = mark.kind === 'commit' ? COMMIT_CONTENT : ABORT_CONTENT
-    return this.#control.length
+    this.#controlContent = mark.kind === 'commit' ? COMMIT_CONTENT : ABORT_CONTENT
+    return this.#controlContent.length
   }
 
-  /** Returns the size of the present record in the open batch; 0 if it needs another batch. */
-  #joinedBytes(contentBytes: number): number {
+  /** Returns the size that the current record would have in the open batch; 0 if it needs a new batch. */
+  #bytesInOpenBatch(contentBytes: number): number {
     const header = this.#header
-    const own = this.#own
-    if (header.count === 0 || this.#control || own.attributes !== header.attributes) return 0
+    const own = this.#recordHeader
+    if (header.count === 0 || this.#controlContent || own.attributes !== header.attributes) return 0
     if (own.producerId !== header.producerId || own.producerEpoch !== header.producerEpoch) return 0
     if (own.leaderEpoch !== header.leaderEpoch) return 0
     const offsetDelta = own.baseOffset - header.baseOffset
     const timeDelta = own.baseMs - header.baseMs
-    // clients compute the sequence of a record from its offset, and take its append time from the batch
+    // Clients derive a record's sequence from its offset, and its append time from the batch, so both must fit.
     if (own.producerId >= 0 && own.baseSequence !== header.baseSequence + offsetDelta) return 0
     const timeDeltaMax = (own.attributes & BatchFlag.APPEND_TIME) === 0 ? DELTA_MAX : 0
     if (offsetDelta > DELTA_MAX || Math.abs(timeDelta) > timeDeltaMax) return 0
@@ -235,7 +235,7 @@ export class BatchWriter {
 
   #beginBatch(target: BatchTarget, memory: BatchMemory): void {
     const header = this.#header
-    const own = this.#own
+    const own = this.#recordHeader
     header.baseOffset = own.baseOffset
     header.leaderEpoch = own.leaderEpoch
     header.attributes = own.attributes
@@ -245,21 +245,21 @@ export class BatchWriter {
     header.producerEpoch = own.producerEpoch
     header.baseSequence = own.baseSequence
     if ((own.attributes & BatchFlag.TRANSACTIONAL) !== 0)
-      target.noteTransactional?.(own.producerId, own.baseOffset)
+      target.onTransactionalBatch?.(own.producerId, own.baseOffset)
     this.#batchAt = memory.at
     memory.at += BatchAt.RECORDS
   }
 
   #putRecord(memory: BatchMemory, contentBytes: number): void {
     const header = this.#header
-    const { baseMs: timeMs, baseOffset: offset } = this.#own
+    const { baseMs: timeMs, baseOffset: offset } = this.#recordHeader
     const { buffer } = memory
     const timeDelta = timeMs - header.baseMs
     const offsetDelta = offset - header.baseOffset
     let at = putVarint(buffer, memory.at, lengthOf(contentBytes, timeDelta, offsetDelta))
     buffer[at++] = 0
     at = putVarint(buffer, putVarint(buffer, at, timeDelta), offsetDelta)
-    if (this.#control) memory.at = at + this.#control.copy(buffer, at)
+    if (this.#controlContent) memory.at = at + this.#controlContent.copy(buffer, at)
     else {
       memory.at = this.#content.put(buffer, at)
       this.count++
@@ -275,9 +275,9 @@ export class BatchWriter {
     this.#header.count = 0
   }
 
-  /** Begins another piece if the present one has no room for `bytes`. */
+  /** Switches to a new buffer if the current one has no room for `bytes`. */
   #makeRoom(target: BatchTarget, memory: BatchMemory, bytes: number): void {
-    if (memory.has(bytes)) return
+    if (memory.hasRoomFor(bytes)) return
     this.#endPiece(target, memory)
     memory.renew(Math.max(bytes, this.#expectedBytes))
     this.#pieceAt = 0
@@ -290,7 +290,7 @@ export class BatchWriter {
   }
 }
 
-/** The field `length` of a record. */
+/** Computes the `length` field of a Kafka record. */
 function lengthOf(contentBytes: number, timeDelta: number, offsetDelta: number): number {
   return 1 + varintBytes(timeDelta) + varintBytes(offsetDelta) + contentBytes
 }

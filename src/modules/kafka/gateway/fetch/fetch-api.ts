@@ -15,7 +15,7 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 
-/** Record batches in several pieces of a `BatchMemory`. They are read as one. */
+/** The schema type for record batches. It writes several `BatchMemory` pieces as one field, and reads one. */
 export const batches: Type<readonly Buffer[]> = {
   fallback: [],
   read: (reader) => {
@@ -25,11 +25,11 @@ export const batches: Type<readonly Buffer[]> = {
   write: (writer, value) => {
     const pieces = value as readonly Buffer[]
     writer.length(pieces.reduce((sum, { length }) => sum + length, 0))
-    for (const piece of pieces) writer.prepared(piece)
+    for (const piece of pieces) writer.rawUncopied(piece)
   },
 }
 
-const wantedPartition = struct({
+const requestedPartition = struct({
   partition: int32,
   currentLeaderEpoch: since(9, withDefault(int32, -1)),
   fetchOffset: int64,
@@ -51,9 +51,12 @@ const fetchedPartition = struct({
 
 export const FETCH_BY_ID_SINCE = 13
 
-const reference = { topic: until(FETCH_BY_ID_SINCE - 1, string), topicId: since(FETCH_BY_ID_SINCE, uuid) }
+const topicReferenceFields = {
+  topic: until(FETCH_BY_ID_SINCE - 1, string),
+  topicId: since(FETCH_BY_ID_SINCE, uuid),
+}
 
-/** Older versions have the message formats before Kafka 0.11. */
+/** Starts at version 4, because older versions use the message formats from before Kafka 0.11. */
 export const Fetch = defineApi({
   key: 1,
   name: 'Fetch',
@@ -69,20 +72,20 @@ export const Fetch = defineApi({
     isolationLevel: int8,
     sessionId: since(7, int32),
     sessionEpoch: since(7, withDefault(int32, -1)),
-    topics: array(struct({ ...reference, partitions: array(wantedPartition) })),
-    forgottenTopics: since(7, array(struct({ ...reference, partitions: array(int32) }))),
+    topics: array(struct({ ...topicReferenceFields, partitions: array(requestedPartition) })),
+    forgottenTopics: since(7, array(struct({ ...topicReferenceFields, partitions: array(int32) }))),
     rackId: since(11, string),
   }),
   response: struct({
     throttleTimeMs: int32,
     errorCode: since(7, int16),
     sessionId: since(7, int32),
-    topics: array(struct({ ...reference, partitions: array(fetchedPartition) })),
+    topics: array(struct({ ...topicReferenceFields, partitions: array(fetchedPartition) })),
   }),
 })
 
 export type FetchRequest = RequestOf<typeof Fetch>
 export type FetchResponse = ResponseOf<typeof Fetch>
 export type TopicReference = Pick<FetchRequest['topics'][number], 'topic' | 'topicId'>
-export type WantedPartition = FetchRequest['topics'][number]['partitions'][number]
+export type RequestedPartition = FetchRequest['topics'][number]['partitions'][number]
 export type PartitionResponse = FetchResponse['topics'][number]['partitions'][number]

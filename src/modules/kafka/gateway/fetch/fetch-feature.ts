@@ -1,5 +1,5 @@
 import { QueueWatches } from '../../../../broker/topics/view/queue-watches.ts'
-import { defineHandler, type Feature } from '../call.ts'
+import { type ApiFamily, defineHandler } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
@@ -12,8 +12,8 @@ import { offsetForLeaderEpoch } from './leader-epochs.ts'
 import { OffsetLister } from './list-offsets.ts'
 import { type FetchParts, RunningFetch } from './running-fetch.ts'
 
-/** Fetch, ListOffsets and OffsetForLeaderEpoch. */
-export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator): Feature {
+/** Creates the handlers for Fetch, ListOffsets and OffsetForLeaderEpoch. */
+export function fetchApiFamily(given: GatewayParts, coordinator: GroupCoordinator): ApiFamily {
   const { arrivals, history, host, topics } = given.broker
   history.useEpochs()
   const addWork = (callback: () => void): void => given.turn.addWork(callback)
@@ -26,7 +26,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
   }
   const sessions = new FetchSessions(host, parts.watches)
   const lister = new OffsetLister(given)
-  /** A connection has one request at a time. */
+  /** The fetch in progress on each connection. A connection has at most one. */
   const running = new Map<KafkaConnection, RunningFetch>()
   let isStopped = false
   const fetchHandler = defineHandler({
@@ -34,7 +34,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
     role: 'leader',
     permissions: 'perItem',
     audit: 'none',
-    // a fetch returns only records that the Raft group has committed
+    // No Raft commit barrier is needed, because a fetch returns only committed records.
     skipsBarrier: true,
     handle: (request, call) => {
       call.connection.fetchesAs ??= call.clientId
@@ -70,7 +70,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
 }
 
 function refusalOf(request: FetchRequest, errorCode: number): Draft<FetchResponse> {
-  // the client then sends a full fetch, which gets the error for all its partitions
+  // This code makes the client send a full fetch, which then gets the real error for all its partitions.
   if (isIncremental(request)) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
   return {
     topics: request.topics.map(({ partitions, topic, topicId }) => ({

@@ -7,12 +7,12 @@ import { READ_COMMITTED } from './readable.ts'
 import { SessionPartition, type SessionTopic } from './session-partition.ts'
 import type { TopicStamp } from './topic-stamp.ts'
 
-/** Estimates of memory. */
+/** Estimated memory per topic, and below per partition, of a fetch session. */
 const TOPIC_BYTES = 1024
 const PARTITION_BYTES = 384
 
-/** Topics whose stamps one fetch compares. Those of a larger session take turns. */
-export const REVIEWED_TOPICS_MAX = 16
+/** Maximum topics that one fetch checks for changes. A larger session checks its topics round-robin. */
+export const CHECKED_TOPICS_MAX = 16
 
 /** The most memory that a request can add to a session. */
 export function sessionBytesOf({ topics }: FetchRequest): number {
@@ -20,25 +20,25 @@ export function sessionBytesOf({ topics }: FetchRequest): number {
 }
 
 /**
- * The partitions that a client fetches, so that requests and responses need only name changes (KIP-227). A fetch
- * looks only at the active ones, and checks them as without a session. A partition that is read to its end is
- * inactive until the client names it, its queue changes, or the stamp of its topic does.
+ * The partitions that a client fetches, so that requests and responses need only name changes (KIP-227). A fetch reads
+ * only the active partitions. A partition that is read to its end is inactive until the client names it, its queue
+ * changes, or its `TopicStamp` changes.
  */
 export class FetchSession {
   readonly id: number
   readonly isById: boolean
-  /** Estimate of its memory. */
+  /** Estimated memory of the session. */
   bytes = 0
   /** Called when a partition may have changed. */
   onChange: (() => void) | undefined
   readonly #watches: QueueWatches
-  /** By name or id, in the order of their next review. */
+  /** The session's topics by name or id, in the order in which they are checked for changes. */
   readonly #topics = new Map<string, SessionTopic>()
-  /** In the order of reading. */
+  /** The partitions that may have something to report, in reading order. */
   readonly #active = new Set<SessionPartition>()
-  /** The active partitions that the running fetch does not have yet. */
+  /** The active partitions that have not been handed to the running fetch yet. */
   #untaken: SessionPartition[] = []
-  #isCommitted = false
+  #isReadCommitted = false
 
   constructor(id: number, isById: boolean, watches: QueueWatches) {
     this.id = id
@@ -54,25 +54,26 @@ export class FetchSession {
     return this.#untaken.length > 0
   }
 
-  /** Begins a fetch with the changes in its request. */
+  /** Starts a fetch: applies the partitions that the request adds, changes or removes. */
   begin({ forgottenTopics, isolationLevel, topics }: FetchRequest): void {
     for (const topic of topics) if (topic.partitions.length > 0) this.#update(topic)
     for (const topic of forgottenTopics) this.#forget(this.#keyOf(topic), topic.partitions)
     const isCommitted = isolationLevel === READ_COMMITTED
-    if (isCommitted !== this.#isCommitted) for (const topic of this.#topics.values()) changeAll(topic)
-    this.#isCommitted = isCommitted
+    if (isCommitted !== this.#isReadCommitted)
+      for (const topic of this.#topics.values()) markPartitionsChanged(topic)
+    this.#isReadCommitted = isCommitted
     this.#untaken = [...this.#active]
   }
 
-  /** Activates the partitions of the next topics if their stamps have changed. */
-  review(stampOf: (topic: Topic) => TopicStamp): void {
-    let left = REVIEWED_TOPICS_MAX
+  /** Checks the next topics for changes, and activates all partitions of a topic whose `TopicStamp` changed. */
+  checkTopicChanges(stampOf: (topic: Topic) => TopicStamp): void {
+    let left = CHECKED_TOPICS_MAX
     for (const [key, topic] of this.#topics) {
       if (left-- === 0) return
       const stamp = topic.found && stampOf(topic.found.topic)
-      if (stamp?.some((value, index) => value !== topic.stamp?.[index])) changeAll(topic)
+      if (stamp?.some((value, index) => value !== topic.stamp?.[index])) markPartitionsChanged(topic)
       topic.stamp = stamp
-      if (this.#topics.size <= REVIEWED_TOPICS_MAX) continue
+      if (this.#topics.size <= CHECKED_TOPICS_MAX) continue
       this.#topics.delete(key)
       this.#topics.set(key, topic)
     }
@@ -84,8 +85,8 @@ export class FetchSession {
     this.onChange?.()
   }
 
-  /** Returns each active partition once per fetch. */
-  take(): readonly SessionPartition[] {
+  /** Returns the active partitions that the running fetch does not have yet. */
+  takeActivePartitions(): readonly SessionPartition[] {
     const taken = this.#untaken
     this.#untaken = []
     for (const partition of taken) partition.isChanged = false
@@ -93,22 +94,22 @@ export class FetchSession {
   }
 
   /**
-   * Ends the fetch of a partition. One that has records goes behind the others, so that all get their turn.
-   * @returns whether the response must include it
+   * Ends the fetch of a partition. One that returned records moves to the back, so that none starves.
+   * @returns whether the response must include the partition
    */
-  settle(partition: SessionPartition, response: Draft<PartitionResponse>): boolean {
-    const hasNewBounds = partition.noteBounds(response)
+  finishPartition(partition: SessionPartition, response: Draft<PartitionResponse>): boolean {
+    const hasNewBounds = partition.updateBounds(response)
     if (response.errorCode) return true
     if (response.records?.length) {
       this.#active.delete(partition)
       this.#active.add(partition)
       return true
     }
-    if (!partition.isChanged && partition.isAtEnd(this.#isCommitted)) this.#active.delete(partition)
+    if (!partition.isChanged && partition.isAtEnd(this.#isReadCommitted)) this.#active.delete(partition)
     return hasNewBounds
   }
 
-  /** Also those without an active partition. */
+  /** Yields the session's resolved topics, including those without an active partition. */
   *foundTopics(): Iterable<FetchedTopic> {
     for (const { found } of this.#topics.values()) if (found) yield found
   }
@@ -135,7 +136,7 @@ export class FetchSession {
   #addTopic(given: TopicReference): SessionTopic {
     const topic: SessionTopic = {
       topic: given.topic,
-      // a view would keep the request or a pool in memory
+      // Copy the id, because a view would keep the request or a buffer pool in memory.
       topicId: Buffer.alloc(given.topicId.length, given.topicId),
       session: this,
       partitions: new Map(),
@@ -172,6 +173,6 @@ function topicBytesOf({ topic }: TopicReference): number {
   return TOPIC_BYTES + 2 * topic.length
 }
 
-function changeAll({ partitions }: SessionTopic): void {
+function markPartitionsChanged({ partitions }: SessionTopic): void {
   for (const partition of partitions.values()) partition.changed()
 }

@@ -20,7 +20,7 @@ import {
   type FetchResponse,
   type PartitionResponse,
 } from './fetch-api.ts'
-import { REVIEWED_TOPICS_MAX } from './fetch-session.ts'
+import { CHECKED_TOPICS_MAX } from './fetch-session.ts'
 import { EVICTION_MS } from './fetch-sessions.ts'
 
 const NOT_FOUND = ErrorCode.FETCH_SESSION_ID_NOT_FOUND
@@ -190,13 +190,13 @@ describe('a fetch session', () => {
     const { authority, grant } = testUsers('ann')
     grant('ann', 'Allow All *')
     const kafka = await TestKafka.open(t, { authority })
-    const names = Array.from({ length: 3 * REVIEWED_TOPICS_MAX }, (_, index) => `t${index}`)
+    const names = Array.from({ length: 3 * CHECKED_TOPICS_MAX }, (_, index) => `t${index}`)
     for (const name of names) kafka.test.topic(name)
     const consumer = await logIn(kafka, 'ann')
     await consumer.fetch({ topics: names.flatMap((name) => fetchOf(name, [0]).topics ?? []) })
     grant('ann', 'Deny Sub Topic:*')
     await kafka.test.send({ topic: 't0', queueId: 0 })
-    for (const count of [REVIEWED_TOPICS_MAX + 1, 2 * REVIEWED_TOPICS_MAX + 1, names.length])
+    for (const count of [CHECKED_TOPICS_MAX + 1, 2 * CHECKED_TOPICS_MAX + 1, names.length])
       assert.deepEqual(
         errorsOf(await consumer.fetch()),
         Array(count).fill(ErrorCode.TOPIC_AUTHORIZATION_FAILED),

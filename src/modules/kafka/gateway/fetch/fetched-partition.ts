@@ -14,11 +14,11 @@ import { READ_COMMITTED } from './readable.ts'
 
 type Aborted = NonNullable<PartitionResponse['abortedTransactions']>[number]
 
-/** A topic of a fetch. */
+/** A resolved topic of a Fetch request. */
 export interface FetchedTopic {
   readonly topic: Topic
   readonly partitions: KafkaTopic
-  /** Of the client's group, if that is known. */
+  /** The offsets of the client's consumer group in this topic, if the group is known. */
   readonly offsets: GroupTopicState | undefined
 }
 
@@ -35,15 +35,15 @@ export class FetchedPartition implements BatchTarget {
   writtenEnd: number
   /** Offset of the next read. It is beyond `writtenEnd` if the offsets between them have no record. */
   next: number
-  /** Whether its next record must wait for another response. */
+  /** Whether this response can take no more records of the partition. */
   isFull = false
   errorCode: number = ErrorCode.NONE
   /** Offset of the first transactional record in `pieces`, by producer id. */
   #firstOffsets: Map<number, number> | undefined
-  /** By the offset of the marker. They are noted at each read: the broker forgets them when it drops their records. */
+  /** Aborted transactions by marker offset. Collected at each read, as the broker drops them with their records. */
   #abortedRanges: Map<number, AbortedRange> | undefined
   readonly #broker: Broker
-  /** Leader epoch of the offset before `next`, if that has no record. */
+  /** The leader epoch of the offset before `next`, if that offset has no record. */
   #skippedEpoch = -1
 
   constructor(
@@ -62,14 +62,14 @@ export class FetchedPartition implements BatchTarget {
     this.bytesMax = wanted.partitionMaxBytes
   }
 
-  /** It can change while the fetch waits. */
+  /** The topic's current policy. Not cached, because it can change while the fetch waits. */
   get policy(): TopicPolicy {
     return this.#broker.policies.of(this.of.topic.name)
   }
 
-  /** A gap may have been an abort marker. Without it, clients would drop the producer's later records. */
+  /** Refuses an offset gap after transactional records: it may hide an abort marker, which clients need. */
   canContinueAt(offset: number): boolean {
-    // only the first batch may begin earlier. Compaction can change the bounds of batches between two reads
+    // Only the first batch may overlap earlier offsets. Compaction can change batch bounds between two reads.
     if (offset < this.writtenEnd) return this.writtenEnd === this.from
     return offset === this.writtenEnd || this.#firstOffsets === undefined
   }
@@ -78,7 +78,7 @@ export class FetchedPartition implements BatchTarget {
     return epochAt(this.#broker, this.view, offset, logOffset)
   }
 
-  /** @throws the disk's error */
+  /** Sets the offset of the next read, and collects the aborted transactions so far. @throws the disk's error */
   continueAt(next: number): void {
     if (next > this.writtenEnd) this.#skippedEpoch = epochAt(this.#broker, this.view, next - 1)
     if (this.#firstOffsets)
@@ -89,18 +89,18 @@ export class FetchedPartition implements BatchTarget {
     this.next = next
   }
 
-  noteTransactional(producerId: number, offset: number): void {
-    // the gaps of dropped markers must not end the response
+  onTransactionalBatch(producerId: number, offset: number): void {
+    // Ignore decided transactions, so that the gaps left by their dropped markers do not end the response.
     if (offset < this.queue.decidedEnd) return
     this.#firstOffsets ??= new Map()
     if (!this.#firstOffsets.has(producerId)) this.#firstOffsets.set(producerId, offset)
   }
 
-  /** Sets `errorCode` if the partition or the offset is gone. Records that it has already are still sent. */
+  /** Sets `errorCode` if the partition or the offset is gone. Records that were already read are still sent. */
   check(): void {
     const { next, queue } = this
     if (this.of.topic.isDeleted) this.errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    // up to `nextOffset` it is not out of range: a new leader may not have confirmed these records yet
+    // Offsets up to `nextOffset` are in range, because a new leader may not have confirmed these records yet.
     else if (next >= this.view.start && next <= queue.nextOffset) return
     else if (this.bytes > 0) this.isFull = true
     else this.errorCode = ErrorCode.OFFSET_OUT_OF_RANGE
@@ -116,8 +116,8 @@ export class FetchedPartition implements BatchTarget {
       highWatermark: queue.maxOffset,
       lastStableOffset: this.view.stableEnd,
       logStartOffset: this.view.start,
-      abortedTransactions: isCommitted ? this.#aborted() : null,
-      // otherwise the client would ask for the offsets without records again and again
+      abortedTransactions: isCommitted ? this.#abortedTransactions() : null,
+      // Append an empty batch, or the client would request the trailing offsets without records forever.
       records:
         next > Math.max(from, this.writtenEnd)
           ? [...pieces, emptyBatchBefore(next, this.#skippedEpoch)]
@@ -125,15 +125,15 @@ export class FetchedPartition implements BatchTarget {
     }
   }
 
-  #aborted(): Aborted[] {
+  #abortedTransactions(): Aborted[] {
     const firstOffsets = this.#firstOffsets
     if (!firstOffsets) return []
     const firstOf = (producerId: number): number => firstOffsets.get(producerId) ?? Number.POSITIVE_INFINITY
-    // kafkajs takes one entry from the list for each record, so they must be in the order of these records
+    // Sort by record order, because kafkajs takes one entry from the aborted list for each record.
     const placeOf = ({ firstOffset, producerId }: Aborted): number =>
       Math.max(firstOffset, firstOf(producerId))
     const all = [...(this.#abortedRanges?.values() ?? [])]
-    // the marker of an earlier one is deleted or damaged, so clients would take the next transaction for a part of it
+    // Drop transactions whose marker is deleted or damaged, or clients would discard the producer's next one.
     const present = all.filter(({ markerOffset, producerId }) => markerOffset >= firstOf(producerId))
     return present.sort((a, b) => placeOf(a) - placeOf(b))
   }

@@ -1,6 +1,6 @@
 import type { Random } from '../../../../base/host.ts'
-import { NotLoaded } from '../../../../base/not-loaded.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { NotLoadedError } from '../../../../base/not-loaded.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import { copyFilterOf } from '../../../../broker/topics/retries/copy-filter.ts'
 import { SMALL_ITEM_BYTES } from '../../../../transport/memory-budget.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -15,44 +15,44 @@ import { unreadableCode } from './readable.ts'
 /** A response ends at this size, whatever the client allows. Its last record may exceed it. */
 export const RESPONSE_BYTES_MAX = 4 * 1024 * 1024
 
-/** A smaller read would cost more than its records. */
+/** Minimum size of one read. The overhead of a smaller read would outweigh its records. */
 const READ_BYTES_MIN = 16 * 1024
 
-/** A partition's turn has room for so many whole batches. Large pieces are sent without a second copy. */
-const TURN_BATCHES = 12
+/** A partition's round-robin read has room for this many stored batches. Large pieces are sent without a copy. */
+const BATCHES_PER_ROUND = 12
 
-/** While there are quotas, a read has at most as many messages as a pull of RocketMQ's clients. */
+/** While quotas exist, one read returns at most as many messages as a RocketMQ pull. */
 export const QUOTA_COUNT_MAX = 32
 
 /** Clients that use an older version of Fetch do not know zstd. */
 const ZSTD_VERSION_MIN = 10
 
 /** What all fetches of a gateway share. */
-export interface GatheringParts extends GatewayParts {
+export interface FetchReaderParts extends GatewayParts {
   readonly writer: BatchWriter
   readonly random: Random
 }
 
 /** Reads the partitions of one fetch into batches, within the limits of the client, the memory and the quotas. */
-export class Gathering {
-  /** Size of all batches. */
+export class FetchReader {
+  /** Total size of the batches read so far. */
   bytes = 0
   /** Whether waiting would not add anything to the response: a limit is reached, or a partition has an error. */
   isComplete = false
-  readonly #parts: GatheringParts
+  readonly #parts: FetchReaderParts
   readonly #connection: KafkaConnection
   readonly #request: FetchRequest
   readonly #memory: BatchMemory
   readonly #slices: WorkSlices
   readonly #allowsZstd: boolean
-  /** The partitions with a batch that the client cannot read as it is stored. */
-  #unpacked: Set<FetchedPartition> | undefined
-  /** Size of the messages that were read, but did not fit. */
+  /** The partitions with a stored batch that must be unpacked for this client. */
+  #partitionsToUnpack: Set<FetchedPartition> | undefined
+  /** Size of the messages that were read, but did not fit into the response. */
   #wastedBytes = 0
-  /** Size of the last whole batch that was read. */
+  /** Size of the last batch that was read as stored, without unpacking. */
   #wholeBytes = 0
 
-  constructor(parts: GatheringParts, connection: KafkaConnection, request: FetchRequest, version: number) {
+  constructor(parts: FetchReaderParts, connection: KafkaConnection, request: FetchRequest, version: number) {
     this.#allowsZstd = version >= ZSTD_VERSION_MIN
     this.#parts = parts
     this.#connection = connection
@@ -61,28 +61,28 @@ export class Gathering {
     this.#slices = new WorkSlices(parts.broker.host.clock, Number.POSITIVE_INFINITY)
   }
 
-  /** Whether a partition has offsets to read. A quota may hold them back. */
+  /** Whether a partition has more offsets to read. Quotas are not considered. */
   hasMore({ errorCode, isFull, next, queue, view }: FetchedPartition): boolean {
     if (isFull || errorCode !== ErrorCode.NONE || next >= queue.maxOffset) return false
     return next < view.end && !view.awaitsRemote(next)
   }
 
-  /** Returns the time until the quotas allow to read a topic; 0 if they do now. */
+  /** Returns the time until the quotas allow reading a topic; 0 if they do now. */
   quotaWaitMs({ offsets, topic }: FetchedTopic): number {
     const { caller } = this.#connection
-    if (!caller.isLimited('pull')) return 0
+    if (!caller.hasQuota('pull')) return 0
     return caller.quotaWaitMs('pull', [{ topic: topic.name, group: offsets?.group }])
   }
 
   /**
-   * Reads what these partitions have now. Clients change the order of their partitions, so that each gets a
-   * part of a response that reaches their limit. They do not know the limits of the broker. If those are lower,
-   * the partitions take turns here, and a random one begins.
+   * Reads the records that these partitions have now. Clients rotate their partition order for fairness under their own
+   * size limit, but do not know the broker's limit. If that is lower, the partitions are read round-robin, from a
+   * random first one.
    */
   async read(partitions: readonly FetchedPartition[]): Promise<void> {
     const isTakingTurns = this.#request.maxBytes > this.#bytesMax()
     let open = isTakingTurns ? this.#rotated(partitions) : partitions
-    if (this.#connection.room?.isTight && open[0]) await this.#room(open[0])
+    if (this.#connection.room?.isTight && open[0]) await this.#awaitMemory(open[0])
     while (open.length > 0) {
       const shareBytes = (this.#bytesMax() - this.bytes) / (isTakingTurns ? open.length : 1)
       for (const partition of open) {
@@ -95,7 +95,7 @@ export class Gathering {
     }
   }
 
-  /** Called when the response is encoded. */
+  /** Frees the batch memory. Called after the response is encoded. */
   release(): void {
     this.#memory.release()
   }
@@ -123,8 +123,8 @@ export class Gathering {
     return [...partitions.slice(first), ...partitions.slice(0, first)]
   }
 
-  /** Waits until the connection may have memory for the next record. A closed one never may. */
-  #room({ next, queue }: FetchedPartition): Promise<void> | undefined {
+  /** Waits until the connection's memory budget allows the next record. Never resolves for a closed connection. */
+  #awaitMemory({ next, queue }: FetchedPartition): Promise<void> | undefined {
     if (this.bytes > 0) return undefined
     const bytes = queue.roughEntry(next)?.bytes ?? 0
     return new Promise((resolve) => {
@@ -132,10 +132,10 @@ export class Gathering {
     })
   }
 
-  /** Reads once, or loads what the next read needs. */
+  /** Reads from a partition once, or starts loading the remote data that the next read needs. */
   async #readPart(partition: FetchedPartition, shareBytes: number): Promise<void> {
     const { broker } = this.#parts
-    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
     try {
       for (partition.check(); this.#mayRead(partition); partition.check()) {
         if (partition.view.loadRemote(partition.next)) break
@@ -154,14 +154,14 @@ export class Gathering {
 
   async #failed(partition: FetchedPartition, error: unknown): Promise<void> {
     const { bytes, of, queue } = partition
-    // the epoch of a gap can need the record after it
-    const failure = error instanceof NotLoaded ? bytes === 0 && (await error.loaded) : { error }
+    // NotLoadedError is possible here, because finding the epoch of an offset gap can need the record after the gap.
+    const failure = error instanceof NotLoadedError ? bytes === 0 && (await error.loaded) : { error }
     const errorCode = failure && unreadableCode(this.#parts, of.topic, queue.queueId, failure.error)
     if (errorCode && bytes === 0) partition.errorCode = errorCode
     else partition.isFull = true
   }
 
-  /** @returns a promise if the records are not in memory */
+  /** Reads records from memory into batches. @returns a promise if they must be loaded first */
   #readNow(partition: FetchedPartition, shareBytes: number): Promise<void> | undefined {
     const { broker, writer } = this.#parts
     const { quotas } = broker
@@ -170,7 +170,7 @@ export class Gathering {
     const { bytes: bytesBefore, view } = partition
     const allowedBytes = Math.min(partition.bytesMax - bytesBefore, maxBytes - this.bytes)
     const leftBytes = Math.min(allowedBytes, this.#bytesMax() - this.bytes)
-    const turnBytes = Math.max(shareBytes, TURN_BATCHES * this.#wholeBytes)
+    const turnBytes = Math.max(shareBytes, BATCHES_PER_ROUND * this.#wholeBytes)
     const filter = copyFilterOf(broker.retryOwners, this.#connection.caller, {
       topic: view.queue.topic,
       use: 'consume',
@@ -180,7 +180,7 @@ export class Gathering {
       bytesMax: Math.max(Math.min(leftBytes, turnBytes), READ_BYTES_MIN),
       countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
       filter,
-      isWhole: !filter && !this.#unpacked?.has(partition),
+      isWhole: !filter && !this.#partitionsToUnpack?.has(partition),
     })
     if (loading) {
       const { next } = ranges
@@ -188,42 +188,42 @@ export class Gathering {
     }
     writer.write(ranges, partition, this.#memory, {
       bytesMax: leftBytes,
-      // a consumer must get past a record that is larger than its limits
+      // The first record ignores the limits, so that a consumer can get past an oversized record.
       firstBytesMax: this.bytes === 0 ? Number.POSITIVE_INFINITY : allowedBytes,
       allowsZstd: this.#allowsZstd,
     })
     this.bytes += partition.bytes - bytesBefore
-    this.#wastedBytes += ranges.bytes - writer.takenBytes
+    this.#wastedBytes += ranges.bytes - writer.consumedBytes
     this.#wholeBytes = writer.wholeBytes
-    this.#count(partition)
+    this.#recordStats(partition)
     this.#advance(partition)
     return undefined
   }
 
-  /** Moves a partition behind the records that were just written. */
+  /** Advances a partition's read position past the records that were just written. */
   #advance(partition: FetchedPartition): void {
     const { broker, writer } = this.#parts
     const { bytes, next } = broker.views.ranges
-    const isCut = writer.takenBytes < bytes
+    const isCut = writer.consumedBytes < bytes
     partition.continueAt(isCut ? partition.writtenEnd : next)
-    if (writer.needsSingles && !this.#unpacked?.has(partition)) {
-      this.#unpacked ??= new Set()
-      this.#unpacked.add(partition)
+    if (writer.needsSingles && !this.#partitionsToUnpack?.has(partition)) {
+      this.#partitionsToUnpack ??= new Set()
+      this.#partitionsToUnpack.add(partition)
       return
     }
-    // the next batch is probably as large as the last one, and would be read in vain
+    // Stop early: the next batch is probably as large as the last one, and would be read but not fit.
     const isNearlyFull = partition.bytes + writer.wholeBytes > partition.bytesMax && writer.wholeBytes > 0
     partition.isFull = isCut || (isNearlyFull && this.hasMore(partition))
   }
 
-  #count({ from, of: { offsets, topic }, queue }: FetchedPartition): void {
+  #recordStats({ from, of: { offsets, topic }, queue }: FetchedPartition): void {
     const { counters, stats } = this.#parts.broker
-    const { count, takenBytes } = this.#parts.writer
+    const { count, consumedBytes } = this.#parts.writer
     if (count === 0) return
     counters.fetched += count
-    this.#connection.caller.chargeRead(count, takenBytes)
-    offsets?.notePull(queue.queueId, from)
-    if (offsets) stats.fetched(topic, offsets, queue.queueId, count, takenBytes)
-    else stats.fetchedWithoutGroup(topic, count, takenBytes)
+    this.#connection.caller.chargeRead(count, consumedBytes)
+    offsets?.recordPull(queue.queueId, from)
+    if (offsets) stats.fetched(topic, offsets, queue.queueId, count, consumedBytes)
+    else stats.fetchedWithoutGroup(topic, count, consumedBytes)
   }
 }

@@ -9,7 +9,7 @@ import { OffsetFetch } from '../groups/offset-fetch.ts'
 import { Metadata } from '../topics/metadata.ts'
 import { Fetch } from './fetch-api.ts'
 import { OffsetForLeaderEpoch } from './leader-epochs.ts'
-import { ListOffsets, Wanted } from './list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from './list-offsets-api.ts'
 
 const asked = <Fields>(fields: Fields) => ({
   topics: [{ topic: 'in', name: 'in', partitions: [{ partition: 0, ...fields }] }],
@@ -54,7 +54,10 @@ describe('leader epochs', () => {
     )
     const listed = async (timestamp: number) =>
       (await kafka.ask(ListOffsets, asked({ timestamp }))).topics[0]?.partitions[0]?.leaderEpoch
-    assert.deepEqual([await listed(Wanted.EARLIEST), await listed(Wanted.LATEST)], [first, present])
+    assert.deepEqual(
+      [await listed(SpecialTimestamp.EARLIEST), await listed(SpecialTimestamp.LATEST)],
+      [first, present],
+    )
     const stale = asked({ currentLeaderEpoch: lost })
     for (const response of [
       await kafka.ask(Fetch, stale),

@@ -1,5 +1,5 @@
 import { whenLoaded } from '../../../../base/not-loaded.ts'
-import { sideBySide } from '../../../../base/side-by-side.ts'
+import { mapConcurrently } from '../../../../base/side-by-side.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { queueEndAt } from '../../../../broker/topics/offsets/log-epochs.ts'
@@ -21,10 +21,10 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
-import { absenceOf } from '../partitions.ts'
-import { permittedTopic, searchesOf, unreadableCode } from './readable.ts'
+import { missingPartitionCodeOf } from '../partitions.ts'
+import { permittedTopic, searchConcurrencyOf, unreadableCode } from './readable.ts'
 
-const askedPartition = struct({
+const requestedPartition = struct({
   partition: int32,
   currentLeaderEpoch: withDefault(int32, -1),
   leaderEpoch: int32,
@@ -39,7 +39,7 @@ const epochEnd = struct({
 
 type EpochEnd = Draft<ValueOf<typeof epochEnd>>
 
-/** Earlier versions are for brokers. */
+/** Starts at version 2, because only brokers send earlier versions. */
 export const OffsetForLeaderEpoch = defineApi({
   key: 23,
   name: 'OffsetForLeaderEpoch',
@@ -48,7 +48,7 @@ export const OffsetForLeaderEpoch = defineApi({
   flexibleSince: 4,
   request: struct({
     replicaId: since(3, withDefault(int32, -2)),
-    topics: array(struct({ topic: string, partitions: array(askedPartition) })),
+    topics: array(struct({ topic: string, partitions: array(requestedPartition) })),
   }),
   response: struct({
     throttleTimeMs: int32,
@@ -56,7 +56,7 @@ export const OffsetForLeaderEpoch = defineApi({
   }),
 })
 
-/** Compares the epoch that a client has from Metadata with the present one. After an error, it checks its position (KIP-320). */
+/** Compares a client's leader epoch with the current one. An error makes it validate its position (KIP-320). */
 export function epochErrorOf({ broker: { history }, log }: GatewayParts, given: number): number {
   if (given < 0 || given === history.epoch) return ErrorCode.NONE
   history.sawEpoch(given)
@@ -69,9 +69,9 @@ export function epochErrorOf({ broker: { history }, log }: GatewayParts, given: 
 }
 
 /**
- * The epoch of an offset. Retained records count as the oldest of the log.
- * @param logOffset that of its record, if it is known
- * @throws NotLoaded and the disk's error, without `logOffset`
+ * The leader epoch of an offset. Records retained beyond the log get the epoch of the log's start.
+ * @param logOffset the record's position in the commit log, if known
+ * @throws NotLoadedError and the disk's error, if `logOffset` is omitted
  */
 export function epochAt(
   { history, store }: Broker,
@@ -93,7 +93,7 @@ export function epochAt(
   return history.epochs.numberAt(at ?? store.confirmedEnd)
 }
 
-/** Tells a consumer up to where a partition still has the records that it has read. */
+/** Handles OffsetForLeaderEpoch, by which a consumer detects that records it has read were truncated. */
 export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: OffsetForLeaderEpoch,
@@ -105,9 +105,9 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
       const topics: { topic: string; partitions: EpochEnd[] }[] = []
       for (const { partitions: asked, topic: name } of request.topics) {
         const topic = permittedTopic(parts, call, name, ['Sub', 'Get', 'List'])
-        const partitions = await sideBySide(asked, searchesOf(parts.broker), async (each) => {
+        const partitions = await mapConcurrently(asked, searchConcurrencyOf(parts.broker), async (each) => {
           if (slices.isDue()) await slices.pause()
-          return { partition: each.partition, ...(await endOf(parts, topic, each)) }
+          return { partition: each.partition, ...(await epochEndOf(parts, topic, each)) }
         })
         topics.push({ topic: name, partitions })
         if (slices.isDue()) await slices.pause()
@@ -123,22 +123,22 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
   })
 }
 
-async function endOf(
+async function epochEndOf(
   parts: GatewayParts,
   topic: KafkaTopic | number,
-  asked: ValueOf<typeof askedPartition>,
+  asked: ValueOf<typeof requestedPartition>,
 ): Promise<EpochEnd> {
   const { history, store } = parts.broker
   const { currentLeaderEpoch, leaderEpoch, partition } = asked
   if (typeof topic === 'number') return { errorCode: topic }
   const [local, queueId] = [topic.local, topic.queueOf(partition)]
-  if (!local || queueId < 0) return { errorCode: absenceOf(topic, partition) }
+  if (!local || queueId < 0) return { errorCode: missingPartitionCodeOf(topic, partition) }
   // Kafka responds to a later epoch with no offset. The client would then skip to `auto.offset.reset`
   const errorCode = epochErrorOf(parts, leaderEpoch > history.epoch ? leaderEpoch : currentLeaderEpoch)
   if (errorCode !== ErrorCode.NONE || leaderEpoch < 0) return { errorCode }
   try {
     const queue = store.queues.queue(local.queues, queueId)
-    const { next, number } = history.epochs.sharedWith(leaderEpoch)
+    const { next, number } = history.epochs.lastCommonEpoch(leaderEpoch)
     return {
       leaderEpoch: number,
       endOffset: next ? await whenLoaded(() => queueEndAt(queue, next.start)) : queue.nextOffset,

@@ -1,8 +1,8 @@
 import { defineApi } from '../codec/api.ts'
 import { array, int8, int16, int32, int64, since, string, struct, withDefault } from '../codec/schema.ts'
 
-/** Values of `timestamp` that are no time. */
-export const Wanted = {
+/** The special `timestamp` values of ListOffsets, which select an offset instead of naming a time. */
+export const SpecialTimestamp = {
   LATEST: -1,
   EARLIEST: -2,
   MAX_TIMESTAMP: -3,
@@ -11,14 +11,14 @@ export const Wanted = {
   EARLIEST_PENDING_UPLOAD: -6,
 } as const
 
-/** The lowest value of `Wanted` that a request may have. */
-export function wantedMinOf(version: number): number {
-  if (version >= 11) return Wanted.EARLIEST_PENDING_UPLOAD
-  if (version >= 9) return Wanted.LATEST_TIERED
-  return version === 8 ? Wanted.EARLIEST_LOCAL : Wanted.MAX_TIMESTAMP
+/** The lowest `SpecialTimestamp` that a request of this version may use. */
+export function lowestSpecialTimestampOf(version: number): number {
+  if (version >= 11) return SpecialTimestamp.EARLIEST_PENDING_UPLOAD
+  if (version >= 9) return SpecialTimestamp.LATEST_TIERED
+  return version === 8 ? SpecialTimestamp.EARLIEST_LOCAL : SpecialTimestamp.MAX_TIMESTAMP
 }
 
-const wantedPartition = struct({
+const requestedPartition = struct({
   partition: int32,
   currentLeaderEpoch: since(4, withDefault(int32, -1)),
   timestamp: int64,
@@ -41,7 +41,7 @@ export const ListOffsets = defineApi({
   request: struct({
     replicaId: withDefault(int32, -1),
     isolationLevel: since(2, int8),
-    topics: array(struct({ topic: string, partitions: array(wantedPartition) })),
+    topics: array(struct({ topic: string, partitions: array(requestedPartition) })),
     timeoutMs: since(10, int32),
   }),
   response: struct({

@@ -6,7 +6,7 @@ import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { DeleteRecords } from '../topics/delete-records.ts'
 import { Fetch } from './fetch-api.ts'
-import { ListOffsets, Wanted } from './list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from './list-offsets-api.ts'
 import { READ_COMMITTED } from './readable.ts'
 
 const LARGE_FILES = { store: { commitLogFileBytes: 1024 * 1024, consumeQueueFileBytes: 20 * 1024 } }
@@ -37,15 +37,23 @@ describe('ListOffsets', () => {
     const kafka = await TestKafka.open(t)
     kafka.test.topic('orders')
     await sendAt(kafka, [-9, -5, -7])
-    assert.deepEqual(await list(kafka, [Wanted.MAX_TIMESTAMP]), [[-1, -1]])
+    assert.deepEqual(await list(kafka, [SpecialTimestamp.MAX_TIMESTAMP]), [[-1, -1]])
     await sendAt(kafka, [0])
-    assert.deepEqual(await list(kafka, [Wanted.MAX_TIMESTAMP]), [[3, 0]])
+    assert.deepEqual(await list(kafka, [SpecialTimestamp.MAX_TIMESTAMP]), [[3, 0]])
   })
 
   it('has the start, the end, the latest record and the first one since a time, in each version', async (t) => {
     const kafka = await TestKafka.open(t)
     kafka.test.topic('orders')
-    const wanted = [Wanted.EARLIEST, Wanted.LATEST, Wanted.MAX_TIMESTAMP, 0, 2000, 2001, 5001]
+    const wanted = [
+      SpecialTimestamp.EARLIEST,
+      SpecialTimestamp.LATEST,
+      SpecialTimestamp.MAX_TIMESTAMP,
+      0,
+      2000,
+      2001,
+      5001,
+    ]
     assert.deepEqual((await list(kafka, wanted)).join(' '), '0,-1 0,-1 -1,-1 -1,-1 -1,-1 -1,-1 -1,-1')
     await sendAt(kafka, [2000, 1000, 5000, 3000, 5000])
     for (let version = ListOffsets.versionMin; version <= ListOffsets.versionMax; version++)
@@ -76,7 +84,7 @@ describe('ListOffsets', () => {
     await sendAt(kafka, [1000])
     await producers.sendOpen(1, 'a')
     await sendAt(kafka, [2000])
-    const wanted = [Wanted.LATEST, Wanted.MAX_TIMESTAMP, 1500, 2500]
+    const wanted = [SpecialTimestamp.LATEST, SpecialTimestamp.MAX_TIMESTAMP, 1500, 2500]
     const committed = { isolationLevel: READ_COMMITTED }
     assert.equal((await list(kafka, wanted)).join(' '), '3,-1 2,2000 2,2000 -1,-1')
     assert.equal((await list(kafka, wanted, committed)).join(' '), '1,-1 0,1000 -1,-1 -1,-1')
@@ -91,7 +99,10 @@ describe('ListOffsets', () => {
     await sendAt(kafka, [1000, 2000])
     await kafka.ask(DeleteRecords, { topics: [{ name: 'orders', partitions: [{ offset: 2 }] }] })
     const committed = { isolationLevel: READ_COMMITTED }
-    assert.equal((await list(kafka, [Wanted.EARLIEST, Wanted.LATEST], committed)).join(' '), '2,-1 2,-1')
+    assert.equal(
+      (await list(kafka, [SpecialTimestamp.EARLIEST, SpecialTimestamp.LATEST], committed)).join(' '),
+      '2,-1 2,-1',
+    )
     const [fetched] = partitionsOf(await kafka.ask(Fetch, { ...fetchOf('orders', [2]), ...committed }))
     assert.deepEqual([fetched?.errorCode, fetched?.lastStableOffset], [0, 2])
   })
@@ -110,13 +121,13 @@ describe('ListOffsets', () => {
       await sendAt(kafka, added, 32 * 1024)
     }
     const compare = async (): Promise<number> => {
-      const [[start = 0] = []] = await list(kafka, [Wanted.EARLIEST])
+      const [[start = 0] = []] = await list(kafka, [SpecialTimestamp.EARLIEST])
       const wanted = Array.from({ length: 6 }, () => host.random.u32() % (10 * times.length + 600))
       const scanned = [...wanted, Math.max(...times.slice(start))].map((timeMs) => {
         const offset = times.findIndex((each, index) => index >= start && each >= timeMs)
         return [offset, times[offset] ?? -1]
       })
-      const all = [...wanted, Wanted.MAX_TIMESTAMP]
+      const all = [...wanted, SpecialTimestamp.MAX_TIMESTAMP]
       const other = await kafka.connect()
       const topics = [{ topic: 'orders', partitions: [{ timestamp: 2 ** 40 }] }]
       const concurrent = other.ask(ListOffsets, { topics })

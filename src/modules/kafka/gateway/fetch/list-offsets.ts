@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import { whenLoaded } from '../../../../base/not-loaded.ts'
-import { sideBySide } from '../../../../base/side-by-side.ts'
+import { mapConcurrently } from '../../../../base/side-by-side.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import type { SearchOwner } from '../../../../broker/topics/view/time-scan.ts'
@@ -10,18 +10,18 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
-import { absenceOf } from '../partitions.ts'
+import { missingPartitionCodeOf } from '../partitions.ts'
 import { epochAt, epochErrorOf } from './leader-epochs.ts'
-import { ListOffsets, Wanted, wantedMinOf } from './list-offsets-api.ts'
-import { partitionView, permittedTopic, searchesOf, unreadableCode } from './readable.ts'
+import { ListOffsets, lowestSpecialTimestampOf, SpecialTimestamp } from './list-offsets-api.ts'
+import { partitionView, permittedTopic, searchConcurrencyOf, unreadableCode } from './readable.ts'
 import { TimeSearch } from './time-search.ts'
 
 type Request = RequestOf<typeof ListOffsets>
 type Response = ResponseOf<typeof ListOffsets>
-type WantedPartition = Request['topics'][number]['partitions'][number]
-type Listed = Draft<Response['topics'][number]['partitions'][number]>
+type RequestedPartition = Request['topics'][number]['partitions'][number]
+type ListedOffset = Draft<Response['topics'][number]['partitions'][number]>
 
-/** ListOffsets: the start and the end of partitions, and offsets by the time of records. */
+/** Handles ListOffsets: the start and end offsets of partitions, and offset lookup by record time. */
 export class OffsetLister {
   readonly handler: AnyHandler = defineHandler({
     api: ListOffsets,
@@ -43,7 +43,7 @@ export class OffsetLister {
     this.#parts = parts
   }
 
-  /** Ends the searches. */
+  /** Aborts the running searches. */
   stop(): void {
     this.#isStopped = true
   }
@@ -55,13 +55,13 @@ export class OffsetLister {
   ): Promise<Draft<Response>> {
     const slices = new WorkSlices(this.#parts.broker.host.clock, 4096)
     const search = { slices, isWanted: () => !this.#isStopped && !caller.connection.isClosed }
-    const listed: { topic: string; partitions: Listed[] }[] = []
+    const listed: { topic: string; partitions: ListedOffset[] }[] = []
     for (const { partitions: wanted, topic: name } of topics) {
       const topic = permittedTopic(this.#parts, caller, name, ['Sub', 'Get', 'List'])
-      const partitions = await sideBySide(
+      const partitions = await mapConcurrently(
         wanted,
-        searchesOf(this.#parts.broker),
-        async (each): Promise<Listed> => {
+        searchConcurrencyOf(this.#parts.broker),
+        async (each): Promise<ListedOffset> => {
           const found =
             typeof topic === 'number'
               ? { errorCode: topic }
@@ -79,35 +79,35 @@ export class OffsetLister {
 
   async #find(
     partitions: KafkaTopic,
-    { currentLeaderEpoch, partition, timestamp }: WantedPartition,
+    { currentLeaderEpoch, partition, timestamp }: RequestedPartition,
     { isolationLevel, version }: { readonly isolationLevel: number; readonly version: number },
     owner: SearchOwner,
-  ): Promise<Listed> {
+  ): Promise<ListedOffset> {
     const { broker } = this.#parts
     const unknown = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
     const [topic, queueId] = [partitions.local, partitions.queueOf(partition)]
-    if (!topic || queueId < 0) return { errorCode: absenceOf(partitions, partition) }
+    if (!topic || queueId < 0) return { errorCode: missingPartitionCodeOf(partitions, partition) }
     const errorCode = epochErrorOf(this.#parts, currentLeaderEpoch)
     if (errorCode !== ErrorCode.NONE) return { errorCode }
-    // Kafka's answer to a kind of offset that this version does not have
-    if (timestamp < wantedMinOf(version)) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+    // Kafka returns this error for a special timestamp that the request's version does not have.
+    if (timestamp < lowestSpecialTimestampOf(version)) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     try {
       const view = partitionView(broker, topic, queueId, isolationLevel)
-      const listed = async (offset: number): Promise<Listed> => ({
+      const listed = async (offset: number): Promise<ListedOffset> => ({
         offset,
         leaderEpoch: await whenLoaded(() => epochAt(broker, view, offset)),
       })
-      if (timestamp === Wanted.EARLIEST) return await listed(view.start)
-      if (timestamp <= Wanted.EARLIEST_LOCAL) {
+      if (timestamp === SpecialTimestamp.EARLIEST) return await listed(view.start)
+      if (timestamp <= SpecialTimestamp.EARLIEST_LOCAL) {
         const offset = this.#tierOffset(view, timestamp)
         return offset < view.start ? {} : await listed(offset)
       }
-      // after a start the last stable offset is too low for a while
+      // Wait, because the last stable offset is too low for a while after a broker start.
       if (!view.isReady) await view.whenReady()
       const { end, queue } = view
-      if (timestamp === Wanted.LATEST) return await listed(end)
+      if (timestamp === SpecialTimestamp.LATEST) return await listed(end)
       const search = new TimeSearch(broker, queue, owner)
-      const found = await (timestamp === Wanted.MAX_TIMESTAMP
+      const found = await (timestamp === SpecialTimestamp.MAX_TIMESTAMP
         ? search.latest(end)
         : search.firstSince(timestamp, end))
       return topic.isDeleted ? unknown : { ...found, ...(found && (await listed(found.offset))) }
@@ -119,9 +119,9 @@ export class OffsetLister {
   #tierOffset({ queue, start }: QueueView, wanted: number): number {
     const { policies, store } = this.#parts.broker
     const [{ sealed }, { isCompacted, isLocal }] = [store, policies.of(queue.topic)]
-    if (wanted === Wanted.EARLIEST_PENDING_UPLOAD)
+    if (wanted === SpecialTimestamp.EARLIEST_PENDING_UPLOAD)
       return store.isTiered && !isCompacted && !isLocal ? Math.max(start, sealed.tieredEnd(queue)) : -1
-    return wanted === Wanted.LATEST_TIERED
+    return wanted === SpecialTimestamp.LATEST_TIERED
       ? sealed.tieredEnd(queue) - 1
       : Math.max(start, sealed.remoteEnd(queue))
   }

@@ -13,7 +13,7 @@ import { findTopic, isTopic } from '../partitions.ts'
 /** The isolation level of consumers that get neither open nor aborted transactions. */
 export const READ_COMMITTED = 1
 
-/** Returns a topic for which the user has one of these permissions, or the code of an error. */
+/** Returns the topic if the user has one of these permissions on it; otherwise a Kafka error code. */
 export function permittedTopic(
   parts: GatewayParts,
   caller: KafkaCaller,
@@ -25,7 +25,7 @@ export function permittedTopic(
   return isTopic(found) ? found : found.errorCode
 }
 
-/** Kafka's response has no place for the reason, so the log has it. */
+/** Whether the broker's and topic's settings allow reads. The reason is logged, as the response cannot hold it. */
 export function isTopicReadable(
   { broker }: GatewayParts,
   caller: KafkaCaller,
@@ -54,14 +54,14 @@ export function partitionView(
   return views.of(queue, 'topic', isolationLevel === READ_COMMITTED ? 'stable' : 'uncommitted')
 }
 
-/** Returns the code for a queue whose records cannot be read. Clients try again. */
+/** Logs a read failure of a queue, and returns a Kafka error code that clients retry. */
 export function unreadableCode({ log }: GatewayParts, topic: Topic, queueId: number, error: unknown): number {
   if (topic.isDeleted) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   log.error({ topic: topic.name, queueId, error: messageOf(error) }, 'messages could not be read')
   return ErrorCode.KAFKA_STORAGE_ERROR
 }
 
-/** How many partitions of a request are searched at a time. Only requests to a bucket gain by it. */
-export function searchesOf({ store }: Broker): number {
+/** How many partitions of a request are searched concurrently. Only reads from object storage benefit. */
+export function searchConcurrencyOf({ store }: Broker): number {
   return store.tier ? 16 : 1
 }

@@ -5,28 +5,28 @@ import type { Call } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { FetchingGroups } from '../groups/fetching-groups.ts'
-import { absenceOf } from '../partitions.ts'
+import { missingPartitionCodeOf } from '../partitions.ts'
 import { indexingIds, nameWithId } from '../topic-ids.ts'
 import {
   FETCH_BY_ID_SINCE,
   type FetchRequest,
   type FetchResponse,
   type PartitionResponse,
+  type RequestedPartition,
   type TopicReference,
-  type WantedPartition,
 } from './fetch-api.ts'
 import type { FetchSession } from './fetch-session.ts'
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
-import { Gathering, type GatheringParts } from './gathering.ts'
+import { FetchReader, type FetchReaderParts } from './gathering.ts'
 import { epochErrorOf } from './leader-epochs.ts'
 import { isTopicReadable, partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
 import type { SessionPartition } from './session-partition.ts'
 import { stampOf } from './topic-stamp.ts'
 
-/** The same limit as for pulls. */
+/** Upper limit for a fetch's `maxWaitMs`, the same as for RocketMQ pulls. */
 export const WAIT_MS_MAX = 60_000
 
-/** A fetch without records waits at least so long for the bucket: Kafka's `remote.fetch.max.wait.ms`. */
+/** A fetch without records waits at least this long for object storage (Kafka's `remote.fetch.max.wait.ms`). */
 const REMOTE_MS_MIN = 500
 
 /** Longest throttle time in a response. A changed quota applies after this time at the latest. */
@@ -35,34 +35,34 @@ const THROTTLE_MS_MAX = 10_000
 /** Memory of the objects for one partition of a fetch. */
 const PARTITION_BYTES = 512
 
-export interface FetchParts extends GatheringParts {
+export interface FetchParts extends FetchReaderParts {
   readonly watches: QueueWatches
   readonly groups: FetchingGroups
 }
 
 /** A partition that is read, or the response for one that is refused. */
-type Entry = FetchedPartition | Draft<PartitionResponse>
+type PartitionEntry = FetchedPartition | Draft<PartitionResponse>
 
 /** The partitions of one topic that a fetch looks at. */
 interface TopicEntries {
   readonly name: string
   /** The topic, or the code of an error. */
   readonly found: FetchedTopic | number
-  readonly entries: Entry[]
-  /** In a session, one for each entry. */
+  readonly entries: PartitionEntry[]
+  /** For a fetch with a session: the session's partition for each item of `entries`. */
   readonly cached: SessionPartition[]
 }
 
-/** One Fetch, from its checks over reading and waiting to its response. */
+/** Runs one Fetch request: checks it, reads records, waits for more, and responds. */
 export class RunningFetch {
   readonly #parts: FetchParts
   readonly #request: FetchRequest
   readonly #call: Call<FetchResponse>
-  readonly #gathering: Gathering
+  readonly #reader: FetchReader
   readonly #deadlineMs: number
   readonly #session: FetchSession | undefined
   readonly #slices: WorkSlices
-  /** In the order of the request or the session. */
+  /** The topics of this fetch, in the order of the request or the session. */
   readonly #topics = new Map<TopicReference, TopicEntries>()
   readonly #partitions: FetchedPartition[] = []
   #watch: QueueWatch | undefined
@@ -81,30 +81,30 @@ export class RunningFetch {
     this.#call = call
     this.#session = session
     this.#slices = new WorkSlices(parts.broker.host.clock, 4096)
-    this.#gathering = new Gathering(parts, call.connection, request, call.version)
+    this.#reader = new FetchReader(parts, call.connection, request, call.version)
     this.#deadlineMs = parts.broker.host.clock.monoMs() + Math.min(request.maxWaitMs, WAIT_MS_MAX)
   }
 
-  /** Ends the call. It does not reject. */
+  /** Runs the fetch and sends its response. Never rejects. */
   async run(): Promise<void> {
     const session = this.#session
     try {
       const indexing = this.#isById && indexingIds(this.#parts)
       if (indexing) await indexing
-      session?.review((topic) => stampOf(this.#parts, this.#call, topic))
+      session?.checkTopicChanges((topic) => stampOf(this.#parts, this.#call, topic))
       await (session ? this.#addActive(session) : this.#addRequested())
-      await this.#gather()
+      await this.#readUntilEnough()
       this.#call.respond(this.#response())
     } catch (error) {
       this.#call.fail(error)
     } finally {
       this.#endWatch()
-      this.#gathering.release()
+      this.#reader.release()
       this.#call.connection.countMemory(-this.#countedBytes)
     }
   }
 
-  /** Ends its waiting, because the connection is closed or the broker stops. */
+  /** Ends the fetch's wait, because the connection is closed or the broker stops. */
   cancel(): void {
     this.#isCancelled = true
     this.#endWatch()
@@ -131,10 +131,10 @@ export class RunningFetch {
   }
 
   async #addActive(session: FetchSession): Promise<void> {
-    const taken = session.take()
+    const taken = session.takeActivePartitions()
     this.#countMemory(taken.length)
     for (const cached of taken) {
-      // a session that was closed meanwhile must not follow queues again
+      // A session that was closed meanwhile must not subscribe to its queues again.
       if (session.isEmpty) return
       const { of, wanted } = cached
       const topic = this.#topics.get(of) ?? this.#addTopic(of, wanted)
@@ -155,7 +155,7 @@ export class RunningFetch {
     this.#call.connection.countMemory(partitionCount * PARTITION_BYTES)
   }
 
-  #addTopic(reference: TopicReference, first: WantedPartition | undefined): TopicEntries {
+  #addTopic(reference: TopicReference, first: RequestedPartition | undefined): TopicEntries {
     const name = this.#isById ? nameWithId(this.#parts, reference.topicId) : reference.topic
     const found = name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.#findTopic(name, first)
     const topic: TopicEntries = { name: name ?? '', found, entries: [], cached: [] }
@@ -163,21 +163,21 @@ export class RunningFetch {
     return topic
   }
 
-  #addPartition({ entries, found }: TopicEntries, wanted: WantedPartition): Entry {
+  #addPartition({ entries, found }: TopicEntries, wanted: RequestedPartition): PartitionEntry {
     const entry = this.#findPartition(found, wanted)
     entries.push(entry)
     if (entry instanceof FetchedPartition) this.#partitions.push(entry)
-    else this.#gathering.isComplete = true
+    else this.#reader.isComplete = true
     return entry
   }
 
-  /** After a start the last stable offset is too low for a while. A client would take it for the end. */
+  /** Waits for the last stable offsets. After a start they are too low, and a client would take them for the end. */
   async #whenStable(): Promise<void> {
     for (const { view } of this.#partitions) if (!view.isReady) await view.whenReady()
   }
 
   /** @returns the topic, or the code of an error */
-  #findTopic(name: string, first: WantedPartition | undefined): FetchedTopic | number {
+  #findTopic(name: string, first: RequestedPartition | undefined): FetchedTopic | number {
     const { groups } = this.#parts
     const partitions = permittedTopic(this.#parts, this.#call, name, ['Sub'])
     if (typeof partitions === 'number') return partitions
@@ -192,13 +192,13 @@ export class RunningFetch {
     return { topic, partitions, offsets: position && groups.find(this.#call, topic, position) }
   }
 
-  #findPartition(found: FetchedTopic | number, wanted: WantedPartition): Entry {
+  #findPartition(found: FetchedTopic | number, wanted: RequestedPartition): PartitionEntry {
     const { partition } = wanted
     if (typeof found === 'number') return { partition, errorCode: found }
     const { partitions, topic } = found
     if (topic.isDeleted && this.#isById) return { partition, errorCode: ErrorCode.UNKNOWN_TOPIC_ID }
     const queueId = partitions.queueOf(partition)
-    if (queueId < 0) return { partition, errorCode: absenceOf(partitions, partition) }
+    if (queueId < 0) return { partition, errorCode: missingPartitionCodeOf(partitions, partition) }
     const errorCode = epochErrorOf(this.#parts, wanted.currentLeaderEpoch)
     if (errorCode !== ErrorCode.NONE) return { partition, errorCode }
     try {
@@ -209,43 +209,46 @@ export class RunningFetch {
     }
   }
 
-  /** Records are read once: those that are too few for `minBytes` stay in their batches while it waits. */
-  async #gather(): Promise<void> {
+  /** Reads and waits until `minBytes` or the deadline is reached. Records read before a wait are not read again. */
+  async #readUntilEnough(): Promise<void> {
     const { broker } = this.#parts
-    const gathering = this.#gathering
+    const gathering = this.#reader
     const remoteUntilMs = broker.host.clock.monoMs() + REMOTE_MS_MIN
     for (let hasRead = false; !this.#isCancelled; hasRead = true) {
-      const { ready, quotaWaitMs } = this.#survey()
+      const { ready, quotaWaitMs } = this.#findReadablePartitions()
       const nowMs = broker.host.clock.monoMs()
       const isOver = nowMs >= this.#deadlineMs || this.#hasEnough()
-      const isExtended = isOver && nowMs < remoteUntilMs && this.#lacksRemote()
+      const isExtended = isOver && nowMs < remoteUntilMs && this.#awaitsRemoteData()
       if (isOver && !isExtended && (hasRead || ready.length === 0)) return
       if (ready.length > 0) await gathering.read(ready)
-      else await this.#idle(Math.min(isExtended ? remoteUntilMs : this.#deadlineMs, nowMs + quotaWaitMs))
+      else
+        await this.#waitForChange(
+          Math.min(isExtended ? remoteUntilMs : this.#deadlineMs, nowMs + quotaWaitMs),
+        )
     }
   }
 
-  async #idle(deadlineMs: number): Promise<void> {
+  async #waitForChange(deadlineMs: number): Promise<void> {
     const session = this.#session
     if (!session?.hasUntaken) await this.#wait(deadlineMs)
     if (session?.hasUntaken) await this.#addActive(session)
   }
 
-  #lacksRemote(): boolean {
-    const { bytes, isComplete } = this.#gathering
+  #awaitsRemoteData(): boolean {
+    const { bytes, isComplete } = this.#reader
     return bytes === 0 && !isComplete && this.#partitions.some(({ next, view }) => view.isRemote(next))
   }
 
   #hasEnough(): boolean {
-    const { bytes, isComplete } = this.#gathering
+    const { bytes, isComplete } = this.#reader
     if (isComplete || bytes >= this.#request.minBytes) return true
     if (this.#session?.isEmpty ?? this.#partitions.length === 0) return true
     return bytes > 0 && this.#call.connection.room?.isTight === true
   }
 
   /** Returns the partitions that can be read now, and the time until a quota allows another one. */
-  #survey(): { ready: FetchedPartition[]; quotaWaitMs: number } {
-    const gathering = this.#gathering
+  #findReadablePartitions(): { ready: FetchedPartition[]; quotaWaitMs: number } {
+    const gathering = this.#reader
     const ready: FetchedPartition[] = []
     let quotaWaitMs = Number.POSITIVE_INFINITY
     for (const partition of this.#partitions) {
@@ -264,7 +267,7 @@ export class RunningFetch {
     if (this.#watch?.deadlineMs !== deadlineMs) {
       this.#endWatch()
       this.#watch = {
-        // a session follows its queues itself
+        // With a session, no queues are watched here: the session watches its own queues.
         queues: this.#session ? [] : [...new Set(this.#partitions.map(({ queue }) => queue))],
         deadlineMs,
         arrived: () => this.#wake?.(),
@@ -291,35 +294,35 @@ export class RunningFetch {
     const { broker, cluster } = this.#parts
     if (this.#isCancelled) throw new MqError('shuttingDown', 'the broker is shutting down')
     if (!cluster.isLeader) throw new MqError('notLeader', 'this broker is no longer the leader')
-    if (this.#gathering.bytes > 0) broker.counters.pullsFound++
+    if (this.#reader.bytes > 0) broker.counters.pullsFound++
     else broker.counters.pullsMissed++
     const session = this.#session
     const topics: (TopicReference & { partitions: Draft<PartitionResponse>[] })[] = []
     for (const [{ topicId }, { cached, entries, name }] of this.#topics) {
-      // the user may have lost the permission while it waited
+      // Check again, because the user may have lost the permission while the fetch waited.
       const isAllowed = this.#call.mayUseTopic(name, ['Sub'], true)
       const all = entries.map((entry) => this.#responseOf(entry, isAllowed))
       const partitions = session
-        ? all.filter((each, index) => session.settle(cached[index] as SessionPartition, each))
+        ? all.filter((each, index) => session.finishPartition(cached[index] as SessionPartition, each))
         : all
       if (!session || partitions.length > 0) topics.push({ topic: name, topicId, partitions })
     }
     return { throttleTimeMs: this.#throttleMs(), sessionId: session?.id ?? 0, topics }
   }
 
-  #responseOf(entry: Entry, isAllowed: boolean): Draft<PartitionResponse> {
+  #responseOf(entry: PartitionEntry, isAllowed: boolean): Draft<PartitionResponse> {
     if (!(entry instanceof FetchedPartition)) return entry
     if (!isAllowed) entry.errorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
     else if (this.#isById && entry.of.topic.isDeleted) entry.errorCode = ErrorCode.UNKNOWN_TOPIC_ID
     return entry.response(this.#request.isolationLevel)
   }
 
-  /** A client sends nothing to this broker during that time. So it is 0 while one of the topics may be read. */
+  /** The throttle time. A throttled client sends nothing to this broker, so it is 0 while any topic may be read. */
   #throttleMs(): number {
-    if (!this.#call.connection.caller.isLimited('pull')) return 0
+    if (!this.#call.connection.caller.hasQuota('pull')) return 0
     let throttleMs: number | undefined
     for (const topic of this.#session?.foundTopics() ?? new Set(this.#partitions.map(({ of }) => of))) {
-      throttleMs = Math.min(throttleMs ?? THROTTLE_MS_MAX, this.#gathering.quotaWaitMs(topic))
+      throttleMs = Math.min(throttleMs ?? THROTTLE_MS_MAX, this.#reader.quotaWaitMs(topic))
       if (throttleMs === 0) break
     }
     return throttleMs ?? 0

@@ -1,7 +1,7 @@
 import type { ConsumeQueue } from '../../../../broker/topics/view/queue-view.ts'
 import type { QueueFollower, QueueWatches } from '../../../../broker/topics/view/queue-watches.ts'
 import type { Draft } from '../codec/schema.ts'
-import type { PartitionResponse, TopicReference, WantedPartition } from './fetch-api.ts'
+import type { PartitionResponse, RequestedPartition, TopicReference } from './fetch-api.ts'
 import type { FetchedTopic } from './fetched-partition.ts'
 import type { TopicStamp } from './topic-stamp.ts'
 
@@ -9,23 +9,23 @@ import type { TopicStamp } from './topic-stamp.ts'
 export interface SessionTopic extends TopicReference {
   readonly session: { activate(partition: SessionPartition): void }
   readonly partitions: Map<number, SessionPartition>
-  /** From the last fetch that could read it. */
+  /** The resolved topic, from the last fetch that was allowed to read it. */
   found: FetchedTopic | undefined
   stamp: TopicStamp | undefined
 }
 
-/** A partition of a fetch session: what the client has requested last, and the bounds that it knows. */
+/** A partition in a fetch session: the client's last request for it, and the offset bounds last sent. */
 export class SessionPartition implements QueueFollower {
   readonly of: SessionTopic
-  wanted: WantedPartition
-  /** Whether it may have changed since a fetch took it. */
+  wanted: RequestedPartition
+  /** Whether the partition may have changed since it was last handed to a fetch. */
   isChanged = false
   #queue: ConsumeQueue | undefined
   #highWatermark = -1
   #lastStableOffset = -1
   #logStartOffset = -1
 
-  constructor(of: SessionTopic, wanted: WantedPartition) {
+  constructor(of: SessionTopic, wanted: RequestedPartition) {
     this.of = of
     this.wanted = wanted
   }
@@ -35,7 +35,7 @@ export class SessionPartition implements QueueFollower {
     this.of.session.activate(this)
   }
 
-  /** Replaces the queue whose changes activate it. */
+  /** Sets the queue whose changes activate this partition. */
   follow(watches: QueueWatches, queue: ConsumeQueue | undefined): void {
     if (queue === this.#queue) return
     if (this.#queue) watches.unfollow(this.#queue, this)
@@ -43,8 +43,8 @@ export class SessionPartition implements QueueFollower {
     this.#queue = queue
   }
 
-  /** @returns whether the bounds are new to the client. An error has none, so they are sent again after it */
-  noteBounds(response: Draft<PartitionResponse>): boolean {
+  /** Stores the response's offset bounds. @returns whether they changed. An error resets them, so they are resent */
+  updateBounds(response: Draft<PartitionResponse>): boolean {
     const { highWatermark = -1, lastStableOffset = -1, logStartOffset = -1 } = response
     const isKnown =
       highWatermark === this.#highWatermark &&
@@ -56,7 +56,7 @@ export class SessionPartition implements QueueFollower {
     return !isKnown
   }
 
-  /** Whether the client has read all that it may. An offset beyond the end can get out of range without an arrival. */
+  /** Whether the client is exactly at the readable end. An offset beyond it can become invalid without new records. */
   isAtEnd(isCommitted: boolean): boolean {
     const { fetchOffset } = this.wanted
     return fetchOffset === this.#highWatermark || (isCommitted && fetchOffset === this.#lastStableOffset)

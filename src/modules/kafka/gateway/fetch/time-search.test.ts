@@ -9,7 +9,7 @@ import { type BatchForm, itInBothForms } from '../../test-kit/both-forms.ts'
 import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { PRODUCE } from '../produce/produce-api.ts'
-import { ListOffsets, Wanted } from './list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from './list-offsets-api.ts'
 
 const MIB = 1024 * 1024
 const VALUE = Buffer.alloc(64 * 1024, 'x')
@@ -84,7 +84,7 @@ class Run {
     })
     const latestMs = Math.max(...this.times)
     const some = [0.9, 0.5, 0.1].map((part) => (this.times[Math.floor(part * this.times.length)] ?? 0) - 1)
-    for (const timestamp of [latestMs + 1, Wanted.MAX_TIMESTAMP, ...some, 0]) {
+    for (const timestamp of [latestMs + 1, SpecialTimestamp.MAX_TIMESTAMP, ...some, 0]) {
       bytes = 0
       const request = { topics: [{ topic: 'orders', partitions: [{ timestamp }] }] }
       const found = (await this.kafka.ask(ListOffsets, request)).topics[0]?.partitions[0]

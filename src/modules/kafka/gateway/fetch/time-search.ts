@@ -7,18 +7,18 @@ import { isMarker, latestMsOf } from '../../../../protocol/batch/latest-time.ts'
 import { recordBatchOf } from '../../../../protocol/batch/stored-batch.ts'
 import { NO_TIME, timeOf } from '../records/record-time.ts'
 
-/** A record that a search has found. */
+/** The offset and time of a record that a search has found. */
 export interface TimedOffset {
   readonly offset: number
   readonly timestamp: number
 }
 
-/** A stored record. A batch has its first offset and its latest time. */
+/** A stored message or batch. For a batch, the fields are its first offset and its latest time. */
 interface TimedRecord extends TimedOffset {
   readonly isBatch: boolean
 }
 
-/** Finds records of a partition by the times that Kafka's clients see. Methods throw as those of `TimeScan`. */
+/** Finds a partition's records by their Kafka timestamps. The methods throw like those of `TimeScan`. */
 export class TimeSearch {
   readonly #scan: TimeScan
   readonly #policy: TopicPolicy
@@ -32,7 +32,9 @@ export class TimeSearch {
 
   /** Returns the first record before `end` with this time or a later one. */
   async firstSince(timeMs: number, end: number): Promise<TimedOffset | undefined> {
-    for await (const span of this.#scan.spans(end, { mayHave: (each) => this.#limitOf(each) >= timeMs })) {
+    for await (const span of this.#scan.spans(end, {
+      mayHave: (each) => this.#latestPossibleTime(each) >= timeMs,
+    })) {
       const found = await this.#latestIn(span, timeMs)
       if (found && found.timestamp >= timeMs) return { offset: found.offset, timestamp: found.timestamp }
     }
@@ -42,20 +44,21 @@ export class TimeSearch {
   /** Returns the first of the records before `end` that have the latest time. As in Kafka, no negative time counts. */
   async latest(end: number): Promise<TimedOffset | undefined> {
     let best: TimedOffset = { offset: -1, timestamp: NO_TIME }
-    // the first span decides, unless its latest record is deleted, or is not before the end
+    // The span with the latest time usually decides, unless its latest record is deleted or not before `end`.
     const spans = this.#scan.spans(end, {
-      mayHave: (span) => isBetter({ offset: span.from, timestamp: this.#limitOf(span) }, best),
-      order: (one, other) => Math.sign(this.#limitOf(other) - this.#limitOf(one)) || one.from - other.from,
+      mayHave: (span) => isBetter({ offset: span.from, timestamp: this.#latestPossibleTime(span) }, best),
+      order: (one, other) =>
+        Math.sign(this.#latestPossibleTime(other) - this.#latestPossibleTime(one)) || one.from - other.from,
     })
     for await (const span of spans) {
-      const found = await this.#latestIn(span, this.#limitOf(span))
+      const found = await this.#latestIn(span, this.#latestPossibleTime(span))
       if (found && isBetter(found, best)) best = { offset: found.offset, timestamp: found.timestamp }
     }
     return best.offset < 0 ? undefined : best
   }
 
-  /** No record of a span has a later time. */
-  #limitOf({ end, from, lastStoredMs, latestMs }: TimeSpan): number {
+  /** An upper bound for the timestamps of a span's records. */
+  #latestPossibleTime({ end, from, lastStoredMs, latestMs }: TimeSpan): number {
     const switches = this.#policy.timeSwitches.get(this.#queueId)
     const hasAppendTime =
       hasAppendTimeAt(this.#policy, this.#queueId, from) || switches?.some((at) => at > from && at < end)
@@ -69,11 +72,11 @@ export class TimeSearch {
     const rest = { from: Math.max(stored.offset, range.from), end: range.end }
     const wantedMs = Math.min(stored.timestamp, enoughMs)
     const found = await this.#latestStored(rest, wantedMs, false)
-    // the latest record of the batch can be outside the range, or deleted
+    // Search the whole range again if the batch's latest record is outside the range, or deleted.
     return found && found.timestamp >= wantedMs ? found : this.#latestStored(range, enoughMs, false)
   }
 
-  /** Like `#latestIn`. With `isWhole` it unpacks no batch. */
+  /** Like `#latestIn`, in one scan. With `isWhole`, a stored batch counts as one record and is not unpacked. */
   async #latestStored(
     range: OffsetRange,
     enoughMs: number,
@@ -83,7 +86,7 @@ export class TimeSearch {
     await this.#scan.records(range, isWhole, (record) => {
       const timeMs =
         record.isBatch && recordBatchOf(record) ? latestMsOf(record) : timeOf(record, this.#policy)
-      // the marker of a transaction has the broker's time, and no consumer sees it
+      // Skip transaction markers: they have the broker's time, and no consumer sees them.
       if (timeMs <= timestamp || isMarker(record)) return false
       offset = record.queueOffset
       timestamp = timeMs

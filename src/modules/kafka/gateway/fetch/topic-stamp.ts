@@ -4,13 +4,13 @@ import type { KafkaCaller } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 
-/** A stamp also changes after this time, for starts that move without the log or the table of starts. */
+/** A stamp also changes at this interval, to catch start offsets that move without a log or table change. */
 const STAMP_MS_MAX = 30_000
 
-/** Values to compare by identity. While they stay the same, so does the response for a partition without arrivals. */
+/** A topic's state, compared by identity. While it is unchanged, so is the response for an idle partition. */
 export type TopicStamp = readonly unknown[]
 
-/** Its cost does not depend on the number of partitions. */
+/** Builds a topic's `TopicStamp`. The cost does not depend on the number of partitions. */
 export function stampOf({ broker, cluster }: GatewayParts, caller: KafkaCaller, topic: Topic): TopicStamp {
   const { name } = topic
   return [

@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Connection, ConnectionEvents, Endpoint } from '../../../../base/host.ts'
-import { inTime } from '../../../../base/in-time.ts'
+import { withTimeout } from '../../../../base/in-time.ts'
 import { remoteOf } from '../../../../base/peer.ts'
 import type { ForwardedKafkaCall } from '../../../../protocol/model/forwarded-kafka-call.ts'
 import { PEER_LIMITS } from '../../../../transport/peer-link.ts'
@@ -8,7 +8,7 @@ import { KafkaConnection, type RequestSink } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 
 /**
- * Handles a call that a follower has passed on, as if its client had connected here. So the same code checks its
+ * Handles a call that a follower has forwarded, as if its client had connected here. So the same code checks
  * permissions, writes the audit log and waits for the commit.
  * @returns the frame of the response
  * @throws MqError connectionLost if the request cannot be read or its user is unknown; timeout
@@ -20,20 +20,20 @@ export async function handleForwarded(
 ): Promise<Buffer> {
   const { clock } = broker.host
   const { ip: host, port } = remoteOf({ id: 0, address })
-  const connection = new OneExchange({ host, port })
+  const connection = new SingleRequestConnection({ host, port })
   const link = { clock, turn, log, pool: budget.pool, limits: PEER_LIMITS, id: budget.nextId(), connection }
   const principal = access.authority?.principal(user)
   const served = new KafkaConnection({ ...link, onClosed: () => undefined }, sink, () => undefined, principal)
   served.isDirect = isDirect
   try {
-    return await inTime(clock, connection.exchange(frame), timeoutMs)
+    return await withTimeout(clock, connection.exchange(frame), timeoutMs)
   } finally {
     served.destroy()
   }
 }
 
 /** A connection in memory for one request and its response. */
-class OneExchange implements Connection {
+class SingleRequestConnection implements Connection {
   readonly remote: Endpoint
   readonly local = { host: '', port: 0 }
   readonly isRelayed = true

@@ -1,16 +1,16 @@
 import { messageOf } from '../../../../base/errors.ts'
 import type { AnyHandler } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { notHere } from '../refusal.ts'
+import { notLeaderError } from '../refusal.ts'
 import type { RunningCall } from '../running-call.ts'
 
-/** A follower can answer a question itself, so it does not wait long. */
-const QUESTION_MS_MAX = 1500
-const CHANGE_MS_MAX = 10_000
+/** Timeout for forwarding a read. It is short, because the follower can answer the read itself. */
+const READ_FORWARD_TIMEOUT_MS = 1500
+const CHANGE_FORWARD_TIMEOUT_MS = 10_000
 
 /**
- * Serves a call at a broker that is not the leader. Clients find the leader for records, groups and transactions.
- * They send calls about topics to any broker, and repeat them at the same one, so these are passed on.
+ * Serves a call at a broker that is not the leader. Clients find the leader themselves for records, groups and
+ * transactions. Topic admin calls go to any broker and are retried there, so they are forwarded.
  * @param bytes the request without its size. It is copied if it is needed later
  */
 export function serveAtFollower(
@@ -19,7 +19,7 @@ export function serveAtFollower(
   { handler, request, bytes }: { handler: AnyHandler; request: unknown; bytes: Buffer },
 ): void {
   const { role } = handler
-  const serveHere = (): void => (role === 'any' ? call.run() : call.refuse(notHere(role)))
+  const serveHere = (): void => (role === 'any' ? call.run() : call.refuse(notLeaderError(role)))
   const isWanted = role === 'controller' || handler.prefersLeader?.(request) === true
   if (!isWanted || !cluster.forward) {
     serveHere()
@@ -28,7 +28,7 @@ export function serveAtFollower(
   const frame = Buffer.concat([Buffer.alloc(4), bytes])
   frame.writeInt32BE(bytes.length)
   const { address, caller, isDirect } = call.connection
-  const timeoutMs = role === 'any' ? QUESTION_MS_MAX : CHANGE_MS_MAX
+  const timeoutMs = role === 'any' ? READ_FORWARD_TIMEOUT_MS : CHANGE_FORWARD_TIMEOUT_MS
   cluster.forward({ address, user: caller.user ?? '', isDirect, frame, timeoutMs }).then(
     (response) => (response ? call.relay(response) : serveHere()),
     (error) => {

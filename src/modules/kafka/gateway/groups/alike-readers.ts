@@ -1,24 +1,24 @@
 import { StackSet } from './stack-set.ts'
 
-/** Stands for the offset of a group that has committed none. */
+/** The placeholder offset of a consumer group that has committed none. */
 const NO_OFFSET = -1
 
-/** A member, with its partitions of one topic. */
+/** A consumer group member, with its assigned partitions of one topic. */
 export interface Reader {
   readonly group: string
   readonly partitions: ReadonlySet<number>
-  /** The connection that is taken for that of the member. */
+  /** The fetch connection that is assumed to belong to this member. */
   readonly fetcher: object | undefined
 }
 
-/** The readers of one partition. */
+/** The members that could be the sender of a fetch for one partition. */
 class Candidates<Each> {
   readonly #all = new StackSet<Each>()
   readonly #unbound = new StackSet<Each>()
   readonly #unboundByOffset = new Map<number, StackSet<Each>>()
   readonly #offsets = new Map<Each, number>()
 
-  /** @param offset undefined if the reader has a connection */
+  /** Adds a member. @param offset its group's committed offset; undefined if it already has a fetch connection */
   add(reader: Each, offset: number | undefined): void {
     this.#all.add(reader)
     if (offset === undefined) return
@@ -40,7 +40,7 @@ class Candidates<Each> {
     if (alike?.newest === undefined) this.#unboundByOffset.delete(offset)
   }
 
-  /** A member begins at the offset of its group, if there is one. */
+  /** Picks the likeliest member. A member's first fetch is at its group's committed offset, if there is one. */
   bestFor(fetchOffset: number): Each | undefined {
     const fitting = this.#unboundByOffset.get(fetchOffset) ?? this.#unboundByOffset.get(NO_OFFSET)
     return (fitting ?? this.#unbound).newest ?? this.#all.newest
@@ -48,12 +48,12 @@ class Candidates<Each> {
 }
 
 /**
- * The readers of a topic that have one client id and IP address. There can be thousands, because all clients of
- * librdkafka have the same id by default. A reader must not change between `add` and `delete`.
+ * The members that read a topic with the same client id and IP address. There can be thousands, because all librdkafka
+ * clients have the same id by default. A reader must not change between `add` and `delete`.
  */
-export class AlikeReaders<Each extends Reader> {
+export class SameClientReaders<Each extends Reader> {
   readonly #readers = new Set<Each>()
-  /** Only for partitions that were asked for. A connection asks for one, however many it reads. */
+  /** Built lazily per partition. A connection looks up only one partition, however many it reads. */
   readonly #byPartition = new Map<number, Candidates<Each>>()
   readonly #offsetOf: (group: string, partition: number) => number | undefined
 
@@ -67,7 +67,7 @@ export class AlikeReaders<Each extends Reader> {
 
   add(reader: Each): void {
     this.#readers.add(reader)
-    for (const partition of reader.partitions) this.#offer(reader, partition)
+    for (const partition of reader.partitions) this.#addCandidate(reader, partition)
   }
 
   delete(reader: Each): void {
@@ -75,16 +75,17 @@ export class AlikeReaders<Each extends Reader> {
     for (const partition of reader.partitions) this.#byPartition.get(partition)?.delete(reader)
   }
 
-  /** The reader that has most likely sent a fetch. It has a connection already only if all others have one. */
+  /** The member that most likely sent a fetch. Members without a known fetch connection are preferred. */
   bestFor(partition: number, fetchOffset: number): Each | undefined {
     if (!this.#byPartition.has(partition)) {
       this.#byPartition.set(partition, new Candidates())
-      for (const reader of this.#readers) if (reader.partitions.has(partition)) this.#offer(reader, partition)
+      for (const reader of this.#readers)
+        if (reader.partitions.has(partition)) this.#addCandidate(reader, partition)
     }
     return this.#byPartition.get(partition)?.bestFor(fetchOffset)
   }
 
-  #offer(reader: Each, partition: number): void {
+  #addCandidate(reader: Each, partition: number): void {
     const candidates = this.#byPartition.get(partition)
     candidates?.add(
       reader,

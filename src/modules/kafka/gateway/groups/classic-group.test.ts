@@ -1,31 +1,31 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { below } from '../../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
-import { ClassicGroup, type GroupOwner } from './classic-group.ts'
-import type { Departure } from './coordinated-group.ts'
+import { ClassicGroup, type ClassicGroupOwner } from './classic-group.ts'
+import type { LeaveReason } from './coordinated-group.ts'
 import type {
-  Claim,
+  ClassicGroupSnapshot,
+  GenerationClaim,
   GroupError,
   JoinRequest,
   JoinResult,
-  SettledGroup,
   SyncResult,
 } from './group-requests.ts'
 import type { Member } from './member-set.ts'
-import { settledGroupOf, storedFormOf } from './stored-group.ts'
+import { decodeClassicGroup, storedFormOf } from './stored-group.ts'
 
 const SESSION_MS = 10_000
 const REBALANCE_MS = 30_000
 
 /** A group with its clock and its table. */
-class Scene implements GroupOwner {
+class Scene implements ClassicGroupOwner {
   initialDelayMs = 0
   nowMs = 0
   group = new ClassicGroup(this, 0)
   stored: StoredKafkaGroup | undefined
-  readonly departures: Departure[] = []
+  readonly departures: LeaveReason[] = []
   /** The members as the owner was told. */
   readonly told = new Set<string>()
   #count = 0
@@ -38,12 +38,12 @@ class Scene implements GroupOwner {
     this.told.add(id)
   }
 
-  left({ id }: Member, why: Departure): void {
+  left({ id }: Member, why: LeaveReason): void {
     assert.ok(this.told.delete(id))
     this.departures.push(why)
   }
 
-  settled(group: SettledGroup): void {
+  settled(group: ClassicGroupSnapshot): void {
     this.stored = { ...storedFormOf(group), isAutoCreated: false }
   }
 
@@ -59,7 +59,7 @@ class Scene implements GroupOwner {
 
   restart(): void {
     this.group.refuseWaiting('NOT_COORDINATOR', this.nowMs)
-    this.group = new ClassicGroup(this, this.nowMs, this.stored && settledGroupOf(this.stored))
+    this.group = new ClassicGroup(this, this.nowMs, this.stored && decodeClassicGroup(this.stored))
     this.told.clear()
     for (const member of this.group.members.all) this.joined(member)
   }
@@ -91,7 +91,7 @@ class Client {
     this.given = given
   }
 
-  get claim(): Claim {
+  get claim(): GenerationClaim {
     return { memberId: this.memberId, instanceId: this.given.instanceId ?? null, generation: this.generation }
   }
 
@@ -265,7 +265,7 @@ describe('a classic group', () => {
   it('accepts commits of the present generation, except between join and sync', () => {
     const [scene, first, second] = stable({}, {})
     const outsider = { memberId: '', instanceId: null, generation: -1 }
-    const check = (claim: Claim): GroupError[] =>
+    const check = (claim: GenerationClaim): GroupError[] =>
       [false, true].map((isTransactional) => scene.group.checkCommit(claim, scene.nowMs, isTransactional))
     assert.deepEqual(check(outsider), ['UNKNOWN_MEMBER_ID', 'NONE'])
     const before = second.claim
@@ -330,7 +330,7 @@ describe('a classic group', () => {
 
 function playRandomly(seed: number): void {
   const random = new SeededRandom(seed)
-  const pick = <Item>(...items: Item[]): Item => items[below(random, items.length)] as Item
+  const pick = <Item>(...items: Item[]): Item => items[randomBelow(random, items.length)] as Item
   const scene = new Scene()
   scene.initialDelayMs = pick(0, 3000)
   const started = (slot: number): Client =>
@@ -355,10 +355,10 @@ function playRandomly(seed: number): void {
     () => [pick(...everyone)].find(({ memberId }) => memberId !== '')?.step(),
   ]
   for (let step = 0; step < 300; step++) {
-    const slot = below(random, clients.length)
+    const slot = randomBelow(random, clients.length)
     const client = clients[slot] as Client
     if (client.phase === 'fenced') replace(slot)
-    else if (below(random, 8) > 0) client.step()
+    else if (randomBelow(random, 8) > 0) client.step()
     else pick(...events)(client, slot)
     checkInvariants(scene, everyone, `seed ${seed}, step ${step}`)
   }

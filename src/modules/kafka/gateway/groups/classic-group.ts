@@ -1,32 +1,32 @@
-import type { ClassicCalls, CoordinatedGroup, Departure } from './coordinated-group.ts'
+import type { ClassicCalls, CoordinatedGroup, LeaveReason } from './coordinated-group.ts'
 import {
-  type Claim,
-  type Declared,
+  type ClassicGroupSnapshot,
+  type GenerationClaim,
   type GroupError,
-  type Identity,
   type JoinRequest,
   type JoinResult,
+  type MemberDeclaration,
+  type MemberIdentity,
   NO_BYTES,
   refusedJoin,
   refusedSync,
-  type SettledGroup,
   type SyncRequest,
   type SyncResult,
 } from './group-requests.ts'
 import { haveSameProtocols, haveSameTopics, MEMBER_BYTES, Member, MemberSet } from './member-set.ts'
 
-/** Under the names that Kafka's tools show. */
+/** The states of a classic consumer group, named as Kafka's tools show them. */
 type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
 
-export interface GroupOwner {
+export interface ClassicGroupOwner {
   /** How long an empty group waits for more members after each new one. */
   readonly initialDelayMs: number
   newMemberId(prefix: string): string
-  /** Called when a member is new, or has declared itself again. */
+  /** Called when a member is new, or has rejoined with its subscription. */
   joined(member: Member): void
-  left(member: Member, why: Departure): void
-  /** Must store the group. Called before any member learns of the change. */
-  settled(group: SettledGroup): void
+  left(member: Member, why: LeaveReason): void
+  /** Must store the group's snapshot. Called before any member sees the change. */
+  settled(group: ClassicGroupSnapshot): void
 }
 
 const NEVER = Number.POSITIVE_INFINITY
@@ -42,26 +42,26 @@ export class ClassicGroup implements CoordinatedGroup {
   readonly type = 'classic'
   readonly classic: ClassicCalls = this
   readonly members = new MemberSet()
-  readonly #owner: GroupOwner
+  readonly #owner: ClassicGroupOwner
   #state: GroupState = 'Empty'
   #generation = 0
   #protocolType = ''
   #protocol: string | null = null
   #leaderId = ''
-  /** Ids that were given to clients which have not joined with them yet, and when they expire. */
-  readonly #promised = new Map<string, number>()
-  /** When members that have not joined, or have not asked for their assignment, are removed. */
+  /** Member ids issued to clients that have not joined with them yet (KIP-394), with their expiry times. */
+  readonly #pendingMemberIds = new Map<string, number>()
+  /** The deadline of the rebalance phase. Members that have not joined or synced by then are removed. */
   #phaseEndMs = NEVER
-  /** Until then, the first rebalance waits for more members. */
+  /** The end of the initial delay, during which the first rebalance waits for more members. */
   #delayEndMs: number | undefined
   #assignedBytes = 0
-  /** What the owner has stored. */
-  #settled: SettledGroup | undefined
+  /** The snapshot of the group that was stored last. */
+  #storedSnapshot: ClassicGroupSnapshot | undefined
 
-  /** @param stored members get a whole session from now on */
-  constructor(owner: GroupOwner, nowMs: number, stored?: SettledGroup) {
+  /** @param stored the stored group. Its members start a full session timeout now */
+  constructor(owner: ClassicGroupOwner, nowMs: number, stored?: ClassicGroupSnapshot) {
     this.#owner = owner
-    this.#settled = stored
+    this.#storedSnapshot = stored
     if (!stored) return
     this.#generation = stored.generation
     this.#protocolType = stored.protocolType
@@ -93,27 +93,27 @@ export class ClassicGroup implements CoordinatedGroup {
     return this.#protocol
   }
 
-  /** Number of members, with those that have only got their id. */
+  /** Number of members, including clients that have only been issued a member id. */
   get size(): number {
-    return this.members.size + this.#promised.size
+    return this.members.size + this.#pendingMemberIds.size
   }
 
-  /** An estimate of its memory. */
+  /** Estimated memory of the group. */
   get bytes(): number {
-    return this.members.bytes + this.#promised.size * MEMBER_BYTES + this.#assignedBytes
+    return this.members.bytes + this.#pendingMemberIds.size * MEMBER_BYTES + this.#assignedBytes
   }
 
-  /** When `tick` is due at the earliest. Heartbeats and commits only make it later. */
+  /** The earliest time at which `tick` must be called. Heartbeats and commits only move it later. */
   get deadlineMs(): number {
     let deadlineMs = Math.min(this.#phaseEndMs, this.#delayEndMs ?? NEVER)
     for (const { expiresMs } of this.members.all) deadlineMs = Math.min(deadlineMs, expiresMs)
-    for (const expiresMs of this.#promised.values()) deadlineMs = Math.min(deadlineMs, expiresMs)
+    for (const expiresMs of this.#pendingMemberIds.values()) deadlineMs = Math.min(deadlineMs, expiresMs)
     return deadlineMs
   }
 
-  /** Whether a request would make the group larger. */
-  isNew(identity: Identity): boolean {
-    return !this.members.find(identity) && !this.#promised.has(identity.memberId)
+  /** Whether a JoinGroup request would add a member to the group. */
+  isNew(identity: MemberIdentity): boolean {
+    return !this.members.find(identity) && !this.#pendingMemberIds.has(identity.memberId)
   }
 
   join(request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
@@ -125,13 +125,13 @@ export class ClassicGroup implements CoordinatedGroup {
     else if (known) this.#rejoin(known, request, nowMs, answer)
     else if (memberId === '' && instanceId === null && request.asksForId) {
       const id = this.#owner.newMemberId(request.clientId)
-      this.#promised.set(id, nowMs + request.sessionTimeoutMs)
+      this.#pendingMemberIds.set(id, nowMs + request.sessionTimeoutMs)
       answer(refusedJoin('MEMBER_ID_REQUIRED', id))
     } else this.#add(request, nowMs, answer)
   }
 
   sync(request: SyncRequest, nowMs: number, answer: (result: SyncResult) => void): void {
-    const member = this.#current(request)
+    const member = this.#validatedMember(request)
     if (typeof member === 'string') answer(refusedSync(member))
     else if (
       (request.protocolType ?? this.#protocolType) !== this.#protocolType ||
@@ -148,16 +148,16 @@ export class ClassicGroup implements CoordinatedGroup {
     }
   }
 
-  heartbeat(claim: Claim, nowMs: number): GroupError {
-    const member = this.#current(claim)
+  heartbeat(claim: GenerationClaim, nowMs: number): GroupError {
+    const member = this.#validatedMember(claim)
     if (typeof member === 'string') return member
     member.heardMs = nowMs
     return this.#state === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE'
   }
 
-  /** An admin removes a static member by its instance id alone. */
-  leave(identity: Identity, nowMs: number): GroupError {
-    if (this.#promised.delete(identity.memberId)) {
+  /** Removes a member. An admin can name a static member by its instance id alone. */
+  leave(identity: MemberIdentity, nowMs: number): GroupError {
+    if (this.#pendingMemberIds.delete(identity.memberId)) {
       this.#completeJoinIfReady(nowMs)
       return 'NONE'
     }
@@ -172,25 +172,26 @@ export class ClassicGroup implements CoordinatedGroup {
   }
 
   /**
-   * Whether a client may commit offsets. One that is no member may only while the group is empty. Older
-   * producers do not name the member whose offsets a transaction has, so they always may.
+   * Whether a client may commit offsets. A non-member may only while the group is empty. An anonymous transactional
+   * commit always passes, because older producers do not name the member.
    */
-  checkCommit(claim: Claim, nowMs: number, isTransactional: boolean): GroupError {
+  checkCommit(claim: GenerationClaim, nowMs: number, isTransactional: boolean): GroupError {
     if (claim.generation < 0 && this.#state === 'Empty') return 'NONE'
     if (claim.generation < 0 && claim.memberId === '' && claim.instanceId === null)
       return isTransactional ? 'NONE' : 'UNKNOWN_MEMBER_ID'
-    const member = this.#current(claim)
+    const member = this.#validatedMember(claim)
     if (typeof member === 'string') return member
     if (isTransactional) return 'NONE'
-    // the member has the new generation, but does not know its partitions yet
+    // Refuse the commit: the member has the new generation, but does not know its partitions yet.
     if (this.#state === 'CompletingRebalance') return 'REBALANCE_IN_PROGRESS'
     member.heardMs = nowMs
     return 'NONE'
   }
 
-  /** Ends what has timed out. */
+  /** Handles expired sessions, pending member ids and rebalance timeouts. */
   tick(nowMs: number): void {
-    for (const [id, expiresMs] of this.#promised) if (expiresMs <= nowMs) this.#promised.delete(id)
+    for (const [id, expiresMs] of this.#pendingMemberIds)
+      if (expiresMs <= nowMs) this.#pendingMemberIds.delete(id)
     if ((this.#delayEndMs ?? NEVER) <= nowMs) this.#delayEndMs = undefined
     const countBefore = this.members.size
     this.#removeAll(({ expiresMs }) => expiresMs <= nowMs, 'session timeout', nowMs)
@@ -206,7 +207,7 @@ export class ClassicGroup implements CoordinatedGroup {
     else this.#completeJoinIfReady(nowMs)
   }
 
-  /** Answers all waiting requests, before the group is given up. */
+  /** Answers all waiting JoinGroup and SyncGroup requests with an error, before the group is unloaded. */
   refuseWaiting(error: GroupError, nowMs: number): void {
     for (const member of this.members.all) member.refuseWaiting(error, nowMs)
   }
@@ -216,13 +217,14 @@ export class ClassicGroup implements CoordinatedGroup {
     const isOtherType = this.members.size > 0 && protocolType !== this.#protocolType
     if (protocolType === '' || isOtherType || !this.members.accepts(protocols, known))
       return 'INCONSISTENT_GROUP_PROTOCOL'
-    if (memberId === '' || (request.instanceId === null && this.#promised.has(memberId))) return 'NONE'
+    if (memberId === '' || (request.instanceId === null && this.#pendingMemberIds.has(memberId)))
+      return 'NONE'
     const member = this.members.identify(request)
     return typeof member === 'string' ? member : 'NONE'
   }
 
   /** Returns the sender of a request if it is a member of this generation. */
-  #current(claim: Claim): Member | GroupError {
+  #validatedMember(claim: GenerationClaim): Member | GroupError {
     const member = this.members.identify(claim)
     return typeof member === 'string' || claim.generation === this.#generation ? member : 'ILLEGAL_GENERATION'
   }
@@ -232,7 +234,7 @@ export class ClassicGroup implements CoordinatedGroup {
     const id = request.memberId || this.#owner.newMemberId(request.instanceId ?? request.clientId)
     const member = new Member(id, declaredBy(request), nowMs)
     member.joining = answer
-    this.#promised.delete(id)
+    this.#pendingMemberIds.delete(id)
     this.#protocolType = request.protocolType
     this.members.add(member)
     this.#owner.joined(member)
@@ -242,7 +244,7 @@ export class ClassicGroup implements CoordinatedGroup {
   }
 
   #rejoin(member: Member, request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
-    // the leader of a stable group joins again when topics have changed
+    // An unchanged rejoin means a lost response, except from a stable group's leader, which sees topic changes.
     const hasLostAnswer =
       haveSameProtocols(member.declared, request) &&
       (this.#state === 'CompletingRebalance' || (this.#state === 'Stable' && member.id !== this.#leaderId))
@@ -257,7 +259,7 @@ export class ClassicGroup implements CoordinatedGroup {
     this.#rebalance(nowMs)
   }
 
-  /** A static member has restarted (KIP-345). It gets a new id, which fences its former process. */
+  /** Handles the restart of a static member (KIP-345). It gets a new id, which fences its former process. */
   #replace(former: Member, request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
     const member = new Member(this.#owner.newMemberId(request.instanceId ?? ''), declaredBy(request), nowMs)
     const leaderBefore = this.#leaderId
@@ -276,9 +278,9 @@ export class ClassicGroup implements CoordinatedGroup {
       this.#rebalance(nowMs)
       return
     }
-    this.#settle()
+    this.#storeSnapshot()
     const result = this.#joinResult(member)
-    // an older client must not learn that it leads, or it would assign partitions that nobody gets
+    // Hide the leadership from an older client, or it would compute assignments that nobody receives.
     member.answerJoin(
       request.canSkipAssignment
         ? { ...result, skipsAssignment: member.id === this.#leaderId }
@@ -287,17 +289,17 @@ export class ClassicGroup implements CoordinatedGroup {
     )
   }
 
-  #remove(member: Member, why: Departure, nowMs: number): void {
+  #remove(member: Member, why: LeaveReason, nowMs: number): void {
     this.members.delete(member)
     member.refuseWaiting(why === 'replaced' ? 'FENCED_INSTANCE_ID' : 'UNKNOWN_MEMBER_ID', nowMs)
     this.#owner.left(member, why)
   }
 
-  #removeAll(isGone: (member: Member) => boolean, why: Departure, nowMs: number): void {
+  #removeAll(isGone: (member: Member) => boolean, why: LeaveReason, nowMs: number): void {
     for (const member of this.members.all) if (isGone(member)) this.#remove(member, why, nowMs)
   }
 
-  /** Begins a rebalance, or continues the present one. */
+  /** Begins a rebalance, or continues the current one. */
   #rebalance(nowMs: number): void {
     if (this.#state !== 'PreparingRebalance') {
       this.#state = 'PreparingRebalance'
@@ -315,14 +317,14 @@ export class ClassicGroup implements CoordinatedGroup {
 
   #completeJoinIfReady(nowMs: number): void {
     if (this.#state !== 'PreparingRebalance') return
-    const expectsMore = this.#delayEndMs !== undefined || this.#promised.size > 0
+    const expectsMore = this.#delayEndMs !== undefined || this.#pendingMemberIds.size > 0
     if (this.members.size === 0 || (!expectsMore && this.members.all.every(({ joining }) => joining)))
       this.#completeJoin(nowMs)
   }
 
   #completeJoin(nowMs: number): void {
     this.#delayEndMs = undefined
-    // a static member keeps its place until its session ends
+    // Remove only dynamic members: a static member keeps its place until its session ends.
     this.#removeAll(
       ({ declared, joining }) => !joining && declared.instanceId === null,
       'rebalance timeout',
@@ -332,7 +334,7 @@ export class ClassicGroup implements CoordinatedGroup {
     const joined = all.filter(({ joining }) => joining)
     const leader = joined.find(({ id }) => id === this.#leaderId) ?? joined[0]
     if (!leader && all.length > 0) {
-      // the first of them to come back begins the wait for the others
+      // Only absent static members are left. The rebalance timeout restarts when the first one returns.
       this.#phaseEndMs = NEVER
       return
     }
@@ -343,7 +345,7 @@ export class ClassicGroup implements CoordinatedGroup {
     if (!leader) {
       this.#state = 'Empty'
       this.#phaseEndMs = NEVER
-      this.#settle()
+      this.#storeSnapshot()
       return
     }
     this.#state = 'CompletingRebalance'
@@ -352,7 +354,7 @@ export class ClassicGroup implements CoordinatedGroup {
       member.assignment = NO_BYTES
       member.owesSync = member.joining !== undefined
     }
-    this.#settleNewIds()
+    this.#storeNewStaticIds()
     for (const member of joined) member.answerJoin(this.#joinResult(member), nowMs)
   }
 
@@ -363,23 +365,23 @@ export class ClassicGroup implements CoordinatedGroup {
       this.#assignedBytes += member.assignment.length
     }
     this.#state = 'Stable'
-    this.#settle()
+    this.#storeSnapshot()
     for (const member of all) member.answerSync(this.#syncResult(member), nowMs)
   }
 
-  #settle(): void {
+  #storeSnapshot(): void {
     const { generation, protocol, protocolType } = this
     const members = this.members.all.map(({ assignment, declared, id }) => ({ id, declared, assignment }))
-    this.#settled = { generation, protocolType, protocol, leaderId: this.#leaderId, members }
-    this.#owner.settled(this.#settled)
+    this.#storedSnapshot = { generation, protocolType, protocol, leaderId: this.#leaderId, members }
+    this.#owner.settled(this.#storedSnapshot)
   }
 
   /**
-   * Puts the ids that static members are about to get into the stored generation. Otherwise the next coordinator
-   * would fence them if this rebalance does not end, and that stops their programs.
+   * Stores the new ids of restarted static members before they are sent. Otherwise the next coordinator would fence
+   * these members if the rebalance does not finish, which stops their applications.
    */
-  #settleNewIds(): void {
-    const before = this.#settled
+  #storeNewStaticIds(): void {
+    const before = this.#storedSnapshot
     if (!before) return
     const members = before.members.map((stored) => {
       const now = this.members.find({ memberId: stored.id, instanceId: stored.declared.instanceId })
@@ -387,8 +389,8 @@ export class ClassicGroup implements CoordinatedGroup {
     })
     if (members.every((member, at) => member === before.members[at])) return
     const leaderId = members[before.members.findIndex(({ id }) => id === before.leaderId)]?.id ?? ''
-    this.#settled = { ...before, leaderId, members }
-    this.#owner.settled(this.#settled)
+    this.#storedSnapshot = { ...before, leaderId, members }
+    this.#owner.settled(this.#storedSnapshot)
   }
 
   #joinResult({ id }: Member): JoinResult {
@@ -416,7 +418,7 @@ export class ClassicGroup implements CoordinatedGroup {
   }
 }
 
-export function declaredBy(request: JoinRequest): Declared {
+export function declaredBy(request: JoinRequest): MemberDeclaration {
   const { address, clientId, instanceId, protocols, rebalanceTimeoutMs, sessionTimeoutMs, software, topics } =
     request
   return { instanceId, clientId, address, software, sessionTimeoutMs, rebalanceTimeoutMs, protocols, topics }

@@ -1,14 +1,14 @@
-import { ClassicGroup, type GroupOwner } from './classic-group.ts'
+import { ClassicGroup, type ClassicGroupOwner } from './classic-group.ts'
 import { assignedPartitions } from './consumer-protocol.ts'
-import { NO_BYTES, type SettledGroup } from './group-requests.ts'
+import { type ClassicGroupSnapshot, NO_BYTES } from './group-requests.ts'
 import type { GroupKind, LiveGroup } from './live-group.ts'
-import { settledGroupOf, storedFormOf } from './stored-group.ts'
+import { decodeClassicGroup, storedFormOf } from './stored-group.ts'
 
-/** Groups whose members assign the partitions. */
+/** The coordinator plug-in for classic groups, whose members assign the partitions themselves. */
 export const CLASSIC_GROUPS: GroupKind<ClassicGroup> = {
   type: 'classic',
   open: (live, stored) => {
-    const owner: GroupOwner = {
+    const owner: ClassicGroupOwner = {
       get initialDelayMs() {
         return live.parts.settings.kafkaInitialRebalanceDelayMs
       },
@@ -17,14 +17,14 @@ export const CLASSIC_GROUPS: GroupKind<ClassicGroup> = {
       left: (member, why) => live.left(member, why),
       settled: (settled) => store(live, group, settled),
     }
-    const group = new ClassicGroup(owner, live.nowMs, settledGroupOf(stored))
+    const group = new ClassicGroup(owner, live.nowMs, decodeClassicGroup(stored))
     for (const member of group.members.all) live.listed.put(member)
     listAssignments(live, group)
     return group
   },
 }
 
-function store(live: LiveGroup, group: ClassicGroup, settled: SettledGroup): void {
+function store(live: LiveGroup, group: ClassicGroup, settled: ClassicGroupSnapshot): void {
   const { generation, members, protocol, state } = group
   live.store(storedFormOf(settled))
   if (state === 'CompletingRebalance') return

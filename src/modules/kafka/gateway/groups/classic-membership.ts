@@ -2,24 +2,24 @@ import { CLASSIC_GROUPS } from './classic-kind.ts'
 import type { ClassicCalls, CoordinatedGroup } from './coordinated-group.ts'
 import { type Denial, type GroupCoordinator, GroupLimits } from './group-coordinator.ts'
 import {
-  type Claim,
+  type GenerationClaim,
   type GroupError,
-  type Identity,
   type JoinRequest,
   type JoinResult,
+  type MemberIdentity,
   refusedJoin,
   refusedSync,
   type SyncRequest,
   type SyncResult,
 } from './group-requests.ts'
 import type { LiveGroup } from './live-group.ts'
-import { bytesOf } from './member-set.ts'
+import { declarationBytesOf } from './member-set.ts'
 import { storedFormOf } from './stored-group.ts'
 
-type Live = LiveGroup<CoordinatedGroup & { readonly classic: ClassicCalls }>
+type LiveClassicGroup = LiveGroup<CoordinatedGroup & { readonly classic: ClassicCalls }>
 
-/** The member id of all clients that wait for a paused group. */
-const WAITING_ID = 'the-group-is-paused'
+/** The placeholder member id for all clients that wait to join a paused group. */
+const PAUSED_GROUP_MEMBER_ID = 'the-group-is-paused'
 
 /** Checks the requests of the classic protocol, and passes them to their groups. */
 export class ClassicMembership {
@@ -35,8 +35,10 @@ export class ClassicMembership {
     if (denial) {
       this.#coordinator.logDenial(name, request.address, denial)
       answer(refusedJoin(denial.error, request.memberId))
-    } else if (this.#coordinator.isPaused(name, request.topics)) answer(this.#turnAway(name, request))
-    else if (request.memberId === WAITING_ID) answer(refusedJoin('UNKNOWN_MEMBER_ID', WAITING_ID))
+    } else if (this.#coordinator.isPaused(name, request.topics))
+      answer(this.#removeFromPausedGroup(name, request))
+    else if (request.memberId === PAUSED_GROUP_MEMBER_ID)
+      answer(refusedJoin('UNKNOWN_MEMBER_ID', PAUSED_GROUP_MEMBER_ID))
     else {
       const live = known ?? this.#coordinator.open(name, CLASSIC_GROUPS)
       live.group.classic.join(request, live.nowMs, answer)
@@ -58,21 +60,21 @@ export class ClassicMembership {
     }
   }
 
-  heartbeat(name: string, claim: Claim): GroupError {
+  heartbeat(name: string, claim: GenerationClaim): GroupError {
     const live = this.#find(name)
     if (!live) return 'UNKNOWN_MEMBER_ID'
     const error = live.group.classic.heartbeat(claim, live.nowMs)
     const member = live.group.members.get(claim.memberId)
     if (!member) return error
-    live.listed.heard(member)
+    live.listed.recordHeartbeat(member)
     if (live.group.type !== 'classic') this.#convertIfReady(live)
-    // REBALANCE_IN_PROGRESS makes a paused member commit what it has processed, and join again
+    // REBALANCE_IN_PROGRESS makes a member of a paused group commit what it has processed, and join again.
     return error === 'NONE' && this.#coordinator.isPaused(name, member.declared.topics)
       ? 'REBALANCE_IN_PROGRESS'
       : error
   }
 
-  leave(name: string, identity: Identity): GroupError {
+  leave(name: string, identity: MemberIdentity): GroupError {
     const live = this.#find(name)
     if (!live) return 'UNKNOWN_MEMBER_ID'
     const error = live.group.classic.leave(identity, live.nowMs)
@@ -80,27 +82,27 @@ export class ClassicMembership {
     return error
   }
 
-  #find(name: string): Live | undefined {
+  #find(name: string): LiveClassicGroup | undefined {
     const live = this.#coordinator.find(name)
-    return live?.group.classic ? (live as Live) : undefined
+    return live?.group.classic ? (live as LiveClassicGroup) : undefined
   }
 
-  /** A group of another type becomes classic again when its other members have left. */
-  #convertIfReady(live: Live): void {
+  /** Converts a KIP-848 consumer group back to a classic one when only classic members are left. */
+  #convertIfReady(live: LiveClassicGroup): void {
     const settled = live.group.classic.asClassicGroup?.()
     if (settled) live.store(storedFormOf(settled), 'classic')
     this.#coordinator.changed(settled ? this.#coordinator.open(live.name, CLASSIC_GROUPS) : live)
   }
 
   /**
-   * Makes a member of a paused group give up its partitions, and then lets it retry. A cooperative one keeps them
-   * while it joins: Java's client until it is unknown, librdkafka until it gets a new id.
+   * Makes a member of a paused group give up its partitions, and then retry. A cooperative member keeps them while it
+   * joins: Java's client until it gets UNKNOWN_MEMBER_ID, librdkafka until it gets a new id.
    */
-  #turnAway(name: string, request: JoinRequest): JoinResult {
+  #removeFromPausedGroup(name: string, request: JoinRequest): JoinResult {
     const { asksForId, memberId } = request
     this.leave(name, request)
-    if (memberId === '' && asksForId) return refusedJoin('MEMBER_ID_REQUIRED', WAITING_ID)
-    const isWaiting = memberId === '' || memberId === WAITING_ID
+    if (memberId === '' && asksForId) return refusedJoin('MEMBER_ID_REQUIRED', PAUSED_GROUP_MEMBER_ID)
+    const isWaiting = memberId === '' || memberId === PAUSED_GROUP_MEMBER_ID
     return refusedJoin(isWaiting ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'UNKNOWN_MEMBER_ID', memberId)
   }
 
@@ -116,7 +118,7 @@ export class ClassicMembership {
       return { error: 'INCONSISTENT_GROUP_PROTOCOL', reason }
     }
     const before = group?.members.find(request)?.declared
-    const moreBytes = bytesOf(request) - (before ? bytesOf(before) : 0)
+    const moreBytes = declarationBytesOf(request) - (before ? declarationBytesOf(before) : 0)
     const groupBytes = (group?.members.bytes ?? 0) + moreBytes
     const isNew = group?.isNew(request) ?? true
     return this.#coordinator.admit(name, { type: 'classic', protocolType, isNew, groupBytes, moreBytes })

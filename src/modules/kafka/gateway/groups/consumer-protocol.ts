@@ -1,46 +1,46 @@
-// What consumers put into the bytes of JoinGroup and SyncGroup. Each version only adds fields at the end.
+// The subscription and assignment bytes in JoinGroup and SyncGroup. Each version only appends fields.
 import { MqError } from '../../../../base/errors.ts'
 import { storedTopicOf } from '../../model/names.ts'
 import { array, bytes, int16, int32, nullable, string, struct, type Type } from '../codec/schema.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 import { WireWriter } from '../codec/wire-writer.ts'
-import type { Protocol } from './group-requests.ts'
+import type { AssignmentProtocol } from './group-requests.ts'
 
 /** The protocol type of consumers, also of Kafka Streams. */
-export const CONSUMER = 'consumer'
+export const CONSUMER_PROTOCOL_TYPE = 'consumer'
 
 const subscription = struct({ version: int16, topics: array(string) })
 const assignedTopics = array(struct({ topic: string, partitions: array(int32) }))
 const assignment = struct({ version: int16, topics: assignedTopics })
-const ownedSince1 = struct({ subscription, userData: nullable(bytes), owned: assignedTopics })
-const withUserData = struct({ assignment, userData: nullable(bytes) })
+const subscriptionWithOwned = struct({ subscription, userData: nullable(bytes), owned: assignedTopics })
+const assignmentWithUserData = struct({ assignment, userData: nullable(bytes) })
 
-/** Empty, because @platformatic/kafka fails when it describes an assignment with null. */
+/** Empty instead of null, because @platformatic/kafka fails to describe an assignment with null user data. */
 const USER_DATA = Buffer.alloc(0)
 
 /** Partitions by the Kafka names of their topics. */
-export type Assigned = readonly { readonly topic: string; readonly partitions: readonly number[] }[]
+export type NamedPartitions = readonly { readonly topic: string; readonly partitions: readonly number[] }[]
 
 /** Returns the stored names of the topics that a member subscribes to, sorted. */
-export function subscribedTopics(protocolType: string, protocols: readonly Protocol[]): string[] {
-  const first = protocolType === CONSUMER ? protocols[0] : undefined
+export function subscribedTopics(protocolType: string, protocols: readonly AssignmentProtocol[]): string[] {
+  const first = protocolType === CONSUMER_PROTOCOL_TYPE ? protocols[0] : undefined
   const names = (first && readOpaque(subscription, first.metadata)?.topics) ?? []
   return [...new Set(names.flatMap((name) => storedTopicOf(name) ?? []))].sort()
 }
 
-export function assignedPartitions(protocolType: string, encoded: Buffer): Assigned {
-  return (protocolType === CONSUMER ? readOpaque(assignment, encoded)?.topics : undefined) ?? []
+export function assignedPartitions(protocolType: string, encoded: Buffer): NamedPartitions {
+  return (protocolType === CONSUMER_PROTOCOL_TYPE ? readOpaque(assignment, encoded)?.topics : undefined) ?? []
 }
 
-/** What a cooperative consumer keeps reading while it joins. */
-export function ownedPartitions([first]: readonly Protocol[]): Assigned {
-  const read = first && readOpaque(ownedSince1, first.metadata)
+/** The partitions that a cooperative consumer keeps reading while it rejoins. */
+export function ownedPartitions([first]: readonly AssignmentProtocol[]): NamedPartitions {
+  const read = first && readOpaque(subscriptionWithOwned, first.metadata)
   return read && read.subscription.version >= 1 ? read.owned : []
 }
 
-/** Whether the assignment of a consumer has more than partitions. */
+/** Whether a consumer's assignment holds user data besides its partitions. */
 export function hasUserData(encoded: Buffer): boolean {
-  const read = readOpaque(withUserData, encoded)
+  const read = readOpaque(assignmentWithUserData, encoded)
   return ((read ? read.userData : encoded)?.length ?? 0) > 0
 }
 
@@ -48,7 +48,7 @@ export function encodeSubscription(topics: readonly string[]): Buffer {
   return encode(subscription, { version: 0, topics })
 }
 
-export function encodeAssignment(topics: Assigned): Buffer {
+export function encodeAssignment(topics: NamedPartitions): Buffer {
   return encode(assignment, { version: 0, topics })
 }
 
@@ -59,7 +59,7 @@ function encode<Value>(type: Type<Value>, value: Value): Buffer {
   return writer.take()
 }
 
-/** Undefined if they have another layout. The protocol allows that, as only the members must understand them. */
+/** Decodes member metadata. Undefined for another layout, which is legal: only members must understand it. */
 function readOpaque<Value>(type: Type<Value>, encoded: Buffer): Value | undefined {
   if (encoded.length === 0) return undefined
   try {

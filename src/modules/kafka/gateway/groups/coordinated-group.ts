@@ -1,62 +1,62 @@
 import type { GroupType } from '../../model/kafka-groups.ts'
 import type {
-  Claim,
+  ClassicGroupSnapshot,
   CommitClaim,
-  Declared,
+  GenerationClaim,
   GroupError,
-  Identity,
   JoinRequest,
   JoinResult,
-  SettledGroup,
+  MemberDeclaration,
+  MemberIdentity,
   SyncRequest,
   SyncResult,
 } from './group-requests.ts'
 
-/** Why a member is gone. `replaced`: another process has joined with its instance id. */
-export type Departure = 'left' | 'replaced' | 'session timeout' | 'rebalance timeout'
+/** Why a member left its group. `replaced`: another process has joined with its instance id. */
+export type LeaveReason = 'left' | 'replaced' | 'session timeout' | 'rebalance timeout'
 
-/** What tools and metrics show of a member. The object stays the same until the member leaves. */
+/** A group member as tools and metrics see it. The object keeps its identity until the member leaves. */
 export interface GroupMember {
   readonly id: string
-  readonly declared: Pick<Declared, 'instanceId' | 'clientId' | 'address' | 'software' | 'topics'>
+  readonly declared: Pick<MemberDeclaration, 'instanceId' | 'clientId' | 'address' | 'software' | 'topics'>
 }
 
-/** The requests of the classic protocol. `ClassicGroup` describes them. */
+/** The requests of Kafka's classic group protocol: JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
 export interface ClassicCalls {
   readonly members: {
     readonly bytes: number
-    find(identity: Identity): { readonly declared: Declared } | undefined
+    find(identity: MemberIdentity): { readonly declared: MemberDeclaration } | undefined
   }
-  isNew(identity: Identity): boolean
+  isNew(identity: MemberIdentity): boolean
   join(request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void
   sync(request: SyncRequest, nowMs: number, answer: (result: SyncResult) => void): void
-  heartbeat(claim: Claim, nowMs: number): GroupError
-  leave(identity: Identity, nowMs: number): GroupError
-  /** For a group of another type: its classic form, once it has only classic members and they are in one generation. */
-  asClassicGroup?(): SettledGroup | undefined
+  heartbeat(claim: GenerationClaim, nowMs: number): GroupError
+  leave(identity: MemberIdentity, nowMs: number): GroupError
+  /** Converts a KIP-848 group to classic form, once all its members are classic and in one generation. */
+  asClassicGroup?(): ClassicGroupSnapshot | undefined
 }
 
-/** The state machine of a group, in any of Kafka's protocols. It has no clock. */
+/** The state machine of a consumer group, in any of Kafka's group protocols. Callers pass in the time. */
 export interface CoordinatedGroup {
   readonly type: GroupType
-  /** As Kafka's tools show it. `Empty` without members. */
+  /** The state's name as Kafka's tools show it. `Empty` without members. */
   readonly state: string
   readonly protocolType: string
-  /** The generation or group epoch. It continues when the type changes. */
+  /** The generation (classic) or group epoch. It keeps counting when the group changes its type. */
   readonly generation: number
   readonly members: { readonly all: readonly GroupMember[]; get(id: string): GroupMember | undefined }
-  /** Number of present and expected members. The coordinator unloads the group at 0. */
+  /** Number of current and expected members. The coordinator unloads the group at 0. */
   readonly size: number
-  /** An estimate of its memory. */
+  /** Estimated memory of the group. */
   readonly bytes: number
-  /** When `tick` is due at the earliest. */
+  /** The earliest time at which `tick` must be called. */
   readonly deadlineMs: number
   /** Omitted if the group takes no members of the classic protocol. */
   readonly classic?: ClassicCalls
   tick(nowMs: number): void
   checkCommit(claim: CommitClaim, nowMs: number, isTransactional: boolean): GroupError
   /** Whether a client may read the group's offsets. Default: all may. */
-  checkFetch?(claim: Claim): GroupError
+  checkFetch?(claim: GenerationClaim): GroupError
   /** Responds to all waiting requests, before the group is unloaded. */
   refuseWaiting?(error: GroupError, nowMs: number): void
 }

@@ -1,15 +1,15 @@
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
-import { AlikeReaders, type Reader } from './alike-readers.ts'
+import { type Reader, SameClientReaders } from './alike-readers.ts'
 
-/** What this class needs of a connection. */
-interface Fetcher {
+/** The fields of a fetching client's connection that `FetchingGroups` needs. */
+interface FetchConnection {
   readonly remote: { readonly host: string }
   readonly isClosed: boolean
 }
 
 /** One of the partitions that a client fetches. In this file, partitions have the ids of their local queues. */
-interface Position {
+interface FetchPosition {
   readonly partition: number
   readonly fetchOffset: number
 }
@@ -18,38 +18,38 @@ interface Assignment {
   readonly group: string
   readonly clientId: string
   readonly ip: string
-  /** By the stored name of their topic. */
+  /** The member's queue ids, keyed by stored topic name. */
   readonly partitions: ReadonlyMap<string, ReadonlySet<number>>
 }
 
 interface TopicReader extends Reader {
-  /** See `clientKeyOf`. */
+  /** The IP address and client id, joined by `clientKeyOf`. */
   readonly client: string
   readonly topic: string
-  fetcher: Fetcher | undefined
+  fetcher: FetchConnection | undefined
 }
 
 /**
- * Finds the group for which a client fetches, for statistics and quotas. A fetch does not name it, and comes on
- * another connection than the member's heartbeats. So it is the group that has assigned the partition to a member
- * with the same client id and IP address. The cost of a fetch does not depend on the number of groups.
+ * Infers the consumer group of a fetch, for statistics and quotas. A fetch does not name its group, and uses another
+ * connection than heartbeats do. So this picks the group that assigned the partition to a member with the same client
+ * id and IP address. The cost does not depend on the number of groups.
  */
 export class FetchingGroups {
   readonly #offsets: Pick<ConsumerOffsets, 'find'>
-  /** The inner maps are by topic. */
-  readonly #byClient = new Map<string, Map<string, AlikeReaders<TopicReader>>>()
+  /** The readers by client key, then by topic. */
+  readonly #byClient = new Map<string, Map<string, SameClientReaders<TopicReader>>>()
   readonly #byMember = new WeakMap<object, Map<string, TopicReader>>()
-  readonly #byFetcher = new WeakMap<Fetcher, Map<string, TopicReader>>()
+  readonly #byFetcher = new WeakMap<FetchConnection, Map<string, TopicReader>>()
 
   constructor(offsets: Pick<ConsumerOffsets, 'find'>) {
     this.#offsets = offsets
   }
 
-  /** @returns undefined if no group fits */
+  /** Returns the offsets of the group for which a client fetches; undefined if no group fits. */
   find(
-    { clientId, connection }: { readonly clientId: string; readonly connection: Fetcher },
+    { clientId, connection }: { readonly clientId: string; readonly connection: FetchConnection },
     topic: Topic,
-    { fetchOffset, partition }: Position,
+    { fetchOffset, partition }: FetchPosition,
   ): GroupTopicState | undefined {
     const { name } = topic
     const bound = this.#byFetcher.get(connection)?.get(name)
@@ -62,12 +62,12 @@ export class FetchingGroups {
       this.#bind(best, connection)
       return this.#offsets.find(best.group, name)
     }
-    // a member can fetch a partition that it has just lost
+    // Prefer the connection's known member, because a member can fetch a partition that it has just lost.
     const reader = bound ?? best
     return reader && this.#offsets.find(reader.group, name)
   }
 
-  /** Replaces the partitions of a member. It keeps its connection for the topics that it still reads. */
+  /** Replaces a member's partitions. Its known fetch connections are kept for the topics that it still reads. */
   assigned(member: object, { clientId, group, ip, partitions: byTopic }: Assignment): void {
     const client = clientKeyOf(ip, clientId)
     const before = this.#byMember.get(member)
@@ -88,11 +88,11 @@ export class FetchingGroups {
     this.#byMember.delete(member)
   }
 
-  connectionClosed(connection: Fetcher): void {
+  connectionClosed(connection: FetchConnection): void {
     for (const reader of this.#byFetcher.get(connection)?.values() ?? []) this.#bind(reader, undefined)
   }
 
-  #bind(reader: TopicReader, fetcher: Fetcher | undefined): void {
+  #bind(reader: TopicReader, fetcher: FetchConnection | undefined): void {
     this.#delete(reader)
     reader.fetcher = fetcher
     this.#add(reader)
@@ -100,10 +100,12 @@ export class FetchingGroups {
 
   #add(reader: TopicReader): void {
     const { client, fetcher, topic } = reader
-    const byTopic = this.#byClient.get(client) ?? new Map<string, AlikeReaders<TopicReader>>()
+    const byTopic = this.#byClient.get(client) ?? new Map<string, SameClientReaders<TopicReader>>()
     const alike =
       byTopic.get(topic) ??
-      new AlikeReaders<TopicReader>((group, partition) => this.#offsets.find(group, topic)?.get(partition))
+      new SameClientReaders<TopicReader>((group, partition) =>
+        this.#offsets.find(group, topic)?.get(partition),
+      )
     alike.add(reader)
     this.#byClient.set(client, byTopic.set(topic, alike))
     if (!fetcher) return

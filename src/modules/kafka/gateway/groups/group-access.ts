@@ -7,13 +7,13 @@ import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 
-/** The actions that allow to see a group or its offsets. */
-export const READS: readonly Action[] = ['Get', 'Sub', 'List']
+/** The policy actions that allow a user to see a group or its offsets. */
+export const READ_ACTIONS: readonly Action[] = ['Get', 'Sub', 'List']
 
 const GROUP_OPERATIONS: OperationTable = [
   [AclOperation.READ, ['Sub']],
   [AclOperation.DELETE, ['Delete']],
-  [AclOperation.DESCRIBE, READS],
+  [AclOperation.DESCRIBE, READ_ACTIONS],
 ]
 
 /** The `authorizedOperations` of a group with this stored name. */
@@ -49,9 +49,9 @@ export function requireGroup(caller: KafkaCaller, groupId: string, anyOf: readon
   throw new Refusal(found.errorCode, found.errorMessage)
 }
 
-/** @throws Refusal unless the caller may see the subscriptions to these stored topics */
-export function requireSeeing(caller: KafkaCaller, topics: Iterable<string>): void {
+/** @throws Refusal unless the caller may see all these topics, which a group subscribes to */
+export function requireTopicsVisible(caller: KafkaCaller, topics: Iterable<string>): void {
   for (const stored of topics)
-    if (!caller.mayDo(topicAccess(stored, READS)))
+    if (!caller.mayDo(topicAccess(stored, READ_ACTIONS)))
       throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'no permission for a topic of the group')
 }

@@ -1,6 +1,6 @@
 import { groupAccess } from '../../../../auth/accesses.ts'
 import { remoteOf } from '../../../../base/peer.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import { isSystemGroup } from '../../../../protocol/model/names.ts'
 import { kafkaGroupOf } from '../../model/names.ts'
 import { groupSubject } from '../audit/audit-items.ts'
@@ -24,16 +24,16 @@ import {
 import { batched, groupResultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { ClassicGroup } from './classic-group.ts'
-import { CONSUMER, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
-import { groupOperationsOf, READS, requireGroup } from './group-access.ts'
+import { CONSUMER_PROTOCOL_TYPE, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
+import { groupOperationsOf, READ_ACTIONS, requireGroup } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
-import { FIND_GROUP, hasConsumers, LIST_GROUPS, type Presence, presenceOf } from './group-presence.ts'
-import { defineQuestion, NO_GROUP, NOTHING } from './owner-questions.ts'
+import { FIND_GROUP, type GroupPresence, hasConsumers, LIST_GROUPS, presenceOf } from './group-presence.ts'
+import { defineOwnerRequest, EMPTY_BODY, NO_GROUP } from './owner-questions.ts'
 
-/** What Kafka's tools show as the assignment strategy of RocketMQ's consumers. */
-const ROCKETMQ = 'rocketmq'
+/** The assignment strategy that Kafka's tools show for groups of RocketMQ consumers. */
+const ROCKETMQ_ASSIGNOR = 'rocketmq'
 
-/** Each broker group deletes so many groups in one turn. */
+/** Maximum number of consumer groups that each broker group deletes in one turn. */
 const DELETIONS_PER_BATCH = 50
 
 const describedMember = struct({
@@ -55,7 +55,7 @@ const describedGroup = struct({
   authorizedOperations: since(3, authorizedOperations),
 })
 
-type Described = Draft<ValueOf<typeof describedGroup>>
+type DescribedGroup = Draft<ValueOf<typeof describedGroup>>
 type DescribedMember = Draft<ValueOf<typeof describedMember>>
 
 export const DescribeGroups = defineApi({
@@ -94,10 +94,10 @@ export const DeleteGroups = defineApi({
   response: struct({ throttleTimeMs: int32, results: array(struct({ groupId: string, errorCode: int16 })) }),
 })
 
-/** Deletes a group with its offsets at another broker group. */
-const DELETE_GROUP = defineQuestion({ name: 'delete group', ask: NOTHING, answer: NOTHING })
+/** The request that deletes a consumer group and its offsets at another broker group. */
+const DELETE_GROUP = defineOwnerRequest({ name: 'delete group', ask: EMPTY_BODY, answer: EMPTY_BODY })
 
-/** The calls of Kafka's tools. They see all groups in the slots of this broker, also those of RocketMQ's consumers. */
+/** Handles ListGroups, DescribeGroups and DeleteGroups for all groups in this broker's slots, RocketMQ's too. */
 export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler[] {
   const admin = new GroupAdmin(parts, coordinator)
   return [
@@ -115,15 +115,15 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
           ...elsewhere.map(({ name }) => name),
         ]
         const slices = new WorkSlices(parts.broker.host.clock, 4096)
-        const groups: Listed[] = []
+        const groups: ListedGroup[] = []
         for (const name of new Set(names)) {
-          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+          if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
           const group = admin.listed(call, name, consumed.has(name))
           if (group && isOfState(group.state) && isOfType(group.type)) groups.push(group)
         }
         return { groups }
       },
-      // Kafka's tools ask each broker for the groups that it coordinates
+      // A non-coordinator returns an empty list, because Kafka's tools ask every broker and merge the results.
       refuse: (_, { errorCode }) => (errorCode === ErrorCode.NOT_COORDINATOR ? {} : { errorCode }),
     }),
     defineHandler({
@@ -157,29 +157,29 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
   ]
 }
 
-/** An empty list allows all. */
+/** Returns a case-insensitive filter for these words. An empty list matches everything. */
 function filterOf(words: readonly string[]): (word: string) => boolean {
   const allowed = new Set(words.map((word) => word.trim().toLowerCase()))
   return (word) => allowed.size === 0 || allowed.has(word.toLowerCase())
 }
 
-interface Summary {
+interface GroupSummary {
   readonly state: string
   readonly protocolType: string
 }
 
-interface Listed extends Summary {
+interface ListedGroup extends GroupSummary {
   readonly groupId: string
   readonly type: string
 }
 
-const OF_ROCKETMQ: Summary = { state: 'Stable', protocolType: CONSUMER }
+const ROCKETMQ_GROUP_SUMMARY: GroupSummary = { state: 'Stable', protocolType: CONSUMER_PROTOCOL_TYPE }
 
 class GroupAdmin {
   readonly #parts: GatewayParts
   readonly #coordinator: GroupCoordinator
   readonly #deleteHere = batched((deletions: { readonly name: string; isInUse: boolean }[]) => {
-    // a member can have joined since the check
+    // Check again, because a member can have joined since the first check.
     for (const each of deletions)
       each.isInUse = !!this.#coordinator.groupOf(each.name) || this.#coordinator.hasRocketMqMembers(each.name)
     return this.#parts.broker.deletions.deleteGroups(
@@ -191,35 +191,35 @@ class GroupAdmin {
     this.#parts = parts
     this.#coordinator = coordinator
     coordinator.owners.serve(DELETE_GROUP, async (name) => {
-      // the notice that the last member has left may still be due
+      // Drop the remote members first: the update that the last member has left may not have arrived yet.
       coordinator.remote.drop(name)
       await parts.broker.deletions.deleteGroup(name, true)
       return {}
     })
   }
 
-  /** Undefined if the caller does not see the group. */
-  listed(caller: KafkaCaller, name: string, isConsumedElsewhere: boolean): Listed | undefined {
+  /** Returns a group's ListGroups entry. Undefined if the caller may not see it, or it has another coordinator. */
+  listed(caller: KafkaCaller, name: string, isConsumedElsewhere: boolean): ListedGroup | undefined {
     const groupId = kafkaGroupOf(name)
     if (groupId === undefined || isSystemGroup(name) || !this.#parts.state.slots.isServed(name))
       return undefined
-    if (!caller.mayDo(groupAccess(name, READS), true)) return undefined
-    if (isConsumedElsewhere) return { groupId, type: 'classic', ...OF_ROCKETMQ }
+    if (!caller.mayDo(groupAccess(name, READ_ACTIONS), true)) return undefined
+    if (isConsumedElsewhere) return { groupId, type: 'classic', ...ROCKETMQ_GROUP_SUMMARY }
     return { groupId, type: this.#typeOf(name), ...this.#summaryOf(name) }
   }
 
-  async described(caller: KafkaCaller, groupId: string, withOperations: boolean): Promise<Described> {
-    const name = requireGroup(caller, groupId, READS)
-    return this.#coordinator.surveyed(name, (elsewhere) =>
-      this.#described(caller, { groupId, name, withOperations }, elsewhere),
+  async described(caller: KafkaCaller, groupId: string, withOperations: boolean): Promise<DescribedGroup> {
+    const name = requireGroup(caller, groupId, READ_ACTIONS)
+    return this.#coordinator.withRemotePresence(name, (elsewhere) =>
+      this.#describeGroup(caller, { groupId, name, withOperations }, elsewhere),
     )
   }
 
-  #described(
+  #describeGroup(
     caller: KafkaCaller,
     { groupId, name, withOperations }: { groupId: string; name: string; withOperations: boolean },
-    elsewhere: readonly Presence[],
-  ): Described {
+    elsewhere: readonly GroupPresence[],
+  ): DescribedGroup {
     const exists = this.#coordinator.exists(name)
     if (!exists || this.#typeOf(name) !== 'classic') {
       const errorMessage = `Group ${groupId} ${exists ? 'is not a classic group' : 'not found'}.`
@@ -233,30 +233,30 @@ class GroupAdmin {
     if (this.#coordinator.hasRocketMqMembers(name))
       return {
         ...summary,
-        protocol: ROCKETMQ,
+        protocol: ROCKETMQ_ASSIGNOR,
         members: consumersIn([presenceOf(this.#parts, name), ...elsewhere]),
       }
     const group = this.#coordinator.groupOf(name)
     if (!(group instanceof ClassicGroup)) return summary
-    // during a rebalance, the protocol and the assignments are about to change
+    // Omit the protocol and assignments during a rebalance, because they are about to change.
     const protocol = group.state === 'Stable' ? group.protocol : null
     const members = group.members.all.map((member) => ({
       memberId: member.id,
       instanceId: member.declared.instanceId,
       clientId: member.declared.clientId,
-      clientHost: hostOf(member.declared.address),
+      clientHost: clientHostOf(member.declared.address),
       ...(protocol !== null && { metadata: member.metadataFor(protocol), assignment: member.assignment }),
     }))
     return { ...summary, protocol: protocol ?? '', members }
   }
 
-  /** @returns an error code */
+  /** Deletes an empty consumer group at all broker groups. @returns a Kafka error code */
   async delete(caller: KafkaCaller, groupId: string): Promise<number> {
     const { broker, state } = this.#parts
     const { owners } = this.#coordinator
     const name = requireGroup(caller, groupId, ['Delete'])
     if (this.#coordinator.groupOf(name)) return ErrorCode.NON_EMPTY_GROUP
-    // all must respond: offsets that stayed would return with the next group of this name
+    // All broker groups must respond, or leftover offsets would reappear in the next group of this name.
     const all = [...(await owners.askOthers(FIND_GROUP, name, {})), presenceOf(this.#parts, name)]
     state.slots.refuseUnlessServed(name)
     if (!all.some(({ exists, hasOffsets }) => exists || hasOffsets)) return ErrorCode.GROUP_ID_NOT_FOUND
@@ -277,10 +277,10 @@ class GroupAdmin {
       : (this.#coordinator.typeOf(name) ?? 'classic')
   }
 
-  #summaryOf(name: string): Summary {
+  #summaryOf(name: string): GroupSummary {
     const group = this.#coordinator.groupOf(name)
     if (group) return { state: group.state, protocolType: group.protocolType }
-    if (this.#coordinator.hasRocketMqMembers(name)) return OF_ROCKETMQ
+    if (this.#coordinator.hasRocketMqMembers(name)) return ROCKETMQ_GROUP_SUMMARY
     return {
       state: 'Empty',
       protocolType: this.#parts.state.kafkaGroups.table.get(name)?.protocolType ?? '',
@@ -288,8 +288,8 @@ class GroupAdmin {
   }
 }
 
-/** Describes RocketMQ's consumers, each once. */
-function consumersIn(all: readonly Presence[]): DescribedMember[] {
+/** Describes a group's RocketMQ consumers as Kafka members, each once across all broker groups. */
+function consumersIn(all: readonly GroupPresence[]): DescribedMember[] {
   const metadata = encodeSubscription([...new Set(all.flatMap(({ topics }) => topics))])
   const assigned = new Map<string, Map<string, number[]>>()
   for (const { clientId, partition, topic } of all.flatMap(({ pulled }) => pulled)) {
@@ -302,7 +302,7 @@ function consumersIn(all: readonly Presence[]): DescribedMember[] {
   return Array.from(addresses, ([clientId, address]) => ({
     memberId: clientId,
     clientId,
-    clientHost: hostOf(address),
+    clientHost: clientHostOf(address),
     metadata,
     assignment: encodeAssignment(
       Array.from(assigned.get(clientId) ?? [], ([topic, partitions]) => ({ topic, partitions })),
@@ -310,7 +310,7 @@ function consumersIn(all: readonly Presence[]): DescribedMember[] {
   }))
 }
 
-/** As Java prints an address without a name. */
-export function hostOf(address: string): string {
+/** Formats a client address as `/ip`, the way Java prints an address without a host name. */
+export function clientHostOf(address: string): string {
   return `/${remoteOf({ id: 0, address }).ip}`
 }

@@ -1,4 +1,4 @@
-// Kafka's settings of groups (GroupConfig). The defaults are Kafka's, and the ranges include Kafka's.
+// Kafka's per-group settings (GroupConfig). The defaults are Kafka's, and the ranges include Kafka's.
 import { SHARE_GROUPS } from '../../../../base/release.ts'
 import { ConfigType } from '../../../../protocol/model/kafka-settings.ts'
 import type { GroupConfigEntry } from '../../model/stored-group-configs.ts'
@@ -8,7 +8,7 @@ import { Refusal } from '../refusal.ts'
 
 type Configs = ReadonlyMap<string, string>
 
-interface Rule<Value> {
+interface GroupConfigRule<Value> {
   readonly name: string
   readonly fallback: string
   readonly type: number
@@ -20,8 +20,8 @@ interface Rule<Value> {
 const DURATION = /^by_duration:P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d*)?)S)?)?$/i
 const UNITS_MS = [86_400_000, 3_600_000, 60_000, 1000]
 
-/** A number is the age of the first record in milliseconds. */
-const startRule: Rule<'earliest' | 'latest' | number> = {
+/** The rule for `share.auto.offset.reset`. A duration is parsed to the first record's age in milliseconds. */
+const startRule: GroupConfigRule<'earliest' | 'latest' | number> = {
   name: 'share.auto.offset.reset',
   fallback: 'latest',
   type: ConfigType.STRING,
@@ -34,34 +34,39 @@ const startRule: Rule<'earliest' | 'latest' | number> = {
 }
 
 const RULES = {
-  consumerHeartbeatMs: integer('consumer.heartbeat.interval.ms', 5000, 100, 60_000),
-  consumerSessionMs: integer('consumer.session.timeout.ms', 45_000, 1000, 1_800_000),
+  consumerHeartbeatMs: integerRule('consumer.heartbeat.interval.ms', 5000, 100, 60_000),
+  consumerSessionMs: integerRule('consumer.session.timeout.ms', 45_000, 1000, 1_800_000),
   shareStart: startRule,
-  deliveriesMax: integer('share.delivery.count.limit', 5, 2, 1000),
-  shareHeartbeatMs: integer('share.heartbeat.interval.ms', 5000, 100, 60_000),
-  readsCommitted: choice('share.isolation.level', 'read_uncommitted', 'read_committed', 'read_uncommitted'),
-  locksMax: integer('share.partition.max.record.locks', 2000, 1, 10_000),
-  lockMs: integer('share.record.lock.duration.ms', 30_000, 1000, 3_600_000),
-  mayRenew: choice('share.renew.acknowledge.enable', 'true', 'true', 'false'),
-  shareSessionMs: integer('share.session.timeout.ms', 45_000, 1000, 1_800_000),
+  deliveriesMax: integerRule('share.delivery.count.limit', 5, 2, 1000),
+  shareHeartbeatMs: integerRule('share.heartbeat.interval.ms', 5000, 100, 60_000),
+  readsCommitted: booleanRule(
+    'share.isolation.level',
+    'read_uncommitted',
+    'read_committed',
+    'read_uncommitted',
+  ),
+  locksMax: integerRule('share.partition.max.record.locks', 2000, 1, 10_000),
+  lockMs: integerRule('share.record.lock.duration.ms', 30_000, 1000, 3_600_000),
+  mayRenew: booleanRule('share.renew.acknowledge.enable', 'true', 'true', 'false'),
+  shareSessionMs: integerRule('share.session.timeout.ms', 45_000, 1000, 1_800_000),
 }
 
 export type GroupSettings = {
   readonly [Name in keyof typeof RULES]: NonNullable<ReturnType<(typeof RULES)[Name]['parse']>>
 }
 
-export const GROUP_CONFIG_RULES: readonly Rule<unknown>[] = Object.values(RULES)
+export const GROUP_CONFIG_RULES: readonly GroupConfigRule<unknown>[] = Object.values(RULES)
 
 const NO_ENTRY: GroupConfigEntry = { configs: {} }
-const parsed = new WeakMap<GroupConfigEntry, GroupSettings>()
+const parsedSettingsCache = new WeakMap<GroupConfigEntry, GroupSettings>()
 
-/** @param group its stored name */
+/** Returns a group's parsed settings, with defaults. @param group its stored name */
 export function groupSettingsOf({ state }: Pick<GatewayParts, 'state'>, group: string): GroupSettings {
   return settingsIn(state.groupConfigs.get(group) ?? NO_ENTRY)
 }
 
 /**
- * Changes the settings of a group at all brokers.
+ * Changes a group's settings at all brokers.
  * @throws Refusal if one is invalid; MqError below the feature level, and as `Catalogue.change`
  */
 export function changeGroupConfigs(
@@ -89,20 +94,20 @@ export function changeGroupConfigs(
 function checkedEntry(configs: Configs): GroupConfigEntry {
   for (const [name, text] of configs) {
     const rule = GROUP_CONFIG_RULES.find((each) => each.name === name)
-    if (!rule) throw invalid(`groups have no setting ${name.slice(0, 80)}`)
+    if (!rule) throw invalidConfig(`groups have no setting ${name.slice(0, 80)}`)
     if (text.length > 80 || rule.parse(text) === undefined)
-      throw invalid(`${name} must be ${rule.expected}, got "${text.slice(0, 80)}"`)
+      throw invalidConfig(`${name} must be ${rule.expected}, got "${text.slice(0, 80)}"`)
   }
   const entry = { configs: Object.fromEntries([...configs].sort()) }
   const settings = settingsIn(entry)
   for (const type of ['consumer', 'share'] as const)
     if (settings[`${type}SessionMs`] <= settings[`${type}HeartbeatMs`])
-      throw invalid(`${type}.session.timeout.ms must be greater than ${type}.heartbeat.interval.ms`)
+      throw invalidConfig(`${type}.session.timeout.ms must be greater than ${type}.heartbeat.interval.ms`)
   return entry
 }
 
 function settingsIn(entry: GroupConfigEntry): GroupSettings {
-  const known = parsed.get(entry)
+  const known = parsedSettingsCache.get(entry)
   if (known) return known
   const settings = Object.fromEntries(
     Object.entries(RULES).map(([key, { fallback, name, parse }]) => [
@@ -110,11 +115,11 @@ function settingsIn(entry: GroupConfigEntry): GroupSettings {
       parse(entry.configs[name] ?? fallback) ?? parse(fallback),
     ]),
   ) as GroupSettings
-  parsed.set(entry, settings)
+  parsedSettingsCache.set(entry, settings)
   return settings
 }
 
-function integer(name: string, fallback: number, min: number, max: number): Rule<number> {
+function integerRule(name: string, fallback: number, min: number, max: number): GroupConfigRule<number> {
   return {
     name,
     fallback: String(fallback),
@@ -125,7 +130,7 @@ function integer(name: string, fallback: number, min: number, max: number): Rule
   }
 }
 
-function choice(name: string, fallback: string, yes: string, no: string): Rule<boolean> {
+function booleanRule(name: string, fallback: string, yes: string, no: string): GroupConfigRule<boolean> {
   return {
     name,
     fallback,
@@ -135,6 +140,6 @@ function choice(name: string, fallback: string, yes: string, no: string): Rule<b
   }
 }
 
-function invalid(message: string): Refusal {
+function invalidConfig(message: string): Refusal {
   return new Refusal(ErrorCode.INVALID_CONFIG, message)
 }

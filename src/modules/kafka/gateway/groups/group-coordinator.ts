@@ -1,5 +1,5 @@
 import { MqError } from '../../../../base/errors.ts'
-import { lackOfMemory } from '../../../../base/heap-budget.ts'
+import { outOfMemoryText } from '../../../../base/heap-budget.ts'
 import { StepRunner, type Steps } from '../../../../base/steps.ts'
 import { ensureRetryTopic } from '../../../../broker/topics/retries/retry-topic.ts'
 import { type GroupType, NEW_KAFKA_GROUP } from '../../model/kafka-groups.ts'
@@ -9,11 +9,11 @@ import { topicOf } from '../kafka-topic.ts'
 import { Refusal } from '../refusal.ts'
 import type { CoordinatedGroup } from './coordinated-group.ts'
 import { FetchingGroups } from './fetching-groups.ts'
-import { FIND_GROUP, hasConsumers, type Presence } from './group-presence.ts'
-import type { Claim, CommitClaim, GroupError } from './group-requests.ts'
-import { warnOfLeftMessages } from './left-messages.ts'
+import { FIND_GROUP, type GroupPresence, hasConsumers } from './group-presence.ts'
+import type { CommitClaim, GenerationClaim, GroupError } from './group-requests.ts'
+import { warnOfRocketMqOnlyMessages } from './left-messages.ts'
 import { type GroupKind, LiveGroup } from './live-group.ts'
-import { MemberNotices } from './member-notices.ts'
+import { MemberListPublisher } from './member-notices.ts'
 import { OwnerLinks } from './owner-links.ts'
 import { RemoteMembers } from './remote-members.ts'
 import { UnusedGroups } from './unused-groups.ts'
@@ -25,43 +25,43 @@ export const GroupLimits = {
   SESSION_MS_MAX: 1_800_000,
   MEMBERS_MAX: 2000,
   PROTOCOLS_MAX: 32,
-  /** For what the members of a group declare, and again for their assignments. Both are one line of the journal. */
+  /** Limit for a group's subscriptions, and separately for its assignments. Together they are one journal line. */
   GROUP_BYTES_MAX: 4 * MIB,
   ALL_BYTES_MAX: 64 * MIB,
 } as const
 
-/** Why a member may not join. The classic protocol has no text for it, so the reason goes to the log. */
+/** Why a member may not join. The classic protocol has no error text, so the reason is logged. */
 export interface Denial {
   readonly error: GroupError
   readonly reason: string
 }
 
-interface Admission {
+interface JoinCheck {
   readonly type: GroupType
   readonly protocolType: string
   /** Whether the group gets one more member. */
   readonly isNew: boolean
-  /** What the members will have declared, and how much of that is new. */
+  /** The size of all subscriptions in the group after the join. `moreBytes` is the increase. */
   readonly groupBytes: number
   readonly moreBytes: number
 }
 
-/** Coordinates the groups of all Kafka clients of a broker. Groups are given by their stored names. */
+/** Coordinates the consumer groups of a broker's Kafka clients. Methods take the groups' stored names. */
 export class GroupCoordinator {
   readonly fetching: FetchingGroups
   readonly owners: OwnerLinks
   readonly remote: RemoteMembers
-  readonly #notices: MemberNotices
-  /** What the other broker groups have of a group. Set only within `surveyed`. */
-  readonly #elsewhere = new Map<string, readonly Presence[]>()
+  readonly #memberPublisher: MemberListPublisher
+  /** A consumer group's state at the other broker groups. Set only during `withRemotePresence`. */
+  readonly #remotePresence = new Map<string, readonly GroupPresence[]>()
   readonly #parts: GatewayParts
   readonly #kinds: readonly GroupKind[]
   readonly #live = new Map<string, LiveGroup>()
   #restoring: StepRunner | undefined
-  readonly #unused: UnusedGroups
+  readonly #unusedGroups: UnusedGroups
   readonly #untrack: () => void
   #unwatch: (() => void) | undefined
-  /** Of all live groups. */
+  /** Estimated memory of all loaded groups. */
   #bytes = 0
   #isStopped = false
 
@@ -73,12 +73,12 @@ export class GroupCoordinator {
     this.fetching = new FetchingGroups(broker.offsets)
     this.owners = new OwnerLinks(parts, (owner) => this.#evictReadersOf(owner))
     this.remote = new RemoteMembers({ ...parts, fetching: this.fetching }, this.owners)
-    this.#notices = new MemberNotices(parts, this.owners, {
+    this.#memberPublisher = new MemberListPublisher(parts, this.owners, {
       names: () => this.#live.keys(),
-      membersOf: (name) => this.#live.get(name)?.listed.noticed ?? [],
+      membersOf: (name) => this.#live.get(name)?.listed.published ?? [],
       evict: (name, reason) => this.#evict(name, reason),
     })
-    this.#unused = new UnusedGroups(parts, this.owners, (name) => this.#live.has(name))
+    this.#unusedGroups = new UnusedGroups(parts, this.owners, (name) => this.#live.has(name))
     parts.state.kafkaGroups.whenStarted(() => {
       if (this.#isStopped) return
       this.remote.start()
@@ -87,7 +87,7 @@ export class GroupCoordinator {
     })
   }
 
-  /** Undefined if the group has no Kafka members, or another coordinator. */
+  /** Returns a group's state machine. Undefined if it has no Kafka members, or has another coordinator. */
   groupOf(name: string): CoordinatedGroup | undefined {
     const group = this.#parts.state.slots.isServed(name) ? this.find(name)?.group : undefined
     return group?.state === 'Empty' ? undefined : group
@@ -100,22 +100,22 @@ export class GroupCoordinator {
   }
 
   /**
-   * Runs work for which `exists`, `hasRocketMqMembers` and `admit` also consider the other running broker groups.
-   * It runs at once if there are none, or if the group is live.
+   * Runs `work` so that `exists`, `hasRocketMqMembers` and `admit` also see the other running broker groups. It runs at
+   * once if there are none, or if the consumer group is loaded.
    * @throws as `find`
    */
-  surveyed<Result>(
+  withRemotePresence<Result>(
     name: string,
-    work: (elsewhere: readonly Presence[]) => Result | Promise<Result>,
+    work: (elsewhere: readonly GroupPresence[]) => Result | Promise<Result>,
   ): Result | Promise<Result> {
     if (this.find(name) || this.#parts.state.peers.groups.length === 1) return work([])
     return this.owners.askRunning(FIND_GROUP, name, {}).then((elsewhere) => {
       this.#parts.state.slots.refuseUnlessServed(name)
-      this.#elsewhere.set(name, elsewhere)
+      this.#remotePresence.set(name, elsewhere)
       try {
         return work(elsewhere)
       } finally {
-        this.#elsewhere.delete(name)
+        this.#remotePresence.delete(name)
       }
     })
   }
@@ -123,22 +123,22 @@ export class GroupCoordinator {
   exists(name: string): boolean {
     return (
       this.#parts.broker.groups.get(name) !== undefined ||
-      this.#elsewhere.get(name)?.some(({ exists }) => exists) === true
+      this.#remotePresence.get(name)?.some(({ exists }) => exists) === true
     )
   }
 
   hasRocketMqMembers(name: string): boolean {
     return (
       this.#parts.broker.clients.consumerGroup(name)?.isManaged === false ||
-      this.#elsewhere.get(name)?.some(hasConsumers) === true
+      this.#remotePresence.get(name)?.some(hasConsumers) === true
     )
   }
 
   /**
-   * Checks what all types of groups require of a member that joins or grows. Creates the group if it is new.
+   * Runs the checks common to all group types for a joining or growing member. Creates the group if it is new.
    * @returns why the member is refused
    */
-  admit(name: string, { groupBytes, isNew, moreBytes, protocolType, type }: Admission): Denial | undefined {
+  admit(name: string, { groupBytes, isNew, moreBytes, protocolType, type }: JoinCheck): Denial | undefined {
     const { MEMBERS_MAX } = GroupLimits
     const known = this.find(name)
     if (isNew && (known?.group.size ?? 0) >= MEMBERS_MAX)
@@ -155,14 +155,14 @@ export class GroupCoordinator {
     )
   }
 
-  /** Makes a group live for an admitted member. It replaces a live group of that name. Call `changed` afterwards. */
+  /** Loads a group for an admitted member, replacing any loaded group of that name. Call `changed` afterwards. */
   open<Group extends CoordinatedGroup>(name: string, kind: GroupKind<Group>): LiveGroup<Group> {
     if (this.#live.has(name)) this.unload(name)
-    else warnOfLeftMessages(this.#parts, name)
+    else warnOfRocketMqOnlyMessages(this.#parts, name)
     return this.#open(name, kind)
   }
 
-  /** Ends a live group, and leaves its entry in the table. Its waiting members look for their coordinator again. */
+  /** Unloads a group, but keeps its stored entry. Its waiting members get NOT_COORDINATOR. */
   unload(name: string): void {
     const live = this.#live.get(name)
     if (!live) return
@@ -171,8 +171,8 @@ export class GroupCoordinator {
     live.end()
   }
 
-  /** Whether a client may read the offsets of a group. Only members of the consumer protocol name themselves. */
-  checkFetch(name: string, claim: Claim): GroupError {
+  /** Whether a client may read a group's offsets. Only KIP-848 members identify themselves in that request. */
+  checkFetch(name: string, claim: GenerationClaim): GroupError {
     return this.find(name)?.group.checkFetch?.(claim) ?? 'NONE'
   }
 
@@ -194,16 +194,16 @@ export class GroupCoordinator {
     return refusal?.error ?? 'NONE'
   }
 
-  /** Waiting members are sent to look for the next coordinator, which finds their groups in the table. */
+  /** Stops coordinating. Waiting members get NOT_COORDINATOR; the next coordinator restores their groups. */
   stop(): void {
     this.#isStopped = true
-    this.#notices.stop()
+    this.#memberPublisher.stop()
     this.remote.stop()
     this.owners.stop()
     this.#unwatch?.()
     this.#untrack()
     this.#restoring?.stop()
-    this.#unused.stop()
+    this.#unusedGroups.stop()
     for (const live of this.#live.values()) live.end()
     this.#live.clear()
   }
@@ -212,20 +212,20 @@ export class GroupCoordinator {
     return this.#parts.broker.host.clock.monoMs()
   }
 
-  /** Makes the members of a group join again, which returns them to the committed offsets. */
+  /** Removes all members of a group, so that they rejoin and resume from the committed offsets. */
   #evict(name: string, reason: string): void {
     if (!this.#live.has(name)) return
     this.unload(name)
     this.#parts.state.kafkaGroups.dropMembers(name)
-    this.#unused.watch()
+    this.#unusedGroups.scheduleCheck()
     this.#parts.log.warn({ group: name, reason }, 'removed all members from a Kafka group')
   }
 
   #evictReadersOf(owner: string): void {
     const { broker, state } = this.#parts
     const isThere = (topic: string): boolean =>
-      topicOf(broker, topic)?.groups.includes(owner) ?? !broker.catalogue.table.log.isWhole
-    // members with a protocol of their own name no topics, and can read any
+      topicOf(broker, topic)?.groups.includes(owner) ?? !broker.catalogue.table.log.isConsistent
+    // Members with a custom protocol name no topics, so they may be reading any topic.
     const mayRead = (topics: readonly string[]): boolean => topics.length === 0 || topics.some(isThere)
     for (const name of state.kafkaGroups.table.all.keys())
       if (this.groupOf(name)?.members.all.some(({ declared }) => mayRead(declared.topics)))
@@ -245,13 +245,13 @@ export class GroupCoordinator {
 
   *#restoreAll(): Steps {
     for (const name of this.#parts.state.kafkaGroups.table.all.keys()) {
-      if (this.#parts.state.slots.isServed(name) && !this.find(name)) this.#unused.watch()
+      if (this.#parts.state.slots.isServed(name) && !this.find(name)) this.#unusedGroups.scheduleCheck()
       yield
     }
   }
 
   /**
-   * Returns a group that is live, or whose stored members are still to be restored.
+   * Returns a loaded group, restoring its stored members first if needed.
    * @throws MqError shuttingDown; notLeader if the group has another coordinator
    */
   find(name: string): LiveGroup | undefined {
@@ -261,7 +261,7 @@ export class GroupCoordinator {
     const { kafkaGroups } = this.#parts.state
     const stored = kafkaGroups.table.get(name)
     if (known || !stored?.members) return known
-    // the gateway is loaded for its first client, which may come when their sessions have ended
+    // The stored members' sessions may have expired, because the gateway is only loaded for its first client.
     const kind = this.#kinds.find(({ type }) => type === this.typeOf(name))
     const live = kind && kafkaGroups.hasMembers(name) ? this.#open(name, kind) : undefined
     if (live) this.changed(live)
@@ -273,7 +273,7 @@ export class GroupCoordinator {
   #open<Group extends CoordinatedGroup>(name: string, kind: GroupKind<Group>): LiveGroup<Group> {
     this.remote.drop(name)
     const live = new LiveGroup(
-      { ...this.#parts, fetching: this.fetching, notices: this.#notices },
+      { ...this.#parts, fetching: this.fetching, notices: this.#memberPublisher },
       name,
       kind,
       this.changed,
@@ -290,31 +290,31 @@ export class GroupCoordinator {
     if (size > 0) live.arm()
     else {
       this.unload(live.name)
-      this.#unused.watch()
+      this.#unusedGroups.scheduleCheck()
     }
   }
 
-  /** Whether an admin has disabled the group, or has forbidden it one of these topics. */
+  /** Whether an admin has disabled the group, or has forbidden it to read one of these topics. */
   isPaused(name: string, topics: readonly string[]): boolean {
     const { groups } = this.#parts.broker
     return groups.get(name)?.consumeEnable === false || topics.some((topic) => !groups.mayRead(name, topic))
   }
 
-  /** @param protocolType undefined if the client only commits */
+  /** Creates a group if it is new. @param protocolType undefined if the client only commits offsets */
   #create(name: string, protocolType: string | undefined, type: GroupType): Denial | undefined {
     const { groups, topics } = this.#parts.broker
     const { kafkaGroups } = this.#parts.state
     const isNew = !this.exists(name)
     try {
-      // mqadmin finds a group and its broker by this topic
-      ensureRetryTopic(topics, groups.forUse(name, { expires: true }))
+      // RocketMQ's mqadmin finds a group and its broker through the group's retry topic.
+      ensureRetryTopic(topics, groups.getOrCreate(name, { expires: true }))
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       const isScarce = error.kind === 'outOfMemory'
       return { error: isScarce ? 'COORDINATOR_NOT_AVAILABLE' : 'GROUP_ID_NOT_FOUND', reason: error.message }
     }
     const isJoining = protocolType !== undefined
-    if ((isNew || isJoining) && !kafkaGroups.knows(name))
+    if ((isNew || isJoining) && !kafkaGroups.hasEntry(name))
       kafkaGroups.table.set(name, {
         ...NEW_KAFKA_GROUP,
         ...(type !== 'classic' && { type }),
@@ -322,11 +322,11 @@ export class GroupCoordinator {
         isAutoCreated: isNew && isJoining,
         expires: isNew || undefined,
       })
-    this.#unused.used(name)
+    this.#unusedGroups.markUsed(name)
     return undefined
   }
 
-  /** A share group has no committed offsets, so its name cannot pass to or from another type. */
+  /** Refuses to mix share groups with other group types, because a share group has no committed offsets. */
   #typeDenial(name: string, wanted: GroupType, error: GroupError): Denial | undefined {
     const type = this.typeOf(name)
     if (type === undefined || (type === 'share') === (wanted === 'share')) return undefined
@@ -348,12 +348,12 @@ export class GroupCoordinator {
     let reason = `the members of all Kafka groups may take at most ${ALL_BYTES_MAX} bytes`
     if (this.#bytes + moreBytes <= ALL_BYTES_MAX) {
       if (this.#parts.broker.memory.admits('consumers', moreBytes, { isTransient: true })) return undefined
-      reason = lackOfMemory('consumers')
+      reason = outOfMemoryText('consumers')
     }
     return { error: 'COORDINATOR_NOT_AVAILABLE', reason }
   }
 
-  /** librdkafka does not show the message of a refusal, so it is logged too. */
+  /** Turns a denial into a Refusal. It is logged too, because librdkafka does not show the error message. */
   refusalOf(group: string, peer: string, denial: Denial): Refusal {
     this.logDenial(group, peer, denial)
     return new Refusal(ErrorCode[denial.error], denial.reason)

@@ -1,4 +1,4 @@
-import type { Feature } from '../call.ts'
+import type { ApiFamily } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { ClassicMembership } from './classic-membership.ts'
 import { groupAdminHandlers } from './group-admin.ts'
@@ -9,8 +9,8 @@ import { offsetCommitHandler, offsetDeleteHandler } from './offset-commit.ts'
 import { offsetFetchHandler } from './offset-fetch.ts'
 import { serveOffsets } from './owned-offsets.ts'
 
-/** Groups, their members and their offsets. */
-export function groupFeature(parts: GatewayParts, coordinator: GroupCoordinator): Feature {
+/** Creates the handlers for classic group membership, offsets and group administration. */
+export function groupApiFamily(parts: GatewayParts, coordinator: GroupCoordinator): ApiFamily {
   serveOffsets(parts, coordinator.owners)
   servePresence(parts, coordinator.owners)
   return {

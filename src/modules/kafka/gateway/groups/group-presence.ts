@@ -1,4 +1,4 @@
-// RocketMQ's consumers create their group only at the brokers of their topics. So a coordinator asks the others for it.
+// RocketMQ consumers create their group only at their topics' brokers, so a coordinator asks all broker groups.
 import type { ConsumerGroup } from '../../../../broker/topics/clients/consumer-group.ts'
 import { isRetryTopic } from '../../../../protocol/model/names.ts'
 import { kafkaTopicOf } from '../../model/names.ts'
@@ -6,28 +6,33 @@ import { array, bool, int32, string, struct, type ValueOf } from '../codec/schem
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 import type { OwnerLinks } from './owner-links.ts'
-import { defineQuestion, NOTHING } from './owner-questions.ts'
+import { defineOwnerRequest, EMPTY_BODY } from './owner-questions.ts'
 
-const pulled = struct({ clientId: string, topic: string, partition: int32 })
+const pulledPartition = struct({ clientId: string, topic: string, partition: int32 })
 
-/** The lists are about RocketMQ's consumers, and have Kafka's names of topics. */
+/** The schema of `GroupPresence`. Its lists describe RocketMQ consumers, with Kafka topic names. */
 const presence = struct({
   exists: bool,
   hasOffsets: bool,
   consumers: array(struct({ clientId: string, address: string })),
   topics: array(string),
-  pulled: array(pulled),
+  pulled: array(pulledPartition),
 })
 
-/** What one broker group has of a consumer group. */
-export type Presence = ValueOf<typeof presence>
+/** What one broker group knows about a consumer group: its existence, offsets and RocketMQ consumers. */
+export type GroupPresence = ValueOf<typeof presence>
 
-export const FIND_GROUP = defineQuestion({ name: 'find group', ask: NOTHING, answer: presence, isSoft: true })
+export const FIND_GROUP = defineOwnerRequest({
+  name: 'find group',
+  ask: EMPTY_BODY,
+  answer: presence,
+  isSoft: true,
+})
 
-/** The groups in the slots of the caller. */
-export const LIST_GROUPS = defineQuestion({
+/** Asks a broker group for its consumer groups that the requesting broker coordinates. */
+export const LIST_GROUPS = defineOwnerRequest({
   name: 'list groups',
-  ask: NOTHING,
+  ask: EMPTY_BODY,
   answer: array(struct({ name: string, hasConsumers: bool })),
   isSoft: true,
 })
@@ -46,11 +51,11 @@ export function servePresence(parts: GatewayParts, owners: OwnerLinks): void {
   )
 }
 
-export function hasConsumers({ consumers }: Presence): boolean {
+export function hasConsumers({ consumers }: GroupPresence): boolean {
   return consumers.length > 0
 }
 
-export function presenceOf(parts: GatewayParts, name: string): Presence {
+export function presenceOf(parts: GatewayParts, name: string): GroupPresence {
   const { clients, groups, offsets } = parts.broker
   const stored = { exists: groups.get(name) !== undefined, hasOffsets: offsets.topicsOf(name).length > 0 }
   const online = clients.consumerGroup(name)
@@ -60,16 +65,18 @@ export function presenceOf(parts: GatewayParts, name: string): Presence {
     ...stored,
     consumers: online.clients,
     topics: topics.flatMap((topic) => kafkaTopicOf(topic) ?? []),
-    pulled: online.isBroadcasting ? [] : topics.flatMap((topic) => [...pulledIn(parts, online, topic)]),
+    pulled: online.isBroadcasting
+      ? []
+      : topics.flatMap((topic) => [...pulledPartitionsOf(parts, online, topic)]),
   }
 }
 
-/** A consumer has the queues that it was the last to pull. */
-function* pulledIn(
+/** Yields the partitions of RocketMQ consumers. A queue belongs to the consumer that pulled it last. */
+function* pulledPartitionsOf(
   { broker }: GatewayParts,
   online: ConsumerGroup,
   stored: string,
-): Generator<ValueOf<typeof pulled>> {
+): Generator<ValueOf<typeof pulledPartition>> {
   const [topic, found] = [kafkaTopicOf(stored), topicOf(broker, stored)]
   const activity = broker.offsets.find(online.name, stored)?.activity
   if (topic === undefined || !found?.local) return

@@ -1,4 +1,4 @@
-/** Names of the error codes with which a group answers. */
+/** The names of the Kafka error codes that a group's state machine returns. */
 export type GroupError =
   | 'NONE'
   | 'UNKNOWN_MEMBER_ID'
@@ -18,52 +18,52 @@ export type GroupError =
   | 'NOT_COORDINATOR'
   | 'UNSUPPORTED_VERSION'
 
-/** A way to assign partitions, with what a member tells the leader for it. */
-export interface Protocol {
+/** A partition assignment strategy, with the metadata that a member sends to the group leader for it. */
+export interface AssignmentProtocol {
   readonly name: string
   readonly metadata: Buffer
 }
 
-/** Who a request says it is from. */
-export interface Identity {
-  /** Empty if the client is no member. */
+/** The member that a request claims to come from. */
+export interface MemberIdentity {
+  /** Empty if the client is not a member. */
   readonly memberId: string
   /** `group.instance.id` of a static member. */
   readonly instanceId: string | null
 }
 
-export interface Claim extends Identity {
-  /** Negative if the client is no member. */
+export interface GenerationClaim extends MemberIdentity {
+  /** Negative if the client is not a member. */
   readonly generation: number
 }
 
-export interface CommitClaim extends Claim {
-  /** What it commits, by Kafka's names. Without them, the generation must be the present one. */
+export interface CommitClaim extends GenerationClaim {
+  /** The committed partitions, by Kafka topic name. If omitted, the generation must be the current one. */
   readonly topics?: readonly {
     readonly name: string
     readonly partitions: readonly { readonly partition: number }[]
   }[]
 }
 
-/** What a member has declared when it last joined. */
-export interface Declared {
+/** The client details, timeouts and subscription that a member sent when it last joined. */
+export interface MemberDeclaration {
   readonly instanceId: string | null
   readonly clientId: string
-  /** `ip:port` */
+  /** The client's `ip:port`. */
   readonly address: string
-  /** See `KafkaConnection.software`. */
+  /** The client library and its version, as reported in ApiVersions. */
   readonly software: { readonly name: string; readonly version: string }
   readonly sessionTimeoutMs: number
   readonly rebalanceTimeoutMs: number
-  /** The preferred one first. */
-  readonly protocols: readonly Protocol[]
-  /** Topics that a consumer subscribes to, sorted, under their names in the broker. */
+  /** The member's assignment strategies, in order of preference. */
+  readonly protocols: readonly AssignmentProtocol[]
+  /** The stored names of the subscribed topics, sorted. */
   readonly topics: readonly string[]
 }
 
-export interface JoinRequest extends Identity, Declared {
+export interface JoinRequest extends MemberIdentity, MemberDeclaration {
   readonly protocolType: string
-  /** Whether a new member repeats its request with the id that it gets (KIP-394). */
+  /** Whether a new member can be issued its id first, and then joins again with it (KIP-394). */
   readonly asksForId: boolean
   /** Whether a leader can be told to leave the assignment as it is (KIP-814). */
   readonly canSkipAssignment: boolean
@@ -77,14 +77,14 @@ export interface JoinResult {
   readonly leaderId: string
   readonly memberId: string
   readonly skipsAssignment: boolean
-  /** Only for the leader. */
-  readonly members: readonly (Identity & { readonly metadata: Buffer })[]
+  /** All members with their metadata. Only the group leader gets them. */
+  readonly members: readonly (MemberIdentity & { readonly metadata: Buffer })[]
 }
 
-export interface SyncRequest extends Claim {
+export interface SyncRequest extends GenerationClaim {
   readonly protocolType: string | null
   readonly protocol: string | null
-  /** Only from the leader, by member id. */
+  /** The assignments by member id. Only the group leader sends them. */
   readonly assignments: ReadonlyMap<string, Buffer>
 }
 
@@ -95,16 +95,16 @@ export interface SyncResult {
   readonly assignment: Buffer
 }
 
-/** A stable or empty group: all that is needed to continue it elsewhere. */
-export interface SettledGroup {
+/** A stable or empty classic group, with all that another coordinator needs to continue it. */
+export interface ClassicGroupSnapshot {
   readonly generation: number
   readonly protocolType: string
   readonly protocol: string | null
-  /** Empty if the broker has assigned the partitions. The group then begins with a rebalance. */
+  /** Empty if the broker assigned the partitions. The restored group then begins with a rebalance. */
   readonly leaderId: string
   readonly members: readonly {
     readonly id: string
-    readonly declared: Declared
+    readonly declared: MemberDeclaration
     readonly assignment: Buffer
   }[]
 }
@@ -128,5 +128,5 @@ export function refusedSync(error: GroupError): SyncResult {
   return { error, protocolType: null, protocol: null, assignment: NO_BYTES }
 }
 
-/** For the protocols in which members choose their ids. */
+/** Maximum length of a member id in the protocols in which members choose their own ids. */
 export const MEMBER_ID_LENGTH_MAX = 255

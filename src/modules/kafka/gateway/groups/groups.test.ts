@@ -27,7 +27,7 @@ import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { assignedPartitions, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
 import { DeleteGroups, DescribeGroups, ListGroups } from './group-admin.ts'
 import { GroupLimits } from './group-coordinator.ts'
-import type { Claim } from './group-requests.ts'
+import type { GenerationClaim } from './group-requests.ts'
 import { Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './member-calls.ts'
 import { OffsetCommit, OffsetDelete } from './offset-commit.ts'
 import { OffsetFetch } from './offset-fetch.ts'
@@ -44,7 +44,7 @@ const JOIN: Draft<RequestOf<typeof JoinGroup>> = {
   protocolType: 'consumer',
   protocols: [{ name: 'range', metadata: encodeSubscription([TOPIC]) }],
 }
-const OUTSIDER: Claim = { memberId: '', instanceId: null, generation: -1 }
+const OUTSIDER: GenerationClaim = { memberId: '', instanceId: null, generation: -1 }
 
 /** A topic with two partitions. The first has five messages. */
 async function open(t: TestContext, options: Parameters<typeof TestKafka.open>[1] = {}): Promise<TestKafka> {
@@ -60,7 +60,11 @@ async function restarted(t: TestContext, kafka: TestKafka): Promise<TestKafka> {
 }
 
 /** Joins as the only member, and takes both partitions. */
-async function join(kafka: TestKafka, version = JoinGroup.versionMax, given = JOIN): Promise<Claim> {
+async function join(
+  kafka: TestKafka,
+  version = JoinGroup.versionMax,
+  given = JOIN,
+): Promise<GenerationClaim> {
   let joined = await kafka.ask(JoinGroup, given, version)
   assert.equal(joined.errorCode, version >= 4 ? ErrorCode.MEMBER_ID_REQUIRED : ErrorCode.NONE)
   if (version >= 4) joined = await kafka.ask(JoinGroup, { ...given, memberId: joined.memberId }, version)
@@ -76,17 +80,17 @@ async function joinError(kafka: TestKafka, given: typeof JOIN = {}): Promise<num
   return (await kafka.ask(JoinGroup, { ...JOIN, ...given })).errorCode
 }
 
-async function heartbeat(kafka: TestKafka, claim: Claim): Promise<number> {
+async function heartbeat(kafka: TestKafka, claim: GenerationClaim): Promise<number> {
   return (await kafka.ask(Heartbeat, { groupId, ...claim })).errorCode
 }
 
-async function leave(kafka: TestKafka, claim: Claim): Promise<void> {
+async function leave(kafka: TestKafka, claim: GenerationClaim): Promise<void> {
   assert.equal((await kafka.ask(LeaveGroup, { groupId, members: [claim] })).members[0]?.errorCode, 0)
 }
 
 async function commit(
   kafka: TestKafka,
-  claim: Claim,
+  claim: GenerationClaim,
   offset: number | bigint,
   metadata = '',
   partition = 0,

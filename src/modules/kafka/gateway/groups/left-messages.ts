@@ -5,14 +5,14 @@ import { retryTopicOf } from '../../../../protocol/model/names.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 
 /**
- * Counts the messages that RocketMQ's consumers of a group have popped and not acknowledged, and those in its
- * retry topics. The offsets of the group have passed them, so Kafka's consumers do not get them.
+ * Counts the messages that a group's RocketMQ consumers popped but did not acknowledge, plus those in its retry topics.
+ * The group's offsets are past them, so Kafka consumers do not get them.
  * @throws MqError storeUnreadable
  */
-export function countLeftMessages(broker: Broker, group: string): number {
+export function countRocketMqOnlyMessages(broker: Broker, group: string): number {
   const { offsets, inFlight, retryOwners, store, topics } = broker
   const consumed = offsets.topicsOf(group)
-  const ofPops = consumed.flatMap((name) => retryOwners.namesOf(group, name))
+  const ofPops = consumed.flatMap((name) => retryOwners.popRetryTopicsOf(group, name))
   let count = 0
   for (const name of new Set([...consumed, ...ofPops, retryTopicOf(group)])) {
     const topic = topics.get(name)
@@ -27,10 +27,10 @@ export function countLeftMessages(broker: Broker, group: string): number {
   return count
 }
 
-/** Called when a group gets its first Kafka member. */
-export function warnOfLeftMessages({ broker, log }: GatewayParts, group: string): void {
+/** Warns of messages that only RocketMQ consumers can get. Called when a group gets its first Kafka member. */
+export function warnOfRocketMqOnlyMessages({ broker, log }: GatewayParts, group: string): void {
   try {
-    const messages = countLeftMessages(broker, group)
+    const messages = countRocketMqOnlyMessages(broker, group)
     if (messages === 0) return
     log.warn(
       { group, messages },

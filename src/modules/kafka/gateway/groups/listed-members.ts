@@ -9,51 +9,51 @@ import { storedTopicOf } from '../../model/names.ts'
 import { languageOf } from '../client-kinds.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
-import type { Assigned } from './consumer-protocol.ts'
+import type { NamedPartitions } from './consumer-protocol.ts'
 import type { GroupMember } from './coordinated-group.ts'
 import type { FetchingGroups } from './fetching-groups.ts'
-import type { MemberNotices, NoticedMember } from './member-notices.ts'
+import type { MemberListPublisher, PublishedMember } from './member-notices.ts'
 
 const ignore = (): void => undefined
 
-/** The broker cannot call a Kafka client. */
-const CHANNEL: ClientChannel = {
+/** A no-op client channel, because the broker cannot send requests to a Kafka client. */
+const NO_OP_CHANNEL: ClientChannel = {
   protocol: 'kafka',
   groupChanged: ignore,
   checkTransaction: ignore,
   close: ignore,
 }
 
-const MANNER = {
+const CONSUME_OPTIONS = {
   consumeType: 'CONSUME_ACTIVELY',
   messageModel: 'CLUSTERING',
-  // Kafka's default. Members do not say what they use
+  // Show Kafka's default, because members do not report their `auto.offset.reset`.
   consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET',
 } as const
 
 export interface MemberParts extends GatewayParts {
   readonly fetching: FetchingGroups
-  /** Only at the coordinator. */
-  readonly notices?: MemberNotices
+  /** Sends member changes to other broker groups. Set only at the group's coordinator. */
+  readonly notices?: MemberListPublisher
 }
 
-/** Keeps the members of one group in the broker's list of clients, from which all tools and metrics take them. */
+/** Registers one group's members in the broker's client list, from which all tools and metrics read them. */
 export class ListedMembers {
   /** Whether a member has a partition that this broker does not know. */
   lacksPartitions = false
   readonly #parts: MemberParts
   readonly #name: string
   #listed: ConsumerGroup | undefined
-  /** A member outlives its connections, so it gets a connection id of its own. */
+  /** A synthetic connection id for each member, because a member outlives its real connections. */
   readonly #ids = new Map<GroupMember, number>()
-  #partitionsOf: (memberId: string) => Assigned = () => []
+  #partitionsOf: (memberId: string) => NamedPartitions = () => []
 
   constructor(parts: MemberParts, name: string) {
     this.#parts = parts
     this.#name = name
   }
 
-  get noticed(): NoticedMember[] {
+  get published(): PublishedMember[] {
     return Array.from(this.#ids.keys(), ({ declared, id }) => ({
       id,
       declared,
@@ -68,7 +68,7 @@ export class ListedMembers {
     this.#ids.set(member, connectionId)
     this.#parts.notices?.changed(this.#name)
     this.#listed ??= broker.clients.manage({
-      ...MANNER,
+      ...CONSUME_OPTIONS,
       groupName: this.#name,
       unitMode: false,
       subscriptionDataSet: [],
@@ -80,17 +80,17 @@ export class ListedMembers {
       language,
       versionText: software.version,
       clientId: member.id,
-      channel: CHANNEL,
+      channel: NO_OP_CHANNEL,
     })
     this.#listed.heartbeat(
-      // tools would show the number as the version of a client that names none
+      // Use version 0, or tools would show the number as the version of a client that reports none.
       { ...client, version: 0 },
-      { ...MANNER, filters: new Map(topics.map((topic) => [topic, SUBSCRIBE_ALL])) },
+      { ...CONSUME_OPTIONS, filters: new Map(topics.map((topic) => [topic, SUBSCRIBE_ALL])) },
       broker.host.clock.nowMs(),
     )
   }
 
-  heard(member: GroupMember): void {
+  recordHeartbeat(member: GroupMember): void {
     this.#listed?.renew(this.#ids.get(member) ?? -1, this.#parts.broker.host.clock.nowMs())
   }
 
@@ -101,8 +101,8 @@ export class ListedMembers {
     this.#parts.fetching.left(member)
   }
 
-  /** Called when the group is stable. Shows what it subscribes to, and which member reads which queue. */
-  assigned(partitionsOf: (memberId: string) => Assigned): void {
+  /** Publishes the group's subscriptions, and which member reads which queue. Called when the group is stable. */
+  assigned(partitionsOf: (memberId: string) => NamedPartitions): void {
     this.#partitionsOf = partitionsOf
     this.lacksPartitions = false
     this.#parts.notices?.changed(this.#name)
@@ -114,7 +114,7 @@ export class ListedMembers {
     for (const [member, id] of this.#ids) {
       const { address, clientId } = member.declared
       const { ip } = remoteOf({ id, address })
-      const partitions = this.#noteQueues(id, partitionsOf(member.id))
+      const partitions = this.#recordAssignedQueues(id, partitionsOf(member.id))
       this.#parts.fetching.assigned(member, { group: this.#name, clientId, ip, partitions })
     }
   }
@@ -128,8 +128,8 @@ export class ListedMembers {
     this.#parts.notices?.changed(this.#name)
   }
 
-  /** @returns the ids of the queues at this broker, by topic */
-  #noteQueues(connectionId: number, assigned: Assigned): Map<string, Set<number>> {
+  /** Records that a member reads its assigned local queues. @returns their ids, by topic */
+  #recordAssignedQueues(connectionId: number, assigned: NamedPartitions): Map<string, Set<number>> {
     const byTopic = new Map<string, Set<number>>()
     const { broker, state } = this.#parts
     for (const { partitions, topic: name } of assigned) {
@@ -144,7 +144,7 @@ export class ListedMembers {
       byTopic.set(topic.name, existing)
       for (const queueId of queueIds) {
         existing.add(queueId)
-        activity.pulled(queueId, connectionId, 0)
+        activity.recordPull(queueId, connectionId, 0)
       }
     }
     return byTopic

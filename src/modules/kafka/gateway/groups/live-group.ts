@@ -1,19 +1,19 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import { type GroupType, NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../../model/kafka-groups.ts'
-import type { CoordinatedGroup, Departure, GroupMember } from './coordinated-group.ts'
+import type { CoordinatedGroup, GroupMember, LeaveReason } from './coordinated-group.ts'
 import { ListedMembers, type MemberParts } from './listed-members.ts'
 
-/** Client ids can be long, and a member id is in each request. */
+/** Maximum length of the client id prefix in a member id. Client ids can be long; member ids are sent often. */
 const ID_PREFIX_LENGTH_MAX = 200
 
-/** Timers have 31 bits, and Kafka Streams uses all of them for its rebalance timeout. */
+/** Longest timer delay. Timers have 31 bits, and Kafka Streams uses all of them for its rebalance timeout. */
 const TIMER_MS_MAX = 3_600_000
 
 /** The fields of a stored group that depend on its type. */
 export type StoredMembers = Pick<StoredKafkaGroup, 'protocolType' | 'generation' | 'sessionMs' | 'members'>
 
-/** Plugs a type of groups into the coordinator. */
+/** Plugs one group type (classic, consumer or share) into the coordinator. */
 export interface GroupKind<Group extends CoordinatedGroup = CoordinatedGroup> {
   readonly type: GroupType
   /**
@@ -23,23 +23,23 @@ export interface GroupKind<Group extends CoordinatedGroup = CoordinatedGroup> {
   open(live: LiveGroup, stored: StoredKafkaGroup): Group
 }
 
-/** A group that has members or expects some, with its timer, its entry in the table, and its log lines. */
+/** A loaded group that has members or expects some. It owns the group's timer, stored entry and logging. */
 export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   readonly parts: MemberParts
   readonly name: string
   readonly group: Group
   readonly listed: ListedMembers
-  /** `group.bytes` as the coordinator has counted them. */
+  /** The value of `group.bytes` that the coordinator's memory total includes. */
   countedBytes = 0
   readonly #type: GroupType
   readonly #onTick: (live: LiveGroup) => void
   #timer: Timer | undefined
   #delayed: Timer | undefined
   #timerMs = Number.POSITIVE_INFINITY
-  /** How many characters may be appended before the group is stored as a whole again. */
-  #room = 0
+  /** How many characters of member records may be appended before the whole group is rewritten. */
+  #appendBudget = 0
 
-  /** @param onTick must call `arm` or `end` */
+  /** @param onTick called after each timer tick. It must call `arm` or `end` */
   constructor(parts: MemberParts, name: string, kind: GroupKind<Group>, onTick: (live: LiveGroup) => void) {
     this.parts = parts
     this.name = name
@@ -63,7 +63,7 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
     return `${start}-${hex.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')}`
   }
 
-  left(member: GroupMember, why: Departure): void {
+  left(member: GroupMember, why: LeaveReason): void {
     this.listed.remove(member)
     const fields = { group: this.name, member: member.id, peer: member.declared.address, reason: why }
     if (why === 'left' || why === 'replaced')
@@ -73,7 +73,7 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   }
 
   /** Calls back once after the delay, unless the group ends first. Calls in the meantime are ignored. */
-  later(delayMs: number, callback: () => void): void {
+  callOnceAfter(delayMs: number, callback: () => void): void {
     this.#delayed ??= this.parts.broker.host.clock.after(delayMs, () => {
       this.#delayed = undefined
       callback()
@@ -81,8 +81,8 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   }
 
   /**
-   * Must be called before any member learns of a change.
-   * @param type another one converts the group, which must then be opened again
+   * Stores the group. Must be called before any member sees a change.
+   * @param type a different type converts the group, which must then be opened again
    */
   store(members: StoredMembers, type: GroupType = this.#type): void {
     const { table } = this.parts.state.kafkaGroups
@@ -91,20 +91,22 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   }
 
   /**
-   * Like `store`, for `MemberRecords`. Members change one by one, so storing all each time would cost the square of their number.
+   * Like `store`, but appends only the changed `MemberRecords`. Members change one by one, so storing all of them each
+   * time would have quadratic cost.
    * @param changed has only the records of the changed members
    */
   storeChange(changed: StoredMembers, allRecords: () => string): void {
-    this.#room -= changed.members.length
-    if (this.#room > 0 && this.group.size > 0) this.parts.state.kafkaGroups.table.extend(this.name, changed)
+    this.#appendBudget -= changed.members.length
+    if (this.#appendBudget > 0 && this.group.size > 0)
+      this.parts.state.kafkaGroups.table.extend(this.name, changed)
     else {
       const members = allRecords()
-      this.#room = members.length
+      this.#appendBudget = members.length
       this.store({ ...changed, members })
     }
   }
 
-  /** Called after each change that can bring the next deadline forward. */
+  /** Sets the timer. Must be called after each change that can bring the next deadline forward. */
   arm(): void {
     const { clock } = this.parts.broker.host
     const nowMs = clock.monoMs()
@@ -119,7 +121,7 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
     })
   }
 
-  /** Leaves the table as it is. */
+  /** Cancels the timers and refuses waiting requests. The stored entry stays unchanged. */
   end(): void {
     this.#timer?.cancel()
     this.#delayed?.cancel()

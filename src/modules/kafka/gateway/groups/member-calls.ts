@@ -40,7 +40,7 @@ export const JoinGroup = defineApi({
     errorCode: int16,
     generation: withDefault(int32, -1),
     protocolType: since(7, nullable(string)),
-    // it may be null only from version 7 on
+    // The default is an empty string, because the field may be null only from version 7 on.
     protocol: withDefault(nullable(string), ''),
     leaderId: string,
     skipsAssignment: since(9, bool),
@@ -109,7 +109,7 @@ export const LeaveGroup = defineApi({
   }),
 })
 
-/** The calls by which clients become and stay members. */
+/** Creates the handlers for JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
 export function memberHandlers(coordinator: GroupCoordinator, membership: ClassicMembership): AnyHandler[] {
   return [
     joinHandler(coordinator, membership),
@@ -175,7 +175,7 @@ function joinHandler(coordinator: GroupCoordinator, membership: ClassicMembershi
         asksForId: call.version >= 4,
         canSkipAssignment: call.version >= 9,
       }
-      const surveying = coordinator.surveyed(name, () =>
+      const surveying = coordinator.withRemotePresence(name, () =>
         membership.join(name, joining, (result) =>
           call.respond({ ...result, protocol: result.protocol ?? '', errorCode: ErrorCode[result.error] }),
         ),

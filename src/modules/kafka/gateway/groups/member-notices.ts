@@ -4,14 +4,14 @@ import { array, int32, nullable, string, struct, type ValueOf } from '../codec/s
 import { ITEMS_MAX } from '../codec/wire-reader.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { OwnerLinks } from './owner-links.ts'
-import { BATCH_BYTES_MAX, defineQuestion, NO_GROUP, NOTHING } from './owner-questions.ts'
+import { BATCH_BYTES_MAX, defineOwnerRequest, EMPTY_BODY, NO_GROUP } from './owner-questions.ts'
 
 export const RENEWAL_MS = 1000
 
-/** Commits wait behind the notices of one round. */
+/** Maximum member updates per round. Offset commits to the same broker group wait behind them. */
 const ROUND_GROUPS_MAX = 64
 
-const noticedMember = struct({
+const publishedMember = struct({
   id: string,
   declared: struct({
     instanceId: nullable(string),
@@ -22,24 +22,24 @@ const noticedMember = struct({
   }),
   assigned: array(struct({ topic: string, partitions: array(int32) })),
 })
-const notice = struct({ lease: string, sessionMs: int32, members: array(noticedMember) })
+const memberListUpdate = struct({ lease: string, sessionMs: int32, members: array(publishedMember) })
 
-export type NoticedMember = ValueOf<typeof noticedMember>
-export type Notice = ValueOf<typeof notice>
+export type PublishedMember = ValueOf<typeof publishedMember>
+export type MemberListUpdate = ValueOf<typeof memberListUpdate>
 
-/** Replaces the members of a group at another broker group. */
-export const NOTE_MEMBERS = defineQuestion({
+/** The request that replaces a consumer group's member list at another broker group. */
+export const REPLACE_MEMBERS = defineOwnerRequest({
   name: 'note members',
-  ask: notice,
-  answer: NOTHING,
+  ask: memberListUpdate,
+  answer: EMPTY_BODY,
   isSoft: true,
 })
 
 /**
- * Renews the notices of a lease. The answer has their number, the groups that have RocketMQ members there, and how many
- * renewals the coordinator may leave out.
+ * Renews the member lists sent under a lease. The response has their count, the groups that have RocketMQ members
+ * there, and how many renewals the coordinator may skip.
  */
-export const RENEW_MEMBERS = defineQuestion({
+export const RENEW_MEMBERS = defineOwnerRequest({
   name: 'renew members',
   ask: string,
   answer: struct({ count: int32, contested: array(string), skips: int32 }),
@@ -48,7 +48,7 @@ export const RENEW_MEMBERS = defineQuestion({
 
 interface Receiver {
   lease: string
-  /** Groups whose members it has got under this lease, and those that it still must get. */
+  /** The groups whose members were sent under this lease. `due` has those that must still be sent. */
   readonly sent: Set<string>
   readonly due: Set<string>
   skips: number
@@ -57,22 +57,22 @@ interface Receiver {
 }
 
 /** The groups that this broker coordinates. */
-interface Coordinated {
+interface CoordinatedGroups {
   names(): Iterable<string>
-  membersOf(name: string): readonly NoticedMember[]
+  membersOf(name: string): readonly PublishedMember[]
   evict(name: string, reason: string): void
 }
 
-/** Sends the members of this coordinator's groups to the other broker groups. See `RemoteMembers`. */
-export class MemberNotices {
+/** Sends the member lists of this coordinator's groups to the other broker groups, for their `RemoteMembers`. */
+export class MemberListPublisher {
   readonly #parts: GatewayParts
   readonly #owners: OwnerLinks
-  readonly #groups: Coordinated
+  readonly #groups: CoordinatedGroups
   readonly #scope: Scope
   readonly #receivers = new Map<string, Receiver>()
   #isRenewing = false
 
-  constructor(parts: GatewayParts, owners: OwnerLinks, groups: Coordinated) {
+  constructor(parts: GatewayParts, owners: OwnerLinks, groups: CoordinatedGroups) {
     this.#parts = parts
     this.#owners = owners
     this.#groups = groups
@@ -88,7 +88,7 @@ export class MemberNotices {
     }
   }
 
-  /** The others keep the members for one session, in which the next leader restores them. */
+  /** Stops sending. The receivers keep the members for one session timeout, so the next leader can restore them. */
   stop(): void {
     this.#scope.close()
   }
@@ -120,7 +120,7 @@ export class MemberNotices {
     })
   }
 
-  /** Notices of the former lease expire unless they are replaced. */
+  /** Starts a new lease, and resends all groups. Lists of the former lease expire unless they are replaced. */
   #beginLease(receiver: Receiver): void {
     receiver.lease = this.#parts.broker.host.random.bytes(8).toString('hex')
     receiver.sent.clear()
@@ -140,7 +140,7 @@ export class MemberNotices {
         if (receiver.isRenewalDue) await this.#renew(owner, receiver)
       }
     } catch (error) {
-      // the link has logged a warning, and the next renewal tries again
+      // Debug level is enough: the link has logged a warning, and the next renewal tries again.
       this.#parts.log.debug({ owner, error: messageOf(error) }, 'could not send the members of Kafka groups')
     }
     receiver.isBusy = false
@@ -158,12 +158,12 @@ export class MemberNotices {
     const { kafkaGroups, slots } = this.#parts.state
     due.delete(name)
     sent.delete(name)
-    // the members continue at the next coordinator
+    // Send nothing for a group that has moved: its members continue at the next coordinator.
     if (!slots.isServed(name)) return
     const members = withinLimit(this.#groups.membersOf(name))
     const sessionMs = kafkaGroups.table.get(name)?.sessionMs ?? 0
     try {
-      await this.#owners.ask(owner, NOTE_MEMBERS, name, { lease, sessionMs, members })
+      await this.#owners.ask(owner, REPLACE_MEMBERS, name, { lease, sessionMs, members })
     } catch (error) {
       due.add(name)
       throw error
@@ -180,8 +180,8 @@ export class MemberNotices {
   }
 }
 
-/** The topics and partitions of a huge group are left out. They only serve statistics. */
-function withinLimit(members: readonly NoticedMember[]): readonly NoticedMember[] {
+/** Drops the topics and partitions from a member list that is too large to send. They only serve statistics. */
+function withinLimit(members: readonly PublishedMember[]): readonly PublishedMember[] {
   let [items, characters] = [0, 0]
   for (const { assigned, declared } of members) {
     items += 1 + declared.topics.length + assigned.length

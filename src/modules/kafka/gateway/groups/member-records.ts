@@ -1,10 +1,10 @@
 // `StoredKafkaGroup.members` of a consumer or share group is a list of records, each in base64 and followed by a space.
-// A change appends the records of its members, and the last record of an id counts. It is part of the store's format.
+// A change appends records, and the last record of a member id wins. This is part of the store format.
 import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import { optional, string, struct, type Type } from '../codec/schema.ts'
 
 export class MemberRecords<State> {
-  /** A member that has left has no state. */
+  /** The schema of one record. A null `state` means that the member has left. */
   readonly #layout: Type<{ readonly id: string; readonly state: State | null }>
 
   constructor(state: Type<State>) {

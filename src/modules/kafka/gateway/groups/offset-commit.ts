@@ -1,5 +1,5 @@
 import type { Action } from '../../../../auth/policy.ts'
-import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
+import { groupSubject, offsetsText, topicErrorCodeOf, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -20,19 +20,19 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
-import { CONSUMER } from './consumer-protocol.ts'
+import { CONSUMER_PROTOCOL_TYPE } from './consumer-protocol.ts'
 import { requireGroup } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
 import { CHANGE_OFFSETS, NO_COMMIT, type OffsetChange } from './owned-offsets.ts'
 import { andThen, type OwnerLinks } from './owner-links.ts'
 
-/** Kafka's tools have the default client id of Java's admin client. Other commits are the work of applications. */
+/** The default client id prefix of Java's admin client. Only its commits are audited, as those of admin tools. */
 const TOOL_PREFIX = 'adminclient-'
 
-/** Kafka's offset.metadata.max.bytes, which it also compares with the number of characters. */
+/** Kafka's offset.metadata.max.bytes. Like Kafka, this broker compares it with the number of characters. */
 export const OFFSET_METADATA_LENGTH_MAX = 4096
 
-export const COMMITS: readonly Action[] = ['Sub', 'Update']
+export const COMMIT_ACTIONS: readonly Action[] = ['Sub', 'Update']
 
 const topicErrors = array(
   struct({ name: string, partitions: array(struct({ partition: int32, errorCode: int16 })) }),
@@ -41,7 +41,7 @@ const topicErrors = array(
 export const OffsetCommit = defineApi({
   key: 8,
   name: 'OffsetCommit',
-  // sarama up to 1.38 sends version 1 to any broker
+  // Version 1 is supported, because sarama up to 1.38 sends it to any broker.
   versionMin: 1,
   versionMax: 9,
   flexibleSince: 8,
@@ -81,18 +81,18 @@ export const OffsetDelete = defineApi({
   response: struct({ errorCode: int16, throttleTimeMs: int32, topics: topicErrors }),
 })
 
-interface Named<Item> {
+interface TopicItems<Item> {
   readonly name: string
   readonly partitions: readonly Item[]
 }
 
-interface Outcome {
+interface PartitionOutcome {
   readonly partition: number
   errorCode: number
 }
 
-interface Changed {
-  readonly topics: readonly Named<Outcome>[]
+interface OffsetChangeResponse {
+  readonly topics: readonly TopicItems<PartitionOutcome>[]
 }
 
 export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
@@ -103,13 +103,13 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
     audit: ({ groupId, topics }, response, clientId) =>
       (clientId.startsWith(TOOL_PREFIX) ? topics : []).map(({ name, partitions }, index) => ({
         subjects: [topicSubject(name), groupSubject(groupId)],
-        errorCode: errorIn(response.topics?.[index]),
+        errorCode: topicErrorCodeOf(response.topics?.[index]),
         details: [offsetsText(partitions)],
       })),
     isRepeated: true,
     handle: (request, call) => {
-      const group = requireGroup(call, request.groupId, COMMITS)
-      const commit = (): Changed | Promise<Changed> => {
+      const group = requireGroup(call, request.groupId, COMMIT_ACTIONS)
+      const commit = (): OffsetChangeResponse | Promise<OffsetChangeResponse> => {
         const error = coordinator.checkCommit(group, request, false)
         if (error !== 'NONE') throw new Refusal(ErrorCode[error], error)
         const changes = new OffsetChanges(
@@ -121,11 +121,11 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
               ? ErrorCode.OFFSET_METADATA_TOO_LARGE
               : { offset, leaderEpoch, metadata: metadata ?? '' },
         )
-        // the coordinator decides on expiry, also without a queue of the group
+        // Register the group here even without a local queue, because the coordinator decides on its expiry.
         if (!changes.isEmpty && parts.broker.groups.get(group)) parts.state.kafkaGroups.adopt(group)
         return changes.send(coordinator.owners, group)
       }
-      return coordinator.exists(group) ? commit() : coordinator.surveyed(group, commit)
+      return coordinator.exists(group) ? commit() : coordinator.withRemotePresence(group, commit)
     },
     refuse: ({ topics }, { errorCode }) => ({
       topics: topics.map(({ name, partitions }) => ({
@@ -144,15 +144,15 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
     audit: ({ groupId, topics }, response) =>
       topics.map(({ name, partitions }, index) => ({
         subjects: [topicSubject(name), groupSubject(groupId)],
-        errorCode: response.errorCode || errorIn(response.topics?.[index]),
+        errorCode: response.errorCode || topicErrorCodeOf(response.topics?.[index]),
         details: [`partitions=${partitions.map(({ partition }) => partition).join()}`],
       })),
     handle: (request, call) => {
       const name = requireGroup(call, request.groupId, ['Delete'])
-      return coordinator.surveyed<Changed | { errorCode: number }>(name, () => {
+      return coordinator.withRemotePresence<OffsetChangeResponse | { errorCode: number }>(name, () => {
         if (!coordinator.exists(name)) return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
         const group = coordinator.groupOf(name)
-        if (coordinator.hasRocketMqMembers(name) || (group && group.protocolType !== CONSUMER))
+        if (coordinator.hasRocketMqMembers(name) || (group && group.protocolType !== CONSUMER_PROTOCOL_TYPE))
           return { errorCode: ErrorCode.NON_EMPTY_GROUP }
         const subscribed = new Set(group?.members.all.flatMap(({ declared }) => declared.topics))
         return new OffsetChanges(parts, call, request.topics, (topic) =>
@@ -164,18 +164,23 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
   })
 }
 
-/** Gets the partitions that exist and whose offsets the caller may change. Returns the new offset, or an error code. */
-type Decide<Item> = (topic: string, item: Item) => Pick<OffsetChange, keyof typeof NO_COMMIT> | number
+/** Returns the new offset or an error code. Called for each existing partition that the caller may change. */
+type OffsetDecider<Item> = (topic: string, item: Item) => Pick<OffsetChange, keyof typeof NO_COMMIT> | number
 
-/** The changes of one request, by the broker group that has their queues. */
+/** The offset changes of one request, split by the broker group that has their queues. */
 export class OffsetChanges<Item extends { readonly partition: number }> {
-  readonly #response: Changed
-  readonly #byOwner = new Map<string, (OffsetChange & Outcome)[]>()
+  readonly #response: OffsetChangeResponse
+  readonly #byOwner = new Map<string, (OffsetChange & PartitionOutcome)[]>()
 
-  constructor(parts: GatewayParts, caller: KafkaCaller, asked: readonly Named<Item>[], decide: Decide<Item>) {
+  constructor(
+    parts: GatewayParts,
+    caller: KafkaCaller,
+    asked: readonly TopicItems<Item>[],
+    decide: OffsetDecider<Item>,
+  ) {
     const retryCode = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     const topics = asked.map(({ name, partitions }) => {
-      const found = caller.mayUseTopic(name, COMMITS) ? findTopic(parts, name, retryCode) : undefined
+      const found = caller.mayUseTopic(name, COMMIT_ACTIONS) ? findTopic(parts, name, retryCode) : undefined
       if (found && isTopic(found)) return { name, partitions: this.#add(found, partitions, decide) }
       if (found?.errorCode === retryCode) throw new Refusal(retryCode, found.errorMessage)
       const errorCode = found ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.TOPIC_AUTHORIZATION_FAILED
@@ -188,8 +193,8 @@ export class OffsetChanges<Item extends { readonly partition: number }> {
     return this.#byOwner.size === 0
   }
 
-  /** If one owner fails, the whole request does, so that no client takes it for a success. */
-  send(owners: OwnerLinks, group: string): Changed | Promise<Changed> {
+  /** Sends the changes. If one broker group fails, the whole request fails, so that no client assumes success. */
+  send(owners: OwnerLinks, group: string): OffsetChangeResponse | Promise<OffsetChangeResponse> {
     if (this.isEmpty) return this.#response
     return andThen(owners.askEach(CHANGE_OFFSETS, group, this.#byOwner), (answers) => {
       for (const [owner, changes] of [...this.#byOwner.values()].entries())
@@ -199,7 +204,7 @@ export class OffsetChanges<Item extends { readonly partition: number }> {
     })
   }
 
-  #add(found: KafkaTopic, items: readonly Item[], decide: Decide<Item>): Outcome[] {
+  #add(found: KafkaTopic, items: readonly Item[], decide: OffsetDecider<Item>): PartitionOutcome[] {
     const { id: topicId, name: topic } = found
     return items.map((item) => {
       const { partition } = item

@@ -1,5 +1,5 @@
 import { MqError } from '../../../../base/errors.ts'
-import { sideBySide } from '../../../../base/side-by-side.ts'
+import { mapConcurrently } from '../../../../base/side-by-side.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import { kafkaTopicOf, storedTopicOf } from '../../model/names.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -25,25 +25,25 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { findGroup, READS } from './group-access.ts'
+import { findGroup, READ_ACTIONS } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
 import {
   type FoundOffset,
   type FoundOffsets,
   NO_COMMIT,
   READ_OFFSETS,
+  type RequestedOffsets,
   topicForOffsets,
-  type WantedOffsets,
 } from './owned-offsets.ts'
 
-/** Size of a response, and of an offset in it without its metadata. */
+/** Maximum size of an OffsetFetch response. `OFFSET_BYTES` estimates one offset without its metadata. */
 const RESPONSE_BYTES_MAX = 32 * 1024 * 1024
 const OFFSET_BYTES = 32
 
-/** An owner is asked for so many groups at once. Their offsets must fit into `BATCH_BYTES_MAX`. */
+/** Consumer groups whose offsets are requested concurrently. The offsets must fit into `BATCH_BYTES_MAX`. */
 const GROUPS_PER_BATCH = 16
 
-const askedTopic = struct({ name: string, partitions: array(int32) })
+const requestedTopic = struct({ name: string, partitions: array(int32) })
 const fetchedOffset = struct({
   partition: int32,
   offset: withDefault(exactInt64, -1),
@@ -53,11 +53,11 @@ const fetchedOffset = struct({
 })
 const fetchedTopic = struct({ name: string, partitions: array(fetchedOffset) })
 
-type Asked = ValueOf<typeof askedTopic>
-type Fetched = Draft<ValueOf<typeof fetchedTopic>>
+type RequestedTopic = ValueOf<typeof requestedTopic>
+type FetchedTopicOffsets = Draft<ValueOf<typeof fetchedTopic>>
 type FetchedOffset = Draft<ValueOf<typeof fetchedOffset>>
 
-/** A request has one group up to version 7, and then a list of them. No list of topics means all. */
+/** A request has one group up to version 7, and a list of groups later. A null topic list means all topics. */
 export const OffsetFetch = defineApi({
   key: 9,
   name: 'OffsetFetch',
@@ -66,7 +66,7 @@ export const OffsetFetch = defineApi({
   flexibleSince: 6,
   request: struct({
     groupId: until(7, string),
-    topics: until(7, nullable(array(askedTopic))),
+    topics: until(7, nullable(array(requestedTopic))),
     groups: since(
       8,
       array(
@@ -74,7 +74,7 @@ export const OffsetFetch = defineApi({
           groupId: string,
           memberId: since(9, nullable(string)),
           memberEpoch: since(9, withDefault(int32, -1)),
-          topics: nullable(array(askedTopic)),
+          topics: nullable(array(requestedTopic)),
         }),
       ),
     ),
@@ -95,56 +95,60 @@ export function offsetFetchHandler(parts: GatewayParts, coordinator: GroupCoordi
     permissions: 'perItem',
     audit: 'none',
     handle: async (request, call) => {
-      const reading = new OffsetReading(parts, coordinator, call, request.requireStable)
+      const reading = new OffsetFetchReader(parts, coordinator, call, request.requireStable)
       if (call.version < 8) return reading.ofGroup(request)
-      const read = async (group: AskedGroup) => ({
+      const read = async (group: RequestedGroup) => ({
         ...(await reading.ofGroup(group)),
         groupId: group.groupId,
       })
-      return { groups: await sideBySide(request.groups, GROUPS_PER_BATCH, read) }
+      return { groups: await mapConcurrently(request.groups, GROUPS_PER_BATCH, read) }
     },
     refuse: ({ groups, topics }, { errorCode }, { version }) => ({
-      ...refused(topics, errorCode, version),
+      ...refusedGroup(topics, errorCode, version),
       groups: groups.map(({ groupId }) => ({ groupId, errorCode })),
     }),
   })
 }
 
-/** Version 1 has errors only for partitions. */
-function refused(asked: readonly Asked[] | null, errorCode: number, version: number): GroupOffsets {
+/** Builds a group's error result. Version 1 has no group-level error, so each partition gets the code. */
+function refusedGroup(
+  asked: readonly RequestedTopic[] | null,
+  errorCode: number,
+  version: number,
+): GroupOffsets {
   return {
     errorCode,
     topics: version < 2 ? (asked ?? []).map((topic) => refusedTopic(topic, errorCode)) : [],
   }
 }
 
-function refusedTopic({ name, partitions }: Asked, errorCode: number): Fetched {
+function refusedTopic({ name, partitions }: RequestedTopic, errorCode: number): FetchedTopicOffsets {
   return { name, partitions: partitions.map((partition) => ({ partition, errorCode })) }
 }
 
 interface GroupOffsets {
   readonly errorCode: number
-  readonly topics: readonly Fetched[]
+  readonly topics: readonly FetchedTopicOffsets[]
 }
 
-interface AskedGroup {
+interface RequestedGroup {
   readonly groupId: string
   readonly memberId?: string | null
   readonly memberEpoch?: number
-  readonly topics: readonly Asked[] | null
+  readonly topics: readonly RequestedTopic[] | null
 }
 
-/** By the stored name of the topic, then by partition. */
-type Found = Map<string, Map<number, FoundOffset>>
+/** Offsets by stored topic name, then by partition. */
+type OffsetsByTopic = Map<string, Map<number, FoundOffset>>
 
-/** Reads the offsets of one request from their owners, in slices. */
-class OffsetReading {
+/** Reads the offsets for one OffsetFetch request from the broker groups that have them. */
+class OffsetFetchReader {
   readonly #parts: GatewayParts
   readonly #coordinator: GroupCoordinator
   readonly #caller: KafkaCaller
   readonly #requireStable: boolean
   readonly #slices: WorkSlices
-  /** By owner. A request for many groups waits only once for an owner that is down. */
+  /** The failure of each broker group, so that a request for many consumer groups waits only once for each. */
   readonly #failures = new Map<string, Refusal>()
   #bytes = 0
 
@@ -161,60 +165,64 @@ class OffsetReading {
     this.#slices = new WorkSlices(parts.broker.host.clock, 4096)
   }
 
-  async ofGroup({ groupId, memberEpoch = -1, memberId, topics }: AskedGroup): Promise<GroupOffsets> {
+  async ofGroup({ groupId, memberEpoch = -1, memberId, topics }: RequestedGroup): Promise<GroupOffsets> {
     if (this.#slices.isDue()) await this.#slices.pause()
     const { version } = this.#caller
-    const group = findGroup(this.#caller, groupId, READS)
-    if (typeof group !== 'string') return refused(topics, group.errorCode, version)
-    if (!this.#parts.state.slots.isServed(group)) return refused(topics, ErrorCode.NOT_COORDINATOR, version)
+    const group = findGroup(this.#caller, groupId, READ_ACTIONS)
+    if (typeof group !== 'string') return refusedGroup(topics, group.errorCode, version)
+    if (!this.#parts.state.slots.isServed(group))
+      return refusedGroup(topics, ErrorCode.NOT_COORDINATOR, version)
     const claim = { memberId: memberId ?? '', instanceId: null, generation: memberEpoch }
     const errorCode = ErrorCode[this.#coordinator.checkFetch(group, claim)]
-    if (errorCode !== ErrorCode.NONE) return refused(topics, errorCode, version)
+    if (errorCode !== ErrorCode.NONE) return refusedGroup(topics, errorCode, version)
     try {
-      return { errorCode, topics: await (topics ? this.#named(group, topics) : this.#all(group)) }
+      return {
+        errorCode,
+        topics: await (topics ? this.#readNamedTopics(group, topics) : this.#readAllTopics(group)),
+      }
     } catch (error) {
       if (!(error instanceof Refusal)) throw error
-      return refused(topics, error.code, version)
+      return refusedGroup(topics, error.code, version)
     }
   }
 
-  async #named(group: string, asked: readonly Asked[]): Promise<Fetched[]> {
-    const byOwner = new Map<string, WantedOffsets[]>()
-    const denied = new Set<Asked>()
-    await this.#each(asked, (topic) => {
-      if (!this.#caller.mayUseTopic(topic.name, READS)) denied.add(topic)
+  async #readNamedTopics(group: string, asked: readonly RequestedTopic[]): Promise<FetchedTopicOffsets[]> {
+    const byOwner = new Map<string, RequestedOffsets[]>()
+    const denied = new Set<RequestedTopic>()
+    await this.#mapInSlices(asked, (topic) => {
+      if (!this.#caller.mayUseTopic(topic.name, READ_ACTIONS)) denied.add(topic)
       else
-        for (const [owner, wanted] of this.#split(topic))
+        for (const [owner, wanted] of this.#splitByOwner(topic))
           if (!byOwner.get(owner)?.push(wanted)) byOwner.set(owner, [wanted])
     })
-    const found = await this.#gather(group, byOwner)
-    return this.#each(asked, (topic) =>
+    const found = await this.#readFromOwners(group, byOwner)
+    return this.#mapInSlices(asked, (topic) =>
       denied.has(topic)
         ? refusedTopic(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-        : this.#fetched(topic, found),
+        : this.#topicResultOf(topic, found),
     )
   }
 
-  /** Without retry topics, and without those that the caller may not see. */
-  async #all(group: string): Promise<Fetched[]> {
-    const found = await this.#gather(
+  /** Reads all offsets of a group, except those of retry topics and of topics that the caller may not see. */
+  async #readAllTopics(group: string): Promise<FetchedTopicOffsets[]> {
+    const found = await this.#readFromOwners(
       group,
       new Map(groupsWithPort(this.#parts).map((owner) => [owner, null])),
     )
-    return this.#each(this.#visibleIn(found), (topic) => this.#fetched(topic, found))
+    return this.#mapInSlices(this.#visibleIn(found), (topic) => this.#topicResultOf(topic, found))
   }
 
-  *#visibleIn(found: Found): Generator<Asked> {
+  *#visibleIn(found: OffsetsByTopic): Generator<RequestedTopic> {
     for (const [stored, offsets] of found) {
       const name = kafkaTopicOf(stored)
-      if (name !== undefined && offsets.size > 0 && this.#caller.mayUseTopic(name, READS, true))
+      if (name !== undefined && offsets.size > 0 && this.#caller.mayUseTopic(name, READ_ACTIONS, true))
         yield { name, partitions: [...offsets.keys()].sort((a, b) => a - b) }
     }
   }
 
-  /** By owner. Leaves out the partitions that do not exist. */
-  #split({ name, partitions }: Asked): Map<string, WantedOffsets> {
-    const byOwner = new Map<string, WantedOffsets & { partitions: number[] }>()
+  /** Splits a topic's partitions by owning broker group. Partitions that do not exist are left out. */
+  #splitByOwner({ name, partitions }: RequestedTopic): Map<string, RequestedOffsets> {
+    const byOwner = new Map<string, RequestedOffsets & { partitions: number[] }>()
     const topic = topicForOffsets(this.#parts.broker, storedTopicOf(name) ?? '')
     if (!topic) return byOwner
     for (const partition of new Set(partitions)) {
@@ -226,15 +234,15 @@ class OffsetReading {
     return byOwner
   }
 
-  async #gather(
+  async #readFromOwners(
     group: string,
-    byOwner: ReadonlyMap<string, readonly WantedOffsets[] | null>,
-  ): Promise<Found> {
+    byOwner: ReadonlyMap<string, readonly RequestedOffsets[] | null>,
+  ): Promise<OffsetsByTopic> {
     const answers = await Promise.all(
       Array.from(byOwner, ([owner, topics]) => this.#read(owner, group, topics)),
     )
-    const found: Found = new Map()
-    await this.#each(answers.flat(), ({ partitions, topic }) => {
+    const found: OffsetsByTopic = new Map()
+    await this.#mapInSlices(answers.flat(), ({ partitions, topic }) => {
       const offsets = found.get(topic) ?? new Map<number, FoundOffset>()
       found.set(topic, offsets)
       for (const each of partitions) offsets.set(each.partition, each)
@@ -242,11 +250,11 @@ class OffsetReading {
     return found
   }
 
-  /** An owner that is down must not look like one without offsets: consumers would apply `auto.offset.reset`. */
+  /** Reads from one broker group. A failure must not look like "no offsets", which triggers `auto.offset.reset`. */
   async #read(
     owner: string,
     group: string,
-    topics: readonly WantedOffsets[] | null,
+    topics: readonly RequestedOffsets[] | null,
   ): Promise<readonly FoundOffsets[]> {
     let failure = this.#failures.get(owner)
     try {
@@ -258,7 +266,7 @@ class OffsetReading {
       failure = error
     }
     if (!topics || this.#caller.version < 7 || !isLibrdkafka(this.#caller.connection)) throw failure
-    // only after this code does librdkafka keep asking for the offset of an assigned partition
+    // This is the only code after which librdkafka keeps asking for the offset of an assigned partition.
     const unstable = { ...NO_COMMIT, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
     return topics.map(({ partitions, topic }) => ({
       topic,
@@ -266,7 +274,7 @@ class OffsetReading {
     }))
   }
 
-  #fetched({ name, partitions }: Asked, found: Found): Fetched {
+  #topicResultOf({ name, partitions }: RequestedTopic, found: OffsetsByTopic): FetchedTopicOffsets {
     const offsets = found.get(storedTopicOf(name) ?? '')
     const offsetOf = (partition: number): FetchedOffset => {
       const offset = offsets?.get(partition)
@@ -277,7 +285,7 @@ class OffsetReading {
     return { name, partitions: partitions.map(offsetOf) }
   }
 
-  async #each<Topic extends { readonly partitions: readonly unknown[] }, Result>(
+  async #mapInSlices<Topic extends { readonly partitions: readonly unknown[] }, Result>(
     topics: Iterable<Topic>,
     convert: (topic: Topic) => Result,
   ): Promise<Result[]> {

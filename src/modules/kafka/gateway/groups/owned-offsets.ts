@@ -21,34 +21,34 @@ import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { isVisible } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import type { OwnerLinks } from './owner-links.ts'
-import { defineQuestion, tryAgain } from './owner-questions.ts'
+import { defineOwnerRequest, tryAgain } from './owner-questions.ts'
 
 const commit = { partition: int32, offset: exactInt64, leaderEpoch: int32, metadata: string }
-/** Topics have their stored names. The id tells a topic from a deleted one of that name. */
+/** One offset change, by stored topic name. The topic id distinguishes a deleted topic of the same name. */
 const change = struct({ topic: string, topicId: string, ...commit })
-const wanted = struct({ topic: string, topicId: string, partitions: array(int32) })
-const found = struct({ ...commit, errorCode: int16 })
-const foundTopic = struct({ topic: string, partitions: array(found) })
+const requestedOffsets = struct({ topic: string, topicId: string, partitions: array(int32) })
+const foundOffset = struct({ ...commit, errorCode: int16 })
+const foundTopic = struct({ topic: string, partitions: array(foundOffset) })
 
 export type OffsetChange = ValueOf<typeof change>
-export type WantedOffsets = ValueOf<typeof wanted>
-export type FoundOffset = ValueOf<typeof found>
+export type RequestedOffsets = ValueOf<typeof requestedOffsets>
+export type FoundOffset = ValueOf<typeof foundOffset>
 export type FoundOffsets = ValueOf<typeof foundTopic>
 
-/** As a change, it deletes the offset. */
+/** The value for "no committed offset". Sent as a change, it deletes the offset. */
 export const NO_COMMIT = { offset: -1, leaderEpoch: -1, metadata: '' } as const
 
-/** The answer has an error code for each change. */
-export const CHANGE_OFFSETS = defineQuestion({
+/** The request that changes offsets at their broker group. The response has an error code for each change. */
+export const CHANGE_OFFSETS = defineOwnerRequest({
   name: 'change offsets',
   ask: array(change),
   answer: array(int16),
 })
 
-/** No list of topics means all. The answer leaves out partitions without an offset. */
-export const READ_OFFSETS = defineQuestion({
+/** The request that reads offsets. A null topic list means all; partitions without an offset are omitted. */
+export const READ_OFFSETS = defineOwnerRequest({
   name: 'read offsets',
-  ask: struct({ requireStable: bool, topics: nullable(array(wanted)) }),
+  ask: struct({ requireStable: bool, topics: nullable(array(requestedOffsets)) }),
   answer: array(foundTopic),
 })
 
@@ -58,7 +58,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
     if (changes.some(({ offset }) => offset !== NO_COMMIT.offset)) adoptGroup(parts, group)
     let topic: KafkaTopic | undefined
     return changes.map((each) => {
-      if (topic?.name !== each.topic) topic = meantTopic(parts, each)
+      if (topic?.name !== each.topic) topic = topicWithSameId(parts, each)
       const queue = { topic: each.topic, queueId: topic?.queueOf(each.partition) ?? -1 }
       if (queue.queueId < 0) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (!parts.broker.metadata.hasRoom) return ErrorCode.COORDINATOR_NOT_AVAILABLE
@@ -71,7 +71,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
   owners.serve(READ_OFFSETS, async (group, { requireStable, topics }) => {
     const slices = new WorkSlices(parts.broker.host.clock, 4096)
     const all: FoundOffsets[] = []
-    for (const each of topics ?? committedBy(parts, group)) {
+    for (const each of topics ?? committedPartitionsOf(parts, group)) {
       if (slices.isDue(1 + each.partitions.length)) await slices.pause()
       all.push({ topic: each.topic, partitions: readOffsets(parts, group, each, requireStable) })
     }
@@ -86,7 +86,7 @@ function hasRoom(
   change: OffsetChange,
 ): boolean {
   try {
-    if (change.offset !== NO_COMMIT.offset) broker.offsets.forUse(group, queue.topic)
+    if (change.offset !== NO_COMMIT.offset) broker.offsets.forClientRequest(group, queue.topic)
     state.kafkaOffsets.admit(group, queue, change.metadata)
     return true
   } catch (error) {
@@ -95,41 +95,41 @@ function hasRoom(
   }
 }
 
-/** @throws Refusal if RocketMQ consumers use a group at this broker. They need not know its coordinator */
+/** @throws Refusal if RocketMQ consumers use the group at this broker, which its coordinator may not know */
 export function refuseRocketMqGroup({ broker }: GatewayParts, group: string): void {
   if (broker.clients.consumerGroup(group)?.isManaged === false)
     throw new Refusal(ErrorCode.UNKNOWN_MEMBER_ID, `group ${group} has RocketMQ members`)
 }
 
 /**
- * Makes a group known at this broker as one of Kafka clients.
+ * Registers a consumer group at this broker as a Kafka group.
  * @throws MqError groupNotExist if clients may not create it
  */
 export function adoptGroup({ broker, state }: GatewayParts, group: string): void {
-  if (state.kafkaGroups.knows(group) && broker.groups.get(group)) return
-  // mqadmin finds the brokers of a group by this topic
-  ensureRetryTopic(broker.topics, broker.groups.forUse(group, { expires: true }))
+  if (state.kafkaGroups.hasEntry(group) && broker.groups.get(group)) return
+  // RocketMQ's mqadmin finds the brokers of a group through the group's retry topic.
+  ensureRetryTopic(broker.topics, broker.groups.getOrCreate(group, { expires: true }))
   state.kafkaGroups.adopt(group)
 }
 
 /**
- * Like `topicOf`. Consumers of a topic that seems to have no offsets would apply `auto.offset.reset`.
- * @throws Refusal if it may be in a page of the catalogue that has not arrived
+ * Like `topicOf`, but never wrongly finds nothing, which would make consumers apply `auto.offset.reset`.
+ * @throws Refusal if the topic may be in a catalogue page that has not arrived
  */
 export function topicForOffsets(broker: GatewayParts['broker'], stored: string): KafkaTopic | undefined {
   const topic = topicOf(broker, stored)
-  if (topic || broker.catalogue.table.log.isWhole) return topic
+  if (topic || broker.catalogue.table.log.isConsistent) return topic
   throw tryAgain(`${broker.catalogue.group} is still copying the catalogue`)
 }
 
 function readOffsets(
   parts: GatewayParts,
   group: string,
-  wanted: WantedOffsets,
+  wanted: RequestedOffsets,
   requireStable: boolean,
 ): FoundOffset[] {
   const { kafkaOffsets, producerTransactions } = parts.state
-  const topic = meantTopic(parts, wanted)
+  const topic = topicWithSameId(parts, wanted)
   return wanted.partitions.flatMap((partition): FoundOffset | [] => {
     const queue = { topic: wanted.topic, queueId: topic?.queueOf(partition) ?? -1 }
     if (queue.queueId < 0) return []
@@ -142,7 +142,7 @@ function readOffsets(
   })
 }
 
-function* committedBy({ broker }: GatewayParts, group: string): Generator<WantedOffsets> {
+function* committedPartitionsOf({ broker }: GatewayParts, group: string): Generator<RequestedOffsets> {
   for (const name of broker.offsets.topicsOf(group)) {
     const [topic, state] = [topicForOffsets(broker, name), broker.offsets.find(group, name)]
     if (!topic?.local || !state || !isVisible(topic.local)) continue
@@ -155,7 +155,7 @@ function* committedBy({ broker }: GatewayParts, group: string): Generator<Wanted
   }
 }
 
-function meantTopic(
+function topicWithSameId(
   { broker }: GatewayParts,
   meant: { topic: string; topicId: string },
 ): KafkaTopic | undefined {

@@ -6,36 +6,36 @@ import {
   BATCH_BYTES_MAX,
   BATCH_MS_MAX,
   NO_GROUP,
-  type Outcome,
   OWNER_BATCH,
-  type SentQuestion,
+  type OwnerOutcome,
+  type OwnerRequest,
   tooLarge,
   tryAgain,
 } from './owner-questions.ts'
 
-/** The owner handles a batch in one turn. A larger question is sent alone. */
-const QUESTIONS_MAX = 256
+/** Maximum requests per batch, which the receiver handles in one turn. A larger request is sent alone. */
+const REQUESTS_MAX = 256
 const SHARED_BYTES_MAX = 256 * 1024
 
-/** A ticket can be refused after a start, and once more if a late batch has used the next one. */
+/** Attempts per batch. Its ticket can be stale after a start, and again if a late batch used the next one. */
 const ATTEMPTS_MAX = 3
 
-interface Waiting extends SentQuestion {
+interface QueuedRequest extends OwnerRequest {
   resolve(answer: Buffer): void
   reject(error: Refusal): void
 }
 
-/** Sends questions to one other broker group, one batch at a time. */
+/** Sends a coordinator's requests to one other broker group, one batch at a time. */
 export class OwnerLink {
   readonly #parts: GatewayParts
   readonly #owner: string
   readonly #onLoss: (owner: string) => void
-  readonly #waiting: Waiting[] = []
+  readonly #waiting: QueuedRequest[] = []
   #ticket = ''
   #lossEpoch = 0
-  /** Why the last batch has failed. It is logged once. */
+  /** Why the last batch failed. Each new reason is logged once. */
   #failure: string | undefined
-  /** When the batch that is under way has begun. */
+  /** When the batch in flight was sent. */
   #beganMs: number | undefined
   #isStopped = false
 
@@ -45,13 +45,13 @@ export class OwnerLink {
     this.#onLoss = onLoss
   }
 
-  /** For how long it has waited for a response. */
+  /** How long the batch in flight has waited for its response; 0 if there is none. */
   get waitedMs(): number {
     return this.#beganMs === undefined ? 0 : this.#parts.broker.host.clock.monoMs() - this.#beganMs
   }
 
-  /** @throws Refusal */
-  send(question: SentQuestion): Promise<Buffer> {
+  /** Queues a request, and resolves with its encoded response. @throws Refusal */
+  send(question: OwnerRequest): Promise<Buffer> {
     if (question.body.length > BATCH_BYTES_MAX) return Promise.reject(tooLarge())
     return new Promise((resolve, reject) => {
       this.#waiting.push({ ...question, resolve, reject })
@@ -82,21 +82,21 @@ export class OwnerLink {
     this.#beganMs = undefined
   }
 
-  #nextBatch(): Waiting[] {
+  #nextBatch(): QueuedRequest[] {
     let [count, bytes] = [0, 0]
     for (const { body } of this.#waiting) {
       bytes += body.length
-      if (count === QUESTIONS_MAX || (count > 0 && bytes > SHARED_BYTES_MAX)) break
+      if (count === REQUESTS_MAX || (count > 0 && bytes > SHARED_BYTES_MAX)) break
       count++
     }
     return this.#waiting.splice(0, count)
   }
 
-  async #deliver(batch: readonly Waiting[]): Promise<void> {
+  async #deliver(batch: readonly QueuedRequest[]): Promise<void> {
     const { state } = this.#parts
     let questions = batch
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      questions = questions.filter((each) => this.#keeps(each))
+      questions = questions.filter((each) => this.#checkStillCoordinator(each))
       if (questions.length === 0) return
       const call = { from: state.peers.own, ticket: this.#ticket, lossEpoch: this.#lossEpoch, questions }
       const { lossEpoch, outcomes, ticket } = await state.peers.call(
@@ -107,11 +107,11 @@ export class OwnerLink {
       )
       if (outcomes) {
         this.#ticket = ticket
-        for (const [at, each] of questions.entries()) settle(each, outcomes[at])
+        for (const [at, each] of questions.entries()) settleRequest(each, outcomes[at])
         return
       }
       if (lossEpoch > 0) this.#handleLoss()
-      // a deposed leader must not take the ticket of its successor
+      // Confirm the leadership first: a deposed leader must not take its successor's ticket.
       await state.peers.confirmLeadership(BATCH_MS_MAX)
       this.#ticket = ticket
       if (lossEpoch === 0) continue
@@ -121,7 +121,7 @@ export class OwnerLink {
     throw tryAgain(`another broker calls it as the leader of ${state.peers.own}`)
   }
 
-  /** Members whose slot is moving or loading cannot be removed, so the loss stays unhandled until that has ended. */
+  /** Evicts members after the owner lost log records. Throws while a group with members changes its coordinator. */
   #handleLoss(): void {
     const { kafkaGroups, slots } = this.#parts.state
     for (const [name, { members }] of kafkaGroups.table.all)
@@ -130,15 +130,15 @@ export class OwnerLink {
     this.#onLoss(this.#owner)
   }
 
-  /** Rejects a question whose consumer group this broker no longer coordinates. */
-  #keeps({ group, reject }: Waiting): boolean {
+  /** Whether this broker still coordinates the request's consumer group. If not, the request is rejected. */
+  #checkStillCoordinator({ group, reject }: QueuedRequest): boolean {
     if (!this.#isStopped && (group === NO_GROUP || this.#parts.state.slots.isServed(group))) return true
     reject(new Refusal(ErrorCode.NOT_COORDINATOR, 'this broker is no longer the coordinator'))
     return false
   }
 }
 
-function settle({ reject, resolve }: Waiting, outcome: Outcome | undefined): void {
+function settleRequest({ reject, resolve }: QueuedRequest, outcome: OwnerOutcome | undefined): void {
   if (!outcome) reject(tryAgain('the response of another broker is incomplete'))
   else if (outcome.errorCode === ErrorCode.NONE) resolve(outcome.body)
   else reject(new Refusal(outcome.errorCode, outcome.body.toString()))

@@ -1,13 +1,13 @@
 import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { OwnerLink } from './owner-link.ts'
-import { OWNER_BATCH, type Question } from './owner-questions.ts'
-import { type Answerer, OwnerService } from './owner-service.ts'
+import { OWNER_BATCH, type OwnerRequestType } from './owner-questions.ts'
+import { type OwnerRequestHandler, OwnerService } from './owner-service.ts'
 
-/** How long `askRunning` waits for a broker group. */
-const BRIEF_MS = 1000
+/** How long `askRunning` waits for another broker group's response. */
+const ASK_RUNNING_TIMEOUT_MS = 1000
 
-/** Continues at once if a value is no promise. */
+/** Like `then`, but calls `next` synchronously if the value is not a promise. */
 export function andThen<Value, Result>(
   value: Value | Promise<Value>,
   next: (value: Value) => Result | Promise<Result>,
@@ -16,9 +16,9 @@ export function andThen<Value, Result>(
 }
 
 /**
- * Connects the coordinator of consumer groups with the owners: the broker groups that have their partitions and offsets.
- * An owner begins the questions about a consumer group in the order in which they were asked, or never. So a commit
- * that is asked in the turn of its membership check cannot follow a read or commit of a later generation.
+ * Connects a consumer group coordinator with the owners: the broker groups that have the partitions and offsets. An
+ * owner starts the requests about one consumer group in sending order, or never. So a commit sent in the turn of its
+ * membership check cannot be applied after a read or commit of a later generation.
  */
 export class OwnerLinks {
   readonly #parts: GatewayParts
@@ -27,7 +27,7 @@ export class OwnerLinks {
   readonly #onLoss: (owner: string) => void
   readonly #stopServing: () => void
 
-  /** @param onLoss must remove the members that may have read at an owner whose log has lost its end */
+  /** @param onLoss must evict the members that may have read from a broker group whose log lost its end */
   constructor(parts: GatewayParts, onLoss: (owner: string) => void) {
     this.#parts = parts
     this.#onLoss = onLoss
@@ -43,18 +43,21 @@ export class OwnerLinks {
     return groups.filter((each) => each !== own)
   }
 
-  /** The next batch of a coordinator waits for the answer. */
-  serve<Ask, Answer>(question: Question<Ask, Answer>, answer: Answerer<Ask, Answer>): void {
+  /** Registers the handler for a request type. A coordinator's next batch waits for the handler's result. */
+  serve<Ask, Answer>(
+    question: OwnerRequestType<Ask, Answer>,
+    answer: OwnerRequestHandler<Ask, Answer>,
+  ): void {
     this.#service.serve(question, answer)
   }
 
   /**
-   * The own broker group is called directly.
-   * @throws Refusal. The owner may have acted all the same
+   * Sends a request to one broker group. This broker's own group is called directly.
+   * @throws Refusal. The receiver may have acted all the same
    */
   ask<Ask, Answer>(
     owner: string,
-    question: Question<Ask, Answer>,
+    question: OwnerRequestType<Ask, Answer>,
     group: string,
     ask: Ask,
   ): Answer | Promise<Answer> {
@@ -77,7 +80,7 @@ export class OwnerLinks {
    * @returns in the order of `asks`
    */
   askEach<Ask, Answer>(
-    question: Question<Ask, Answer>,
+    question: OwnerRequestType<Ask, Answer>,
     group: string,
     asks: ReadonlyMap<string, Ask>,
   ): Answer[] | Promise<Answer[]> {
@@ -87,18 +90,27 @@ export class OwnerLinks {
     return Promise.all(Array.from(asks, async ([owner, ask]) => this.ask(owner, question, group, ask)))
   }
 
-  /** Like `askEach`, for all of `others`. */
-  async askOthers<Ask, Answer>(question: Question<Ask, Answer>, group: string, ask: Ask): Promise<Answer[]> {
+  /** Like `askEach`, with the same request for all other broker groups. */
+  async askOthers<Ask, Answer>(
+    question: OwnerRequestType<Ask, Answer>,
+    group: string,
+    ask: Ask,
+  ): Promise<Answer[]> {
     return this.askEach(question, group, new Map(this.others.map((owner) => [owner, ask])))
   }
 
   /** Asks the other broker groups, and leaves out those that fail or are slow. Their links log why. */
-  async askRunning<Ask, Answer>(question: Question<Ask, Answer>, group: string, ask: Ask): Promise<Answer[]> {
+  async askRunning<Ask, Answer>(
+    question: OwnerRequestType<Ask, Answer>,
+    group: string,
+    ask: Ask,
+  ): Promise<Answer[]> {
     const answers: Answer[] = []
     const asked = this.others
-      .filter((owner) => (this.#links.get(owner)?.waitedMs ?? 0) < BRIEF_MS)
+      .filter((owner) => (this.#links.get(owner)?.waitedMs ?? 0) < ASK_RUNNING_TIMEOUT_MS)
       .map(async (owner) => answers.push(await this.ask(owner, question, group, ask)))
-    if (asked.length > 0) await this.#parts.broker.scope.sleep(BRIEF_MS, Promise.allSettled(asked))
+    if (asked.length > 0)
+      await this.#parts.broker.scope.sleep(ASK_RUNNING_TIMEOUT_MS, Promise.allSettled(asked))
     return [...answers]
   }
 

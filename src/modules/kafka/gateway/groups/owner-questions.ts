@@ -1,4 +1,4 @@
-// What the coordinator of a consumer group sends to the owners of its partitions, in Kafka's flexible encoding.
+// The requests from a consumer group's coordinator to the broker groups that own its partitions.
 
 import { MqError } from '../../../../base/errors.ts'
 import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
@@ -19,45 +19,47 @@ import {
 } from '../codec/schema.ts'
 import { Refusal } from '../refusal.ts'
 
-/** A kind of request to an owner. A change of its layout needs a new name. */
-export interface Question<Ask, Answer> {
+/** A request type from a coordinator to a partition owner. A change of its layout needs a new name. */
+export interface OwnerRequestType<Ask, Answer> {
   readonly name: string
   readonly ask: Type<Ask>
   readonly answer: Type<Answer>
-  /** Whether the answer need not wait for the owner's Raft group. Default: false. */
+  /** Whether the response need not wait for a commit in the receiver's Raft group. Default: false. */
   readonly isSoft?: boolean
 }
 
-/** Infers the types of a question. */
-export function defineQuestion<Ask, Answer>(question: Question<Ask, Answer>): Question<Ask, Answer> {
+/** Defines a request type, and infers its TypeScript types from its schemas. */
+export function defineOwnerRequest<Ask, Answer>(
+  question: OwnerRequestType<Ask, Answer>,
+): OwnerRequestType<Ask, Answer> {
   return question
 }
 
-export const NOTHING = struct({})
+export const EMPTY_BODY = struct({})
 
-/** Stands for the consumer group in a question that is about none. */
+/** The placeholder group name in a request that is not about one consumer group. */
 export const NO_GROUP = ''
 
-/** A commit holds up the heartbeats on its connection, so this is well below usual sessions. */
+/** Timeout of a batch. It is well below session timeouts, because a commit blocks its connection's heartbeats. */
 export const BATCH_MS_MAX = 3000
 
-/** For the questions of a batch, and again for their answers. Each must fit into one frame. */
+/** Size limit for a batch's requests, and separately for its responses. Each side must fit into one frame. */
 export const BATCH_BYTES_MAX = 12 * 1024 * 1024
 
-const sent = struct({ name: string, group: string, slotEpoch: int64, body: bytes })
-/** The body of an error is its text. */
+const ownerRequest = struct({ name: string, group: string, slotEpoch: int64, body: bytes })
+/** The result of one request. For an error, `body` is the error text. */
 const outcome = struct({ errorCode: int16, body: bytes })
-/** `lossEpoch`: the owner's last loss of records after which the coordinator has removed the members. */
-const batch = struct({ from: string, ticket: string, lossEpoch: int32, questions: array(sent) })
-/** Without `outcomes`, nothing was done. `lossEpoch` is 0, or a loss that the coordinator must handle first. */
+/** A request batch. `lossEpoch` is the receiver's last data loss for which the coordinator evicted members. */
+const batch = struct({ from: string, ticket: string, lossEpoch: int32, questions: array(ownerRequest) })
+/** A batch response. Null `outcomes`: nothing ran. A non-zero `lossEpoch` is a data loss to be handled first. */
 const reply = struct({ ticket: string, lossEpoch: int32, outcomes: nullable(array(outcome)) })
 
-export type SentQuestion = ValueOf<typeof sent>
-export type Outcome = ValueOf<typeof outcome>
-export type Batch = ValueOf<typeof batch>
-export type Reply = ValueOf<typeof reply>
+export type OwnerRequest = ValueOf<typeof ownerRequest>
+export type OwnerOutcome = ValueOf<typeof outcome>
+export type OwnerBatch = ValueOf<typeof batch>
+export type OwnerBatchReply = ValueOf<typeof reply>
 
-export const OWNER_BATCH: PeerCall<Batch, Reply> = {
+export const OWNER_BATCH: PeerCall<OwnerBatch, OwnerBatchReply> = {
   code: CallCode.OWNER_BATCH,
   encode: (call) => ({ body: encodeValue(batch, call) }),
   decode: ({ body }) => decodeValue(batch, body),
@@ -68,7 +70,7 @@ export const OWNER_BATCH: PeerCall<Batch, Reply> = {
   },
 }
 
-/** Clients repeat the call, and keep their coordinator. */
+/** A Refusal after which clients retry the call at the same coordinator. */
 export function tryAgain(reason: string): Refusal {
   return new Refusal(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, reason)
 }

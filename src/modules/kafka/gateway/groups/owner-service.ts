@@ -7,48 +7,63 @@ import { errorFieldsOf, Refusal } from '../refusal.ts'
 import {
   BATCH_BYTES_MAX,
   BATCH_MS_MAX,
-  type Batch,
   NO_GROUP,
-  type Outcome,
-  type Question,
-  type Reply,
-  type SentQuestion,
+  type OwnerBatch,
+  type OwnerBatchReply,
+  type OwnerOutcome,
+  type OwnerRequest,
+  type OwnerRequestType,
   tooLarge,
   tryAgain,
 } from './owner-questions.ts'
 
-/** @param from the broker group of the coordinator */
-export type Answerer<Ask, Answer> = (group: string, ask: Ask, from: string) => Answer | Promise<Answer>
+/** Handles one request type. @param from the broker group of the requesting coordinator */
+export type OwnerRequestHandler<Ask, Answer> = (
+  group: string,
+  ask: Ask,
+  from: string,
+) => Answer | Promise<Answer>
 
-interface Served<Ask, Answer> {
-  readonly question: Question<Ask, Answer>
+interface RegisteredHandler<Ask, Answer> {
+  readonly question: OwnerRequestType<Ask, Answer>
   answer(group: string, ask: Ask, from: string): Answer | Promise<Answer>
 }
 
-/** Answers the questions of coordinators. Each batch uses up a ticket, so one that another has overtaken does nothing. */
+/** Serves coordinators' request batches. Each uses up a one-time ticket, so an overtaken batch does nothing. */
 export class OwnerService {
   readonly #parts: GatewayParts
-  readonly #served = new Map<string, Served<unknown, unknown>>()
-  /** By coordinator. The random prefix invalidates the tickets of earlier leaders. */
+  readonly #handlers = new Map<string, RegisteredHandler<unknown, unknown>>()
+  /** The next ticket of each coordinator. The random prefix invalidates the tickets of earlier leaders. */
   readonly #tickets = new Map<string, { readonly prefix: string; count: number }>()
-  /** By slot. A new coordinator can call before the catalogue shows it here. */
+  /** The highest epoch seen per slot. A new coordinator can call before this broker's catalogue shows it. */
   readonly #slotEpochs = new Map<number, number>()
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
   }
 
-  serve<Ask, Answer>(question: Question<Ask, Answer>, answer: Answerer<Ask, Answer>): void {
-    const served: Served<Ask, Answer> = { question, answer }
-    this.#served.set(question.name, served)
+  serve<Ask, Answer>(
+    question: OwnerRequestType<Ask, Answer>,
+    answer: OwnerRequestHandler<Ask, Answer>,
+  ): void {
+    const served: RegisteredHandler<Ask, Answer> = { question, answer }
+    this.#handlers.set(question.name, served)
   }
 
-  /** Answers the coordinator of this broker. */
-  answer<Ask, Answer>({ name }: Question<Ask, Answer>, group: string, ask: Ask): Answer | Promise<Answer> {
-    return (this.#find(name) as Served<Ask, Answer>).answer(group, ask, this.#parts.state.peers.own)
+  /** Handles a request of this broker's own coordinator, without the network. */
+  answer<Ask, Answer>(
+    { name }: OwnerRequestType<Ask, Answer>,
+    group: string,
+    ask: Ask,
+  ): Answer | Promise<Answer> {
+    return (this.#find(name) as RegisteredHandler<Ask, Answer>).answer(
+      group,
+      ask,
+      this.#parts.state.peers.own,
+    )
   }
 
-  async handle(batch: Batch): Promise<Reply> {
+  async handle(batch: OwnerBatch): Promise<OwnerBatchReply> {
     const { broker, state } = this.#parts
     const { from, questions } = batch
     const next = this.#tickets.get(from) ?? { prefix: broker.host.random.bytes(8).toString('hex'), count: 0 }
@@ -59,12 +74,12 @@ export class OwnerService {
     const ticket = next.prefix + ++next.count
     const room = { bytes: BATCH_BYTES_MAX }
     const outcomes = await Promise.all(questions.map((each) => this.#outcomeOf(each, from, room)))
-    if (questions.some(({ name }) => !this.#served.get(name)?.question.isSoft))
+    if (questions.some(({ name }) => !this.#handlers.get(name)?.question.isSoft))
       await state.peers.confirmLeadership(BATCH_MS_MAX)
     return { ticket, lossEpoch, outcomes }
   }
 
-  async #outcomeOf(sent: SentQuestion, from: string, room: { bytes: number }): Promise<Outcome> {
+  async #outcomeOf(sent: OwnerRequest, from: string, room: { bytes: number }): Promise<OwnerOutcome> {
     try {
       const { answer, question } = this.#find(sent.name)
       if (sent.group !== NO_GROUP) this.#refuseFormerCoordinator(sent)
@@ -84,7 +99,7 @@ export class OwnerService {
     }
   }
 
-  #refuseFormerCoordinator({ group, slotEpoch }: SentQuestion): void {
+  #refuseFormerCoordinator({ group, slotEpoch }: OwnerRequest): void {
     const { slots } = this.#parts.state
     const slot = slots.slotOf(group)
     if (!slots.isCurrent(group, slotEpoch) || slotEpoch < (this.#slotEpochs.get(slot) ?? 0))
@@ -92,8 +107,8 @@ export class OwnerService {
     this.#slotEpochs.set(slot, slotEpoch)
   }
 
-  #find(name: string): Served<unknown, unknown> {
-    const served = this.#served.get(name)
+  #find(name: string): RegisteredHandler<unknown, unknown> {
+    const served = this.#handlers.get(name)
     if (served) return served
     throw new MqError('notSupported', `${this.#parts.state.peers.own} does not know the request ${name}`)
   }

@@ -1,31 +1,31 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import type { GroupMember } from './coordinated-group.ts'
-import { warnOfLeftMessages } from './left-messages.ts'
+import { warnOfRocketMqOnlyMessages } from './left-messages.ts'
 import { ListedMembers, type MemberParts } from './listed-members.ts'
-import { NOTE_MEMBERS, type Notice, RENEW_MEMBERS, RENEWAL_MS } from './member-notices.ts'
+import { type MemberListUpdate, RENEW_MEMBERS, RENEWAL_MS, REPLACE_MEMBERS } from './member-notices.ts'
 import { adoptGroup } from './owned-offsets.ts'
 import type { OwnerLinks } from './owner-links.ts'
 
-/** A notice outlasts its last renewal by the longest session of its members, but at least by this. */
+/** A remote member list is kept for its longest session timeout after its last renewal, but at least this long. */
 const KEPT_MS_MIN = 10_000
 
 const SKIPS_MAX = 29
 
 interface RemoteGroup {
-  readonly notice: Notice
-  /** Includes the renewals that the coordinator may leave out. */
+  readonly notice: MemberListUpdate
+  /** Time of the last renewal, plus the renewals that the coordinator may skip. */
   renewedMs: number
-  /** The revision of the catalogue when the notice was applied. */
+  /** The catalogue revision at which the member list was last applied. */
   revision: number
   readonly listed: ListedMembers
-  /** By id. Empty while RocketMQ consumers have the group here. */
+  /** The members by id. Empty while RocketMQ consumers use the group at this broker. */
   readonly members: Map<string, { -readonly [Field in keyof GroupMember]: GroupMember[Field] }>
 }
 
 /**
- * Lists the members that other coordinators have, as if they had joined here. So this broker refuses RocketMQ
- * consumers and resets for their groups, and has them in its reports.
+ * Lists the members of other coordinators as if they had joined here. So this broker refuses RocketMQ consumers and
+ * offset resets for their groups, and shows the members in its reports.
  */
 export class RemoteMembers {
   readonly #parts: MemberParts
@@ -34,19 +34,19 @@ export class RemoteMembers {
 
   constructor(parts: MemberParts, owners: OwnerLinks) {
     this.#parts = parts
-    owners.serve(NOTE_MEMBERS, (name, notice) => {
+    owners.serve(REPLACE_MEMBERS, (name, notice) => {
       if (notice.members.length === 0) this.drop(name)
-      else if (!parts.state.slots.isServed(name)) this.#apply(name, this.#keep(name, notice))
+      else if (!parts.state.slots.isServed(name)) this.#apply(name, this.#rememberGroup(name, notice))
       return {}
     })
     owners.serve(RENEW_MEMBERS, (_, lease) => this.#renew(lease))
   }
 
-  /** Lets the claims expire that `#storeClaim` has left before this start. */
+  /** Starts the expiry of the has-members flags that `#storeClaim` stored before this broker started. */
   start(): void {
     for (const [name, { members, sessionMs }] of this.#parts.state.kafkaGroups.table.all)
       if (sessionMs > 0 && members === '' && !this.#groups.has(name))
-        this.#keep(name, { lease: '', sessionMs, members: [] })
+        this.#rememberGroup(name, { lease: '', sessionMs, members: [] })
   }
 
   memberOf(name: string, id: string): GroupMember | undefined {
@@ -58,7 +58,7 @@ export class RemoteMembers {
     if (this.#groups.delete(name)) this.#storeClaim(name, 0)
   }
 
-  /** Called when this broker may have become the coordinator of more groups. */
+  /** Drops the remote members of the groups that this broker now coordinates itself. */
   dropServed(): void {
     for (const name of this.#groups.keys()) if (this.#parts.state.slots.isServed(name)) this.drop(name)
   }
@@ -69,7 +69,7 @@ export class RemoteMembers {
     this.#groups.clear()
   }
 
-  #keep(name: string, notice: Notice): RemoteGroup {
+  #rememberGroup(name: string, notice: MemberListUpdate): RemoteGroup {
     const { catalogue, host } = this.#parts.broker
     const known = this.#groups.get(name) ?? {
       listed: new ListedMembers(this.#parts, name),
@@ -77,14 +77,14 @@ export class RemoteMembers {
     }
     const group = { ...known, notice, renewedMs: host.clock.monoMs(), revision: catalogue.applied }
     this.#groups.set(name, group)
-    this.#watch()
+    this.#armExpiryTimer()
     return group
   }
 
   #apply(name: string, { listed, members, notice }: RemoteGroup): void {
     const { clients } = this.#parts.broker
     if (members.size === 0 && clients.consumerGroup(name)) return
-    if (members.size === 0) warnOfLeftMessages(this.#parts, name)
+    if (members.size === 0) warnOfRocketMqOnlyMessages(this.#parts, name)
     const next = new Map(notice.members.map((member) => [member.id, member]))
     for (const [id, member] of members) if (!next.has(id) && members.delete(id)) listed.remove(member)
     for (const { declared, id } of notice.members) {
@@ -98,7 +98,7 @@ export class RemoteMembers {
     this.#storeClaim(name, notice.sessionMs)
   }
 
-  #hasTopicOf({ members }: Notice): boolean {
+  #hasTopicOf({ members }: MemberListUpdate): boolean {
     const { topics } = this.#parts.broker
     return members.some(({ declared }) => declared.topics.some((topic) => topics.get(topic)))
   }
@@ -112,11 +112,11 @@ export class RemoteMembers {
     }
   }
 
-  /** After a start, the group then counts as one with members until its coordinator calls, or for one session. */
+  /** Stores that a group has remote members. After a restart, that holds until an update, or for one session. */
   #storeClaim(name: string, sessionMs: number): void {
     const { table } = this.#parts.state.kafkaGroups
     const stored = table.get(name)
-    // an entry with members belongs to a slot that moves
+    // Do not touch an entry with stored members: it belongs to a slot that is moving.
     if (stored?.members === '' && stored.sessionMs !== sessionMs) table.set(name, { ...stored, sessionMs })
   }
 
@@ -126,29 +126,29 @@ export class RemoteMembers {
     const isOwner = leased.some(
       ([, { listed, notice }]) => listed.lacksPartitions || this.#hasTopicOf(notice),
     )
-    // all others only keep the claim, so together they get about one renewal per round
+    // Broker groups without the subscribed topics skip renewals, so together they get about one per round.
     const skips = isOwner ? 0 : Math.min(Math.max(this.#parts.state.peers.groups.length - 2, 0), SKIPS_MAX)
     const answer = { count: leased.length, contested: [] as string[], skips }
     for (const [name, group] of leased) {
       const { listed, members, revision } = group
       group.renewedMs = host.clock.monoMs() + skips * RENEWAL_MS
       group.revision = catalogue.applied
-      // a notice can be ahead of the topics here
+      // Apply the list again, because it can name topics that this broker did not know yet.
       if (members.size === 0 || (listed.lacksPartitions && revision !== catalogue.applied))
         this.#apply(name, group)
       if (members.size === 0) answer.contested.push(name)
-      for (const member of members.values()) listed.heard(member)
+      for (const member of members.values()) listed.recordHeartbeat(member)
     }
     return answer
   }
 
-  #watch(): void {
+  #armExpiryTimer(): void {
     const { clock } = this.#parts.broker.host
     this.#timer ??= clock.after(RENEWAL_MS, () => {
       this.#timer = undefined
       for (const [name, { notice, renewedMs }] of this.#groups)
         if (clock.monoMs() - renewedMs > Math.max(notice.sessionMs, KEPT_MS_MIN)) this.drop(name)
-      if (this.#groups.size > 0) this.#watch()
+      if (this.#groups.size > 0) this.#armExpiryTimer()
     })
   }
 }

@@ -64,7 +64,7 @@ class Stage {
   }
 
   get isClaimed(): boolean {
-    return this.owner.broker.claims.holderOf(this.groupId) !== undefined
+    return this.owner.broker.claims.owningProtocolOf(this.groupId) !== undefined
   }
 
   /** The broker groups that have anything of the group. */
@@ -354,7 +354,8 @@ describe('members at another coordinator', () => {
     }
     assert.equal(await stage.delete(), ErrorCode.NON_EMPTY_GROUP)
     await stage.leave()
-    for (const name of NAMES) assert.equal(cluster.at(name).test.broker.claims.holderOf(groupId), undefined)
+    for (const name of NAMES)
+      assert.equal(cluster.at(name).test.broker.claims.owningProtocolOf(groupId), undefined)
   })
 
   it('have their group also at a broker group that is added, and has none of their topics [sweep]', async (t) => {

@@ -2,10 +2,10 @@ import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import { array, bytes, int32, nullable, string, struct } from '../codec/schema.ts'
 import { subscribedTopics } from './consumer-protocol.ts'
-import type { SettledGroup } from './group-requests.ts'
+import type { ClassicGroupSnapshot } from './group-requests.ts'
 import type { StoredMembers } from './live-group.ts'
 
-/** The layout of `StoredKafkaGroup.members`, in Kafka's flexible encoding. It is part of the store's format. */
+/** The schema of `StoredKafkaGroup.members` for a classic group. It is part of the store format. */
 const layout = struct({
   protocol: nullable(string),
   leaderId: string,
@@ -24,7 +24,7 @@ const layout = struct({
   ),
 })
 
-export function storedFormOf(group: SettledGroup): StoredMembers {
+export function storedFormOf(group: ClassicGroupSnapshot): StoredMembers {
   const { generation, leaderId, protocol, protocolType } = group
   const members = group.members.map(({ assignment, declared, id }) => ({ ...declared, id, assignment }))
   const sessionMs = members.reduce((longest, each) => Math.max(longest, each.sessionTimeoutMs), 0)
@@ -34,7 +34,11 @@ export function storedFormOf(group: SettledGroup): StoredMembers {
 }
 
 /** @throws MqError badBody */
-export function settledGroupOf({ generation, members: text, protocolType }: StoredKafkaGroup): SettledGroup {
+export function decodeClassicGroup({
+  generation,
+  members: text,
+  protocolType,
+}: StoredKafkaGroup): ClassicGroupSnapshot {
   const { leaderId, members, protocol } =
     text === '' ? layout.fallback : decodeValue(layout, Buffer.from(text, 'base64'))
   return {

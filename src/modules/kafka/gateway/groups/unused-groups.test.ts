@@ -48,8 +48,8 @@ describe('an unused group', () => {
     })
     kafka.test.topic('T')
     for (const group of ['a', 'b']) assert.equal(await commit(kafka, group), ErrorCode.NONE)
-    kafka.test.broker.groups.forUse('first')
-    assert.throws(() => kafka.test.broker.groups.forUse('second'), /autoCreatedGroupsMax/)
+    kafka.test.broker.groups.getOrCreate('first')
+    assert.throws(() => kafka.test.broker.groups.getOrCreate('second'), /autoCreatedGroupsMax/)
     assert.equal(await commit(kafka, 'c'), ErrorCode.NONE)
   })
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Timer } from '../../../../base/host.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import { dlqTopicOf } from '../../../../protocol/model/names.ts'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
 import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
@@ -9,31 +9,31 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, string, struct, type ValueOf } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { countLeftMessages } from './left-messages.ts'
+import { countRocketMqOnlyMessages } from './left-messages.ts'
 import type { OwnerLinks } from './owner-links.ts'
-import { defineQuestion } from './owner-questions.ts'
+import { defineOwnerRequest } from './owner-questions.ts'
 
 /** Kafka's offsets.retention.check.interval.ms. */
 export const UNUSED_CHECK_MS = 600_000
 
-/** A broker's downtime counts as idle time, so consumers get this long to return. */
+/** No group expires this soon after a start: downtime counts as idle time, and consumers need time to return. */
 const GRACE_MS = 3_600_000
 
-/** What one broker group knows. `digest` is that of its offsets, and empty without any. */
+/** A consumer group's usage at one broker group. `digest` hashes its offsets, and is empty without any. */
 const usage = struct({ isUsed: bool, digest: string, mayExpire: bool })
 
 type Usage = ValueOf<typeof usage>
 
-/** `mayExpire` reads queues, so it is false unless the caller asks with true. */
-const GET_USAGE = defineQuestion({ name: 'get usage', ask: bool, answer: usage, isSoft: true })
+/** Asks a broker group for a group's usage. `mayExpire` reads queues, so it is computed only if asked with true. */
+const GET_USAGE = defineOwnerRequest({ name: 'get usage', ask: bool, answer: usage, isSoft: true })
 
-/** Deletes a group if it is still unused, and has one of these digests. The answer is whether it did. */
-const EXPIRE_GROUP = defineQuestion({ name: 'expire group', ask: array(string), answer: bool })
+/** Deletes a group if it is still unused and its offsets match one of the digests. Responds whether it did. */
+const EXPIRE_GROUP = defineOwnerRequest({ name: 'expire group', ask: array(string), answer: bool })
 
 /**
- * Deletes unused groups, as Kafka does: after `kafkaGroupRetentionMs`, or at the next check if their members have
- * created and left them without an offset. Console consumers make such a group at each start.
- * The coordinator decides, and only while all broker groups respond.
+ * Deletes unused consumer groups, as Kafka does: after `kafkaGroupRetentionMs`, or at the next check if members created
+ * the group and left without an offset (console consumers do so at each start). The coordinator decides, and only while
+ * all broker groups respond.
  */
 export class UnusedGroups {
   readonly #parts: GatewayParts
@@ -54,20 +54,20 @@ export class UnusedGroups {
     owners.serve(EXPIRE_GROUP, (name, digests) => this.#deleteHere(name, digests))
   }
 
-  /** Called for a join, and for a commit without a member. */
-  used(name: string): void {
+  /** Marks a group as used. Called for a join, and for a commit without a member. */
+  markUsed(name: string): void {
     this.#used.add(name)
     this.#parts.state.kafkaGroups.endIdle(name)
-    this.watch()
+    this.scheduleCheck()
   }
 
-  /** Called when a group may be unused. */
-  watch(): void {
+  /** Schedules the next check. Called when a group may have become unused. */
+  scheduleCheck(): void {
     const { broker } = this.#parts
     this.#timer ??= broker.host.clock.after(UNUSED_CHECK_MS, () => {
       this.#timer = undefined
       this.#checkAll().catch(this.#failed)
-      if (this.#parts.state.kafkaGroups.table.all.size > 0) this.watch()
+      if (this.#parts.state.kafkaGroups.table.all.size > 0) this.scheduleCheck()
     })
   }
 
@@ -81,14 +81,14 @@ export class UnusedGroups {
     const [used, slices] = [this.#used, new WorkSlices(broker.host.clock)]
     this.#used = new Set()
     for (const name of state.kafkaGroups.table.all.keys()) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (this.#isStopped) return
       try {
         if (state.slots.isServed(name)) await this.#check(name, used.has(name))
       } catch (error) {
-        // the link has logged which broker group is down
+        // End this round silently: the link has already logged which broker group is down.
         if (error instanceof Refusal && error.code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return
-        // one unreadable queue must not keep all later groups
+        // Continue, so that one unreadable queue does not block the expiry of all later groups.
         this.#failed(error)
       }
     }
@@ -96,18 +96,18 @@ export class UnusedGroups {
 
   async #check(name: string, wasUsed: boolean): Promise<void> {
     const { broker, settings, state } = this.#parts
-    // first, because reading the clock may notice a step, which moves the stored times
+    // Read the clock first: that may detect a clock jump, which shifts the stored times.
     const nowMs = Math.floor(broker.host.clock.nowMs())
     const stored = state.kafkaGroups.table.get(name)
     if (!stored) return
-    // as in Kafka, the offsets of a share group never expire
+    // As in Kafka, the offsets of a share group never expire.
     const retentionMs = stored.type === 'share' ? -1 : settings.kafkaGroupRetentionMs
     const ages = !wasUsed && retentionMs >= 0 && (stored.expires || settings.kafkaExpireExistingGroups)
     if (stored.members !== '' || !(ages || stored.isAutoCreated)) return state.kafkaGroups.endIdle(name)
     const idleMs = nowMs - (stored.idleSinceMs ?? nowMs)
     const isDue = ages && idleMs >= retentionMs
     const others = await this.#owners.askOthers(GET_USAGE, name, isDue)
-    if (this.#isAsBefore(name, stored))
+    if (this.#isUnchanged(name, stored))
       await this.#decide(name, stored, [this.#usageOf(name, isDue), ...others], { ages, idleMs })
   }
 
@@ -119,7 +119,7 @@ export class UnusedGroups {
   ): Promise<void> {
     const { kafkaGroups } = this.#parts.state
     const { clock, log } = this.#parts.broker.host
-    // sorted, so that it stays when the slot moves
+    // Sort the digests, so that the joined digest stays the same when another broker group coordinates.
     const digests = all.map(({ digest }) => digest).sort()
     const idleDigest = digests.join('')
     if (all.some(({ isUsed }) => isUsed)) kafkaGroups.endIdle(name)
@@ -134,8 +134,8 @@ export class UnusedGroups {
       )
   }
 
-  /** Whether nothing has happened to a group during an `await`. */
-  #isAsBefore(name: string, stored: StoredKafkaGroup): boolean {
+  /** Whether a group is still unchanged and unused after an `await`. */
+  #isUnchanged(name: string, stored: StoredKafkaGroup): boolean {
     const { kafkaGroups, slots } = this.#parts.state
     return (
       !this.#isStopped &&
@@ -155,10 +155,10 @@ export class UnusedGroups {
     }
   }
 
-  /** A group that an admin has changed stays. */
+  /** Whether a group is in use at this broker. A group whose settings an admin has changed counts as used. */
   #isUsed(name: string): boolean {
     const { claims, clients, definitions, groups } = this.#parts.broker
-    if (this.#isLive(name) || clients.consumerGroup(name) || claims.holderOf(name)) return true
+    if (this.#isLive(name) || clients.consumerGroup(name) || claims.owningProtocolOf(name)) return true
     if (definitions.shared?.groups.has(name)) return true
     if (this.#parts.state.producerTransactions.pendingOffsets.hasGroup(name)) return true
     const config = groups.get(name)
@@ -166,7 +166,7 @@ export class UnusedGroups {
     return groups.forbiddenOf([config]).size > 0 || !isDeepStrictEqual(config, subscriptionGroupConfig(name))
   }
 
-  /** Detects progress that this gateway has not seen: by other protocols, by a reset, or during a rollback. */
+  /** Hashes a group's offsets, to detect progress made by other protocols, by a reset, or during a rollback. */
   #digestOf(name: string): string {
     const { offsets } = this.#parts.broker
     const topics = offsets.topicsOf(name).sort()
@@ -178,19 +178,19 @@ export class UnusedGroups {
     return hash.digest().toString('base64', 0, 12)
   }
 
-  /** Whether it has retries, popped messages or dead letters. */
+  /** Whether a group has retries, popped messages or dead letters. */
   #hasMessages(name: string): boolean {
     const { broker } = this.#parts
     const dead = broker.topics.get(dlqTopicOf(name))
     for (let queueId = 0; dead && queueId < dead.readQueueNums; queueId++)
       if (broker.views.at({ topic: dead.name, queueId })?.lag()) return true
-    return countLeftMessages(broker, name) > 0
+    return countRocketMqOnlyMessages(broker, name) > 0
   }
 
-  /** The coordinator is the last, so that a later check finds what a failure has left. */
+  /** Deletes a group everywhere, at the coordinator last, so that a later check finds what a failure left over. */
   async #delete(name: string, stored: StoredKafkaGroup, digests: readonly string[]): Promise<boolean> {
     const deleted = await this.#owners.askOthers(EXPIRE_GROUP, name, digests)
-    return !deleted.includes(false) && this.#isAsBefore(name, stored) && this.#deleteHere(name, digests)
+    return !deleted.includes(false) && this.#isUnchanged(name, stored) && this.#deleteHere(name, digests)
   }
 
   #deleteHere(name: string, digests: readonly string[]): boolean {

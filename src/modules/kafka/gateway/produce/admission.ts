@@ -12,14 +12,14 @@ import type { AdmittedBatch, SentBatch } from './sent-batch.ts'
 
 const PUB = ['Pub'] as const
 
-/** Consumers that use older versions do not know zstd. */
+/** The first Produce version that allows zstd. Clients with older versions do not know that codec. */
 const ZSTD_VERSION_MIN = 7
 
 /**
  * Checks a batch and its destination, but not its records.
  * @throws Refusal, MqError noPermission
  */
-export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
+export function admitBatch(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
   const { policies, settings, topics } = parts.broker
   const { bytes, index, owner, topicName } = sent
   if (!owner.call.mayUseTopic(topicName, PUB))
@@ -47,7 +47,7 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
 }
 
 /**
- * @param subject what has this size, for the message
+ * Checks a size against the topic's batch limits. @param subject names the batch in the error
  * @throws Refusal
  */
 export function checkBatchBytes(

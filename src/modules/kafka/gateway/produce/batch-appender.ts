@@ -5,7 +5,7 @@ import { hasAppendTimeAt, isSyncDue } from '../../../../broker/retention/topic-p
 import { BATCH_PROPERTIES_BYTES_MAX, RecordSender } from '../../../../broker/send/record-sender.ts'
 import { checkZstdWindows } from '../../../../protocol/batch/batch-compression.ts'
 import { BatchAt } from '../../../../protocol/batch/batch-layout.ts'
-import { RecordWalk } from '../../../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../../../protocol/batch/record-walk.ts'
 import { StoredForm } from '../../../../protocol/batch/stored-form.ts'
 import { hostBytes } from '../../../../protocol/message/message-codec.ts'
 import { PRODUCER_MARK_BYTES_MAX, ProducerMarkWriter } from '../../../../protocol/message/producer-mark.ts'
@@ -21,13 +21,13 @@ import { EARLY_TIMES, RecordCheck } from './record-check.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 import { verifyTransactional } from './verification.ts'
 
-/** Limit of a batch as single messages, of which each has more than 100 bytes of its own. */
+/** Size limit for a batch when stored as single messages, each of which adds more than 100 bytes. */
 const STORED_BYTES_MAX = 64 * 1024 * 1024
 
-/** A record is one step of work, and so are these bytes. */
+/** For time slicing, each record and each 2^10 bytes count as one step of work. */
 const STEP_BYTES_SHIFT = 10
 
-/** Returns the steps that records take. */
+/** Estimates the work for these records, in time-slicing steps. */
 export function stepsOf(count: number, bytes: number): number {
   return count + (bytes >> STEP_BYTES_SHIFT)
 }
@@ -35,23 +35,23 @@ export function stepsOf(count: number, bytes: number): number {
 const bornHosts = new WeakMap<KafkaConnection, Buffer>()
 
 /**
- * Appends one batch at a time to its queue. The order of the calls is `begin`, `check` until it is done, and `judge`.
- * Then comes `appendWhole` if it `isWhole`; otherwise `open`, `write` until it is done, and `commit`. After a pause,
- * `resume` must come first.
+ * Appends one batch at a time to its queue. Call `begin`, `check` until it is done, and `checkSequence`. Then call
+ * `appendWhole` if it `isWhole`; otherwise `open`, `write` until it is done, and `commit`. After a pause, call `resume`
+ * first.
  */
 export class BatchAppender {
   readonly #parts: GatewayParts
   readonly #broker: Broker
   readonly #sender: RecordSender
   readonly #check: RecordCheck
-  readonly #walk = new RecordWalk()
+  readonly #walk = new KafkaRecordCursor()
   readonly #form = new StoredForm()
   readonly #marks = new ProducerMarkWriter()
   #batch: AdmittedBatch | undefined
   #records: Buffer = Buffer.alloc(0)
   #whole: Buffer | undefined
   #isIndexed = false
-  /** Number of records at the start of the batch that the queue has from before a crash, and their offset. */
+  /** How many leading records of the batch were already stored before a crash, and below their first offset. */
   #storedCount = 0
   #storedOffset = 0
   /** Offset in the queue of the first record that is written. */
@@ -66,20 +66,20 @@ export class BatchAppender {
     this.#check = new RecordCheck(broker)
   }
 
-  /** Whether the sequences of the batch's queue are known. */
-  get isKnown(): boolean {
-    return this.#present().header.producerId < 0 || this.#broker.producers.isKnown(this.#sender.queue)
+  /** Whether the producer sequences of the batch's queue are loaded, or are not needed. */
+  get areProducersLoaded(): boolean {
+    return this.#currentBatch().header.producerId < 0 || this.#broker.producers.isKnown(this.#sender.queue)
   }
 
-  /** The rest of a batch that was stored singly before a crash is not whole. A pause can lower the feature level. */
+  /** Whether the batch is stored whole. Not if a crash left a part stored singly, or the feature level fell. */
   get isWhole(): boolean {
     return this.#whole !== undefined && this.#storedCount === 0 && this.#parts.state.topicForms.isAllowed
   }
 
   /**
-   * @param records those of the batch, not compressed
+   * @param records the batch's uncompressed records
    * @param whole the batch as it is to be stored; undefined for single messages. Its header may be changed
-   * @throws MqError notWritable, topicNotExist; BatchFault invalid
+   * @throws MqError notWritable, topicNotExist; BatchError invalid
    */
   begin(batch: AdmittedBatch, records: Buffer, whole: Buffer | undefined): void {
     const { header, sent, topic } = batch
@@ -93,7 +93,7 @@ export class BatchAppender {
     this.#sender.begin(topic, batch.queueId, bornHost)
     if (sent.owner.request.acks === -1)
       sent.copies = this.#broker.confirmations.copiesFor(minInsyncOf(this.#parts, topic.name))
-    // the settings may have changed while the batch has waited
+    // Read the policy again, because the settings may have changed while the batch waited.
     const policy = this.#broker.policies.of(topic.name)
     this.#batch = policy === batch.policy ? batch : { ...batch, policy }
     this.#whole = whole
@@ -104,7 +104,7 @@ export class BatchAppender {
     this.#check.begin()
   }
 
-  /** @throws MqError notWritable, topicNotExist */
+  /** Checks that the queue is still writable after a pause. @throws MqError notWritable, topicNotExist */
   resume(): void {
     this.#sender.checkOpen()
   }
@@ -115,7 +115,7 @@ export class BatchAppender {
    * @throws Refusal INVALID_RECORD, INVALID_TIMESTAMP, MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE
    */
   check(stepsMax: number): boolean {
-    const batch = this.#present()
+    const batch = this.#currentBatch()
     const walk = this.#walk
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
       if (!walk.next()) {
@@ -129,17 +129,17 @@ export class BatchAppender {
   }
 
   /**
-   * Compares the batch with the earlier ones of its producer.
-   * @returns false if the queue has it. Then it gets the result of the original
+   * Checks the batch's epoch and sequence against its producer's earlier batches.
+   * @returns false for a duplicate, which gets the result of the original
    * @throws Refusal, MqError busy
    */
-  judge(): boolean {
-    const { header, sent } = this.#present()
+  checkSequence(): boolean {
+    const { header, sent } = this.#currentBatch()
     const { producers } = this.#broker
     const { queue } = this.#sender
     this.#storedCount = 0
     if (header.producerId < 0) return true
-    if (header.isTransactional) sent.quorum = verifyTransactional(this.#parts, this.#present())
+    if (header.isTransactional) sent.quorum = verifyTransactional(this.#parts, this.#currentBatch())
     const verdict = producers.check(queue, header)
     if (verdict.kind === 'new') return true
     if (verdict.kind === 'rest') {
@@ -147,12 +147,12 @@ export class BatchAppender {
       this.#storedOffset = verdict.firstOffset
       return true
     }
-    if (verdict.kind !== 'duplicate') throw refusalOf(verdict.kind, this.#present())
+    if (verdict.kind !== 'duplicate') throw refusalOf(verdict.kind, this.#currentBatch())
     const { refusal } = this.#broker.confirmations
     if (refusal !== undefined && verdict.endOffset > queue.maxOffset)
       throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND, refusal)
     sent.baseOffset = verdict.firstOffset
-    this.#noteSync()
+    this.#updateNeedsSync()
     sent.logStartOffset = this.#broker.views.of(queue, 'topic').start
     this.#withOriginalTime(producers.whenConfirmed(queue, verdict.endOffset)).then(
       (outcome) => sent.appended(outcome),
@@ -162,40 +162,40 @@ export class BatchAppender {
   }
 
   /**
-   * Afterwards the store gives the batch its result.
+   * Appends the batch as one stored record. The store reports the result to the batch later.
    * @throws as `open`
    */
   appendWhole(): void {
-    const { header, policy, sent } = this.#present()
+    const { header, policy, sent } = this.#currentBatch()
     const whole = this.#whole as Buffer
-    this.#admit()
-    this.#place()
+    this.#checkReplicas()
+    this.#assignOffsetAndTime()
     const latestMs = policy.hasAppendTime ? sent.logAppendTimeMs : this.#check.latestMs
     setBatchTime(whole, latestMs, policy.hasAppendTime)
     this.#sender.sendWhole(whole, header, latestMs, sent)
-    this.#noteAppended()
+    this.#recordAppend()
   }
 
   /**
-   * @param isStaged whether `write` may pause
+   * Reserves log space for single messages. @param isStaged whether `write` may pause
    * @throws Refusal MESSAGE_TOO_LARGE, NOT_ENOUGH_REPLICAS, MqError notMaster, notWritable, busy
    */
   open(isStaged: boolean): void {
-    const { header, sent } = this.#present()
+    const { header, sent } = this.#currentBatch()
     this.#checkFits(this.#singlesBytesMax(), this.#sender.bytesMax)
-    this.#admit()
+    this.#checkReplicas()
     const count = header.count - this.#storedCount
     this.#isStaged = isStaged
     if (isStaged) this.#sender.stage(count, this.#singlesBytesMax(), sent)
     else this.#sender.reserve(count, this.#singlesBytesMax(), sent)
-    this.#place()
+    this.#assignOffsetAndTime()
     if (header.producerId >= 0) this.#marks.begin(header)
     this.#walk.begin(this.#records, 0, this.#records.length, header.count)
   }
 
   /** @returns whether all records are written */
   write(stepsMax: number): boolean {
-    const { header, policy, sent } = this.#present()
+    const { header, policy, sent } = this.#currentBatch()
     const walk = this.#walk
     const form = this.#form
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
@@ -210,29 +210,29 @@ export class BatchAppender {
   }
 
   /**
-   * Afterwards the store gives the batch its result.
-   * @throws for a staged batch: as `judge` and `open`
+   * Commits the written messages. The store reports the result to the batch later.
+   * @throws for a staged batch: as `checkSequence` and `open`
    */
   commit(): void {
     const storedCount = this.#storedCount
     if (this.#isStaged) {
-      // another connection of the producer may have sent it meanwhile
-      if (!this.judge()) return
+      // Check again, because the producer may have sent the same batch on another connection meanwhile.
+      if (!this.checkSequence()) return
       if (this.#storedCount !== storedCount) throw new MqError('busy', 'the queue has changed. Try again')
-      this.#place()
+      this.#assignOffsetAndTime()
     }
     this.#sender.commit()
-    this.#noteAppended()
+    this.#recordAppend()
   }
 
-  /** Must be called at the end, also after an error. */
+  /** Releases the current batch. Must be called at the end, also after an error. */
   release(): void {
     this.#sender.release()
     this.#batch = undefined
     this.#whole = undefined
   }
 
-  #present(): AdmittedBatch {
+  #currentBatch(): AdmittedBatch {
     return this.#batch as AdmittedBatch
   }
 
@@ -240,18 +240,18 @@ export class BatchAppender {
   #singlesBytesMax(): number {
     return (
       this.#check.bytesMax +
-      this.#present().header.count * (this.#sender.overheadBytes + PRODUCER_MARK_BYTES_MAX)
+      this.#currentBatch().header.count * (this.#sender.overheadBytes + PRODUCER_MARK_BYTES_MAX)
     )
   }
 
-  /** @throws Refusal NOT_ENOUGH_REPLICAS */
-  #admit(): void {
-    const { sent } = this.#present()
+  /** Checks that enough replicas are available. @throws Refusal NOT_ENOUGH_REPLICAS */
+  #checkReplicas(): void {
+    const { sent } = this.#currentBatch()
     const { refusal } = this.#broker.confirmations
-    // this code tells the client that nothing of the batch is stored
+    // NOT_ENOUGH_REPLICAS tells the client that nothing of the batch is stored, so it needs a count of 0.
     if (this.#storedCount === 0 && refusal !== undefined)
       throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS, refusal)
-    if (this.#storedCount === 0 && this.#broker.confirmations.lacks(sent.copies))
+    if (this.#storedCount === 0 && this.#broker.confirmations.lacksInSyncReplicas(sent.copies))
       throw new Refusal(
         ErrorCode.NOT_ENOUGH_REPLICAS,
         `the batch is not stored, because fewer than ${sent.copies} replicas are in sync (min.insync.replicas, inSyncReplicas)`,
@@ -264,29 +264,29 @@ export class BatchAppender {
     if (this.#check.hasEarlyTime) this.#broker.store.features.use(EARLY_TIMES)
   }
 
-  /** Notes the offset and the append time that the batch would get now. */
-  #place(): void {
-    const { policy, sent, topic } = this.#present()
+  /** Records the offset and the append time that the batch would get now. */
+  #assignOffsetAndTime(): void {
+    const { policy, sent, topic } = this.#currentBatch()
     if (this.#broker.policies.of(topic.name).hasAppendTime !== policy.hasAppendTime)
       throw new MqError('busy', 'message.timestamp.type has changed. Try again')
     if (policy.hasAppendTime) sent.logAppendTimeMs = this.#broker.store.nextStoreTimestampMs
     this.#offset = this.#sender.queue.nextOffset
   }
 
-  #noteAppended(): void {
-    const { header, sent } = this.#present()
+  #recordAppend(): void {
+    const { header, sent } = this.#currentBatch()
     const { queue } = this.#sender
     const storedCount = this.#storedCount
     if (header.producerId >= 0) this.#broker.producers.note(queue, header, this.#offset, storedCount)
     sent.baseOffset = storedCount > 0 ? this.#storedOffset : this.#offset
     sent.logEnd = this.#broker.store.log.end
-    this.#noteSync()
+    this.#updateNeedsSync()
     sent.logStartOffset = this.#broker.views.of(queue, 'topic').start
   }
 
-  /** Gives a repeated batch the append time of its original, which is readable when it is confirmed. */
+  /** Gives a duplicate batch the append time of its original, which can be read once the original is confirmed. */
   #withOriginalTime<Outcome>(confirmed: Promise<Outcome>): Promise<Outcome> {
-    const { sent, topic } = this.#present()
+    const { sent, topic } = this.#currentBatch()
     const { policies, store } = this.#broker
     const { queue } = this.#sender
     sent.logAppendTimeMs = NO_TIME
@@ -298,21 +298,21 @@ export class BatchAppender {
     })
   }
 
-  #noteSync(): void {
-    const { header, policy, sent } = this.#present()
+  #updateNeedsSync(): void {
+    const { header, policy, sent } = this.#currentBatch()
     sent.needsSync = isSyncDue(policy, sent.baseOffset, header.count, this.#broker.store.settings)
   }
 
   #checkSize(): true {
-    const { header, policy, sent } = this.#present()
+    const { header, policy, sent } = this.#currentBatch()
     if (policy.isUncompressed)
       checkBatchBytes(this.#parts, policy, BatchAt.RECORDS + this.#records.length, 'the uncompressed batch')
-    // readers that need single messages unpack all of a whole batch
+    // This limit applies to whole batches too, because some readers unpack them into single messages.
     this.#checkFits(this.#singlesBytesMax(), STORED_BYTES_MAX)
     const whole = this.#whole
     if (!whole) return true
     if (whole !== sent.bytes) checkBatchBytes(this.#parts, policy, whole.length, 'the recompressed batch')
-    // a retry stores its record singly
+    // Each record must also fit alone, because a consumer retry stores it as a single message.
     const bodyBytes = Math.max(whole.length, header.count, this.#check.largestBytesMax)
     this.#checkFits(
       bodyBytes + this.#sender.overheadBytes + BATCH_PROPERTIES_BYTES_MAX,

@@ -1,31 +1,31 @@
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
-import { Inflater, inflatedLater } from '../../../../protocol/batch/batch-compression.ts'
-import { BatchFault } from '../../../../protocol/batch/batch-fault.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
+import { decompressRecordsAsync, Inflater } from '../../../../protocol/batch/batch-compression.ts'
+import { BatchError } from '../../../../protocol/batch/batch-fault.ts'
 import { BatchAt } from '../../../../protocol/batch/batch-layout.ts'
 import { BATCH_COUNT_MAX, INFLATED_BYTES_MAX } from '../../../../protocol/batch/stored-batch.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { BatchAppender, stepsOf } from './batch-appender.ts'
-import { newCompressionOf, recompressed, recompressedLater } from './recompression.ts'
+import { newCompressionOf, recompressed, recompressedAsync } from './recompression.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 
-/** A batch with more records, or more bytes of them, is large. */
+/** A batch with more records, or more than `SMALL_BYTES_MAX`, is large, and is stored over several turns. */
 const SMALL_COUNT_MAX = 1024
 const SMALL_BYTES_MAX = 1024 * 1024
 
-/** The records of a whole batch are only checked, so it may have more. Recompression lowers its limit of bytes. */
+/** The record limit for a small batch that is stored whole. It is higher, because the records are only checked. */
 const SMALL_WHOLE_COUNT_MAX = 16 * 1024
 const SMALL_RECOMPRESSED_BYTES_MAX = 64 * 1024
 
-/** Steps of a large batch between two readings of the clock, and in one slice. */
+/** Work steps of a large batch between two clock checks. `READINGS_PER_SLICE` limits the checks per turn. */
 const STEPS_AT_ONCE = 128
 const READINGS_PER_SLICE = 64
 
-/** Records that are only checked count as this share of their steps. */
+/** Checking a record without writing it counts as this fraction of its work steps. */
 const CHECK_SHARE = 1 / 4
 
-const ALL = Number.POSITIVE_INFINITY
+const UNLIMITED_STEPS = Number.POSITIVE_INFINITY
 
 /**
  * Stores a batch completely or not at all, after all its records are checked. A small one goes straight into the
@@ -35,19 +35,19 @@ export class BatchStore {
   readonly #parts: GatewayParts
   readonly #slices: WorkSlices
   readonly #inflater = new Inflater()
-  readonly #small: BatchAppender
-  #large: BatchAppender | undefined
-  /** Resolves when all large batches so far have ended. */
-  #ended: Promise<unknown> = Promise.resolve()
+  readonly #smallAppender: BatchAppender
+  #largeAppender: BatchAppender | undefined
+  /** Resolves when all large batches queued so far have ended. */
+  #largeBatchesDone: Promise<unknown> = Promise.resolve()
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
-    this.#slices = new WorkSlices(parts.broker.host.clock, READINGS_PER_SLICE * STEPS_PER_READING)
-    this.#small = new BatchAppender(parts)
+    this.#slices = new WorkSlices(parts.broker.host.clock, READINGS_PER_SLICE * STEPS_PER_CLOCK_READ)
+    this.#smallAppender = new BatchAppender(parts)
   }
 
   /**
-   * Appends a batch if that is quick. The store then gives it its result.
+   * Appends a batch synchronously if it is small. The store reports the result to the batch later.
    * @returns the size of its records; undefined if it needs `storeLarge`
    * @throws Refusal, MqError
    */
@@ -59,16 +59,16 @@ export class BatchStore {
     const compression = isWhole && newCompressionOf(batch, records)
     if (compression && records.length > SMALL_RECOMPRESSED_BYTES_MAX) return undefined
     const bytes = compression ? recompressed(batch, records, compression) : batch.sent.bytes
-    const appender = this.#small
+    const appender = this.#smallAppender
     try {
       appender.begin(batch, records, isWhole ? bytes : undefined)
-      if (!appender.isKnown) return undefined
-      appender.check(ALL)
-      if (!appender.judge()) return records.length
+      if (!appender.areProducersLoaded) return undefined
+      appender.check(UNLIMITED_STEPS)
+      if (!appender.checkSequence()) return records.length
       if (appender.isWhole) appender.appendWhole()
       else {
         appender.open(false)
-        appender.write(ALL)
+        appender.write(UNLIMITED_STEPS)
         appender.commit()
       }
       return records.length
@@ -77,14 +77,14 @@ export class BatchStore {
     }
   }
 
-  /** The work of `storeSmall` for records of this size. */
+  /** Estimates the work steps that `storeSmall` takes for records of this size. */
   stepsOf(batch: AdmittedBatch, bytes: number): number {
     const { header, policy } = batch
     const isSlow = header.compression === 'gzip' || policy.configs.has('compression.type')
     return stepsOf(header.count, bytes) * (this.#isWhole(batch) && !isSlow ? CHECK_SHARE : 1)
   }
 
-  /** Like `storeSmall`, for any batch. Its bytes must not change meanwhile. */
+  /** Appends a batch of any size over several turns. Its bytes must not change meanwhile. */
   async storeLarge(batch: AdmittedBatch): Promise<number> {
     const { count } = batch.header
     if (count > BATCH_COUNT_MAX)
@@ -92,10 +92,10 @@ export class BatchStore {
         ErrorCode.MESSAGE_TOO_LARGE,
         `the batch has ${count} records, more than ${BATCH_COUNT_MAX}: send it in parts`,
       )
-    // wait outside the queue of large batches, so that this batch does not block the others
+    // Wait for the producer state before queueing, so that this batch does not block the other large ones.
     await this.#whenKnown(batch)
-    const stored = this.#ended.then(() => this.#store(batch))
-    this.#ended = Promise.allSettled([stored])
+    const stored = this.#largeBatchesDone.then(() => this.#store(batch))
+    this.#largeBatchesDone = Promise.allSettled([stored])
     return stored
   }
 
@@ -111,17 +111,21 @@ export class BatchStore {
 
   async #store(batch: AdmittedBatch): Promise<number> {
     await this.#slices.pause()
-    const records = await inflatedLater(batch.header.compression, sentRecordsOf(batch), INFLATED_BYTES_MAX)
+    const records = await decompressRecordsAsync(
+      batch.header.compression,
+      sentRecordsOf(batch),
+      INFLATED_BYTES_MAX,
+    )
     const isWhole = this.#isWhole(batch)
     const compression = isWhole && newCompressionOf(batch, records)
-    const bytes = compression ? await recompressedLater(batch, records, compression) : batch.sent.bytes
-    this.#large ??= new BatchAppender(this.#parts)
-    const appender = this.#large
+    const bytes = compression ? await recompressedAsync(batch, records, compression) : batch.sent.bytes
+    this.#largeAppender ??= new BatchAppender(this.#parts)
+    const appender = this.#largeAppender
     try {
       appender.begin(batch, records, isWhole ? bytes : undefined)
       while (!appender.check(STEPS_AT_ONCE))
-        if (this.#slices.isDue(STEPS_PER_READING)) await this.#pause(appender)
-      if (!appender.judge()) return records.length
+        if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#pause(appender)
+      if (!appender.checkSequence()) return records.length
       if (appender.isWhole) appender.appendWhole()
       else await this.#stage(appender)
       return records.length
@@ -133,7 +137,7 @@ export class BatchStore {
   async #stage(appender: BatchAppender): Promise<void> {
     appender.open(true)
     while (!appender.write(STEPS_AT_ONCE))
-      if (this.#slices.isDue(STEPS_PER_READING)) await this.#pause(appender)
+      if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#pause(appender)
     await this.#slices.pause()
     appender.resume()
     appender.commit()
@@ -149,14 +153,14 @@ function sentRecordsOf({ sent }: AdmittedBatch): Buffer {
   return sent.bytes.subarray(BatchAt.RECORDS)
 }
 
-/** Undefined if they are too large. */
+/** Returns a batch's uncompressed records. Undefined if they exceed `SMALL_BYTES_MAX`. */
 function smallRecordsOf(batch: AdmittedBatch, inflater: Inflater): Buffer | undefined {
   const bytes = sentRecordsOf(batch)
   if (bytes.length > SMALL_BYTES_MAX) return undefined
   try {
     return inflater.inflate(batch.header.compression, bytes, SMALL_BYTES_MAX)
   } catch (error) {
-    if (error instanceof BatchFault && error.fault === 'tooLarge') return undefined
+    if (error instanceof BatchError && error.fault === 'tooLarge') return undefined
     throw error
   }
 }

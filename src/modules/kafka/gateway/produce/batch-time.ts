@@ -2,12 +2,12 @@ import { BatchAt, BatchFlag } from '../../../../protocol/batch/batch-layout.ts'
 import { crc32c } from '../../../../protocol/batch/crc32c.ts'
 import { int64At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
 
-/** Only brokers set the other attributes. */
+/** The batch attribute bits that a producer may set. Only brokers set the others. */
 const PRODUCER_FLAGS = BatchFlag.COMPRESSION_MASK | BatchFlag.TRANSACTIONAL
 
 /**
- * Gives a batch its latest time and the type of that time, as Kafka does. Searches rely on this field, and some
- * producers leave it out. Most batches have both already, and keep their CRC.
+ * Sets a batch's max timestamp and timestamp type, as Kafka does. Time searches rely on that field, and some producers
+ * omit it. Most batches have both already, and keep their CRC.
  */
 export function setBatchTime(batch: Buffer, latestMs: number, isAppendTime: boolean): void {
   const sent = uint16At(batch, BatchAt.ATTRIBUTES)

@@ -6,17 +6,17 @@ import type { KafkaConnection } from '../kafka-connection.ts'
 import { Refusal } from '../refusal.ts'
 import { type AdmittedBatch, NAME_LENGTH_MAX, type SentBatch } from './sent-batch.ts'
 
-/** Beyond so many for a connection, the oldest is forgotten. */
+/** Maximum refused first batches remembered per connection. The oldest is forgotten first. */
 const REFUSED_MAX = 256
 
 /**
- * A queue accepts any sequence of a producer that it does not know, because it may have forgotten that producer. So
- * if the first batch is refused, those that are already under way would overtake its retry. This refuses them too.
+ * Keeps an idempotent producer's order after its first batch is refused. A queue accepts any sequence from an unknown
+ * producer, so the batches already in flight would overtake the retry. They are refused too.
  */
-export class FirstBatches {
+export class FirstBatchGuard {
   readonly #refused = new WeakMap<KafkaConnection, Set<string>>()
 
-  /** Called for each refused batch, while it has its bytes. */
+  /** Remembers a refused batch if it is its producer's first. Call it before the batch's bytes are released. */
   refused(sent: SentBatch): void {
     const { bytes, owner, topicName } = sent
     if (bytes.length < BatchAt.RECORDS || topicName.length > NAME_LENGTH_MAX) return
@@ -26,7 +26,7 @@ export class FirstBatches {
     keepNewest(keys, REFUSED_MAX)
   }
 
-  /** @throws Refusal OUT_OF_ORDER_SEQUENCE_NUMBER, after which the client repeats the batches in their order */
+  /** @throws Refusal OUT_OF_ORDER_SEQUENCE_NUMBER, after which the client resends the batches in order */
   check({ header, sent }: AdmittedBatch): void {
     const keys = this.#refused.get(sent.owner.call.connection)
     if (!keys?.size || header.producerId < 0) return
@@ -39,7 +39,7 @@ export class FirstBatches {
   }
 }
 
-/** Producer id and epoch, partition, topic. */
+/** Builds a key from producer id, producer epoch, partition and topic. */
 function keyOf({ bytes, index, topicName }: SentBatch): string {
   return `${bytes.toString('hex', BatchAt.PRODUCER_ID, BatchAt.BASE_SEQUENCE)} ${index} ${topicName}`
 }

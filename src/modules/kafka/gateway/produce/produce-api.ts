@@ -27,7 +27,7 @@ export const PRODUCE = defineApi({
   name: 'Produce',
   versionMin: 3,
   versionMax: 11,
-  // librdkafka compresses only for a broker that lists version 0
+  // Advertise version 0, because librdkafka compresses only for a broker that lists it.
   listedVersionMin: 0,
   flexibleSince: 9,
   request: struct({

@@ -1,19 +1,19 @@
 import { MqError } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import { type AnyHandler, defineHandler, type Feature, type KafkaCaller } from '../call.ts'
+import { type AnyHandler, type ApiFamily, defineHandler, type KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { BatchStore } from './batch-store.ts'
-import { FirstBatches } from './first-batches.ts'
+import { FirstBatchGuard } from './first-batches.ts'
 import { PRODUCE, type ProduceRequest } from './produce-api.ts'
 import { RunningProduce } from './running-produce.ts'
 import { SendQuota } from './send-quota.ts'
 import { SequenceGaps } from './sequence-gaps.ts'
 import { StreamedProduce } from './streamed-produce.ts'
 
-/** Produce. */
-export function produceFeature(given: GatewayParts): Feature {
+/** Creates the handler for Produce requests. */
+export function produceApiFamily(given: GatewayParts): ApiFamily {
   const { broker, log } = given
   const quota = new SendQuota(broker)
   let isStopped = false
@@ -21,7 +21,7 @@ export function produceFeature(given: GatewayParts): Feature {
     ...given,
     quota,
     batches: new BatchStore(given),
-    firstBatches: new FirstBatches(),
+    firstBatches: new FirstBatchGuard(),
     gaps: new SequenceGaps(),
     isStopped: () => isStopped,
     slices: new WorkSlices(broker.host.clock),
@@ -31,7 +31,7 @@ export function produceFeature(given: GatewayParts): Feature {
     role: 'leader',
     permissions: 'perItem',
     audit: 'none',
-    // the store confirms a message only when the group has committed it
+    // No Raft commit barrier is needed: the store confirms a message only when the group has committed it.
     skipsBarrier: true,
     isPipelined: true,
     handleParts: (request, call) =>
@@ -53,7 +53,7 @@ export function produceFeature(given: GatewayParts): Feature {
             partitions: partitions.map(({ index }) => ({ index, ...error })),
           })),
         }
-      // as in Kafka: only this makes the client look for the leader again
+      // Close the connection, as Kafka does: with acks=0, nothing else makes the client look for the leader again.
       log.warn(
         { peer: connection.address, reason: error.errorMessage },
         'closed the connection of a Kafka producer with acks=0, because its records were refused',

@@ -1,7 +1,7 @@
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { ZSTD_LEVEL } from '../../../../base/host/real/optional-codecs.ts'
-import { compressed, isPortable } from '../../../../protocol/batch/batch-compression.ts'
+import { compressRecords, isPortable } from '../../../../protocol/batch/batch-compression.ts'
 import { BatchAt, type BatchCompression, COMPRESSIONS } from '../../../../protocol/batch/batch-layout.ts'
 import { withRecords } from '../../../../protocol/batch/batch-rewrite.ts'
 import { ZSTD_LEVEL_MAX } from '../kafka-setting-effects.ts'
@@ -9,10 +9,10 @@ import type { AdmittedBatch } from './sent-batch.ts'
 
 const GZIP_LEVEL_MAX = 9
 
-/** zstd runs on the event loop, so larger records get at most its default level. */
+/** zstd runs on the event loop, so a batch with more bytes of records gets at most the default zstd level. */
 const SLOW_ZSTD_BYTES_MAX = 2 * 1024 * 1024
 
-/** The compression that a whole batch must get. Undefined if it is stored as it came. */
+/** The codec with which a whole batch must be recompressed. Undefined if it is stored as it came. */
 export function newCompressionOf(
   { header, policy, sent }: AdmittedBatch,
   records: Buffer,
@@ -20,22 +20,22 @@ export function newCompressionOf(
   const type = policy.configs.get('compression.type')
   const wanted = policy.isUncompressed ? 'none' : COMPRESSIONS.find((each) => each === type)
   if (wanted !== undefined && wanted !== header.compression) return wanted
-  // such a batch would stop some consumers of its partition
+  // Recompress an unusual encoding, because some consumers of the partition could not read it.
   const isKept = isPortable(header.compression, sent.bytes.subarray(BatchAt.RECORDS), records)
   return isKept ? undefined : header.compression
 }
 
 /**
  * Returns the batch with another compression.
- * @param records those of the batch, not compressed
+ * @param records the batch's uncompressed records
  */
 export function recompressed(batch: AdmittedBatch, records: Buffer, compression: BatchCompression): Buffer {
-  const bytes = compressed(compression, records, levelOf(batch, records, compression))
+  const bytes = compressRecords(compression, records, levelOf(batch, records, compression))
   return withRecords(batch.sent.bytes, bytes, compression)
 }
 
 /** Like `recompressed`, for a large batch. gzip is slow, so it runs off the event loop. */
-export async function recompressedLater(
+export async function recompressedAsync(
   batch: AdmittedBatch,
   records: Buffer,
   compression: BatchCompression,
@@ -45,7 +45,7 @@ export async function recompressedLater(
   return withRecords(batch.sent.bytes, bytes, compression)
 }
 
-/** Undefined for the default of the codec. */
+/** The topic's compression level for a codec, capped. Undefined for the codec's default. */
 function levelOf(
   { policy }: AdmittedBatch,
   records: Buffer,

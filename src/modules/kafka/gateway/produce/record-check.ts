@@ -1,7 +1,7 @@
-import type { Feature } from '../../../../base/release.ts'
+import type { FormatFeature } from '../../../../base/release.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
-import type { RecordWalk } from '../../../../protocol/batch/record-walk.ts'
+import type { KafkaRecordCursor } from '../../../../protocol/batch/record-walk.ts'
 import { storedBytesMax } from '../../../../protocol/batch/stored-form.ts'
 import { STORED_BODY_BYTES_MAX } from '../../../../protocol/model/body-limits.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -9,10 +9,10 @@ import { NO_TIME, TIME_MS_MAX, TIME_MS_MIN } from '../records/record-time.ts'
 import { Refusal } from '../refusal.ts'
 import { type AdmittedBatch, RECORD_ERRORS_MAX, type RecordError } from './sent-batch.ts'
 
-/** Times before 1970. Older programs return them as `NO_TIME`. */
-export const EARLY_TIMES: Feature = { name: 'early-times', level: 4 }
+/** The format feature for record times before 1970. Older releases return such times as `NO_TIME`. */
+export const EARLY_TIMES: FormatFeature = { name: 'early-times', level: 4 }
 
-/** The refusal of a batch because of single records. */
+/** The refusal of a batch because some of its records are invalid. */
 export class InvalidRecords extends Refusal {
   readonly errors: readonly RecordError[]
 
@@ -22,12 +22,12 @@ export class InvalidRecords extends Refusal {
   }
 }
 
-/** Compares the records of a batch with the rules of their topic, and measures them. One instance is reused. */
+/** Validates a batch's records against their topic's settings, and measures them. One instance is reused. */
 export class RecordCheck {
-  /** Upper limits for the bodies and properties of the records as messages: of all, and of the largest. */
+  /** Upper bounds for the stored size (body and properties) of all records, and below of the largest one. */
   bytesMax = 0
   largestBytesMax = 0
-  /** Not set for a topic with append times. */
+  /** The latest record timestamp. Not set for a topic with LogAppendTime. */
   latestMs = 0
   hasEarlyTime = false
   readonly #broker: Broker
@@ -49,10 +49,11 @@ export class RecordCheck {
     this.#nowMs = this.#broker.host.clock.nowMs()
   }
 
-  /** @throws Refusal MESSAGE_TOO_LARGE, after which Java's client splits the batch; as `end` */
-  add(record: RecordWalk, { header, policy }: AdmittedBatch): void {
+  /** Checks one record. @throws Refusal MESSAGE_TOO_LARGE, after which Java's client splits the batch; as `end` */
+  add(record: KafkaRecordCursor, { header, policy }: AdmittedBatch): void {
     const { bytes, index } = record
-    if (record.keyBytes < 0 && policy.isCompacted) this.#note(index, 'has no key, but the topic is compacted')
+    if (record.keyBytes < 0 && policy.isCompacted)
+      this.#addError(index, 'has no key, but the topic is compacted')
     else if (!policy.hasAppendTime) this.#addTime(index, header.baseTimeMs + record.timeDelta, policy)
     const storedBytes = storedBytesMax(record)
     if (storedBytes > STORED_BODY_BYTES_MAX && bytes > this.#broker.settings.maxMessageSize)
@@ -64,7 +65,7 @@ export class RecordCheck {
     if (storedBytes > this.largestBytesMax) this.largestBytesMax = storedBytes
   }
 
-  /** @throws InvalidRecords. As in Kafka, an invalid time decides the code */
+  /** @throws InvalidRecords if any record was invalid. As in Kafka, an invalid time decides the error code */
   end(): void {
     const errors = this.#errors
     this.#errors = undefined
@@ -82,10 +83,10 @@ export class RecordCheck {
     }
     if (problem === undefined) return
     this.#hasTimeError = true
-    this.#note(index, problem)
+    this.#addError(index, problem)
   }
 
-  #note(batchIndex: number, problem: string): void {
+  #addError(batchIndex: number, problem: string): void {
     this.#errors ??= []
     if (this.#errors.push({ batchIndex, message: `record ${batchIndex} ${problem}` }) === RECORD_ERRORS_MAX)
       this.end()

@@ -4,42 +4,42 @@ import type { Call } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
-import { admitted } from './admission.ts'
+import { admitBatch } from './admission.ts'
 import type { BatchStore } from './batch-store.ts'
-import type { FirstBatches } from './first-batches.ts'
+import type { FirstBatchGuard } from './first-batches.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
 import { InvalidRecords } from './record-check.ts'
 import type { SendQuota } from './send-quota.ts'
 import { type AdmittedBatch, type BatchOwner, RECORD_ERRORS_MAX, SentBatch } from './sent-batch.ts'
 import type { SequenceGaps } from './sequence-gaps.ts'
 
-/** After so many steps, the other batches of a request continue in later turns. See `stepsOf`. */
+/** After this many work steps (`stepsOf`), a request's remaining batches continue in later turns. */
 const STEPS_PER_TURN = 2048
 
-/** After a request with so many, its connection checks whether others must get time. */
+/** After a request with this many work steps, its connection checks whether it must yield to others. */
 const SLOW_STEPS = 128
 
-/** Steps of a batch itself. */
+/** The fixed work steps of a batch, besides those of its records. */
 const BATCH_STEPS = 16
 
-/** A batch waits for more copies or a sync for at least this time, as it does for the usual ones. */
+/** Minimum time that a batch waits for extra copies or a sync, even if its request's timeout is shorter. */
 const WAIT_MS_MIN = 1000
 
-/** What all requests share. */
+/** The dependencies that all Produce requests share. */
 export interface ProduceParts extends GatewayParts {
   readonly batches: BatchStore
-  readonly firstBatches: FirstBatches
+  readonly firstBatches: FirstBatchGuard
   readonly gaps: SequenceGaps
   readonly isStopped: () => boolean
   readonly quota: SendQuota
   readonly slices: WorkSlices
 }
 
-/** What the batches of a topic share if their request arrives in parts. */
-export interface Arrival {
-  /** The timeout for quotas begins here. */
+/** The quota state that a topic's batches share in a streamed request. */
+export interface QuotaAdmission {
+  /** When the request arrived. The timeout for the quota wait starts here. */
   readonly arrivedMs: number
-  /** Whether the quotas have let one pass. If each waited for those before it, the client would give up. */
+  /** Whether the quotas let one batch pass, and so all. If each batch waited separately, the client would give up. */
   isAllowed: boolean
 }
 
@@ -48,16 +48,16 @@ export class RunningProduce implements BatchOwner {
   readonly call: Call<ProduceResponse>
   readonly request: ProduceRequest
   readonly #parts: ProduceParts
-  readonly #arrival: Arrival
-  /** The timeout for confirmations begins here. */
+  readonly #quotaAdmission: QuotaAdmission
+  /** The start of the timeout for replica and sync confirmations. */
   readonly #receivedMs: number
   readonly #batches: SentBatch[] = []
   readonly #topics: readonly { readonly name: string; readonly partitions: readonly SentBatch[] }[]
   /** Index of the first batch that is neither appended nor refused. */
   #next = 0
-  /** The batch at `#next`, if it is large. */
-  #large: AdmittedBatch | undefined
-  /** Number of batches without a result, and one more until all are appended. */
+  /** The batch at `#next`, if it is too large to be stored in one turn. */
+  #largeBatch: AdmittedBatch | undefined
+  /** Number of batches without a result, plus one until all are appended. */
   #openCount = 1
   #recordErrorCount = 0
 
@@ -66,10 +66,10 @@ export class RunningProduce implements BatchOwner {
     request: ProduceRequest,
     call: Call<ProduceResponse>,
     receivedMs: number = parts.broker.host.clock.monoMs(),
-    arrival: Arrival = { arrivedMs: receivedMs, isAllowed: false },
+    arrival: QuotaAdmission = { arrivedMs: receivedMs, isAllowed: false },
   ) {
     this.#parts = parts
-    this.#arrival = arrival
+    this.#quotaAdmission = arrival
     this.#receivedMs = receivedMs
     this.request = request
     this.call = call
@@ -85,13 +85,13 @@ export class RunningProduce implements BatchOwner {
   }
 
   start(): void {
-    this.#arrival.isAllowed ||= this.#parts.quota.waitMs(this) === 0
-    if (this.#arrival.isAllowed && this.#storeSmall()) this.batchEnded()
-    // later requests of the connection must not overtake this one
+    this.#quotaAdmission.isAllowed ||= this.#parts.quota.waitMs(this) === 0
+    if (this.#quotaAdmission.isAllowed && this.#storeSmall()) this.batchEnded()
+    // Block the connection meanwhile, because its later requests must not overtake this one.
     else this.call.connection.exclusive(this.#storeLater()).catch((error) => this.call.fail(error))
   }
 
-  /** Instead of `start`. */
+  /** Refuses all batches. Called instead of `start`. */
   refuse(error: unknown): void {
     this.#refuseAll(error)
     this.batchEnded()
@@ -110,8 +110,8 @@ export class RunningProduce implements BatchOwner {
   }
 
   /**
-   * A batch waits up to the timeout of its request, as in Kafka. Clients repeat it after an error, which can store it twice.
-   * The limits of a connection for open requests also limit the number of such batches.
+   * Waits for a batch's extra copies or sync, up to the request's timeout as in Kafka: a client retry after an error
+   * can store the batch twice. The connection's limit on open requests bounds the waiting batches.
    */
   batchWritten(sent: SentBatch, isConfirmed: boolean): void {
     const { confirmations, store } = this.#parts.broker
@@ -134,7 +134,7 @@ export class RunningProduce implements BatchOwner {
   }
 
   /**
-   * Continues up to a large batch, or until this turn has had its share.
+   * Stores batches up to the next large one, or until this turn's work budget is used.
    * @returns whether no batch is left
    */
   #storeSmall(): boolean {
@@ -144,18 +144,18 @@ export class RunningProduce implements BatchOwner {
       if (steps >= STEPS_PER_TURN) return false
       const sent = this.#batches[this.#next] as SentBatch
       try {
-        const batch = admitted(this.#parts, sent)
+        const batch = admitBatch(this.#parts, sent)
         firstBatches.check(batch)
         const bytes = batches.storeSmall(batch)
         if (bytes === undefined) {
-          this.#large = batch
+          this.#largeBatch = batch
           return false
         }
         quota.charge(batch, bytes)
         steps += BATCH_STEPS + batches.stepsOf(batch, bytes)
       } catch (error) {
         this.#refuse(sent, error)
-        // a few bytes may have been inflated to many
+        // Count a refusal as expensive, because a small batch may have been decompressed to many bytes.
         steps += SLOW_STEPS + sent.bytes.length
       }
       sent.forgetBytes()
@@ -167,22 +167,22 @@ export class RunningProduce implements BatchOwner {
   async #storeLater(): Promise<void> {
     const { connection } = this.call
     const { slices } = this.#parts
-    const bytes = this.#keepBatches()
-    connection.countKept(bytes)
+    const bytes = this.#copyRemainingBatches()
+    connection.countRetained(bytes)
     try {
-      if (!this.#arrival.isAllowed) await this.#awaitQuota()
-      do await (this.#large ? this.#storeLarge(this.#large) : slices.pause())
+      if (!this.#quotaAdmission.isAllowed) await this.#awaitQuota()
+      do await (this.#largeBatch ? this.#storeLarge(this.#largeBatch) : slices.pause())
       while (!this.#storeSmall())
     } finally {
-      connection.countKept(-bytes)
+      connection.countRetained(-bytes)
     }
     this.batchEnded()
   }
 
   async #awaitQuota(): Promise<void> {
     try {
-      await this.#parts.quota.allowed(this, this.#arrival.arrivedMs)
-      this.#arrival.isAllowed = true
+      await this.#parts.quota.whenAllowed(this, this.#quotaAdmission.arrivedMs)
+      this.#quotaAdmission.isAllowed = true
     } catch (error) {
       this.#refuseAll(error)
     }
@@ -196,15 +196,15 @@ export class RunningProduce implements BatchOwner {
       this.#refuse(batch.sent, error)
     }
     batch.sent.forgetBytes()
-    this.#large = undefined
+    this.#largeBatch = undefined
     this.#next++
   }
 
-  /** Copies the batches that are left, because the connection reuses its buffers. @returns their size */
-  #keepBatches(): number {
+  /** Copies the remaining batches, because the connection reuses its buffers. @returns their size */
+  #copyRemainingBatches(): number {
     let bytes = 0
     const left = this.#batches.slice(this.#next)
-    // a buffer for each would take several times the size of a small batch
+    // Use one buffer for all: a buffer per batch would take several times the size of a small batch.
     const kept = Buffer.allocUnsafeSlow(left.reduce((sum, sent) => sum + sent.bytes.length, 0))
     for (const sent of left) {
       sent.bytes = kept.subarray(bytes, bytes + sent.bytes.copy(kept, bytes))
@@ -225,7 +225,7 @@ export class RunningProduce implements BatchOwner {
         'could not store a batch of a Kafka client',
       )
     const fields = errorFieldsOf(error, 'leader')
-    // librdkafka shows only the code, which does not say which limit applies
+    // Log the reason, because librdkafka shows only the code, which does not say which limit applies.
     if (fields.errorCode === ErrorCode.MESSAGE_TOO_LARGE)
       this.#parts.log.warn(
         { topic: sent.topicName, reason: fields.errorMessage },

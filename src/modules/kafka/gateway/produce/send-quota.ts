@@ -6,12 +6,12 @@ import type { AdmittedBatch, BatchOwner } from './sent-batch.ts'
 /** Longest wait of a request, and longest throttle time. Clients give up on a request after 30 s. */
 const WAIT_MS_MAX = 10_000
 
-/** A request that waits looks at the rules this often, because they can be changed. */
+/** A throttled request checks the quota rules this often, because they can be changed. */
 const CHECK_MS = 1000
 
 /**
- * Applies the quotas for sends. A response tells the client how long to pause. A request that comes earlier waits
- * in the broker, so a client gains nothing by ignoring that, or by using more connections.
+ * Applies the send quotas. A response tells the client how long to pause. A request that comes too early waits in the
+ * broker, so a client gains nothing by ignoring the pause, or by using more connections.
  */
 export class SendQuota {
   readonly #broker: Broker
@@ -25,7 +25,7 @@ export class SendQuota {
   /** Milliseconds until the quotas allow another request like this one. */
   waitMs(owner: BatchOwner): number {
     const { caller } = owner.call.connection
-    return caller.isLimited('send')
+    return caller.hasQuota('send')
       ? Math.min(caller.quotaWaitMs('send', this.#usesOf(owner)), WAIT_MS_MAX)
       : 0
   }
@@ -35,7 +35,7 @@ export class SendQuota {
    * send it again.
    * @throws MqError busy
    */
-  async allowed(owner: BatchOwner, arrivedMs: number): Promise<void> {
+  async whenAllowed(owner: BatchOwner, arrivedMs: number): Promise<void> {
     const { acks, timeoutMs } = owner.request
     const endMs = acks === 0 ? Number.POSITIVE_INFINITY : arrivedMs + Math.min(timeoutMs, WAIT_MS_MAX)
     if (this.#isStopped || this.waitMs(owner) === 0) return
@@ -51,13 +51,13 @@ export class SendQuota {
     }).finally(() => this.#waiting.delete(owner))
   }
 
-  /** @param bytes size of its records without their compression */
+  /** Charges a batch to the quotas. @param bytes the uncompressed size of its records */
   charge({ header, sent, topic }: AdmittedBatch, bytes: number): void {
     const { caller } = sent.owner.call.connection
-    if (caller.isLimited('send')) caller.chargeSend({ topic: topic.name }, header.count, bytes)
+    if (caller.hasQuota('send')) caller.chargeSend({ topic: topic.name }, header.count, bytes)
   }
 
-  /** Lets all requests pass. */
+  /** Releases all waiting requests, and stops throttling. */
   stop(): void {
     this.#isStopped = true
     for (const release of this.#waiting.values()) release()

@@ -10,16 +10,16 @@ import type { ErrorFields } from '../refusal.ts'
 import { errorFieldsOf } from '../refusal.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
 
-/** A longer name of a topic is invalid. */
+/** Maximum length of a valid topic name. */
 export const NAME_LENGTH_MAX = 255
 
-/** A response names so many invalid records, and then the first of each further batch. */
+/** Maximum invalid records named in one response. Beyond that, each batch names only its first. */
 export const RECORD_ERRORS_MAX = 10_000
 
 const NO_ERRORS: readonly RecordError[] = []
 const NONE: Buffer = Buffer.alloc(0)
 
-const PROBLEMS: Readonly<Record<Exclude<AppendOutcome, 'stored'>, string>> = {
+const OUTCOME_MESSAGES: Readonly<Record<Exclude<AppendOutcome, 'stored'>, string>> = {
   flushTimeout: 'the batch is written, but the disk has not confirmed it in time',
   replicaTimeout: 'the batch is stored, but too few replicas have copied it in time',
   notWritable: 'the batch could not be written',
@@ -31,19 +31,19 @@ export interface RecordError {
   readonly message: string
 }
 
-/** The request of a batch. */
+/** The Produce request that a batch belongs to. */
 export interface BatchOwner {
   readonly call: Call<ProduceResponse>
   readonly request: ProduceRequest
   /** Called once for each batch, when it has its result. */
   batchEnded(): void
-  /** Called for a batch that the store has confirmed, or not within its timeouts. Its `end` must follow. */
+  /** Called when the store has confirmed a batch, or has timed out. The owner must then call `sent.end`. */
   batchWritten(sent: SentBatch, isConfirmed: boolean): void
   /** Called for each batch that fails. @returns the error for its response */
   errorOf(sent: SentBatch, error: ErrorFields): ErrorFields
 }
 
-/** What a request has for one partition. Its public fields are the result, as the response has it. */
+/** One partition's batch in a Produce request. Its public fields hold the result for the response. */
 export class SentBatch implements AppendWaiter {
   readonly index: number
   errorCode: number = ErrorCode.NONE
@@ -52,16 +52,16 @@ export class SentBatch implements AppendWaiter {
   baseOffset = -1
   logAppendTimeMs = -1
   logStartOffset = -1
-  /** Kafka's name. */
+  /** The topic's Kafka name. */
   readonly topicName: string
   readonly owner: BatchOwner
-  /** A view of the request, or a copy. Empty after its records are appended. */
+  /** The batch's bytes: a view of the request, or a copy. Empty after its records are appended. */
   bytes: Buffer
-  /** See `Requirement`. */
+  /** The number of copies that the batch needs before it is acknowledged. */
   copies = 1
   quorum: SlaveQuorum | undefined
   needsSync = false
-  /** Log offset after its records. Undefined for a repeated batch. */
+  /** The log offset after the batch's records. Undefined for a duplicate batch. */
   logEnd: number | undefined
 
   constructor(owner: BatchOwner, topicName: string, index: number, bytes: Buffer | null) {
@@ -71,7 +71,7 @@ export class SentBatch implements AppendWaiter {
     this.bytes = bytes ?? NONE
   }
 
-  /** Frees the memory of the request. */
+  /** Drops the reference to the request's memory. */
   forgetBytes(): void {
     this.bytes = NONE
   }
@@ -83,7 +83,7 @@ export class SentBatch implements AppendWaiter {
 
   end(outcome: AppendOutcome): void {
     if (outcome === 'stored') this.owner.batchEnded()
-    else this.refuse(errorFieldsOf(new MqError(outcome, PROBLEMS[outcome]), 'leader'))
+    else this.refuse(errorFieldsOf(new MqError(outcome, OUTCOME_MESSAGES[outcome]), 'leader'))
   }
 
   refuse(error: ErrorFields): void {

@@ -5,16 +5,16 @@ import type { Draft } from '../codec/schema.ts'
 import type { PartSink } from '../kafka-connection.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
-import { type Arrival, type ProduceParts, RunningProduce } from './running-produce.ts'
+import { type ProduceParts, type QuotaAdmission, RunningProduce } from './running-produce.ts'
 import { RECORD_ERRORS_MAX } from './sent-batch.ts'
 
 /** Estimated memory of a topic, partition or invalid record of the response. */
 const ITEM_BYTES = 128
 
-/** Later errors have only their codes. */
+/** Maximum error messages in one response. Later errors have only their codes. */
 const ERROR_TEXTS_MAX = 64
 
-/** A topic waits for its quotas again after so many bytes, which is Kafka's limit of a request. */
+/** After this many bytes (Kafka's request size limit), a topic's batches wait for the quotas again. */
 const ALLOWED_BYTES_MAX = 100 * 1024 * 1024
 
 const TIMEOUTS: ReadonlySet<number> = new Set([
@@ -24,15 +24,15 @@ const TIMEOUTS: ReadonlySet<number> = new Set([
 
 type Result = Draft<ProduceResponse['topics'][number]['partitions'][number]>
 
-interface SentTopic extends Arrival {
+interface SentTopic extends QuotaAdmission {
   readonly name: string
   readonly partitions: Result[]
   bytes: number
 }
 
 /**
- * A Produce request that arrives in parts. Each batch runs as a request of its own, so memory does not depend on the
- * size of the whole. If the request is cut off, its first batches stay stored, as they do if a response is lost.
+ * A Produce request that is streamed in parts. Each batch runs as its own request, so memory does not depend on the
+ * total size. If the request is cut off, its first batches stay stored, as they do if a response is lost.
  */
 export class StreamedProduce implements PartSink {
   readonly #parts: ProduceParts
@@ -41,7 +41,7 @@ export class StreamedProduce implements PartSink {
   readonly #admit: () => void
   readonly #arrivedMs: number
   readonly #topics: SentTopic[] = []
-  /** Number of batches without a result, and one more until the last part. */
+  /** Number of batches without a result, plus one until the last part has arrived. */
   #openCount = 1
   #heldBytes = 0
   #throttleTimeMs = 0
@@ -50,7 +50,7 @@ export class StreamedProduce implements PartSink {
   #hasTimedOut = false
   #firstError: Refusal | undefined
 
-  /** @param admit called before each batch. It throws to refuse it */
+  /** @param admit called before each batch. It throws to refuse the batch */
   constructor(parts: ProduceParts, request: ProduceRequest, call: Call<ProduceResponse>, admit: () => void) {
     this.#parts = parts
     this.#request = request
@@ -59,13 +59,13 @@ export class StreamedProduce implements PartSink {
     this.#arrivedMs = parts.broker.host.clock.monoMs()
   }
 
-  take(part: BodyPart): void {
+  handlePart(part: BodyPart): void {
     if (part.kind === 'batch') this.#store(this.#topics.at(-1) as SentTopic, part)
     else if (part.kind === 'end') this.#ended()
     else if (part.kind === 'topic') {
       const { name } = part
       this.#topics.push({ name, partitions: [], arrivedMs: this.#arrivedMs, isAllowed: false, bytes: 0 })
-      this.#hold(ITEM_BYTES + name.length)
+      this.#countMemory(ITEM_BYTES + name.length)
     }
   }
 
@@ -73,7 +73,7 @@ export class StreamedProduce implements PartSink {
     topic.bytes += records.length
     if (topic.bytes > ALLOWED_BYTES_MAX) topic.isAllowed = false
     const request = { ...this.#request, topics: [{ name: topic.name, partitions: [{ index, records }] }] }
-    // as in Kafka, the transfer does not count. But the timeouts of the batches must not add up
+    // As in Kafka, transfer time does not count. After one timeout it does, so that batch timeouts do not add up.
     const receivedMs = this.#hasTimedOut ? this.#arrivedMs : this.#parts.broker.host.clock.monoMs()
     const produce = new RunningProduce(this.#parts, request, this.#callFor(topic, index), receivedMs, topic)
     try {
@@ -98,13 +98,13 @@ export class StreamedProduce implements PartSink {
     const at = partitions.push(pending) - 1
     const end = (result: Result = {}): void => {
       if (partitions[at] !== pending) return
-      partitions[at] = this.#kept(index, result)
+      partitions[at] = this.#copyResult(index, result)
       this.#ended()
-      connection.ended()
+      connection.onWaitEnd()
     }
     this.#openCount++
-    this.#hold(ITEM_BYTES)
-    connection.began()
+    this.#countMemory(ITEM_BYTES)
+    connection.onWaitStart()
     return {
       ...{ clientId, connection, version },
       mayDo: (...given) => whole.mayDo(...given),
@@ -118,8 +118,8 @@ export class StreamedProduce implements PartSink {
     }
   }
 
-  /** Copies a result, which refers to the bytes of its batch. */
-  #kept(
+  /** Copies a batch's result, because the original would keep the batch's bytes in memory. */
+  #copyResult(
     index: number,
     { baseOffset, errorCode, errorMessage, logAppendTimeMs, logStartOffset, recordErrors: all = [] }: Result,
   ): Result {
@@ -128,7 +128,7 @@ export class StreamedProduce implements PartSink {
     this.#firstError ??= new Refusal(errorCode, errorMessage ?? '')
     const recordErrors = all.slice(0, Math.max(RECORD_ERRORS_MAX - this.#recordErrorCount, 1))
     this.#recordErrorCount += recordErrors.length
-    this.#hold(ITEM_BYTES * recordErrors.length)
+    this.#countMemory(ITEM_BYTES * recordErrors.length)
     return {
       index,
       errorCode,
@@ -137,7 +137,7 @@ export class StreamedProduce implements PartSink {
     }
   }
 
-  #hold(bytes: number): void {
+  #countMemory(bytes: number): void {
     this.#heldBytes += bytes
     this.#call.connection.countMemory(bytes)
   }
@@ -145,7 +145,7 @@ export class StreamedProduce implements PartSink {
   #ended(): void {
     if (--this.#openCount > 0) return
     const call = this.#call
-    this.#hold(-this.#heldBytes)
+    this.#countMemory(-this.#heldBytes)
     if (this.#request.acks !== 0) call.respond({ topics: this.#topics, throttleTimeMs: this.#throttleTimeMs })
     else if (this.#firstError) call.fail(this.#firstError)
     else call.endSilently()

@@ -12,8 +12,8 @@ import { firstCodeOf } from '../../test-kit/test-transactions.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { kafkaDialect } from '../dialect.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
-import { cappedText } from '../min-insync.ts'
-import { logSettingNotes, unhonouredText } from '../setting-notes.ts'
+import { minInsyncWarningOf } from '../min-insync.ts'
+import { ignoredSettingsWarningOf, logSettingCaveats } from '../setting-notes.ts'
 import { IncrementalAlterConfigs } from '../topics/alter-configs.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { DescribeConfigs } from '../topics/describe-configs.ts'
@@ -92,7 +92,7 @@ describe('the settings of a topic', () => {
     const kafka = await TestKafka.open(t, { store: { commitLogFileBytes: 16 * MIB } })
     const { test } = kafka
     test.topic('T')
-    test.broker.groups.forUse('g')
+    test.broker.groups.getOrCreate('g')
     test.broker.policies.set('T', new Map([['max.message.bytes', `${SIZE_LIMIT_BYTES_MAX}`]]))
     const value = Buffer.alloc(SIZE_LIMIT_BYTES_MAX - 100, 'abc')
     assert.equal(firstCodeOf(await kafka.ask(PRODUCE, produceOf('T', [batchOf([{ value }])]))), NONE)
@@ -117,7 +117,7 @@ describe('the settings of a topic', () => {
     const host = testHost(undefined, undefined, { ...SILENT_LOG, warn: (_, line) => void lines.push(line) })
     const kafka = await TestKafka.open(t, { host })
     const { broker } = kafka.test
-    logSettingNotes(broker)
+    logSettingCaveats(broker)
     kafka.test.topic('T')
     const configs = {
       'flush.ms': '5',
@@ -134,11 +134,11 @@ describe('the settings of a topic', () => {
       ],
     )
     assert.match(
-      unhonouredText(broker) ?? '',
+      ignoredSettingsWarningOf(broker) ?? '',
       /^max.message.bytes of T counts .*segment.jitter.ms of T has no effect/,
     )
-    assert.match(kafkaDialect.topicSettings?.noteOf?.('max.message.bytes', '20000000') ?? '', /15728640/)
-    assert.match(kafkaDialect.topicSettings?.noteOf?.('compression.zstd.level', '10') ?? '', /counts as 9/)
+    assert.match(kafkaDialect.topicSettings?.caveatOf?.('max.message.bytes', '20000000') ?? '', /15728640/)
+    assert.match(kafkaDialect.topicSettings?.caveatOf?.('compression.zstd.level', '10') ?? '', /counts as 9/)
     const { resources } = await kafka.ask(DescribeConfigs, {
       includeDocumentation: true,
       resources: [{ type: 2, name: 'T', keys: Object.keys(configs) }],
@@ -174,6 +174,6 @@ describe('the settings of a topic', () => {
   it('cause a warning if they ask for more copies than there are replicas', async (t) => {
     const { kafka, send } = await topicWith(t, 'min.insync.replicas', 2)
     assert.equal(await send(), NONE)
-    assert.match(cappedText(kafka.test.broker, kafka.settings) ?? '', /of a\.b exceeds .* one copy/)
+    assert.match(minInsyncWarningOf(kafka.test.broker, kafka.settings) ?? '', /of a\.b exceeds .* one copy/)
   })
 })

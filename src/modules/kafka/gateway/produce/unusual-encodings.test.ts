@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { compressed } from '../../../../protocol/batch/batch-compression.ts'
+import { compressRecords } from '../../../../protocol/batch/batch-compression.ts'
 import { BatchAt, type BatchCompression } from '../../../../protocol/batch/batch-layout.ts'
-import { RecordWalk } from '../../../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../../../protocol/batch/record-walk.ts'
 import { batchAround, produceOf, recordBytesOf } from '../../test-kit/test-batches.ts'
 import { fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
@@ -47,7 +47,7 @@ describe('a batch with an unusual encoding', () => {
 
   it('stays readable if it is stored already', () => {
     for (const hex of Object.values(OVERLONG)) {
-      const walk = new RecordWalk(true).begin(Buffer.from(hex, 'hex'), 0, hex.length / 2, 1)
+      const walk = new KafkaRecordCursor(true).begin(Buffer.from(hex, 'hex'), 0, hex.length / 2, 1)
       assert.deepEqual([walk.next(), walk.valueBytes, walk.next()], [true, 1, false])
     }
   })
@@ -63,13 +63,13 @@ describe('a batch with an unusual encoding', () => {
   it('is compressed again if it has several zstd frames, or a match too near the end of its LZ4', async (t) => {
     const pass = await opened(t)
     const records = recordBytesOf(['aaaaaa'])
-    const frames = [records.subarray(0, 5), records.subarray(5)].map((part) => compressed('zstd', part))
+    const frames = [records.subarray(0, 5), records.subarray(5)].map((part) => compressRecords('zstd', part))
     const sent = {
       zstd: Buffer.concat(frames).toString('hex'),
       // seven literals, a match of five bytes, and one literal
       lz4: `04224d186040820c00000071${records.toString('hex', 0, 7)}0100100000000000`,
     }
     for (const codec of ['zstd', 'lz4'] as const)
-      assert.equal(await pass(codec, sent[codec]), compressed(codec, records).toString('hex'))
+      assert.equal(await pass(codec, sent[codec]), compressRecords(codec, records).toString('hex'))
   })
 })

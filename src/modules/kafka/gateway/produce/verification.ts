@@ -5,14 +5,14 @@ import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { mayUseId } from '../transactions/coordinator.ts'
-import { isOverpromised } from '../transactions/transaction-copies.ts'
+import { mayUseTransactionalId } from '../transactions/coordinator.ts'
+import { awaitsOnlyPromisedSlaves } from '../transactions/transaction-copies.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 
 /**
- * Checks that a batch belongs to an open transaction that has its partition. Nothing would end any other one, and
- * it would hold up the partition for ever. The batch must be appended before anything else runs.
- * @returns the slaves that were promised for its records
+ * Checks that a batch belongs to an open transaction that includes its partition. Nothing would end any other
+ * transaction, which would block the partition forever. Append the batch before anything else runs.
+ * @returns the slaves that must have its records
  * @throws Refusal
  */
 export function verifyTransactional(
@@ -23,21 +23,21 @@ export function verifyTransactional(
   const { epoch, producerId } = header
   const { call: caller, request } = sent.owner
   const id = request.transactionalId
-  if (id === null || !mayUseId(parts, caller, { id, anyOf: ['Pub'] }))
+  if (id === null || !mayUseTransactionalId(parts, caller, { id, anyOf: ['Pub'] }))
     throw new Refusal(
       ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
       'no permission for the transactional id',
     )
   const state = producerTransactions.all.get(id)
   if (state?.producerId !== producerId) {
-    if (slots.ownerOf(id) !== peers.own) throw lost(caller)
+    if (slots.ownerOf(id) !== peers.own) throw lostBranchRefusal(caller)
     throw new Refusal(
       ErrorCode.INVALID_PRODUCER_ID_MAPPING,
       'the transactional id has expired, or has another producer',
     )
   }
-  if (mayHaveLost(parts, state, epoch)) throw lost(caller)
-  // Streams recovers from this error, but stops at the next one
+  if (mayHaveLostRecords(parts, state, epoch)) throw lostBranchRefusal(caller)
+  // Check the epoch first: Kafka Streams recovers from this error, but stops at the next one.
   if (producerTransactions.newestEpochOf(state) !== epoch)
     throw new Refusal(
       ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -45,9 +45,9 @@ export function verifyTransactional(
     )
   if (!producerTransactions.accepts(id, { topic: topic.name, queueId }))
     throw state.branch
-      ? lost(caller)
+      ? lostBranchRefusal(caller)
       : new Refusal(ErrorCode.INVALID_TXN_STATE, 'the partition was not added to an open transaction')
-  if (!isOverpromised(parts, state)) return producerTransactions.promises.quorumOf(state)
+  if (!awaitsOnlyPromisedSlaves(parts, state)) return producerTransactions.promises.quorumOf(state)
   producerTransactions.revoke(state)
   throw new Refusal(
     ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -55,21 +55,21 @@ export function verifyTransactional(
   )
 }
 
-function mayHaveLost(
+function mayHaveLostRecords(
   { state: { producerIds } }: GatewayParts,
   state: TransactionState,
   epoch: number,
 ): boolean {
   if (state.branch && epoch > state.epoch) return true
   return (
-    producerIds.isOld(state) &&
+    producerIds.predatesRetirement(state) &&
     producerIds.isRetired({ ...state, epoch }) &&
     (epoch > state.epoch || producerIds.isRetired(state))
   )
 }
 
-/** A group without the branch cannot tell whether it has never had one, or has lost it. */
-function lost(caller: KafkaCaller): Refusal {
+/** The refusal for a missing transaction branch. This broker group cannot tell if it never had it, or lost it. */
+function lostBranchRefusal(caller: KafkaCaller): Refusal {
   return new Refusal(
     isStreams(caller) ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.INVALID_TXN_STATE,
     'the partition is in no open transaction, or the broker may have lost a part of the transaction: abort it',

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { isPortableLz4 } from '../../../../base/host/real/lz4-frame.ts'
 import { RELEASE_0_2 } from '../../../../base/release.ts'
-import { compressed } from '../../../../protocol/batch/batch-compression.ts'
+import { compressRecords } from '../../../../protocol/batch/batch-compression.ts'
 import { BatchAt, BatchFlag, COMPRESSIONS } from '../../../../protocol/batch/batch-layout.ts'
 import {
   batchAround,
@@ -17,7 +17,7 @@ import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { Stage } from '../../test-kit/transaction-stage.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from '../fetch/list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from '../fetch/list-offsets-api.ts'
 import { AlterConfigs } from '../topics/alter-configs.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { DeleteRecords } from '../topics/delete-records.ts'
@@ -117,7 +117,11 @@ describe('a whole batch', () => {
       batches.map(({ attributes, maxMs }) => [attributes, maxMs - TEST_TIME_MS]).join(' '),
       '0,9 0,7',
     )
-    const times = [Wanted.EARLIEST, Wanted.MAX_TIMESTAMP, ...[0, 2, 6, 8, 10].map((ms) => TEST_TIME_MS + ms)]
+    const times = [
+      SpecialTimestamp.EARLIEST,
+      SpecialTimestamp.MAX_TIMESTAMP,
+      ...[0, 2, 6, 8, 10].map((ms) => TEST_TIME_MS + ms),
+    ]
     const topics = [{ topic: TOPIC, partitions: times.map((timestamp) => ({ timestamp })) }]
     const listed = async () =>
       (await kafka.ask(ListOffsets, { topics })).topics[0]?.partitions.map(({ offset }) => offset)
@@ -164,7 +168,7 @@ describe('a whole batch', () => {
   it("is compressed again if Java's consumers could not read its LZ4", async (t) => {
     const kafka = await opened(t)
     const records = recordBytesOf(['a', 'b'.repeat(300_000)])
-    const frames = [records.subarray(0, 5), records.subarray(5)].map((part) => compressed('lz4', part))
+    const frames = [records.subarray(0, 5), records.subarray(5)].map((part) => compressRecords('lz4', part))
     await send(kafka, batchAround(Buffer.concat(frames), 2, { compression: 'lz4' }))
     assert.ok(
       isPortableLz4(Buffer.concat((await fetched(kafka, 0)).records).subarray(BatchAt.RECORDS), records),
@@ -176,7 +180,7 @@ describe('a whole batch', () => {
     const kafka = await opened(t)
     const records = recordBytesOf(['a'])
     const streamOf = (compression: 'gzip' | 'snappy', part: Buffer): Buffer => {
-      const bytes = compressed(compression, part)
+      const bytes = compressRecords(compression, part)
       const header = Buffer.from('82534e41505059000000000100000001000000', 'hex')
       return compression === 'gzip' ? bytes : Buffer.concat([header, Buffer.of(bytes.length), bytes])
     }
@@ -186,7 +190,7 @@ describe('a whole batch', () => {
         const offset = await send(kafka, batchAround(sent, 1, { compression }))
         assert.deepEqual(
           Buffer.concat((await fetched(kafka, offset)).records).subarray(BatchAt.RECORDS),
-          parts.length === 1 ? sent : compressed(compression, records),
+          parts.length === 1 ? sent : compressRecords(compression, records),
         )
       }
   })

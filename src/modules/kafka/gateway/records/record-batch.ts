@@ -18,9 +18,9 @@ export interface RecordBatch extends ProducerBatch {
 }
 
 /**
- * Checks what a producer has sent to one partition, except its records. It must be exactly one batch.
- * @throws Refusal CORRUPT_MESSAGE if it may have been damaged on its way, so that the client sends it again;
- *   INVALID_RECORD, UNSUPPORTED_COMPRESSION_TYPE
+ * Validates and parses the header of what a producer sent to one partition, which must be exactly one batch.
+ * @throws Refusal CORRUPT_MESSAGE if it may have been damaged in transit, so that the client sends it again;
+ * INVALID_RECORD, UNSUPPORTED_COMPRESSION_TYPE
  */
 export function readBatch(bytes: Buffer): RecordBatch {
   checkFrame(bytes)
@@ -31,11 +31,11 @@ export function readBatch(bytes: Buffer): RecordBatch {
       ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
       `unknown compression ${attributes & BatchFlag.COMPRESSION_MASK}: use ${COMPRESSIONS.join(', ')}`,
     )
-  if ((attributes & BatchFlag.CONTROL) !== 0) throw invalid('only the broker may write control records')
+  if ((attributes & BatchFlag.CONTROL) !== 0) throw invalidRecord('only the broker may write control records')
   const count = int32At(bytes, BatchAt.COUNT)
   const lastDelta = int32At(bytes, BatchAt.LAST_OFFSET_DELTA)
   if (count < 1 || lastDelta !== count - 1)
-    throw invalid(`the batch states ${count} records, and the last offset delta ${lastDelta}`)
+    throw invalidRecord(`the batch states ${count} records, and the last offset delta ${lastDelta}`)
   const batch = {
     compression,
     count,
@@ -50,29 +50,31 @@ export function readBatch(bytes: Buffer): RecordBatch {
 }
 
 function checkFrame(bytes: Buffer): void {
-  if (bytes.length === 0) throw invalid('the partition has no batch')
+  if (bytes.length === 0) throw invalidRecord('the partition has no batch')
   const magic = bytes[BatchAt.MAGIC] ?? BATCH_MAGIC
   if (magic !== BATCH_MAGIC)
-    throw invalid(
+    throw invalidRecord(
       `the records have the format ${magic}, but only ${BATCH_MAGIC} is supported. Update the client`,
     )
   const size = bytes.length < BatchAt.RECORDS ? 0 : BatchAt.LEADER_EPOCH + int32At(bytes, BatchAt.LENGTH)
   if (size < BatchAt.RECORDS || size > bytes.length)
     throw new Refusal(ErrorCode.CORRUPT_MESSAGE, `the batch is incomplete: it has ${bytes.length} bytes`)
-  if (size < bytes.length) throw invalid('a request may have only one batch for each partition')
+  if (size < bytes.length) throw invalidRecord('a request may have only one batch for each partition')
   if (crc32c(bytes, BatchAt.ATTRIBUTES, size) !== bytes.readUInt32BE(BatchAt.CRC))
     throw new Refusal(ErrorCode.CORRUPT_MESSAGE, 'the batch does not match its CRC')
 }
 
 function checkProducer({ firstSequence, isTransactional, epoch, producerId }: RecordBatch): void {
   if (producerId < 0) {
-    if (isTransactional) throw invalid('a transactional batch needs a producer id')
+    if (isTransactional) throw invalidRecord('a transactional batch needs a producer id')
   } else if (!Number.isSafeInteger(producerId))
     throw new Refusal(ErrorCode.UNKNOWN_PRODUCER_ID, 'the producer id is not one of this broker')
   else if (epoch < 0 || firstSequence < 0)
-    throw invalid(`producer ${producerId} has sent the epoch ${epoch} and the sequence ${firstSequence}`)
+    throw invalidRecord(
+      `producer ${producerId} has sent the epoch ${epoch} and the sequence ${firstSequence}`,
+    )
 }
 
-function invalid(problem: string): Refusal {
+function invalidRecord(problem: string): Refusal {
   return new Refusal(ErrorCode.INVALID_RECORD, problem)
 }

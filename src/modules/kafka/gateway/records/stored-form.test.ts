@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { isUtf8 } from 'node:buffer'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { BatchFault } from '../../../../protocol/batch/batch-fault.ts'
+import { BatchError } from '../../../../protocol/batch/batch-fault.ts'
 import { RecordContent } from '../../../../protocol/batch/record-content.ts'
-import { RecordWalk } from '../../../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../../../protocol/batch/record-walk.ts'
 import { StoredForm, storedBytesMax } from '../../../../protocol/batch/stored-form.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../../protocol/message/message-body.ts'
 import {
@@ -29,7 +29,7 @@ const content = new RecordContent()
 /** The message as a RocketMQ client sees it. */
 function messageOf(record: TestRecord): Message {
   const bytes = recordBytesOf([record])
-  const walk = new RecordWalk().begin(bytes, 0, bytes.length, 1)
+  const walk = new KafkaRecordCursor().begin(bytes, 0, bytes.length, 1)
   walk.next()
   form.set(walk)
   const properties = form.properties.subarray(0, form.propertiesEnd)
@@ -222,7 +222,7 @@ describe('RecordWalk', () => {
   ])
 
   function walked(source: Buffer, count: number): number[] {
-    const walk = new RecordWalk().begin(source, 0, source.length, count)
+    const walk = new KafkaRecordCursor().begin(source, 0, source.length, count)
     const deltas: number[] = []
     while (walk.next()) deltas.push(walk.timeDelta)
     return deltas
@@ -231,7 +231,7 @@ describe('RecordWalk', () => {
   it('refuses records that are cut at any byte, or have another number', () => {
     assert.deepEqual(walked(bytes, 2), [-70_000, 0])
     for (let end = 0; end < bytes.length; end++)
-      assert.throws(() => walked(bytes.subarray(0, end), 2), BatchFault)
+      assert.throws(() => walked(bytes.subarray(0, end), 2), BatchError)
     assert.throws(() => walked(bytes, 1), /more than the 1 records/)
     assert.throws(() => walked(bytes, 3), /states 3 records, but has 2/)
     assert.throws(

@@ -6,7 +6,7 @@ import type { Disk } from '../../../../base/host.ts'
 import { sortEarly } from '../../../../broker/test-kit/test-reclaim.ts'
 import { COMPRESSIONS } from '../../../../protocol/batch/batch-layout.ts'
 import { messagesOf } from '../../../../protocol/batch/batch-messages.ts'
-import { thinnedRecord } from '../../../../protocol/batch/batch-rewrite.ts'
+import { filterBatchRecord } from '../../../../protocol/batch/batch-rewrite.ts'
 import {
   decodeMessage,
   decodeMessages,
@@ -177,7 +177,7 @@ describe('the messages of whole batches', () => {
       const stored = await kafka.settled(search.storedAt(position))
       if (!stored) continue
       const scan = scanned(stored, position)
-      const kept = scan.isBatch ? thinnedRecord(scan, keeps) : keeps(queueOffset) && stored
+      const kept = scan.isBatch ? filterBatchRecord(scan, keeps) : keeps(queueOffset) && stored
       if (kept) writer.add(scanned(kept, position))
     }
     writer.endRun(queue, queue.maxOffset)
@@ -404,17 +404,17 @@ describe('the messages of whole batches', () => {
       const stored = scanned(await kafka.settled(search.storedAt(position)), position)
       const all = [...messagesOf(stored)]
       const odd = scanned(
-        thinnedRecord(stored, (offset) => offset % 2 === 1),
+        filterBatchRecord(stored, (offset) => offset % 2 === 1),
         position,
       )
       assert.deepEqual([...messagesOf(odd)], [all[1], all[3], all[5]])
       const one = scanned(
-        thinnedRecord(odd, (offset) => offset % 3 === 0),
+        filterBatchRecord(odd, (offset) => offset % 3 === 0),
         position,
       )
       assert.deepEqual([one.count, ...messagesOf(one)], [6, all[3]])
       assert.equal(
-        thinnedRecord(one, (offset) => offset % 2 === 0),
+        filterBatchRecord(one, (offset) => offset % 2 === 0),
         undefined,
       )
     }

@@ -1,9 +1,9 @@
 import type { Principal } from '../../../../auth/authority.ts'
 
-/** A login that has failed. Its message goes to the client and to the log, so it has no text of the client. */
+/** A failed login. Its message goes to the client and to the log, so it must not quote the client's input. */
 export class LoginRefused extends Error {}
 
-/** The answer to a message of the client. */
+/** The server's reply to one SASL message of the client. */
 export interface LoginStep {
   readonly reply: Buffer
   /** Set in the last step, when the client has proved that it is this user. */
@@ -20,7 +20,7 @@ export interface Login {
 }
 
 /** @throws LoginRefused if a client requests another user's rights (SASL's authorization id) */
-export function checkActsAs(actsAs: string, user: string): void {
+export function checkAuthorizationId(actsAs: string, user: string): void {
   if (actsAs !== '' && actsAs !== user)
     throw new LoginRefused('a user cannot act as another one: leave the authorization id empty')
 }

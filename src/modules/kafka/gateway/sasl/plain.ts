@@ -1,5 +1,5 @@
 import { matchesScram, userWithPassword, WRONG_CREDENTIALS } from '../../../../access/passwords.ts'
-import { checkActsAs, type Login, LoginRefused, type LoginStep } from './mechanism.ts'
+import { checkAuthorizationId, type Login, LoginRefused, type LoginStep } from './mechanism.ts'
 import type { ScramParts } from './scram.ts'
 
 /** PLAIN (RFC 4616): one message with authorization id, user and password, separated by zero bytes. */
@@ -14,7 +14,7 @@ export class PlainLogin implements Login {
     const [actsAs = '', user, password, ...rest] = message.toString().split('\0')
     if (!user || !password || rest.length > 0)
       throw new LoginRefused('the message of PLAIN must have a user name and a password')
-    checkActsAs(actsAs, user)
+    checkAuthorizationId(actsAs, user)
     const principal = this.#parts.authority.principal(user)
     const isRight =
       userWithPassword(this.#parts.authority, user, password) !== undefined ||

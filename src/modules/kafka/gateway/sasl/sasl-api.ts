@@ -1,7 +1,7 @@
 import { defineApi } from '../codec/api.ts'
 import { array, bytes, int16, int64, nullable, since, string, struct } from '../codec/schema.ts'
 
-/** After version 0 the messages of the mechanism follow as frames of their own, without a header. */
+/** After a version 0 handshake, the SASL messages follow as separate frames without a request header. */
 export const SaslHandshake = defineApi({
   key: 17,
   name: 'SaslHandshake',
@@ -22,7 +22,7 @@ export const SaslAuthenticate = defineApi({
     errorCode: int16,
     errorMessage: nullable(string),
     authBytes: bytes,
-    /** 0: the client never has to log in again. */
+    /** Always 0, which means that the client never has to log in again. */
     sessionLifetimeMs: since(1, int64),
   }),
 })

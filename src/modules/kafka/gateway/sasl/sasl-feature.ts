@@ -1,7 +1,7 @@
 import { ScramKeys } from '../../../../auth/scram-keys.ts'
 import { messageOf } from '../../../../base/errors.ts'
 import type { Random } from '../../../../base/host.ts'
-import { type AnyHandler, type Call, defineHandler, type Feature } from '../call.ts'
+import { type AnyHandler, type ApiFamily, type Call, defineHandler } from '../call.ts'
 import type { ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
@@ -14,7 +14,7 @@ import { ScramLogin } from './scram.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
 
-/** The handshake has no place for a text. So it succeeds, and the first message gets this. */
+/** The login for a broker without users. The handshake has no error text, so the first SASL message fails. */
 const NO_USERS: Login = {
   step: () => {
     throw new LoginRefused(
@@ -23,8 +23,8 @@ const NO_USERS: Login = {
   },
 }
 
-/** Logins with the users of the broker. */
-export class SaslFeature implements Feature {
+/** Handles SaslHandshake and SaslAuthenticate with the broker's users. */
+export class SaslApiFamily implements ApiFamily {
   readonly handlers: readonly AnyHandler[] = [
     defineHandler({
       api: SaslHandshake,
@@ -32,7 +32,7 @@ export class SaslFeature implements Feature {
       permissions: 'none',
       audit: 'none',
       skipsBarrier: true,
-      handle: ({ mechanism }, call) => this.#shakeHands(mechanism, call),
+      handle: ({ mechanism }, call) => this.#handleHandshake(mechanism, call),
       refuse: (_, { errorCode }) => ({ errorCode, mechanisms: MECHANISMS }),
     }),
     defineHandler({
@@ -65,7 +65,7 @@ export class SaslFeature implements Feature {
     this.#sessions.delete(connection)
   }
 
-  #shakeHands(mechanism: string, call: Call<ResponseOf<typeof SaslHandshake>>): undefined {
+  #handleHandshake(mechanism: string, call: Call<ResponseOf<typeof SaslHandshake>>): undefined {
     const { connection } = call
     const session = this.#sessions.get(connection)
     const refuse = (errorCode: number, reason: string): void => {

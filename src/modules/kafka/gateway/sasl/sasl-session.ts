@@ -8,18 +8,18 @@ import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type Login, LoginRefused } from './mechanism.ts'
 
-/** Limits of a client that has not logged in. */
+/** The time limit, and below the request size limit, for a client that has not logged in. */
 export const LOGIN_MS_MAX = 10_000
 export const LOGIN_REQUEST_BYTES_MAX = 16 * 1024
 
 /** Kafka's connection.failed.authentication.delay.ms. It slows down clients that try again at once. */
 const REFUSAL_DELAY_MS = 100
 
-/** A connection from its start to the end of its login. */
+/** Tracks the SASL state of one connection until its login ends. */
 export class SaslSession {
   readonly #parts: GatewayParts
   readonly #connection: KafkaConnection
-  readonly #limit: Timer | undefined
+  readonly #loginTimer: Timer | undefined
   #login: Login | undefined
   #hasBegun = false
 
@@ -28,7 +28,7 @@ export class SaslSession {
     this.#connection = connection
     if (!parts.access.authority) return
     connection.requests.bytesMax = LOGIN_REQUEST_BYTES_MAX
-    this.#limit = parts.broker.host.clock.after(LOGIN_MS_MAX, () => {
+    this.#loginTimer = parts.broker.host.clock.after(LOGIN_MS_MAX, () => {
       connection.caller.logRefusal(`the client has not logged in within ${LOGIN_MS_MAX / 1000} s`)
       connection.destroy()
     })
@@ -60,7 +60,7 @@ export class SaslSession {
     try {
       if (!login) throw new LoginRefused('the login has ended')
       const { principal, reply } = await login.step(message)
-      if (principal) this.#admit(principal)
+      if (principal) this.#completeLogin(principal)
       else this.#login = login
       return reply
     } catch (error) {
@@ -73,21 +73,21 @@ export class SaslSession {
   }
 
   closed(): void {
-    this.#limit?.cancel()
+    this.#loginTimer?.cancel()
   }
 
-  #admit(principal: Principal): void {
+  #completeLogin(principal: Principal): void {
     const connection = this.#connection
     connection.caller.logIn(principal)
     connection.requests.onBareFrame = undefined
     connection.requests.bytesMax = REQUEST_BYTES_MAX
-    this.#limit?.cancel()
+    this.#loginTimer?.cancel()
   }
 
-  /** This older form has no place for an error, so the client only sees the end of its connection. */
+  /** Answers a headerless SASL message. This older form has no error field, so a failure closes the connection. */
   async #answerBare(message: Buffer): Promise<void> {
     const connection = this.#connection
-    const place = connection.expect()
+    const place = connection.reserveResponse()
     const reply = await this.answer(message).catch(() => connection.destroy())
     if (!reply) return
     const writer = new WireWriter().begin()

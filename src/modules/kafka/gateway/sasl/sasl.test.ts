@@ -11,7 +11,7 @@ import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { ApiVersions } from '../api-versions.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from '../fetch/list-offsets-api.ts'
+import { ListOffsets, SpecialTimestamp } from '../fetch/list-offsets-api.ts'
 import { SaslAuthenticate, SaslHandshake } from './sasl-api.ts'
 import { LOGIN_MS_MAX, LOGIN_REQUEST_BYTES_MAX } from './sasl-session.ts'
 
@@ -279,7 +279,7 @@ describe('SASL', () => {
     const { client } = await secured.plain('a,b=c', 'pw')
     const topics = ['orders', 'missing'].map((topic) => ({
       topic,
-      partitions: [{ timestamp: Wanted.LATEST }],
+      partitions: [{ timestamp: SpecialTimestamp.LATEST }],
     }))
     const listed = await secured.kafka.settled(client.ask(ListOffsets, { topics }))
     assert.deepEqual(

@@ -1,13 +1,13 @@
-import { pushRun, type Runs } from '../../../../broker/queues/model/runs.ts'
+import { type IdRanges, pushRange } from '../../../../broker/queues/model/runs.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import { type AckBatch, type AckRequest, AckType } from './share-api.ts'
-import type { Verdicts } from './share-cursor.ts'
+import type { Acknowledgements } from './share-cursor.ts'
 import { consumedTopic, type LedPartition, ledPartition, type ShareParts } from './share-parts.ts'
 import type { ShareSession } from './share-sessions.ts'
 
-const VERDICTS: Readonly<Record<number, keyof Verdicts>> = {
+const OUTCOME_BY_ACK_TYPE: Readonly<Record<number, keyof Acknowledgements>> = {
   [AckType.GAP]: 'finished',
   [AckType.ACCEPT]: 'finished',
   [AckType.RELEASE]: 'released',
@@ -42,20 +42,20 @@ export function acknowledge(
         partition,
         ...(acks.length === 0
           ? DONE
-          : settle(parts, session, ledPartition(parts, topic, partition, false), acks)),
+          : acknowledgePartition(parts, session, ledPartition(parts, topic, partition, false), acks)),
       })),
     }
   })
 }
 
-function settle(
+function acknowledgePartition(
   parts: ShareParts,
   session: ShareSession,
   led: LedPartition | number,
   acks: readonly AckBatch[],
 ): Outcome {
   if (typeof led === 'number') return { errorCode: led }
-  const verdicts = verdictsOf(acks)
+  const verdicts = acknowledgementsOf(acks)
   if (!verdicts)
     return {
       errorCode: ErrorCode.INVALID_REQUEST,
@@ -70,25 +70,25 @@ function settle(
       errorMessage: 'the disk has no space for acknowledgements',
     }
   const partition = parts.partitions.find(session.group, led.view.queue)
-  if (!partition?.settle(session, verdicts))
+  if (!partition?.acknowledge(session, verdicts))
     return { errorCode, errorMessage: 'the member does not hold these records. Their locks may have expired' }
-  session.holds(partition)
+  session.trackLocks(partition)
   return DONE
 }
 
-/** Undefined if the batches are invalid. */
-function verdictsOf(acks: readonly AckBatch[]): Verdicts | undefined {
-  const verdicts: Record<keyof Verdicts, Runs> = { finished: [], released: [], renewed: [] }
+/** Groups acknowledged offsets into finished, released and renewed. Undefined if the batches are invalid. */
+function acknowledgementsOf(acks: readonly AckBatch[]): Acknowledgements | undefined {
+  const verdicts: Record<keyof Acknowledgements, IdRanges> = { finished: [], released: [], renewed: [] }
   let at = 0
   for (const { firstOffset, lastOffset, types } of acks) {
     const count = lastOffset - firstOffset + 1
     if (firstOffset < at || count < 1 || (types.length !== 1 && types.length !== count)) return undefined
     at = firstOffset
     for (const type of types) {
-      const verdict = VERDICTS[type]
+      const verdict = OUTCOME_BY_ACK_TYPE[type]
       const end = at + count / types.length
       if (!verdict || !Number.isSafeInteger(end)) return undefined
-      pushRun(verdicts[verdict], at, end)
+      pushRange(verdicts[verdict], at, end)
       at = end
     }
   }

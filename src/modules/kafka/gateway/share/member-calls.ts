@@ -1,24 +1,29 @@
 import { kafkaTopicOf, storedTopicsOf } from '../../model/names.ts'
-import { errorFields, invalid } from '../admin/admin-call.ts'
+import { errorFields, invalidRequest } from '../admin/admin-call.ts'
 import { authorizedOperations } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, type Draft, int32, nullable, optional, string, struct, uuid } from '../codec/schema.ts'
-import { groupOperationsOf, READS, requireGroup, requireSeeing } from '../groups/group-access.ts'
-import { hostOf } from '../groups/group-admin.ts'
+import {
+  groupOperationsOf,
+  READ_ACTIONS,
+  requireGroup,
+  requireTopicsVisible,
+} from '../groups/group-access.ts'
+import { clientHostOf } from '../groups/group-admin.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { LiveGroup } from '../groups/live-group.ts'
 import { groupResultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { declaredBytes, SHARE_KIND, type ShareDeclaration, type ShareGroup } from './share-group.ts'
+import { declaredBytes, SHARE_GROUP_KIND, type ShareDeclaration, type ShareGroup } from './share-group.ts'
 import { noShareGroup, requireMemberId, useShareGroups } from './share-parts.ts'
 
 const MemberEpoch = { JOIN: 0, LEAVE: -1 } as const
 
-/** Null means that a field is unchanged. */
+/** In this request, null means that a field is unchanged since the last heartbeat. */
 export const ShareGroupHeartbeat = defineApi({
   key: 76,
   name: 'ShareGroupHeartbeat',
@@ -77,7 +82,7 @@ export const ShareGroupDescribe = defineApi({
 })
 
 type Heartbeat = RequestOf<typeof ShareGroupHeartbeat>
-type Described = Draft<ResponseOf<typeof ShareGroupDescribe>['groups'][number]>
+type DescribedShareGroup = Draft<ResponseOf<typeof ShareGroupDescribe>['groups'][number]>
 
 export function shareMemberHandlers(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler[] {
   const members = new ShareMembers(parts, coordinator)
@@ -88,7 +93,7 @@ export function shareMemberHandlers(parts: GatewayParts, coordinator: GroupCoord
       ...rules,
       handle: (request, call) => {
         const name = requireGroup(call, request.groupId, ['Sub'])
-        return coordinator.surveyed(name, () => members.heartbeat(name, request, call))
+        return coordinator.withRemotePresence(name, () => members.heartbeat(name, request, call))
       },
       refuse: (_, error) => error,
     }),
@@ -106,13 +111,13 @@ export function shareMemberHandlers(parts: GatewayParts, coordinator: GroupCoord
 }
 
 /**
- * @returns undefined if the group has no members
+ * Returns a share group; undefined if it has no members.
  * @throws Refusal unless it is a share group; as `GroupCoordinator.find`
  */
 export function requireShareGroup(coordinator: GroupCoordinator, name: string): ShareGroup | undefined {
   const live = coordinator.find(name)
   if (coordinator.typeOf(name) !== 'share') throw noShareGroup(name)
-  return live?.is(SHARE_KIND) ? live.group : undefined
+  return live?.is(SHARE_GROUP_KIND) ? live.group : undefined
 }
 
 class ShareMembers {
@@ -135,7 +140,7 @@ class ShareMembers {
       this.#leave(name, memberId)
       return { memberId, epoch }
     }
-    const declared = this.#checked(name, request, caller)
+    const declared = this.#validatedDeclaration(name, request, caller)
     const known = this.#find(name)
     const live = known && !names ? known : this.#admit(name, memberId, declared)
     const member = live.group.heartbeat(memberId, declared)
@@ -148,11 +153,11 @@ class ShareMembers {
     }
   }
 
-  described(groupId: string, caller: KafkaCaller, withOperations: boolean): Described {
-    const name = requireGroup(caller, groupId, READS)
+  described(groupId: string, caller: KafkaCaller, withOperations: boolean): DescribedShareGroup {
+    const name = requireGroup(caller, groupId, READ_ACTIONS)
     const group = requireShareGroup(this.#coordinator, name)
     const members = group?.members.all ?? []
-    requireSeeing(caller, new Set(members.flatMap(({ declared }) => declared.topics)))
+    requireTopicsVisible(caller, new Set(members.flatMap(({ declared }) => declared.topics)))
     const epoch = this.#parts.state.kafkaGroups.table.get(name)?.generation
     return {
       state: group?.state ?? 'Empty',
@@ -164,7 +169,7 @@ class ShareMembers {
         rackId: declared.rackId,
         epoch,
         clientId: declared.clientId,
-        clientHost: hostOf(declared.address),
+        clientHost: clientHostOf(declared.address),
         names: declared.topics.flatMap((stored) => kafkaTopicOf(stored) ?? []),
         assignment: { topics: assignment },
       })),
@@ -172,13 +177,13 @@ class ShareMembers {
     }
   }
 
-  /** Returns what a member declares now. An older epoch is accepted, because it does no harm. */
-  #checked(name: string, request: Heartbeat, caller: KafkaCaller): ShareDeclaration {
+  /** Validates a heartbeat, and returns the member's subscription. An older epoch is harmless, so it is accepted. */
+  #validatedDeclaration(name: string, request: Heartbeat, caller: KafkaCaller): ShareDeclaration {
     const { epoch, memberId, names } = request
     const group = this.#find(name)?.group
     const isJoining = epoch === MemberEpoch.JOIN
     if (epoch < 0 || (isJoining && !names?.length))
-      throw invalid('a member must join with epoch 0 and its topics')
+      throw invalidRequest('a member must join with epoch 0 and its topics')
     const before = group?.members.get(memberId)?.declared
     const declared = names ? declarationOf(request, caller, before) : before
     if (!declared || !(before || isJoining))
@@ -209,7 +214,7 @@ class ShareMembers {
       moreBytes,
     })
     if (denial) throw this.#coordinator.refusalOf(name, declared.address, denial)
-    return live ?? this.#coordinator.open(name, SHARE_KIND)
+    return live ?? this.#coordinator.open(name, SHARE_GROUP_KIND)
   }
 
   #leave(name: string, memberId: string): void {
@@ -222,7 +227,7 @@ class ShareMembers {
 
   #find(name: string): LiveGroup<ShareGroup> | undefined {
     const live = this.#coordinator.find(name)
-    return live?.is(SHARE_KIND) ? live : undefined
+    return live?.is(SHARE_GROUP_KIND) ? live : undefined
   }
 }
 
@@ -236,6 +241,6 @@ function declarationOf(
     connection: { address, software },
   } = caller
   const topics = [...new Set(storedTopicsOf(names ?? []))].sort()
-  requireSeeing(caller, topics)
+  requireTopicsVisible(caller, topics)
   return { instanceId: null, rackId: rackId ?? before?.rackId ?? null, clientId, address, software, topics }
 }

@@ -2,8 +2,8 @@ import { errorFields, topicPartitions } from '../admin/admin-call.ts'
 import { defineApi } from '../codec/api.ts'
 import { array, int32, int64, nullable, since, string, struct, uuid, withDefault } from '../codec/schema.ts'
 
-const topic = { name: string, topicId: uuid }
-const outcome = { throttleTimeMs: int32, ...errorFields }
+const topicFields = { name: string, topicId: uuid }
+const outcomeFields = { throttleTimeMs: int32, ...errorFields }
 
 const describedPartition = struct({
   partition: int32,
@@ -13,7 +13,7 @@ const describedPartition = struct({
   ...errorFields,
 })
 
-/** No list of topics means all. */
+/** In this request, a null topic list means all topics. */
 export const DescribeShareGroupOffsets = defineApi({
   key: 90,
   name: 'DescribeShareGroupOffsets',
@@ -26,7 +26,7 @@ export const DescribeShareGroupOffsets = defineApi({
     groups: array(
       struct({
         groupId: string,
-        topics: array(struct({ ...topic, partitions: array(describedPartition) })),
+        topics: array(struct({ ...topicFields, partitions: array(describedPartition) })),
         ...errorFields,
       }),
     ),
@@ -44,8 +44,10 @@ export const AlterShareGroupOffsets = defineApi({
     topics: array(struct({ name: string, partitions: array(struct({ partition: int32, offset: int64 })) })),
   }),
   response: struct({
-    ...outcome,
-    topics: array(struct({ ...topic, partitions: array(struct({ partition: int32, ...errorFields })) })),
+    ...outcomeFields,
+    topics: array(
+      struct({ ...topicFields, partitions: array(struct({ partition: int32, ...errorFields })) }),
+    ),
   }),
 })
 
@@ -56,5 +58,5 @@ export const DeleteShareGroupOffsets = defineApi({
   versionMax: 0,
   flexibleSince: 0,
   request: struct({ groupId: string, topics: array(struct({ name: string })) }),
-  response: struct({ ...outcome, topics: array(struct({ ...topic, ...errorFields })) }),
+  response: struct({ ...outcomeFields, topics: array(struct({ ...topicFields, ...errorFields })) }),
 })

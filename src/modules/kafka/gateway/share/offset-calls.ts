@@ -1,19 +1,19 @@
 import { MqError } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import { countOf, without } from '../../../../broker/queues/model/runs.ts'
+import { countOf, subtractRanges } from '../../../../broker/queues/model/runs.ts'
 import { kafkaTopicOf } from '../../model/names.ts'
-import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
+import { groupSubject, offsetsText, topicErrorCodeOf, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { groupsWithPort } from '../cluster/entry.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, type Draft, int32, int64, string, struct, type ValueOf } from '../codec/schema.ts'
 import { permittedTopic } from '../fetch/readable.ts'
-import { READS, requireGroup } from '../groups/group-access.ts'
+import { READ_ACTIONS, requireGroup } from '../groups/group-access.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
-import { COMMITS, OffsetChanges } from '../groups/offset-commit.ts'
+import { COMMIT_ACTIONS, OffsetChanges } from '../groups/offset-commit.ts'
 import { NO_COMMIT } from '../groups/owned-offsets.ts'
-import { defineQuestion, NOTHING } from '../groups/owner-questions.ts'
+import { defineOwnerRequest, EMPTY_BODY } from '../groups/owner-questions.ts'
 import { groupResultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
@@ -23,21 +23,25 @@ import { requireShareGroup } from './member-calls.ts'
 import { AlterShareGroupOffsets, DeleteShareGroupOffsets, DescribeShareGroupOffsets } from './offset-api.ts'
 import { type ShareParts, useShareGroups } from './share-parts.ts'
 
-/** The topic has its Kafka name. */
+/** A share group's start offset and lag in one partition. `name` is the topic's Kafka name. */
 const position = struct({ name: string, partition: int32, offset: int64, lag: int64 })
-const READ_POSITIONS = defineQuestion({ name: 'read share offsets', ask: NOTHING, answer: array(position) })
-const STORE_OFFSETS = defineQuestion({ name: 'store share offsets', ask: NOTHING, answer: NOTHING })
+const READ_POSITIONS = defineOwnerRequest({
+  name: 'read share offsets',
+  ask: EMPTY_BODY,
+  answer: array(position),
+})
+const STORE_OFFSETS = defineOwnerRequest({ name: 'store share offsets', ask: EMPTY_BODY, answer: EMPTY_BODY })
 
-/** The commits of other groups wait behind this sync. */
+/** Timeout for syncing share offsets to disk. Offset commits of other groups wait behind this sync. */
 const SYNC_MS_MAX = 2000
 
 type Position = ValueOf<typeof position>
-type AskedGroup = RequestOf<typeof DescribeShareGroupOffsets>['groups'][number]
+type RequestedGroup = RequestOf<typeof DescribeShareGroupOffsets>['groups'][number]
 type DescribedGroup = Draft<ResponseOf<typeof DescribeShareGroupOffsets>['groups'][number]>
 
 const AT_COORDINATOR = { role: 'coordinator', permissions: 'perItem' } as const
 
-/** The calls of admins for the start offsets of share groups. */
+/** Creates the handlers that describe, alter and delete the start offsets of share groups. */
 export function shareOffsetHandlers(parts: ShareParts, coordinator: GroupCoordinator): AnyHandler[] {
   coordinator.owners.serve(READ_POSITIONS, (group) => positionsOf(parts, group))
   coordinator.owners.serve(STORE_OFFSETS, async (group) => {
@@ -52,7 +56,7 @@ export function shareOffsetHandlers(parts: ShareParts, coordinator: GroupCoordin
       const asked = new Map(request.groups.map(({ groupId, topics }) => [groupId, topics]))
       return {
         groups: await groupResultsOf(parts, asked.keys(), (groupId) =>
-          described(parts, coordinator, call, { groupId, topics: asked.get(groupId) ?? null }),
+          describeShareOffsets(parts, coordinator, call, { groupId, topics: asked.get(groupId) ?? null }),
         ),
       }
     },
@@ -61,7 +65,9 @@ export function shareOffsetHandlers(parts: ShareParts, coordinator: GroupCoordin
   return [describing, alterHandler(parts, coordinator), deleteHandler(parts, coordinator)]
 }
 
-/** As in Kafka, it creates the group. The offsets must be stored, or a crash would let such a group begin at the end. */
+/**
+ * Handles AlterShareGroupOffsets, which creates the group. It syncs: after a crash, the group would start at the end.
+ */
 function alterHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
   return defineHandler({
     api: AlterShareGroupOffsets,
@@ -69,13 +75,13 @@ function alterHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHa
     audit: ({ groupId, topics }, response) =>
       topics.map(({ name, partitions }, index) => ({
         subjects: [topicSubject(name), groupSubject(groupId)],
-        errorCode: response.errorCode || errorIn(response.topics?.[index]),
+        errorCode: response.errorCode || topicErrorCodeOf(response.topics?.[index]),
         details: [offsetsText(partitions)],
       })),
     handle: async (request, call) => {
-      const group = requireGroup(call, request.groupId, COMMITS)
+      const group = requireGroup(call, request.groupId, COMMIT_ACTIONS)
       useShareGroups(parts)
-      const denial = await coordinator.surveyed(group, () =>
+      const denial = await coordinator.withRemotePresence(group, () =>
         coordinator.admit(group, {
           type: 'share',
           protocolType: 'share',
@@ -91,12 +97,12 @@ function alterHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHa
       ).send(coordinator.owners, group)
       const owners = new Map<string, object>()
       const results = topics.map((each) => {
-        const found = permittedTopic(parts, call, each.name, COMMITS)
+        const found = permittedTopic(parts, call, each.name, COMMIT_ACTIONS)
         for (const { errorCode, partition } of each.partitions) {
           const place = errorCode || typeof found === 'number' ? undefined : found.placeOf(partition)
           if (place) owners.set(place.group, {})
         }
-        return { ...each, ...idOf(parts, found) }
+        return { ...each, ...topicIdFieldOf(parts, found) }
       })
       await coordinator.owners.askEach(STORE_OFFSETS, group, owners)
       return { topics: results }
@@ -118,12 +124,12 @@ function deleteHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyH
       const group = requireGroup(call, request.groupId, ['Delete'])
       requireEmpty(coordinator, group)
       const asked = [...new Set(request.topics.map(({ name }) => name))].map((name) => {
-        const found = permittedTopic(parts, call, name, COMMITS)
-        // one partition carries the error of its topic
+        const found = permittedTopic(parts, call, name, COMMIT_ACTIONS)
+        // For a topic with an error, one partition is enough to report it.
         const length = typeof found === 'number' ? 1 : found.count
         return {
           name,
-          ...idOf(parts, found),
+          ...topicIdFieldOf(parts, found),
           partitions: Array.from({ length }, (_, partition) => ({ partition })),
         }
       })
@@ -131,7 +137,7 @@ function deleteHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyH
         coordinator.owners,
         group,
       )
-      return { topics: asked.map((each, index) => ({ ...each, errorCode: errorIn(topics[index]) })) }
+      return { topics: asked.map((each, index) => ({ ...each, errorCode: topicErrorCodeOf(topics[index]) })) }
     },
     refuse: (_, error) => error,
   })
@@ -142,18 +148,18 @@ function requireEmpty(coordinator: GroupCoordinator, group: string): void {
     throw new Refusal(ErrorCode.NON_EMPTY_GROUP, 'the group has members. Stop them first')
 }
 
-function idOf(parts: GatewayParts, found: KafkaTopic | number): { topicId?: Buffer } {
+function topicIdFieldOf(parts: GatewayParts, found: KafkaTopic | number): { topicId?: Buffer } {
   return typeof found === 'number' ? {} : { topicId: topicIdOf(parts, found) }
 }
 
-async function described(
+async function describeShareOffsets(
   parts: GatewayParts,
   coordinator: GroupCoordinator,
   caller: KafkaCaller,
-  { groupId, topics }: AskedGroup,
+  { groupId, topics }: RequestedGroup,
 ): Promise<DescribedGroup> {
   const { slots } = parts.state
-  const group = requireGroup(caller, groupId, READS)
+  const group = requireGroup(caller, groupId, READ_ACTIONS)
   slots.refuseUnlessServed(group)
   const owners = coordinator.typeOf(group) === 'share' ? groupsWithPort(parts) : []
   const answers = await coordinator.owners.askEach(
@@ -163,18 +169,18 @@ async function described(
   )
   const known = new Map<string, Map<number, Position>>()
   for (const each of answers.flat())
-    if (caller.mayUseTopic(each.name, READS, true))
+    if (caller.mayUseTopic(each.name, READ_ACTIONS, true))
       known.set(each.name, (known.get(each.name) ?? new Map<number, Position>()).set(each.partition, each))
   const asked =
     topics ??
     Array.from(known, ([name, all]) => ({ name, partitions: [...all.keys()].sort((a, b) => a - b) }))
   return {
     topics: asked.map(({ name, partitions }) => {
-      const found = permittedTopic(parts, caller, name, READS)
+      const found = permittedTopic(parts, caller, name, READ_ACTIONS)
       const errorCode = found === ErrorCode.TOPIC_AUTHORIZATION_FAILED ? found : ErrorCode.NONE
       return {
         name,
-        ...idOf(parts, found),
+        ...topicIdFieldOf(parts, found),
         partitions: partitions.map(
           (partition) => known.get(name)?.get(partition) ?? { partition, errorCode },
         ),
@@ -183,7 +189,7 @@ async function described(
   }
 }
 
-/** The lag leaves out the records that are finished. */
+/** Returns a share group's start offsets at this broker. The lag excludes finished records. */
 async function positionsOf({ broker, state }: GatewayParts, group: string): Promise<Position[]> {
   const slices = new WorkSlices(broker.host.clock, 4096)
   const positions: Position[] = []
@@ -195,7 +201,7 @@ async function positionsOf({ broker, state }: GatewayParts, group: string): Prom
       const { start = 0, end = 0 } = broker.views.at({ topic, queueId }, 'topic', 'uncommitted') ?? {}
       const offset = Math.max(stored, start)
       const done = state.shareStates.get(group, { topic, queueId })?.done ?? []
-      positions.push({ name, partition, offset, lag: countOf(without([offset, end], done)) })
+      positions.push({ name, partition, offset, lag: countOf(subtractRanges([offset, end], done)) })
       if (slices.isDue()) await slices.pause()
     }
   }

@@ -8,7 +8,7 @@ import { WAIT_MS_MAX } from '../fetch/running-fetch.ts'
 import { requireGroup } from '../groups/group-access.ts'
 import { type GroupSettings, groupSettingsOf } from '../groups/group-configs.ts'
 import type { AckedTopic } from './acknowledgements.ts'
-import { Acquisition, type Source } from './acquisition.ts'
+import { Acquisition, type AcquisitionSource } from './acquisition.ts'
 import type { SharedRecords, ShareFetchRequest, ShareFetchResponse } from './share-api.ts'
 import { consumedTopic, type LedPartition, ledPartition, type ShareParts } from './share-parts.ts'
 import type { ShareSession } from './share-sessions.ts'
@@ -16,13 +16,13 @@ import type { ShareSession } from './share-sessions.ts'
 const SYNC_MS_MAX = 5000
 const SYNC_RETRY_MS = 500
 
-interface Place {
-  /** In base64url. */
+interface TopicPartitionId {
+  /** The topic id in base64url. */
   readonly topicId: string
   readonly partition: number
 }
 
-/** One ShareFetch after its acknowledgements. It locks records only when it will respond, so no lock runs while it waits. */
+/** Runs one ShareFetch after its acknowledgements. Records are locked only just before the response, not in waits. */
 export class RunningShareFetch {
   readonly #parts: ShareParts
   readonly #session: ShareSession
@@ -56,14 +56,17 @@ export class RunningShareFetch {
     })
   }
 
-  /** Ends the call. It does not reject. */
+  /** Runs the fetch and sends its response. Never rejects. */
   async run(acked: readonly AckedTopic[]): Promise<void> {
     const { counters, host } = this.#parts.broker
     const { isRenewal, maxRecords, maxWaitMs } = this.#request
     try {
       for (const { partitions, topicId } of acked)
         for (const { errorCode: ackErrorCode, errorMessage: ackErrorMessage, partition } of partitions)
-          this.#put({ topicId: topicId.toString('base64url'), partition }, { ackErrorCode, ackErrorMessage })
+          this.#setResult(
+            { topicId: topicId.toString('base64url'), partition },
+            { ackErrorCode, ackErrorMessage },
+          )
       const deadlineMs = host.clock.monoMs() + Math.min(maxWaitMs, WAIT_MS_MAX)
       let isDone = isRenewal || maxRecords <= 0 || this.#session.partitionCount === 0
       while (!isDone && !this.#isCancelled) isDone = await this.#round(deadlineMs)
@@ -82,7 +85,7 @@ export class RunningShareFetch {
     }
   }
 
-  /** Makes it respond with what it has. */
+  /** Makes the fetch respond now with the records that it has. */
   cancel(): void {
     this.#isCancelled = true
     this.#acquisition.isOver = true
@@ -95,7 +98,7 @@ export class RunningShareFetch {
   }
 
   /**
-   * Takes what is available, or else waits for a change. Each round checks the permissions again.
+   * Acquires the available records, or else waits for a change. Each round checks the permissions again.
    * @returns whether to respond
    */
   async #round(deadlineMs: number): Promise<boolean> {
@@ -123,8 +126,8 @@ export class RunningShareFetch {
     watches.add(watch)
     for (const { shared } of sources) shared.waiters.add(this.#wake)
     try {
-      const ready = this.#readyOf(sources, isLast)
-      if (ready.length > 0) await this.#take(ready)
+      const ready = this.#readySources(sources, isLast)
+      if (ready.length > 0) await this.#acquireRecords(ready)
       if (isLast || this.#hasError || this.#acquisition.count > 0) return true
       if (!this.#isWoken)
         await new Promise<void>((resolve) => {
@@ -137,16 +140,16 @@ export class RunningShareFetch {
     }
   }
 
-  /** The partitions of the session that the group may read now. */
-  async #sources(): Promise<(Source & Place)[]> {
+  /** The session's partitions that the share group may read now. */
+  async #sources(): Promise<(AcquisitionSource & TopicPartitionId)[]> {
     const { broker } = this.#parts
     const slices = new WorkSlices(broker.host.clock, 4096)
-    const sources: (Source & Place)[] = []
-    for (const led of this.#permitted()) {
+    const sources: (AcquisitionSource & TopicPartitionId)[] = []
+    for (const led of this.#permittedPartitions()) {
       const { group } = this.#session
       if (!led.view.isReady) await led.view.whenReady()
       if (this.#isCancelled) return []
-      const shared = this.#parts.partitions.find(group, led.view.queue) ?? (await this.#begin(led))
+      const shared = this.#parts.partitions.find(group, led.view.queue) ?? (await this.#initPartition(led))
       if (shared)
         sources.push({
           ...led,
@@ -162,7 +165,7 @@ export class RunningShareFetch {
     return sources
   }
 
-  *#permitted(): Generator<LedPartition & Place> {
+  *#permittedPartitions(): Generator<LedPartition & TopicPartitionId> {
     const parts = this.#parts
     const { groups } = parts.broker
     const group = requireGroup(this.#call, this.#request.groupId ?? '', ['Sub'])
@@ -179,7 +182,9 @@ export class RunningShareFetch {
     }
   }
 
-  async #begin(led: LedPartition & Place): Promise<Source['shared'] | undefined> {
+  async #initPartition(
+    led: LedPartition & TopicPartitionId,
+  ): Promise<AcquisitionSource['shared'] | undefined> {
     const { partitions, state } = this.#parts
     const { group } = this.#session
     try {
@@ -191,15 +196,18 @@ export class RunningShareFetch {
     return partitions.find(group, led.view.queue)
   }
 
-  /** The partitions with available records. None while these are too few for `minBytes`, by an estimate. */
-  #readyOf(sources: readonly (Source & Place)[], isLast: boolean): (Source & Place)[] {
+  /** The partitions with available records. None while their estimated size is below `minBytes`. */
+  #readySources(
+    sources: readonly (AcquisitionSource & TopicPartitionId)[],
+    isLast: boolean,
+  ): (AcquisitionSource & TopicPartitionId)[] {
     const { maxBytes, maxRecords, minBytes } = this.#request
-    // as in Kafka, only a positive limit may be exceeded by the first batch
+    // Return nothing for a limit of 0: as in Kafka, the first batch may exceed only a positive limit.
     if (maxBytes <= 0) return []
     let [count, bytes] = [0, 0]
     const ready = sources.filter((source) => {
       try {
-        const available = this.#acquisition.survey(source)
+        const available = this.#acquisition.countAcquirable(source)
         count += available
         if (available > 0 && minBytes > 1)
           bytes += available * (source.view.queue.roughEntry(source.shared.cursor.head)?.bytes ?? minBytes)
@@ -212,32 +220,32 @@ export class RunningShareFetch {
     return isLast || minBytes <= 1 || bytes >= minBytes || count >= maxRecords ? ready : []
   }
 
-  /** The partitions take turns at being first. */
-  async #take(ready: readonly (Source & Place)[]): Promise<void> {
-    const first = this.#session.turn++ % ready.length
+  /** Acquires records from these partitions, starting at a different one in each fetch. */
+  async #acquireRecords(ready: readonly (AcquisitionSource & TopicPartitionId)[]): Promise<void> {
+    const first = this.#session.fetchCount++ % ready.length
     for (const source of [...ready.slice(first), ...ready.slice(0, first)]) {
       const { acquired, records } = source
       if (this.#acquisition.isOver) return
       try {
-        await this.#acquisition.takeFrom(source)
+        await this.#acquisition.acquireFrom(source)
       } catch (error) {
-        // the next fetch meets the error again
+        // If records were acquired, return them without the error. The next fetch will hit the error again.
         if (records.length === 0) this.#failRead(source, error)
       }
-      if (records.length > 0) this.#put(source, { records, acquired: rangesOf(acquired) })
+      if (records.length > 0) this.#setResult(source, { records, acquired: rangesOf(acquired) })
     }
   }
 
-  #failRead(led: LedPartition & Place, error: unknown): void {
+  #failRead(led: LedPartition & TopicPartitionId, error: unknown): void {
     this.#fail(led, unreadableCode(this.#parts, led.topic, led.view.queue.queueId, error))
   }
 
-  #fail(place: Place, errorCode: number): void {
+  #fail(place: TopicPartitionId, errorCode: number): void {
     this.#hasError = true
-    this.#put(place, { errorCode })
+    this.#setResult(place, { errorCode })
   }
 
-  #put({ partition, topicId }: Place, fields: Draft<SharedRecords>): void {
+  #setResult({ partition, topicId }: TopicPartitionId, fields: Draft<SharedRecords>): void {
     const results = this.#results.get(topicId) ?? new Map<number, Draft<SharedRecords>>()
     this.#results.set(topicId, results.set(partition, { partition, ...results.get(partition), ...fields }))
   }

@@ -21,13 +21,13 @@ export const AckType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW: 4 } as
 export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
 export const SessionEpoch = { OPEN: 0, CLOSE: -1 } as const
 
-const session = { groupId: nullable(string), memberId: nullable(string), sessionEpoch: int32 }
-/** It has one type for all its offsets, or one for each. */
+const sessionFields = { groupId: nullable(string), memberId: nullable(string), sessionEpoch: int32 }
+/** An acknowledged offset range. `types` has one entry for all its offsets, or one for each. */
 const ackBatch = struct({ firstOffset: int64, lastOffset: int64, types: array(int8) })
 const topics = array(
   struct({ topicId: uuid, partitions: array(struct({ partition: int32, acks: array(ackBatch) })) }),
 )
-/** Without these two, clients ask for metadata. */
+/** The leader hint of a response. It and `nodes` stay empty, so clients request Metadata instead. */
 const currentLeader = struct({ id: withDefault(int32, -1), epoch: withDefault(int32, -1) })
 const nodes = array(struct({ id: int32, host: string, port: int32, rack: nullable(string) }))
 
@@ -41,7 +41,7 @@ const fetchedPartition = struct({
   acquired: array(struct({ firstOffset: int64, lastOffset: int64, deliveryCount: int16 })),
 })
 
-/** Version 0 was a preview in Kafka 4.0. */
+/** Starts at version 1, because version 0 was only a preview in Kafka 4.0. */
 export const ShareFetch = defineApi({
   key: 78,
   name: 'ShareFetch',
@@ -49,7 +49,7 @@ export const ShareFetch = defineApi({
   versionMax: 2,
   flexibleSince: 0,
   request: struct({
-    ...session,
+    ...sessionFields,
     maxWaitMs: int32,
     minBytes: int32,
     maxBytes: withDefault(int32, 0x7fffffff),
@@ -75,7 +75,7 @@ export const ShareAcknowledge = defineApi({
   versionMin: 1,
   versionMax: 2,
   flexibleSince: 0,
-  request: struct({ ...session, isRenewal: since(2, bool), topics }),
+  request: struct({ ...sessionFields, isRenewal: since(2, bool), topics }),
   response: struct({
     throttleTimeMs: int32,
     ...errorFields,
@@ -91,7 +91,7 @@ export const ShareAcknowledge = defineApi({
 })
 
 export type AckBatch = ValueOf<typeof ackBatch>
-/** A ShareFetch has these fields too. */
+/** A ShareAcknowledge request. A ShareFetch request has these fields too. */
 export type AckRequest = RequestOf<typeof ShareAcknowledge>
 export type ShareFetchRequest = RequestOf<typeof ShareFetch>
 export type ShareFetchResponse = ResponseOf<typeof ShareFetch>

@@ -1,10 +1,13 @@
-/** With so many members on a partition, a slow or dead one holds up nothing. More would all wake for each record. */
-const SHARERS = 8
+/** Members per partition: enough that a slow or dead one blocks nothing. More would all wake for each record. */
+const MEMBERS_PER_PARTITION = 8
 
 /** Returns the partitions of each subscriber of a topic. Every subscriber gets one, and small groups share all. */
-export function sharedPartitions(memberCount: number, partitionCount: number): number[][] {
+export function assignSharePartitions(memberCount: number, partitionCount: number): number[][] {
   const byMember = Array.from({ length: memberCount }, (): number[] => [])
-  const sharers = Math.min(memberCount, Math.max(SHARERS, Math.ceil(memberCount / partitionCount)))
+  const sharers = Math.min(
+    memberCount,
+    Math.max(MEMBERS_PER_PARTITION, Math.ceil(memberCount / partitionCount)),
+  )
   for (let partition = 0; partition < partitionCount; partition++) {
     const first = Math.floor((partition * memberCount) / partitionCount)
     for (let index = first; index < first + sharers; index++) byMember[index % memberCount]?.push(partition)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
-import { runsOf } from '../../../../broker/queues/model/runs.ts'
+import { rangesOf } from '../../../../broker/queues/model/runs.ts'
 import { ShareCursor } from './share-cursor.ts'
 
 const RULES = { deliveriesMax: 3, dueMs: 0 }
@@ -28,18 +28,22 @@ class Twins {
     const offsets = this.offsetsIn('ready').slice(0, count)
     for (const offset of offsets)
       assert.deepEqual(
-        [this.cursor.take(), this.cursor.returnsOf(offset)],
+        [this.cursor.takeHead(), this.cursor.failedDeliveriesOf(offset)],
         [offset, this.records[offset]?.returns],
       )
-    this.cursor.lock(holder, runsOf(offsets), 0)
+    this.cursor.lock(holder, rangesOf(offsets), 0)
     this.set(offsets, holder)
   }
 
   settle(holder: State, random: SeededRandom): void {
     const [finished, released, renewed]: [number[], number[], number[]] = [[], [], []]
     for (const offset of this.offsetsIn(holder)) [finished, released, renewed][random.u32() % 4]?.push(offset)
-    const verdicts = { finished: runsOf(finished), released: runsOf(released), renewed: runsOf(renewed) }
-    assert.notEqual(this.cursor.settle(holder, verdicts, RULES), undefined)
+    const verdicts = {
+      finished: rangesOf(finished),
+      released: rangesOf(released),
+      renewed: rangesOf(renewed),
+    }
+    assert.notEqual(this.cursor.acknowledge(holder, verdicts, RULES), undefined)
     this.set(finished, 'done')
     this.set(released, 'ready', 1)
   }
@@ -80,7 +84,7 @@ describe('ShareCursor', () => {
         const start = [...records, { state: 'ready' }].findIndex(({ state }) => state !== 'done')
         assert.deepEqual(
           [twins.cursor.start, twins.cursor.readyCount, twins.cursor.lockedBy(holder)],
-          [start, twins.offsetsIn('ready').length, runsOf(twins.offsetsIn(holder))],
+          [start, twins.offsetsIn('ready').length, rangesOf(twins.offsetsIn(holder))],
           `seed ${seed}`,
         )
       }

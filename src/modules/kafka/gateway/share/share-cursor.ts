@@ -1,49 +1,56 @@
 import { Cursor } from '../../../../broker/queues/delivery/cursor.ts'
 import { IdSet } from '../../../../broker/queues/model/id-set.ts'
-import { countOf, idsOf, type Runs, runsOf, unionOf, without } from '../../../../broker/queues/model/runs.ts'
+import {
+  countOf,
+  type IdRanges,
+  idsOf,
+  rangesOf,
+  subtractRanges,
+  unionOf,
+} from '../../../../broker/queues/model/runs.ts'
 import type { ShareProgress } from '../../model/share-states.ts'
 
-/** What a member has decided about its records. No offset is in two of these. */
-export interface Verdicts {
-  /** Accepted or rejected. */
-  readonly finished: Runs
-  readonly released: Runs
-  readonly renewed: Runs
+/** A member's acknowledgements, as offset ranges by outcome. No offset is in two of them. */
+export interface Acknowledgements {
+  /** The offsets that were accepted or rejected. */
+  readonly finished: IdRanges
+  readonly released: IdRanges
+  readonly renewed: IdRanges
 }
 
 interface Lock {
-  readonly runs: Runs
+  readonly runs: IdRanges
   readonly dueMs: number
 }
 
-/** The state of each record of a partition for one share group. It has no clock and does no I/O. */
+/** The delivery state of each record of a partition for one share group. It has no clock and does no I/O. */
 export class ShareCursor<Holder> {
   /** The unfinished offsets before `#end`. */
-  readonly #list = new IdSet()
+  readonly #unfinished = new IdSet()
   readonly #cursor: Cursor
   #end: number
-  /** No offset from this one on is finished. */
+  /** The end of the finished offsets: no offset from here on is finished. */
   #doneEnd: number
-  /** Failed deliveries, by offset. */
-  readonly #returns = new Map<number, number>()
+  /** The number of failed deliveries, by offset. */
+  readonly #failedDeliveries = new Map<number, number>()
   readonly #locks = new Map<Holder, Lock[]>()
 
   constructor(start: number, { done, returns }: ShareProgress = { done: [], returns: [] }) {
     this.#doneEnd = Math.max(start, done.at(-1) ?? 0)
     this.#end = this.#doneEnd
-    this.#list.add(without([start, this.#end], done))
-    this.#cursor = new Cursor(this.#list)
+    this.#unfinished.add(subtractRanges([start, this.#end], done))
+    this.#cursor = new Cursor(this.#unfinished)
     for (let at = 0; at < returns.length; at += 3)
       for (const offset of idsOf(returns.slice(at, at + 2)))
-        if (offset >= start) this.#returns.set(offset, returns[at + 2] as number)
+        if (offset >= start) this.#failedDeliveries.set(offset, returns[at + 2] as number)
   }
 
-  /** All records before this offset are finished. */
+  /** The share group's start offset. All records before it are finished. */
   get start(): number {
-    return this.#list.runsFrom(0, 1)[0] ?? this.#end
+    return this.#unfinished.rangesFrom(0, 1)[0] ?? this.#end
   }
 
-  /** The first available offset. Beyond all offsets if there is none. */
+  /** The first offset available for delivery. Beyond all offsets if there is none. */
   get head(): number {
     return this.#cursor.head
   }
@@ -53,35 +60,35 @@ export class ShareCursor<Holder> {
   }
 
   get lockedCount(): number {
-    return this.#list.count - this.#cursor.readyCount
+    return this.#unfinished.count - this.#cursor.readyCount
   }
 
-  /** Locks are not a part of it. */
+  /** The state to store: finished offsets and delivery counts. Locks are not stored. */
   get progress(): ShareProgress {
     const returns: number[] = []
-    for (const offset of Float64Array.from(this.#returns.keys()).sort())
-      pushCounted(returns, offset, this.returnsOf(offset))
-    const open = this.#list.runsFrom(0, Number.POSITIVE_INFINITY)
-    return { done: without([open[0] ?? this.#end, this.#doneEnd], open), returns }
+    for (const offset of Float64Array.from(this.#failedDeliveries.keys()).sort())
+      pushCounted(returns, offset, this.failedDeliveriesOf(offset))
+    const open = this.#unfinished.rangesFrom(0, Number.POSITIVE_INFINITY)
+    return { done: subtractRanges([open[0] ?? this.#end, this.#doneEnd], open), returns }
   }
 
-  returnsOf(offset: number): number {
-    return this.#returns.size === 0 ? 0 : (this.#returns.get(offset) ?? 0)
+  failedDeliveriesOf(offset: number): number {
+    return this.#failedDeliveries.size === 0 ? 0 : (this.#failedDeliveries.get(offset) ?? 0)
   }
 
-  /** The number of offsets from `head` on that one read should cover. */
+  /** How many offsets from `head` on one read should cover to get `wanted` records. */
   spanOf(wanted: number): number {
     const { head, released } = this.#cursor
-    if (released.length === 0) return this.#cursor.spanOf(wanted)
+    if (released.length === 0) return this.#cursor.readSpanOf(wanted)
     let span = 1
     while (span < wanted && released.at(-1 - span) === head + span) span++
     return span
   }
 
-  /** Makes the offsets before `end` available. */
+  /** Makes new offsets, up to `end`, available for delivery. */
   extend(end: number): void {
     if (end <= this.#end) return
-    this.#list.append(this.#end, end)
+    this.#unfinished.append(this.#end, end)
     this.#cursor.readyCount += end - this.#end
     this.#end = end
   }
@@ -96,17 +103,17 @@ export class ShareCursor<Holder> {
     return true
   }
 
-  /** Takes the head. `lock` must follow in the same turn. */
-  take(): number {
+  /** Removes and returns the first available offset. `lock` must follow in the same turn. */
+  takeHead(): number {
     return this.#cursor.take()
   }
 
-  lock(holder: Holder, runs: Runs, dueMs: number): void {
+  lock(holder: Holder, runs: IdRanges, dueMs: number): void {
     if (runs.length > 0 && !this.#locks.get(holder)?.push({ runs, dueMs }))
       this.#locks.set(holder, [{ runs, dueMs }])
   }
 
-  /** When the first lock of a holder ends. Infinite without one. */
+  /** When a holder's earliest lock expires. Infinity if it has no lock. */
   dueMsOf(holder: Holder): number {
     return (this.#locks.get(holder) ?? []).reduce(
       (first, { dueMs }) => Math.min(first, dueMs),
@@ -114,51 +121,53 @@ export class ShareCursor<Holder> {
     )
   }
 
-  /** The offsets whose locks end by a time. */
-  lockedBy(holder: Holder, byMs: number = Number.POSITIVE_INFINITY): Runs {
-    let all: Runs = []
+  /** The offsets of a holder's locks that expire by `byMs`. */
+  lockedBy(holder: Holder, byMs: number = Number.POSITIVE_INFINITY): IdRanges {
+    let all: IdRanges = []
     for (const { dueMs, runs } of this.#locks.get(holder) ?? []) if (dueMs <= byMs) all = unionOf(all, runs)
     return all
   }
 
   /**
-   * Applies all verdicts or none.
-   * @returns the number of released records that have reached the limit; undefined if the holder lacks a lock
+   * Applies a member's acknowledgements, all or none.
+   * @returns how many released records reached the delivery limit; undefined if the holder lacks a lock
    */
-  settle(
+  acknowledge(
     holder: Holder,
-    { finished, released, renewed }: Verdicts,
+    { finished, released, renewed }: Acknowledgements,
     rules: { readonly deliveriesMax: number; readonly dueMs: number },
   ): number | undefined {
     const all = unionOf(unionOf(finished, released), renewed)
-    if (without(all, this.lockedBy(holder)).length > 0) return undefined
+    if (subtractRanges(all, this.lockedBy(holder)).length > 0) return undefined
     const locks = this.#locks.get(holder) ?? []
     this.#locks.delete(holder)
-    for (const { dueMs, runs } of locks) this.lock(holder, without(runs, all), dueMs)
+    for (const { dueMs, runs } of locks) this.lock(holder, subtractRanges(runs, all), dueMs)
     this.lock(holder, renewed, rules.dueMs)
     const exhausted: number[] = []
-    // the cursor stays sorted in this order
+    // Put the offsets back in descending order, which keeps the cursor sorted.
     for (const offset of [...idsOf(released)].reverse()) {
-      const count = this.returnsOf(offset) + 1
-      this.#returns.set(offset, count)
+      const count = this.failedDeliveriesOf(offset) + 1
+      this.#failedDeliveries.set(offset, count)
       if (count >= rules.deliveriesMax) exhausted.push(offset)
       else this.#cursor.putBack(offset)
     }
-    this.#finish(unionOf(finished, runsOf(exhausted)))
+    this.#finish(unionOf(finished, rangesOf(exhausted)))
     return exhausted.length
   }
 
-  #finish(runs: Runs): void {
-    this.#list.remove(runs)
+  #finish(runs: IdRanges): void {
+    this.#unfinished.remove(runs)
     this.#doneEnd = Math.max(this.#doneEnd, runs.at(-1) ?? 0)
-    if (this.#returns.size === 0) return
-    // a gap can have billions of offsets
-    const returned = countOf(runs) > this.#returns.size ? runsOf([...this.#returns.keys()]) : runs
-    for (const offset of idsOf(without(returned, without(returned, runs)))) this.#returns.delete(offset)
+    if (this.#failedDeliveries.size === 0) return
+    // Iterate over the smaller set, because a finished gap can span billions of offsets.
+    const returned =
+      countOf(runs) > this.#failedDeliveries.size ? rangesOf([...this.#failedDeliveries.keys()]) : runs
+    for (const offset of idsOf(subtractRanges(returned, subtractRanges(returned, runs))))
+      this.#failedDeliveries.delete(offset)
   }
 }
 
-/** Adds a higher offset to ranges with a count each: `from, end, count, from, ...`. */
+/** Appends an offset and its count to ascending flat triples: `from, end, count, from, ...`. */
 export function pushCounted(ranges: number[], offset: number, count: number): void {
   const { length } = ranges
   if (length > 0 && ranges[length - 2] === offset && ranges[length - 1] === count)

@@ -1,6 +1,6 @@
 import { QueueWatches } from '../../../../broker/topics/view/queue-watches.ts'
-import { invalid } from '../admin/admin-call.ts'
-import { type AnyHandler, type Call, defineHandler, type Feature, type KafkaCaller } from '../call.ts'
+import { invalidRequest } from '../admin/admin-call.ts'
+import { type AnyHandler, type ApiFamily, type Call, defineHandler, type KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { BatchWriter } from '../fetch/batch-writer.ts'
@@ -27,11 +27,11 @@ import { SharePartitions } from './share-partitions.ts'
 import { noShareGroup, requireMemberId, type ShareParts, useShareGroups } from './share-parts.ts'
 import { type ShareSession, ShareSessions } from './share-sessions.ts'
 
-/** At a Raft leader, both calls wait for the commit of their acknowledgements. */
+/** Handler options for ShareFetch and ShareAcknowledge. Both wait for the Raft commit of their acknowledgements. */
 const AT_LEADER = { role: 'leader', permissions: 'perItem', audit: 'none', refuse: refusalOf } as const
 
-/** Share groups (KIP-932): their members, their records and their offsets. */
-export function shareFeature(given: GatewayParts, coordinator: GroupCoordinator): Feature {
+/** Creates the handlers for share groups (KIP-932): membership, fetching and offsets. */
+export function shareApiFamily(given: GatewayParts, coordinator: GroupCoordinator): ApiFamily {
   const { arrivals, host, topics } = given.broker
   const parts: ShareParts = {
     ...given,
@@ -68,7 +68,7 @@ function fetchHandler(parts: ShareParts, sessions: ShareSessions): AnyHandler {
       sessionEpoch === SessionEpoch.OPEN &&
       topics.some(({ partitions }) => partitions.some(({ acks }) => acks.length > 0))
     )
-      throw invalid('the request that opens a share session cannot acknowledge records')
+      throw invalidRequest('the request that opens a share session cannot acknowledge records')
     const session = sessionOf(parts, sessions, request, call)
     sessions.update(session, request)
     const acked = acknowledge(parts, session, request, call)
@@ -100,7 +100,7 @@ function acknowledgeHandler(parts: ShareParts, sessions: ShareSessions): AnyHand
   })
 }
 
-/** As in Kafka, the leader of a partition does not ask the coordinator about the member. */
+/** Returns a request's share session. As in Kafka, the member is not checked with the group coordinator. */
 function sessionOf(
   parts: ShareParts,
   sessions: ShareSessions,
@@ -111,12 +111,12 @@ function sessionOf(
   const memberId = requireMemberId(request.memberId)
   useShareGroups(parts)
   refuseRocketMqGroup(parts, group)
-  if (request.sessionEpoch === SessionEpoch.OPEN) adopt(parts, group)
+  if (request.sessionEpoch === SessionEpoch.OPEN) adoptShareGroup(parts, group)
   return sessions.begin(group, memberId, request.sessionEpoch, caller.connection)
 }
 
-/** Only the coordinator knows the type of a group for sure. Another broker notes it, in case it becomes the coordinator. */
-function adopt(parts: ShareParts, group: string): void {
+/** Registers a share group here. Only the coordinator knows the type for sure, but this broker may become it. */
+function adoptShareGroup(parts: ShareParts, group: string): void {
   const {
     kafkaGroups: { table },
     slots,
@@ -127,7 +127,7 @@ function adopt(parts: ShareParts, group: string): void {
   if (stored?.protocolType === '') table.set(group, { ...stored, type: 'share', protocolType: 'share' })
 }
 
-/** Clients look for another leader only after the error of a partition, and only a new session names all partitions. */
+/** Builds an error response. Clients seek a new leader only after partition errors, which need a new session. */
 function refusalOf({ sessionEpoch, topics }: AckRequest, error: ErrorFields): Draft<ShareFetchResponse> {
   if (error.errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return error
   if (sessionEpoch !== SessionEpoch.OPEN) return { ...error, errorCode: ErrorCode.SHARE_SESSION_NOT_FOUND }

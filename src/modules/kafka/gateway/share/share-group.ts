@@ -2,18 +2,18 @@ import { isDeepStrictEqual } from 'node:util'
 import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import { kafkaTopicOf } from '../../model/names.ts'
 import { array, nullable, string, struct, type ValueOf } from '../codec/schema.ts'
-import type { CoordinatedGroup, Departure, GroupMember } from '../groups/coordinated-group.ts'
+import type { CoordinatedGroup, GroupMember, LeaveReason } from '../groups/coordinated-group.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GroupError } from '../groups/group-requests.ts'
 import type { GroupKind, LiveGroup } from '../groups/live-group.ts'
 import { MemberRecords } from '../groups/member-records.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { findTopic, isTopic } from '../partitions.ts'
-import { sharedPartitions } from './share-assignor.ts'
+import { assignSharePartitions } from './share-assignor.ts'
 
 const MEMBER_BYTES = 512
 
-/** Memory for a partition in the assignments of the members that share it. */
+/** Estimated memory per partition in the assignments of the members that share it. */
 const PARTITION_BYTES = 96
 
 const declaration = struct({
@@ -25,20 +25,20 @@ const declaration = struct({
   topics: array(string),
 })
 
-/** The layout is part of the store's format. */
+/** The codec for stored share group members. Its layout is part of the store format. */
 const records = new MemberRecords(declaration)
 
 export type ShareDeclaration = ValueOf<typeof declaration>
 
 export interface ShareMember extends GroupMember {
   declared: ShareDeclaration
-  /** The last one that it was sent. */
+  /** The last epoch that was sent to the member. */
   epoch: number
   dueMs: number
   assignment: { readonly topicId: Buffer; readonly topic: string; readonly partitions: number[] }[]
 }
 
-export const SHARE_KIND: GroupKind<ShareGroup> = {
+export const SHARE_GROUP_KIND: GroupKind<ShareGroup> = {
   type: 'share',
   open: (live, stored) => new ShareGroup(live, stored),
 }
@@ -51,8 +51,8 @@ export function declaredBytes({ clientId, rackId, topics }: ShareDeclaration): n
 }
 
 /**
- * The members of a share group. Locks keep them apart, so an assignment applies at once. It follows from the members
- * and the topics, and is not stored.
+ * The members of a share group. Record locks prevent conflicts, so an assignment applies at once. It is computed from
+ * the members and the topics, and is not stored.
  */
 export class ShareGroup implements CoordinatedGroup {
   readonly type = 'share'
@@ -62,22 +62,22 @@ export class ShareGroup implements CoordinatedGroup {
     get: (id) => this.#byId.get(id),
   }
   generation: number
-  /** Of the declarations. `bytes` includes the assignments. */
+  /** Estimated memory of the members' declarations. `bytes` also includes the assignments. */
   memberBytes = 0
   bytes = 0
   deadlineMs = Number.POSITIVE_INFINITY
   readonly #live: LiveGroup
   readonly #byId = new Map<string, ShareMember>()
-  /** What the members know of their topics, by stored name. */
-  readonly #stamps = new Map<string, string>()
+  /** The id and partition count of each subscribed topic at the last assignment, by stored name. */
+  readonly #topicStamps = new Map<string, string>()
 
   constructor(live: LiveGroup, { generation, members }: StoredKafkaGroup) {
     this.#live = live
     this.generation = generation
     for (const [id, declared] of records.decode(members)) this.#put(id, declared)
     this.#assign()
-    // topics may have changed since the stored epoch, so the first heartbeat begins another
-    this.#stamps.clear()
+    // Topics may have changed since the stored epoch, so make the first heartbeat start a new one.
+    this.#topicStamps.clear()
   }
 
   get size(): number {
@@ -88,20 +88,23 @@ export class ShareGroup implements CoordinatedGroup {
     return this.size === 0 ? 'Empty' : 'Stable'
   }
 
-  /** Adds or keeps a member, and brings it to the group's epoch. */
+  /** Adds or renews a member, and brings it to the group's epoch. */
   heartbeat(id: string, declared: ShareDeclaration): ShareMember {
     const known = this.#byId.get(id)
     const isSame = known !== undefined && isDeepStrictEqual(known.declared, declared)
     const member = isSame ? known : this.#put(id, declared)
     this.#renew(member)
-    this.#live.listed.heard(member)
-    if (!isSame || declared.topics.some((name) => this.#stamps.get(name) !== stampOf(this.#topicOf(name))))
+    this.#live.listed.recordHeartbeat(member)
+    if (
+      !isSame ||
+      declared.topics.some((name) => this.#topicStamps.get(name) !== stampOf(this.#topicOf(name)))
+    )
       this.#nextEpoch([member])
     member.epoch = this.generation
     return member
   }
 
-  remove(members: readonly ShareMember[], why: Departure): void {
+  remove(members: readonly ShareMember[], why: LeaveReason): void {
     for (const member of members) {
       this.#byId.delete(member.id)
       this.#live.left(member, why)
@@ -163,15 +166,15 @@ export class ShareGroup implements CoordinatedGroup {
       for (const name of member.declared.topics)
         if (!subscribers.get(name)?.push(member)) subscribers.set(name, [member])
     }
-    this.#stamps.clear()
+    this.#topicStamps.clear()
     this.bytes = this.memberBytes
     for (const [name, members] of subscribers) {
       const found = this.#topicOf(name)
-      this.#stamps.set(name, stampOf(found))
+      this.#topicStamps.set(name, stampOf(found))
       if (!found) continue
       this.bytes += found.count * PARTITION_BYTES
       const named = { topicId: Buffer.from(found.id, 'base64url'), topic: kafkaTopicOf(name) ?? name }
-      for (const [index, partitions] of sharedPartitions(members.length, found.count).entries())
+      for (const [index, partitions] of assignSharePartitions(members.length, found.count).entries())
         members[index]?.assignment.push({ ...named, partitions })
     }
     this.#live.listed.assigned((id) => this.#byId.get(id)?.assignment ?? [])

@@ -17,7 +17,7 @@ import { ResourceType } from '../topics/describe-configs.ts'
 import { ShareGroupDescribe, ShareGroupHeartbeat } from './member-calls.ts'
 import { AlterShareGroupOffsets, DeleteShareGroupOffsets, DescribeShareGroupOffsets } from './offset-api.ts'
 import { AckType } from './share-api.ts'
-import { sharedPartitions } from './share-assignor.ts'
+import { assignSharePartitions } from './share-assignor.ts'
 
 const { GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, NONE, UNKNOWN_MEMBER_ID } = ErrorCode
 const ANN = { groupId, memberId: 'ann' }
@@ -32,7 +32,7 @@ describe('a share group', () => {
   it('gives each member a partition, and each partition several members', () => {
     for (let members = 1; members < 50; members++)
       for (const count of [1, 2, 3, 7, 64]) {
-        const assigned = sharedPartitions(members, count)
+        const assigned = assignSharePartitions(members, count)
         assert.ok(assigned.every((each) => each.length > 0 && new Set(each).size === each.length))
         for (let partition = 0; partition < count; partition++)
           assert.ok(assigned.filter((each) => each.includes(partition)).length >= Math.min(members, 8))
@@ -111,7 +111,7 @@ describe('a share group', () => {
     kafka.test.broker.groups.put(subscriptionGroupConfig(groupId, { consumeEnable: false }))
     assert.equal(await ann.fetch(), '')
     assert.equal((await kafka.ask(ShareGroupHeartbeat, { ...ANN, epoch: 1 })).errorCode, UNKNOWN_MEMBER_ID)
-    assert.equal(kafka.test.broker.claims.holderOf(groupId), undefined)
+    assert.equal(kafka.test.broker.claims.owningProtocolOf(groupId), undefined)
   })
 
   it('keeps its offsets while it is unused [sweep]', async (t) => {

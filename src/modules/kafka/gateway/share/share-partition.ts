@@ -3,19 +3,19 @@ import type { ConsumeQueue } from '../../../../broker/topics/view/queue-view.ts'
 import type { ShareProgress } from '../../model/share-states.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { ShareCursor, type Verdicts } from './share-cursor.ts'
+import { type Acknowledgements, ShareCursor } from './share-cursor.ts'
 
-/** The cursor of a share group in a queue. It keeps the group's offset at the first unfinished record. */
+/** A share group's cursor in one queue. It keeps the group's stored offset at the first unfinished record. */
 export class SharePartition {
   readonly cursor: ShareCursor<object>
   readonly offsets: GroupTopicState
   readonly queue: ConsumeQueue
   /** Fetches that wait for a released record or a free lock. */
   readonly waiters = new Set<() => void>()
-  /** Whether the disk has its offset or a lower one. Otherwise a crash could make the group skip records. */
+  /** Whether this offset, or a lower one, is on disk. Otherwise a crash could make the group skip records. */
   isStored = false
   readonly #parts: GatewayParts
-  /** What it has last read from the tables or written there. */
+  /** The start offset, and below the progress, as last read from or written to the tables. */
   #start: number
   #progress: ShareProgress | undefined
   #isReplaced = false
@@ -29,7 +29,7 @@ export class SharePartition {
     this.cursor = new ShareCursor(start, this.#progress)
   }
 
-  /** False for good when something else has moved or deleted the group. Its locks are void then. */
+  /** Becomes false for good when something else resets or deletes the group's offset. The locks are then void. */
   get isCurrent(): boolean {
     const { offsets, queue } = this
     this.#isReplaced ||=
@@ -39,8 +39,8 @@ export class SharePartition {
     return !this.#isReplaced
   }
 
-  /** @returns false if the holder has lost one of these records. Nothing changes then */
-  settle(holder: object, verdicts: Verdicts): boolean {
+  /** Applies acknowledgements. @returns false, with nothing changed, if the holder lacks one of the locks */
+  acknowledge(holder: object, verdicts: Acknowledgements): boolean {
     const { broker, log } = this.#parts
     const {
       cursor,
@@ -48,7 +48,7 @@ export class SharePartition {
     } = this
     if (!this.isCurrent) return false
     const { deliveriesMax, lockMs } = groupSettingsOf(this.#parts, group)
-    const exhausted = cursor.settle(holder, verdicts, {
+    const exhausted = cursor.acknowledge(holder, verdicts, {
       deliveriesMax,
       dueMs: broker.host.clock.monoMs() + lockMs,
     })
@@ -63,13 +63,13 @@ export class SharePartition {
     return true
   }
 
-  /** Ends the locks of a holder that are due by a time. That counts as a failed delivery. */
+  /** Releases a holder's locks that expire by `byMs`. Each counts as a failed delivery. */
   expire(holder: object, byMs: number): void {
     const released = this.cursor.lockedBy(holder, byMs)
-    if (released.length > 0) this.settle(holder, { finished: [], released, renewed: [] })
+    if (released.length > 0) this.acknowledge(holder, { finished: [], released, renewed: [] })
   }
 
-  /** Must be called in the turn in which records were finished or released. */
+  /** Writes the progress to the tables. Must be called in the turn in which records were finished or released. */
   store(): void {
     const { broker, state } = this.#parts
     const { cursor, offsets, queue } = this
@@ -77,7 +77,7 @@ export class SharePartition {
     state.shareStates.set(group, queue, cursor.progress)
     this.#progress = state.shareStates.get(group, queue)
     this.#start = cursor.start
-    // no pull will come that takes it
+    // Clear a pending offset reset here, because no RocketMQ pull will come to consume it.
     broker.offsets.takeReset(group, topic, queue.queueId)
     offsets.commit(queue.queueId, this.#start)
   }

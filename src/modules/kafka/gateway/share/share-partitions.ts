@@ -9,16 +9,16 @@ import { SharePartition } from './share-partition.ts'
 /** The partitions of all share groups at this broker. */
 export class SharePartitions {
   readonly #parts: GatewayParts
-  /** By queue id. A deleted group or topic takes them with it. */
+  /** The loaded partitions by queue id. They are dropped with a deleted group or topic. */
   readonly #loaded = new WeakMap<GroupTopicState, Map<number, SharePartition>>()
-  /** The `startCount` that the disk has. */
+  /** The `startCount` of each group and topic at the last sync to disk. */
   readonly #storedStarts = new WeakMap<GroupTopicState, number>()
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
   }
 
-  /** Undefined if the group has no offset in the queue. */
+  /** Returns a share group's state in a queue. Undefined if the group has no offset there. */
   find(group: string, queue: ConsumeQueue): SharePartition | undefined {
     const { queueId, topic } = queue
     const offsets = this.#parts.broker.offsets.find(group, topic)
@@ -27,7 +27,7 @@ export class SharePartitions {
     const loaded = this.#loaded.get(offsets) ?? new Map<number, SharePartition>()
     const known = loaded.get(queueId)
     if (known?.isCurrent) return known
-    // a new leader corrects offsets beyond the end in the background
+    // Clamp an offset beyond the end now, because a new leader corrects such offsets only in the background.
     if (start > queue.nextOffset) offsets.commit(queueId, queue.maxOffset)
     const partition = new SharePartition(this.#parts, offsets, queue, offsets.get(queueId) ?? start)
     partition.isStored = offsets.startCount === (this.#storedStarts.get(offsets) ?? 0)
@@ -48,7 +48,7 @@ export class SharePartitions {
     broker.offsets.of(group, queue.topic).commit(queue.queueId, start)
   }
 
-  /** @returns whether the disk has the present offsets of a group */
+  /** Syncs the tables. @returns whether a group's current offsets reached the disk in time */
   async store(group: string, withinMs: number): Promise<boolean> {
     const { broker } = this.#parts
     const states = broker.offsets.topicsOf(group).map((topic) => broker.offsets.of(group, topic))

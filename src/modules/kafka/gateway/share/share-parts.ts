@@ -3,7 +3,7 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import type { QueueWatches } from '../../../../broker/topics/view/queue-watches.ts'
 import { kafkaGroupOf } from '../../model/names.ts'
-import { invalid } from '../admin/admin-call.ts'
+import { invalidRequest } from '../admin/admin-call.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { BatchWriter } from '../fetch/batch-writer.ts'
@@ -11,12 +11,12 @@ import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from '.
 import { MEMBER_ID_LENGTH_MAX } from '../groups/group-requests.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
-import { absenceOf } from '../partitions.ts'
+import { missingPartitionCodeOf } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { nameWithId } from '../topic-ids.ts'
 import type { SharePartitions } from './share-partitions.ts'
 
-/** What the fetches and acknowledgements of all share groups use. */
+/** The dependencies of the fetches and acknowledgements of all share groups. */
 export interface ShareParts extends GatewayParts {
   readonly partitions: SharePartitions
   readonly watches: QueueWatches
@@ -29,7 +29,7 @@ export interface LedPartition {
   readonly view: QueueView
 }
 
-/** @throws Refusal below the feature level */
+/** Marks the store as using share groups. @throws Refusal below the required feature level */
 export function useShareGroups({ broker: { store, topics } }: GatewayParts): void {
   if (!store.features.allows(SHARE_GROUPS) || !topics.ids.areShared)
     throw new Refusal(
@@ -43,10 +43,10 @@ export function noShareGroup(stored: string): Refusal {
   return new Refusal(ErrorCode.GROUP_ID_NOT_FOUND, `there is no share group ${kafkaGroupOf(stored)}`)
 }
 
-/** @throws Refusal */
+/** Returns the member id if it has a valid length. @throws Refusal */
 export function requireMemberId(memberId: string | null): string {
   if (memberId && memberId.length <= MEMBER_ID_LENGTH_MAX) return memberId
-  throw invalid(`a member id must have 1 to ${MEMBER_ID_LENGTH_MAX} characters`)
+  throw invalidRequest(`a member id must have 1 to ${MEMBER_ID_LENGTH_MAX} characters`)
 }
 
 /** @returns a topic that the caller may consume, or the code of an error */
@@ -59,7 +59,7 @@ export function consumedTopic(
   return name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : permittedTopic(parts, caller, name, ['Sub'])
 }
 
-/** @returns the partition, or the code of an error */
+/** @returns the partition if this broker leads it; otherwise a Kafka error code */
 export function ledPartition(
   parts: GatewayParts,
   found: KafkaTopic | number,
@@ -68,7 +68,7 @@ export function ledPartition(
 ): LedPartition | number {
   if (typeof found === 'number') return found
   const [topic, queueId] = [found.local, found.queueOf(partition)]
-  if (!topic || queueId < 0) return absenceOf(found, partition)
+  if (!topic || queueId < 0) return missingPartitionCodeOf(found, partition)
   try {
     return { topic, view: partitionView(parts.broker, topic, queueId, readsCommitted ? READ_COMMITTED : 0) }
   } catch (error) {

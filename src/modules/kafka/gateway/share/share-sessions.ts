@@ -1,6 +1,6 @@
 import { DeadlineTimer } from '../../../../base/deadline-timer.ts'
 import type { Clock } from '../../../../base/host.ts'
-import { SetTable } from '../../../../base/set-table.ts'
+import { MultiMap } from '../../../../base/set-table.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import { Refusal } from '../refusal.ts'
@@ -17,17 +17,17 @@ const EPOCH_MAX = 0x7fffffff
 export class ShareSession {
   readonly key: string
   readonly group: string
-  /** The one that has opened it. */
+  /** The connection that opened the session. */
   connection: KafkaConnection
-  /** Of the next request. */
+  /** The session epoch that the next request must have. */
   epoch = 1
-  /** By the topic's id in base64url. */
+  /** The session's partitions, keyed by topic id in base64url. */
   readonly topics = new Map<string, Set<number>>()
   partitionCount = 0
-  /** Where in its partitions the next fetch begins. */
-  turn = 0
+  /** Counts fetches, to rotate the partition at which each one begins. */
+  fetchCount = 0
   fetch: { cancel(): void } | undefined
-  readonly #held = new Set<SharePartition>()
+  readonly #lockedPartitions = new Set<SharePartition>()
   readonly #timer: DeadlineTimer
 
   constructor(clock: Clock, key: string, group: string, connection: KafkaConnection) {
@@ -37,20 +37,20 @@ export class ShareSession {
     this.#timer = new DeadlineTimer(clock, () => this.expire(clock.monoMs()))
   }
 
-  /** Called when it has got or renewed locks. */
-  holds(partition: SharePartition): void {
-    this.#held.add(partition)
+  /** Tracks a partition for lock expiry. Called when the session has acquired or renewed locks in it. */
+  trackLocks(partition: SharePartition): void {
+    this.#lockedPartitions.add(partition)
     this.#timer.fireBy(partition.cursor.dueMsOf(this))
   }
 
-  /** @returns when the next lock ends */
+  /** Releases the locks that expire by `byMs`. @returns when the next lock expires */
   expire(byMs: number): number {
     let nextMs = Number.POSITIVE_INFINITY
-    for (const partition of this.#held) {
+    for (const partition of this.#lockedPartitions) {
       partition.expire(this, byMs)
       const dueMs = partition.cursor.dueMsOf(this)
       if (partition.isCurrent && Number.isFinite(dueMs)) nextMs = Math.min(nextMs, dueMs)
-      else this.#held.delete(partition)
+      else this.#lockedPartitions.delete(partition)
     }
     return nextMs
   }
@@ -65,7 +65,7 @@ export class ShareSession {
 export class ShareSessions {
   readonly #clock: Clock
   readonly #byKey = new Map<string, ShareSession>()
-  readonly #byConnection = new SetTable<KafkaConnection, ShareSession>()
+  readonly #byConnection = new MultiMap<KafkaConnection, ShareSession>()
   #partitionCount = 0
   #isStopped = false
 
@@ -91,8 +91,8 @@ export class ShareSessions {
   }
 
   /**
-   * Adds and removes partitions.
-   * @throws Refusal if there are too many. The session is closed then
+   * Adds and removes a session's partitions.
+   * @throws Refusal if there are too many. The session is then closed
    */
   update(session: ShareSession, { forgottenTopics, topics }: ShareFetchRequest): void {
     for (const { partitions, topicId } of topics) {
@@ -111,12 +111,12 @@ export class ShareSessions {
     session.partitionCount = count
     if (count <= SESSION_PARTITIONS_MAX && this.#partitionCount <= ALL_PARTITIONS_MAX) return
     this.close(session)
-    throw atLimit(
+    throw sessionLimitRefusal(
       `a share session may have ${SESSION_PARTITIONS_MAX} partitions, and all together ${ALL_PARTITIONS_MAX}`,
     )
   }
 
-  /** Releases its records. */
+  /** Closes a session, and releases its locked records. */
   close(session: ShareSession): void {
     if (this.#remove(session)) session.expire(Number.POSITIVE_INFINITY)
   }
@@ -125,7 +125,7 @@ export class ShareSessions {
     for (const session of [...this.#byConnection.of(connection)]) this.close(session)
   }
 
-  /** A stop of the broker is no failed delivery. */
+  /** Ends all sessions without releasing their records, so that a broker stop is not a failed delivery. */
   stop(): void {
     this.#isStopped = true
     for (const session of this.#byKey.values()) this.#remove(session)
@@ -139,7 +139,7 @@ export class ShareSessions {
       !known &&
       (this.#byKey.size >= SESSIONS_MAX || this.#byConnection.countOf(connection) >= CONNECTION_SESSIONS_MAX)
     )
-      throw atLimit(
+      throw sessionLimitRefusal(
         `a broker may have ${SESSIONS_MAX} share sessions, and a connection ${CONNECTION_SESSIONS_MAX}`,
       )
     if (known) this.#byConnection.delete(known.connection, known)
@@ -161,6 +161,6 @@ export class ShareSessions {
   }
 }
 
-function atLimit(reason: string): Refusal {
+function sessionLimitRefusal(reason: string): Refusal {
   return new Refusal(ErrorCode.SHARE_SESSION_LIMIT_REACHED, reason)
 }

@@ -1,8 +1,8 @@
 import type { Broker } from '../../../../broker/broker.ts'
-import { pushRun, type Runs } from '../../../../broker/queues/model/runs.ts'
+import { type IdRanges, pushRange } from '../../../../broker/queues/model/runs.ts'
 import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
-import { inflated } from '../../../../protocol/batch/batch-compression.ts'
+import { decompressRecords } from '../../../../protocol/batch/batch-compression.ts'
 import { BatchAt, BatchFlag } from '../../../../protocol/batch/batch-layout.ts'
 import { batchCompressionOf, INFLATED_BYTES_MAX } from '../../../../protocol/batch/stored-batch.ts'
 import { int64At } from '../../../../protocol/bytes/big-endian.ts'
@@ -13,8 +13,8 @@ import { epochAt } from '../fetch/leader-epochs.ts'
 export interface SharedBatch {
   readonly bytes: Buffer
   readonly end: number
-  /** Those of its records that consumers get. */
-  readonly offsets: Runs
+  /** The offsets of the batch's records that consumers may get. */
+  readonly offsets: IdRanges
 }
 
 /** The batches of one read for a share group. */
@@ -41,7 +41,7 @@ export class SharedBatches implements BatchTarget {
     return epochAt(this.#broker, this.#view, offset, logOffset)
   }
 
-  /** @throws the error of a codec */
+  /** Splits the written bytes into batches with their deliverable offsets. @throws the error of a codec */
   split(readsCommitted: boolean): SharedBatch[] {
     const batches: SharedBatch[] = []
     for (const piece of this.pieces)
@@ -56,7 +56,7 @@ export class SharedBatches implements BatchTarget {
     return batches
   }
 
-  /** Unlike other consumers, those of share groups do not drop aborted records themselves. */
+  /** Whether a batch is a marker or is aborted. Share consumers do not drop aborted records themselves. */
   #isHidden(batch: Buffer, offset: number, readsCommitted: boolean): boolean {
     const { queue } = this.#view
     const attributes = batch.readInt16BE(BatchAt.ATTRIBUTES)
@@ -66,20 +66,24 @@ export class SharedBatches implements BatchTarget {
   }
 }
 
-/** Only a batch with gaps, as compaction leaves them, is decoded. */
-function offsetsIn(batch: Buffer, from: number, end: number): Runs {
+/** Returns the offsets of a batch's records. Only a batch with gaps from compaction must be decoded. */
+function offsetsIn(batch: Buffer, from: number, end: number): IdRanges {
   const count = batch.readInt32BE(BatchAt.COUNT)
   if (count === end - from) return [from, end]
-  const records = inflated(batchCompressionOf(batch), batch.subarray(BatchAt.RECORDS), INFLATED_BYTES_MAX)
+  const records = decompressRecords(
+    batchCompressionOf(batch),
+    batch.subarray(BatchAt.RECORDS),
+    INFLATED_BYTES_MAX,
+  )
   const reader = new VarintReader().begin(records, 0, records.length)
-  const offsets: Runs = []
+  const offsets: IdRanges = []
   for (let index = 0; index < count; index++) {
     const next = reader.varint() + reader.at
-    // the attributes and the time come before the offset
+    // Skip the record's attributes and time, which come before its offset.
     reader.at++
     reader.varlong()
     const offset = from + reader.varint()
-    pushRun(offsets, offset, offset + 1)
+    pushRange(offsets, offset, offset + 1)
     reader.at = next
   }
   return offsets

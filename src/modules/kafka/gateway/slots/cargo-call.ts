@@ -2,44 +2,44 @@ import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
 import { readInteger } from '../../../../protocol/json/json-fields.ts'
 import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
 import { CallCode } from '../../model/call-code.ts'
-import type { CargoRow } from '../../model/slot-cargo.ts'
+import type { SlotStateRow } from '../../model/slot-cargo.ts'
 
-export interface CargoOrder {
-  /** The number of the group that asks. */
+export interface SlotStateRequest {
+  /** The number of the broker group that requests the slots. */
   readonly to: number
-  /** Of the move. 0 for a merge. */
+  /** The serial number of the slot move; 0 for a merge. */
   readonly serial: number
   readonly slots: readonly number[]
-  /** The source waits for this revision of the catalogue. */
+  /** The catalogue revision that the source must reach before it responds. */
   readonly revision: number
-  /** `next` of the page before. Empty for the first. */
+  /** The `next` cursor of the previous page. Empty for the first page. */
   readonly cursor: string
 }
 
-export interface CargoPage {
-  readonly rows: readonly (CargoRow & { readonly cargo: string })[]
-  /** Empty on the last page. */
+export interface SlotStatePage {
+  readonly rows: readonly (SlotStateRow & { readonly cargo: string })[]
+  /** The cursor for the next page. Empty on the last page. */
   readonly next: string
 }
 
-/** Shows that the source runs and follows the catalogue, before its slots are sealed. */
+/** Checks that the source group runs and follows the catalogue, before its slots are sealed (frozen). */
 export const PROBE_SOURCE: PeerCall<{ revision: number }, object> = jsonCall(
   CallCode.PROBE_SOURCE,
   (fields) => ({ revision: fields.integer('revision') }),
   () => ({}),
 )
 
-/** Reads the state of sealed slots. It changes nothing, so it may arrive late. */
-export const TAKE_CARGO: PeerCall<CargoOrder, CargoPage> = jsonCall(
+/** Reads a page of the state of sealed (frozen) slots. It changes nothing, so a late call is harmless. */
+export const READ_SLOT_STATE: PeerCall<SlotStateRequest, SlotStatePage> = jsonCall(
   CallCode.TAKE_CARGO,
-  (fields): CargoOrder => ({
+  (fields): SlotStateRequest => ({
     to: fields.integer('to'),
     serial: fields.integer('serial'),
     slots: fields.list('slots', readInteger),
     revision: fields.integer('revision'),
     cursor: fields.text('cursor'),
   }),
-  (fields): CargoPage => ({
+  (fields): SlotStatePage => ({
     rows: fields.objects('rows', (row) => ({
       cargo: row.text('cargo'),
       id: row.text('id'),

@@ -7,21 +7,21 @@ import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { CallCode } from '../../model/call-code.ts'
 import { NEW_KAFKA_GROUP, readKafkaGroup, type StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import { unhandledLoss } from '../../model/owner-losses.ts'
-import type { SlotCargo } from '../../model/slot-cargo.ts'
+import type { SlotState } from '../../model/slot-cargo.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
 
-/** The slots are sealed meanwhile. */
+/** Timeout of a data loss check. It is short, because the moving slots are not served meanwhile. */
 const CHECK_MS = 2000
 
-/** Asks an owner of partitions for its `unhandledLoss`. */
+/** Asks a broker group whether it has lost records that a coordinator has not handled yet (`unhandledLoss`). */
 const CHECK_LOSS = jsonCall<{ coordinator: string }, { lossEpoch: number }>(
   CallCode.CHECK_LOSS,
   (fields) => ({ coordinator: fields.text('coordinator') }),
   (fields) => ({ lossEpoch: fields.integer('lossEpoch') }),
 )
 
-/** The stored groups of all types. Their members continue as after a restart, and their offsets stay beside the queues. */
-export function groupCargo(parts: LeaderParts, scope: Scope): SlotCargo {
+/** Moves consumer groups with their slots. Members continue as after a restart; offsets stay with the queues. */
+export function groupSlotState(parts: LeaderParts, scope: Scope): SlotState {
   const { kafkaGroups, peers, slots } = parts.state
   const { table } = kafkaGroups
   scope.onClose(
@@ -29,13 +29,13 @@ export function groupCargo(parts: LeaderParts, scope: Scope): SlotCargo {
   )
   return {
     name: 'groups',
-    *take(moves) {
+    *exportRows(moves) {
       for (const [id, stored] of table.all) if (moves(id)) yield { id, text: JSON.stringify(stored) }
     },
-    async give(rows, from) {
+    async importRows(rows, from) {
       for (const { id, text } of rows)
-        store(parts, id, readKafkaGroup(new JsonFields(JSON.parse(text), `group ${id}`)))
-      // only after storing: from then on, this coordinator handles no loss without these members
+        storeMovedGroup(parts, id, readKafkaGroup(new JsonFields(JSON.parse(text), `group ${id}`)))
+      // Check for data loss only after storing, so that any later loss handling here includes these members.
       const joined = rows.filter(({ id }) => table.get(id)?.members)
       const reason = joined.length > 0 ? await possibleLoss(parts, from) : undefined
       if (reason === undefined || scope.isClosed) return
@@ -43,7 +43,7 @@ export function groupCargo(parts: LeaderParts, scope: Scope): SlotCargo {
       parts.log.warn({ groups: joined.length, reason }, 'the members of moved Kafka groups must join again')
     },
     drop(moves) {
-      // the offsets here still need an entry, and the members their claim
+      // Keep a minimal entry, which local offsets and the has-members flag (`sessionMs`) still need.
       for (const [id, { generation, members, sessionMs, type }] of table.all)
         if ((generation > 0 || members) && moves(id))
           table.set(id, { ...NEW_KAFKA_GROUP, sessionMs, ...(type === 'share' && { type }) })
@@ -51,7 +51,7 @@ export function groupCargo(parts: LeaderParts, scope: Scope): SlotCargo {
   }
 }
 
-/** Returns why the members of a coordinator may have read lost records. Their next one may have handled that loss already. */
+/** Returns why a former coordinator's members may have read lost records, which the new one would not notice. */
 async function possibleLoss(
   { state: { peers } }: LeaderParts,
   coordinator: string,
@@ -67,18 +67,18 @@ async function possibleLoss(
   return (await Promise.all(reasons)).find((reason) => reason !== undefined)
 }
 
-function store({ broker, log, state }: LeaderParts, group: string, stored: StoredKafkaGroup): void {
+function storeMovedGroup({ broker, log, state }: LeaderParts, group: string, stored: StoredKafkaGroup): void {
   const { table } = state.kafkaGroups
   const known = table.get(group) ?? NEW_KAFKA_GROUP
-  // two clusters that merge can both have the group
+  // When two clusters merge, both can have the group. Keep the copy with members, or else the newer one.
   if (known.members || (!stored.members && known.generation > stored.generation)) return
   if (stored.type === 'consumer') broker.store.features.use(CONSUMER_PROTOCOL)
   if (stored.type === 'share') broker.store.features.use(SHARE_GROUPS)
   table.set(group, stored)
   try {
-    ensureRetryTopic(broker.topics, broker.groups.forUse(group, { expires: true }))
+    ensureRetryTopic(broker.topics, broker.groups.getOrCreate(group, { expires: true }))
   } catch (error) {
-    // one group must not hold up the others
+    // Only log the error, so that one consumer group does not block the move of the others.
     if (!(error instanceof MqError)) throw error
     log.warn(
       { group, error: error.message },

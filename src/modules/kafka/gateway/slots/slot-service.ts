@@ -1,14 +1,14 @@
 import type { Scope } from '../../../../base/scope.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
-import { groupCargo } from './group-cargo.ts'
+import { groupSlotState } from './group-cargo.ts'
 import { SlotSource } from './slot-source.ts'
 import { SlotStore } from './slot-store.ts'
 import { SlotTarget } from './slot-target.ts'
 
-/** Keeps the coordinator slots spread over the groups (docs/internals/kafka-slots.md). */
+/** Keeps the coordinator slots balanced across the broker groups (docs/internals/kafka-slots.md). */
 export function moveSlots(parts: LeaderParts, scope: Scope): void {
   const store = new SlotStore(parts, scope)
-  parts.state.slots.addCargo(groupCargo(parts, scope))
+  parts.state.slots.addSlotState(groupSlotState(parts, scope))
   new SlotSource(parts, scope, store).start()
   new SlotTarget(parts, scope, store).start()
 }

@@ -1,28 +1,28 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
-import { NOBODY, SLOTS } from '../../../../protocol/catalogue/slots.ts'
+import { NO_OWNER, SLOTS } from '../../../../protocol/catalogue/slots.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
-import { type CargoOrder, type CargoPage, PROBE_SOURCE, TAKE_CARGO } from './cargo-call.ts'
+import { PROBE_SOURCE, READ_SLOT_STATE, type SlotStatePage, type SlotStateRequest } from './cargo-call.ts'
 import { idsIn, type Row, type SlotStore } from './slot-store.ts'
 
-/** A move is cancelled if its target asks for no page in this time. */
+/** A slot move is cancelled if its target requests no page for this long. */
 const SILENCE_MS = 10_000
 const RETRY_MS = 1000
 const CATCH_UP_MS = 2000
 
-/** A page ends after the row that reaches one of these. */
+/** A page ends after the row that reaches this text length, or `PAGE_ROWS` rows. */
 const PAGE_LENGTH = 256 * 1024
 const PAGE_ROWS = 500
 
-/** Hands out the state of sealed slots, and takes the slots back from a target that has stopped. */
+/** The sending side of a slot move. It serves the slots' state, and cancels the move if the target stops. */
 export class SlotSource {
   readonly #parts: LeaderParts
   readonly #scope: Scope
   readonly #store: SlotStore
-  /** By target. */
-  readonly #readings = new Map<number, { readonly cursor: string; readonly rows: Generator<Row, void> }>()
-  /** By the serial of a move. */
+  /** The paged read in progress for each target broker group. */
+  readonly #pagedReads = new Map<number, { readonly cursor: string; readonly rows: Generator<Row, void> }>()
+  /** The timer that cancels each move, by the move's serial number. */
   readonly #deadlines = new Map<number, Timer>()
 
   constructor(parts: LeaderParts, scope: Scope, store: SlotStore) {
@@ -40,15 +40,16 @@ export class SlotSource {
         return {}
       }),
     )
-    this.#scope.onClose(peers.serve(TAKE_CARGO, (order) => this.#page(order)))
+    this.#scope.onClose(peers.serve(READ_SLOT_STATE, (order) => this.#page(order)))
     this.#scope.onClose(slots.watch(() => this.#watchMoves()))
     this.#watchMoves()
   }
 
-  async #page(order: CargoOrder): Promise<CargoPage> {
+  async #page(order: SlotStateRequest): Promise<SlotStatePage> {
     await this.#catchUp(order.revision)
     this.#checkSealed(order)
-    const source = order.cursor === '' ? await this.#store.take(idsIn(order.slots)) : this.#resume(order)
+    const source =
+      order.cursor === '' ? await this.#store.exportRows(idsIn(order.slots)) : this.#resume(order)
     this.#checkSealed(order)
     if (this.#deadlines.has(order.serial)) this.#cancelAfter(order.serial, SILENCE_MS)
     const rows: Row[] = []
@@ -59,25 +60,26 @@ export class SlotSource {
       length += value.id.length + value.text.length
     }
     const cursor = this.#parts.broker.host.random.bytes(8).toString('hex')
-    this.#readings.set(order.to, { cursor, rows: source })
+    this.#pagedReads.set(order.to, { cursor, rows: source })
     return { rows, next: cursor }
   }
 
-  #resume({ cursor, to }: CargoOrder): Generator<Row, void> {
-    const reading = this.#readings.get(to)
+  #resume({ cursor, to }: SlotStateRequest): Generator<Row, void> {
+    const reading = this.#pagedReads.get(to)
     if (reading?.cursor !== cursor) throw new MqError('busy', 'the source has restarted since the last page')
-    this.#readings.delete(to)
+    this.#pagedReads.delete(to)
     return reading.rows
   }
 
   async #catchUp(revision: number): Promise<void> {
     const { catalogue } = this.#parts.broker
-    const isCurrent = (): boolean => catalogue.table.log.isWhole && catalogue.position.revision >= revision
+    const isCurrent = (): boolean =>
+      catalogue.table.log.isConsistent && catalogue.position.revision >= revision
     if (!(await catalogue.until(isCurrent, CATCH_UP_MS)))
       throw new MqError('busy', `${catalogue.group} is behind the catalogue`)
   }
 
-  #checkSealed(order: CargoOrder): void {
+  #checkSealed(order: SlotStateRequest): void {
     const { peers, slots } = this.#parts.state
     const { merges, moves } = slots.map
     const transfers = order.serial === 0 ? merges : moves.filter(({ serial }) => serial === order.serial)
@@ -88,7 +90,7 @@ export class SlotSource {
   #watchMoves(): void {
     const { peers, slots } = this.#parts.state
     const serials = slots.map.moves.flatMap(({ from, serial }) =>
-      from === peers.number || from === NOBODY ? serial : [],
+      from === peers.number || from === NO_OWNER ? serial : [],
     )
     for (const [serial, timer] of this.#deadlines) {
       if (serials.includes(serial)) continue
@@ -106,7 +108,7 @@ export class SlotSource {
     )
   }
 
-  /** Only the catalogue can unseal: the target may be the owner already. */
+  /** Cancels a move through the catalogue. A local cancel is unsafe: the target may own the slots already. */
   async #cancel(serial: number): Promise<void> {
     const { broker, log } = this.#parts
     try {

@@ -5,30 +5,36 @@ import { shuttingDown } from '../../../../broker/shutting-down.ts'
 import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
 import { KAFKA_GROUPS } from '../../../../protocol/catalogue/kafka-cluster.ts'
 import { planOf, type SlotPlan, withOwner } from '../../../../protocol/catalogue/slot-plan.ts'
-import { NOBODY, SLOTS, type SlotMap, slotOf, type Transfer } from '../../../../protocol/catalogue/slots.ts'
+import {
+  NO_OWNER,
+  SLOTS,
+  type SlotMap,
+  type SlotTransfer,
+  slotOf,
+} from '../../../../protocol/catalogue/slots.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
-import { type CargoPage, PROBE_SOURCE, TAKE_CARGO } from './cargo-call.ts'
+import { PROBE_SOURCE, READ_SLOT_STATE, type SlotStatePage } from './cargo-call.ts'
 import { idsIn, type SlotStore } from './slot-store.ts'
 
 const CALL_MS = 8000
 const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 2000
-/** Each attempt interrupts the clients of its slots. */
+/** Longest pause before a failed slot move is retried. Each attempt interrupts the slots' clients. */
 const RESEAL_MS_MAX = 60_000
-/** Groups that start together miss each other a few times. */
+/** Failures before a warning is logged. Broker groups that start together miss each other a few times. */
 const QUIET_FAILURES = 6
 
 /**
- * Fetches this group's share of the slots. Nothing else makes the group an owner, and the steps never overlap. So state
- * is dropped only for slots that the group cannot get meanwhile.
+ * The receiving side of slot moves: fetches this broker group's portion of the slots. Nothing else makes the group an
+ * owner, and its steps never overlap. So it drops state only for slots that it cannot get meanwhile.
  */
 export class SlotTarget {
   readonly #parts: LeaderParts
   readonly #scope: Scope
   readonly #store: SlotStore
-  readonly #own: number
-  /** The only slots that can have state here. Undefined before the first sweep. */
-  #filled: Set<number> | undefined
+  readonly #ownGroupNumber: number
+  /** The slots that may have state at this broker group. Undefined before the first cleanup. */
+  #slotsWithState: Set<number> | undefined
   #isDue = false
   #isRunning = false
   #failures = 0
@@ -39,7 +45,7 @@ export class SlotTarget {
     this.#parts = parts
     this.#scope = scope
     this.#store = store
-    this.#own = parts.state.peers.number
+    this.#ownGroupNumber = parts.state.peers.number
   }
 
   start(): void {
@@ -78,58 +84,60 @@ export class SlotTarget {
     return this.#scope.sleep(pauseMs + (broker.host.random.u32() % pauseMs))
   }
 
-  /** Each change of the map causes another step. */
+  /** Performs one step of slot balancing. Each change of the slot map triggers another. */
   async #step(): Promise<void> {
     const { broker } = this.#parts
-    if (!broker.catalogue.table.log.isWhole)
+    if (!broker.catalogue.table.log.isConsistent)
       throw new MqError('busy', 'the copy of the catalogue is incomplete')
     const plan = planOf(broker.catalogue)
     await this.#store.confirmMap()
-    if (!plan.names.has(this.#own)) return
-    if (!plan.map.declared.includes(this.#own)) return this.#declare()
-    await this.#sweep(plan)
+    if (!plan.names.has(this.#ownGroupNumber)) return
+    if (!plan.map.declared.includes(this.#ownGroupNumber)) return this.#declareExistingSlots()
+    await this.#dropForeignSlots(plan)
     const works = [
-      ...plan.mergesFor(this.#own).map((merge) => () => this.#merge(merge.from)),
-      ...(this.#isPostponed ? [] : plan.movesFor(this.#own)).map(
+      ...plan.mergesFor(this.#ownGroupNumber).map((merge) => () => this.#merge(merge.from)),
+      ...(this.#isPostponed ? [] : plan.movesFor(this.#ownGroupNumber)).map(
         ({ from }) =>
           () =>
             this.#move(from, plan.names.get(from)),
       ),
     ]
-    // a source that is down must not hold up the others
+    // Pick another source after each failure, so that one that is down does not block the others.
     await works[this.#failures % works.length]?.()
   }
 
-  /** Records the slots of the ids that this group has coordinated before it entered. */
-  async #declare(): Promise<void> {
+  /** Records in the catalogue which slots have state from before this broker group joined the cluster. */
+  async #declareExistingSlots(): Promise<void> {
     const slices = new WorkSlices(this.#parts.broker.host.clock)
     const slots = new Set<number>()
-    for (const { id } of await this.#store.take(() => true)) {
+    for (const { id } of await this.#store.exportRows(() => true)) {
       slots.add(slotOf(id))
       if (slices.isDue()) await slices.pause()
     }
-    const own = slots.size > 0 ? [{ from: this.#own, slots: [...slots] }] : []
+    const own = slots.size > 0 ? [{ from: this.#ownGroupNumber, slots: [...slots] }] : []
     await this.#change(({ map }) =>
-      map.declared.includes(this.#own)
+      map.declared.includes(this.#ownGroupNumber)
         ? undefined
-        : { ...map, declared: [...map.declared, this.#own], merges: [...map.merges, ...own] },
+        : { ...map, declared: [...map.declared, this.#ownGroupNumber], merges: [...map.merges, ...own] },
     )
   }
 
-  /** Cancels an unfinished move to this group, and then drops the state of the slots of other groups. */
-  async #sweep(known: SlotPlan): Promise<void> {
-    const isTarget = ({ moves }: SlotMap): boolean => moves.some(({ to }) => to === this.#own)
-    // a new leader's copy can be outdated, and the last step of a move can still be on its way to the keeper
+  /** Cancels an unfinished move to this broker group, and then drops the state of slots that it does not own. */
+  async #dropForeignSlots(known: SlotPlan): Promise<void> {
+    const isTarget = ({ moves }: SlotMap): boolean => moves.some(({ to }) => to === this.#ownGroupNumber)
+    // Read the plan at the catalogue keeper: a new leader's copy can be stale, or a move's last step in flight.
     const [plan] =
-      this.#filled && !isTarget(known.map)
+      this.#slotsWithState && !isTarget(known.map)
         ? [known]
         : await this.#change(({ map }) =>
-            isTarget(map) ? { ...map, moves: map.moves.filter(({ to }) => to !== this.#own) } : undefined,
+            isTarget(map)
+              ? { ...map, moves: map.moves.filter(({ to }) => to !== this.#ownGroupNumber) }
+              : undefined,
           )
-    const held = plan.heldBy(this.#own)
-    if (this.#filled && [...this.#filled].every((slot) => held.has(slot))) return
+    const held = plan.heldBy(this.#ownGroupNumber)
+    if (this.#slotsWithState && [...this.#slotsWithState].every((slot) => held.has(slot))) return
     await this.#store.drop((id) => !held.has(slotOf(id)))
-    this.#filled = held
+    this.#slotsWithState = held
   }
 
   async #move(from: number, source: string | undefined): Promise<void> {
@@ -141,22 +149,22 @@ export class SlotTarget {
     ])
     const [before, recorded] = await this.#change((plan) => {
       const { map } = plan
-      const transfer = plan.movesFor(this.#own).find((each) => each.from === from)
-      if (!transfer || map.moves.some(({ to }) => to === this.#own)) return undefined
+      const transfer = plan.movesFor(this.#ownGroupNumber).find((each) => each.from === from)
+      if (!transfer || map.moves.some(({ to }) => to === this.#ownGroupNumber)) return undefined
       const serial = map.serial + 1
-      return { ...map, serial, moves: [...map.moves, { ...transfer, to: this.#own, serial }] }
+      return { ...map, serial, moves: [...map.moves, { ...transfer, to: this.#ownGroupNumber, serial }] }
     })
     const move = recorded?.moves.at(-1)
     if (!move) return
     try {
-      const held = before.heldBy(this.#own)
-      for (const slot of move.slots) this.#filled?.add(slot)
+      const held = before.heldBy(this.#ownGroupNumber)
+      for (const slot of move.slots) this.#slotsWithState?.add(slot)
       await this.#store.drop(idsIn(move.slots.filter((slot) => !held.has(slot))))
       await this.#fetch(before, move, move.serial)
       await this.#change(({ map }) => {
         const moves = map.moves.filter(({ serial }) => serial !== move.serial)
         if (moves.length === map.moves.length) throw new MqError('refused', 'the move was cancelled')
-        return withOwner({ ...map, moves }, move.slots, this.#own)
+        return withOwner({ ...map, moves }, move.slots, this.#ownGroupNumber)
       })
       this.#failedMoves = 0
       log.info({ from: source, slots: move.slots.length }, 'took over coordinator slots')
@@ -178,10 +186,10 @@ export class SlotTarget {
     })
   }
 
-  /** It drops nothing and replaces nothing, so it can be repeated. Slots do not move before their merges have ended. */
+  /** Imports the state that another group had before it joined. Repeatable: it drops and replaces nothing. */
   async #merge(from: number): Promise<void> {
     const [plan] = await this.#change(() => undefined)
-    const merge = plan.mergesFor(this.#own).find((each) => each.from === from)
+    const merge = plan.mergesFor(this.#ownGroupNumber).find((each) => each.from === from)
     if (!merge) return
     await this.#fetch(plan, merge, 0)
     const fetched = new Set(merge.slots)
@@ -195,25 +203,25 @@ export class SlotTarget {
       return withOwner(
         { ...map, merges },
         open.filter((slot) => fetched.has(slot)),
-        this.#own,
+        this.#ownGroupNumber,
       )
     })
   }
 
-  async #fetch({ names }: SlotPlan, { from, slots }: Transfer, serial: number): Promise<void> {
+  async #fetch({ names }: SlotPlan, { from, slots }: SlotTransfer, serial: number): Promise<void> {
     const { broker, state } = this.#parts
     const source = names.get(from) ?? ''
-    const order = { to: this.#own, serial, slots, revision: broker.catalogue.position.revision }
-    let cursor = from === NOBODY || from === this.#own ? undefined : ''
+    const order = { to: this.#ownGroupNumber, serial, slots, revision: broker.catalogue.position.revision }
+    let cursor = from === NO_OWNER || from === this.#ownGroupNumber ? undefined : ''
     while (cursor !== undefined) {
-      const { next, rows }: CargoPage = await state.peers.call(
+      const { next, rows }: SlotStatePage = await state.peers.call(
         source,
-        TAKE_CARGO,
+        READ_SLOT_STATE,
         { ...order, cursor },
         CALL_MS,
       )
-      // the last leader can have ended this merge
-      await this.#store.give(
+      // Skip ids that are already served, because the previous leader may have finished this merge.
+      await this.#store.importRows(
         rows.filter(({ id }) => !state.slots.isServed(id)),
         source,
       )
@@ -223,15 +231,15 @@ export class SlotTarget {
   }
 
   /**
-   * @param edit returns undefined to change nothing
-   * @returns the keeper's plan before the edit, and the result of the edit
+   * Edits the slot map. @param edit returns undefined to change nothing
+   * @returns the catalogue keeper's plan before the edit, and the result of the edit
    */
   async #change(edit: (plan: SlotPlan) => SlotMap | undefined): Promise<[SlotPlan, SlotMap | undefined]> {
     const { catalogue } = this.#parts.broker
     return catalogue.change(
       (draft): [SlotPlan, SlotMap | undefined] => {
         const plan = planOf(catalogue, draft)
-        if (this.#scope.isClosed || !plan.names.has(this.#own)) throw shuttingDown()
+        if (this.#scope.isClosed || !plan.names.has(this.#ownGroupNumber)) throw shuttingDown()
         const map = edit(plan)
         if (map) draft.set(SLOTS, '', map)
         return [plan, map]

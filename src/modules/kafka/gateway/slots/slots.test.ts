@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { Edit } from '../../../../broker/tables/catalogue/section.ts'
+import type { CatalogueEdit } from '../../../../broker/tables/catalogue/section.ts'
 import { CLUSTER } from '../../../../protocol/catalogue/cluster.ts'
 import { GROUPS, type GroupEntry } from '../../../../protocol/catalogue/groups.ts'
 import { KAFKA_MEMBERSHIP } from '../../../../protocol/catalogue/kafka-cluster.ts'
@@ -13,7 +13,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { encodeSubscription } from '../groups/consumer-protocol.ts'
 import { Heartbeat, JoinGroup, SyncGroup } from '../groups/member-calls.ts'
 import { FindCoordinator } from '../topics/cluster-calls.ts'
-import { PROBE_SOURCE, TAKE_CARGO } from './cargo-call.ts'
+import { PROBE_SOURCE, READ_SLOT_STATE } from './cargo-call.ts'
 
 const IDS = Array.from({ length: 12 }, (_, at) => `group-${at}`)
 
@@ -63,7 +63,7 @@ async function balanced(cluster: TestKafkaCluster): Promise<void> {
   for (const id of IDS) assert.equal(serversOf(cluster, id).length, 1, id)
 }
 
-function change(cluster: TestKafkaCluster, edit: Edit<void>): Promise<void> {
+function change(cluster: TestKafkaCluster, edit: CatalogueEdit<void>): Promise<void> {
   return cluster.catalogue.run(cluster.at('a').test.broker.catalogue.change(edit, { reach: 'here' }))
 }
 
@@ -146,14 +146,16 @@ describe('coordinator slots', () => {
     let resume: (() => void) | undefined
     cluster
       .stateOf('a')
-      .slots.addCargo({ name: 'slow', take: () => [{ id, text: '' }], give() {}, drop() {} })
+      .slots.addSlotState({ name: 'slow', exportRows: () => [{ id, text: '' }], importRows() {}, drop() {} })
     const give = (): Promise<void> | undefined =>
       resume
         ? undefined
         : new Promise((resolve) => {
             resume = resolve
           })
-    cluster.stateOf('b').slots.addCargo({ name: 'slow', take: () => [], give, drop() {} })
+    cluster
+      .stateOf('b')
+      .slots.addSlotState({ name: 'slow', exportRows: () => [], importRows: give, drop() {} })
     await setStates(cluster, { a: 'draining' })
     await cluster.clock.advance(9000)
     assert.deepEqual(serversOf(cluster, id), [])
@@ -238,7 +240,7 @@ async function crashAtEachStep(t: TestContext, { from, how, to, victims }: Crash
     cluster.stateOf(group).slots.watch(step)
   }
   running(cluster).forEach(watch)
-  cluster.intercept = ({ code }) => (code === PROBE_SOURCE.code || code === TAKE_CARGO.code) && step()
+  cluster.intercept = ({ code }) => (code === PROBE_SOURCE.code || code === READ_SLOT_STATE.code) && step()
   for (let hasCrashed = true; hasCrashed; ) {
     await moveTo(from)
     await balanced(cluster)

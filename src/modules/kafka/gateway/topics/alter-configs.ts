@@ -1,8 +1,8 @@
 import { MqError } from '../../../../base/errors.ts'
-import { checkCompactable, turnsCompacted } from '../../../../broker/admin/compactable.ts'
+import { checkCompactable, enablesCompaction } from '../../../../broker/admin/compactable.ts'
 import { topicChange } from '../../../../broker/admin/definitions.ts'
 import { shownSettings, withLocalMark } from '../../../../broker/tables/tier/local-topics.ts'
-import { ConfigType, itemsOf, outlivesOmission } from '../../../../protocol/model/kafka-settings.ts'
+import { ConfigType, isKeptIfOmitted, itemsOf } from '../../../../protocol/model/kafka-settings.ts'
 import { type AuditItem, configText, groupSubject, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
@@ -25,12 +25,12 @@ import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import { ResourceType } from './describe-configs.ts'
-import { checkChangeable, requireRight, requireTopic, topicPutter } from './each-item.ts'
+import { checkChangeable, createTopicEditor, requireTopic, requireTopicPermission } from './each-item.ts'
 import {
   asInvalidConfig,
+  checkConfigsSupported,
   checkedConfig,
   checkedConfigs,
-  checkFulfilled,
   configOf,
   ownConfigsOf,
   throwInvalidConfig,
@@ -101,10 +101,10 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
       api: AlterConfigs,
       role: 'controller',
       permissions: 'perItem',
-      audit: alteredItems,
+      audit: auditItemsOf,
       handle: (request, call) =>
         alter(parts, request, call, (configs, before) => {
-          const kept = [...shownSettings(parts.broker.store, before)].filter(outlivesOmission)
+          const kept = [...shownSettings(parts.broker.store, before)].filter(isKeptIfOmitted)
           return new Map([...kept, ...checkedConfigs(configs.filter(({ value }) => value !== null))])
         }),
       refuse,
@@ -113,13 +113,13 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
       api: IncrementalAlterConfigs,
       role: 'controller',
       permissions: 'perItem',
-      audit: alteredItems,
+      audit: auditItemsOf,
       handle: (request, call) =>
         alter(
           parts,
           request,
           call,
-          (changes, before) => changed(parts, before, changes),
+          (changes, before) => changedTopicConfigs(parts, before, changes),
           ({ name }) => name,
         ),
       refuse,
@@ -127,7 +127,7 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
   ]
 }
 
-/** @param nameOf not for a request that has all settings, which repeats those that the user has not touched */
+/** Applies config changes. @param nameOf omitted for AlterConfigs, which also repeats the untouched settings */
 async function alter<Config extends Change>(
   parts: GatewayParts,
   { resources, validateOnly }: Request<Config>,
@@ -135,10 +135,10 @@ async function alter<Config extends Change>(
   nextOf: (configs: readonly Config[], before: Configs) => Configs,
   nameOf?: (config: Config) => string,
 ): Promise<Response> {
-  const put = topicPutter(parts, 'cluster')
+  const put = createTopicEditor(parts, 'cluster')
   const alterOne = async ({ configs, name, type }: (typeof resources)[number]): Promise<undefined> => {
     if (type === ResourceType.GROUP) {
-      const next = (before: Configs): Configs => changedGroup(nameOf ? before : new Map(), configs)
+      const next = (before: Configs): Configs => changedGroupConfigs(nameOf ? before : new Map(), configs)
       await changeGroupConfigs(parts, requireGroup(caller, name, ['Update']), next, validateOnly)
       return
     }
@@ -147,13 +147,13 @@ async function alter<Config extends Change>(
         ErrorCode.INVALID_REQUEST,
         'Kafka clients can change only the settings of topics and groups. For the broker, use ternmq broker config',
       )
-    requireRight(caller, name, ['Update'])
+    requireTopicPermission(caller, name, ['Update'])
     const topic = requireTopic(parts, name)
     checkChangeable(parts, topic.name)
     const [{ store }, named] = [parts.broker, nameOf && configs.map(nameOf)]
     const checked = (before: Configs): Configs => {
       const next = nextOf(configs, before)
-      checkFulfilled(parts, next, before)
+      checkConfigsSupported(parts, next, before)
       asInvalidConfig(() => checkCompactable(parts.broker, topic.name, before, next))
       return withLocalMark(store, next, {
         before,
@@ -164,7 +164,7 @@ async function alter<Config extends Change>(
     const own = ownConfigsOf(parts, topic)
     const edit = topicChange(topic.name, (present) => ({ configs: checked(present.configs), named }))
     if (!validateOnly) await put(edit)?.catch(throwInvalidValue)
-    else if (turnsCompacted(own, checked(own)) && store.isTiered)
+    else if (enablesCompaction(own, checked(own)) && store.isTiered)
       await parts.broker.definitions.checkOtherHistory(topic.name).catch(throwInvalidConfig)
   }
   const errors = await resultsOf(parts, resources, alterOne, { keyOf: ({ name }) => name })
@@ -176,7 +176,11 @@ function throwInvalidValue(error: unknown): never {
   throw error
 }
 
-function changed(parts: GatewayParts, before: Configs, changes: readonly ValueOf<typeof change>[]): Configs {
+function changedTopicConfigs(
+  parts: GatewayParts,
+  before: Configs,
+  changes: readonly ValueOf<typeof change>[],
+): Configs {
   const configs = new Map(before)
   for (const { name, operation, value } of changes) {
     const present = configOf(parts, configs, name)
@@ -189,7 +193,7 @@ function changed(parts: GatewayParts, before: Configs, changes: readonly ValueOf
   return configs
 }
 
-function changedGroup(before: Configs, changes: readonly Change[]): Configs {
+function changedGroupConfigs(before: Configs, changes: readonly Change[]): Configs {
   const configs = new Map(before)
   for (const { name, operation = Operation.SET, value } of changes) {
     if (operation === Operation.DELETE) configs.delete(name)
@@ -210,14 +214,14 @@ function changedList(list: string, operation: number, value: string): string {
   return [...items].join(',')
 }
 
-const SIGNS: Readonly<Record<number, string>> = { [Operation.APPEND]: '+=', [Operation.SUBTRACT]: '-=' }
+const AUDIT_SIGNS: Readonly<Record<number, string>> = { [Operation.APPEND]: '+=', [Operation.SUBTRACT]: '-=' }
 
 function subjectsOf(type: number, name: string): string[] {
   if (type === ResourceType.GROUP) return [groupSubject(name)]
   return type === ResourceType.TOPIC ? [topicSubject(name)] : []
 }
 
-function alteredItems(
+function auditItemsOf(
   { resources, validateOnly }: Request<Change>,
   response: { readonly resources?: readonly Result[] | undefined },
 ): AuditItem[] {
@@ -225,7 +229,7 @@ function alteredItems(
     subjects: subjectsOf(type, name),
     errorCode: response.resources?.[index]?.errorCode,
     details: configs.map(({ name, operation = Operation.SET, value }) =>
-      configText({ name, value: operation === Operation.DELETE ? null : value }, SIGNS[operation]),
+      configText({ name, value: operation === Operation.DELETE ? null : value }, AUDIT_SIGNS[operation]),
     ),
   }))
 }

@@ -1,9 +1,9 @@
 import { messageOf } from '../../../../base/errors.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
-import type { Draft } from '../../../../broker/tables/catalogue/section.ts'
+import type { CatalogueDraft } from '../../../../broker/tables/catalogue/section.ts'
 import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
-import { numbered } from '../../../../cluster/topics/numbering.ts'
+import { withPartitionNumbers } from '../../../../cluster/topics/numbering.ts'
 import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
 import { ANNOUNCED_TOPICS, recordOf } from '../../../../protocol/catalogue/topics.ts'
 import type { TopicConfig } from '../../../../protocol/model/topic-config.ts'
@@ -13,10 +13,10 @@ import { isAnnounced } from '../kafka-topic.ts'
 const ROUND_MS = 1000
 const TOPICS_PER_ROUND = 125
 
-/** Tells the other groups of this group's streams and dead letters, because clients ask any broker for them. */
+/** Publishes this broker group's stream and dead-letter topics, because clients ask any broker for them. */
 export function announceTopics(parts: LeaderParts, scope: Scope): void {
   const { catalogue, policies, topics } = parts.broker
-  /** The settings with which each was announced. Undefined if it has changed since. */
+  /** The settings with which each topic was announced. Undefined if the topic has changed since. */
   const announced = new Map<string, TopicPolicy | undefined>()
   const changed = (name: string): void => {
     if (isAnnounced(name)) announced.set(name, undefined)
@@ -31,7 +31,9 @@ export function announceTopics(parts: LeaderParts, scope: Scope): void {
     }
     try {
       if (due.length > 0)
-        await catalogue.change((draft) => due.map((name) => record(parts, draft, name)), { reach: 'here' })
+        await catalogue.change((draft) => due.map((name) => writeAnnouncement(parts, draft, name)), {
+          reach: 'here',
+        })
     } catch (error) {
       parts.log.warn(
         { error: messageOf(error) },
@@ -57,8 +59,8 @@ export function announceTopics(parts: LeaderParts, scope: Scope): void {
   void round()
 }
 
-/** Also drops the shares of removed groups. */
-function record({ broker }: LeaderParts, draft: Draft, name: string): void {
+/** Writes a topic's `ANNOUNCED_TOPICS` entry, and drops the shares of removed broker groups from it. */
+function writeAnnouncement({ broker }: LeaderParts, draft: CatalogueDraft, name: string): void {
   const { group } = broker.catalogue
   const [topic, before] = [broker.topics.get(name), draft.get(ANNOUNCED_TOPICS, name)]
   const byGroup = new Map(before?.shares.map((share) => [share.group, share]))
@@ -69,6 +71,7 @@ function record({ broker }: LeaderParts, draft: Draft, name: string): void {
   const shares = [...byGroup.values()].filter((share) => draft.get(GROUPS, share.group))
   const configs = topic ? recordOf(broker.policies.of(name).configs) : before?.configs
   const id = shares[0]?.id
-  if (id !== undefined) draft.set(ANNOUNCED_TOPICS, name, numbered(before, { id, shares, configs }))
+  if (id !== undefined)
+    draft.set(ANNOUNCED_TOPICS, name, withPartitionNumbers(before, { id, shares, configs }))
   else if (before) draft.delete(ANNOUNCED_TOPICS, name)
 }

@@ -94,32 +94,29 @@ function requireClusterId(parts: GatewayParts): string {
   )
 }
 
-/** Returns a broker with the address for this client. One without a direct port has only its advertised address. */
+/** Returns a broker with the right address for this client: direct if both have that, otherwise advertised. */
 export function nodeFor({ connection }: KafkaCaller, node: KafkaNode): KafkaNode {
   return connection.isDirect ? { ...node, ...node.direct } : node
 }
 
-/** The leader, if clients can be given its address; else -1. */
+/** The leader's node id if its address is known; otherwise -1. */
 export function leaderIdOf({ leaderId, nodes }: KafkaCluster | GroupView): number {
   return nodes.some(({ id }) => id === leaderId) ? leaderId : -1
 }
 
-/** Each leader handles admin calls. All brokers name the same: that of the first group which has one. */
+/** The controller id: any leader handles admin calls, but all brokers name the first broker group's that has one. */
 export function controllerIdOf({ cluster, state }: GatewayParts): number {
   return state.peers.groups.map((group) => leaderIdOf(cluster.viewOf(group))).find((id) => id >= 0) ?? -1
 }
 
-/**
- * Each broker has each partition. As in Kafka, one that is down remains a replica. The leader is first, because tools
- * take the first for the preferred leader.
- */
+/** A partition's replicas: all brokers of its group, even if down. The leader is first, as the preferred leader. */
 export function replicaIdsOf({ downIds = [], leaderId, nodes }: KafkaCluster | GroupView): number[] {
   return [...new Set([...nodes.map(({ id }) => id), ...downIds])].sort(
     (a, b) => Number(b === leaderId) - Number(a === leaderId) || a - b,
   )
 }
 
-/** The coordinator is the leader of the group that owns the key's slot. */
+/** Finds a group's or transactional id's coordinator: the leader of the broker group that owns its slot. */
 function coordinatorOf(
   { cluster, state: { slots } }: GatewayParts,
   id: string,
@@ -148,7 +145,7 @@ export function findCoordinatorHandler(parts: GatewayParts, stuck: StuckProducer
         errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED,
         errorMessage: `no permission for group ${key}`,
       }
-    if (keyType === KeyType.TRANSACTION) stuck.noteSearch(key, caller.connection)
+    if (keyType === KeyType.TRANSACTION) stuck.onFindCoordinator(key, caller.connection)
     return coordinatorOf(parts, group ?? key, caller)
   }
   return defineHandler({

@@ -1,7 +1,7 @@
 import { ownClusterIdOf } from '../cluster/entry.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 
-/** @returns undefined at a replica that has not copied the id yet */
+/** @returns the Kafka cluster id; undefined at a replica that has not copied the id yet */
 export function clusterIdOf({ broker, cluster, state }: GatewayParts): string | undefined {
   const stored = state.peers.clusterId ?? state.producerIds.clusterId
   if (stored !== undefined) return stored

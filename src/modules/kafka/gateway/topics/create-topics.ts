@@ -1,6 +1,6 @@
 import { highestOf } from '../../../../base/lists.ts'
 import { topicChange } from '../../../../broker/admin/definitions.ts'
-import { firstSettingsOf } from '../../../../broker/retention/record-time-setting.ts'
+import { newKafkaTopicSettings } from '../../../../broker/retention/record-time-setting.ts'
 import { withLocalMark } from '../../../../broker/tables/tier/local-topics.ts'
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../../protocol/model/topic-config.ts'
 import { storedTopicOf, storedTopicsOf } from '../../model/names.ts'
@@ -32,14 +32,14 @@ import { Refusal } from '../refusal.ts'
 import { topicIdOf } from '../topic-ids.ts'
 import {
   checkChangeable,
+  createTopicEditor,
   deadlineOf,
-  type PutTopic,
-  requireRight,
   requireTopic,
-  topicPutter,
+  requireTopicPermission,
+  type TopicEditor,
 } from './each-item.ts'
 import { assignedGroups, copiesOf, groupsWithCopies } from './layouts.ts'
-import { allConfigsOf, checkedConfigs, checkFulfilled } from './topic-configs.ts'
+import { allConfigsOf, checkConfigsSupported, checkedConfigs } from './topic-configs.ts'
 
 const createdTopic = struct({
   name: string,
@@ -48,7 +48,7 @@ const createdTopic = struct({
   errorMessage: since(1, nullable(string)),
   partitionCount: since(5, withDefault(int32, -1)),
   replicationFactor: since(5, withDefault(int16, -1)),
-  // never null: Java's admin client would fail
+  // This list is never null, because Java's admin client would fail on null.
   configs: since(
     5,
     array(
@@ -111,8 +111,8 @@ export const CreatePartitions = defineApi({
   }),
 })
 
-type Wanted = RequestOf<typeof CreateTopics>['topics'][number]
-type Created = Draft<ResponseOf<typeof CreateTopics>['topics'][number]>
+type RequestedTopic = RequestOf<typeof CreateTopics>['topics'][number]
+type CreatedTopic = Draft<ResponseOf<typeof CreateTopics>['topics'][number]>
 
 const USUAL_COPIES = 3
 
@@ -124,7 +124,7 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
     role: 'controller',
     permissions: 'perItem',
     audit: ({ topics, validateOnly }, response) =>
-      (validateOnly ? [] : distinct(topics).topics).map(({ configs, name, partitionCount }, index) => ({
+      (validateOnly ? [] : distinctTopics(topics).topics).map(({ configs, name, partitionCount }, index) => ({
         subjects: [topicSubject(name)],
         errorCode: response.topics?.[index]?.errorCode,
         details: [
@@ -133,8 +133,8 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
         ],
       })),
     handle: async ({ topics: all, timeoutMs, validateOnly }, call) => {
-      const put = topicPutter(parts, 'broker', deadlineOf(parts, timeoutMs))
-      const { repeated, topics } = distinct(all)
+      const put = createTopicEditor(parts, 'broker', deadlineOf(parts, timeoutMs))
+      const { repeated, topics } = distinctTopics(all)
       await parts.cluster.lookUp?.(storedTopicsOf(topics.map(({ name }) => name)))
       const results = await resultsOf(
         parts,
@@ -169,23 +169,23 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
         details: [`partitions=${count}`],
       })),
     handle: async ({ topics, timeoutMs, validateOnly }, call) => {
-      const put = topicPutter(parts, 'cluster', deadlineOf(parts, timeoutMs))
+      const put = createTopicEditor(parts, 'cluster', deadlineOf(parts, timeoutMs))
       await parts.cluster.lookUp?.([])
       const errors = await resultsOf(
         parts,
         topics,
         async ({ assignments, count, name }): Promise<undefined> => {
-          requireRight(call, name, ['Update'])
+          requireTopicPermission(call, name, ['Update'])
           const topic = requireTopic(parts, name)
           checkChangeable(parts, topic.name)
           checkPartitionCount(count)
           checkGrowth(name, topic.count, count)
           const layout = {
             count,
-            // new partitions get at least as many copies as the others have
+            // New partitions must get at least as many copies as the existing ones have.
             groups: [...topic.groups, ...groupsWithCopies(parts, copiesOf(parts, topic.groups))],
             assigned: assignedGroups(parts, assignments ?? [], count - topic.count),
-            hasWholeBatches: parts.state.topicForms.isMarked(topic.name),
+            hasWholeBatches: parts.state.topicForms.wasCreatedWhole(topic.name),
           }
           if (validateOnly) return
           await put(
@@ -207,9 +207,9 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
   })
 }
 
-/** As in Kafka, a repeated name has one entry in the response. */
-function distinct(all: readonly Wanted[]): { topics: Wanted[]; repeated: Set<string> } {
-  const [byName, repeated] = [new Map<string, Wanted>(), new Set<string>()]
+/** Removes repeated topic names from a request. As in Kafka, such a name gets one entry in the response. */
+function distinctTopics(all: readonly RequestedTopic[]): { topics: RequestedTopic[]; repeated: Set<string> } {
+  const [byName, repeated] = [new Map<string, RequestedTopic>(), new Set<string>()]
   for (const wanted of all) {
     if (byName.has(wanted.name)) repeated.add(wanted.name)
     else byName.set(wanted.name, wanted)
@@ -217,17 +217,17 @@ function distinct(all: readonly Wanted[]): { topics: Wanted[]; repeated: Set<str
   return { topics: [...byName.values()], repeated }
 }
 
-/** @param put undefined if the request only validates */
+/** Validates and creates one topic. @param put undefined if the request only validates */
 async function create(
   parts: GatewayParts,
-  wanted: Wanted,
-  put: PutTopic | undefined,
+  wanted: RequestedTopic,
+  put: TopicEditor | undefined,
   caller: KafkaCaller,
-): Promise<Created> {
+): Promise<CreatedTopic> {
   const { broker, settings, state } = parts
   const { name } = wanted
-  requireRight(caller, name, ['Create'])
-  // the change waits for the whole catalogue
+  requireTopicPermission(caller, name, ['Create'])
+  // An incomplete catalogue counts as "not found" here, because the change itself waits for the whole one.
   const found = findTopic(parts, name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (isTopic(found)) throw alreadyExists(name)
   if (found.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -235,16 +235,16 @@ async function create(
   const stored = storedTopicOf(name) as string
   broker.topics.checkName(stored)
   checkChangeable(parts, stored)
-  const partitionCount = wantedPartitionCount(parts, wanted)
+  const partitionCount = requestedPartitionCount(parts, wanted)
   const factor = wanted.assignments[0]?.brokerIds.length ?? wanted.replicationFactor
   const groups = groupsFor(parts, factor)
   const assignments = wanted.assignments.toSorted((one, other) => one.partition - other.partition)
   const assigned = assignedGroups(parts, assignments, partitionCount)
   const replicationFactor = copiesOf(parts, assigned ?? groups)
   const none = new Map<string, string>()
-  const given = firstSettingsOf(broker.store.features, checkedConfigs(wanted.configs))
+  const given = newKafkaTopicSettings(broker.store.features, checkedConfigs(wanted.configs))
   const own = withLocalMark(broker.store, given, { before: none, seen: none })
-  checkFulfilled(parts, own)
+  checkConfigsSupported(parts, own)
   const errorMessage =
     replicationFactor < factor
       ? `topic ${name} has the replication factor ${replicationFactor} instead of ${factor}: a partition is copied only within its broker group`
@@ -252,7 +252,7 @@ async function create(
   const created = { name, partitionCount, replicationFactor, errorMessage, configs: allConfigsOf(parts, own) }
   if (!put) return created
   const config = topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount })
-  const hasWholeBatches = state.topicForms.isWholeAtFirst(own, settings)
+  const hasWholeBatches = state.topicForms.isWholeWhenCreated(own, settings)
   await put({
     name: stored,
     next: (present) => {
@@ -279,7 +279,10 @@ function checkGrowth(name: string, now: number, count: number): void {
     )
 }
 
-function wantedPartitionCount({ settings }: GatewayParts, { assignments, partitionCount }: Wanted): number {
+function requestedPartitionCount(
+  { settings }: GatewayParts,
+  { assignments, partitionCount }: RequestedTopic,
+): number {
   if (assignments.length > 0 && partitionCount !== -1)
     throw new Refusal(ErrorCode.INVALID_REQUEST, 'give a number of partitions or their assignments, not both')
   const count = assignments.length || (partitionCount === -1 ? settings.kafkaNumPartitions : partitionCount)
@@ -295,16 +298,16 @@ function checkPartitionCount(count: number): void {
     )
 }
 
-/** Each broker of a group has all its partitions. So a topic gets fewer copies than it asks for only if no group has so many. */
+/** The broker groups that may get a new topic. It gets fewer copies than `factor` only if no group has so many. */
 function groupsFor(parts: GatewayParts, factor: number): readonly string[] {
   const groups = groupsWithPort(parts)
   const copies = groups.map((group) => copiesOf(parts, [group]))
   const copiesMax = highestOf(copies)
   const { cluster } = parts
-  // a group that is down may have a host of its own
+  // Count each broker group that is down as one host, because it may have a host of its own.
   const downCount = groups.filter((group) => cluster.viewOf(group).nodes.length === 0).length
   const hostCount = new Set(cluster.nodes.map(({ host }) => host)).size + downCount
-  // programs derive the factor from the number of brokers. They get fewer copies only if these are as safe, or the usual number
+  // Programs derive the factor from the broker count, so accept fewer copies if there is one per host, or three.
   const isEnough = copiesMax >= Math.min(hostCount, USUAL_COPIES)
   const factorMax = isEnough ? copies.reduce((sum, count) => sum + count, 0) : copiesMax
   if (factor === -1 || (factor >= 1 && factor <= factorMax))

@@ -1,5 +1,5 @@
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import { errorIn, offsetsText, topicSubject } from '../audit/audit-items.ts'
+import { offsetsText, topicErrorCodeOf, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -8,7 +8,7 @@ import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { requireQueue } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
-import { requireRight, requireTopic } from './each-item.ts'
+import { requireTopic, requireTopicPermission } from './each-item.ts'
 
 export const DeleteRecords = defineApi({
   key: 21,
@@ -31,10 +31,10 @@ export const DeleteRecords = defineApi({
   }),
 })
 
-/** As an offset: the end of the partition. */
+/** The special offset in DeleteRecords that means the end of the partition. */
 const END = -1
 
-/** Moves start offsets. The space of the records is freed later. */
+/** Handles DeleteRecords by moving start offsets. The records' disk space is freed later. */
 export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
   const { broker } = parts
   return defineHandler({
@@ -44,15 +44,15 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
     audit: ({ topics }, response) =>
       topics.map(({ name, partitions }, index) => ({
         subjects: [topicSubject(name)],
-        errorCode: errorIn(response.topics?.[index]),
+        errorCode: topicErrorCodeOf(response.topics?.[index]),
         details: [offsetsText(partitions)],
       })),
     handle: async ({ topics }, call) => {
       const items = topics.flatMap(({ name, partitions }) => partitions.map((each) => ({ name, ...each })))
-      // each topic is one line of the journal, however many partitions it has
+      // Collect the changes per topic, so that each topic is one journal line, however many partitions it has.
       const moved = new Map<Topic, Map<number, number>>()
       const results = await resultsOf(parts, items, ({ name, offset, partition }) => {
-        requireRight(call, name, ['Delete'])
+        requireTopicPermission(call, name, ['Delete'])
         const found = requireTopic(parts, name)
         const queueId = requireQueue(found, partition)
         const topic = found.local as Topic
@@ -84,7 +84,7 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
   })
 }
 
-/** @throws Refusal */
+/** Returns a partition's start offset after a deletion up to `offset`. @throws Refusal */
 function startAfter({ broker }: GatewayParts, topic: Topic, queueId: number, offset: number): number {
   const { isCompacted, isDeleting } = broker.policies.of(topic.name)
   if (isCompacted && !isDeleting)

@@ -7,7 +7,7 @@ import { batched, resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
-import { checkChangeable, deadlineOf, requireRight, requireTopic } from './each-item.ts'
+import { checkChangeable, deadlineOf, requireTopic, requireTopicPermission } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
 
 export const DeleteTopics = defineApi({
@@ -38,12 +38,12 @@ function referencesOf({ names, topics }: RequestOf<typeof DeleteTopics>): TopicR
   return [...topics, ...names.map((name) => ({ name, topicId: uuid.fallback }))]
 }
 
-/** @throws Refusal, which does not reveal the name of a topic that is given by its id */
+/** Resolves a topic to delete. @throws Refusal, which does not reveal the name of a topic given by its id */
 function deletableNameOf(parts: GatewayParts, reference: TopicReference, caller: KafkaCaller): string {
   const given = nameIn(reference)
   const name = given ?? nameWithId(parts, reference.topicId)
   if (name === undefined) throw new Refusal(ErrorCode.UNKNOWN_TOPIC_ID, 'no topic has this id')
-  if (given !== undefined) requireRight(caller, name, ['Delete'])
+  if (given !== undefined) requireTopicPermission(caller, name, ['Delete'])
   else if (!caller.mayUseTopic(name, ['Delete']))
     throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'no permission for the topic with this id')
   return name

@@ -4,15 +4,15 @@ import { defineApi } from '../codec/api.ts'
 import { encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, int8, int16, int32, nullable, since, string, struct, until } from '../codec/schema.ts'
-import { READS, requireGroup } from '../groups/group-access.ts'
+import { READ_ACTIONS, requireGroup } from '../groups/group-access.ts'
 import { GROUP_CONFIG_RULES } from '../groups/group-configs.ts'
 import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { ResponseBudget } from '../response-budget.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
-import { requireRight, requireTopic } from './each-item.ts'
-import { SEEING } from './metadata.ts'
+import { requireTopic, requireTopicPermission } from './each-item.ts'
+import { TOPIC_VISIBILITY_ACTIONS } from './metadata.ts'
 import {
   allConfigsOf,
   type ConfigEntry,
@@ -24,7 +24,7 @@ import {
 
 export const ResourceType = { TOPIC: 2, BROKER: 4, GROUP: 32 } as const
 
-const described = struct({
+const describedResource = struct({
   errorCode: int16,
   errorMessage: nullable(string),
   type: int8,
@@ -57,7 +57,7 @@ export const DescribeConfigs = defineApi({
   }),
   response: struct({
     throttleTimeMs: int32,
-    resources: array(orEncoded(described)),
+    resources: array(orEncoded(describedResource)),
   }),
 })
 
@@ -81,7 +81,7 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
           synonyms: includeSynonyms ? [entry] : [],
           documentation: includeDocumentation ? documentationOf(parts, entry) : null,
         }))
-        const result = encode(DescribeConfigs, call.version, described, { name, type, configs })
+        const result = encode(DescribeConfigs, call.version, describedResource, { name, type, configs })
         budget.add(result.encoded.length)
         return result
       })
@@ -94,10 +94,10 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
 }
 
 function entriesOf(parts: GatewayParts, type: number, name: string, caller: KafkaCaller): ConfigEntry[] {
-  // the empty name asks for settings that were changed for all brokers
+  // The empty name asks for the cluster-wide dynamic settings, of which there are none.
   if (type === ResourceType.BROKER) return name === '' ? [] : brokerConfigsOf(parts)
   if (type === ResourceType.GROUP) {
-    const configs = parts.state.groupConfigs.get(requireGroup(caller, name, READS))?.configs ?? {}
+    const configs = parts.state.groupConfigs.get(requireGroup(caller, name, READ_ACTIONS))?.configs ?? {}
     return GROUP_CONFIG_RULES.map((rule) => ({
       name: rule.name,
       type: rule.type,
@@ -107,12 +107,12 @@ function entriesOf(parts: GatewayParts, type: number, name: string, caller: Kafk
   }
   if (type !== ResourceType.TOPIC)
     throw new Refusal(ErrorCode.INVALID_REQUEST, 'only topics, groups and brokers have settings')
-  requireRight(caller, name, SEEING)
+  requireTopicPermission(caller, name, TOPIC_VISIBILITY_ACTIONS)
   const topic = requireTopic(parts, name)
   return allConfigsOf(parts, ownConfigsOf(parts, topic), topic.name)
 }
 
-/** The defaults for topics, under the names that Kafka's brokers have for them. Each user may know them. */
+/** The topic defaults under Kafka's broker setting names. Every user may read them. */
 function brokerConfigsOf(parts: GatewayParts): ConfigEntry[] {
   const { broker, cluster, settings } = parts
   const source = ConfigSource.BROKER

@@ -10,29 +10,29 @@ import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 
-/** The default timeout of Kafka's admin clients. */
+/** Upper limit for a request's timeout. It is the default timeout of Kafka's admin clients. */
 const TIMEOUT_MS_MAX = 60_000
 
-/** The `untilMs` of `Catalogue.change` for all items of a request. */
+/** The deadline that all items of a request pass to `Catalogue.change`. */
 export function deadlineOf({ broker }: GatewayParts, timeoutMs: number): number {
   return broker.host.clock.monoMs() + Math.min(timeoutMs, TIMEOUT_MS_MAX)
 }
 
-export type PutTopic = (edit: TopicEdit) => Promise<unknown> | undefined
+export type TopicEditor = (edit: TopicEdit) => Promise<unknown> | undefined
 
-/** Changes the topics of one request. Those of a catalogue share their changes. */
-export function topicPutter(
+/** Returns a function that applies one request's topic edits. Edits of catalogue topics are batched. */
+export function createTopicEditor(
   { broker: { definitions } }: GatewayParts,
   scope: ChangeScope,
   untilMs?: number,
-): PutTopic {
+): TopicEditor {
   const put = (edits: TopicEdit[]) => runToEnd(definitions.puttingTopics(edits, scope, untilMs))
   const putShared = batched(put)
   return (edit) => (definitions.shared?.view.covers(edit.name) ? putShared(edit) : put([edit]))
 }
 
-/** @throws Refusal unless the user may do one of these with a topic */
-export function requireRight(caller: KafkaCaller, name: string, anyOf: readonly Action[]): void {
+/** @throws Refusal unless the user has at least one of these actions on the topic */
+export function requireTopicPermission(caller: KafkaCaller, name: string, anyOf: readonly Action[]): void {
   if (!caller.mayUseTopic(name, anyOf))
     throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `no permission for topic ${name}`)
 }
@@ -44,8 +44,8 @@ export function requireTopic(parts: GatewayParts, name: string): KafkaTopic {
   throw new Refusal(found.errorCode, found.errorMessage)
 }
 
-/** Whether other groups could have the topic although no change reaches them, as for a stream. */
-export function isBeyondReach({ broker, state }: GatewayParts, stored: string): boolean {
+/** Whether a topic, such as a stream, may exist at other broker groups that a change here would not reach. */
+export function isManagedPerGroup({ broker, state }: GatewayParts, stored: string): boolean {
   return (
     state.peers.groups.length > 1 &&
     topicOf(broker, stored)?.groups.join() !== state.peers.own &&
@@ -53,9 +53,9 @@ export function isBeyondReach({ broker, state }: GatewayParts, stored: string): 
   )
 }
 
-/** @throws Refusal if a topic `isBeyondReach` */
+/** @throws Refusal if a change of the topic would not reach all broker groups that may have it */
 export function checkChangeable(parts: GatewayParts, stored: string): void {
-  if (isBeyondReach(parts, stored))
+  if (isManagedPerGroup(parts, stored))
     throw new Refusal(
       ErrorCode.POLICY_VIOLATION,
       'each group keeps such a topic by itself, as for a stream or dead letters. Use ternmq topic',

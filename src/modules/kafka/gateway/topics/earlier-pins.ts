@@ -5,7 +5,7 @@ import { isAnnounced } from '../kafka-topic.ts'
 
 const RETRY_MS = 1000
 
-/** Pins the topics that Kafka clients have used outside the catalogue, or just before a crash. */
+/** Pins the topics that Kafka clients used before the group joined the catalogue, or just before a crash. */
 export function pinUsedTopics({ broker, log, state }: LeaderParts, scope: Scope): void {
   const pin = (names: readonly string[]): void => {
     if (scope.isClosed) return

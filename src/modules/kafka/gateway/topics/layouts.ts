@@ -1,4 +1,4 @@
-// Which groups may get the partitions that a Kafka client asks for.
+// Chooses the broker groups that get the partitions which a Kafka client requests.
 
 import { lowestOf } from '../../../../base/lists.ts'
 import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
@@ -6,7 +6,7 @@ import { groupsWithPort } from '../cluster/entry.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 
-/** The fewest brokers that one of these groups has. The catalogue knows those of a group that is down. */
+/** The smallest replica count among these broker groups. For a group that is down, the catalogue has it. */
 export function copiesOf({ broker, cluster }: GatewayParts, groups: readonly string[]): number {
   const countOf = (group: string): number =>
     replicaIdsOf(cluster.viewOf(group)).length || broker.catalogue.get(GROUPS, group)?.members.length || 1
@@ -18,8 +18,8 @@ export function groupsWithCopies(parts: GatewayParts, copiesMin: number): string
 }
 
 /**
- * The group of the first broker of each assignment. Undefined unless each new partition names a group with enough
- * brokers: scripts often have the ids of a former cluster.
+ * Maps each manual assignment to the broker group of its first broker. Undefined unless each new partition names a
+ * group with enough brokers: scripts often have the ids of a former cluster.
  */
 export function assignedGroups(
   { cluster, state }: GatewayParts,

@@ -1,7 +1,7 @@
 import type { Action } from '../../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import { firstSettingsOf } from '../../../../broker/retention/record-time-setting.ts'
+import { newKafkaTopicSettings } from '../../../../broker/retention/record-time-setting.ts'
 import { TopicPending } from '../../../../broker/tables/metadata/topic-pending.ts'
 import { pinOf } from '../../../../protocol/catalogue/pins.ts'
 import type { KafkaNode } from '../../../../protocol/model/kafka-nodes.ts'
@@ -40,11 +40,19 @@ import { findTopic, isTopic, isVisible } from '../partitions.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
 import { controllerIdOf, leaderIdOf, nodeFor, replicaIdsOf } from './cluster-calls.ts'
 import { clusterIdOf } from './cluster-id.ts'
-import { isBeyondReach } from './each-item.ts'
+import { isManagedPerGroup } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
 
-/** Any of them lets a user see a topic. */
-export const SEEING: readonly Action[] = ['Pub', 'Sub', 'Get', 'List', 'Create', 'Update', 'Delete']
+/** The policy actions of which any one lets a user see a topic. */
+export const TOPIC_VISIBILITY_ACTIONS: readonly Action[] = [
+  'Pub',
+  'Sub',
+  'Get',
+  'List',
+  'Create',
+  'Update',
+  'Delete',
+]
 
 const OPERATIONS: OperationTable = [
   [AclOperation.READ, ['Sub']],
@@ -52,12 +60,12 @@ const OPERATIONS: OperationTable = [
   [AclOperation.CREATE, ['Create']],
   [AclOperation.DELETE, ['Delete']],
   [AclOperation.ALTER | AclOperation.ALTER_CONFIGS, ['Update']],
-  [AclOperation.DESCRIBE | AclOperation.DESCRIBE_CONFIGS, SEEING],
+  [AclOperation.DESCRIBE | AclOperation.DESCRIBE_CONFIGS, TOPIC_VISIBILITY_ACTIONS],
 ]
 
 const MAY_CREATE_SINCE = 4
 
-/** How long a response waits for the catalogue. Later responses of its connection wait too, and clients ask again. */
+/** How long Metadata waits for a catalogue change. It blocks later responses of its connection, and clients retry. */
 const CREATION_MS_MAX = 500
 
 const topicEntry = struct({
@@ -83,7 +91,7 @@ export const Metadata = defineApi({
   key: 3,
   name: 'Metadata',
   versionMin: 0,
-  // librdkafka parses a response into four times its size. Before version 10 that is too little for short names
+  // librdkafka parses a response into four times its size, which is too little for short names before version 10.
   versionMax: 12,
   versionMaxWithoutIds: 9,
   flexibleSince: 9,
@@ -105,15 +113,15 @@ export const Metadata = defineApi({
 
 type Request = RequestOf<typeof Metadata>
 type Response = Draft<ResponseOf<typeof Metadata>>
-type Entry = Draft<ValueOf<typeof topicEntry>>
+type TopicMetadata = Draft<ValueOf<typeof topicEntry>>
 type Partition = Draft<ValueOf<typeof topicEntry>['partitions'][number]>
 
-const LOST: Partition = { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, leaderId: -1 }
+const LOST_PARTITION: Partition = { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, leaderId: -1 }
 
 export function metadataHandler(parts: GatewayParts): AnyHandler {
   const { broker } = parts
-  const lists = new TopicLists(parts)
-  // A topic that is lost with its Raft leader gets another id, and franz-go never accepts that
+  const lists = new TopicMetadataBuilder(parts)
+  // Wait for the Raft commit of new topics: one lost with its leader gets a new id, which franz-go never accepts.
   let topicsCommitted: Promise<void> | undefined
   broker.topics.follow((changed) => {
     if (parts.cluster.isLeader && changed.length > 0) topicsCommitted = broker.replication?.committed?.()
@@ -124,14 +132,14 @@ export function metadataHandler(parts: GatewayParts): AnyHandler {
     permissions: 'perItem',
     audit: 'none',
     skipsBarrier: true,
-    // All must list the same brokers. librdkafka drops one that a response lacks, and does not repeat its requests there
+    // All brokers must list the same nodes: librdkafka drops a missing one, and does not retry its requests.
     prefersLeader: () => true,
     handle: async (request, call) => {
       const entries = await lists.entriesOf(request, call)
       await topicsCommitted
       return {
         ...responseOf(parts, entries, call),
-        ...(isForTool(request, call) && {
+        ...(isAdminBrokerListing(request, call) && {
           brokers: runningNodesOf(parts.cluster).map((node) => nodeFor(call, node)),
         }),
         ...(request.includeClusterOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
@@ -150,10 +158,10 @@ function responseOf(parts: GatewayParts, topics: Response['topics'], caller: Kaf
 }
 
 /**
- * Java's admin client asks like this before it calls each broker, as for a list of groups, and fails if one is down.
+ * Whether Java's admin client asks for the broker list. It then calls each broker, and fails if one is down.
  * librdkafka, which must keep such a broker for a while, clears `mayCreate` when it asks for no topic.
  */
-function isForTool({ mayCreate, topics }: Request, { version }: KafkaCaller): boolean {
+function isAdminBrokerListing({ mayCreate, topics }: Request, { version }: KafkaCaller): boolean {
   return version >= MAY_CREATE_SINCE && mayCreate && topics?.length === 0
 }
 
@@ -161,7 +169,7 @@ function runningNodesOf({ downIds = [], nodes }: KafkaCluster | GroupView): Kafk
   return nodes.filter(({ id }) => !downIds.includes(id))
 }
 
-function withOperations(entry: Entry, caller: KafkaCaller): Entry {
+function withOperations(entry: TopicMetadata, caller: KafkaCaller): TopicMetadata {
   const { errorCode, name } = entry
   if (errorCode || !name) return entry
   return {
@@ -170,13 +178,13 @@ function withOperations(entry: Entry, caller: KafkaCaller): Entry {
   }
 }
 
-/** What all partitions of a group have in common. */
+/** The Metadata fields that all partitions of one broker group share: leader, epoch and replicas. */
 function leadershipOf(view: GroupView): Partition {
   const leaderId = leaderIdOf(view)
   return {
     errorCode: leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
     leaderId,
-    // the leader can return with the same epoch, and librdkafka 2.6 takes a new leader only with a higher one
+    // Omit the epoch without a leader: it can return with the same epoch, but librdkafka 2.6 needs a higher one.
     leaderEpoch: leaderId < 0 ? -1 : view.leaderEpoch,
     replicas: replicaIdsOf(view),
     inSyncReplicas: runningNodesOf(view)
@@ -186,8 +194,8 @@ function leadershipOf(view: GroupView): Partition {
   }
 }
 
-/** Describes topics in slices, because a client may ask for all. */
-class TopicLists {
+/** Builds the topic entries of a Metadata response over several turns, because a client may ask for all. */
+class TopicMetadataBuilder {
   readonly #parts: GatewayParts
 
   constructor(parts: GatewayParts) {
@@ -202,7 +210,7 @@ class TopicLists {
     const { clock } = broker.host
     const slices = new WorkSlices(clock)
     const entries: Encoded[] = []
-    const add = async (entry: Entry | undefined): Promise<void> => {
+    const add = async (entry: TopicMetadata | undefined): Promise<void> => {
       const shown = entry && includeTopicOperations ? withOperations(entry, caller) : entry
       if (shown) entries.push(encode(Metadata, caller.version, topicEntry, shown))
       if (slices.isDue(1 + (entry?.partitions?.length ?? 0))) await slices.pause()
@@ -210,7 +218,7 @@ class TopicLists {
     if (topics === null || (topics.length === 0 && caller.version === 0)) {
       const all = topicNamesOf(broker).filter((name) => !broker.topics.isSystem(name) && !isRetryTopic(name))
       await this.#prepare(all, slices)
-      for (const stored of all) await add(this.#listed(stored, caller))
+      for (const stored of all) await add(this.#entryForListing(stored, caller))
       return entries
     }
     const names = new Set<string>()
@@ -225,15 +233,15 @@ class TopicLists {
     const identified = [...byId.values()].map(({ topicId }) => nameWithId(this.#parts, topicId))
     await this.#prepare([...storedTopicsOf([...names, ...identified])], slices)
     for (const reference of byId.values()) {
-      const entry = this.#identified(reference, caller)
+      const entry = this.#entryById(reference, caller)
       if (entry.name) names.delete(entry.name)
       await add(entry)
     }
-    for await (const entry of this.#allNamed(names, mayCreate, caller)) await add(entry)
+    for await (const entry of this.#entriesByName(names, mayCreate, caller)) await add(entry)
     return entries
   }
 
-  /** Finds the leaders, and has queues numbered that an adoption or a drain has added. */
+  /** Finds the topics' leaders, and gives partition numbers to queues that an adoption or a drain has added. */
   async #prepare(stored: readonly string[], slices: WorkSlices): Promise<void> {
     const { broker, cluster } = this.#parts
     await cluster.lookUp?.(stored)
@@ -242,72 +250,80 @@ class TopicLists {
     let numbering: Promise<void> | undefined
     for (const name of stored) {
       const topic = topicOf(broker, name)
-      if (topic?.isNumbered === false && !cluster.isElsewhere(name)) numbering = shared.pins.number(name)
+      if (topic?.isNumbered === false && !cluster.isElsewhere(name))
+        numbering = shared.pins.assignPartitionNumbers(name)
       if (slices.isDue(1 + (topic?.count ?? 0))) await slices.pause()
     }
     if (numbering) await broker.scope.sleep(CREATION_MS_MAX, numbering)
     await cluster.whenEpochsReached?.(stored)
   }
 
-  async *#allNamed(
+  async *#entriesByName(
     names: Iterable<string>,
     mayCreate: boolean,
     caller: KafkaCaller,
-  ): AsyncGenerator<Entry | undefined> {
+  ): AsyncGenerator<TopicMetadata | undefined> {
     const pending = new Map<string, Promise<unknown>>()
     for (const name of names) {
-      const entry = this.#named(name, caller)
+      const entry = this.#entryByName(name, caller)
       const isMissing = mayCreate && entry.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       yield isMissing ? this.#create(name, caller, pending) : entry
     }
     if (pending.size > 0) await this.#parts.broker.scope.sleep(CREATION_MS_MAX, Promise.all(pending.values()))
     if (pending.size > 0) await this.#parts.cluster.whenEpochsReached?.([...storedTopicsOf(pending.keys())])
-    for (const name of pending.keys()) yield this.#named(name, caller)
+    for (const name of pending.keys()) yield this.#entryByName(name, caller)
   }
 
-  /** Undefined if the client cannot use the topic. */
-  #listed(stored: string, caller: KafkaCaller): Entry | undefined {
+  /** A topic's entry in the list of all topics. Undefined if the client cannot use the topic. */
+  #entryForListing(stored: string, caller: KafkaCaller): TopicMetadata | undefined {
     const { broker, cluster } = this.#parts
     const [name, topic] = [kafkaTopicOf(stored), topicOf(broker, stored)]
     if (name === undefined || !topic || !isVisible(topic)) return undefined
     if (broker.mappings.get(topic.name) || cluster.isElsewhere(topic.name)) return undefined
-    return caller.mayUseTopic(name, SEEING, true) ? this.#described(name, topic) : undefined
+    return caller.mayUseTopic(name, TOPIC_VISIBILITY_ACTIONS, true)
+      ? this.#describeTopic(name, topic)
+      : undefined
   }
 
-  /** A refusal does not reveal the name. */
-  #identified(reference: TopicReference, caller: KafkaCaller): Entry {
+  /** The entry for a topic requested by id. An error entry does not reveal the topic's name. */
+  #entryById(reference: TopicReference, caller: KafkaCaller): TopicMetadata {
     const name = nameWithId(this.#parts, reference.topicId)
-    // a replica can be behind
+    // A follower returns a retriable error, because it may not know the topic yet.
     const unknown = this.#parts.cluster.isLeader ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.LEADER_NOT_AVAILABLE
-    const entry: Entry = name === undefined ? { errorCode: unknown } : this.#named(name, caller)
+    const entry: TopicMetadata = name === undefined ? { errorCode: unknown } : this.#entryByName(name, caller)
     return entry.errorCode ? { ...entry, ...reference } : entry
   }
 
-  #named(name: string, caller: KafkaCaller): Entry {
-    if (!caller.mayUseTopic(name, SEEING)) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
+  #entryByName(name: string, caller: KafkaCaller): TopicMetadata {
+    if (!caller.mayUseTopic(name, TOPIC_VISIBILITY_ACTIONS))
+      return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
     const found = findTopic(this.#parts, name)
-    return isTopic(found) ? this.#described(name, found) : { name, errorCode: found.errorCode }
+    return isTopic(found) ? this.#describeTopic(name, found) : { name, errorCode: found.errorCode }
   }
 
   /**
-   * The rules are those for the first message of a RocketMQ producer.
+   * Auto-creates a topic, by the same rules as for a RocketMQ producer's first message.
    * @returns undefined if it has added the topic to `pending`
    */
-  #create(name: string, caller: KafkaCaller, pending: Map<string, Promise<unknown>>): Entry | undefined {
+  #create(
+    name: string,
+    caller: KafkaCaller,
+    pending: Map<string, Promise<unknown>>,
+  ): TopicMetadata | undefined {
     const { broker, log, settings, state } = this.#parts
     const { topics } = broker
     const stored = storedTopicOf(name) as string
     const missing = { name, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
     if (!caller.mayUseTopic(name, ['Pub', 'Create'], true) || !broker.settings.autoCreateTopicEnable)
       return missing
-    if (isBeyondReach(this.#parts, stored)) return missing
-    const failed = (error: unknown): Entry => {
+    if (isManagedPerGroup(this.#parts, stored)) return missing
+    const failed = (error: unknown): TopicMetadata => {
       log.warn({ topic: stored, reason: messageOf(error) }, 'could not create a topic for a Kafka client')
       return missing
     }
     try {
       topics.checkName(stored)
-      const configs = firstSettingsOf(broker.store.features)
+      const configs = newKafkaTopicSettings(broker.store.features)
       topics.createWith(stored, {
         configs,
         count: settings.kafkaNumPartitions,
@@ -316,7 +332,7 @@ class TopicLists {
       })
       if (configs.size > 0) broker.policies.set(stored, configs)
       state.topicCreated(stored, settings)
-      return this.#named(name, caller)
+      return this.#entryByName(name, caller)
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       if (!(error instanceof TopicPending)) return failed(error)
@@ -325,14 +341,14 @@ class TopicLists {
     }
   }
 
-  #described(name: string, topic: KafkaTopic): Entry {
+  #describeTopic(name: string, topic: KafkaTopic): TopicMetadata {
     const { broker, cluster } = this.#parts
-    // the first producers must not hash their keys over a part of the partitions
+    // Make clients retry, so that the first producers do not hash their keys over only some of the partitions.
     if (!topic.isNumbered && !pinOf(broker.catalogue, topic.name, topic.entry))
       return { name, errorCode: ErrorCode.LEADER_NOT_AVAILABLE }
     const leaderships = new Map(topic.groups.map((group) => [group, leadershipOf(cluster.viewOf(group))]))
     const partitions = Array.from({ length: topic.count }, (_, partition) => ({
-      ...(topic.isLost(partition) ? LOST : leaderships.get(topic.placeOf(partition)?.group ?? '')),
+      ...(topic.isLost(partition) ? LOST_PARTITION : leaderships.get(topic.placeOf(partition)?.group ?? '')),
       partition,
     }))
     if (partitions.some(({ partition }) => topic.isLost(partition)))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
-import type { Keeper } from '../../../../broker/tables/catalogue/keeper.ts'
+import type { CatalogueServer } from '../../../../broker/tables/catalogue/keeper.ts'
 import type { Commit } from '../../../../protocol/catalogue/commit.ts'
 import { TestKafkaCluster } from '../../test-kit/test-kafka-cluster.ts'
 import { errorNameOf } from '../codec/error-code.ts'
@@ -13,7 +13,7 @@ const [name, timeoutMs] = ['T', 30_000]
 
 interface Stage {
   readonly cluster: TestKafkaCluster
-  readonly keeper: Keeper
+  readonly keeper: CatalogueServer
 }
 
 async function open(t: TestContext): Promise<Stage> {

@@ -10,15 +10,15 @@ import { LOCAL_MARK, REMOTE_STORAGE } from '../../../../protocol/model/remote-st
 import { BY_RECORD_TIME } from '../../../../protocol/model/reserve-time.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { KAFKA_EFFECTS, kafkaNoteOf } from '../kafka-setting-effects.ts'
+import { KAFKA_EFFECTS, kafkaSettingCaveatOf } from '../kafka-setting-effects.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { Refusal } from '../refusal.ts'
 import { sizeCeilingOf } from '../size-ceiling.ts'
 
-/** Kafka's numbers for the origins of values. */
+/** Kafka's codes for where a setting's value comes from. */
 export const ConfigSource = { TOPIC: 1, BROKER: 4, DEFAULT: 5, GROUP: 8 } as const
 
-/** Kafka's ranges. `checkedConfig` accepts more, because stores and files of older releases may have other levels. */
+/** Kafka's ranges of compression levels. `checkedConfig` accepts more, as older releases may have stored others. */
 const LEVEL_RANGES = [
   ['compression.gzip.level', 1, 9],
   ['compression.lz4.level', 1, 17],
@@ -33,7 +33,7 @@ export interface ConfigEntry {
   readonly isReadOnly?: boolean
 }
 
-/** @throws Refusal instead of an MqError */
+/** Runs a check, and rethrows an MqError as a Refusal with INVALID_CONFIG. */
 export function asInvalidConfig<Result>(check: () => Result): Result {
   try {
     return check()
@@ -47,14 +47,14 @@ export function throwInvalidConfig(error: unknown): never {
 }
 
 /**
- * Returns a value as it is stored.
+ * Validates a topic setting, and returns its value in stored form.
  * @throws Refusal
  */
 export function checkedConfig(name: string, given: string | null): string {
   return asInvalidConfig(() => checkedKafkaSetting(name, given))
 }
 
-/** @throws Refusal if there is no such setting */
+/** Returns a topic setting's effective value and source. @throws Refusal if there is no such setting */
 export function configOf(
   { broker, settings }: GatewayParts,
   own: ReadonlyMap<string, string>,
@@ -69,11 +69,11 @@ export function configOf(
     value?.toLowerCase() !== 'true'
   )
     return { name, value: 'true', type, source: ConfigSource.DEFAULT }
-  // new topics have it unasked, and tools such as Terraform would try to remove a setting of the topic
+  // Show it as a default: new topics get it unasked, and tools such as Terraform would try to remove it.
   if (name === BY_RECORD_TIME && isByRecordTime(own))
     return { name, value: 'true', type, source: ConfigSource.DEFAULT }
   if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
-  // the broker's time does not limit a topic that is compacted, or is never cleaned
+  // The broker's retention time does not apply to a topic that is compacted, or is never cleaned.
   if (name === 'retention.ms' && /compact|^$/.test(own.get('cleanup.policy') ?? 'delete'))
     return { name, value: '-1', type, source: ConfigSource.DEFAULT }
   const [{ maxMessageSize }, fileReservedHours] = [broker.settings, broker.store.keptMs / 3_600_000]
@@ -86,11 +86,11 @@ export function configOf(
 }
 
 /**
- * Refuses a new value that this broker would not fulfil, or that Kafka refuses. A stored one may stay, so that other
+ * Refuses a new value that this broker cannot honour, or that Kafka refuses. A stored one may stay, so that other
  * settings can change.
  * @throws Refusal
  */
-export function checkFulfilled(
+export function checkConfigsSupported(
   { broker }: GatewayParts,
   next: ReadonlyMap<string, string>,
   before?: ReadonlyMap<string, string>,
@@ -106,14 +106,14 @@ export function checkFulfilled(
     )
   for (const [name, min, max] of LEVEL_RANGES) {
     const level = next.get(name)
-    // the default of gzip is outside its range
+    // Skip unchanged and default levels: the gzip default is outside Kafka's own range.
     if (level === before?.get(name) || level === kafkaRuleOf(name).fallback) continue
     if (Number(level) < min || Number(level) > max)
       throw new Refusal(ErrorCode.INVALID_CONFIG, `${name} must be from ${min} to ${max}, got ${level}`)
   }
 }
 
-/** The settings that a topic has of its own. */
+/** The settings that are set on a topic itself, without defaults. */
 export function ownConfigsOf(
   { broker }: GatewayParts,
   { entry, local, name }: KafkaTopic,
@@ -121,14 +121,14 @@ export function ownConfigsOf(
   return local ? broker.policies.of(name).configs : new Map(Object.entries(entry?.configs ?? {}))
 }
 
-/** Null for a value that is enforced. */
+/** The `documentation` text on how a setting differs in TernMQ. Null for a value that is enforced. */
 export function documentationOf({ broker }: GatewayParts, { name, value }: ConfigEntry): string | null {
-  const note = KAFKA_EFFECTS.get(name)?.note ?? kafkaNoteOf(name, value, sizeCeilingOf(broker))
+  const note = KAFKA_EFFECTS.get(name)?.note ?? kafkaSettingCaveatOf(name, value, sizeCeilingOf(broker))
   return note ? `In TernMQ, ${name} ${note}.` : null
 }
 
 /**
- * Returns all settings of a topic that has these of its own.
+ * Returns all settings of a topic: `own` plus the defaults.
  * @param topic its stored name; undefined if it is about to be created
  */
 export function allConfigsOf(
@@ -145,7 +145,7 @@ export function allConfigsOf(
   return Array.from(KAFKA_SETTINGS.keys(), (name) => {
     const entry = configOf(parts, own, name)
     if (!added.has(name)) return entry
-    // Kafka refuses these names, and MirrorMaker copies each setting that is not read-only
+    // Mark TernMQ's own settings read-only: MirrorMaker copies all others, and Kafka refuses these names.
     return { ...entry, value: own.get(name) ?? String(added.get(name)), isReadOnly: true }
   })
 }

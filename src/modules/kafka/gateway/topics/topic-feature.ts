@@ -1,4 +1,4 @@
-import type { Feature } from '../call.ts'
+import type { ApiFamily } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { StuckProducers } from '../transactions/stuck-producers.ts'
 import { alterConfigsHandlers } from './alter-configs.ts'
@@ -10,7 +10,7 @@ import { describeConfigsHandler } from './describe-configs.ts'
 import { metadataHandler } from './metadata.ts'
 
 /** The calls that describe the cluster, and those that create, change and delete topics. */
-export function topicFeature(parts: GatewayParts, stuck: StuckProducers): Feature {
+export function topicApiFamily(parts: GatewayParts, stuck: StuckProducers): ApiFamily {
   const handlers = [
     metadataHandler(parts),
     findCoordinatorHandler(parts, stuck),

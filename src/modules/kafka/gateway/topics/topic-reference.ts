@@ -4,7 +4,7 @@ export interface TopicReference {
   readonly topicId: Buffer
 }
 
-/** Undefined for a reference by id. Java's client sends an empty name with it, and others none. */
+/** A reference's topic name; undefined if it is by id. Java's client then sends an empty name, others null. */
 export function nameIn({ name, topicId }: TopicReference): string | undefined {
   return name === null || (name === '' && topicId.some((byte) => byte !== 0)) ? undefined : name
 }

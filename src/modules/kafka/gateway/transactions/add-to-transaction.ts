@@ -9,11 +9,16 @@ import { requireGroup } from '../groups/group-access.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { additionsOf, type Owned } from './branches/branch-calls.ts'
-import { type Coordinator, fencedByVersion, opened, producerFields } from './coordinator.ts'
+import {
+  fencedByVersion,
+  producerFields,
+  type TransactionCoordinator,
+  withOpenTransaction,
+} from './coordinator.ts'
 import type { StuckProducers } from './stuck-producers.ts'
 import { minCopiesOf } from './transaction-copies.ts'
 
-/** Later versions are for brokers. */
+/** Ends at version 3, because only brokers send later versions. */
 export const AddPartitionsToTxn = defineApi({
   key: 24,
   name: 'AddPartitionsToTxn',
@@ -43,7 +48,7 @@ type Request = RequestOf<typeof AddPartitionsToTxn>
 type Response = Draft<ResponseOf<typeof AddPartitionsToTxn>>
 
 /** Adds all partitions of a request, or none. */
-export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
+export function addPartitionsToTxn(parts: GatewayParts, coordinator: TransactionCoordinator): AnyHandler {
   const transactions = parts.state.producerTransactions
   const addedIn = ({ id, participants }: TransactionState): ((queue: Owned<TopicQueue>) => boolean) => {
     const others = new Set(
@@ -76,7 +81,8 @@ export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator
         })
         if (hasFailed) return refusal
         const additions = additionsOf([...added.values()], [])
-        if (added.size > 0) await coordinator.add(opened(state, transactions.nowMs), additions, call)
+        if (added.size > 0)
+          await coordinator.add(withOpenTransaction(state, transactions.nowMs), additions, call)
         return responseOf(request, () => () => ErrorCode.NONE)
       }),
     refuse: (request, { errorCode }, caller) =>
@@ -86,7 +92,7 @@ export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator
 
 export function addOffsetsToTxn(
   parts: GatewayParts,
-  coordinator: Coordinator,
+  coordinator: TransactionCoordinator,
   stuck: StuckProducers,
 ): AnyHandler {
   const transactions = parts.state.producerTransactions
@@ -97,14 +103,14 @@ export function addOffsetsToTxn(
     audit: 'none',
     handle: (request, call) =>
       coordinator.withId(request.transactionalId, call, async (known) => {
-        // after a refusal of this call librdkafka would keep its id for ever. Its offsets are refused, and then its abort
+        // Accept the call, or librdkafka would keep its retired id forever. Its offsets and abort are refused instead.
         if (known && isLibrdkafka(call.connection) && coordinator.isRetired(known, request)) {
           stuck.expectNewId(known, call.connection)
           return {}
         }
-        const state = coordinator.present(known, request, call)
+        const state = coordinator.requireCurrentProducer(known, request, call)
         const group = requireGroup(call, request.groupId, ['Sub'])
-        const next = { ...opened(state, transactions.nowMs), groups: [...state.groups, group] }
+        const next = { ...withOpenTransaction(state, transactions.nowMs), groups: [...state.groups, group] }
         if (!state.groups.includes(group))
           await transactions.change({ ...next, minCopies: minCopiesOf(parts, next) })
         stuck.expectOffsets(state.id, call.connection)

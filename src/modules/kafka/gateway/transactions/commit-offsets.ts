@@ -20,13 +20,13 @@ import { requireGroup } from '../groups/group-access.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import { OFFSET_METADATA_LENGTH_MAX } from '../groups/offset-commit.ts'
 import { adoptGroup, refuseRocketMqGroup } from '../groups/owned-offsets.ts'
-import { defineQuestion, NOTHING } from '../groups/owner-questions.ts'
+import { defineOwnerRequest, EMPTY_BODY } from '../groups/owner-questions.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { queuesOf } from './add-to-transaction.ts'
 import { CALL_MS, type Owned, termOf } from './branches/branch-calls.ts'
-import { type Coordinator, fencedByVersion, requireId } from './coordinator.ts'
-import { addOffsets, OFFSETS } from './passed-offsets.ts'
+import { fencedByVersion, requireId, type TransactionCoordinator } from './coordinator.ts'
+import { addOffsets, FORWARD_OFFSETS } from './passed-offsets.ts'
 
 export const TxnOffsetCommit = defineApi({
   key: 28,
@@ -64,24 +64,29 @@ export const TxnOffsetCommit = defineApi({
   }),
 })
 
-/** An owner of offsets refuses it if the members may have read messages that it has lost. */
-const CONFIRM = defineQuestion({ name: 'transaction', ask: NOTHING, answer: NOTHING, isSoft: true })
+/** Sent to the broker groups that get offsets. One refuses it if members may have read messages that it lost. */
+const CONFIRM_TRANSACTION_OFFSETS = defineOwnerRequest({
+  name: 'transaction',
+  ask: EMPTY_BODY,
+  answer: EMPTY_BODY,
+  isSoft: true,
+})
 
 type Request = RequestOf<typeof TxnOffsetCommit>
 type Response = Draft<ResponseOf<typeof TxnOffsetCommit>>
 type Item = Request['topics'][number]['partitions'][number]
 
 /**
- * Adds offsets to a transaction, if its consumer is a member of the group's present generation (KIP-447). The request
- * comes to the coordinator of that group, which passes it to the coordinator of the transaction.
+ * Adds offsets to a transaction, if its consumer is a member of the group's current generation (KIP-447). The request
+ * arrives at the group's coordinator, which forwards it to the transaction's coordinator.
  */
 export function txnOffsetCommit(
   parts: GatewayParts,
-  coordinator: Coordinator,
+  coordinator: TransactionCoordinator,
   groups: GroupCoordinator,
 ): AnyHandler {
   const { peers, producerIds, slots } = parts.state
-  groups.owners.serve(CONFIRM, (group) => {
+  groups.owners.serve(CONFIRM_TRANSACTION_OFFSETS, (group) => {
     refuseRocketMqGroup(parts, group)
     adoptGroup(parts, group)
     return {}
@@ -99,7 +104,7 @@ export function txnOffsetCommit(
     }
     const { offsets, response } = offsetsOf(parts, call, request, group)
     const order = peers.isMember
-      ? { group, term: termOf(parts, group), count: producerIds.stamp() }
+      ? { group, term: termOf(parts, group), count: producerIds.nextStamp() }
       : undefined
     const passed = {
       transactionalId,
@@ -110,8 +115,8 @@ export function txnOffsetCommit(
       offsets,
       order,
     }
-    // RocketMQ's consumers may have created the group at other brokers
-    if (peers.groups.length > 1 && !groups.exists(group)) await groups.surveyed(group, checkMember)
+    // Ask the other broker groups, because RocketMQ consumers may have created the group there.
+    if (peers.groups.length > 1 && !groups.exists(group)) await groups.withRemotePresence(group, checkMember)
     const holder = slots.ownerOf(transactionalId)
     const owners = new Map(
       offsets.flatMap(({ owner }) => (owner === peers.own ? [] : [[owner, {}] as const])),
@@ -125,11 +130,11 @@ export function txnOffsetCommit(
       )
     else {
       checkMember()
-      await peers.call(holder, OFFSETS, passed, 2 * CALL_MS)
+      await peers.call(holder, FORWARD_OFFSETS, passed, 2 * CALL_MS)
     }
-    // not earlier: only from now on a loss at an owner ends the branch
-    if (owners.size > 0) await groups.owners.askEach(CONFIRM, group, owners)
-    // a new generation may have read the old offsets before these became pending. The producer must abort then
+    // Confirm only now, because only from now on does a data loss at an offset's owner abort the branch.
+    if (owners.size > 0) await groups.owners.askEach(CONFIRM_TRANSACTION_OFFSETS, group, owners)
+    // Check again: a new generation may have read the old offsets before these became pending, so it must abort.
     if (holder !== peers.own || owners.size > 0) checkMember()
     return response
   }
@@ -143,7 +148,7 @@ export function txnOffsetCommit(
   })
 }
 
-/** Returns the valid offsets of a request, and its response if they are stored. */
+/** Returns a request's valid offsets, and the response to send once they are stored. */
 function offsetsOf(
   parts: GatewayParts,
   caller: KafkaCaller,
@@ -166,10 +171,10 @@ function offsetsOf(
 }
 
 function codeFor(errorCode: number, caller: KafkaCaller): number {
-  // in this call, the first code is fatal for Java's client. After the second it aborts, and gets the first from its next call
+  // Here UNKNOWN_PRODUCER_ID is fatal for Java's client. After this code it aborts, and gets the real one later.
   if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID && !isLibrdkafka(caller.connection))
     return ErrorCode.ILLEGAL_GENERATION
-  // no version of this call has PRODUCER_FENCED
+  // No version of TxnOffsetCommit has the code PRODUCER_FENCED.
   return fencedByVersion(errorCode, caller, Number.POSITIVE_INFINITY)
 }
 

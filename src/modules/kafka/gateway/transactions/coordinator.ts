@@ -15,16 +15,16 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { int16, int64, string } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
-import { type Addition, type Break, isBreak } from './branches/branch-calls.ts'
+import { type BranchFailure, isBranchFailure, type TransactionAddition } from './branches/branch-calls.ts'
 import { type Participants, participantsOf } from './branches/participants.ts'
-import { noteStep } from './branches/steps.ts'
-import { IdLimit } from './id-limit.ts'
-import { type CallKind, isOverpromised, minCopiesOf, whenCopied } from './transaction-copies.ts'
+import { logTransactionStep } from './branches/steps.ts'
+import { TransactionalIdLimit } from './id-limit.ts'
+import { awaitsOnlyPromisedSlaves, type CallKind, minCopiesOf, whenCopied } from './transaction-copies.ts'
 
-/** Producers whose last connections are remembered. */
-const REMEMBERED_MAX = 20_000
+/** Maximum number of producers whose newest connection is remembered. */
+const REMEMBERED_PRODUCERS_MAX = 20_000
 
-/** The fields with which most requests of a transaction begin. */
+/** The fields with which most transactional requests begin. */
 export const producerFields = { transactionalId: string, producerId: int64, producerEpoch: int16 }
 
 export interface ProducerRequest {
@@ -33,14 +33,14 @@ export interface ProducerRequest {
   readonly producerEpoch: number
 }
 
-/** Versions of a call before `since` have no code of their own for a fenced producer. */
+/** Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for request versions before `since`, which lack that code. */
 export function fencedByVersion(errorCode: number, { version }: KafkaCaller, since: number): number {
   return errorCode === ErrorCode.PRODUCER_FENCED && version < since
     ? ErrorCode.INVALID_PRODUCER_EPOCH
     : errorCode
 }
 
-export function fenced(): Refusal {
+export function fencedProducerRefusal(): Refusal {
   return new Refusal(
     ErrorCode.PRODUCER_FENCED,
     'another producer has taken over the transactional id, or the transaction has timed out',
@@ -49,28 +49,31 @@ export function fenced(): Refusal {
 
 type Client = Pick<KafkaCaller, 'clientId'>
 
-/** Clients abort then, and ask for a new id. */
-function retired(client: Client): Refusal {
+/** The refusal for a producer whose transaction may have lost data. Clients then abort, and ask for a new id. */
+function retiredProducerRefusal(client: Client): Refusal {
   return new Refusal(
     isStreams(client) ? ErrorCode.PRODUCER_FENCED : ErrorCode.UNKNOWN_PRODUCER_ID,
     'the broker may have lost a part of the transaction',
   )
 }
 
-export function isSame(
+export function isSameProducer(
   one: ProducerEpoch | undefined,
   { producerEpoch, producerId }: ProducerRequest,
 ): boolean {
   return one?.producerId === producerId && one.epoch === producerEpoch
 }
 
-/** Returns the state with an open transaction: its present one, or one that begins now. */
-export function opened(state: TransactionState, nowMs: number): TransactionState {
+/** Returns the state with an open transaction: the current one, or one that begins now. */
+export function withOpenTransaction(state: TransactionState, nowMs: number): TransactionState {
   return state.status === 'open' ? state : { ...state, status: 'open', beganMs: nowMs }
 }
 
-/** Whether the user has a permission for a transactional id. RocketMQ's policies have no such resource, so it counts as a group. */
-export function mayUseId(
+/**
+ * Whether the user has a permission for a transactional id. RocketMQ's policies have no such resource type, so the id
+ * counts as a group.
+ */
+export function mayUseTransactionalId(
   { access }: GatewayParts,
   caller: KafkaCaller,
   {
@@ -84,26 +87,26 @@ export function mayUseId(
 
 /** @throws Refusal unless the user may produce with a transactional id */
 export function requireId(parts: GatewayParts, caller: KafkaCaller, id: string): void {
-  if (!mayUseId(parts, caller, { id, anyOf: ['Pub'] }))
+  if (!mayUseTransactionalId(parts, caller, { id, anyOf: ['Pub'] }))
     throw new Refusal(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'no permission')
 }
 
-/** What all calls of transactional producers have in common. */
-export class Coordinator {
-  readonly limit: IdLimit
+/** The transaction coordinator: the checks and locking that all calls of transactional producers share. */
+export class TransactionCoordinator {
+  readonly limit: TransactionalIdLimit
   readonly participants: Participants
   readonly #parts: GatewayParts
-  /** The newest connection over which a producer has sent a kind of request. The oldest entry comes first. */
+  /** The newest connection id per producer and request kind, oldest entry first. */
   readonly #connections = new Map<string, number>()
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
     this.participants = participantsOf(parts)
-    this.limit = new IdLimit(parts)
+    this.limit = new TransactionalIdLimit(parts)
   }
 
   /**
-   * Runs `work` after all earlier requests for the id. So no client gets CONCURRENT_TRANSACTIONS.
+   * Runs `work` after all earlier requests for the id, so no client gets CONCURRENT_TRANSACTIONS.
    * @throws Refusal, MqError
    */
   async withId<Result>(
@@ -116,15 +119,15 @@ export class Coordinator {
     requireId(this.#parts, caller, id)
     try {
       const isWanted = (): boolean => !caller.connection.isClosed
-      return await this.inTurn(id, { isWanted, kind }, (state) => {
-        this.limit.used(id, caller.connection)
+      return await this.runExclusively(id, { isWanted, kind }, (state) => {
+        this.limit.markUsed(id, caller.connection)
         return work(state)
       })
     } catch (error) {
       const { errorCode, errorMessage } = errorFieldsOf(error, 'coordinator')
-      // routine after a slot move or a leader change: the client looks for the coordinator again
+      // Do not log this: it is routine after a slot move or leader change, and the client finds the coordinator.
       if (errorCode === ErrorCode.NOT_COORDINATOR) throw error
-      // the responses of these calls have no text
+      // Log the reason, because the responses of these calls have no error text.
       const fields = {
         transactionalId: id.slice(0, 200),
         peer: caller.connection.address,
@@ -135,8 +138,8 @@ export class Coordinator {
     }
   }
 
-  /** Like `withId`, without a client. */
-  async inTurn<Result>(
+  /** Like `withId`, but without a client connection or permission check. */
+  async runExclusively<Result>(
     id: string,
     { isWanted, kind }: { readonly isWanted: () => boolean; readonly kind: CallKind },
     work: (state: TransactionState | undefined) => Promise<Result>,
@@ -158,17 +161,17 @@ export class Coordinator {
    */
   async add(
     state: TransactionState,
-    additions: ReadonlyMap<string, Addition>,
+    additions: ReadonlyMap<string, TransactionAddition>,
     client: Client,
   ): Promise<void> {
     const { peers, producerTransactions: transactions } = this.#parts.state
     const own = additions.get(peers.own)
     const isLocal = additions.size === (own ? 1 : 0)
-    if (!isLocal) this.checkPromise(state)
+    if (!isLocal) this.checkPromisedSlaves(state)
     const { failure, participants } = isLocal
       ? { ...state, failure: undefined }
       : await this.participants.extend(state, additions)
-    if (isBreak(failure)) return this.abort(state, failure, client)
+    if (isBranchFailure(failure)) return this.abort(state, failure, client)
     const next = {
       ...state,
       participants,
@@ -177,67 +180,75 @@ export class Coordinator {
         ? withOffsets(state.offsets, own?.offsets ?? [], transactions.position)
         : state.offsets,
     }
-    // also after a failure: the producer may abort, and that must not meet its last commit
+    // Store this even after a failure: the producer may abort, which must not be applied to its last commit.
     await transactions.change({ ...next, minCopies: minCopiesOf(this.#parts, next) })
-    if (!isLocal) noteStep(this.#parts, state.id, 'recorded')
+    if (!isLocal) logTransactionStep(this.#parts, state.id, 'recorded')
     if (failure) throw failure
   }
 
   /**
-   * See `Participants.abort`.
+   * Aborts a transaction whose branch failed, and throws the error for its producer.
    * @throws Refusal, MqError
    */
-  async abort(state: TransactionState, cause: Break, client: Client): Promise<never> {
+  async abort(state: TransactionState, cause: BranchFailure, client: Client): Promise<never> {
     await this.participants.abort(state, cause)
-    throw cause === 'lost' ? retired(client) : fenced()
+    throw cause === 'lost' ? retiredProducerRefusal(client) : fencedProducerRefusal()
   }
 
-  /** Like `withId`, if the request comes from the present producer of the id. */
+  /** Like `withId`, but first checks that the request comes from the id's current producer. */
   withProducer<Result>(
     request: ProducerRequest,
     caller: KafkaCaller,
     work: (state: TransactionState) => Promise<Result>,
   ): Promise<Result> {
-    return this.withId(request.transactionalId, caller, (state) => work(this.present(state, request, caller)))
+    return this.withId(request.transactionalId, caller, (state) =>
+      work(this.requireCurrentProducer(state, request, caller)),
+    )
   }
 
-  /** @throws Refusal if a call of the kind `content` would wait for replicas that the settings no longer require */
-  checkPromise(state: TransactionState): void {
-    if (!isOverpromised(this.#parts, state)) return
+  /** Fences the producer if it would wait for slaves that the settings no longer require. @throws Refusal */
+  checkPromisedSlaves(state: TransactionState): void {
+    if (!awaitsOnlyPromisedSlaves(this.#parts, state)) return
     this.#parts.state.producerTransactions.revoke(state)
-    throw fenced()
+    throw fencedProducerRefusal()
   }
 
-  /** @throws Refusal unless the request comes from the present producer of the id */
-  present(state: TransactionState | undefined, request: ProducerRequest, client: Client): TransactionState {
-    if (state && this.isRetired(state, request)) throw retired(client)
+  /** Returns the id's state. @throws Refusal unless the request comes from the id's current producer */
+  requireCurrentProducer(
+    state: TransactionState | undefined,
+    request: ProducerRequest,
+    client: Client,
+  ): TransactionState {
+    if (state && this.isRetired(state, request)) throw retiredProducerRefusal(client)
     if (state?.producerId !== request.producerId)
       throw new Refusal(
         ErrorCode.INVALID_PRODUCER_ID_MAPPING,
         'the transactional id has expired, or has another producer',
       )
-    if (state.epoch !== request.producerEpoch || state.epoch === EPOCH_MAX) throw fenced()
+    if (state.epoch !== request.producerEpoch || state.epoch === EPOCH_MAX) throw fencedProducerRefusal()
     return state
   }
 
-  /** Whether this was the producer of the id before the broker may have lost data. Its last epochs can be lost too. */
+  /** Whether the sender was the id's producer before a possible data loss, which may include its last epochs. */
   isRetired(state: TransactionState, request: ProducerRequest): boolean {
     const { producerIds } = this.#parts.state
-    if (!producerIds.isOld(state)) return false
+    if (!producerIds.predatesRetirement(state)) return false
     const newer = request.producerId - state.producerId || request.producerEpoch - state.epoch
     if (!producerIds.isRetired(state)) return newer > 0
-    // a spared producer whose transaction has timed out has lost nothing, although the next epoch is retired
+    // An exempted producer whose transaction timed out has lost nothing, although the next epoch is retired.
     const { heir } = state
     return (
       newer >= 0 ||
-      (heir !== undefined && isSame(heir, request) && producerIds.isRetired({ ...heir, stamp: state.stamp }))
+      (heir !== undefined &&
+        isSameProducer(heir, request) &&
+        producerIds.isRetired({ ...heir, stamp: state.stamp }))
     )
   }
 
   /**
-   * Requests do not name their transaction. One that the client has given up and repeated over a new connection
-   * can still arrive, and would then end or change the next transaction. A client that does use the older
-   * connection repeats its request when that is closed.
+   * Refuses a request on an older connection than the producer's last one. Requests do not name their transaction, so
+   * an abandoned one could arrive late and change the next transaction. A client that still uses the older connection
+   * retries when that is closed.
    * @throws MqError closed
    */
   refuseOvertaken(
@@ -251,6 +262,6 @@ export class Coordinator {
       connection.destroy()
       throw new MqError('closed', 'the client has sent a later request over another connection')
     }
-    setNewest(connections, key, connection.id, REMEMBERED_MAX)
+    setNewest(connections, key, connection.id, REMEMBERED_PRODUCERS_MAX)
   }
 }

@@ -52,7 +52,7 @@ export function describeProducers(parts: GatewayParts): AnyHandler {
     permissions: 'perItem',
     audit: 'none',
     handle: ({ topics }, call) => {
-      // a partition can have many producers, so it is described once
+      // Describe a repeated partition only once, because it can have many producers.
       const seen = new Map<string, Set<number>>()
       return {
         topics: topics.map(({ name, partitions }) => {
@@ -82,7 +82,7 @@ export function describeProducers(parts: GatewayParts): AnyHandler {
   })
 }
 
-/** @throws MqError busy */
+/** Lists a partition's producers. @throws MqError busy while their state is still loading */
 function producersOf({ broker }: GatewayParts, { queueId, topic }: TopicQueue): Draft<Producers> {
   const queue = broker.store.queues.existing(topic, queueId)
   if (!queue) return []

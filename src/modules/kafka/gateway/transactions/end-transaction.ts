@@ -6,7 +6,12 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { bool, int16, int32, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { type Coordinator, fenced, fencedByVersion, producerFields } from './coordinator.ts'
+import {
+  fencedByVersion,
+  fencedProducerRefusal,
+  producerFields,
+  type TransactionCoordinator,
+} from './coordinator.ts'
 import { minCopiesOf } from './transaction-copies.ts'
 
 export const EndTxn = defineApi({
@@ -19,11 +24,11 @@ export const EndTxn = defineApi({
   response: struct({ throttleTimeMs: int32, errorCode: int16 }),
 })
 
-/** Responds when the log has the decision and its markers. A transaction with branches can get them afterwards. */
-export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
+/** Handles EndTxn. It responds once the log has the decision and markers; branches can get theirs later. */
+export function endTxn(parts: GatewayParts, coordinator: TransactionCoordinator): AnyHandler {
   const { participants } = coordinator
   const decide = async (known: TransactionState, isCommit: boolean, call: KafkaCaller): Promise<void> => {
-    if (!isCommit) coordinator.checkPromise(known)
+    if (!isCommit) coordinator.checkPromisedSlaves(known)
     if (!isCommit && known.status === 'empty') return
     checkEnd(known, isCommit)
     if (isCommit && parts.state.producerTransactions.lacksRecords(known))
@@ -43,12 +48,12 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
   ): Promise<object> => {
     const { isCommit } = request
     if (known && coordinator.isRetired(known, request)) {
-      // the refusal of an abort makes librdkafka ask for a new id, but is fatal for Java's client
+      // Refuse an abort only to librdkafka, which then asks for a new id. For Java's client that would be fatal.
       if (!isCommit && !isLibrdkafka(call.connection)) return {}
-      // this commit, or an earlier one if the log has lost a whole transaction: the client must not repeat it
-      if (isCommit && known.status === 'committed') throw fenced()
+      // The stored commit may be this one or, after data loss, an earlier one. So fence: the client must not retry.
+      if (isCommit && known.status === 'committed') throw fencedProducerRefusal()
     }
-    const state = coordinator.present(known, request, call)
+    const state = coordinator.requireCurrentProducer(known, request, call)
     coordinator.refuseOvertaken('end', request, call)
     await decide(state, isCommit, call)
     return {}
@@ -70,7 +75,7 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
 }
 
 /**
- * A repeated request stores the decision again, because its first record may not be confirmed.
+ * Allows an open transaction, or a repeat of its decision, whose first record may be unconfirmed.
  * @throws Refusal
  */
 function checkEnd(state: TransactionState, isCommit: boolean): void {

@@ -6,36 +6,36 @@ import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 
-/** The part of the limit that one search frees. */
-const FREED_PART = 0.01
+/** The fraction of `kafkaTransactionalIdsMax` that one eviction run frees. */
+const FREED_FRACTION = 0.01
 
 /**
  * Enforces `kafkaTransactionalIdsMax` by deleting the oldest finished ids. Some programs take a new id for each
  * transaction. They must not evict an idle producer, so the latest id of each open connection stays.
  */
-export class IdLimit {
+export class TransactionalIdLimit {
   readonly #parts: GatewayParts
   readonly #runner: StepRunner
-  readonly #latest = new Map<KafkaConnection, string>()
-  /** New ids that are on their way to the log. */
+  readonly #latestIdByConnection = new Map<KafkaConnection, string>()
+  /** The number of new transactional ids that are being written to the log. */
   #addingCount = 0
-  /** Recent commits that the last search could not delete yet. They do not count, and the next search finds them again. */
+  /** Recently committed ids that the last eviction could not delete yet. They do not count against the limit. */
   #postponedCount = 0
-  /** Concurrent requests share one search. */
-  #search: Promise<boolean> | undefined
+  /** The eviction in progress. Concurrent requests share it. */
+  #eviction: Promise<boolean> | undefined
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
     this.#runner = new StepRunner(parts.broker.host.clock)
   }
 
-  /** @param connection must be open */
-  used(id: string, connection: KafkaConnection): void {
-    this.#latest.set(connection, id)
+  /** Protects a connection's latest id from eviction. @param connection must be open */
+  markUsed(id: string, connection: KafkaConnection): void {
+    this.#latestIdByConnection.set(connection, id)
   }
 
   connectionClosed(connection: KafkaConnection): void {
-    this.#latest.delete(connection)
+    this.#latestIdByConnection.delete(connection)
   }
 
   /**
@@ -44,10 +44,10 @@ export class IdLimit {
    */
   async withRoom(add: () => Promise<TransactionState>): Promise<TransactionState> {
     while (this.#isFull) {
-      this.#search ??= this.#runner.run(this.#freeing()).finally(() => {
-        this.#search = undefined
+      this.#eviction ??= this.#runner.run(this.#evictOldest()).finally(() => {
+        this.#eviction = undefined
       })
-      if (!(await this.#search) && this.#isFull)
+      if (!(await this.#eviction) && this.#isFull)
         throw new Refusal(
           ErrorCode.POLICY_VIOLATION,
           `all ${this.#countMax} transactional ids are in use. Raise kafkaTransactionalIdsMax or memoryBytesMax`,
@@ -78,12 +78,12 @@ export class IdLimit {
     return Math.min(settings.kafkaTransactionalIdsMax, Math.floor(broker.memory.cacheBytesMax / ID_BYTES))
   }
 
-  /** @returns whether another search may find more */
-  *#freeing(): Steps<boolean> {
+  /** Deletes the oldest finished ids. @returns whether another run may find more */
+  *#evictOldest(): Steps<boolean> {
     const { log } = this.#parts
     const { producerTransactions: transactions } = this.#parts.state
-    const wantedCount = this.#excess + Math.ceil(this.#countMax * FREED_PART)
-    const spared = new Set(this.#latest.values())
+    const wantedCount = this.#excess + Math.ceil(this.#countMax * FREED_FRACTION)
+    const spared = new Set(this.#latestIdByConnection.values())
     let oldest: TransactionState[] = []
     const trim = (): void => {
       oldest = oldest.sort((a, b) => a.changedMs - b.changedMs).slice(0, wantedCount)

@@ -6,7 +6,13 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { int16, int32, int64, nullable, since, string, struct, withDefault } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
-import { type Coordinator, fenced, fencedByVersion, isSame, type ProducerRequest } from './coordinator.ts'
+import {
+  fencedByVersion,
+  fencedProducerRefusal,
+  isSameProducer,
+  type ProducerRequest,
+  type TransactionCoordinator,
+} from './coordinator.ts'
 
 const ID_LENGTH_MAX = 1000
 
@@ -30,15 +36,15 @@ export const InitProducerId = defineApi({
   }),
 })
 
-interface Init extends ProducerRequest {
+interface InitRequest extends ProducerRequest {
   readonly transactionTimeoutMs: number
 }
 
-export function initProducerId(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
+export function initProducerId(parts: GatewayParts, coordinator: TransactionCoordinator): AnyHandler {
   const { cluster } = parts
   return defineHandler({
     api: InitProducerId,
-    // an idempotent producer asks any broker, and does not look for another one
+    // Any broker serves this call, because an idempotent producer asks any broker and does not look for another.
     role: 'any',
     permissions: 'perItem',
     audit: 'none',
@@ -47,7 +53,7 @@ export function initProducerId(parts: GatewayParts, coordinator: Coordinator): A
       const ids = parts.state.producerIds
       if (transactionalId === null)
         return {
-          producerId: cluster.isLeader ? ids.take(parts.state.peers) : ids.takeUnnoted(),
+          producerId: cluster.isLeader ? ids.nextProducerId(parts.state.peers) : ids.nextUnreservedId(),
           producerEpoch: 0,
         }
       if (!cluster.isLeader) return { errorCode: ErrorCode.NOT_COORDINATOR }
@@ -67,28 +73,29 @@ export function initProducerId(parts: GatewayParts, coordinator: Coordinator): A
 }
 
 /**
- * Fences all earlier producers of the id. A producer that names its present epoch wants to recover from an error
- * (KIP-360), and must not fence its successor.
+ * Bumps the epoch, which fences the id's earlier producers. A producer that names its current epoch is recovering from
+ * an error (KIP-360), and must not fence its successor.
  */
 async function nextEpoch(
   parts: GatewayParts,
-  coordinator: Coordinator,
+  coordinator: TransactionCoordinator,
   known: TransactionState | undefined,
-  init: Init,
+  init: InitRequest,
 ): Promise<TransactionState> {
   checkInit(init, parts.settings.kafkaTransactionTimeoutMsMax)
   const { peers, producerIds, producerTransactions } = parts.state
   const { producerEpoch, producerId, transactionalId: id, transactionTimeoutMs: timeoutMs } = init
-  // no producer has the id 0. @platformatic/kafka sends it for none, and two of its producers must not share an epoch
+  // Treat id 0 as none, as @platformatic/kafka means it, so that two of its producers never share an epoch.
   const heir = producerId <= 0 ? undefined : { producerId, epoch: producerEpoch }
   if (known) {
-    const isHeir = isSame(known.heir, init)
-    if (heir && !isHeir && !isSame(known, init) && !coordinator.isRetired(known, init)) throw fenced()
-    const isOld = producerIds.isOld(known)
+    const isHeir = isSameProducer(known.heir, init)
+    if (heir && !isHeir && !isSameProducer(known, init) && !coordinator.isRetired(known, init))
+      throw fencedProducerRefusal()
+    const isOld = producerIds.predatesRetirement(known)
     const { participants } = coordinator
-    // first, so that repeated requests use up no epochs while a group is down
+    // Complete the last fence first, so that retries use up no epochs while a broker group is down.
     const last = await participants.completeFence(known)
-    // stored again, because the first record may not be confirmed
+    // Store the state again for a retry, because the first record may not be confirmed.
     if (isHeir && !isOld && known.epoch < EPOCH_MAX) return producerTransactions.change(last)
     const state = await participants.completeFence(
       await producerTransactions.fence({ ...last, timeoutMs }, heir),
@@ -96,7 +103,7 @@ async function nextEpoch(
     if (!isOld && state.epoch < EPOCH_MAX) return state
   }
   const begin = (): Promise<TransactionState> => {
-    const newId = producerIds.take(peers, known?.producerId)
+    const newId = producerIds.nextProducerId(peers, known?.producerId)
     const first = { id, producerId: newId, epoch: 0, heir, timeoutMs, beganMs: 0 }
     return producerTransactions.change({
       ...first,
@@ -108,8 +115,8 @@ async function nextEpoch(
   return known ? begin() : coordinator.limit.withRoom(begin)
 }
 
-/** @throws Refusal */
-function checkInit(init: Init, timeoutMsMax: number): void {
+/** Validates an InitProducerId request. @throws Refusal */
+function checkInit(init: InitRequest, timeoutMsMax: number): void {
   const { producerEpoch, producerId, transactionalId, transactionTimeoutMs } = init
   if (transactionalId === '' || transactionalId.length > ID_LENGTH_MAX)
     throw new Refusal(

@@ -16,7 +16,7 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
-import { mayUseId } from './coordinator.ts'
+import { mayUseTransactionalId } from './coordinator.ts'
 
 const STATE_NAMES: Readonly<Record<TransactionStatus, string>> = {
   empty: 'Empty',
@@ -25,7 +25,7 @@ const STATE_NAMES: Readonly<Record<TransactionStatus, string>> = {
   aborted: 'CompleteAbort',
 }
 
-/** Kafka's states. The last three do not occur here. */
+/** Kafka's transaction state names. The last three never occur in TernMQ. */
 const KNOWN_STATES = [
   ...Object.values(STATE_NAMES),
   'PrepareCommit',
@@ -97,7 +97,7 @@ export function describeTransactions(parts: GatewayParts): AnyHandler {
   })
 }
 
-/** Tools ask all brokers, and join the lists. */
+/** Handles ListTransactions for this broker's ids only. Tools ask all brokers, and merge the lists. */
 export function listTransactions(parts: GatewayParts): AnyHandler {
   const transactions = parts.state.producerTransactions
   return defineHandler({
@@ -121,7 +121,7 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
         (states.size === 0 || states.has(nameOf({ isCommitting, status }))) &&
         (producerIds.size === 0 || producerIds.has(producerId)) &&
         (request.durationMsMin < 0 || (status === 'open' && beganMs < beganMsMax)) &&
-        mayUseId(parts, call, { id, anyOf: ['Get', 'Pub'], isQuiet: true })
+        mayUseTransactionalId(parts, call, { id, anyOf: ['Get', 'Pub'], isQuiet: true })
       const listed = parts.cluster.isLeader ? [...transactions.all.values()].filter(isListed) : []
       return {
         unknownStates: [...states].filter((name) => !KNOWN_STATES.includes(name)),
@@ -143,7 +143,7 @@ function nameOf({ isCommitting, status }: Pick<TransactionState, 'isCommitting' 
 function describe(parts: GatewayParts, caller: KafkaCaller, id: string): Description {
   const { host } = parts.broker
   const { peers, producerTransactions, slots } = parts.state
-  if (!mayUseId(parts, caller, { id, anyOf: ['Get', 'Pub'] }))
+  if (!mayUseTransactionalId(parts, caller, { id, anyOf: ['Get', 'Pub'] }))
     return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
   if (!slots.isServed(id)) return { errorCode: ErrorCode.NOT_COORDINATOR }
   const state = producerTransactions.all.get(id)

@@ -12,21 +12,21 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { additionsOf, type Owned } from './branches/branch-calls.ts'
-import type { Coordinator, ProducerRequest } from './coordinator.ts'
+import type { ProducerRequest, TransactionCoordinator } from './coordinator.ts'
 
-/** Consumer groups whose last request a transactional id remembers. */
+/** For how many consumer groups a transactional id remembers the order of its last offset request. */
 const ORDERS_MAX = 8
 
-/** A TxnOffsetCommit whose permissions and partitions the coordinator of its consumer group has checked. */
-interface PassedOffsets extends ProducerRequest {
+/** A TxnOffsetCommit that its consumer group's coordinator has checked, and forwards to the transaction's. */
+interface ForwardedOffsets extends ProducerRequest {
   readonly clientId: string
   readonly group: string
   readonly offsets: readonly Owned<PendingOffset>[]
-  /** Undefined at a lone broker. */
+  /** The request's position among the forwarded ones. Undefined outside a multi-group Kafka cluster. */
   readonly order: OffsetOrder | undefined
 }
 
-export const OFFSETS = jsonCall<PassedOffsets, object>(
+export const FORWARD_OFFSETS = jsonCall<ForwardedOffsets, object>(
   CallCode.OFFSETS,
   (fields) => ({
     transactionalId: fields.text('transactionalId'),
@@ -40,34 +40,39 @@ export const OFFSETS = jsonCall<PassedOffsets, object>(
   () => ({}),
 )
 
-/** @returns stops it */
-export function servePassedOffsets({ state }: GatewayParts, coordinator: Coordinator): () => void {
-  const handle = async (passed: PassedOffsets): Promise<object> => {
-    await coordinator.inTurn(passed.transactionalId, { isWanted: () => true, kind: 'content' }, (known) =>
-      addOffsets(coordinator, known, passed),
+/** Handles offsets that group coordinators forward. @returns a function that removes the handler */
+export function serveForwardedOffsets(
+  { state }: GatewayParts,
+  coordinator: TransactionCoordinator,
+): () => void {
+  const handle = async (passed: ForwardedOffsets): Promise<object> => {
+    await coordinator.runExclusively(
+      passed.transactionalId,
+      { isWanted: () => true, kind: 'content' },
+      (known) => addOffsets(coordinator, known, passed),
     )
     return {}
   }
-  // a former leader must not fence a producer by its old state
-  return state.peers.serve(OFFSETS, handle)
+  // Keep the default Raft commit wait, so that a deposed leader cannot fence a producer by its stale state.
+  return state.peers.serve(FORWARD_OFFSETS, handle)
 }
 
 /**
- * @param checkMember called in the turn in which offsets become pending, if all are of this broker group
+ * Adds offsets to a transaction. @param checkMember called in the turn in which local offsets become pending
  * @throws Refusal, MqError
  */
 export function addOffsets(
-  coordinator: Coordinator,
+  coordinator: TransactionCoordinator,
   known: TransactionState | undefined,
-  passed: PassedOffsets,
+  passed: ForwardedOffsets,
   checkMember?: () => void,
 ): Promise<void> {
   const { group, offsets, order } = passed
-  const state = coordinator.present(known, passed, passed)
+  const state = coordinator.requireCurrentProducer(known, passed, passed)
   if (!state.groups.includes(group))
     throw new Refusal(ErrorCode.INVALID_TXN_STATE, 'the group was not added to an open transaction')
   checkMember?.()
-  coordinator.checkPromise(state)
+  coordinator.checkPromisedSlaves(state)
   return coordinator.add(
     order ? { ...state, orders: ordersAfter(state, order) } : state,
     additionsOf([], offsets),
@@ -76,7 +81,7 @@ export function addOffsets(
 }
 
 /**
- * A request that arrives after its repetition would give old offsets to the next transaction.
+ * Records a request's order, and refuses one that arrives after its retry: its offsets are stale.
  * @throws MqError notLeader
  */
 function ordersAfter({ orders = [] }: TransactionState, order: OffsetOrder): OffsetOrder[] {

@@ -4,35 +4,35 @@ import { isLibrdkafka } from '../client-kinds.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 
-/** A client sends its offsets at once after AddOffsetsToTxn. */
+/** A producer counts as stuck if its offsets have not come this long after AddOffsetsToTxn. */
 export const OFFSETS_MS_MAX = 2000
 
 /**
- * librdkafka 2.16 replaces its handles of brokers when it has lost its connections to all. It still waits for the old
- * handle of a group's coordinator, so `send_offsets_to_transaction` hangs after AddOffsetsToTxn. It looks again only when
- * a connection opens or closes. So this closes that of a producer whose offsets do not come.
+ * Works around a librdkafka 2.16 hang. After losing all connections it replaces its broker handles, but still waits for
+ * the old handle of the group coordinator, so `send_offsets_to_transaction` hangs after AddOffsetsToTxn. It retries
+ * only when a connection opens or closes, so this closes the connection of a producer whose offsets do not come.
  */
 export class StuckProducers {
   readonly #parts: GatewayParts
   readonly #watches = new Map<KafkaConnection, { readonly transactionalId: string; readonly timer: Timer }>()
-  /** One for each id. The client needs its other connection to look for the coordinator, and looks only once per second. */
+  /** One watched connection per id. The client needs its other one for coordinator lookups, once per second. */
   readonly #watched = new Map<string, KafkaConnection>()
   readonly #startedMs: number
-  /** States in which a producer has lost its connection. One that is only idle must not lose each new one. */
-  readonly #woken = new WeakSet<TransactionState>()
+  /** States for which a connection was closed already, so that an idle producer does not lose each new one. */
+  readonly #disconnectedStates = new WeakSet<TransactionState>()
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
     this.#startedMs = parts.state.producerTransactions.nowMs
   }
 
-  /** Called when the producer of an id looks for this broker. It does so regularly, also when its offsets have come. */
-  noteSearch(transactionalId: string, connection: KafkaConnection): void {
+  /** Called for a producer's FindCoordinator. It sends these regularly, even after its offsets have arrived. */
+  onFindCoordinator(transactionalId: string, connection: KafkaConnection): void {
     const state = this.#stateOf(transactionalId)
     if (!state || this.#watched.has(transactionalId)) return
     if (this.#parts.state.producerIds.isRetired(state)) {
-      // the loss may have taken its AddOffsetsToTxn
-      if (!this.#woken.has(state)) this.expectNewId(state, connection)
+      // The data loss may have included the producer's AddOffsetsToTxn, so watch it anyway.
+      if (!this.#disconnectedStates.has(state)) this.expectNewId(state, connection)
       return
     }
     const hasSent =
@@ -40,7 +40,7 @@ export class StuckProducers {
     if (!hasSent) this.expectOffsets(transactionalId, connection)
   }
 
-  /** Called when a group has been added to the transaction of an id. */
+  /** Starts to watch for offsets. Called when a consumer group has been added to the id's transaction. */
   expectOffsets(transactionalId: string, connection: KafkaConnection): void {
     const before = this.#stateOf(transactionalId)
     if (!before?.groups.length) return
@@ -52,7 +52,7 @@ export class StuckProducers {
     )
   }
 
-  /** Called instead for a producer whose offsets will be refused, and that then asks for a new id. */
+  /** Watches a producer whose offsets will be refused, and which should then ask for a new id. */
   expectNewId({ id, producerId }: TransactionState, connection: KafkaConnection): void {
     this.#watch(id, connection, (state) => state.producerId === producerId)
   }
@@ -81,7 +81,7 @@ export class StuckProducers {
       this.forget(connection)
       const state = this.#stateOf(transactionalId)
       if (!state || !isStuck(state)) return
-      this.#woken.add(state)
+      this.#disconnectedStates.add(state)
       log.info(
         { transactionalId, peer: connection.address },
         'closed the connection of a librdkafka producer that has not sent its offsets, so that it continues',

@@ -5,18 +5,18 @@ import type { TransactionState } from '../../model/transaction-state.ts'
 import type { GatewayParts, LeaderParts } from '../kafka-parts.ts'
 import { minInsyncOf } from '../min-insync.ts'
 
-/** These calls have no timeout of their own. Clients repeat them. */
+/** How long a transaction call waits for replicas. These calls have no timeout field, and clients retry them. */
 const WAIT_MS_MAX = 3000
 
 /**
- * The copies for which a call of a transaction waits, besides those of each message:
- * - `setup`: the promised ones, if they are connected. Its loss harms no transaction.
- * - `content`: the promised ones. A slave that lacks offsets, a branch or an abort would commit another transaction.
+ * Which replicas a transaction call waits for, besides those of any message (see `CopyPromises`):
+ * - `setup`: the promised slaves, if they are connected. Losing this record harms no transaction.
+ * - `content`: the promised slaves. One that lacks offsets, a branch or an abort would commit another transaction.
  * - `commit`: as `setup`, and `min.insync.replicas`. The decision is stored in any case, so that it cannot time out.
  */
 export type CallKind = 'setup' | 'content' | 'commit'
 
-/** The highest `min.insync.replicas` of the open or last transaction. Offsets have the default of the broker. */
+/** The highest `min.insync.replicas` in the open or last transaction. Offsets use the broker's default. */
 export function minCopiesOf(
   parts: LeaderParts,
   { groups, minCopies = 1, offsets, queues, status }: TransactionState,
@@ -29,8 +29,8 @@ export function minCopiesOf(
   )
 }
 
-/** Whether only its promise holds up a producer: its slaves are missing, and the settings are met without them. */
-export function isOverpromised(parts: GatewayParts, state: TransactionState): boolean {
+/** Whether a producer waits only because its promised slaves are missing, while the settings are met without them. */
+export function awaitsOnlyPromisedSlaves(parts: GatewayParts, state: TransactionState): boolean {
   const { confirmations } = parts.broker
   const { promises } = parts.state.producerTransactions
   if (confirmations.reaches(promises.quorumOf(state))) return false
@@ -39,7 +39,7 @@ export function isOverpromised(parts: GatewayParts, state: TransactionState): bo
 
 /**
  * Waits until enough replicas have what a call has stored.
- * @param before the state of the id before the call
+ * @param before the id's state before the call
  * @throws MqError replicaTimeout
  */
 export async function whenCopied(

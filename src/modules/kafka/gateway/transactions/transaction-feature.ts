@@ -1,24 +1,24 @@
-import type { Feature } from '../call.ts'
+import type { ApiFamily } from '../call.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { addOffsetsToTxn, addPartitionsToTxn } from './add-to-transaction.ts'
 import { txnOffsetCommit } from './commit-offsets.ts'
-import { Coordinator } from './coordinator.ts'
+import { TransactionCoordinator } from './coordinator.ts'
 import { describeProducers } from './describe-producers.ts'
 import { endTxn } from './end-transaction.ts'
 import { initProducerId } from './init-producer-id.ts'
 import { describeTransactions, listTransactions } from './list-transactions.ts'
-import { servePassedOffsets } from './passed-offsets.ts'
+import { serveForwardedOffsets } from './passed-offsets.ts'
 import type { StuckProducers } from './stuck-producers.ts'
 
-/** Producer ids and transactions. */
-export function transactionFeature(
+/** Creates the handlers for producer ids and transactions. */
+export function transactionApiFamily(
   parts: GatewayParts,
   groups: GroupCoordinator,
   stuck: StuckProducers,
-): Feature {
-  const coordinator = new Coordinator(parts)
-  const stopServing = servePassedOffsets(parts, coordinator)
+): ApiFamily {
+  const coordinator = new TransactionCoordinator(parts)
+  const stopServing = serveForwardedOffsets(parts, coordinator)
   return {
     handlers: [
       initProducerId(parts, coordinator),

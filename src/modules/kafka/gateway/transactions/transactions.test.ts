@@ -36,7 +36,7 @@ describe('Producer ids', () => {
     const { host, store } = stage.options
     const early = { ...testHost(stage.disk, new VirtualClock(TEST_START_MS - HOUR_MS)), bootId: host?.bootId }
     const test = ModuleFixture.open({ features: [kafkaState], host: early, store: store ?? {} })
-    assert.ok(test.broker.feature(kafkaState).producerIds.stamp() > first)
+    assert.ok(test.broker.feature(kafkaState).producerIds.nextStamp() > first)
     const other = await Stage.open(t)
     await other.kafka.test.clock.advance(1)
     assert.ok((await other.producer('')).producerId > first)

@@ -6,14 +6,14 @@ import type { VerbContext } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 
-export const needs = 'Only TernMQ brokers from 0.12.0 on have device users.'
+export const versionRequirement = 'Only TernMQ brokers from 0.12.0 on have device users.'
 
 export const brokerOptions = {
   cluster: text('cluster', 'only brokers of this cluster'),
   broker: text('broker', 'the broker, by name or host:port (default: those that serve MQTT)'),
 }
 
-/** Returns at least one broker. */
+/** Returns the chosen masters that serve MQTT, or the only master. The result is never empty. */
 async function deviceBrokers(context: VerbContext, choice: BrokerChoice): Promise<readonly BrokerAddress[]> {
   const masters = await context.cluster.masters(choice)
   if (masters.length === 1) return masters
@@ -23,13 +23,13 @@ async function deviceBrokers(context: VerbContext, choice: BrokerChoice): Promis
   throw new MqError('invalidParameter', 'No running master has mqttListenPort. Choose one with --broker.')
 }
 
-/** The brokers that must get a change. */
-export async function changedBrokers(context: VerbContext, choice: BrokerChoice): Promise<BrokerAddress[]> {
+/** Returns the brokers that must get a change of device users or rules: one for each catalogue. */
+export async function brokersToChange(context: VerbContext, choice: BrokerChoice): Promise<BrokerAddress[]> {
   return oncePerCatalogue(await deviceBrokers(context, choice), await JoinedServers.of(context, choice))
 }
 
-/** Asks the first broker. The other options of the verb are the header fields. */
-export async function askDevices<Report>(
+/** Sends a query to the first MQTT broker. The command's other options become the request's header fields. */
+export async function queryDevices<Report>(
   context: VerbContext,
   code: RequestId,
   { broker, cluster, ...fields }: BrokerChoice & Fields,
@@ -38,14 +38,14 @@ export async function askDevices<Report>(
   return decodeJsonReport((await context.cluster.broker(address, code, fields)).body)
 }
 
-/** Changes all brokers, so that none keeps a revoked password. @returns false if none had what was to be deleted */
+/** Sends a change to all brokers, so that none keeps a revoked password. @returns false if none had the item */
 export async function changeDevices(
   context: VerbContext,
   code: RequestId,
   input: BrokerChoice & Fields,
 ): Promise<boolean> {
   const { broker, cluster, ...fields } = input
-  const brokers = await changedBrokers(context, { broker, cluster })
+  const brokers = await brokersToChange(context, { broker, cluster })
   const responses = await Promise.all(
     brokers.map(({ address }) => context.cluster.broker(address, code, fields)),
   )

@@ -1,5 +1,5 @@
 import { flag, text } from '../../../../admin/option.ts'
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { runToEnd } from '../../../../base/steps.ts'
@@ -11,9 +11,9 @@ import {
   readingDeviceFile,
 } from '../../model/devices/mosquitto-files.ts'
 import { deviceCalls } from '../calls.ts'
-import { brokerOptions, changedBrokers, needs } from './device-calls.ts'
+import { brokerOptions, brokersToChange, versionRequirement } from './device-calls.ts'
 
-/** A file is the body of one frame. */
+/** The size limit of an imported file, which must fit into the body of one request frame. */
 const FILE_MIB_MAX = 15
 
 interface CheckedFile extends DeviceFile {
@@ -24,7 +24,7 @@ interface CheckedFile extends DeviceFile {
 
 export const deviceImport: Verb = verb('device', 'import', {
   about: "import Mosquitto's password and ACL files",
-  needs,
+  needs: versionRequirement,
   options: {
     passwordFile: text('path', 'adds its users, and replaces their passwords'),
     aclFile: text('path', 'replaces all rules'),
@@ -34,15 +34,18 @@ export const deviceImport: Verb = verb('device', 'import', {
   },
   worksOffline: ({ dryRun }) => dryRun,
   async run(context, { aclFile, dryRun, passwordFile, prune, ...choice }) {
-    // rules come first, so that no new user is without them
-    const files = [...checked(context, 'rules', aclFile), ...checked(context, 'passwords', passwordFile)]
+    // Import the rules first, so that no new user is without them.
+    const files = [
+      ...readCheckedFile(context, 'rules', aclFile),
+      ...readCheckedFile(context, 'passwords', passwordFile),
+    ]
     if (files.length === 0) throw new MqError('invalidParameter', 'Give --password-file, --acl-file or both.')
     const leftOut = files.flatMap(({ problems }) => problems).length
-    const failure = leftOut > 0 ? `${counted(leftOut, 'line')} could not be imported.` : undefined
+    const failure = leftOut > 0 ? `${countText(leftOut, 'line')} could not be imported.` : undefined
     if (dryRun) return { ...table(files.flatMap(contentRows)), failure }
     if (failure && prune) throw new MqError('invalidParameter', `${failure} Nothing was changed.`)
     const rows: Row[] = []
-    for (const { address, brokerName: broker } of await changedBrokers(context, choice))
+    for (const { address, brokerName: broker } of await brokersToChange(context, choice))
       for (const { content, entries, kind, path } of files) {
         const fields = { kind, prune: prune || kind === 'rules' }
         const { body } = await context.cluster.broker(
@@ -57,7 +60,11 @@ export const deviceImport: Verb = verb('device', 'import', {
   },
 })
 
-function checked(context: VerbContext, kind: DeviceFileKind, path: string | undefined): CheckedFile[] {
+function readCheckedFile(
+  context: VerbContext,
+  kind: DeviceFileKind,
+  path: string | undefined,
+): CheckedFile[] {
   if (path === undefined) return []
   const written = context.readFile(path)
   if (written.content.length > FILE_MIB_MAX * 2 ** 20)

@@ -7,10 +7,10 @@ import { MqError } from '../../../../base/errors.ts'
 import { listOptions, pageTable } from '../../../amqp/admin/commands/host-rows.ts'
 import { RULE_ACCESSES } from '../../model/devices/device-rules.ts'
 import { deviceCalls } from '../calls.ts'
-import { askDevices, brokerOptions, changeDevices, needs } from './device-calls.ts'
+import { brokerOptions, changeDevices, queryDevices, versionRequirement } from './device-calls.ts'
 import { deviceImport } from './device-import.ts'
 
-const username = required('name', 'name of the device user')
+const usernameOption = required('name', 'name of the device user')
 
 const ruleOptions = {
   access: { ...optionalOneOf(RULE_ACCESSES, 'what the rule allows'), isRequired: true },
@@ -21,13 +21,13 @@ const ruleOptions = {
   ...brokerOptions,
 }
 
-const users = verb('device', 'users', {
+const usersVerb = verb('device', 'users', {
   about: 'list the device users',
   empty: 'No device users were found.',
-  needs,
+  needs: versionRequirement,
   options: { ...listOptions, ...brokerOptions },
   run: async (context, input) =>
-    pageTable(await askDevices(context, deviceCalls.TERN_LIST_DEVICE_USERS, input), input, {
+    pageTable(await queryDevices(context, deviceCalls.TERN_LIST_DEVICE_USERS, input), input, {
       shown: ['username', 'rules'],
       spare: [],
     }),
@@ -35,10 +35,10 @@ const users = verb('device', 'users', {
 
 const setPassword = verb('device', 'set-password', {
   about: 'create a device user, or change its password',
-  needs,
+  needs: versionRequirement,
   positional: ['username'],
   options: {
-    username,
+    username: usernameOption,
     password: text('text', 'the password (default: ask for it)'),
     passwordFile: text('file', 'read the password from this file, or with - from standard input'),
     ...brokerOptions,
@@ -55,9 +55,9 @@ const setPassword = verb('device', 'set-password', {
 
 const deleteUser = deletion('device', 'delete-user', {
   about: 'delete a device user; its rules and sessions stay',
-  needs,
+  needs: versionRequirement,
   positional: ['username'],
-  options: { username, ...brokerOptions },
+  options: { username: usernameOption, ...brokerOptions },
   destroys: (input) => input.username,
   effect: (input) => `This deletes device user ${input.username}, and closes its connections.`,
   async run(context, input) {
@@ -67,13 +67,13 @@ const deleteUser = deletion('device', 'delete-user', {
   },
 })
 
-const rules = verb('device', 'rules', {
+const rulesVerb = verb('device', 'rules', {
   about: 'list the rules for MQTT topics',
   empty: 'No rules were found.',
-  needs,
+  needs: versionRequirement,
   options: { ...listOptions, ...brokerOptions },
   run: async (context, input) =>
-    pageTable(await askDevices(context, deviceCalls.TERN_LIST_DEVICE_RULES, input), input, {
+    pageTable(await queryDevices(context, deviceCalls.TERN_LIST_DEVICE_RULES, input), input, {
       shown: ['clients', 'access', 'filter'],
       spare: [],
     }),
@@ -81,7 +81,7 @@ const rules = verb('device', 'rules', {
 
 const addRule = verb('device', 'add-rule', {
   about: 'allow or deny MQTT topics',
-  needs,
+  needs: versionRequirement,
   positional: ['access', 'filter'],
   options: { ...ruleOptions, enforce: flag('confirm the first rule, which refuses all that no rule allows') },
   async run(context, input) {
@@ -93,7 +93,7 @@ const addRule = verb('device', 'add-rule', {
 
 const deleteRule = deletion('device', 'delete-rule', {
   about: 'delete a rule for MQTT topics',
-  needs,
+  needs: versionRequirement,
   positional: ['access', 'filter'],
   options: ruleOptions,
   async run(context, input) {
@@ -103,9 +103,9 @@ const deleteRule = deletion('device', 'delete-rule', {
   },
 })
 
-const test = verb('device', 'test', {
+const testVerb = verb('device', 'test', {
   about: 'show whether an MQTT client may read and write a topic, and by which rule',
-  needs,
+  needs: versionRequirement,
   positional: ['topicName'],
   options: {
     topicName: required('name', 'an MQTT topic'),
@@ -113,7 +113,7 @@ const test = verb('device', 'test', {
     clientId: text('id', 'its client id'),
     ...brokerOptions,
   },
-  run: async (context, input) => table(await askDevices(context, deviceCalls.TERN_TEST_DEVICE, input)),
+  run: async (context, input) => table(await queryDevices(context, deviceCalls.TERN_TEST_DEVICE, input)),
 })
 
 function ruleFields({ all, anonymous, ...fields }: InputOf<typeof ruleOptions>): BrokerChoice & Fields {
@@ -124,11 +124,11 @@ function ruleFields({ all, anonymous, ...fields }: InputOf<typeof ruleOptions>):
 
 export const deviceVerbs: readonly Verb[] = [
   deviceImport,
-  users,
+  usersVerb,
   setPassword,
   deleteUser,
-  rules,
+  rulesVerb,
   addRule,
   deleteRule,
-  test,
+  testVerb,
 ]

@@ -2,12 +2,12 @@ import { flag, integer, optionalInteger, required } from '../../../../admin/opti
 import { done, record, type Verb, verb } from '../../../../admin/verb.ts'
 import { bodyBytes, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
 import { sessionCalls } from '../calls.ts'
-import { askSessions, brokerOptions, needs, topicFilter } from './session-calls.ts'
+import { askSessions, brokerOptions, topicFilter, versionRequirement } from './session-calls.ts'
 import { tailFilter } from './tail.ts'
 
-const status = verb('mqtt', 'status', {
+const statusVerb = verb('mqtt', 'status', {
   about: 'count sessions, retained messages, and dropped messages by reason',
-  needs,
+  needs: versionRequirement,
   options: brokerOptions,
   api: { changes: false, record: 'MqttStatus' },
   mcp: { about: 'Numbers of MQTT sessions and retained messages, and of dropped messages by reason.' },
@@ -15,9 +15,9 @@ const status = verb('mqtt', 'status', {
     record(rowOf(await askSessions(context, sessionCalls.TERN_REPORT_SESSIONS, input))),
 })
 
-const tail = verb('mqtt', 'tail', {
+const tailVerb = verb('mqtt', 'tail', {
   about: 'print the MQTT messages of a filter as they arrive, without a session',
-  needs,
+  needs: versionRequirement,
   positional: ['topicFilter'],
   options: {
     topicFilter,
@@ -29,9 +29,9 @@ const tail = verb('mqtt', 'tail', {
   run: tailFilter,
 })
 
-const send = verb('mqtt', 'send', {
+const sendVerb = verb('mqtt', 'send', {
   about: 'publish a message as an MQTT client would',
-  needs,
+  needs: versionRequirement,
   positional: ['topicName', 'body'],
   options: {
     topicName: required('name', 'an MQTT topic name, such as home/lamp/set'),
@@ -50,4 +50,4 @@ const send = verb('mqtt', 'send', {
   },
 })
 
-export const mqttVerbs: readonly Verb[] = [status, tail, send]
+export const mqttVerbs: readonly Verb[] = [statusVerb, tailVerb, sendVerb]

@@ -1,21 +1,27 @@
 import { deletion } from '../../../../admin/deletion.ts'
 import { text, textOr } from '../../../../admin/option.ts'
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { unlessRefused } from '../../../../admin/reports/survey.ts'
 import { done, NothingDeletedError, type Verb, verb } from '../../../../admin/verb.ts'
 import { bodyBytes, listOptions, pageTable } from '../../../amqp/admin/commands/host-rows.ts'
-import type { HostPage } from '../../../amqp/model/types/host-reports.ts'
+import type { VhostPage } from '../../../amqp/model/types/host-reports.ts'
 import type { DeviceMessage, RetainedDeletion } from '../../model/types/admin-reports.ts'
 import { sessionCalls } from '../calls.ts'
 import { messageCells } from './message-cells.ts'
-import { askSessions, brokerOptions, needs, sessionsAddress, topicFilter } from './session-calls.ts'
+import {
+  askSessions,
+  brokerOptions,
+  sessionsAddress,
+  topicFilter,
+  versionRequirement,
+} from './session-calls.ts'
 
 const empty = 'No retained messages were found.'
 
-const tree = verb('retained', 'tree', {
+const treeVerb = verb('retained', 'tree', {
   about: 'show one level of the tree of retained messages',
   empty,
-  needs,
+  needs: versionRequirement,
   positional: ['branch'],
   options: {
     branch: text('branch', 'a branch of the result, such as home/kitchen/ (default: the first level)'),
@@ -31,10 +37,10 @@ const tree = verb('retained', 'tree', {
     }),
 })
 
-const list = verb('retained', 'list', {
+const listVerb = verb('retained', 'list', {
   about: 'show the retained messages that match a filter',
   empty,
-  needs,
+  needs: versionRequirement,
   positional: ['topicFilter'],
   options: {
     topicFilter: textOr('#', 'filter', topicFilter.about),
@@ -45,7 +51,7 @@ const list = verb('retained', 'list', {
   api: { changes: false, rows: 'MqttMessage', record: 'ListSize' },
   mcp: { about: 'The retained MQTT messages that match a filter.', paging: 'own' },
   async run(context, input) {
-    const page = await askSessions<HostPage<DeviceMessage>>(context, sessionCalls.TERN_LIST_RETAINED, input)
+    const page = await askSessions<VhostPage<DeviceMessage>>(context, sessionCalls.TERN_LIST_RETAINED, input)
     const items = page.items.map((message) => messageCells(context, message, input.bodyBytes))
     return pageTable({ ...page, items }, input, {
       shown: ['topicName', 'received', 'qos', 'body'],
@@ -54,16 +60,16 @@ const list = verb('retained', 'list', {
   },
 })
 
-const remove = deletion('retained', 'delete', {
+const deleteVerb = deletion('retained', 'delete', {
   about: 'delete the retained messages that match a filter',
-  needs,
+  needs: versionRequirement,
   positional: ['topicFilter'],
   options: { topicFilter, ...brokerOptions },
   destroys: (input) => input.topicFilter,
   effect,
   async question(context, input) {
     const code = sessionCalls.TERN_LIST_RETAINED
-    const found = await unlessRefused(askSessions<HostPage<never>>(context, code, { ...input, max: 0 }))
+    const found = await unlessRefused(askSessions<VhostPage<never>>(context, code, { ...input, max: 0 }))
     return effect(input) + (found ? ` Messages: ${found.total}.` : '')
   },
   api: { changes: true, record: 'DeletedItem' },
@@ -78,11 +84,11 @@ const remove = deletion('retained', 'delete', {
     } while (!part.isComplete && !context.signal.aborted)
     if (messages === 0)
       throw new NothingDeletedError('notFound', `No retained message matches ${input.topicFilter}.`)
-    return done(`Deleted ${counted(messages, 'retained message')}.`, { isMissing: false, messages })
+    return done(`Deleted ${countText(messages, 'retained message')}.`, { isMissing: false, messages })
   },
 })
 
-export const retainedVerbs: readonly Verb[] = [tree, list, remove]
+export const retainedVerbs: readonly Verb[] = [treeVerb, listVerb, deleteVerb]
 
 function effect(input: { readonly topicFilter: string }): string {
   return `This deletes the retained messages that match ${input.topicFilter}.`

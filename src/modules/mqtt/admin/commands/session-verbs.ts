@@ -1,6 +1,6 @@
 import { deletion } from '../../../../admin/deletion.ts'
 import { oneOf, optionalOneOf, required, text } from '../../../../admin/option.ts'
-import { counted, timeCells } from '../../../../admin/output/rows.ts'
+import { countText, timeCells } from '../../../../admin/output/rows.ts'
 import { unlessRefused } from '../../../../admin/reports/survey.ts'
 import {
   done,
@@ -11,18 +11,22 @@ import {
   verb,
 } from '../../../../admin/verb.ts'
 import { listOptions, pageTable, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
-import type { HostPage, JsonTable } from '../../../amqp/model/types/host-reports.ts'
+import type { JsonTable, VhostPage } from '../../../amqp/model/types/host-reports.ts'
 import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
 import { sessionCalls } from '../calls.ts'
-import { askSessions, brokerOptions, needs } from './session-calls.ts'
+import { askSessions, brokerOptions, versionRequirement } from './session-calls.ts'
 
 const session = required('client-id', 'client id of the session')
-const ofSession = { needs, positional: ['session'], options: { session, ...brokerOptions } } as const
+const sessionVerbDefaults = {
+  needs: versionRequirement,
+  positional: ['session'],
+  options: { session, ...brokerOptions },
+} as const
 
-const list = verb('session', 'list', {
+const listVerb = verb('session', 'list', {
   about: 'list MQTT sessions with their subscriptions and backlog',
   empty: 'No sessions were found.',
-  needs,
+  needs: versionRequirement,
   options: {
     sort: oneOf('name', SESSION_ORDERS, 'order of the rows. Large figures come first'),
     state: optionalOneOf(SESSION_STATES, 'only sessions in this state'),
@@ -36,7 +40,7 @@ const list = verb('session', 'list', {
     paging: 'own',
   },
   async run(context, input) {
-    const page = await askSessions<HostPage<SessionRow>>(context, sessionCalls.TERN_LIST_SESSIONS, input)
+    const page = await askSessions<VhostPage<SessionRow>>(context, sessionCalls.TERN_LIST_SESSIONS, input)
     return pageTable({ ...page, items: page.items.map((row) => cellsOf(context, row)) }, input, {
       shown: ['session', 'state', 'since', 'user', 'address', 'subscriptions', 'backlog', 'bytes', 'dropped'],
       spare: ['address', 'since', 'bytes', 'user'],
@@ -44,9 +48,9 @@ const list = verb('session', 'list', {
   },
 })
 
-const show = verb('session', 'show', {
+const showVerb = verb('session', 'show', {
   about: 'show the connection, backlog and expiry of a session',
-  ...ofSession,
+  ...sessionVerbDefaults,
   api: { changes: false, record: 'MqttSession' },
   run: async (context, input) =>
     record(rowOf(cellsOf(context, await askSessions(context, sessionCalls.TERN_GET_SESSION, input)))),
@@ -55,7 +59,7 @@ const show = verb('session', 'show', {
 const subscriptions = verb('session', 'subscriptions', {
   about: 'list the subscriptions of a session',
   empty: 'No subscriptions were found.',
-  ...ofSession,
+  ...sessionVerbDefaults,
   options: { session, ...listOptions, ...brokerOptions },
   api: { changes: false, rows: 'MqttSubscription', record: 'ListSize' },
   mcp: { about: 'The filters of one MQTT session.', paging: 'own' },
@@ -66,10 +70,10 @@ const subscriptions = verb('session', 'subscriptions', {
     }),
 })
 
-const shared = verb('session', 'shared', {
+const sharedVerb = verb('session', 'shared', {
   about: 'list shared subscriptions with their members and backlog',
   empty: 'No subscriptions were found.',
-  needs,
+  needs: versionRequirement,
   options: { ...listOptions, ...brokerOptions },
   api: { changes: false, rows: 'SharedSubscription', record: 'ListSize' },
   run: async (context, input) =>
@@ -79,9 +83,9 @@ const shared = verb('session', 'shared', {
     }),
 })
 
-const disconnect = verb('session', 'disconnect', {
+const disconnectVerb = verb('session', 'disconnect', {
   about: 'close the connection of an MQTT client, which can connect again',
-  ...ofSession,
+  ...sessionVerbDefaults,
   api: { changes: true, record: 'Disconnection' },
   mcp: { about: 'Closes the connection of an MQTT client, and publishes its will.' },
   async run(context, input) {
@@ -91,9 +95,9 @@ const disconnect = verb('session', 'disconnect', {
   },
 })
 
-const remove = deletion('session', 'delete', {
+const deleteVerb = deletion('session', 'delete', {
   about: 'delete a session with its subscriptions and backlog',
-  ...ofSession,
+  ...sessionVerbDefaults,
   destroys: (input) => input.session,
   effect,
   async question(context, input) {
@@ -110,11 +114,21 @@ const remove = deletion('session', 'delete', {
       input,
     )
     if (messages === undefined) throw new NothingDeletedError('notFound', `${title} does not exist.`)
-    return done(`${title} was deleted with ${counted(messages, 'message')}.`, { isMissing: false, messages })
+    return done(`${title} was deleted with ${countText(messages, 'message')}.`, {
+      isMissing: false,
+      messages,
+    })
   },
 })
 
-export const sessionVerbs: readonly Verb[] = [list, show, subscriptions, shared, disconnect, remove]
+export const sessionVerbs: readonly Verb[] = [
+  listVerb,
+  showVerb,
+  subscriptions,
+  sharedVerb,
+  disconnectVerb,
+  deleteVerb,
+]
 
 function effect(input: { readonly session: string }): string {
   return `This disconnects client ${input.session}, and deletes its subscriptions and backlog.`

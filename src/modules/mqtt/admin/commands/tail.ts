@@ -1,6 +1,6 @@
 import type { BrokerChoice } from '../../../../admin/cluster/cluster.ts'
 import { isOutage, WAIT_SECONDS_MAX } from '../../../../admin/cluster/failover.ts'
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { done, type Output, pause, type VerbContext } from '../../../../admin/verb.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import { rowOf } from '../../../amqp/admin/commands/host-rows.ts'
@@ -36,11 +36,11 @@ export async function tailFilter(context: VerbContext, input: TailInput): Promis
   return done('', { messages })
 }
 
-/** Polls a tail of the broker, and begins another one after a restart or a leader change. */
+/** Polls the broker for live MQTT messages (a tail), and starts a new tail after a restart or a leader change. */
 class TailReader {
   readonly #context: VerbContext
   readonly #input: TailInput
-  /** Fixed by the first response, so that an outage does not lead to another broker. */
+  /** The broker's name. The first response fixes it, so that an outage does not switch to another broker. */
   #broker: string | undefined
   #address: string | undefined
   #tail: string | undefined
@@ -56,12 +56,12 @@ class TailReader {
     await this.#poll()
   }
 
-  /** Returns no messages during an outage. */
+  /** Polls for the next messages. Returns none during an outage. */
   async next(): Promise<TailPart['items']> {
     try {
       return await this.#poll()
     } catch (error) {
-      // NameServers do not list a broker that restarts
+      // `notFound` is temporary too, because NameServers do not list a broker while it restarts.
       const mayPass = isOutage(error) || (error instanceof ClientError && error.code === 'notFound')
       const nowMs = this.#context.clock.monoMs()
       this.#failedMs ??= nowMs
@@ -71,23 +71,23 @@ class TailReader {
     }
   }
 
-  /** The broker also ends a tail that is not polled, so this may fail. */
+  /** Stops the tail. Failures are ignored, because the broker also ends a tail that is not polled. */
   async close(): Promise<void> {
-    if (this.#address !== undefined) await Promise.allSettled([this.#ask(true)])
+    if (this.#address !== undefined) await Promise.allSettled([this.#sendRequest(true)])
   }
 
   async #poll(): Promise<TailPart['items']> {
-    const { items, leftOut, tail, brokerName } = await this.#ask(false)
+    const { items, leftOut, tail, brokerName } = await this.#sendRequest(false)
     const context = this.#context
     if (tail !== (this.#tail ?? tail)) context.warn('the tail was interrupted, so messages may be missing')
-    if (leftOut > 0) context.warn(`left out ${counted(leftOut, 'message')}: use a narrower filter`)
+    if (leftOut > 0) context.warn(`left out ${countText(leftOut, 'message')}: use a narrower filter`)
     this.#tail = tail
     this.#broker ??= brokerName
     this.#failedMs = undefined
     return items
   }
 
-  async #ask(stop: boolean): Promise<TailPart> {
+  async #sendRequest(stop: boolean): Promise<TailPart> {
     const { bodyBytes, cluster, topicFilter } = this.#input
     this.#address ??= await sessionsAddress(this.#context, { cluster, broker: this.#broker })
     const fields = { broker: this.#address, tail: this.#tail, topicFilter, bodyBytes, stop }

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import { wordOf } from '../../../../base/written/values.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
-import { hostPage } from '../../../amqp/admin/requests/host-page.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
+import { requestedPage } from '../../../amqp/admin/requests/host-page.ts'
 import { jsonHandlers, roleCheck } from '../../../contract/admin-handlers.ts'
 import type { AdminParts } from '../../../contract/management.ts'
 import { checkEditable, checkImport } from '../../model/devices/device-files.ts'
@@ -10,7 +10,7 @@ import { deviceHashOf } from '../../model/devices/device-hash.ts'
 import {
   checkDeviceUser,
   checkRuleFilter,
-  PATTERNS,
+  PATTERNS_SECTION,
   RULE_ACCESSES,
   ruleLine,
   rulesIn,
@@ -22,19 +22,21 @@ import { DEVICE_FILES, type DeviceFileKind, readingDeviceFile } from '../../mode
 import { mqttModel } from '../../model/mqtt-model.ts'
 import { deviceCalls } from '../calls.ts'
 
-type Name = keyof typeof deviceCalls
-type Parts = Omit<AdminParts, 'senders'>
+type RequestName = keyof typeof deviceCalls
+type DeviceHandlerParts = Omit<AdminParts, 'senders'>
 
-const EDITED: Readonly<Partial<Record<Name, DeviceFileKind>>> = {
+const EDITED_FILE_BY_REQUEST: Readonly<Partial<Record<RequestName, DeviceFileKind>>> = {
   TERN_SET_DEVICE_PASSWORD: 'passwords',
   TERN_DELETE_DEVICE_USER: 'passwords',
   TERN_ADD_DEVICE_RULE: 'rules',
   TERN_DELETE_DEVICE_RULE: 'rules',
 }
 
-const operations: Readonly<Record<Name, (request: Request, parts: Parts) => object | Promise<object>>> = {
+const operations: Readonly<
+  Record<RequestName, (request: Request, parts: DeviceHandlerParts) => object | Promise<object>>
+> = {
   TERN_LIST_DEVICE_USERS: (request, { broker }) =>
-    hostPage(broker, request, {
+    requestedPage(broker, request, {
       items: broker.feature(mqttModel).devices.passwords.names(),
       nameOf: (username) => username,
       isVisible: () => true,
@@ -60,7 +62,7 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
   },
 
   TERN_LIST_DEVICE_RULES: (request, { broker }) =>
-    hostPage(broker, request, {
+    requestedPage(broker, request, {
       items: ruleRows(broker.feature(mqttModel).devices.rules),
       nameOf: ({ clients, filter }) => `${clients} ${filter}`,
       isVisible: () => true,
@@ -98,8 +100,8 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
       request.optionalText('clientId') ?? '',
     )
     const topic = request.text('topicName')
-    const { crossing } = broker.feature(mqttModel).sessions
-    const [named, target] = [crossing?.topicNamedBy(topic), crossing?.topicFor(topic, permit)]
+    const { bridge } = broker.feature(mqttModel).sessions
+    const [named, target] = [bridge?.topicNamedBy(topic), bridge?.topicFor(topic, permit)]
     return (['read', 'write'] as const).map((action) => {
       if (!permit.isValid) return { action, isAllowed: false, reason: 'this client cannot log in' }
       const rule = permit.ruleFor(action, topic)
@@ -116,7 +118,10 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
   TERN_IMPORT_DEVICES(request, { broker, management }) {
     const { host } = broker
     const { devices } = broker.feature(mqttModel)
-    const [kind, prunes] = [wordIn(request, 'kind', DEVICE_FILES), request.optionalText('prune') === 'true']
+    const [kind, prunes] = [
+      requireEnumField(request, 'kind', DEVICE_FILES),
+      request.optionalText('prune') === 'true',
+    ]
     const file = { path: kind, content: Buffer.from(request.body), kind: 'invalidParameter' } as const
     const stamp = checkImport(host.disk, settingsOf(management), kind, file.content)
     return devices.run(async (runner) => {
@@ -130,17 +135,17 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
   },
 }
 
-export function deviceHandlers(parts: Parts): HandlerFamily {
+export function deviceHandlers(parts: DeviceHandlerParts): HandlersByCode {
   const checkSender = roleCheck(({ peer }) => parts.management.config.mayChange(peer), 'devices')
   return jsonHandlers(parts.broker, deviceCalls, (name, request) => {
     checkSender(request)
-    const edited = EDITED[name]
+    const edited = EDITED_FILE_BY_REQUEST[name]
     if (edited) checkEditable(settingsOf(parts.management), edited)
     return operations[name](request, parts)
   })
 }
 
-function settingsOf({ config }: Parts['management']): DeviceSettings {
+function settingsOf({ config }: DeviceHandlerParts['management']): DeviceSettings {
   return deviceSettingsIn(config.properties())
 }
 
@@ -150,11 +155,11 @@ function* ruleRows(rules: DeviceTable): Iterable<{ clients: string; filter: stri
 }
 
 function ruleOf(request: Request): { section: string; line: string } {
-  const clients = wordIn(request, 'clients', [PATTERNS, 'anonymous', 'user'])
+  const clients = requireEnumField(request, 'clients', [PATTERNS_SECTION, 'anonymous', 'user'])
   const section = clients === 'user' ? sectionOf(userOf(request)) : clients
   const filter = request.text('filter')
   checkRuleFilter(filter)
-  const line = ruleLine({ access: wordIn(request, 'access', RULE_ACCESSES), filter })
+  const line = ruleLine({ access: requireEnumField(request, 'access', RULE_ACCESSES), filter })
   return { section, line }
 }
 
@@ -164,7 +169,11 @@ function userOf(request: Request): string {
   return user
 }
 
-function wordIn<Word extends string>(request: Request, field: string, words: readonly Word[]): Word {
+function requireEnumField<Word extends string>(
+  request: Request,
+  field: string,
+  words: readonly Word[],
+): Word {
   const word = wordOf(request.text(field), words)
   if (word === undefined) throw new MqError('invalidParameter', `${field} must be one of ${words.join(', ')}`)
   return word

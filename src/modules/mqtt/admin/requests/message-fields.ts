@@ -4,7 +4,7 @@ import type { Request } from '../../../../protocol/frame/request.ts'
 import { mqttModel } from '../../model/mqtt-model.ts'
 import { hasMoreLevels, isShared, isValidFilter, isValidName } from '../../model/types/names.ts'
 
-/** What MQTT can encode. */
+/** The longest string that MQTT can encode. */
 const TEXT_BYTES_MAX = 65_535
 
 export function filterOf(broker: Broker, request: Request): string {

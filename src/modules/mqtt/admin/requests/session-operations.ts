@@ -1,34 +1,34 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
-import { wordOf } from '../../../amqp/admin/requests/host-fields.ts'
-import { hostPage } from '../../../amqp/admin/requests/host-page.ts'
+import { readEnumField } from '../../../amqp/admin/requests/host-fields.ts'
+import { requestedPage } from '../../../amqp/admin/requests/host-page.ts'
 import { mqttModel } from '../../model/mqtt-model.ts'
 import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
-import { NEVER_SECONDS } from '../../model/types/client.ts'
+import { NO_EXPIRY_SECONDS } from '../../model/types/client.ts'
 import type { SessionReport } from '../../model/types/reports.ts'
 import type { SessionOperations } from './session-visit.ts'
 
-type Name =
+type RequestName =
   | `TERN_LIST_${'SESSIONS' | 'SESSION_FILTERS' | 'SHARED_FILTERS'}`
   | `TERN_${'GET' | 'DISCONNECT' | 'DELETE'}_SESSION`
 
-const FIGURES = {
+const FIELD_BY_SORT_ORDER = {
   backlog: 'backlog',
   bytes: 'backlogBytes',
   dropped: 'dropped',
   subscriptions: 'subscriptionCount',
 } as const
 
-export const sessionOperations: SessionOperations<Name> = {
+export const sessionOperations: SessionOperations<RequestName> = {
   TERN_LIST_SESSIONS(request, { broker }) {
     const { reports } = broker.feature(mqttModel).sessions
-    const sort = wordOf(request, 'sort', SESSION_ORDERS) ?? 'name'
-    const [state, owner] = [wordOf(request, 'state', SESSION_STATES), request.optionalText('owner')]
-    return hostPage(broker, request, {
+    const sort = readEnumField(request, 'sort', SESSION_ORDERS) ?? 'name'
+    const [state, owner] = [readEnumField(request, 'state', SESSION_STATES), request.optionalText('owner')]
+    return requestedPage(broker, request, {
       items: reports.ids(),
       nameOf: (id) => id,
-      figureOf: sort === 'name' ? undefined : (id) => reports.session(id)?.[FIGURES[sort]] ?? 0,
+      figureOf: sort === 'name' ? undefined : (id) => reports.session(id)?.[FIELD_BY_SORT_ORDER[sort]] ?? 0,
       isVisible: (id) =>
         (state === undefined || state === stateOf(reports.session(id))) &&
         (owner === undefined || owner === reports.session(id)?.user),
@@ -68,7 +68,7 @@ function filterPage(
   request: Request,
   items: Iterable<{ readonly filter: string }>,
 ): Promise<object> {
-  return hostPage(broker, request, {
+  return requestedPage(broker, request, {
     items,
     nameOf: ({ filter }) => filter,
     isVisible: () => true,
@@ -93,7 +93,7 @@ function rowOf(session: SessionReport): SessionRow {
   return {
     ...{ session: session.clientId, state: stateOf(session), sinceMs, user, ...link },
     ...{ subscriptions: session.subscriptionCount, backlog, bytes: session.backlogBytes, inFlight, dropped },
-    ...(expirySeconds !== NEVER_SECONDS && { expirySeconds }),
+    ...(expirySeconds !== NO_EXPIRY_SECONDS && { expirySeconds }),
     hasWill,
   }
 }

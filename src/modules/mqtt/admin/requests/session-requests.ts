@@ -1,4 +1,4 @@
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { jsonHandlers } from '../../../contract/admin-handlers.ts'
 import type { AdminParts, AdminRequests } from '../../../contract/management.ts'
 import { sessionsReport } from '../../model/session-census.ts'
@@ -6,7 +6,7 @@ import { deviceCalls, sessionCalls } from '../calls.ts'
 import { deviceHandlers } from './device-requests.ts'
 import { messageOperations } from './message-operations.ts'
 import { sessionOperations } from './session-operations.ts'
-import { type SessionOperations, SessionVisit } from './session-visit.ts'
+import { SessionAdminRequest, type SessionOperations } from './session-visit.ts'
 import { Tails } from './tails.ts'
 
 export const mqttRequests: AdminRequests = {
@@ -14,18 +14,18 @@ export const mqttRequests: AdminRequests = {
   handlers: (parts) => ({ ...sessionHandlers(parts), ...deviceHandlers(parts) }),
 }
 
-function sessionHandlers(parts: AdminParts): HandlerFamily {
+function sessionHandlers(parts: AdminParts): HandlersByCode {
   const { broker } = parts
   const tails = new Tails(broker)
   const operations: SessionOperations<Exclude<keyof typeof sessionCalls, 'TERN_REPORT_SESSIONS'>> = {
     ...sessionOperations,
     ...messageOperations,
-    TERN_TAIL_FILTER: (request, visit) => tails.poll(request, visit),
+    TERN_TAIL_FILTER: (request, adminRequest) => tails.poll(request, adminRequest),
   }
-  // like the metrics, the sums have nothing of a single client
+  // The report needs no MQTT permissions: like the metrics, its totals reveal nothing about a single client.
   return jsonHandlers(broker, sessionCalls, (name, request) =>
     name === 'TERN_REPORT_SESSIONS'
       ? sessionsReport(broker)
-      : operations[name](request, new SessionVisit(parts, request)),
+      : operations[name](request, new SessionAdminRequest(parts, request)),
   )
 }

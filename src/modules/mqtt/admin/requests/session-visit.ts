@@ -2,7 +2,7 @@ import type { AccessDenied, Caller } from '../../../../access/caller.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
-import { requireHere, requireLoaded, requirePort } from '../../../amqp/admin/requests/visit.ts'
+import { requireLoaded, requireLocalVhost, requirePort } from '../../../amqp/admin/requests/visit.ts'
 import type { AdminParts } from '../../../contract/management.ts'
 import { DeviceGate } from '../../model/devices/device-gate.ts'
 import { deviceSettingsIn } from '../../model/devices/device-settings.ts'
@@ -10,23 +10,23 @@ import { mqttModel } from '../../model/mqtt-model.ts'
 import type { Sender } from '../../model/types/crossing.ts'
 import { PERMIT_ALL } from '../../model/types/permit.ts'
 
-/** Each returns the body of its response. */
+/** The handlers of MQTT admin requests, by request name. Each returns its response body. */
 export type SessionOperations<Name extends string> = Readonly<
-  Record<Name, (request: Request, visit: SessionVisit) => object | Promise<object>>
+  Record<Name, (request: Request, adminRequest: SessionAdminRequest) => object | Promise<object>>
 >
 
-/** Only MQTT clients publish retained messages, so their names alone decide who may read them. */
+/** A stand-in for permission checks. Only MQTT clients publish retained messages, so the name alone decides. */
 const ANY_RETAINED = new QueueMessage()
 
-/** The sender of one request, with the rights that it would have as an MQTT client without a client id. */
-export class SessionVisit {
+/** The context of one admin request. Its sender has the rights of an MQTT client without a client id. */
+export class SessionAdminRequest {
   readonly broker: Broker
   readonly caller: Caller
   readonly sender: Sender
   readonly isRestricted: boolean
   readonly #parts: AdminParts
 
-  /** @throws MqError noPermission if it would bypass the logins of MQTT; busy while the sessions are loading */
+  /** @throws MqError noPermission if the request would bypass MQTT's logins; busy while the sessions are loading */
   constructor(parts: AdminParts, request: Request) {
     const { access, broker, management, senders } = parts
     const { config, hostAccounts: accounts } = management
@@ -37,7 +37,7 @@ export class SessionVisit {
         'MQTT has users or rules, but this port has none: run the command on the machine of the broker, or set authenticationEnabled',
       )
     requireLoaded(broker)
-    requireHere(broker)
+    requireLocalVhost(broker)
     const { user = '' } = caller
     this.broker = broker
     this.caller = caller
@@ -47,8 +47,8 @@ export class SessionVisit {
       throw caller.deny(`user '${user}' may not use the commands for MQTT: a device user has the same name`)
     const source = senders.sourceOf(request)
     const own = gate.permitOf(user, '', source)
-    // as from a device, a message must not leave for topics or queues that anyone can read
-    const staysInside = gate.isGuarded && accounts.isOpen
+    // As for a device, a message must not be bridged to topics or queues that anyone can read.
+    const staysInside = gate.isGuarded && accounts.hasOnlyGuest
     const permit = this.isRestricted
       ? own
       : { ...PERMIT_ALL, hasOpenTopics: own.hasOpenTopics, mayUseExchange: () => !staysInside }

@@ -7,18 +7,18 @@ import { mqttModel } from '../../model/mqtt-model.ts'
 import type { DeviceMessage, TailPart } from '../../model/types/admin-reports.ts'
 import { hasRetain, qosOf } from '../../model/types/options.ts'
 import { filterOf } from './message-fields.ts'
-import type { SessionVisit } from './session-visit.ts'
+import type { SessionAdminRequest } from './session-visit.ts'
 
 const TAILS_MAX = 32
 
-/** What a tail keeps between two requests. It ends with the message that exceeds the size. */
+/** Limits of a tail's buffer between two polls. The message that exceeds the size is the last one kept. */
 const MESSAGES_MAX = 1000
 const BYTES_MAX = 1024 * 1024
 
-/** A tail ends if its tool does not ask for so long. Its next message or any other tail finds that out. */
+/** A tail ends if it is not polled for this long. Its next message or any other tail's poll detects that. */
 const IDLE_MS = 15_000
 
-/** Collects messages for tools, which poll them. A tool is no session, and never slows a publisher down. */
+/** Buffers live MQTT messages for `ternmq mqtt tail`, which polls. A tail is no session, and slows no publisher. */
 export class Tails {
   readonly #broker: Broker
   readonly #open = new Map<string, Tail>()
@@ -28,33 +28,38 @@ export class Tails {
     this.#broker = broker
   }
 
-  /** Begins a new tail unless the request names one of its user. */
-  poll(request: Request, visit: SessionVisit): TailPart {
+  /** Returns a tail's new messages. Starts a new tail unless the request names one of the same user. */
+  poll(request: Request, adminRequest: SessionAdminRequest): TailPart {
     const { host, settings } = this.#broker
     const filter = filterOf(this.#broker, request)
-    this.#sweep()
+    this.#endAbandoned()
     const known = this.#open.get(request.optionalText('tail') ?? '')
-    // the audit log has the filter of the request
-    const isOwn = known?.filter === filter && known.visit.sender.user === visit.sender.user
-    const tail = isOwn ? known : this.#begin(filter, shownBytesOf(request), visit)
-    tail.visit = visit
+    // The filter must match too, because the audit log records the filter of the request.
+    const isOwn = known?.filter === filter && known.adminRequest.sender.user === adminRequest.sender.user
+    const tail = isOwn ? known : this.#startTail(filter, shownBytesOf(request), adminRequest)
+    tail.adminRequest = adminRequest
     tail.endMs = host.clock.monoMs() + IDLE_MS
     if (request.boolean('stop')) this.#end(tail)
-    return { tail: tail.id, brokerName: settings.brokerName, ...tail.take() }
+    return { tail: tail.id, brokerName: settings.brokerName, ...tail.takeBuffered() }
   }
 
-  #begin(filter: string, shownBytes: number, visit: SessionVisit): Tail {
-    visit.requirePort()
-    if (!visit.sender.permit.maySubscribe(filter)) throw visit.deny(`subscribe to '${filter}'`)
+  #startTail(filter: string, shownBytes: number, adminRequest: SessionAdminRequest): Tail {
+    adminRequest.requirePort()
+    if (!adminRequest.sender.permit.maySubscribe(filter)) throw adminRequest.deny(`subscribe to '${filter}'`)
     if (this.#open.size >= TAILS_MAX)
       throw new MqError('busy', `${TAILS_MAX} tails are running: stop one of them`)
-    // the time tells it from those of an earlier leader
-    const tail = new Tail(`${this.#broker.host.clock.nowMs()}-${++this.#count}`, filter, shownBytes, visit)
+    // The timestamp distinguishes the id from those of an earlier leader.
+    const tail = new Tail(
+      `${this.#broker.host.clock.nowMs()}-${++this.#count}`,
+      filter,
+      shownBytes,
+      adminRequest,
+    )
     this.#open.set(tail.id, tail)
     return tail
   }
 
-  #sweep(): void {
+  #endAbandoned(): void {
     for (const tail of this.#open.values()) if (tail.isAbandoned) this.#end(tail)
   }
 
@@ -68,27 +73,27 @@ class Tail {
   readonly id: string
   readonly filter: string
   readonly stop: () => void
-  /** Of the last request. */
-  visit: SessionVisit
+  /** The latest poll request, whose sender's permissions apply. */
+  adminRequest: SessionAdminRequest
   endMs = 0
   #items: DeviceMessage[] = []
   #bytes = 0
   #leftOut = 0
 
-  constructor(id: string, filter: string, shownBytes: number, visit: SessionVisit) {
+  constructor(id: string, filter: string, shownBytes: number, adminRequest: SessionAdminRequest) {
     this.id = id
     this.filter = filter
-    this.visit = visit
-    this.stop = visit.broker
+    this.adminRequest = adminRequest
+    this.stop = adminRequest.broker
       .feature(mqttModel)
       .sessions.tail(filter, (message, note) => this.#add(message, note, shownBytes))
   }
 
   get isAbandoned(): boolean {
-    return this.visit.broker.host.clock.monoMs() > this.endMs
+    return this.adminRequest.broker.host.clock.monoMs() > this.endMs
   }
 
-  take(): Pick<TailPart, 'items' | 'leftOut'> {
+  takeBuffered(): Pick<TailPart, 'items' | 'leftOut'> {
     const part = { items: this.#items, leftOut: this.#leftOut }
     this.#items = []
     this.#bytes = 0
@@ -97,7 +102,7 @@ class Tail {
   }
 
   #add(message: QueueMessage, note: number, shownBytes: number): void {
-    const { broker, sender } = this.visit
+    const { broker, sender } = this.adminRequest
     const { headAt, headEnd, key: topicName } = message
     if (this.isAbandoned) this.stop()
     if (!sender.permit.mayReceive(topicName, message)) return

@@ -6,14 +6,20 @@ import { putInt16 } from '../../../../protocol/bytes/big-endian.ts'
 import type { Output } from '../../../../transport/output.ts'
 import type { FieldReader } from './fields.ts'
 import { REASONS, type Reason } from './mqtt-error.ts'
-import { DISCONNECT, headerOf, type Level, packet } from './packets.ts'
-import { NO_PROPERTIES, type Place, type Properties, propertiesField, propertiesIn } from './properties.ts'
+import { DISCONNECT, headerOf, type ProtocolLevel, packet } from './packets.ts'
+import {
+  NO_PROPERTIES,
+  type Properties,
+  type PropertyContext,
+  propertiesField,
+  propertiesIn,
+} from './properties.ts'
 
-/** An encoded packet, or a result of `ackOf`. */
+/** An encoded packet, or an acknowledgement packed by `ackOf`. */
 export type Reply = Buffer | number
 
-/** Packs an acknowledgement into a small integer, which can wait for the store without an object. */
-export function ackOf(type: number, level: Level, packetId: number, code: number): number {
+/** Packs an acknowledgement into a small integer, so that it can wait for the store without an allocation. */
+export function ackOf(type: number, level: ProtocolLevel, packetId: number, code: number): number {
   return (type << 24) | (level === 5 ? code << 16 : 0) | packetId
 }
 
@@ -33,19 +39,27 @@ export function writeReply(output: Output, reply: Reply): void {
   output.at = at + 2 + length
 }
 
-export function readCode(reader: FieldReader, level: Level): number {
+export function readCode(reader: FieldReader, level: ProtocolLevel): number {
   return level === 5 && reader.hasMore ? reader.byte() : REASONS.success
 }
 
-/** Reads all that follows the code. @throws MqttError */
-export function readEnd(reader: FieldReader, level: Level, place: Place): Properties {
+/** Reads the properties after the reason code, up to the end of the packet. @throws MqttError */
+export function readTrailingProperties(
+  reader: FieldReader,
+  level: ProtocolLevel,
+  place: PropertyContext,
+): Properties {
   const properties = reader.hasMore ? propertiesIn(reader, level, place) : NO_PROPERTIES
   reader.expectEnd()
   return properties
 }
 
-/** @returns undefined before MQTT 5, where a server only closes the socket */
-export function disconnect(level: Level, reason: Reason, properties: Properties): Buffer | undefined {
+/** Encodes DISCONNECT. @returns undefined before MQTT 5, where a server only closes the socket */
+export function encodeDisconnect(
+  level: ProtocolLevel,
+  reason: Reason,
+  properties: Properties,
+): Buffer | undefined {
   if (level < 5) return undefined
   return packet(headerOf(DISCONNECT), Buffer.of(REASONS[reason]), propertiesField(level, properties))
 }

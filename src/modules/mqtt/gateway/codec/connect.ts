@@ -6,19 +6,25 @@
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Will } from '../../model/types/client.ts'
 import type { FieldReader } from './fields.ts'
-import { MqttError, malformed, REASONS, type Reason, violation } from './mqtt-error.ts'
-import { CONNACK, headerOf, type Level, packet } from './packets.ts'
+import {
+  MqttError,
+  malformedPacketError,
+  protocolViolationError,
+  REASONS,
+  type Reason,
+} from './mqtt-error.ts'
+import { CONNACK, headerOf, type ProtocolLevel, packet } from './packets.ts'
 import { type Properties, propertiesField, propertiesIn } from './properties.ts'
 import { qosIn, readMessageProperties } from './publish.ts'
 
-/** Mosquitto sets this bit of the level when it connects as a bridge. */
-const BRIDGE = 0x80
+/** Mosquitto sets this bit in the protocol level when it connects as a bridge. */
+const BRIDGE_BIT = 0x80
 
 const [RESERVED, CLEAN_START, HAS_WILL, WILL_QOS, WILL_RETAIN, HAS_PASSWORD, HAS_USER] = [
   1, 2, 4, 24, 32, 64, 128,
 ]
 
-/** The codes before MQTT 5. Other refusals have no CONNACK there. */
+/** The CONNACK return codes before MQTT 5. For other refusals, those versions get no CONNACK. */
 const RETURN_CODES: Partial<Record<Reason, number>> = {
   success: 0,
   unsupportedProtocolVersion: 1,
@@ -31,11 +37,11 @@ const RETURN_CODES: Partial<Record<Reason, number>> = {
 }
 
 export interface Version {
-  readonly level: Level
+  readonly level: ProtocolLevel
   readonly isBridge: boolean
 }
 
-/** Has its own memory. */
+/** A decoded CONNECT packet. It does not refer to the input buffer. */
 export interface Connect extends Version {
   readonly clientId: string
   readonly isCleanStart: boolean
@@ -46,25 +52,26 @@ export interface Connect extends Version {
   readonly password: Buffer | undefined
 }
 
-/** Reads the beginning of CONNECT, which decides the form of a refusal. @throws MqttError */
+/** Reads the protocol name and level of CONNECT, which decide how a refusal is encoded. @throws MqttError */
 export function readVersion(reader: FieldReader): Version {
   const [protocol, byte] = [reader.text(), reader.byte()]
-  const level = byte & ~BRIDGE
-  if (protocol !== 'MQTT' && protocol !== 'MQIsdp') throw violation('the protocol name is not MQTT')
+  const level = byte & ~BRIDGE_BIT
+  if (protocol !== 'MQTT' && protocol !== 'MQIsdp')
+    throw protocolViolationError('the protocol name is not MQTT')
   if (protocol === 'MQTT' ? level === 4 || level === 5 : level === 3)
-    return { level: level as Level, isBridge: byte !== level }
+    return { level: level as ProtocolLevel, isBridge: byte !== level }
   throw new MqttError('unsupportedProtocolVersion', `${protocol} has no level ${level}`)
 }
 
-/** @throws MqttError */
+/** Reads the rest of CONNECT, after `readVersion`. @throws MqttError */
 export function readConnect(reader: FieldReader, { isBridge, level }: Version): Connect {
   const flags = reader.byte()
-  if (flags & RESERVED && level > 3) throw malformed('the reserved flag of CONNECT is set')
+  if (flags & RESERVED && level > 3) throw malformedPacketError('the reserved flag of CONNECT is set')
   if (flags & (WILL_QOS | WILL_RETAIN) && !(flags & HAS_WILL) && level > 3)
-    throw malformed('CONNECT has the flags of a will, but no will')
+    throw malformedPacketError('CONNECT has the flags of a will, but no will')
   if (flags & HAS_PASSWORD && !(flags & HAS_USER) && level === 4)
-    throw malformed('CONNECT has a password, but no user name')
-  // MQTT 3.1 lets the packet end before these fields
+    throw malformedPacketError('CONNECT has a password, but no user name')
+  // MQTT 3.1 lets the packet end before the user name and the password.
   const has = (flag: number): boolean => (flags & flag) !== 0 && (level > 3 || reader.hasMore)
   const connect = {
     level,
@@ -79,11 +86,11 @@ export function readConnect(reader: FieldReader, { isBridge, level }: Version): 
   }
   reader.expectEnd()
   if (connect.properties.authenticationData && connect.properties.authenticationMethod === undefined)
-    throw violation('CONNECT has authentication data, but no method')
+    throw protocolViolationError('CONNECT has authentication data, but no method')
   return connect
 }
 
-function readWill(reader: FieldReader, level: Level, flags: number): Will {
+function readWill(reader: FieldReader, level: ProtocolLevel, flags: number): Will {
   const message = new QueueMessage()
   const { willDelay: delaySeconds = 0 } = readMessageProperties(reader, level, 'will', message)
   message.key = reader.text()
@@ -96,9 +103,9 @@ function readWill(reader: FieldReader, level: Level, flags: number): Will {
   }
 }
 
-/** @returns undefined if the level has no code for the reason */
+/** Encodes CONNACK. @returns undefined if the protocol level has no code for the reason */
 export function connack(
-  level: Level,
+  level: ProtocolLevel,
   reason: Reason,
   properties: Properties,
   isResumed = false,

@@ -5,21 +5,21 @@
 import { isUtf8 } from 'node:buffer'
 import { byteAt, int32At } from '../../../../protocol/bytes/big-endian.ts'
 import { ByteReader } from '../../../../protocol/bytes/byte-reader.ts'
-import { malformed } from './mqtt-error.ts'
+import { malformedPacketError } from './mqtt-error.ts'
 
 export const UINT16_MAX = 0xffff
 
-/** Mosquitto's and Paho's clients disconnect when they get one of these, so a publisher could block them (§5.4.9). */
+/** Characters that make Mosquitto and Paho clients disconnect, so that a publisher could block them (§5.4.9). */
 const DISALLOWED = /[\p{Cc}\p{Noncharacter_Code_Point}]/u
 
-/** Reads fields from a range of a buffer. Each method throws MqttError at its end. */
+/** Reads MQTT fields from a buffer range. Each method throws MqttError if the range is too short. */
 export class FieldReader extends ByteReader {
   get hasMore(): boolean {
     return this.at < this.end
   }
 
   protected truncated(): Error {
-    return malformed('a field is longer than its packet')
+    return malformedPacketError('a field is longer than its packet')
   }
 
   byte(): number {
@@ -36,10 +36,10 @@ export class FieldReader extends ByteReader {
       value |= (byte & 0x7f) << shift
       if (byte < 0x80) return value
     }
-    throw malformed('a variable byte integer has more than four bytes')
+    throw malformedPacketError('a variable byte integer has more than four bytes')
   }
 
-  /** Returns a view of the buffer. */
+  /** Reads length-prefixed binary data, as a view of the buffer. */
   binary(): Buffer {
     return this.slice(this.uint16())
   }
@@ -48,17 +48,17 @@ export class FieldReader extends ByteReader {
     return this.buffer.toString('utf8', this.skipText(), this.at)
   }
 
-  /** Checks a text without decoding it. @returns where its characters begin */
+  /** Validates and skips a string without decoding it. @returns where its characters begin */
   skipText(): number {
     const from = this.skip(this.uint16())
     if (isPrintableAscii(this.buffer, from, this.at)) return from
     const bytes = this.buffer.subarray(from, this.at)
     if (isUtf8(bytes) && !DISALLOWED.test(bytes.toString())) return from
-    throw malformed('a string is not UTF-8, or has a control character')
+    throw malformedPacketError('a string is not UTF-8, or has a control character')
   }
 
   expectEnd(): void {
-    if (this.hasMore) throw malformed(`${this.end - this.at} bytes follow the last field`)
+    if (this.hasMore) throw malformedPacketError(`${this.end - this.at} bytes follow the last field`)
   }
 }
 
@@ -67,7 +67,7 @@ function isPrintableAscii(buffer: Buffer, from: number, end: number): boolean {
   return true
 }
 
-/** For a text from another protocol. */
+/** Whether MQTT can carry a string that comes from another protocol. */
 export function isAllowedText(text: string): boolean {
   return !DISALLOWED.test(text) && Buffer.byteLength(text) <= UINT16_MAX
 }
@@ -76,7 +76,7 @@ export function varintBytes(value: number): number {
   return ((38 - Math.clz32(value | 1)) / 7) | 0
 }
 
-/** @returns the end */
+/** Writes a variable byte integer. @returns the position after it */
 export function putVarint(target: Buffer, at: number, value: number): number {
   let to = at
   let rest = value
@@ -95,8 +95,8 @@ export function uint16(value: number): Buffer {
   return Buffer.of(value >> 8, value)
 }
 
-/** Encodes a text or binary data. */
-export function prefixed(value: string | Buffer): Buffer {
+/** Encodes a string or binary data with its two-byte length prefix. */
+export function lengthPrefixed(value: string | Buffer): Buffer {
   const bytes = Buffer.from(value)
   return Buffer.concat([uint16(bytes.length), bytes])
 }

@@ -28,10 +28,10 @@ export const REASONS = {
 
 export type Reason = keyof typeof REASONS
 
-/** Lower codes report a success. */
-export const FAILURE = 0x80
+/** The lowest reason code that reports a failure. */
+export const FIRST_FAILURE_CODE = 0x80
 
-/** Ends a connection. */
+/** An error that closes an MQTT connection, with its reason code. */
 export class MqttError extends Error {
   readonly reason: Reason
 
@@ -41,10 +41,10 @@ export class MqttError extends Error {
   }
 }
 
-export function malformed(problem: string): MqttError {
+export function malformedPacketError(problem: string): MqttError {
   return new MqttError('malformedPacket', problem)
 }
 
-export function violation(problem: string): MqttError {
+export function protocolViolationError(problem: string): MqttError {
   return new MqttError('protocolError', problem)
 }

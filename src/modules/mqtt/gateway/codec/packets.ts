@@ -4,7 +4,7 @@
 import { byteAt } from '../../../../protocol/bytes/big-endian.ts'
 import { FrameSplitter } from '../../../../protocol/bytes/frame-splitter.ts'
 import { type FieldReader, varint } from './fields.ts'
-import { MqttError, malformed, violation } from './mqtt-error.ts'
+import { MqttError, malformedPacketError, protocolViolationError } from './mqtt-error.ts'
 
 export const CONNECT = 1
 export const CONNACK = 2
@@ -21,18 +21,18 @@ export const PINGREQ = 12
 export const PINGRESP = 13
 export const DISCONNECT = 14
 
-/** Flags of PUBLISH. The QoS is between them. */
+/** The flags in the first byte of PUBLISH. The two QoS bits are between `RETAIN` and `DUP`. */
 export const RETAIN = 1
 export const DUP = 8
 
 export const PACKET_BYTES_MAX: number = 2 ** 28 + 4
 
 const TLS_HANDSHAKE = 0x16
-const NO_CERTIFICATE =
+const NO_CERTIFICATE_TEXT =
   'the client uses TLS, but this port has no certificate. Set tlsServerCertPath and tlsServerKeyPath'
 
-/** 3: MQTT 3.1. 4: MQTT 3.1.1. */
-export type Level = 3 | 4 | 5
+/** The MQTT protocol level. 3: MQTT 3.1. 4: MQTT 3.1.1. 5: MQTT 5. */
+export type ProtocolLevel = 3 | 4 | 5
 
 /** Returns the first byte of a packet other than PUBLISH. */
 export function headerOf(type: number): number {
@@ -47,15 +47,15 @@ export function packet(header: number, ...fields: Buffer[]): Buffer {
   ])
 }
 
-/** Finds the packets in the data of a connection. `next` throws MqttError, and the rest is then unreadable. */
+/** Splits a connection's data into MQTT packets. After `next` has thrown MqttError, the rest is unreadable. */
 export class PacketSplitter extends FrameSplitter {
   bytesMax = PACKET_BYTES_MAX
-  /** Set until the first packet of a client. */
+  /** Whether the next packet must be CONNECT. Cleared by the client's first packet. */
   expectsConnect = false
   #at = 0
   #end = 0
 
-  /** Sets a reader to the fields of the present packet. @returns its first byte */
+  /** Points a reader at the fields of the current packet. @returns the packet's first byte */
   open(reader: FieldReader): number {
     reader.set(this.buffer, this.#at + 1, this.#end).varint()
     return byteAt(this.buffer, this.#at)
@@ -67,7 +67,9 @@ export class PacketSplitter extends FrameSplitter {
 
   protected override frameBytesAt(source: Buffer, at: number, knownBytes: number): number {
     if (this.expectsConnect && (byteAt(source, at) >> 4 !== CONNECT || source[at] === TLS_HANDSHAKE))
-      throw violation(source[at] === TLS_HANDSHAKE ? NO_CERTIFICATE : 'the first packet is not CONNECT')
+      throw protocolViolationError(
+        source[at] === TLS_HANDSHAKE ? NO_CERTIFICATE_TEXT : 'the first packet is not CONNECT',
+      )
     for (let i = 1, bytes = 1; i <= 4; i++) {
       if (i === knownBytes) return knownBytes + 1
       const byte = byteAt(source, at + i)
@@ -76,7 +78,7 @@ export class PacketSplitter extends FrameSplitter {
       if (bytes <= this.bytesMax) return bytes
       throw new MqttError('packetTooLarge', `a packet has ${bytes} bytes, and the limit is ${this.bytesMax}`)
     }
-    throw malformed('the remaining length has more than four bytes')
+    throw malformedPacketError('the remaining length has more than four bytes')
   }
 
   protected override emit(buffer: Buffer, at: number, frameBytes: number): void {

@@ -1,12 +1,12 @@
-// MQTT 5.0 §2.2.2. The head of a stored message has those properties that subscribers get unchanged.
+// MQTT 5.0 §2.2.2. A stored message's head holds the properties that subscribers get unchanged.
 //
 //     properties   length:varint  (id:byte  value)*
 
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
 import { CONVERTED_HEADERS_MAX } from '../../../amqp/model/types/message-format.ts'
-import { type FieldReader, prefixed, uint16, varint } from './fields.ts'
-import { malformed, violation } from './mqtt-error.ts'
+import { type FieldReader, lengthPrefixed, uint16, varint } from './fields.ts'
+import { malformedPacketError, protocolViolationError } from './mqtt-error.ts'
 
 interface Values {
   flag: number
@@ -18,8 +18,8 @@ interface Values {
   pairs: [name: string, value: string][]
 }
 
-/** `ack` stands for the packets with a packet id and reason codes. */
-export type Place =
+/** Where a property can appear. `ack` means all packets with a packet id and reason codes. */
+export type PropertyContext =
   | 'connect'
   | 'connack'
   | 'will'
@@ -29,62 +29,62 @@ export type Place =
   | 'unsubscribe'
   | 'disconnect'
 
-interface Declaration {
+interface PropertySpec {
   readonly id: number
   readonly type: keyof Values
-  /** Default: all. */
-  readonly places?: readonly Place[]
+  /** The packets in which the property is allowed. Default: all. */
+  readonly places?: readonly PropertyContext[]
   readonly isPositive?: boolean
   readonly isForwarded?: boolean
 }
 
-const MESSAGE = ['publish', 'will'] as const
-const HANDSHAKE = ['connect', 'connack'] as const
+const MESSAGE_CONTEXTS = ['publish', 'will'] as const
+const HANDSHAKE_CONTEXTS = ['connect', 'connack'] as const
 
-/** Without those that only servers send, and this one does not. */
+/** The MQTT 5 properties, except those that only servers send and this broker never does. */
 export const PROPERTIES = {
-  payloadFormat: { id: 1, type: 'flag', places: MESSAGE, isForwarded: true },
-  messageExpiry: { id: 2, type: 'uint32', places: MESSAGE },
-  contentType: { id: 3, type: 'text', places: MESSAGE, isForwarded: true },
-  responseTopic: { id: 8, type: 'text', places: MESSAGE, isForwarded: true },
-  correlationData: { id: 9, type: 'binary', places: MESSAGE, isForwarded: true },
+  payloadFormat: { id: 1, type: 'flag', places: MESSAGE_CONTEXTS, isForwarded: true },
+  messageExpiry: { id: 2, type: 'uint32', places: MESSAGE_CONTEXTS },
+  contentType: { id: 3, type: 'text', places: MESSAGE_CONTEXTS, isForwarded: true },
+  responseTopic: { id: 8, type: 'text', places: MESSAGE_CONTEXTS, isForwarded: true },
+  correlationData: { id: 9, type: 'binary', places: MESSAGE_CONTEXTS, isForwarded: true },
   subscriptionId: { id: 11, type: 'varint', places: ['publish', 'subscribe'], isPositive: true },
   sessionExpiry: { id: 17, type: 'uint32', places: ['connect', 'connack', 'disconnect'] },
   assignedClientId: { id: 18, type: 'text', places: ['connack'] },
   serverKeepAlive: { id: 19, type: 'uint16', places: ['connack'] },
-  authenticationMethod: { id: 21, type: 'text', places: HANDSHAKE },
-  authenticationData: { id: 22, type: 'binary', places: HANDSHAKE },
+  authenticationMethod: { id: 21, type: 'text', places: HANDSHAKE_CONTEXTS },
+  authenticationData: { id: 22, type: 'binary', places: HANDSHAKE_CONTEXTS },
   requestProblemInformation: { id: 23, type: 'flag', places: ['connect'] },
   willDelay: { id: 24, type: 'uint32', places: ['will'] },
   requestResponseInformation: { id: 25, type: 'flag', places: ['connect'] },
   serverReference: { id: 28, type: 'text', places: ['connack', 'disconnect'] },
   reasonString: { id: 31, type: 'text', places: ['connack', 'ack', 'disconnect'] },
-  receiveMaximum: { id: 33, type: 'uint16', places: HANDSHAKE, isPositive: true },
-  topicAliasMaximum: { id: 34, type: 'uint16', places: HANDSHAKE },
+  receiveMaximum: { id: 33, type: 'uint16', places: HANDSHAKE_CONTEXTS, isPositive: true },
+  topicAliasMaximum: { id: 34, type: 'uint16', places: HANDSHAKE_CONTEXTS },
   topicAlias: { id: 35, type: 'uint16', places: ['publish'] },
   user: { id: 38, type: 'pairs', isForwarded: true },
-  maximumPacketSize: { id: 39, type: 'uint32', places: HANDSHAKE, isPositive: true },
+  maximumPacketSize: { id: 39, type: 'uint32', places: HANDSHAKE_CONTEXTS, isPositive: true },
 } as const
 
 type Name = keyof typeof PROPERTIES
 type Value = Values[keyof Values]
 
-/** Times are seconds. */
+/** Decoded MQTT 5 properties. Times are in seconds. */
 export type Properties = { readonly [Each in Name]?: Values[(typeof PROPERTIES)[Each]['type']] | undefined }
 
 export const NO_PROPERTIES: Properties = {}
 
-type Named = Declaration & { readonly name: string }
+type NamedPropertySpec = PropertySpec & { readonly name: string }
 
-const BY_ID: ReadonlyMap<number, Named> = new Map(
+const BY_ID: ReadonlyMap<number, NamedPropertySpec> = new Map(
   Object.entries(PROPERTIES).map(([name, each]) => [each.id, { name, ...each }]),
 )
 
-/** Reads the field of a packet, which only MQTT 5 has. @throws MqttError */
+/** Reads a packet's properties field, which only MQTT 5 has. @throws MqttError */
 export function propertiesIn(
   reader: FieldReader,
   level: number,
-  place: Place,
+  place: PropertyContext,
   message?: QueueMessage,
 ): Properties {
   const bytes = level < 5 ? 0 : reader.varint()
@@ -92,15 +92,15 @@ export function propertiesIn(
 }
 
 /**
- * User properties beyond `CONVERTED_HEADERS_MAX` are only checked.
+ * Decodes properties. User properties beyond `CONVERTED_HEADERS_MAX` are validated but not returned.
  * @param bytes their length, which the caller has read
- * @param message gets the forwarded ones as its head, which must be empty. User properties are then only checked
+ * @param message its empty head gets the forwarded properties. No user properties are returned then
  * @throws MqttError
  */
 export function readProperties(
   reader: FieldReader,
   bytes: number,
-  place: Place,
+  place: PropertyContext,
   message?: QueueMessage,
 ): Properties {
   const { buffer, end } = reader
@@ -126,18 +126,22 @@ export function readProperties(
   return found
 }
 
-function propertyAt(reader: FieldReader, place: Place): Named {
+function propertyAt(reader: FieldReader, place: PropertyContext): NamedPropertySpec {
   const id = reader.byte()
   const property = BY_ID.get(id)
   if (property && property.places?.includes(place) !== false) return property
-  throw malformed(`property ${id} is not allowed in ${place}`)
+  throw malformedPacketError(`property ${id} is not allowed in ${place}`)
 }
 
-function readValue(reader: FieldReader, { isPositive, name, type }: Named, before: Value | undefined): Value {
-  if (before !== undefined) throw violation(`the property ${name} is repeated`)
+function readValue(
+  reader: FieldReader,
+  { isPositive, name, type }: NamedPropertySpec,
+  before: Value | undefined,
+): Value {
+  if (before !== undefined) throw protocolViolationError(`the property ${name} is repeated`)
   const value = type === 'flag' || type === 'pairs' ? reader.byte() : reader[type]()
   if (type === 'flag' ? Number(value) > 1 : isPositive && value === 0)
-    throw violation(`the property ${name} must not be ${value}`)
+    throw protocolViolationError(`the property ${name} must not be ${value}`)
   return value
 }
 
@@ -148,26 +152,26 @@ function extendHead(message: QueueMessage | undefined, buffer: Buffer, at: numbe
   else message.setHead(Buffer.concat([head.subarray(headAt, headEnd), buffer.subarray(at, end)]))
 }
 
-/** Encodes properties without their length. */
-export function headWith(properties: Properties): Buffer {
+/** Encodes properties without the length prefix. */
+export function encodeProperties(properties: Properties): Buffer {
   return Buffer.concat(
     Object.entries(properties).flatMap(([name, value]) => {
       const { id, type } = PROPERTIES[name as Name]
       if (value === undefined) return []
-      if (Array.isArray(value)) return value.flatMap((pair) => [Buffer.of(id), ...pair.map(prefixed)])
-      return [Buffer.of(id), typeof value === 'number' ? numberOf(type, value) : prefixed(value)]
+      if (Array.isArray(value)) return value.flatMap((pair) => [Buffer.of(id), ...pair.map(lengthPrefixed)])
+      return [Buffer.of(id), typeof value === 'number' ? encodeNumber(type, value) : lengthPrefixed(value)]
     }),
   )
 }
 
-/** Returns the field of a packet, which only MQTT 5 has. */
+/** Encodes a packet's properties field, which is empty before MQTT 5. */
 export function propertiesField(level: number, properties: Properties = NO_PROPERTIES): Buffer {
   if (level < 5) return NO_BYTES
-  const head = headWith(properties)
+  const head = encodeProperties(properties)
   return Buffer.concat([varint(head.length), head])
 }
 
-function numberOf(type: keyof Values, value: number): Buffer {
+function encodeNumber(type: keyof Values, value: number): Buffer {
   if (type === 'uint32') return Buffer.concat([uint16(value >>> 16), uint16(value)])
   return type === 'uint16' ? uint16(value) : varint(value)
 }

@@ -3,27 +3,27 @@ import { putInt16, putInt32 } from '../../../../protocol/bytes/big-endian.ts'
 import { ByteView, copyBytes } from '../../../../protocol/bytes/byte-view.ts'
 import type { Output } from '../../../../transport/output.ts'
 import { putVarint, UINT16_MAX, varintBytes } from './fields.ts'
-import type { Level } from './packets.ts'
+import type { ProtocolLevel } from './packets.ts'
 import { PROPERTIES } from './properties.ts'
 
 export interface Recipient {
   readonly output: Output
-  readonly level: Level
+  readonly level: ProtocolLevel
   readonly packetBytesMax: number
 }
 
 /**
- * Writes PUBLISH packets straight into the output of connections. The topic of a fan-out is encoded once, and the head
- * is stored in its encoded form. The caller sets the fields in which the copies differ.
+ * Writes PUBLISH packets straight into a connection's output. A fan-out encodes the topic once, and properties are
+ * stored encoded. The caller sets the fields that differ between subscribers.
  */
 export class PublishWriter {
   header = 0
-  /** Like the next three: 0 if there is none. */
+  /** This field and the next three are 0 if the packet has no such value. */
   packetId = 0
   expirySeconds = 0
   subscriptionId = 0
   alias = 0
-  /** For a copy that serves several subscriptions. */
+  /** The subscription identifiers, if one copy serves several subscriptions. */
   subscriptionIds: readonly number[] | undefined
   omitsTopic = false
   #key = ''
@@ -33,14 +33,14 @@ export class PublishWriter {
   readonly #target = new ByteView()
 
   constructor() {
-    // one more character shows that a topic is too long
+    // Leave room for one more character, to detect a topic name that is too long.
     this.#topic.of(Buffer.allocUnsafe(UINT16_MAX + 4))
   }
 
-  /** @returns false if the packet would be too large */
+  /** Writes one PUBLISH. @returns false if the packet would be too large for the recipient */
   write({ level, output, packetBytesMax }: Recipient, message: QueueMessage): boolean {
-    const topicBytes = this.omitsTopic ? 0 : this.#encode(message.key)
-    const propertyBytes = level === 5 ? this.#ownBytes() + message.headEnd - message.headAt : 0
+    const topicBytes = this.omitsTopic ? 0 : this.#encodeTopic(message.key)
+    const propertyBytes = level === 5 ? this.#perCopyPropertyBytes() + message.headEnd - message.headAt : 0
     const fieldBytes = (this.packetId > 0 ? 4 : 2) + (level === 5 ? varintBytes(propertyBytes) : 0)
     const length = fieldBytes + topicBytes + propertyBytes + message.bodyBytes
     const bytes = 1 + varintBytes(length) + length
@@ -57,26 +57,26 @@ export class PublishWriter {
       at += 2
     }
     if (level === 5) {
-      at = this.#putOwn(buffer, putVarint(buffer, at, propertyBytes))
+      at = this.#putPerCopyProperties(buffer, putVarint(buffer, at, propertyBytes))
       at = this.#copy(at, message.head, message.headAt, message.headEnd)
     }
     output.at = this.#copy(at, message.body, message.bodyAt, message.bodyEnd)
     return true
   }
 
-  #encode(key: string): number {
+  #encodeTopic(key: string): number {
     if (key !== this.#key) this.#keyBytes = this.#topic.buffer.write(key)
     this.#key = key
     return this.#keyBytes
   }
 
-  #ownBytes(): number {
+  #perCopyPropertyBytes(): number {
     const { alias, expirySeconds, subscriptionId } = this
     const bytes = (expirySeconds && 5) + (alias && 3) + idBytes(subscriptionId)
     return this.subscriptionIds?.reduce((sum, id) => sum + idBytes(id), bytes) ?? bytes
   }
 
-  #putOwn(buffer: Buffer, from: number): number {
+  #putPerCopyProperties(buffer: Buffer, from: number): number {
     let at = from
     if (this.expirySeconds > 0) {
       buffer[at] = PROPERTIES.messageExpiry.id

@@ -3,15 +3,15 @@
 //     PUBLISH   topic:text  [packetId:uint16]  properties  payload
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
-import { RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
+import { DecodedTextCache } from '../../../../protocol/bytes/repeated-text.ts'
 import { SESSION_FORMAT } from '../../model/types/names.ts'
 import type { Qos } from '../../model/types/options.ts'
 import type { FieldReader } from './fields.ts'
-import { malformed, violation } from './mqtt-error.ts'
-import { DUP, type Level, RETAIN } from './packets.ts'
+import { malformedPacketError, protocolViolationError } from './mqtt-error.ts'
+import { DUP, type ProtocolLevel, RETAIN } from './packets.ts'
 import { type Properties, propertiesIn } from './properties.ts'
 
-/** The PUBLISH that was read last. Its message is valid as long as the bytes of the packet. */
+/** A reusable decoder that holds the latest PUBLISH. Its message is only valid as long as the packet's bytes. */
 export class PublishScan {
   readonly message = new QueueMessage()
   qos: Qos = 0
@@ -19,16 +19,16 @@ export class PublishScan {
   isDuplicate = false
   packetId = 0
   alias: number | undefined
-  readonly #topics = new RepeatedTexts()
+  readonly #topics = new DecodedTextCache()
 
-  /** @throws MqttError */
-  read(header: number, reader: FieldReader, level: Level): this {
+  /** Decodes a PUBLISH into this object. @throws MqttError */
+  read(header: number, reader: FieldReader, level: ProtocolLevel): this {
     const { message } = this
     this.qos = qosIn(header >> 1)
     this.isRetained = (header & RETAIN) !== 0
     this.isDuplicate = (header & DUP) !== 0
     if (this.isDuplicate && this.qos === 0 && level > 3)
-      throw malformed('a PUBLISH with QoS 0 has the flag DUP')
+      throw malformedPacketError('a PUBLISH with QoS 0 has the flag DUP')
     message.key = this.#topics.at(0, reader.buffer, reader.skipText(), reader.at)
     this.packetId = this.qos === 0 ? 0 : readPacketId(reader)
     this.alias = readMessageProperties(reader, level, 'publish', message).topicAlias
@@ -37,10 +37,10 @@ export class PublishScan {
   }
 }
 
-/** Sets the format, the head and the time to live of a client's message. @throws MqttError */
+/** Reads a message's properties, and sets its format, head and time to live. @throws MqttError */
 export function readMessageProperties(
   reader: FieldReader,
-  level: Level,
+  level: ProtocolLevel,
   place: 'publish' | 'will',
   message: QueueMessage,
 ): Properties {
@@ -48,21 +48,22 @@ export function readMessageProperties(
   message.setHead(NO_BYTES, 0, 0)
   const properties = propertiesIn(reader, level, place, message)
   const { messageExpiry, responseTopic, subscriptionId } = properties
-  if (subscriptionId) throw violation('the PUBLISH of a client has a subscription identifier')
-  if (responseTopic && /[+#]/.test(responseTopic)) throw violation('the response topic has a wildcard')
-  // as in Mosquitto, 0 is no limit
+  if (subscriptionId) throw protocolViolationError('the PUBLISH of a client has a subscription identifier')
+  if (responseTopic && /[+#]/.test(responseTopic))
+    throw protocolViolationError('the response topic has a wildcard')
+  // As in Mosquitto, a message expiry of 0 means no limit.
   message.ttlMs = messageExpiry ? messageExpiry * 1000 : -1
   return properties
 }
 
 export function readPacketId(reader: FieldReader): number {
   const packetId = reader.uint16()
-  if (packetId === 0) throw violation('a packet identifier is 0')
+  if (packetId === 0) throw protocolViolationError('a packet identifier is 0')
   return packetId
 }
 
-/** Returns the two lowest bits. */
+/** Reads a QoS from the two lowest bits. */
 export function qosIn(bits: number): Qos {
-  if ((bits & 3) === 3) throw malformed('there is no QoS 3')
+  if ((bits & 3) === 3) throw malformedPacketError('there is no QoS 3')
   return (bits & 3) as Qos
 }

@@ -7,50 +7,56 @@ import { isShared } from '../../model/types/names.ts'
 import type { FilterOptions } from '../../model/types/options.ts'
 import type { Version } from './connect.ts'
 import { type FieldReader, uint16 } from './fields.ts'
-import { MqttError, malformed, violation } from './mqtt-error.ts'
-import { headerOf, type Level, packet } from './packets.ts'
+import { MqttError, malformedPacketError, protocolViolationError } from './mqtt-error.ts'
+import { headerOf, type ProtocolLevel, packet } from './packets.ts'
 import { propertiesField, propertiesIn } from './properties.ts'
 import { qosIn } from './publish.ts'
 
 const [NO_LOCAL, RETAIN_AS_PUBLISHED] = [4, 8]
 
-/** A packet is handled within one turn. */
+/** The most filters in one packet, because a packet is handled within one turn. */
 const FILTERS_MAX = 10_000
 
 export interface Filter extends FilterOptions {
   readonly filter: string
 }
 
-/** Reads what follows the packet id. A bridge implies two options, without which messages would loop. @throws MqttError */
+/** Reads SUBSCRIBE's filters. Bridges imply No Local and Retain As Published, against loops. @throws MqttError */
 export function readSubscribe(reader: FieldReader, { isBridge, level }: Version): Filter[] {
   const { subscriptionId: identifier = 0 } = propertiesIn(reader, level, 'subscribe')
   return readFilters(reader, (filter) => {
     const options = reader.byte()
     const retainHandling = options >> 4
-    if (options >> (level === 5 ? 6 : 2)) throw malformed('a subscription has reserved options')
-    if (retainHandling === 3) throw violation('there is no Retain Handling 3')
-    if (options & NO_LOCAL && isShared(filter)) throw violation('a shared subscription has No Local')
+    if (options >> (level === 5 ? 6 : 2)) throw malformedPacketError('a subscription has reserved options')
+    if (retainHandling === 3) throw protocolViolationError('there is no Retain Handling 3')
+    if (options & NO_LOCAL && isShared(filter))
+      throw protocolViolationError('a shared subscription has No Local')
     const isNoLocal = (options & NO_LOCAL) !== 0 || (isBridge && !isShared(filter))
     const keepsRetain = (options & RETAIN_AS_PUBLISHED) !== 0 || isBridge
     return { filter, qos: qosIn(options), isNoLocal, keepsRetain, retainHandling, identifier }
   })
 }
 
-/** Reads what follows the packet id. @throws MqttError */
-export function readUnsubscribe(reader: FieldReader, level: Level): string[] {
+/** Reads UNSUBSCRIBE after the packet id. @throws MqttError */
+export function readUnsubscribe(reader: FieldReader, level: ProtocolLevel): string[] {
   propertiesIn(reader, level, 'unsubscribe')
   return readFilters(reader, (filter) => filter)
 }
 
 function readFilters<Item>(reader: FieldReader, itemOf: (filter: string) => Item): Item[] {
   const items: Item[] = []
-  if (!reader.hasMore) throw violation('the list of filters is empty')
+  if (!reader.hasMore) throw protocolViolationError('the list of filters is empty')
   while (reader.hasMore)
     if (items.push(itemOf(reader.text())) > FILTERS_MAX)
       throw new MqttError('quotaExceeded', `a packet has more than ${FILTERS_MAX} filters`)
   return items
 }
 
-export function filterReply(type: number, level: Level, packetId: number, codes: readonly number[]): Buffer {
+export function filterReply(
+  type: number,
+  level: ProtocolLevel,
+  packetId: number,
+  codes: readonly number[],
+): Buffer {
   return packet(headerOf(type), uint16(packetId), propertiesField(level), Buffer.from(codes))
 }

@@ -1,38 +1,38 @@
 import type { Caller } from '../../../../access/caller.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { DEFAULT_HOST } from '../../../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST } from '../../../../protocol/catalogue/hosts.ts'
 import { OptionalWebSocket } from '../../../../transport/websocket/optional-websocket.ts'
 import { amqpModel } from '../../../amqp/model/amqp-model.ts'
 import { SendWindow, type WindowOwner } from '../../../contract/send-window.ts'
 import type { DevicePermit } from '../../model/devices/device-permit.ts'
 import { mqttModel } from '../../model/mqtt-model.ts'
-import type { CloseReason, LinkFacts, SessionClient, SessionLink } from '../../model/types/client.ts'
+import type { CloseReason, ConnectionDetails, SessionClient, SessionLink } from '../../model/types/client.ts'
 import { hasRetain, identifierOf, qosOf } from '../../model/types/options.ts'
 import { ackOf } from '../codec/acks.ts'
 import type { Connect, Version } from '../codec/connect.ts'
 import { UINT16_MAX } from '../codec/fields.ts'
 import { MqttError, REASONS } from '../codec/mqtt-error.ts'
-import { DUP, type Level, PUBLISH, PUBREL, RETAIN } from '../codec/packets.ts'
-import type { Terms } from './handshake.ts'
+import { DUP, type ProtocolLevel, PUBLISH, PUBREL, RETAIN } from '../codec/packets.ts'
+import type { NegotiatedOptions } from './handshake.ts'
 import type { MqttParts, MqttPeer } from './parts.ts'
-import { NOT_STORED } from './refusal.ts'
+import { NOT_STORED_ERROR } from './refusal.ts'
 import { Replies } from './replies.ts'
 import { TopicAliases } from './topic-aliases.ts'
 
-const VERSIONS: Readonly<Record<Level, string>> = { 3: 'MQTT 3.1', 4: 'MQTT 3.1.1', 5: 'MQTT 5' }
+const VERSION_NAMES: Readonly<Record<ProtocolLevel, string>> = { 3: 'MQTT 3.1', 4: 'MQTT 3.1.1', 5: 'MQTT 5' }
 
-const ENDS: Readonly<Record<CloseReason, MqttError>> = {
+const ERROR_BY_CLOSE_REASON: Readonly<Record<CloseReason, MqttError>> = {
   takenOver: new MqttError('sessionTakenOver', 'another connection has the same client id'),
   operator: new MqttError('administrativeAction', 'an operator has closed the connection'),
-  unavailable: NOT_STORED,
+  unavailable: NOT_STORED_ERROR,
   partlyRead: new MqttError(
     'implementationSpecificError',
     'a subscription misses the messages of other broker groups. Run ternmq cluster upgrade',
   ),
 }
 
-/** A client that has logged in. It links a connection to a session. */
+/** An MQTT client that has logged in. It links a connection to a session. */
 export class Device implements SessionLink, WindowOwner, Version {
   readonly peer: MqttPeer
   readonly client: SessionClient
@@ -41,17 +41,17 @@ export class Device implements SessionLink, WindowOwner, Version {
   readonly aliases: TopicAliases | undefined
   readonly isBridge: boolean
   readonly keepAliveSeconds: number
-  /** Whether CONNECT has asked for a session expiry, without which DISCONNECT must not. */
+  /** Whether CONNECT had a session expiry. If not, DISCONNECT must not set one. */
   readonly hasExpiry: boolean
   readonly receiveMax: number
-  /** Messages with QoS 2 from this connection that have no PUBREL yet. */
+  /** The number of QoS 2 messages from this connection that have no PUBREL yet. */
   unreleasedCount = 0
   readonly #permit: DevicePermit
 
-  /** Opens the session. @throws MqError */
-  constructor(peer: MqttPeer, connect: Connect, terms: Terms, permit: DevicePermit) {
+  /** Opens the client's session. @throws MqError */
+  constructor(peer: MqttPeer, connect: Connect, terms: NegotiatedOptions, permit: DevicePermit) {
     const { broker, settings } = peer.parts
-    if (broker.feature(amqpModel).hosts.isHidden(DEFAULT_HOST))
+    if (broker.feature(amqpModel).vhosts.isHidden(DEFAULT_VHOST))
       throw new MqError('notMaster', 'the sessions have moved to another broker group')
     const { isCleanStart, level, properties, will } = connect
     const { clientId, expirySeconds } = terms
@@ -85,7 +85,7 @@ export class Device implements SessionLink, WindowOwner, Version {
     return this.peer.parts
   }
 
-  get level(): Level {
+  get level(): ProtocolLevel {
     return this.peer.level
   }
 
@@ -110,7 +110,7 @@ export class Device implements SessionLink, WindowOwner, Version {
   ): boolean {
     const { aliases, peer } = this
     const { writer } = peer.parts
-    const known = aliases?.sentFor(message.key)
+    const known = aliases?.sentAliasOf(message.key)
     const flags = (isDuplicate && packetId > 0 ? DUP : 0) | (hasRetain(note) ? RETAIN : 0)
     writer.header = (PUBLISH << 4) | (qosOf(note) << 1) | flags
     writer.packetId = packetId
@@ -133,29 +133,29 @@ export class Device implements SessionLink, WindowOwner, Version {
   }
 
   close(reason: CloseReason): void {
-    this.peer.close(ENDS[reason])
+    this.peer.close(ERROR_BY_CLOSE_REASON[reason])
   }
 
-  facts(): LinkFacts {
+  facts(): ConnectionDetails {
     const { address, level, socket } = this.peer
     const isWebSocket = socket instanceof OptionalWebSocket && socket.isUpgraded
     const [plain, secure] = isWebSocket ? ['ws', 'wss'] : ['tcp', 'tls']
     const transport = socket.tls ? secure : plain
-    return { address, protocol: VERSIONS[level], transport, keepAliveSeconds: this.keepAliveSeconds }
+    return { address, protocol: VERSION_NAMES[level], transport, keepAliveSeconds: this.keepAliveSeconds }
   }
 
   resumeConsumers(): void {
     this.client.resume()
   }
 
-  /** Closes the connection if its user may no longer have it. @returns whether it stays */
+  /** Closes the connection if its login is no longer valid. @returns whether it stays open */
   checkLogin(): boolean {
     if (this.#permit.isValid) return true
     this.peer.close(new MqttError('notAuthorized', 'the login is no longer valid'))
     return false
   }
 
-  /** A message in flight is sent again also after its expiry. */
+  /** The remaining message expiry. At least 1, because a message in flight is resent even after it has expired. */
   #secondsLeft({ storedMs, ttlMs }: QueueMessage): number {
     const waitedMs = Math.max(this.parts.broker.queues.nowMs - storedMs, 0)
     return Math.min(Math.max(Math.ceil((ttlMs - waitedMs) / 1000), 1), 0xffff_ffff)

@@ -1,11 +1,17 @@
 import { MqError } from '../../../../base/errors.ts'
-import { CLIENT_ONLY } from '../../../contract/send-window.ts'
+import { CLIENT_QUOTA_ONLY } from '../../../contract/send-window.ts'
 import type { PublishResult } from '../../model/types/client.ts'
 import { PUBLISH_LIMITS } from '../../model/types/limits.ts'
 import { isValidFilter } from '../../model/types/names.ts'
-import { ackOf, readCode, readEnd } from '../codec/acks.ts'
+import { ackOf, readCode, readTrailingProperties } from '../codec/acks.ts'
 import type { FieldReader } from '../codec/fields.ts'
-import { FAILURE, MqttError, malformed, REASONS, violation } from '../codec/mqtt-error.ts'
+import {
+  FIRST_FAILURE_CODE,
+  MqttError,
+  malformedPacketError,
+  protocolViolationError,
+  REASONS,
+} from '../codec/mqtt-error.ts'
 import {
   DISCONNECT,
   DUP,
@@ -46,10 +52,10 @@ const EMQX_ADVICE = {
 }
 
 const HANDLERS: Readonly<Record<number, Handler>> = {
-  [PUBACK]: acknowledge,
-  [PUBREC]: acknowledge,
-  [PUBREL]: acknowledge,
-  [PUBCOMP]: acknowledge,
+  [PUBACK]: handleAck,
+  [PUBREC]: handleAck,
+  [PUBREL]: handleAck,
+  [PUBCOMP]: handleAck,
   [SUBSCRIBE]: subscribe,
   [UNSUBSCRIBE]: unsubscribe,
   [PINGREQ]: ping,
@@ -67,15 +73,15 @@ export function handlePacket(device: Device, header: number, reader: FieldReader
     return
   }
   const handler = HANDLERS[type]
-  // MQTT 3.1 sets DUP in all packets that it repeats, and Mosquitto accepts any flags in its PUBREL
+  // Ignore some flags: MQTT 3.1 sets DUP in all repeated packets, and Mosquitto accepts any flags in its PUBREL.
   const unused = device.level > 3 ? 0 : type === PUBREL ? 0xf : DUP
   if (type === 0 || (header | unused) !== (headerOf(type) | unused))
-    throw malformed(`no packet begins with 0x${header.toString(16)}`)
-  if (!handler) throw violation(`a connected client must not send a packet of type ${type}`)
+    throw malformedPacketError(`no packet begins with 0x${header.toString(16)}`)
+  if (!handler) throw protocolViolationError(`a connected client must not send a packet of type ${type}`)
   handler(device, reader, type)
 }
 
-/** After a disconnect, a client would repeat a message that a topic or the store never takes. */
+/** Refuses a permanently illegal message without disconnecting, since the client would resend it after a reconnect. */
 function publishOrRefuse(device: Device, scan: PublishScan): void {
   try {
     publish(device, scan)
@@ -95,39 +101,39 @@ function publish(
   { alias, isDuplicate, isRetained, message, packetId, qos }: PublishScan,
 ): void {
   const { aliases, caller, client, level } = device
-  // MQTT.js ignores Receive Maximum. At QoS 1, backpressure makes that harmless
+  // Enforce Receive Maximum only at QoS 2. MQTT.js ignores it, which backpressure makes harmless at QoS 1.
   const isCounted = qos === 2 && level === 5 && !isDuplicate
   if (isCounted && device.unreleasedCount >= device.receiveMax)
     throw new MqttError('receiveMaximumExceeded', `more than ${device.receiveMax} messages are in flight`)
   if (alias !== undefined && aliases) message.key = aliases.resolve(alias, message.key)
-  if (message.key === '') throw violation('a PUBLISH has neither a topic nor an alias')
-  if (message.key[0] === '$') noteEmqx(device, message.key, '$delayed/')
+  if (message.key === '') throw protocolViolationError('a PUBLISH has neither a topic nor an alias')
+  if (message.key[0] === '$') logEmqxPrefix(device, message.key, '$delayed/')
   const result = client.publish(message, qos, isRetained, packetId)
-  if (caller.isLimited('send')) caller.chargeSend(CLIENT_ONLY[0], 1, message.wholeBytes)
+  if (caller.hasQuota('send')) caller.chargeSend(CLIENT_QUOTA_ONLY[0], 1, message.wholeBytes)
   if (result === 'invalid') throw new MqttError('topicNameInvalid', 'the topic of a PUBLISH has a wildcard')
-  if (isCounted && CODES[result] < FAILURE) device.unreleasedCount++
-  if (qos > 0) confirm(device, qos === 1 ? PUBACK : PUBREC, packetId, result)
+  if (isCounted && CODES[result] < FIRST_FAILURE_CODE) device.unreleasedCount++
+  if (qos > 0) acknowledgePublish(device, qos === 1 ? PUBACK : PUBREC, packetId, result)
 }
 
-/** Only MQTT 5 can report a refusal. As in Mosquitto, older clients get an acknowledgement for a denied message. */
-function confirm(device: Device, type: number, packetId: number, result: PublishResult): void {
+/** Queues PUBACK or PUBREC. Before MQTT 5, a denied message is acknowledged as a success, as in Mosquitto. */
+function acknowledgePublish(device: Device, type: number, packetId: number, result: PublishResult): void {
   const { level, replies } = device
   if (result === 'overLimit' && level < 5)
     throw new MqttError('quotaExceeded', `a PUBLISH exceeds ${PUBLISH_LIMITS}`)
   if (result === 'denied' && !device.checkLogin()) return
-  // some clients take each code in PUBREC for a failure
+  // Some clients treat any non-zero code in PUBREC as a failure.
   const code = result === 'noSubscribers' && type === PUBREC ? REASONS.success : CODES[result]
   replies.add(ackOf(type, level, packetId, code), device.client.outcome)
 }
 
-function acknowledge(device: Device, reader: FieldReader, type: number): void {
+function handleAck(device: Device, reader: FieldReader, type: number): void {
   const { client, level } = device
   const packetId = readPacketId(reader)
   const code = readCode(reader, level)
-  readEnd(reader, level, 'ack')
+  readTrailingProperties(reader, level, 'ack')
   if (type === PUBREL) release(device, packetId)
   else if (type === PUBCOMP) client.completed(packetId)
-  else if (type === PUBREC && code < FAILURE) client.received(packetId)
+  else if (type === PUBREC && code < FIRST_FAILURE_CODE) client.received(packetId)
   else client.acknowledged(packetId)
 }
 
@@ -143,39 +149,39 @@ function subscribe(device: Device, reader: FieldReader): void {
   const { client, level } = device
   const packetId = readPacketId(reader)
   const filters = readSubscribe(reader, device)
-  device.parts.mqtt.sessions.crossing?.prepareFilters(filters.map(({ filter }) => filter))
+  device.parts.mqtt.sessions.bridge?.prepareFilters(filters.map(({ filter }) => filter))
   const codes = filters.map((options) => {
-    noteEmqx(device, options.filter, '$queue/')
-    const result = client.subscribe(checked(options.filter), options)
+    logEmqxPrefix(device, options.filter, '$queue/')
+    const result = client.subscribe(checkedFilter(options.filter), options)
     if (result === 'granted') return options.qos
-    // Paho's conformance suite requires this code for a denied filter also in MQTT 5
-    return level === 5 && result === 'overLimit' ? REASONS.quotaExceeded : FAILURE
+    // Paho's conformance suite requires the generic failure code for a denied filter, even in MQTT 5.
+    return level === 5 && result === 'overLimit' ? REASONS.quotaExceeded : FIRST_FAILURE_CODE
   })
-  answer(device, filterReply(SUBACK, level, packetId, codes))
+  sendFilterReply(device, filterReply(SUBACK, level, packetId, codes))
 }
 
 function unsubscribe(device: Device, reader: FieldReader): void {
   const { client, level } = device
   const packetId = readPacketId(reader)
   const codes = readUnsubscribe(reader, level).map((filter) =>
-    client.unsubscribe(checked(filter)) ? REASONS.success : REASONS.noSubscriptionExisted,
+    client.unsubscribe(checkedFilter(filter)) ? REASONS.success : REASONS.noSubscriptionExisted,
   )
-  answer(device, filterReply(UNSUBACK, level, packetId, level === 5 ? codes : []))
+  sendFilterReply(device, filterReply(UNSUBACK, level, packetId, level === 5 ? codes : []))
 }
 
-/** As in Mosquitto, these are ordinary names. */
-function noteEmqx({ clientId, parts }: Device, name: string, prefix: keyof typeof EMQX_ADVICE): void {
+/** Logs advice if a name has an EMQX-specific prefix. As in Mosquitto, such names are ordinary names. */
+function logEmqxPrefix({ clientId, parts }: Device, name: string, prefix: keyof typeof EMQX_ADVICE): void {
   if (name.startsWith(prefix))
     parts.ignored.note(`EMQX's prefix ${prefix} in MQTT`, { clientId, advice: EMQX_ADVICE[prefix] })
 }
 
-function checked(filter: string): string {
+function checkedFilter(filter: string): string {
   if (isValidFilter(filter)) return filter
-  throw malformed(`the filter '${filter.slice(0, 100)}' is invalid`)
+  throw malformedPacketError(`the filter '${filter.slice(0, 100)}' is invalid`)
 }
 
-/** The reply must not wait longer than the retained messages that follow it. */
-function answer(device: Device, reply: Buffer): void {
+/** Queues SUBACK or UNSUBACK in its own batch, so that the retained messages that follow cannot overtake it. */
+function sendFilterReply(device: Device, reply: Buffer): void {
   if (!device.checkLogin()) return
   device.replies.add(reply)
   device.replies.seal()
@@ -189,8 +195,9 @@ function ping({ peer }: Device, reader: FieldReader): void {
 
 function disconnect({ client, hasExpiry, level, parts, peer }: Device, reader: FieldReader): void {
   const code = readCode(reader, level)
-  const { sessionExpiry } = readEnd(reader, level, 'disconnect')
-  if (sessionExpiry && !hasExpiry) throw violation('DISCONNECT has a session expiry, but CONNECT had none')
+  const { sessionExpiry } = readTrailingProperties(reader, level, 'disconnect')
+  if (sessionExpiry && !hasExpiry)
+    throw protocolViolationError('DISCONNECT has a session expiry, but CONNECT had none')
   const expirySeconds = sessionExpiry && Math.min(sessionExpiry, parts.settings.mqttSessionExpirySecondsMax)
   client.end(code === REASONS.success ? 'normal' : 'lost', expirySeconds)
   peer.close()

@@ -1,25 +1,25 @@
 import type { DevicePermit } from '../../model/devices/device-permit.ts'
-import { NEVER_SECONDS } from '../../model/types/client.ts'
+import { NO_EXPIRY_SECONDS } from '../../model/types/client.ts'
 import { isValidName } from '../../model/types/names.ts'
 import type { Connect } from '../codec/connect.ts'
 import { MqttError } from '../codec/mqtt-error.ts'
 import type { Properties } from '../codec/properties.ts'
 import type { MqttParts, MqttPeer } from './parts.ts'
-import { SHUTDOWN } from './refusal.ts'
+import { SHUTDOWN_ERROR } from './refusal.ts'
 
-/** What holds for a connection. A later change of the settings does not affect it. */
-export interface Terms {
+/** The values negotiated for a connection at CONNECT. Later changes of the settings do not affect them. */
+export interface NegotiatedOptions {
   readonly clientId: string
   readonly keepAliveSeconds: number
   readonly expirySeconds: number
-  /** Like the next two: the limit for what the client sends. */
+  /** This field and the next two limit what the client sends. */
   readonly packetBytesMax: number
   readonly receiveMax: number
   readonly aliasesMax: number
 }
 
-/** @throws MqttError if the broker refuses this CONNECT from any user */
-export function termsOf(parts: MqttParts, connect: Connect): Terms {
+/** Validates CONNECT and applies the limits. @throws MqttError if the broker refuses it regardless of the user */
+export function negotiateOptions(parts: MqttParts, connect: Connect): NegotiatedOptions {
   const { broker, settings } = parts
   const { isCleanStart, keepAliveSeconds, level, properties, will } = connect
   if (broker.role.isSlave)
@@ -28,8 +28,8 @@ export function termsOf(parts: MqttParts, connect: Connect): Terms {
     throw new MqttError('badAuthenticationMethod', 'the broker has no authentication methods; use a password')
   if (will && !isValidName(will.message.key))
     throw new MqttError('topicNameInvalid', 'the topic of the will is empty, or has a wildcard')
-  const expirySeconds = level === 5 || isCleanStart ? (properties.sessionExpiry ?? 0) : NEVER_SECONDS
-  // only MQTT 5 can tell the client
+  const expirySeconds = level === 5 || isCleanStart ? (properties.sessionExpiry ?? 0) : NO_EXPIRY_SECONDS
+  // Limit the keep-alive only in MQTT 5, since older versions cannot tell the client.
   const secondsMax = level === 5 ? settings.mqttKeepAliveSecondsMax : 0
   return {
     clientId: clientIdOf(parts, connect),
@@ -50,7 +50,7 @@ function clientIdOf({ random, settings }: MqttParts, { clientId, isCleanStart, l
   throw new MqttError('clientIdentifierNotValid', 'a persistent session and MQTT 3.1 require a client id')
 }
 
-export function connackProperties(connect: Connect, terms: Terms): Properties {
+export function connackProperties(connect: Connect, terms: NegotiatedOptions): Properties {
   return {
     ...(terms.clientId !== connect.clientId && { assignedClientId: terms.clientId }),
     ...(terms.keepAliveSeconds !== connect.keepAliveSeconds && { serverKeepAlive: terms.keepAliveSeconds }),
@@ -58,7 +58,7 @@ export function connackProperties(connect: Connect, terms: Terms): Properties {
       sessionExpiry: terms.expirySeconds,
     }),
     maximumPacketSize: terms.packetBytesMax,
-    // Paho for Java reads a signed number. The largest one is the default, and a lower one is always allowed
+    // Paho for Java reads Receive Maximum as signed. Omit the default of 65535, and lower other values to fit.
     ...(terms.receiveMax < 0xffff && { receiveMaximum: Math.min(terms.receiveMax, 0x7fff) }),
     topicAliasMaximum: terms.aliasesMax,
   }
@@ -72,7 +72,7 @@ export async function logIn(
 ): Promise<DevicePermit> {
   const { broker, earlyClients, gate, settings } = peer.parts
   while (!broker.queues.isServing) {
-    if (peer.isEnding) throw SHUTDOWN
+    if (peer.isEnding) throw SHUTDOWN_ERROR
     await new Promise<void>((resolve) => earlyClients.push(resolve))
   }
   const { tls } = peer.socket

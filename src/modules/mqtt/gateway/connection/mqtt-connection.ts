@@ -4,39 +4,39 @@ import { PeerConnection } from '../../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../../transport/peer-link.ts'
 import { type Reply, writeReply } from '../codec/acks.ts'
 import { type Connect, connack, readConnect, readVersion } from '../codec/connect.ts'
-import { MqttError, violation } from '../codec/mqtt-error.ts'
-import { CONNECT, headerOf, type Level, PACKET_BYTES_MAX, PacketSplitter } from '../codec/packets.ts'
+import { MqttError, protocolViolationError } from '../codec/mqtt-error.ts'
+import { CONNECT, headerOf, PACKET_BYTES_MAX, PacketSplitter, type ProtocolLevel } from '../codec/packets.ts'
 import { Device } from './device.ts'
-import { connackProperties, logIn, termsOf } from './handshake.ts'
+import { connackProperties, logIn, negotiateOptions } from './handshake.ts'
 import { PacketInput } from './packet-input.ts'
 import type { MqttParts, MqttPeer } from './parts.ts'
-import { isOutage, lastPacket, NOT_STORED, refusalOf, SHUTDOWN } from './refusal.ts'
+import { isOutage, lastPacket, NOT_STORED_ERROR, refusalOf, SHUTDOWN_ERROR } from './refusal.ts'
 
-/** Enough for a will and a password of the largest size. */
+/** The size limit of CONNECT: enough for a will and a password of the largest size. */
 const CONNECT_BYTES_MAX = 256 * 1024
 
-/** From the accept to CONNACK. */
+/** The time limit from accepting a connection to sending CONNACK. */
 const HANDSHAKE_MS_MAX = 30_000
 
-/** For the last acknowledgements, and for the client to read them. */
+/** The time limit for a closing connection to send its last acknowledgements, and for the client to read them. */
 const CLOSING_MS_MAX = 10_000
 
-/** `closing`: it handles no more packets, and waits for the store. `ended`: it sends nothing more either. */
+/** A connection's phase. `closing`: handles no more packets, and waits for the store. `ended`: sends nothing either. */
 type Phase = 'new' | 'connecting' | 'connected' | 'closing' | 'ended'
 
-/** A connection of an MQTT client: its beginning, its keep-alive and its end. */
+/** An MQTT client's connection. It handles the handshake, the keep-alive and closing. */
 export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
   readonly parts: MqttParts
   readonly socket: Connection
-  level: Level = 4
+  level: ProtocolLevel = 4
   packetBytesMax = PACKET_BYTES_MAX
   dueTick = 0
   readonly #packets = new PacketSplitter(this.input)
   #phase: Phase = 'new'
-  /** Set while it has a session. */
+  /** Handles the packets after CONNECT. Set while the connection has a session. */
   #input: PacketInput | undefined
-  /** Monotonic time of the last data from the client. */
-  #heardMs = 0
+  /** Monotonic time at which the client last sent data. */
+  #lastReceivedMs = 0
   #lastPacket: Buffer | undefined
   #finished: Promise<void> | undefined
 
@@ -64,7 +64,7 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
     this.markDirty()
   }
 
-  /** A fan-out takes a buffer for each subscriber. Without this, the memory budget would close them. */
+  /** Flushes early if memory is low. A fan-out takes a buffer per subscriber, and the budget would close them. */
   override markDirty(): void {
     super.markDirty()
     this.sendIfNearlyFull()
@@ -80,33 +80,33 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
       const { counters, log } = this.parts
       const fields = { peer: this.address, clientId: this.device?.clientId, reason: error.message }
       counters.closed[error.reason] = (counters.closed[error.reason] ?? 0) + 1
-      if (error !== SHUTDOWN) log.info(fields, `closed an MQTT connection: ${error.reason}`)
+      if (error !== SHUTDOWN_ERROR) log.info(fields, `closed an MQTT connection: ${error.reason}`)
       this.#lastPacket = lastPacket(this, error, this.#phase === 'connected')
     }
-    this.#leave('closing', error && isOutage(error) ? 'shutdown' : 'lost')
+    this.#detachSession('closing', error && isOutage(error) ? 'shutdown' : 'lost')
     this.parts.mqtt.sessions.wheel.set(this, CLOSING_MS_MAX)
     this.#finished = super.finish()
   }
 
-  /** Closes at once, for a reason in the broker. */
+  /** Closes the connection at once, because of the broker rather than the client. */
   abort(): void {
-    this.#leave('ended', 'shutdown')
+    this.#detachSession('ended', 'shutdown')
     this.destroy()
   }
 
   override async finish(): Promise<void> {
-    this.close(SHUTDOWN)
+    this.close(SHUTDOWN_ERROR)
     await this.#finished
   }
 
   override end(): void {
     this.send(this.#lastPacket)
-    this.#leave('ended', 'shutdown')
+    this.#detachSession('ended', 'shutdown')
     super.end()
   }
 
-  /** Packets do not move the deadline in the wheel. It is moved when it is due. */
-  due(): void {
+  /** Called at the connection's deadline. Packets do not reschedule the timer; this call does. */
+  onDeadline(): void {
     if (this.#phase === 'connected') this.#checkKeepAlive()
     else if (this.#phase === 'new')
       this.close(new MqttError('keepAliveTimeout', 'the client has sent no CONNECT'))
@@ -122,29 +122,29 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
     return !this.#input?.isLost && super.isBackedUp(bytesMax)
   }
 
-  /** A packet that has claimed its memory is read to its end. */
+  /** Pauses reading while too many packets wait, but only between packets: a begun packet has claimed its memory. */
   protected override get isStalled(): boolean {
-    return this.#input?.isFull === true && this.restBytes === 0
+    return this.#input?.isFull === true && this.partialRequestBytes === 0
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.#packets.restBytes
   }
 
   protected override received(chunk: Buffer): void {
-    this.#heardMs = this.lastActiveMs
+    this.#lastReceivedMs = this.lastActiveMs
     this.#packets.push(chunk)
   }
 
-  protected override keepRest(): void {
+  protected override copyUnhandledInput(): void {
     this.#packets.hold()
   }
 
-  protected override dropRest(): void {
+  protected override releaseInputBuffers(): void {
     this.#packets.clear()
   }
 
-  /** A client may close its socket right after its last messages and DISCONNECT. */
+  /** Keeps handling waiting packets: a client may close its socket right after its last messages and DISCONNECT. */
   protected override outlastsSocket(): boolean {
     const input = this.#input
     if (!input || input.isIdle) return false
@@ -154,7 +154,7 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
   }
 
   protected override closed(): void {
-    this.#leave('ended', 'lost')
+    this.#detachSession('ended', 'lost')
     this.parts.mqtt.sessions.wheel.cancel(this)
   }
 
@@ -180,7 +180,7 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
       const version = readVersion(reader)
       this.level = version.level
       if (this.level > 3 && header !== headerOf(CONNECT))
-        throw violation('the first byte of CONNECT has flags')
+        throw protocolViolationError('the first byte of CONNECT has flags')
       const connecting = this.#connect(readConnect(reader, version))
       void this.exclusive(connecting.catch((error) => this.close(refusalOf(error, this.parts.log))))
     }
@@ -190,16 +190,16 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
   async #connect(connect: Connect): Promise<void> {
     const { broker } = this.parts
     this.packetBytesMax = Math.min(connect.properties.maximumPacketSize ?? PACKET_BYTES_MAX, PACKET_BYTES_MAX)
-    const terms = termsOf(this.parts, connect)
+    const terms = negotiateOptions(this.parts, connect)
     const permit = await logIn(this, connect, terms.clientId)
     if (this.isEnding) return
     const device = new Device(this, connect, terms, permit)
     this.#input = new PacketInput(device)
-    if (!(await new Promise((resolve) => broker.queues.whenStored(resolve)))) throw NOT_STORED
+    if (!(await new Promise((resolve) => broker.queues.whenStored(resolve)))) throw NOT_STORED_ERROR
     if (this.isEnding) return
     this.#phase = 'connected'
     this.#packets.bytesMax = terms.packetBytesMax
-    this.#heardMs = broker.host.clock.monoMs()
+    this.#lastReceivedMs = broker.host.clock.monoMs()
     this.#checkKeepAlive()
     this.send(connack(this.level, 'success', connackProperties(connect, terms), device.client.isResumed))
     device.client.resume()
@@ -211,21 +211,21 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
     const seconds = this.device?.keepAliveSeconds ?? 0
     const silentMsMax = seconds * 10 * this.parts.settings.mqttKeepAlivePercent
     const nowMs = host.clock.monoMs()
-    if (this.#mayBeUnread) this.#heardMs = nowMs
-    const leftMs = this.#heardMs + silentMsMax - nowMs
+    if (this.#mayHaveUnreadInput) this.#lastReceivedMs = nowMs
+    const leftMs = this.#lastReceivedMs + silentMsMax - nowMs
     if (silentMsMax === 0) sessions.wheel.cancel(this)
     else if (leftMs > 0) sessions.wheel.set(this, leftMs)
     else
       this.close(new MqttError('keepAliveTimeout', `the client has exceeded its keep-alive of ${seconds} s`))
   }
 
-  /** Whether the broker waits for the store or for memory. A client is not late then. */
-  get #mayBeUnread(): boolean {
+  /** Whether the broker waits for the store or for memory, so that the keep-alive must not count against the client. */
+  get #mayHaveUnreadInput(): boolean {
     if (this.isStalled || this.#input?.isLost || this.inFlightCount > 0) return true
-    return (this.restBytes > 0 || this.room?.isEmpty === false) && !this.waitsForPeer()
+    return (this.partialRequestBytes > 0 || this.room?.isEmpty === false) && !this.waitsForPeer()
   }
 
-  #leave(phase: Phase, cause: 'lost' | 'shutdown'): void {
+  #detachSession(phase: Phase, cause: 'lost' | 'shutdown'): void {
     const input = this.#input
     this.#phase = phase
     this.#input = undefined

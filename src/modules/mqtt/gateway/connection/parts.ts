@@ -2,7 +2,7 @@ import type { Connection, Logger, Random } from '../../../../base/host.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
 import type { AmqpModel } from '../../../amqp/model/amqp-model.ts'
 import type { GatewayContext } from '../../../contract/gateway.ts'
-import type { IgnoredLog } from '../../../contract/ignored.ts'
+import type { IgnoredRequestLog } from '../../../contract/ignored.ts'
 import type { DeviceGate } from '../../model/devices/device-gate.ts'
 import type { MqttModel } from '../../model/mqtt-model.ts'
 import type { Reply } from '../codec/acks.ts'
@@ -13,7 +13,7 @@ import type { PublishWriter, Recipient } from '../codec/publish-writer.ts'
 import type { MqttCounters } from '../counters.ts'
 import type { MqttSettings } from '../settings.ts'
 
-/** What the connections of a gateway share. They handle one packet at a time, so that includes the codec. */
+/** What all connections of an MQTT gateway share. That includes the codec, as they handle one packet at a time. */
 export interface MqttParts extends Pick<GatewayContext, 'broker' | 'budget' | 'turn'> {
   readonly amqp: AmqpModel
   readonly mqtt: MqttModel
@@ -21,26 +21,26 @@ export interface MqttParts extends Pick<GatewayContext, 'broker' | 'budget' | 't
   readonly settings: MqttSettings
   readonly counters: MqttCounters
   readonly log: Logger
-  readonly ignored: IgnoredLog
+  readonly ignored: IgnoredRequestLog
   readonly random: Random
   readonly reader: FieldReader
   readonly scan: PublishScan
   readonly writer: PublishWriter
-  /** Called when the sessions are loaded, or at the next tick. */
+  /** Callbacks that wake clients which connected before the sessions were loaded. Also called at each tick. */
   readonly earlyClients: (() => void)[]
-  /** See `WindowOwner`. */
+  /** The size of the largest recently delivered body, for `SendWindow`. It decays at each tick. */
   largestBytes: number
 }
 
-/** A connection, as its parts see it. */
+/** The view of an MQTT connection that its helper objects use. */
 export interface MqttPeer extends PeerConnection, Recipient {
   readonly parts: MqttParts
   readonly socket: Connection
-  /** Whether it handles no more packets. */
+  /** Whether the connection is closing, and handles no more packets. */
   readonly isEnding: boolean
   send(reply: Reply): void
-  /** Makes it handle the packets that have waited. */
+  /** Resumes handling the packets that have waited. */
   proceed(): void
-  /** Closes it after the outstanding acknowledgements. @param error none if the client has asked for it */
+  /** Closes the connection after the outstanding acknowledgements. @param error omitted if the client asked for it */
   close(error?: MqttError): void
 }

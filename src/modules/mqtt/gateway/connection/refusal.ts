@@ -1,12 +1,12 @@
 import { type ErrorKind, MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
-import { disconnect } from '../codec/acks.ts'
+import { encodeDisconnect } from '../codec/acks.ts'
 import { connack } from '../codec/connect.ts'
 import { isAllowedText } from '../codec/fields.ts'
 import { MqttError, type Reason } from '../codec/mqtt-error.ts'
 import type { Recipient } from '../codec/publish-writer.ts'
 
-/** MQTT has few codes, and none for the other kinds. */
+/** The MQTT reason for each error kind. MQTT has no fitting code for the other kinds. */
 const REASON_BY_KIND: Readonly<Partial<Record<ErrorKind, Reason>>> = {
   noPermission: 'notAuthorized',
   busy: 'serverBusy',
@@ -19,19 +19,25 @@ const REASON_BY_KIND: Readonly<Partial<Record<ErrorKind, Reason>>> = {
   closed: 'serverUnavailable',
 }
 
-/** Replacements for the codes that these packets must not have. */
-const IN_DISCONNECT: Readonly<Partial<Record<Reason, Reason>>> = { serverUnavailable: 'serverBusy' }
-const IN_CONNACK: Readonly<Partial<Record<Reason, Reason>>> = {
+/** Substitutes for the reason codes that DISCONNECT or CONNACK must not carry. */
+const DISCONNECT_SUBSTITUTES: Readonly<Partial<Record<Reason, Reason>>> = { serverUnavailable: 'serverBusy' }
+const CONNACK_SUBSTITUTES: Readonly<Partial<Record<Reason, Reason>>> = {
   serverShuttingDown: 'serverUnavailable',
   sessionTakenOver: 'serverUnavailable',
   administrativeAction: 'serverUnavailable',
 }
 
-export const SHUTDOWN: MqttError = new MqttError('serverShuttingDown', 'the broker stops or changes its role')
+export const SHUTDOWN_ERROR: MqttError = new MqttError(
+  'serverShuttingDown',
+  'the broker stops or changes its role',
+)
 
-export const NOT_STORED: MqttError = new MqttError('serverUnavailable', 'the broker could not store a change')
+export const NOT_STORED_ERROR: MqttError = new MqttError(
+  'serverUnavailable',
+  'the broker could not store a change',
+)
 
-/** Returns what the client learns of an error. An unexpected one is logged. */
+/** Converts an error to the `MqttError` that the client gets. An unexpected error is logged. */
 export function refusalOf(error: unknown, log: Logger): MqttError {
   if (error instanceof MqttError) return error
   if (error instanceof MqError)
@@ -40,7 +46,7 @@ export function refusalOf(error: unknown, log: Logger): MqttError {
   return new MqttError('unspecifiedError', 'see the log of the broker')
 }
 
-/** Whether the client has done nothing wrong, so that its will waits for its return. */
+/** Whether the broker, not the client, caused the disconnect. The will then waits for the client to return. */
 export function isOutage({ reason }: MqttError): boolean {
   return reason === 'serverShuttingDown' || reason === 'serverUnavailable'
 }
@@ -51,8 +57,8 @@ export function lastPacket(
   error: MqttError,
   isConnected: boolean,
 ): Buffer | undefined {
-  const encode = isConnected ? disconnect : connack
-  const reason = (isConnected ? IN_DISCONNECT : IN_CONNACK)[error.reason] ?? error.reason
+  const encode = isConnected ? encodeDisconnect : connack
+  const reason = (isConnected ? DISCONNECT_SUBSTITUTES : CONNACK_SUBSTITUTES)[error.reason] ?? error.reason
   const explained = isAllowedText(error.message) && encode(level, reason, { reasonString: error.message })
   return explained && explained.length <= packetBytesMax ? explained : encode(level, reason, {})
 }

@@ -1,25 +1,25 @@
 import { syncNeedOf } from '../../../amqp/model/types/outcome.ts'
 import type { Reply } from '../codec/acks.ts'
 import type { MqttPeer } from './parts.ts'
-import { NOT_STORED } from './refusal.ts'
+import { NOT_STORED_ERROR } from './refusal.ts'
 
-/** The replies of one turn. */
-interface Batch {
+/** The replies of one turn, which wait for the store together. */
+interface ReplyBatch {
   readonly replies: Reply[]
-  /** The bits of all its messages: see `syncNeedOf`. */
+  /** The bitwise OR of the publish outcome flags of all its messages, for `syncNeedOf`. */
   outcome: number
-  /** Undefined while it waits. */
+  /** Whether the store has succeeded. Undefined while the batch still waits. */
   isStored: boolean | undefined
-  next: Batch | undefined
+  next: ReplyBatch | undefined
 }
 
-/** Sends the replies of a connection in order, each when its change is stored. */
+/** Sends a connection's replies in order, each after the change that it confirms is stored. */
 export class Replies {
   readonly #peer: MqttPeer
-  #first: Batch | undefined
-  #last: Batch | undefined
-  /** The last batch, until it waits for the store. */
-  #open: Batch | undefined
+  #first: ReplyBatch | undefined
+  #last: ReplyBatch | undefined
+  /** The batch that still accepts replies, until `seal`. */
+  #openBatch: ReplyBatch | undefined
   #hasFailed = false
 
   constructor(peer: MqttPeer) {
@@ -27,34 +27,34 @@ export class Replies {
   }
 
   add(reply: Reply, outcome = 0): void {
-    const batch = this.#open ?? this.#begin()
+    const batch = this.#openBatch ?? this.#beginBatch()
     batch.replies.push(reply)
     batch.outcome |= outcome
-    this.#peer.began()
+    this.#peer.onWaitStart()
   }
 
-  /** Ends the present batch before the turn does, so that it waits for no later change. */
+  /** Closes the current batch before the turn ends, so that it does not wait for later changes. */
   seal(): void {
-    const batch = this.#open
+    const batch = this.#openBatch
     if (!batch) return
-    this.#open = undefined
+    this.#openBatch = undefined
     this.#peer.parts.broker.queues.whenStored((isStored) => {
       batch.isStored = isStored
       this.#send()
     }, syncNeedOf(batch.outcome))
   }
 
-  #begin(): Batch {
+  #beginBatch(): ReplyBatch {
     const batch = { replies: [], outcome: 0, isStored: undefined, next: undefined }
     if (this.#last) this.#last.next = batch
     this.#first ??= batch
     this.#last = batch
-    this.#open = batch
+    this.#openBatch = batch
     this.#peer.parts.turn.addWork(() => this.seal())
     return batch
   }
 
-  /** A client repeats what was not acknowledged only after a reconnect. So a failure closes the connection. */
+  /** Sends stored batches. A store failure closes the connection, because clients resend only after a reconnect. */
   #send(): void {
     const peer = this.#peer
     for (let batch = this.#first; batch?.isStored !== undefined; batch = this.#first) {
@@ -62,10 +62,10 @@ export class Replies {
       this.#hasFailed ||= !batch.isStored
       for (const reply of batch.replies) {
         if (!this.#hasFailed) peer.send(reply)
-        peer.ended()
+        peer.onWaitEnd()
       }
     }
     if (!this.#first) this.#last = undefined
-    if (this.#hasFailed) peer.close(NOT_STORED)
+    if (this.#hasFailed) peer.close(NOT_STORED_ERROR)
   }
 }

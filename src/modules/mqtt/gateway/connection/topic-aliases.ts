@@ -1,10 +1,10 @@
-import { MqttError, violation } from '../codec/mqtt-error.ts'
+import { MqttError, protocolViolationError } from '../codec/mqtt-error.ts'
 import type { MqttPeer } from './parts.ts'
 
-/** An estimate for the memory budget. */
+/** The estimated overhead of an alias, for the memory budget. */
 const ENTRY_BYTES = 64
 
-/** The aliases of a connection (MQTT 5.0 §3.3.2.3.4). Each direction has its own numbers. */
+/** A connection's topic aliases (MQTT 5.0 §3.3.2.3.4). Each direction has its own numbers. */
 export class TopicAliases {
   readonly #peer: MqttPeer
   readonly #receivedMax: number
@@ -28,7 +28,7 @@ export class TopicAliases {
     this.#received ??= new Map()
     const known = this.#received.get(alias)
     if (topic === '') {
-      if (known === undefined) throw violation(`the topic alias ${alias} is not defined`)
+      if (known === undefined) throw protocolViolationError(`the topic alias ${alias} is not defined`)
       return known
     }
     this.#peer.countMemory(topic.length - (known?.length ?? -ENTRY_BYTES))
@@ -36,17 +36,17 @@ export class TopicAliases {
     return topic
   }
 
-  /** The alias that the broker defines next, or 0. The first topics keep theirs. */
+  /** The alias that the broker assigns next, or 0 if all are used. Aliases are never reassigned. */
   get next(): number {
     const count = this.#sent?.size ?? 0
     return count < this.#sentMax ? count + 1 : 0
   }
 
-  sentFor(topic: string): number | undefined {
+  sentAliasOf(topic: string): number | undefined {
     return this.#sent?.get(topic)
   }
 
-  /** Called when a topic was sent with `next`. */
+  /** Records that a topic name was sent with the alias from `next`. */
   define(topic: string): void {
     this.#sent ??= new Map()
     this.#sent.set(topic, this.next)

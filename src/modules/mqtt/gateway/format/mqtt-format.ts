@@ -3,19 +3,19 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import type { MessageProperties } from '../../../amqp/model/types/message-format.ts'
 import { isValidName, SESSION_FORMAT } from '../../model/types/names.ts'
 import { FieldReader, isAllowedText, UINT16_MAX } from '../codec/fields.ts'
-import { headWith, readProperties } from '../codec/properties.ts'
+import { encodeProperties, readProperties } from '../codec/properties.ts'
 
-const BASE64 = 'base64:'
+const BASE64_PREFIX = 'base64:'
 
-/** Stands for bytes of a header that are not UTF-8. */
-const REPLACED = '\ufffd'
+/** The Unicode replacement character, which shows that a header's bytes were not valid UTF-8. */
+const REPLACEMENT_CHARACTER = '\ufffd'
 
-/** The properties of MQTT 5, for the parts of the broker that know no protocol. */
+/** Reads and writes MQTT 5 properties for the protocol-independent parts of the broker. */
 export class MqttFormat {
   readonly id = SESSION_FORMAT
   readonly #reader = new FieldReader()
 
-  /** Of user properties with the same name, the last one counts. */
+  /** Decodes a message's properties. If user properties have the same name, the last one wins. */
   propertiesOf({ head, headAt, headEnd }: QueueMessage): MessageProperties {
     if (headAt === headEnd) return {}
     const reader = this.#reader.set(head, headAt, headEnd)
@@ -26,25 +26,25 @@ export class MqttFormat {
     )
     return {
       ...(contentType !== undefined && { contentType }),
-      ...(correlationData && { correlationId: idOf(correlationData) }),
+      ...(correlationData && { correlationId: correlationIdOf(correlationData) }),
       ...(responseTopic !== undefined && { replyTo: responseTopic }),
       ...(user && { headers: Object.fromEntries(user) }),
     }
   }
 
-  /** Leaves out what MQTT cannot carry. Headers that are not strings become JSON. */
+  /** Encodes a message's properties, without those that MQTT cannot carry. Non-string headers become JSON. */
   setProperties(message: QueueMessage, properties: MessageProperties): void {
     const { contentType = '', correlationId = '', headers = {}, replyTo = '' } = properties
-    const correlationData = dataOf(correlationId)
+    const correlationData = correlationDataOf(correlationId)
     const user = Object.entries(headers)
       .map(([name, value]): [string, string] => [
         name,
         typeof value === 'string' ? value : JSON.stringify(value),
       ])
-      .filter((pair) => pair.every(isAllowedText) && !pair[1].includes(REPLACED))
+      .filter((pair) => pair.every(isAllowedText) && !pair[1].includes(REPLACEMENT_CHARACTER))
     message.format = SESSION_FORMAT
     message.setHead(
-      headWith({
+      encodeProperties({
         ...(contentType && isAllowedText(contentType) && { contentType }),
         ...(isValidName(replyTo) && isAllowedText(replyTo) && { responseTopic: replyTo }),
         ...(correlationId && correlationData.length <= UINT16_MAX && { correlationData }),
@@ -54,12 +54,12 @@ export class MqttFormat {
   }
 }
 
-/** A correlation id is text. `dataOf` restores the bytes from that of a response. */
-function idOf(data: Buffer): string {
-  return isUtf8(data) ? data.toString() : BASE64 + data.toString('base64')
+/** Converts Correlation Data to a text id. `correlationDataOf` restores the bytes from a response's id. */
+function correlationIdOf(data: Buffer): string {
+  return isUtf8(data) ? data.toString() : BASE64_PREFIX + data.toString('base64')
 }
 
-function dataOf(id: string): Buffer {
-  const decoded = id.startsWith(BASE64) && Buffer.from(id.slice(BASE64.length), 'base64')
-  return decoded && idOf(decoded) === id ? decoded : Buffer.from(id)
+function correlationDataOf(id: string): Buffer {
+  const decoded = id.startsWith(BASE64_PREFIX) && Buffer.from(id.slice(BASE64_PREFIX.length), 'base64')
+  return decoded && correlationIdOf(decoded) === id ? decoded : Buffer.from(id)
 }

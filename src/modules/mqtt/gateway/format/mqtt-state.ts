@@ -2,11 +2,11 @@ import type { FeatureFactory } from '../../../../broker/broker.ts'
 import { amqpModel } from '../../../amqp/model/amqp-model.ts'
 import { MqttFormat } from './mqtt-format.ts'
 
-/** Messages reach sessions and are shown also while the port is off, so each broker knows their format. */
+/** Registers MQTT's message format at every broker: sessions get and show messages even while the port is off. */
 export const mqttState: FeatureFactory = {
   name: 'mqtt',
   create(broker) {
-    broker.feature(amqpModel).hosts.formats.add(new MqttFormat())
+    broker.feature(amqpModel).vhosts.formats.add(new MqttFormat())
     return {}
   },
 }

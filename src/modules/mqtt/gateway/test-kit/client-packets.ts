@@ -1,5 +1,5 @@
 import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
-import { prefixed, uint16 } from '../codec/fields.ts'
+import { lengthPrefixed, uint16 } from '../codec/fields.ts'
 import { CONNECT, DUP, headerOf, PUBLISH, packet, RETAIN } from '../codec/packets.ts'
 import { type Properties, propertiesField } from '../codec/properties.ts'
 
@@ -39,15 +39,19 @@ export function connectPacket(options: TestConnect): Buffer {
   const willFlags = will ? 4 | ((will.qos ?? 0) << 3) | (will.isRetained ? 32 : 0) : 0
   return packet(
     headerOf(CONNECT),
-    prefixed(level === 3 ? 'MQIsdp' : 'MQTT'),
+    lengthPrefixed(level === 3 ? 'MQIsdp' : 'MQTT'),
     Buffer.of(level | (isBridge ? 0x80 : 0), (isCleanStart ? 2 : 0) | willFlags | (login ? 0xc0 : 0)),
     uint16(keepAliveSeconds),
     propertiesField(level, options.properties),
-    prefixed(clientId),
+    lengthPrefixed(clientId),
     ...(will
-      ? [propertiesField(level, will.properties), prefixed(will.topic), prefixed(will.payload ?? '')]
+      ? [
+          propertiesField(level, will.properties),
+          lengthPrefixed(will.topic),
+          lengthPrefixed(will.payload ?? ''),
+        ]
       : []),
-    ...(login ?? []).map(prefixed),
+    ...(login ?? []).map(lengthPrefixed),
   )
 }
 
@@ -55,7 +59,7 @@ export function publishPacket(level: number, message: TestMessage): Buffer {
   const { isDuplicate, isRetained, packetId = 1, payload = '', properties, qos = 0, topic } = message
   return packet(
     (PUBLISH << 4) | (isDuplicate ? DUP : 0) | (qos << 1) | (isRetained ? RETAIN : 0),
-    prefixed(topic),
+    lengthPrefixed(topic),
     qos > 0 ? uint16(packetId) : NO_BYTES,
     propertiesField(level, properties),
     Buffer.from(payload),

@@ -1,9 +1,9 @@
 import { NEW_BUFFERS } from '../../../../base/buffers.ts'
 import type { Connection } from '../../../../base/host.ts'
 import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
-import { readCode, readEnd } from '../codec/acks.ts'
-import { FieldReader, prefixed, uint16 } from '../codec/fields.ts'
-import { DUP, headerOf, type Level, PacketSplitter, packet, RETAIN } from '../codec/packets.ts'
+import { readCode, readTrailingProperties } from '../codec/acks.ts'
+import { FieldReader, lengthPrefixed, uint16 } from '../codec/fields.ts'
+import { DUP, headerOf, PacketSplitter, type ProtocolLevel, packet, RETAIN } from '../codec/packets.ts'
 import { type Properties, propertiesField, propertiesIn } from '../codec/properties.ts'
 import { connectPacket, publishPacket, type TestConnect, type TestMessage } from './client-packets.ts'
 
@@ -27,7 +27,7 @@ export class TestPacket {
   readonly payload: Buffer = NO_BYTES
   readonly codes: readonly number[] = []
 
-  constructor(header: number, reader: FieldReader, level: Level) {
+  constructor(header: number, reader: FieldReader, level: ProtocolLevel) {
     const type = TYPES[header >> 4] ?? 'reserved'
     const place = type === 'connack' || type === 'publish' || type === 'disconnect' ? type : 'ack'
     this.type = type
@@ -43,7 +43,7 @@ export class TestPacket {
       if (type !== 'publish') this.codes = [...this.payload]
     } else {
       this.codes = [readCode(reader, 5)]
-      this.properties = readEnd(reader, level, place)
+      this.properties = readTrailingProperties(reader, level, place)
     }
   }
 
@@ -59,7 +59,7 @@ export class TestPacket {
 export class TestMqttClient {
   readonly connection: Connection
   readonly packets: TestPacket[] = []
-  level: Level = 5
+  level: ProtocolLevel = 5
   isClosed = false
   onPacket = (packet: TestPacket): void => void this.packets.push(packet)
   onClosed = (): void => undefined
@@ -96,13 +96,13 @@ export class TestMqttClient {
       'subscribe',
       uint16(1),
       propertiesField(this.level, properties),
-      prefixed(filter),
+      lengthPrefixed(filter),
       Buffer.of(options),
     )
   }
 
   unsubscribe(filter: string): void {
-    this.send('unsubscribe', uint16(1), propertiesField(this.level), prefixed(filter))
+    this.send('unsubscribe', uint16(1), propertiesField(this.level), lengthPrefixed(filter))
   }
 
   ack(type: 'puback' | 'pubrec' | 'pubrel' | 'pubcomp', packetId: number): void {

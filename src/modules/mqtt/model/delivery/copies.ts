@@ -1,15 +1,15 @@
-import { empty } from '../../../../base/empty.ts'
+import { clearList } from '../../../../base/empty.ts'
 import type { Session } from '../state/session.ts'
-import { identifierOf, merged } from '../types/options.ts'
+import { identifierOf, mergeDeliveryFlags } from '../types/options.ts'
 
-/** For one session. A client could otherwise multiply each message by the number of its subscriptions. */
+/** The most copies of a message for one session. Otherwise its subscriptions could multiply each message. */
 const COPIES_MAX = 16
 
-/** The copies of one message, as columns. */
-export class Copies {
+/** The planned copies of one message, as parallel arrays. */
+export class MessageCopies {
   readonly sessions: Session[] = []
   readonly notes: number[] = []
-  /** The number of earlier copies for the same session. */
+  /** For each copy, the number of earlier copies for the same session. */
   readonly ranks: number[] = []
 
   add(session: Session, note: number): void {
@@ -22,18 +22,18 @@ export class Copies {
     return this.#has(session) && this.ranks[session.slot] === COPIES_MAX - 1
   }
 
-  /** Uses the last copy of the session if that has the same subscription identifier, if `isAlways`, or if `isFull`. */
+  /** Adds a copy, or merges it into the session's last one: for the same identifier, if `isAlways`, or if `isFull`. */
   merge(session: Session, note: number, isAlways: boolean): void {
     const last = this.#has(session) ? this.notes[session.slot] : undefined
     if (last !== undefined && (isAlways || this.isFull(session) || identifierOf(last) === identifierOf(note)))
-      this.notes[session.slot] = merged(last, note)
+      this.notes[session.slot] = mergeDeliveryFlags(last, note)
     else this.add(session, note)
   }
 
   clear(): void {
-    empty(this.sessions)
-    empty(this.notes)
-    empty(this.ranks)
+    clearList(this.sessions)
+    clearList(this.notes)
+    clearList(this.ranks)
   }
 
   #has(session: Session): boolean {

@@ -8,20 +8,20 @@ import type {
   Receiver,
 } from '../../../../broker/queues/model/receiver.ts'
 import type { Share, Subscription } from '../state/session.ts'
-import { granted, qosOf } from '../types/options.ts'
+import { applySubscriptionOptions, qosOf } from '../types/options.ts'
 import { type DeliveryParts, RETRY_MS } from './delivery-parts.ts'
 
-/** Divides the messages of a shared subscription among its connected members. */
-export class Dealer implements Receiver, Timed {
+/** Distributes a shared subscription's messages among its connected members, round-robin. */
+export class SharedSubscription implements Receiver, Timed {
   readonly priority = 0
   dueTick = 0
   readonly connected = new Set<Subscription>()
   readonly #parts: DeliveryParts
   readonly #share: Share
-  /** The members that may have room. The one that has waited longest is the first. */
-  readonly #line = new Set<Subscription>()
+  /** The members that may have room for a message. The one that has waited longest is first. */
+  readonly #readyMembers = new Set<Subscription>()
   #consumption: Consumption | undefined
-  /** Whether only members without room may read the next message. */
+  /** Whether delivery is blocked, because all members that may read the next message have no room. */
   #isStalled = false
 
   constructor(parts: DeliveryParts, share: Share) {
@@ -32,41 +32,41 @@ export class Dealer implements Receiver, Timed {
   }
 
   get credit(): number {
-    const member = this.dueTick === 0 && !this.#isStalled ? this.#next() : undefined
+    const member = this.dueTick === 0 && !this.#isStalled ? this.#nextMember() : undefined
     return member?.owner.outlet?.credit ?? 0
   }
 
   join(member: Subscription): void {
     if (this.connected.has(member)) return
     this.connected.add(member)
-    this.#lineUp(member)
+    this.#markReady(member)
   }
 
   leave(member: Subscription): void {
     this.connected.delete(member)
-    this.#line.delete(member)
+    this.#readyMembers.delete(member)
     if (this.connected.size === 0) this.#consumption?.cancel()
-    else this.due()
+    else this.onDeadline()
   }
 
   consume(queue: Queue): void {
     this.#consumption ??= this.#parts.engine.subscribe(queue, this)
   }
 
-  /** Chooses the member for a new message, unless that must go through the queue. */
+  /** Chooses the member that gets a new message directly. Undefined if it must go through the shared queue. */
   choose(message: QueueMessage, note: number): Subscription | undefined {
-    const member = this.#parts.backlogs.readyCount(this.#share) === 0 ? this.#next(message) : undefined
-    if (!member || borrows(member, note)) return undefined
+    const member = this.#parts.backlogs.readyCount(this.#share) === 0 ? this.#nextMember(message) : undefined
+    if (!member || staysInSharedQueue(member, note)) return undefined
     this.#rotate(member)
     return member
   }
 
   deliver(message: QueueMessage, delivery: Delivery): void {
     const { backlogs, engine, wheel } = this.#parts
-    const next = this.#next(message)
+    const next = this.#nextMember(message)
     if (next) this.#rotate(next)
-    if (next && borrows(next, message.note)) {
-      next.owner.outlet?.send(message, granted(message.note, next.grant), delivery)
+    if (next && staysInSharedQueue(next, message.note)) {
+      next.owner.outlet?.send(message, applySubscriptionOptions(message.note, next.grant), delivery)
       return
     }
     if (!next && [...this.connected].some((each) => mayReceive(each, message))) {
@@ -77,8 +77,10 @@ export class Dealer implements Receiver, Timed {
     const member = next ?? this.#offlineReader(message)
     try {
       if (member)
-        engine.moving(() => backlogs.assign(member.owner, message, granted(message.note, member.grant)))
-      else backlogs.drop(this.#share, 'denied')
+        engine.asMove(() =>
+          backlogs.assign(member.owner, message, applySubscriptionOptions(message.note, member.grant)),
+        )
+      else backlogs.countDrop(this.#share, 'denied')
       delivery.ack()
     } catch (error) {
       if (!(error instanceof MqError)) throw error
@@ -91,49 +93,49 @@ export class Dealer implements Receiver, Timed {
     this.#consumption = undefined
   }
 
-  due(): void {
+  onDeadline(): void {
     this.#isStalled = false
     this.#consumption?.resume()
   }
 
-  #next(message?: QueueMessage): Subscription | undefined {
+  #nextMember(message?: QueueMessage): Subscription | undefined {
     const { backlogs } = this.#parts
-    for (const member of this.#line) {
+    for (const member of this.#readyMembers) {
       const { owner } = member
       const hasRoom = (owner.outlet?.credit ?? 0) > backlogs.readyCount(owner) && !backlogs.refusal(owner, 1)
-      if (!hasRoom) this.#park(member)
+      if (!hasRoom) this.#waitForRoom(member)
       else if (!message || mayReceive(member, message)) return member
     }
     return undefined
   }
 
-  /** Any client can join, and must not take the messages that it may not read from those that may. */
+  /** Finds an offline member that may read a message. Any client can join, and must not cause others to lose it. */
   #offlineReader(message: QueueMessage): Subscription | undefined {
     for (const member of this.#share.members)
       if (member.owner.permit(this.#parts.setup.permitOf).mayReceive(message.key, message)) return member
     return undefined
   }
 
-  #lineUp(member: Subscription): void {
-    this.#line.add(member)
-    this.due()
+  #markReady(member: Subscription): void {
+    this.#readyMembers.add(member)
+    this.onDeadline()
   }
 
-  #park(member: Subscription): void {
-    this.#line.delete(member)
-    member.owner.outlet?.whenFreed(() => {
-      if (this.connected.has(member)) this.#lineUp(member)
+  #waitForRoom(member: Subscription): void {
+    this.#readyMembers.delete(member)
+    member.owner.outlet?.whenCapacityFreed(() => {
+      if (this.connected.has(member)) this.#markReady(member)
     })
   }
 
   #rotate(member: Subscription): void {
-    if (this.#line.size > 1 && this.#line.delete(member)) this.#line.add(member)
+    if (this.#readyMembers.size > 1 && this.#readyMembers.delete(member)) this.#readyMembers.add(member)
   }
 }
 
 /** Whether the message stays in the shared queue until its ack, so that it outlasts a clean session (MQTT 5.0 §4.8.2). */
-function borrows({ grant, owner }: Subscription, note: number): boolean {
-  return !owner.isStored && qosOf(granted(note, grant)) === 1
+function staysInSharedQueue({ grant, owner }: Subscription, note: number): boolean {
+  return !owner.isStored && qosOf(applySubscriptionOptions(note, grant)) === 1
 }
 
 function mayReceive({ owner }: Subscription, message: QueueMessage): boolean {

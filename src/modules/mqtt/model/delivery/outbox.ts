@@ -2,7 +2,7 @@ import { DELIVERY_BYTES } from '../../../../base/heap-budget.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery, Receiver, Subscription } from '../../../../broker/queues/model/receiver.ts'
-import type { Outlet, Session } from '../state/session.ts'
+import type { ClientChannel, Session } from '../state/session.ts'
 import type { ConnectRequest, SessionLink } from '../types/client.ts'
 import { matches } from '../types/names.ts'
 import { identifierOf, MERGED, qosOf } from '../types/options.ts'
@@ -11,10 +11,10 @@ import type { DropReason } from '../types/reports.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { PacketWindow } from './packet-window.ts'
 
-/** Sends the messages of a session to its client, at the client's pace. */
-export abstract class Outbox<Parts extends DeliveryParts>
+/** Sends a session's messages to its connected client, with flow control. */
+export abstract class SessionSender<Parts extends DeliveryParts>
   extends PacketWindow<Parts>
-  implements Outlet, Receiver
+  implements ClientChannel, Receiver
 {
   readonly priority = 0
   readonly permit: SessionPermit
@@ -22,8 +22,8 @@ export abstract class Outbox<Parts extends DeliveryParts>
   readonly #qos2Max: number
   #phase: 'new' | 'flowing' | 'ended' = 'new'
   #subscription: Subscription | undefined
-  /** A message whose packet id is in use. All later ones wait behind it. */
-  #held: { readonly message: QueueMessage; readonly delivery: Delivery | undefined } | undefined
+  /** A message that waits because its packet id is still in use. All later messages wait behind it. */
+  #blockedMessage: { readonly message: QueueMessage; readonly delivery: Delivery | undefined } | undefined
   #waiters: (() => void)[] | undefined
 
   constructor(parts: Parts, session: Session, link: SessionLink, request: ConnectRequest) {
@@ -42,7 +42,7 @@ export abstract class Outbox<Parts extends DeliveryParts>
     const { inFlight } = this
     if (inFlight > 0 && !this.parts.memory.hasRoom('deliveries', inFlight * DELIVERY_BYTES)) return 0
     const free = this.#inFlightMax - inFlight
-    // the credit also sizes the reads of the queue, which stay large without QoS 2
+    // Apply the QoS 2 limit only while QoS 2 is in flight, because the credit also sizes the queue's reads.
     return Math.max(this.qos2InFlight === 0 ? free : Math.min(free, this.#qos2Max - this.qos2InFlight), 0)
   }
 
@@ -57,7 +57,7 @@ export abstract class Outbox<Parts extends DeliveryParts>
     this.proceed()
   }
 
-  takesNow(note: number, planned: number): boolean {
+  canSendNow(note: number, planned: number): boolean {
     const isPossible = qosOf(note) === 0 ? this.#maySend : !this.session.isStored && this.credit > planned
     return isPossible && this.parts.backlogs.readyCount(this.session) === 0
   }
@@ -68,7 +68,7 @@ export abstract class Outbox<Parts extends DeliveryParts>
 
   deliver(message: QueueMessage, delivery: Delivery): void {
     this.send(message, message.note, delivery)
-    this.freed()
+    this.notifyCapacityFreed()
   }
 
   cancelled(): void {
@@ -79,26 +79,26 @@ export abstract class Outbox<Parts extends DeliveryParts>
     const qos = qosOf(note)
     const packetId = qos === 0 ? 0 : this.idFor(message.id)
     if (packetId < 0) {
-      this.#held = { message: message.copy(), delivery }
+      this.#blockedMessage = { message: message.copy(), delivery }
       return
     }
     const isDuplicate = this.session.isStored && delivery?.isRedelivered === true
     const failure = this.#write(message, note, packetId, isDuplicate)
-    if (failure) this.parts.backlogs.drop(this.session, failure)
-    if (qos > 0 && !failure) this.occupy(packetId, qos, delivery)
+    if (failure) this.parts.backlogs.countDrop(this.session, failure)
+    if (qos > 0 && !failure) this.markInFlight(packetId, qos, delivery)
     else if (qos === 2 && isDuplicate) {
-      // the client may have the id from an earlier connection, and needs its PUBREL
-      this.occupy(packetId, qos, delivery)
+      // The client may have the packet id from an earlier connection, and needs its PUBREL.
+      this.markInFlight(packetId, qos, delivery)
       this.received(packetId)
     } else delivery?.ack()
   }
 
-  whenFreed(callback: () => void): void {
+  whenCapacityFreed(callback: () => void): void {
     this.#waiters ??= []
     this.#waiters.push(callback)
   }
 
-  freed(): void {
+  notifyCapacityFreed(): void {
     const waiters = this.#waiters
     if (!waiters) return
     this.#waiters = undefined
@@ -106,30 +106,30 @@ export abstract class Outbox<Parts extends DeliveryParts>
   }
 
   protected proceed(): void {
-    const held = this.#held
+    const held = this.#blockedMessage
     if (held && this.permit.isValid && this.idFor(held.message.id) > 0) {
-      this.#held = undefined
+      this.#blockedMessage = undefined
       this.send(held.message, held.message.note, held.delivery)
     }
     this.#subscription?.resume()
-    this.freed()
+    this.notifyCapacityFreed()
   }
 
-  /** @returns false if it had ended before */
+  /** Stops sending, and returns unacknowledged messages to their queues. @returns false if already stopped */
   protected stop(): boolean {
     if (this.#phase === 'ended') return false
     this.#phase = 'ended'
     this.session.outlet = undefined
     this.#subscription?.cancel()
-    this.#held?.delivery?.release(false)
-    this.#held = undefined
+    this.#blockedMessage?.delivery?.release(false)
+    this.#blockedMessage = undefined
     this.releaseAll()
-    this.freed()
+    this.notifyCapacityFreed()
     return true
   }
 
   get #maySend(): boolean {
-    return this.#phase === 'flowing' && !this.#held && this.link.isWritable && this.permit.isValid
+    return this.#phase === 'flowing' && !this.#blockedMessage && this.link.isWritable && this.permit.isValid
   }
 
   #write(
@@ -139,7 +139,7 @@ export abstract class Outbox<Parts extends DeliveryParts>
     isDuplicate: boolean,
   ): DropReason | undefined {
     const { totals } = this.parts
-    // QoS 0 is at most once
+    // QoS 0 is at most once, so never resend it.
     if (isDuplicate && packetId === 0) return 'offline'
     if (!this.permit.mayReceive(message.key, message)) return 'denied'
     const identifiers = (note & MERGED) === 0 ? undefined : identifiersOf(this.session, message.key)

@@ -1,20 +1,20 @@
 import type { AccessControl } from '../../../../access/access-control.ts'
 import type { Principal } from '../../../../auth/authority.ts'
-import type { HostAccounts } from '../../../../auth/host-accounts.ts'
+import type { VhostAccounts } from '../../../../auth/host-accounts.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { mqttModel } from '../mqtt-model.ts'
-import { type DeviceRule, NO_RULES, PATTERNS, rulesIn, sectionOf } from './device-rules.ts'
+import { type DeviceRule, NO_RULES, PATTERNS_SECTION, rulesIn, sectionOf } from './device-rules.ts'
 import type { DeviceSettings } from './device-settings.ts'
 import type { DeviceTables } from './device-tables.ts'
 
 export interface DeviceParts {
   readonly access: AccessControl
-  readonly accounts: HostAccounts
+  readonly accounts: VhostAccounts
   readonly broker: Broker
   readonly settings: DeviceSettings
 }
 
-/** The present users and rules of MQTT clients, which all permits share (docs/mqtt/security.md). */
+/** The current users and ACL rules for MQTT clients, shared by all permits (docs/mqtt/security.md). */
 export class DeviceAccounts {
   readonly parts: DeviceParts
   #patternText: string | undefined
@@ -26,7 +26,7 @@ export class DeviceAccounts {
     this.parts = parts
   }
 
-  /** Changes with the device users and the rules. */
+  /** A counter that grows with each change of the device users or the rules. */
   get revision(): number {
     const { passwords, rules } = this.tables
     return passwords.revision + rules.revision
@@ -35,7 +35,7 @@ export class DeviceAccounts {
   get hasUsers(): boolean {
     const { accounts, settings } = this.parts
     if (settings.mqttPasswordFile !== '' || settings.mqttCertificateUser !== 'none') return true
-    return this.tables.passwords.isInForce || !accounts.isOpen
+    return this.tables.passwords.isInForce || !accounts.hasOnlyGuest
   }
 
   get hasRules(): boolean {
@@ -47,15 +47,15 @@ export class DeviceAccounts {
     return mqttAllowAnonymous === 'auto' ? !this.hasUsers : mqttAllowAnonymous === 'true'
   }
 
-  /** Whether a client is the user that it names, without a proof. */
+  /** Whether a client's user name is accepted without a password or certificate. */
   get trustsNames(): boolean {
     return this.parts.settings.mqttTrustUserNames && !this.hasUsers && this.allowsAnonymous
   }
 
-  /** Whether a rule depends on the name of a user. */
+  /** Whether any rule depends on a user name. */
   get hasRulesForUsers(): boolean {
     for (const section of this.tables.rules.names())
-      if (section !== PATTERNS && section !== sectionOf('')) return true
+      if (section !== PATTERNS_SECTION && section !== sectionOf('')) return true
     return this.patterns.some(({ filter }) => filter.includes('%u'))
   }
 
@@ -64,19 +64,21 @@ export class DeviceAccounts {
   }
 
   get patterns(): readonly DeviceRule[] {
-    const text = this.tables.rules.get(PATTERNS)
+    const text = this.tables.rules.get(PATTERNS_SECTION)
     if (text !== this.#patternText) this.#patterns = rulesIn(text)
     this.#patternText = text
     return this.#patterns
   }
 
-  hashOf(user: string): string | undefined {
+  passwordHashOf(user: string): string | undefined {
     return user === '' ? undefined : this.tables.passwords.get(user)
   }
 
-  /** Returns a user of the other protocols, unless a device user has its name. AMQP's built-in guest is none. */
+  /** Finds a user of the other protocols, unless a device user has that name. AMQP's built-in guest does not count. */
   brokerUser(user: string): Principal | undefined {
     const { accounts } = this.parts
-    return accounts.isOpen || this.hashOf(user) !== undefined ? undefined : accounts.principal(user)
+    return accounts.hasOnlyGuest || this.passwordHashOf(user) !== undefined
+      ? undefined
+      : accounts.principal(user)
   }
 }

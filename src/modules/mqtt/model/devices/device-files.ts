@@ -3,27 +3,27 @@ import { readFile } from '../../../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../../../base/errors.ts'
 import type { Disk, Host, Logger } from '../../../../base/host.ts'
 import { runToEnd, type StepRunner } from '../../../../base/steps.ts'
-import type { WrittenFile } from '../../../../base/written/text.ts'
+import type { UserFile } from '../../../../base/written/text.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { mqttModel } from '../mqtt-model.ts'
 import type { DeviceSettings } from './device-settings.ts'
 import type { DeviceTable } from './device-tables.ts'
 import { DEVICE_FILES, type DeviceFile, type DeviceFileKind, readingDeviceFile } from './mosquitto-files.ts'
 
-const CLEARANCE_POLL_MS = 50
+const CATALOGUE_POLL_MS = 50
 const SETTING_OF = { passwords: 'mqttPasswordFile', rules: 'mqttAclFile' } as const
 const FLAG_OF = { passwords: '--password-file', rules: '--acl-file' } as const
 
-type Occasion = Readonly<Record<'isReload' | 'isReplica', boolean>>
+type ImportTrigger = Readonly<Record<'isReload' | 'isReplica', boolean>>
 
-/** Imports the password and ACL files of the settings whenever a broker of this process begins to lead, and at SIGHUP. */
+/** Imports the configured password and ACL files at each takeover by this process's broker, and at SIGHUP. */
 export class DeviceFiles {
   readonly #disk: Disk
   readonly #settings: DeviceSettings
   readonly #log: Logger
   readonly #kinds: readonly DeviceFileKind[]
-  /** The digests of the files when this process last found them imported, or started. */
-  readonly #known = new Map<DeviceFileKind, string>()
+  /** Each file's digest when this process started, or last found the file imported. */
+  readonly #knownDigests = new Map<DeviceFileKind, string>()
   #reload: (() => void) | undefined
 
   /** @throws MqError badSetting if a file is missing or invalid */
@@ -35,23 +35,23 @@ export class DeviceFiles {
     for (const kind of this.#kinds) {
       const file = fileOf(disk, settings, kind)
       this.#logRemarks(kind, runToEnd(readingDeviceFile(kind, file)))
-      this.#known.set(kind, digestOf(file))
+      this.#knownDigests.set(kind, digestOf(file))
     }
   }
 
-  /** Imports the files that have changed. Before the broker has opened, its start does that. */
+  /** Imports the files that have changed. Does nothing before the broker is open, as its start imports them. */
   reload(): void {
     this.#reload?.()
   }
 
-  /** @param isCleared whether the broker knows that it is in no catalogue, or has caught up with it */
+  /** Imports at each takeover. @param isCleared whether the broker is known to be in no catalogue, or has caught up */
   watch(broker: Broker, isCleared: () => boolean): void {
     if (this.#kinds.length === 0) return
     const isReplica = broker.role.isSlave
     const { catalogue, scope } = broker
     const importAll = async (isReload: boolean): Promise<void> => {
       while (!scope.isClosed && !(isCleared() && (catalogue.changes || !catalogue.isJoined)))
-        await scope.sleep(CLEARANCE_POLL_MS)
+        await scope.sleep(CATALOGUE_POLL_MS)
       await Promise.all(this.#kinds.map((kind) => this.#import(broker, kind, { isReload, isReplica })))
     }
     const serving = (): void => {
@@ -71,7 +71,7 @@ export class DeviceFiles {
     for (const reason of warnings) this.#log.warn({ reason }, `check this line of ${SETTING_OF[kind]}`)
   }
 
-  async #import(broker: Broker, kind: DeviceFileKind, occasion: Occasion): Promise<void> {
+  async #import(broker: Broker, kind: DeviceFileKind, occasion: ImportTrigger): Promise<void> {
     try {
       await broker.feature(mqttModel).devices.run((runner) => this.#importing(broker, runner, kind, occasion))
     } catch (error) {
@@ -81,12 +81,12 @@ export class DeviceFiles {
     }
   }
 
-  /** Reads the file again: a member that has run for long must not bring back the users of its start. */
+  /** Imports one file. It is read again, so that a long-running member does not restore the users from its start. */
   async #importing(
     broker: Broker,
     runner: StepRunner,
     kind: DeviceFileKind,
-    { isReload, isReplica }: Occasion,
+    { isReload, isReplica }: ImportTrigger,
   ): Promise<void> {
     const { host } = broker
     const { devices } = broker.feature(mqttModel)
@@ -94,14 +94,14 @@ export class DeviceFiles {
     const stamp = stampOf(this.#disk, file)
     const [digest = ''] = stamp.split(' ')
     const isLast = devices[kind].fileStamp?.startsWith(digest) === true
-    // an edit and a signal are a command, like `device import`. A signal alone may come from logrotate
-    const isEdit = isReload && digest !== this.#known.get(kind)
-    // a start may have left out some users of the last file
+    // An edit plus SIGHUP counts as a command, like `device import`. SIGHUP alone may come from logrotate.
+    const isEdit = isReload && digest !== this.#knownDigests.get(kind)
+    // Skip a file that is imported already, unless this is a reload and a start has left out some of its users.
     if (
       isLast &&
-      !(isReload && kind === 'passwords' && (await hasDeleted(devices.passwords, runner, file)))
+      !(isReload && kind === 'passwords' && (await listsDeletedUser(devices.passwords, runner, file)))
     ) {
-      this.#known.set(kind, digest)
+      this.#knownDigests.set(kind, digest)
       if (isReload) host.log.info({ file: file.path }, `${SETTING_OF[kind]} is imported already`)
       return
     }
@@ -112,11 +112,11 @@ export class DeviceFiles {
     else if (kind === 'passwords') this.#leaveOutDeleted(devices.passwords, entries)
     const fileStamp = isLast ? undefined : stamp
     const counts = await devices[kind].import(entries, { prunes: true, fileStamp, reach: 'here' })
-    this.#known.set(kind, digest)
+    this.#knownDigests.set(kind, digest)
     host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
   }
 
-  /** @throws MqError badSetting if the operator must act */
+  /** Whether a file may replace the imported one. @throws MqError badSetting if the operator must act */
   #mayReplace(
     broker: Broker,
     kind: DeviceFileKind,
@@ -135,7 +135,7 @@ export class DeviceFiles {
       )
     if ((isReplica || catalogue.isJoined) && Number(modifiedMs) < Number(lastMs))
       throw new MqError('badSetting', `${path} is older than the file that the group has imported. Update it`)
-    // a copy of an old file has a new time. Only the group with the newest file can have undone an edit
+    // A copy of an old file has a new time, so check its digest. Only the last importer can have reverted an edit.
     if (isEdit || !former.includes(digest) || group === catalogue.group) return true
     const advice =
       'is skipped, because another group has replaced this content. That group or ternmq device import can bring it back'
@@ -154,7 +154,7 @@ export class DeviceFiles {
   }
 }
 
-/** @throws MqError invalidParameter if a file has these entries: its next import would undo the edit */
+/** @throws MqError invalidParameter if these entries come from a file, whose next import would undo an edit */
 export function checkEditable(settings: DeviceSettings, kind: DeviceFileKind): void {
   const path = settings[SETTING_OF[kind]]
   if (path === '') return
@@ -165,8 +165,9 @@ export function checkEditable(settings: DeviceSettings, kind: DeviceFileKind): v
 }
 
 /**
- * @returns the stamp of the file in the settings, if they name one
- * @throws MqError invalidParameter if that file has another content; badSetting
+ * Checks an import by command.
+ * @returns the stamp of the configured file, if there is one
+ * @throws MqError invalidParameter if that file's content differs; badSetting
  */
 export function checkImport(
   disk: Disk,
@@ -180,21 +181,21 @@ export function checkImport(
   return undefined
 }
 
-async function hasDeleted(users: DeviceTable, runner: StepRunner, file: WrittenFile): Promise<boolean> {
+async function listsDeletedUser(users: DeviceTable, runner: StepRunner, file: UserFile): Promise<boolean> {
   const { entries } = await runner.run(readingDeviceFile('passwords', file))
   return [...entries.keys()].some((name) => users.wasDeleted(name))
 }
 
-/** The digest of a file, and the time of its last change. */
-function stampOf(disk: Disk, file: WrittenFile): string {
+/** Returns a file's stamp: its digest and its modification time. */
+function stampOf(disk: Disk, file: UserFile): string {
   return `${digestOf(file)} ${Math.floor(disk.statSync(file.path)?.modifiedMs ?? 0)}`
 }
 
-function digestOf({ content }: WrittenFile): string {
+function digestOf({ content }: UserFile): string {
   return createHash('sha256').update(content).digest('hex')
 }
 
-function fileOf(disk: Disk, settings: DeviceSettings, kind: DeviceFileKind): WrittenFile {
+function fileOf(disk: Disk, settings: DeviceSettings, kind: DeviceFileKind): UserFile {
   const path = settings[SETTING_OF[kind]]
   const title = `${SETTING_OF[kind]} ${path}`
   try {

@@ -8,7 +8,7 @@ import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { messageWith } from '../../../../broker/test-kit/test-queues.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { mqttModel } from '../mqtt-model.ts'
-import { type DeviceClaim, DeviceGate } from './device-gate.ts'
+import { type DeviceCredentials, DeviceGate } from './device-gate.ts'
 import { deviceHashOf } from './device-hash.ts'
 import type { DevicePermit } from './device-permit.ts'
 import { deviceSettingsIn } from './device-settings.ts'
@@ -30,7 +30,7 @@ function setUp(texts: Record<string, string> = {}, users?: ReturnType<typeof tes
     devices,
     add: (user: string, password = user) =>
       devices.passwords.change(user, () => deviceHashOf(password, host.random)),
-    logIn: (user: string, more: Partial<DeviceClaim> = {}) =>
+    logIn: (user: string, more: Partial<DeviceCredentials> = {}) =>
       gate.logIn(
         { address: '', ip: '127.0.0.1' },
         { clientId: 'c', user, password: Buffer.from(user), ...more },

@@ -1,13 +1,13 @@
 import type { CallerSource } from '../../../../access/caller.ts'
-import { HostLogin } from '../../../../access/host-login.ts'
+import { VhostLogin } from '../../../../access/host-login.ts'
 import { WRONG_CREDENTIALS } from '../../../../access/passwords.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { DeviceAccounts, type DeviceParts } from './device-accounts.ts'
-import { DeviceHashes } from './device-hash.ts'
+import { DevicePasswordChecker } from './device-hash.ts'
 import { DevicePermit } from './device-permit.ts'
 
-/** What a client presents when it connects. */
-export interface DeviceClaim {
+/** The credentials that an MQTT client presents when it connects. */
+export interface DeviceCredentials {
   readonly clientId: string
   readonly user?: string | undefined
   readonly password?: Buffer | undefined
@@ -17,14 +17,14 @@ export interface DeviceClaim {
 
 const OFFLINE: CallerSource = { address: '', ip: '' }
 
-/** The logins of MQTT clients. */
+/** Authenticates MQTT clients, and creates their permits. */
 export class DeviceGate {
   readonly #accounts: DeviceAccounts
-  readonly #hashes: DeviceHashes
+  readonly #hashes: DevicePasswordChecker
 
   constructor(parts: DeviceParts) {
     this.#accounts = new DeviceAccounts(parts)
-    this.#hashes = new DeviceHashes(parts.broker.host.clock, parts.accounts.keys)
+    this.#hashes = new DevicePasswordChecker(parts.broker.host.clock, parts.accounts.keys)
   }
 
   /** Whether some clients are refused or restricted. */
@@ -32,7 +32,7 @@ export class DeviceGate {
     return this.#accounts.isGuarded
   }
 
-  /** What the operator must know about rules for users, while there are no users. */
+  /** A warning for the operator if there are rules for users, but no users. */
   get nameWarning(): string | undefined {
     const accounts = this.#accounts
     if (accounts.hasUsers || !accounts.allowsAnonymous || !accounts.hasRulesForUsers) return undefined
@@ -42,43 +42,50 @@ export class DeviceGate {
   }
 
   /**
+   * Authenticates a client.
    * @param isWanted whether the client still waits
    * @throws AccessDenied, which is logged; MqError busy
    */
-  async logIn(source: CallerSource, claim: DeviceClaim, isWanted: () => boolean): Promise<DevicePermit> {
+  async logIn(
+    source: CallerSource,
+    claim: DeviceCredentials,
+    isWanted: () => boolean,
+  ): Promise<DevicePermit> {
     const accounts = this.#accounts
     const { settings } = accounts.parts
     await accounts.tables.startupImport
-    // without its rules, a session would lose its backlog
+    // Wait for the ACL import, because a session without its rules would lose its backlog.
     if (settings.mqttAclFile !== '' && !accounts.tables.rules.isInForce)
       throw new MqError('busy', 'mqttAclFile is not imported yet')
-    // a name that nothing can prove must not select rules, unless the operator has chosen that
+    // An unverifiable user name must not select rules, unless the operator has set `mqttTrustUserNames`.
     const user = accounts.hasUsers || accounts.trustsNames ? claim.certifiedUser || claim.user || '' : ''
-    // the permit comes first, so that it notices a change of the password during the check
+    // Create the permit first, so that it notices a password change during the check.
     const permit = new DevicePermit(accounts, source, { user, clientId: claim.clientId })
-    if ((user === '' || (await this.#proves(user, source, claim, isWanted))) && permit.isValid) return permit
+    if ((user === '' || (await this.#verifyCredentials(user, source, claim, isWanted))) && permit.isValid)
+      return permit
     throw permit.caller.deny(
       user === '' ? 'the client has no user. Give it one, or set mqttAllowAnonymous' : WRONG_CREDENTIALS,
     )
   }
 
-  /** For a stored will, an offline session or a tool, whose user has logged in earlier. */
+  /** Returns a permit for a user that logged in earlier: for a stored will, an offline session or a tool. */
   permitOf(user: string, clientId: string, source: CallerSource = OFFLINE): DevicePermit {
     return new DevicePermit(this.#accounts, source, { user, clientId })
   }
 
-  async #proves(
+  async #verifyCredentials(
     user: string,
     source: CallerSource,
-    { certifiedUser, password }: DeviceClaim,
+    { certifiedUser, password }: DeviceCredentials,
     isWanted: () => boolean,
   ): Promise<boolean> {
     if (this.#accounts.brokerUser(user)) {
       const proof = certifiedUser ? { isCertified: true as const } : { password: password?.toString() ?? '' }
-      return (await HostLogin.open({ ...this.#accounts.parts, isWanted }, source, { user, ...proof })).isValid
+      return (await VhostLogin.open({ ...this.#accounts.parts, isWanted }, source, { user, ...proof }))
+        .isValid
     }
     if (certifiedUser || this.#accounts.trustsNames) return true
-    const hash = this.#accounts.hashOf(user)
+    const hash = this.#accounts.passwordHashOf(user)
     return hash !== undefined && password !== undefined && this.#hashes.matches(hash, password, isWanted)
   }
 }

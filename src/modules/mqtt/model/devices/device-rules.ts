@@ -9,22 +9,22 @@ export interface DeviceRule {
   readonly filter: string
 }
 
-/** The values of `%u` and `%c`. The user of an anonymous client is empty. */
+/** The values for `%u` and `%c` in pattern rules. An anonymous client's user is empty. */
 export type DeviceNames = Readonly<Record<'user' | 'clientId', string>>
 
-/** Rules are stored by section. This one has the patterns, which apply to all clients. */
-export const PATTERNS = 'all'
+/** Rules are stored in sections. This section has the pattern rules, which apply to all clients. */
+export const PATTERNS_SECTION = 'all'
 
 export const NO_RULES: readonly DeviceRule[] = []
 
 const [HASH, DOLLAR, PERCENT, PLUS, SLASH] = Buffer.from('#$%+/')
-const SPECIAL = /[+#/]/
+const SPECIAL_CHARACTERS = /[+#/]/
 
 export function sectionOf(user: string): string {
   return user === '' ? 'anonymous' : `user ${user}`
 }
 
-/** A section is stored as these lines. */
+/** Formats a rule as one line of its stored section. */
 export function ruleLine({ access, filter }: DeviceRule): string {
   return `${access} ${filter}`
 }
@@ -41,7 +41,7 @@ export function rulesIn(section: string | undefined): readonly DeviceRule[] {
     .sort((one, other) => Number(other.access === 'deny') - Number(one.access === 'deny'))
 }
 
-/** @throws MqError invalidParameter */
+/** @throws MqError invalidParameter if a rule's topic filter is invalid */
 export function checkRuleFilter(filter: string): void {
   if (!/^\P{Cc}{1,4096}$/u.test(filter))
     throw new MqError('invalidParameter', 'a filter must have 1 to 4096 characters, and no control character')
@@ -49,7 +49,7 @@ export function checkRuleFilter(filter: string): void {
     throw new MqError('invalidParameter', '+ must be a whole level of a filter, and # the whole last level')
 }
 
-/** @throws MqError invalidParameter */
+/** @throws MqError invalidParameter if a device's user name is invalid */
 export function checkDeviceUser(user: string): void {
   if (!/^\P{Cc}{1,1024}$/u.test(user))
     throw new MqError(
@@ -58,15 +58,15 @@ export function checkDeviceUser(user: string): void {
     )
 }
 
-/** Leaves out the patterns that the names of a client would widen. Most clients share the given list. */
+/** Omits the patterns that special characters in a client's names would widen. Usually returns the same list. */
 export function patternsFor(
   all: readonly DeviceRule[],
   { clientId, user }: DeviceNames,
 ): readonly DeviceRule[] {
   const widens = ({ access, filter }: DeviceRule): boolean =>
     access !== 'deny' &&
-    ((SPECIAL.test(user) && filter.includes('%u')) ||
-      (SPECIAL.test(clientId) && filter.includes('%c')) ||
+    ((SPECIAL_CHARACTERS.test(user) && filter.includes('%u')) ||
+      (SPECIAL_CHARACTERS.test(clientId) && filter.includes('%c')) ||
       (user.startsWith('$') && filter.startsWith('%u')) ||
       (clientId.startsWith('$') && filter.startsWith('%c')))
   return all.some(widens) ? all.filter((rule) => !widens(rule)) : all
@@ -105,7 +105,7 @@ function matches(filter: string, topic: string, names: DeviceNames | undefined):
   return at === topic.length
 }
 
-/** MQTT 5.0 §4.7.2 */
+/** Whether a topic starts with `$` and the filter with a wildcard, which must not match (MQTT 5.0 §4.7.2). */
 function isHiddenFrom(filter: string, topic: string): boolean {
   return topic.charCodeAt(0) === DOLLAR && (filter[0] === '+' || filter[0] === '#')
 }
@@ -115,7 +115,7 @@ function nameAt(filter: string, index: number, names: DeviceNames | undefined): 
   return filter[index + 1] === 'c' ? names?.clientId : undefined
 }
 
-/** -1 if the topic does not continue with the name. */
+/** Returns the position after `name` in the topic, or -1 if the topic does not have the name at `at`. */
 function afterName(topic: string, at: number, name: string): number {
   return name !== '' && topic.startsWith(name, at) ? at + name.length : -1
 }

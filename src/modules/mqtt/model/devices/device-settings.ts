@@ -42,14 +42,14 @@ export function hasDeviceFiles({ mqttAclFile, mqttPasswordFile }: DeviceSettings
   return mqttAclFile !== '' || mqttPasswordFile !== ''
 }
 
-/** Whether the settings alone make each client log in, whatever the store has. */
+/** Whether the settings alone require every client to log in, regardless of the stored users. */
 export function requiresLogin(settings: DeviceSettings): boolean {
   const { mqttAllowAnonymous, mqttCertificateUser, mqttPasswordFile } = settings
   if (mqttAllowAnonymous !== 'auto') return mqttAllowAnonymous === 'false'
   return mqttPasswordFile !== '' || mqttCertificateUser !== 'none'
 }
 
-/** For another gateway, which gets the settings as texts. */
+/** Parses the device settings for another gateway, which has the settings only as strings. */
 export function deviceSettingsIn(texts: Readonly<Record<string, string>>): DeviceSettings {
   const values = Object.entries(deviceSettings).map(([name, { fallback, parse }]) => [
     name,

@@ -2,9 +2,13 @@ import { MqError } from '../../../../base/errors.ts'
 import { copiedString } from '../../../../base/own-memory.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { StepRunner } from '../../../../base/steps.ts'
-import { QUEUES } from '../../../../broker/queues/journal/queue-topic.ts'
+import { QUEUES_FORMAT_FEATURE } from '../../../../broker/queues/journal/queue-topic.ts'
 import type { Catalogue } from '../../../../broker/tables/catalogue/catalogue.ts'
-import type { Draft, Reach, Section } from '../../../../broker/tables/catalogue/section.ts'
+import type {
+  ApplyScope,
+  CatalogueDraft,
+  CatalogueSection,
+} from '../../../../broker/tables/catalogue/section.ts'
 import type { PasswordFeature } from '../../../../broker/tables/lifecycle/password-feature.ts'
 import { KeyedTable, type TableSpec } from '../../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../../broker/tables/metadata/table-codec.ts'
@@ -13,10 +17,10 @@ import { DEVICE_RULES, DEVICE_USERS, type TextKind } from '../../../../protocol/
 const ENTRIES_MAX = 250_000
 const ENTRIES_PER_COMMIT = 500
 
-/** The key of the entry that puts a table in force. Its text is `fileStamp`. */
-const IN_FORCE = ''
+/** The key of the entry whose presence activates a table. Its value is the `fileStamp`. */
+const IN_FORCE_KEY = ''
 
-/** Three for each file: digest, time and group. */
+/** The limit for the history of imported files. Each file takes three words: digest, time and group. */
 const FORMER_STAMP_WORDS_MAX = 150
 
 const codec = jsonEntries<string>({ read: (fields) => fields.text('text'), write: (text) => ({ text }) })
@@ -25,32 +29,32 @@ export type ImportCounts = Record<'changed' | 'deleted', number>
 
 type Text = { readonly text: string }
 
-interface Import {
+interface ImportOptions {
   readonly prunes: boolean
   readonly fileStamp: string | undefined
-  readonly reach: Reach
+  readonly reach: ApplyScope
 }
 
-interface Parts {
+interface DeviceTableParts {
   readonly catalogue: Catalogue
   readonly scope: Scope
 }
 
-/** Texts by name. The layer `auth` defines their meaning. */
-export class DeviceTable extends KeyedTable<string> implements Section<Text> {
+/** A replicated table of strings by name: the password hashes or the ACL rules of MQTT devices. */
+export class DeviceTable extends KeyedTable<string> implements CatalogueSection<Text> {
   /** Grows with each change. */
   revision = 0
   /** Called after each change, also at a replica. */
   onRevision: () => void = () => undefined
   readonly kind: TextKind
-  readonly #parts: Parts
+  readonly #parts: DeviceTableParts
 
   constructor(
-    parts: Parts,
+    parts: DeviceTableParts,
     kind: TextKind,
     spec: Pick<TableSpec<string>, 'about' | 'fileName' | 'journalKind'>,
   ) {
-    super({ ...spec, codec, syncsAtOnce: true, requires: QUEUES })
+    super({ ...spec, codec, syncsAtOnce: true, requires: QUEUES_FORMAT_FEATURE })
     this.onLoaded = () => {
       this.revision++
       this.onRevision()
@@ -60,14 +64,14 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     parts.catalogue.add(this)
   }
 
-  /** Stays true when the last entry is deleted, so that a deletion never opens the broker. */
+  /** Whether the table is active. Stays true after the last entry is deleted, so a deletion never opens the broker. */
   get isInForce(): boolean {
     return this.fileStamp !== undefined
   }
 
-  /** Identifies the file of the settings that was imported last. In a catalogue, its group and the earlier stamps follow. */
+  /** The stamp of the configured file that was imported last. In a catalogue, its group and earlier stamps follow. */
   get fileStamp(): string | undefined {
-    return this.get(IN_FORCE)
+    return this.get(IN_FORCE_KEY)
   }
 
   /** Whether the catalogue has recorded the deletion of an entry. */
@@ -77,7 +81,7 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
   }
 
   *names(): Iterable<string> {
-    for (const name of this.all.keys()) if (name !== IN_FORCE) yield name
+    for (const name of this.all.keys()) if (name !== IN_FORCE_KEY) yield name
   }
 
   keys(): Iterable<string> {
@@ -89,12 +93,12 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     return text === undefined ? undefined : { text }
   }
 
-  /** The copies of one file have different times. */
+  /** Returns what counts in a comparison: of a file stamp only the digest, because copies of a file differ in time. */
   compared({ text }: Text): Text {
     return { text: /^[0-9a-f]{64}(?= )/.exec(text)?.[0] ?? text }
   }
 
-  /** Unlike `set`, it does not ask for the feature level: a group with a Java slave must apply entries too. */
+  /** Applies a catalogue entry. Unlike `set`, it needs no feature level: groups with a Java slave must apply it too. */
   apply(name: string, value: Text | undefined): void {
     if (this.get(name) === value?.text) return
     const line = codec.encodeLine(name, value?.text ?? '', !value)
@@ -102,13 +106,14 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     this.onChange(line)
   }
 
-  /** An empty table of this format, whose changes have no effect. */
+  /** Returns an empty table of the same format, whose changes have no effect. */
   detached(): KeyedTable<string> {
     const { fileName, journalKind, syncsAtOnce } = this
     return new KeyedTable({ fileName, journalKind, syncsAtOnce, codec })
   }
 
   /**
+   * Edits one entry.
    * @param edit returns undefined to delete the entry
    * @returns whether the entry has changed
    * @throws MqError invalidParameter if the table is full; notSupported; as `Catalogue.change`
@@ -116,21 +121,25 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
   change(name: string, edit: (before: string | undefined) => string | undefined): boolean | Promise<boolean> {
     return this.#parts.catalogue.change((draft) => {
       const text = edit(draft.get(this.kind, name)?.text)
-      if (text !== undefined && !draft.get(this.kind, IN_FORCE)) this.#write(draft, IN_FORCE, '')
+      if (text !== undefined && !draft.get(this.kind, IN_FORCE_KEY)) this.#write(draft, IN_FORCE_KEY, '')
       return this.#write(draft, name, text)
     })
   }
 
-  /** A first import takes effect at its end, so it refuses no client whose entry is yet to come. */
+  /** Imports entries. A first import takes effect at its end, so no client is refused whose entry is yet to come. */
   async import(
     given: ReadonlyMap<string, string>,
-    { fileStamp, prunes, reach }: Import,
+    { fileStamp, prunes, reach }: ImportOptions,
   ): Promise<ImportCounts> {
     const deleted = prunes ? await this.#writeAll([...this.names()], given, false) : 0
     const changed = await this.#writeAll([...given.keys()], given, true)
     await this.#parts.catalogue.change(
       (draft) =>
-        this.#write(draft, IN_FORCE, this.#stampAfter(draft.get(this.kind, IN_FORCE)?.text ?? '', fileStamp)),
+        this.#write(
+          draft,
+          IN_FORCE_KEY,
+          this.#stampAfter(draft.get(this.kind, IN_FORCE_KEY)?.text ?? '', fileStamp),
+        ),
       { reach },
     )
     return { changed, deleted }
@@ -142,7 +151,7 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     return isJoined ? [stamp, group, ...before.split(' ', FORMER_STAMP_WORDS_MAX)].join(' ').trim() : stamp
   }
 
-  /** Writes those of the names that `given` has, or deletes the others. @returns how many have changed */
+  /** With `isGiven`, writes the names that `given` has; otherwise deletes those it lacks. @returns how many changed */
   async #writeAll(
     names: readonly string[],
     given: ReadonlyMap<string, string>,
@@ -162,11 +171,11 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     return count
   }
 
-  #write(draft: Draft, name: string, text: string | undefined): boolean {
+  #write(draft: CatalogueDraft, name: string, text: string | undefined): boolean {
     const before = draft.get(this.kind, name)?.text
     if (text === undefined) draft.delete(this.kind, name)
     else {
-      if (before === undefined && name !== IN_FORCE && this.all.size > ENTRIES_MAX)
+      if (before === undefined && name !== IN_FORCE_KEY && this.all.size > ENTRIES_MAX)
         throw new MqError('invalidParameter', `${this.fileName} already has ${ENTRIES_MAX} entries`)
       this.beforeSet()
       draft.set(this.kind, name, { text })
@@ -176,19 +185,19 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
 }
 
 /**
- * The users and rules of devices. They are apart from the other users, whose replicas get a whole copy after each
- * change: that does not scale to one user per device.
+ * The users and ACL rules of MQTT devices. They are separate from the other users, which are replicated as a whole
+ * after each change. That would not scale to one user per device.
  */
 export class DeviceTables implements PasswordFeature {
   readonly passwords: DeviceTable
   readonly rules: DeviceTable
   readonly tables: readonly DeviceTable[]
-  /** Logins wait for the import of the files in the settings. It never rejects. */
+  /** The import of the configured files, which logins wait for. It never rejects. */
   startupImport: Promise<unknown> | undefined
   readonly #runner: StepRunner
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(parts: Parts) {
+  constructor(parts: DeviceTableParts) {
     this.passwords = new DeviceTable(parts, DEVICE_USERS, {
       fileName: 'deviceUsers.json',
       about: 'password hashes of devices',
@@ -203,7 +212,7 @@ export class DeviceTables implements PasswordFeature {
     this.#runner = parts.scope.runner()
   }
 
-  /** Runs an import after the earlier ones. */
+  /** Runs an import after all earlier imports have ended. */
   run<Result>(work: (runner: StepRunner) => Promise<Result>): Promise<Result> {
     const result = this.#last.then(() => work(this.#runner))
     this.#last = Promise.allSettled([result])

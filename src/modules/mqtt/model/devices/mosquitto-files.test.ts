@@ -6,7 +6,7 @@ import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../../../base/steps.ts'
 import { savedForms } from '../../../../base/written/test-kit/test-forms.ts'
-import { DeviceHashes } from './device-hash.ts'
+import { DevicePasswordChecker } from './device-hash.ts'
 import { DEVICE_FILES, type DeviceFile, type DeviceFileKind, readingDeviceFile } from './mosquitto-files.ts'
 
 /** The hashes are from mosquitto_passwd 2.0.20, for the password `pä ss`. */
@@ -24,7 +24,7 @@ function read(kind: DeviceFileKind, content: string | Buffer): DeviceFile {
 
 describe("Mosquitto's files", () => {
   it('have hashes that match only their password', async () => {
-    const hashes = new DeviceHashes(new VirtualClock(0), new ScramKeys(new SeededRandom(1)))
+    const hashes = new DevicePasswordChecker(new VirtualClock(0), new ScramKeys(new SeededRandom(1)))
     const { entries } = read('passwords', FILES.passwords)
     assert.deepEqual([...entries.keys()], ['ann', 'bob', 'zoë k'])
     for (const hash of entries.values())

@@ -1,14 +1,14 @@
-import { empty } from '../../../../base/empty.ts'
+import { clearList } from '../../../../base/empty.ts'
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
-import { firstLevelOf, isShared, withoutShare } from '../types/names.ts'
+import { firstLevelOf, isShared, withoutSharePrefix } from '../types/names.ts'
 import { NameTree } from './name-tree.ts'
 import type { SessionSetup } from './parts.ts'
 import { type Route, type Session, Share, Subscription } from './session.ts'
 
 export const SUBSCRIPTION_BYTES = 160
 
-/** The subscriptions of all sessions, in memory. */
-export class Filters {
+/** The in-memory index of all MQTT subscriptions, by topic filter. */
+export class SubscriptionIndex {
   count = 0
   readonly shares = new Map<string, Share>()
   readonly #setup: SessionSetup
@@ -24,14 +24,14 @@ export class Filters {
     return (this.count + 3 * this.shares.size) * SUBSCRIPTION_BYTES + this.#nameBytes + this.#tree.bytes
   }
 
-  /** Returns the first route of each filter that matches. The list is valid until the next call. */
+  /** Returns the head of each matching filter's subscription list. The result is valid until the next call. */
   match(name: string, isLiteral: boolean): readonly Route[] {
-    empty(this.#found)
+    clearList(this.#found)
     this.#tree.filtersOf(name, isLiteral, this.#found)
     return this.#found
   }
 
-  /** Includes the members of shared subscriptions. Valid as the result of `match`. */
+  /** Lists the sessions subscribed to a name, also by shared subscriptions. Valid until the next `match`. */
   *subscribers(name: string): Iterable<Session> {
     for (const first of this.match(name, false))
       for (let route: Route | undefined = first; route; route = route.next)
@@ -50,7 +50,7 @@ export class Filters {
     return this.#tree.hasFirstLevel(level)
   }
 
-  /** Creates the subscription if it is missing. */
+  /** Returns a session's subscription to a filter, creating it if it is missing. */
   ensure(session: Session, filter: string): Subscription {
     const known = session.subscription(filter)
     if (known) return known
@@ -67,7 +67,7 @@ export class Filters {
     const share = this.shares.get(subscription.name)
     this.count--
     this.#nameBytes -= subscription.name.length
-    subscription.endWalk()
+    subscription.endRetainedScan()
     subscription.owner.remove(subscription)
     if (!share) this.#unlink(subscription)
     else if (share.members.delete(subscription) && share.members.size === 0) {
@@ -76,7 +76,7 @@ export class Filters {
     }
   }
 
-  /** The subscriptions of a deleted session end at the first step. Later steps free their memory. */
+  /** Removes a deleted session's subscriptions. They all end at the first step; later steps free their memory. */
   *removing(session: Session): Steps {
     const tree = this.#tree
     if (this.shares.size > 0)
@@ -95,7 +95,7 @@ export class Filters {
   }
 
   #addShare(filter: string): Share {
-    const share = new Share(filter, withoutShare(filter))
+    const share = new Share(filter, withoutSharePrefix(filter))
     this.shares.set(filter, share)
     this.#link(share.route)
     return share
@@ -107,9 +107,9 @@ export class Filters {
     route.next = this.#tree.put(route)
     if (route.next) {
       route.next.previous = route
-      // equal filters share one string
+      // Equal filters share one string, to save memory.
       route.name = route.next.name
-    } else if (isNewLevel) this.#report(level, true)
+    } else if (isNewLevel) this.#notifyBridge(level, true)
   }
 
   #unlink({ name, next, previous }: Route): void {
@@ -118,10 +118,10 @@ export class Filters {
     else if (next) this.#tree.put(next)
     else this.#tree.delete(name)
     const level = firstLevelOf(name)
-    if (!this.hasFirstLevel(level)) this.#report(level, false)
+    if (!this.hasFirstLevel(level)) this.#notifyBridge(level, false)
   }
 
-  #report(level: string, isUsed: boolean): void {
-    if (level !== '+' && level !== '#') this.#setup.crossing?.filtersChanged(level, isUsed)
+  #notifyBridge(level: string, isUsed: boolean): void {
+    if (level !== '+' && level !== '#') this.#setup.bridge?.filtersChanged(level, isUsed)
   }
 }

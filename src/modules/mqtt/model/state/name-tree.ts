@@ -1,50 +1,50 @@
-import { SplitMap } from '../../../../base/split-map.ts'
+import { ShardedMap } from '../../../../base/split-map.ts'
 import { levelEnd, matches } from '../types/names.ts'
 
 const FEW_CHILDREN = 16_384
 
-/** About the memory of a `Branch`. */
+/** The estimated memory of a `Branch`. */
 const BRANCH_BYTES = 256
 
 interface Named {
   readonly name: string
 }
 
-/** An item that is alone below a level takes the place of all further levels. */
+/** A trie node. An item that is alone below a level is stored there directly, without further branches. */
 type Node<Item> = Branch<Item> | Item
 
 class Branch<Item> {
-  /** The item whose name ends here. */
+  /** The item whose name ends at this branch. */
   own: Item | undefined
-  /** Items here and below. */
+  /** The number of items at and below this branch. */
   count = 0
-  readonly #few = new Map<string, Node<Item>>()
-  /** Children never move, so a walk can continue after any change. */
-  #more: SplitMap<Node<Item>> | undefined
+  readonly #firstChildren = new Map<string, Node<Item>>()
+  /** The children beyond `FEW_CHILDREN`. None moves between the maps, so an iteration survives any change. */
+  #overflowChildren: ShardedMap<Node<Item>> | undefined
 
   child(level: string): Node<Item> | undefined {
-    return this.#few.get(level) ?? this.#more?.get(level)
+    return this.#firstChildren.get(level) ?? this.#overflowChildren?.get(level)
   }
 
   set(level: string, child: Node<Item>): void {
-    if (this.#few.size === FEW_CHILDREN) this.#more ??= new SplitMap()
-    if (this.#more && !this.#few.has(level)) this.#more.set(level, child)
-    else this.#few.set(level, child)
+    if (this.#firstChildren.size === FEW_CHILDREN) this.#overflowChildren ??= new ShardedMap()
+    if (this.#overflowChildren && !this.#firstChildren.has(level)) this.#overflowChildren.set(level, child)
+    else this.#firstChildren.set(level, child)
   }
 
   delete(level: string): void {
-    if (!this.#few.delete(level)) this.#more?.delete(level)
+    if (!this.#firstChildren.delete(level)) this.#overflowChildren?.delete(level)
   }
 
   *children(): Generator<Node<Item>> {
-    yield* this.#few.values()
-    if (this.#more) yield* this.#more.values()
+    yield* this.#firstChildren.values()
+    if (this.#overflowChildren) yield* this.#overflowChildren.values()
   }
 }
 
-/** A trie of topic names or filters. A walk over many turns finds each item that is there all the time. */
+/** A trie of MQTT topic names or filters. An iteration over many turns finds every item that exists throughout. */
 export class NameTree<Item extends Named> {
-  /** About its memory, without the items. */
+  /** The estimated memory of the trie, without the items. */
   bytes = 0
   readonly #root = new Branch<Item>()
 
@@ -57,11 +57,11 @@ export class NameTree<Item extends Named> {
   }
 
   get(name: string): Item | undefined {
-    const item = ownOf(this.#nodeOf(name))
+    const item = itemOf(this.#nodeOf(name))
     return item?.name === name ? item : undefined
   }
 
-  /** @returns the item that it replaces */
+  /** Adds an item. @returns the item with the same name that it replaces */
   put(item: Item): Item | undefined {
     return this.#put(this.#root, item, 0)
   }
@@ -74,35 +74,35 @@ export class NameTree<Item extends Named> {
 
   /**
    * Adds the filters that match a name to `found`.
-   * @param isLiteral leaves out those that begin with a wildcard
+   * @param isLiteral skips those that begin with a wildcard
    */
   filtersOf(name: string, isLiteral: boolean, found: Item[]): void {
     if (isLiteral || name[0] === '$') {
       const end = levelEnd(name, 0)
-      collect(this.#root.child(name.slice(0, end)), name, end + 1, found)
-    } else collect(this.#root, name, 0, found)
+      collectMatchingFilters(this.#root.child(name.slice(0, end)), name, end + 1, found)
+    } else collectMatchingFilters(this.#root, name, 0, found)
   }
 
-  /** Yields undefined for each step without a match. @param filter undefined for all items */
+  /** Yields the items that match a filter, and undefined for each other step. @param filter undefined for all items */
   *matching(filter?: string): Generator<Item | undefined, undefined> {
     const levels = (filter ?? '#').split('/')
     const rest = levels.at(-1) === '#' ? '#' : undefined
     const path: Iterator<Node<Item> | undefined>[] = [[this.#root].values()]
     for (let last = path[0]; last; last = path.at(-1)) {
       const node: Node<Item> | undefined = last.next().value
-      const item = ownOf(node)
+      const item = itemOf(node)
       if (node instanceof Branch) path.push(childrenOf(node, levels[path.length - 1] ?? rest))
       else if (!node) path.pop()
       yield item && (filter === undefined || matches(filter, item.name)) ? item : undefined
     }
   }
 
-  /** The levels right below a name, or the first levels. */
+  /** Lists the levels directly below `above`, or the first levels, with their item counts. */
   *branches(above: string | undefined): Generator<{ name: string; count: number }> {
     const prefix = above === undefined ? '' : `${above}/`
     const node = above === undefined ? this.#root : this.#nodeOf(above)
     for (const child of node instanceof Branch ? node.children() : [node]) {
-      const name = anyOf(child)?.name
+      const name = anyItemOf(child)?.name
       const count = child instanceof Branch ? child.count : 1
       if (name?.startsWith(prefix)) yield { name: name.slice(0, levelEnd(name, prefix.length)), count }
     }
@@ -132,7 +132,7 @@ export class NameTree<Item extends Named> {
     return this.#put(fork, item, end + 1)
   }
 
-  /** @returns whether the branch is empty now */
+  /** Removes an item below a branch. @returns whether the branch is empty now */
   #remove(branch: Branch<Item>, name: string, at: number): boolean {
     if (at > name.length) branch.own = undefined
     else {
@@ -155,12 +155,12 @@ export class NameTree<Item extends Named> {
   }
 }
 
-function ownOf<Item>(node: Node<Item> | undefined): Item | undefined {
+function itemOf<Item>(node: Node<Item> | undefined): Item | undefined {
   return node instanceof Branch ? node.own : node
 }
 
-function anyOf<Item>(node: Node<Item> | undefined): Item | undefined {
-  return node instanceof Branch ? (node.own ?? anyOf<Item>(node.children().next().value)) : node
+function anyItemOf<Item>(node: Node<Item> | undefined): Item | undefined {
+  return node instanceof Branch ? (node.own ?? anyItemOf<Item>(node.children().next().value)) : node
 }
 
 function childrenOf<Item>(branch: Branch<Item>, level: string | undefined): Iterator<Node<Item> | undefined> {
@@ -168,7 +168,7 @@ function childrenOf<Item>(branch: Branch<Item>, level: string | undefined): Iter
   return (level === undefined ? [] : [branch.child(level)]).values()
 }
 
-function collect<Item extends Named>(
+function collectMatchingFilters<Item extends Named>(
   node: Node<Item> | undefined,
   name: string,
   at: number,
@@ -178,11 +178,11 @@ function collect<Item extends Named>(
     if (node && (node.name === name || matches(node.name, name))) found.push(node)
     return
   }
-  const rest = ownOf(node.child('#'))
+  const rest = itemOf(node.child('#'))
   if (rest) found.push(rest)
   if (at <= name.length) {
     const end = levelEnd(name, at)
-    collect(node.child('+'), name, end + 1, found)
-    collect(node.child(name.slice(at, end)), name, end + 1, found)
+    collectMatchingFilters(node.child('+'), name, end + 1, found)
+    collectMatchingFilters(node.child(name.slice(at, end)), name, end + 1, found)
   } else if (node.own) found.push(node.own)
 }

@@ -1,16 +1,16 @@
-import type { HeapBudget, MemoryKind, Requester } from '../../../../base/heap-budget.ts'
+import type { HeapBudget, MemoryKind, MemoryRequester } from '../../../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { TimingWheel } from '../../../../base/timing-wheel.ts'
 import type { QueueShape } from '../../../../broker/queues/model/queue.ts'
 import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
-import type { Crossing } from '../types/crossing.ts'
+import type { ProtocolBridge } from '../types/crossing.ts'
 import type { SessionLimits } from '../types/limits.ts'
-import type { Identity, SessionPermit } from '../types/permit.ts'
+import type { ClientIdentity, SessionPermit } from '../types/permit.ts'
 import type { SessionTotals } from '../types/reports.ts'
 
-/** The kinds of `Definitions`. Each text is a JSON array, which has only the key of an item that is deleted. */
-export const KINDS = {
+/** The kind codes of MQTT's state in the journal. Each value is a JSON array; one with only the key is a deletion. */
+export const JOURNAL_KINDS = {
   session: 30,
   subscription: 31,
   packetId: 32,
@@ -19,32 +19,32 @@ export const KINDS = {
   broadcast: 35,
 } as const
 
-export const SPACES = {
+export const QUEUE_NAMESPACES = {
   sessions: '\0sessions',
   shares: '\0shares',
   retained: '\0retained',
   broadcasts: '\0broadcasts',
 } as const
 
-/** What other layers set. */
+/** The limits and hooks that the gateway and the bridge set on the sessions. */
 export interface SessionSetup {
   readonly limits: SessionLimits
-  readonly crossing: Crossing | undefined
-  permitOf(identity: Identity): SessionPermit
+  readonly bridge: ProtocolBridge | undefined
+  permitOf(identity: ClientIdentity): SessionPermit
 }
 
 export interface BaseParts {
   readonly clock: Clock
   readonly scope: Scope
-  /** A `SparseLog`. */
+  /** A rate-limited logger. */
   readonly log: Logger
   readonly engine: QueueEngine
   readonly wheel: TimingWheel
   readonly totals: SessionTotals
   readonly setup: SessionSetup
   readonly memory: HeapBudget
-  /** Like `HeapBudget.admits`, and within `SessionLimits.memoryBytesMax`. @param factor scales that limit */
-  hasMemory(kind: MemoryKind, bytes: number, requester: Requester, factor?: number): boolean
+  /** Like `HeapBudget.admits`, but also checks `SessionLimits.memoryBytesMax`. @param factor scales that limit */
+  hasMemory(kind: MemoryKind, bytes: number, requester: MemoryRequester, factor?: number): boolean
 }
 
 export function shapeOf(space: string, isStored: boolean): QueueShape {

@@ -1,21 +1,21 @@
 import type { Timed } from '../../../../base/timing-wheel.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { type Definitions, SHELF_OWNER } from '../../../../broker/queues/model/queue-owner.ts'
+import { type JournaledState, STORAGE_ONLY_OWNER } from '../../../../broker/queues/model/queue-owner.ts'
 import { NameTree } from './name-tree.ts'
-import { type BaseParts, KINDS, SPACES, shapeOf } from './parts.ts'
+import { type BaseParts, JOURNAL_KINDS, QUEUE_NAMESPACES, shapeOf } from './parts.ts'
 
 export const ENTRY_BYTES = 160
-const SHELF = shapeOf(SPACES.retained, true)
+const RETAINED_QUEUE = shapeOf(QUEUE_NAMESPACES.retained, true)
 
-/** `expiresMs` is engine time, or 0. */
-type Row = [name: string] | [name: string, id: number, bytes: number, qos: number, expiresMs: number]
+/** A retained message's journal row. `expiresMs` is on the clock of `QueueEngine.nowMs`, or 0 for no expiry. */
+type RetainedRow = [name: string] | [name: string, id: number, bytes: number, qos: number, expiresMs: number]
 
 export interface Retained {
   readonly name: string
-  /** Of its message in the shelf; -1 if the message is in `announced`. */
+  /** The message's id in the retained queue; -1 if the message is in `announced`. */
   readonly id: number
-  /** Size of the body; 0 after its deletion or replacement. */
+  /** The body size. It becomes 0 when the message is deleted or replaced. */
   bytes: number
   readonly qos: number
   expiry: Expiry | undefined
@@ -33,19 +33,19 @@ class Expiry implements Timed {
     this.atMs = atMs
   }
 
-  due(): void {
+  onDeadline(): void {
     this.#table.expire(this.#name)
   }
 }
 
-/** The names of retained messages. The shelf, a queue without consumers, keeps their records in the store. */
-export class RetainedTable implements Definitions {
-  readonly kind = KINDS.retained
+/** The index of retained messages by topic name. A queue without consumers keeps their records in the store. */
+export class RetainedTable implements JournaledState {
+  readonly kind = JOURNAL_KINDS.retained
   tree = new NameTree<Retained>()
   bytes = 0
-  /** Above the ids of all entries. */
+  /** An id above the ids of all entries. */
   idEnd = 0
-  /** The broker's own messages, which are only in memory. */
+  /** The broker's own `$SYS` messages, which are only kept in memory. */
   readonly announced = new Map<string, QueueMessage>()
   readonly #parts: BaseParts
   #nameBytes = 0
@@ -53,7 +53,7 @@ export class RetainedTable implements Definitions {
   constructor(parts: BaseParts) {
     this.#parts = parts
     parts.engine.addDefinitions(this)
-    parts.engine.addOwner(SHELF.space, SHELF_OWNER)
+    parts.engine.addOwner(RETAINED_QUEUE.space, STORAGE_ONLY_OWNER)
   }
 
   get count(): number {
@@ -64,14 +64,14 @@ export class RetainedTable implements Definitions {
     return this.tree.count * ENTRY_BYTES + this.#nameBytes + this.tree.bytes
   }
 
-  get shelf(): Queue {
-    return this.#parts.engine.create('shelf', SHELF)
+  get retainedQueue(): Queue {
+    return this.#parts.engine.create('shelf', RETAINED_QUEUE)
   }
 
-  /** Called when the shelf has got a message. */
+  /** Indexes a message that was just added to the retained queue. */
   put({ bodyBytes, id, key, storedMs, ttlMs }: QueueMessage, qos: number): void {
-    this.#change([key, id, bodyBytes, qos, ttlMs < 0 ? 0 : storedMs + ttlMs])
-    if (ttlMs >= 0) this.arm(this.tree.get(key))
+    this.#journalAndSet([key, id, bodyBytes, qos, ttlMs < 0 ? 0 : storedMs + ttlMs])
+    if (ttlMs >= 0) this.scheduleExpiry(this.tree.get(key))
   }
 
   announce(message: QueueMessage): void {
@@ -81,15 +81,15 @@ export class RetainedTable implements Definitions {
     this.announced.set(key, message.copy())
   }
 
-  /** @returns whether there was a message */
+  /** Deletes a retained message. @returns whether there was one */
   delete(name: string): boolean {
     if (!this.tree.get(name)) return false
-    this.#change([name])
+    this.#journalAndSet([name])
     return true
   }
 
-  /** Begins to watch its expiry, at the serving broker. */
-  arm(entry: Retained | undefined): void {
+  /** Starts an entry's expiry timer. Only the serving broker calls it. */
+  scheduleExpiry(entry: Retained | undefined): void {
     const { engine, wheel } = this.#parts
     if (entry?.expiry) wheel.set(entry.expiry, entry.expiry.atMs - engine.nowMs)
   }
@@ -111,20 +111,20 @@ export class RetainedTable implements Definitions {
     this.announced.clear()
   }
 
-  *restate(): Generator<string | undefined> {
+  *checkpointItems(): Generator<string | undefined> {
     for (const entry of this.tree.matching())
       yield entry && entry.id >= 0 ? JSON.stringify(rowOf(entry)) : undefined
   }
 
-  #change(row: Row): void {
+  #journalAndSet(row: RetainedRow): void {
     const { engine } = this.#parts
     const before = this.tree.get(row[0])
     engine.define(this.kind, JSON.stringify(row))
-    if (before && before.id >= 0) engine.remove(this.shelf, before.id, before.bytes)
+    if (before && before.id >= 0) engine.remove(this.retainedQueue, before.id, before.bytes)
     this.#set(row)
   }
 
-  #set(row: Row): void {
+  #set(row: RetainedRow): void {
     const before = row.length === 1 ? this.tree.delete(row[0]) : this.#add(...row)
     if (!before) return
     if (before.expiry) this.#parts.wheel.cancel(before.expiry)
@@ -143,6 +143,6 @@ export class RetainedTable implements Definitions {
   }
 }
 
-function rowOf({ bytes, expiry, id, name, qos }: Retained): Row {
+function rowOf({ bytes, expiry, id, name, qos }: Retained): RetainedRow {
   return [name, id, bytes, qos, expiry?.atMs ?? 0]
 }

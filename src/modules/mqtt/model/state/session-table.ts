@@ -1,47 +1,47 @@
-import { SplitMap } from '../../../../base/split-map.ts'
-import { Filters } from './filters.ts'
-import { type BaseParts, KINDS, SPACES } from './parts.ts'
+import { ShardedMap } from '../../../../base/split-map.ts'
+import { SubscriptionIndex } from './filters.ts'
+import { type BaseParts, JOURNAL_KINDS, QUEUE_NAMESPACES } from './parts.ts'
 import { Session, type Subscription } from './session.ts'
 
-/** With its queue. */
+/** The estimated memory of a session, including its queue. */
 export const SESSION_BYTES = 480
 export const PACKET_ID_BYTES = 40
 
-/** More subscriptions of a deleted session are freed in the background. */
+/** If a deleted session has more subscriptions than this, they are freed in the background. */
 const FEW_SUBSCRIPTIONS = 256
 
-/** The deletion of a session includes its subscriptions and packet ids. */
+/** A session's journal row. A row with only the id deletes the session, its subscriptions and its packet ids. */
 type SessionRow =
   | [id: string]
   | [id: string, user: string, expirySeconds: number, sinceMs: number, isOnline: number]
-/** The overtaken ids of all rows add up, until `retainedEnd` is -1. */
+/** A subscription's journal row. The `overtakenId`s of all rows accumulate, until a row has `retainedEnd` -1. */
 type SubscriptionRow =
   | [id: string, filter: string]
   | [id: string, filter: string, grant: number, retainedEnd: number, overtakenId?: number]
 type PacketRow = [id: string, packetId: number, order?: number]
 
-/** The sessions, and their form in the journal. */
+/** The table of MQTT sessions, which also writes and replays their journal rows. */
 export class SessionTable {
-  readonly filters: Filters
+  readonly filters: SubscriptionIndex
   readonly #parts: BaseParts
   readonly #expire: (session: Session) => void
-  #sessions = new SplitMap<Session>()
+  #sessions = new ShardedMap<Session>()
   #sessionBytes = 0
 
   constructor(parts: BaseParts, expire: (session: Session) => void) {
     this.#parts = parts
     this.#expire = expire
-    this.filters = new Filters(parts.setup)
-    this.#declare(KINDS.session, (session) => [sessionRow(session)], this.#applySession)
-    this.#declare(KINDS.subscription, subscriptionRows, this.#applySubscription)
-    this.#declare(KINDS.packetId, packetRows, this.#applyPacketId)
+    this.filters = new SubscriptionIndex(parts.setup)
+    this.#registerKind(JOURNAL_KINDS.session, (session) => [sessionRow(session)], this.#applySession)
+    this.#registerKind(JOURNAL_KINDS.subscription, subscriptionRows, this.#applySubscription)
+    this.#registerKind(JOURNAL_KINDS.packetId, packetRows, this.#applyPacketId)
   }
 
   get count(): number {
     return this.#sessions.size
   }
 
-  /** Without the subscriptions. */
+  /** The estimated memory of the sessions, without their subscriptions. */
   get memoryBytes(): number {
     return this.#sessionBytes
   }
@@ -54,7 +54,7 @@ export class SessionTable {
     return this.#sessions.values()
   }
 
-  /** The journal gets it with `setOnline`. */
+  /** Creates a session in memory. `setOnline` writes it to the journal. */
   create(id: string, isStored: boolean): Session {
     const session = new Session(id, isStored, this.#expire)
     this.#sessions.set(id, session)
@@ -62,64 +62,72 @@ export class SessionTable {
     return session
   }
 
-  /** Also stores the user and the expiry interval. */
+  /** Journals whether a session is online, together with its user and expiry interval. */
   setOnline(session: Session, isOnline: boolean): void {
     session.isOnline = isOnline
     session.sinceMs = this.#parts.engine.nowMs
-    this.#define(session, KINDS.session, sessionRow(session))
+    this.#journalRow(session, JOURNAL_KINDS.session, sessionRow(session))
   }
 
   delete(session: Session): void {
-    this.#forget(session)
-    this.#define(session, KINDS.session, [session.name])
+    this.#removeFromMemory(session)
+    this.#journalRow(session, JOURNAL_KINDS.session, [session.name])
   }
 
   saveSubscription(subscription: Subscription): void {
-    this.#define(subscription.owner, KINDS.subscription, subscriptionRow(subscription))
+    this.#journalRow(subscription.owner, JOURNAL_KINDS.subscription, subscriptionRow(subscription))
   }
 
-  /** Leaves a retained message out of the subscription's walk. */
-  overtake(subscription: Subscription, id: number): void {
-    subscription.overtake(id)
-    this.#define(subscription.owner, KINDS.subscription, subscriptionRow(subscription, id))
+  /** Records that a subscription must skip a retained message, because it has got a newer one. */
+  skipRetained(subscription: Subscription, id: number): void {
+    subscription.skipRetained(id)
+    this.#journalRow(subscription.owner, JOURNAL_KINDS.subscription, subscriptionRow(subscription, id))
   }
 
-  endWalk(subscription: Subscription): void {
-    subscription.endWalk()
+  endRetainedScan(subscription: Subscription): void {
+    subscription.endRetainedScan()
     this.saveSubscription(subscription)
   }
 
   unsubscribe(subscription: Subscription): void {
     const { name, owner } = subscription
     this.filters.remove(subscription)
-    this.#define(owner, KINDS.subscription, [owner.name, name])
+    this.#journalRow(owner, JOURNAL_KINDS.subscription, [owner.name, name])
   }
 
-  /** See `Session.packetIds`. @param order undefined deletes the id */
+  /** Sets a QoS 2 packet id in `Session.packetIds`, and journals it. @param order undefined deletes the id */
   setPacketId(session: Session, packetId: number, order: number | undefined): void {
     const { name } = session
     this.#putPacketId(session, packetId, order)
-    this.#define(session, KINDS.packetId, order === undefined ? [name, packetId] : [name, packetId, order])
+    this.#journalRow(
+      session,
+      JOURNAL_KINDS.packetId,
+      order === undefined ? [name, packetId] : [name, packetId, order],
+    )
   }
 
-  /** A client that waits for a change makes it urgent, with `whenStored`. */
-  #define({ isStored }: Session, kind: number, row: SessionRow | SubscriptionRow | PacketRow): void {
+  /** Journals a persistent session's row lazily. A client that waits for it makes it urgent, with `whenStored`. */
+  #journalRow({ isStored }: Session, kind: number, row: SessionRow | SubscriptionRow | PacketRow): void {
     if (isStored) this.#parts.engine.define(kind, JSON.stringify(row), false)
   }
 
-  #declare<Row>(kind: number, rowsOf: (session: Session) => Iterable<Row>, apply: (row: Row) => void): void {
+  #registerKind<Row>(
+    kind: number,
+    rowsOf: (session: Session) => Iterable<Row>,
+    apply: (row: Row) => void,
+  ): void {
     this.#parts.engine.addDefinitions({
       kind,
       apply: (text) => apply(JSON.parse(text)),
       clear: () => this.#clear(),
-      restate: () => this.#restate(rowsOf),
+      checkpointItems: () => this.#checkpointRows(rowsOf),
     })
   }
 
-  *#restate(rowsOf: (session: Session) => Iterable<unknown>): Generator<string | undefined> {
+  *#checkpointRows(rowsOf: (session: Session) => Iterable<unknown>): Generator<string | undefined> {
     for (const session of this.all()) {
       for (const row of session.isStored ? rowsOf(session) : []) {
-        // a row after its deletion would create the session again
+        // Stop if the session was deleted meanwhile, because a later row would create it again.
         if (this.find(session.name) !== session) break
         yield JSON.stringify(row)
       }
@@ -129,7 +137,7 @@ export class SessionTable {
 
   readonly #applySession = (row: SessionRow): void => {
     const session = this.#ensure(row[0])
-    if (row.length === 1) this.#forget(session)
+    if (row.length === 1) this.#removeFromMemory(session)
     else {
       session.user = row[1] === session.name ? session.name : row[1]
       session.expirySeconds = row[2]
@@ -144,8 +152,8 @@ export class SessionTable {
     else {
       subscription.grant = row[2]
       subscription.retainedEnd = row[3]
-      if (row[3] < 0) subscription.endWalk()
-      else if (row[4] !== undefined) subscription.overtake(row[4])
+      if (row[3] < 0) subscription.endRetainedScan()
+      else if (row[4] !== undefined) subscription.skipRetained(row[4])
     }
   }
 
@@ -162,26 +170,28 @@ export class SessionTable {
     this.#sessionBytes += PACKET_ID_BYTES * (ids.size - size)
   }
 
-  /** A load can see the parts of a session before the session. */
+  /** Finds or creates a session. A load can see a session's subscriptions and packet ids before its own row. */
   #ensure(id: string): Session {
-    return this.find(id) ?? this.create(this.#parts.engine.find(SPACES.sessions, id)?.name ?? id, true)
+    return (
+      this.find(id) ?? this.create(this.#parts.engine.find(QUEUE_NAMESPACES.sessions, id)?.name ?? id, true)
+    )
   }
 
-  #forget(session: Session): void {
+  #removeFromMemory(session: Session): void {
     this.#parts.wheel.cancel(session)
     this.#sessions.delete(session.name)
     this.#sessionBytes -= SESSION_BYTES + session.name.length
     this.#sessionBytes -= PACKET_ID_BYTES * (session.packetIds?.size ?? 0)
     if (session.subscriptionCount > FEW_SUBSCRIPTIONS)
-      void this.#parts.engine.inSlices(this.filters.removing(session))
+      void this.#parts.engine.runInSlices(this.filters.removing(session))
     else for (const subscription of session.subscriptions()) this.filters.remove(subscription)
-    // a restatement may be reading them
+    // Clear the ids, because a running checkpoint may be iterating over them.
     session.packetIds?.clear()
   }
 
   #clear(): void {
     for (const session of this.all()) this.#parts.wheel.cancel(session)
-    this.#sessions = new SplitMap()
+    this.#sessions = new ShardedMap()
     this.#sessionBytes = 0
     this.filters.clear()
   }

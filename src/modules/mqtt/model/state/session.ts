@@ -2,36 +2,36 @@ import type { Timed } from '../../../../base/timing-wheel.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
-import { NEVER_SECONDS } from '../types/client.ts'
-import type { Identity, SessionPermit } from '../types/permit.ts'
+import { NO_EXPIRY_SECONDS } from '../types/client.ts'
+import type { ClientIdentity, SessionPermit } from '../types/permit.ts'
 
-/** The way to the connected client of a session. */
-export interface Outlet {
+/** The channel through which a session sends messages to its connected client. */
+export interface ClientChannel {
   readonly permit: SessionPermit
-  /** How many messages the client takes now, at any QoS. */
+  /** How many messages the client accepts now, at any QoS. */
   readonly credit: number
-  /** Whether a message can bypass the log. @param planned copies that will be sent before it */
-  takesNow(note: number, planned: number): boolean
-  /** Requires `takesNow` or credit. @param delivery is settled when the client has answered or left */
+  /** Whether a message can be sent at once, bypassing the log. @param planned copies that will be sent before it */
+  canSendNow(note: number, planned: number): boolean
+  /** Sends a message. Requires `canSendNow` or credit. @param delivery is settled on the client's ack or disconnect */
   send(message: QueueMessage, note: number, delivery?: Delivery): void
-  /** Called before the queue of the session gets a message. */
+  /** Starts consuming the session's queue. Called before that queue gets a message. */
   consume(queue: Queue): void
   /** Calls back once, when the credit may have risen or the backlog shrunk. The callback must not send. */
-  whenFreed(callback: () => void): void
-  freed(): void
+  whenCapacityFreed(callback: () => void): void
+  notifyCapacityFreed(): void
 }
 
 export class Subscription<Owner = Session> {
-  /** The filter. */
+  /** The topic filter. */
   name: string
   readonly owner: Owner
-  /** See `grantOf`. */
+  /** The subscription's options, packed by `packSubscriptionOptions`. */
   grant = 0
   /** Retained messages below this id are still to be sent; -1 if none are. */
   retainedEnd = -1
-  /** The ids of those that are left out, because it has got a newer message of their topic. */
+  /** The ids of retained messages to skip, because the subscription has got a newer message on their topic. */
   overtaken: Set<number> | undefined
-  /** The subscriptions with the same filter are a list. */
+  /** Subscriptions with the same filter form a doubly linked list. */
   previous: Route | undefined
   next: Route | undefined
 
@@ -44,13 +44,13 @@ export class Subscription<Owner = Session> {
     return id < this.retainedEnd && !this.overtaken?.has(id)
   }
 
-  overtake(id: number): void {
+  skipRetained(id: number): void {
     this.overtaken = (this.overtaken ?? new Set<number>()).add(id)
   }
 
-  endWalk(): void {
+  endRetainedScan(): void {
     this.retainedEnd = -1
-    // a restatement may be reading them
+    // Clear the ids, because a running checkpoint may be iterating over them.
     this.overtaken?.clear()
     this.overtaken = undefined
   }
@@ -60,13 +60,13 @@ export type Subscriber = Session | Share
 
 export type Route = Subscription<Subscriber>
 
-/** A shared subscription. */
+/** The members and backlog of an MQTT shared subscription (`$share/GROUP/FILTER`). */
 export class Share {
-  /** With `$share/GROUP/`. */
+  /** The full filter, including `$share/GROUP/`. */
   readonly name: string
   readonly route: Route
   readonly members = new Set<Subscription>()
-  /** The cache of `Backlogs`. */
+  /** The shared backlog queue, cached by `Backlogs`. */
   queue: Queue | undefined
   dropped = 0
 
@@ -76,25 +76,25 @@ export class Share {
   }
 }
 
-/** All that an offline session has in memory. Each field costs 8 MB for a million. */
+/** An MQTT session: all that an offline client has in memory. Each field costs 8 MB for a million sessions. */
 export class Session implements Timed {
   /** The client id. */
   readonly name: string
-  /** Whether the journal has it. */
+  /** Whether the session is persistent, and so is stored in the journal. */
   readonly isStored: boolean
   user = ''
-  expirySeconds = NEVER_SECONDS
-  /** As the journal has it, so also after a crash. */
+  expirySeconds = NO_EXPIRY_SECONDS
+  /** Whether the journal lists the client as connected. That can still be true after a crash. */
   isOnline = false
-  /** Engine time at which `isOnline` was set. */
+  /** The time (`QueueEngine.nowMs`) at which `isOnline` was last set. */
   sinceMs = 0
-  outlet: Outlet | undefined
-  /** The cache of `Backlogs`. */
+  outlet: ClientChannel | undefined
+  /** The session's backlog queue, cached by `Backlogs`. */
   queue: Queue | undefined
-  /** Packet ids at QoS 2. Positive ones wait for the client's PUBREL, and negated ones for its PUBCOMP in the order of the values. */
+  /** Open QoS 2 packet ids. Positive keys await the client's PUBREL; negated keys its PUBCOMP, ordered by value. */
   packetIds: Map<number, number> | undefined
   dropped = 0
-  /** Belongs to `Copies`. */
+  /** Scratch space for `MessageCopies`: the index of this session's last copy. */
   slot = 0
   dueTick = 0
   readonly #expire: (session: Session) => void
@@ -110,7 +110,7 @@ export class Session implements Timed {
     return this.#subscriptions instanceof Subscription ? 1 : (this.#subscriptions?.size ?? 0)
   }
 
-  /** If not, its routes in `Filters` are only waiting to be freed. */
+  /** Whether the session has subscriptions. If not, any left in `SubscriptionIndex` only wait to be freed. */
   get isSubscribed(): boolean {
     return this.#subscriptions !== undefined
   }
@@ -143,13 +143,13 @@ export class Session implements Timed {
     return all
   }
 
-  /** That of its connection, or else that of its user. */
-  permit(permitOf: (identity: Identity) => SessionPermit): SessionPermit {
+  /** Returns the permit of the session's connection, or else one for its user. */
+  permit(permitOf: (identity: ClientIdentity) => SessionPermit): SessionPermit {
     const { name: clientId, outlet, user } = this
     return outlet?.permit.isValid ? outlet.permit : permitOf({ clientId, user, address: '' })
   }
 
-  due(): void {
+  onDeadline(): void {
     this.#expire(this)
   }
 }

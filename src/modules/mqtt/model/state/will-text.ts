@@ -1,11 +1,11 @@
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Will } from '../types/client.ts'
 import { SESSION_FORMAT } from '../types/names.ts'
-import { noteOf } from '../types/options.ts'
-import type { Identity } from '../types/permit.ts'
+import { packDeliveryFlags } from '../types/options.ts'
+import type { ClientIdentity } from '../types/permit.ts'
 
-/** Head and body are in Base64. */
-type Content = [
+/** A serialized will. `head` and `body` are in Base64. */
+type WillFields = [
   user: string,
   address: string,
   name: string,
@@ -15,17 +15,28 @@ type Content = [
   body: string,
 ]
 
-/** A will is kept in this form, which needs much less memory than a message. */
-export function willText({ isRetained, message, qos }: Will, { address, user }: Identity): string {
+/** Serializes a will. The text needs much less memory than a message object. */
+export function willText({ isRetained, message, qos }: Will, { address, user }: ClientIdentity): string {
   const head = message.head.toString('base64', message.headAt, message.headEnd)
   const body = message.body.toString('base64', message.bodyAt, message.bodyEnd)
-  const content: Content = [user, address, message.key, noteOf(qos, isRetained, 0), message.ttlMs, head, body]
+  const content: WillFields = [
+    user,
+    address,
+    message.key,
+    packDeliveryFlags(qos, isRetained, 0),
+    message.ttlMs,
+    head,
+    body,
+  ]
   return JSON.stringify(content)
 }
 
-/** The message has its QoS and retain flag in its note. */
-export function parseWill(text: string, clientId: string): { message: QueueMessage; identity: Identity } {
-  const [user, address, key, note, ttlMs, head, body]: Content = JSON.parse(text)
+/** Parses a serialized will. The message's `queueData` has its QoS and retain flag. */
+export function parseWill(
+  text: string,
+  clientId: string,
+): { message: QueueMessage; identity: ClientIdentity } {
+  const [user, address, key, note, ttlMs, head, body]: WillFields = JSON.parse(text)
   const message = Object.assign(new QueueMessage(), { format: SESSION_FORMAT, key, note, ttlMs })
   message.setHead(Buffer.from(head, 'base64'))
   message.setBody(Buffer.from(body, 'base64'))

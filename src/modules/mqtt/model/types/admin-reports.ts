@@ -1,4 +1,4 @@
-// Responses about MQTT's sessions and messages (docs/protocol/requests.md#mqtt-sessions). They are plain JSON.
+// The JSON responses about MQTT sessions and messages (docs/protocol/requests.md#mqtt-sessions).
 
 import type { JsonTable, MessageContent } from '../../../amqp/model/types/host-reports.ts'
 
@@ -19,23 +19,23 @@ export type DeviceMessage = MessageContent & {
   readonly receivedMs: number
 }
 
-/** What has arrived since the previous request of a tail. */
+/** One poll response for `ternmq mqtt tail`: the messages that have arrived since the previous poll. */
 export interface TailPart {
-  /** For the next request. It changes if the broker had to begin a new tail. */
+  /** The tail's id, for the next request. It changes if the broker had to start a new tail. */
   readonly tail: string
   readonly brokerName: string
   readonly items: readonly DeviceMessage[]
-  /** Messages for which the tail had no room. */
+  /** The number of messages that were skipped because the tail's buffer was full. */
   readonly leftOut: number
 }
 
 export interface RetainedDeletion {
   readonly messages: number
-  /** False if the request has stopped at its limit, and must be repeated. */
+  /** False if the request stopped at its limit, and must be repeated. */
   readonly isComplete: boolean
 }
 
-/** The state of all sessions of a broker. */
+/** The totals of all MQTT sessions of a broker. */
 export type SessionsReport = {
   readonly sessions: number
   readonly connected: number
@@ -45,9 +45,9 @@ export type SessionsReport = {
   readonly memoryBytes: number
   readonly received: number
   readonly sent: number
-  /** By reason. */
+  /** The number of messages that subscribers did not get, by reason. */
   readonly drops: Readonly<Record<string, number>>
   readonly refusals: Readonly<Record<string, number>>
-  /** Time since a limit has dropped or refused a message. Undefined if none has. */
+  /** The time since a limit last dropped or refused a message. Undefined if none has. */
   readonly limitAgeMs: number | undefined
 }

@@ -1,58 +1,59 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { FilterOptions, Qos } from './options.ts'
-import type { Identity, SessionPermit } from './permit.ts'
+import type { ClientIdentity, SessionPermit } from './permit.ts'
 
 /** The expiry interval of a session that never ends. */
-export const NEVER_SECONDS = 0xffff_ffff
+export const NO_EXPIRY_SECONDS = 0xffff_ffff
 
 export interface Will {
-  /** Has its own memory. */
+  /** The will's message. It owns its buffers. */
   readonly message: QueueMessage
   readonly qos: Qos
   readonly isRetained: boolean
   readonly delaySeconds: number
 }
 
-export interface ConnectRequest extends Identity {
+export interface ConnectRequest extends ClientIdentity {
   readonly permit: SessionPermit
-  /** Whether an earlier session of the client id ends. */
+  /** Whether to discard an existing session with this client id. */
   readonly isCleanStart: boolean
   /** How long the session outlasts its connection. */
   readonly expirySeconds: number
-  /** How many unacknowledged messages the client takes. */
+  /** How many unacknowledged messages the client accepts. */
   readonly receiveMax: number
-  /** While this many of them have QoS 2, it takes none of QoS 1 either. Default: `receiveMax`. */
+  /** The limit for QoS 2 messages in flight. At the limit, QoS 1 messages wait too. Default: `receiveMax`. */
   readonly qos2Max?: number
   readonly will: Will | undefined
 }
 
-/** `unavailable`: the broker has lost its role, or could not store a change. `partlyRead`: see `TopicSpread`. */
+/** Why the broker disconnects. `unavailable`: role lost or store failed. `partlyRead`: topic has outside queues. */
 export type CloseReason = 'takenOver' | 'operator' | 'unavailable' | 'partlyRead'
 
-/** `normal` discards the will, and `lost` publishes it. After `shutdown`, the client has a grace period to return. */
+/** How a connection ended. `normal` discards the will, `lost` publishes it, and `shutdown` allows a grace period. */
 export type EndCause = 'normal' | 'lost' | 'shutdown'
 
-/** What the tools show of a connection. */
-export interface LinkFacts {
-  /** With the port. */
+/** The details of a connection that the admin tools show. */
+export interface ConnectionDetails {
+  /** The client's address, including the port. */
   readonly address: string
-  /** Such as `MQTT 3.1.1`. */
+  /** The protocol version, such as `MQTT 3.1.1`. */
   readonly protocol: string
   /** Such as `tcp`, `tls`, `ws` or `wss`. */
   readonly transport: string
   readonly keepAliveSeconds: number
 }
 
-/** The protocol's side of a connection. Its methods must not throw, and `send` must not call the client. */
+/** A connection, as its session sees it. Its methods must not throw, and `send` must not call `SessionClient`. */
 export interface SessionLink {
-  /** False while the socket is full. Call `SessionClient.resume` afterwards. */
+  /** False while the socket is full. Call `SessionClient.resume` when it is writable again. */
   readonly isWritable: boolean
   /**
+   * Sends a PUBLISH.
    * @param message valid only during the call
-   * @param note see `noteOf`
+   * @param note the flags from `packDeliveryFlags`
    * @param packetId 0 at QoS 0
-   * @param identifiers replace the subscription identifier of the note
-   * @returns false if the client cannot take a packet of this size. The message is then dropped and counted
+   * @param identifiers replace the subscription identifier in the flags
+   * @returns false if the packet is too large for the client. The message is then dropped and counted
    */
   send(
     message: QueueMessage,
@@ -61,47 +62,48 @@ export interface SessionLink {
     isDuplicate: boolean,
     identifiers?: readonly number[],
   ): boolean
-  /** PUBREL. @param isKnown false if the session has no such packet id */
+  /** Sends PUBREL. @param isKnown false if the session has no such packet id */
   sendRelease(packetId: number, isKnown: boolean): void
-  /** The client has ended already. */
+  /** Closes the connection. Its `SessionClient` has ended already. */
   close(reason: CloseReason): void
-  facts(): LinkFacts
+  facts(): ConnectionDetails
 }
 
-/** `overLimit`: too many levels or retained messages. */
+/** The result of an MQTT publish. `overLimit`: too many topic levels or retained messages. */
 export type PublishResult = 'accepted' | 'noSubscribers' | 'denied' | 'invalid' | 'overLimit'
 
 export type SubscribeResult = 'granted' | 'denied' | 'invalid' | 'overLimit'
 
 /**
- * A connection's use of its session. Send each answer from CONNACK on after `QueueEngine.whenStored`. Calls after the
- * end change nothing; `publish` and `subscribe` then throw.
+ * A session, as its connection sees it. Send CONNACK and each later reply only after `QueueEngine.whenStored`. Calls
+ * after `end` change nothing; `publish` and `subscribe` then throw.
  */
 export interface SessionClient {
   /** Whether the session existed before. */
   readonly isResumed: boolean
-  /** Right after `publish`: the result of `Crossing.published`, whose `syncNeedOf` applies to the answer. */
+  /** Right after `publish`: the bridge's outcome flags. The acknowledgement must wait for their `syncNeedOf`. */
   readonly outcome: number
-  /** Lets messages flow. Call this after CONNACK, and whenever the link has become writable. */
+  /** Starts or resumes deliveries. Call it after CONNACK, and whenever the connection has become writable. */
   resume(): void
   /**
+   * Handles PUBLISH.
    * @param message its key is the topic name
-   * @param packetId counts only at QoS 2, where a repetition is accepted without effect
-   * @throws MqError busy (try the packet again soon), notWritable, messageIllegal. Nothing has changed then
+   * @param packetId only used at QoS 2, where a duplicate is accepted without effect
+   * @throws MqError busy (retry the packet soon), notWritable, messageIllegal. Nothing has changed then
    */
   publish(message: QueueMessage, qos: Qos, isRetained: boolean, packetId: number): PublishResult
-  /** PUBREL. @returns whether the id was in use */
+  /** Handles PUBREL. @returns whether the packet id was in use */
   release(packetId: number): boolean
-  /** @param filter can begin with `$share/GROUP/`. Retained messages follow in a later turn than `whenStored` */
+  /** Adds a subscription. Retained messages follow in a turn after `whenStored`. @param filter can be shared */
   subscribe(filter: string, options: FilterOptions): SubscribeResult
-  /** @returns whether there was such a subscription */
+  /** Removes a subscription. @returns whether it existed */
   unsubscribe(filter: string): boolean
-  /** PUBACK, or PUBREC with an error. */
+  /** Handles PUBACK, or a PUBREC with an error code. */
   acknowledged(packetId: number): void
-  /** PUBREC. */
+  /** Handles PUBREC. */
   received(packetId: number): void
-  /** PUBCOMP. */
+  /** Handles PUBCOMP. */
   completed(packetId: number): void
-  /** @param expirySeconds replaces that of the request, unless that was 0 */
+  /** Ends the connection's use of the session. @param expirySeconds replaces CONNECT's value, unless that was 0 */
   end(cause: EndCause, expirySeconds?: number): void
 }

@@ -1,34 +1,34 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type { ForeignPermit } from './foreign.ts'
+import type { BridgePermit } from './foreign.ts'
 import type { Qos } from './options.ts'
-import type { Identity, SessionPermit } from './permit.ts'
+import type { ClientIdentity, SessionPermit } from './permit.ts'
 import type { TopicMapping } from './topic-mappings.ts'
 
-/** A client, or the owner of a will. It is the same object for all messages of a connection. */
-export interface Sender extends Identity {
+/** The publisher of an MQTT message: a client, or a will's owner. One object serves all messages of a connection. */
+export interface Sender extends ClientIdentity {
   readonly permit: SessionPermit
 }
 
-/** Connects sessions with the other protocols. */
-export interface Crossing {
+/** Connects MQTT sessions with the other protocols. */
+export interface ProtocolBridge {
   /**
-   * Gets each message of a client, and each will, before any session does. It must leave the message as it was.
-   * @returns the bits of a publish at an exchange; 0 if nothing took it
+   * Called with each client message and will, before any session gets it. It must not change the message.
+   * @returns the publish outcome flags; 0 if no topic or queue took the message
    * @throws MqError if it has changed nothing. `noPermission` becomes the result `denied`
    */
-  published(message: QueueMessage, qos: Qos, sender: Sender): number
-  /** Like `published`, for the repetition of a message whose records may not be durable yet. It stores nothing. */
-  repeated(name: string, sender: Sender): number
-  /** The setting `mqttTopicMappings`. */
+  onPublish(message: QueueMessage, qos: Qos, sender: Sender): number
+  /** Like `onPublish`, for a duplicate of a message whose records may not be durable yet. It stores nothing. */
+  onDuplicate(name: string, sender: Sender): number
+  /** The parsed setting `mqttTopicMappings`. */
   mappings: readonly TopicMapping[]
-  /** Returns the topic that the first level of a name or filter names. */
+  /** Returns the log topic that is named by the first level of an MQTT topic name or filter. */
   topicNamedBy(nameOrFilter: string): { readonly name: string } | undefined
-  /** Returns the topic that gets a publish. */
-  topicFor(name: string, permit: ForeignPermit): { readonly name: string } | undefined
-  /** Called before the first of these filters is added. @throws MqError busy */
+  /** Returns the log topic that stores an MQTT publish, if any. */
+  topicFor(name: string, permit: BridgePermit): { readonly name: string } | undefined
+  /** Looks up the topics of new filters. Called before the first of them is added. @throws MqError busy */
   prepareFilters(filters: readonly string[]): void
   /** Called right before a subscription is added. @returns false to deny it */
   admitFilter(filter: string, permit: SessionPermit): boolean
-  /** Called in each role when a literal first level gets its first filter or loses its last one, but not at a reset. */
+  /** Called in any role when a non-wildcard first level gets its first filter or loses its last, but not at a reset. */
   filtersChanged(firstLevel: string, isUsed: boolean): void
 }

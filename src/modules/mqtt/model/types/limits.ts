@@ -1,26 +1,26 @@
 export interface SessionLimits {
-  /** Of a name or filter. */
+  /** The most levels in a topic name or filter. */
   readonly levelsMax: number
-  /** Of one session. */
+  /** The most subscriptions of one session. */
   readonly subscriptionsMax: number
-  /** Of one session or shared subscription. Newer messages are dropped. */
+  /** The backlog limit of one session or shared subscription. Newer messages are dropped. */
   readonly backlogCountMax: number
   readonly backlogBytesMax: number
-  /** Messages with QoS 0 are dropped at this backlog already. */
+  /** The lower backlog limit at which QoS 0 messages are dropped. */
   readonly qos0BacklogMax: number
-  /** Unacknowledged messages to one client. */
+  /** The most unacknowledged messages to one client. */
   readonly inFlightMax: number
   readonly sessionsMax: number
   readonly retainedMax: number
-  /** For the estimated memory of all sessions, subscriptions, retained names and wills. New ones are refused. */
+  /** The memory limit for all sessions, subscriptions, retained names and wills. Above it, new ones are refused. */
   readonly memoryBytesMax: number
   /** The time for clients to return after a restart or leader change, before their wills are published. */
   readonly willGraceMs: number
-  /** Whether overlapping subscriptions with different identifiers share one copy, which Node-RED would drop. */
+  /** Whether overlapping subscriptions with different identifiers share one copy. Node-RED drops such a copy. */
   readonly mergesOverlaps: boolean
 }
 
-/** The settings that can refuse a message. */
+/** The names of the settings that can refuse a message, for error texts. */
 export const PUBLISH_LIMITS = 'mqttLevelsMax, mqttRetainedMax, mqttStateBytesMax or memoryBytesMax'
 
 export const DEFAULT_LIMITS: SessionLimits = {

@@ -1,29 +1,29 @@
-/** The `QueueMessage.format` whose key is a topic name, and whose head has the properties of MQTT 5. */
+/** The `QueueMessage.format` of MQTT messages: the key is the topic name, and the head has MQTT 5 properties. */
 export const SESSION_FORMAT = 2
 
-const SHARE = '$share/'
+const SHARE_PREFIX = '$share/'
 const WILDCARD = /[+#\0]/
-const MISPLACED = /[^/][+#]|\+[^/]|#.|\0/s
+const MISPLACED_WILDCARD = /[^/][+#]|\+[^/]|#.|\0/s
 
 export function isValidName(name: string): boolean {
   return name !== '' && !WILDCARD.test(name)
 }
 
-/** @param filter can be shared */
+/** Whether a topic filter is valid. It may start with `$share/GROUP/`. */
 export function isValidFilter(filter: string): boolean {
   if (isShared(filter) && !/^\$share\/[^/+#]+\/./s.test(filter)) return false
-  return filter !== '' && !MISPLACED.test(filter)
+  return filter !== '' && !MISPLACED_WILDCARD.test(filter)
 }
 
 export function isShared(filter: string): boolean {
-  return filter.startsWith(SHARE)
+  return filter.startsWith(SHARE_PREFIX)
 }
 
-export function withoutShare(filter: string): string {
-  return isShared(filter) ? filter.slice(filter.indexOf('/', SHARE.length) + 1) : filter
+export function withoutSharePrefix(filter: string): string {
+  return isShared(filter) ? filter.slice(filter.indexOf('/', SHARE_PREFIX.length) + 1) : filter
 }
 
-/** The end of the level that begins at `at`. */
+/** Returns the end of the topic level that begins at `at`. */
 export function levelEnd(name: string, at: number): number {
   const end = name.indexOf('/', at)
   return end < 0 ? name.length : end
@@ -40,7 +40,7 @@ export function hasMoreLevels(name: string, countMax: number): boolean {
   return count > countMax
 }
 
-/** A leading wildcard does not match a name that begins with `$` (MQTT 5.0 §4.7.2). */
+/** Whether a filter matches a topic name. A leading wildcard does not match a leading `$` (MQTT 5.0 §4.7.2). */
 export function matches(filter: string, name: string): boolean {
   if (name[0] === '$' && filter[0] !== '$') return false
   let at = 0

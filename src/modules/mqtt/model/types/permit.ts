@@ -1,25 +1,25 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type { ForeignPermit } from './foreign.ts'
+import type { BridgePermit } from './foreign.ts'
 
-/** Who has connected. It is stored with a will. */
-export interface Identity {
+/** The identity of an MQTT client. It is stored with a will. */
+export interface ClientIdentity {
   readonly clientId: string
   /** Empty for an anonymous client. */
   readonly user: string
-  /** Without the port. */
+  /** The client's IP address, without the port. */
   readonly address: string
 }
 
-/** The present permissions of a client. Its methods are called for each message, and must not throw. */
-export interface SessionPermit extends ForeignPermit {
+/** An MQTT client's current permissions. The methods are called for each message, and must not throw. */
+export interface SessionPermit extends BridgePermit {
   /** False after the login was revoked. Messages then wait for the next connection. */
   readonly isValid: boolean
-  /** Also asked for a will, at the connect and when it is due. */
+  /** Whether the client may publish to a name. A will is checked at CONNECT, and again when it is due. */
   mayPublish(name: string): boolean
-  /** Also asked for each subscription of a resumed session. @param filter without `$share/GROUP/` */
+  /** Also checked for each subscription of a resumed session. @param filter without `$share/GROUP/` */
   maySubscribe(filter: string): boolean
   mayReceive(name: string, message: QueueMessage): boolean
-  /** Whether the client may resume or end the session of this user. */
+  /** Whether the client may resume or end a session that belongs to the user `owner`. */
   mayResume(owner: string): boolean
 }
 
@@ -34,7 +34,7 @@ export const PERMIT_ALL: SessionPermit = {
   mayUseExchange: () => true,
 }
 
-/** For a client whose permissions are unknown. Its will stays among sessions, and its session keeps getting messages. */
+/** The permit if a client's permissions are unknown. Its will is not bridged; its session still gets messages. */
 export const PERMIT_UNKNOWN: SessionPermit = {
   ...PERMIT_ALL,
   hasOpenTopics: true,

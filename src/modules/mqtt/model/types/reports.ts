@@ -1,23 +1,23 @@
-import type { LinkFacts } from './client.ts'
+import type { ConnectionDetails } from './client.ts'
 import type { FilterOptions } from './options.ts'
 
 /** Why a subscriber does not get a message. `slow` and `offline` apply only to QoS 0. */
 export type DropReason = 'backlog' | 'slow' | 'offline' | 'expired' | 'denied' | 'tooLarge' | 'sessionEnded'
 
-/** Since the broker has opened. */
+/** MQTT's counters since the broker has opened. */
 export class SessionTotals {
   connects = 0
   takeovers = 0
   expiredSessions = 0
-  /** Accepted from clients, and the size of their bodies. */
+  /** The number of messages accepted from clients. `receivedBytes` is the size of their bodies. */
   received = 0
   receivedBytes = 0
   sent = 0
   sentBytes = 0
   wills = 0
-  /** Wall clock at which a limit last cost a message; 0 if none has. */
+  /** The wall-clock time at which a limit last dropped or refused a message; 0 if none has. */
   lastLimitMs = 0
-  /** Publishes and wills. `notStored` counts only wills. */
+  /** The number of refused publishes and wills, by reason. `notStored` counts those that the store did not take. */
   readonly refused = { denied: 0, invalid: 0, overLimit: 0, notStored: 0 }
   readonly dropped: Record<DropReason, number> = {
     backlog: 0,
@@ -36,7 +36,7 @@ export interface SessionCounts {
   readonly subscriptions: number
   readonly retained: number
   readonly retainedBytes: number
-  /** See `SessionLimits.memoryBytesMax`. */
+  /** The estimated memory of all sessions, subscriptions, retained names and wills. */
   readonly memoryBytes: number
 }
 
@@ -47,35 +47,35 @@ export interface SubscriptionReport extends Omit<FilterOptions, 'retainHandling'
 export interface SessionReport {
   readonly clientId: string
   readonly user: string
-  /** Undefined while the client is offline. */
-  readonly link: LinkFacts | undefined
-  /** Wall clock of the last connect or disconnect. */
+  /** The connection's details. Undefined while the client is offline. */
+  readonly link: ConnectionDetails | undefined
+  /** The wall-clock time of the last connect or disconnect. */
   readonly sinceMs: number
   readonly expirySeconds: number
   readonly subscriptionCount: number
-  /** Stored messages, also those in flight. */
+  /** The number of stored messages, including those in flight. */
   readonly backlog: number
   readonly backlogBytes: number
   readonly inFlight: number
-  /** Since this broker began to serve. */
+  /** The number of messages dropped for this session since this broker's takeover. */
   readonly dropped: number
   readonly hasWill: boolean
 }
 
 export interface ShareReport {
-  /** With `$share/GROUP/`. */
+  /** The full filter, including `$share/GROUP/`. */
   readonly filter: string
   readonly members: number
   readonly connected: number
   readonly backlog: number
 }
 
-/** A level of the tree of retained messages. */
+/** One topic level in the tree of retained messages. */
 export interface RetainedBranch {
-  /** With all levels above it. */
+  /** The full topic name, including all levels above. */
   readonly name: string
-  /** Messages at and below it. */
+  /** The number of retained messages at and below this level. */
   readonly count: number
-  /** Size of the body at this name; 0 if there is no message. */
+  /** The body size of the retained message with exactly this name; 0 if there is none. */
   readonly bytes: number
 }

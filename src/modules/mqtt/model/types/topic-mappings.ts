@@ -1,6 +1,6 @@
 import { isShared, isValidFilter } from './names.ts'
 
-/** Sends the messages whose names match a filter to a topic. */
+/** A rule that stores MQTT messages whose names match a filter in a log topic. */
 export interface TopicMapping {
   readonly filter: string
   readonly topic: string

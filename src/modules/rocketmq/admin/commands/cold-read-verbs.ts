@@ -14,7 +14,7 @@ import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 const group = required('group', 'name of the consumer group')
 
-/** A row for each group that has a limit of its own or reads old messages, and the general limits. */
+/** Returns a row for each group that has its own limit or reads old messages, and rows for the general limits. */
 function groupRows(broker: string, info: JsonFields): Row[] {
   const limits = info.table('configTable', Number)
   const pulled = info.table('runtimeTable', (reader) => Number(Object(reader).coldAcc))
@@ -33,7 +33,7 @@ function groupRows(broker: string, info: JsonFields): Row[] {
   ]
 }
 
-const show = verb('cold-read', 'show', {
+const showVerb = verb('cold-read', 'show', {
   about: 'show how many bytes of old messages groups pull, and their limits',
   empty: 'No broker has such limits.',
   options: choice,
@@ -41,7 +41,7 @@ const show = verb('cold-read', 'show', {
   async run({ cluster }, input) {
     const rows: Row[] = []
     const jsonRows: Row[] = []
-    for (const { address, brokerName } of await cluster.readable(input)) {
+    for (const { address, brokerName } of await cluster.readableBrokers(input)) {
       const { body } = await cluster.broker(address, RequestCode.GET_COLD_DATA_FLOW_CTR_INFO)
       for (const [name, value] of Object.entries(rowOfBody(body)))
         jsonRows.push({ broker: brokerName, name, value })
@@ -51,7 +51,7 @@ const show = verb('cold-read', 'show', {
   },
 })
 
-const limit = verb('cold-read', 'limit', {
+const limitVerb = verb('cold-read', 'limit', {
   about: 'limit how many bytes of old messages a group pulls in 5 s',
   options: {
     group,
@@ -78,7 +78,7 @@ const limit = verb('cold-read', 'limit', {
       isOff ||= extFields.coldDataFlowControlEnable === 'false'
     }
     const todo = isOff ? ' The limit applies after: ternmq broker set coldDataFlowControlEnable true' : ''
-    // the first consumer may create the group later
+    // A missing group is no error, because its first consumer may create it later.
     if (!isKnown)
       return done(
         `Group ${input.group} does not exist. Its limit is stored on ${namesOf(masters)}, and has no effect until it does. To remove it: ternmq cold-read unlimit ${input.group}`,
@@ -89,7 +89,7 @@ const limit = verb('cold-read', 'limit', {
   },
 })
 
-const unlimit = deletion('cold-read', 'unlimit', {
+const unlimitVerb = deletion('cold-read', 'unlimit', {
   about: 'remove the limit of a group',
   options: { group, ...choice },
   positional: ['group'],
@@ -121,9 +121,9 @@ const unlimit = deletion('cold-read', 'unlimit', {
 })
 
 /** RocketMQ's values for madvise on Linux. */
-const advices = { normal: '0', random: '1' } as const
+const madviseValues = { normal: '0', random: '1' } as const
 
-const readAhead = verb('cold-read', 'read-ahead', {
+const readAheadVerb = verb('cold-read', 'read-ahead', {
   about: 'switch read-ahead in the commit log on or off',
   options: {
     mode: oneOf('normal', ['normal', 'random', '0', '1'], 'normal: on, random: off'),
@@ -137,11 +137,11 @@ const readAhead = verb('cold-read', 'read-ahead', {
   async run({ cluster }, input) {
     const masters = await cluster.masters(input)
     const { mode } = input
-    const fields = { READ_AHEAD_MODE: mode === 'normal' || mode === 'random' ? advices[mode] : mode }
+    const fields = { READ_AHEAD_MODE: mode === 'normal' || mode === 'random' ? madviseValues[mode] : mode }
     for (const { address } of masters)
       await cluster.broker(address, RequestCode.SET_COMMITLOG_READ_MODE, fields)
     return done(`Read-ahead is now ${mode} on ${namesOf(masters)}.`)
   },
 })
 
-export const coldReadVerbs: readonly Verb[] = [show, limit, unlimit, readAhead]
+export const coldReadVerbs: readonly Verb[] = [showVerb, limitVerb, unlimitVerb, readAheadVerb]

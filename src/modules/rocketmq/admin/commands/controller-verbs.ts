@@ -13,14 +13,14 @@ const needs =
 
 const controller = required('host:port', 'address of a controller, or several joined by ;')
 const controllerFlag = { 'a,controllerAddress': 'controller' } as const
-const replicas = {
+const replicaOptions = {
   controller,
   cluster: required('cluster', 'cluster of the broker'),
   name: required('broker', 'name of the broker'),
 }
 const BROKER_ID = { min: 0, max: Number.MAX_SAFE_INTEGER }
 
-const metadata = verb('controller', 'metadata', {
+const metadataVerb = verb('controller', 'metadata', {
   about: 'show the leader and the members of a group of controllers',
   options: { controller },
   positional: ['controller'],
@@ -34,7 +34,7 @@ const metadata = verb('controller', 'metadata', {
   },
 })
 
-const inSync = verb('controller', 'replicas', {
+const replicasVerb = verb('controller', 'replicas', {
   about: 'show which replicas are in sync with their masters',
   empty: 'The controller has no such broker.',
   options: {
@@ -51,7 +51,7 @@ const inSync = verb('controller', 'replicas', {
   async run({ cluster }, input) {
     const names =
       input.broker === undefined
-        ? [...new Set((await cluster.chosen(input)).map(({ brokerName }) => brokerName))]
+        ? [...new Set((await cluster.selectedBrokers(input)).map(({ brokerName }) => brokerName))]
         : [input.broker]
     const leader = await leaderOf(cluster, input.controller)
     const code = RequestCode.CONTROLLER_GET_SYNC_STATE_DATA
@@ -68,7 +68,7 @@ const inSync = verb('controller', 'replicas', {
   },
 })
 
-const config = verb('controller', 'config', {
+const configVerb = verb('controller', 'config', {
   about: 'show the settings of controllers',
   empty: 'The controllers have no settings.',
   options: { controller },
@@ -86,7 +86,7 @@ const config = verb('controller', 'config', {
   },
 })
 
-const set = verb('controller', 'set', {
+const setVerb = verb('controller', 'set', {
   about: 'change a setting of running controllers',
   options: {
     controller,
@@ -107,9 +107,9 @@ const set = verb('controller', 'set', {
   },
 })
 
-const elect = verb('controller', 'elect', {
+const electVerb = verb('controller', 'elect', {
   about: 'make a replica the master of its broker',
-  options: { ...replicas, id: requiredInteger(BROKER_ID, 'id of the replica') },
+  options: { ...replicaOptions, id: requiredInteger(BROKER_ID, 'id of the replica') },
   positional: ['controller', 'cluster', 'name', 'id'],
   needs,
   mqadmin: {
@@ -131,10 +131,10 @@ const elect = verb('controller', 'elect', {
   },
 })
 
-const forget = deletion('controller', 'forget', {
+const forgetVerb = deletion('controller', 'forget', {
   about: 'remove replicas of a broker from the controller',
   options: {
-    ...replicas,
+    ...replicaOptions,
     cluster: text('cluster', 'cluster of the broker. Not required with --ids'),
     ids: text('ids', 'only these replicas, joined by ; (default: all)'),
     alive: flag('also remove running replicas'),
@@ -142,7 +142,7 @@ const forget = deletion('controller', 'forget', {
   positional: ['controller', 'name'],
   needs,
   destroys: ({ name }) => name,
-  // RocketMQ's ReplicasInfoManager refuses a running replica with the same response code
+  // Match the text, because RocketMQ's ReplicasInfoManager uses the same code to refuse a running replica.
   isMissing: ({ message }) => /Broker \S+ is not existed/.test(message),
   effect: ({ ids, name }) =>
     `This removes ${ids === undefined ? 'all replicas' : `the replicas ${ids}`} of ${name} from the controller.`,
@@ -172,7 +172,7 @@ const forget = deletion('controller', 'forget', {
   },
 })
 
-const epochs = verb('controller', 'epochs', {
+const epochsVerb = verb('controller', 'epochs', {
   about: 'show the epochs of masters in the log of each broker',
   empty: 'The brokers have no epochs.',
   options: choice,
@@ -184,7 +184,7 @@ const epochs = verb('controller', 'epochs', {
   },
   async run({ cluster }, input) {
     const rows: Row[] = []
-    for (const { address } of await cluster.chosen(input)) {
+    for (const { address } of await cluster.selectedBrokers(input)) {
       const { body } = await cluster.broker(address, RequestCode.GET_BROKER_EPOCH_CACHE)
       const fields = JsonFields.ofBody(body, 'epochs')
       const broker = { broker: fields.text('brokerName', ''), id: fields.integer('brokerId', 0) }
@@ -199,13 +199,21 @@ const epochs = verb('controller', 'epochs', {
   },
 })
 
-export const controllerVerbs: readonly Verb[] = [metadata, inSync, config, set, elect, forget, epochs]
+export const controllerVerbs: readonly Verb[] = [
+  metadataVerb,
+  replicasVerb,
+  configVerb,
+  setVerb,
+  electVerb,
+  forgetVerb,
+  epochsVerb,
+]
 
 function addressesOf(joined: string): string[] {
   return joined.split(';').flatMap((each) => (each.trim() === '' ? [] : [each.trim()]))
 }
 
-/** Address of the leader. Other controllers do not forward requests to it. */
+/** Returns the leading controller's address. The other controllers do not forward requests to it. */
 async function leaderOf(cluster: Cluster, addresses: string): Promise<string> {
   const [address = ''] = addressesOf(addresses)
   const { extFields } = await cluster.broker(address, RequestCode.CONTROLLER_GET_METADATA_INFO)

@@ -5,11 +5,11 @@ import {
   flag,
   flagOf,
   integer,
-  joined,
+  listOption,
   oneOf,
   optionalInteger,
-  partsOf,
   required,
+  splitCommaList,
   text,
 } from '../../../../admin/option.ts'
 import type { UrlImport } from '../../../../admin/rabbitmq-links.ts'
@@ -25,12 +25,12 @@ import { ImportRun } from '../import/import-run.ts'
 const SOURCE_HINT =
   'The source has its own variables: TERNMQ_SOURCE_ACCESS_KEY and TERNMQ_SOURCE_SECRET_KEY of a super user, and TERNMQ_SOURCE_TLS.'
 
-/** Options for a RocketMQ or TernMQ source. */
+/** Options for an import from a RocketMQ or TernMQ cluster. */
 const clusterOptions = {
   follow: flag('keep copying until Ctrl+C. Pending delays stay at the source'),
   rate: optionalInteger({ min: 1, max: 10_000_000 }, 'maximum number of messages per second'),
-  topics: joined(',', 'names', 'only these topics, joined by commas, with * for any text'),
-  groups: joined(',', 'names', 'only these groups. Default: those that have offsets in the topics'),
+  topics: listOption(',', 'names', 'only these topics, joined by commas, with * for any text'),
+  groups: listOption(',', 'names', 'only these groups. Default: those that have offsets in the topics'),
   delays: oneOf(
     'auto',
     ['auto', 'take', 'leave'],
@@ -42,7 +42,7 @@ const clusterOptions = {
   waitSeconds: integer(120, { min: 0, max: 86_400 }, 'how long to wait for a server that has failed'),
 }
 
-const importing = verb('', 'import', {
+const importVerb = verb('', 'import', {
   about: 'copy the setup, users and messages of a running RocketMQ, RabbitMQ or TernMQ cluster',
   options: {
     source: required(
@@ -58,7 +58,7 @@ const importing = verb('', 'import', {
   needs: 'The target, which -n or --context names, must be a TernMQ cluster with this command.',
   worksOffline: ({ source }) => isUrl(source),
   async run(context, input) {
-    refuseForeignOptions(input)
+    checkOptionsFitSource(input)
     if (isUrl(input.source)) return importFromUrl(context, input)
     const options = {
       ...input,
@@ -72,14 +72,14 @@ const importing = verb('', 'import', {
       )
     for (const kind of ['topics', 'groups'] as const) {
       const list = options[kind]
-      if (list !== undefined && partsOf(list).length === 0)
+      if (list !== undefined && splitCommaList(list).length === 0)
         throw new MqError('invalidParameter', `--${kind} has no name. Give one, or leave the option out.`)
     }
-    const source = await reachSource(context, options.source)
+    const source = await connectAndCheckSource(context, options.source)
     try {
       const report = new ImportReport()
       if (options.follow)
-        report.onNotTaken = ({ what, name, reason }) => context.warn(`not taken: ${what} ${name}: ${reason}`)
+        report.onSkipped = ({ what, name, reason }) => context.warn(`not taken: ${what} ${name}: ${reason}`)
       return await new ImportRun({ context, source, options, report, accepted: new Set() }).run()
     } finally {
       await source.client.close()
@@ -87,7 +87,7 @@ const importing = verb('', 'import', {
   },
 })
 
-export const importVerbs: readonly Verb[] = [importing]
+export const importVerbs: readonly Verb[] = [importVerb]
 
 async function importFromUrl(context: VerbContext, input: UrlImport): Promise<Output> {
   const run = (await context.modules()).find((tools) => tools.importFromUrl)?.importFromUrl
@@ -99,7 +99,7 @@ function isUrl(source: string): boolean {
   return /^(http|amqp)s?:\/\//i.test(source)
 }
 
-function refuseForeignOptions(input: Readonly<Record<string, unknown>> & { readonly source: string }): void {
+function checkOptionsFitSource(input: Readonly<Record<string, unknown>> & { readonly source: string }): void {
   const [foreign, owner] = isUrl(input.source)
     ? [clusterOptions, 'RocketMQ or TernMQ']
     : [rabbitmqOptions, 'RabbitMQ, such as http://rabbit:15672']
@@ -108,7 +108,7 @@ function refuseForeignOptions(input: Readonly<Record<string, unknown>> & { reado
       throw new MqError('invalidParameter', `--${flagOf(name)} is only for an import from ${owner}.`)
 }
 
-/** Translates the texts between commas and stars. They are names of the source, so the target's ports do not matter. */
+/** Converts the literal parts of name patterns to stored names. The target cluster's ports do not affect this. */
 function storedPatterns(
   { spelling }: VerbContext,
   kind: NameKind,
@@ -120,10 +120,11 @@ function storedPatterns(
 }
 
 /**
- * Connects to the source and tries its brokers. The usual hints for errors would name the options of the target.
+ * Connects to the source cluster and tests a broker. Replaces the usual error hints, which would name the target's
+ * options.
  * @throws MqError refused
  */
-async function reachSource({ connectSource }: VerbContext, name: string): Promise<Cluster> {
+async function connectAndCheckSource({ connectSource }: VerbContext, name: string): Promise<Cluster> {
   if (!connectSource) throw new MqError('noPermission', 'Only the command line can import.')
   let source: Cluster | undefined
   try {

@@ -22,19 +22,19 @@ const group = required('group', 'name of the consumer group')
  * Sends a request to each broker of the parent topic.
  * @returns one row per broker, or a record if there is only one
  */
-async function ofEach(
+async function queryEachBroker(
   { cluster }: VerbContext,
   topic: string,
   { code, fields }: { code: number; fields: Readonly<Record<string, string | number | undefined>> },
 ): Promise<Output> {
   const rows = []
-  for (const { address, brokerName } of await cluster.readableOf(topic))
+  for (const { address, brokerName } of await cluster.readableBrokersOf(topic))
     rows.push({ broker: brokerName, ...rowOfBody((await cluster.broker(address, code, fields)).body) })
   const [only, ...others] = rows
   return only && others.length === 0 ? record(only) : table(rows)
 }
 
-const broker = verb('lite', 'broker', {
+const brokerVerb = verb('lite', 'broker', {
   about: 'show the number of lite topics on brokers',
   options: { ...choice, detail: flag('add the counts of each topic and group') },
   needs,
@@ -44,7 +44,7 @@ const broker = verb('lite', 'broker', {
   },
   async run({ cluster }, input) {
     const rows = []
-    for (const { address, brokerName } of await cluster.readable(input)) {
+    for (const { address, brokerName } of await cluster.readableBrokers(input)) {
       const { topicMeta, groupMeta, ...counts } = rowOfBody(
         (await cluster.broker(address, RequestCode.GET_BROKER_LITE_INFO)).body,
       )
@@ -54,20 +54,20 @@ const broker = verb('lite', 'broker', {
   },
 })
 
-const ofParent = verb('lite', 'parent', {
+const parentVerb = verb('lite', 'parent', {
   about: 'show the number of lite topics of a parent topic, and their groups',
   options: { parent },
   positional: ['parent'],
   needs,
   mqadmin: { name: 'getParentTopicInfo', flags: { 'p,parentTopic': 'parent' } },
   run: (context, input) =>
-    ofEach(context, input.parent, {
+    queryEachBroker(context, input.parent, {
       code: RequestCode.GET_PARENT_TOPIC_INFO,
       fields: { topic: input.parent },
     }),
 })
 
-const topic = verb('lite', 'topic', {
+const topicVerb = verb('lite', 'topic', {
   about: 'show the subscribers and offsets of a lite topic',
   options: { parent, topic: required('topic', 'lite topic') },
   positional: ['parent', 'topic'],
@@ -77,13 +77,13 @@ const topic = verb('lite', 'topic', {
     flags: { 'p,parentTopic': 'parent', 'l,liteTopic': 'topic', 's,showClientId': '' },
   },
   run: (context, input) =>
-    ofEach(context, input.parent, {
+    queryEachBroker(context, input.parent, {
       code: RequestCode.GET_LITE_TOPIC_INFO,
       fields: { parentTopic: input.parent, liteTopic: input.topic },
     }),
 })
 
-const client = verb('lite', 'client', {
+const clientVerb = verb('lite', 'client', {
   about: 'list the lite topics of a client',
   options: {
     parent,
@@ -98,13 +98,13 @@ const client = verb('lite', 'client', {
     flags: { 'p,parentTopic': 'parent', 'g,group': 'group', 'c,clientId': 'client', 's,showDetail': '' },
   },
   run: (context, input) =>
-    ofEach(context, input.parent, {
+    queryEachBroker(context, input.parent, {
       code: RequestCode.GET_LITE_CLIENT_INFO,
       fields: { parentTopic: input.parent, group: input.group, clientId: input.client, maxCount: input.max },
     }),
 })
 
-const ofGroup = verb('lite', 'group', {
+const groupVerb = verb('lite', 'group', {
   about: 'show the lag of a group in lite topics',
   options: {
     parent,
@@ -119,13 +119,13 @@ const ofGroup = verb('lite', 'group', {
     flags: { 'p,parentTopic': 'parent', 'g,group': 'group', 'l,liteTopic': 'topic', 'k,topK': 'top' },
   },
   run: (context, input) =>
-    ofEach(context, input.parent, {
+    queryEachBroker(context, input.parent, {
       code: RequestCode.GET_LITE_GROUP_INFO,
       fields: { group: input.group, liteTopic: input.topic, topK: input.top },
     }),
 })
 
-const dispatch = verb('lite', 'dispatch', {
+const dispatchVerb = verb('lite', 'dispatch', {
   about: 'notify the clients of a group again about lite topics with messages',
   options: { parent, group, client: text('clientId', 'only this client'), broker: choice.broker },
   positional: ['parent', 'group'],
@@ -150,4 +150,11 @@ const dispatch = verb('lite', 'dispatch', {
   },
 })
 
-export const liteVerbs: readonly Verb[] = [broker, ofParent, topic, client, ofGroup, dispatch]
+export const liteVerbs: readonly Verb[] = [
+  brokerVerb,
+  parentVerb,
+  topicVerb,
+  clientVerb,
+  groupVerb,
+  dispatchVerb,
+]

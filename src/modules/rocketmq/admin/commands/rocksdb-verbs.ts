@@ -1,4 +1,4 @@
-import { moment, oneOf, text, timeMs } from '../../../../admin/option.ts'
+import { oneOf, text, timeMs, timeOption } from '../../../../admin/option.ts'
 import { rowOfBody } from '../../../../admin/output/json-rows.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
 import { done, type Row, table, type Verb, verb } from '../../../../admin/verb.ts'
@@ -10,14 +10,14 @@ const needs =
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 
-/** In the order of RocketMQ's CheckRocksdbCqWriteResult. */
-const states = ['the same', 'different', 'being compared', 'failed'] as const
+/** Display texts, indexed by the status code in RocketMQ's CheckRocksdbCqWriteResult. */
+const checkStatusTexts = ['the same', 'different', 'being compared', 'failed'] as const
 
-const queues = verb('rocksdb', 'queues', {
+const compareQueuesVerb = verb('rocksdb', 'queues', {
   about: 'compare consume queues in RocksDB with those in files, before the files are switched off',
   options: {
     topic: text('topic', 'only this topic'),
-    from: moment('only messages stored at or after this time'),
+    from: timeOption('only messages stored at or after this time'),
     ...choice,
   },
   needs,
@@ -28,17 +28,17 @@ const queues = verb('rocksdb', 'queues', {
   async run({ cluster, clock }, input) {
     const checkStoreTime = input.from === undefined ? 0 : timeMs(input.from, clock.nowMs())
     const rows: Row[] = []
-    for (const { address, brokerName } of await cluster.readable(input)) {
+    for (const { address, brokerName } of await cluster.readableBrokers(input)) {
       const fields = { topic: input.topic, checkStoreTime }
       const { body } = await cluster.broker(address, RequestCode.CHECK_ROCKSDB_CQ_WRITE_PROGRESS, fields)
       const { checkStatus, ...rest } = rowOfBody(body)
-      rows.push({ broker: brokerName, state: states[Number(checkStatus)] ?? 'unknown', ...rest })
+      rows.push({ broker: brokerName, state: checkStatusTexts[Number(checkStatus)] ?? 'unknown', ...rest })
     }
     return table(rows)
   },
 })
 
-const tables = verb('rocksdb', 'export-tables', {
+const exportTablesVerb = verb('rocksdb', 'export-tables', {
   about: 'export the tables of brokers in RocksDB to JSON files',
   options: {
     types: text('types', 'tables, joined by ; (default: topics;subscriptionGroups;consumerOffsets)'),
@@ -65,9 +65,9 @@ const tables = verb('rocksdb', 'export-tables', {
   },
 })
 
-const engines = { rocksdb: 'R', file: 'F', R: 'R', F: 'F' } as const
+const timerEngineCodes = { rocksdb: 'R', file: 'F', R: 'R', F: 'F' } as const
 
-const timers = verb('rocksdb', 'timer-engine', {
+const timerEngineVerb = verb('rocksdb', 'timer-engine', {
   about: 'choose where timer messages are stored',
   options: {
     engine: oneOf('file', ['file', 'rocksdb', 'F', 'R'], 'timer wheel in files, or RocksDB'),
@@ -79,12 +79,12 @@ const timers = verb('rocksdb', 'timer-engine', {
   async run({ cluster }, input) {
     const masters = await cluster.masters(input)
     for (const { address } of masters)
-      await cluster.broker(address, RequestCode.SWITCH_TIMER_ENGINE, { E_T: engines[input.engine] })
+      await cluster.broker(address, RequestCode.SWITCH_TIMER_ENGINE, { E_T: timerEngineCodes[input.engine] })
     return done(`Timer messages are now stored in ${input.engine} on ${namesOf(masters)}.`)
   },
 })
 
-const popRecords = verb('rocksdb', 'export-pops', {
+const exportPopsVerb = verb('rocksdb', 'export-pops', {
   about: 'write unacknowledged popped messages from RocksDB to the log',
   options: choice,
   needs,
@@ -96,4 +96,9 @@ const popRecords = verb('rocksdb', 'export-pops', {
   },
 })
 
-export const rocksdbVerbs: readonly Verb[] = [queues, tables, timers, popRecords]
+export const rocksdbVerbs: readonly Verb[] = [
+  compareQueuesVerb,
+  exportTablesVerb,
+  timerEngineVerb,
+  exportPopsVerb,
+]

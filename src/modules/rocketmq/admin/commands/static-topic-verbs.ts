@@ -2,16 +2,20 @@ import type { Cluster } from '../../../../admin/cluster/cluster.ts'
 import { type InputOf, optionalBoolean, optionalInteger, required, text } from '../../../../admin/option.ts'
 import { type Lines, type Output, table, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import { writtenText } from '../../../../base/written/text.ts'
+import { decodeUserText } from '../../../../base/written/text.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { checkTopic } from '../../../../protocol/model/names.ts'
-import { lastSegment, type MappedTopic, readMappedTopic } from '../../../../protocol/model/queue-mapping.ts'
+import {
+  lastMappingItem,
+  type MappedTopic,
+  readMappedTopic,
+} from '../../../../protocol/model/queue-mapping.ts'
 import { TOPIC_QUEUES_MAX } from '../../../../protocol/model/topic-config.ts'
-import { StaticChange } from '../static-topics/static-change.ts'
+import { StaticTopicChange } from '../static-topics/static-change.ts'
 import { copyGroups } from '../static-topics/static-groups.ts'
-import type { StaticLayout } from '../static-topics/static-layout.ts'
+import type { StaticTopicLayout } from '../static-topics/static-layout.ts'
 
-const common = {
+const commonOptions = {
   topic: required('topic', 'name of the topic'),
   brokers: text('names', 'brokers for the queues, joined by commas'),
   clusters: text('names', 'all brokers of these clusters, joined by commas'),
@@ -27,21 +31,21 @@ const commonFlags = {
   'fr,forceReplace': 'force',
 } as const
 
-type Input = InputOf<typeof common>
+type Input = InputOf<typeof commonOptions>
 
-const makeStatic = verb('topic', 'static', {
+const staticVerb = verb('topic', 'static', {
   about: 'create a static topic or add queues to it; without --queues, show where its queues are',
   options: {
-    ...common,
+    ...commonOptions,
     queues: optionalInteger({ min: 1, max: TOPIC_QUEUES_MAX }, 'number of queues on all brokers together'),
   },
   positional: ['topic'],
   mqadmin: { name: 'updateStaticTopic', flags: { ...commonFlags, 'qn,totalQueueNum': 'queues' } },
   async run(context, input) {
     const { queues, topic } = input
-    if (input.mapFile !== undefined) return applyFile(context, input, input.mapFile)
+    if (input.mapFile !== undefined) return applyMapFile(context, input, input.mapFile)
     checkTopic(topic)
-    const change = await StaticChange.open(context, topic)
+    const change = await StaticTopicChange.open(context, topic)
     const { layout } = change
     if (queues === undefined) {
       checkExists(layout)
@@ -64,15 +68,15 @@ const makeStatic = verb('topic', 'static', {
   },
 })
 
-const remap = verb('topic', 'remap', {
+const remapVerb = verb('topic', 'remap', {
   about: 'spread the queues of a static topic over other brokers; stored messages stay where they are',
-  options: common,
+  options: commonOptions,
   positional: ['topic'],
   mqadmin: { name: 'remappingStaticTopic', flags: commonFlags },
   async run(context, input) {
-    if (input.mapFile !== undefined) return applyFile(context, input, input.mapFile)
+    if (input.mapFile !== undefined) return applyMapFile(context, input, input.mapFile)
     const targets = await targetsOf(context.cluster, input)
-    const change = await StaticChange.open(context, input.topic)
+    const change = await StaticTopicChange.open(context, input.topic)
     const { layout } = change
     checkExists(layout)
     const notes = await copyGroups(context.cluster, layout, targets)
@@ -85,7 +89,7 @@ const remap = verb('topic', 'remap', {
   },
 })
 
-/** Returns the names of the chosen masters. Default: all. */
+/** Returns the names of the masters chosen with `--brokers` or `--clusters`. Default: all masters. */
 async function targetsOf(cluster: Cluster, { brokers, clusters }: Input): Promise<string[]> {
   const split = (names: string): string[] => names.split(',').map((name) => name.trim())
   const choices =
@@ -102,8 +106,8 @@ async function targetsOf(cluster: Cluster, { brokers, clusters }: Input): Promis
   return [...new Set(names)]
 }
 
-async function applyFile(context: VerbContext, { force, topic }: Input, path: string): Promise<Output> {
-  const change = await StaticChange.open(context, topic, readMapFile(context, topic, path))
+async function applyMapFile(context: VerbContext, { force, topic }: Input, path: string): Promise<Output> {
+  const change = await StaticTopicChange.open(context, topic, readMapFile(context, topic, path))
   change.isForced = force === 'true'
   await change.write()
   return layoutTable(change.layout, `Applied ${path}.`)
@@ -111,7 +115,7 @@ async function applyFile(context: VerbContext, { force, topic }: Input, path: st
 
 /** Reads RocketMQ's TopicRemappingDetailWrapper. It is not JSON: keys that are numbers have no quotes. */
 function readMapFile({ readFile }: VerbContext, topic: string, path: string): Map<string, MappedTopic> {
-  const content = Buffer.from(writtenText(readFile(path)))
+  const content = Buffer.from(decodeUserText(readFile(path)))
   try {
     const parts = JsonFields.ofBody(content, 'file').table('brokerConfigMap', (value, where) =>
       readMappedTopic(new JsonFields(value, where)),
@@ -125,7 +129,7 @@ function readMapFile({ readFile }: VerbContext, topic: string, path: string): Ma
   throw new MqError('invalidParameter', `${path} has no mapping of topic ${topic}`)
 }
 
-function checkExists({ newest, topic }: StaticLayout): void {
+function checkExists({ newest, topic }: StaticTopicLayout): void {
   if (newest) return
   throw new MqError(
     'notFound',
@@ -133,11 +137,11 @@ function checkExists({ newest, topic }: StaticLayout): void {
   )
 }
 
-function layoutTable({ queues }: StaticLayout, note: Lines | undefined): Output {
+function layoutTable({ queues }: StaticTopicLayout, note: Lines | undefined): Output {
   const rows = [...queues]
     .sort((a, b) => a[0] - b[0])
     .map(([queue, segments]) => {
-      const { bname, logicOffset, queueId } = lastSegment(segments)
+      const { bname, logicOffset, queueId } = lastMappingItem(segments)
       const before = segments.slice(0, -1).map((older) => `${older.bname}/${older.queueId}`)
       const fromOffset = logicOffset < 0 ? undefined : logicOffset
       return { queue, broker: bname, physicalQueue: queueId, fromOffset, before: before.join(' ') }
@@ -145,5 +149,5 @@ function layoutTable({ queues }: StaticLayout, note: Lines | undefined): Output 
   return table(rows, undefined, note)
 }
 
-/** Verbs for static topics (docs/operations/static-topics.md). */
-export const staticTopicVerbs: readonly Verb[] = [makeStatic, remap]
+/** CLI subcommands for static topics (docs/operations/static-topics.md). */
+export const staticTopicVerbs: readonly Verb[] = [staticVerb, remapVerb]

@@ -49,7 +49,7 @@ const removeBroker = deletion('container', 'remove-broker', {
   },
 })
 
-const flushOffset = verb('broker', 'flush-offset', {
+const flushOffsetVerb = verb('broker', 'flush-offset', {
   about: 'set how much of the log of its master a replica assumes to be on disk',
   options: {
     offset: requiredInteger({ min: 0, max: Number.MAX_SAFE_INTEGER }, 'offset of the log'),
@@ -59,7 +59,7 @@ const flushOffset = verb('broker', 'flush-offset', {
   needs: 'This is for RocketMQ replicas whose master is gone. TernMQ has no acting masters.',
   mqadmin: { name: 'resetMasterFlushOffset', flags: { 'b,brokerAddr': 'broker', 'o,offset': 'offset' } },
   async run({ cluster }, input) {
-    const brokers = await cluster.chosen(input)
+    const brokers = await cluster.selectedBrokers(input)
     for (const { address } of brokers)
       await cluster.broker(address, RequestCode.RESET_MASTER_FLUSH_OFFSET, {
         masterFlushOffset: input.offset,
@@ -68,8 +68,8 @@ const flushOffset = verb('broker', 'flush-offset', {
   },
 })
 
-/** A verb for an unsupported mqadmin sub-command. It prints the reason and the alternative. */
-function absent(
+/** Creates a CLI command for an unsupported mqadmin subcommand. It prints the reason and the alternative. */
+function unsupportedVerb(
   noun: string,
   name: string,
   parts: { about: string; mqadmin: string; flags: string; why: string },
@@ -86,21 +86,21 @@ function absent(
   })
 }
 
-const compactionLog = absent('store', 'dump-compaction', {
+const dumpCompactionVerb = unsupportedVerb('store', 'dump-compaction', {
   about: 'print the log of a compacted topic (not supported; prints alternatives)',
   mqadmin: 'dumpCompactionLog',
   flags: 'f,file',
   why: 'Only RocketMQ has logs of compacted topics: use its mqadmin. ternmq store dump reads a commit log.',
 })
 
-const rocksdbFiles = absent('rocksdb', 'dump', {
+const dumpRocksdbVerb = unsupportedVerb('rocksdb', 'dump', {
   about: 'read a folder with RocksDB files (not supported; prints alternatives)',
   mqadmin: 'exportMetadataInRocksDB',
   flags: 'p,path t,configType j,jsonEnable',
   why: 'ternmq cannot read RocksDB files. Run the RocketMQ mqadmin on that machine, or let the broker write JSON with ternmq rocksdb export-tables.',
 })
 
-/** Verbs for features that TernMQ does not have, or that are outside of brokers. */
+/** CLI commands for RocketMQ features that TernMQ lacks, or that are outside of brokers. */
 export const unsupportedVerbs: readonly Verb[] = [
-  ...[addBroker, removeBroker, flushOffset, compactionLog, rocksdbFiles],
+  ...[addBroker, removeBroker, flushOffsetVerb, dumpCompactionVerb, dumpRocksdbVerb],
 ]

@@ -1,86 +1,86 @@
-import { mapTogether } from '../../../../admin/cluster/many-requests.ts'
+import { mapConcurrently } from '../../../../admin/cluster/many-requests.ts'
 import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
 import type { FileGroup } from '../../../../admin/cluster-file/group-entry.ts'
-import { type Held, heldAt } from '../../../../admin/cluster-file/held-state.ts'
-import type { Place } from '../../../../protocol/catalogue/partition-map.ts'
+import { type BrokerContents, fetchBrokerContents } from '../../../../admin/cluster-file/held-state.ts'
+import type { PartitionLocation } from '../../../../protocol/catalogue/partition-map.ts'
 import { groupOfTopic } from '../../../../protocol/model/names.ts'
 import { isWritable } from '../../../../protocol/model/permission.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { DelayImport } from './delay-import.ts'
-import { attempt, type ImportJob } from './import-job.ts'
-import { changedOffsets, changedStart, importOffsets } from './offset-import.ts'
+import { attemptOrReport, type ImportJob } from './import-job.ts'
+import { changedKafkaStart, changedOffsets, importOffsets } from './offset-import.ts'
 import type { CopyParts, QueueCopy } from './queue-copy.ts'
-import type { Selection } from './selection.ts'
+import type { ImportSelection } from './selection.ts'
 import type { SourceBroker } from './source-broker.ts'
 import { SourceDelays } from './source-delays.ts'
 import { importGroups, importTopics } from './table-import.ts'
-import { TakenDelays } from './taken-delays.ts'
+import { ImportedDelays } from './taken-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 import { TopicCopy, type TopicPart } from './topic-copy.ts'
 
-/** Queues that are copied at the same time. Each holds one response of the source and one request. */
-const QUEUES_TOGETHER = 8
+/** Number of queues copied concurrently. Each buffers one source response and one target request. */
+const CONCURRENT_QUEUES = 8
 
-/** Names that the brokers of an import share. */
-export interface SharedNames {
+/** The topics and groups that could not be imported; shared by all target brokers. */
+export interface RefusedNames {
   readonly refusedTopics: Set<string>
   readonly refusedGroups: Set<string>
 }
 
-/** Imports into one master of the target, until one of the servers fails. */
+/** Imports into one master of the target cluster. Unusable after any server has failed. */
 export class BrokerImport {
   readonly target: TargetBroker
   readonly #job: ImportJob
-  readonly #names: SharedNames
+  readonly #refusedNames: RefusedNames
   readonly #topics = new Map<string, TopicCopy>()
   #sources: readonly SourceBroker[] = []
-  #delays: TakenDelays
-  #held: Held
+  #delays: ImportedDelays
+  #targetTables: BrokerContents
   #hasPlanned = false
 
   private constructor(
     job: ImportJob,
     target: TargetBroker,
-    state: SharedNames & { delays: TakenDelays; held: Held },
+    state: RefusedNames & { delays: ImportedDelays; held: BrokerContents },
   ) {
     this.#job = job
     this.target = target
-    this.#names = state
+    this.#refusedNames = state
     this.#delays = state.delays
-    this.#held = state.held
+    this.#targetTables = state.held
   }
 
   /** @throws ClientError */
-  static async begin(job: ImportJob, target: TargetBroker, names: SharedNames): Promise<BrokerImport> {
+  static async begin(job: ImportJob, target: TargetBroker, names: RefusedNames): Promise<BrokerImport> {
     if (!job.options.dryRun) await target.begin()
-    const delays = await TakenDelays.of(target, job.context.signal)
+    const delays = await ImportedDelays.of(target, job.context.signal)
     return new BrokerImport(job, target, {
       ...names,
       delays,
-      held: await heldAt(target.cluster, target.broker.address),
+      held: await fetchBrokerContents(target.cluster, target.broker.address),
     })
   }
 
   /** The topics that are imported. */
   get topics(): TopicCopy[] {
     return [...this.#topics.values()].filter(
-      ({ parts, topic }) => parts.length > 0 && !this.#names.refusedTopics.has(topic),
+      ({ parts, topic }) => parts.length > 0 && !this.#refusedNames.refusedTopics.has(topic),
     )
   }
 
-  /** Whether producers can send to a topic here, although it gets no queues of the source. */
+  /** Whether this target broker has writable queues of a topic although no source queues map to it. */
   hasOwnQueues(topic: string): boolean {
-    const config = this.#held.configs.get(topic)
+    const config = this.#targetTables.configs.get(topic)
     if (!config || this.#topics.get(topic)?.parts.length) return false
     return config.writeQueueNums > 0 && isWritable(config.perm)
   }
 
   /** Number of messages to copy. */
-  get behind(): number {
-    return this.#queues.reduce((sum, { queue }) => sum + queue.behind, 0)
+  get remainingCount(): number {
+    return this.#queues.reduce((sum, { queue }) => sum + queue.remainingCount, 0)
   }
 
-  /** The open transactions of Kafka producers before which queues end for now, as `topic broker/queue@offset`. */
+  /** The open Kafka transactions at which the copy of a queue stops for now, as `topic broker/queue@offset`. */
   get openTransactions(): string[] {
     return this.#queues.flatMap(({ queue: { from, range }, source }) =>
       range.openOffset === undefined
@@ -90,29 +90,29 @@ export class BrokerImport {
   }
 
   /**
-   * Finds out what to copy. Changes nothing.
-   * @param sources those whose queues this broker gets
+   * Determines what to copy. Changes nothing.
+   * @param sources the source brokers whose queues this broker gets
    * @param topics the chosen topics of all sources
    * @param partitions see `PartitionImport.read`
    */
   async plan(
     sources: readonly SourceBroker[],
     topics: ReadonlySet<string>,
-    partitions: ReadonlyMap<string, readonly Place[]>,
+    partitions: ReadonlyMap<string, readonly PartitionLocation[]>,
   ): Promise<void> {
     const { cluster, broker } = this.target
-    const before = this.#held.configs
-    if (this.#hasPlanned) this.#held = await heldAt(cluster, broker.address)
+    const before = this.#targetTables.configs
+    if (this.#hasPlanned) this.#targetTables = await fetchBrokerContents(cluster, broker.address)
     this.#hasPlanned = true
     this.#sources = sources
-    // the import of a topic that was deleted at the target begins again
+    // If a topic was deleted at the target, its import starts over.
     const isDeleted = ({ topic, hasImported }: TopicCopy): boolean =>
-      (hasImported || before.has(topic)) && !this.#held.configs.has(topic)
+      (hasImported || before.has(topic)) && !this.#targetTables.configs.has(topic)
     if ([...this.#topics.values()].some(isDeleted))
-      this.#delays = await TakenDelays.of(this.target, this.#job.context.signal)
+      this.#delays = await ImportedDelays.of(this.target, this.#job.context.signal)
     for (const topic of this.#topics.keys())
-      if (!topics.has(topic) || !this.#held.configs.has(topic)) this.#topics.delete(topic)
-    await this.#load([...topics].filter((topic) => !this.#topics.has(topic)))
+      if (!topics.has(topic) || !this.#targetTables.configs.has(topic)) this.#topics.delete(topic)
+    await this.#loadProgress([...topics].filter((topic) => !this.#topics.has(topic)))
     for (const copy of this.#topics.values())
       copy.update(
         sources.flatMap((source): TopicPart[] => {
@@ -121,30 +121,30 @@ export class BrokerImport {
         }),
         partitions.get(copy.topic),
       )
-    await mapTogether(this.topics, (copy) => this.#forTopic(copy.topic, () => copy.measure(this.#job)))
+    await mapConcurrently(this.topics, (copy) => this.#forTopic(copy.topic, () => copy.readRanges(this.#job)))
   }
 
-  /** The queue here for one of the source. */
-  queueIdOf(topic: string, { group, queueId }: Place): number | undefined {
+  /** Returns the id of the target queue for a source queue. */
+  queueIdOf(topic: string, { group, queueId }: PartitionLocation): number | undefined {
     return this.#queueOf({ brokerName: group }, { topic, queueId })?.queueId
   }
 
   /**
-   * Creates only the first queues of topics.
-   * @param counts by topic
+   * Creates topics with only their first queues.
+   * @param counts number of queues, by topic
    * @returns the names of the new topics
    */
   async createQueues(counts: ReadonlyMap<string, number>): Promise<readonly string[]> {
     const { broker, cluster } = this.target
     const configs = [...counts].flatMap(([topic, count]) => {
       const config = this.#topics.get(topic)?.config
-      if (!config || count <= (this.#held.configs.get(topic)?.readQueueNums ?? 0)) return []
+      if (!config || count <= (this.#targetTables.configs.get(topic)?.readQueueNums ?? 0)) return []
       return { ...config, readQueueNums: count, writeQueueNums: Math.min(count, config.writeQueueNums) }
     })
     if (configs.length === 0) return []
-    const { created, refused } = await importTopics(this.#job, { broker, held: this.#held }, configs)
-    for (const name of refused) this.#names.refusedTopics.add(name)
-    this.#held = await heldAt(cluster, broker.address)
+    const { created, refused } = await importTopics(this.#job, { broker, held: this.#targetTables }, configs)
+    for (const name of refused) this.#refusedNames.refusedTopics.add(name)
+    this.#targetTables = await fetchBrokerContents(cluster, broker.address)
     return created
   }
 
@@ -155,8 +155,8 @@ export class BrokerImport {
   async createTables(
     groups: ReadonlyMap<string, FileGroup>,
   ): Promise<{ topics: readonly string[]; groups: readonly string[] }> {
-    const { refusedGroups, refusedTopics } = this.#names
-    const tables = { broker: this.target.broker, held: this.#held }
+    const { refusedGroups, refusedTopics } = this.#refusedNames
+    const tables = { broker: this.target.broker, held: this.#targetTables }
     const configs = this.topics.map(({ config }) => config)
     const topics = await importTopics(this.#job, tables, configs)
     for (const name of topics.refused) refusedTopics.add(name)
@@ -181,24 +181,27 @@ export class BrokerImport {
     const behind = this.#queues.filter(({ queue }) => queue.hasWork)
     const copy = ({ queue, source }: (typeof behind)[number]): Promise<void> =>
       this.#forTopic(queue.from.topic, () => queue.copy(source, parts))
-    await mapTogether(behind, copy, QUEUES_TOGETHER)
+    await mapConcurrently(behind, copy, CONCURRENT_QUEUES)
   }
 
   /** @returns the number of offsets that have changed at the source */
-  async copyOffsets({ groups }: Selection): Promise<number> {
-    const isTaken = (group: string): boolean => groups.has(group) && !this.#names.refusedGroups.has(group)
+  async copyOffsets({ groups }: ImportSelection): Promise<number> {
+    const isTaken = (group: string): boolean =>
+      groups.has(group) && !this.#refusedNames.refusedGroups.has(group)
     const changed = this.#sources.flatMap((source) =>
       changedOffsets(source, (group, topic, queueId) =>
         isTaken(group) ? this.#queueOf(source, { topic, queueId }) : undefined,
       ),
     )
-    const starts = this.#held.knowsKafka ? this.#queues.flatMap(({ queue }) => changedStart(queue)) : []
+    const starts = this.#targetTables.knowsKafka
+      ? this.#queues.flatMap(({ queue }) => changedKafkaStart(queue))
+      : []
     if (!this.#job.options.dryRun) await importOffsets(this.#job, this.target, [...changed, ...starts])
     return changed.length
   }
 
-  /** Notes which messages wait at a source now. No messages may be copied until these are. */
-  async delaysOf(source: SourceBroker, selection: Selection): Promise<DelayImport> {
+  /** Takes a snapshot of a source broker's pending delayed messages. Copy them before any further messages. */
+  async delaysOf(source: SourceBroker, selection: ImportSelection): Promise<DelayImport> {
     return new DelayImport({
       ...{ job: this.#job, target: this.target, taken: this.#delays },
       waiting: await SourceDelays.of(source),
@@ -217,14 +220,14 @@ export class BrokerImport {
     { brokerName }: Pick<SourceBroker, 'brokerName'>,
     { topic, queueId }: TopicQueue,
   ): QueueCopy | undefined {
-    return this.#names.refusedTopics.has(topic)
+    return this.#refusedNames.refusedTopics.has(topic)
       ? undefined
       : this.#topics.get(topic)?.queueOf(brokerName, queueId)
   }
 
-  /** Asks the target what it has of these topics, also of those that it should not have. */
-  async #load(topics: readonly string[]): Promise<void> {
-    const countOf = (topic: string): number => this.#held.configs.get(topic)?.readQueueNums ?? 0
+  /** Loads these topics' import progress from the target, even for topics that it should not have. */
+  async #loadProgress(topics: readonly string[]): Promise<void> {
+    const countOf = (topic: string): number => this.#targetTables.configs.get(topic)?.readQueueNums ?? 0
     const queues = topics.flatMap((topic) =>
       Array.from({ length: countOf(topic) }, (_, queueId) => ({ topic, queueId })),
     )
@@ -238,31 +241,31 @@ export class BrokerImport {
         (name) => !this.#sources.some(({ brokerName }) => brokerName === name),
       )
       const reason = `${this.target.broker.brokerName} has its messages from ${other}, which is down, is of another cluster, or now goes to another broker. Start all brokers, or delete the topic at the target.`
-      if (other !== undefined) this.#refuse(topic, reason)
+      if (other !== undefined) this.#refuseTopic(topic, reason)
     }
   }
 
-  /** @param work returns why the topic cannot be imported, if so */
+  /** @param work returns the reason if the topic cannot be imported */
   async #forTopic(topic: string, work: () => Promise<string | undefined>): Promise<void> {
-    if (this.#names.refusedTopics.has(topic) || this.#job.context.signal.aborted) return
-    const isDone = await attempt(this.#job, { what: 'topic', name: topic }, async () => {
+    if (this.#refusedNames.refusedTopics.has(topic) || this.#job.context.signal.aborted) return
+    const isDone = await attemptOrReport(this.#job, { what: 'topic', name: topic }, async () => {
       const reason = await work()
-      if (reason !== undefined) this.#refuse(topic, reason)
+      if (reason !== undefined) this.#refuseTopic(topic, reason)
     })
-    if (!isDone) this.#names.refusedTopics.add(topic)
+    if (!isDone) this.#refusedNames.refusedTopics.add(topic)
   }
 
-  #refuse(topic: string, reason: string): void {
-    this.#names.refusedTopics.add(topic)
-    this.#job.report.leave({ what: 'topic', name: topic, reason, isFailure: true })
+  #refuseTopic(topic: string, reason: string): void {
+    this.#refusedNames.refusedTopics.add(topic)
+    this.#job.report.addSkipped({ what: 'topic', name: topic, reason, isFailure: true })
   }
 }
 
-/** The chosen topics of the sources. Reports the static ones. */
+/** Returns the chosen topics of the source brokers. Static topics are reported as not imported. */
 export function topicsToImport(
   { report }: ImportJob,
   sources: readonly SourceBroker[],
-  selection: Selection,
+  selection: ImportSelection,
 ): Set<string> {
   const topics = new Set<string>()
   for (const { held } of sources)
@@ -270,7 +273,7 @@ export function topicsToImport(
       if (held.isSystem(topic) || !selection.hasTopic(topic)) continue
       if (entryOf(held.created.topics, topic) || groupOfTopic(topic) !== undefined) topics.add(topic)
       else
-        report.leave({
+        report.addSkipped({
           what: 'messages',
           name: topic,
           reason:

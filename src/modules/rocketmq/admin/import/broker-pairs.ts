@@ -4,20 +4,20 @@ import { ClientError } from '../../../../client/client-error.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { ImportJob } from './import-job.ts'
 
-/** Namespace at the target's NameServers with the pairs of each source. */
+/** Key-value namespace at the target's NameServers that stores the source-to-target broker mapping. */
 const NAMESPACE = 'TERN_IMPORT'
 
-/** The masters of both clusters, and which one gets the queues of which. */
+/** The masters of both clusters, and which target broker gets each source broker's queues. */
 export interface BrokerPairs {
   readonly sources: readonly BrokerAddress[]
   readonly targets: readonly BrokerAddress[]
-  /** Names of targets by those of sources. */
+  /** Target broker names by source broker name. */
   readonly names: ReadonlyMap<string, string>
 }
 
 /**
- * Brokers keep their names if the target has them all. Otherwise each target gets consecutive sources. Clients
- * sort queues by broker, so each queue keeps its place among all, and a key its queue.
+ * Maps source brokers to target brokers: by name if the target has all names, else consecutive sources to each target.
+ * Clients sort queues by broker, so the queue order and each key's queue are preserved.
  * @param sources sorted names, as are `targets`
  */
 export function pairNames(sources: readonly string[], targets: readonly string[]): Map<string, string> {
@@ -29,7 +29,7 @@ export function pairNames(sources: readonly string[], targets: readonly string[]
 }
 
 /**
- * Finds the masters. The pairs of an earlier run stay, so that a broker that is down is waited for.
+ * Finds and pairs the masters. Keeps an earlier import's pairs, so a broker that is down is waited for.
  * @throws ClientError notMaster if one is down; invalidParameter if both clusters have a broker in common
  */
 export async function brokerPairsOf(job: ImportJob): Promise<BrokerPairs> {
@@ -41,7 +41,7 @@ export async function brokerPairsOf(job: ImportJob): Promise<BrokerPairs> {
       'invalidParameter',
       `Source and target are the same: both have the broker at ${shared.address}. The target needs NameServers of its own; name them with -n or --context.`,
     )
-  const earlier = pairsIn(await namesrvValueOf(context.cluster, keyOf(job)))
+  const earlier = parsePairs(await namesrvValueOf(context.cluster, keyOf(job)))
   const sources = mastersOf(ofSource, {
     side: 'source',
     cluster: options.sourceCluster,
@@ -52,15 +52,15 @@ export async function brokerPairsOf(job: ImportJob): Promise<BrokerPairs> {
   return { sources, targets, names: new Map([...pairNames(namesOf(sources), namesOf(targets)), ...earlier]) }
 }
 
-/** Stores the pairs for later runs. */
-export async function keepPairs(job: ImportJob, { names }: BrokerPairs): Promise<void> {
+/** Stores the broker mapping at the target's NameServers, for later imports. */
+export async function storePairs(job: ImportJob, { names }: BrokerPairs): Promise<void> {
   const { cluster } = job.context
   const value = [...names].map((pair) => pair.map(encodeURIComponent).join('=')).join(';')
   if (value !== (await namesrvValueOf(cluster, keyOf(job))))
     await cluster.eachNamesrv(RequestCode.PUT_KV_CONFIG, { ...keyOf(job), value })
 }
 
-function pairsIn(text: string | undefined): Map<string, string> {
+function parsePairs(text: string | undefined): Map<string, string> {
   const pairs = [...(text ?? '').matchAll(/([^;=]+)=([^;=]+)/g)]
   return new Map(pairs.map(([, from = '', to = '']) => [decodeURIComponent(from), decodeURIComponent(to)]))
 }

@@ -2,7 +2,7 @@ import type { Cluster } from '../../../../admin/cluster/cluster.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
-import type { ImportReport, NotTaken } from './import-report.ts'
+import type { ImportReport, SkippedItem } from './import-report.ts'
 
 /** The options of `ternmq import`. */
 export interface ImportOptions {
@@ -19,13 +19,13 @@ export interface ImportOptions {
   readonly dryRun: boolean
 }
 
-/** What all parts of an import share. The cluster of `context` is the target. */
+/** State shared by all parts of an import. `context.cluster` is the target cluster. */
 export interface ImportJob {
   readonly context: VerbContext
   readonly source: Cluster
   readonly options: ImportOptions
   readonly report: ImportReport
-  /** Topics whose messages were accepted in this run. Others may send to them from then on. */
+  /** Topics that passed the check for foreign messages in this import. Other clients may then send to them. */
   readonly accepted: Set<string>
 }
 
@@ -35,27 +35,27 @@ export function isTemporary(error: unknown): error is ClientError {
 }
 
 /** Whether the target has refused a request because another import has begun. */
-export function isReplaced(error: unknown): boolean {
+export function isSupersededImport(error: unknown): boolean {
   return error instanceof ClientError && error.responseCode === ResponseCode.ILLEGAL_OPERATION
 }
 
-/** Whether a server has refused one thing, which does not keep the import from the others. */
+/** Whether a server has rejected a single item, so that the import can continue with the others. */
 export function isRefused(error: unknown): error is ClientError {
   return (
     error instanceof ClientError &&
     error.responseCode !== undefined &&
     !isTemporary(error) &&
-    !isReplaced(error)
+    !isSupersededImport(error)
   )
 }
 
 /**
- * Does something, and reports a refusal as a failure of this thing.
- * @returns whether it is done
+ * Runs `work`, and reports a server's rejection as a failure of this item.
+ * @returns whether the work succeeded
  */
-export async function attempt(
+export async function attemptOrReport(
   { report }: ImportJob,
-  thing: Pick<NotTaken, 'what' | 'name'>,
+  thing: Pick<SkippedItem, 'what' | 'name'>,
   work: () => Promise<unknown>,
 ): Promise<boolean> {
   try {
@@ -63,13 +63,13 @@ export async function attempt(
     return true
   } catch (error) {
     if (!isRefused(error)) throw error
-    report.leave({ ...thing, reason: `${error.message}.`, isFailure: true })
+    report.addSkipped({ ...thing, reason: `${error.message}.`, isFailure: true })
     return false
   }
 }
 
-/** Returns undefined if a server refuses a request, as it lacks a feature or what the request names. */
-export async function unlessLacking<Result>(request: Promise<Result>): Promise<Result | undefined> {
+/** Returns undefined if a server rejects the request because it lacks the feature or the named object. */
+export async function undefinedIfMissing<Result>(request: Promise<Result>): Promise<Result | undefined> {
   try {
     return await request
   } catch (error) {

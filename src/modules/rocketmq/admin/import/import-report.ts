@@ -1,9 +1,9 @@
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { done, JsonOnly, type Output } from '../../../../admin/verb.ts'
 import { firstFew } from '../../../../base/written/first-few.ts'
 
-/** Something of the source that the target does not have as it is there. */
-export interface NotTaken {
+/** An item of the source cluster that was not imported, or that differs at the target. */
+export interface SkippedItem {
   readonly what:
     | 'topic'
     | 'group'
@@ -15,9 +15,9 @@ export interface NotTaken {
     | 'transactions'
     | 'broker'
   readonly name: string
-  /** A sentence with the cause, and one with what to do. */
+  /** One sentence with the cause, and one with what to do. */
   readonly reason: string
-  /** Whether the import should have taken it. The command then ends with an error. */
+  /** Whether the item should have been imported. If so, the command ends with an error. */
   readonly isFailure?: boolean
 }
 
@@ -26,56 +26,56 @@ export class ImportReport {
   readonly counts = { topics: 0, groups: 0, users: 0, permissions: 0, messages: 0, delays: 0, offsets: 0 }
   /** Target brokers by source broker. */
   brokers: ReadonlyMap<string, string> = new Map()
-  /** Called for each new entry. */
-  onNotTaken: (entry: NotTaken) => void = () => undefined
-  readonly #notTaken = new Map<string, NotTaken>()
-  /** Keys of the entries that only one session can find, as it has passed their messages. */
-  readonly #passed = new Set<string>()
+  /** Called for each new item that is not imported. */
+  onSkipped: (entry: SkippedItem) => void = () => undefined
+  readonly #skipped = new Map<string, SkippedItem>()
+  /** Keys of the entries that a later session cannot find again, because the import has moved past their messages. */
+  readonly #permanentKeys = new Set<string>()
   readonly #announced = new Set<string>()
 
   /** Whether no messages were left out. */
   get isComplete(): boolean {
-    const ofMessages: readonly NotTaken['what'][] = ['messages', 'delays', 'transactions']
-    return [...this.#notTaken.values()].every(
+    const ofMessages: readonly SkippedItem['what'][] = ['messages', 'delays', 'transactions']
+    return [...this.#skipped.values()].every(
       ({ what, isFailure }) => !isFailure && !ofMessages.includes(what),
     )
   }
 
-  /** The things that were refused, as a text. Undefined if there are none. */
+  /** The items that failed to import, as text. Undefined if there are none. */
   get failures(): string | undefined {
-    const names = [...this.#notTaken.values()].flatMap(({ isFailure, name, what }) =>
+    const names = [...this.#skipped.values()].flatMap(({ isFailure, name, what }) =>
       isFailure ? [`${what} ${name}`] : [],
     )
     return names.length > 0 ? firstFew(names).join(', ') : undefined
   }
 
-  /** Adds an entry, or replaces that of the same thing. */
-  leave(entry: NotTaken): void {
+  /** Reports an item as not imported. Replaces an earlier entry for the same item. */
+  addSkipped(entry: SkippedItem): void {
     const key = keyOf(entry)
-    if (!this.#announced.has(key)) this.onNotTaken(entry)
+    if (!this.#announced.has(key)) this.onSkipped(entry)
     this.#announced.add(key)
-    this.#notTaken.set(key, entry)
+    this.#skipped.set(key, entry)
   }
 
-  /** Adds an entry for messages that the import has gone past. */
-  pass(entry: NotTaken): void {
-    this.#passed.add(keyOf(entry))
-    this.leave(entry)
+  /** Reports messages that the import has skipped for good. The entry survives a new session. */
+  addSkippedForGood(entry: SkippedItem): void {
+    this.#permanentKeys.add(keyOf(entry))
+    this.addSkipped(entry)
   }
 
-  /** Forgets what a new session finds again if it is still so. */
-  beginAgain(): void {
-    for (const key of this.#notTaken.keys()) if (!this.#passed.has(key)) this.#notTaken.delete(key)
+  /** Drops the entries that a new session reports again if they still apply. */
+  resetForNewSession(): void {
+    for (const key of this.#skipped.keys()) if (!this.#permanentKeys.has(key)) this.#skipped.delete(key)
   }
 
-  /** @param end how the import has ended, and a sentence about it */
+  /** @param end the import's final state, and a sentence that describes it */
   output(end: { readonly state: string; readonly text: string; readonly isFailure: boolean }): Output {
     const { counts } = this
-    const notTaken = [...this.#notTaken.values()].map((entry) => ({
+    const notTaken = [...this.#skipped.values()].map((entry) => ({
       ...entry,
       isFailure: entry.isFailure === true,
     }))
-    const numbers = Object.entries(counts).map(([name, count]) => counted(count, name.slice(0, -1)))
+    const numbers = Object.entries(counts).map(([name, count]) => countText(count, name.slice(0, -1)))
     const lines = [
       `Brokers: ${[...this.brokers].map(([from, to]) => `${from} → ${to}`).join(', ')}`,
       `${end.state === 'dryRun' ? 'Would import' : 'Imported'} ${numbers.join(', ')}.`,
@@ -94,13 +94,13 @@ export class ImportReport {
   }
 }
 
-function keyOf({ isFailure, name, what }: NotTaken): string {
+function keyOf({ isFailure, name, what }: SkippedItem): string {
   return `${what} ${name} ${isFailure === true}`
 }
 
-/** One line for all entries with the same reason. */
-function linesOf(entries: readonly NotTaken[]): string[] {
-  const byReason = new Map<string, { readonly first: NotTaken; readonly names: string[] }>()
+/** Formats the entries, with one line per distinct reason. */
+function linesOf(entries: readonly SkippedItem[]): string[] {
+  const byReason = new Map<string, { readonly first: SkippedItem; readonly names: string[] }>()
   for (const entry of entries) {
     const key = `${entry.what} ${entry.reason}`
     const same = byReason.get(key) ?? { first: entry, names: [] }

@@ -1,51 +1,51 @@
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { type Output, pause } from '../../../../admin/verb.ts'
 import { ClientError } from '../../../../client/client-error.ts'
-import { type ImportJob, isReplaced, isTemporary } from './import-job.ts'
-import { ImportSession, type Round } from './import-session.ts'
+import { type ImportJob, isSupersededImport, isTemporary } from './import-job.ts'
+import { ImportSession, type RoundResult } from './import-session.ts'
 import { UserImport } from './user-import.ts'
 
 /** Time between the rounds of `--follow`, and between the attempts to reach a server. */
 const PAUSE_MS = 1000
 
-/** `--follow` has caught up if a round takes no longer. */
+/** `--follow` counts as caught up if a copy round takes at most this long. */
 const CAUGHT_UP_MS = 5000
 
-/** `--follow` prints its numbers, and compares the users, this often. */
+/** Interval at which `--follow` prints its counts and imports new users. */
 const STATUS_INTERVAL_MS = 30_000
 
-const CONTINUE = 'The same command continues.'
+const RESUME_HINT = 'The same command continues.'
 
-const OPEN =
+const OPEN_TRANSACTION_REASON =
   'A Kafka transaction is open there, so its records and all later ones of the queue are missing. Let its producer finish, or wait for its transaction.timeout.ms, and run the import again.'
 
-/** The ways in which an import ends. */
-const endings = {
+/** The closing message for each way in which an import can end. */
+const closingTexts = {
   dryRun: 'Nothing was changed.',
   complete: 'The target has all messages of the source.',
   partial: 'The target has all other messages of the source.',
   moving: 'The source is still in use. Stop its producers and consumers, and run the import again.',
   followed:
     'Stop the clients of the source, and run the import once without --follow: that takes the pending delays.',
-  interrupted: `Interrupted. ${CONTINUE}`,
+  interrupted: `Interrupted. ${RESUME_HINT}`,
   replaced: 'Another import into this target has begun, so this one has stopped.',
 } as const
 
-/** With `--topics` or `--groups`, the source has more than the target gets. */
-const endingsOfChoice = {
-  ...endings,
+/** Closing messages with `--topics` or `--groups`, when only a part of the source is imported. */
+const closingTextsForSelection = {
+  ...closingTexts,
   complete: 'The target has all messages of the chosen topics and groups.',
   partial: 'The target has all other messages of the chosen topics and groups.',
 } as const
 
-/** The states of `--follow`. */
+/** The status text for each state of `--follow`. */
 const followTexts = {
   behind: 'Behind the source',
   caughtUp: 'Caught up; the source is in use',
   idle: 'Caught up; the source gets no messages, and its groups do not move',
 } as const
 
-/** Runs an import to its end, over restarts of both clusters. */
+/** Runs an import to completion, and resumes it after restarts of either cluster. */
 export class ImportRun {
   readonly #job: ImportJob
   readonly #users: UserImport
@@ -53,81 +53,85 @@ export class ImportRun {
   #failedMs: number | undefined
   #copiedAtFailure = 0
   #hasBegun = false
-  /** The last state that `--follow` has printed, and the monotonic time of that. */
-  #shown: { readonly state: string; readonly failures: string | undefined; readonly atMs: number } | undefined
+  /** The last status that `--follow` printed, and the monotonic time of printing. */
+  #lastStatus:
+    | { readonly state: string; readonly failures: string | undefined; readonly atMs: number }
+    | undefined
 
   constructor(job: ImportJob) {
     this.#job = job
     this.#users = new UserImport(job)
   }
 
-  /** @throws ClientError if it cannot begin */
+  /** @throws ClientError if the import cannot begin */
   async run(): Promise<Output> {
     const { context, options } = this.#job
     while (!context.signal.aborted) {
-      const output = await this.#runSession().catch((error: unknown) => this.#waitAfter(error))
+      const output = await this.#runSession().catch((error: unknown) => this.#waitAfterError(error))
       if (output) return output
     }
-    return this.#end(options.follow ? 'followed' : 'interrupted')
+    return this.#finalOutput(options.follow ? 'followed' : 'interrupted')
   }
 
-  /** @returns undefined if it was interrupted */
+  /** @returns undefined if the import was interrupted */
   async #runSession(): Promise<Output | undefined> {
     const { context, options } = this.#job
     const session = await ImportSession.begin(this.#job)
     this.#hasBegun = true
-    const state = options.follow ? await this.#follow(session) : await this.#finish(session)
-    return context.signal.aborted ? undefined : this.#end(state)
+    const state = options.follow ? await this.#follow(session) : await this.#copyUntilDone(session)
+    return context.signal.aborted ? undefined : this.#finalOutput(state)
   }
 
-  #end(state: keyof typeof endings): Output {
+  #finalOutput(state: keyof typeof closingTexts): Output {
     const isFailure = state === 'interrupted' || state === 'replaced'
     const { options, report } = this.#job
-    const texts = options.topics === undefined && options.groups === undefined ? endings : endingsOfChoice
+    const texts =
+      options.topics === undefined && options.groups === undefined ? closingTexts : closingTextsForSelection
     return report.output({ state, text: texts[state], isFailure })
   }
 
   /** @returns the result, if the import gives up */
-  async #waitAfter(error: unknown): Promise<Output | undefined> {
+  async #waitAfterError(error: unknown): Promise<Output | undefined> {
     const { context, options, report } = this.#job
-    if (isReplaced(error)) return this.#end('replaced')
+    if (isSupersededImport(error)) return this.#finalOutput('replaced')
     const copied = report.counts.messages + report.counts.delays
     if (copied > this.#copiedAtFailure) this.#failedMs = undefined
     this.#copiedAtFailure = copied
-    // at the start, an address is more likely wrong than its server down
+    // Do not retry at the start: a wrong address is more likely than a server that is down.
     if (!(error instanceof ClientError) || (!this.#hasBegun && error.code !== 'busy')) throw error
     const nowMs = context.clock.monoMs()
     const isOver = !options.follow && nowMs - (this.#failedMs ?? nowMs) >= options.waitSeconds * 1000
     if (!isTemporary(error) || isOver || options.dryRun)
-      return report.output({ state: 'failed', text: `${error.message}. ${CONTINUE}`, isFailure: true })
+      return report.output({ state: 'failed', text: `${error.message}. ${RESUME_HINT}`, isFailure: true })
     if (this.#failedMs === undefined) context.warn(`${error.message}. Trying again.`)
     this.#failedMs ??= nowMs
     await pause(context, PAUSE_MS)
     return undefined
   }
 
-  async #finish(session: ImportSession): Promise<keyof typeof endings> {
+  async #copyUntilDone(session: ImportSession): Promise<keyof typeof closingTexts> {
     const { context, options, report } = this.#job
     if (!options.skipUsers) await this.#users.run(session.pairs)
-    let round = await session.round()
-    // rounds copy what has arrived meanwhile, as long as that becomes less
-    for (let before = Number.POSITIVE_INFINITY; this.#goesOn(round) && round.messages < before; ) {
+    let round = await session.copyRound()
+    // Copy newly arrived messages in further rounds, as long as each round copies fewer.
+    for (let before = Number.POSITIVE_INFINITY; this.#needsAnotherRound(round) && round.messages < before; ) {
       before = round.messages
-      round = await session.round()
+      round = await session.copyRound()
     }
     if (context.signal.aborted) return 'interrupted'
-    const connected = await session.survey()
-    await session.takeDelays(connected)
-    // the first of these has the timers that the source has delivered meanwhile
-    if (!options.dryRun) round = await session.round()
-    if (this.#goesOn(round)) round = await session.round()
-    for (const name of round.open) report.leave({ what: 'transactions', name, reason: OPEN })
+    const connected = await session.reportLeftBehind()
+    await session.importDelays(connected)
+    // This round copies the timers that the source has delivered in the meantime.
+    if (!options.dryRun) round = await session.copyRound()
+    if (this.#needsAnotherRound(round)) round = await session.copyRound()
+    for (const name of round.open)
+      report.addSkipped({ what: 'transactions', name, reason: OPEN_TRANSACTION_REASON })
     if (options.dryRun) return 'dryRun'
-    if (this.#goesOn(round) || connected.length > 0) return 'moving'
+    if (this.#needsAnotherRound(round) || connected.length > 0) return 'moving'
     return report.isComplete ? 'complete' : 'partial'
   }
 
-  #goesOn({ messages }: Round): boolean {
+  #needsAnotherRound({ messages }: RoundResult): boolean {
     const { context, options } = this.#job
     return messages > 0 && !options.dryRun && !context.signal.aborted
   }
@@ -136,34 +140,34 @@ export class ImportRun {
     const { context, options } = this.#job
     const { clock, signal } = context
     let usersMs = Number.NEGATIVE_INFINITY
-    this.#shown = undefined
+    this.#lastStatus = undefined
     while (!signal.aborted) {
       if (!options.skipUsers && clock.monoMs() - usersMs >= STATUS_INTERVAL_MS) {
         await this.#users.run(session.pairs)
         usersMs = clock.monoMs()
       }
       const beginMs = clock.monoMs()
-      const round = await session.round()
+      const round = await session.copyRound()
       if (signal.aborted) break
       const lagMs = Math.round(clock.monoMs() - beginMs)
-      if (!this.#shown) await session.survey()
+      if (!this.#lastStatus) await session.reportLeftBehind()
       this.#failedMs = undefined
       const state = stateOf(round, lagMs)
-      this.#show(state, lagMs)
+      this.#printStatus(state, lagMs)
       if (state !== 'behind') await pause(context, PAUSE_MS)
     }
     return 'followed'
   }
 
-  #show(state: keyof typeof followTexts, lagMs: number): void {
+  #printStatus(state: keyof typeof followTexts, lagMs: number): void {
     const { context, report } = this.#job
     const atMs = context.clock.monoMs()
-    const shown = this.#shown
+    const shown = this.#lastStatus
     const { failures } = report
     const isSame = shown?.state === state && shown.failures === failures
     if (isSame && (state === 'idle' || atMs - shown.atMs < STATUS_INTERVAL_MS)) return
-    this.#shown = { state, failures, atMs }
-    const text = `${followTexts[state]}. Imported ${counted(report.counts.messages, 'message')}; the last round took ${lagMs} ms.`
+    this.#lastStatus = { state, failures, atMs }
+    const text = `${followTexts[state]}. Imported ${countText(report.counts.messages, 'message')}; the last round took ${lagMs} ms.`
     context.print(
       { state, lagMs, ...report.counts, failures },
       failures ? `${text} Not taken: ${failures}.` : text,
@@ -171,7 +175,7 @@ export class ImportRun {
   }
 }
 
-function stateOf({ messages, offsets, open }: Round, lagMs: number): keyof typeof followTexts {
+function stateOf({ messages, offsets, open }: RoundResult, lagMs: number): keyof typeof followTexts {
   if (messages === 0 && offsets === 0 && open.length === 0) return 'idle'
   return lagMs > CAUGHT_UP_MS ? 'behind' : 'caughtUp'
 }

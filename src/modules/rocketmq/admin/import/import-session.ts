@@ -1,32 +1,32 @@
 import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
 import type { FileGroup } from '../../../../admin/cluster-file/group-entry.ts'
-import { Pace } from '../../../../admin/messages/resend/resend.ts'
+import { StepRateLimiter } from '../../../../admin/messages/resend/resend.ts'
 import { firstFew } from '../../../../base/written/first-few.ts'
 import { groupOfTopic } from '../../../../protocol/model/names.ts'
 import { BrokerImport, topicsToImport } from './broker-import.ts'
-import { type BrokerPairs, brokerPairsOf, keepPairs } from './broker-pairs.ts'
+import { type BrokerPairs, brokerPairsOf, storePairs } from './broker-pairs.ts'
 import type { DelayImport } from './delay-import.ts'
-import { attempt, type ImportJob } from './import-job.ts'
-import { surveyBroker, surveyGroups } from './left-behind.ts'
+import { attemptOrReport, type ImportJob } from './import-job.ts'
+import { inspectSourceGroups, reportUnimportedData } from './left-behind.ts'
 import { importQueueLists } from './order-import.ts'
 import { PartitionImport } from './partition-import.ts'
-import { Selection } from './selection.ts'
+import { ImportSelection } from './selection.ts'
 import { readSource, type SourceBroker } from './source-broker.ts'
-import { surveyPops } from './source-pops.ts'
+import { reportUnackedPops } from './source-pops.ts'
 import { TargetBroker } from './target-broker.ts'
 
-/** What a round has found at the source. */
-export interface Round {
-  /** Without the deliveries of delays that the target has already. */
+/** The result of one copy round of an import. */
+export interface RoundResult {
+  /** Number of copied messages, without deliveries of delayed messages that the target already has. */
   readonly messages: number
   readonly offsets: number
-  /** See `BrokerImport.openTransactions`. */
+  /** The open Kafka transactions that stop the copy of a queue, as `topic broker/queue@offset`. */
   readonly open: readonly string[]
 }
 
 /**
- * An import from the moment at which it has learnt its progress from the target. After any error a new one must
- * begin, as it is unknown what the target has stored. All methods throw ClientError.
+ * One attempt of an import, which starts by reading its progress from the target. After any error a new session must
+ * begin, because what the target has stored is unknown. All methods throw ClientError.
  */
 export class ImportSession {
   readonly pairs: BrokerPairs
@@ -34,41 +34,41 @@ export class ImportSession {
   readonly #brokers: BrokerImport[] = []
   readonly #partitions: PartitionImport
   #sources: readonly SourceBroker[] = []
-  #selection: Selection
+  #selection: ImportSelection
   #hasQueueLists = false
 
   private constructor(job: ImportJob, pairs: BrokerPairs) {
     this.#job = job
     this.pairs = pairs
     this.#partitions = new PartitionImport(job, this.#brokers)
-    this.#selection = new Selection(job.options, [])
+    this.#selection = new ImportSelection(job.options, [])
   }
 
   static async begin(job: ImportJob): Promise<ImportSession> {
     const pairs = await brokerPairsOf(job)
     const session = new ImportSession(job, pairs)
     const targets = pairs.targets.map((broker) => new TargetBroker(job.context.cluster, broker))
-    // nothing is changed unless all can import, and the names are right
+    // Before any change, check that all targets support imports and that the selected names exist.
     await Promise.all(targets.map((target) => target.progress([])))
     await session.#readSources()
     if (job.accepted.size === 0) session.#selection.check()
     job.report.brokers = pairs.names
-    job.report.beginAgain()
-    if (!job.options.dryRun) await keepPairs(job, pairs)
+    job.report.resetForNewSession()
+    if (!job.options.dryRun) await storePairs(job, pairs)
     const names = { refusedTopics: new Set<string>(), refusedGroups: new Set<string>() }
     for (const target of targets) session.#brokers.push(await BrokerImport.begin(job, target, names))
     return session
   }
 
-  /** Copies what the source has now: topics and groups, messages, and then the offsets of before. */
-  async round(): Promise<Round> {
+  /** Copies the source's current topics and groups, then messages, then the offsets read at the round's start. */
+  async copyRound(): Promise<RoundResult> {
     const { context, options, report } = this.#job
     await this.#readSources()
     const topics = topicsToImport(this.#job, this.#sources, this.#selection)
     const partitions = await this.#partitions.read(this.#sources, topics)
     await this.#eachBroker((broker) => broker.plan(this.#sourcesOf(broker), topics, partitions))
     if (!context.signal.aborted) await this.#createTables()
-    const behind = this.#brokers.reduce((sum, broker) => sum + broker.behind, 0)
+    const behind = this.#brokers.reduce((sum, broker) => sum + broker.remainingCount, 0)
     const before = options.dryRun ? 0 : report.counts.messages
     if (options.dryRun) report.counts.messages = behind
     else await this.#copyMessages(behind)
@@ -82,19 +82,20 @@ export class ImportSession {
   }
 
   /**
-   * Reports what the import does not take.
+   * Reports what the import leaves out.
    * @returns the chosen groups that have consumers at the source
    */
-  async survey(): Promise<string[]> {
+  async reportLeftBehind(): Promise<string[]> {
     const job = this.#job
     const connected = new Set<string>()
     for (const source of this.#sources)
-      await attempt(job, { what: 'broker', name: source.brokerName }, async () => {
-        for (const group of await surveyGroups(job, source, this.#selection.groups)) connected.add(group)
-        await surveyBroker(job, source, this.#selection)
+      await attemptOrReport(job, { what: 'broker', name: source.brokerName }, async () => {
+        for (const group of await inspectSourceGroups(job, source, this.#selection.groups))
+          connected.add(group)
+        await reportUnimportedData(job, source, this.#selection)
       })
     for (const broker of this.#brokers.filter((each) => this.#sourcesOf(each).length === 0))
-      job.report.leave({
+      job.report.addSkipped({
         what: 'broker',
         name: broker.target.broker.brokerName,
         reason:
@@ -104,33 +105,36 @@ export class ImportSession {
   }
 
   /**
-   * Takes the pending delays, unless they are to stay, and reports popped messages. A round must have run before, and one must follow.
-   * @param connected the result of `survey`
+   * Imports pending delayed messages unless they must stay, and reports popped messages. Call between two rounds.
+   * @param connected the result of `reportLeftBehind`
    */
-  async takeDelays(connected: readonly string[]): Promise<void> {
+  async importDelays(connected: readonly string[]): Promise<void> {
     const job = this.#job
     const stay = whyDelaysStay(job, connected)
     const taken: DelayImport[] = []
     for (const broker of this.#brokers)
       for (const source of this.#sourcesOf(broker))
-        await attempt(job, { what: 'delays', name: source.brokerName }, async () => {
+        await attemptOrReport(job, { what: 'delays', name: source.brokerName }, async () => {
           const delays = await broker.delaysOf(source, this.#selection)
-          await delays.survey()
-          await surveyPops(job, source, { groups: this.#selection.groups, inTimers: delays.poppingGroups })
-          if (stay !== undefined) delays.leaveAll(stay)
+          await delays.scan()
+          await reportUnackedPops(job, source, {
+            groups: this.#selection.groups,
+            inTimers: delays.poppingGroups,
+          })
+          if (stay !== undefined) delays.reportAllSkipped(stay)
           else if (job.options.dryRun) job.report.counts.delays += delays.count
           else {
             await delays.copy()
             taken.push(delays)
           }
         })
-    for (const delays of taken) await delays.settle()
+    for (const delays of taken) await delays.awaitImminentTimers()
   }
 
   async #readSources(): Promise<void> {
     const { options, source } = this.#job
     this.#sources = await Promise.all(this.pairs.sources.map((broker) => readSource(source, broker)))
-    this.#selection = new Selection(options, this.#sources)
+    this.#selection = new ImportSelection(options, this.#sources)
   }
 
   #sourcesOf({ target }: BrokerImport): SourceBroker[] {
@@ -139,7 +143,7 @@ export class ImportSession {
     )
   }
 
-  /** Waits for all, so that none is still at work when the next session begins. */
+  /** Runs `work` on each broker. Waits for all even after a failure, so none overlaps with the next session. */
   async #eachBroker<Result>(work: (broker: BrokerImport) => Promise<Result>): Promise<Result[]> {
     const running = this.#brokers.map(work)
     await Promise.allSettled(running)
@@ -164,17 +168,17 @@ export class ImportSession {
       topics.map((copy) => ({ brokerName: target.broker.brokerName, copy })),
     )
     for (const { copy } of placed) accepted.add(copy.topic)
-    this.#noteOwnQueues(new Set(placed.map(({ copy }) => copy.topic)))
+    this.#reportExtraQueues(new Set(placed.map(({ copy }) => copy.topic)))
     if (newTopics > 0 || !this.#hasQueueLists) await importQueueLists(this.#job, placed)
     this.#hasQueueLists = true
   }
 
-  /** Producers choose among the queues of all brokers. */
-  #noteOwnQueues(topics: ReadonlySet<string>): void {
+  /** Reports target queues that the source lacks: producers also choose those, so keys move to other queues. */
+  #reportExtraQueues(topics: ReadonlySet<string>): void {
     for (const topic of topics)
       for (const broker of groupOfTopic(topic) === undefined ? this.#brokers : [])
         if (broker.hasOwnQueues(topic))
-          this.#job.report.leave({
+          this.#job.report.addSkipped({
             what: 'topic',
             name: `${topic} on ${broker.target.broker.brokerName}`,
             reason:
@@ -184,7 +188,7 @@ export class ImportSession {
 
   async #copyMessages(total: number): Promise<void> {
     const { context, options } = this.#job
-    const pace = new Pace(context, options.rate)
+    const pace = new StepRateLimiter(context, options.rate)
     let read = 0
     const onRead = (count: number): void => {
       read += count
@@ -195,8 +199,8 @@ export class ImportSession {
 }
 
 /**
- * A delayed message that both clusters deliver has different places in their queues. If a group consumes it at the
- * source, no offset at the target is right. So delays are taken when the consumers have stopped.
+ * Returns why delayed messages stay at the source, if they do. One that both clusters deliver gets different offsets,
+ * so no target offset fits a group that consumes it at the source. Consumers must therefore stop first.
  */
 function whyDelaysStay({ options }: ImportJob, connected: readonly string[]): string | undefined {
   if (options.delays === 'leave') return 'They stay at the source (--delays leave). A later run takes them.'

@@ -1,31 +1,31 @@
-import { mapTogether } from '../../../../admin/cluster/many-requests.ts'
+import { mapConcurrently } from '../../../../admin/cluster/many-requests.ts'
 import { decodeConsumerConnection } from '../../../../protocol/body/consumer-connection.ts'
 import { decodePendingTransactions, PENDING_COUNT_MAX } from '../../../../protocol/body/pending-messages.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { LMQ_PREFIX } from '../../../../protocol/model/lite-names.ts'
 import { SystemGroup, SystemTopic } from '../../../../protocol/model/names.ts'
-import { type ImportJob, unlessLacking } from './import-job.ts'
-import type { Selection } from './selection.ts'
+import { type ImportJob, undefinedIfMissing } from './import-job.ts'
+import type { ImportSelection } from './selection.ts'
 import { rangeOf, type SourceBroker } from './source-broker.ts'
 
-const PARKED = 'These are parked transactions. Resume them at the source, and run the import again.'
+const PARKED_REASON = 'These are parked transactions. Resume them at the source, and run the import again.'
 
 /**
- * Reports the groups that broadcast.
+ * Reports broadcasting groups, whose offsets cannot be imported.
  * @returns the groups that have consumers at the source
  */
-export async function surveyGroups(
+export async function inspectSourceGroups(
   { report }: ImportJob,
   source: SourceBroker,
   groups: ReadonlySet<string>,
 ): Promise<string[]> {
-  const found = await mapTogether([...groups], async (consumerGroup) => {
+  const found = await mapConcurrently([...groups], async (consumerGroup) => {
     const code = RequestCode.GET_CONSUMER_CONNECTION_LIST
-    const response = await unlessLacking(source.servers.broker(source.address, code, { consumerGroup }))
+    const response = await undefinedIfMissing(source.servers.broker(source.address, code, { consumerGroup }))
     const members = response && decodeConsumerConnection(response.body)
     if (!members || members.connections.length === 0) return []
     if (members.messageModel === 'BROADCASTING')
-      report.leave({
+      report.addSkipped({
         what: 'offset',
         name: consumerGroup,
         reason:
@@ -36,31 +36,34 @@ export async function surveyGroups(
   return found.flat()
 }
 
-/** Reports what a broker of the source has beside topics, groups, offsets and delays. */
-export async function surveyBroker(
+/** Reports a source broker's data that is not imported: transactions, traces and lite topic offsets. */
+export async function reportUnimportedData(
   { options, report }: ImportJob,
   source: SourceBroker,
-  selection: Selection,
+  selection: ImportSelection,
 ): Promise<void> {
   const { brokerName, held } = source
   const leaveSystem = (topic: string, count: number, reason: string): void => {
-    if (count > 0) report.leave({ what: 'messages', name: `${topic} (${count} on ${brokerName})`, reason })
+    if (count > 0)
+      report.addSkipped({ what: 'messages', name: `${topic} (${count} on ${brokerName})`, reason })
   }
-  const parked = held.isTernmq ? PARKED : `${PARKED} RocketMQ also counts those that were resumed.`
+  const parked = held.isTernmq
+    ? PARKED_REASON
+    : `${PARKED_REASON} RocketMQ also counts those that were resumed.`
   leaveSystem(SystemTopic.TRANS_CHECK_MAX_TIME, await parkedTransactionsOf(source), parked)
   const traces = await countOf(source, SystemTopic.TRACE)
   leaveSystem(SystemTopic.TRACE, traces, 'These are message traces. Read them at the source.')
-  // while producers run, some are always open, and later rounds copy them
+  // With --follow, skip this: running producers always have open transactions, and later rounds copy them.
   const open = options.follow ? 0 : await openTransactionsOf(source, selection)
   if (open > 0)
-    report.leave({
+    report.addSkipped({
       what: 'transactions',
       name: `up to ${open} on ${brokerName}`,
       reason:
         'They are open, or not checked yet. Keep their producers connected to the source until they are committed, and run the import again.',
     })
   for (const { topic } of source.offsets.filter(({ topic }) => topic.startsWith(LMQ_PREFIX)))
-    report.leave({
+    report.addSkipped({
       what: 'topic',
       name: topic,
       reason:
@@ -75,12 +78,12 @@ async function parkedTransactionsOf(source: SourceBroker): Promise<number> {
 }
 
 async function countOf(source: SourceBroker, topic: string): Promise<number> {
-  const range = await unlessLacking(rangeOf(source, { topic, queueId: 0 }))
+  const range = await undefinedIfMissing(rangeOf(source, { topic, queueId: 0 }))
   return range ? range.maxOffset - range.minOffset : 0
 }
 
-/** RocketMQ does not list them. It only shows how far it has checked the half messages. */
-async function openTransactionsOf(source: SourceBroker, selection: Selection): Promise<number> {
+/** Estimates the open transactions. RocketMQ does not list them; it only shows how far it has checked them. */
+async function openTransactionsOf(source: SourceBroker, selection: ImportSelection): Promise<number> {
   const { address, held, offsets, servers } = source
   if (held.isTernmq) {
     const { body } = await servers.broker(address, RequestCode.TERN_LIST_TRANSACTIONS, {
@@ -94,6 +97,6 @@ async function openTransactionsOf(source: SourceBroker, selection: Selection): P
   const checked = offsets
     .find((each) => each.topic === topic && each.group === SystemGroup.TRANS)
     ?.queues.get(0)
-  const range = await unlessLacking(rangeOf(source, { topic, queueId: 0 }))
+  const range = await undefinedIfMissing(rangeOf(source, { topic, queueId: 0 }))
   return range ? range.maxOffset - Math.max(checked ?? 0, range.minOffset) : 0
 }

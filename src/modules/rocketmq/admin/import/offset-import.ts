@@ -1,7 +1,7 @@
 import {
   type ImportedOffset,
+  KAFKA_START_GROUP,
   type OffsetOutcome,
-  START_OF_KAFKA,
 } from '../../../../protocol/body/import-bodies.ts'
 import { groupOfTopic } from '../../../../protocol/model/names.ts'
 import type { ImportJob } from './import-job.ts'
@@ -9,7 +9,7 @@ import type { QueueCopy } from './queue-copy.ts'
 import type { SourceBroker } from './source-broker.ts'
 import type { TargetBroker } from './target-broker.ts'
 
-const reasons: Readonly<Partial<Record<OffsetOutcome, string>>> = {
+const reasonByOutcome: Readonly<Partial<Record<OffsetOutcome, string>>> = {
   ahead:
     'The group is further at the target, and stays there. That is right if its consumers have moved there. Otherwise ternmq offset reset moves it back.',
   consuming:
@@ -18,7 +18,7 @@ const reasons: Readonly<Partial<Record<OffsetOutcome, string>>> = {
     'The target has messages of its own among the imported ones. The group is not moved past them, and gets the later ones again. ternmq offset reset moves it.',
 }
 
-const SHOWN_AGAIN =
+const HIDDEN_RECORDS_REASON =
   'The source hides its first records from Kafka consumers, but the target has messages of its own among them, or a group has not read them. Delete them with kafka-delete-records.sh.'
 
 /** The offset of a group in a queue of the source. */
@@ -29,8 +29,8 @@ export interface QueueOffset {
 }
 
 /**
- * The offsets of a broker that the target has not got yet.
- * @param queueOf returns undefined for what the import does not take
+ * Returns a source broker's consumer offsets that the target does not have yet.
+ * @param queueOf returns undefined for a group or queue that is not imported
  */
 export function changedOffsets(
   { offsets }: SourceBroker,
@@ -46,13 +46,13 @@ export function changedOffsets(
   )
 }
 
-/** Where Kafka clients begin in a queue, if the source hides messages from them and the target does not know yet. */
-export function changedStart(queue: QueueCopy): QueueOffset[] {
-  const [group, offset] = [START_OF_KAFKA, queue.range.topicStart]
+/** Returns a queue's start for Kafka clients, if the source hides records and the target lacks that offset. */
+export function changedKafkaStart(queue: QueueCopy): QueueOffset[] {
+  const [group, offset] = [KAFKA_START_GROUP, queue.range.topicStart]
   return offset === undefined || queue.groupOffsets?.get(group) === offset ? [] : [{ group, queue, offset }]
 }
 
-/** Moves the groups at the target. Their queues must have been copied up to these offsets. */
+/** Sets the consumer offsets at the target. The queues must have been copied up to these offsets. */
 export async function importOffsets(
   { report }: ImportJob,
   target: TargetBroker,
@@ -64,18 +64,18 @@ export async function importOffsets(
       ...{ sourceOffset: offset, metadata: range.metadata?.get(group), end, firstOwn },
     }),
   )
-  for (const [index, outcome] of (await target.offsets(entries)).entries()) {
+  for (const [index, outcome] of (await target.importOffsets(entries)).entries()) {
     const { group, offset, queue } = changed[index] as QueueOffset
     const { topic } = queue.from
     queue.groupOffsets = (queue.groupOffsets ?? new Map<string, number>()).set(group, offset)
-    if (group === START_OF_KAFKA) {
+    if (group === KAFKA_START_GROUP) {
       if (outcome === 'blocked')
-        report.leave({ what: 'offset', name: `start of ${topic}`, reason: SHOWN_AGAIN })
+        report.addSkipped({ what: 'offset', name: `start of ${topic}`, reason: HIDDEN_RECORDS_REASON })
       continue
     }
     if (outcome === 'moved') report.counts.offsets++
-    const reason = reasons[outcome]
+    const reason = reasonByOutcome[outcome]
     const isUsual = outcome === 'ahead' && groupOfTopic(topic) !== undefined
-    if (reason && !isUsual) report.leave({ what: 'offset', name: `${group} in ${topic}`, reason })
+    if (reason && !isUsual) report.addSkipped({ what: 'offset', name: `${group} in ${topic}`, reason })
   }
 }

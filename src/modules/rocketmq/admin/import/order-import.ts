@@ -1,7 +1,7 @@
-import { keepQueueLists, ORDER_NAMESPACE, type OrderedTopic } from '../../../../admin/topics/queue-lists.ts'
+import { ensureQueueLists, ORDER_NAMESPACE, type OrderedTopic } from '../../../../admin/topics/queue-lists.ts'
 import { decodeKvTable } from '../../../../protocol/body/kv-table.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { type ImportJob, unlessLacking } from './import-job.ts'
+import { type ImportJob, undefinedIfMissing } from './import-job.ts'
 import type { TopicCopy } from './topic-copy.ts'
 
 /** A topic on a broker of the target. */
@@ -11,14 +11,14 @@ interface PlacedTopic {
 }
 
 /**
- * Gives the topics that have a fixed queue list at the source one with the brokers of the target.
+ * Recreates the source's fixed queue lists of ordered topics, with the target's brokers.
  * @param placed sorted by broker
  */
 export async function importQueueLists(
   { context, options, report, source }: ImportJob,
   placed: readonly PlacedTopic[],
 ): Promise<void> {
-  const response = await unlessLacking(
+  const response = await undefinedIfMissing(
     source.namesrv(RequestCode.GET_KVLIST_BY_NAMESPACE, { namespace: ORDER_NAMESPACE }),
   )
   const lists = response ? decodeKvTable(response.body) : new Map<string, string>()
@@ -32,12 +32,12 @@ export async function importQueueLists(
   }
   for (const [name, all] of items)
     if (lists.get(name)?.replace(/;$/, '') !== all.join(';'))
-      report.leave({
+      report.addSkipped({
         what: 'topic',
         name,
         reason:
           'Its fixed queue list does not have all queues in the order of their brokers, so keys move to other queues. Let the consumers finish before producers send to the target.',
       })
-  for (const reason of options.dryRun ? [] : await keepQueueLists(context.cluster, ordered))
-    report.leave({ what: 'topic', name: 'with a fixed queue list', reason })
+  for (const reason of options.dryRun ? [] : await ensureQueueLists(context.cluster, ordered))
+    report.addSkipped({ what: 'topic', name: 'with a fixed queue list', reason })
 }

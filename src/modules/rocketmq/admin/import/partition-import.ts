@@ -1,7 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
-import { mapTogether } from '../../../../admin/cluster/many-requests.ts'
-import { describedAt, isPlain, pinnedAt } from '../../../../admin/cluster/topic-partitions.ts'
-import type { Place } from '../../../../protocol/catalogue/partition-map.ts'
+import { mapConcurrently } from '../../../../admin/cluster/many-requests.ts'
+import {
+  describePartitionsAt,
+  isIdentityMapping,
+  pinnedPartitionsAt,
+} from '../../../../admin/cluster/topic-partitions.ts'
+import type { PartitionLocation } from '../../../../protocol/catalogue/partition-map.ts'
 import type { BrokerImport } from './broker-import.ts'
 import type { ImportJob } from './import-job.ts'
 import type { SourceBroker } from './source-broker.ts'
@@ -11,13 +15,13 @@ interface TargetQueue {
   readonly queueId: number
 }
 
-/** Keeps the partition numbers of Kafka topics that are on several groups of the source. */
+/** Preserves the partition numbers of Kafka topics that span several broker groups of the source. */
 export class PartitionImport {
   readonly #job: ImportJob
   readonly #brokers: readonly BrokerImport[]
-  readonly #partitions = new Map<string, readonly Place[]>()
-  /** The numbers of queues with which each topic was read. */
-  readonly #shapes = new Map<string, string>()
+  readonly #partitions = new Map<string, readonly PartitionLocation[]>()
+  /** Each topic's queue counts when its partitions were last read; used to detect changes. */
+  readonly #queueCounts = new Map<string, string>()
 
   constructor(job: ImportJob, brokers: readonly BrokerImport[]) {
     this.#job = job
@@ -28,15 +32,15 @@ export class PartitionImport {
   async read(
     sources: readonly SourceBroker[],
     topics: ReadonlySet<string>,
-  ): Promise<ReadonlyMap<string, readonly Place[]>> {
-    await mapTogether([...topics], async (topic) => {
+  ): Promise<ReadonlyMap<string, readonly PartitionLocation[]>> {
+    await mapConcurrently([...topics], async (topic) => {
       const shape = sources.map(({ held }) => held.configs.get(topic)?.readQueueNums).join()
       const source = sources.find(({ held }) => held.knowsKafka && held.configs.has(topic))
-      if (!source || shape === this.#shapes.get(topic)) return
-      const map = await pinnedAt(source.servers, source.address, topic)
-      if (map && !isPlain(map)) this.#partitions.set(topic, map.places)
+      if (!source || shape === this.#queueCounts.get(topic)) return
+      const map = await pinnedPartitionsAt(source.servers, source.address, topic)
+      if (map && !isIdentityMapping(map)) this.#partitions.set(topic, map.places)
       else this.#partitions.delete(topic)
-      this.#shapes.set(topic, shape)
+      this.#queueCounts.set(topic, shape)
     })
     return this.#partitions
   }
@@ -59,11 +63,11 @@ export class PartitionImport {
         )
         created.push(await broker.createQueues(new Map(counts)))
       }
-    await mapTogether(topics, ({ queues, topic }) => this.#check(topic, queues))
+    await mapConcurrently(topics, ({ queues, topic }) => this.#checkPartitionOrder(topic, queues))
     return created.flat()
   }
 
-  #targetOf(topic: string, place: Place): TargetQueue | undefined {
+  #targetOf(topic: string, place: PartitionLocation): TargetQueue | undefined {
     for (const broker of this.#brokers) {
       const queueId = broker.queueIdOf(topic, place)
       if (queueId !== undefined) return { broker, queueId }
@@ -71,16 +75,16 @@ export class PartitionImport {
     return undefined
   }
 
-  async #check(topic: string, queues: readonly TargetQueue[]): Promise<void> {
-    // this one has made the last change, so its catalogue is complete
+  async #checkPartitionOrder(topic: string, queues: readonly TargetQueue[]): Promise<void> {
+    // Ask the broker that made the last change, because its catalogue copy is complete.
     const last = queues.at(-1)?.broker.target.broker
     if (!last) return
     const wanted = queues.map(({ broker, queueId }) => ({ group: broker.target.broker.brokerName, queueId }))
     const found =
-      (await describedAt(this.#job.context.cluster, last.address, topic))?.map.places ??
+      (await describePartitionsAt(this.#job.context.cluster, last.address, topic))?.map.places ??
       wanted.map((_, queueId) => ({ group: last.brokerName, queueId }))
     if (wanted.length === this.#partitions.get(topic)?.length && isDeepStrictEqual(found, wanted)) return
-    this.#job.report.leave({
+    this.#job.report.addSkipped({
       what: 'topic',
       name: `${topic} (partition numbers)`,
       reason:

@@ -1,4 +1,4 @@
-import { type Pace, placesOf } from '../../../../admin/messages/resend/resend.ts'
+import { offsetIdsOf, type StepRateLimiter } from '../../../../admin/messages/resend/resend.ts'
 import type { QueueProgress } from '../../../../protocol/body/import-bodies.ts'
 import { IMPORTED_IDS, type ImportMark, NO_OWN } from '../../../../protocol/message/import-mark.ts'
 import { encodeMessage, type MessageExt } from '../../../../protocol/message/message-codec.ts'
@@ -6,59 +6,59 @@ import { PROPERTIES_BYTES_MAX } from '../../../../protocol/message/record-draft.
 import { isDlqTopic } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { ImportJob } from './import-job.ts'
-import type { NotTaken } from './import-report.ts'
+import type { SkippedItem } from './import-report.ts'
 import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
 import type { QueueRange, SourceBroker } from './source-broker.ts'
-import { readPart } from './source-reader.ts'
-import type { TakenDelays } from './taken-delays.ts'
+import { readBatch } from './source-reader.ts'
+import type { ImportedDelays } from './taken-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 
-const OTHER_MESSAGES =
+const MISMATCH_REASON =
   'Its imported messages are not those that the source has now: they are from another cluster, or the source has lost them. Delete the topic at the target to import it again.'
 
-const EXPIRED =
+const EXPIRED_REASON =
   'Its messages at the target have expired, so it is unknown which ones were imported. Delete the topic at the target to import it again, or use --append.'
 
-const LEFT_OUT =
+const LEFT_OUT_REASON =
   'The import has left out this message before, and perhaps later ones of its queue: they had expired, were damaged, or had no room for its mark. If you have sent them again, nothing is missing.'
 
-/** Room for the mark that the target adds. */
+/** Bytes reserved for the import mark, a property in which the target records a message's origin. */
 const MARK_BYTES = 256
 
-/** What the queues of one round share. */
+/** Dependencies shared by all queue copies of one round. */
 export interface CopyParts {
   readonly job: ImportJob
   readonly target: TargetBroker
-  readonly delays: TakenDelays
-  readonly pace: Pace
+  readonly delays: ImportedDelays
+  readonly pace: StepRateLimiter
   /** Called with the number of offsets that were read. */
   readonly onRead: (count: number) => void
 }
 
-/** A queue of the source, and how far the target has it. */
+/** Copies one source queue to the target, and tracks the progress. */
 export class QueueCopy {
   /** The queue at the source. */
   readonly from: TopicQueue
-  /** Its id at the target. */
+  /** The queue's id at the target. */
   readonly queueId: number
-  /** What the source has, as far as it can be read. */
+  /** The readable offset range of the source queue. */
   range: QueueRange = { minOffset: 0, maxOffset: 0 }
-  /** See `ImportedOffset`. */
+  /** The target offset after the last imported message. */
   end: number
   firstOwn: number
-  /** The offsets of the source that the target has got, by group. */
+  /** The source's consumer offsets that were already sent to the target, by group. */
   groupOffsets: Map<string, number> | undefined
-  /** The entry for the messages that earlier runs have left out, if any. */
-  readonly leftOutEarlier: NotTaken | undefined
-  /** See `ImportMark`. */
+  /** The report entry for messages that earlier imports left out, if any. */
+  readonly leftOutEarlier: SkippedItem | undefined
+  /** Source offset of the first message that the import left out, if any. */
   #firstLeftOut: number | undefined
   /** Offset of the next message at the source. Undefined before the first one. */
-  #next: number | undefined
-  /** The last message that was read. Each copy begins with it, as the source may have lost it meanwhile. */
-  #last: Pick<ImportMark, 'queueOffset' | 'storedMs'> | undefined
-  /** Whether that message is of an earlier session, and was not compared with the source yet. */
+  #nextOffset: number | undefined
+  /** The last message read. Each copy reads it again, to detect that the source has lost it since. */
+  #lastMessage: Pick<ImportMark, 'queueOffset' | 'storedMs'> | undefined
+  /** Whether the last message was read in an earlier session, and is not yet compared with the source. */
   isUnchecked: boolean
-  /** Whether the target may have had its messages, until that was checked. */
+  /** Whether imported messages may have expired at the target. Cleared once this is checked. */
   #hasExpired: boolean
 
   /** @param progress undefined for a new queue */
@@ -71,60 +71,62 @@ export class QueueCopy {
     this.#firstLeftOut = mark?.firstLeftOut
     if (mark?.firstLeftOut !== undefined) {
       const name = `${from.topic} ${mark.brokerName}/${from.queueId}@${mark.firstLeftOut}`
-      this.leftOutEarlier = { what: 'messages', name, reason: LEFT_OUT }
+      this.leftOutEarlier = { what: 'messages', name, reason: LEFT_OUT_REASON }
     }
-    this.#next = mark && mark.queueOffset + 1
-    this.#last = mark
+    this.#nextOffset = mark && mark.queueOffset + 1
+    this.#lastMessage = mark
     this.isUnchecked = mark !== undefined
     this.#hasExpired = !mark && (progress?.minOffset ?? 0) > 0
   }
 
-  /** The source's messages before this offset are done. */
+  /** The source offset before which all messages are handled. */
   get position(): number {
-    return Math.max(this.#next ?? 0, this.range.minOffset)
+    return Math.max(this.#nextOffset ?? 0, this.range.minOffset)
   }
 
   /** Number of offsets to copy. Transactions and compaction leave some of them without a message. */
-  get behind(): number {
+  get remainingCount(): number {
     return Math.max(this.range.maxOffset - this.position, 0)
   }
 
   /** Whether there are messages to copy, to compare, or to report as expired. */
   get hasWork(): boolean {
-    return this.isUnchecked || (this.#next ?? this.range.minOffset) < this.range.maxOffset
+    return this.isUnchecked || (this.#nextOffset ?? this.range.minOffset) < this.range.maxOffset
   }
 
-  /** Why the queue cannot be continued, as far as its range shows that. */
+  /** Why the queue's import cannot continue, judged by its offset range alone. */
   get conflict(): string | undefined {
-    return this.#last && this.#last.queueOffset >= this.range.maxOffset ? OTHER_MESSAGES : undefined
+    return this.#lastMessage && this.#lastMessage.queueOffset >= this.range.maxOffset
+      ? MISMATCH_REASON
+      : undefined
   }
 
   /**
    * Copies the messages of `range`. After an error or an interruption, this object is out of date.
-   * @returns why the queue cannot be continued, if so
+   * @returns the reason if the queue's import cannot continue
    * @throws ClientError
    */
   async copy(source: SourceBroker, parts: CopyParts): Promise<string | undefined> {
     const { context, options } = parts.job
-    this.#next ??= this.range.minOffset
-    this.#leaveOut(this.#next, this.range.minOffset, source, parts)
-    this.#next = this.position
+    this.#nextOffset ??= this.range.minOffset
+    this.#reportLost(this.#nextOffset, this.range.minOffset, source, parts)
+    this.#nextOffset = this.position
     this.isUnchecked = false
-    let offset = Math.max(this.#last?.queueOffset ?? this.position, this.range.minOffset)
+    let offset = Math.max(this.#lastMessage?.queueOffset ?? this.position, this.range.minOffset)
     const batch = new RecordBatch(options.rate, (records) => this.#send(source, records, parts))
     while (offset < this.range.maxOffset && !context.signal.aborted) {
       const before = this.position
       const countMax = batch.countMax + Number(offset < before)
-      const { lost, messages, next } = await readPart(source, this.from, { offset, countMax })
+      const { lost, messages, next } = await readBatch(source, this.from, { offset, countMax })
       const conflict = messages[0] && this.#conflictOf(messages[0], parts)
       if (conflict) return conflict
-      for (const [from, end] of lost) this.#leaveOut(Math.max(from, before), end, source, parts)
+      for (const [from, end] of lost) this.#reportLost(Math.max(from, before), end, source, parts)
       for (const message of messages.filter(({ queueOffset }) => queueOffset >= before)) {
-        this.#next = message.queueOffset + 1
-        this.#last = { queueOffset: message.queueOffset, storedMs: message.storeTimestamp }
+        this.#nextOffset = message.queueOffset + 1
+        this.#lastMessage = { queueOffset: message.queueOffset, storedMs: message.storeTimestamp }
         if (!parts.delays.isDelivered(source.brokerName, message)) await batch.add(recordOf(message))
       }
-      this.#next = Math.max(this.position, next)
+      this.#nextOffset = Math.max(this.position, next)
       parts.onRead(this.position - before)
       if (next <= offset) break
       offset = next
@@ -134,20 +136,20 @@ export class QueueCopy {
   }
 
   #conflictOf(first: MessageExt, { job, target }: CopyParts): string | undefined {
-    const last = this.#last
+    const last = this.#lastMessage
     if (last?.queueOffset === first.queueOffset && last.storedMs !== first.storeTimestamp)
-      return OTHER_MESSAGES
-    // the copy of a later message would still be in the log of the target
+      return MISMATCH_REASON
+    // Only an older message can have expired unnoticed: a newer one's copy would still be in the target's log.
     const mayBeImported = this.#hasExpired && first.storeTimestamp < target.logBeginMs
     this.#hasExpired = false
-    return mayBeImported && !job.options.append ? EXPIRED : undefined
+    return mayBeImported && !job.options.append ? EXPIRED_REASON : undefined
   }
 
-  /** Reports messages that the source has lost, if the range has any. */
-  #leaveOut(from: number, end: number, { brokerName }: SourceBroker, { job }: CopyParts): void {
+  /** Reports the offsets from `from` to `end` as lost at the source, unless the range is empty. */
+  #reportLost(from: number, end: number, { brokerName }: SourceBroker, { job }: CopyParts): void {
     if (end <= from) return
     this.#firstLeftOut ??= from
-    job.report.pass({
+    job.report.addSkippedForGood({
       what: 'messages',
       name: `${this.from.topic} ${brokerName}/${this.from.queueId}@${from}-${end - 1}`,
       reason: 'The source no longer has them: they have expired, or are damaged.',
@@ -163,7 +165,7 @@ export class QueueCopy {
     await pace.step(records.length)
     if (job.context.signal.aborted) return
     const queue = { topic, queueId: this.queueId, source: brokerName, end: this.end, firstOwn: this.firstOwn }
-    const { end, firstOwn, firstLeftOut, tooLarge } = await target.messages(
+    const { end, firstOwn, firstLeftOut, tooLarge } = await target.importMessages(
       { ...queue, firstLeftOut: this.#firstLeftOut },
       records,
     )
@@ -172,7 +174,7 @@ export class QueueCopy {
     this.#firstLeftOut = firstLeftOut
     job.report.counts.messages += records.length - tooLarge
     if (tooLarge > 0)
-      job.report.pass({
+      job.report.addSkippedForGood({
         what: 'messages',
         name: `${topic} ${brokerName}/${this.from.queueId} (${tooLarge} before offset ${this.position})`,
         reason:
@@ -182,10 +184,10 @@ export class QueueCopy {
   }
 }
 
-/** A dead letter keeps its offset id, so that the target does not redrive what the source has redriven. */
+/** Encodes a message. A dead letter keeps its offset id, so the target does not repeat the source's redrives. */
 function recordOf(message: MessageExt): Buffer {
   if (!isDlqTopic(message.topic)) return encodeMessage(message)
-  const properties = new Map(message.properties).set(IMPORTED_IDS, placesOf(message).join(' '))
+  const properties = new Map(message.properties).set(IMPORTED_IDS, offsetIdsOf(message).join(' '))
   if (propertiesBytesOf(properties).length > PROPERTIES_BYTES_MAX - MARK_BYTES)
     properties.delete(IMPORTED_IDS)
   return encodeMessage({ ...message, propertiesBytes: propertiesBytesOf(properties) })

@@ -1,4 +1,4 @@
-import type { Place } from '../../../../protocol/catalogue/partition-map.ts'
+import type { PartitionLocation } from '../../../../protocol/catalogue/partition-map.ts'
 
 /** The queues that a topic has on one broker of the source. */
 export interface QueueCounts {
@@ -7,23 +7,23 @@ export interface QueueCounts {
   readonly writeQueueNums: number
 }
 
-/** Names a queue of the source within its topic. */
+/** Returns a key that identifies a source queue within its topic. */
 export function queueKey(brokerName: string, queueId: number): string {
   return `${queueId} ${brokerName}`
 }
 
 /**
- * Gives each queue of the sources a queue of its own at their target. The writable ones come first, in the order
- * in which producers see them. So a key stays in the queue that has its earlier messages.
+ * Assigns a target queue to each source queue. Writable queues come first, in the order in which producers see them, so
+ * a key stays in the queue that has its earlier messages.
  * @param sources sorted by name
- * @param taken queues that have their place from earlier runs
- * @param partitions the queues in the order of Kafka's producers, which then counts instead
- * @returns ids at the target, by `queueKey`
+ * @param taken assignments from earlier imports
+ * @param partitions the queues in Kafka's partition order, which takes precedence
+ * @returns target queue ids, by `queueKey`
  */
 export function placeQueues(
   sources: readonly QueueCounts[],
   taken: ReadonlyMap<string, number>,
-  partitions: readonly Place[] = [],
+  partitions: readonly PartitionLocation[] = [],
 ): Map<string, number> {
   const keysOf = (brokerName: string, from: number, end: number): string[] =>
     Array.from({ length: Math.max(end - from, 0) }, (_, index) => queueKey(brokerName, from + index))

@@ -3,8 +3,8 @@ import { NAME_VALUE_SEPARATOR, PROPERTY_SEPARATOR } from '../../../../protocol/m
 
 const BYTES_MAX = 512 * 1024
 
-/** With a rate limit, a batch has the messages of this part of a second. */
-const PARTS_PER_SECOND = 10
+/** With a rate limit, each second's messages are split into this many batches. */
+const BATCHES_PER_SECOND = 10
 
 /** Collects records, and sends them whenever a request is full. */
 export class RecordBatch {
@@ -17,7 +17,7 @@ export class RecordBatch {
   constructor(rate: number | undefined, send: (records: readonly Buffer[]) => Promise<void>) {
     this.countMax = Math.min(
       IMPORT_ENTRIES_MAX,
-      Math.ceil((rate ?? Number.POSITIVE_INFINITY) / PARTS_PER_SECOND),
+      Math.ceil((rate ?? Number.POSITIVE_INFINITY) / BATCHES_PER_SECOND),
     )
     this.#send = send
   }
@@ -36,7 +36,7 @@ export class RecordBatch {
   }
 }
 
-/** The properties of a record. Unlike `propertiesText`, it accepts all values that brokers store. */
+/** Encodes a record's properties. Unlike `propertiesText`, accepts all values that brokers store. */
 export function propertiesBytesOf(properties: ReadonlyMap<string, string>): Buffer {
   return Buffer.from(
     [...properties].map((pair) => pair.join(NAME_VALUE_SEPARATOR) + PROPERTY_SEPARATOR).join(''),

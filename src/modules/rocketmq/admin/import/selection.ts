@@ -1,11 +1,11 @@
-import { partsOf } from '../../../../admin/option.ts'
+import { splitCommaList } from '../../../../admin/option.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import { groupOfTopic, isRetryTopic, isSystemGroup } from '../../../../protocol/model/names.ts'
 import type { ImportOptions } from './import-job.ts'
 import type { SourceBroker } from './source-broker.ts'
 
-/** The topics and groups that an import takes. Retry and dead-letter topics go with their group. */
-export class Selection {
+/** The topics and groups chosen for an import. Retry and dead-letter topics go with their group. */
+export class ImportSelection {
   readonly groups: ReadonlySet<string>
   readonly #options: Pick<ImportOptions, 'topics' | 'groups'>
   readonly #isNamedTopic: (name: string) => boolean
@@ -16,7 +16,7 @@ export class Selection {
     this.#sources = sources
     this.#isNamedTopic = matcherOf(options.topics)
     const offsets = sources.flatMap((source) => source.offsets)
-    // without --groups, --topics chooses those that consume the topics
+    // Without --groups, --topics also selects the groups that consume those topics.
     const readers = offsets.filter(({ topic }) => this.#isNamedTopic(topic)).map(({ group }) => group)
     const known = sources.flatMap(({ held }) => Object.keys(held.created.groups))
     const all = options.topics !== undefined && options.groups === undefined ? new Set(readers) : undefined
@@ -31,7 +31,7 @@ export class Selection {
     if (owner === undefined) return this.#isNamedTopic(topic)
     if (this.#options.topics === undefined && this.#options.groups === undefined) return true
     if (this.groups.has(owner)) return true
-    // the retry topic of pops has the name of the group, and that of the topic
+    // The name of a pop retry topic contains both the group and the original topic.
     const borders = isRetryTopic(topic) ? [...owner.matchAll(/[_+]/g)] : []
     return borders.some(({ index }) => {
       const popped = owner.slice(index + 1)
@@ -47,7 +47,7 @@ export class Selection {
       groups: this.#sources.flatMap(({ held }) => Object.keys(held.groups)),
     }
     for (const kind of ['topics', 'groups'] as const)
-      for (const pattern of partsOf(this.#options[kind] ?? '')) {
+      for (const pattern of splitCommaList(this.#options[kind] ?? '')) {
         if (kind === 'topics' && groupOfTopic(pattern) !== undefined)
           throw new ClientError(
             'invalidParameter',
@@ -62,11 +62,11 @@ export class Selection {
 /** @param list names joined by commas, with `*` for any text. Undefined: all */
 function matcherOf(list: string | undefined): (name: string) => boolean {
   if (list === undefined) return () => true
-  const patterns = partsOf(list).map((pattern) => pattern.split('*'))
+  const patterns = splitCommaList(list).map((pattern) => pattern.split('*'))
   return (name) => patterns.some((parts) => matches(name, parts))
 }
 
-/** @param parts the texts between the stars */
+/** @param parts the pattern, split at each `*` */
 function matches(name: string, [first = '', ...parts]: readonly string[]): boolean {
   const last = parts.pop()
   if (last === undefined) return name === first

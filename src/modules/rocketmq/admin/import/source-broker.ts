@@ -1,5 +1,5 @@
 import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
-import { type Held, heldAt } from '../../../../admin/cluster-file/held-state.ts'
+import { type BrokerContents, fetchBrokerContents } from '../../../../admin/cluster-file/held-state.ts'
 import { QueueReader } from '../../../../admin/groups/queue-reader.ts'
 import { decodeConsumerOffsets } from '../../../../protocol/body/consumer-offsets-body.ts'
 import { type CommittedRange, decodeCommittedRanges } from '../../../../protocol/body/import-bodies.ts'
@@ -15,25 +15,25 @@ interface SourceOffsets {
   readonly queues: ReadonlyMap<number, number>
 }
 
-/** The offsets that a queue has. Only a broker that knows Kafka's topics has more than the first two fields. */
+/** A queue's offset range. Only a broker with Kafka support returns more than `minOffset` and `maxOffset`. */
 export type QueueRange = CommittedRange
 
-/** A master of the source, with its tables at one time. */
+/** A master of the source cluster, with a snapshot of its topics, groups and offsets. */
 export interface SourceBroker extends BrokerAddress {
   readonly servers: Cluster
-  readonly held: Held
+  readonly held: BrokerContents
   readonly offsets: readonly SourceOffsets[]
 }
 
 /** @throws ClientError */
 export async function readSource(servers: Cluster, broker: BrokerAddress): Promise<SourceBroker> {
-  // first, so that the tables have the topics and groups of all offsets
+  // Read the offsets first, so that the tables read next contain all their topics and groups.
   const { body } = await servers.broker(broker.address, RequestCode.GET_ALL_CONSUMER_OFFSET)
   const offsets = [...decodeConsumerOffsets(body).offsetTable].map(([key, queues]) => {
     const at = key.indexOf('@')
     return { topic: key.slice(0, at), group: key.slice(at + 1), queues }
   })
-  return { ...broker, servers, offsets, held: await heldAt(servers, broker.address) }
+  return { ...broker, servers, offsets, held: await fetchBrokerContents(servers, broker.address) }
 }
 
 /** The settings of a broker, as texts. */
@@ -44,7 +44,7 @@ export async function settingsOf({
   return parseJavaProperties((await servers.broker(address, RequestCode.GET_BROKER_CONFIG)).body.toString())
 }
 
-/** The ranges of the first queues of a topic, by queue id. */
+/** Returns the offset ranges of a topic's first `count` queues, by queue id. */
 export async function rangesOf(source: SourceBroker, topic: string, count: number): Promise<QueueRange[]> {
   const { address, held, servers } = source
   if (held.knowsKafka) {
@@ -56,13 +56,13 @@ export async function rangesOf(source: SourceBroker, topic: string, count: numbe
     [...decodeTopicStats(body).offsetTable].map(([{ queueId }, range]) => [queueId, range]),
   )
   const ranges: QueueRange[] = []
-  // some RocketMQ releases list only the queues that can be written
+  // Query missing queues one by one, because some RocketMQ releases list only writable queues.
   for (let queueId = 0; queueId < count; queueId++)
     ranges.push(known.get(queueId) ?? (await rangeOf(source, { topic, queueId })))
   return ranges
 }
 
-/** The range of one queue. Its topic need not exist. */
+/** Returns a queue's offset range. Its topic need not exist. */
 export async function rangeOf({ servers, address }: SourceBroker, queue: TopicQueue): Promise<QueueRange> {
   const offsetOf = async (code: number): Promise<number> =>
     Math.max(Number((await servers.broker(address, code, { ...queue })).extFields.offset), 0)

@@ -6,39 +6,39 @@ import type { MessageExt } from '../../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { reviveTopicOf, SystemTopic } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
-import { unlessLacking } from './import-job.ts'
+import { undefinedIfMissing } from './import-job.ts'
 import { rangeOf, type SourceBroker, settingsOf } from './source-broker.ts'
 import { poppingGroupOf } from './source-pops.ts'
-import { readPart } from './source-reader.ts'
+import { readBatch } from './source-reader.ts'
 
 /** TIMER_OUT_MS is up to this long before the time at which a message is due. */
 const TIMER_SECOND_MS = 1000
 
-/** RocketMQ saves the progress of its timers once per second, so it may be further than it reports. */
+/** RocketMQ saves its timer progress once per second, so the real progress can be ahead of the reported one. */
 const PROGRESS_LAG_MS = 3000
 
 const READ_COUNT = 1024
 
-/** A message that waits at the source, with the queue that it is for. */
+/** A pending delayed message at the source, with its destination queue. */
 export interface SourceDelay extends TopicQueue {
   readonly message: MessageExt
   readonly dueMs: number
-  /** Whether it only deletes a timer. */
+  /** Whether the message is a recall, which only deletes a timer. */
   readonly isRecall: boolean
 }
 
-/** A part of a queue with waiting messages. */
+/** An offset range of a system queue that holds pending delayed messages. */
 interface WaitingRange extends TopicQueue {
   from: number
   readonly end: number
-  /** Of a level. Undefined for timers. */
+  /** The delay of the queue's delay level. Undefined for the timer queue. */
   readonly delayMs?: number
 }
 
 /** The unique id of a timer, or of the one that a recall deletes. */
 export function timerIdOf({ message: { properties }, topic }: SourceDelay): string {
   const deleted = properties.get(PropertyName.TIMER_DEL_UNIQKEY)
-  // RocketMQ writes the key with or without the topic
+  // RocketMQ writes the key with or without the topic as a prefix.
   const hasTopic = deleted?.startsWith(`${topic}_`) || deleted?.startsWith(`${topic}+`)
   return deleted?.slice(hasTopic ? topic.length + 1 : 0) ?? properties.get(PropertyName.UNIQ_KEY) ?? ''
 }
@@ -49,18 +49,18 @@ export function recallKeyOf(delay: SourceDelay): string {
 }
 
 /**
- * The messages that a broker of the source had not delivered at one time. Timers that are due within the next
- * seconds do not count, as it is unknown whether they were delivered: see `isSettled`.
+ * A snapshot of a source broker's pending delayed messages. It omits timers due within the next seconds, because they
+ * may already be delivered: see `areOmittedTimersDelivered`.
  */
 export class SourceDelays {
   readonly source: SourceBroker
-  /** Groups whose check points of pops may still be timers, as RocketMQ keeps them. Known after `read`. */
+  /** Groups whose pop checkpoints may still be pending; RocketMQ stores those as timers. Set by `read`. */
   readonly poppingGroups = new Set<string>()
   readonly #ranges: WaitingRange[] = []
-  /** Timers were delivered up to this time at least. */
+  /** The source has delivered all timers due up to this time, and perhaps later ones. */
   #deliveredMs = Number.NEGATIVE_INFINITY
-  /** Latest TIMER_OUT_MS of those that do not count. */
-  #unsureMs = Number.NEGATIVE_INFINITY
+  /** Latest TIMER_OUT_MS among the timers that were omitted as possibly delivered. */
+  #latestOmittedMs = Number.NEGATIVE_INFINITY
 
   private constructor(source: SourceBroker) {
     this.source = source
@@ -71,7 +71,7 @@ export class SourceDelays {
     const delays = new SourceDelays(source)
     await delays.#addLevels()
     const queue = { topic: SystemTopic.TIMER, queueId: 0 }
-    // RocketMQ 4 has no timers
+    // RocketMQ 4 has no timers, so the result can be undefined.
     const deliveredMs = await delays.#timerProgress()
     if (deliveredMs === undefined) return delays
     const { minOffset, maxOffset } = await rangeOf(source, queue)
@@ -81,16 +81,16 @@ export class SourceDelays {
   }
 
   /**
-   * Reads them, the messages of each level in their order. A second call returns the same ones.
+   * Reads the pending messages, in order within each delay level. A second call returns the same ones.
    * @throws ClientError
    */
   async *read(signal: AbortSignal): AsyncGenerator<SourceDelay> {
     for (const range of this.#ranges) {
       const queue = { topic: range.topic, queueId: range.queueId }
-      // most timers of the topic are over, and need not be read again
+      // Most timers in the topic are already delivered. Remember the first pending one for the next read.
       let first: number | undefined
       for (let offset = range.from; offset < range.end && !signal.aborted; ) {
-        const { messages, next } = await readPart(this.source, queue, { offset, countMax: READ_COUNT })
+        const { messages, next } = await readBatch(this.source, queue, { offset, countMax: READ_COUNT })
         const waiting = messages.flatMap((message) => this.#delayOf(message, range) ?? [])
         first ??= waiting[0]?.message.queueOffset
         yield* waiting
@@ -101,9 +101,9 @@ export class SourceDelays {
     }
   }
 
-  /** Whether the source has delivered the timers that `read` has left out, so that their queues have them. */
-  async isSettled(): Promise<boolean> {
-    const dueMs = this.#unsureMs + TIMER_SECOND_MS
+  /** Whether the source has delivered the timers that `read` omitted, so that they are in their queues. */
+  async areOmittedTimersDelivered(): Promise<boolean> {
+    const dueMs = this.#latestOmittedMs + TIMER_SECOND_MS
     return dueMs < this.#deliveredMs || dueMs < ((await this.#timerProgress()) ?? Number.POSITIVE_INFINITY)
   }
 
@@ -124,7 +124,7 @@ export class SourceDelays {
 
   async #timerProgress(): Promise<number | undefined> {
     const { address, servers } = this.source
-    const response = await unlessLacking(servers.broker(address, RequestCode.GET_TIMER_CHECK_POINT))
+    const response = await undefinedIfMissing(servers.broker(address, RequestCode.GET_TIMER_CHECK_POINT))
     return response && response.body.length >= 8 ? int64At(response.body, 0) : undefined
   }
 
@@ -145,12 +145,12 @@ export class SourceDelays {
         dueMs: timerDueMs(message, outMs),
         isRecall: properties.has(PropertyName.TIMER_DEL_UNIQKEY),
       }
-    if (outMs > this.#unsureMs) this.#unsureMs = outMs
+    if (outMs > this.#latestOmittedMs) this.#latestOmittedMs = outMs
     return undefined
   }
 }
 
-/** The requested time if the record shows it, and else the end of its second. */
+/** Returns a timer's due time: the requested time if the record shows it, else the end of its second. */
 function timerDueMs({ properties, storeTimestamp }: MessageExt, outMs: number): number {
   const numberOf = (name: string): number => Number(properties.get(name) ?? Number.NaN)
   const requested = [

@@ -1,6 +1,6 @@
-import { counted } from '../../../../admin/output/rows.ts'
+import { countText } from '../../../../admin/output/rows.ts'
 import { groupReportsAt } from '../../../../admin/reports/broker-reports.ts'
-import { Survey } from '../../../../admin/reports/survey.ts'
+import { ReportingCluster } from '../../../../admin/reports/survey.ts'
 import { decodePopCheckPoint, PopTag } from '../../../../protocol/body/pop-check-point.ts'
 import type { MessageExt } from '../../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
@@ -10,10 +10,10 @@ import { rangeOf, readerOf, type SourceBroker, settingsOf } from './source-broke
 
 const READ_COUNT = 1024
 
-const WAIT =
+const UNACKED_POPS_REASON =
   'Those that are not acknowledged reach their retry topic at the source when their invisible time is over. Stop the consumers, wait for that, and run the import again.'
 
-/** The group of a record of the revive log, or of a timer for it. Undefined if it is no check point. */
+/** Returns the group of a pop checkpoint in the revive log or the timer queue. Undefined for other records. */
 export function poppingGroupOf({ body, properties }: MessageExt): string | undefined {
   return properties.get(PropertyName.TAGS) === PopTag.CHECK_POINT
     ? decodePopCheckPoint(body).group
@@ -21,32 +21,36 @@ export function poppingGroupOf({ body, properties }: MessageExt): string | undef
 }
 
 /**
- * Reports the groups that may have popped messages without acknowledging them. RocketMQ moves a check point from
- * its timers to the revive log, and its messages from there to a retry topic. So they are read in this order.
- * @param groups the chosen ones
- * @param inTimers those with check points among the timers
+ * Reports groups that may have unacknowledged popped messages. RocketMQ moves a checkpoint from its timers to the
+ * revive log, and then its messages to a retry topic, so the import reads them in this order.
+ * @param groups the chosen groups
+ * @param inTimers groups with checkpoints among the timers
  * @throws ClientError
  */
-export async function surveyPops(
+export async function reportUnackedPops(
   job: ImportJob,
   source: SourceBroker,
   { groups, inTimers }: Record<'groups' | 'inTimers', ReadonlySet<string>>,
 ): Promise<void> {
   const { brokerName, held } = source
-  const counts = held.isTernmq ? await inFlightAt(job, source) : new Map<string, number>()
-  const unrevived = held.isTernmq ? [] : await unrevivedAt(job, source)
+  const counts = held.isTernmq ? await inFlightCountsAt(job, source) : new Map<string, number>()
+  const unrevived = held.isTernmq ? [] : await groupsAwaitingRevive(job, source)
   for (const group of new Set([...counts.keys(), ...inTimers, ...unrevived])) {
     if (!groups.has(group)) continue
     const count = counts.get(group)
-    const number = count === undefined ? '' : ` (${counted(count, 'message')})`
-    job.report.leave({ what: 'messages', name: `popped by ${group} on ${brokerName}${number}`, reason: WAIT })
+    const number = count === undefined ? '' : ` (${countText(count, 'message')})`
+    job.report.addSkipped({
+      what: 'messages',
+      name: `popped by ${group} on ${brokerName}${number}`,
+      reason: UNACKED_POPS_REASON,
+    })
   }
 }
 
-/** The number of messages in flight, for the groups that have some. */
-async function inFlightAt({ context }: ImportJob, source: SourceBroker): Promise<Map<string, number>> {
+/** Returns the number of popped, unacknowledged messages for each group that has any. */
+async function inFlightCountsAt({ context }: ImportJob, source: SourceBroker): Promise<Map<string, number>> {
   const { clock, notify, warn } = context
-  const survey = new Survey({ clock, notify, warn, cluster: source.servers })
+  const survey = new ReportingCluster({ clock, notify, warn, cluster: source.servers })
   const reports = await groupReportsAt(
     survey,
     source,
@@ -56,20 +60,23 @@ async function inFlightAt({ context }: ImportJob, source: SourceBroker): Promise
   return new Map(reports.flatMap(({ group, inFlight }) => (inFlight ? [[group, inFlight] as const] : [])))
 }
 
-/** The groups of the check points that RocketMQ's reviver has not handled yet. */
-async function unrevivedAt({ context, report }: ImportJob, source: SourceBroker): Promise<Set<string>> {
+/** Returns the groups with pop checkpoints that RocketMQ's revive service has not handled yet. */
+async function groupsAwaitingRevive(
+  { context, report }: ImportJob,
+  source: SourceBroker,
+): Promise<Set<string>> {
   if ((await settingsOf(source)).get('popConsumerKVServiceEnable') === 'true')
-    report.leave({
+    report.addSkipped({
       what: 'messages',
       name: `popped on ${source.brokerName}`,
-      reason: `The source keeps them in RocksDB, so each run reports this. ${WAIT}`,
+      reason: `The source keeps them in RocksDB, so each run reports this. ${UNACKED_POPS_REASON}`,
     })
   const topic = reviveTopicOf(source.cluster)
   const revived = source.offsets.find((each) => each.topic === topic && each.group === SystemGroup.REVIVE)
   const groups = new Set<string>()
   for (let queueId = 0; queueId < (source.held.configs.get(topic)?.readQueueNums ?? 0); queueId++) {
     const { minOffset, maxOffset } = await rangeOf(source, { topic, queueId })
-    // the reviver commits the offset of the last one that it has handled
+    // The revive service commits the offset of the last handled record, not of the next one.
     const from = Math.max((revived?.queues.get(queueId) ?? -1) + 1, minOffset)
     const reader = readerOf(source, { topic, queueId }, from)
     while (reader.offset < maxOffset && !context.signal.aborted) {

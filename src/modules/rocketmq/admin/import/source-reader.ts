@@ -3,31 +3,31 @@ import { decodeMessages, type MessageExt } from '../../../../protocol/message/me
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { readerOf, type SourceBroker } from './source-broker.ts'
 
-/** The next offsets of a queue of the source. */
-export interface SourcePart {
+/** The result of one read from a source queue. */
+export interface SourceBatch {
   readonly messages: readonly MessageExt[]
-  /** The offsets whose messages have expired or are damaged, each from its first to before its second number. */
+  /** Offset ranges `[from, end)` whose messages have expired or are damaged. */
   readonly lost: readonly (readonly [number, number])[]
-  /** Offset after the part. At the end of the queue it is the one that was asked for. */
+  /** Offset of the next read. At the end of the queue, it equals the requested offset. */
   readonly next: number
 }
 
 /** @throws ClientError */
-export function readPart(
+export function readBatch(
   source: SourceBroker,
   queue: TopicQueue,
   { offset, countMax }: { readonly offset: number; readonly countMax: number },
-): Promise<SourcePart> {
-  return (source.held.knowsKafka ? committedPart : pulledPart)(source, queue, offset, countMax)
+): Promise<SourceBatch> {
+  return (source.held.knowsKafka ? readCommittedBatch : pullBatch)(source, queue, offset, countMax)
 }
 
-/** Transactions, compaction and deletions leave offsets without a message, so only the broker knows what is lost. */
-async function committedPart(
+/** Lets the broker report losses, because transactions, compaction and deletions also leave offset gaps. */
+async function readCommittedBatch(
   { address, servers }: SourceBroker,
   queue: TopicQueue,
   offset: number,
   maxNum: number,
-): Promise<SourcePart> {
+): Promise<SourceBatch> {
   const fields = { ...queue, offset, maxNum }
   const { body, extFields } = await servers.broker(address, RequestCode.TERN_READ_COMMITTED, fields)
   const messages = decodeMessages(body, () => undefined)
@@ -35,13 +35,13 @@ async function committedPart(
   return { messages, lost: first > offset ? [[offset, first]] : [], next: Number(extFields.next) }
 }
 
-/** Each offset has had a message. */
-async function pulledPart(
+/** Reads with ordinary pulls. Every offset once had a message here, so each gap is a loss. */
+async function pullBatch(
   source: SourceBroker,
   queue: TopicQueue,
   offset: number,
   countMax: number,
-): Promise<SourcePart> {
+): Promise<SourceBatch> {
   const reader = readerOf(source, queue, offset)
   const messages = await reader.next(countMax)
   const lost: [number, number][] = []

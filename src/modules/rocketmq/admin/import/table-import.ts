@@ -1,9 +1,9 @@
 import type { BrokerAddress } from '../../../../admin/cluster/cluster.ts'
-import { mapTogether, requestParts } from '../../../../admin/cluster/many-requests.ts'
+import { mapConcurrently, splitIntoRequests } from '../../../../admin/cluster/many-requests.ts'
 import { putTopicsOfGroup } from '../../../../admin/cluster-file/broker-plan.ts'
 import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
 import { type FileGroup, groupOfEntry } from '../../../../admin/cluster-file/group-entry.ts'
-import type { Held } from '../../../../admin/cluster-file/held-state.ts'
+import type { BrokerContents } from '../../../../admin/cluster-file/held-state.ts'
 import {
   type FileTopic,
   hasOtherKafka,
@@ -19,25 +19,25 @@ import {
   type SubscriptionGroupConfig,
 } from '../../../../protocol/model/subscription-group-config.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../../../protocol/model/topic-config.ts'
-import { attempt, type ImportJob, isRefused } from './import-job.ts'
+import { attemptOrReport, type ImportJob, isRefused } from './import-job.ts'
 
-/** A master of the target with its tables. */
+/** A master of the target cluster, with its topic and group tables. */
 export interface TargetTables {
   readonly broker: BrokerAddress
-  readonly held: Held
+  readonly held: BrokerContents
 }
 
 /** A request that takes a list of topics or groups. */
 interface ListRequest<Config> {
   readonly what: 'topic' | 'group'
   readonly code: number
-  /** The request that only checks the list. */
+  /** Code of the request that only validates the list, for a dry run. */
   readonly checkCode: number
   readonly encode: (configs: readonly Config[]) => Buffer
   readonly nameOf: (config: Config) => string
 }
 
-const TOPICS: ListRequest<TopicConfig> = {
+const TOPIC_LIST_REQUEST: ListRequest<TopicConfig> = {
   what: 'topic',
   code: RequestCode.UPDATE_AND_CREATE_TOPIC_LIST,
   checkCode: RequestCode.TERN_CHECK_TOPIC_LIST,
@@ -45,7 +45,7 @@ const TOPICS: ListRequest<TopicConfig> = {
   nameOf: ({ topicName }) => topicName,
 }
 
-const GROUPS: ListRequest<SubscriptionGroupConfig> = {
+const GROUP_LIST_REQUEST: ListRequest<SubscriptionGroupConfig> = {
   what: 'group',
   code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST,
   checkCode: RequestCode.TERN_CHECK_GROUP_LIST,
@@ -53,23 +53,23 @@ const GROUPS: ListRequest<SubscriptionGroupConfig> = {
   nameOf: ({ groupName }) => groupName,
 }
 
-/** Names of the entries that a broker has got, and of those that it has refused. */
-interface Put {
+/** Names of the topics or groups that a broker has created, and of those that it has refused. */
+interface PutResult {
   readonly created: readonly string[]
   readonly refused: readonly string[]
 }
 
-/** Creates the topics that a broker lacks. The others only get the queues that they lack. */
+/** Creates the topics that a broker lacks, and adds missing queues to existing topics. */
 export async function importTopics(
   job: ImportJob,
   target: TargetTables,
   wanted: readonly TopicConfig[],
-): Promise<Put> {
+): Promise<PutResult> {
   const { held } = target
   const changes = wanted.flatMap((config) => {
     const { topicName: name } = config
     const [entry, now] = [topicEntry(config), entryOf(held.topics, name)]
-    noteKafka(job, held, name, [entry, now])
+    reportKafkaDifference(job, held, name, [entry, now])
     if (!now) warnOfLimits(job, name, entry)
     else if (isKeptLocal(entry) && !isKeptLocal(now))
       job.context.warn(
@@ -79,40 +79,43 @@ export async function importTopics(
     const isSmall = now.readQueues < entry.readQueues || now.writeQueues < entry.writeQueues
     const readQueues = Math.max(now.readQueues, entry.readQueues)
     const kept = { ...now, readQueues, writeQueues: Math.max(now.writeQueues, entry.writeQueues) }
-    // operators stop the producers of the source by its permission
+    // Ignore a different permission: operators change it at the source to stop producers.
     if (groupOfTopic(name) === undefined)
-      noteDifference(job, 'topic', name, [{ ...entry, readQueues, perm: now.perm, kafka: now.kafka }, kept])
+      reportDifference(job, 'topic', name, [{ ...entry, readQueues, perm: now.perm, kafka: now.kafka }, kept])
     return isSmall ? [topicOfEntry(name, kept, now)] : []
   })
-  const { created, refused } = await putAll(job, target, TOPICS, changes)
+  const { created, refused } = await putAll(job, target, TOPIC_LIST_REQUEST, changes)
   return { created: created.filter((name) => !held.configs.has(name)), refused }
 }
 
-/** Creates the groups that a broker lacks, and adds the bans and request modes that they lack. */
+/** Creates the groups that a broker lacks, and adds missing read bans and pull/pop modes. */
 export async function importGroups(
   job: ImportJob,
   target: TargetTables,
   wanted: ReadonlyMap<string, FileGroup>,
-): Promise<Put> {
+): Promise<PutResult> {
   const { broker, held } = target
   const missing = [...wanted].filter(([name]) => !entryOf(held.groups, name))
   const put = await putAll(
     job,
     target,
-    GROUPS,
+    GROUP_LIST_REQUEST,
     missing.map(([name, entry]) => groupOfEntry(name, entry, undefined)),
   )
   const refused = new Set(put.refused)
-  await mapTogether(
+  await mapConcurrently(
     [...wanted].filter(([name]) => !refused.has(name)),
     async ([group, entry]) => {
       const now = entryOf(held.groups, group)
       if (now)
-        noteDifference(job, 'group', group, [{ ...entry, unreadable: now.unreadable, modes: now.modes }, now])
+        reportDifference(job, 'group', group, [
+          { ...entry, unreadable: now.unreadable, modes: now.modes },
+          now,
+        ])
       if (job.options.dryRun) return
       const unreadable = [...entry.unreadable, ...(now?.unreadable ?? [])]
       const both = { ...entry, unreadable, modes: { ...entry.modes, ...now?.modes } }
-      await attempt(job, { what: 'group', name: group }, () =>
+      await attemptOrReport(job, { what: 'group', name: group }, () =>
         putTopicsOfGroup(job.context.cluster, broker.address, { group, wanted: both, now }),
       )
     },
@@ -124,7 +127,7 @@ function isKeptLocal({ kafka }: FileTopic): boolean {
   return kafka?.[REMOTE_STORAGE]?.toLowerCase() === 'false'
 }
 
-/** RocketMQ and TernMQ before 0.12.0 store these without deleting anything. */
+/** Warns of retention limits: RocketMQ and TernMQ before 0.12.0 store them, but do not enforce them. */
 function warnOfLimits({ context }: ImportJob, topic: string, { attributes, kafka }: FileTopic): void {
   const limits = Object.entries({
     [RESERVE_TIME]: attributes[RESERVE_TIME],
@@ -137,15 +140,15 @@ function warnOfLimits({ context }: ImportJob, topic: string, { attributes, kafka
       )
 }
 
-/** Kafka's topic settings decide how long records live, so different ones can lose imported records. */
-function noteKafka(
+/** Reports differing Kafka topic settings. They control retention, so imported records could be lost. */
+function reportKafkaDifference(
   { report }: ImportJob,
-  { knowsKafka }: Held,
+  { knowsKafka }: BrokerContents,
   topic: string,
   [entry, now]: readonly [FileTopic, FileTopic | undefined],
 ): void {
   const leave = (reason: string): void =>
-    report.leave({ what: 'topic', name: `${topic} (Kafka's settings)`, reason })
+    report.addSkipped({ what: 'topic', name: `${topic} (Kafka's settings)`, reason })
   const textOf = ({ kafka = {} }: FileTopic): string =>
     Object.entries(kafka)
       .map((pair) => pair.join('='))
@@ -160,7 +163,7 @@ function noteKafka(
     )
 }
 
-function noteDifference<Entry extends object>(
+function reportDifference<Entry extends object>(
   { report }: ImportJob,
   what: 'topic' | 'group',
   name: string,
@@ -172,26 +175,26 @@ function noteDifference<Entry extends object>(
   if (fields.length === 0) return
   const order = fields.includes('writeQueues' as keyof Entry & string) ? ', so keys move to other queues' : ''
   const reason = `It exists at the target, and keeps its other ${fields.join(', ')}${order}. ternmq ${what} create changes that.`
-  report.leave({ what, name, reason })
+  report.addSkipped({ what, name, reason })
 }
 
-/** Sends many entries in each request. If the broker refuses one, single requests find it. */
+/** Creates or updates entries in batches. If a batch is refused, retries one by one to find the bad entry. */
 async function putAll<Config>(
   job: ImportJob,
   { broker }: TargetTables,
   { what, code, checkCode, encode, nameOf }: ListRequest<Config>,
   configs: readonly Config[],
-): Promise<Put> {
+): Promise<PutResult> {
   const put = (list: readonly Config[]): Promise<unknown> =>
     job.context.cluster.broker(broker.address, job.options.dryRun ? checkCode : code, {}, encode(list))
   const refused = new Set<string>()
-  for (const part of requestParts(configs, encode))
+  for (const part of splitIntoRequests(configs, encode))
     try {
       await put(part)
     } catch (error) {
       if (!isRefused(error)) throw error
       for (const config of part)
-        if (!(await attempt(job, { what, name: nameOf(config) }, () => put([config]))))
+        if (!(await attemptOrReport(job, { what, name: nameOf(config) }, () => put([config]))))
           refused.add(nameOf(config))
     }
   return { created: configs.map(nameOf).filter((name) => !refused.has(name)), refused: [...refused] }

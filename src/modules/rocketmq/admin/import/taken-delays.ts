@@ -12,15 +12,15 @@ import type { TargetBroker } from './target-broker.ts'
 const READ_COUNT = 1024
 
 /**
- * The delayed messages that a broker of the target has got. The source delivers them too, and these copies must
- * not be imported. They do not refer to their originals, so they are recognised by what both have in common.
+ * The delayed messages already imported into a target broker. The source also delivers them, and those deliveries must
+ * not be imported again. A delivery does not refer to its original, so it is matched by shared fields.
  */
-export class TakenDelays {
-  /** Hashes of messages, of their places at the source, and of the keys that recall them. */
+export class ImportedDelays {
+  /** Hashes of the messages, of their source positions, and of their recall keys. */
   readonly #hashes = new Set<string>()
 
-  /** Reads them from the timers of the broker. Those that were deleted with their topic do not count. */
-  static async of(target: TargetBroker, signal: AbortSignal): Promise<TakenDelays> {
+  /** Loads the imported delayed messages from the target's timer queue, except those of deleted topics. */
+  static async of(target: TargetBroker, signal: AbortSignal): Promise<ImportedDelays> {
     const { cluster, broker } = target
     const deletions = new Map<string, Awaited<ReturnType<TargetBroker['deletionOf']>>>()
     const isGone = async ({ commitLogOffset, properties }: MessageExt): Promise<boolean> => {
@@ -32,7 +32,7 @@ export class TakenDelays {
         commitLogOffset < deletedEnd && Number(properties.get(PropertyName.TIMER_DELIVER_MS)) <= deletedMs
       )
     }
-    const taken = new TakenDelays()
+    const taken = new ImportedDelays()
     const queue = { topic: SystemTopic.TIMER, queueId: 0 }
     const { extFields } = await cluster.broker(broker.address, RequestCode.GET_MIN_OFFSET, queue)
     const end = Number(
@@ -76,11 +76,11 @@ export class TakenDelays {
     const [place = '', identity = ''] = mark.split(' ')
     if (this.#hashes.has(place)) return false
     if (delay.isRecall) return this.#hashes.has(hashOf([recallKeyOf(delay)])) && !this.#hashes.has(identity)
-    // the source stores a distant timer again from time to time
+    // The source re-stores a far-future timer periodically, so match such a timer by content too.
     return !(delay.message.properties.has(PropertyName.TIMER_ROLL_TIMES) && this.#hashes.has(identity))
   }
 
-  /** Whether a message in a queue of the source is the delivery of one that the target has. */
+  /** Whether a message in a source queue is the delivery of a delayed message that was already imported. */
   isDelivered(brokerName: string, message: MessageExt): boolean {
     return this.#hashes.size > 0 && this.#hashes.has(identityOf(brokerName, message, message))
   }
@@ -92,7 +92,7 @@ function identityOf(brokerName: string, message: MessageExt, { topic, queueId }:
   return hashOf([brokerName, topic, queueId, id, bornTimestamp, bornHost.port, reconsumeTimes, bodyCrc])
 }
 
-/** 96 bits, so that a million messages have no two the same. */
+/** Returns a 96-bit hash, enough to avoid collisions among a million messages. */
 function hashOf(parts: readonly (string | number | undefined)[]): string {
   return createHash('sha256').update(parts.join('\u0001')).digest().toString('base64url', 0, 12)
 }

@@ -14,18 +14,18 @@ import type { RemotingCommand } from '../../../../protocol/frame/remoting-comman
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 
-/** How far a queue of the target is imported. See `ImportedOffset` and `ImportMark`. */
+/** The import progress of a target queue. `ImportedOffset` and `ImportMark` describe the fields. */
 interface QueueState {
   readonly end: number
   readonly firstOwn: number
   readonly firstLeftOut: number | undefined
 }
 
-/** The requests of an import to one master of the target. All methods throw ClientError. */
+/** Sends an import's requests to one master of the target cluster. All methods throw ClientError. */
 export class TargetBroker {
   readonly cluster: Cluster
   readonly broker: BrokerAddress
-  /** Store time of the oldest record that it has. Known after `progress`. */
+  /** Store time of the oldest record in the target's log. Set by `progress`. */
   logBeginMs = 0
   #token = ''
 
@@ -34,9 +34,9 @@ export class TargetBroker {
     this.broker = broker
   }
 
-  /** Ends any other import into this broker. What that has stored can be read afterwards. */
+  /** Begins the import, and stops any other import into this broker. That import's records are readable afterwards. */
   async begin(): Promise<void> {
-    this.#token = (await this.#ask(RequestCode.TERN_BEGIN_IMPORT)).extFields.token ?? ''
+    this.#token = (await this.#request(RequestCode.TERN_BEGIN_IMPORT)).extFields.token ?? ''
   }
 
   /** Finds the last imported message of each queue. Without queues, it only checks that the broker can import. */
@@ -47,7 +47,7 @@ export class TargetBroker {
       const queries = queues
         .slice(found.length, found.length + IMPORT_ENTRIES_MAX)
         .map((queue, index): ProgressQuery => ({ ...queue, before: index === 0 ? begun?.end : undefined }))
-      const { body, extFields } = await this.#ask(
+      const { body, extFields } = await this.#request(
         RequestCode.TERN_GET_IMPORT_PROGRESS,
         {},
         encodeImportEntries(queries),
@@ -55,7 +55,7 @@ export class TargetBroker {
       this.logBeginMs = Number(extFields.logBeginMs)
       for (const part of decodeQueueProgress(body)) {
         const progress = { ...part, hasOthers: part.hasOthers || begun?.hasOthers === true }
-        // only the last search of a response can be incomplete
+        // Only the last queue in a response can have an unfinished search, which the next request continues.
         begun = !part.mark && part.end > part.minOffset ? progress : undefined
         if (!begun) found.push(progress)
       }
@@ -63,19 +63,19 @@ export class TargetBroker {
     return found
   }
 
-  /** When a topic was last deleted. */
+  /** Returns the log offset and time up to which a topic's last deletion has dropped its timers. */
   async deletionOf(topic: string): Promise<Pick<QueueProgress, 'deletedEnd' | 'deletedMs'>> {
     const query = encodeImportEntries([{ topic, queueId: 0, before: 0 }])
-    const { body } = await this.#ask(RequestCode.TERN_GET_IMPORT_PROGRESS, {}, query)
+    const { body } = await this.#request(RequestCode.TERN_GET_IMPORT_PROGRESS, {}, query)
     return decodeQueueProgress(body)[0] ?? {}
   }
 
-  /** See `ImportedRecords.messages`. */
-  async messages(
+  /** Appends records to a target queue. The broker's side is `ImportedRecords.importMessages`. */
+  async importMessages(
     queue: TopicQueue & QueueState & { readonly source: string },
     records: readonly Buffer[],
   ): Promise<QueueState & { readonly tooLarge: number }> {
-    const { extFields } = await this.#ask(
+    const { extFields } = await this.#request(
       RequestCode.TERN_IMPORT_MESSAGES,
       { ...queue },
       Buffer.concat(records),
@@ -88,24 +88,24 @@ export class TargetBroker {
     }
   }
 
-  /** @returns the number of records that were left out */
-  async delays(records: readonly Buffer[]): Promise<number> {
+  /** @returns the number of records that were left out as too large */
+  async importDelays(records: readonly Buffer[]): Promise<number> {
     return Number(
-      (await this.#ask(RequestCode.TERN_IMPORT_DELAYS, {}, Buffer.concat(records))).extFields.tooLarge,
+      (await this.#request(RequestCode.TERN_IMPORT_DELAYS, {}, Buffer.concat(records))).extFields.tooLarge,
     )
   }
 
-  async offsets(entries: readonly ImportedOffset[]): Promise<OffsetOutcome[]> {
+  async importOffsets(entries: readonly ImportedOffset[]): Promise<OffsetOutcome[]> {
     const outcomes: OffsetOutcome[] = []
     while (outcomes.length < entries.length) {
       const body = encodeImportEntries(entries.slice(outcomes.length, outcomes.length + IMPORT_ENTRIES_MAX))
-      const response = await this.#ask(RequestCode.TERN_IMPORT_OFFSETS, {}, body)
+      const response = await this.#request(RequestCode.TERN_IMPORT_OFFSETS, {}, body)
       pushAll(outcomes, decodeOffsetOutcomes(response.body))
     }
     return outcomes
   }
 
-  #ask(code: number, fields: Fields = {}, body?: Buffer): Promise<RemotingCommand> {
+  #request(code: number, fields: Fields = {}, body?: Buffer): Promise<RemotingCommand> {
     return this.cluster.broker(
       this.broker.address,
       code,

@@ -1,12 +1,12 @@
 import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
 import {
   type FileAcl,
+  fetchAcl,
   flatRights,
-  heldAcl,
   objectsOf,
-  partsOf,
   putRight,
   putUser,
+  splitRightKey,
 } from '../../../../admin/cluster-file/acl-file.ts'
 import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
 import { namesrvHasUsers } from '../../../../admin/users/namesrv-users.ts'
@@ -17,7 +17,7 @@ import { ClientError } from '../../../../client/client-error.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { BrokerPairs } from './broker-pairs.ts'
-import { attempt, type ImportJob, unlessLacking } from './import-job.ts'
+import { attemptOrReport, type ImportJob, undefinedIfMissing } from './import-job.ts'
 import { settingsOf } from './source-broker.ts'
 
 const RIGHT_KINDS = [
@@ -42,10 +42,10 @@ const NO_ACCOUNT_LIST =
 const NO_WHITE_ADDRESSES =
   'TernMQ has no global white addresses. Give the clients at these addresses an account, and let them sign their requests.'
 
-/** Gives the target the users and permissions that it lacks. Those that it has stay as they are. */
+/** Copies the users and permissions that the target lacks. Existing ones are not changed. */
 export class UserImport {
   readonly #job: ImportJob
-  /** What was created on some server, so that it counts once. */
+  /** Users and permissions created on any server so far, so that each is counted once. */
   readonly #created = new Set<string>()
 
   constructor(job: ImportJob) {
@@ -56,9 +56,9 @@ export class UserImport {
   async run({ sources, targets }: BrokerPairs): Promise<void> {
     const job = this.#job
     for (const source of sources)
-      await attempt(job, { what: 'user', name: `all of ${source.brokerName}` }, async () => {
-        await this.#accounts(source, targets)
-        const acl = await heldAcl(job.source, source.address)
+      await attemptOrReport(job, { what: 'user', name: `all of ${source.brokerName}` }, async () => {
+        await this.#importAccounts(source, targets)
+        const acl = await fetchAcl(job.source, source.address)
         if (acl) await this.#copyToAll(source, acl, targets)
       })
   }
@@ -66,35 +66,39 @@ export class UserImport {
   async #copyToAll(source: BrokerAddress, acl: FileAcl, targets: readonly BrokerAddress[]): Promise<void> {
     const { context, options } = this.#job
     const servers = targets.map(({ address }) => address)
-    // a user whom these do not know gets no routes
+    // Include the NameServers, because they return no routes to a user that they do not know.
     for (const address of context.cluster.client.admin.namesrvAddresses)
       if (await namesrvHasUsers(context.cluster, address)) servers.push(address)
     for (const address of servers) await this.#copyAcl(source, acl, address)
-    if (!options.dryRun) for (const target of targets) await this.#reachSlaves(source, acl, target)
+    if (!options.dryRun) for (const target of targets) await this.#copyToSlaves(source, acl, target)
   }
 
-  async #reachSlaves(source: BrokerAddress, acl: FileAcl, target: BrokerAddress): Promise<void> {
+  async #copyToSlaves(source: BrokerAddress, acl: FileAcl, target: BrokerAddress): Promise<void> {
     const { context, report } = this.#job
-    if (!(await heldAcl(context.cluster, target.address))) return
+    if (!(await fetchAcl(context.cluster, target.address))) return
     const servers = await UserServers.of(context, { broker: target.brokerName, withNamesrv: false })
-    for (const { address } of servers.others) await this.#copyAcl(source, acl, address)
+    for (const { address } of servers.slavesAndNamesrvs) await this.#copyAcl(source, acl, address)
     await servers.awaitSlaves()
     const reason = servers.failure([target])
-    if (reason !== undefined) report.leave({ what: 'user', name: `all of ${source.brokerName}`, reason })
+    if (reason !== undefined) report.addSkipped({ what: 'user', name: `all of ${source.brokerName}`, reason })
   }
 
   async #copyAcl(source: BrokerAddress, acl: FileAcl, address: string): Promise<void> {
     const { context, report } = this.#job
-    const now = await heldAcl(context.cluster, address)
+    const now = await fetchAcl(context.cluster, address)
     if (now) {
-      await this.#rights(acl, { now, address, users: await this.#users(source, acl, { now, address }) })
+      await this.#copyRights(acl, {
+        now,
+        address,
+        users: await this.#copyUsers(source, acl, { now, address }),
+      })
       return
     }
-    for (const name of Object.keys(acl.users)) report.leave({ what: 'user', name, reason: NO_ACL })
+    for (const name of Object.keys(acl.users)) report.addSkipped({ what: 'user', name, reason: NO_ACL })
   }
 
   /** @returns the users that the server has afterwards */
-  async #users(
+  async #copyUsers(
     source: BrokerAddress,
     acl: FileAcl,
     { now, address }: { now: FileAcl; address: string },
@@ -108,19 +112,19 @@ export class UserImport {
       if (entry && known && (known.type !== entry.type || known.status !== entry.status)) {
         const reason =
           'It exists at the target, and keeps its other type or status. ternmq acl update-user changes that.'
-        job.report.leave({ what: 'user', name: username, reason })
+        job.report.addSkipped({ what: 'user', name: username, reason })
       }
       if (!entry || known) continue
       const password = (await withSecret(job.source, source.address, listed)).fields.optionalText('password')
       const user = { username, user: { ...entry, password }, isNew: true }
-      if (!password) job.report.leave({ what: 'user', name: username, reason: NO_SECRET })
+      if (!password) job.report.addSkipped({ what: 'user', name: username, reason: NO_SECRET })
       else if (await this.#create('user', username, () => putUser(job.context.cluster, address, user)))
         users.add(username)
     }
     return users
   }
 
-  async #rights(
+  async #copyRights(
     acl: FileAcl,
     { now, address, users }: { now: FileAcl; address: string; users: ReadonlySet<string> },
   ): Promise<void> {
@@ -129,10 +133,10 @@ export class UserImport {
     for (const { part, policyType } of RIGHT_KINDS) {
       const known = flatRights(now[part])
       for (const [name, right] of Object.entries(flatRights(acl[part]))) {
-        const [subject] = partsOf(name)
+        const [subject] = splitRightKey(name)
         const there = entryOf(known, name)
         if (there && textOf(there) !== textOf(right))
-          report.leave({
+          report.addSkipped({
             what: 'permission',
             name,
             reason: 'The target has another one, which stays. ternmq acl change replaces it.',
@@ -145,13 +149,13 @@ export class UserImport {
     }
   }
 
-  /** ACL 1.0 accounts. Only some RocketMQ releases return their secrets. */
-  async #accounts(source: BrokerAddress, masters: readonly BrokerAddress[]): Promise<void> {
+  /** Imports ACL 1.0 accounts. Only some RocketMQ releases return their secrets. */
+  async #importAccounts(source: BrokerAddress, masters: readonly BrokerAddress[]): Promise<void> {
     const { context, report } = this.#job
     const accounts = await this.#accountsOf(source)
     if (accounts.length === 0) return
     for (const { address } of masters) await this.#copyAccounts(accounts, address)
-    // ACL 1.0 accounts are not replicated, and the next leader would refuse their clients
+    // Copy to replicas too: ACL 1.0 accounts are not replicated, so the next leader would refuse their clients.
     const replicas = (await context.cluster.brokers()).filter(({ address, brokerName }) =>
       masters.some((master) => master.brokerName === brokerName && master.address !== address),
     )
@@ -159,7 +163,7 @@ export class UserImport {
       await this.#copyAccounts(accounts, address).catch((error: unknown) => {
         if (!(error instanceof ClientError)) throw error
         const reason = `${error.message}. Give this replica the plain_acl.yml of its master or leader.`
-        report.leave({ what: 'user', name: `accounts at ${address}`, reason })
+        report.addSkipped({ what: 'user', name: `accounts at ${address}`, reason })
       })
   }
 
@@ -173,13 +177,14 @@ export class UserImport {
       if (known?.includes(name)) continue
       const put = (): Promise<unknown> =>
         context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, fieldsOf(account))
-      if (!account.optionalText('secretKey')) report.leave({ what: 'user', name, reason: NO_ACCOUNT_SECRET })
+      if (!account.optionalText('secretKey'))
+        report.addSkipped({ what: 'user', name, reason: NO_ACCOUNT_SECRET })
       else if (known) await this.#create('user', name, put)
-      else report.leave({ what: 'user', name, reason: NO_PLAIN_ACL })
+      else report.addSkipped({ what: 'user', name, reason: NO_PLAIN_ACL })
     }
   }
 
-  /** The accounts that the source lists. Reports the rest of its ACL 1.0. */
+  /** Returns the source's ACL 1.0 accounts, and reports the ACL 1.0 settings that cannot be imported. */
   async #accountsOf(source: BrokerAddress): Promise<JsonFields[]> {
     const { report, source: cluster } = this.#job
     const plain = await plainAclAt(cluster, source.address)
@@ -187,15 +192,15 @@ export class UserImport {
       !plain &&
       (await settingsOf({ servers: cluster, address: source.address })).get('aclEnable') === 'true'
     )
-      report.leave({ what: 'user', name: `accounts of ${source.brokerName}`, reason: NO_ACCOUNT_LIST })
+      report.addSkipped({ what: 'user', name: `accounts of ${source.brokerName}`, reason: NO_ACCOUNT_LIST })
     for (const name of plain?.whiteAddresses ?? [])
-      report.leave({ what: 'permission', name, reason: NO_WHITE_ADDRESSES })
+      report.addSkipped({ what: 'permission', name, reason: NO_WHITE_ADDRESSES })
     return plain?.accounts ?? []
   }
 
   async #create(what: 'user' | 'permission', name: string, put: () => Promise<unknown>): Promise<boolean> {
     const job = this.#job
-    if (!job.options.dryRun && !(await attempt(job, { what, name }, put))) return false
+    if (!job.options.dryRun && !(await attemptOrReport(job, { what, name }, put))) return false
     if (!this.#created.has(`${what} ${name}`)) job.report.counts[`${what}s`]++
     this.#created.add(`${what} ${name}`)
     return true
@@ -206,12 +211,14 @@ function textOf({ actions, decision, from }: FileAcl['rights'][string][string]):
   return `${actions.toSorted()} ${decision} ${from.toSorted()}`
 }
 
-/** Undefined for a broker without ACL 1.0, and for one that does not have the request. */
+/** Reads a broker's ACL 1.0 configuration. Undefined if it has none, or does not support the request. */
 async function plainAclAt(
   cluster: Cluster,
   address: string,
 ): Promise<{ accounts: JsonFields[]; whiteAddresses: readonly string[] } | undefined> {
-  const response = await unlessLacking(cluster.broker(address, RequestCode.GET_BROKER_CLUSTER_ACL_CONFIG))
+  const response = await undefinedIfMissing(
+    cluster.broker(address, RequestCode.GET_BROKER_CLUSTER_ACL_CONFIG),
+  )
   if (!response) return undefined
   const fields = JsonFields.ofBody(response.body, 'accounts')
   return {

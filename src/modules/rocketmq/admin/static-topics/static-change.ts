@@ -11,21 +11,21 @@ import {
   type MappedTopic,
   routedQueues,
 } from '../../../../protocol/model/queue-mapping.ts'
-import { StaticLayout } from './static-layout.ts'
+import { StaticTopicLayout } from './static-layout.ts'
 
-/** RocketMQ's tool increases the epoch by at least this. */
+/** Minimum increase of a mapping's epoch per change, as in RocketMQ's mqadmin. */
 const EPOCH_STEP = 1000
 
-/** Reads a static topic from the brokers, and writes its changes to them. */
-export class StaticChange {
-  readonly layout: StaticLayout
-  /** Whether the brokers take mappings that contradict theirs. */
+/** Reads a static topic's queue mapping from the brokers, and writes changes back. */
+export class StaticTopicChange {
+  readonly layout: StaticTopicLayout
+  /** Whether the brokers must accept mappings that contradict their current ones. */
   isForced = false
   readonly #context: VerbContext
   readonly #masters: readonly BrokerAddress[]
   #epoch: number
 
-  private constructor(context: VerbContext, masters: readonly BrokerAddress[], layout: StaticLayout) {
+  private constructor(context: VerbContext, masters: readonly BrokerAddress[], layout: StaticTopicLayout) {
     this.#context = context
     this.#masters = masters
     this.layout = layout
@@ -33,17 +33,17 @@ export class StaticChange {
   }
 
   /**
-   * @param given replaces what these brokers have
+   * @param given mappings that replace the current ones, by broker name
    * @throws MqError if the topic is not static, or one of its brokers has no master
    */
   static async open(
     context: VerbContext,
     topic: string,
     given: ReadonlyMap<string, MappedTopic> = new Map(),
-  ): Promise<StaticChange> {
-    const { layout, masters, missing } = await StaticChange.read(context, topic, given)
-    const change = new StaticChange(context, masters, layout)
-    // without one of them, a queue could end up on two brokers
+  ): Promise<StaticTopicChange> {
+    const { layout, masters, missing } = await StaticTopicChange.read(context, topic, given)
+    const change = new StaticTopicChange(context, masters, layout)
+    // Fail if one of the topic's brokers is missing, or a queue could end up on two brokers.
     for (const name of missing) change.#addressOf(name)
     return change
   }
@@ -53,7 +53,7 @@ export class StaticChange {
     { cluster }: VerbContext,
     topic: string,
     given: ReadonlyMap<string, MappedTopic> = new Map(),
-  ): Promise<{ layout: StaticLayout; masters: BrokerAddress[]; missing: string[] }> {
+  ): Promise<{ layout: StaticTopicLayout; masters: BrokerAddress[]; missing: string[] }> {
     const masters = await cluster.masters()
     const known = new Map<string, MappedTopic>()
     for (const { address, brokerName } of masters) {
@@ -63,7 +63,7 @@ export class StaticChange {
         .catch(allowMissingTopic)
       if (response) known.set(brokerName, decodeMappedTopic(response.body))
     }
-    const layout = new StaticLayout(topic, new Map([...known, ...given]))
+    const layout = new StaticTopicLayout(topic, new Map([...known, ...given]))
     const inSegments = [...layout.queues.values()].flat().map(({ bname }) => bname)
     const needed = new Set([...inSegments, ...(await leadersInRoute(cluster, topic))])
     for (const { brokerName } of masters) needed.delete(brokerName)
@@ -71,21 +71,21 @@ export class StaticChange {
   }
 
   /**
-   * Writes the layout to its brokers, and completes its moves. Brokers without queues in the same clusters
-   * get the topic too, so that consumers know them before a queue arrives.
+   * Writes the layout to its brokers, and completes pending queue moves. Brokers without queues in the same clusters
+   * get the topic too, so that consumers know them before a queue moves there.
    */
   async write(): Promise<void> {
     const { layout } = this
     const { moving } = layout
     this.#epoch = Math.max(this.#epoch + EPOCH_STEP, this.#context.clock.nowMs())
-    // the new broker accepts messages before the former one refuses them
+    // Update the new broker first, so that it accepts messages before the old one refuses them.
     for (const name of new Set(moving.map(({ to }) => to.bname))) await this.#put(name)
     for (const name of new Set(moving.map(({ from }) => from.bname))) await this.#put(name)
     for (const { from, id } of moving) {
       const fields = { topic: layout.topic, queueId: from.queueId, lo: false }
       const address = this.#addressOf(from.bname)
       const { extFields } = await this.#context.cluster.broker(address, RequestCode.GET_MAX_OFFSET, fields)
-      layout.begin(id, logicalOffset(from, Number(extFields.offset)))
+      layout.setSegmentStart(id, logicalOffset(from, Number(extFields.offset)))
     }
     const own = this.#masters.filter(({ brokerName }) => layout.brokers.includes(brokerName))
     const clusters = new Set(own.map(({ cluster }) => cluster))
@@ -124,7 +124,7 @@ export class StaticChange {
   }
 }
 
-/** NameServers keep the queues of brokers that have stopped. */
+/** Returns the brokers that lead the topic's queues in the NameServers' route, including stopped brokers. */
 async function leadersInRoute(cluster: Cluster, topic: string): Promise<string[]> {
   const route = await cluster.client.admin.route(topic).catch(allowMissingTopic)
   return routedQueues(topic, route?.topicQueueMappingByBroker).flatMap(({ leader }) => leader ?? [])

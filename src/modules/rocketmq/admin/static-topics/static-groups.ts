@@ -3,22 +3,22 @@ import type { Cluster } from '../../../../admin/cluster/cluster.ts'
 import { attributeChanges } from '../../../../admin/cluster-file/file-entries.ts'
 import { groupsOfTopic } from '../../../../admin/groups/topic-groups.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { lastSegment } from '../../../../protocol/model/queue-mapping.ts'
+import { lastMappingItem } from '../../../../protocol/model/queue-mapping.ts'
 import {
   encodeSubscriptionGroupConfig,
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../../../protocol/model/subscription-group-config.ts'
-import type { StaticLayout } from './static-layout.ts'
+import type { StaticTopicLayout } from './static-layout.ts'
 
 /**
- * Gives the brokers to which queues move the groups of a topic. A group with default settings is replaced
- * too, because consumers create one on each broker of the route.
+ * Copies a topic's consumer groups to the brokers that receive its queues. Also replaces a group with default settings,
+ * because consumers create one on each broker of the route.
  * @returns sentences about settings that were copied, or that differ
  */
 export async function copyGroups(
   cluster: Cluster,
-  layout: StaticLayout,
+  layout: StaticTopicLayout,
   targets: readonly string[],
 ): Promise<string[]> {
   const groups = await groupConfigsOf(cluster, layout)
@@ -42,13 +42,13 @@ export async function copyGroups(
   return notes
 }
 
-/** The groups at the brokers that have the queues now, each with the first settings that are not the default. */
+/** Returns the topic's groups from the brokers that now have its queues. The first non-default settings win. */
 async function groupConfigsOf(
   cluster: Cluster,
-  { queues, topic }: StaticLayout,
+  { queues, topic }: StaticTopicLayout,
 ): Promise<Map<string, SubscriptionGroupConfig>> {
   const groups = new Map<string, SubscriptionGroupConfig>()
-  for (const broker of new Set([...queues.values()].map((segments) => lastSegment(segments).bname))) {
+  for (const broker of new Set([...queues.values()].map((segments) => lastMappingItem(segments).bname))) {
     const { address } = await cluster.firstMaster({ broker })
     const names = await groupsOfTopic(cluster, address, topic)
     const configs = await groupsOfBroker(cluster, address)

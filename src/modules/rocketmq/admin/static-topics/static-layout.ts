@@ -1,27 +1,27 @@
 import { MqError } from '../../../../base/errors.ts'
 import {
-  lastSegment,
+  lastMappingItem,
   type MappedTopic,
+  type MappingItem,
   type QueueMapping,
-  type Segment,
   UNDECIDED,
 } from '../../../../protocol/model/queue-mapping.ts'
 import { type TopicConfig, topicConfig } from '../../../../protocol/model/topic-config.ts'
 
-/** A new segment begins at a multiple of this, as with RocketMQ's tool. */
+/** A new segment's first logical offset is a multiple of this, as in RocketMQ's mqadmin. */
 const BLOCK_OFFSETS = 10_000
 
-/** A static topic on all brokers, while a command changes it. */
-export class StaticLayout {
+/** The queue layout of a static topic across all brokers, while a command changes it. */
+export class StaticTopicLayout {
   readonly topic: string
   /** Segments by logical queue. */
-  readonly queues = new Map<number, readonly Segment[]>()
+  readonly queues = new Map<number, readonly MappingItem[]>()
   /** The newest mapping; undefined for a new topic. */
   readonly newest: QueueMapping | undefined
   readonly #configs = new Map<string, TopicConfig>()
 
   /**
-   * @param known the topic by name of the broker. They may differ after an interrupted command
+   * @param known the topic on each broker, by broker name; these may differ after an interrupted command
    * @throws MqError invalidParameter if the topic is not static on one of them
    */
   constructor(topic: string, known: ReadonlyMap<string, MappedTopic>) {
@@ -34,16 +34,16 @@ export class StaticLayout {
         )
       this.#configs.set(name, config)
       if (mapping.epoch >= (this.newest?.epoch ?? mapping.epoch)) this.newest = mapping
-      this.#takeNewer(mapping)
+      this.#mergeNewer(mapping)
     }
   }
 
-  /** Takes the queues of which a broker knows more. The one that leads a queue knows where it begins. */
-  #takeNewer(mapping: QueueMapping): void {
+  /** Merges the queues for which this mapping is newer. On a tie the queue's leader wins: it has the start offset. */
+  #mergeNewer(mapping: QueueMapping): void {
     for (const [id, segments] of mapping.hostedQueues) {
       const other = this.queues.get(id)
-      const { bname, gen } = lastSegment(segments)
-      const ahead = other ? gen - lastSegment(other).gen : 1
+      const { bname, gen } = lastMappingItem(segments)
+      const ahead = other ? gen - lastMappingItem(other).gen : 1
       if (ahead > 0 || (ahead === 0 && bname === mapping.bname)) this.queues.set(id, segments)
     }
   }
@@ -53,17 +53,17 @@ export class StaticLayout {
     return [...this.#configs.keys()]
   }
 
-  /** The queues whose new segment has no offsets yet, with the segment before it. */
-  get moving(): { readonly id: number; readonly from: Segment; readonly to: Segment }[] {
+  /** The queues being moved: their new segment (`to`) has no start offset yet. */
+  get moving(): { readonly id: number; readonly from: MappingItem; readonly to: MappingItem }[] {
     return [...this.queues].flatMap(([id, segments]) => {
-      const [from, to] = [segments.at(-2), lastSegment(segments)]
+      const [from, to] = [segments.at(-2), lastMappingItem(segments)]
       return from && to.logicOffset < 0 ? [{ id, from, to }] : []
     })
   }
 
   /** Adds the missing queues up to this number, each on the broker that has the fewest. */
   grow(count: number, brokers: readonly string[]): void {
-    const counts = this.#ledCounts(brokers)
+    const counts = this.#queueCountsByLeader(brokers)
     for (let id = 0; id < count; id++) {
       if (this.queues.has(id)) continue
       const [name, led] = [...counts].reduce((least, each) => (each[1] < least[1] ? each : least))
@@ -72,31 +72,34 @@ export class StaticLayout {
     }
   }
 
-  /** Begins to move as few queues as possible, so that these brokers have all, in equal numbers. */
+  /** Starts moving as few queues as possible, so that all queues are spread evenly over these brokers. */
   spread(brokers: readonly string[]): void {
-    const fullestFirst = [...this.#ledCounts(brokers)].sort((a, b) => b[1] - a[1])
+    const fullestFirst = [...this.#queueCountsByLeader(brokers)].sort((a, b) => b[1] - a[1])
     const { size } = this.queues
     const share = Math.floor(size / fullestFirst.length)
     const room = new Map(
       fullestFirst.map(([name], index) => [name, share + (index < size % fullestFirst.length ? 1 : 0)]),
     )
-    const leaving: (readonly [number, readonly Segment[]])[] = []
+    const leaving: (readonly [number, readonly MappingItem[]])[] = []
     for (const [id, segments] of [...this.queues].sort((a, b) => a[0] - b[0])) {
-      const { bname } = lastSegment(segments)
+      const { bname } = lastMappingItem(segments)
       const left = room.get(bname) ?? 0
       if (left > 0) room.set(bname, left - 1)
       else leaving.push([id, segments])
     }
     for (const [name, left] of room)
       for (const [id, segments] of leaving.splice(0, left))
-        this.queues.set(id, [...segments, this.#newSegment(name, lastSegment(segments).gen + 1, UNDECIDED)])
+        this.queues.set(id, [
+          ...segments,
+          this.#newSegment(name, lastMappingItem(segments).gen + 1, UNDECIDED),
+        ])
   }
 
-  /** Lets the new segment of a moving queue begin at least half a block behind this logical offset. */
-  begin(id: number, end: number): void {
+  /** Sets the start of a moving queue's new segment, at least half a block after the logical offset `end`. */
+  setSegmentStart(id: number, end: number): void {
     const segments = this.queues.get(id) ?? []
     const logicOffset = (Math.round(end / BLOCK_OFFSETS) + 1) * BLOCK_OFFSETS
-    this.queues.set(id, segments.with(-1, { ...lastSegment(segments), logicOffset }))
+    this.queues.set(id, segments.with(-1, { ...lastMappingItem(segments), logicOffset }))
   }
 
   /** Returns the settings of the topic on a broker, and the queues that have a segment there. */
@@ -108,13 +111,13 @@ export class StaticLayout {
     return { config: this.#configOf(name), hostedQueues: new Map(hosted) }
   }
 
-  #ledCounts(brokers: readonly string[]): Map<string, number> {
-    const leaders = [...this.queues.values()].map((segments) => lastSegment(segments).bname)
+  #queueCountsByLeader(brokers: readonly string[]): Map<string, number> {
+    const leaders = [...this.queues.values()].map((segments) => lastMappingItem(segments).bname)
     return new Map(brokers.map((name) => [name, leaders.filter((leader) => leader === name).length]))
   }
 
   /** Each segment gets a physical queue that was never used. */
-  #newSegment(bname: string, gen: number, logicOffset: number): Segment {
+  #newSegment(bname: string, gen: number, logicOffset: number): MappingItem {
     const config = this.#configOf(bname)
     const queueId = Math.max(config.readQueueNums, config.writeQueueNums)
     this.#configs.set(bname, { ...config, readQueueNums: queueId + 1, writeQueueNums: queueId + 1 })

@@ -11,7 +11,7 @@ import { transactionIdOf } from '../send/transaction-id.ts'
 import { quoted } from '../status.ts'
 import type { TelemetryStream } from './telemetry-stream.ts'
 
-/** Tools wait for 15 s or longer. */
+/** Timeout for a client's reply to a command. Admin tools wait 15 s or longer. */
 const RESULT_MS_MAX = 10_000
 
 interface Pending {
@@ -24,16 +24,16 @@ interface Pending {
 export class ClientCommands implements PoppingClient {
   readonly #broker: Broker
   readonly #stream: () => TelemetryStream | undefined
-  /** By nonce. */
+  /** Commands that await the client's reply, by nonce. */
   readonly #pending = new Map<string, Pending>()
-  #count = 0
+  #lastNonce = 0
 
   constructor(broker: Broker, stream: () => TelemetryStream | undefined) {
     this.#broker = broker
     this.#stream = stream
   }
 
-  /** The client responds with EndTransaction. */
+  /** Asks the producer for a transaction's state. The client responds with EndTransaction. */
   checkTransaction(half: MessageExt): void {
     const { commitLogOffset: physicalOffset, queueOffset } = half
     const transactionId = transactionIdOf({
@@ -51,13 +51,13 @@ export class ClientCommands implements PoppingClient {
   }
 
   async stackTrace(): Promise<string> {
-    const result = await this.#ask((nonce) => ({ printThreadStackTraceCommand: { nonce } }))
+    const result = await this.#request((nonce) => ({ printThreadStackTraceCommand: { nonce } }))
     if (result.status?.code !== Code.OK) throw refusalOf(result)
     return result.threadStackTrace?.threadStackTrace ?? ''
   }
 
   async verify(message: MessageExt): Promise<boolean> {
-    const result = await this.#ask((nonce) => ({
+    const result = await this.#request((nonce) => ({
       verifyMessageCommand: { nonce, message: this.#messageOf(message) },
     }))
     const code = result.status?.code
@@ -65,36 +65,36 @@ export class ClientCommands implements PoppingClient {
     return code === Code.OK
   }
 
-  /** Called with each command of the client other than its settings. */
+  /** Handles a client's reply: any Telemetry command other than its settings. */
   received(result: TelemetryCommand): void {
-    // some clients return the command instead of a result
+    // Some clients echo the command instead of sending a result.
     const { nonce = '' } =
       result.threadStackTrace ?? result.verifyMessageResult ?? result.verifyMessageCommand ?? {}
-    this.#take(nonce)?.resolve(result)
+    this.#removePending(nonce)?.resolve(result)
   }
 
-  /** Called when the client is gone. */
+  /** Fails all pending commands. Called when the client has disconnected. */
   close(): void {
     for (const nonce of [...this.#pending.keys()])
-      this.#take(nonce)?.reject(new MqError('connectionLost', 'it has disconnected'))
+      this.#removePending(nonce)?.reject(new MqError('connectionLost', 'it has disconnected'))
   }
 
-  #ask(commandOf: (nonce: string) => Draft<TelemetryCommand>): Promise<TelemetryCommand> {
+  #request(commandOf: (nonce: string) => Draft<TelemetryCommand>): Promise<TelemetryCommand> {
     const stream = this.#stream()
     if (!stream)
       return Promise.reject(new MqError('connectionLost', 'it has no Telemetry stream at this broker'))
-    const nonce = String(++this.#count)
+    const nonce = String(++this.#lastNonce)
     stream.send(commandOf(nonce))
     return new Promise((resolve, reject) => {
       const timer = this.#broker.host.clock.after(RESULT_MS_MAX, () => {
         const text = `no result within ${RESULT_MS_MAX / 1000} s. Not all gRPC clients support this`
-        this.#take(nonce)?.reject(new MqError('timeout', text))
+        this.#removePending(nonce)?.reject(new MqError('timeout', text))
       })
       this.#pending.set(nonce, { timer, resolve, reject })
     })
   }
 
-  #take(nonce: string): Pending | undefined {
+  #removePending(nonce: string): Pending | undefined {
     const pending = this.#pending.get(nonce)
     this.#pending.delete(nonce)
     pending?.timer.cancel()

@@ -1,6 +1,6 @@
 import { topicAccess } from '../../../../auth/accesses.ts'
 import type { Timer } from '../../../../base/host.ts'
-import { keptBytes } from '../../../../base/own-memory.ts'
+import { unpooledCopy } from '../../../../base/own-memory.ts'
 import type { Steps } from '../../../../base/steps.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { ClientChannel } from '../../../../broker/topics/clients/client-channel.ts'
@@ -21,19 +21,19 @@ import { completedSettings, mayMissSettings } from './client-settings.ts'
 import { checkLiteMode, isLiteType, isPushType } from './client-types.ts'
 import type { TelemetryStream } from './telemetry-stream.ts'
 
-/** The names that RocketMQ's tools have for the languages of the protocol, and of its headers. */
+/** Maps the language names in gRPC settings and headers to the names in RocketMQ's tools. */
 const LANGUAGES: Readonly<Record<string, string>> = { GOLANG: 'GO', DOT_NET: 'DOTNET', HTTP: 'NODE_JS' }
 
 /** Topics per client. Equals the broker's limit of groups per connection. */
 const TOPICS_MAX = 10_000
 
-/** Approximate memory of a topic of a client, here and in the broker's groups. */
+/** Approximate memory per topic of a client, in the session and in the broker's group tables. */
 const TOPIC_BYTES = 512
 
-/** Pauses between the repeats of settings that a client may have missed. */
-const REPEATS_MS = [50, 250, 1000, 5000, 25_000]
+/** Pauses between resends of the settings, for clients that may have missed them. */
+const RESEND_PAUSES_MS = [50, 250, 1000, 5000, 25_000]
 
-/** What all sessions share. */
+/** Dependencies shared by all client sessions. */
 export interface SessionParts {
   readonly broker: Broker
   readonly settings: GrpcSettings
@@ -47,7 +47,7 @@ interface Consumer {
   readonly subscriptions: readonly SubscriptionData[] | undefined
 }
 
-/** What the broker knows of one client. To the broker's groups, it is one connection. */
+/** The broker's state for one gRPC client. Consumer and producer groups treat it as one connection. */
 export class ClientSession {
   readonly id: number
   readonly caller: GrpcCaller
@@ -56,7 +56,7 @@ export class ClientSession {
   /** The client's Telemetry streams, oldest first. There are several if it knows this broker by several names. */
   readonly streams = new Set<TelemetryStream>()
   readonly commands: ClientCommands
-  /** The part of `bytes` that its connection counts. */
+  /** The memory of this session that is currently charged to its connection. */
   countedBytes = 0
   /** Monotonic time of its last Heartbeat call. */
   heartbeatMs = Number.NEGATIVE_INFINITY
@@ -66,9 +66,9 @@ export class ClientSession {
   #consumer: Consumer | undefined
   /** Topics that the client produces for. Each has a producer group with the topic's name. */
   readonly #topics = new Set<string>()
-  /** As the client has got them last. */
-  #sent: Buffer | undefined
-  #repeat: Timer | undefined
+  /** The encoded settings that were last sent to the client. */
+  #sentSettings: Buffer | undefined
+  #resendTimer: Timer | undefined
 
   /** @param given.onExpired called when its heartbeats have stopped */
   constructor(
@@ -92,29 +92,29 @@ export class ClientSession {
     }
   }
 
-  /** Approximate memory of its settings. */
+  /** Approximate memory of the client's settings and topics. */
   get bytes(): number {
     const topicCount = this.#topics.size + (this.#consumer?.subscriptions?.length ?? 0)
-    return 4 * (this.#sent?.length ?? 0) + TOPIC_BYTES * topicCount
+    return 4 * (this.#sentSettings?.length ?? 0) + TOPIC_BYTES * topicCount
   }
 
   /**
-   * Takes the settings of the client. `registering` and `sendSettings` must follow.
+   * Applies the client's settings. Call `registering` and `sendSettings` next.
    * @throws Refusal; MqError subscriptionParseFailed
    */
-  take({ clientType, publishing, subscription, userAgent }: Settings): void {
+  applySettings({ clientType, publishing, subscription, userAgent }: Settings): void {
     const { clients, host } = this.#parts.broker
     if (subscription) checkLiteMode(this.#parts.broker, clientType, subscription)
     const version = BigInt(host.clock.nowMs())
     const consumer = subscription && {
       group: groupOf(subscription.group),
       isPush: isPushType(clientType),
-      // reports would count the whole parent as the lag of a lite consumer
+      // Omit a lite consumer's subscriptions, or reports would count the whole parent topic as its lag.
       subscriptions: (isLiteType(clientType) ? [] : subscription.subscriptions).map(({ expression, topic }) =>
         subscriptionOf(topicOf(topic), expression, version),
       ),
     }
-    for (const topic of (publishing?.topics ?? []).map(topicOf)) this.produces(topic)
+    for (const topic of (publishing?.topics ?? []).map(topicOf)) this.addProducerTopic(topic)
     if (this.#consumer && this.#consumer.group !== consumer?.group)
       clients.unregisterConsumer(this.#consumer.group, this.id)
     this.#consumer = consumer
@@ -123,8 +123,8 @@ export class ClientSession {
     this.#language = name ?? this.#language
   }
 
-  /** Called with the group of a heartbeat, which may come long before the settings. */
-  consumes(group: string, isPush: boolean): void {
+  /** Records the consumer group from a heartbeat, which may arrive long before the settings. */
+  setConsumerGroup(group: string, isPush: boolean): void {
     this.#consumer ??= { group, isPush, subscriptions: undefined }
   }
 
@@ -132,7 +132,7 @@ export class ClientSession {
    * @returns whether the topic is new
    * @throws Refusal
    */
-  produces(topic: string): boolean {
+  addProducerTopic(topic: string): boolean {
     if (this.#topics.has(topic)) return false
     if (this.#topics.size >= TOPICS_MAX)
       throw new Refusal(Code.BAD_REQUEST, `a producer may have at most ${TOPICS_MAX} topics: use several`)
@@ -140,11 +140,11 @@ export class ClientSession {
     return true
   }
 
-  /** Adds the client to its groups, or keeps it there. */
+  /** Adds the client to its consumer and producer groups, or renews its membership. */
   *registering(): Steps {
     const { role } = this.#parts.broker
     const { members } = this.#parts.broker.feature(rocketmqModel)
-    // heartbeats create groups, which only a master may do
+    // Heartbeats create groups, which only a master may do.
     if (role.isSlave) return
     const { address, clientId, version: versionText } = this.caller
     const language = LANGUAGES[this.#language] ?? this.#language
@@ -158,7 +158,7 @@ export class ClientSession {
     const consumer = this.#consumer
     yield* members.takingHeartbeat(client, {
       clientID: clientId,
-      // a producer that cannot get checks must not use them up
+      // Without a stream the producer cannot receive transaction checks, so it must not use up their attempts.
       producerGroups: this.#stream ? [...this.#topics] : [],
       heartbeatFingerprint: 0,
       withoutSub: consumer?.subscriptions === undefined,
@@ -169,31 +169,31 @@ export class ClientSession {
   /** Responds to the settings of the client. */
   sendSettings(stream: TelemetryStream, given: Settings): void {
     const settings = completedSettings(given, this.#parts.broker, this.#parts.settings)
-    if (!this.#sent && mayMissSettings(given)) this.#repeatSettings(0)
-    this.#sent = keptBytes(encode(Settings, settings))
+    if (!this.#sentSettings && mayMissSettings(given)) this.#repeatSettings(0)
+    this.#sentSettings = unpooledCopy(encode(Settings, settings))
     stream.send({ status: OK, settings })
   }
 
   /** Sends the settings again if the group or the broker has changed. */
   sendChangedSettings(): void {
     const stream = this.#stream
-    if (!stream || !this.#sent) return
-    const given = decode(Settings, this.#sent)
+    if (!stream || !this.#sentSettings) return
+    const given = decode(Settings, this.#sentSettings)
     const now = encode(Settings, completedSettings(given, this.#parts.broker, this.#parts.settings))
-    if (!now.equals(this.#sent)) this.sendSettings(stream, given)
+    if (!now.equals(this.#sentSettings)) this.sendSettings(stream, given)
   }
 
   close(): void {
-    this.#repeat?.cancel()
+    this.#resendTimer?.cancel()
     this.commands.close()
   }
 
   #repeatSettings(count: number): void {
-    const pauseMs = REPEATS_MS[count]
+    const pauseMs = RESEND_PAUSES_MS[count]
     if (pauseMs === undefined) return
-    this.#repeat = this.#parts.broker.host.clock.after(pauseMs, () => {
-      if (!this.#stream || !this.#sent) return
-      this.#stream.send({ status: OK, settings: decode(Settings, this.#sent) })
+    this.#resendTimer = this.#parts.broker.host.clock.after(pauseMs, () => {
+      if (!this.#stream || !this.#sentSettings) return
+      this.#stream.send({ status: OK, settings: decode(Settings, this.#sentSettings) })
       this.#repeatSettings(count + 1)
     })
   }
@@ -210,7 +210,7 @@ function consumerDataOf({ group, isPush, subscriptions = [] }: Consumer) {
     messageModel: 'CLUSTERING',
     consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET',
     unitMode: false,
-    // a heartbeat replaces the topics of the group, and remoting members pull its retry topic
+    // Add the retry topic: a heartbeat replaces the group's topics, and its remoting members pull that topic.
     subscriptionDataSet: [...subscriptions, subscriptionOf(retryTopicOf(group), undefined, 0n)],
   } as const
 }

@@ -1,4 +1,4 @@
-import { SetTable } from '../../../../base/set-table.ts'
+import { MultiMap } from '../../../../base/set-table.ts'
 import { runToEnd } from '../../../../base/steps.ts'
 import type { ConnectionBudget } from '../../../../transport/connection-budget.ts'
 import type { Http2Connection } from '../../../../transport/http2/http2-connection.ts'
@@ -17,10 +17,10 @@ import type { TelemetryStream } from './telemetry-stream.ts'
 /** Approximate memory of a session without its settings. */
 const SESSION_BYTES = 2048
 
-/** The Java client sends heartbeats every 10 s, and reads its routes every 30 s. */
+/** Longest expected heartbeat gap. The Java client sends heartbeats every 10 s, and reads routes every 30 s. */
 const HEARTBEAT_MS_MAX = 15_000
 
-/** An official client has one for each list of addresses by which it knows this broker. */
+/** Telemetry streams per client. An official client opens one for each address list that leads to this broker. */
 const CLIENT_STREAMS_MAX = 32
 
 const TOO_MANY_STREAMS = {
@@ -30,19 +30,19 @@ const TOO_MANY_STREAMS = {
 
 const CONSUMER_TYPES: readonly number[] = [ClientType.PUSH_CONSUMER, ClientType.SIMPLE_CONSUMER]
 
-interface Parts extends SessionParts {
+interface ClientSessionsParts extends SessionParts {
   readonly budget: ConnectionBudget
 }
 
 /** The connected clients: their Telemetry streams, settings and heartbeats. */
 export class ClientSessions {
-  readonly #parts: Parts
-  /** By `GrpcCaller.key`. */
+  readonly #parts: ClientSessionsParts
+  /** The sessions by client key (`GrpcCaller.key`). */
   readonly #sessions = new Map<string, ClientSession>()
-  readonly #byConnection = new SetTable<Http2Connection, ClientSession>()
-  readonly #streams = new SetTable<Http2Connection, TelemetryStream>()
+  readonly #byConnection = new MultiMap<Http2Connection, ClientSession>()
+  readonly #streams = new MultiMap<Http2Connection, TelemetryStream>()
 
-  constructor(parts: Parts) {
+  constructor(parts: ClientSessionsParts) {
     this.#parts = parts
   }
 
@@ -51,19 +51,19 @@ export class ClientSessions {
     const session = this.#sessionOf(stream.caller, stream.connection)
     session.streams.add(stream)
     this.#streams.add(stream.connection, stream)
-    this.#move(session, stream.connection)
-    // if the new one were refused, the streams of dead connections could lock their client out
+    this.#moveToConnection(session, stream.connection)
+    // End the oldest stream, not the new one, or streams of dead connections could lock the client out.
     const [oldest] = session.streams
     if (session.streams.size > CLIENT_STREAMS_MAX) oldest?.refuse(TOO_MANY_STREAMS)
   }
 
-  /** May be called twice. The client leaves its groups with its last stream, until its next heartbeat. */
+  /** Removes a stream; idempotent. After its last stream, a client leaves its groups until its next heartbeat. */
   closed(stream: TelemetryStream): void {
     const session = this.#sessions.get(stream.caller.key)
     this.#streams.delete(stream.connection, stream)
     if (!session?.streams.delete(stream)) return
     const newest = [...session.streams].at(-1)
-    if (newest) this.#move(session, newest.connection)
+    if (newest) this.#moveToConnection(session, newest.connection)
     else this.#end(session)
   }
 
@@ -77,48 +77,49 @@ export class ClientSessions {
     if (!settings) session?.commands.received(command)
     if (!session || !settings) return
     checkClientType(settings)
-    this.#counted(session, () => session.take(settings))
+    this.#changeAndRecount(session, () => session.applySettings(settings))
     await this.#register(session, body)
-    this.#counted(session, () => session.sendSettings(stream, settings))
+    this.#changeAndRecount(session, () => session.sendSettings(stream, settings))
     stream.settingsMs ??= this.#parts.broker.host.clock.monoMs()
     if (this.#rejectsRoute(session, stream.settingsMs)) stream.finish()
   }
 
-  /** Heartbeat. */
+  /** Handles the Heartbeat call. */
   async heartbeat({ clientType, group }: HeartbeatRequest, call: StreamCall): Promise<void> {
     const name = group?.name ? groupOf(group) : undefined
     const session = this.#sessionOf(call.caller, call.connection)
     session.heartbeatMs = this.#parts.broker.host.clock.monoMs()
-    if (name !== undefined) session.consumes(name, isPushType(clientType))
+    if (name !== undefined) session.setConsumerGroup(name, isPushType(clientType))
     await this.#register(session, NO_BYTES)
-    this.#counted(session, () => session.sendChangedSettings())
+    this.#changeAndRecount(session, () => session.sendChangedSettings())
     call.respond(StatusOnly, { status: OK })
   }
 
-  /** Lets a client get the checks of a topic, even if its settings lack the topic or have not arrived. */
+  /** Registers a client for a topic's transaction checks, even if its settings lack the topic or have not arrived. */
   produces({ key }: GrpcCaller, topic: string): void {
     const session = this.#sessions.get(key)
-    if (session?.produces(topic)) this.#counted(session, () => runToEnd(session.registering()))
+    if (session?.addProducerTopic(topic))
+      this.#changeAndRecount(session, () => runToEnd(session.registering()))
   }
 
-  /** Tells a client that another one has taken its lite topic. @param key see `GrpcCaller.key` */
-  evicted(key: string, liteTopic: string): void {
+  /** Notifies a client that another client has taken over its lite topic. @param key see `GrpcCaller.key` */
+  notifyLiteEviction(key: string, liteTopic: string): void {
     this.#sessions.get(key)?.commands.unsubscribeLite(liteTopic)
   }
 
-  /** Returns the id by which the broker's groups know a client. */
+  /** Returns the connection id under which the client is registered in the broker's groups. */
   idOf({ key }: GrpcCaller): number | undefined {
     return this.#sessions.get(key)?.id
   }
 
-  /** Called when a client shuts down. It closes its streams itself. */
+  /** Ends the session of a client that shuts down. The client closes its streams itself. */
   terminated({ key }: GrpcCaller): void {
     const session = this.#sessions.get(key)
     if (session) this.#end(session)
   }
 
   /** Asks the clients of a connection to connect again, and ends their streams. */
-  dismiss(connection: Http2Connection): void {
+  askToReconnect(connection: Http2Connection): void {
     for (const stream of this.#streams.of(connection)) {
       stream.send({ reconnectEndpointsCommand: {} })
       stream.finish()
@@ -131,8 +132,9 @@ export class ClientSessions {
   }
 
   /**
-   * If the first settings from new addresses are late, the Java client rejects each route with them until that stream
-   * ends (its ClientSessionImpl keeps a cancelled future). It then repeats its settings, but sends no heartbeats here.
+   * Detects a Java client that is stuck: if the first settings from new addresses are late, it rejects routes with them
+   * until that stream ends (ClientSessionImpl keeps a cancelled future). It then repeats its settings without
+   * heartbeats.
    */
   #rejectsRoute({ caller, heartbeatMs }: ClientSession, settingsMs: number): boolean {
     const silentMs = this.#parts.broker.host.clock.monoMs() - Math.max(heartbeatMs, settingsMs)
@@ -166,8 +168,8 @@ export class ClientSessions {
     if (!this.#isCurrent(session)) broker.lifecycle.connectionClosed(session.id)
   }
 
-  /** Counts the memory of a session again after a change. */
-  #counted(session: ClientSession, change: () => void): void {
+  /** Applies a change to a session, and updates the memory charged for it. */
+  #changeAndRecount(session: ClientSession, change: () => void): void {
     try {
       change()
     } finally {
@@ -177,7 +179,7 @@ export class ClientSessions {
     }
   }
 
-  #move(session: ClientSession, connection: Http2Connection): void {
+  #moveToConnection(session: ClientSession, connection: Http2Connection): void {
     this.#detach(session)
     session.connection = connection
     this.#attach(session)

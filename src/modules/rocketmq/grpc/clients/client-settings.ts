@@ -12,13 +12,13 @@ import { POLLING_MS_MAX } from '../receive/polling-time.ts'
 import { BATCH_SIZE_MAX } from '../receive/receive.ts'
 import { isLiteType } from './client-types.ts'
 
-/** Both as in RocketMQ. */
+/** The retry policy for producers. It and the consumer retry count below are RocketMQ's defaults. */
 const PRODUCER_POLICY = retryPolicyOf({ initial: 10, max: 1000, multiplier: 2 }, 3)
 const RETRY_TIMES = 16
 
 /**
- * Whether a client may miss the response to its first settings. An early client for Node.js sends them after its
- * first route, but listens only after its last one. Its start would then take five minutes.
+ * Whether a client may miss the response to its first settings. Early Node.js clients send them after their first route
+ * lookup, but listen only after the last one. Their start would then take five minutes.
  */
 export function mayMissSettings(given: Settings): boolean {
   const topics = given.subscription?.subscriptions ?? given.publishing?.topics ?? []
@@ -29,7 +29,7 @@ function isOfEarlyNode({ userAgent }: Settings): boolean {
   return userAgent?.language === Language.NODE_JS && isEarlyNodeClient('NODE_JS', userAgent.version)
 }
 
-/** Adds what the broker decides to the settings of a client. */
+/** Returns a client's settings with the values that the broker decides, such as limits and the retry policy. */
 export function completedSettings(given: Settings, broker: Broker, settings: GrpcSettings): Draft<Settings> {
   const { publishing, subscription } = given
   const common = { ...given, metric: { on: false } }

@@ -5,7 +5,7 @@ import { groupOf, topicOf } from '../names.ts'
 import { Refusal } from '../status.ts'
 
 /**
- * The group decides what a receive reads, so its clients must be of the matching type.
+ * Checks that exactly the lite consumers use lite groups, because the group decides what a receive reads.
  * @throws Refusal
  */
 export function checkLiteMode(broker: Broker, type: number | undefined, subscription: Subscription): void {

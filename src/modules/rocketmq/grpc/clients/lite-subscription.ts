@@ -9,7 +9,7 @@ import { OK, Refusal } from '../status.ts'
 import { StatusOnly } from '../stream-call.ts'
 import type { ClientSessions } from './client-sessions.ts'
 
-/** SyncLiteSubscription. A client sends it to each broker of its route. */
+/** Handles the SyncLiteSubscription call, which a client sends to each broker of its route. */
 export async function syncLiteSubscription(
   { broker, sessions }: { readonly broker: Broker; readonly sessions: ClientSessions },
   request: SyncLiteSubscriptionRequest,
@@ -28,7 +28,7 @@ export async function syncLiteSubscription(
     .feature(rocketmqModel)
     .lite.subscriptions.change(
       { action, clientId, group, topic, names: request.liteTopicSet, start },
-      (liteTopic) => sessions.evicted(key, liteTopic),
+      (liteTopic) => sessions.notifyLiteEviction(key, liteTopic),
     )
   call.respond(StatusOnly, { status: OK })
 }

@@ -1,4 +1,4 @@
-import { keptBytes } from '../../../../base/own-memory.ts'
+import { unpooledCopy } from '../../../../base/own-memory.ts'
 import type { Http2Connection } from '../../../../transport/http2/http2-connection.ts'
 import type { Http2Stream } from '../../../../transport/http2/http2-stream.ts'
 import { type Draft, encodeFramed, NO_BYTES } from '../codec/codec.ts'
@@ -8,26 +8,26 @@ import type { GrpcCaller } from '../grpc-caller.ts'
 import { GrpcStream } from '../grpc-stream.ts'
 import { GrpcStatus } from '../status.ts'
 
-/** The largest commands are thread dumps. */
+/** Size limit of a Telemetry command. The largest commands are thread dumps. */
 const COMMAND_BYTES_MAX = 4 * 1024 * 1024
 
 /** Maximum number of commands that wait to be handled. */
 const WAITING_MAX = 256
 
-/** What a stream needs of its gateway. */
+/** The gateway callbacks that a Telemetry stream uses. */
 export interface TelemetryOwner {
-  /** Must not reject. */
+  /** Handles one command from the client. The promise must not reject. */
   received(stream: TelemetryStream, command: Buffer): Promise<void>
   closed(stream: TelemetryStream): void
 }
 
-/** The call Telemetry: a client keeps it open, and both sides send commands on it. */
+/** The Telemetry call: a long-lived stream on which client and broker both send commands. */
 export class TelemetryStream extends GrpcStream {
   readonly caller: GrpcCaller
   /** Monotonic time of the first settings of the client. */
   settingsMs: number | undefined
   readonly #owner: TelemetryOwner
-  /** Commands are handled one at a time, because a parsed command takes many times its size. */
+  /** Unparsed commands. They are handled one at a time, because a parsed command takes many times its size. */
   readonly #waiting: Buffer[] = []
   #isInputEnded = false
 
@@ -47,14 +47,14 @@ export class TelemetryStream extends GrpcStream {
     this.#owner.closed(this)
   }
 
-  /** Ends the stream with an error, in both forms: some clients notice only one of them. */
+  /** Ends the stream with both a status message and a gRPC error, because some clients notice only one of them. */
   refuse(status: Status): void {
     this.send({ status })
     this.fail(grpcStatusOf(status), status.message)
     this.#owner.closed(this)
   }
 
-  /** Some clients send their settings only minutes after they have connected again. */
+  /** Never times out: some clients send their settings only minutes after they reconnect. */
   protected override get needsMessage(): boolean {
     return false
   }
@@ -68,7 +68,7 @@ export class TelemetryStream extends GrpcStream {
   }
 
   protected override received(message: Buffer): void {
-    if (this.#waiting.push(keptBytes(message)) > 1) return
+    if (this.#waiting.push(unpooledCopy(message)) > 1) return
     this.retain()
     this.#handleNext()
   }
@@ -95,7 +95,7 @@ export class TelemetryStream extends GrpcStream {
   async #handle(command: Buffer): Promise<void> {
     if (!this.isClosed) await this.#owner.received(this, command)
     this.#waiting.shift()
-    this.hold(-command.length)
+    this.chargeMemory(-command.length)
     this.#handleNext()
   }
 }

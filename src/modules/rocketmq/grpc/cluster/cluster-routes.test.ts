@@ -6,7 +6,7 @@ import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
 import type { Role } from '../../../../broker/role.ts'
 import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { PeerCalls } from '../../../../cluster/peer-calls.ts'
-import { Placements } from '../../../../cluster/placements.ts'
+import { PlacementCache } from '../../../../cluster/placements.ts'
 import { encodeTopicRouteData } from '../../../../protocol/body/topic-route-data.ts'
 import {
   type CommandParts,
@@ -64,7 +64,7 @@ class Cluster {
     const grpc = new OwnRoute(test.broker, calls)
     const running = { host, port: 8081 }
     grpc.ports = () => ({ addresses: [running], running })
-    const placements = new Placements(test.host, client, [NAMESRV])
+    const placements = new PlacementCache(test.host, client, [NAMESRV])
     const member = { test, grpc, calls, routes: new ClusterRoutes(test.broker, { calls, placements }, grpc) }
     this.members.set(address, member)
     return member

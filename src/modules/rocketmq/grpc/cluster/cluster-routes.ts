@@ -1,40 +1,40 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import { inTime } from '../../../../base/in-time.ts'
+import { withTimeout } from '../../../../base/in-time.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Cluster } from '../../../../cluster/cluster.ts'
 import type { PlacedGroup, Placement } from '../../../../cluster/placement.ts'
-import type { PlacedTopic, Placements } from '../../../../cluster/placements.ts'
+import type { PlacedTopic, PlacementCache } from '../../../../cluster/placements.ts'
 import { checkTopic, groupOfTopic, SystemTopic } from '../../../../protocol/model/names.ts'
 import { Permission } from '../../../../protocol/model/permission.ts'
 import type { TopicConfig } from '../../../../protocol/model/topic-config.ts'
 import type { ForwardedCall } from '../../model/bodies/forwarded-call.ts'
 import type { GrpcRoute } from '../../model/bodies/grpc-route.ts'
-import type { BrokerRoute, GrpcCluster, WrittenQueues } from '../grpc-parts.ts'
+import type { BrokerRoute, GrpcCluster, WriteQueues } from '../grpc-parts.ts'
 import { OtherBrokers, type OtherRoute } from './other-brokers.ts'
 import type { OwnRoute } from './own-route.ts'
 
 /**
- * The other brokers of a topic are loaded again after the first time. Until the second, no call waits for that.
- * A topic that nobody has is not cached.
+ * After `FRESH_MS`, a cached route is reloaded in the background; after `USABLE_MS`, calls wait for the reload. Topics
+ * that no broker has are not cached.
  */
 const FRESH_MS = 1000
 const USABLE_MS = 3000
 
-/** Time for the NameServers if the brokers of a topic are known from before, and if they are not. */
+/** NameServer timeouts: the first if the topic's brokers are cached, the second if they are not. */
 const NAMESRV_MS_MAX = 1000
-const NAMESRV_NEEDED_MS_MAX = 2500
+const NAMESRV_UNCACHED_MS_MAX = 2500
 
 /** What the NameServers and the other brokers have returned for a topic. */
-interface View {
+interface RouteView {
   readonly loadedMs: number
   readonly listed: Placement | undefined
-  /** By the name of the broker. Undefined for one that has never responded. */
+  /** The other brokers' routes, by broker name. Undefined for a broker that has never responded. */
   readonly others: ReadonlyMap<string, OtherRoute | undefined>
-  /** The last result. It holds while this broker has the same values. */
-  made?: Made
+  /** The routes last built from this view. Valid while this broker's topic configuration is unchanged. */
+  made?: BuiltRoutes
 }
 
-interface Made {
+interface BuiltRoutes {
   readonly routes: readonly BrokerRoute[]
   readonly config: TopicConfig | undefined
   readonly readQueueNums: number | undefined
@@ -42,29 +42,29 @@ interface Made {
 }
 
 /**
- * The routes of 5.x clients. The NameServers list the brokers of a topic, and each of these returns its gRPC
- * ports and its queues. The table of this broker is read at each call.
+ * Builds topic routes for 5.x clients. The NameServers list a topic's brokers, and each broker returns its gRPC ports
+ * and queues. This broker's own topic table is read at each call.
  */
 export class ClusterRoutes implements GrpcCluster {
   readonly #broker: Broker
-  readonly #placements: Placements
-  readonly #own: OwnRoute
-  readonly #others: OtherBrokers
-  /** A view lasts as long as the placement cache has its topic. */
-  readonly #views = new WeakMap<PlacedTopic, View>()
-  readonly #loading = new Map<string, Promise<View>>()
+  readonly #placements: PlacementCache
+  readonly #ownRoute: OwnRoute
+  readonly #otherBrokers: OtherBrokers
+  /** Cached route data. An entry lives as long as its topic stays in the placement cache. */
+  readonly #views = new WeakMap<PlacedTopic, RouteView>()
+  readonly #loading = new Map<string, Promise<RouteView>>()
   /** The brokers that the NameServers have listed for any topic, by name. */
-  readonly #known = new Map<string, PlacedGroup>()
+  readonly #knownBrokers = new Map<string, PlacedGroup>()
 
   constructor(broker: Broker, { calls, placements }: Pick<Cluster, 'calls' | 'placements'>, own: OwnRoute) {
     this.#broker = broker
     this.#placements = placements
-    this.#own = own
-    this.#others = new OtherBrokers(broker.host, calls)
+    this.#ownRoute = own
+    this.#otherBrokers = new OtherBrokers(broker.host, calls)
   }
 
   async routeOf(topic: string): Promise<readonly BrokerRoute[]> {
-    const view = this.#usable(topic) ?? (await this.#loaded(topic))
+    const view = this.#recentView(topic) ?? (await this.#loadOnce(topic))
     const { topics } = this.#broker
     const own = topics.get(topic)
     const perm = own && topics.routedPermOf(own)
@@ -76,7 +76,7 @@ export class ClusterRoutes implements GrpcCluster {
     return routes
   }
 
-  unavailableOf(topic: string): WrittenQueues[] {
+  unavailableOf(topic: string): WriteQueues[] {
     const { listed, others } = this.#viewOf(topic) ?? {}
     if (!listed || !others) return []
     const silent = listed.queues.filter(({ brokerName }) => others.has(brokerName) && !others.get(brokerName))
@@ -91,16 +91,16 @@ export class ClusterRoutes implements GrpcCluster {
     call: ForwardedCall,
   ): Promise<Buffer> {
     const { brokerName, topic } = to
-    const { others } = this.#usable(topic) ?? (await this.#loaded(topic))
+    const { others } = this.#recentView(topic) ?? (await this.#loadOnce(topic))
     const route = others.get(brokerName)
-    if (route?.source !== undefined) return this.#others.forward(route.source, call)
+    if (route?.source !== undefined) return this.#otherBrokers.forward(route.source, call)
     if (route || !others.has(brokerName))
       throw new MqError('notFound', `no broker ${brokerName} serves topic ${topic} for 5.x clients`)
     throw new MqError('busy', `${brokerName} does not respond. Try again`)
   }
 
-  #routesOf(topic: string, { listed, others }: View): BrokerRoute[] {
-    const own = this.#own.routeOf(topic)
+  #routesOf(topic: string, { listed, others }: RouteView): BrokerRoute[] {
+    const own = this.#ownRoute.routeOf(topic)
     const all = new Map(others)
     if (!own.isSlave) all.set(this.#broker.settings.brokerName, own)
     if ([...all.values()].some((route) => route?.topic?.isStatic))
@@ -114,7 +114,7 @@ export class ClusterRoutes implements GrpcCluster {
   }
 
   /** @throws MqError busy, notSupported if a topic without a route may exist */
-  #checkMissing(topic: string, all: View['others']): void {
+  #checkMissing(topic: string, all: RouteView['others']): void {
     const { role, settings, topics } = this.#broker
     for (const [name, route] of all)
       if (!route)
@@ -129,103 +129,106 @@ export class ClusterRoutes implements GrpcCluster {
         )
   }
 
-  #viewOf(topic: string): View | undefined {
+  #viewOf(topic: string): RouteView | undefined {
     const placed = this.#placements.find(topic)
     return placed && this.#views.get(placed)
   }
 
-  /** Returns the cached view if it is recent, and keeps it so. */
-  #usable(topic: string): View | undefined {
+  /** Returns the cached view if it is recent enough, and refreshes it in the background when it ages. */
+  #recentView(topic: string): RouteView | undefined {
     const { clock, log } = this.#broker.host
     const known = this.#viewOf(topic)
     const ageMs = known ? clock.monoMs() - known.loadedMs : USABLE_MS
     if (ageMs >= USABLE_MS) return undefined
     if (ageMs >= FRESH_MS && !this.#loading.has(topic))
-      this.#loaded(topic).catch((error) =>
+      this.#loadOnce(topic).catch((error) =>
         log.debug({ topic, error: messageOf(error) }, 'could not renew a route'),
       )
     return known
   }
 
   /** @throws MqError invalidParameter, busy */
-  #loaded(topic: string): Promise<View> {
+  #loadOnce(topic: string): Promise<RouteView> {
     checkTopic(topic)
     const loading = this.#loading.get(topic) ?? this.#load(topic).finally(() => this.#loading.delete(topic))
     this.#loading.set(topic, loading)
     return loading
   }
 
-  async #load(topic: string): Promise<View> {
+  async #load(topic: string): Promise<RouteView> {
     const before = this.#viewOf(topic)
     let listed: Placement | undefined
     try {
-      listed = await this.#listed(topic, before ? NAMESRV_MS_MAX : NAMESRV_NEEDED_MS_MAX)
+      listed = await this.#queryNameServers(topic, before ? NAMESRV_MS_MAX : NAMESRV_UNCACHED_MS_MAX)
     } catch (error) {
-      if (before) return this.#keep(topic, before)
-      const having = [...(await this.#askUnlisted([], topic, undefined))].filter(([, route]) => route?.topic)
-      if (having.length === 0 && !this.#own.routeOf(topic).topic) throw error
-      return this.#keep(topic, { listed, others: new Map(having) })
+      if (before) return this.#cacheView(topic, before)
+      const having = [...(await this.#queryUnlistedBrokers([], topic, undefined))].filter(
+        ([, route]) => route?.topic,
+      )
+      if (having.length === 0 && !this.#ownRoute.routeOf(topic).topic) throw error
+      return this.#cacheView(topic, { listed, others: new Map(having) })
     }
     const brokers = listed?.groups ?? []
     const [others, unlisted] = await Promise.all([
-      this.#ask(brokers, topic, false),
-      this.#askUnlisted(brokers, topic, before),
+      this.#queryBrokers(brokers, topic, false),
+      this.#queryUnlistedBrokers(brokers, topic, before),
     ])
     for (const [name, route] of others) others.set(name, route ?? before?.others.get(name))
     for (const [name, route] of unlisted) if (route?.topic) others.set(name, route)
     if (this.#needsCreation(topic, others))
-      await this.#create(topic, others, [...(before?.others ?? []), ...unlisted])
-    return this.#keep(topic, { listed, others })
+      await this.#createTopic(topic, others, [...(before?.others ?? []), ...unlisted])
+    return this.#cacheView(topic, { listed, others })
   }
 
   /**
-   * A NameServer that has just started does not list all brokers yet. If a route lacked them, message groups would move to
-   * other queues, or the topic would be created once more. So a broker stays in the routes while it responds itself.
+   * Queries known brokers that the NameServers no longer list, as after a NameServer restart. Dropping them from a
+   * route would move message groups to other queues, or create the topic again. So they stay while they respond.
    */
-  async #askUnlisted(
+  async #queryUnlistedBrokers(
     listed: readonly PlacedGroup[],
     topic: string,
-    before: View | undefined,
-  ): Promise<View['others']> {
-    for (const broker of listed) this.#known.set(broker.brokerName, broker)
-    const missing = [...this.#known.values()].filter(
+    before: RouteView | undefined,
+  ): Promise<RouteView['others']> {
+    for (const broker of listed) this.#knownBrokers.set(broker.brokerName, broker)
+    const missing = [...this.#knownBrokers.values()].filter(
       (broker) => !listed.includes(broker) && (before?.others.has(broker.brokerName) ?? listed.length === 0),
     )
-    const routes = await this.#ask(missing, topic, false)
-    for (const [name, route] of routes) if (!route) this.#known.delete(name)
+    const routes = await this.#queryBrokers(missing, topic, false)
+    for (const [name, route] of routes) if (!route) this.#knownBrokers.delete(name)
     return routes
   }
 
-  /** Another client may be creating the topic through another broker. This route must not lack a part of it. */
-  #needsCreation(topic: string, others: View['others']): boolean {
+  /** Whether to create the topic. Also true for a new topic, which another broker may still be creating elsewhere. */
+  #needsCreation(topic: string, others: RouteView['others']): boolean {
     const { topics } = this.#broker
     if (groupOfTopic(topic) !== undefined || topics.isSystem(topic)) return false
-    const routes = [this.#own.routeOf(topic), ...others.values()]
+    const routes = [this.#ownRoute.routeOf(topic), ...others.values()]
     if (routes.some((route) => route?.topic?.isNew)) return true
     return !topics.get(topic) && [...others.values()].every((route) => route?.ports && !route.topic)
   }
 
   /** Creates the topic on all brokers that allow it, and adds them to `others`. */
-  async #create(
+  async #createTopic(
     topic: string,
     others: Map<string, OtherRoute | undefined>,
     asked: readonly (readonly [string, OtherRoute | undefined])[],
   ): Promise<void> {
-    // a broker that was silent at the first attempt must not delay each route
+    // Skip brokers that did not respond to the first query, or they would delay every route.
     for (const [name, route] of asked) if (!route && !others.has(name)) others.set(name, route)
-    const creators = (await this.#listed(SystemTopic.AUTO_CREATE, NAMESRV_NEEDED_MS_MAX))?.groups ?? []
+    const creators =
+      (await this.#queryNameServers(SystemTopic.AUTO_CREATE, NAMESRV_UNCACHED_MS_MAX))?.groups ?? []
     const lacking = creators.filter(({ brokerName }) => {
       const route = others.get(brokerName)
       return route ? !route.topic : !others.has(brokerName)
     })
-    await this.#own.create(topic)
-    for (const [name, route] of await this.#ask(lacking, topic, true))
+    await this.#ownRoute.create(topic)
+    for (const [name, route] of await this.#queryBrokers(lacking, topic, true))
       if (!route || route.topic) others.set(name, route)
     this.#placements.outdate(topic)
   }
 
-  /** A slave asks its master like any other broker. */
-  async #ask(
+  /** Asks the other brokers for their routes. A slave also asks its own master. */
+  async #queryBrokers(
     brokers: readonly PlacedGroup[],
     topic: string,
     creates: boolean,
@@ -234,23 +237,26 @@ export class ClusterRoutes implements GrpcCluster {
     const { isSlave } = this.#broker.role
     const asked = brokers
       .filter((broker) => isSlave || broker.brokerName !== brokerName)
-      .map(async (broker) => [broker.brokerName, await this.#others.routeAt(broker, topic, creates)] as const)
+      .map(
+        async (broker) =>
+          [broker.brokerName, await this.#otherBrokers.routeAt(broker, topic, creates)] as const,
+      )
     return new Map(await Promise.all(asked))
   }
 
   /** @throws MqError busy */
-  async #listed(topic: string, limitMs: number): Promise<Placement | undefined> {
+  async #queryNameServers(topic: string, limitMs: number): Promise<Placement | undefined> {
     try {
-      return await inTime(this.#broker.host.clock, this.#placements.load(topic), limitMs)
+      return await withTimeout(this.#broker.host.clock, this.#placements.load(topic), limitMs)
     } catch (error) {
       const text = `no NameServer returns the brokers of topic ${topic}: ${messageOf(error)}. Try again`
       throw new MqError('busy', text, { cause: error })
     }
   }
 
-  #keep(topic: string, { listed, others }: Pick<View, 'listed' | 'others'>): View {
+  #cacheView(topic: string, { listed, others }: Pick<RouteView, 'listed' | 'others'>): RouteView {
     const { host, topics } = this.#broker
-    // a NameServer that has just started lists no topic, and so none of its groups that are down
+    // Keep the old list: a restarted NameServer lists no topics yet, and would omit broker groups that are down.
     const view = { listed: listed ?? this.#viewOf(topic)?.listed, others, loadedMs: host.clock.monoMs() }
     const exists = topics.get(topic) !== undefined || [...others.values()].some((route) => route?.topic)
     const placed = this.#placements.find(topic)

@@ -6,10 +6,10 @@ import type { PeerCalls } from '../../../../cluster/peer-calls.ts'
 import { GRPC_ROUTE } from '../../model/bodies/grpc-calls.ts'
 import type { GrpcPorts, GrpcRoute, RoutedTopic } from '../../model/bodies/grpc-route.ts'
 
-/** After this time, all brokers have created a new topic, and the NameServers know that. */
-const NEW_MS = 10_000
+/** How long a topic counts as new. By then all brokers have created it, and the NameServers list them. */
+const NEW_TOPIC_MS = 10_000
 
-/** This broker's part in the routes of 5.x clients. Other brokers request it, also while gRPC is off here. */
+/** This broker's entry in the routes of 5.x clients. Other brokers request it, even while gRPC is off here. */
 export class OwnRoute {
   /** Returns undefined while this broker does not listen for gRPC. */
   ports: () => GrpcPorts | undefined = () => undefined
@@ -29,7 +29,7 @@ export class OwnRoute {
     const { role, topics } = this.#broker
     if (role.isSlave) return { isSlave: true }
     const topic = topics.get(name)
-    return { isSlave: false, ports: this.ports(), topic: topic && this.#routed(topic) }
+    return { isSlave: false, ports: this.ports(), topic: topic && this.#routedTopicOf(topic) }
   }
 
   /**
@@ -46,7 +46,7 @@ export class OwnRoute {
     }
   }
 
-  #routed(topic: Topic): RoutedTopic {
+  #routedTopicOf(topic: Topic): RoutedTopic {
     const { definitions, host, mappings, topics } = this.#broker
     const { attributes, writeQueueNums } = topic.config
     return {
@@ -56,8 +56,8 @@ export class OwnRoute {
       messageType: attributes.get('message.type') ?? 'NORMAL',
       isStatic: mappings.get(topic.name) !== undefined,
       isNew:
-        definitions.shared?.view.isNew(topic.name, NEW_MS) ??
-        host.clock.monoMs() - (this.#createdMs.get(topic) ?? Number.NEGATIVE_INFINITY) < NEW_MS,
+        definitions.shared?.view.isNew(topic.name, NEW_TOPIC_MS) ??
+        host.clock.monoMs() - (this.#createdMs.get(topic) ?? Number.NEGATIVE_INFINITY) < NEW_TOPIC_MS,
     }
   }
 }

@@ -1,7 +1,7 @@
 import { WireReader } from './wire-reader.ts'
 import { WireWriter } from './wire-writer.ts'
 
-/** A message to write. Fields with default values may be omitted. */
+/** A protobuf message to encode. Fields with default values may be omitted. */
 export type Draft<Value> = Value extends Buffer | string | number | boolean | undefined
   ? Value
   : Value extends ReadonlyMap<string, string>
@@ -16,10 +16,10 @@ export interface Codec<Value> {
   readonly write: (writer: WireWriter, value: Draft<Value>) => void
 }
 
-/** Default of fields with bytes. */
+/** Default value of protobuf `bytes` fields. */
 export const NO_BYTES: Buffer = Buffer.alloc(0)
 
-/** Shared by all who write. It is empty between their calls. */
+/** One writer shared by all encode calls. It is empty between calls. */
 export const writer = new WireWriter()
 
 /** @throws MqError badBody */
@@ -36,7 +36,7 @@ export function encode<Value>({ write }: Pick<Codec<Value>, 'write'>, value: Dra
   }
 }
 
-/** Same as `encode`, with gRPC's prefix. */
+/** Like `encode`, but adds gRPC's five-byte message prefix. */
 export function encodeFramed<Value>({ write }: Pick<Codec<Value>, 'write'>, value: Draft<Value>): Buffer {
   try {
     writer.framed(write, value)

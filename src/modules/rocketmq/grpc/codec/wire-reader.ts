@@ -1,26 +1,26 @@
 import { isUtf8 } from 'node:buffer'
 import { MqError } from '../../../../base/errors.ts'
-import { RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
+import { DecodedTextCache } from '../../../../protocol/bytes/repeated-text.ts'
 
-/** A field of two bytes can become an object, so the size of a request alone does not limit its cost. */
+/** Limits fields per request. A two-byte field can become an object, so size alone does not bound the cost. */
 const FIELDS_MAX = 300_000
 
-/** Enough for 10,000 messages to send, with all their parts. */
+/** Limits nested protobuf messages per request. Enough for a send of 10,000 messages. */
 const MESSAGES_MAX = 80_000
 
 const [VARINT, FIXED_64, SIZED, FIXED_32] = [0, 1, 2, 5]
 
 const VARINT_BYTES_MAX = 10
 
-/** Most requests repeat the names of the one before. The length of a text chooses its slot. */
-const texts = new RepeatedTexts()
-const TEXT_SLOTS = 64
+/** Cache of decoded strings, indexed by length. Most requests repeat the names of the previous request. */
+const stringCache = new DecodedTextCache()
+const STRING_CACHE_SIZE = 64
 
 /** Reads protobuf's wire format. All methods throw MqError badBody if the bytes are invalid. */
 export class WireReader {
   readonly #bytes: Buffer
   #at = 0
-  /** End of the innermost message. */
+  /** End position of the nested message that is being read. */
   #end: number
   #fieldCount = 0
   #messageCount = 0
@@ -63,7 +63,7 @@ export class WireReader {
     throw this.#invalid('an incomplete number')
   }
 
-  /** Values beyond 2^53 are rounded. */
+  /** Reads a 64-bit integer. Values beyond 2^53 are rounded. */
   int64(): number {
     const low = this.int32() >>> 0
     return this.#high * 2 ** 32 + low
@@ -74,18 +74,18 @@ export class WireReader {
   }
 
   float(): number {
-    return this.#bytes.readFloatLE(this.#pass(4))
+    return this.#bytes.readFloatLE(this.#advance(4))
   }
 
-  /** Returns a view, not a copy. */
+  /** Reads a `bytes` field. Returns a view of the input, not a copy. */
   bytes(): Buffer {
-    const at = this.#pass(this.#length())
+    const at = this.#advance(this.#length())
     return this.#bytes.subarray(at, this.#at)
   }
 
   string(): string {
-    const at = this.#pass(this.#length())
-    const text = texts.at((this.#at - at) % TEXT_SLOTS, this.#bytes, at, this.#at)
+    const at = this.#advance(this.#length())
+    const text = stringCache.at((this.#at - at) % STRING_CACHE_SIZE, this.#bytes, at, this.#at)
     if (text.includes('\ufffd') && !isUtf8(this.#bytes.subarray(at, this.#at)))
       throw this.#invalid('a text that is not UTF-8')
     return text
@@ -111,7 +111,7 @@ export class WireReader {
     this.#end = outerEnd
   }
 
-  /** Reads an entry of a map from texts to texts. */
+  /** Reads one entry of a `map<string, string>`. */
   entry(into: Map<string, string>): void {
     const outerEnd = this.#enter()
     let key = ''
@@ -129,13 +129,13 @@ export class WireReader {
   skip(tag: number): void {
     const type = tag & 7
     if (type === VARINT) this.int32()
-    else if (type === SIZED) this.#pass(this.#length())
-    else if (type === FIXED_64) this.#pass(8)
-    else if (type === FIXED_32) this.#pass(4)
+    else if (type === SIZED) this.#advance(this.#length())
+    else if (type === FIXED_64) this.#advance(8)
+    else if (type === FIXED_32) this.#advance(4)
     else throw this.#invalid(`the unknown wire type ${type}`)
   }
 
-  /** @returns the end of the message around the one that begins here */
+  /** Enters a nested message. @returns the end position of the enclosing message */
   #enter(): number {
     const outerEnd = this.#end
     const length = this.#length()
@@ -150,8 +150,8 @@ export class WireReader {
     return length
   }
 
-  /** @returns the position before these bytes */
-  #pass(bytes: number): number {
+  /** Advances by `bytes`. @returns the previous position */
+  #advance(bytes: number): number {
     if (bytes > this.#end - this.#at) throw this.#invalid('an incomplete field')
     this.#at += bytes
     return this.#at - bytes

@@ -1,5 +1,5 @@
-/** Size of the buffer that stays allocated. */
-const KEPT_BYTES = 256 * 1024
+/** Size of the write buffer that is reused between messages. */
+const REUSED_BUFFER_BYTES = 256 * 1024
 
 /** Shorter texts are copied by a loop, which is faster than a Node.js call. */
 const SHORT_LENGTH_MAX = 42
@@ -8,8 +8,8 @@ const VARINT_BYTES_MAX = 10
 
 /** Writes protobuf's wire format. A `tag` is the number of a field, times 8, plus its wire type. */
 export class WireWriter {
-  readonly #kept = Buffer.allocUnsafeSlow(KEPT_BYTES)
-  #buffer = this.#kept
+  readonly #reusedBuffer = Buffer.allocUnsafeSlow(REUSED_BUFFER_BYTES)
+  #buffer = this.#reusedBuffer
   #at = 0
 
   /** Number of bytes since the last `take`. */
@@ -17,17 +17,17 @@ export class WireWriter {
     return this.#at
   }
 
-  /** Returns what was written, and begins again. */
+  /** Returns the written bytes, and resets the writer. */
   take(): Buffer {
     const written = this.#buffer.subarray(0, this.#at)
-    const isKept = this.#buffer === this.#kept
+    const isKept = this.#buffer === this.#reusedBuffer
     this.clear()
     return isKept ? Buffer.from(written) : written
   }
 
-  /** Drops what was written. It must follow an error, or the next client would get these bytes. */
+  /** Discards the written bytes. Must be called after an error, or the next client would receive them. */
   clear(): void {
-    this.#buffer = this.#kept
+    this.#buffer = this.#reusedBuffer
     this.#at = 0
   }
 
@@ -50,7 +50,7 @@ export class WireWriter {
 
   /** Writes an integer of any size, or an enum. */
   integer(tag: number, value: number): void {
-    this.#begin(tag)
+    this.#writeTag(tag)
     this.#integer(value)
   }
 
@@ -59,7 +59,7 @@ export class WireWriter {
   }
 
   float(tag: number, value: number): void {
-    this.#begin(tag)
+    this.#writeTag(tag)
     this.#at = this.#buffer.writeFloatLE(value, this.#at)
   }
 
@@ -69,7 +69,7 @@ export class WireWriter {
   }
 
   string(tag: number, value: string): void {
-    this.#begin(tag)
+    this.#writeTag(tag)
     if (value.length <= SHORT_LENGTH_MAX && this.#ascii(value)) return
     const bytes = Buffer.byteLength(value)
     this.#unsigned(bytes)
@@ -78,42 +78,42 @@ export class WireWriter {
   }
 
   message<Value>(tag: number, write: (writer: WireWriter, value: Value) => void, value: Value): void {
-    const at = this.#open(tag)
+    const at = this.#beginDelimited(tag)
     write(this, value)
-    this.#close(at)
+    this.#endDelimited(at)
   }
 
   /** Writes a packed list of numbers. */
   integers(tag: number, values: readonly number[]): void {
-    const at = this.#open(tag)
+    const at = this.#beginDelimited(tag)
     this.#reserve(values.length * VARINT_BYTES_MAX)
     for (const value of values) this.#integer(value)
-    this.#close(at)
+    this.#endDelimited(at)
   }
 
-  /** Writes a map from texts to texts. */
+  /** Writes a `map<string, string>`. */
   entries(tag: number, map: ReadonlyMap<string, string>): void {
     for (const [key, value] of map) {
-      const at = this.#open(tag)
+      const at = this.#beginDelimited(tag)
       this.string(10, key)
       this.string(18, value)
-      this.#close(at)
+      this.#endDelimited(at)
     }
   }
 
-  /** Writes the tag, and leaves room for a number or a short text. */
-  #begin(tag: number): void {
+  /** Writes the tag, and reserves space for a number or a short string. */
+  #writeTag(tag: number): void {
     this.#reserve(VARINT_BYTES_MAX + SHORT_LENGTH_MAX)
     this.#unsigned(tag)
   }
 
-  /** Leaves one byte for the length. @returns the position after it */
-  #open(tag: number): number {
-    this.#begin(tag)
+  /** Begins a length-delimited field, reserving one byte for the length. @returns the content's position */
+  #beginDelimited(tag: number): number {
+    this.#writeTag(tag)
     return ++this.#at
   }
 
-  #close(at: number): void {
+  #endDelimited(at: number): void {
     const length = this.#at - at
     let moreBytes = 0
     for (let rest = length >>> 7; rest > 0; rest >>>= 7) moreBytes++
@@ -126,7 +126,7 @@ export class WireWriter {
     this.#at += length
   }
 
-  /** @returns false, having written nothing, if the text has other characters */
+  /** Writes a short ASCII string. @returns false, having written nothing, if it has other characters */
   #ascii(text: string): boolean {
     const buffer = this.#buffer
     let at = this.#at
@@ -145,7 +145,7 @@ export class WireWriter {
       this.#unsigned(value)
       return
     }
-    // this throws for what is no integer
+    // `BigInt` throws if the value is not an integer.
     let rest = BigInt.asUintN(64, BigInt(value))
     for (; rest > 0x7fn; rest >>= 7n) this.#buffer[this.#at++] = Number(rest & 0x7fn) | 0x80
     this.#buffer[this.#at++] = Number(rest)

@@ -5,7 +5,7 @@ import type { Draft } from '../codec/codec.ts'
 import type { RetryPolicy } from '../codec/generated/definition.ts'
 import { timeOf } from '../codec/times.ts'
 
-/** The broker stores the parameters of a policy as they were given, so they can be invalid. */
+/** Returns a group's retry delays. Policies are stored unchecked, so an invalid one gets the defaults. */
 export function backoffOf(group: string, { groups, host }: Broker): Backoff {
   const policy = groups.get(group)?.groupRetryPolicy ?? { type: 'CUSTOMIZED' }
   try {
@@ -27,15 +27,16 @@ export function retryPolicyOf(backoff: Backoff, maxAttempts: number): Draft<Retr
 }
 
 /**
- * Early clients for Node.js know only exponential backoff, and read its seconds as milliseconds. With a list they would
- * give up a FIFO message at its first failure. So a list becomes the curve from its first delay to its last one.
+ * Converts a retry policy for early Node.js clients, which know only exponential backoff and read its seconds as
+ * milliseconds. With a list of delays they would drop a FIFO message at its first failure, so a list becomes a curve.
  */
 export function earlyNodePolicyOf(backoff: Backoff, maxAttempts: number): Draft<RetryPolicy> {
-  const { initial, max, multiplier } = 'next' in backoff ? curveOf(backoff.next, maxAttempts - 1) : backoff
+  const { initial, max, multiplier } =
+    'next' in backoff ? exponentialBackoffOf(backoff.next, maxAttempts - 1) : backoff
   return retryPolicyOf({ initial: initial * 1000, max: max * 1000, multiplier }, maxAttempts)
 }
 
-function curveOf(next: readonly number[], retryCount: number): Exponential {
+function exponentialBackoffOf(next: readonly number[], retryCount: number): Exponential {
   const used = next.slice(0, retryCount).map((ms) => Math.max(ms, 1))
   const [initial = 1] = used
   const max = Math.max(used.at(-1) ?? 1, initial)

@@ -2,16 +2,16 @@ import { Code, type Duration } from '../codec/generated/definition.ts'
 import { msOf } from '../codec/times.ts'
 import { Refusal } from '../status.ts'
 
-/** As in RocketMQ's proxy. */
+/** Longest long poll, as in RocketMQ's proxy. */
 export const POLLING_MS_MAX = 20_000
 
-/** RocketMQ's proxy refuses each receive with an earlier deadline. */
+/** RocketMQ's proxy refuses every receive whose deadline is shorter than this. */
 const DEADLINE_MS_MIN = 5000
 
-/** The response is sent so long before the deadline, or after half of the time if that is later. */
+/** A long poll ends this long before the call's deadline, but not before half of the time has passed. */
 const MARGIN_MS = 1500
 
-/** A client that states only its deadline has added its time for a request to it. So it gets this share at most. */
+/** Fraction of the deadline used for polling if a client states no polling time; the rest is its request timeout. */
 const DEADLINE_SHARE_MAX = 3 / 4
 
 const MS_BY_UNIT: Readonly<Record<string, number>> = {
@@ -23,15 +23,15 @@ const MS_BY_UNIT: Readonly<Record<string, number>> = {
   n: 1e-6,
 }
 
-/** Converts the header `grpc-timeout`. Infinity if there is none. */
+/** Converts the `grpc-timeout` header to milliseconds. Infinity if there is none. */
 export function timeoutMsOf(header: string | undefined): number {
   const [, amount, unit = ''] = /^(\d{1,8})([HMSmun])$/.exec(header ?? '') ?? []
   return amount === undefined ? Number.POSITIVE_INFINITY : Number(amount) * (MS_BY_UNIT[unit] ?? 0)
 }
 
 /**
- * Returns how long a receive waits for messages. Some clients state only their deadline, and some leave no time
- * between both.
+ * Returns how long a receive waits for messages. Some clients state only a deadline, and some leave no margin between
+ * polling time and deadline.
  * @throws Refusal
  */
 export function pollingMsOf(requested: Duration | undefined, timeoutMs: number): number {

@@ -29,15 +29,15 @@ import {
 } from './receipt-handle.ts'
 import type { HeldDelivery, ReceiptRenewal } from './receipt-renewal.ts'
 
-/** A receive returns at most 32 messages. */
+/** Maximum number of entries in one AckMessage call. A receive returns at most 32 messages. */
 const ENTRIES_MAX = 1024
 
-interface Names {
+interface GroupAndTopic {
   readonly group: Resource | undefined
   readonly topic: Resource | undefined
 }
 
-/** The calls with a receipt handle. */
+/** Handles the calls that carry a receipt handle: ack, change of invisible time, and dead-lettering. */
 export class ReceiptCalls {
   readonly #broker: Broker
   readonly #renewal: ReceiptRenewal
@@ -47,7 +47,7 @@ export class ReceiptCalls {
     this.#renewal = renewal
   }
 
-  /** AckMessage. */
+  /** Handles the AckMessage call. */
   ack(request: AckMessageRequest, call: Call): void {
     const { length } = request.entries
     const [group, topic] = [groupOf(request.group), topicOf(request.topic)]
@@ -69,24 +69,24 @@ export class ReceiptCalls {
         this.#broker
           .feature(rocketmqModel)
           .acksOf(message)
-          .ack(message, (isStored) => done(isStored ? OK : statusOf(this.#notStored())))
+          .ack(message, (isStored) => done(isStored ? OK : statusOf(this.#notStoredError())))
       } catch (error) {
         done(statusOfReceipt(error))
       }
     }
   }
 
-  /** ChangeInvisibleDuration. Push consumers use it for their retries. */
+  /** Handles the ChangeInvisibleDuration call, which push consumers also use to schedule retries. */
   changeInvisible(request: ChangeInvisibleDurationRequest, call: Call): void {
     const { invisibleDuration, receiptHandle } = request
-    // some clients replace their handle even after an error
+    // Return the old handle with an error, because some clients replace their handle even then.
     const refuse = (status: Status): void =>
       call.respond(ChangeInvisibleDurationResponse, { status, receiptHandle })
     try {
       const askedMs = invisibleDuration ? msOf(invisibleDuration) : 0
       checkInvisibleTime(askedMs, 0)
       const handle = parseReceiptHandle(receiptHandle)
-      const message = this.#named(handle, request)
+      const message = this.#messageOfRequest(handle, request)
       const pushed = this.#renewal.forget(call.caller.key, message)
       const invisibleMs = pushed ? this.#retryMsOf(pushed, askedMs, call.caller) : askedMs
       if (request.suspend) this.#broker.feature(rocketmqModel).lite.flights.suspend(message, invisibleMs)
@@ -94,7 +94,7 @@ export class ReceiptCalls {
         .feature(rocketmqModel)
         .acksOf(message)
         .changeInvisible(message, invisibleMs, (changed) => {
-          if (!changed) return refuse(statusOf(this.#notStored()))
+          if (!changed) return refuse(statusOf(this.#notStoredError()))
           const text = receiptHandleText({ ...handle, ...changed })
           call.respond(ChangeInvisibleDurationResponse, { status: OK, receiptHandle: text })
         })
@@ -103,26 +103,26 @@ export class ReceiptCalls {
     }
   }
 
-  /** ForwardMessageToDeadLetterQueue. Push consumers of FIFO groups use it after their last attempt. */
+  /** Handles ForwardMessageToDeadLetterQueue, which FIFO push consumers call after their last attempt. */
   async deadLetter(request: ForwardMessageToDeadLetterQueueRequest, call: Call): Promise<void> {
     await this.#broker
       .feature(rocketmqModel)
-      .deadLetter(this.#named(parseReceiptHandle(request.receiptHandle), request))
+      .deadLetter(this.#messageOfRequest(parseReceiptHandle(request.receiptHandle), request))
     call.respond(StatusOnly, { status: OK })
   }
 
-  /** Early clients for Node.js ask for a wrong delay, or for none. */
+  /** Returns the retry delay. Corrects it for early Node.js clients, which ask for a wrong delay or none. */
   #retryMsOf({ attempt, group }: HeldDelivery, askedMs: number, { language, version }: GrpcCaller): number {
     if (!isEarlyNodeClient(language, version)) return askedMs
     const delayMs = Math.floor(delayMsOf(backoffOf(group, this.#broker), attempt))
     return delayMs > askedMs ? Math.min(delayMs, INVISIBLE_MS_MAX) : askedMs
   }
 
-  #named(handle: ReceiptHandle, { group, topic }: Names): HeldMessage {
+  #messageOfRequest(handle: ReceiptHandle, { group, topic }: GroupAndTopic): HeldMessage {
     return this.#messageOf(handle, groupOf(group), topicOf(topic))
   }
 
-  /** @throws Refusal if the handle has expired. One that was renewed has not, whatever time it contains */
+  /** @throws Refusal if the handle has expired. A renewed handle is valid, whatever time it contains */
   #messageOf(handle: ReceiptHandle, group: string, topic: string): HeldMessage {
     const { host, settings } = this.#broker
     if (handle.brokerName !== settings.brokerName)
@@ -141,13 +141,13 @@ export class ReceiptCalls {
     )
   }
 
-  #notStored(): MqError {
+  #notStoredError(): MqError {
     const reason = this.#broker.refusal ?? 'the log cannot be written'
     return new MqError('notWritable', `the request could not be stored: ${reason}`)
   }
 }
 
-/** The broker reports a queue or an offset that is not that of a pop as an illegal message. */
+/** Returns the status for an error. `messageIllegal` here means that the handle's queue or offset is invalid. */
 function statusOfReceipt(error: unknown): Status {
   const isOfHandle = error instanceof MqError && error.kind === 'messageIllegal'
   return isOfHandle ? { code: Code.INVALID_RECEIPT_HANDLE, message: error.message } : statusOf(error)

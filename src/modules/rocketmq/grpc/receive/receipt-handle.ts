@@ -14,7 +14,7 @@ import { quoted, Refusal } from '../status.ts'
 /** The longest invisible time: 12 hours, as in RocketMQ's proxy. */
 export const INVISIBLE_MS_MAX = 12 * 3_600_000
 
-/** The handle of a pop. That of a lite topic's message ends with ` $NAME`. */
+/** Identifies a popped message. For a lite topic's message, the handle's text ends with ` $NAME`. */
 export interface ReceiptHandle extends PopHandle {
   readonly liteTopic?: string | undefined
 }
@@ -41,7 +41,7 @@ export function parseReceiptHandle(text: string): ReceiptHandle {
   }
 }
 
-/** Returns the message of a handle. */
+/** Returns the popped message that a receipt handle identifies. */
 export function heldMessageOf(handle: ReceiptHandle, group: string, named: string): HeldMessage {
   const { liteTopic, origin, popTimeMs, queueId, queueOffset, reviveQueueId } = handle
   const topic = liteTopic ? lightNameOf(named, liteTopic) : popTopicOf(named, group, origin)
@@ -49,13 +49,13 @@ export function heldMessageOf(handle: ReceiptHandle, group: string, named: strin
 }
 
 /**
- * @param setting the one that defines the minimum
+ * @param setting name of the setting that defines the minimum
  * @throws Refusal
  */
 export function checkInvisibleTime(invisibleMs: number, msMin: number, setting?: string): void {
   if (invisibleMs >= msMin && invisibleMs <= INVISIBLE_MS_MAX) return
   const lowest = setting ? `${msMin} ms (${setting})` : msMin
-  // programs look for these words of RocketMQ's proxy
+  // Keep the wording of RocketMQ's proxy, because programs match on it.
   const fault = `the invisibleTime is too ${invisibleMs < msMin ? 'small' : 'large'}`
   throw new Refusal(
     Code.ILLEGAL_INVISIBLE_TIME,
@@ -63,7 +63,7 @@ export function checkInvisibleTime(invisibleMs: number, msMin: number, setting?:
   )
 }
 
-/** Returns the name of the broker in a receipt handle. Undefined if the text has none. */
+/** Returns the broker name in a receipt handle. Undefined if the text has none. */
 export function brokerOfReceipt(text: string): string | undefined {
   return /^(?:-?\d+ ){5}(\S{1,255}) \d+ \d+/.exec(text)?.[1]
 }

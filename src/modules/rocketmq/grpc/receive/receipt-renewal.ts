@@ -6,23 +6,23 @@ import type { HeldMessage } from '../../model/pop/pop-acks.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { GrpcSettings } from '../grpc-parts.ts'
 
-/** Both times are those of RocketMQ's proxy. A hanging listener loses its message after `RENEWED_MS_MAX`. */
-const AHEAD_MS = 10_000
+/** Receipts are renewed this long before they expire, for at most `RENEWED_MS_MAX`. Both as in RocketMQ's proxy. */
+const RENEW_AHEAD_MS = 10_000
 const RENEWED_MS_MAX = 3 * 3_600_000
 
 const INTERVAL_MS_MAX = 1000
 
-/** Invisible time of the messages that a client has left behind. */
-const RELEASED_MS = 1000
+/** Invisible time of messages that their client will no longer consume. */
+const RELEASED_INVISIBLE_MS = 1000
 
 export interface HeldDelivery extends HeldMessage {
-  /** 1 for the first delivery. */
+  /** Number of the delivery attempt, starting at 1. */
   readonly attempt: number
 }
 
 /** The messages of one response to a push consumer. */
 export interface Receipts {
-  /** The client may have missed the response if it is lost. Renewals would then block the messages for hours. */
+  /** Renewal stops if this connection is lost, or a missed response would block its messages for hours. */
   readonly connection: { readonly isClosed: boolean }
   readonly popTimeMs: number
   /** Monotonic time of the response. */
@@ -30,12 +30,12 @@ export interface Receipts {
   messages: readonly HeldDelivery[]
 }
 
-/** Keeps the messages of push consumers invisible while their listeners work. Their handles stay the same. */
+/** Keeps push consumers' messages invisible while they are being processed. Their receipt handles stay the same. */
 export class ReceiptRenewal {
   readonly #broker: Broker
   readonly #settings: GrpcSettings
   readonly #runner: StepRunner
-  /** By `GrpcCaller.key`, then by the attempt id of the receive if it has one. */
+  /** The receipts being renewed, by client key and then by the receive's attempt id, if it has one. */
   readonly #clients = new Map<string, Map<string | Receipts, Receipts>>()
   #timer: Timer | undefined
   #isStopped = false
@@ -49,16 +49,16 @@ export class ReceiptRenewal {
   add(client: string, attemptId: string | undefined, receipts: Receipts): void {
     const all = this.#clients.get(client) ?? new Map()
     this.#clients.set(client, all.set(attemptId || receipts, receipts))
-    this.#arm()
+    this.#scheduleRenewal()
   }
 
-  /** Called for each receive. A client repeats an attempt id if it has not got the response. */
-  repeated(client: string, attemptId: string): void {
+  /** Stops renewing an earlier response with this attempt id: a client repeats the id if it missed the response. */
+  forgetAttempt(client: string, attemptId: string): void {
     this.#clients.get(client)?.delete(attemptId)
   }
 
   /**
-   * Called when the client has set the invisible time of a message itself.
+   * Stops renewing a message, because the client has set its invisible time itself.
    * @returns the message if it was being renewed
    */
   forget(client: string, { popTimeMs, queueId, queueOffset, topic }: HeldMessage): HeldDelivery | undefined {
@@ -74,8 +74,8 @@ export class ReceiptRenewal {
     return undefined
   }
 
-  /** Called when a client shuts down. Other members get its messages soon. */
-  terminated(client: string): void {
+  /** Releases the messages of a client that shuts down, so that other group members get them soon. */
+  releaseClient(client: string): void {
     for (const { messages } of this.#clients.get(client)?.values() ?? []) this.release(messages)
     this.#clients.delete(client)
   }
@@ -86,7 +86,7 @@ export class ReceiptRenewal {
     if (this.#isStopped) return
     for (const message of messages)
       if (this.#broker.feature(rocketmqModel).acksOf(message).visibleMs(message) !== undefined)
-        this.#renew(message, host.clock.nowMs() + RELEASED_MS)
+        this.#renew(message, host.clock.nowMs() + RELEASED_INVISIBLE_MS)
   }
 
   stop(): void {
@@ -95,7 +95,7 @@ export class ReceiptRenewal {
     this.#runner.stop()
   }
 
-  #arm(): void {
+  #scheduleRenewal(): void {
     if (this.#timer || this.#isStopped || this.#clients.size === 0) return
     const { clock, log } = this.#broker.host
     this.#timer = clock.after(Math.min(this.#settings.defaultInvisibleTimeMills / 8, INTERVAL_MS_MAX), () => {
@@ -103,7 +103,7 @@ export class ReceiptRenewal {
       this.#runner.begin(this.#renewing(), (error) =>
         log.error({ err: error }, 'could not renew receipts; retrying'),
       )
-      this.#arm()
+      this.#scheduleRenewal()
     })
   }
 
@@ -128,12 +128,13 @@ export class ReceiptRenewal {
     return messages.filter((message) => {
       const visibleMs = this.#broker.feature(rocketmqModel).acksOf(message).visibleMs(message)
       if (visibleMs === undefined) return false
-      if (visibleMs - nowMs < Math.min(AHEAD_MS, invisibleMs / 2)) this.#renew(message, nowMs + invisibleMs)
+      if (visibleMs - nowMs < Math.min(RENEW_AHEAD_MS, invisibleMs / 2))
+        this.#renew(message, nowMs + invisibleMs)
       return true
     })
   }
 
-  /** If the log is not writable, the message is delivered again at its former time. */
+  /** Extends a message's invisible time. If the log is not writable, the message is redelivered at the old time. */
   #renew(message: HeldMessage, visibleMs: number): void {
     const { host } = this.#broker
     try {

@@ -1,6 +1,6 @@
 import { type MqError, messageOf } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
-import type { ResponseRoom, WaitingPeer } from '../../../../base/peer.ts'
+import type { ResponseBackpressure, WaitingPeer } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { decodeMessages, type MessageExt } from '../../../../protocol/message/message-codec.ts'
@@ -20,45 +20,45 @@ import { receiptHandleText } from './receipt-handle.ts'
 import type { HeldDelivery, ReceiptRenewal } from './receipt-renewal.ts'
 
 const NO_MESSAGE: Status = { code: Code.MESSAGE_NOT_FOUND, message: 'no new message' }
-const TOO_MANY: Status = {
+const TOO_MANY_WAITERS: Status = {
   code: Code.TOO_MANY_REQUESTS,
   message: 'too many consumers wait for messages: raise popPollingSize and maxPopPollingSize',
 }
 
-/** The next messages are encoded when this much is sent. A compressed body can grow a thousandfold. */
-const PART_BYTES = 128 * 1024
+/** A response is encoded and sent in chunks of this size, because a decompressed body can grow a thousandfold. */
+const CHUNK_BYTES = 128 * 1024
 
-/** What all receives share. */
+/** Dependencies shared by all receive calls. */
 export interface ReceiveParts {
   readonly broker: Broker
   readonly renewal: ReceiptRenewal
-  /** For what clients can cause often. */
+  /** Rate-limited logger, for events that clients can cause often. */
   readonly log: Logger
   /** Called once when a receive no longer waits. */
   readonly onEnded: (response: ReceiveResponse) => void
 }
 
-interface Popped {
+interface PoppedMessage {
   readonly message: MessageExt
   readonly held: HeldDelivery
   readonly queue: PoppedQueue
-  /** Number of earlier deliveries from the same place in the queue. */
+  /** Number of earlier deliveries from the same queue offset. */
   readonly repeatCount: number
 }
 
-/** One receive, from its pop to the end of its response. To the broker it is a client of its own. */
+/** One ReceiveMessage call, from its pop to the end of its response. The broker treats it as its own connection. */
 export class ReceiveResponse implements PopWaiter, WaitingPeer {
   readonly id: number
   readonly call: StreamCall
   readonly request: PopRequest
   readonly #parts: ReceiveParts
   readonly #isRenewed: boolean
-  /** Number of steps of its pop that are under way. */
+  /** Number of the pop's operations that are in progress. */
   #stepCount = 0
   #takenBytes = 0
   #isEnded = false
 
-  /** @param given.id unique among connections */
+  /** @param given.id must be unique among connection ids */
   constructor(
     parts: ReceiveParts,
     call: StreamCall,
@@ -70,8 +70,8 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     this.request = given.request
     this.#isRenewed = given.isRenewed
     call.onClosed = () => {
-      this.#leave()
-      this.#dropTaken()
+      this.#stopWaiting()
+      this.#uncountTakenBytes()
     }
   }
 
@@ -91,30 +91,30 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     return this.#isEnded || this.call.isClosed
   }
 
-  get room(): ResponseRoom {
+  get room(): ResponseBackpressure {
     return this.call.connection
   }
 
-  began(): void {
+  onWaitStart(): void {
     this.#stepCount++
-    this.call.connection.began()
+    this.call.connection.onWaitStart()
   }
 
-  ended(): void {
+  onWaitEnd(): void {
     this.#stepCount--
-    this.call.connection.ended()
+    this.call.connection.onWaitEnd()
   }
 
-  countKept(bytes: number): void {
+  countRetained(bytes: number): void {
     this.call.connection.countMemory(bytes)
   }
 
-  /** Responds without messages if the receive waits. Its client then sends the next one. */
+  /** Ends a waiting receive with an empty response. The client then sends the next receive. */
   interrupt(): void {
     if (this.#stepCount === 0) this.#respond(NO_MESSAGE)
   }
 
-  /** Other receives of the connection must know it in this turn, or all would take messages. */
+  /** Counts the popped bytes at once, or all receives of the connection would take messages in the same turn. */
   took(bytes: number): void {
     if (this.#isEnded) return
     this.#takenBytes = bytes
@@ -122,10 +122,10 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
   }
 
   missed(_result: PopResult, isFull: boolean): void {
-    this.#respond(isFull ? TOO_MANY : NO_MESSAGE)
+    this.#respond(isFull ? TOO_MANY_WAITERS : NO_MESSAGE)
   }
 
-  /** If the broker stops while the receive waits, that is no error for the client. A failed read has a cause. */
+  /** Responds to a failed pop. A broker stop (`busy` without a cause) is an empty result, not an error. */
   failed(error: MqError): void {
     this.#respond(error.kind === 'busy' && error.cause === undefined ? NO_MESSAGE : statusOf(error))
   }
@@ -138,14 +138,14 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
   popped(result: PopResult): void {
     const { broker, renewal } = this.#parts
     const { call, request } = this
-    const popped = this.#withoutDead(this.#messagesOf(result))
+    const popped = this.#deadLetterExhausted(this.#messagesOf(result))
     const messages = popped.map(({ held }) => held)
     if (this.isClosed || popped.length === 0) {
       renewal.release(messages)
       this.#respond(NO_MESSAGE)
       return
     }
-    this.#leave()
+    this.#stopWaiting()
     const { connection } = call
     const receipts = {
       connection,
@@ -155,9 +155,9 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     }
     if (this.#isRenewed) renewal.add(call.caller.key, request.attemptId, receipts)
     call.onClosed = (isComplete) => {
-      this.#dropTaken()
+      this.#uncountTakenBytes()
       if (isComplete || connection.isEnded) return
-      // the client has cancelled the call
+      // The client has cancelled the call, so make its messages visible again.
       renewal.release(receipts.messages)
       receipts.messages = []
     }
@@ -167,14 +167,14 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     })
   }
 
-  #messagesOf({ bodies, popTimeMs, queues }: PopResult): Popped[] {
+  #messagesOf({ bodies, popTimeMs, queues }: PopResult): PoppedMessage[] {
     const { group, isOrdered } = this.request
     const reviveQueueId = isOrdered ? ORDER_REVIVE_QUEUE_ID : 0
     const damaged = (reason: string): void =>
       this.#parts.log.warn({ group, topic: this.request.topic, reason }, 'did not deliver a damaged message')
     const messages = bodies.flatMap((bytes) => decodeMessages(bytes, damaged))
-    const popped: Popped[] = []
-    // both are in the same order, but damaged messages are missing
+    const popped: PoppedMessage[] = []
+    // Queue offsets and messages are in the same order, but damaged messages are missing.
     for (const queue of queues) {
       const { consumedCounts, queueId, topic } = queue
       for (const queueOffset of queue.queueOffsets) {
@@ -189,8 +189,8 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     return popped
   }
 
-  /** Moves FIFO messages that have had all their attempts to the dead letters. The broker does so for others. */
-  #withoutDead(popped: Popped[]): Popped[] {
+  /** Dead-letters FIFO messages that have no attempts left, and returns the rest. The broker handles non-FIFO ones. */
+  #deadLetterExhausted(popped: PoppedMessage[]): PoppedMessage[] {
     const { broker, log } = this.#parts
     const retryMaxTimes = broker.groups.get(this.request.group)?.retryMaxTimes ?? -1
     if (!this.request.isOrdered || retryMaxTimes < 0) return popped
@@ -208,24 +208,24 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     return popped.filter(({ repeatCount }) => repeatCount <= retryMaxTimes)
   }
 
-  /** Runs in callbacks of the store and of the stream, so it must not throw. */
-  #write(popped: readonly Popped[], from: number): void {
+  /** Sends the popped messages. Must not throw, because it runs in store and stream callbacks. */
+  #write(popped: readonly PoppedMessage[], from: number): void {
     try {
-      this.#writePart(popped, from)
+      this.#writeChunk(popped, from)
     } catch (error) {
       writer.clear()
       this.#parts.log.error({ err: error }, 'a gRPC call has failed')
       this.call.fail(GrpcStatus.INTERNAL, `a message could not be sent: ${messageOf(error)}`)
-      this.#dropTaken()
+      this.#uncountTakenBytes()
     }
   }
 
-  #writePart(popped: readonly Popped[], from: number): void {
+  #writeChunk(popped: readonly PoppedMessage[], from: number): void {
     const { brokerName } = this.#parts.broker.settings
     const { invisibleMs, topic } = this.request
     let index = from
-    for (; index < popped.length && writer.length < PART_BYTES; index++) {
-      const { held, message, queue } = popped[index] as Popped
+    for (; index < popped.length && writer.length < CHUNK_BYTES; index++) {
+      const { held, message, queue } = popped[index] as PoppedMessage
       const { attempt, popTimeMs, queueId, queueOffset, reviveQueueId } = held
       const origin = queue.topic === topic ? '0' : popOriginOf(queue.topic)
       const { startOffset } = queue
@@ -249,26 +249,26 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
 
   #respond(status: Status): void {
     if (this.#isEnded) return
-    this.#leave()
+    this.#stopWaiting()
     writer.framed(ReceiveMessageResponse.write, { status })
     this.#end()
-    this.call.waits()
+    this.call.markIdle()
   }
 
   #end(): void {
     const deliveryTimestamp = timeOf(this.#parts.broker.host.clock.nowMs())
     writer.framed(ReceiveMessageResponse.write, { deliveryTimestamp })
     this.call.end(writer.take())
-    this.#dropTaken()
+    this.#uncountTakenBytes()
   }
 
-  #dropTaken(): void {
+  #uncountTakenBytes(): void {
     const bytes = this.#takenBytes
     this.#takenBytes = 0
     if (bytes > 0) this.call.connection.countUnread(-bytes)
   }
 
-  #leave(): void {
+  #stopWaiting(): void {
     if (this.#isEnded) return
     this.#isEnded = true
     this.#parts.broker.feature(rocketmqModel).popRequests.connectionClosed(this.id)

@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
-import { SetTable } from '../../../../base/set-table.ts'
+import { MultiMap } from '../../../../base/set-table.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { isReadable } from '../../../../protocol/model/permission.ts'
 import type { Http2Connection } from '../../../../transport/http2/http2-connection.ts'
@@ -12,8 +12,8 @@ import type { ReceiveMessageRequest } from '../codec/generated/service.ts'
 import { msOf } from '../codec/times.ts'
 import type { GrpcCaller } from '../grpc-caller.ts'
 import type { GrpcParts } from '../grpc-parts.ts'
-import { groupOf, missingTopic, topicOf } from '../names.ts'
-import type { Routes } from '../routes.ts'
+import { groupOf, missingTopicError, topicOf } from '../names.ts'
+import type { RouteCalls } from '../routes.ts'
 import { Refusal } from '../status.ts'
 import type { StreamCall } from '../stream-call.ts'
 import { expressionTypeOf } from './filters.ts'
@@ -22,33 +22,33 @@ import { checkInvisibleTime } from './receipt-handle.ts'
 import type { ReceiptRenewal } from './receipt-renewal.ts'
 import { type ReceiveParts, ReceiveResponse } from './receive-response.ts'
 
-/** A larger batch_size counts as this. */
+/** Maximum messages per receive. A larger `batch_size` is reduced to this. */
 export const BATCH_SIZE_MAX = 32
 
 const ATTEMPT_ID_LENGTH_MAX = 256
 
-interface Parts extends Pick<GrpcParts, 'budget' | 'settings'> {
+interface ReceiveCallsParts extends Pick<GrpcParts, 'budget' | 'settings'> {
   readonly broker: Broker
-  readonly routes: Routes
+  readonly routes: RouteCalls
   readonly renewal: ReceiptRenewal
   readonly log: Logger
   readonly sessionIdOf: (caller: GrpcCaller) => number | undefined
 }
 
 /**
- * ReceiveMessage: a pop from all queues of this broker, whichever queue the request names. It needs no settings
- * of its client, because some clients send them only minutes after they have connected again.
+ * Handles ReceiveMessage as a pop from all queues of this broker, whichever queue the request names. It does not need
+ * the client's settings, because some clients send them only minutes after they reconnect.
  */
 export class ReceiveCalls {
-  readonly #parts: Parts
+  readonly #parts: ReceiveCallsParts
   readonly #shared: ReceiveParts
-  /** The receives without a response, by group. */
-  readonly #open = new SetTable<string, ReceiveResponse>()
-  readonly #byConnection = new SetTable<Http2Connection, ReceiveResponse>()
-  /** Groups with a receive that leaves out some queues. */
-  readonly #divided = new Set<string>()
+  /** The receives that have no response yet, by consumer group. */
+  readonly #pendingByGroup = new MultiMap<string, ReceiveResponse>()
+  readonly #byConnection = new MultiMap<Http2Connection, ReceiveResponse>()
+  /** Consumer groups with a receive that skips some queues, because pulling members own them. */
+  readonly #groupsWithSkippedQueues = new Set<string>()
 
-  constructor(parts: Parts) {
+  constructor(parts: ReceiveCallsParts) {
     this.#parts = parts
     this.#shared = { ...parts, onEnded: (response) => this.#ended(response) }
   }
@@ -60,25 +60,25 @@ export class ReceiveCalls {
     const request = this.#popRequestOf(given, call.caller)
     const untilMs =
       broker.host.clock.monoMs() + pollingMsOf(given.longPollingTimeout, timeoutMsOf(call.timeout))
-    if (request.attemptId) renewal.repeated(call.caller.key, request.attemptId)
+    if (request.attemptId) renewal.forgetAttempt(call.caller.key, request.attemptId)
     const pop = (final: PopRequest): void => this.#pop(call, final, given.autoRenew, untilMs)
     const isPlain =
-      !call.caller.isLimited('pull') &&
+      !call.caller.hasQuota('pull') &&
       !groupWithPullers(
         broker.clients,
         broker.feature(rocketmqModel).requestModes,
         request.group,
         request.topic,
       )
-    return isPlain ? pop(request) : this.#prepared(call, request, untilMs).then(pop)
+    return isPlain ? pop(request) : this.#prepareRequest(call, request, untilMs).then(pop)
   }
 
-  /** Called when the members of a group have changed. Receives begin again if that changes their queues. */
+  /** Called when a group's members have changed. Restarts its receives if their queues may have changed. */
   groupChanged(group: string): void {
     const { broker } = this.#parts
-    const hasPullers = broker.clients.consumerGroup(group)?.hasDividers ?? false
-    if (!hasPullers && !this.#divided.delete(group)) return
-    for (const response of this.#open.of(group)) response.interrupt()
+    const hasPullers = broker.clients.consumerGroup(group)?.hasRebalancingMembers ?? false
+    if (!hasPullers && !this.#groupsWithSkippedQueues.delete(group)) return
+    for (const response of this.#pendingByGroup.of(group)) response.interrupt()
   }
 
   /** Ends the receives that wait on a connection. */
@@ -91,7 +91,7 @@ export class ReceiveCalls {
     const { broker, sessionIdOf, settings } = this.#parts
     const { attemptId, autoRenew, batchSize, filterExpression, invisibleDuration } = given
     const [topic, group] = [topicOf(given.messageQueue?.topic), groupOf(given.group)]
-    if (!broker.topics.get(topic)) throw missingTopic(topic)
+    if (!broker.topics.get(topic)) throw missingTopicError(topic)
     if (batchSize < 1) throw new Refusal(Code.BAD_REQUEST, `batch_size must be at least 1, got ${batchSize}`)
     if ((attemptId?.length ?? 0) > ATTEMPT_ID_LENGTH_MAX)
       throw new Refusal(Code.BAD_REQUEST, `attempt_id may have at most ${ATTEMPT_ID_LENGTH_MAX} characters`)
@@ -107,7 +107,7 @@ export class ReceiveCalls {
       invisibleMs: autoRenew ? settings.defaultInvisibleTimeMills : ownMs,
       isFromEnd: true,
       isOrdered:
-        broker.groups.forUse(group).consumeMessageOrderly ||
+        broker.groups.getOrCreate(group).consumeMessageOrderly ||
         broker.feature(rocketmqModel).lite.isBound(group, topic),
       attemptId: attemptId || undefined,
       expressionType: expressionTypeOf(filterExpression),
@@ -116,8 +116,8 @@ export class ReceiveCalls {
     }
   }
 
-  /** Waits for the quota, and leaves out the queues of members that pull. */
-  async #prepared(call: StreamCall, request: PopRequest, untilMs: number): Promise<PopRequest> {
+  /** Waits for the quota, and removes from the request the queues that belong to pulling members. */
+  async #prepareRequest(call: StreamCall, request: PopRequest, untilMs: number): Promise<PopRequest> {
     const { broker, routes } = this.#parts
     const { group, topic } = request
     await this.#awaitQuota(call, request, untilMs)
@@ -144,7 +144,7 @@ export class ReceiveCalls {
         uses: [request],
         pauseMs: (waitMs, nowMs) => {
           if (nowMs + waitMs > untilMs) return undefined
-          call.waits()
+          call.markIdle()
           return waitMs
         },
         ended: (error) => (error ? reject(error) : resolve()),
@@ -154,7 +154,7 @@ export class ReceiveCalls {
 
   #pop(call: StreamCall, request: PopRequest, isRenewed: boolean, untilMs: number): void {
     const { broker, budget } = this.#parts
-    call.waits()
+    call.markIdle()
     if (call.isClosed) return
     const response = new ReceiveResponse(this.#shared, call, { id: budget.nextId(), request, isRenewed })
     this.#began(response)
@@ -171,15 +171,15 @@ export class ReceiveCalls {
 
   #began(response: ReceiveResponse): void {
     const { call, request } = response
-    this.#open.add(request.group, response)
+    this.#pendingByGroup.add(request.group, response)
     this.#byConnection.add(call.connection, response)
-    if (request.queueIds) this.#divided.add(request.group)
+    if (request.queueIds) this.#groupsWithSkippedQueues.add(request.group)
   }
 
   #ended(response: ReceiveResponse): void {
     const { call, request } = response
     this.#byConnection.delete(call.connection, response)
-    this.#open.delete(request.group, response)
-    if (this.#open.countOf(request.group) === 0) this.#divided.delete(request.group)
+    this.#pendingByGroup.delete(request.group, response)
+    if (this.#pendingByGroup.countOf(request.group) === 0) this.#groupsWithSkippedQueues.delete(request.group)
   }
 }

@@ -9,7 +9,7 @@ import { OK } from '../status.ts'
 import { StatusOnly } from '../stream-call.ts'
 import { parseTransactionId } from './transaction-id.ts'
 
-/** EndTransaction. Without a resolution, the producer does not know the state yet, and gets another check. */
+/** Handles EndTransaction. Without a resolution, the state is still unknown, and the producer gets another check. */
 export function endTransaction(broker: Broker, request: EndTransactionRequest, call: Call): void {
   const { transactions } = broker.feature(rocketmqModel)
   const { resolution, source, transactionId } = request
@@ -22,7 +22,7 @@ export function endTransaction(broker: Broker, request: EndTransactionRequest, c
     done(undefined)
     return
   }
-  // Go names no source when it responds to a check
+  // The Go client sets no source when it responds to a check.
   const isFromCheck = source !== TransactionSource.SOURCE_CLIENT
   const ending = isCommit ? 'COMMITTED' : 'ROLLED_BACK'
   transactions.end({ group, physicalOffset, queueOffset, ending, isFromCheck }, done)

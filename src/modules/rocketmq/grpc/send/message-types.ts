@@ -2,13 +2,20 @@ import { PRIORITY_PROPERTY, PropertyName } from '../../../../protocol/message/me
 import { LITE_TOPIC_PROPERTY } from '../../../../protocol/model/lite-names.ts'
 import { MessageType } from '../codec/generated/definition.ts'
 
-/** A type of message, as the attribute `message.type` of a topic names it. */
-export type TypeName = 'NORMAL' | 'FIFO' | 'DELAY' | 'TRANSACTION' | 'PRIORITY' | 'LITE'
+/** A message type, as named by the topic attribute `message.type`. */
+export type MessageTypeName = 'NORMAL' | 'FIFO' | 'DELAY' | 'TRANSACTION' | 'PRIORITY' | 'LITE'
 
-const ALL: readonly TypeName[] = ['NORMAL', 'FIFO', 'DELAY', 'TRANSACTION', 'PRIORITY', 'LITE']
+const MESSAGE_TYPES: readonly MessageTypeName[] = [
+  'NORMAL',
+  'FIFO',
+  'DELAY',
+  'TRANSACTION',
+  'PRIORITY',
+  'LITE',
+]
 
 /** Returns the type of a message with these properties. */
-export function typeOf(properties: ReadonlyMap<string, string>): TypeName {
+export function typeOf(properties: ReadonlyMap<string, string>): MessageTypeName {
   if (properties.get(PropertyName.TRAN_MSG) === 'true') return 'TRANSACTION'
   const isDelayed =
     properties.has(PropertyName.TIMER_DELIVER_MS) ||
@@ -21,13 +28,13 @@ export function typeOf(properties: ReadonlyMap<string, string>): TypeName {
   return properties.has(LITE_TOPIC_PROPERTY) ? 'LITE' : 'NORMAL'
 }
 
-/** Whether a topic with this `message.type` accepts a message. One without a type accepts normal messages. */
-export function accepts(topicType: string | undefined, type: TypeName): boolean {
+/** Whether a topic with this `message.type` accepts a message. A topic without a type accepts normal messages. */
+export function acceptsType(topicType: string | undefined, type: MessageTypeName): boolean {
   if (topicType === undefined || topicType === 'UNSPECIFIED') return type === 'NORMAL'
   return topicType === type || (topicType === 'MIXED' && type !== 'LITE')
 }
 
-/** Returns the types for a route. Clients check them before they send. */
+/** Returns the message types that a topic's route lists as accepted. Clients check them before they send. */
 export function acceptedTypesOf(topicType: string): number[] {
-  return ALL.filter((type) => accepts(topicType, type)).map((type) => MessageType[type])
+  return MESSAGE_TYPES.filter((type) => acceptsType(topicType, type)).map((type) => MessageType[type])
 }

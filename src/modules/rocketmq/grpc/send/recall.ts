@@ -8,7 +8,7 @@ import { type RecallMessageRequest, RecallMessageResponse } from '../codec/gener
 import { topicOf } from '../names.ts'
 import { OK } from '../status.ts'
 
-/** RecallMessage. */
+/** Handles the RecallMessage call, which cancels a delayed message. */
 export async function recallMessage(
   broker: Broker,
   request: RecallMessageRequest,
@@ -23,13 +23,13 @@ export async function recallMessage(
   const messageId = await recalls
     .recall({ topic, handle: request.recallHandle, producerGroup: topic, bornHost })
     .catch((error) => {
-      throw explained(error)
+      throw withExplanation(error)
     })
   call.respond(RecallMessageResponse, { status: OK, messageId })
 }
 
-/** The broker has the short texts of RocketMQ. */
-function explained(error: unknown): unknown {
+/** Adds an explanation to the broker's error, which has only RocketMQ's short text. */
+function withExplanation(error: unknown): unknown {
   if (!(error instanceof MqError)) return error
   const { kind, message } = error
   if (kind === 'tooLate') return new MqError(kind, `${message}: the message is already due`)

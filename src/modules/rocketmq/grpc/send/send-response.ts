@@ -7,7 +7,7 @@ import { commonStatus, OK } from '../status.ts'
 import type { SentMessage } from './sent-message.ts'
 import { transactionIdOf } from './transaction-id.ts'
 
-const statuses: Readonly<Record<Exclude<AppendOutcome, 'notWritable'>, Status>> = {
+const statusByOutcome: Readonly<Record<Exclude<AppendOutcome, 'notWritable'>, Status>> = {
   stored: OK,
   flushTimeout: {
     code: Code.MASTER_PERSISTENCE_TIMEOUT,
@@ -19,7 +19,7 @@ const statuses: Readonly<Record<Exclude<AppendOutcome, 'notWritable'>, Status>> 
   },
 }
 
-/** Responds to a send when each of its messages has a result. The token of a message is its index. */
+/** Responds to a send once all its messages have a result. A message's append token is its index. */
 export class SendResponse implements AppendWaiter {
   readonly #broker: Broker
   readonly #call: Call
@@ -38,7 +38,7 @@ export class SendResponse implements AppendWaiter {
       offset: 0,
       recallHandle: '',
     }))
-    // `sent` counts too
+    // Add one for the call of `sent`.
     this.#leftCount = messages.length + 1
   }
 
@@ -61,7 +61,7 @@ export class SendResponse implements AppendWaiter {
       const message = `the message is not stored: ${refusal ?? 'the log cannot be written'}`
       entry.status = { code: Code.INTERNAL_SERVER_ERROR, message }
     } else {
-      entry.status = statuses[outcome]
+      entry.status = statusByOutcome[outcome]
       entry.offset = queueOffset
       if (this.#messages[index]?.type === 'TRANSACTION')
         entry.transactionId = transactionIdOf({
@@ -70,21 +70,21 @@ export class SendResponse implements AppendWaiter {
           brokerName: settings.brokerName,
         })
     }
-    this.#count(1)
+    this.#countDown(1)
   }
 
   /** Called when all messages have been passed to the broker. */
   sent(): void {
-    this.#count(1)
+    this.#countDown(1)
   }
 
-  /** Called instead of `sent` if the broker has refused a message. It has not got those after it. */
+  /** Called instead of `sent` if the broker has refused a message. The later messages fail too. */
   refused(index: number, status: Status): void {
     for (const entry of this.#entries.slice(index)) entry.status = status
-    this.#count(this.#entries.length - index + 1)
+    this.#countDown(this.#entries.length - index + 1)
   }
 
-  #count(count: number): void {
+  #countDown(count: number): void {
     this.#leftCount -= count
     if (this.#leftCount > 0) return
     const entries = this.#entries

@@ -13,44 +13,44 @@ import { forward, type RawRequest } from '../forwarding.ts'
 import type { GrpcCaller } from '../grpc-caller.ts'
 import type { GrpcParts } from '../grpc-parts.ts'
 import { topicOf } from '../names.ts'
-import type { Routes } from '../routes.ts'
+import type { RouteCalls } from '../routes.ts'
 import { quoted, Refusal, statusOf } from '../status.ts'
-import { accepts } from './message-types.ts'
+import { acceptsType } from './message-types.ts'
 import { chooseQueue } from './queue-choice.ts'
 import { SendResponse } from './send-response.ts'
 import { type SendLimits, type SentMessage, sentMessageOf } from './sent-message.ts'
 
 const MESSAGES_MAX = 10_000
 
-/** A request of at most so many messages is handled in one step. */
-const FEW_MESSAGES = 64
+/** A request with at most this many messages is handled without yielding to the event loop. */
+const SINGLE_STEP_MESSAGES_MAX = 64
 
-/** A request that has passed the checks of its messages. */
-interface Send {
+/** A SendMessage request whose messages have passed validation. */
+interface ValidatedSend {
   readonly call: Call
   readonly raw: RawRequest
   readonly topic: string
   readonly messages: readonly SentMessage[]
 }
 
-interface Parts extends Pick<GrpcParts, 'cluster' | 'settings'> {
+interface SendCallsParts extends Pick<GrpcParts, 'cluster' | 'settings'> {
   readonly broker: Broker
-  readonly routes: Routes
-  /** Notes who can be asked about the transactions of a topic. */
+  readonly routes: RouteCalls
+  /** Registers which clients can answer transaction checks for a topic. */
   readonly sessions: { produces(caller: GrpcCaller, topic: string): void }
 }
 
 /**
- * SendMessage. The messages of a request are all checked first, and then stored in one queue, in their order.
- * The gateway chooses the queue, as RocketMQ's proxy does: clients differ, and some choose none.
+ * Handles SendMessage: validates all messages of a request, then stores them in order in one queue. The gateway chooses
+ * the queue, as RocketMQ's proxy does, because clients choose differently or not at all.
  */
 export class SendCalls {
-  readonly #parts: Parts
-  /** Number of requests by topic. */
-  readonly #turns = new WeakMap<Topic, number>()
+  readonly #parts: SendCallsParts
+  /** Round-robin counter for choosing a queue, by topic. */
+  readonly #roundRobinCounts = new WeakMap<Topic, number>()
   #routedCount = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: SendCallsParts) {
     this.#parts = parts
   }
 
@@ -58,28 +58,28 @@ export class SendCalls {
     const topic = topicOfAll(given)
     const messages: SentMessage[] = []
     const send = { call, raw, topic, messages }
-    if (given.length > FEW_MESSAGES) return this.#sendMany(given, messages, send)
+    if (given.length > SINGLE_STEP_MESSAGES_MAX) return this.#sendMany(given, messages, send)
     const limits = this.#limits()
     let bytes = 0
-    for (const message of given) bytes += add(messages, sentMessageOf(message, topic, limits, bytes))
-    return this.#place(send)
+    for (const message of given) bytes += addMessage(messages, sentMessageOf(message, topic, limits, bytes))
+    return this.#storeOrRoute(send)
   }
 
-  async #sendMany(given: readonly Message[], messages: SentMessage[], send: Send): Promise<void> {
+  async #sendMany(given: readonly Message[], messages: SentMessage[], send: ValidatedSend): Promise<void> {
     const limits = this.#limits()
     function* checking(): Steps {
       let bytes = 0
       for (const message of given) {
-        bytes += add(messages, sentMessageOf(message, send.topic, limits, bytes))
+        bytes += addMessage(messages, sentMessageOf(message, send.topic, limits, bytes))
         yield
       }
     }
     await this.#inSteps(send, checking())
-    await this.#place(send)
+    await this.#storeOrRoute(send)
   }
 
-  /** Stores the messages here if that needs no route. */
-  #place(send: Send): void | Promise<void> {
+  /** Stores the messages on this broker, unless choosing their queue requires the cluster's route. */
+  #storeOrRoute(send: ValidatedSend): void | Promise<void> {
     const { role, topics } = this.#parts.broker
     const { call, messages } = send
     if (call.forwardedQueueId !== undefined) return this.#store(send, call.forwardedQueueId)
@@ -88,16 +88,16 @@ export class SendCalls {
     const isOpen = topic && isWritable(topics.routedPermOf(topic)) && !role.isSlave
     const group = messages[0]?.group
     if (!isOpen || group !== undefined || topic.config.writeQueueNums === 0) return this.#route(send, group)
-    const turn = this.#turns.get(topic) ?? 0
-    this.#turns.set(topic, turn + 1)
+    const turn = this.#roundRobinCounts.get(topic) ?? 0
+    this.#roundRobinCounts.set(topic, turn + 1)
     return this.#store(send, turn % topic.config.writeQueueNums)
   }
 
-  async #route(send: Send, group: string | undefined): Promise<void> {
+  async #route(send: ValidatedSend, group: string | undefined): Promise<void> {
     const { broker, cluster, routes } = this.#parts
     const { call, raw, topic } = send
     const available = await routes.require(topic)
-    // a message group keeps its queue
+    // Include unavailable brokers, so that a message group always maps to the same queue.
     const unavailable = group === undefined ? [] : cluster.unavailableOf(topic)
     const all = [...available, ...unavailable].sort((one, other) =>
       one.brokerName < other.brokerName ? -1 : 1,
@@ -120,25 +120,26 @@ export class SendCalls {
   }
 
   /** @throws MqError busy */
-  #admit({ call: { caller }, messages, topic }: Send): void {
+  #admit({ call: { caller }, messages, topic }: ValidatedSend): void {
     const { sessions } = this.#parts
     if (messages.some(isTransactional)) sessions.produces(caller, topic)
-    if (!caller.isLimited('send')) return
+    if (!caller.hasQuota('send')) return
     const bytes = messages.reduce((sum, { body }) => sum + body.length, 0)
     caller.admitSend({ topic }, messages.length, bytes)
   }
 
-  #store(send: Send, queueId: number): void | Promise<void> {
+  #store(send: ValidatedSend, queueId: number): void | Promise<void> {
     const { call, messages } = send
     this.#checkTopic(send)
     const response = new SendResponse(this.#parts.broker, call, messages)
-    if (messages.length > FEW_MESSAGES) return this.#inSteps(send, this.#storing(send, queueId, response))
+    if (messages.length > SINGLE_STEP_MESSAGES_MAX)
+      return this.#inSteps(send, this.#storing(send, queueId, response))
     for (let index = 0; index < messages.length; index++)
       if (!this.#storeOne(send, queueId, response, index)) return undefined
     return response.sent()
   }
 
-  *#storing(send: Send, queueId: number, response: SendResponse): Steps {
+  *#storing(send: ValidatedSend, queueId: number, response: SendResponse): Steps {
     for (let index = 0; index < send.messages.length; index++) {
       if (!this.#storeOne(send, queueId, response, index)) return
       yield
@@ -148,7 +149,7 @@ export class SendCalls {
 
   /** @returns false if the broker has refused the message */
   #storeOne(
-    { call, messages, topic }: Send,
+    { call, messages, topic }: ValidatedSend,
     queueId: number,
     response: SendResponse,
     index: number,
@@ -165,21 +166,21 @@ export class SendCalls {
     }
     const timerOutMs = sender.diversion?.timerOutMs
     if (timerOutMs === undefined) return true
-    // the handle contains a time within the second in which the message is due
+    // The handle needs a time within the second in which the message is due.
     const handle = { topic, brokerName: settings.brokerName, deliverMs: timerOutMs + 1, messageId }
     response.setRecallHandle(index, recallHandleText(handle))
     return true
   }
 
   /** @throws Refusal; MqError topicNotExist, notSupported */
-  #checkTopic({ messages, topic }: Send): void {
+  #checkTopic({ messages, topic }: ValidatedSend): void {
     const { broker, settings } = this.#parts
     const topicType = broker.topics.require(topic).config.attributes.get('message.type')
     if (broker.mappings.get(topic))
       throw new MqError('notSupported', `${topic} is a static topic, which gRPC clients cannot use`)
     if (!settings.enableTopicMessageTypeCheck || groupOfTopic(topic) !== undefined) return
     for (const { type } of messages)
-      if (!accepts(topicType, type))
+      if (!acceptsType(topicType, type))
         throw new Refusal(
           Code.MESSAGE_PROPERTY_CONFLICT_WITH_TYPE,
           `the message has the type ${type}, but topic ${topic} has message.type=${topicType ?? 'NORMAL'}. ` +
@@ -187,7 +188,7 @@ export class SendCalls {
         )
   }
 
-  #inSteps({ call, raw }: Send, steps: Steps): void | Promise<void> {
+  #inSteps({ call, raw }: ValidatedSend, steps: Steps): void | Promise<void> {
     return this.#parts.broker.longRequests.run({ peer: call.caller, body: raw.body }, steps)
   }
 
@@ -226,7 +227,7 @@ export function topicOfAll(messages: readonly Message[]): string {
  * @returns the size of its body
  * @throws Refusal
  */
-function add(messages: SentMessage[], message: SentMessage): number {
+function addMessage(messages: SentMessage[], message: SentMessage): number {
   if (messages.length > 0 && message.group !== messages[0]?.group)
     throw new Refusal(
       Code.ILLEGAL_MESSAGE_GROUP,

@@ -12,24 +12,24 @@ import {
 import { msOf } from '../codec/times.ts'
 import { quoted, Refusal } from '../status.ts'
 import { SYSTEM_PROPERTIES } from '../system-properties.ts'
-import { type TypeName, typeOf } from './message-types.ts'
+import { type MessageTypeName, typeOf } from './message-types.ts'
 
-/** These limits are those of RocketMQ's proxy. */
+/** The four limits from here on are those of RocketMQ's proxy. */
 const USER_PROPERTIES_MAX = 128
 const USER_PROPERTIES_BYTES_MAX = 16 * 1024
 const MESSAGE_GROUP_BYTES_MAX = 64
 const RECOVERY_SECONDS_MAX = 3600
 
-/** For id, born host and trace context. Official clients need less than a tenth. */
+/** Length limit for message id, born host and trace context. Official clients use less than a tenth of it. */
 const LABEL_LENGTH_MAX = 1024
 
 const CONTROL_CHARACTER = /\p{Cc}/u
 
-/** A message of a client that has passed all checks. */
+/** A client's message that has passed validation. */
 export interface SentMessage {
   readonly id: string
-  readonly type: TypeName
-  /** Its message group or lite topic, which chooses the queue. */
+  readonly type: MessageTypeName
+  /** The message group or lite topic, which determines the queue. */
   readonly group: string | undefined
   readonly body: Buffer
   readonly properties: ReadonlyMap<string, string>
@@ -37,15 +37,15 @@ export interface SentMessage {
 }
 
 export interface SendLimits {
-  /** For the bodies of a request together. */
+  /** Size limit for all bodies of a request together. */
   readonly bodyBytesMax: number
   readonly delayMsMax: number
   readonly nowMs: number
 }
 
 /**
- * Checks a message, and converts its fields to the properties that they have in the log.
- * @param usedBytes size of the bodies before it in the request
+ * Validates a message, and converts its fields to the properties stored in the log.
+ * @param usedBytes total size of the request's earlier bodies
  * @throws Refusal
  */
 export function sentMessageOf(
@@ -60,15 +60,15 @@ export function sentMessageOf(
   const body = bodyOf(message.body, system, limits.bodyBytesMax, usedBytes)
   checkUserProperties(properties, system)
   const { keys, messageId: id, tag } = system
-  // the store and the handle for a recall separate by spaces
+  // The store and the recall handle use spaces as separators.
   if (id.includes(' '))
     throw new Refusal(Code.ILLEGAL_MESSAGE_ID, `message_id must have no spaces, got ${quoted(id)}`)
-  properties.set(PropertyName.UNIQ_KEY, label('message_id', id, Code.ILLEGAL_MESSAGE_ID))
+  properties.set(PropertyName.UNIQ_KEY, checkedLabel('message_id', id, Code.ILLEGAL_MESSAGE_ID))
   if (tag) properties.set(PropertyName.TAGS, tagOf(tag))
   if (keys.length > 0) properties.set(PropertyName.KEYS, keys.map(keyOf).join(' '))
-  if (system.bornHost) properties.set(PropertyName.BORN_HOST, label('born_host', system.bornHost))
+  if (system.bornHost) properties.set(PropertyName.BORN_HOST, checkedLabel('born_host', system.bornHost))
   if (system.traceContext)
-    properties.set(PropertyName.TRACE_CONTEXT, label('trace_context', system.traceContext))
+    properties.set(PropertyName.TRACE_CONTEXT, checkedLabel('trace_context', system.traceContext))
   addTypeProperties(properties, system, topic, limits)
   const bornMs = system.bornTimestamp && msOf(system.bornTimestamp)
   const bornTimestampMs = Number.isSafeInteger(bornMs) ? bornMs : undefined
@@ -98,7 +98,7 @@ function addTypeProperties(
     throw new Refusal(Code.BAD_REQUEST, `priority must not be negative, got ${priority}`)
   if (priority !== undefined) properties.set(PRIORITY_PROPERTY, String(priority))
   if (messageType !== MessageType.TRANSACTION) return
-  // gRPC producers have no group, so any producer of the topic may get the check
+  // Use the topic as the producer group: gRPC producers have none, so any producer of the topic may get the check.
   properties.set(PropertyName.TRAN_MSG, 'true').set(PropertyName.PGROUP, topic)
   const seconds = system.orphanedTransactionRecoveryDuration?.seconds
   if (seconds === undefined) return
@@ -110,7 +110,7 @@ function addTypeProperties(
   properties.set(PropertyName.CHECK_IMMUNITY_TIME_IN_SECONDS, String(seconds))
 }
 
-/** Returns a compressed body in its original form, because most clients cannot read the formats of others. */
+/** Checks a body's size and decompresses it, because most clients cannot read other clients' compression. */
 function bodyOf(
   given: Buffer,
   { bodyEncoding }: SystemProperties,
@@ -172,16 +172,17 @@ function propertyFault(name: string, value: string): string | undefined {
 function tagOf(tag: string): string {
   if (tag.includes('|'))
     throw new Refusal(Code.ILLEGAL_MESSAGE_TAG, `tag must not contain "|", got ${quoted(tag)}`)
-  return word('tag', tag, Code.ILLEGAL_MESSAGE_TAG)
+  return checkedNonBlank('tag', tag, Code.ILLEGAL_MESSAGE_TAG)
 }
 
 function keyOf(key: string): string {
-  return key === '' ? key : word('a key', key, Code.ILLEGAL_MESSAGE_KEY)
+  return key === '' ? key : checkedNonBlank('a key', key, Code.ILLEGAL_MESSAGE_KEY)
 }
 
 function messageGroupOf(group: string): string {
   const bytes = Buffer.byteLength(group)
-  if (bytes <= MESSAGE_GROUP_BYTES_MAX) return word('message_group', group, Code.ILLEGAL_MESSAGE_GROUP)
+  if (bytes <= MESSAGE_GROUP_BYTES_MAX)
+    return checkedNonBlank('message_group', group, Code.ILLEGAL_MESSAGE_GROUP)
   throw new Refusal(
     Code.ILLEGAL_MESSAGE_GROUP,
     `message_group may have at most ${MESSAGE_GROUP_BYTES_MAX} bytes, got ${bytes}`,
@@ -196,7 +197,7 @@ function deliveryTimeOf(deliverMs: number, { delayMsMax, nowMs }: SendLimits): s
   )
 }
 
-function label(field: string, text: string, code: number = Code.BAD_REQUEST): string {
+function checkedLabel(field: string, text: string, code: number = Code.BAD_REQUEST): string {
   if (text.length <= LABEL_LENGTH_MAX && !CONTROL_CHARACTER.test(text)) return text
   throw new Refusal(
     code,
@@ -204,7 +205,7 @@ function label(field: string, text: string, code: number = Code.BAD_REQUEST): st
   )
 }
 
-function word(field: string, text: string, code: number): string {
+function checkedNonBlank(field: string, text: string, code: number): string {
   if (text.trim() !== '' && !CONTROL_CHARACTER.test(text)) return text
   throw new Refusal(code, `${field} must not be blank or contain a control character, got ${quoted(text)}`)
 }

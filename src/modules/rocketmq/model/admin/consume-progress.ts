@@ -24,11 +24,11 @@ import { poppedTopicOf } from '../../../../protocol/model/names.ts'
  */
 const OFFSET_INFINITE = 9_223_372_036_854_775_807n
 
-/** Progress in a queue that has never had a message. Computing it would look for its folder each time. */
+/** Progress of a queue that has never had a message. Computing it would search for the queue's folder each time. */
 const UNUSED_QUEUE: OffsetWrapper = { brokerOffset: 0, consumerOffset: 0, pullOffset: 0, lastTimestamp: 0 }
 const NO_SPAN = { minTimeStamp: -1, maxTimeStamp: -1, consumeTimeStamp: -1, delayTime: 0 } as const
 
-/** Bytes of the progress in a queue as JSON, without the names. */
+/** Minimum JSON size of one queue's progress, without topic and broker names. */
 const QUEUE_BYTES_MIN = 110
 
 interface GroupTopic {
@@ -36,19 +36,19 @@ interface GroupTopic {
   readonly topic: string
 }
 
-/** A part of the progress of all groups. */
+/** Requests one page of the progress of all consumer groups. */
 export interface ProgressRequest {
   /** Whether to include only ordered topics. */
   readonly isOrderOnly: boolean
   /** Where the page begins. Empty names come before all others. */
   readonly from: GroupTopic
-  /** The page ends as soon as its JSON is sure to be longer. */
+  /** Size limit of a page. The page ends as soon as its JSON is certain to exceed it. */
   readonly bytesMax: number
-  /** Default: all names. */
+  /** The topics and groups that the caller may see. Default: all. */
   readonly visible?: VisibleNames | undefined
 }
 
-interface GrowingPage extends ProgressRequest {
+interface PageInProgress extends ProgressRequest {
   readonly stats: {
     totalDiff: number
     totalInflightDiff: number
@@ -58,7 +58,7 @@ interface GrowingPage extends ProgressRequest {
 }
 
 export interface ProgressPage {
-  /** Its totals are those of the page. */
+  /** The progress on this page. The totals cover only this page. */
   readonly stats: BrokerConsumeStats
   /** Where the next page begins; undefined after the last one. */
   readonly next: GroupTopic | undefined
@@ -94,14 +94,17 @@ export class ConsumeProgress {
       await this.#addQueues(offsetTable, slices, known, offsets, known.readQueueNums)
       consumeTps += offsets?.gets.tps(this.#broker.host.clock.monoMs()) ?? 0
     }
-    return { offsetTable: this.#withUnknown(group, offsetTable), consumeTps }
+    return { offsetTable: this.#withUnknownSegments(group, offsetTable), consumeTps }
   }
 
   /**
    * Reports -1 for a segment of a static topic in which the group has no offset. RocketMQ's tools then look
    * at the older segments.
    */
-  #withUnknown(group: string, table: Map<MessageQueue, OffsetWrapper>): Map<MessageQueue, OffsetWrapper> {
+  #withUnknownSegments(
+    group: string,
+    table: Map<MessageQueue, OffsetWrapper>,
+  ): Map<MessageQueue, OffsetWrapper> {
     const { mappings, offsets } = this.#broker
     for (const [queue, wrapper] of table) {
       const { queueId, topic } = queue
@@ -111,13 +114,13 @@ export class ConsumeProgress {
     return table
   }
 
-  /** Returns the progress of all groups, in the order of groups and topics, as far as the page reaches. */
+  /** Returns one page of the progress of all groups, sorted by group and topic. */
   async ofBroker(request: ProgressRequest): Promise<ProgressPage> {
     const { groups, settings } = this.#broker
     const slices = this.#slices()
     const brokerAddr = `${settings.advertised.host}:${settings.advertised.port}`
     const stats = { brokerAddr, totalDiff: 0, totalInflightDiff: 0, consumeStats: new Map() }
-    const page: GrowingPage = { ...request, stats, bytes: 0 }
+    const page: PageInProgress = { ...request, stats, bytes: 0 }
     const names = groups.configs().map(({ groupName }) => groupName)
     for (const group of await this.#sortedFrom(request.from.group, names)) {
       if (slices.isDue()) await slices.pause()
@@ -129,7 +132,7 @@ export class ConsumeProgress {
   }
 
   /** @returns the first topic that does not fit into the page; undefined if all do */
-  async #addGroup(page: GrowingPage, group: string, slices: WorkSlices): Promise<string | undefined> {
+  async #addGroup(page: PageInProgress, group: string, slices: WorkSlices): Promise<string | undefined> {
     const { offsets, settings } = this.#broker
     const { from, stats } = page
     const ofGroup: ConsumeStats[] = []
@@ -159,7 +162,7 @@ export class ConsumeProgress {
     return sortedInSlices(rest, (name) => name, this.#broker.host.clock)
   }
 
-  /** Undefined if the progress of all groups leaves this topic out. */
+  /** Returns a group's progress in a topic. Undefined if the report on all groups omits this topic. */
   async #ofTopic(
     { group, topic: name }: GroupTopic,
     isOrderOnly: boolean,
@@ -193,7 +196,7 @@ export class ConsumeProgress {
     return spans
   }
 
-  /** How long a group can read the records of a topic. Undefined: as long as the log has them. */
+  /** How long a group can read a topic's records. Undefined: as long as the log keeps them. */
   retentionMs(group: string, topic: string): number | undefined {
     const { policies, store, views } = this.#broker
     const policy = policies.of(topic)
@@ -230,8 +233,8 @@ export class ConsumeProgress {
   *cloning(source: string, target: string, topic: string | undefined, isOffline: boolean): Steps {
     const { groups, claims, offsetChanges, offsets, features, topics } = this.#broker
     claims.refuseChange(target, 'copy offsets to')
-    groups.forUse(target)
-    if (claims.scopeOf(source) === 'topic') claims.noteScope(target, 'topic')
+    groups.getOrCreate(target)
+    if (claims.scopeOf(source) === 'topic') claims.assignScope(target, 'topic')
     for (const name of topic === undefined ? offsets.topicsOf(source) : [topic]) {
       yield
       const from = offsets.find(source, name)
@@ -246,13 +249,13 @@ export class ConsumeProgress {
       })
       offsetChanges.note({ kind: 'clone', group: target, topic: name, moves })
       yield* forEachInSteps(moves, ({ queueId, after = 0 }) => {
-        // the topic may have been deleted meanwhile
+        // The topic may have been deleted since the previous step.
         if (!from.isDeleted) offsets.of(target, name).commit(queueId, after)
       })
     }
   }
 
-  /** Ignores offsets before the queue's first message. */
+  /** Returns the lowest offset of any group in each queue, ignoring offsets before the queue's first message. */
   *#smallestOffsets(topic: string, ignoredGroups: ReadonlySet<string>): Steps<Map<number, number>> {
     const { offsets, store, views } = this.#broker
     const existing = store.queues.finderOf(topic)
@@ -285,16 +288,16 @@ export class ConsumeProgress {
       if (slices.isDue()) await slices.pause()
       const queue = { topic: name, brokerName, queueId }
       const isUnused = !existing(queueId) && !offsets?.get(queueId)
-      table.set(queue, isUnused ? UNUSED_QUEUE : await this.#wrapper(queue, offsets))
+      table.set(queue, isUnused ? UNUSED_QUEUE : await this.#queueProgress(queue, offsets))
     }
   }
 
-  async #wrapper(queue: MessageQueue, offsets: GroupTopicState | undefined): Promise<OffsetWrapper> {
+  async #queueProgress(queue: MessageQueue, offsets: GroupTopicState | undefined): Promise<OffsetWrapper> {
     const { queries, store, views } = this.#broker
     const brokerOffset = queries.max(queue)
     const committed = offsets?.get(queue.queueId) ?? 0
     const consumerOffset = views.at(queue, views.lagScopeOf(offsets?.group))?.next(committed) ?? committed
-    const pulled = Math.min(offsets?.pulled(queue.queueId) ?? 0, brokerOffset)
+    const pulled = Math.min(offsets?.lastPullOffset(queue.queueId) ?? 0, brokerOffset)
     return {
       brokerOffset,
       consumerOffset,
@@ -309,8 +312,8 @@ export class ConsumeProgress {
     const next =
       offsets.find(group, messageQueue.topic)?.get(messageQueue.queueId) ?? queries.min(messageQueue)
     const view = views.at(messageQueue, views.lagScopeOf(group))
-    const minTimeStamp = (await view?.roughMsFrom()) ?? -1
-    const nextMs = await view?.roughMsFrom(next)
+    const minTimeStamp = (await view?.estimatedStoredMsFrom()) ?? -1
+    const nextMs = await view?.estimatedStoredMsFrom(next)
     return {
       messageQueue,
       minTimeStamp,

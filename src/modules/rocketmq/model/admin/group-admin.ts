@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
-import type { Changing } from '../../../../broker/admin/definitions.ts'
+import type { PendingChange } from '../../../../broker/admin/definitions.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import {
   alterAttributes,
@@ -17,7 +17,7 @@ import {
 /** Maximum number of queues of a topic, which also applies to retry topics. */
 const RETRY_QUEUES_MAX = 65_536
 
-/** Operations of admins on consumer groups (docs/protocol/requests.md#administration). */
+/** Admin operations on consumer groups (docs/protocol/requests.md#administration). */
 export class GroupAdmin {
   readonly #broker: Broker
 
@@ -27,11 +27,11 @@ export class GroupAdmin {
 
   /**
    * Creates or changes groups. Changes none if one of them is invalid.
-   * @param wanted its attributes are changes of the current ones, as `+name` and `-name`
+   * @param wanted the configurations; their attributes are changes, as `+name` and `-name`
    * @throws MqError invalidParameter
    */
-  *putting(wanted: readonly SubscriptionGroupConfig[]): Steps<Changing> {
-    // another admin may change their attributes after the check
+  *putting(wanted: readonly SubscriptionGroupConfig[]): Steps<PendingChange> {
+    // Apply the attribute changes late, because another admin may change the groups after the check.
     const edits = yield* mapInSteps(yield* this.checking(wanted), (each) => ({
       name: each.groupName,
       next: (present: SubscriptionGroupConfig | undefined) => this.#configOf(each, present),
@@ -40,8 +40,8 @@ export class GroupAdmin {
   }
 
   /**
-   * Checks a list without changing anything.
-   * @returns the last entry of each name
+   * Validates group configurations without changing anything.
+   * @returns the last entry for each group
    * @throws as `putting`
    */
   *checking(wanted: readonly SubscriptionGroupConfig[]): Steps<SubscriptionGroupConfig[]> {
@@ -81,11 +81,11 @@ export class GroupAdmin {
    * @param isReadable undefined: changes nothing
    * @throws MqError groupNotExist, topicNotExist
    */
-  setReadable(group: string, topic: string, isReadable: boolean | undefined): Changing {
+  setReadable(group: string, topic: string, isReadable: boolean | undefined): PendingChange {
     const { definitions, groups, topics } = this.#broker
-    // first, so that a refused request creates no group
+    // Check the topic first, so that a refused request creates no group.
     if (!definitions.topic(topic).config) topics.require(topic)
-    const config = groups.forUse(group)
+    const config = groups.getOrCreate(group)
     return isReadable === undefined ? undefined : definitions.setReadable(config, topic, isReadable)
   }
 

@@ -6,10 +6,10 @@ import type { GroupQueue } from '../pop/pop-order.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 
-/** The caller searches each of them. */
+/** Limit on the group's other topics in the result, because the caller searches each of them. */
 const OTHER_TOPICS_MAX = 32
 
-/** Returns what the broker knows about a group and a message. It changes nothing. */
+/** Returns a group's consumption state for one message. Changes nothing. */
 export async function messageProgress(
   broker: Broker,
   queue: GroupQueue,
@@ -22,7 +22,7 @@ export async function messageProgress(
   const storedMs = existing && (await store.search.storedMsAt(existing, queueOffset))
   const state = offsets.find(group, topic)
   const current = subscriptionOf(broker, group, topic)
-  // the subscriptions of present members replace earlier ones
+  // While the group has members, their subscriptions take precedence over earlier ones.
   const hasMembers = clients.consumerGroup(group) !== undefined
   const filter = hasMembers ? current : (clients.lastSubscriptions.get(group, topic) ?? current)
   const isPassed = (state?.get(queueId) ?? 0) > queueOffset
@@ -34,8 +34,8 @@ export async function messageProgress(
     .filter((each) => each.group === group && each.topic === topic && each.timestampMs >= (storedMs ?? 0))
   return {
     committed: state?.get(queueId),
-    pulled: state?.pulled(queueId),
-    began: state?.began(queueId),
+    pulled: state?.lastPullOffset(queueId),
+    began: state?.lowestReadOffset(queueId),
     heldUntilMs:
       pops.heldUntilMs(state, queueId, queueOffset) ??
       pops.order.heldUntilMs(queue, queueOffset, broker.host.clock.nowMs()),
@@ -54,8 +54,7 @@ export async function messageProgress(
 }
 
 /**
- * The change that has moved a group over a message, unless the group has passed it by itself before
- * or after.
+ * Returns the offset change that made a group skip a message, unless the group also reached it by consuming.
  * @param changes oldest first
  */
 function skippingChange(

@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
@@ -22,7 +22,7 @@ export interface ResetRequest {
    * changed.
    */
   readonly isForced: boolean
-  /** Negative: all queues. */
+  /** The queue to reset. Negative: all queues. */
   readonly queueId: number
   /** Exact offset, for a single queue. Undefined: by time. */
   readonly offset: number | undefined
@@ -48,15 +48,15 @@ export class OffsetReset {
     const slices = new WorkSlices(host.clock)
     const wanted = new Map<MessageQueue, number>()
     for (const queueId of this.#queueIds(request)) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       const queue = { topic, brokerName: settings.brokerName, queueId }
-      wanted.set(queue, await this.#wanted(queue, request))
+      wanted.set(queue, await this.#requestedOffset(queue, request))
     }
     const table = new Map<MessageQueue, number>()
     for (const [queue, offset] of wanted) {
       if (slices.isDue()) await slices.pause()
-      const target = this.#target(queue, request, offset)
-      // a closed queue counts if it has messages that the group would consume again
+      const target = this.#targetOffset(queue, request, offset)
+      // Include a closed queue only if it has messages that the group would consume again.
       if (queue.queueId < readQueueNums || target < queries.max(queue)) table.set(queue, target)
     }
     this.#requireTopic(known)
@@ -77,7 +77,7 @@ export class OffsetReset {
     const { queries } = this.#broker
     return mapInSteps(table, ([queue, after]) => ({
       queueId: queue.queueId,
-      before: this.#current(group, queue),
+      before: this.#currentOffset(group, queue),
       after,
       minOffset: this.#viewOf(group, queue)?.start ?? 0,
       maxOffset: queries.max(queue),
@@ -94,17 +94,17 @@ export class OffsetReset {
     const { group, isForced } = request
     const known = topics.require(request.topic)
     this.checkMovable(group)
-    yield* this.noting(request, table)
+    yield* this.recordingReset(request, table)
     yield* forEachInSteps(table, ([queue, offset]) => {
       this.#requireTopic(known)
       this.#requireGroup(group)
-      // the group may have committed since the plan
-      if (!isForced && offset >= (this.#current(group, queue) ?? Number.POSITIVE_INFINITY)) return
+      // Check again, because the group may have committed since the plan was made.
+      if (!isForced && offset >= (this.#currentOffset(group, queue) ?? Number.POSITIVE_INFINITY)) return
       offsets.reset(group, queue.topic, queue.queueId, offset)
       for (const feature of features) feature.offsetReplaced?.(group, queue)
-      // only the scope `topic` has this offset
+      // Only the retention scope `topic` still has this offset, so switch the group to that scope.
       if (offset < queries.min(queue) && offset >= (this.#broker.views.at(queue, 'all')?.start ?? 0))
-        claims.noteScope(group, 'topic')
+        claims.assignScope(group, 'topic')
     })
     closingQueues.reopen(this.#requireTopic(known))
   }
@@ -114,19 +114,19 @@ export class OffsetReset {
     this.#broker.claims.refuseChange(group, 'move')
   }
 
-  /** Stores the previous offsets of a reset that the clients perform themselves. */
-  *noting({ group, topic }: ResetRequest, table: OffsetTable): Steps {
+  /** Records a reset with the previous offsets, for undo. Also used when clients perform the reset themselves. */
+  *recordingReset({ group, topic }: ResetRequest, table: OffsetTable): Steps {
     const moves: QueueMove[] = []
     yield* forEachInSteps(table, ([queue, after]) => {
-      const before = this.#current(group, queue)
+      const before = this.#currentOffset(group, queue)
       if (before !== after) moves.push({ queueId: queue.queueId, before, after })
     })
     this.#broker.offsetChanges.note({ kind: 'reset', group, topic, moves })
   }
 
   /**
-   * Restores the offsets before a change, in the queues that it has moved, even if the group has
-   * consumed more since. The undo is a change too, and can be undone.
+   * Restores the offsets from before a change, in the queues that it moved, even if the group has consumed more since.
+   * The undo is itself a change, and can be undone.
    * @throws MqError notFound, topicNotExist
    */
   *undoing(id: number): Steps<OffsetChange> {
@@ -137,7 +137,7 @@ export class OffsetReset {
     const known = topics.require(topic)
     this.checkMovable(group)
     const moves = yield* mapInSteps(change.moves, ({ queueId, before }) => {
-      // the topic may have been deleted and created again since, with fewer messages
+      // Clamp the offset: the topic may have been deleted and recreated with fewer messages.
       const after = before === undefined ? undefined : Math.min(before, queries.max({ topic, queueId }))
       return { queueId, before: offsets.find(group, topic)?.get(queueId), after }
     })
@@ -152,15 +152,13 @@ export class OffsetReset {
     return noted
   }
 
-  /**
-   * Returns the queues that a request is meant for. Clients cannot reset offsets in closed queues
-   * themselves.
-   */
+  /** Returns the ids of the queues to reset. Closed queues count only for server-side resets. */
   #queueIds({ group, queueId, topic }: ResetRequest): Iterable<number> {
     const { closingQueues, settings, topics } = this.#broker
     const known = topics.require(topic)
     this.#requireGroup(group)
-    const closed = (settings.useServerSideResetOffset ?? true) ? closingQueues.closedOf(known, group) : []
+    const closed =
+      (settings.useServerSideResetOffset ?? true) ? closingQueues.closedQueuesWithMessages(known, group) : []
     if (queueId < 0) return idsOf(known.readQueueNums, closed)
     return queueId < known.readQueueNums || closed.includes(queueId) ? [queueId] : []
   }
@@ -176,25 +174,28 @@ export class OffsetReset {
   }
 
   /**
-   * Before the start of their scope, consumers would choose an offset themselves, and may skip everything. A group
-   * that no protocol uses can still get either scope.
+   * Returns the part of a queue that the group can read. Reset to before its start, consumers would choose an offset
+   * themselves, and might skip everything. A group that no protocol uses yet gets the widest view.
    */
   #viewOf(group: string, queue: MessageQueue): QueueView | undefined {
     const { views } = this.#broker
     return views.at(queue, views.scopeOf(group) ?? 'all')
   }
 
-  #current(group: string, { topic, queueId }: MessageQueue): number | undefined {
+  #currentOffset(group: string, { topic, queueId }: MessageQueue): number | undefined {
     return this.#broker.offsets.find(group, topic)?.get(queueId)
   }
 
-  #target(queue: MessageQueue, request: ResetRequest, found: number): number {
+  #targetOffset(queue: MessageQueue, request: ResetRequest, found: number): number {
     const wanted = Math.min(found, this.#broker.queries.max(queue))
-    const current = this.#current(request.group, queue)
+    const current = this.#currentOffset(request.group, queue)
     return request.isForced || current === undefined || wanted < current ? wanted : current
   }
 
-  async #wanted(queue: MessageQueue, { group, offset, queueId, timestampMs }: ResetRequest): Promise<number> {
+  async #requestedOffset(
+    queue: MessageQueue,
+    { group, offset, queueId, timestampMs }: ResetRequest,
+  ): Promise<number> {
     const { queries } = this.#broker
     if (queueId < 0 || offset === undefined) {
       return timestampMs < 0 ? queries.max(queue) : (this.#viewOf(group, queue)?.offsetAt(timestampMs) ?? 0)

@@ -5,10 +5,10 @@ import type { QueueEntry } from '../../../../store/consume-queue/queue-entry.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 import { isMarkerEntry } from '../transaction/resumed-messages.ts'
 
-/** Counts the parked transactions that were not resumed. */
+/** Counts parked transactions (those that reached the check limit) that were not resumed. */
 export class ParkedCount {
   readonly #broker: Broker
-  /** The last count. Parking, resuming and expiry all change the range of the queue. */
+  /** Cache of the last count. Valid while the queue's range is the same: parking, resuming and expiry change it. */
   #last = { localStart: 0, maxOffset: 0, count: 0 }
 
   constructor(broker: Broker) {
@@ -37,7 +37,7 @@ export class ParkedCount {
   #weightOf(entry: QueueEntry): number {
     const { topics } = this.#broker
     const { transactions } = this.#broker.feature(rocketmqModel)
-    // a slave must not read the markers: it would keep them, and miss later ones when it becomes the master
+    // A slave must not load the resume markers: it would cache them, and miss later ones after becoming master.
     if (topics.isCopy) return isMarkerEntry(entry) ? -1 : 1
     return isMarkerEntry(entry) || transactions.resumed.has(entry.physicalOffset) ? 0 : 1
   }

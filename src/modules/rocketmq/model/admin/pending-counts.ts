@@ -8,31 +8,31 @@ import type { PropertyScan } from '../../../../protocol/message/property-scan.ts
 import { isRetryTopic, retryTopicOf, SystemTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
-import { levelsOf } from './pending-delays.ts'
+import { pendingLevelsOf } from './pending-delays.ts'
 
-/** Limits of one request for delayed and parked messages, which have no counters. The time is below the tools' timeout. */
+/** Read limits per request for delayed and parked messages, which have no counters. Below the tools' timeout. */
 const READS_MAX = 100_000
 const READ_MS_MAX = 1000
 
-/** Counts the messages that the deletion of a topic, of a group, or of a group's retries of a topic would drop. */
+/** Counts the pending messages that would be lost by deleting a topic, a group, or a group's retries of a topic. */
 export async function countPending(broker: Broker, scope: MarkScope): Promise<PendingCounts> {
   const { role, store, timers } = broker
   const { pops, transactions } = broker.feature(rocketmqModel)
   const counts = { delayed: 0, half: 0, ...(await pops.retries.count(scope)) }
-  const search = new Search(broker)
-  for (const { queue, next } of await levelsOf(broker))
-    await search.visit(queue, next, (properties) => {
+  const search = new PendingRecordScan(broker)
+  for (const { queue, next } of await pendingLevelsOf(broker))
+    await search.forEachRecord(queue, next, (properties) => {
       const kind = kindIn(scope, properties)
       if (kind) counts[kind]++
     })
   const { group, topic } = scope
-  // a slave keeps no timers, transactions and popped messages
+  // A slave tracks no timers, transactions or popped messages.
   if (group === undefined && topic !== undefined && !role.isSlave) {
     counts.delayed += timers.counts().of(topic)
-    counts.half = await countOpen(broker, topic)
+    counts.half = await countOpenTransactions(broker, topic)
     const parked = store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
     if (parked)
-      await search.visit(parked, broker.views.of(parked).start, (properties, at) => {
+      await search.forEachRecord(parked, broker.views.of(parked).start, (properties, at) => {
         if (properties.optionalText(PropertyName.REAL_TOPIC) === topic && !transactions.resumed.has(at))
           counts.half++
       })
@@ -40,7 +40,7 @@ export async function countPending(broker: Broker, scope: MarkScope): Promise<Pe
   return { ...counts, isPartial: counts.isPartial || search.isPartial || role.isSlave }
 }
 
-/** What a message with a delay level is for a scope; undefined if it belongs to another one. */
+/** Classifies a delay-level message for the deletion of `scope`. Undefined if the deletion does not affect it. */
 function kindIn({ group, topic }: MarkScope, properties: PropertyScan): 'delayed' | 'retries' | undefined {
   const destination = properties.optionalText(PropertyName.REAL_TOPIC) ?? ''
   if (group === undefined && destination === topic) return 'delayed'
@@ -52,7 +52,7 @@ function kindIn({ group, topic }: MarkScope, properties: PropertyScan): 'delayed
   return isOfTopic && isDropped ? 'retries' : undefined
 }
 
-async function countOpen(broker: Broker, topic: string): Promise<number> {
+async function countOpenTransactions(broker: Broker, topic: string): Promise<number> {
   const { host, store } = broker
   const { transactions } = broker.feature(rocketmqModel)
   const slices = new WorkSlices(host.clock, 8192)
@@ -60,14 +60,14 @@ async function countOpen(broker: Broker, topic: string): Promise<number> {
   const { end } = store.log
   let count = 0
   for (const half of transactions.open()) {
-    // a check during the count adds a later copy
+    // Ignore records after `end`: a transaction check during the count appends a second copy.
     if (half.topic === topic && half.physicalOffset >= deletedEnd && half.physicalOffset < end) count++
     if (slices.isDue()) await slices.pause()
   }
   return count
 }
 
-class Search {
+class PendingRecordScan {
   isPartial = false
   readonly #broker: Broker
   readonly #records: PendingRecords
@@ -79,8 +79,8 @@ class Search {
     this.#endMs = broker.host.clock.monoMs() + READ_MS_MAX
   }
 
-  /** Passes the records of a queue that are not obsolete, with their log offsets. */
-  async visit(
+  /** Calls `take` with each pending record of a queue and its log offset, until a read limit is reached. */
+  async forEachRecord(
     queue: ConsumeQueue,
     from: number,
     take: (properties: PropertyScan, at: number) => void,
@@ -88,7 +88,7 @@ class Search {
     const { host, store } = this.#broker
     const records = this.#records
     for (let offset = from, end = queue.maxOffset; offset < end; offset++) {
-      this.isPartial = records.isSpent || host.clock.monoMs() > this.#endMs
+      this.isPartial = records.isBudgetUsedUp || host.clock.monoMs() > this.#endMs
       if (this.isPartial) return
       const entry = await store.search.entry(queue, offset)
       if (entry && (await records.read(entry.physicalOffset))) take(records.properties, entry.physicalOffset)

@@ -11,21 +11,21 @@ import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 
-/** Records that a request reads at most, of levels and of timers each. */
+/** Maximum records that one request reads, separately for delay levels and for timers. */
 const LIST_READS_MAX = 10_000
 const COUNT_READS_MAX = 2000
 
-/** The undelivered messages of a level. */
-interface Level {
+/** The undelivered messages of one delay level. */
+interface PendingLevel {
   readonly level: number
   readonly queue: ConsumeQueue
   next: number
-  /** Of the entry `next`. Infinity if there is none. */
+  /** Due time of the entry `next`. Infinity if there is none. */
   dueMs: number
   physicalOffset: number
 }
 
-/** Lists delayed messages, those due first. It reads a limited number, however many are pending. */
+/** Lists delayed messages, earliest first. Reads a limited number of records, however many are pending. */
 export async function listDelays(
   broker: Broker,
   isShown: (topic: string) => boolean,
@@ -48,7 +48,7 @@ export async function listDelays(
   const ofTimers = timers.filter(isWanted)
   return {
     entries: [...levels.entries, ...ofTimers].sort(byDueTime).slice(0, countMax),
-    isPartial: levels.isPartial || (records.isSpent && count < timerCount),
+    isPartial: levels.isPartial || (records.isBudgetUsedUp && count < timerCount),
     isSlave: broker.role.isSlave,
   }
 }
@@ -84,15 +84,15 @@ export async function countDelays(
   }
 }
 
-/** Reads only records from before the last deletion. Those beyond the limit count as pending. */
+/** Counts pending messages by level. Reads only records before the last deletion; unread ones count as pending. */
 async function countLevels(broker: Broker): Promise<{ entries: DelayCount[]; isPartial: boolean }> {
   const records = new PendingRecords(broker, LIST_READS_MAX)
   const deletedEnd = new DeletionMarks(broker.store).highest()
   const entries: DelayCount[] = []
-  for (const level of await levelsOf(broker)) {
+  for (const level of await pendingLevelsOf(broker)) {
     let pending = level.queue.maxOffset - level.next
     let nextDueMs: number | undefined
-    while (Number.isFinite(level.dueMs) && level.physicalOffset < deletedEnd && !records.isSpent) {
+    while (Number.isFinite(level.dueMs) && level.physicalOffset < deletedEnd && !records.isBudgetUsedUp) {
       if (await records.read(level.physicalOffset)) nextDueMs ??= level.dueMs
       else pending--
       level.next++
@@ -101,7 +101,7 @@ async function countLevels(broker: Broker): Promise<{ entries: DelayCount[]; isP
     if (Number.isFinite(level.dueMs)) nextDueMs ??= level.dueMs
     if (pending > 0) entries.push({ kind: 'level', topic: undefined, level: level.level, pending, nextDueMs })
   }
-  return { entries, isPartial: records.isSpent }
+  return { entries, isPartial: records.isBudgetUsedUp }
 }
 
 async function firstOfLevels(
@@ -111,12 +111,12 @@ async function firstOfLevels(
   permit?: ReadPermit,
 ): Promise<{ entries: PendingDelay[]; isPartial: boolean }> {
   const records = new PendingRecords(broker, LIST_READS_MAX, permit)
-  const levels = await levelsOf(broker)
+  const levels = await pendingLevelsOf(broker)
   const entries: PendingDelay[] = []
   while (entries.length < countMax) {
     const [level] = levels.sort(byDueTime)
     if (!level || !Number.isFinite(level.dueMs)) break
-    if (records.isSpent) return { entries, isPartial: true }
+    if (records.isBudgetUsedUp) return { entries, isPartial: true }
     const message = await records.read(level.physicalOffset)
     const delay = message && ({ ...message, kind: 'level', dueMs: level.dueMs } as const)
     if (delay && isWanted(delay)) entries.push(delay)
@@ -126,12 +126,12 @@ async function firstOfLevels(
   return { entries, isPartial: false }
 }
 
-/** The levels that have pending messages. */
-export async function levelsOf(broker: Broker): Promise<Level[]> {
+/** Returns the delay levels that have pending messages. */
+export async function pendingLevelsOf(broker: Broker): Promise<PendingLevel[]> {
   const { store } = broker
   const { delays } = broker.feature(rocketmqModel)
   const progress = delays.progress()
-  const levels: Level[] = []
+  const levels: PendingLevel[] = []
   for (let level = 1; level <= store.delayLevels.levelMax; level++) {
     const queue = store.queues.existing(SystemTopic.SCHEDULE, level - 1)
     const next = Math.max(progress.get(level)?.next ?? 0, queue?.localStart ?? 0)
@@ -141,7 +141,7 @@ export async function levelsOf(broker: Broker): Promise<Level[]> {
   return levels
 }
 
-async function readEntry({ store }: Broker, level: Level): Promise<void> {
+async function readEntry({ store }: Broker, level: PendingLevel): Promise<void> {
   const { queue, next } = level
   const entry = next < queue.maxOffset ? await store.search.entry(queue, next) : undefined
   level.dueMs = entry ? store.time.wallMs(entry.tagsCode) : Number.POSITIVE_INFINITY
@@ -149,8 +149,8 @@ async function readEntry({ store }: Broker, level: Level): Promise<void> {
 }
 
 /**
- * The next timers without recalled ones, sorted by due time.
- * @param isLast gets each one whose place in that order is known, and ends the search
+ * Returns the next timers, except recalled ones, sorted by due time.
+ * @param isLast called for each timer whose position in that order is final; true ends the search
  */
 async function firstTimers(
   { store, timers }: Broker,
@@ -163,7 +163,7 @@ async function firstTimers(
   const isPending = ({ timer: { topic, id }, outMs }: (typeof found)[number]): boolean =>
     !recallKeysFor(topic, id).some((key) => recalled.has(`${outMs} ${key}`) || timers.isDeleted(outMs, key))
   for await (const entry of timers.upcoming()) {
-    if (records.isSpent) break
+    if (records.isBudgetUsedUp) break
     const message = await records.read(entry.physicalOffset)
     if (!message) continue
     const outMs = Number(properties.optionalText(PropertyName.TIMER_OUT_MS))
@@ -172,7 +172,7 @@ async function firstTimers(
       recalled.add(`${outMs} ${recallKeyOf(recalls, message.topic)}`)
       continue
     }
-    // for a distant timer, the index has the time at which it is stored again
+    // For a far-future timer, the index has the time at which it is stored again, not its due time.
     const isDistant = entry.kind === TimerKind.ROLL
     const { dueMs } =
       (isDistant && timerEntryOf(record, properties, store.time, Number.POSITIVE_INFINITY)) || entry

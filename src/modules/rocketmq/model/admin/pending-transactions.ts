@@ -8,10 +8,10 @@ import type { HalfMessage } from '../transaction/half-message.ts'
 /** Maximum number of open transactions that a request searches. */
 const SEARCHED_MAX = 200_000
 
-/** Records that a request reads at most. */
+/** Maximum number of records that one request reads. */
 const READS_MAX = 2000
 
-interface Wanted {
+interface TransactionFilter {
   readonly group: string | undefined
   readonly isShown: (topic: string) => boolean
 }
@@ -19,20 +19,20 @@ interface Wanted {
 /** Lists open transactions, the oldest first. */
 export async function listTransactions(
   broker: Broker,
-  { group, isShown }: Wanted,
+  { group, isShown }: TransactionFilter,
   countMax: number,
 ): Promise<PendingList<PendingTransaction>> {
   const { host, role, store } = broker
-  // only the record has the topic, so more than `countMax` are taken: some may be hidden
+  // Fetch more than `countMax`: some may be hidden from the caller, and only the record shows the topic.
   const { halves, isPartial } = await search(broker, group, READS_MAX)
   const records = new PendingRecords(broker, READS_MAX)
   const entries: PendingTransaction[] = []
   for (const { origin, physicalOffset, group: producers, checks } of halves) {
     if (entries.length === countMax) break
-    if (records.isSpent) return { entries, isPartial: true, isSlave: false }
+    if (records.isBudgetUsedUp) return { entries, isPartial: true, isSlave: false }
     const message = await records.read(physicalOffset)
     if (!message || !isShown(message.topic)) continue
-    // each check stores a newer copy
+    // Each transaction check stores a newer copy, so take the time from the original record.
     const firstMs = origin === physicalOffset ? undefined : await store.search.storedMs(origin)
     const storedMs = firstMs === undefined ? message.storedMs : store.time.wallMs(firstMs)
     const ageMs = Math.max(Math.round(host.clock.nowMs() - storedMs), 0)
@@ -61,7 +61,7 @@ async function search(
   return { halves: oldestOf(halves, countMax), isPartial: searched > SEARCHED_MAX }
 }
 
-/** A transaction that was checked during the search appears twice. Its later copy is kept. */
+/** Returns the oldest half messages. One checked during the search appears twice; the later copy is kept. */
 function oldestOf(halves: readonly HalfMessage[], count: number): HalfMessage[] {
   const byOrigin = new Map(halves.map((half) => [half.origin, half]))
   return [...byOrigin.values()].sort((one, other) => one.origin - other.origin).slice(0, count)

@@ -1,5 +1,5 @@
 import { MqError } from '../../../../base/errors.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import type { MessageQuery } from '../../../../broker/admin/message-query.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { isHiddenCopy } from '../../../../broker/topics/retries/copy-filter.ts'
@@ -11,12 +11,12 @@ import { type TraceLine, traceLinesOf } from '../../../../protocol/message/trace
 import { hasCopies } from '../../../../protocol/model/copy-topics.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 
-/** Larger bodies stay hidden. The limit bounds the work of a search and the size of its response. */
+/** Trace messages with larger bodies stay hidden. This bounds a search's work and its response size. */
 const TRACE_BYTES_MAX = 192 * 1024
 
 /**
- * Like `MessageQuery.byKey`, without hidden copies. A trace message describes many messages, so a hidden one is
- * reduced to the permitted records with the key.
+ * Like `MessageQuery.byKey`, but omits copies of messages that the user may not read. A trace message covers many
+ * messages, so a hidden one is reduced to the permitted trace records with the key.
  */
 export async function permittedByKey(
   { host, messages, retryOwners }: Broker,
@@ -29,11 +29,11 @@ export async function permittedByKey(
   const slices = new WorkSlices(host.clock)
   const traces: { bytes: Buffer; message: MessageExt; lines: TraceLine[] }[] = []
   for (const bytes of await messages.byKey(query)) {
-    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     const message = decodeMessage(bytes)
-    traces.push({ bytes, message, lines: linesWith(query.key, message) })
+    traces.push({ bytes, message, lines: traceLinesWithKey(query.key, message) })
   }
-  const isShownById = decideIds(
+  const isShownById = visibilityById(
     traces.flatMap(({ lines }) => lines),
     rights,
   )
@@ -46,8 +46,8 @@ export async function permittedByKey(
   })
 }
 
-/** The record of a consumer names no topic, but that of the producer does. */
-function decideIds(lines: readonly TraceLine[], rights: CopyRights): Map<string, boolean> {
+/** Decides per message id whether its traces may be shown. Only the producer's trace record names the topic. */
+function visibilityById(lines: readonly TraceLine[], rights: CopyRights): Map<string, boolean> {
   const isShownById = new Map<string, boolean>()
   for (const { record } of lines)
     if (record.kind === 'Pub' && !hasCopies(record.topic) && isShownById.get(record.messageId) !== false)
@@ -55,8 +55,8 @@ function decideIds(lines: readonly TraceLine[], rights: CopyRights): Map<string,
   return isShownById
 }
 
-/** None if the body cannot be read. */
-function linesWith(key: string, { body, sysFlag }: MessageExt): TraceLine[] {
+/** Returns the trace lines that mention a key. Empty if the body cannot be read. */
+function traceLinesWithKey(key: string, { body, sysFlag }: MessageExt): TraceLine[] {
   if (body.length > TRACE_BYTES_MAX) return []
   try {
     return traceLinesOf(String(decompressBody(body, sysFlag, TRACE_BYTES_MAX)), key).filter(

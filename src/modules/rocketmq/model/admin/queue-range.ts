@@ -35,10 +35,10 @@ interface RangeRequest {
   readonly group: string | undefined
 }
 
-const ALL: MessageFilter = { mayMatch: () => true }
+const MATCH_ALL: MessageFilter = { mayMatch: () => true }
 
 /** Returns raw entries of a ConsumeQueue (QUERY_CONSUME_QUEUE). */
-export class QueueRange {
+export class ConsumeQueueQuery {
   readonly #broker: Broker
 
   constructor(broker: Broker) {
@@ -78,7 +78,7 @@ export class QueueRange {
     }
   }
 
-  /** Returns the entry that a message has, or would have if it were stored singly. */
+  /** Returns a message's queue entry. For a message in a batch, builds the entry that it would have alone. */
   #entryOfMessage(stored: QueueEntry | undefined, offset: number): EntryFields | undefined {
     if (!stored || stored.tagsCode !== ANY_TAG) return stored
     const physicalOffset = positionOf(stored, offset)
@@ -95,14 +95,14 @@ export class QueueRange {
     const subscription = subscriptionOf(this.#broker, group, topic)
     if (!subscription) return undefined
     try {
-      // only filters from heartbeats are stored with their group
+      // Only filters from heartbeats are stored for the group; compile the others here.
       const isStored = clients.consumerGroup(group)?.subscription(topic) !== undefined
       const filter = isStored
         ? filters.ofSubscription(group, subscription, 0)
         : filters.ofRequest(subscription.expressionType, subscription.subString)
-      return filter ?? ALL
+      return filter ?? MATCH_ALL
     } catch (error) {
-      // pulls of this group fail too
+      // With an unusable filter the group gets no messages, because its pulls fail too.
       if (error instanceof MqError) return undefined
       throw error
     }
@@ -117,7 +117,7 @@ export class QueueRange {
 
   #subscription(group: string, topic: string): Pick<ConsumeQueueRange, 'filterData' | 'subscriptionData'> {
     const subscriptionData = subscriptionOf(this.#broker, group, topic)
-    // RocketMQ returns this text for filters by tags
+    // RocketMQ returns the text `null` for tag filters.
     if (subscriptionData) return { subscriptionData, filterData: 'null' }
     return { filterData: `${group}@${topic} is not online!` }
   }

@@ -5,7 +5,7 @@ import { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { positionOf } from '../../../../store/consume-queue/queue-entry.ts'
 
-/** Finds what is at an offset of a queue, also if pulls do not return it. */
+/** Returns the kind of record at a queue offset, even if pulls do not return that record. */
 export async function kindOfRecord(
   { producers, store, views }: Broker,
   { queueId, topic }: TopicQueue,
@@ -19,7 +19,7 @@ export async function kindOfRecord(
   const bytes = physicalOffset === undefined ? undefined : await store.search.recordAt(physicalOffset)
   const record = new RecordScan()
   if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset ?? 0) !== 'message') return {}
-  // the entry of a damaged or compacted record does not lead to it
+  // The entry of a damaged or compacted record can point to a different record.
   if (record.topic !== topic || record.queueId !== queueId || record.queueOffset !== offset) return {}
   return { kind: await whenLoaded(() => producers.kindOf(bytes)), physicalOffset }
 }

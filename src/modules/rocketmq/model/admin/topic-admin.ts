@@ -1,8 +1,8 @@
 import { MqError } from '../../../../base/errors.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import { checkCompactable } from '../../../../broker/admin/compactable.ts'
-import { type Changing, isSameTable } from '../../../../broker/admin/definitions.ts'
+import { areMapsEqual, type PendingChange } from '../../../../broker/admin/definitions.ts'
 import type { NextTopic } from '../../../../broker/admin/shared-definitions.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { checkRecordTime } from '../../../../broker/retention/record-time-setting.ts'
@@ -27,17 +27,17 @@ import { RESERVE_TIME } from '../../../../protocol/model/reserve-time.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../../../protocol/model/topic-config.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 
-/** Few enough for a response in time, also if all their queues must be opened. */
-const ENDS_PER_PAGE = 2000
+/** Topics per page of end offsets. Small enough to respond in time, even if all their queues must be opened. */
+const END_TOPICS_PER_PAGE = 2000
 
-/** The end of a queue is usually in memory, so a slice can read many. */
+/** Queues read before yielding. The number is high because a queue's end offset is usually in memory. */
 const END_QUEUES_PER_SLICE = 16_384
 
 const UNUSED_QUEUE: TopicOffset = { minOffset: 0, maxOffset: 0, lastUpdateTimestamp: 0 }
 
 export interface TopicChange extends TopicConfig, SettingsChange {}
 
-/** Operations of admins on topics (docs/protocol/requests.md#administration). */
+/** Admin operations on topics (docs/protocol/requests.md#administration). */
 export class TopicAdmin {
   readonly #broker: Broker
 
@@ -46,24 +46,27 @@ export class TopicAdmin {
   }
 
   /**
-   * Creates or changes topics. Changes none if one of them is invalid. Skips topics without
-   * changes.
-   * @param wanted its attributes are changes of the current ones, as `+name` and `-name`
+   * Creates or changes topics. Changes none if one of them is invalid. Skips topics without changes.
+   * @param wanted the configurations; their attributes are changes, as `+name` and `-name`
    * @throws MqError invalidParameter
    */
-  *putting(wanted: readonly TopicChange[], scope?: ChangeScope, stated?: readonly string[]): Steps<Changing> {
-    // another admin may change them after the check
+  *putting(
+    wanted: readonly TopicChange[],
+    scope?: ChangeScope,
+    stated?: readonly string[],
+  ): Steps<PendingChange> {
+    // Apply the changes late, because another admin may change the topics after the check.
     const edits = yield* mapInSteps(yield* this.checking(wanted), (each) => ({
       name: each.topicName,
       stated,
-      next: (present: TopicState) => this.#nextOf(each, present),
+      next: (present: TopicState) => this.#stateAfterChange(each, present),
     }))
     return yield* this.#broker.definitions.puttingTopics(edits, scope)
   }
 
   /**
-   * Checks a list without changing anything.
-   * @returns the last entry of each name
+   * Validates topic configurations without changing anything.
+   * @returns the last entry for each topic
    * @throws as `putting`
    */
   *checking(wanted: readonly TopicChange[]): Steps<TopicChange[]> {
@@ -71,8 +74,8 @@ export class TopicAdmin {
     const byName = new Map<string, TopicChange>()
     yield* forEachInSteps(wanted, (each) => {
       const present = definitions.topic(each.topicName)
-      const { config, configs, named } = this.#nextOf(each, present)
-      const isSame = definitions.hasTopic(config) && isSameTable(configs, present.configs) && !named?.length
+      const { config, configs, named } = this.#stateAfterChange(each, present)
+      const isSame = definitions.hasTopic(config) && areMapsEqual(configs, present.configs) && !named?.length
       if (!isSame) topics.checkName(each.topicName)
       byName.set(each.topicName, each)
     })
@@ -103,11 +106,11 @@ export class TopicAdmin {
     const before = mappings.get(topicName)
     const next = nextMapping(before?.mapping, mapping, isForced)
     const present = definitions.topic(topicName)
-    const { config, configs, named } = this.#nextOf(wanted, present, next)
+    const { config, configs, named } = this.#stateAfterChange(wanted, present, next)
     topics.checkName(topicName)
-    if (named?.length || !isSameTable(configs, present.configs))
+    if (named?.length || !areMapsEqual(configs, present.configs))
       this.#broker.policies.set(topicName, configs, named)
-    // the registration that follows the change of the topic includes the mapping
+    // Changing the topic triggers a later NameServer registration, which includes the mapping.
     topics.put(config)
     mappings.put(next)
     for (const { id, physical } of before?.led ?? []) {
@@ -118,18 +121,18 @@ export class TopicAdmin {
   }
 
   /**
-   * Deletes a topic and the retry topics of messages popped from it.
-   * @returns undefined if it is done already
+   * Deletes a topic and its pop retry topics.
+   * @returns undefined if the deletion is already complete
    * @throws MqError invalidParameter
    */
-  delete(name: string, scope?: ChangeScope): Changing {
+  delete(name: string, scope?: ChangeScope): PendingChange {
     if (name.trim() === '') throw new MqError('invalidParameter', 'the topic name is empty')
     return this.#broker.definitions.deleteTopic(name, scope)
   }
 
   /**
-   * Deletes the stored messages of a topic for all readers, also in queues that it no longer has.
-   * @returns the number of their offsets
+   * Deletes a topic's stored messages for all readers, including those in removed queues.
+   * @returns the number of deleted offsets
    * @throws MqError topicNotExist, invalidParameter
    */
   *purging(name: string, isPreview: boolean): Steps<number> {
@@ -145,7 +148,7 @@ export class TopicAdmin {
     const existing = store.queues.finderOf(name)
     const ends = new Map<number, number>()
     let count = 0
-    for (let queueId = closingQueues.queuesThere(topic) - 1; queueId >= 0; queueId--) {
+    for (let queueId = closingQueues.existingQueueCount(topic) - 1; queueId >= 0; queueId--) {
       const queue = topic.isDeleted ? undefined : existing(queueId)
       if (queue) {
         ends.set(queueId, queue.maxOffset)
@@ -170,14 +173,14 @@ export class TopicAdmin {
     const unused: string[] = []
     for (const name of await store.queues.folders.listNames(slices)) {
       if (slices.isDue()) await slices.pause()
-      // a member of a Raft group that is no longer the leader has opened these files again
+      // Stop if the store has closed: a Raft member that lost its leadership has reopened these files.
       if (!store.isOpen) throw shuttingDown()
       if (topics.get(name) || topics.isSystem(name) || !store.queues.folders.hasFolder(name)) continue
-      // the deletion would drop the timers, and nobody has deleted their topic
+      // Keep a topic with pending timers: nobody has deleted it, and the deletion would drop them.
       if (this.#broker.timers.counts().of(name) > 0) continue
       unused.push(name)
       await this.#broker.deletions.deleteTopicSafely(name, () => !topics.get(name))
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
     }
     return unused
   }
@@ -212,14 +215,14 @@ export class TopicAdmin {
    *   never had a message
    * @returns `seq` of the next page; undefined after the last one
    */
-  async forEachEnd(
+  async forEachEndOffset(
     { seq, emptyMax }: { readonly seq: number; readonly emptyMax: number },
     report: (topic: string, end: number) => void,
   ): Promise<number | undefined> {
     const { host, store, topics } = this.#broker
     const slices = new WorkSlices(host.clock, END_QUEUES_PER_SLICE)
     const all = topics.all()
-    const next = seq + ENDS_PER_PAGE
+    const next = seq + END_TOPICS_PER_PAGE
     let emptyCount = 0
     for (const { config, name, readQueueNums } of all.slice(seq, next).filter(({ isSystem }) => !isSystem)) {
       const existing = store.queues.finderOf(name)
@@ -249,7 +252,7 @@ export class TopicAdmin {
     return [...new Set([...clients.groupsSubscribedTo(topic), ...offsets.groupsOf(topic)])]
   }
 
-  #nextOf(
+  #stateAfterChange(
     wanted: TopicChange,
     present: TopicState,
     mapping: QueueMapping | undefined = this.#broker.mappings.get(wanted.topicName)?.mapping,
@@ -270,11 +273,11 @@ export class TopicAdmin {
     mapping: QueueMapping | undefined,
   ): TopicConfig {
     const { perm, readQueueNums, topicName, writeQueueNums } = wanted
-    // a static topic needs the queues of its segments, and may have none on a broker
+    // A static topic needs exactly the queues of its segments, which may be none on this broker.
     const needed = mapping && physicalQueueCount(mapping)
     const of = mapping ? ` of static topic ${topicName}` : ''
     checkQueueNums(`readQueueNums${of}`, readQueueNums, needed ?? 1)
-    // without write queues, producers leave the broker while consumers finish
+    // Zero write queues are allowed: producers then leave the broker while consumers finish.
     checkQueueNums(`writeQueueNums${of}`, writeQueueNums, needed ?? 0)
     if (!isValidPermission(perm))
       throw new MqError('invalidParameter', `perm must be from 0 to 7, got ${perm}`)
@@ -286,7 +289,7 @@ export class TopicAdmin {
         'invalidParameter',
         'MIXED message type is not supported: enableMixedMessageType is off',
       )
-    // a tool can remove the time that it was shown
+    // A tool may remove the retention time that it was shown, even if that is not a stored attribute.
     const isShown = known && wanted.attributes.has(`-${RESERVE_TIME}`)
     const current = (isShown ? this.#broker.topicRetention.withReserveTime(known) : known)?.attributes
     const changes = this.#broker.definitions.shared

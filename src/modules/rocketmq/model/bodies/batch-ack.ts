@@ -10,9 +10,9 @@ import { JsonFields } from '../../../../protocol/json/json-fields.ts'
  */
 export interface BatchAck {
   readonly consumerGroup: string
-  /** Without the prefix of a retry topic. */
+  /** The original topic, without a retry topic's prefix. */
   readonly topic: string
-  /** Origin of the messages (`PopOrigin`). */
+  /** Whether the messages came from the topic itself or from a retry topic (`PopOrigin`). */
   readonly origin: string
   readonly startOffset: number
   readonly queueId: number
@@ -23,7 +23,7 @@ export interface BatchAck {
   readonly offsetDiffs: readonly number[]
 }
 
-/** The messages of one pop from a queue are within so many offsets from its start. */
+/** The messages of one pop from a queue lie within this many offsets of the pop's start offset. */
 export const POP_SPAN_MAX = 65_536
 const BIT_SET_BYTES_MAX = POP_SPAN_MAX / 8
 
@@ -53,10 +53,10 @@ export function decodeBatchAcks(body: Buffer): BatchAck[] {
   return runToEnd(readingBatchAcks(body))
 }
 
-/** Like `decodeBatchAcks`, in steps. */
+/** Like `decodeBatchAcks`, but yields between steps so that other work can run. */
 export function* readingBatchAcks(body: Buffer): Steps<BatchAck[]> {
-  const fields = yield* JsonFields.readingBody(body, 'batch ack')
-  return yield* fields.readingLargeObjects('acks', readingAck)
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'batch ack')
+  return yield* fields.largeObjectsInSteps('acks', readingAck)
 }
 
 function* readingAck(fields: JsonFields): Steps<BatchAck> {

@@ -8,7 +8,7 @@ import { lazyValues } from '../../../../protocol/json/lazy-json.ts'
  * ConsumerOrderInfoManager.OrderInfo).
  */
 export interface OrderInfo {
-  /** Wall clock. */
+  /** Time of the pop, in milliseconds since 1970. */
   readonly popTimeMs: number
   readonly invisibleMs: number
   /** Queue offsets of the messages, ascending. */
@@ -27,7 +27,7 @@ export interface OrderInfo {
   readonly attemptId: string | undefined
 }
 
-/** By `topic@group` and queue id. */
+/** The state of ordered pops, by `topic@group` and then by queue id. */
 export type ConsumerOrderTable = ReadonlyMap<string, ReadonlyMap<number, OrderInfo>>
 
 /** Converts the table to JSON as in consumerOrderInfo.json. */
@@ -48,7 +48,7 @@ export function decodeConsumerOrderTable(content: JsonBody): Map<string, Map<num
   )
 }
 
-/** Encodes one entry of the table. */
+/** Encodes one queue's entry of the consumer order table. */
 export function encodeOrderInfo(info: OrderInfo): Buffer {
   return fastJsonBytes(orderInfoJson(info))
 }

@@ -1,6 +1,6 @@
-/** A call that one broker has checked, and passes on to the broker that has its queue or message. */
+/** A gRPC call that one broker has authorized, and forwards to the broker that has its queue or message. */
 export interface ForwardedCall {
-  /** Such as `SendMessage`. */
+  /** The gRPC method name, such as `SendMessage`. */
   readonly method: string
   /** `ip:port` of the client. */
   readonly address: string

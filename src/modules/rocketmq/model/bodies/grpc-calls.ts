@@ -10,17 +10,17 @@ export interface RouteQuery {
   readonly creates: boolean
 }
 
-/** Requests one broker's part in the route of a topic. */
+/** Broker-to-broker request for one broker's entry in a topic's gRPC route. */
 export const GRPC_ROUTE: PeerCall<RouteQuery, GrpcRoute> = {
   code: RequestCode.TERN_GET_GRPC_ROUTE,
   encode: ({ creates, topic }) => ({ extFields: { topic, ...(creates && { create: 'true' }) } }),
   decode: (request) => ({ topic: request.text('topic'), creates: request.boolean('create') }),
   encodeResult: encodeGrpcRoute,
   decodeResult: decodeGrpcRoute,
-  unserved: refuse,
+  unserved: throwGrpcOff,
 }
 
-/** Passes a client's call to the broker that has its queue. The result is protobuf. */
+/** Broker-to-broker request that forwards a client's call to the broker with its queue. The result is protobuf. */
 export const GRPC_CALL: PeerCall<ForwardedCall, Buffer> = {
   code: RequestCode.TERN_FORWARD_GRPC_CALL,
   encode: ({ address, body, method, queueId }) => ({
@@ -34,9 +34,9 @@ export const GRPC_CALL: PeerCall<ForwardedCall, Buffer> = {
     body: request.body,
   }),
   ...RAW_RESULT,
-  unserved: refuse,
+  unserved: throwGrpcOff,
 }
 
-function refuse(): never {
+function throwGrpcOff(): never {
   throw new MqError('notSupported', 'gRPC is off at this broker')
 }

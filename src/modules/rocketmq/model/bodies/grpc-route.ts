@@ -4,23 +4,23 @@ import { readEndpoint } from '../../../../protocol/json/read-endpoint.ts'
 
 /** The gRPC ports of a broker, or of all members of a Raft group. */
 export interface GrpcPorts {
-  /** In an order that does not change. If there are several, the hosts are IP addresses of one family. */
+  /** The addresses, in a stable order. If there are several, the hosts are IP addresses of one family. */
   readonly addresses: readonly Endpoint[]
-  /** A port whose process is running. */
+  /** The address of a broker or Raft member whose process is running. */
   readonly running: Endpoint
-  /** The same ports in the network of the broker, if clients get them through a port mapping. */
+  /** The same ports in the broker's internal network, if clients reach them through a port mapping. */
   readonly direct?: Omit<GrpcPorts, 'direct'> | undefined
 }
 
-/** A topic on one broker. */
+/** A topic's queues and settings on one broker, as needed for a gRPC route. */
 export interface RoutedTopic {
   readonly readQueueNums: number
   readonly writeQueueNums: number
-  /** Includes the permission of the broker. */
+  /** The topic's permission bits, restricted by the broker's permission. */
   readonly perm: number
   readonly messageType: string
   readonly isStatic: boolean
-  /** Whether a request for a route has just created it. Other brokers may not have it yet. */
+  /** Whether a route lookup has just created the topic. Other brokers may not have it yet. */
   readonly isNew: boolean
 }
 
@@ -29,7 +29,7 @@ export interface GrpcRoute {
   readonly isSlave: boolean
   /** Undefined if the broker does not listen for gRPC. */
   readonly ports?: GrpcPorts | undefined
-  /** Undefined if the broker does not have it. */
+  /** Undefined if the broker does not have the topic. */
   readonly topic?: RoutedTopic | undefined
 }
 

@@ -11,7 +11,7 @@ import {
   JsonFields,
   readText,
 } from '../../../../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../../../../protocol/json/lazy-json.ts'
+import { LazyList, mapLazily } from '../../../../protocol/json/lazy-json.ts'
 import {
   type MessageQueue,
   messageQueueJson,
@@ -23,7 +23,7 @@ export interface AssignmentQuery {
   readonly topic: string
   readonly consumerGroup: string
   readonly clientId: string
-  /** A name in `allocateStrategies`. */
+  /** Name of the queue allocation strategy, a key of `allocateStrategies`. */
   readonly strategyName: string
   readonly messageModel: MessageModel
 }
@@ -63,7 +63,7 @@ export function encodeAssignments(assignments: readonly MessageQueueAssignment[]
 
 /** Returns the assignments as a JSON body. Queues are converted as they are written. */
 export function assignmentsJson(assignments: readonly MessageQueueAssignment[] | undefined): FastJsonObject {
-  return { messageQueueAssignments: assignments && new LazyList(mapped(assignments, assignmentJson)) }
+  return { messageQueueAssignments: assignments && new LazyList(mapLazily(assignments, assignmentJson)) }
 }
 
 /** @throws MqError badBody if a field is missing or has the wrong type */

@@ -6,7 +6,7 @@ import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
 
 /** Properties that request a timer. They are removed from a message with a delay level. */
-export const TIMER_REQUESTS: ReadonlySet<string> = new Set([
+export const TIMER_PROPERTIES: ReadonlySet<string> = new Set([
   PropertyName.TIMER_DELAY_SEC,
   PropertyName.TIMER_DELAY_MS,
   PropertyName.TIMER_DELIVER_MS,
@@ -30,12 +30,12 @@ export function delayDiversion(store: MessageStore, topics: TopicTable): Divert 
       [PropertyName.REAL_QID, String(message.queueId)],
     ]
     if (level > levelMax) pairs.push([PropertyName.DELAY, String(levelMax)])
-    properties.set(pairs, TIMER_REQUESTS)
+    properties.set(pairs, TIMER_PROPERTIES)
     return { ...levelQueue(store, level), countedFor: topics.require(SystemTopic.SCHEDULE) }
   }
 }
 
-/** Returns the queue for a level. A level above the highest counts as the highest. */
+/** Returns the queue for a delay level. A level above the highest counts as the highest. */
 export function levelQueue(store: MessageStore, level: number): Diversion {
   store.renewStoreTime()
   return {

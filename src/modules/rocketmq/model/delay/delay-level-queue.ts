@@ -16,15 +16,15 @@ import type { MessageReader } from '../../../../store/read/message-reader.ts'
 import { DelayProgress } from './delay-progress.ts'
 import { dueTimesOf, loadDueTimes } from './due-times.ts'
 
-/** Maximum number of pending copies, and of their bytes. The first copy is always allowed. */
+/** Maximum number and bytes of deliveries that are not stored yet. The first delivery is always allowed. */
 const IN_FLIGHT_MAX = 8192
 const IN_FLIGHT_BYTES_MAX = 16 * 1024 * 1024
 
-/** Maximum number of copies per turn, and of their bytes, so that other work is not blocked. */
+/** Maximum number and bytes of deliveries per event-loop turn, so that other work is not blocked. */
 const TURN_COUNT_MAX = 1024
 const TURN_BYTES_MAX = 1024 * 1024
 
-/** Milliseconds until a refused copy is retried. */
+/** Milliseconds until a delivery that the log refused is retried. */
 const RETRY_INTERVAL_MS = 1000
 
 /**
@@ -43,7 +43,7 @@ const ARRIVAL_TICK_MS = 10
 /** Maximum time until the next check, because the clocks do not run at exactly the same speed. */
 const SLEEP_MS_MAX = 1000
 
-/** Delivers the delayed messages of one level, in the order in which they are due. */
+/** Delivers the messages of one delay level in due order, by copying each to its real topic. */
 export class DelayLevelQueue implements AppendWaiter {
   readonly level: number
   readonly #store: MessageStore
@@ -61,7 +61,7 @@ export class DelayLevelQueue implements AppendWaiter {
   readonly #properties = new PropertyScan()
   readonly #progress: DelayProgress
   #timer: Timer | undefined
-  /** Bytes of the pending copies, by entry modulo `IN_FLIGHT_MAX`, and their sum. Most levels never have one. */
+  /** Sizes of the pending copies, by offset modulo `IN_FLIGHT_MAX`, and their sum. Allocated at first use. */
   #bytesInFlight: Int32Array | undefined
   #bytesInFlightSum = 0
   /** Monotonic times of the last delivery and of the next one. */
@@ -77,10 +77,8 @@ export class DelayLevelQueue implements AppendWaiter {
   #willRunAgain = false
   /** Whether the limit of pending copies has been reached. */
   #isFull = false
-  /**
-   * Whether the next read is limited to one record, because the last one found a damaged record.
-   */
-  #isCareful = false
+  /** Whether the next read is limited to one record, because the previous read found a damaged record. */
+  #readsSingleRecord = false
 
   constructor(parts: {
     store: MessageStore
@@ -110,7 +108,7 @@ export class DelayLevelQueue implements AppendWaiter {
     this.#progress = new DelayProgress(parts.next)
   }
 
-  /** Entry to deliver next. */
+  /** Queue offset of the next message to deliver. */
   get next(): number {
     return this.#progress.delivered
   }
@@ -125,7 +123,7 @@ export class DelayLevelQueue implements AppendWaiter {
     return next < this.end ? this.#store.entryAudit.entry(this.#queue, next)?.physicalOffset : undefined
   }
 
-  /** Called when messages have arrived. If a timer runs, it is for an earlier message. */
+  /** Called when messages have arrived in the level's queue. A running timer is for an earlier message, and stays. */
   arrived(): void {
     if (this.#timer === undefined || this.#clock.monoMs() >= this.#dueMs) this.run()
   }
@@ -138,7 +136,7 @@ export class DelayLevelQueue implements AppendWaiter {
     try {
       this.#copyDue()
     } catch (error) {
-      this.#pause(error)
+      this.#retryLater(error)
     }
   }
 
@@ -148,7 +146,7 @@ export class DelayLevelQueue implements AppendWaiter {
     if (outcome === 'notWritable') {
       this.#progress.refused(token)
       if (!this.#isBlocked)
-        this.#pause(new MqError('notWritable', this.#store.refusal ?? 'the log is not writable'))
+        this.#retryLater(new MqError('notWritable', this.#store.refusal ?? 'the log is not writable'))
       return
     }
     this.#progress.stored(token)
@@ -158,7 +156,7 @@ export class DelayLevelQueue implements AppendWaiter {
 
   #copyDue(): void {
     const { localStart, maxOffset } = this.#queue
-    // records of earlier entries have expired and cannot be delivered
+    // Skip entries before `localStart`: their records have expired and cannot be delivered.
     const progress = this.#progress
     if (progress.next < localStart && progress.skipTo(localStart)) this.#onDelivered(localStart)
     this.#isFull = progress.openCount >= IN_FLIGHT_MAX || this.#bytesInFlightSum >= IN_FLIGHT_BYTES_MAX
@@ -171,7 +169,7 @@ export class DelayLevelQueue implements AppendWaiter {
   #copyNext(dueCount: number): void {
     const progress = this.#progress
     const dueEnd = progress.next + dueCount
-    const countMax = this.#isCareful ? 1 : dueCount
+    const countMax = this.#readsSingleRecord ? 1 : dueCount
     const request = { queueOffset: progress.next, countMax, bytesMax: TURN_BYTES_MAX, filter: undefined }
     const status = this.#reader.read(this.#queue, request)
     if (status === 'loading') this.#load(() => this.#reader.load())
@@ -190,7 +188,7 @@ export class DelayLevelQueue implements AppendWaiter {
     this.#runAgain()
   }
 
-  /** Runs again after this turn. */
+  /** Schedules another `run` at the end of this event-loop turn. */
   #runAgain(): void {
     if (this.#willRunAgain) return
     this.#willRunAgain = true
@@ -219,12 +217,11 @@ export class DelayLevelQueue implements AppendWaiter {
     let due = 0
     while (due < count) {
       const dueMs = times.at(due)
-      // compares with the time at which the turn began, because copies get this store time and must
-      // not look early
+      // Compare with the turn's start time, because copies get that store time and must not look early.
       const waitedMs = time.ageMs(dueMs - delayMs, nextStoreTimestampMs)
-      // The message arrived within the millisecond from which its delay counts, so one more
-      // millisecond must pass. An entry that is due later than the level's delay allows was written
-      // with other settings, or by RocketMQ before its clock was set back: it is due now
+      // The message arrived within the millisecond from which its delay counts, so wait one more. An entry due later
+      // than the level's delay allows is due now: it was written with other settings, or before RocketMQ's clock was
+      // set back.
       if (waitedMs >= 0 && waitedMs <= delayMs) {
         this.#waitMs = delayMs + 1 - waitedMs
         break
@@ -240,7 +237,7 @@ export class DelayLevelQueue implements AppendWaiter {
     found.copy(this.#reader.slices, this.#queue, this.#progress.next)
     let kind = found.next()
     for (; kind === 'message'; kind = found.next()) {
-      // the reader has skipped unreadable records and returned some that are not due yet
+      // The reader has skipped unreadable records, and returned some that are not due yet.
       if (found.record.queueOffset >= dueEnd) {
         this.#skip(dueEnd)
         break
@@ -248,7 +245,7 @@ export class DelayLevelQueue implements AppendWaiter {
       this.#copy(found.record)
     }
     if (kind === 'damaged') this.#handleDamaged()
-    else this.#isCareful = false
+    else this.#readsSingleRecord = false
   }
 
   /**
@@ -257,13 +254,13 @@ export class DelayLevelQueue implements AppendWaiter {
    */
   #handleDamaged(): void {
     const { next } = this.#progress
-    if (!this.#isCareful) this.#isCareful = true
+    if (!this.#readsSingleRecord) this.#readsSingleRecord = true
     else if (!this.#store.isRecordLost(this.#queue, next))
       this.#load(() => this.#store.repair(this.#queue, next))
     else {
       this.#counters.skipped++
       this.#skip(next + 1)
-      this.#isCareful = false
+      this.#readsSingleRecord = false
     }
   }
 
@@ -282,14 +279,14 @@ export class DelayLevelQueue implements AppendWaiter {
     const changes = {
       topic: this.#store.topic(topic),
       queueId,
-      // lets a restart find out that the record was delivered, see `DelaySchedule`
+      // Point the copy at its original, so that a restart can see that it was delivered (`DelaySchedule`).
       preparedTransactionOffset: record.physicalOffset + 1,
       transaction: 0,
     }
     try {
       this.#copier.copy(record, changes, this, record.queueOffset)
       this.#stats.delivered(topic, queueId, record.bytes)
-      this.#stats.delayEnded(this.level, record.bytes)
+      this.#stats.countDueDelay(this.level, record.bytes)
       this.#bytesInFlight ??= new Int32Array(IN_FLIGHT_MAX)
       this.#bytesInFlight[record.queueOffset % IN_FLIGHT_MAX] = record.bytes
       this.#bytesInFlightSum += record.bytes
@@ -300,10 +297,7 @@ export class DelayLevelQueue implements AppendWaiter {
     }
   }
 
-  /**
-   * Skips a message that can never be delivered, so that it does not block the following ones (R14,
-   * issue apache/rocketmq#4226).
-   */
+  /** Skips a message that can never be delivered, so that it does not block later ones (apache/rocketmq#4226). */
   #skipUndeliverable({ queueOffset, physicalOffset }: RecordScan, reason: string): void {
     this.#counters.skipped++
     this.#log.error(
@@ -322,12 +316,12 @@ export class DelayLevelQueue implements AppendWaiter {
       },
       (error) => {
         this.#isLoading = false
-        this.#pause(error)
+        this.#retryLater(error)
       },
     )
   }
 
-  #pause(error: unknown): void {
+  #retryLater(error: unknown): void {
     this.#log.warn(
       { delayLevel: this.level, error: messageOf(error) },
       'delivering delayed messages failed; retrying',

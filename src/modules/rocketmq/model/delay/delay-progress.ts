@@ -1,7 +1,6 @@
 /**
- * Progress of one level's queue: the entry to copy next, and the offset below which all entries are
- * delivered. Results of copies arrive in the order in which the copies were made, possibly after
- * the entries have expired. Contains only the rules; `DelayLevelQueue` does the I/O.
+ * Tracks one delay level's queue: the entry to copy next, and the offset below which all entries are delivered. Copy
+ * results arrive in order, possibly after the entries have expired. Only bookkeeping; `DelayLevelQueue` does the I/O.
  */
 export class DelayProgress {
   #next: number
@@ -9,13 +8,13 @@ export class DelayProgress {
   /** Entries that were skipped while copies of earlier ones were pending. */
   readonly #skipped = new Set<number>()
 
-  /** @param next entry to begin with */
+  /** @param next queue offset of the first entry to deliver */
   constructor(next: number) {
     this.#next = next
     this.#delivered = next
   }
 
-  /** Entry to copy next. */
+  /** Queue offset of the next entry to copy to its real topic. */
   get next(): number {
     return this.#next
   }
@@ -30,12 +29,12 @@ export class DelayProgress {
     return this.#next - this.#delivered
   }
 
-  /** Called when the entry is being copied. */
+  /** Records that the copy of this entry has begun. */
   copied(offset: number): void {
     this.#next = offset + 1
   }
 
-  /** Called when the copy is stored. */
+  /** Records that the copy of this entry is stored, so the entry is delivered. */
   stored(offset: number): void {
     this.#delivered = Math.max(this.#delivered, offset + 1)
     while (this.#skipped.delete(this.#delivered)) this.#delivered++

@@ -28,7 +28,7 @@ import { DelayLevelQueue } from './delay-level-queue.ts'
 
 const SNAPSHOT_INTERVAL_MS = 5000
 
-/** Bytes of log after which a snapshot is written. */
+/** A new snapshot of the delivery progress is written after the log has grown by this many bytes. */
 const SNAPSHOT_BYTES = 16 * 1024 * 1024
 
 /**
@@ -58,12 +58,9 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
   readonly #counters: BrokerCounters
   readonly #stats: BrokerStats
   readonly #levels: DelayLevelQueue[] = []
-  /** Next entry of each level, counted from 1, as in the last snapshot. */
+  /** Queue offset of the next message to deliver, by delay level (from 1). Initially from the last snapshot. */
   readonly #offsets = new Map<number, number>()
-  /**
-   * The snapshot includes all copies below this log offset. undefined: it is RocketMQ's and has no
-   * such offset.
-   */
+  /** The snapshot covers all deliveries below this log offset. Undefined for a snapshot written by RocketMQ. */
   #countedEnd: number | undefined = 0
 
   constructor(parts: {
@@ -86,10 +83,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     this.#stats = parts.stats
   }
 
-  /**
-   * Counts the copies made since the snapshot, and begins to deliver. The store must be open and
-   * the snapshot loaded.
-   */
+  /** Counts the deliveries since the snapshot, and starts delivering. Requires an open store and a loaded snapshot. */
   start(): void {
     const { delayLevels, queues } = this.#store
     const topic = queues.topic(SystemTopic.SCHEDULE)
@@ -117,10 +111,10 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
       this.#arrivals.follow(queue, () => levelQueue.arrived())
       levelQueue.run()
     }
-    this.#armSnapshot()
+    this.#scheduleSnapshots()
   }
 
-  /** Returns the next entry and the end of each level's queue, by level. A slave knows those of its master. */
+  /** Returns each level's next offset to deliver and its end offset. A slave reports its master's progress. */
   progress(): Map<number, { next: number; end: number }> {
     if (this.#levels.length > 0)
       return new Map(this.#levels.map(({ level, next, end }) => [level, { next, end }]))
@@ -135,7 +129,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     return lowestOf(places)
   }
 
-  /** Content of the table for slaves. */
+  /** The delay offsets, as sent to slaves. */
   get body(): DelayOffsets {
     return { dataVersion: this.dataVersion, offsetTable: this.#offsets }
   }
@@ -148,15 +142,15 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
   }
 
   replay(_text: string): void {
-    // the journal has no lines of this table: the copies in the log show what was delivered
+    // Nothing to replay: this table has no journal entries, because the log shows what was delivered.
   }
 
   content(): FastJsonObject {
-    // a slave, which delivers nothing, keeps the version of its master
+    // A slave delivers nothing, so it keeps its master's version.
     if (this.#levels.length > 0) this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
     const { dataVersion, offsetTable } = this.body
     const fields = delayOffsetsJson({ dataVersion, offsetTable: new Map(offsetTable) })
-    // before `start`, only the copies in the loaded snapshot are counted
+    // Before `start`, only the deliveries in the loaded snapshot are counted.
     if (this.#levels.length > 0) this.#countedEnd = this.#store.confirmedEnd
     const logOffset = this.#countedEnd === undefined ? {} : { logOffset: this.#countedEnd }
     return { ...fields, ...logOffset }
@@ -166,7 +160,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
    * Writes a snapshot regularly, even if nothing was delivered. This limits how much of the log a
    * start after a crash must read.
    */
-  #armSnapshot(): void {
+  #scheduleSnapshots(): void {
     this.#scope.every(SNAPSHOT_INTERVAL_MS, () => {
       if (this.#store.confirmedEnd - (this.#countedEnd ?? 0) > SNAPSHOT_BYTES) this.onChange('')
     })
@@ -180,7 +174,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
   #correctOffsets(): void {
     const { delayLevels, queues } = this.#store
     const levels = Array.from({ length: delayLevels.levelMax }, (_, index) => index + 1)
-    // uses the queue table and not the disk, because after a crash a queue may be in memory only
+    // Use the queue table, not the disk, because after a crash a queue may exist only in memory.
     const ends = new Map(
       levels.map((level) => [level, queues.existing(SystemTopic.SCHEDULE, level - 1)?.maxOffset]),
     )
@@ -189,7 +183,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     const isAhead = ahead.length > 0 || (countedEnd ?? 0) > this.#store.confirmedEnd
     if (isAhead)
       this.#log.warn({ levels: ahead, countedEnd }, 'delayOffset.json is ahead of the log; using the log')
-    // RocketMQ's offsets are used as far as possible: its older copies may have expired
+    // Keep RocketMQ's offsets as far as possible, because its older copies may have expired from the log.
     if (countedEnd === undefined) for (const level of ahead) this.#offsets.set(level, ends.get(level) ?? 0)
     else if (isAhead) this.#offsets.clear()
     const firstAt = this.#firstScheduledAt(levels)
@@ -198,10 +192,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     this.#countCopies(Math.max(from, firstAt))
   }
 
-  /**
-   * Returns a log offset after which all copies of messages are that a RocketMQ snapshot does not
-   * count.
-   */
+  /** Returns a log offset that precedes every delivery that a RocketMQ snapshot does not count. */
   #firstDueAt(levels: readonly number[]): number {
     const dueMs = levels.flatMap((level) => {
       const queue = this.#store.queues.existing(SystemTopic.SCHEDULE, level - 1)
@@ -211,10 +202,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     return dueMs.length === 0 ? this.#store.confirmedEnd : this.#store.logOffsetByTime(lowestOf(dueMs))
   }
 
-  /**
-   * Returns the log offset of the oldest delayed message, or undefined if there is none. All copies
-   * are after it.
-   */
+  /** Returns the log offset of the oldest delayed message, if any. All delivered copies come after it. */
   #firstScheduledAt(levels: readonly number[]): number | undefined {
     const { queues } = this.#store
     const places = levels.flatMap((level) => {
@@ -240,7 +228,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
   }
 
   /**
-   * Moves the offset of a level behind the messages that RocketMQ has copied.
+   * Advances a level's offset past the messages that RocketMQ has already delivered.
    * @returns their number
    */
   #countUnmarked(level: number, copies: UnmarkedCopies): number {

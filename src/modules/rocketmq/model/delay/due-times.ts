@@ -8,7 +8,7 @@ interface DueTimes {
   at(index: number): number
 }
 
-/** @returns undefined if `loadDueTimes` is needed */
+/** @returns undefined if the entries are not in memory; call `loadDueTimes` first */
 export function dueTimesOf(store: MessageStore, queue: ConsumeQueue, from: number): DueTimes | undefined {
   if (from < queue.sealedEnd) return sealedDueTimes(store, queue, from)
   const { reads } = store.queues
@@ -23,7 +23,7 @@ export function loadDueTimes(store: MessageStore, queue: ConsumeQueue, from: num
   return store.segments.reads.load(queue, from, { countMax: 1, bytesMax: 1 })
 }
 
-/** An offset without a record is due, so that it is skipped. */
+/** Reads due times from segments. An offset without a record counts as due, so that delivery skips it. */
 function sealedDueTimes({ sealed }: MessageStore, queue: ConsumeQueue, from: number): DueTimes | undefined {
   const block = sealed.reads.blockInMemory(queue, from, queue.sealedEnd)
   if (!block) return undefined

@@ -9,7 +9,7 @@ export interface BloomFilterData {
 }
 
 /**
- * RocketMQ's result for an error rate of 20 % (maxErrorRateOfBloomFilter) and 32 consumers
+ * RocketMQ's Bloom filter size for its defaults: 20 % errors (maxErrorRateOfBloomFilter) and 32 consumers
  * (expectConsumerNumUseFilter).
  */
 const BIT_NUM = 112
@@ -19,7 +19,7 @@ const C1 = 0x87c37b91114253d5n
 const C2 = 0x4cf5ad432745937fn
 const BLOCK_BYTES = 16
 
-/** Returns the bits of a group in a topic (BloomFilter.generate with its default settings). */
+/** Returns the Bloom filter bits for a group and topic (RocketMQ's BloomFilter.generate with default settings). */
 export function bloomFilterData(group: string, topic: string): BloomFilterData {
   const hash = murmur3(Buffer.from(`${group}#${topic}`))
   const low = Number(BigInt.asIntN(32, hash))
@@ -40,32 +40,32 @@ export function murmur3(bytes: Buffer): bigint {
   let [h1, h2] = [0n, 0n]
   const tailAt = bytes.length - (bytes.length % BLOCK_BYTES)
   for (let at = 0; at < tailAt; at += BLOCK_BYTES) {
-    h1 ^= mixed(bytes.readBigUInt64LE(at), C1, 31n, C2)
-    h1 = u64((rotated(h1, 27n) + h2) * 5n + 0x52dce729n)
-    h2 ^= mixed(bytes.readBigUInt64LE(at + 8), C2, 33n, C1)
-    h2 = u64((rotated(h2, 31n) + h1) * 5n + 0x38495ab5n)
+    h1 ^= murmurMix(bytes.readBigUInt64LE(at), C1, 31n, C2)
+    h1 = u64((rotateLeft(h1, 27n) + h2) * 5n + 0x52dce729n)
+    h2 ^= murmurMix(bytes.readBigUInt64LE(at + 8), C2, 33n, C1)
+    h2 = u64((rotateLeft(h2, 31n) + h1) * 5n + 0x38495ab5n)
   }
   const tail = Buffer.alloc(BLOCK_BYTES)
   bytes.copy(tail, 0, tailAt)
-  h1 ^= mixed(tail.readBigUInt64LE(0), C1, 31n, C2)
-  h2 ^= mixed(tail.readBigUInt64LE(8), C2, 33n, C1)
+  h1 ^= murmurMix(tail.readBigUInt64LE(0), C1, 31n, C2)
+  h2 ^= murmurMix(tail.readBigUInt64LE(8), C2, 33n, C1)
   const length = BigInt(bytes.length)
   h1 = u64((h1 ^ length) + (h2 ^ length))
   h2 = u64(h1 + (h2 ^ length))
-  return u64(finished(h1) + finished(h2))
+  return u64(murmurFinalize(h1) + murmurFinalize(h2))
 }
 
-function mixed(value: bigint, first: bigint, bits: bigint, second: bigint): bigint {
-  return u64(rotated(u64(value * first), bits) * second)
+function murmurMix(value: bigint, first: bigint, bits: bigint, second: bigint): bigint {
+  return u64(rotateLeft(u64(value * first), bits) * second)
 }
 
-function finished(value: bigint): bigint {
+function murmurFinalize(value: bigint): bigint {
   let hash = u64((value ^ (value >> 33n)) * 0xff51afd7ed558ccdn)
   hash = u64((hash ^ (hash >> 33n)) * 0xc4ceb9fe1a85ec53n)
   return hash ^ (hash >> 33n)
 }
 
-function rotated(value: bigint, bits: bigint): bigint {
+function rotateLeft(value: bigint, bits: bigint): bigint {
   return u64(value << bits) | (value >> (64n - bits))
 }
 

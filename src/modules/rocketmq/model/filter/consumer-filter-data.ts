@@ -1,11 +1,11 @@
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { FastJson, FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { JsonFields, readInteger } from '../../../../protocol/json/json-fields.ts'
-import { LazyTable, lazyGroups, mapped } from '../../../../protocol/json/lazy-json.ts'
+import { LazyTable, lazyGroups, mapLazily } from '../../../../protocol/json/lazy-json.ts'
 import { ExpressionType } from '../../../../protocol/model/subscription-data.ts'
 import { type BloomFilterData, bloomFilterData } from './bloom-filter.ts'
 
-/** A group's filter for a topic, if it is not a filter by tags. */
+/** A consumer group's filter for a topic, other than a tag filter. */
 export interface ConsumerFilterData {
   readonly topic: string
   readonly consumerGroup: string
@@ -15,7 +15,7 @@ export interface ConsumerFilterData {
   readonly clientVersion: bigint
   /** When the expression was first received, in milliseconds since 1970. */
   readonly bornMs: number
-  /** Since when no consumer of the group uses the filter. 0 while it is in use. */
+  /** Time at which the last consumer stopped using the filter. 0 while it is in use. */
   readonly deadMs: number
   readonly bloomFilterData: BloomFilterData
 }
@@ -62,7 +62,9 @@ export function readConsumerFilter(fields: JsonFields): ConsumerFilterData {
 /** Writes consumerFilter.json. */
 export function consumerFiltersJson(filters: readonly ConsumerFilterData[]): FastJsonObject {
   const topicJson = (groups: readonly ConsumerFilterData[], topic: string): FastJson => ({
-    groupFilterData: new LazyTable(mapped(groups, (data) => [data.consumerGroup, consumerFilterJson(data)])),
+    groupFilterData: new LazyTable(
+      mapLazily(groups, (data) => [data.consumerGroup, consumerFilterJson(data)]),
+    ),
     topic,
   })
   return { filterDataByTopic: lazyGroups(filters, ({ topic }) => topic, topicJson) }
@@ -73,7 +75,7 @@ export function consumerFiltersJson(filters: readonly ConsumerFilterData[]): Fas
  * @throws MqError badBody if a field is missing or has the wrong type
  */
 export function* readingConsumerFilters(content: Buffer): Steps<ConsumerFilterData[]> {
-  const fields = yield* JsonFields.readingFile(content, 'consumer filters')
+  const fields = yield* JsonFields.ofFileInSteps(content, 'consumer filters')
   const unread = (value: FastJson, path: string): JsonFields => new JsonFields(value, path)
   const filters: ConsumerFilterData[] = []
   for (const topic of fields.table('filterDataByTopic', unread).values()) {

@@ -37,17 +37,17 @@ const DEAD_BEFORE_START_MS = 30_000
  */
 const TABLE_LENGTH_MAX = 8_000_000
 
-/** Characters per filter in addition to its expression. */
-const FILTER_LENGTH = 400
+/** Characters counted per filter against `TABLE_LENGTH_MAX`, in addition to its expression. */
+const FILTER_OVERHEAD_LENGTH = 400
 
-/** Characters of an expression whose compilation is one step of a slice. */
+/** Compiling this many characters of an expression counts as one unit of the per-turn work budget. */
 const STEP_LENGTH = 64
 
 /** A filter, compiled at its first use. */
-interface Entry {
+interface FilterEntry {
   data: ConsumerFilterData
   filter: SqlMessageFilter | undefined
-  /** Why it cannot be compiled. */
+  /** Why the filter's expression cannot be compiled. */
   error?: MqError
 }
 
@@ -67,13 +67,13 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   readonly #clock: Clock
   readonly #compiling: PacedWork
   readonly #marking: PacedWork
-  /** The filters that `unregister` is marking as unused, by group. A heartbeat ends that. */
-  readonly #leaving = new Map<string, readonly Entry[]>()
-  /** By group, then by topic. */
-  #groups = new Map<string, Map<string, Entry>>()
+  /** The filters that `unregister` is still marking as unused, by group. A heartbeat cancels the marking. */
+  readonly #beingUnregistered = new Map<string, readonly FilterEntry[]>()
+  /** The filters by consumer group, then by topic. */
+  #groups = new Map<string, Map<string, FilterEntry>>()
   #length = 0
 
-  /** @param role a slave gets from its master which filters are in use */
+  /** @param role the broker's role; a slave learns from its master which filters are in use */
   constructor(clock: Clock, role?: Role) {
     this.#role = role
     this.#clock = clock
@@ -87,7 +87,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
    * filters of topics that the group no longer subscribes to as unused.
    */
   *registering(group: string, subscriptions: readonly SubscriptionData[]): Steps {
-    this.#leaving.delete(group)
+    this.#beingUnregistered.delete(group)
     yield* forEachInSteps(subscriptions, (subscription) => {
       const isSql = subscription.expressionType === ExpressionType.SQL92
       if (isSql && subscription.subString !== '') this.#register(group, subscription)
@@ -101,15 +101,15 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
     })
   }
 
-  /** Called when the last consumer of a group has left. Hundreds of filters take several turns. */
+  /** Marks a group's filters as unused after its last consumer has left. Hundreds of filters take several turns. */
   unregister(group: string): void {
     const used = [...(this.#groups.get(group)?.values() ?? [])].filter(({ data }) => !isDead(data))
     if (used.length === 0) return
-    this.#leaving.set(group, used)
+    this.#beingUnregistered.set(group, used)
     for (const entry of used)
       this.#marking.run(() => {
-        if (this.#leaving.get(group) !== used) return
-        if (entry === used.at(-1)) this.#leaving.delete(group)
+        if (this.#beingUnregistered.get(group) !== used) return
+        if (entry === used.at(-1)) this.#beingUnregistered.delete(group)
         if (this.#find(group, entry.data.topic) === entry) this.#markUnused(entry)
       })
   }
@@ -117,7 +117,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   /** Deletes the unused filters of deleted groups and topics, and those that were unused for a day. */
   expire(exist: (group: string, topic: string) => boolean, isConnected: (group: string) => boolean): void {
     const nowMs = this.#clock.nowMs()
-    // a new leader has filters of consumers that never came to it
+    // A new leader has filters of consumers that never connected to it.
     for (const group of [...this.#groups.keys()]) if (!isConnected(group)) this.unregister(group)
     for (const data of this.all()) {
       if (!isDead(data)) continue
@@ -174,7 +174,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
     return filter
   }
 
-  /** Called when the wall clock was set. Keeps the remaining times of unused filters. */
+  /** Called when the wall clock has jumped. Preserves the time until unused filters expire. */
   clockSet(byMs: number): void {
     for (const entries of this.#groups.values()) {
       for (const { data, filter } of [...entries.values()]) {
@@ -186,7 +186,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   *prepare(content: Buffer): Steps<() => void> {
     const loaded = new ConsumerFilters(this.#clock)
     yield* forEachInSteps(yield* readingConsumerFilters(content), (data) =>
-      loaded.#set(this.#asOfStart(data), undefined),
+      loaded.#set(this.#markedUnusedAtStart(data), undefined),
     )
     return () => {
       this.#groups = loaded.#groups
@@ -197,7 +197,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   replay(text: string): void {
     const value = readFastJson(text.slice(1))
     if (text[0] === '+')
-      this.#set(this.#asOfStart(readConsumerFilter(new JsonFields(value, 'filter'))), undefined)
+      this.#set(this.#markedUnusedAtStart(readConsumerFilter(new JsonFields(value, 'filter'))), undefined)
     else {
       const fields = new JsonFields(value, 'filter')
       this.#delete(fields.text('consumerGroup'), fields.text('topic'))
@@ -220,8 +220,8 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
       return
     }
     const fits = this.#length <= TABLE_LENGTH_MAX && subString.length <= EXPRESSION_LENGTH_MAX
-    // what this turn has no time for is compiled at its first use
-    const filter = fits && !this.#compiling.isSpent ? compiled(subString) : undefined
+    // If this turn's work budget is spent, compile the filter at its first use instead.
+    const filter = fits && !this.#compiling.isSliceUsedUp ? compileOrError(subString) : undefined
     this.#compiling.count(subString.length / STEP_LENGTH)
     if (!fits || filter instanceof MqError) {
       if (known) this.#remove(known.data)
@@ -240,17 +240,17 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
     this.#put(data, filter)
   }
 
-  #markUnused({ data, filter }: Entry): void {
+  #markUnused({ data, filter }: FilterEntry): void {
     if (!isDead(data)) this.#put({ ...data, deadMs: Math.max(this.#clock.nowMs(), data.bornMs) }, filter)
   }
 
   /** Marks a filter as unused, because no client is connected when the broker starts. */
-  #asOfStart(data: ConsumerFilterData): ConsumerFilterData {
+  #markedUnusedAtStart(data: ConsumerFilterData): ConsumerFilterData {
     if (data.deadMs !== 0 || this.#role?.isSlave) return data
     return { ...data, deadMs: Math.max(this.#clock.nowMs() - DEAD_BEFORE_START_MS, data.bornMs) }
   }
 
-  #find(group: string, topic: string): Entry | undefined {
+  #find(group: string, topic: string): FilterEntry | undefined {
     return this.#groups.get(group)?.get(topic)
   }
 
@@ -267,7 +267,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   #set(data: ConsumerFilterData, filter: SqlMessageFilter | undefined): void {
     const { consumerGroup, topic } = data
     this.#delete(consumerGroup, topic)
-    const entries = this.#groups.get(consumerGroup) ?? new Map<string, Entry>()
+    const entries = this.#groups.get(consumerGroup) ?? new Map<string, FilterEntry>()
     this.#groups.set(consumerGroup, entries.set(topic, { data, filter }))
     this.#length += lengthOf(data)
   }
@@ -283,18 +283,18 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
 }
 
 function lengthOf(data: ConsumerFilterData): number {
-  return data.expression.length + FILTER_LENGTH
+  return data.expression.length + FILTER_OVERHEAD_LENGTH
 }
 
-function filterOf(entry: Entry): SqlMessageFilter | undefined {
-  const filter = entry.filter ?? entry.error ?? compiled(entry.data.expression)
+function filterOf(entry: FilterEntry): SqlMessageFilter | undefined {
+  const filter = entry.filter ?? entry.error ?? compileOrError(entry.data.expression)
   if (filter instanceof MqError) entry.error = filter
   else entry.filter = filter
   return entry.filter
 }
 
-/** Heartbeats ignore the error: clients check their expression with CHECK_CLIENT_CONFIG, which reports it. */
-function compiled(expression: string): SqlMessageFilter | MqError {
+/** Returns an error instead of throwing. Heartbeats ignore it; clients learn of it through CHECK_CLIENT_CONFIG. */
+function compileOrError(expression: string): SqlMessageFilter | MqError {
   try {
     return new SqlMessageFilter(compileSql(expression))
   } catch (error) {

@@ -14,7 +14,7 @@ import { rocketmqModel } from '../rocketmq-model.ts'
 const HEAVY = `${"b CONTAINS 'x' OR ".repeat(104)}hit = 'yes'`
 const LIGHT = "hit = 'yes'"
 const HEAVY_PER_TURN = 4
-const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
+const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, onWaitStart() {}, onWaitEnd() {} }
 
 function setUp(t: TestContext) {
   const test = ModuleFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })

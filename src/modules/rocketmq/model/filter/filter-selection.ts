@@ -25,7 +25,7 @@ export interface FilterSettings {
  */
 const COMPILED_MAX = 100
 
-/** Selects the filter for a consumer's subscription. Undefined if all messages match. */
+/** Selects the filter for a consumer's subscription. Its methods return undefined if all messages match. */
 export class FilterSelection {
   readonly #settings: FilterSettings
   readonly #filters: ConsumerFilters

@@ -5,10 +5,10 @@ import type { CompiledSql } from '../../../../protocol/sql/compiled-sql.ts'
 import type { MessageFilter } from '../../../../store/read/read-request.ts'
 import { readRecordProperties } from './record-properties.ts'
 
-/** Steps of finding a record and its properties. */
+/** Cost, in filter steps, of finding a record and its properties. */
 const RECORD_STEPS = 40
 
-/** A filter that must read the message if its queue entry does not decide. */
+/** A filter that must read the message if the queue entry alone does not decide the match. */
 export interface RecordFilter extends MessageFilter {
   /** Checks the record at `[at, end)`. Only called if `mayMatch` has accepted the entry. */
   matchesRecord(source: Buffer, at: number, end: number): boolean
@@ -42,7 +42,9 @@ export class ExactTagFilter extends TagFilter implements RecordFilter {
 
   matchesRecord(source: Buffer, at: number, end: number): boolean {
     this.steps = recordSteps(end - at)
-    return isReadable(source, at, end) && this.#tags.has(properties.optionalText(PropertyName.TAGS) ?? '')
+    return (
+      tryReadProperties(source, at, end) && this.#tags.has(properties.optionalText(PropertyName.TAGS) ?? '')
+    )
   }
 }
 
@@ -61,7 +63,7 @@ export class SqlMessageFilter implements RecordFilter {
   }
 
   matchesRecord(source: Buffer, at: number, end: number): boolean {
-    const isMatch = isReadable(source, at, end) && this.sql.matches(properties)
+    const isMatch = tryReadProperties(source, at, end) && this.sql.matches(properties)
     this.steps = recordSteps(end - at) + this.sql.steps
     return isMatch
   }
@@ -86,7 +88,7 @@ export class RetryMessageFilter implements RecordFilter {
 
   matchesRecord(source: Buffer, at: number, end: number): boolean {
     this.steps = recordSteps(end - at)
-    if (!isReadable(source, at, end)) return false
+    if (!tryReadProperties(source, at, end)) return false
     const topic = properties.optionalText(PropertyName.RETRY_TOPIC)
     const sql = topic === undefined ? undefined : this.#filterOf(topic)
     const isMatch = sql?.matches(properties) ?? true
@@ -95,7 +97,7 @@ export class RetryMessageFilter implements RecordFilter {
   }
 }
 
-/** The size counts too: properties are scanned, and a record from a file is checked. */
+/** Returns a record's cost in filter steps. It grows with size: properties are scanned, file records verified. */
 function recordSteps(bytes: number): number {
   return RECORD_STEPS + (bytes >> 6)
 }
@@ -103,10 +105,8 @@ function recordSteps(bytes: number): number {
 /** Properties of the current message. Shared by all filters, which keep no reference to them. */
 const properties = new PropertyScan()
 
-/**
- * Reads `properties`. Returns false for messages with too many properties, which are not delivered.
- */
-function isReadable(source: Buffer, at: number, end: number): boolean {
+/** Loads a record's properties into `properties`. False if it has too many; such a message is not delivered. */
+function tryReadProperties(source: Buffer, at: number, end: number): boolean {
   try {
     return readRecordProperties(properties, source, at, end)
   } catch (error) {

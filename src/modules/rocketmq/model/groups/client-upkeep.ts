@@ -18,7 +18,7 @@ import type { Pulls } from '../pull/pulls.ts'
 
 const INTERVAL_MS = 10_000
 
-interface Parts {
+interface ClientUpkeepParts {
   readonly clock: Clock
   readonly scope: Scope
   readonly log: Logger
@@ -35,10 +35,10 @@ interface Parts {
 export class ClientUpkeep implements BrokerFeature {
   readonly tables: readonly StoredTable[]
   readonly hasOwnTimes = true
-  readonly #parts: Parts
+  readonly #parts: ClientUpkeepParts
   readonly #contradictions: ContradictionWatch
 
-  constructor(parts: Parts) {
+  constructor(parts: ClientUpkeepParts) {
     const { addWork, clients, consumerFilters, groups, locks, previousHolders, pulls } = parts
     this.tables = [previousHolders]
     this.#parts = parts
@@ -49,13 +49,13 @@ export class ClientUpkeep implements BrokerFeature {
       pulls.subscribed()
     }
     clients.onGroupChanged = (group) => {
-      // deferred, so that a joining member is not notified of its own change
+      // Defer the notification, so that a joining member is not notified of its own change.
       addWork(() => {
         if (groups.get(group.name)?.notifyConsumerIdsChangedEnable ?? true) notices.changed(group)
       })
     }
     clients.onGroupGone = (group) => consumerFilters.unregister(group)
-    // a client that stops during a rebalance releases only the locks that it has received
+    // Release all its locks: a client that stops during a rebalance releases only those that it has received.
     clients.onUnregister = (group, clientId) => locks.release(group, clientId)
     locks.onTaken = (group, queue, clientId) => previousHolders.taken(group, queue, clientId)
     locks.onReleased = (group, queue) => previousHolders.released(group, queue)
@@ -65,7 +65,7 @@ export class ClientUpkeep implements BrokerFeature {
     if (kind === 'slave') this.#expireRegularly()
   }
 
-  /** Clients keep their queue locks through a Raft election. */
+  /** Starts expiry, and restores the clients' queue locks after a Raft election. */
   start({ beganMs, isElected }: Takeover): void {
     const { locks, previousHolders } = this.#parts
     const holdings = isElected ? previousHolders.holdings : []

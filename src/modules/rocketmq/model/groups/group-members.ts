@@ -16,7 +16,7 @@ import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
 import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
 
-interface Parts {
+interface GroupMembersParts {
   readonly clock: Clock
   readonly log: Logger
   readonly clients: ClientRegistry
@@ -31,11 +31,11 @@ interface Parts {
   readonly store: MessageStore
 }
 
-/** Members of consumer groups, for all protocols. */
+/** Handles heartbeats and offset commits of consumer group members, for all protocols. */
 export class GroupMembers {
-  readonly #parts: Parts
+  readonly #parts: GroupMembersParts
 
-  constructor(parts: Parts) {
+  constructor(parts: GroupMembersParts) {
     this.#parts = parts
   }
 
@@ -61,9 +61,10 @@ export class GroupMembers {
 
   /**
    * Commits the offset that a group has reached in a queue.
-   * @param isConsumer whether the client is known to be no tool. A consumer can commit before its first heartbeat
-   * @throws MqError noPermission if `OffsetCommitGuard` rejects the connection;
-   *   groupNotExist, topicNotExist, invalidParameter
+   * @param isConsumer whether the client is known to be a consumer, not a tool; it may commit before its first
+   * heartbeat
+   * @throws MqError noPermission if `OffsetCommitGuard` rejects the connection; groupNotExist, topicNotExist,
+   * invalidParameter
    */
   commit(connectionId: number, group: string, queue: TopicQueue, offset: number, isConsumer = false): void {
     const { claims, clients, commitGuard, lateReaders, readersAhead, queries } = this.#parts
@@ -77,12 +78,17 @@ export class GroupMembers {
     const isChecked =
       (readersAhead.isExpecting || lateReaders.isExpecting) &&
       (isConsumer || clients.consumerGroup(group)?.member(connectionId))
-    if (isChecked && this.#isAhead(connectionId, group, queue, offset)) return
+    if (isChecked && this.#isCommitAhead(connectionId, group, queue, offset)) return
     queries.commit(group, queue, offset)
   }
 
-  /** Whether a member commits messages that this broker has never given to it. */
-  #isAhead(connectionId: number, group: string, { queueId, topic }: TopicQueue, offset: number): boolean {
+  /** Whether a member commits an offset beyond the messages that this broker has delivered to it. */
+  #isCommitAhead(
+    connectionId: number,
+    group: string,
+    { queueId, topic }: TopicQueue,
+    offset: number,
+  ): boolean {
     const { groups, lateReaders, offsets, readersAhead, store } = this.#parts
     const queue = store.queues.existing(topic, queueId)
     if (!queue || !groups.get(group)) return false
@@ -97,7 +103,7 @@ export class GroupMembers {
     try {
       ensureRetryTopic(topics, claims.claim(groupName), unitMode)
     } catch (error) {
-      // one group must not keep the other groups of the client from consuming
+      // One failing group must not keep the client's other groups from consuming.
       if (!(error instanceof MqError)) throw error
       refusals.push(error)
       return false

@@ -12,21 +12,21 @@ import { isReadable } from '../../../../protocol/model/permission.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { liveRecordsOf } from './live-records.ts'
 
-/** The result of one read. */
+/** The result of one read of committed records. */
 interface CommittedPart {
-  /** In the format of the log. */
+  /** The records, in the commit log's format. */
   readonly records: Buffer
-  /** The messages from the wanted offset to this one have expired, or are damaged. */
+  /** First available offset. Messages between the requested offset and this one have expired or are damaged. */
   readonly first: number
-  /** Offset of the next read. From `first` on, offsets without a record have none that a consumer gets. */
+  /** Offset of the next read. Gaps between `first` and this are not losses: consumers get no record there. */
   readonly next: number
 }
 
-const NONE = Buffer.alloc(0)
+const NO_RECORDS = Buffer.alloc(0)
 
 /**
- * What the source of an import has: each record that a RocketMQ consumer, or a Kafka consumer with
- * `read_committed`, can get. Unlike a pull, a read has retained records too, and tells losses from other gaps.
+ * Serves the source side of an import: all records that a RocketMQ consumer, or a Kafka consumer with `read_committed`,
+ * can get. Unlike a pull, a read includes retained records, and distinguishes losses from other gaps.
  */
 export class CommittedRecords {
   readonly #broker: Broker
@@ -63,22 +63,22 @@ export class CommittedRecords {
     this.#check(place, offset)
     const view = await this.#readyView(place)
     for (let from = view ? await view.afterDamage(offset) : offset; ; ) {
-      if (!view || view.queue.isDeleted) return { records: NONE, first: offset, next: offset }
+      if (!view || view.queue.isDeleted) return { records: NO_RECORDS, first: offset, next: offset }
       from = Math.max(from, view.start)
-      if (from >= view.end) return { records: NONE, first: from, next: from }
+      if (from >= view.end) return { records: NO_RECORDS, first: from, next: from }
       const count = Math.min(Math.max(countMax, 1), IMPORT_ENTRIES_MAX)
       const loading = ranges.read(view, { from, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
       if (!loading) {
         const part = this.#withAppendTimes(place, this.#partOf(view, from))
         return { ...part, records: await liveRecordsOf(this.#broker, place.topic, part.records) }
       }
-      // the read may have skipped damaged records
+      // Continue at the reader's position, because the read may have skipped damaged records.
       from = ranges.next
       await loading
     }
   }
 
-  /** Takes what the last read has found, up to the first loss after a record. */
+  /** Returns the records of the last read, up to the first loss that follows a record. */
   #partOf(view: QueueView, from: number): CommittedPart {
     const { ranges } = this.#broker.views
     const found = ranges.buffer.subarray(0, ranges.bytes)
@@ -100,12 +100,12 @@ export class CommittedRecords {
     return { records: Buffer.concat(shown), first: first ?? next, next }
   }
 
-  /** The gaps of segments are from compaction and transactions, unless they are damaged. */
+  /** Whether a range lies in undamaged segments. Its gaps then come from compaction or transactions, not losses. */
   #isSealedIntact({ queue: { queueId, sealedEnd, topic } }: QueueView, from: number, end: number): boolean {
     return end <= sealedEnd && !this.#broker.store.segments.damage.overlaps({ topic, queueId, from, end })
   }
 
-  /** The target gets only the present timestamp type. So the append times of an earlier type become born times. */
+  /** Turns earlier LogAppendTime times into born times, because the target gets only the current timestamp type. */
   #withAppendTimes({ queueId, topic }: TopicQueue, part: CommittedPart): CommittedPart {
     const policy = this.#broker.policies.of(topic)
     if (policy.hasAppendTime || part.first >= (policy.timeSwitches.get(queueId)?.at(-1) ?? 0)) return part
@@ -135,11 +135,11 @@ export class CommittedRecords {
     return texts.length > 0 ? new Map(texts) : undefined
   }
 
-  /** Waits until the results of its transactions are known. Undefined if it has never had a message. */
+  /** Returns a queue's view once its transaction results are known. Undefined if it has never had a message. */
   async #readyView(place: TopicQueue): Promise<QueueView | undefined> {
     const { store, views } = this.#broker
     if (!store.isOpen) throw shuttingDown()
-    // with markers and aborted records, each gap in the log is a loss
+    // Include markers and aborted records, so that every gap in the log is a loss.
     const view = views.at(place, 'all', 'stable')
     if (!view || view.isReady) return view
     await view.whenReady()

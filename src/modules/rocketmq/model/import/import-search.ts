@@ -20,19 +20,19 @@ import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-sca
 import { groupOfTopic, isRetryTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 
-/** After this time a request ends with what it has, well within the timeout of the command. */
+/** After this time a request returns a partial result, well before the import command's timeout. */
 const REQUEST_MS_MAX = 1000
 
-/** Number of own messages behind which the next imported one is searched. */
+/** Number of the target's own (not imported) messages to skip when searching for the next imported one. */
 const LOOK_AHEAD = 100
 
-/** What the properties of a message say about its origin. */
+/** Whether and from where a message was imported, according to its properties. */
 interface Origin {
   readonly mark: ImportMark | undefined
   readonly isImportedDelay: boolean
 }
 
-/** Reads the marks of imported messages, for one request. */
+/** Searches the target's queues by the import marks in message properties, for one request. */
 export class ImportSearch {
   readonly #broker: Broker
   readonly #slices: WorkSlices
@@ -46,15 +46,15 @@ export class ImportSearch {
     this.#endMs = broker.host.clock.monoMs() + REQUEST_MS_MAX
   }
 
-  /** Handles entries until the time of the request is over, and at least one. */
-  async first<Entry, Result>(
+  /** Handles entries in order until the request's time limit is reached, but at least one. */
+  async mapUntilDeadline<Entry, Result>(
     entries: readonly Entry[],
     handle: (entry: Entry) => Promise<Result>,
   ): Promise<Result[]> {
     const results: Result[] = []
     for (const entry of entries) {
       results.push(await handle(entry))
-      if (this.#isOver) break
+      if (this.#isPastDeadline) break
       await this.#pause()
     }
     return results
@@ -65,7 +65,7 @@ export class ImportSearch {
     const found = await this.#lastImported(query)
     const deletedEnd = this.#deletedEnd(query.topic)
     if (deletedEnd === 0) return found
-    // a deletion drops all timers, whenever they are due
+    // A topic deletion drops all its timers, whenever they are due.
     return { ...found, deletedEnd, deletedMs: Number.MAX_SAFE_INTEGER }
   }
 
@@ -85,7 +85,7 @@ export class ImportSearch {
       if (mark) return { minOffset: view.start, end, mark, hasOthers }
       hasOthers ||= !isImportedDelay
       end--
-      if (this.#isOver) break
+      if (this.#isPastDeadline) break
     }
     return { minOffset: view.start, end: Math.max(end, view.start), mark: undefined, hasOthers }
   }
@@ -99,11 +99,11 @@ export class ImportSearch {
     const { clients, offsets, queries, views } = this.#broker
     const { group, queueId, topic } = entry
     const queue = views.at(entry)?.queue
-    const offset = queue ? await this.#translated(queue, entry) : 0
+    const offset = queue ? await this.#targetOffsetOf(queue, entry) : 0
     const isBlocked =
-      queue !== undefined && offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
+      queue !== undefined && offset === entry.firstOwn && (await this.#hasConsumedPastOwn(queue, entry))
     const now = offsets.find(group, topic)?.get(queueId) ?? -1
-    // a group that has read the own messages still gets the imported ones behind them
+    // A group that has read the target's own messages still gets the imported messages after them.
     if (now > offset) return isBlocked && now < entry.end ? 'blocked' : 'ahead'
     const isConsuming = clients.consumerGroup(group)?.isEmpty === false
     if (now < offset) {
@@ -117,15 +117,15 @@ export class ImportSearch {
   }
 
   /**
-   * Hides the imported messages that the source hides from Kafka clients. If that would delete them here for all
-   * protocols, the unread ones of each group stay.
+   * Hides the imported messages that the source hides from Kafka clients. If hiding would delete them for all
+   * protocols, messages that any group has not read are kept.
    */
   async moveStart(entry: ImportedOffset): Promise<OffsetOutcome> {
     const { offsets, policies, retained, views } = this.#broker
     const queue = views.at(entry)?.queue
     if (!queue) return 'same'
-    const offset = await this.#translated(queue, entry)
-    const isBlocked = offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
+    const offset = await this.#targetOffsetOf(queue, entry)
+    const isBlocked = offset === entry.firstOwn && (await this.#hasConsumedPastOwn(queue, entry))
     const { queueId, topic } = entry
     let start = offset
     for (const group of policies.of(topic).isAdopted ? offsets.groupsOf(topic) : [])
@@ -134,20 +134,26 @@ export class ImportSearch {
     return isBlocked || retained.starts.of(queue) < offset ? 'blocked' : 'same'
   }
 
-  async #translated(queue: ConsumeQueue, { end, firstOwn, sourceOffset }: ImportedOffset): Promise<number> {
+  async #targetOffsetOf(
+    queue: ConsumeQueue,
+    { end, firstOwn, sourceOffset }: ImportedOffset,
+  ): Promise<number> {
     const importedEnd = Math.min(firstOwn === NO_OWN ? end : firstOwn, queue.maxOffset)
     const isUnread = async (offset: number): Promise<boolean> => {
       const { mark } = await this.#originAt(queue, offset)
       return mark === undefined || mark.queueOffset >= sourceOffset
     }
     const view = this.#broker.views.of(queue)
-    // most groups are at the end
+    // Check the end before the binary search, because most groups are there.
     if (importedEnd > view.start && !(await isUnread(importedEnd - 1))) return importedEnd
     return firstIndexAsync(view.start, importedEnd, isUnread)
   }
 
-  /** Whether the group has consumed messages at the source that are behind the first own one here. */
-  async #hasPassed(queue: ConsumeQueue, { end, firstOwn, sourceOffset }: ImportedOffset): Promise<boolean> {
+  /** Whether the group has consumed, at the source, messages that follow the target's first own message. */
+  async #hasConsumedPastOwn(
+    queue: ConsumeQueue,
+    { end, firstOwn, sourceOffset }: ImportedOffset,
+  ): Promise<boolean> {
     for (let offset = firstOwn; offset < Math.min(end, firstOwn + LOOK_AHEAD); offset++) {
       const { mark } = await this.#originAt(queue, offset)
       if (mark) return mark.queueOffset < sourceOffset
@@ -161,7 +167,7 @@ export class ImportSearch {
     return origin ?? { mark: undefined, isImportedDelay: false }
   }
 
-  /** Reads a record into the scans. Undefined if there is none. */
+  /** Parses a record and returns its import origin. Undefined if there is no record. */
   #originOf(bytes: Buffer | undefined): Origin | undefined {
     const [record, properties] = [this.#record, this.#properties]
     if (!bytes || record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
@@ -172,7 +178,7 @@ export class ImportSearch {
     }
   }
 
-  get #isOver(): boolean {
+  get #isPastDeadline(): boolean {
     return this.#broker.host.clock.monoMs() >= this.#endMs
   }
 

@@ -8,35 +8,35 @@ import { IMPORTED, importMarkText, NO_OWN } from '../../../../protocol/message/i
 import { COPIED_FROM } from '../../../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
-import { RecordRun } from '../../../../protocol/message/record-run.ts'
+import { ResponseRecordCursor } from '../../../../protocol/message/record-run.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pending-appends.ts'
 
-/** The queue that gets messages, as the import has left it. */
+/** The target queue of an import request, with its import progress so far. */
 interface ImportQueue extends TopicQueue {
-  /** Name of the broker that the messages come from. */
+  /** Name of the source broker. */
   readonly source: string
   /** Offset after the last imported message. */
   readonly end: number
-  /** See `ImportMark`. */
+  /** Offset of the queue's first message that did not come from the import, or `NO_OWN`. */
   readonly firstOwn: number
-  /** See `ImportMark`. It may be after some records of the request. */
+  /** Source offset of the first message that the import left out. It may follow some records of the request. */
   readonly firstLeftOut: number | undefined
 }
 
-/** Number of records that were left out, because their properties leave no room for the mark. */
-interface Stored {
+/** `tooLarge` counts the records that were left out because their properties leave no room for the import mark. */
+interface StoreResult {
   readonly tooLarge: number
 }
 
-/** The references of a record to others are those of the source. */
-const UNRELATED = { preparedTransactionOffset: 0, transaction: 0, waitsForDisk: true } as const
+/** Clears a record's references to other records, because they are valid only at the source. */
+const WITHOUT_REFERENCES = { preparedTransactionOffset: 0, transaction: 0, waitsForDisk: true } as const
 
 /**
- * Stores the records of another cluster (docs/migration/import.md#continuation). Only the import that
- * has begun last may write, so that no two of them copy the same message.
+ * Stores records imported from another cluster (docs/migration/import.md#continuation). Only the most recently begun
+ * import may write, so that no two imports copy the same message.
  */
 export class ImportedRecords {
   readonly #broker: Broker
@@ -50,9 +50,9 @@ export class ImportedRecords {
   }
 
   /**
-   * Ends the import that runs, and begins another.
-   * @returns the token for its requests
-   * @throws MqError busy until the records of the earlier one can be read
+   * Begins an import, and invalidates the running one.
+   * @returns the token for the new import's requests
+   * @throws MqError busy until the earlier import's records can be read
    */
   begin(): string {
     const { host, store } = this.#broker
@@ -62,20 +62,20 @@ export class ImportedRecords {
     return this.#token
   }
 
-  /** @throws MqError tooLate if another import has begun; busy if this one must begin again */
+  /** @throws MqError tooLate if another import has begun; busy if this import must begin again */
   check(token: string): void {
     if (this.#token === undefined) throw new MqError('busy', 'the broker has restarted, or has a new leader')
     if (token !== this.#token) throw new MqError('tooLate', 'another import has begun')
   }
 
   /**
-   * Appends records to a queue, each with a mark.
+   * Appends records to a queue, each with an import mark that names its origin.
    * @throws MqError topicNotExist, invalidParameter, badRecord, messageIllegal, busy, notWritable
    */
-  async messages(
+  async storeMessages(
     into: ImportQueue,
     records: Buffer,
-  ): Promise<Stored & Pick<ImportQueue, 'end' | 'firstOwn' | 'firstLeftOut'>> {
+  ): Promise<StoreResult & Pick<ImportQueue, 'end' | 'firstOwn' | 'firstLeftOut'>> {
     const { sender, stats, store } = this.#broker
     const { queueId } = into
     const topic = this.#destination(into)
@@ -89,11 +89,11 @@ export class ImportedRecords {
       queueOffset,
       storeTimestampMs: storedMs,
     }: RecordScan): CopyChanges => {
-      // the next run passes the later ones itself
+      // Record only an earlier gap: the next import run finds later gaps itself.
       const leftOut = firstLeftOut !== undefined && firstLeftOut < queueOffset ? { firstLeftOut } : {}
       const mark = { brokerName: into.source, queueId: from, queueOffset, storedMs, firstOwn, ...leftOut }
       const text = importMarkText(mark, { topic: topic.name, queueId, queueOffset: queue.nextOffset })
-      return { ...UNRELATED, topic: topic.queues, queueId, set: new Map([[IMPORTED, text]]) }
+      return { ...WITHOUT_REFERENCES, topic: topic.queues, queueId, set: new Map([[IMPORTED, text]]) }
     }
     const stored = this.#store(records, changesOf, ({ bytes, queueOffset }, isCopied) => {
       if (isCopied) stats.put(topic, queueId, bytes, 'normal')
@@ -101,7 +101,7 @@ export class ImportedRecords {
     })
     const end = queue.nextOffset
     const { tooLarge } = await stored
-    // a body with this text only causes a needless search
+    // A false match in a message body is harmless: it only causes a needless search.
     if (records.includes(COPIED_FROM)) sender.onImportedCopies()
     return {
       tooLarge,
@@ -111,10 +111,10 @@ export class ImportedRecords {
   }
 
   /**
-   * Stores records as timer messages. Their properties have the queue and the time of their delivery.
-   * @throws MqError as `messages`
+   * Stores records as timer messages. Their properties name the destination queue and the delivery time.
+   * @throws MqError as `storeMessages`
    */
-  async delays(records: Buffer): Promise<Stored> {
+  async storeDelays(records: Buffer): Promise<StoreResult> {
     const { store, topics } = this.#broker
     const timers = topics.require(SystemTopic.TIMER)
     return this.#store(records, (record) => {
@@ -131,11 +131,11 @@ export class ImportedRecords {
         [PropertyName.TIMER_DELIVER_MS, String(dueMs)],
         [PropertyName.TIMER_OUT_MS, String(timerOutMsAt(dueMs))],
       ])
-      return { ...UNRELATED, topic: timers.queues, queueId: 0, set }
+      return { ...WITHOUT_REFERENCES, topic: timers.queues, queueId: 0, set }
     })
   }
 
-  /** The permission of the topic does not matter: it is that of the source, which may be read-only. */
+  /** Returns the target topic. Ignores its permission, which was copied from the source and may be read-only. */
   #destination({ queueId, topic: name }: TopicQueue): Topic {
     const { mappings, topics } = this.#broker
     topics.checkName(name)
@@ -150,12 +150,12 @@ export class ImportedRecords {
     records: Buffer,
     changesOf: (record: RecordScan) => CopyChanges,
     onRecord?: (record: RecordScan, isCopied: boolean) => void,
-  ): Promise<Stored> {
+  ): Promise<StoreResult> {
     const { copier, store } = this.#broker
     checkRecords(records)
     const waiter = new AllAppended()
     let tooLarge = 0
-    for (const run = new RecordRun(records); run.next(); ) {
+    for (const run = new ResponseRecordCursor(records); run.next(); ) {
       const changes = changesOf(run.record)
       const fits = copier.fits(run.record, changes)
       if (fits) {
@@ -170,7 +170,7 @@ export class ImportedRecords {
   }
 }
 
-/** Waits for the records of one request. */
+/** Waits until all records of one import request are appended. */
 class AllAppended implements AppendWaiter {
   openCount = 0
   #failure: AppendOutcome | undefined
@@ -181,7 +181,7 @@ class AllAppended implements AppendWaiter {
     if (--this.openCount === 0) this.#onDone?.()
   }
 
-  /** The first outcome other than `stored`, when all are known. */
+  /** Waits for all outcomes, and returns the first one other than `stored`. */
   async failure(): Promise<AppendOutcome | undefined> {
     if (this.openCount > 0)
       await new Promise<void>((resolve) => {
@@ -193,7 +193,7 @@ class AllAppended implements AppendWaiter {
 
 /** @throws MqError badRecord, invalidParameter */
 function checkRecords(records: Buffer): void {
-  const run = new RecordRun(records)
+  const run = new ResponseRecordCursor(records)
   for (let count = 1; run.next(); count++)
     if (count > IMPORT_ENTRIES_MAX)
       throw new MqError('invalidParameter', `a request may have ${IMPORT_ENTRIES_MAX} messages at most`)

@@ -8,8 +8,8 @@ import { type RecordScan, recordsIn } from '../../../../protocol/message/record-
 import { isRetryTopic, SystemTopic } from '../../../../protocol/model/names.ts'
 
 /**
- * Returns records of a topic without private ones, and those that a deletion has dropped.
- * Marks do not apply to copies in another log.
+ * Filters out a topic's private records and those that a deletion has dropped. This is needed because deletion marks do
+ * not apply to copies in another log.
  * @throws the disk's error
  */
 export async function liveRecordsOf(
@@ -36,7 +36,7 @@ function untracedIn(owners: RetryOwners, records: Buffer): number[] {
   return offsets
 }
 
-/** A recall stays, because an earlier import may have copied its timer. */
+/** Whether to omit a delayed message. A recall is kept, because an earlier import may have copied its timer. */
 function isDroppedDelay(marks: DeletionMarks, record: RecordScan): boolean {
   if (isPrivateRecord(record)) return true
   const properties = propertiesOf(record)

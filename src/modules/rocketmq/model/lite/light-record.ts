@@ -5,10 +5,10 @@ import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 const [QUEUE_ID_AT, QUEUE_OFFSET_AT] = [12, 20]
 
 /**
- * Copies a record for the consumers of a lite topic or LMQ. RocketMQ's clients find its offset there in two properties.
- * These follow the stored ones, because the last value of a name applies.
+ * Copies a record for consumers of a lite topic or LMQ, and adds the two properties from which RocketMQ's clients read
+ * its offset there. They follow the stored properties, because the last value of a name wins.
  */
-export function inLightQueue(record: RecordScan, name: string, offset: number): Buffer {
+export function copyForLightQueue(record: RecordScan, name: string, offset: number): Buffer {
   const { at, buffer, propertiesAt, propertiesEnd } = record
   const isOpen = buffer[propertiesEnd - 1] !== PROPERTY_SEPARATOR.charCodeAt(0)
   const pairs = `${PropertyName.INNER_MULTI_DISPATCH}\u0001${name}\u0002${PropertyName.INNER_MULTI_QUEUE_OFFSET}\u0001${offset}\u0002`

@@ -6,7 +6,7 @@ import { lightNameOf } from '../../../../protocol/model/lite-names.ts'
 import { boundRulesOf, type ConsumeParts } from './consume/consume-parts.ts'
 import type { LightQueue } from './index/light-queue.ts'
 
-/** The longest list of a report, as in RocketMQ. */
+/** Maximum length of a list in a report, as in RocketMQ. */
 const LISTED_MAX = 10_000
 
 interface Lag {
@@ -16,7 +16,7 @@ interface Lag {
   readonly position: number
 }
 
-/** The bodies of RocketMQ's reports on lite topics. They throw as `LightIndex.familyOf` and `boundRulesOf`. */
+/** Builds the bodies of RocketMQ's lite topic reports. Methods throw as `LightIndex.familyOf` and `boundRulesOf`. */
 export class LiteReports {
   readonly #parts: ConsumeParts
 
@@ -29,7 +29,7 @@ export class LiteReports {
     const parents = topics.configs().filter(isLiteParent)
     return {
       storeType: 'default',
-      // the limit is one of memory
+      // There is no limit on the count, only on memory.
       maxLmqNum: -1,
       currentLmqNum: this.#queueCount,
       liteSubscriptionCount: subscribers.count,
@@ -42,7 +42,7 @@ export class LiteReports {
     }
   }
 
-  parent(topic: string, isShown: (group: string) => boolean): FastJsonObject {
+  parentReport(topic: string, isShown: (group: string) => boolean): FastJsonObject {
     const { index, topics } = this.#parts
     return {
       topic,
@@ -56,7 +56,7 @@ export class LiteReports {
   topic(parentTopic: string, liteTopic: string, isShown: (group: string) => boolean): FastJsonObject {
     const { index, subscribers } = this.#parts
     index.familyOf(parentTopic)
-    const { queue, topic } = index.placeOf(lightNameOf(parentTopic, liteTopic))
+    const { queue, topic } = index.locate(lightNameOf(parentTopic, liteTopic))
     return {
       parentTopic,
       liteTopic,
@@ -85,7 +85,7 @@ export class LiteReports {
   async lag(group: string, liteTopic: string): Promise<FastJsonObject> {
     const { index, reader } = this.#parts
     const { parent } = boundRulesOf(this.#parts, group)
-    const { family, queue } = index.placeOf(lightNameOf(parent, liteTopic))
+    const { family, queue } = index.locate(lightNameOf(parent, liteTopic))
     const names = { group, parentTopic: parent, liteTopic }
     const [next, end] = [family.nextOf(group, queue), queue.end]
     if (end === 0) return { ...names, totalLagCount: -1, earliestUnconsumedTimestamp: -1 }
@@ -117,8 +117,8 @@ export class LiteReports {
       if (next === queue.end || !isRead(queue.name)) continue
       const lag = { queue, next, count: queue.end - next, position: queue.positionAt(next) }
       totalLagCount += lag.count
-      insert(largest, lag, lengthMax, (other) => other.count < lag.count)
-      insert(oldest, lag, lengthMax, (other) => other.position > lag.position)
+      insertSorted(largest, lag, lengthMax, (other) => other.count < lag.count)
+      insertSorted(oldest, lag, lengthMax, (other) => other.position > lag.position)
     }
     const [lagCountTopK, lagTimestampTopK] = [
       await this.#rowsOf(largest, slices),
@@ -160,7 +160,7 @@ export class LiteReports {
   }
 }
 
-function insert(sorted: Lag[], lag: Lag, lengthMax: number, precedes: (other: Lag) => boolean): void {
+function insertSorted(sorted: Lag[], lag: Lag, lengthMax: number, precedes: (other: Lag) => boolean): void {
   sorted.splice(
     firstIndex(0, sorted.length, (index) => precedes(sorted[index] as Lag)),
     0,

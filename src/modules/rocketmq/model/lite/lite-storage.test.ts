@@ -4,7 +4,7 @@ import { HeapBudget } from '../../../../base/heap-budget.ts'
 import { testSettings } from '../../../../broker/test-kit/broker-fixture.ts'
 import { cleanLog, sortEarly } from '../../../../broker/test-kit/test-reclaim.ts'
 import { LiteFixture } from '../../test-kit/test-lite.ts'
-import { type Change, Family } from './index/family.ts'
+import { type IndexChange, LightQueueFamily } from './index/family.ts'
 
 const numbered = (letter: string, count: number, from = 0): string[] =>
   Array.from({ length: count }, (_, at) => `${letter}${from + at}`)
@@ -187,18 +187,24 @@ describe('the index of lite topics', () => {
   })
 
   it('is complete after a restatement that other changes interrupt', () => {
-    const changes: Change[] = []
-    const [family, copy] = [new Family((change) => changes.push(change)), new Family(assert.ifError)]
+    const changes: IndexChange[] = []
+    const [family, copy] = [
+      new LightQueueFamily((change) => changes.push(change)),
+      new LightQueueFamily(assert.ifError),
+    ]
     for (let at = 0; at < 5000; at++) family.append(at % 5 ? 'a' : 'b', at * 100, at)
     changes.length = 0
     family.commit('g', 'a', 7)
     let position = 1e6
-    for (const change of family.restate()) {
+    for (const change of family.checkpointChanges()) {
       changes.push(change)
       family.append('a', position++, 0)
       if (changes.length === 5) family.change(['q', 'a', 1500, 0, 1500, []])
     }
     for (const change of changes) copy.apply(change)
-    assert.deepEqual([new Set(copy.restate()), copy.bytes], [new Set(family.restate()), family.bytes])
+    assert.deepEqual(
+      [new Set(copy.checkpointChanges()), copy.bytes],
+      [new Set(family.checkpointChanges()), family.bytes],
+    )
   })
 })

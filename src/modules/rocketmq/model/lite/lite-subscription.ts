@@ -1,15 +1,15 @@
 import type { Steps } from '../../../../base/steps.ts'
 import { JsonFields, readText } from '../../../../protocol/json/json-fields.ts'
 
-/** In the order of their numbers in gRPC. */
+/** The subscription actions, indexed by their gRPC enum numbers. */
 export const liteActions = ['PARTIAL_ADD', 'PARTIAL_REMOVE', 'COMPLETE_ADD', 'COMPLETE_REMOVE'] as const
 
 const startTypes = ['POLICY', 'OFFSET', 'TAIL_N', 'TIMESTAMP'] as const
 
-/** Values of the type POLICY. All others keep the offset of the group. */
+/** Start positions of the type POLICY. Any other value keeps the group's offset. */
 export const StartPolicy = { MIN: 1, MAX: 2 } as const
 
-/** Where a group continues in a lite topic (RocketMQ's OffsetOption). */
+/** Where a group starts in a lite topic (RocketMQ's OffsetOption). */
 export interface LiteStart {
   readonly type: (typeof startTypes)[number]
   readonly value: number
@@ -20,10 +20,10 @@ export interface LiteSubscription {
   readonly action: (typeof liteActions)[number]
   readonly clientId: string
   readonly group: string
-  /** The parent. */
+  /** The parent topic. */
   readonly topic: string
   readonly names: readonly string[]
-  /** For PARTIAL_ADD. */
+  /** Where to start consuming; only for PARTIAL_ADD. */
   readonly start?: LiteStart | undefined
 }
 
@@ -32,8 +32,8 @@ export interface LiteSubscription {
  * @throws MqError badBody
  */
 export function* readingLiteSubscriptions(body: Buffer): Steps<LiteSubscription[]> {
-  const fields = yield* JsonFields.readingBody(body, 'lite subscriptions')
-  return yield* fields.readingLargeObjects('subscriptionSet', readingOne)
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'lite subscriptions')
+  return yield* fields.largeObjectsInSteps('subscriptionSet', readingOne)
 }
 
 function* readingOne(fields: JsonFields): Steps<LiteSubscription> {
@@ -43,7 +43,7 @@ function* readingOne(fields: JsonFields): Steps<LiteSubscription> {
     clientId: fields.text('clientId'),
     group: fields.text('group'),
     topic: fields.text('topic'),
-    names: yield* fields.readingList('liteTopicSet', readText),
+    names: yield* fields.listInSteps('liteTopicSet', readText),
     start: start && { type: start.word('type', startTypes), value: start.integer('value', 0) },
   }
 }

@@ -49,7 +49,7 @@ export class OffsetCommitGuard {
     const holderId = holder?.clientId ?? this.#previous.find(group, queue, nowMs)
     if (holder && holder.connectionId === connectionId) return true
     const member = this.#clients.consumerGroup(group)?.member(connectionId)
-    // without a holder, this is true for tools
+    // Without a holder, both sides are undefined for a non-member, so admin tools may commit.
     if (member?.clientId === holderId) return true
     const isMostLikelyAnother = holder !== undefined && (member !== undefined || this.#previous.has(group))
     if (!isMostLikelyAnother && offset >= this.#committed(group, queue)) return true

@@ -1,27 +1,24 @@
 import { KeyedTable } from '../../../../broker/tables/metadata/keyed-table.ts'
 import type { TableCodec } from '../../../../broker/tables/metadata/table-codec.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../../../../protocol/json/lazy-json.ts'
+import { LazyList, mapLazily } from '../../../../protocol/json/lazy-json.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { LOCK_MS_MAX } from './queue-locks.ts'
 
-/**
- * A queue of a group and the client that holds it. An empty client id means that the queue was
- * unlocked.
- */
-interface Holding extends TopicQueue {
+/** A queue lock and the client that holds it. An empty client id means that the queue was unlocked. */
+interface LockHolder extends TopicQueue {
   readonly group: string
   readonly clientId: string
 }
 
-const codec: TableCodec<Holding> = {
+const codec: TableCodec<LockHolder> = {
   encodeLine: (_, holding, isDeleted) => JSON.stringify(isDeleted ? { ...holding, clientId: '' } : holding),
   decodeLine: (text) => {
     const [key, holding] = readEntry(JsonFields.ofBody(Buffer.from(text), 'queue holder'))
     return [key, holding.clientId === '' ? undefined : holding]
   },
-  encodeFile: (entries) => ({ holders: new LazyList(mapped(entries, ([, holding]) => ({ ...holding }))) }),
-  decodeFile: (fields) => fields.readingObjects('holders', readEntry),
+  encodeFile: (entries) => ({ holders: new LazyList(mapLazily(entries, ([, holding]) => ({ ...holding }))) }),
+  decodeFile: (fields) => fields.objectsInSteps('holders', readEntry),
 }
 
 /**
@@ -30,9 +27,9 @@ const codec: TableCodec<Holding> = {
  * the former locks would have expired, only their holders may move the group's offset back
  * (`OffsetCommitGuard`). The journal contains changes of holders, not renewals.
  */
-export class PreviousLockHolders extends KeyedTable<Holding> {
-  /** Holders of the previous run, for queues that have not been locked since the start. The table has them too. */
-  readonly #previous = new Map<string, Holding>()
+export class PreviousLockHolders extends KeyedTable<LockHolder> {
+  /** Lock holders from before the restart, for queues that nobody has locked since. They are in the table too. */
+  readonly #previous = new Map<string, LockHolder>()
   #previousGroups: ReadonlySet<string> = new Set()
   #untilMs = 0
 
@@ -47,21 +44,19 @@ export class PreviousLockHolders extends KeyedTable<Holding> {
     })
   }
 
-  /** The clients that hold queues. Before `start`, those of the previous run. */
-  get holdings(): readonly Holding[] {
+  /** The current lock holders. Before `start`, those from before the restart. */
+  get holdings(): readonly LockHolder[] {
     return [...this.all].flatMap(([key, holding]) => (this.#previous.has(key) ? [] : holding))
   }
 
-  /**
-   * Called at the start of the broker. Turns the holders of the previous run into previous holders.
-   */
+  /** Called at the broker's start. Treats all stored holders as previous holders until their locks would expire. */
   start(nowMs: number): void {
     for (const [key, holding] of this.all) this.#previous.set(key, holding)
     this.#previousGroups = new Set([...this.#previous.values()].map(({ group }) => group))
     this.#untilMs = nowMs + LOCK_MS_MAX
   }
 
-  /** Called when the wall clock was set. Keeps the remaining time. */
+  /** Called when the wall clock has jumped. Preserves the time until the previous locks expire. */
   clockSet(byMs: number): void {
     this.#untilMs += byMs
   }
@@ -103,7 +98,7 @@ export class PreviousLockHolders extends KeyedTable<Holding> {
   }
 }
 
-function readEntry(fields: JsonFields): [string, Holding] {
+function readEntry(fields: JsonFields): [string, LockHolder] {
   const holding = {
     group: fields.text('group'),
     topic: fields.text('topic'),
@@ -113,6 +108,6 @@ function readEntry(fields: JsonFields): [string, Holding] {
   return [keyOf(holding), holding]
 }
 
-function keyOf({ group, queueId, topic }: Omit<Holding, 'clientId'>): string {
+function keyOf({ group, queueId, topic }: Omit<LockHolder, 'clientId'>): string {
   return `${topic}@${group}/${queueId}`
 }

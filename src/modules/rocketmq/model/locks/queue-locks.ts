@@ -9,7 +9,7 @@ import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
  */
 export const LOCK_MS_MAX = 60_000
 
-/** Valid locks that `expire` passes in one step. */
+/** Number of valid locks that `expire` checks before it yields. */
 const LOCKS_PER_STEP = 256
 
 const LOCK_BYTES = 320
@@ -20,7 +20,7 @@ interface Lock {
   /** The connection of the last lock request. */
   connectionId: number | undefined
   lockedMs: number
-  /** Increases with every new holder. */
+  /** Fencing token, which increases with every new holder. */
   token: number
 }
 
@@ -36,7 +36,7 @@ export class QueueLocks {
   onTaken: (group: string, queue: TopicQueue, clientId: string) => void = () => undefined
   /** Called for each queue that is no longer locked. */
   onReleased: (group: string, queue: TopicQueue) => void = () => undefined
-  /** An estimate. */
+  /** Estimated memory of all locks. */
   memoryBytes = 0
   #lastToken = 0
   readonly #groups = new Map<string, Map<string, Lock>>()
@@ -94,7 +94,7 @@ export class QueueLocks {
     runToEnd(this.releasing(group, clientId))
   }
 
-  /** Like `release`, in steps. */
+  /** Like `release`, but yields between steps so that other work can run. */
   releasing(group: string, clientId: string): Steps {
     return forEachInSteps(this.#groups.get(group)?.values() ?? [], (lock) => {
       if (lock.clientId === clientId) this.unlock(group, clientId, [lock.queue])
@@ -127,7 +127,7 @@ export class QueueLocks {
     return false
   }
 
-  /** Called when the wall clock was set. Keeps the remaining times of the locks. */
+  /** Called when the wall clock has jumped. Preserves the locks' remaining times. */
   clockSet(byMs: number): void {
     for (const locks of this.#groups.values()) for (const lock of locks.values()) lock.lockedMs += byMs
   }
@@ -143,10 +143,10 @@ export class QueueLocks {
           this.onReleased(group, queue)
         } else if (++count % LOCKS_PER_STEP !== 0) continue
         yield
-        // the wall clock may have been set
+        // Read the time again, because the wall clock may have jumped during the yield.
         nowMs = now()
       }
-      // the group may have a new map by now
+      // Look the group up again, because its map may have been replaced during a yield.
       if (this.#groups.get(group)?.size === 0) this.#groups.delete(group)
     }
   }

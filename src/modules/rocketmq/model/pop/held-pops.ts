@@ -1,7 +1,7 @@
 import { DeadlineTimer } from '../../../../base/deadline-timer.ts'
 import type { Clock } from '../../../../base/host.ts'
 import { PacedWork } from '../../../../base/paced-work.ts'
-import { keep, keptBytesOf, type WaitingPeer } from '../../../../base/peer.ts'
+import { retainedBytesOf, retainWhileWaiting, type WaitingPeer } from '../../../../base/peer.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import { poppedTopicOf } from '../../../../protocol/model/names.ts'
 import type { ArrivalSource, ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
@@ -11,20 +11,20 @@ import type { GroupQueue } from './pop-order.ts'
 /** Maximum time that a request may wait for a message. */
 const WAIT_MS_MAX = 60_000
 
-/** More lines or requests than this that wake together are continued in slices. */
+/** At most this many wait keys or requests are woken at once; the rest follow in later turns. */
 const WOKEN_AT_ONCE = 16
 
 /** A request that found no messages to pop, and waits. */
 export interface WaitingPop {
   readonly peer: WaitingPeer
-  /** Monotonic time until which it may wait. */
+  /** Monotonic time until which the request may wait. */
   readonly deadlineMs: number
 }
 
-/** What a request waits for. Queue id -1 means any queue. */
-export type PopLine = GroupQueue & {
+/** The group and queue for which a pop waits. Queue id -1 means any queue. */
+export type PopWaitKey = GroupQueue & {
   readonly isOrdered: boolean
-  /** Texts of the client, which stay in memory meanwhile. */
+  /** Client-supplied strings, whose memory is counted while the request waits. */
   readonly expression?: string | undefined
   readonly attemptId?: string | undefined
 }
@@ -38,34 +38,28 @@ export class HeldPops<Waiting extends WaitingPop> {
   readonly #hold: PopHold<Waiting>
   readonly #resume: (waiting: Waiting) => boolean
   readonly #timer: DeadlineTimer
-  /**
-   * Requests that are reading very many queues, and whether messages have arrived for each since it
-   * began.
-   */
-  readonly #walks = new Map<Waiting, boolean>()
+  /** Requests that are scanning many queues, and whether messages have arrived for each since its scan began. */
+  readonly #scans = new Map<Waiting, boolean>()
   readonly #woken: PacedWork
-  /** Requests whose time is up, until they are tried for the last time. */
-  readonly #due = new Set<Waiting>()
+  /** Requests whose time is up, and that await their last attempt. */
+  readonly #timedOut = new Set<Waiting>()
   #isStopped = false
 
-  /**
-   * @param resume tries a request again; returns whether the next request of the line may find
-   *   messages too
-   */
+  /** @param resume retries a request; returns whether the next request with the same key may find messages too */
   constructor(clock: Clock, limits: PopHoldLimits, resume: (waiting: Waiting) => boolean) {
     this.#clock = clock
     this.#hold = new PopHold(limits)
     this.#resume = (waiting) => {
-      if (!this.#walks.has(waiting)) return resume(waiting)
-      this.#walks.set(waiting, true)
+      if (!this.#scans.has(waiting)) return resume(waiting)
+      this.#scans.set(waiting, true)
       return true
     }
     this.#woken = new PacedWork(clock)
     this.#timer = new DeadlineTimer(clock, this.#expire)
   }
 
-  /** Number of requests that wait for the same. */
-  countOf(line: PopLine): number {
+  /** Number of requests that wait for this group and queue. */
+  countOf(line: PopWaitKey): number {
     return this.#hold.countOf(keyOf(line))
   }
 
@@ -74,13 +68,13 @@ export class HeldPops<Waiting extends WaitingPop> {
     return this.#clock.monoMs() + Math.min(waitMs, WAIT_MS_MAX)
   }
 
-  /** Lets a request wait. */
-  hold(line: PopLine, sources: readonly ArrivalSource[], waiting: Waiting): HoldOutcome {
+  /** Adds a request to the waiting ones, unless its time is up or too many wait. */
+  hold(line: PopWaitKey, sources: readonly ArrivalSource[], waiting: Waiting): HoldOutcome {
     const { peer, deadlineMs } = waiting
     if (deadlineMs <= this.#clock.monoMs()) return 'late'
-    const keptBytes = keptBytesOf((line.expression?.length ?? 0) + (line.attemptId?.length ?? 0))
+    const keptBytes = retainedBytesOf((line.expression?.length ?? 0) + (line.attemptId?.length ?? 0))
     if (keptBytes > 0 && peer.room?.isTight) return 'full'
-    const onRelease = keptBytes > 0 ? keep(peer, keptBytes) : undefined
+    const onRelease = keptBytes > 0 ? retainWhileWaiting(peer, keptBytes) : undefined
     const held = { key: keyOf(line), sources, connectionId: peer.id, deadlineMs, waiting, onRelease }
     if (!this.#hold.hold(held)) {
       onRelease?.()
@@ -91,30 +85,30 @@ export class HeldPops<Waiting extends WaitingPop> {
   }
 
   /**
-   * Lets a request read very many queues, some in each turn. Meanwhile it waits like others, so
-   * that messages arriving in queues it has already read wake it.
+   * Lets a request scan many queues, some in each turn. It also waits during the scan, so that messages arriving in
+   * already scanned queues wake it.
    * @param readMore reads some more queues; returns whether there are more
-   * @returns how the request waits now; 'woken' if it no longer waits and may try again
-   * @throws errors of `readMore`; the request no longer waits then
+   * @returns the request's wait state; 'woken' if it no longer waits and may try again
+   * @throws errors of `readMore`; the request then no longer waits
    */
-  async walk(
-    line: PopLine,
+  async scanQueues(
+    line: PopWaitKey,
     sources: readonly ArrivalSource[],
     waiting: Waiting,
     readMore: () => boolean,
   ): Promise<HoldOutcome | 'woken'> {
     const slices = new WorkSlices(this.#clock)
-    this.#walks.set(waiting, false)
+    this.#scans.set(waiting, false)
     const outcome = this.hold(line, sources, waiting)
     try {
       do await slices.pause()
       while (!this.#isStopped && readMore())
-      return this.#walks.get(waiting) ? 'woken' : outcome
+      return this.#scans.get(waiting) ? 'woken' : outcome
     } catch (error) {
       this.leave(line, waiting)
       throw error
     } finally {
-      this.#walks.delete(waiting)
+      this.#scans.delete(waiting)
     }
   }
 
@@ -129,8 +123,8 @@ export class HeldPops<Waiting extends WaitingPop> {
     }
   }
 
-  /** Called when there may be messages for the requests that wait in this line. */
-  wake(line: PopLine): void {
+  /** Wakes the requests that wait for this group and queue, because there may be messages. */
+  wake(line: PopWaitKey): void {
     this.#wake(keyOf(line))
   }
 
@@ -142,7 +136,7 @@ export class HeldPops<Waiting extends WaitingPop> {
   }
 
   /** Called when a request has found messages itself and no longer waits. */
-  leave(line: PopLine, waiting: Waiting): void {
+  leave(line: PopWaitKey, waiting: Waiting): void {
     this.#hold.leave(keyOf(line), waiting)
   }
 
@@ -159,8 +153,8 @@ export class HeldPops<Waiting extends WaitingPop> {
     this.#isStopped = true
     this.#timer.cancel()
     const held = this.#hold.releaseAll().map(({ waiting }) => waiting)
-    const all = new Set([...held, ...this.#due, ...this.#walks.keys()])
-    this.#due.clear()
+    const all = new Set([...held, ...this.#timedOut, ...this.#scans.keys()])
+    this.#timedOut.clear()
     return [...all]
   }
 
@@ -174,16 +168,16 @@ export class HeldPops<Waiting extends WaitingPop> {
   }
 
   readonly #expire = (): number | undefined => {
-    for (const { waiting } of this.#hold.due(this.#clock.monoMs())) {
-      this.#due.add(waiting)
+    for (const { waiting } of this.#hold.takeTimedOut(this.#clock.monoMs())) {
+      this.#timedOut.add(waiting)
       this.#woken.run(() => {
-        if (this.#due.delete(waiting) && !waiting.peer.isClosed) this.#resume(waiting)
+        if (this.#timedOut.delete(waiting) && !waiting.peer.isClosed) this.#resume(waiting)
       })
     }
     return this.#hold.nextDueMs
   }
 }
 
-function keyOf({ group, isOrdered, queueId, topic }: PopLine): string {
+function keyOf({ group, isOrdered, queueId, topic }: PopWaitKey): string {
   return `${topic}@${group}@${Math.max(queueId, -1)}${isOrdered ? '@ordered' : ''}`
 }

@@ -13,7 +13,7 @@ describe('a group and a topic with the longest names', () => {
     let test = ModuleFixture.open({ store })
     t.after(() => test.close())
     test.topic(names.topic, 1)
-    test.broker.groups.forUse(names.group)
+    test.broker.groups.getOrCreate(names.group)
     await test.send({ topic: names.topic, properties: { TIMER_DELAY_SEC: '1' } })
     for (let round = 0; round < 3; round++) {
       await test.clock.advance(11_000)
@@ -34,7 +34,7 @@ describe('a group and a topic with the longest names', () => {
     const { features, queues } = test.broker.store
     features.admit(RELEASE_0_2)
     test.topic(names.topic, 1)
-    test.broker.groups.forUse(names.group)
+    test.broker.groups.getOrCreate(names.group)
     const pops = new TestPops(test, names)
     const popped = async () => (await pops.pop())?.map(({ message }) => message.reconsumeTimes)
     for (let round = 0; round < 3; round++) {

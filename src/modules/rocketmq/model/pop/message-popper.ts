@@ -35,12 +35,12 @@ import { POP_SPAN_MAX } from '../bodies/batch-ack.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
 import { rememberSubscription } from '../pull/implicit-subscription.ts'
-import { FEW_HELD, type InFlight } from './check-points/in-flight.ts'
+import { GUARANTEED_IN_FLIGHT, type InFlight } from './check-points/in-flight.ts'
 import type { PopQueue } from './check-points/pop-queue.ts'
 import { aliasOf } from './pop-alias.ts'
 import type { PopOrder } from './pop-order.ts'
-import { PopPlaces, type PopQuery } from './pop-places.ts'
-import { type Place, type Pop, type PopRequest, PopResult } from './pop-request.ts'
+import { type PopQuery, PopQueueSelector } from './pop-places.ts'
+import { type PopRequest, PopResult, type QueueToRead, type ValidatedPop } from './pop-request.ts'
 import type { UnreadQueues } from './unread-queues.ts'
 
 /** Maximum number of messages per pop. */
@@ -49,10 +49,14 @@ const COUNT_MAX = 32
 /** A pop reads no further queue once it has this many bytes of messages. */
 const RESPONSE_BYTES_MAX = 256 * 1024
 
-/** Results of a read after which the next message is at another offset. */
-const ELSEWHERE: readonly ReadStatus[] = ['OFFSET_TOO_SMALL', 'OFFSET_OVERFLOW_BADLY', 'NO_MATCHED_MESSAGE']
+/** Read statuses that mean that the next message is at another offset. */
+const SKIP_STATUSES: readonly ReadStatus[] = [
+  'OFFSET_TOO_SMALL',
+  'OFFSET_OVERFLOW_BADLY',
+  'NO_MATCHED_MESSAGE',
+]
 
-interface Parts {
+interface MessagePopperParts {
   readonly settings: BrokerSettings
   readonly role: Role
   readonly clock: Clock
@@ -76,13 +80,13 @@ interface Parts {
 
 /** Checks pops and reads messages for them, as RocketMQ's PopMessageProcessor does. */
 export class MessagePopper {
-  readonly #parts: Parts
-  readonly #places: PopPlaces
+  readonly #parts: MessagePopperParts
+  readonly #places: PopQueueSelector
   readonly #record = new RecordScan()
 
-  constructor(parts: Parts) {
+  constructor(parts: MessagePopperParts) {
     this.#parts = parts
-    this.#places = new PopPlaces(parts)
+    this.#places = new PopQueueSelector(parts)
   }
 
   /**
@@ -90,19 +94,19 @@ export class MessagePopper {
    * @throws MqError noPermission, invalidParameter, topicNotExist, groupNotExist,
    *   subscriptionParseFailed, filterNotSupported
    */
-  begin(request: PopRequest, permit?: ReadPermit): Pop {
+  begin(request: PopRequest, permit?: ReadPermit): ValidatedPop {
     const topic = this.check(request)
     const { clock, filters, offsets } = this.#parts
     const { expression, expressionType, isTagExact } = request
     const filter = expression ? filters.ofRequest(expressionType, expression, isTagExact) : undefined
-    const state = offsets.forUse(request.group, topic.name)
+    const state = offsets.forClientRequest(request.group, topic.name)
     state.activity.wasPopped = true
     rememberSubscription(state, request, clock)
     return { request, topic, filter, permit, chance: undefined }
   }
 
   /**
-   * Checks what all requests related to pops have in common.
+   * Performs the checks common to all pop-related requests.
    * @throws as `begin`
    */
   check(request: Pick<PopRequest, 'group' | 'topic' | 'queueId'> & { readonly countMax?: number }): Topic {
@@ -133,17 +137,17 @@ export class MessagePopper {
   sourcesOf({
     request,
     topic,
-  }: Pick<Pop, 'topic'> & { request: Pick<PopRequest, 'group' | 'queueId'> }): ArrivalSource[] {
+  }: Pick<ValidatedPop, 'topic'> & { request: Pick<PopRequest, 'group' | 'queueId'> }): ArrivalSource[] {
     const { store } = this.#parts
     const { group, queueId } = request
     const own = queueId < 0 ? topic.queues : store.queues.queue(topic.queues, queueId)
-    // the pair may move to the second name while the pop waits
+    // Watch both retry topic names, because the group may switch to the V2 name while the pop waits.
     const retryTopics = [popRetryTopicOf(group, topic.name), popRetryTopicV2Of(group, topic.name)]
     return [own, ...retryTopics.map((name) => store.topic(name))]
   }
 
   /** Returns an empty result, which `take` fills. */
-  resultFor(pop: Pop): PopResult {
+  resultFor(pop: ValidatedPop): PopResult {
     return new PopResult(this.#parts.clock.nowMs(), this.#places.ofPop(pop))
   }
 
@@ -155,10 +159,10 @@ export class MessagePopper {
    * turn.
    * @throws MqError badRecord if the log is damaged and no messages were found before
    */
-  take(pop: Pop, result: PopResult): void {
+  take(pop: ValidatedPop, result: PopResult): void {
     const slices = this.#places.slicesFor(result)
     do {
-      const place = result.nextPlace()
+      const place = result.nextQueue()
       if (!place) break
       const bodyCount = result.bodies.length
       try {
@@ -167,7 +171,7 @@ export class MessagePopper {
         // Return the messages found so far. A later pop that finds nothing else reports the damage.
         if (!(error instanceof MqError) || result.count === 0) throw error
         result.bodies.splice(bodyCount)
-        result.leaveRest()
+        result.skipRemainingQueues()
         break
       }
       if (result.isLoading) break
@@ -175,17 +179,17 @@ export class MessagePopper {
     this.#endSlice(pop, result)
   }
 
-  #endSlice(pop: Pop, result: PopResult): void {
-    // during a pause, another pop could record later messages of these queues first: see `LostPops`
+  #endSlice(pop: ValidatedPop, result: PopResult): void {
+    // Do not yield now: another pop could record later messages of these queues first, which breaks `LostPops`.
     if (result.checkPoints.length > 0 && result.isUnfinished) {
-      result.leaveRest()
-      // the other queues may have messages for a waiting pop
+      result.skipRemainingQueues()
+      // Report a remainder, because the unread queues may have messages for a waiting pop.
       result.restCount ||= 1
     }
     if (!result.isLoading && !result.isUnfinished) pop.chance = undefined
-    // return the messages found so far; the next pop gets the data that is being loaded
+    // Return the messages found so far. The next pop gets the data that is being loaded.
     if (!result.isLoading) return
-    result.leaveRest()
+    result.skipRemainingQueues()
     if (result.count > 0) result.isLoading = false
   }
 
@@ -203,7 +207,7 @@ export class MessagePopper {
     const { attemptId, group, isOrdered } = request
     const slices = this.#places.slicesFor(result)
     do {
-      const place = result.nextPlace()
+      const place = result.nextQueue()
       if (!place) return false
       const queue = { group, topic: place.topic.name, queueId: place.queueId }
       if (isOrdered && order.isBlocked(queue, attemptId, result.popTimeMs)) continue
@@ -211,20 +215,20 @@ export class MessagePopper {
       const position = known && inFlight.queue(known, queue.queueId).position
       if (views.at(queue)?.available(position)) return true
       if (known?.changedQueues)
-        unread.looked(known, views.of(store.queues.queue(place.topic.queues, queue.queueId)))
+        unread.dropIfEmpty(known, views.of(store.queues.queue(place.topic.queues, queue.queueId)))
     } while (!slices?.isDue())
     return false
   }
 
   /**
-   * Reads the messages that a pop would take, without taking them, as `take` does. If data must be
-   * loaded first, the caller starts again with a new result.
+   * Reads the messages that a pop would take, but leaves them visible. Reads a limited number of queues. If data must
+   * be loaded first, the caller starts again with a new result.
    */
   peek(request: Pick<PopRequest, 'group' | 'countMax'>, result: PopResult, permit?: ReadPermit): void {
     const { inFlight, offsets, store, views } = this.#parts
     const slices = this.#places.slicesFor(result)
     do {
-      const place = result.nextPlace()
+      const place = result.nextQueue()
       if (!place) return
       const { topic: placeTopic, queueId } = place
       const view = views.of(store.queues.queue(placeTopic.queues, queueId))
@@ -239,7 +243,7 @@ export class MessagePopper {
       const status = this.#readFor(request.group, view, wanted)
       if (status === 'loading' && result.count === 0) {
         result.isLoading = true
-        result.leaveRest()
+        result.skipRemainingQueues()
       }
       if (status === 'FOUND') result.count += this.#copyFound(result).queueOffsets.length
     } while (!slices?.isDue())
@@ -249,19 +253,19 @@ export class MessagePopper {
     const { memory, settings } = this.#parts
     const { enablePopMessageThreshold, popInflightMessageThreshold } = settings.pop
     if (enablePopMessageThreshold && heldCount >= popInflightMessageThreshold) return true
-    return heldCount >= FEW_HELD && memory.isScarce
+    return heldCount >= GUARANTEED_IN_FLIGHT && memory.isScarce
   }
 
-  #takeFrom(pop: Pop, { topic, queueId }: Place, result: PopResult): void {
+  #takeFrom(pop: ValidatedPop, { topic, queueId }: QueueToRead, result: PopResult): void {
     const { inFlight, offsets, order, stats, store, unread, views } = this.#parts
     const { request } = pop
     const groupOffsets = offsets.of(request.group, topic.name)
-    if (store.queues.isUnused(topic.queues, queueId) && unread.passUnused(groupOffsets, topic, queueId))
+    if (store.queues.isUnused(topic.queues, queueId) && unread.skipUnused(groupOffsets, topic, queueId))
       return
     const view = views.of(store.queues.queue(topic.queues, queueId))
     const popQueue = inFlight.queue(groupOffsets, queueId)
-    const start = this.#begin(popQueue, view, request)
-    unread.looked(groupOffsets, view)
+    const start = this.#startOffset(popQueue, view, request)
+    unread.dropIfEmpty(groupOffsets, view)
     const ordered = { group: request.group, topic: topic.name, queueId }
     // Messages of a blocked queue are not counted in `restCount`: they would wake pops for nothing.
     // The check uses the pop time of the response, so that this is never before the queue was free.
@@ -286,15 +290,12 @@ export class MessagePopper {
     const { count } = reader
     pop.permit?.chargeRead(count, reader.slices.bytes)
     stats.fetched(topic, groupOffsets, queueId, count, reader.slices.bytes)
-    this.#note(pop, popQueue, this.#copyFound(result), result)
+    this.#registerHeld(pop, popQueue, this.#copyFound(result), result)
     result.count += count
   }
 
-  /**
-   * Reads from the group's position. Moves the position past messages that the filter rejects, as long
-   * as the filter has time.
-   */
-  #read(pop: Pop, popQueue: PopQueue, view: QueueView, countMax: number): ReadStatus | 'remote' {
+  /** Reads from the group's position, and advances it past rejected messages while the filter has budget left. */
+  #read(pop: ValidatedPop, popQueue: PopQueue, view: QueueView, countMax: number): ReadStatus | 'remote' {
     const { filterBudget: budget, store } = this.#parts
     const { reader } = store
     const copies = this.#copyFilter(pop.permit, view, pop)
@@ -304,9 +305,9 @@ export class MessagePopper {
       if (view.loadRemote(queueOffset)) return 'remote'
       const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter, budget }
       const status = this.#readFor(popQueue.group, view, wanted)
-      if (copies?.stop) return this.#endAtStop(pop, view, copies, status)
+      if (copies?.stop) return this.#endAtHiddenRetry(pop, view, copies, status)
       if (status === 'FOUND' && reader.nextBeginOffset - queueOffset > POP_SPAN_MAX) {
-        // a batch ack has a bit for each offset, also for those that compaction has emptied
+        // Limit the offset span: a batch ack has a bit for each offset, even for those that compaction has emptied.
         const { at, buffer } = reader.slices.lastRange(reader.slices.bytes)
         popQueue.moveTo(int64At(buffer, at + 20))
         return reader.count === 1 ? status : this.#read(pop, popQueue, view, reader.count >> 1)
@@ -316,16 +317,16 @@ export class MessagePopper {
   }
 
   /** Moves the position past what the last read has skipped. Returns whether to read again. */
-  #skip(pop: Pop, popQueue: PopQueue, status: ReadStatus, from: number): boolean {
+  #skip(pop: ValidatedPop, popQueue: PopQueue, status: ReadStatus, from: number): boolean {
     const { nextBeginOffset } = this.#parts.store.reader
     if (nextBeginOffset === from) return false
-    const isElsewhere = ELSEWHERE.includes(status)
+    const isElsewhere = SKIP_STATUSES.includes(status)
     if (isElsewhere || status === 'loading') popQueue.moveTo(nextBeginOffset)
     return isElsewhere && !(status === 'NO_MATCHED_MESSAGE' && this.#isSpentAfter(pop, from))
   }
 
-  /** Counts the entries that the last read has skipped. Returns whether the filter must pause. */
-  #isSpentAfter({ filter }: Pop, from: number): boolean {
+  /** Charges the filter budget for the entries that the last read skipped. Returns whether the filter must pause. */
+  #isSpentAfter({ filter }: ValidatedPop, from: number): boolean {
     const { filterBudget, store } = this.#parts
     filterBudget.skipped(store.reader.nextBeginOffset - from)
     return filterBudget.isSpent(filter)
@@ -334,7 +335,7 @@ export class MessagePopper {
   #copyFilter(
     permit: ReadPermit | undefined,
     { queue: { topic } }: QueueView,
-    pop?: Pop,
+    pop?: ValidatedPop,
   ): CopyFilter | undefined {
     return copyFilterOf(this.#parts.retryOwners, permit, {
       topic,
@@ -345,10 +346,15 @@ export class MessagePopper {
   }
 
   /**
-   * A denied retry waits in its queue, which ends there for this client.
+   * Ends the read at a retry that this client may not see. The retry stays in its queue.
    * @throws MqError noPermission if the pop is for that queue's topic, and has found nothing
    */
-  #endAtStop(pop: Pop, { queue }: QueueView, copies: CopyFilter, status: ReadStatus): ReadStatus {
+  #endAtHiddenRetry(
+    pop: ValidatedPop,
+    { queue }: QueueView,
+    copies: CopyFilter,
+    status: ReadStatus,
+  ): ReadStatus {
     if (status === 'NO_MATCHED_MESSAGE' && queue.topic === pop.topic.name) throw hiddenCopyError(queue.topic)
     const { reader } = this.#parts.store
     copies.endAtStop(reader)
@@ -366,24 +372,24 @@ export class MessagePopper {
    * Returns where the pop starts in a queue: at an offset reset by an admin, at the group's
    * position, or at the initial offset of a new group.
    */
-  #begin(popQueue: PopQueue, view: QueueView, request: PopRequest): number {
+  #startOffset(popQueue: PopQueue, view: QueueView, request: PopRequest): number {
     const { inFlight, offsets, order } = this.#parts
     const { queueId, topic } = popQueue
     const reset = offsets.takeReset(request.group, topic, queueId)
     if (reset !== undefined) {
       inFlight.reset(popQueue, reset)
-      popQueue.offsets.noteStart(queueId, reset)
+      popQueue.offsets.recordReadStart(queueId, reset)
       order.clear({ group: request.group, topic, queueId })
     }
     const { position } = popQueue
     if (position !== undefined) return position
     const begin = this.#firstOffset(popQueue, view, request)
-    popQueue.offsets.noteStart(queueId, begin)
+    popQueue.offsets.recordReadStart(queueId, begin)
     popQueue.moveTo(begin)
     return begin
   }
 
-  /** Same rules as RocketMQ's PopMessageProcessor.getInitOffset. */
+  /** Returns a new group's start offset, by the rules of RocketMQ's PopMessageProcessor.getInitOffset. */
   #firstOffset({ topic, queueId }: PopQueue, view: QueueView, request: PopRequest): number {
     const { queries, settings } = this.#parts
     if (!request.isFromEnd || popOriginOf(topic) !== '0') return view.start
@@ -393,8 +399,8 @@ export class MessagePopper {
   }
 
   /** Registers the messages found as held by the client. */
-  #note(
-    pop: Pop,
+  #registerHeld(
+    pop: ValidatedPop,
     popQueue: PopQueue,
     found: { readonly startIndex: number; readonly queueOffsets: number[] },
     result: PopResult,
@@ -409,11 +415,11 @@ export class MessagePopper {
     const { enableRetryTopicV2, popResponseReturnActualRetryTopic } = this.#parts.settings.pop
     const isRetry = topic !== pop.topic.name
     const shown = isRetry && !enableRetryTopicV2 ? aliasOf(popQueue) : popQueue
-    // before the messages are registered, because rewriting them may fail
+    // Rewrite the messages before registering them, because rewriting may fail.
     if (isRetry && (!popResponseReturnActualRetryTopic || shown.topic !== topic))
       this.#rewrite(pop, { shown, startOffset, startIndex: found.startIndex }, result)
-    // the offset first. Otherwise a kill could bring earlier messages back with a count of 0
-    if (isOrdered) offsets.noteCommitNow(popQueue.offsets, queueId)
+    // Store the offset first, or a crash could bring earlier messages back with a delivery count of 0.
+    if (isOrdered) offsets.journalCommitNow(popQueue.offsets, queueId)
     const consumedCounts = isOrdered
       ? order.take({ group, topic, queueId }, { ...taken, attemptId }, popTimeMs)
       : undefined
@@ -459,12 +465,9 @@ export class MessagePopper {
     return { startIndex, queueOffsets }
   }
 
-  /**
-   * Rewrites messages of a retry topic: they get the name of their original topic, and their
-   * handle.
-   */
+  /** Rewrites messages of a retry topic to carry their original topic's name and their receipt handle. */
   #rewrite(
-    pop: Pop,
+    pop: ValidatedPop,
     place: { shown: TopicQueue; startOffset: number; startIndex: number },
     result: PopResult,
   ): void {
@@ -491,7 +494,7 @@ export class MessagePopper {
         queueOffset,
       })
       const property = `${PropertyName.POP_CK}\u0001${handle}\u0002`
-      // clients make the handle themselves for a message that has the name of the retry topic
+      // Without room for the handle, keep the retry topic's name: clients then build the handle themselves.
       const hasRoom =
         record.propertiesEnd - record.propertiesAt + Buffer.byteLength(property) < PROPERTIES_BYTES_MAX
       rewritten.push(

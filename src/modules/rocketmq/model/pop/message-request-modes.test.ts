@@ -37,7 +37,7 @@ describe('MessageRequestModes', () => {
   it('is the same after replaying its journal and after reading its file', async () => {
     const test = ModuleFixture.open()
     test.topic('orders')
-    test.broker.groups.forUse('billing')
+    test.broker.groups.getOrCreate('billing')
     const lines: string[] = []
     test.broker.feature(rocketmqModel).requestModes.table.onChange = (line) => lines.push(line)
     test.broker.feature(rocketmqModel).requestModes.set(setting)

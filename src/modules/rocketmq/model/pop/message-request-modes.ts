@@ -14,17 +14,17 @@ import {
 import { isLmqName, parseLightName } from '../../../../protocol/model/lite-names.ts'
 import { isRetryTopic } from '../../../../protocol/model/names.ts'
 
-/** End of the line of a deleted setting. Earlier versions ignore this field, and keep the setting. */
-const DELETED = ',"isDeleted":true}'
+/** Suffix of a journal line that deletes a setting. Earlier versions ignore this field, and keep the setting. */
+const DELETED_SUFFIX = ',"isDeleted":true}'
 
 const codec: TableCodec<MessageRequestModeSetting> = {
   encodeLine: (_, setting, isDeleted) => {
     const text = encodeMessageRequestMode(setting).toString()
-    return isDeleted ? text.slice(0, -1) + DELETED : text
+    return isDeleted ? text.slice(0, -1) + DELETED_SUFFIX : text
   },
   decodeLine: (text) => {
     const setting = decodeMessageRequestMode(Buffer.from(text))
-    return [keyOf(setting), text.endsWith(DELETED) ? undefined : setting]
+    return [keyOf(setting), text.endsWith(DELETED_SUFFIX) ? undefined : setting]
   },
   encodeFile: (entries) => {
     const byTopic = new Map<string, Map<string, MessageRequestModeSetting>>()
@@ -89,8 +89,8 @@ export class MessageRequestModes implements BrokerFeature {
     const isLmq = this.#settings.enableLmq && isLmqName(topic)
     if (!isLmq && !this.#hasTopic(parseLightName(topic)?.parent ?? topic))
       throw new MqError('topicNotExist', `topic[${topic}] not exist`)
-    // the mode is usually set before the first consumer starts
-    this.#groups.forUse(consumerGroup)
+    // Create the group if needed, because the mode is usually set before the first consumer starts.
+    this.#groups.getOrCreate(consumerGroup)
     this.table.set(keyOf(setting), setting)
   }
 }

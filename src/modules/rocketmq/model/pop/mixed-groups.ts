@@ -4,7 +4,7 @@ import { allocateAveragely } from '../../../../protocol/model/allocate-queues.ts
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import type { MessageRequestModes } from './message-request-modes.ts'
 
-/** Returns a group if some of its members pull queues of this topic, which pops must then leave to them. */
+/** Returns the group if some members pull this topic's queues. Pops must then leave those queues to them. */
 export function groupWithPullers(
   clients: ClientRegistry,
   requestModes: MessageRequestModes,
@@ -12,7 +12,7 @@ export function groupWithPullers(
   topic: string,
 ): ConsumerGroup | undefined {
   const group = clients.consumerGroup(name)
-  if (!group?.hasDividers || group.isBroadcasting) return undefined
+  if (!group?.hasRebalancingMembers || group.isBroadcasting) return undefined
   return requestModes.of(topic, name).mode === 'PULL' ? group : undefined
 }
 

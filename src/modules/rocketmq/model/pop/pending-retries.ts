@@ -4,7 +4,7 @@ import type { MarkScope } from '../../../../broker/tables/metadata/deletion-mark
 import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
 import { readRetries } from '../../../../broker/topics/retries/retry-reader.ts'
-import { propertyOf, scanned } from '../../../../broker/topics/retries/retry-record.ts'
+import { propertyOf, scanCheckedRecord } from '../../../../broker/topics/retries/retry-record.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import type { QueueViews } from '../../../../broker/topics/view/queue-views.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
@@ -15,12 +15,12 @@ import type { MessageFilter } from '../../../../store/read/read-request.ts'
 import type { InFlight } from './check-points/in-flight.ts'
 import type { GroupQueue, PopOrder } from './pop-order.ts'
 
-/** Maximum number of records that one count looks at. */
+/** Maximum number of records that one count examines. */
 const COUNTED_MAX = 100_000
 
 const READ_LIMITS = { countMax: 256, bytesMax: 256 * 1024 }
 
-interface Parts {
+interface PendingRetriesParts {
   readonly clock: Clock
   readonly store: MessageStore
   readonly views: QueueViews
@@ -32,18 +32,18 @@ interface Parts {
   readonly onFree: (queue: GroupQueue) => void
 }
 
-interface Tally {
+interface RetryTally {
   retries: number
   lookedCount: number
   isPartial: boolean
   readonly slices: WorkSlices
 }
 
-/** Counts and drops the unread retries and the popped messages of owners. All methods can throw the disk's error. */
+/** Counts and drops the unread retries and popped messages of a group or topic. Methods can throw disk errors. */
 export class PendingRetries {
-  readonly #parts: Parts
+  readonly #parts: PendingRetriesParts
 
-  constructor(parts: Parts) {
+  constructor(parts: PendingRetriesParts) {
     this.#parts = parts
   }
 
@@ -55,7 +55,7 @@ export class PendingRetries {
     let held = 0
     for (const group of scope.group === undefined ? offsets.groupsOf(scope.topic ?? '') : [scope.group]) {
       const topics = scope.topic === undefined ? offsets.topicsOf(group) : [scope.topic]
-      const ofPops = topics.flatMap((topic) => retryOwners.namesOf(group, topic))
+      const ofPops = topics.flatMap((topic) => retryOwners.popRetryTopicsOf(group, topic))
       for (const name of new Set([...topics, ...ofPops])) held += this.#heldIn(name, group)
       for (const name of ofPops) await this.#countIn(name, group, undefined, tally)
       await this.#countIn(retryTopicOf(group), group, filter, tally)
@@ -63,7 +63,7 @@ export class PendingRetries {
     return { retries: tally.retries, held, isPartial: tally.isPartial }
   }
 
-  /** Whether the deletion of a retry topic could take messages or the route from another owner. */
+  /** Whether deleting a retry topic could take messages or the route from another group that shares it. */
   isNeededByOthers(name: string, owner: RetryOwner): boolean {
     return this.#parts.retryOwners.candidatesOf(name).some(({ group, topic }) => {
       if (group === owner.group) return false
@@ -73,8 +73,8 @@ export class PendingRetries {
   }
 
   /**
-   * Releases what an owner has popped, and moves it to the end of its retry topics. Its deletion mark must exist,
-   * because the revive log keeps the check points.
+   * Releases the popped messages of a group (in one topic), and skips to the end of its retry topics. Its deletion mark
+   * must already exist, because the revive log keeps the check points.
    */
   drop({ group, topic }: RetryOwner): void {
     const { offsets, store } = this.#parts
@@ -110,7 +110,7 @@ export class PendingRetries {
     name: string,
     group: string,
     filter: MessageFilter | undefined,
-    tally: Tally,
+    tally: RetryTally,
   ): Promise<void> {
     const { retryOwners, store } = this.#parts
     const { reader } = store
@@ -141,12 +141,12 @@ export class PendingRetries {
   }
 }
 
-/** Matches the retries of pulls from a topic. */
+/** Returns a filter that matches the retries of messages pulled from this topic. */
 function originFilter(topic: string): MessageFilter {
   return {
     mayMatch: () => true,
     matchesRecord(source, at) {
-      const record = scanned(source, at)
+      const record = scanCheckedRecord(source, at)
       return record !== undefined && propertyOf(record, PropertyName.RETRY_TOPIC) === topic
     },
   }

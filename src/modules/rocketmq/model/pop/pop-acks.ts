@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Clock } from '../../../../base/host.ts'
-import { forPartsInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
+import { forChunksInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
 import type { Metadata } from '../../../../broker/tables/metadata/metadata.ts'
 import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
@@ -22,19 +22,19 @@ export interface HeldMessage {
   readonly topic: string
   readonly queueId: number
   readonly queueOffset: number
-  /** Part of the handle. */
+  /** The pop time from the receipt handle. */
   readonly popTimeMs: number
   readonly reviveQueueId: number
 }
 
-/** The parts of a handle that change with the invisible time. */
+/** The fields of a receipt handle that change with the invisible time. */
 export interface ChangedHandle {
   readonly popTimeMs: number
   readonly invisibleMs: number
   readonly reviveQueueId: number
 }
 
-interface Parts {
+interface PopAcksParts {
   readonly clock: Clock
   readonly topics: TopicTable
   readonly offsets: ConsumerOffsets
@@ -47,11 +47,11 @@ interface Parts {
   readonly unlogged: UnloggedPops
   /** Called when clients may pop from an ordered queue again. */
   readonly onFree: (queue: GroupQueue) => void
-  /** Called when deadlines have changed. */
+  /** Called when redelivery deadlines have changed. */
   readonly onChanged: (queue?: GroupQueue) => void
 }
 
-/** Called with whether the change is stored. */
+/** Callback with whether an acknowledgement was stored. */
 export type AckDone = (isStored: boolean) => void
 
 /**
@@ -59,9 +59,9 @@ export type AckDone = (isStored: boolean) => void
  * succeed without effect, as in RocketMQ: another client may hold the message by then.
  */
 export class PopAcks {
-  readonly #parts: Parts
+  readonly #parts: PopAcksParts
 
-  constructor(parts: Parts) {
+  constructor(parts: PopAcksParts) {
     this.#parts = parts
   }
 
@@ -84,7 +84,7 @@ export class PopAcks {
 
   /** Like `ack`, for a message whose dead letter is stored. */
   ackCopied(given: HeldMessage, done: AckDone): void {
-    const point = this.#holder(withoutAlias(given))
+    const point = this.#checkPointOf(withoutAlias(given))
     if (point) this.#parts.unlogged.copied(point)
     this.ack(given, done)
   }
@@ -106,7 +106,7 @@ export class PopAcks {
     }
     for (const [index, ack] of acks.entries()) {
       if (index > 0) yield
-      yield* forPartsInSteps(ack.offsetDiffs, (diffs) => {
+      yield* forChunksInSteps(ack.offsetDiffs, (diffs) => {
         for (const message of this.#messagesOf(ack, topics[index] as string, diffs)) {
           waiting++
           this.#ack(message, one)
@@ -144,7 +144,7 @@ export class PopAcks {
     }
     const handle = { popTimeMs: nowMs, invisibleMs, reviveQueueId }
     this.#count(message)
-    const point = this.#holder(message)
+    const point = this.#checkPointOf(message)
     if (point) this.#change(point, queueOffset, handle, done)
     else done(handle)
   }
@@ -153,7 +153,7 @@ export class PopAcks {
   visibleMs(given: HeldMessage): number | undefined {
     const message = withoutAlias(given)
     const { popTimeMs, queueOffset, reviveQueueId } = message
-    if (reviveQueueId !== ORDER_REVIVE_QUEUE_ID) return this.#holder(message)?.dueMs
+    if (reviveQueueId !== ORDER_REVIVE_QUEUE_ID) return this.#checkPointOf(message)?.dueMs
     return this.#parts.order.visibleMs(message, queueOffset, popTimeMs)
   }
 
@@ -169,8 +169,8 @@ export class PopAcks {
       this.#changeOrdered(message, visibleMs, () => undefined)
       return
     }
-    const point = this.#holder(message)
-    // negative if the clock was set back since the pop
+    const point = this.#checkPointOf(message)
+    // The result can be negative if the clock was set back since the pop.
     const invisibleMs = visibleMs - popTimeMs
     if (!point) return
     const renewed = this.#change(
@@ -192,8 +192,8 @@ export class PopAcks {
     const { group, queueId, queueOffset, topic } = message
     const { inFlight, unlogged } = this.#parts
     const offsets = this.#parts.offsets.find(group, topic)
-    const point = inFlight.holder(offsets, queueId, queueOffset)
-    if (offsets && !point) unlogged.repeat({ offsets, queueId }, queueOffset, done)
+    const point = inFlight.openCheckPointOf(offsets, queueId, queueOffset)
+    if (offsets && !point) unlogged.confirmRepeatedAck({ offsets, queueId }, queueOffset, done)
     else if (point?.popTimeMs !== message.popTimeMs || !point.settle(queueOffset)) done(true)
     else if (!unlogged.settle(point, queueOffset, done)) this.#settle(point, queueOffset, done)
   }
@@ -240,7 +240,7 @@ export class PopAcks {
     return point
   }
 
-  /** Counts outdated handles too, as RocketMQ does. */
+  /** Counts an ack in the statistics, even one with an outdated handle, as RocketMQ does. */
   #count({ group, topic }: HeldMessage): void {
     const offsets = this.#parts.offsets.find(group, topic)
     if (offsets) this.#parts.stats.acked(offsets)
@@ -276,9 +276,9 @@ export class PopAcks {
   }
 
   /** Returns the check point of the message, if the handle is current. */
-  #holder({ group, popTimeMs, queueId, queueOffset, topic }: HeldMessage): PopCheckPoint | undefined {
+  #checkPointOf({ group, popTimeMs, queueId, queueOffset, topic }: HeldMessage): PopCheckPoint | undefined {
     const { inFlight, offsets } = this.#parts
-    const point = inFlight.holder(offsets.find(group, topic), queueId, queueOffset)
+    const point = inFlight.openCheckPointOf(offsets.find(group, topic), queueId, queueOffset)
     return point?.popTimeMs === popTimeMs ? point : undefined
   }
 

@@ -1,12 +1,12 @@
 import { isPopRetryTopicV2, poppedTopicOf, popRetryTopicV2Of } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 
-/** Above the id of any real queue. */
+/** Added to a queue id to mark it as an alias. Higher than the id of any real queue. */
 const ALIAS_QUEUE_ID_MIN = 1_000_000_000
 
 /**
- * Presents a queue of `%RETRY%group+topic` as one of `%RETRY%group_topic`. Older Java clients take the origin
- * `2` for the topic itself, and would acknowledge its messages. The queue id keeps the handles of both apart.
+ * Presents a queue of `%RETRY%group+topic` as a queue of `%RETRY%group_topic`. Older Java clients mistake origin `2`
+ * for the topic itself, and would acknowledge its messages. The queue id tells the two topics' handles apart.
  */
 export function aliasOf({ queueId, topic }: TopicQueue): TopicQueue {
   if (!isPopRetryTopicV2(topic)) return { topic, queueId }

@@ -214,7 +214,7 @@ class CrashRun {
   static open(disk: FaultyDisk, clock: VirtualClock): TestPops {
     const test = ModuleFixture.open({ host: testHost(disk, clock), store: { commitLogFileBytes: 32 * 1024 } })
     if (!test.broker.topics.get('orders')) test.topic('orders', 2)
-    test.broker.groups.forUse('billing')
+    test.broker.groups.getOrCreate('billing')
     return new TestPops(test, { invisibleMs: INVISIBLE_MS })
   }
 }

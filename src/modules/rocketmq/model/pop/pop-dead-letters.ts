@@ -13,7 +13,7 @@ import { redeliveryCopyOf } from './check-points/redelivery-copy.ts'
 import type { HeldMessage, PopAcks } from './pop-acks.ts'
 import { withoutAlias } from './pop-alias.ts'
 
-interface Parts {
+interface PopDeadLettersParts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
   readonly views: QueueViews
@@ -26,10 +26,10 @@ interface Parts {
 
 /** Moves popped messages to the dead letters of their group, without further retries. */
 export class PopDeadLetters {
-  readonly #parts: Parts
+  readonly #parts: PopDeadLettersParts
   readonly #record = new RecordScan()
 
-  constructor(parts: Parts) {
+  constructor(parts: PopDeadLettersParts) {
     this.#parts = parts
   }
 
@@ -43,12 +43,12 @@ export class PopDeadLetters {
     if (acks.visibleMs(message) === undefined) return
     const { group, queueOffset, topic } = message
     const view = views.at(message)
-    // `recordOf` also finds a record whose queue entry is damaged
+    // Prefer `recordOf`, which finds a record even if its queue entry is damaged.
     const bytes =
       view?.isLocal(queueOffset) && !view.isRemote(queueOffset)
         ? store.recordOf(view.queue, queueOffset)
         : await view?.recordAt(queueOffset)
-    // the handle may have become outdated during a load
+    // Check again, because the handle may have become outdated during the load.
     if (acks.visibleMs(message) === undefined) return
     const record = this.#recordOf(message, bytes)
     const { host: ip, port } = settings.storeHost

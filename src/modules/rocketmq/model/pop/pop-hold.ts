@@ -1,21 +1,21 @@
-import { DueTicks } from '../../../../base/due-ticks.ts'
+import { DeadlineBuckets } from '../../../../base/due-ticks.ts'
 import type { ArrivalSource, ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 
 /** A waiting pop or notification request. `Waiting` is what the gateway needs to continue it. */
 export interface HeldPop<Waiting> {
   /** Identifies group, topic and queue. */
   readonly key: string
-  /** Where messages for it may arrive: one queue, or all queues of a topic. */
+  /** Where messages for this request may arrive: one queue, or all queues of a topic. */
   readonly sources: readonly ArrivalSource[]
   readonly connectionId: number
-  /** Monotonic time at which it gets a response in any case. */
+  /** Monotonic time at which the request gets a response in any case. */
   readonly deadlineMs: number
   readonly waiting: Waiting
-  /** Called when it stops waiting, for any reason. */
+  /** Called when the request stops waiting, for any reason. */
   readonly onRelease?: (() => void) | undefined
 }
 
-/** Limits for waiting pops. Named as the settings. */
+/** Limits for waiting pops. The fields have the names of the broker settings. */
 export interface PopHoldLimits {
   /** Maximum number of waiting pops per key. */
   readonly popPollingSize: number
@@ -26,8 +26,8 @@ export interface PopHoldLimits {
 /** Precision of deadlines. */
 const POP_HOLD_TICK_MS = 50
 
-/** Pops with the same key. They wait for the same sources, and are served in order. */
-interface Line<Waiting> {
+/** The waiting pops with the same key. They wait for the same sources, and are served in order. */
+interface WaitList<Waiting> {
   readonly sources: readonly ArrivalSource[]
   readonly held: Set<HeldPop<Waiting>>
 }
@@ -39,10 +39,10 @@ interface Line<Waiting> {
  */
 export class PopHold<Waiting> {
   readonly #limits: PopHoldLimits
-  readonly #lines = new Map<string, Line<Waiting>>()
+  readonly #waitLists = new Map<string, WaitList<Waiting>>()
   readonly #keysBySource = new Map<ArrivalSource, Set<string>>()
   readonly #byConnection = new Map<number, Set<HeldPop<Waiting>>>()
-  readonly #deadlines = new DueTicks<HeldPop<Waiting>>(POP_HOLD_TICK_MS)
+  readonly #deadlines = new DeadlineBuckets<HeldPop<Waiting>>(POP_HOLD_TICK_MS)
 
   constructor(limits: PopHoldLimits) {
     this.#limits = limits
@@ -59,14 +59,14 @@ export class PopHold<Waiting> {
 
   /** Number of waiting pops with a key. */
   countOf(key: string): number {
-    return this.#lines.get(key)?.held.size ?? 0
+    return this.#waitLists.get(key)?.held.size ?? 0
   }
 
-  /** @returns false if too many pops wait */
+  /** Adds a waiting pop. @returns false if too many pops are waiting */
   hold(pop: HeldPop<Waiting>): boolean {
     if (this.count >= this.#limits.maxPopPollingSize) return false
     if (this.countOf(pop.key) > this.#limits.popPollingSize) return false
-    const line = this.#lines.get(pop.key) ?? this.#open(pop)
+    const line = this.#waitLists.get(pop.key) ?? this.#open(pop)
     line.held.add(pop)
     const ofConnection = this.#byConnection.get(pop.connectionId)
     if (ofConnection) ofConnection.add(pop)
@@ -83,7 +83,7 @@ export class PopHold<Waiting> {
 
   /** Removes and returns the pop that has waited longest for a key. */
   next(key: string): HeldPop<Waiting> | undefined {
-    const [pop] = this.#lines.get(key)?.held ?? []
+    const [pop] = this.#waitLists.get(key)?.held ?? []
     if (pop) this.#release(pop)
     return pop
   }
@@ -93,7 +93,7 @@ export class PopHold<Waiting> {
    * @returns whether it was still waiting
    */
   leave(key: string, waiting: Waiting): boolean {
-    for (const pop of this.#lines.get(key)?.held ?? []) {
+    for (const pop of this.#waitLists.get(key)?.held ?? []) {
       if (pop.waiting !== waiting) continue
       this.#release(pop)
       return true
@@ -102,8 +102,8 @@ export class PopHold<Waiting> {
   }
 
   /** Removes and returns the pops whose time is up. */
-  due(nowMs: number): HeldPop<Waiting>[] {
-    const due = this.#deadlines.due(nowMs)
+  takeTimedOut(nowMs: number): HeldPop<Waiting>[] {
+    const due = this.#deadlines.takeDueItems(nowMs)
     for (const pop of due) this.#release(pop)
     return due
   }
@@ -115,14 +115,14 @@ export class PopHold<Waiting> {
 
   /** Removes and returns all pops when the broker is shutting down. */
   releaseAll(): HeldPop<Waiting>[] {
-    const all = [...this.#lines.values()].flatMap(({ held }) => [...held])
+    const all = [...this.#waitLists.values()].flatMap(({ held }) => [...held])
     for (const pop of all) this.#release(pop)
     return all
   }
 
-  #open({ key, sources }: HeldPop<Waiting>): Line<Waiting> {
+  #open({ key, sources }: HeldPop<Waiting>): WaitList<Waiting> {
     const line = { sources, held: new Set<HeldPop<Waiting>>() }
-    this.#lines.set(key, line)
+    this.#waitLists.set(key, line)
     for (const source of sources) {
       const keys = this.#keysBySource.get(source)
       if (keys) keys.add(key)
@@ -134,8 +134,8 @@ export class PopHold<Waiting> {
     return line
   }
 
-  #close(key: string, line: Line<Waiting>): void {
-    this.#lines.delete(key)
+  #close(key: string, line: WaitList<Waiting>): void {
+    this.#waitLists.delete(key)
     for (const source of line.sources) {
       const keys = this.#keysBySource.get(source)
       keys?.delete(key)
@@ -146,7 +146,7 @@ export class PopHold<Waiting> {
   }
 
   #release(pop: HeldPop<Waiting>): void {
-    const line = this.#lines.get(pop.key)
+    const line = this.#waitLists.get(pop.key)
     if (!line?.held.delete(pop)) return
     this.#deadlines.delete(pop)
     if (line.held.size === 0) this.#close(pop.key, line)

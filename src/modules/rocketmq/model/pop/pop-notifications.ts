@@ -7,7 +7,7 @@ import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-f
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
-import { HeldPops, type PopLine, type WaitingPop } from './held-pops.ts'
+import { HeldPops, type PopWaitKey, type WaitingPop } from './held-pops.ts'
 import type { PopResult } from './pop-request.ts'
 import type { PopService } from './pop-service.ts'
 
@@ -17,22 +17,22 @@ import type { PopService } from './pop-service.ts'
  */
 export interface NotificationWaiter {
   readonly peer: WaitingPeer
-  /** Undefined if clients have neither users nor quotas. */
+  /** The client's read permissions and quota. Undefined if the broker has neither users nor quotas. */
   readonly permit: ReadPermit | undefined
   /** @param isFull whether the request could not wait because too many others do */
   notified(hasMessages: boolean, isFull: boolean): void
   failed(error: MqError): void
 }
 
-export type NotificationRequest = PopLine & { readonly attemptId: string | undefined }
+export type NotificationRequest = PopWaitKey & { readonly attemptId: string | undefined }
 
-interface Waiting extends WaitingPop {
+interface WaitingNotification extends WaitingPop {
   readonly waiter: NotificationWaiter
   readonly request: NotificationRequest
   readonly topic: Topic
 }
 
-interface Parts {
+interface PopNotificationsParts {
   readonly settings: BrokerSettings
   readonly clock: Clock
   readonly arrivals: Arrivals
@@ -45,10 +45,10 @@ interface Parts {
  */
 export class PopNotifications implements BrokerFeature {
   readonly #pops: PopService
-  readonly #held: HeldPops<Waiting>
+  readonly #held: HeldPops<WaitingNotification>
   #isStopped = false
 
-  constructor({ arrivals, clock, pops, settings }: Parts) {
+  constructor({ arrivals, clock, pops, settings }: PopNotificationsParts) {
     this.#pops = pops
     this.#held = new HeldPops(clock, settings.pop, (waiting) => this.#attempt(waiting))
     arrivals.listen((queue) => this.#held.arrived(queue))
@@ -77,7 +77,7 @@ export class PopNotifications implements BrokerFeature {
   }
 
   /** @returns whether the next waiting request may find messages too */
-  #attempt(waiting: Waiting): boolean {
+  #attempt(waiting: WaitingNotification): boolean {
     const refusal = waiting.waiter.permit?.consumeRefusal(waiting.request)
     if (refusal) {
       waiting.waiter.failed(refusal)
@@ -87,7 +87,7 @@ export class PopNotifications implements BrokerFeature {
     const result = popper.startQuery(waiting)
     const hasMessages = popper.hasMessages(waiting, result)
     if (!hasMessages && result.isUnfinished) {
-      void this.#walk(waiting, result)
+      void this.#scanQueues(waiting, result)
       return true
     }
     const waits = hasMessages ? 'late' : this.#held.hold(waiting.request, popper.sourcesOf(waiting), waiting)
@@ -95,13 +95,13 @@ export class PopNotifications implements BrokerFeature {
     return hasMessages
   }
 
-  /** Continues a request that reads very many queues. */
-  async #walk(waiting: Waiting, result: PopResult): Promise<void> {
+  /** Continues a request that scans many queues over several turns. */
+  async #scanQueues(waiting: WaitingNotification, result: PopResult): Promise<void> {
     const { popper } = this.#pops
     const { peer, request, waiter } = waiting
     let hasMessages = false
     try {
-      const outcome = await this.#held.walk(request, popper.sourcesOf(waiting), waiting, () => {
+      const outcome = await this.#held.scanQueues(request, popper.sourcesOf(waiting), waiting, () => {
         if (!peer.isClosed) hasMessages = popper.hasMessages(waiting, result)
         return !peer.isClosed && !hasMessages && result.isUnfinished
       })
@@ -109,7 +109,7 @@ export class PopNotifications implements BrokerFeature {
       if (hasMessages) {
         this.#held.leave(request, waiting)
         waiter.notified(true, false)
-        // there may be more messages for the next waiting request
+        // Messages arrived during the scan, so the next waiting request may find some too.
         if (outcome === 'woken') this.#held.wake(request)
       } else if (outcome === 'woken') this.#attempt(waiting)
       else if (outcome !== 'held') waiter.notified(false, outcome === 'full')

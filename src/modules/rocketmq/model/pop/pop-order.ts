@@ -45,9 +45,9 @@ export class PopOrder implements MetadataTable {
   readonly journalKind = 'p'
   readonly syncsAtOnce = false
   onChange: (text: string) => void = () => undefined
-  /** By `topic@group`, then by queue id. */
+  /** The last ordered pop of each queue, by `topic@group` and then by queue id. */
   readonly #table = new Map<string, Map<number, OrderInfo>>()
-  /** The maps in `#table` that no result of `content` refers to. */
+  /** The maps in `#table` that no snapshot from `content` shares, so that they may be changed in place. */
   #unshared = new WeakSet<Map<number, OrderInfo>>()
 
   /**
@@ -143,12 +143,12 @@ export class PopOrder implements MetadataTable {
     this.#set(queue, { ...info, visibleMs: new Map(info.visibleMs).set(queueOffset, visibleMs) })
   }
 
-  /** Called when the wall clock was set. Keeps the remaining invisible times. */
+  /** Called when the wall clock has jumped. Preserves the remaining invisible times. */
   clockSet(byMs: number): void {
     this.#shift(() => byMs)
   }
 
-  /** Called at a start. A pop with a time in the future counts as made now, because the clock was set back since. */
+  /** Called at startup. Treats a pop with a future time as made now, because the clock was set back since. */
   limitTo(nowMs: number): void {
     this.#shift(({ lastConsumeMs }) => Math.min(0, nowMs - lastConsumeMs))
   }
@@ -247,7 +247,7 @@ function isAcked(info: OrderInfo, index: number): boolean {
   return (info.ackedBits & (1n << BigInt(index))) !== 0n
 }
 
-/** Increments the count of each message that the previous pop took as well. */
+/** Returns the delivery counts for a new pop: one more for each message that the previous pop also took. */
 function countsAfter(before: OrderInfo | undefined, queueOffsets: readonly number[]): Map<number, number> {
   const counts = new Map<number, number>()
   for (const offset of queueOffsets) {

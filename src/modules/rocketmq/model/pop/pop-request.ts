@@ -9,47 +9,44 @@ export interface PopRequest {
   readonly connectionId?: number | undefined
   readonly group: string
   readonly topic: string
-  /** Negative: any queue of the topic. */
+  /** The queue to pop from. Negative: any queue of the topic. */
   readonly queueId: number
   readonly countMax: number
   readonly invisibleMs: number
   /** Whether a group without an offset starts at the end of the queue. */
   readonly isFromEnd: boolean
-  /**
-   * Whether that is the exact end. RocketMQ starts at the newest message instead, or at the first
-   * one of a young queue.
-   */
+  /** Whether `isFromEnd` means the exact end. RocketMQ starts at the newest message, or a young queue's first. */
   readonly isEndExact?: boolean
   readonly isOrdered: boolean
-  /** Chosen by the client; the same for a pop and its retries. */
+  /** An id chosen by the client, which is the same for a pop and its retries. */
   readonly attemptId: string | undefined
   readonly expressionType: string
   readonly expression: string | undefined
-  /** Whether tags are compared, for a client that does not do that itself. Default: only their hashes are. */
+  /** Whether the broker compares whole tags, for clients that do not. Default: it compares only their hashes. */
   readonly isTagExact?: boolean
   /** The queues of the topic that a pop from any queue may read. Default: all. */
   readonly queueIds?: ReadonlySet<number> | undefined
 }
 
 /** A pop that has passed all checks. Kept while it waits for messages. */
-export interface Pop {
+export interface ValidatedPop {
   readonly request: PopRequest
   readonly topic: Topic
   readonly filter: MessageFilter | undefined
   readonly permit: ReadPermit | undefined
-  /** Decides the order of its queues. Kept during a load, which would be in vain with another order. */
+  /** Random number that decides the queue order. Kept during a load, which another order would waste. */
   chance: number | undefined
 }
 
 /** A queue that a pop may take messages from. */
-export interface Place {
+export interface QueueToRead {
   readonly topic: Topic
   readonly queueId: number
 }
 
 /** The result of a pop. */
 export class PopResult {
-  /** Wall clock time. */
+  /** Wall clock time of the pop. */
   readonly popTimeMs: number
   /** Number of messages. */
   count = 0
@@ -59,46 +56,46 @@ export class PopResult {
   restCount = 0
   /** Whether data must be loaded from the disk before the pop can be completed. */
   isLoading = false
-  /** Whether a queue was left out until its messages arrive from the bucket. */
+  /** Whether a queue was skipped because its messages are being fetched from object storage. */
   awaitsRemote = false
-  /** Whether the filter has had no time for all messages. */
+  /** Whether the filter's work budget ran out before all messages were examined. */
   isCutShort = false
   readonly queues: PoppedQueue[] = []
   readonly bodies: Buffer[] = []
-  /** Must be recorded in the revive log before the response is sent. */
+  /** The check points that the revive log must record before the response is sent. */
   readonly checkPoints: PopCheckPoint[] = []
 
-  readonly #places: readonly Place[]
-  #lookedCount = 0
+  readonly #queuesToRead: readonly QueueToRead[]
+  #readQueueCount = 0
 
   /** @param places queues to read, in this order */
-  constructor(popTimeMs: number, places: readonly Place[] = []) {
+  constructor(popTimeMs: number, places: readonly QueueToRead[] = []) {
     this.popTimeMs = popTimeMs
-    this.#places = places
+    this.#queuesToRead = places
   }
 
   /** Whether some queues have not been read yet. */
   get isUnfinished(): boolean {
-    return this.#lookedCount < this.#places.length
+    return this.#readQueueCount < this.#queuesToRead.length
   }
 
   /** Number of queues that have not been read yet. */
-  get restPlaceCount(): number {
-    return this.#places.length - this.#lookedCount
+  get remainingQueueCount(): number {
+    return this.#queuesToRead.length - this.#readQueueCount
   }
 
   /** Returns the next queue to read, or undefined after the last. */
-  nextPlace(): Place | undefined {
-    return this.#places[this.#lookedCount++]
+  nextQueue(): QueueToRead | undefined {
+    return this.#queuesToRead[this.#readQueueCount++]
   }
 
   /** Skips the remaining queues. */
-  leaveRest(): void {
-    this.#lookedCount = this.#places.length
+  skipRemainingQueues(): void {
+    this.#readQueueCount = this.#queuesToRead.length
   }
 }
 
-/** Messages that a pop took from one queue, as clients know it (see `aliasOf`). */
+/** The messages that a pop took from one queue, under the name and id that clients see (`aliasOf`). */
 export interface PoppedQueue {
   readonly topic: string
   readonly queueId: number

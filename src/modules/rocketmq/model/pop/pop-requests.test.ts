@@ -69,7 +69,7 @@ describe('PopRequests', () => {
       protocol: 'Other',
       scope: 'log',
       hasMembers: has,
-      knows: has,
+      hasEntry: has,
       adopt: assert.fail,
     })
     await test.send({ topic: 'orders' })

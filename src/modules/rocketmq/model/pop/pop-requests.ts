@@ -15,14 +15,14 @@ import type { MessageStore } from '../../../../store/message-store.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import { HeldPops, type HoldOutcome, type WaitingPop } from './held-pops.ts'
 import type { GroupQueue } from './pop-order.ts'
-import { type Pop, type PopRequest, PopResult } from './pop-request.ts'
+import { type PopRequest, PopResult, type ValidatedPop } from './pop-request.ts'
 import type { PopService } from './pop-service.ts'
 
-/** How long a pop that may not wait still searches for messages that match its filter. */
+/** Minimum time that a pop searches for messages matching its filter, even if it may not wait. */
 const SEARCH_MS_MIN = 500
 
-/** How long such a pop waits for the bucket. */
-const REMOTE_MS_MIN = 1000
+/** Minimum time that a pop waits for object storage, even if it may not wait for new messages. */
+const REMOTE_WAIT_MS_MIN = 1000
 
 /**
  * Receives the result of one pop and writes it in the protocol of its gateway. Exactly one of `popped`,
@@ -30,7 +30,7 @@ const REMOTE_MS_MIN = 1000
  */
 export interface PopWaiter {
   readonly peer: WaitingPeer
-  /** Undefined if clients have neither users nor quotas. */
+  /** The client's read permissions and quota. Undefined if the broker has neither users nor quotas. */
   readonly permit: ReadPermit | undefined
   /** Called with the size of the messages as soon as they are taken. `popped` or `failed` follows. */
   took?(bytes: number): void
@@ -48,18 +48,18 @@ export interface PopWaiter {
   failed(error: MqError): void
 }
 
-interface Waiting extends WaitingPop {
+interface PendingPop extends WaitingPop {
   readonly waiter: PopWaiter
-  readonly pop: Pop
-  /** Whether its connection was a member of the group when it arrived. */
+  readonly pop: ValidatedPop
+  /** Whether the pop's connection was a member of the group when the pop arrived. */
   readonly wasMember: boolean
-  /** Monotonic time until which it continues if its filter needs several turns. */
+  /** Monotonic time until which the pop keeps searching if its filter needs several turns. */
   searchUntilMs?: number
   deadlineMs: number
   hasAwaitedRemote?: boolean
 }
 
-interface Parts {
+interface PopRequestsParts {
   readonly settings: BrokerSettings
   readonly clock: Clock
   readonly log: Logger
@@ -77,11 +77,11 @@ interface Parts {
  * the revive log has recorded the client that holds them.
  */
 export class PopRequests implements BrokerFeature {
-  readonly #parts: Parts
-  readonly #held: HeldPops<Waiting>
+  readonly #parts: PopRequestsParts
+  readonly #held: HeldPops<PendingPop>
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: PopRequestsParts) {
     const { arrivals, clock, pops, settings } = parts
     this.#parts = parts
     this.#held = new HeldPops(clock, settings.pop, (waiting) => this.#resume(waiting))
@@ -122,8 +122,8 @@ export class PopRequests implements BrokerFeature {
     for (const { waiter } of this.#held.stop()) waiter.failed(shuttingDown())
   }
 
-  /** Same as `#attempt` for a pop that has waited: passes errors to its waiter. */
-  #resume(waiting: Waiting): boolean {
+  /** Like `#attempt` for a pop that has waited, but passes errors to its waiter. */
+  #resume(waiting: PendingPop): boolean {
     if (this.#isOutdated(waiting)) {
       this.#missed(waiting, 'late')
       return true
@@ -137,12 +137,14 @@ export class PopRequests implements BrokerFeature {
   }
 
   /**
-   * Whether its consumer has left, or Kafka members have the group now. A connection that a producer shares stays
-   * open. The messages would come again only as retries, which Kafka members do not get.
+   * Whether the pop's consumer has left (a producer can keep the connection open), or Kafka members now own the group.
+   * Popped messages would then return only as retries, which Kafka members do not get.
    */
-  #isOutdated({ peer, pop, wasMember }: Waiting): boolean {
+  #isOutdated({ peer, pop, wasMember }: PendingPop): boolean {
     const { group } = pop.request
-    return (wasMember && !this.#isMember(group, peer)) || this.#parts.claims.holderOf(group) !== undefined
+    return (
+      (wasMember && !this.#isMember(group, peer)) || this.#parts.claims.owningProtocolOf(group) !== undefined
+    )
   }
 
   #isMember(group: string, { id }: WaitingPeer): boolean {
@@ -154,94 +156,94 @@ export class PopRequests implements BrokerFeature {
    * @returns whether the next waiting pop may find messages too
    * @throws MqError badRecord
    */
-  #attempt(waiting: Waiting): boolean {
+  #attempt(waiting: PendingPop): boolean {
     const { peer, pop, waiter } = waiting
-    // before messages are taken, so that a refusal costs none of their attempts
+    // Check permission before taking messages, so that a refusal uses none of their delivery attempts.
     const refusal = pop.permit?.consumeRefusal(pop.request)
     if (refusal) {
       waiter.failed(refusal)
       return true
     }
     if (peer.room?.isTight && peer.room.defers(0, () => this.#retry(waiting))) return true
-    peer.began()
+    peer.onWaitStart()
     let result: PopResult
     try {
       result = this.#take(waiting)
     } catch (error) {
-      peer.ended()
+      peer.onWaitEnd()
       throw error
     }
     if (result.isUnfinished) {
-      void this.#walk(waiting, result)
+      void this.#scanQueues(waiting, result)
       return true
     }
     if (result.count > 0) {
       waiter.took?.(result.bytes)
       return true
     }
-    peer.ended()
-    if (result.awaitsRemote) this.#extend(waiting)
+    peer.onWaitEnd()
+    if (result.awaitsRemote) this.#extendDeadline(waiting)
     if (result.isLoading) void this.#load(waiting)
-    else if (result.isCutShort) this.#searchOn(waiting)
+    else if (result.isCutShort) this.#continueSearch(waiting)
     else this.#missed(waiting, this.#held.hold(pop.request, this.#sourcesOf(waiting), waiting))
     return false
   }
 
-  #extend(waiting: Waiting): void {
+  #extendDeadline(waiting: PendingPop): void {
     if (waiting.hasAwaitedRemote) return
     waiting.hasAwaitedRemote = true
-    waiting.deadlineMs = Math.max(waiting.deadlineMs, this.#held.deadlineMs(REMOTE_MS_MIN))
+    waiting.deadlineMs = Math.max(waiting.deadlineMs, this.#held.deadlineMs(REMOTE_WAIT_MS_MIN))
   }
 
   /** Continues a pop whose connection had no room for the response. */
-  #retry(waiting: Waiting): void {
+  #retry(waiting: PendingPop): void {
     if (this.#isStopped) waiting.waiter.failed(shuttingDown())
     else this.#resume(waiting)
   }
 
-  #take(waiting: Waiting, begun?: PopResult): PopResult {
+  #take(waiting: PendingPop, begun?: PopResult): PopResult {
     const { pops } = this.#parts
     return pops.pop(waiting.pop, (found, isStored) => this.#found(waiting, found, isStored), begun)
   }
 
-  #sourcesOf({ pop }: Waiting): readonly ArrivalSource[] {
+  #sourcesOf({ pop }: PendingPop): readonly ArrivalSource[] {
     return this.#parts.pops.popper.sourcesOf(pop)
   }
 
-  /** Continues a pop that reads very many queues. */
-  async #walk(waiting: Waiting, result: PopResult): Promise<void> {
+  /** Continues a pop that scans many queues over several turns. */
+  async #scanQueues(waiting: PendingPop, result: PopResult): Promise<void> {
     const { peer, pop } = waiting
     try {
-      const outcome = await this.#held.walk(pop.request, this.#sourcesOf(waiting), waiting, () => {
-        // the client has disconnected
+      const outcome = await this.#held.scanQueues(pop.request, this.#sourcesOf(waiting), waiting, () => {
+        // Stop scanning if the client has disconnected.
         if (peer.isClosed && result.count === 0) return false
-        if (pop.permit?.consumeRefusal(pop.request)) result.leaveRest()
+        if (pop.permit?.consumeRefusal(pop.request)) result.skipRemainingQueues()
         this.#take(waiting, result)
         return result.isUnfinished
       })
-      // the response is sent once the revive log has recorded the check points
+      // The pop stays in flight: its response is sent once the revive log has recorded the check points.
       if (result.count > 0) this.#held.leave(pop.request, waiting)
-      else peer.ended()
+      else peer.onWaitEnd()
       if (this.#isStopped || peer.isClosed) return
       if (result.count > 0) {
-        // messages have arrived since the pop began: the next waiting pop takes them
+        // Messages have arrived since the pop began, so wake the next waiting pop.
         if (outcome === 'woken') this.#held.wake(pop.request)
       } else if (result.isLoading) {
         this.#held.leave(pop.request, waiting)
         void this.#load(waiting)
       } else if (result.isCutShort) {
         this.#held.leave(pop.request, waiting)
-        this.#searchOn(waiting)
+        this.#continueSearch(waiting)
       } else if (outcome === 'woken') this.#resume(waiting)
       else this.#missed(waiting, outcome)
     } catch (error) {
-      peer.ended()
+      peer.onWaitEnd()
       this.#failed(waiting, error)
     }
   }
 
-  /** Continues a pop when its filter has time again. The group's position keeps what is done. */
-  #searchOn(waiting: Waiting): void {
+  /** Continues a pop once its filter has budget again. The group's position preserves the progress. */
+  #continueSearch(waiting: PendingPop): void {
     const { clock, filterBudget } = this.#parts
     const { peer, pop, waiter } = waiting
     waiting.searchUntilMs ??= Math.max(waiting.deadlineMs, clock.monoMs() + SEARCH_MS_MIN)
@@ -249,17 +251,17 @@ export class PopRequests implements BrokerFeature {
       this.#missed(waiting, 'late')
       return
     }
-    peer.began()
+    peer.onWaitStart()
     filterBudget.run(pop.filter, () => {
       if (this.#isStopped) waiter.failed(shuttingDown())
       else if (peer.isClosed) this.#held.wake(pop.request)
       else this.#resume(waiting)
-      peer.ended()
+      peer.onWaitEnd()
     })
   }
 
-  #found({ peer, pop, waiter }: Waiting, result: PopResult, isStored: boolean): void {
-    peer.ended()
+  #found({ peer, pop, waiter }: PendingPop, result: PopResult, isStored: boolean): void {
+    peer.onWaitEnd()
     const { counters, store } = this.#parts
     if (!isStored) {
       const reason = store.refusal ?? 'the log cannot be written'
@@ -269,33 +271,33 @@ export class PopRequests implements BrokerFeature {
     counters.fetched += result.count
     counters.pullsFound++
     waiter.popped(result)
-    // the next waiting pop may take the messages that are left
+    // The next waiting pop may take the remaining messages.
     if (result.restCount > 0 && !this.#isStopped) this.#held.wake(pop.request)
   }
 
-  #missed({ waiter }: Waiting, outcome: HoldOutcome): void {
+  #missed({ waiter }: PendingPop, outcome: HoldOutcome): void {
     if (outcome === 'held') return
     const { clock, counters } = this.#parts
     counters.pullsMissed++
     waiter.missed(new PopResult(clock.nowMs()), outcome === 'full')
   }
 
-  async #load(waiting: Waiting): Promise<void> {
+  async #load(waiting: PendingPop): Promise<void> {
     const { peer } = waiting
-    peer.began()
+    peer.onWaitStart()
     try {
       await this.#parts.store.reader.load()
-      // the pop must not start to wait: after the stop nothing would complete it
+      // The pop must not start to wait, because nothing would complete it after the stop.
       if (this.#isStopped) waiting.waiter.failed(shuttingDown())
       else if (!peer.isClosed) this.#attempt(waiting)
     } catch (error) {
       this.#failed(waiting, error)
     } finally {
-      peer.ended()
+      peer.onWaitEnd()
     }
   }
 
-  #failed({ waiter }: Waiting, error: unknown): void {
+  #failed({ waiter }: PendingPop, error: unknown): void {
     const isRefusal = error instanceof MqError && error.kind === 'noPermission'
     waiter.failed(isRefusal ? error : readFailure(this.#parts.log, error))
   }

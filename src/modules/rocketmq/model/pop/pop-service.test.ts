@@ -15,7 +15,7 @@ import { rocketmqModel } from '../rocketmq-model.ts'
 async function setUp(count = 3, options: Parameters<typeof ModuleFixture.open>[0] = {}): Promise<TestPops> {
   const test = ModuleFixture.open({ store: { commitLogFileBytes: 64 * 1024 }, ...options })
   test.topic('orders', 1)
-  test.broker.groups.forUse('billing')
+  test.broker.groups.getOrCreate('billing')
   for (let i = 0; i < count; i++)
     test.put({ topic: 'orders', body: `m${i}`, properties: { TAGS: i % 2 ? 'B' : 'A' } })
   await test.clock.settle()
@@ -156,7 +156,7 @@ describe('PopService', () => {
   it('moves a message to the dead letters after the retries of its group', async () => {
     const pops = await setUp(1)
     const { groups } = pops.test.broker
-    groups.put({ ...groups.forUse('billing'), retryMaxTimes: 2 })
+    groups.put({ ...groups.getOrCreate('billing'), retryMaxTimes: 2 })
     const counts: number[] = []
     for (let i = 0; i < 5; i++) {
       for (const { message } of (await pops.pop()) ?? []) counts.push(message.reconsumeTimes)

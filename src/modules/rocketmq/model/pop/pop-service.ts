@@ -1,6 +1,6 @@
-import { DueTicks } from '../../../../base/due-ticks.ts'
+import { DeadlineBuckets } from '../../../../base/due-ticks.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import type { Estimates, HeapBudget } from '../../../../base/heap-budget.ts'
+import type { HeapBudget, HeapEstimators } from '../../../../base/heap-budget.ts'
 import type { Clock, Logger, Random, Timer } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { StepRunner } from '../../../../base/steps.ts'
@@ -41,22 +41,19 @@ import { PopAcks } from './pop-acks.ts'
 import { withoutAlias } from './pop-alias.ts'
 import { PopDeadLetters } from './pop-dead-letters.ts'
 import { type GroupQueue, PopOrder } from './pop-order.ts'
-import type { Pop, PopResult } from './pop-request.ts'
+import type { PopResult, ValidatedPop } from './pop-request.ts'
 import { UnreadQueues } from './unread-queues.ts'
 
-/** Ticks between two cleanups of the revive log: one second. */
+/** Timer ticks between two trims of the revive log; ten ticks are one second. */
 const TRIM_TICKS = 10
 
-/**
- * Approximate maximum number of revive log records that a start reads. Older check points are
- * written again at the end of the log.
- */
+/** Approximate limit on the revive log records that a restart reads. Older check points are rewritten at the end. */
 const REVIVE_RECORDS_MAX = 65_536
 
-/** Maximum number of check points that are moved at once. */
-const MOVED_AT_ONCE = 64
+/** Maximum number of old check points that one trim rewrites at the end of the revive log. */
+const REWRITES_PER_TRIM = 64
 
-interface Parts {
+interface PopServiceParts {
   readonly memory: HeapBudget
   readonly settings: BrokerSettings
   readonly role: Role
@@ -82,7 +79,7 @@ interface Parts {
   readonly copier: MessageCopier
   readonly retry: MessageRetry
   readonly counters: BrokerCounters
-  /** See `Turn.addWork`. */
+  /** Runs a callback once in this turn, before anything is sent (`Turn.addWork`). */
   readonly addWork: (callback: () => void) => void
 }
 
@@ -93,31 +90,31 @@ interface Parts {
  * are in the classes it uses.
  */
 export class PopService implements BrokerFeature {
-  readonly estimates: Estimates = { deliveries: () => this.#inFlight.memoryBytes }
-  /** Ordered queues with messages in flight; a table of the broker's metadata. */
+  readonly estimates: HeapEstimators = { deliveries: () => this.#inFlight.memoryBytes }
+  /** The in-flight messages of ordered pops. Stored as a table of the broker's metadata. */
   readonly order = new PopOrder()
   readonly tables = [this.order]
   readonly popper: MessagePopper
   readonly acks: PopAcks
   readonly deadLetters: PopDeadLetters
   readonly retries: PendingRetries
-  readonly #parts: Parts
+  readonly #parts: PopServiceParts
   readonly #freeListeners: ((queue: GroupQueue) => void)[] = []
   readonly #inFlight = new InFlight()
   readonly #reviveLog: ReviveLog
   readonly #unlogged: UnloggedPops
   readonly #redelivery: Redelivery
-  readonly #foreign: ForeignCheckPoints
-  /** Times at which ordered queues become free, by queue name. */
-  readonly #frees = new DueTicks<string>(DUE_TICK_MS)
+  readonly #foreignCheckPoints: ForeignCheckPoints
+  /** Times at which queues blocked by an ordered pop can be popped again, by queue name. */
+  readonly #unblockTimes = new DeadlineBuckets<string>(DUE_TICK_MS)
   readonly #orderedQueues = new Map<string, GroupQueue>()
-  readonly #moving = new Set<PopCheckPoint>()
+  readonly #beingRewritten = new Set<PopCheckPoint>()
   readonly #trims = new DurableTrims()
   #tick = 0
   readonly #cleaning: StepRunner
   #timer: Timer | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: PopServiceParts) {
     this.#parts = parts
     this.#cleaning = parts.scope.runner()
     const { addWork, settings, store, storeHost } = parts
@@ -126,21 +123,34 @@ export class PopService implements BrokerFeature {
     const shared = { inFlight: this.#inFlight, order: this.order, reviveLog: this.#reviveLog }
     const unlogged = new UnloggedPops({ ...parts, ...shared })
     this.#unlogged = unlogged
-    this.#inFlight.onFewHeld = ({ offsets: { group, topic }, queueId }) => {
-      if (parts.memory.isScarce) addWork(() => this.#free({ group, topic, queueId }))
+    this.#inFlight.onBelowGuaranteed = ({ offsets: { group, topic }, queueId }) => {
+      if (parts.memory.isScarce) addWork(() => this.#notifyUnblocked({ group, topic, queueId }))
     }
     this.popper = new MessagePopper({ ...parts, ...shared, unread: new UnreadQueues(parts) })
     this.acks = new PopAcks({
       ...parts,
       ...shared,
       unlogged,
-      onFree: (queue) => this.#free(queue),
+      onFree: (queue) => this.#notifyUnblocked(queue),
       onChanged: (queue) => this.#changed(queue),
     })
     this.deadLetters = new PopDeadLetters({ ...parts, acks: this.acks })
-    this.retries = new PendingRetries({ ...parts, ...shared, onFree: (queue) => this.#free(queue) })
-    this.#foreign = new ForeignCheckPoints({ ...parts, ...shared, onImported: () => this.#arm() })
-    this.#redelivery = new Redelivery({ ...parts, ...shared, unlogged, onPostponed: () => this.#arm() })
+    this.retries = new PendingRetries({
+      ...parts,
+      ...shared,
+      onFree: (queue) => this.#notifyUnblocked(queue),
+    })
+    this.#foreignCheckPoints = new ForeignCheckPoints({
+      ...parts,
+      ...shared,
+      onImported: () => this.#scheduleTick(),
+    })
+    this.#redelivery = new Redelivery({
+      ...parts,
+      ...shared,
+      unlogged,
+      onPostponed: () => this.#scheduleTick(),
+    })
   }
 
   /** Registers a callback for when a group may pop from a queue again. */
@@ -157,21 +167,21 @@ export class PopService implements BrokerFeature {
     new PopRecovery({ ...this.#parts, inFlight: this.#inFlight, reviveLog: this.#reviveLog }).run(
       from === undefined ? 0 : from + 1,
     )
-    this.#foreign.start()
+    this.#foreignCheckPoints.start()
     this.order.limitTo(this.#parts.clock.nowMs())
     for (const [key, queues] of this.order.table) {
       const at = key.indexOf('@')
       for (const queueId of queues.keys())
-        this.#watch({ topic: key.slice(0, at), group: key.slice(at + 1), queueId })
+        this.#watchOrderedQueue({ topic: key.slice(0, at), group: key.slice(at + 1), queueId })
     }
-    this.#arm()
+    this.#scheduleTick()
   }
 
-  /** Called when the wall clock was set. Keeps the remaining invisible times. */
+  /** Called when the wall clock has jumped. Preserves the remaining invisible times. */
   clockSet(byMs: number): void {
     this.#inFlight.clockSet(byMs)
     this.order.clockSet(byMs)
-    this.#frees.clockSet(byMs)
+    this.#unblockTimes.clockSet(byMs)
   }
 
   stop(): Promise<void> | undefined {
@@ -185,14 +195,12 @@ export class PopService implements BrokerFeature {
 
   /**
    * Takes messages for a pop.
-   * @param done called in this turn or later, with false if the pop could not be recorded; only
-   *   then, with true, may the messages be delivered
+   * @param done called in this turn or later with whether the pop was recorded; deliver the messages only after true
    * @param begun the unfinished result that this method returned in an earlier turn
    * @returns the result; if it is empty or unfinished, `done` is not called
-   * @throws MqError badRecord if no messages were found before; or the error of the disk. No
-   *   messages are held then.
+   * @throws MqError badRecord if no messages were found before; or the disk's error. No messages are held then
    */
-  pop(pop: Pop, done: (result: PopResult, isStored: boolean) => void, begun?: PopResult): PopResult {
+  pop(pop: ValidatedPop, done: (result: PopResult, isStored: boolean) => void, begun?: PopResult): PopResult {
     const result = begun ?? this.popper.resultFor(pop)
     try {
       this.popper.take(pop, result)
@@ -209,7 +217,7 @@ export class PopService implements BrokerFeature {
     if (pop.request.isOrdered || this.#unlogged.take(result.checkPoints))
       addWork(() => metadata.whenFlushed(onStored, true))
     else this.#record(result.checkPoints, onStored)
-    this.#arm()
+    this.#scheduleTick()
     return result
   }
 
@@ -247,10 +255,10 @@ export class PopService implements BrokerFeature {
       isStored &&= reviveOffset !== undefined
       waiting--
       if (waiting > 0) return
-      // a start ignores check points unless the group's offset has passed them: see `InFlight.restore`
+      // Wait for the offset too: a restart ignores check points that it has not passed (`InFlight.restore`).
       if (isStored) this.#parts.metadata.whenFlushed(done, true)
       else {
-        // the client gets no response, so the messages of the stored check points are due at once
+        // The client gets no messages, so redeliver those of the stored check points at once.
         for (const each of points) this.#inFlight.postpone(each, this.#parts.clock.nowMs())
         done(false)
       }
@@ -266,30 +274,30 @@ export class PopService implements BrokerFeature {
     }
   }
 
-  #free(queue: GroupQueue): void {
+  #notifyUnblocked(queue: GroupQueue): void {
     for (const callback of this.#freeListeners) callback(queue)
   }
 
   #changed(queue?: GroupQueue): void {
-    if (queue) this.#watch(queue)
-    this.#arm()
+    if (queue) this.#watchOrderedQueue(queue)
+    this.#scheduleTick()
   }
 
-  #watch(queue: GroupQueue): void {
+  #watchOrderedQueue(queue: GroupQueue): void {
     const name = `${queue.topic}@${queue.group}@${queue.queueId}`
     const freeMs = this.order.freeMs(queue)
     if (freeMs === undefined) {
-      this.#frees.delete(name)
+      this.#unblockTimes.delete(name)
       this.#orderedQueues.delete(name)
       return
     }
     const { group, queueId, topic } = queue
     this.#orderedQueues.set(name, { group, topic, queueId })
-    this.#frees.add(name, freeMs)
+    this.#unblockTimes.add(name, freeMs)
   }
 
-  #arm(): void {
-    const isIdle = this.#inFlight.isEmpty && this.#unlogged.isEmpty && this.#frees.count === 0
+  #scheduleTick(): void {
+    const isIdle = this.#inFlight.isEmpty && this.#unlogged.isEmpty && this.#unblockTimes.count === 0
     if (this.#timer || (isIdle && !this.#trims.isWaiting)) return
     this.#timer = this.#parts.scope.after(DUE_TICK_MS, this.#run)
   }
@@ -299,20 +307,17 @@ export class PopService implements BrokerFeature {
     this.#tick++
     const nowMs = this.#parts.clock.nowMs()
     this.#unlogged.tick()
-    this.#redelivery.deliver(this.#inFlight.due(nowMs))
-    for (const name of this.#frees.due(nowMs)) {
+    this.#redelivery.deliver(this.#inFlight.dueCheckPoints(nowMs))
+    for (const name of this.#unblockTimes.takeDueItems(nowMs)) {
       const queue = this.#orderedQueues.get(name)
       this.#orderedQueues.delete(name)
-      if (queue) this.#free(queue)
+      if (queue) this.#notifyUnblocked(queue)
     }
     if (this.#tick % TRIM_TICKS === 0 || this.#inFlight.isEmpty) this.#trim()
-    this.#arm()
+    this.#scheduleTick()
   }
 
-  /**
-   * Commits the offset from which the revive log is needed, and writes old check points again at
-   * its end.
-   */
+  /** Commits the offset from which the revive log is needed, and rewrites old check points at its end. */
   #trim(): void {
     const { clock, offsets, store } = this.#parts
     const queue = this.#reviveLog.existing
@@ -320,38 +325,38 @@ export class PopService implements BrokerFeature {
     this.#inFlight.forgetDeleted()
     const { copyRule, confirmedEnd, log } = store
     const reviveEnd = queue.maxOffset
-    // a record that has timed out settles its messages, although it is not in the queue yet
+    // A record whose confirmation timed out settles its messages, although it is not in the queue yet.
     const lastRecordAt = queue.nextOffset > reviveEnd ? log.end - 1 : queue.lastRecordAt
     const neededFrom = this.#inFlight.oldest?.reviveOffset ?? reviveEnd
-    // a strict master waits for its slaves without a limit: it takes no more records meanwhile
+    // A strict master waits for its slaves without a time limit, because it accepts no more records meanwhile.
     const durableEnd = copyRule?.holdsReads ? 0 : Math.min(log.durableEnd, confirmedEnd)
-    // unlike `replicaEnds`, this includes absent slaves. A Raft group commits offsets and records in order
+    // Unlike `replicaEnds`, this includes absent slaves. A Raft group commits offsets and records in order anyway.
     const copiedEnd = copyRule?.isRevocable ? undefined : copyRule?.sortableEnd?.(false)
     const present = { lastRecordAt, neededFrom, reviveEnd, monoMs: clock.monoMs() }
     const due = this.#trims.next(present, durableEnd, copiedEnd ?? log.end)
     const needed = due?.neededFrom ?? -1
     this.#inFlight.trimmed(needed, reviveEnd, due?.reviveEnd ?? -1)
-    // RocketMQ's reviver continues after the offset of its group
+    // Commit the last unneeded record, because RocketMQ's revive service continues after its group's offset.
     if (needed > 0) offsets.of(SystemGroup.REVIVE, this.#reviveLog.topic).commit(0, needed - 1)
     if (this.#parts.scope.isClosed) return
-    for (const point of this.#inFlight.olderThan(queue.maxOffset - REVIVE_RECORDS_MAX, MOVED_AT_ONCE)) {
-      if (!this.#moving.has(point)) this.#move(point)
+    for (const point of this.#inFlight.olderThan(queue.maxOffset - REVIVE_RECORDS_MAX, REWRITES_PER_TRIM)) {
+      if (!this.#beingRewritten.has(point)) this.#rewriteCheckPoint(point)
     }
   }
 
-  #move(point: PopCheckPoint): void {
+  #rewriteCheckPoint(point: PopCheckPoint): void {
     try {
       this.#reviveLog.putPoint(point, (isStored, reviveOffset) => {
-        this.#moving.delete(point)
+        this.#beingRewritten.delete(point)
         if (isStored) this.#inFlight.moved(point, reviveOffset)
       })
-      this.#moving.add(point)
+      this.#beingRewritten.add(point)
     } catch (error) {
       this.#parts.log.warn({ error: messageOf(error) }, 'moving a check point failed; retrying')
     }
   }
 
-  /** Whether a group has popped from a topic since the start, or in order within a day. */
+  /** Whether a group has popped from a topic since the broker's start, or has made an ordered pop within a day. */
   hasPopped(group: string, topic: string): boolean {
     return (
       this.#parts.offsets.find(group, topic)?.activity.wasPopped || this.order.table.has(`${topic}@${group}`)
@@ -363,12 +368,12 @@ export class PopService implements BrokerFeature {
     return this.#inFlight.heldCount(offsets, queueId)
   }
 
-  /** Returns when the oldest of the messages of `heldCount` was popped. */
+  /** Returns when the oldest message that a group's clients hold in a queue was popped. */
   heldSinceMs(offsets: GroupTopicState, queueId: number): number | undefined {
     return this.#inFlight.heldSinceMs(offsets, queueId)
   }
 
-  /** Reports the messages of a queue that members work on, with the wall clock time of their pop. */
+  /** Reports the messages of a queue that group members hold, with the wall clock time of their pop. */
   forEachHeld(
     offsets: GroupTopicState,
     queueId: number,
@@ -388,7 +393,7 @@ export class PopService implements BrokerFeature {
     queueId: number,
     queueOffset: number,
   ): number | undefined {
-    return this.#inFlight.holder(offsets, queueId, queueOffset)?.dueMs
+    return this.#inFlight.openCheckPointOf(offsets, queueId, queueOffset)?.dueMs
   }
 
   /** Frees the state of deleted groups and topics, and of ordered queues that are no longer popped. */

@@ -5,17 +5,17 @@ import { allocateStrategies } from '../../../../protocol/model/allocate-queues.t
 import { compareMessageQueues, type MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import type { AssignmentQuery, MessageQueueAssignment } from '../bodies/query-assignment.ts'
 
-/** Names of the strategies that a broker can assign queues by (QueryAssignmentProcessor). */
+/** The allocation strategies that a broker can apply (RocketMQ's QueryAssignmentProcessor). */
 const STRATEGIES = ['AVG', 'AVG_BY_CIRCLE']
 
-/** Input of an assignment. */
+/** The input for computing a client's queue assignment. */
 export interface AssignmentBasis {
   /** All queues of the topic, on all brokers. */
   readonly queues: readonly MessageQueue[]
   /** Clients of the group that are connected to this broker. */
   readonly clientIds: readonly string[]
   readonly setting: MessageRequestModeSetting
-  /** false: each client gets all queues. */
+  /** Whether queues are divided among the clients. If false, each client gets all queues. */
   readonly isBalanced: boolean
 }
 
@@ -28,14 +28,17 @@ export function* assigningQueues(
   query: AssignmentQuery,
   basis: AssignmentBasis,
 ): Steps<MessageQueueAssignment[] | undefined> {
-  const queues = yield* allocated(query, basis)
+  const queues = yield* allocatingQueues(query, basis)
   if (!queues) return undefined
   const distinct = new Map<string, MessageQueue>()
   yield* forEachInSteps(queues, (queue) => distinct.set(`${queue.brokerName}/${queue.queueId}`, queue))
   return yield* mapInSteps(distinct.values(), (messageQueue) => ({ messageQueue, mode: basis.setting.mode }))
 }
 
-function* allocated(query: AssignmentQuery, basis: AssignmentBasis): Steps<MessageQueue[] | undefined> {
+function* allocatingQueues(
+  query: AssignmentQuery,
+  basis: AssignmentBasis,
+): Steps<MessageQueue[] | undefined> {
   if (query.messageModel === 'BROADCASTING' || !basis.isBalanced) return [...basis.queues]
   const strategy = STRATEGIES.includes(query.strategyName)
     ? allocateStrategies.get(query.strategyName)
@@ -48,14 +51,14 @@ function* allocated(query: AssignmentQuery, basis: AssignmentBasis): Steps<Messa
   const ofClient = (clientId: string): MessageQueue[] => strategy({ clientId, queues, clientIds })
   if (basis.setting.mode !== 'POP') return ofClient(query.clientId)
   const shareCount = basis.setting.popShareQueueNum
-  // all clients pop from all queues; the broker delivers each message to only one of them
+  // All clients pop from all queues; the broker delivers each message to only one of them.
   if (shareCount <= 0 || shareCount >= clientIds.length - 1)
     return yield* mapInSteps(queues, (queue) => ({ ...queue, queueId: -1 }))
   const index = clientIds.indexOf(query.clientId)
   if (index < 0) return []
   if (clientIds.length > queues.length)
     return queues.slice(index % queues.length, (index % queues.length) + 1)
-  // its own queues, and those of the next clients in the list
+  // The client gets its own queues, and those of the next `shareCount` clients in the list.
   const shared: MessageQueue[] = []
   for (let step = 0; step <= shareCount; step++) {
     pushAll(shared, ofClient(clientIds[(index + step) % clientIds.length] ?? ''))

@@ -9,18 +9,18 @@ import { PropertyName } from '../../../../protocol/message/message-properties.ts
 import { groupOfTopic } from '../../../../protocol/model/names.ts'
 import { ONE_QUEUE } from '../../../../protocol/model/topic-config.ts'
 
-interface Parts {
+interface RedriveParts {
   readonly clients: ClientRegistry
   readonly offsets: ConsumerOffsets
   readonly topics: TopicTable
   readonly retryOwners: RetryOwners
-  /** See `PopService.hasPopped`. */
+  /** Whether a group has recently popped from a topic (`PopService.hasPopped`). */
   readonly hasPopped: (group: string, topic: string) => boolean
-  /** See `LiteTopics.isBound`. */
+  /** Whether a group consumes a topic's lite topics (`LiteTopics.isBound`). */
   readonly isLite: (group: string, topic: string) => boolean
 }
 
-/** Stores a redriven dead letter where its group reads it: pops do not read `%RETRY%<group>`. */
+/** Diverts a redriven dead letter to its group's pop retry topic, because pops do not read `%RETRY%<group>`. */
 export function redriveDiversion({
   clients,
   hasPopped,
@@ -28,7 +28,7 @@ export function redriveDiversion({
   offsets,
   retryOwners,
   topics,
-}: Parts): Divert {
+}: RedriveParts): Divert {
   return (message, properties) => {
     if (!isRedriven(message, properties)) return undefined
     const { scan } = properties
@@ -41,10 +41,10 @@ export function redriveDiversion({
         'messageIllegal',
         `group ${group} consumes lite topics, so it reads no retry topic. Use --target origin`,
       )
-    // the sender needs only the right to the group, and the new name may be the retry topic of another one
+    // Require an offset: the sender is authorized only for this group, and the name could be another group's topic.
     if (!offsets.find(group, origin)) return undefined
     if (!hasPopped(group, origin) && scan.find(PropertyName.FIRST_POP_TIME) < 0) return undefined
-    const name = retryOwners.targetOf(group, origin)
+    const name = retryOwners.topicForNewRetry(group, origin)
     return { topic: topics.ensure(name, ONE_QUEUE).queues, queueId: 0 }
   }
 }

@@ -26,7 +26,7 @@ class Stage extends TestPops {
   static async open(isOrdered: boolean, flushDiskType: FlushDiskType = 'SYNC_FLUSH'): Promise<Stage> {
     const clock = new VirtualClock(TEST_START_MS)
     const stage = new Stage(new FaultyDisk({ clock }), clock, isOrdered, flushDiskType)
-    stage.test.broker.groups.forUse('billing')
+    stage.test.broker.groups.getOrCreate('billing')
     await stage.fill(['a', 'b', 'c'])
     return stage
   }

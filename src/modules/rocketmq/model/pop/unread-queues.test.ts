@@ -17,7 +17,7 @@ function setUp(t: TestContext, request: Partial<PopRequest> = {}) {
     pops,
     send: (queueId: number) => test.send({ topic: 'orders', queueId, body: `in ${queueId}` }),
     /** Number of queues that the next request would look at. */
-    placeCount: () => popper.startQuery(query).restPlaceCount,
+    placeCount: () => popper.startQuery(query).remainingQueueCount,
     hasMessages: () => popper.hasMessages(query, popper.startQuery(query)),
   }
 }

@@ -4,37 +4,36 @@ import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
 import type { ArrivalSource, ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 
-/** Pops look at each queue of a topic that has at most this many. */
-export const FEW_QUEUES = 64
+/** In a topic with at most this many queues, pops check every queue instead of tracking unread ones. */
+export const UNTRACKED_QUEUES_MAX = 64
 
-/** What is known about one group in one topic. */
-interface Watch {
+/** The unread queues of one group in one topic. */
+interface UnreadState {
   readonly source: ArrivalSource
   readonly queueCount: number
   /** Queues that may have messages for the group. */
   readonly queueIds: Set<number>
-  /** Whether an empty queue was left out although the group has no offset there yet. */
+  /** Whether an empty queue was dropped from `queueIds` although the group has no offset there yet. */
   lacksOffsets: boolean
 }
 
 /**
- * Knows in which queues of a large topic a group may have messages to pop, so that empty queues cost
- * nothing. A queue is left out once the group's offset is at its end. It returns when a message
- * arrives or the offset changes.
+ * Tracks which queues of a large topic may have messages for a group to pop, so that empty queues cost nothing. A queue
+ * is dropped once the group's offset is at its end, and added again when a message arrives or the offset changes.
  */
 export class UnreadQueues {
   readonly #offsets: ConsumerOffsets
-  readonly #watches = new WeakMap<GroupTopicState, Watch>()
+  readonly #watches = new WeakMap<GroupTopicState, UnreadState>()
   readonly #groupsByTopic = new WeakMap<ArrivalSource, Set<GroupTopicState>>()
 
-  /** Must listen to `arrivals` before the waiting pops do. */
+  /** Must be created before the waiting pops listen to `arrivals`, so that it is updated before they wake. */
   constructor({ arrivals, offsets }: { readonly arrivals: Arrivals; readonly offsets: ConsumerOffsets }) {
     this.#offsets = offsets
     arrivals.listen((queue) => this.#arrived(queue))
   }
 
   /**
-   * Returns the ids of the queues to look at, in ascending order.
+   * Returns the ids of the queues to read, in ascending order.
    * @param isPop whether the caller gives the group its first offset in each queue
    */
   of(group: string, topic: Topic, isPop: boolean): Uint32Array {
@@ -52,8 +51,8 @@ export class UnreadQueues {
     return ids.subarray(0, length).sort()
   }
 
-  /** Called for each queue that a request has looked at. Leaves it out if it has nothing to pop. */
-  looked(offsets: GroupTopicState, view: QueueView): void {
+  /** Called for each queue that a request has read. Drops the queue if it has nothing to pop. */
+  dropIfEmpty(offsets: GroupTopicState, view: QueueView): void {
     const { queue } = view
     const watch = offsets.changedQueues && this.#watches.get(offsets)
     if (!watch || watch.source !== queue.ofTopic) return
@@ -66,11 +65,11 @@ export class UnreadQueues {
   }
 
   /**
-   * Called for a queue that has never had a message. Gives the group its first offset there and leaves the
-   * queue out, so that it needs no memory.
-   * @returns false if the pop must look at the queue as usual
+   * Called for a queue that has never had a message. Gives the group its first offset there and drops the queue, so
+   * that it needs no memory.
+   * @returns false if the pop must read the queue as usual
    */
-  passUnused(offsets: GroupTopicState, { queues }: Topic, queueId: number): boolean {
+  skipUnused(offsets: GroupTopicState, { queues }: Topic, queueId: number): boolean {
     const watch = offsets.changedQueues && this.#watches.get(offsets)
     if (watch?.source !== queues || (offsets.get(queueId) ?? 0) !== 0) return false
     if (this.#offsets.hasReset(offsets.group, offsets.topic, queueId)) return false
@@ -79,7 +78,7 @@ export class UnreadQueues {
     return true
   }
 
-  #watch(offsets: GroupTopicState, { queues: source, readQueueNums: queueCount }: Topic): Watch {
+  #watch(offsets: GroupTopicState, { queues: source, readQueueNums: queueCount }: Topic): UnreadState {
     const queueIds = new Set<number>()
     for (let queueId = 0; queueId < queueCount; queueId++) queueIds.add(queueId)
     const watch = { source, queueCount, queueIds, lacksOffsets: false }

@@ -6,7 +6,7 @@ import type { PullRequest } from './message-puller.ts'
 const PER_CONNECTION_MAX = 1024
 const TOTAL_MAX = 16_384
 
-/** A pull that has not been read for yet. */
+/** A pull whose read has been postponed. */
 interface DeferredPull {
   readonly request: PullRequest
   resume(): void
@@ -14,12 +14,12 @@ interface DeferredPull {
   refuse(): void
 }
 
-/** Keeps pulls for a fixed time, or until they are released. `PullHold` has those that wait for messages. */
+/** Delays pulls for a fixed time, or until they are released. Pulls that wait for messages are in `PullHold`. */
 export class DeferredPulls {
   readonly #clock: Clock
   readonly #waitMs: number
   readonly #timer: DeadlineTimer
-  /** Monotonic time at which each is due, the earliest first. */
+  /** Monotonic time at which each pull resumes, earliest first. */
   readonly #dueMs = new Map<DeferredPull, number>()
   readonly #countByConnection = new Map<number, number>()
 

@@ -5,7 +5,7 @@ import type { MessageRetry } from '../retry/message-retry.ts'
 import type { PullRequest } from './message-puller.ts'
 
 /**
- * Sends back a retry that a policy hides from its own consumer, so that a pull can pass it. Waiting before it would
+ * Reschedules a retry that an access policy hides from its consumer, so that a pull can skip it. Otherwise it would
  * block the retries of the group's other topics.
  * @throws MqError if no copy was stored. The pull must not advance then
  */

@@ -62,14 +62,14 @@ export const PLAIN_PULL = {
 } as const
 
 /** A pull that has passed all checks. Kept while it waits for messages. */
-export interface Pull {
+export interface ValidatedPull {
   readonly request: PullRequest
   readonly topic: Topic
   readonly queue: ConsumeQueue
   readonly view: QueueView
   readonly group: SubscriptionGroupConfig
   readonly filter: MessageFilter | undefined
-  /** Replaces `filter` in the next read, if the client's policies may hide some records. */
+  /** Replaces `filter` in the next read if the client's access policies may hide some records. */
   copies: CopyFilter | undefined
   readonly offsets: GroupTopicState
   /** Offset of the next read. Messages before it have been read and do not match the filter. */
@@ -79,9 +79,8 @@ export interface Pull {
 }
 
 /**
- * Result of reading for a pull. OFFSET_RESET: an admin has reset the group's offset. NOT_COPIED:
- * this slave does not have the offset, but its master may; or a new master does not know yet whether
- * the client has read its messages.
+ * Result of a pull's read. OFFSET_RESET: an admin has reset the group's offset. NOT_COPIED: this slave lacks the
+ * offset, but its master may have it; or a new master does not know yet whether the client has read its messages.
  */
 export type PullStatus = ReadStatus | 'OFFSET_RESET' | 'NOT_COPIED'
 
@@ -167,7 +166,7 @@ export class MessagePuller {
    * that it contains.
    * @throws MqError noPermission, groupNotExist, topicNotExist, invalidParameter, subscription...
    */
-  begin(request: PullRequest): Pull {
+  begin(request: PullRequest): ValidatedPull {
     const { group, queueId } = request
     if (!isReadable(this.#settings.brokerPermission))
       throw forbidden(Forbidden.BROKER, 'the broker is not readable (brokerPermission)')
@@ -190,19 +189,19 @@ export class MessagePuller {
       throw new MqError('invalidParameter', `queueOffset must be an integer, got ${request.queueOffset}`)
     const declared = request.hasSubscription
       ? undefined
-      : this.#declaredFor(request, config.consumeBroadcastEnable)
+      : this.#heartbeatSubscriptionOf(request, config.consumeBroadcastEnable)
     const filter = declared
       ? this.#filters.ofSubscription(group, declared, request.subVersion)
       : this.#filters.ofRequest(request.expressionType, request.subscription)
     const queue = this.#store.queues.queue(topic.queues, queueId)
-    const offsets = this.#offsets.forUse(group, request.topic)
+    const offsets = this.#offsets.forClientRequest(group, request.topic)
     if (declared) offsets.filters.note(declared, offsets.offsets)
     else {
       const { expressionType, subscription } = request
       rememberSubscription(offsets, { expressionType, expression: subscription }, this.#clock)
     }
-    offsets.notePull(queueId, request.queueOffset)
-    offsets.activity.pulled(queueId, request.connectionId, request.queueOffset)
+    offsets.recordPull(queueId, request.queueOffset)
+    offsets.activity.recordPull(queueId, request.connectionId, request.queueOffset)
     if (this.#lateReaders.isExpecting)
       this.#lateReaders.checkPull(request.connectionId, offsets, queue, request.queueOffset)
     this.#commit(request, queue, offsets)
@@ -220,7 +219,7 @@ export class MessagePuller {
     }
   }
 
-  /** Whether a pull uses a subscription that no heartbeat has brought yet. */
+  /** Whether a pull uses a subscription that the broker has not received in a heartbeat yet. */
   lacksHeartbeat({ group, hasSubscription, subVersion, topic }: PullRequest): boolean {
     if (hasSubscription) return false
     const subscription = this.#clients.consumerGroup(group)?.subscription(topic)
@@ -228,26 +227,26 @@ export class MessagePuller {
   }
 
   /** Reads messages for a pull. The messages and offsets are in the store's `reader`. */
-  read(pull: Pull): PullStatus {
+  read(pull: ValidatedPull): PullStatus {
     const { slaveReadEnable } = this.#settings
     const { isSlave } = this.#role
-    const status = isSlave ? this.#readCopy(pull) : this.#readAsMaster(pull)
+    const status = isSlave ? this.#readAsSlave(pull) : this.#readAsMaster(pull)
     if (slaveReadEnable) pull.nextBrokerId = this.#nextBrokerId(pull, status)
     return status
   }
 
-  #readAsMaster(pull: Pull): PullStatus {
+  #readAsMaster(pull: ValidatedPull): PullStatus {
     const { offsets, queue, request } = pull
     const readers = this.#readersAhead
     if (!readers.isExpecting) return this.#read(pull)
     if (readers.check(offsets, pull.view, request)) return this.#keepOffset(pull)
     const status = this.#read(pull)
-    if (status !== 'OFFSET_RESET') this.#lateReaders.pass(request.connectionId, offsets, queue)
+    if (status !== 'OFFSET_RESET') this.#lateReaders.markChecked(request.connectionId, offsets, queue)
     readers.served(offsets, queue, request, this.#store.reader.nextBeginOffset)
     return status
   }
 
-  #read(pull: Pull): PullStatus {
+  #read(pull: ValidatedPull): PullStatus {
     const { request, queue, view } = pull
     const { reader } = this.#store
     const reset = this.#offsets.takeReset(request.group, request.topic, request.queueId)
@@ -273,29 +272,29 @@ export class MessagePuller {
       const isOutside = status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY'
       if (isOutside && !this.#role.isSlave) this.#outOfRange(pull)
       if (status === 'NO_MATCHED_MESSAGE')
-        pull.offsets.activity.rejected(request.queueId, request.queueOffset, reader.nextBeginOffset)
+        pull.offsets.activity.recordRejected(request.queueId, request.queueOffset, reader.nextBeginOffset)
       return status
     }
     const { count, nextBeginOffset } = reader
     this.#stats.fetched(pull.topic, pull.offsets, request.queueId, count, reader.slices.bytes)
-    const redeliveredCount = pull.offsets.noteDelivered(request.queueId, pull.queueOffset, nextBeginOffset)
+    const redeliveredCount = pull.offsets.recordDelivery(request.queueId, pull.queueOffset, nextBeginOffset)
     if (redeliveredCount > 0) this.#countRedelivered(pull, Math.min(redeliveredCount, count))
     return status
   }
 
   /**
-   * Reads from the log of a slave. It may end before that of the master, or begin later. Then the
-   * client keeps its offset, and continues at the master if it is there.
+   * Reads from a slave's log, which may end earlier or begin later than the master's. Outside that range the client
+   * keeps its offset, and continues at the master if there is one.
    */
-  #readCopy(pull: Pull): PullStatus {
+  #readAsSlave(pull: ValidatedPull): PullStatus {
     const { queue, queueOffset, request } = pull
     const { group, queueId, topic } = request
-    // the master moves the group itself, as it would do it again otherwise
+    // Leave an offset reset to the master, or the master would apply it a second time.
     const isMovedByMaster = this.#offsets.hasReset(group, topic, queueId) && this.#isMasterUp()
     const isOutside = queueOffset > queue.maxOffset || queueOffset < pull.view.start
     if (isMovedByMaster || isOutside) return this.#keepOffset(pull)
     const status = this.#read(pull)
-    if (status === 'FOUND' && this.#slaveReads.isNoting)
+    if (status === 'FOUND' && this.#slaveReads.isRecording)
       this.#slaveReads.served(
         { group, queueId, topic },
         { from: queueOffset, to: this.#store.reader.nextBeginOffset },
@@ -303,8 +302,8 @@ export class MessagePuller {
     return status
   }
 
-  /** The client gets no messages, and pulls from the same offset again. */
-  #keepOffset({ queue, queueOffset, view }: Pull): PullStatus {
+  /** Returns no messages, so that the client pulls from the same offset again. */
+  #keepOffset({ queue, queueOffset, view }: ValidatedPull): PullStatus {
     const { reader } = this.#store
     reader.minOffset = view.start
     reader.maxOffset = queue.maxOffset
@@ -316,7 +315,7 @@ export class MessagePuller {
    * Returns the broker that the client should read from next, by the settings of its group
    * (DefaultPullMessageResultHandler).
    */
-  #nextBrokerId({ group }: Pull, status: PullStatus): number {
+  #nextBrokerId({ group }: ValidatedPull, status: PullStatus): number {
     if (status === 'NOT_COPIED') return MASTER_ID
     return this.#store.reader.isFarBehind ? group.whichBrokerWhenConsumeSlowly : group.brokerId
   }
@@ -325,7 +324,7 @@ export class MessagePuller {
    * Counts and logs a pull outside the queue. The response contains the queue's limits; the
    * committed offset is not changed.
    */
-  #outOfRange({ offsets, queue, queueOffset, request, view }: Pull): void {
+  #outOfRange({ offsets, queue, queueOffset, request, view }: ValidatedPull): void {
     offsets.outOfRangeCount++
     const { group, queueId, topic } = request
     this.#log.info(
@@ -338,21 +337,21 @@ export class MessagePuller {
    * Counts messages that are delivered to a group again. Leaves out broadcasting groups, whose
    * members all receive each message.
    */
-  #countRedelivered({ offsets, request }: Pull, count: number): void {
+  #countRedelivered({ offsets, request }: ValidatedPull, count: number): void {
     if (!this.#clients.consumerGroup(request.group)?.isBroadcasting) offsets.redeliveredCount += count
   }
 
   #commit(request: PullRequest, queue: ConsumeQueue, offsets: GroupTopicState): void {
     const { commitOffset, queueId } = request
-    // clients commit what they have read from a slave at the master, if there is one
+    // A slave ignores commits: clients commit what they read from it at the master, if there is one.
     if (commitOffset < 0 || commitOffset > queue.nextOffset || this.#role.isSlave) return
     if (!this.#commitGuard.allows(request.group, queue, request.connectionId, commitOffset)) return
     if (this.#offsets.hasReset(request.group, request.topic, queueId)) return
     offsets.commit(queueId, commitOffset)
   }
 
-  /** Returns the subscription of the group's heartbeats, for a pull without a filter of its own. */
-  #declaredFor(request: PullRequest, isBroadcastAllowed: boolean): SubscriptionData {
+  /** Returns the subscription from the group's heartbeats, for a pull without its own filter. */
+  #heartbeatSubscriptionOf(request: PullRequest, isBroadcastAllowed: boolean): SubscriptionData {
     const { group, topic } = request
     const consumers = this.#clients.consumerGroup(group)
     if (!consumers)

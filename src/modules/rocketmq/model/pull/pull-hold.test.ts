@@ -37,7 +37,7 @@ class Compared {
     this.#nowMs += ms
     const due = this.#take((pull) => pull.deadlineMs <= this.#nowMs)
     due.sort((a, b) => a.deadlineMs - b.deadlineMs)
-    assert.deepEqual(this.real.due(this.#nowMs), due)
+    assert.deepEqual(this.real.takeTimedOut(this.#nowMs), due)
   }
 
   check() {

@@ -1,16 +1,16 @@
-import { Chain, Link } from '../../../../base/chain.ts'
+import { LinkedList, ListNode } from '../../../../base/chain.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 
 /** A pull that waits for a message. `Waiting` is what the gateway needs to continue it. */
 export interface HeldPull<Waiting> {
   readonly queue: ConsumeQueue
   readonly connectionId: number
-  /** Monotonic time at which it gets a response in any case. */
+  /** Monotonic time at which the pull gets a response in any case. */
   readonly deadlineMs: number
   readonly waiting: Waiting
-  /** Characters of its filter. Default: 0. */
+  /** Length of the pull's filter expression, for the memory estimate. Default: 0. */
   readonly filterLength?: number
-  /** Called when it stops waiting, for any reason. */
+  /** Called when the pull stops waiting, for any reason. */
   readonly onRelease?: (() => void) | undefined
 }
 
@@ -23,13 +23,13 @@ const HELD_PER_CONNECTION_MAX = 65_536
  */
 const HELD_PER_CONNECTION_AND_QUEUE_MAX = 64
 
-/** Memory of a waiting pull, and of each character of its filter. Longer filters count for their connection. */
+/** Memory of a waiting pull, and of each filter character. Longer filters are charged to their connection. */
 const PULL_BYTES = 1024
 const CHARACTER_BYTES = 16
 const COUNTED_LENGTH_MAX = 1024
 
 /** The last quarter of the memory is reserved for connections with fewer waiting pulls than this. */
-const FEW_PULLS = 256
+const RESERVE_PULLS_MAX = 256
 
 /** Precision of deadlines. */
 const HOLD_TICK_MS = 50
@@ -41,11 +41,11 @@ const HOLD_TICK_MS = 50
  */
 export class PullHold<Waiting> {
   readonly #byQueue = new Map<ConsumeQueue, PullsOfQueue<Waiting>>()
-  /** Has an entry until the connection is closed. */
-  readonly #byConnection = new Map<number, Chain<Entry<Waiting>>>()
-  /** By the tick in which they are due. */
-  readonly #byTick = new Map<number, Chain<Entry<Waiting>>>()
-  /** Queues whose last pull was released. Most get the next one at once, so only `due` removes them. */
+  /** The waiting pulls by connection. An entry stays until its connection is closed. */
+  readonly #byConnection = new Map<number, LinkedList<HeldPullEntry<Waiting>>>()
+  /** The waiting pulls by the timer tick in which they time out. */
+  readonly #byTick = new Map<number, LinkedList<HeldPullEntry<Waiting>>>()
+  /** Queues whose last pull was released. Most get the next pull at once, so only `takeTimedOut` removes them. */
   readonly #emptied: PullsOfQueue<Waiting>[] = []
   readonly #bytesMax: number
   #bytes = 0
@@ -54,7 +54,7 @@ export class PullHold<Waiting> {
     this.#bytesMax = bytesMax
   }
 
-  /** An estimate of their memory. */
+  /** Estimated memory of all waiting pulls. */
   get bytes(): number {
     return this.#bytes
   }
@@ -67,7 +67,7 @@ export class PullHold<Waiting> {
     const ofConnection = chainOf(this.#byConnection, pull.connectionId)
     if (ofConnection.size >= HELD_PER_CONNECTION_MAX) return false
     const bytes = this.#bytes + bytesOf(pull)
-    if (bytes > this.#bytesMax * (ofConnection.size < FEW_PULLS ? 1 : 0.75)) return false
+    if (bytes > this.#bytesMax * (ofConnection.size < RESERVE_PULLS_MAX ? 1 : 0.75)) return false
     let ofQueue = this.#byQueue.get(pull.queue)
     if (!ofQueue) {
       ofQueue = new PullsOfQueue(pull.queue)
@@ -75,7 +75,7 @@ export class PullHold<Waiting> {
     }
     if (!ofQueue.admit(pull.connectionId)) return false
     if (ofQueue.chain.size === 0) pull.queue.waiterCount++
-    const entry = new Entry(pull, ofQueue)
+    const entry = new HeldPullEntry(pull, ofQueue)
     ofQueue.chain.add(entry.inQueue)
     ofConnection.add(entry.inConnection)
     chainOf(this.#byTick, tickOf(pull.deadlineMs)).add(entry.inTick)
@@ -95,8 +95,8 @@ export class PullHold<Waiting> {
     return this.#bytes > 0 ? next * HOLD_TICK_MS : undefined
   }
 
-  /** Removes and returns the pulls whose time is up. It also forgets what earlier pulls have left behind. */
-  due(nowMs: number): HeldPull<Waiting>[] {
+  /** Removes and returns the pulls whose time is up. Also cleans up empty lists. */
+  takeTimedOut(nowMs: number): HeldPull<Waiting>[] {
     const tick = Math.floor(nowMs / HOLD_TICK_MS)
     const due: HeldPull<Waiting>[] = []
     for (const each of [...this.#byTick.keys()].filter((key) => key <= tick).sort((a, b) => a - b))
@@ -117,17 +117,20 @@ export class PullHold<Waiting> {
 
   /** Removes and returns all pulls when the broker is shutting down. */
   releaseAll(): HeldPull<Waiting>[] {
-    return this.due(Number.POSITIVE_INFINITY)
+    return this.takeTimedOut(Number.POSITIVE_INFINITY)
   }
 
-  #release(chain: Chain<Entry<Waiting>> | undefined, released: HeldPull<Waiting>[]): HeldPull<Waiting>[] {
+  #release(
+    chain: LinkedList<HeldPullEntry<Waiting>> | undefined,
+    released: HeldPull<Waiting>[],
+  ): HeldPull<Waiting>[] {
     for (let entry = chain?.first; entry; entry = chain?.first) {
       const { ofQueue, pull } = entry
       entry.inQueue.remove()
       entry.inConnection.remove()
       entry.inTick.remove()
-      ofQueue.left(pull.connectionId)
-      if (ofQueue.chain.size === 0) this.#noteEmptied(ofQueue)
+      ofQueue.pullRemoved(pull.connectionId)
+      if (ofQueue.chain.size === 0) this.#markEmptied(ofQueue)
       this.#bytes -= bytesOf(pull)
       released.push(pull)
       pull.onRelease?.()
@@ -135,20 +138,20 @@ export class PullHold<Waiting> {
     return released
   }
 
-  #noteEmptied(ofQueue: PullsOfQueue<Waiting>): void {
+  #markEmptied(ofQueue: PullsOfQueue<Waiting>): void {
     ofQueue.queue.waiterCount--
     if (!ofQueue.isListed) this.#emptied.push(ofQueue)
     ofQueue.isListed = true
   }
 }
 
-/** A waiting pull with its places in the three lists. */
-class Entry<Waiting> {
+/** A waiting pull with its links in the lists by queue, by connection and by deadline. */
+class HeldPullEntry<Waiting> {
   readonly pull: HeldPull<Waiting>
   readonly ofQueue: PullsOfQueue<Waiting>
-  readonly inQueue: Link<Entry<Waiting>> = new Link(this)
-  readonly inConnection: Link<Entry<Waiting>> = new Link(this)
-  readonly inTick: Link<Entry<Waiting>> = new Link(this)
+  readonly inQueue: ListNode<HeldPullEntry<Waiting>> = new ListNode(this)
+  readonly inConnection: ListNode<HeldPullEntry<Waiting>> = new ListNode(this)
+  readonly inTick: ListNode<HeldPullEntry<Waiting>> = new ListNode(this)
 
   constructor(pull: HeldPull<Waiting>, ofQueue: PullsOfQueue<Waiting>) {
     this.pull = pull
@@ -159,10 +162,10 @@ class Entry<Waiting> {
 /** Waiting pulls of one queue. */
 class PullsOfQueue<Waiting> {
   readonly queue: ConsumeQueue
-  readonly chain = new Chain<Entry<Waiting>>()
-  /** Whether it is in the list of emptied queues. */
+  readonly chain = new LinkedList<HeldPullEntry<Waiting>>()
+  /** Whether this queue is in `PullHold.#emptied`. */
   isListed = false
-  /** Counted only while the queue has so many pulls that a connection could reach its limit. */
+  /** Pulls per connection. Counted only while the queue has so many that a connection could reach its limit. */
   #countByConnection: Map<number, number> | undefined
 
   constructor(queue: ConsumeQueue) {
@@ -172,22 +175,22 @@ class PullsOfQueue<Waiting> {
   /** Counts one more pull of a connection, unless it has reached its limit. */
   admit(connectionId: number): boolean {
     if (!this.#countByConnection && this.chain.size < HELD_PER_CONNECTION_AND_QUEUE_MAX) return true
-    this.#countByConnection ??= this.#counted()
+    this.#countByConnection ??= this.#countPerConnection()
     const count = this.#countByConnection.get(connectionId) ?? 0
     if (count >= HELD_PER_CONNECTION_AND_QUEUE_MAX) return false
     this.#countByConnection.set(connectionId, count + 1)
     return true
   }
 
-  /** Called after a pull was removed from the chain. */
-  left(connectionId: number): void {
+  /** Updates the counts after a connection's pull was removed from the list. */
+  pullRemoved(connectionId: number): void {
     if (this.chain.size === 0) this.#countByConnection = undefined
     const count = this.#countByConnection?.get(connectionId) ?? 0
     if (count > 1) this.#countByConnection?.set(connectionId, count - 1)
     else this.#countByConnection?.delete(connectionId)
   }
 
-  #counted(): Map<number, number> {
+  #countPerConnection(): Map<number, number> {
     const counts = new Map<number, number>()
     for (const { pull } of this.chain) counts.set(pull.connectionId, (counts.get(pull.connectionId) ?? 0) + 1)
     return counts
@@ -203,10 +206,10 @@ function tickOf(deadlineMs: number): number {
   return Math.ceil(deadlineMs / HOLD_TICK_MS)
 }
 
-function chainOf<Value>(chains: Map<number, Chain<Value>>, key: number): Chain<Value> {
+function chainOf<Value>(chains: Map<number, LinkedList<Value>>, key: number): LinkedList<Value> {
   let chain = chains.get(key)
   if (!chain) {
-    chain = new Chain()
+    chain = new LinkedList()
     chains.set(key, chain)
   }
   return chain

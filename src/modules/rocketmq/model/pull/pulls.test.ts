@@ -24,8 +24,8 @@ function setUp(t: TestContext, test = ModuleFixture.open()) {
       id: connectionId,
       address: '10.0.0.1:1',
       isClosed: false,
-      began() {},
-      ended() {},
+      onWaitStart() {},
+      onWaitEnd() {},
       room,
       countKept,
     }
@@ -148,7 +148,7 @@ async function setUpSlave(t: TestContext, { count = 3, isMasterUp = true, slaveR
   test.broker.replication = { isMasterUp, status: () => assert.fail() }
   const told: string[] = []
   const pull = (queueOffset: number, waitMs: number, commitOffset = -1): void => {
-    const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
+    const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, onWaitStart() {}, onWaitEnd() {} }
     const waiter: PullWaiter = {
       peer,
       permit: undefined,
@@ -240,7 +240,13 @@ describe('a pull that overtakes its heartbeat', () => {
   function early(t: TestContext) {
     const { test, told } = setUp(t)
     const pull = (connectionId: number, changes: Partial<PullRequest> = {}, waitMs = 15_000): void => {
-      const peer = { id: connectionId, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
+      const peer = {
+        id: connectionId,
+        address: '10.0.0.1:1',
+        isClosed: false,
+        onWaitStart() {},
+        onWaitEnd() {},
+      }
       const place = { topic: 'orders', queueId: 0, queueOffset: 0, countMax: 32, bytesMax: 1e6 }
       test.broker
         .feature(rocketmqModel)

@@ -1,9 +1,9 @@
 import { DeadlineTimer } from '../../../../base/deadline-timer.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import type { Estimates, HeapBudget } from '../../../../base/heap-budget.ts'
+import type { HeapBudget, HeapEstimators } from '../../../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../../../base/host.ts'
 import { PacedWork } from '../../../../base/paced-work.ts'
-import { keep, keptBytesOf, type WaitingPeer } from '../../../../base/peer.ts'
+import { retainedBytesOf, retainWhileWaiting, type WaitingPeer } from '../../../../base/peer.ts'
 import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
 import type { Role } from '../../../../broker/role.ts'
 import { shuttingDown } from '../../../../broker/shutting-down.ts'
@@ -24,7 +24,7 @@ import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
 import { DeferredPulls } from './deferred-pulls.ts'
 import { postponeDeniedRetry } from './denied-retry.ts'
-import type { MessagePuller, Pull, PullRequest, PullStatus } from './message-puller.ts'
+import type { MessagePuller, PullRequest, PullStatus, ValidatedPull } from './message-puller.ts'
 import { type HeldPull, PullHold } from './pull-hold.ts'
 
 /** Maximum time that a pull may wait for a message. */
@@ -34,7 +34,7 @@ const WAIT_MS_MAX = 60_000
  * How long a pull waits at a slave that does not have its offset, before the client is sent to the
  * master.
  */
-const NOT_COPIED_MS = 1000
+const NOT_COPIED_WAIT_MS = 1000
 
 /**
  * How long a pull waits for the heartbeat with its subscription. The Java client sends its first
@@ -42,10 +42,10 @@ const NOT_COPIED_MS = 1000
  */
 const HEARTBEAT_WAIT_MS = 500
 
-/** How long a pull consumer waits that has read too many cold messages (ColdDataPullRequestHoldService). */
+/** Delay for a pull consumer that has read too many old (cold) messages (ColdDataPullRequestHoldService). */
 const COLD_WAIT_MS = 3000
 
-/** More pulls than this that wake together are continued in slices. */
+/** If more pulls than this wake together, they are spread over several turns. */
 const WOKEN_AT_ONCE = 32
 
 /**
@@ -59,7 +59,7 @@ export interface PullResult {
   readonly nextBeginOffset: number
   readonly minOffset: number
   readonly maxOffset: number
-  /** The messages as consecutive records, in RocketMQ's format of the log. */
+  /** The messages as consecutive records, in RocketMQ's commit log format. */
   readonly slices: {
     readonly bytes: number
     /** @returns the end of the copied bytes */
@@ -73,21 +73,21 @@ export interface PullResult {
  */
 export interface PullWaiter {
   readonly peer: WaitingPeer
-  /** Undefined if clients have neither users nor quotas. */
+  /** The client's read permissions and quota. Undefined if the broker has neither users nor quotas. */
   readonly permit: ReadPermit | undefined
-  pulled(pull: Pull, status: PullStatus, result: PullResult): void
+  pulled(pull: ValidatedPull, status: PullStatus, result: PullResult): void
   /** @param error busy if the client should try again, badRecord if messages could not be read */
   failed(error: MqError): void
 }
 
-interface Waiting {
+interface PendingPull {
   readonly waiter: PullWaiter
-  readonly pull: Pull
-  /** Set after a denied retry. The client must get the new offset before it gives up, or that retry is doubled. */
+  readonly pull: ValidatedPull
+  /** Set once a hidden retry is rescheduled. The client must get the new offset in time, or the retry is doubled. */
   readonly hasPostponed?: true
 }
 
-interface Parts {
+interface PullsParts {
   readonly settings: BrokerSettings
   readonly role: Role
   readonly clock: Clock
@@ -103,7 +103,7 @@ interface Parts {
   readonly coldReads: ColdReads
   readonly filterBudget: FilterBudget
   readonly memory: HeapBudget
-  /** See `Turn.addWork`. */
+  /** Runs a callback once in this turn, before anything is sent (`Turn.addWork`). */
   readonly addWork: (callback: () => void) => void
   /** Whether this slave is connected to its master. */
   readonly isMasterUp: () => boolean
@@ -114,24 +114,24 @@ interface Parts {
  * and delivers them.
  */
 export class Pulls implements BrokerFeature {
-  readonly estimates: Estimates = { consumers: () => this.#hold.bytes }
-  readonly #parts: Parts
-  readonly #hold: PullHold<Waiting>
+  readonly estimates: HeapEstimators = { consumers: () => this.#hold.bytes }
+  readonly #parts: PullsParts
+  readonly #hold: PullHold<PendingPull>
   readonly #timer: DeadlineTimer
-  /** Pulls that have overtaken their heartbeat. */
-  readonly #early: DeferredPulls
-  /** Pulls of cold messages beyond the limit of their group. */
-  readonly #cold: DeferredPulls
+  /** Pulls that arrived before the heartbeat with their subscription. */
+  readonly #awaitingHeartbeat: DeferredPulls
+  /** Pulls of old (cold) messages that exceed their group's limit. */
+  readonly #throttledColdPulls: DeferredPulls
   readonly #woken: PacedWork
   #isReleasing = false
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: PullsParts) {
     this.#parts = parts
     this.#hold = new PullHold(2 * parts.memory.cacheBytesMax)
     this.#timer = new DeadlineTimer(parts.clock, this.#expire)
-    this.#early = new DeferredPulls(parts.clock, HEARTBEAT_WAIT_MS)
-    this.#cold = new DeferredPulls(parts.clock, COLD_WAIT_MS)
+    this.#awaitingHeartbeat = new DeferredPulls(parts.clock, HEARTBEAT_WAIT_MS)
+    this.#throttledColdPulls = new DeferredPulls(parts.clock, COLD_WAIT_MS)
     this.#woken = new PacedWork(parts.clock)
     parts.arrivals.listen((queue) => this.#wake(this.#hold.arrived(queue), true))
   }
@@ -153,17 +153,19 @@ export class Pulls implements BrokerFeature {
 
   /** Called when a heartbeat has brought subscriptions. Pulls may be waiting for them. */
   subscribed(): void {
-    if (this.#early.isEmpty || this.#isReleasing) return
+    if (this.#awaitingHeartbeat.isEmpty || this.#isReleasing) return
     this.#isReleasing = true
     this.#parts.addWork(() => {
       this.#isReleasing = false
-      this.#early.release(({ request }) => !this.#parts.puller.lacksHeartbeat(request))
+      this.#awaitingHeartbeat.release(({ request }) => !this.#parts.puller.lacksHeartbeat(request))
     })
   }
 
   #awaitsHeartbeat(request: PullRequest, waitMs: number, waiter: PullWaiter): boolean {
     const restMs = Math.max(waitMs - HEARTBEAT_WAIT_MS, 0)
-    return this.#defer(this.#early, request, waiter, (later) => this.#begin(later, restMs, waiter))
+    return this.#defer(this.#awaitingHeartbeat, request, waiter, (later) =>
+      this.#begin(later, restMs, waiter),
+    )
   }
 
   /** @returns false if too many pulls are deferred */
@@ -175,7 +177,7 @@ export class Pulls implements BrokerFeature {
   ): boolean {
     const resume = (): void => {
       try {
-        // the client may have committed a later offset meanwhile
+        // Drop the pull's commit, because the client may have committed a later offset meanwhile.
         run({ ...request, commitOffset: -1 })
       } catch (error) {
         waiter.failed(asMqError(error))
@@ -184,7 +186,7 @@ export class Pulls implements BrokerFeature {
     return pulls.add({ request, resume, refuse: () => waiter.failed(shuttingDown()) })
   }
 
-  #isTooCold({ queue, queueOffset, request }: Pull): boolean {
+  #exceedsColdLimit({ queue, queueOffset, request }: ValidatedPull): boolean {
     const { coldReads, store } = this.#parts
     if (!coldReads.isExhausted(request.group)) return false
     const entry = queue.roughEntry(queueOffset)
@@ -192,8 +194,8 @@ export class Pulls implements BrokerFeature {
   }
 
   /**
-   * Push consumers pause by themselves after a refusal. Others would pull again at once, so they wait
-   * here, and get one message.
+   * Throttles a cold read. Push consumers are refused, and pause by themselves. Others would pull again at once, so
+   * they wait here and get one message.
    * @throws MqError busy
    */
   #slowDown(request: PullRequest, waiter: PullWaiter): void {
@@ -201,7 +203,7 @@ export class Pulls implements BrokerFeature {
     const isPush = clients.consumerGroup(request.group)?.consumeType === 'CONSUME_PASSIVELY'
     const pullOne = (later: PullRequest): void =>
       this.#attempt({ waiter, pull: puller.begin({ ...later, countMax: 1 }) }, undefined)
-    if (!isPush && this.#defer(this.#cold, request, waiter, pullOne)) return
+    if (!isPush && this.#defer(this.#throttledColdPulls, request, waiter, pullOne)) return
     throw new MqError(
       'busy',
       `group ${request.group} has reached its limit for reading cold data (coldDataFlowControlEnable): pull again in a few seconds`,
@@ -211,7 +213,7 @@ export class Pulls implements BrokerFeature {
   #begin(request: PullRequest, waitMs: number, waiter: PullWaiter): void {
     const { clock, puller, settings } = this.#parts
     const pull = puller.begin(request)
-    if (settings.cold.coldDataFlowControlEnable && this.#isTooCold(pull)) {
+    if (settings.cold.coldDataFlowControlEnable && this.#exceedsColdLimit(pull)) {
       this.#slowDown(request, waiter)
       return
     }
@@ -231,8 +233,8 @@ export class Pulls implements BrokerFeature {
    */
   forget(connectionId: number): void {
     this.#hold.connectionClosed(connectionId)
-    this.#early.forget(connectionId)
-    this.#cold.forget(connectionId)
+    this.#awaitingHeartbeat.forget(connectionId)
+    this.#throttledColdPulls.forget(connectionId)
   }
 
   connectionClosed(connectionId: number): void {
@@ -253,31 +255,31 @@ export class Pulls implements BrokerFeature {
   drain(): void {
     this.#isStopped = true
     this.#timer.cancel()
-    this.#early.stop()
-    this.#cold.stop()
+    this.#awaitingHeartbeat.stop()
+    this.#throttledColdPulls.stop()
     for (const { waiting } of this.#hold.releaseAll()) waiting.waiter.failed(shuttingDown())
   }
 
-  #wake(pulls: readonly HeldPull<Waiting>[], mayWait: boolean): void {
+  #wake(pulls: readonly HeldPull<PendingPull>[], mayWait: boolean): void {
     for (const { waiting, deadlineMs } of pulls) {
       if (pulls.length <= WOKEN_AT_ONCE) this.#attempt(waiting, mayWait ? deadlineMs : undefined)
-      else this.#woken.run(this.#later(waiting, mayWait ? deadlineMs : undefined))
+      else this.#woken.run(this.#resumeTask(waiting, mayWait ? deadlineMs : undefined))
     }
   }
 
   /** Returns a task that continues a pull in a later turn. */
-  #later(waiting: Waiting, deadlineMs: number | undefined): () => void {
+  #resumeTask(waiting: PendingPull, deadlineMs: number | undefined): () => void {
     const { waiter } = waiting
-    waiter.peer.began()
+    waiter.peer.onWaitStart()
     return () => {
       this.#resume(waiting, deadlineMs)
-      waiter.peer.ended()
+      waiter.peer.onWaitEnd()
     }
   }
 
-  #resume(waiting: Waiting, deadlineMs: number | undefined): void {
+  #resume(waiting: PendingPull, deadlineMs: number | undefined): void {
     try {
-      // the pull must not start to wait: after the stop nothing would complete it
+      // The pull must not start to wait, because nothing would complete it after the stop.
       if (this.#isStopped) waiting.waiter.failed(shuttingDown())
       else this.#attempt(waiting, deadlineMs)
     } catch (error) {
@@ -289,25 +291,24 @@ export class Pulls implements BrokerFeature {
    * Reads messages for a pull and passes on the result, or lets the pull wait.
    * @param deadlineMs until when it may wait; undefined: it gets a result even if nothing was found
    */
-  #attempt(waiting: Waiting, deadlineMs: number | undefined): void {
+  #attempt(waiting: PendingPull, deadlineMs: number | undefined): void {
     const { waiter, pull } = waiting
     if (waiter.peer.isClosed || (waiter.peer.room?.isTight && this.#waitsForRoom(waiting, deadlineMs))) return
     if ((waiter.permit || pull.topic.isSystem) && !this.#admits(waiting, waiter.permit)) return
     const { filterBudget, puller, store } = this.#parts
     const { reader } = store
     let status = puller.read(pull)
-    while (status === 'NO_MATCHED_MESSAGE' && this.#continues(pull, deadlineMs)) {
+    while (status === 'NO_MATCHED_MESSAGE' && this.#keepsReading(pull, deadlineMs)) {
       filterBudget.skipped(reader.nextBeginOffset - pull.queueOffset)
       pull.queueOffset = reader.nextBeginOffset
       if (filterBudget.isSpent(pull.filter)) {
-        filterBudget.run(pull.filter, this.#later(waiting, deadlineMs))
+        filterBudget.run(pull.filter, this.#resumeTask(waiting, deadlineMs))
         return
       }
       status = puller.read(pull)
     }
     if (status === 'loading') {
-      // messages rejected by the filter are not read again, because their blocks may no longer be
-      // in memory by then
+      // Skip the messages that the filter has rejected, because their blocks may leave memory during the load.
       pull.queueOffset = reader.nextBeginOffset
       void this.#load(waiting, deadlineMs)
       return
@@ -317,18 +318,19 @@ export class Pulls implements BrokerFeature {
     else this.#holdOrRespond(waiting, status, deadlineMs)
   }
 
-  #holdOrRespond(waiting: Waiting, status: PullStatus, deadlineMs: number | undefined): void {
+  #holdOrRespond(waiting: PendingPull, status: PullStatus, deadlineMs: number | undefined): void {
     const { waiter, pull } = waiting
     const { counters, store } = this.#parts
-    if (deadlineMs !== undefined && isAtEnd(pull, status) && this.#holds(waiting, deadlineMs)) return
-    if (deadlineMs !== undefined && status === 'NOT_COPIED' && this.#holdsBriefly(waiting, deadlineMs)) return
+    if (deadlineMs !== undefined && isAtEnd(pull, status) && this.#tryHold(waiting, deadlineMs)) return
+    if (deadlineMs !== undefined && status === 'NOT_COPIED' && this.#tryHoldBriefly(waiting, deadlineMs))
+      return
     if (status === 'FOUND') this.#countFound(waiting)
     else counters.pullsMissed++
     waiter.pulled(pull, status, store.reader)
   }
 
-  /** Applies the client's present rights to the next read. Returns false if the pull is refused. */
-  #admits({ pull, waiter }: Waiting, permit: ReadPermit | undefined): boolean {
+  /** Applies the client's current permissions to the next read. Returns false if the pull is refused. */
+  #admits({ pull, waiter }: PendingPull, permit: ReadPermit | undefined): boolean {
     const { filter: next, request } = pull
     const refusal = permit?.consumeRefusal(request)
     if (refusal) {
@@ -340,8 +342,8 @@ export class Pulls implements BrokerFeature {
     return true
   }
 
-  async #postpone({ pull, waiter }: Waiting, stop: NonNullable<CopyFilter['stop']>): Promise<void> {
-    waiter.peer.began()
+  async #postpone({ pull, waiter }: PendingPull, stop: NonNullable<CopyFilter['stop']>): Promise<void> {
+    waiter.peer.onWaitStart()
     try {
       await postponeDeniedRetry(this.#parts, pull.request, stop.physicalOffset)
       pull.queueOffset = stop.queueOffset + 1
@@ -349,16 +351,18 @@ export class Pulls implements BrokerFeature {
     } catch (error) {
       waiter.failed(asMqError(error))
     } finally {
-      waiter.peer.ended()
+      waiter.peer.onWaitEnd()
     }
   }
 
   /**
-   * Whether a pull continues after a read that has found no match. A filter that must read each message
-   * returns the offset that it has reached, unless it has had no time for any message: a client that
-   * gives up waiting would begin again.
+   * Whether a pull keeps reading after finding no match. With a filter that reads each message, it returns the offset
+   * reached instead, unless it made no progress: a client that times out would start over.
    */
-  #continues({ copies, filter: own, queueOffset }: Pull, deadlineMs: number | undefined): boolean {
+  #keepsReading(
+    { copies, filter: own, queueOffset }: ValidatedPull,
+    deadlineMs: number | undefined,
+  ): boolean {
     if (copies?.stop) return false
     const filter = copies ?? own
     const { clock, filterBudget, store } = this.#parts
@@ -367,13 +371,13 @@ export class Pulls implements BrokerFeature {
   }
 
   /** @returns whether the pull is tried again when its connection has room for the response */
-  #waitsForRoom(waiting: Waiting, deadlineMs: number | undefined): boolean {
+  #waitsForRoom(waiting: PendingPull, deadlineMs: number | undefined): boolean {
     const { pull, waiter } = waiting
     const retry = (): void => this.#resume(waiting, deadlineMs)
     return waiter.peer.room?.defers(pull.queue.roughEntry(pull.queueOffset)?.bytes ?? 0, retry) ?? false
   }
 
-  #countFound({ pull: { request }, waiter }: Waiting): void {
+  #countFound({ pull: { request }, waiter }: PendingPull): void {
     const { coldReads, counters, settings, store } = this.#parts
     const { reader } = store
     counters.fetched += reader.count
@@ -383,41 +387,41 @@ export class Pulls implements BrokerFeature {
       coldReads.charge(request.group, reader.slices.bytes)
   }
 
-  async #load(waiting: Waiting, deadlineMs: number | undefined): Promise<void> {
+  async #load(waiting: PendingPull, deadlineMs: number | undefined): Promise<void> {
     const { waiter, pull } = waiting
     const { clock, log, stats, store } = this.#parts
     const beganMs = clock.monoMs()
-    waiter.peer.began()
+    waiter.peer.onWaitStart()
     try {
       await store.reader.load()
-      stats.loaded(pull.offsets, pull.request.queueId, Math.round(clock.monoMs() - beganMs))
-      // the pull must not start to wait: after the stop nothing would complete it
+      stats.countDiskWait(pull.offsets, pull.request.queueId, Math.round(clock.monoMs() - beganMs))
+      // The pull must not start to wait, because nothing would complete it after the stop.
       if (this.#isStopped) waiter.failed(shuttingDown())
       else this.#attempt(waiting, deadlineMs)
     } catch (error) {
       waiter.failed(readFailure(log, error))
     } finally {
-      waiter.peer.ended()
+      waiter.peer.onWaitEnd()
     }
   }
 
-  /** Lets a pull wait until this slave has its offset. If there is a master, it may go there soon. */
-  #holdsBriefly(waiting: Waiting, deadlineMs: number): boolean {
+  /** Lets a pull wait until this slave has its offset; only briefly if the client can go to the master instead. */
+  #tryHoldBriefly(waiting: PendingPull, deadlineMs: number): boolean {
     const { clock, isMasterUp, role } = this.#parts
     const isAlone = role.isSlave && !isMasterUp()
-    const briefMs = isAlone ? deadlineMs : clock.monoMs() + NOT_COPIED_MS
-    return this.#holds(waiting, Math.min(briefMs, deadlineMs))
+    const briefMs = isAlone ? deadlineMs : clock.monoMs() + NOT_COPIED_WAIT_MS
+    return this.#tryHold(waiting, Math.min(briefMs, deadlineMs))
   }
 
-  #holds(waiting: Waiting, deadlineMs: number): boolean {
+  #tryHold(waiting: PendingPull, deadlineMs: number): boolean {
     const { waiter, pull } = waiting
     if (deadlineMs <= this.#parts.clock.monoMs()) return false
     const { peer } = waiter
     const { expressionType, subscription } = pull.request
     const filterLength = expressionType.length + (subscription?.length ?? 0)
-    const keptBytes = keptBytesOf(filterLength)
+    const keptBytes = retainedBytesOf(filterLength)
     if (keptBytes > 0 && peer.room?.isTight) return false
-    const onRelease = keptBytes > 0 ? keep(peer, keptBytes) : undefined
+    const onRelease = keptBytes > 0 ? retainWhileWaiting(peer, keptBytes) : undefined
     const held = { queue: pull.queue, connectionId: peer.id, deadlineMs, waiting, filterLength, onRelease }
     if (!this.#hold.hold(held)) {
       onRelease?.()
@@ -428,7 +432,7 @@ export class Pulls implements BrokerFeature {
   }
 
   readonly #expire = (): number | undefined => {
-    this.#wake(this.#hold.due(this.#parts.clock.monoMs()), false)
+    this.#wake(this.#hold.takeTimedOut(this.#parts.clock.monoMs()), false)
     return this.#hold.nextDueMs
   }
 }
@@ -445,7 +449,7 @@ function asMqError(error: unknown): MqError {
 }
 
 /** Whether the client has read all messages, so that it can wait for the next one. */
-function isAtEnd(pull: Pull, status: PullStatus): boolean {
+function isAtEnd(pull: ValidatedPull, status: PullStatus): boolean {
   return (
     status === 'OFFSET_OVERFLOW_ONE' || (status === 'NO_MESSAGE_IN_QUEUE' && pull.request.queueOffset === 0)
   )

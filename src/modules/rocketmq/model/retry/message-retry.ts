@@ -6,7 +6,7 @@ import type { CopyChanges, MessageCopier } from '../../../../broker/send/message
 import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
-import { OF_EARLIER_FAILURE } from '../../../../broker/topics/message/added-properties.ts'
+import { EARLIER_FAILURE_PROPERTIES } from '../../../../broker/topics/message/added-properties.ts'
 import { appendOutcome } from '../../../../broker/topics/message/append-promise.ts'
 import type { Diversion } from '../../../../broker/topics/message/diversion.ts'
 import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
@@ -42,15 +42,15 @@ import {
 import { isWritable, PERMISSION_DEFAULT } from '../../../../protocol/model/permission.ts'
 import type { SubscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import { levelQueue, TIMER_REQUESTS } from '../delay/delay-diversion.ts'
+import { levelQueue, TIMER_PROPERTIES } from '../delay/delay-diversion.ts'
 import type { QueueLocks } from '../locks/queue-locks.ts'
 import { decideRetry, type RetryDecision } from './retry-rules.ts'
 
-const DETACHED = [PropertyName.TERN_RETRY_DETACHED, '1'] as const
+const DETACHED_PROPERTY = [PropertyName.TERN_RETRY_DETACHED, '1'] as const
 
-const NOT_IN_RETRY: ReadonlySet<string> = new Set([...TIMER_REQUESTS, ...OF_EARLIER_FAILURE])
+const DROPPED_FROM_RETRY: ReadonlySet<string> = new Set([...TIMER_PROPERTIES, ...EARLIER_FAILURE_PROPERTIES])
 
-/** Request of a group to retry a message that it could not consume. */
+/** A group's request to retry a message that it could not consume. */
 interface SendBackRequest {
   readonly group: string
   /** Offset of the message in the commit log. */
@@ -64,16 +64,16 @@ interface SendBackRequest {
    * Retries after which the message becomes a dead letter; undefined: the group's setting applies.
    */
   readonly reconsumeTimesMax: number | undefined
-  /** Marks the retry topic if it has to be created. */
+  /** RocketMQ's unit mode flag, which is set on the retry topic if that has to be created. */
   readonly isUnitMode: boolean
-  /** The consumer's error, for a dead letter. */
+  /** The consumer's error text, stored with a dead letter. */
   readonly reason?: string | undefined
-  /** For a dead letter. Default: it follows from the other fields. */
+  /** The cause stored with a dead letter. Default: derived from the other fields. */
   readonly cause?: DeadLetterCause | undefined
 }
 
 interface FailedMessage extends MessageExt {
-  /** See `originalTopicOf`. */
+  /** The topic to which the message was originally sent (`originalTopicOf`). */
   readonly originalTopic: string
 }
 
@@ -147,7 +147,7 @@ export class MessageRetry {
    */
   topicForSend(name: string): Topic {
     const group = groupOfTopic(name) ?? ''
-    const config = this.#groups.forUse(group)
+    const config = this.#groups.getOrCreate(group)
     return name === dlqTopicOf(group) ? this.deadLetterTopic(group) : ensureRetryTopic(this.#topics, config)
   }
 
@@ -158,7 +158,7 @@ export class MessageRetry {
    * @throws MqError groupNotExist, noPermission, notWritable, busy, messageIllegal
    */
   async sendBack(given: SendBackRequest): Promise<SendBackResult> {
-    const group = this.#groups.forUse(given.group)
+    const group = this.#groups.getOrCreate(given.group)
     if (!isWritable(this.#settings.brokerPermission))
       throw new MqError('noPermission', 'the broker is not writable (setting brokerPermission)')
     if (group.retryQueueNums <= 0) return 'ignored'
@@ -168,7 +168,7 @@ export class MessageRetry {
     const read = whenLoaded(() => this.#store.recordAt(given.physicalOffset))
     const bytes = read instanceof Promise ? await read : read
     const stored = bytes && decodeMessage(bytes)
-    // consumers never receive internal messages such as half messages
+    // Refuse internal messages such as half messages, which consumers never receive.
     if (!stored || isForbiddenToSend(stored.topic) || this.#topics.isLocked(stored.topic)) return 'notFound'
     const record = this.#scanned(bytes, given.physicalOffset)
     if (this.#owners.isGone(record, given.group)) return 'ignored'
@@ -180,7 +180,7 @@ export class MessageRetry {
     const { delayLevel, reconsumeTimesMax = group.retryMaxTimes } = given
     const decision = decideRetry({ reconsumeTimes: message.reconsumeTimes, reconsumeTimesMax, delayLevel })
     const retry = decision.isDead ? undefined : this.#retryChanges(message, retryTopic, group, decision)
-    // a message without room for the properties of a retry must not be sent back for ever (R14)
+    // Dead-letter a message that has no room for a retry's properties, or it would be sent back forever.
     const isDead = !retry || !this.#copier.fits(this.#scanned(bytes, given.physicalOffset), retry)
     await this.storeCopy(
       this.#scanned(bytes, given.physicalOffset),
@@ -201,7 +201,7 @@ export class MessageRetry {
     const { topic } = message
     if (!topic?.isRetry) {
       if (isDlqTopic(message.topicName) && !isRestored(message, properties))
-        properties.set(sentReasonOf(properties, 'rejected'), OF_EARLIER_FAILURE)
+        properties.set(sentReasonOf(properties, 'rejected'), EARLIER_FAILURE_PROPERTIES)
       return undefined
     }
     keepOffsetId(this.#store, properties)
@@ -209,7 +209,7 @@ export class MessageRetry {
     const cause = isRedriven(message, properties) ? undefined : this.#causeOf(message, properties, group)
     if (!cause) {
       this.#topics.useName(topic.name)
-      properties.set([[PropertyName.TERN_RETRY_GROUP, group], DETACHED], OF_EARLIER_FAILURE)
+      properties.set([[PropertyName.TERN_RETRY_GROUP, group], DETACHED_PROPERTY], EARLIER_FAILURE_PROPERTIES)
       return undefined
     }
     const { scan } = properties
@@ -219,12 +219,12 @@ export class MessageRetry {
       [
         [PropertyName.DELAY, '-1'],
         ...sentReasonOf(properties, cause),
-        ...originOf({
+        ...deadLetterOriginProperties({
           topic: origin,
           messageId: scan.optionalText(PropertyName.UNIQ_KEY),
         }),
       ],
-      OF_EARLIER_FAILURE,
+      EARLIER_FAILURE_PROPERTIES,
     )
     return {
       topic: this.deadLetterTopic(group).queues,
@@ -233,18 +233,17 @@ export class MessageRetry {
     }
   }
 
-  /** Why a message that a client sends to a retry topic is a dead letter; undefined if it is none. */
+  /** Returns why a message that a client sends to a retry topic becomes a dead letter. Undefined if it does not. */
   #causeOf(
     message: IncomingMessage,
     { end, scan }: StoredProperties,
     group: string,
   ): DeadLetterCause | undefined {
-    const { retryMaxTimes } = this.#groups.forUse(group)
-    // a group that locks queues consumes in order: it has already retried locally, and this message
-    // has failed for good
+    const { retryMaxTimes } = this.#groups.getOrCreate(group)
+    // A group that locks queues consumes in order and has already retried locally, so this message has failed for good.
     if (this.#locks.isHolding(group, this.#clock.nowMs())) return 'ordered'
     if (message.reconsumeTimes > (message.reconsumeTimesMax ?? retryMaxTimes)) return 'exhausted'
-    // a refusal would make the client send it for ever (R14)
+    // Dead-letter a message that is too large to delay: after a refusal the client would resend it forever.
     const cannotWait =
       end > DIVERTED_PROPERTIES_BYTES_MAX && Number(scan.optionalText(PropertyName.DELAY)) > 0
     return cannotWait ? 'tooLarge' : undefined
@@ -256,10 +255,10 @@ export class MessageRetry {
     { groupName, retryQueueNums }: SubscriptionGroupConfig,
     { level, reconsumeTimes }: RetryDecision,
   ): CopyChanges {
-    // a retry that cannot be delivered would block its delay level for all groups
+    // Check the topic name now, because an undeliverable retry would block its delay level for all groups.
     this.#topics.useName(topic.name)
     const { levelMax } = this.#store.delayLevels
-    // an existing retry topic keeps its number of queues when `retryQueueNums` is raised
+    // An existing retry topic keeps its number of queues when `retryQueueNums` is raised.
     const queueNums = Math.min(retryQueueNums, Math.max(topic.config.readQueueNums, 1))
     const isDetached =
       isDlqTopic(message.topic) ||
@@ -268,12 +267,12 @@ export class MessageRetry {
       ...levelQueue(this.#store, level),
       reconsumeTimes,
       preparedTransactionOffset: 0,
-      drop: NOT_IN_RETRY,
+      drop: DROPPED_FROM_RETRY,
       set: new Map([
-        ...historyOf(message),
+        ...originalIdProperties(message),
         [PropertyName.DELAY, String(Math.min(level, levelMax))],
         [PropertyName.TERN_RETRY_GROUP, groupName],
-        ...(isDetached ? [DETACHED] : []),
+        ...(isDetached ? [DETACHED_PROPERTY] : []),
         [PropertyName.REAL_TOPIC, topic.name],
         [PropertyName.REAL_QID, String(this.#random.u32() % queueNums)],
       ]),
@@ -293,14 +292,14 @@ export class MessageRetry {
       reconsumeTimes,
       preparedTransactionOffset: 0,
       mayShrink: true,
-      drop: OF_EARLIER_FAILURE,
+      drop: EARLIER_FAILURE_PROPERTIES,
       set: new Map([
         ...reasonProperties(isDead ? cause : 'tooLarge', given.reason),
-        ...historyOf(message),
+        ...originalIdProperties(message),
         ...this.#popMarkOf(message, group),
-        // a level left from an earlier delay must not delay the dead letter
+        // A level left from an earlier delay must not delay the dead letter.
         [PropertyName.DELAY, '0'],
-        ...originOf({
+        ...deadLetterOriginProperties({
           topic: message.originalTopic,
           messageId: properties.get(PropertyName.UNIQ_KEY),
         }),
@@ -308,7 +307,7 @@ export class MessageRetry {
     }
   }
 
-  /** After a restart, only this property tells a redrive that the group pops. */
+  /** Returns the property that marks a dead letter as popped. After a restart, a redrive has no other evidence. */
   #popMarkOf({ originalTopic, properties }: FailedMessage, group: string): [string, string][] {
     const wasPopped = this.#offsets.find(group, originalTopic)?.activity.wasPopped
     if (!wasPopped || this.#clients.consumerGroup(group)?.hasPullers) return []
@@ -322,7 +321,7 @@ export class MessageRetry {
   }
 
   /**
-   * Stores a copy of a message that its consumer gives up afterwards.
+   * Stores a copy of a message, after which its consumer drops the original.
    * @throws MqError notWritable, busy, messageIllegal
    */
   async storeCopy(record: RecordScan, changes: CopyChanges): Promise<void> {
@@ -331,8 +330,7 @@ export class MessageRetry {
     })
     if (outcome === 'notWritable')
       throw new MqError('notWritable', this.#store.refusal ?? 'the log is not writable')
-    // the consumer commits its offset after this response: a message that is not on disk, or only
-    // on this machine, could be lost
+    // Fail on a timeout: the consumer commits after this response, so an unflushed or unreplicated copy could be lost.
     if (outcome === 'flushTimeout')
       throw new MqError('notWritable', 'the disk has not confirmed the message (FLUSH_DISK_TIMEOUT)')
     if (outcome === 'replicaTimeout')
@@ -340,14 +338,14 @@ export class MessageRetry {
   }
 }
 
-/** Explains a dead letter that a client sends. A reason without `GIVEN_CAUSE` is that of an earlier failure. */
+/** Returns the reason properties of a client's dead letter. A reason without `GIVEN_CAUSE` is an outdated one. */
 function sentReasonOf({ scan }: StoredProperties, cause: DeadLetterCause): [string, string][] {
   const given = consumerCauseOf(scan.optionalText(GIVEN_CAUSE))
   return given ? reasonProperties(given, scan.optionalText(DLQ_REASON)) : reasonProperties(cause)
 }
 
-/** Properties with the original topic and message id, for consumers. */
-function historyOf(message: FailedMessage): [string, string][] {
+/** Returns the properties with the original topic and message id, for consumers. */
+function originalIdProperties(message: FailedMessage): [string, string][] {
   const { properties } = message
   const ownId = offsetMessageIdText({ host: message.storeHost, offset: message.commitLogOffset })
   return [
@@ -358,7 +356,10 @@ function historyOf(message: FailedMessage): [string, string][] {
 }
 
 /** Returns the properties that name a dead letter's origin. RocketMQ's gRPC proxy uses these names. */
-function originOf(origin: { topic: string | undefined; messageId: string | undefined }): [string, string][] {
+function deadLetterOriginProperties(origin: {
+  topic: string | undefined
+  messageId: string | undefined
+}): [string, string][] {
   const pairs: [string, string][] = []
   if (origin.topic !== undefined) pairs.push([PropertyName.DLQ_ORIGIN_TOPIC, origin.topic])
   if (origin.messageId !== undefined) pairs.push([PropertyName.DLQ_ORIGIN_MESSAGE_ID, origin.messageId])

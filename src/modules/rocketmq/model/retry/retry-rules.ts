@@ -2,9 +2,9 @@
  * Delay level of the first retry. Each further retry waits one level longer
  * (docs/protocol/semantics.md#retries).
  */
-const FIRST_LEVEL = 3
+const FIRST_RETRY_LEVEL = 3
 
-/** Counts of a message that a consumer sends back. */
+/** The retry counts and requested delay of a message that a consumer sends back. */
 export interface SendBackCounts {
   /** Retries so far. */
   readonly reconsumeTimes: number
@@ -17,7 +17,7 @@ export interface SendBackCounts {
   readonly delayLevel: number
 }
 
-/** Result of `decideRetry`. */
+/** Whether a failed message is retried or dead-lettered, and with which delay. */
 export interface RetryDecision {
   readonly isDead: boolean
   /**
@@ -39,7 +39,7 @@ export function decideRetry({
 }: SendBackCounts): RetryDecision {
   return {
     isDead: delayLevel < 0 || reconsumeTimes >= reconsumeTimesMax,
-    level: delayLevel > 0 ? delayLevel : FIRST_LEVEL + reconsumeTimes,
+    level: delayLevel > 0 ? delayLevel : FIRST_RETRY_LEVEL + reconsumeTimes,
     reconsumeTimes: reconsumeTimes + 1,
   }
 }

@@ -3,7 +3,7 @@ import { mayNeedCheck } from '../../../../broker/send/batched-requests.ts'
 import type { MessageSender } from '../../../../broker/send/message-sender.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
-import type { BatchWalk } from '../../../../protocol/message/message-batch.ts'
+import type { BatchCursor } from '../../../../protocol/message/message-batch.ts'
 import { PROPERTIES_BYTES_MAX } from '../../../../protocol/message/record-draft.ts'
 
 /**
@@ -21,14 +21,14 @@ export class BatchCheck {
   count = 0
   readonly #sender: MessageSender
   readonly #message: IncomingMessage
-  readonly #walk: BatchWalk
+  readonly #walk: BatchCursor
   readonly #bytes: number
   readonly #addedBytes: number
   readonly #addedCount: number
   readonly #needsCheck: boolean
 
-  /** The sender's `properties` must have the shared ones. `message.body` has the batch between `at` and `end`. */
-  constructor(sender: MessageSender, message: IncomingMessage, walk: BatchWalk, at: number, end: number) {
+  /** The sender's `properties` must hold the shared properties. The batch is `message.body` from `at` to `end`. */
+  constructor(sender: MessageSender, message: IncomingMessage, walk: BatchCursor, at: number, end: number) {
     const { properties } = sender
     this.#sender = sender
     this.#message = message
@@ -36,11 +36,12 @@ export class BatchCheck {
     this.#bytes = end - at
     this.#addedBytes = properties.end + properties.ownBytes + 2
     this.#addedCount = properties.shared.count + 1
-    this.#needsCheck = sender.lights?.isFedBy(message.topic as Topic) || mayNeedCheck(message.body, at, end)
+    this.#needsCheck =
+      sender.lights?.indexesTopic(message.topic as Topic) || mayNeedCheck(message.body, at, end)
     walk.begin(message.body, at, end)
   }
 
-  /** Upper limit for the size of the batch in the log, when all messages are checked. */
+  /** Upper bound on the batch's size in the log. Valid once all messages are checked. */
   get bytesMax(): number {
     const { count } = this
     const payloadBytes = this.#bytes + count * this.#addedBytes

@@ -2,10 +2,10 @@ import { MqError } from '../../../../base/errors.ts'
 import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
 import type { MessageSender } from '../../../../broker/send/message-sender.ts'
 import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
-import { BatchWalk } from '../../../../protocol/message/message-batch.ts'
+import { BatchCursor } from '../../../../protocol/message/message-batch.ts'
 import { DEDUP_KEY, PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { BatchCheck } from './batch-check.ts'
-import { type BatchWaiter, KeyedBatch, WholeBatch } from './batch-waiters.ts'
+import { type BatchWaiter, DedupBatchWaiter, LastMessageWaiter } from './batch-waiters.ts'
 import { InnerBatch } from './inner-batch.ts'
 import { LargeBatches, type LargeBatchParts } from './large-batches.ts'
 
@@ -18,7 +18,7 @@ export class BatchSender {
   readonly #settings: BrokerSettings
   readonly #sender: MessageSender
   readonly #large: LargeBatches
-  readonly #walk = new BatchWalk()
+  readonly #walk = new BatchCursor()
 
   constructor(parts: LargeBatchParts & { settings: BrokerSettings }) {
     this.#parts = parts
@@ -29,7 +29,7 @@ export class BatchSender {
 
   /**
    * Stores the messages that `message.body` contains between `at` and `end`, in the format of
-   * `BatchWalk`. `message` and the sender's `properties` hold what the messages have in common.
+   * `BatchCursor`. `message` and the sender's `properties` hold what the messages have in common.
    * @returns for a large batch: resolves when it is appended, or rejects with one of these errors. Later
    *   messages of the client must wait for that
    * @throws MqError badBody, messageIllegal, notWritable, busy, noPermission
@@ -44,7 +44,7 @@ export class BatchSender {
     this.#checkWhole(message, end - at)
     const check = new BatchCheck(sender, message, this.#walk, at, end)
     if (!check.next(SMALL_BATCH_COUNT_MAX + 1)) {
-      // keys must be looked up and taken in the turn of the append
+      // A batch with deduplication keys cannot be split over turns: keys are checked and claimed in the append's turn.
       const hasKeys = sender.dedup !== undefined && message.body.subarray(at, end).includes(DEDUP_KEY)
       if (!hasKeys) return this.#large.send(message, at, end, waiter)
       check.next(Number.POSITIVE_INFINITY)
@@ -67,7 +67,7 @@ export class BatchSender {
         `the batch has ${bytes} bytes, more than maxMessageSize ${maxMessageSize}: send it in parts`,
       )
     }
-    this.#sender.properties.share()
+    this.#sender.properties.storeAsShared()
     this.#sender.checkBatchProperties(message)
   }
 
@@ -75,14 +75,14 @@ export class BatchSender {
     const sender = this.#sender
     const uniqueKey = sender.properties.shared.optionalText(PropertyName.UNIQ_KEY)
     const isKeyed = sender.dedup !== undefined
-    const keyed = waiter && isKeyed ? new KeyedBatch(waiter, uniqueKey, count) : undefined
-    const whole = waiter && !isKeyed ? new WholeBatch(waiter, uniqueKey) : undefined
+    const keyed = waiter && isKeyed ? new DedupBatchWaiter(waiter, uniqueKey, count) : undefined
+    const whole = waiter && !isKeyed ? new LastMessageWaiter(waiter, uniqueKey) : undefined
     const walk = this.#walk
     for (let index = 0; walk.next(); index++) {
       message.flag = walk.flag
       message.bodyAt = walk.bodyAt
       message.bodyEnd = walk.bodyEnd
-      // the messages are stored together, so it is enough to wait for the last one
+      // The messages are stored together, so waiting for the last one is enough.
       const messageWaiter = keyed ?? (index === count - 1 ? whole : undefined)
       const physicalOffset = sender.sendInBatch(
         message,

@@ -2,7 +2,7 @@ import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pendi
 
 /** Result of storing a batch. */
 export interface BatchResult {
-  /** The worst outcome of its messages. */
+  /** The worst outcome among the batch's messages. */
   readonly outcome: AppendOutcome
   readonly queueId: number
   /** Queue offset of the first message. */
@@ -11,7 +11,7 @@ export interface BatchResult {
   readonly physicalOffsets: readonly number[]
   /** Unique key that all messages share; undefined if each has its own. */
   readonly uniqueKey: string | undefined
-  /** Whether it is stored as one record. Its messages then keep their own unique keys. */
+  /** Whether the batch is stored as one record. Its messages then keep their own unique keys. */
   readonly isInner?: boolean
 }
 
@@ -21,7 +21,7 @@ export interface BatchWaiter {
 }
 
 /** Waits for the last message of a batch. */
-export class WholeBatch implements AppendWaiter {
+export class LastMessageWaiter implements AppendWaiter {
   physicalOffsets: number[] = []
   readonly #waiter: BatchWaiter
   readonly #uniqueKey: string | undefined
@@ -42,7 +42,7 @@ export class WholeBatch implements AppendWaiter {
  * Waits for all messages of a batch when deduplication is on. The token of a message is its index.
  * For a repeated message, the offset of the first message with its key is reported.
  */
-export class KeyedBatch implements AppendWaiter {
+export class DedupBatchWaiter implements AppendWaiter {
   readonly #waiter: BatchWaiter
   readonly #uniqueKey: string | undefined
   readonly #physicalOffsets: number[]

@@ -4,7 +4,7 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
 import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import { WHOLE_BATCHES } from '../../../../protocol/batch/stored-batch.ts'
-import { BatchWalk } from '../../../../protocol/message/message-batch.ts'
+import { BatchCursor } from '../../../../protocol/message/message-batch.ts'
 import { DEDUP_KEY, PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import { MessageDraft } from '../../../../store/append/message-draft.ts'
@@ -19,16 +19,16 @@ export interface InnerBatchParts {
 }
 
 /**
- * Stores a checked batch for a topic with `queue.type=BatchCQ` as one record, which RocketMQ calls an inner batch.
- * During each call, the sender's `properties` must have the shared ones.
+ * Stores a validated batch for a topic with `queue.type=BatchCQ` as one record, RocketMQ's inner batch. During each
+ * call, the sender's `properties` must hold the batch's shared properties.
  */
 export class InnerBatch {
   readonly #parts: InnerBatchParts
   readonly #message: IncomingMessage
   readonly #draft = new MessageDraft()
-  readonly #walk = new BatchWalk()
+  readonly #walk = new BatchCursor()
   #count = 0
-  /** False if the broker must change the properties of a message, or look up its deduplication key. */
+  /** Whether one record is possible: not if a message's properties must change, or it has a deduplication key. */
   #isPossible: boolean
 
   /** @returns undefined if the topic stores single messages */
@@ -80,11 +80,11 @@ export class InnerBatch {
     if (!this.#isPossible || !store.features.allows(WHOLE_BATCHES)) return false
     const topic = this.#message.topic as Topic
     const { shared } = sender.properties
-    const draft = this.#drafted(topic)
+    const draft = this.#fillDraft(topic)
     const uniqueKey = shared.optionalText(PropertyName.UNIQ_KEY)
     const watched = stats.timed(waiter && waiterOf(waiter, this.#count, uniqueKey), topic)
     try {
-      // only a broker that takes the batch may use the feature
+      // Reserve space first, so that a refused batch does not activate the format feature.
       store.reserve(draft.bytes)
       store.features.use(WHOLE_BATCHES)
       const position = store.append(draft, watched, 0)
@@ -96,7 +96,7 @@ export class InnerBatch {
     }
   }
 
-  #drafted({ queues }: Topic): MessageDraft {
+  #fillDraft({ queues }: Topic): MessageDraft {
     const { sender, store } = this.#parts
     const { properties } = sender
     const [draft, message] = [this.#draft, this.#message]

@@ -5,11 +5,11 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
 import type { QueueMappings } from '../../../../broker/topics/static/queue-mappings.ts'
 import type { StaticTopic } from '../../../../broker/topics/static/static-topic.ts'
-import { BatchWalk } from '../../../../protocol/message/message-batch.ts'
+import { BatchCursor } from '../../../../protocol/message/message-batch.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import type { StagedRecords } from '../../../../store/append/staged-records.ts'
 import { BatchCheck } from './batch-check.ts'
-import { type BatchWaiter, WholeBatch } from './batch-waiters.ts'
+import { type BatchWaiter, LastMessageWaiter } from './batch-waiters.ts'
 import { InnerBatch, type InnerBatchParts } from './inner-batch.ts'
 
 const MESSAGES_PER_STEP = 64
@@ -20,12 +20,12 @@ export interface LargeBatchParts extends InnerBatchParts {
   readonly mappings: QueueMappings
 }
 
-/** The copy of a request. The gateway reuses its buffers. */
-interface Batch {
+/** A copy of a batch request, needed because the gateway reuses its buffers. */
+interface CopiedBatch {
   readonly message: IncomingMessage
   readonly topic: Topic
   readonly sharedProperties: Buffer
-  /** The mapping from which the gateway has taken the queue. */
+  /** The static topic mapping from which the gateway took the queue. */
   readonly mapping: StaticTopic | undefined
   readonly check: BatchCheck
 }
@@ -37,7 +37,7 @@ interface Batch {
 export class LargeBatches {
   readonly #parts: LargeBatchParts
   readonly #slices: WorkSlices
-  /** Resolves when all batches so far have ended. */
+  /** Resolves when all earlier batches have been stored or have failed. */
   #ended: Promise<unknown> = Promise.resolve()
 
   constructor(parts: LargeBatchParts) {
@@ -45,24 +45,24 @@ export class LargeBatches {
     this.#slices = new WorkSlices(parts.clock, MESSAGES_PER_SLICE)
   }
 
-  /** See `BatchSender.send`. */
+  /** Queues a large batch for storing. Parameters and errors are those of `BatchSender.send`. */
   send(incoming: IncomingMessage, at: number, end: number, waiter: BatchWaiter | undefined): Promise<void> {
     const { mappings, sender } = this.#parts
     const body = Buffer.from(incoming.body.subarray(at, end))
     const message = Object.assign(new IncomingMessage(), incoming, { body })
-    const batch: Batch = {
+    const batch: CopiedBatch = {
       message,
       topic: message.topic as Topic,
       sharedProperties: Buffer.from(sender.properties.buffer.subarray(0, sender.properties.end)),
       mapping: mappings.get(message.topicName),
-      check: new BatchCheck(sender, message, new BatchWalk(), 0, body.length),
+      check: new BatchCheck(sender, message, new BatchCursor(), 0, body.length),
     }
     const stored = this.#ended.then(() => this.#store(batch, waiter))
     this.#ended = Promise.allSettled([stored])
     return stored
   }
 
-  async #store(batch: Batch, waiter: BatchWaiter | undefined): Promise<void> {
+  async #store(batch: CopiedBatch, waiter: BatchWaiter | undefined): Promise<void> {
     const { sender, store } = this.#parts
     const { check, message, topic } = batch
     await this.#inSlices(batch, () => check.next(MESSAGES_PER_STEP))
@@ -75,13 +75,13 @@ export class LargeBatches {
     const queue = store.queues.queue(topic.queues, message.queueId)
     const staged = store.stage({ queue, count: check.count, bytesMax: check.bytesMax })
     try {
-      const walk = new BatchWalk()
+      const walk = new BatchCursor()
       walk.begin(message.body)
       await this.#inSlices(batch, () => this.#stage(message, walk, staged))
       await this.#slices.pause()
       this.#resume(batch)
       const uniqueKey = sender.properties.shared.optionalText(PropertyName.UNIQ_KEY)
-      const whole = waiter && new WholeBatch(waiter, uniqueKey)
+      const whole = waiter && new LastMessageWaiter(waiter, uniqueKey)
       const physicalOffsets = sender.sendStaged(topic, staged, whole)
       if (whole) whole.physicalOffsets = physicalOffsets
     } finally {
@@ -89,8 +89,8 @@ export class LargeBatches {
     }
   }
 
-  /** Repeats a step until it returns true. */
-  async #inSlices(batch: Batch, step: () => boolean): Promise<void> {
+  /** Repeats a step until it returns true, yielding to other work in between. */
+  async #inSlices(batch: CopiedBatch, step: () => boolean): Promise<void> {
     for (;;) {
       await this.#slices.pause()
       this.#resume(batch)
@@ -100,25 +100,25 @@ export class LargeBatches {
   }
 
   /**
-   * Gives the sender the state of the batch again.
+   * Restores the batch's state in the shared sender after a yield.
    * @throws MqError notWritable, topicNotExist, busy
    */
-  #resume({ mapping, message, sharedProperties, topic }: Batch): void {
+  #resume({ mapping, message, sharedProperties, topic }: CopiedBatch): void {
     const { mappings, sender, store } = this.#parts
-    // a closed store must not be touched
+    // The store may have closed during the yield, and must not be touched then.
     if (store.refusal !== undefined) throw new MqError('notWritable', store.refusal)
     if (topic.isDeleted) throw new MqError('topicNotExist', `topic ${topic.name} was deleted`)
-    // nobody reads messages behind the end of a queue that has moved
+    // Refuse if the queue has moved, because nobody reads messages appended after its end.
     if (mappings.get(topic.name) !== mapping)
       throw new MqError('busy', `the queues of topic ${topic.name} have moved. Send the batch again`)
     sender.properties.begin()
     sender.properties.add(sharedProperties, 0, sharedProperties.length)
-    sender.properties.share()
+    sender.properties.storeAsShared()
     sender.continueBatch(message)
   }
 
   /** @returns whether all messages are staged */
-  #stage(message: IncomingMessage, walk: BatchWalk, staged: StagedRecords): boolean {
+  #stage(message: IncomingMessage, walk: BatchCursor, staged: StagedRecords): boolean {
     for (let left = MESSAGES_PER_STEP; left > 0; left--) {
       if (!walk.next()) return true
       message.flag = walk.flag

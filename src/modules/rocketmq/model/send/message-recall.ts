@@ -16,16 +16,16 @@ const RECALL_TAG = '_RECALL_TAG_'
 const RECALL_BODY = Buffer.from('0')
 
 /** Request to recall a timer message. */
-interface Recall {
+interface RecallRequest {
   readonly topic: string
-  /** See `recallHandleText`. */
+  /** The recall handle that the send returned (`recallHandleText`). */
   readonly handle: string
   readonly producerGroup: string
-  /** Client address in the format of a record. */
+  /** The client's address, encoded as in a log record. */
   readonly bornHost: Buffer
 }
 
-interface Parts {
+interface MessageRecallParts {
   readonly settings: BrokerSettings
   readonly clock: Clock
   readonly topics: TopicTable
@@ -38,9 +38,9 @@ interface Parts {
  * itself a timer message, which deletes another one.
  */
 export class MessageRecall {
-  readonly #parts: Parts
+  readonly #parts: MessageRecallParts
 
-  constructor(parts: Parts) {
+  constructor(parts: MessageRecallParts) {
     this.#parts = parts
   }
 
@@ -50,7 +50,7 @@ export class MessageRecall {
    * @throws MqError noPermission, notWritable, topicNotExist, badHandle, tooLate; messageIllegal if
    *   the message is due within this second
    */
-  async recall({ topic: name, handle: text, producerGroup, bornHost }: Recall): Promise<string> {
+  async recall({ topic: name, handle: text, producerGroup, bornHost }: RecallRequest): Promise<string> {
     const { clock, sender, settings, store, topics } = this.#parts
     if (!settings.recallMessageEnable || isPrivateTopic(name))
       throw new MqError('noPermission', 'recall failed, operation is forbidden')
@@ -75,7 +75,7 @@ export class MessageRecall {
       sender.properties.begin()
       for (const [property, value] of [
         [PropertyName.TAGS, RECALL_TAG],
-        // as RocketMQ by default, so that a broker of either kind can take over
+        // Use RocketMQ's default key format, so that either kind of broker can take over the store.
         [PropertyName.TIMER_DEL_UNIQKEY, handle.messageId],
         [PropertyName.UNIQ_KEY, handle.messageId],
         [PropertyName.TIMER_DELIVER_MS, String(handle.deliverMs)],

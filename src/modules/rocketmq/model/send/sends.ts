@@ -15,7 +15,7 @@ import type { AppendWaiter } from '../../../../store/append/pending-appends.ts'
 import type { BatchSender } from './batch-sender.ts'
 import type { BatchWaiter } from './batch-waiters.ts'
 
-/** A message that a gateway passes in one piece. */
+/** A message with a complete body and decoded properties, as a gateway passes it. */
 export interface WholeMessage {
   readonly body: Buffer
   readonly properties?: ReadonlyMap<string, string> | undefined
@@ -23,14 +23,14 @@ export interface WholeMessage {
 
 /** A message that is not part of a batch. */
 export interface SingleMessage extends WholeMessage, SendTarget {
-  /** By the clock of the client. Default: now. */
+  /** Creation time by the client's clock. Default: now. */
   readonly bornTimestampMs?: number | undefined
 }
 
 /** Where messages are sent, and the client that sends them. */
 export interface SendTarget {
   readonly topic: string
-  /** Default: the broker chooses. */
+  /** The target queue. Default: the broker chooses. */
   readonly queueId?: number | undefined
   readonly peer: Peer
 }
@@ -43,28 +43,28 @@ export interface TopicDefaults {
   readonly isUnitMode: boolean
 }
 
-interface Parts {
+interface SendsParts {
   readonly settings: BrokerSettings
   readonly clock: Clock
   readonly topics: TopicTable
   readonly mappings: QueueMappings
-  /** See `MessageRetry`. */
+  /** Creates retry and dead-letter topics on demand (`MessageRetry`). */
   readonly retry: { topicForSend(name: string): Topic }
   readonly sender: MessageSender
   readonly batches: BatchSender
 }
 
 /**
- * Sends messages in a single call, with all checks in the right order. For speed, the RocketMQ
- * gateway uses the parts instead: `MessageSender` and `BatchSender`.
+ * Stores messages in a single call, with all checks in the right order. For speed, the remoting gateway calls
+ * `MessageSender` and `BatchSender` directly instead.
  */
 export class Sends {
-  readonly #parts: Parts
+  readonly #parts: SendsParts
   readonly #message = new IncomingMessage()
-  /** Address of the client whose `bornHost` the message has. */
+  /** The client address for which `#message.bornHost` was last computed. */
   #lastAddress: string | undefined
 
-  constructor(parts: Parts) {
+  constructor(parts: SendsParts) {
     this.#parts = parts
   }
 
@@ -134,10 +134,10 @@ export class Sends {
   }
 
   /**
-   * Producers ignore the permissions in the routes of ordered and static topics.
-   * @throws MqError noPermission if the broker is not writable for such a topic, or a static topic is not
+   * Checks write permission for ordered and static topics, whose producers ignore the permissions in routes.
+   * @throws MqError noPermission if the broker is not writable for such a topic, or a static topic is not writable
    */
-  checkOpen(topic: Topic): void {
+  checkWritable(topic: Topic): void {
     const { config, name } = topic
     const { mappings, settings, topics } = this.#parts
     topics.checkUnlocked(name)
@@ -164,7 +164,7 @@ export class Sends {
       queueNums: settings.defaultTopicQueueNums,
       isUnitMode: false,
     }))
-    this.checkOpen(topic)
+    this.checkWritable(topic)
     const message = this.#message
     message.topic = topic
     message.queueId = sender.queueIdOf(topic, mappings.get(name)?.forSend(queueId).newest.queueId ?? queueId)

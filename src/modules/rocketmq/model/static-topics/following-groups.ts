@@ -7,26 +7,26 @@ import type { LogicalOffsets } from './logical-offsets.ts'
 const RETRY_MS = 5000
 
 /**
- * Finds the groups of queues that have moved to this broker, so that new messages count as their lag even if
- * no consumer runs.
+ * Finds the consumer groups of static topic queues that have moved to this broker, so that new messages count as their
+ * lag even if no consumer runs.
  */
-export class FollowingGroups {
+export class MovedQueueGroups {
   readonly #broker: Broker
   readonly #offsets: LogicalOffsets
-  /** Queues that are done, or in progress. */
-  readonly #begun = new WeakSet<LedQueue>()
+  /** Queues whose groups have been looked up, or are being looked up. */
+  readonly #handledQueues = new WeakSet<LedQueue>()
   #timer: Timer | undefined
   #isStarted = false
 
   constructor(broker: Broker, offsets: LogicalOffsets) {
     this.#broker = broker
     this.#offsets = offsets
-    broker.mappings.onPut = () => this.#lookAfter(0)
+    broker.mappings.onPut = () => this.#scheduleScan(0)
   }
 
   start(): void {
     this.#isStarted = true
-    if (this.#broker.mappings.all().length > 0) this.#lookAfter(0)
+    if (this.#broker.mappings.all().length > 0) this.#scheduleScan(0)
   }
 
   stop(): void {
@@ -38,35 +38,35 @@ export class FollowingGroups {
     return this.#isStarted && !this.#broker.topics.isCopy
   }
 
-  #lookAfter(delayMs: number): void {
+  #scheduleScan(delayMs: number): void {
     this.#timer?.cancel()
-    if (this.#isActive) this.#timer = this.#broker.host.clock.after(delayMs, () => void this.#look())
+    if (this.#isActive) this.#timer = this.#broker.host.clock.after(delayMs, () => void this.#scan())
   }
 
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     const { host, mappings } = this.#broker
     for (const led of mappings.all().flatMap((topic) => topic.led)) {
       if (!this.#isActive) return
-      if (this.#begun.has(led) || !led.readable.includes(led.newest)) continue
-      this.#begun.add(led)
+      if (this.#handledQueues.has(led) || !led.readable.includes(led.newest)) continue
+      this.#handledQueues.add(led)
       try {
-        await this.#follow(led)
+        await this.#adoptGroups(led)
       } catch (error) {
-        this.#begun.delete(led)
+        this.#handledQueues.delete(led)
         const fields = { topic: led.topic, queueId: led.id, error: messageOf(error) }
         host.log.debug(fields, 'could not read the groups of an older segment of a static topic; retrying')
-        this.#lookAfter(RETRY_MS)
+        this.#scheduleScan(RETRY_MS)
       }
     }
   }
 
-  async #follow(led: LedQueue): Promise<void> {
+  async #adoptGroups(led: LedQueue): Promise<void> {
     const { offsets } = this.#broker
     for (const { queue, store } of this.#offsets.segmentsOf(led).slice(0, -1).reverse())
       for (const group of await store.groupsOf(led.topic)) {
         if (offsets.find(group, led.topic)?.get(led.newest.queueId) !== undefined) continue
         const offset = await store.committed(group, queue)
-        if (offset !== undefined && this.#isActive) this.#offsets.enter(group, led)
+        if (offset !== undefined && this.#isActive) this.#offsets.initNewestOffset(group, led)
       }
   }
 }

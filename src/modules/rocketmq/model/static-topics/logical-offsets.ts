@@ -2,29 +2,29 @@ import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { type LedQueue, segmentAt } from '../../../../broker/topics/static/static-topic.ts'
 import {
-  lastSegment,
+  lastMappingItem,
   logicalOffset,
+  type MappingItem,
   physicalOffset,
   type QueueMapping,
-  type Segment,
 } from '../../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 import { ownSegments, type SegmentStore } from './segment-store.ts'
 
 /** Delay before older segments are marked as consumed again, after a failure. */
-const SETTLE_AGAIN_MS = 30_000
+const MARK_RETRY_MS = 30_000
 
-/** The other brokers of static topics, which a gateway reaches. */
+/** Access to the other brokers that store segments of static topics. */
 export interface OtherBrokers {
   segmentsAt(brokerName: string): SegmentStore
-  /** Undefined if the topic is not static there. */
+  /** Returns another broker's mapping of a topic. Undefined if the topic is not static there. */
   mappingAt(brokerName: string, topic: string): Promise<QueueMapping | undefined>
 }
 
 /** A segment with the broker that stores it. */
 export interface PlacedSegment {
-  readonly segment: Segment
+  readonly segment: MappingItem
   readonly store: SegmentStore
   readonly queue: TopicQueue
 }
@@ -37,8 +37,8 @@ export class LogicalOffsets {
   readonly #broker: Broker
   readonly #own: SegmentStore
   readonly #others: OtherBrokers
-  /** By group: monotonic time before which its older segments need not be marked as consumed. */
-  readonly #settled = new WeakMap<LedQueue, Map<string, number>>()
+  /** Per queue and group: monotonic time until which its older segments need not be marked as consumed again. */
+  readonly #nextMarkMs = new WeakMap<LedQueue, Map<string, number>>()
 
   constructor(broker: Broker, others: OtherBrokers) {
     this.#broker = broker
@@ -57,11 +57,11 @@ export class LogicalOffsets {
   }
 
   async max(led: LedQueue): Promise<number> {
-    const { queue, segment, store } = this.#place(led, lastSegment(led.readable))
+    const { queue, segment, store } = this.#place(led, lastMappingItem(led.readable))
     return logicalOffset(segment, await store.max(queue))
   }
 
-  /** As `OffsetQueries.byTime`. */
+  /** Finds the logical offset for a time, like `OffsetQueries.byTime`. */
   async byTime(led: LedQueue, timestampMs: number, boundary: 'LOWER' | 'UPPER'): Promise<number> {
     if (led.isUnmoved) return this.#broker.queries.byTime(led.physical, timestampMs, boundary)
     if (boundary === 'UPPER') return this.#lastUntil(led, timestampMs)
@@ -84,8 +84,8 @@ export class LogicalOffsets {
   }
 
   /**
-   * Returns the offset of a group; undefined if it has none. The newest segment with an offset counts. If that
-   * offset is its start, the group may have been reset into an older one.
+   * Returns a group's offset, if it has one. The newest segment with an offset counts, unless that offset is the
+   * segment's start: the group may then have been reset into an older segment.
    */
   async committed(group: string, led: LedQueue): Promise<number | undefined> {
     let found: number | undefined
@@ -99,19 +99,19 @@ export class LogicalOffsets {
   }
 
   /**
-   * Commits the offset of a group. An offset in the newest segment is stored before this returns.
-   * @returns undefined if it is done already
+   * Commits a group's offset. An offset in the newest segment is stored before this returns.
+   * @returns undefined if the commit is already complete
    * @throws MqError as `GroupMembers.commit`
    */
   commit(connectionId: number, group: string, led: LedQueue, offset: number): Promise<void> | undefined {
     const { offsets } = this.#broker
     const { commitGuard, members } = this.#broker.feature(rocketmqModel)
     const segment = segmentAt(led, offset)
-    // an offset before the oldest segment belongs to one that has expired
+    // Clamp the offset: one before the oldest segment belongs to an expired segment.
     const physical = offset < 0 ? offset : Math.max(physicalOffset(segment, offset), segment.startOffset)
     if (segment === led.newest || offset < 0) {
       members.commit(connectionId, group, led.physical, physical)
-      if (!led.isUnmoved) this.#settle(group, led)
+      if (!led.isUnmoved) this.#markOlderConsumed(group, led)
       return undefined
     }
     if (!commitGuard.allows(group, led.physical, connectionId, 0))
@@ -124,29 +124,29 @@ export class LogicalOffsets {
   }
 
   async #commitOlder(group: string, led: LedQueue, target: PlacedSegment, offset: number): Promise<void> {
-    this.#settled.get(led)?.delete(group)
-    // offsets in newer segments would hide this one. All requests begin now, so that commits keep their order
+    this.#nextMarkMs.get(led)?.delete(group)
+    // Rewind newer segments, whose offsets would hide this one. Start all requests now, to keep commits in order.
     const newer = this.segmentsOf(led).filter(({ segment }) => segment.gen > target.segment.gen)
     const rewinds = newer.map(async ({ queue, segment: { startOffset }, store }) => {
       if (((await store.committed(group, queue)) ?? 0) > startOffset)
         await store.commit(group, queue, startOffset)
     })
     await Promise.all([target.store.commit(group, target.queue, offset), ...rewinds])
-    // enter only after the commits: without an offset in the older segment, the group would skip it
-    this.enter(group, led)
+    // Do this only after the commits: without an offset in the older segment, the group would skip it.
+    this.initNewestOffset(group, led)
   }
 
   /**
-   * Gives a group that is still in an older segment the start of the newest as its offset there, because a
-   * broker reports lag only where a group has offsets. Does nothing if the group may not be created.
+   * Gives a group that is still in an older segment an offset at the start of the newest one, because a broker reports
+   * lag only where a group has offsets. Does nothing if the group may not be created.
    */
-  enter(group: string, led: LedQueue): void {
+  initNewestOffset(group: string, led: LedQueue): void {
     const { groups, mappings, offsets, queries, topics } = this.#broker
     const { id, newest, physical, topic } = led
     if (topics.isCopy || mappings.get(topic)?.find(id) !== led || !led.readable.includes(newest)) return
     if (offsets.find(group, topic)?.get(newest.queueId) !== undefined) return
     try {
-      groups.forUse(group)
+      groups.getOrCreate(group)
     } catch (error) {
       if (isUnknownGroup(error)) return
       throw error
@@ -155,11 +155,11 @@ export class LogicalOffsets {
   }
 
   /** Marks older segments as consumed. Otherwise their brokers would report a backlog forever. */
-  #settle(group: string, led: LedQueue): void {
+  #markOlderConsumed(group: string, led: LedQueue): void {
     const { clock, log } = this.#broker.host
-    const groups = this.#settled.get(led) ?? new Map<string, number>()
+    const groups = this.#nextMarkMs.get(led) ?? new Map<string, number>()
     if (clock.monoMs() < (groups.get(group) ?? 0)) return
-    this.#settled.set(led, groups.set(group, Number.POSITIVE_INFINITY))
+    this.#nextMarkMs.set(led, groups.set(group, Number.POSITIVE_INFINITY))
     const older = this.segmentsOf(led).slice(0, -1)
     const commits = older.map(async ({ queue, store }) => {
       const end = await store.max(queue)
@@ -167,12 +167,12 @@ export class LogicalOffsets {
         if (groups.has(group)) await store.commit(group, queue, end)
       } catch (error) {
         if (!isUnknownGroup(error)) throw error
-        // that broker reports no backlog for the group, until a client creates it there
-        groups.set(group, clock.monoMs() + SETTLE_AGAIN_MS)
+        // That broker lacks the group, and reports no backlog until a client creates it there. Try again later.
+        groups.set(group, clock.monoMs() + MARK_RETRY_MS)
       }
     })
     Promise.all(commits).catch((error: unknown) => {
-      groups.set(group, clock.monoMs() + SETTLE_AGAIN_MS)
+      groups.set(group, clock.monoMs() + MARK_RETRY_MS)
       const fields = { group, topic: led.topic, queueId: led.id, error: messageOf(error) }
       log.warn(fields, 'could not mark an older segment of a static topic as consumed; retrying')
     })
@@ -186,7 +186,7 @@ export class LogicalOffsets {
     return this.min(led)
   }
 
-  #place({ mapping, topic }: LedQueue, segment: Segment): PlacedSegment {
+  #place({ mapping, topic }: LedQueue, segment: MappingItem): PlacedSegment {
     const store = segment.bname === mapping.bname ? this.#own : this.#others.segmentsAt(segment.bname)
     return { segment, store, queue: { topic, queueId: segment.queueId } }
   }

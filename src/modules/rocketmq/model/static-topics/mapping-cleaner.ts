@@ -2,15 +2,15 @@ import { messageOf } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { LedQueue, StaticTopic } from '../../../../broker/topics/static/static-topic.ts'
-import { lastSegment, type QueueMapping } from '../../../../protocol/model/queue-mapping.ts'
+import { lastMappingItem, type QueueMapping } from '../../../../protocol/model/queue-mapping.ts'
 import type { LogicalOffsets, OtherBrokers } from './logical-offsets.ts'
 
-/** Same as in RocketMQ's TopicQueueMappingCleanService. */
+/** Interval between cleanups, as in RocketMQ's TopicQueueMappingCleanService. */
 const INTERVAL_MS = 300_000
 
 /**
- * Removes from the mappings what nobody needs any more, in the hours of `deleteWhen`: old segments without
- * messages, and queues that have moved on from the broker to which this one gave them.
+ * Cleans static topic mappings during the hours of `deleteWhen`. Removes old segments without messages, and queues that
+ * left this broker and have since moved again.
  */
 export class MappingCleaner {
   readonly #broker: Broker
@@ -60,14 +60,14 @@ export class MappingCleaner {
     const { host, mappings } = this.#broker
     const { mapping } = topic
     const hostedQueues = new Map(mapping.hostedQueues)
-    const cleaned = await this.#movedOn(mapping)
+    const cleaned = await this.#queuesMovedAgain(mapping)
     for (const id of cleaned) hostedQueues.delete(id)
     for (const led of topic.led) {
       if (!(await this.#releaseOldest(led))) continue
       hostedQueues.set(led.id, mapping.hostedQueues.get(led.id)?.slice(1) ?? [])
       cleaned.push(led.id)
     }
-    // a tool may have changed the topic in the meantime
+    // Check again, because a tool may have changed the topic in the meantime.
     if (cleaned.length === 0 || !this.#mayChange || mappings.get(mapping.topic) !== topic) return
     mappings.put({ ...mapping, hostedQueues })
     host.log.info({ topic: mapping.topic, queueIds: cleaned }, 'removed expired segments of a static topic')
@@ -91,17 +91,17 @@ export class MappingCleaner {
     return true
   }
 
-  /** Returns the queues that this broker has given to another one, which has passed them on. */
-  async #movedOn({ bname, epoch, hostedQueues, topic }: QueueMapping): Promise<number[]> {
+  /** Returns the queues that moved from this broker to another, and have since moved again. */
+  async #queuesMovedAgain({ bname, epoch, hostedQueues, topic }: QueueMapping): Promise<number[]> {
     const asked = new Map<string, QueueMapping | undefined>()
     const ids: number[] = []
     for (const [id, segments] of hostedQueues) {
-      const last = lastSegment(segments)
+      const last = lastMappingItem(segments)
       if (last.bname === bname) continue
       if (!asked.has(last.bname)) asked.set(last.bname, await this.#others.mappingAt(last.bname, topic))
       const theirs = asked.get(last.bname)
       const known = theirs?.hostedQueues.get(id)
-      if (theirs?.epoch === epoch && (!known || lastSegment(known).gen > last.gen)) ids.push(id)
+      if (theirs?.epoch === epoch && (!known || lastMappingItem(known).gen > last.gen)) ids.push(id)
     }
     return ids
   }

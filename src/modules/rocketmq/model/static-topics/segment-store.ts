@@ -2,22 +2,22 @@ import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 
-/** The physical queues of one broker, this one or another. All methods reject with MqError. */
+/** Offset queries and commits on one broker's physical queues, local or remote. Methods reject with MqError. */
 export interface SegmentStore {
   min(queue: TopicQueue): Promise<number>
   max(queue: TopicQueue): Promise<number>
   /** First offset that was stored at this time or later; the end if there is none. */
   firstSince(queue: TopicQueue, timestampMs: number): Promise<number>
-  /** -1 if the queue is empty. */
+  /** Store time of the queue's first message; -1 if the queue is empty. */
   earliestStoredMs(queue: TopicQueue): Promise<number>
-  /** Undefined if the group has no offset. */
+  /** Returns the group's committed offset, if it has one. */
   committed(group: string, queue: TopicQueue): Promise<number | undefined>
   commit(group: string, queue: TopicQueue, offset: number): Promise<void>
   /** The groups that consume a topic. */
   groupsOf(topic: string): Promise<readonly string[]>
 }
 
-/** Returns the physical queues of this broker. */
+/** Returns the `SegmentStore` for this broker's own physical queues. */
 export function ownSegments({ groups, offsets, queries }: Broker): SegmentStore {
   return {
     min: async (queue) => queries.min(queue),
@@ -33,8 +33,8 @@ export function ownSegments({ groups, offsets, queries }: Broker): SegmentStore 
       }
     },
     commit: async (group, queue, offset) => {
-      // the group may have consumed only at the former broker so far
-      groups.forUse(group)
+      // Create the group if needed: so far it may have consumed only at the queue's former broker.
+      groups.getOrCreate(group)
       queries.commit(group, queue, offset)
     },
     groupsOf: async (topic) => offsets.groupsOf(topic),

@@ -4,7 +4,7 @@ import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { nextMapping } from '../../../../broker/topics/static/mapping-rules.ts'
 import { QueueMappings } from '../../../../broker/topics/static/queue-mappings.ts'
 import { prettyFastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
-import { type QueueMapping, type Segment, UNDECIDED } from '../../../../protocol/model/queue-mapping.ts'
+import { type MappingItem, type QueueMapping, UNDECIDED } from '../../../../protocol/model/queue-mapping.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { TopicAdmin } from '../admin/topic-admin.ts'
@@ -15,12 +15,12 @@ import { ownSegments } from './segment-store.ts'
 const topic = 'orders'
 const DAY_MS = 24 * 3_600_000
 
-function segment(gen: number, bname: string, logicOffset: number, queueId = 0): Segment {
+function segment(gen: number, bname: string, logicOffset: number, queueId = 0): MappingItem {
   const reserved = { endOffset: UNDECIDED, timeOfStart: UNDECIDED, timeOfEnd: UNDECIDED }
   return { gen, bname, queueId, logicOffset, startOffset: 0, ...reserved }
 }
 
-function mappingOf(epoch: number, ...queues: Segment[][]): QueueMapping {
+function mappingOf(epoch: number, ...queues: MappingItem[][]): QueueMapping {
   const hostedQueues = new Map(queues.entries())
   return { topic, scope: '__global__', totalQueues: 2, bname: 'broker-a', epoch, dirty: false, hostedQueues }
 }
@@ -93,7 +93,7 @@ describe('MappingCleaner', () => {
   /** Queue 0 has come from broker-b. Queue 1 has gone there, and broker-b has `theirs`. */
   function setUp(
     t: TestContext,
-    theirs: Segment[],
+    theirs: MappingItem[],
   ): { here: ModuleFixture; there: ModuleFixture; day(): Promise<void> } {
     const [here, there] = [ModuleFixture.open(), ModuleFixture.open()]
     there.topic(topic)

@@ -1,21 +1,18 @@
-/**
- * How a transaction ended. An ending is final, but an admin can resume a transaction that the
- * broker has parked.
- */
-export type Ending = 'COMMITTED' | 'ROLLED_BACK' | 'PARKED'
+/** How a transaction ended. The outcome is final, except that an admin can resume a parked transaction. */
+export type TransactionEndState = 'COMMITTED' | 'ROLLED_BACK' | 'PARKED'
 
 /**
- * The last endings by origin, so that a repeated request gets the same response. Few are ever asked
- * for, so they are only listed at first. A question brings the index up to date.
+ * The outcomes of recently ended transactions, by origin, so that a repeated request gets the same response. Lookups
+ * are rare, so outcomes are only appended, and indexed at the next lookup.
  */
-export class Endings {
+export class RecentOutcomes {
   readonly #countMax: number
-  /** Two rings. The ending with the number n is at n modulo `#countMax`. */
+  /** Two ring buffers. Outcome number n is at index n modulo `#countMax`. */
   readonly #origins: number[] = []
-  readonly #endings: Ending[] = []
+  readonly #outcomes: TransactionEndState[] = []
   #count = 0
   #highestOrigin = -1
-  /** Places in the rings by origin, of the endings with a number below `#indexedCount`. */
+  /** Ring positions by origin, for the outcomes with a number below `#indexedCount`. */
   readonly #index = new Map<number, number>()
   #indexedCount = 0
 
@@ -23,24 +20,24 @@ export class Endings {
     this.#countMax = countMax
   }
 
-  add(origin: number, ending: Ending): void {
+  add(origin: number, ending: TransactionEndState): void {
     const at = this.#count % this.#countMax
     if (this.#count >= this.#countMax && this.#count - this.#countMax < this.#indexedCount)
       this.#index.delete(this.#origins[at] as number)
     this.#origins[at] = origin
-    this.#endings[at] = ending
+    this.#outcomes[at] = ending
     this.#count++
     this.#highestOrigin = Math.max(this.#highestOrigin, origin)
   }
 
-  get(origin: number): Ending | undefined {
-    // a new transaction is later in the log than all others
+  get(origin: number): TransactionEndState | undefined {
+    // Fast path: a new transaction is later in the log than all ended ones.
     if (origin > this.#highestOrigin) return undefined
     const from = Math.max(this.#indexedCount, this.#count - this.#countMax)
     for (let number = from; number < this.#count; number++)
       this.#index.set(this.#origins[number % this.#countMax] as number, number % this.#countMax)
     this.#indexedCount = this.#count
     const at = this.#index.get(origin)
-    return at === undefined ? undefined : this.#endings[at]
+    return at === undefined ? undefined : this.#outcomes[at]
   }
 }

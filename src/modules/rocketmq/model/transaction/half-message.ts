@@ -14,7 +14,7 @@ export interface HalfMessage {
   readonly queueOffset: number
   /** Producer group. */
   readonly group: string
-  /** Its destination. */
+  /** The topic to which the message goes when it is committed. */
   readonly topic: string
   /** Store time by the broker's wall clock. The producer's clock may be wrong. */
   readonly storedMs: number
@@ -23,7 +23,7 @@ export interface HalfMessage {
    * (CHECK_IMMUNITY_TIME_IN_SECONDS); undefined: the broker's setting applies.
    */
   readonly immunityMs: number | undefined
-  /** Whether this is a copy for a check, made after the immunity time. */
+  /** Whether this copy was made for a transaction check, so the immunity time is over. */
   readonly isTimeOver: boolean
   /** Number of checks sent to the producer. */
   readonly checks: number
@@ -37,7 +37,7 @@ export function halfMessageOf(record: RecordScan, time: StoreClock): HalfMessage
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
   const immunity = properties.optionalText(PropertyName.CHECK_IMMUNITY_TIME_IN_SECONDS)
   const checks = Number(properties.optionalText(PropertyName.TRANSACTION_CHECK_TIMES) ?? 0) || 0
-  // RocketMQ also copies messages within their immunity time, and counts these copies as checks
+  // RocketMQ also copies messages within their immunity time, and counts these copies as checks. Exclude those.
   const isCheckedByRocketmq =
     checks > 0 && properties.optionalText(PropertyName.TRAN_PREPARED_QUEUE_OFFSET) === undefined
   return {
@@ -47,7 +47,7 @@ export function halfMessageOf(record: RecordScan, time: StoreClock): HalfMessage
     group: properties.optionalText(PropertyName.PGROUP) ?? '',
     topic: properties.optionalText(PropertyName.REAL_TOPIC) ?? '',
     storedMs: time.wallMs(record.storeTimestampMs),
-    // -1 means the broker's setting, as in RocketMQ
+    // As in RocketMQ, -1 means that the broker's setting applies.
     immunityMs: immunity && /^\+?\d{1,10}$/.test(immunity) ? Number(immunity) * 1000 : undefined,
     isTimeOver: record.preparedTransactionOffset > 0 || isCheckedByRocketmq,
     checks,
@@ -75,17 +75,14 @@ export function unmarkedCopyOf(record: RecordScan): UnmarkedCopy | undefined {
   return { uniqueKey, firstQueueOffset: /^\d{1,15}$/.test(first) ? Number(first) : undefined }
 }
 
-/**
- * Returns the reference to the original, which a copy has in its field for the prepared
- * transaction.
- */
+/** Encodes the reference to the original message, which a copy stores in its prepared transaction offset. */
 export function originMark(origin: number): number {
   return origin + 1
 }
 
 /**
- * Returns the transaction of a half message or parked message. RocketMQ writes no references, so
- * each of its copies is a separate origin.
+ * Returns the origin (transaction identity) of a half or parked message. RocketMQ writes no references, so each of its
+ * copies is a separate origin.
  */
 export function originOf({ physicalOffset, preparedTransactionOffset }: RecordScan): number {
   return preparedTransactionOffset > 0 ? preparedTransactionOffset - 1 : physicalOffset

@@ -20,10 +20,10 @@ export interface EndRequest {
   readonly group: string
   /** Log offset of the half message. */
   readonly physicalOffset: number
-  /** Its offset in the half queue. */
+  /** The half message's offset in the half queue. */
   readonly queueOffset: number
   readonly ending: 'COMMITTED' | 'ROLLED_BACK'
-  /** Whether the request is the response to a check. */
+  /** Whether the request is the response to a transaction check. */
   readonly isFromCheck: boolean
 }
 
@@ -58,16 +58,16 @@ export class HalfMessages {
     return this.#record
   }
 
-  /** Like `recordAt`, where a record is known to begin. One that is still in memory needs no check. */
+  /** Like `recordAt`, for an offset at which a record is known to begin. A record in memory is not validated. */
   #knownRecordAt(physicalOffset: number): RecordScan | undefined {
     const chunk = this.#store.log.tail.find(physicalOffset)
     if (!chunk) return this.recordAt(physicalOffset)
     const record = this.#record
     record.readChecked(chunk.buffer, physicalOffset - chunk.base)
-    return record.isPlaced && record.physicalOffset === physicalOffset ? record : undefined
+    return record.hasValidLayout && record.physicalOffset === physicalOffset ? record : undefined
   }
 
-  /** Like `at`, for a new entry of the half queue. */
+  /** Like `at`, but faster, for a message that has just arrived in the half queue. */
   arrivedAt(physicalOffset: number): HalfMessage | undefined {
     const record = this.#knownRecordAt(physicalOffset)
     return record && halfMessageOf(record, this.#store.time)
@@ -81,12 +81,12 @@ export class HalfMessages {
     return kind === 'message' ? this.#record : undefined
   }
 
-  /** Whether the topic of a half message was deleted since. */
+  /** Whether a half message's destination topic was deleted after the message was stored. */
   isObsolete({ physicalOffset, topic }: Pick<HalfMessage, 'physicalOffset' | 'topic'>): boolean {
     return physicalOffset < this.#marks.ofDestination(topic)
   }
 
-  /** The topic for which a half message or a parked one was sent. */
+  /** Returns the destination topic of a half or parked message. */
   destinationOf({ buffer, propertiesAt, propertiesEnd }: RecordScan): string {
     this.#properties.read(buffer, propertiesAt, propertiesEnd)
     return this.#properties.optionalText(PropertyName.REAL_TOPIC) ?? ''
@@ -162,7 +162,7 @@ export class HalfMessages {
     message.bodyEnd = record.bodyEnd
     const sender = this.#sender
     sender.properties.begin()
-    // a copy for a check does not wait for the disk, but the committed message must
+    // A copy made for a check does not wait for the disk, but the committed message must.
     const isCopy = record.preparedTransactionOffset > 0
     sender.properties.addStored(this.#properties, isCopy ? DESTINATION_AND_WAIT : DESTINATION)
     if (isCopy) sender.properties.addPair(PropertyName.WAIT, 'true')

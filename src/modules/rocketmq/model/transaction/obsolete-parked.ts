@@ -1,7 +1,7 @@
 import { messageOf } from '../../../../base/errors.ts'
 import type { Clock, Logger } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
 import { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
@@ -10,7 +10,7 @@ import type { MessageStore } from '../../../../store/message-store.ts'
 import type { HalfMessages } from './half-messages.ts'
 import { isMarkerEntry, type ResumedMessages } from './resumed-messages.ts'
 
-interface Parts {
+interface ObsoleteParkedCleanerParts {
   readonly clock: Clock
   readonly log: Logger
   readonly scope: Scope
@@ -19,34 +19,34 @@ interface Parts {
   readonly resumed: ResumedMessages
 }
 
-/** Gives the parked messages of deleted topics the marker of resumed ones, which removes them from lists and counts. */
-export class ObsoleteParked {
-  readonly #parts: Parts
-  /** True at first: a crash can have interrupted the last search. */
-  #isDue = true
+/** Marks parked transactions of deleted topics as resumed, which removes them from lists and counts. */
+export class ObsoleteParkedCleaner {
+  readonly #parts: ObsoleteParkedCleanerParts
+  /** Whether a search is needed. Initially true, because a crash may have interrupted the last search. */
+  #needsSearch = true
   #isRunning = false
 
-  constructor(parts: Parts) {
+  constructor(parts: ObsoleteParkedCleanerParts) {
     this.#parts = parts
   }
 
   topicDeleted(): void {
-    this.#isDue = true
-    void this.markIfDue()
+    this.#needsSearch = true
+    void this.markIfNeeded()
   }
 
-  /** Never rejects. */
-  async markIfDue(): Promise<void> {
+  /** Marks the obsolete parked messages if a search is needed. Never rejects. */
+  async markIfNeeded(): Promise<void> {
     const { log, scope, store } = this.#parts
-    if (!this.#isDue || this.#isRunning || store.deletions.all.size === 0) return
+    if (!this.#needsSearch || this.#isRunning || store.deletions.all.size === 0) return
     this.#isRunning = true
     try {
       const queue = store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
-      // a message that is being parked cannot be read yet
-      this.#isDue = queue !== undefined && queue.maxOffset < queue.nextOffset
+      // Search again later if a message is still being parked, because it cannot be read yet.
+      this.#needsSearch = queue !== undefined && queue.maxOffset < queue.nextOffset
       if (queue) await this.#mark(queue)
     } catch (error) {
-      this.#isDue = true
+      this.#needsSearch = true
       if (!scope.isClosed)
         log.warn(
           { error: messageOf(error) },
@@ -64,7 +64,7 @@ export class ObsoleteParked {
     const record = new RecordScan()
     for (let offset = queue.localStart; offset < queue.maxOffset && !scope.isClosed; offset++) {
       const entry = await store.search.entry(queue, offset)
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (!entry || isMarkerEntry(entry) || scope.isClosed) continue
       if (entry.physicalOffset >= deletedEnd) return
       if (!resumed.has(entry.physicalOffset)) await this.#markIfObsolete(record, entry.physicalOffset)

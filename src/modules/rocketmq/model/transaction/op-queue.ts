@@ -9,15 +9,15 @@ import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pendi
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { TopicQueues } from '../../../../store/consume-queue/consume-queue-table.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { Ending } from './endings.ts'
+import type { TransactionEndState } from './endings.ts'
 
-/** State of the half messages that an op message lists. */
-export type OpKind = Ending | 'COPIED'
+/** What happened to the half messages that an op message lists. */
+export type OpKind = TransactionEndState | 'COPIED'
 
 /** Flag of an op message for each kind. RocketMQ writes 0 and does not read the flag. */
 const opFlags: Readonly<Record<OpKind, number>> = { COPIED: 4, COMMITTED: 8, ROLLED_BACK: 12, PARKED: 16 }
 
-/** Maximum milliseconds that an op waits for others (RocketMQ's transactionOpBatchInterval). */
+/** Longest time that an op waits to be batched with others (RocketMQ's transactionOpBatchInterval). */
 const BATCH_INTERVAL_MS = 3000
 
 /**
@@ -45,7 +45,7 @@ interface OpMessage {
 
 /**
  * Returns the kind of an op message.
- * @returns undefined for a RocketMQ message, which does not contain how the transactions ended
+ * @returns undefined for a RocketMQ message, which does not say how the transactions ended
  */
 export function opKindOf(flag: number): OpKind | undefined {
   for (const [kind, of] of Object.entries(opFlags)) if (of === flag) return kind as OpKind
@@ -77,14 +77,11 @@ export class OpQueue implements AppendWaiter {
   readonly #properties = new PropertyScan()
   readonly #waiting = new Map<OpKind, Op[]>()
   readonly #inFlight = new Map<number, OpMessage>()
-  /**
-   * Op messages with half messages that may still be needed: queue offset, and the highest half
-   * message that each lists.
-   */
+  /** The op messages that may still be needed: their queue offset, and the highest half message that each lists. */
   readonly #messages: { readonly offset: number; readonly lastHalf: number }[] = []
   #lastToken = 0
-  /** Kinds that are written at the end of this turn. */
-  readonly #due = new Set<OpKind>()
+  /** The op kinds whose waiting ops are written at the end of this turn. */
+  readonly #kindsToFlush = new Set<OpKind>()
   #timer: Timer | undefined
 
   constructor(parts: {
@@ -109,7 +106,7 @@ export class OpQueue implements AppendWaiter {
     return this.#store.queues.queue(this.#topic, 0)
   }
 
-  /** Lowest log offset of a record that ended a transaction and has no op message yet. */
+  /** Lowest log offset of a record that ended a transaction, but has no op message yet. */
   get oldestWithoutOp(): number | undefined {
     let oldest: number | undefined
     const waiting = [...this.#waiting.values()].flat()
@@ -151,19 +148,19 @@ export class OpQueue implements AppendWaiter {
       this.#failed(message)
       return
     }
-    this.found(offset, message.ops)
+    this.addStored(offset, message.ops)
     for (const { done } of message.ops) done?.(true)
   }
 
-  /** Called for each op message in the queue, with the half messages that it lists. */
-  found(offset: number, ops: readonly { readonly queueOffset: number }[]): void {
+  /** Registers a stored op message, with the half messages that it lists. */
+  addStored(offset: number, ops: readonly { readonly queueOffset: number }[]): void {
     const lastHalf = ops.reduce((last, { queueOffset }) => Math.max(last, queueOffset), 0)
     this.#messages.push({ offset, lastHalf })
   }
 
   /**
    * Forgets op messages that list only half messages below this offset.
-   * @returns the first op message that a start must read
+   * @returns the offset of the first op message that a restart must read
    */
   dropBelow(halfOffset: number): number {
     const kept = this.#messages.findIndex(({ lastHalf }) => lastHalf >= halfOffset)
@@ -183,13 +180,13 @@ export class OpQueue implements AppendWaiter {
   }
 
   #flushSoon(kind: OpKind): void {
-    if (this.#due.size === 0) this.#turn.addWork(this.#flushDue)
-    this.#due.add(kind)
+    if (this.#kindsToFlush.size === 0) this.#turn.addWork(this.#flushDue)
+    this.#kindsToFlush.add(kind)
   }
 
   readonly #flushDue = (): void => {
-    const due = [...this.#due]
-    this.#due.clear()
+    const due = [...this.#kindsToFlush]
+    this.#kindsToFlush.clear()
     for (const kind of due) this.#flush(kind)
   }
 

@@ -13,7 +13,7 @@ import type { HalfMessages } from './half-messages.ts'
 
 const TAGS_CODE = javaHashCode(RESUMED)
 
-/** Whether an entry of the queue of parked messages has the tag of markers. */
+/** Whether an entry in the queue of parked messages is a resume marker, judged by its tag. */
 export function isMarkerEntry({ tagsCode }: QueueEntry): boolean {
   return tagsCode === TAGS_CODE
 }
@@ -28,9 +28,9 @@ export class ResumedMessages implements AppendWaiter {
   readonly #halves: HalfMessages
   readonly #storeHost: Buffer
   readonly #properties = new PropertyScan()
-  /** Log offsets of these messages; undefined before the first use. */
-  #known: Set<number> | undefined
-  /** Messages whose marker is not in the log yet. */
+  /** Log offsets of the resumed messages; undefined before the first use. */
+  #resumedOffsets: Set<number> | undefined
+  /** Resumed messages whose marker is not in the log yet. */
   readonly #unmarked = new Set<number>()
 
   constructor(parts: { store: MessageStore; clock: Clock; halves: HalfMessages; storeHost: Buffer }) {
@@ -42,8 +42,8 @@ export class ResumedMessages implements AppendWaiter {
 
   /** Whether the parked message at this log offset was resumed. */
   has(physicalOffset: number): boolean {
-    this.#known ??= this.#read()
-    return this.#known.has(physicalOffset)
+    this.#resumedOffsets ??= this.#read()
+    return this.#resumedOffsets.has(physicalOffset)
   }
 
   /**
@@ -51,15 +51,15 @@ export class ResumedMessages implements AppendWaiter {
    * later.
    */
   add(physicalOffset: number): void {
-    this.#known ??= this.#read()
-    this.#known.add(physicalOffset)
+    this.#resumedOffsets ??= this.#read()
+    this.#resumedOffsets.add(physicalOffset)
     this.#unmarked.add(physicalOffset)
     this.#write(physicalOffset)
   }
 
-  /** Called when the log has refused to resume a message. */
+  /** Undoes `add`. Called when the log has refused the resumed message's copy. */
   forget(physicalOffset: number): void {
-    this.#known?.delete(physicalOffset)
+    this.#resumedOffsets?.delete(physicalOffset)
     this.#unmarked.delete(physicalOffset)
   }
 
@@ -72,8 +72,8 @@ export class ResumedMessages implements AppendWaiter {
     if (outcome !== 'notWritable') this.#unmarked.delete(token)
   }
 
-  /** Whether a record in the topic of parked messages is a marker. */
-  isMark(record: RecordScan): boolean {
+  /** Whether a record in the topic of parked messages is a resume marker. */
+  isMarker(record: RecordScan): boolean {
     return this.#markedBy(record) !== undefined
   }
 

@@ -46,7 +46,7 @@ export class TransactionChecks {
   readonly #resumed: ResumedMessages
   readonly #onParked: (origin: number, physicalOffset: number) => void
   readonly #onObsolete: (origin: number) => void
-  /** Monotonic time of the start. */
+  /** Monotonic time at which the broker started. */
   readonly #startedMs: number
   /** Number of checks, used to distribute them among the clients of a group. */
   #checkCount = 0
@@ -84,8 +84,8 @@ export class TransactionChecks {
     this.#startedMs = parts.clock.monoMs()
   }
 
-  /** Handles all open transactions. If one fails, the others are still handled (R15, #9500). */
-  async round(): Promise<void> {
+  /** Runs one round of checks on all open transactions. If one fails, the others are still handled. */
+  async runRound(): Promise<void> {
     if (this.#isRunning) return
     this.#isRunning = true
     const slices = new WorkSlices(this.#clock)
@@ -103,11 +103,8 @@ export class TransactionChecks {
     }
   }
 
-  /**
-   * Called after a start, before the log deletes expired files. Stores messages again whose
-   * producers could not be checked yet.
-   */
-  keep(): void {
+  /** Copies half messages that could expire before their producer is checked. Call at startup, before file expiry. */
+  copyExpiring(): void {
     for (const { origin } of this.#table.halves()) this.#check(origin, 'keep')
   }
 
@@ -119,7 +116,7 @@ export class TransactionChecks {
     const client = this.#nextClient(half)
     const bytes = client && this.#store.localRecordAt(half.physicalOffset)
     if (!bytes) {
-      this.#table.notChecked(half.origin)
+      this.#table.uncountCheck(half.origin)
       return
     }
     const copy = decodeMessage(bytes)
@@ -128,12 +125,12 @@ export class TransactionChecks {
     client.channel.checkTransaction({ ...copy, topic, queueId, preparedTransactionOffset: 0 })
   }
 
-  /** See `Transactions.resume`. */
+  /** Reopens a parked transaction by copying it to the half queue (`Transactions.resume`). */
   resume(physicalOffset: number, done: (error: MqError | undefined) => void): void {
-    // first, because it can read other records
+    // Call this first, because it can overwrite the shared record scan.
     const isResumed = this.#resumed.has(physicalOffset)
     const record = this.#halves.recordAt(physicalOffset)
-    if (record?.topic !== SystemTopic.TRANS_CHECK_MAX_TIME || this.#resumed.isMark(record))
+    if (record?.topic !== SystemTopic.TRANS_CHECK_MAX_TIME || this.#resumed.isMarker(record))
       throw new MqError('transactionRefused', `there is no parked message at log offset ${physicalOffset}`)
     const topic = this.#halves.destinationOf(record)
     if (this.#halves.isObsolete({ physicalOffset, topic })) throw topicWasDeleted(topic)
@@ -152,10 +149,7 @@ export class TransactionChecks {
     this.#resumed.add(physicalOffset)
   }
 
-  /**
-   * Called after a start. Adds the topic of parked messages and the markers of resumed ones, if the broker crashed
-   * before it wrote them.
-   */
+  /** Called at startup. Adds the topic of parked messages and the resume markers, if a crash prevented writing them. */
   addMissing(): void {
     const parked = this.#store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
     if (parked && parked.maxOffset > 0) this.#topics.ensure(SystemTopic.TRANS_CHECK_MAX_TIME, ONE_QUEUE)
@@ -178,7 +172,7 @@ export class TransactionChecks {
   }
 
   /**
-   * @param only skips all other decisions
+   * @param only carry out only this decision, and skip any other
    * @returns the decision that was carried out
    */
   #check(origin: number, only?: CheckDecision): CheckDecision {
@@ -209,11 +203,11 @@ export class TransactionChecks {
       this.#giveUp(half)
       return
     }
-    this.#copyToHalfQueue(record, origin, isForCheck ? checks + 1 : checks, this.#copied)
+    this.#copyToHalfQueue(record, origin, isForCheck ? checks + 1 : checks, this.#copyWaiter)
     if (isForCheck) this.#table.copying(origin)
   }
 
-  readonly #copied: AppendWaiter = {
+  readonly #copyWaiter: AppendWaiter = {
     appended: (outcome, origin): void => {
       if (outcome === 'notWritable') this.#table.copyFailed(origin)
     },
@@ -243,7 +237,7 @@ export class TransactionChecks {
     if (this.#table.end(origin, 'PARKED') !== 'end') return
     try {
       this.#store.withPriority(this.#store.priorityIfHoldingLog('routing'), () =>
-        this.#copier.copy(record, changes, this.#parked, origin),
+        this.#copier.copy(record, changes, this.#parkWaiter, origin),
       )
     } catch (error) {
       this.#table.failed(origin)
@@ -255,17 +249,17 @@ export class TransactionChecks {
     )
   }
 
-  readonly #parked: AppendWaiter = {
+  readonly #parkWaiter: AppendWaiter = {
     appended: (outcome, origin, _queueId, _queueOffset, physicalOffset): void => {
       if (outcome === 'notWritable') this.#table.failed(origin)
       else this.#onParked(origin, physicalOffset)
     },
   }
 
-  /** Called when the message is no longer in the log, so that nothing can be committed. */
+  /** Ends a transaction whose message is no longer in the log, so that nothing can be committed. */
   #giveUp({ origin, queueOffset }: HalfMessage): void {
     const queue = this.#store.queues.existing(SystemTopic.TRANS_HALF, 0)
-    // logs a damaged record
+    // This read only serves to log a damaged record.
     if (queue) this.#store.recordOf(queue, queueOffset)
     this.#log.error(
       { origin },
@@ -274,7 +268,7 @@ export class TransactionChecks {
     this.#onParked(origin, origin)
   }
 
-  /** A check contains the message, and each user can join each producer group. */
+  /** Returns the producers that may get a check. Permission matters: a check has the message, and anyone can join. */
   #producersOf({ group, topic }: HalfMessage): { readonly client: Client }[] {
     return this.#clients.producers(group).filter(({ client }) => client.channel.mayProduce?.(topic) ?? true)
   }

@@ -24,7 +24,7 @@ export function transactionDiversion(
       message.reconsumeTimes > 0 && Number(properties.scan.optionalText(PropertyName.DELAY) ?? 0) > 0
     if (message.isCommitted) return undefined
     if (isRetried) {
-      // the message is already committed: with the prepared flag, it would not be delivered
+      // A retried message is already committed. With the prepared flag, it would not be delivered.
       message.sysFlag &= ~MessageSysFlag.TRANSACTION_MASK
       return undefined
     }

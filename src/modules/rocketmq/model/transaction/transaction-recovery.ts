@@ -4,34 +4,33 @@ import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
-import { neededRecords } from '../../../../store/damage/needed-walk.ts'
+import { recordsAndTraces } from '../../../../store/damage/needed-walk.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { Ending } from './endings.ts'
+import type { TransactionEndState } from './endings.ts'
 import { type HalfMessage, halfMessageOf, originOf, unmarkedCopyOf } from './half-message.ts'
 import type { HalfMessages } from './half-messages.ts'
 import { listedOffsets, type OpQueue, opKindOf } from './op-queue.ts'
 import type { TransactionTable } from './transaction-table.ts'
 
-/** Identity of a transaction. Shared by its copies, so that it can change for all of them. */
-interface Name {
+/** A transaction's identity. Its copies share this object, so that the origin can change for all of them. */
+interface TransactionIdentity {
   origin: number
 }
 
 /**
- * Restores the open transactions, and how the last ones ended, from the log at a start. Begins with
- * all half messages that are not finished according to the offsets. Removes those that op messages
- * list, and those that ended in the log but have no op message because the broker crashed in
- * between.
+ * Restores the open transactions and recent outcomes from the log at startup. Begins with all half messages that the
+ * offsets show as unfinished. Removes those that op messages list, and those that ended in the log but got no op
+ * message because of a crash.
  */
 export class TransactionRecovery {
   readonly #store: MessageStore
   readonly #halves: HalfMessages
   readonly #table: TransactionTable
   readonly #ops: OpQueue
-  /** Transactions by the queue offsets of their half messages. */
-  readonly #names = new Map<number, Name>()
+  /** The transactions, by the queue offsets of their half messages. */
+  readonly #identities = new Map<number, TransactionIdentity>()
   /** RocketMQ transactions by their unique keys. */
-  readonly #namesByKey = new Map<string, Name>()
+  readonly #identitiesByKey = new Map<string, TransactionIdentity>()
   #originsByKey: ReadonlyMap<string, number> | undefined
   readonly #properties = new PropertyScan()
   #queue: ConsumeQueue | undefined
@@ -53,7 +52,7 @@ export class TransactionRecovery {
       const record = this.#halves.recordOf(queue, offset)
       const half = record && halfMessageOf(record, this.#store.time)
       if (!half) continue
-      this.#names.set(offset, this.#nameOf(half, record))
+      this.#identities.set(offset, this.#identityOf(half, record))
       const copied = this.#table.prepared(half)
       if (copied) this.#ops.add('COPIED', copied.queueOffset)
     }
@@ -64,15 +63,15 @@ export class TransactionRecovery {
    * Identifies RocketMQ's copies by their unique keys. The newest copy becomes the origin of the
    * transaction.
    */
-  #nameOf(half: HalfMessage, record: RecordScan): Name {
+  #identityOf(half: HalfMessage, record: RecordScan): TransactionIdentity {
     const copy = unmarkedCopyOf(record)
     if (!copy) return { origin: half.origin }
-    const known = half.checks > 0 ? this.#namesByKey.get(copy.uniqueKey) : undefined
+    const known = half.checks > 0 ? this.#identitiesByKey.get(copy.uniqueKey) : undefined
     const name = known ?? { origin: half.origin }
-    this.#namesByKey.set(copy.uniqueKey, name)
-    if (copy.firstQueueOffset !== undefined) this.#names.set(copy.firstQueueOffset, name)
+    this.#identitiesByKey.set(copy.uniqueKey, name)
+    if (copy.firstQueueOffset !== undefined) this.#identities.set(copy.firstQueueOffset, name)
     if (name.origin !== half.origin) {
-      const older = this.#table.renamed(name.origin, half.origin)
+      const older = this.#table.changeOrigin(name.origin, half.origin)
       if (older) this.#ops.add('COPIED', older.queueOffset)
       name.origin = half.origin
     }
@@ -86,13 +85,12 @@ export class TransactionRecovery {
       const op = this.#halves.recordOf(queue, offset)
       if (!op) continue
       const listed = listedOffsets(op.buffer.toString('latin1', op.bodyAt, op.bodyEnd))
-      this.#ops.found(
+      this.#ops.addStored(
         offset,
         listed.map((queueOffset) => ({ queueOffset })),
       )
       const kind = opKindOf(op.flag)
-      // RocketMQ does not record whether a listed transaction was committed or rolled back; it has
-      // ended and is never resumed
+      // RocketMQ does not record commit or rollback. Either way the transaction has ended, and is never resumed.
       if (kind !== 'COPIED') for (const half of listed) this.#endListed(half, kind ?? 'ROLLED_BACK')
     }
   }
@@ -105,7 +103,7 @@ export class TransactionRecovery {
     const oldest = this.#table
       .halves()
       .reduce((min, half) => Math.min(min, half.physicalOffset), confirmedEnd)
-    for (const record of neededRecords(this.#store, Math.max(from, oldest), confirmedEnd)) {
+    for (const record of recordsAndTraces(this.#store, Math.max(from, oldest), confirmedEnd)) {
       if (record.topic === SystemTopic.TRANS_CHECK_MAX_TIME)
         this.#endInLog(this.#originOfParked(record), 'PARKED', record)
       else if ((record.sysFlag & MessageSysFlag.TRANSACTION_MASK) === MessageSysFlag.TRANSACTION_COMMIT)
@@ -114,9 +112,9 @@ export class TransactionRecovery {
     }
   }
 
-  #endListed(queueOffset: number, ending: Ending): void {
-    // if the listed half message was skipped, one of its copies may be known
-    const origin = this.#names.get(queueOffset)?.origin ?? this.#originAt(queueOffset)
+  #endListed(queueOffset: number, ending: TransactionEndState): void {
+    // If the listed half message was skipped, one of its copies may still be known.
+    const origin = this.#identities.get(queueOffset)?.origin ?? this.#originAt(queueOffset)
     if (origin !== undefined) this.#table.ended(origin, ending)
   }
 
@@ -125,15 +123,15 @@ export class TransactionRecovery {
     return entry && this.#halves.at(entry.physicalOffset)?.origin
   }
 
-  #endInLog(origin: number | undefined, ending: Ending, { physicalOffset }: RecordScan): void {
+  #endInLog(origin: number | undefined, ending: TransactionEndState, { physicalOffset }: RecordScan): void {
     if (origin === undefined || !this.#table.find(origin)) return
     const half = this.#table.ended(origin, ending)
     if (half) this.#ops.add(ending, half.queueOffset, physicalOffset)
   }
 
   /**
-   * Returns the transaction of a parked message. RocketMQ writes no reference to it, and no op: then
-   * it is the one with the same unique key, unless that was prepared later.
+   * Returns a parked message's transaction. RocketMQ writes neither a reference nor an op, so its messages are matched
+   * by unique key, unless that transaction was prepared later.
    */
   #originOfParked(record: RecordScan): number | undefined {
     const copy = unmarkedCopyOf(record)
@@ -150,7 +148,7 @@ export class TransactionRecovery {
   #originOfCommitted(record: RecordScan): number | undefined {
     const key = this.#uniqueKeyOf(record)
     const half = this.#halves.at(record.preparedTransactionOffset)
-    // if the half message is damaged, another copy may be valid
+    // If the half message is damaged, look for a valid copy by its unique key.
     if (!half) return key === undefined ? undefined : this.#originOfKey(key)
     const halfRecord = half && this.#halves.recordAt(half.physicalOffset)
     return halfRecord && this.#uniqueKeyOf(halfRecord) === key ? half.origin : undefined

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import type { Ending } from './endings.ts'
+import type { TransactionEndState } from './endings.ts'
 import type { HalfMessage } from './half-message.ts'
 import { TransactionTable } from './transaction-table.ts'
 
@@ -15,7 +15,7 @@ const RULES = {
 
 type Step =
   | { readonly do: 'prepare' }
-  | { readonly do: 'end'; readonly of: number; readonly ending: Ending }
+  | { readonly do: 'end'; readonly of: number; readonly ending: TransactionEndState }
   | { readonly do: 'stored' | 'failed'; readonly of: number }
   | { readonly do: 'check'; readonly of: number; readonly afterMs: number }
   | { readonly do: 'copied' | 'copyFailed' | 'readAgain'; readonly of: number }
@@ -26,7 +26,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({
     do: fc.constant('end' as const),
     of,
-    ending: fc.constantFrom<Ending[]>('COMMITTED', 'ROLLED_BACK', 'PARKED'),
+    ending: fc.constantFrom<TransactionEndState[]>('COMMITTED', 'ROLLED_BACK', 'PARKED'),
   }),
   fc.record({ do: fc.constantFrom('stored' as const, 'failed' as const), of }),
   fc.record({ do: fc.constant('check' as const), of, afterMs: fc.nat(20_000) }),
@@ -37,8 +37,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 interface Model {
   half: HalfMessage
   /** The ending that is being written to the log. */
-  ending: Ending | undefined
-  ended: Ending | undefined
+  ending: TransactionEndState | undefined
+  ended: TransactionEndState | undefined
   isCopied: boolean
 }
 
@@ -86,7 +86,7 @@ class TableRun {
     else this.#logged(model, each.do)
   }
 
-  #end(model: Model, ending: Ending): void {
+  #end(model: Model, ending: TransactionEndState): void {
     const decision = this.#table.end(model.half.origin, ending)
     if (model.ended !== undefined) assert.equal(decision, model.ended === ending ? 'repeat' : 'refuse')
     else if (model.ending !== undefined) assert.equal(decision, model.ending === ending ? 'wait' : 'refuse')

@@ -1,4 +1,4 @@
-import { type Ending, Endings } from './endings.ts'
+import { RecentOutcomes, type TransactionEndState } from './endings.ts'
 import type { HalfMessage } from './half-message.ts'
 
 /** How to handle a request to end a transaction. */
@@ -21,8 +21,8 @@ export type EndDecision =
  */
 export type CheckDecision = 'ask' | 'park' | 'keep' | 'leave'
 
-/** Time after a start by which producers have reconnected. */
-const PRODUCERS_BACK_MS = 600_000
+/** Time after a broker start by which producers are expected to have reconnected. */
+const PRODUCER_RECONNECT_MS = 600_000
 
 /** Rules for checks, from RocketMQ's settings and the state of the broker. */
 export interface CheckRules {
@@ -39,30 +39,26 @@ export interface CheckRules {
 }
 
 /** Number of ended transactions in memory, so that a repeated request gets the same response. */
-const REMEMBERED_MAX = 65_536
+const RECENT_OUTCOMES_MAX = 65_536
 
 interface Transaction {
-  /** The newest copy. */
+  /** The newest copy of the transaction's half message. */
   half: HalfMessage
-  /**
-   * The ending that is being written, if any; `isCopied`: whether a copy for a check is being
-   * written.
-   */
-  ending: Ending | undefined
+  /** The outcome that is being written, if any; `isCopied`: whether a copy for a check is being written. */
+  ending: TransactionEndState | undefined
   isCopied: boolean
 }
 
 /**
- * State machine of transactions: PREPARED, then once COMMITTED, ROLLED_BACK or PARKED (R15).
- * Contains all open transactions and the last ended ones. Does no I/O: the caller reports what is
- * in the log, in the order of the log.
+ * State machine of transactions: PREPARED, then once COMMITTED, ROLLED_BACK or PARKED. Holds all open transactions and
+ * the most recently ended ones. Does no I/O: the caller reports what is in the log, in log order.
  */
 export class TransactionTable {
-  /** By origin, in the order of the queue. A newer copy moves to the end. */
+  /** The open transactions by origin, in half queue order. A newer copy moves its transaction to the end. */
   readonly #prepared = new Map<number, Transaction>()
-  readonly #ended = new Endings(REMEMBERED_MAX)
-  /** Present origins by former ones. */
-  readonly #renamed = new Map<number, number>()
+  readonly #ended = new RecentOutcomes(RECENT_OUTCOMES_MAX)
+  /** Maps a transaction's former origin to its current one. */
+  readonly #newOrigins = new Map<number, number>()
 
   /** Number of open transactions. */
   get count(): number {
@@ -80,13 +76,13 @@ export class TransactionTable {
     return [...this.eachHalf()]
   }
 
-  /** Yields those of `halves` one by one, including changes during the iteration. */
+  /** Like `halves`, but yields them one by one, and sees changes made during the iteration. */
   *eachHalf(): Generator<HalfMessage> {
     for (const { half } of this.#prepared.values()) yield half
   }
 
   /** Returns how a transaction ended; undefined if it is open or ended long ago. */
-  endingOf(origin: number): Ending | undefined {
+  outcomeOf(origin: number): TransactionEndState | undefined {
     return this.#ended.get(origin)
   }
 
@@ -97,8 +93,8 @@ export class TransactionTable {
 
   /**
    * Called for each message in the half queue: a new transaction, or a copy for a check.
-   * @returns the message that is finished: the one that this one replaces, or this one if its
-   *   transaction has ended
+   * @returns the half message that is now obsolete: the one that this one replaces, or this one if its transaction has
+   * ended
    */
   prepared(half: HalfMessage): HalfMessage | undefined {
     const known = this.#prepared.get(half.origin)
@@ -114,22 +110,22 @@ export class TransactionTable {
    * original.
    * @returns its newest copy until now
    */
-  renamed(origin: number, to: number): HalfMessage | undefined {
+  changeOrigin(origin: number, to: number): HalfMessage | undefined {
     const half = this.#prepared.get(origin)?.half
     this.#prepared.delete(origin)
-    this.#renamed.set(origin, to)
+    this.#newOrigins.set(origin, to)
     return half
   }
 
   /** Returns the newest copy of an open transaction that had this origin before; else undefined. */
-  findRenamed(former: number): HalfMessage | undefined {
-    let origin = this.#renamed.get(former)
-    while (origin !== undefined && this.#renamed.has(origin)) origin = this.#renamed.get(origin)
+  findByFormerOrigin(former: number): HalfMessage | undefined {
+    let origin = this.#newOrigins.get(former)
+    while (origin !== undefined && this.#newOrigins.has(origin)) origin = this.#newOrigins.get(origin)
     return origin === undefined ? undefined : this.find(origin)
   }
 
   /** Handles a request to end a transaction. */
-  end(origin: number, ending: Ending): EndDecision {
+  end(origin: number, ending: TransactionEndState): EndDecision {
     const transaction = this.#prepared.get(origin)
     if (!transaction) return this.#ended.get(origin) === ending ? 'repeat' : 'refuse'
     if (transaction.ending !== undefined) return transaction.ending === ending ? 'wait' : 'refuse'
@@ -138,17 +134,17 @@ export class TransactionTable {
   }
 
   /**
-   * Called when the ending of a transaction is in the log.
-   * @returns its newest copy, unless it had already ended
+   * Called when a transaction's outcome is in the log.
+   * @returns its newest half message, unless it had already ended
    */
-  ended(origin: number, ending: Ending): HalfMessage | undefined {
+  ended(origin: number, ending: TransactionEndState): HalfMessage | undefined {
     const half = this.#prepared.get(origin)?.half
     this.#prepared.delete(origin)
     if (half || !this.#ended.get(origin)) this.#ended.add(origin, ending)
     return half
   }
 
-  /** Called when the log has refused the ending. The transaction stays open. */
+  /** Called when the log has refused a transaction's outcome. The transaction stays open. */
   failed(origin: number): void {
     const transaction = this.#prepared.get(origin)
     if (transaction) transaction.ending = undefined
@@ -166,15 +162,15 @@ export class TransactionTable {
     if (checks >= rules.checksMax) return 'park'
     const ageMs = nowMs - storedMs
     const expiredMs = ageMs - rules.reservedMs
-    // without a connected producer no check can be sent, and only sent checks count
+    // Without a connected producer no check can be sent, and only sent checks count.
     if ((isTimeOver || ageMs > immunityMs || expiredMs > 0) && rules.hasProducer(transaction.half))
       return 'ask'
     if (expiredMs <= 0) return 'leave'
-    // if the message expired while the broker was down, producers get time to reconnect
-    return expiredMs > rules.runningMs - PRODUCERS_BACK_MS ? 'keep' : 'park'
+    // If the message expired while the broker was down, give producers time to reconnect.
+    return expiredMs > rules.runningMs - PRODUCER_RECONNECT_MS ? 'keep' : 'park'
   }
 
-  /** Called when the wall clock was set. Producers keep the same remaining time. */
+  /** Called when the wall clock has jumped. Preserves the time that producers have left. */
   clockSet(byMs: number): void {
     for (const transaction of this.#prepared.values()) {
       const { half } = transaction
@@ -188,8 +184,8 @@ export class TransactionTable {
     return transaction?.isCopied === true && transaction.ending === undefined
   }
 
-  /** Called when no check could be sent although the copy counts one. */
-  notChecked(origin: number): void {
+  /** Takes back the check counted in a copy, because no check could be sent. */
+  uncountCheck(origin: number): void {
     const transaction = this.#prepared.get(origin)
     if (transaction) transaction.half = { ...transaction.half, checks: transaction.half.checks - 1 }
   }

@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import type { Estimates, HeapBudget } from '../../../../base/heap-budget.ts'
+import type { HeapBudget, HeapEstimators } from '../../../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { Turn } from '../../../../base/turn.ts'
@@ -19,10 +19,10 @@ import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pendi
 import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { Ending } from './endings.ts'
+import type { TransactionEndState } from './endings.ts'
 import type { HalfMessage } from './half-message.ts'
 import { type EndRequest, HalfMessages } from './half-messages.ts'
-import { ObsoleteParked } from './obsolete-parked.ts'
+import { ObsoleteParkedCleaner } from './obsolete-parked.ts'
 import { OpQueue } from './op-queue.ts'
 import { ResumedMessages } from './resumed-messages.ts'
 import { TransactionChecks } from './transaction-checks.ts'
@@ -32,7 +32,7 @@ import { TransactionTable } from './transaction-table.ts'
 /** Called with the result of a request to end a transaction. */
 export type EndDone = (error: MqError | undefined) => void
 
-/** Bytes of log after which a snapshot is written even if no transaction has ended. */
+/** A snapshot is written after the log has grown by this many bytes, even if no transaction has ended. */
 const SNAPSHOT_BYTES = 16 * 1024 * 1024
 
 /** An estimate of the memory of one open transaction. */
@@ -73,14 +73,14 @@ export class Transactions implements MetadataTable, BrokerFeature {
   readonly journalKind = 'x'
   readonly syncsAtOnce = false
   onChange: (text: string) => void = () => undefined
-  readonly estimates: Estimates = { transactions: () => this.count * TRANSACTION_BYTES }
+  readonly estimates: HeapEstimators = { transactions: () => this.count * TRANSACTION_BYTES }
   readonly resumed: ResumedMessages
   readonly #parts: TransactionParts
   readonly #table = new TransactionTable()
   readonly #halves: HalfMessages
   readonly #ops: OpQueue
   readonly #checks: TransactionChecks
-  readonly #obsolete: ObsoleteParked
+  readonly #obsolete: ObsoleteParkedCleaner
   /** Callbacks of requests that wait for the end of a transaction, by its origin. */
   readonly #waiting = new Map<number, EndDone[]>()
   #queue: ConsumeQueue | undefined
@@ -98,7 +98,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
     this.#halves = new HalfMessages({ store, sender, topics })
     this.#ops = new OpQueue({ ...parts, storeHost: sender.storeHost })
     this.resumed = new ResumedMessages({ store, clock, halves: this.#halves, storeHost: sender.storeHost })
-    this.#obsolete = new ObsoleteParked({ ...parts, halves: this.#halves, resumed: this.resumed })
+    this.#obsolete = new ObsoleteParkedCleaner({ ...parts, halves: this.#halves, resumed: this.resumed })
     this.#checks = new TransactionChecks({
       ...parts,
       table: this.#table,
@@ -121,12 +121,12 @@ export class Transactions implements MetadataTable, BrokerFeature {
   /** Called before a half message is stored. @throws MqError outOfMemory */
   admit(): void {
     const { memory } = this.#parts
-    // transactions that end in time must work in a full broker too
+    // The first 2 % of memory are always granted, so that short transactions work in a full broker too.
     const isTransient = this.count * TRANSACTION_BYTES < memory.limitBytes / 50
     memory.admit('transactions', TRANSACTION_BYTES, { isTransient })
   }
 
-  /** The newest copies of the open transactions. */
+  /** Returns the newest half message of each open transaction. */
   open(): Iterable<HalfMessage> {
     return this.#table.eachHalf()
   }
@@ -146,8 +146,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
     const [halfOffset, opOffset] = [SystemTopic.TRANS_HALF, SystemTopic.TRANS_OP_HALF].map(
       (topic) => offsets.find(SystemGroup.TRANS, topic)?.get(0) ?? 0,
     ) as [number, number]
-    // in a power failure the log may have lost its end, and with it the records to which the
-    // offsets and the snapshot refer
+    // A power failure may have cut the log's end, with the records to which the offsets and the snapshot refer.
     const isCut = halfOffset > queue.maxOffset || (this.#opsEnd ?? 0) > store.confirmedEnd
     const recovery = new TransactionRecovery({
       store,
@@ -162,13 +161,13 @@ export class Transactions implements MetadataTable, BrokerFeature {
     this.#opsEnd = store.confirmedEnd
     if (this.#table.count > 0) log.info({ count: this.#table.count }, 'found open transactions')
     this.#checks.addMissing()
-    // records that were lost in a power failure are replaced by new ones with the same offsets
+    // Store the progress now, because new records will reuse the offsets of those lost in a power failure.
     this.#storeProgress()
-    arrivals.follow(queue, this.#follow)
-    this.#checks.keep()
+    arrivals.follow(queue, this.#readNewHalves)
+    this.#checks.copyExpiring()
     scope.every(
       () => settings.transactionCheckInterval,
-      () => this.#round(),
+      () => this.#runCheckRound(),
     )
   }
 
@@ -182,7 +181,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
     if (this.#queue && !isRetryTopic(topic)) this.#obsolete.topicDeleted()
   }
 
-  /** Called when the wall clock was set. Producers keep the same remaining time. */
+  /** Called when the wall clock has jumped. Preserves the time that producers have left. */
   clockSet(byMs: number): void {
     this.#table.clockSet(byMs)
   }
@@ -196,8 +195,8 @@ export class Transactions implements MetadataTable, BrokerFeature {
   end(request: EndRequest, done: EndDone): void {
     const { clock } = this.#parts
     const named = this.#halves.find(request, clock.nowMs(), this.#newest)
-    // a producer knows only the message that it sent, not the copies that RocketMQ made of it
-    const half = this.#table.findRenamed(named.origin) ?? named
+    // A producer knows only the message that it sent, not the copies that RocketMQ made of it.
+    const half = this.#table.findByFormerOrigin(named.origin) ?? named
     const { origin } = half
     const { ending } = request
     const decision = this.#table.end(origin, ending)
@@ -232,32 +231,32 @@ export class Transactions implements MetadataTable, BrokerFeature {
   }
 
   replay(_text: string): void {
-    // the journal has no lines of this table: the log shows how transactions ended
+    // Nothing to replay: this table has no journal entries, because the log shows how transactions ended.
   }
 
   content(): FastJsonObject {
-    // before `start`, only the value of the loaded snapshot is known
+    // Before `start`, only the value from the loaded snapshot is known.
     if (this.#queue) this.#opsEnd = this.#ops.oldestWithoutOp ?? this.#parts.store.confirmedEnd
     return { logOffset: this.#opsEnd }
   }
 
   readonly #newest = (named: number): HalfMessage | undefined =>
-    this.#table.find(named) ?? this.#table.findRenamed(named)
+    this.#table.find(named) ?? this.#table.findByFormerOrigin(named)
 
   #commit({ origin, physicalOffset }: HalfMessage): void {
     try {
       this.#parts.store.withPriority(this.#parts.store.priorityIfHoldingLog('routing'), () =>
-        this.#halves.commit(physicalOffset, this.#committed, origin),
+        this.#halves.commit(physicalOffset, this.#commitWaiter, origin),
       )
     } catch (error) {
       this.#failed(origin)
-      // the caller gets the thrown error instead
+      // Drop the callback, because the caller gets the thrown error instead.
       this.#waiting.delete(origin)
       throw error
     }
   }
 
-  readonly #committed: AppendWaiter = {
+  readonly #commitWaiter: AppendWaiter = {
     appended: (outcome: AppendOutcome, origin: number, _queueId, _queueOffset, physicalOffset): void => {
       if (outcome === 'notWritable') this.#respond(origin, this.#failed(origin))
       else this.#ended(origin, 'COMMITTED', physicalOffset)
@@ -276,10 +275,10 @@ export class Transactions implements MetadataTable, BrokerFeature {
    * Called when the end of a transaction is in the log.
    * @param logOffset offset of that record; undefined if it is the op message itself
    */
-  #ended(origin: number, ending: Ending, logOffset: number | undefined): void {
+  #ended(origin: number, ending: TransactionEndState, logOffset: number | undefined): void {
     const half = this.#table.ended(origin, ending)
-    if (half && ending === 'COMMITTED') this.#parts.stats.happened(half.topic, 'committed')
-    else if (half && ending === 'ROLLED_BACK') this.#parts.stats.happened(half.topic, 'rolledBack')
+    if (half && ending === 'COMMITTED') this.#parts.stats.countEvent(half.topic, 'committed')
+    else if (half && ending === 'ROLLED_BACK') this.#parts.stats.countEvent(half.topic, 'rolledBack')
     if (half && logOffset !== undefined) this.#ops.add(ending, half.queueOffset, logOffset)
     this.onChange('')
     this.#respond(origin, undefined)
@@ -298,7 +297,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
   }
 
   /** Called when the half queue has new messages. */
-  readonly #follow = (): void => {
+  readonly #readNewHalves = (): void => {
     const queue = this.#queue as ConsumeQueue
     while (this.#next < queue.maxOffset) {
       const entry = queue.entrySync(this.#next++)
@@ -306,16 +305,16 @@ export class Transactions implements MetadataTable, BrokerFeature {
       if (!half) continue
       const isForCheck = this.#table.isForCheck(half.origin)
       const over = this.#table.prepared(half)
-      if (over) this.#ops.add(this.#table.endingOf(over.origin) ?? 'COPIED', over.queueOffset)
+      if (over) this.#ops.add(this.#table.outcomeOf(over.origin) ?? 'COPIED', over.queueOffset)
       if (isForCheck) this.#checks.send(half)
     }
   }
 
-  async #round(): Promise<void> {
+  async #runCheckRound(): Promise<void> {
     const { log, scope } = this.#parts
-    void this.#obsolete.markIfDue()
+    void this.#obsolete.markIfNeeded()
     try {
-      await this.#checks.round()
+      await this.#checks.runRound()
     } catch (error) {
       log.error({ error: messageOf(error) }, 'a round of transaction checks failed; the next round follows')
     }
@@ -325,7 +324,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
   #storeProgress(): void {
     const { offsets, store } = this.#parts
     const halfOffset = this.#table.oldest?.queueOffset ?? this.#next
-    // write no offsets if no transaction was ever used
+    // Write no offsets if no transaction was ever used.
     if (this.#next > 0) {
       offsets.of(SystemGroup.TRANS, SystemTopic.TRANS_HALF).commit(0, halfOffset)
       offsets.of(SystemGroup.TRANS, SystemTopic.TRANS_OP_HALF).commit(0, this.#ops.dropBelow(halfOffset))
@@ -333,8 +332,8 @@ export class Transactions implements MetadataTable, BrokerFeature {
     if (this.#table.count > 0 && store.confirmedEnd - (this.#opsEnd ?? 0) > SNAPSHOT_BYTES) this.onChange('')
   }
 
-  #endedText({ origin }: HalfMessage, ending: Ending): string {
-    const ended = this.#table.endingOf(origin)
+  #endedText({ origin }: HalfMessage, ending: TransactionEndState): string {
+    const ended = this.#table.outcomeOf(origin)
     const state = ended ?? (this.#table.find(origin) ? 'about to end differently' : 'no longer open')
     return `the transaction at log offset ${origin} is ${state} and cannot be ${ending}`
   }

@@ -1,4 +1,4 @@
-import { asLocalChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Peer } from '../../../../base/peer.ts'
@@ -10,24 +10,24 @@ import {
   isAboutQueue,
   queueOfSubject,
 } from '../../../../protocol/body/alerts.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { VisibleQueues } from '../../../contract/management.ts'
 
-/** Number of alerts that fit into a frame. */
+/** Maximum number of alerts per response, so that they fit into one frame. */
 const LISTED_MAX = 10_000
 
 export const alertRequests = {
   TERN_GET_ALERTS: asQuery(onCluster('Get'), { atMember: 'own' }),
   TERN_TEST_ALERT: asLocalChange(onCluster('Update'), { atMember: 'own' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** TERN_GET_ALERTS and TERN_TEST_ALERT (docs/protocol/requests.md#administration). */
+/** Handles TERN_GET_ALERTS and TERN_TEST_ALERT (docs/protocol/requests.md#administration). */
 export function alertHandlers(
   broker: Broker,
   mayChange: (peer: Peer) => boolean,
   visibleQueues: (request: Request) => VisibleQueues,
-): HandlerFamily {
+): HandlersByCode {
   const alerting = (): Alerting => {
     if (broker.monitors.alerting) return broker.monitors.alerting
     throw new MqError('invalidParameter', 'this broker runs inside of a test, and has no alerts')
@@ -40,7 +40,7 @@ export function alertHandlers(
       const room = countMax - list.alerts.length
       const queues = visibleQueues(request)
       const isSeen = (alert: Alert): boolean =>
-        !isAboutQueue(alert) || queues.seesPast(...queueOfSubject(alert.subject))
+        !isAboutQueue(alert) || queues.maySeeDeleted(...queueOfSubject(alert.subject))
       const open = list.alerts.filter(isSeen)
       const alerts = [...ended.slice(Math.max(ended.length - room, 0)).filter(isSeen), ...open]
       return {

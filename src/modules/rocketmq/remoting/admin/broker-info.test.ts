@@ -19,7 +19,7 @@ import {
 } from '../../../../protocol/body/replication-status.ts'
 import { javaHashCode } from '../../../../protocol/bytes/java-hash.ts'
 import { ClientVersion } from '../../../../protocol/frame/client-version.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { DELETED_COUNT, RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
@@ -30,14 +30,14 @@ import { brokerInfoHandlers } from './broker-info.ts'
 function setUp(
   t: TestContext,
   store: Partial<StoreSettings> = {},
-): { test: ModuleFixture; family: HandlerFamily } {
+): { test: ModuleFixture; family: HandlersByCode } {
   const test = ModuleFixture.open({ store })
   t.after(() => test.close())
   test.topic('orders', 1)
   return { test, family: brokerInfoHandlers(test.broker, { conflict: undefined, waitsFor: undefined }) }
 }
 
-async function runtimeInfoOf(family: HandlerFamily): Promise<Map<string, string>> {
+async function runtimeInfoOf(family: HandlersByCode): Promise<Map<string, string>> {
   return decodeKvTable(bodyOf(await ask(family, RequestCode.GET_BROKER_RUNTIME_INFO)))
 }
 

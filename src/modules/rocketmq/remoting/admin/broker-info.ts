@@ -1,4 +1,4 @@
-import { asLocalChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { both, ifPresent, onCluster, onGroup, onTopic } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { memoryInfo, runtimeInfo } from '../../../../broker/admin/runtime-info.ts'
@@ -22,13 +22,13 @@ import {
 import { putInt64 } from '../../../../protocol/bytes/big-endian.ts'
 import { ClientVersion } from '../../../../protocol/frame/client-version.ts'
 import { Language } from '../../../../protocol/frame/language.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { DELETED_COUNT, RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { FastJson } from '../../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { dataVersionJson } from '../../../../protocol/model/data-version.ts'
-import { QueueRange } from '../../model/admin/queue-range.ts'
+import { ConsumeQueueQuery } from '../../model/admin/queue-range.ts'
 
 export const brokerInfoRequests = {
   GET_BROKER_RUNTIME_INFO: asQuery(onCluster('Get'), { atMember: 'own' }),
@@ -44,14 +44,14 @@ export const brokerInfoRequests = {
   TERN_GET_EXPIRED_ENDS: asQuery(onCluster('Get')),
   GET_TIMER_CHECK_POINT: asQuery(onCluster('Get')),
   GET_TIMER_METRICS: asQuery(onCluster('Get')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
- * Requests for the state, statistics and files of the broker
- * (docs/protocol/requests.md#offsets-and-messages and #administration).
+ * Handles requests for the broker's state, statistics and files (docs/protocol/requests.md#offsets-and-messages and
+ * #administration).
  * @param groupBefore see `ReplicationStatus`
- * @param extendedFacts returns fields of the runtime info that only a request with `EXTENDED_INFO` gets
- * @param holdersFor returns the holders of disk space as the sender may see them
+ * @param extendedFacts returns the runtime info fields that only a request with `EXTENDED_INFO` gets
+ * @param holdersFor returns what uses the disk space, as far as the sender may see it
  */
 export function brokerInfoHandlers(
   broker: Broker,
@@ -59,18 +59,18 @@ export function brokerInfoHandlers(
   groupBefore: () => string | undefined = () => undefined,
   extendedFacts: () => Readonly<Record<string, string>> = () => ({}),
   holdersFor?: (request: Request) => string,
-): HandlerFamily {
+): HandlersByCode {
   return {
     ...fileHandlers(broker),
     ...replicaHandlers(broker, () => ({ waitsFor: claim.waitsFor, groupBefore: groupBefore() })),
     [RequestCode.GET_BROKER_RUNTIME_INFO]: (request) => {
       const { language, version } = request
       const info = runtimeInfo(broker, holdersFor?.(request))
-      // mqadmin prints all fields, and shall print the same as with RocketMQ. Older tools, such as
-      // rocketmq-exporter, need this one
+      // mqadmin prints all fields, and must print the same as with RocketMQ. Older tools like rocketmq-exporter need
+      // this one.
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')
       if (request.optionalText(EXTENDED_INFO) === 'true')
-        extend(info, broker, { ...extendedFacts(), ...Object.fromEntries(memoryInfo(broker)) })
+        addExtendedInfo(info, broker, { ...extendedFacts(), ...Object.fromEntries(memoryInfo(broker)) })
       if (claim.conflict !== undefined) info.set(SAME_NAME_INFO, claim.conflict)
       for (const { error, namesrv } of broker.registrations())
         if (error !== undefined) info.set(UNREGISTERED_INFO + namesrv, error)
@@ -85,7 +85,7 @@ export function brokerInfoHandlers(
   }
 }
 
-function extend(
+function addExtendedInfo(
   info: Map<string, string>,
   { clients, features, settings }: Broker,
   facts: Readonly<Record<string, string>>,
@@ -97,9 +97,9 @@ function extend(
 }
 
 /** Requests for queues and files of the store. */
-function fileHandlers(broker: Broker): HandlerFamily {
+function fileHandlers(broker: Broker): HandlersByCode {
   const { files } = broker
-  const ranges = new QueueRange(broker)
+  const ranges = new ConsumeQueueQuery(broker)
   return {
     [RequestCode.QUERY_CONSUME_QUEUE]: (request) => {
       const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
@@ -121,13 +121,13 @@ function fileHandlers(broker: Broker): HandlerFamily {
 }
 
 /**
- * Requests about replication, and those of slaves to their master.
- * @param nameFacts what the broker knows about its name
+ * Handles requests about replication, and requests from slaves to their master.
+ * @param nameFacts returns the state of the broker's claim to its name
  */
 function replicaHandlers(
   broker: Broker,
   nameFacts: () => Pick<ReplicationStatus, 'waitsFor' | 'groupBefore'>,
-): HandlerFamily {
+): HandlersByCode {
   return {
     [RequestCode.GET_BROKER_HA_STATUS]: () => ({ body: haStatus(broker) }),
     [RequestCode.TERN_GET_REPLICATION]: () => {

@@ -3,7 +3,7 @@ import {
   asQuery,
   asRecovery,
   asTraffic,
-  type Declarations,
+  type RequestDeclarations,
 } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
@@ -16,41 +16,41 @@ import type { FastHandler, RequestDispatcher } from '../../../../remoting/reques
 import { roleCheck } from '../../../contract/admin-handlers.ts'
 import type { BrokerConfigPort } from '../../../contract/management.ts'
 
-const ofBrokers = { needsSuper: true } as const
+const superUserOnly = { needsSuper: true } as const
 
-/** Their handlers are in `cluster/catalogue-code.ts`. */
+/** Declares the catalogue requests. Their handlers are in `cluster/catalogue-code.ts`. */
 export const catalogueRequests = {
   TERN_GET_CATALOGUE_STATUS: asQuery(onCluster('Get'), { atMember: 'own' }),
-  TERN_READ_CATALOGUE: asQuery(onCluster('Get'), { ...ofBrokers, atMember: 'poll', isLongPoll: true }),
-  TERN_GET_CATALOGUE_HEAD: asQuery(onCluster('Get'), ofBrokers),
-  TERN_COMMIT_CATALOGUE: asTraffic(onCluster('Update'), { ...ofBrokers, hasLargeBody: true }),
-  TERN_AWAIT_CATALOGUE: asQuery(onCluster('Get'), ofBrokers),
-  TERN_PROBE_CATALOGUE: asQuery(onCluster('Get'), { ...ofBrokers, atMember: 'own' }),
+  TERN_READ_CATALOGUE: asQuery(onCluster('Get'), { ...superUserOnly, atMember: 'poll', isLongPoll: true }),
+  TERN_GET_CATALOGUE_HEAD: asQuery(onCluster('Get'), superUserOnly),
+  TERN_COMMIT_CATALOGUE: asTraffic(onCluster('Update'), { ...superUserOnly, hasLargeBody: true }),
+  TERN_AWAIT_CATALOGUE: asQuery(onCluster('Get'), superUserOnly),
+  TERN_PROBE_CATALOGUE: asQuery(onCluster('Get'), { ...superUserOnly, atMember: 'own' }),
   TERN_GET_CATALOGUE_OVERVIEW: asQuery(onCluster('Get'), { atMember: 'own' }),
   TERN_LIST_CATALOGUE: asQuery(onCluster('Get'), { atMember: 'own' }),
-  TERN_LIST_VERSIONS: asQuery(onCluster('Get'), ofBrokers),
-  TERN_CHECK_TRUST: asQuery(onCluster('Get'), ofBrokers),
-  TERN_ADOPT_GROUP: asChange(onCluster('Update'), { ...ofBrokers, passesGate: true }),
-  TERN_RESOLVE_DISPUTES: asChange(onCluster('Update'), ofBrokers),
-  TERN_SET_KEEPER: asRecovery(onCluster('Update'), ofBrokers),
+  TERN_LIST_VERSIONS: asQuery(onCluster('Get'), superUserOnly),
+  TERN_CHECK_TRUST: asQuery(onCluster('Get'), superUserOnly),
+  TERN_ADOPT_GROUP: asChange(onCluster('Update'), { ...superUserOnly, passesGate: true }),
+  TERN_RESOLVE_DISPUTES: asChange(onCluster('Update'), superUserOnly),
+  TERN_SET_KEEPER: asRecovery(onCluster('Update'), superUserOnly),
   TERN_PLAN_OPERATION: asQuery(onCluster('Get')),
   TERN_START_OPERATION: asChange(onCluster('Update'), { isLocalOnly: true }),
   TERN_CANCEL_OPERATION: asChange(onCluster('Update'), { isLocalOnly: true }),
   TERN_GET_OPERATIONS: asQuery(onCluster('Get')),
   TERN_GET_GROUP_REPORT: asQuery(onCluster('Get')),
   TERN_GET_STORED_BYTES: asQuery(onCluster('Get'), { atMember: 'own' }),
-  TERN_POLL_FEEDS: asQuery(onCluster('Get'), { ...ofBrokers, atMember: 'poll', isLongPoll: true }),
-  TERN_STORE_COPIES: asTraffic(onCluster('Update'), { ...ofBrokers, hasLargeBody: true }),
-  TERN_GET_DRAIN_OBSTACLES: asQuery(onCluster('Get'), ofBrokers),
-  TERN_GET_READERS: asQuery(onCluster('Get'), ofBrokers),
-  TERN_ADD_READERS: asTraffic(onCluster('Update'), ofBrokers),
-  TERN_GET_COPIES: asQuery(onCluster('Get'), ofBrokers),
-  TERN_GET_REMAINS: asQuery(onCluster('Get'), ofBrokers),
-  TERN_VACATE_HOSTS: asTraffic(onCluster('Update'), ofBrokers),
-  TERN_RAISE_CATALOGUE_LEVEL: asChange(onCluster('Update'), ofBrokers),
-  // its handler refuses at a follower, and waits for the commit at a leader
-  TERN_CALL_GROUP: asTraffic(onCluster('Update'), { ...ofBrokers, hasLargeBody: true, atMember: 'own' }),
-} satisfies Declarations
+  TERN_POLL_FEEDS: asQuery(onCluster('Get'), { ...superUserOnly, atMember: 'poll', isLongPoll: true }),
+  TERN_STORE_COPIES: asTraffic(onCluster('Update'), { ...superUserOnly, hasLargeBody: true }),
+  TERN_GET_DRAIN_OBSTACLES: asQuery(onCluster('Get'), superUserOnly),
+  TERN_GET_READERS: asQuery(onCluster('Get'), superUserOnly),
+  TERN_ADD_READERS: asTraffic(onCluster('Update'), superUserOnly),
+  TERN_GET_COPIES: asQuery(onCluster('Get'), superUserOnly),
+  TERN_GET_REMAINS: asQuery(onCluster('Get'), superUserOnly),
+  TERN_VACATE_HOSTS: asTraffic(onCluster('Update'), superUserOnly),
+  TERN_RAISE_CATALOGUE_LEVEL: asChange(onCluster('Update'), superUserOnly),
+  // Every member handles this itself: a follower refuses, and a leader waits for the commit.
+  TERN_CALL_GROUP: asTraffic(onCluster('Update'), { ...superUserOnly, hasLargeBody: true, atMember: 'own' }),
+} satisfies RequestDeclarations
 
 export function addCatalogueHandlers(
   dispatcher: RequestDispatcher,
@@ -67,7 +67,7 @@ export function addCatalogueHandlers(
         'Give all brokers the same haSecret, and give it to commands as their secret key',
     )
   }
-  // a waiting poll must delay neither a stop nor a leader change, so its connection does not count it
+  // A waiting poll must not delay a stop or leader change, so its connection does not count it as in flight.
   const poll: FastHandler = (connection, header, bodyAt, bodyEnd) => {
     const { buffer, code, isOneway, opaque } = header
     const request = new Request(commandOf(header, Buffer.from(buffer.subarray(bodyAt, bodyEnd))), connection)

@@ -34,7 +34,7 @@ async function setUp(t: TestContext) {
   })
   const counts: (number | string)[] = []
   const pull = (group: string, queueOffset: number): void => {
-    const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
+    const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, onWaitStart() {}, onWaitEnd() {} }
     const place = { topic: 'orders', queueId: 0, queueOffset, countMax: 2, bytesMax: 1e6 }
     const filter = { hasSubscription: true, subscription: '*', expressionType: 'TAG' }
     test.broker

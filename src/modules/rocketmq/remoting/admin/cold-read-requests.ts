@@ -1,15 +1,15 @@
-import { asLocalChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { coldLimitOf, coldLimitsText } from '../../../../broker/tables/quotas/cold-limits.ts'
 import { parseJavaProperties } from '../../../../protocol/bytes/java-properties.ts'
-import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { BrokerConfigPort } from '../../../contract/management.ts'
 import { checkChange } from './config-requests.ts'
 
-/** RocketMQ's values are those of madvise on Linux. */
+/** Read-ahead modes. RocketMQ uses the values of madvise on Linux. */
 const ReadMode = { NORMAL: 0, RANDOM: 1 } as const
 
 export const coldReadRequests = {
@@ -17,10 +17,10 @@ export const coldReadRequests = {
   REMOVE_COLD_DATA_FLOW_CTR_CONFIG: asLocalChange(onCluster('Update')),
   GET_COLD_DATA_FLOW_CTR_INFO: asQuery(onCluster('Get')),
   SET_COMMITLOG_READ_MODE: asLocalChange(onCluster('Update')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** Requests for the control of cold reads. They change settings, so their effect survives a restart. */
-export function coldReadHandlers({ coldReads }: Broker, config: BrokerConfigPort): HandlerFamily {
+/** Handles requests that limit reads of old (cold) messages. They change settings, so they survive a restart. */
+export function coldReadHandlers({ coldReads }: Broker, config: BrokerConfigPort): HandlersByCode {
   const { settings } = coldReads
   const setLimits = (limits: ReadonlyMap<string, number>): Response => {
     config.change(new Map([['coldReadThresholds', coldLimitsText(limits)]]))
@@ -63,7 +63,7 @@ export function coldReadHandlers({ coldReads }: Broker, config: BrokerConfigPort
           `READ_AHEAD_MODE must be 0 (read ahead) or 1 (do not), got ${mode}`,
         )
       config.change(new Map([['dataReadAheadEnable', String(mode === ReadMode.NORMAL)]]))
-      // mqadmin prints this
+      // mqadmin prints this remark.
       return { remark: `set commitlog readahead mode success, mode: ${mode}` }
     },
   }

@@ -1,4 +1,4 @@
-import { asLocalChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { shownAddressOf } from '../../../../base/peer.ts'
@@ -6,7 +6,7 @@ import type { Broker } from '../../../../broker/broker.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../../../protocol/bytes/java-properties.ts'
 import { ClientVersion } from '../../../../protocol/frame/client-version.ts'
 import { ignoredChange } from '../../../../protocol/frame/ignored-change.ts'
-import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { writeFastJson } from '../../../../protocol/json/fastjson-writer.ts'
 import { dataVersionJson } from '../../../../protocol/model/data-version.ts'
@@ -17,25 +17,25 @@ import { changeQuotas, QUOTAS_SETTING } from '../../../contract/quota-change.ts'
 /** Settings have only a few lines. Longer texts are rejected before they are parsed. */
 const TEXT_BYTES_MAX = 65_536
 
-/** exportConfigs of mqadmin 4 fails without these. */
-function forVersion4({ tlsEnable = 'false' }: Record<string, string>): Record<string, string> {
+/** Returns extra settings for 4.x tools, because mqadmin 4's exportConfigs fails without them. */
+function version4Settings({ tlsEnable = 'false' }: Record<string, string>): Record<string, string> {
   return { filterServerNums: '0', useTLS: tlsEnable }
 }
 
 export const brokerConfigRequests = {
   GET_BROKER_CONFIG: asQuery(onCluster('Get'), { atMember: 'own' }),
   UPDATE_BROKER_CONFIG: asLocalChange(onCluster('Update')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests that read and change the broker's configuration
  * (docs/protocol/requests.md#administration).
  */
-export function brokerConfigHandlers(config: BrokerConfigPort, broker?: Broker): HandlerFamily {
+export function brokerConfigHandlers(config: BrokerConfigPort, broker?: Broker): HandlersByCode {
   return {
     [RequestCode.GET_BROKER_CONFIG]: ({ version }) => {
       const own = config.properties()
-      const all = version < ClientVersion.V5_0_0 ? { ...forVersion4(own), ...own } : own
+      const all = version < ClientVersion.V5_0_0 ? { ...version4Settings(own), ...own } : own
       const properties = Object.entries(all).sort(([one], [other]) => (one < other ? -1 : 1))
       return {
         body: Buffer.from(javaPropertiesText(properties)),
@@ -59,7 +59,7 @@ export function brokerConfigHandlers(config: BrokerConfigPort, broker?: Broker):
   }
 }
 
-/** The catalogue and the settings of one broker cannot change together or not at all. */
+/** Changes `quotas` in the catalogue. Refuses other settings with it, because both cannot change atomically. */
 async function setSharedQuotas(
   { catalogue, role }: Broker,
   config: BrokerConfigPort,

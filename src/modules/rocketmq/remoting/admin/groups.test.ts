@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import {
   decodeSubscriptionGroupConfig,
@@ -18,19 +18,19 @@ import { groupHandlers } from './groups.ts'
 function setUp(
   t: TestContext,
   settings: { autoCreateSubscriptionGroup?: boolean } = {},
-): { test: ModuleFixture; family: HandlerFamily } {
+): { test: ModuleFixture; family: HandlersByCode } {
   const test = ModuleFixture.open({ settings })
   t.after(() => test.close())
   return { test, family: groupHandlers(test.broker, anySenders(test.broker)) }
 }
 
-function put(family: HandlerFamily, config: SubscriptionGroupConfig): Promise<unknown> {
+function put(family: HandlersByCode, config: SubscriptionGroupConfig): Promise<unknown> {
   return ask(family, RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {
     body: encodeSubscriptionGroupConfig(config),
   })
 }
 
-async function configOf(family: HandlerFamily, group: string): Promise<SubscriptionGroupConfig> {
+async function configOf(family: HandlersByCode, group: string): Promise<SubscriptionGroupConfig> {
   const reply = await ask(family, RequestCode.GET_SUBSCRIPTIONGROUP_CONFIG, { fields: { group } })
   return decodeSubscriptionGroupConfig(bodyOf(reply))
 }
@@ -90,7 +90,7 @@ describe('groupHandlers', () => {
   it('returns all groups at once to old tools and in pages to new ones', async (t) => {
     const { family, test } = setUp(t)
     test.topic('orders')
-    test.broker.groups.forUse('billing')
+    test.broker.groups.getOrCreate('billing')
     test.broker.groups.setReadable('billing', 'orders', false)
     const all = await ask(family, RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG)
     const table = decodeSubscriptionGroupTable(bodyOf(all))
@@ -109,7 +109,7 @@ describe('groupHandlers', () => {
     const { groups, offsets } = test.broker
     const drop = (fields: Readonly<Record<string, string>>): Promise<unknown> =>
       ask(family, RequestCode.DELETE_SUBSCRIPTIONGROUP, { fields })
-    groups.forUse('billing')
+    groups.getOrCreate('billing')
     offsets.of('billing', 'orders').commit(0, 1)
     await drop({ groupName: 'billing', cleanOffset: 'false' })
     assert.equal(groups.get('billing'), undefined)
@@ -125,7 +125,7 @@ describe('groupHandlers', () => {
     const { family, test } = setUp(t)
     const { groups } = test.broker
     test.topic('orders')
-    groups.forUse('billing')
+    groups.getOrCreate('billing')
     const ofGroup = { group: 'billing', topic: 'orders' }
     const readable = async (fields: Readonly<Record<string, string>>): Promise<boolean> => {
       const reply = await ask(family, RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN, {

@@ -1,26 +1,26 @@
-import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { both, onCluster, onGroup, onTopic, unlessVisibleOnly } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { type PagedTable, TablePages } from '../../../../broker/tables/metadata/metadata-page.ts'
 import { visiblePart } from '../../../../broker/tables/metadata/visible-names.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { ONLY_GROUP, RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { scopeOf } from '../../../../protocol/model/change-scope.ts'
 import {
   decodeSubscriptionGroupConfig,
+  decodeSubscriptionGroupListInSteps,
   encodeSubscriptionGroupConfig,
   encodeSubscriptionGroupTable,
-  readingSubscriptionGroupList,
   type SubscriptionGroupConfig,
   subscriptionGroupTableJson,
 } from '../../../../protocol/model/subscription-group-config.ts'
 import { GroupAdmin } from '../../model/admin/group-admin.ts'
 import { encodeGroupForbidden } from '../../model/bodies/group-subscription.ts'
 import { groupConfigAccesses, groupListAccesses } from '../guard/body-rights.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
-import { tableBody, WholeTable } from '../reply/whole-tables.ts'
+import { tableBody, WholeTableEncoder } from '../reply/whole-tables.ts'
 import { changeResponse } from './change-response.ts'
 import { pageRequestOf } from './page-request.ts'
 
@@ -32,21 +32,21 @@ export const groupRequests = {
   DELETE_SUBSCRIPTIONGROUP: asChange(onGroup('groupName', 'Delete')),
   UPDATE_AND_GET_GROUP_FORBIDDEN: asChange(both(onTopic('topic', 'Update'), onGroup('group', 'Update'))),
   GET_ALL_SUBSCRIPTIONGROUP_CONFIG: asQuery(unlessVisibleOnly(onCluster('Get', 'List'))),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Consumer group requests of admin tools (docs/protocol/requests.md#administration). */
-export function groupHandlers(broker: Broker, senders: Senders): HandlerFamily {
+export function groupHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const admin = new GroupAdmin(broker)
   return {
     [RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP]: inSteps(broker, function* ({ body }) {
-      const fields = yield* JsonFields.readingBody(body, 'subscription group config')
+      const fields = yield* JsonFields.ofBodyInSteps(body, 'subscription group config')
       return changeResponse(broker, yield* admin.putting([decodeSubscriptionGroupConfig(fields)]))
     }),
     [RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST]: inSteps(broker, function* ({ body }) {
-      return changeResponse(broker, yield* admin.putting(yield* readingSubscriptionGroupList(body)))
+      return changeResponse(broker, yield* admin.putting(yield* decodeSubscriptionGroupListInSteps(body)))
     }),
     [RequestCode.TERN_CHECK_GROUP_LIST]: inSteps(broker, function* ({ body }) {
-      yield* admin.checking(yield* readingSubscriptionGroupList(body))
+      yield* admin.checking(yield* decodeSubscriptionGroupListInSteps(body))
       return {}
     }),
     ...tableHandler(broker, admin, senders),
@@ -54,7 +54,7 @@ export function groupHandlers(broker: Broker, senders: Senders): HandlerFamily {
       body: encodeSubscriptionGroupConfig(admin.config(request.text('group'))),
     }),
     [RequestCode.DELETE_SUBSCRIPTIONGROUP]: (request) => {
-      // RocketMQ 4 has the second name
+      // RocketMQ 4 calls this field `removeOffset`.
       const withOffsets = request.boolean('cleanOffset') || request.boolean('removeOffset')
       const name = request.text('groupName')
       return changeResponse(broker, broker.definitions.deleteGroup(name, withOffsets, scopeOf(request)))
@@ -74,9 +74,13 @@ export function groupHandlers(broker: Broker, senders: Senders): HandlerFamily {
 }
 
 /** Returns all groups, a page of them, or one. */
-function tableHandler({ groups, host }: Broker, admin: GroupAdmin, senders: Senders): HandlerFamily {
+function tableHandler(
+  { groups, host }: Broker,
+  admin: GroupAdmin,
+  senders: SenderPermissions,
+): HandlersByCode {
   const words = { entries: 'groups', advice: 'request them in pages, as tools since RocketMQ 5.3.4 do' }
-  const whole = new WholeTable(host.clock, words, () => groups.content())
+  const whole = new WholeTableEncoder(host.clock, words, () => groups.content())
   const pagesOf = (table: PagedTable<SubscriptionGroupConfig>): TablePages<SubscriptionGroupConfig> =>
     new TablePages(table, ({ groupName }) => groupName, host.clock)
   const allPages = pagesOf(groups)
@@ -107,7 +111,7 @@ function tableHandler({ groups, host }: Broker, admin: GroupAdmin, senders: Send
       const { count, dataVersion, entries } = await pages.page(wanted)
       const json = subscriptionGroupTableJson(entries, {
         dataVersion,
-        // the table names topics
+        // Omit the table for users with restricted visibility, because it contains topic names.
         forbiddenTable: groups.forbiddenOf(visible ? [] : entries),
       })
       return { body: await tableBody(json, host.clock, words), extFields: { totalGroupNum: String(count) } }

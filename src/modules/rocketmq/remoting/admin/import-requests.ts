@@ -1,4 +1,9 @@
-import { asChange, asQuery, asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import {
+  asChange,
+  asQuery,
+  asTraffic,
+  type RequestDeclarations,
+} from '../../../../auth/requests/declaration.ts'
 import { both, onCluster, onTopic } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { copyFilterOf, hiddenCopyError } from '../../../../broker/topics/retries/copy-filter.ts'
@@ -7,18 +12,18 @@ import {
   decodeProgressQueries,
   encodeCommittedRanges,
   encodeImportEntries,
-  START_OF_KAFKA,
+  KAFKA_START_GROUP,
 } from '../../../../protocol/body/import-bodies.ts'
-import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { recordsIn } from '../../../../protocol/message/record-scan.ts'
 import { CommittedRecords } from '../../model/import/committed-records.ts'
 import { ImportSearch } from '../../model/import/import-search.ts'
 import { ImportedRecords } from '../../model/import/imported-records.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 
 export const importRequests = {
-  // these concern all groups
+  // These need the cluster permission, because they concern all consumer groups.
   TERN_GET_COMMITTED_RANGES: asQuery(both(onCluster('Get'), onTopic('topic', 'Get')), {
     audit: 'lookups',
     atSlave: 'change',
@@ -32,10 +37,10 @@ export const importRequests = {
   TERN_IMPORT_MESSAGES: asTraffic(onCluster('Update'), { atSlave: 'change', hasLargeBody: true }),
   TERN_IMPORT_DELAYS: asTraffic(onCluster('Update'), { atSlave: 'change', hasLargeBody: true }),
   TERN_IMPORT_OFFSETS: asTraffic(onCluster('Update'), { atSlave: 'change' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Requests of `ternmq import` to its source and its target (docs/migration/import.md#requests). */
-export function importHandlers(broker: Broker, senders: Senders): HandlerFamily {
+export function importHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const records = new ImportedRecords(broker)
   const committed = new CommittedRecords(broker)
   return {
@@ -49,20 +54,22 @@ export function importHandlers(broker: Broker, senders: Senders): HandlerFamily 
         topic: queue.topic,
         use: 'consume',
       })
-      // an import that skipped a record would report a complete copy
+      // Fail instead of skipping a hidden record, or the import would report a complete copy.
       if (copies)
         for (const record of recordsIn(part.records))
           if (copies.hides(record)) throw hiddenCopyError(queue.topic)
-      return { ...withNumbers({ first: part.first, next: part.next }), body: part.records }
+      return { ...numberFieldsResponse({ first: part.first, next: part.next }), body: part.records }
     },
     [RequestCode.TERN_BEGIN_IMPORT]: () => ({ extFields: { token: records.begin() } }),
     [RequestCode.TERN_GET_IMPORT_PROGRESS]: async ({ body }) => {
       const search = new ImportSearch(broker)
-      const found = await search.first(decodeProgressQueries(body), (query) => search.progress(query))
-      // segments have only some of the older records
+      const found = await search.mapUntilDeadline(decodeProgressQueries(body), (query) =>
+        search.progress(query),
+      )
+      // Use the log's start, because segments keep only some of the older records.
       const oldestMs = await broker.store.search.storedMs(broker.store.log.minOffset)
       const logBeginMs = oldestMs ?? broker.host.clock.nowMs()
-      return { ...withNumbers({ logBeginMs }), body: encodeImportEntries(found) }
+      return { ...numberFieldsResponse({ logBeginMs }), body: encodeImportEntries(found) }
     },
     [RequestCode.TERN_IMPORT_MESSAGES]: async (request) => {
       records.check(request.text('token'))
@@ -74,24 +81,24 @@ export function importHandlers(broker: Broker, senders: Senders): HandlerFamily 
         firstOwn: request.integer('firstOwn'),
         firstLeftOut: request.optionalInteger('firstLeftOut', undefined),
       }
-      return withNumbers({ ...(await records.messages(queue, request.body)) })
+      return numberFieldsResponse({ ...(await records.storeMessages(queue, request.body)) })
     },
     [RequestCode.TERN_IMPORT_DELAYS]: async (request) => {
       records.check(request.text('token'))
-      return withNumbers({ ...(await records.delays(request.body)) })
+      return numberFieldsResponse({ ...(await records.storeDelays(request.body)) })
     },
     [RequestCode.TERN_IMPORT_OFFSETS]: async (request) => {
       records.check(request.text('token'))
       const search = new ImportSearch(broker)
-      const outcomes = await search.first(decodeImportedOffsets(request.body), (entry) =>
-        entry.group === START_OF_KAFKA ? search.moveStart(entry) : search.moveGroup(entry),
+      const outcomes = await search.mapUntilDeadline(decodeImportedOffsets(request.body), (entry) =>
+        entry.group === KAFKA_START_GROUP ? search.moveStart(entry) : search.moveGroup(entry),
       )
       return { body: encodeImportEntries(outcomes.map((outcome) => ({ outcome }))) }
     },
   }
 }
 
-function withNumbers(fields: Readonly<Record<string, number | undefined>>): Response {
+function numberFieldsResponse(fields: Readonly<Record<string, number | undefined>>): Response {
   const known = Object.entries(fields).filter(([, value]) => value !== undefined)
   return {
     extFields: Object.fromEntries(known.map(([name, value]) => [name, String(value)])),

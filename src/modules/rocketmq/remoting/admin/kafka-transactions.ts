@@ -6,7 +6,7 @@ import type {
 } from '../../../../protocol/body/kafka-transactions.ts'
 import { groupAliasOf } from '../../../../protocol/model/kafka-aliases.ts'
 
-interface Wanted {
+interface KafkaTransactionFilter {
   /** A transactional id, or its alias. */
   readonly id: string | undefined
   readonly isShown: (topic: string) => boolean
@@ -15,7 +15,7 @@ interface Wanted {
 /** Lists the open transactions of Kafka's producers, once for each of their queues, the oldest first. */
 export function listKafkaTransactions(
   broker: Broker,
-  { id, isShown }: Wanted,
+  { id, isShown }: KafkaTransactionFilter,
   countMax: number,
 ): KafkaTransactionList {
   const { producers } = broker
@@ -34,8 +34,8 @@ export function listKafkaTransactions(
   return { entries, isLoading: !producers.isKnown() }
 }
 
-/** Lists the oldest open transaction of each queue of a topic. The right to a topic does not cover their ids. */
-export function listHoldingTransactions(broker: Broker, topic: string): KafkaTransactionList {
+/** Lists the oldest open transaction in each queue of a topic, without ids: topic permission does not cover them. */
+export function listOldestPerQueue(broker: Broker, topic: string): KafkaTransactionList {
   const { producers } = broker
   const oldest = new Map<number, OpenKafkaTransaction>()
   for (const each of producers.openTransactions())

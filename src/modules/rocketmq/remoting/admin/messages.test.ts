@@ -4,7 +4,7 @@ import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { type StoreSettings, TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
-import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { encodeBatch } from '../../../../protocol/message/message-batch.ts'
@@ -17,7 +17,7 @@ import { messageHandlers } from './messages.ts'
 function setUp(
   t: TestContext,
   store: Partial<StoreSettings> = {},
-): { test: ModuleFixture; family: HandlerFamily } {
+): { test: ModuleFixture; family: HandlersByCode } {
   const test = ModuleFixture.open({ store })
   t.after(() => test.close())
   for (const topic of ['orders', 'other']) test.topic(topic)
@@ -26,12 +26,12 @@ function setUp(
 
 const ANY_TIME = { beginTimestamp: '0', endTimestamp: '9223372036854775807' }
 
-function query(family: HandlerFamily, fields: Readonly<Record<string, string>>): Promise<Response> {
+function query(family: HandlersByCode, fields: Readonly<Record<string, string>>): Promise<Response> {
   const wanted = { topic: 'orders', maxNum: '64', ...ANY_TIME, ...fields }
   return ask(family, RequestCode.QUERY_MESSAGE, { fields: wanted })
 }
 
-async function found(family: HandlerFamily, fields: Readonly<Record<string, string>>): Promise<string[]> {
+async function found(family: HandlersByCode, fields: Readonly<Record<string, string>>): Promise<string[]> {
   const reply = await query(family, fields)
   return reply.code === ResponseCode.QUERY_NOT_FOUND ? [] : bodiesOf(decodeMessages(bodyOf(reply)))
 }
@@ -62,7 +62,7 @@ describe('messageHandlers', () => {
     test.broker.sender.properties.addPair('UNIQ_KEY', 'id')
     test.broker.feature(rocketmqModel).batches.send(batch, 0, batch.body.length, undefined)
     await test.clock.settle()
-    const search = (family: HandlerFamily): Promise<string[][]> =>
+    const search = (family: HandlersByCode): Promise<string[][]> =>
       Promise.all(
         [
           { key: 'Ä b', indexType: 'T' },

@@ -1,14 +1,14 @@
-import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { offsetField, onRecord, onTopicOrConsumed, READS } from '../../../../auth/requests/rights.ts'
 import { messageOf } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { unsearchedRemark } from '../../../../protocol/body/unsearched.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { recordStampOf } from '../../../../protocol/message/record-stamp.ts'
 import { permittedByKey } from '../../model/admin/permitted-query.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 
 /** Field that marks a key as a unique key (MixAll.UNIQUE_MSG_QUERY_FLAG). */
 const UNIQUE_KEY_FLAG = '_UNIQUE_KEY_QUERY'
@@ -19,22 +19,22 @@ export const messageRequests = {
     readsRecord: offsetField('offset'),
   }),
   QUERY_MESSAGE: asQuery(onTopicOrConsumed(...READS), { audit: 'reads' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests for single messages by offset or key (docs/protocol/requests.md#offsets-and-messages).
  */
-export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily {
+export function messageHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const { messages } = broker
   return {
     [RequestCode.VIEW_MESSAGE_BY_ID]: (request) => {
       const offset = request.integer('offset')
-      // a starting master of 0.2.0 asks for the last record of its slave, and knows no stamp
+      // A starting 0.2.0 master asks for its slave's last record, and does not understand the `stamp` field.
       const mayBeMaster =
         broker.role.isSlave && !broker.settings.isRaftMember && !request.optionalText('topic')
       const body = messages.at(offset) ?? (mayBeMaster ? messages.lastAt(offset) : undefined)
       if (body) return { body }
-      // brokers compare their logs with this request, which must also work for deleted records and markers
+      // Return a stamp even for deleted records and markers, because brokers compare their logs with this request.
       const hidden = broker.store.recordAt(offset)
       return {
         code: ResponseCode.SYSTEM_ERROR,

@@ -1,4 +1,4 @@
-import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import {
   both,
   ifPresent,
@@ -16,15 +16,15 @@ import { encodeMessageProgress } from '../../../../protocol/body/message-progres
 import { encodePendingCounts } from '../../../../protocol/body/pending-counts.ts'
 import { encodePendingList, PENDING_COUNT_MAX } from '../../../../protocol/body/pending-messages.ts'
 import { encodeKindOfRecord } from '../../../../protocol/body/record-kind.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { messageProgress } from '../../model/admin/message-progress.ts'
 import { countPending } from '../../model/admin/pending-counts.ts'
 import { countDelays, listDelays } from '../../model/admin/pending-delays.ts'
 import { listTransactions } from '../../model/admin/pending-transactions.ts'
 import { kindOfRecord } from '../../model/admin/record-kind.ts'
-import type { Senders } from '../guard/senders.ts'
-import { listHoldingTransactions, listKafkaTransactions } from './kafka-transactions.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
+import { listKafkaTransactions, listOldestPerQueue } from './kafka-transactions.ts'
 
 export const pendingRequests = {
   TERN_LIST_DELAYS: asQuery(onCluster('Get')),
@@ -37,13 +37,13 @@ export const pendingRequests = {
     both(ifPresent('topic', onTopic('topic', 'Get')), ifPresent('group', onGroup('group', 'Get'))),
   ),
   TERN_SKIP_RETRIES: asChange(both(onTopic('topic', 'Update'), onGroup('group', 'Update'))),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** Requests about messages that wait: for their time, their producer, or a group. */
-export function pendingHandlers(broker: Broker, senders: Senders): HandlerFamily {
+/** Handles requests about delayed messages, open transactions, and messages that a group has not consumed. */
+export function pendingHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   return {
     [RequestCode.TERN_LIST_DELAYS]: async (request) => {
-      const [wanted, isReadable] = [request.optionalText('topic'), senders.readable(request)]
+      const [wanted, isReadable] = [request.optionalText('topic'), senders.readableTopics(request)]
       const isShown = (topic: string): boolean => (wanted ?? topic) === topic && isReadable(topic)
       return {
         body: encodePendingList(
@@ -52,21 +52,21 @@ export function pendingHandlers(broker: Broker, senders: Senders): HandlerFamily
       }
     },
     [RequestCode.TERN_COUNT_DELAYS]: async (request) => ({
-      body: encodePendingList(await countDelays(broker, senders.readable(request))),
+      body: encodePendingList(await countDelays(broker, senders.readableTopics(request))),
     }),
     [RequestCode.TERN_LIST_TRANSACTIONS]: async (request) => ({
       body: encodePendingList(
         await listTransactions(
           broker,
-          { group: request.optionalText('group'), isShown: senders.readable(request) },
+          { group: request.optionalText('group'), isShown: senders.readableTopics(request) },
           countOf(request),
         ),
       ),
     }),
     [RequestCode.TERN_LIST_KAFKA_TRANSACTIONS]: (request) => {
       const topic = request.optionalText('topic')
-      if (topic) return { body: encodeKafkaTransactions(listHoldingTransactions(broker, topic)) }
-      const wanted = { id: request.optionalText('group'), isShown: senders.readable(request) }
+      if (topic) return { body: encodeKafkaTransactions(listOldestPerQueue(broker, topic)) }
+      const wanted = { id: request.optionalText('group'), isShown: senders.readableTopics(request) }
       return { body: encodeKafkaTransactions(listKafkaTransactions(broker, wanted, countOf(request))) }
     },
     [RequestCode.TERN_COUNT_PENDING]: async (request) => {

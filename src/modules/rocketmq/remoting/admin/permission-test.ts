@@ -2,23 +2,26 @@ import { topicAccess } from '../../../../auth/accesses.ts'
 import { isAddressRange } from '../../../../auth/address-range.ts'
 import type { Authority, Verdict } from '../../../../auth/authority.ts'
 import { type Access, parseAction } from '../../../../auth/policy.ts'
-import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { parseResourcePattern } from '../../../../auth/resource.ts'
 import { MqError } from '../../../../base/errors.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import type { Sources } from '../guard/sources.ts'
+import type { SourceAddresses } from '../guard/sources.ts'
 
 export const permissionTestRequests = {
   TERN_TEST_PERMISSION: asQuery(onCluster('Get')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
- * TERN_TEST_PERMISSION: what the guard would decide (docs/protocol/requests.md#administration).
+ * Handles TERN_TEST_PERMISSION: would a user be allowed an action (docs/protocol/requests.md#administration)?
  * @param authority undefined without authentication
  */
-export function permissionTestHandlers(authority: Authority | undefined, sources: Sources): HandlerFamily {
+export function permissionTestHandlers(
+  authority: Authority | undefined,
+  sources: SourceAddresses,
+): HandlersByCode {
   return {
     [RequestCode.TERN_TEST_PERMISSION]: (request) => {
       const sourceIp = givenIpOf(request) ?? sources.ofRequest(request).ip

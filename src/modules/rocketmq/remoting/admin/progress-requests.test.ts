@@ -7,7 +7,7 @@ import {
 } from '../../../../protocol/body/consume-stats.ts'
 import { decodeConsumeTimeSpans } from '../../../../protocol/body/consume-time-span.ts'
 import { decodeConsumerOffsets, decodeDelayOffsets } from '../../../../protocol/body/consumer-offsets-body.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
@@ -25,7 +25,7 @@ const NO_CALLS = {
  */
 async function setUp(
   t: TestContext,
-): Promise<{ test: ModuleFixture; family: HandlerFamily; startMs: number }> {
+): Promise<{ test: ModuleFixture; family: HandlersByCode; startMs: number }> {
   const test = ModuleFixture.open()
   t.after(() => test.close())
   test.topic('orders', 2)
@@ -34,15 +34,15 @@ async function setUp(
     await test.send({ topic: 'orders', body: `message ${i}` })
     await test.clock.advance(1000)
   }
-  test.broker.groups.forUse('billing')
+  test.broker.groups.getOrCreate('billing')
   const offsets = test.broker.offsets.of('billing', 'orders')
-  offsets.notePull(0, 6)
+  offsets.recordPull(0, 6)
   offsets.commit(0, 4)
   return { test, startMs, family: consumeProgressHandlers(test.broker, NO_CALLS, anySenders(test.broker)) }
 }
 
 async function statsOf(
-  family: HandlerFamily,
+  family: HandlersByCode,
   fields: Readonly<Record<string, string>>,
 ): Promise<Record<string, OffsetWrapper>> {
   const reply = await ask(family, RequestCode.GET_CONSUME_STATS, {
@@ -89,7 +89,7 @@ describe('consumeProgressHandlers', () => {
     const { family, test } = await setUp(t)
     test.broker.topics.put(topicConfig('in-order', { readQueueNums: 1, writeQueueNums: 1, order: true }))
     await test.send({ topic: 'in-order' })
-    test.broker.groups.forUse('shipping')
+    test.broker.groups.getOrCreate('shipping')
     test.broker.offsets.of('shipping', 'in-order').commit(0, 0)
     const statsOfAll = async (isOrder: string): Promise<ReturnType<typeof decodeBrokerConsumeStats>> =>
       decodeBrokerConsumeStats(
@@ -111,7 +111,7 @@ describe('consumeProgressHandlers', () => {
       const body = bodyOf(await ask(family, RequestCode.GET_BROKER_CONSUME_STATS, { fields }))
       return Array.from(decodeBrokerConsumeStats(body).consumeStats, ([group, { length }]) => [group, length])
     }
-    test.broker.groups.forUse('shipping')
+    test.broker.groups.getOrCreate('shipping')
     test.broker.offsets.of('shipping', 'orders').commit(0, 0)
     assert.deepEqual(await groupsFrom('billing', 'payments'), [
       ['billing', 0],

@@ -1,4 +1,4 @@
-import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import {
   both,
   ifPresent,
@@ -25,7 +25,7 @@ import {
 } from '../../../../protocol/body/offset-table.ts'
 import { FRAME_LENGTH_MAX } from '../../../../protocol/frame/frame.ts'
 import { Language } from '../../../../protocol/frame/language.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { PROGRESS_PAGES } from '../../../../protocol/frame/table-pages.ts'
 import { writeInSteps } from '../../../../protocol/json/sliced-json.ts'
@@ -33,11 +33,11 @@ import { ConsumeProgress, type ProgressRequest } from '../../model/admin/consume
 import { OffsetReset, type ResetRequest } from '../../model/admin/offset-reset.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { ClientCalls } from '../clients/connections.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
-import { queuesResponse, tableBody, tooLarge, WholeTable } from '../reply/whole-tables.ts'
+import { queuesResponse, tableBody, tableTooLargeError, WholeTableEncoder } from '../reply/whole-tables.ts'
 
-/** Small enough for a response in time, also if all queues of the page must be opened. */
+/** Size of a progress page. Small enough to respond in time, even if all its queues must be opened. */
 const PAGE_BYTES = 512 * 1024
 
 export const progressRequests = {
@@ -62,18 +62,22 @@ export const progressRequests = {
   GET_ALL_DELAY_OFFSET: asQuery(onCluster('Get', 'List')),
   INVOKE_BROKER_TO_RESET_OFFSET: asChange(both(onTopic('topic', 'Update'), onGroup('group', 'Update'))),
   TERN_PREVIEW_OFFSET_RESET: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
-  // these apply to all groups
+  // These need the cluster permission, because they concern all consumer groups.
   TERN_LIST_OFFSET_CHANGES: asQuery(onCluster('Get')),
   TERN_UNDO_OFFSET_CHANGE: asChange(onCluster('Update')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests that read and change the offsets of groups (docs/protocol/requests.md#administration).
  */
-export function consumeProgressHandlers(broker: Broker, calls: ClientCalls, senders: Senders): HandlerFamily {
+export function consumeProgressHandlers(
+  broker: Broker,
+  calls: ClientCalls,
+  senders: SenderPermissions,
+): HandlersByCode {
   const progress = new ConsumeProgress(broker)
   const words = { entries: 'offsets', advice: 'request them group by group (ternmq group progress)' }
-  const allOffsets = new WholeTable(broker.host.clock, words, () =>
+  const allOffsets = new WholeTableEncoder(broker.host.clock, words, () =>
     allOffsetsJson(broker.offsets.list(), readsOf(broker.tableCopies.ownCommits())),
   )
   return {
@@ -86,9 +90,9 @@ export function consumeProgressHandlers(broker: Broker, calls: ClientCalls, send
       return { body: await tableBody(consumeStatsJson(stats), broker.host.clock, ofGroup) }
     },
     [RequestCode.GET_BROKER_CONSUME_STATS]: async (request) => {
-      const wanted = { ...progressRequestOf(request), visible: senders.reported(request) }
+      const wanted = { ...progressRequestOf(request), visible: senders.visibleInReports(request) }
       const { next, stats } = await progress.ofBroker(wanted)
-      if (next && !request.boolean(PROGRESS_PAGES.isPaged)) throw tooLarge(words)
+      if (next && !request.boolean(PROGRESS_PAGES.isPaged)) throw tableTooLargeError(words)
       return {
         body: await tableBody(brokerConsumeStatsJson(stats), broker.host.clock, words),
         ...(next && {
@@ -119,7 +123,7 @@ export function consumeProgressHandlers(broker: Broker, calls: ClientCalls, send
       const [source, target] = [request.text('srcGroup'), request.text('destGroup')]
       requireOffsetRoom(broker)
       yield* progress.cloning(source, target, topic, request.boolean('offline'))
-      // many queues can use up the room
+      // Check again, because the offsets of many queues can use up the remaining space.
       requireOffsetRoom(broker)
       return {}
     }),
@@ -130,15 +134,15 @@ export function consumeProgressHandlers(broker: Broker, calls: ClientCalls, send
   }
 }
 
-function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
+function resetHandlers(broker: Broker, calls: ClientCalls): HandlersByCode {
   const { longRequests } = broker
   const reset = new OffsetReset(broker)
   return {
     [RequestCode.INVOKE_BROKER_TO_RESET_OFFSET]: async (request) => {
       const wanted = resetOf(request)
-      // TernMQ's command line sets this for a group that exists, if only on another broker
+      // TernMQ's CLI sets this for a group that exists, even if only on another broker.
       if (request.boolean('isKnownGroup') && broker.topics.get(wanted.topic))
-        broker.groups.forUse(wanted.group)
+        broker.groups.getOrCreate(wanted.group)
       reset.checkMovable(wanted.group)
       const table = await reset.plan(wanted)
       requireOffsetRoom(broker)
@@ -146,7 +150,7 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
         await longRequests.run(request, reset.applying(wanted, table))
       else {
         await longRequests.run(request, pushingReset(broker, calls, wanted, table))
-        await longRequests.run(request, reset.noting(wanted, table))
+        await longRequests.run(request, reset.recordingReset(wanted, table))
       }
       requireOffsetRoom(broker)
       return queuesResponse(broker, offsetTableJson(table))
@@ -224,7 +228,7 @@ function resetOf(request: Request): ResetRequest {
     group: request.text('group'),
     topic: request.text('topic'),
     timestampMs: request.integer('timestamp'),
-    // the Java client sends no isForce with an offset
+    // The Java client does not send isForce with an explicit offset.
     isForced: request.boolean('isForce') || (queueId >= 0 && offset >= 0),
     queueId,
     offset: offset < 0 ? undefined : offset,

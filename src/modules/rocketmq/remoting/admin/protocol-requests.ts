@@ -1,4 +1,4 @@
-import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import {
   onCluster,
   oneOrAll,
@@ -7,21 +7,21 @@ import {
   type Right,
   unlessVisibleOnly,
 } from '../../../../auth/requests/rights.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
-const ANY = ['Get', 'Pub', 'Sub', 'Create', 'Update', 'Delete'] as const
+const ALL_ACTIONS = ['Get', 'Pub', 'Sub', 'Create', 'Update', 'Delete'] as const
 
-/** Any right to the subject of the command. A user who may only send must be able to choose the queue for a key. */
-const toAsk: Right = (request) =>
-  onTopic('topic', ...ANY)(request) ??
-  oneOrAll('group', onGroup('group', ...ANY), unlessVisibleOnly(onCluster('Get')))(request)
+/** Requires any permission on the command's subject, so that a send-only user can still choose a key's queue. */
+const anyRightOnSubject: Right = (request) =>
+  onTopic('topic', ...ALL_ACTIONS)(request) ??
+  oneOrAll('group', onGroup('group', ...ALL_ACTIONS), unlessVisibleOnly(onCluster('Get')))(request)
 
 export const protocolRequests = {
-  TERN_GET_PROTOCOLS: asQuery(toAsk, { atMember: 'own' }),
-} satisfies Declarations
+  TERN_GET_PROTOCOLS: asQuery(anyRightOnSubject, { atMember: 'own' }),
+} satisfies RequestDeclarations
 
-/** Lets the tools find out which dialects apply. */
-export function protocolHandlers(served: () => readonly string[]): HandlerFamily {
+/** Handles TERN_GET_PROTOCOLS, from which tools learn which protocols' naming rules apply. */
+export function protocolHandlers(served: () => readonly string[]): HandlersByCode {
   return { [RequestCode.TERN_GET_PROTOCOLS]: () => ({ extFields: { protocols: served().join(',') } }) }
 }

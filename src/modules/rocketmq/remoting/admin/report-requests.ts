@@ -1,4 +1,4 @@
-import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import {
   both,
   ifPresent,
@@ -14,24 +14,28 @@ import type { ReportPage } from '../../../../broker/admin/reports/report-page.ts
 import { TopicReports } from '../../../../broker/admin/reports/topic-reports.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { type ReportDetail, reportDetails } from '../../../../protocol/body/reports.ts'
-import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ParkedCount } from '../../model/admin/parked-count.ts'
-import type { Senders } from '../guard/senders.ts'
-import { BODY_BYTES_MAX, tooLarge } from '../reply/whole-tables.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
+import { BODY_BYTES_MAX, tableTooLargeError } from '../reply/whole-tables.ts'
 
-const toAll = unlessVisibleOnly(onCluster('Get'))
+const rightToListAll = unlessVisibleOnly(onCluster('Get'))
 
 export const reportRequests = {
-  TERN_REPORT_TOPICS: asQuery(oneOrAll('topic', onTopic('topic', 'Get'), toAll)),
+  TERN_REPORT_TOPICS: asQuery(oneOrAll('topic', onTopic('topic', 'Get'), rightToListAll)),
   TERN_REPORT_GROUPS: asQuery(
-    oneOrAll('group', both(onGroup('group', 'Get'), ifPresent('topic', onTopic('topic', 'Get'))), toAll),
+    oneOrAll(
+      'group',
+      both(onGroup('group', 'Get'), ifPresent('topic', onTopic('topic', 'Get'))),
+      rightToListAll,
+    ),
   ),
   TERN_COUNT_PARKED: asQuery(onCluster('Get')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Requests for summaries of all topics and groups (docs/protocol/requests.md#administration). */
-export function reportHandlers(broker: Broker, senders: Senders): HandlerFamily {
+export function reportHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const [topics, groups, parked] = [
     new TopicReports(broker),
     GroupReports.of(broker),
@@ -43,13 +47,13 @@ export function reportHandlers(broker: Broker, senders: Senders): HandlerFamily 
         await topics.page({
           ...pageOf(request),
           withSystem: request.boolean('withSystem'),
-          visible: senders.reported(request),
+          visible: senders.visibleInReports(request),
         }),
       ),
     [RequestCode.TERN_REPORT_GROUPS]: async (request) => {
       const group = request.optionalText('group') || undefined
-      // `Get` on a group includes the names of its topics
-      const visible = group === undefined ? senders.reported(request) : undefined
+      // `Get` permission on a group includes seeing the names of its topics.
+      const visible = group === undefined ? senders.visibleInReports(request) : undefined
       return responseOf(await groups.page({ ...pageOf(request), group, detail: detailOf(request), visible }))
     },
     [RequestCode.TERN_COUNT_PARKED]: async () => ({ extFields: { count: String(await parked.read()) } }),
@@ -69,6 +73,6 @@ function detailOf(request: Request): ReportDetail {
 
 function responseOf({ body, nextSeq }: ReportPage): Response {
   if (body.length > BODY_BYTES_MAX)
-    throw tooLarge({ entries: 'queues', advice: 'ask for one topic at a time' })
+    throw tableTooLargeError({ entries: 'queues', advice: 'ask for one topic at a time' })
   return { body, ...(nextSeq !== undefined && { extFields: { nextSeq: String(nextSeq) } }) }
 }

@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { decodeOffsetChanges, decodePreview } from '../../../../protocol/body/offset-moves.ts'
 import { decodeOffsetTable } from '../../../../protocol/body/offset-table.ts'
 import { Language } from '../../../../protocol/frame/language.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import type { ClientCalls } from '../clients/connections.ts'
@@ -14,7 +14,7 @@ type Command = Parameters<ClientCalls['sendOneway']>[1]
 
 interface Setup {
   readonly test: ModuleFixture
-  readonly family: HandlerFamily
+  readonly family: HandlersByCode
   readonly startMs: number
   readonly sent: [number, Command][]
 }
@@ -27,7 +27,7 @@ async function setUp(t: TestContext, useServerSideResetOffset = true): Promise<S
   const test = ModuleFixture.open({ settings: { useServerSideResetOffset } })
   t.after(() => test.close())
   test.topic('orders', 2)
-  test.broker.groups.forUse('billing')
+  test.broker.groups.getOrCreate('billing')
   const startMs = test.clock.nowMs()
   for (let i = 0; i < 6; i++) {
     for (const queueId of [0, 1]) await test.send({ topic: 'orders', queueId })
@@ -42,7 +42,7 @@ async function setUp(t: TestContext, useServerSideResetOffset = true): Promise<S
   return { test, startMs, sent, family: consumeProgressHandlers(test.broker, calls, anySenders(test.broker)) }
 }
 
-async function reset(family: HandlerFamily, fields: Readonly<Record<string, string>>): Promise<number[]> {
+async function reset(family: HandlersByCode, fields: Readonly<Record<string, string>>): Promise<number[]> {
   const wanted = {
     topic: 'orders',
     group: 'billing',

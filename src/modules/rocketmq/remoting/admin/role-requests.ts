@@ -1,8 +1,8 @@
-import { asRecovery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asRecovery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { remoteOf } from '../../../../base/peer.ts'
 import type { RoleChanges } from '../../../../broker/topics/replication/role-changes.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { roleCheck } from '../../../contract/admin-handlers.ts'
 
@@ -12,13 +12,13 @@ export const roleRequests = {
   TERN_LEAVE_MASTER: asRecovery(onCluster('Update')),
   TERN_REBUILD_SLAVE: asRecovery(onCluster('Update'), { atMember: 'own' }),
   TERN_SET_REPLICAS: asRecovery(onCluster('Update')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
- * Requests that change the place of a broker in its group.
+ * Handles requests that change a broker's role in its broker group.
  * @param mayChange whether the sender of a request may do so
  */
-export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) => boolean): HandlerFamily {
+export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) => boolean): HandlersByCode {
   const check = roleCheck(mayChange)
   return {
     [RequestCode.TERN_PROMOTE_SLAVE]: async (request) => {
@@ -27,7 +27,7 @@ export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) =
       return { body: Buffer.from(JSON.stringify(progress)) }
     },
     [RequestCode.TERN_HAND_OVER]: (request) => {
-      // a slave has proved that it belongs to the cluster
+      // A connected slave needs no check: it has already proved that it belongs to the cluster.
       if (!roles.hasSlaveAt(remoteOf(request.peer).ip)) check(request)
       roles.handOver(request.text('slaveAddress'))
       return {}
@@ -36,7 +36,7 @@ export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) =
       const master = request.text('master')
       if (!roles.isMember(request.text('proof'), master)) check(request)
       const address = request.optionalText('successor')
-      // older versions do not send it
+      // Older versions do not send a successor.
       const successor = address === undefined ? undefined : { address, logEnd: request.integer('logEnd') }
       return { extFields: { logEnd: String(roles.leaveMaster(master, successor)) } }
     },
@@ -47,7 +47,7 @@ export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) =
     },
     [RequestCode.TERN_REBUILD_SLAVE]: async (request) => {
       check(request)
-      // older versions do not send it
+      // Older versions do not send `isForced`.
       const isForced = request.optionalText('isForced') === 'true'
       return { body: Buffer.from(JSON.stringify(await roles.rebuild(isForced))) }
     },

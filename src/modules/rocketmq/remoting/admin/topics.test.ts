@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { decodeGroupList, decodeTopicList } from '../../../../protocol/body/topic-list.ts'
 import { decodeTopicStats } from '../../../../protocol/body/topic-stats.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { encodeDataVersion } from '../../../../protocol/model/data-version.ts'
 import {
@@ -30,17 +30,17 @@ const CREATE = {
   force: 'false',
 }
 
-function setUp(t: TestContext): { test: ModuleFixture; family: HandlerFamily } {
+function setUp(t: TestContext): { test: ModuleFixture; family: HandlersByCode } {
   const test = ModuleFixture.open()
   t.after(() => test.close())
   return { test, family: topicHandlers(test.broker, anySenders(test.broker)) }
 }
 
-function create(family: HandlerFamily, fields: Readonly<Record<string, string>> = {}): Promise<unknown> {
+function create(family: HandlersByCode, fields: Readonly<Record<string, string>> = {}): Promise<unknown> {
   return ask(family, RequestCode.UPDATE_AND_CREATE_TOPIC, { fields: { ...CREATE, ...fields } })
 }
 
-async function configOf(family: HandlerFamily, topic: string): Promise<TopicConfig> {
+async function configOf(family: HandlersByCode, topic: string): Promise<TopicConfig> {
   return decodeTopicConfig(bodyOf(await ask(family, RequestCode.GET_TOPIC_CONFIG, { fields: { topic } })))
 }
 

@@ -1,4 +1,9 @@
-import { asChange, asLocalChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import {
+  asChange,
+  asLocalChange,
+  asQuery,
+  type RequestDeclarations,
+} from '../../../../auth/requests/declaration.ts'
 import { onCluster, onTopic, unlessVisibleOnly } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { mapInSteps, type Steps } from '../../../../base/steps.ts'
@@ -10,7 +15,7 @@ import { encodeGroupList, encodeTopicList } from '../../../../protocol/body/topi
 import { topicStatsJson } from '../../../../protocol/body/topic-stats.ts'
 import { ignoredChange } from '../../../../protocol/frame/ignored-change.ts'
 import { CLIENT_LANGUAGE } from '../../../../protocol/frame/language.ts'
-import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import {
   DELETED_COUNT,
   ONLY_STATIC,
@@ -20,21 +25,26 @@ import {
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../../protocol/model/attributes.ts'
-import { isClusterWide, SHARED_QUEUES, STATED, scopeOf } from '../../../../protocol/model/change-scope.ts'
+import {
+  EXPLICIT_VALUES_FIELD,
+  isClusterWide,
+  SHARED_QUEUES,
+  scopeOf,
+} from '../../../../protocol/model/change-scope.ts'
 import type { DataVersion } from '../../../../protocol/model/data-version.ts'
 import { checkedKafkaSetting, checkWithoutBucket } from '../../../../protocol/model/kafka-settings.ts'
 import { decodeQueueMapping, encodeMappedTopic } from '../../../../protocol/model/queue-mapping.ts'
 import {
-  readingTopicConfigList,
+  decodeTopicConfigListInSteps,
   type TopicConfig,
   type TopicFilterType,
   topicTableJson,
 } from '../../../../protocol/model/topic-config.ts'
 import { TopicAdmin, type TopicChange } from '../../model/admin/topic-admin.ts'
 import { topicListAccesses } from '../guard/body-rights.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
-import { tableBody, WholeTable } from '../reply/whole-tables.ts'
+import { tableBody, WholeTableEncoder } from '../reply/whole-tables.ts'
 import { changeResponse } from './change-response.ts'
 import { pageRequestOf } from './page-request.ts'
 
@@ -54,10 +64,10 @@ export const topicRequests = {
   QUERY_TOPIC_CONSUME_BY_WHO: asQuery(onTopic('topic', 'Get')),
   CLEAN_UNUSED_TOPIC: asLocalChange(onCluster('Update')),
   GET_ALL_TOPIC_CONFIG: asQuery(unlessVisibleOnly(onCluster('Get', 'List'))),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Topic requests of admin tools (docs/protocol/requests.md#administration). */
-export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
+export function topicHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const admin = new TopicAdmin(broker)
   const purge = (isPreview: boolean): ReturnType<typeof inSteps> =>
     inSteps(broker, function* (request) {
@@ -66,7 +76,7 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
     })
   return {
     [RequestCode.UPDATE_AND_CREATE_TOPIC]: inSteps(broker, function* (request) {
-      const stated = request.optionalText(STATED)?.split(',')
+      const stated = request.optionalText(EXPLICIT_VALUES_FIELD)?.split(',')
       return changeResponse(broker, yield* admin.putting([topicOf(request)], scopeOf(request), stated))
     }),
     [RequestCode.UPDATE_AND_CREATE_TOPIC_LIST]: inSteps(broker, function* (request) {
@@ -83,14 +93,14 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
     }),
     [RequestCode.UPDATE_AND_CREATE_STATIC_TOPIC]: inSteps(broker, function* (request) {
       const topic = topicOf(request)
-      const mapping = decodeQueueMapping(yield* JsonFields.readingBody(request.body, 'queue mapping'))
+      const mapping = decodeQueueMapping(yield* JsonFields.ofBodyInSteps(request.body, 'queue mapping'))
       yield
       admin.putStatic(topic, mapping, request.boolean('force'))
       return {}
     }),
     [RequestCode.DELETE_TOPIC_IN_BROKER]: (request) => {
       if (broker.role.isSlave) return ignoredChange('topics')
-      // ternmq before 0.12.0 calls the NameServers also after a deletion at one broker, if it sees no other
+      // Default to this broker for ternmq before 0.12.0, which also calls the NameServers if it sees no other broker.
       const scope = scopeOf(request) ?? (request.language === CLIENT_LANGUAGE ? 'broker' : undefined)
       return changeResponse(broker, admin.delete(request.text('topic'), scope))
     },
@@ -111,8 +121,8 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
     [RequestCode.TERN_GET_TOPIC_ENDS]: async (request) => {
       const ends = new TopicEndsWriter()
       const page = { seq: Math.max(request.integer('seq'), 0), emptyMax: request.integer('emptyMax') }
-      const visible = senders.reported(request)
-      const next = await admin.forEachEnd(page, (topic, end) => {
+      const visible = senders.visibleInReports(request)
+      const next = await admin.forEachEndOffset(page, (topic, end) => {
         if (!visible || visible.hasTopic(topic)) ends.add(topic, end)
       })
       return { body: ends.body, extFields: next === undefined ? {} : { nextSeq: String(next) } }
@@ -131,7 +141,7 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
   }
 }
 
-/** With a scope beyond this broker, it also finds the topics of other groups. */
+/** Responds with a topic's configuration. With a cluster-wide scope, also finds topics of other broker groups. */
 function configResponse(broker: Broker, request: Request): Response {
   const { definitions, mappings, topics } = broker
   const name = request.text('topic')
@@ -146,7 +156,7 @@ function configResponse(broker: Broker, request: Request): Response {
 }
 
 /** Returns all topics, or a page of them. */
-function tableHandler(broker: Broker, senders: Senders): HandlerFamily {
+function tableHandler(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const { host, mappings, topics } = broker
   const words = { entries: 'topics', advice: 'request them in pages, as tools since RocketMQ 5.3.4 do' }
   const jsonOf = (
@@ -162,8 +172,10 @@ function tableHandler(broker: Broker, senders: Senders): HandlerFamily {
     })
   const shown = (configs: readonly TopicConfig[], hasKafka: boolean): readonly TopicConfig[] =>
     configs.map((config) => shownTopic(broker, config, hasKafka))
-  const wholeOf = (hasKafka: boolean): WholeTable =>
-    new WholeTable(host.clock, words, () => jsonOf(shown(topics.configs(), hasKafka), topics.dataVersion))
+  const wholeOf = (hasKafka: boolean): WholeTableEncoder =>
+    new WholeTableEncoder(host.clock, words, () =>
+      jsonOf(shown(topics.configs(), hasKafka), topics.dataVersion),
+    )
   const [whole, wholeWithKafka] = [wholeOf(false), wholeOf(true)]
   const sorted = new WeakMap<object, TablePages<TopicConfig>>()
   const pagesOf = (table: PagedTable<TopicConfig>): TablePages<TopicConfig> => {
@@ -238,7 +250,7 @@ function filterTypeOf(request: Request): TopicFilterType {
 
 /** @throws MqError badBody, invalidParameter */
 function* readingChanges({ store }: Broker, body: Buffer, named?: readonly string[]): Steps<TopicChange[]> {
-  return yield* mapInSteps(yield* readingTopicConfigList(body), ({ kafka, ...config }) => {
+  return yield* mapInSteps(yield* decodeTopicConfigListInSteps(body), ({ kafka, ...config }) => {
     if (!kafka) return config
     if (!store.isTiered) checkWithoutBucket(kafka)
     return {

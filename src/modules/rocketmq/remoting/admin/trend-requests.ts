@@ -1,8 +1,8 @@
-import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster, oneOrAll, onGroup, onTopic } from '../../../../auth/requests/rights.ts'
 import { type TrendSubject, trendRangeOf, trendsOf } from '../../../../broker/admin/reports/trends.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
 export const trendRequests = {
@@ -10,10 +10,10 @@ export const trendRequests = {
     oneOrAll('topic', onTopic('topic', 'Get'), oneOrAll('group', onGroup('group', 'Get'), onCluster('Get'))),
     { atMember: 'own' },
   ),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** TERN_GET_TREND (docs/protocol/requests.md#administration). The response has no body if the subject does not exist. */
-export function trendHandlers(broker: Broker): HandlerFamily {
+/** Handles TERN_GET_TREND (docs/protocol/requests.md#administration). No body if the topic or group is unknown. */
+export function trendHandlers(broker: Broker): HandlersByCode {
   return {
     [RequestCode.TERN_GET_TREND]: async (request) => {
       const [trends, subject, range] = [trendsOf(broker), subjectOf(request), trendRangeOf(request)]

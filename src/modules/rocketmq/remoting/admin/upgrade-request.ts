@@ -1,4 +1,4 @@
-import { asChange, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asChange, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { fullDiskChange } from '../../../../broker/admin/full-disk-change.ts'
@@ -6,21 +6,20 @@ import { RetentionAdoption } from '../../../../broker/admin/retention-adoption.t
 import { upgradeEffectsOf } from '../../../../broker/admin/upgrade-feature.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { ADOPTION_LEVEL } from '../../../../broker/retention/retention-rule.ts'
-import { encodeAdoptions } from '../../../../protocol/body/topic-retention.ts'
-import { type Upgrade, upgradeObstacles } from '../../../../protocol/body/upgrade-obstacles.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import { encodeRetentionChanges } from '../../../../protocol/body/topic-retention.ts'
+import { type UpgradeRequest, upgradeObstacles } from '../../../../protocol/body/upgrade-obstacles.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
 export const upgradeRequests = {
   TERN_RAISE_FEATURE_LEVEL: asChange(onCluster('Update')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
- * The request of `ternmq cluster upgrade`. It checks the replicas again, because one may have changed since the
- * command has looked.
- * @param check throws if the sender may not change the group
+ * Handles `ternmq cluster upgrade`. Checks the replicas again, because one may have changed since the command's check.
+ * @param check throws if the sender may not change the broker group
  */
-export function upgradeHandlers(broker: Broker, check: (request: Request) => void): HandlerFamily {
+export function upgradeHandlers(broker: Broker, check: (request: Request) => void): HandlersByCode {
   return {
     [RequestCode.TERN_RAISE_FEATURE_LEVEL]: async (request) => {
       check(request)
@@ -37,29 +36,29 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       if (upgrade.level >= ADOPTION_LEVEL && !upgrade.isForTables) {
         await broker.retention.migration.requireRoom(broker.replication)
         const adoption = new RetentionAdoption(broker)
-        if (!adopts) await adoption.requireNone()
+        if (!adopts) await adoption.requireAllAdopted()
         else if (isDryRun)
           return {
             extFields,
-            body: encodeAdoptions(await adoption.page(afterTopic ?? '')),
+            body: encodeRetentionChanges(await adoption.page(afterTopic ?? '')),
           }
         else await adoption.adoptAll()
         checkReplicas(broker, upgrade)
       }
       if (isDryRun) return { extFields }
-      raise(broker, upgrade)
+      raiseFeatureLevel(broker, upgrade)
       return {}
     },
   }
 }
 
-function raise({ queues, store }: Broker, { isForTables, level }: Upgrade): void {
+function raiseFeatureLevel({ queues, store }: Broker, { isForTables, level }: UpgradeRequest): void {
   if (isForTables) store.features.upgradeTables(level)
   else store.features.upgrade(level)
   queues.refreshRules()
 }
 
-function checkReplicas({ replication }: Broker, upgrade: Upgrade): void {
+function checkReplicas({ replication }: Broker, upgrade: UpgradeRequest): void {
   const [obstacle] = replication ? upgradeObstacles(replication.status(), upgrade) : []
   if (obstacle !== undefined) throw new MqError('refused', obstacle)
 }

@@ -1,4 +1,4 @@
-// Subject and details of an entry. They have only the values that are named here, so no secret and no body.
+// Builds the subject and details of audit log entries. Only the fields listed here appear, so no secret or body.
 
 import { type Access, decodeAcl, policyText } from '../../../../auth/policy.ts'
 import type { AuditEntry } from '../../../../protocol/body/audit-entries.ts'
@@ -12,7 +12,7 @@ type Fields = Readonly<Record<string, string>>
 
 const HIDDEN = '***'
 
-/** Fields that name what a request is about, with their type. */
+/** The request fields that name an entry's subject, each with its prefix in the audit log. */
 const SUBJECT_FIELDS = Object.entries({
   topic: 'Topic:',
   username: 'User:',
@@ -29,8 +29,8 @@ const SUBJECT_FIELDS = Object.entries({
   copyOf: 'CopyOf:',
 })
 
-/** Fields of headers and of JSON bodies whose values are shown. */
-const SHOWN = [
+/** The header and JSON body fields whose values appear in the audit log. */
+const SHOWN_FIELDS = [
   ...['readQueueNums', 'writeQueueNums', 'perm', 'order', 'attributes', 'force'],
   ...['queueId', 'queueOffset', 'offset', 'commitOffset', 'timestamp', 'id', 'msgId', 'key', 'namespace'],
   ...['srcGroup', 'destGroup', 'readable', 'cleanOffset'],
@@ -43,46 +43,46 @@ const SHOWN = [
   ...['clients', 'access', 'filter', 'prune'],
 ]
 
-const OF_OPERATIONS = ['name', 'machine', 'replicas', 'members', 'undo', 'allowReorder', 'acceptLoss']
+const OPERATION_FIELDS = ['name', 'machine', 'replicas', 'members', 'undo', 'allowReorder', 'acceptLoss']
 
-/** Only their presence is shown. */
-const SECRET = ['password', 'secretKey']
+/** Secret fields. The audit log shows only that they are present. */
+const SECRET_FIELDS = ['password', 'secretKey']
 
-/** A request as the audit log keeps it until it has its response. */
-export interface SeenRequest {
+/** The parts of a request that the audit log keeps until the response is known. */
+export interface RequestSnapshot {
   readonly code: number
   readonly fields: Fields
-  /** Empty if it is large, or has messages. */
+  /** The request body. Empty if it is large, or contains messages. */
   readonly body: Buffer
 }
 
-/** Something that a request is about. */
-export type Named = Pick<Access, 'resource'>
+/** A resource that a request concerns. */
+export type NamedResource = Pick<Access, 'resource'>
 
 /** The topic and the group in the response to TERN_UNDO_OFFSET_CHANGE. */
-export function undoneBy({ extFields: { group, topic } = {} }: Response): Named[] {
+export function undoneResources({ extFields: { group, topic } = {} }: Response): NamedResource[] {
   if (group === undefined || topic === undefined) return []
   return [{ resource: { type: 'Topic', name: topic } }, { resource: { type: 'Group', name: group } }]
 }
 
-/** `Topic:orders Group:billing` */
-export function subjectText({ fields }: SeenRequest, accesses: readonly Named[]): string {
+/** Formats an audit entry's subject, such as `Topic:orders Group:billing`. */
+export function subjectText({ fields }: RequestSnapshot, accesses: readonly NamedResource[]): string {
   const named = accesses
     .filter(({ resource }) => resource.type !== 'Cluster')
     .map(({ resource }) => `${resource.type}:${resource.name}`)
-  // the right to a retry topic is that to its group
+  // Add the names from the fields: for a retry topic, the permissions name only its group.
   const ofFields = SUBJECT_FIELDS.flatMap(([name, type]) => (fields[name] ? [type + fields[name]] : []))
   return [...new Set([...(fields.b ? [`Topic:${fields.b}`] : []), ...ofFields, ...named])].join(' ')
 }
 
-export function headerDetails({ code, fields }: SeenRequest): string[] {
-  // a pull has this field also if it commits nothing
+export function headerDetails({ code, fields }: RequestSnapshot): string[] {
+  // A pull has the field `commitOffset` even if it commits nothing.
   const isPull = code === RequestCode.PULL_MESSAGE || code === RequestCode.LITE_PULL_MESSAGE
   const commits = !isPull || (Number(fields.sysFlag) & PullSysFlag.COMMIT_OFFSET) !== 0
   return fieldDetails(commits ? fields : { ...fields, commitOffset: undefined })
 }
 
-/** How much a change has removed. */
+/** Returns audit details on how many items a change has deleted or closed. */
 export function resultDetails(
   { body, extFields = {} }: Response,
   deletedField: string | undefined,
@@ -91,21 +91,21 @@ export function resultDetails(
   return fieldDetails({ [DELETED_COUNT]: JSON.parse(String(body))[deletedField] }, [DELETED_COUNT])
 }
 
-/** The entry for a reader: without the key or id of a message whose topic it may not read. */
+/** Hides the message key or id in an audit entry if the reader may not read the message's topic. */
 export function withoutKeys(entry: AuditEntry, isReadable: (topic: string) => boolean): AuditEntry {
-  // a key can contain spaces, so all that follows it is left out
+  // A key can contain spaces, so hide everything after it.
   const details = entry.details.replace(/(^| )(key|msgId)=.*/s, `$1$2=${HIDDEN}`)
   if (details === entry.details) return entry
   const topics = entry.subject.split(' ').flatMap((word) => /^Topic:(.*)/s.exec(word)?.[1] ?? [])
   return topics.every(isReadable) ? entry : { ...entry, details }
 }
 
-function fieldDetails(fields: Readonly<Record<string, unknown>>, shown = SHOWN): string[] {
+function fieldDetails(fields: Readonly<Record<string, unknown>>, shown = SHOWN_FIELDS): string[] {
   const isPlain = (name: string): boolean =>
     fields[name] !== undefined && fields[name] !== '' && typeof fields[name] !== 'object'
   return [
     ...shown.filter(isPlain).map((name) => `${name}=${fields[name]}`),
-    ...SECRET.filter(isPlain).map((name) => `${name}=${HIDDEN}`),
+    ...SECRET_FIELDS.filter(isPlain).map((name) => `${name}=${HIDDEN}`),
   ]
 }
 
@@ -113,7 +113,10 @@ function fieldDetails(fields: Readonly<Record<string, unknown>>, shown = SHOWN):
  * @param showsSetting whether the value of a setting may be shown
  * @throws MqError if the body is not valid
  */
-export function bodyDetails({ body, code }: SeenRequest, showsSetting: (name: string) => boolean): string[] {
+export function bodyDetails(
+  { body, code }: RequestSnapshot,
+  showsSetting: (name: string) => boolean,
+): string[] {
   if (body.length === 0) return []
   switch (code) {
     case RequestCode.UPDATE_BROKER_CONFIG:
@@ -134,13 +137,15 @@ export function bodyDetails({ body, code }: SeenRequest, showsSetting: (name: st
     case RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP:
     case RequestCode.SET_MESSAGE_REQUEST_MODE: {
       const json = JsonFields.ofLimitedBody(body, 'body', REQUEST_BODY)
-      return fieldDetails(Object.fromEntries([...SHOWN, ...SECRET].map((name) => [name, json.raw(name)])))
+      return fieldDetails(
+        Object.fromEntries([...SHOWN_FIELDS, ...SECRET_FIELDS].map((name) => [name, json.raw(name)])),
+      )
     }
     case RequestCode.TERN_START_OPERATION: {
       const json = JsonFields.ofLimitedBody(body, 'body', REQUEST_BODY)
       return fieldDetails(
-        Object.fromEntries(OF_OPERATIONS.map((name) => [name, json.raw(name)])),
-        OF_OPERATIONS,
+        Object.fromEntries(OPERATION_FIELDS.map((name) => [name, json.raw(name)])),
+        OPERATION_FIELDS,
       )
     }
     default:

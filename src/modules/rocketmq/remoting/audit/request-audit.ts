@@ -5,7 +5,7 @@ import { MqError, messageOf } from '../../../../base/errors.ts'
 import { SMALL_BODY_BYTES } from '../../../../base/long-requests.ts'
 import { runToEnd, type Steps } from '../../../../base/steps.ts'
 import type { AuditOutcome } from '../../../../protocol/body/audit-entries.ts'
-import { KEPT_OUT_NAMESPACE } from '../../../../protocol/body/cluster-info.ts'
+import { DUPLICATE_BROKERS_NAMESPACE } from '../../../../protocol/body/cluster-info.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { reasonIfIgnored } from '../../../../protocol/frame/ignored-change.ts'
 import type { Response } from '../../../../protocol/frame/request.ts'
@@ -14,35 +14,35 @@ import { ResponseCode, responseCodeName } from '../../../../protocol/frame/respo
 import { ACCESS_KEY, LOGIN_CHECK } from '../../../../protocol/frame/signature.ts'
 import { parseHolder, RAFT_GROUPS_NAMESPACE } from '../../../../protocol/model/group-lineage.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
-import type { BodyCheck, Watch, Watcher } from '../../../../remoting/request-dispatcher.ts'
+import type { BodyCheck, OutcomeListener, RequestObserver } from '../../../../remoting/request-dispatcher.ts'
 import type { RequestGuardParts } from '../guard/request-guard.ts'
 import type { RequestTable } from '../requests.ts'
 import {
   bodyDetails,
   headerDetails,
-  type Named,
+  type NamedResource,
+  type RequestSnapshot,
   resultDetails,
-  type SeenRequest,
   subjectText,
-  undoneBy,
+  undoneResources,
 } from './entry-texts.ts'
 import { isPullOfTool, isSendOfTool } from './tool-marks.ts'
 
 const NO_BODY = Buffer.alloc(0)
 
-const INCOMPLETE = 'an entry of the audit log lacks details'
+const INCOMPLETE_ENTRY_TEXT = 'an entry of the audit log lacks details'
 
 export interface RequestAuditParts extends RequestGuardParts {
   readonly requests: RequestTable
-  /** Whether the value of a setting is known to be no secret. */
+  /** Whether a setting's value is known not to be a secret. */
   readonly showsSetting: (name: string) => boolean
 }
 
-/** Writes requests to the audit log as they are declared, when their outcome is known. */
-export class RequestAudit implements Watcher {
+/** Writes requests to the audit log by their declared audit rule, once their outcome is known. */
+export class RequestAudit implements RequestObserver {
   readonly #parts: RequestAuditParts
-  /** Connections that have asked for the progress of a group. mqadmin does so before it commits offsets. */
-  readonly #inspecting = new WeakSet<RemotingConnection>()
+  /** Connections that have asked for a group's progress. This identifies mqadmin, which does so before it commits. */
+  readonly #progressReaders = new WeakSet<RemotingConnection>()
 
   constructor(parts: RequestAuditParts) {
     this.#parts = parts
@@ -53,12 +53,12 @@ export class RequestAudit implements Watcher {
     header: HeaderScan,
     bodyAt: number,
     bodyEnd: number,
-  ): Watch | undefined {
+  ): OutcomeListener | undefined {
     if (connection.origin === undefined && !this.#mayGetEntry(connection, header)) return undefined
     const { code } = header
     const rule = this.#parts.declarationOf(code)?.audit ?? 'none'
     if (rule === 'none') return undefined
-    // a check of a login is sent without a signature too, to learn whether there are users
+    // Skip login checks: tools also send them unsigned, to learn whether the server has users.
     if (
       rule === 'lookups' &&
       (!this.#parts.access.authority || header.optionalText(LOGIN_CHECK) !== undefined)
@@ -72,7 +72,7 @@ export class RequestAudit implements Watcher {
     return new WatchedRequest(this.#parts, connection, { code, fields, body, rule, isLarge })
   }
 
-  /** Whether a request can get an entry although its connection has stated no origin. */
+  /** Whether a request can get an audit entry although its connection has not identified itself as a tool. */
   #mayGetEntry(connection: RemotingConnection, header: HeaderScan): boolean {
     switch (header.code) {
       case RequestCode.SEND_MESSAGE_V2:
@@ -82,9 +82,9 @@ export class RequestAudit implements Watcher {
       case RequestCode.PULL_MESSAGE:
         return isPullOfTool(header)
       case RequestCode.UPDATE_CONSUMER_OFFSET:
-        return this.#inspecting.has(connection)
+        return this.#progressReaders.has(connection)
       case RequestCode.GET_CONSUME_STATS:
-        this.#inspecting.add(connection)
+        this.#progressReaders.add(connection)
         return false
       case RequestCode.PUT_KV_CONFIG:
       case RequestCode.DELETE_KV_CONFIG:
@@ -95,32 +95,32 @@ export class RequestAudit implements Watcher {
   }
 }
 
-/** Whether brokers make such a change in normal operation. An entry that names another group can fence it. */
+/** Whether brokers make this key-value change routinely. Not so if the entry names, and can fence, another group. */
 function isRoutineKeyChange(header: HeaderScan): boolean {
   const namespace = header.optionalText('namespace')
-  if (namespace !== RAFT_GROUPS_NAMESPACE) return namespace === KEPT_OUT_NAMESPACE
+  if (namespace !== RAFT_GROUPS_NAMESPACE) return namespace === DUPLICATE_BROKERS_NAMESPACE
   if (header.code === RequestCode.DELETE_KV_CONFIG) return false
   const value = header.optionalText('value') ?? ''
   const holder = value.length > SMALL_BODY_BYTES ? undefined : parseHolder(value)
   return holder?.replacedBy === '' && holder.replaces.length + holder.follows.length === 0
 }
 
-interface Watched extends SeenRequest {
+interface RequestSnapshotWithRule extends RequestSnapshot {
   readonly rule: AuditRule
   readonly isLarge: boolean
 }
 
-class WatchedRequest implements Watch {
+class WatchedRequest implements OutcomeListener {
   readonly reading: BodyCheck | undefined
   readonly #parts: RequestAuditParts
   readonly #caller: Caller
-  readonly #request: Watched
+  readonly #request: RequestSnapshotWithRule
   #ofLargeBody: readonly Access[] = []
-  /** What an undo has changed. Its request has only an id. */
-  #undone: readonly Named[] = []
+  /** The topic and group that an undo has changed, from its response. The request has only an id. */
+  #undone: readonly NamedResource[] = []
   #results: readonly string[] = []
 
-  constructor(parts: RequestAuditParts, connection: RemotingConnection, request: Watched) {
+  constructor(parts: RequestAuditParts, connection: RemotingConnection, request: RequestSnapshotWithRule) {
     this.#parts = parts
     this.#request = request
     const { access, declarationOf, sources } = parts
@@ -129,7 +129,7 @@ class WatchedRequest implements Watch {
       via: connection.origin?.via ?? '',
       ...sources.of(connection),
     }
-    // only a name that exists: another one may be a secret in the wrong field
+    // Log only a user name that exists: an unknown one may be a secret in the wrong field.
     this.#caller = new Caller(access, source, access.authority?.principal(request.fields[ACCESS_KEY] ?? ''))
     const right =
       request.isLarge && request.rule === 'changes' ? declarationOf(request.code)?.right : undefined
@@ -139,9 +139,9 @@ class WatchedRequest implements Watch {
   responded(response: Response): void {
     const { code = ResponseCode.SUCCESS, body, remark } = response
     const ignored = reasonIfIgnored(response)
-    if (this.#request.code === RequestCode.TERN_UNDO_OFFSET_CHANGE) this.#undone = undoneBy(response)
+    if (this.#request.code === RequestCode.TERN_UNDO_OFFSET_CHANGE) this.#undone = undoneResources(response)
     if (this.#request.rule === 'changes')
-      this.#results = this.#orNothing(() =>
+      this.#results = this.#readOrEmpty(() =>
         resultDetails(response, this.#parts.requests.callOf(this.#request.code)?.deletedField),
       )
     if (this.#request.rule === 'secrets') {
@@ -158,7 +158,7 @@ class WatchedRequest implements Watch {
     if (!(error instanceof MqError)) this.#end('failed', 'internal')
     else if (error.kind === 'noPermission') this.#end('refused', error.message)
     else if (error.kind === 'notFound' && rule === 'reads') this.#end('ok')
-    // the text of an error can quote the body
+    // Log only the error's kind, because its text can quote the body.
     else this.#end('failed', error.kind)
   }
 
@@ -172,13 +172,13 @@ class WatchedRequest implements Watch {
     if (rule === 'lookups' && outcome !== 'refused') return
     const isChange = rule === 'changes' || rule === 'secrets'
     const request = this.#parts.requests.nameOf(code) ?? String(code)
-    const resources = this.#orNothing(() => this.#accesses())
+    const resources = this.#readOrEmpty(() => this.#accesses())
     const secretOf = rule === 'secrets' ? fields.username : undefined
     const details = [
       ...(reason === undefined ? [] : [`(${reason})`]),
-      // retries at other offsets would each get an entry
+      // Omit the fields of failed reads, or retries at other offsets would each get their own entry.
       ...(isChange || outcome === 'ok' ? headerDetails(this.#request) : []),
-      ...this.#orNothing(() => bodyDetails(this.#request, showsSetting)),
+      ...this.#readOrEmpty(() => bodyDetails(this.#request, showsSetting)),
       ...this.#results,
       ...(secretOf === undefined ? [] : [`secretOf=${secretOf}`]),
     ]
@@ -193,20 +193,20 @@ class WatchedRequest implements Watch {
     const right = declarationOf(code)?.right
     if (typeof right === 'object')
       return isLarge || rule !== 'changes' ? this.#ofLargeBody : runToEnd(right.ofBody(body))
-    // an unknown user must not cause reads of the log
+    // An unknown user must not cause reads of the log.
     const topicOfRecord =
       access.authority && this.#caller.user === undefined ? () => undefined : this.#parts.topicOfRecord
     return right?.({ field: (name) => fields[name], topicOfRecord, clusterName }) ?? []
   }
 
-  /** A request that is not valid gets an entry too. Its handler has reported the error to the client. */
-  #orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
+  /** Returns no details if reading them fails, so that an invalid request still gets an audit entry. */
+  #readOrEmpty<Item>(read: () => readonly Item[]): readonly Item[] {
     try {
       return read()
     } catch (error) {
       this.#parts.access.host.log.debug(
         { error: error instanceof MqError ? error.kind : messageOf(error) },
-        INCOMPLETE,
+        INCOMPLETE_ENTRY_TEXT,
       )
       return []
     }

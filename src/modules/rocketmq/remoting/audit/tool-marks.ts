@@ -1,4 +1,4 @@
-// How the sends and pulls of mqadmin differ from those of applications. This runs for each message.
+// Distinguishes mqadmin's sends and pulls from those of applications. This runs for each message.
 
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { SystemGroup } from '../../../../protocol/model/names.ts'
@@ -6,11 +6,11 @@ import { sendFields } from '../send/send-fields.ts'
 
 const TOOLS_CONSUMER = Buffer.from(SystemGroup.TOOLS_CONSUMER)
 
-/** Producer groups of `queryMsgById -s` and `sendMsgStatus`. */
+/** The producer groups of mqadmin's `queryMsgById -s` and `sendMsgStatus`. */
 const RESENDER = Buffer.from('ReSendMsgById')
 const STATUS_SENDER = Buffer.from('PID_SMSC')
 
-/** `sendMessage`, `checkMsgSendRT` and `clusterRT` use the present time as their group. */
+/** mqadmin's `sendMessage`, `checkMsgSendRT` and `clusterRT` use the current time as their producer group. */
 const TIME_DIGITS = 13
 
 export function isSendOfTool(header: HeaderScan): boolean {

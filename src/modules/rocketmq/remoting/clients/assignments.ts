@@ -1,8 +1,8 @@
-import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { decodeMessageRequestMode } from '../../../../protocol/body/message-request-mode.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
@@ -12,7 +12,7 @@ import { assigningQueues } from '../../model/pop/queue-assignment.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { assignmentAccesses, requestModeAccesses } from '../guard/body-rights.ts'
 import { inSteps } from '../in-steps.ts'
-import { queuesResponse, WholeTable } from '../reply/whole-tables.ts'
+import { queuesResponse, WholeTableEncoder } from '../reply/whole-tables.ts'
 
 /** Provides the queues of a topic on all brokers that are registered with the NameServers. */
 export interface TopicQueuesPort {
@@ -24,28 +24,28 @@ export const assignmentRequests = {
   QUERY_ASSIGNMENT: asQuery({ ofBody: assignmentAccesses }),
   SET_MESSAGE_REQUEST_MODE: asChange({ ofBody: requestModeAccesses }),
   GET_ALL_MESSAGE_REQUEST_MODE: asQuery(onCluster('Get', 'List')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests for queue assignments, and for the choice between pull and pop
  * (docs/protocol/requests.md#clients).
  */
-export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): HandlerFamily {
+export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): HandlersByCode {
   const { clients, longRequests, mappings, settings } = broker
   const { requestModes } = broker.feature(rocketmqModel)
   const words = { entries: 'request modes', advice: 'read config/messageRequestMode.json in its store' }
-  const allModes = new WholeTable(broker.host.clock, words, () => requestModes.table.content())
+  const allModes = new WholeTableEncoder(broker.host.clock, words, () => requestModes.table.content())
   const queuesOf = (topic: string) =>
     broker.feature(rocketmqModel).lite.index.has(topic)
       ? [{ topic, brokerName: settings.brokerName, queueId: 0 }]
       : routes.queuesOf(topic)
   return {
     [RequestCode.QUERY_ASSIGNMENT]: async (request) => {
-      const reading = JsonFields.readingBody(request.body, 'assignment query')
+      const reading = JsonFields.ofBodyInSteps(request.body, 'assignment query')
       const query = decodeAssignmentQuery(await longRequests.run(request, reading))
       broker.claims.admit(query.consumerGroup)
       const setting = requestModes.of(query.topic, query.consumerGroup)
-      // pops read the physical queues of static topics
+      // Pops read the physical queues of static topics, so they need no mapping.
       const mapping = setting.mode === 'POP' ? undefined : mappings.get(query.topic)?.mapping
       const queues = mapping
         ? logicalQueues(query.topic, mapping.scope, mapping.totalQueues)
@@ -64,7 +64,9 @@ export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): Han
       return queuesResponse(broker, assignmentsJson(assignments))
     },
     [RequestCode.SET_MESSAGE_REQUEST_MODE]: inSteps(broker, function* ({ body }) {
-      requestModes.set(decodeMessageRequestMode(yield* JsonFields.readingBody(body, 'message request mode')))
+      requestModes.set(
+        decodeMessageRequestMode(yield* JsonFields.ofBodyInSteps(body, 'message request mode')),
+      )
       return {}
     }),
     [RequestCode.GET_ALL_MESSAGE_REQUEST_MODE]: async () => ({ body: await allModes.body() }),

@@ -1,17 +1,17 @@
-import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { ifPresent, onGroup, READS } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { readingClientConfigCheck } from '../../../../protocol/body/client-config-check.ts'
+import { decodeClientConfigCheckInSteps } from '../../../../protocol/body/client-config-check.ts'
 import { OWN_LIBRARY } from '../../../../protocol/body/client-kind.ts'
 import { encodeConsumerList } from '../../../../protocol/body/consumer-list.ts'
-import { readingHeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import { decodeHeartbeatDataInSteps } from '../../../../protocol/body/heartbeat-data.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
-import type { GroupStarts } from '../consume/group-starts.ts'
+import type { NewGroupStartOffsets } from '../consume/group-starts.ts'
 import { clientConfigCheckAccesses, heartbeatAccesses } from '../guard/body-rights.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import type { ClientChannels } from './client-channels.ts'
 import { clientChannelOf } from './client-requests.ts'
@@ -21,23 +21,23 @@ export const clientRequests = {
   UNREGISTER_CLIENT: asQuery(ifPresent('consumerGroup', onGroup('consumerGroup', 'Sub'))),
   GET_CONSUMER_LIST_BY_GROUP: asQuery(onGroup('consumerGroup', ...READS)),
   CHECK_CLIENT_CONFIG: asQuery({ ofBody: clientConfigCheckAccesses }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** Heartbeats, unregistering, and lists of clients (docs/protocol/requests.md#clients). */
+/** Handles heartbeats, unregistration, and client lists (docs/protocol/requests.md#clients). */
 export function clientHandlers(
   broker: Broker,
   channels: ClientChannels,
-  starts: GroupStarts,
-  senders: Senders,
-): HandlerFamily {
+  starts: NewGroupStartOffsets,
+  senders: SenderPermissions,
+): HandlersByCode {
   const { clients, settings } = broker
   const { locks, members } = broker.feature(rocketmqModel)
-  // all members of a group ask for the same list after a change
+  // Cache the encoded list, because all members of a group ask for the same one after a change.
   const encodedLists = new WeakMap<readonly string[], Buffer>()
   return {
     [RequestCode.HEART_BEAT]: inSteps(broker, function* (request) {
       const { body, peer, language, version } = request
-      const data = yield* readingHeartbeatData(body)
+      const data = yield* decodeHeartbeatDataInSteps(body)
       const client = {
         clientId: data.clientID,
         connectionId: peer.id,
@@ -46,12 +46,14 @@ export function clientHandlers(
         language,
         version,
         ...(request.optionalText('library') === OWN_LIBRARY && { library: OWN_LIBRARY }),
-        channel: { ...clientChannelOf(channels, peer.id, settings), mayProduce: senders.writable(request) },
+        channel: {
+          ...clientChannelOf(channels, peer.id, settings),
+          mayProduce: senders.writableTopics(request),
+        },
       }
       yield* starts.takingHeartbeat(peer, data.consumers)
       const needsSubscriptions = yield* members.takingHeartbeat(client, data)
-      // heartbeat V2 requires the subscriptions only if they are missing; V1 clients must always
-      // send them
+      // Heartbeat V2 requires the subscriptions only if they are missing; V1 clients must always send them.
       const isSubChange = data.heartbeatFingerprint === 0 || needsSubscriptions
       return { extFields: { IS_SUPPORT_HEART_BEAT_V2: 'true', IS_SUB_CHANGE: String(isSubChange) } }
     }),
@@ -60,7 +62,7 @@ export function clientHandlers(
       const producerGroup = request.optionalText('producerGroup')
       if (consumerGroup !== undefined) {
         const member = clients.consumerGroup(consumerGroup)?.member(request.peer.id)
-        // release the locks in slices first; `unregisterConsumer` would release them all in one step
+        // Release the locks in slices first, because `unregisterConsumer` would release them all in one step.
         if (member) yield* locks.releasing(consumerGroup, member.clientId)
         clients.unregisterConsumer(consumerGroup, request.peer.id)
       }
@@ -71,14 +73,16 @@ export function clientHandlers(
       const group = request.text('consumerGroup')
       broker.claims.admit(group)
       const clientIds = clients.consumerGroup(group)?.clientIds ?? []
-      // returns code 1 as RocketMQ does, not an empty list
+      // Respond with error code 1 as RocketMQ does, not with an empty list.
       if (clientIds.length === 0) throw new MqError('badBody', `no consumer for this group, ${group}`)
       const body = encodedLists.get(clientIds) ?? encodeConsumerList(clientIds)
       encodedLists.set(clientIds, body)
       return { body }
     },
     [RequestCode.CHECK_CLIENT_CONFIG]: inSteps(broker, function* ({ body }) {
-      broker.feature(rocketmqModel).filters.check((yield* readingClientConfigCheck(body)).subscriptionData)
+      broker
+        .feature(rocketmqModel)
+        .filters.check((yield* decodeClientConfigCheckInSteps(body)).subscriptionData)
       return {}
     }),
   }

@@ -9,7 +9,7 @@ import {
 } from '../../../../protocol/body/producer-connection.ts'
 import { decodeTopicList } from '../../../../protocol/body/topic-list.ts'
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
-import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { decodeMessage } from '../../../../protocol/message/message-codec.ts'
@@ -53,7 +53,7 @@ class FakeClients implements ClientCalls {
   }
 }
 
-function setUp(t: TestContext): { test: ModuleFixture; clients: FakeClients; family: HandlerFamily } {
+function setUp(t: TestContext): { test: ModuleFixture; clients: FakeClients; family: HandlersByCode } {
   const test = ModuleFixture.open()
   t.after(() => test.close())
   const clients = new FakeClients()
@@ -64,7 +64,7 @@ function setUp(t: TestContext): { test: ModuleFixture; clients: FakeClients; fam
   }
 }
 
-function running(family: HandlerFamily, fields: Readonly<Record<string, string>>): Promise<Response> {
+function running(family: HandlersByCode, fields: Readonly<Record<string, string>>): Promise<Response> {
   return ask(family, RequestCode.GET_CONSUMER_RUNNING_INFO, { fields: { jstackEnable: 'false', ...fields } })
 }
 
@@ -185,7 +185,7 @@ describe('connectionHandlers', () => {
   it('lets a client consume one message, and sends the message with the request [sweep]', async (t) => {
     const { clients, family, test } = setUp(t)
     test.topic('orders')
-    test.broker.groups.forUse('billing')
+    test.broker.groups.getOrCreate('billing')
     test.consume('billing', ['orders'], 7)
     const offset = await test.send({ topic: 'orders', body: 'once more' })
     const msgId = offsetMessageIdText({ host: { ip: '127.0.0.1', port: 10_911 }, offset })

@@ -1,4 +1,4 @@
-import { asLocalChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asLocalChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import {
   both,
   onCluster,
@@ -25,7 +25,7 @@ import {
 import { encodeTopicList } from '../../../../protocol/body/topic-list.ts'
 import { languageName } from '../../../../protocol/frame/language.ts'
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
-import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Response } from '../../../../protocol/frame/request.ts'
 import { CLOSED_COUNT, RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { parseOffsetMessageId } from '../../../../protocol/message/message-id.ts'
@@ -41,7 +41,7 @@ import { consumeResultOf, runningInfoOf } from './foreign-clients.ts'
 /** Sends requests from the broker to its clients. */
 export type ClientCalls = Pick<ClientChannels, 'invoke' | 'sendOneway'>
 
-/** Timeout for requests of tools that are forwarded to a client (Broker2Client). */
+/** Timeout for admin requests that the broker forwards to a client (RocketMQ's Broker2Client). */
 const FORWARD_TIMEOUT_MS = 10_000
 const STATUS_TIMEOUT_MS = 5000
 
@@ -60,17 +60,17 @@ export const connectionRequests = {
   ),
   TERN_CLOSE_CONNECTION: asLocalChange(onCluster('Update'), { atMember: 'own' }),
   INVOKE_BROKER_TO_GET_CONSUMER_STATUS: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
- * Requests for connected clients, and requests that only a client can answer
+ * Handles queries about connected clients, and requests that only a client can answer
  * (docs/protocol/requests.md#clients and #administration).
  */
 export function connectionHandlers(
   broker: Broker,
   calls: ClientCalls,
   budget: ConnectionBudget,
-): HandlerFamily {
+): HandlersByCode {
   const { clients, offsets, settings } = broker
   return {
     ...forwardHandlers(broker, calls),
@@ -131,29 +131,29 @@ export function connectionHandlers(
   }
 }
 
-/** Requests of tools that the broker forwards to a client. */
-function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
+/** Handles the admin requests that the broker forwards to a client. */
+function forwardHandlers(broker: Broker, calls: ClientCalls): HandlersByCode {
   const { messages } = broker
   return {
     [RequestCode.GET_CONSUMER_RUNNING_INFO]: (request) => {
       const [group, clientId] = [request.text('consumerGroup'), request.text('clientId')]
       const client = onlineClient(broker, group, clientId)
-      if (!client) return notOnline(group, clientId)
+      if (!client) return notOnlineResponse(group, clientId)
       const { popper } = client.channel
       if (isRemoting(client)) return forward(calls, client, { code: request.code, extFields: request.fields })
       const stacks = request.optionalText('jstackEnable') === 'true' ? popper?.stackTrace() : undefined
-      return asked(client, runningInfoOf(broker, onlineGroup(broker, group), client, stacks))
+      return responseOrError(client, runningInfoOf(broker, onlineGroup(broker, group), client, stacks))
     },
     [RequestCode.CONSUME_MESSAGE_DIRECTLY]: (request) => {
       const [groupName, clientId] = [request.text('consumerGroup'), request.optionalText('clientId')]
       const client = onlineClient(broker, groupName, clientId)
-      if (!client) return notOnline(groupName, clientId)
+      if (!client) return notOnlineResponse(groupName, clientId)
       const { offset } = parseOffsetMessageId(request.text('msgId'))
       const body = messages.at(offset)
       if (!body)
         return { code: ResponseCode.SYSTEM_ERROR, remark: `no message begins at offset ${offset} of the log` }
       const { popper } = client.channel
-      if (popper) return asked(client, consumeResultOf(broker, popper, body))
+      if (popper) return responseOrError(client, consumeResultOf(broker, popper, body))
       if (!isRemoting(client)) {
         const title = client.channel.protocol.replace(/^./, (first) => first.toUpperCase())
         const remark = `group ${groupName} has ${title} members, and their protocol cannot hand them a single message`
@@ -193,11 +193,14 @@ function forward(
   client: Client,
   command: Parameters<ClientCalls['invoke']>[1],
 ): Promise<Response> {
-  return asked(client, calls.invoke(client.connectionId, command, FORWARD_TIMEOUT_MS).then(responseOf))
+  return responseOrError(
+    client,
+    calls.invoke(client.connectionId, command, FORWARD_TIMEOUT_MS).then(responseOf),
+  )
 }
 
-/** Returns the response of a client, or why there is none. */
-async function asked(client: Client, response: Promise<Response>): Promise<Response> {
+/** Returns a client's response, or an error response that says why there is none. */
+async function responseOrError(client: Client, response: Promise<Response>): Promise<Response> {
   try {
     return await response
   } catch (error) {
@@ -211,7 +214,7 @@ function responseOf({ body, code, extFields, remark }: RemotingCommand): Respons
   return { code, body, extFields, ...(remark !== undefined && { remark }) }
 }
 
-/** Returns the offsets of one client. Undefined if it does not respond. */
+/** Asks one client for its consumer offsets. Undefined if it does not respond. */
 async function statusOf(
   broker: Broker,
   calls: ClientCalls,
@@ -251,7 +254,7 @@ function onlineClient({ clients }: Broker, group: string, clientId: string | und
  * Returns RocketMQ's response to a request that cannot be forwarded
  * (AdminBrokerProcessor.callConsumer).
  */
-function notOnline(group: string, clientId: string | undefined): Response {
+function notOnlineResponse(group: string, clientId: string | undefined): Response {
   return {
     code: ResponseCode.SYSTEM_ERROR,
     remark: `The Consumer <${group}> <${clientId ?? 'any'}> not online`,
@@ -282,7 +285,7 @@ function consumersOf(group: ConsumerGroup, nowMs: number, toolVersion: number): 
   return {
     connections: group.clients.map((client) => ({
       ...connectionOf(client, toolVersion),
-      ...(isDivided && { subscribed: group.subscribedBy(client.connectionId) }),
+      ...(isDivided && { subscribed: group.subscriptionsTextOf(client.connectionId) }),
     })),
     subscriptionTable: subscriptions,
     consumeType,

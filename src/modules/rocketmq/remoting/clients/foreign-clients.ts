@@ -13,7 +13,7 @@ import { decodeMessage } from '../../../../protocol/message/message-codec.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import { isRetryTopic } from '../../../../protocol/model/names.ts'
 
-/** Responds to GET_CONSUMER_RUNNING_INFO for a client of another protocol, with what the broker knows of it. */
+/** Answers GET_CONSUMER_RUNNING_INFO for a non-remoting client, from what the broker knows about it. */
 export async function runningInfoOf(
   broker: Broker,
   group: ConsumerGroup,
@@ -25,7 +25,7 @@ export async function runningInfoOf(
   const properties = new Map([
     ['PROP_CLIENT_VERSION', versionText ?? versionName(version)],
     ['PROP_CONSUMEORDERLY', String(groups.get(group.name)?.consumeMessageOrderly ?? false)],
-    // mqadmin fails without it
+    // mqadmin fails without this property.
     ['PROP_CONSUMER_START_TIMESTAMP', String(startedMs)],
     ['PROP_CONSUME_TYPE', group.declarationOf(connectionId)?.consumeType ?? group.consumeType],
     ['protocol', channel.protocol],
@@ -58,7 +58,7 @@ function queuesOf(
   return queues
 }
 
-/** Responds to CONSUME_MESSAGE_DIRECTLY for a client of another protocol. */
+/** Answers CONSUME_MESSAGE_DIRECTLY for a non-remoting client. */
 export async function consumeResultOf(
   { host }: Broker,
   client: PoppingClient,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
-import { Placements } from '../../../../cluster/placements.ts'
+import { PlacementCache } from '../../../../cluster/placements.ts'
 import { encodeTopicRouteData } from '../../../../protocol/body/topic-route-data.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { readableQueuesOf } from './topic-queues.ts'
@@ -37,7 +37,7 @@ describe('readableQueuesOf', () => {
     const test = ModuleFixture.open()
     t.after(() => test.close())
     let isUp = true
-    const placements = new Placements(
+    const placements = new PlacementCache(
       test.host,
       {
         invoke: async () => {
@@ -60,7 +60,7 @@ describe('readableQueuesOf', () => {
   it('does not wait for a NameServer that does not respond', async (t) => {
     const test = ModuleFixture.open()
     t.after(() => test.close())
-    const placements = new Placements(
+    const placements = new PlacementCache(
       test.host,
       {
         invoke: (address) =>
@@ -84,13 +84,13 @@ describe('readableQueuesOf', () => {
       askedCount++
       return ANSWER
     }
-    let placements = new Placements(test.host, { invoke }, [])
+    let placements = new PlacementCache(test.host, { invoke }, [])
     const names = async (): Promise<string[]> =>
       ((await readableQueuesOf(test.broker, placements, 'orders')) ?? []).map(
         ({ brokerName, queueId }) => `${brokerName}/${queueId}`,
       )
     assert.deepEqual(await names(), ['broker-a/0'], 'without NameServers there is only this broker')
-    placements = new Placements(test.host, { invoke }, ['127.0.0.1:9876'])
+    placements = new PlacementCache(test.host, { invoke }, ['127.0.0.1:9876'])
     const all = ['broker-b/0', 'broker-b/1', 'broker-a/0']
     assert.deepEqual(await Promise.all([names(), names()]), [all, all])
     test.topic('orders', 2)

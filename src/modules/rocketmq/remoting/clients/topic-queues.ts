@@ -1,6 +1,6 @@
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { Placements } from '../../../../cluster/placements.ts'
+import type { PlacementCache } from '../../../../cluster/placements.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import { isReadable } from '../../../../protocol/model/permission.ts'
 
@@ -8,12 +8,12 @@ const QUEUES_PER_STEP = 1024
 const QUEUES_PER_SLICE = 16 * QUEUES_PER_STEP
 
 /**
- * Returns the readable queues of a topic on all brokers. Those of this broker come from its own table.
+ * Returns a topic's readable queues on all brokers. This broker's queues come from its own table.
  * @returns undefined if no broker has the topic
  */
 export async function readableQueuesOf(
   broker: Broker,
-  placements: Placements,
+  placements: PlacementCache,
   topic: string,
 ): Promise<MessageQueue[] | undefined> {
   const { brokerName } = broker.settings

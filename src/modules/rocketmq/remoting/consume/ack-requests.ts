@@ -1,9 +1,9 @@
-import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onConsumed } from '../../../../auth/requests/rights.ts'
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
-import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { ORDER_REVIVE_QUEUE_ID, parsePopHandle } from '../../../../protocol/message/pop-handle.ts'
@@ -20,7 +20,7 @@ export const ackRequests = {
   ACK_MESSAGE: asTraffic(onConsumed('Sub'), { atMember: 'pop' }),
   CHANGE_MESSAGE_INVISIBLETIME: asTraffic(onConsumed('Sub'), { atMember: 'pop' }),
   BATCH_ACK_MESSAGE: asTraffic({ ofBody: batchAckAccesses }, { atMember: 'pop' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests that acknowledge popped messages or change their invisible time
@@ -56,17 +56,17 @@ export function popAckHandlers(broker: Broker): Readonly<Record<number, FastHand
   }
 }
 
-/** The request that acknowledges the messages of several pops. */
-export function batchAckHandlers(broker: Broker): HandlerFamily {
+/** Handles BATCH_ACK_MESSAGE, which acknowledges the messages of several pops. */
+export function batchAckHandlers(broker: Broker): HandlersByCode {
   return {
     [RequestCode.BATCH_ACK_MESSAGE]: inSteps(broker, function* ({ body }) {
       const batch = yield* readingBatchAcks(body)
       if (batch.length === 0) return { code: ResponseCode.NO_MESSAGE }
       let done: AckDone = () => undefined
       const response = new Promise<Response>((resolve) => {
-        done = (isStored) => resolve(isStored ? {} : notStored(broker))
+        done = (isStored) => resolve(isStored ? {} : notStoredResponse(broker))
       })
-      const hasLight = yield* ackingLight(broker, batch)
+      const hasLight = yield* ackingLightQueues(broker, batch)
       yield* broker
         .feature(rocketmqModel)
         .pops.acks.ackingAll(batch, (isStored) =>
@@ -77,8 +77,8 @@ export function batchAckHandlers(broker: Broker): HandlerFamily {
   }
 }
 
-/** @returns whether the batch names a lite topic or an LMQ. `PopAcks` skips those */
-function* ackingLight(broker: Broker, batch: readonly BatchAck[]): Steps<boolean> {
+/** Acknowledges a batch's lite topic and LMQ messages, which `PopAcks` skips. @returns whether there were any */
+function* ackingLightQueues(broker: Broker, batch: readonly BatchAck[]): Steps<boolean> {
   const { lite } = broker.feature(rocketmqModel)
   let hasLight = false
   for (const ack of batch) {
@@ -92,18 +92,15 @@ function* ackingLight(broker: Broker, batch: readonly BatchAck[]): Steps<boolean
   return hasLight
 }
 
-function notStored({ refusal }: Broker): Response {
+function notStoredResponse({ refusal }: Broker): Response {
   const remark = `the request could not be stored: ${refusal ?? 'the log cannot be written'}`
   return { code: ResponseCode.SERVICE_NOT_AVAILABLE, remark }
 }
 
-/**
- * Returns a callback that sends the response once the change is stored or rejected. Reads the
- * header now, because it is reused.
- */
+/** Returns a callback that responds once the change is stored or rejected. Reads the reused header right away. */
 function responder(broker: Broker, connection: RemotingConnection, { isOneway, opaque }: HeaderScan) {
   return (isStored: boolean, reply: Response = {}): void => {
-    if (!isOneway) connection.respond(opaque, isStored ? reply : notStored(broker))
+    if (!isOneway) connection.respond(opaque, isStored ? reply : notStoredResponse(broker))
   }
 }
 

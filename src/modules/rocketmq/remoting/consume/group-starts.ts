@@ -5,23 +5,20 @@ import type { Broker } from '../../../../broker/broker.ts'
 import type { ConsumeFromWhere, ConsumerData } from '../../../../protocol/body/heartbeat-data.ts'
 import { retryTopicOf } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
-import type { StartEnds } from './start-ends.ts'
+import type { PendingEndOffsets } from './start-ends.ts'
 
-/**
- * Clients of a new group have rebalanced within this time, because they do it at least every 20
- * seconds.
- */
-const KEPT_MS = 60_000
+/** How long start offsets are kept. A new group's clients rebalance within this time: at least every 20 seconds. */
+const START_OFFSETS_TTL_MS = 60_000
 
-/** Maximum number of queues of all groups. */
+/** Maximum number of stored start offsets, over all groups and queues. */
 const QUEUES_MAX = 100_000
 
-const NOT_AT_END: ReadonlySet<ConsumeFromWhere> = new Set([
+const MODES_NOT_FROM_END: ReadonlySet<ConsumeFromWhere> = new Set([
   'CONSUME_FROM_FIRST_OFFSET',
   'CONSUME_FROM_TIMESTAMP',
 ])
 
-/** Ends of a topic's queues when a group first subscribed to it, by queue id. */
+/** The end offsets of a topic's queues when a group first subscribed to it, by queue id. */
 interface TopicStart {
   readonly ends: readonly number[]
   readonly untilMs: number
@@ -33,16 +30,16 @@ interface TopicStart {
  * messages sent in between. Their first heartbeat is sent during `start()`, so the ends at that
  * time are used.
  */
-export class GroupStarts {
+export class NewGroupStartOffsets {
   readonly #broker: Broker
   readonly #clock: Clock
-  readonly #startEnds: StartEnds
-  /** By group and topic, oldest first. */
+  readonly #startEnds: PendingEndOffsets
+  /** The start offsets by group and topic, oldest first. */
   readonly #starts = new Map<string, TopicStart>()
   #queueCount = 0
 
-  /** @param startEnds receives the ends that clients are about to request */
-  constructor(broker: Broker, startEnds: StartEnds) {
+  /** @param startEnds receives the end offsets that clients are about to request */
+  constructor(broker: Broker, startEnds: PendingEndOffsets) {
     this.#broker = broker
     this.#clock = broker.host.clock
     this.#startEnds = startEnds
@@ -54,22 +51,19 @@ export class GroupStarts {
    */
   *takingHeartbeat(peer: Peer, consumers: readonly ConsumerData[]): Steps {
     for (const { consumeFromWhere, groupName, messageModel, subscriptionDataSet } of consumers) {
-      if (NOT_AT_END.has(consumeFromWhere)) continue
+      if (MODES_NOT_FROM_END.has(consumeFromWhere)) continue
       const group = this.#broker.clients.consumerGroup(groupName)
       const isMember = group?.hasMember(peer.id) === true
       for (const { topic } of subscriptionDataSet) {
         if ((isMember && group.subscription(topic)) || topic === retryTopicOf(groupName)) continue
-        if (messageModel === 'BROADCASTING') yield* this.#noteBroadcasting(peer, topic)
-        else yield* this.#noteStart(groupName, topic)
+        if (messageModel === 'BROADCASTING') yield* this.#storeBroadcastEnds(peer, topic)
+        else yield* this.#storeStartOffsets(groupName, topic)
         yield
       }
     }
   }
 
-  /**
-   * Called when a client gets the response that its group has no offset in a queue. Next, it
-   * requests the end of the queue.
-   */
+  /** Called when a client is told that its group has no offset in a queue. The client then requests the queue's end. */
   offsetNotFound(peer: Peer, group: string, queue: TopicQueue): void {
     const start = this.#starts.get(keyOf(group, queue.topic))
     const end = this.#broker.queries.max(queue)
@@ -77,31 +71,28 @@ export class GroupStarts {
     this.#startEnds.note(peer, queue, Math.min(end, (isKnown ? start.ends[queue.queueId] : undefined) ?? end))
   }
 
-  /**
-   * Broadcasting clients store their offsets themselves, and request the end without requesting an
-   * offset first.
-   */
-  *#noteBroadcasting(peer: Peer, topic: string): Steps {
+  /** Stores the ends for a broadcasting client, which keeps its own offsets and requests the end directly. */
+  *#storeBroadcastEnds(peer: Peer, topic: string): Steps {
     const ends = yield* this.#endsOf(topic)
     yield* forEachInSteps(ends.entries(), ([queueId, end]) => {
       this.#startEnds.note(peer, { topic, queueId }, end)
     })
   }
 
-  *#noteStart(group: string, topic: string): Steps {
+  *#storeStartOffsets(group: string, topic: string): Steps {
     const nowMs = this.#clock.monoMs()
     for (const [key, { untilMs }] of this.#starts) {
       if (untilMs > nowMs && this.#queueCount <= QUEUES_MAX) break
       this.#forget(key)
     }
     const key = keyOf(group, topic)
-    // the start was stored at the heartbeat of the group's first client
+    // The start offsets were already stored at the heartbeat of the group's first client.
     if (this.#starts.has(key)) return
     if (this.#hasAllOffsets(group, topic)) return
     const ends = yield* this.#endsOf(topic)
-    // another client may have been faster
+    // Check again, because another client may have stored them during the yield.
     if (this.#starts.has(key)) return
-    this.#starts.set(key, { ends, untilMs: nowMs + KEPT_MS })
+    this.#starts.set(key, { ends, untilMs: nowMs + START_OFFSETS_TTL_MS })
     this.#queueCount += ends.length
   }
 

@@ -1,9 +1,9 @@
-import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
-import { forPartsInSteps } from '../../../../base/steps.ts'
+import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
+import { forChunksInSteps } from '../../../../base/steps.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { checkClientId } from '../../../../broker/topics/clients/client-registry.ts'
-import { lockedQueuesJson, readingLockBatch } from '../../../../protocol/body/lock-batch.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import { decodeLockBatchInSteps, lockedQueuesJson } from '../../../../protocol/body/lock-batch.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { writeInSteps } from '../../../../protocol/json/sliced-json.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
@@ -14,23 +14,23 @@ import { inSteps } from '../in-steps.ts'
 export const lockRequests = {
   LOCK_BATCH_MQ: asQuery({ ofBody: lockAccesses }),
   UNLOCK_BATCH_MQ: asQuery({ ofBody: lockAccesses }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests that lock and unlock queues for ordered consumers (docs/protocol/semantics.md#order).
  */
-export function lockHandlers(broker: Broker): HandlerFamily {
+export function lockHandlers(broker: Broker): HandlersByCode {
   return {
     [RequestCode.LOCK_BATCH_MQ]: inSteps(broker, function* ({ body, peer }) {
-      const { consumerGroup, clientId, queues } = yield* readingLockBatch(body)
-      // clients may lock queues before their first heartbeat to this broker
+      const { consumerGroup, clientId, queues } = yield* decodeLockBatchInSteps(body)
+      // Clients may lock queues before their first heartbeat to this broker, so claim the group here.
       broker.claims.claim(consumerGroup)
       checkClientId(clientId)
       const locked: MessageQueue[] = []
-      yield* forPartsInSteps(queues, (part) => {
+      yield* forChunksInSteps(queues, (part) => {
         const physical = physicalQueues(broker, part)
-        // locks of non-existing queues would allow clients to fill the memory
-        const existing = [...physical.keys()].filter((queue) => isThere(broker, queue))
+        // Ignore unknown queues, or clients could fill the memory with their locks.
+        const existing = [...physical.keys()].filter((queue) => queueExists(broker, queue))
         const nowMs = broker.host.clock.nowMs()
         for (const queue of broker
           .feature(rocketmqModel)
@@ -40,8 +40,8 @@ export function lockHandlers(broker: Broker): HandlerFamily {
       return { body: Buffer.concat(yield* writeInSteps(lockedQueuesJson(locked), {})) }
     }),
     [RequestCode.UNLOCK_BATCH_MQ]: inSteps(broker, function* ({ body }) {
-      const { consumerGroup, clientId, queues } = yield* readingLockBatch(body)
-      yield* forPartsInSteps(queues, (part) =>
+      const { consumerGroup, clientId, queues } = yield* decodeLockBatchInSteps(body)
+      yield* forChunksInSteps(queues, (part) =>
         broker
           .feature(rocketmqModel)
           .locks.unlock(consumerGroup, clientId, [...physicalQueues(broker, part).keys()]),
@@ -52,8 +52,8 @@ export function lockHandlers(broker: Broker): HandlerFamily {
 }
 
 /**
- * Returns the queues of a request by the physical queues that carry their locks. Leaves out the queues of
- * static topics that this broker does not lead.
+ * Maps the physical queues that carry the locks to the requested queues. Omits static topic queues that this broker
+ * does not lead.
  */
 function physicalQueues(
   { mappings }: Broker,
@@ -68,7 +68,7 @@ function physicalQueues(
   return physical
 }
 
-function isThere({ topics }: Broker, { topic, queueId }: MessageQueue): boolean {
+function queueExists({ topics }: Broker, { topic, queueId }: MessageQueue): boolean {
   const known = topics.get(topic)
   return (
     known !== undefined &&

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { TEST_START_MS, testSettings } from '../../../../broker/test-kit/broker-fixture.ts'
-import { Placements } from '../../../../cluster/placements.ts'
+import { PlacementCache } from '../../../../cluster/placements.ts'
 import { type ConsumerData, encodeHeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
@@ -13,7 +13,7 @@ import { StaticTopics } from '../static-topics/static-topics.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 import { ask } from '../test-kit/test-request.ts'
 import { queueOffsetHandlers } from './offsets.ts'
-import { StartEnds } from './start-ends.ts'
+import { PendingEndOffsets } from './start-ends.ts'
 
 /** Opens a gateway with three messages in queue 0, stored one second apart. */
 async function setUp(
@@ -28,9 +28,9 @@ async function setUp(
   }
   const client = { invoke: () => assert.fail('no other broker is asked') }
   const dispatcher = new RequestDispatcher(test.broker.host.log)
-  const placements = new Placements(test.host, client, [])
+  const placements = new PlacementCache(test.host, client, [])
   const statics = new StaticTopics(test.broker, { client, dispatcher, placements })
-  const family = queueOffsetHandlers(test.broker, new StartEnds(test.clock), statics)
+  const family = queueOffsetHandlers(test.broker, new PendingEndOffsets(test.clock), statics)
   return async (code, more = {}) => {
     const { extFields } = await ask(family, code, { fields: { topic: 'orders', queueId: '0', ...more } })
     return { ...extFields }

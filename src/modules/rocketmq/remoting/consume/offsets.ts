@@ -1,12 +1,12 @@
-import { asQuery, asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asQuery, asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onConsumed, onTopic, onTopicOrConsumed, READS } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { noOffset } from '../../../../broker/topics/offsets/offset-queries.ts'
+import { noOffsetError } from '../../../../broker/topics/offsets/offset-queries.ts'
 import { requireOffsetRoom } from '../../../../broker/topics/offsets/offset-room.ts'
 import type { LedQueue } from '../../../../broker/topics/static/static-topic.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { lightNameOf } from '../../../../protocol/model/lite-names.ts'
@@ -16,8 +16,8 @@ import type { RemotingConnection } from '../../../../remoting/remoting-connectio
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { StaticTopics } from '../static-topics/static-topics.ts'
-import type { GroupStarts } from './group-starts.ts'
-import type { StartEnds } from './start-ends.ts'
+import type { NewGroupStartOffsets } from './group-starts.ts'
+import type { PendingEndOffsets } from './start-ends.ts'
 
 export const offsetRequests = {
   QUERY_CONSUMER_OFFSET: asQuery(onConsumed(...READS), { atSlave: 'copied' }),
@@ -26,7 +26,7 @@ export const offsetRequests = {
   GET_MIN_OFFSET: asQuery(onTopic('topic', ...READS), { audit: 'lookups' }),
   GET_EARLIEST_MSG_STORETIME: asQuery(onTopic('topic', ...READS)),
   SEARCH_OFFSET_BY_TIMESTAMP: asQuery(onTopic('topic', ...READS), { audit: 'lookups' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Offset requests that consumers send with nearly every pull
@@ -34,7 +34,7 @@ export const offsetRequests = {
  */
 export function consumerOffsetHandlers(
   broker: Broker,
-  starts: GroupStarts,
+  starts: NewGroupStartOffsets,
   statics: StaticTopics,
 ): Readonly<Record<number, FastHandler>> {
   const { lateReaders, mappings, queries } = broker
@@ -46,23 +46,24 @@ export function consumerOffsetHandlers(
       const named = scannedQueue(header)
       if (lite.index.has(named.topic))
         return answerOffset(connection, header, lite.pulls.consumerOffset(group, named, isZeroAllowed))
-      const led = statics.ledOf(named, header.optionalBoolean('lo'))
+      const led = statics.logicalQueueOf(named, header.optionalBoolean('lo'))
       const queue = led?.physical ?? named
       const notFound = (error: unknown): never => {
-        // clients that do not allow 0 do not look for the start of a new group, or already know the
-        // end
+        // Clients that disallow 0 are not looking for a new group's start, or already know the end.
         if (isZeroAllowed) starts.offsetNotFound(connection, group, queue)
         throw error
       }
       if (led && !led.isUnmoved) {
         const found = statics.offsets.committed(group, led)
-        const response = found.then((offset) => offsetResponse(offset ?? notFound(noOffset(group, named))))
-        statics.later(connection, header)(response)
+        const response = found.then((offset) =>
+          offsetResponse(offset ?? notFound(noOffsetError(group, named))),
+        )
+        statics.deferredResponder(connection, header)(response)
         return
       }
       try {
         const offset = queries.consumerOffset(group, queue, isZeroAllowed)
-        answerOffset(connection, header, lateReaders.told(connection.id, queue, offset))
+        answerOffset(connection, header, lateReaders.recordLookup(connection.id, queue, offset))
       } catch (error) {
         notFound(error)
       }
@@ -75,31 +76,35 @@ export function consumerOffsetHandlers(
       let done: Promise<void> | undefined
       if (lite.index.has(queue.topic)) lite.pulls.commit(group, queue, offset)
       else if (mappings.get(queue.topic)) {
-        const led = statics.ledOf(queue, header.optionalBoolean('lo'))
+        const led = statics.logicalQueueOf(queue, header.optionalBoolean('lo'))
         if (led) done = statics.offsets.commit(connection.id, group, led, offset)
-        // the broker that leads the queue has checked its lock
+        // This is a physical queue: the broker that leads its logical queue has already checked the lock.
         else queries.commit(group, queue, offset)
       } else members.commit(connection.id, group, queue, offset, header.isOneway)
-      if (done) statics.later(connection, header)(done.then(() => ({})))
+      if (done) statics.deferredResponder(connection, header)(done.then(() => ({})))
       else if (!header.isOneway) connection.respond(header.opaque, { code: ResponseCode.SUCCESS })
     },
   }
 }
 
 /** Requests for the first and last offset of queues, and for offsets by time. */
-export function queueOffsetHandlers(broker: Broker, ends: StartEnds, statics: StaticTopics): HandlerFamily {
+export function queueOffsetHandlers(
+  broker: Broker,
+  ends: PendingEndOffsets,
+  statics: StaticTopics,
+): HandlersByCode {
   const { lateReaders, queries } = broker
   const { lite } = broker.feature(rocketmqModel)
   const logical = statics.offsets
   const queriesOf = (request: Request) => (lite.index.has(queueOf(request).topic) ? lite.pulls : queries)
   const ledOf = (request: Request): LedQueue | undefined =>
-    statics.ledOf(queueOf(request), request.optionalBoolean('lo', true))
+    statics.logicalQueueOf(queueOf(request), request.optionalBoolean('lo', true))
   return {
     [RequestCode.GET_MAX_OFFSET]: (request) => {
       const led = ledOf(request)
       if (led && led.newest.logicOffset < 0) return logical.max(led).then(offsetResponse)
       const queue = led?.physical ?? queueOf(request)
-      const end = lateReaders.told(
+      const end = lateReaders.recordLookup(
         request.peer.id,
         queue,
         ends.take(request.peer, queue) ?? queriesOf(request).max(queue),
@@ -123,7 +128,7 @@ export function queueOffsetHandlers(broker: Broker, ends: StartEnds, statics: St
       const [queue, { id }] = [queueOf(request), request.peer]
       return queriesOf(request)
         .byTime(queue, timestampMs, boundary)
-        .then((offset) => offsetResponse(lateReaders.told(id, queue, offset)))
+        .then((offset) => offsetResponse(lateReaders.recordLookup(id, queue, offset)))
     },
   }
 }

@@ -10,7 +10,7 @@ import {
 import type { LightPop } from '../../model/lite/consume/light-pops.ts'
 import type { PopRequest, PopResult } from '../../model/pop/pop-request.ts'
 
-/** Value of `initMode` for new groups that start at the end (ConsumeInitMode). */
+/** Value of `initMode` for new groups that start at the end of the queue (RocketMQ's ConsumeInitMode). */
 const INIT_MODE_MAX = 1
 
 /**
@@ -26,7 +26,7 @@ export function popRequestOf(header: HeaderScan, connectionId: number): PopReque
     countMax: header.requiredInteger('maxMsgNums'),
     invisibleMs: Math.max(header.requiredInteger('invisibleTime'), 0),
     isFromEnd: header.optionalInteger('initMode', 0) === INIT_MODE_MAX,
-    // RocketMQ uses this field in another request with the same meaning
+    // The field is borrowed from QUERY_CONSUMER_OFFSET, where RocketMQ gives it the same meaning.
     isEndExact: header.optionalBoolean('setZeroIfNotFound') === false,
     isOrdered: header.optionalBoolean('order') ?? false,
     attemptId: header.optionalText('attemptId'),
@@ -45,7 +45,7 @@ export function litePopOf(header: HeaderScan): LightPop {
   }
 }
 
-/** The response to POP_LITE_MESSAGE has the number of earlier deliveries of each message. */
+/** Returns the fields of the POP_LITE_MESSAGE response, with each message's number of earlier deliveries. */
 export function litePopFieldsOf(
   { invisibleMs }: LightPop,
   { popTimeMs, queues }: PopResult,
@@ -80,10 +80,7 @@ export function popFieldsOf(request: PopRequest, result: PopResult): Record<stri
   }
 }
 
-/**
- * Returns the numbers of earlier deliveries: one for each message that had any, and the lowest of
- * the queue, which old clients use.
- */
+/** Returns the counts of earlier deliveries: one per redelivered message, and the queue's lowest, for old clients. */
 function orderCountsOf({
   consumedCounts,
   queueId,

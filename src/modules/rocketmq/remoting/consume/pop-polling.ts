@@ -1,4 +1,4 @@
-import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onConsumed } from '../../../../auth/requests/rights.ts'
 import type { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
@@ -9,16 +9,16 @@ import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
 import type { NotificationWaiter } from '../../model/pop/pop-notifications.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 
 export const popPollingRequests = {
   NOTIFICATION: asQuery(onConsumed('Sub'), { atSlave: 'write', atMember: 'poll', isLongPoll: true }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** NOTIFICATION: responds as soon as there are messages to pop. */
+/** Handles the NOTIFICATION long poll, which responds as soon as there are messages to pop. */
 export function popNotificationHandlers(
   broker: Broker,
-  senders: Senders,
+  senders: SenderPermissions,
 ): Readonly<Record<number, FastHandler>> {
   const { popNotifications } = broker.feature(rocketmqModel)
   const query: FastHandler = (connection, header) => {

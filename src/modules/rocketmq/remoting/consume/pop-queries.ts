@@ -1,25 +1,22 @@
-import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster, onConsumed, READS } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { GroupQueue } from '../../model/pop/pop-order.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 
 export const popQueryRequests = {
   PEEK_MESSAGE: asQuery(onConsumed('Sub'), { audit: 'reads', atSlave: 'write' }),
   POLLING_INFO: asQuery(onConsumed(...READS)),
-  // mqadmin exportPopRecord: changes the storage format for all groups
+  // Sent by mqadmin exportPopRecord. It needs the cluster permission, because it affects all groups.
   POP_ROLLBACK: asChange(onCluster('Update')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/**
- * Requests of tools and gateways about messages to pop, which take none
- * (docs/protocol/requests.md#queries-about-pops).
- */
-export function popQueryHandlers(broker: Broker, senders: Senders): HandlerFamily {
+/** Handles queries about messages to pop, which take none (docs/protocol/requests.md#queries-about-pops). */
+export function popQueryHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const { popRequests, pops } = broker.feature(rocketmqModel)
   return {
     [RequestCode.PEEK_MESSAGE]: async (request) => {
@@ -40,8 +37,7 @@ export function popQueryHandlers(broker: Broker, senders: Senders): HandlerFamil
       pops.popper.check(queue)
       return { extFields: { pollingNum: String(popRequests.countOf(queue)) } }
     },
-    // in RocketMQ, this moves check points from another storage format to the revive log, which
-    // TernMQ always uses
+    // Nothing to do: RocketMQ moves check points from another format to the revive log, which TernMQ always uses.
     [RequestCode.POP_ROLLBACK]: () => ({}),
   }
 }

@@ -1,4 +1,4 @@
-import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onConsumed } from '../../../../auth/requests/rights.ts'
 import type { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
@@ -13,20 +13,23 @@ import { retryLimitOf } from '../../model/pop/check-points/retry-limit.ts'
 import type { PopRequest, PopResult } from '../../model/pop/pop-request.ts'
 import type { PopWaiter } from '../../model/pop/pop-requests.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 import { litePopFieldsOf, litePopOf, popFieldsOf, popRequestOf } from './pop-fields.ts'
 
 export const popMessageRequests = {
   POP_MESSAGE: asTraffic(onConsumed('Sub'), { atMember: 'pop', quota: 'pull', isLongPoll: true }),
   POP_LITE_MESSAGE: asTraffic(onConsumed('Sub'), { atMember: 'pop', quota: 'pull', isLongPoll: true }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * POP_MESSAGE (docs/protocol/requests.md#pop). Measures `pollTime` from the arrival of the request.
  * RocketMQ measures it from `bornTime` and rejects pops that are too old. `bornTime` comes from the
  * client's clock, so a client whose clock is 16 s slow would never get a message.
  */
-export function popHandlers(broker: Broker, senders: Senders): Readonly<Record<number, FastHandler>> {
+export function popHandlers(
+  broker: Broker,
+  senders: SenderPermissions,
+): Readonly<Record<number, FastHandler>> {
   const { groups } = broker
   const { lite, popRequests } = broker.feature(rocketmqModel)
   const pop: FastHandler = (connection, header) => {
@@ -57,10 +60,10 @@ export function popHandlers(broker: Broker, senders: Senders): Readonly<Record<n
   return { [RequestCode.POP_MESSAGE]: pop, [RequestCode.POP_LITE_MESSAGE]: popLite }
 }
 
-interface Asked<Request> {
+interface PopResponseOptions<Request> {
   readonly fieldsOf: (request: Request, result: PopResult) => Record<string, string>
   readonly opaque: number
-  /** Set if the client has asked for the retry limit of its group. */
+  /** The group table; set only if the client has asked for its group's retry limit. */
   readonly groups: SubscriptionGroupTable | undefined
 }
 
@@ -69,13 +72,13 @@ class PopResponse<Request extends Pick<PopRequest, 'group'>> implements PopWaite
   readonly peer: RemotingConnection
   readonly permit: ReadPermit | undefined
   readonly #opaque: number
-  readonly #groups: Asked<Request>['groups']
-  readonly #fieldsOf: Asked<Request>['fieldsOf']
+  readonly #groups: PopResponseOptions<Request>['groups']
+  readonly #fieldsOf: PopResponseOptions<Request>['fieldsOf']
   readonly #request: Request
 
   constructor(
     peer: RemotingConnection,
-    { fieldsOf, groups, opaque }: Asked<Request>,
+    { fieldsOf, groups, opaque }: PopResponseOptions<Request>,
     request: Request,
     permit: ReadPermit | undefined,
   ) {
@@ -90,7 +93,7 @@ class PopResponse<Request extends Pick<PopRequest, 'group'>> implements PopWaite
   popped(result: PopResult): void {
     const extFields = this.#fieldsOf(this.#request, result)
     const group = this.#groups?.get(this.#request.group)
-    // without retry queues, a message that the client sends back is dropped
+    // Omit the limit without retry queues, because a message that the client sends back is dropped then.
     if (group && group.retryQueueNums > 0) extFields.retryLimit = String(retryLimitOf(group))
     this.peer.respond(this.#opaque, {
       code: ResponseCode.SUCCESS,

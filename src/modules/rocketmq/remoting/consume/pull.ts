@@ -1,4 +1,4 @@
-import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onConsumed } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
@@ -7,7 +7,7 @@ import { PullSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
 import type { PullRequest } from '../../model/pull/message-puller.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 import { lightPullResponse } from '../reply/light-pull-response.ts'
 import { PullResponse } from '../reply/pull-response.ts'
 import type { StaticTopics } from '../static-topics/static-topics.ts'
@@ -27,13 +27,13 @@ export const pullRequests = {
     quota: 'pull',
     isLongPoll: true,
   }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** PULL_MESSAGE and LITE_PULL_MESSAGE (docs/protocol/requests.md#pull). */
+/** Handles PULL_MESSAGE and LITE_PULL_MESSAGE (docs/protocol/requests.md#pull). */
 export function pullHandlers(
   broker: Broker,
   statics: StaticTopics,
-  senders: Senders,
+  senders: SenderPermissions,
 ): Readonly<Record<number, FastHandler>> {
   const { mappings } = broker
   const { lite, pulls } = broker.feature(rocketmqModel)

@@ -1,8 +1,8 @@
-import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { offsetField, toSendBack } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { ClientVersion } from '../../../../protocol/frame/client-version.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { consumerCauseOf } from '../../../../protocol/message/dead-letter-reason.ts'
@@ -10,13 +10,13 @@ import { rocketmqModel } from '../../model/rocketmq-model.ts'
 
 export const retryRequests = {
   CONSUMER_SEND_MSG_BACK: asTraffic(toSendBack, { readsRecord: offsetField('offset') }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Requests for a retry of messages that a group could not consume
  * (docs/protocol/requests.md#retry).
  */
-export function retryHandlers(broker: Broker): HandlerFamily {
+export function retryHandlers(broker: Broker): HandlersByCode {
   return {
     [RequestCode.CONSUMER_SEND_MSG_BACK]: async (request) => {
       const physicalOffset = request.integer('offset')

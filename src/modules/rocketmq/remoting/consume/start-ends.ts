@@ -2,19 +2,16 @@ import type { Clock } from '../../../../base/host.ts'
 import type { Peer } from '../../../../base/peer.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 
-/**
- * How long an end is kept. Clients request it right after the response that their group has no
- * offset.
- */
-const KEPT_MS = 5000
+/** How long an end offset is kept. Clients request it right after learning that their group has no offset. */
+const END_OFFSET_TTL_MS = 5000
 
-/** Maximum number of queues per connection. */
-const KEPT_MAX = 10_000
+/** Maximum number of stored end offsets per connection. */
+const END_OFFSETS_MAX = 10_000
 
 interface QueueEnd {
   readonly end: number
   readonly untilMs: number
-  /** Number of groups that will request this end. */
+  /** Number of the client's groups that will request this end offset. */
   readonly requestCount: number
 }
 
@@ -24,7 +21,7 @@ interface QueueEnd {
  * The group would miss messages sent between the two requests. Therefore the second response
  * contains the end at the time of the first.
  */
-export class StartEnds {
+export class PendingEndOffsets {
   readonly #clock: Clock
   readonly #ends = new WeakMap<Peer, Map<string, QueueEnd>>()
 
@@ -32,32 +29,27 @@ export class StartEnds {
     this.#clock = clock
   }
 
-  /**
-   * Stores an end that the client is about to request. Keeps an earlier end that another of its
-   * groups has not requested yet.
-   */
+  /** Stores an end offset that the client is about to request. Keeps an earlier one that is still to be requested. */
   note(peer: Peer, queue: TopicQueue, end: number): void {
     const nowMs = this.#clock.monoMs()
     const ends = this.#ends.get(peer) ?? new Map<string, QueueEnd>()
     this.#ends.set(peer, ends)
     for (const [oldest, { untilMs }] of ends) {
-      if (untilMs > nowMs && ends.size < KEPT_MAX) break
+      if (untilMs > nowMs && ends.size < END_OFFSETS_MAX) break
       ends.delete(oldest)
     }
     const key = keyOf(queue)
     const known = ends.get(key)
-    // inserts it as the newest entry; the oldest comes first
+    // Delete first, so that the entry moves to the end of the map as the newest.
     ends.delete(key)
     ends.set(key, {
       end: Math.min(known?.end ?? end, end),
       requestCount: (known?.requestCount ?? 0) + 1,
-      untilMs: nowMs + KEPT_MS,
+      untilMs: nowMs + END_OFFSET_TTL_MS,
     })
   }
 
-  /**
-   * Returns the stored end of a queue, once for each call of `note`. Undefined if there is none.
-   */
+  /** Returns a queue's stored end offset, once for each call of `remember`. Undefined if there is none. */
   take(peer: Peer, queue: TopicQueue): number | undefined {
     const ends = this.#ends.get(peer)
     const key = keyOf(queue)

@@ -1,26 +1,26 @@
-// The permissions for requests whose bodies name topics and groups. They read a body as its handler does.
+// Finds the permissions for requests whose bodies name topics and groups. Each body is parsed as by its handler.
 
 import { consumingAccess, groupAccess, topicAccess } from '../../../../auth/accesses.ts'
 import type { Access } from '../../../../auth/policy.ts'
 import { pushAll } from '../../../../base/lists.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
-import { readingClientConfigCheck } from '../../../../protocol/body/client-config-check.ts'
-import { readingHeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
-import { readingLockBatch } from '../../../../protocol/body/lock-batch.ts'
+import { decodeClientConfigCheckInSteps } from '../../../../protocol/body/client-config-check.ts'
+import { decodeHeartbeatDataInSteps } from '../../../../protocol/body/heartbeat-data.ts'
+import { decodeLockBatchInSteps } from '../../../../protocol/body/lock-batch.ts'
 import { decodeMessageRequestMode } from '../../../../protocol/body/message-request-mode.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import {
   decodeSubscriptionGroupConfig,
-  readingSubscriptionGroupList,
+  decodeSubscriptionGroupListInSteps,
 } from '../../../../protocol/model/subscription-group-config.ts'
-import { readingTopicConfigList } from '../../../../protocol/model/topic-config.ts'
+import { decodeTopicConfigListInSteps } from '../../../../protocol/model/topic-config.ts'
 import { readingBatchAcks } from '../../model/bodies/batch-ack.ts'
 import { decodeAssignmentQuery } from '../../model/bodies/query-assignment.ts'
 import { readingLiteSubscriptions } from '../../model/lite/lite-subscription.ts'
 
 export function* heartbeatAccesses(body: Buffer): Steps<Access[]> {
   const accesses: Access[] = []
-  for (const { groupName, subscriptionDataSet } of (yield* readingHeartbeatData(body)).consumers) {
+  for (const { groupName, subscriptionDataSet } of (yield* decodeHeartbeatDataInSteps(body)).consumers) {
     yield* addConsuming(accesses, groupName, subscriptionDataSet)
     yield
   }
@@ -28,7 +28,7 @@ export function* heartbeatAccesses(body: Buffer): Steps<Access[]> {
 }
 
 export function* lockAccesses(body: Buffer): Steps<Access[]> {
-  const { consumerGroup, queues } = yield* readingLockBatch(body)
+  const { consumerGroup, queues } = yield* decodeLockBatchInSteps(body)
   const accesses: Access[] = []
   yield* addConsuming(accesses, consumerGroup, queues)
   return accesses
@@ -48,35 +48,35 @@ export function* liteSubscriptionAccesses(body: Buffer): Steps<Access[]> {
 }
 
 export function* clientConfigCheckAccesses(body: Buffer): Steps<Access[]> {
-  const { group, subscriptionData } = yield* readingClientConfigCheck(body)
+  const { group, subscriptionData } = yield* decodeClientConfigCheckInSteps(body)
   return consumingAccess(subscriptionData.topic, group, ['Sub'])
 }
 
 export function* assignmentAccesses(body: Buffer): Steps<Access[]> {
   const { consumerGroup, topic } = decodeAssignmentQuery(
-    yield* JsonFields.readingBody(body, 'assignment query'),
+    yield* JsonFields.ofBodyInSteps(body, 'assignment query'),
   )
   return consumingAccess(topic, consumerGroup, ['Sub'])
 }
 
 export function* requestModeAccesses(body: Buffer): Steps<Access[]> {
-  const fields = yield* JsonFields.readingBody(body, 'message request mode')
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'message request mode')
   const { consumerGroup, topic } = decodeMessageRequestMode(fields)
   return [topicAccess(topic, ['Update']), groupAccess(consumerGroup, ['Update'])]
 }
 
 export function* topicListAccesses(body: Buffer): Steps<Access[]> {
-  const configs = yield* readingTopicConfigList(body)
+  const configs = yield* decodeTopicConfigListInSteps(body)
   return yield* mapInSteps(configs, ({ topicName }) => topicAccess(topicName, ['Create']))
 }
 
 export function* groupConfigAccesses(body: Buffer): Steps<Access[]> {
-  const fields = yield* JsonFields.readingBody(body, 'subscription group config')
+  const fields = yield* JsonFields.ofBodyInSteps(body, 'subscription group config')
   return [groupAccess(decodeSubscriptionGroupConfig(fields).groupName, ['Create'])]
 }
 
 export function* groupListAccesses(body: Buffer): Steps<Access[]> {
-  const configs = yield* readingSubscriptionGroupList(body)
+  const configs = yield* decodeSubscriptionGroupListInSteps(body)
   return yield* mapInSteps(configs, ({ groupName }) => groupAccess(groupName, ['Create']))
 }
 

@@ -1,8 +1,8 @@
 import type { Authority } from '../../../../auth/authority.ts'
-import type { Declaration, DeclarationOf } from '../../../../auth/requests/declaration.ts'
+import type { DeclarationOf, RequestDeclaration } from '../../../../auth/requests/declaration.ts'
 import type { RightsRequest } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
-import type { Clearance } from '../../../../cluster/clearance.ts'
+import type { ServingClearance } from '../../../../cluster/clearance.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { ACCESS_KEY } from '../../../../protocol/frame/signature.ts'
 
@@ -12,9 +12,11 @@ const WITHOUT_FIELDS: RightsRequest = {
   clusterName: '',
 }
 
-/** Refuses all but the status and the recovery of a broker that waits for the catalogue. The guard checks signatures next. */
+/**
+ * While a broker waits for the catalogue, refuses all but status and recovery requests. Signatures are checked later.
+ */
 export function catalogueGate(
-  clearance: Clearance,
+  clearance: ServingClearance,
   authority: Authority | undefined,
   declarationOf: DeclarationOf,
 ): (header: HeaderScan) => void {
@@ -22,8 +24,8 @@ export function catalogueGate(
     const { problem } = clearance
     if (problem === undefined) return
     const declaration = declarationOf(header.code)
-    if (!(declaration && passes(declaration))) throw new MqError('busy', problem)
-    // any stored user may have been revoked
+    if (!(declaration && isAllowedWhileWaiting(declaration))) throw new MqError('busy', problem)
+    // Accept only the brokers' own credentials, because any locally stored user may have been revoked.
     if (authority && !authority.principal(header.optionalText(ACCESS_KEY) ?? '')?.isInner)
       throw new MqError(
         'busy',
@@ -32,7 +34,7 @@ export function catalogueGate(
   }
 }
 
-function passes({ audit, passesGate, right }: Declaration): boolean {
+function isAllowedWhileWaiting({ audit, passesGate, right }: RequestDeclaration): boolean {
   if (passesGate) return true
   const isQuery = audit === 'none' || audit === 'lookups'
   return isQuery && typeof right === 'function' && right(WITHOUT_FIELDS)?.[0]?.resource.type === 'Cluster'

@@ -22,7 +22,7 @@ import { ALL_CODES, allRequests } from '../../../../server/test-kit/test-request
 import { amqpCalls } from '../../../amqp/admin/calls.ts'
 import { encodeBatchAcks } from '../../model/bodies/batch-ack.ts'
 import { RequestGuard } from './request-guard.ts'
-import { Sources } from './sources.ts'
+import { SourceAddresses } from './sources.ts'
 
 interface Entry {
   readonly resource: string
@@ -76,7 +76,7 @@ class Bench {
     this.guard = new RequestGuard({
       access: testAccess({ host, quotas: undefined }, { authority: new UserAuthority(users, acls, true) }),
       declarationOf: allRequests.declarationOf,
-      sources: new Sources('key'),
+      sources: new SourceAddresses('key'),
       clusterName: 'c',
       topicOfRecord,
     })

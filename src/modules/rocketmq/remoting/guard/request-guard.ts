@@ -13,17 +13,17 @@ import { ACCESS_KEY, LOGIN_CHECK } from '../../../../protocol/frame/signature.ts
 import { SignatureCheck } from '../../../../protocol/frame/signature-check.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Guard } from '../../../../remoting/request-dispatcher.ts'
-import type { SourcePeer, Sources } from './sources.ts'
+import type { SourceAddresses, SourcePeer } from './sources.ts'
 
 /** Maximum length of an access key. */
 const ACCESS_KEY_LENGTH_MAX = 256
 
 type GuardedConnection = Pick<RemotingConnection, 'address'> & SourcePeer
 
-/** The caller of a connection, until the connection states another origin. */
-interface KnownCaller {
+/** A connection's cached caller. Valid until the connection reports another origin address. */
+interface CachedCaller {
   readonly origin: GuardedConnection['origin']
-  /** Has the code of the present request. */
+  /** The caller's address, with the code of the request being checked. */
   readonly source: Omit<CallerSource, 'code'> & { code: number }
   readonly caller: Caller
 }
@@ -32,28 +32,25 @@ interface KnownCaller {
 export interface RequestGuardParts {
   readonly access: AccessControl
   readonly declarationOf: DeclarationOf
-  readonly sources: Sources
+  readonly sources: SourceAddresses
   readonly clusterName: string
-  /**
-   * Returns the original topic of the record at an offset of the log. Undefined if there is none,
-   * or no log.
-   */
+  /** Returns the original topic of the record at a log offset. Undefined if there is no such record, or no log. */
   readonly topicOfRecord: (physicalOffset: number) => string | undefined
-  /** Whether the record at an offset is a copy that policies hide. Default: none is, as at a NameServer. */
+  /** Whether access policies hide the copied message at a log offset. Default: never, as at a NameServer. */
   readonly isHidden?: (permit: ReadPermit, physicalOffset: number) => boolean
   /** Whether a topic or group exists. Default: none does, as at a NameServer. */
   readonly exists?: (resource: Resource) => boolean
 }
 
 /**
- * Checks that each request has a valid signature, and that its user has the right declared for its
- * request code, from the address that the connection acts for.
+ * Checks each request's signature, and that its user has the permission declared for the request code, from the address
+ * on whose behalf the connection acts.
  */
 export class RequestGuard implements Guard {
   readonly #parts: RequestGuardParts
-  readonly #callers = new WeakMap<GuardedConnection, KnownCaller>()
+  readonly #callers = new WeakMap<GuardedConnection, CachedCaller>()
   readonly #signatures = new SignatureCheck()
-  /** The present request. */
+  /** The header of the request being checked. */
   #header: HeaderScan | undefined
   readonly #request: RightsRequest
 
@@ -77,7 +74,7 @@ export class RequestGuard implements Guard {
     const { code } = header
     const { caller, source } = this.#callerOf(connection)
     source.code = code
-    // each request of a connection can have another user
+    // Check the signature every time, because each request of a connection can have another user.
     const signer = this.#signerOf(caller, header, bodyAt, bodyEnd)
     caller.logIn(signer)
     const declaration = this.#parts.declarationOf(code)
@@ -87,7 +84,7 @@ export class RequestGuard implements Guard {
     if (typeof right === 'object') {
       const check = this.#bodyCheck(caller, right)
       if (bodyEnd - bodyAt > SMALL_BODY_BYTES) {
-        // later requests must not change the user of this check
+        // Drop the cached caller, so that later requests cannot change the user of this deferred check.
         this.#callers.delete(connection)
         return check
       }
@@ -122,7 +119,7 @@ export class RequestGuard implements Guard {
     yield* forEachInSteps(yield* reading, (access) => this.#require(caller, [access]))
   }
 
-  /** RocketMQ's requests that create a topic or group also update it. `Create` must not defeat a Deny of that. */
+  /** Requires the permissions. RocketMQ's create requests also update, so `Create` must not bypass an Update Deny. */
   #require(caller: Caller, accesses: readonly Access[]): void {
     caller.require(accesses)
     for (const { anyOf, resource } of accesses) {
@@ -132,7 +129,7 @@ export class RequestGuard implements Guard {
     }
   }
 
-  #callerOf(connection: GuardedConnection): KnownCaller {
+  #callerOf(connection: GuardedConnection): CachedCaller {
     const { origin } = connection
     const known = this.#callers.get(connection)
     if (known && known.origin === origin) return known
@@ -150,7 +147,7 @@ export class RequestGuard implements Guard {
     const principal = this.#parts.access.authority?.principal(accessKey)
     const verdict = this.#signatures.verdict(header, bodyAt, bodyEnd, principal?.secret ?? '')
     if (verdict === 'ambiguous') throw caller.deny('a field is duplicated or escaped')
-    // the response does not reveal whether the access key exists
+    // Use one error for both cases, so that the response does not reveal whether the access key exists.
     if (!principal || verdict !== 'right') throw caller.deny('check signature failed')
     if (principal.isInner && header.optionalText(LOGIN_CHECK) !== undefined)
       throw caller.deny('the inner credentials cannot log in')

@@ -10,34 +10,34 @@ import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { ACCESS_KEY } from '../../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
-import type { Sources } from './sources.ts'
+import type { SourceAddresses } from './sources.ts'
 
 const ANY_ACTION = ACTIONS.filter((action) => action !== 'All')
 
-interface KnownPermit {
+interface CachedPermit {
   readonly origin: RemotingConnection['origin']
   readonly principal: Principal | undefined
   readonly permit: ReadPermit
 }
 
-/** What the sender of a request may see in its response. The guard has checked the signature. */
-export class Senders {
+/** Decides what a request's sender may see in the response. The guard has already checked the signature. */
+export class SenderPermissions {
   readonly #access: AccessControl
-  readonly #sources: Sources
+  readonly #sources: SourceAddresses
   readonly #clusterName: string
-  readonly #permits = new WeakMap<RemotingConnection, KnownPermit>()
+  readonly #permits = new WeakMap<RemotingConnection, CachedPermit>()
 
   constructor({
     access,
     clusterName,
     sources,
-  }: { access: AccessControl; sources: Sources; clusterName: string }) {
+  }: { access: AccessControl; sources: SourceAddresses; clusterName: string }) {
     this.#access = access
     this.#sources = sources
     this.#clusterName = clusterName
   }
 
-  /** For a request that may wait. The permit keeps its user when later requests of the connection have others. */
+  /** Returns the read permit for a request that may wait. It keeps its user even if later requests have others. */
   permitOf(connection: RemotingConnection, header: HeaderScan): ReadPermit | undefined {
     const { authority, quotas } = this.#access
     if (!authority && !quotas?.has('pull')) return undefined
@@ -45,32 +45,32 @@ export class Senders {
     const principal = authority?.principal(header.optionalText(ACCESS_KEY) ?? '')
     const known = this.#permits.get(connection)
     if (known && known.principal === principal && known.origin === origin) return known.permit
-    // without users, quotas count the address of the connection
+    // Without users, quotas are counted by the connection's own address.
     const source = authority ? this.#sources.of(connection) : { ip: connection.remote.host }
     const permit = new Caller(this.#access, { address, ...source }, principal)
     this.#permits.set(connection, { origin, principal, permit })
     return permit
   }
 
-  /** For responses about many topics: whether the sender may see the keys and ids of one. */
-  readable(request: Request): (topic: string) => boolean {
+  /** Returns a test of whether the sender may see a topic's message keys and ids, for responses about many topics. */
+  readableTopics(request: Request): (topic: string) => boolean {
     const caller = this.callerOf(request)
     return (topic) => caller.mayDo(topicAccess(topic, READS), true)
   }
 
-  /** Whether the sender may send to a topic. The result follows later changes of policies. */
-  writable(request: Request): (topic: string) => boolean {
+  /** Returns a test of whether the sender may send to a topic. The test follows later policy changes. */
+  writableTopics(request: Request): (topic: string) => boolean {
     const caller = this.callerOf(request)
     return (topic) => caller.mayDo(topicAccess(topic, ['Pub']), true)
   }
 
-  /** The names in lists of topics and groups. Undefined: all. */
+  /** Returns the topics and groups that the sender may see in lists. Undefined: all. */
   listed(request: Request): VisibleNames | undefined {
     return this.#visible(request, ['Get', 'List'], ANY_ACTION)
   }
 
-  /** The names in reports, which have offsets and rates. Undefined: all. */
-  reported(request: Request): VisibleNames | undefined {
+  /** Returns the topics and groups that the sender may see in reports with offsets and rates. Undefined: all. */
+  visibleInReports(request: Request): VisibleNames | undefined {
     return this.#visible(request, ['Get'], READS)
   }
 

@@ -23,18 +23,19 @@ export class SlaveGuard implements RoleGuard {
     const rule = this.#declarationOf(code)?.atSlave
     if (rule === 'read') {
       if (this.#broker.settings.slaveReadEnable) return
-      throw new MqError('busy', `${this.#text()}. It lets nobody read (slaveReadEnable)`)
+      throw new MqError('busy', `${this.#roleDescription()}. It lets nobody read (slaveReadEnable)`)
     }
     if (rule === 'write')
-      throw new MqError('busy', `${this.#text()}. Only a master accepts messages`, {
+      throw new MqError('busy', `${this.#roleDescription()}. Only a master accepts messages`, {
         fields: slaveRefusalFields,
       })
     if (rule === 'copied' && !this.#broker.tableCopies.hasOffsets)
-      throw new MqError('busy', `${this.#text()}. It has copied nothing yet`)
-    if (rule === 'change') throw new MqError('notMaster', `${this.#text()}. Send this request to the master`)
+      throw new MqError('busy', `${this.#roleDescription()}. It has copied nothing yet`)
+    if (rule === 'change')
+      throw new MqError('notMaster', `${this.#roleDescription()}. Send this request to the master`)
   }
 
-  #text(): string {
+  #roleDescription(): string {
     if (this.#broker.replication?.isHeld)
       return 'producers and consumers wait until the slaves have completed the log of this broker: see ternmq doctor'
     const { masterAddress: master, self } = this.#broker.replication?.status() ?? {}

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { originProof } from '../../../../protocol/frame/origin.ts'
-import { Sources } from './sources.ts'
+import { SourceAddresses } from './sources.ts'
 
 const remote = { host: '10.0.0.1', port: 5000 }
 
 function sourceOf(key: string | undefined, address: string, proof?: string) {
-  return new Sources(key).of({ remote, origin: { via: 'dashboard', address, proof } })
+  return new SourceAddresses(key).of({ remote, origin: { via: 'dashboard', address, proof } })
 }
 
 describe('an address that another machine states', () => {

@@ -6,37 +6,37 @@ import { isProven } from '../../../../protocol/frame/origin.ts'
 
 export type SourcePeer = Pick<Peer, 'isLocal' | 'origin'> & { readonly remote: Endpoint }
 
-/** Where the requests of a connection come from. */
-type Source = Pick<CallerSource, 'claimed' | 'ip'>
+/** The IP address that a connection's requests come from, and any unproven address that it claims. */
+type SourceAddress = Pick<CallerSource, 'claimed' | 'ip'>
 
-/** Decides whether a connection counts as the address that it has stated (docs/tools/audit-log.md#addresses). */
-export class Sources {
+/** Decides whether to trust the origin address that a connection reports (docs/tools/audit-log.md#addresses). */
+export class SourceAddresses {
   readonly #key: string | undefined
-  readonly #known = new WeakMap<StatedOrigin, Source>()
+  readonly #byOrigin = new WeakMap<StatedOrigin, SourceAddress>()
 
-  /** @param key for proofs. Undefined without authentication */
+  /** @param key verifies the proofs of reported addresses. Undefined without authentication */
   constructor(key: string | undefined) {
     this.#key = key
   }
 
-  of(peer: SourcePeer): Source {
+  of(peer: SourcePeer): SourceAddress {
     const { origin } = peer
     if (origin?.address === undefined) return { ip: peer.remote.host }
-    const source = this.#known.get(origin) ?? this.#sourceOf(peer, origin, origin.address)
-    this.#known.set(origin, source)
+    const source = this.#byOrigin.get(origin) ?? this.#sourceOf(peer, origin, origin.address)
+    this.#byOrigin.set(origin, source)
     return source
   }
 
-  ofRequest({ peer }: { readonly peer: Peer }): Source {
+  ofRequest({ peer }: { readonly peer: Peer }): SourceAddress {
     const { ip: host, port } = remoteOf(peer)
     return this.of({ isLocal: peer.isLocal === true, origin: peer.origin, remote: { host, port } })
   }
 
-  #sourceOf({ isLocal, remote }: SourcePeer, origin: StatedOrigin, stated: string): Source {
+  #sourceOf({ isLocal, remote }: SourcePeer, origin: StatedOrigin, stated: string): SourceAddress {
     const isHere = isLocal === true || isLoopback(remote.host)
-    // a stated loopback address means the machine that has connected
+    // A reported loopback address means the machine that has connected.
     if (isLoopback(stated) && !isHere) return { ip: remote.host }
-    // without authentication there are no policies, and programs on this machine are trusted
+    // Without authentication there are no policies, and programs on this machine are trusted.
     const isTrusted = this.#key === undefined ? isHere : isProven(origin, this.#key, remote)
     if (isTrusted || stated === remote.host) return { ip: stated }
     return { ip: remote.host, claimed: stated }

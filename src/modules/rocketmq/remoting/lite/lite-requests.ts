@@ -1,8 +1,13 @@
-import { asChange, asQuery, asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import {
+  asChange,
+  asQuery,
+  asTraffic,
+  type RequestDeclarations,
+} from '../../../../auth/requests/declaration.ts'
 import { both, onCluster, onGroup, onTopic, READS } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
@@ -13,7 +18,7 @@ import { readingLiteSubscriptions } from '../../model/lite/lite-subscription.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { ClientChannels } from '../clients/client-channels.ts'
 import { liteSubscriptionAccesses } from '../guard/body-rights.ts'
-import type { Senders } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/senders.ts'
 
 export const liteRequests = {
   LITE_SUBSCRIPTION_CTL: asTraffic({ ofBody: liteSubscriptionAccesses }),
@@ -23,17 +28,21 @@ export const liteRequests = {
   GET_LITE_CLIENT_INFO: asQuery(both(onTopic('parentTopic', ...READS), onGroup('group', ...READS))),
   GET_LITE_GROUP_INFO: asQuery(onGroup('group', ...READS)),
   TRIGGER_LITE_DISPATCH: asChange(onGroup('group', 'Sub', 'Update')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** Subscriptions to lite topics, and the reports of the tools (docs/protocol/requests.md). */
-export function liteHandlers(broker: Broker, channels: ClientChannels, senders: Senders): HandlerFamily {
+/** Handles lite topic subscriptions, and the admin tools' reports on lite topics (docs/protocol/requests.md). */
+export function liteHandlers(
+  broker: Broker,
+  channels: ClientChannels,
+  senders: SenderPermissions,
+): HandlersByCode {
   const { reports, subscriptions } = broker.feature(rocketmqModel).lite
-  const shownGroups = (request: Request) => senders.reported(request)?.hasGroup ?? (() => true)
+  const shownGroups = (request: Request) => senders.visibleInReports(request)?.hasGroup ?? (() => true)
   return {
     [RequestCode.LITE_SUBSCRIPTION_CTL]: (request) => subscribe(broker, channels, request),
     [RequestCode.GET_BROKER_LITE_INFO]: () => responseOf(reports.broker()),
     [RequestCode.GET_PARENT_TOPIC_INFO]: (request) =>
-      responseOf(reports.parent(request.text('topic'), shownGroups(request))),
+      responseOf(reports.parentReport(request.text('topic'), shownGroups(request))),
     [RequestCode.GET_LITE_TOPIC_INFO]: (request) =>
       responseOf(reports.topic(request.text('parentTopic'), request.text('liteTopic'), shownGroups(request))),
     [RequestCode.GET_LITE_CLIENT_INFO]: (request) => {
@@ -45,7 +54,7 @@ export function liteHandlers(broker: Broker, channels: ClientChannels, senders: 
     [RequestCode.GET_LITE_GROUP_INFO]: (request) => {
       const [group, liteTopic] = [request.text('group'), request.optionalText('liteTopic')]
       const { parent } = liteRulesOf(broker.groups.get(group))
-      if (parent !== undefined && !senders.readable(request)(parent))
+      if (parent !== undefined && !senders.readableTopics(request)(parent))
         throw new MqError(
           'noPermission',
           `the lite topics of group ${group} require Get or Sub on topic ${parent}`,

@@ -16,17 +16,17 @@ import {
 } from '../../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../../transport/peer-link.ts'
 import type { RequestTable } from '../requests.ts'
-import { Relay } from './relay.ts'
-import { hasPassingCommit, isForLeader, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
+import { LeaderRelay } from './relay.ts'
+import { hasUnawaitedCommit, isForLeader, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
 
-/** Longest wait for a leader. Clients give up after 3 s, and need the rest to try another group. */
+/** Longest wait for a leader. Clients time out after 3 s, and need the rest to try another broker group. */
 const HOLD_MS_MAX = 2000
 
-/** A client needs longer than this to find a leader, and to commit there. */
+/** A commit that waited this long may be stale. A client needs longer to find the leader and commit there. */
 const COMMIT_LATE_MS = 100
 
-/** Larger heartbeats are not kept. */
-const INTRODUCTION_BYTES_MAX = 256 * 1024
+/** Size limit of the heartbeat that is kept for replay to a new leader. */
+const REPLAY_BYTES_MAX = 256 * 1024
 
 /** Maximum number of requests that wait for a leader. */
 const HELD_MAX = CONNECTION_LIMITS.inFlightMax
@@ -34,24 +34,24 @@ const HELD_MAX = CONNECTION_LIMITS.inFlightMax
 const liveScan = new HeaderScan()
 const heldScan = new HeaderScan()
 
-/** Where the requests of clients go now. */
+/** Where a Raft member currently sends its clients' requests. */
 export interface Routing {
   readonly requests: RequestTable
-  /** The broker of this member. Undefined while it starts again. */
+  /** This member's local broker. Undefined while it restarts. */
   readonly own: RequestSink | undefined
-  /** `self`: that broker. Undefined while there is no leader. */
+  /** The current leader: `self` for the local broker, undefined while there is none. */
   readonly leader: Leader
-  /** Set while that broker is the leader, also while it hands over. */
+  /** The commit barrier. Set while the local broker is the leader, including during a handover. */
   readonly barrier: CommitBarrier | undefined
-  /** Whether requests wait for a leader. They do not if there has been none for a while. */
+  /** Whether requests wait for a leader. They are refused at once if there has been none for a while. */
   readonly waitsForLeader: boolean
-  /** Why there is no leader, for clients. */
+  /** Returns why there is no leader, for error messages to clients. */
   problem(): string
   /** Pipes a connection to the leader, beginning with a frame that has been read already. */
   pipe(first: Buffer, connection: Connection): void
 }
 
-interface Held {
+interface HeldRequest {
   readonly buffer: Buffer
   /** The used part of `buffer`. */
   readonly frame: Buffer
@@ -64,29 +64,29 @@ const sink: RequestSink = {
 }
 
 /**
- * The connection of a client to a member of a Raft group. It stays open when the leader changes: its
- * requests go to the broker of this member, go to the leader, or wait for one. They keep their order.
+ * A client's connection to a Raft member. It stays open across leader changes: its requests go to the local broker, are
+ * relayed to the leader, or wait for a leader, and keep their order.
  */
 export class MemberConnection extends RemotingConnection {
   readonly #routing: Routing
   readonly #link: PeerLink
   readonly #output: BarrierConnection
-  readonly #held: Held[] = []
-  /** Has the memory for their frames. */
+  readonly #held: HeldRequest[] = []
+  /** Provides the memory for the frames of waiting requests. */
   readonly #buffers: Buffers
-  #relay: Relay | undefined
+  #relay: LeaderRelay | undefined
   /**
-   * The last heartbeat, and the groups that the client has left since, as oneway requests. Each new leader gets
-   * them, and need not wait 30 s for the next heartbeat.
+   * The client's last heartbeat and its unregistrations since, as oneway requests. They are replayed to each new
+   * leader, which then need not wait 30 s for the next heartbeat.
    */
-  #introduction: Buffer[] = []
-  /** What has got them. */
-  #introducedTo: object | undefined
-  /** The frames of `#introduction` that `#introducedTo` has not received yet. */
-  #unintroduced: Buffer[] = []
-  /** Whether the response that is being written is about this member alone. */
-  #isOwn = false
-  #isSettling = false
+  #replayFrames: Buffer[] = []
+  /** The relay or local broker that has received `#replayFrames`. */
+  #replayedTo: object | undefined
+  /** The replay frames that `#replayedTo` has not received yet. */
+  #unreplayed: Buffer[] = []
+  /** Whether the response being written concerns only this member, and so needs no Raft commit. */
+  #isLocalResponse = false
+  #isRouting = false
 
   constructor(link: PeerLink, routing: Routing) {
     const output = new BarrierConnection(link.connection)
@@ -98,17 +98,17 @@ export class MemberConnection extends RemotingConnection {
     output.barrier = routing.barrier
   }
 
-  /** Whether the broker of this member owes it responses, other than to long polls. */
-  get isWaitingForOwn(): boolean {
+  /** Whether the local broker still owes responses on this connection, other than to long polls. */
+  get awaitsLocalBroker(): boolean {
     const isOpen = this.#relay?.isIdle !== false && this.inFlightCount > this.#held.length
     const { isAlwaysStrict, isHolding, isStrict } = this.#output
     return isOpen || isHolding || (this.output.bytes > 0 && (isStrict || isAlwaysStrict))
   }
 
-  /** Whether `settle` has something left to do. */
-  get isUnsettled(): boolean {
+  /** Whether `routePending` has work left. */
+  get needsRouting(): boolean {
     const relay = this.#relay
-    const isUnknown = this.#introduction.length > 0 && relay?.isClosed === true
+    const isUnknown = this.#replayFrames.length > 0 && relay?.isClosed === true
     return (
       this.#held.length > 0 || isUnknown || (relay !== undefined && relay.leader !== this.#routing.leader)
     )
@@ -118,37 +118,38 @@ export class MemberConnection extends RemotingConnection {
     const { leader, own } = this.#routing
     const kind = kindOf(this.#routing.requests, header)
     if (kind === 'own' && own) {
-      this.#isOwn = true
+      this.#isLocalResponse = true
       own.dispatch(this, header, bodyAt, bodyEnd)
-      this.#isOwn = false
+      this.#isLocalResponse = false
       return
     }
     const isNext = this.#held.length === 0 && kind !== 'own'
     if (isNext && leader === 'self' && !this.#relay) this.#handle(header, bodyAt, bodyEnd)
-    // the bytes of another protocol follow this request
+    // After this request the connection carries another protocol, so pipe it to the leader as raw bytes.
     else if (header.code === RequestCode.TERN_RELAY_CLIENT && isForLeader(header))
       this.#routing.pipe(Buffer.from(this.frame), this.release())
-    else if (isNext && this.#relay?.isOpen && this.#relay.leader === leader) this.#pass(header, this.frame)
+    else if (isNext && this.#relay?.isOpen && this.#relay.leader === leader)
+      this.#relayToLeader(header, this.frame)
     else {
       const buffer = this.#buffers.take(this.frame.length)
       const frame = buffer.subarray(0, this.frame.copy(buffer))
       this.#held.push({ buffer, frame, sinceMs: this.#link.clock.monoMs() })
-      this.countKept(frame.length)
-      this.began()
-      this.settle()
+      this.countRetained(frame.length)
+      this.onWaitStart()
+      this.routePending()
     }
   }
 
   override respond(opaque: number, response: Response): void {
-    if (!this.#isOwn && !response.isCommitted) this.#output.isStrict = true
+    if (!this.#isLocalResponse && !response.isCommitted) this.#output.isStrict = true
     super.respond(opaque, response)
   }
 
   override exclusive<T>(work: Promise<T>): Promise<T> {
-    return super.exclusive(work).finally(() => this.settle())
+    return super.exclusive(work).finally(() => this.routePending())
   }
 
-  /** Called when the broker of this member has begun or stopped to lead. */
+  /** Called when the local broker has become or ceased to be the leader. */
   brokerChanged(): void {
     const { barrier } = this.#routing
     this.#output.barrier = barrier
@@ -156,13 +157,13 @@ export class MemberConnection extends RemotingConnection {
     this.attachment = undefined
   }
 
-  /** Moves on to the present leader, and passes on or refuses the requests that wait. */
-  settle(): void {
-    if (this.#isSettling || this.isClosed) return
-    this.#isSettling = true
+  /** Switches to the current leader, and forwards or refuses the waiting requests. */
+  routePending(): void {
+    if (this.#isRouting || this.isClosed) return
+    this.#isRouting = true
     try {
       this.#followLeader()
-      while (this.#held.length > 0 && !this.isHeldBack && this.#takeFirst()) this.ended()
+      while (this.#held.length > 0 && !this.isHeldBack && this.#routeFirstHeld()) this.onWaitEnd()
     } catch (error) {
       this.#link.log.warn(
         { peer: this.address, error: messageOf(error) },
@@ -170,7 +171,7 @@ export class MemberConnection extends RemotingConnection {
       )
       this.destroy()
     } finally {
-      this.#isSettling = false
+      this.#isRouting = false
     }
   }
 
@@ -188,22 +189,24 @@ export class MemberConnection extends RemotingConnection {
   #followLeader(): void {
     const { leader, own } = this.#routing
     const old = this.#relay
-    // the requests at a former leader come first, unless it is gone
+    // Let the requests at a former leader finish first, unless that leader is unreachable.
     if (old && old.leader !== leader && (old.isIdle || !old.leader.isHeard)) old.close()
     if (old?.isClosed) this.#relay = undefined
-    const isWanted = this.#held.length > 0 || this.#introduction.length > 0
+    const isWanted = this.#held.length > 0 || this.#replayFrames.length > 0
     if (!this.#relay && leader && leader !== 'self' && isWanted)
-      this.#relay = new Relay(leader, this, this.#link, this.#routing.requests, () => this.settle())
+      this.#relay = new LeaderRelay(leader, this, this.#link, this.#routing.requests, () =>
+        this.routePending(),
+      )
     const present = this.#isReady ? (this.#relay ?? own) : undefined
-    if (present) this.#introduce(present)
+    if (present) this.#replayHeartbeat(present)
   }
 
-  #introduce(receiver: object): void {
-    if (receiver !== this.#introducedTo)
-      this.#unintroduced = [...this.#introduction.splice(0), ...this.#unintroduced]
-    this.#introducedTo = receiver
-    while (this.#unintroduced.length > 0 && !this.isHeldBack) {
-      const frame = this.#unintroduced.shift() as Buffer
+  #replayHeartbeat(receiver: object): void {
+    if (receiver !== this.#replayedTo)
+      this.#unreplayed = [...this.#replayFrames.splice(0), ...this.#unreplayed]
+    this.#replayedTo = receiver
+    while (this.#unreplayed.length > 0 && !this.isHeldBack) {
+      const frame = this.#unreplayed.shift() as Buffer
       this.#forward(frame, scanOf(frame))
     }
   }
@@ -215,18 +218,18 @@ export class MemberConnection extends RemotingConnection {
   }
 
   /** @returns whether the first request that waits is done */
-  #takeFirst(): boolean {
+  #routeFirstHeld(): boolean {
     const { waitsForLeader, leader, own } = this.#routing
-    const { buffer, frame, sinceMs } = this.#held[0] as Held
+    const { buffer, frame, sinceMs } = this.#held[0] as HeldRequest
     const header = scanOf(frame)
     const isOwn = kindOf(this.#routing.requests, header) === 'own'
     const isReady = isOwn ? own !== undefined : this.#isReady
     const mayWait = (waitsForLeader || leader !== undefined) && this.#held.length < HELD_MAX
     if (!isReady && mayWait && this.#link.clock.monoMs() - sinceMs < HOLD_MS_MAX) return false
     this.#held.shift()
-    this.countKept(-frame.length)
+    this.countRetained(-frame.length)
     try {
-      if (!isReady || this.#mayBeOvertaken(header, sinceMs)) this.#refuse(header, frame)
+      if (!isReady || this.#mayBeStaleCommit(header, sinceMs)) this.#refuse(header, frame)
       else if (isOwn) this.dispatch(header, bodyAtOf(frame), frame.length)
       else this.#forward(frame, header)
     } finally {
@@ -236,18 +239,18 @@ export class MemberConnection extends RemotingConnection {
   }
 
   /**
-   * A consumer does not wait for most of its commits. If one has waited here while the leader served, the
-   * consumer may have sent it a newer one.
+   * Whether a waiting offset commit may be stale: consumers rarely wait for commits, so a newer one may have reached
+   * the leader directly.
    */
-  #mayBeOvertaken(header: HeaderScan, sinceMs: number): boolean {
+  #mayBeStaleCommit(header: HeaderScan, sinceMs: number): boolean {
     const leader = this.#relay?.leader
     if (!leader || this.#link.clock.monoMs() - Math.max(sinceMs, leader.sinceMs) < COMMIT_LATE_MS)
       return false
-    return hasPassingCommit(header)
+    return hasUnawaitedCommit(header)
   }
 
   #forward(frame: Buffer, header: HeaderScan): void {
-    if (this.#relay) this.#pass(header, frame)
+    if (this.#relay) this.#relayToLeader(header, frame)
     else this.#handle(header, bodyAtOf(frame), frame.length)
   }
 
@@ -257,32 +260,32 @@ export class MemberConnection extends RemotingConnection {
     if (kind === 'pop') this.#output.isAlwaysStrict = true
     else if (kind === 'table') {
       this.#output.isStrict ||= !header.isOneway
-      this.#remember(header, header.buffer.subarray(bodyAt, bodyEnd), own)
+      this.#keepForReplay(header, header.buffer.subarray(bodyAt, bodyEnd), own)
     }
     own?.dispatch(this, header, bodyAt, bodyEnd)
   }
 
-  #pass(header: HeaderScan, frame: Buffer): void {
-    this.#remember(header, frame.subarray(bodyAtOf(frame)), this.#relay)
+  #relayToLeader(header: HeaderScan, frame: Buffer): void {
+    this.#keepForReplay(header, frame.subarray(bodyAtOf(frame)), this.#relay)
     this.#relay?.send(header, frame)
   }
 
   #refuse(header: HeaderScan, frame: Buffer): void {
-    this.#remember(header, frame.subarray(bodyAtOf(frame)), undefined)
+    this.#keepForReplay(header, frame.subarray(bodyAtOf(frame)), undefined)
     if (header.isOneway) return
-    // the code that a DLedger follower returns
+    // Use the response code that a RocketMQ DLedger follower returns.
     super.respond(header.opaque, { code: ResponseCode.SYSTEM_BUSY, remark: this.#routing.problem() })
   }
 
-  #remember(header: HeaderScan, body: Buffer, receiver: object | undefined): void {
+  #keepForReplay(header: HeaderScan, body: Buffer, receiver: object | undefined): void {
     const isHeartbeat = header.code === RequestCode.HEART_BEAT
-    if (!isHeartbeat && (header.code !== RequestCode.UNREGISTER_CLIENT || this.#introduction.length === 0))
+    if (!isHeartbeat && (header.code !== RequestCode.UNREGISTER_CLIENT || this.#replayFrames.length === 0))
       return
-    const frames = isHeartbeat ? [] : this.#introduction
+    const frames = isHeartbeat ? [] : this.#replayFrames
     frames.push(encodeCommand({ ...commandOf(header, body), flag: ONEWAY_FLAG }, this.serializeType))
     const bytes = frames.reduce((sum, { length }) => sum + length, 0)
-    this.#introduction = bytes > INTRODUCTION_BYTES_MAX ? [] : frames
-    this.#introducedTo = receiver
+    this.#replayFrames = bytes > REPLAY_BYTES_MAX ? [] : frames
+    this.#replayedTo = receiver
   }
 }
 
@@ -290,7 +293,7 @@ function bodyAtOf(frame: Buffer): number {
   return FRAME_PREFIX_BYTES + (frame.readInt32BE(4) & 0xff_ffff)
 }
 
-/** Valid until the next call. */
+/** Parses a frame's header into a shared object, which is valid until the next call. */
 function scanOf(frame: Buffer): HeaderScan {
   heldScan.read(frame, FRAME_PREFIX_BYTES, bodyAtOf(frame), frame[4] as number)
   return heldScan

@@ -6,42 +6,42 @@ import type { RemoteLeader } from '../../../../cluster/client-ports.ts'
 import type { RequestSink } from '../../../../remoting/remoting-connection.ts'
 import type { ConnectionBudget } from '../../../../transport/connection-budget.ts'
 import { ConnectionServer } from '../../../../transport/connection-server.ts'
-import { Pipes } from '../../../contract/pipes.ts'
+import { ProxyPipes } from '../../../contract/pipes.ts'
 import type { LeaderWait, Router } from '../../../contract/service.ts'
 import type { RequestTable } from '../requests.ts'
 import { MemberConnection, type Routing } from './member-connection.ts'
 
-/** The broker of a member, as its port sees it. */
-export interface OwnBroker {
+/** A Raft member's local broker, as its main port sees it. */
+export interface LocalBroker {
   readonly requests: RequestSink
   readonly access: AccessControl
   connectionClosed(connectionId: number): void
 }
 
-interface Parts {
+interface MemberPortParts {
   readonly host: Host
   readonly turn: Turn
   readonly budget: ConnectionBudget
 }
 
-/** The connections at the main port of a Raft member. They stay open while its broker starts again. */
+/** Manages the connections at a Raft member's main port. They stay open while the local broker restarts. */
 export class MemberPort implements Router, Routing {
   readonly requests: RequestTable
   readonly server: ConnectionServer<MemberConnection>
   own: RequestSink | undefined
   leader: Routing['leader']
   readonly #group: LeaderWait
-  /** The clients of other groups that cannot reach the leader. */
-  readonly #pipes: Pipes<RemoteLeader>
-  #broker: OwnBroker | undefined
-  #isSettled = false
+  /** Proxied connections of clients from other broker groups, which cannot reach the leader directly. */
+  readonly #pipes: ProxyPipes<RemoteLeader>
+  #broker: LocalBroker | undefined
+  #isAllRouted = false
   #isClosing = false
 
-  constructor({ budget, host, turn }: Parts, group: LeaderWait, requests: RequestTable) {
+  constructor({ budget, host, turn }: MemberPortParts, group: LeaderWait, requests: RequestTable) {
     this.requests = requests
     const { clock, log, net } = host
     this.#group = group
-    this.#pipes = new Pipes({ budget, host, turn })
+    this.#pipes = new ProxyPipes({ budget, host, turn })
     this.server = new ConnectionServer({
       ...{ clock, net, log, turn, budget },
       serve: (link) => new MemberConnection(link, this),
@@ -62,7 +62,7 @@ export class MemberPort implements Router, Routing {
   }
 
   get awaitsResponses(): boolean {
-    return [...this.server.connections.values()].some(({ isWaitingForOwn }) => isWaitingForOwn)
+    return [...this.server.connections.values()].some(({ awaitsLocalBroker }) => awaitsLocalBroker)
   }
 
   problem(): string {
@@ -95,34 +95,34 @@ export class MemberPort implements Router, Routing {
     for (const connection of this.server.connections.values()) connection.destroy()
   }
 
-  /** Closes all connections when the requests under way have their responses. */
+  /** Closes all connections once the requests in flight have their responses. */
   close(): Promise<void> {
     this.#isClosing = true
     void this.#pipes.close(() => false)
     return this.server.close()
   }
 
-  opened(broker: OwnBroker): void {
+  opened(broker: LocalBroker): void {
     this.#broker = broker
     this.own = broker.requests
-    this.server.watch()
+    this.server.startIdleChecks()
   }
 
-  /** Called when the broker of this member begins to lead. */
-  leads(): void {
+  /** Called when the local broker becomes the leader. */
+  becameLeader(): void {
     for (const connection of this.server.connections.values()) connection.brokerChanged()
   }
 
   /**
-   * Called before the broker of this member is closed. Clients that wait for it lose their connections, as in
-   * a crash: nobody knows yet whether the group has their messages.
+   * Called before the local broker closes. Clients that await its responses are disconnected, as in a crash, because it
+   * is unknown whether the Raft group has their messages.
    */
-  closes(): void {
+  brokerClosing(): void {
     const { barrier } = this
     this.#broker = undefined
     this.own = undefined
     for (const connection of this.server.connections.values()) {
-      if (barrier && connection.isWaitingForOwn) connection.destroy()
+      if (barrier && connection.awaitsLocalBroker) connection.destroy()
       connection.brokerChanged()
     }
   }
@@ -130,19 +130,19 @@ export class MemberPort implements Router, Routing {
   /** Sends the requests of clients to this leader from now on. */
   route(leader: Routing['leader']): void {
     this.leader = leader
-    this.#isSettled = false
+    this.#isAllRouted = false
     this.#pipes.endWhere((to) => (leader ? to !== leader : !to.isHeard))
-    for (const connection of this.server.connections.values()) connection.settle()
+    for (const connection of this.server.connections.values()) connection.routePending()
   }
 
   /** Called several times per second. */
   tick(): void {
-    // a leader can have very many connections, and they stay settled
-    if (this.leader === 'self' && this.#isSettled) return
-    this.#isSettled = true
+    // Skip the scan at a leader: it can have very many connections, and none of them needs routing again.
+    if (this.leader === 'self' && this.#isAllRouted) return
+    this.#isAllRouted = true
     for (const connection of this.server.connections.values()) {
-      if (connection.isUnsettled) connection.settle()
-      this.#isSettled &&= !connection.isUnsettled
+      if (connection.needsRouting) connection.routePending()
+      this.#isAllRouted &&= !connection.needsRouting
     }
   }
 }

@@ -1,18 +1,18 @@
-import { asRecovery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asRecovery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import type { MemberChanges } from '../../../../cluster/cluster.ts'
-import { decodeRecoveryOrder } from '../../../../protocol/body/recovery-order.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import { decodeRecoverGroupRequest } from '../../../../protocol/body/recovery-order.ts'
+import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
 export const memberRequests = {
   TERN_TRANSFER_LEADER: asRecovery(onCluster('Update')),
   TERN_REMOVE_MEMBER: asRecovery(onCluster('Update')),
   TERN_RECOVER_GROUP: asRecovery(onCluster('Update'), { atMember: 'own' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
-/** @param check throws if the sender of a request may not change the group */
-export function memberHandlers(changes: MemberChanges, check: (request: Request) => void): HandlerFamily {
+/** @param check throws if a request's sender may not change the Raft group */
+export function memberHandlers(changes: MemberChanges, check: (request: Request) => void): HandlersByCode {
   return {
     [RequestCode.TERN_TRANSFER_LEADER]: (request) => {
       check(request)
@@ -21,7 +21,7 @@ export function memberHandlers(changes: MemberChanges, check: (request: Request)
     },
     [RequestCode.TERN_RECOVER_GROUP]: (request) => {
       check(request)
-      changes.recover(decodeRecoveryOrder(request.body))
+      changes.recover(decodeRecoverGroupRequest(request.body))
       return {}
     },
     [RequestCode.TERN_REBUILD_SLAVE]: (request) => {

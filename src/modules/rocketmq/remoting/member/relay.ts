@@ -11,14 +11,14 @@ import { ONEWAY_FLAG } from './request-kinds.ts'
 import { Upstream } from './upstream.ts'
 
 /** Relays one client's requests to one leader, and the leader's frames back to the client. */
-export class Relay {
+export class LeaderRelay {
   readonly leader: RemoteLeader
   readonly #client: RemotingConnection
   readonly #requests: RequestTable
   readonly #onChange: () => void
   #upstream: Upstream | undefined
-  /** The requests without a response, by their opaque number: whether each is a long poll. */
-  readonly #open = new Map<number, boolean>()
+  /** The unanswered requests by request id (`opaque`), each with whether it is a long poll. */
+  readonly #pendingRequests = new Map<number, boolean>()
   #awaitedCount = 0
   #isClosed = false
 
@@ -44,7 +44,7 @@ export class Relay {
       this.#upstream = new Upstream({ ...link, connection, onClosed }, client, (header, frame) =>
         this.#received(header, frame),
       )
-      // each leader checks the proof itself
+      // Resend the client's origin, because each leader verifies its proof itself.
       if (client.origin) {
         const request = { ...originRequest(client.origin), opaque: 0, flag: ONEWAY_FLAG }
         this.#upstream.send(encodeCommand(request, client.serializeType))
@@ -61,28 +61,28 @@ export class Relay {
     return this.#isClosed
   }
 
-  /** Whether only long polls lack their responses. */
+  /** Whether all requests other than long polls have their responses. */
   get isIdle(): boolean {
     return this.#awaitedCount === 0
   }
 
-  /** Passes on a frame of the client. The relay must be open. */
+  /** Forwards a client's frame to the leader. The relay must be open. */
   send({ code, isOneway, isResponse, opaque }: HeaderScan, frame: Buffer): void {
     this.#upstream?.send(frame)
-    if (isResponse || isOneway || this.#open.has(opaque)) return
+    if (isResponse || isOneway || this.#pendingRequests.has(opaque)) return
     const isPoll = this.#requests.declarationOf(code)?.isLongPoll === true
-    this.#open.set(opaque, isPoll)
+    this.#pendingRequests.set(opaque, isPoll)
     if (isPoll) return
     this.#awaitedCount++
-    this.#client.began()
+    this.#client.onWaitStart()
   }
 
-  /** Gives up the requests that have no response. */
+  /** Closes the relay, and answers all pending requests with an error. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#upstream?.destroy()
-    for (const [opaque, isPoll] of [...this.#open]) {
+    for (const [opaque, isPoll] of [...this.#pendingRequests]) {
       const response = isPoll
         ? { code: ResponseCode.SYSTEM_BUSY, remark: 'the leader has changed. Try again' }
         : { code: ResponseCode.SYSTEM_ERROR, remark: LEADER_LOST }
@@ -100,11 +100,11 @@ export class Relay {
   }
 
   #ended(opaque: number): void {
-    const isPoll = this.#open.get(opaque)
-    this.#open.delete(opaque)
+    const isPoll = this.#pendingRequests.get(opaque)
+    this.#pendingRequests.delete(opaque)
     if (isPoll !== false) return
     this.#awaitedCount--
-    this.#client.ended()
+    this.#client.onWaitEnd()
     if (this.#awaitedCount === 0) this.#onChange()
   }
 }

@@ -17,8 +17,8 @@ export function isForLeader(header: HeaderScan): boolean {
   return RELAYED_ON_DEMAND.has(header.code) && header.optionalText(FOR_LEADER) !== undefined
 }
 
-/** Whether a request commits an offset, and its client does not wait for that. */
-export function hasPassingCommit(header: HeaderScan): boolean {
+/** Whether a request commits an offset without its client waiting for the result. */
+export function hasUnawaitedCommit(header: HeaderScan): boolean {
   const { code, isOneway } = header
   if (code === RequestCode.UPDATE_CONSUMER_OFFSET) return isOneway
   if (code !== RequestCode.PULL_MESSAGE && code !== RequestCode.LITE_PULL_MESSAGE) return false

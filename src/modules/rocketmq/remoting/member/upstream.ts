@@ -6,14 +6,14 @@ import type { PeerLink } from '../../../../transport/peer-link.ts'
 
 const scan = new HeaderScan()
 
-/** The connection on which a member passes the frames of one client to the leader, unchanged. */
+/** The connection on which a Raft member forwards one client's frames to the leader, unchanged. */
 export class Upstream extends PeerConnection {
   readonly #reader = new FrameReader(CLIENT_LIMITS.frameLengthMax, CLIENT_LIMITS.headerBytesMax, this.input)
   readonly #client: PeerConnection
   #waitsForClient = false
   readonly #onFrame: (header: HeaderScan, frame: Buffer) => void
 
-  /** @param onFrame called for each frame of the leader, which is valid during the call */
+  /** @param onFrame called for each frame from the leader; the frame is valid only during the call */
   constructor(link: PeerLink, client: PeerConnection, onFrame: (header: HeaderScan, frame: Buffer) => void) {
     super(link)
     this.#client = client
@@ -34,7 +34,7 @@ export class Upstream extends PeerConnection {
     return true
   }
 
-  /** The leader is not stalled if it lets a large request wait for its own memory. */
+  /** Disables stall detection: the leader may be delaying a large request until it has memory for it. */
   protected override waitsForPeer(): boolean {
     return false
   }
@@ -44,7 +44,7 @@ export class Upstream extends PeerConnection {
     this.wake()
   }
 
-  protected override get restBytes(): number {
+  protected override get partialRequestBytes(): number {
     return this.#reader.restBytes
   }
 
@@ -52,11 +52,11 @@ export class Upstream extends PeerConnection {
     this.#reader.push(chunk)
   }
 
-  protected override keepRest(): void {
+  protected override copyUnhandledInput(): void {
     this.#reader.hold()
   }
 
-  protected override dropRest(): void {
+  protected override releaseInputBuffers(): void {
     this.#reader.clear()
   }
 

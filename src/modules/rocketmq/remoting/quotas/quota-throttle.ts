@@ -25,7 +25,7 @@ export class QuotaThrottle implements Throttle {
   readonly #sink: RequestSink
   readonly #scan = new HeaderScan()
   readonly #callers = new WeakMap<RemotingConnection, Caller>()
-  /** True while a request that has waited is dispatched. */
+  /** True while a request is dispatched after waiting for its quota, so that it is not throttled again. */
   #isDispatchingHeld = false
 
   /** @param sink handles requests after they have waited */
@@ -34,7 +34,7 @@ export class QuotaThrottle implements Throttle {
     this.#sink = sink
   }
 
-  holds(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): boolean {
+  delays(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): boolean {
     const { access, declarationOf } = this.#parts
     const direction = declarationOf(header.code)?.quota
     if (!direction || this.#isDispatchingHeld || !access.quotas?.has(direction)) return false
@@ -43,14 +43,14 @@ export class QuotaThrottle implements Throttle {
     const isShort = header.find('b') >= 0
     const group = header.optionalText(isShort ? 'a' : 'producerGroup')
     const topic = header.optionalText(isShort ? 'b' : 'topic')
-    const messages = isBatch(header) ? entriesOf(header.buffer, bodyAt, bodyEnd) : 1
+    const messages = isBatch(header) ? countBatchMessages(header.buffer, bodyAt, bodyEnd) : 1
     caller.admitSend({ group, topic }, messages, bodyEnd - bodyAt)
     return false
   }
 
   #callerOf(connection: RemotingConnection, header: HeaderScan): Caller {
     const { access } = this.#parts
-    // the guard has checked the signature, and quotas depend only on the user's name
+    // The guard has already checked the signature, and quotas depend only on the user's name.
     const user = access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')
     const known = this.#callers.get(connection)
     if (known && known.user === user?.name) return known
@@ -73,11 +73,11 @@ export class QuotaThrottle implements Throttle {
     const ended = (error?: Error): void => {
       if (error) connection.respond(opaque, { code: ResponseCode.SYSTEM_BUSY, remark: error.message })
       else if (!connection.isClosed) this.#dispatch(connection, frame, end - at, serializeType)
-      connection.countKept(-frame.length)
-      connection.ended()
+      connection.countRetained(-frame.length)
+      connection.onWaitEnd()
     }
-    connection.began()
-    connection.countKept(frame.length)
+    connection.onWaitStart()
+    connection.countRetained(frame.length)
     caller.awaitQuota({ direction: 'pull', uses, pauseMs, ended })
     return true
   }
@@ -93,8 +93,8 @@ export class QuotaThrottle implements Throttle {
   }
 }
 
-/** Counts the messages of a batch. An invalid batch is reported by its handler. */
-function entriesOf(body: Buffer, bodyAt: number, bodyEnd: number): number {
+/** Counts the messages of a batch. Ignores errors, which the send handler reports. */
+function countBatchMessages(body: Buffer, bodyAt: number, bodyEnd: number): number {
   let count = 0
   for (
     let at = bodyAt;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { ByteView } from '../../../../protocol/bytes/byte-view.ts'
-import { constantOf, digitCount, isPlain, putBytes, putDecimal, putHex64 } from './ascii.ts'
+import { constantOf, digitCount, needsNoJsonEscape, putBytes, putDecimal, putHex64 } from './ascii.ts'
 
 /** Returns the text that a function writes at byte 3. */
 function written(put: (target: ByteView) => number): string {
@@ -70,7 +70,7 @@ describe('functions that write text into a response', () => {
       fc.property(fc.array(byte, { maxLength: 9 }), fc.nat(3), (bytes, at) => {
         const view = new ByteView().of(Buffer.from([...new Array(at).fill(0), ...bytes, 0, 0]))
         const isRight = bytes.every((each) => each >= 0x20 && each <= 0x7e && each !== 0x22 && each !== 0x5c)
-        assert.equal(isPlain(view, at, at + bytes.length), isRight)
+        assert.equal(needsNoJsonEscape(view, at, at + bytes.length), isRight)
       }),
       { numRuns: 2000 },
     )

@@ -7,7 +7,7 @@ import { MqError } from '../../../../base/errors.ts'
 
 const ZERO = 48
 
-/** Number of digits written at once, and the lowest number with more digits. */
+/** Number of decimal digits written at once, and the lowest number with more digits. */
 const [PART_DIGITS, PART_END] = [9, 1_000_000_000]
 
 /** Both hex digits of each byte, for one `setUint16`. */
@@ -15,30 +15,27 @@ const hexPairs = Uint16Array.from({ length: 256 }, (_, byte) =>
   Buffer.from(byte.toString(16).toUpperCase().padStart(2, '0')).readUInt16BE(),
 )
 
-/**
- * Bytes that many responses have. They are kept as floating-point numbers, because those are the only
- * way to write eight bytes at once.
- */
-export interface Constant {
+/** A byte string that many responses contain, stored as floats: the only way to write eight bytes at once. */
+export interface ByteConstant {
   readonly length: number
   readonly words: Float64Array
 }
 
-/** Returns an ASCII constant. */
-export function ascii(text: string): Constant {
+/** Prepares ASCII text for fast writing with `putBytes`. */
+export function ascii(text: string): ByteConstant {
   return constantOf(Buffer.from(text, 'latin1'))
 }
 
-/** @throws MqError internal if eight of the bytes are a NaN, whose bits V8 may change. UTF-8 never is. */
-export function constantOf(bytes: Buffer): Constant {
+/** @throws MqError internal if eight of the bytes form a NaN, whose bits V8 may change. UTF-8 text never does */
+export function constantOf(bytes: Buffer): ByteConstant {
   const padded = Buffer.concat([bytes], 8 * Math.ceil(bytes.length / 8))
   const words = Float64Array.from({ length: padded.length / 8 }, (_, i) => padded.readDoubleLE(8 * i))
   if (words.some(Number.isNaN)) throw new MqError('internal', 'a constant of responses is not text')
   return { length: bytes.length, words }
 }
 
-/** Overwrites up to seven bytes after the constant too. The target must have room for them. */
-export function putBytes(target: DataView, at: number, { length, words }: Constant): number {
+/** Writes a constant. May overwrite up to seven bytes after it, so the target must have room for them. */
+export function putBytes(target: DataView, at: number, { length, words }: ByteConstant): number {
   for (let i = 0; i < words.length; i++) target.setFloat64(at + 8 * i, words[i] as number, true)
   return at + length
 }
@@ -88,7 +85,7 @@ function putHex32(target: DataView, at: number, value: number): number {
  * Whether no character needs an escape in JSON. Checks four bytes at a time, and the last ones
  * separately.
  */
-export function isPlain(view: DataView, at: number, end: number): boolean {
+export function needsNoJsonEscape(view: DataView, at: number, end: number): boolean {
   let i = at
   for (; i + 4 <= end; i += 4) if (!isPlainWord(view.getInt32(i))) return false
   for (; i < end; i++) {

@@ -3,15 +3,15 @@ import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
-import type { Pull, PullStatus } from '../../model/pull/message-puller.ts'
+import type { PullStatus, ValidatedPull } from '../../model/pull/message-puller.ts'
 import type { PullResult, PullWaiter } from '../../model/pull/pulls.ts'
-import { ascii, type Constant } from './ascii.ts'
+import { ascii, type ByteConstant } from './ascii.ts'
 import { fieldName, ReplyHeader } from './reply-header.ts'
 
-/** Maximum size of a response to a pull without its messages. */
+/** Maximum size of a pull response without its messages. */
 const HEADER_BYTES_MAX = 512
 
-/** Shared, because each response is written in one go. */
+/** One header writer for all responses, which is safe because each is written without interruption. */
 const header = new ReplyHeader()
 
 /** Writes the response to one pull: the header, then the messages in the format of the log. */
@@ -26,7 +26,7 @@ export class PullResponse implements PullWaiter {
     this.#opaque = opaque
   }
 
-  pulled(pull: Pull, status: PullStatus, result: PullResult): void {
+  pulled(pull: ValidatedPull, status: PullStatus, result: PullResult): void {
     const { output, serializeType } = this.peer
     const bodyBytes = status === 'FOUND' ? result.slices.bytes : 0
     output.reserve(HEADER_BYTES_MAX + bodyBytes)
@@ -72,7 +72,7 @@ export function pullCodeOf(status: PullStatus, queueOffset: number): number {
   }
 }
 
-const remarks: Readonly<Record<PullStatus, Constant>> = {
+const remarks: Readonly<Record<PullStatus, ByteConstant>> = {
   FOUND: ascii('FOUND'),
   NO_MATCHED_MESSAGE: ascii('NO_MATCHED_MESSAGE'),
   MESSAGE_WAS_REMOVING: ascii('MESSAGE_WAS_REMOVING'),

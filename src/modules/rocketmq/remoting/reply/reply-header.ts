@@ -1,26 +1,26 @@
 import { ByteView } from '../../../../protocol/bytes/byte-view.ts'
 import { BROKER_VERSION } from '../../../../protocol/frame/client-version.ts'
 import { FRAME_PREFIX_BYTES, SerializeType } from '../../../../protocol/frame/frame.ts'
-import { ascii, type Constant, constantOf, putBytes, putDecimal } from './ascii.ts'
+import { ascii, type ByteConstant, constantOf, putBytes, putDecimal } from './ascii.ts'
 
-/** Name of a field in both serializations. */
+/** A header field's name, pre-encoded for the JSON and the binary serialization. */
 export interface FieldName {
-  readonly name: Constant
-  /** `,"name":"` */
-  readonly json: Constant
+  readonly name: ByteConstant
+  /** The JSON prefix of the field: `,"name":"`. */
+  readonly json: ByteConstant
   /** `json` without the leading comma. */
-  readonly firstJson: Constant
+  readonly firstJson: ByteConstant
 }
 
 export function fieldName(name: string): FieldName {
   return { name: ascii(name), json: ascii(`,"${name}":"`), firstJson: ascii(`"${name}":"`) }
 }
 
-/** Constant fields of all responses in both serializations. */
+/** Constant header fields, pre-encoded for the JSON and the binary serialization. */
 export interface FixedFields {
-  /** Consecutive `,"name":"value"` */
-  readonly json: Constant
-  readonly binary: Constant
+  /** The fields as consecutive `,"name":"value"` pairs. */
+  readonly json: ByteConstant
+  readonly binary: ByteConstant
 }
 
 export function fixedFields(fields: Readonly<Record<string, string>>): FixedFields {
@@ -50,9 +50,9 @@ function binaryField(name: string, value: Buffer): Buffer {
  * must be called in the same turn.
  */
 export class ReplyHeader {
-  /** The output. */
+  /** The output buffer. */
   readonly target = new ByteView()
-  /** Offset of the next byte. */
+  /** Position in the output buffer of the next byte to write. */
   at = 0
   #start = 0
   #isJson = true
@@ -60,18 +60,18 @@ export class ReplyHeader {
   #areaAt = 0
   #valueAt = 0
   #isFirst = true
-  #remark: Constant | undefined
+  #remark: ByteConstant | undefined
 
   /**
    * Begins a response.
    * @param buffer must have room for the whole response, and eight more bytes
-   * @param serializeType that of the request
+   * @param serializeType the request's serialization
    * @param remark name of a status in plain ASCII
    */
   begin(
     buffer: Buffer,
     at: number,
-    reply: { code: number; opaque: number; serializeType: number; remark?: Constant },
+    reply: { code: number; opaque: number; serializeType: number; remark?: ByteConstant },
   ): void {
     const view = this.target.of(buffer)
     this.#start = at
@@ -85,7 +85,7 @@ export class ReplyHeader {
       this.at = putBytes(view, this.at, JSON_FIELDS)
       return
     }
-    // code:2 language:1 version:2 opaque:4 flag:4 remark length:4 remark, area length:4
+    // Bytes: code 2, language 1, version 2, opaque 4, flag 4, remark length 4, remark, length of the fields 4.
     view.setInt16(headerAt, reply.code)
     view.setUint8(headerAt + 2, 0)
     view.setInt16(headerAt + 3, BROKER_VERSION)
@@ -116,7 +116,7 @@ export class ReplyHeader {
     else view.setInt32(this.#valueAt, this.at - this.#valueAt - 4)
   }
 
-  text(name: FieldName, value: Constant): void {
+  text(name: FieldName, value: ByteConstant): void {
     this.beginField(name)
     this.at = putBytes(this.target.view, this.at, value)
     this.endField()
@@ -128,7 +128,7 @@ export class ReplyHeader {
     this.endField()
   }
 
-  /** Adds constant fields. They must not be the first. */
+  /** Adds constant fields. They must not be the header's first fields. */
   fixed({ json, binary }: FixedFields): void {
     this.at = putBytes(this.target.view, this.at, this.#isJson ? json : binary)
   }

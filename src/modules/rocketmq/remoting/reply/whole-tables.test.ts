@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { LazyList } from '../../../../protocol/json/lazy-json.ts'
-import { WholeTable } from './whole-tables.ts'
+import { WholeTableEncoder } from './whole-tables.ts'
 
 const words = { entries: 'topics', advice: 'request pages' }
 
@@ -10,7 +10,7 @@ describe('WholeTable', () => {
   it('encodes twice for many requests, and each sees the changes before it [sweep]', async () => {
     const clock = new VirtualClock(0)
     let [version, count] = [0, 0]
-    const table = new WholeTable(clock, words, () => {
+    const table = new WholeTableEncoder(clock, words, () => {
       count++
       return { version, list: new LazyList(new Array(5000).fill(1)) }
     })
@@ -25,7 +25,7 @@ describe('WholeTable', () => {
 
   it('gives a large body to one request per turn', async () => {
     const clock = new VirtualClock(0)
-    const table = new WholeTable(clock, words, () => ({ text: 'x'.repeat(300_000) }))
+    const table = new WholeTableEncoder(clock, words, () => ({ text: 'x'.repeat(300_000) }))
     const countsByTurn: number[] = []
     let count = 0
     const countTurn = (): void => {
@@ -41,7 +41,7 @@ describe('WholeTable', () => {
   it('refuses a table that does not fit into a frame, and responds again when it fits', async () => {
     const clock = new VirtualClock(0)
     let list = new Array<string>(17).fill('x'.repeat(1024 * 1024))
-    const table = new WholeTable(clock, words, () => ({ list: new LazyList(list) }))
+    const table = new WholeTableEncoder(clock, words, () => ({ list: new LazyList(list) }))
     const refused = assert.rejects(table.body(), {
       kind: 'refused',
       message: /the topics .* 16777216 bytes: request pages/,

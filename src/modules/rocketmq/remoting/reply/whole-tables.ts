@@ -1,23 +1,23 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Clock } from '../../../../base/host.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { FRAME_LENGTH_MAX } from '../../../../protocol/frame/frame.ts'
 import type { Response } from '../../../../protocol/frame/request.ts'
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { bytesOf, writeInSlices } from '../../../../protocol/json/sliced-json.ts'
 
-/** Leaves room for the header of the response. */
+/** Maximum size of a response body, which leaves room in the frame for the header. */
 export const BODY_BYTES_MAX = FRAME_LENGTH_MAX - 4096
 
-/** A response copies its body. From this size on, only one does that in a turn. */
+/** From this body size on, only one response per turn is sent, because each response copies its body. */
 const LARGE_BYTES = 256 * 1024
 
-/** What a refusal says about a table. */
-export interface TableWords {
-  /** Its entries, such as `topics`. */
+/** Texts for the error that says that a table is too large for one response. */
+export interface TooLargeTexts {
+  /** What the table's entries are called, such as `topics`. */
   readonly entries: string
-  /** How to read them instead. */
+  /** How to read the entries instead. */
   readonly advice: string
 }
 
@@ -25,18 +25,22 @@ export interface TableWords {
  * Encodes the body of a response in slices.
  * @throws MqError refused if it does not fit into a frame
  */
-export async function tableBody(content: FastJsonObject, clock: Clock, words: TableWords): Promise<Buffer> {
+export async function tableBody(
+  content: FastJsonObject,
+  clock: Clock,
+  words: TooLargeTexts,
+): Promise<Buffer> {
   const pieces = await writeInSlices(content, clock, { bytesMax: BODY_BYTES_MAX })
-  if (bytesOf(pieces) > BODY_BYTES_MAX) throw tooLarge(words)
+  if (bytesOf(pieces) > BODY_BYTES_MAX) throw tableTooLargeError(words)
   if (pieces.length === 1) return pieces[0] as Buffer
   const slices = new WorkSlices(clock)
   const body = Buffer.allocUnsafe(bytesOf(pieces))
   let at = 0
   for (const piece of pieces) {
     at += piece.copy(body, at)
-    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
   }
-  // the response copies it again
+  // Yield first, because the response copies the body again.
   await slices.pause()
   return body
 }
@@ -46,8 +50,8 @@ export async function queuesResponse({ host }: Broker, content: FastJsonObject):
   return { body: await tableBody(content, host.clock, { entries: 'queues', advice: 'ask for fewer queues' }) }
 }
 
-/** The refusal of a table that does not fit into a frame. */
-export function tooLarge(words: TableWords): MqError {
+/** Returns the error for a table that does not fit into a frame. */
+export function tableTooLargeError(words: TooLargeTexts): MqError {
   return new MqError(
     'refused',
     `the ${words.entries} of this broker do not fit into one response of ${FRAME_LENGTH_MAX} bytes: ${words.advice}`,
@@ -55,18 +59,18 @@ export function tooLarge(words: TableWords): MqError {
 }
 
 /**
- * Encodes a whole table for requests, once at a time. All requests that arrive meanwhile share the
- * next body, so each one sees the changes before it, and many cost no more than two.
+ * Encodes a whole table for responses, one encoding at a time. Requests that arrive meanwhile share the next body, so
+ * each sees all earlier changes, and any number of them cost at most two encodings.
  */
-export class WholeTable {
+export class WholeTableEncoder {
   readonly #encode: () => Promise<Buffer>
   readonly #slices: WorkSlices
-  /** Resolves when the last request so far gets its large body. */
+  /** Resolves when the most recent request may send its large body. */
   #handedOut: Promise<void> = Promise.resolve()
   #current: Promise<Buffer> | undefined
   #next: Promise<Buffer> | undefined
 
-  constructor(clock: Clock, words: TableWords, content: () => FastJsonObject) {
+  constructor(clock: Clock, words: TooLargeTexts, content: () => FastJsonObject) {
     this.#encode = () => tableBody(content(), clock, words)
     this.#slices = new WorkSlices(clock)
   }

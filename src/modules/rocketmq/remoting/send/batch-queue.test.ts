@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '../../../../base/steps.ts'
 import { messagesOf } from '../../../../protocol/batch/batch-messages.ts'
-import { thinnedRecord } from '../../../../protocol/batch/batch-rewrite.ts'
+import { filterBatchRecord } from '../../../../protocol/batch/batch-rewrite.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { encodeBatch } from '../../../../protocol/message/message-batch.ts'
 import { decodeMessages } from '../../../../protocol/message/message-codec.ts'
@@ -119,11 +119,11 @@ describe('a topic with queue.type=BatchCQ', () => {
     await send(['a', 'b', 'c'])
     const [stored = assert.fail()] = recordsIn((await test.broker.store.search.storedAt(0)) ?? assert.fail())
     const [thinned = assert.fail()] = recordsIn(
-      thinnedRecord(stored, (offset) => offset === 1) ?? assert.fail(),
+      filterBatchRecord(stored, (offset) => offset === 1) ?? assert.fail(),
     )
     assert.deepEqual([...messagesOf(thinned)], [...messagesOf(stored)].slice(1, 2))
     assert.equal(
-      thinnedRecord(thinned, (offset) => offset !== 1),
+      filterBatchRecord(thinned, (offset) => offset !== 1),
       undefined,
     )
   })

@@ -22,7 +22,7 @@ export class BatchResponse implements BatchWaiter {
 
   batchAppended({ isInner, outcome, physicalOffsets, queueId, queueOffset, uniqueKey }: BatchResult): void {
     const connection = this.#connection
-    connection.ended()
+    connection.onWaitEnd()
     if (connection.isClosed) return
     const writer = this.#writer
     if (outcome === 'notWritable') {
@@ -35,7 +35,7 @@ export class BatchResponse implements BatchWaiter {
     const key = uniqueKey === undefined ? undefined : Buffer.from(uniqueKey)
     if (key && key.length <= UNIQUE_KEY_BYTES_MAX) {
       writer.transactionId(key, 0, key.length)
-      // as in RocketMQ, an inner batch with a key has one id of each kind
+      // As in RocketMQ, an inner batch with a unique key reports only one message id.
       if (isInner && writer.batchUniqueId(key)) count = 1
     }
     writer.beginMessageIds()

@@ -3,9 +3,9 @@ import { hostBytes } from '../../../../protocol/message/message-codec.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import { SendResponses, type SendResponseWriter } from './send-responses.ts'
 
-/** State of a connection that the hot paths of this gateway need. */
+/** Per-connection state for the send hot path. */
 export class ConnectionState {
-  /** Address and port of the client in the format of records. */
+  /** The client's address and port, encoded as in a log record. */
   readonly bornHost: Buffer
   readonly responses: SendResponses
   /** Topic of the last send, which is usually the topic of the next one as well. */

@@ -1,9 +1,9 @@
-import { asChange, asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asChange, asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster, toEndTransaction } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
-import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { parseOffsetMessageId } from '../../../../protocol/message/message-id.ts'
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
@@ -16,7 +16,7 @@ import type { EndDone } from '../../model/transaction/transactions.ts'
 export const endTransactionRequests = {
   END_TRANSACTION: asTraffic(toEndTransaction, { atSlave: 'change' }),
   RESUME_CHECK_HALF_MESSAGE: asChange(onCluster('Update')),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Requests of producers that end transactions (docs/protocol/requests.md#end-a-transaction). */
 export function endTransactionHandlers(broker: Broker): Readonly<Record<number, FastHandler>> {
@@ -24,20 +24,20 @@ export function endTransactionHandlers(broker: Broker): Readonly<Record<number, 
   return {
     [RequestCode.END_TRANSACTION]: (connection, header) => {
       const { isOneway, opaque } = header
-      const end = endOf(header)
+      const end = endRequestOf(header)
       const done: EndDone = (error) => {
         if (!isOneway)
           connection.respond(opaque, error ? { code: responseCodeOf(error.kind), remark: error.message } : {})
-        connection.ended()
+        connection.onWaitEnd()
       }
-      connection.began()
+      connection.onWaitStart()
       try {
-        // If the state is not known yet, the broker checks it again later. RocketMQ sends no
-        // response in this case, so that Go clients wait for one.
+        // If the state is unknown, the broker checks again later. Respond anyway: RocketMQ does not, leaving Go clients
+        // waiting.
         if (end) transactions.end(end, done)
         else done(undefined)
       } catch (error) {
-        connection.ended()
+        connection.onWaitEnd()
         throw error
       }
     },
@@ -45,7 +45,7 @@ export function endTransactionHandlers(broker: Broker): Readonly<Record<number, 
 }
 
 /** Requests of admins that resume the checks of parked transactions. */
-export function transactionHandlers(broker: Broker): HandlerFamily {
+export function transactionHandlers(broker: Broker): HandlersByCode {
   const { transactions } = broker.feature(rocketmqModel)
   return {
     [RequestCode.RESUME_CHECK_HALF_MESSAGE]: (request) => {
@@ -56,10 +56,10 @@ export function transactionHandlers(broker: Broker): HandlerFamily {
 }
 
 /**
- * Reads the end of a transaction. Undefined if the producer does not know the state yet.
+ * Parses an END_TRANSACTION request. Undefined if the producer does not know the state yet.
  * @throws MqError invalidParameter
  */
-function endOf(header: HeaderScan): EndRequest | undefined {
+function endRequestOf(header: HeaderScan): EndRequest | undefined {
   const state = header.requiredInteger('commitOrRollback')
   if (state === 0) return undefined
   if (state !== MessageSysFlag.TRANSACTION_COMMIT && state !== MessageSysFlag.TRANSACTION_ROLLBACK)

@@ -2,23 +2,23 @@ import { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { FastHandler, RequestDispatcher } from '../../../../remoting/request-dispatcher.ts'
 
-/** @returns a promise if the next send of its connection must wait. It never rejects */
-export type Send = (...request: Parameters<FastHandler>) => Promise<void> | undefined
+/** Handles a send. @returns a promise, which never rejects, if the connection's next send must wait */
+export type SendFunction = (...request: Parameters<FastHandler>) => Promise<void> | undefined
 
-/** Keeps the sends to a pending topic, in order. The other requests of their connections do not wait. */
+/** Holds sends to a topic that is still being created, in order. Their connections' other requests do not wait. */
 export class HeldSends {
   readonly #dispatcher: RequestDispatcher
-  readonly #send: Send
+  readonly #send: SendFunction
   #scan: HeaderScan | undefined
-  /** The end of the last send, by topic and connection. */
+  /** Completion of the last held send, by topic creation and connection. */
   readonly #last = new WeakMap<Promise<void>, Map<RemotingConnection, Promise<void>>>()
 
-  constructor(dispatcher: RequestDispatcher, send: Send) {
+  constructor(dispatcher: RequestDispatcher, send: SendFunction) {
     this.#dispatcher = dispatcher
     this.#send = send
   }
 
-  /** @param created see `TopicPending` */
+  /** @param created resolves when the topic exists (`TopicPending`) */
   hold(created: Promise<void>, connection: RemotingConnection, header: HeaderScan, bodyEnd: number): void {
     const { at, code, end, isOneway, opaque, serializeType } = header
     const frame = Buffer.from(header.buffer.subarray(at, bodyEnd))
@@ -33,11 +33,11 @@ export class HeldSends {
       } catch (error) {
         this.#dispatcher.refuse(connection, code, { opaque, isOneway }, error)
       }
-      connection.countKept(-frame.length)
-      connection.ended()
+      connection.countRetained(-frame.length)
+      connection.onWaitEnd()
     }
-    connection.began()
-    connection.countKept(frame.length)
+    connection.onWaitStart()
+    connection.countRetained(frame.length)
     this.#last.set(created, last.set(connection, send()))
   }
 }

@@ -1,18 +1,18 @@
-import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onTopic } from '../../../../auth/requests/rights.ts'
 import { remoteOf } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { hostBytes } from '../../../../protocol/message/message-codec.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 
 export const recallRequests = {
   RECALL_MESSAGE: asTraffic(onTopic('topic', 'Pub'), { atSlave: 'change' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /** Requests that cancel timer messages before they are due (docs/protocol/requests.md#recall). */
-export function recallHandlers(broker: Broker): HandlerFamily {
+export function recallHandlers(broker: Broker): HandlersByCode {
   return {
     [RequestCode.RECALL_MESSAGE]: async (request) => {
       const msgId = await broker.feature(rocketmqModel).recalls.recall({

@@ -1,11 +1,11 @@
-import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { toSend } from '../../../../auth/requests/rights.ts'
 import { messageOf } from '../../../../base/errors.ts'
 import { remoteOf } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { AppendWaiter } from '../../../../broker/send/message-sender.ts'
 import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
-import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { hostBytes } from '../../../../protocol/message/message-codec.ts'
@@ -20,24 +20,24 @@ import type { ClientCalls } from '../clients/connections.ts'
 import { sendField, sendInteger } from './send-fields.ts'
 import { type SendResponseWriter, sendErrorFields } from './send-responses.ts'
 
-/** Timeout for pushing a reply to a client (Broker2Client.callClient). */
+/** Timeout for pushing a reply to a client (RocketMQ's Broker2Client.callClient). */
 const PUSH_TIMEOUT_MS = 10_000
 
 /** Fields copied from the request to the pushed reply, under their long names. */
-const PASSED_ON = [
+const FORWARDED_FIELDS = [
   ...['producerGroup', 'topic', 'defaultTopic', 'defaultTopicQueueNums', 'queueId', 'sysFlag'],
   ...['bornTimestamp', 'flag', 'reconsumeTimes', 'unitMode'],
 ] as const
 
 /** Position of the stored reply. Undefined if it was not stored. */
-type Place =
+type ReplyPosition =
   | { readonly queueId: number; readonly queueOffset: number; readonly physicalOffset: number }
   | undefined
 
 export const replyRequests = {
   SEND_REPLY_MESSAGE: asTraffic(toSend, { quota: 'send', hasLargeBody: true }),
   SEND_REPLY_MESSAGE_V2: asTraffic(toSend, { quota: 'send', hasLargeBody: true }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * Handles replies to requests (docs/protocol/requests.md#replies). Pushes the reply to the
@@ -45,13 +45,17 @@ export const replyRequests = {
  * client has received the reply. A failure to store it is not reported (RocketMQ's
  * ReplyMessageProcessor).
  */
-export function replyHandlers(broker: Broker, calls: ClientCalls, writer: SendResponseWriter): HandlerFamily {
+export function replyHandlers(
+  broker: Broker,
+  calls: ClientCalls,
+  writer: SendResponseWriter,
+): HandlersByCode {
   const message = new IncomingMessage()
   const handler = async (request: Request): Promise<Response> => {
-    fill(message, request, broker)
+    fillReplyMessage(message, request, broker)
     const { queueId } = message
-    const storing = broker.settings.storeReplyMessageEnable ? store(broker, message, request) : undefined
-    const [failure, place] = await Promise.all([push(broker, calls, request), storing])
+    const storing = broker.settings.storeReplyMessageEnable ? storeReply(broker, message, request) : undefined
+    const [failure, place] = await Promise.all([pushReply(broker, calls, request), storing])
     const { queueOffset = 0, physicalOffset = undefined } = place ?? {}
     const stored = {
       msgId: physicalOffset === undefined ? '0' : writer.messageId(physicalOffset),
@@ -67,7 +71,7 @@ export function replyHandlers(broker: Broker, calls: ClientCalls, writer: SendRe
 }
 
 /** @throws MqError invalidParameter, noPermission, topicNotExist */
-function fill(message: IncomingMessage, request: Request, { sender, topics }: Broker): void {
+function fillReplyMessage(message: IncomingMessage, request: Request, { sender, topics }: Broker): void {
   const name = sendField(request, 'topic') ?? request.text('topic')
   checkTopicToSend(name)
   topics.checkUnlocked(name)
@@ -91,12 +95,16 @@ function fill(message: IncomingMessage, request: Request, { sender, topics }: Br
  * Stores the reply.
  * @returns its position, once it is in the log
  */
-async function store(broker: Broker, message: IncomingMessage, request: Request): Promise<Place> {
+async function storeReply(
+  broker: Broker,
+  message: IncomingMessage,
+  request: Request,
+): Promise<ReplyPosition> {
   const { host } = broker
   const { sends } = broker.feature(rocketmqModel)
   const properties = Buffer.from(sendField(request, 'properties') ?? '')
   try {
-    return await new Promise<Place>((resolve) => {
+    return await new Promise<ReplyPosition>((resolve) => {
       const waiter: AppendWaiter = {
         appended: (outcome, _token, queueId, queueOffset, physicalOffset) =>
           resolve(outcome === 'notWritable' ? undefined : { queueId, queueOffset, physicalOffset }),
@@ -113,7 +121,7 @@ async function store(broker: Broker, message: IncomingMessage, request: Request)
  * Pushes the reply to the waiting client.
  * @returns the error message; undefined on success
  */
-async function push(broker: Broker, calls: ClientCalls, request: Request): Promise<string | undefined> {
+async function pushReply(broker: Broker, calls: ClientCalls, request: Request): Promise<string | undefined> {
   const { clients, host, settings } = broker
   const properties = parseProperties(sendField(request, 'properties') ?? '')
   const clientId = properties.get(PropertyName.REPLY_TO_CLIENT)
@@ -124,7 +132,7 @@ async function push(broker: Broker, calls: ClientCalls, request: Request): Promi
   properties.set(PropertyName.MSG_REGION, settings.regionId)
   properties.set(PropertyName.TRACE_ON, String(settings.traceOn))
   properties.set(PropertyName.PUSH_REPLY_TIME, String(nowMs))
-  const passedOn = PASSED_ON.flatMap((name) => {
+  const passedOn = FORWARDED_FIELDS.flatMap((name) => {
     const value = sendField(request, name)
     return value === undefined ? [] : [[name, value] as const]
   })

@@ -5,27 +5,27 @@ import { ByteView, copyBytes } from '../../../../protocol/bytes/byte-view.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
-import { ascii, type Constant, isPlain, putBytes, putHex64 } from '../reply/ascii.ts'
+import { ascii, type ByteConstant, needsNoJsonEscape, putBytes, putHex64 } from '../reply/ascii.ts'
 import { type FixedFields, fieldName, fixedFields, ReplyHeader } from '../reply/reply-header.ts'
 
 /** Maximum size of a response to a send: field names, numbers, region and two ids. */
-const ANSWER_BYTES_MAX = 512
+const RESPONSE_BYTES_MAX = 512
 
-/** Maximum length of a unique key in a response (six bits of the token). */
+/** Maximum length of a unique key in a response, because the append token has six bits for it. */
 const UNIQUE_KEY_BYTES_MAX = 63
 
-/** The response code for a stored message, and for one that is not stored safely yet. */
+/** Returns a send's response code, for a message that is stored or whose flush or replication timed out. */
 export function sendCodeOf(outcome: AppendOutcome): number {
   return outcome === 'stored' ? ResponseCode.SUCCESS : responseCodeOf(outcome)
 }
 
-/** Writes the parts that all responses to sends of a broker have in common. */
+/** Writes the parts that all of a broker's send responses have in common. */
 export class SendResponseWriter {
   readonly header = new ReplyHeader()
   readonly broker: Broker
   /** Host and port of the store in hex, which are the first half of each message id. */
   readonly #hostHex: string
-  readonly #host: Constant
+  readonly #host: ByteConstant
   readonly #fixed: FixedFields
   readonly #keySource = new ByteView()
 
@@ -54,7 +54,7 @@ export class SendResponseWriter {
   ): void {
     const { output, serializeType } = connection
     const code = sendCodeOf(response.outcome)
-    output.reserve(ANSWER_BYTES_MAX + idBytes)
+    output.reserve(RESPONSE_BYTES_MAX + idBytes)
     this.header.begin(output.buffer, output.at, { code, opaque: response.opaque, serializeType })
     this.header.number(QUEUE_ID, response.queueId)
   }
@@ -71,7 +71,7 @@ export class SendResponseWriter {
 
   #putKey(name: typeof TRANSACTION_ID, source: Buffer, at: number, end: number): boolean {
     const { header } = this
-    if (!isPlain(this.#keySource.of(source), at, end)) return false
+    if (!needsNoJsonEscape(this.#keySource.of(source), at, end)) return false
     header.beginField(name)
     header.at = copyBytes(header.target, header.at, this.#keySource, at, end)
     header.endField()
@@ -131,7 +131,7 @@ export class SendResponses implements AppendWaiter {
     physicalOffset: number,
   ): void {
     const connection = this.#connection
-    connection.ended()
+    connection.onWaitEnd()
     if (connection.isClosed) return
     const place = Math.floor(token / 4_294_967_296)
     const opaque = (token - place * 4_294_967_296) | 0
@@ -169,7 +169,7 @@ export function refuseSend(connection: RemotingConnection, opaque: number, write
   })
 }
 
-/** Fields of all responses to sends, including errors. */
+/** Returns the fields that all send responses have, including error responses. */
 export function sendErrorFields({ settings }: Broker): Readonly<Record<string, string>> {
   return { MSG_REGION: settings.regionId, TRACE_ON: String(settings.traceOn) }
 }

@@ -1,4 +1,4 @@
-import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { toSend } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { AppendWaiter } from '../../../../broker/send/message-sender.ts'
@@ -15,7 +15,7 @@ import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { logicalBatchWaiter, logicalWaiter } from '../static-topics/logical-send.ts'
 import { BatchResponse } from './batch-response.ts'
 import { ConnectionState } from './connection-state.ts'
-import { HeldSends, type Send } from './held-sends.ts'
+import { HeldSends, type SendFunction } from './held-sends.ts'
 import { isBatch, SendFields, sendFields } from './send-fields.ts'
 import { SendResponses, type SendResponseWriter } from './send-responses.ts'
 import { TimerResponse } from './timer-response.ts'
@@ -25,7 +25,7 @@ export const sendRequests = {
   SEND_MESSAGE: asTraffic(toSend, { atMember: 'send', quota: 'send' }),
   SEND_MESSAGE_V2: asTraffic(toSend, { atMember: 'send', quota: 'send' }),
   SEND_BATCH_MESSAGE: asTraffic(toSend, { atMember: 'send', quota: 'send' }),
-} satisfies Declarations
+} satisfies RequestDeclarations
 
 /**
  * SEND_MESSAGE, SEND_MESSAGE_V2 and SEND_BATCH_MESSAGE (docs/protocol/requests.md#send). Passes
@@ -60,8 +60,8 @@ class SendHandler {
   readonly #fields = new SendFields()
   readonly #message = new IncomingMessage()
   readonly #knownTopics: TopicCache
-  /** The logical queue of the present message, if its topic is static. */
-  #logical: LedQueue | undefined
+  /** The logical queue of the message being sent, if its topic is static. */
+  #logicalQueue: LedQueue | undefined
 
   constructor(broker: Broker, writer: SendResponseWriter, dispatcher: RequestDispatcher) {
     this.#dispatcher = dispatcher
@@ -70,8 +70,8 @@ class SendHandler {
     this.#knownTopics = new TopicCache(broker.topics)
   }
 
-  readonly send: Send = (connection, header, bodyAt, bodyEnd) => {
-    if (isBatch(header)) return this.#batch(connection, header, bodyAt, bodyEnd)
+  readonly send: SendFunction = (connection, header, bodyAt, bodyEnd) => {
+    if (isBatch(header)) return this.#sendBatch(connection, header, bodyAt, bodyEnd)
     const { sender } = this.#broker
     const peer = ConnectionState.of(connection, this.#writer)
     const message = this.#begin(peer, header)
@@ -82,25 +82,25 @@ class SendHandler {
     this.#addHeaderProperties(header)
     sender.prepare(message)
     if (header.isOneway) sender.send(message, undefined, 0)
-    else this.#sendAnswered(connection, peer, header.opaque)
+    else this.#sendWithResponse(connection, peer, header.opaque)
     return undefined
   }
 
-  readonly #batch: Send = (connection, header, bodyAt, bodyEnd) => {
+  readonly #sendBatch: SendFunction = (connection, header, bodyAt, bodyEnd) => {
     const { sender } = this.#broker
     const { batches } = this.#broker.feature(rocketmqModel)
     const message = this.#begin(ConnectionState.of(connection, this.#writer), header)
     sender.properties.begin()
     this.#addHeaderProperties(header)
     const response = header.isOneway ? undefined : new BatchResponse(connection, this.#writer, header.opaque)
-    const logical = this.#logical
+    const logical = this.#logicalQueue
     const appended = batches.send(
       message,
       bodyAt,
       bodyEnd,
       response && logical ? logicalBatchWaiter(response, logical) : response,
     )
-    if (response) connection.began()
+    if (response) connection.onWaitStart()
     return appended && this.#awaitBatch(connection, header, bodyEnd - bodyAt, appended)
   }
 
@@ -110,14 +110,14 @@ class SendHandler {
     bytes: number,
     appended: Promise<void>,
   ): Promise<void> {
-    connection.countKept(bytes)
+    connection.countRetained(bytes)
     try {
       await connection.exclusive(appended)
     } catch (error) {
       this.#dispatcher.refuse(connection, code, { opaque, isOneway }, error)
-      if (!isOneway) connection.ended()
+      if (!isOneway) connection.onWaitEnd()
     } finally {
-      connection.countKept(-bytes)
+      connection.countRetained(-bytes)
     }
   }
 
@@ -131,12 +131,12 @@ class SendHandler {
     const fields = this.#fields
     fields.begin(header)
     const topic = this.#topicOf(peer, header)
-    sends.checkOpen(topic)
+    sends.checkWritable(topic)
     const message = this.#message
     message.topic = topic
     const queueId = fields.integer(sendFields.queueId)
     const logical = mappings.get(topic.name)?.forSend(queueId)
-    this.#logical = logical
+    this.#logicalQueue = logical
     message.isQueueFixed = logical !== undefined
     message.queueId = sender.queueIdOf(topic, logical ? logical.newest.queueId : queueId)
     message.sysFlag = fields.integer(sendFields.sysFlag)
@@ -144,7 +144,7 @@ class SendHandler {
     message.bornHost = peer.bornHost
     message.reconsumeTimes = fields.optionalInteger(sendFields.reconsumeTimes, 0)
     if (topic.isRetry) {
-      // earlier clients send a value that has no meaning
+      // Before 3.4.9, clients send a meaningless value in this field.
       const hasLimit = header.version >= ClientVersion.V3_4_9
       message.reconsumeTimesMax = hasLimit
         ? fields.optionalInteger(sendFields.maxReconsumeTimes, undefined)
@@ -176,7 +176,7 @@ class SendHandler {
     return topic
   }
 
-  #sendAnswered(connection: RemotingConnection, peer: ConnectionState, opaque: number): void {
+  #sendWithResponse(connection: RemotingConnection, peer: ConnectionState, opaque: number): void {
     const { sender } = this.#broker
     const timerOutMs = sender.diversion?.timerOutMs
     if (timerOutMs !== undefined && !this.#message.topic?.isRetry) {
@@ -185,7 +185,7 @@ class SendHandler {
     }
     const token = SendResponses.token(opaque, sender.uniqueKeyFromEnd, sender.uniqueKeyBytes)
     sender.send(this.#message, this.#waiterFor(peer.responses), token)
-    connection.began()
+    connection.onWaitStart()
   }
 
   /** Sends a timer message. Its response includes the handle to recall it. */
@@ -193,7 +193,7 @@ class SendHandler {
     const { sender } = this.#broker
     const handle = {
       topic: this.#message.topicName,
-      // the handle contains a time within the second in which the message is due
+      // The handle needs a time within the second in which the message is due.
       deliverMs: timerOutMs + 1,
       messageId: sender.uniqueKey,
     }
@@ -202,11 +202,11 @@ class SendHandler {
       this.#waiterFor(new TimerResponse(connection, this.#writer, opaque, handle)),
       0,
     )
-    connection.began()
+    connection.onWaitStart()
   }
 
   #waiterFor(response: AppendWaiter): AppendWaiter {
-    const logical = this.#logical
+    const logical = this.#logicalQueue
     return logical ? logicalWaiter(response, logical, this.#broker.sender.diversion !== undefined) : response
   }
 

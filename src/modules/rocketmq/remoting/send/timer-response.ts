@@ -30,7 +30,7 @@ export class TimerResponse implements AppendWaiter {
     physicalOffset: number,
   ): void {
     const connection = this.#connection
-    connection.ended()
+    connection.onWaitEnd()
     if (connection.isClosed) return
     if (outcome === 'notWritable') {
       refuseSend(connection, this.#opaque, this.#writer)

@@ -34,7 +34,7 @@ export class TopicCache {
   }
 }
 
-/** Same as FNV-1a. */
+/** Returns the FNV-1a hash of a byte range, masked to a small integer. */
 function hashOf(bytes: Buffer, at: number, end: number): number {
   let hash = 0x811c9dc5
   for (let i = at; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193)

@@ -11,13 +11,13 @@ import type { RemoteBrokers } from './remote-brokers.ts'
 const INTERVAL_MS = 1000
 
 /**
- * Sends the messages that arrive in a `LeftQueue` on to the broker that leads its logical queue, at least
- * once. In RocketMQ, consumers that have followed the move never get them.
+ * Forwards messages that arrive in a static topic queue after it has moved away (`LeftQueue`) to the new broker, at
+ * least once. In RocketMQ, consumers that have followed the move never get them.
  */
-export class LateMessages {
+export class LateMessageForwarder {
   readonly #broker: Broker
   readonly #others: RemoteBrokers
-  /** Set until a round has ended. */
+  /** Timer of the next forwarding round. Stays set until that round has ended. */
   #timer: Timer | undefined
   #isStopped = true
   #failure = ''
@@ -29,8 +29,8 @@ export class LateMessages {
 
   start(): void {
     this.#isStopped = false
-    this.#broker.mappings.onLeft = () => this.#arm()
-    this.#arm()
+    this.#broker.mappings.onLeft = () => this.#scheduleRound()
+    this.#scheduleRound()
   }
 
   stop(): void {
@@ -42,18 +42,18 @@ export class LateMessages {
     return !this.#isStopped && !this.#broker.topics.isCopy
   }
 
-  #arm(): void {
+  #scheduleRound(): void {
     const { host, mappings } = this.#broker
     if (this.#timer || !this.#isActive || mappings.left().length === 0) return
-    this.#timer = host.clock.after(INTERVAL_MS, () => void this.#passAll())
+    this.#timer = host.clock.after(INTERVAL_MS, () => void this.#forwardAll())
   }
 
-  async #passAll(): Promise<void> {
+  async #forwardAll(): Promise<void> {
     const { host, mappings } = this.#broker
     let failure = ''
     for (const left of mappings.left()) {
       try {
-        await this.#pass(left)
+        await this.#forwardQueue(left)
       } catch (error) {
         failure = messageOf(error)
       }
@@ -62,10 +62,10 @@ export class LateMessages {
       host.log.warn({ error: failure }, 'could not pass on a late message of a static topic; retrying')
     this.#failure = failure
     this.#timer = undefined
-    this.#arm()
+    this.#scheduleRound()
   }
 
-  async #pass(first: LeftQueue): Promise<void> {
+  async #forwardQueue(first: LeftQueue): Promise<void> {
     const { mappings, offsets, queries } = this.#broker
     const { queueId, topic } = first
     let left = first
@@ -77,13 +77,13 @@ export class LateMessages {
       if (!isCurrent()) return
       left = { ...left, lateOffset: Math.min(offset + 1, queries.max(left)) }
       mappings.putLeft(left)
-      // groups that have left this queue get the copy, and have no backlog here
+      // Advance the groups that had finished this queue: they get the forwarded copy, and have no backlog here.
       for (const each of offsets.groupsOf(topic).map((group) => offsets.of(group, topic)))
         if (each.get(queueId) === offset) each.commit(queueId, left.lateOffset)
     }
   }
 
-  /** Undefined if the message has expired or is damaged. */
+  /** Reads a late message. Undefined if it has expired or is damaged. */
   async #read({ queueId, topic }: LeftQueue, offset: number): Promise<MessageExt | undefined> {
     const { host, views } = this.#broker
     const record = await views.at({ topic, queueId })?.recordAt(offset)
@@ -93,7 +93,7 @@ export class LateMessages {
   }
 
   async #send({ id, topic }: LeftQueue, message: MessageExt): Promise<void> {
-    // the queue may have returned to this broker, which knows the key
+    // Drop the deduplication key, because the queue may have returned to this broker, which already knows the key.
     const fields = copyFields(message, { topic, queueId: id, drop: [DEDUP_KEY] })
     const expected = [...UNCONFIRMED_CODES, ResponseCode.MESSAGE_ILLEGAL]
     const { code, remark } = await this.#others.send(id, { fields, body: message.body, expected })

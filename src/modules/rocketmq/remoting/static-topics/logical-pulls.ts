@@ -8,10 +8,10 @@ import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { recordsIn } from '../../../../protocol/message/record-scan.ts'
 import { PullSysFlag } from '../../../../protocol/message/sys-flag.ts'
-import { physicalOffset, type Segment } from '../../../../protocol/model/queue-mapping.ts'
+import { type MappingItem, physicalOffset } from '../../../../protocol/model/queue-mapping.ts'
 import { ExpressionType } from '../../../../protocol/model/subscription-data.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
-import type { Pull, PullRequest, PullStatus } from '../../model/pull/message-puller.ts'
+import type { PullRequest, PullStatus, ValidatedPull } from '../../model/pull/message-puller.ts'
 import type { PullResult } from '../../model/pull/pulls.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { LogicalOffsets } from '../../model/static-topics/logical-offsets.ts'
@@ -19,27 +19,27 @@ import { PullResponse, pullCodeOf } from '../reply/pull-response.ts'
 import { numberOf, type RemoteBrokers } from './remote-brokers.ts'
 import { logicalResponse, type SegmentRead } from './segment-read.ts'
 
-/** Delay of an empty response from an older segment. Clients pull again at once. */
+/** Delay of an empty response from an older segment, because clients pull again at once. */
 const EMPTY_DELAY_MS = 200
 
-const WITHOUT_MESSAGES = [
+const EMPTY_PULL_CODES = [
   ResponseCode.PULL_NOT_FOUND,
   ResponseCode.PULL_RETRY_IMMEDIATELY,
   ResponseCode.PULL_OFFSET_MOVED,
 ]
 
-/** A pull with its client. */
+/** A pull request with its client connection. */
 export interface PullCall {
   readonly request: PullRequest
   readonly waitMs: number
   readonly permit: ReadPermit | undefined
   readonly connection: RemotingConnection
   readonly opaque: number
-  /** Responds with the result, or with its error. */
+  /** Sends the response, or its error, once the promise settles. */
   readonly later: (result: Promise<Response>) => void
 }
 
-/** Pulls from static topics. Older segments are read at their brokers. */
+/** Serves pulls from static topics. Older segments are read from the brokers that store them. */
 export class LogicalPulls {
   readonly #broker: Broker
   readonly #offsets: LogicalOffsets
@@ -62,8 +62,8 @@ export class LogicalPulls {
       return
     }
     const segment = segmentAt(led, request.queueOffset)
-    // this broker decides whether the group may read, also for segments elsewhere
-    const checked = segment === led.newest ? undefined : puller.begin(partOf(request, led.newest))
+    // This broker decides whether the group may read, even for segments on other brokers.
+    const checked = segment === led.newest ? undefined : puller.begin(physicalPullOf(request, led.newest))
     if (checked && !role.isSlave && offsets.takeReset(request.group, led.topic, queueId) !== undefined) {
       call.later(this.#afterReset(led, checked, request.queueOffset))
       return
@@ -74,8 +74,8 @@ export class LogicalPulls {
   }
 
   /**
-   * Handles a pull from a physical queue, which other brokers and tools send. The queue ends behind its
-   * unconfirmed messages, so that no reader continues with the next segment before it has them.
+   * Handles a pull from a physical queue, which other brokers and tools send. The reported end includes unconfirmed
+   * messages, so that no reader moves on to the next segment before it has them.
    * @throws MqError as `Pulls.pull`
    */
   pullPhysical(call: PullCall): void {
@@ -91,18 +91,18 @@ export class LogicalPulls {
     })
   }
 
-  #pullHere(led: LedQueue, call: PullCall, segment: Segment): void {
+  #pullHere(led: LedQueue, call: PullCall, segment: MappingItem): void {
     const { connection, opaque, request } = call
     const isNewest = segment === led.newest
-    const part = { ...call, request: partOf(request, segment), waitMs: isNewest ? call.waitMs : 0 }
+    const part = { ...call, request: physicalPullOf(request, segment), waitMs: isNewest ? call.waitMs : 0 }
     this.#read(part, (pull, read) => {
-      if (!isNewest) call.later(this.#fromOlder(led, request, read))
+      if (!isNewest) call.later(this.#olderSegmentResponse(led, request, read))
       else if (read.remark === 'OFFSET_RESET') call.later(this.#afterReset(led, pull, request.queueOffset))
       else connection.respond(opaque, logicalResponse(led, request.queueOffset, read))
     })
   }
 
-  #read(call: PullCall, onRead: (pull: Pull, read: SegmentRead) => void): void {
+  #read(call: PullCall, onRead: (pull: ValidatedPull, read: SegmentRead) => void): void {
     const { connection, opaque, permit, request, waitMs } = call
     this.#broker.feature(rocketmqModel).pulls.pull(request, waitMs, {
       peer: connection,
@@ -112,17 +112,17 @@ export class LogicalPulls {
     })
   }
 
-  async #pullRemote(led: LedQueue, { permit, request }: PullCall, checked: Pull): Promise<Response> {
+  async #pullRemote(led: LedQueue, { permit, request }: PullCall, checked: ValidatedPull): Promise<Response> {
     const { group, topic } = request
     const segment = segmentAt(led, request.queueOffset)
-    // the client may have sent no heartbeat to the other broker
+    // Send the subscription along, because the client may have sent no heartbeat to the other broker.
     const known = request.hasSubscription ? undefined : this.#broker.clients.consumerGroup(group)
     const subscription = known?.subscription(topic)
     const fields = {
       consumerGroup: group,
       topic,
       queueId: segment.queueId,
-      queueOffset: partOf(request, segment).queueOffset,
+      queueOffset: physicalPullOf(request, segment).queueOffset,
       maxMsgNums: request.countMax,
       maxMsgBytes: request.bytesMax,
       sysFlag: PullSysFlag.SUBSCRIPTION,
@@ -132,12 +132,12 @@ export class LogicalPulls {
       subscription: subscription?.subString ?? request.subscription ?? '',
       expressionType: subscription?.expressionType ?? (request.expressionType || ExpressionType.TAG),
     }
-    const response = await this.#others.ask(segment.bname, RequestCode.PULL_MESSAGE, fields, WITHOUT_MESSAGES)
-    // the other broker has seen only the credentials of this one
+    const response = await this.#others.ask(segment.bname, RequestCode.PULL_MESSAGE, fields, EMPTY_PULL_CODES)
+    // Check the client's permissions here, because the other broker has seen only this broker's credentials.
     const refusal = permit?.consumeRefusal(request)
     if (refusal) throw refusal
     permit?.chargeRead([...recordsIn(response.body)].length, response.body.length)
-    return this.#fromOlder(led, request, {
+    return this.#olderSegmentResponse(led, request, {
       code: response.code,
       remark: response.remark ?? '',
       nextBeginOffset: numberOf(response, 'nextBeginOffset'),
@@ -148,15 +148,15 @@ export class LogicalPulls {
     })
   }
 
-  async #fromOlder(led: LedQueue, request: PullRequest, read: SegmentRead): Promise<Response> {
+  async #olderSegmentResponse(led: LedQueue, request: PullRequest, read: SegmentRead): Promise<Response> {
     const response = logicalResponse(led, request.queueOffset, read)
     if (response.code === ResponseCode.PULL_NOT_FOUND)
       await new Promise<void>((resolve) => this.#broker.host.clock.after(EMPTY_DELAY_MS, resolve))
     return response
   }
 
-  /** A reset by time moves a group in all segments. It continues in the first one with unread messages. */
-  async #afterReset(led: LedQueue, pull: Pull, asked: number): Promise<Response> {
+  /** Responds after a reset by time, which moves all segments. The group continues in the first one with a backlog. */
+  async #afterReset(led: LedQueue, pull: ValidatedPull, asked: number): Promise<Response> {
     const { offsets } = this.#broker
     const { group } = pull.request
     const { queueId } = led.newest
@@ -167,14 +167,14 @@ export class LogicalPulls {
       const code = next === asked ? ResponseCode.PULL_RETRY_IMMEDIATELY : ResponseCode.PULL_OFFSET_MOVED
       return { code, remark: 'OFFSET_RESET', extFields: { ...fieldsOf(pull), ...limits } }
     } catch (error) {
-      // the next pull must get the reset
+      // Restore the reset, so that the next pull gets it.
       const reset = pull.offsets.get(queueId)
       if (reset !== undefined) offsets.reset(group, led.topic, queueId, reset)
       throw error
     }
   }
 
-  /** As for other topics, a commit that is refused does not fail its pull. */
+  /** Commits a pull's offset. As for other topics, a refused commit does not fail the pull. */
   async #commit(led: LedQueue, { commitOffset, connectionId, group }: PullRequest): Promise<void> {
     try {
       await this.#offsets.commit(connectionId, group, led, commitOffset)
@@ -186,24 +186,24 @@ export class LogicalPulls {
   }
 }
 
-/** The pull from the physical queue of a segment. It commits nothing. */
-function partOf(request: PullRequest, segment: Segment): PullRequest {
+/** Converts a pull to one from a segment's physical queue, without its offset commit. */
+function physicalPullOf(request: PullRequest, segment: MappingItem): PullRequest {
   const offset = segment.logicOffset < 0 ? 0 : physicalOffset(segment, request.queueOffset)
   const queueOffset = Math.max(offset, segment.startOffset)
   return { ...request, queueId: segment.queueId, queueOffset, commitOffset: -1 }
 }
 
-function readOf(pull: Pull, status: PullStatus, result: PullResult): SegmentRead {
+function readOf(pull: ValidatedPull, status: PullStatus, result: PullResult): SegmentRead {
   const { minOffset, nextBeginOffset, slices } = result
   const body = status === 'FOUND' ? Buffer.allocUnsafe(slices.bytes) : EMPTY_BODY
   if (status === 'FOUND') slices.copyTo(body, 0)
   const code = pullCodeOf(status, pull.request.queueOffset)
-  // a slave may lack the end of the queue
+  // A slave may lack the end of the queue, so report that there is more.
   const maxOffset = Math.max(pull.queue.nextOffset, status === 'NOT_COPIED' ? nextBeginOffset + 1 : 0)
   return { code, remark: status, nextBeginOffset, minOffset, maxOffset, fields: fieldsOf(pull), body }
 }
 
-function fieldsOf({ group, nextBrokerId, topic }: Pull): Record<string, string> {
+function fieldsOf({ group, nextBrokerId, topic }: ValidatedPull): Record<string, string> {
   return {
     suggestWhichBrokerId: String(nextBrokerId),
     groupSysFlag: String(group.groupSysFlag),

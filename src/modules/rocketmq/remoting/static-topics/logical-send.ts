@@ -1,28 +1,28 @@
 import type { AppendWaiter } from '../../../../broker/send/message-sender.ts'
 import type { LedQueue } from '../../../../broker/topics/static/static-topic.ts'
-import { logicalOffset, type Segment } from '../../../../protocol/model/queue-mapping.ts'
+import { logicalOffset, type MappingItem } from '../../../../protocol/model/queue-mapping.ts'
 import type { BatchResult, BatchWaiter } from '../../model/send/batch-waiters.ts'
 
 /**
- * Reports the logical queue and offset of a message to `waiter`.
- * @param isDiverted whether the message waits in a queue of the broker. Its offset there stays as it is,
- *   because producers end a transaction with it
+ * Wraps `waiter` so that it gets a message's logical queue and offset.
+ * @param isDiverted whether the message waits in a system queue. Its offset there is not converted, because producers
+ * end a transaction with it
  */
 export function logicalWaiter(waiter: AppendWaiter, queue: LedQueue, isDiverted: boolean): AppendWaiter {
   return {
     appended(outcome, token, queueId, queueOffset, physicalOffset): void {
-      const [id, segment] = ownerOf(queue, queueId)
+      const [id, segment] = logicalQueueOf(queue, queueId)
       const offset = isDiverted ? queueOffset : logicalOffset(segment, queueOffset)
       waiter.appended(outcome, token, id, offset, physicalOffset)
     },
   }
 }
 
-/** The same for a batch. */
+/** Like `logicalWaiter`, for a batch. */
 export function logicalBatchWaiter(waiter: BatchWaiter, queue: LedQueue): BatchWaiter {
   return {
     batchAppended(result: BatchResult): void {
-      const [id, segment] = ownerOf(queue, result.queueId)
+      const [id, segment] = logicalQueueOf(queue, result.queueId)
       waiter.batchAppended({
         ...result,
         queueId: id,
@@ -32,8 +32,8 @@ export function logicalBatchWaiter(waiter: BatchWaiter, queue: LedQueue): BatchW
   }
 }
 
-/** Finds the logical queue and segment of a physical queue. A duplicate reports that of its first message. */
-function ownerOf({ id, mapping, newest }: LedQueue, queueId: number): readonly [number, Segment] {
+/** Finds a physical queue's logical queue and segment. A duplicate send reports its first message's queue. */
+function logicalQueueOf({ id, mapping, newest }: LedQueue, queueId: number): readonly [number, MappingItem] {
   if (queueId === newest.queueId) return [id, newest]
   for (const [other, segments] of mapping.hostedQueues) {
     const segment = segments.find((each) => each.bname === mapping.bname && each.queueId === queueId)

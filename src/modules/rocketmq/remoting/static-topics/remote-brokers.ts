@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import type { Placements } from '../../../../cluster/placements.ts'
+import type { PlacementCache } from '../../../../cluster/placements.ts'
 import { decodeGroupList } from '../../../../protocol/body/topic-list.ts'
 import { EMPTY_BODY, type RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
@@ -10,25 +10,25 @@ import type { RemotingClient } from '../../../../remoting/remoting-client.ts'
 import type { OtherBrokers } from '../../model/static-topics/logical-offsets.ts'
 import type { SegmentStore } from '../../model/static-topics/segment-store.ts'
 
-/** Same as the default of RocketMQ's forwardTimeout. */
-const FORWARD_MS = 3000
+/** Timeout for requests to other brokers: the default of RocketMQ's forwardTimeout. */
+const FORWARD_TIMEOUT_MS = 3000
 
 type Fields = Readonly<Record<string, string | number | boolean>> & { readonly topic: string }
 
-interface Call {
+interface BrokerRequest {
   readonly fields: Fields
   readonly body: Buffer
-  /** Response codes that are no error, in addition to SUCCESS. */
+  /** Response codes that do not count as errors, in addition to SUCCESS. */
   readonly expected: readonly number[]
 }
 
-/** Requests to the brokers that store other segments of static topics. They may be RocketMQ's. */
+/** Sends requests to the brokers that store other segments of static topics, which may be RocketMQ brokers. */
 export class RemoteBrokers implements OtherBrokers {
   readonly #client: Pick<RemotingClient, 'invoke'>
-  readonly #placements: Placements
+  readonly #placements: PlacementCache
 
   /** @param client signs the requests with the credentials of this broker */
-  constructor(client: Pick<RemotingClient, 'invoke'>, placements: Placements) {
+  constructor(client: Pick<RemotingClient, 'invoke'>, placements: PlacementCache) {
     this.#client = client
     this.#placements = placements
   }
@@ -68,7 +68,7 @@ export class RemoteBrokers implements OtherBrokers {
    * Sends a message to the broker that leads a logical queue.
    * @throws MqError refused
    */
-  async send(id: number, request: Call): Promise<RemotingCommand> {
+  async send(id: number, request: BrokerRequest): Promise<RemotingCommand> {
     const { topic } = request.fields
     const leader = (await this.#placements.of(topic))?.leaderOf(id)
     if (leader !== undefined) return this.#invoke(leader, RequestCode.SEND_MESSAGE, request)
@@ -77,8 +77,8 @@ export class RemoteBrokers implements OtherBrokers {
   }
 
   /**
-   * Sends a request about a physical queue to the master of this name, or to a slave while there is none.
-   * @param expected see `Call`
+   * Sends a request about a physical queue to the named master, or to a slave while there is no master.
+   * @param expected response codes that do not count as errors
    * @throws MqError refused
    */
   async ask(
@@ -93,7 +93,7 @@ export class RemoteBrokers implements OtherBrokers {
   async #invoke(
     brokerName: string,
     code: number,
-    { body, expected, fields }: Call,
+    { body, expected, fields }: BrokerRequest,
   ): Promise<RemotingCommand> {
     const { topic } = fields
     const entries = Object.entries({ bname: brokerName, ...fields })
@@ -101,7 +101,7 @@ export class RemoteBrokers implements OtherBrokers {
     try {
       const address = (await this.#placements.of(topic))?.addressOf(brokerName)
       if (address === undefined) throw new MqError('notFound', 'it is not registered at the NameServers')
-      const response = await this.#client.invoke(address, { code, extFields, body }, FORWARD_MS)
+      const response = await this.#client.invoke(address, { code, extFields, body }, FORWARD_TIMEOUT_MS)
       if (response.code === ResponseCode.SUCCESS || expected.includes(response.code)) return response
       const advice =
         response.code === ResponseCode.NO_PERMISSION

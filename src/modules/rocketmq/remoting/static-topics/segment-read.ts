@@ -1,7 +1,7 @@
 import { type LedQueue, segmentAt } from '../../../../broker/topics/static/static-topic.ts'
 import type { Response } from '../../../../protocol/frame/request.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
-import { lastSegment, logicalOffset, physicalOffset } from '../../../../protocol/model/queue-mapping.ts'
+import { lastMappingItem, logicalOffset, physicalOffset } from '../../../../protocol/model/queue-mapping.ts'
 
 /** The result of a pull from the physical queue of a segment. */
 export interface SegmentRead {
@@ -16,11 +16,11 @@ export interface SegmentRead {
   readonly body: Buffer
 }
 
-/** Converts the read of the segment that has the logical `offset` into the response to the client. */
+/** Converts a read of the segment that contains the logical `offset` into the response to the client. */
 export function logicalResponse(led: LedQueue, offset: number, read: SegmentRead): Response {
   const segment = segmentAt(led, offset)
   const { code, next } = continuation(led, offset, read)
-  const { logicOffset: newestStart } = lastSegment(led.readable)
+  const { logicOffset: newestStart } = lastMappingItem(led.readable)
   return {
     code,
     remark: read.remark,
@@ -29,14 +29,14 @@ export function logicalResponse(led: LedQueue, offset: number, read: SegmentRead
       nextBeginOffset: String(next),
       minOffset: String(logicalOffset(segment, read.minOffset)),
       maxOffset: String(Math.max(logicalOffset(segment, read.maxOffset), newestStart)),
-      // clients add it to the offsets in the records
+      // Clients add this to the offsets in the records.
       offsetDelta: String(segment.logicOffset - segment.startOffset),
     },
     body: read.body,
   }
 }
 
-/** Decides where the client continues. Only offsets outside of the whole logical queue count as moved. */
+/** Decides where the client continues. Only offsets outside the whole logical queue get PULL_OFFSET_MOVED. */
 function continuation(led: LedQueue, offset: number, read: SegmentRead): { code: number; next: number } {
   const segment = segmentAt(led, offset)
   const index = led.readable.indexOf(segment)
@@ -49,7 +49,7 @@ function continuation(led: LedQueue, offset: number, read: SegmentRead): { code:
   if (asked < read.minOffset && index > 0 && read.code === ResponseCode.PULL_OFFSET_MOVED)
     return { code: retry, next }
   if (segment === led.newest || asked < read.maxOffset) return { code: read.code, next }
-  // at the end of an older segment. While the queue moves, the next one has no offsets yet
+  // The client is at the end of an older segment. While the queue moves, the next segment has no offsets yet.
   if (nextStart === undefined) return { code: ResponseCode.PULL_NOT_FOUND, next: offset }
   return { code: retry, next: nextStart }
 }

@@ -12,7 +12,7 @@ import {
 } from '../../../../protocol/frame/remoting-command.ts'
 import { ConnectionBudget } from '../../../../transport/connection-budget.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
-import { Sources } from '../guard/sources.ts'
+import { SourceAddresses } from '../guard/sources.ts'
 import { RequestTable } from '../requests.ts'
 import { RocketmqGateway } from '../rocketmq-gateway.ts'
 
@@ -60,7 +60,7 @@ export class TestGateway {
       guard: {
         requests,
         access: testAccess(test.broker, { auditLog: this.#auditLog, authority }),
-        sources: new Sources(''),
+        sources: new SourceAddresses(''),
         showsSetting: () => false,
       },
     })

@@ -1,16 +1,16 @@
 import { testAccess } from '../../../../access/test-kit/test-access.ts'
 import type { Peer } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { type HandlerFamily, Request, type Response } from '../../../../protocol/frame/request.ts'
-import { Senders } from '../guard/senders.ts'
-import { Sources } from '../guard/sources.ts'
+import { type HandlersByCode, Request, type Response } from '../../../../protocol/frame/request.ts'
+import { SenderPermissions } from '../guard/senders.ts'
+import { SourceAddresses } from '../guard/sources.ts'
 
 /**
  * Calls a handler of a family as the dispatcher does.
  * @throws errors of the handler
  */
 export async function ask(
-  family: HandlerFamily,
+  family: HandlersByCode,
   code: number,
   parts: {
     fields?: Readonly<Record<string, string>>
@@ -33,10 +33,10 @@ export function bodyOf(reply: Response): Buffer {
 }
 
 /** The senders of a broker without users. */
-export function anySenders(broker: Broker): Senders {
-  return new Senders({
+export function anySenders(broker: Broker): SenderPermissions {
+  return new SenderPermissions({
     access: testAccess(broker),
-    sources: new Sources(undefined),
+    sources: new SourceAddresses(undefined),
     clusterName: broker.settings.brokerClusterName,
   })
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { below } from '../../../../base/host/simulated/random-range.ts'
+import { randomBelow } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import type { Random } from '../../../../base/host.ts'
 import { payload, TestGroup } from './test-group.ts'
@@ -10,7 +10,7 @@ const MESSAGE_BYTES_MAX = 1000
 
 type Action = (group: TestGroup, node: TestNode, random: Random) => void
 
-const anyNode = (random: Random): number => 1 + below(random, NODE_COUNT)
+const anyNode = (random: Random): number => 1 + randomBelow(random, NODE_COUNT)
 
 /** Each action with its frequency. */
 const actions: readonly (readonly [number, Action])[] = [
@@ -18,10 +18,13 @@ const actions: readonly (readonly [number, Action])[] = [
   [100, (group) => group.inFlight.splice(0, 4).map((message) => group.deliver(message))],
   [20, (group, _, random) => takeAny(group, random).map((message) => group.deliver(message))],
   [10, (group, _, random) => takeAny(group, random).map((message) => group.lose(message))],
-  [10, (group, _, random) => group.inFlight.push(...group.sent.slice(-1 - below(random, 200)).slice(0, 1))],
+  [
+    10,
+    (group, _, random) => group.inFlight.push(...group.sent.slice(-1 - randomBelow(random, 200)).slice(0, 1)),
+  ],
   [150, (_, node) => node.engine.tick()],
   [10, (group) => group.tick()],
-  [100, (_, node, random) => node.engine.propose(payload(`${random.u32()}`, below(random, 600)))],
+  [100, (_, node, random) => node.engine.propose(payload(`${random.u32()}`, randomBelow(random, 600)))],
   [20, proposeChange],
   [10, (_, node) => node.compact()],
   [3, (_, node) => node.engine.campaign()],
@@ -30,9 +33,13 @@ const actions: readonly (readonly [number, Action])[] = [
   [5, (_, node, random) => node.engine.snapshotFailed(anyNode(random))],
   [3, (_, node, random) => node.engine.resetProgress(anyNode(random))],
   [2, (_, node) => node.restart()],
-  [2, (group, _, random) => group.isolate(...(below(random, 2) ? [] : [anyNode(random), anyNode(random)]))],
-  [10, (_, node, random) => Object.assign(node, { isDiskStalled: below(random, 5) === 0 })],
-  [10, (_, node, random) => Object.assign(node, { isApplyStalled: below(random, 5) === 0 })],
+  [
+    2,
+    (group, _, random) =>
+      group.isolate(...(randomBelow(random, 2) ? [] : [anyNode(random), anyNode(random)])),
+  ],
+  [10, (_, node, random) => Object.assign(node, { isDiskStalled: randomBelow(random, 5) === 0 })],
+  [10, (_, node, random) => Object.assign(node, { isApplyStalled: randomBelow(random, 5) === 0 })],
 ]
 const lottery = actions.flatMap(([frequency, action]) => Array.from({ length: frequency }, () => action))
 
@@ -45,17 +52,17 @@ export function runChaos(seed: number): TestGroup {
   const group = new TestGroup({ ...limits, seed, outsiders: [4, 5] })
   const random = new SeededRandom(seed).fork('chaos')
   for (let step = 0; step < 10_000; step++)
-    lottery[below(random, lottery.length)]?.(group, group.node(anyNode(random)), random)
+    lottery[randomBelow(random, lottery.length)]?.(group, group.node(anyNode(random)), random)
   recover(group)
   return group
 }
 
 function takeAny(group: TestGroup, random: Random): TestGroup['inFlight'] {
-  return group.inFlight.splice(below(random, group.inFlight.length + 1), 1)
+  return group.inFlight.splice(randomBelow(random, group.inFlight.length + 1), 1)
 }
 
 function proposeChange(_: TestGroup, node: TestNode, random: Random): void {
-  const kind = (['addLearner', 'addVoter', 'addVoter', 'remove'] as const)[below(random, 4)] ?? 'remove'
+  const kind = (['addLearner', 'addVoter', 'addVoter', 'remove'] as const)[randomBelow(random, 4)] ?? 'remove'
   node.engine.proposeChange({ kind, node: anyNode(random) }, payload(kind))
 }
 

@@ -1,16 +1,16 @@
 import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
-import { bindingJson, exchangeJson, hostJson, policyJson, queueJson } from '../items/topology-json.ts'
+import { bindingJson, exchangeJson, policyJson, queueJson, vhostJson } from '../items/topology-json.ts'
 import { permissionsJson, type ShownUser, userJson } from '../items/user-json.ts'
 import { isBuiltIn } from './sections.ts'
 
-/** Their items are created while the response is sent. */
+/** The sections of a definitions export. Their items are created lazily, while the response is sent. */
 type Lists = Record<string, Iterable<Table>>
 
-const OF_HOST = {
+const VHOST_SECTIONS = {
   parameters: parametersOf,
   policies: ({ policies }) => policies.all().map((policy) => ({ name: policy.name, ...policyJson(policy) })),
-  // RabbitMQ ignores a section that it does not know
+  // Only TernMQ has this section. RabbitMQ ignores unknown sections.
   default_delivery_limits: ({ settings }) => (settings.lacksDeliveryLimit ? [{ value: -1 }] : []),
   *queues({ queues }) {
     for (const queue of queues.all()) if (!queues.ownerOf(queue)) yield queueJson(queues.definitionOf(queue))
@@ -26,12 +26,12 @@ const OF_HOST = {
   },
 } satisfies Record<string, (host: VirtualHost) => Iterable<Table>>
 
-/** The definitions of one virtual host. They do not name it. */
-export function hostDefinitions(host: VirtualHost): Lists {
-  return Object.fromEntries(Object.entries(OF_HOST).map(([name, itemsOf]) => [name, itemsOf(host)]))
+/** Exports the definitions of one virtual host. The items do not include its name. */
+export function vhostDefinitions(host: VirtualHost): Lists {
+  return Object.fromEntries(Object.entries(VHOST_SECTIONS).map(([name, itemsOf]) => [name, itemsOf(host)]))
 }
 
-/** @param others the exports of the other groups */
+/** Exports all definitions. @param others the exports of the other broker groups */
 export function allDefinitions(
   hosts: readonly VirtualHost[],
   users: readonly ShownUser[],
@@ -43,11 +43,13 @@ export function allDefinitions(
   }
   return {
     users: users.map(userJson),
-    vhosts: [...hosts.map(hostJson), ...others.flatMap(({ vhosts = [] }) => [...vhosts])],
+    vhosts: [...hosts.map(vhostJson), ...others.flatMap(({ vhosts = [] }) => [...vhosts])],
     permissions: permissionsJson(users, 'permissions'),
     topic_permissions: permissionsJson(users, 'topicPermissions'),
     global_parameters: [],
-    ...Object.fromEntries(Object.entries(OF_HOST).map(([name, itemsOf]) => [name, ofAll(name, itemsOf)])),
+    ...Object.fromEntries(
+      Object.entries(VHOST_SECTIONS).map(([name, itemsOf]) => [name, ofAll(name, itemsOf)]),
+    ),
   }
 }
 

@@ -2,9 +2,9 @@ import { GUEST } from '../../../../../auth/host-accounts.ts'
 import { USERS_PER_COMMIT } from '../../../../../auth/user-directory.ts'
 import { type ErrorKind, MqError, messageOf } from '../../../../../base/errors.ts'
 import type { MemoryKind } from '../../../../../base/heap-budget.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../../base/work-slices.ts'
 import { firstFew } from '../../../../../base/written/first-few.ts'
-import type { WrittenFile } from '../../../../../base/written/text.ts'
+import type { UserFile } from '../../../../../base/written/text.ts'
 import type { FastJsonObject } from '../../../../../protocol/json/fastjson.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
@@ -17,20 +17,20 @@ import {
 } from '../../../model/types/definitions-report.ts'
 import type { Table } from '../../../model/types/table.ts'
 import { readJson, WatchedFields } from '../items/json-input.ts'
-import type { Target } from '../items/target.ts'
+import type { ManagementTarget } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
 import { isBefore, Rabbitmq3Policies } from './rabbitmq-3.ts'
 import { SECTIONS, type Section } from './sections.ts'
 
-/** Clients see no part of so many items of virtual hosts before the whole, such as an exchange without its bindings. */
+/** This many items are imported without a pause, so that clients see no exchange without its bindings. */
 const ATOMIC_ITEMS = { atStart: 5000, later: 1000 }
 
-/** Outside a catalogue, so many users are checked and stored without a pause. */
+/** Without a catalogue, this many users are checked and stored between two pauses. */
 const USERS_PER_STEP = 16
 
 const USER_SECTIONS = SECTIONS.filter(({ memoryKind }) => memoryKind === 'users')
 
-/** The faults of one item. Any other error ends the import. */
+/** The error kinds that fail only one item. Any other error aborts the import. */
 const ITEM_FAULTS: readonly ErrorKind[] = [
   'badBody',
   'invalidParameter',
@@ -40,10 +40,10 @@ const ITEM_FAULTS: readonly ErrorKind[] = [
   'outOfMemory',
 ]
 
-/** The entries of a file, by the name of their list, and the version of RabbitMQ that it names. */
+/** A parsed definitions file: its entries by section name, and the RabbitMQ version that wrote it. */
 export type Definitions = ReadonlyMap<string, readonly Table[]> & {
   readonly version?: string | undefined
-  /** Whether it has the settings of its one virtual host, which RabbitMQ does not import either. */
+  /** Whether a single-vhost file has the vhost's own settings. Like RabbitMQ, the import ignores them. */
   readonly hasMetadata?: boolean
 }
 
@@ -51,20 +51,20 @@ type Entry = readonly [Section, WatchedFields]
 
 type Lists = Record<string, object[]>
 
-interface Importer {
-  /** See `UserEditor`. */
+interface ImportOptions {
+  /** The administrator who runs the import. Undefined for the import at startup. */
   readonly by: string | undefined
   readonly actor: Actor
-  /** The virtual host for all items, in place of their own. */
+  /** If set, all items go to this virtual host instead of the ones that they name. */
   readonly vhost?: string | undefined
-  /** The group of new virtual hosts. Default: as `HostDirectory.put`. */
+  /** The broker group for new virtual hosts. Default: the choice of `VhostDirectory.put`. */
   readonly group?: string | undefined
-  /** Imports the items of another group there. Default: they are left out, with a warning. */
+  /** Sends the items of another broker group to that group. Default: they are skipped with a warning. */
   readonly forward?: (group: string, lists: Lists) => Promise<DefinitionsReport>
 }
 
-/** @throws MqError of the file's kind */
-export function readDefinitions(file: WrittenFile): Definitions {
+/** Parses a definitions file. @throws MqError with the error kind `file.kind` */
+export function readDefinitions(file: UserFile): Definitions {
   const { whole } = readJson(file)
   const lists = new Map<string, Table[]>()
   for (const [name, value] of Object.entries(whole)) {
@@ -95,31 +95,31 @@ export function userNamesIn(files: readonly Definitions[]): Set<string> {
   return new Set(users.flatMap(({ name }) => (typeof name === 'string' ? name : [])))
 }
 
-/** One import. It takes all that it can, deletes nothing, and can be repeated. */
+/** One import of RabbitMQ definitions. It adds every valid item, deletes nothing, and can be repeated. */
 export class DefinitionsImport {
-  readonly #target: Target
-  readonly #importer: Importer
+  readonly #target: ManagementTarget
+  readonly #importer: ImportOptions
   readonly #users: UserEditor
-  readonly #leftUsers = new Set<string>()
+  readonly #skippedUsers = new Set<string>()
   /** The items for the virtual hosts of other groups, by group. */
-  readonly #foreign = new Map<string, Lists>()
+  readonly #otherGroupItems = new Map<string, Lists>()
   readonly #report: DefinitionsReport = { taken: {}, problems: [] }
-  /** The number of failures and of warnings in each section, and the problem for those that are not listed. */
-  readonly #noted = new Map<string, { count: number; rest?: DefinitionProblem }>()
+  /** Counts failures and warnings per section. `rest` summarizes the problems beyond the report's limit. */
+  readonly #problemCounts = new Map<string, { count: number; rest?: DefinitionProblem }>()
   readonly #slices: WorkSlices
   #version: string | undefined
 
-  constructor({ accounts, broker, cluster, ignored }: Target, importer: Importer) {
+  constructor({ accounts, broker, cluster, ignored }: ManagementTarget, importer: ImportOptions) {
     this.#target = { accounts, broker, cluster, ignored }
     this.#importer = importer
     this.#users = new UserEditor(this.#target, importer.by)
-    this.#slices = new WorkSlices(broker.host.clock, 256 * STEPS_PER_READING)
+    this.#slices = new WorkSlices(broker.host.clock, 256 * STEPS_PER_CLOCK_READ)
   }
 
   /**
-   * Resolves when the changes are synced. At the start and outside a catalogue, users are taken before the first pause.
-   * @throws MqError invalidParameter or outOfMemory if there is no room for all that is new. Only the start has
-   *   changed something then: it takes virtual hosts and users first
+   * Resolves when the changes are synced. At startup without a catalogue, users are imported before any pause.
+   * @throws MqError invalidParameter or outOfMemory if the new items do not fit. Nothing has changed then, except at
+   * startup, which imports virtual hosts and users first
    */
   async run(given: readonly Definitions[]): Promise<DefinitionsReport> {
     const versions = given.flatMap(({ version }) => version || [])
@@ -129,19 +129,19 @@ export class DefinitionsImport {
     const policies = new Rabbitmq3Policies(
       given,
       this.#version,
-      (item, reason) => this.#note('policies', { item, reason, isFailure: false }),
-      // 0.12.0 has imported it like that. A start must not uncover another policy, whose limits could drop stored messages
+      (item, reason) => this.#reportProblem('policies', { item, reason, isFailure: false }),
+      // At startup, keep policies as 0.12.0 imported them. A rewrite could activate another one that drops messages.
       (vhost, name, applyTo, isOperator) =>
         this.#importer.by === undefined &&
         this.#target.broker
           .feature(amqpModel)
-          .hosts.find(vhost)
+          .vhosts.find(vhost)
           ?.[isOperator ? 'operatorPolicies' : 'policies'].find(name)?.applyTo === applyTo,
     )
     const files = [...given.map((file) => policies.rewritten(file)), policies.additions()]
-    for (const wait of this.#importing(files)) if (wait) await this.#after(wait)
-    for (const [group, lists] of this.#foreign) await this.#forward(group, lists)
-    this.#conclude(files)
+    for (const wait of this.#importing(files)) if (wait) await this.#waitOrFailOnReload(wait)
+    for (const [group, lists] of this.#otherGroupItems) await this.#forward(group, lists)
+    this.#addFinalWarnings(files)
     await this.#target.broker.queues.stored(true)
     return this.#report
   }
@@ -150,34 +150,34 @@ export class DefinitionsImport {
     const isAtStart = this.#importer.by === undefined
     if (this.#importer.vhost === undefined) this.#checkUserCount(files)
     if (!isAtStart) yield* this.#checkingMemory(files)
-    yield* this.#takingGlobals(files)
-    // without the file's users, nobody could log in to make room
+    yield* this.#importingGlobals(files)
+    // At startup, check the memory after the users are imported. Otherwise nobody could log in to make room.
     if (isAtStart) yield* this.#checkingMemory(files)
     let atomicCount = ATOMIC_ITEMS[isAtStart ? 'atStart' : 'later']
     for (const entry of entriesOf(
       files,
       SECTIONS.filter(({ isGlobal }) => !isGlobal),
     ))
-      yield this.#take(...entry) ?? (--atomicCount < 0 ? this.#pause(true) : undefined)
+      yield this.#importItem(...entry) ?? (--atomicCount < 0 ? this.#pause(true) : undefined)
   }
 
-  *#takingGlobals(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
+  *#importingGlobals(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
     for (const section of SECTIONS.filter(({ isGlobal }) => isGlobal)) {
-      if (section === USER_SECTIONS[0]) yield* this.#takingUsers(files)
+      if (section === USER_SECTIONS[0]) yield* this.#importingUsers(files)
       if (USER_SECTIONS.includes(section)) continue
-      for (const entry of entriesOf(files, [section])) yield this.#take(...entry) ?? this.#pause()
+      for (const entry of entriesOf(files, [section])) yield this.#importItem(...entry) ?? this.#pause()
     }
   }
 
   #pause(isAlsoAtStart = false): Promise<void> | undefined {
     const mayPause = isAlsoAtStart || this.#importer.by !== undefined
-    return mayPause && this.#slices.isDue(STEPS_PER_READING) ? this.#slices.pause() : undefined
+    return mayPause && this.#slices.isDue(STEPS_PER_CLOCK_READ) ? this.#slices.pause() : undefined
   }
 
   #checkUserCount(files: readonly Definitions[]): void {
-    const { isOpen, tables } = this.#target.accounts
+    const { hasOnlyGuest, tables } = this.#target.accounts
     const names = userNamesIn(files)
-    if (isOpen && names.size > 0) names.add(GUEST.name)
+    if (hasOnlyGuest && names.size > 0) names.add(GUEST.name)
     tables.users.checkRoom([...names].filter((name) => !tables.users.get(name)).length)
   }
 
@@ -193,16 +193,16 @@ export class DefinitionsImport {
       yield this.#pause()
     }
     for (const kind of kinds)
-      for (const user of [undefined, this.#importer.actor.user]) memory.foresee(kind, sum, { user })
+      for (const user of [undefined, this.#importer.actor.user]) memory.checkRoomFor(kind, sum, { user })
   }
 
-  /** 0 for an item of another group, and for one that `take` will report. @param named the file's virtual hosts */
+  /** Estimates an item's memory; 0 if it is invalid or for another group. @param named the file's virtual hosts */
   #newBytesOf(section: Section, fields: JsonFields, named: ReadonlySet<unknown>): number {
     const { broker } = this.#target
     const vhost = this.#importer.vhost ?? fields.whole.vhost
-    const host = typeof vhost === 'string' ? broker.feature(amqpModel).hosts.find(vhost) : undefined
+    const host = typeof vhost === 'string' ? broker.feature(amqpModel).vhosts.find(vhost) : undefined
     const isCreated =
-      typeof vhost === 'string' && named.has(vhost) && !broker.feature(amqpModel).hostDirectory.has(vhost)
+      typeof vhost === 'string' && named.has(vhost) && !broker.feature(amqpModel).vhostDirectory.has(vhost)
     if (section.isGlobal ? this.#importer.vhost !== undefined : !(host || isCreated)) return 0
     try {
       return section.newBytesOf?.({ ...this.#target, fields, host }) ?? 0
@@ -212,8 +212,8 @@ export class DefinitionsImport {
     }
   }
 
-  /** Each user is stored with all its permissions, because it would have more rights without its topic permissions. */
-  *#takingUsers(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
+  /** Stores each user together with its permissions. Without its topic permissions, it would have more rights. */
+  *#importingUsers(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
     const { copies, directory } = this.#target.accounts.tables
     const size = directory.isShared ? USERS_PER_COMMIT : USERS_PER_STEP
     const [parts, partByUser]: [Entry[][], Map<unknown, Entry[]>] = [[], new Map()]
@@ -228,7 +228,7 @@ export class DefinitionsImport {
     const commit = (): Promise<void> | undefined => this.#users.commit()
     try {
       for (const part of parts) {
-        for (const entry of part) void this.#take(...entry)
+        for (const entry of part) void this.#importItem(...entry)
         yield (copies ? copies.hold(commit) : commit()) ?? this.#pause()
       }
     } finally {
@@ -236,10 +236,10 @@ export class DefinitionsImport {
     }
   }
 
-  #note(section: string, problem: DefinitionProblem): void {
+  #reportProblem(section: string, problem: DefinitionProblem): void {
     const key = `${section} ${problem.isFailure}`
-    const noted = this.#noted.get(key) ?? { count: 0 }
-    this.#noted.set(key, noted)
+    const noted = this.#problemCounts.get(key) ?? { count: 0 }
+    this.#problemCounts.set(key, noted)
     const count = ++noted.count - LISTED_PROBLEMS_MAX
     if (count <= 1) this.#report.problems.push(problem)
     if (count < 1) return
@@ -247,7 +247,7 @@ export class DefinitionsImport {
     Object.assign(noted.rest, { item: `further ${section}`, reason: `${count} are not listed`, count })
   }
 
-  async #after(wait: Promise<void>): Promise<void> {
+  async #waitOrFailOnReload(wait: Promise<void>): Promise<void> {
     const { queues } = this.#target.broker
     let isReset = false
     const reset = (): void => {
@@ -257,18 +257,18 @@ export class DefinitionsImport {
     if (isReset) throw new MqError('busy', 'the broker has loaded its queues again; repeat the import')
   }
 
-  /** @returns whether the item belongs to another group */
-  #setAside({ isGlobal, name }: Section, { whole }: JsonFields): boolean {
+  /** Saves an item for forwarding if it belongs to another broker group. @returns whether it does */
+  #deferToOtherGroup({ isGlobal, name }: Section, { whole }: JsonFields): boolean {
     const vhost = this.#importer.vhost ?? whole.vhost
     const group =
       !isGlobal &&
       typeof vhost === 'string' &&
-      this.#target.broker.feature(amqpModel).hostDirectory.elsewhere(vhost)
+      this.#target.broker.feature(amqpModel).vhostDirectory.otherGroupOf(vhost)
     if (!group) return false
-    const lists = this.#foreign.get(group) ?? {}
+    const lists = this.#otherGroupItems.get(group) ?? {}
     lists[name] ??= []
     lists[name].push(whole)
-    this.#foreign.set(group, lists)
+    this.#otherGroupItems.set(group, lists)
     return true
   }
 
@@ -290,20 +290,20 @@ export class DefinitionsImport {
     }
   }
 
-  #take(section: Section, fields: WatchedFields): Promise<void> | undefined {
-    if (this.#setAside(section, fields)) return undefined
+  #importItem(section: Section, fields: WatchedFields): Promise<void> | undefined {
+    if (this.#deferToOtherGroup(section, fields)) return undefined
     const { actor, group, vhost } = this.#importer
     const { taken } = this.#report
     const note = (reason: string, isFailure = false): void => {
       const problem = { item: titleOf(section, fields, vhost), reason, isFailure }
-      // `import --take` must know each queue that exists with another definition, or it would move messages into it
+      // Always list conflicting queues, or `import --take` would move messages into them.
       if (isFailure && section.kind === 'queue' && this.#hasQueue(fields)) this.#report.problems.push(problem)
-      else this.#note(section.name, problem)
+      else this.#reportProblem(section.name, problem)
     }
     const count = (): void => {
       if (section.isUncounted) return
       taken[section.name] = (taken[section.name] ?? 0) + 1
-      const unasked = fields.unasked()
+      const unasked = fields.unreadFields()
       if (unasked.length > 0) note(`no effect: ${firstFew(unasked).join(', ')}`)
     }
     const leave = (error: unknown): void => {
@@ -313,16 +313,16 @@ export class DefinitionsImport {
     try {
       if (section.isGlobal && vhost !== undefined)
         throw new MqError('invalidParameter', 'it is no part of the definitions of one vhost')
-      const hostName = (): string => this.#existing(vhost ?? fields.optionalText('vhost'))
-      const result = section.take({
+      const hostName = (): string => this.#requireVhost(vhost ?? fields.optionalText('vhost'))
+      const result = section.importEntry({
         ...this.#target,
         actor,
         fields,
         group,
-        hostName,
-        host: () => this.#target.broker.feature(amqpModel).hosts.get(hostName()),
+        vhostName: hostName,
+        host: () => this.#target.broker.feature(amqpModel).vhosts.get(hostName()),
         users: this.#users,
-        leftUsers: this.#leftUsers,
+        leftUsers: this.#skippedUsers,
         version: this.#version,
         warn: note,
       })
@@ -335,12 +335,12 @@ export class DefinitionsImport {
   }
 
   #hasQueue({ whole: { name, vhost } }: JsonFields): boolean {
-    const host = this.#target.broker.feature(amqpModel).hosts.find(this.#importer.vhost ?? String(vhost))
+    const host = this.#target.broker.feature(amqpModel).vhosts.find(this.#importer.vhost ?? String(vhost))
     return host?.queues.find(String(name)) !== undefined
   }
 
-  #existing(name: string | undefined): string {
-    if (name !== undefined && this.#target.broker.feature(amqpModel).hostDirectory.has(name)) return name
+  #requireVhost(name: string | undefined): string {
+    if (name !== undefined && this.#target.broker.feature(amqpModel).vhostDirectory.has(name)) return name
     if (name !== undefined) throw new MqError('notFound', `vhost ${name} not found`)
     throw new MqError(
       'invalidParameter',
@@ -348,14 +348,18 @@ export class DefinitionsImport {
     )
   }
 
-  #conclude(files: readonly Definitions[]): void {
+  #addFinalWarnings(files: readonly Definitions[]): void {
     const { accounts } = this.#target
     const { problems } = this.#report
     for (const [name, { length }] of files.flatMap((file) => [...file]))
       if (length > 0 && !isSection(name))
-        this.#note('sections', { item: itemTitle('section', name), reason: 'it is unknown', isFailure: true })
+        this.#reportProblem('sections', {
+          item: itemTitle('section', name),
+          reason: 'it is unknown',
+          isFailure: true,
+        })
     if (!files.some(hasUsers)) return
-    const warnings = accounts.isOpen
+    const warnings = accounts.hasOnlyGuest
       ? ['it has no users, so guest can log in from any address']
       : accounts.warnings()
     for (const reason of warnings) problems.push({ item: 'the broker', reason, isFailure: false })
@@ -377,7 +381,7 @@ function isSection(name: string): boolean {
   return SECTIONS.some((section) => section.name === name)
 }
 
-/** Also for an item with wrong fields. */
+/** Names an item in the report. Also works if the item's fields are invalid. */
 function titleOf({ kind }: Section, { whole }: JsonFields, vhost: string | undefined): string {
   const textOf = (value: unknown): string | undefined =>
     typeof value === 'string' ? value.slice(0, 255) : undefined

@@ -1,19 +1,19 @@
-// Definitions of RabbitMQ 3 mean something else under the rules of RabbitMQ 4, which TernMQ follows.
+// TernMQ follows RabbitMQ 4, which would interpret some RabbitMQ 3 definitions differently.
 
 import { type PolicyTarget, targetsOf } from '../../../model/rules/policy-list.ts'
 import { itemTitle } from '../../../model/types/definitions-report.ts'
 import { isTable, type Table, type Value } from '../../../model/types/table.ts'
 
-/** The lists of a file, by their names. Their items are not checked yet. */
+/** The sections of a definitions file by name. Their items are not validated yet. */
 type Lists = ReadonlyMap<string, readonly Table[]>
 
-/** Whether a policy must stay as the file has it. */
+/** Whether a policy must be imported without rewriting. */
 type IsKept = (vhost: string, name: string, applyTo: string, isOperator: boolean) => boolean
 
 type Warn = (item: string, reason: string) => void
 
-/** A policy with such a key skipped these queues, before this version: `unsupported_policies` in RabbitMQ's source. */
-const SKIPS: readonly { key: RegExp; types: readonly PolicyTarget[]; before: number }[] = [
+/** Before version `before`, a policy with `key` skipped queues of these types (RabbitMQ's `unsupported_policies`). */
+const UNSUPPORTED_POLICY_KEYS: readonly { key: RegExp; types: readonly PolicyTarget[]; before: number }[] = [
   { key: /^ha-/, types: ['quorum', 'stream'], before: Number.POSITIVE_INFINITY },
   { key: /^queue-leader-locator$/, types: ['classic'], before: 400 },
   { key: /^queue-leader-locator$|^message-ttl$/, types: ['quorum'], before: 310 },
@@ -26,7 +26,7 @@ const APPLY_TO = {
   exchange: 'exchanges',
 } as const
 
-/** Whether a version such as `3.13.7` is before 100 * major + minor. A missing one counts as the latest. */
+/** Whether a version such as `3.13.7` is below `limit` (100 * major + minor). A missing version is the latest. */
 export function isBefore(version: string | undefined, limit: number): boolean {
   const [, major = 999, minor] = /^(\d+)\.(\d+)/.exec(version ?? '') ?? []
   return 100 * Number(major) + Number(minor ?? 0) < limit
@@ -37,8 +37,8 @@ export class Rabbitmq3Policies {
   readonly #version: string | undefined
   readonly #warn: Warn
   readonly #isKept: IsKept
-  /** The virtual hosts of a file of RabbitMQ 3. */
-  readonly #hosts = new Set<Value | undefined>()
+  /** The virtual hosts named in RabbitMQ 3 definitions. */
+  readonly #vhosts = new Set<Value | undefined>()
   readonly #hasExchangePolicies: boolean
 
   constructor(files: readonly Lists[], version: string | undefined, warn: Warn, isKept: IsKept) {
@@ -50,8 +50,8 @@ export class Rabbitmq3Policies {
       ({ definition }) => isTable(definition) && 'alternate-exchange' in definition,
     )
     if (!isBefore(version, 400)) return
-    for (const { vhost } of all('queues')) this.#hosts.add(vhost)
-    for (const { name } of all('vhosts')) this.#hosts.add(name)
+    for (const { vhost } of all('queues')) this.#vhosts.add(vhost)
+    for (const { name } of all('vhosts')) this.#vhosts.add(name)
   }
 
   rewritten(file: Lists): Lists {
@@ -66,24 +66,24 @@ export class Rabbitmq3Policies {
     return new Map([...file, ['policies', policies], ['parameters', parameters]])
   }
 
-  /** One more file. Quorum queues of RabbitMQ 3 have no default delivery limit, not even those that clients declare later. */
+  /** Returns extra definitions that turn off the default delivery limit, which RabbitMQ 3 quorum queues lack. */
   additions(): Lists {
     return new Map([
       [
         'default_delivery_limits',
-        [...this.#hosts].map((vhost = null) => ({ vhost, name: 'none', value: -1 })),
+        [...this.#vhosts].map((vhost = null) => ({ vhost, name: 'none', value: -1 })),
       ],
     ])
   }
 
-  /** @returns the names and fields of the policies that replace one: itself, or one for each type that it has matched */
+  /** @returns the policy itself, or one replacement policy for each queue type that it matched in RabbitMQ 3 */
   #split({ name = null, vhost }: Table, fields: Table, isOperator: boolean): [Value, Table][] {
     const { definition } = fields
     const applyTo = isOperator ? fields['apply-to'] : fields['apply-to'] || 'all'
     if (!isTable(definition) || typeof name !== 'string' || typeof applyTo !== 'string')
       return [[name, fields]]
     const matched = targetsOf({ applyTo, definition })
-    const skipped = SKIPS.flatMap(({ before, key, types }) =>
+    const skipped = UNSUPPORTED_POLICY_KEYS.flatMap(({ before, key, types }) =>
       isBefore(this.#version, before) && Object.keys(definition).some((each) => key.test(each)) ? types : [],
     )
     if (!matched.some((type) => skipped.includes(type))) return [[name, fields]]
@@ -95,7 +95,7 @@ export class Rabbitmq3Policies {
       )
       return [[name, fields]]
     }
-    // at an exchange, it can only set an alternate exchange, or hide a policy that does
+    // Skip exchanges unless a policy sets an alternate exchange. No other policy key affects them.
     if (isOperator || !this.#hasExchangePolicies) skipped.push('exchange')
     const types = matched.filter((type) => !skipped.includes(type))
     this.#warn(

@@ -6,75 +6,75 @@ import type { MemoryKind } from '../../../../../base/heap-budget.ts'
 import { queueBytesOf } from '../../../../../broker/queues/model/queue-state.ts'
 import { type JsonFields, readInteger } from '../../../../../protocol/json/json-fields.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
-import { bindingBytesOf, exchangeBytesOf, HOST_BYTES, policyBytesOf } from '../../../model/estimates.ts'
+import { bindingBytesOf, exchangeBytesOf, policyBytesOf, VHOST_BYTES } from '../../../model/estimates.ts'
 import { QUORUM_DELIVERY_LIMIT } from '../../../model/rules/effective-rules.ts'
 import { inertSettings } from '../../../model/rules/inert-settings.ts'
 import type { PolicyTarget } from '../../../model/rules/policy-list.ts'
-import { completed } from '../../../model/rules/queue-arguments.ts'
+import { withQueueType } from '../../../model/rules/queue-arguments.ts'
 import { SETTINGS } from '../../../model/rules/settings.ts'
 import { storedText } from '../../../model/rules/value-checks.ts'
 import type { Actor } from '../../../model/types/clients.ts'
 import type { Binding } from '../../../model/types/definitions.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { objectAt, tableAt, tagsOf, unwatchedAt } from '../items/json-input.ts'
-import type { Target } from '../items/target.ts'
+import type { ManagementTarget } from '../items/target.ts'
 import {
-  OMITTED_HOST_SETTINGS,
   readBinding,
   readExchange,
-  readHost,
   readPolicy,
   readQueue,
-  storable,
+  readVhostSettings,
+  storableSettings,
+  VHOST_SETTING_DEFAULTS,
 } from '../items/topology-json.ts'
 import type { UserEditor } from '../items/user-editor.ts'
 import { readCredential } from '../items/user-json.ts'
 import { isBefore } from './rabbitmq-3.ts'
 
 /** One entry of a section, with what its import needs. */
-export interface Item extends Target {
+export interface ImportItem extends ManagementTarget {
   readonly fields: JsonFields
   readonly actor: Actor
-  /** See `Importer.group`. */
+  /** The broker group for new virtual hosts. */
   readonly group: string | undefined
   readonly users: UserEditor
-  /** Of the RabbitMQ that has written the file. */
+  /** The RabbitMQ version that wrote the file. */
   readonly version: string | undefined
-  /** Users of the file that were not taken. Another user with such a name must not get their permissions. */
+  /** Users whose import failed. An existing user of the same name must not get their permissions. */
   readonly leftUsers: Set<string>
-  /** The name of its virtual host, which can be on another group. */
-  hostName(): string
+  /** The name of the entry's virtual host, which can be on another broker group. */
+  vhostName(): string
   host(): VirtualHost
   warn(reason: string): void
 }
 
-/** One entry before the import. */
-interface Preview extends Target {
+/** An entry whose memory is estimated before the import. */
+interface ImportPreview extends ManagementTarget {
   readonly fields: JsonFields
-  /** Undefined if the import creates it. */
+  /** The entry's virtual host. Undefined if the import will create it. */
   readonly host: VirtualHost | undefined
 }
 
 export interface Section {
   readonly name: string
-  /** What reports call an entry. */
+  /** The word for one entry in reports, such as `queue`. */
   readonly kind: string
-  /** Whether it is outside of the definitions of one virtual host. */
+  /** Whether the section is broker-wide, and so not allowed in the definitions of one virtual host. */
   readonly isGlobal?: true
-  /** Whether reports do not count its entries, because they are no items of the source. */
+  /** Whether reports leave the entries out of their counts, because they are not items of the source broker. */
   readonly isUncounted?: true
-  /** Default: `definitions`. The sections of `users` are taken user by user. */
+  /** The memory budget to charge. Default: `definitions`. Sections with `users` are imported user by user. */
   readonly memoryKind?: MemoryKind
-  /** What an entry adds to the memory budget. @throws MqError if it is wrong */
-  newBytesOf?(entry: Preview): number
+  /** Estimates the memory that an entry adds. @throws MqError if the entry is invalid */
+  newBytesOf?(entry: ImportPreview): number
   /**
-   * @returns a promise only if it has to wait
-   * @throws MqError if the entry was not taken, or only in part
+   * Imports one entry. Returns a promise only if it must wait.
+   * @throws MqError if the entry was not imported, or only in part
    */
-  take(item: Item): unknown
+  importEntry(item: ImportItem): unknown
 }
 
-/** They identify the RabbitMQ cluster. */
+/** Global parameters that only identify the RabbitMQ cluster. The import ignores them. */
 const CLUSTER_PARAMETERS = [
   'cluster_name',
   'cluster_tags',
@@ -82,22 +82,22 @@ const CLUSTER_PARAMETERS = [
   'imported_definition_hash_value',
 ]
 
-/** In the order of their import. */
+/** The sections of a definitions file, in import order. */
 export const SECTIONS: readonly Section[] = [
   {
     name: 'vhosts',
     kind: 'vhost',
     isGlobal: true,
-    take: takeHost,
+    importEntry: importVhost,
     newBytesOf: ({ broker, fields }) =>
-      broker.feature(amqpModel).hostDirectory.has(fields.text('name')) ? 0 : HOST_BYTES,
+      broker.feature(amqpModel).vhostDirectory.has(fields.text('name')) ? 0 : VHOST_BYTES,
   },
   {
     name: 'users',
     kind: 'user',
     isGlobal: true,
     memoryKind: 'users',
-    take: takeUser,
+    importEntry: importUser,
     newBytesOf: ({ accounts, fields }) => (accounts.tables.users.get(fields.text('name')) ? 0 : USER_BYTES),
   },
   {
@@ -106,7 +106,7 @@ export const SECTIONS: readonly Section[] = [
     isGlobal: true,
     memoryKind: 'users',
     newBytesOf: (entry) => newPermissionBytes(entry, 'permissions'),
-    take: (item) => item.users.permit(userOf(item), readPermission(item.hostName(), item.fields)),
+    importEntry: (item) => item.users.permit(userOf(item), readPermission(item.vhostName(), item.fields)),
   },
   {
     name: 'topic_permissions',
@@ -114,14 +114,14 @@ export const SECTIONS: readonly Section[] = [
     isGlobal: true,
     memoryKind: 'users',
     newBytesOf: (entry) => newPermissionBytes(entry, 'topicPermissions'),
-    take: takeTopicPermission,
+    importEntry: importTopicPermission,
   },
   {
     name: 'global_parameters',
     kind: 'global parameter',
     isUncounted: true,
     isGlobal: true,
-    take({ fields, ignored }) {
+    importEntry({ fields, ignored }) {
       const name = fields.text('name')
       if (!CLUSTER_PARAMETERS.includes(name)) throw unsupported('global parameters')
       ignored.note(`the global parameter ${name} in definitions`)
@@ -130,13 +130,13 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'policies',
     kind: 'policy',
-    take: (item) => takePolicy(item, 'policies', item.fields),
+    importEntry: (item) => importPolicy(item, 'policies', item.fields),
     newBytesOf: (entry) => newPolicyBytes(entry, 'policies', entry.fields),
   },
   {
     name: 'parameters',
     kind: 'parameter',
-    take: takeParameter,
+    importEntry: importParameter,
     newBytesOf: (entry) =>
       entry.fields.text('component') === 'operator_policy'
         ? newPolicyBytes(entry, 'operatorPolicies', objectAt(entry.fields, 'value'))
@@ -146,38 +146,38 @@ export const SECTIONS: readonly Section[] = [
     name: 'default_delivery_limits',
     kind: 'default delivery limit',
     isUncounted: true,
-    take: takeDefaultLimit,
+    importEntry: importDefaultLimit,
   },
-  { name: 'exchanges', kind: 'exchange', take: takeExchange, newBytesOf: newExchangeBytes },
-  { name: 'queues', kind: 'queue', take: takeQueue, newBytesOf: newQueueBytes },
+  { name: 'exchanges', kind: 'exchange', importEntry: importExchange, newBytesOf: newExchangeBytes },
+  { name: 'queues', kind: 'queue', importEntry: importQueue, newBytesOf: newQueueBytes },
   {
     name: 'bindings',
     kind: 'binding',
     memoryKind: 'bindings',
-    take: takeBinding,
+    importEntry: importBinding,
     newBytesOf: newBindingBytes,
   },
 ]
 
-function takeHost({ broker, fields, group, warn }: Item): unknown {
+function importVhost({ broker, fields, group, warn }: ImportItem): unknown {
   const limits = limitsAt(fields, 'limits')
   const name = fields.text('name')
   const settings = {
-    ...OMITTED_HOST_SETTINGS,
-    ...storable(broker, readHost(fields), (what) => warn(`no effect: ${what}`)),
+    ...VHOST_SETTING_DEFAULTS,
+    ...storableSettings(broker, readVhostSettings(fields), (what) => warn(`no effect: ${what}`)),
     ...(Object.keys(limits).length > 0 && { limits }),
   }
   return broker
     .feature(amqpModel)
-    .hostDirectory.put(
+    .vhostDirectory.put(
       name,
       () => settings,
-      broker.feature(amqpModel).hostDirectory.has(name) ? undefined : group,
+      broker.feature(amqpModel).vhostDirectory.has(name) ? undefined : group,
     )
 }
 
-/** A warning below its feature level, because a failure would end the start of an upgraded broker. */
-function takeDefaultLimit({ broker, fields, host, warn }: Item): unknown {
+/** Only warns if the feature level is too low, because a failure would abort an upgraded broker's startup. */
+function importDefaultLimit({ broker, fields, host, warn }: ImportItem): unknown {
   const value = fields.number('value')
   if (value !== -1 && value !== QUORUM_DELIVERY_LIMIT)
     throw new MqError(
@@ -186,7 +186,7 @@ function takeDefaultLimit({ broker, fields, host, warn }: Item): unknown {
     )
   const lacksDeliveryLimit = value === -1
   if (broker.queues.allowsNewRules)
-    return broker.feature(amqpModel).hostDirectory.put(host().name, () => ({ lacksDeliveryLimit }))
+    return broker.feature(amqpModel).vhostDirectory.put(host().name, () => ({ lacksDeliveryLimit }))
   if (lacksDeliveryLimit)
     warn(
       `quorum queues drop a message after ${QUORUM_DELIVERY_LIMIT} returns. Run ternmq cluster upgrade, and import again`,
@@ -194,7 +194,7 @@ function takeDefaultLimit({ broker, fields, host, warn }: Item): unknown {
   return undefined
 }
 
-function takeUser({ accounts, fields, leftUsers, users, warn }: Item): void {
+function importUser({ accounts, fields, leftUsers, users, warn }: ImportItem): void {
   const name = fields.text('name')
   leftUsers.add(name)
   const credential = readCredential(fields)
@@ -207,40 +207,41 @@ function takeUser({ accounts, fields, leftUsers, users, warn }: Item): void {
     throw unsupported('it was taken without its limits: limits of users')
 }
 
-function userOf({ fields, leftUsers, users }: Item): string {
+function userOf({ fields, leftUsers, users }: ImportItem): string {
   const name = fields.text('user')
   if (leftUsers.has(name) || !users.find(name))
     throw new MqError('notFound', 'its user is missing or was not taken')
   return name
 }
 
-function takeTopicPermission(item: Item): void {
-  const { fields, hostName, users } = item
-  const [user, vhost] = [userOf(item), hostName()]
-  // this stays if the patterns are refused. Without a topic permission, all keys would be allowed
+function importTopicPermission(item: ImportItem): void {
+  const { fields, vhostName, users } = item
+  const [user, vhost] = [userOf(item), vhostName()]
+  // Deny all keys first, in case the patterns are invalid. No topic permission at all would allow every key.
   users.permitTopic(user, { vhost, exchange: fields.text('exchange'), write: '(?!)', read: '(?!)' })
   users.permitTopic(user, readTopicPermission(vhost, fields))
 }
 
-function takeParameter(item: Item): unknown {
+function importParameter(item: ImportItem): unknown {
   const { broker, fields, host } = item
   const component = fields.text('component')
-  if (component === 'operator_policy') return takePolicy(item, 'operatorPolicies', objectAt(fields, 'value'))
+  if (component === 'operator_policy')
+    return importPolicy(item, 'operatorPolicies', objectAt(fields, 'value'))
   if (component === 'vhost-limits')
     return broker
       .feature(amqpModel)
-      .hostDirectory.put(host().name, () => ({ limits: limitsAt(fields, 'value') }))
+      .vhostDirectory.put(host().name, () => ({ limits: limitsAt(fields, 'value') }))
   throw unsupported(`parameters of ${component}`)
 }
 
-/** Takes the known keys, so that a policy for mirroring or federation keeps its limits. */
-function takePolicy(
-  { fields, host, warn }: Item,
+/** Imports only the known keys, so that a mirroring or federation policy keeps its limits. */
+function importPolicy(
+  { fields, host, warn }: ImportItem,
   kind: 'policies' | 'operatorPolicies',
   value: JsonFields,
 ): void {
-  // an operator policy has no keys for exchanges. One that 0.12.0 has imported stays as it is,
-  // or it could uncover another one, whose limits drop stored messages
+  // An operator policy without `apply-to` matches nothing. But keep one that 0.12.0 has imported, or another policy
+  // could take effect and drop stored messages.
   const applies = host()[kind].find(fields.text('name'))?.applyTo === 'all'
   const isIdle = kind === 'operatorPolicies' && !value.has('apply-to') && !applies
   if (isIdle) warn('it has no apply-to, so it matches no queue, as in RabbitMQ')
@@ -248,7 +249,7 @@ function takePolicy(
   const entries = Object.entries(policy.definition)
   const known = entries.filter(([key]) => SETTINGS.has(key))
   const unknown = Object.keys(policy.definition).filter((key) => !SETTINGS.has(key) && !key.startsWith('ha-'))
-  // a policy without known keys must still hide those of lower priority, which could drop messages
+  // A policy without known keys must still override lower-priority policies, which could drop messages.
   const definition =
     known.length === 0 && entries.length > 0 ? { 'queue-version': 2 } : Object.fromEntries(known)
   host()[kind].put({ ...policy, definition })
@@ -257,17 +258,17 @@ function takePolicy(
   if (unknown.length > 0) throw unsupported(`it was taken without ${unknown.join(', ')}: such keys`)
 }
 
-function takeExchange(item: Item): void {
+function importExchange(item: ImportItem): void {
   const { fields, host } = item
   const [{ exchanges }, name] = [host(), fields.text('name')]
   const exchange = readExchange(name, fields, true)
-  // RabbitMQ exports its own exchanges for logs and events. A binding to a missing one is still reported
+  // Skip RabbitMQ's own log and event exchanges. A binding to a missing one is still reported.
   if (name.startsWith('amq.rabbitmq.')) return
   if (!isBuiltIn(name) || !exchanges.find(name)) exchanges.declare(exchange)
   warnOfTies(item, 'exchange', name)
 }
 
-function takeQueue(item: Item): void {
+function importQueue(item: ImportItem): void {
   const { actor, fields, host, version, warn } = item
   const queue = readQueue(fields.text('name'), fields, true)
   if (queue.name === '') throw new MqError('invalidParameter', 'its name is empty')
@@ -287,10 +288,10 @@ function takeQueue(item: Item): void {
     warn('x-expires applies here, but RabbitMQ 3 has preferred the longer expires of its policy')
 }
 
-/** A file does not say which of two policies with the same priority RabbitMQ has chosen. */
-function warnOfTies({ host, warn }: Item, target: PolicyTarget, name: string): void {
+/** Warns of two matching policies with equal priority, because the file does not say which one RabbitMQ chose. */
+function warnOfTies({ host, warn }: ImportItem, target: PolicyTarget, name: string): void {
   for (const policies of [host().policies, host().operatorPolicies]) {
-    const [first, second] = policies.tied(target, name)
+    const [first, second] = policies.tiedPolicies(target, name)
     const hasEffect = (each = ''): boolean =>
       target !== 'exchange' || policies.find(each)?.definition['alternate-exchange'] !== undefined
     if (second && (hasEffect(first) || hasEffect(second)))
@@ -300,7 +301,7 @@ function warnOfTies({ host, warn }: Item, target: PolicyTarget, name: string): v
   }
 }
 
-/** Undefined for a binding that is left out. */
+/** Reads a binding. Returns undefined for an implicit binding, or one to a server-named queue. */
 function bindingIn(fields: JsonFields): Binding | undefined {
   const [source, destination] = [fields.text('source'), fields.text('destination')]
   const kind = fields.word('destination_type', ['queue', 'exchange'])
@@ -309,14 +310,17 @@ function bindingIn(fields: JsonFields): Binding | undefined {
   return kind === 'queue' && (isImplicit || destination.startsWith('amq.')) ? undefined : binding
 }
 
-function takeBinding({ actor, fields, host }: Item): boolean | Promise<boolean> {
+function importBinding({ actor, fields, host }: ImportItem): boolean | Promise<boolean> {
   const binding = bindingIn(fields)
   if (!binding) return false
   const add = (): boolean => host().bindings.add(binding, actor)
   return host().bindings.prepare(binding)?.then(add) ?? add()
 }
 
-function newPermissionBytes({ accounts, fields }: Preview, kind: 'permissions' | 'topicPermissions'): number {
+function newPermissionBytes(
+  { accounts, fields }: ImportPreview,
+  kind: 'permissions' | 'topicPermissions',
+): number {
   const { exchange, vhost } = fields.whole
   const stored: readonly { readonly vhost: string; readonly exchange?: string }[] =
     accounts.tables.users.get(fields.text('user'))?.grants?.[kind] ?? []
@@ -326,7 +330,7 @@ function newPermissionBytes({ accounts, fields }: Preview, kind: 'permissions' |
 }
 
 function newPolicyBytes(
-  { fields, host }: Preview,
+  { fields, host }: ImportPreview,
   kind: 'policies' | 'operatorPolicies',
   value: JsonFields,
 ): number {
@@ -334,18 +338,20 @@ function newPolicyBytes(
   return host?.[kind].find(name) ? 0 : policyBytesOf(readPolicy(name, value))
 }
 
-function newExchangeBytes({ fields, host }: Preview): number {
+function newExchangeBytes({ fields, host }: ImportPreview): number {
   const name = fields.text('name')
   return isBuiltIn(name) || host?.exchanges.find(name) ? 0 : exchangeBytesOf(readExchange(name, fields))
 }
 
-function newQueueBytes({ fields, host }: Preview): number {
+function newQueueBytes({ fields, host }: ImportPreview): number {
   const name = fields.text('name')
   if (isBuiltIn(name) || host?.queues.find(name)) return 0
-  return queueBytesOf(name, { details: storedText(completed(readQueue(name, fields), 'classic').arguments) })
+  return queueBytesOf(name, {
+    details: storedText(withQueueType(readQueue(name, fields), 'classic').arguments),
+  })
 }
 
-function newBindingBytes({ fields, host }: Preview): number {
+function newBindingBytes({ fields, host }: ImportPreview): number {
   const binding = bindingIn(fields)
   return !binding || host?.bindings.has(binding)
     ? 0

@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto'
 import { readFile } from '../../../../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../../../../base/errors.ts'
 import type { Disk } from '../../../../../base/host.ts'
-import type { WrittenFile } from '../../../../../base/written/text.ts'
-import { DEFAULT_HOST } from '../../../../../protocol/catalogue/hosts.ts'
+import type { UserFile } from '../../../../../base/written/text.ts'
+import { DEFAULT_VHOST } from '../../../../../protocol/catalogue/hosts.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
 import { OPERATOR } from '../../../model/types/clients.ts'
-import type { Target } from '../items/target.ts'
+import type { ManagementTarget } from '../items/target.ts'
 import { importedDigest } from '../state/imported-digest.ts'
 import {
   type Definitions,
@@ -16,17 +16,17 @@ import {
   userNamesIn,
 } from './definitions-import.ts'
 
-const CLEARANCE_POLL_MS = 20
+const CATALOGUE_POLL_MS = 20
 
 /** Imports `amqpDefinitionsFile` when a broker of this process first serves queues. */
 export class StartupImport {
   readonly #path: string
   readonly #hasPort: () => boolean
   readonly #digest: string
-  /** Undefined after the import. */
+  /** The parsed definitions files. Undefined after the import. */
   #files: readonly Definitions[] | undefined
 
-  /** @throws MqError badSetting, so that the broker does not start with guest in place of the file's users */
+  /** Reads the files. @throws MqError badSetting, so that the broker does not start with only `guest` */
   constructor(disk: Disk, path: string, usersMax: number, hasPort: () => boolean) {
     this.#hasPort = hasPort
     const files = filesAt(disk, path)
@@ -43,7 +43,7 @@ export class StartupImport {
       .digest('hex')
   }
 
-  watch(target: Target): void {
+  watch(target: ManagementTarget): void {
     const { host, queues } = target.broker
     if (this.#files?.some(hasUsers)) target.accounts.expectsUsers = true
     const serving = (isElected: boolean): void =>
@@ -57,24 +57,24 @@ export class StartupImport {
     if (queues.isServing) serving(false)
   }
 
-  async #run(target: Target, isElected: boolean): Promise<void> {
+  async #run(target: ManagementTarget, isElected: boolean): Promise<void> {
     const {
       catalogue,
       host: { log },
       scope,
     } = target.broker
-    // a new store that imports first could not join any more
-    while (!mayChange(target) && !scope.isClosed) await scope.sleep(CLEARANCE_POLL_MS)
+    // Wait for the catalogue check, because a new store with imported data could no longer join.
+    while (!mayChange(target) && !scope.isClosed) await scope.sleep(CATALOGUE_POLL_MS)
     if (scope.isClosed) return
-    // the start of one broker must not bring back what was deleted for all
+    // Import each file version once, so that a restart does not bring back items deleted cluster-wide.
     const isOnce = isElected || catalogue.isJoined
     const last = target.broker.feature(importedDigest)
     if (isOnce && last.get() === this.#digest) this.#files = undefined
     if (!this.#files) return
-    // all shards read the same file, and the faster one must not get the hosts
+    // All groups read the same file. A faster group without the AMQP port must not get the virtual hosts.
     const group = this.#hasPort()
       ? undefined
-      : target.broker.feature(amqpModel).hostDirectory.elsewhere(DEFAULT_HOST)
+      : target.broker.feature(amqpModel).vhostDirectory.otherGroupOf(DEFAULT_VHOST)
     const { problems, taken } = await new DefinitionsImport(target, {
       by: undefined,
       actor: OPERATOR,
@@ -89,11 +89,11 @@ export class StartupImport {
   }
 }
 
-function mayChange({ broker: { catalogue }, cluster: { clearance } }: Target): boolean {
+function mayChange({ broker: { catalogue }, cluster: { clearance } }: ManagementTarget): boolean {
   return clearance.isCleared && (!catalogue.isJoined || catalogue.changes !== undefined)
 }
 
-function filesAt(disk: Disk, given: string): WrittenFile[] {
+function filesAt(disk: Disk, given: string): UserFile[] {
   const fault = (problem: string): MqError =>
     new MqError('badSetting', `amqpDefinitionsFile ${given} ${problem}`)
   try {

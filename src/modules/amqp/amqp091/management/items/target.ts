@@ -1,12 +1,12 @@
-import type { HostAccounts } from '../../../../../auth/host-accounts.ts'
+import type { VhostAccounts } from '../../../../../auth/host-accounts.ts'
 import type { Broker } from '../../../../../broker/broker.ts'
 import type { Cluster } from '../../../../../cluster/cluster.ts'
-import type { IgnoredLog } from '../../../../contract/ignored.ts'
+import type { IgnoredRequestLog } from '../../../../contract/ignored.ts'
 
-/** What the API and imports change. */
-export interface Target {
+/** The broker parts that the management API and definitions imports change. */
+export interface ManagementTarget {
   readonly broker: Broker
   readonly cluster: Cluster
-  readonly accounts: HostAccounts
-  readonly ignored: IgnoredLog
+  readonly accounts: VhostAccounts
+  readonly ignored: IgnoredRequestLog
 }

@@ -1,13 +1,13 @@
-// RabbitMQ's JSON for virtual hosts and their content. The API and definitions have the same fields.
+// Converts virtual hosts and their content to and from the JSON of RabbitMQ's API and definitions files.
 import type { Broker } from '../../../../../broker/broker.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import {
   type Binding,
   type ExchangeDefinition,
-  type HostSettings,
   type Policy,
   QUEUE_TYPES,
   type QueueDefinition,
+  type VhostSettings,
 } from '../../../model/types/definitions.ts'
 import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
@@ -16,20 +16,20 @@ import { objectAt, tableAt, tagsOf } from './json-input.ts'
 /** Some releases of RabbitMQ write the text `undefined` for a missing queue type. */
 const NO_TYPE: readonly unknown[] = [undefined, '', 'undefined']
 
-/** As in RabbitMQ, they replace the settings of an existing host if they are omitted. Its flags and limits stay. */
-export const OMITTED_HOST_SETTINGS: Partial<HostSettings> = {
+/** As in RabbitMQ, an update resets these settings if it omits them. Flags and limits are kept. */
+export const VHOST_SETTING_DEFAULTS: Partial<VhostSettings> = {
   description: '',
   tags: [],
   defaultQueueType: 'classic',
 }
 
-/** RabbitMQ 3.11.0 had the second name. */
+/** The field names for the default queue type. RabbitMQ 3.11.0 used the second one. */
 const TYPE_FIELDS = ['default_queue_type', 'defaultqueuetype']
 
-export function readHost(fields: JsonFields): Partial<HostSettings> {
+export function readVhostSettings(fields: JsonFields): Partial<VhostSettings> {
   const [type] = TYPE_FIELDS.filter((name) => !NO_TYPE.includes(fields.raw(name)))
   return {
-    ...(fields.has('metadata') && readHost(objectAt(fields, 'metadata'))),
+    ...(fields.has('metadata') && readVhostSettings(objectAt(fields, 'metadata'))),
     ...(fields.has('description') && { description: fields.text('description') }),
     ...(fields.has('tags') && { tags: tagsOf(fields) }),
     ...(type && { defaultQueueType: fields.word(type, QUEUE_TYPES) }),
@@ -38,12 +38,12 @@ export function readHost(fields: JsonFields): Partial<HostSettings> {
   }
 }
 
-/** Leaves out the flags that the broker cannot store yet, so that the rest of a request works during an upgrade. */
-export function storable(
+/** Drops the flags that the feature level cannot store yet, so that the rest of a request works during an upgrade. */
+export function storableSettings(
   { queues }: Broker,
-  settings: Partial<HostSettings>,
+  settings: Partial<VhostSettings>,
   warn: (what: string) => void,
-): Partial<HostSettings> {
+): Partial<VhostSettings> {
   const { isProtected, isTraced, ...others } = settings
   if (isTraced) warn('tracing')
   if (queues.allowsNewRules) return settings
@@ -51,7 +51,7 @@ export function storable(
   return others
 }
 
-export function hostJson({
+export function vhostJson({
   name,
   settings: { defaultQueueType, description, isProtected, tags },
 }: Pick<VirtualHost, 'name' | 'settings'>): Table {
@@ -63,7 +63,7 @@ export function hostJson({
   }
 }
 
-/** @param isDurable the default. As in RabbitMQ, it is true in definitions, and false for a PUT */
+/** @param isDurable the default for `durable`. As in RabbitMQ: true in definitions, false for a PUT */
 export function readQueue(name: string, fields: JsonFields, isDurable = false): QueueDefinition {
   const { 'x-queue-type': given, ...others } = tableAt(fields, 'arguments')
   const type = [given, fields.optionalText('type')].find((each) => !NO_TYPE.includes(each))
@@ -79,7 +79,7 @@ export function queueJson(queue: QueueDefinition & { readonly type: string }): T
   return { ...declaredJson(queue), arguments: { ...queue.arguments, 'x-queue-type': queue.type } }
 }
 
-/** See `readQueue`. */
+/** @param isDurable the default for `durable`, as in `readQueue` */
 export function readExchange(name: string, fields: JsonFields, isDurable = false): ExchangeDefinition {
   const [type, isInternal] = [fields.text('type', 'direct'), fields.flag('internal', false)]
   return {
@@ -115,7 +115,7 @@ export function readPolicy(name: string, fields: JsonFields): Policy {
   }
 }
 
-/** Without the name. */
+/** Converts a policy to RabbitMQ's JSON, without its name. */
 export function policyJson({ applyTo, definition, pattern, priority }: Policy): Table {
   return { pattern, 'apply-to': applyTo, definition, priority }
 }

@@ -1,33 +1,33 @@
 import { isDeepStrictEqual } from 'node:util'
-import { GUEST, HOST_USERS } from '../../../../../auth/host-accounts.ts'
+import { GUEST, VHOST_USERS } from '../../../../../auth/host-accounts.ts'
 import {
   fullPermission,
-  HOST_ACTIONS,
-  type HostGrants,
-  type HostPermission,
   NO_GRANTS,
   permissionPattern,
   type TopicPermission,
+  VHOST_ACTIONS,
+  type VhostGrants,
+  type VhostPermission,
 } from '../../../../../auth/host-grants.ts'
 import { matchesHash, type SaltedHash, saltedHashOf } from '../../../../../auth/salted-hash.ts'
 import type { PasswordHashes } from '../../../../../auth/scram-credentials.ts'
-import { checkUsername, isHostUser } from '../../../../../auth/user.ts'
+import { checkUsername, isVhostUser } from '../../../../../auth/user.ts'
 import { deleteUser, type UserTables } from '../../../../../auth/user-entries.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
-import type { Target } from './target.ts'
+import type { ManagementTarget } from './target.ts'
 import type { Credential, ShownUser } from './user-json.ts'
 
 const TAGS_LENGTH_MAX = 1024
 
-type GrantEdit = (before: HostGrants) => Partial<HostGrants>
+type GrantEdit = (before: VhostGrants) => Partial<VhostGrants>
 
-interface Staged {
+interface StagedUser {
   readonly isNew: boolean
-  /** The result of the edits at this broker. */
-  readonly grants: HostGrants
+  /** The user's tags and permissions after the edits, as this broker sees them. */
+  readonly grants: VhostGrants
   readonly hashes: PasswordHashes | undefined
-  /** They run again at the commit, so that they do not undo a simultaneous change. */
+  /** The edits are applied again at the commit, so that they do not undo a concurrent change. */
   readonly edits: readonly GrantEdit[]
 }
 
@@ -36,19 +36,19 @@ interface Staged {
  * whole, so changes are collected until `commit`, which must follow in the same turn.
  */
 export class UserEditor {
-  readonly #target: Target
-  readonly #by: string | undefined
-  readonly #changes = new Map<string, Staged>()
+  readonly #target: ManagementTarget
+  readonly #administrator: string | undefined
+  readonly #changes = new Map<string, StagedUser>()
 
-  /** @param by the administrator. Undefined for the import at the start */
-  constructor(target: Target, by: string | undefined) {
+  /** @param by the administrator's name. Undefined for the import at startup */
+  constructor(target: ManagementTarget, by: string | undefined) {
     this.#target = target
-    this.#by = by
+    this.#administrator = by
   }
 
   all(): ShownUser[] {
-    const { isOpen, tables } = this.#target.accounts
-    return (isOpen ? [GUEST.name] : tables.users.list().map(({ username }) => username)).flatMap(
+    const { hasOnlyGuest, tables } = this.#target.accounts
+    return (hasOnlyGuest ? [GUEST.name] : tables.users.list().map(({ username }) => username)).flatMap(
       (name) => this.find(name) ?? [],
     )
   }
@@ -70,10 +70,10 @@ export class UserEditor {
   }
 
   /** @returns whether the permission is new */
-  permit(name: string, permission: HostPermission): boolean {
-    for (const action of HOST_ACTIONS) permissionPattern(permission[action])
-    const before = this.#existing(name, permission.vhost)
-    const isReplaced = ({ vhost }: HostPermission): boolean => vhost === permission.vhost
+  permit(name: string, permission: VhostPermission): boolean {
+    for (const action of VHOST_ACTIONS) permissionPattern(permission[action])
+    const before = this.#requireGrants(name, permission.vhost)
+    const isReplaced = ({ vhost }: VhostPermission): boolean => vhost === permission.vhost
     this.change(name, ({ permissions }) => ({ permissions: withItem(permissions, permission, isReplaced) }))
     return !before.permissions.some(isReplaced)
   }
@@ -82,7 +82,7 @@ export class UserEditor {
   permitTopic(name: string, permission: TopicPermission): boolean {
     const { exchange, read, vhost, write } = permission
     for (const source of [read, write]) permissionPattern(source, { username: name, vhost })
-    const before = this.#existing(name, vhost).topicPermissions
+    const before = this.#requireGrants(name, vhost).topicPermissions
     const isReplaced = (each: TopicPermission): boolean => each.vhost === vhost && each.exchange === exchange
     this.change(name, (grants) => ({
       topicPermissions: withItem(grants.topicPermissions, permission, isReplaced),
@@ -91,20 +91,20 @@ export class UserEditor {
   }
 
   change(name: string, edit: GrantEdit): void {
-    const { isOpen, tables } = this.#target.accounts
-    const before = this.#existing(name)
-    // a repetition must wait for the brokers that the first request has missed
-    if ((tables.directory.isShared && !isOpen) || !isDeepStrictEqual(edited(before, edit), before))
+    const { hasOnlyGuest, tables } = this.#target.accounts
+    const before = this.#requireGrants(name)
+    // In a catalogue, stage even a no-op: a retry must wait for the brokers that the first request missed.
+    if ((tables.directory.isShared && !hasOnlyGuest) || !isDeepStrictEqual(edited(before, edit), before))
       this.#stage(name, edit)
   }
 
-  /** @returns undefined if it is done already */
+  /** Stores the staged changes. @returns undefined if there is nothing to wait for */
   commit(reach?: 'live'): Promise<void> | undefined {
     const { accounts, broker } = this.#target
     const { directory, users } = accounts.tables
     if (this.#changes.size === 0) return undefined
-    // the built-in guest ends with the first user, but a script that runs as guest must go on
-    if (accounts.isOpen && !users.get(GUEST.name)) {
+    // The first stored user disables the built-in guest. Store guest too, so that a script using it can go on.
+    if (accounts.hasOnlyGuest && !users.get(GUEST.name)) {
       const hashes = this.#changes.get(GUEST.name)?.hashes ?? {
         salted: saltedHashOf(GUEST.secret, broker.host.random),
       }
@@ -112,19 +112,19 @@ export class UserEditor {
     }
     const changes = new Map(this.#changes)
     this.#changes.clear()
-    return directory[this.#by === undefined ? 'seed' : 'change'](
+    return directory[this.#administrator === undefined ? 'seed' : 'change'](
       [...changes.keys()],
-      (tables, name) => store(tables, name, changes.get(name) as Staged),
+      (tables, name) => store(tables, name, changes.get(name) as StagedUser),
       reach,
     )
   }
 
-  /** Deletes none if one is refused. */
+  /** Deletes users: all of them, or none if one is refused. */
   delete(given: readonly string[]): Promise<void> | undefined {
     const { accounts } = this.#target
     const names = new Set(given.filter((name) => this.#grantsOf(name)))
-    for (const name of names) if (!this.#owns(name)) throw foreignUser(name)
-    if ((accounts.isOpen || accounts.isEnforced) && this.all().every(({ name }) => names.has(name)))
+    for (const name of names) if (!this.#mayOverwrite(name)) throw otherProtocolUserError(name)
+    if ((accounts.hasOnlyGuest || accounts.isEnforced) && this.all().every(({ name }) => names.has(name)))
       throw new MqError(
         'invalidParameter',
         'the last user cannot be deleted, because guest could then log in. Add another user first',
@@ -134,12 +134,12 @@ export class UserEditor {
 
   #shownHashOf(name: string): SaltedHash | undefined {
     const { accounts, broker } = this.#target
-    // without a hash, a script that writes back what it has read would clear the password
+    // Give guest a hash, or a script that writes back what it has read would clear the password.
     if (accounts.principal(name) === GUEST) return saltedHashOf(GUEST.secret, broker.host.random)
-    return this.#owns(name) ? accounts.tables.users.get(name)?.hashes?.salted : undefined
+    return this.#mayOverwrite(name) ? accounts.tables.users.get(name)?.hashes?.salted : undefined
   }
 
-  #grantsOf(name: string): HostGrants | undefined {
+  #grantsOf(name: string): VhostGrants | undefined {
     const { accounts, broker } = this.#target
     const [user, staged] = [accounts.principal(name), this.#changes.get(name)]
     if (staged || !user) return staged?.grants
@@ -147,29 +147,29 @@ export class UserEditor {
     return {
       ...NO_GRANTS,
       tags: ['administrator'],
-      permissions: broker.feature(amqpModel).hostDirectory.names().map(fullPermission),
+      permissions: broker.feature(amqpModel).vhostDirectory.names().map(fullPermission),
     }
   }
 
-  #existing(name: string, vhost?: string): HostGrants {
+  #requireGrants(name: string, vhost?: string): VhostGrants {
     const grants = this.#grantsOf(name)
-    if (grants && (vhost === undefined || this.#target.broker.feature(amqpModel).hostDirectory.has(vhost)))
+    if (grants && (vhost === undefined || this.#target.broker.feature(amqpModel).vhostDirectory.has(vhost)))
       return grants
     throw new MqError('invalidParameter', 'vhost_or_user_not_found')
   }
 
-  /** Whether the administrator would gain no right outside of virtual hosts by taking over this name. */
-  #owns(name: string): boolean {
+  /** Whether the administrator may overwrite this user, because that gains no rights outside virtual hosts. */
+  #mayOverwrite(name: string): boolean {
     const { accounts } = this.#target
     const { acls, users } = accounts.tables
     const user = users.get(name)
-    if (!user) return accounts.isOpen || !accounts.principal(name)
-    if (this.#by !== undefined && accounts.principal(this.#by)?.isSuper) return true
+    if (!user) return accounts.hasOnlyGuest || !accounts.principal(name)
+    if (this.#administrator !== undefined && accounts.principal(this.#administrator)?.isSuper) return true
     const hasScram = user.hashes?.sha256 ?? user.hashes?.sha512
-    return isHostUser(user) && !hasScram && user.userType === 'Normal' && !acls.get(name)
+    return isVhostUser(user) && !hasScram && user.userType === 'Normal' && !acls.get(name)
   }
 
-  /** Undefined if the user keeps its credentials. */
+  /** Returns the password hashes to store, or undefined if the credentials are unchanged. */
   #hashesFor(name: string, credential: Credential): PasswordHashes | undefined {
     const { accounts, broker } = this.#target
     const user = accounts.tables.users.get(name)
@@ -179,7 +179,7 @@ export class UserEditor {
         ? before && matchesHash(before, credential)
         : isDeepStrictEqual(before, credential)
     if (isSame && user && accounts.principal(name)) return undefined
-    if (!this.#owns(name) || (user && !user.hashes)) throw foreignUser(name)
+    if (!this.#mayOverwrite(name) || (user && !user.hashes)) throw otherProtocolUserError(name)
     if (credential === undefined) return {}
     return {
       salted: typeof credential === 'string' ? saltedHashOf(credential, broker.host.random) : credential,
@@ -189,29 +189,29 @@ export class UserEditor {
   #stage(name: string, edit: GrantEdit, hashes = this.#changes.get(name)?.hashes): void {
     const { accounts, broker, cluster } = this.#target
     const { copies, directory, users } = accounts.tables
-    if (accounts.isOpen && users.get(name)) throw foreignUser(name)
+    if (accounts.hasOnlyGuest && users.get(name)) throw otherProtocolUserError(name)
     if (!(copies || directory.isShared) && cluster.nodes().length > 1)
       throw new MqError(
         'invalidParameter',
         'the replicas of this broker would not get the user: give them all the same haSecret',
       )
-    broker.store.features.use(HOST_USERS)
+    broker.store.features.use(VHOST_USERS)
     const grants = edited(this.#grantsOf(name) ?? NO_GRANTS, edit)
     const edits = [...(this.#changes.get(name)?.edits ?? []), edit]
     this.#changes.set(name, { isNew: !users.get(name), grants, hashes, edits })
   }
 }
 
-function store({ users }: UserTables, name: string, { edits, grants, hashes, isNew }: Staged): void {
+function store({ users }: UserTables, name: string, { edits, grants, hashes, isNew }: StagedUser): void {
   const user = users.get(name)
-  // the checks were about another user of this name
-  if (user ? isNew && !isHostUser(user) : !isNew)
+  // The user was created or deleted concurrently, so the earlier checks do not apply.
+  if (user ? isNew && !isVhostUser(user) : !isNew)
     throw new MqError('busy', `user '${name}' was changed meanwhile. Repeat the request`)
   if (user) users.update(name, { grants: edits.reduce(edited, user.grants ?? NO_GRANTS), hashes })
   else users.create(name, { grants, hashes })
 }
 
-function edited(grants: HostGrants, edit: GrantEdit): HostGrants {
+function edited(grants: VhostGrants, edit: GrantEdit): VhostGrants {
   return { ...grants, ...edit(grants) }
 }
 
@@ -220,7 +220,7 @@ function withItem<Item>(items: readonly Item[], item: Item, isReplaced: (each: I
   return index < 0 ? [...items, item] : items.with(index, item)
 }
 
-function foreignUser(name: string): MqError {
+function otherProtocolUserError(name: string): MqError {
   return new MqError(
     'noPermission',
     `user '${name}' also exists for the other protocols. Change it with ternmq acl`,

@@ -1,4 +1,4 @@
-import type { HostGrants } from '../../../../../auth/host-grants.ts'
+import type { VhostGrants } from '../../../../../auth/host-grants.ts'
 import { checkSaltedHash, SALTED_ALGORITHMS, type SaltedHash } from '../../../../../auth/salted-hash.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
@@ -11,7 +11,7 @@ const MD5_TEXT_LENGTH = 28
 export type Credential = string | SaltedHash | undefined
 
 /** A user as an administrator sees it. */
-export interface ShownUser extends HostGrants {
+export interface ShownUser extends VhostGrants {
   readonly name: string
   readonly hash?: SaltedHash | undefined
 }
@@ -21,7 +21,7 @@ export function readCredential(fields: JsonFields): Credential {
   if (password && text) throw new MqError('invalidParameter', 'give either password or password_hash')
   const given = fields.text('hashing_algorithm', '')
   if (!text) return password || undefined
-  // RabbitMQ named no algorithm while it had only MD5
+  // Old RabbitMQ versions had only MD5, and named no algorithm.
   const name = given || (text.length === MD5_TEXT_LENGTH ? 'md5' : 'sha256')
   const algorithm = SALTED_ALGORITHMS.find(
     (each) => each === name.replace(ALGORITHM_PREFIX, '').replace('-', '').toLowerCase(),
@@ -36,7 +36,7 @@ export function userJson({ hash, name, tags }: ShownUser): Table {
   return { name, password_hash: text, hashing_algorithm: ALGORITHM_PREFIX + algorithm, tags, limits: {} }
 }
 
-export type PermissionKind = Exclude<keyof HostGrants, 'tags'>
+export type PermissionKind = Exclude<keyof VhostGrants, 'tags'>
 
 export function permissionsJson(users: readonly ShownUser[], kind: PermissionKind): Table[] {
   return users.flatMap((user) => user[kind].map((permission) => ({ user: user.name, ...permission })))

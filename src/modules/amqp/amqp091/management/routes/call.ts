@@ -1,23 +1,23 @@
 import type { AccessControl } from '../../../../../access/access-control.ts'
-import type { HostLogin } from '../../../../../access/host-login.ts'
+import type { VhostLogin } from '../../../../../access/host-login.ts'
 import { topicAccess } from '../../../../../auth/accesses.ts'
 import type { HttpRequest } from '../../../../../base/http-server.ts'
 import { sizeText } from '../../../../../base/written/amounts.ts'
-import { nodeOf } from '../../../../../broker/admin/reports/node-figures.ts'
+import { rabbitNodeNameOf } from '../../../../../broker/admin/reports/node-figures.ts'
 import type { Broker } from '../../../../../broker/broker.ts'
 import { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import type { HttpConnection } from '../../../../../transport/http-connection.ts'
 import type { Management } from '../../../../contract/management.ts'
-import { HostPermit } from '../../../model/access/host-permit.ts'
+import { VhostPermit } from '../../../model/access/host-permit.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
 import type { Actor } from '../../../model/types/clients.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { readJson, type WatchedFields } from '../items/json-input.ts'
-import type { Target } from '../items/target.ts'
+import type { ManagementTarget } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
-import { ApiError, found } from './responses.ts'
+import { ApiError, foundOr404 } from './responses.ts'
 
-/** The tags that give each role. */
+/** The user tags that grant each role. */
 const ROLES = {
   management: ['management', 'policymaker', 'monitoring', 'administrator'],
   policymaker: ['policymaker', 'administrator'],
@@ -27,7 +27,7 @@ const ROLES = {
 
 export type Role = keyof typeof ROLES
 
-/** The fields of a body that the audit log may have. */
+/** The request body fields that may appear in the audit log. */
 const AUDITED_FIELDS = [
   'tags',
   'users',
@@ -41,17 +41,17 @@ const AUDITED_FIELDS = [
   'ackmode',
 ]
 
-/** The parameters that have an effect, and those that ask for what each response has anyway. */
+/** Query parameters that are not logged as ignored: they work, or ask for what every response has anyway. */
 const QUERY_NAMES =
   /^(page|page_size|pagination|name|use_regex|sort|sort_reverse|columns|if-empty|if-unused|report|disable_stats|enable_queue_totals)$/
 
-export interface ApiParts extends Target {
+export interface ApiParts extends ManagementTarget {
   readonly access: AccessControl
   readonly server: Management
 }
 
-interface Given {
-  readonly login: HostLogin
+interface ApiRequestInput {
+  readonly login: VhostLogin
   readonly request: HttpRequest
   readonly connection: HttpConnection
   readonly names: ReadonlyMap<string, string>
@@ -59,23 +59,23 @@ interface Given {
   readonly route: { readonly name: string }
 }
 
-/** A request of a user who has logged in. */
-export class Call implements Actor {
+/** A management API request of an authenticated user. */
+export class ApiRequest implements Actor {
   readonly parts: ApiParts
   readonly broker: Broker
-  readonly login: HostLogin
+  readonly login: VhostLogin
   readonly request: HttpRequest
   readonly connection: HttpConnection
-  readonly names: Given['names']
+  readonly names: ApiRequestInput['names']
   readonly query: URLSearchParams
   readonly users: UserEditor
   body: Buffer = Buffer.alloc(0)
-  /** For the audit log. */
+  /** The details of this request for the audit log. */
   details = ''
   readonly #routeName: string
   #fields: WatchedFields | undefined
 
-  constructor(parts: ApiParts, given: Given) {
+  constructor(parts: ApiParts, given: ApiRequestInput) {
     this.parts = parts
     this.broker = parts.broker
     this.login = given.login
@@ -87,48 +87,48 @@ export class Call implements Actor {
     this.users = new UserEditor(parts, given.login.name)
   }
 
-  /** A Raft group appears as one node. */
+  /** The RabbitMQ-style node name. A Raft group appears as one node. */
   get node(): string {
-    return nodeOf(this.broker.settings.brokerName)
+    return rabbitNodeNameOf(this.broker.settings.brokerName)
   }
 
-  /** The name in the path, if any group has such a virtual host. */
-  get hostName(): string {
+  /** The virtual host name in the path. Throws unless a group has that virtual host and the user may see it. */
+  get vhostName(): string {
     const name = this.name('vhost')
-    found(this.broker.feature(amqpModel).hostDirectory.has(name))
+    foundOr404(this.broker.feature(amqpModel).vhostDirectory.has(name))
     if (!this.sees({ name })) throw this.login.caller.deny('User not authorised to access virtual host')
     return name
   }
 
-  /** The virtual host of the path. */
+  /** The virtual host that the URL path names. */
   get host(): VirtualHost {
-    return found(this.broker.feature(amqpModel).hosts.find(this.hostName))
+    return foundOr404(this.broker.feature(amqpModel).vhosts.find(this.vhostName))
   }
 
-  /** The virtual host of the path, or else all of this group that the user sees. */
-  get hosts(): VirtualHost[] {
+  /** The virtual host in the path, or else all virtual hosts of this group that the user may see. */
+  get vhosts(): VirtualHost[] {
     return this.names.has('vhost')
       ? [this.host]
       : this.broker
           .feature(amqpModel)
-          .hosts.all()
+          .vhosts.all()
           .filter((host) => this.sees(host))
   }
 
-  /** Like `hosts`, but a monitoring user gets all. */
-  get monitoredHosts(): VirtualHost[] {
+  /** Like `vhosts`, but a monitoring user gets all virtual hosts. */
+  get monitoredVhosts(): VirtualHost[] {
     return this.hasRole('monitor') && !this.names.has('vhost')
-      ? this.broker.feature(amqpModel).hosts.all()
-      : this.hosts
+      ? this.broker.feature(amqpModel).vhosts.all()
+      : this.vhosts
   }
 
-  get permit(): HostPermit {
-    return new HostPermit(this.login, this.host)
+  get permit(): VhostPermit {
+    return new VhostPermit(this.login, this.host)
   }
 
-  /** The value of a placeholder. */
+  /** Returns the value of a placeholder in the route's path. */
   name(placeholder: string): string {
-    return found(this.names.get(placeholder))
+    return foundOr404(this.names.get(placeholder))
   }
 
   exchangeName(placeholder = 'exchange'): string {
@@ -139,7 +139,7 @@ export class Call implements Actor {
     return this.query.get(parameter) === 'true'
   }
 
-  monitors(name: string): boolean {
+  mayMonitor(name: string): boolean {
     return this.hasRole('monitor') || this.sees({ name })
   }
 
@@ -166,7 +166,7 @@ export class Call implements Actor {
     this.body = body
   }
 
-  /** Parses the body. An empty one has no fields. */
+  /** Parses the JSON body. An empty body has no fields. */
   fields(): JsonFields {
     if (this.body.length === 0) return new JsonFields({}, 'body')
     const fields = readJson({ path: 'body', content: this.body, kind: 'invalidParameter' })
@@ -178,14 +178,14 @@ export class Call implements Actor {
     return fields
   }
 
-  /** @param what such as `the field node` */
-  ignore(what: string): void {
+  /** Logs a part of the request that has no effect. @param what such as `the field node` */
+  logIgnored(what: string): void {
     this.parts.ignored.note(`${what} of ${this.#routeName}`, { user: this.login.name })
   }
 
-  /** Called after a success. */
+  /** Logs the body fields and query parameters that had no effect. Called after a success. */
   logUnused(): void {
-    for (const name of this.#fields?.unasked() ?? []) this.ignore(`the field ${name}`)
+    for (const name of this.#fields?.unreadFields() ?? []) this.logIgnored(`the field ${name}`)
     for (const [name, value] of this.query)
       if (value !== 'false' && !QUERY_NAMES.test(name))
         this.parts.ignored.note(`the parameter ${name} of the management API`)

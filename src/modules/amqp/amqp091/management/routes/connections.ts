@@ -1,12 +1,12 @@
 import { WorkSlices } from '../../../../../base/work-slices.ts'
-import { mapped } from '../../../../../protocol/json/lazy-json.ts'
+import { mapLazily } from '../../../../../protocol/json/lazy-json.ts'
 import { consumersOf, type ListedConsumer } from '../../../model/listing.ts'
-import type { ChannelFacts, ConnectionFacts, HostConnection } from '../../../model/types/clients.ts'
+import type { ChannelFacts, ConnectionFacts, VhostConnection } from '../../../model/types/clients.ts'
 import type { Table } from '../../../model/types/table.ts'
-import type { Call } from './call.ts'
-import { listOfGroups, one } from './listing.ts'
+import type { ApiRequest } from './call.ts'
+import { itemResponse, listOfGroups } from './listing.ts'
 import { replyOfAny } from './other-groups.ts'
-import { found, NO_CONTENT } from './responses.ts'
+import { foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 export const connectionRoutes: readonly Route[] = [
@@ -14,43 +14,47 @@ export const connectionRoutes: readonly Route[] = [
     route(`GET ${path}`, 'management', (call) =>
       listOfGroups(
         call,
-        mapped(selected(call), (each) => connectionRow(call, each.facts())),
+        mapLazily(selectedConnections(call), (each) => connectionRow(call, each.facts())),
       ),
     ),
   ),
   route('GET connections/:connection', 'management', async (call) => {
-    const [connection] = selected(call)
-    return connection ? one(call, connectionRow(call, connection.facts())) : found(await replyOfAny(call))
+    const [connection] = selectedConnections(call)
+    return connection
+      ? itemResponse(call, connectionRow(call, connection.facts()))
+      : foundOr404(await replyOfAny(call))
   }),
   ...['connections/:connection', 'connections/username/:user'].map((path) =>
     route(`DELETE ${path}`, 'management', async (call) => {
-      const connections = [...selected(call)]
+      const connections = [...selectedConnections(call)]
       if (connections.some((each) => each.facts().user !== call.login.name)) call.requireRole('administrator')
       for (const each of connections)
-        each.force(call.request.header('x-reason') ?? 'Closed via management plugin')
+        each.forceClose(call.request.header('x-reason') ?? 'Closed via management plugin')
       if (call.names.has('user')) return (await replyOfAny(call)) ?? NO_CONTENT
-      return connections.length > 0 ? NO_CONTENT : found(await replyOfAny(call))
+      return connections.length > 0 ? NO_CONTENT : foundOr404(await replyOfAny(call))
     }),
   ),
   ...['channels', 'vhosts/:vhost/channels', 'connections/:connection/channels'].map((path) =>
-    route(`GET ${path}`, 'management', (call) => listOfGroups(call, channelRows(call, selected(call)))),
+    route(`GET ${path}`, 'management', (call) =>
+      listOfGroups(call, channelRows(call, selectedConnections(call))),
+    ),
   ),
   route('GET channels/:channel', 'management', async (call) => {
     const name = call.name('channel')
-    const rows = [...channelRows(call, selected(call, name.replace(/ \(\d+\)$/, '')))]
+    const rows = [...channelRows(call, selectedConnections(call, name.replace(/ \(\d+\)$/, '')))]
     const row = rows.find((each) => each.name === name)
-    return row ? one(call, row) : found(await replyOfAny(call))
+    return row ? itemResponse(call, row) : foundOr404(await replyOfAny(call))
   }),
   route('GET consumers/:vhost?', 'management', async (call) => listOfGroups(call, await consumerRows(call))),
 ]
 
 /** The connections that the path names and the user may see. */
-export function* selected(
-  call: Call,
+export function* selectedConnections(
+  call: ApiRequest,
   name: string | undefined = call.names.get('connection'),
-): Iterable<HostConnection> {
+): Iterable<VhostConnection> {
   const [seesAll, user] = [call.hasRole('monitor'), call.names.get('user')]
-  for (const host of call.monitoredHosts)
+  for (const host of call.monitoredVhosts)
     for (const connection of host.connections) {
       const facts = connection.facts()
       const isNamed = facts.name === (name ?? facts.name) && facts.user === (user ?? facts.user)
@@ -59,17 +63,17 @@ export function* selected(
 }
 
 /** The consumers of the virtual host or the queue that the path names. */
-export async function consumerRows(call: Call): Promise<Table[]> {
+export async function consumerRows(call: ApiRequest): Promise<Table[]> {
   const [slices, queue] = [new WorkSlices(call.broker.host.clock, 4096), call.names.get('queue')]
   const rows: Table[] = []
-  for (const each of consumersOf(call.monitoredHosts.flatMap(({ connections }) => [...connections]))) {
+  for (const each of consumersOf(call.monitoredVhosts.flatMap(({ connections }) => [...connections]))) {
     if (queue === undefined || each.consumer.queue === queue) rows.push(consumerRow(call, each))
     if (slices.isDue()) await slices.pause()
   }
   return rows
 }
 
-function connectionRow({ node }: Call, facts: ConnectionFacts): Table {
+function connectionRow({ node }: ApiRequest, facts: ConnectionFacts): Table {
   const { connection_name } = facts.clientProperties
   return {
     ...peerJson(facts),
@@ -93,7 +97,7 @@ function connectionRow({ node }: Call, facts: ConnectionFacts): Table {
   }
 }
 
-function* channelRows(call: Call, connections: Iterable<HostConnection>): Iterable<Table> {
+function* channelRows(call: ApiRequest, connections: Iterable<VhostConnection>): Iterable<Table> {
   for (const connection of connections) {
     const facts = connection.facts()
     for (const channel of connection.channels())
@@ -114,7 +118,7 @@ function* channelRows(call: Call, connections: Iterable<HostConnection>): Iterab
   }
 }
 
-function consumerRow(call: Call, { channel, connection, consumer }: ListedConsumer): Table {
+function consumerRow(call: ApiRequest, { channel, connection, consumer }: ListedConsumer): Table {
   return {
     consumer_tag: consumer.tag,
     queue: { name: consumer.queue, vhost: connection.host },
@@ -136,6 +140,6 @@ function peerJson({ name, remote }: ConnectionFacts): Table {
   return { name, peer_host: remote.host, peer_port: remote.port }
 }
 
-function channelJson({ node }: Call, { name, user }: ConnectionFacts, { number }: ChannelFacts): Table {
+function channelJson({ node }: ApiRequest, { name, user }: ConnectionFacts, { number }: ChannelFacts): Table {
   return { name: `${name} (${number})`, number, node, user }
 }

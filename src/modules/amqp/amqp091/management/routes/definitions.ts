@@ -1,52 +1,52 @@
 import { MqError } from '../../../../../base/errors.ts'
-import { Charge } from '../../../../../base/heap-budget.ts'
+import { ConnectionCharge } from '../../../../../base/heap-budget.ts'
 import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { firstFew } from '../../../../../base/written/first-few.ts'
-import { WRITTEN_BYTES_MAX } from '../../../../../base/written/text.ts'
+import { USER_FILE_BYTES_MAX } from '../../../../../base/written/text.ts'
 import { valueCountOf } from '../../../../../protocol/json/json-shape.ts'
 import { type DefinitionsReport, problemCountOf } from '../../../model/types/definitions-report.ts'
-import { allDefinitions, hostDefinitions } from '../definitions/definitions-export.ts'
+import { allDefinitions, vhostDefinitions } from '../definitions/definitions-export.ts'
 import { DefinitionsImport, readDefinitions } from '../definitions/definitions-import.ts'
-import type { Call } from './call.ts'
-import { otherParts, partOf } from './other-groups.ts'
+import type { ApiRequest } from './call.ts'
+import { queryGroup, queryOtherGroups } from './other-groups.ts'
 import { productJson } from './overview.ts'
 import { json, longJson, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 
-/** The memory of a parsed file: for each of its bytes, and for each of its values. */
+/** The estimated memory of a parsed file, per byte and per JSON value. */
 const [PARSED_BYTES_PER_BYTE, VALUE_BYTES] = [3, 32]
 
 export const definitionRoutes: readonly Route[] = [
-  route('GET definitions/:vhost?', 'administrator', exported, { audit: 'changes' }),
-  route('POST definitions/:vhost?', 'administrator', imported, { bodyBytesMax: WRITTEN_BYTES_MAX }),
+  route('GET definitions/:vhost?', 'administrator', handleExport, { audit: 'changes' }),
+  route('POST definitions/:vhost?', 'administrator', handleImport, { bodyBytesMax: USER_FILE_BYTES_MAX }),
 ]
 
-async function exported(call: Call): Promise<HttpResponse> {
+async function handleExport(call: ApiRequest): Promise<HttpResponse> {
   const product = productJson(call)
   const users = call.users.all().filter(({ name }) => call.parts.accounts.principal(name)?.grants)
   const lists = call.names.has('vhost')
-    ? hostDefinitions(call.host)
-    : allDefinitions(call.hosts, users, await otherParts(call))
+    ? vhostDefinitions(call.host)
+    : allDefinitions(call.vhosts, users, await queryOtherGroups(call))
   return longJson({ rabbit_version: product.rabbitmq_version, ...product, ...lists })
 }
 
-async function importing(call: Call, charge: Charge): Promise<DefinitionsReport> {
+async function runImport(call: ApiRequest, charge: ConnectionCharge): Promise<DefinitionsReport> {
   const vhost = call.names.has('vhost') ? call.host.name : undefined
-  charge.take(PARSED_BYTES_PER_BYTE * call.body.length)
-  const content = await uploaded(call)
-  charge.take(VALUE_BYTES * (valueCountOf(content) ?? 0))
+  charge.reserve(PARSED_BYTES_PER_BYTE * call.body.length)
+  const content = await uploadedFile(call)
+  charge.reserve(VALUE_BYTES * (valueCountOf(content) ?? 0))
   const file = readDefinitions({ path: 'definitions', content, kind: 'invalidParameter' })
   return new DefinitionsImport(call.parts, {
     by: call.login.name,
     actor: call,
     vhost,
-    forward: (group, lists) => partOf(call, group, '?report=true', lists),
+    forward: (group, lists) => queryGroup(call, group, '?report=true', lists),
   }).run([file])
 }
 
-async function imported(call: Call): Promise<HttpResponse> {
-  const charge = new Charge(call.broker.memory, 'definitions')
-  const report = await importing(call, charge).finally(() => charge.close())
+async function handleImport(call: ApiRequest): Promise<HttpResponse> {
+  const charge = new ConnectionCharge(call.broker.memory, 'definitions')
+  const report = await runImport(call, charge).finally(() => charge.close())
   const { problems, taken } = report
   const linesOf = (some: typeof problems): string[] =>
     firstFew(
@@ -58,7 +58,7 @@ async function imported(call: Call): Promise<HttpResponse> {
   call.details = Object.entries({ ...taken, notTaken: problemCountOf(failures) })
     .map((pair) => pair.join('='))
     .join(' ')
-  // most tools do not show the body of a success
+  // Log the problems, because most tools do not show the body of a successful response.
   if (problems.length > 0)
     call.broker.host.log.warn(
       { problems: linesOf(problems.toReversed()) },
@@ -72,8 +72,8 @@ async function imported(call: Call): Promise<HttpResponse> {
   return problems.length > 0 || call.flag('report') ? json(report) : NO_CONTENT
 }
 
-/** The body, or the field `file` of a form. */
-async function uploaded({ body, request }: Call): Promise<Buffer> {
+/** Returns the uploaded file: the request body, or the field `file` of a multipart form. */
+async function uploadedFile({ body, request }: ApiRequest): Promise<Buffer> {
   const type = request.header('content-type') ?? ''
   if (!/^multipart\/form-data/i.test(type)) return body
   const form = await new Response(body, { headers: { 'content-type': type } }).formData().catch((cause) => {

@@ -3,25 +3,25 @@ import type { ExchangeDefinition } from '../../../model/types/definitions.ts'
 import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { exchangeJson, readExchange } from '../items/topology-json.ts'
-import type { Call } from './call.ts'
-import { listInHosts, one } from './listing.ts'
-import { created, found, NO_CONTENT } from './responses.ts'
+import type { ApiRequest } from './call.ts'
+import { itemResponse, listInVhosts } from './listing.ts'
+import { created, foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 export const exchangeRoutes: readonly Route[] = [
   route('GET exchanges/:vhost?', 'management', (call) =>
-    listInHosts(
+    listInVhosts(
       call,
       ({ exchanges }) => exchanges.all(),
       (host, exchange) => rowOf(call, host, exchange),
     ),
   ),
   route('GET exchanges/:vhost/:exchange', 'management', (call) =>
-    one(call, rowOf(call, call.host, exchangeOf(call))),
+    itemResponse(call, rowOf(call, call.host, exchangeOf(call))),
   ),
   route('PUT exchanges/:vhost/:exchange', 'management', (call) => {
     const exchange = readExchange(call.exchangeName(), call.fields())
-    call.permit.toDeclare('exchange', exchange.name, exchange.arguments)
+    call.permit.checkDeclare('exchange', exchange.name, exchange.arguments)
     return created(call.host.exchanges.declare(exchange))
   }),
   route('DELETE exchanges/:vhost/:exchange', 'management', (call) => {
@@ -32,13 +32,17 @@ export const exchangeRoutes: readonly Route[] = [
   }),
 ]
 
-export function exchangeOf(call: Call): ExchangeDefinition {
-  return found(call.host.exchanges.find(call.exchangeName()))
+export function exchangeOf(call: ApiRequest): ExchangeDefinition {
+  return foundOr404(call.host.exchanges.find(call.exchangeName()))
 }
 
-function rowOf({ broker }: Call, { exchanges, name }: VirtualHost, exchange: ExchangeDefinition): Table {
+function rowOf(
+  { broker }: ApiRequest,
+  { exchanges, name }: VirtualHost,
+  exchange: ExchangeDefinition,
+): Table {
   const { policy } = exchanges.policiesOf(exchange)
-  const counts = broker.feature(amqpModel).hosts.traffic.of(exchange)
+  const counts = broker.feature(amqpModel).vhosts.traffic.of(exchange)
   return {
     vhost: name,
     ...exchangeJson(exchange),

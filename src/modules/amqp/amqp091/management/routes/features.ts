@@ -1,11 +1,11 @@
-// What tools ask before they use a feature of RabbitMQ.
+// The routes that tools query before they use a RabbitMQ feature.
 import type { Table } from '../../../model/types/table.ts'
 import { parametersOf } from '../definitions/definitions-export.ts'
 import { list, listOfGroups } from './listing.ts'
-import { found } from './responses.ts'
+import { foundOr404 } from './responses.ts'
 import { type Route, route } from './route.ts'
 
-/** Those of RabbitMQ's flags that stand for something that clients can use here. */
+/** The RabbitMQ feature flags whose features TernMQ supports. */
 const FEATURE_FLAGS = Object.entries({
   implicit_default_bindings: 'Each queue is bound to the default exchange',
   quorum_queue: 'Queues of the type quorum',
@@ -23,7 +23,7 @@ const FEATURE_FLAGS = Object.entries({
 export const featureRoutes: readonly Route[] = [
   route('GET feature-flags', 'management', (call) => list(call, FEATURE_FLAGS)),
   route('GET parameters/:component?/:vhost?', 'policymaker', (call) => {
-    const rows = call.hosts.flatMap((host) =>
+    const rows = call.vhosts.flatMap((host) =>
       [...parametersOf(host)].map((row): Table => ({ vhost: host.name, ...row })),
     )
     return listOfGroups(
@@ -32,7 +32,7 @@ export const featureRoutes: readonly Route[] = [
     )
   }),
   route('GET user-limits/:user?', 'management', (call) => {
-    if (call.names.has('user')) found(call.users.find(call.name('user')))
+    if (call.names.has('user')) foundOr404(call.users.find(call.name('user')))
     return list(call, [])
   }),
   route('GET global-parameters', 'policymaker', (call) => list(call, [])),

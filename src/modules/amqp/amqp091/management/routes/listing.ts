@@ -5,49 +5,49 @@ import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { NamePattern } from '../../../../../base/name-pattern.ts'
 import { WorkSlices } from '../../../../../base/work-slices.ts'
 import { integerOf } from '../../../../../base/written/values.ts'
-import { mapped } from '../../../../../protocol/json/lazy-json.ts'
+import { mapLazily } from '../../../../../protocol/json/lazy-json.ts'
 import { type PageQuery, pageOf } from '../../../model/listing.ts'
 import type { Binding } from '../../../model/types/definitions.ts'
 import { fieldOf, isTable, type Table, type Value } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
-import type { Call } from './call.ts'
-import { otherParts } from './other-groups.ts'
+import type { ApiRequest } from './call.ts'
+import { queryOtherGroups } from './other-groups.ts'
 import { ApiError, json, longJson } from './responses.ts'
 
 const PAGE_SIZE_MAX = 500
 
-/** An item of a list. Its fields are computed only if it is on the page, or the list is sorted by one. */
+/** A list item. Its row is computed only if it is on the page, or if the list is sorted by a field. */
 interface Entry {
   readonly vhost: string
   readonly name: string
   row(): Table
-  /** Further fields that need the disk. A list cannot be sorted by them. */
+  /** Reads further fields from the disk. A list cannot be sorted by them. */
   read?: (() => Promise<Table> | undefined) | undefined
 }
 
-export function one(call: Call, row: Table): HttpResponse {
+export function itemResponse(call: ApiRequest, row: Table): HttpResponse {
   return json(withColumns(row, columnsOf(call)))
 }
 
-/** Lists rows that are few, or cheap. */
-export function list(call: Call, rows: Iterable<Table>): Promise<HttpResponse> {
-  return listed(call, mapped(rows, entryOf))
+/** Responds with a list whose rows are few, or cheap to compute. */
+export function list(call: ApiRequest, rows: Iterable<Table>): Promise<HttpResponse> {
+  return pagedResponse(call, mapLazily(rows, entryOf))
 }
 
-/** Adds the rows of the other groups, unless the path names a virtual host. */
-export function listOfGroups(call: Call, rows: Iterable<Table>): Promise<HttpResponse> {
-  return merged(call, mapped(rows, entryOf))
+/** Responds with the rows of all broker groups, or only of this group if the path names a virtual host. */
+export function listOfGroups(call: ApiRequest, rows: Iterable<Table>): Promise<HttpResponse> {
+  return mergedListResponse(call, mapLazily(rows, entryOf))
 }
 
-/** Lists the items of the virtual host of the path, or of all that the user sees. */
-export function listInHosts<Item extends { readonly name: string } | Binding>(
-  call: Call,
+/** Lists the items in the path's virtual host, or in all virtual hosts that the user may see. */
+export function listInVhosts<Item extends { readonly name: string } | Binding>(
+  call: ApiRequest,
   itemsOf: (host: VirtualHost) => Iterable<Item>,
   rowOf: (host: VirtualHost, item: Item) => Table,
   read?: (host: VirtualHost, item: Item) => Promise<Table> | undefined,
 ): Promise<HttpResponse> {
   function* entries(): Iterable<Entry> {
-    for (const host of call.hosts)
+    for (const host of call.vhosts)
       for (const item of itemsOf(host))
         yield {
           vhost: host.name,
@@ -56,16 +56,16 @@ export function listInHosts<Item extends { readonly name: string } | Binding>(
           read: read && (() => read(host, item)),
         }
   }
-  return merged(call, entries())
+  return mergedListResponse(call, entries())
 }
 
-async function merged(call: Call, own: Iterable<Entry>): Promise<HttpResponse> {
-  const parts = await otherParts<Table[]>(call)
+async function mergedListResponse(call: ApiRequest, own: Iterable<Entry>): Promise<HttpResponse> {
+  const parts = await queryOtherGroups<Table[]>(call)
   function* entries(): Iterable<Entry> {
     yield* own
-    for (const rows of parts) yield* mapped(rows, entryOf)
+    for (const rows of parts) yield* mapLazily(rows, entryOf)
   }
-  return listed(call, entries())
+  return pagedResponse(call, entries())
 }
 
 function entryOf(row: Table): Entry {
@@ -80,7 +80,7 @@ function nameOf(item: { readonly name: string } | Binding): string {
   return 'name' in item ? item.name : [item.source, item.key, item.kind, item.destination].join('\0')
 }
 
-async function listed(call: Call, entries: Iterable<Entry>): Promise<HttpResponse> {
+async function pagedResponse(call: ApiRequest, entries: Iterable<Entry>): Promise<HttpResponse> {
   const { clock } = call.broker.host
   const columns = columnsOf(call)
   const rowsOf = async (items: Entry[]): Promise<Iterable<Table>> => {
@@ -90,7 +90,7 @@ async function listed(call: Call, entries: Iterable<Entry>): Promise<HttpRespons
       if (reading) more.set(entry, await reading)
       if (slices.isDue()) await slices.pause()
     }
-    return mapped(items, (entry) => withColumns({ ...entry.row(), ...more.get(entry) }, columns))
+    return mapLazily(items, (entry) => withColumns({ ...entry.row(), ...more.get(entry) }, columns))
   }
   const order = { keyOf: sortKeyOf(call), isReversed: call.flag('sort_reverse') }
   if (!call.query.has('page'))
@@ -131,7 +131,7 @@ async function listed(call: Call, entries: Iterable<Entry>): Promise<HttpRespons
   })
 }
 
-function filterOf(call: Call): (entry: Entry) => boolean {
+function filterOf(call: ApiRequest): (entry: Entry) => boolean {
   const text = call.query.get('name') ?? ''
   if (!call.flag('use_regex')) return ({ name }) => name.toLowerCase().includes(text.toLowerCase())
   const pattern = new NamePattern(text.replace(/^(\(\?i\))?/, '(?i)'))
@@ -142,7 +142,7 @@ function filterOf(call: Call): (entry: Entry) => boolean {
   }
 }
 
-function sortKeyOf({ query }: Call): PageQuery<Entry>['keyOf'] {
+function sortKeyOf({ query }: ApiRequest): PageQuery<Entry>['keyOf'] {
   const sort = query.get('sort')
   if (!sort) return ({ name, vhost }) => `${vhost}\0${name}`
   if (sort === 'name') return ({ name }) => name
@@ -156,8 +156,8 @@ function sortKeyOf({ query }: Call): PageQuery<Entry>['keyOf'] {
   }
 }
 
-/** Each is a path of names. An empty path selects all fields. */
-function columnsOf({ query }: Call): string[][] {
+/** Parses `columns` into field paths, such as `a.b`. An empty path selects all fields. */
+function columnsOf({ query }: ApiRequest): string[][] {
   const text = query.get('columns')
   return text ? text.split(',', 100).map((column) => column.split('.')) : [[]]
 }

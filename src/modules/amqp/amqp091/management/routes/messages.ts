@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer'
 import { MqError } from '../../../../../base/errors.ts'
-import { Charge, DELIVERY_BYTES, lackOfMemory } from '../../../../../base/heap-budget.ts'
+import { ConnectionCharge, DELIVERY_BYTES, outOfMemoryText } from '../../../../../base/heap-budget.ts'
 import type { HttpResponse } from '../../../../../base/http-server.ts'
-import { WRITTEN_BYTES_MAX } from '../../../../../base/written/text.ts'
+import { USER_FILE_BYTES_MAX } from '../../../../../base/written/text.ts'
 import type { Queue } from '../../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../../../broker/queues/model/receiver.ts'
@@ -11,17 +11,17 @@ import { amqpModel } from '../../../model/amqp-model.ts'
 import { REFUSED, ROUTED, syncNeedOf } from '../../../model/types/outcome.ts'
 import { objectAt } from '../items/json-input.ts'
 import { propertiesJson, readMessageProperties } from '../items/properties-json.ts'
-import type { Call } from './call.ts'
+import type { ApiRequest } from './call.ts'
 import { json, jsonInParts } from './responses.ts'
 import { type Route, route } from './route.ts'
 
-/** A get ends after the message that reaches one of these. */
+/** A get request ends after the message that reaches one of these limits. */
 const GET_LIMITS = { count: 10_000, bytes: 16 * 1024 * 1024 }
 
-/** A multiple of 3, so that the Base64 of the parts is that of the whole. */
+/** The chunk size for payloads. A multiple of 3, so that the Base64 chunks can be concatenated. */
 const PART_BYTES = 48 * 1024
 
-/** A message of a response. */
+/** One message in the response to a get request. */
 interface Row {
   readonly fields: object
   readonly payload: Buffer
@@ -37,12 +37,12 @@ const ACK_MODES = [
 export const messageRoutes: readonly Route[] = [
   route('POST exchanges/:vhost/:exchange/publish', 'management', publish, {
     audit: 'messages',
-    bodyBytesMax: WRITTEN_BYTES_MAX,
+    bodyBytesMax: USER_FILE_BYTES_MAX,
   }),
   route('POST queues/:vhost/:queue/get', 'management', get, { audit: 'messages', returnsMessages: true }),
 ]
 
-async function publish(call: Call): Promise<HttpResponse> {
+async function publish(call: ApiRequest): Promise<HttpResponse> {
   const { broker, permit } = call
   const fields = call.fields()
   const properties = readMessageProperties(objectAt(fields, 'properties'))
@@ -62,7 +62,7 @@ async function publish(call: Call): Promise<HttpResponse> {
   return json({ routed: (outcome & ROUTED) !== 0 })
 }
 
-async function get(call: Call): Promise<HttpResponse> {
+async function get(call: ApiRequest): Promise<HttpResponse> {
   const { broker, connection, host, login } = call
   const fields = call.fields()
   const [count, mode] = [
@@ -77,11 +77,11 @@ async function get(call: Call): Promise<HttpResponse> {
     throw new MqError('busy', 'the quota for reads is used up; try again')
   const outcome = mode.startsWith('ack') ? 'ack' : 'reject'
   const [rows, held]: [Row[], Delivery[]] = [[], []]
-  const charge = new Charge(broker.memory, 'deliveries')
+  const charge = new ConnectionCharge(broker.memory, 'deliveries')
   connection.whenResponded(() => charge.close())
   try {
     for (let bytes = 0; rows.length < count && bytes < GET_LIMITS.bytes; ) {
-      const { delivery, message } = (await take(call, queue, charge)) ?? {}
+      const { delivery, message } = (await takeMessage(call, queue, charge)) ?? {}
       if (!delivery || !message) break
       held.push(delivery)
       bytes += message.head.length + message.bodyBytes
@@ -92,7 +92,7 @@ async function get(call: Call): Promise<HttpResponse> {
         routing_key: message.key,
         message_count: host.queues.statusOf(queue).ready,
         properties: propertiesJson(
-          broker.feature(amqpModel).hosts.formats.of(message.format).propertiesOf(message),
+          broker.feature(amqpModel).vhosts.formats.of(message.format).propertiesOf(message),
         ),
         payload_bytes: message.bodyBytes,
       }
@@ -100,34 +100,34 @@ async function get(call: Call): Promise<HttpResponse> {
     }
     if (mode.endsWith('_false') && !connection.isClosed) for (const each of held) each[outcome]()
   } finally {
-    // only the first outcome counts
+    // Requeue what is left. This has no effect on deliveries that are already settled.
     for (const each of held) each.release(false)
   }
-  return jsonInParts(textsOf(rows, encoding === 'auto'))
+  return jsonInParts(jsonChunksOf(rows, encoding === 'auto'))
 }
 
-/** Returns nothing if the queue is empty, or if memory is scarce. @throws MqError busy instead of an empty response */
-function take(
-  { broker, host }: Call,
+/** Takes one message; undefined if the queue is empty or memory is scarce. @throws MqError busy if not even one fits */
+function takeMessage(
+  { broker, host }: ApiRequest,
   queue: Queue,
-  charge: Charge,
+  charge: ConnectionCharge,
 ): Promise<{ message: QueueMessage; delivery: Delivery } | undefined> {
   const { memory } = broker
-  const { hosts } = broker.feature(amqpModel)
+  const { vhosts } = broker.feature(amqpModel)
   const isRefused = (): boolean => charge.bytes === 0 && !memory.hasRoom('deliveries', 0)
-  const refusal = (): MqError => new MqError('busy', lackOfMemory('deliveries'))
+  const refusal = (): MqError => new MqError('busy', outOfMemoryText('deliveries'))
   if (isRefused()) return Promise.reject(refusal())
   if (!charge.hasRoom) return Promise.resolve(undefined)
   return new Promise((resolve, reject) =>
     host.queues.take(queue, {
       deliver: (stored, delivery) => {
-        // other requests may have taken the room meanwhile
+        // Check again, because other requests may have used up the memory meanwhile.
         if (isRefused()) {
           delivery.release(false)
           reject(refusal())
           return
         }
-        const message = hosts.formats.plain(stored).copy()
+        const message = vhosts.formats.toDefaultFormat(stored).copy()
         charge.count(DELIVERY_BYTES + message.head.length + message.bodyBytes)
         resolve({ message, delivery })
       },
@@ -136,8 +136,8 @@ function take(
   )
 }
 
-/** Converts the payloads part by part, because whole texts would take several times their memory. */
-function* textsOf(rows: readonly Row[], allowsText: boolean): Iterable<string> {
+/** Yields the JSON response in chunks, because whole payloads as text would take several times their memory. */
+function* jsonChunksOf(rows: readonly Row[], allowsText: boolean): Iterable<string> {
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
   yield '['
   for (const [index, { fields, payload }] of rows.entries()) {

@@ -1,12 +1,12 @@
-// Repeats a request at the groups that have its virtual hosts. Each checks the user's password and address itself.
+// Forwards a request to the groups that have its virtual hosts. Each group checks the login itself.
 
 import { MqError } from '../../../../../base/errors.ts'
 import type { Connection } from '../../../../../base/host.ts'
 import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { sizeText } from '../../../../../base/written/amounts.ts'
-import { discard, linkTo } from '../../../../contract/passed-clients.ts'
+import { discardLink, linkToGroup } from '../../../../contract/passed-clients.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
-import type { Call } from './call.ts'
+import type { ApiRequest } from './call.ts'
 import { ApiError } from './responses.ts'
 
 const REQUEST_HEADERS = ['authorization', 'content-type', 'x-reason']
@@ -19,22 +19,27 @@ interface Reply extends HttpResponse {
   readonly body: string
 }
 
-/** The groups that must add their part to a request about all virtual hosts. */
-export function otherGroups(call: Call): string[] {
+/** Returns the other broker groups that must contribute to a request about all virtual hosts. */
+export function otherGroups(call: ApiRequest): string[] {
   if (call.names.has('vhost') || call.connection.isFromGroup) return []
-  const isSeen = (name: string): boolean => call.monitors(name)
-  return [...call.broker.feature(amqpModel).hostDirectory.others()].flatMap(([group, names]) =>
+  const isSeen = (name: string): boolean => call.mayMonitor(name)
+  return [...call.broker.feature(amqpModel).vhostDirectory.namesByOtherGroup()].flatMap(([group, names]) =>
     [...names].some(isSeen) ? group : [],
   )
 }
 
-/** Returns the parts of all other groups. @throws if one is down, because the result would look complete */
-export function otherParts<Part>(call: Call): Promise<Part[]> {
-  return Promise.all(otherGroups(call).map((group) => partOf<Part>(call, group)))
+/** Collects the responses of the other groups. @throws if one is down, so that no partial result looks complete */
+export function queryOtherGroups<Part>(call: ApiRequest): Promise<Part[]> {
+  return Promise.all(otherGroups(call).map((group) => queryGroup<Part>(call, group)))
 }
 
-/** Sends the request without its query, or with another one and a JSON body. */
-export async function partOf<Part>(call: Call, group: string, query = '', json?: object): Promise<Part> {
+/** Forwards the request to a group and parses the response. The query, and optionally the body, is replaced. */
+export async function queryGroup<Part>(
+  call: ApiRequest,
+  group: string,
+  query = '',
+  json?: object,
+): Promise<Part> {
   const { body, status } = await forward(call, group, call.request.target.replace(/(\?.*)?$/, query), json)
   if (status === 200) return JSON.parse(body)
   throw new ApiError(
@@ -44,15 +49,15 @@ export async function partOf<Part>(call: Call, group: string, query = '', json?:
   )
 }
 
-/** For an item that can be at any group. @returns the worst response other than 404 */
-export async function replyOfAny(call: Call): Promise<Reply | undefined> {
+/** Forwards a request for an item that any group may have. @returns the worst response other than 404 */
+export async function replyOfAny(call: ApiRequest): Promise<Reply | undefined> {
   const replies = await Promise.all(otherGroups(call).map((group) => forward(call, group)))
   return replies.filter(({ status }) => status !== 404).sort((one, other) => other.status - one.status)[0]
 }
 
-/** @throws MqError busy */
+/** Sends the request to another broker group. @throws MqError busy if the response is incomplete or too large */
 export async function forward(
-  call: Call,
+  call: ApiRequest,
   group: string,
   target: string = call.request.target,
   json?: object,
@@ -66,11 +71,11 @@ export async function forward(
       (name) => request.header(name)?.replace(/^/, `${name}: `) ?? [],
     ),
   ]
-  const link = await linkTo(call.parts, group, call.connection)
+  const link = await linkToGroup(call.parts, group, call.connection)
   const received = readToEnd(call, link.connection)
   link.connection.write(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), body]))
-  const reply = replyIn(await received)
-  discard(link)
+  const reply = parseReply(await received)
+  discardLink(link)
   if (reply) return reply
   throw new MqError(
     'busy',
@@ -78,7 +83,7 @@ export async function forward(
   )
 }
 
-function readToEnd({ broker, connection: client }: Call, connection: Connection): Promise<Buffer> {
+function readToEnd({ broker, connection: client }: ApiRequest, connection: Connection): Promise<Buffer> {
   const chunks: Buffer[] = []
   const timer = broker.host.clock.after(RESPONSE_MS_MAX, () => connection.destroy())
   let bytes = 0
@@ -98,8 +103,8 @@ function readToEnd({ broker, connection: client }: Call, connection: Connection)
   )
 }
 
-/** Undefined if the response is incomplete. */
-function replyIn(bytes: Buffer): Reply | undefined {
+/** Parses an HTTP response. Returns undefined if it is incomplete. */
+function parseReply(bytes: Buffer): Reply | undefined {
   const headEnd = bytes.indexOf('\r\n\r\n')
   if (headEnd < 0) return undefined
   const [head, rest] = [bytes.toString('latin1', 0, headEnd), bytes.subarray(headEnd + 4)]

@@ -1,14 +1,14 @@
 import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { RELEASE } from '../../../../../base/release.ts'
-import { nodeFiguresOf } from '../../../../../broker/admin/reports/node-figures.ts'
+import { rabbitNodeStatsOf } from '../../../../../broker/admin/reports/node-figures.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
 import { EXCHANGE_TYPES } from '../../../model/routing/exchange-types.ts'
 import { isTable, type Table } from '../../../model/types/table.ts'
-import type { Call } from './call.ts'
-import { selected } from './connections.ts'
-import { list, one } from './listing.ts'
-import { otherParts } from './other-groups.ts'
-import { found } from './responses.ts'
+import type { ApiRequest } from './call.ts'
+import { selectedConnections } from './connections.ts'
+import { itemResponse, list } from './listing.ts'
+import { queryOtherGroups } from './other-groups.ts'
+import { foundOr404 } from './responses.ts'
 import { type Route, route } from './route.ts'
 import { backlogJson, backlogOf, messageStats } from './statistics.ts'
 
@@ -22,26 +22,26 @@ type Listener = {
 export const overviewRoutes: readonly Route[] = [
   route('GET overview', 'management', overview),
   route('GET cluster-name', 'management', (call) =>
-    one(call, { name: call.broker.settings.brokerClusterName }),
+    itemResponse(call, { name: call.broker.settings.brokerClusterName }),
   ),
   route('GET nodes', 'monitor', (call) => list(call, [nodeRow(call)])),
   route('GET nodes/:node', 'monitor', (call) =>
-    one(call, found(call.name('node') === call.node && nodeRow(call))),
+    itemResponse(call, foundOr404(call.name('node') === call.node && nodeRow(call))),
   ),
   route('GET nodes/:node/memory', 'monitor', (call) => {
-    found(call.name('node') === call.node)
-    return one(call, {
+    foundOr404(call.name('node') === call.node)
+    return itemResponse(call, {
       memory: { strategy: 'rss', total: { rss: call.parts.server.usage.residentBytes() ?? null } },
     })
   }),
 ]
 
-export function productJson({ parts }: Call): Table {
+export function productJson({ parts }: ApiRequest): Table {
   const version = parts.server.config.properties().amqpVersion ?? ''
   return { rabbitmq_version: version, product_name: 'TernMQ', product_version: RELEASE.version }
 }
 
-export function listenersOf({ node, parts }: Call): Listener[] {
+export function listenersOf({ node, parts }: ApiRequest): Listener[] {
   return [...parts.server.endpoints()].map(([name, { host, port }]) => ({
     node,
     protocol: name === parts.access.protocol ? 'http' : name,
@@ -50,10 +50,10 @@ export function listenersOf({ node, parts }: Call): Listener[] {
   }))
 }
 
-async function overview(call: Call): Promise<HttpResponse> {
-  const { broker, monitoredHosts: hosts, node } = call
+async function overview(call: ApiRequest): Promise<HttpResponse> {
+  const { broker, monitoredVhosts: hosts, node } = call
   const backlog = await backlogOf(broker, hosts)
-  const [connections, product] = [[...selected(call)], productJson(call)]
+  const [connections, product] = [[...selectedConnections(call)], productJson(call)]
   const own: Table = {
     ...product,
     management_version: product.rabbitmq_version ?? '',
@@ -75,20 +75,20 @@ async function overview(call: Call): Promise<HttpResponse> {
       message_stats: totalStats(call),
     }),
   }
-  return one(call, (await otherParts<Table>(call)).reduce(sumOf, own))
+  return itemResponse(call, (await queryOtherGroups<Table>(call)).reduce(sumOf, own))
 }
 
-function totalStats({ broker }: Call): Table {
+function totalStats({ broker }: ApiRequest): Table {
   const { queues } = broker
-  const { hosts } = broker.feature(amqpModel)
-  const [{ traffic }, { totals }] = [hosts, queues]
+  const { vhosts } = broker.feature(amqpModel)
+  const [{ traffic }, { totals }] = [vhosts, queues]
   return {
-    ...messageStats(totals, hosts.rates.total()),
-    deliver: traffic.manualOf(totals).pushed,
+    ...messageStats(totals, vhosts.rates.total()),
+    deliver: traffic.manualAckCounts(totals).pushed,
     deliver_no_ack: traffic.pushedWithoutAck,
     get: traffic.got,
     get_no_ack: traffic.gotWithoutAck,
-    get_empty: traffic.gotNothing,
+    get_empty: traffic.emptyGets,
     redeliver: totals.redelivered,
     confirm: traffic.confirmed,
     drop_unroutable: traffic.dropped,
@@ -96,7 +96,7 @@ function totalStats({ broker }: Call): Table {
   }
 }
 
-/** Adds the numbers of another group. All other fields describe this one. */
+/** Adds another group's numbers to this group's overview. Non-numeric fields keep this group's values. */
 function sumOf(own: Table, other: Table): Table {
   const fields = Object.entries(own).map(([name, value]) => {
     const added = other[name]
@@ -106,14 +106,14 @@ function sumOf(own: Table, other: Table): Table {
   return Object.fromEntries(fields)
 }
 
-function nodeRow({ broker, node, parts }: Call): Table {
+function nodeRow({ broker, node, parts }: ApiRequest): Table {
   return {
     name: node,
     type: 'disc',
     running: true,
     being_drained: false,
     partitions: [],
-    ...nodeFiguresOf(broker, parts.server.usage),
+    ...rabbitNodeStatsOf(broker, parts.server.usage),
     mem_alarm: false,
     disk_free_alarm: broker.queues.refusal !== undefined,
   }

@@ -3,8 +3,8 @@ import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { policyJson, readPolicy } from '../items/topology-json.ts'
 import type { Role } from './call.ts'
-import { listInHosts, one } from './listing.ts'
-import { created, found, NO_CONTENT } from './responses.ts'
+import { itemResponse, listInVhosts } from './listing.ts'
+import { created, foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 export const policyRoutes: readonly Route[] = [
@@ -15,16 +15,16 @@ export const policyRoutes: readonly Route[] = [
 function routesOf(path: string, kind: 'policies' | 'operatorPolicies', role: Role): Route[] {
   return [
     route(`GET ${path}/:vhost?`, 'management', (call) =>
-      listInHosts(call, (host) => host[kind].all(), rowOf),
+      listInVhosts(call, (host) => host[kind].all(), rowOf),
     ),
     route(`GET ${path}/:vhost/:policy`, role, (call) =>
-      one(call, rowOf(call.host, found(call.host[kind].find(call.name('policy'))))),
+      itemResponse(call, rowOf(call.host, foundOr404(call.host[kind].find(call.name('policy'))))),
     ),
     route(`PUT ${path}/:vhost/:policy`, role, (call) =>
       created(call.host[kind].put(readPolicy(call.name('policy'), call.fields()))),
     ),
     route(`DELETE ${path}/:vhost/:policy`, role, (call) => {
-      found(call.host[kind].delete(call.name('policy')))
+      foundOr404(call.host[kind].delete(call.name('policy')))
       return NO_CONTENT
     }),
   ]

@@ -4,22 +4,22 @@ import { OPERATOR } from '../../../model/types/clients.ts'
 import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { queueJson, readQueue } from '../items/topology-json.ts'
-import type { Call } from './call.ts'
+import type { ApiRequest } from './call.ts'
 import { consumerRows } from './connections.ts'
-import { listInHosts, one } from './listing.ts'
-import { created, found, NO_CONTENT } from './responses.ts'
+import { itemResponse, listInVhosts } from './listing.ts'
+import { created, foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 import { backlogJson, messageStats } from './statistics.ts'
 
 const HEAD_TIME = 'head_message_timestamp'
 
-/** Each of these messages can be a read from the disk. */
+/** Limits the reads of first messages per request, because each can be a disk read. */
 const HEAD_LIMITS = { count: 1000, bytes: 16 * 1024 * 1024 }
 
 export const queueRoutes: readonly Route[] = [
   ...['GET queues/detailed', 'GET queues/:vhost?'].map((line) =>
     route(line, 'management', (call) =>
-      listInHosts(
+      listInVhosts(
         call,
         ({ queues }) => queues.all(),
         (host, queue) => rowOf(call, host, queue),
@@ -30,12 +30,15 @@ export const queueRoutes: readonly Route[] = [
   route('GET queues/:vhost/:queue', 'management', async (call) => {
     const queue = queueOf(call)
     const row = { ...rowOf(call, call.host, queue), ...(await headReader(call)?.(call.host, queue)) }
-    return one(call, { ...row, consumer_details: row.consumers === 0 ? [] : await consumerRows(call) })
+    return itemResponse(call, {
+      ...row,
+      consumer_details: row.consumers === 0 ? [] : await consumerRows(call),
+    })
   }),
   route('PUT queues/:vhost/:queue', 'management', (call) => {
     const queue = readQueue(call.name('queue'), call.fields())
     const isNew = !call.host.queues.find(queue.name)
-    call.permit.toDeclare('queue', queue.name, queue.arguments)
+    call.permit.checkDeclare('queue', queue.name, queue.arguments)
     call.host.queues.declare(queue, call)
     return created(isNew)
   }),
@@ -54,23 +57,23 @@ export const queueRoutes: readonly Route[] = [
   }),
 ]
 
-export function queueOf(call: Call): Queue {
-  return found(call.host.queues.find(call.name('queue')))
+export function queueOf(call: ApiRequest): Queue {
+  return foundOr404(call.host.queues.find(call.name('queue')))
 }
 
-/** Returns a function that reads the first ready message of a classic queue, until the limits of a request are used up. */
+/** Returns a function that reads the timestamp of a classic queue's first message, within `HEAD_LIMITS`. */
 function headReader(
-  call: Call,
+  call: ApiRequest,
 ): ((host: VirtualHost, queue: Queue) => Promise<Table> | undefined) | undefined {
   if (call.flag('disable_stats') || call.query.get('columns')?.includes(HEAD_TIME) === false) return undefined
   const { queues: engine } = call.broker
-  const { hosts } = call.broker.feature(amqpModel)
+  const { vhosts } = call.broker.feature(amqpModel)
   const left = { ...HEAD_LIMITS }
   const read = async (queue: Queue): Promise<Table> => {
     const [{ message } = {}] = await engine.browse(queue, { skip: 0, countMax: 1, bytesMax: 1 })
     left.bytes -= message?.bodyBytes ?? 0
     return {
-      [HEAD_TIME]: (message && hosts.formats.of(message.format).propertiesOf(message).timestamp) ?? null,
+      [HEAD_TIME]: (message && vhosts.formats.of(message.format).propertiesOf(message).timestamp) ?? null,
     }
   }
   return ({ queues }, queue) => {
@@ -79,7 +82,7 @@ function headReader(
   }
 }
 
-function rowOf({ broker, node }: Call, { name, queues }: VirtualHost, queue: Queue): Table {
+function rowOf({ broker, node }: ApiRequest, { name, queues }: VirtualHost, queue: Queue): Table {
   const [declared, status, applied] = [
     queues.definitionOf(queue),
     queues.statusOf(queue),
@@ -104,6 +107,6 @@ function rowOf({ broker, node }: Call, { name, queues }: VirtualHost, queue: Que
     message_bytes: status.readyBytes + status.unackedBytes,
     message_bytes_ready: status.readyBytes,
     message_bytes_unacknowledged: status.unackedBytes,
-    message_stats: messageStats(status, broker.feature(amqpModel).hosts.rates.of(queue)),
+    message_stats: messageStats(status, broker.feature(amqpModel).vhosts.rates.of(queue)),
   }
 }

@@ -5,10 +5,10 @@ import { REPLY_BY_KIND } from '../../connection/refusal.ts'
 
 const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' }
 
-/** A long response is created and sent in parts of this length, one in each turn. */
+/** A long response is created and sent in chunks of this length, one per turn. */
 const PART_LENGTH = 64 * 1024
 
-/** The status and the `error` for what an AMQP client would get. All others are 500. */
+/** Maps AMQP reply codes to an HTTP status and its `error` text. All other codes become 500. */
 const STATUSES: readonly (readonly [number, string, readonly ReplyName[]])[] = [
   [400, 'bad_request', ['FRAME_ERROR', 'NOT_IMPLEMENTED', 'PRECONDITION_FAILED']],
   [401, 'not_authorised', ['ACCESS_REFUSED']],
@@ -16,7 +16,7 @@ const STATUSES: readonly (readonly [number, string, readonly ReplyName[]])[] = [
   [503, 'service_unavailable', ['CONNECTION_FORCED', 'RESOURCE_ERROR']],
 ]
 
-/** An error with RabbitMQ's own status and `error`. */
+/** An error with the HTTP status and the `error` text that RabbitMQ would return. */
 export class ApiError extends Error {
   readonly status: number
   readonly error: string
@@ -34,8 +34,8 @@ export function created(isNew: boolean): HttpResponse {
   return isNew ? { status: 201, headers: {} } : NO_CONTENT
 }
 
-/** @throws ApiError 404 */
-export function found<Item>(item: Item | undefined | false): Item {
+/** Returns the item. @throws ApiError 404 if it is missing */
+export function foundOr404<Item>(item: Item | undefined | false): Item {
   if (item === undefined || item === false) throw new ApiError(404, 'Object Not Found', 'Not Found')
   return item
 }
@@ -44,14 +44,14 @@ export function json(value: object, status = 200): HttpResponse {
   return { status, headers: JSON_HEADERS, body: JSON.stringify(value) }
 }
 
-/** For a list of any length, or an object with such lists. */
+/** Streams JSON in chunks, for a list of any length or an object with such lists. */
 export function longJson(value: object): HttpResponse {
-  return jsonInParts(textsOf(value))
+  return jsonInParts(jsonPiecesOf(value))
 }
 
-/** @param texts together they are JSON */
+/** Builds a streamed response. @param texts the pieces of one JSON text */
 export function jsonInParts(texts: Iterable<string>): HttpResponse {
-  return { status: 200, headers: JSON_HEADERS, body: joined(texts) }
+  return { status: 200, headers: JSON_HEADERS, body: joinIntoChunks(texts) }
 }
 
 export function failure(thrown: unknown): HttpResponse {
@@ -68,27 +68,27 @@ function apiErrorOf(error: unknown): ApiError {
   return new ApiError(500, 'internal_server_error', "see the broker's log")
 }
 
-function* textsOf(value: unknown): Iterable<string> {
+function* jsonPiecesOf(value: unknown): Iterable<string> {
   if (typeof value !== 'object' || value === null) yield JSON.stringify(value)
-  else if (Symbol.iterator in value) yield* listTexts(value as Iterable<unknown>)
+  else if (Symbol.iterator in value) yield* jsonListPiecesOf(value as Iterable<unknown>)
   else {
     yield '{'
     for (const [index, [name, field]] of Object.entries(value).entries()) {
       yield `${index > 0 ? ',' : ''}${JSON.stringify(name)}:`
-      yield* textsOf(field)
+      yield* jsonPiecesOf(field)
     }
     yield '}'
   }
 }
 
-function* listTexts(items: Iterable<unknown>): Iterable<string> {
+function* jsonListPiecesOf(items: Iterable<unknown>): Iterable<string> {
   let count = 0
   yield '['
   for (const item of items) yield (count++ > 0 ? ',' : '') + JSON.stringify(item)
   yield ']'
 }
 
-function* joined(texts: Iterable<string>): Iterable<string> {
+function* joinIntoChunks(texts: Iterable<string>): Iterable<string> {
   let part = ''
   for (const text of texts) {
     if (part.length >= PART_LENGTH) {

@@ -1,34 +1,34 @@
 import type { HttpResponse } from '../../../../../base/http-server.ts'
-import type { Call, Role } from './call.ts'
+import type { ApiRequest, Role } from './call.ts'
 
 interface RouteOptions {
-  /** The part of the audit log. Default: `changes`, and none for a GET. */
+  /** The audit log category. Default: `changes`, and no entry for a GET. */
   readonly audit?: 'changes' | 'messages'
-  /** The response has the only copy of messages, so it must not depend on a later write. Default: false. */
+  /** Set if the response has the only copy of messages, so a failed sync must not replace it. Default: false. */
   readonly returnsMessages?: boolean
-  /** Whether any group responds. Default: the request goes to the group of the virtual host in its path. */
+  /** Whether any broker group can respond. Default: the request goes to the group of the path's virtual host. */
   readonly isShared?: boolean
-  /** Default: 1 MiB. */
+  /** The size limit of the request body. Default: 1 MiB. */
   readonly bodyBytesMax?: number
 }
 
 export interface Route extends RouteOptions {
-  /** For the audit log: `PUT /api/queues`. */
+  /** The route's name in the audit log, such as `PUT /api/queues`. */
   readonly name: string
   readonly method: string
   readonly pattern: RegExp
   readonly role: Role
-  handle(call: Call): HttpResponse | Promise<HttpResponse>
+  handle(call: ApiRequest): HttpResponse | Promise<HttpResponse>
 }
 
-export function shared(route: Route): Route {
+export function servedByAnyGroup(route: Route): Route {
   return { ...route, isShared: true }
 }
 
 /** @param line a method and a path below `/api`, where `:name` is a placeholder, and `:name?` an optional one */
 export function route(line: string, role: Role, handle: Route['handle'], options: RouteOptions = {}): Route {
   const [method = '', path = ''] = line.split(' ')
-  // clients also name the default exchange by an empty segment
+  // Clients also name the default exchange by an empty path segment.
   const source = path.replace(
     /\/:(\w+)/g,
     (_, name) => `(?:/(?<${name}>[^/]${name === 'exchange' ? '*(?=/)|[^/]+' : '+'}))`,

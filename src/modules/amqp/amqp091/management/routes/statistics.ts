@@ -7,7 +7,7 @@ import type { VirtualHost } from '../../../model/virtual-host.ts'
 
 export type Backlog = Pick<QueueStatus, 'consumers' | 'deadLettersHeld' | 'ready' | 'unacked'>
 
-/** Adds up all queues, in slices. */
+/** Sums the message and consumer counts of all queues, without blocking the event loop. */
 export async function backlogOf({ host }: Broker, hosts: readonly VirtualHost[]): Promise<Backlog> {
   const slices = new WorkSlices(host.clock, 16_384)
   const sum = { consumers: 0, deadLettersHeld: 0, ready: 0, unacked: 0 }

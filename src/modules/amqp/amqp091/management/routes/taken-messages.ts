@@ -5,39 +5,39 @@ import { QueueMessage } from '../../../../../broker/queues/model/queue-message.t
 import type { QueueEngine } from '../../../../../broker/queues/queue-engine.ts'
 import { checkBodySize } from '../../../model/access/host-publish.ts'
 import { AmqpError } from '../../codec/amqp-error.ts'
-import { continueDeaths } from '../../format/amqp-format.ts'
+import { trustDeathHeader } from '../../format/amqp-format.ts'
 import { HeadScan } from '../../format/head-scan.ts'
 import { BATCH_BYTES_MAX, readBatch, type StoredBatch } from '../../migration/message-batch.ts'
-import type { Call } from './call.ts'
+import type { ApiRequest } from './call.ts'
 import { json } from './responses.ts'
 import { type Route, route } from './route.ts'
 
-const FULL = 'the queue has reached its length limit here'
+const QUEUE_FULL_REASON = 'the queue has reached its length limit here'
 
-/** For `ternmq import --take`. RabbitMQ has no such route. */
-export const takenRoutes: readonly Route[] = [
+/** The route that receives the messages of `ternmq import --take`. RabbitMQ has no such route. */
+export const migrationRoutes: readonly Route[] = [
   route('POST queues/:vhost/:queue/messages', 'administrator', append, {
     audit: 'messages',
     bodyBytesMax: BATCH_BYTES_MAX,
   }),
 ]
 
-/** Appends messages to one queue without routing, up to the first that it cannot take, and waits for a sync. */
-async function append(call: Call): Promise<HttpResponse> {
+/** Appends messages to one queue without routing, stops at the first refused one, and waits for a sync. */
+async function append(call: ApiRequest): Promise<HttpResponse> {
   const { broker, host } = call
   const queue = host.queues.get(call.name('queue'), call)
   if (host.queues.typeOf(queue) === 'stream') throw new MqError('notSupported', 'the queue is a stream here')
   const [result, scan]: [StoredBatch, HeadScan] = [{ count: 0 }, new HeadScan()]
   try {
-    // an empty batch asks for these two, before the source delivers anything
+    // Check the disk and the queue limit first, so that an empty batch finds out before anything is consumed.
     if (broker.queues.refusal !== undefined) throw new MqError('refused', broker.queues.refusal)
-    if (!hasRoom(broker.queues, queue, new QueueMessage())) throw new MqError('refused', FULL)
+    if (!hasRoom(broker.queues, queue, new QueueMessage())) throw new MqError('refused', QUEUE_FULL_REASON)
     for (const message of readBatch(call.body)) {
       checkBodySize(broker, message)
       scan.apply(message)
-      continueDeaths(message.head)
+      trustDeathHeader(message.head)
       if (!hasRoom(broker.queues, queue, message) || !broker.queues.publish(message, [queue]))
-        throw new MqError('refused', FULL)
+        throw new MqError('refused', QUEUE_FULL_REASON)
       result.count++
     }
   } catch (error) {
@@ -48,7 +48,7 @@ async function append(call: Call): Promise<HttpResponse> {
   return json(result)
 }
 
-/** A full queue must not drop a message for one that can stay at the source. */
+/** Whether the message fits. A full queue must not drop an old message for one that can stay in RabbitMQ. */
 function hasRoom(engine: QueueEngine, queue: Queue, message: QueueMessage): boolean {
   const [{ bytesMax, countMax, overflow }, { ready, readyBytes }] = [
     engine.rulesOf(queue),

@@ -16,7 +16,12 @@ export const importedDigest: FeatureFactory<ImportedDigest> = {
     const apply = (digest?: string): void => {
       last = digest
     }
-    queues.addDefinitions({ kind: DEFINITION_KIND, apply, clear: apply, restate: () => (last ? [last] : []) })
+    queues.addDefinitions({
+      kind: DEFINITION_KIND,
+      apply,
+      clear: apply,
+      checkpointItems: () => (last ? [last] : []),
+    })
     return {
       get: () => last,
       set(digest) {

@@ -13,25 +13,25 @@ import {
 } from '../../../model/transaction-state.ts'
 import type { LeaderParts } from '../../kafka-parts.ts'
 
-/** Timeout of a call to another group. Clients repeat their requests. */
+/** Timeout of a transaction call to another broker group. Clients retry their requests. */
 export const CALL_MS = 5000
 
-/** With the broker group that has it. */
+/** An item with the name of the broker group that owns it. */
 export type Owned<Item> = Item & { readonly owner: string }
 
 /** What one request adds to a transaction in one broker group. */
-export interface Addition {
+export interface TransactionAddition {
   readonly queues: TopicQueue[]
   readonly offsets: PendingOffset[]
 }
 
-/** By broker group. */
+/** Groups a request's queues and offsets by their broker group. */
 export function additionsOf(
   queues: readonly Owned<TopicQueue>[],
   offsets: readonly Owned<PendingOffset>[],
-): Map<string, Addition> {
-  const additions = new Map<string, Addition>()
-  const at = (owner: string): Addition => {
+): Map<string, TransactionAddition> {
+  const additions = new Map<string, TransactionAddition>()
+  const at = (owner: string): TransactionAddition => {
     const addition = additions.get(owner) ?? { queues: [], offsets: [] }
     additions.set(owner, addition)
     return addition
@@ -41,68 +41,68 @@ export function additionsOf(
   return additions
 }
 
-/** Orders the coordinators of an id: by the epoch of its slot, then by that of their log, which has 31 bits. */
+/** A fencing token for an id's coordinator: its slot's epoch, then its log's leader epoch (31 bits). */
 export function termOf({ broker, state }: LeaderParts, id: string): number {
   return state.slots.epochOf(id) * 2 ** 31 + Math.max(broker.history.epoch, 0)
 }
 
 interface FromCoordinator {
   readonly id: string
-  /** See `termOf`. */
+  /** The coordinator's fencing token, from `termOf`. */
   readonly term: number
 }
 
-export interface Extension extends FromCoordinator, ProducerEpoch, Addition {
-  /** Undefined to begin a branch. */
+export interface ExtendBranchRequest extends FromCoordinator, ProducerEpoch, TransactionAddition {
+  /** The branch's unique id. Undefined to begin a new branch. */
   readonly stamp: number | undefined
   readonly sequence: number
   readonly timeoutMs: number
-  /** Since the transaction began. The clocks of groups can differ. */
+  /** Time since the transaction began. It is relative, because the clocks of broker groups can differ. */
   readonly ageMs: number
-  /** Whether the producer has aborted branches in this epoch. */
+  /** Whether the producer has aborted a transaction with branches in this epoch. */
   readonly hasAborted: boolean
 }
 
-const BREAKS = ['lost', 'aborted'] as const
+const BRANCH_FAILURES = ['lost', 'aborted'] as const
 
-/** Why a branch cannot commit. `aborted`: its group has ended it, as after a timeout, and has lost nothing. */
-export type Break = (typeof BREAKS)[number]
+/** Why a branch cannot commit. `lost`: data loss. `aborted`: its broker group ended it, as after a timeout. */
+export type BranchFailure = (typeof BRANCH_FAILURES)[number]
 
-export function isBreak(result: unknown): result is Break {
-  return BREAKS.some((each) => each === result)
+export function isBranchFailure(result: unknown): result is BranchFailure {
+  return BRANCH_FAILURES.some((each) => each === result)
 }
 
-const EXTENSION_RESULTS = ['stored', 'occupied', 'overtaken', ...BREAKS] as const
+const EXTENSION_RESULTS = ['stored', 'occupied', 'overtaken', ...BRANCH_FAILURES] as const
 
-export interface Extended {
-  /** `occupied`: the branch with this stamp must end before another begins. */
+export interface ExtendBranchResult {
+  /** `occupied` means that the older branch with this `stamp` must end before another begins. */
   readonly result: (typeof EXTENSION_RESULTS)[number]
   readonly stamp: number
-  /** For `overtaken`: the last number that a call has used. */
+  /** For the result `overtaken`: the highest sequence number that a call has used. */
   readonly sequence?: number
 }
 
-export interface Preparation extends FromCoordinator {
+export interface PrepareRequest extends FromCoordinator {
   readonly stamp: number
   readonly sequence: number
 }
 
-const VOTES = ['durable', 'stored', ...BREAKS] as const
+const VOTES = ['durable', 'stored', ...BRANCH_FAILURES] as const
 
 export interface Vote {
-  /** `stored`: as durable as a message of the group, so a power loss can still undo it. */
+  /** `stored` means as durable as an ordinary message, so a power loss can still undo the vote. */
   readonly result: (typeof VOTES)[number]
 }
 
 const OUTCOMES = ['open', 'committed', 'aborted'] as const
 
-/** What has durably become of a branch, with the present producer of its id. */
-export interface Outcome extends FromCoordinator, ProducerEpoch {
+/** The coordinator's durable decision on a branch, with the current producer of the transactional id. */
+export interface BranchOutcome extends FromCoordinator, ProducerEpoch {
   readonly stamp: number
   readonly status: (typeof OUTCOMES)[number]
 }
 
-export const EXTEND = jsonCall<Extension, Extended>(
+export const EXTEND = jsonCall<ExtendBranchRequest, ExtendBranchResult>(
   CallCode.EXTEND,
   (fields) => ({
     ...readOrigin(fields),
@@ -122,27 +122,27 @@ export const EXTEND = jsonCall<Extension, Extended>(
   }),
 )
 
-export const PREPARE = jsonCall<Preparation, Vote>(CallCode.PREPARE, readPreparation, readVote)
+export const PREPARE = jsonCall<PrepareRequest, Vote>(CallCode.PREPARE, readPreparation, readVote)
 
-/** Like `PREPARE`, but never responds with `stored`. */
-export const SECURE = jsonCall<Preparation, Vote>(CallCode.SECURE, readPreparation, readVote)
+/** Like `PREPARE`, but waits until the branch's vote is durable, so it never responds with `stored`. */
+export const PREPARE_DURABLY = jsonCall<PrepareRequest, Vote>(CallCode.SECURE, readPreparation, readVote)
 
-export const END = jsonCall<Outcome, object>(CallCode.END, readOutcome, () => ({}))
+export const END = jsonCall<BranchOutcome, object>(CallCode.END, readOutcome, () => ({}))
 
-export const ASK = jsonCall<BranchName & { readonly id: string }, Outcome>(
+export const ASK_OUTCOME = jsonCall<BranchName & { readonly id: string }, BranchOutcome>(
   CallCode.ASK,
   (fields) => ({ ...readBranchName(fields), id: fields.text('id') }),
   readOutcome,
 )
 
-/** Like `END`, but responds when the end is durable. */
-export const SETTLE = jsonCall<Outcome, object>(CallCode.SETTLE, readOutcome, () => ({}))
+/** Like `END`, but responds only when the branch's end is durable. */
+export const END_DURABLY = jsonCall<BranchOutcome, object>(CallCode.SETTLE, readOutcome, () => ({}))
 
 function readOrigin(fields: JsonFields): FromCoordinator {
   return { id: fields.text('id'), term: fields.integer('term') }
 }
 
-function readPreparation(fields: JsonFields): Preparation {
+function readPreparation(fields: JsonFields): PrepareRequest {
   return { ...readOrigin(fields), stamp: fields.integer('stamp'), sequence: fields.integer('sequence') }
 }
 
@@ -150,7 +150,7 @@ function readVote(fields: JsonFields): Vote {
   return { result: fields.word('result', VOTES) }
 }
 
-function readOutcome(fields: JsonFields): Outcome {
+function readOutcome(fields: JsonFields): BranchOutcome {
   return {
     ...readOrigin(fields),
     ...readProducer(fields),

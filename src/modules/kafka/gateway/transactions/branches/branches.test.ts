@@ -3,17 +3,17 @@ import { describe, it } from 'node:test'
 import { GROUPS } from '../../../../../protocol/catalogue/groups.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../../../../../protocol/model/names.ts'
 import { isSharedCommit } from '../../../../../protocol/model/shared-commits.ts'
-import { isUnsettled } from '../../../model/transaction-state.ts'
+import { hasUnconfirmedBranches } from '../../../model/transaction-state.ts'
 import { BranchStage, OWNERS } from '../../../test-kit/branch-stage.ts'
 import { TestProducer } from '../../../test-kit/test-transactions.ts'
 import { squeeze } from '../../../test-kit/transaction-stage.ts'
 import { ErrorCode } from '../../codec/error-code.ts'
 import { JoinGroup, SyncGroup } from '../../groups/member-calls.ts'
-import { TAKE_CARGO } from '../../slots/cargo-call.ts'
+import { READ_SLOT_STATE } from '../../slots/cargo-call.ts'
 import { DeleteTopics } from '../../topics/delete-topics.ts'
 import { DescribeTransactions, ListTransactions } from '../list-transactions.ts'
-import { OFFSETS } from '../passed-offsets.ts'
-import { ASK, END, EXTEND, PREPARE, SECURE, SETTLE } from './branch-calls.ts'
+import { FORWARD_OFFSETS } from '../passed-offsets.ts'
+import { ASK_OUTCOME, END, END_DURABLY, EXTEND, PREPARE, PREPARE_DURABLY } from './branch-calls.ts'
 
 const { COORDINATOR_NOT_AVAILABLE, NONE, UNKNOWN_PRODUCER_ID } = ErrorCode
 
@@ -56,7 +56,10 @@ describe('a Kafka transaction across groups', () => {
     await stage.commit('three', 3)
     assert.equal(await producer.end(true), NONE)
     await stage.expect(['one', 'three'], 3, 2000)
-    assert.equal([...cluster.stateOf('b').producerTransactions.all.values()].some(isUnsettled), false)
+    assert.equal(
+      [...cluster.stateOf('b').producerTransactions.all.values()].some(hasUnconfirmedBranches),
+      false,
+    )
   })
 
   it('needs no other group for the partitions of its coordinator', async (t) => {
@@ -89,7 +92,7 @@ describe('a Kafka transaction across groups', () => {
   it('has producer ids that no other group gives out [sweep]', async (t) => {
     const { cluster } = await BranchStage.open(t)
     const ids = OWNERS.map((owner) => cluster.stateOf(owner)).flatMap(({ peers, producerIds }) =>
-      Array.from({ length: 3000 }, () => producerIds.take(peers)),
+      Array.from({ length: 3000 }, () => producerIds.nextProducerId(peers)),
     )
     assert.equal(new Set(ids).size, 9000)
   })
@@ -111,13 +114,13 @@ describe('a Kafka transaction across groups', () => {
       const stage = await BranchStage.open(t)
       const successor = new TestProducer(stage.producer.ask, stage.id)
       await stage.fill('one', 1)
-      lose(stage, [END, ASK, SETTLE])
+      lose(stage, [END, ASK_OUTCOME, END_DURABLY])
       await stage.cluster.clock.advance(afterMs)
       assert.equal(await successor.init(), COORDINATOR_NOT_AVAILABLE)
       await stage.cluster.restart('b', 'kill')
       await stage.moveTo('c')
       assert.equal(await successor.init(), COORDINATOR_NOT_AVAILABLE)
-      lose(stage, [END, ASK])
+      lose(stage, [END, ASK_OUTCOME])
       assert.equal(await stage.repeated(() => successor.init()), NONE)
       for (const partition of OWNERS.keys()) assert.notEqual(await stage.send(partition, 'late'), NONE)
       await stage.expect([], -1)
@@ -137,7 +140,7 @@ describe('a Kafka transaction across groups', () => {
     const warn = t.mock.method(cluster.at('b').test.host.log, 'warn')
     await stage.commit('one', 1)
     cluster.intercept = ({ code, way }) =>
-      [PREPARE.code, SETTLE.code].includes(code) &&
+      [PREPARE.code, END_DURABLY.code].includes(code) &&
       way === 'request' &&
       cluster.at('b').test.broker.scope.sleep(500)
     await cluster.clock.advance(1200)
@@ -197,7 +200,7 @@ describe('a Kafka transaction across groups', () => {
     const stage = await BranchStage.open(t)
     await stage.fill('one', 1)
     const { producerIds, producerTransactions } = stage.cluster.stateOf('c')
-    producerIds.retire(producerIds.stamp(), [...producerTransactions.all.values()])
+    producerIds.retire(producerIds.nextStamp(), [...producerTransactions.all.values()])
     assert.equal(await stage.producer.init(), NONE)
     await stage.commit('two', 2)
     await stage.expect(['two'], 2)
@@ -212,7 +215,7 @@ describe('a Kafka transaction across groups', () => {
     await stage.expect([], -1, 3000)
   })
 
-  for (const lost of [[], [END], [END, ASK], [END, SETTLE]])
+  for (const lost of [[], [END], [END, ASK_OUTCOME], [END, END_DURABLY]])
     it(`stays committed after a power loss of all, without the calls [${lost.map(({ code }) => code)}] [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       await stage.commit('one', 1)
@@ -227,7 +230,7 @@ describe('a Kafka transaction across groups', () => {
 
   it('is durable at its response with SYNC_FLUSH [sweep]', async (t) => {
     const stage = await BranchStage.open(t, { store: { flushDiskType: 'SYNC_FLUSH' } })
-    lose(stage, [SECURE, END])
+    lose(stage, [PREPARE_DURABLY, END])
     await stage.commit('one', 1)
     for (const owner of OWNERS) await stage.cluster.restart(owner, 'lost')
     await stage.expect(['one'], 1, 3000)
@@ -236,7 +239,7 @@ describe('a Kafka transaction across groups', () => {
   for (const owner of OWNERS)
     it(`is lost only as a whole if ${owner} loses power between the response and the syncs [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
-      lose(stage, [SECURE])
+      lose(stage, [PREPARE_DURABLY])
       await stage.commit('one', 1)
       await stage.cluster.restart(owner, 'lost')
       lose(stage, [])
@@ -246,7 +249,7 @@ describe('a Kafka transaction across groups', () => {
 
   it('is not aborted after its response by a timeout, a successor, a move or a kill [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
-    lose(stage, [SECURE])
+    lose(stage, [PREPARE_DURABLY])
     await stage.commit('one', 1)
     assert.equal(await stage.send(1, 'late'), ErrorCode.INVALID_TXN_STATE)
     assert.equal(await new TestProducer(stage.producer.ask, stage.id).init(), COORDINATOR_NOT_AVAILABLE)
@@ -282,7 +285,7 @@ describe('a Kafka transaction across groups', () => {
 
   it('drops the offsets of a topic that is deleted after the vote [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
-    lose(stage, [SECURE])
+    lose(stage, [PREPARE_DURABLY])
     await stage.commit('one', 1)
     await stage.cluster.at('a').ask(DeleteTopics, { topics: [{ name: 'in' }], timeoutMs: 5000 }, 6)
     lose(stage, [])
@@ -324,7 +327,7 @@ describe('a Kafka transaction across groups', () => {
     assert.equal(await commit(), NONE)
     const other = await member.connect()
     cluster.intercept = ({ code, way }) =>
-      code === OFFSETS.code && way === 'request' && other.ask(JoinGroup, { ...join, memberId }, 0)
+      code === FORWARD_OFFSETS.code && way === 'request' && other.ask(JoinGroup, { ...join, memberId }, 0)
     assert.equal(await commit(), ErrorCode.ILLEGAL_GENERATION)
   })
 
@@ -344,7 +347,7 @@ describe('a Kafka transaction across groups', () => {
 })
 
 describe('a Kafka transaction across groups, with late calls and moves', () => {
-  for (const call of [EXTEND, OFFSETS, PREPARE, END])
+  for (const call of [EXTEND, FORWARD_OFFSETS, PREPARE, END])
     it(`ignores call ${call.code} of an earlier transaction [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       const { group, producer } = stage
@@ -401,7 +404,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
       await stage.cluster.restart('b', 'kill')
     }
     await stage.fill('two', 2)
-    lose(stage, [END, ASK, SETTLE])
+    lose(stage, [END, ASK_OUTCOME, END_DURABLY])
     assert.equal(await stage.producer.end(true), NONE)
     await stage.moveTo('a')
     lose(stage, [])
@@ -431,7 +434,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
       await producer.add('out', [partition])
       await stage.send(partition, 'one')
       await cluster.clock.advance(58_000)
-      const deliver = hold(stage, TAKE_CARGO, 'b')
+      const deliver = hold(stage, READ_SLOT_STATE, 'b')
       await stage.moveTo('c')
       await cluster.clock.advance(3500)
       const statusAt = (owner: string) => cluster.stateOf(owner).producerTransactions.all.get(id)?.status
@@ -458,7 +461,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
   it('is not aborted by a participant that starts with a part of the catalogue [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const { cluster } = stage
-    lose(stage, [END, ASK, SETTLE])
+    lose(stage, [END, ASK_OUTCOME, END_DURABLY])
     await stage.commit('one', 1)
     await cluster.clock.advance(50)
     await cluster.stop('a')
@@ -501,12 +504,15 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
   it('keeps a vote when the rows of a cancelled move arrive late [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const [source, target] = ['b', 'c'].map((owner) =>
-      stage.cluster.stateOf(owner).slots.cargos.get('transactions'),
+      stage.cluster.stateOf(owner).slots.slotStates.get('transactions'),
     )
-    const rows = [...(source?.take(() => true) ?? [])]
+    const rows = [...(source?.exportRows(() => true) ?? [])]
     lose(stage, [END])
     await stage.commit('one', 1)
-    await assert.rejects(stage.cluster.catalogue.run(Promise.resolve(target?.give(rows, 'b'))), /cancelled/)
+    await assert.rejects(
+      stage.cluster.catalogue.run(Promise.resolve(target?.importRows(rows, 'b'))),
+      /cancelled/,
+    )
     await stage.expect(['one'], 1, 2000)
   })
 })

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../../base/errors.ts'
 import type { ProducerTransactions } from '../../../model/producer-transactions.ts'
 import {
-  LOST,
+  LOST_STAMP,
   NOTHING_OPEN,
   stampOf,
   type TransactionState,
@@ -10,27 +10,28 @@ import {
 import type { LeaderParts } from '../../kafka-parts.ts'
 import { minCopiesOf } from '../transaction-copies.ts'
 import {
-  ASK,
-  type Break,
+  ASK_OUTCOME,
+  type BranchFailure,
+  type BranchOutcome,
   CALL_MS,
-  type Extended,
-  type Extension,
-  isBreak,
-  type Outcome,
-  type Preparation,
+  type ExtendBranchRequest,
+  type ExtendBranchResult,
+  isBranchFailure,
+  type PrepareRequest,
   type Vote,
 } from './branch-calls.ts'
-import { isLazy, whenDurable } from './durable.ts'
-import { noteStep } from './steps.ts'
+import { acksBeforeSync, whenDurable } from './durable.ts'
+import { logTransactionStep } from './steps.ts'
 
-/** No former leader is expected to be reached for longer. */
+/** How long a deposed leader is assumed to stay reachable at most. */
 const STALE_MS = 60_000
 
-const IS_LOST: Extended = { result: 'lost', stamp: LOST }
+const LOST_RESULT: ExtendBranchResult = { result: 'lost', stamp: LOST_STAMP }
 
 /**
- * The parts that this group has of transactions that others coordinate. Each branch gets a stamp that is never used
- * again, and all later calls name it. So a late call does nothing, and a branch that was lost cannot begin again unnoticed.
+ * The participant side of two-phase commit: this broker group's branches of transactions that others coordinate. Each
+ * branch gets a unique stamp, which all later calls name. So a late call does nothing, and a lost branch cannot restart
+ * unnoticed.
  */
 export class Branches {
   readonly #parts: LeaderParts
@@ -42,7 +43,7 @@ export class Branches {
   }
 
   /** Begins a branch, or adds queues and offsets to it. */
-  extend(call: Extension): Promise<Extended> {
+  extend(call: ExtendBranchRequest): Promise<ExtendBranchResult> {
     return this.#withBranch(call.id, async (known) => {
       if (call.stamp === undefined) return this.#begin(known, call)
       if (
@@ -50,101 +51,106 @@ export class Branches {
         known.branch?.isPrepared ||
         !isIntact(this.#parts, known, { stamp: call.stamp, sequence: call.sequence - 1 })
       )
-        return { result: breakOf(this.#parts, known, call.stamp), stamp: call.stamp }
+        return { result: branchFailureOf(this.#parts, known, call.stamp), stamp: call.stamp }
       checkTerm(known, call.term)
-      // a failed call and the next one have the same number, and can arrive in either order
+      // A failed call and its successor have the same sequence number, and can arrive in either order.
       const { sequence = 0 } = known
       if (call.sequence <= sequence) return { result: 'overtaken', stamp: call.stamp, sequence }
       return this.#add(known, call)
     })
   }
 
-  /** Promises to commit if the coordinator says so. The record follows all messages of the branch. */
-  async prepare({ id, sequence, stamp, term }: Preparation, needsSync: boolean): Promise<Vote> {
+  /** Votes to commit a branch. The vote's log record follows all messages of the branch. */
+  async prepare({ id, sequence, stamp, term }: PrepareRequest, needsSync: boolean): Promise<Vote> {
     const { broker } = this.#parts
     const prepared = await this.#withBranch(id, async (known) => {
-      // a promoted slave can lack the decision of its master
+      // The branch may be committed already, if the coordinator is a promoted slave that lacks its master's decision.
       if (known?.status === 'committed' && stampOf(known) === stamp) return known
       if (!known || !isIntact(this.#parts, known, { stamp, sequence }))
-        return breakOf(this.#parts, known, stamp)
+        return branchFailureOf(this.#parts, known, stamp)
       if (needsSync && known.branch?.isPrepared) return known
       checkTerm(known, term)
-      // the move may be cancelled already, and its rows would then undo the vote
-      if (isArriving(this.#parts, id)) throw moving(id)
+      // Do not vote while the id's slot moves here: the move may be cancelled, and its rows would undo the vote.
+      if (isSlotMovingHere(this.#parts, id)) throw coordinatorMovingError(id)
       if (this.#transactions.lacksRecords(known)) {
         await this.#transactions.end(known, false)
         return 'aborted'
       }
       const state = await this.#transactions.change({ ...known, branch: { term, isPrepared: true } })
-      noteStep(this.#parts, id, 'prepare-stored')
+      logTransactionStep(this.#parts, id, 'prepare-stored')
       return state
     })
-    if (isBreak(prepared)) return { result: prepared }
-    if (!needsSync && isLazy(broker, prepared.minCopies)) return { result: 'stored' }
+    if (isBranchFailure(prepared)) return { result: prepared }
+    if (!needsSync && acksBeforeSync(broker, prepared.minCopies)) return { result: 'stored' }
     await whenDurable(broker, prepared.minCopies)
-    noteStep(this.#parts, id, 'prepared')
+    logTransactionStep(this.#parts, id, 'prepared')
     return { result: 'durable' }
   }
 
   /** Writes the markers and offsets of a branch, if it is still open. */
-  end(outcome: Outcome): Promise<void> {
+  end(outcome: BranchOutcome): Promise<void> {
     const { id, producerId, stamp, status, term } = outcome
     return this.#withBranch(id, async (known) => {
       if (known?.status !== 'open' || stampOf(known) !== stamp || status === 'open') return
-      // a former leader knows nothing of this branch. But terms can go back after a restore, so that has a limit
+      // Refuse aborts from a former leader, but only for a while, because terms can go back after a restore.
       const isOverdue = this.#transactions.nowMs - known.changedMs > known.timeoutMs + STALE_MS
       if (status === 'aborted' && !isOverdue) checkTerm(known, term)
       const epoch = Math.max(known.epoch, producerId === known.producerId ? outcome.epoch : 0)
-      // a promoted slave spares a stamp for one epoch only, and the next branch must not take that for a loss
+      // A promoted slave exempts a stamp from retirement for one epoch only, so renew it to avoid a false loss.
       const { producerIds } = this.#parts.state
       const isOutgrown = producerIds.isRetired({ ...known, epoch }) && !producerIds.isRetired(known)
-      const next = { ...known, epoch, stamp: isOutgrown ? producerIds.stamp() : stamp }
+      const next = { ...known, epoch, stamp: isOutgrown ? producerIds.nextStamp() : stamp }
       await this.#transactions.end(next, status === 'committed')
-      noteStep(this.#parts, id, 'ended')
+      logTransactionStep(this.#parts, id, 'ended')
     })
   }
 
-  /** Like `end`. The coordinator may forget the outcome afterwards. */
-  async settle(outcome: Outcome): Promise<void> {
+  /** Like `end`, but waits until the end is durable. The coordinator may then forget the outcome. */
+  async endDurably(outcome: BranchOutcome): Promise<void> {
     await this.end(outcome)
-    // after the markers
+    // Queue behind the id's earlier work, so that the markers are written before the durability wait.
     const known = await this.#withBranch(outcome.id, async (state) => state)
     await whenDurable(this.#parts.broker, known?.minCopies)
-    noteStep(this.#parts, outcome.id, 'end-durable')
+    logTransactionStep(this.#parts, outcome.id, 'end-durable')
   }
 
-  /** Asks the coordinator about an open branch. It does not repeat all aborts, and may not know the branch. */
-  async ask(id: string): Promise<void> {
+  /** Asks the coordinator for an open branch's outcome. It does not resend all aborts, and may not know the branch. */
+  async askOutcome(id: string): Promise<void> {
     const { peers, slots } = this.#parts.state
     const state = this.#transactions.all.get(id)
     if (!state) return
-    noteStep(this.#parts, id, 'asking')
+    logTransactionStep(this.#parts, id, 'asking')
     await this.end(
-      await peers.call(slots.ownerOf(id), ASK, { id, owner: peers.own, stamp: stampOf(state) }, CALL_MS),
+      await peers.call(
+        slots.ownerOf(id),
+        ASK_OUTCOME,
+        { id, owner: peers.own, stamp: stampOf(state) },
+        CALL_MS,
+      ),
     )
   }
 
-  /** @throws MqError busy while this group has the state of the coordinator, as during a move of its slot */
+  /** Runs `work` exclusively. @throws MqError busy if this group holds the id's coordinator state, as in a slot move */
   #withBranch<Result>(
     id: string,
     work: (state: TransactionState | undefined) => Promise<Result>,
   ): Promise<Result> {
     return this.#transactions.exclusive(id, (state) => {
       if (!state || state.branch) return work(state)
-      throw moving(id)
+      throw coordinatorMovingError(id)
     })
   }
 
-  async #begin(known: TransactionState | undefined, call: Extension): Promise<Extended> {
+  async #begin(known: TransactionState | undefined, call: ExtendBranchRequest): Promise<ExtendBranchResult> {
     const { ageMs, epoch, id, producerId, timeoutMs } = call
     if (known?.status === 'open') return { result: 'occupied', stamp: stampOf(known) }
     const { producerIds } = this.#parts.state
     const last = known?.producerId === producerId ? known : undefined
-    // lost records of an aborted transaction leave a gap in the sequences of this epoch
+    // If records of an aborted transaction were lost, this epoch's sequence numbers have a gap.
     const mayHaveSent = last?.epoch === epoch || call.hasAborted
-    if (last && (last.epoch > epoch || (mayHaveSent && producerIds.isRetired(last)))) return IS_LOST
+    if (last && (last.epoch > epoch || (mayHaveSent && producerIds.isRetired(last)))) return LOST_RESULT
     const { nowMs } = this.#transactions
-    const stamp = producerIds.stamp()
+    const stamp = producerIds.nextStamp()
     const times = { timeoutMs, beganMs: nowMs - ageMs, changedMs: nowMs }
     return this.#add(
       { id, producerId, epoch, stamp, heir: undefined, status: 'open', ...times, ...NOTHING_OPEN },
@@ -152,7 +158,10 @@ export class Branches {
     )
   }
 
-  async #add(state: TransactionState, { id, offsets, queues, sequence, term }: Extension): Promise<Extended> {
+  async #add(
+    state: TransactionState,
+    { id, offsets, queues, sequence, term }: ExtendBranchRequest,
+  ): Promise<ExtendBranchResult> {
     const transactions = this.#transactions
     const unknown = offsets.find(({ topic }) => !this.#parts.broker.topics.get(topic))
     if (unknown) throw new MqError('busy', `topic ${unknown.topic} is being created or deleted`)
@@ -164,37 +173,41 @@ export class Branches {
       offsets: withOffsets(state.offsets, offsets, transactions.position),
     }
     await transactions.change({ ...next, minCopies: minCopiesOf(this.#parts, next) })
-    noteStep(this.#parts, id, 'extended')
+    logTransactionStep(this.#parts, id, 'extended')
     return { result: 'stored', stamp: stampOf(state) }
   }
 }
 
-/** Whether a branch is open, and has all that it has confirmed to its coordinator and to the producer. */
+/** Whether a branch is open, and still has all that it acknowledged to its coordinator and to the producer. */
 export function isIntact(
   parts: LeaderParts,
   state: TransactionState,
-  { sequence, stamp }: Pick<Preparation, 'sequence' | 'stamp'>,
+  { sequence, stamp }: Pick<PrepareRequest, 'sequence' | 'stamp'>,
 ): boolean {
   if (state.status !== 'open' || stampOf(state) !== stamp || (state.sequence ?? 0) < sequence) return false
   return state.branch?.isPrepared === true || !parts.state.producerIds.isRetired(state)
 }
 
 /** Why a branch is not intact. */
-export function breakOf(parts: LeaderParts, state: TransactionState | undefined, stamp: number): Break {
+export function branchFailureOf(
+  parts: LeaderParts,
+  state: TransactionState | undefined,
+  stamp: number,
+): BranchFailure {
   const isAborted = state?.status === 'aborted' && stampOf(state) === stamp
   return isAborted && !parts.state.producerIds.isRetired(state) ? 'aborted' : 'lost'
 }
 
-/** Whether the slot of an id is on its way to this group. */
-export function isArriving({ state: { peers, slots } }: LeaderParts, id: string): boolean {
+/** Whether a transactional id's slot is being moved to this broker group. */
+export function isSlotMovingHere({ state: { peers, slots } }: LeaderParts, id: string): boolean {
   return slots.map.moves.some((move) => move.to === peers.number && move.slots.includes(slots.slotOf(id)))
 }
 
-function moving(id: string): MqError {
+function coordinatorMovingError(id: string): MqError {
   return new MqError('busy', `the coordinator of transactional id ${id} is moving`)
 }
 
-/** @throws MqError busy */
+/** @throws MqError busy if the branch has seen a newer coordinator than the one with this term */
 function checkTerm({ branch, id }: TransactionState, term: number): void {
   if (term < (branch?.term ?? 0)) throw new MqError('busy', `transactional id ${id} has a newer coordinator`)
 }

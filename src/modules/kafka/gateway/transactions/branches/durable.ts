@@ -5,12 +5,12 @@ import type { SlaveQuorum } from '../../../../../broker/topics/replication/confi
 
 const WAIT_MS_MAX = 4000
 
-/** Time for slaves that are connected, but that no setting requires. */
+/** How long to wait for slaves that are connected, but that no setting requires. */
 const SLAVES_MS_MAX = 1000
 
 /**
- * Waits until no power loss or failover takes back what the log has confirmed, whatever the flush mode is. Another
- * group may rely on a record only then.
+ * Waits until no power loss or failover can undo what the log has confirmed, whatever the flush mode is. Only then may
+ * another broker group rely on a record.
  * @param minCopies for a master, like `min.insync.replicas`
  * @throws MqError flushTimeout, replicaTimeout
  */
@@ -20,8 +20,8 @@ export async function whenDurable(broker: Broker, minCopies = 1): Promise<void> 
   if (outcome !== 'stored') throw new MqError(outcome, 'the state of a Kafka transaction is not durable yet')
 }
 
-/** Whether producers get their results before a sync, and wait for no more copies than a stored record has. */
-export function isLazy({ confirmations, store }: Broker, minCopies = 1): boolean {
+/** Whether producers are acknowledged before a sync, and without more copies than any stored record gets. */
+export function acksBeforeSync({ confirmations, store }: Broker, minCopies = 1): boolean {
   const isUnsynced = store.copyRule?.isLazy ?? store.settings.flushDiskType === 'ASYNC_FLUSH'
   return isUnsynced && confirmations.copiesFor(minCopies) === confirmations.usualCopies
 }

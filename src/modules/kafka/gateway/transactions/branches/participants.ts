@@ -4,52 +4,52 @@ import type { KafkaState } from '../../../model/kafka-state.ts'
 import type { ProducerTransactions } from '../../../model/producer-transactions.ts'
 import {
   type BranchName,
-  LOST,
+  LOST_STAMP,
   type Participant,
   type TransactionState,
 } from '../../../model/transaction-state.ts'
 import type { LeaderParts } from '../../kafka-parts.ts'
 import {
-  type Addition,
-  type Break,
+  type BranchFailure,
+  type BranchOutcome,
   CALL_MS,
   END,
+  END_DURABLY,
   EXTEND,
-  isBreak,
-  type Outcome,
+  isBranchFailure,
   PREPARE,
-  SECURE,
-  SETTLE,
+  PREPARE_DURABLY,
+  type TransactionAddition,
   termOf,
   type Vote,
 } from './branch-calls.ts'
 import { whenDurable } from './durable.ts'
-import { noteStep } from './steps.ts'
+import { logTransactionStep } from './steps.ts'
 
-interface Extensions {
+interface ExtendBranchesResult {
   readonly participants: readonly Participant[]
-  /** After a `Break`, the transaction cannot commit any more. */
-  readonly failure: MqError | Break | undefined
+  /** An error, or a `BranchFailure`, after which the transaction can no longer commit. */
+  readonly failure: MqError | BranchFailure | undefined
 }
 
-const byState = new WeakMap<KafkaState, Participants>()
+const participantsByState = new WeakMap<KafkaState, Participants>()
 
-/** The gateway and the leader's service share one, and either can start first. */
+/** Returns the broker's one `Participants` instance. The gateway or the leader service can need it first. */
 export function participantsOf(parts: LeaderParts): Participants {
-  const participants = byState.get(parts.state) ?? new Participants(parts)
-  byState.set(parts.state, participants)
+  const participants = participantsByState.get(parts.state) ?? new Participants(parts)
+  participantsByState.set(parts.state, participants)
   return participants
 }
 
 /**
- * The coordinator's side of two-phase commit. No outcome leaves this group before it is durable. Commits are remembered
- * until their branches have durably ended, so any unknown branch counts as aborted.
+ * The coordinator's side of two-phase commit. No outcome is sent before it is durable. Commits are remembered until
+ * their branches have durably ended, so any unknown branch counts as aborted.
  */
 export class Participants {
   readonly #parts: LeaderParts
   readonly #transactions: ProducerTransactions
-  /** Outcomes that are not sent to their branches yet, by transactional id. The promise does not reject. */
-  readonly #telling = new Map<string, Promise<unknown>>()
+  /** Decisions that are not sent to their branches yet, by transactional id. The promises never reject. */
+  readonly #unsentDecisions = new Map<string, Promise<unknown>>()
 
   constructor(parts: LeaderParts) {
     this.#parts = parts
@@ -57,7 +57,7 @@ export class Participants {
   }
 
   /**
-   * Like `ProducerTransactions.exclusive`, for an id that this group coordinates.
+   * Like `ProducerTransactions.exclusive`, for an id that this broker group coordinates.
    * @throws MqError notLeader, busy
    */
   coordinate<Result>(
@@ -66,27 +66,30 @@ export class Participants {
   ): Promise<Result> {
     return this.#transactions.exclusive(id, (state) => {
       this.#parts.state.slots.refuseUnlessServed(id)
-      // a branch is here if its coordinator was removed. It ends when it asks
+      // A branch can be left here after its coordinator was removed. It ends when it asks for its outcome.
       if (state?.status === 'open' && (state.branch || state.isCommitting))
         throw new MqError('busy', `the last transaction of ${id} has not ended yet`)
       return work(state?.branch ? undefined : state)
     })
   }
 
-  /** Adds queues and offsets at the other groups. The result must be stored before the producer learns of it. */
-  async extend(state: TransactionState, additions: ReadonlyMap<string, Addition>): Promise<Extensions> {
+  /** Adds queues and offsets at other broker groups. The result must be stored before the producer sees it. */
+  async extend(
+    state: TransactionState,
+    additions: ReadonlyMap<string, TransactionAddition>,
+  ): Promise<ExtendBranchesResult> {
     const { refusal } = this.#parts.broker
-    // each repetition would leave an aborted branch with its markers
+    // Fail early while the store refuses writes, or each retry would leave an aborted branch with its markers.
     if (refusal !== undefined)
       return { participants: state.participants, failure: new MqError('notWritable', refusal) }
-    // the last branches usually end first then, which saves two calls
-    await this.#telling.get(state.id)
+    // Wait until the last decision is sent, so that the old branches usually end first. That saves two calls.
+    await this.#unsentDecisions.get(state.id)
     const participants = new Map(state.participants.map((each) => [each.owner, each]))
     const others = [...additions].filter(([owner]) => owner !== this.#parts.state.peers.own)
     const failure = await failureOf(
       others.map(async ([owner, addition]) => {
         const extended = await this.#extendAt(owner, state, addition)
-        if (!isBreak(extended)) participants.set(owner, extended)
+        if (!isBranchFailure(extended)) participants.set(owner, extended)
         return extended
       }),
     )
@@ -98,25 +101,25 @@ export class Participants {
    * @returns why a branch cannot commit, if so
    * @throws MqError if a vote is missing. The transaction stays open
    */
-  async commit(state: TransactionState): Promise<Break | undefined> {
+  async commit(state: TransactionState): Promise<BranchFailure | undefined> {
     const { id, participants } = state
     if (participants.some(({ owner }) => this.#isRemoved(owner))) return 'lost'
-    noteStep(this.#parts, id, 'preparing')
-    const vote = await this.#weakestVote(state, PREPARE)
-    if (vote === 'durable') await this.#decide(state)
+    logTransactionStep(this.#parts, id, 'preparing')
+    const vote = await this.#collectVotes(state, PREPARE)
+    if (vote === 'durable') await this.#storeCommit(state)
     else if (vote === 'stored') {
       await this.#transactions.change({ ...state, isCommitting: true })
-      noteStep(this.#parts, id, 'accepted')
+      logTransactionStep(this.#parts, id, 'accepted')
     }
-    return isBreak(vote) ? vote : undefined
+    return isBranchFailure(vote) ? vote : undefined
   }
 
-  /** Ends a transaction that `isCommitting`. Its id need not be served, because it cannot move before. */
+  /** Finishes the commit of a transaction that `isCommitting`. Its slot cannot move before, so need not be served. */
   complete(id: string): Promise<void> {
     return this.#transactions.exclusive(id, async (known) => {
       if (!known?.isCommitting) return
       const state = { ...known, isCommitting: undefined }
-      if ((await this.#weakestVote(state, SECURE)) === 'durable') return this.#decide(state)
+      if ((await this.#collectVotes(state, PREPARE_DURABLY)) === 'durable') return this.#storeCommit(state)
       await this.abort(state, 'lost')
       this.#parts.log.warn(
         { transactionalId: id },
@@ -125,21 +128,21 @@ export class Participants {
     })
   }
 
-  /** Aborts a transaction with a broken branch. For its producer, that is like a loss or a timeout at this group. */
-  async abort(state: TransactionState, cause: Break): Promise<void> {
+  /** Aborts a transaction whose branch failed. The producer sees that like a data loss or timeout at this group. */
+  async abort(state: TransactionState, cause: BranchFailure): Promise<void> {
     const { epoch, producerId } = state
-    await this.#transactions.fence(cause === 'lost' ? { ...state, stamp: LOST } : state, {
+    await this.#transactions.fence(cause === 'lost' ? { ...state, stamp: LOST_STAMP } : state, {
       producerId,
       epoch,
     })
   }
 
   /** Sends a stored decision to its branches, once. */
-  tell(state: TransactionState, branches: readonly BranchName[]): void {
+  sendDecision(state: TransactionState, branches: readonly BranchName[]): void {
     const { id } = state
-    noteStep(this.#parts, id, 'decided')
+    logTransactionStep(this.#parts, id, 'decided')
     const calls = whenDurable(this.#parts.broker, state.minCopies).then(() => {
-      noteStep(this.#parts, id, 'decision-durable')
+      logTransactionStep(this.#parts, id, 'decision-durable')
       return branches.map((branch) => this.#call(branch.owner, END, this.#outcomeOf(id, state, branch)))
     })
     calls
@@ -151,23 +154,23 @@ export class Participants {
         ),
       )
     const sent: Promise<unknown> = Promise.allSettled([calls]).then(
-      () => this.#telling.get(id) === sent && this.#telling.delete(id),
+      () => this.#unsentDecisions.get(id) === sent && this.#unsentDecisions.delete(id),
     )
-    this.#telling.set(id, sent)
+    this.#unsentDecisions.set(id, sent)
   }
 
   /**
-   * Ends the `unfenced` branches, within `coordinate`.
-   * @throws MqError if one of their groups does not confirm that
+   * Ends the branches of a fenced producer (`unfenced`). Call it within `coordinate`.
+   * @throws MqError if one of their broker groups does not confirm the end
    */
   async completeFence(state: TransactionState): Promise<TransactionState> {
     if (!state.unfenced?.length) return state
-    await Promise.all(state.unfenced.map((branch) => this.#settleAt(branch, state)))
+    await Promise.all(state.unfenced.map((branch) => this.#endDurablyAt(branch, state)))
     return this.#transactions.change({ ...state, unfenced: undefined })
   }
 
-  /** Answers a branch. It waits for the request that has begun the branch, and has not stored that yet. */
-  async answer(id: string, branch: BranchName): Promise<Outcome> {
+  /** Returns a branch's outcome. It first waits for a request that began the branch but has not stored that yet. */
+  async outcomeFor(id: string, branch: BranchName): Promise<BranchOutcome> {
     const state = await this.#transactions.exclusive(id, async (known) => {
       this.#parts.state.slots.refuseUnlessServed(id)
       return known
@@ -175,8 +178,8 @@ export class Participants {
     return this.#durableOutcomeOf(id, state, branch)
   }
 
-  /** Repeats the commits and fences of an id, and notes those that are durable at their groups. */
-  async settle(id: string): Promise<void> {
+  /** Resends an id's commits and fences to its branches, and records which are durable there. */
+  async resendOutcomes(id: string): Promise<void> {
     await this.complete(id)
     const state = this.#transactions.all.get(id)
     const { slots } = this.#parts.state
@@ -185,32 +188,32 @@ export class Participants {
     const settled: BranchName[] = []
     const failure = await failureOf(
       [...commits.filter(({ isSettled }) => !isSettled), ...unfenced].map(async (branch) => {
-        await this.#settleAt(branch, state)
+        await this.#endDurablyAt(branch, state)
         settled.push(branch)
       }),
     )
     if (settled.length > 0)
       await this.#transactions.exclusive(id, async (known) => {
-        // a move or the next commit has begun meanwhile. Another run follows it
+        // Skip if a slot move or the next commit has begun meanwhile. Another run follows that.
         if (!known || known.branch || known.isCommitting || !slots.isServed(id)) return
         await this.#transactions.change({
           ...known,
           commits: known.commits?.map((each) =>
-            includes(settled, each) ? { ...each, isSettled: true } : each,
+            includesBranch(settled, each) ? { ...each, isSettled: true } : each,
           ),
-          unfenced: known.unfenced?.filter((each) => !includes(settled, each)),
+          unfenced: known.unfenced?.filter((each) => !includesBranch(settled, each)),
         })
-        noteStep(this.#parts, id, 'settled')
+        logTransactionStep(this.#parts, id, 'settled')
       })
     if (failure) throw failure
   }
 
-  async #settleAt(branch: BranchName, state: TransactionState): Promise<void> {
+  async #endDurablyAt(branch: BranchName, state: TransactionState): Promise<void> {
     if (this.#isRemoved(branch.owner)) return
-    await this.#call(branch.owner, SETTLE, await this.#durableOutcomeOf(state.id, state, branch))
+    await this.#call(branch.owner, END_DURABLY, await this.#durableOutcomeOf(state.id, state, branch))
   }
 
-  async #weakestVote({ id, participants }: TransactionState, kind: typeof PREPARE): Promise<Vote['result']> {
+  async #collectVotes({ id, participants }: TransactionState, kind: typeof PREPARE): Promise<Vote['result']> {
     const term = termOf(this.#parts, id)
     let isDurable = true
     const failure = await failureOf(
@@ -221,21 +224,25 @@ export class Participants {
         return result
       }),
     )
-    if (isBreak(failure)) return failure
+    if (isBranchFailure(failure)) return failure
     if (failure) throw failure
     return isDurable ? 'durable' : 'stored'
   }
 
-  async #decide(state: TransactionState): Promise<void> {
+  async #storeCommit(state: TransactionState): Promise<void> {
     const { commits = [], id, participants } = state
-    noteStep(this.#parts, id, 'voted')
-    // a vote has also made the end of the group's last branch durable
+    logTransactionStep(this.#parts, id, 'voted')
+    // Forget older commits at the voting groups, because a vote also made their last branch's end durable.
     const kept = commits.filter(({ owner }) => !participants.some((each) => each.owner === owner))
     const added = participants.map(({ owner, stamp }) => ({ owner, stamp, isSettled: false }))
     await this.#transactions.end({ ...state, commits: [...kept, ...added] }, true)
   }
 
-  async #extendAt(owner: string, state: TransactionState, addition: Addition): Promise<Participant | Break> {
+  async #extendAt(
+    owner: string,
+    state: TransactionState,
+    addition: TransactionAddition,
+  ): Promise<Participant | BranchFailure> {
     const { beganMs, epoch, id, producerId, timeoutMs } = state
     const known = state.participants.find((each) => each.owner === owner)
     const ageMs = Math.round(this.#transactions.nowMs - beganMs)
@@ -259,7 +266,7 @@ export class Participants {
       call.sequence = (extended.sequence ?? 0) + 1
       extended = await this.#call(owner, EXTEND, call)
     }
-    if (isBreak(extended.result)) return extended.result
+    if (isBranchFailure(extended.result)) return extended.result
     if (extended.result !== 'stored')
       throw new MqError('busy', `${owner} is busy with earlier calls for ${id}`)
     const { sequence } = call
@@ -270,13 +277,13 @@ export class Participants {
     id: string,
     state: TransactionState | undefined,
     branch: BranchName,
-  ): Promise<Outcome> {
+  ): Promise<BranchOutcome> {
     const outcome = this.#outcomeOf(id, state, branch)
     if (outcome.status !== 'open') await whenDurable(this.#parts.broker, state?.minCopies)
     return outcome
   }
 
-  #outcomeOf(id: string, state: TransactionState | undefined, branch: BranchName): Outcome {
+  #outcomeOf(id: string, state: TransactionState | undefined, branch: BranchName): BranchOutcome {
     const { epoch = 0, producerId = -1 } = state ?? {}
     return {
       id,
@@ -290,10 +297,10 @@ export class Participants {
 
   #isRemoved(group: string): boolean {
     const { peers } = this.#parts.state
-    return peers.isMember && !peers.has(group) && this.#parts.broker.catalogue.table.log.isWhole
+    return peers.isMember && !peers.has(group) && this.#parts.broker.catalogue.table.log.isConsistent
   }
 
-  /** @throws MqError messageIllegal; else busy, so that clients repeat their request here */
+  /** Calls a broker group. @throws MqError messageIllegal; otherwise busy, so that clients retry here */
   async #call<Call, Result>(group: string, kind: PeerCall<Call, Result>, call: Call): Promise<Result> {
     try {
       return await this.#parts.state.peers.call(group, kind, call, CALL_MS)
@@ -304,20 +311,20 @@ export class Participants {
   }
 }
 
-/** What the state of a coordinator says about a branch. */
-export function statusOf(state: TransactionState | undefined, branch: BranchName): Outcome['status'] {
-  if (includes(state?.participants ?? [], branch)) return 'open'
-  return includes(state?.commits ?? [], branch) ? 'committed' : 'aborted'
+/** A branch's outcome according to its coordinator's state. An unknown branch counts as aborted. */
+export function statusOf(state: TransactionState | undefined, branch: BranchName): BranchOutcome['status'] {
+  if (includesBranch(state?.participants ?? [], branch)) return 'open'
+  return includesBranch(state?.commits ?? [], branch) ? 'committed' : 'aborted'
 }
 
-function includes(branches: readonly BranchName[], { owner, stamp }: BranchName): boolean {
+function includesBranch(branches: readonly BranchName[], { owner, stamp }: BranchName): boolean {
   return branches.some((each) => each.owner === owner && each.stamp === stamp)
 }
 
-/** Waits for all calls. A loss comes before another `Break`, and that before an error. */
-async function failureOf(calls: readonly Promise<unknown>[]): Promise<Extensions['failure']> {
+/** Waits for all calls, and returns the worst failure: a loss, then another `BranchFailure`, then an error. */
+async function failureOf(calls: readonly Promise<unknown>[]): Promise<ExtendBranchesResult['failure']> {
   const results = await Promise.allSettled(calls)
-  const breaks = results.map((each) => each.status === 'fulfilled' && each.value).filter(isBreak)
+  const breaks = results.map((each) => each.status === 'fulfilled' && each.value).filter(isBranchFailure)
   if (breaks.includes('lost')) return 'lost'
   return breaks[0] ?? results.find((each) => each.status === 'rejected')?.reason
 }

@@ -2,8 +2,8 @@ import { messageOf } from '../../../../../base/errors.ts'
 import type { Logger, Timer } from '../../../../../base/host.ts'
 import type { Scope } from '../../../../../base/scope.ts'
 
-/** Repeats work for each transactional id until it is no longer needed. Runs for one id do not overlap. */
-export class Reminders {
+/** Repeats work for each transactional id until it is cancelled. Runs for one id do not overlap. */
+export class RetryTimers {
   readonly #scope: Scope
   readonly #log: Logger
   readonly #failure: string
@@ -11,7 +11,7 @@ export class Reminders {
   readonly #timers = new Map<string, Timer>()
   readonly #running = new Set<string>()
 
-  /** @param failure logged when `work` throws */
+  /** @param failure the message that is logged when `work` throws */
   constructor(scope: Scope, log: Logger, failure: string, work: (id: string) => Promise<void>) {
     this.#scope = scope
     this.#log = log
@@ -19,7 +19,7 @@ export class Reminders {
     this.#work = work
   }
 
-  /** Logs the failure of work that the next run repeats. */
+  /** Awaits work and logs its failure. The next run retries it. */
   attempt(id: string, work: Promise<void>): Promise<void> {
     return work.catch((error) => {
       if (!this.#scope.isClosed)
@@ -27,18 +27,18 @@ export class Reminders {
     })
   }
 
-  /** Begins the interval again. Undefined ends the work. */
+  /** Restarts an id's timer with this interval. Undefined cancels the work. */
   set(id: string, intervalMs: number | undefined): void {
     this.#timers.get(id)?.cancel()
     if (intervalMs === undefined) this.#timers.delete(id)
     else
       this.#timers.set(
         id,
-        this.#scope.after(intervalMs, () => this.#due(id, intervalMs)),
+        this.#scope.after(intervalMs, () => this.#onTimer(id, intervalMs)),
       )
   }
 
-  #due(id: string, intervalMs: number): void {
+  #onTimer(id: string, intervalMs: number): void {
     this.set(id, intervalMs)
     if (this.#running.has(id)) return
     this.#running.add(id)

@@ -1,7 +1,7 @@
 import type { LeaderParts } from '../../kafka-parts.ts'
 
-/** The steps of a transaction with branches, in their order. Only a branch that waits for long is `asking`. */
-type Step =
+/** The steps of a transaction with branches, in order, for debug logs. `asking` occurs only after a long wait. */
+type TransactionStep =
   | 'extended'
   | 'recorded'
   | 'preparing'
@@ -16,6 +16,10 @@ type Step =
   | 'settled'
   | 'asking'
 
-export function noteStep({ log }: LeaderParts, transactionalId: string, step: Step): void {
+export function logTransactionStep(
+  { log }: LeaderParts,
+  transactionalId: string,
+  step: TransactionStep,
+): void {
   log.debug({ transactionalId, step }, 'Kafka transaction step')
 }

@@ -2,27 +2,27 @@ import { MqError } from '../../../../../base/errors.ts'
 import { writeFastJson } from '../../../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import type { ProducerTransactions } from '../../../model/producer-transactions.ts'
-import type { CargoRow, IdFilter, SlotCargo } from '../../../model/slot-cargo.ts'
+import type { IdFilter, SlotState, SlotStateRow } from '../../../model/slot-cargo.ts'
 import {
-  LOST,
+  LOST_STAMP,
   NO_TERM,
   stampOf,
   TRANSACTION_TABLE,
   type TransactionState,
 } from '../../../model/transaction-state.ts'
 import type { LeaderParts } from '../../kafka-parts.ts'
-import { breakOf, isArriving, isIntact } from './branches.ts'
+import { branchFailureOf, isIntact, isSlotMovingHere } from './branches.ts'
 import { whenDurable } from './durable.ts'
 import { participantsOf, statusOf } from './participants.ts'
 
-/** Ids whose records share a write. */
+/** How many transactional ids are processed together, so that their records share one write. */
 const BATCH_COUNT = 500
 
 /**
- * Moves transactional ids to another coordinator. Queues and offsets stay where they are: those of the source become a
- * branch, and the branch of the target becomes the coordinator's own part. So open transactions continue.
+ * Moves transactional ids to another coordinator. Queues and offsets stay where they are: the source's part becomes a
+ * branch, and the target's branch becomes the coordinator's own part. So open transactions continue.
  */
-export class TransactionCargo implements SlotCargo {
+export class TransactionSlotState implements SlotState {
   readonly name = 'transactions'
   readonly #parts: LeaderParts
   readonly #transactions: ProducerTransactions
@@ -34,7 +34,7 @@ export class TransactionCargo implements SlotCargo {
 
   async prepare(moves: IdFilter): Promise<void> {
     await this.#transactions.whenIdle(moves)
-    // the own part of such a transaction has no vote, and could time out as a branch
+    // Finish these commits first: the coordinator's own part has no vote, and could time out as a branch.
     const committing = [...this.#transactions.all.values()].filter(
       ({ id, isCommitting }) => isCommitting && moves(id),
     )
@@ -42,23 +42,23 @@ export class TransactionCargo implements SlotCargo {
     await whenDurable(this.#parts.broker)
   }
 
-  *take(moves: IdFilter): Iterable<CargoRow> {
+  *exportRows(moves: IdFilter): Iterable<SlotStateRow> {
     for (const state of this.#transactions.all.values())
       if (!state.branch && moves(state.id))
-        yield { id: state.id, text: writeFastJson(TRANSACTION_TABLE.write(this.#leaving(state))) }
+        yield { id: state.id, text: writeFastJson(TRANSACTION_TABLE.write(this.#exportedState(state))) }
   }
 
-  give(rows: readonly CargoRow[]): Promise<void> {
+  importRows(rows: readonly SlotStateRow[]): Promise<void> {
     const transactions = this.#transactions
     return this.#forEach(rows, async ({ id, text }) => {
       const row = TRANSACTION_TABLE.read(JsonFields.ofFile(Buffer.from(text), 'a transactional id'))
-      // an earlier branch gets its markers before the id gets its next record
+      // Loop, so that an earlier branch gets its markers before the id gets its next record.
       for (let isDone = false; !isDone; )
         isDone = await transactions.exclusive(id, (known) => this.#receive(row, known))
     })
   }
 
-  /** Writes a record for each id, because a crash could bring back one that is only forgotten. */
+  /** Turns moved ids into branches. It writes a record for each, because a crash could restore a forgotten id. */
   async drop(moves: IdFilter): Promise<void> {
     const transactions = this.#transactions
     await transactions.whenIdle(moves)
@@ -86,15 +86,15 @@ export class TransactionCargo implements SlotCargo {
     )
   }
 
-  /** Its `beganMs` counts from now, because the clocks of groups can differ. */
-  #leaving(state: TransactionState): TransactionState {
+  /** A state as it is sent to the next coordinator. `beganMs` becomes relative, because clocks can differ. */
+  #exportedState(state: TransactionState): TransactionState {
     const { peers, producerIds } = this.#parts.state
     const { beganMs, offsets, participants, queues, sequence = 0 } = state
     const own = { owner: peers.own, stamp: stampOf(state), sequence, queues }
     return {
       ...state,
-      stamp: producerIds.isRetired(state) ? LOST : undefined,
-      wasOld: producerIds.isOld(state) || undefined,
+      stamp: producerIds.isRetired(state) ? LOST_STAMP : undefined,
+      wasOld: producerIds.predatesRetirement(state) || undefined,
       participants: queues.length + offsets.length > 0 ? [...participants, own] : participants,
       queues: [],
       offsets: [],
@@ -104,33 +104,33 @@ export class TransactionCargo implements SlotCargo {
     }
   }
 
-  /** @returns false if it has only ended an earlier branch */
+  /** Imports one id. @returns false if it has only ended an earlier branch, and must be called again */
   async #receive(row: TransactionState, known: TransactionState | undefined): Promise<boolean> {
     const { peers, slots } = this.#parts.state
-    if (!isArriving(this.#parts, row.id) && slots.ownerOf(row.id) !== peers.own)
+    if (!isSlotMovingHere(this.#parts, row.id) && slots.ownerOf(row.id) !== peers.own)
       throw new MqError('refused', 'the move was cancelled')
     if (known && !known.branch) return true
     const open = known?.status === 'open' ? known : undefined
     const status = open && statusOf(row, { owner: peers.own, stamp: stampOf(open) })
     const hasEnded = open && status !== 'open'
     if (hasEnded) await this.#transactions.end(open, status === 'committed')
-    else await this.#join(row, known)
+    else await this.#mergeWithBranch(row, known)
     return !hasEnded
   }
 
-  /** Keeps the stamp and sequence of the branch, which it becomes again if the move is cancelled. */
-  async #join(row: TransactionState, known: TransactionState | undefined): Promise<void> {
+  /** Merges an imported state with the local branch. It keeps stamp and sequence, in case the move is cancelled. */
+  async #mergeWithBranch(row: TransactionState, known: TransactionState | undefined): Promise<void> {
     const { peers, producerIds } = this.#parts.state
     const own = row.participants.find(({ owner }) => owner === peers.own)
     const branch = known?.status === 'open' ? known : undefined
     const isBroken = own && !(branch && isIntact(this.#parts, branch, own))
-    const cause = isBroken ? breakOf(this.#parts, known, own.stamp) : undefined
-    const isLost = row.stamp === LOST || cause === 'lost'
+    const cause = isBroken ? branchFailureOf(this.#parts, known, own.stamp) : undefined
+    const isLost = row.stamp === LOST_STAMP || cause === 'lost'
     const { minCopies = 1, offsets, promise, queues, sequence } = branch ?? row
     const state = {
       ...row,
       ...{ minCopies, offsets, promise, queues, sequence },
-      stamp: isLost ? LOST : (own?.stamp ?? producerIds.stamp()),
+      stamp: isLost ? LOST_STAMP : (own?.stamp ?? producerIds.nextStamp()),
       participants: row.participants.filter((each) => each !== own),
       commits: row.commits?.filter(({ owner }) => owner !== peers.own),
       unfenced: row.unfenced?.filter(({ owner }) => owner !== peers.own),
@@ -140,7 +140,7 @@ export class TransactionCargo implements SlotCargo {
     else await this.#transactions.change(state)
   }
 
-  /** No work is under way when it fails, so none can follow the next step of the move. */
+  /** Runs work in batches. It fails only after a whole batch has ended, so no work overlaps the move's next step. */
   async #forEach<Item>(items: readonly Item[], work: (item: Item) => Promise<void>): Promise<void> {
     for (let at = 0; at < items.length; at += BATCH_COUNT)
       for (const result of await Promise.allSettled(items.slice(at, at + BATCH_COUNT).map(work)))

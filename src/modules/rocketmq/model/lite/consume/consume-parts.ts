@@ -2,23 +2,23 @@ import { MqError } from '../../../../../base/errors.ts'
 import { type LiteRules, liteRulesOf } from '../../../../../protocol/model/lite-attributes.ts'
 import type { LightIndex } from '../index/light-index.ts'
 import type { LiteParts } from '../index/lite-parts.ts'
-import type { Flights } from './flights.ts'
+import type { InFlightBatches } from './flights.ts'
 import type { LightReader } from './light-reader.ts'
-import type { Polls } from './polls.ts'
+import type { LongPolls } from './polls.ts'
 import type { Subscribers } from './subscribers.ts'
 
-/** What the requests for light queues share. */
+/** Dependencies shared by the consume requests for light queues (lite topics and LMQs). */
 export interface ConsumeParts extends LiteParts {
   readonly index: LightIndex
   readonly reader: LightReader
-  readonly polls: Polls
-  readonly flights: Flights
+  readonly polls: LongPolls
+  readonly flights: InFlightBatches
   readonly subscribers: Subscribers
 }
 
 /**
  * Returns the rules of a group that consumes lite topics.
- * @param topic their parent. Default: any
+ * @param topic the parent topic. Default: any
  * @throws MqError groupNotExist, invalidParameter
  */
 export function boundRulesOf(

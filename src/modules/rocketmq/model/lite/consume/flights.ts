@@ -3,12 +3,12 @@ import { lowestOf } from '../../../../../base/lists.ts'
 import { redeliveryCopyOf } from '../../pop/check-points/redelivery-copy.ts'
 import type { AckDone, ChangedHandle, HeldMessage } from '../../pop/pop-acks.ts'
 import type { PopResult } from '../../pop/pop-request.ts'
-import type { Place } from '../index/light-index.ts'
+import type { LocatedQueue } from '../index/light-index.ts'
 import type { LiteParts } from '../index/lite-parts.ts'
 import { type LightRead, type LightReader, type LightRecords, offsetsFrom } from './light-reader.ts'
 
-/** The counts of deliveries are forgotten when nobody has popped the visible messages for so long. */
-const FORGET_MS = 600_000
+/** Delivery counts are forgotten when messages have been visible again for this long without a pop. */
+const DELIVERY_COUNT_TTL_MS = 600_000
 
 interface Lease {
   readonly popTimeMs: number
@@ -16,55 +16,62 @@ interface Lease {
   dueMs: number
   /** Number of earlier deliveries. */
   readonly repeatCount: number
-  /** Whether this delivery does not count. */
+  /** Whether this delivery does not count as an attempt. */
   isSuspended: boolean
 }
 
-/** The unacknowledged messages of a group in one light queue. No later ones are delivered meanwhile. */
-interface Flight {
+/** A group's unacknowledged messages in one light queue. No later messages are delivered until they are settled. */
+interface InFlightBatch {
   readonly key: string
   readonly group: string
-  readonly place: Place
-  /** By offset, ascending. */
+  readonly place: LocatedQueue
+  /** The unacknowledged messages by offset, ascending. */
   readonly leases: Map<number, Lease>
-  /** Where the group continues after them. */
+  /** The offset at which the group continues after these messages. */
   end: number
   isReading: boolean
   timer?: Timer
 }
 
-interface Parts extends LiteParts {
+interface InFlightBatchesParts extends LiteParts {
   readonly reader: LightReader
   /** Called when a group can pop from a light queue again. */
   readonly freed: (group: string, topic: string) => void
 }
 
 /**
- * The ordered pops of light queues, with the methods of `PopAcks`. Only offsets are stored: after a restart, all messages
- * from the first unacknowledged one on are delivered again.
+ * Tracks the unacknowledged messages of light queues, with the same methods as `PopAcks`. Only offsets are stored:
+ * after a restart, all messages from the first unacknowledged one on are delivered again.
  */
-export class Flights {
-  readonly #parts: Parts
-  readonly #all = new Map<string, Flight>()
+export class InFlightBatches {
+  readonly #parts: InFlightBatchesParts
+  readonly #batches = new Map<string, InFlightBatch>()
 
-  constructor(parts: Parts) {
+  constructor(parts: InFlightBatchesParts) {
     this.#parts = parts
   }
 
   get count(): number {
-    return this.#all.size
+    return this.#batches.size
   }
 
-  /** Adds the next messages to a result, unless the group holds earlier ones. */
-  async take(place: Place, read: LightRead, invisibleMs: number, into: PopResult): Promise<void> {
+  /** Pops the next messages into a result, unless the group still holds earlier ones. */
+  async take(place: LocatedQueue, read: LightRead, invisibleMs: number, into: PopResult): Promise<void> {
     const { clock, reader } = this.#parts
     const { group } = read
     const key = keyOf(group, place.topic)
     const from = place.family.nextOf(group, place.queue)
-    if (this.#all.get(key)?.place.queue !== place.queue) this.#delete(key)
-    const flight = this.#all.get(key) ?? { key, group, place, leases: new Map(), end: from, isReading: false }
+    if (this.#batches.get(key)?.place.queue !== place.queue) this.#delete(key)
+    const flight = this.#batches.get(key) ?? {
+      key,
+      group,
+      place,
+      leases: new Map(),
+      end: from,
+      isReading: false,
+    }
     if (from === place.queue.end || flight.isReading || dueMsOf(flight) > clock.monoMs()) return
-    this.#all.set(key, flight)
+    this.#batches.set(key, flight)
     flight.isReading = true
     try {
       const isRepeat = flight.leases.size > 0
@@ -73,23 +80,23 @@ export class Flights {
         isRepeat ? [...flight.leases.keys()] : offsetsFrom(from, place.queue),
         read,
       )
-      if (this.#isCurrent(flight)) lease(flight, found, clock.monoMs() + invisibleMs, into)
+      if (this.#isCurrent(flight)) leaseRecords(flight, found, clock.monoMs() + invisibleMs, into)
     } finally {
       flight.isReading = false
       this.#settle(flight)
     }
   }
 
-  /** Sets the offset of a group, which makes its handles outdated. */
-  reset(group: string, { family, queue, topic }: Place, offset: number): void {
+  /** Sets a group's offset, which invalidates its receipt handles. */
+  reset(group: string, { family, queue, topic }: LocatedQueue, offset: number): void {
     family.commit(group, queue.name, Math.min(Math.max(offset, queue.first), queue.end))
     this.#delete(keyOf(group, topic))
     this.#parts.freed(group, topic)
   }
 
-  /** @param group default: all */
+  /** @param group the group whose in-flight messages are forgotten. Default: all groups */
   clear(group?: string): void {
-    for (const flight of this.#all.values())
+    for (const flight of this.#batches.values())
       if ((group ?? flight.group) === flight.group) this.#delete(flight.key)
   }
 
@@ -98,9 +105,9 @@ export class Flights {
     this.#parts.engine.whenStored(done)
   }
 
-  /** Like `ack`, but the caller waits for the journal. */
+  /** Like `ack`, but the caller itself must wait until the journal has stored the offset. */
   release(message: HeldMessage): void {
-    const flight = this.#holder(message)
+    const flight = this.#batchOf(message)
     if (flight?.leases.delete(message.queueOffset)) this.#settle(flight)
   }
 
@@ -111,9 +118,9 @@ export class Flights {
     done({ popTimeMs, invisibleMs: visibleMs - popTimeMs, reviveQueueId })
   }
 
-  /** Returns all messages of the light queue for a time. Their deliveries do not count as attempts. */
+  /** Delays all in-flight messages of the light queue for a time. Their deliveries do not count as attempts. */
   suspend(message: HeldMessage, invisibleMs: number): void {
-    const flight = this.#holder(message)
+    const flight = this.#batchOf(message)
     if (!flight) return
     const dueMs = this.#parts.clock.monoMs() + invisibleMs
     for (const each of flight.leases.values()) Object.assign(each, { dueMs, isSuspended: true })
@@ -122,25 +129,25 @@ export class Flights {
 
   visibleMs(message: HeldMessage): number | undefined {
     const { clock } = this.#parts
-    const held = this.#holder(message)?.leases.get(message.queueOffset)
+    const held = this.#batchOf(message)?.leases.get(message.queueOffset)
     return held && !held.isSuspended ? clock.nowMs() + held.dueMs - clock.monoMs() : undefined
   }
 
   renew(message: HeldMessage, visibleMs: number): void {
     const { clock } = this.#parts
-    const flight = this.#holder(message)
+    const flight = this.#batchOf(message)
     const held = flight?.leases.get(message.queueOffset)
     if (!flight || !held) return
     held.dueMs = clock.monoMs() + visibleMs - clock.nowMs()
     this.#settle(flight)
   }
 
-  /** Like `PopDeadLetters.move`. */
+  /** Moves a message to its group's dead letters, like `PopDeadLetters.move`. */
   async move(message: HeldMessage): Promise<void> {
     const { engine, reader, retry, retryOwners, settings } = this.#parts
-    const flight = this.#holder(message)
+    const flight = this.#batchOf(message)
     const record = flight && (await reader.recordAt(flight.place.queue, message.queueOffset))
-    if (record && this.#holder(message)) {
+    if (record && this.#batchOf(message)) {
       const storeHost = { ip: settings.storeHost.host, port: settings.storeHost.port }
       const changes = redeliveryCopyOf(
         record,
@@ -153,21 +160,21 @@ export class Flights {
     await engine.stored()
   }
 
-  #holder({ group, popTimeMs, queueOffset, topic }: HeldMessage): Flight | undefined {
-    const flight = this.#all.get(keyOf(group, topic))
+  #batchOf({ group, popTimeMs, queueOffset, topic }: HeldMessage): InFlightBatch | undefined {
+    const flight = this.#batches.get(keyOf(group, topic))
     return flight?.leases.get(queueOffset)?.popTimeMs === popTimeMs ? flight : undefined
   }
 
-  #isCurrent(flight: Flight): boolean {
+  #isCurrent(flight: InFlightBatch): boolean {
     const { family, queue } = flight.place
-    return this.#all.get(flight.key) === flight && family.queues.get(queue.name) === queue
+    return this.#batches.get(flight.key) === flight && family.queues.get(queue.name) === queue
   }
 
-  /** Commits what is acknowledged, and frees the queue now or later. */
-  #settle(flight: Flight): void {
+  /** Commits the acknowledged offsets, and unblocks the queue now or when its messages become visible again. */
+  #settle(flight: InFlightBatch): void {
     const { freed } = this.#parts
     const { end, group, key, leases, place } = flight
-    if (flight.isReading || this.#all.get(key) !== flight) return
+    if (flight.isReading || this.#batches.get(key) !== flight) return
     const isCurrent = this.#isCurrent(flight)
     if (leases.size > 0) this.#awaitVisible(flight)
     else this.#delete(key)
@@ -176,31 +183,37 @@ export class Flights {
     if (leases.size === 0 && end < place.queue.end) freed(group, place.topic)
   }
 
-  #awaitVisible(flight: Flight): void {
+  #awaitVisible(flight: InFlightBatch): void {
     const { clock, freed, scope } = this.#parts
     const leftMs = Math.ceil(dueMsOf(flight) - clock.monoMs())
     flight.timer?.cancel()
-    if (leftMs > 0) flight.timer = scope.after(Math.min(leftMs, FORGET_MS), () => this.#awaitVisible(flight))
+    if (leftMs > 0)
+      flight.timer = scope.after(Math.min(leftMs, DELIVERY_COUNT_TTL_MS), () => this.#awaitVisible(flight))
     else {
-      flight.timer = scope.after(FORGET_MS, () => flight.isReading || this.#delete(flight.key))
+      flight.timer = scope.after(DELIVERY_COUNT_TTL_MS, () => flight.isReading || this.#delete(flight.key))
       freed(flight.group, flight.place.topic)
     }
   }
 
   #delete(key: string): void {
-    this.#all.get(key)?.timer?.cancel()
-    this.#all.delete(key)
+    this.#batches.get(key)?.timer?.cancel()
+    this.#batches.delete(key)
   }
 }
 
-function lease(flight: Flight, { next, records }: LightRecords, dueMs: number, into: PopResult): void {
+function leaseRecords(
+  flight: InFlightBatch,
+  { next, records }: LightRecords,
+  dueMs: number,
+  into: PopResult,
+): void {
   const { leases, place } = flight
   const consumedCounts = new Map<number, number>()
   const queueOffsets: number[] = []
   for (const offset of leases.keys()) if (offset < next && !records.has(offset)) leases.delete(offset)
   for (const [offset, record] of records) {
     const before = leases.get(offset)
-    // its ack has arrived during the read
+    // Skip a message that was acknowledged during the read.
     if (!before && offset < flight.end) continue
     const repeatCount = before ? before.repeatCount + Number(!before.isSuspended) : 0
     leases.set(offset, { popTimeMs: into.popTimeMs, dueMs, repeatCount, isSuspended: false })
@@ -216,7 +229,7 @@ function lease(flight: Flight, { next, records }: LightRecords, dueMs: number, i
     into.queues.push({ topic: place.topic, queueId: 0, startOffset, queueOffsets, consumedCounts })
 }
 
-function dueMsOf({ leases }: Flight): number {
+function dueMsOf({ leases }: InFlightBatch): number {
   let last = Number.NEGATIVE_INFINITY
   for (const { dueMs } of leases.values()) last = Math.max(last, dueMs)
   return last

@@ -4,24 +4,24 @@ import { lightNameOf, parseLightName } from '../../../../../protocol/model/lite-
 import { type PopRequest, PopResult } from '../../pop/pop-request.ts'
 import type { PopWaiter } from '../../pop/pop-requests.ts'
 import { boundRulesOf, type ConsumeParts } from './consume-parts.ts'
-import { RESPONSE } from './light-reader.ts'
+import { RESPONSE_LIMITS } from './light-reader.ts'
 import { ALL_CLIENTS, type Subscriber, subscriberKeyOf } from './subscribers.ts'
 
 export type LightPop = Pick<PopRequest, 'group' | 'topic' | 'countMax' | 'invisibleMs'> &
   Partial<Pick<PopRequest, 'expression' | 'expressionType' | 'isTagExact'>>
 
-/** The light queues of a pop. */
-interface Choice {
-  /** See `Poll.key`. */
+/** The light queues that a pop may read. */
+interface PopCandidates {
+  /** The key by which the waiting pop is woken (`LongPoll.key`). */
   readonly key: string
   topics(): Iterable<string>
   served?(topic: string): void
 }
 
-/** One attempt looks at so many lite topics. */
-const LOOKS_MAX = 4096
+/** Maximum number of lite topics that one pop attempt examines. */
+const TOPICS_PER_ATTEMPT_MAX = 4096
 
-/** Pops from light queues. They are ordered, whatever the request says. Errors are those of `PopRequests.pop`. */
+/** Pops from light queues, always in order, whatever the request says. Throws as `PopRequests.pop`. */
 export class LightPops {
   readonly #parts: ConsumeParts
 
@@ -34,7 +34,7 @@ export class LightPops {
     this.#poll(request, waitMs, waiter, { key: request.topic, topics: () => [request.topic] })
   }
 
-  /** Pops from the lite topics of a client. The request names their parent. */
+  /** Pops from the lite topics to which a client subscribes. The request names their parent topic. */
   forClient(clientId: string, request: LightPop, waitMs: number, waiter: PopWaiter): void {
     const { index, reader, subscribers } = this.#parts
     const { group, topic } = request
@@ -55,21 +55,25 @@ export class LightPops {
     if (!subscriber) return
     subscriber.seenMs = clock.monoMs()
     const hasUnseen = subscriber.clientId === ALL_CLIENTS && this.#addUnseen(subscriber, parent)
-    let left = Math.min(subscriber.ready.size, LOOKS_MAX)
-    if (hasUnseen || left === LOOKS_MAX) polls.wake(subscriberKeyOf(subscriber))
+    let left = Math.min(subscriber.ready.size, TOPICS_PER_ATTEMPT_MAX)
+    if (hasUnseen || left === TOPICS_PER_ATTEMPT_MAX) polls.wake(subscriberKeyOf(subscriber))
     for (const topic of subscriber.ready) {
       if (left-- === 0) return
       subscriber.ready.delete(topic)
-      // the group may have had another parent
+      // Skip lite topics from a time when the group was bound to another parent topic.
       if (parseLightName(topic)?.parent === parent) yield topic
     }
   }
 
-  /** Finds some of the backlog of a wildcard group. @returns whether there may be more */
+  /** Marks more lite topics with a backlog as ready for a wildcard group. @returns whether there may be more */
   #addUnseen(subscriber: Subscriber, parent: string): boolean {
     const family = this.#parts.index.familyOf(parent)
     subscriber.unseen ??= family.queues.values()
-    for (let looks = 0, found = 0; looks < LOOKS_MAX && found < RESPONSE.countMax; looks++) {
+    for (
+      let looks = 0, found = 0;
+      looks < TOPICS_PER_ATTEMPT_MAX && found < RESPONSE_LIMITS.countMax;
+      looks++
+    ) {
       const { done, value: queue } = subscriber.unseen.next()
       if (done) return false
       if (family.nextOf(subscriber.group, queue) === queue.end) continue
@@ -79,13 +83,13 @@ export class LightPops {
     return true
   }
 
-  #poll(request: LightPop, waitMs: number, waiter: PopWaiter, choice: Choice): void {
+  #poll(request: LightPop, waitMs: number, waiter: PopWaiter, choice: PopCandidates): void {
     const { clock, polls } = this.#parts
     const { countMax, expression } = request
-    if (countMax < 1 || countMax > RESPONSE.countMax)
+    if (countMax < 1 || countMax > RESPONSE_LIMITS.countMax)
       throw new MqError(
         'invalidParameter',
-        `a pop must ask for 1 to ${RESPONSE.countMax} messages, got ${countMax}`,
+        `a pop must ask for 1 to ${RESPONSE_LIMITS.countMax} messages, got ${countMax}`,
       )
     polls.add({
       ...{ peer: waiter.peer, key: choice.key, waitMs, expression },
@@ -95,7 +99,7 @@ export class LightPops {
     })
   }
 
-  async #attempt(request: LightPop, waiter: PopWaiter, choice: Choice): Promise<boolean> {
+  async #attempt(request: LightPop, waiter: PopWaiter, choice: PopCandidates): Promise<boolean> {
     const { clock, filters, flights, index, reader } = this.#parts
     const { expression, expressionType = '', group, invisibleMs, isTagExact } = request
     const { permit } = waiter
@@ -111,15 +115,15 @@ export class LightPops {
           filter,
           permit,
           countMax: request.countMax - count,
-          bytesMax: RESPONSE.bytesMax - bytes,
+          bytesMax: RESPONSE_LIMITS.bytesMax - bytes,
         }
-        await flights.take(index.placeOf(topic), read, invisibleMs, result)
+        await flights.take(index.locate(topic), read, invisibleMs, result)
         if (result.count > count) choice.served?.(topic)
-        if (result.count >= request.countMax || result.bytes >= RESPONSE.bytesMax) break
+        if (result.count >= request.countMax || result.bytes >= RESPONSE_LIMITS.bytesMax) break
         if (slices.isDue()) await slices.pause()
       }
     } catch (error) {
-      // the lite topic is ready again, so a later pop reports the error
+      // Return the messages found so far. The lite topic is ready again, so a later pop reports the error.
       if (result.count === 0) throw error
     }
     if (result.count === 0) return false

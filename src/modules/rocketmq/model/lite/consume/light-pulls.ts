@@ -1,15 +1,15 @@
 import { MqError } from '../../../../../base/errors.ts'
-import { noOffset } from '../../../../../broker/topics/offsets/offset-queries.ts'
+import { noOffsetError } from '../../../../../broker/topics/offsets/offset-queries.ts'
 import type { TopicQueue } from '../../../../../protocol/model/topic-queue.ts'
 import type { TimeBoundary } from '../../../../../store/read/async-lookup.ts'
 import type { MessageFilter, ReadStatus } from '../../../../../store/read/read-request.ts'
 import type { PullRequest } from '../../pull/message-puller.ts'
 import type { PullWaiter } from '../../pull/pulls.ts'
-import type { Place } from '../index/light-index.ts'
+import type { LocatedQueue } from '../index/light-index.ts'
 import type { ConsumeParts } from './consume-parts.ts'
-import { offsetsFrom, RESPONSE } from './light-reader.ts'
+import { offsetsFrom, RESPONSE_LIMITS } from './light-reader.ts'
 
-export interface LightPulled {
+export interface LightPullResult {
   readonly status: ReadStatus
   readonly next: number
   readonly queue: { readonly first: number; readonly end: number }
@@ -17,10 +17,10 @@ export interface LightPulled {
 }
 
 export interface LightPullWaiter extends Omit<PullWaiter, 'pulled'> {
-  pulled(result: LightPulled): void
+  pulled(result: LightPullResult): void
 }
 
-/** Pulls from light queues, and the methods of `OffsetQueries` for them. All throw as `LightIndex.placeOf`. */
+/** Serves pulls and offset queries (as `OffsetQueries`) for light queues. All throw as `LightIndex.locate`. */
 export class LightPulls {
   readonly #parts: ConsumeParts
 
@@ -71,7 +71,7 @@ export class LightPulls {
   consumerOffset(group: string, named: TopicQueue, isZeroAllowed: boolean): number {
     const { family, queue } = this.#placeOf(named)
     const offset = family.offsetOf(group, queue.name)
-    if (offset === undefined && (!isZeroAllowed || queue.first > 0)) throw noOffset(group, named)
+    if (offset === undefined && (!isZeroAllowed || queue.first > 0)) throw noOffsetError(group, named)
     return offset ?? 0
   }
 
@@ -94,22 +94,22 @@ export class LightPulls {
     else family.commit(group, queue.name, offset)
   }
 
-  /** @returns undefined if the pull can wait */
-  async #read(request: PullRequest, { permit }: LightPullWaiter): Promise<LightPulled | undefined> {
+  /** @returns undefined if there is no message yet, so that the pull can wait */
+  async #read(request: PullRequest, { permit }: LightPullWaiter): Promise<LightPullResult | undefined> {
     const { reader } = this.#parts
     const { group, queueOffset } = request
     reader.admit(request, permit)
     const place = this.#placeOf(request)
     const { isBehind, queue } = place
     if (queueOffset < queue.first) return { status: 'OFFSET_TOO_SMALL', next: queue.first, queue }
-    // the queue has expired and begun again, or has lost its end
+    // The offset is past the end: the queue has expired and started over, or has lost its last entries.
     if (queueOffset > queue.end && !isBehind)
       return { status: 'OFFSET_OVERFLOW_BADLY', next: place.family.nextOf(group, queue), queue }
     if (queueOffset >= queue.end) return undefined
     const { next, records } = await reader.read(place, offsetsFrom(queueOffset, queue), {
       ...{ group, permit, filter: this.#filterOf(request) },
-      countMax: Math.min(request.countMax, RESPONSE.countMax),
-      bytesMax: Math.min(request.bytesMax, RESPONSE.bytesMax),
+      countMax: Math.min(request.countMax, RESPONSE_LIMITS.countMax),
+      bytesMax: Math.min(request.bytesMax, RESPONSE_LIMITS.bytesMax),
     })
     return {
       status: records.size > 0 ? 'FOUND' : 'NO_MATCHED_MESSAGE',
@@ -133,9 +133,9 @@ export class LightPulls {
     throw new MqError('subscriptionNotExist', `group ${group} does not subscribe to ${topic}`)
   }
 
-  #placeOf({ queueId, topic }: TopicQueue): Place {
+  #placeOf({ queueId, topic }: TopicQueue): LocatedQueue {
     if (queueId !== 0)
       throw new MqError('invalidParameter', `a lite topic or LMQ has only queue 0, got ${queueId}`)
-    return this.#parts.index.placeOf(topic)
+    return this.#parts.index.locate(topic)
   }
 }

@@ -10,16 +10,16 @@ import { checkGroup } from '../../../../../protocol/model/names.ts'
 import { isReadable } from '../../../../../protocol/model/permission.ts'
 import { tagsHashOf } from '../../../../../store/consume-queue/tags-code.ts'
 import type { MessageFilter } from '../../../../../store/read/read-request.ts'
-import type { Place } from '../index/light-index.ts'
-import { type LightQueue, UNKNOWN } from '../index/light-queue.ts'
+import type { LocatedQueue } from '../index/light-index.ts'
+import { type LightQueue, UNKNOWN_POSITION } from '../index/light-queue.ts'
 import type { LiteParts } from '../index/lite-parts.ts'
-import { inLightQueue } from '../light-record.ts'
+import { copyForLightQueue } from '../light-record.ts'
 
 /** A response ends with the message that reaches one of these limits. */
-export const RESPONSE = { countMax: 32, bytesMax: 256 * 1024 } as const
+export const RESPONSE_LIMITS = { countMax: 32, bytesMax: 256 * 1024 } as const
 
-/** A read looks at so many offsets. */
-const SCAN_MAX = 800
+/** Maximum number of offsets that one read examines. */
+const OFFSETS_PER_READ_MAX = 800
 
 export interface LightRead {
   readonly group: string
@@ -30,15 +30,15 @@ export interface LightRead {
 }
 
 export interface LightRecords {
-  /** By offset. */
+  /** The records that were found, by offset. */
   readonly records: Map<number, Buffer>
-  /** The other wanted offsets before this one have no message for the reader. */
+  /** Offset of the next read. Requested offsets below it without a record have no message for this reader. */
   next: number
 }
 
 const properties = new PropertyScan()
 
-/** Reads the messages of light queues from their parents. Reads throw AwaitsRepair and the disk's error. */
+/** Reads the messages of light queues from their parent topics. Reads throw AwaitsRepair and the disk's error. */
 export class LightReader {
   readonly #parts: LiteParts
 
@@ -47,7 +47,7 @@ export class LightReader {
   }
 
   /**
-   * Checks that a group may consume a parent or a light queue now.
+   * Checks that a group may consume a parent topic or a light queue now.
    * @throws MqError noPermission, groupNotExist
    */
   admit({ group, topic: name }: { group: string; topic: string }, permit?: ReadPermit): void {
@@ -57,15 +57,15 @@ export class LightReader {
     if (refusal) throw refusal
     if (!isReadable(settings.brokerPermission))
       throw new MqError('noPermission', 'the broker is not readable (brokerPermission)')
-    // as in RocketMQ, such a group needs no entry in the table
+    // As in RocketMQ, a group with the LMQ prefix needs no entry in the group table.
     if (group.startsWith(LMQ_PREFIX) && !groups.get(group)) checkGroup(group)
     else if (!claims.claim(group).consumeEnable)
       throw new MqError('noPermission', `consuming is disabled for group ${group} (consumeEnable)`)
     this.#checkParent(topic, { group, permit })
   }
 
-  /** @param offsets ascending */
-  async read(place: Place, offsets: Iterable<number>, read: LightRead): Promise<LightRecords> {
+  /** @param offsets the offsets to read, ascending */
+  async read(place: LocatedQueue, offsets: Iterable<number>, read: LightRead): Promise<LightRecords> {
     const { clock, store } = this.#parts
     const slices = new WorkSlices(clock)
     const found: LightRecords = { records: new Map(), next: 0 }
@@ -78,7 +78,7 @@ export class LightReader {
       if (!record) continue
       this.#checkParent(record.topic, read)
       if (read.filter && !matches(read.filter, record)) continue
-      found.records.set(offset, inLightQueue(record, place.topic, offset))
+      found.records.set(offset, copyForLightQueue(record, place.topic, offset))
       this.#count(record, read)
       bytes += record.bytes
       if (found.records.size >= read.countMax || bytes >= read.bytesMax) break
@@ -86,13 +86,13 @@ export class LightReader {
     return found
   }
 
-  /** Undefined if the parent no longer has the message. */
+  /** Reads the message at an offset of a light queue. Undefined if the parent topic no longer has it. */
   async recordAt(queue: LightQueue, offset: number): Promise<RecordScan | undefined> {
     const { log, store, views } = this.#parts
     const position = queue.positionAt(offset)
-    let bytes = position === UNKNOWN ? undefined : await store.search.recordAt(position)
+    let bytes = position === UNKNOWN_POSITION ? undefined : await store.search.recordAt(position)
     if (!bytes && position >= store.log.minOffset) {
-      // this lookup throws while a replica may still repair the record
+      // This lookup throws as long as a replica may still repair the record.
       const repaired = store.recordAt(position)
       if (repaired) bytes = Buffer.from(repaired)
       else
@@ -105,14 +105,14 @@ export class LightReader {
     return view && record.queueOffset >= view.start ? record : undefined
   }
 
-  /** -1 if there is no such message. */
+  /** Returns a message's store time, or -1 if there is no such message. */
   async storedMsAt(queue: LightQueue, offset: number): Promise<number> {
     return (await this.recordAt(queue, offset))?.storeTimestampMs ?? -1
   }
 
   /** Offset of the first message that was stored at this time or later. */
   offsetAt(queue: LightQueue, askedMs: number): Promise<number> {
-    const timeMs = this.#parts.store.time.momentMs(askedMs)
+    const timeMs = this.#parts.store.time.toStoreTimeMs(askedMs)
     return firstIndexAsync(
       queue.first,
       queue.end,
@@ -120,7 +120,7 @@ export class LightReader {
     )
   }
 
-  /** The messages of an LMQ can be from any topic. */
+  /** Checks read permission for a message's topic. Needed per message, because an LMQ can mix any topics. */
   #checkParent(name: string, { group, permit }: Pick<LightRead, 'group' | 'permit'>): void {
     const { groups, topics } = this.#parts
     const topic = topics.get(name)
@@ -139,9 +139,9 @@ export class LightReader {
   }
 }
 
-/** The offsets for one read. */
+/** Yields the offsets that one read examines. */
 export function* offsetsFrom(from: number, queue: LightQueue): Generator<number> {
-  for (let offset = from; offset < Math.min(queue.end, from + SCAN_MAX); offset++) yield offset
+  for (let offset = from; offset < Math.min(queue.end, from + OFFSETS_PER_READ_MAX); offset++) yield offset
 }
 
 function matches(filter: MessageFilter, { buffer, bytes, propertiesAt, propertiesEnd }: RecordScan): boolean {

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../../base/errors.ts'
 import type { Timer } from '../../../../../base/host.ts'
-import { keep, type WaitingPeer } from '../../../../../base/peer.ts'
-import { SetTable } from '../../../../../base/set-table.ts'
+import { retainWhileWaiting, type WaitingPeer } from '../../../../../base/peer.ts'
+import { MultiMap } from '../../../../../base/set-table.ts'
 import { WorkSlices } from '../../../../../base/work-slices.ts'
 import { shuttingDown } from '../../../../../broker/shutting-down.ts'
 import { readFailure } from '../../../../../broker/topics/view/read-failure.ts'
@@ -9,47 +9,47 @@ import type { LiteParts } from '../index/lite-parts.ts'
 
 const WAIT_MS_MAX = 60_000
 
-/** An attempt that waits for the bucket delays the next one of its connection by this time. */
-const TURN_MS_MAX = 20
+/** Longest time that an attempt waiting for object storage delays the next attempt of its connection. */
+const ATTEMPT_BLOCK_MS_MAX = 20
 
-/** About the memory of a waiting request, and of each character of its filter. */
-const BYTES = { poll: 2048, character: 16 } as const
+/** Approximate memory of a waiting request, and of each character of its filter. */
+const MEMORY_ESTIMATES = { poll: 2048, character: 16 } as const
 
 /** A request that may wait for messages. It gets one response, unless its connection closes. */
-export interface Poll {
+export interface LongPoll {
   readonly peer: WaitingPeer
-  /** What `wake` is called with. */
+  /** The key with which `LongPolls.wake` wakes this request. */
   readonly key: string
   readonly waitMs: number
   readonly expression: string | undefined
-  /** @returns whether it has responded */
+  /** Tries to read messages. @returns whether the request has got its response */
   attempt(): Promise<boolean>
-  /** @param isFull whether too many requests wait */
+  /** Called if no messages were found. @param isFull whether too many requests are waiting */
   missed(isFull: boolean): void
   failed(error: MqError): void
 }
 
-interface Waiting {
-  readonly poll: Poll
+interface WaitingPoll {
+  readonly poll: LongPoll
   readonly timer: Timer
   readonly isFull: boolean
   readonly release: () => void
   isLast: boolean
   isWoken: boolean
   isRunning: boolean
-  /** Whether it waits for the room for its response, and whether it has just got that. */
+  /** Whether the request waits for memory for its response, and whether it has just got that memory. */
   isDeferred?: boolean
   hasRoom?: boolean
 }
 
 /** Long polling for light queues. */
-export class Polls {
+export class LongPolls {
   readonly #parts: LiteParts
   readonly #slices: WorkSlices
-  readonly #all = new Set<Waiting>()
-  readonly #byKey = new SetTable<string, Waiting>()
-  readonly #byConnection = new SetTable<number, Waiting>()
-  /** The last attempt of each connection. They take turns, so that each sees the room that the others have left. */
+  readonly #all = new Set<WaitingPoll>()
+  readonly #byKey = new MultiMap<string, WaitingPoll>()
+  readonly #byConnection = new MultiMap<number, WaitingPoll>()
+  /** Each connection's last attempt. Attempts run one by one, so that each sees the memory that the others left. */
   readonly #attempts = new WeakMap<object, Promise<void>>()
   #isStopped = false
 
@@ -59,7 +59,7 @@ export class Polls {
   }
 
   /** @throws MqError busy if the broker is shutting down */
-  add(poll: Poll): void {
+  add(poll: LongPoll): void {
     const { scope, settings } = this.#parts
     const { expression = '', key, peer, waitMs } = poll
     if (this.#isStopped) throw shuttingDown()
@@ -70,8 +70,11 @@ export class Polls {
       waiting.isLast = true
       this.#wake(waiting)
     })
-    const release = keep(peer, BYTES.poll + BYTES.character * expression.length)
-    const waiting: Waiting = {
+    const release = retainWhileWaiting(
+      peer,
+      MEMORY_ESTIMATES.poll + MEMORY_ESTIMATES.character * expression.length,
+    )
+    const waiting: WaitingPoll = {
       poll,
       timer,
       isFull,
@@ -99,26 +102,26 @@ export class Polls {
     for (const waiting of this.#all) this.#wake(waiting)
   }
 
-  #wake(waiting: Waiting): void {
+  #wake(waiting: WaitingPoll): void {
     const { peer } = waiting.poll
     waiting.isWoken = true
     if (waiting.isRunning || waiting.isDeferred || !this.#all.has(waiting)) return
     waiting.isRunning = true
-    peer.began()
+    peer.onWaitStart()
     const connection = peer.room ?? peer
     const before = this.#attempts.get(connection) ?? Promise.resolve()
     this.#attempts.set(
       connection,
-      before.then(() => this.#turnOf(this.#run(waiting))),
+      before.then(() => this.#withBlockLimit(this.#run(waiting))),
     )
   }
 
-  #turnOf(attempt: Promise<void>): Promise<void> {
+  #withBlockLimit(attempt: Promise<void>): Promise<void> {
     const { scope, store } = this.#parts
-    return store.tier ? scope.sleep(TURN_MS_MAX, attempt) : attempt
+    return store.tier ? scope.sleep(ATTEMPT_BLOCK_MS_MAX, attempt) : attempt
   }
 
-  async #run(waiting: Waiting): Promise<void> {
+  async #run(waiting: WaitingPoll): Promise<void> {
     const { poll } = waiting
     if (this.#slices.isDue()) await this.#slices.pause()
     waiting.isWoken = false
@@ -130,11 +133,11 @@ export class Polls {
     }
     waiting.isRunning = false
     if (waiting.isWoken) this.#wake(waiting)
-    poll.peer.ended()
+    poll.peer.onWaitEnd()
   }
 
   /** @returns whether the poll has ended */
-  async #attempt(waiting: Waiting): Promise<boolean> {
+  async #attempt(waiting: WaitingPoll): Promise<boolean> {
     const { isFull, isLast, poll } = waiting
     const { isClosed, room } = poll.peer
     if (isClosed || !this.#all.has(waiting)) return true
@@ -146,7 +149,7 @@ export class Polls {
     return isLast
   }
 
-  #awaitsRoom(waiting: Waiting): boolean {
+  #awaitsRoom(waiting: WaitingPoll): boolean {
     waiting.isDeferred =
       waiting.poll.peer.room?.defers(0, () => {
         Object.assign(waiting, { hasRoom: true, isDeferred: false })
@@ -155,7 +158,7 @@ export class Polls {
     return waiting.isDeferred
   }
 
-  #end(waiting: Waiting): void {
+  #end(waiting: WaitingPoll): void {
     if (!this.#all.delete(waiting)) return
     waiting.timer.cancel()
     waiting.release()

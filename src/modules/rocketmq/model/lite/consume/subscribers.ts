@@ -1,31 +1,31 @@
-import { SetTable } from '../../../../../base/set-table.ts'
+import { MultiMap } from '../../../../../base/set-table.ts'
 import { forEachInSteps, type Steps } from '../../../../../base/steps.ts'
 import { parseLightName } from '../../../../../protocol/model/lite-names.ts'
 import type { LightQueue } from '../index/light-queue.ts'
 import { DefinitionKind, type LiteParts } from '../index/lite-parts.ts'
 
-/** The default of RocketMQ's `liteSubscriptionCheckTimeoutMills`. Clients repeat their subscriptions every 30 s. */
+/** Timeout of a silent client (RocketMQ's `liteSubscriptionCheckTimeoutMills`). Clients resubscribe every 30 s. */
 const SILENT_MS_MAX = 180_000
-const CHECK_MS = 60_000
+const EXPIRY_CHECK_MS = 60_000
 
-/** The clients of a wildcard group share a subscriber with this id. Its only topic is the parent. */
+/** Client id of the one subscriber that all clients of a wildcard group share. Its only topic is the parent. */
 export const ALL_CLIENTS = '*'
 
-/** The journal has these as JSON. */
-type Change = [group: string, clientId: string, topic: string, isSubscribed: boolean]
+/** A subscription change, stored in the journal as JSON. */
+type SubscriptionChange = [group: string, clientId: string, topic: string, isSubscribed: boolean]
 
-/** A client of a group, with the whole names of its lite topics. */
+/** A client of a consumer group, with the full names of its lite topics. */
 export interface Subscriber {
   readonly group: string
   readonly clientId: string
   readonly topics: Set<string>
-  /** Those that may have messages for it. */
+  /** The lite topics that may have messages for this subscriber. */
   readonly ready: Set<string>
-  /** For `ALL_CLIENTS`: the lite topics that no pop has looked at. Undefined: all. */
+  /** For `ALL_CLIENTS`: the lite topics that no pop has examined yet. Undefined: all of them. */
   unseen?: Iterator<LightQueue> | undefined
   /** Monotonic time of its last request. */
   seenMs: number
-  /** Tells the client that another one has taken a lite topic. */
+  /** Notifies the client that another client has taken over a lite topic. */
   onEvicted?: ((liteTopic: string) => void) | undefined
 }
 
@@ -35,7 +35,10 @@ export function subscriberKeyOf({ clientId, group }: Client): string {
   return `${group} ${clientId}`
 }
 
-/** Who subscribes to which lite topics. The journal keeps that, so a new leader need not wait for the clients to repeat it. */
+/**
+ * Tracks which clients subscribe to which lite topics. This is stored in the journal, so a new leader need not wait for
+ * the clients to subscribe again.
+ */
 export class Subscribers {
   /** Number of subscriptions. */
   count = 0
@@ -43,7 +46,7 @@ export class Subscribers {
   readonly all: ReadonlyMap<string, Subscriber> = this.#byKey
   readonly #parts: LiteParts
   readonly #wake: (key: string) => void
-  #byTopic = new SetTable<string, Subscriber>()
+  #byTopic = new MultiMap<string, Subscriber>()
   #isWatching = false
 
   constructor(parts: LiteParts, wake: (key: string) => void) {
@@ -54,15 +57,15 @@ export class Subscribers {
       apply: (text) => this.#apply(JSON.parse(text)),
       clear: () => {
         this.#byKey.clear()
-        this.#byTopic = new SetTable()
+        this.#byTopic = new MultiMap()
         this.count = 0
       },
-      restate: () => this.#restate(),
+      checkpointItems: () => this.#checkpointEntries(),
     })
     parts.engine.listen({
       serving: () => {
         for (const subscriber of this.#byKey.values()) subscriber.seenMs = parts.clock.monoMs()
-        this.#watch()
+        this.#startExpiryTimer()
       },
     })
   }
@@ -72,24 +75,24 @@ export class Subscribers {
     return this.#byKey.get(subscriberKeyOf(client))
   }
 
-  /** Those of a lite topic, with the wildcard groups. */
+  /** Returns a lite topic's subscribers, including wildcard groups. */
   of(topic: string): Subscriber[] {
     return [...this.#byTopic.of(topic), ...this.#byTopic.of(parseLightName(topic)?.parent ?? '')]
   }
 
-  /** @returns whether this has changed anything */
+  /** Adds or removes a subscription. @returns whether anything has changed */
   set(client: Client, topic: string, isSubscribed: boolean): boolean {
     if ((this.find(client)?.topics.has(topic) ?? false) === isSubscribed) return false
-    const change: Change = [client.group, client.clientId, topic, isSubscribed]
+    const change: SubscriptionChange = [client.group, client.clientId, topic, isSubscribed]
     this.#parts.engine.define(DefinitionKind.SUBSCRIPTION, JSON.stringify(change), false)
     this.#apply(change)
     this.#wake(subscriberKeyOf(client))
-    this.#watch()
+    this.#startExpiryTimer()
     return true
   }
 
-  /** Called when a lite topic may have messages. @param group default: for all */
-  offer(topic: string, group?: string): void {
+  /** Wakes the subscribers of a lite topic that may have messages. @param group default: all groups */
+  markReady(topic: string, group?: string): void {
     if (this.count === 0) return
     for (const subscriber of this.of(topic)) {
       if ((group ?? subscriber.group) !== subscriber.group) continue
@@ -98,14 +101,14 @@ export class Subscribers {
     }
   }
 
-  /** Lets the next pop of a subscriber look at all its lite topics. */
-  offerAll(subscriber: Subscriber): void {
+  /** Makes a subscriber's next pop examine all its lite topics. */
+  markAllReady(subscriber: Subscriber): void {
     subscriber.unseen = undefined
     for (const topic of subscriber.topics) subscriber.ready.add(topic)
     this.#wake(subscriberKeyOf(subscriber))
   }
 
-  /** The others of a shared lite topic get the next offer first. */
+  /** Moves a client to the back of a shared lite topic's subscribers, so that the others are woken first. */
   served(client: Client, topic: string): void {
     const subscriber = this.#byTopic.countOf(topic) > 1 ? this.find(client) : undefined
     if (!subscriber?.topics.has(topic)) return
@@ -113,7 +116,7 @@ export class Subscribers {
     this.#byTopic.add(topic, subscriber)
   }
 
-  #apply([group, clientId, topic, isSubscribed]: Change): void {
+  #apply([group, clientId, topic, isSubscribed]: SubscriptionChange): void {
     const key = subscriberKeyOf({ group, clientId })
     const seenMs = this.#parts.clock.monoMs()
     const subscriber: Subscriber = this.#byKey.get(key) ?? {
@@ -134,17 +137,18 @@ export class Subscribers {
     else this.#byKey.delete(key)
   }
 
-  *#restate(): Generator<string> {
+  *#checkpointEntries(): Generator<string> {
     for (const { clientId, group, topics } of this.#byKey.values())
-      for (const topic of topics) yield JSON.stringify([group, clientId, topic, true] satisfies Change)
+      for (const topic of topics)
+        yield JSON.stringify([group, clientId, topic, true] satisfies SubscriptionChange)
   }
 
-  #watch(): void {
+  #startExpiryTimer(): void {
     const { log, scope } = this.#parts
     if (this.#isWatching || this.count === 0) return
     this.#isWatching = true
     const runner = scope.runner()
-    scope.every(CHECK_MS, () =>
+    scope.every(EXPIRY_CHECK_MS, () =>
       runner.begin(this.#expiring(), (error) =>
         log.warn({ err: error }, 'could not end the lite subscriptions of silent clients; retrying'),
       ),

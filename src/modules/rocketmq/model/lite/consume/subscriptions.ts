@@ -8,8 +8,8 @@ import { ALL_CLIENTS, type Subscriber } from './subscribers.ts'
 
 const CLIENT_ID_LENGTH_MAX = 255
 
-/** Changes the lite topics of clients by the rules of their groups. */
-export class Subscriptions {
+/** Applies clients' changes to their lite topic subscriptions, by the rules of their groups. */
+export class LiteSubscriptions {
   readonly #parts: ConsumeParts
   readonly #slices: WorkSlices
 
@@ -34,27 +34,27 @@ export class Subscriptions {
     for (const name of adds ? names : []) {
       const offset = await this.#offsetOf(change, name)
       if (!this.#add(change, rules, name)) onEvicted?.(name)
-      if (offset !== undefined) flights.reset(group, index.placeOf(lightNameOf(topic, name)), offset)
+      if (offset !== undefined) flights.reset(group, index.locate(lightNameOf(topic, name)), offset)
       if (this.#slices.isDue()) await this.#slices.pause()
     }
     Object.assign(subscribers.find(change) ?? {}, { onEvicted, seenMs: clock.monoMs() })
     await engine.stored()
   }
 
-  /** Called when a client shuts down. */
+  /** Removes all subscriptions of a client that shuts down. */
   end(group: string, clientId: string): void {
     const { engine, subscribers } = this.#parts
     const subscriber = engine.isServing ? subscribers.find({ group, clientId }) : undefined
     if (subscriber) for (const topic of subscriber.topics) subscribers.set(subscriber, topic, false)
   }
 
-  /** Lets the clients of a group look at all their lite topics again. @param clientId default: all */
+  /** Makes a group's clients examine all their lite topics again. @param clientId default: all clients */
   dispatch(group: string, clientId?: string): void {
     const { subscribers } = this.#parts
     boundRulesOf(this.#parts, group)
     for (const each of subscribers.all.values())
       if (each.group === group && (!clientId || [clientId, ALL_CLIENTS].includes(each.clientId)))
-        subscribers.offerAll(each)
+        subscribers.markAllReady(each)
   }
 
   #check(change: LiteSubscription, { isWildcard }: LiteRules, adds: boolean): void {
@@ -83,12 +83,12 @@ export class Subscriptions {
     for (const topic of isPartial ? given : [...(subscribers.find(change)?.topics ?? [])]) {
       if (action === 'COMPLETE_ADD' && given.has(topic)) continue
       if (subscribers.set(change, topic, false) && isPartial && rules.resetsAtUnsubscribe)
-        flights.reset(group, index.placeOf(topic), 0)
+        flights.reset(group, index.locate(topic), 0)
       if (this.#slices.isDue()) await this.#slices.pause()
     }
   }
 
-  /** @returns false if the client repeats an exclusive lite topic that it has lost */
+  /** @returns false if the client resubscribes to an exclusive lite topic that another client has taken */
   #add(change: LiteSubscription, rules: LiteRules, name: string): boolean {
     const { flights, index, settings, subscribers } = this.#parts
     const { action, group } = change
@@ -112,19 +112,19 @@ export class Subscriptions {
     for (const holder of holders) {
       subscribers.set(holder, topic, false)
       holder.onEvicted?.(name)
-      if (rules.resetsAtTakeover) flights.reset(group, index.placeOf(topic), 0)
+      if (rules.resetsAtTakeover) flights.reset(group, index.locate(topic), 0)
     }
     return subscribers.set(change, topic, true)
   }
 
-  /** Undefined: the group keeps its offset. */
+  /** Returns the start offset that a subscription requests. Undefined: the group keeps its offset. */
   async #offsetOf(
     { action, group, start, topic }: LiteSubscription,
     name: string,
   ): Promise<number | undefined> {
     const { index, reader } = this.#parts
     if (action !== 'PARTIAL_ADD' || !start) return undefined
-    const { family, queue } = index.placeOf(lightNameOf(topic, name))
+    const { family, queue } = index.locate(lightNameOf(topic, name))
     const { type, value } = start
     if (type === 'OFFSET') return value
     if (type === 'TIMESTAMP') return reader.offsetAt(queue, value)

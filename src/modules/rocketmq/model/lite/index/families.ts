@@ -1,21 +1,21 @@
 import { MqError } from '../../../../../base/errors.ts'
-import { type Change, Family } from './family.ts'
+import { type IndexChange, LightQueueFamily } from './family.ts'
 import { DefinitionKind, type LiteParts } from './lite-parts.ts'
 
-/** The id of the family of all LMQs. The others have the id of their parent, which a later topic of its name has not. */
+/** Id of the family of all LMQs. Other families use their parent topic's id, which a recreated topic does not share. */
 export const LMQ_FAMILY = ''
 
-/** The index may take this part of the budget for objects, and at most so much. */
-const MEMORY_PART = 2 / 3
+/** The index may use this fraction of the heap budget, and at most `BYTES_MAX`. */
+const MEMORY_FRACTION = 2 / 3
 const BYTES_MAX = 1024 ** 3
 
-/** Confirmed messages have a reserve, so that they do not wait in their parent when sends are refused. */
-const ROOM = { new: 1, confirmed: 9 / 8 } as const
+/** Memory limit factors. Confirmed messages get a reserve, so they are still indexed when new sends are refused. */
+const LIMIT_FACTORS = { new: 1, confirmed: 9 / 8 } as const
 
-/** The index of all light queues, which the journal of the queue engine keeps in each role of a broker. */
-export class Families {
-  readonly #byId = new Map<string, Family>()
-  readonly all: ReadonlyMap<string, Family> = this.#byId
+/** The index of all light queues, by family. The queue engine's journal stores it in every broker role. */
+export class LightQueueFamilies {
+  readonly #byId = new Map<string, LightQueueFamily>()
+  readonly all: ReadonlyMap<string, LightQueueFamily> = this.#byId
   readonly #engine: LiteParts['engine']
   readonly #memory: LiteParts['memory']
   readonly #bytesMax: number
@@ -24,23 +24,23 @@ export class Families {
   constructor({ engine, memory }: LiteParts) {
     this.#engine = engine
     this.#memory = memory
-    this.#bytesMax = Math.min(memory.limitBytes * MEMORY_PART, BYTES_MAX)
+    this.#bytesMax = Math.min(memory.limitBytes * MEMORY_FRACTION, BYTES_MAX)
     engine.addDefinitions({
       kind: DefinitionKind.INDEX,
       apply: (text) => {
-        const [id, change]: [string, Change?] = JSON.parse(text)
+        const [id, change]: [string, IndexChange?] = JSON.parse(text)
         if (change) this.of(id).apply(change)
         else this.#byId.delete(id)
       },
       clear: () => this.#byId.clear(),
-      restate: () => this.#restate(),
+      checkpointItems: () => this.#checkpointEntries(),
     })
   }
 
-  of(id: string): Family {
+  of(id: string): LightQueueFamily {
     let family = this.#byId.get(id)
     if (!family) {
-      family = new Family((change) => {
+      family = new LightQueueFamily((change) => {
         if (this.#byId.get(id) !== family)
           throw new MqError('busy', 'the lite topics have changed. Try again')
         this.#engine.define(DefinitionKind.INDEX, JSON.stringify([id, change]), false)
@@ -57,24 +57,24 @@ export class Families {
     this.#byId.delete(id)
   }
 
-  sum(of: (family: Family) => number): number {
+  sum(of: (family: LightQueueFamily) => number): number {
     let sum = 0
     for (const family of this.#byId.values()) sum += of(family)
     return sum
   }
 
-  /** As of the last `measure`. */
+  /** The index's memory at the last `measure`. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** Renews the size that `checkRoom` sees. */
+  /** Recomputes the memory size that `checkRoom` uses. */
   measure(): void {
     this.#bytes = this.sum(({ bytes }) => bytes)
   }
 
   /** @throws MqError notWritable */
-  checkRoom(messages: keyof typeof ROOM = 'new'): void {
+  checkRoom(messages: keyof typeof LIMIT_FACTORS = 'new'): void {
     if (this.#isFull(messages)) this.measure()
     if (this.#isFull(messages))
       throw new MqError(
@@ -83,14 +83,14 @@ export class Families {
       )
   }
 
-  #isFull(messages: keyof typeof ROOM): boolean {
-    if (this.#bytes > this.#bytesMax * ROOM[messages]) return true
+  #isFull(messages: keyof typeof LIMIT_FACTORS): boolean {
+    if (this.#bytes > this.#bytesMax * LIMIT_FACTORS[messages]) return true
     return messages === 'new' && this.#bytes > this.#memory.cacheBytesMax && this.#memory.isScarce
   }
 
-  *#restate(): Generator<string> {
+  *#checkpointEntries(): Generator<string> {
     for (const [id, family] of this.#byId)
-      for (const change of family.restate()) {
+      for (const change of family.checkpointChanges()) {
         if (this.#byId.get(id) !== family) break
         yield JSON.stringify([id, change])
       }

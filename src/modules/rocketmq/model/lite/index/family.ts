@@ -1,56 +1,60 @@
-import { SplitMap } from '../../../../../base/split-map.ts'
+import { ShardedMap } from '../../../../../base/split-map.ts'
 import { LightQueue } from './light-queue.ts'
 
-/** How far a consume queue is indexed, and the log position of its last message that a light queue has. */
-export type Mark = [next: number, lastPosition: number]
+/** How far a consume queue is indexed, and the log position of its last message that belongs to a light queue. */
+export type IndexProgress = [next: number, lastPosition: number]
 
 /**
- * The journal has these as JSON, after the id of the family. Without its last fields, a change deletes its item.
- * `steps` are the differences between the positions from the offset `from` on.
+ * An index change, stored in the journal as JSON after the family id. Without its last fields, it deletes its item.
+ * `steps` are the deltas between the log positions from offset `from` on.
  */
-export type Change =
+export type IndexChange =
   | [kind: 'q', name: string, first: number, lastMs: number, from: number, steps: number[]]
   | [kind: 'q', name: string]
   | [kind: 'o', group: string, name: string, offset: number]
   | [kind: 'o', group: string]
-  | [kind: 'm', source: string, mark?: Mark]
+  | [kind: 'm', source: string, mark?: IndexProgress]
 
 const POSITIONS_PER_CHANGE = 1024
 
-/** Estimates of the heap that each item takes, without its name. */
-const BYTES = { queue: 200, position: 12, offset: 80, group: 500 } as const
+/** Estimated heap size of each kind of item, without its name. */
+const MEMORY_ESTIMATES = { queue: 200, position: 12, offset: 80, group: 500 } as const
 
 interface GroupOffset {
   readonly queue: LightQueue
   readonly offset: number
 }
 
-/** The lite topics of one parent, or all LMQs, with the offsets of their groups. */
-export class Family {
-  readonly queues = new SplitMap<LightQueue>()
-  readonly marks = new Map<string, Mark>()
-  /** By group, and then by the name of the queue. */
-  readonly offsets = new Map<string, SplitMap<GroupOffset>>()
+/** The lite topics of one parent topic, or all LMQs, with the offsets of their consumer groups. */
+export class LightQueueFamily {
+  readonly queues = new ShardedMap<LightQueue>()
+  readonly marks = new Map<string, IndexProgress>()
+  /** The committed offsets, by group and then by queue name. */
+  readonly offsets = new Map<string, ShardedMap<GroupOffset>>()
   offsetCount = 0
-  /** A log position after all indexed messages, also those of deleted topics. */
+  /** A log position after all indexed messages, including those of deleted topics. */
   endPosition = 0
   #queueBytes = 0
-  readonly #store: (change: Change) => void
+  readonly #store: (change: IndexChange) => void
 
-  constructor(store: (change: Change) => void) {
+  constructor(store: (change: IndexChange) => void) {
     this.#store = store
   }
 
   get bytes(): number {
-    return this.#queueBytes + this.offsetCount * BYTES.offset + this.offsets.size * BYTES.group
+    return (
+      this.#queueBytes +
+      this.offsetCount * MEMORY_ESTIMATES.offset +
+      this.offsets.size * MEMORY_ESTIMATES.group
+    )
   }
 
-  /** Undefined if the group has committed none. */
+  /** Returns a group's committed offset in a light queue, if it has one. */
   offsetOf(group: string, name: string): number | undefined {
     return this.offsets.get(group)?.get(name)?.offset
   }
 
-  /** Where a group continues. */
+  /** Returns the offset at which a group continues in a light queue. */
   nextOf(group: string, { end, first, name }: LightQueue): number {
     return Math.min(Math.max(this.offsetOf(group, name) ?? 0, first), end)
   }
@@ -66,12 +70,12 @@ export class Family {
   }
 
   /** @throws as `QueueEngine.define` */
-  change(change: Change): void {
+  change(change: IndexChange): void {
     this.#store(change)
     this.apply(change)
   }
 
-  apply(change: Change): void {
+  apply(change: IndexChange): void {
     if (change[0] === 'm') {
       if (change[2]) this.marks.set(change[1], change[2])
       else this.marks.delete(change[1])
@@ -84,10 +88,10 @@ export class Family {
     }
   }
 
-  /** See `Definitions.restate`. */
-  *restate(): Generator<Change> {
+  /** Yields the changes that rebuild this family, for a checkpoint of the queue engine. */
+  *checkpointChanges(): Generator<IndexChange> {
     for (const [source, mark] of this.marks) yield ['m', source, mark]
-    for (const queue of this.queues.values()) yield* this.#restateQueue(queue)
+    for (const queue of this.queues.values()) yield* this.#checkpointQueue(queue)
     for (const [group, offsets] of this.offsets)
       for (const { offset, queue } of offsets.values()) {
         if (this.offsets.get(group) !== offsets) break
@@ -95,7 +99,7 @@ export class Family {
       }
   }
 
-  *#restateQueue(queue: LightQueue): Generator<Change> {
+  *#checkpointQueue(queue: LightQueue): Generator<IndexChange> {
     const { end, name } = queue
     let offset = 0
     do {
@@ -107,7 +111,7 @@ export class Family {
     } while (offset < end && this.queues.get(name) === queue)
   }
 
-  #putPositions([, name, first, lastMs, from, steps]: Extract<Change, { length: 6 }>): void {
+  #putPositions([, name, first, lastMs, from, steps]: Extract<IndexChange, { length: 6 }>): void {
     const queue = this.#ensure(name)
     this.#queueBytes -= bytesOf(queue)
     queue.beginAt(first)
@@ -121,9 +125,9 @@ export class Family {
     this.#queueBytes += bytesOf(queue)
   }
 
-  #putOffset([, group, name, offset]: Extract<Change, { length: 4 }>): void {
+  #putOffset([, group, name, offset]: Extract<IndexChange, { length: 4 }>): void {
     const queue = this.#ensure(name)
-    const offsets = this.offsets.get(group) ?? new SplitMap()
+    const offsets = this.offsets.get(group) ?? new ShardedMap()
     this.offsets.set(group, offsets)
     if (!offsets.get(name)) this.offsetCount++
     offsets.set(queue.name, { queue, offset })
@@ -154,5 +158,5 @@ export class Family {
 }
 
 function bytesOf({ count, name }: LightQueue): number {
-  return BYTES.queue + name.length + count * BYTES.position
+  return MEMORY_ESTIMATES.queue + name.length + count * MEMORY_ESTIMATES.position
 }

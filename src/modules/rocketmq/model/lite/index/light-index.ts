@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../../../../base/errors.ts'
-import { QUEUES } from '../../../../../broker/queues/journal/queue-topic.ts'
+import { QUEUES_FORMAT_FEATURE } from '../../../../../broker/queues/journal/queue-topic.ts'
 import { idOf } from '../../../../../broker/tables/metadata/topic-ids.ts'
 import type { Topic } from '../../../../../broker/tables/metadata/topic-table.ts'
 import { DIVERTED_PROPERTIES_BYTES_MAX } from '../../../../../broker/topics/message/stored-properties.ts'
@@ -19,49 +19,50 @@ import {
 } from '../../../../../protocol/model/lite-names.ts'
 import { groupOfTopic, isSystemTopic } from '../../../../../protocol/model/names.ts'
 import { expire } from './expiry.ts'
-import { Families, LMQ_FAMILY } from './families.ts'
-import type { Family } from './family.ts'
+import { LightQueueFamilies, LMQ_FAMILY } from './families.ts'
+import type { LightQueueFamily } from './family.ts'
 import { Indexer } from './indexer.ts'
 import { LightQueue } from './light-queue.ts'
 import type { LiteParts } from './lite-parts.ts'
 
-/** The default of RocketMQ's `liteTtlCheckInterval`. */
+/** Interval between expiry passes: the default of RocketMQ's `liteTtlCheckInterval`. */
 const EXPIRY_PAUSE_MS = 120_000
 
-/** A light queue that a request has named. */
-export interface Place {
-  /** Its whole name, which begins with `%LMQ%`. */
+/** A light queue that a request names, with its family. */
+export interface LocatedQueue {
+  /** The queue's full name, which begins with `%LMQ%`. */
   readonly topic: string
-  readonly family: Family
-  /** An empty one if it does not exist. */
+  readonly family: LightQueueFamily
+  /** The light queue; an empty one if it does not exist. */
   readonly queue: LightQueue
-  /** See `Indexer.isBehind`. */
+  /** Whether the index is still catching up with the log, so that clients may know higher offsets. */
   readonly isBehind: boolean
 }
 
-/** Runs the indexers while the queue engine serves, and finds light queues by their names. */
+/** Runs the indexers while the queue engine is serving, and finds light queues by name. */
 export class LightIndex {
-  readonly families: Families
+  readonly families: LightQueueFamilies
   readonly #parts: LiteParts
   readonly #changed: (topic: string) => void
-  /** By the parent. That of the LMQs has none. */
+  /** The indexers by parent topic. The LMQ indexer has the key undefined. */
   readonly #indexers = new Map<Topic | undefined, Indexer>()
   #watches: QueueWatches | undefined
 
-  /** @param changed called with the whole name of a queue that has got a message, or is deleted */
+  /** @param changed called with the full name of a light queue that has got a message, or is deleted */
   constructor(parts: LiteParts, changed: (topic: string) => void) {
     const { engine, topics } = parts
     this.#parts = parts
     this.#changed = changed
-    this.families = new Families(parts)
+    this.families = new LightQueueFamilies(parts)
     engine.listen({ serving: () => this.#start(), reset: () => this.stop() })
     topics.follow((configs) => {
-      if (engine.isServing) for (const { topicName } of configs) this.#review(topics.get(topicName))
+      if (engine.isServing)
+        for (const { topicName } of configs) this.#updateIndexersFor(topics.get(topicName))
     })
     topics.followRemovals((topic) => this.#drop(topic))
   }
 
-  /** Whether a request names a light queue. An ordinary topic can have the name of an LMQ, and then hides it. */
+  /** Whether a name refers to a light queue. An ordinary topic with the same name as an LMQ hides that LMQ. */
   has(topic: string): boolean {
     const { settings, topics } = this.#parts
     if (!topic.startsWith(LMQ_PREFIX)) return false
@@ -71,24 +72,24 @@ export class LightIndex {
   }
 
   /** @throws as `familyOf` */
-  placeOf(topic: string): Place {
+  locate(topic: string): LocatedQueue {
     const { liteTopic: name = topic, parent } = parseLightName(topic) ?? {}
     const { family, isBehind } = this.#indexerOf(parent)
     return { topic, family, isBehind, queue: family.queues.get(name) ?? new LightQueue(name) }
   }
 
   /** @throws MqError topicNotExist, invalidParameter; busy unless this broker serves the queues */
-  familyOf(parent: string): Family {
+  familyOf(parent: string): LightQueueFamily {
     return this.#indexerOf(parent).family
   }
 
-  isFedBy(topic: Topic): boolean {
+  indexesTopic(topic: Topic): boolean {
     return isLiteParent(topic.config) || this.#feedsLmqs(topic)
   }
 
   /**
-   * Refuses a message that its light queues would not get.
-   * @param bytes of its properties
+   * Refuses a message that could not be added to its light queues.
+   * @param bytes size of the message's properties
    * @throws MqError messageIllegal, notWritable; notSupported below the feature level
    */
   checkSend(topic: Topic, scan: PropertyScan, bytes: number): void {
@@ -102,7 +103,7 @@ export class LightIndex {
         'messageIllegal',
         `the properties of a message for a lite topic or LMQ may have at most ${DIVERTED_PROPERTIES_BYTES_MAX} bytes, got ${bytes}`,
       )
-    this.#parts.store.features.use(QUEUES)
+    this.#parts.store.features.use(QUEUES_FORMAT_FEATURE)
     this.families.checkRoom()
   }
 
@@ -126,21 +127,21 @@ export class LightIndex {
   #start(): void {
     const { settings, topics } = this.#parts
     if (settings.enableLmq) this.#ensure(undefined)
-    for (const topic of topics.all()) this.#review(topic)
+    for (const topic of topics.all()) this.#updateIndexersFor(topic)
     const used = new Set(Array.from(this.#indexers.values(), ({ family }) => family))
     for (const [id, family] of this.families.all)
       if (id !== LMQ_FAMILY && !used.has(family)) this.families.delete(id)
   }
 
-  #review(topic: Topic | undefined): void {
+  #updateIndexersFor(topic: Topic | undefined): void {
     if (!topic) return
-    if (isLiteParent(topic.config) && isOfProducers(topic)) this.#ensure(topic).follow(topic)
+    if (isLiteParent(topic.config) && isProducerTopic(topic)) this.#ensure(topic).follow(topic)
     else this.#drop(topic)
     if (this.#feedsLmqs(topic)) this.#ensure(undefined).follow(topic)
   }
 
   #feedsLmqs(topic: Topic): boolean {
-    return this.#parts.settings.enableLmq && isOfProducers(topic)
+    return this.#parts.settings.enableLmq && isProducerTopic(topic)
   }
 
   #drop(topic: Topic): void {
@@ -174,8 +175,8 @@ export class LightIndex {
   }
 }
 
-/** The copies that the broker makes for delays and retries keep their properties. */
-function isOfProducers({ name }: Topic): boolean {
+/** Excludes system, retry and dead-letter topics: their copies keep the properties, and would be indexed again. */
+function isProducerTopic({ name }: Topic): boolean {
   return !isSystemTopic(name) && groupOfTopic(name) === undefined
 }
 
@@ -186,6 +187,6 @@ function liteTopicsOf(properties: PropertyScan): string[] | undefined {
 
 function lmqsOf(properties: PropertyScan): string[] | undefined {
   const names = properties.optionalText(PropertyName.INNER_MULTI_DISPATCH)?.split(',').filter(isLmqName)
-  // a part of a string would keep the whole one in memory
+  // Copy each name, because a substring would keep the whole string in memory.
   return names?.length ? Array.from(new Set(names), (name) => Buffer.from(name).toString()) : undefined
 }

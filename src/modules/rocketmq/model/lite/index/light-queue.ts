@@ -1,17 +1,17 @@
-/** Stands for a position that the journal has not restated yet, or has lost. */
-export const UNKNOWN = -1
+/** Placeholder for a log position that the journal has lost, or whose checkpoint entry is not replayed yet. */
+export const UNKNOWN_POSITION = -1
 
-/** `push` reserves room for 16 more entries, which a million short lists cannot afford. */
+/** Lists up to this length are copied to grow: `push` reserves 16 more entries, too much for a million lists. */
 const EXACT_LENGTH_MAX = 16
 
-/** A lite topic or an LMQ: the log positions of some messages of ordinary topics, numbered from 0. */
+/** A lite topic or LMQ: a list of log positions of messages in ordinary topics, with offsets counted from 0. */
 export class LightQueue {
   readonly name: string
   /** Offset of the first message that has not expired. */
   first = 0
   /** Store time of the last message. */
   lastMs = 0
-  /** A single position has no array, which would double the size of its queue. */
+  /** The messages' log positions. A single one is stored without an array, which would double the queue's size. */
   #positions: number[] | number = []
 
   constructor(name: string) {
@@ -27,17 +27,17 @@ export class LightQueue {
   }
 
   positionAt(offset: number): number {
-    return listOf(this.#positions)[offset - this.first] ?? UNKNOWN
+    return listOf(this.#positions)[offset - this.first] ?? UNKNOWN_POSITION
   }
 
   put(offset: number, position: number): void {
-    while (this.end < offset) this.#positions = pushed(this.#positions, UNKNOWN)
-    if (offset === this.end) this.#positions = pushed(this.#positions, position)
+    while (this.end < offset) this.#positions = withPosition(this.#positions, UNKNOWN_POSITION)
+    if (offset === this.end) this.#positions = withPosition(this.#positions, position)
     else if (typeof this.#positions === 'number') this.#positions = position
     else this.#positions[offset - this.first] = position
   }
 
-  /** A lower offset is that of a new queue with this name, after a deletion that the journal has lost. */
+  /** Drops the messages before `first`. A lower offset means a new queue, after a deletion that the journal lost. */
   beginAt(first: number): void {
     if (first !== this.first)
       this.#positions = first > this.first ? listOf(this.#positions).slice(first - this.first) : []
@@ -55,7 +55,7 @@ function listOf(positions: number[] | number): number[] {
   return typeof positions === 'number' ? [positions] : positions
 }
 
-function pushed(positions: number[] | number, position: number): number[] | number {
+function withPosition(positions: number[] | number, position: number): number[] | number {
   const list = listOf(positions)
   if (list.length < EXACT_LENGTH_MAX) return list.length === 0 ? position : list.concat(position)
   list.push(position)

@@ -39,5 +39,5 @@ export interface LiteParts {
   readonly engine: QueueEngine
 }
 
-/** The kinds of their `Definitions`. */
+/** The kinds under which lite topics store their `Definitions` in the queue engine's journal. */
 export const DefinitionKind = { INDEX: 50, SUBSCRIPTION: 51 } as const

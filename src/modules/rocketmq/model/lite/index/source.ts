@@ -6,31 +6,31 @@ import { PropertyName } from '../../../../../protocol/message/message-properties
 import { PropertyScan } from '../../../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../../../protocol/message/record-scan.ts'
 
-/** A message that belongs to light queues. */
-export interface Hit {
-  readonly source: Source
+/** A message that belongs to at least one light queue. */
+export interface LightMessage {
+  readonly source: IndexSource
   readonly queueOffset: number
   readonly position: number
   readonly storedMs: number
   readonly names: readonly string[]
 }
 
-/** Returns the light queues of a message. */
-export type NamesOf = (properties: PropertyScan) => readonly string[] | undefined
+/** Returns the names of the light queues to which a message belongs. */
+export type LightQueueNamesOf = (properties: PropertyScan) => readonly string[] | undefined
 
 const READ_COUNT_MAX = 256
 
 const record = new RecordScan()
 const properties = new PropertyScan()
 
-/** Reads one consume queue of a parent ahead of the index. */
-export class Source {
-  /** That of its `Mark`. */
+/** Reads one consume queue of a parent topic, and collects the messages to index. */
+export class IndexSource {
+  /** The key of this queue's `IndexProgress`. */
   readonly key: string
   readonly topic: Topic
   readonly view: QueueView
-  /** Read, but not indexed yet. */
-  readonly hits: Hit[] = []
+  /** Messages that were read, but are not indexed yet. */
+  readonly unindexed: LightMessage[] = []
   /** Log position of the last record that was read. */
   readPosition = -1
   #next: number
@@ -39,7 +39,7 @@ export class Source {
     this.key = key
     this.topic = topic
     this.view = view
-    // a queue that has lost its end uses those offsets again
+    // Clamp the offset, because a queue that has lost its last entries reuses their offsets.
     this.#next = Math.min(next, view.queue.nextOffset)
   }
 
@@ -47,13 +47,13 @@ export class Source {
     return !this.topic.isDeleted && this.#next < this.view.end
   }
 
-  /** The index has all messages before this offset. */
+  /** All messages before this queue offset are indexed. */
   get indexedEnd(): number {
-    return this.hits[0]?.queueOffset ?? this.#next
+    return this.unindexed[0]?.queueOffset ?? this.#next
   }
 
   /** @returns a promise if the records must be loaded first */
-  read(ranges: RangeReader, namesOf: NamesOf): Promise<void> | undefined {
+  read(ranges: RangeReader, namesOf: LightQueueNamesOf): Promise<void> | undefined {
     this.#next = Math.max(this.#next, this.view.start)
     if (!this.hasUnread) return undefined
     const range = { from: this.#next, countMax: READ_COUNT_MAX, bytesMax: Number.POSITIVE_INFINITY }
@@ -64,9 +64,9 @@ export class Source {
       this.readPosition = position
       properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
       const names = namesOf(properties)
-      // a record without that key is from another protocol, whose transaction may still be aborted
+      // Skip records without UNIQ_KEY: they are from another protocol, whose transaction may still be aborted.
       if (names && properties.find(PropertyName.UNIQ_KEY) >= 0)
-        this.hits.push({ source: this, queueOffset, position, storedMs: record.storeTimestampMs, names })
+        this.unindexed.push({ source: this, queueOffset, position, storedMs: record.storeTimestampMs, names })
     }
     if (!loading && ranges.next <= this.#next)
       throw new MqError('busy', `topic ${this.topic.name} cannot be read at offset ${this.#next}`)

@@ -7,8 +7,8 @@ import type { PopCheckPointBody } from '../../../../../protocol/body/pop-check-p
  */
 const [OPEN, SETTLED, RECORDED] = [0, 1, 2]
 
-/** A queue as one group pops from it. */
-export interface PopPlace {
+/** One group's pop state in one queue, as a check point sees it. */
+export interface PopQueueState {
   readonly offsets: GroupTopicState
   readonly group: string
   readonly topic: string
@@ -23,9 +23,9 @@ export interface PopPlace {
    * @returns the removed check points
    */
   refused(point: PopCheckPoint): PopCheckPoint[]
-  /** Called for a check point that stays in memory, or whose record must become durable. The group's offset does not pass it. */
+  /** Called for a check point that is only in memory or not durable yet. The group's offset must not pass it. */
   unlogged(point: PopCheckPoint): void
-  /** Called with the first offset of such check points that are still needed, or with infinity. */
+  /** Lets the group's offset advance to `offset`: the start of the first unlogged check point, or infinity. */
   commitUpTo(offset: number): void
 }
 
@@ -34,25 +34,25 @@ export interface PopPlace {
  * Each message is acknowledged, replaced by a newer check point, or delivered again.
  */
 export class PopCheckPoint implements PopCheckPointBody {
-  readonly queue: PopPlace
+  readonly queue: PopQueueState
   readonly startOffset: number
   readonly queueOffsets: readonly number[]
   readonly popTimeMs: number
   readonly invisibleMs: number
-  /** Number of newer check points for messages of this one that are being written. */
+  /** Number of newer check points for these messages that are still being written. */
   changeCount = 0
   /** Total change of the wall clock since the pop. */
   clockSetByMs = 0
   /** Offset of the check point in the revive log. -1 until it is stored. */
   reviveOffset = -1
-  /** Of the member that works on the messages. -1 if unknown, or if it has changed their invisible time. Not stored. */
+  /** Connection of the member that holds the messages. -1 if unknown, or after an invisible time change. Not stored. */
   connectionId = -1
   readonly #states: Uint8Array
   #openCount: number
   #unrecordedCount: number
 
   constructor(
-    queue: PopPlace,
+    queue: PopQueueState,
     taken: Pick<PopCheckPointBody, 'startOffset' | 'queueOffsets' | 'popTimeMs' | 'invisibleMs'>,
   ) {
     this.queue = queue
@@ -97,7 +97,7 @@ export class PopCheckPoint implements PopCheckPointBody {
     return this.queueOffsets.filter((_, index) => this.#states[index] === OPEN)
   }
 
-  /** Whether records about messages of this check point are being written. */
+  /** Whether records about this check point's messages are being written. */
   get isPending(): boolean {
     return this.changeCount > 0 || this.#unrecordedCount > this.#openCount
   }
@@ -106,7 +106,7 @@ export class PopCheckPoint implements PopCheckPointBody {
     return this.#states[this.queueOffsets.indexOf(queueOffset)] === OPEN
   }
 
-  /** @returns false if the message was not open */
+  /** Marks a message as settled in memory. @returns false if the message was not open */
   settle(queueOffset: number): boolean {
     const index = this.queueOffsets.indexOf(queueOffset)
     if (this.#states[index] !== OPEN) return false
@@ -115,7 +115,7 @@ export class PopCheckPoint implements PopCheckPointBody {
     return true
   }
 
-  /** Called when the revive log could not record that the message is settled. Opens it again. */
+  /** Reopens a message, because the revive log could not record it as settled. */
   reopen(queueOffset: number): void {
     const index = this.queueOffsets.indexOf(queueOffset)
     if (this.#states[index] !== SETTLED) return

@@ -1,19 +1,19 @@
-/** A trim waits for slaves at most this long, and for this many further records: a start must read them all. */
+/** A trim waits for slaves at most this long, and for at most this many new records, which a restart must read. */
 const SLAVE_WAIT_MS_MAX = 5 * 60_000
 const SLAVE_WAIT_RECORDS_MAX = 65_536
 
-/** Which records of the revive log were needed at one moment. */
+/** A planned trim of the revive log: which records were still needed at one moment. */
 export interface Trim {
   readonly neededFrom: number
   readonly reviveEnd: number
-  /** Log offset of the last record. */
+  /** Commit log offset of the revive log's last record at that moment. */
   readonly lastRecordAt: number
   readonly monoMs: number
 }
 
 /**
- * Delays each trim of the revive log until the records before it are durable. If a power loss takes a retry or a newer
- * check point, the start needs the older one. So does a promoted slave: when it connects, it gets the offsets before the log.
+ * Delays each trim of the revive log until the records before it are durable. If a power loss drops a retry or a newer
+ * check point, the restart needs the older one. So does a promoted slave, which gets the offsets before the log.
  */
 export class DurableTrims {
   #waiting: Trim | undefined
@@ -23,8 +23,8 @@ export class DurableTrims {
   }
 
   /**
-   * Returns the present trim or an earlier one, if it may be applied now.
-   * @param copiedEnd log offset before which the slaves have everything
+   * Returns the current trim or an earlier one, if it may be applied now.
+   * @param copiedEnd log offset up to which all slaves have the log
    */
   next(present: Trim, durableEnd: number, copiedEnd: number): Trim | undefined {
     const { monoMs, reviveEnd } = this.#waiting ?? present

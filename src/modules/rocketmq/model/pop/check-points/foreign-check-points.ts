@@ -8,20 +8,17 @@ import type { Arrivals } from '../../../../../store/consume-queue/arrivals.ts'
 import type { InFlight } from './in-flight.ts'
 import type { ReviveLog, ReviveRecord } from './revive-log.ts'
 
-/**
- * RocketMQ's timer delivers acknowledgements when the check point is due, some of them slightly
- * later.
- */
+/** Extra wait for acks: RocketMQ's timer delivers them when the check point is due, some slightly later. */
 const ACK_WAIT_MS = 3000
 
-interface Parts {
+interface ForeignCheckPointsParts {
   readonly topics: TopicTable
   readonly offsets: ConsumerOffsets
   readonly arrivals: Arrivals
   readonly inFlight: InFlight
   readonly reviveLog: ReviveLog
   readonly log: Logger
-  /** Called when messages are in flight. */
+  /** Called after an import has put messages in flight. */
   readonly onImported: () => void
 }
 
@@ -31,17 +28,17 @@ interface Parts {
  * revive topic is not in the topic table, and there is nothing to import.
  */
 export class ForeignCheckPoints {
-  readonly #parts: Parts
-  /** Next offset to read, by queue. */
+  readonly #parts: ForeignCheckPointsParts
+  /** Next offset to read, by revive queue id. */
   readonly #next = new Map<number, number>()
 
-  constructor(parts: Parts) {
+  constructor(parts: ForeignCheckPointsParts) {
     this.#parts = parts
   }
 
   /**
-   * Imports existing records, and later ones as they arrive. The existing records of queue 0, which
-   * TernMQ uses too, have been read before.
+   * Imports existing records, and later ones as they arrive. Skips the existing records of queue 0, which TernMQ also
+   * uses and recovery has already read.
    */
   start(): void {
     const { arrivals, offsets, reviveLog, topics } = this.#parts
@@ -61,7 +58,7 @@ export class ForeignCheckPoints {
     for (const record of reviveLog.records(this.#next.get(queueId) ?? 0, queueId)) {
       this.#next.set(queueId, record.reviveOffset + 1)
       if (!record.isFromTimer) continue
-      // imported check points are in TernMQ's own records and need not be read again
+      // Commit the offset: an imported check point is in TernMQ's own records, and need not be read again.
       const imported = (): void => {
         if (queueId > 0) offsets.of(SystemGroup.REVIVE, reviveLog.topic).commit(queueId, record.reviveOffset)
       }
@@ -99,7 +96,7 @@ export class ForeignCheckPoints {
     const { group, popTimeMs, queueId, queueOffsets, topic } = decodePopAck(body)
     const known = offsets.find(group, topic)
     for (const offset of queueOffsets) {
-      const point = inFlight.holder(known, queueId, offset)
+      const point = inFlight.openCheckPointOf(known, queueId, offset)
       if (point?.popTimeMs !== popTimeMs || !point.settle(offset)) continue
       reviveLog.settle(point, offset, (isStored) => {
         if (isStored) inFlight.settled(point, offset)

@@ -4,11 +4,11 @@ import fc from 'fast-check'
 import { GroupTopicState } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
 import { PopCheckPoint } from './check-point.ts'
 import { InFlight } from './in-flight.ts'
-import type { PopQueue, Taken } from './pop-queue.ts'
+import type { PopQueue, TakenMessages } from './pop-queue.ts'
 
 /** A record in the revive log of the model. */
 type Logged =
-  | { readonly kind: 'point'; readonly taken: Omit<Taken, 'nextOffset'> }
+  | { readonly kind: 'point'; readonly taken: Omit<TakenMessages, 'nextOffset'> }
   | { readonly kind: 'settled'; readonly queueOffset: number; readonly popTimeMs: number }
 
 /** A change that is written at the end of the turn. */
@@ -68,7 +68,7 @@ class Model {
     const held = this.holders.get(offset)
     if (!held) return
     const popTimeMs = isStale ? held.popTimeMs - 1 : held.popTimeMs
-    const point = this.#inFlight.holder(this.#offsets, 0, offset)
+    const point = this.#inFlight.openCheckPointOf(this.#offsets, 0, offset)
     if (point?.popTimeMs !== popTimeMs || !point.settle(offset)) return
     assert.equal(isStale, false, 'an outdated handle has no effect')
     this.#pending.push({
@@ -87,7 +87,7 @@ class Model {
 
   change(offset: number, invisibleMs: number): void {
     const held = this.holders.get(offset)
-    const from = this.#inFlight.holder(this.#offsets, 0, offset)
+    const from = this.#inFlight.openCheckPointOf(this.#offsets, 0, offset)
     if (!held || from?.popTimeMs !== held.popTimeMs) return
     const taken = { startOffset: offset, queueOffsets: [offset], popTimeMs: this.nowMs, invisibleMs }
     const point = new PopCheckPoint(this.#queue, taken)
@@ -109,7 +109,7 @@ class Model {
   /** Advances the time, and moves due messages to the retry topic. */
   tick(ms: number): void {
     this.nowMs += ms
-    for (const point of this.#inFlight.due(this.nowMs)) {
+    for (const point of this.#inFlight.dueCheckPoints(this.nowMs)) {
       for (const offset of point.openOffsets) {
         point.settle(offset)
         this.#pending.push({

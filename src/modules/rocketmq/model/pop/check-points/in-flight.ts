@@ -1,18 +1,18 @@
-import { DueTicks } from '../../../../../base/due-ticks.ts'
+import { DeadlineBuckets } from '../../../../../base/due-ticks.ts'
 import type { GroupTopicState } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
 import { PopCheckPoint } from './check-point.ts'
-import { PopQueue, type Taken } from './pop-queue.ts'
+import { PopQueue, type TakenMessages } from './pop-queue.ts'
 
 /** Precision of deadlines. */
 export const DUE_TICK_MS = 100
 
-/** A group may hold so many messages of a queue, however little memory there is. */
-export const FEW_HELD = 64
+/** A group may always hold this many unacknowledged messages per queue, however scarce memory is. */
+export const GUARANTEED_IN_FLIGHT = 64
 
-/** Estimates for the memory budget. */
+/** Estimated memory of a check point and of each message in it. */
 const [CHECK_POINT_BYTES, MESSAGE_BYTES] = [512, 64]
 
-interface Recorded {
+interface StoredCheckPoint {
   readonly point: PopCheckPoint
   readonly reviveOffset: number
 }
@@ -23,12 +23,12 @@ interface Recorded {
  * time, and act on what is returned.
  */
 export class InFlight {
-  /** Called when an acknowledgement takes a queue below `FEW_HELD`. */
-  onFewHeld: (queue: PopCheckPoint['queue']) => void = () => undefined
+  /** Called when an ack brings a queue's unacknowledged messages below `GUARANTEED_IN_FLIGHT`. */
+  onBelowGuaranteed: (queue: PopCheckPoint['queue']) => void = () => undefined
   readonly #queues = new Map<GroupTopicState, Map<number, PopQueue>>()
-  readonly #deadlines = new DueTicks<PopCheckPoint>(DUE_TICK_MS)
-  /** In the order of the revive log. */
-  #recorded: Recorded[] = []
+  readonly #deadlines = new DeadlineBuckets<PopCheckPoint>(DUE_TICK_MS)
+  /** The stored check points, in revive log order. */
+  #recorded: StoredCheckPoint[] = []
   /** Messages per pop, averaged over about as many pops as are in flight. */
   #meanCount = 0
 
@@ -51,7 +51,7 @@ export class InFlight {
   }
 
   /** Returns the open check point of a message. */
-  holder(
+  openCheckPointOf(
     offsets: GroupTopicState | undefined,
     queueId: number,
     queueOffset: number,
@@ -65,7 +65,7 @@ export class InFlight {
     return this.find(offsets, queueId)?.holders.size ?? 0
   }
 
-  /** Wall clock time of the earliest pop whose messages in a queue are still held. */
+  /** Wall clock time of the earliest pop that still has unacknowledged messages in a queue. */
   heldSinceMs(offsets: GroupTopicState, queueId: number): number | undefined {
     const first = this.find(offsets, queueId)?.holders.values().next().value
     return first && first.popTimeMs + first.clockSetByMs
@@ -77,7 +77,7 @@ export class InFlight {
   }
 
   /** Makes messages invisible. `recorded`, `refused` or `UnloggedPops.take` must follow. */
-  take(queue: PopQueue, taken: Taken): PopCheckPoint {
+  take(queue: PopQueue, taken: TakenMessages): PopCheckPoint {
     const point = queue.take(taken)
     this.#deadlines.add(point, point.dueMs)
     this.#meanCount += (taken.queueOffsets.length - this.#meanCount) / this.#deadlines.count
@@ -86,7 +86,7 @@ export class InFlight {
 
   /** Called when the revive log has stored the check point of a pop. */
   recorded(point: PopCheckPoint, reviveOffset: number): void {
-    this.#note(point, reviveOffset)
+    this.#setReviveOffset(point, reviveOffset)
     point.queue.recorded(point)
   }
 
@@ -99,14 +99,14 @@ export class InFlight {
 
   /**
    * Called when the revive log has stored a check point with a new invisible time.
-   * @returns false if the message was settled in the meantime; it is then settled here too, and the
-   *   caller must record that
+   * @returns false if the message was settled meanwhile; the new check point is then settled too, and the caller must
+   * record that
    */
   change(point: PopCheckPoint, queueOffset: number, reviveOffset: number): boolean {
     const isOpen = point.queue.holders.get(queueOffset)?.isOpen(queueOffset) === true
     if (!isOpen) point.settle(queueOffset)
     this.replace(point)
-    this.#note(point, reviveOffset)
+    this.#setReviveOffset(point, reviveOffset)
     return isOpen
   }
 
@@ -117,7 +117,7 @@ export class InFlight {
    */
   restore(
     queue: PopQueue,
-    given: Omit<Taken, 'nextOffset'>,
+    given: Omit<TakenMessages, 'nextOffset'>,
     reviveOffset: number,
   ): PopCheckPoint | undefined {
     const committed = queue.position ?? 0
@@ -125,11 +125,11 @@ export class InFlight {
     if (queueOffsets.length === 0) return undefined
     const point = new PopCheckPoint(queue, { ...given, queueOffsets })
     this.replace(point)
-    this.#note(point, reviveOffset)
+    this.#setReviveOffset(point, reviveOffset)
     return point
   }
 
-  /** Restores from the revive log, after a start, that a message of a pop is settled. */
+  /** During recovery, marks a popped message as settled, as the revive log has recorded. */
   restoreSettled(queue: PopQueue, queueOffset: number, popTimeMs: number): void {
     const point = queue.holders.get(queueOffset)
     if (point?.popTimeMs === popTimeMs) this.settled(point, queueOffset)
@@ -140,16 +140,16 @@ export class InFlight {
     point.record(queueOffset)
     const { holders } = point.queue
     const isFreed = holders.get(queueOffset) === point && holders.delete(queueOffset)
-    if (isFreed && holders.size === FEW_HELD - 1) this.onFewHeld(point.queue)
+    if (isFreed && holders.size === GUARANTEED_IN_FLIGHT - 1) this.onBelowGuaranteed(point.queue)
     if (point.isClosed) this.#deadlines.delete(point)
   }
 
   /** Called when the record of a check point was written again at a new offset. */
   moved(point: PopCheckPoint, reviveOffset: number): void {
-    if (!point.isClosed) this.#note(point, reviveOffset)
+    if (!point.isClosed) this.#setReviveOffset(point, reviveOffset)
   }
 
-  /** Called when the wall clock was set. Keeps the remaining invisible times. */
+  /** Called when the wall clock has jumped. Preserves the remaining invisible times. */
   clockSet(byMs: number): void {
     for (const point of this.#deadlines.items()) point.clockSetByMs += byMs
     this.#deadlines.clockSet(byMs)
@@ -159,8 +159,8 @@ export class InFlight {
    * Returns the check points whose deadline has passed. The caller redelivers their open messages
    * or postpones them.
    */
-  due(nowMs: number): PopCheckPoint[] {
-    return this.#deadlines.due(nowMs).filter(({ openCount }) => openCount > 0)
+  dueCheckPoints(nowMs: number): PopCheckPoint[] {
+    return this.#deadlines.takeDueItems(nowMs).filter(({ openCount }) => openCount > 0)
   }
 
   /** Sets when the open messages of a check point are due again. */
@@ -200,10 +200,10 @@ export class InFlight {
   }
 
   /**
-   * Called when the revive log is needed only from `neededFrom` on. Updates the ranges in which
-   * groups may still hold messages.
+   * Called when the revive log is needed only from `neededFrom` on. Updates the ranges in which groups may still hold
+   * messages.
    * @param reviveEnd end offset of the revive log
-   * @param durableEnd end offset of its records that a power loss would leave
+   * @param durableEnd end offset of its records that survive a power loss
    */
   trimmed(neededFrom: number, reviveEnd: number, durableEnd = reviveEnd): void {
     for (const queues of this.#queues.values()) {
@@ -232,10 +232,7 @@ export class InFlight {
     )
   }
 
-  /**
-   * Replaces earlier check points of the same messages. That needs no record of its own: the newer
-   * check point implies it.
-   */
+  /** Replaces earlier check points of the same messages. This needs no record: the newer check point implies it. */
   replace(point: PopCheckPoint): void {
     const { holders } = point.queue
     for (const offset of point.queueOffsets) {
@@ -246,7 +243,7 @@ export class InFlight {
     this.#deadlines.add(point, point.dueMs)
   }
 
-  #note(point: PopCheckPoint, reviveOffset: number): void {
+  #setReviveOffset(point: PopCheckPoint, reviveOffset: number): void {
     point.reviveOffset = reviveOffset
     this.#recorded.push({ point, reviveOffset })
   }

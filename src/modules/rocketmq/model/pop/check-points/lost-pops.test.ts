@@ -15,11 +15,11 @@ function missing(log: readonly Logged[], { from = 0, minOffset = 0 } = {}): numb
   const lost = new LostPops()
   lost.watch(queue, { from, end: 10 }, minOffset)
   for (const each of log) {
-    if (each === 'damaged') lost.gap()
+    if (each === 'damaged') lost.addGap()
     else if ('settled' in each) lost.settled(queue, each.settled)
     else lost.popped(queue, each[0] ?? 0, each)
   }
-  const isNone = lost.isNone
+  const isNone = lost.isNothingLost
   const found = [...lost.all()]
     .flatMap(([, ranges]) => ranges)
     .flatMap(({ end, from }) => Array.from({ length: end - from }, (_, index) => from + index))

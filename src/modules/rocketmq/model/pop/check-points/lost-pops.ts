@@ -2,13 +2,13 @@ import type { PopRange } from '../../../../../protocol/body/consumer-offsets-bod
 import { type Range, RangeSet } from '../../../../../store/files/range-set.ts'
 import type { PopQueue } from './pop-queue.ts'
 
-/** What the revive log contains so far about the pops of a queue. */
-interface Trail {
+/** What recovery has found so far in the revive log about one queue's pops. */
+interface PopHistory {
   /** End offset of the popped messages found so far. */
   end: number
-  /** End offset of the messages that were popped before the start. */
+  /** End offset of the messages that were popped before the restart. */
   readonly poppedEnd: number
-  /** Number of gaps in the log that have been handled for this queue. */
+  /** Number of gaps in the revive log that have been handled for this queue. */
   gapCount: number
   /** Messages at or after `end` that were acknowledged. */
   readonly settled: RangeSet
@@ -16,75 +16,75 @@ interface Trail {
 }
 
 /**
- * Finds popped messages without a check point in the revive log, because a record is damaged or
- * lost. A group pops the messages of a queue in order. If the log has a gap between two check
- * points, a missing check point may have contained the messages between those two. A filter may
- * also have rejected them: then it rejects them again when they are redelivered.
+ * Finds popped messages whose check point in the revive log is damaged or lost. A group pops a queue in order, so a gap
+ * between two check points may have covered the messages between them. If a filter rejected those messages instead, it
+ * rejects them again at redelivery.
  */
 export class LostPops {
   #gapCount = 0
-  readonly #trails = new Map<PopQueue, Trail>()
+  readonly #histories = new Map<PopQueue, PopHistory>()
 
   /**
    * Starts to track a queue.
-   * @param minOffset messages below have expired
+   * @param minOffset messages below this offset have expired
    */
   watch(queue: PopQueue, { from, end }: PopRange, minOffset: number): void {
     const trail = { end: Math.max(from, minOffset), poppedEnd: end, gapCount: 0 }
-    this.#trails.set(queue, { ...trail, settled: new RangeSet(), lost: new RangeSet() })
+    this.#histories.set(queue, { ...trail, settled: new RangeSet(), lost: new RangeSet() })
   }
 
-  /** Called where records of the revive log are missing. */
-  gap(): void {
+  /** Records a gap: revive log records are missing at the current read position. */
+  addGap(): void {
     this.#gapCount++
   }
 
   /**
-   * Called for a check point in the log.
+   * Records a check point found in the revive log.
    * @param queueOffsets ascending
    */
   popped(queue: PopQueue, startOffset: number, queueOffsets: readonly number[]): void {
-    const trail = this.#trails.get(queue)
+    const trail = this.#histories.get(queue)
     if (!trail) return
-    if (trail.gapCount < this.#gapCount) lose(trail, startOffset)
-    for (const offset of queueOffsets) find(trail, offset)
+    if (trail.gapCount < this.#gapCount) markLostUpTo(trail, startOffset)
+    for (const offset of queueOffsets) markFound(trail, offset)
     const end = (queueOffsets.at(-1) ?? -1) + 1
     if (end <= trail.end) return
     trail.end = end
-    // a check point with one message may only be a new invisible time for a message of the missing
-    // one
+    // A check point with one message may only renew a message of the missing check point, so keep the gap open.
     if (queueOffsets.length > 1) trail.gapCount = this.#gapCount
   }
 
-  /** Called for an acknowledgement in the log. */
+  /** Records an acknowledgement found in the revive log. */
   settled(queue: PopQueue, queueOffsets: readonly number[]): void {
-    const trail = this.#trails.get(queue)
+    const trail = this.#histories.get(queue)
     if (!trail) return
     for (const offset of queueOffsets) {
       if (offset >= trail.end) trail.settled.add({ from: offset, end: offset + 1 })
-      else find(trail, offset)
+      else markFound(trail, offset)
     }
   }
 
-  /** Whether no message is missing in the part of the log that was read. */
-  get isNone(): boolean {
-    return this.#gapCount === 0 && [...this.#trails.values()].every(({ end, poppedEnd }) => end >= poppedEnd)
+  /** Whether the part of the revive log that was read shows no missing messages. */
+  get isNothingLost(): boolean {
+    return (
+      this.#gapCount === 0 && [...this.#histories.values()].every(({ end, poppedEnd }) => end >= poppedEnd)
+    )
   }
 
   /** Yields the missing offsets of each queue, in ascending order. After a compaction, most may have no message. */
   *all(): Generator<[queue: PopQueue, ranges: readonly Range[]]> {
-    for (const [queue, trail] of this.#trails) {
-      lose(trail, trail.poppedEnd)
+    for (const [queue, trail] of this.#histories) {
+      markLostUpTo(trail, trail.poppedEnd)
       if (!trail.lost.isEmpty) yield [queue, trail.lost.ranges]
     }
   }
 }
 
-/** Marks the messages from the end of a trail to this offset as lost, except acknowledged ones. */
-function lose(trail: Trail, offset: number): void {
+/** Marks the messages between `trail.end` and this offset as lost, except acknowledged ones. */
+function markLostUpTo(trail: PopHistory, offset: number): void {
   for (const range of trail.settled.outside({ from: trail.end, end: offset })) trail.lost.add(range)
 }
 
-function find({ lost }: Trail, offset: number): void {
+function markFound({ lost }: PopHistory, offset: number): void {
   if (!lost.isEmpty) lost.delete({ from: offset, end: offset + 1 })
 }

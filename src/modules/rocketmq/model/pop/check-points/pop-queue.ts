@@ -1,9 +1,9 @@
 import type { GroupTopicState } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { PopRange } from '../../../../../protocol/body/consumer-offsets-body.ts'
-import { PopCheckPoint, type PopPlace } from './check-point.ts'
+import { PopCheckPoint, type PopQueueState } from './check-point.ts'
 
 /** Messages that a pop found in a queue. */
-export interface Taken {
+export interface TakenMessages {
   /** Queue offset at which the read began. */
   readonly startOffset: number
   /** Queue offset after the last entry that was read. */
@@ -13,7 +13,7 @@ export interface Taken {
   readonly invisibleMs: number
 }
 
-interface Unrecorded {
+interface UnrecordedCheckPoint {
   readonly point: PopCheckPoint
   readonly startOffset: number
 }
@@ -25,28 +25,25 @@ interface Unrecorded {
  * yet. After a crash, messages below that offset are restored from the revive log, and the others
  * are popped again.
  */
-export class PopQueue implements PopPlace {
+export class PopQueue implements PopQueueState {
   readonly offsets: GroupTopicState
   readonly queueId: number
   readonly holders = new Map<number, PopCheckPoint>()
-  /** Like `PopCheckPoint.connectionId`, for the last ordered pop. */
+  /** Connection of the member that made the last ordered pop; -1 if unknown. */
   orderedConnectionId = -1
   #next: number | undefined
-  /**
-   * The offset last committed by this queue. Another value means that a client or an admin has
-   * changed the offset.
-   */
+  /** The offset that this object last committed. A different stored value means that a client or admin changed it. */
   #committed: number | undefined
   /** Check points that the revive log has not stored yet, oldest first. */
-  #unrecorded: Unrecorded[] = []
+  #unrecorded: UnrecordedCheckPoint[] = []
   #unloggedFrom = Number.POSITIVE_INFINITY
-  /** Where someone else has moved the offset, past all popped messages. Unlogged ones do not take it back. */
+  /** Offset to which a client or admin moved the group, past all popped messages. Unlogged pops never rewind it. */
   #skippedEnd = 0
-  /** See `GroupTopicState.popRanges`. */
+  /** The offset range in which the group may hold popped messages (`GroupTopicState.popRanges`). */
   #range: PopRange | undefined
-  /** Next start of the range, and the end of the revive log when the group was at that offset. */
+  /** The next start of `#range`, and the revive log's end when the group was at that offset. */
   #nextFrom: { readonly offset: number; readonly reviveEnd: number } | undefined
-  /** End of the revive log when the group was first seen to hold nothing, after its last pop. */
+  /** The revive log's end when the group was first seen to hold no messages after its last pop. */
   #emptyAt: number | undefined
 
   constructor(offsets: GroupTopicState, queueId: number) {
@@ -63,10 +60,7 @@ export class PopQueue implements PopPlace {
     return this.offsets.topic
   }
 
-  /**
-   * Offset at which the next pop starts. Undefined if the group has no offset. Follows offsets that
-   * others commit.
-   */
+  /** Offset at which the next pop starts; follows commits by others. Undefined if the group has no offset. */
   get position(): number | undefined {
     const committed = this.offsets.get(this.queueId)
     if (committed !== this.#committed && this.#unrecorded.length === 0) {
@@ -93,7 +87,7 @@ export class PopQueue implements PopPlace {
   }
 
   /** Makes messages invisible. `recorded`, `unlogged` or `refused` must follow. */
-  take(taken: Taken): PopCheckPoint {
+  take(taken: TakenMessages): PopCheckPoint {
     const point = new PopCheckPoint(this, taken)
     for (const offset of taken.queueOffsets) this.holders.set(offset, point)
     this.#unrecorded.push({ point, startOffset: taken.startOffset })
@@ -106,8 +100,8 @@ export class PopQueue implements PopPlace {
   }
 
   /**
-   * Moves the start of the range to the offset that the group had at an earlier end of the revive
-   * log, once no record before that end is needed.
+   * Advances the start of the held range to the group's offset at an earlier revive log end, once no record before that
+   * end is needed.
    * @param neededFrom offset of the oldest needed record of the revive log
    */
   trimmed(neededFrom: number, reviveEnd: number, durableEnd = reviveEnd): void {

@@ -26,9 +26,9 @@ import type { PopQueue } from './pop-queue.ts'
 import type { ReviveLog, ReviveRecord } from './revive-log.ts'
 
 /**
- * If records of the revive log are missing, this many earlier ones are read as well. They may
- * contain an earlier check point of the same message. Also, `PopQueue.trimmed` may lag this far:
- * twice the number of records that the log keeps for old check points, and those that wait for a sync or a slave.
+ * If revive log records are missing, recovery also reads this many earlier ones, which may hold an earlier check point
+ * of the same message. It also covers the lag of `PopQueue.trimmed`: twice the records kept for old check points, plus
+ * those that wait for a sync or a slave.
  */
 const LOOK_BACK_RECORDS = 262_144
 
@@ -38,7 +38,7 @@ const LOST_INVISIBLE_MS = 60_000
 /** Maximum number of messages per check point. */
 const POINT_MESSAGES_MAX = 32
 
-/** Restores after a start which popped messages are held by clients. */
+/** Restores, after a restart, which popped messages clients still hold. */
 export class PopRecovery {
   readonly #clock: Clock
   readonly #store: MessageStore
@@ -79,7 +79,7 @@ export class PopRecovery {
    */
   run(from: number): void {
     let { count, lost } = this.#readLog(from)
-    if (!lost.isNone) ({ count, lost } = this.#readLog(Math.max(from - LOOK_BACK_RECORDS, 0)))
+    if (!lost.isNothingLost) ({ count, lost } = this.#readLog(Math.max(from - LOOK_BACK_RECORDS, 0)))
     const withoutCheckPoint = this.#holdLost(lost)
     const copied = this.#settleCopied()
     for (const [queue] of this.#poppedQueues()) queue.trimmed(from, this.#reviveLog.existing?.maxOffset ?? 0)
@@ -97,16 +97,16 @@ export class PopRecovery {
     for (const [queue, range] of this.#poppedQueues()) {
       lost.watch(queue, range, this.#views.at(queue)?.start ?? 0)
     }
-    // the queue may begin after this offset, without its first records if these are damaged
+    // Start at `from`, not at the queue's first record, so that damaged records at the start count as a gap.
     let next = from
     let count = 0
     for (const record of this.#reviveLog.records(from)) {
-      if (record.reviveOffset > next) lost.gap()
+      if (record.reviveOffset > next) lost.addGap()
       next = record.reviveOffset + 1
-      if (!this.#apply(record, lost)) lost.gap()
+      if (!this.#apply(record, lost)) lost.addGap()
       count++
     }
-    if (next < (this.#reviveLog.existing?.maxOffset ?? 0)) lost.gap()
+    if (next < (this.#reviveLog.existing?.maxOffset ?? 0)) lost.addGap()
     return { count, lost }
   }
 
@@ -132,8 +132,9 @@ export class PopRecovery {
     const queue = this.#inFlight.queue(offsets, queueId)
     const point = this.#inFlight.restore(queue, given, reviveOffset)
     const aheadMs = given.popTimeMs - this.#clock.nowMs()
-    // The clock was set back since the pop, which must not prolong the invisible time. A renewal since then has already
-    // subtracted the change. That shows only if the time is negative; otherwise the message returns early, as a duplicate.
+    // The clock was set back since the pop, which must not prolong the invisible time. A later renewal has already
+    // subtracted the change. That is detectable only if its time is negative; otherwise the message returns early, as a
+    // duplicate.
     if (point && aheadMs > 0 && given.invisibleMs >= 0) {
       point.clockSetByMs = -aheadMs
       this.#inFlight.postpone(point, point.dueMs)
@@ -142,8 +143,8 @@ export class PopRecovery {
   }
 
   /**
-   * Whether the owner of a record was deleted after it, or has skipped its retries. Such a record must not hide a lost
-   * check point: a new group or topic of that name uses the same offsets again.
+   * Whether a record's group or topic was deleted after it, or has skipped its retries. Such a record must not hide a
+   * lost check point, because a new group or topic of that name reuses the offsets.
    */
   #isObsolete(group: string, topic: string, reviveOffset: number): boolean {
     const ofPair = this.#marks.obsoleteBefore({ group, topic: poppedTopicOf(group, topic) })
@@ -160,7 +161,7 @@ export class PopRecovery {
     lost.settled(queue, queueOffsets)
   }
 
-  /** Returns the queues of which groups may have held messages at the stop. */
+  /** Yields the queues in which groups may have held messages when the broker stopped. */
   *#poppedQueues(): Generator<[queue: PopQueue, range: PopRange]> {
     for (const offsets of this.#offsets.all()) {
       if (!offsets.popRanges) continue
@@ -168,7 +169,7 @@ export class PopRecovery {
     }
   }
 
-  /** @returns number of these messages */
+  /** Makes messages with lost check points invisible again. @returns their number */
   #holdLost(lost: LostPops): number {
     let count = 0
     for (const [queue, ranges] of lost.all()) {
@@ -190,7 +191,7 @@ export class PopRecovery {
         if (isStored) this.#inFlight.moved(point, reviveOffset)
       })
     } catch (error) {
-      // the messages are held anyway; the next start detects them again
+      // Not fatal: the messages are held in memory anyway, and the next start detects them again.
       if (!(error instanceof MqError)) throw error
       this.#log.warn(
         { group: queue.group, topic: queue.topic, reason: error.message },
@@ -211,7 +212,7 @@ export class PopRecovery {
     const topicsByGroup = new Map<string, Set<string>>()
     for (const point of this.#inFlight.points()) {
       const { group, topic } = point
-      oldest = Math.min(oldest, this.#placeOf(point))
+      oldest = Math.min(oldest, this.#logOffsetOf(point))
       const topics = topicsByGroup.get(group) ?? new Set([dlqTopicOf(group)])
       topicsByGroup.set(group, topics)
       const origin = poppedTopicOf(group, topic)
@@ -235,8 +236,8 @@ export class PopRecovery {
       const entry = this.#store.entryAudit.entry(queue, offset)
       if (!entry || entry.physicalOffset < oldest) break
       const point = this.#originOf(entry.physicalOffset, group)
-      // a copy stored before the check point belongs to an earlier pop of the same message
-      if (!point || entry.physicalOffset < this.#placeOf(point)) continue
+      // A copy stored before the check point belongs to an earlier pop of the same message.
+      if (!point || entry.physicalOffset < this.#logOffsetOf(point)) continue
       const { queueOffset } = this.#origin
       point.settle(queueOffset)
       this.#reviveLog.settle(point, queueOffset, (isStored) => {
@@ -244,16 +245,13 @@ export class PopRecovery {
       })
       count++
     }
-    // the first copy can be in the log before its topic is in the journal
+    // Create the topic if needed: its first copy can reach the log before the topic reaches the journal.
     if (count > 0) this.#topics.ensure(topic, ONE_QUEUE)
     return count
   }
 
-  /**
-   * Returns the commit log offset of a check point. For a lost check point, returns that of its
-   * first message, which is before it.
-   */
-  #placeOf({ queueId, reviveOffset, startOffset, topic }: PopCheckPoint): number {
+  /** Returns a check point's commit log offset. For a lost check point, returns that of its first message instead. */
+  #logOffsetOf({ queueId, reviveOffset, startOffset, topic }: PopCheckPoint): number {
     const queue = reviveOffset < 0 ? this.#store.queues.existing(topic, queueId) : this.#reviveLog.existing
     const offset = reviveOffset < 0 ? startOffset : reviveOffset
     const remote = queue && this.#store.sealed.remoteRun(queue, offset)
@@ -261,19 +259,19 @@ export class PopRecovery {
   }
 
   /**
-   * Returns the check point of the message that the record at this offset is a copy of, and reads
-   * the original record into `#origin`.
+   * Returns the check point of the message that the record at this offset is a copy of. Reads the original record into
+   * `#origin`.
    */
   #originOf(physicalOffset: number, group: string): PopCheckPoint | undefined {
     if (!this.#read(this.#record, physicalOffset)) return undefined
-    // two groups can hold the same record of a shared retry topic
+    // Check the group, because two groups can hold the same record of a shared retry topic.
     const isRetry = isRetryTopic(this.#record.topic)
     if (isRetry && (propertyOf(this.#record, PropertyName.TERN_RETRY_GROUP) ?? group) !== group)
       return undefined
     const originOffset = this.#record.preparedTransactionOffset - 1
     if (originOffset < 0 || !this.#read(this.#origin, originOffset)) return undefined
     const { queueId, queueOffset, topic } = this.#origin
-    return this.#inFlight.holder(this.#offsets.find(group, topic), queueId, queueOffset)
+    return this.#inFlight.openCheckPointOf(this.#offsets.find(group, topic), queueId, queueOffset)
   }
 
   #read(scan: RecordScan, physicalOffset: number): boolean {

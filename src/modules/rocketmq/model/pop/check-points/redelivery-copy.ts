@@ -1,5 +1,5 @@
 import type { CopyChanges } from '../../../../../broker/send/message-copier.ts'
-import { OF_EARLIER_FAILURE } from '../../../../../broker/topics/message/added-properties.ts'
+import { EARLIER_FAILURE_PROPERTIES } from '../../../../../broker/topics/message/added-properties.ts'
 import { originalTopicOf } from '../../../../../broker/topics/retries/copy-origins.ts'
 import type { RetryOwners } from '../../../../../broker/topics/retries/retry-owners.ts'
 import { type DeadLetterCause, reasonProperties } from '../../../../../protocol/message/dead-letter-reason.ts'
@@ -43,17 +43,17 @@ export function redeliveryCopyOf(
     set.set(PropertyName.RETRY_TOPIC, originalTopicOf(rules.retryOwners, record, group))
     setIfAbsent(set, PropertyName.ORIGIN_MESSAGE_ID, id)
   } else if (isRetryTopic(origin)) {
-    // the copy gets another owner, whose name does not show the original topic
+    // Record the original topic, because the copy goes to a topic whose name does not show it.
     set.set(PropertyName.RETRY_TOPIC, originalTopicOf(rules.retryOwners, record, group))
   }
   return {
-    drop: OF_EARLIER_FAILURE,
+    drop: EARLIER_FAILURE_PROPERTIES,
     queueId: 0,
     set,
     mayShrink: true,
     isForPop: true,
     reconsumeTimes: record.reconsumeTimes + 1,
-    // recovery uses this to find copies that the revive log has no record of
+    // Point the copy at its original, so that recovery finds copies that the revive log has not recorded.
     preparedTransactionOffset: record.physicalOffset + 1,
     transaction: 0,
   }

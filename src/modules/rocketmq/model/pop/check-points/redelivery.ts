@@ -31,13 +31,13 @@ import { retryLimitOf } from './retry-limit.ts'
 import type { ReviveLog } from './revive-log.ts'
 import type { UnloggedPops } from './unlogged-pops.ts'
 
-/** Maximum number of copies being written. */
+/** Maximum number of redelivery copies being written at once. */
 const COPYING_MAX = 1024
 
 /** Delay before a retry after a failed write. */
 const RETRY_INTERVAL_MS = 1000
 
-interface Parts {
+interface RedeliveryParts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
   readonly views: QueueViews
@@ -64,18 +64,18 @@ interface Parts {
  * topic or dead letters, and records that in the revive log in the same turn.
  */
 export class Redelivery {
-  readonly #parts: Parts
+  readonly #parts: RedeliveryParts
   readonly #reader: MessageReader
   readonly #found = new FoundRecords()
   readonly #points = new Set<PopCheckPoint>()
-  /** These wait for the bucket, and the others pass them. The first one is being loaded. */
-  readonly #remote = new Set<PopCheckPoint>()
+  /** Check points that wait for object storage, without blocking the others. The first one is being loaded. */
+  readonly #awaitingRemote = new Set<PopCheckPoint>()
   readonly #work: PacedWork
   #isPaused = false
   #copyingCount = 0
   #isLoading = false
 
-  constructor(parts: Parts) {
+  constructor(parts: RedeliveryParts) {
     this.#parts = parts
     this.#work = new PacedWork(parts.clock)
     this.#reader = parts.store.makeReader(1)
@@ -93,7 +93,7 @@ export class Redelivery {
       if (this.#isLoading || !this.#deliver(point)) break
       this.#points.delete(point)
     }
-    if (!this.#work.isSpent || this.#points.size === 0) return
+    if (!this.#work.isSliceUsedUp || this.#points.size === 0) return
     this.#isPaused = true
     this.#work.run(() => {
       this.#isPaused = false
@@ -101,18 +101,18 @@ export class Redelivery {
     })
   }
 
-  /** @returns false if it must wait for the disk, for copies being written, or for the next turn */
+  /** @returns false if redelivery must wait for the disk, for copies being written, or for the next turn */
   #deliver(point: PopCheckPoint): boolean {
-    // a new invisible time is being stored. Its check point would settle a copied message, even if the copy fails
+    // Wait while a new invisible time is stored: its check point would settle the message even if the copy fails.
     if (point.changeCount > 0) {
       this.#dueAfter(point, 0)
       return true
     }
     for (const offset of point.openOffsets) {
-      if (this.#copyingCount >= COPYING_MAX || this.#work.isSpent) return false
+      if (this.#copyingCount >= COPYING_MAX || this.#work.isSliceUsedUp) return false
       this.#work.count()
       try {
-        if (!this.#deliverOne(point, offset)) return this.#remote.has(point)
+        if (!this.#deliverOne(point, offset)) return this.#awaitingRemote.has(point)
       } catch (error) {
         this.#postpone(point, error)
         return true
@@ -146,11 +146,11 @@ export class Redelivery {
       return false
     }
     if (record === 'damaged') this.#skip(point, offset, 'its record is damaged')
-    // a later message of its key has replaced it
+    // Compaction has replaced the message with a later one of the same key.
     else if (status === 'NO_MATCHED_MESSAGE' && policies.of(point.topic).isCompacted)
       this.#settle(point, offset)
     else if (!record) this.#skip(point, offset, 'it no longer exists')
-    // the offsets of a lost check point are guessed
+    // The offsets of a lost check point are guessed, so they can include records that consumers never get.
     else if (view.isSkipped(record))
       this.#skip(point, offset, 'it is a marker or a record of an aborted transaction')
     else return this.#copyOwn(point, record)
@@ -158,8 +158,8 @@ export class Redelivery {
   }
 
   /**
-   * A lost check point, or one of an older release, can include the retries of another group.
-   * @returns false if the owner must be searched first
+   * Copies a message unless it is another group's retry, which a lost or older-release check point can include.
+   * @returns false if the retry's owner must be looked up first
    */
   #copyOwn(point: PopCheckPoint, record: RecordScan): boolean {
     const { retryOwners } = this.#parts
@@ -186,10 +186,10 @@ export class Redelivery {
     const name = isDead ? dlqTopicOf(point.group) : this.#retryTopicOf(point)
     const topic = topics.ensure(name, ONE_QUEUE).queues
     let isRecordRefused = false
-    const delivery = new Delivery(() => {
+    const delivery = new CopyWaiter(() => {
       this.#copyingCount--
       if (!delivery.isStored) {
-        // a record that is appended already fails with the copy. A later one would lose the message
+        // Withdraw the settle record. If already appended, it fails with the copy; a later one would lose the message.
         reviveLog.withdraw(point, offset)
         this.#reopen(point, offset)
       } else if (isRecordRefused) recordLater()
@@ -209,21 +209,21 @@ export class Redelivery {
     const onRecorded = (isStored: boolean): void => {
       if (isStored) inFlight.settled(point, offset)
       else if (delivery.isStored) recordLater()
-      // it is not known yet whether the copy is stored
+      // It is not known yet whether the copy is stored, so decide later.
       else isRecordRefused = true
     }
-    // the copy is stored, but the revive log has not recorded that yet
+    // Retries the settle record if the copy is stored, but the revive log has not recorded that.
     const recordLater = (): void => this.#recordLater(() => reviveLog.settle(point, offset, onRecorded))
     reviveLog.settle(point, offset, onRecorded)
   }
 
-  /** A group that pops from a retry topic itself gets its retries there. */
+  /** Returns the topic for a retry. A group that pops directly from a retry topic gets its retries there. */
   #retryTopicOf({ group, topic }: PopCheckPoint): string {
     const { offsets, retryOwners, settings } = this.#parts
     if (settings.pop.enableRetryTopicV2 && isRetryTopic(topic)) return topic
     const origin = poppedTopicOf(group, topic)
     const isDirect = isRetryTopic(origin) || (origin !== topic && !offsets.find(group, origin))
-    return isDirect ? topic : retryOwners.targetOf(group, origin)
+    return isDirect ? topic : retryOwners.topicForNewRetry(group, origin)
   }
 
   #read(queue: ConsumeQueue, offset: number): RecordScan | 'damaged' {
@@ -231,7 +231,7 @@ export class Redelivery {
     return this.#found.next() === 'message' ? this.#found.record : 'damaged'
   }
 
-  /** Skips a message that cannot be redelivered, so that it does not block the others (R14). */
+  /** Skips a message that cannot be redelivered, so that it does not block the others. */
   #skip(point: PopCheckPoint, offset: number, reason: string): void {
     const { counters, log } = this.#parts
     const { group, queueId, topic } = point
@@ -276,22 +276,22 @@ export class Redelivery {
 
   #loadRecord(point: PopCheckPoint, isRemote: boolean): void {
     if (!isRemote) this.#load(point, this.#reader.load())
-    else if (this.#remote.size > 0) this.#remote.add(point)
+    else if (this.#awaitingRemote.size > 0) this.#awaitingRemote.add(point)
     else void this.#loadRemote(point)
   }
 
   async #loadRemote(point: PopCheckPoint): Promise<void> {
     const { scope } = this.#parts
-    this.#remote.add(point)
+    this.#awaitingRemote.add(point)
     try {
       await this.#reader.load()
     } catch (error) {
       await scope.sleep(RETRY_INTERVAL_MS)
-      this.#remote.delete(point)
+      this.#awaitingRemote.delete(point)
       if (!scope.isClosed) this.#postpone(point, error)
     }
-    const points = [...this.#remote]
-    this.#remote.clear()
+    const points = [...this.#awaitingRemote]
+    this.#awaitingRemote.clear()
     this.deliver(points)
   }
 
@@ -312,8 +312,8 @@ export class Redelivery {
   }
 }
 
-/** Called with the result of storing a copy. */
-class Delivery implements AppendWaiter {
+/** Receives the result of storing a redelivery copy. */
+class CopyWaiter implements AppendWaiter {
   isStored = false
   readonly #done: () => void
 

@@ -1,6 +1,6 @@
 import type { SubscriptionGroupConfig } from '../../../../../protocol/model/subscription-group-config.ts'
 
-/** The default of RocketMQ's SubscriptionGroupConfig. */
+/** Default retry limit, as in RocketMQ's SubscriptionGroupConfig. */
 const RETRY_TIMES_DEFAULT = 16
 
 /** Returns the number of redeliveries before a popped message becomes a dead letter. */

@@ -11,8 +11,8 @@ import type { ConsumeQueue } from '../../../../../store/consume-queue/consume-qu
 import type { MessageStore } from '../../../../../store/message-store.ts'
 import type { PopCheckPoint } from './check-point.ts'
 
-/** Called with whether the record is stored, and its offset in the revive log. */
-export type Recorded = (isStored: boolean, reviveOffset: number) => void
+/** Callback with whether a record was stored, and its offset in the revive log. */
+export type RecordCallback = (isStored: boolean, reviveOffset: number) => void
 
 /** A record of the revive log. */
 export interface ReviveRecord {
@@ -21,13 +21,13 @@ export interface ReviveRecord {
   readonly reviveOffset: number
   /** Offset in the commit log. */
   readonly physicalOffset: number
-  /** Whether the record has passed a timer, which means that a RocketMQ broker has written it. */
+  /** Whether the record was delivered by a timer, which means that a RocketMQ broker wrote it. */
   readonly isFromTimer: boolean
 }
 
-interface Settling {
+interface PendingSettlement {
   readonly queueOffset: number
-  readonly done: Recorded
+  readonly done: RecordCallback
 }
 
 /**
@@ -43,11 +43,11 @@ export class ReviveLog {
   readonly #addWork: (callback: () => void) => void
   readonly #draft = new MessageDraft()
   /** Messages settled in this turn. */
-  #settling = new Map<PopCheckPoint, Settling[]>()
-  /** Check points of `putLost` that are not written yet. */
-  readonly #owed = new Map<PopCheckPoint, Recorded>()
+  #settling = new Map<PopCheckPoint, PendingSettlement[]>()
+  /** Check points passed to `putLost` that are not written yet. */
+  readonly #unwrittenLost = new Map<PopCheckPoint, RecordCallback>()
 
-  /** @param parts.addWork see `Turn.addWork` */
+  /** @param parts.addWork runs a callback later in the same turn (`Turn.addWork`) */
   constructor(parts: {
     store: MessageStore
     storeHost: Buffer
@@ -62,63 +62,60 @@ export class ReviveLog {
     this.#addWork = parts.addWork
   }
 
-  /** The queue of the log. Undefined before the first pop. */
+  /** The revive log's consume queue. Undefined before the first pop. */
   get existing(): ConsumeQueue | undefined {
     return this.#store.queues.existing(this.topic, 0)
   }
 
   /**
    * Records the open messages of a check point.
-   * @param isUrgent whether it may use the last space of a full disk, as acks do
+   * @param isUrgent whether the record may use the last space of a full disk, as acks do
    * @throws MqError notWritable, busy
    */
-  putPoint(point: PopCheckPoint, done: Recorded, isUrgent = false): void {
-    if (this.#owed.size > 0) this.#putOwed()
+  putPoint(point: PopCheckPoint, done: RecordCallback, isUrgent = false): void {
+    if (this.#unwrittenLost.size > 0) this.#putUnwrittenLost()
     this.#putPoint(point, done, isUrgent)
   }
 
-  /** Like `putPoint`, but repeats a failed write before any later check point, which would hide this one from `LostPops`. */
-  putLost(point: PopCheckPoint, done: Recorded): void {
-    this.#owed.set(point, done)
-    this.#putOwed()
+  /** Like `putPoint`, but retries a failed write before any later check point, which would hide it from `LostPops`. */
+  putLost(point: PopCheckPoint, done: RecordCallback): void {
+    this.#unwrittenLost.set(point, done)
+    this.#putUnwrittenLost()
   }
 
-  #putOwed(): void {
-    for (const [point, done] of this.#owed) {
+  #putUnwrittenLost(): void {
+    for (const [point, done] of this.#unwrittenLost) {
       if (point.openCount > 0)
         this.#putPoint(point, (isStored, reviveOffset) => {
-          if (!isStored) this.#owed.set(point, done)
+          if (!isStored) this.#unwrittenLost.set(point, done)
           done(isStored, reviveOffset)
         })
-      this.#owed.delete(point)
+      this.#unwrittenLost.delete(point)
     }
   }
 
-  #putPoint(point: PopCheckPoint, done: Recorded, isUrgent = false): void {
+  #putPoint(point: PopCheckPoint, done: RecordCallback, isUrgent = false): void {
     const { invisibleMs, openOffsets: queueOffsets } = point
-    const body = encodePopCheckPoint({ ...placeOf(point), queueOffsets, invisibleMs }, this.#brokerName)
+    const body = encodePopCheckPoint({ ...popFieldsOf(point), queueOffsets, invisibleMs }, this.#brokerName)
     this.#append({ tag: PopTag.CHECK_POINT, body, dueMs: point.dueMs }, done, isUrgent)
   }
 
-  /**
-   * Records that a message is settled, in one record with the others of its check point in this
-   * turn.
-   */
-  settle(point: PopCheckPoint, queueOffset: number, done: Recorded): void {
+  /** Records that a message is settled. All such messages of a check point in one turn share a record. */
+  settle(point: PopCheckPoint, queueOffset: number, done: RecordCallback): void {
     if (this.#settling.size === 0) this.#addWork(this.#putSettled)
     const settling = this.#settling.get(point)
     if (settling) settling.push({ queueOffset, done })
     else this.#settling.set(point, [{ queueOffset, done }])
   }
 
-  /** Takes back a call of `settle` whose record is not appended yet. Its callback is then not called. */
+  /** Cancels a `settle` whose record is not appended yet. Its callback is then never called. */
   withdraw(point: PopCheckPoint, queueOffset: number): void {
     const others = this.#settling.get(point)?.filter((each) => each.queueOffset !== queueOffset) ?? []
     if (others.length > 0) this.#settling.set(point, others)
     else this.#settling.delete(point)
   }
 
-  /** Returns a queue of the log. Only RocketMQ uses queues other than 0. */
+  /** Returns a queue of the revive topic. Only RocketMQ uses queues other than 0. */
   queue(queueId: number): ConsumeQueue {
     return this.#store.queues.queue(this.#store.topic(this.topic), queueId)
   }
@@ -146,11 +143,11 @@ export class ReviveLog {
     const settling = this.#settling
     this.#settling = new Map()
     for (const [point, settled] of settling) {
-      const onRecorded: Recorded = (isStored, reviveOffset) => {
+      const onRecorded: RecordCallback = (isStored, reviveOffset) => {
         for (const { done } of settled) done(isStored, reviveOffset)
       }
       const queueOffsets = settled.map(({ queueOffset }) => queueOffset)
-      const body = encodePopAck({ ...placeOf(point), queueOffsets }, this.#brokerName)
+      const body = encodePopAck({ ...popFieldsOf(point), queueOffsets }, this.#brokerName)
       const tag = queueOffsets.length > 1 ? PopTag.BATCH_ACK : PopTag.ACK
       try {
         this.#append({ tag, body, dueMs: point.dueMs }, onRecorded, true)
@@ -161,7 +158,11 @@ export class ReviveLog {
     }
   }
 
-  #append(record: { tag: string; body: Buffer; dueMs: number }, done: Recorded, isUrgent: boolean): void {
+  #append(
+    record: { tag: string; body: Buffer; dueMs: number },
+    done: RecordCallback,
+    isUrgent: boolean,
+  ): void {
     const { tag, body, dueMs } = record
     const draft = this.#draft
     draft.queue = this.queue(0)
@@ -171,7 +172,7 @@ export class ReviveLog {
     draft.storeHost = this.#storeHost
     draft.body = body
     draft.bodyEnd = body.length
-    // a RocketMQ broker that continues with this store needs the time
+    // Include the delivery time, which a RocketMQ broker needs if it takes over this store.
     draft.properties = Buffer.from(
       `${PropertyName.TAGS}\u0001${tag}\u0002${PropertyName.TIMER_DELIVER_MS}\u0001${dueMs}\u0002`,
     )
@@ -182,9 +183,9 @@ export class ReviveLog {
 }
 
 class RecordWaiter {
-  readonly #done: Recorded
+  readonly #done: RecordCallback
 
-  constructor(done: Recorded) {
+  constructor(done: RecordCallback) {
     this.#done = done
   }
 
@@ -193,7 +194,7 @@ class RecordWaiter {
   }
 }
 
-function placeOf(point: PopCheckPoint) {
+function popFieldsOf(point: PopCheckPoint) {
   const { group, popTimeMs, queueId, startOffset, topic } = point
   return { group, topic, queueId, startOffset, popTimeMs }
 }

@@ -8,7 +8,7 @@ import { TEST_START_MS, testHost } from '../../../../../broker/test-kit/broker-f
 import { sortEarly } from '../../../../../broker/test-kit/test-reclaim.ts'
 import { fastJsonBytes } from '../../../../../protocol/json/fastjson-writer.ts'
 import { reviveTopicOf, SystemGroup } from '../../../../../protocol/model/names.ts'
-import type { CopyRule } from '../../../../../store/append/durability.ts'
+import type { ReplicationPolicy } from '../../../../../store/append/durability.ts'
 import { JOURNAL_FOLDER } from '../../../../../store/files/store-layout.ts'
 import { ModuleFixture } from '../../../../test-kit/module-fixture.ts'
 import { type TestHeld, TestPops } from '../../../test-kit/test-pops.ts'
@@ -33,7 +33,7 @@ class Stage extends TestPops {
   static async open(bodies: string, space: keyof typeof FREE_MIB): Promise<Stage> {
     const clock = new VirtualClock(TEST_START_MS)
     const stage = new Stage(new FaultyDisk({ clock }), clock)
-    stage.test.broker.groups.forUse('billing')
+    stage.test.broker.groups.getOrCreate('billing')
     stage.test.topic('orders', 1)
     for (const body of bodies) await stage.test.send({ topic: 'orders', body })
     await stage.leave(space)
@@ -79,7 +79,7 @@ class Stage extends TestPops {
   }
 
   /** Adds a slave whose log stays as it is now, until the test moves its end. */
-  slave(rule: Partial<CopyRule> = {}): { end: number } {
+  slave(rule: Partial<ReplicationPolicy> = {}): { end: number } {
     const { store } = this.test.broker
     const slave = { end: store.log.end }
     store.copyRule = {
@@ -260,7 +260,7 @@ describe('a pop after a group has gone back', () => {
     it(`survives a power loss if the group was deleted ${keepsRetries ? 'as unused' : 'by an admin'}`, async () => {
       const stage = await rewound('commit')
       stage.test.broker.deletions.deleteGroup('billing', true, { keepsRetries })
-      stage.test.broker.groups.forUse('billing')
+      stage.test.broker.groups.getOrCreate('billing')
       await stage.test.clock.advance(2000)
       await stage.one()
       assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
@@ -272,7 +272,7 @@ describe('a pop after a group has gone back', () => {
     await first.test.close()
     const stage = first.restarted()
     stage.test.broker.deletions.deleteGroup('billing', true)
-    stage.test.broker.groups.forUse('billing')
+    stage.test.broker.groups.getOrCreate('billing')
     await stage.test.clock.advance(2000)
     await stage.one()
     assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')

@@ -3,48 +3,51 @@ import type { Logger } from '../../../../../base/host.ts'
 import { lowestOf } from '../../../../../base/lists.ts'
 import type { Metadata } from '../../../../../broker/tables/metadata/metadata.ts'
 import type { MessageStore } from '../../../../../store/message-store.ts'
-import type { PopCheckPoint, PopPlace } from './check-point.ts'
+import type { PopCheckPoint, PopQueueState } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
 import type { ReviveLog } from './revive-log.ts'
 
-/** Ticks for which an ack waits for earlier ones: until these are recorded, until that may use the last space, and until it fails. */
-const WAITS = { record: 2, urgent: 15, fail: 25 } as const
+/**
+ * Ticks that an ack waits for earlier messages before their check points are written (`record`), before that write may
+ * use the last disk space (`urgent`), and before the ack fails (`fail`).
+ */
+const ACK_WAIT_TICKS = { record: 2, urgent: 15, fail: 25 } as const
 
 interface WaitingAck {
-  readonly queue: Pick<PopPlace, 'offsets' | 'queueId'>
+  readonly queue: Pick<PopQueueState, 'offsets' | 'queueId'>
   readonly queueOffset: number
   readonly done: (isStored: boolean) => void
   ticks: number
 }
 
-interface Parts {
+interface UnloggedPopsParts {
   readonly store: MessageStore
   readonly log: Logger
   readonly metadata: Metadata
   readonly inFlight: InFlight
   readonly reviveLog: ReviveLog
-  /** See `Turn.addWork`. */
+  /** Runs a callback later in the same turn (`Turn.addWork`). */
   readonly addWork: (callback: () => void) => void
 }
 
 /**
- * Check points that stay in memory while the disk is nearly full. The group's offset waits for them, and an ack is
- * confirmed when the offset has passed it (docs/decisions/0050-pops-without-records.md). It also waits for repeated pops.
+ * Keeps check points only in memory while the disk is nearly full (docs/decisions/0050-pops-without-records.md). The
+ * group's offset does not pass them or repeated pops, and an ack is confirmed once the offset has passed its message.
  */
 export class UnloggedPops {
-  readonly #parts: Parts
+  readonly #parts: UnloggedPopsParts
   readonly #points = new Set<PopCheckPoint>()
-  /** Check points that rely on the log up to an offset. The group's offset waits until that cannot be lost. */
+  /** Check points with the log offset that must be durable before the group's offset may pass them. */
   readonly #logEnds = new Map<PopCheckPoint, number>()
-  /** Check points of `holdIfRepeated`, with the log offset that must become durable. */
+  /** Check points passed to `holdIfRepeated`, with the log offset that must become durable. */
   readonly #repeated = new Map<PopCheckPoint, number>()
-  /** The first message of a check point for which the offset waits. Default: its start. */
-  readonly #firsts = new WeakMap<PopCheckPoint, number>()
+  /** Per check point, the first message that the group's offset must not pass. Default: the start offset. */
+  readonly #offsetLimits = new WeakMap<PopCheckPoint, number>()
   #acks: WaitingAck[] = []
   #willConfirm = false
-  #wasLow = false
+  #wasDiskSpaceLow = false
 
-  constructor(parts: Parts) {
+  constructor(parts: UnloggedPopsParts) {
     this.#parts = parts
   }
 
@@ -57,10 +60,10 @@ export class UnloggedPops {
     )
   }
 
-  /** @returns false if the check points of this pop belong in the revive log */
+  /** Keeps a pop's check points in memory. @returns false if they belong in the revive log instead */
   take(points: readonly PopCheckPoint[]): boolean {
     this.#recordIfPossible()
-    if (!this.#wasLow && this.#points.size === 0) return false
+    if (!this.#wasDiskSpaceLow && this.#points.size === 0) return false
     for (const point of points) {
       this.#points.add(point)
       point.queue.unlogged(point)
@@ -68,7 +71,7 @@ export class UnloggedPops {
     return true
   }
 
-  /** Gives one message a new check point. @returns false if that needs a record */
+  /** Gives one message a new check point in memory. @returns false if that needs a revive log record */
   change(from: PopCheckPoint, point: PopCheckPoint): boolean {
     if (!this.#points.has(from)) return false
     this.#points.add(point)
@@ -77,8 +80,8 @@ export class UnloggedPops {
   }
 
   /**
-   * Ends a settled message, and calls back when the group's offset has passed it.
-   * @returns false if that needs a record
+   * Settles a message in memory, and calls back when the group's offset has passed it.
+   * @returns false if that needs a revive log record
    */
   settle(point: PopCheckPoint, queueOffset: number, done?: (isStored: boolean) => void): boolean {
     if (!this.#points.has(point)) return false
@@ -87,14 +90,14 @@ export class UnloggedPops {
     return true
   }
 
-  /** Calls back when a start would use the recorded ack of a message. It ignores those from the group's offset on. */
+  /** Calls back once a restart would honor a recorded ack. Recovery ignores acks at or above the group's offset. */
   whenPassed(point: PopCheckPoint, queueOffset: number, done: WaitingAck['done']): void {
     if (this.#logEnds.has(point) || this.#points.size > 0) this.#wait(point.queue, queueOffset, done)
     else done(true)
   }
 
-  /** Confirms the ack of a message that nobody holds. An earlier ack may have ended it only in memory, and failed. */
-  repeat(queue: WaitingAck['queue'], queueOffset: number, done: WaitingAck['done']): void {
+  /** Confirms a repeated ack of a message that nobody holds. The first ack may have settled it only in memory. */
+  confirmRepeatedAck(queue: WaitingAck['queue'], queueOffset: number, done: WaitingAck['done']): void {
     if (this.#points.size + this.#logEnds.size > 0) this.#wait(queue, queueOffset, done)
     else done(this.#parts.metadata.hasRoom)
   }
@@ -105,14 +108,14 @@ export class UnloggedPops {
     this.#willConfirm = true
   }
 
-  /** Called when a retry or a dead letter of a check point was appended. */
+  /** Called when a retry or dead letter was appended for a message of this check point. */
   copied(point: PopCheckPoint): void {
     if (this.#points.has(point)) this.#logEnds.set(point, this.#parts.store.log.end)
   }
 
   /**
-   * Called when the check point of a pop is stored. If the group has gone back, its offset waits until the record is
-   * durable: after a power loss, `LostPops` would take the records of the first delivery for the lost one.
+   * Called when a pop's check point is stored. If the group was rewound, its offset waits until the record is durable:
+   * after a power loss, `LostPops` would mistake the first delivery's records for the lost one.
    */
   holdIfRepeated(point: PopCheckPoint): void {
     const { copyRule, log, settings } = this.#parts.store
@@ -138,61 +141,62 @@ export class UnloggedPops {
     for (const ack of acks) {
       const { offsets, queueId } = ack.queue
       const isPassed = offsets.isDeleted || (offsets.get(queueId) ?? 0) > ack.queueOffset
-      if (isPassed || ack.ticks >= WAITS.fail) metadata.whenFlushed(ack.done, isPassed && metadata.hasRoom)
+      if (isPassed || ack.ticks >= ACK_WAIT_TICKS.fail)
+        metadata.whenFlushed(ack.done, isPassed && metadata.hasRoom)
       else this.#acks.push(ack)
     }
   }
 
-  /** Moves the offsets of the groups up to the check points that a restart could lose. */
+  /** Advances each group's offset up to its first check point that a restart could lose. */
   moveOffsets(): void {
     const { copyRule, log } = this.#parts.store
-    // slaves can get an offset before the log. A Raft group commits both in order
+    // Wait for slaves, which can get an offset before the log. A Raft group commits both in order.
     const slaveEnds = copyRule?.isRevocable ? undefined : copyRule?.replicaEnds?.()
     const safeEnd = Math.min(log.durableEnd, lowestOf(slaveEnds ?? []))
-    const firsts = new Map<PopPlace, number>()
+    const firsts = new Map<PopQueueState, number>()
     for (const point of [...this.#points, ...this.#logEnds.keys(), ...this.#repeated.keys()]) {
       if (point.isClosed) this.#points.delete(point)
       this.#release(this.#logEnds, point, safeEnd)
       this.#release(this.#repeated, point, log.durableEnd)
       const first = firsts.get(point.queue) ?? Number.POSITIVE_INFINITY
       const isNeeded = this.#points.has(point) || this.#logEnds.has(point) || this.#repeated.has(point)
-      firsts.set(point.queue, isNeeded ? Math.min(first, this.#firstOf(point)) : first)
+      firsts.set(point.queue, isNeeded ? Math.min(first, this.#offsetLimitOf(point)) : first)
     }
     for (const [queue, first] of firsts) if (!queue.offsets.isDeleted) queue.commitUpTo(first)
   }
 
-  /** Settled messages can be passed, unless their retries or dead letters are not durable yet. */
-  #firstOf(point: PopCheckPoint): number {
+  /** Returns the offset limit for a check point. Settled messages may be passed once their copies are durable. */
+  #offsetLimitOf(point: PopCheckPoint): number {
     const { queue, queueOffsets, startOffset } = point
     const isFree = !this.#logEnds.has(point) && !this.#repeated.has(point)
     const first = isFree ? queueOffsets.find((offset) => queue.holders.get(offset) === point) : undefined
-    if (first !== undefined && first !== queueOffsets[0]) this.#firsts.set(point, first)
-    return this.#firsts.get(point) ?? startOffset
+    if (first !== undefined && first !== queueOffsets[0]) this.#offsetLimits.set(point, first)
+    return this.#offsetLimits.get(point) ?? startOffset
   }
 
   #release(logEnds: Map<PopCheckPoint, number>, point: PopCheckPoint, safeEnd: number): void {
-    // a failed write can have shortened the log
+    // Use the log's current end if it is lower, because a failed write can have shortened the log.
     if (Math.min(logEnds.get(point) ?? 0, this.#parts.store.log.end) <= safeEnd) logEnds.delete(point)
   }
 
-  /** In the order of their offsets, and before any later pop: `LostPops` takes what records leave out as settled. */
+  /** Writes the check points in offset order, before any later pop: `LostPops` treats omitted messages as settled. */
   #recordIfPossible(waitedTicks = 0): void {
     const { log, store } = this.#parts
     const isLow = store.isSpareSpaceLow
-    if (isLow && !this.#wasLow)
+    if (isLow && !this.#wasDiskSpaceLow)
       log.warn(
         {},
         'pops are no longer recorded, as the disk is nearly full. A restart can repeat unacknowledged messages',
       )
-    this.#wasLow = isLow
-    if ((isLow && waitedTicks < WAITS.record) || this.#points.size === 0) return
+    this.#wasDiskSpaceLow = isLow
+    if ((isLow && waitedTicks < ACK_WAIT_TICKS.record) || this.#points.size === 0) return
     const points = [...this.#points].sort((one, other) => one.startOffset - other.startOffset)
-    // the message of a retry that is being written can become open again
+    // Wait while a retry is being written, because its message can become open again.
     if (points.some(({ isPending }) => isPending)) return
     try {
-      for (const point of points) this.#record(point, waitedTicks >= WAITS.urgent)
+      for (const point of points) this.#record(point, waitedTicks >= ACK_WAIT_TICKS.urgent)
     } catch (error) {
-      // the others stay in memory until the log accepts them
+      // The remaining check points stay in memory until the log accepts them.
       if (!(error instanceof MqError)) throw error
     }
   }
